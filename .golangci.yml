@@ -126,6 +126,11 @@ linters:
           files: ["**/transport/*/*.go", "!$test"]
           deny:
             - {pkg: raftlab/, desc: packages below transport import nothing of ours}
+        h2:
+          list-mode: lax
+          files: ["**/internal/h2/*.go", "!$test"]
+          deny:
+            - {pkg: raftlab/, desc: the HTTP/2 fast path imports nothing of ours}
         load-and-stats:
           list-mode: lax
           files: ["**/bench/load/*.go", "**/bench/stats/*.go", "!$test"]

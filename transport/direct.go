@@ -13,8 +13,8 @@ import (
 	grpcpeer "google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/h2"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
-	"raftlab/transport/h2"
 )
 
 // directHeader is in the answer to Hello of a node that takes small frames in order, each in a call of its own. In such

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/h2"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
-	"raftlab/transport/h2"
 )
 
 // Transport carries raft messages between the nodes of one cluster. All methods are safe

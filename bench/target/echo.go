@@ -9,10 +9,10 @@ import (
 	"google.golang.org/grpc"
 
 	"raftlab/bench/load"
+	"raftlab/internal/h2"
 	"raftlab/kv/node"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport/dial"
-	"raftlab/transport/h2"
 )
 
 // EchoServer is a KV service without a store: it decodes requests and answers with constants.

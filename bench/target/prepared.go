@@ -15,10 +15,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/bench/load"
+	"raftlab/internal/h2"
 	"raftlab/kv/client"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport/dial"
-	"raftlab/transport/h2"
 )
 
 // prepared calls the nodes by package h2. What a node refused, the Go client repeats: it waits where that

@@ -16,13 +16,13 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/h2"
 	"raftlab/kv"
 	"raftlab/kv/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/tests"
 	"raftlab/transport/auth"
 	"raftlab/transport/dial"
-	"raftlab/transport/h2"
 )
 
 // counted counts the calls of a hotService.

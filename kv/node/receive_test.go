@@ -20,9 +20,9 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/h2"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/tests"
-	"raftlab/transport/h2"
 )
 
 // Large writes take turns, whatever the call, and others don't wait for them longer than it takes to

@@ -5,7 +5,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"raftlab/transport/h2"
+	"raftlab/internal/h2"
 )
 
 // NewServer returns a server without TLS. The loop answers a call of the interoperability tests with an empty

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/health"
 	pb "google.golang.org/grpc/health/grpc_health_v1"
 
-	"raftlab/transport/h2"
+	"raftlab/internal/h2"
 )
 
 func Example() {
