@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# hashicorp/raft v1.8.0: VerifyLeader confirms a leader that has already been replaced.
+# hashicorp/raft v1.7.3: VerifyLeader confirms a leader that has already been replaced.
 #
 # Node 1 hands leadership of three voters to node 2 and loses the network to both others. Node 2
 # commits x=new. Node 1 verifies that it still leads, in order to answer a read from its own store.
@@ -155,7 +155,7 @@ func main() {
 }
 EOF
 go mod init finding
-go get github.com/hashicorp/raft@v1.8.0
+go get github.com/hashicorp/raft@v1.7.3
 got=$(go run -trimpath .)
 echo "$got"
 [ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
