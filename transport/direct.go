@@ -67,16 +67,25 @@ func (d *direct) send(f *Frame) error {
 	return nil
 }
 
-// carrierOf returns the carrier for a message. An append must not overtake others, because raft would refuse it. So small
-// ones follow large ones over the stream until the peer has confirmed those. The other way round, the receiver puts them
-// in order, see awaitEarlier. The heartbeats of the lane for entries keep TCP awake for large ones.
+// carrierOf returns the carrier for a message. Small messages take the fast path, but they follow earlier messages
+// over the stream until the peer has acknowledged those. The receiver keeps the order in the other direction; see
+// laneOrder.
 func (l *lane) carrierOf(q queued) carrier {
 	s, _ := l.carrier.(*stream)
-	if s == nil || s.direct == nil || s.known.Load() < s.large || l.name == "log" && q.message.GetType() == pb.MsgHeartbeat ||
-		q.size > min(l.frameLimit(), h2.RequestMax, s.direct.to.Room()) || !l.link.now.Load().fast() {
+	if s == nil || s.direct == nil || l.keepsWarm(q.message) {
+		return l.carrier
+	}
+	wouldOvertake := s.known.Load() < s.fence
+	if wouldOvertake || q.size > min(l.frameLimit(), h2.RequestMax, s.direct.to.Room()) || !l.link.now.Load().fast() {
 		return l.carrier
 	}
 	return s.direct
+}
+
+// keepsWarm reports whether m is the copy of a heartbeat that keeps the congestion window of the log lane's stream
+// open. The original travels on the control lane, so the copy has no place in the order.
+func (l *lane) keepsWarm(m *pb.Message) bool {
+	return l.name == "log" && m.GetType() == pb.MsgHeartbeat
 }
 
 // Direct returns credentials for the server of the peer port. It then takes the small frames of peers with
@@ -94,6 +103,9 @@ type arrivals struct {
 	held     []*h2.Call
 	answered time.Time
 }
+
+// Ordered implements h2.Ordered.
+func (*arrivals) Ordered() {}
 
 // Begin implements h2.Service.
 func (a *arrivals) Begin(calls []*h2.Call) {

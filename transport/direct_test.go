@@ -3,6 +3,7 @@ package transport
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -68,7 +69,7 @@ func TestLargeAppendsDontOvertake(t *testing.T) {
 			return protoFrame(&f)
 		}
 		require.NoError(t, large.Send(frame(2)))
-		synctest.Wait()
+		time.Sleep(time.Second) // TCP may have to retransmit the first frame
 		_, err = c.Send(t.Context(), frame(1))
 		require.NoError(t, err)
 		b.await(t, "both", func() bool { return len(b.stepped) == 2 })

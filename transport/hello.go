@@ -98,7 +98,6 @@ type caller struct {
 	Peer
 
 	first, last uint64
-	newest      map[uint64]uint64 // sequence of the last frame in a call of its own, by epoch
 }
 
 // epochSlack exceeds the number of connections that a node opens at the same time. Their
@@ -116,10 +115,7 @@ func (s *handshakes) add(from Peer, epoch uint64) (restarted bool) {
 	if restarted || !known {
 		c.first, c.last = epoch, epoch
 	}
-	if restarted || !known || len(c.newest) > 100 { // most of these connections have ended
-		c.newest = make(map[uint64]uint64)
-	}
-	s.byNode[from.ID] = caller{from, min(c.first, epoch), max(c.last, epoch), c.newest}
+	s.byNode[from.ID] = caller{from, min(c.first, epoch), max(c.last, epoch)}
 	return restarted
 }
 
@@ -131,22 +127,6 @@ func (s *handshakes) cluster(node, epoch uint64) uint64 {
 		return c.Cluster
 	}
 	return 0
-}
-
-// arrived records a frame that came in a call of its own.
-func (s *handshakes) arrived(f *Frame) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if c := s.byNode[f.From]; c.newest != nil {
-		c.newest[f.Epoch] = f.Sequence
-	}
-}
-
-// complete reports whether the frame before f has arrived, if that came in a call of its own.
-func (s *handshakes) complete(f *Frame) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.byNode[f.From].newest[f.Epoch]+1 >= f.Sequence
 }
 
 // address returns where a caller can be reached, as of its last Hello; "" if it is unknown.

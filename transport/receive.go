@@ -14,7 +14,6 @@ import (
 
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 	"raftlab/transport/auth"
-	"raftlab/transport/timer"
 )
 
 func (t service) Hello(ctx context.Context, r *transportv1.HelloRequest) (*transportv1.HelloResponse, error) {
@@ -43,6 +42,7 @@ func (t service) Hello(ctx context.Context, r *transportv1.HelloRequest) (*trans
 		t.updateLimit(p.count, r.GetReceiveLimitBytes())
 	}
 	if t.cfg.Direct {
+		t.order.open(laneID{from.ID, r.GetEpoch()})
 		_ = grpc.SetHeader(ctx, metadata.Pairs(directHeader, "")) // without it the peer uses grpc-go
 	}
 	return &transportv1.HelloResponse{
@@ -101,7 +101,7 @@ func (t *Transport) receiveOne(ctx context.Context, in *incoming) (*transportv1.
 	if err := t.accept(cluster, &f, time.Now()); err != nil {
 		return nil, t.refuse(f.From, err)
 	}
-	t.handshakes.arrived(&f)
+	t.order.delivered(&f)
 	return new(transportv1.FrameAck), nil
 }
 
@@ -201,8 +201,10 @@ func (t *Transport) receive(rpc grpc.ServerStream) error {
 		if f.From != from || f.Epoch != epoch || f.To != t.self {
 			return deniedf("frame from node %d, epoch %d, on a stream of node %d, epoch %d", f.From, f.Epoch, from, epoch)
 		}
-		if t.cfg.Direct && f.Sequence > last+1 {
-			t.awaitEarlier(&f)
+		if t.cfg.Direct && f.Sequence > last+1 { // the frames in between took the fast path
+			if err := t.order.await(rpc.Context(), &f); err != nil {
+				return err
+			}
 		}
 		if err := t.accept(cluster, &f, now); err != nil {
 			return t.refuse(f.From, err)
@@ -215,16 +217,6 @@ func (t *Transport) receive(rpc grpc.ServerStream) error {
 			if err := answer(time.Since(now)); err != nil {
 				return err
 			}
-		}
-	}
-}
-
-// awaitEarlier waits for the small frames that were sent before f, over the lane's other connection. Raft would refuse
-// an append that overtakes others, and send all again. If they don't come soon, that is the better choice.
-func (t *Transport) awaitEarlier(f *Frame) {
-	for late := time.Now().Add(controlEvery); !t.handshakes.complete(f) && time.Now().Before(late); {
-		if timer.Sleep(t.ctx, 50*time.Microsecond) != nil {
-			return
 		}
 	}
 }

@@ -29,6 +29,7 @@ type Transport struct {
 	reassembler *Reassembler
 	inbound     inboundSnapshots
 	arrivals    arrivals
+	order       laneOrder
 
 	setting sync.Mutex // serialises changes of peers and faults
 	// A joining node knows its leader only from Hello, also while it receives the log from

@@ -32,6 +32,14 @@ type Service interface {
 	Answer(c *Call, head []byte) (message, tail []byte, err error)
 }
 
+// Ordered is a Service that needs the calls of a connection in the order in which they were sent. grpc-go runs each
+// call on its own goroutine, so it never gets the periodic call that shows it that the connection is in use. The
+// server must therefore not set MaxConnectionIdle.
+type Ordered interface {
+	Service
+	Ordered()
+}
+
 // Handlers is a Service of functions that answer at once, by method. They return the encoded answer, which
 // must not change afterwards, or an error with a gRPC status. Any client may call them.
 type Handlers map[string]func(*Call) ([]byte, error)

@@ -201,7 +201,7 @@ func (c *serverConn) waits(id uint32) int {
 func (c *serverConn) open(id uint32, r *request) {
 	valid := id%2 == 1 && id > c.lastID
 	c.lastID = max(c.lastID, id)
-	if r.method == "" || !valid || c.requests.last || c.now.Sub(c.visited) > visitEvery || len(c.waiting) == callsMax {
+	if r.method == "" || !valid || c.requests.last || c.visitDue() || len(c.waiting) == callsMax {
 		c.leave(id) // grpc-go wants ids in their order
 		c.pass(id, c.requests.last, r)
 		return
@@ -209,6 +209,15 @@ func (c *serverConn) open(id uint32, r *request) {
 	x := served.Get().(*Call)
 	x.conn, x.answer.id, x.header, x.Method, x.Metadata, x.Client = c, id, r, r.method, r.metadata, c.client
 	c.waiting = append(c.waiting, x)
+}
+
+// visitDue reports whether the next call goes to grpc-go, so that it doesn't close the connection as idle.
+func (c *serverConn) visitDue() bool {
+	if c.now.Sub(c.visited) <= visitEvery {
+		return false
+	}
+	_, ordered := c.service.(Ordered)
+	return !ordered
 }
 
 // pass opens a stream at grpc-go.

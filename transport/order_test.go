@@ -1,0 +1,84 @@
+package transport
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// For over a minute, bursts of small and large appends arrive in order and without any wait. No periodic job may
+// divert one of them, and neither may the Hellos of other connections.
+func TestFastPathKeepsOrderWithoutStalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := pairInMemory(t, Config{Direct: true})
+		other := &connection{remote: (*a.transport.peers.Load())[2].remote}
+		defer other.close()
+		began := time.Now()
+		sent := 0
+		send := func(sizes ...int) {
+			for _, size := range sizes {
+				a.transport.Send([]*pb.Message{appendMessage(uint64(sent), size)})
+				sent++
+			}
+			synctest.Wait() // no time passes
+			b.change(func() { require.Len(t, b.stepped, sent, "an append stalled after %v", time.Since(began)) })
+		}
+		for range 330 {
+			time.Sleep(200 * time.Millisecond)
+			send(100, 100, 100)
+			_, err := other.hello(t.Context(), a.transport.epochs.Add(1))
+			require.NoError(t, err)
+			send(32 << 10)
+		}
+		for i, m := range b.stepped {
+			require.EqualValues(t, i, m.GetIndex())
+		}
+		frames, _ := b.wire.get()
+		assert.Equal(t, 330, frames, "only the large appends pass through grpc-go")
+	})
+}
+
+// Messages without entries spill over to the stream when too many calls are in flight. Later ones don't overtake them.
+func TestFastPathKeepsOrderOfResponses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := pairInMemory(t, Config{Direct: true})
+		synctest.Wait()
+		const count = 5000
+		for i := range uint64(count) {
+			a.transport.Send([]*pb.Message{{
+				Type: pb.MsgAppResp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(3)), Index: new(i),
+			}})
+		}
+		b.await(t, "all responses", func() bool { return len(b.stepped) == count })
+		for i, m := range b.stepped {
+			require.EqualValues(t, i, m.GetIndex())
+		}
+	})
+}
+
+func TestLaneOrder(t *testing.T) {
+	frame := func(sequence uint64) *Frame { return &Frame{From: 1, Epoch: 1, Sequence: sequence} }
+	var order laneOrder
+	order.open(laneID{1, 1})
+	assert.NotNil(t, order.pending(frame(2)), "the first frame has not arrived")
+
+	order.delivered(frame(5))
+	order.delivered(frame(4))
+	assert.Nil(t, order.pending(frame(6)), "a late frame must not lower the sequence number")
+
+	for epoch := range uint64(2 * maxTrackedLanes) {
+		order.open(laneID{2, epoch})
+		order.delivered(frame(5))
+	}
+	assert.Len(t, order.lanes, maxTrackedLanes)
+	assert.NotNil(t, order.pending(frame(7)), "a lane in use must not be forgotten")
+
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	assert.ErrorIs(t, order.await(ended, frame(7)), context.Canceled)
+}
