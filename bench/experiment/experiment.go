@@ -58,10 +58,16 @@ type Experiment struct {
 	// Overridden lists the settings of Set and SetVary. If there are any, a baseline that no
 	// variant has any more is left out rather than refused.
 	Overridden []string `yaml:"-"`
+	// InFile lists the settings that a user's file names, including those under measure. It is empty for a built-in
+	// experiment, whose values are only defaults.
+	InFile []string `yaml:"-"`
 }
 
-// Asked reports whether the user chose a setting or its values.
-func (e *Experiment) Asked(setting string) bool { return slices.Contains(e.Overridden, setting) }
+// Asked reports whether the user chose a setting or its values, with a flag or in a file. Such a value is never
+// adapted to the load or to the speed of a system.
+func (e *Experiment) Asked(setting string) bool {
+	return slices.Contains(e.Overridden, setting) || slices.Contains(e.InFile, setting)
+}
 
 // Field is one setting and its value in canonical form.
 type Field struct {
@@ -117,6 +123,20 @@ type Measure struct {
 	Profile time.Duration `setting:"profile" min:"0|1s" max:"1h"`
 }
 
+// Lengthen raises the window to at least duration, and the warm-up to at least warmup unless it is Exact.
+func (m *Measure) Lengthen(warmup, duration time.Duration) {
+	m.Duration = max(m.Duration, duration)
+	if !m.Exact {
+		m.Warmup = max(m.Warmup, warmup)
+	}
+}
+
+// HasRate reports whether any variant runs at a fixed rate (an open loop).
+func (e *Experiment) HasRate() bool {
+	isRate := func(f Field) bool { return f.Key == "rate" && !f.isDefault() }
+	return slices.ContainsFunc(e.Fixed, isRate) || slices.Contains(e.axisKeys(), "rate")
+}
+
 // Margin is the least relevant relative difference between variants.
 const Margin = 0.05
 
@@ -142,7 +162,7 @@ func LoadExperiment(name string) (*Experiment, error) {
 		if err != nil {
 			return nil, err
 		}
-		return Parse(source, name+".yaml")
+		return parseBuiltIn(source, name+".yaml")
 	}
 	if !strings.ContainsAny(name, "./") {
 		return nil, results.Usagef("no experiment %q; there are %s", name, strings.Join(Names(), ", "))

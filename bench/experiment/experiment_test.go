@@ -75,7 +75,7 @@ measure: {warmup: 1s, duration: 2s, blocks: 7}
 `
 
 func TestParse(t *testing.T) {
-	e, err := Parse([]byte(sampleYAML), "sample.yaml")
+	e, err := parseBuiltIn([]byte(sampleYAML), "sample.yaml")
 	require.NoError(t, err)
 	want := &Experiment{
 		Source: sampleYAML, Name: "sample", Question: "Which?",

@@ -259,7 +259,8 @@ func (m *Matrix) skip(params map[string]string, reason string) {
 	}
 }
 
-// tellInert lists the settings without effect as skipped. It refuses those of --set and --vary. Errors are *UsageError.
+// tellInert lists the settings without effect as skipped. It rejects those that the user chose.
+// Errors are *UsageError.
 func (m *Matrix) tellInert(points []point) error {
 	impossible := func(p point) bool { return p.settings.impossible() != "" } // skipped by themselves
 	points = slices.DeleteFunc(slices.Clone(points), impossible)
@@ -287,8 +288,17 @@ func (m *Matrix) tellInert(points []point) error {
 		given = append(given, axis)
 	}
 	for i, axis := range given {
-		flag, key, value, asked := "--set", axis.Key, strings.Join(axis.Values, ","), m.experiment.Asked(axis.Key)
-		if i >= fixed {
+		e := m.experiment
+		key := axis.Key
+		value := strings.Join(axis.Values, ",")
+		overridden := slices.Contains(e.Overridden, key)
+		// A flag such as --endpoints may take the effect from a setting of a file, which is no mistake in that file.
+		asked := overridden || e.Asked(key) && len(e.Overridden) == 0
+		flag := "--set"
+		switch {
+		case !overridden:
+			flag = "experiment " + e.Name + ":"
+		case i >= fixed:
 			flag = "--vary"
 		}
 		what := points[0].settings.lacks(key)
@@ -299,7 +309,7 @@ func (m *Matrix) tellInert(points []point) error {
 				flag, key, value, system)
 		case asked:
 			return results.Usagef("%s %s=%s has no effect without %s", flag, key, value, what)
-		case target.SystemOf(system) == nil: // else the experiment sets it for raftkv
+		case target.SystemOf(system) == nil || e.Asked(key): // else a built-in experiment sets it for raftkv
 			m.skip(map[string]string{key: value}, "no effect without "+what)
 		}
 	}

@@ -59,7 +59,7 @@ func describeParams(params map[string]string) string {
 
 func parse(t testing.TB, source string) *Experiment {
 	t.Helper()
-	e, err := Parse([]byte(source), "test.yaml")
+	e, err := parseBuiltIn([]byte(source), "test.yaml")
 	require.NoError(t, err)
 	return e
 }

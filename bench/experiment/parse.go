@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -99,8 +100,27 @@ func eachSetting(n *yaml.Node, f func(name string, values list) error) error {
 	return nil
 }
 
-// Parse reads an experiment; file names it in errors. They are *UsageError.
+// Parse reads a user's experiment, in which each value means what the same value of a flag means. Errors name the
+// file and are *UsageError.
 func Parse(source []byte, file string) (*Experiment, error) {
+	e, err := parseBuiltIn(source, file)
+	if err != nil {
+		return nil, err
+	}
+	var named struct{ Measure map[string]yaml.Node }
+	if err := yaml.Unmarshal(source, &named); err != nil {
+		return nil, &results.UsageError{Where: file, Err: err}
+	}
+	e.InFile = slices.Concat(e.axisKeys(), slices.Sorted(maps.Keys(named.Measure)))
+	for _, f := range e.Fixed {
+		e.InFile = append(e.InFile, f.Key)
+	}
+	e.Measure.Exact = e.Asked("warmup")
+	return e, nil
+}
+
+// parseBuiltIn reads an experiment whose values are defaults, which may be adapted to the load and the system.
+func parseBuiltIn(source []byte, file string) (*Experiment, error) {
 	decoder := yaml.NewDecoder(bytes.NewReader(source))
 	decoder.KnownFields(true)
 	d := document{Ceiling: target.Echo, Experiment: Experiment{

@@ -28,9 +28,10 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 	if err := f.applyTo(e, cmd.Flags().Changed); err != nil {
 		return nil, nil, err
 	}
-	if e.Asked("rate") && f.search == nil && !cmd.Flags().Changed("duration") {
+	durationAsked := cmd.Flags().Changed("duration") || e.Asked("duration")
+	if e.Asked("rate") && e.HasRate() && !durationAsked {
 		// At a fixed rate queues grow for seconds, and servers have periodic work.
-		e.Measure.Warmup, e.Measure.Duration = max(e.Measure.Warmup, 2*time.Second), max(e.Measure.Duration, 25*time.Second)
+		e.Measure.Lengthen(2*time.Second, 25*time.Second)
 		e.NoAA = true
 	}
 	m, err := experiment.Expand(e)
@@ -87,9 +88,6 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 			return err
 		}
 	}
-	if err := f.gate(e, changed("blocks")); err != nil {
-		return err
-	}
 	if changed("duration") {
 		e.Measure.Duration = f.duration
 	}
@@ -98,6 +96,10 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 	}
 	if changed("blocks") {
 		e.Measure.Blocks = f.blocks
+	}
+	blocksAsked := changed("blocks") || e.Asked("blocks")
+	if err := f.gate(e, blocksAsked); err != nil {
+		return err
 	}
 	if changed("profile") {
 		if e.Measure.Profile = f.profile; f.noProfiles || f.objective != "" {
@@ -122,7 +124,7 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 	if f.search, err = results.ParseObjective(f.objective); err != nil {
 		return err
 	}
-	return experiment.PrepareSearch(e, f.search, changed("duration"), changed("blocks"))
+	return experiment.PrepareSearch(e, f.search, changed("duration") || e.Asked("duration"), blocksAsked)
 }
 
 // checkEffect refuses flags without effect on the run.
@@ -189,7 +191,7 @@ func (f *runFlags) checkPods(m *experiment.Matrix) error {
 	return nil
 }
 
-// mostBlocks limits a regression gate, unless --blocks does.
+// mostBlocks limits a regression gate, unless --blocks or the user's file does.
 const mostBlocks = 140
 
 // gate applies --max-regression. Such a run ends early, and measures only what it compares.
@@ -205,8 +207,8 @@ func (f *runFlags) gate(e *experiment.Experiment, limited bool) (err error) {
 		return program.Usagef("--max-regression has no effect on --objective, which stops by itself")
 	case len(f.vary) == 0:
 		return program.Usagef("--max-regression %s needs --vary SETTING=OLD,NEW", f.maxRegression)
-	case limited && f.blocks < stats.MinBlocks:
-		return program.Usagef("--max-regression needs at least %d --blocks, not %d", stats.MinBlocks, f.blocks)
+	case limited && e.Measure.Blocks < stats.MinBlocks:
+		return program.Usagef("--max-regression needs at least %d --blocks, not %d", stats.MinBlocks, e.Measure.Blocks)
 	}
 	if !limited {
 		e.Measure.Blocks = mostBlocks

@@ -44,8 +44,10 @@ type runFlags struct {
 	most          float64 // of maxRegression
 }
 
-func runCommand() *cobra.Command {
-	f := &runFlags{}
+func runCommand() *cobra.Command { return new(runFlags).command() }
+
+// command returns the run command, which parses its flags into f.
+func (f *runFlags) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run [NAME|FILE...]",
 		Short: "Run experiments (default: quick)",

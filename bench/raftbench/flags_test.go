@@ -1,0 +1,69 @@
+package raftbench
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/experiment"
+)
+
+// expandWith expands an experiment file with the given body under the given flags.
+func expandWith(t *testing.T, body, flags string) (*experiment.Experiment, *experiment.Matrix, error) {
+	t.Helper()
+	f := &runFlags{}
+	cmd := f.command()
+	require.NoError(t, cmd.ParseFlags(strings.Fields(flags)))
+	return f.expand(cmd, experimentFile(t, "name: x\nceiling: none\n"+body+"\n"))
+}
+
+func TestFileMeansWhatFlagsMean(t *testing.T) {
+	const gate = "--vary batching=greedy,none --max-regression 2%"
+	for _, c := range []struct{ file, flags, both, rejected string }{
+		{file: "fixed: {rate: 600}", flags: "--set rate=600"},
+		{file: "vary: {rate: [100, 600]}", flags: "--vary rate=100,600"},
+		{file: "fixed: {keys: 77}", flags: "--set keys=77"},
+		{file: "fixed: {value-size: 1MiB}", flags: "--set value-size=1MiB"},
+		{file: "fixed: {clients: 64, keys: 99}", flags: "--set clients=64 --set keys=99", both: "--set value-size=1MiB"},
+		{file: "measure: {warmup: 1s}", flags: "--warmup 1s"},
+		{file: "measure: {duration: 3s}", flags: "--duration 3s", both: "--set rate=600"},
+		{file: "measure: {duration: 1s, blocks: 7}", flags: "--duration 1s --blocks 7", both: "--objective p99<1s"},
+		{file: "measure: {blocks: 8}", flags: "--blocks 8", both: gate},
+		{file: "measure: {blocks: 2}", flags: "--blocks 2", both: gate, rejected: "at least 4"},
+		{file: "fixed: {rate: 600}", flags: "--set rate=600", both: "--objective p99<1s", rejected: "rate has no effect"},
+		{file: "fixed: {read-ratio: 0.1}", flags: "--set read-ratio=0.1", rejected: "read-ratio=0.1 has no effect"},
+	} {
+		t.Run(c.flags+" "+c.both, func(t *testing.T) {
+			got, gotMatrix, fileErr := expandWith(t, c.file, c.both)
+			want, wantMatrix, flagErr := expandWith(t, "", c.flags+" "+c.both)
+			if c.rejected != "" {
+				require.ErrorContains(t, fileErr, c.rejected)
+				require.ErrorContains(t, flagErr, c.rejected)
+				return
+			}
+			require.NoError(t, fileErr)
+			require.NoError(t, flagErr)
+			assert.Equal(t, want.Measure, got.Measure)
+			assert.Equal(t, want.NoAA, got.NoAA)
+			for _, key := range []string{"rate", "keys", "clients"} {
+				assert.Equal(t, want.Asked(key), got.Asked(key), key)
+			}
+			require.Len(t, gotMatrix.Variants, len(wantMatrix.Variants))
+			for i, v := range wantMatrix.Variants {
+				assert.Equal(t, v.Config, gotMatrix.Variants[i].Config)
+			}
+		})
+	}
+}
+
+// A rate or an objective lengthens only a warm-up that the user did not choose.
+func TestChosenWarmupIsKept(t *testing.T) {
+	for _, flags := range []string{"--set rate=600", "--objective p99<1s"} {
+		e, _, err := expandWith(t, "", flags+" --warmup 10ms")
+		require.NoError(t, err)
+		assert.Equal(t, 10*time.Millisecond, e.Measure.Warmup, flags)
+	}
+}
