@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -79,7 +78,7 @@ func (f *runFlags) startPods(cmd *cobra.Command, o *runner.Options) (stop func()
 // askBuild returns the build of a raftkv program.
 func askBuild(ctx context.Context, bin string) (process.Build, error) {
 	var build process.Build
-	out, err := exec.CommandContext(ctx, bin, "version", "-o", "json").Output()
+	out, err := cluster.Command(ctx, bin, "version", "-o", "json").Output()
 	if err == nil {
 		err = json.Unmarshal(out, &build)
 	}

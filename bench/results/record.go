@@ -161,6 +161,9 @@ type Variant struct {
 	Config map[string]string `json:"config"`
 	// Server is the build of the raftkv that it starts; empty when it starts none.
 	Server string `json:"server,omitempty"`
+	// ServerEnv is the whole environment of the server processes that the run started: NAME=VALUE, or only NAME if the
+	// value may be a secret.
+	ServerEnv []string `json:"server_env,omitempty"`
 	// Ceilings are the IDs of the echo variants with the same load.
 	Ceilings []string `json:"ceilings,omitempty"`
 	// Against is the ID of the baseline for this one's verdict: it agrees on every axis

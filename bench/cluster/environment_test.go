@@ -1,0 +1,74 @@
+package cluster_test
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/cluster/clustertest"
+)
+
+// environmentOf returns the environment that the kernel gave to a process.
+func environmentOf(t *testing.T, pid int) []string {
+	t.Helper()
+	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
+	require.NoError(t, err)
+	return strings.FieldsFunc(string(data), func(r rune) bool { return r == 0 })
+}
+
+func TestServersGetAMinimalEnvironment(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the test reads /proc")
+	}
+	for _, name := range []string{"ETCD_WAL_DIR", "RAFTKV_ENDPOINTS", "HTTPS_PROXY", "GRPC_GO_LOG_SEVERITY_LEVEL"} {
+		t.Setenv(name, "from-the-shell")
+	}
+	for _, name := range []string{"HOME", "TMPDIR", "GOCOVERDIR", "GOMAXPROCS", "GOMEMLIMIT", "GODEBUG"} {
+		t.Setenv(name, "")
+	}
+	t.Setenv("GOGC", "77")
+	t.Setenv("GORACE", "halt_on_error=1")
+	minimal := []string{"PATH=" + os.Getenv("PATH"), "GORACE=halt_on_error=1"}
+	assert.Equal(t, []string{"GOGC=77"}, cluster.WithheldVariables())
+
+	t.Run("raftkv", func(t *testing.T) {
+		c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, Nodes: 1, ServerBin: serverBin})
+		assert.Equal(t, minimal, environmentOf(t, c.Node(1).PID))
+		assert.Equal(t, minimal, c.Node(1).Environment())
+	})
+
+	t.Run("a version probe", func(t *testing.T) {
+		out, err := cluster.Command(t.Context(), "env").Output()
+		require.NoError(t, err)
+		assert.Equal(t, strings.Join(minimal, "\n")+"\n", string(out))
+	})
+
+	t.Run("another store, and its restart", func(t *testing.T) {
+		addr := cluster.FreeAddress()
+		own := []string{"GOGC=400", "PASSWORD=secret"}
+		p, err := cluster.StartServerWithEnv(t.Context(), addr, own, serverBin, "serve", "--id", "1", "--addr", addr)
+		require.NoError(t, err)
+		c := cluster.Adopt([]string{addr}, []*cluster.Process{p}, nil)
+		t.Cleanup(func() { assert.NoError(t, c.Close()) })
+		actual := []string{minimal[0], minimal[1], "GOGC=400", "PASSWORD=secret"}
+		recorded := []string{minimal[0], minimal[1], "GOGC=400", "PASSWORD"}
+		assert.Equal(t, actual, environmentOf(t, p.PID))
+		assert.Equal(t, recorded, p.Environment())
+
+		require.NoError(t, c.Node(1).Kill())
+		restarted, err := c.Restart(t.Context(), 1)
+		require.NoError(t, err)
+		assert.Equal(t, actual, environmentOf(t, restarted.PID))
+	})
+
+	t.Run("a variable without a value", func(t *testing.T) {
+		_, err := cluster.StartServerWithEnv(t.Context(), cluster.FreeAddress(), []string{"JAVA_HOME"}, serverBin)
+		assert.ErrorContains(t, err, "variable 1 of env is not NAME=VALUE")
+	})
+}
