@@ -253,3 +253,22 @@ func TestCaveats(t *testing.T) {
 	maps.Copy(d.Run.Measured()[0].Config, map[string]string{"storage": "wal", "sync": "never"})
 	assert.NotContains(t, caveats(d), "disk", "true of some variants only")
 }
+
+// No passed check of consistency may stand below a violation and deny it.
+func TestViolationIsNotDenied(t *testing.T) {
+	for _, verified := range []int{100, 40} {
+		d := ranked()
+		trial := &d.Run.Trials[0]
+		trial.AckedKeys = 100
+		trial.VerifiedKeys = verified
+		trial.Histories = &results.HistoryCheck{Keys: 4, Operations: 50}
+		for _, format := range []func(io.Writer) error{d.text, d.HTML} {
+			trial.Violations = nil
+			assert.Regexp(t, `(?s)read back.*linearizable`, render(t, format))
+			trial.Violations = []string{"key 1 is missing"}
+			out := render(t, format)
+			assert.Contains(t, out, "key 1 is missing")
+			assert.NotRegexp(t, `read back|linearizable`, out)
+		}
+	}
+}

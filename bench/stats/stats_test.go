@@ -174,3 +174,17 @@ func TestSlowStartsOfSeveralLoads(t *testing.T) {
 	s.Add(CountSlowStarts(even, even))
 	assert.Equal(t, SlowStarts{Variant: 1, Baseline: 1, Blocks: 60}, s)
 }
+
+// The jackknife of a geometric mean has a known value: the t-interval of the logarithms.
+func TestJackknife(t *testing.T) {
+	logs := []float64{0.1, 0.5, 0.2, 0.4}
+	const sum = 1.2
+	var without []float64
+	for _, x := range logs {
+		without = append(without, math.Exp((sum-x)/3))
+	}
+	got := Jackknife(math.Exp(sum/4), without, 0.95)
+	const halfWidth = 3.182446 * 0.182574 / 2 // Student's t for 3 degrees of freedom, times the standard error
+	assert.InDelta(t, math.Exp(0.3-halfWidth), got.Lo, 1e-5)
+	assert.InDelta(t, math.Exp(0.3+halfWidth), got.Hi, 1e-5)
+}
