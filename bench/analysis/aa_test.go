@@ -100,7 +100,6 @@ func TestGateHolds(t *testing.T) {
 		t.Skip("takes seconds: left out by -short")
 	}
 	const runs, most = 1000, 0.02
-	run := &results.Run{Experiment: results.ExperimentInfo{MaxRegression: most}}
 	for _, tt := range []struct {
 		speed      float64 // of the new build
 		slow       float64 // part of its starts that are half as fast
@@ -126,10 +125,13 @@ func TestGateHolds(t *testing.T) {
 					}
 				}
 				if result == GateInconclusive {
-					r := &Regression{MaxRegression: most, Starts: stats.CountSlowStarts(changed, old)}
-					_, r.Gate = (&summarizer{run: run, sure: look.Confidence}).gate("ops/s", changed, old)
-					if r.judgeStarts(); r.Gate != GatePassed || !r.FewStarts {
-						result = r.Gate
+					run := &results.Run{Experiment: results.ExperimentInfo{Confidence: look.Confidence, MaxRegression: most}}
+					r := &Regression{MaxRegression: most}
+					row := Comparison{Metric: "ops/s"}
+					newSummarizer(run).gate(&row, changed, old)
+					r.judgeStarts(&row, stats.CountSlowStarts(changed, old))
+					if row.Gate != GatePassed || !r.FewStarts {
+						result = row.Gate
 					}
 				}
 			}

@@ -299,8 +299,19 @@ type Comparison struct {
 	Verdict  stats.Verdict  `json:"verdict"`
 	Problem  string         `json:"problem,omitempty"` // why the variant has no figure; of a gate also how much failed
 	Metric   string         `json:"metric"`            // that both are compared by
-	Load     string         `json:"-"`                 // the settings that both have
-	Gate     Gate           `json:"-"`
+	Load     string         `json:"load,omitempty"`    // the settings that both have
+	// Gate and MaxLoss are set in the rows of a regression gate. MaxLoss is the one-sided confidence bound that the
+	// gate compares with its limit: 0.02 is 2%. It is nil with too few repetitions.
+	Gate    Gate     `json:"gate,omitempty"`
+	MaxLoss *float64 `json:"max_loss,omitempty"`
+}
+
+// Outcome returns the verdict for a table. A wide interval without a significant difference is no tie.
+func (e *Comparison) Outcome() string {
+	if e.Verdict == stats.Tie && !e.Ratio.Equivalent() {
+		return string(stats.Inconclusive)
+	}
+	return string(e.Verdict)
 }
 
 // factor returns the size of the difference in either direction.

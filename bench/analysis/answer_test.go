@@ -146,8 +146,12 @@ func TestUnderAllLoads(t *testing.T) {
 			after[name] = []float64{1100, 1200, 1100, 1200, 1100, 1200}
 		}
 	}
-	const want = "Use server-bin new instead of server-bin old: 15 % more throughput with server-bin new (15 to 15 %), 6 loads together."
+	const want = "Use server-bin new instead of server-bin old: 15 % more throughput with server-bin new (15 to 15 %), on average over 6 loads."
 	assert.Equal(t, want, Summarize(builds(arms("a", before), arms("b", after))).Headline)
+
+	after["clients=1"] = scaled(0.8, quiet)
+	assert.Regexp(t, `^Compared with server-bin old: 8 % more .* But 20 % less \(20 to 20 %\) under clients 1\.$`,
+		Summarize(builds(arms("a", before), arms("b", after))).Headline, "the average must not hide a load that loses")
 }
 
 // Without a baseline the first variant under each load counts as one.
@@ -158,7 +162,7 @@ func TestUnderLoadsWithoutABaseline(t *testing.T) {
 	}
 	run := arms("a", figures)
 	run.Experiment.Axes, run.Experiment.Blocks = []string{"clients", "codec"}, 6
-	assert.Equal(t, "Keep codec a: 50 % less throughput with codec b (50 to 50 %), 5 loads together.", Summarize(run).Headline)
+	assert.Equal(t, "Keep codec a: 50 % less throughput with codec b (50 to 50 %), on average over 5 loads.", Summarize(run).Headline)
 }
 
 // An interrupted run lacks most loads, and with them the highest rate.

@@ -94,10 +94,10 @@ func Steady(change stats.Estimate) bool {
 // by that much.
 const RunsDiffer = 0.1
 
-// ChangeSince returns the throughput of a run over that of an earlier one: the geometric mean over equal
-// variants, each relative to bare gRPC in its own run. Plain figures can't be compared, since a shared machine
-// does twice as much in one hour as in another. It is NaN if no variant is in both.
-func ChangeSince(earlier, run *results.Run) float64 {
+// ChangeSince returns the throughput of a run over that of an earlier one: the geometric mean over equal variants, and
+// the lowest ratio of any of them. Each is relative to bare gRPC in its own run. Plain figures can't be compared, since
+// a shared machine does twice as much in one hour as in another. Both results are NaN if no variant is in both runs.
+func ChangeSince(earlier, run *results.Run) (mean, lowest float64) {
 	before, now := newSummarizer(earlier), newSummarizer(run)
 	var ratios []float64
 	for _, v := range run.Measured() {
@@ -108,7 +108,10 @@ func ChangeSince(earlier, run *results.Run) float64 {
 			}
 		}
 	}
-	return stat.GeometricMean(ratios, nil)
+	if len(ratios) == 0 {
+		return math.NaN(), math.NaN()
+	}
+	return stat.GeometricMean(ratios, nil), slices.Min(ratios)
 }
 
 // sameSettings reports whether variants of two builds agree on all settings known to both, wherever the

@@ -29,6 +29,9 @@ func TestChangeSince(t *testing.T) {
 			"v01": scaled(speed*first, ops), "v02": scaled(speed*second, ops), "v03": scaled(speed/9, ops), "v04": scaled(speed, ops),
 		})
 	}
-	assert.InDelta(t, math.Sqrt(0.9*0.8), ChangeSince(run(1, 0.5, 0.5, "1"), run(2, 0.45, 0.4, "2")), 1e-9)
-	assert.True(t, math.IsNaN(ChangeSince(run(1, 1, 1, "1"), synthetic(nil, nil, nil))), "nothing in common")
+	mean, lowest := ChangeSince(run(1, 0.5, 0.5, "1"), run(2, 0.45, 0.4, "2"))
+	assert.InDelta(t, math.Sqrt(0.9*0.8), mean, 1e-9)
+	assert.InDelta(t, 0.8, lowest, 1e-9)
+	mean, _ = ChangeSince(run(1, 1, 1, "1"), synthetic(nil, nil, nil))
+	assert.True(t, math.IsNaN(mean), "nothing in common")
 }

@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -15,7 +16,7 @@ type Gate string
 
 // Gates.
 const (
-	// GatePassed: a loss beyond the largest acceptable one is ruled out.
+	// GatePassed: a loss beyond the largest acceptable one is ruled out for every load.
 	GatePassed Gate = "passed"
 	// GateRegression: a variant is surely worse than its baseline, or has violations.
 	GateRegression Gate = "regression"
@@ -29,20 +30,24 @@ const (
 // old one under several loads.
 type Regression struct {
 	MaxRegression float64 // the largest acceptable loss: 0.05 is 5 %
-	// Rows have the loads and, if these have one metric, all together: the geometric mean of their ratios in each
-	// block. That is surer than each load, and so can pass a build that they can't.
+	// Rows have the loads and, if these have one metric, their geometric mean. The mean is more precise than a single
+	// load, so it can show a regression earlier. It never passes a build: gains under other loads would hide a loss.
 	Rows []Comparison
-	// Violations are lost writes or wrong reads of variants, unless baselines have them too.
+	// Violations are lost writes or wrong reads of variants whose baselines have none.
 	Violations []string
 	Gate       Gate
 	Unfinished bool // the run was interrupted, or goes on
-	// Starts are those of all loads. FewStarts tells that they can't show whether some are slow.
-	Starts    stats.SlowStarts
+	// Starts are those of all loads. Like the geometric mean, they can fail a build but not pass it.
+	Starts stats.SlowStarts
+	// FewStarts tells that a load had too few repetitions to rule out rare slow starts.
 	FewStarts bool
 }
 
-// Gated tests the variants of a regression gate against its largest acceptable loss. All intervals hold together.
-// It returns nil for other runs.
+// Geomean is the Load of the comparison that averages all loads.
+const Geomean = "geomean"
+
+// Gated tests the variants of a regression gate against its largest acceptable loss. A build passes only if it passes
+// under every load. Gated returns nil for other runs.
 func Gated(run *results.Run) *Regression { return newSummarizer(run).gated() }
 
 func (s *summarizer) gated() *Regression {
@@ -52,39 +57,37 @@ func (s *summarizer) gated() *Regression {
 		return nil
 	}
 	gates := map[Gate]bool{}
-	var ids []string
 	for _, v := range compared {
-		b, baseline, metric := s.blocks[v.ID], s.blocks[v.Against], s.metric(v)
-		row := s.judge(b, baseline, metric)
-		r.Rows, ids = append(r.Rows, row), append(ids, v.ID)
-		if direction(metric) == stats.HigherIsBetter {
-			r.Starts.Add(stats.CountSlowStarts(b.figures[metric], baseline.figures[metric]))
-		} else {
-			r.Starts.Add(stats.CountSlowStarts(baseline.figures[metric], b.figures[metric]))
-		}
+		b := s.blocks[v.ID]
+		baseline := s.blocks[v.Against]
+		row := s.judge(b, baseline, s.metric(v))
 		// A load that the baseline can't do, such as too large values, doesn't count beside others.
 		if !baseline.cannot() {
+			starts := slowStarts(row.Metric, b.figures[row.Metric], baseline.figures[row.Metric])
+			r.Starts.Add(starts)
+			r.judgeStarts(&row, starts)
 			gates[row.Gate] = true
 		}
-	}
-	if all := s.overall(r.Rows); all != nil {
-		if r.Rows = append(r.Rows, *all); all.Gate != GateInconclusive {
-			delete(gates, GateInconclusive)
-			gates[all.Gate] = true
+		r.Rows = append(r.Rows, row)
+		if len(run.Violations(v.Against)) == 0 {
+			r.Violations = append(r.Violations, run.Violations(v.ID)...)
 		}
 	}
-	if r.Violations = run.Violations(ids...); len(run.Violations()) > len(r.Violations) {
-		r.Violations = nil // the baseline has them too
+	if mean := s.overall(r.Rows); mean != nil {
+		r.Rows = append(r.Rows, *mean)
+		if mean.Gate == GateRegression {
+			gates[GateRegression] = true
+		}
 	}
+	extraSlowStarts, _ := r.Starts.More()
 	switch {
-	case gates[GateRegression], len(r.Violations) > 0:
+	case gates[GateRegression], len(r.Violations) > 0, extraSlowStarts > 0:
 		r.Gate = GateRegression
 	case len(gates) == 0:
 		r.Gate = GateNotCompared
 	case gates[GateInconclusive]:
 		r.Gate = GateInconclusive
 	}
-	r.judgeStarts()
 	return r
 }
 
@@ -93,19 +96,31 @@ func (s *summarizer) compared() []*results.Variant {
 	return slices.DeleteFunc(s.run.Measured(), func(v *results.Variant) bool { return s.blocks[v.Against] == nil })
 }
 
-// judgeStarts lets no build pass that may be slow in more than one start of ten, or in as many as cost the acceptable
-// loss if each is half as fast.
-func (r *Regression) judgeStarts() {
-	few := max(0.1, 2*r.MaxRegression)
-	least, most := r.Starts.More()
-	_, none := (&stats.SlowStarts{Blocks: r.Starts.Blocks}).More()
-	r.FewStarts = none > few
-	switch {
-	case least > 0 && r.Gate != GateNotCompared:
-		r.Gate = GateRegression
-	case r.Gate == GatePassed && most > few && !r.FewStarts:
-		r.Gate = GateInconclusive
+// slowStarts counts the repetitions in which a variant, or its baseline, was much worse than usual.
+func slowStarts(metric string, values, baseline []float64) stats.SlowStarts {
+	if direction(metric) == stats.HigherIsBetter {
+		return stats.CountSlowStarts(values, baseline)
 	}
+	return stats.CountSlowStarts(baseline, values)
+}
+
+// judgeStarts lets no load pass that may be slow in more than one start of ten, or in as many as cost the acceptable
+// loss if each is half as fast.
+func (r *Regression) judgeStarts(row *Comparison, starts stats.SlowStarts) {
+	acceptable := max(0.1, 2*r.MaxRegression)
+	atLeast, atMost := starts.More()
+	_, resolution := (&stats.SlowStarts{Blocks: starts.Blocks}).More()
+	tooFew := resolution > acceptable
+	r.FewStarts = r.FewStarts || tooFew
+	switch {
+	case atLeast > 0 && row.Gate != GateRegression:
+		row.Gate = GateRegression
+	case row.Gate == GatePassed && atMost > acceptable && !tooFew:
+		row.Gate = GateInconclusive
+	default:
+		return
+	}
+	row.Problem = "slow starts: " + starts.String()
 }
 
 // judge compares a variant with its baseline, by their failures too.
@@ -114,7 +129,7 @@ func (s *summarizer) judge(b, baseline *blockFigures, metric string) Comparison 
 	row.Load, row.Name = s.sides(b.variant, baseline.variant)
 	lack, baselineLacks, most := b.fails(metric), baseline.fails(metric), s.run.Experiment.MaxRegression
 	if !lack || !baselineLacks {
-		row.Ratio, row.Gate = s.gate(metric, b.figures[metric], baseline.figures[metric])
+		s.gate(&row, b.figures[metric], baseline.figures[metric])
 	}
 	tooMany := "too many operations failed for a " + results.MetricOf(metric).Quantity
 	// A loss of speed may be acceptable, failures that the baseline lacks are not. A single trial may fail by chance:
@@ -209,27 +224,40 @@ func (s *summarizer) overall(rows []Comparison) *Comparison {
 	if len(ratios) == 0 {
 		return nil
 	}
-	all := Comparison{Load: "all together", Name: rows[0].Name, Metric: rows[0].Metric}
-	all.Ratio, all.Gate = s.gate(all.Metric, ratios, slices.Repeat([]float64{1}, len(ratios)))
-	all.Verdict = all.Ratio.Verdict(direction(all.Metric))
+	all := Comparison{Load: Geomean, Name: rows[0].Name, Metric: rows[0].Metric}
+	s.gate(&all, ratios, slices.Repeat([]float64{1}, len(ratios)))
+	if s.run.Experiment.MaxRegression == 0 {
+		all.Gate = ""
+		all.MaxLoss = nil
+	}
 	return &all
 }
 
-// gate passes a variant once a loss above the acceptable one is ruled out, by a one-sided interval. It fails one if a
-// loss is proven and its best estimate is above that.
-func (s *summarizer) gate(metric string, values, baseline []float64) (ratio stats.Estimate, _ Gate) {
-	ratio = stats.PairedRatio(values, baseline, s.sure)
-	oneSided := stats.PairedRatio(values, baseline, 2*s.sure-1)
-	loss, worst, most := ratio.Center, oneSided.Hi, 1+s.run.Experiment.MaxRegression
-	if direction(metric) == stats.HigherIsBetter {
-		loss, worst = 1/ratio.Center, 1/oneSided.Lo
+// gate fills in a row's ratio and result. It passes the row once a one-sided interval rules out a loss above the
+// acceptable one. It fails the row if a loss is significant and its estimate is above that limit.
+//
+// Any row can fail a build, so failing takes a confidence that is corrected for the number of rows. Passing needs no
+// correction: all rows must pass, so a regression passes no more often than its own row does (an intersection-union
+// test).
+func (s *summarizer) gate(row *Comparison, values, baseline []float64) {
+	row.Ratio = stats.PairedRatio(values, baseline, s.sure)
+	row.Verdict = row.Ratio.Verdict(direction(row.Metric))
+	row.Gate = GateInconclusive
+	if !row.Ratio.HasInterval() {
+		return
 	}
-	switch verdict := ratio.Verdict(direction(metric)); {
-	case verdict == stats.Inconclusive:
-	case verdict == stats.Better, worst <= most:
-		return ratio, GatePassed
-	case verdict == stats.Worse && loss > most:
-		return ratio, GateRegression
+	oneSided := stats.PairedRatio(values, baseline, 2*cmp.Or(s.run.Experiment.Confidence, confidence)-1)
+	loss := row.Ratio.Center - 1
+	maxLoss := oneSided.Hi - 1
+	if direction(row.Metric) == stats.HigherIsBetter {
+		loss = 1/row.Ratio.Center - 1
+		maxLoss = 1/oneSided.Lo - 1
 	}
-	return ratio, GateInconclusive
+	row.MaxLoss = new(max(0, maxLoss))
+	switch limit := s.run.Experiment.MaxRegression; {
+	case maxLoss <= limit:
+		row.Gate = GatePassed
+	case row.Verdict == stats.Worse && loss > limit:
+		row.Gate = GateRegression
+	}
 }

@@ -3,7 +3,11 @@ package analysis
 import (
 	"fmt"
 	"maps"
+	"math"
+	"math/rand/v2"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -11,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/results"
+	"raftlab/bench/stats"
 )
 
 // arms makes a run with one variant a name, each with these throughputs.
@@ -132,8 +137,8 @@ func TestGated(t *testing.T) {
 		{"mostly invalid", one(quiet), voided(results.OutcomeInvalid, 1, 2, 4, 5, 6), 0.05, "regression regression"},
 		{"fails as much", failing, failing, 0.05, "passed passed"},
 		{"one of two", two(quiet, noisy), two(scaled(0.9, quiet), shaken), 0.05, "regression inconclusive inconclusive regression"},
-		// Each load is too noisy by itself, but where one block is high, the other is low.
-		{"all together", two(quiet, quiet), two([]float64{1100, 900, 1100, 900, 1100, 900}, []float64{900, 1100, 900, 1100, 900, 1100}), 0.05, "inconclusive inconclusive passed passed"},
+		// Each load is too noisy by itself, and a precise average rules out nothing for a single load.
+		{"only the average passes", two(quiet, quiet), two([]float64{1100, 900, 1100, 900, 1100, 900}, []float64{900, 1100, 900, 1100, 900, 1100}), 0.05, "inconclusive inconclusive passed inconclusive"},
 	} {
 		r := compare(builds(tt.before, tt.now), tt.most)
 		var got []string
@@ -177,4 +182,102 @@ func TestGatedIsSimultaneous(t *testing.T) {
 	require.Equal(t, 0.95, a.Confidence, "alone %+v, among twenty %+v", a, b)
 	require.GreaterOrEqual(t, b.Confidence, 0.997, "alone %+v, among twenty %+v", a, b)
 	require.Equal(t, 21, len(all.Rows), "alone %+v, among twenty %+v", a, b)
+}
+
+// A violation of the old build under one load excuses none of the new build under another.
+func TestGatedViolationsByLoad(t *testing.T) {
+	figures := map[string][]float64{"clients=1": quiet, "clients=2": quiet}
+	run := builds(arms("a", figures), arms("b", figures))
+	for _, id := range []string{"v01-0", "v02-1"} {
+		run.Trials = append(run.Trials, results.Trial{Variant: id, Violations: []string{"key 7 is missing"}})
+	}
+	assert.Equal(t, GateRegression, compare(run, 0.05).Gate)
+}
+
+// Slow starts count against the build that has them, whether higher or lower values of the metric are better.
+func TestGatedSlowStarts(t *testing.T) {
+	steady := slices.Repeat(quiet, 20)
+	sometimesSlow := slices.Clone(steady)
+	for i := 0; i < len(steady); i += 10 {
+		sometimesSlow[i] /= 2
+	}
+	for _, metric := range []string{"ops/s", "p99-latency-ns"} {
+		gate := func(before, after map[string][]float64) *Regression {
+			run := builds(arms("a", before), arms("b", after))
+			run.Experiment.Metric = metric
+			return compare(run, 0.02)
+		}
+		good := map[string][]float64{"clients=1": steady}
+		bad := map[string][]float64{"clients=1": sometimesSlow}
+		r := gate(good, bad)
+		assert.Equal(t, GateRegression, r.Gate, metric)
+		assert.Equal(t, "slow starts: it was much slower in 12 of 120 starts, the baseline in 0", r.Rows[0].Problem, metric)
+		assert.Equal(t, GatePassed, gate(bad, good).Gate, metric)
+
+		good["clients=2"] = sometimesSlow
+		bad["clients=2"] = steady
+		assert.Equal(t, GateRegression, gate(good, bad).Gate, "%s: slow starts under two loads must not cancel out", metric)
+	}
+}
+
+// simulateGate runs a 2% gate as the runner does. The new build has these throughputs, relative to the old one, under
+// each load. Noise is the standard deviation of a trial.
+func simulateGate(seed uint64, speeds []float64, noise float64) (gate Gate, blocks int) {
+	random := rand.New(rand.NewPCG(seed, 1))
+	before := map[string][]float64{}
+	after := map[string][]float64{}
+	for _, look := range stats.Looks(140) {
+		for load, speed := range speeds {
+			name := fmt.Sprintf("clients=%d", load+1)
+			for len(before[name]) < look.Blocks {
+				before[name] = append(before[name], 1e4*math.Exp(noise*random.NormFloat64()))
+				after[name] = append(after[name], 1e4*speed*math.Exp(noise*random.NormFloat64()))
+			}
+		}
+		run := builds(arms("a", before), arms("a", after))
+		run.Experiment.Blocks = look.Blocks
+		run.Experiment.Confidence = look.Confidence
+		r := compare(run, 0.02)
+		gate = r.Gate
+		blocks = look.Blocks
+		if gate == GateRegression || gate == GatePassed && !r.FewStarts {
+			break
+		}
+	}
+	return gate, blocks
+}
+
+// With the seven loads of the experiment quick, gains under six loads don't hide a loss under the seventh, and identical
+// builds don't fail. RAFTLAB_GATES=200 logs precise rates.
+func TestGateWithSevenLoads(t *testing.T) {
+	runs, err := strconv.Atoi(os.Getenv("RAFTLAB_GATES"))
+	if err != nil {
+		runs = 4
+	}
+	for _, tt := range []struct {
+		first, others, noise float64
+		wrong                Gate
+	}{
+		{0.9, 1, 0.05, GatePassed},
+		{0.9, 1.05, 0.05, GatePassed},
+		{0.9, 1.1, 0.05, GatePassed},
+		{0.97, 1.05, 0.05, GatePassed},
+		{1, 1, 0.02, GateRegression},
+		{1, 1, 0.03, GateRegression},
+		{1, 1, 0.05, GateRegression},
+	} {
+		speeds := append([]float64{tt.first}, slices.Repeat([]float64{tt.others}, 6)...)
+		gates := map[Gate]int{}
+		allBlocks := 0
+		for seed := range runs {
+			gate, blocks := simulateGate(uint64(seed), speeds, tt.noise)
+			gates[gate]++
+			allBlocks += blocks
+		}
+		t.Logf("speeds %v, noise %v: %v, %d repetitions on average", speeds, tt.noise, gates, allBlocks/runs)
+		assert.LessOrEqual(t, gates[tt.wrong], runs/20, "speeds %v, noise %v", speeds, tt.noise)
+		if tt.wrong == GateRegression && tt.noise <= 0.03 {
+			assert.GreaterOrEqual(t, gates[GatePassed], runs*9/10, "identical builds with noise %v", tt.noise)
+		}
+	}
 }

@@ -89,18 +89,33 @@ func (s *summarizer) underLoads(answers []Answer) []Comparison {
 	return append(rows, *all)
 }
 
-// underLoadsWords advises by the last of underLoads.
+// underLoadsWords advises by the geometric mean of all loads, unless a single load contradicts the advice.
 func (s *summarizer) underLoadsWords(sum *Summary) string {
-	loads := len(sum.Loads) - 1
-	all, baseline := sum.Loads[loads], s.inSentence(sum.Loads[0].Baseline)
-	advice := "Keep " + baseline
-	switch {
-	case slices.ContainsFunc(sum.Answers, func(a Answer) bool { return a.Kind == TradeOff }):
-		advice = "Compared with " + baseline
-	case all.Verdict == stats.Better:
-		advice = fmt.Sprintf("Use %s instead of %s", all.Name, baseline)
+	loads := sum.Loads[:len(sum.Loads)-1]
+	mean := sum.Loads[len(loads)]
+	baseline := s.inSentence(loads[0].Baseline)
+	var exceptions []string
+	for _, c := range loads {
+		gainsAgainstMean := c.Verdict == stats.Better && mean.Verdict != stats.Better
+		losesAgainstMean := c.Verdict == stats.Worse && mean.Verdict != stats.Worse
+		if gainsAgainstMean || losesAgainstMean {
+			exceptions = append(exceptions, withRange(c.Ratio)+" under "+c.Load)
+		}
 	}
-	return fmt.Sprintf("%s: %s, %d loads together.", advice, all.Words(), loads)
+	tradeOff := slices.ContainsFunc(sum.Answers, func(a Answer) bool { return a.Kind == TradeOff })
+	advice := "Compared with " + baseline
+	switch {
+	case tradeOff, len(exceptions) > 0:
+	case mean.Verdict == stats.Better:
+		advice = fmt.Sprintf("Use %s instead of %s", mean.Name, baseline)
+	case mean.Verdict == stats.Worse, mean.Ratio.Equivalent():
+		advice = "Keep " + baseline
+	}
+	sentence := fmt.Sprintf("%s: %s, on average over %d loads.", advice, mean.Words(), len(loads))
+	if len(exceptions) > 0 {
+		sentence += " But " + SomeOf(exceptions, mostNamed) + "."
+	}
+	return sentence
 }
 
 func nounOf(op string) string {

@@ -28,9 +28,9 @@ type Summary struct {
 	Headline string           `json:"-"` // answers the question; empty if Answers do
 	Variants []VariantSummary `json:"variants"`
 	Answers  []Answer         `json:"answers"`
-	Loads    []Comparison     `json:"-"`        // of one change under many loads, the last of all together
-	Gate     *Regression      `json:"-"`        // nil unless the run is a regression gate
-	Warnings []Warning        `json:"warnings"` // the worst first
+	Loads    []Comparison     `json:"loads,omitempty"` // of one change under many loads, then their Geomean
+	Gate     *Regression      `json:"-"`               // nil unless the run is a regression gate
+	Warnings []Warning        `json:"warnings"`        // the worst first
 }
 
 // VariantSummary has the figures of one variant over its blocks.
@@ -102,7 +102,7 @@ func newSummarizer(run *results.Run) *summarizer {
 		}
 	}
 	if loads := len(s.compared()); run.Experiment.MaxRegression > 0 && loads > 1 {
-		s.sure = stats.SingleConfidence(s.sure, loads+1) // and all together
+		s.sure = stats.SingleConfidence(s.sure, loads+1) // and their geometric mean
 	}
 	return s
 }

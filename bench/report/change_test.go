@@ -46,6 +46,11 @@ func TestSinceLast(t *testing.T) {
 				r.Trials[i].OpsPerS *= 1.25
 			}
 		}, "no clear change of throughput (0 % more)"},
+		"one variant slower": {func(r *results.Run) {
+			for _, trial := range r.TrialsOf("v12", results.TrialMeasured) {
+				trial.OpsPerS *= 2
+			}
+		}, "That is the average; one variant measured 50 % less."},
 		"busy": {func(r *results.Run) { r.OthersCPU = 0.5 }, ""},
 		"other settings": {func(r *results.Run) {
 			for i := range r.Variants {

@@ -140,6 +140,6 @@ func TestGateProblems(t *testing.T) {
 		}}
 		assert.Equal(t, test.sentence, GateSentence(r))
 		table := (&Data{Summary: analysis.Summary{Gate: r, Loads: r.Rows}}).loadsTable()
-		assert.Equal(t, []string{test.note, test.cell}, []string{table.Note, table.Lines[1][4]}, test.sentence)
+		assert.Equal(t, []string{test.note, test.cell}, []string{table.Note, table.Lines[1][5]}, test.sentence)
 	}
 }

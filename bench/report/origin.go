@@ -91,16 +91,20 @@ func (d *Data) sinceLast() string {
 	if earlier == nil {
 		return ""
 	}
-	ratio := analysis.ChangeSince(earlier, d.Run)
-	change := analysis.MoreOrLess(ratio) + " throughput"
+	mean, lowest := analysis.ChangeSince(earlier, d.Run)
+	change := analysis.MoreOrLess(mean) + " throughput"
 	switch {
-	case math.IsNaN(ratio):
+	case math.IsNaN(mean):
 		return ""
-	case math.Abs(ratio-1) <= analysis.RunsDiffer:
-		change = "no clear change of throughput (" + analysis.MoreOrLess(ratio) + ")"
+	case math.Abs(mean-1) <= analysis.RunsDiffer:
+		change = "no clear change of throughput (" + analysis.MoreOrLess(mean) + ")"
 	}
-	return fmt.Sprintf("Since %s, commit %s: %s, relative to a bare gRPC exchange.",
+	sentence := fmt.Sprintf("Since %s, commit %s: %s, relative to a bare gRPC exchange.",
 		earlier.Started.UTC().Format("2 January 15:04 UTC"), shortCommit(earlier.Environment), change)
+	if lowest < min(1, mean)-analysis.RunsDiffer {
+		sentence += " That is the average; one variant measured " + analysis.MoreOrLess(lowest) + "."
+	}
+	return sentence
 }
 
 // caveats returns the main conditions of the runs' rates: the wait for a disk, and the load generator's

@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -186,65 +187,93 @@ func (d *Data) advice(v *analysis.VariantSummary) string {
 	return "before: " + standard + "; in a service of your own: " + counterpart
 }
 
-// loadsTable compares one change under several loads, and under all together.
+// loadsTable compares one change under several loads, and on average.
 func (d *Data) loadsTable() table {
 	rows := d.Summary.Loads
-	t := table{left: 1, Lines: [][]string{{"load, " + columnOf(rows[0].Metric).Name, "changed", "baseline", "change", ""}}}
+	heading := []string{"load, " + columnOf(rows[0].Metric).Name, "changed", "baseline", "change", ""}
+	if d.Summary.Gate != nil {
+		heading = slices.Insert(heading, 4, "max loss")
+	}
+	t := table{left: 1, Lines: [][]string{heading}}
 	verdicts := map[analysis.Gate]string{
-		analysis.GatePassed: "no regression", analysis.GateInconclusive: "not sure", analysis.GateRegression: "worse",
+		analysis.GatePassed: "passed", analysis.GateInconclusive: "not sure", analysis.GateRegression: "worse",
 	}
 	for _, c := range rows {
 		column, load := columnOf(c.Metric), c.Load
 		if c.Name != rows[0].Name {
 			load = strings.TrimPrefix(load+", "+c.Name, ", ")
 		}
-		verdict, why, _ := strings.Cut(c.Problem, ": ") // too long for a cell
+		if c.Metric != rows[0].Metric {
+			load = strings.TrimPrefix(load+", "+column.Name, ", ")
+		}
+		problem, why, _ := strings.Cut(c.Problem, ": ") // too long for a cell
 		if !strings.Contains(d.answers()[0].Sentence+t.Note, why) {
 			t.Note = strings.TrimSpace(t.Note + " " + load + ": " + c.Problem + ".")
 		}
 		value, baseline := d.cell(column, d.variant(c.Variant)).Text, d.cell(column, d.variant(c.Baseline)).Text
-		t.Lines = append(t.Lines, []string{
-			load, cmp.Or(value, absent), cmp.Or(baseline, absent), signedRatio(c.Ratio), cmp.Or(verdict, verdicts[c.Gate], string(c.Verdict)),
-		})
+		line := []string{load, cmp.Or(value, absent), cmp.Or(baseline, absent), signedRatio(c.Ratio)}
+		if d.Summary.Gate != nil {
+			line = append(line, maxLoss(&c))
+		}
+		verdict := cmp.Or(problem, verdicts[c.Gate], c.Outcome())
+		if c.Load == analysis.Geomean && c.Gate == analysis.GatePassed { // an average passes nothing
+			verdict = ""
+		}
+		t.Lines = append(t.Lines, append(line, verdict))
 	}
 	return t
 }
 
+// maxLoss shows the largest loss that a row of a gate has not ruled out. It rounds up, as befits a bound.
+func maxLoss(c *analysis.Comparison) string {
+	if c.MaxLoss == nil {
+		return absent
+	}
+	return fmt.Sprintf("%.1f %%", math.Ceil(1000**c.MaxLoss)/10)
+}
+
 // GateSentence words the result of a regression gate.
 func GateSentence(r *analysis.Regression) string {
-	undecided := "UNDECIDED: a loss of more than " + percent(r.MaxRegression) + " is neither shown nor ruled out. "
-	passed := "PASSED: a loss of more than " + percent(r.MaxRegression) + " is ruled out"
-	starts := fmt.Sprintf("it was much slower in %d of %d starts, the baseline in %d.", r.Starts.Variant, r.Starts.Blocks, r.Starts.Baseline)
-	slow, _ := r.Starts.More()
-	loss, problem := "", ""
-	for _, c := range r.Rows { // the last one is of all loads together
-		if words := strings.TrimPrefix(c.Load+": ", ": ") + cmp.Or(c.Problem, c.Words()) + "."; c.Gate == analysis.GateRegression {
-			loss = words
-		} else if c.Problem != "" {
+	limit := "a loss of more than " + percent(r.MaxRegression)
+	var loss, problem string
+	var leastCertain *analysis.Comparison
+	for i, c := range r.Rows { // the geometric mean comes last
+		words := strings.TrimPrefix(c.Load+": ", ": ") + cmp.Or(c.Problem, c.Words()) + "."
+		undecided := c.Gate == analysis.GateInconclusive && c.MaxLoss != nil && c.Load != analysis.Geomean
+		switch {
+		case c.Gate == analysis.GateRegression:
+			if loss == "" || c.Load != analysis.Geomean {
+				loss = words
+			}
+		case c.Problem != "":
 			problem = words
+		case undecided && (leastCertain == nil || *c.MaxLoss > *leastCertain.MaxLoss):
+			leastCertain = &r.Rows[i]
 		}
 	}
 	switch {
 	case len(r.Violations) > 0:
 		return fmt.Sprintf("REGRESSION: %s, the first: %s.", results.Plural(len(r.Violations), "consistency violation"), r.Violations[0])
-	case slow > 0:
-		return "REGRESSION: " + starts
 	case r.Gate == analysis.GateRegression:
-		return "REGRESSION: " + loss
+		return "REGRESSION: " + cmp.Or(loss, r.Starts.String()+".")
 	case r.Gate == analysis.GatePassed && r.FewStarts:
-		return fmt.Sprintf("%s, but not rare slow starts: there were only %d.", passed, r.Starts.Blocks)
+		return "PASSED: " + limit + " is ruled out, but not rare slow starts: that takes more repetitions."
 	case r.Gate == analysis.GatePassed:
-		return passed + "."
+		return "PASSED: " + limit + " is ruled out."
 	case r.Gate == analysis.GateNotCompared:
 		return "NOT COMPARED: " + problem
 	case problem != "":
 		return "UNDECIDED: " + problem
-	case r.Starts.Variant > r.Starts.Baseline:
-		return "UNDECIDED: " + starts
-	case r.Unfinished:
-		return undecided + "Let the run finish."
 	}
-	return undecided + "Use more repetitions, by --blocks, or a quieter machine."
+	sentence := "UNDECIDED: " + limit + " is neither shown nor ruled out. "
+	if c := leastCertain; c != nil {
+		where := strings.TrimSuffix(columnOf(c.Metric).Quantity+" under "+c.Load, " under ")
+		sentence += fmt.Sprintf("The %s may be up to %s worse. ", where, maxLoss(c))
+	}
+	if r.Unfinished {
+		return sentence + "Let the run finish."
+	}
+	return sentence + "Use more repetitions, by --blocks, or a quieter machine."
 }
 
 // signedRatio shows a ratio as a percentage with its interval.

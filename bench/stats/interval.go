@@ -165,3 +165,12 @@ func (e Estimate) Verdict(direction Direction) Verdict {
 
 // Farthest returns the largest difference within a ratio's interval, as a factor of at least 1.
 func (e Estimate) Farthest() float64 { return max(e.Hi, 1/e.Lo) }
+
+// EquivalenceMargin is the largest difference that a report may call no difference: 0.1 is 10%.
+const EquivalenceMargin = 0.1
+
+// Equivalent reports whether the whole interval of a ratio lies within EquivalenceMargin of 1. An interval that
+// includes 1 and is wider than that is inconclusive: it shows neither a difference nor the absence of one.
+func (e Estimate) Equivalent() bool {
+	return e.HasInterval() && e.Lo >= 1-EquivalenceMargin && e.Hi <= 1+EquivalenceMargin
+}

@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"fmt"
 	"math"
 	"slices"
 )
@@ -38,6 +39,11 @@ func CountSlowStarts(variant, baseline []float64) SlowStarts {
 		}
 	}
 	return s
+}
+
+// String describes the counts of the variant, "it", and of the baseline.
+func (s *SlowStarts) String() string {
+	return fmt.Sprintf("it was much slower in %d of %d starts, the baseline in %d", s.Variant, s.Blocks, s.Baseline)
 }
 
 // Add adds the counts of another load.
