@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime/pprof"
 	"strings"
 	"syscall"
 	"time"
@@ -43,11 +44,27 @@ func Usagef(format string, args ...any) error {
 	return &ExitError{Usage, fmt.Errorf(format, args...)}
 }
 
-// Context returns a context that SIGINT or SIGTERM ends. Another signal kills from a second later on:
-// timeout(1) signals twice, first its child and then the whole process group.
+// Context returns a context that ends with SIGINT, SIGTERM, SIGHUP or SIGQUIT, so that the program can clean up.
+// SIGQUIT also prints the stacks of all goroutines, as it does in any Go program. SIGHUP stays ignored under nohup.
+//
+// A second signal kills the program, but only from one second after the first: timeout(1) signals twice, first its
+// child and then the whole process group. SIGHUP never kills, because a closing terminal and its shell both send it.
 func Context() context.Context {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGQUIT)
+	if !signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(signals, syscall.SIGHUP)
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // this one outlasts signal.Stop
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() {
+		first := <-signals
+		time.AfterFunc(time.Second, func() { signal.Stop(signals) })
+		if first == syscall.SIGQUIT {
+			_ = pprof.Lookup("goroutine").WriteTo(os.Stderr, 2) // 2 is the format of a panic
+		}
+		cancel()
+	}()
 	return ctx
 }
 

@@ -24,8 +24,8 @@ func serveCommand(opts *globalOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve --id N",
 		Short: "Run one node until it is interrupted",
-		Long: `Run one node until SIGINT or SIGTERM. The node then stops gracefully: it transfers
-leadership and answers the requests in progress, for at most --timeout.
+		Long: `Run one node until SIGINT, SIGTERM, SIGHUP or SIGQUIT. The node then stops gracefully:
+it transfers leadership and answers the requests in progress, for at most --timeout.
 
 When the node is ready, it prints one line of JSON to stdout with its id, addr,
 peer_addr, debug_addr and http_addr (empty if off), pid and version. Logs go to
