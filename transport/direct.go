@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	grpcpeer "google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/h2"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
@@ -38,7 +39,7 @@ func openDirect(s *stream) (*direct, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn, _, err := s.conn.cfg.Certificate.Credentials(s.conn.ID).ClientHandshake(ctx, s.conn.address, raw)
+	conn, _, err := s.conn.credentials().ClientHandshake(ctx, s.conn.address, raw)
 	if err != nil {
 		_ = raw.Close()
 		return nil, err
@@ -49,6 +50,10 @@ func openDirect(s *stream) (*direct, error) {
 		<-d.to.Done()
 		s.cancel(status.Error(codes.Unavailable, "the peer closed the connection"))
 	})
+	// Until then the first messages would take the stream, and later ones would follow them there.
+	if err := d.to.AwaitSettings(ctx); err != nil {
+		return nil, err
+	}
 	return d, nil
 }
 
@@ -56,14 +61,29 @@ func openDirect(s *stream) (*direct, error) {
 func (d *direct) send(f *Frame) error {
 	sent, sequence := time.Now(), f.Sequence
 	d.newest.Store(sequence)
-	d.encoded = appendFrame(d.encoded[:0], f)
+	if err := d.encode(f); err != nil {
+		return err
+	}
 	d.to.Send(transportv1.RaftTransport_Send_FullMethodName, d.encoded, func(err error) {
 		if err != nil {
 			d.cancel(err)
-		} else if sequence == d.newest.Load() { // the answers to others were held
+			return
+		}
+		d.acknowledge(sequence)
+		if sequence == d.newest.Load() { // the answers to others were held
 			d.conn.count.RoundTrips.Record(int64(time.Since(sent)))
 		}
 	})
+	return nil
+}
+
+// encode encodes a frame into d.encoded with the configured codec.
+func (d *direct) encode(f *Frame) (err error) {
+	if d.conn.cfg.Codec == CodecProto {
+		d.encoded, err = proto.Marshal(protoFrame(f))
+		return err
+	}
+	d.encoded = appendFrame(d.encoded[:0], f)
 	return nil
 }
 
@@ -76,10 +96,23 @@ func (l *lane) carrierOf(q queued) carrier {
 		return l.carrier
 	}
 	wouldOvertake := s.known.Load() < s.fence
-	if wouldOvertake || q.size > min(l.frameLimit(), h2.RequestMax, s.direct.to.Room()) || !l.link.now.Load().fast() {
+	if wouldOvertake || !l.fitsFastPath(q.size, s.direct.to.Room()) {
 		return l.carrier
 	}
 	return s.direct
+}
+
+// fitsFastPath reports whether a message of size bytes is small, and can be sent within a flow-control window of room
+// bytes without blocking.
+func (l *lane) fitsFastPath(size, room int) bool {
+	largestFrame := min(size, l.frameLimit())
+	if size > h2.RequestMax || largestFrame > l.limit { // chunking=reactive learns the limit from grpc-go's rejection
+		return false
+	}
+	if size > largestFrame {
+		size *= 2 // even at the smallest limit, the headers of the frames add less than that
+	}
+	return size <= room
 }
 
 // keepsWarm reports whether m is the copy of a heartbeat that keeps the congestion window of the log lane's stream

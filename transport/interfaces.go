@@ -40,8 +40,9 @@ type Config struct {
 	// number of bytes that gRPC gathers per connection before it writes. 0 selects gRPC's
 	// default.
 	GRPCWindow, GRPCWriteBuffer int
-	// Direct sends small messages without grpc-go, between nodes of KindStream that both have it. The server of the peer
-	// port then needs the credentials that Transport.Direct returns.
+	// Direct enables the fast path, which sends messages of up to 16 KiB without grpc-go to peers that also enable it.
+	// It requires KindStream and CompressionNone, and the server of the peer port needs the credentials that
+	// Transport.Direct returns.
 	Direct bool
 	// Dial connects to a peer port; nil is TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)

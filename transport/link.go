@@ -3,11 +3,13 @@ package transport
 import (
 	"bytes"
 	"context"
+	"errors"
 	"math/bits"
 	"math/rand/v2"
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -182,6 +184,8 @@ type linked struct {
 
 	in   chan packet // nil until the link delays answers
 	rest packet      // what remains to be read
+
+	readsAhead atomic.Bool // in is set
 }
 
 // packet is on the link until it arrives.
@@ -204,10 +208,38 @@ func (c *linked) Close() error {
 	return c.Conn.Close()
 }
 
+// passesThrough reports whether bytes can be written at once without overtaking others.
+func (c *linked) passesThrough(now *condition) bool { return now.fast() && c.travelling.Load() == 0 }
+
+// Socket implements h2.Wrapper. linked itself must not be a syscall.Conn, because gRPC's TLS connection would inherit
+// the method.
+func (c *linked) Socket() syscall.Conn { return (*linkedSocket)(c) }
+
+// linkedSocket gives access to the socket of a connection while its link is fast.
+type linkedSocket linked
+
+// SyscallConn implements syscall.Conn.
+func (s *linkedSocket) SyscallConn() (syscall.RawConn, error) {
+	c := (*linked)(s)
+	socket, isTCP := c.Conn.(*net.TCPConn)
+	if !isTCP || !c.passesThrough(c.link.now.Load()) {
+		return nil, errors.ErrUnsupported
+	}
+	return socket.SyscallConn()
+}
+
+// SetReadDeadline has no effect once the link delays responses: the deadline would end the goroutine that reads ahead.
+func (c *linked) SetReadDeadline(t time.Time) error {
+	if c.readsAhead.Load() {
+		return nil
+	}
+	return c.Conn.SetReadDeadline(t)
+}
+
 func (c *linked) Write(b []byte) (int, error) {
 	for sent := 0; sent < len(b); {
 		now := c.link.now.Load()
-		if now.fast() && c.travelling.Load() == 0 {
+		if c.passesThrough(now) {
 			n, err := c.Conn.Write(b[sent:])
 			return sent + n, err
 		}
@@ -236,6 +268,8 @@ func (c *linked) Read(b []byte) (int, error) {
 		if c.link.now.Load().fast() {
 			return c.Conn.Read(b)
 		}
+		c.readsAhead.Store(true)
+		_ = c.Conn.SetReadDeadline(time.Time{}) // if it fails, so does reading
 		c.in = make(chan packet)
 		answers := make(chan packet, maxTravelling)
 		go c.receive(answers)

@@ -29,6 +29,8 @@ type Counters struct {
 	WireBytesSent atomic.Uint64 `counter:"wire_sent_bytes" usage:"bytes of frames on the network: compressed, with five bytes of gRPC header each"`
 	Refusals      atomic.Uint64 `counter:"refusals" usage:"messages refused by the peer for their size"`
 
+	MessagesFastPath atomic.Uint64 `counter:"messages_sent_fast_path" usage:"raft messages sent on the fast path, which bypasses grpc-go"`
+
 	DroppedQueueFull    atomic.Uint64 `counter:"messages_dropped_queue_full" usage:"messages dropped because the peer's queue was full"`
 	DroppedUnconnected  atomic.Uint64 `counter:"messages_dropped_unconnected" usage:"messages dropped because there was no connection"`
 	DroppedBroken       atomic.Uint64 `counter:"messages_dropped_broken" usage:"messages dropped because the connection broke; the first of them may have arrived"`

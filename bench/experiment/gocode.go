@@ -177,17 +177,18 @@ func addOption(lines map[string][]string, option, value, comment string) {
 
 // habits are what a service of one's own does in place of settings, or in addition to an option.
 var habits = map[string]string{
-	"compression": "no grpc.UseCompressor, unless the link is slow",
-	"grpc-server": "h2.Credentials, see docs/settings.md",
-	"gomaxprocs":  "runtime.GOMAXPROCS, if nodes share cores",
-	"transport":   "send Raft messages on one stream",
-	"batching":    "put waiting commands into one Raft proposal",
-	"packing":     "put a proposal's commands into one Raft entry",
-	"chunking":    "send large appends in pieces",
-	"codec":       "encode values without copying them",
-	"lanes":       "give heartbeats a connection of their own",
-	"chunk-size":  "size of the pieces of large appends",
-	"conns":       "connections that the clients of a process share",
+	"compression":    "no grpc.UseCompressor, unless the link is slow",
+	"grpc-server":    "h2.Credentials, see docs/settings.md",
+	"peer-fast-path": "none in grpc-go; raftkv has its own HTTP/2 code for this",
+	"gomaxprocs":     "runtime.GOMAXPROCS, if nodes share cores",
+	"transport":      "send Raft messages on one stream",
+	"batching":       "put waiting commands into one Raft proposal",
+	"packing":        "put a proposal's commands into one Raft entry",
+	"chunking":       "send large appends in pieces",
+	"codec":          "encode values without copying them",
+	"lanes":          "give heartbeats a connection of their own",
+	"chunk-size":     "size of the pieces of large appends",
+	"conns":          "connections that the clients of a process share",
 }
 
 // Counterpart returns a setting's equivalent in other services: an option of a library, or a habit.

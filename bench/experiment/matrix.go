@@ -25,6 +25,7 @@ type Matrix struct {
 
 	experiment *Experiment
 	seen       map[string]int // index in Variants by all settings
+	fastPath   string         // what peer-fast-path=auto means in all variants
 }
 
 // Variant is a variant with its settings, derived ones included.
@@ -142,6 +143,7 @@ func (m *Matrix) points() ([]point, error) {
 		}
 		points = append(points, p)
 	}
+	m.holdFastPath(points)
 	return points, nil
 }
 
@@ -323,6 +325,7 @@ func (m *Matrix) isBaseline(s Settings) bool {
 	if len(m.experiment.Baseline) == 0 || baseline.apply(m.experiment.Baseline) != nil {
 		return false
 	}
+	m.resolveFastPath(&baseline)
 	baseline = baseline.effective()
 	return !slices.ContainsFunc(m.experiment.Baseline, func(f Field) bool { return s.reads(f.Key) && s.Get(f.Key) != baseline.Get(f.Key) })
 }

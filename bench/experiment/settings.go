@@ -288,7 +288,7 @@ func (s *Settings) needs() []need {
 		{"inflight-messages", peers, "followers"},
 		{"storage", nodes || begun && target.SystemOf(s.Target) != nil, ownNodes},
 		{"link-delay link-jitter link-rate link-drop link-seed", nodes && peers, "followers"},
-		{"transport lanes codec compression", frames, "gRPC between nodes"},
+		{"transport lanes codec compression peer-fast-path", frames, "gRPC between nodes"},
 		{"chunking max-message", framed, "gRPC between nodes"},
 		{"chunk-size", framed && chunked || behind, "gRPC between nodes, and chunking raft or fragment"},
 		{"snapshot-rate", behind, "gRPC between nodes, and events that leave one behind, such as join at 1s"},

@@ -32,6 +32,7 @@ var groups = map[string]string{
 	results.MetricBytes: moreFigures, "p90-latency-ns": moreFigures, "p99.9-latency-ns": moreFigures, "max-latency-ns": moreFigures,
 	results.FailedOps: moreFigures, results.MetricMemory: otherCosts, results.CPUNanosPerOp: otherCosts, "wire-B/op": otherCosts,
 	"fsyncs/op": otherCosts, "RSS": otherCosts, "B/op": otherCosts, "allocs/op": otherCosts,
+	results.FastPathShare: moreFigures,
 }
 
 // verdict is the key of the column "vs baseline", which has no figure of its own.

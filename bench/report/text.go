@@ -94,6 +94,7 @@ func (d *Data) writeAnswers(b *strings.Builder, most int, reason bool) {
 		t.text(b)
 		paragraph(b, "", t.Note)
 	}
+	paragraph(b, "", d.fastPath())
 	paragraph(b, "", d.pairing())
 	if reason && len(answers) > 0 && len(answers[0].Why) > 0 {
 		paragraph(b, "", answers[0].Why[0])

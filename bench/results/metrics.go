@@ -51,6 +51,7 @@ const (
 	CPUNanosPerOp = "cpu-ns/op"
 	LeaderCPU     = "leader-cpu-ns/op" // without trials in which another node took the lead
 	OfEcho        = "echo-fraction"
+	FastPathShare = "fast-path-fraction"
 )
 
 // WireBytes counts the bytes between nodes after compression.
@@ -75,6 +76,10 @@ var Metrics = []Metric{
 	{LeaderCPU, "leader CPU", "CPU time of the leader per operation", "leader CPU", Nanoseconds, false, false, 0, leaderCPU},
 	{CPUNanosPerOp, "CPU, all processes", "CPU time per operation", "CPU", Nanoseconds, false, false, 0, CPUPerOp},
 	{"wire-B/op", "wire-B/op", "bytes between nodes as they travelled", "", Bytes, false, false, 0, counterPerOp(WireBytes)},
+	{
+		Key: FastPathShare, Name: "fast path", Title: "share of Raft messages that took the peer fast path",
+		Unit: Share, MoreIsBetter: true, Of: fastPathShare,
+	},
 	{"fsyncs/op", "fsyncs/op", "fsyncs of all nodes' logs", "", Count, false, false, 0, counterPerOp("journal_fsyncs")},
 	{"RSS", "memory", "most memory that a node took", "memory", Bytes, false, false, 0, memory},
 	{"B/op", "B/op", "bytes allocated by nodes and generator", "", Bytes, false, false, 0, usedPerOp(allocBytes)},
@@ -133,6 +138,12 @@ func counterPerOp(counter string) func(*Trial) (float64, bool) {
 		n, ok := t.Counters[counter]
 		return float64(n) / float64(max(t.Operations, 1)), ok
 	}
+}
+
+// fastPathShare is unknown if no node of raftkv sent a message.
+func fastPathShare(t *Trial) (float64, bool) {
+	sent := t.Counters["peer_messages"]
+	return min(1, float64(t.Counters["peer_messages_fast_path"])/float64(max(sent, 1))), sent > 0
 }
 
 // leaderCPU returns the leader's CPU time for an operation in nanoseconds, false if it is unknown.

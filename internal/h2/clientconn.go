@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -63,6 +64,12 @@ var calls = sync.Pool{New: func() any {
 	return &call{message: make([]byte, messagePrefix), done: make(chan struct{}, 1)}
 }}
 
+// Wrapper is an unencrypted connection that lets a Conn write to the socket below it.
+type Wrapper interface {
+	// Socket returns the socket. Its SyscallConn fails whenever bytes have to go through the wrapper.
+	Socket() syscall.Conn
+}
+
 // NewConn makes a client's connection from one to a server, which may be encrypted. The header fields are sent
 // with each call; their names are in lower case.
 func NewConn(n net.Conn, authority string, header ...hpack.HeaderField) *Conn {
@@ -79,8 +86,11 @@ func NewConn(n net.Conn, authority string, header ...hpack.HeaderField) *Conn {
 		{Name: "te", Value: "trailers"},
 	}, header...), ended: make(chan struct{}), calls: map[uint32]*call{}, next: 1, responses: newDecoder(parseResponse)}
 	c.init(n, math.MaxInt, func() {})
-	if socket, ok := n.(*net.TCPConn); ok {
-		c.plain = socket
+	switch n := n.(type) {
+	case *net.TCPConn:
+		c.plain = n
+	case Wrapper:
+		c.plain = n.Socket()
 	}
 	c.out = appendPrefix(append(c.out, http2.ClientPreface...), http2.FrameSettings, 0, 0, 12)
 	c.out = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(c.out, uint16(http2.SettingEnablePush)), 0)
@@ -172,6 +182,17 @@ func (c *Conn) begin(ctx context.Context, method string, x *call) error {
 		c.await(ctx, func() bool { return x.unsent() == 0 || min(c.window, c.callWindow+x.window) > 0 })
 	}
 	return nil
+}
+
+// AwaitSettings waits for the server's SETTINGS, before which Room is 0. Its error has a gRPC status.
+func (c *Conn) AwaitSettings(ctx context.Context) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.await(ctx, func() bool { return c.limit > 0 || c.refusal != nil })
+	if c.limit == 0 && c.refusal == nil {
+		return status.FromContextError(ctx.Err()).Err()
+	}
+	return c.refusal
 }
 
 // Room returns the size of the largest request for which Send does not wait.

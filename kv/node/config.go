@@ -55,6 +55,8 @@ type Config struct {
 	Compression string `setting:"compression" default:"none" values:"none,gzip,zstd"`
 	Lanes       string `setting:"lanes" default:"split" kind:"strategy" values:"shared,split"`
 
+	PeerFastPath string `setting:"peer-fast-path" default:"auto" kind:"strategy" values:"auto,on,off"`
+
 	LinkDelay  time.Duration       `setting:"link-delay"`
 	LinkJitter time.Duration       `setting:"link-jitter"`
 	LinkRate   setting.Rate        `setting:"link-rate"`
@@ -114,6 +116,13 @@ const (
 // GRPCServerLoop is a value of the setting grpc-server.
 const GRPCServerLoop = "loop"
 
+// Values of the setting peer-fast-path. Effective replaces FastPathAuto with one of the others.
+const (
+	FastPathAuto = "auto"
+	FastPathOn   = "on"
+	FastPathOff  = "off"
+)
+
 // ClientAuthOff is the value of the setting client-auth that lets in clients without a
 // certificate.
 const ClientAuthOff = "off"
@@ -166,9 +175,32 @@ func (c Config) Effective() Config {
 			c.AppendSize = c.ChunkSize - c.ChunkSize/8 - packFraming
 		}
 	}
+	if c.PeerFastPath == FastPathAuto {
+		c.PeerFastPath = c.AutoFastPath()
+	}
 	c.LogEntries = cmp.Or(c.LogEntries, 10_000)
 	c.AdmissionOps = cmp.Or(c.AdmissionOps, 100_000)
 	return c
+}
+
+// AutoFastPath returns what peer-fast-path=auto means with the other settings of c: FastPathOn, unless one of them
+// needs grpc-go for every message.
+func (c Config) AutoFastPath() string {
+	if c.fastPathConflict() != "" {
+		return FastPathOff
+	}
+	return FastPathOn
+}
+
+// fastPathConflict returns the setting that the peer fast path can't honor as name=value, or "" if there is none.
+func (c Config) fastPathConflict() string {
+	switch {
+	case c.Transport == transport.KindUnary:
+		return "transport=" + c.Transport
+	case c.Compression != transport.CompressionNone:
+		return "compression=" + c.Compression
+	}
+	return ""
 }
 
 // TLS returns the files that secure the ports, none for plain text.
@@ -259,6 +291,10 @@ func (c Config) Validate() error {
 	switch {
 	case c.ChunkSize > c.MaxMessage && c.Chunking != transport.ChunkNone && c.Chunking != transport.ChunkReactive:
 		return setting.Errorf("chunk-size", c.ChunkSize, "exceeds max-message %s", c.MaxMessage)
+	case c.PeerFastPath == FastPathOn && c.fastPathConflict() != "":
+		return setting.Errorf("peer-fast-path", c.PeerFastPath,
+			"can't be combined with %s, which sends every message through grpc-go: set peer-fast-path=off",
+			c.fastPathConflict())
 	case c.Batching == replica.BatchLinger && c.Linger >= c.Tick*time.Duration(c.ElectionTicks):
 		return setting.Errorf("linger", c.Linger,
 			"must be less than an election timeout, tick %s times election-ticks %d", c.Tick, c.ElectionTicks)

@@ -69,6 +69,8 @@ func TestSettingsReachTheirParts(t *testing.T) {
 		{"codec=proto", "transport", "Codec:proto"},
 		{"compression=zstd", "transport", "Compression:zstd"},
 		{"lanes=shared", "transport", "Lanes:shared"},
+		{"peer-fast-path=off", "transport", "Direct:false"},
+		{"peer-fast-path=off", "peers", "creds:<nil>"},
 		{"link-delay=7ms", "transport", "Delay:7000000"},
 		{"link-jitter=7ms link-delay=7ms", "transport", "Jitter:7000000"},
 		{"link-rate=7KiB/s", "transport", "{Delay:0 Jitter:0 Rate:7168"},

@@ -1,7 +1,7 @@
 # Some values are what other projects use, others may be better than the default.
 name: settings
 question: Which settings matter?
-fixed: {topology: processes, nodes: 3, op: put, value-size: 256, clients: 64, grpc-server: library}
+fixed: {topology: processes, nodes: 3, op: put, value-size: 256, clients: 64, grpc-server: library, peer-fast-path: off}
 each:
   transport: unary
   batching: none
@@ -15,6 +15,7 @@ each:
   grpc-window: [64KiB, 1MiB]
   grpc-write-buffer: 4KiB
   grpc-server: loop
+  peer-fast-path: on
   stream-workers: 0
   conns: 4
   gomaxprocs: 1

@@ -1,7 +1,7 @@
 # The settings that mattered most in the experiment settings.
 name: small-values
 question: Which settings matter for small values?
-fixed: {topology: processes, nodes: 3, op: put, value-size: 256, clients: 64, grpc-server: library}
+fixed: {topology: processes, nodes: 3, op: put, value-size: 256, clients: 64, grpc-server: library, peer-fast-path: off}
 each:
   transport: unary
   batching: none
@@ -9,6 +9,7 @@ each:
   compression: gzip
   codec: proto
   grpc-server: loop
+  peer-fast-path: on
   stream-workers: 0
   grpc-window: 64KiB
   inflight-messages: 1
