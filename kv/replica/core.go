@@ -300,12 +300,15 @@ func (c *Core) ready(rd raft.Ready, eff *Effects) {
 	for _, rs := range rd.ReadStates {
 		c.reads.confirmed(c, rs)
 	}
+	var voteRequests []*raftpb.Message
 	for _, m := range rd.Messages {
-		switch m.GetTo() {
-		case raft.LocalAppendThread:
+		switch {
+		case m.GetTo() == raft.LocalAppendThread:
 			c.append(m, eff)
-		case raft.LocalApplyThread:
+		case m.GetTo() == raft.LocalApplyThread:
 			c.commit(m, eff)
+		case m.GetType() == raftpb.MsgVote:
+			voteRequests = append(voteRequests, m)
 		default:
 			c.sent.record(m)
 			switch m.GetType() { //nolint:exhaustive // the rest only leaves
@@ -320,6 +323,12 @@ func (c *Core) ready(rd raft.Ready, eff *Effects) {
 			c.measureSend(m)
 			eff.Messages = append(eff.Messages, m)
 		}
+	}
+	if len(voteRequests) > 0 {
+		// Raft would send these at once, and the votes of the others can elect a node whose own term is not durable.
+		// After a crash it could win the same term again and write different entries with the same term and index
+		// (trap 26). A campaign changes the hard state, so this Ready always has an append to wait for.
+		eff.Append.Responses = append(eff.Append.Responses, voteRequests...)
 	}
 	if rd.SoftState != nil {
 		c.setRole(*rd.SoftState, before, eff)

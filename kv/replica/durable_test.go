@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"raftlab/kv"
@@ -416,4 +417,25 @@ func TestStopLetsAnInstalledSnapshotBeSaved(t *testing.T) {
 	require.NoError(t, late.Stop(tests.Within(t, 0)))
 	_, _, store := d.crash(t)
 	assert.EqualValues(t, 100, store.State().Keys, "on disk")
+}
+
+// A candidate whose WAL is stalled must not be elected by the votes of the others. If it led and then crashed, it
+// would forget the term, win the same term again, and put a second command at an index that already has one.
+func TestCandidateRequestsVotesOnceItsTermIsDurable(t *testing.T) {
+	env := formed(t, 3)
+	candidate := env.nodes[1]
+	candidate.takeOver(candidate.core.term)
+	candidate.advance()
+	for range 3 { // a request, its response, and the first append of a new leader
+		for len(env.wire) > 0 {
+			env.deliver(0)
+		}
+		env.nodes[0].pump()
+		env.nodes[2].pump()
+	}
+	require.Equal(t, raft.StateCandidate, candidate.core.role, "with a term that is not durable")
+	assert.EqualValues(t, 1, env.leader())
+
+	env.settle()
+	assert.EqualValues(t, 2, env.leader(), "once the term is durable")
 }
