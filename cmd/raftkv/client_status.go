@@ -26,9 +26,11 @@ func statusCommand(opts *globalOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show who leads, who is behind, and what to do about problems",
-		Long: `Show who leads, who is behind, and what to do about problems. With -o json, show
-everything that the first endpoint with a leader knows: its progress and that of its peers,
-its limits and counters, and how long each stage of a write takes.`,
+		Long: `Show who leads, who is behind, and what to do about problems. Nodes with a WAL also show
+their fsync latency: the median of their last five fsyncs.
+
+With -o json, show everything that the first endpoint with a leader knows: its progress and
+that of its peers, its limits and counters, and how long each stage of a write takes.`,
 		PreRunE: func(*cobra.Command, []string) error {
 			if watched && opts.json() {
 				return program.Usagef("--watch prints text: for JSON, repeat raftkv cluster status -o json without it")
@@ -57,11 +59,14 @@ its limits and counters, and how long each stage of a write takes.`,
 	return cmd
 }
 
+// statuses holds the status of each member that responded, by its id.
+type statuses map[uint64]*clusterv1.StatusResponse
+
 // askOthers asks the other members and endpoints, too: only a node knows its own problems, and only the
 // leader knows who is behind. It returns the leader's status if that answers, or else st, and the members
 // that answer.
 func (s *invocation) askOthers(ctx context.Context, st *clusterv1.StatusResponse) (
-	best *clusterv1.StatusResponse, running map[uint64]bool, problems []string,
+	best *clusterv1.StatusResponse, running statuses, problems []string,
 ) {
 	addresses, own := slices.Clone(s.opts.endpoints), st.GetMembership().Member(st.GetNodeId()).GetAddress()
 	for _, m := range st.GetMembership().GetNodes() {
@@ -77,7 +82,7 @@ func (s *invocation) askOthers(ctx context.Context, st *clusterv1.StatusResponse
 		asked.Go(func() { answers[i], failures[i] = s.Status(short, address, false) })
 	}
 	asked.Wait()
-	best, problems, running = st, nodeProblems(st), map[uint64]bool{st.GetNodeId(): true}
+	best, problems, running = st, nodeProblems(st), statuses{st.GetNodeId(): st}
 	isMember := func(address string) bool {
 		return slices.ContainsFunc(st.GetMembership().GetNodes(), func(m *kvv1.Member) bool { return m.GetAddress() == address })
 	}
@@ -93,8 +98,8 @@ func (s *invocation) askOthers(ctx context.Context, st *clusterv1.StatusResponse
 			}
 			problems = append(problems, fmt.Sprintf("node %d at %s is in another cluster, %016x: correct --endpoints. "+
 				"If it belongs here and nobody needs its data, %s", id, addresses[i], cluster, howToAdd(st, id, addresses[i])))
-		case !running[id]:
-			running[id] = true
+		case running[id] == nil:
+			running[id] = other
 			problems = append(problems, nodeProblems(other)...)
 			if other.GetRole() == clusterv1.Role_ROLE_LEADER && other.GetTerm() >= best.GetTerm() {
 				best = other
@@ -138,7 +143,7 @@ func nodeProblems(st *clusterv1.StatusResponse) (problems []string) {
 
 // printStatus prints the leader, a row for each member, and a line for each problem. The running members
 // have answered this program.
-func printStatus(w io.Writer, st *clusterv1.StatusResponse, running map[uint64]bool, problems []string) error {
+func printStatus(w io.Writer, st *clusterv1.StatusResponse, running statuses, problems []string) error {
 	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0) // returns its errors when it is flushed
 	_, _ = fmt.Fprintln(out, headline(st))
 	members := st.GetMembership()
@@ -156,6 +161,9 @@ func printStatus(w io.Writer, st *clusterv1.StatusResponse, running map[uint64]b
 				noun = "entry"
 			}
 			state = fmt.Sprintf("%d %s behind", behind, noun)
+		}
+		if fsync := running[n.GetId()].GetCounters()["journal_recent_fsync_nanos"]; fsync > 0 {
+			state += fmt.Sprintf("\tfsync %.2f ms", float64(fsync)/float64(time.Millisecond))
 		}
 		_, _ = fmt.Fprintf(out, "  node %d\t%s\t%s\t%s\n", n.GetId(), role, n.GetAddress(), state)
 	}
@@ -196,13 +204,13 @@ func progressOf(st *clusterv1.StatusResponse) map[uint64]*clusterv1.PeerProgress
 }
 
 // peerProblems returns the problems of a node with the others.
-func peerProblems(st *clusterv1.StatusResponse, running map[uint64]bool) (problems []string) {
+func peerProblems(st *clusterv1.StatusResponse, running statuses) (problems []string) {
 	progress, members := progressOf(st), st.GetMembership()
 	for _, peer := range st.GetTransport() {
 		why := peer.GetProblem()
 		if p := progress[peer.GetId()]; p != nil && !p.GetRecentActive() && peer.GetCounters()["refused"] == 0 {
 			advice := "Start it again, or replace it if its data is lost"
-			if running[peer.GetId()] {
+			if running[peer.GetId()] != nil {
 				advice = "It runs: check that the other nodes reach " + peer.GetPeerAddress()
 			}
 			why = cmp.Or(why, "no answer") + ". " + advice

@@ -414,14 +414,19 @@ func TestPrintStatus(t *testing.T) {
 		Transport: []*clusterv1.PeerTransport{{Id: 2, Problem: "of another build", Counters: map[string]uint64{"refused": 1}}, {Id: 3, Problem: "cannot follow: message 2048 > limit 1024"}, {Id: 4, Problem: "connection refused"}, {Id: 5, Problem: "it was removed"}, {Id: 6, PeerAddress: "10.0.0.6:22001"}},
 		Counters:  map[string]uint64{"disk_free_bytes": 5 << 20, "disk_reserve_bytes": 64 << 20, "append_nanos": 2e9},
 	}
+	running := statuses{
+		2: {Counters: map[string]uint64{"journal_recent_fsync_nanos": 410_000}},
+		3: {Counters: map[string]uint64{"journal_recent_fsync_nanos": 80_300_000}},
+		6: {},
+	}
 	for _, test := range []struct {
 		st   *clusterv1.StatusResponse
 		want string
 	}{
 		{leader, `cluster 00000000feedbeef: node 1 leads in term 7
   node 1  voter    10.0.0.1:21001  leads
-  node 2  voter    10.0.0.2:21001  0 entries behind
-  node 3  voter    10.0.0.3:21001  1 entry behind
+  node 2  voter    10.0.0.2:21001  0 entries behind  fsync 0.41 ms
+  node 3  voter    10.0.0.3:21001  1 entry behind    fsync 80.30 ms
   node 4  learner  10.0.0.4:21001  120023 entries behind
 ! the disk is full: node 1 has 5 MiB free, and writes stop at 64 MiB, the room for deletes and a snapshot: delete keys, or free space there
 ! node 1: the disk is slow: a write takes 2s there. Relieve the disk, or replace the node. As long as a majority is quicker, another node leads
@@ -442,7 +447,7 @@ func TestPrintStatus(t *testing.T) {
 		},
 	} {
 		var got bytes.Buffer
-		require.NoError(t, printStatus(&got, test.st, map[uint64]bool{6: true}, nodeProblems(test.st)))
+		require.NoError(t, printStatus(&got, test.st, running, nodeProblems(test.st)))
 		assert.Equal(t, test.want, got.String())
 	}
 }

@@ -18,7 +18,7 @@ const watchInterval = 200 * time.Millisecond
 func (s *invocation) watch(ctx context.Context) error {
 	w := watcher{said: map[string]bool{}}
 	for ctx.Err() == nil {
-		var running map[uint64]bool
+		var running statuses
 		var problems []string
 		st, err := s.FirstStatus(ctx, w.addresses(s.opts.endpoints)...)
 		if st != nil {
@@ -68,7 +68,7 @@ func (w *watcher) addresses(endpoints []string) (list []string) {
 }
 
 // changes returns a line for each difference to the last answer; st is nil if no node answers.
-func (w *watcher) changes(st *clusterv1.StatusResponse, running map[uint64]bool, problems []string) (lines []string) {
+func (w *watcher) changes(st *clusterv1.StatusResponse, running statuses, problems []string) (lines []string) {
 	leader := "no node answers"
 	if st != nil {
 		leader, _, _ = strings.Cut(headline(st), ". If ") // that advice is for a lasting loss
@@ -100,7 +100,7 @@ func (w *watcher) changes(st *clusterv1.StatusResponse, running map[uint64]bool,
 	}
 	problems = append(problems, peerProblems(st, running)...)
 	for _, m := range st.GetMembership().GetNodes() {
-		if name := fmt.Sprintf("node %d", m.GetId()); !running[m.GetId()] {
+		if name := fmt.Sprintf("node %d", m.GetId()); running[m.GetId()] == nil {
 			troubles[name+" answers again"] = name + " does not answer"
 			problems = slices.DeleteFunc(problems, func(problem string) bool {
 				return strings.HasPrefix(problem, name+": ") || strings.HasPrefix(problem, "the leader does not answer")

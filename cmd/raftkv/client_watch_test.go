@@ -43,7 +43,11 @@ func TestWatchTellsChanges(t *testing.T) {
 		{answer(2, 8, 0, ""), true, "node 2 leads in term 8"}, // it has not heard from the other yet
 		{answer(2, 8, 10, ""), true, "node 1 got a snapshot"},
 	} {
-		got := w.changes(step.st, map[uint64]bool{1: true, 2: step.runs}, nil)
+		running := statuses{1: {}}
+		if step.runs {
+			running[2] = &clusterv1.StatusResponse{}
+		}
+		got := w.changes(step.st, running, nil)
 		assert.Equal(t, step.want, strings.Join(got, ", "), "answer %d", i)
 	}
 }

@@ -131,3 +131,27 @@ func TestNothingIsDoneBeforeTheDiskHasIt(t *testing.T) {
 		})
 	}
 }
+
+// Status shows a disk that has just become slow, however many fast fsyncs came before.
+func TestStatusShowsRecentFsyncLatency(t *testing.T) {
+	const delay = 80 * time.Millisecond
+	var slow atomic.Bool
+	disk := storagetest.New()
+	disk.Before = func(o storagetest.Op) error {
+		if o.Kind == "sync" && slow.Load() {
+			time.Sleep(delay)
+		}
+		return nil
+	}
+	n := startCluster(t, 1, func(o *Options) {
+		durable(nodeDir, 64<<20)(o)
+		o.FS = disk
+	})[0]
+	ctx := tests.Context(t)
+	for i := range 53 {
+		slow.Store(i >= 50)
+		_, err := n.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("key")})
+		require.NoError(t, err)
+	}
+	assert.GreaterOrEqual(t, time.Duration(n.state(ctx, t).GetCounters()["journal_recent_fsync_nanos"]), delay)
+}

@@ -76,10 +76,11 @@ func (o *Options) validate() error {
 
 // Counters are totals since Open, unless their tag says otherwise.
 type Counters struct {
-	Bytes   uint64 `counter:"journal_written_bytes" usage:"bytes written to the journal, with headers, without padding"`
-	Fsyncs  uint64 `counter:"journal_fsyncs" usage:"fsyncs of the journal's files"`
-	Free    uint64 `gauge:"disk_free_bytes" usage:"free space of the data folder's file system, with what the journal keeps for itself and a snapshot being written"`
-	Reserve uint64 `gauge:"disk_reserve_bytes" usage:"free space below which the leader refuses writes; it is for deletes and the next snapshot"`
+	Bytes       uint64 `counter:"journal_written_bytes" usage:"bytes written to the journal, with headers, without padding"`
+	Fsyncs      uint64 `counter:"journal_fsyncs" usage:"fsyncs of the journal's files"`
+	Free        uint64 `gauge:"disk_free_bytes" usage:"free space of the data folder's file system, with what the journal keeps for itself and a snapshot being written"`
+	Reserve     uint64 `gauge:"disk_reserve_bytes" usage:"free space below which the leader refuses writes; it is for deletes and the next snapshot"`
+	RecentFsync uint64 `gauge:"journal_recent_fsync_nanos" usage:"median duration of the last five fsyncs of the journal's files; 0 before the first"`
 	// All copies share the live histogram.
 	FsyncDuration *metric.Histogram `histogram:"journal_fsync_duration_nanos" usage:"duration of an fsync of the journal's files"`
 }
@@ -111,7 +112,7 @@ type Counters struct {
 type Disk struct {
 	o        Options
 	lock     io.Closer
-	identity identity // mu guards its cluster id
+	identity identity // mu guards its cluster id and lease promise
 	log      *Memory
 	patient  context.Context // ends the wait for space
 	hurry    context.CancelFunc
@@ -226,7 +227,8 @@ func (d *Disk) Log() *Memory { return d.log }
 func (d *Disk) Stats() Counters {
 	return Counters{
 		Bytes: d.journal.bytes.Load(), Fsyncs: d.journal.fsyncs.Snapshot().Count(), FsyncDuration: &d.journal.fsyncs,
-		Free: uint64(d.free.Load()), Reserve: uint64(d.reserve.Load()),
+		RecentFsync: uint64(d.journal.recentFsyncs.median.Load()),
+		Free:        uint64(d.free.Load()), Reserve: uint64(d.reserve.Load()),
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -65,6 +66,24 @@ type journal struct {
 
 	bytes  atomic.Uint64    // written since Open, without padding
 	fsyncs metric.Histogram // their duration in nanoseconds
+	// The histogram covers the whole run, so a disk that has just become slow hardly shows in it.
+	recentFsyncs movingMedian
+}
+
+// movingMedian is the median of the last few durations. One goroutine at a time may add, and any may read median.
+type movingMedian struct {
+	last   [5]time.Duration
+	count  int
+	median atomic.Int64 // in nanoseconds
+}
+
+func (m *movingMedian) add(d time.Duration) {
+	m.last[m.count%len(m.last)] = d
+	m.count++
+	window := m.last
+	filled := window[:min(m.count, len(window))]
+	slices.Sort(filled)
+	m.median.Store(int64(filled[len(filled)/2]))
 }
 
 func (j *journal) path(number uint64) string { return filepath.Join(j.dir, segmentName(number)) }
@@ -238,7 +257,9 @@ func (j *journal) fsync(f File, path string) error {
 	if err := f.Sync(); err != nil {
 		return &syncError{path, err}
 	}
-	j.fsyncs.Record(int64(time.Since(start)))
+	took := time.Since(start)
+	j.fsyncs.Record(int64(took))
+	j.recentFsyncs.add(took)
 	return nil
 }
 
