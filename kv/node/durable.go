@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"raftlab/kv"
 	"raftlab/kv/replica"
 	"raftlab/kv/storage"
+	"raftlab/transport/timer"
 )
 
 // recover restores the store from the last snapshot and returns the log after it. Without a
@@ -49,6 +51,37 @@ func (n *Node) recover(fs storage.FS) (*storage.Memory, error) {
 			"data_dir", n.cfg.DataDir, "cluster", fmt.Sprintf("%016x", n.disk.ClusterID()))
 	}
 	return log, nil
+}
+
+// raiseLeasePromise records a longer promise than the last run's before the replica makes it.
+func (n *Node) raiseLeasePromise(promise time.Duration) error {
+	if promise <= n.disk.LeasePromise() {
+		return nil
+	}
+	if err := n.disk.SetLeasePromise(promise); err != nil {
+		return fmt.Errorf("data-dir: recording the election timeout (tick %s, election-ticks %d): %w",
+			n.cfg.Tick, n.cfg.ElectionTicks, err)
+	}
+	return nil
+}
+
+// lowerLeasePromise records a shorter promise than the last run's once that has expired. Until then, another
+// restart has to wait for the longer one again.
+func (n *Node) lowerLeasePromise() {
+	cfg := n.cfg.replica()
+	former := n.disk.LeasePromise()
+	if former <= cfg.LeasePromise() {
+		return
+	}
+	n.log.Info("the election timeout was longer before the restart: delaying elections until any lease has expired",
+		"delay", former)
+	if timer.Sleep(n.life, former) != nil {
+		return
+	}
+	if err := n.disk.SetLeasePromise(cfg.LeasePromise()); err != nil {
+		n.log.Warn("the shorter election timeout was not recorded, so the next start delays elections again",
+			"error", err)
+	}
 }
 
 // journal adapts storage.Disk to replica.Journal.

@@ -20,6 +20,8 @@ type Config struct {
 
 	Tick          time.Duration // also between heartbeats
 	ElectionTicks int
+	// FormerLeasePromise is the longest LeasePromise of an earlier run that a leader may still rely on, or 0.
+	FormerLeasePromise time.Duration
 
 	AppendSize   uint64 // raft.Config.MaxSizePerMsg
 	InflightMsgs int    // raft.Config.MaxInflightMsgs
@@ -89,6 +91,9 @@ func (c *Config) Raft() raft.Config {
 		DisableProposalForwarding: true,
 	}
 }
+
+// electionTimeout returns the shortest silence of a leader after which a follower campaigns.
+func (c *Config) electionTimeout() time.Duration { return c.Tick * time.Duration(c.ElectionTicks) }
 
 // validate refuses settings with which raft would panic (trap 3).
 func (c *Config) validate() error {

@@ -107,7 +107,7 @@ func NewCore(cfg Config, log Log, state kv.State, membership *kvv1.Membership, n
 	if c.term > 0 {
 		c.noVoteBefore = uint64(cfg.ElectionTicks) // it may have heard a leader just before the restart
 	}
-	c.lease.init(cfg)
+	c.lease.init(cfg, now)
 	c.reads.init(cfg)
 	return c, nil
 }
@@ -183,7 +183,9 @@ func (c *Core) refuseMessage(m *raftpb.Message, reason string, details ...any) {
 func (c *Core) Tick() {
 	c.ticks++
 	c.learnCommit()
-	c.rn.Tick()
+	if !c.keepFormerPromise() {
+		c.rn.Tick()
+	}
 	c.forgetLeader()
 	c.reads.tick()
 	c.leaveJoint()

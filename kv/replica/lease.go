@@ -31,6 +31,10 @@ import (
 // are restarted with new ones. So each answer to a heartbeat tells how long a lease may
 // count on it, and the shortest of all counts.
 //
+// Restarts. A node that restarts may have made a promise just before, under settings that it
+// no longer has. So it records [Config.LeasePromise] on disk before it makes that promise, and
+// after a restart neither votes nor campaigns until [Config.FormerLeasePromise] has passed.
+//
 // Assumptions. The nodes' clocks never stop, and their rates differ by less than a tenth.
 // A stopped process or a long garbage collection does no harm. A suspended virtual machine
 // does: its clock stands still while the others elect a leader.
@@ -42,13 +46,27 @@ type lease struct {
 	term     uint64 // to which until belongs
 	handed   uint64 // in which this node last sent MsgTimeoutNow
 	wanted   bool   // a read has asked for the lease since the last round
+
+	// holdUntil is when the election timeout of a restarted node starts to count. It lies after the start only if
+	// the promise before the restart was longer than this node's.
+	holdUntil time.Time
 }
 
 // driftShare is the divisor of the lease that is given up for clock drift.
 const driftShare = 10
 
-func (l *lease) init(cfg Config) {
-	l.own = time.Duration(cfg.ElectionTicks-2) * cfg.Tick
+// maxLeasePromise bounds the wait after a restart, even if a node once ran with an absurd election timeout.
+const maxLeasePromise = 10 * time.Second
+
+// LeasePromise returns how long after a leader's message this node guarantees that it helps elect no other leader.
+// Lease reads rely on it. It is 0 if ElectionTicks is too small for leases.
+func (c *Config) LeasePromise() time.Duration {
+	return min(time.Duration(c.ElectionTicks-2)*c.Tick, maxLeasePromise)
+}
+
+func (l *lease) init(cfg Config, now time.Time) {
+	l.own = cfg.LeasePromise()
+	l.holdUntil = now.Add(cfg.FormerLeasePromise - l.own)
 	l.own -= l.own / driftShare
 	l.duration, l.promised = l.own, make(map[uint64]time.Duration)
 }
@@ -137,6 +155,16 @@ func (c *Core) promise(m *raftpb.Message) {
 			c.noVoteBefore = c.ticks + uint64(c.cfg.ElectionTicks)
 		}
 	}
+}
+
+// keepFormerPromise renews the promise not to vote while a longer one from before the restart may still count. It
+// reports whether it did, in which case this node must not campaign either.
+func (c *Core) keepFormerPromise() bool {
+	if c.role != raft.StateFollower || !c.now.Before(c.lease.holdUntil) {
+		return false
+	}
+	c.noVoteBefore = c.ticks + uint64(c.cfg.ElectionTicks)
+	return true
 }
 
 // refusesVote reports whether the promise forbids the vote that a message asks for. Raft

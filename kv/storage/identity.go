@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"time"
 )
 
 const (
@@ -36,6 +37,17 @@ type identity struct {
 	Cluster     uint64 `json:"cluster"` // 0 until known
 	Incarnation uint64 `json:"incarnation"`
 	CRC32C      uint32 `json:"crc32c"` // of the fields above, as little endian u64
+
+	// See Disk.LeasePromise. It has a checksum of its own, so that programs that don't know it can read the file.
+	LeasePromise       time.Duration `json:"lease_promise_nanos,omitempty"`
+	LeasePromiseCRC32C uint32        `json:"lease_promise_crc32c,omitempty"`
+}
+
+func (i identity) leasePromiseChecksum() uint32 {
+	if i.LeasePromise == 0 {
+		return 0
+	}
+	return crc32.Checksum(binary.LittleEndian.AppendUint64(nil, uint64(i.LeasePromise)), castagnoli)
 }
 
 func (i identity) checksum() uint32 {
@@ -81,7 +93,7 @@ func loadIdentity(fsys FS, dir string) (identity, error) {
 	switch {
 	case i.Format > Format:
 		return i, fmt.Errorf("%s has format %d, this program knows up to %d: use a newer program", path, i.Format, Format)
-	case i.CRC32C != i.checksum():
+	case i.CRC32C != i.checksum() || i.LeasePromiseCRC32C != i.leasePromiseChecksum():
 		return i, fmt.Errorf("%s is %w: checksum mismatch: %s", path, ErrCorrupt, giveUp)
 	case i.Format != Format:
 		return i, fmt.Errorf("%s has format %d, this program knows only %d: "+
@@ -93,6 +105,7 @@ func loadIdentity(fsys FS, dir string) (identity, error) {
 // save replaces the file atomically.
 func (i identity) save(fsys FS, dir string) error {
 	i.CRC32C = i.checksum()
+	i.LeasePromiseCRC32C = i.leasePromiseChecksum()
 	data, err := json.Marshal(i)
 	if err != nil {
 		return err
@@ -144,6 +157,33 @@ func (d *Disk) SetClusterID(id uint64) error {
 	}
 	d.mu.Lock()
 	d.identity.Cluster = id
+	d.mu.Unlock()
+	return nil
+}
+
+// LeasePromise returns the duration that SetLeasePromise last recorded in this directory, or 0. It is how long the
+// node may have promised a leader not to vote for another.
+func (d *Disk) LeasePromise() time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.identity.LeasePromise
+}
+
+// SetLeasePromise durably records a new promise. An error is not fatal: the directory then holds either the old
+// promise or the new one. It is safe for concurrent use.
+func (d *Disk) SetLeasePromise(promise time.Duration) error {
+	d.write.Lock()
+	defer d.write.Unlock()
+	if err := d.failed(); err != nil {
+		return err
+	}
+	i := d.identity
+	i.LeasePromise = promise
+	if err := i.save(d.o.FS, d.o.Dir); err != nil {
+		return noSpace(err)
+	}
+	d.mu.Lock()
+	d.identity.LeasePromise = promise
 	d.mu.Unlock()
 	return nil
 }
