@@ -341,6 +341,7 @@ func (c *Core) ready(rd raft.Ready, eff *Effects) {
 func (c *Core) setRole(soft raft.SoftState, before uint64, eff *Effects) {
 	if c.role == raft.StateLeader && soft.RaftState != raft.StateLeader {
 		c.refuseQueue(ErrNotLeader, eff)
+		c.deposedAt = c.ticks
 		c.failPendingAt = c.ticks
 		if c.term > before { // another node campaigns or leads
 			c.failPendingAt += uint64(c.cfg.ElectionTicks)
@@ -368,11 +369,21 @@ func (c *Core) setRole(soft raft.SoftState, before uint64, eff *Effects) {
 	c.advanceChange()
 }
 
-// giveUp fails the pending proposals of a former leader one election timeout after the
-// last sign of another leader. Until then, entries from a new leader can tell their
-// outcome (see commit). A leader that lost its quorum has already waited that long.
+// outcomeTimeouts is the number of election timeouts that a former leader waits, at most, to learn the outcome of
+// its proposals.
+const outcomeTimeouts = 5
+
+// giveUp fails the pending proposals of a former leader with ErrUnknownOutcome when the entries of a new leader
+// are unlikely to tell their outcome soon (see commit).
 func (c *Core) giveUp(eff *Effects) {
-	if c.role != raft.StateLeader && c.ticks >= max(c.failPendingAt, c.noVoteBefore) {
+	if c.role == raft.StateLeader {
+		return
+	}
+	// No sign of another leader for an election timeout. A leader that lost its quorum has already waited that long.
+	leaderless := c.ticks >= max(c.failPendingAt, c.noVoteBefore)
+	// Heartbeats may arrive while entries don't, and raft applies no entry before it is in this node's own WAL.
+	overdue := c.ticks >= c.deposedAt+outcomeTimeouts*uint64(c.cfg.ElectionTicks)
+	if leaderless || overdue || c.walStalled() {
 		c.failPending(math.MaxUint64, ErrUnknownOutcome, eff)
 		c.abandonChange(ErrNotLeader, errChangeUnknown)
 	}

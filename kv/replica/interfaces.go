@@ -27,7 +27,7 @@ var (
 	// ErrStopped means that the node is stopping.
 	ErrStopped = errors.New("node is stopping")
 	// ErrUnknownOutcome means that the command may still be applied. This node stopped,
-	// or it lost leadership and found no other leader.
+	// or it lost leadership and did not learn the outcome from another leader in time.
 	ErrUnknownOutcome = errors.New("outcome unknown")
 	// ErrRefused means that the current membership does not allow the change.
 	ErrRefused = errors.New("refused")

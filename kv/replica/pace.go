@@ -15,9 +15,13 @@ const (
 	slowFactor = 4
 	// slowTime is how long writes wait for the leader's log alone before another node takes over.
 	slowTime = 5 * time.Second
-	// handOverPause is the shortest time between two attempts. A node that was handed leadership
-	// keeps it for as long.
+	// handOverPause is the shortest time between two attempts of a slow node. A node that was handed leadership
+	// keeps it for as long, unless its WAL stalls.
 	handOverPause = 30 * time.Second
+	// stallTimeouts is the number of election timeouts after which a single append counts as stalled. The result is
+	// kept between minStallTime, which a busy disk rarely needs, and slowTime.
+	stallTimeouts = 3
+	minStallTime  = time.Second
 )
 
 // pace measures how long this node's log takes for an append, one append at a time. A leader
@@ -75,16 +79,29 @@ func (p *pace) latest() time.Duration {
 	return max(p.recent, p.took)
 }
 
-// handOverIfSlow hands over leadership while the others are much quicker.
+// walStalled reports whether the append in flight has taken so long that the disk may be frozen.
+func (c *Core) walStalled() bool {
+	limit := min(max(stallTimeouts*c.cfg.electionTimeout(), minStallTime), slowTime)
+	return c.pace.append != nil && c.pace.took >= limit
+}
+
+// handOverIfSlow transfers leadership if a majority of the others write much faster. Without such a majority the
+// node keeps leading, because no other leader could commit any sooner.
 func (c *Core) handOverIfSlow() {
 	p := &c.pace
-	if c.role != raft.StateLeader || !p.slow() || p.late+p.took < slowTime || c.now.Before(p.keepUntil) {
+	if c.role != raft.StateLeader || c.transfer != nil || !p.slow() {
+		return
+	}
+	// The pause keeps leadership from circling among slow nodes. A stalled leader acknowledges nothing at all, so
+	// it tries again as soon as an attempt has failed.
+	slowForLong := p.late+p.took >= slowTime && !c.now.Before(p.keepUntil)
+	if !slowForLong && !c.walStalled() {
 		return
 	}
 	p.keepUntil = c.now.Add(handOverPause)
 	if heirs := heirs(c.Status()); len(heirs) > 0 {
 		c.cfg.Logger.Warn("this node's disk is slow: handing over leadership", "to", heirs[0], "append", p.took,
 			"others", p.others)
-		c.Transfer(heirs[0], func(error) {}) // if it fails, the next one is due after the pause
+		c.Transfer(heirs[0], func(error) {})
 	}
 }

@@ -3,9 +3,14 @@ package replica
 import (
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"raftlab/kv"
 )
 
 // A leader with a much slower disk than a majority of the others hands over once. Otherwise nobody
@@ -37,7 +42,7 @@ func TestSlowDiskDoesNotLead(t *testing.T) {
 		{"all are very noisy", noise(500 * time.Millisecond), 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			env := newRandomCluster(t, 3, 20, 1)
+			env := newRandomCluster(t, 3, 200, 1) // an election timeout of 2 s
 			env.form()
 			terms := len(env.leaders)
 			var due [3]time.Time
@@ -67,4 +72,68 @@ func TestSlowDiskDoesNotLead(t *testing.T) {
 			assert.Equal(t, test.moves, len(env.leaders)-terms, "leaders by term: %v", env.leaders)
 		})
 	}
+}
+
+// A leader whose disk freezes steps down within a few election timeouts, even if it has only just been given
+// leadership. Its writes in flight end then too, and the other nodes accept writes.
+func TestFrozenLeaderStepsDown(t *testing.T) {
+	const electionTimeout = time.Second
+	for name, leader := range map[string]uint64{"after an election": 1, "after a transfer": 2} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var disks []*disk
+				_, all := startReplicas(t, 3, func(c *Config) {
+					disks = append(disks, newDisk(t))
+					c.Journal = disks[len(disks)-1]
+					c.SaveAfter = 1 << 30
+					c.Tick = electionTimeout / time.Duration(c.ElectionTicks)
+				})
+				form(t, all)
+				_, err := all[0].TransferLeadership(t.Context(), leader)
+				require.NoError(t, err)
+				frozen := all[leader-1]
+				_, err = put(frozen, "key", "before")
+				require.NoError(t, err)
+
+				disks[leader-1].held.Store(true)
+				t.Cleanup(func() { close(disks[leader-1].free) })
+				inFlight := make(once, 1)
+				command := kv.Command{Kind: kv.KindPut, Key: []byte("key"), Value: []byte("in flight")}
+				require.NoError(t, frozen.Submit([]Write{{Command: command, Waiter: inFlight}}))
+				time.Sleep((stallTimeouts + 1) * electionTimeout)
+
+				next := frozen.Leader()
+				require.NotContains(t, []uint64{0, leader}, next, "the leader")
+				require.Len(t, inFlight, 1, "results of the write in flight")
+				assert.ErrorIs(t, (<-inFlight).err, ErrUnknownOutcome)
+				value, err := read(all[next-1], "key")
+				require.NoError(t, err)
+				assert.Equal(t, "in flight", value, "the others had committed it")
+				_, err = put(all[next-1], "key", "after")
+				assert.NoError(t, err)
+			})
+		})
+	}
+}
+
+// A former leader that receives the heartbeats of its successor, but none of its entries, does not keep its clients
+// waiting for ever.
+func TestFormerLeaderBoundsItsWaitForOutcomes(t *testing.T) {
+	env := formed(t, 3)
+	former := env.nodes[0]
+	former.propose(1)
+	env.settleWithout(raftpb.MsgApp)
+	env.nodes[1].takeOver(former.core.term)
+	timeout := former.core.cfg.ElectionTicks
+	for range 2 * timeout {
+		env.settleWithout(raftpb.MsgApp)
+	}
+	require.EqualValues(t, 2, former.core.leader)
+	require.Len(t, env.open, 1, "writes that still wait for their true outcome")
+
+	for range (outcomeTimeouts - 1) * timeout {
+		env.settleWithout(raftpb.MsgApp)
+	}
+	assert.Empty(t, env.open)
+	assert.Equal(t, 1, env.unknown)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"go.etcd.io/raft/v3"
 )
@@ -90,7 +89,7 @@ func (r *Replica) handOver(ctx context.Context) {
 	// During a transfer raft accepts no proposals, and it gives up after an election
 	// timeout. A live heir takes over much faster. A dead one must not use up the time of
 	// the others.
-	patience := r.cfg.Tick * time.Duration(r.cfg.ElectionTicks)
+	patience := r.cfg.electionTimeout()
 	if len(heirs) > 1 {
 		patience /= 4
 	}
