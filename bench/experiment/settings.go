@@ -177,6 +177,9 @@ func (s *Settings) calls(ways ...string) bool {
 // effective derives unset values from others.
 func (s Settings) effective() Settings {
 	s.Node = s.Node.Effective()
+	if system := target.SystemOf(s.Target); system != nil && system.Consistency != nil {
+		s.Client.Read = system.Consistency(s.System())
+	}
 	least := 1
 	switch {
 	case s.Target == target.Echo && s.Client.Conns == 0:
@@ -204,8 +207,10 @@ func (s *Settings) lacks(key string) string {
 	}
 	_, ofNode := setting.Named(&s.Node, key)
 	_, ofClient := setting.Named(&s.Client, key)
-	switch {
-	case target.SystemOf(s.Target) != nil && (ofNode && key != "storage" || ofClient || key == "tls" || key == results.ServerBinKey):
+	switch system := target.SystemOf(s.Target); {
+	case system != nil && system.HasConns && key == "conns":
+		return ""
+	case system != nil && (ofNode && key != "storage" || ofClient || key == "tls" || key == results.ServerBinKey):
 		return ofRaftkv
 	case len(owners) > 0 && !ofNode && !ofClient:
 		return "target " + strings.Join(owners, " or ")

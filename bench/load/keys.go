@@ -47,7 +47,7 @@ func ReadBack(
 	readings := make([][]Reading, cfg.Clients)
 	_, err := each(ctx, cfg.Clients, target, len(keys), max(must, 1), limit, func(ctx context.Context, client, i int, s Sender) error {
 		a := Access{Client: afterLoad + client, Kind: Get, Call: time.Since(since)}
-		got := persist(ctx, s, &Op{Kind: Get, Key: cfg.AppendKey(nil, keys[i])})
+		got := persist(ctx, s, &Op{Kind: Get, Key: cfg.AppendKey(nil, keys[i]), ReadBack: true})
 		if got.Err != nil {
 			return got.Err
 		}

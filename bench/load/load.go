@@ -39,6 +39,8 @@ type Op struct {
 	Kind  Kind
 	Key   []byte
 	Value []byte // of a put
+	// ReadBack marks a get that checks an acknowledged write. It must not be a stale read, even if the load's are.
+	ReadBack bool
 }
 
 // Result is the answer to an operation.

@@ -38,6 +38,11 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 	if err != nil {
 		return nil, nil, err
 	}
+	for _, v := range m.Variants {
+		if err := target.Find(v.Settings.Target).CheckEndpoints(f.endpoints); err != nil {
+			return nil, nil, err
+		}
+	}
 	if name := m.Variants[0].Settings.Target; target.SystemOf(name) != nil && !slices.Contains(m.Axes, "target") {
 		e.Question = strings.Replace(e.Question, "raftkv", name, 1)
 	}
@@ -77,11 +82,6 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 	}
 	if len(compared) > 0 && f.maxRegression != "" {
 		e.Baseline = compared[:1]
-	}
-	for _, endpoint := range f.endpoints {
-		if err := setting.CheckAddress("endpoint", endpoint, 1); err != nil {
-			return err
-		}
 	}
 	if len(f.endpoints) > 0 {
 		if err := e.SetExternal(); err != nil {

@@ -132,6 +132,7 @@ func Execute(ctx context.Context, o Options) (*results.Run, error) {
 	for _, v := range o.Matrix.Variants {
 		r.run.Variants = append(r.run.Variants, v.Variant)
 	}
+	r.warn(auditReads(o.Matrix)...)
 	r.warn(auditStart(r.run)...)
 	if len(o.Endpoints) > 0 {
 		r.warn("the cluster is not fresh: measurements share its data and any other load on it")

@@ -16,6 +16,7 @@ import (
 type systemTarget struct {
 	system     *System
 	connection Connection
+	stale      bool // whether the load's gets are those of a StaleGetter
 	seed       maphash.Seed
 	keys       sync.Map // of *puts, by the hash of the key
 
@@ -30,6 +31,9 @@ func (t *systemTarget) Open(ctx context.Context, _ int) (load.Sender, error) {
 		defer cancel()
 		if t.client, t.err = t.system.Connect(ctx, t.connection); t.err == nil && t.client == nil {
 			t.err = errors.New("no client from Connect")
+		}
+		if _, ok := t.client.(StaleGetter); t.err == nil && t.stale && !ok {
+			t.err = Permanent(errors.New("its Consistency is stale, but its client has no method GetStale"))
 		}
 		if t.err != nil {
 			t.err = fmt.Errorf("target %s: %w", t.system.Name, t.err)
@@ -59,7 +63,7 @@ func (t *systemTarget) do(ctx context.Context, op *load.Op) load.Result {
 	}
 	k := found.(*puts)
 	if op.Kind == load.Get {
-		value, found, err := t.client.Get(ctx, op.Key)
+		value, found, err := t.get(ctx, op)
 		if err != nil || !found {
 			return load.Result{Err: err}
 		}
@@ -70,6 +74,23 @@ func (t *systemTarget) do(ctx context.Context, op *load.Op) load.Result {
 		return load.Result{Err: err}
 	}
 	return load.Result{ModRevision: k.end(began, maphash.Bytes(t.seed, op.Value))}
+}
+
+func (t *systemTarget) get(ctx context.Context, op *load.Op) (value []byte, found bool, err error) {
+	if t.stale && !op.ReadBack {
+		return t.client.(StaleGetter).GetStale(ctx, op.Key)
+	}
+	return t.client.Get(ctx, op.Key)
+}
+
+// Notes returns those of a target's client, if it has connected and is a [Noter].
+func Notes(on Target) []string {
+	if t, ok := on.(*systemTarget); ok && t.err == nil {
+		if client, ok := t.client.(Noter); ok {
+			return client.Notes()
+		}
+	}
+	return nil
 }
 
 // Delete removes the keys of a load.

@@ -154,6 +154,9 @@ func badFlag(cmd *cobra.Command, err error) error {
 		return Usagef("%w; see %s --help", err, cmd.CommandPath())
 	}
 	if kind, known := flagKinds[value.GetFlag().Value.Type()]; known {
+		if strings.Contains(value.GetValue(), "@") { // user:password@host
+			return Usagef("%s is not %s", value.GetFlag().Name, kind)
+		}
 		return Usagef("%s %q is not %s", value.GetFlag().Name, value.GetValue(), kind)
 	}
 	return Usagef("%w", value.Unwrap()) // of a type of ours, which names the flag itself
