@@ -136,7 +136,7 @@ func (t translator) text(err error) string {
 	leaderless := errors.Is(err, replica.ErrNotLeader) || errors.Is(err, replica.ErrNoLeader)
 	switch {
 	case err == replica.ErrUnknownOutcome: //nolint:errorlint // a wrapping error has its own reason
-		return "leadership was lost, or the node stopped, before the write was committed"
+		return "this node lost leadership or stopped before it learned whether the write was committed"
 	case leaderless && t.cluster != nil && t.cluster() == 0:
 		return "the node is in no cluster yet: raftkv cluster status says what it waits for"
 	case leaderless && t.leader().GetLeaderId() == 0:

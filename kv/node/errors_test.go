@@ -66,7 +66,7 @@ func TestErrorTranslation(t *testing.T) {
 		{replica.ErrNotLeader, codes.FailedPrecondition, no, 503, "not the leader"},
 		{replica.ErrOverloaded, codes.ResourceExhausted, no, 429, "overloaded"},
 		{replica.ErrTooLarge, codes.InvalidArgument, no, 400, "entry too large"},
-		{replica.ErrUnknownOutcome, codes.Unavailable, unknown, 503, "leadership was lost, or the node stopped, before the write was committed"},
+		{replica.ErrUnknownOutcome, codes.Unavailable, unknown, 503, "this node lost leadership or stopped before it learned whether the write was committed"},
 		{replica.ErrStopped, codes.Unavailable, no, 503, "node is stopping"},
 		{replica.ErrNoLeader, codes.Unavailable, no, 503, "no leader"},
 		{replica.ErrBehind, codes.Unavailable, no, 503, "this node does not keep up"},

@@ -134,7 +134,7 @@ func TestStreamOperations(t *testing.T) {
 		{Id: 11, Kind: opPut, Succeeded: true, Version: 2, CreateRevision: 2, ModRevision: 3, Revision: 3, AppliedIndex: 2},
 		read(12, 4),
 		failure(13, opPut, codes.InvalidArgument, no, "key is empty; it needs at least 1 byte"),
-		failure(14, opPut, codes.Unavailable, unknown, "leadership was lost, or the node stopped, before the write was committed"),
+		failure(14, opPut, codes.Unavailable, unknown, "this node lost leadership or stopped before it learned whether the write was committed"),
 		failure(15, 9, codes.InvalidArgument, no, "kind 9 is not one of put (1), get (2), delete (3), compare-and-swap (4)"),
 		swapped,
 		read(17, 4),
