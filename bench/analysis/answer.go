@@ -136,7 +136,7 @@ func (s *summarizer) answer(variants []*results.Variant) Answer {
 	switch {
 	case len(variants) == 1 && !baseline.tooShort(metric):
 		a.Kind = Single
-	case len(variants) == 1, a.Blocks < stats.MinBlocks:
+	case len(variants) == 1, a.Blocks < stats.MinBlocks, a.caveat() != "" && !s.run.Experiment.Each:
 		a.Kind = Undecided
 	case baseline.variant.Baseline && s.run.Experiment.Each && !differ(variants, results.ServerBinKey):
 		s.rank(&a)
@@ -174,7 +174,7 @@ func (s *summarizer) compareWith(baseline *blockFigures, a *Answer) {
 	a.Baseline, a.Best, a.Effects = baseline.variant.ID, baseline.variant.ID, s.compare(a.Metric, baseline, a.Variants...)
 	a.Blocks, a.Confidence = len(baseline.figures[a.Metric]), 0
 	for _, e := range a.Effects {
-		if e.Problem == "" {
+		if e.Problem == "" && e.Caveat == "" {
 			a.Blocks = min(a.Blocks, e.Ratio.N)
 		}
 	}
@@ -253,7 +253,7 @@ func (s *summarizer) rank(a *Answer) {
 	a.Kind = Ranking
 	slices.SortStableFunc(a.Effects, compareEffects)
 	matters := func(e Comparison) bool { return e.Problem != "" || e.matters(s.run.Experiment.Margin) }
-	if !slices.ContainsFunc(a.Effects, matters) && a.Possible() > mostPossible {
+	if !slices.ContainsFunc(a.Effects, matters) && (a.Possible() > mostPossible || a.caveat() != "") {
 		a.Kind = Undecided
 	}
 	i := slices.IndexFunc(a.Effects, func(e Comparison) bool { return matters(e) && e.Verdict == stats.Better })
@@ -300,6 +300,8 @@ type Comparison struct {
 	Problem  string         `json:"problem,omitempty"` // why the variant has no figure; of a gate also how much failed
 	Metric   string         `json:"metric"`            // that both are compared by
 	Load     string         `json:"load,omitempty"`    // the settings that both have
+	// Caveat says why there is no Ratio although both sides have figures, such as a figure that is only a lower bound.
+	Caveat string `json:"caveat,omitempty"`
 	// Gate and MaxLoss are set in the rows of a regression gate. MaxLoss is the one-sided confidence bound that the
 	// gate compares with its limit: 0.02 is 2%. It is nil with too few repetitions.
 	Gate    Gate     `json:"gate,omitempty"`
@@ -336,7 +338,7 @@ func (s *summarizer) compare(metric string, baseline *blockFigures, variants ...
 		b := s.blocks[id]
 		c := Comparison{Variant: id, Baseline: baseline.variant.ID, Name: s.inSentence(id), Metric: metric}
 		c.Load, _ = s.sides(b.variant, baseline.variant)
-		switch {
+		switch caveat := s.caveat(metric, b, baseline); {
 		case b == baseline:
 			continue
 		case !b.worked():
@@ -345,18 +347,22 @@ func (s *summarizer) compare(metric string, baseline *blockFigures, variants ...
 			c.Problem = "too many operations fail"
 		case metric != results.MetricOutage && b.failedPart() > baseline.failedPart()+mostFailed:
 			c.Problem = Percent(b.failedPart()) + " of the operations fail"
+		case caveat != "":
+			c.Caveat = caveat
+			c.Verdict = stats.Inconclusive
 		default:
 			figures = append(figures, b.figures[metric])
 		}
 		comparisons = append(comparisons, c)
 	}
 	by := baseline.figures[metric]
-	if aa := s.beside(baseline.variant.ID, results.RoleAA); aa != nil && !slices.Contains(variants, aa.variant.ID) {
+	aa := s.beside(baseline.variant.ID, results.RoleAA)
+	if aa != nil && !slices.Contains(variants, aa.variant.ID) && !aa.censored(metric) {
 		by = geometricMeans(by, aa.figures[metric])
 	}
 	together := stats.PairedRatios(figures, by, s.sure)
 	for i := range comparisons {
-		if c := &comparisons[i]; c.Problem == "" {
+		if c := &comparisons[i]; c.Problem == "" && c.Caveat == "" {
 			c.Ratio, together = together[0], together[1:]
 			c.Verdict = c.Ratio.Verdict(direction(metric))
 		}

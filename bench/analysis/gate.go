@@ -43,6 +43,12 @@ type Regression struct {
 	FewStarts bool
 }
 
+// NeedsRepetitions reports whether the gate is open and more repetitions can decide it. They can't lift a caveat.
+func (r *Regression) NeedsRepetitions() bool {
+	hasCaveat := slices.ContainsFunc(r.Rows, func(row Comparison) bool { return row.Caveat != "" })
+	return r.Gate == GateInconclusive && !hasCaveat || r.Gate == GatePassed && r.FewStarts
+}
+
 // Geomean is the Load of the comparison that averages all loads.
 const Geomean = "geomean"
 
@@ -64,8 +70,10 @@ func (s *summarizer) gated() *Regression {
 		// A load that the baseline can't do, such as too large values, doesn't count beside others.
 		if !baseline.cannot() {
 			starts := slowStarts(row.Metric, b.figures[row.Metric], baseline.figures[row.Metric])
-			r.Starts.Add(starts)
-			r.judgeStarts(&row, starts)
+			if row.Caveat == "" {
+				r.Starts.Add(starts)
+				r.judgeStarts(&row, starts)
+			}
 			gates[row.Gate] = true
 		}
 		r.Rows = append(r.Rows, row)
@@ -130,6 +138,7 @@ func (s *summarizer) judge(b, baseline *blockFigures, metric string) Comparison 
 	lack, baselineLacks, most := b.fails(metric), baseline.fails(metric), s.run.Experiment.MaxRegression
 	if !lack || !baselineLacks {
 		s.gate(&row, b.figures[metric], baseline.figures[metric])
+		s.applyCaveat(&row, b, baseline)
 	}
 	tooMany := "too many operations failed for a " + results.MetricOf(metric).Quantity
 	// A loss of speed may be acceptable, failures that the baseline lacks are not. A single trial may fail by chance:
@@ -148,6 +157,8 @@ func (s *summarizer) judge(b, baseline *blockFigures, metric string) Comparison 
 		row.Problem = tooMany
 	case baselineLacks:
 		row.Problem = tooMany + " of the baseline"
+	case row.Caveat != "":
+		row.Problem = "no exact comparison: " + row.Caveat
 	case !row.Ratio.HasInterval():
 		row.Problem = stats.Warning(row.Ratio.N)
 	}
@@ -208,7 +219,7 @@ func (s *summarizer) sides(v, baseline *results.Variant) (load, variant string) 
 // It returns nil for one load, several changes or metrics, and failures.
 func (s *summarizer) overall(rows []Comparison) *Comparison {
 	differs := func(r Comparison) bool {
-		return r.Metric != rows[0].Metric || r.Name != rows[0].Name || r.Problem != ""
+		return r.Metric != rows[0].Metric || r.Name != rows[0].Name || r.Problem != "" || r.Caveat != ""
 	}
 	if len(rows) < 2 || slices.ContainsFunc(rows, differs) {
 		return nil

@@ -176,7 +176,7 @@ func (s *summarizer) howMuch() string {
 func (s *summarizer) whoIsFaster(a *Answer) string {
 	baseline := s.blocks[a.Baseline]
 	system := func(id string) string { return s.blocks[id].variant.Params["target"] }
-	figure := FigureOf(a.Metric, baseline.estimate(a.Metric).Center)
+	figure := baseline.figureOf(a.Metric)
 	if a.Metric == "ops/s" {
 		figure = Rounded(baseline.estimate(a.Metric).Center) + " " + nounOf(baseline.variant.Config["op"]) + " a second"
 	}
@@ -190,6 +190,8 @@ func (s *summarizer) whoIsFaster(a *Answer) string {
 			continue
 		case e.Problem != "":
 			parts = append(parts, name+" failed")
+		case e.Caveat != "":
+			parts = append(parts, name+" inconclusive")
 		default:
 			part := fmt.Sprintf("%s %.2f%s", name, e.Ratio.Center, times)
 			if times = ""; e.Ratio.HasInterval() {
@@ -208,11 +210,14 @@ func (s *summarizer) whoIsFaster(a *Answer) string {
 
 // howLong returns the time without service after an event, by the variants that differ otherwise.
 func (s *summarizer) howLong(a *Answer) string {
-	shown := func(id string) string { return Latency(s.blocks[id].estimate(a.Metric).Center) }
+	shown := func(id string) string {
+		return ShowEstimate(results.MetricOf(a.Metric), s.blocks[id].estimate(a.Metric))
+	}
 	events := s.blocks[a.Baseline].variant.Config["events"]
 	sentence := fmt.Sprintf("%s without service %s", shown(a.Baseline), happened(events))
-	if election := s.blocks[a.Baseline].estimate(results.Leaderless).Center; election > 0 {
-		sentence += fmt.Sprintf(", %s of it until another node led", Latency(election))
+	sentence = strings.ToUpper(sentence[:1]) + sentence[1:]
+	if election := s.blocks[a.Baseline].estimate(results.Leaderless); election.Center > 0 {
+		sentence += fmt.Sprintf(", %s of it until another node led", ShowEstimate(results.MetricOf(results.Leaderless), election))
 	}
 	if name := s.nameOf(s.blocks[a.Baseline].variant); name != "" {
 		sentence += ", with " + name

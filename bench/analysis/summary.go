@@ -138,7 +138,8 @@ type blockFigures struct {
 	series         [][]results.Point // of the same trials
 	variant        *results.Variant
 	figures        series
-	void           int // trials that failed or are invalid
+	void           int      // trials that failed or are invalid
+	atLeast        []string // metrics of which some trial has only a lower bound
 }
 
 func newBlockFigures(run *results.Run, v *results.Variant, failed map[string]string) *blockFigures {
@@ -156,6 +157,7 @@ func newBlockFigures(run *results.Run, v *results.Variant, failed map[string]str
 			continue
 		}
 		b.Trials++
+		b.atLeast = append(b.atLeast, t.AtLeast...)
 		b.Samples += t.Operations
 		b.latencies, b.series = append(b.latencies, tail{t.Response["all"], t.Failed()}), append(b.series, t.Series)
 		for _, m := range results.Metrics {
@@ -207,6 +209,9 @@ func (b *blockFigures) estimate(metric string) stats.Estimate {
 		return stats.Mean(b.figures[metric], confidence)
 	}
 	e := stats.MedianInterval(b.figures[metric], confidence)
+	if b.censored(metric) {
+		return stats.Estimate{Center: e.Center, N: e.N, AtLeast: true}
+	}
 	known := slices.DeleteFunc(slices.Clone(b.figures[metric]), math.IsNaN)
 	slices.Sort(known)
 	if n := len(known); n > 0 && isFailed(metric, known[n/2]) {

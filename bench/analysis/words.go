@@ -18,7 +18,7 @@ func (s *summarizer) sentence(a *Answer) string {
 	var best, baseline, figure string
 	if a.Best != "" {
 		best, baseline = s.inSentence(a.Best), s.inSentence(a.Baseline)
-		figure = FigureOf(a.Metric, s.blocks[a.Best].estimate(a.Metric).Center)
+		figure = s.blocks[a.Best].figureOf(a.Metric)
 	}
 	var changes []string
 	for i := range a.Effects {
@@ -35,6 +35,9 @@ func (s *summarizer) sentence(a *Answer) string {
 		}
 		return none + "."
 	case Undecided:
+		if caveat := a.caveat(); caveat != "" {
+			return "Inconclusive: " + caveat + "."
+		}
 		if len(a.Variants) == 1 {
 			return fmt.Sprintf("Too short to tell: up to now, %s. Use a longer --duration.", figure)
 		}
@@ -77,7 +80,7 @@ func (s *summarizer) inSentence(id string) string {
 
 // tradeOffWords returns the figure of each variant, and its difference from the baseline.
 func (s *summarizer) tradeOffWords(a *Answer, baseline string) string {
-	figure := func(id string) string { return FigureOf(a.Metric, s.blocks[id].estimate(a.Metric).Center) }
+	figure := func(id string) string { return s.blocks[id].figureOf(a.Metric) }
 	parts := []string{figure(a.Baseline) + " with " + baseline}
 	for _, e := range a.Effects {
 		words := e.Words()
@@ -268,6 +271,8 @@ func (e *Comparison) Words() string {
 	switch {
 	case e.Problem != "":
 		return e.Problem + with
+	case e.Caveat != "":
+		return e.Caveat
 	case !e.Ratio.HasInterval():
 		return "too few repetitions" + with
 	case !e.Ratio.Proven():

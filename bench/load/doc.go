@@ -25,7 +25,7 @@
 // at its end, so the rate is unbiased. An open loop counts operations that are due in the
 // window, with its backlog: these waited longest. Both wait up to Config.Drain for operations
 // under way, but an open loop only up to Config.Backlog if it is behind its schedule. The rest is
-// Unfinished.
+// Unfinished. With Config.Recovery, both limits count from the moment the target serves again.
 //
 // Only acknowledged operations enter histograms (recorder.go), which merge without loss. The counts of an
 // .hlog, of the intervals and of Recording.Operations agree. Errors are counted by gRPC code.

@@ -27,7 +27,15 @@ type generator struct {
 	unfinished atomic.Int64  // closed loop: operations that failed after the window
 	last       atomic.Uint64 // when the last operation that counts was completed
 	busy       atomic.Int64  // of all clients in a slice, from the first operation that counts to the end of the last
+
+	overrun [kinds]atomic.Uint64 // see Recording.Overrun
+	probing atomic.Bool          // a client has taken on the probe
+	resume  sync.Once
+	resumed chan struct{} // closed at the first acknowledgment after the window
 }
+
+// probeInterval is the pause between failed attempts to find out whether a target serves again.
+const probeInterval = 10 * time.Millisecond
 
 // Run drives a target with a load and measures it: warm-up, window, drain. It calls onInterval (nil for
 // none) after each interval, on its own goroutine; the next interval waits for it to return. The window
@@ -101,12 +109,6 @@ func (g *generator) drive(ctx context.Context, meanwhile func() error) error {
 	defer cancel()
 	giveUp := func() { g.stopped.Store(true); cancel() }
 	defer context.AfterFunc(ctx, giveUp)()
-	defer time.AfterFunc(g.to+g.cfg.Drain, giveUp).Stop()
-	defer time.AfterFunc(g.to+g.cfg.Backlog, func() {
-		if g.pacer != nil && g.pacer.behind(g.to) {
-			giveUp()
-		}
-	}).Stop()
 
 	g.base = time.Now()
 	if g.out.Start.IsZero() {
@@ -114,21 +116,105 @@ func (g *generator) drive(ctx context.Context, meanwhile func() error) error {
 		g.out.End = g.out.Start
 	}
 	g.origin = g.out.Start.Sub(g.base)
-	var clients sync.WaitGroup
+	g.resumed = make(chan struct{})
+	var limit, clients sync.WaitGroup
+	limit.Go(func() {
+		if g.drainExpires(ops) {
+			giveUp()
+		}
+	})
 	for i, sender := range g.senders {
-		clients.Go(func() { g.runClient(ops, i, sender, g.workloads[i]) })
+		clients.Go(func() {
+			g.runClient(ops, i, sender, g.workloads[i])
+			if g.awaitsRecovery() && g.probing.CompareAndSwap(false, true) {
+				g.probe(ops, i, sender, g.workloads[i])
+			}
+		})
 	}
 	err := meanwhile()
 	if err != nil {
 		giveUp()
 	}
 	clients.Wait()
+	cancel()
+	limit.Wait()
+	for k := range kinds {
+		g.out.Overrun[k] = time.Duration(g.overrun[k].Load())
+	}
 	if g.pacer != nil {
 		g.out.Drained += max(0, time.Duration(g.last.Load())-g.to)
 	} else {
 		g.out.Unfinished += uint64(g.unfinished.Load())
 	}
 	return cmp.Or(ctx.Err(), err)
+}
+
+func (g *generator) awaitsRecovery() bool { return g.cfg.Recovery > 0 && !g.slice }
+
+// drainExpires waits until the operations in flight after the window have to be given up. It returns false if ctx ends
+// first.
+func (g *generator) drainExpires(ctx context.Context) bool {
+	reaches := func(at time.Duration, unless <-chan struct{}) bool {
+		expiry := time.NewTimer(at - g.now())
+		defer expiry.Stop()
+		select {
+		case <-expiry.C:
+			return true
+		case <-unless:
+		case <-ctx.Done():
+		}
+		return false
+	}
+	from := g.to
+	if g.awaitsRecovery() {
+		if reaches(g.to+g.cfg.Recovery, g.resumed) {
+			return true
+		}
+		from = g.now()
+	}
+	if g.pacer != nil && reaches(from+min(g.cfg.Backlog, g.cfg.Drain), nil) && g.pacer.behind(g.to) {
+		return true
+	}
+	return reaches(from+g.cfg.Drain, nil)
+}
+
+// probe sends operations after the window until one of any client is acknowledged. They don't count. Without it, a
+// target that fails operations at once would leave nothing in flight to show when it returns.
+func (g *generator) probe(ctx context.Context, number int, sender Sender, work *workload) {
+	for pause := g.to - g.now(); timer.Sleep(ctx, pause) == nil && ctx.Err() == nil; pause = probeInterval {
+		select {
+		case <-g.resumed:
+			return
+		default:
+		}
+		op := work.next()
+		if r, _ := g.send(ctx, number, sender, work.index, op, g.now()); r.Err == nil {
+			return
+		}
+	}
+}
+
+// send sends an operation on a key, notes it for the consistency checks, and returns its result and its end.
+func (g *generator) send(
+	ctx context.Context, number int, sender Sender, key int, op *Op, start time.Duration,
+) (Result, time.Duration) {
+	sampled := g.rec.sampler.begin(key, start-g.origin)
+	r := sender(ctx, op)
+	end := g.now()
+	if sampled != nil {
+		sampled.end(number, op, &r, end-g.origin)
+	}
+	if r.Err != nil {
+		return r, end
+	}
+	g.rec.acknowledge(key, r.ModRevision)
+	if end >= g.to && g.awaitsRecovery() {
+		g.resume.Do(func() {
+			g.out.Resumed = end - g.from
+			close(g.resumed)
+		})
+	}
+	return r, end
 }
 
 // connect connects clients.
@@ -176,15 +262,9 @@ func (g *generator) runClient(ctx context.Context, number int, sender Sender, wo
 			start = g.now()
 		}
 
-		sampled := g.rec.sampler.begin(work.index, start-g.origin)
-		r := sender(ctx, op)
-		end := g.now()
-		if sampled != nil {
-			sampled.end(number, op, &r, end-g.origin)
-		}
+		r, end := g.send(ctx, number, sender, work.index, op, start)
 		switch {
 		case r.Err == nil:
-			g.rec.acknowledge(work.index, r.ModRevision)
 		case ctx.Err() != nil || g.stopped.Load():
 			g.unfinished.Add(1)
 			return // cancelled by us: neither acknowledged nor an error of the target
@@ -209,6 +289,8 @@ func (g *generator) runClient(ctx context.Context, number int, sender Sender, wo
 			atomicMax(&g.last, uint64(end))
 		case end < g.from || g.pacer != nil || g.slice:
 			shard.warm(&r)
+		default:
+			atomicMax(&g.overrun[op.Kind], uint64(end-start))
 		}
 		if r.Err == nil {
 			backoff = 0

@@ -109,6 +109,10 @@ type Config struct {
 	// Backlog limits the wait, within Drain, if an open loop has operations that it could not send in the
 	// window; 0 means Drain.
 	Backlog time.Duration
+	// Recovery limits the wait for a target that is down at the end of the window; 0 means no such wait. One client
+	// keeps sending until an operation is acknowledged (see Recording.Resumed), and Drain and Backlog count from then.
+	// It applies only to Run.
+	Recovery time.Duration
 }
 
 func (c Config) effective() Config {

@@ -27,6 +27,12 @@ type Recording struct {
 	// Drained is from End to the completion of the last operation that counts; 0
 	// in a closed loop.
 	Drained time.Duration
+	// Resumed is the time from Start to the first acknowledgment after the window. It is 0 if none came within
+	// Config.Recovery.
+	Resumed time.Duration
+	// Overrun is, for each Kind, the longest latency among the operations of a closed loop that were in flight at the
+	// end of the window and acknowledged later. The histograms lack these operations.
+	Overrun [kinds]time.Duration
 
 	// Operations is the number of acknowledged operations that count (see the
 	// package comment).

@@ -119,7 +119,7 @@ func (d *Data) loadChart() *panel {
 		for _, id := range a.Variants {
 			v := d.variant(id)
 			if y := v.Figures[c.Key]; !v.Failed && y.Center > 0 {
-				title := fmt.Sprintf("%s: %s %s", d.name(v), c.format(y.Center), span(y, c.format))
+				title := fmt.Sprintf("%s: %s %s", d.name(v), analysis.ShowEstimate(&c.Metric, y), span(y, c.format))
 				at := analysis.Number(v.Variant.Params[load])
 				all, loads = addPoint(all, d.conditions(a.Conditions), point{x: at, y: y, title: title}), append(loads, at)
 			}

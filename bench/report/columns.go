@@ -97,7 +97,7 @@ func (d *Data) cell(c *column, v *analysis.VariantSummary) cell {
 	e := v.Figures[c.Key]
 	var out cell
 	if e.N > 0 || e.Center != 0 {
-		out = cell{Text: c.format(e.Center)}
+		out = cell{Text: analysis.ShowEstimate(&c.Metric, e)}
 		// Ten operations have to be slower than a percentile.
 		out.Thin = c.Quantile > 0 && c.Quantile < 1 && float64(v.Samples)/float64(max(v.Trials, 1)) < 10/(1-c.Quantile)
 		if c.interval {

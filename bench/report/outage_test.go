@@ -1,6 +1,7 @@
 package report
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -114,4 +115,20 @@ func TestChecked(t *testing.T) {
 	if got := d.checked(); got != nil {
 		t.Errorf("a lost write was found, yet it says %q", got)
 	}
+}
+
+// A downtime that was cut off says so in every format.
+func TestCensoredDowntime(t *testing.T) {
+	d := failing()
+	for _, trial := range d.Run.TrialsOf("v02", results.TrialMeasured) {
+		trial.AtLeast = []string{results.MetricOutage}
+	}
+	d.Summary = analysis.Summarize(d.Run)
+	for form, s := range map[string]string{"text": render(t, d.text), "html": render(t, d.HTML)} {
+		assert.Contains(t, s, "at least 250 ms", form)
+		assert.NotContains(t, strings.ReplaceAll(strings.ToLower(s), "at least 250 ms", ""), "250 ms", form)
+	}
+	encoded, err := json.Marshal(d.Summary.Variants[1].Figures[results.MetricOutage])
+	assert.NoError(t, err)
+	assert.Contains(t, string(encoded), `"at_least":true`)
 }

@@ -102,6 +102,9 @@ func (d *Data) effectsTable(a *analysis.Answer) table {
 		case e.Problem != "":
 			t.Lines = append(t.Lines, []string{e.Name, standard, "fails", "", ""})
 			failed = append(failed, e.Name+" fails: "+e.Problem+".")
+		case e.Caveat != "":
+			t.Lines = append(t.Lines, []string{e.Name, standard, "inconclusive", "", ""})
+			failed = append(failed, e.Name+" is inconclusive: "+e.Caveat+".")
 		case e.Ratio.Proven():
 			line := []string{e.Name, standard, analysis.Ratio(e.Ratio), analysis.RatioRange(e.Ratio), counterpart}
 			t.Lines = append(t.Lines, line)
@@ -144,6 +147,9 @@ func (d *Data) start(a *analysis.Answer) string {
 	for _, metric := range metrics {
 		if x := v.Figures[metric].Center; x > 0 {
 			figure := analysis.FigureOf(metric, x)
+			if v.Figures[metric].AtLeast {
+				figure += " or more"
+			}
 			if d.cell(columnOf(metric), v).Thin {
 				figure += " (too few operations to trust)"
 			}

@@ -53,6 +53,7 @@ func writeResult(b *strings.Builder, run *Run, v *Variant, t *Trial) {
 		x, ok := m.Of(t)
 		switch {
 		case !ok, m.Key == FailedOps && t.OutageNs == 0, m.Key == MetricBytes && x == 0:
+		case t.Censored(m.Key): // benchstat would compare a lower bound as if it were exact
 		case m.Key == MetricBytes: // benchfmt itself knows that more is better
 			value(x, "B/s")
 		default:

@@ -262,15 +262,17 @@ type Trial struct {
 	// Series has one point per interval.
 	Series []Point `json:"series,omitempty"`
 
-	// CatchUpS is the time until a joining node had all data; 0 if the window ended first.
+	// CatchUpS is the longest time until a joining or restarted node had all data; 0 without such a node.
 	Events   []Event `json:"events,omitempty"`
 	CatchUpS float64 `json:"catch_up_s,omitempty"`
 	// OutageNs is the longest time without an answer: since the first event or, without any, in the window. It
 	// takes an experiment with events.
 	OutageNs int64 `json:"outage_ns,omitempty"`
-	// LeaderlessNs is the time from the loss of the leader until another node led; 0 if it was not lost, or the window
-	// ended first.
+	// LeaderlessNs is the longest time from the loss of a leader until another node led; 0 if none was lost.
 	LeaderlessNs int64 `json:"leaderless_ns,omitempty"`
+	// AtLeast lists the keys of the metrics that are only lower bounds (censored), such as the downtime of a service
+	// that had not returned when the trial stopped waiting.
+	AtLeast []string `json:"at_least,omitempty"`
 
 	// AckedKeys had an operation acknowledged, warm-up and drain included. VerifiedKeys were read
 	// back after the window; Unverified says why others could not be. Histories are of --verify.
@@ -305,6 +307,9 @@ func (r *Run) NameOf(t *Trial) string {
 
 // Failed counts operations with an error or without an answer.
 func (t *Trial) Failed() uint64 { return t.Errors + t.Unanswered }
+
+// Censored reports whether the trial's value of a metric is only a lower bound.
+func (t *Trial) Censored(metric string) bool { return slices.Contains(t.AtLeast, metric) }
 
 // Warn adds a warning.
 func (t *Trial) Warn(warning string) {

@@ -12,4 +12,4 @@ include:
 baseline: {target: raftkv, calls: prepared}
 answer-by: [op, clients, storage]
 ceiling: none
-measure: {warmup: 300ms, duration: 800ms, blocks: 4, profile: 0s}
+measure: {duration: 800ms, blocks: 4, profile: 0s}

@@ -1,12 +1,14 @@
 package runner
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 
 	"raftlab/bench/experiment"
+	"raftlab/bench/load"
 	"raftlab/bench/results"
 )
 
@@ -24,6 +26,13 @@ func openLoop(window time.Duration, stalls ...[2]time.Duration) []time.Duration 
 		all = append(all, end)
 	}
 	return all
+}
+
+func recorded(completions []time.Duration) *load.Recording {
+	return &load.Recording{
+		Config:     load.Config{Completions: 1 << 20, Recovery: 30 * time.Second},
+		Operations: uint64(len(completions)), Completions: completions,
+	}
 }
 
 const ms = time.Millisecond
@@ -53,19 +62,38 @@ func TestOutage(t *testing.T) {
 		"without events":         {[][2]time.Duration{{200 * ms, 800 * ms}}, []results.Event{event(900*ms, "")}, 600 * ms},
 	} {
 		trial := results.Trial{WindowS: 5, Events: c.events}
-		measureOutage(&trial, openLoop(5*time.Second, c.stalls...))
+		rec := recorded(openLoop(5*time.Second+ms, c.stalls...))
+		for _, at := range slices.Backward(rec.Completions) {
+			if at >= 5*time.Second {
+				rec.Resumed = at
+			}
+		}
+		measureOutage(&trial, rec)
+		assert.Empty(t, trial.AtLeast, name)
 		assert.InDelta(t, c.outage+ms, trial.OutageNs, float64(ms), name)
 	}
 }
 
-// If the last answers come before the end of the window, the outage lasts until that end.
+// If the service never returns, its downtime is at least as long as the trial waited.
 func TestOutageToTheEnd(t *testing.T) {
 	completions := openLoop(1200 * ms)
 	for _, events := range [][]results.Event{
 		nil, {{Do: experiment.DoKill, OffsetS: 1}}, {{Do: experiment.DoKill, OffsetS: 1}, {Do: experiment.DoPause, OffsetS: 1.5}},
 	} {
 		trial := results.Trial{WindowS: 2, Events: events}
-		measureOutage(&trial, completions)
-		assert.InDelta(t, 800*ms, trial.OutageNs, float64(ms), "%d events", len(events))
+		measureOutage(&trial, recorded(completions))
+		assert.True(t, trial.Censored(results.MetricOutage))
+		assert.InDelta(t, 30800*ms, trial.OutageNs, float64(ms), "%d events", len(events))
 	}
+}
+
+// A stall that outlasts the window of a closed loop is its maximum latency.
+func TestOverrunIsTheMaximum(t *testing.T) {
+	var tr trial
+	tr.Response = map[string]results.Latency{"put": {MaxNs: 5}, "get": {MaxNs: 7}, "all": {MaxNs: 7}}
+	tr.Service = map[string]results.Latency{}
+	var rec load.Recording
+	rec.Overrun[load.Put] = 900
+	tr.includeOverrun(&rec)
+	assert.Equal(t, map[string]results.Latency{"put": {MaxNs: 900}, "get": {MaxNs: 7}, "all": {MaxNs: 900}}, tr.Response)
 }

@@ -38,7 +38,7 @@ func (r *runner) look(done int) {
 	info := &r.run.Experiment
 	info.Blocks, info.Confidence = block, looks[i].Confidence
 	gate := analysis.Gated(r.run)
-	if gate == nil || gate.Gate == analysis.GateInconclusive || gate.Gate == analysis.GatePassed && gate.FewStarts {
+	if gate == nil || gate.NeedsRepetitions() {
 		info.Blocks = r.Experiment.Measure.Blocks
 		return
 	}

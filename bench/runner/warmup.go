@@ -55,6 +55,7 @@ func (t *trial) awaitSpeed(ctx context.Context) error {
 	}
 	cfg := t.loadConfig()
 	cfg.Warmup, cfg.Duration, cfg.Interval, cfg.Sample, cfg.Completions = 0, 4*speedInterval, speedInterval, 0, 0
+	cfg.Recovery = 0
 	var times []time.Duration // median response times
 	for {
 		r, err := t.generator.Run(ctx, t.task(generator.Measure, cfg))

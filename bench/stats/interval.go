@@ -20,6 +20,8 @@ type Estimate struct {
 	Hi         float64 `json:"hi"`
 	Confidence float64 `json:"confidence"` // of the interval; may be less than asked, 0 without one
 	N          int     `json:"n"`          // blocks behind it
+	// AtLeast tells that Center is only a lower bound, because some values were censored. It has no interval.
+	AtLeast bool `json:"at_least,omitempty"`
 }
 
 // HasInterval reports whether there is an interval.

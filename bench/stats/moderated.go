@@ -121,5 +121,6 @@ func signedRanks(values []float64, confidence float64) Estimate {
 	slices.Sort(means)
 	outside := n*(n+1)/4 - 0.5 + distuv.UnitNormal.Quantile((1-confidence)/2)*math.Sqrt(n*(n+1)*(2*n+1)/24)
 	i, last := int(max(0, outside)), len(means)-1
-	return Estimate{(means[last/2] + means[last-last/2]) / 2, means[i], means[last-i], confidence, len(values)}
+	center := (means[last/2] + means[last-last/2]) / 2
+	return Estimate{Center: center, Lo: means[i], Hi: means[last-i], Confidence: confidence, N: len(values)}
 }
