@@ -1,6 +1,7 @@
 package generator
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,7 +16,6 @@ import (
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
-	"github.com/prometheus/procfs"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -142,13 +142,7 @@ func Environment(build process.Build) results.Environment {
 	if text, err := os.ReadFile("/sys/devices/system/cpu/cpu0/cpufreq/scaling_governor"); err == nil {
 		e.Governor = strings.TrimSpace(string(text))
 	}
-	proc, err := procfs.NewDefaultFS()
-	if err != nil {
-		return e
-	}
-	if cpus, err := proc.CPUInfo(); err == nil && len(cpus) > 0 && cpus[0].ModelName != "" {
-		e.CPU = cpus[0].ModelName
-	}
+	e.CPU = cmp.Or(cpuModel(), e.CPU)
 	e.MemoryB, _ = memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)() // 0 is unknown
 	return e
 }
