@@ -36,16 +36,21 @@ var openToClients = []string{
 	metricsPath,
 }
 
-// allow returns an error if the caller needs to be an administrator for a path. A node may also add
-// itself, which is how it announces new addresses. req is nil if it is not known yet.
-func allow(caller auth.Identity, path string, req any) error {
+// permitted reports whether a caller may use a path. A node may also add itself, which is how it announces new
+// addresses. req is nil if it is not known yet.
+func permitted(caller auth.Identity, path string, req any) bool {
 	for _, open := range openToClients {
 		if path == open || strings.HasSuffix(open, "/") && strings.HasPrefix(path, open) {
-			return nil
+			return true
 		}
 	}
 	added, _ := req.(*clusterv1.AddLearnerRequest)
-	if caller.Admin || caller.Node == auth.AnyNode || caller.SpeaksFor(added.GetId()) {
+	return caller.Admin || caller.Node == auth.AnyNode || caller.SpeaksFor(added.GetId())
+}
+
+// allow returns an error if the caller needs to be an administrator for a path.
+func allow(caller auth.Identity, path string, req any) error {
+	if permitted(caller, path, req) {
 		return nil
 	}
 	return translator{}.status(&clientError{

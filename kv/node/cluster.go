@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"raftlab/kv/replica"
 	"raftlab/kv/setting"
@@ -24,8 +26,9 @@ import (
 type clusterService struct {
 	clusterv1.UnimplementedClusterServer
 
-	n      *Node
-	errors translator
+	n          *Node
+	errors     translator
+	leaderWait time.Duration // how long a change waits for a leader that it can be forwarded to
 }
 
 // Init implements Cluster. It returns when the cluster's first entry is durable and a new
@@ -82,27 +85,34 @@ func (s *clusterService) Describe(context.Context, *clusterv1.DescribeRequest) (
 	}, nil
 }
 
-// lead runs a change of the cluster if the request is valid and this node is the leader.
-// Errors are gRPC statuses.
-func lead[Result any](
-	ctx context.Context, s *clusterService, invalid error, change func(context.Context) (Result, error),
-) (r Result, err error) {
+// lead runs a change of the cluster if the request is valid and this node is the leader. Other nodes forward the
+// request. change fills in resp. Errors are gRPC statuses.
+func (s *clusterService) lead(
+	ctx context.Context, method string, req, resp proto.Message, invalid error, change func(context.Context) error,
+) error {
 	ctx, cancel := answerInTime(ctx)
 	defer cancel()
-	foreign := s.errors.checkCluster(ctx)
-	switch {
-	case invalid != nil:
-		err = invalid
-	case foreign != nil:
-		err = foreign
-	case ctx.Err() != nil:
-		err = ctx.Err()
-	case s.n.replica.Leader() != s.n.ID():
-		err = replica.ErrNotLeader
-	default:
-		r, err = change(ctx)
+	local := func() error {
+		if s.n.replica.Leader() != s.n.ID() {
+			return replica.ErrNotLeader
+		}
+		return change(ctx)
 	}
-	return r, s.errors.status(err)
+	err := cmp.Or(invalid, s.errors.checkCluster(ctx), ctx.Err())
+	if err == nil {
+		err = local()
+	}
+	if s.n.forwarder.takesOver(ctx, err) && s.mayForward(method, req) {
+		r := forwarded{method: method, req: req, resp: resp, local: local, changesLeader: true}
+		err = s.n.forwarder.toLeader(ctx, r, s.leaderWait)
+	}
+	return s.errors.status(err)
+}
+
+// mayForward reports whether the leader would accept a change from this node. The leader sees this node's
+// certificate, not the client's. If it took a node's word for an administrator, each node would be one.
+func (s *clusterService) mayForward(method string, req proto.Message) bool {
+	return s.n.certificate == nil || permitted(s.n.certificate.Holder(), method, req)
 }
 
 // AddLearner implements Cluster.
@@ -113,8 +123,12 @@ func (s *clusterService) AddLearner(
 	if err := setting.CheckAddress("address", req.GetAddress(), 0); err != nil && invalid == nil {
 		invalid = invalidf("%v", err)
 	}
-	m, err := lead(ctx, s, invalid, func(ctx context.Context) (*kvv1.Membership, error) { return s.addLearner(ctx, req) })
-	return &clusterv1.AddLearnerResponse{Membership: m}, err
+	resp := &clusterv1.AddLearnerResponse{}
+	add := func(ctx context.Context) (err error) {
+		resp.Membership, err = s.addLearner(ctx, req)
+		return err
+	}
+	return resp, s.lead(ctx, clusterv1.Cluster_AddLearner_FullMethodName, req, resp, invalid, add)
 }
 
 func (s *clusterService) addLearner(ctx context.Context, req *clusterv1.AddLearnerRequest) (*kvv1.Membership, error) {
@@ -189,31 +203,40 @@ func (n *Node) connect(ctx context.Context, address string) (net.Conn, error) {
 func (s *clusterService) ChangeMembership(
 	ctx context.Context, req *clusterv1.ChangeMembershipRequest,
 ) (*clusterv1.ChangeMembershipResponse, error) {
-	m, err := lead(ctx, s, checkVoters(req.GetVoters()), func(ctx context.Context) (*kvv1.Membership, error) {
-		return s.n.replica.Change(ctx, replica.SetVoters(req.GetVoters(), req.GetRetain()))
-	})
-	return &clusterv1.ChangeMembershipResponse{Membership: m}, err
+	resp := &clusterv1.ChangeMembershipResponse{}
+	change := func(ctx context.Context) (err error) {
+		resp.Membership, err = s.n.replica.Change(ctx, replica.SetVoters(req.GetVoters(), req.GetRetain()))
+		return err
+	}
+	invalid := checkVoters(req.GetVoters())
+	return resp, s.lead(ctx, clusterv1.Cluster_ChangeMembership_FullMethodName, req, resp, invalid, change)
 }
 
 // RemoveNode implements Cluster.
 func (s *clusterService) RemoveNode(
 	ctx context.Context, req *clusterv1.RemoveNodeRequest,
 ) (*clusterv1.RemoveNodeResponse, error) {
-	m, err := lead(ctx, s, checkNodeID("id", req.GetId()), func(ctx context.Context) (*kvv1.Membership, error) {
-		return s.n.replica.Change(ctx, replica.RemoveNode(req.GetId()))
-	})
-	return &clusterv1.RemoveNodeResponse{Membership: m}, err
+	resp := &clusterv1.RemoveNodeResponse{}
+	remove := func(ctx context.Context) (err error) {
+		resp.Membership, err = s.n.replica.Change(ctx, replica.RemoveNode(req.GetId()))
+		return err
+	}
+	invalid := checkNodeID("id", req.GetId())
+	return resp, s.lead(ctx, clusterv1.Cluster_RemoveNode_FullMethodName, req, resp, invalid, remove)
 }
 
 // TransferLeadership implements Cluster.
 func (s *clusterService) TransferLeadership(
 	ctx context.Context, req *clusterv1.TransferLeadershipRequest,
 ) (*clusterv1.TransferLeadershipResponse, error) {
-	transfer := func(ctx context.Context) (*clusterv1.TransferLeadershipResponse, error) {
-		term, err := s.n.replica.TransferLeadership(ctx, req.GetTo())
-		return &clusterv1.TransferLeadershipResponse{LeaderId: req.GetTo(), Term: term}, changing(err)
+	resp := &clusterv1.TransferLeadershipResponse{}
+	transfer := func(ctx context.Context) (err error) {
+		resp.LeaderId = req.GetTo()
+		resp.Term, err = s.n.replica.TransferLeadership(ctx, req.GetTo())
+		return changing(err)
 	}
-	return lead(ctx, s, checkNodeID("to", req.GetTo()), transfer)
+	invalid := checkNodeID("to", req.GetTo())
+	return resp, s.lead(ctx, clusterv1.Cluster_TransferLeadership_FullMethodName, req, resp, invalid, transfer)
 }
 
 // changing adds that the change may still complete, for a caller that gave up.

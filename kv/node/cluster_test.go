@@ -68,9 +68,9 @@ func TestMembershipIsIdempotent(t *testing.T) {
 			failed(t, test.err, test.code, no, test.text)
 		}
 	}
-	_, err = members[1].cluster.RemoveNode(ctx, &clusterv1.RemoveNodeRequest{Id: 1})
+	_, err = members[1].cluster.RemoveNode(noForward(ctx), &clusterv1.RemoveNodeRequest{Id: 1})
 	_, _, to := outcome(err)
-	assert.Equal(t, leader.Addr(), to.GetLeaderAddress(), "a change on a follower: %v", err)
+	assert.Equal(t, leader.Addr(), to.GetLeaderAddress(), "a change that a follower must not forward: %v", err)
 }
 
 // If a change times out, the caller receives the reason before its context ends.

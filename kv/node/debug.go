@@ -19,7 +19,7 @@ func newDebugServer(n *Node) *http.Server {
 	lab := grpc.NewServer(serverOptions(n.cfg, process.MaxLabRequest)...)
 	labv1.RegisterLabServer(lab, labService{n: n})
 	mux := http.NewServeMux()
-	serveJSON(mux, &labv1.Lab_ServiceDesc, labService{n: n}, nil)
+	serveJSON(mux, &labv1.Lab_ServiceDesc, labService{n: n})
 	mux.Handle(metricsPath, promhttp.HandlerFor(newRegistry(n), promhttp.HandlerOpts{}))
 	return secureHTTP(n.certificate, false, process.DebugServer(lab, mux, n.knownHosts(n.debugListener)))
 }

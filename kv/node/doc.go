@@ -16,11 +16,13 @@
 //	                                   hot.go: one operation without a goroutine; see package h2
 //	                          Cluster  cluster.go: membership; status.go
 //	                          health, reflection
-//	HTTP port (http.go)       the same services as JSON; forward.go passes writes on to the leader
+//	HTTP port (http.go)       the same services as JSON
 //	peer port                 RaftTransport from package transport; peers.go connects
 //	                          it to the replica
 //	debug port (debug.go)     pprof; metrics.go: Prometheus
 //	                          Lab      faults.go: links; stages.go: latency by stage
+//
+// On a follower, forward.go sends writes to the leader; relay.go does so for streams.
 //
 // receive.go lets in large requests as there is memory for them. memory.go and space.go refuse writes
 // before memory or the disk is full. member.go and join.go correct the membership.

@@ -3,67 +3,369 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"raftlab/kv/client"
+	"raftlab/kv/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
+	"raftlab/transport/auth"
+	"raftlab/transport/dial"
+	"raftlab/transport/timer"
 )
 
-// leaderWait is how long a write from the HTTP port waits for a leader.
-const leaderWait = 5 * time.Second
+const (
+	// leaderWait is how long a request on the client port waits for a leader that it can be forwarded to. This
+	// covers a leadership transfer. During an election, a client does better to try another node.
+	leaderWait = 100 * time.Millisecond
+	// httpLeaderWait is the same for the HTTP port, whose clients rarely retry. It covers an election.
+	httpLeaderWait = 5 * time.Second
+	// forwardPause is the pause between two attempts to forward a request.
+	forwardPause = 5 * time.Millisecond
 
-// forwardWrite is the interceptor of the HTTP port, whose clients don't look for the leader: a node
-// that doesn't lead passes the write on, as a client of the cluster.
-func (n *Node) forwardWrite(
-	ctx context.Context, req any, method *grpc.UnaryServerInfo, write grpc.UnaryHandler,
-) (any, error) {
-	resp, err := write(ctx, req)
-	if refusedByFollower(err) == nil || n.cluster() == 0 {
-		return resp, err
-	}
-	c, err := n.toLeader()
-	if err != nil {
-		return nil, translator{}.status(err)
-	}
-	resp = resp.(proto.Message).ProtoReflect().New().Interface()
-	err = c.Forward(ctx, method.FullMethod, req.(proto.Message), resp.(proto.Message))
-	if failed, ok := errors.AsType[*client.Error](err); ok && len(failed.GRPCStatus().Details()) == 0 {
-		err = translator{}.status(&clientError{code: failed.Code, applied: failed.Applied, text: failed.Error()})
-	}
-	return resp, err
+	// forwardWindow is the number of bytes of a forwarded response that arrive before this node reads it.
+	forwardWindow = 64 << 10
+	// forwardOverhead approximates the bytes that a forwarded RPC needs besides its request.
+	forwardOverhead = 32 << 10
+)
+
+// forwardCounters count the work of a forwarder.
+type forwardCounters struct {
+	Forwarded uint64 `counter:"forwarded_requests" usage:"RPCs and stream messages that this node forwarded to another"`
 }
 
-// refusedByFollower returns the leader named by a node that refused a write because it doesn't
-// lead, and nil for other errors.
-func refusedByFollower(err error) *kvv1.NotLeader {
-	for _, detail := range status.Convert(err).Details() {
-		if leader, ok := detail.(*kvv1.NotLeader); ok {
-			return leader
+// forwarder sends requests that this node can't serve to the node that can, usually the leader. It guarantees:
+//
+//   - A request makes one hop at most, because a node never forwards a request with dial.NoForwardHeader.
+//   - A request is sent again only if it certainly wasn't applied. Otherwise its outcome is unknown.
+//   - The client's deadline and cancellation reach the other node.
+//   - The other node grants the request no right that the client lacks.
+//   - Requests in flight are limited by admission-bytes.
+//
+// It is safe for concurrent use. A nil forwarder forwards nothing.
+type forwarder struct {
+	n *Node
+	// receiving is a semaphore for reading responses, whose size gRPC reveals only afterward.
+	receiving chan struct{}
+
+	mu       sync.Mutex
+	links    map[route][]*link // nil after close
+	bytes    int64             // of the RPCs in flight
+	counters forwardCounters
+	// reign is canceled shortly after the current leader has lost its leadership, as far as this node knows.
+	reign    context.Context
+	endReign context.CancelFunc
+	grace    time.Duration // between a change of the leader and the end of reign
+}
+
+// route identifies the connections that a forwarded request may use.
+type route struct {
+	node      uint64
+	address   string
+	anonymous bool // the client presented no certificate, so the connection presents none
+}
+
+// link is a connection to the client port of another node.
+type link struct {
+	conn *grpc.ClientConn
+	rpcs int // in flight
+}
+
+func newForwarder(n *Node) *forwarder {
+	f := &forwarder{n: n, links: map[route][]*link{}}
+	f.grace = n.cfg.Tick * time.Duration(n.cfg.ElectionTicks)
+	f.receiving = make(chan struct{}, max(1, n.cfg.memoryLimit()/16/int64(n.cfg.MaxRequest)))
+	f.reign, f.endReign = context.WithCancel(context.Background())
+	return f
+}
+
+// leaderChanged gives the former leader one election timeout to report the outcomes of the writes that were
+// forwarded to it. A leader that is frozen or partitioned would otherwise hold them until their deadlines.
+func (f *forwarder) leaderChanged() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	time.AfterFunc(f.grace, f.endReign)
+	f.reign, f.endReign = context.WithCancel(context.Background())
+}
+
+// duringReign returns a context that also ends shortly after the next change of the leader.
+func (f *forwarder) duringReign(ctx context.Context) (context.Context, context.CancelFunc) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(f.reign, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
+}
+
+// close closes all connections, which ends the RPCs in flight.
+func (f *forwarder) close() {
+	f.mu.Lock()
+	all := f.links
+	f.links = nil
+	f.mu.Unlock()
+	for _, links := range all {
+		for _, l := range links {
+			_ = l.conn.Close() // fails only if it is already closed
 		}
 	}
-	return nil
 }
 
-// newLeaderClient returns the client for forwardWrite, which lives as long as the node.
-func (n *Node) newLeaderClient() (*client.Client, error) {
-	members := []string{n.Addr()} // it knows the leader, and perhaps no member yet
-	for _, m := range n.replica.Membership().GetNodes() {
-		members = append(members, m.GetAddress())
-	}
-	c, err := n.newClient(members...)
-	if err == nil {
-		context.AfterFunc(n.life, func() { _ = c.Close() })
-	}
-	return c, err
+func (f *forwarder) stats() forwardCounters {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.counters
 }
 
-// newClient returns a client of the cluster at some addresses.
-func (n *Node) newClient(addresses ...string) (*client.Client, error) {
-	return client.New(client.Config{
-		Endpoints: addresses, RetryTime: leaderWait, DialOptions: n.dialOptions(0),
-	})
+func (f *forwarder) count() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.counters.Forwarded++
+}
+
+// otherLeader returns the leader if one is known and it isn't this node, and otherwise nil.
+func (f *forwarder) otherLeader() *kvv1.NotLeader {
+	if f == nil || f.n.replica.Leader() == f.n.ID() {
+		return nil
+	}
+	leader := f.n.notLeader()
+	if leader.GetLeaderId() == f.n.ID() || leader.GetLeaderAddress() == "" {
+		return nil
+	}
+	return leader
+}
+
+// permits reports whether the request of a context may be forwarded.
+func (f *forwarder) permits(ctx context.Context) bool {
+	return f != nil && f.n.cluster() != 0 && len(metadata.ValueFromIncomingContext(ctx, dial.NoForwardHeader)) == 0
+}
+
+// takesOver reports whether a request that failed on this node with err should be forwarded to the leader.
+func (f *forwarder) takesOver(ctx context.Context, err error) bool {
+	return rejectedByFollower(err) && f.permits(ctx)
+}
+
+// rejectedByFollower reports whether a request certainly wasn't applied, and only because the node doesn't lead.
+func rejectedByFollower(err error) bool {
+	return errors.Is(err, replica.ErrNotLeader) && !errors.Is(err, replica.ErrUnknownOutcome)
+}
+
+// forwarded is a unary request on its way to another node.
+type forwarded struct {
+	method    string
+	req, resp proto.Message
+	// local serves the request on this node and fills in resp. It is called if this node becomes the leader.
+	local func() error
+	// changesLeader is set for requests that may outlast the leader's reign because they end it.
+	changesLeader bool
+}
+
+// toLeader forwards a request to the leader, fills in the response and names the leader in it. It waits for up to
+// patience for a leader that accepts the request.
+func (f *forwarder) toLeader(ctx context.Context, r forwarded, patience time.Duration) error {
+	giveUp := time.Now().Add(patience)
+	for {
+		err := f.tryLeader(ctx, r)
+		if !rejectedByFollower(err) || time.Now().After(giveUp) {
+			return err
+		}
+		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < 2*forwardPause {
+			return err // it explains more than a timeout would
+		}
+		if timer.Sleep(ctx, forwardPause) != nil || f.n.life.Err() != nil {
+			return err
+		}
+	}
+}
+
+// tryLeader makes one attempt. It returns replica.ErrNotLeader if another attempt is safe and may help.
+func (f *forwarder) tryLeader(ctx context.Context, r forwarded) error {
+	if f.n.replica.Leader() == f.n.ID() {
+		return r.local()
+	}
+	attempt := ctx
+	if !r.changesLeader {
+		var cancel context.CancelFunc
+		attempt, cancel = f.duringReign(ctx)
+		defer cancel()
+	}
+	leader := f.otherLeader()
+	if leader == nil {
+		return replica.ErrNotLeader
+	}
+	sent, err := f.invoke(attempt, leader.GetLeaderId(), leader.GetLeaderAddress(), r)
+	switch {
+	case err == nil:
+		resp := r.resp.ProtoReflect()
+		resp.Set(resp.Descriptor().Fields().ByName("leader"), protoreflect.ValueOfMessage(leader.ProtoReflect()))
+		return nil
+	case sent:
+		return forwardingError(ctx, leader.GetLeaderId(), err)
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case errors.Is(err, replica.ErrOverloaded):
+		return err
+	}
+	return fmt.Errorf("%w, and can't forward to it: %s", replica.ErrNotLeader, dial.Reason(err))
+}
+
+// forwardingError converts the error of an RPC that may have reached a node. Only that node can tell that the
+// request wasn't applied.
+func forwardingError(ctx context.Context, node uint64, err error) error {
+	st := status.Convert(err)
+	e := &clientError{code: st.Code(), text: st.Message()}
+	notLeader := false
+	for _, detail := range st.Details() {
+		switch detail := detail.(type) {
+		case *kvv1.Outcome:
+			e.applied = detail.GetApplied()
+		case *kvv1.SessionRefused:
+			e.session = detail
+		case *kvv1.NotLeader:
+			notLeader = true
+		}
+	}
+	switch {
+	case e.applied == kvv1.Applied_APPLIED_NO && (notLeader || e.code == codes.Unavailable):
+		return fmt.Errorf("%w, and node %d rejected the forwarded request: %s", replica.ErrNotLeader, node, e.text)
+	case e.applied != kvv1.Applied_APPLIED_UNSPECIFIED:
+		return e
+	case ctx.Err() != nil:
+		return interrupted(ctx.Err(), fmt.Sprintf("the request was forwarded to node %d and may still be applied", node))
+	case e.code == codes.Canceled: // by duringReign or close
+		e.code = codes.Unavailable
+		e.text = "the leader changed, or this node stopped"
+	}
+	e.applied = kvv1.Applied_APPLIED_UNKNOWN
+	e.text = fmt.Sprintf("the request was forwarded to node %d, which didn't respond: %s", node, e.text)
+	return e
+}
+
+// invoke makes a unary RPC. If sent is false, no part of the request has left this node.
+func (f *forwarder) invoke(ctx context.Context, node uint64, address string, r forwarded) (sent bool, err error) {
+	rpc, release, err := f.open(ctx, node, address, &grpc.StreamDesc{}, r.method, proto.Size(r.req))
+	if err != nil {
+		return false, err
+	}
+	defer release()
+	f.count()
+	if err := rpc.SendMsg(r.req); err != nil {
+		return true, err
+	}
+	if mayReturnValues(r.req) {
+		_, _ = rpc.Header() // waits until the response begins; RecvMsg reports any error
+		select {
+		case f.receiving <- struct{}{}:
+			defer func() { <-f.receiving }()
+		case <-ctx.Done():
+			return true, status.FromContextError(ctx.Err()).Err()
+		}
+	}
+	return true, rpc.RecvMsg(r.resp)
+}
+
+// mayReturnValues reports whether the response to a request can be large.
+func mayReturnValues(req proto.Message) bool {
+	switch req.(type) {
+	case *kvv1.CompareAndSwapRequest, *kvv1.BatchRequest, *kvv1.ScanRequest:
+		return true
+	}
+	return false
+}
+
+// open starts an RPC to a node on behalf of the client of ctx. size is the number of bytes of its request.
+// The caller must call release when it has finished with the RPC.
+func (f *forwarder) open(
+	ctx context.Context, node uint64, address string, kind *grpc.StreamDesc, method string, size int,
+) (rpc grpc.ClientStream, release func(), err error) {
+	anonymous := f.n.cfg.ClientAuth == ClientAuthOff && auth.Caller(ctx) == auth.Identity{}
+	cost := int64(forwardOverhead + size)
+	l, err := f.acquire(route{node: node, address: address, anonymous: anonymous}, cost)
+	if err != nil {
+		return nil, nil, err
+	}
+	ctx, cancel := context.WithCancel(metadata.NewOutgoingContext(ctx, metadata.Pairs(
+		dial.ClusterHeader, fmt.Sprintf("%016x", f.n.cluster()),
+		dial.NoForwardHeader, "1",
+	)))
+	release = func() {
+		cancel()
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		l.rpcs--
+		f.bytes -= cost
+	}
+	if rpc, err = l.conn.NewStream(ctx, kind, method); err != nil {
+		release()
+		return nil, nil, err
+	}
+	return rpc, release, nil
+}
+
+// acquire admits an RPC and returns a connection that has room for it.
+func (f *forwarder) acquire(to route, cost int64) (*link, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.links == nil {
+		return nil, replica.ErrStopped
+	}
+	if limit := int64(f.n.cfg.AdmissionBytes); f.bytes > 0 && f.bytes+cost > limit {
+		return nil, fmt.Errorf("%w: forwarded requests of %d bytes are in flight, and admission-bytes is %d: "+
+			"send fewer at a time, or send them to the leader", replica.ErrOverloaded, f.bytes, limit)
+	}
+	i := slices.IndexFunc(f.links[to], func(l *link) bool { return l.rpcs < client.CallsPerConn })
+	if i < 0 {
+		conn, err := dial.To(to.address, f.dialOptions(to)...)
+		if err != nil {
+			return nil, err
+		}
+		i = len(f.links[to])
+		f.links[to] = append(f.links[to], &link{conn: conn})
+	}
+	l := f.links[to][i]
+	l.rpcs++
+	f.bytes += cost
+	return l, nil
+}
+
+func (f *forwarder) dialOptions(to route) []grpc.DialOption {
+	options := append(f.n.dialOptions(to.node),
+		grpc.WithDisableServiceConfig(),
+		grpc.WithDisableRetry(),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)), // the other node limits its responses
+		grpc.WithStaticStreamWindowSize(forwardWindow),
+		grpc.WithStaticConnWindowSize(client.CallsPerConn*forwardWindow),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, MaxDelay: time.Second},
+			MinConnectTimeout: 2 * time.Second,
+		}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
+		grpc.WithIdleTimeout(clientIdle/2), // before the other node closes the connection under a new request
+	)
+	if to.anonymous {
+		options = append(options, f.n.certificate.DialAnonymously(to.node))
+	}
+	return options
+}
+
+// forwardedValues returns the maximum number of bytes of values that a response brings from another node.
+func (n *Node) forwardedValues() int64 {
+	if n.leadsSince.Load() != nil {
+		return 0
+	}
+	return int64(n.cfg.MaxRequest)
 }

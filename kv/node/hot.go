@@ -42,11 +42,13 @@ func (s hotService) Methods(client credentials.AuthInfo) []string {
 func (s hotService) Begin(calls []*h2.Call) {
 	b, arrived := batch{writes: make([]replica.Write, 0, len(calls))}, time.Now()
 	for _, remote := range calls {
-		c, _ := remote.State.(*call)
+		c, _ := remote.State.(*hotCall)
 		if c == nil {
-			c = newCall(remote.Finish)
+			c = newHotCall(remote)
 			remote.State = c
 		}
+		c.service = s.kvService
+		c.forwarded = nil
 		c.arrived = arrived
 		var op kvv1.Operation
 		if err := s.decode(remote, &op); err != nil {
@@ -81,13 +83,18 @@ func (s hotService) decode(call *h2.Call, op *kvv1.Operation) error {
 
 // Answer implements h2.Service. It doesn't copy large values.
 func (s hotService) Answer(remote *h2.Call, head []byte) (message, tail []byte, err error) {
-	r, err := remote.State.(*call).take(s.kvService)
+	c := remote.State.(*hotCall)
+	r, err := c.take(s.kvService)
 	if err != nil {
 		return head, nil, s.errors.status(err)
 	}
 	method := hotMethods[remote.Method]
-	resp := method.response.ProtoReflect().New().Interface()
-	respond(resp, &r)
+	resp := c.forwarded
+	c.forwarded = nil
+	if resp == nil {
+		resp = method.response.ProtoReflect().New().Interface()
+		respond(resp, &r, s.leaderFor(c.lease))
+	}
 	value := new([]byte)
 	if method.value != 0 {
 		value = valuesOf(resp)[0]

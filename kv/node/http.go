@@ -34,15 +34,14 @@ import (
 // name, and values as they are at keysPath. It has an intake of its own: a write that is forwarded waits
 // for a turn at the client port of another node, which may forward one to this node.
 func newHTTPServer(n *Node, kv *kvService, cluster *clusterService) *http.Server {
+	kv = new(*kv)
+	kv.leaderWait = httpLeaderWait
+	cluster = new(*cluster)
+	cluster.leaderWait = httpLeaderWait
 	mux := http.NewServeMux()
-	serveJSON(mux, kv.answers.bound(kvv1.KV_ServiceDesc, func() int64 {
-		if n.leadsSince.Load() != nil {
-			return 0
-		}
-		return int64(n.cfg.MaxRequest) // see forwardWrite
-	}), kv, n.forwardWrite)
-	serveJSON(mux, &clusterv1.Cluster_ServiceDesc, cluster, nil)
-	serveJSON(mux, &grpc_health_v1.Health_ServiceDesc, n.health, nil)
+	serveJSON(mux, kv.answers.bound(kvv1.KV_ServiceDesc, n.forwardedValues), kv)
+	serveJSON(mux, &clusterv1.Cluster_ServiceDesc, cluster)
+	serveJSON(mux, &grpc_health_v1.Health_ServiceDesc, n.health)
 	all := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if p, ok := peer.FromContext(r.Context()); ok && r.TLS != nil {
 			r = r.WithContext(peer.NewContext(r.Context(),
@@ -73,11 +72,11 @@ func newHTTPServer(n *Node, kv *kvService, cluster *clusterService) *http.Server
 }
 
 // serveJSON serves the unary methods of a service.
-func serveJSON(mux *http.ServeMux, d *grpc.ServiceDesc, service any, interceptor grpc.UnaryServerInterceptor) {
+func serveJSON(mux *http.ServeMux, d *grpc.ServiceDesc, service any) {
 	for _, method := range d.Methods {
 		mux.HandleFunc("POST /"+d.ServiceName+"/"+method.MethodName, func(w http.ResponseWriter, r *http.Request) {
 			resp, err := method.Handler(service, r.Context(),
-				func(req any) error { return readJSON(r.Body, req.(proto.Message)) }, interceptor)
+				func(req any) error { return readJSON(r.Body, req.(proto.Message)) }, nil)
 			writeResponse(w, r, resp, err)
 		})
 	}
@@ -182,14 +181,10 @@ func (n *Node) serveKey(w http.ResponseWriter, r *http.Request, kv *kvService, k
 		_, _ = w.Write(resp.GetValue())
 	case r.Method == http.MethodPut:
 		value, _ := io.ReadAll(r.Body) // in memory
-		resp, err := n.forwardWrite(r.Context(), &kvv1.PutRequest{Key: key, Value: value},
-			&grpc.UnaryServerInfo{FullMethod: kvv1.KV_Put_FullMethodName},
-			func(ctx context.Context, req any) (any, error) { return kv.Put(ctx, req.(*kvv1.PutRequest)) })
+		resp, err := kv.Put(r.Context(), &kvv1.PutRequest{Key: key, Value: value})
 		writeResponse(w, r, resp, err)
 	case r.Method == http.MethodDelete:
-		resp, err := n.forwardWrite(r.Context(), &kvv1.DeleteRequest{Key: key},
-			&grpc.UnaryServerInfo{FullMethod: kvv1.KV_Delete_FullMethodName},
-			func(ctx context.Context, req any) (any, error) { return kv.Delete(ctx, req.(*kvv1.DeleteRequest)) })
+		resp, err := kv.Delete(r.Context(), &kvv1.DeleteRequest{Key: key})
 		writeResponse(w, r, resp, err)
 	default:
 		w.Header().Set("Allow", "GET, HEAD, PUT, DELETE")
@@ -210,7 +205,7 @@ func connectError(err error) error {
 	}
 	s := status.Convert(err)
 	code := connect.Code(s.Code())
-	if refusedByFollower(err) != nil {
+	if slices.ContainsFunc(s.Details(), namesLeader) {
 		code = connect.CodeUnavailable
 	}
 	e := connect.NewError(code, errors.New(s.Message()))
@@ -220,6 +215,11 @@ func connectError(err error) error {
 		}
 	}
 	return e
+}
+
+func namesLeader(detail any) bool {
+	_, ok := detail.(*kvv1.NotLeader)
+	return ok
 }
 
 // serveHTTP serves until Shutdown or Close, and then returns nil.

@@ -89,7 +89,8 @@ func TestHTTP(t *testing.T) {
 		{leader, "POST", "/raftlab.kv.v1.KV/Put", `{"key":"aw==","session":{"sessionId":1,"sequence":2,"acknowledged":3}}`, 400, []string{"session.acknowledged 3 is beyond sequence 2"}},
 		{others[0], "POST", "/raftlab.kv.v1.KV/KeepSession", `{"sessionId":9}`, 400, []string{"the session has ended", `"applied":"APPLIED_UNKNOWN"`}},
 		{others[0], "DELETE", "/v1/keys/k", "", 200, []string{`"deleted":true`}},
-		{others[0], "POST", "/raftlab.cluster.v1.Cluster/RemoveNode", `{"id":9}`, 503, []string{`"code":"unavailable"`, `"leaderAddress":"` + leader.Addr() + `"`}},
+		{others[0], "POST", "/raftlab.cluster.v1.Cluster/RemoveNode", `{"id":9}`, 400, []string{"node 9 is not a member"}},
+		{others[0], "PUT", "/v1/keys/forwarded", "v", 200, []string{`"leaderAddress":"` + leader.Addr() + `"`}},
 
 		{leader, "POST", "/raftlab.kv.v1.KV/Put", `{"key":"aw==","vaule":"eA=="}`, 400, []string{`unknown field`, `vaule`}},
 		{leader, "POST", "/raftlab.kv.v1.KV/Put", `key=k`, 400, []string{"invalid_argument", "invalid value key"}},
@@ -201,9 +202,9 @@ func TestHTTPWritesFindTheLeader(t *testing.T) {
 func TestHTTPWriteDuringJoin(t *testing.T) {
 	ctx, first := tests.Context(t), startCluster(t, 1, nil)[0]
 	joins := start(t, 2, func(o *Options) { o.Config.HTTPAddr = "127.0.0.1:0" })
-	_, err := joins.toLeader()
-	require.NoError(t, err)
-	_, err = newClient(t, false, first.Addr()).AddLearner(ctx, joins.ID(), joins.Addr())
+	early, _ := curl(ctx, t, joins, http.MethodPut, "/v1/keys/a", "b")
+	require.Equal(t, http.StatusServiceUnavailable, early)
+	_, err := newClient(t, false, first.Addr()).AddLearner(ctx, joins.ID(), joins.Addr())
 	require.NoError(t, err)
 	tests.Eventually(t, "a write finds the leader", func() bool {
 		status, _ := curl(ctx, t, joins, http.MethodPut, "/v1/keys/a", "b")

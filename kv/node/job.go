@@ -20,9 +20,10 @@ type consensus interface {
 
 // job is an operation on its way through the replica.
 type job struct {
-	done func(kv.Result, error) // runs once, on any goroutine, and must not block
-	key  []byte                 // of a get: see kvService.get
-	next *job                   // another read that waits for the same barrier
+	done  func(kv.Result, error) // runs once, on any goroutine, and must not block
+	key   []byte                 // of a get: see kvService.get
+	next  *job                   // another read that waits for the same barrier
+	lease bool                   // it is a lease read
 }
 
 // batch has jobs that came together. All operations of clients take this way.
@@ -45,10 +46,12 @@ func (b *batch) operation(j *job, op *kvv1.Operation) {
 func (b *batch) add(j *job, command kv.Command, c kvv1.Consistency) {
 	if command.Kind != kv.KindGet {
 		j.key = nil
+		j.lease = false
 		b.writes = append(b.writes, replica.Write{Command: command, Waiter: j})
 		return
 	}
 	j.key = command.Key
+	j.lease = c == kvv1.Consistency_CONSISTENCY_LEASE
 	switch c {
 	case kvv1.Consistency_CONSISTENCY_STALE:
 		j.done(kv.Result{}, nil)
@@ -71,7 +74,11 @@ func (b *batch) begin(r consensus) {
 		}
 	}
 	if j := b.leased; j != nil {
-		if now, err := r.ReadUnderLease(j); now || err != nil {
+		now, err := r.ReadUnderLease(j)
+		if errors.Is(err, replica.ErrNotLeader) { // ReadIndex gives the same guarantee on any node
+			err = r.Read(j)
+		}
+		if now || err != nil {
 			j.Ready(err)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"raftlab/kv/client"
 	"raftlab/kv/replica"
 	"raftlab/kv/storage"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
@@ -168,7 +169,9 @@ func (n *Node) seek() error {
 
 // addTo has the leader of the cluster at an address add this node, or its new addresses.
 func (n *Node) addTo(ctx context.Context, address string) error {
-	c, err := n.newClient(address)
+	c, err := client.New(client.Config{
+		Endpoints: []string{address}, RetryTime: memberTimeout, DialOptions: n.dialOptions(0),
+	})
 	if err != nil {
 		return err
 	}

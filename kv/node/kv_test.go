@@ -110,7 +110,7 @@ func newTestService(t *testing.T) (*kvService, *fakeReplica) {
 	f := &fakeReplica{store: kv.NewStore()}
 	s := &kvService{
 		store: f.store, replica: f, errors: testTranslator,
-		pins: newPins(7, time.Minute), answers: newAnswers(0), gets: new(metric.Histogram), maxPage: 10, maxResponse: 100, life: life,
+		pins: newPins(1, 7, time.Minute), answers: newAnswers(0), gets: new(metric.Histogram), maxPage: 10, maxResponse: 100, life: life,
 	}
 	t.Cleanup(s.pins.close)
 	return s, f
@@ -258,12 +258,16 @@ func TestLeaseRead(t *testing.T) {
 		require.Equal(t, "v", string(resp.GetValue()), "%s: %v", name, resp)
 	}
 	f.lease = func(replica.ReadWaiter) (bool, error) { return false, replica.ErrNotLeader }
-	for _, req := range []proto.Message{&kvv1.GetRequest{Key: []byte("k"), Consistency: lease}, &kvv1.ScanRequest{Consistency: lease}} {
-		err := s.call(t.Context(), req)
-		failed(t, err, codes.FailedPrecondition, no, "not the leader")
-		_, _, leader := outcome(err)
-		tests.Equal(t, testTranslator.leader(), leader)
+	barriers := 0
+	f.read = func(w replica.ReadWaiter) error { // which a follower uses instead
+		barriers++
+		w.Ready(nil)
+		return nil
 	}
+	for _, req := range []proto.Message{&kvv1.GetRequest{Key: []byte("k"), Consistency: lease}, &kvv1.ScanRequest{Consistency: lease}} {
+		require.NoError(t, s.call(t.Context(), req))
+	}
+	assert.Equal(t, 2, barriers)
 }
 
 // A reused call must not return the previous operation's answer.

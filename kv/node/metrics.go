@@ -37,6 +37,7 @@ func (n *Node) eachMetric(rs replica.Status, f func(peer uint64, m metric.Metric
 		metric.Each(n.certificate.Left(), own)
 	}
 	metric.Each(&n.histograms, own)
+	metric.Each(n.forwarder.stats(), own)
 	for _, p := range rs.Progress {
 		if p.ID != n.ID() {
 			metric.Each(p, func(m metric.Metric) { f(p.ID, m) })

@@ -39,7 +39,7 @@ func scrape(t *testing.T, m *member) (families map[string]*dto.MetricFamily, tex
 
 // eachDeclared calls f for each metric that a node can have.
 func eachDeclared(f func(ofPeer bool, m metric.Metric)) {
-	for _, of := range []any{replica.Status{}, replica.Counters{}, &replica.Histograms{}, &serviceHistograms{}, storage.Counters{}, transport.Totals{}, auth.Left{}} {
+	for _, of := range []any{replica.Status{}, replica.Counters{}, &replica.Histograms{}, &serviceHistograms{}, forwardCounters{}, storage.Counters{}, transport.Totals{}, auth.Left{}} {
 		metric.Each(of, func(m metric.Metric) { f(false, m) })
 	}
 	for _, of := range []any{transport.PeerStats{}, &transport.Counters{}, replica.Progress{}} {
@@ -70,7 +70,7 @@ func TestPrometheus(t *testing.T) {
 		return m.GetCounter().GetValue()
 	}
 	refused, canceled := counted(codes.FailedPrecondition), counted(codes.Canceled)
-	_, err = members[1].kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
+	_, err = members[1].kv.Put(noForward(ctx), &kvv1.PutRequest{Key: []byte("k")})
 	require.Error(t, err)
 	assert.Greater(t, counted(codes.FailedPrecondition), refused)
 	require.Error(t, testTranslator.status(context.Canceled))

@@ -171,19 +171,20 @@ func TestStatus(t *testing.T) {
 	assert.Empty(t, s.GetStateHash(), "a hash that was not asked for")
 }
 
-// A follower sends writers to the leader, on a stream too, and answers reads. All nodes tell the state of the cluster.
+// A follower that must not forward sends writers to the leader, on a stream too, and answers reads. All nodes tell
+// the state of the cluster.
 func TestThreeNodes(t *testing.T) {
 	members := startCluster(t, 3, func(o *Options) { o.Config.Transport = transport.KindUnary })
 	leader, followers := leaderOf(t, members)
 	ctx := tests.Context(t)
 	_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})
 	require.NoError(t, err)
-	_, err = followers[0].kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte("x")})
+	_, err = followers[0].kv.Put(noForward(ctx), &kvv1.PutRequest{Key: []byte("k"), Value: []byte("x")})
 	failed(t, err, codes.FailedPrecondition, no, "not the leader")
 	to := &kvv1.NotLeader{LeaderId: leader.ID(), LeaderAddress: leader.Addr()}
 	_, _, named := outcome(err)
 	tests.Equal(t, to, named)
-	stream, err := followers[0].kv.Stream(ctx)
+	stream, err := followers[0].kv.Stream(noForward(ctx))
 	require.NoError(t, err)
 	results := exchangeOps(t, stream, op(1, opPut, "k", "x"), op(2, opGet, "k", ""))
 	tests.Equal(t, to, results[0].GetError().GetNotLeader())

@@ -5,14 +5,17 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"fmt"
 	"math"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"raftlab/kv"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
+	"raftlab/transport/dial"
 )
 
 // Errors of page tokens.
@@ -73,6 +76,9 @@ func (s *kvService) scan(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.Scan
 	keys := scanRange(req)
 	next, pinned, view := keys.start, uint64(0), (*kv.View)(nil)
 	if token := req.GetPageToken(); len(token) > 0 {
+		if owner := s.forwarder.issuer(ctx, token); owner != nil {
+			return s.forwardScan(ctx, owner, req)
+		}
 		var err error
 		if pinned, next, view, err = s.pins.resume(token, keys); err != nil {
 			return nil, err
@@ -99,6 +105,42 @@ func (s *kvService) scan(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.Scan
 		resp.NextPageToken = s.pins.token(pinned, next)
 	}
 	return resp, nil
+}
+
+// issuer returns the member that issued a page token, if that is another node and the request may be forwarded.
+// Behind a load balancer, each page of a scan may arrive at a different node.
+func (f *forwarder) issuer(ctx context.Context, token []byte) *kvv1.Member {
+	if len(token) < tokenHeader || !f.permits(ctx) {
+		return nil
+	}
+	id := binary.BigEndian.Uint64(token)
+	if id == f.n.ID() {
+		return nil
+	}
+	return f.n.replica.Membership().Member(id)
+}
+
+// forwardScan gets a page from the node that holds the scan's view.
+func (s *kvService) forwardScan(
+	ctx context.Context, owner *kvv1.Member, req *kvv1.ScanRequest,
+) (*kvv1.ScanResponse, error) {
+	if err := s.errors.checkCluster(ctx); err != nil {
+		return nil, err
+	}
+	resp := &kvv1.ScanResponse{}
+	r := forwarded{method: kvv1.KV_Scan_FullMethodName, req: req, resp: resp}
+	_, err := s.forwarder.invoke(ctx, owner.GetId(), owner.GetAddress(), r)
+	st, fromRPC := status.FromError(err)
+	switch {
+	case err == nil:
+		return resp, nil
+	case !fromRPC:
+		return nil, err
+	}
+	return nil, &clientError{
+		code: st.Code(), applied: kvv1.Applied_APPLIED_NO,
+		text: fmt.Sprintf("node %d, which issued the page token: %s", owner.GetId(), dial.Reason(err)),
+	}
 }
 
 // page reads one page. It returns the first key of the next page, or nil if there is none.
@@ -135,6 +177,7 @@ const (
 // pins holds the views of page tokens, each for hold after its last page. All methods are safe for
 // concurrent use.
 type pins struct {
+	node uint64 // the id of this node
 	hold time.Duration
 
 	mu   sync.Mutex
@@ -150,9 +193,9 @@ type pin struct {
 	timer     *time.Timer
 }
 
-// newPins starts at a random id, so that no other node has the same ones.
-func newPins(random uint64, hold time.Duration) *pins {
-	return &pins{last: random, hold: hold, byID: map[uint64]*pin{}}
+// newPins starts at a random id, so that the tokens of an earlier run match no pin.
+func newPins(node, random uint64, hold time.Duration) *pins {
+	return &pins{node: node, last: random, hold: hold, byID: map[uint64]*pin{}}
 }
 
 // pin stores a view and returns its id.
@@ -175,11 +218,13 @@ func (p *pins) pin(v *kv.View, keys keyRange) uint64 {
 	return id
 }
 
-// A page token contains the pin's id and the next key.
-const tokenHeader = 8
+// A page token contains the node's id, the pin's id and the next key.
+const tokenHeader = 16
 
 func (p *pins) token(id uint64, next []byte) []byte {
-	return append(binary.BigEndian.AppendUint64(nil, id), next...)
+	token := binary.BigEndian.AppendUint64(nil, p.node)
+	token = binary.BigEndian.AppendUint64(token, id)
+	return append(token, next...)
 }
 
 // resume returns the view of a token and renews its pin.
@@ -187,7 +232,7 @@ func (p *pins) resume(token []byte, keys keyRange) (id uint64, next []byte, v *k
 	if len(token) < tokenHeader {
 		return 0, nil, nil, errPageDamaged
 	}
-	id, next = binary.BigEndian.Uint64(token), token[tokenHeader:]
+	id, next = binary.BigEndian.Uint64(token[8:]), token[tokenHeader:]
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	found := p.byID[id]

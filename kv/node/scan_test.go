@@ -158,7 +158,7 @@ func TestPageTokens(t *testing.T) {
 		wantReason(t, err, codes.InvalidArgument, "page_token was given out for another range")
 		wantReason(t, next(append(token[:tokenHeader:tokenHeader], "zzz"...)), codes.InvalidArgument, "page_token is not one that Scan gave out")
 		wantReason(t, next(token[:5]), codes.InvalidArgument, "page_token is not one that Scan gave out")
-		other := newPins(8, time.Minute)
+		other := newPins(2, 8, time.Minute)
 		wantReason(t, next(other.token(1, []byte("k05"))), codes.FailedPrecondition, expired)
 
 		// Each page renews the pin.
@@ -201,7 +201,7 @@ func TestPageTokens(t *testing.T) {
 }
 
 func FuzzPageToken(f *testing.F) {
-	p := newPins(7, time.Hour)
+	p := newPins(1, 7, time.Hour)
 	f.Cleanup(p.close)
 	id := p.pin(kv.NewStore().View(), keyRange{start: []byte("a"), end: []byte("b")})
 	f.Add(p.token(id, []byte("aa")))

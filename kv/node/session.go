@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
 
 	"raftlab/kv"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -64,21 +65,32 @@ var errNoSession = invalidf("session.session_id is 0, which is no session")
 
 // OpenSession implements KV.
 func (s *kvService) OpenSession(ctx context.Context, req *kvv1.OpenSessionRequest) (*kvv1.OpenSessionResponse, error) {
+	resp := &kvv1.OpenSessionResponse{}
+	err := s.serve(ctx, kvv1.KV_OpenSession_FullMethodName, req, resp, (*kvService).openSession)
+	return resp, s.errors.status(err)
+}
+
+// openSession is the localMethod of OpenSession.
+func (s *kvService) openSession(ctx context.Context, request, response proto.Message) error {
+	req, resp := request.(*kvv1.OpenSessionRequest), response.(*kvv1.OpenSessionResponse)
 	ttl := defaultSessionTTL
 	if millis := req.GetTtlMillis(); millis != 0 {
 		ttl = time.Duration(min(millis, uint64(2*maxSessionTTL/time.Millisecond))) * time.Millisecond
 		if ttl < minSessionTTL || ttl > maxSessionTTL {
-			return nil, s.errors.status(invalidf("ttl_millis %d is outside %d to %d",
-				millis, minSessionTTL.Milliseconds(), maxSessionTTL.Milliseconds()))
+			return invalidf("ttl_millis %d is outside %d to %d",
+				millis, minSessionTTL.Milliseconds(), maxSessionTTL.Milliseconds())
 		}
 	}
 	r, err := s.do(ctx, kv.Command{Kind: kv.KindOpenSession, SessionTTL: int64(ttl)}, 0)
-	return &kvv1.OpenSessionResponse{SessionId: r.SessionID, TtlMillis: uint64(ttl.Milliseconds())}, s.errors.status(err)
+	resp.SessionId = r.SessionID
+	resp.TtlMillis = uint64(ttl.Milliseconds())
+	return err
 }
 
 // KeepSession implements KV.
 func (s *kvService) KeepSession(ctx context.Context, req *kvv1.KeepSessionRequest) (*kvv1.KeepSessionResponse, error) {
-	return &kvv1.KeepSessionResponse{}, s.submitForSession(ctx, kv.Command{
+	resp := &kvv1.KeepSessionResponse{}
+	return resp, s.submitForSession(ctx, kvv1.KV_KeepSession_FullMethodName, req, resp, kv.Command{
 		Kind: kv.KindKeepSession, SessionID: req.GetSessionId(), SessionAcknowledged: req.GetAcknowledged(),
 	})
 }
@@ -87,15 +99,21 @@ func (s *kvService) KeepSession(ctx context.Context, req *kvv1.KeepSessionReques
 func (s *kvService) CloseSession(
 	ctx context.Context, req *kvv1.CloseSessionRequest,
 ) (*kvv1.CloseSessionResponse, error) {
-	return &kvv1.CloseSessionResponse{}, s.submitForSession(ctx,
+	resp := &kvv1.CloseSessionResponse{}
+	return resp, s.submitForSession(ctx, kvv1.KV_CloseSession_FullMethodName, req, resp,
 		kv.Command{Kind: kv.KindCloseSession, SessionID: req.GetSessionId()})
 }
 
-// submitForSession submits a command that keeps or closes a session.
-func (s *kvService) submitForSession(ctx context.Context, cmd kv.Command) error {
+// submitForSession serves a request with the command that keeps or closes a session.
+func (s *kvService) submitForSession(
+	ctx context.Context, method string, req, resp proto.Message, cmd kv.Command,
+) error {
 	if cmd.SessionID == 0 {
 		return s.errors.status(errNoSession)
 	}
-	_, err := s.do(ctx, cmd, 0)
-	return s.errors.status(err)
+	submit := func(s *kvService, ctx context.Context, _, _ proto.Message) error {
+		_, err := s.do(ctx, cmd, 0)
+		return err
+	}
+	return s.errors.status(s.serve(ctx, method, req, resp, submit))
 }

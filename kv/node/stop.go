@@ -82,6 +82,7 @@ func (n *Node) shutdown(ctx context.Context, running bool) {
 		}
 	}
 	n.endLife()
+	n.forwarder.leaderChanged() // this node won't hear of the next change
 	n.pins.close()
 
 	if n.httpServer != nil {
@@ -110,6 +111,7 @@ func (n *Node) shutdown(ctx context.Context, running bool) {
 	}
 	n.closeListeners()
 	n.serving.Wait()
+	n.forwarder.close()
 	if n.disk != nil && n.cfg.Join != "" && errors.Is(n.err, ErrRemoved) {
 		if err := n.disk.Abandon(); err != nil {
 			n.log.Error("delete this node's data before you start it again", "error", err)

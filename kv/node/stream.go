@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
 	"raftlab/kv"
 	"raftlab/kv/replica"
@@ -32,8 +33,9 @@ func (s *kvService) Stream(stream operationStream) error {
 		finished = make(chan *exchange, streamInFlight)
 		slots    = make(chan struct{}, streamInFlight)
 		ended    = make(chan error, 1) // why receiving ended
+		relay    = s.forwarder.newRelay(ctx)
 	)
-	go func() { ended <- s.receive(stream, finished, slots) }()
+	go func() { ended <- s.receive(stream, relay, finished, slots) }()
 
 	var end error // set once nothing more comes in
 	stopping := s.life.Done()
@@ -51,6 +53,17 @@ func (s *kvService) Stream(stream operationStream) error {
 			if err != nil {
 				return err
 			}
+		case resp := <-relay.responses:
+			room, err := s.answers.take(ctx, int64(proto.Size(resp)))
+			if err == nil {
+				err = stream.SendMsg(room.with(resp, math.MaxInt64))
+			}
+			<-slots
+			if err != nil {
+				return err
+			}
+		case err := <-relay.broken:
+			return s.errors.status(err)
 		case end = <-ended:
 			ended = nil
 		case <-stopping:
@@ -78,7 +91,9 @@ func (s *kvService) Stream(stream operationStream) error {
 
 // receive starts an exchange for each request until the client has no more. It returns
 // nil if the stream ended while a request waited for its slot.
-func (s *kvService) receive(stream operationStream, finished chan<- *exchange, slots chan<- struct{}) error {
+func (s *kvService) receive(
+	stream operationStream, relay *relay, finished chan<- *exchange, slots chan<- struct{},
+) error {
 	for {
 		req, err := stream.Recv()
 		if err == nil {
@@ -91,6 +106,10 @@ func (s *kvService) receive(stream operationStream, finished chan<- *exchange, s
 		case slots <- struct{}{}:
 		case <-stream.Context().Done():
 			return nil
+		}
+		// After the node has begun to stop, Stream may report all further requests as not applied.
+		if s.life.Err() == nil && relay.take(stream.Context(), req) {
+			continue
 		}
 		x := exchanges.Get().(*exchange)
 		x.errors, x.finished = s.errors, finished
@@ -159,6 +178,7 @@ func (x *exchange) read(s *kvService) {
 		if x.jobs[i].key != nil && x.results[i].Error == nil {
 			r := s.get(x.jobs[i].key)
 			fillResult(&x.results[i], &r)
+			x.results[i].Leader = s.leaderFor(x.jobs[i].lease)
 			gets++
 		}
 	}

@@ -80,7 +80,8 @@ func TestStreamConsistencies(t *testing.T) {
 		want        []codes.Code // linearizable, stale, lease
 	}{
 		{nil, nil, []codes.Code{codes.OK, codes.OK, codes.OK}},
-		{nil, replica.ErrNotLeader, []codes.Code{codes.OK, codes.OK, codes.FailedPrecondition}},
+		{nil, replica.ErrNotLeader, []codes.Code{codes.OK, codes.OK, codes.OK}},
+		{replica.ErrNoLeader, replica.ErrNotLeader, []codes.Code{codes.Unavailable, codes.OK, codes.Unavailable}},
 		{replica.ErrNoLeader, nil, []codes.Code{codes.Unavailable, codes.OK, codes.OK}},
 	} {
 		f.read = func(w replica.ReadWaiter) error { w.Ready(test.read); return nil }
@@ -89,7 +90,6 @@ func TestStreamConsistencies(t *testing.T) {
 		for _, r := range exchangeOps(t, stream, get(1, linearizable), get(2, stale), get(3, lease)) {
 			got = append(got, codes.Code(r.GetError().GetCode()))
 			assert.Equal(t, r.GetError() == nil, string(r.GetValue()) == "1", "%v", r)
-			assert.Equal(t, errors.Is(test.lease, replica.ErrNotLeader) && r.GetId() == 3, r.GetError().GetNotLeader() != nil, "%v", r)
 		}
 		assert.Equal(t, test.want, got)
 	}

@@ -15,6 +15,16 @@ func (c *Certificate) Dial(node uint64) grpc.DialOption {
 	return grpc.WithTransportCredentials(c.Credentials(node))
 }
 
+// DialAnonymously is like Dial, but the connections present no certificate. They still verify the node's.
+func (c *Certificate) DialAnonymously(node uint64) grpc.DialOption {
+	if c == nil {
+		return c.Dial(node)
+	}
+	config := c.Client(node)
+	config.GetClientCertificate = nil
+	return grpc.WithTransportCredentials(clientCredentials{credentials.NewTLS(config)})
+}
+
 // Credentials returns those of gRPC connections to a node.
 func (c *Certificate) Credentials(node uint64) credentials.TransportCredentials {
 	if c == nil {

@@ -10,6 +10,10 @@ import (
 // cluster by id in hexadecimal digits. Nodes of other clusters refuse the call.
 const ClusterHeader = "raftlab-cluster"
 
+// NoForwardHeader is the metadata of a call that the receiving node must serve itself or reject. Its value doesn't
+// matter. Nodes set it on the calls that they forward, which rules out loops.
+const NoForwardHeader = "raftlab-no-forward"
+
 // InCluster returns a context for calls that only a cluster's nodes may answer.
 func InCluster(ctx context.Context, cluster string) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, ClusterHeader, cluster)

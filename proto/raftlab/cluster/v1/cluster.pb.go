@@ -350,8 +350,10 @@ func (x *AddLearnerRequest) GetAddress() string {
 }
 
 type AddLearnerResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Membership    *v1.Membership         `protobuf:"bytes,1,opt,name=membership,proto3" json:"membership,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Membership *v1.Membership         `protobuf:"bytes,1,opt,name=membership,proto3" json:"membership,omitempty"`
+	// The leader that served the request, if it was forwarded.
+	Leader        *v1.NotLeader `protobuf:"bytes,2,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -389,6 +391,13 @@ func (*AddLearnerResponse) Descriptor() ([]byte, []int) {
 func (x *AddLearnerResponse) GetMembership() *v1.Membership {
 	if x != nil {
 		return x.Membership
+	}
+	return nil
+}
+
+func (x *AddLearnerResponse) GetLeader() *v1.NotLeader {
+	if x != nil {
+		return x.Leader
 	}
 	return nil
 }
@@ -447,8 +456,10 @@ func (x *ChangeMembershipRequest) GetRetain() bool {
 }
 
 type ChangeMembershipResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Membership    *v1.Membership         `protobuf:"bytes,1,opt,name=membership,proto3" json:"membership,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Membership *v1.Membership         `protobuf:"bytes,1,opt,name=membership,proto3" json:"membership,omitempty"`
+	// The leader that served the request, if it was forwarded.
+	Leader        *v1.NotLeader `protobuf:"bytes,2,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -486,6 +497,13 @@ func (*ChangeMembershipResponse) Descriptor() ([]byte, []int) {
 func (x *ChangeMembershipResponse) GetMembership() *v1.Membership {
 	if x != nil {
 		return x.Membership
+	}
+	return nil
+}
+
+func (x *ChangeMembershipResponse) GetLeader() *v1.NotLeader {
+	if x != nil {
+		return x.Leader
 	}
 	return nil
 }
@@ -535,8 +553,10 @@ func (x *RemoveNodeRequest) GetId() uint64 {
 }
 
 type RemoveNodeResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Membership    *v1.Membership         `protobuf:"bytes,1,opt,name=membership,proto3" json:"membership,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Membership *v1.Membership         `protobuf:"bytes,1,opt,name=membership,proto3" json:"membership,omitempty"`
+	// The leader that served the request, if it was forwarded.
+	Leader        *v1.NotLeader `protobuf:"bytes,2,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -574,6 +594,13 @@ func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
 func (x *RemoveNodeResponse) GetMembership() *v1.Membership {
 	if x != nil {
 		return x.Membership
+	}
+	return nil
+}
+
+func (x *RemoveNodeResponse) GetLeader() *v1.NotLeader {
+	if x != nil {
+		return x.Leader
 	}
 	return nil
 }
@@ -623,9 +650,11 @@ func (x *TransferLeadershipRequest) GetTo() uint64 {
 }
 
 type TransferLeadershipResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	LeaderId      uint64                 `protobuf:"varint,1,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
-	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	LeaderId uint64                 `protobuf:"varint,1,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
+	Term     uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	// The leader that served the request, if it was forwarded.
+	Leader        *v1.NotLeader `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -672,6 +701,13 @@ func (x *TransferLeadershipResponse) GetTerm() uint64 {
 		return x.Term
 	}
 	return 0
+}
+
+func (x *TransferLeadershipResponse) GetLeader() *v1.NotLeader {
+	if x != nil {
+		return x.Leader
+	}
+	return nil
 }
 
 type StatusRequest struct {
@@ -1215,7 +1251,7 @@ var File_raftlab_cluster_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_raftlab_cluster_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	" raftlab/cluster/v1/cluster.proto\x12\x12raftlab.cluster.v1\x1a\x1braftlab/kv/v1/command.proto\"\r\n" +
+	" raftlab/cluster/v1/cluster.proto\x12\x12raftlab.cluster.v1\x1a\x1braftlab/kv/v1/command.proto\x1a\x16raftlab/kv/v1/kv.proto\"\r\n" +
 	"\vInitRequest\"`\n" +
 	"\fInitResponse\x12\x1d\n" +
 	"\n" +
@@ -1233,29 +1269,33 @@ const file_raftlab_cluster_v1_cluster_proto_rawDesc = "" +
 	"maxRequest\"=\n" +
 	"\x11AddLearnerRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
-	"\aaddress\x18\x02 \x01(\tR\aaddress\"O\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\"\x81\x01\n" +
 	"\x12AddLearnerResponse\x129\n" +
 	"\n" +
 	"membership\x18\x01 \x01(\v2\x19.raftlab.kv.v1.MembershipR\n" +
-	"membership\"I\n" +
+	"membership\x120\n" +
+	"\x06leader\x18\x02 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"I\n" +
 	"\x17ChangeMembershipRequest\x12\x16\n" +
 	"\x06voters\x18\x01 \x03(\x04R\x06voters\x12\x16\n" +
-	"\x06retain\x18\x02 \x01(\bR\x06retain\"U\n" +
+	"\x06retain\x18\x02 \x01(\bR\x06retain\"\x87\x01\n" +
 	"\x18ChangeMembershipResponse\x129\n" +
 	"\n" +
 	"membership\x18\x01 \x01(\v2\x19.raftlab.kv.v1.MembershipR\n" +
-	"membership\"#\n" +
+	"membership\x120\n" +
+	"\x06leader\x18\x02 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"#\n" +
 	"\x11RemoveNodeRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\"O\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\"\x81\x01\n" +
 	"\x12RemoveNodeResponse\x129\n" +
 	"\n" +
 	"membership\x18\x01 \x01(\v2\x19.raftlab.kv.v1.MembershipR\n" +
-	"membership\"+\n" +
+	"membership\x120\n" +
+	"\x06leader\x18\x02 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"+\n" +
 	"\x19TransferLeadershipRequest\x12\x0e\n" +
-	"\x02to\x18\x01 \x01(\x04R\x02to\"M\n" +
+	"\x02to\x18\x01 \x01(\x04R\x02to\"\x7f\n" +
 	"\x1aTransferLeadershipResponse\x12\x1b\n" +
 	"\tleader_id\x18\x01 \x01(\x04R\bleaderId\x12\x12\n" +
-	"\x04term\x18\x02 \x01(\x04R\x04term\"7\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x120\n" +
+	"\x06leader\x18\x03 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"7\n" +
 	"\rStatusRequest\x12&\n" +
 	"\x0fwith_state_hash\x18\x01 \x01(\bR\rwithStateHash\"\xd0\b\n" +
 	"\x0eStatusResponse\x12\x17\n" +
@@ -1374,39 +1414,44 @@ var file_raftlab_cluster_v1_cluster_proto_goTypes = []any{
 	nil,                                // 20: raftlab.cluster.v1.PeerTransport.CountersEntry
 	(*v1.Member)(nil),                  // 21: raftlab.kv.v1.Member
 	(*v1.Membership)(nil),              // 22: raftlab.kv.v1.Membership
+	(*v1.NotLeader)(nil),               // 23: raftlab.kv.v1.NotLeader
 }
 var file_raftlab_cluster_v1_cluster_proto_depIdxs = []int32{
 	21, // 0: raftlab.cluster.v1.DescribeResponse.node:type_name -> raftlab.kv.v1.Member
 	22, // 1: raftlab.cluster.v1.AddLearnerResponse.membership:type_name -> raftlab.kv.v1.Membership
-	22, // 2: raftlab.cluster.v1.ChangeMembershipResponse.membership:type_name -> raftlab.kv.v1.Membership
-	22, // 3: raftlab.cluster.v1.RemoveNodeResponse.membership:type_name -> raftlab.kv.v1.Membership
-	0,  // 4: raftlab.cluster.v1.StatusResponse.role:type_name -> raftlab.cluster.v1.Role
-	22, // 5: raftlab.cluster.v1.StatusResponse.membership:type_name -> raftlab.kv.v1.Membership
-	16, // 6: raftlab.cluster.v1.StatusResponse.progress:type_name -> raftlab.cluster.v1.PeerProgress
-	17, // 7: raftlab.cluster.v1.StatusResponse.transport:type_name -> raftlab.cluster.v1.PeerTransport
-	18, // 8: raftlab.cluster.v1.StatusResponse.counters:type_name -> raftlab.cluster.v1.StatusResponse.CountersEntry
-	19, // 9: raftlab.cluster.v1.StatusResponse.config:type_name -> raftlab.cluster.v1.StatusResponse.ConfigEntry
-	15, // 10: raftlab.cluster.v1.StatusResponse.distributions:type_name -> raftlab.cluster.v1.Distribution
-	20, // 11: raftlab.cluster.v1.PeerTransport.counters:type_name -> raftlab.cluster.v1.PeerTransport.CountersEntry
-	1,  // 12: raftlab.cluster.v1.Cluster.Init:input_type -> raftlab.cluster.v1.InitRequest
-	3,  // 13: raftlab.cluster.v1.Cluster.Describe:input_type -> raftlab.cluster.v1.DescribeRequest
-	5,  // 14: raftlab.cluster.v1.Cluster.AddLearner:input_type -> raftlab.cluster.v1.AddLearnerRequest
-	7,  // 15: raftlab.cluster.v1.Cluster.ChangeMembership:input_type -> raftlab.cluster.v1.ChangeMembershipRequest
-	9,  // 16: raftlab.cluster.v1.Cluster.RemoveNode:input_type -> raftlab.cluster.v1.RemoveNodeRequest
-	11, // 17: raftlab.cluster.v1.Cluster.TransferLeadership:input_type -> raftlab.cluster.v1.TransferLeadershipRequest
-	13, // 18: raftlab.cluster.v1.Cluster.Status:input_type -> raftlab.cluster.v1.StatusRequest
-	2,  // 19: raftlab.cluster.v1.Cluster.Init:output_type -> raftlab.cluster.v1.InitResponse
-	4,  // 20: raftlab.cluster.v1.Cluster.Describe:output_type -> raftlab.cluster.v1.DescribeResponse
-	6,  // 21: raftlab.cluster.v1.Cluster.AddLearner:output_type -> raftlab.cluster.v1.AddLearnerResponse
-	8,  // 22: raftlab.cluster.v1.Cluster.ChangeMembership:output_type -> raftlab.cluster.v1.ChangeMembershipResponse
-	10, // 23: raftlab.cluster.v1.Cluster.RemoveNode:output_type -> raftlab.cluster.v1.RemoveNodeResponse
-	12, // 24: raftlab.cluster.v1.Cluster.TransferLeadership:output_type -> raftlab.cluster.v1.TransferLeadershipResponse
-	14, // 25: raftlab.cluster.v1.Cluster.Status:output_type -> raftlab.cluster.v1.StatusResponse
-	19, // [19:26] is the sub-list for method output_type
-	12, // [12:19] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	23, // 2: raftlab.cluster.v1.AddLearnerResponse.leader:type_name -> raftlab.kv.v1.NotLeader
+	22, // 3: raftlab.cluster.v1.ChangeMembershipResponse.membership:type_name -> raftlab.kv.v1.Membership
+	23, // 4: raftlab.cluster.v1.ChangeMembershipResponse.leader:type_name -> raftlab.kv.v1.NotLeader
+	22, // 5: raftlab.cluster.v1.RemoveNodeResponse.membership:type_name -> raftlab.kv.v1.Membership
+	23, // 6: raftlab.cluster.v1.RemoveNodeResponse.leader:type_name -> raftlab.kv.v1.NotLeader
+	23, // 7: raftlab.cluster.v1.TransferLeadershipResponse.leader:type_name -> raftlab.kv.v1.NotLeader
+	0,  // 8: raftlab.cluster.v1.StatusResponse.role:type_name -> raftlab.cluster.v1.Role
+	22, // 9: raftlab.cluster.v1.StatusResponse.membership:type_name -> raftlab.kv.v1.Membership
+	16, // 10: raftlab.cluster.v1.StatusResponse.progress:type_name -> raftlab.cluster.v1.PeerProgress
+	17, // 11: raftlab.cluster.v1.StatusResponse.transport:type_name -> raftlab.cluster.v1.PeerTransport
+	18, // 12: raftlab.cluster.v1.StatusResponse.counters:type_name -> raftlab.cluster.v1.StatusResponse.CountersEntry
+	19, // 13: raftlab.cluster.v1.StatusResponse.config:type_name -> raftlab.cluster.v1.StatusResponse.ConfigEntry
+	15, // 14: raftlab.cluster.v1.StatusResponse.distributions:type_name -> raftlab.cluster.v1.Distribution
+	20, // 15: raftlab.cluster.v1.PeerTransport.counters:type_name -> raftlab.cluster.v1.PeerTransport.CountersEntry
+	1,  // 16: raftlab.cluster.v1.Cluster.Init:input_type -> raftlab.cluster.v1.InitRequest
+	3,  // 17: raftlab.cluster.v1.Cluster.Describe:input_type -> raftlab.cluster.v1.DescribeRequest
+	5,  // 18: raftlab.cluster.v1.Cluster.AddLearner:input_type -> raftlab.cluster.v1.AddLearnerRequest
+	7,  // 19: raftlab.cluster.v1.Cluster.ChangeMembership:input_type -> raftlab.cluster.v1.ChangeMembershipRequest
+	9,  // 20: raftlab.cluster.v1.Cluster.RemoveNode:input_type -> raftlab.cluster.v1.RemoveNodeRequest
+	11, // 21: raftlab.cluster.v1.Cluster.TransferLeadership:input_type -> raftlab.cluster.v1.TransferLeadershipRequest
+	13, // 22: raftlab.cluster.v1.Cluster.Status:input_type -> raftlab.cluster.v1.StatusRequest
+	2,  // 23: raftlab.cluster.v1.Cluster.Init:output_type -> raftlab.cluster.v1.InitResponse
+	4,  // 24: raftlab.cluster.v1.Cluster.Describe:output_type -> raftlab.cluster.v1.DescribeResponse
+	6,  // 25: raftlab.cluster.v1.Cluster.AddLearner:output_type -> raftlab.cluster.v1.AddLearnerResponse
+	8,  // 26: raftlab.cluster.v1.Cluster.ChangeMembership:output_type -> raftlab.cluster.v1.ChangeMembershipResponse
+	10, // 27: raftlab.cluster.v1.Cluster.RemoveNode:output_type -> raftlab.cluster.v1.RemoveNodeResponse
+	12, // 28: raftlab.cluster.v1.Cluster.TransferLeadership:output_type -> raftlab.cluster.v1.TransferLeadershipResponse
+	14, // 29: raftlab.cluster.v1.Cluster.Status:output_type -> raftlab.cluster.v1.StatusResponse
+	23, // [23:30] is the sub-list for method output_type
+	16, // [16:23] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_raftlab_cluster_v1_cluster_proto_init() }

@@ -35,9 +35,10 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // Cluster is served on the client port. Any node answers Init, Describe
-// and Status about itself. The other calls need the leader; other nodes answer
-// FAILED_PRECONDITION with a NotLeader detail. Calls are idempotent: repeating one
-// succeeds. Errors carry an Outcome detail, as in KV.
+// and Status about itself. The other calls need the leader, and other nodes forward
+// them as in KV. With TLS, a node whose own certificate doesn't permit the call responds
+// with FAILED_PRECONDITION and a NotLeader detail instead. Calls are idempotent: repeating
+// one succeeds. Errors carry an Outcome detail, as in KV.
 type ClusterClient interface {
 	// Init makes this node a cluster of one.
 	Init(ctx context.Context, in *InitRequest, opts ...grpc.CallOption) (*InitResponse, error)
@@ -145,9 +146,10 @@ func (c *clusterClient) Status(ctx context.Context, in *StatusRequest, opts ...g
 // for forward compatibility.
 //
 // Cluster is served on the client port. Any node answers Init, Describe
-// and Status about itself. The other calls need the leader; other nodes answer
-// FAILED_PRECONDITION with a NotLeader detail. Calls are idempotent: repeating one
-// succeeds. Errors carry an Outcome detail, as in KV.
+// and Status about itself. The other calls need the leader, and other nodes forward
+// them as in KV. With TLS, a node whose own certificate doesn't permit the call responds
+// with FAILED_PRECONDITION and a NotLeader detail instead. Calls are idempotent: repeating
+// one succeeds. Errors carry an Outcome detail, as in KV.
 type ClusterServer interface {
 	// Init makes this node a cluster of one.
 	Init(context.Context, *InitRequest) (*InitResponse, error)

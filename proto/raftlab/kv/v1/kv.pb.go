@@ -44,7 +44,8 @@ const (
 	Consistency_CONSISTENCY_STALE Consistency = 2
 	// Linearizable, without a round while the leader holds a lease. The lease
 	// lasts for most of an election timeout after an answer from a quorum.
-	// Without a lease, the leader makes a round.
+	// Without a lease, the leader makes a round. Other nodes serve the read as
+	// CONSISTENCY_LINEARIZABLE.
 	//
 	// A lease relies on clocks: all must run, at rates within a tenth of each
 	// other. It is unsafe if the leader's clock stops, as in a suspended
@@ -308,9 +309,11 @@ func (x *OpenSessionRequest) GetTtlMillis() uint64 {
 }
 
 type OpenSessionResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	SessionId     uint64                 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	TtlMillis     uint64                 `protobuf:"varint,2,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	SessionId uint64                 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	TtlMillis uint64                 `protobuf:"varint,2,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
+	// Set if another node leads; see the service's comment.
+	Leader        *NotLeader `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -357,6 +360,13 @@ func (x *OpenSessionResponse) GetTtlMillis() uint64 {
 		return x.TtlMillis
 	}
 	return 0
+}
+
+func (x *OpenSessionResponse) GetLeader() *NotLeader {
+	if x != nil {
+		return x.Leader
+	}
+	return nil
 }
 
 type KeepSessionRequest struct {
@@ -412,7 +422,9 @@ func (x *KeepSessionRequest) GetAcknowledged() uint64 {
 }
 
 type KeepSessionResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Set if another node leads; see the service's comment.
+	Leader        *NotLeader `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -445,6 +457,13 @@ func (x *KeepSessionResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use KeepSessionResponse.ProtoReflect.Descriptor instead.
 func (*KeepSessionResponse) Descriptor() ([]byte, []int) {
 	return file_raftlab_kv_v1_kv_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *KeepSessionResponse) GetLeader() *NotLeader {
+	if x != nil {
+		return x.Leader
+	}
+	return nil
 }
 
 type CloseSessionRequest struct {
@@ -492,7 +511,9 @@ func (x *CloseSessionRequest) GetSessionId() uint64 {
 }
 
 type CloseSessionResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Set if another node leads; see the service's comment.
+	Leader        *NotLeader `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -525,6 +546,13 @@ func (x *CloseSessionResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use CloseSessionResponse.ProtoReflect.Descriptor instead.
 func (*CloseSessionResponse) Descriptor() ([]byte, []int) {
 	return file_raftlab_kv_v1_kv_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *CloseSessionResponse) GetLeader() *NotLeader {
+	if x != nil {
+		return x.Leader
+	}
+	return nil
 }
 
 // SessionCommand identifies a write in its session. A repeated write with the same
@@ -710,7 +738,9 @@ type WriteResponse struct {
 	// Store revision that created the key.
 	CreateRevision uint64 `protobuf:"varint,4,opt,name=create_revision,json=createRevision,proto3" json:"create_revision,omitempty"`
 	// Store revision that last changed the key.
-	ModRevision   uint64 `protobuf:"varint,5,opt,name=mod_revision,json=modRevision,proto3" json:"mod_revision,omitempty"`
+	ModRevision uint64 `protobuf:"varint,5,opt,name=mod_revision,json=modRevision,proto3" json:"mod_revision,omitempty"`
+	// Set if another node leads; see the service's comment.
+	Leader        *NotLeader `protobuf:"bytes,6,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -780,6 +810,13 @@ func (x *WriteResponse) GetModRevision() uint64 {
 	return 0
 }
 
+func (x *WriteResponse) GetLeader() *NotLeader {
+	if x != nil {
+		return x.Leader
+	}
+	return nil
+}
+
 type GetRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -841,8 +878,10 @@ type GetResponse struct {
 	ModRevision    uint64                 `protobuf:"varint,5,opt,name=mod_revision,json=modRevision,proto3" json:"mod_revision,omitempty"`
 	Found          bool                   `protobuf:"varint,6,opt,name=found,proto3" json:"found,omitempty"`
 	Value          []byte                 `protobuf:"bytes,7,opt,name=value,proto3" json:"value,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Set if another node leads; see the service's comment.
+	Leader        *NotLeader `protobuf:"bytes,8,opt,name=leader,proto3" json:"leader,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetResponse) Reset() {
@@ -924,6 +963,13 @@ func (x *GetResponse) GetValue() []byte {
 	return nil
 }
 
+func (x *GetResponse) GetLeader() *NotLeader {
+	if x != nil {
+		return x.Leader
+	}
+	return nil
+}
+
 type DeleteRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -981,7 +1027,9 @@ type DeleteResponse struct {
 	Revision     uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	AppliedIndex uint64                 `protobuf:"varint,2,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
 	// Whether the key existed.
-	Deleted       bool `protobuf:"varint,3,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	Deleted bool `protobuf:"varint,3,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// Set if another node leads; see the service's comment.
+	Leader        *NotLeader `protobuf:"bytes,4,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1035,6 +1083,13 @@ func (x *DeleteResponse) GetDeleted() bool {
 		return x.Deleted
 	}
 	return false
+}
+
+func (x *DeleteResponse) GetLeader() *NotLeader {
+	if x != nil {
+		return x.Leader
+	}
+	return nil
 }
 
 type CompareAndSwapRequest struct {
@@ -1129,7 +1184,9 @@ type CompareAndSwapResponse struct {
 	Found bool   `protobuf:"varint,7,opt,name=found,proto3" json:"found,omitempty"`
 	Value []byte `protobuf:"bytes,8,opt,name=value,proto3" json:"value,omitempty"`
 	// The answer to a repeated write omits a value above 4 KiB.
-	ValueOmitted  bool `protobuf:"varint,9,opt,name=value_omitted,json=valueOmitted,proto3" json:"value_omitted,omitempty"`
+	ValueOmitted bool `protobuf:"varint,9,opt,name=value_omitted,json=valueOmitted,proto3" json:"value_omitted,omitempty"`
+	// Set if another node leads; see the service's comment.
+	Leader        *NotLeader `protobuf:"bytes,10,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1227,6 +1284,13 @@ func (x *CompareAndSwapResponse) GetValueOmitted() bool {
 	return false
 }
 
+func (x *CompareAndSwapResponse) GetLeader() *NotLeader {
+	if x != nil {
+		return x.Leader
+	}
+	return nil
+}
+
 type ScanRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Keys from start (inclusive) to end (exclusive). An empty end means no
@@ -1237,7 +1301,7 @@ type ScanRequest struct {
 	// Maximum number of keys per page. 0 selects the server's maximum.
 	Limit uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
 	// The next_page_token of the previous page. It refers to a snapshot on the
-	// node that issued it, and expires.
+	// node that issued it, and expires. Other nodes forward the request there.
 	PageToken   []byte      `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	Consistency Consistency `protobuf:"varint,6,opt,name=consistency,proto3,enum=raftlab.kv.v1.Consistency" json:"consistency,omitempty"`
 	// Only keep page_token valid. The answer has no items and repeats the token.
@@ -1599,7 +1663,9 @@ type Result struct {
 	Error *OperationError `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`
 	// The value is missing for the reason in CompareAndSwapResponse, or because
 	// the values of this answer exceed max-request.
-	ValueOmitted  bool `protobuf:"varint,12,opt,name=value_omitted,json=valueOmitted,proto3" json:"value_omitted,omitempty"`
+	ValueOmitted bool `protobuf:"varint,12,opt,name=value_omitted,json=valueOmitted,proto3" json:"value_omitted,omitempty"`
+	// Set if another node leads; see the service's comment.
+	Leader        *NotLeader `protobuf:"bytes,13,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1716,6 +1782,13 @@ func (x *Result) GetValueOmitted() bool {
 		return x.ValueOmitted
 	}
 	return false
+}
+
+func (x *Result) GetLeader() *NotLeader {
+	if x != nil {
+		return x.Leader
+	}
+	return nil
 }
 
 type OperationError struct {
@@ -1854,8 +1927,10 @@ type BatchResponse struct {
 	AppliedIndex uint64                 `protobuf:"varint,2,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
 	// False after a compare-and-swap mismatch. In this case nothing has
 	// changed, and the last result is the mismatch.
-	Succeeded     bool      `protobuf:"varint,3,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
-	Results       []*Result `protobuf:"bytes,4,rep,name=results,proto3" json:"results,omitempty"`
+	Succeeded bool      `protobuf:"varint,3,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
+	Results   []*Result `protobuf:"bytes,4,rep,name=results,proto3" json:"results,omitempty"`
+	// Set if another node leads; see the service's comment.
+	Leader        *NotLeader `protobuf:"bytes,5,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1914,6 +1989,13 @@ func (x *BatchResponse) GetSucceeded() bool {
 func (x *BatchResponse) GetResults() []*Result {
 	if x != nil {
 		return x.Results
+	}
+	return nil
+}
+
+func (x *BatchResponse) GetLeader() *NotLeader {
+	if x != nil {
+		return x.Leader
 	}
 	return nil
 }
@@ -2051,7 +2133,8 @@ func (x *Outcome) GetApplied() Applied {
 	return Applied_APPLIED_UNSPECIFIED
 }
 
-// NotLeader is a status detail with the leader known to this node.
+// NotLeader names the leader known to a node that doesn't lead. It is a status detail
+// and a field of responses.
 type NotLeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 0 if no leader is known.
@@ -2113,21 +2196,24 @@ const file_raftlab_kv_v1_kv_proto_rawDesc = "" +
 	"\x16raftlab/kv/v1/kv.proto\x12\rraftlab.kv.v1\"3\n" +
 	"\x12OpenSessionRequest\x12\x1d\n" +
 	"\n" +
-	"ttl_millis\x18\x01 \x01(\x04R\tttlMillis\"S\n" +
+	"ttl_millis\x18\x01 \x01(\x04R\tttlMillis\"\x85\x01\n" +
 	"\x13OpenSessionResponse\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +
 	"\n" +
-	"ttl_millis\x18\x02 \x01(\x04R\tttlMillis\"W\n" +
+	"ttl_millis\x18\x02 \x01(\x04R\tttlMillis\x120\n" +
+	"\x06leader\x18\x03 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"W\n" +
 	"\x12KeepSessionRequest\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\"\n" +
-	"\facknowledged\x18\x02 \x01(\x04R\facknowledged\"\x15\n" +
-	"\x13KeepSessionResponse\"4\n" +
+	"\facknowledged\x18\x02 \x01(\x04R\facknowledged\"G\n" +
+	"\x13KeepSessionResponse\x120\n" +
+	"\x06leader\x18\x01 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"4\n" +
 	"\x13CloseSessionRequest\x12\x1d\n" +
 	"\n" +
-	"session_id\x18\x01 \x01(\x04R\tsessionId\"\x16\n" +
-	"\x14CloseSessionResponse\"o\n" +
+	"session_id\x18\x01 \x01(\x04R\tsessionId\"H\n" +
+	"\x14CloseSessionResponse\x120\n" +
+	"\x06leader\x18\x01 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"o\n" +
 	"\x0eSessionCommand\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1a\n" +
@@ -2144,17 +2230,18 @@ const file_raftlab_kv_v1_kv_proto_rawDesc = "" +
 	"PutRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x127\n" +
-	"\asession\x18\x03 \x01(\v2\x1d.raftlab.kv.v1.SessionCommandR\asession\"\xb6\x01\n" +
+	"\asession\x18\x03 \x01(\v2\x1d.raftlab.kv.v1.SessionCommandR\asession\"\xe8\x01\n" +
 	"\rWriteResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12#\n" +
 	"\rapplied_index\x18\x02 \x01(\x04R\fappliedIndex\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12'\n" +
 	"\x0fcreate_revision\x18\x04 \x01(\x04R\x0ecreateRevision\x12!\n" +
-	"\fmod_revision\x18\x05 \x01(\x04R\vmodRevision\"\\\n" +
+	"\fmod_revision\x18\x05 \x01(\x04R\vmodRevision\x120\n" +
+	"\x06leader\x18\x06 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"\\\n" +
 	"\n" +
 	"GetRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12<\n" +
-	"\vconsistency\x18\x02 \x01(\x0e2\x1a.raftlab.kv.v1.ConsistencyR\vconsistency\"\xe0\x01\n" +
+	"\vconsistency\x18\x02 \x01(\x0e2\x1a.raftlab.kv.v1.ConsistencyR\vconsistency\"\x92\x02\n" +
 	"\vGetResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12#\n" +
 	"\rapplied_index\x18\x02 \x01(\x04R\fappliedIndex\x12\x18\n" +
@@ -2162,20 +2249,22 @@ const file_raftlab_kv_v1_kv_proto_rawDesc = "" +
 	"\x0fcreate_revision\x18\x04 \x01(\x04R\x0ecreateRevision\x12!\n" +
 	"\fmod_revision\x18\x05 \x01(\x04R\vmodRevision\x12\x14\n" +
 	"\x05found\x18\x06 \x01(\bR\x05found\x12\x14\n" +
-	"\x05value\x18\a \x01(\fR\x05value\"Z\n" +
+	"\x05value\x18\a \x01(\fR\x05value\x120\n" +
+	"\x06leader\x18\b \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"Z\n" +
 	"\rDeleteRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x127\n" +
-	"\asession\x18\x02 \x01(\v2\x1d.raftlab.kv.v1.SessionCommandR\asession\"k\n" +
+	"\asession\x18\x02 \x01(\v2\x1d.raftlab.kv.v1.SessionCommandR\asession\"\x9d\x01\n" +
 	"\x0eDeleteResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12#\n" +
 	"\rapplied_index\x18\x02 \x01(\x04R\fappliedIndex\x12\x18\n" +
-	"\adeleted\x18\x03 \x01(\bR\adeleted\"\xb5\x01\n" +
+	"\adeleted\x18\x03 \x01(\bR\adeleted\x120\n" +
+	"\x06leader\x18\x04 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"\xb5\x01\n" +
 	"\x15CompareAndSwapRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\fR\x06expect\x12#\n" +
 	"\rexpect_absent\x18\x03 \x01(\bR\fexpectAbsent\x12\x14\n" +
 	"\x05value\x18\x04 \x01(\fR\x05value\x127\n" +
-	"\asession\x18\x05 \x01(\v2\x1d.raftlab.kv.v1.SessionCommandR\asession\"\xae\x02\n" +
+	"\asession\x18\x05 \x01(\v2\x1d.raftlab.kv.v1.SessionCommandR\asession\"\xe0\x02\n" +
 	"\x16CompareAndSwapResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12#\n" +
 	"\rapplied_index\x18\x02 \x01(\x04R\fappliedIndex\x12\x18\n" +
@@ -2185,7 +2274,9 @@ const file_raftlab_kv_v1_kv_proto_rawDesc = "" +
 	"\tsucceeded\x18\x06 \x01(\bR\tsucceeded\x12\x14\n" +
 	"\x05found\x18\a \x01(\bR\x05found\x12\x14\n" +
 	"\x05value\x18\b \x01(\fR\x05value\x12#\n" +
-	"\rvalue_omitted\x18\t \x01(\bR\fvalueOmitted\"\xd6\x01\n" +
+	"\rvalue_omitted\x18\t \x01(\bR\fvalueOmitted\x120\n" +
+	"\x06leader\x18\n" +
+	" \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"\xd6\x01\n" +
 	"\vScanRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\fR\x05start\x12\x10\n" +
@@ -2214,7 +2305,7 @@ const file_raftlab_kv_v1_kv_proto_rawDesc = "" +
 	"\x06expect\x18\x05 \x01(\fR\x06expect\x12#\n" +
 	"\rexpect_absent\x18\x06 \x01(\bR\fexpectAbsent\x12<\n" +
 	"\vconsistency\x18\a \x01(\x0e2\x1a.raftlab.kv.v1.ConsistencyR\vconsistency\x127\n" +
-	"\asession\x18\b \x01(\v2\x1d.raftlab.kv.v1.SessionCommandR\asession\"\x95\x03\n" +
+	"\asession\x18\b \x01(\v2\x1d.raftlab.kv.v1.SessionCommandR\asession\"\xc7\x03\n" +
 	"\x06Result\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x120\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1c.raftlab.kv.v1.OperationKindR\x04kind\x12\x1a\n" +
@@ -2228,7 +2319,8 @@ const file_raftlab_kv_v1_kv_proto_rawDesc = "" +
 	"\x05value\x18\n" +
 	" \x01(\fR\x05value\x123\n" +
 	"\x05error\x18\v \x01(\v2\x1d.raftlab.kv.v1.OperationErrorR\x05error\x12#\n" +
-	"\rvalue_omitted\x18\f \x01(\bR\fvalueOmitted\"\xf1\x01\n" +
+	"\rvalue_omitted\x18\f \x01(\bR\fvalueOmitted\x120\n" +
+	"\x06leader\x18\r \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"\xf1\x01\n" +
 	"\x0eOperationError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x120\n" +
@@ -2240,12 +2332,13 @@ const file_raftlab_kv_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"operations\x18\x01 \x03(\v2\x18.raftlab.kv.v1.OperationR\n" +
 	"operations\x127\n" +
-	"\asession\x18\x02 \x01(\v2\x1d.raftlab.kv.v1.SessionCommandR\asession\"\x9f\x01\n" +
+	"\asession\x18\x02 \x01(\v2\x1d.raftlab.kv.v1.SessionCommandR\asession\"\xd1\x01\n" +
 	"\rBatchResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12#\n" +
 	"\rapplied_index\x18\x02 \x01(\x04R\fappliedIndex\x12\x1c\n" +
 	"\tsucceeded\x18\x03 \x01(\bR\tsucceeded\x12/\n" +
-	"\aresults\x18\x04 \x03(\v2\x15.raftlab.kv.v1.ResultR\aresults\"I\n" +
+	"\aresults\x18\x04 \x03(\v2\x15.raftlab.kv.v1.ResultR\aresults\x120\n" +
+	"\x06leader\x18\x05 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"I\n" +
 	"\rStreamRequest\x128\n" +
 	"\n" +
 	"operations\x18\x01 \x03(\v2\x18.raftlab.kv.v1.OperationR\n" +
@@ -2334,52 +2427,61 @@ var file_raftlab_kv_v1_kv_proto_goTypes = []any{
 	(*NotLeader)(nil),              // 31: raftlab.kv.v1.NotLeader
 }
 var file_raftlab_kv_v1_kv_proto_depIdxs = []int32{
-	3,  // 0: raftlab.kv.v1.SessionRefused.reason:type_name -> raftlab.kv.v1.SessionRefused.Reason
-	10, // 1: raftlab.kv.v1.PutRequest.session:type_name -> raftlab.kv.v1.SessionCommand
-	0,  // 2: raftlab.kv.v1.GetRequest.consistency:type_name -> raftlab.kv.v1.Consistency
-	10, // 3: raftlab.kv.v1.DeleteRequest.session:type_name -> raftlab.kv.v1.SessionCommand
-	10, // 4: raftlab.kv.v1.CompareAndSwapRequest.session:type_name -> raftlab.kv.v1.SessionCommand
-	0,  // 5: raftlab.kv.v1.ScanRequest.consistency:type_name -> raftlab.kv.v1.Consistency
-	22, // 6: raftlab.kv.v1.ScanResponse.items:type_name -> raftlab.kv.v1.KeyValue
-	1,  // 7: raftlab.kv.v1.Operation.kind:type_name -> raftlab.kv.v1.OperationKind
-	0,  // 8: raftlab.kv.v1.Operation.consistency:type_name -> raftlab.kv.v1.Consistency
-	10, // 9: raftlab.kv.v1.Operation.session:type_name -> raftlab.kv.v1.SessionCommand
-	1,  // 10: raftlab.kv.v1.Result.kind:type_name -> raftlab.kv.v1.OperationKind
-	25, // 11: raftlab.kv.v1.Result.error:type_name -> raftlab.kv.v1.OperationError
-	2,  // 12: raftlab.kv.v1.OperationError.applied:type_name -> raftlab.kv.v1.Applied
-	31, // 13: raftlab.kv.v1.OperationError.not_leader:type_name -> raftlab.kv.v1.NotLeader
-	11, // 14: raftlab.kv.v1.OperationError.session_refused:type_name -> raftlab.kv.v1.SessionRefused
-	23, // 15: raftlab.kv.v1.BatchRequest.operations:type_name -> raftlab.kv.v1.Operation
-	10, // 16: raftlab.kv.v1.BatchRequest.session:type_name -> raftlab.kv.v1.SessionCommand
-	24, // 17: raftlab.kv.v1.BatchResponse.results:type_name -> raftlab.kv.v1.Result
-	23, // 18: raftlab.kv.v1.StreamRequest.operations:type_name -> raftlab.kv.v1.Operation
-	24, // 19: raftlab.kv.v1.StreamResponse.results:type_name -> raftlab.kv.v1.Result
-	2,  // 20: raftlab.kv.v1.Outcome.applied:type_name -> raftlab.kv.v1.Applied
-	12, // 21: raftlab.kv.v1.KV.Put:input_type -> raftlab.kv.v1.PutRequest
-	14, // 22: raftlab.kv.v1.KV.Get:input_type -> raftlab.kv.v1.GetRequest
-	16, // 23: raftlab.kv.v1.KV.Delete:input_type -> raftlab.kv.v1.DeleteRequest
-	18, // 24: raftlab.kv.v1.KV.CompareAndSwap:input_type -> raftlab.kv.v1.CompareAndSwapRequest
-	20, // 25: raftlab.kv.v1.KV.Scan:input_type -> raftlab.kv.v1.ScanRequest
-	26, // 26: raftlab.kv.v1.KV.Batch:input_type -> raftlab.kv.v1.BatchRequest
-	28, // 27: raftlab.kv.v1.KV.Stream:input_type -> raftlab.kv.v1.StreamRequest
-	4,  // 28: raftlab.kv.v1.KV.OpenSession:input_type -> raftlab.kv.v1.OpenSessionRequest
-	6,  // 29: raftlab.kv.v1.KV.KeepSession:input_type -> raftlab.kv.v1.KeepSessionRequest
-	8,  // 30: raftlab.kv.v1.KV.CloseSession:input_type -> raftlab.kv.v1.CloseSessionRequest
-	13, // 31: raftlab.kv.v1.KV.Put:output_type -> raftlab.kv.v1.WriteResponse
-	15, // 32: raftlab.kv.v1.KV.Get:output_type -> raftlab.kv.v1.GetResponse
-	17, // 33: raftlab.kv.v1.KV.Delete:output_type -> raftlab.kv.v1.DeleteResponse
-	19, // 34: raftlab.kv.v1.KV.CompareAndSwap:output_type -> raftlab.kv.v1.CompareAndSwapResponse
-	21, // 35: raftlab.kv.v1.KV.Scan:output_type -> raftlab.kv.v1.ScanResponse
-	27, // 36: raftlab.kv.v1.KV.Batch:output_type -> raftlab.kv.v1.BatchResponse
-	29, // 37: raftlab.kv.v1.KV.Stream:output_type -> raftlab.kv.v1.StreamResponse
-	5,  // 38: raftlab.kv.v1.KV.OpenSession:output_type -> raftlab.kv.v1.OpenSessionResponse
-	7,  // 39: raftlab.kv.v1.KV.KeepSession:output_type -> raftlab.kv.v1.KeepSessionResponse
-	9,  // 40: raftlab.kv.v1.KV.CloseSession:output_type -> raftlab.kv.v1.CloseSessionResponse
-	31, // [31:41] is the sub-list for method output_type
-	21, // [21:31] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	31, // 0: raftlab.kv.v1.OpenSessionResponse.leader:type_name -> raftlab.kv.v1.NotLeader
+	31, // 1: raftlab.kv.v1.KeepSessionResponse.leader:type_name -> raftlab.kv.v1.NotLeader
+	31, // 2: raftlab.kv.v1.CloseSessionResponse.leader:type_name -> raftlab.kv.v1.NotLeader
+	3,  // 3: raftlab.kv.v1.SessionRefused.reason:type_name -> raftlab.kv.v1.SessionRefused.Reason
+	10, // 4: raftlab.kv.v1.PutRequest.session:type_name -> raftlab.kv.v1.SessionCommand
+	31, // 5: raftlab.kv.v1.WriteResponse.leader:type_name -> raftlab.kv.v1.NotLeader
+	0,  // 6: raftlab.kv.v1.GetRequest.consistency:type_name -> raftlab.kv.v1.Consistency
+	31, // 7: raftlab.kv.v1.GetResponse.leader:type_name -> raftlab.kv.v1.NotLeader
+	10, // 8: raftlab.kv.v1.DeleteRequest.session:type_name -> raftlab.kv.v1.SessionCommand
+	31, // 9: raftlab.kv.v1.DeleteResponse.leader:type_name -> raftlab.kv.v1.NotLeader
+	10, // 10: raftlab.kv.v1.CompareAndSwapRequest.session:type_name -> raftlab.kv.v1.SessionCommand
+	31, // 11: raftlab.kv.v1.CompareAndSwapResponse.leader:type_name -> raftlab.kv.v1.NotLeader
+	0,  // 12: raftlab.kv.v1.ScanRequest.consistency:type_name -> raftlab.kv.v1.Consistency
+	22, // 13: raftlab.kv.v1.ScanResponse.items:type_name -> raftlab.kv.v1.KeyValue
+	1,  // 14: raftlab.kv.v1.Operation.kind:type_name -> raftlab.kv.v1.OperationKind
+	0,  // 15: raftlab.kv.v1.Operation.consistency:type_name -> raftlab.kv.v1.Consistency
+	10, // 16: raftlab.kv.v1.Operation.session:type_name -> raftlab.kv.v1.SessionCommand
+	1,  // 17: raftlab.kv.v1.Result.kind:type_name -> raftlab.kv.v1.OperationKind
+	25, // 18: raftlab.kv.v1.Result.error:type_name -> raftlab.kv.v1.OperationError
+	31, // 19: raftlab.kv.v1.Result.leader:type_name -> raftlab.kv.v1.NotLeader
+	2,  // 20: raftlab.kv.v1.OperationError.applied:type_name -> raftlab.kv.v1.Applied
+	31, // 21: raftlab.kv.v1.OperationError.not_leader:type_name -> raftlab.kv.v1.NotLeader
+	11, // 22: raftlab.kv.v1.OperationError.session_refused:type_name -> raftlab.kv.v1.SessionRefused
+	23, // 23: raftlab.kv.v1.BatchRequest.operations:type_name -> raftlab.kv.v1.Operation
+	10, // 24: raftlab.kv.v1.BatchRequest.session:type_name -> raftlab.kv.v1.SessionCommand
+	24, // 25: raftlab.kv.v1.BatchResponse.results:type_name -> raftlab.kv.v1.Result
+	31, // 26: raftlab.kv.v1.BatchResponse.leader:type_name -> raftlab.kv.v1.NotLeader
+	23, // 27: raftlab.kv.v1.StreamRequest.operations:type_name -> raftlab.kv.v1.Operation
+	24, // 28: raftlab.kv.v1.StreamResponse.results:type_name -> raftlab.kv.v1.Result
+	2,  // 29: raftlab.kv.v1.Outcome.applied:type_name -> raftlab.kv.v1.Applied
+	12, // 30: raftlab.kv.v1.KV.Put:input_type -> raftlab.kv.v1.PutRequest
+	14, // 31: raftlab.kv.v1.KV.Get:input_type -> raftlab.kv.v1.GetRequest
+	16, // 32: raftlab.kv.v1.KV.Delete:input_type -> raftlab.kv.v1.DeleteRequest
+	18, // 33: raftlab.kv.v1.KV.CompareAndSwap:input_type -> raftlab.kv.v1.CompareAndSwapRequest
+	20, // 34: raftlab.kv.v1.KV.Scan:input_type -> raftlab.kv.v1.ScanRequest
+	26, // 35: raftlab.kv.v1.KV.Batch:input_type -> raftlab.kv.v1.BatchRequest
+	28, // 36: raftlab.kv.v1.KV.Stream:input_type -> raftlab.kv.v1.StreamRequest
+	4,  // 37: raftlab.kv.v1.KV.OpenSession:input_type -> raftlab.kv.v1.OpenSessionRequest
+	6,  // 38: raftlab.kv.v1.KV.KeepSession:input_type -> raftlab.kv.v1.KeepSessionRequest
+	8,  // 39: raftlab.kv.v1.KV.CloseSession:input_type -> raftlab.kv.v1.CloseSessionRequest
+	13, // 40: raftlab.kv.v1.KV.Put:output_type -> raftlab.kv.v1.WriteResponse
+	15, // 41: raftlab.kv.v1.KV.Get:output_type -> raftlab.kv.v1.GetResponse
+	17, // 42: raftlab.kv.v1.KV.Delete:output_type -> raftlab.kv.v1.DeleteResponse
+	19, // 43: raftlab.kv.v1.KV.CompareAndSwap:output_type -> raftlab.kv.v1.CompareAndSwapResponse
+	21, // 44: raftlab.kv.v1.KV.Scan:output_type -> raftlab.kv.v1.ScanResponse
+	27, // 45: raftlab.kv.v1.KV.Batch:output_type -> raftlab.kv.v1.BatchResponse
+	29, // 46: raftlab.kv.v1.KV.Stream:output_type -> raftlab.kv.v1.StreamResponse
+	5,  // 47: raftlab.kv.v1.KV.OpenSession:output_type -> raftlab.kv.v1.OpenSessionResponse
+	7,  // 48: raftlab.kv.v1.KV.KeepSession:output_type -> raftlab.kv.v1.KeepSessionResponse
+	9,  // 49: raftlab.kv.v1.KV.CloseSession:output_type -> raftlab.kv.v1.CloseSessionResponse
+	40, // [40:50] is the sub-list for method output_type
+	30, // [30:40] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_raftlab_kv_v1_kv_proto_init() }

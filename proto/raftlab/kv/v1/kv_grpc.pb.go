@@ -37,9 +37,14 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// KV is served on the client port of every node. Writes and lease reads need the
-// leader; other nodes answer FAILED_PRECONDITION with a NotLeader detail. Any node
-// answers other reads.
+// KV is served on the client port of every node. Any node accepts any request, so
+// a load balancer may distribute them freely. Followers and learners serve reads
+// themselves and forward writes to the leader. Their responses to writes and to lease
+// gets name the leader in the field "leader"; going there directly saves a hop.
+//
+// A node that knows no leader, or can't reach it, rejects a write with
+// FAILED_PRECONDITION and a NotLeader detail. So does a follower if the request has the
+// metadata raftlab-no-forward, with any value.
 //
 // A node's error for a write has an Outcome detail, which says whether the write may
 // have been applied. An error without one, as from a proxy, leaves that open.
@@ -192,9 +197,14 @@ func (c *kVClient) CloseSession(ctx context.Context, in *CloseSessionRequest, op
 // All implementations must embed UnimplementedKVServer
 // for forward compatibility.
 //
-// KV is served on the client port of every node. Writes and lease reads need the
-// leader; other nodes answer FAILED_PRECONDITION with a NotLeader detail. Any node
-// answers other reads.
+// KV is served on the client port of every node. Any node accepts any request, so
+// a load balancer may distribute them freely. Followers and learners serve reads
+// themselves and forward writes to the leader. Their responses to writes and to lease
+// gets name the leader in the field "leader"; going there directly saves a hop.
+//
+// A node that knows no leader, or can't reach it, rejects a write with
+// FAILED_PRECONDITION and a NotLeader detail. So does a follower if the request has the
+// metadata raftlab-no-forward, with any value.
 //
 // A node's error for a write has an Outcome detail, which says whether the write may
 // have been applied. An error without one, as from a proxy, leaves that open.

@@ -30,14 +30,18 @@ func (op *Operation) FromRequest(req proto.Message) bool {
 func (r *Result) Respond(resp proto.Message) {
 	switch resp := resp.(type) {
 	case *WriteResponse:
+		resp.Leader = r.GetLeader()
 		resp.Revision, resp.AppliedIndex = r.GetRevision(), r.GetAppliedIndex()
 		resp.Version, resp.CreateRevision, resp.ModRevision = r.GetVersion(), r.GetCreateRevision(), r.GetModRevision()
 	case *GetResponse:
+		resp.Leader = r.GetLeader()
 		resp.Revision, resp.AppliedIndex, resp.Found, resp.Value = r.GetRevision(), r.GetAppliedIndex(), r.GetFound(), r.GetValue()
 		resp.Version, resp.CreateRevision, resp.ModRevision = r.GetVersion(), r.GetCreateRevision(), r.GetModRevision()
 	case *DeleteResponse:
+		resp.Leader = r.GetLeader()
 		resp.Revision, resp.AppliedIndex, resp.Deleted = r.GetRevision(), r.GetAppliedIndex(), r.GetFound()
 	case *CompareAndSwapResponse:
+		resp.Leader = r.GetLeader()
 		resp.Revision, resp.AppliedIndex, resp.Succeeded = r.GetRevision(), r.GetAppliedIndex(), r.GetSucceeded()
 		resp.Version, resp.CreateRevision, resp.ModRevision = r.GetVersion(), r.GetCreateRevision(), r.GetModRevision()
 		if !r.GetSucceeded() {

@@ -1,0 +1,353 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	clusterv1 "raftlab/proto/raftlab/cluster/v1"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
+	"raftlab/tests"
+	"raftlab/transport/auth"
+	"raftlab/transport/dial"
+)
+
+// forBothServers runs a test with each value of grpc-server.
+func forBothServers(t *testing.T, test func(t *testing.T, server string)) {
+	for _, server := range []string{GRPCServerLoop, "library"} {
+		t.Run(server, func(t *testing.T) { test(t, server) })
+	}
+}
+
+// startWithLearner starts a single voter, which stays the leader on any machine, and a learner that knows it.
+func startWithLearner(t *testing.T, set func(*Options)) (leader, learner *member) {
+	t.Helper()
+	leader = startCluster(t, 1, set)[0]
+	return leader, addLearner(t, leader, 2, set)
+}
+
+func addLearner(t *testing.T, leader *member, id uint64, set func(*Options)) *member {
+	t.Helper()
+	learner := start(t, id, func(o *Options) {
+		o.Config.ElectionTicks = 1200 // it forgets a silent leader only after minutes
+		set(o)
+	})
+	_, err := leader.cluster.AddLearner(tests.Context(t), &clusterv1.AddLearnerRequest{Id: id, Address: learner.Addr()})
+	require.NoError(t, err)
+	tests.Eventually(t, "the learner knows the leader", func() bool { return learner.forwarder.otherLeader() != nil })
+	return learner
+}
+
+func noForward(ctx context.Context) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, dial.NoForwardHeader, "1")
+}
+
+// Every method that needs the leader works on another node, and the response names the leader.
+func TestEveryMethodIsForwarded(t *testing.T) {
+	forBothServers(t, func(t *testing.T, server string) {
+		leader, m := startWithLearner(t, func(o *Options) { o.Config.GRPCServer = server })
+		ctx, key := tests.Context(t), []byte("k")
+		want := &kvv1.NotLeader{LeaderId: leader.ID(), LeaderAddress: leader.Addr()}
+		namesLeader := func(resp interface{ GetLeader() *kvv1.NotLeader }, err error) {
+			t.Helper()
+			require.NoError(t, err)
+			tests.Equal(t, want, resp.GetLeader())
+		}
+
+		namesLeader(m.kv.Put(ctx, &kvv1.PutRequest{Key: key, Value: []byte("1")}))
+		namesLeader(m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("large"), Value: make([]byte, 1<<20)}))
+		mismatch, err := m.kv.CompareAndSwap(ctx, &kvv1.CompareAndSwapRequest{Key: []byte("large"), Expect: key})
+		namesLeader(mismatch, err)
+		assert.Len(t, mismatch.GetValue(), 1<<20)
+		namesLeader(m.kv.CompareAndSwap(ctx, &kvv1.CompareAndSwapRequest{Key: key, Expect: []byte("1"), Value: []byte("2")}))
+		got, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: key, Consistency: lease})
+		namesLeader(got, err)
+		assert.Equal(t, "2", string(got.GetValue()))
+		deleted, err := m.kv.Delete(ctx, &kvv1.DeleteRequest{Key: []byte("large")})
+		namesLeader(deleted, err)
+		assert.True(t, deleted.GetDeleted())
+		batch, err := m.kv.Batch(ctx, &kvv1.BatchRequest{
+			Operations: []*kvv1.Operation{op(1, opPut, "k", "3"), op(2, opGet, "k", "")},
+		})
+		namesLeader(batch, err)
+		assert.Equal(t, "3", string(batch.GetResults()[1].GetValue()))
+		page, err := m.kv.Scan(ctx, &kvv1.ScanRequest{Consistency: lease})
+		require.NoError(t, err)
+		assert.Len(t, page.GetItems(), 1)
+
+		session, err := m.kv.OpenSession(ctx, &kvv1.OpenSessionRequest{})
+		namesLeader(session, err)
+		id := session.GetSessionId()
+		once := &kvv1.PutRequest{Key: []byte("once"), Session: &kvv1.SessionCommand{SessionId: id, Sequence: 1}}
+		for range 2 {
+			written, err := m.kv.Put(ctx, once)
+			namesLeader(written, err)
+			assert.EqualValues(t, 1, written.GetVersion())
+		}
+		namesLeader(m.kv.KeepSession(ctx, &kvv1.KeepSessionRequest{SessionId: id}))
+		namesLeader(m.kv.CloseSession(ctx, &kvv1.CloseSessionRequest{SessionId: id}))
+		_, err = m.kv.Put(ctx, once)
+		_, direct := leader.kv.Put(ctx, once)
+		require.Error(t, direct)
+		tests.Equal(t, status.Convert(direct).Proto(), status.Convert(err).Proto(), "the leader's error with its details")
+
+		third := start(t, 3, nil)
+		namesLeader(m.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 3, Address: third.Addr()}))
+		namesLeader(m.cluster.RemoveNode(ctx, &clusterv1.RemoveNodeRequest{Id: 3}))
+		written, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: key})
+		require.NoError(t, err)
+		assert.Nil(t, written.GetLeader(), "the leader's own response")
+		namesLeader(m.cluster.ChangeMembership(ctx, &clusterv1.ChangeMembershipRequest{Voters: []uint64{1, 2}}))
+		namesLeader(m.cluster.TransferLeadership(ctx, &clusterv1.TransferLeadershipRequest{To: 2}))
+	})
+}
+
+// A stock client behind a round-robin balancer writes, and reads all pages of a scan.
+func TestBehindABalancer(t *testing.T) {
+	set := func(*Options) {}
+	leader, second := startWithLearner(t, set)
+	third := addLearner(t, leader, 3, set)
+	stock := kvv1.NewKVClient(dialPort(t, tests.GRPCProxy(t, leader.Addr(), second.Addr(), third.Addr()).Addr))
+	ctx := tests.Context(t)
+	const keys = 9
+	for i := range keys {
+		_, err := stock.Put(ctx, &kvv1.PutRequest{Key: []byte(strconv.Itoa(i))})
+		require.NoError(t, err)
+	}
+	assert.EqualValues(t, keys/3, second.state(ctx, t).GetCounters()["forwarded_requests"])
+	scan := &kvv1.ScanRequest{Limit: 1}
+	for i := range keys {
+		page, err := stock.Scan(ctx, scan)
+		require.NoError(t, err)
+		require.Len(t, page.GetItems(), 1)
+		assert.Equal(t, strconv.Itoa(i), string(page.GetItems()[0].GetKey()))
+		scan.PageToken = page.GetNextPageToken()
+	}
+}
+
+// The writes of a stream keep their order on their way through another node, and all get a response.
+func TestForwardedStreamKeepsItsOrder(t *testing.T) {
+	leader, m := startWithLearner(t, func(*Options) {})
+	stream, err := m.kv.Stream(tests.Context(t))
+	require.NoError(t, err)
+	const writes = 3 * streamInFlight
+	go func() {
+		for i := range uint64(writes) {
+			assert.NoError(t, stream.Send(&kvv1.StreamRequest{Operations: []*kvv1.Operation{op(i+1, opPut, "k", "")}}))
+		}
+		assert.NoError(t, stream.CloseSend())
+	}()
+	for range writes {
+		resp, err := stream.Recv()
+		require.NoError(t, err)
+		result := resp.GetResults()[0]
+		require.Equal(t, result.GetId(), result.GetVersion(), "%v", result)
+		require.Equal(t, leader.Addr(), result.GetLeader().GetLeaderAddress())
+	}
+	_, err = stream.Recv()
+	assert.ErrorIs(t, err, io.EOF)
+	requireNothingInFlight(t, m)
+}
+
+// One stream works on while its node becomes the leader and then a follower again.
+func TestForwardedStreamFollowsTheLeader(t *testing.T) {
+	members := startCluster(t, 2, func(o *Options) { o.Config.ElectionTicks = 1200 })
+	ctx := tests.Context(t)
+	stream, err := members[1].kv.Stream(ctx)
+	require.NoError(t, err)
+	for i, leader := range []uint64{1, 2, 1} {
+		_, err := members[0].cluster.TransferLeadership(ctx, &clusterv1.TransferLeadershipRequest{To: leader})
+		require.NoError(t, err)
+		tests.Eventually(t, "node 2 knows the leader", func() bool { return members[1].replica.Leader() == leader })
+		result := exchangeOps(t, stream, op(1, opPut, "k", ""))[0]
+		assert.EqualValues(t, i+1, result.GetVersion(), "%v", result)
+		assert.Equal(t, leader == 1, result.GetLeader() != nil)
+	}
+}
+
+func requireNothingInFlight(t *testing.T, m *member) {
+	t.Helper()
+	tests.Eventually(t, "the forwarder has released its memory", func() bool {
+		m.forwarder.mu.Lock()
+		defer m.forwarder.mu.Unlock()
+		return m.forwarder.bytes == 0
+	})
+}
+
+// stuntLeader takes the place of the leader's client port for a learner.
+type stuntLeader struct {
+	received chan context.Context // of each RPC, once its first message has arrived
+	outcome  chan error           // ends an RPC
+	down     atomic.Bool          // rejects connections
+}
+
+func startWithStuntLeader(t *testing.T, set func(*Config)) (*stuntLeader, *member) {
+	t.Helper()
+	stunt := &stuntLeader{received: make(chan context.Context, 100), outcome: make(chan error, 100)}
+	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, rpc grpc.ServerStream) error {
+		if err := rpc.RecvMsg(&emptypb.Empty{}); err != nil {
+			return err
+		}
+		stunt.received <- rpc.Context()
+		select {
+		case err := <-stunt.outcome:
+			return err
+		case <-rpc.Context().Done():
+			return rpc.Context().Err()
+		}
+	}))
+	listener := tests.Listen(t)
+	go server.Serve(listener) //nolint:errcheck // ends with Stop
+	m := addLearner(t, startCluster(t, 1, nil)[0], 2, func(o *Options) {
+		set(&o.Config)
+		o.ClientDial = func(ctx context.Context, _ string) (net.Conn, error) {
+			if stunt.down.Load() {
+				return nil, io.ErrClosedPipe
+			}
+			return new(net.Dialer).DialContext(ctx, "tcp", listener.Addr().String())
+		}
+	})
+	t.Cleanup(server.Stop)
+	return stunt, m
+}
+
+// putBy makes a put by a unary RPC or on a stream, and returns the channel of its error.
+func putBy(ctx context.Context, m *member, onStream bool) <-chan error {
+	put := func() error {
+		if !onStream {
+			_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
+			return err
+		}
+		stream, err := m.kv.Stream(ctx)
+		if err != nil {
+			return err
+		}
+		_ = stream.Send(&kvv1.StreamRequest{Operations: []*kvv1.Operation{op(1, opPut, "k", "")}})
+		resp, err := stream.Recv()
+		if err != nil {
+			return err
+		}
+		return resp.GetResults()[0].GetError().Err()
+	}
+	result := make(chan error, 1)
+	go func() { result <- put() }()
+	return result
+}
+
+// A forwarded write carries the client's deadline and cancellation, and can't be forwarded again. If its fate is
+// unknown, the client is told so, and the write isn't sent twice.
+func TestForwardedWriteWithoutResponse(t *testing.T) {
+	forBothServers(t, func(t *testing.T, server string) {
+		stunt, m := startWithStuntLeader(t, func(c *Config) { c.GRPCServer = server })
+		m.forwarder.mu.Lock()
+		m.forwarder.grace = 0
+		m.forwarder.mu.Unlock()
+		for _, onStream := range []bool{false, true} {
+			ctx := tests.Context(t)
+			result := putBy(ctx, m, onStream)
+			forwarded := <-stunt.received
+			assert.NotEmpty(t, metadata.ValueFromIncomingContext(forwarded, dial.NoForwardHeader))
+			assert.Equal(t, []string{fmt.Sprintf("%016x", m.Node.cluster())},
+				metadata.ValueFromIncomingContext(forwarded, dial.ClusterHeader))
+			want, _ := ctx.Deadline()
+			got, _ := forwarded.Deadline()
+			fastPath := server == GRPCServerLoop && !onStream
+			if !fastPath {
+				assert.WithinDuration(t, want, got, 10*time.Second, "the deadline")
+			}
+			stunt.outcome <- status.Error(codes.Unavailable, "connection reset")
+			failed(t, <-result, codes.Unavailable, unknown, "forwarded to node 1")
+
+			result = putBy(ctx, m, onStream)
+			<-stunt.received
+			m.leaderChanged(0) // the former leader stays silent
+			failed(t, <-result, codes.Unavailable, unknown, "forwarded to node 1")
+
+			abandoned, cancel := context.WithCancel(context.Background())
+			result = putBy(abandoned, m, onStream)
+			forwarded = <-stunt.received
+			cancel()
+			<-result
+			if fastPath { // which passes on the deadline only
+				m.leaderChanged(0)
+			}
+			tests.Eventually(t, "the leader sees the cancellation", func() bool { return forwarded.Err() != nil })
+
+			requireNothingInFlight(t, m)
+			assert.Empty(t, stunt.received, "a write was sent twice")
+		}
+	})
+}
+
+// A write that hasn't left the node is rejected as not applied, with the leader's address.
+func TestWritesThatAreNotForwarded(t *testing.T) {
+	forBothServers(t, func(t *testing.T, server string) {
+		stunt, m := startWithStuntLeader(t, func(c *Config) { c.GRPCServer = server })
+		ctx := tests.Context(t)
+		check := func(ctx context.Context) {
+			for _, onStream := range []bool{false, true} {
+				err := <-putBy(ctx, m, onStream)
+				failed(t, err, codes.FailedPrecondition, no, "not the leader")
+				_, _, leader := outcome(err)
+				assert.EqualValues(t, 1, leader.GetLeaderId())
+			}
+		}
+		check(noForward(ctx))
+		stunt.down.Store(true)
+		check(ctx)
+		assert.Empty(t, stunt.received)
+	})
+}
+
+// Forwarded writes in flight are limited by admission-bytes.
+func TestForwardingIsBounded(t *testing.T) {
+	const room = 3
+	stunt, m := startWithStuntLeader(t, func(c *Config) { c.AdmissionBytes = room*forwardOverhead + 100 })
+	ctx := tests.Context(t)
+	for range room {
+		putBy(ctx, m, false)
+		<-stunt.received
+	}
+	failed(t, <-putBy(ctx, m, false), codes.ResourceExhausted, no, "admission-bytes")
+}
+
+// Forwarding gives a client no right that the leader would deny it, and a node none either.
+func TestForwardingGrantsNoRights(t *testing.T) {
+	forBothServers(t, func(t *testing.T, server string) {
+		dir := t.TempDir()
+		_, m := startWithLearner(t, func(o *Options) {
+			withTLS(t, dir)(o)
+			o.Config.GRPCServer = server
+			if o.Config.ID == 2 {
+				o.Config.ClientAuth = ClientAuthOff
+			}
+		})
+		ctx := tests.Context(t)
+		as := func(holder auth.Identity) *member {
+			conn := dialAs(t, dir, holder, m.Addr())
+			return &member{kv: kvv1.NewKVClient(conn), cluster: clusterv1.NewClusterClient(conn)}
+		}
+		for _, onStream := range []bool{false, true} {
+			require.NoError(t, <-putBy(ctx, as(aClient), onStream))
+			failed(t, <-putBy(ctx, as(nobody), onStream), codes.FailedPrecondition, no, "not the leader")
+		}
+		remove := &clusterv1.RemoveNodeRequest{Id: 2}
+		_, err := as(aClient).cluster.RemoveNode(ctx, remove)
+		failed(t, err, codes.PermissionDenied, no, "administrator")
+		_, err = as(anAdmin).cluster.RemoveNode(ctx, remove)
+		failed(t, err, codes.FailedPrecondition, no, "not the leader")
+	})
+}

@@ -1,0 +1,54 @@
+package node
+
+import (
+	"context"
+
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/protobuf/proto"
+
+	"raftlab/internal/h2"
+)
+
+// hotCall is the state of a call on the fast path. It is reused along with its h2.Call.
+type hotCall struct {
+	*call
+
+	remote    *h2.Call
+	service   *kvService
+	forwarded proto.Message // the response, if the call was forwarded
+}
+
+func newHotCall(remote *h2.Call) *hotCall {
+	c := &hotCall{remote: remote}
+	c.call = newCall(func() {
+		if c.err != nil && rejectedByFollower(c.err) {
+			go c.forward()
+			return
+		}
+		remote.Finish()
+	})
+	return c
+}
+
+// forward finishes a call that this node rejected because it doesn't lead, as the methods of kvService do.
+func (c *hotCall) forward() {
+	defer c.remote.Finish()
+	headers := metadata.MD{}
+	for _, field := range c.remote.Metadata {
+		headers.Append(field.Name, field.Value)
+	}
+	ctx := metadata.NewIncomingContext(context.Background(), headers)
+	ctx = peer.NewContext(ctx, &peer.Peer{AuthInfo: c.remote.Client})
+	if !c.service.forwarder.permits(ctx) {
+		return
+	}
+	method := hotMethods[c.remote.Method]
+	req := method.request.ProtoReflect().New().Interface()
+	if c.err = decode(c.remote.Request, req); c.err != nil {
+		return
+	}
+	c.key = nil // the response is complete, even for a get
+	c.forwarded = method.response.ProtoReflect().New().Interface()
+	c.err = c.service.forward(ctx, c.remote.Method, req, c.forwarded, (*kvService).operation)
+}
