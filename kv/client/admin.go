@@ -20,10 +20,10 @@ import (
 var (
 	methodInit             = method{path: clusterv1.Cluster_Init_FullMethodName, kind: write, anywhere: true}
 	methodDescribe         = method{path: clusterv1.Cluster_Describe_FullMethodName, kind: read, anywhere: true}
-	methodAddLearner       = method{path: clusterv1.Cluster_AddLearner_FullMethodName, kind: declarative}
-	methodChangeMembership = method{path: clusterv1.Cluster_ChangeMembership_FullMethodName, kind: declarative}
-	methodRemoveNode       = method{path: clusterv1.Cluster_RemoveNode_FullMethodName, kind: declarative}
-	methodTransfer         = method{path: clusterv1.Cluster_TransferLeadership_FullMethodName, kind: write}
+	methodAddLearner       = method{path: clusterv1.Cluster_AddLearner_FullMethodName, kind: declarative, admin: true}
+	methodChangeMembership = method{path: clusterv1.Cluster_ChangeMembership_FullMethodName, kind: declarative, admin: true}
+	methodRemoveNode       = method{path: clusterv1.Cluster_RemoveNode_FullMethodName, kind: declarative, admin: true}
+	methodTransfer         = method{path: clusterv1.Cluster_TransferLeadership_FullMethodName, kind: write, admin: true}
 	methodStatus           = method{path: clusterv1.Cluster_Status_FullMethodName, kind: read, anywhere: true}
 )
 

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport/dial"
 )
 
@@ -40,6 +41,7 @@ type method struct {
 	kind     kind
 	alone    bool // not gathered with other calls
 	anywhere bool // for nodes of any cluster, or of none
+	admin    bool // changes the cluster; with TLS, followers may be unable to forward it
 }
 
 func (m method) name() string { return path.Base(m.path) }
@@ -75,12 +77,6 @@ func call[R any, P messageOf[R]](
 	return resp, nil
 }
 
-// Forward makes a call to the leader for another client, by the name of its method.
-func (c *Client) Forward(ctx context.Context, name string, req, resp proto.Message) error {
-	_, err := c.callWithRetries(ctx, method{path: name, kind: write, alone: true}, destination{}, req, resp)
-	return err
-}
-
 // callWithRetries repeats a call until a node answers it or another attempt can't help. It returns
 // the node that answered.
 func (c *Client) callWithRetries(
@@ -96,10 +92,14 @@ func (c *Client) callWithRetries(
 	}
 	maybe := false    // whether an earlier attempt may have been applied
 	var before *Error // error of the last attempt, preferably one that reached a node
+	var detour *node  // for the next attempt only
 	for {
-		n := c.pick(to)
+		n := cmp.Or(detour, c.pick(to))
 		e := c.try(ctx, m, n, limit, req, resp)
 		if e == nil {
+			if named, ok := resp.(namesLeader); ok && named.GetLeader() != nil {
+				c.router.prefer(n, named.GetLeader())
+			}
 			return n, nil
 		}
 		if e.sessionEnded && !maybe {
@@ -107,6 +107,11 @@ func (c *Client) callWithRetries(
 		}
 		again := e.mayRepeat(m.kind, maybe)
 		followed := again && c.redirect(n, to, e)
+		detour = nil
+		if m.admin && again && !followed && !c.cfg.EndpointsOnly {
+			detour = c.router.advertised(e.NotLeader)
+			followed = detour != nil
+		}
 		maybe = maybe || e.Applied == unknown
 		p.reached = p.reached || !e.Unconnected
 		if !again || !p.wait(ctx, c, followed) {
@@ -126,6 +131,9 @@ func (c *Client) callWithRetries(
 		m.alone = m.alone || m.kind == read && e.Code == codes.ResourceExhausted
 	}
 }
+
+// namesLeader is a response in which a follower can name the leader.
+type namesLeader interface{ GetLeader() *kvv1.NotLeader }
 
 func (c *Client) pick(to destination) *node {
 	switch {
@@ -188,6 +196,9 @@ func (c *Client) learnCluster(ctx context.Context, n *node) (reach, error) {
 		asked.Go(func() {
 			there, _ := c.describe(asking, endpoint)
 			ids[i] = there.GetClusterId()
+			if there != nil {
+				c.identify(asking, c.at(endpoint).pinned, there)
+			}
 		})
 	}
 	there := &clusterv1.DescribeResponse{}
@@ -199,6 +210,7 @@ func (c *Client) learnCluster(ctx context.Context, n *node) (reach, error) {
 	if err != nil { // perhaps with an answer, if the node stopped meanwhile
 		return min(reached, queued), err
 	}
+	c.identify(ctx, n, there)
 	defer time.AfterFunc(c.grace, enough).Stop() // a silent endpoint must not delay the call
 	asked.Wait()
 	for i, other := range ids {
@@ -266,7 +278,7 @@ func (c *Client) redirect(n *node, to destination, e *Error) (followed bool) {
 	}
 	switch {
 	case to.pinned != nil, to.spread:
-	case e.NotLeader != nil && c.router.follow(n, e.NotLeader.GetLeaderAddress()):
+	case e.NotLeader != nil && c.router.follow(n, e.NotLeader):
 		return true
 	case e.NotLeader != nil, e.silent():
 		c.router.leave(n)

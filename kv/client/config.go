@@ -17,6 +17,9 @@ import (
 type Config struct {
 	// Endpoints are client addresses (host:port) of some nodes of the cluster.
 	Endpoints []string
+	// EndpointsOnly keeps all calls on the endpoints, even if the client could reach the leader at the address that
+	// it advertises. Followers then forward the writes. Behind a proxy or forwarded ports, the client does this anyway.
+	EndpointsOnly bool
 	// Conns is the number of connections to each node. Calls use them in turn. Default 1.
 	Conns int
 	// RetryTime is how long a call without a deadline is retried. A call with a deadline is

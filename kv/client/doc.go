@@ -21,10 +21,14 @@
 //
 // # Finding the leader
 //
-// The first call goes to the first endpoint. If a node names another leader, calls follow.
-// If a node is unreachable or knows no leader, they go to the next endpoint or member. The
-// client updates the members in the background, so it still works when all its endpoints are
-// gone.
+// The first call goes to the first endpoint. A follower forwards writes and names the leader,
+// and later calls go there directly if the client can reach it. If a node is unreachable or
+// knows no leader, they go to the next endpoint or member. The client updates the members in
+// the background, so it still works when all its endpoints are gone.
+//
+// If an endpoint isn't the address that its node advertises, it is a proxy or a forwarded port,
+// and the client doesn't go around it: reads and writes stay on the endpoints, at the one that
+// leads to the leader if there is one. Config.EndpointsOnly asks for this with any endpoints.
 //
 // # Gathering
 //

@@ -30,6 +30,7 @@ type node struct {
 	streams []atomic.Pointer[stream] // for gathered calls, one on each connection
 	next    atomic.Uint32
 	failure atomic.Pointer[time.Time] // the last one
+	id      atomic.Uint64             // of the member that last responded at this endpoint; 0 if unknown
 }
 
 func (n *node) turn() int {
@@ -57,6 +58,10 @@ type router struct {
 	target atomic.Pointer[node]
 	ring   atomic.Pointer[[]*node] // endpoints, then other members
 	turns  atomic.Uint32           // counter for spread
+	// endpoints are the nodes of Config.Endpoints. The slice is immutable.
+	endpoints []*node
+	// confined keeps calls on the endpoints, because of Config.EndpointsOnly or because one of them is a proxy.
+	confined atomic.Bool
 
 	mu     sync.Mutex
 	closed bool
@@ -71,7 +76,9 @@ func newRouter(cfg Config) (*router, error) {
 		return nil, err
 	}
 	r.target.Store(first)
+	r.confined.Store(cfg.EndpointsOnly)
 	r.learn(nil)
+	r.endpoints = *r.ring.Load()
 	return r, nil
 }
 
@@ -102,18 +109,60 @@ func (r *router) at(address string) (*node, error) {
 	return n, nil
 }
 
-// follow makes the leader named by n the target, unless calls have already left n. It
-// reports whether the target changed.
-func (r *router) follow(n *node, leader string) bool {
-	if leader == "" || leader == n.address {
-		return false
+// endpointOf returns the endpoint that is known to lead to the leader, or nil.
+func (r *router) endpointOf(leader *kvv1.NotLeader) *node {
+	for _, n := range r.endpoints {
+		sameID := leader.GetLeaderId() != 0 && n.id.Load() == leader.GetLeaderId()
+		if sameID || n.address == leader.GetLeaderAddress() {
+			return n
+		}
 	}
-	to, err := r.at(leader)
-	if err != nil {
-		return false
+	return nil
+}
+
+// advertised returns the node at the leader's own address, or nil if that is unknown.
+func (r *router) advertised(leader *kvv1.NotLeader) *node {
+	if leader.GetLeaderAddress() == "" {
+		return nil
 	}
-	r.target.CompareAndSwap(n, to)
-	return true
+	n, _ := r.at(leader.GetLeaderAddress()) // nil after an error
+	return n
+}
+
+// routeTo returns the node at which calls may reach the leader directly, or nil. The follower n named the leader.
+func (r *router) routeTo(n *node, leader *kvv1.NotLeader) *node {
+	to := r.endpointOf(leader)
+	if to == nil && !r.confined.Load() {
+		to = r.advertised(leader)
+	}
+	if to == n { // a load balancer, or a port that now leads to another node
+		n.id.Store(0)
+		return nil
+	}
+	return to
+}
+
+// follow makes the leader named by n the target, unless calls have already left n. It reports whether there is a
+// route to the leader.
+func (r *router) follow(n *node, leader *kvv1.NotLeader) bool {
+	to := r.routeTo(n, leader)
+	if to != nil {
+		r.target.CompareAndSwap(n, to)
+	}
+	return to != nil
+}
+
+// prefer is like follow, after n has served a call with the leader's help. Because calls succeed at n, they move
+// only when there is a connection to the leader.
+func (r *router) prefer(n *node, leader *kvv1.NotLeader) {
+	to := r.routeTo(n, leader)
+	switch {
+	case to == nil || to.isDown():
+	case to.conns[0].GetState() == connectivity.Ready:
+		r.target.CompareAndSwap(n, to)
+	default:
+		to.conns[0].Connect()
+	}
 }
 
 // leave moves calls from n to the next node of the ring, unless another call has done so.
@@ -135,11 +184,13 @@ func (r *router) leave(n *node) {
 	}
 }
 
-// learn builds the ring from the endpoints and these members.
+// learn builds the ring from the endpoints and, unless calls are confined to those, these members.
 func (r *router) learn(m *kvv1.Membership) {
 	addresses := slices.Clone(r.cfg.Endpoints)
-	for _, member := range m.GetNodes() {
-		addresses = append(addresses, member.GetAddress())
+	if !r.confined.Load() {
+		for _, member := range m.GetNodes() {
+			addresses = append(addresses, member.GetAddress())
+		}
 	}
 	var ring []*node
 	for _, address := range addresses {
@@ -199,11 +250,70 @@ func (c *Client) Refresh(ctx context.Context) error {
 		return e
 	}
 	c.router.learn(st.GetMembership())
-	if st.GetNodeId() != st.GetLeaderId() { // through a forwarded port the leader's own address may not be reached
-		c.router.follow(n, st.GetLeaderAddress())
+	if st.GetNodeId() == st.GetLeaderId() || st.GetLeaderId() == 0 {
+		return nil
+	}
+	if to := c.locate(ctx, st); to != nil {
+		c.router.target.CompareAndSwap(n, to)
 	}
 	return nil
 }
+
+// WriteAddress returns the address to which this client would send writes, given the status of any node: an endpoint
+// that leads to the leader, or else the leader's own address if the client may use it and can reach it, or else an
+// endpoint that forwards them. It is for programs that make their own RPCs, and may take two seconds.
+func (c *Client) WriteAddress(ctx context.Context, st *clusterv1.StatusResponse) string {
+	if n := c.locate(ctx, st); n != nil {
+		return n.address
+	}
+	for _, n := range c.router.endpoints {
+		if n.id.Load() != 0 {
+			return n.address
+		}
+	}
+	return c.cfg.Endpoints[0]
+}
+
+// locate returns the node at which calls may reach the leader named in a status directly, or nil.
+func (c *Client) locate(ctx context.Context, st *clusterv1.StatusResponse) *node {
+	leader := &kvv1.NotLeader{LeaderId: st.GetLeaderId(), LeaderAddress: st.GetLeaderAddress()}
+	if n := c.router.endpointOf(leader); n != nil {
+		return n
+	}
+	if !c.router.confined.Load() && leader.GetLeaderAddress() != "" {
+		there, _ := c.describe(ctx, leader.GetLeaderAddress())
+		if there.GetClusterId() == st.GetClusterId() {
+			return c.router.advertised(leader)
+		}
+	}
+	var asked sync.WaitGroup
+	for _, n := range c.router.endpoints {
+		asked.Go(func() {
+			there, _ := c.describe(ctx, n.address)
+			c.identify(ctx, n, there)
+		})
+	}
+	asked.Wait()
+	return c.router.endpointOf(leader)
+}
+
+// identify records which member responded at n; there is nil if none did. An endpoint that isn't the member's own
+// address is a proxy or a forwarded port. The user chose it, so calls don't go around it.
+func (c *Client) identify(ctx context.Context, n *node, there *clusterv1.DescribeResponse) {
+	n.id.Store(there.GetNode().GetId())
+	own := there.GetNode().GetAddress()
+	if own == "" || c.router.confined.Load() || !slices.Contains(c.router.endpoints, n) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resolveTime)
+	defer cancel()
+	if !dial.SamePort(ctx, n.address, own) {
+		c.router.confined.Store(true)
+	}
+}
+
+// resolveTime limits the time to find out whether an endpoint is another name for a node's own address.
+const resolveTime = 250 * time.Millisecond
 
 // refreshLoop updates the members' addresses until the client is closed.
 func (c *Client) refreshLoop() {

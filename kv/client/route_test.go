@@ -30,8 +30,8 @@ func newThree(t *testing.T) *router {
 func TestLateFailuresMoveNobody(t *testing.T) {
 	r := newThree(t)
 	former := r.target.Load()
-	r.follow(former, "127.0.0.1:2")
-	r.follow(former, "127.0.0.1:3")
+	r.follow(former, &kvv1.NotLeader{LeaderAddress: "127.0.0.1:2"})
+	r.follow(former, &kvv1.NotLeader{LeaderAddress: "127.0.0.1:3"})
 	r.leave(former)
 	at := r.target.Load().address
 	assert.Equal(t, "127.0.0.1:2", at, "calls go to %s", at)

@@ -212,7 +212,8 @@ func (n *Node) administer(req any) any {
 	case *clusterv1.InitRequest:
 		return &clusterv1.InitResponse{ClusterId: m.GetClusterId(), NodeId: n.ID, Created: true}
 	case *clusterv1.DescribeRequest:
-		return &clusterv1.DescribeResponse{ClusterId: m.GetClusterId(), MaxRequest: n.MaxRequest}
+		self := &kvv1.Member{Id: n.ID, Address: n.Address}
+		return &clusterv1.DescribeResponse{Node: self, ClusterId: m.GetClusterId(), MaxRequest: n.MaxRequest}
 	case *clusterv1.AddLearnerRequest:
 		return &clusterv1.AddLearnerResponse{Membership: m}
 	case *clusterv1.ChangeMembershipRequest:
