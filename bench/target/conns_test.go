@@ -72,9 +72,18 @@ func TestForwardedPorts(t *testing.T) {
 	attached, err := cluster.Start(t.Context(), cluster.Config{Topology: cluster.External, Endpoints: endpoints})
 	require.NoError(t, err)
 	assert.Equal(t, endpoints[1], attached.Node(2).Addr)
+	assert.Empty(t, attached.Notes())
 	require.NoError(t, attached.Close())
-	_, err = cluster.Start(t.Context(), cluster.Config{Topology: cluster.External, Endpoints: endpoints[:1]})
-	assert.EqualError(t, err, "node 2 leads, and its address 127.0.0.1:1 can't be reached from here: add an endpoint for it")
+
+	attached, err = cluster.Start(t.Context(), cluster.Config{Topology: cluster.External, Endpoints: endpoints[:1]})
+	require.NoError(t, err)
+	assert.Contains(t, attached.Notes(),
+		"the leader (node 2 at 127.0.0.1:1) can't be reached from here, so the report has no metrics of the nodes")
+	assert.Nil(t, target.Watch(attached).Observe)
+	leader, err := attached.Leader(t.Context())
+	require.NoError(t, err)
+	assert.EqualValues(t, 2, leader.ID)
+	require.NoError(t, attached.Close())
 }
 
 // counting returns an address that leads to a server, and counts its connections.

@@ -133,3 +133,11 @@ func (m *messages) call(ctx context.Context, conn connection, op *load.Op) load.
 	err := conn.Invoke(ctx, kvv1.KV_Put_FullMethodName, &m.put, &m.written, m.options...)
 	return load.Result{ModRevision: m.written.ModRevision, Err: err}
 }
+
+// leader returns the leader that the response to the last call named, or nil if it named none.
+func (m *messages) leader(op *load.Op) *kvv1.NotLeader {
+	if op.Kind == load.Get {
+		return m.found.GetLeader()
+	}
+	return m.written.GetLeader()
+}

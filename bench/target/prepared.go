@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,16 +20,31 @@ import (
 	"raftlab/transport/dial"
 )
 
-// prepared calls the nodes by package h2. What a node refused, the Go client repeats: it waits where that
-// helps, and finds the new leader.
+// prepared calls the nodes by package h2. The Go client chooses the address, and repeats what a node rejected: it
+// waits where that helps, and finds the new leader.
 type prepared struct {
 	*raftkv
 
-	leader atomic.Pointer[[]*h2.Client] // connections to the believed leader; nil if unknown
+	leader atomic.Pointer[route] // to the believed leader; nil if unknown
 
 	mu      sync.Mutex
 	cluster string
 	nodes   map[string][]*h2.Client // by address
+}
+
+// route is a way to a node. It is immutable.
+type route struct {
+	conns  []*h2.Client
+	leader uint64 // the id of the leader when the route was chosen; 0 for reads on any node
+	chosen time.Time
+}
+
+// rerouteInterval is how often a route that doesn't end at the leader is reconsidered while the leader stays the same.
+const rerouteInterval = 5 * time.Second
+
+// outdated reports whether there may be a better route, given the leader that a follower's response named.
+func (r *route) outdated(named *kvv1.NotLeader) bool {
+	return named != nil && (named.GetLeaderId() != r.leader || time.Since(r.chosen) > rerouteInterval)
 }
 
 func (t *prepared) Close() error {
@@ -48,13 +62,13 @@ func (t *prepared) Close() error {
 // Open connects to the leader, so that no handshake counts as load. If it fails, the first call tries again
 // and tells the reason.
 func (t *prepared) Open(ctx context.Context, number int) (load.Sender, error) {
-	if conns, err := t.connections(ctx, false, number); err == nil {
-		_ = (*conns)[number%len(*conns)].Connect(ctx)
+	if to, err := t.route(ctx, false, number); err == nil {
+		_ = to.conns[number%len(to.conns)].Connect(ctx)
 	}
 	m := newMessages(t.options)
 	return func(ctx context.Context, op *load.Op) load.Result {
 		spread := op.Kind == load.Get && t.options.read.Spread()
-		conns, err := t.connections(ctx, spread, number)
+		to, err := t.route(ctx, spread, number)
 		if err != nil {
 			return t.do(ctx, op)
 		}
@@ -62,13 +76,16 @@ func (t *prepared) Open(ctx context.Context, number int) (load.Sender, error) {
 		if t.options.AttemptTimeout > 0 {
 			attempt, cancel = context.WithTimeout(ctx, t.options.AttemptTimeout)
 		}
-		r := m.call(attempt, (*conns)[number%len(*conns)], op)
+		r := m.call(attempt, to.conns[number%len(to.conns)], op)
 		cancel()
+		if r.Err == nil && to.outdated(m.leader(op)) {
+			t.leader.CompareAndSwap(to, nil)
+		}
 		if r.Err == nil || ctx.Err() != nil {
 			return r
 		}
 		if !spread && status.Code(r.Err) != codes.ResourceExhausted { // not the answer of a busy leader
-			t.leader.CompareAndSwap(conns, nil)
+			t.leader.CompareAndSwap(to, nil)
 		}
 		if op.Kind == load.Get || h2.Unprocessed(r.Err) || client.Applied(r.Err) == kvv1.Applied_APPLIED_NO {
 			return t.do(ctx, op)
@@ -77,18 +94,18 @@ func (t *prepared) Open(ctx context.Context, number int) (load.Sender, error) {
 	}, nil
 }
 
-// connections returns those for a client's call: to the leader, or to the client's share of the nodes.
-func (t *prepared) connections(ctx context.Context, spread bool, number int) (*[]*h2.Client, error) {
-	if conns := t.leader.Load(); conns != nil && !spread {
-		return conns, nil
+// route returns the route for a client's call: toward the leader, or to the client's share of the endpoints.
+func (t *prepared) route(ctx context.Context, spread bool, number int) (*route, error) {
+	if to := t.leader.Load(); to != nil && !spread {
+		return to, nil
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	address := t.options.Endpoints[number%len(t.options.Endpoints)]
-	if conns := t.leader.Load(); conns != nil && !spread {
-		return conns, nil
+	if to := t.leader.Load(); to != nil && !spread {
+		return to, nil
 	}
-	var leader uint64
+	address := t.options.Endpoints[number%len(t.options.Endpoints)]
+	to := &route{}
 	if !spread || t.cluster == "" {
 		st, err := t.client.FirstStatus(ctx)
 		if err != nil {
@@ -96,26 +113,22 @@ func (t *prepared) connections(ctx context.Context, spread bool, number int) (*[
 		}
 		t.cluster = fmt.Sprintf("%016x", st.GetClusterId())
 		if !spread {
-			if address = st.GetLeaderAddress(); address == "" {
+			if st.GetLeaderAddress() == "" {
 				return nil, errors.New("no node leads")
 			}
-			leader = st.GetLeaderId()
+			address = t.client.WriteAddress(ctx, st)
+			to.leader = st.GetLeaderId()
+			to.chosen = time.Now()
 		}
 	}
-	conns := t.nodes[address]
-	if conns == nil {
-		conns = t.dial(address)
-		if !slices.Contains(t.options.Endpoints, address) && conns[0].Connect(ctx) != nil {
-			if endpoint := t.endpointOf(ctx, leader); endpoint != "" {
-				conns = t.dial(endpoint)
-			}
-		}
-		t.nodes[address] = conns
+	if t.nodes[address] == nil {
+		t.nodes[address] = t.dial(address)
 	}
+	to.conns = t.nodes[address]
 	if !spread {
-		t.leader.Store(&conns)
+		t.leader.Store(to)
 	}
-	return &conns, nil
+	return to, nil
 }
 
 func (t *prepared) dial(address string) (conns []*h2.Client) {
@@ -127,16 +140,4 @@ func (t *prepared) dial(address string) (conns []*h2.Client) {
 		conns = append(conns, h2.NewClient(address, secure, hpack.HeaderField{Name: dial.ClusterHeader, Value: t.cluster}))
 	}
 	return conns
-}
-
-// endpointOf returns the endpoint that leads to a node, such as a forwarded port; "" for none.
-func (t *prepared) endpointOf(ctx context.Context, id uint64) string {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	for _, endpoint := range t.options.Endpoints {
-		if st, err := t.client.Status(ctx, endpoint, false); err == nil && st.GetNodeId() == id {
-			return endpoint
-		}
-	}
-	return ""
 }

@@ -24,7 +24,7 @@ type raftkv struct {
 
 func newRaftkv(o Options) (*raftkv, error) {
 	c, err := client.New(client.Config{
-		Endpoints: o.Endpoints, Conns: o.Conns, AttemptTimeout: o.AttemptTimeout,
+		Endpoints: o.Endpoints, EndpointsOnly: o.External, Conns: o.Conns, AttemptTimeout: o.AttemptTimeout,
 		Unary: o.Calls == Unary || o.Calls == Prepared, DialOptions: append(o.dialOptions(), o.Certificate.Dial(0)),
 	})
 	if err != nil {

@@ -1,0 +1,206 @@
+package target_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/load"
+	"raftlab/bench/target"
+	"raftlab/kv/client"
+	"raftlab/kv/node"
+	"raftlab/tests"
+)
+
+// startSteady starts three nodes, of which the first leads until it is told otherwise.
+func startSteady(t *testing.T) *cluster.Cluster {
+	t.Helper()
+	cfg := cluster.Config{Node: node.DefaultConfig()}
+	cfg.Node.ElectionTicks = 600
+	c, err := cluster.Start(tests.Context(t), cfg)
+	require.NoError(t, err)
+	t.Cleanup(func() { assert.NoError(t, c.Close()) })
+	return c
+}
+
+// forwarded returns the number of requests that the nodes have forwarded.
+func forwarded(t *testing.T, c *cluster.Cluster) (requests uint64) {
+	t.Helper()
+	for _, n := range c.Nodes() {
+		st, err := c.Status(t.Context(), n)
+		require.NoError(t, err)
+		requests += st.GetCounters()["forwarded_requests"]
+	}
+	return requests
+}
+
+// All operations of a load pass through a proxy, although the nodes' own addresses are within reach.
+func TestLoadStaysOnAProxy(t *testing.T) {
+	nodes := startSteady(t).Endpoints()
+	slices.Reverse(nodes)
+	const rounds, keySize = 6, 4 << 10
+	key := strings.Repeat("k", keySize)
+	for name, start := range map[string]func(testing.TB, ...string) *tests.Proxy{
+		"gRPC": tests.GRPCProxy, "TCP": tests.TCPProxy,
+	} {
+		for _, calls := range []string{target.Prepared, target.Unary, target.Gathered} {
+			for _, read := range client.ReadNames() {
+				t.Run(fmt.Sprint(name, " ", calls, " ", read), func(t *testing.T) {
+					proxy := start(t, nodes...)
+					tg, err := target.New(target.Raftkv, target.Options{
+						Endpoints: []string{proxy.Addr}, External: true, Calls: calls, Read: read,
+					})
+					require.NoError(t, err)
+					defer tg.Close() //nolint:errcheck // always nil
+					ctx := tests.Context(t)
+					send, err := tg.Open(ctx, 0)
+					require.NoError(t, err)
+					ops := []*load.Op{put(key, "v"), get(key)}
+					if calls == target.Gathered { // which deletes the keys of a run
+						ops = append(ops, &load.Op{Kind: load.Remove, Key: []byte(key)})
+					}
+					for _, op := range slices.Repeat(ops, rounds) {
+						require.NoError(t, send(ctx, op).Err)
+					}
+					assert.GreaterOrEqual(t, proxy.Bytes(), int64(rounds*len(ops)*keySize))
+				})
+			}
+		}
+	}
+}
+
+// The load stays on a follower that the user named. If the leader is an endpoint too, the load follows it.
+func TestLoadAndTheLeader(t *testing.T) {
+	c := startSteady(t)
+	ctx := tests.Context(t)
+	for _, calls := range []string{target.Prepared, target.Unary, target.Gathered} {
+		open := func(endpoints ...string) (putIsForwarded func() bool) {
+			tg, err := target.New(target.Raftkv, target.Options{Endpoints: endpoints, External: true, Calls: calls})
+			require.NoError(t, err)
+			t.Cleanup(func() { assert.NoError(t, tg.Close()) })
+			send, err := tg.Open(ctx, 0)
+			require.NoError(t, err)
+			return func() bool {
+				before := forwarded(t, c)
+				require.NoError(t, send(ctx, put("k", "v")).Err)
+				return forwarded(t, c) > before
+			}
+		}
+		atFollower := open(c.Node(3).Addr)
+		for range 10 {
+			assert.True(t, atFollower(), calls)
+		}
+		atPorts := open(tests.TCPProxy(t, c.Node(2).Addr).Addr, tests.TCPProxy(t, c.Node(1).Addr).Addr)
+		for _, leader := range []uint64{2, 1} {
+			require.NoError(t, c.TransferLeadership(ctx, leader))
+			tests.Eventually(t, "the load reaches the leader", func() bool { return !atPorts() })
+		}
+	}
+}
+
+// The Go client goes to the leader where it may, and works where it can't.
+func TestGoClientAndTheLeader(t *testing.T) {
+	c := startSteady(t)
+	ctx := tests.Context(t)
+	var ports []string
+	for _, id := range []uint64{3, 2, 1} {
+		ports = append(ports, tests.TCPProxy(t, c.Node(id).Addr).Addr)
+	}
+	follower := c.Node(2).Addr
+	for _, test := range []struct {
+		name          string
+		endpoints     []string
+		firewall      bool // only the endpoints are within reach
+		reachesLeader bool
+	}{
+		{name: "a follower", endpoints: []string{follower}, reachesLeader: true},
+		{
+			name: "a follower by another name", reachesLeader: true,
+			endpoints: []string{strings.Replace(follower, "127.0.0.1", "localhost", 1)},
+		},
+		{name: "a follower behind a firewall", endpoints: []string{follower}, firewall: true},
+		{name: "a proxy to a follower", endpoints: ports[:1]},
+		{name: "forwarded ports with the leader's last", endpoints: ports, firewall: true, reachesLeader: true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			dialer := func(ctx context.Context, address string) (net.Conn, error) {
+				if test.firewall && !slices.Contains(test.endpoints, address) {
+					<-ctx.Done()
+					return nil, ctx.Err()
+				}
+				return new(net.Dialer).DialContext(ctx, "tcp", address)
+			}
+			kv, err := client.New(client.Config{
+				Endpoints: test.endpoints, DialOptions: []grpc.DialOption{grpc.WithContextDialer(dialer)},
+			})
+			require.NoError(t, err)
+			defer kv.Close() //nolint:errcheck // always nil
+			isForwarded := func() bool {
+				resp, err := kv.Put(ctx, []byte("k"), nil)
+				require.NoError(t, err)
+				return resp.GetLeader() != nil
+			}
+			if test.reachesLeader {
+				tests.Eventually(t, "a put reaches the leader directly", func() bool { return !isForwarded() })
+				return
+			}
+			for i := range 20 {
+				if i == 10 {
+					require.NoError(t, kv.Refresh(ctx))
+				}
+				assert.True(t, isForwarded())
+			}
+		})
+	}
+}
+
+// With TLS a follower can't forward an administrator's call, so the client takes it to the leader.
+func TestAdminCallBehindAProxy(t *testing.T) {
+	ctx := tests.Context(t)
+	cfg := cluster.Config{Node: node.DefaultConfig(), TLS: cluster.TLSOn, DataRoot: t.TempDir()}
+	cfg.Node.ElectionTicks = 600
+	c, err := cluster.Start(ctx, cfg)
+	require.NoError(t, err)
+	defer c.Close() //nolint:errcheck // the test is over
+	admin, err := client.New(client.Config{
+		Endpoints:   []string{tests.TCPProxy(t, c.Node(2).Addr).Addr},
+		DialOptions: []grpc.DialOption{c.Certificate().Dial(0)},
+	})
+	require.NoError(t, err)
+	defer admin.Close() //nolint:errcheck // always nil
+	_, err = admin.TransferLeadership(ctx, 3)
+	assert.NoError(t, err)
+}
+
+// The report says when the load doesn't go straight to the leader.
+func TestNotesOnEndpoints(t *testing.T) {
+	nodes := startSteady(t).Endpoints()
+	for want, endpoints := range map[string][]string{
+		"": {nodes[1], tests.TCPProxy(t, nodes[0]).Addr},
+		"no endpoint is the leader (node 1 at " + nodes[0]: {nodes[1]},
+		"so a follower forwards the writes":                {tests.TCPProxy(t, nodes[2]).Addr},
+		"as behind a load balancer":                        {tests.TCPProxy(t, nodes...).Addr},
+		"several nodes respond at":                         {tests.GRPCProxy(t, nodes...).Addr},
+	} {
+		ctx := tests.Context(t)
+		attached, err := cluster.Start(ctx, cluster.Config{Topology: cluster.External, Endpoints: endpoints})
+		require.NoError(t, err)
+		notes := strings.Join(attached.Notes(), "\n")
+		assert.Contains(t, notes, want)
+		assert.Equal(t, want == "", notes == "", notes)
+		for _, n := range attached.Nodes() {
+			st, err := attached.Status(ctx, n)
+			require.NoError(t, err)
+			assert.Equal(t, n.ID, st.GetNodeId(), "the metrics of a node come from that node")
+		}
+		require.NoError(t, attached.Close())
+	}
+}
