@@ -159,3 +159,16 @@ func TestReadersOfWhatIsOverwritten(t *testing.T) {
 	close(done)
 	wg.Wait()
 }
+
+// A batch that fails keeps none of its writes, even one that could have overwritten a value in place.
+func TestFailedBatchRestoresAValueOfTheSameSize(t *testing.T) {
+	s := NewStore()
+	apply(t, s, put("k", "old"))
+	mismatch := Command{Kind: KindCompareAndSwap, Key: []byte("absent"), Expect: []byte("something")}
+	result := apply(t, s, Command{Kind: KindBatch, Steps: []Command{put("k", "new"), mismatch}})[0]
+	require.False(t, result.Succeeded)
+	item, state, _ := s.Get([]byte("k"))
+	assert.Equal(t, "old", string(item.Value))
+	assert.EqualValues(t, 1, item.Version)
+	assert.Equal(t, state.Revision, item.ModRevision)
+}
