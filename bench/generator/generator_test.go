@@ -217,3 +217,10 @@ func TestSpareProcs(t *testing.T) {
 	runtime.SetDefaultGOMAXPROCS()
 	assert.Equal(t, runtime.GOMAXPROCS(0), got, "GOMAXPROCS is %d", got)
 }
+
+func TestSpareProcsHonorsTheEnvironment(t *testing.T) {
+	t.Setenv("GOMAXPROCS", "1")
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	defer SpareProcs(100)()
+	assert.Equal(t, 1, runtime.GOMAXPROCS(0))
+}

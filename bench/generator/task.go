@@ -3,6 +3,7 @@ package generator
 import (
 	"context"
 	"fmt"
+	"os"
 	"runtime"
 	"time"
 
@@ -61,9 +62,10 @@ type Result struct {
 
 // SpareProcs gives the generator of an open loop more of Go's processors than cores. Idle ones look
 // after timers: else a due client waits for the work of others, though the kernel would run both.
+// It leaves a GOMAXPROCS that the user has set.
 func SpareProcs(rate float64) (restore func()) {
 	const enough = 6
-	if rate == 0 || runtime.GOMAXPROCS(0) >= enough {
+	if rate == 0 || runtime.GOMAXPROCS(0) >= enough || os.Getenv("GOMAXPROCS") != "" {
 		return func() {}
 	}
 	return process.SetGOMAXPROCS(enough)

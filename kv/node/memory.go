@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -46,20 +47,22 @@ func (c Config) memoryLimit() int64 {
 }
 
 // SetProcess applies memory-limit and gomaxprocs to the process and starts to tune the
-// garbage collector. restore undoes this. SetProcess is not safe for concurrent use.
+// garbage collector. It leaves alone what the environment variables GOGC, GOMEMLIMIT and GOMAXPROCS
+// have set, unless one of these settings overrides it. restore undoes the changes. SetProcess is not
+// safe for concurrent use.
 func (c *Config) SetProcess() (restore func()) {
 	limit := debug.SetMemoryLimit(-1) // only returns the current one
 	switch {
 	case c.MemoryLimit > 0:
 		debug.SetMemoryLimit(int64(c.MemoryLimit))
-	case limit == math.MaxInt64: // GOMEMLIMIT is not set
+	case limit == math.MaxInt64 && os.Getenv("GOMEMLIMIT") == "": // which may be "off"
 		debug.SetMemoryLimit(defaultMemoryLimit())
 	}
 	restoreProcs := func() {}
 	if c.GOMAXPROCS > 0 {
 		restoreProcs = process.SetGOMAXPROCS(c.GOMAXPROCS)
 	}
-	gc := debug.SetGCPercent(100)
+	gc := gcPercentInEffect()
 	tuner := startTuner()
 	return func() {
 		tuner.stop()
@@ -69,10 +72,18 @@ func (c *Config) SetProcess() (restore func()) {
 	}
 }
 
+// gcPercentInEffect returns the runtime's GOGC, or -1 for "off".
+func gcPercentInEffect() int {
+	sample := []metrics.Sample{{Name: "/gc/gogc:percent"}}
+	metrics.Read(sample)
+	return int(int64(sample[0].Value.Uint64()))
+}
+
 // tuner adjusts the garbage collector to the live heap after each collection.
 type tuner struct {
-	most  int64       // live bytes above which writes are refused
-	again *time.Timer // runs the collector while writes are refused
+	most      int64       // live bytes above which writes are refused
+	again     *time.Timer // runs the collector while writes are refused
+	fixedGOGC bool        // the user has set GOGC, so the tuner only watches the limit
 
 	mu      sync.Mutex
 	stopped bool
@@ -93,6 +104,7 @@ func memoryFull() error {
 func startTuner() *tuner {
 	limit := debug.SetMemoryLimit(-1) // -1 only returns the limit
 	t := &tuner{most: int64(dataShare * float64(limit)), again: time.AfterFunc(math.MaxInt64, runtime.GC)}
+	t.fixedGOGC = os.Getenv("GOGC") != ""
 	t.adapt()
 	return t
 }
@@ -115,7 +127,9 @@ func (t *tuner) adapt() {
 	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(sample)
 	live := int64(sample[0].Value.Uint64())
-	debug.SetGCPercent(gcPercent(live))
+	if !t.fixedGOGC {
+		debug.SetGCPercent(gcPercent(live))
+	}
 	if live > t.most {
 		err := fmt.Errorf("memory is %w: %d MiB are in use, and writes stop at %d MiB, "+
 			"%.0f %% of memory-limit: delete keys, or raise it",

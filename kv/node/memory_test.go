@@ -1,6 +1,7 @@
 package node
 
 import (
+	"math"
 	"runtime"
 	"runtime/debug"
 	"testing"
@@ -23,6 +24,7 @@ func TestCollectorFollowsTheHeap(t *testing.T) {
 	}{{0, 400}, {10 << 20, 400}, {256 << 20, 125}, {1 << 30, 50}, {64 << 30, 25}} {
 		assert.Equal(t, c.want, gcPercent(c.live), c.live>>20)
 	}
+	t.Setenv("GOGC", "")
 	cfg := DefaultConfig()
 	defer cfg.SetProcess()()
 	data := make([]byte, 128<<20) // never written, so it takes no memory
@@ -33,6 +35,35 @@ func TestCollectorFollowsTheHeap(t *testing.T) {
 		return now <= 225
 	})
 	runtime.KeepAlive(data)
+}
+
+// What the user has set in the environment stays in effect, and the memory limit is still watched.
+func TestEnvironmentOfTheRuntimeIsHonored(t *testing.T) {
+	for _, test := range []struct {
+		gogc, gomemlimit string
+		percent          int
+		limit            int64
+	}{
+		{"77", "off", 77, math.MaxInt64},
+		{"off", "64GiB", -1, 64 << 30},
+		{"50", "1MiB", 50, 1 << 20},
+	} {
+		t.Run(test.gogc+" "+test.gomemlimit, func(t *testing.T) {
+			t.Setenv("GOGC", test.gogc)
+			t.Setenv("GOMEMLIMIT", test.gomemlimit)
+			defer debug.SetGCPercent(debug.SetGCPercent(test.percent)) // as the runtime does at its start
+			defer debug.SetMemoryLimit(debug.SetMemoryLimit(test.limit))
+			runtime.GC()
+			procs, cfg := runtime.GOMAXPROCS(0), DefaultConfig()
+			restore := cfg.SetProcess()
+			assert.Equal(t, test.percent, gcPercentInEffect())
+			assert.Equal(t, test.limit, debug.SetMemoryLimit(-1))
+			assert.Equal(t, procs, runtime.GOMAXPROCS(0))
+			assert.Equal(t, test.limit == 1<<20, memoryFull() != nil)
+			restore()
+			assert.Equal(t, test.percent, gcPercentInEffect())
+		})
+	}
 }
 
 // A node near its memory limit refuses writes that add data. Deletes make room again.
