@@ -21,7 +21,7 @@ PUSH  ?=
 IMAGE ?= $(or $(PUSH),localhost/raftlab:dev)
 
 .DEFAULT_GOAL := help
-.PHONY: help build image test test-kubernetes race check lint fmt proto check-generate bench aa detect-slowdown cluster rivals test-rivals build-rivals scenario conformance soak fuzz clean tools
+.PHONY: help build image test test-kubernetes race check lint vet-cross fmt proto check-generate bench aa detect-slowdown cluster rivals test-rivals build-rivals scenario conformance soak fuzz clean tools
 
 help: ## list the targets
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -50,6 +50,10 @@ lint: $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) $(TOOLS)/buf-$(BUF_VERSION) $(T
 	$(TOOLS)/actionlint-$(ACTIONLINT_VERSION) docs/regression-gate.yml docs/service-gate.yml
 	@diff=$$($(GO) fix -diff ./... 2>&1); if [ -n "$$diff" ]; then echo "$$diff"; echo "go fix would change the above"; exit 1; fi
 
+vet-cross: ## check that all code and tests compile for macOS and for Linux on ARM
+	GOOS=darwin GOARCH=arm64 $(GO) vet ./...
+	GOOS=linux GOARCH=arm64 $(GO) vet ./...
+
 fmt: $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) ## format the code
 	$(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) fmt ./...
 
@@ -65,7 +69,7 @@ check-generate: $(TOOLS)/buf-$(BUF_VERSION) ## check that generated code and go.
 	$(GO) mod tidy -diff
 	$(GO) mod verify
 
-check: build lint check-generate race scenario ## everything CI runs
+check: build lint vet-cross check-generate race scenario ## everything CI runs
 	@echo "check: all passed"
 
 fuzz: ## search each fuzz target for 30 seconds; the tests run the seeds
