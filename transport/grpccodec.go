@@ -14,8 +14,6 @@ const frameSubtype = "raftlab-frame"
 
 var stockCodec = encoding.GetCodecV2(protocodec.Name)
 
-func init() { encoding.RegisterCodecV2(grpcCodec{}) }
-
 // ServerCodec returns the codec of the peer port. Its server must be forced to use it
 // whatever codec a caller names, because the service decodes frames itself.
 func ServerCodec() encoding.CodecV2 { return grpcCodec{} }

@@ -131,7 +131,7 @@ const (
 	CodecScatter = "scatter" // no copy of large data
 )
 
-// Compression of messages to peers. zstd uses its fastest level, gzip is gRPC's own. Split
+// Compression of messages to peers. zstd uses its fastest level, gzip its default. Split
 // uses the uncompressed size of frames; see FrameLimit.
 const (
 	CompressionNone = "none"

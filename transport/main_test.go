@@ -18,6 +18,7 @@ import (
 // tests fail if it is still in use. Benchmarks don't do this.
 func TestMain(m *testing.M) {
 	flag.Parse()
+	ConfigureGRPC()
 	if flag.Lookup("test.bench").Value.String() == "" {
 		buffers = poisoned{buffers}
 		experimental.SetDefaultBufferPool(poisoned{mem.DefaultBufferPool()})

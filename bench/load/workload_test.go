@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/encoding"
 	"pgregory.net/rapid"
 
-	_ "raftlab/transport" // registers the compressors
+	"raftlab/transport"
 )
 
 var allDistributions = []string{Uniform, Sequential}
@@ -133,6 +133,7 @@ func TestValuesDoNotCompress(t *testing.T) {
 
 // TestValueCompressibility compresses messages of many values as gRPC does between nodes.
 func TestValueCompressibility(t *testing.T) {
+	transport.ConfigureGRPC() // registers the compressors
 	for _, name := range []string{"gzip", "zstd"} {
 		for _, size := range []int{256, 1000, 4 << 10, 64 << 10, 1 << 20} {
 			for _, want := range []float64{0, 0.1, 0.3, 0.5, 0.9, 1} {

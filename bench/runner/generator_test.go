@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	_ "net/http/pprof" // as raftbench does
 	"os"
 	"testing"
 

@@ -14,6 +14,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	_ "net/http/pprof" //nolint:gosec // only the debug port serves it
 	"os"
 	"strings"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/cmd/program"
+	"raftlab/transport"
 	"raftlab/transport/auth"
 )
 
@@ -77,6 +79,7 @@ func (o *globalOptions) logger(w io.Writer) *slog.Logger {
 }
 
 func main() {
+	transport.ConfigureGRPC()
 	stderr := newLogWriter(os.Stderr)
 	code := run(program.Context(), os.Args[1:], os.Stdin, os.Stdout, stderr)
 	stderr.close()

@@ -3,6 +3,7 @@ package node
 import (
 	"io"
 	"net/http"
+	_ "net/http/pprof"
 	"slices"
 	"testing"
 	"time"

@@ -7,10 +7,14 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 
+	"raftlab/transport"
 	"raftlab/transport/dial"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	transport.ConfigureGRPC() // as raftkv does
+	goleak.VerifyTestMain(m)
+}
 
 // dialPort returns a connection to a node's port. It ends with the test.
 func dialPort(t *testing.T, address string) *grpc.ClientConn {

@@ -3,7 +3,6 @@ package process
 import (
 	"fmt"
 	"net/http"
-	"net/http/pprof"
 	"net/netip"
 	"net/url"
 	"runtime"
@@ -24,14 +23,13 @@ const (
 
 // DebugServer adds pprof to mux, and serves both mux and lab on one port. RefuseWebsites explains
 // known.
+//
+// The profiles are there only if the program imports net/http/pprof. This package doesn't, because that would add
+// them to the default mux of every program that imports it.
 func DebugServer(lab *grpc.Server, mux *http.ServeMux, known func(host string) bool) *http.Server {
-	mux.HandleFunc("/debug/pprof/", pprof.Index)
-	mux.HandleFunc("/debug/pprof/mutex", rated("mutex", func(n int) { runtime.SetMutexProfileFraction(n) }))
-	mux.HandleFunc("/debug/pprof/block", rated("block", runtime.SetBlockProfileRate))
-	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
-	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
-	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
-	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
+	mux.HandleFunc("/debug/pprof/", serveProfile)
+	mux.HandleFunc("/debug/pprof/mutex", rated(func(n int) { runtime.SetMutexProfileFraction(n) }))
+	mux.HandleFunc("/debug/pprof/block", rated(runtime.SetBlockProfileRate))
 
 	pages := RefuseWebsites(known, http.MaxBytesHandler(mux, MaxLabRequest))
 	var protocols http.Protocols
@@ -53,9 +51,19 @@ func DebugServer(lab *grpc.Server, mux *http.ServeMux, known func(host string) b
 	}
 }
 
+// serveProfile passes a request to the handlers that net/http/pprof has registered, and to no others.
+func serveProfile(w http.ResponseWriter, r *http.Request) {
+	handler, pattern := http.DefaultServeMux.Handler(r)
+	if !strings.Contains(pattern, "/debug/pprof/") {
+		http.Error(w, "this program serves no profiles: it must import net/http/pprof", http.StatusNotFound)
+		return
+	}
+	handler.ServeHTTP(w, r)
+}
+
 // rated serves a profile for which the runtime must first be told a sampling rate. The
 // query "rate" sets it; 0 stops sampling.
-func rated(profile string, setRate func(int)) http.HandlerFunc {
+func rated(setRate func(int)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if text := r.FormValue("rate"); text != "" {
 			rate, err := strconv.Atoi(text)
@@ -65,7 +73,7 @@ func rated(profile string, setRate func(int)) http.HandlerFunc {
 			}
 			setRate(rate)
 		}
-		pprof.Handler(profile).ServeHTTP(w, r)
+		serveProfile(w, r)
 	}
 }
 

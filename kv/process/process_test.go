@@ -3,6 +3,7 @@ package process
 import (
 	"net/http"
 	"net/http/httptest"
+	_ "net/http/pprof"
 	"runtime"
 	"runtime/debug"
 	"strconv"
