@@ -48,7 +48,7 @@ const (
 	Single    Kind = "single"    // one variant, which has a figure
 	Use       Kind = "use"       // Best is better than the baseline, or nothing else works
 	Keep      Kind = "keep"      // nothing is proven to be better than the baseline
-	TradeOff  Kind = "trade-off" // variants differ in guarantees, so the fastest is not simply the best
+	TradeOff  Kind = "trade-off" // variants differ in guarantees, or favor different operation types
 	Load      Kind = "load"      // only load differs: Best is where throughput stops growing
 	Ranking   Kind = "ranking"   // each variant changes one setting: Effects say which matter
 	Rate      Kind = "rate"      // the highest rate that meets an objective
@@ -88,7 +88,7 @@ func (s *summarizer) answers() []Answer {
 				variants = slices.Insert(slices.Delete(variants, i, i+1), 0, baseline)
 			}
 			a := s.answer(variants)
-			a.Sentence = s.sentence(&a)
+			a.Sentence = s.sentence(&a) + s.operationWords(&a)
 			answers = append(answers, a)
 		}
 	}
@@ -132,6 +132,9 @@ func (s *summarizer) answer(variants []*results.Variant) Answer {
 	baseline := working[0]
 	s.compareWith(baseline, &a)
 	isBetter := func(e Comparison) bool { return e.Verdict == stats.Better }
+	margin := s.run.Experiment.Margin
+	improves := func(e Comparison) bool { return e.improves(margin) }
+	gains := func(e Comparison) bool { return isBetter(e) || e.anyOperation(stats.Better, margin) }
 	guarantees := func(axis string) bool { return differ(variants, axis) }
 	switch {
 	case len(variants) == 1 && !baseline.tooShort(metric):
@@ -149,15 +152,17 @@ func (s *summarizer) answer(variants []*results.Variant) Answer {
 				s.compareWith(b, &a)
 			}
 		}
-	case len(working) == 1 && !baseline.variant.Baseline, slices.ContainsFunc(a.Effects, isBetter):
+	case len(working) == 1 && !baseline.variant.Baseline, slices.ContainsFunc(a.Effects, improves):
 		a.Kind = Use
+	case slices.ContainsFunc(a.Effects, gains): // for one operation type only
+		a.Kind = TradeOff
 	default:
 		a.Kind = Keep
 	}
 	if a.Kind == Use || a.Kind == Keep || a.Kind == Load {
 		slices.SortStableFunc(a.Effects, compareEffects)
 	}
-	if i := slices.IndexFunc(a.Effects, isBetter); i >= 0 && (a.Kind == Use || a.Kind == TradeOff) {
+	if i := slices.IndexFunc(a.Effects, improves); i >= 0 && (a.Kind == Use || a.Kind == TradeOff) {
 		a.Best = a.Effects[i].Variant
 	}
 	if a.Possible() > mostPossible && (a.Kind == Load || a.Kind == Keep) {
@@ -256,14 +261,15 @@ func (s *summarizer) rank(a *Answer) {
 	if !slices.ContainsFunc(a.Effects, matters) && (a.Possible() > mostPossible || a.caveat() != "") {
 		a.Kind = Undecided
 	}
-	i := slices.IndexFunc(a.Effects, func(e Comparison) bool { return matters(e) && e.Verdict == stats.Better })
+	i := slices.IndexFunc(a.Effects, func(e Comparison) bool { return matters(e) && e.improves(s.run.Experiment.Margin) })
 	if i < 0 {
 		return
 	}
 	best := &a.Effects[i]
 	if b := s.beside(a.Baseline, results.RoleTogether); b != nil {
 		a.Together = &s.compare(a.Metric, s.blocks[a.Baseline], b.variant.ID)[0]
-		if a.Together.Verdict == stats.Better && a.Together.factor() >= best.factor()*(1+s.run.Experiment.Margin) {
+		margin := s.run.Experiment.Margin
+		if a.Together.improves(margin) && a.Together.factor() >= best.factor()*(1+margin) {
 			best = a.Together
 		}
 	}
@@ -302,6 +308,8 @@ type Comparison struct {
 	Load     string         `json:"load,omitempty"`    // the settings that both have
 	// Caveat says why there is no Ratio although both sides have figures, such as a figure that is only a lower bound.
 	Caveat string `json:"caveat,omitempty"`
+	// ByOperation compares the operation types of a mixed load, except the one that Metric is about.
+	ByOperation []Comparison `json:"by_operation,omitempty"`
 	// Gate and MaxLoss are set in the rows of a regression gate. MaxLoss is the one-sided confidence bound that the
 	// gate compares with its limit: 0.02 is 2%. It is nil with too few repetitions.
 	Gate    Gate     `json:"gate,omitempty"`
@@ -332,6 +340,21 @@ func (e *Comparison) matters(margin float64) bool { return e.Ratio.Proven() && e
 
 // compare returns the comparisons of variants with a baseline, whose intervals hold together.
 func (s *summarizer) compare(metric string, baseline *blockFigures, variants ...string) []Comparison {
+	others := slices.DeleteFunc(s.operationMetrics(baseline.variant), func(other string) bool { return other == metric })
+	each := stats.SingleConfidence(s.sure, 1+len(others))
+	comparisons := s.compareBy(metric, each, baseline, variants)
+	for _, other := range others {
+		for i, c := range s.compareBy(other, each, baseline, variants) {
+			if c.Problem == "" && c.Ratio.N > 0 {
+				comparisons[i].ByOperation = append(comparisons[i].ByOperation, c)
+			}
+		}
+	}
+	return comparisons
+}
+
+// compareBy compares variants with a baseline by one metric. The intervals hold together with the given confidence.
+func (s *summarizer) compareBy(metric string, sure float64, baseline *blockFigures, variants []string) []Comparison {
 	var comparisons []Comparison
 	var figures [][]float64 // of variants that work
 	for _, id := range variants {
@@ -344,9 +367,9 @@ func (s *summarizer) compare(metric string, baseline *blockFigures, variants ...
 		case !b.worked():
 			c.Problem, _, _ = strings.Cut(cmp.Or(b.Problem, "no measurement is valid"), "\n")
 		case b.fails(metric):
-			c.Problem = "too many operations fail"
-		case metric != results.MetricOutage && b.failedPart() > baseline.failedPart()+mostFailed:
-			c.Problem = Percent(b.failedPart()) + " of the operations fail"
+			c.Problem = "too many " + nounOf(results.MetricOf(metric).Operation()) + " fail"
+		case metric != results.MetricOutage && b.failsMore(baseline) != "":
+			c.Problem = b.failsMore(baseline)
 		case caveat != "":
 			c.Caveat = caveat
 			c.Verdict = stats.Inconclusive
@@ -360,7 +383,7 @@ func (s *summarizer) compare(metric string, baseline *blockFigures, variants ...
 	if aa != nil && !slices.Contains(variants, aa.variant.ID) && !aa.censored(metric) {
 		by = geometricMeans(by, aa.figures[metric])
 	}
-	together := stats.PairedRatios(figures, by, s.sure)
+	together := stats.PairedRatios(figures, by, sure)
 	for i := range comparisons {
 		if c := &comparisons[i]; c.Problem == "" && c.Caveat == "" {
 			c.Ratio, together = together[0], together[1:]

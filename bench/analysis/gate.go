@@ -30,8 +30,9 @@ const (
 // old one under several loads.
 type Regression struct {
 	MaxRegression float64 // the largest acceptable loss: 0.05 is 5 %
-	// Rows have the loads and, if these have one metric, their geometric mean. The mean is more precise than a single
-	// load, so it can show a regression earlier. It never passes a build: gains under other loads would hide a loss.
+	// Rows have the loads, each mixed one followed by its operation types. If the loads have one metric, the last row is
+	// their geometric mean. The mean is more precise than a single load, so it can show a regression earlier. It never
+	// passes a build: gains under other loads would hide a loss.
 	Rows []Comparison
 	// Violations are lost writes or wrong reads of variants whose baselines have none.
 	Violations []string
@@ -63,25 +64,32 @@ func (s *summarizer) gated() *Regression {
 		return nil
 	}
 	gates := map[Gate]bool{}
+	var loads []Comparison // the rows without those of single operation types
 	for _, v := range compared {
 		b := s.blocks[v.ID]
 		baseline := s.blocks[v.Against]
-		row := s.judge(b, baseline, s.metric(v))
-		// A load that the baseline can't do, such as too large values, doesn't count beside others.
-		if !baseline.cannot() {
-			starts := slowStarts(row.Metric, b.figures[row.Metric], baseline.figures[row.Metric])
-			if row.Caveat == "" {
-				r.Starts.Add(starts)
-				r.judgeStarts(&row, starts)
+		for i, metric := range s.gateMetrics(v) {
+			row := s.judge(b, baseline, metric)
+			var starts stats.SlowStarts
+			// A load that the baseline can't do, such as too large values, doesn't count beside others.
+			if !baseline.cannot() {
+				if row.Caveat == "" {
+					starts = slowStarts(metric, b.figures[metric], baseline.figures[metric])
+					r.judgeStarts(&row, starts)
+				}
+				gates[row.Gate] = true
 			}
-			gates[row.Gate] = true
+			r.Rows = append(r.Rows, row)
+			if i == 0 {
+				r.Starts.Add(starts)
+				loads = append(loads, row)
+			}
 		}
-		r.Rows = append(r.Rows, row)
 		if len(run.Violations(v.Against)) == 0 {
 			r.Violations = append(r.Violations, run.Violations(v.ID)...)
 		}
 	}
-	if mean := s.overall(r.Rows); mean != nil {
+	if mean := s.overall(loads); mean != nil {
 		r.Rows = append(r.Rows, *mean)
 		if mean.Gate == GateRegression {
 			gates[GateRegression] = true
@@ -97,6 +105,29 @@ func (s *summarizer) gated() *Regression {
 		r.Gate = GateInconclusive
 	}
 	return r
+}
+
+// gateMetrics returns the metrics by which a variant must pass: the asked one and, in a mixed load, one for each
+// operation type.
+func (s *summarizer) gateMetrics(v *results.Variant) []string {
+	metrics := []string{s.askedMetric(v)}
+	if s.blocks[v.ID].cannot() || s.blocks[v.Against].cannot() {
+		return metrics
+	}
+	return append(metrics, s.operationMetrics(v)...)
+}
+
+// gateRows returns the number of comparisons that can fail a build.
+func (s *summarizer) gateRows() int {
+	compared := s.compared()
+	rows := 0
+	for _, v := range compared {
+		rows += len(s.gateMetrics(v))
+	}
+	if len(compared) > 1 {
+		rows++ // their geometric mean
+	}
+	return rows
 }
 
 // compared returns the measured variants that have a baseline.
@@ -144,15 +175,16 @@ func (s *summarizer) judge(b, baseline *blockFigures, metric string) Comparison 
 	// A loss of speed may be acceptable, failures that the baseline lacks are not. A single trial may fail by chance:
 	// processes start slowly on a busy machine.
 	often := b.void >= baseline.void+results.GiveUpAfter
-	switch more := s.moreFailures(b, baseline, often); {
+	op := results.MetricOf(metric).Operation()
+	switch more := s.moreFailures(b, baseline, op, often); {
 	case b.cannot() && baseline.cannot():
 		row.Problem = "neither can do the work: " + b.Problem
 	case baseline.cannot():
 		row.Gate, row.Problem = GatePassed, "the baseline cannot do the work: "+baseline.Problem
 	case more.Lo > 0:
-		row.Gate, row.Problem = GateRegression, b.failure(often)
+		row.Gate, row.Problem = GateRegression, b.failure(op, often)
 	case b.cannot(), more.Hi > most && row.Gate != GateRegression:
-		row.Gate, row.Problem = GateInconclusive, b.failure(often)
+		row.Gate, row.Problem = GateInconclusive, b.failure(op, often)
 	case lack:
 		row.Problem = tooMany
 	case baselineLacks:
@@ -168,11 +200,12 @@ func (s *summarizer) judge(b, baseline *blockFigures, metric string) Comparison 
 
 // moreFailures returns how much larger the failed part of a variant's operations is than its baseline's. Trials without
 // a result count as failed, or are left out.
-func (s *summarizer) moreFailures(b, baseline *blockFigures, countVoid bool) stats.Estimate {
+func (s *summarizer) moreFailures(b, baseline *blockFigures, op string, countVoid bool) stats.Estimate {
 	parts := series{}
 	for _, side := range []*blockFigures{b, baseline} {
 		for _, t := range s.run.TrialsOf(side.variant.ID, results.TrialMeasured) {
-			part := float64(t.Failed()) / max(1, float64(t.Failed()+t.Operations))
+			acknowledged, failed := t.Counts(op)
+			part := float64(failed) / max(1, float64(failed+acknowledged))
 			if t.Outcome != results.OutcomeOK {
 				if part = 1; t.Outcome == results.OutcomeLate || !countVoid {
 					part = math.NaN()
@@ -188,7 +221,7 @@ func (s *summarizer) moreFailures(b, baseline *blockFigures, countVoid bool) sta
 func (b *blockFigures) cannot() bool { return b.Trials == 0 && b.void > 0 }
 
 // failure says how a variant fails: in whole trials or single operations.
-func (b *blockFigures) failure(often bool) string {
+func (b *blockFigures) failure(op string, often bool) string {
 	switch {
 	case b.cannot():
 		return "it cannot do the work: " + b.Problem
@@ -196,7 +229,11 @@ func (b *blockFigures) failure(often bool) string {
 		all := results.Plural(b.void+b.Trials, "attempt")
 		return fmt.Sprintf("it could not do the work in %d of %s: %s", b.void, all, b.Problem)
 	}
-	return Digits(100*b.failedPart()) + " % failed"
+	percent := Digits(100*b.failedPart(op)) + " %"
+	if op != results.AllOperations {
+		percent += " of the " + nounOf(op)
+	}
+	return percent + " failed"
 }
 
 // sides returns the common settings of a variant and its baseline, and the variant's own.

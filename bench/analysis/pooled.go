@@ -23,6 +23,12 @@ type tail struct {
 	failed uint64
 }
 
+// tailOf returns the response times of one operation type, or of results.AllOperations.
+func tailOf(t *results.Trial, op string) tail {
+	_, failed := t.Counts(op)
+	return tail{t.Response[op], failed}
+}
+
 func (t *tail) operations() float64 { return float64(t.Count + t.failed) }
 
 // tooShort reports whether trials at a fixed rate were too short for a percentile.

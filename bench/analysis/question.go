@@ -101,6 +101,11 @@ func (s *summarizer) underLoadsWords(sum *Summary) string {
 		if gainsAgainstMean || losesAgainstMean {
 			exceptions = append(exceptions, withRange(c.Ratio)+" under "+c.Load)
 		}
+		for _, op := range c.ByOperation {
+			if op.Verdict == stats.Worse && op.matters(s.run.Experiment.Margin) && mean.Verdict != stats.Worse {
+				exceptions = append(exceptions, op.Words()+" under "+c.Load)
+			}
+		}
 	}
 	tradeOff := slices.ContainsFunc(sum.Answers, func(a Answer) bool { return a.Kind == TradeOff })
 	advice := "Compared with " + baseline

@@ -21,18 +21,25 @@ const (
 // RateSearch is the state of a variant's search for the highest rate that meets the
 // objective.
 type RateSearch struct {
-	objective *results.Objective
-	closed    *results.Trial   // the closed loop, nil before it was measured
-	tried     []*results.Trial // at rates
-	// thresholds are those of the objective's limit and of the higher ones, as far as they were needed.
-	thresholds map[int]*stats.Threshold
+	objective  *results.Objective
+	closed     *results.Trial   // the closed loop, nil before it was measured
+	tried      []*results.Trial // at rates
+	operations []string         // the types that must each meet the objective
+	// thresholds are those of the objective's limit and of the higher ones, as far as they were needed. Each limit has
+	// one for each of the operations.
+	thresholds map[int][]*stats.Threshold
 	result     results.RateFound // so far, without its outcome
 	void       int
 }
 
 // NewRateSearch begins a search.
-func NewRateSearch(o *results.Objective, variant string) *RateSearch {
-	return &RateSearch{objective: o, thresholds: map[int]*stats.Threshold{}, result: results.RateFound{Variant: variant}}
+func NewRateSearch(o *results.Objective, v *results.Variant) *RateSearch {
+	return &RateSearch{
+		objective:  o,
+		operations: o.Operations(v),
+		thresholds: map[int][]*stats.Threshold{},
+		result:     results.RateFound{Variant: v.ID},
+	}
 }
 
 // Observe adds a trial.
@@ -49,16 +56,44 @@ func (p *RateSearch) Observe(t *results.Trial) {
 	}
 }
 
-// threshold returns the threshold for a limit, by all trials.
-func (p *RateSearch) threshold(limit int) *stats.Threshold {
-	if p.thresholds[limit] == nil {
-		p.thresholds[limit] = stats.NewThreshold(p.objective.Allowed(), p.closed.OpsPerS, p.closed.Operations)
+// thresholdsOf returns the threshold of each operation type for a limit, by all trials.
+func (p *RateSearch) thresholdsOf(limit int) []*stats.Threshold {
+	for i, op := range p.operations {
+		if len(p.thresholds[limit]) == i {
+			threshold := stats.NewThreshold(p.objective.Allowed(), p.closed.OpsPerS, p.closed.Operations)
+			acknowledged, _ := p.closed.Counts(op)
+			threshold.Share = float64(acknowledged) / float64(p.closed.Operations)
+			p.thresholds[limit] = append(p.thresholds[limit], threshold)
+		}
+		threshold := p.thresholds[limit][i]
+		for _, t := range p.tried[threshold.Trials:] {
+			acknowledged, failed := t.Counts(op)
+			threshold.Observe(t.Rate, float64(t.BeyondLimit(op, limit)), float64(acknowledged+failed))
+		}
 	}
-	threshold := p.thresholds[limit]
-	for _, t := range p.tried[threshold.Trials:] {
-		threshold.Observe(t.Rate, float64(t.Beyond[limit]), float64(t.Operations+t.Failed()))
+	return p.thresholds[limit]
+}
+
+// bottleneck returns the index of the operation type that exceeds a limit at the lowest rate.
+func (p *RateSearch) bottleneck(limit int) int {
+	var rates []float64
+	for _, threshold := range p.thresholdsOf(limit) {
+		rates = append(rates, threshold.Estimate(confidence).Center)
 	}
-	return threshold
+	return floats.MinIdx(rates)
+}
+
+// estimate returns the highest rate at which every operation type keeps a limit.
+func (p *RateSearch) estimate(limit int, confidence float64) stats.Estimate {
+	thresholds := p.thresholdsOf(limit)
+	all := thresholds[0].Estimate(confidence)
+	for _, threshold := range thresholds[1:] {
+		e := threshold.Estimate(confidence)
+		all.Center = min(all.Center, e.Center)
+		all.Lo = min(all.Lo, e.Lo)
+		all.Hi = min(all.Hi, e.Hi)
+	}
+	return all
 }
 
 // Next returns the rate to try, 0 for a closed loop; false if the search is over. If no rate meets the objective, it
@@ -73,7 +108,10 @@ func (p *RateSearch) Next() (rate float64, more bool) {
 	limit := 0
 	if p.outcome(0) == results.RateMissed {
 		limit = p.higher(func(limit int) bool {
-			return slow(lowest(p.tried), p.objective.Limits()[limit]) <= p.objective.Allowed()/2 && p.outcome(limit) != results.RateMissed
+			oftenSlow := func(op string) bool {
+				return slow(lowest(p.tried), op, limit) > p.objective.Allowed()/2
+			}
+			return !slices.ContainsFunc(p.operations, oftenSlow) && p.outcome(limit) != results.RateMissed
 		})
 		if limit == 0 {
 			return 0, false
@@ -83,21 +121,20 @@ func (p *RateSearch) Next() (rate float64, more bool) {
 	if 2*len(p.tried) >= p.objective.Rounds {
 		enough = wide
 	}
-	threshold := p.threshold(limit)
-	if p.outcome(limit) == results.RateIsFound && halfWidth(threshold.Estimate(confidence)) <= enough {
+	if p.outcome(limit) == results.RateIsFound && halfWidth(p.estimate(limit, confidence)) <= enough {
 		return 0, false
 	}
-	return results.RoundRate(threshold.Next()), true
+	return results.RoundRate(p.thresholdsOf(limit)[p.bottleneck(limit)].Next()), true
 }
 
 // outcome tells whether any rate that can be tried keeps a limit.
 func (p *RateSearch) outcome(limit int) results.RateOutcome {
-	lowest, t := stats.LowestPart*p.result.ClosedLoop, p.threshold(limit)
+	lowest := stats.LowestPart * p.result.ClosedLoop
 	switch {
 	case len(p.tried) == 0:
-	case t.Estimate(2*confidence-1).Hi < lowest: // one side of the interval
+	case p.estimate(limit, 2*confidence-1).Hi < lowest: // one side of the interval
 		return results.RateMissed
-	case t.Estimate(confidence).Lo >= lowest: // even if it is wide
+	case p.estimate(limit, confidence).Lo >= lowest: // even if it is wide
 		return results.RateIsFound
 	}
 	return results.RateInconclusive
@@ -109,14 +146,15 @@ func lowest(tried []*results.Trial) []*results.Trial {
 	return slices.DeleteFunc(byRate, func(t *results.Trial) bool { return t.Rate > 4*byRate[0].Rate })
 }
 
-// slow returns the share of the trials' operations beyond a limit.
-func slow(trials []*results.Trial, limit time.Duration) float64 {
-	slow, operations := 0.0, 0.0
+// slow returns the share of the trials' operations of a type beyond one of the objective's limits, given by its index.
+func slow(trials []*results.Trial, op string, limit int) float64 {
+	var beyond, operations uint64
 	for _, t := range trials {
-		l := tail{t.Response["all"], t.Failed()}
-		slow, operations = slow+slowerThan(&l, float64(limit)), operations+l.operations()
+		acknowledged, failed := t.Counts(op)
+		beyond += t.BeyondLimit(op, limit)
+		operations += acknowledged + failed
 	}
-	return slow / max(1, operations)
+	return float64(beyond) / float64(max(1, operations))
 }
 
 // missed returns the number of trials that missed an objective, and of those that did so since the generator was late.
@@ -155,7 +193,10 @@ func (p *RateSearch) Found() results.RateFound {
 		}
 		return f
 	}
-	f.Rate = p.threshold(0).Estimate(confidence)
+	f.Rate = p.estimate(0, confidence)
+	if op := p.operations[p.bottleneck(0)]; op != results.AllOperations {
+		f.Operation = op
+	}
 	var all int
 	if all, f.Late = missed(p.objective, p.tried); 2*f.Late > all { // the figure says how busy the machine was
 		return f
@@ -164,7 +205,7 @@ func (p *RateSearch) Found() results.RateFound {
 		return f
 	}
 	if i := p.higher(func(limit int) bool { return p.outcome(limit) == results.RateIsFound }); i > 0 {
-		f.Reachable = &results.Reachable{LimitNs: int64(p.objective.Limits()[i]), Rate: p.threshold(i).Estimate(confidence)}
+		f.Reachable = &results.Reachable{LimitNs: int64(p.objective.Limits()[i]), Rate: p.estimate(i, confidence)}
 	}
 	return f
 }
@@ -220,9 +261,10 @@ func (s *Summary) addRates(run *results.Run) {
 		}
 		s.Answers[len(s.Answers)-1].Sentence += slowestStage(t)
 		v.Trials, v.Samples, v.Errors = f.Rate.N, t.Operations, t.Failed()
+		v.countOperations(&v.Variant, t)
 		for _, m := range results.Metrics {
-			if m.Quantile > 0 {
-				v.Figures[m.Key] = stats.Estimate{Center: t.Figure(m.Key), N: 1}
+			if x, ok := m.Of(t); ok && m.Quantile > 0 && reported(run, &v.Variant, &m) {
+				v.Figures[m.Key] = stats.Estimate{Center: x, N: 1}
 			}
 		}
 		if f.Outcome == results.RateIsFound {

@@ -51,7 +51,7 @@ func (s *stalling) search(t *testing.T, limit time.Duration, seed uint64, late b
 	require.NoError(t, err)
 	warmup, window := run.Objective.Times(300*time.Millisecond, results.ObjectiveWindow)
 	run.Experiment.MeasureS = window.Seconds()
-	random, search := rand.New(rand.NewPCG(seed, 1)), NewRateSearch(run.Objective, "v01")
+	random, search := rand.New(rand.NewPCG(seed, 1)), NewRateSearch(run.Objective, &run.Variants[0])
 	for rate, more := search.Next(); more; rate, more = search.Next() {
 		times := s.times(random, rate, warmup, window)
 		slices.Sort(times)
@@ -155,7 +155,7 @@ func TestRateSearchWords(t *testing.T) {
 func TestRateSearchGivesUp(t *testing.T) {
 	run := arms("a", map[string][]float64{"clients=1": nil})
 	run.Objective = &results.Objective{Metric: "p99-latency-ns", LimitNs: 10e6, Rounds: 20, Precision: 0.05}
-	tries, search := 0, NewRateSearch(run.Objective, "v01")
+	tries, search := 0, NewRateSearch(run.Objective, &run.Variants[0])
 	for ; ; tries++ {
 		rate, more := search.Next()
 		if !more {

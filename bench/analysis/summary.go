@@ -46,6 +46,9 @@ type VariantSummary struct {
 	// are of all blocks.
 	Samples uint64 `json:"samples"`
 	Errors  uint64 `json:"errors"`
+	// Operations splits Samples and Errors by operation type, in a mixed load. Figures has the metrics of each type,
+	// such as put-p99-latency-ns.
+	Operations map[string]OperationCounts `json:"operations,omitempty"`
 	// Comparison with the baseline; empty without one. Its variant, name and problem are those above.
 	Comparison
 }
@@ -101,8 +104,8 @@ func newSummarizer(run *results.Run) *summarizer {
 			}
 		}
 	}
-	if loads := len(s.compared()); run.Experiment.MaxRegression > 0 && loads > 1 {
-		s.sure = stats.SingleConfidence(s.sure, loads+1) // and their geometric mean
+	if run.Experiment.MaxRegression > 0 {
+		s.sure = stats.SingleConfidence(s.sure, s.gateRows())
 	}
 	return s
 }
@@ -133,7 +136,7 @@ func (s *summarizer) variant(v *results.Variant, answers []Answer) VariantSummar
 
 // blockFigures are the figures of one variant by block, NaN if there is none.
 type blockFigures struct {
-	latencies      []tail            // of all operations of each valid trial
+	latencies      map[string][]tail // of each valid trial, by operation type and for results.AllOperations
 	VariantSummary                   // without its estimates
 	series         [][]results.Point // of the same trials
 	variant        *results.Variant
@@ -143,7 +146,7 @@ type blockFigures struct {
 }
 
 func newBlockFigures(run *results.Run, v *results.Variant, failed map[string]string) *blockFigures {
-	b := &blockFigures{variant: v, figures: series{}}
+	b := &blockFigures{variant: v, figures: series{}, latencies: map[string][]tail{}}
 	b.Problem, b.Failed = failed[v.ID]
 	for _, t := range run.TrialsOf(v.ID, results.TrialMeasured) {
 		if t.Problem != "" && b.Problem == "" {
@@ -159,9 +162,13 @@ func newBlockFigures(run *results.Run, v *results.Variant, failed map[string]str
 		b.Trials++
 		b.atLeast = append(b.atLeast, t.AtLeast...)
 		b.Samples += t.Operations
-		b.latencies, b.series = append(b.latencies, tail{t.Response["all"], t.Failed()}), append(b.series, t.Series)
+		b.countOperations(v, t)
+		b.series = append(b.series, t.Series)
+		for op := range t.Response {
+			b.latencies[op] = append(b.latencies[op], tailOf(t, op))
+		}
 		for _, m := range results.Metrics {
-			if x, ok := m.Of(t); ok {
+			if x, ok := m.Of(t); ok && reported(run, v, &m) {
 				b.figures.set(m.Key, t.Block, x)
 			}
 		}
@@ -202,8 +209,8 @@ func (s series) set(figure string, block int, value float64) {
 }
 
 func (b *blockFigures) estimate(metric string) stats.Estimate {
-	if q := results.MetricOf(metric).Quantile; q > 0 && b.variant.Rate() > 0 && len(b.latencies) > 0 {
-		return pooled(b.latencies, q)
+	if m := results.MetricOf(metric); m.Quantile > 0 && b.variant.Rate() > 0 && len(b.latencies[m.Operation()]) > 0 {
+		return pooled(b.latencies[m.Operation()], m.Quantile)
 	}
 	if strings.HasPrefix(metric, onWrite) { // means add up, medians do not
 		return stats.Mean(b.figures[metric], confidence)
@@ -229,8 +236,12 @@ func isFailed(metric string, value float64) bool {
 // fails reports whether the percentile falls on a failed operation.
 func (b *blockFigures) fails(metric string) bool { return isFailed(metric, b.estimate(metric).Center) }
 
-// failedPart returns the fraction of failed operations in valid trials.
-func (b *blockFigures) failedPart() float64 {
+// failedPart returns the fraction of failed operations in valid trials, of one type or of results.AllOperations.
+func (b *blockFigures) failedPart(op string) float64 {
+	if op != results.AllOperations {
+		counts := b.Operations[op]
+		return float64(counts.Errors) / max(1, float64(counts.Errors+counts.Samples))
+	}
 	failed := 0.0
 	for _, n := range b.figures[results.FailedOps] {
 		if !math.IsNaN(n) {
@@ -244,9 +255,9 @@ func direction(metric string) stats.Direction {
 	return stats.Direction(results.MetricOf(metric).MoreIsBetter)
 }
 
-// metric returns a variant's deciding figure: the experiment's or, for MetricAuto, p99 if all under the same
-// conditions are open loops. Their throughput only shows whether they kept up.
-func (s *summarizer) metric(v *results.Variant) string {
+// askedMetric returns the experiment's metric or, for MetricAuto, p99 if all variants under the same conditions are
+// open loops. Their throughput only shows whether they kept up.
+func (s *summarizer) askedMetric(v *results.Variant) string {
 	if m := s.run.Experiment.Metric; m != results.MetricAuto && m != "" {
 		return m
 	}

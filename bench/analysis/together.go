@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"raftlab/bench/results"
-	"raftlab/bench/stats"
 )
 
 // Together is a set of settings that a ranking would advise. Two settings that are better alone can be worse
@@ -31,7 +30,8 @@ func Unconfirmed(run *results.Run) []Together {
 			changed := maps.Clone(s.blocks[e.Variant].variant.Params)
 			maps.DeleteFunc(changed, func(key, value string) bool { return baseline.Config[key] == value })
 			another := func(key string) bool { return set.Params[key] != "" }
-			if e.Verdict == stats.Better && e.matters(run.Experiment.Margin) && !slices.ContainsFunc(slices.Collect(maps.Keys(changed)), another) {
+			advisable := e.improves(run.Experiment.Margin) && e.matters(run.Experiment.Margin)
+			if advisable && !slices.ContainsFunc(slices.Collect(maps.Keys(changed)), another) {
 				maps.Copy(set.Params, changed)
 			}
 		}

@@ -51,7 +51,7 @@ func (s *summarizer) sentence(a *Answer) string {
 		if a.Best == a.Baseline {
 			return fmt.Sprintf("Use %s: nothing else could do the work.", best)
 		}
-		return useWords(a, best, figure, baseline)
+		return useWords(a, best, figure, baseline, s.run.Experiment.Margin)
 	case Keep:
 		keep := "Keep "
 		if !s.blocks[a.Baseline].variant.Baseline { // it only came first
@@ -93,14 +93,14 @@ func (s *summarizer) tradeOffWords(a *Answer, baseline string) string {
 }
 
 // useWords names the best variant, its lead over the baseline, and the others that lead too.
-func useWords(a *Answer, best, figure, baseline string) string {
+func useWords(a *Answer, best, figure, baseline string, margin float64) string {
 	var others []string
 	ratio := stats.Estimate{}
 	for _, e := range a.Effects {
 		switch {
 		case e.Variant == a.Best:
 			ratio = e.Ratio
-		case e.Verdict == stats.Better:
+		case e.improves(margin):
 			others = append(others, fmt.Sprintf("%s (%s)", e.Name, Ratio(e.Ratio)))
 		}
 	}
@@ -124,7 +124,7 @@ func (s *summarizer) rankingWords(a *Answer) string {
 		switch {
 		case e.Problem != "", e.matters(s.run.Experiment.Margin) && e.Verdict == stats.Worse:
 			avoid = append(avoid, e.Name)
-		case e.matters(s.run.Experiment.Margin):
+		case e.matters(s.run.Experiment.Margin) && e.improves(s.run.Experiment.Margin):
 			better, betterFirst = append(better, e), betterFirst || len(avoid) == 0
 		}
 	}
@@ -181,9 +181,12 @@ func rateWords(run *results.Run, f *results.RateFound) string {
 		if halfWidth(f.Rate) > wide {
 			sentence += "In between, measurements differ; more repetitions, by --blocks, tell more. "
 		}
+		if f.Operation != "" && results.MetricOf(o.Metric).Operation() == results.AllOperations {
+			sentence += "The limit holds for puts and for gets separately. "
+		}
 		sentence += reached
 	case results.RateMissed:
-		sentence = fmt.Sprintf("No rate is low enough: %s. %s%s", lowestWords(o, lowest(tried)), reachableWords(o, f), reached)
+		sentence = fmt.Sprintf("No rate is low enough: %s. %s%s", lowestWords(f, lowest(tried)), reachableWords(o, f), reached)
 	case results.RateFailed:
 		sentence = "It cannot do the work: " + f.Problem + "."
 	case results.RateInconclusive:
@@ -198,7 +201,7 @@ func rateWords(run *results.Run, f *results.RateFound) string {
 		default:
 			longer := time.Duration(4 * run.Experiment.MeasureS * float64(time.Second))
 			sentence = fmt.Sprintf("Not decided: it is missed above %s ops/s, and perhaps at any rate: %s. %sLonger measurements "+
-				"tell more: --duration %v.", rate(f.Rate.Hi), lowestWords(o, lowest(tried)), reachableWords(o, f), longer)
+				"tell more: --duration %v.", rate(f.Rate.Hi), lowestWords(f, lowest(tried)), reachableWords(o, f), longer)
 		}
 	}
 	if f.Late > 0 {
@@ -227,16 +230,17 @@ func keepWords(o *results.Objective, e stats.Estimate) string {
 }
 
 // lowestWords says how many operations were slow in trials, which are sorted by rate.
-func lowestWords(o *results.Objective, trials []*results.Trial) string {
+func lowestWords(f *results.RateFound, trials []*results.Trial) string {
 	rates := rate(trials[len(trials)-1].Rate)
 	if trials[0].Rate < trials[len(trials)-1].Rate {
 		rates = rate(trials[0].Rate) + " to " + rates
 	}
-	share, longest := slow(trials, time.Duration(o.LimitNs)), int64(0)
+	op := cmp.Or(f.Operation, results.AllOperations)
+	share, longest := slow(trials, op, 0), int64(0)
 	for _, t := range trials {
-		longest = max(longest, t.Response["all"].MaxNs)
+		longest = max(longest, t.Response[op].MaxNs)
 	}
-	words := fmt.Sprintf("at %s ops/s, %s %% of the operations took longer", rates, wholePercent(share))
+	words := fmt.Sprintf("at %s ops/s, %s %% of the %s took longer", rates, wholePercent(share), nounOf(op))
 	if longest < results.FailedNs {
 		words += ", up to " + Latency(longest)
 	}

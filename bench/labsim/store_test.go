@@ -39,6 +39,10 @@ type truth struct {
 	Loses   string             // the value with which acknowledged writes get lost, such as "build=new"
 	Breaks  string             // the value with which the store doesn't start
 	Heals   time.Duration      // from then on nothing gets lost; 0 for never
+
+	PutDelay map[string]time.Duration // extra time of a put that holds up no other operation, by values
+	GetDelay map[string]time.Duration // likewise
+	PutsFail string                   // the value with which every put of the load fails
 }
 
 // has reports whether settings have these values.
@@ -104,8 +108,21 @@ func (w *world) start(c target.Cluster) (*target.Servers, error) {
 	if w.random.Float64() < w.Slow {
 		s.speed /= 2
 	}
+	s.putDelay = delayOf(w.PutDelay, k)
+	s.getDelay = delayOf(w.GetDelay, k)
+	s.putsFail = k.has(w.PutsFail)
 	w.stores = append(w.stores, s)
 	return &target.Servers{Endpoints: []string{s.name}}, nil
+}
+
+// delayOf adds up the delays that apply to some settings.
+func delayOf(delays map[string]time.Duration, k *knobs) (sum time.Duration) {
+	for values, delay := range delays {
+		if k.has(values) {
+			sum += delay
+		}
+	}
+	return sum
 }
 
 // store is a running store, and its client.
@@ -117,6 +134,10 @@ type store struct {
 	began  time.Time
 	free   time.Time // when it can serve the next operation
 	values map[string][]byte
+
+	putDelay, getDelay time.Duration
+	putsFail           bool
+	gets               int
 }
 
 // serve waits until an operation has been served, and applies it then.
@@ -157,6 +178,13 @@ func (s *store) serve(ctx context.Context, apply func()) error {
 }
 
 func (s *store) Put(ctx context.Context, key, value []byte) error {
+	s.mu.Lock()
+	readOnly := s.putsFail && s.gets > 10 // so that the preload works
+	s.mu.Unlock()
+	if readOnly {
+		return errors.New("it is read-only")
+	}
+	time.Sleep(s.putDelay)
 	return s.serve(ctx, func() {
 		if !s.loses || s.Heals > 0 && time.Since(s.begin) > s.Heals || s.random.Float64() > 0.5 {
 			s.values[string(key)] = bytes.Clone(value)
@@ -165,7 +193,11 @@ func (s *store) Put(ctx context.Context, key, value []byte) error {
 }
 
 func (s *store) Get(ctx context.Context, key []byte) (value []byte, found bool, err error) {
-	err = s.serve(ctx, func() { value, found = s.values[string(key)] })
+	time.Sleep(s.getDelay)
+	err = s.serve(ctx, func() {
+		s.gets++
+		value, found = s.values[string(key)]
+	})
 	return value, found, err
 }
 

@@ -266,14 +266,14 @@ func (g *generator) runClient(ctx context.Context, number int, sender Sender, wo
 		switch {
 		case r.Err == nil:
 		case ctx.Err() != nil || g.stopped.Load():
-			g.unfinished.Add(1)
+			g.abandon(op.Kind, intended)
 			return // cancelled by us: neither acknowledged nor an error of the target
 		case g.rec.failure.Load() == nil:
 			text := r.Err.Error()
 			g.rec.failure.CompareAndSwap(nil, &text)
 		}
 		if r.Err != nil && g.pacer == nil && !g.slice && end >= g.to && (!g.least || last > 0) {
-			g.unfinished.Add(1) // it was repeated until after the window, which doesn't count it
+			g.abandon(op.Kind, intended) // it was repeated until after the window, which doesn't count it
 			return
 		}
 		switch {
@@ -301,6 +301,14 @@ func (g *generator) runClient(ctx context.Context, number int, sender Sender, wo
 		if g.pacer == nil && clock.Wait(end+backoff-g.now()) != nil {
 			return
 		}
+	}
+}
+
+// abandon counts an operation that was sent and has no response.
+func (g *generator) abandon(kind Kind, intended time.Duration) {
+	g.unfinished.Add(1)
+	if g.pacer == nil || intended >= g.from { // an open loop counts only operations that were due in the window
+		g.abandoned[kind].Add(1)
 	}
 }
 

@@ -22,6 +22,7 @@ type counts struct {
 	valueBytes uint64
 	warm       uint64 // operations acknowledged before the window
 	errors     [codes.Unauthenticated + 1]uint64
+	kindErrors [kinds]uint64 // the same errors, by kind of operation
 	warmErrors uint64
 }
 
@@ -50,6 +51,9 @@ func (c *counts) add(other *counts) {
 	}
 	for i := range c.errors {
 		c.errors[i] += other.errors[i]
+	}
+	for k := range kinds {
+		c.kindErrors[k] += other.kindErrors[k]
 	}
 	c.operations += other.operations
 	c.missing += other.missing
@@ -120,6 +124,7 @@ func (s *shard) count(op *Op, r *Result, t *times) {
 	}
 	if r.Err != nil {
 		c.errors[min(code(r.Err), codes.Code(len(c.errors)-1))]++
+		c.kindErrors[op.Kind]++
 		return
 	}
 	c.operations++

@@ -48,6 +48,8 @@ type Recording struct {
 	// Unfinished operations had no answer at the end of the drain. An open loop also counts
 	// operations that were due in the window and never sent.
 	Unfinished uint64
+	// FailedByKind splits the sum of Errors and Unfinished by Kind.
+	FailedByKind [kinds]uint64
 	// Warmup counts the operations acknowledged before the window.
 	Warmup uint64
 

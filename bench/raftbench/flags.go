@@ -46,7 +46,7 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 	if name := m.Variants[0].Settings.Target; target.SystemOf(name) != nil && !slices.Contains(m.Axes, "target") {
 		e.Question = strings.Replace(e.Question, "raftkv", name, 1)
 	}
-	return e, m, cmp.Or(f.checkEffect(cmd, m), f.checkPods(m))
+	return e, m, cmp.Or(f.checkEffect(cmd, m), f.checkPods(m), checkOperation(e.Metric, m))
 }
 
 // applyTo applies the flags to an experiment.
@@ -149,6 +149,22 @@ func (f *runFlags) checkEffect(cmd *cobra.Command, m *experiment.Matrix) error {
 		if flag := cmd.Flags().Lookup(name); flag.Changed && (len(f.endpoints) == 0 || !raftkv) {
 			return program.Usagef("--%s %s has no effect without raftkv at --endpoints; "+
 				"--set tls=on gives raftbench's own nodes TLS", name, flag.Value)
+		}
+	}
+	return nil
+}
+
+// checkOperation rejects a metric of an operation type, such as put-p99, if a load has no such operations.
+func checkOperation(metric string, m *experiment.Matrix) error {
+	decides := results.MetricOf(metric)
+	op := decides.Operation()
+	if op == results.AllOperations {
+		return nil
+	}
+	for _, v := range m.Variants {
+		if v.Settings.Op != op && !v.Mixed() {
+			return program.Usagef("%s needs %ss in every load, but one has op=%s: use --set op=%s, or --set op=mixed "+
+				"with a read-ratio above 0 and below 1", decides.Name, op, v.Settings.Op, op)
 		}
 	}
 	return nil

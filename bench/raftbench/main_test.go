@@ -110,6 +110,8 @@ func TestUsage(t *testing.T) {
 		{[]string{"run", file, "--out", full}, 2, "is not empty"},
 		{[]string{"run", file, "--out", "/proc/nothing/here"}, 2, "run folder"},
 		{[]string{"run", file, "--objective", "ops/s>100"}, 2, "limits throughput, which is what is looked for"},
+		{[]string{"run", "quick", "--metric", "put-p99"}, 2, "put-p99 needs puts in every load, but one has op=get"},
+		{[]string{"run", "quick", "--set", "op=put", "--objective", "get-p99<1s"}, 2, "get-p99 needs gets in every load"},
 		{[]string{"run", "quick", "--max-regression", "2%"}, 2, "--max-regression 2% needs --vary SETTING=OLD,NEW"},
 		{[]string{"run", "quick", "--max-regression", "2%", "--vary", "codec=proto"}, 2, "nothing to compare: give --vary SETTING=A,B"},
 		{[]string{"run", "quick", "--vary", "codec=proto,scatter", "--max-regression", "2%", "--blocks", "3"}, 2, "--max-regression needs at least 4 --blocks, not 3"},

@@ -73,7 +73,8 @@ from the command list or a YAML file. Each run leaves a folder with its report a
 	flags.BoolVar(&f.noProfiles, "no-profiles", false, "skip the extra measurements that take profiles")
 	flags.DurationVar(&f.profile, "profile", 0, "take profiles for so long, such as `10s`, which is enough for a "+
 		"flame graph (default: from the experiment)")
-	flags.StringVar(&f.metric, "metric", "", "figure that decides, such as `p99` (default: from the experiment)")
+	flags.StringVar(&f.metric, "metric", "", "figure that decides, such as `p99`, or put-p99 for one operation type "+
+		"(default: from the experiment)")
 	flags.StringVar(&f.objective, "objective", "", "find the highest rate within `LIMIT`, such as p99<10ms; "+
 		"--blocks then limits the tries for each variant")
 	flags.StringVar(&f.maxRegression, "max-regression", "", "largest acceptable loss of the second value of --vary, "+

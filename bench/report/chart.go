@@ -144,7 +144,7 @@ func (d *Data) objectiveChart(o *results.Objective) *panel {
 	most := 0.0
 	var all []series
 	for _, t := range d.Run.TrialsOf("", results.TrialSearch) {
-		if ns := t.Figure(o.Metric); t.Met != nil && ns > 0 {
+		if ns := o.Figure(t.Response); t.Met != nil && ns > 0 {
 			title := fmt.Sprintf("%s ops/s: %s", count(t.Rate), columnOf(o.Metric).format(ns))
 			mark := point{x: t.Rate, y: stats.Estimate{Center: ns}, title: title, hollow: !*t.Met}
 			all, most = addPoint(all, d.name(d.variant(t.Variant)), mark), max(most, t.Rate)

@@ -25,6 +25,7 @@ const (
 	stageMeans  = "Inside the cluster, mean"
 	stageTails  = "Inside the cluster, around p99"
 	otherCosts  = "Other costs"
+	byOperation = "By operation type"
 )
 
 // groups has the figures that are in the details, unless they decide. The table has the others.
@@ -44,7 +45,11 @@ func makeColumns() []column {
 	var all []column
 	for _, m := range results.Metrics {
 		short := slices.Contains([]string{"p50-latency-ns", results.LeaderCPU, results.OfEcho}, m.Key)
-		all = append(all, column{Metric: m, group: groups[m.Key], interval: !short})
+		c := column{Metric: m, group: groups[m.Key], interval: !short}
+		if m.Operation() != results.AllOperations {
+			c.group = byOperation
+		}
+		all = append(all, c)
 	}
 	all = slices.Insert(all, 1, column{Metric: results.Metric{
 		Key: verdict, Name: "vs baseline", Title: "the figure that decides over the baseline's, paired by repetition",
@@ -98,8 +103,12 @@ func (d *Data) cell(c *column, v *analysis.VariantSummary) cell {
 	var out cell
 	if e.N > 0 || e.Center != 0 {
 		out = cell{Text: analysis.ShowEstimate(&c.Metric, e)}
+		samples := v.Samples
+		if counts, ok := v.Operations[c.Operation()]; ok {
+			samples = counts.Samples
+		}
 		// Ten operations have to be slower than a percentile.
-		out.Thin = c.Quantile > 0 && c.Quantile < 1 && float64(v.Samples)/float64(max(v.Trials, 1)) < 10/(1-c.Quantile)
+		out.Thin = c.Quantile > 0 && c.Quantile < 1 && float64(samples)/float64(max(v.Trials, 1)) < 10/(1-c.Quantile)
 		if c.interval {
 			out.Range = span(e, c.format)
 		}

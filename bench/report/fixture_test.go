@@ -303,6 +303,7 @@ func stalled() *Data {
 	d := searched()
 	for i := range d.Run.Trials {
 		*d.Run.Trials[i].Met = false
+		d.Run.Trials[i].Beyond = []uint64{d.Run.Trials[i].Operations / 25}
 	}
 	d.Run.Variants[0].Config["storage"] = "wal"
 	d.Run.Objective.LimitNs = 2e6

@@ -26,7 +26,8 @@ var pages = template.Must(template.New("").Funcs(template.FuncMap{
 	"answers": (*Data).answers, "incomplete": (*Data).incomplete, "sinceLast": (*Data).sinceLast, "tables": (*Data).tables,
 	"load": (*Data).load, "facts": (*Data).facts, "legend": (*Data).legend, "doubts": (*Data).doubts, "environment": (*Data).environment,
 	"chart": (*Data).chart, "variants": (*Data).variants, "references": (*Data).references,
-	"loads": (*Data).loadsTable, "advice": (*Data).advice, "name": (*Data).name, "cell": (*Data).cell, "details": variantTable.details,
+	"operations": (*Data).operationsTable,
+	"loads":      (*Data).loadsTable, "advice": (*Data).advice, "name": (*Data).name, "cell": (*Data).cell, "details": variantTable.details,
 }).ParseFS(assets, "*.gohtml"))
 
 // escapePath makes a link of a path: # and ? in names would end it.

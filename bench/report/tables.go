@@ -212,6 +212,9 @@ func (d *Data) loadsTable() table {
 		if c.Metric != rows[0].Metric {
 			load = strings.TrimPrefix(load+", "+column.Name, ", ")
 		}
+		if load == "" {
+			load = "all operations"
+		}
 		problem, why, _ := strings.Cut(c.Problem, ": ") // too long for a cell
 		if !strings.Contains(d.answers()[0].Sentence+t.Note, why) {
 			t.Note = strings.TrimSpace(t.Note + " " + load + ": " + c.Problem + ".")

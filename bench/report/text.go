@@ -25,6 +25,7 @@ const (
 	mostRows  = 30 // of the tables of all runs together
 	mostNotes = 4  // warnings of all runs together, and violations
 	thinMark  = "?"
+	thinNote  = thinMark + " marks a percentile of too few operations to trust."
 )
 
 // Text writes the answers of runs for a terminal, then warnings and commands to run next. It
@@ -91,6 +92,11 @@ func (d *Data) writeAnswers(b *strings.Builder, most int, reason bool) {
 	paragraph(b, "", joinFacts(d.fixed()))
 	for _, t := range d.tables(most) {
 		paragraph(b, "", t.Title)
+		t.text(b)
+		paragraph(b, "", t.Note)
+	}
+	if t := d.operationsTable(most); t != nil {
+		paragraph(b, "", t.Title+":")
 		t.text(b)
 		paragraph(b, "", t.Note)
 	}

@@ -206,7 +206,7 @@ func (d *Data) lines(most int) table {
 		t.Note += " " + analysis.SomeOf(failed, 2) + "."
 	}
 	if thin {
-		t.Note += " " + thinMark + " marks a percentile of too few operations to trust."
+		t.Note += " " + thinNote
 	}
 	t.Note = strings.TrimSpace(t.Note + d.legend(columns))
 	return t
@@ -240,7 +240,7 @@ func (t variantTable) details(r variantRow) details {
 		}
 	}
 	out := details{Time: d.timeline(id), Pprof: d.pprofCommand(id)}
-	for _, title := range []string{stageMeans, stageTails, moreFigures, otherCosts} {
+	for _, title := range []string{byOperation, stageMeans, stageTails, moreFigures, otherCosts} {
 		if len(groups[title]) > 0 {
 			out.Groups = append(out.Groups, entryGroup{title, groups[title]})
 		}

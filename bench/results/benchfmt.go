@@ -25,9 +25,15 @@ func writeResults(w io.Writer, run *Run) error {
 		fmt.Fprintf(&b, "cpu: %s\n", e.CPU)
 	}
 	b.WriteString("Unit ops/s better=higher\n")
+	mixed := slices.ContainsFunc(run.Variants, func(v Variant) bool { return v.Mixed() })
 	for _, m := range Metrics {
-		if !m.MoreIsBetter {
+		byOperation := m.Operation() != AllOperations
+		switch {
+		case byOperation && !mixed:
+		case !m.MoreIsBetter:
 			fmt.Fprintf(&b, "Unit %s better=lower\n", m.Key)
+		case byOperation:
+			fmt.Fprintf(&b, "Unit %s better=higher\n", m.Key)
 		}
 	}
 	for _, baselines := range []bool{true, false} {
@@ -54,6 +60,7 @@ func writeResult(b *strings.Builder, run *Run, v *Variant, t *Trial) {
 		switch {
 		case !ok, m.Key == FailedOps && t.OutageNs == 0, m.Key == MetricBytes && x == 0:
 		case t.Censored(m.Key): // benchstat would compare a lower bound as if it were exact
+		case m.Operation() != AllOperations && !v.Mixed():
 		case m.Key == MetricBytes: // benchfmt itself knows that more is better
 			value(x, "B/s")
 		default:

@@ -57,8 +57,11 @@ const (
 // WireBytes counts the bytes between nodes after compression.
 const WireBytes = "wire_bytes_sent"
 
-// Metrics lists all metrics in the order of tables. Costs are of all processes of a trial.
-var Metrics = []Metric{
+// Metrics lists all metrics in the order of tables, those of single operation types last.
+var Metrics = slices.Concat(overallMetrics, operationMetrics())
+
+// overallMetrics cover all operations of a trial. Costs are of all its processes.
+var overallMetrics = []Metric{
 	{"ops/s", "ops/s", "operations per second", "throughput", Count, true, true, 0, opsPerS},
 	// It compares values of different sizes.
 	{MetricBytes, "MB/s", "megabytes of values per second", "throughput", BytesPerSecond, true, true, 0, bytesPerS},
@@ -124,12 +127,15 @@ func FindMetric(name string) (key string, err error) {
 		if strings.Contains(m.Name, " ") { // which takes quotes
 			m.Name = m.Key
 		}
-		names = append(names, m.Name)
+		if m.Operation() == AllOperations {
+			names = append(names, m.Name)
+		}
 	}
 	if name == MetricAuto {
 		return name, nil
 	}
-	return "", fmt.Errorf("metric %q is not one of %s", name, strings.Join(names, ", "))
+	return "", fmt.Errorf("metric %q is not one of %s, or a percentile of one operation type, such as put-p99",
+		name, strings.Join(names, ", "))
 }
 
 // counterPerOp divides a counter by the operations. Without nodes or a disk it is unknown.
@@ -219,6 +225,7 @@ func CPUPerOp(t *Trial) (float64, bool) {
 // acknowledged operations.
 type Latency struct {
 	Count  uint64  `json:"count"`
+	Failed uint64  `json:"failed,omitempty"` // operations with an error or without a response
 	MeanNs float64 `json:"mean_ns"`
 	P50Ns  int64   `json:"p50_ns"`
 	P90Ns  int64   `json:"p90_ns"`
@@ -237,7 +244,7 @@ func NewLatency(h *load.Histogram, failed uint64) Latency {
 	if h.TotalCount() == 0 {
 		return Latency{}
 	}
-	l := Latency{Count: uint64(h.TotalCount()), MeanNs: h.Mean()}
+	l := Latency{Count: uint64(h.TotalCount()), Failed: failed, MeanNs: h.Mean()}
 	h.Record(load.Longest, failed)
 	at := func(percentile float64) int64 { return min(h.ValueAtPercentile(percentile), FailedNs) }
 	l.P50Ns, l.P90Ns, l.P99Ns, l.P999Ns, l.MaxNs = at(50), at(90), at(99), at(99.9), min(h.Max(), FailedNs)
@@ -256,4 +263,6 @@ func (l *Latency) at(quantile float64) float64 {
 func (l Latency) Figure(metric string) float64 { return l.at(MetricOf(metric).Quantile) }
 
 // Figure returns the trial's response time by a latency metric.
-func (t *Trial) Figure(metric string) float64 { return t.Response["all"].Figure(metric) }
+func (t *Trial) Figure(metric string) float64 {
+	return t.Response[MetricOf(metric).Operation()].Figure(metric)
+}

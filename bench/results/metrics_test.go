@@ -63,7 +63,7 @@ func TestLatencyHasItsPercentiles(t *testing.T) {
 	}
 	trial, ms := Trial{Response: map[string]Latency{"all": NewLatency(h, 0)}}, 0.0
 	for _, m := range Metrics {
-		if got, _ := m.Of(&trial); m.Quantile > 0 {
+		if got, _ := m.Of(&trial); m.Quantile > 0 && m.Operation() == AllOperations {
 			ms++
 			assert.InEpsilon(t, ms*1e6, got, 0.01, m.Name)
 			assert.InEpsilon(t, ms*1e6, trial.Figure(m.Key), 0.01, m.Name)

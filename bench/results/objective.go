@@ -8,11 +8,12 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/bench/load"
 	"raftlab/bench/stats"
 )
 
 // Objective is a limit on latency. A run with one searches for the highest rate at
-// which each variant meets it.
+// which each variant meets it. In a mixed load each operation type must meet it, unless the metric names one type.
 type Objective struct {
 	Metric  string `json:"metric"` // of latency
 	LimitNs int64  `json:"limit_ns"`
@@ -45,7 +46,7 @@ func ParseObjective(text string) (*Objective, error) {
 	}
 	metric, err := FindMetric(name)
 	if err != nil || !IsLatency(metric) {
-		return fail("does not limit one of p50, p90, p99, p99.9 or max")
+		return fail("does not limit one of p50, p90, p99, p99.9 or max, of all operations or of one type, such as put-p99")
 	}
 	d, err := time.ParseDuration(limit)
 	if err != nil || d <= 0 || d > time.Minute {
@@ -95,12 +96,46 @@ func (o *Objective) Met(t *Trial) (bool, error) {
 	case t.Operations == 0:
 		return false, nil
 	}
-	return t.Figure(o.Metric) < float64(o.LimitNs), nil
+	return o.Figure(t.Response) < float64(o.LimitNs), nil
+}
+
+// Figure returns the latency in nanoseconds that has to stay below the limit, given a trial's Response or Service. It
+// is that of the slowest operation type, unless the metric names one.
+func (o *Objective) Figure(latencies map[string]Latency) float64 {
+	if op := MetricOf(o.Metric).Operation(); op != AllOperations {
+		return latencies[op].Figure(o.Metric)
+	}
+	slowest := 0.0
+	for _, l := range latencies {
+		slowest = max(slowest, l.Figure(o.Metric))
+	}
+	return slowest
+}
+
+// Operations returns the operation types that must each meet the objective under a variant's load.
+func (o *Objective) Operations(v *Variant) []string {
+	op := MetricOf(o.Metric).Operation()
+	switch {
+	case !v.Mixed():
+		return []string{AllOperations}
+	case op != AllOperations:
+		return []string{op}
+	}
+	return OperationTypes
+}
+
+// beyond counts the operations beyond each of the Limits.
+func (o *Objective) beyond(h *load.Histogram, failed uint64) []uint64 {
+	var counts []uint64
+	for _, limit := range o.Limits() {
+		counts = append(counts, h.Beyond(limit)+failed)
+	}
+	return counts
 }
 
 // Late reports whether only the generator's lateness made a trial miss the objective.
 func (o *Objective) Late(t *Trial) bool {
-	return t.Outcome == OutcomeLate && t.Service["all"].Figure(o.Metric) < float64(o.LimitNs)
+	return t.Outcome == OutcomeLate && o.Figure(t.Service) < float64(o.LimitNs)
 }
 
 // DescribeLimit returns the limit in words: p99 below 10ms.
@@ -114,6 +149,8 @@ type RateFound struct {
 	Outcome RateOutcome `json:"outcome"`
 	// Rate is in operations a second.
 	Rate stats.Estimate `json:"rate"`
+	// Operation is the operation type that limits Rate in a mixed load; empty for other loads.
+	Operation string `json:"operation,omitempty"`
 	// ClosedLoop is the throughput without a rate: no rate above it can be met.
 	ClosedLoop float64 `json:"closed_loop_ops_per_s"`
 	// Late counts the trials that missed it only since the generator was late: the

@@ -20,7 +20,7 @@ func TestParseObjective(t *testing.T) {
 		"":             `objective "" is not a latency, < and a duration, such as p99<10ms`,
 		"p99":          `objective "p99" is not a latency, < and a duration, such as p99<10ms`,
 		"p99>10ms":     `objective "p99>10ms" is not a latency, < and a duration, such as p99<10ms`,
-		"p98<10ms":     `objective "p98<10ms" does not limit one of p50, p90, p99, p99.9 or max`,
+		"p98<10ms":     `objective "p98<10ms" does not limit one of p50, p90, p99, p99.9 or max, of all operations or of one type, such as put-p99`,
 		"p99<10":       `objective "p99<10" has a limit that is not a duration from 1ns to 1m, such as 10ms`,
 		"p99<-1ms":     `objective "p99<-1ms" has a limit that is not a duration from 1ns to 1m, such as 10ms`,
 		"p99<0s":       `objective "p99<0s" has a limit that is not a duration from 1ns to 1m, such as 10ms`,

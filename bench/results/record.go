@@ -180,6 +180,12 @@ func (v *Variant) Rate() float64 {
 	return rate
 }
 
+// Mixed reports whether the variant's load has both puts and gets.
+func (v *Variant) Mixed() bool {
+	ratio := v.Config["read-ratio"]
+	return v.Config["op"] == "mixed" && ratio != "0" && ratio != "1"
+}
+
 // IsLoad reports whether a setting describes the load or the network, not a choice.
 func IsLoad(setting string) bool {
 	return strings.HasPrefix(setting, "link-") || slices.Contains([]string{
@@ -244,6 +250,8 @@ type Trial struct {
 	Met  *bool   `json:"met,omitempty"`
 	// Beyond has the operations beyond each of the objective's Limits, failed ones included.
 	Beyond []uint64 `json:"beyond,omitempty"`
+	// BeyondByOperation has the same for each operation type.
+	BeyondByOperation map[string][]uint64 `json:"beyond_by_operation,omitempty"`
 
 	WindowS    float64 `json:"window_s"`
 	Operations uint64  `json:"operations"` // acknowledged in the window
@@ -254,8 +262,8 @@ type Trial struct {
 	Unanswered uint64  `json:"unanswered,omitempty"`
 	OpsPerS    float64 `json:"ops_per_s"`
 	BytesPerS  float64 `json:"bytes_per_s"` // of values, acknowledged
-	// Response is end - intended start, Service is end - actual start. The keys are kinds of
-	// operations, and "all". Only "all" includes failed operations in its percentiles, as FailedNs.
+	// Response is end - intended start, Service is end - actual start. The keys are the
+	// OperationTypes that occurred, and AllOperations. Percentiles include failed operations, as FailedNs.
 	Response map[string]Latency `json:"response"`
 	Service  map[string]Latency `json:"service"`
 

@@ -160,7 +160,7 @@ func Budget(
 func (r *runner) search(ctx context.Context) error {
 	variants, searches := r.Matrix.Variants, map[string]*analysis.RateSearch{}
 	for _, v := range r.run.Measured() {
-		searches[v.ID] = analysis.NewRateSearch(r.run.Objective, v.ID)
+		searches[v.ID] = analysis.NewRateSearch(r.run.Objective, v)
 	}
 	for round := 0; ; round++ {
 		var turns [][]job

@@ -20,7 +20,10 @@ import (
 //
 // A Threshold is for one goroutine.
 type Threshold struct {
-	Trials   int     // observed
+	Trials int // observed
+	// Share is the part of the load that the observed operations make up, 1 unless they are one type of a mixed load.
+	// A cluster of slow operations has only this share of them.
+	Share    float64
 	allowed  float64 // share of slow operations
 	capacity Estimate
 	rates    []float64 // rising
@@ -67,7 +70,8 @@ const (
 // NewThreshold searches up to a capacity that was measured by a number of operations.
 func NewThreshold(allowed, capacity float64, operations uint64) *Threshold {
 	noise := 1 + repeats + 2/math.Sqrt(float64(operations))
-	t := &Threshold{allowed: allowed, capacity: Estimate{Center: capacity, Lo: capacity / noise, Hi: capacity * noise}}
+	t := &Threshold{Share: 1, allowed: allowed}
+	t.capacity = Estimate{Center: capacity, Lo: capacity / noise, Hi: capacity * noise}
 	for i := range thresholdSteps { // dense near the capacity, where queues change most
 		t.rates = append(t.rates, capacity/(1+math.Exp(4.4-9.2*(float64(i)+0.5)/thresholdSteps)))
 	}
@@ -106,16 +110,19 @@ func (t *Threshold) queued(rate, threshold float64, q queue) float64 {
 // Observe updates the probabilities by a trial.
 func (t *Threshold) Observe(rate, slow, operations float64) {
 	t.Trials++
+	if operations == 0 {
+		return
+	}
 	share := func(relative float64) float64 { return operations * min(t.allowed*relative, 0.5) }
 	stalled := make([]parts, len(allStalls))
 	for i, s := range allStalls {
-		stalled[i] = partsOf(slow, share(s.share/t.idle(rate)), max(1, s.length*rate/t.idle(rate)))
+		stalled[i] = partsOf(slow, share(s.share/t.idle(rate)), max(1, t.Share*s.length*rate/t.idle(rate)))
 	}
 	i := 0
 	for _, alone := range t.rates {
 		idle := t.idle(max(rate, alone))
 		for _, q := range allQueues {
-			queued := partsOf(slow, share(t.queued(rate, alone, q)), max(1, q.cluster/idle/idle))
+			queued := partsOf(slow, share(t.queued(rate, alone, q)), max(1, t.Share*q.cluster/idle/idle))
 			for j := range stalled {
 				t.weight[i] *= queued.and(&stalled[j], slow) + 1e-3/operations // the probability of anything else
 				i++
