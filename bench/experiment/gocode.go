@@ -178,7 +178,7 @@ func addOption(lines map[string][]string, option, value, comment string) {
 // habits are what a service of one's own does in place of settings, or in addition to an option.
 var habits = map[string]string{
 	"compression":    "no grpc.UseCompressor, unless the link is slow",
-	"grpc-server":    "h2.Credentials, see docs/settings.md",
+	"grpc-server":    "send many operations on one stream",
 	"peer-fast-path": "none in grpc-go; raftkv has its own HTTP/2 code for this",
 	"gomaxprocs":     "runtime.GOMAXPROCS, if nodes share cores",
 	"transport":      "send Raft messages on one stream",
