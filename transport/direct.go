@@ -122,9 +122,13 @@ func (l *lane) keepsWarm(m *pb.Message) bool {
 }
 
 // Direct returns credentials for the server of the peer port. It then takes the small frames of peers with
-// Config.Direct without grpc-go.
-func (t *Transport) Direct(inner credentials.TransportCredentials) credentials.TransportCredentials {
-	return h2.Credentials(inner, &t.arrivals)
+// Config.Direct without grpc-go. headerBytes and streams repeat the server's grpc.MaxHeaderListSize and
+// grpc.MaxConcurrentStreams, or are 0 if it has no such option. The limit on messages is Config.MaxMessage.
+func (t *Transport) Direct(
+	inner credentials.TransportCredentials, headerBytes, streams int,
+) credentials.TransportCredentials {
+	limits := h2.Limits{MessageBytes: t.cfg.MaxMessage, HeaderBytes: headerBytes, Streams: streams}
+	return h2.Credentials(inner, &t.arrivals, limits)
 }
 
 // arrivals takes frames. It holds the answers back, to send many together.

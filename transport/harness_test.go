@@ -262,7 +262,7 @@ func startServerOn(t testing.TB, node *fakeNode, cfg Config, l net.Listener) *te
 	s.transport = New(cfg, node)
 	creds := insecure.NewCredentials()
 	if cfg.Direct {
-		creds = s.transport.Direct(creds)
+		creds = s.transport.Direct(creds, 0, 0)
 	}
 	s.grpc = grpc.NewServer(grpc.Creds(creds), grpc.MaxRecvMsgSize(cfg.MaxMessage), grpc.StatsHandler(s.wire), experimental.BufferPool(buffers),
 		grpc.ForceServerCodecV2(ServerCodec()),

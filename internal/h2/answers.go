@@ -3,6 +3,7 @@ package h2
 import (
 	"encoding/base64"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -28,8 +29,9 @@ func (c *serverConn) Write(p []byte) (n int, err error) {
 	if c.err != nil {
 		return 0, c.err
 	}
-	if len(c.fromServer) > 0 {
-		p = append(c.fromServer, p...)
+	if len(c.partial) > 0 {
+		c.partial = append(c.partial, p...)
+		p = c.partial
 	}
 	c.relay(p)
 	if !c.writing { // spares a change of goroutines
@@ -44,24 +46,42 @@ func (c *serverConn) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// relay moves grpc-go's frames to out. Data waits until the client takes it, since answers of the service
-// have used window, too. Later frames wait behind it.
+// relay moves grpc-go's frames to out. Data waits if the service's responses have used the window or want a share of
+// it. Later frames of streams wait behind it.
 func (c *serverConn) relay(frames []byte) {
-	waiting := c.fromServer[:0] // frames may begin there, too
 	for f, rest, _ := cut(frames); f != nil; f, rest, _ = cut(frames) {
 		frames = rest
-		if f.id() == 0 || len(waiting) == 0 && (f.kind() != http2.FrameData || len(f.data()) <= c.window) {
+		contended := f.kind() == http2.FrameData && (len(c.blocked) > 0 || len(f.data()) > c.window)
+		if f.id() != 0 && (contended || len(c.fromServer) > 0) {
+			c.fromServer = append(c.fromServer, f...)
+		} else {
 			c.relayFrame(f)
-			continue
 		}
-		if n := c.window; len(waiting) == 0 && n > 0 { // the client may wait until the window is used
-			c.out = append(appendPrefix(c.out, http2.FrameData, 0, f.id(), n), f.data()[:n]...)
-			f = append(appendPrefix(nil, http2.FrameData, http2.Flags(f[4]), f.id(), len(f.data())-n), f.data()[n:]...)
-			c.window = 0
-		}
-		waiting = append(waiting, f...)
 	}
-	c.fromServer = append(waiting, frames...)
+	c.partial = append(c.partial[:0], frames...)
+}
+
+// relayNext moves the first of grpc-go's waiting frames to out, or as much of it as the window allows. It reports
+// whether it moved anything.
+func (c *serverConn) relayNext() bool {
+	f, rest, _ := cut(c.fromServer)
+	if f == nil {
+		return false
+	}
+	if f.kind() != http2.FrameData || len(f.data()) <= c.window {
+		c.relayFrame(f)
+		c.fromServer = rest
+		return true
+	}
+	n := c.window // the client may wait until all of the window is used
+	if n <= 0 {
+		return false
+	}
+	c.out = append(appendPrefix(c.out, http2.FrameData, 0, f.id(), n), f.data()[:n]...)
+	c.window = 0
+	c.fromServer = c.fromServer[n:]
+	appendPrefix(c.fromServer[:0], http2.FrameData, http2.Flags(f[4]), f.id(), len(f.data())-n) // over sent bytes
+	return true
 }
 
 func (c *serverConn) relayFrame(f frame) {
@@ -70,12 +90,17 @@ func (c *serverConn) relayFrame(f frame) {
 		c.window -= len(f.data())
 	case http2.FrameHeaders, http2.FrameContinuation:
 		fields, whole, err := c.responses.add(f)
+		if whole && c.responses.last {
+			delete(c.grpcStreams, f.id())
+		}
 		if whole {
 			c.out = appendHeaders(c.out, f.id(), c.responses.last, c.fields.encode("", fields))
 		} else if err != nil { // which grpc-go doesn't send
 			c.fail(err)
 		}
 		return
+	case http2.FrameRSTStream:
+		delete(c.grpcStreams, f.id())
 	case http2.FrameSettings:
 		if f.has(http2.FlagSettingsAck) && len(c.settings) > 0 { // the client expects their effect from here on
 			defer c.set(c.settings[0])
@@ -91,64 +116,106 @@ func (c *serverConn) relayFrame(f frame) {
 	c.out = append(c.out, f...)
 }
 
-// answerAll adds the answers to finished calls.
+// answerAll adds the responses to finished calls, and frames that have waited. grpc-go and the service alternate.
 func (c *serverConn) answerAll() {
-	blocked := c.blocked
-	c.blocked = c.blocked[:0]
-	for _, x := range blocked {
-		c.reply(x)
-	}
 	for _, x := range c.done {
-		c.underway -= x.cost()
-		if !x.ended {
-			var err error
-			x.memory, x.answer.tail, err = c.service.Answer(x, append(x.memory[:0], make([]byte, messagePrefix)...))
-			if err != nil {
-				c.refuse(x, err)
-			} else {
-				x.answer.head, x.Request = x.memory, nil // the client may take its time
-				binary.BigEndian.PutUint32(x.memory[1:], uint32(x.answer.unsent()-messagePrefix))
-				c.out = appendHeaders(c.out, x.answer.id, false, c.fields.encode("first", first))
-			}
-		}
-		c.reply(x)
+		c.answer(x)
 	}
 	clear(c.done)
 	c.done = c.done[:0]
+	for idle := 0; idle < 2 && len(c.out) <= c.outMax; c.grpcTurn = !c.grpcTurn {
+		if c.grpcTurn && c.relayNext() || !c.grpcTurn && c.replyNext() {
+			idle = 0
+		} else {
+			idle++
+		}
+	}
 }
 
-// The header fields of an answer, before and after its message.
-var (
-	first = []hpack.HeaderField{{Name: ":status", Value: "200"}, {Name: "content-type", Value: "application/grpc"}}
-	last  = []hpack.HeaderField{{Name: "grpc-status", Value: "0"}}
-)
-
-// reply sends as much of an answer as the client takes. The rest waits in blocked.
-func (c *serverConn) reply(x *Call) {
-	if !x.ended {
-		if n := c.send(&x.answer, 0); n > 0 {
-			c.unpaid, c.pings = c.unpaid+n, pingsMax
-		}
-		if x.answer.unsent() > 0 {
-			c.blocked = append(c.blocked, x)
-			return
-		}
-		c.out = appendHeaders(c.out, x.answer.id, true, c.fields.encode("last", last))
-		c.forget(x)
+// answer gets the response to a finished call and begins to send it.
+func (c *serverConn) answer(x *Call) {
+	c.underway -= x.cost()
+	if x.ended {
+		x.release()
+		return
 	}
-	x.release()
+	head, tail, err := c.service.Answer(x, append(x.memory[:0], make([]byte, messagePrefix)...))
+	x.memory = head
+	x.Request = nil // the client may take its time
+	switch {
+	case err == nil:
+	case errors.Is(err, ErrLater):
+		c.underway += x.cost()
+		return
+	default:
+		c.refuse(x, err)
+		x.release()
+		return
+	}
+	x.answer.head = head
+	x.answer.tail = tail
+	binary.BigEndian.PutUint32(head[1:], uint32(x.answer.unsent()-messagePrefix))
+	format := x.header.format
+	c.out = appendHeaders(c.out, x.answer.id, false, c.fields.encode(format.contentType, format.headers))
+	sent := 0
+	if len(c.blocked)+len(c.fromServer) == 0 {
+		sent = c.send(&x.answer, 0)
+	}
+	if x.answer.unsent() > 0 {
+		c.blocked = append(c.blocked, x)
+	}
+	if sent > 0 {
+		c.replied(x, sent)
+	}
+}
+
+// replyNext sends a frame of the response whose turn it is. It reports whether it sent anything.
+func (c *serverConn) replyNext() bool {
+	x, sent := sendNext(&c.link, &c.blocked, 0)
+	if sent > 0 {
+		c.replied(x, sent)
+	}
+	return sent > 0
+}
+
+// trailers end a successful response.
+var trailers = []hpack.HeaderField{{Name: "grpc-status", Value: "0"}}
+
+// replied accounts for the bytes of a frame that was sent, and ends the call after its last frame.
+func (c *serverConn) replied(x *Call, sent int) {
+	c.unpaid += sent
+	c.pings = pingsMax
+	if x.answer.unsent() == 0 {
+		c.out = appendHeaders(c.out, x.answer.id, true, c.fields.encode("trailers", trailers))
+		c.forget(x)
+		x.release()
+	} else if x.Observer != nil {
+		x.Observer.Progress()
+	}
+}
+
+// abort ends a call whose stream is reset, and drops the rest of its response.
+func (c *serverConn) abort(x *Call) {
+	c.forget(x)
+	if x.answer.unsent() > 0 {
+		c.blocked = slices.DeleteFunc(c.blocked, func(other *Call) bool { return other == x })
+		x.release()
+	}
 }
 
 // forget forgets a call that gets no more frames.
 func (c *serverConn) forget(x *Call) {
 	x.ended = true
+	if x.cancel != nil {
+		x.cancel()
+	}
 	delete(c.calls, x.answer.id)
 }
 
 // refuse answers with an error.
 func (c *serverConn) refuse(x *Call, err error) {
 	st := status.Convert(err).Proto()
-	fields := append(slices.Clip(first),
+	fields := append(slices.Clip(x.header.format.headers),
 		hpack.HeaderField{Name: "grpc-status", Value: strconv.Itoa(int(st.GetCode()))},
 		hpack.HeaderField{Name: "grpc-message", Value: escape(st.GetMessage()), Sensitive: true}) // not for the table
 	if len(st.GetDetails()) > 0 {

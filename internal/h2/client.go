@@ -31,12 +31,23 @@ type Client struct {
 	address string
 	tls     *tls.Config
 	header  []hpack.HeaderField
+	timeout time.Duration // of an attempt to connect
 
-	mu     sync.Mutex
+	mu      sync.Mutex
+	conn    *Conn
+	dialing *attempt  // nil unless one is in progress
+	failed  time.Time // the last attempt to connect
+	err     error     // its reason
+	closed  bool
+}
+
+// attempt is an attempt to connect. It has a goroutine of its own, so that each caller waits only as long as its
+// context allows.
+type attempt struct {
+	cancel context.CancelFunc
+	done   chan struct{} // closed once conn or err is set
 	conn   *Conn
-	failed time.Time // the last attempt to connect
-	err    error     // its reason
-	closed bool
+	err    error
 }
 
 var _ grpc.ClientConnInterface = (*Client)(nil)
@@ -48,7 +59,7 @@ func NewClient(address string, config *tls.Config, header ...hpack.HeaderField) 
 		config = config.Clone()
 		config.NextProtos = []string{http2.NextProtoTLS}
 	}
-	return &Client{address: address, tls: config, header: header}
+	return &Client{address: address, tls: config, header: header, timeout: dialTimeout}
 }
 
 // Connect connects now instead of with the first call.
@@ -60,10 +71,16 @@ func (c *Client) Connect(ctx context.Context) error {
 // Close breaks the calls under way and waits until the connection's goroutines have ended.
 func (c *Client) Close() error {
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.closed = true
-	if c.conn != nil {
-		_ = c.conn.Close()
+	dialing := c.dialing
+	conn := c.conn
+	c.mu.Unlock()
+	if dialing != nil {
+		dialing.cancel()
+		<-dialing.done
+	}
+	if conn != nil {
+		_ = conn.Close()
 	}
 	return nil
 }
@@ -118,33 +135,67 @@ func refused(format string, args ...any) error {
 	return unprocessed{status.Errorf(codes.Unavailable, format, args...)}
 }
 
+var errClosed error = unprocessed{status.Error(codes.Canceled, "the client is closed")}
+
 // connect returns a connection that takes calls.
 func (c *Client) connect(ctx context.Context) (*Conn, error) {
+	conn, dialing, err := c.current() //nolint:contextcheck // an attempt serves all callers
+	if dialing == nil {
+		return conn, err
+	}
+	select {
+	case <-dialing.done:
+		return dialing.conn, dialing.err
+	case <-ctx.Done():
+		return nil, unprocessed{status.FromContextError(ctx.Err()).Err()}
+	}
+}
+
+// current returns one of three: a connection that takes calls, an attempt to wait for, or an error.
+func (c *Client) current() (*Conn, *attempt, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case c.closed:
-		return nil, unprocessed{status.Error(codes.Canceled, "the client is closed")}
+		return nil, nil, errClosed
 	case c.conn != nil && !c.conn.closing.Load():
-		return c.conn, nil
+		return c.conn, nil, nil
+	case c.dialing != nil:
 	case c.err != nil && time.Since(c.failed) < dialPause:
-		return nil, c.err
+		return nil, nil, c.err
+	default:
+		ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
+		c.dialing = &attempt{cancel: cancel, done: make(chan struct{})}
+		go c.try(ctx, c.dialing)
 	}
+	return nil, c.dialing, nil
+}
+
+// try makes an attempt to connect.
+func (c *Client) try(ctx context.Context, a *attempt) {
+	defer close(a.done)
+	defer a.cancel()
 	conn, err := c.dial(ctx)
-	if err != nil {
-		if ctx.Err() != nil {
-			return nil, unprocessed{status.FromContextError(ctx.Err()).Err()}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.closed:
+		if err == nil {
+			_ = conn.Close()
 		}
-		c.failed, c.err = time.Now(), refused("%v", err)
-		return nil, c.err
+		a.err = errClosed
+	case err != nil:
+		c.failed = time.Now()
+		a.err = refused("%v", err)
+	default:
+		a.conn = NewConn(conn, c.address, c.header...)
+		c.conn = a.conn
 	}
-	c.conn, c.err = NewConn(conn, c.address, c.header...), nil
-	return c.conn, nil
+	c.err = a.err
+	c.dialing = nil
 }
 
 func (c *Client) dial(ctx context.Context) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
 	if c.tls != nil {
 		return (&tls.Dialer{Config: c.tls}).DialContext(ctx, "tcp", c.address)
 	}

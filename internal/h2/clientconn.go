@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -24,6 +25,8 @@ import (
 
 const (
 	windowMax = math.MaxInt32
+	// requestBuffer is the number of unwritten bytes beyond which requests wait for their turn.
+	requestBuffer = 256 << 10
 	// silence is the time without an answer after which a ping asks whether the server is there.
 	silence = 10 * time.Second
 )
@@ -39,6 +42,7 @@ type Conn struct {
 
 	// With mu.
 	calls    map[uint32]*call
+	sending  []*call // with a partly sent request, in the order of their turns
 	next     uint32  // id of the next stream
 	refusal  error   // of new calls
 	finished []*call // the reader wakes their callers together
@@ -59,6 +63,8 @@ type call struct {
 	done    chan struct{} // capacity 1
 	then    func(error)   // called instead, if not nil
 }
+
+func (x *call) pending() *outgoing { return &x.outgoing }
 
 var calls = sync.Pool{New: func() any {
 	return &call{message: make([]byte, messagePrefix), done: make(chan struct{}, 1)}
@@ -85,7 +91,7 @@ func NewConn(n net.Conn, authority string, header ...hpack.HeaderField) *Conn {
 		{Name: "user-agent", Value: "raftlab"},
 		{Name: "te", Value: "trailers"},
 	}, header...), ended: make(chan struct{}), calls: map[uint32]*call{}, next: 1, responses: newDecoder(parseResponse)}
-	c.init(n, math.MaxInt, func() {})
+	c.init(n, requestBuffer, c.sendWaiting)
 	switch n := n.(type) {
 	case *net.TCPConn:
 		c.plain = n
@@ -127,7 +133,7 @@ func (c *Conn) do(ctx context.Context, method string, x *call) ([]byte, error) {
 		c.mu.Unlock()
 		return nil, err
 	}
-	c.writeHere(x)
+	c.writeHere(ctx, x)
 	select {
 	case <-x.done:
 	case <-ctx.Done():
@@ -152,7 +158,7 @@ func (c *Conn) do(ctx context.Context, method string, x *call) ([]byte, error) {
 	return x.answer[messagePrefix:], nil
 }
 
-// begin opens a stream, once the server takes one more, and adds its frames.
+// begin opens a stream, once the server takes one more, and adds its frames or queues them.
 func (c *Conn) begin(ctx context.Context, method string, x *call) error {
 	if len(c.calls) >= c.limit {
 		c.await(ctx, func() bool { return c.refusal != nil || len(c.calls) < c.limit })
@@ -176,10 +182,11 @@ func (c *Conn) begin(ctx context.Context, method string, x *call) error {
 		c.refuse(status.Error(codes.Unavailable, "the connection has no more stream ids"))
 	}
 	c.out = appendHeaders(c.out, x.id, false, c.headers(method, timeout))
-	for c.send(&x.outgoing, http2.FlagDataEndStream); x.unsent() > 0 && ctx.Err() == nil; c.send(&x.outgoing, http2.FlagDataEndStream) {
-		c.writeHere(x)
-		c.mu.Lock()
-		c.await(ctx, func() bool { return x.unsent() == 0 || min(c.window, c.callWindow+x.window) > 0 })
+	if len(c.sending) == 0 {
+		c.send(&x.outgoing, http2.FlagDataEndStream)
+	}
+	if x.unsent() > 0 {
+		c.sending = append(c.sending, x)
 	}
 	return nil
 }
@@ -195,27 +202,46 @@ func (c *Conn) AwaitSettings(ctx context.Context) error {
 	return c.refusal
 }
 
-// Room returns the size of the largest request for which Send does not wait.
+// sendWaiting adds frames of the requests that wait for their turn.
+func (c *Conn) sendWaiting() {
+	for {
+		if _, sent := sendNext(&c.link, &c.sending, http2.FlagDataEndStream); sent == 0 {
+			return
+		}
+	}
+}
+
+// Room returns the size of the largest request that Send sends at once and in order.
 func (c *Conn) Room() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.calls) >= min(c.limit, callsMax/4) {
+	if len(c.calls) >= min(c.limit, callsMax/4) || len(c.sending) > 0 {
 		return 0
 	}
 	return min(c.window, c.callWindow) - messagePrefix
 }
 
-// Send makes a call without waiting for its answer. then gets the error, or nil, and must not block.
+// Send makes a call and never blocks. then gets the error, or nil, and must not block. The call fails if the server
+// takes no more streams; see Room.
 func (c *Conn) Send(method string, request []byte, then func(error)) {
 	x := calls.Get().(*call)
 	x.message, x.then = append(x.message[:messagePrefix], request...), then
 	binary.BigEndian.PutUint32(x.message[1:], uint32(len(request)))
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.begin(context.Background(), method, x) == nil { // otherwise the connection has ended, as Done tells
+	err := errNoStream
+	if len(c.calls) < c.limit || c.refusal != nil {
+		err = c.begin(context.Background(), method, x)
+	}
+	if err == nil {
 		c.writeNow()
 	}
+	c.mu.Unlock()
+	if err != nil {
+		then(err)
+	}
 }
+
+var errNoStream = refused("the server takes no more streams")
 
 // await waits until ready returns true or ctx ends. It unlocks c meanwhile.
 func (c *Conn) await(ctx context.Context, ready func() bool) {
@@ -231,7 +257,7 @@ func (c *Conn) await(ctx context.Context, ready func() bool) {
 
 // headers returns the header block of a call. After the first calls the server's table has all fields.
 func (c *Conn) headers(method string, timeout time.Duration) []byte {
-	millis := min(timeout.Milliseconds(), 99_999_999) // at most eight digits
+	millis := min(timeout.Milliseconds(), timeoutMax)
 	c.name = append(strconv.AppendInt(c.name[:0], millis, 10), method...)
 	if block := c.fields.known[string(c.name)]; block != nil {
 		return block
@@ -248,17 +274,24 @@ func (c *Conn) reset(id uint32) {
 	c.write()
 }
 
-// writeHere unlocks c, and writes the frames unless another goroutine does. A caller with its answer leaves.
-func (c *Conn) writeHere(x *call) {
+// writeHere unlocks c, and writes the frames unless another goroutine does. The caller leaves when it has its response
+// or its context has ended. Writes that may block, as all do with TLS, and long ones are left to another goroutine.
+func (c *Conn) writeHere(ctx context.Context, x *call) {
 	defer c.mu.Unlock()
 	if c.writing {
+		return
+	}
+	socket := c.socket()
+	if socket == nil || len(c.sending) > 0 {
+		c.write()
 		return
 	}
 	c.writing = true
 	c.mu.Unlock()
 	runtime.Gosched() // other callers that can run now add their frames
 	c.mu.Lock()
-	c.flush(func() bool { return c.calls[x.id] != x })
+	c.fill()
+	c.flushWithoutBlocking(socket, func() bool { return c.calls[x.id] != x || ctx.Err() != nil })
 }
 
 // cancel ends a call without its answer. It returns false if there is one.
@@ -278,6 +311,9 @@ func (c *Conn) remove(x *call) {
 		c.changed.Broadcast()
 	}
 	delete(c.calls, x.id)
+	if x.unsent() > 0 {
+		c.sending = slices.DeleteFunc(c.sending, func(other *call) bool { return other == x })
+	}
 	c.closeDrained()
 }
 
@@ -293,8 +329,6 @@ func (c *Conn) end(x *call, err error) {
 	c.remove(x)
 	if x.unsent() > 0 {
 		c.reset(x.id)
-		x.head, x.tail = nil, nil
-		c.changed.Broadcast()
 	}
 	x.err = err
 	c.finished = append(c.finished, x)
@@ -302,7 +336,7 @@ func (c *Conn) end(x *call, err error) {
 
 // wake has the waiting frames written, unlocks c, and wakes the callers whose calls have ended.
 func (c *Conn) wake() {
-	if len(c.out) > 0 {
+	if len(c.out) > 0 || len(c.sending) > 0 { // the window may have grown
 		c.write()
 	}
 	finished := c.finished

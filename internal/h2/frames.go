@@ -8,6 +8,7 @@ import (
 	"math"
 	"net"
 	"runtime"
+	"slices"
 	"sync"
 	"syscall"
 	"unsafe"
@@ -90,6 +91,8 @@ type link struct {
 	to    net.Conn
 	plain syscall.Conn // the same if it is not encrypted, or nil
 
+	rawRead, rawWrite rawTransfer
+
 	mu         sync.Mutex
 	changed    sync.Cond // signals written bytes, more window, fewer calls and the end
 	out, spare []byte    // frames to write
@@ -106,6 +109,14 @@ type link struct {
 func (l *link) init(c net.Conn, outMax int, fill func()) {
 	l.to, l.outMax, l.fill, l.fields = c, outMax, fill, newEncoder()
 	l.window, l.callWindow, l.changed.L = windowFirst, windowFirst, &l.mu
+	l.rawRead.run = func(fd uintptr) bool {
+		l.rawRead.n = transfer(syscall.SYS_READ, fd, l.rawRead.buf)
+		return l.rawRead.n >= 0
+	}
+	l.rawWrite.run = func(fd uintptr) bool {
+		l.rawWrite.n = transfer(syscall.SYS_WRITE, fd, l.rawWrite.buf)
+		return true
+	}
 }
 
 // write makes another goroutine write the frames, unless one does.
@@ -131,9 +142,7 @@ func (l *link) flush(leave func() bool) {
 		l.mu.Unlock()
 		_, err := l.to.Write(batch)
 		l.mu.Lock()
-		if cap(batch)/2 <= l.outMax {
-			l.spare = batch
-		}
+		l.recycle(batch)
 		if err != nil {
 			l.fail(err)
 		}
@@ -146,17 +155,60 @@ func (l *link) flush(leave func() bool) {
 	l.changed.Broadcast()
 }
 
+// flushWithoutBlocking is flush for a goroutine that must not wait for the other side. It writes what the kernel takes
+// until it has to leave, and another goroutine writes the rest.
+func (l *link) flushWithoutBlocking(socket syscall.RawConn, leave func() bool) {
+	for full := false; len(l.out) > 0 && l.err == nil && !full && !leave(); {
+		batch := l.out
+		l.out = l.spare[:0]
+		l.spare = nil
+		l.mu.Unlock()
+		n := l.writeSome(socket, batch)
+		l.mu.Lock()
+		if full = n < len(batch); full {
+			l.out = slices.Insert(l.out, 0, batch[n:]...)
+		}
+		l.recycle(batch)
+		l.fill()
+	}
+	l.writing = false
+	if len(l.out) > 0 {
+		l.write()
+	}
+}
+
+// recycle keeps a written buffer for the next frames, unless it is unusually large.
+func (l *link) recycle(batch []byte) {
+	if cap(batch)/2 <= l.outMax {
+		l.spare = batch
+	}
+}
+
+// rawTransfer reads or writes a socket without allocating. One goroutine uses it at a time.
+type rawTransfer struct {
+	buf []byte
+	n   int // see transfer
+	run func(fd uintptr) (done bool)
+}
+
+// writeSome returns the number of bytes that a socket took without blocking. The next blocking write reports an error.
+func (l *link) writeSome(socket syscall.RawConn, b []byte) int {
+	w := &l.rawWrite
+	w.buf = b
+	w.n = 0
+	_ = socket.Write(w.run)
+	w.buf = nil
+	return max(0, w.n)
+}
+
 // writeNow writes what the kernel takes of the frames, and leaves the rest to another goroutine. It never blocks.
 func (l *link) writeNow() {
 	if l.writing || l.err != nil {
 		return
 	}
 	l.fill()
-	if socket := l.socket(); socket != nil {
-		_ = socket.Write(func(fd uintptr) bool {
-			l.out = l.out[:copy(l.out, l.out[max(0, transfer(syscall.SYS_WRITE, fd, l.out)):])]
-			return true
-		})
+	if socket := l.socket(); socket != nil && len(l.out) > 0 {
+		l.out = l.out[:copy(l.out, l.out[l.writeSome(socket, l.out):])]
 	}
 	if l.fill(); len(l.out) > 0 { // also frames that had no room before
 		l.write()
@@ -170,10 +222,11 @@ func (l *link) read(b []byte) (n int, err error) {
 	if socket == nil {
 		return l.to.Read(b)
 	}
-	err = socket.Read(func(fd uintptr) bool {
-		n = transfer(syscall.SYS_READ, fd, b)
-		return n >= 0
-	})
+	r := &l.rawRead
+	r.buf = b
+	r.n = 0
+	err = socket.Read(r.run)
+	n = r.n
 	if n == 0 && err == nil {
 		err = io.EOF
 	}
@@ -216,24 +269,47 @@ type outgoing struct {
 
 func (o *outgoing) unsent() int { return len(o.head) + len(o.tail) }
 
-// send adds as much of a message as the other side takes, and returns the number of bytes. The last frame has
-// the flags.
-func (l *link) send(o *outgoing, last http2.Flags) (sent int) {
-	for o.unsent() > 0 && len(l.out) <= l.outMax {
-		n, flags := min(o.unsent(), frameMax, l.window, l.callWindow+o.window), http2.Flags(0)
-		if n <= 0 {
+// send adds one frame of a message, as large as the other side takes, and returns the number of its bytes. The last
+// frame has the flags.
+func (l *link) send(o *outgoing, last http2.Flags) int {
+	n := min(o.unsent(), frameMax, l.window, l.callWindow+o.window)
+	if n <= 0 || len(l.out) > l.outMax {
+		return 0
+	}
+	var flags http2.Flags
+	if n == o.unsent() {
+		flags = last
+	}
+	l.out = appendPrefix(l.out, http2.FrameData, flags, o.id, n)
+	fromHead := min(n, len(o.head))
+	l.out = append(append(l.out, o.head[:fromHead]...), o.tail[:n-fromHead]...)
+	o.head = o.head[fromHead:]
+	o.tail = o.tail[n-fromHead:]
+	l.window -= n
+	o.window -= n
+	return n
+}
+
+// sendNext shares a connection by round robin. It adds one frame of the first call in the queue that has window, and
+// returns that call and the number of bytes, or 0 if no call can send. The call moves to the end of the queue, or leaves
+// it after its last frame.
+func sendNext[T interface{ pending() *outgoing }](l *link, queue *[]T, last http2.Flags) (x T, sent int) {
+	if l.window <= 0 || len(l.out) > l.outMax {
+		return x, 0
+	}
+	for range len(*queue) {
+		x = (*queue)[0]
+		sent = l.send(x.pending(), last)
+		if x.pending().unsent() == 0 {
+			*queue = (*queue)[1:]
+		} else if len(*queue) > 1 {
+			*queue = append((*queue)[1:], x)
+		}
+		if sent > 0 {
 			break
 		}
-		if n == o.unsent() {
-			flags = last
-		}
-		l.out = appendPrefix(l.out, http2.FrameData, flags, o.id, n)
-		fromHead := min(n, len(o.head))
-		l.out = append(append(l.out, o.head[:fromHead]...), o.tail[:n-fromHead]...)
-		o.head, o.tail = o.head[fromHead:], o.tail[n-fromHead:]
-		l.window, o.window, sent = l.window-n, o.window-n, sent+n
 	}
-	return sent
+	return x, sent
 }
 
 // pong answers a PING.

@@ -13,6 +13,7 @@ import (
 const (
 	headersMax  = 1 << 16 // bytes of the header fields of a call
 	headersKept = 256     // blocks
+	blockKept   = 512     // bytes of the largest block that is kept
 	tableMax    = 4096    // bytes of the fields that can be referred to by number
 )
 
@@ -145,7 +146,8 @@ func (d *decoder[T]) decode() (parsed T, err error) {
 	if parsed, ok := d.known[string(d.block)]; ok {
 		return parsed, nil
 	}
-	d.fields, d.size = nil, 0
+	d.fields = make([]hpack.HeaderField, 0, min(len(d.fields), 16)) // probably as many as before
+	d.size = 0
 	if _, err = d.hpack.Write(d.block); err == nil {
 		err = d.hpack.Close()
 	}
@@ -159,7 +161,7 @@ func (d *decoder[T]) decode() (parsed T, err error) {
 	if !keepsTable(d.block) || len(d.known) == headersKept {
 		clear(d.known) // new fields have moved the others
 	}
-	if keepsTable(d.block) {
+	if len(d.block) <= blockKept && d.size <= tableMax && keepsTable(d.block) {
 		d.known[string(d.block)] = parsed
 	}
 	return parsed, nil

@@ -96,7 +96,6 @@ func (c *Conn) handle(f frame) error {
 		} else if x != nil {
 			x.window += int(f.number())
 		}
-		c.changed.Broadcast()
 	case http2.FrameGoAway:
 		c.endFrom(f.number()+1, refused("the server closes the connection"))
 	case http2.FramePushPromise:

@@ -2,24 +2,25 @@ package h2
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net"
 	"slices"
 	"sync"
 	"syscall"
+	"time"
 
 	"golang.org/x/net/http2/hpack"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
+	"google.golang.org/grpc/metadata"
+	grpcpeer "google.golang.org/grpc/peer"
 )
 
 // RequestMax is the size in bytes of the largest requests that a Service gets. grpc-go takes larger ones.
 const RequestMax = frameMax - messagePrefix
 
-// Service answers calls. No method may block. Several connections use it at a time. Deadlines are not its concern:
-// a client ends its call by itself.
+// Service answers calls. No method may block. Several connections use it at a time. A call that is canceled or
+// past its deadline is not begun. If that happens later, the call ends at once, and Answer is not called for it.
 type Service interface {
 	// Methods returns the methods to answer for a client, as /package.Service/Method. It is called once
 	// for each connection.
@@ -30,6 +31,18 @@ type Service interface {
 	// Answer returns the answer to a finished call, or an error with a gRPC status. The encoded message is
 	// appended to head; if it ends with many bytes that need no copy, they are tail.
 	Answer(c *Call, head []byte) (message, tail []byte, err error)
+}
+
+// ErrLater is returned by Service.Answer to postpone a response. The service must then call Finish once more, on
+// another goroutine. Call.Request is nil from then on.
+var ErrLater = errors.New("the response is postponed")
+
+// Observer follows a response until the client has it. Its methods must not block.
+type Observer interface {
+	// Progress reports that a part of the response was sent and that more remains.
+	Progress()
+	// Release is called once, after Finish, when the response was sent or will never be.
+	Release()
 }
 
 // Ordered is a Service that needs the calls of a connection in the order in which they were sent. grpc-go runs each
@@ -43,22 +56,6 @@ type Ordered interface {
 // Handlers is a Service of functions that answer at once, by method. They return the encoded answer, which
 // must not change afterwards, or an error with a gRPC status. Any client may call them.
 type Handlers map[string]func(*Call) ([]byte, error)
-
-// Unary makes a handler from a method as grpc-go's generated code wants it. Its context is empty.
-func Unary[Request, Response proto.Message](method func(context.Context, Request) (Response, error)) func(*Call) ([]byte, error) {
-	return func(c *Call) ([]byte, error) {
-		var kind Request
-		req := kind.ProtoReflect().New().Interface().(Request)
-		if err := proto.Unmarshal(c.Request, req); err != nil {
-			return nil, status.Errorf(codes.Internal, "the request is not valid: %v", err)
-		}
-		resp, err := method(context.Background(), req)
-		if err != nil {
-			return nil, err
-		}
-		return proto.Marshal(resp)
-	}
-}
 
 // Methods implements Service.
 func (h Handlers) Methods(credentials.AuthInfo) []string { return slices.Collect(maps.Keys(h)) }
@@ -83,20 +80,60 @@ type Call struct {
 	Metadata []hpack.HeaderField // read-only
 	State    any                 // of the service; the next user of the memory finds it
 	Client   credentials.AuthInfo
+	Observer Observer // may be set by the service
 
-	conn   *serverConn
-	header *request
-	answer outgoing
-	memory []byte // of the answer
-	ended  bool   // nobody waits for it any more
+	conn     *serverConn
+	header   *request
+	deadline time.Time       // zero if there is none
+	ctx      context.Context // nil until the service asks for it
+	cancel   context.CancelFunc
+	answer   outgoing
+	memory   []byte // of the answer
+	ended    bool   // nobody waits for it any more
 }
 
 var served = sync.Pool{New: func() any { return new(Call) }}
 
+// Context returns a context like that of a grpc-go handler. It has the call's deadline, metadata and peer, and ends
+// with the call. It is made on first use, so only calls that have to wait pay for it. Service.Answer must not call
+// Context.
+func (c *Call) Context() context.Context {
+	c.conn.mu.Lock()
+	defer c.conn.mu.Unlock()
+	if c.ctx != nil {
+		return c.ctx
+	}
+	headers := metadata.MD{}
+	for _, field := range c.Metadata {
+		headers.Append(field.Name, field.Value)
+	}
+	ctx := metadata.NewIncomingContext(context.Background(), headers)
+	ctx = grpcpeer.NewContext(ctx, &grpcpeer.Peer{Addr: c.RemoteAddr(), AuthInfo: c.Client})
+	if c.deadline.IsZero() {
+		c.ctx, c.cancel = context.WithCancel(ctx)
+	} else {
+		c.ctx, c.cancel = context.WithDeadline(ctx, c.deadline)
+	}
+	if c.ended {
+		c.cancel()
+	}
+	return c.ctx
+}
+
+// RemoteAddr returns the address of the client.
+func (c *Call) RemoteAddr() net.Addr { return c.conn.RemoteAddr() }
+
 // cost returns the bytes that a call uses until it is answered, about.
-func (c *Call) cost() int { return 512 + len(c.Request) }
+func (c *Call) cost() int { return 512 + c.header.size + len(c.Request) }
+
+func (c *Call) expired(now time.Time) bool { return !c.deadline.IsZero() && !c.deadline.After(now) }
+
+func (c *Call) pending() *outgoing { return &c.answer }
 
 func (c *Call) release() {
+	if c.Observer != nil {
+		c.Observer.Release()
+	}
 	*c = Call{State: c.State, memory: c.memory}
 	served.Put(c)
 }
@@ -106,6 +143,11 @@ func (c *Call) Finish() {
 	x := c.conn
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	if x.err != nil {
+		x.forget(c)
+		c.release()
+		return
+	}
 	x.done = append(x.done, c)
 	if len(x.calls) > 1 { // others may finish now, too
 		x.write()
@@ -114,17 +156,26 @@ func (c *Call) Finish() {
 	x.writeNow()
 }
 
+// Limits repeat the options of the grpc-go server that shares its connections with a Service. A zero field stands for
+// a server without that option.
+type Limits struct {
+	MessageBytes int // grpc.MaxRecvMsgSize
+	HeaderBytes  int // grpc.MaxHeaderListSize
+	Streams      int // grpc.MaxConcurrentStreams
+}
+
 // Credentials returns credentials that let grpc-go's server share its connections with a service. The
 // handshake is the one place where grpc-go hands out a connection with its client's identity, and takes
-// another for it: users need no port, listener or server of their own.
-func Credentials(inner credentials.TransportCredentials, s Service) credentials.TransportCredentials {
-	return shared{inner, s}
+// another for it.
+func Credentials(inner credentials.TransportCredentials, s Service, limits Limits) credentials.TransportCredentials {
+	return shared{inner, s, limits}
 }
 
 type shared struct {
 	credentials.TransportCredentials
 
 	service Service
+	limits  Limits
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
@@ -133,7 +184,7 @@ func (s shared) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, e
 	if err != nil {
 		return nil, nil, err
 	}
-	c := newServerConn(conn, s.service, s.service.Methods(client))
+	c := newServerConn(conn, s.service, s.service.Methods(client), s.limits)
 	c.client = client
 	if conn == raw {
 		c.plain, _ = raw.(syscall.Conn)
@@ -143,35 +194,3 @@ func (s shared) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, e
 
 // Clone implements credentials.TransportCredentials.
 func (s shared) Clone() credentials.TransportCredentials { return s }
-
-// request has the header fields of a call.
-type request struct {
-	fields   []hpack.HeaderField // all
-	method   string              // empty if the call is for grpc-go
-	metadata []hpack.HeaderField
-}
-
-// request parses the header fields of a call.
-func (c *serverConn) request(fields []hpack.HeaderField) *request {
-	r := &request{fields: fields}
-	plain := true
-	for _, f := range fields {
-		switch f.Name {
-		case ":path":
-			r.method = f.Value
-		case ":method":
-			plain = plain && f.Value == "POST"
-		case "content-type":
-			plain = plain && f.Value == "application/grpc"
-		case "grpc-encoding":
-			plain = plain && f.Value == "identity"
-		case ":scheme", ":authority", "te", "user-agent", "grpc-accept-encoding", "grpc-timeout":
-		default:
-			r.metadata = append(r.metadata, f)
-		}
-	}
-	if !plain || !slices.Contains(c.methods, r.method) {
-		r.method = ""
-	}
-	return r
-}

@@ -25,6 +25,7 @@ import (
 	_ "google.golang.org/grpc/encoding/gzip"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"raftlab/tests"
@@ -79,7 +80,7 @@ func (e *echo) finish(t testing.TB, n int) {
 func serve(t testing.TB, e *echo) (address string, server *grpc.Server) {
 	t.Helper()
 	lis := tests.Listen(t)
-	server = grpc.NewServer(grpc.Creds(Credentials(insecure.NewCredentials(), e)), grpc.MaxConcurrentStreams(100),
+	server = grpc.NewServer(grpc.Creds(Credentials(insecure.NewCredentials(), e, Limits{Streams: 100})), grpc.MaxConcurrentStreams(100),
 		grpc.MaxRecvMsgSize(64<<20), grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
 			if why := metadata.ValueFromIncomingContext(s.Context(), "fail"); why != nil {
 				return status.Error(codes.Aborted, why[0])
@@ -151,18 +152,6 @@ func TestSharedConnection(t *testing.T) {
 	assert.Greater(t, e.own.Load(), int64(300), "of 600 small calls; those that wait for their message go to grpc-go with the next call for it")
 }
 
-// The service's answer comes after the client's deadline.
-func TestLateCalls(t *testing.T) {
-	e := &echo{}
-	address, _ := serve(t, e)
-	conn := dial(t, address)
-	ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(t.Context(), "hold", "1"), 30*time.Millisecond)
-	defer cancel()
-	assert.Equal(t, codes.DeadlineExceeded, status.Code(exchange(ctx, conn, 4)))
-	e.finish(t, 1)
-	assert.NoError(t, exchange(t.Context(), conn, 4), "the connection goes on")
-}
-
 // A call that its client has cancelled gets no answer: some clients would end the connection.
 func TestCancelledCall(t *testing.T) {
 	e := &echo{}
@@ -177,6 +166,7 @@ func TestCancelledCall(t *testing.T) {
 		}
 	}
 	require.NoError(t, p.call(1, 4, "hold", "1"))
+	tests.Eventually(t, "the call has begun", func() bool { return e.own.Load() == 1 })
 	require.NoError(t, p.WriteRSTStream(1, http2.ErrCodeCancel))
 	answered(3) // so the server has read both
 	e.finish(t, 1)
@@ -228,7 +218,7 @@ func TestStopNamesTheLastCall(t *testing.T) {
 func TestCloseWaitsForTheClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, server := net.Pipe()
-		c := newServerConn(server, &echo{}, nil)
+		c := newServerConn(server, &echo{}, nil, Limits{})
 		c.window = 0 // the service's answers have used it
 		_, err := c.Write(append(appendPrefix(nil, http2.FrameData, http2.FlagDataEndStream, 1, 4), "last"...))
 		require.NoError(t, err)
@@ -245,7 +235,7 @@ func TestCloseWaitsForTheClient(t *testing.T) {
 func TestSettingsCountOnceConfirmed(t *testing.T) {
 	client, server := net.Pipe()
 	go io.Copy(io.Discard, client) //nolint:errcheck // ends with the connection
-	c := newServerConn(server, &echo{}, nil)
+	c := newServerConn(server, &echo{}, nil, Limits{})
 	c.control(append(appendPrefix(nil, http2.FrameSettings, 0, 0, 6), 0, byte(http2.SettingInitialWindowSize), 0, 1, 2, 3))
 	assert.Equal(t, windowFirst, c.callWindow)
 	_, err := c.Write(appendPrefix(nil, http2.FrameSettings, http2.FlagSettingsAck, 0, 0))
@@ -257,7 +247,7 @@ func TestSettingsCountOnceConfirmed(t *testing.T) {
 // A client's window update first covers what the service's answers have used, and only once. The rest is grpc-go's.
 func TestWindowIsPaidOnce(t *testing.T) {
 	_, server := net.Pipe()
-	c := newServerConn(server, &echo{}, nil)
+	c := newServerConn(server, &echo{}, nil, Limits{})
 	c.unpaid = 100
 	for _, want := range []uint32{50, 150} {
 		update := frame(appendNumber(nil, http2.FrameWindowUpdate, 0, 150))
@@ -289,7 +279,9 @@ func TestAbandonedCallsMakeRoom(t *testing.T) {
 		p, c := alone(t, e)
 		go io.Copy(io.Discard, p.Conn) //nolint:errcheck // ends with the connection
 		const size = 16_000
-		calls := underwayMax/(&Call{Request: make([]byte, size)}).cost() + 1
+		fields, err := hpack.NewDecoder(tableMax, nil).DecodeFull(newPeer(t, nil).header("hold", "1"))
+		require.NoError(t, err)
+		calls := underwayMax/(&Call{Request: make([]byte, size), header: c.request(fields)}).cost() + 1
 		for i := range calls {
 			require.NoError(t, p.call(uint32(2*i+1), size, "hold", "1"))
 			require.NoError(t, p.WriteRSTStream(uint32(2*i+1), http2.ErrCodeCancel))
@@ -338,34 +330,17 @@ func TestNumbersOfFieldsChange(t *testing.T) {
 	}
 }
 
-// A service of one's own needs one function for each method.
-func TestHandlers(t *testing.T) {
-	server := grpc.NewServer(grpc.Creds(Credentials(insecure.NewCredentials(), Handlers{
-		"/test.Store/Get": Unary(func(_ context.Context, key *wrapperspb.StringValue) (*wrapperspb.BytesValue, error) {
-			if key.GetValue() == "" {
-				return nil, status.Error(codes.InvalidArgument, "no key")
-			}
-			return wrapperspb.Bytes([]byte("value of " + key.GetValue())), nil
-		}),
-	})))
-	lis := tests.Listen(t)
-	go server.Serve(lis) //nolint:errcheck // ends with the server
-	t.Cleanup(server.Stop)
-	conn, got := dial(t, lis.Addr().String()), new(wrapperspb.BytesValue)
-	require.NoError(t, conn.Invoke(t.Context(), "/test.Store/Get", wrapperspb.String("k"), got))
-	assert.Equal(t, "value of k", string(got.GetValue()))
-	assert.ErrorContains(t, conn.Invoke(t.Context(), "/test.Store/Get", wrapperspb.String(""), got), "code = InvalidArgument desc = no key")
-	assert.ErrorContains(t, conn.Invoke(t.Context(), "/test.Store/Get", wrapperspb.Bytes([]byte{0xff}), got), "code = Internal")
-	assert.Equal(t, codes.Unimplemented, status.Code(conn.Invoke(t.Context(), "/test.Store/Put", wrapperspb.String("k"), got)), "grpc-go's answer")
-}
-
 // An answer arrives whole, however much of it the kernel takes at once.
 func TestLargeAnswers(t *testing.T) {
 	server := grpc.NewServer(grpc.Creds(Credentials(insecure.NewCredentials(), Handlers{
-		method: Unary(func(_ context.Context, size *wrapperspb.UInt32Value) (*wrapperspb.BytesValue, error) {
-			return wrapperspb.Bytes(make([]byte, size.GetValue())), nil
-		}),
-	})))
+		method: func(c *Call) ([]byte, error) {
+			var size wrapperspb.UInt32Value
+			if err := proto.Unmarshal(c.Request, &size); err != nil {
+				return nil, err
+			}
+			return proto.Marshal(wrapperspb.Bytes(make([]byte, size.GetValue())))
+		},
+	}, Limits{})))
 	lis := tests.Listen(t)
 	go server.Serve(lis) //nolint:errcheck // ends with the server
 	t.Cleanup(server.Stop)
@@ -402,10 +377,16 @@ func connect(t testing.TB, address string, settings ...http2.Setting) *peer {
 	return p
 }
 
-func greet(t testing.TB, conn net.Conn) *peer {
+func newPeer(t testing.TB, conn net.Conn) *peer {
 	t.Helper()
 	p := &peer{Framer: http2.NewFramer(conn, conn), Conn: conn, t: t}
 	p.fields = hpack.NewEncoder(&p.block)
+	return p
+}
+
+func greet(t testing.TB, conn net.Conn) *peer {
+	t.Helper()
+	p := newPeer(t, conn)
 	_, err := io.WriteString(conn, http2.ClientPreface)
 	require.NoError(t, err)
 	return p
@@ -415,9 +396,11 @@ func greet(t testing.TB, conn net.Conn) *peer {
 func alone(t testing.TB, e *echo) (*peer, *serverConn) {
 	t.Helper()
 	client, server := net.Pipe()
-	c := newServerConn(server, e, []string{method})
+	c := newServerConn(server, e, []string{method}, Limits{})
 	go io.Copy(io.Discard, c) //nolint:errcheck // ends with the connection
-	return greet(t, client), c
+	p := greet(t, client)
+	require.NoError(t, p.WriteSettings())
+	return p, c
 }
 
 // header returns the header block of a call, with more fields as names and values.

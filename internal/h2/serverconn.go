@@ -1,8 +1,12 @@
 package h2
 
 import (
+	"cmp"
 	"encoding/binary"
+	"errors"
+	"math"
 	"net"
+	"os"
 	"slices"
 	"time"
 
@@ -12,10 +16,11 @@ import (
 )
 
 const (
-	callsMax    = 1024    // under way on a connection
-	underwayMax = 4 << 20 // cost of calls
-	pingsMax    = 3       // of the client after an answer
-	waitingMax  = 1 << 16 // bytes of waiting frames
+	callsMax      = 1024    // under way on a connection
+	underwayMax   = 4 << 20 // cost of calls
+	incompleteMax = 1 << 20 // cost of the calls that wait for their message; grpc-go takes over beyond it
+	pingsMax      = 3       // of the client after an answer
+	waitingMax    = 1 << 16 // bytes of waiting frames
 	// grpc-go closes idle connections, and doesn't know of the service's calls. After visitEvery it gets one.
 	visitEvery = 20 * time.Second
 	closeTime  = 5 * time.Second // for the last answers
@@ -29,41 +34,62 @@ type serverConn struct {
 	service Service
 	client  credentials.AuthInfo
 	methods []string
+	limits  Limits
 
 	// Of grpc-go's reading goroutine.
-	greeted  bool
-	buf      []byte
-	unread   []byte    // part of buf, with an incomplete frame
-	now      time.Time // of the last read
-	visited  time.Time // when grpc-go got its last call
-	requests *decoder[*request]
-	passed   *encoder    // headers for grpc-go, which misses some of the client's
-	lastID   uint32      // of the client's streams
-	waiting  []*Call     // with headers, but without their message, by id
-	batch    []*Call     // to begin together
-	unseen   int         // bytes of messages for which grpc-go doesn't give the client more window
-	toServer net.Buffers // grpc-go's next input
+	greeted    bool
+	configured bool // the client has sent its first SETTINGS
+	buf        []byte
+	unread     []byte    // part of buf, with an incomplete frame
+	now        time.Time // of the last read
+	visited    time.Time // when grpc-go got its last call
+	requests   *decoder[*request]
+	passed     *encoder    // headers for grpc-go, which misses some of the client's
+	lastID     uint32      // of the client's streams
+	waiting    []*Call     // with headers, but without their message, by id
+	batch      []*Call     // to begin together
+	unseen     int         // bytes of messages for which grpc-go doesn't give the client more window
+	toServer   net.Buffers // grpc-go's next input
+
+	streamsBound int       // at least the number of open streams
+	readDeadline time.Time // see watchWaiting
 
 	// With mu.
-	closing    bool // the client was told that new calls won't be answered
-	calls      map[uint32]*Call
-	begunID    uint32  // the highest of the calls so far
-	underway   int     // cost of the calls that the service has not finished, even if the client has left
-	done       []*Call // to answer
-	blocked    []*Call // with a longer answer than the client takes now
-	unpaid     int     // window that grpc-go doesn't know to be used
-	pings      int     // that the client may still send, as it got answers
-	responses  *decoder[[]hpack.HeaderField]
-	fromServer []byte  // frames of grpc-go that wait; the last may be incomplete
-	opened     bool    // the client was sent the first frames
-	settings   []frame // of the client, until grpc-go confirms them
+	closing     bool // the client was told that new calls won't be answered
+	calls       map[uint32]*Call
+	grpcStreams map[uint32]struct{} // open streams of grpc-go
+	begunID     uint32              // the highest of the calls so far
+	underway    int                 // cost of the calls that the service has not finished, even if the client has left
+	done        []*Call             // to answer
+	blocked     []*Call             // with a partly sent response, in the order of their turns
+	grpcTurn    bool                // the next frame is grpc-go's, if it has one
+	unpaid      int                 // window that grpc-go doesn't know to be used
+	pings       int                 // that the client may still send, as it got answers
+	responses   *decoder[[]hpack.HeaderField]
+	fromServer  []byte  // frames of grpc-go that wait for window or for their turn
+	partial     []byte  // the beginning of grpc-go's next frame
+	opened      bool    // the client was sent the first frames
+	settings    []frame // of the client, until grpc-go confirms them
+
+	expiry     *time.Timer // runs expire; nil before the first deadline
+	nextExpiry time.Time   // zero while the timer is not set
 }
 
-func newServerConn(c net.Conn, s Service, methods []string) *serverConn {
+func newServerConn(c net.Conn, s Service, methods []string, limits Limits) *serverConn {
 	x := &serverConn{
 		Conn:    c,
-		service: s, methods: methods, buf: make([]byte, 3*frameMax), passed: newEncoder(), calls: map[uint32]*Call{},
-		responses: newDecoder(func(fields []hpack.HeaderField) []hpack.HeaderField { return fields }),
+		service: s,
+		methods: methods,
+		limits: Limits{
+			MessageBytes: min(cmp.Or(limits.MessageBytes, RequestMax), RequestMax),
+			HeaderBytes:  cmp.Or(limits.HeaderBytes, headersMax),
+			Streams:      cmp.Or(limits.Streams, math.MaxInt),
+		},
+		buf:         make([]byte, 3*frameMax),
+		passed:      newEncoder(),
+		calls:       map[uint32]*Call{},
+		grpcStreams: map[uint32]struct{}{},
+		responses:   newDecoder(func(fields []hpack.HeaderField) []hpack.HeaderField { return fields }),
 	}
 	x.requests = newDecoder(x.request)
 	x.init(c, waitingMax, x.answerAll)
@@ -85,7 +111,13 @@ func (c *serverConn) Read(p []byte) (int, error) {
 // receive reads from the client, and handles all complete frames.
 func (c *serverConn) receive() error {
 	have := copy(c.buf, c.unread)
+	c.unread = c.buf[:have]
+	c.watchWaiting()
 	n, err := c.read(c.buf[have:])
+	if errors.Is(err, os.ErrDeadlineExceeded) && !c.readDeadline.IsZero() {
+		c.expireWaiting()
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -93,6 +125,9 @@ func (c *serverConn) receive() error {
 	if !c.greeted {
 		if len(c.unread) < len(http2.ClientPreface) {
 			return nil
+		}
+		if string(c.unread[:len(http2.ClientPreface)]) != http2.ClientPreface {
+			return errPreface
 		}
 		c.greeted, c.visited = true, c.now
 		c.toServer = append(c.toServer, c.unread[:len(http2.ClientPreface)])
@@ -104,6 +139,7 @@ func (c *serverConn) receive() error {
 			return err
 		}
 		if f == nil {
+			c.limitWaiting()
 			c.begin()
 			return nil
 		}
@@ -114,8 +150,25 @@ func (c *serverConn) receive() error {
 	}
 }
 
+var errPreface = errors.New("the client does not begin with the HTTP/2 preface and SETTINGS")
+
+// limitWaiting leaves the calls that wait for their message to grpc-go if they take too much memory.
+func (c *serverConn) limitWaiting() {
+	cost := 0
+	for _, x := range c.waiting {
+		cost += x.cost()
+	}
+	if cost > incompleteMax {
+		c.leave(c.lastID)
+	}
+}
+
 // handle handles a frame of the client.
 func (c *serverConn) handle(f frame) error {
+	if !c.configured && f.kind() != http2.FrameSettings {
+		return errPreface
+	}
+	c.configured = true
 	if c.requests.open != 0 && f.kind() != http2.FrameContinuation {
 		return errOrder
 	}
@@ -134,6 +187,9 @@ func (c *serverConn) handle(f frame) error {
 		if i := c.waits(f.id()); i >= 0 && c.adjust(i, f) {
 			return nil
 		} else if i < 0 && f.id() != 0 {
+			if c.cancelUnbegun(f) {
+				return nil
+			}
 			c.begin() // the frame may concern these calls
 		}
 		if c.control(f) {
@@ -153,7 +209,7 @@ func (c *serverConn) take(f frame) bool {
 	}
 	x := c.waiting[i]
 	request := append(x.Request, f.data()...) //nolint:gocritic // it may be for grpc-go
-	if !isRequest(request, last) {
+	if !c.isRequest(request, last) {
 		return false
 	}
 	x.Request = request
@@ -167,12 +223,27 @@ func (c *serverConn) take(f frame) bool {
 }
 
 // isRequest reports whether data is a small message without compression, or begins one if there is more.
-func isRequest(data []byte, whole bool) bool {
+func (c *serverConn) isRequest(data []byte, whole bool) bool {
 	if len(data) < messagePrefix {
 		return !whole
 	}
-	missing := messagePrefix + int(binary.BigEndian.Uint32(data[1:])) - len(data)
-	return data[0] == 0 && len(data)+missing <= messagePrefix+RequestMax && (missing == 0 || missing > 0 && !whole)
+	size := int(binary.BigEndian.Uint32(data[1:]))
+	missing := messagePrefix + size - len(data)
+	return data[0] == 0 && size <= c.limits.MessageBytes && (missing == 0 || missing > 0 && !whole)
+}
+
+// cancelUnbegun reports whether a frame cancels a call that came with the same read, and drops that call.
+func (c *serverConn) cancelUnbegun(f frame) bool {
+	if f.kind() != http2.FrameRSTStream || len(f.data()) != 4 {
+		return false
+	}
+	i := slices.IndexFunc(c.batch, func(x *Call) bool { return x.answer.id == f.id() })
+	if i < 0 {
+		return false
+	}
+	c.batch[i].release()
+	c.batch = slices.Delete(c.batch, i, i+1)
+	return true
 }
 
 // adjust handles a frame between the headers of a call and its message. It returns false if that is for grpc-go.
@@ -201,14 +272,47 @@ func (c *serverConn) waits(id uint32) int {
 func (c *serverConn) open(id uint32, r *request) {
 	valid := id%2 == 1 && id > c.lastID
 	c.lastID = max(c.lastID, id)
+	if valid && !c.admit(id) {
+		return
+	}
 	if r.method == "" || !valid || c.requests.last || c.visitDue() || len(c.waiting) == callsMax {
 		c.leave(id) // grpc-go wants ids in their order
-		c.pass(id, c.requests.last, r)
+		c.pass(id, c.requests.last, r.fields)
 		return
 	}
 	x := served.Get().(*Call)
 	x.conn, x.answer.id, x.header, x.Method, x.Metadata, x.Client = c, id, r, r.method, r.metadata, c.client
+	if r.timeout > 0 {
+		x.deadline = c.now.Add(r.timeout)
+	}
 	c.waiting = append(c.waiting, x)
+}
+
+// admit refuses a new stream above the limit, which holds for grpc-go's streams and the service's together. Counting
+// them needs the lock, so that is done only when the limit may have been reached.
+func (c *serverConn) admit(id uint32) bool {
+	if c.streamsBound < c.limits.Streams {
+		c.streamsBound++
+		return true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.streamsBound = len(c.waiting) + len(c.batch) + len(c.calls) + len(c.grpcStreams)
+	if c.streamsBound < c.limits.Streams {
+		c.streamsBound++
+		return true
+	}
+	for c.err == nil && len(c.out) > c.outMax {
+		c.changed.Wait()
+	}
+	c.reject(id, http2.ErrCodeRefusedStream)
+	return false
+}
+
+// reject resets a stream that the service has not seen. It runs with mu locked.
+func (c *serverConn) reject(id uint32, code http2.ErrCode) {
+	c.out = appendNumber(c.out, http2.FrameRSTStream, id, uint32(code))
+	c.write()
 }
 
 // visitDue reports whether the next call goes to grpc-go, so that it doesn't close the connection as idle.
@@ -221,16 +325,26 @@ func (c *serverConn) visitDue() bool {
 }
 
 // pass opens a stream at grpc-go.
-func (c *serverConn) pass(id uint32, last bool, r *request) {
+func (c *serverConn) pass(id uint32, last bool, fields []hpack.HeaderField) {
+	c.mu.Lock()
+	c.grpcStreams[id] = struct{}{}
+	c.mu.Unlock()
 	c.visited = c.now
-	c.toServer = append(c.toServer, appendHeaders(nil, id, last, c.passed.encode("", r.fields)))
+	c.toServer = append(c.toServer, appendHeaders(nil, id, last, c.passed.encode("", fields)))
 }
 
 // leave leaves the waiting calls up to an id to grpc-go.
 func (c *serverConn) leave(id uint32) {
 	for len(c.waiting) > 0 && c.waiting[0].answer.id <= id {
 		x := c.waiting[0]
-		c.pass(x.answer.id, false, x.header)
+		fields := x.header.fields
+		if !x.deadline.IsZero() {
+			// grpc-go counts the timeout from now.
+			if left := x.deadline.Sub(c.now); x.header.timeout-left > expiryInterval {
+				fields = x.header.withTimeout(left)
+			}
+		}
+		c.pass(x.answer.id, false, fields)
 		if x.answer.window > 0 {
 			c.toServer = append(c.toServer, appendNumber(nil, http2.FrameWindowUpdate, x.answer.id, uint32(x.answer.window)))
 		}
@@ -249,6 +363,7 @@ func (c *serverConn) begin() {
 		return
 	}
 	c.mu.Lock()
+	c.register()
 	for c.err == nil && (len(c.out) > c.outMax || c.underway > underwayMax) {
 		c.changed.Wait()
 	}
@@ -257,17 +372,21 @@ func (c *serverConn) begin() {
 		c.unseen = 0
 		c.write()
 	}
+	var now time.Time
+	if !c.nextExpiry.IsZero() {
+		now = time.Now()
+	}
 	taken := c.batch[:0]
 	for _, x := range c.batch {
-		id := x.answer.id
-		if len(c.calls) >= callsMax || c.closing {
-			c.out = appendNumber(c.out, http2.FrameRSTStream, id, uint32(http2.ErrCodeRefusedStream))
-			c.write()
+		if !x.ended && x.expired(now) {
+			c.timeOut(x)
+		}
+		if x.ended || c.err != nil {
+			c.forget(x)
 			x.release()
 			continue
 		}
 		c.underway += x.cost()
-		c.calls[id], c.begunID = x, max(c.begunID, id)
 		taken = append(taken, x)
 	}
 	c.mu.Unlock()
@@ -277,6 +396,24 @@ func (c *serverConn) begin() {
 	c.batch = c.batch[:0]
 }
 
+// register adds the batch to the open calls, so that they expire on time even if they have to wait before they begin.
+// It runs with mu locked.
+func (c *serverConn) register() {
+	var deadline time.Time
+	for _, x := range c.batch {
+		id := x.answer.id
+		if len(c.calls) >= callsMax || c.closing {
+			c.reject(id, http2.ErrCodeRefusedStream)
+			x.ended = true
+			continue
+		}
+		c.calls[id] = x
+		c.begunID = max(c.begunID, id)
+		deadline = earlier(deadline, x.deadline)
+	}
+	c.watch(deadline)
+}
+
 // control handles a frame that has no headers or data. It returns false if the frame is for grpc-go.
 func (c *serverConn) control(f frame) bool {
 	c.mu.Lock()
@@ -284,9 +421,11 @@ func (c *serverConn) control(f frame) bool {
 	x := c.calls[f.id()]
 	switch kind, n := f.kind(), len(f.data()); {
 	case kind == http2.FrameRSTStream && x != nil:
-		c.forget(x)
-		c.write() // releases an answer that waits
+		c.abort(x)
+		c.changed.Broadcast() // Close may wait for it
 		return true
+	case kind == http2.FrameRSTStream:
+		delete(c.grpcStreams, f.id())
 	case kind == http2.FramePing && !f.has(http2.FlagPingAck) && n == 8 && c.pings > 0:
 		// grpc-go allows few pings without an answer, and doesn't know of ours.
 		c.pings--
@@ -315,7 +454,6 @@ func (c *serverConn) widen(f frame, x *Call) bool {
 		return false
 	}
 	c.window += more
-	c.relay(c.fromServer)
 	paid := min(more, c.unpaid)
 	c.unpaid -= paid
 	f.setNumber(uint32(more - paid))
@@ -329,6 +467,17 @@ func (c *serverConn) end(err error) {
 	if c.err == nil {
 		c.err = err
 	}
+	if c.expiry != nil {
+		c.expiry.Stop()
+	}
+	for _, x := range c.calls {
+		c.forget(x)
+	}
+	for _, x := range slices.Concat(c.done, c.blocked) {
+		x.release()
+	}
+	c.done = nil
+	c.blocked = nil
 	c.changed.Broadcast()
 }
 

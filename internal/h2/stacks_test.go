@@ -39,7 +39,7 @@ func replay(t *testing.T, recorded []byte) {
 	t.Helper()
 	client, server := net.Pipe()
 	e := &echo{}
-	c := newServerConn(server, e, []string{"/raftlab.kv.v1.KV/Put"})
+	c := newServerConn(server, e, []string{"/raftlab.kv.v1.KV/Put"}, Limits{})
 	var passed, answers bytes.Buffer
 	go io.Copy(&passed, c)       //nolint:errcheck // ends with the connection
 	go io.Copy(&answers, client) //nolint:errcheck // ends with the connection

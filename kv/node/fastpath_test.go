@@ -1,92 +1,137 @@
 package node
 
 import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+	"google.golang.org/grpc/codes"
 
-	"raftlab/kv/setting"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
+	transportv1 "raftlab/proto/raftlab/transport/v1"
+	"raftlab/transport/dial"
 )
 
-// otherValues has a value besides the default for each setting that doesn't list its values.
-var otherValues = map[string]string{
-	"max-message": "1KiB", "max-request": "1MiB", "chunk-size": "512", "append-size": "4KiB",
-	"link-delay": "1ms", "link-jitter": "1ms link-delay=1ms", "link-rate": "100MB/s", "link-drop": "0.001",
-	"link-seed": "7", "snapshot-rate": "1MiB/s", "linger": "2ms batching=linger", "batch-count": "1",
-	"batch-size": "4KiB", "tick": "70ms", "election-ticks": "20", "inflight-messages": "1",
-	"save-after": "1MiB storage=wal", "log-size": "1MiB", "admission-bytes": "16MiB", "grpc-window": "64KiB",
-	"grpc-write-buffer": "4KiB", "stream-workers": "0", "memory-limit": "64GiB", "gomaxprocs": "1",
-	"scan-pin-time": "1s",
+// rawClient makes calls frame by frame, so that it can exceed limits that gRPC's clients respect.
+type rawClient struct {
+	*http2.Framer
+
+	t  *testing.T
+	id uint32 // of the last stream
 }
 
-// No setting moves small Raft messages off the fast path without saying so: with peer-fast-path=on, either they take
-// it or the node doesn't start and names both settings.
-func TestOnlyPeerFastPathSelectsThePath(t *testing.T) {
-	rejected := []string{"transport=unary", "compression=gzip", "compression=zstd"}
-	defaults := DefaultConfig()
-	for _, k := range setting.Of(&defaults) {
-		if k.Identity || k.Name == "peer-fast-path" {
+func dialRaw(t *testing.T, address string) *rawClient {
+	t.Helper()
+	c := &rawClient{Framer: dialHTTP2(t, address), t: t, id: 1}
+	c.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
+	return c
+}
+
+// callHeaders returns the header fields of a call as names and values.
+func callHeaders(method string, more ...string) []string {
+	return append([]string{
+		":method", "POST", ":scheme", "http", ":path", method, ":authority", "x", "content-type", "application/grpc",
+	}, more...)
+}
+
+// open opens a stream.
+func (c *rawClient) open(headers []string) {
+	var block bytes.Buffer
+	fields := hpack.NewEncoder(&block)
+	for pair := range slices.Chunk(headers, 2) {
+		require.NoError(c.t, fields.WriteField(hpack.HeaderField{Name: pair[0], Value: pair[1], Sensitive: true}))
+	}
+	c.id += 2
+	require.NoError(c.t, c.WriteHeaders(http2.HeadersFrameParam{
+		StreamID: c.id, BlockFragment: block.Bytes(), EndHeaders: true,
+	}))
+}
+
+// send sends a small message on the last stream.
+func (c *rawClient) send(message []byte, last bool) {
+	prefix := binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message)))
+	require.NoError(c.t, c.WriteData(c.id, last, append(prefix, message...)))
+}
+
+// call makes a call and returns how it ended: by the name of a gRPC code, or of the code of a reset.
+func (c *rawClient) call(headers []string, message []byte) string {
+	c.open(headers)
+	c.send(message, true)
+	for {
+		f, err := c.ReadFrame()
+		require.NoError(c.t, err)
+		if f.Header().StreamID != c.id {
 			continue
 		}
-		values := slices.DeleteFunc(slices.Clone(k.Values), func(value string) bool { return value == k.String() })
-		if len(values) == 0 {
-			require.Contains(t, otherValues, k.Name, "add the new setting to otherValues")
-			values = []string{otherValues[k.Name]}
+		if reset, ok := f.(*http2.RSTStreamFrame); ok {
+			return reset.ErrCode.String()
 		}
-		for _, value := range values {
-			change := k.Name + "=" + value
-			t.Run(change, func(t *testing.T) {
-				t.Parallel()
-				if !slices.Contains(rejected, change) {
-					assert.True(t, takesFastPath(t, change))
-					return
+		if h, ok := f.(*http2.MetaHeadersFrame); ok && h.StreamEnded() {
+			i := slices.IndexFunc(h.Fields, func(f hpack.HeaderField) bool { return f.Name == "grpc-status" })
+			var code codes.Code
+			require.NoError(c.t, code.UnmarshalJSON([]byte(h.Fields[i].Value)))
+			return code.String()
+		}
+	}
+}
+
+// Both ports have the same limits with and without the fast path.
+func TestFastPathKeepsTheLimits(t *testing.T) {
+	const maxRequest, maxMessage = 2000, 1000
+	for server, peerFastPath := range map[string]string{"library": FastPathOff, GRPCServerLoop: FastPathOn} {
+		m := startCluster(t, 1, func(o *Options) {
+			o.Config.GRPCServer = server
+			o.Config.PeerFastPath = peerFastPath
+			o.Config.MaxRequest = maxRequest
+			o.Config.MaxMessage = maxMessage
+		})[0]
+		for name, port := range map[string]struct {
+			address, method string
+			limit           int
+		}{
+			"client": {m.Addr(), kvv1.KV_Put_FullMethodName, maxRequest},
+			"peer":   {m.PeerAddr(), transportv1.RaftTransport_Send_FullMethodName, maxMessage},
+		} {
+			t.Run(fmt.Sprintf("server=%s/port=%s", server, name), func(t *testing.T) {
+				c := dialRaw(t, port.address)
+				headers := callHeaders(port.method)
+				served := c.call(headers, nil) // the service rejects an empty request
+				require.NotContains(t, []string{"ResourceExhausted", "FRAME_SIZE_ERROR", "REFUSED_STREAM"}, served)
+
+				unknownFields := bytes.Repeat([]byte{15 << 3, 0}, port.limit/2)
+				assert.Equal(t, served, c.call(headers, unknownFields), "a message at the limit")
+				assert.Equal(t, "ResourceExhausted", c.call(headers, append(unknownFields, 0)))
+
+				padded := callHeaders(port.method, "padding", "")
+				free := maxHeaderBytes - len(strings.Join(padded, "")) - 32*len(padded)/2
+				padded[len(padded)-1] = strings.Repeat("a", free)
+				assert.Equal(t, served, c.call(padded, nil), "headers at the limit")
+				padded[len(padded)-1] += "a"
+				assert.Equal(t, "FRAME_SIZE_ERROR", c.call(padded, nil))
+
+				if name == "client" {
+					put := []byte{1<<3 | 2, 1, 'k'}
+					assert.Equal(t, "Unavailable", c.call(callHeaders(port.method, dial.ClusterHeader, "1"), put))
+					assert.Equal(t, "DeadlineExceeded", c.call(callHeaders(port.method, "grpc-timeout", "0n"), put))
+					_, _, found := m.Store().Get([]byte("k"))
+					assert.False(t, found, "a rejected put was applied")
 				}
-				c, err := configOf(change + " peer-fast-path=on")
-				require.NoError(t, err)
-				require.ErrorContains(t, c.Effective().Validate(), "peer-fast-path on can't be combined with "+change)
-				c.PeerFastPath = FastPathAuto
-				require.NoError(t, c.Effective().Validate())
-				assert.Equal(t, FastPathOff, c.Effective().PeerFastPath, "the status reports the path in use")
+
+				c = dialRaw(t, port.address)
+				for range maxStreams - 1 {
+					c.open(headers)
+				}
+				assert.Equal(t, served, c.call(headers, nil), "the last stream within the limit")
+				c.open(headers)
+				assert.Equal(t, "REFUSED_STREAM", c.call(headers, nil))
 			})
 		}
 	}
-	t.Run("peer-fast-path=off", func(t *testing.T) {
-		t.Parallel()
-		assert.False(t, takesFastPath(t, "peer-fast-path=off"))
-	})
-}
-
-// takesFastPath reports whether, with these settings, the leader of two nodes sends most messages on the fast path
-// while it replicates small values.
-func takesFastPath(t *testing.T, settings string) bool {
-	t.Helper()
-	members := startCluster(t, 2, func(o *Options) {
-		for field := range strings.FieldsSeq(settings) {
-			name, value, _ := strings.Cut(field, "=")
-			require.NoError(t, o.Config.Set(name, value))
-		}
-		if o.Config.Storage == StorageWAL {
-			o.Config.DataDir = t.TempDir()
-		}
-	})
-	leader := members[0]
-	counters := leader.transport.Stats()[0].Counters
-	const rounds, puts = 20, 10
-	for range rounds { // a busy machine adds heartbeats, half of which take the stream
-		sentBefore, fastBefore := counters.MessagesSent.Load(), counters.MessagesFastPath.Load()
-		for range puts {
-			_, err := leader.KV().Put(tests.Context(t), &kvv1.PutRequest{Key: []byte("key"), Value: make([]byte, 600)})
-			require.NoError(t, err)
-		}
-		slow := counters.MessagesSent.Load() - sentBefore - (counters.MessagesFastPath.Load() - fastBefore)
-		if slow < puts/2 {
-			return true
-		}
-	}
-	return false
 }

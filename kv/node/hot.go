@@ -69,9 +69,7 @@ func (s hotService) decode(call *h2.Call, op *kvv1.Operation) error {
 		if err := s.errors.checkNamed(f.Value); err != nil {
 			return err
 		}
-	}
-	if len(call.Request) > s.maxResponse {
-		return invalidf("the request exceeds max-request, %d bytes", s.maxResponse)
+		break // like checkCluster
 	}
 	req := hotMethods[call.Method].request.ProtoReflect().New().Interface()
 	if err := decode(call.Request, req); err != nil {

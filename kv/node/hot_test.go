@@ -164,13 +164,6 @@ func TestAbandonedGet(t *testing.T) {
 	assert.False(t, r.Found, "the key existed before the put")
 }
 
-// max-request holds for the loop, too, however small it is.
-func TestLoopRefusesLargeRequests(t *testing.T) {
-	s, _ := newTestService(t)
-	err := putValue(t.Context(), kvv1.NewKVClient(dialPort(t, serveHot(t, GRPCServerLoop, &counted{hotService: hotService{s}}))), make([]byte, 101))
-	assert.ErrorContains(t, err, "code = InvalidArgument desc = the request exceeds max-request, 100 bytes")
-}
-
 // With TLS the loop answers clients that the node admits, in their cluster.
 func TestLoopWithTLS(t *testing.T) {
 	dir := t.TempDir()

@@ -1,10 +1,6 @@
 package node
 
 import (
-	"context"
-
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/h2"
@@ -34,12 +30,7 @@ func newHotCall(remote *h2.Call) *hotCall {
 // forward finishes a call that this node rejected because it doesn't lead, as the methods of kvService do.
 func (c *hotCall) forward() {
 	defer c.remote.Finish()
-	headers := metadata.MD{}
-	for _, field := range c.remote.Metadata {
-		headers.Append(field.Name, field.Value)
-	}
-	ctx := metadata.NewIncomingContext(context.Background(), headers)
-	ctx = peer.NewContext(ctx, &peer.Peer{AuthInfo: c.remote.Client})
+	ctx := c.remote.Context()
 	if !c.service.forwarder.permits(ctx) {
 		return
 	}

@@ -13,5 +13,5 @@ import (
 func NewServer(options ...grpc.ServerOption) *grpc.Server {
 	return grpc.NewServer(append(options, grpc.Creds(h2.Credentials(insecure.NewCredentials(), h2.Handlers{
 		"/grpc.testing.TestService/EmptyCall": func(*h2.Call) ([]byte, error) { return nil, nil },
-	})))...)
+	}, h2.Limits{})))...)
 }

@@ -1,0 +1,178 @@
+package h2
+
+import (
+	"crypto/tls"
+	"io"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"raftlab/tests"
+)
+
+// A call that waits until the service has room expires on time, and never begins.
+func TestDeadlineBeforeTheCallBegins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := &echo{}
+		p, c := alone(t, e)
+		p.ReadMetaHeaders = hpack.NewDecoder(tableMax, nil)
+		synctest.Wait()
+		addLoad := func(cost int) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.underway += cost
+			c.changed.Broadcast()
+		}
+		addLoad(underwayMax + 1)
+		start := time.Now()
+		require.NoError(t, p.call(1, 4, "grpc-timeout", "200m"))
+		assert.True(t, p.next(http2.FrameHeaders).(*http2.MetaHeadersFrame).StreamEnded())
+		assert.Equal(t, 200*time.Millisecond, time.Since(start))
+		addLoad(-underwayMax)
+		synctest.Wait()
+		assert.Zero(t, e.own.Load())
+		require.NoError(t, p.Close())
+	})
+}
+
+// A call whose cancellation arrives together with it never begins.
+func TestCanceledBeforeTheCallBegins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := &echo{}
+		p, _ := alone(t, e)
+		frames := appendHeaders(nil, 1, false, p.header())
+		frames = appendPrefix(frames, http2.FrameData, http2.FlagDataEndStream, 1, messagePrefix)
+		frames = append(frames, make([]byte, messagePrefix)...)
+		_, err := p.Write(appendNumber(frames, http2.FrameRSTStream, 1, uint32(http2.ErrCodeCancel)))
+		require.NoError(t, err)
+		synctest.Wait()
+		assert.Zero(t, e.own.Load())
+		require.NoError(t, p.Close())
+	})
+}
+
+// Calls that wait for the rest of their message have a budget.
+func TestIncompleteCallsHaveABudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, c := alone(t, &echo{})
+		go io.Copy(io.Discard, p.Conn) //nolint:errcheck // ends with the connection
+		const size = 16_000
+		part := append([]byte{0, 0, 0, size >> 8, size & 0xff}, make([]byte, size-1)...)
+		most := 0
+		for id := uint32(1); id < 4*incompleteMax/size; id += 2 {
+			_, err := p.Write(appendHeaders(nil, id, false, p.header()))
+			require.NoError(t, err)
+			require.NoError(t, p.WriteData(id, false, part))
+			synctest.Wait()
+			most = max(most, len(c.waiting)*size)
+		}
+		assert.InEpsilon(t, incompleteMax*0.95, most, 0.05, "bytes")
+		require.NoError(t, p.Close())
+	})
+}
+
+// hidden hides the socket of a connection, as TLS does.
+type hidden struct{ net.Conn }
+
+// The server has stopped reading, like a paused process. Callers return at their deadline, not when the connection ends.
+func TestDeadlineWhileWriting(t *testing.T) {
+	for name, wrap := range map[string]func(net.Conn) net.Conn{
+		"socket":    func(c net.Conn) net.Conn { return c },
+		"no socket": func(c net.Conn) net.Conn { return hidden{c} },
+	} {
+		for _, size := range []int{frameMax / 2, 4 << 20} {
+			t.Run(name, func(t *testing.T) {
+				lis := tests.Listen(t)
+				near := tests.Connect(t, lis.Addr().String())
+				require.NoError(t, near.(*net.TCPConn).SetWriteBuffer(4096))
+				far, err := lis.Accept()
+				require.NoError(t, err)
+				defer far.Close() //nolint:errcheck // the test is over
+				require.NoError(t, far.(*net.TCPConn).SetReadBuffer(4096))
+				server := http2.NewFramer(far, nil)
+				require.NoError(t, server.WriteWindowUpdate(0, 1<<30))
+				require.NoError(t, server.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 8 << 20}))
+				client := &Client{conn: NewConn(wrap(near), "x")}
+				defer client.Close() //nolint:errcheck // always nil
+				tests.Eventually(t, "the settings have arrived", func() bool { return client.conn.Room() > 0 })
+				request := wrapperspb.Bytes(make([]byte, size))
+				for range max(2, 200_000/size) {
+					err := client.Invoke(tests.Within(t, 10*time.Millisecond), method, request, request)
+					require.Equal(t, codes.DeadlineExceeded, status.Code(err), "%v", err)
+					require.False(t, client.conn.closing.Load(), "the caller waited until the connection ended")
+				}
+			})
+		}
+	}
+}
+
+// A TLS handshake hangs. Another caller returns at its own deadline, and Close doesn't wait for the handshake.
+func TestDeadlineWhileDialing(t *testing.T) {
+	lis := tests.Listen(t)
+	client := NewClient(lis.Addr().String(), &tls.Config{ServerName: "x"})
+	client.timeout = time.Hour
+	first := make(chan error, 1)
+	go func() { first <- client.Connect(tests.Context(t)) }()
+	far, err := lis.Accept()
+	require.NoError(t, err)
+	defer far.Close() //nolint:errcheck // the test is over
+	err = client.Connect(tests.Within(t, 10*time.Millisecond))
+	assert.Equal(t, codes.DeadlineExceeded, status.Code(err))
+	assert.True(t, Unprocessed(err))
+	require.NoError(t, client.Close())
+	assert.Equal(t, codes.Canceled, status.Code(<-first))
+}
+
+// Send reports a call that can't begin, and doesn't wait for a stream.
+func TestSendNeverBlocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, _ := net.Pipe()
+		c := NewConn(near, "x")
+		var got []error
+		note := func(err error) { got = append(got, err) }
+		c.Send(method, nil, note)
+		require.NoError(t, c.Close())
+		c.Send(method, nil, note)
+		require.Len(t, got, 2)
+		assert.ErrorContains(t, got[0], "no more streams")
+		assert.ErrorContains(t, got[1], "the connection broke")
+	})
+}
+
+// The context of a call, with which raftkv forwards it, ends when the call does.
+func TestContextOfACall(t *testing.T) {
+	for name, end := range map[string]func(*peer) error{
+		"deadline": func(*peer) error {
+			time.Sleep(time.Second)
+			return nil
+		},
+		"reset":      func(p *peer) error { return p.WriteRSTStream(1, http2.ErrCodeCancel) },
+		"disconnect": func(p *peer) error { return p.Close() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				e := &echo{}
+				p, _ := alone(t, e)
+				defer p.Close() //nolint:errcheck // the test is over
+				require.NoError(t, p.call(1, 4, "hold", "1", "grpc-timeout", "1S"))
+				synctest.Wait()
+				ctx := e.held[0].Context()
+				deadline, _ := ctx.Deadline()
+				assert.Equal(t, time.Second, time.Until(deadline))
+				require.NoError(t, ctx.Err())
+				require.NoError(t, end(p))
+				synctest.Wait()
+				assert.Error(t, ctx.Err())
+			})
+		})
+	}
+}

@@ -1,0 +1,159 @@
+package h2
+
+import (
+	"encoding/base64"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/net/http/httpguts"
+	"golang.org/x/net/http2/hpack"
+)
+
+// request has the header fields of a call.
+type request struct {
+	fields   []hpack.HeaderField // all
+	size     int                 // of the fields in bytes, as SETTINGS_MAX_HEADER_LIST_SIZE counts them
+	method   string              // empty if the call is for grpc-go
+	metadata []hpack.HeaderField
+	timeout  time.Duration // 0 if there is none
+	format   *format
+}
+
+// format is a content type that the fast path serves, with the headers of its responses.
+type format struct {
+	contentType string
+	headers     []hpack.HeaderField
+}
+
+func newFormat(contentType string) *format {
+	return &format{contentType, []hpack.HeaderField{
+		{Name: ":status", Value: "200"}, {Name: "content-type", Value: contentType},
+	}}
+}
+
+var formats = []*format{newFormat("application/grpc"), newFormat("application/grpc+proto")}
+
+// pseudoHeaders are those that a call on the fast path has, each once and before all other fields.
+var pseudoHeaders = [...]string{":method", ":scheme", ":path", ":authority"}
+
+// request parses the header fields of a call. Only a call that grpc-go would certainly accept gets a method. grpc-go
+// decides about all others, so that they are rejected in its way.
+func (c *serverConn) request(fields []hpack.HeaderField) *request {
+	r := &request{fields: fields}
+	valid := hasPseudoHeaders(fields)
+	for i, f := range fields {
+		r.size += int(f.Size())
+		misplaced := i >= len(pseudoHeaders) && f.IsPseudo()
+		valid = valid && !misplaced && r.add(f)
+	}
+	if !valid || r.format == nil || r.size > c.limits.HeaderBytes || !slices.Contains(c.methods, r.method) {
+		r.method = ""
+	}
+	return r
+}
+
+func hasPseudoHeaders(fields []hpack.HeaderField) bool {
+	first := fields[:min(len(fields), len(pseudoHeaders))]
+	for _, name := range pseudoHeaders {
+		if !slices.ContainsFunc(first, func(f hpack.HeaderField) bool { return f.Name == name }) {
+			return false
+		}
+	}
+	return true
+}
+
+// add notes a header field. It returns false if the call is for grpc-go.
+func (r *request) add(f hpack.HeaderField) bool {
+	switch f.Name {
+	case ":path":
+		r.method = f.Value
+		return true
+	case ":method":
+		return f.Value == "POST"
+	case "content-type":
+		i := slices.IndexFunc(formats, func(known *format) bool { return known.contentType == f.Value })
+		if i >= 0 {
+			r.format = formats[i]
+		}
+		return i >= 0
+	case "grpc-encoding":
+		return f.Value == "identity"
+	case "grpc-timeout":
+		r.timeout = parseTimeout(f.Value)
+		return r.timeout > 0
+	case "connection", "host":
+		return false
+	case ":scheme", ":authority", "te", "user-agent", "grpc-accept-encoding":
+		return httpguts.ValidHeaderFieldValue(f.Value)
+	}
+	r.metadata = append(r.metadata, f)
+	return validMetadata(f)
+}
+
+func validMetadata(f hpack.HeaderField) bool {
+	if !httpguts.ValidHeaderFieldName(f.Name) || f.Name != strings.ToLower(f.Name) {
+		return false
+	}
+	if strings.HasSuffix(f.Name, "-bin") {
+		encoding := base64.RawStdEncoding
+		if len(f.Value)%4 == 0 {
+			encoding = base64.StdEncoding
+		}
+		if _, err := encoding.DecodeString(f.Value); err != nil {
+			return false
+		}
+	}
+	return httpguts.ValidHeaderFieldValue(f.Value)
+}
+
+// The value of grpc-timeout is at most eight digits and a unit.
+const (
+	timeoutDigits = 8
+	timeoutMax    = 99_999_999
+	timeoutUnits  = "numSMH"
+)
+
+var timeoutSteps = [len(timeoutUnits)]time.Duration{
+	time.Nanosecond, time.Microsecond, time.Millisecond, time.Second, time.Minute, time.Hour,
+}
+
+// parseTimeout parses the value of grpc-timeout. It returns 0 if the value is malformed.
+func parseTimeout(value string) time.Duration {
+	digits := len(value) - 1
+	if digits < 1 || digits > timeoutDigits {
+		return 0
+	}
+	unit := strings.IndexByte(timeoutUnits, value[digits])
+	n, err := strconv.ParseUint(value[:digits], 10, 31)
+	if unit < 0 || err != nil {
+		return 0
+	}
+	step := timeoutSteps[unit]
+	return min(time.Duration(n), math.MaxInt64/step) * step
+}
+
+// formatTimeout returns the value of grpc-timeout for a duration, rounded up.
+func formatTimeout(d time.Duration) string {
+	if d <= 0 {
+		return "0n"
+	}
+	unit := 0
+	for d/timeoutSteps[unit] >= timeoutMax {
+		unit++
+	}
+	return strconv.FormatInt(int64((d-1)/timeoutSteps[unit]+1), 10) + timeoutUnits[unit:unit+1]
+}
+
+// withTimeout returns the fields with another grpc-timeout.
+func (r *request) withTimeout(d time.Duration) []hpack.HeaderField {
+	fields := slices.Clone(r.fields)
+	for i := range fields {
+		if fields[i].Name == "grpc-timeout" {
+			fields[i].Value = formatTimeout(d)
+		}
+	}
+	return fields
+}
