@@ -53,7 +53,9 @@ func DebugServer(lab *grpc.Server, mux *http.ServeMux, known func(host string) b
 
 // serveProfile passes a request to the handlers that net/http/pprof has registered, and to no others.
 func serveProfile(w http.ResponseWriter, r *http.Request) {
-	handler, pattern := http.DefaultServeMux.Handler(r)
+	asGet := *r // they are registered for GET only, but pprof posts to /debug/pprof/symbol
+	asGet.Method = http.MethodGet
+	handler, pattern := http.DefaultServeMux.Handler(&asGet)
 	if !strings.Contains(pattern, "/debug/pprof/") {
 		http.Error(w, "this program serves no profiles: it must import net/http/pprof", http.StatusNotFound)
 		return
