@@ -2,13 +2,21 @@
 name: rivals
 question: How fast is raftlab compared with other replicated stores and Raft libraries?
 fixed: {topology: processes, nodes: 3, keys: 1000, value-size: 256B}
-vary:
-  target: [raftkv, nats, etcd, hashicorp, dragonboat]
-  calls: [prepared, unary, gathered]
 include:
-  - {op: put, clients: [1, 64, 256]}
-  - {op: get, clients: 256}
-  - {op: put, clients: 256, storage: wal}
+  - target: [raftkv, nats, etcd, hashicorp, dragonboat]
+    calls: [prepared, unary, gathered]
+    op: put
+    clients: [1, 64, 256]
+  # These gets are linearizable, which those of NATS are not: see leader-reads.yaml and stale-reads.yaml.
+  - target: [raftkv, etcd, hashicorp, dragonboat]
+    calls: [prepared, unary, gathered]
+    op: get
+    clients: 256
+  - target: [raftkv, nats, etcd, hashicorp, dragonboat]
+    calls: [prepared, unary, gathered]
+    op: put
+    clients: 256
+    storage: wal
 baseline: {target: raftkv, calls: prepared}
 answer-by: [op, clients, storage]
 ceiling: none

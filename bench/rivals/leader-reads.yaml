@@ -1,0 +1,9 @@
+# The leader serves these gets without asking a quorum. raftkv's lease also rules out a stale value.
+name: leader-reads
+question: How fast are raftkv's lease reads compared with NATS reads from the leader?
+fixed: {topology: processes, nodes: 3, keys: 1000, value-size: 256B, op: get, clients: 256, read: lease}
+vary:
+  target: [raftkv, nats]
+baseline: {target: raftkv}
+ceiling: none
+measure: {warmup: 300ms, duration: 800ms, blocks: 4, profile: 0s}

@@ -1,0 +1,18 @@
+# Every node serves these gets from its own copy, which may be stale.
+name: stale-reads
+question: How fast are raftkv's stale reads compared with NATS direct gets and etcd's serializable reads?
+fixed:
+  topology: processes
+  nodes: 3
+  keys: 1000
+  value-size: 256B
+  op: get
+  clients: 256
+  read: stale
+  direct-get: true
+  consistency: serializable
+vary:
+  target: [raftkv, nats, etcd]
+baseline: {target: raftkv}
+ceiling: none
+measure: {warmup: 300ms, duration: 800ms, blocks: 4, profile: 0s}

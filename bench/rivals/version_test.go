@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+
+	"raftlab/bench/target"
+	"raftlab/internal/h2"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
+)
+
+// script writes a shell script that stands in for an older version of a server.
+func script(t *testing.T, name, body string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), name)
+	require.NoError(t, os.WriteFile(path, []byte("#!/bin/sh\n"+body), 0o700)) //nolint:gosec // it has to be executable
+	return path
+}
+
+// The script has the flags of etcd 3.4, and logs those that it is started with.
+func TestOldEtcd(t *testing.T) {
+	log := filepath.Join(t.TempDir(), "flags")
+	bin := "etcd-bin=" + script(t, "etcd", fmt.Sprintf(`
+for flag; do
+	case $flag in
+	--*snapshot-catchup-entries=*|--backend-bbolt-freelist-type=*|--raft-read-timeout=*)
+		name=${flag%%%%=*}; echo "flag provided but not defined: ${name#-}" >&2; exit 2;;
+	--version) echo "etcd Version: 3.4.23"; exit;;
+	esac
+done
+echo "$@" >%s
+exec %s $(echo "$@" | sed s/--experimental-/--/)
+`, log, program(t, "etcd")))
+	defaults := settingsOf[etcdSettings](t)
+
+	servers, err := startSystem(t, etcd{}, target.Cluster{Nodes: 1, Settings: settingsOf[etcdSettings](t, bin)}, defaults)
+	require.NoError(t, err)
+	assert.Equal(t, []string{"snapshot-catchup-entries"}, servers.Unsupported)
+	flags, err := os.ReadFile(log) //nolint:gosec // the test's own file
+	require.NoError(t, err)
+	assert.Contains(t, string(flags), "--snapshot-count=10000 ", "the default of 3.4 is 100000")
+	assert.Contains(t, string(flags), "--experimental-backend-bbolt-freelist-type=map ")
+
+	for _, c := range []target.Cluster{
+		{Nodes: 1, Settings: settingsOf[etcdSettings](t, bin, "snapshot-catchup-entries=100")},
+		{Nodes: 1, Settings: settingsOf[etcdSettings](t, bin), Explicit: []string{"snapshot-catchup-entries"}},
+	} {
+		_, err = startSystem(t, etcd{}, c, defaults)
+		assertPermanent(t, err, "etcd 3.4.23 lacks --snapshot-catchup-entries")
+	}
+}
+
+// The script knows the configuration of nats-server 2.9.
+func TestOldNATS(t *testing.T) {
+	bin := "nats-bin=" + script(t, "nats-server", fmt.Sprintf(`
+[ "$1" = --version ] && { echo "nats-server: v2.9.10"; exit; }
+for field in pool_size compression no_fast_producer_stall sync_interval; do
+	grep -q "$field:" "$2" && { echo "nats-server: $2:1:1: unknown field \"$field\"" >&2; exit 1; }
+done
+exec %s "$@"
+`, program(t, "nats-server")))
+	defaults := settingsOf[natsSettings](t)
+
+	servers, err := startSystem(t, nats{}, target.Cluster{Nodes: 3, Settings: settingsOf[natsSettings](t, bin)}, defaults)
+	require.NoError(t, err)
+	assert.ElementsMatch(t, []string{"route-pool", "route-compression", "no-fast-producer-stall"}, servers.Unsupported)
+
+	_, err = startSystem(t, nats{}, target.Cluster{Nodes: 3, Settings: settingsOf[natsSettings](t, bin, "route-pool=8")}, defaults)
+	assertPermanent(t, err, "nats-server v2.9.10 lacks cluster.pool_size")
+	_, err = startSystem(t, nats{}, target.Cluster{Nodes: 3, Durable: true, Settings: settingsOf[natsSettings](t, bin)}, defaults)
+	assertPermanent(t, err, "lacks jetstream.sync_interval")
+}
+
+// Each system starts with one node, supports all its settings, and rejects a value above its limit for good.
+func TestSingleNode(t *testing.T) {
+	for i, r := range []rival{etcd{}, nats{}, library("hashicorp"), library("dragonboat")} {
+		s := systems()[i]
+		t.Run(s.Name, func(t *testing.T) {
+			servers, err := startSystem(t, r, target.Cluster{Nodes: 1, Settings: s.Settings}, s.Settings)
+			require.NoError(t, err)
+			assert.Empty(t, servers.Unsupported)
+			client := connected(t, r, target.Connection{Endpoints: servers.Endpoints, Settings: s.Settings, Conns: 2})
+			assertPermanent(t, client.Put(t.Context(), []byte("key"), make([]byte, 5<<20)), "value-size=5MiB exceeds")
+		})
+	}
+}
+
+// countingListener counts the connections that it accepts.
+type countingListener struct {
+	net.Listener
+	accepted atomic.Int64
+}
+
+func (l *countingListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err == nil {
+		l.accepted.Add(1)
+	}
+	return conn, err
+}
+
+type emptyStore struct{ kvv1.UnimplementedKVServer }
+
+func (emptyStore) Get(context.Context, *kvv1.GetRequest) (*kvv1.GetResponse, error) {
+	return &kvv1.GetResponse{}, nil
+}
+
+func TestConns(t *testing.T) {
+	server := grpc.NewServer()
+	kvv1.RegisterKVServer(server, emptyStore{})
+	defer server.Stop()
+	var listeners []*countingListener
+	var endpoints []grpcEndpoint
+	for range 2 {
+		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		counting := &countingListener{Listener: l}
+		listeners = append(listeners, counting)
+		endpoints = append(endpoints, grpcEndpoint{address: l.Addr().String()})
+		go func() { _ = server.Serve(counting) }() // until Stop
+	}
+	c := connectAll(endpoints, 4)
+	defer func() { assert.NoError(t, c.Close()) }()
+	get := func(conn *h2.Client) error {
+		_, err := kvv1.NewKVClient(conn).Get(t.Context(), &kvv1.GetRequest{})
+		return err
+	}
+	for range 8 {
+		require.NoError(t, c.follow(get))
+	}
+	assert.EqualValues(t, 4, listeners[0].accepted.Load())
+	assert.Zero(t, listeners[1].accepted.Load())
+	for range 8 {
+		require.NoError(t, c.spread(get))
+	}
+	assert.EqualValues(t, 4, listeners[1].accepted.Load())
+}
