@@ -32,6 +32,7 @@ func (n *Node) eachMetric(rs replica.Status, f func(peer uint64, m metric.Metric
 	if n.disk != nil {
 		metric.Each(n.disk.Stats(), own)
 	}
+	metric.Each(memoryStats(), own)
 	metric.Each(n.transport.Totals(), own)
 	if n.certificate != nil {
 		metric.Each(n.certificate.Left(), own)
