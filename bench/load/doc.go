@@ -29,4 +29,5 @@
 //
 // Only acknowledged operations enter histograms (recorder.go), which merge without loss. The counts of an
 // .hlog, of the intervals and of Recording.Operations agree. Errors are counted by gRPC code.
+// A permanent error (see [IsPermanent]) ends the load instead.
 package load

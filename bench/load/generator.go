@@ -42,7 +42,8 @@ const probeInterval = 10 * time.Millisecond
 // begins when the last interval of the warm-up ends, which without a warm-up is empty.
 //
 // If the load cannot start, for example because a client can't connect, or when ctx ends, Run returns
-// an error without a recording. Errors of operations are counted, not returned.
+// an error without a recording. Errors of operations are counted, not returned, except that the first permanent one
+// (see IsPermanent) ends the load at once and is returned.
 func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interval)) (*Recording, error) {
 	s, err := NewSliced(ctx, cfg, target)
 	if err != nil {
@@ -55,7 +56,7 @@ func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interva
 	g := &generator{Sliced: s, from: cfg.Warmup, to: cfg.Warmup + cfg.Duration}
 	var at time.Duration // end of the last interval
 	err = g.drive(ctx, func() (err error) {
-		at, err = g.recordIntervals(ctx, onInterval)
+		at, err = g.recordIntervals(s.ctx, onInterval)
 		return err
 	})
 	if err != nil {
@@ -146,7 +147,7 @@ func (g *generator) drive(ctx context.Context, meanwhile func() error) error {
 	} else {
 		g.out.Unfinished += uint64(g.unfinished.Load())
 	}
-	return cmp.Or(ctx.Err(), err)
+	return cmp.Or(ctx.Err(), context.Cause(g.ctx), err)
 }
 
 func (g *generator) awaitsRecovery() bool { return g.cfg.Recovery > 0 && !g.slice }
@@ -268,6 +269,10 @@ func (g *generator) runClient(ctx context.Context, number int, sender Sender, wo
 		case ctx.Err() != nil || g.stopped.Load():
 			g.abandon(op.Kind, intended)
 			return // cancelled by us: neither acknowledged nor an error of the target
+		case IsPermanent(r.Err):
+			g.stopped.Store(true)
+			g.cancel(r.Err)
+			return
 		case g.rec.failure.Load() == nil:
 			text := r.Err.Error()
 			g.rec.failure.CompareAndSwap(nil, &text)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 )
 
@@ -113,6 +114,11 @@ type Config struct {
 	// keeps sending until an operation is acknowledged (see Recording.Resumed), and Drain and Backlog count from then.
 	// It applies only to Run.
 	Recovery time.Duration
+
+	// Stall is how long Write and ReadBack go on without any acknowledged operation; 0 for no limit but the context's.
+	Stall time.Duration
+	// Completed, if not nil, counts the keys that Write and ReadBack have finished. It may be read at any time.
+	Completed *atomic.Int64 `json:"-"`
 }
 
 func (c Config) effective() Config {
@@ -129,6 +135,16 @@ const keyDigits = 16
 // AppendKey appends the key of an index.
 func (c Config) AppendKey(dst []byte, index int) []byte {
 	return fmt.Appendf(dst, "%s%0*d", c.KeyPrefix, keyDigits, index)
+}
+
+// KeyGroup is the number of consecutive keys that share a prefix of AppendGroupPrefix.
+const KeyGroup = 10_000
+
+// AppendGroupPrefix appends the prefix that the key of an index shares with the others of its KeyGroup.
+func (c Config) AppendGroupPrefix(dst []byte, index int) []byte {
+	const groupDigits = 4
+	key := c.AppendKey(dst, index)
+	return key[:len(key)-groupDigits]
 }
 
 // putDecimal fills p with n and leading zeros.

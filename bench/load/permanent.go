@@ -2,6 +2,7 @@ package load
 
 import (
 	"errors"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -20,7 +21,8 @@ func Permanent(err error) error {
 }
 
 // IsPermanent reports whether err, or an error that it wraps, was marked by [Permanent] or has a gRPC code that
-// blames the request: InvalidArgument, Unauthenticated, PermissionDenied or Unimplemented.
+// blames the request: InvalidArgument, Unauthenticated, PermissionDenied or Unimplemented. So is grpc-go's
+// error for a message above a size limit.
 func IsPermanent(err error) bool {
 	if _, marked := errors.AsType[permanentError](err); marked {
 		return true
@@ -28,6 +30,8 @@ func IsPermanent(err error) bool {
 	switch status.Code(err) {
 	case codes.InvalidArgument, codes.Unauthenticated, codes.PermissionDenied, codes.Unimplemented:
 		return true
+	case codes.ResourceExhausted: // which also stands for a server that is busy
+		return strings.Contains(err.Error(), "larger than max")
 	default:
 		return false
 	}
