@@ -63,6 +63,9 @@ func (r *Remote) Run(ctx context.Context, t *Task) (*Result, error) {
 	if status.Code(err) == codes.FailedPrecondition { // another build
 		wrapped = &results.UsageError{Err: wrapped}
 	}
+	if a.Permanent {
+		wrapped = load.Permanent(wrapped)
+	}
 	return &a.Result, wrapped
 }
 

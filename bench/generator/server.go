@@ -66,7 +66,8 @@ func (*server) Usage(_ context.Context, req *labv1.UsageRequest) (*labv1.UsageRe
 // reply is a Result as it travels.
 type reply struct {
 	Result
-	Problem string // the task's error
+	Problem   string // the task's error
+	Permanent bool   // see load.IsPermanent
 }
 
 func (s *server) Drive(req *labv1.DriveRequest, stream grpc.ServerStreamingServer[labv1.DriveResponse]) error {
@@ -95,6 +96,7 @@ func (s *server) Drive(req *labv1.DriveRequest, stream grpc.ServerStreamingServe
 	a := reply{Result: *r}
 	if err != nil {
 		a.Problem = err.Error()
+		a.Permanent = load.IsPermanent(err)
 	}
 	data, err := json.Marshal(a)
 	if err != nil {

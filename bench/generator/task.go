@@ -2,9 +2,12 @@ package generator
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"raftlab/bench/load"
@@ -28,6 +31,7 @@ const (
 	Preload  Kind = "preload"   // load.Write, of puts
 	Delete   Kind = "delete"    // target.Delete
 	ReadBack Kind = "read-back" // load.ReadBack
+	Space    Kind = "space"     // target.ReadSpace
 	Describe Kind = "describe"  // Environment, of generators in other processes
 )
 
@@ -44,7 +48,11 @@ type Task struct {
 	Must  int
 	Since time.Time `json:"-"`
 
-	// Of Run: see load.Run.
+	// MaxPuts, if not nil, limits the puts of Measure and Preload, whether they succeed or not. The task ends instead of
+	// sending one more.
+	MaxPuts *int64
+
+	// Of Measure: see load.Run. Preload and Delete report the keys that they have finished, about once a second.
 	OnInterval func(load.Interval) `json:"-"`
 
 	Build       process.Build // of the process that wants it done
@@ -56,6 +64,11 @@ type Result struct {
 	Recording *load.Recording
 	Readings  []load.Reading
 	Written   int // keys
+	// Puts is nil unless the task has MaxPuts. It comes with errors too, unless a remote generator was lost.
+	Puts *Puts
+	// Space is nil if the store doesn't report it; SpaceProblem then says why.
+	Space        *target.Space
+	SpaceProblem string
 	// Environment is that of the generator, if it is another process.
 	Environment results.Environment
 }
@@ -75,19 +88,113 @@ func SpareProcs(rate float64) (restore func()) {
 func (t *Task) Run(ctx context.Context, on load.Target) (*Result, error) {
 	var r Result
 	var err error
+	if t.Kind == Preload {
+		on = target.ForPreload(on, t.Load.Keys)
+	}
+	if t.MaxPuts != nil {
+		limited := &putLimiter{Target: on, limit: *t.MaxPuts}
+		on = limited
+		defer func() { r.Puts = limited.puts() }()
+	}
 	switch t.Kind {
 	case Measure:
 		r.Recording, err = load.Run(ctx, t.Load, on, t.OnInterval)
 	case Preload:
-		if r.Written, err = load.Write(ctx, t.Load, on, load.Put, t.Limit); err != nil {
+		cfg, stop := t.reportProgress()
+		defer stop()
+		if r.Written, err = load.Write(ctx, cfg, on, load.Put, t.Limit); err != nil {
 			err = fmt.Errorf("preload: %w", err)
 		}
 	case Delete:
-		err = target.Delete(ctx, t.Load, on)
+		cfg, stop := t.reportProgress()
+		defer stop()
+		err = target.Delete(ctx, cfg, on)
+	case Space:
+		if _, err = on.Open(ctx, 0); err != nil {
+			break
+		}
+		if space, problem := target.ReadSpace(ctx, on); problem != nil {
+			r.SpaceProblem = problem.Error()
+		} else {
+			r.Space = &space
+		}
 	case ReadBack:
 		r.Readings, err = load.ReadBack(ctx, t.Load, on, t.Keys, t.Must, t.Limit, t.Since)
 	default:
-		err = fmt.Errorf("task %q is not one of %s, %s, %s, %s", t.Kind, Measure, Preload, Delete, ReadBack)
+		err = fmt.Errorf("task %q is not one of %s, %s, %s, %s, %s", t.Kind, Measure, Preload, Delete, ReadBack, Space)
 	}
 	return &r, err
+}
+
+// reportProgress returns the task's load with a counter of finished keys, which it passes to OnInterval once a second.
+// After stop has returned, there are no more calls.
+func (t *Task) reportProgress() (cfg load.Config, stop func()) {
+	cfg = t.Load
+	if t.OnInterval == nil {
+		return cfg, func() {}
+	}
+	cfg.Completed = new(atomic.Int64)
+	stopped := make(chan struct{})
+	var reporter sync.WaitGroup
+	reporter.Go(func() {
+		ticker := time.NewTicker(time.Second)
+		defer ticker.Stop()
+		begin := time.Now()
+		var offset time.Duration
+		var reported int64
+		for {
+			select {
+			case <-stopped:
+				return
+			case <-ticker.C:
+			}
+			elapsed := time.Since(begin)
+			completed := cfg.Completed.Load()
+			t.OnInterval(load.Interval{Offset: offset, Length: elapsed - offset, Operations: uint64(completed - reported)})
+			offset = elapsed
+			reported = completed
+		}
+	})
+	return cfg, func() {
+		close(stopped)
+		reporter.Wait()
+	}
+}
+
+// Puts counts the puts of a task with MaxPuts.
+type Puts struct {
+	Sent         int64 // without those that the store rejected with a permanent error
+	LimitReached bool  // MaxPuts ended the task
+}
+
+var errPutLimit = load.Permanent(errors.New("the task has reached its limit of puts"))
+
+// putLimiter passes a limited number of puts on to a target.
+type putLimiter struct {
+	load.Target
+
+	limit           int64
+	begun, rejected atomic.Int64
+}
+
+func (l *putLimiter) Open(ctx context.Context, client int) (load.Sender, error) {
+	send, err := l.Target.Open(ctx, client)
+	return func(ctx context.Context, op *load.Op) load.Result {
+		if op.Kind != load.Put {
+			return send(ctx, op)
+		}
+		if l.begun.Add(1) > l.limit {
+			return load.Result{Err: errPutLimit}
+		}
+		r := send(ctx, op)
+		if r.Err != nil && load.IsPermanent(r.Err) {
+			l.rejected.Add(1)
+		}
+		return r
+	}, err
+}
+
+func (l *putLimiter) puts() *Puts {
+	begun := l.begun.Load()
+	return &Puts{Sent: min(begun, l.limit) - l.rejected.Load(), LimitReached: begun > l.limit}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -48,7 +49,19 @@ func (t *raftkv) do(ctx context.Context, op *load.Op) load.Result {
 		return load.Result{Err: err}
 	}
 	resp, err := t.client.Put(ctx, op.Key, op.Value)
-	return load.Result{ModRevision: resp.GetModRevision(), Err: err}
+	return load.Result{ModRevision: resp.GetModRevision(), Err: markTooLarge(err)}
+}
+
+// markTooLarge marks the Go client's rejection of a request above max-request as permanent. A node that is only busy
+// uses the same code, but reports an outcome.
+func markTooLarge(err error) error {
+	if status.Code(err) != codes.ResourceExhausted {
+		return err
+	}
+	if st := status.Convert(err); len(st.Details()) == 0 && strings.Contains(st.Message(), "max-request") {
+		return Permanent(err)
+	}
+	return err
 }
 
 func (t *raftkv) Close() error { return t.client.Close() }

@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,14 +55,9 @@ func (t *systemTarget) do(ctx context.Context, op *load.Op) load.Result {
 		if store, ok := t.client.(Deleter); ok {
 			return load.Result{Err: store.Delete(ctx, op.Key)}
 		}
-		return load.Result{Err: fmt.Errorf("the client of target %s has no method Delete", t.system.Name)}
+		return load.Result{Err: Permanent(fmt.Errorf("the client of target %s has no method Delete", t.system.Name))}
 	}
-	key := maphash.Bytes(t.seed, op.Key)
-	found, ok := t.keys.Load(key)
-	if !ok {
-		found, _ = t.keys.LoadOrStore(key, &puts{})
-	}
-	k := found.(*puts)
+	k := t.putsOf(op.Key)
 	if op.Kind == load.Get {
 		value, found, err := t.get(ctx, op)
 		if err != nil || !found {
@@ -93,18 +89,74 @@ func Notes(on Target) []string {
 	return nil
 }
 
-// Delete removes the keys of a load.
+func (t *systemTarget) putsOf(key []byte) *puts {
+	hash := maphash.Bytes(t.seed, key)
+	found, ok := t.keys.Load(hash)
+	if !ok {
+		found, _ = t.keys.LoadOrStore(hash, &puts{})
+	}
+	return found.(*puts)
+}
+
+// maxTrackedPreload is the largest data set whose preload a systemTarget remembers, at about 200 bytes per key.
+const maxTrackedPreload = 250_000
+
+// ForPreload returns the target that writes so many keys before a load. Of a large data set, only the keys that the
+// load itself puts are read back later. Remembering all would make the generator's garbage collector a part of the
+// measurement.
+func ForPreload(on load.Target, keys int) load.Target {
+	if t, ok := on.(*systemTarget); ok && keys > maxTrackedPreload {
+		return untracked{t}
+	}
+	return on
+}
+
+// untracked only puts, and remembers only failures.
+type untracked struct{ *systemTarget }
+
+func (t untracked) Open(ctx context.Context, client int) (load.Sender, error) {
+	_, err := t.systemTarget.Open(ctx, client)
+	return func(ctx context.Context, op *load.Op) load.Result {
+		err := t.client.Put(ctx, op.Key, op.Value)
+		if err != nil {
+			t.putsOf(op.Key).begin() // it may still be applied
+		}
+		return load.Result{Err: err}
+	}, err
+}
+
+// Delete removes the keys of a load. It honors cfg.Stall and cfg.Completed, as load.Write does.
 func Delete(ctx context.Context, cfg load.Config, on load.Target) error {
 	if t, ok := on.(*systemTarget); ok && cfg.KeyPrefix != "" { // which other keys don't have
 		if _, err := t.Open(ctx, 0); err != nil {
 			return err
 		}
 		if store, ok := t.client.(PrefixDeleter); ok {
-			return store.DeletePrefix(ctx, []byte(cfg.KeyPrefix))
+			return deleteGroups(ctx, cfg, store)
 		}
 	}
 	_, err := load.Write(ctx, cfg, on, load.Remove, 0)
 	return err
+}
+
+// deleteGroups deletes the keys group by group. One call for millions of keys would block the store's other clients.
+func deleteGroups(ctx context.Context, cfg load.Config, store PrefixDeleter) error {
+	for first := 0; first < cfg.Keys; first += load.KeyGroup {
+		prefix := cfg.AppendGroupPrefix(nil, first)
+		if first+load.KeyGroup >= cfg.Keys { // the last call takes whatever is left
+			prefix = []byte(cfg.KeyPrefix)
+		}
+		call, cancel := context.WithTimeout(ctx, cmp.Or(cfg.Stall, time.Minute))
+		err := store.DeletePrefix(call, prefix)
+		cancel()
+		if err != nil {
+			return err
+		}
+		if cfg.Completed != nil {
+			cfg.Completed.Add(int64(min(load.KeyGroup, cfg.Keys-first)))
+		}
+	}
+	return nil
 }
 
 // puts stands in for the revisions of a key, which a System doesn't tell. Its revision is the time at
