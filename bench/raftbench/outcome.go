@@ -30,6 +30,9 @@ func finish(dir string, run *results.Run, verify bool, err error) (*report.Data,
 	if err == nil {
 		err = checkUsable(run, verify)
 	}
+	if err == nil && run.Objective == nil {
+		err = checkAnswered(run)
+	}
 	if err != nil {
 		return data, err
 	}
@@ -39,6 +42,22 @@ func finish(dir string, run *results.Run, verify bool, err error) (*report.Data,
 	}
 	code := map[analysis.Gate]int{analysis.GateRegression: exitMissed, analysis.GateInconclusive: exitInconclusive}[r.Gate]
 	return data, &program.ExitError{Code: cmp.Or(code, exitFailed), Err: errors.New(report.GateSentence(r))}
+}
+
+// checkAnswered returns an error if no variant has a value of the deciding metric, although some trials are valid. A
+// variant that worked at first and then failed for good has none, for example.
+func checkAnswered(run *results.Run) error {
+	hasFigure := func(a analysis.Answer) bool { return a.Kind != analysis.NoFigure }
+	if slices.ContainsFunc(analysis.Summarize(run).Answers, hasFigure) {
+		return nil
+	}
+	failed := run.FailedVariants()
+	for _, v := range run.Measured() {
+		if problem, ok := failed[v.ID]; ok {
+			return fmt.Errorf("nothing was measured: %s", problem)
+		}
+	}
+	return &program.ExitError{Code: exitInvalid, Err: errors.New("no variant has a value of the deciding metric")}
 }
 
 // checkUsable returns an error if a complete run has no usable result.

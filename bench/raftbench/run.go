@@ -19,6 +19,7 @@ import (
 	"raftlab/bench/runner"
 	"raftlab/cmd/program"
 	"raftlab/kv/process"
+	"raftlab/kv/setting"
 	"raftlab/transport/auth"
 )
 
@@ -32,6 +33,8 @@ type runFlags struct {
 	out        string
 	endpoints  []string
 	tls        auth.Files // of clients of endpoints
+	quota      string
+	space      *runner.SpaceBudget // of all experiments at endpoints
 	image      string
 	noProfiles bool
 	profile    time.Duration
@@ -66,6 +69,8 @@ from the command list or a YAML file. Each run leaves a folder with its report a
 	flags.Uint64Var(&f.seed, "seed", 0, "seed of the load and of the order of variants (default: random)")
 	flags.StringVar(&f.out, "out", "", "run `FOLDER` (default: "+runsRoot+"/DATE-EXPERIMENT-ID)")
 	flags.StringSliceVar(&f.endpoints, "endpoints", nil, "measure a running cluster at these client addresses")
+	flags.StringVar(&f.quota, "quota", "", "quota of the store at --endpoints, a `SIZE` such as 8GiB; a run uses at "+
+		"most half of what is free (default: what the store reports, or else 2GiB)")
 	program.TLSFlags(flags, &f.tls)
 	flags.StringVar(&f.image, "image", "", "image of topology kubernetes, `REF`; make image PUSH=REF builds it")
 	flags.BoolVar(&f.verify, "verify", false, "check the histories of some keys for linearizability; "+
@@ -91,6 +96,10 @@ from the command list or a YAML file. Each run leaves a folder with its report a
 				return err
 			}
 		}
+		var err error
+		if f.space, err = f.spaceBudget(); err != nil {
+			return err
+		}
 		var runs []*report.Data
 		var failed error
 		for _, name := range args {
@@ -100,7 +109,7 @@ from the command list or a YAML file. Each run leaves a folder with its report a
 			if data != nil && slices.ContainsFunc(data.Run.Trials, func(t results.Trial) bool { return t.Operations > 0 }) {
 				runs = append(runs, data) // else the error says it all
 			}
-			if cmd.Context().Err() != nil || data == nil {
+			if cmd.Context().Err() != nil || data == nil || errors.Is(err, runner.ErrSpaceLimit) {
 				break
 			}
 		}
@@ -116,6 +125,21 @@ from the command list or a YAML file. Each run leaves a folder with its report a
 	return cmd
 }
 
+// spaceBudget returns the budget that the command's experiments share.
+func (f *runFlags) spaceBudget() (*runner.SpaceBudget, error) {
+	if f.quota == "" {
+		return &runner.SpaceBudget{}, nil
+	}
+	if len(f.endpoints) == 0 {
+		return nil, program.Usagef("--quota %s has no effect without --endpoints", f.quota)
+	}
+	quota, err := setting.ParseSize(f.quota)
+	if err != nil || quota <= 0 {
+		return nil, program.Usagef("--quota %q is not a size above 0, such as 8GiB", f.quota)
+	}
+	return &runner.SpaceBudget{Quota: int64(quota)}, nil
+}
+
 // run runs an experiment and saves its report. The data is nil if nothing was measured; err may
 // come with data.
 func (f *runFlags) run(cmd *cobra.Command, name string) (_ *report.Data, err error) {
@@ -127,7 +151,7 @@ func (f *runFlags) run(cmd *cobra.Command, name string) (_ *report.Data, err err
 	o := runner.Options{
 		Experiment: e, Matrix: m, Seed: f.seed, Command: command(cmd, name),
 		Build: process.ThisBuild(), Endpoints: f.endpoints, NoProfiles: f.noProfiles, Verify: f.verify, Objective: f.search,
-		MaxRegression: f.most,
+		MaxRegression: f.most, Space: f.space,
 	}
 	if err := runner.CheckMemory(m, generator.Environment(o.Build).MemoryB); err != nil {
 		return nil, err
@@ -174,6 +198,7 @@ func (f *runFlags) run(cmd *cobra.Command, name string) (_ *report.Data, err err
 	}
 	live := runner.NewLive(stderr, o.Folder)
 	o.Progress = live.Show
+	o.Notify = live.Notify
 	run, err := runner.Execute(cmd.Context(), o)
 	live.Clear()
 	return finish(dir, run, f.verify, err)

@@ -32,6 +32,8 @@ type Run struct {
 	TrialsPlanned   int         `json:"trials_planned"`
 	TrialsCompleted int         `json:"trials_completed"`
 	Environment     Environment `json:"environment"`
+	// KeyPrefix begins all keys that the run wrote to a store at --endpoints. It is empty for other runs.
+	KeyPrefix string `json:"key_prefix,omitempty"`
 	// OthersCPU is the part of the CPU time that other programs and virtual machines took; 0 if unknown.
 	OthersCPU float64   `json:"others_cpu,omitempty"`
 	Warnings  []string  `json:"warnings"`

@@ -14,9 +14,11 @@ import (
 )
 
 // Live shows the progress of a run about once a second: in one line if w is a terminal, and to those who
-// watch the run folder. It is not safe for concurrent use.
+// watch the run folder. Any other w gets a line every ten seconds while keys are loaded or deleted. It is not safe for concurrent use.
 type Live struct {
-	w      io.Writer
+	w      io.Writer // the terminal, or io.Discard
+	out    io.Writer
+	logged time.Time // the last line about keys
 	fd     int
 	folder *results.Folder
 	last   time.Time // zero before the first
@@ -25,7 +27,7 @@ type Live struct {
 
 // NewLive returns a Live that writes to w and the folder.
 func NewLive(w io.Writer, folder *results.Folder) *Live {
-	l := &Live{w: io.Discard, folder: folder}
+	l := &Live{w: io.Discard, out: w, folder: folder}
 	if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		l.w, l.fd = w, int(f.Fd())
 	}
@@ -34,7 +36,11 @@ func NewLive(w io.Writer, folder *results.Folder) *Live {
 
 // Show shows the progress, unless it did so within the last second for the same trial.
 func (l *Live) Show(p *Progress) {
-	if time.Since(l.last) < time.Second && p.First == l.first {
+	if k := p.Keys; k != nil && l.w == io.Discard && min(k.Elapsed, time.Since(l.logged)) >= logInterval {
+		l.logged = time.Now()
+		l.Notify(fmt.Sprintf("%s keys: %s", k.Doing, k))
+	}
+	if time.Since(l.last) < time.Second && p.First == l.first && p.Keys == nil {
 		return
 	}
 	l.last, l.first = time.Now(), p.First
@@ -50,6 +56,19 @@ func (l *Live) Show(p *Progress) {
 	}
 	// Return to the start of the line and erase it. A closed terminal must not end the run.
 	_, _ = fmt.Fprintf(l.w, "\r\x1b[K%s", string(line[:min(len(line), width-1)]))
+}
+
+const logInterval = 10 * time.Second
+
+// Notify prints a line that stays.
+func (l *Live) Notify(line string) {
+	l.Clear()
+	_, _ = fmt.Fprintln(l.out, line)
+}
+
+// String returns the progress as "1.2M of 10M".
+func (k *KeyProgress) String() string {
+	return analysis.Count(float64(k.Done)) + " of " + analysis.Count(float64(k.Total))
 }
 
 // Clear erases the line.
@@ -74,6 +93,14 @@ func (p *Progress) fields() [][2]string {
 		rate = analysis.Count(float64(iv.Operations) / iv.Length.Seconds())
 		if iv.P50 > 0 {
 			p50, p99 = analysis.Latency(iv.P50), analysis.Latency(iv.P99)
+		}
+	}
+	if k := p.Keys; k != nil {
+		return [][2]string{
+			{what, fmt.Sprintf("%s of %d", number, p.Trials)},
+			{k.Doing + " keys", k.String()},
+			{"keys/s", rate},
+			{of, variant},
 		}
 	}
 	return [][2]string{

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -36,6 +37,8 @@ type Options struct {
 	// Endpoints and Certificate connect to an external cluster; a nil certificate means plain text.
 	Endpoints   []string
 	Certificate *auth.Certificate
+	// Space limits what the run writes to Endpoints. Runs of one command share it. With nil the run has its own.
+	Space *SpaceBudget
 	// Generator is the address of a `raftbench generator` that makes the load; "" for this process.
 	Generator string
 	// Pods starts the nodes and the generator of topology kubernetes.
@@ -53,6 +56,9 @@ type Options struct {
 	// Progress, if not nil, is called at the start of each trial and after each interval. Calls do not
 	// overlap; a slow one delays the run.
 	Progress func(*Progress)
+	// Notify, if not nil, receives what the user has to know even if the run never gets to a report, such as the prefix
+	// of its keys. Calls don't overlap with each other or with those of Progress.
+	Notify func(string)
 }
 
 // Progress reports how far a run is.
@@ -64,6 +70,15 @@ type Progress struct {
 	Interval            load.Interval // the latest; zero at the start of a trial
 	Errors              uint64        // of the trials under way
 	Left                time.Duration // estimated time until the run ends
+	// Keys is not nil while a trial loads or deletes its keys. Interval then counts keys.
+	Keys *KeyProgress
+}
+
+// KeyProgress reports how far the loading or deletion of a trial's keys is.
+type KeyProgress struct {
+	Doing       string // "loading" or "deleting"
+	Done, Total int
+	Elapsed     time.Duration
 }
 
 // runner is the state of Execute.
@@ -86,12 +101,16 @@ type runner struct {
 	waiting  float64                    // CPU seconds of servers that waited for their turn
 	rate     float64                    // that a slow system can serve in an experiment for raftkv; 0 if unknown
 	cold     map[string][]time.Duration // that targets took to get up to speed, see awaitSpeed
-	keys     int                        // that a slow system takes before the load; 0 for all
 
 	// Keys in an external cluster begin with the run's prefix and a number for each trial.
-	keyPrefix string
-	prefixes  int
-	left      []*trial // whose keys are still there
+	keyPrefix  string
+	prefixes   int
+	left       []*trial // whose keys could not be deleted yet
+	kept       *trial   // whose keys the next trial may use
+	lastShared *trial   // the latest trial in an external cluster
+
+	// permanent has the errors that no retry can fix, by the ID of their variant.
+	permanent map[string]string
 
 	// unstarted counts consecutive trials, of any variants, that failed to start.
 	unstarted int
@@ -104,6 +123,11 @@ func Execute(ctx context.Context, o Options) (*results.Run, error) {
 	e := o.Experiment
 	environment := generator.Environment(o.Build)
 	r := &runner{Options: o, cold: map[string][]time.Duration{}}
+	r.permanent = map[string]string{}
+	r.Space = cmp.Or(r.Space, &SpaceBudget{})
+	if r.Notify == nil {
+		r.Notify = func(string) {}
+	}
 	// Random, because two runs may share a seed. The run's ID makes the keys easy to find.
 	r.keyPrefix = o.ID + rand.Text()[:6] + "-" // keys may be a part of a path
 	_, r.planned = Budget(o.Matrix, e.Measure, false, nil)
@@ -136,6 +160,7 @@ func Execute(ctx context.Context, o Options) (*results.Run, error) {
 	r.warn(auditStart(r.run)...)
 	if len(o.Endpoints) > 0 {
 		r.warn("the cluster is not fresh: measurements share its data and any other load on it")
+		r.announceKeys()
 	}
 	if o.Pods != nil && o.Pods.Crowded() != "" {
 		r.warn(o.Pods.Crowded())
@@ -145,7 +170,7 @@ func Execute(ctx context.Context, o Options) (*results.Run, error) {
 	}
 	passed := watchMachine()
 	err := r.trials(ctx)
-	r.deleteLeft(ctx)
+	r.cleanUp(ctx)
 	if o.Pods == nil {
 		machine := passed()
 		r.warn(machine.audit(len(o.Endpoints) > 0)...)
@@ -204,7 +229,18 @@ func (r *runner) discard(before int) bool {
 	return true
 }
 
-func (r *runner) showProgress(j job, iv load.Interval) {
+// showKeys returns a function that shows the progress of loading or deleting keys.
+func (t *trial) showKeys(doing string, total int) func(load.Interval) {
+	done := 0
+	return func(iv load.Interval) {
+		done += int(iv.Operations)
+		t.r.show(t.job, iv, &KeyProgress{Doing: doing, Done: done, Total: total, Elapsed: iv.Offset + iv.Length})
+	}
+}
+
+func (r *runner) showProgress(j job, iv load.Interval) { r.show(j, iv, nil) }
+
+func (r *runner) show(j job, iv load.Interval, keys *KeyProgress) {
 	if r.Progress == nil {
 		return
 	}
@@ -217,7 +253,7 @@ func (r *runner) showProgress(j job, iv load.Interval) {
 	}
 	r.Progress(&Progress{
 		First: done + 1, Last: done + r.underWay, Trials: r.run.TrialsPlanned, Variant: &r.run.Variants[j.variant],
-		Kind: j.kind, Rate: j.rate, Interval: iv, Errors: r.errors,
+		Kind: j.kind, Rate: j.rate, Interval: iv, Errors: r.errors, Keys: keys,
 		Left: max(0, each*time.Duration(r.run.TrialsPlanned-done)-time.Since(r.began)),
 	})
 }

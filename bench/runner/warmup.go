@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftlab/bench/generator"
+	"raftlab/bench/load"
 	"raftlab/bench/target"
 	"raftlab/transport/timer"
 )
@@ -25,6 +26,9 @@ func (t *trial) awaitAnswer(ctx context.Context) error {
 		_, err = task.Run(ctx, on)
 		if err = errors.Join(err, on.Close()); err == nil {
 			return nil
+		}
+		if load.IsPermanent(err) {
+			return err
 		}
 		if last == nil || ctx.Err() == nil { // else it only tells that time is over
 			last = err
