@@ -106,7 +106,7 @@ func testStrangers(t *testing.T, tls string) {
 	assert.LessOrEqual(t, after, before+before/5, "the live heap is %d KiB, before it was %d", after>>10, before>>10)
 	t.Logf("p99 %v, usually %v; with a new connection %v, usually %v", attacked, usual, attackedConnect, usualConnect)
 	t.Logf("live heap %d KiB, meanwhile %d, then %d; open files %d, meanwhile %d", before>>10, held>>10, after>>10, filesBefore, files)
-	most := filesBefore + len(ports)*300
+	most := filesBefore + number + 100 // a socket each, and those of the honest clients
 	assert.LessOrEqual(t, files, most, "%d files are open, more than %d", files, most)
 	if strict && attacked > 5*usual {
 		t.Errorf("p99 is %v, usually %v", attacked, usual)

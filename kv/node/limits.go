@@ -1,11 +1,12 @@
 package node
 
 import (
+	"container/list"
 	"errors"
 	"log/slog"
+	"math"
 	"net"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -21,101 +22,232 @@ const (
 	spareOfPeers   = 32
 )
 
-// maxHandshakes limits the unfinished handshakes of a port. On all four ports they need 25 MiB. When
-// there are so many, a new connection waits until the oldest has had handshakeTime, and takes its
-// place. Clients speak first, so silent ones have greetingTime only. Handshakes compute far more than
-// operations do, so they get half of the cores at most.
 const (
-	maxHandshakes = 256
-	handshakeTime = 500 * time.Millisecond
+	// Approximate memory of a connection in the lobby, and the most that one takes during its handshake.
+	lobbyBytes     = 8 << 10
+	handshakeBytes = 128 << 10
+	// maxHandshakeInput is the number of bytes after which a client must have finished its handshake.
+	maxHandshakeInput = 64 << 10
+
+	// When a port is full, a connection is safe from eviction for greetingTime while its greeting is incomplete, and
+	// for handshakeTime in each later stage.
 	greetingTime  = 50 * time.Millisecond
+	handshakeTime = time.Second
+	// fullRecheck is how often a full port looks for room.
+	fullRecheck = 5 * time.Millisecond
 )
 
-// sparingListener closes new connections when descriptors are scarce, so that clients try another
-// node. Connections that don't finish their handshake keep nobody out, even if they return whenever
-// they are closed.
-type sparingListener struct {
-	net.Listener
-
-	turns *turns
-	spare uint64
-	log   *slog.Logger
-	some  rate.Sometimes // of the refusals are logged
-
-	mu        sync.Mutex
-	strangers []*stranger // the oldest first
+// pendingLimits bound the connections of one port that have not finished their handshake.
+type pendingLimits struct {
+	lobby      int // connections that the server has not seen yet
+	handshakes int // connections whose handshake the server has begun
 }
 
-func (n *Node) sparing(l net.Listener, spare uint64) net.Listener {
-	return &sparingListener{
-		Listener: l, turns: &n.turns, spare: spare, log: n.log,
-		some: rate.Sometimes{Interval: 10 * time.Second},
+// newPendingLimits derives the limits from the process's memory limit in bytes and its limit of open files. Unless
+// memory is so scarce that the minimums apply, a port's pending connections take less than 5% of it.
+func newPendingLimits(memory int64, files uint64) pendingLimits {
+	lobby := min(max(memory/64/lobbyBytes, 2048), 16384)
+	handshakes := min(max(memory/32/handshakeBytes, 256), 4096)
+	return pendingLimits{
+		lobby:      int(max(1, min(uint64(lobby), files/8))),
+		handshakes: int(max(1, min(uint64(handshakes), files/16))),
 	}
 }
 
-// Accept implements net.Listener.
+// sparingListener keeps unauthenticated connections from delaying others, and bounds what they cost. A new connection
+// passes through up to three stages:
+//
+//	greeting    a goroutine reads the client's first message into a small buffer
+//	ready       the greeting is complete, and Accept returns the newest such connection
+//	handshakes  with TLS, the server computes its part and waits for the client's
+//
+// The first two stages are the lobby, where a connection costs little more than its socket. If the lobby or the last
+// stage is full, the connection that has been there the longest makes room. When descriptors are scarce, the listener
+// closes new connections, so that clients try another node.
+type sparingListener struct {
+	net.Listener
+
+	protocol portProtocol
+	limits   pendingLimits
+	turns    turns
+	spare    uint64
+	log      *slog.Logger
+	some     rate.Sometimes // of the refusals are logged
+
+	started  sync.Once
+	arrived  chan struct{} // capacity 1; signals a new connection in ready
+	failures chan error    // of the inner listener
+	closed   chan struct{}
+
+	mu                          sync.Mutex
+	greeting, ready, handshakes list.List // of *stranger, the oldest first
+}
+
+func (n *Node) sparing(l net.Listener, spare uint64, protocol portProtocol) *sparingListener {
+	if n.certificate != nil {
+		protocol = speaksTLS
+	}
+	return &sparingListener{
+		Listener: l, protocol: protocol, limits: newPendingLimits(n.cfg.memoryLimit(), fileLimit()),
+		turns: n.turns, spare: spare, log: n.log, some: rate.Sometimes{Interval: 10 * time.Second},
+		arrived: make(chan struct{}, 1), failures: make(chan error), closed: make(chan struct{}),
+	}
+}
+
+// Accept implements net.Listener. A handshake begins only when there is CPU time for it, so that the server's timeout
+// doesn't run while thousands of other clients are served.
 func (l *sparingListener) Accept() (net.Conn, error) {
+	l.started.Do(func() { go l.fillLobby() })
+	for {
+		s, full := l.next()
+		if s != nil {
+			if !s.established.Load() {
+				s.takeTurn()
+			}
+			return s, nil
+		}
+		var recheck <-chan time.Time
+		if full {
+			recheck = time.After(fullRecheck)
+		}
+		select {
+		case <-l.arrived:
+		case <-recheck:
+		case err := <-l.failures:
+			return nil, err
+		case <-l.closed:
+			return nil, net.ErrClosed
+		}
+	}
+}
+
+// next takes a connection out of the lobby, if one is ready and there is room for its handshake. It takes the newest,
+// whose delay then doesn't depend on how many connections came before it.
+func (l *sparingListener) next() (s *stranger, full bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ready.Len() == 0 {
+		return nil, false
+	}
+	s = l.ready.Back().Value.(*stranger)
+	if s.established.Load() {
+		s.moveTo(nil)
+		return s, false
+	}
+	if l.handshakes.Len() >= l.limits.handshakes && !l.evict(&l.handshakes, handshakeTime) {
+		return nil, true
+	}
+	s.moveTo(&l.handshakes)
+	return s, false
+}
+
+// fillLobby accepts connections until the listener is closed.
+func (l *sparingListener) fillLobby() {
 	for {
 		conn, err := l.Listener.Accept()
 		if err != nil {
-			return nil, err
+			select {
+			case l.failures <- err: // the server decides whether to go on
+				continue
+			case <-l.closed:
+				return
+			}
 		}
 		number, limit := descriptor(conn)
-		most := limit - min(l.spare, limit/2)
-		if number < most {
-			for l.crowded() {
-				time.Sleep(greetingTime / 10)
-			}
-			return l.admit(conn), nil
+		if most := limit - min(l.spare, limit/2); number >= most {
+			l.refuse(conn, "too many file descriptors are open", "open", number, "most", most, "limit", limit)
+			continue
 		}
-		l.refuse(conn, "too many file descriptors are open", "open", number, "most", most, "limit", limit)
+		s := &stranger{Conn: conn, port: l}
+		for !l.enterLobby(s) {
+			select {
+			case <-time.After(fullRecheck):
+			case <-l.closed:
+				_ = conn.Close()
+				return
+			}
+		}
+		go l.awaitGreeting(s)
+	}
+}
+
+// enterLobby returns false if there is no room, or if the listener is closed.
+func (l *sparingListener) enterLobby(s *stranger) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	full := l.greeting.Len()+l.ready.Len() >= l.limits.lobby
+	if l.isClosed() || full && !l.evict(&l.greeting, greetingTime) && !l.evict(&l.ready, handshakeTime) {
+		return false
+	}
+	s.moveTo(&l.greeting)
+	return true
+}
+
+// awaitGreeting moves a connection to ready when its greeting is complete, or closes it.
+func (l *sparingListener) awaitGreeting(s *stranger) {
+	data, state, err := readGreeting(s.Conn, l.protocol)
+	if err != nil {
+		_ = s.Close()
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s.stage == nil { // it was evicted
+		return
+	}
+	s.unread = data
+	s.established.Store(state == greetingComplete)
+	s.moveTo(&l.ready)
+	select {
+	case l.arrived <- struct{}{}:
+	default:
+	}
+}
+
+// evict closes the oldest connection of a stage, if it has been there for at least patience. It spares handshakes
+// that this node is computing or holding up. The caller holds mu.
+func (l *sparingListener) evict(stage *list.List, patience time.Duration) bool {
+	for e := stage.Front(); e != nil; e = e.Next() {
+		s := e.Value.(*stranger)
+		if time.Since(s.since) < patience {
+			break
+		}
+		if s.queued.Load() || s.computes.Load() {
+			continue
+		}
+		s.moveTo(nil)
+		l.refuse(s.Conn, "too many handshakes are unfinished",
+			"max_waiting", l.limits.lobby, "max_in_progress", l.limits.handshakes)
+		return true
+	}
+	return false
+}
+
+func (l *sparingListener) isClosed() bool {
+	select {
+	case <-l.closed:
+		return true
+	default:
+		return false
 	}
 }
 
 // Close implements net.Listener. It ends unfinished handshakes, for which a server that stops would
 // wait.
 func (l *sparingListener) Close() error {
-	err := l.Listener.Close()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, s := range l.strangers {
-		_ = s.Conn.Close()
+	if !l.isClosed() {
+		close(l.closed)
 	}
-	return err
-}
-
-// crowded reports whether there are too many strangers. It sends one away that had its time.
-func (l *sparingListener) crowded() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.strangers) < maxHandshakes {
-		return false
+	for _, stage := range []*list.List{&l.greeting, &l.ready, &l.handshakes} {
+		for stage.Len() > 0 {
+			s := stage.Front().Value.(*stranger)
+			s.moveTo(nil)
+			_ = s.Conn.Close()
+		}
 	}
-	late := slices.IndexFunc(l.strangers, func(s *stranger) bool {
-		age := time.Since(s.since)
-		return age >= handshakeTime || age >= greetingTime && !s.spoke.Load()
-	})
-	if late < 0 {
-		return true
-	}
-	l.refuse(l.strangers[late].Conn, "too many handshakes are unfinished", "most", maxHandshakes)
-	l.strangers = slices.Delete(l.strangers, late, late+1)
-	return false
-}
-
-func (l *sparingListener) admit(conn net.Conn) net.Conn {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	s := &stranger{Conn: conn, port: l, since: time.Now()}
-	s.finished = sync.OnceFunc(func() {
-		s.known.Store(true)
-		s.endTurn()
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.strangers = slices.DeleteFunc(l.strangers, func(other *stranger) bool { return other == s })
-	})
-	l.strangers = append(l.strangers, s)
-	return s
+	return l.Listener.Close()
 }
 
 func (l *sparingListener) refuse(conn net.Conn, reason string, figures ...any) {
@@ -130,36 +262,87 @@ func (l *sparingListener) refuse(conn net.Conn, reason string, figures ...any) {
 type stranger struct {
 	net.Conn
 
-	port     *sparingListener
-	since    time.Time
-	finished func()
-	spoke    atomic.Bool // it has sent something
-	known    atomic.Bool // finished was called
-	computes atomic.Bool // it has a turn
+	port *sparingListener
+
+	// With port.mu.
+	stage *list.List // nil if the connection is established or closed
+	place *list.Element
+	since time.Time // when it entered the stage
+
+	// Of the goroutine that reads.
+	unread   []byte // the part of the greeting that the server has not read yet
+	received int    // bytes that the handshake has read after the greeting
+
+	replayed    atomic.Bool // the server has read the whole greeting
+	established atomic.Bool // the handshake is over
+	queued      atomic.Bool // it waits for a turn
+	computes    atomic.Bool // it has a turn
 }
+
+// moveTo moves the connection to the end of a stage, or with nil out of all stages. The caller holds port.mu.
+func (s *stranger) moveTo(stage *list.List) {
+	if s.stage != nil {
+		s.stage.Remove(s.place)
+	}
+	s.stage = stage
+	if stage != nil {
+		s.place = stage.PushBack(s)
+		s.since = time.Now()
+	}
+}
+
+// finish ends the handshake.
+func (s *stranger) finish() {
+	if s.established.Swap(true) {
+		return
+	}
+	s.endTurn()
+	s.port.mu.Lock()
+	defer s.port.mu.Unlock()
+	s.moveTo(nil)
+}
+
+var errLongHandshake = errors.New("the client sent more than 64 KiB without finishing its handshake")
 
 // Read implements net.Conn. A handshake computes between two reads, and needs a turn for it.
 func (s *stranger) Read(p []byte) (int, error) {
-	if s.known.Load() {
+	if len(s.unread) > 0 {
+		n := copy(p, s.unread)
+		s.unread = s.unread[n:]
+		if len(s.unread) == 0 {
+			s.unread = nil
+			s.replayed.Store(true)
+		}
+		return n, nil
+	}
+	if s.established.Load() {
 		return s.Conn.Read(p)
 	}
 	s.endTurn()
-	n, err := s.Conn.Read(p)
-	s.spoke.Store(true)
-	if err == nil && !s.port.turns.take() {
-		err = net.ErrClosed
-	} else if err == nil {
-		s.computes.Store(true)
+	if s.received > maxHandshakeInput {
+		return 0, errLongHandshake
 	}
-	if s.known.Load() { // it was closed meanwhile
-		s.endTurn()
+	n, err := s.Conn.Read(p)
+	s.received += n
+	if err == nil {
+		s.takeTurn()
 	}
 	return n, err
 }
 
+func (s *stranger) takeTurn() {
+	s.queued.Store(true)
+	s.port.turns <- struct{}{}
+	s.computes.Store(true)
+	s.queued.Store(false)
+	if s.established.Load() { // it was closed meanwhile
+		s.endTurn()
+	}
+}
+
 func (s *stranger) endTurn() {
 	if s.computes.Swap(false) {
-		s.port.turns.give()
+		<-s.port.turns
 	}
 }
 
@@ -170,9 +353,9 @@ type clientAddr struct {
 	conn *stranger
 }
 
-// SyscallConn implements syscall.Conn, once the handshake is finished.
+// SyscallConn implements syscall.Conn, once the handshake is finished and the server has read the greeting.
 func (s *stranger) SyscallConn() (syscall.RawConn, error) {
-	if conn, ok := s.Conn.(syscall.Conn); ok && s.known.Load() {
+	if conn, ok := s.Conn.(syscall.Conn); ok && s.established.Load() && s.replayed.Load() {
 		return conn.SyscallConn()
 	}
 	return nil, errors.ErrUnsupported
@@ -199,7 +382,7 @@ func (s *stranger) showProgress() {
 // SetDeadline implements net.Conn. Without a deadline the handshake is finished.
 func (s *stranger) SetDeadline(t time.Time) error {
 	if t.IsZero() {
-		s.finished()
+		s.finish()
 	}
 	return s.Conn.SetDeadline(t)
 }
@@ -207,64 +390,42 @@ func (s *stranger) SetDeadline(t time.Time) error {
 // SetReadDeadline implements net.Conn, like SetDeadline.
 func (s *stranger) SetReadDeadline(t time.Time) error {
 	if t.IsZero() {
-		s.finished()
+		s.finish()
 	}
 	return s.Conn.SetReadDeadline(t)
 }
 
 // Close implements net.Conn.
 func (s *stranger) Close() error {
-	s.finished()
+	s.finish()
 	return s.Conn.Close()
 }
 
-// turns of handshakes. The newest connection goes first: a client needs few turns, and those that
-// wait longest are closed anyway.
-type turns struct {
-	mu      sync.Mutex
-	taken   int
-	waiting []chan bool // the newest last
-}
+// turns is a semaphore for the handshakes of all ports. They compute far more than operations do, so they get half
+// of the cores at most. Each port waits for one new handshake at a time, so those in progress finish first, and a
+// flood on one port doesn't hold up the others.
+type turns chan struct{}
 
-// take waits for a turn. It reports false if too many newer connections wait.
-func (t *turns) take() bool {
-	t.mu.Lock()
-	if t.taken < max(1, runtime.GOMAXPROCS(0)/2) {
-		t.taken++
-		t.mu.Unlock()
-		return true
-	}
-	if len(t.waiting) == maxHandshakes {
-		t.waiting[0] <- false
-		t.waiting = t.waiting[1:]
-	}
-	mine := make(chan bool, 1)
-	t.waiting = append(t.waiting, mine)
-	t.mu.Unlock()
-	return <-mine
-}
+func newTurns() turns { return make(turns, max(1, runtime.GOMAXPROCS(0)/2)) }
 
-func (t *turns) give() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if last := len(t.waiting) - 1; last >= 0 {
-		t.waiting[last] <- true
-		t.waiting = t.waiting[:last]
-		return
+// fileLimit returns how many files the process may open.
+func fileLimit() uint64 {
+	var rlimit syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &rlimit) != nil {
+		return math.MaxUint64
 	}
-	t.taken--
+	return rlimit.Cur
 }
 
 // descriptor returns the number of a connection's file descriptor, and the limit of
 // numbers. The kernel uses the lowest free number, so at least as many are open.
 func descriptor(conn net.Conn) (number, limit uint64) {
-	var rlimit syscall.Rlimit
 	c, ok := conn.(syscall.Conn)
-	if !ok || syscall.Getrlimit(syscall.RLIMIT_NOFILE, &rlimit) != nil {
+	if !ok {
 		return 0, 1 // in memory
 	}
 	if raw, err := c.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { number = uint64(fd) }) // 0 of one that was closed
 	}
-	return number, rlimit.Cur
+	return number, fileLimit()
 }

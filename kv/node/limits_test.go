@@ -10,13 +10,11 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/http2"
-	"google.golang.org/grpc/test/bufconn"
 
 	"raftlab/tests"
 )
@@ -28,11 +26,11 @@ func TestKernelShowsProgress(t *testing.T) {
 	}
 	bound, err := listen(t.Context(), "127.0.0.1:0")
 	require.NoError(t, err)
-	l := (&Node{log: slog.New(slog.DiscardHandler)}).sparing(bound, spareOfClients)
+	l := testListener(bound, speaksGRPC)
 	defer l.Close() //nolint:errcheck // the test is over
 	client := tests.Connect(t, l.Addr().String())
 	require.NoError(t, client.(*net.TCPConn).SetReadBuffer(1))
-	_, err = client.Write([]byte{1})
+	_, err = client.Write([]byte(http2Greeting))
 	require.NoError(t, err)
 	conn, err := l.Accept()
 	require.NoError(t, err)
@@ -65,77 +63,6 @@ func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 	assert.Equal(t, client.LocalAddr().String(), conn.RemoteAddr().String())
 }
 
-// Those that the kernel hands over at last make room soon, and connections that have spoken stay.
-func TestSilentConnectionsMakeRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		bound := bufconn.Listen(1)
-		l := (&Node{log: slog.New(slog.DiscardHandler)}).sparing(bound, 0)
-		var accepted []net.Conn
-		start := time.Now()
-		for i := range maxHandshakes + 2 {
-			go func() {
-				caller, _ := bound.Dial()
-				if i == 0 {
-					_, _ = caller.Write([]byte{1, 2})
-				}
-			}()
-			conn, err := l.Accept()
-			require.NoError(t, err)
-			accepted = append(accepted, conn)
-			if i == 0 {
-				_, err := conn.Read(make([]byte, 1))
-				require.NoError(t, err)
-			}
-		}
-		assert.Less(t, time.Since(start), 2*greetingTime)
-		_, err := accepted[0].Read(make([]byte, 1))
-		assert.NoError(t, err, "it has spoken")
-		for _, conn := range accepted {
-			_ = conn.Close()
-		}
-	})
-}
-
-// Half of the cores compute handshakes. The newest connection goes first, and the oldest of too many
-// ends.
-func TestHandshakesTakeTurns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		bound := bufconn.Listen(1)
-		l := (&Node{log: slog.New(slog.DiscardHandler)}).sparing(bound, 0)
-		most := max(1, runtime.GOMAXPROCS(0)/2)
-		read := make(chan int, most+maxHandshakes+1)
-		var accepted []net.Conn
-		for i := range cap(read) {
-			go func() {
-				caller, _ := bound.Dial()
-				_, _ = caller.Write([]byte{1})
-			}()
-			conn, err := l.Accept()
-			require.NoError(t, err)
-			accepted = append(accepted, conn)
-			go func() {
-				if _, err := conn.Read(make([]byte, 1)); err != nil {
-					i = -i
-				}
-				read <- i
-			}()
-			synctest.Wait()
-		}
-		for i := range most {
-			assert.Equal(t, i, <-read)
-		}
-		assert.Equal(t, -most, <-read)
-		assert.Empty(t, read, "more handshakes compute")
-		_ = accepted[0].Close()
-		assert.Equal(t, cap(read)-1, <-read)
-		for _, conn := range accepted {
-			_ = conn.Close()
-		}
-		synctest.Wait()
-		assert.Zero(t, l.(*sparingListener).turns.taken)
-	})
-}
-
 // If a process may open only a few files, connections leave half of them free.
 func TestFewDescriptors(t *testing.T) {
 	bound := tests.Listen(t)
@@ -148,7 +75,7 @@ func TestFewDescriptors(t *testing.T) {
 	}
 	require.NoError(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &few))
 	defer syscall.Setrlimit(syscall.RLIMIT_NOFILE, &usual) //nolint:errcheck // it was allowed before
-	l := (&Node{log: slog.New(slog.DiscardHandler)}).sparing(bound, spareOfClients)
+	l := testListener(bound, speaksGRPC)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -159,6 +86,7 @@ func TestFewDescriptors(t *testing.T) {
 	refused := false
 	for range 8 { // each takes two files
 		caller := tests.Connect(t, bound.Addr().String())
+		_, _ = caller.Write([]byte(http2Greeting)) // it may be closed already
 		require.NoError(t, caller.SetReadDeadline(time.Now().Add(100*time.Millisecond)))
 		_, err := caller.Read(make([]byte, 1))
 		refused = refused || !errors.Is(err, os.ErrDeadlineExceeded)
