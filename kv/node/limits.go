@@ -143,7 +143,7 @@ func (l *sparingListener) next() (s *stranger, full bool) {
 
 // fillLobby accepts connections until the listener is closed.
 func (l *sparingListener) fillLobby() {
-	for {
+	for arrival := uint64(0); ; arrival++ {
 		conn, err := l.Listener.Accept()
 		if err != nil {
 			select {
@@ -158,7 +158,7 @@ func (l *sparingListener) fillLobby() {
 			l.refuse(conn, "too many file descriptors are open", "open", number, "most", most, "limit", limit)
 			continue
 		}
-		s := &stranger{Conn: conn, port: l}
+		s := &stranger{Conn: conn, port: l, arrival: arrival}
 		for !l.enterLobby(s) {
 			select {
 			case <-time.After(fullRecheck):
@@ -198,6 +198,10 @@ func (l *sparingListener) awaitGreeting(s *stranger) {
 	s.unread = data
 	s.established.Store(state == greetingComplete)
 	s.moveTo(&l.ready)
+	// The goroutines of a burst run in any order, which must not bury its last connection.
+	for before := s.place.Prev(); before != nil && before.Value.(*stranger).arrival > s.arrival; before = s.place.Prev() {
+		l.ready.MoveBefore(s.place, before)
+	}
 	select {
 	case l.arrived <- struct{}{}:
 	default:
@@ -262,7 +266,8 @@ func (l *sparingListener) refuse(conn net.Conn, reason string, figures ...any) {
 type stranger struct {
 	net.Conn
 
-	port *sparingListener
+	port    *sparingListener
+	arrival uint64 // position in the order of the port's connections
 
 	// With port.mu.
 	stage *list.List // nil if the connection is established or closed
