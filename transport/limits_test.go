@@ -137,7 +137,7 @@ func TestCannotFollowHeals(t *testing.T) {
 				send()
 				a.await(t, "problem", func() bool {
 					problem := a.statOf(3).Problem
-					return strings.HasPrefix(problem, "cannot follow: message 10") && strings.HasSuffix(problem, " > limit 65536")
+					return strings.HasPrefix(problem, "cannot follow: message 10") && strings.Contains(problem, " > limit 65536 bytes; raise")
 				})
 				for arrived := 1; arrived <= 21; arrived++ {
 					b.await(t, "entries of the other", func() bool { return len(b.stepped) == arrived })

@@ -8,7 +8,8 @@ import (
 
 // cannotFollow returns the error for a frame that a peer needs but can't accept.
 func cannotFollow(size, limit int) error {
-	return fmt.Errorf("cannot follow: message %d > limit %d", size, limit)
+	return fmt.Errorf("cannot follow: message %d > limit %d bytes; raise the follower's max-message, "+
+		"or set chunking=fragment on all nodes", size, limit)
 }
 
 // MaxEntryBytes returns the size of the largest encoded raftpb.Entry for a peer with a

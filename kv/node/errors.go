@@ -11,7 +11,9 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"raftlab/kv/replica"
+	"raftlab/kv/setting"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
+	"raftlab/transport"
 	"raftlab/transport/dial"
 )
 
@@ -100,6 +102,8 @@ type translator struct {
 	node    uint64
 	leader  func() *kvv1.NotLeader
 	cluster func() uint64
+
+	tooLarge func() string // returns advice for replica.ErrTooLarge; may be nil
 }
 
 // checkCluster refuses a call that names another cluster than the node's. Another node may
@@ -137,12 +141,29 @@ func (t translator) text(err error) string {
 	switch {
 	case err == replica.ErrUnknownOutcome: //nolint:errorlint // a wrapping error has its own reason
 		return "this node lost leadership or stopped before it learned whether the write was committed"
+	case errors.Is(err, replica.ErrTooLarge) && t.tooLarge != nil:
+		return err.Error() + ". " + t.tooLarge()
 	case leaderless && t.cluster != nil && t.cluster() == 0:
 		return "the node is in no cluster yet: raftkv cluster status says what it waits for"
 	case leaderless && t.leader().GetLeaderId() == 0:
 		return "no leader: a majority of the nodes must run and reach each other, see raftkv cluster status"
 	}
 	return err.Error()
+}
+
+// tooLargeAdvice names the settings that limit the size of an entry, and says what to do about it.
+func (n *Node) tooLargeAdvice() string {
+	if n.cfg.Chunking == transport.ChunkFragment {
+		return "No setting raises this limit. Write less at once"
+	}
+	node, limit := n.ID(), n.cfg.MaxMessage
+	for _, peer := range n.transport.Stats() {
+		if announced := setting.Size(peer.ReceiveLimitBytes.Load()); announced > 0 && announced < limit {
+			node, limit = peer.ID, announced
+		}
+	}
+	return fmt.Sprintf("With chunking=%s an entry must fit into one message, and node %d has max-message=%s. "+
+		"Set chunking=fragment or a larger max-message on all nodes, or write less at once", n.cfg.Chunking, node, limit)
 }
 
 // status returns a gRPC status with the detail Outcome and, if they apply, NotLeader or
