@@ -16,6 +16,7 @@
 //	                --- the network ---
 //	decode          decode.go           decodes them
 //	receive         receive.go          checks the sender
+//	  laneOrder     order.go            keeps frames on the stream from overtaking those of the fast path
 //	  Reassembler   reassemble.go       joins the fragments of an entry
 //	  Validate      validate.go         refuses messages that raft can't handle
 //	Handler.Step                        receives the message, on the stream's goroutine
@@ -31,7 +32,8 @@
 // (hello.go), which names the caller, the incarnation it expects to reach and the caller's
 // receive limit. A connection carries the messages of one cluster, and ends when its node joins another.
 // When a connection breaks, the lane drops its messages and reports the peer
-// once. It reconnects with a back-off of up to a second.
+// once. It reconnects with a back-off of up to a second. A connection that dies silently is
+// broken by the kernel (liveness.go).
 //
 // A node that returns with a new incarnation has lost its memory, and may have forgotten its
 // vote. So each side refuses the other.

@@ -150,24 +150,26 @@ func (c *condition) arrival(left time.Time) time.Time {
 	return left.Add(c.Delay)
 }
 
-// overLink puts connections on a link. It does so after gRPC has set a timeout on the socket,
-// which gRPC does on a plain *net.TCPConn only.
+// overLink puts connections on a link. It does so in the handshake, after gRPC has set a timeout on the socket, which
+// gRPC does on a plain *net.TCPConn only. That is also the time to replace gRPC's timeout with ours.
 type overLink struct {
 	credentials.TransportCredentials
 
-	link *link
+	link        *link
+	deadTimeout time.Duration
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
 func (o overLink) ClientHandshake(
 	ctx context.Context, authority string, conn net.Conn,
 ) (net.Conn, credentials.AuthInfo, error) {
+	detectDeadPeer(conn, o.deadTimeout)
 	return o.TransportCredentials.ClientHandshake(ctx, authority, newLinked(conn, o.link))
 }
 
 // Clone implements credentials.TransportCredentials.
 func (o overLink) Clone() credentials.TransportCredentials {
-	return overLink{o.TransportCredentials.Clone(), o.link}
+	return overLink{o.TransportCredentials.Clone(), o.link, o.deadTimeout}
 }
 
 // linked is a connection over a link. One goroutine at a time writes, and one reads. While

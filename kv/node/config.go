@@ -130,9 +130,16 @@ const ClientAuthOff = "off"
 // Limits of what is on its way to a peer.
 const (
 	peerQueue       = 128 << 20        // bytes; twice what raft sends ahead, so that only a stopped peer fills it
-	snapshotTimeout = 10 * time.Second // without progress: as long as gRPC takes to notice a dead connection
+	snapshotTimeout = 10 * time.Second // without progress
 	snapshotKeep    = 30 * time.Second // to resume an interrupted snapshot; the log is kept for it
 )
+
+// deadPeerTimeout returns how long a peer's machine may acknowledge no packet before a connection to it is replaced.
+// Four seconds allow four retransmissions on a fast network. Slow networks need a longer election timeout anyway, and
+// get a longer timeout with it.
+func (c Config) deadPeerTimeout() time.Duration {
+	return max(4*time.Second, 2*c.Tick*time.Duration(c.ElectionTicks))
+}
 
 // maxNodeID leaves out the two ids that raft keeps for itself.
 const maxNodeID = math.MaxUint64 - 2

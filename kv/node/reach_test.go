@@ -84,6 +84,7 @@ func TestSettingsReachTheirParts(t *testing.T) {
 		{"packing=entry", "raft", "PackSize:0"},
 		{"tick=7ms", "raft", "Tick:7000000"},
 		{"election-ticks=7", "raft", "ElectionTicks:7 "},
+		{"election-ticks=35", "transport", "DeadTimeout:7000000000"},
 		{"inflight-messages=7", "raft", "InflightMsgs:7 "},
 		{"storage=memory", "raft", "Journal:<nil>"},
 		{"sync=never storage=wal", "disk", "Sync:never"},

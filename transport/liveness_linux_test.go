@@ -1,0 +1,135 @@
+package transport
+
+import (
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/raft/v3/raftpb"
+	"golang.org/x/sys/unix"
+
+	"raftlab/tests"
+)
+
+// firewall is a listener that can forget the connections that it has accepted so far.
+type firewall struct {
+	net.Listener
+
+	mu    sync.Mutex
+	conns []*net.TCPConn
+}
+
+func (f *firewall) Accept() (net.Conn, error) {
+	conn, err := f.Listener.Accept()
+	if err == nil {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.conns = append(f.conns, conn.(*net.TCPConn))
+	}
+	return conn, err
+}
+
+// dropState makes the kernel discard all packets of the existing connections, without an acknowledgement or a reset.
+// New connections work. It returns the number of connections.
+func (f *firewall) dropState(t *testing.T) int {
+	t.Helper()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	dropAll := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
+	for _, conn := range f.conns {
+		raw, err := conn.SyscallConn()
+		require.NoError(t, err)
+		assert.NoError(t, raw.Control(func(fd uintptr) {
+			assert.NoError(t, unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll))
+		}))
+	}
+	return len(f.conns)
+}
+
+// testDeadTimeout is the shortest that the kernel's keepalive supports.
+const testDeadTimeout = 2 * time.Second
+
+func pairBehindFirewall(t *testing.T, cfg Config) (a, b *testServer, wall *firewall) {
+	t.Helper()
+	cfg.DeadTimeout = testDeadTimeout
+	wall = &firewall{Listener: tests.Listen(t)}
+	a, b = startServer(t, 1, cfg), startServerOn(t, newFakeNode(2), cfg, wall)
+	connect(t, a, b)
+	return a, b, wall
+}
+
+// Dead connections are replaced by the kernel's timeout. HTTP/2 pings would not even start before keepaliveTime.
+func TestDeadConnectionsAreReplaced(t *testing.T) {
+	t.Run("idle lanes", func(t *testing.T) {
+		t.Parallel()
+		a, b, wall := pairBehindFirewall(t, Config{Direct: true})
+		dead, began := wall.dropState(t), time.Now()
+		a.await(t, "new connections", func() bool {
+			return a.stat().Dials.Load() >= 2*uint64(dead) && a.stat().Connected
+		})
+		assert.Less(t, time.Since(began), keepaliveTime)
+		a.transport.Send([]*pb.Message{heartbeat(1, 2), appendMessage(0, 100), appendMessage(1, 1<<20)})
+		b.await(t, "messages on both lanes and paths", func() bool { return len(b.stepped) == 3 })
+	})
+	for name, cfg := range map[string]Config{"fast path": {Direct: true}, "stream": {}, "unary": {Kind: KindUnary}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a, b, wall := pairBehindFirewall(t, cfg)
+			wall.dropState(t)
+			began, index := time.Now(), uint64(0)
+			b.await(t, "a message on each lane", func() bool {
+				index++
+				a.transport.Send([]*pb.Message{heartbeat(1, 2), appendMessage(index, 100)})
+				kinds := map[pb.MessageType]bool{}
+				for _, m := range b.stepped {
+					kinds[m.GetType()] = true
+				}
+				return len(kinds) == 2
+			})
+			assert.Less(t, time.Since(began), keepaliveTime)
+		})
+	}
+	t.Run("snapshot", func(t *testing.T) {
+		t.Parallel()
+		a, _, wall := pairBehindFirewall(t, Config{SnapshotKeep: time.Minute, SnapshotTimeout: time.Minute})
+		a.snapshot = randomBytes(8<<20, 1)
+		var once sync.Once
+		a.onRead = func(offset int) {
+			if offset > len(a.snapshot)/2 {
+				once.Do(func() { wall.dropState(t) })
+			}
+		}
+		began := time.Now()
+		a.transport.Send([]*pb.Message{snap()})
+		a.await(t, "the failure", func() bool { return len(a.reports) == 1 })
+		assert.Less(t, time.Since(began), keepaliveTime)
+		a.transport.Send([]*pb.Message{snap()})
+		a.await(t, "the second transfer", func() bool { return len(a.reports) == 2 })
+		assert.Equal(t, []bool{false, true}, a.reports)
+	})
+
+	// Neither a peer that is too busy to respond nor a message that takes long to arrive looks dead.
+	t.Run("busy peer", func(t *testing.T) {
+		t.Parallel()
+		a, b, _ := pairBehindFirewall(t, Config{Direct: true})
+		dials := a.stat().Dials.Load()
+		b.change(func() { // blocks Step
+			a.transport.Send([]*pb.Message{heartbeat(1, 2), appendMessage(0, 100)})
+			time.Sleep(3 * testDeadTimeout / 2)
+		})
+		b.await(t, "both messages", func() bool { return len(b.stepped) == 2 })
+		assert.Equal(t, dials, a.stat().Dials.Load())
+	})
+	t.Run("slow link", func(t *testing.T) {
+		t.Parallel()
+		const size = 300_000
+		a, b, _ := pairBehindFirewall(t, Config{Direct: true, Faults: Faults{Rate: size / 3}})
+		dials := a.stat().Dials.Load()
+		a.transport.Send([]*pb.Message{appendMessage(0, size)})
+		b.await(t, "the message", func() bool { return len(b.stepped) == 1 })
+		assert.Equal(t, dials, a.stat().Dials.Load())
+	})
+}
