@@ -287,6 +287,16 @@ func (s *Store) Get(key []byte) (Item, State, bool) {
 	return item, s.state(), true
 }
 
+// ValueSize returns the size in bytes of a key's value, or 0 if the key does not exist.
+func (s *Store) ValueSize(key []byte) int {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if rec := s.find(key); rec != nil {
+		return len(rec.value())
+	}
+	return 0
+}
+
 // View returns an immutable copy of the current state in constant time. Afterwards, the
 // first write to each key allocates a new record and copies its path in the tree.
 func (s *Store) View() *View {

@@ -77,7 +77,7 @@ func (c *serverConn) watchWaiting() {
 	}
 	if !next.Equal(c.readDeadline) {
 		c.readDeadline = next
-		_ = c.Conn.SetReadDeadline(next) // if it fails, so does the read
+		_ = c.SetReadDeadline(next) // if it fails, so does the read
 	}
 }
 

@@ -80,7 +80,8 @@ func (e *echo) finish(t testing.TB, n int) {
 func serve(t testing.TB, e *echo) (address string, server *grpc.Server) {
 	t.Helper()
 	lis := tests.Listen(t)
-	server = grpc.NewServer(grpc.Creds(Credentials(insecure.NewCredentials(), e, Limits{Streams: 100})), grpc.MaxConcurrentStreams(100),
+	server = grpc.NewServer(grpc.Creds(Credentials(insecure.NewCredentials(), e, Limits{Streams: 100})),
+		grpc.MaxConcurrentStreams(100),
 		grpc.MaxRecvMsgSize(64<<20), grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
 			if why := metadata.ValueFromIncomingContext(s.Context(), "fail"); why != nil {
 				return status.Error(codes.Aborted, why[0])

@@ -3,8 +3,10 @@ package node
 import (
 	"context"
 	"net"
+	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -13,6 +15,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/kv"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -23,11 +26,18 @@ const (
 	answerOverhead = 256
 )
 
-// answers bounds the memory of answers with many results, from reading the store until clients have taken
-// them. Values above copiedValue need no room: the store has them.
+// answers is the budget for responses, from reading the store until clients have taken them. A response counts with its
+// whole size. It only refers to the store's large values, but it keeps them in memory when they are overwritten.
 type answers struct {
-	most     int64 // bytes; other answers wait while there are more
+	most int64 // bytes; other responses wait while there are more
+	// small is the size in bytes up to which a response needs no room. With maxStreams of them, a connection holds no
+	// more than the budget, unless that is below 4 MiB.
+	small    int64
 	patience time.Duration
+	swaps    swapValues
+
+	queue chan struct{} // capacity 1; held by the response that gets room next
+	full  atomic.Bool   // bytes > most
 
 	mu      sync.Mutex
 	changed sync.Cond
@@ -36,7 +46,13 @@ type answers struct {
 }
 
 func newAnswers(most int64) *answers {
-	a := &answers{most: most, patience: answerTime}
+	a := &answers{
+		most:     most,
+		small:    min(max(most/maxStreams, 4<<10), answerPiece),
+		patience: answerTime,
+		swaps:    swapValues{limit: most},
+		queue:    make(chan struct{}, 1),
+	}
 	a.changed.L = &a.mu
 	return a
 }
@@ -46,7 +62,8 @@ type answer struct {
 	message proto.Message // nil once it is encoded
 
 	of     *answers
-	client net.Addr
+	client *stranger       // nil if the connection is unknown
+	listed bool            // it is in sending
 	bytes  int64           // 0 without room
 	whole  mem.BufferSlice // the encoded message
 	parts  int             // not sent
@@ -55,7 +72,7 @@ type answer struct {
 
 // bound returns a service with answers that wait for room. distant returns the most bytes of values that the
 // answer to a batch brings from another node.
-func (a *answers) bound(service grpc.ServiceDesc, distant func() int64) *grpc.ServiceDesc {
+func (a *answers) bound(service grpc.ServiceDesc, store *kv.Store, distant func() int64) *grpc.ServiceDesc {
 	service.Methods = slices.Clone(service.Methods)
 	for i, method := range service.Methods {
 		service.Methods[i].Handler = func(
@@ -67,12 +84,7 @@ func (a *answers) bound(service grpc.ServiceDesc, distant func() int64) *grpc.Se
 				if err != nil {
 					return err
 				}
-				switch req := req.(type) {
-				case *kvv1.BatchRequest:
-					room, err = a.take(ctx, copiesOf(req.GetOperations(), distant()))
-				case *kvv1.ScanRequest:
-					room, err = a.take(ctx, pageBytes)
-				}
+				room, err = a.take(ctx, expectedSize(req, store, distant))
 				return translator{}.status(err)
 			}, interceptor)
 			if err != nil {
@@ -83,10 +95,35 @@ func (a *answers) bound(service grpc.ServiceDesc, distant func() int64) *grpc.Se
 			if size > copiedValue {
 				_ = grpc.SetSendCompressor(ctx, encoding.Identity) // others copy all; HTTP has none
 			}
-			return room.with(resp.(proto.Message), int64(size)), nil
+			return a.cover(ctx, room, int64(size)).with(resp.(proto.Message), int64(size)), nil
 		}
 	}
 	return &service
+}
+
+// expectedSize estimates the size in bytes of the response to a request, from the values that the store has now.
+func expectedSize(req any, store *kv.Store, distant func() int64) int64 {
+	switch req := req.(type) {
+	case *kvv1.GetRequest:
+		return int64(store.ValueSize(req.GetKey()))
+	case *kvv1.CompareAndSwapRequest:
+		return int64(store.ValueSize(req.GetKey()))
+	case *kvv1.BatchRequest:
+		size := copiesOf(req.GetOperations(), distant())
+		for _, op := range req.GetOperations() {
+			if returnsValue(op.GetKind()) {
+				size += int64(store.ValueSize(op.GetKey()))
+			}
+		}
+		return size
+	case *kvv1.ScanRequest:
+		return pageBytes
+	}
+	return 0
+}
+
+func returnsValue(kind kvv1.OperationKind) bool {
+	return kind == kvv1.OperationKind_OPERATION_KIND_GET || kind == kvv1.OperationKind_OPERATION_KIND_COMPARE_AND_SWAP
 }
 
 // copiesOf returns the most bytes that the answer to operations copies, with those of distant values if any
@@ -94,8 +131,7 @@ func (a *answers) bound(service grpc.ServiceDesc, distant func() int64) *grpc.Se
 func copiesOf[O interface{ GetKind() kvv1.OperationKind }](operations []O, distant int64) (bytes int64) {
 	for _, op := range operations {
 		bytes += answerOverhead
-		if kind := op.GetKind(); kind == kvv1.OperationKind_OPERATION_KIND_GET ||
-			kind == kvv1.OperationKind_OPERATION_KIND_COMPARE_AND_SWAP {
+		if returnsValue(op.GetKind()) {
 			bytes += copiedValue + distant
 			distant = 0
 		}
@@ -103,18 +139,22 @@ func copiesOf[O interface{ GetKind() kvv1.OperationKind }](operations []O, dista
 	return bytes
 }
 
-// take waits until there is room for an answer, and returns nil for a small one. If a client takes nothing for
-// answerTime meanwhile, its connection ends.
+// exhausted reports whether a large response would have to wait. While it is false, a caller that sends at once can
+// skip the estimate for take, and use cover.
+func (a *answers) exhausted() bool { return a.full.Load() || len(a.queue) > 0 }
+
+// take waits until there is room for a response, first come, first served, and returns nil for a small one. If a client
+// takes nothing for answerTime meanwhile, its connection ends.
 func (a *answers) take(ctx context.Context, bytes int64) (*answer, error) {
-	if bytes <= answerPiece {
+	if bytes <= a.small {
 		return nil, nil //nolint:nilnil // no room is needed
 	}
-	x := &answer{of: a, bytes: bytes}
-	if p, ok := peer.FromContext(ctx); ok {
-		x.client = p.Addr
-	}
-	if client, ok := x.client.(clientAddr); ok {
-		client.conn.showProgress()
+	x := a.newAnswer(clientOf(ctx))
+	select {
+	case a.queue <- struct{}{}:
+		defer func() { <-a.queue }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -122,47 +162,123 @@ func (a *answers) take(ctx context.Context, bytes int64) (*answer, error) {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		left := a.patience
-		if len(a.sending) > 0 {
-			slowest := slices.MinFunc(a.sending, func(x, y *answer) int { return x.moved.Compare(y.moved) })
-			if left = time.Until(slowest.moved.Add(a.patience)); left <= 0 {
-				a.remove(slowest)
-				if client, ok := slowest.client.(clientAddr); ok {
-					client.conn.port.refuse(client.conn, "a client takes no answers, and others wait")
-				}
-				continue
-			}
+		if left := a.evictStalled(); left > 0 {
+			a.wait(ctx, left)
 		}
-		timer := time.AfterFunc(left, a.changed.Broadcast)
-		a.changed.Wait()
-		timer.Stop()
 	}
-	a.bytes += bytes
+	a.resize(x, bytes)
 	return x, nil
+}
+
+// cover returns x or, if that is nil and the response turned out to be large, room that it didn't wait for.
+func (a *answers) cover(ctx context.Context, x *answer, bytes int64) *answer {
+	if x != nil || bytes <= a.small {
+		return x
+	}
+	return a.newAnswer(clientOf(ctx))
+}
+
+// newAnswer returns an answer that has no bytes yet.
+func (a *answers) newAnswer(address net.Addr) *answer {
+	x := &answer{of: a}
+	if client, ok := address.(clientAddr); ok {
+		x.client = client.conn
+		client.conn.showProgress()
+	}
+	return x
+}
+
+func clientOf(ctx context.Context) net.Addr {
+	if p, ok := peer.FromContext(ctx); ok {
+		return p.Addr
+	}
+	return nil
+}
+
+// wait waits until room is given back, ctx ends or some time has passed. It unlocks mu meanwhile.
+func (a *answers) wait(ctx context.Context, d time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.changed.Broadcast()
+	})()
+	a.changed.Wait()
+}
+
+// evictStalled ends the connection of the slowest response, if the client has taken nothing for too long. It returns
+// the time until it should be called again.
+func (a *answers) evictStalled() time.Duration {
+	if len(a.sending) == 0 {
+		return a.patience
+	}
+	slowest := slices.MinFunc(a.sending, func(x, y *answer) int { return x.moved.Compare(y.moved) })
+	if left := time.Until(slowest.moved.Add(a.patience)); left > 0 {
+		return left
+	}
+	for _, other := range a.sending { // the response may wait behind another on its connection
+		if other.client != nil && other.client == slowest.client && other.moved.After(slowest.moved) {
+			slowest.moved = other.moved
+		}
+	}
+	if time.Since(slowest.moved) >= a.patience {
+		a.remove(slowest)
+		if client := slowest.client; client != nil {
+			client.port.refuse(client, "a client reads no responses, and others wait")
+		}
+	}
+	return 0
+}
+
+func (a *answers) resize(x *answer, bytes int64) {
+	a.bytes += bytes - x.bytes
+	x.bytes = bytes
+	a.full.Store(a.bytes > a.most)
+	if a.bytes <= a.most {
+		a.changed.Broadcast()
+	}
 }
 
 // remove gives room back, once.
 func (a *answers) remove(x *answer) {
-	a.bytes -= x.bytes
-	x.bytes = 0
-	a.sending = slices.DeleteFunc(a.sending, func(other *answer) bool { return other == x })
-	a.changed.Broadcast()
+	a.resize(x, 0)
+	if x.listed {
+		x.listed = false
+		a.sending = slices.DeleteFunc(a.sending, func(other *answer) bool { return other == x })
+	}
 }
 
-// with returns the message, with its room if it has any, for the codec or writeResponse. It needs no more room
-// than the given bytes.
-func (x *answer) with(message proto.Message, most int64) any {
+// with returns the message, with its room if it has any, for the codec or writeResponse. The room gets the message's
+// size in bytes.
+func (x *answer) with(message proto.Message, bytes int64) any {
 	if x == nil {
 		return message
 	}
+	x.message = message
+	x.start(bytes)
+	return x
+}
+
+// start notes that a response of this many bytes now waits for its client.
+func (x *answer) start(bytes int64) {
 	x.of.mu.Lock()
 	defer x.of.mu.Unlock()
-	x.message, x.moved = message, time.Now()
-	x.of.sending = append(x.of.sending, x)
-	x.of.bytes -= max(0, x.bytes-most)
-	x.bytes = min(x.bytes, most)
-	x.of.changed.Broadcast()
-	return x
+	x.moved = time.Now()
+	if !x.listed {
+		x.listed = true
+		x.of.sending = append(x.of.sending, x)
+	}
+	x.of.resize(x, bytes)
+}
+
+// progress notes that the client took a part of the response.
+func (x *answer) progress() {
+	if x != nil {
+		x.of.mu.Lock()
+		defer x.of.mu.Unlock()
+		x.moved = time.Now()
+	}
 }
 
 func (x *answer) leave() {
@@ -176,13 +292,18 @@ func (x *answer) leave() {
 // cut cuts the encoded message into parts.
 func (x *answer) cut(whole mem.BufferSlice) (parts mem.BufferSlice) {
 	x.message, x.whole, x.parts = nil, whole, 1
+	var last *[]byte
 	for _, b := range whole {
 		for part := range slices.Chunk(b.ReadOnlyData(), answerPiece) {
 			parts = append(parts, mem.NewBuffer(&part, x))
 			if !mem.IsBelowBufferPoolingThreshold(len(part)) { // gRPC doesn't return tiny ones
 				x.parts++
+				last = &part
 			}
 		}
+	}
+	if last != nil { // gRPC may also drop parts without returning them, when their stream or connection has ended
+		runtime.AddCleanup(last, (*answer).leave, x)
 	}
 	x.sent(1)
 	return parts
@@ -190,7 +311,7 @@ func (x *answer) cut(whole mem.BufferSlice) (parts mem.BufferSlice) {
 
 // Write notes that the client took a piece, over HTTP.
 func (x *answer) Write(piece []byte) (int, error) {
-	x.sent(0)
+	x.progress()
 	return len(piece), nil
 }
 
@@ -202,6 +323,7 @@ func (x *answer) sent(parts int) {
 	if x.parts -= parts; x.parts == 0 {
 		x.of.remove(x)
 		x.whole.Free()
+		x.whole = nil
 	}
 }
 

@@ -57,6 +57,12 @@ func (c clientCodec) Marshal(v any) (mem.BufferSlice, error) {
 			err := e.add(m, 7, &m.Value)
 			return e.done, err
 		}
+	case *kvv1.CompareAndSwapResponse:
+		if len(m.GetValue()) > copiedValue {
+			var e valueEncoder
+			err := e.add(m, 8, &m.Value)
+			return e.done, err
+		}
 	case *kvv1.StreamResponse:
 		return referEach(c.CodecV2, m, 1, &m.Results, 10, resultValue)
 	case *kvv1.BatchResponse:

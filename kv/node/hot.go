@@ -48,7 +48,7 @@ func (s hotService) Begin(calls []*h2.Call) {
 			remote.State = c
 		}
 		c.service = s.kvService
-		c.forwarded = nil
+		remote.Observer = c
 		c.arrived = arrived
 		var op kvv1.Operation
 		if err := s.decode(remote, &op); err != nil {
@@ -82,13 +82,18 @@ func (s hotService) decode(call *h2.Call, op *kvv1.Operation) error {
 // Answer implements h2.Service. It doesn't copy large values.
 func (s hotService) Answer(remote *h2.Call, head []byte) (message, tail []byte, err error) {
 	c := remote.State.(*hotCall)
+	if c.room == nil && c.err == nil && s.answers.exhausted() {
+		if size := c.valueSize(s.store); size > s.answers.small {
+			go c.awaitRoom(size)
+			return head, nil, h2.ErrLater
+		}
+	}
 	r, err := c.take(s.kvService)
 	if err != nil {
 		return head, nil, s.errors.status(err)
 	}
 	method := hotMethods[remote.Method]
 	resp := c.forwarded
-	c.forwarded = nil
 	if resp == nil {
 		resp = method.response.ProtoReflect().New().Interface()
 		respond(resp, &r, s.leaderFor(c.lease))
@@ -97,10 +102,38 @@ func (s hotService) Answer(remote *h2.Call, head []byte) (message, tail []byte, 
 	if method.value != 0 {
 		value = valuesOf(resp)[0]
 	}
+	size := int64(len(*value))
+	if c.room == nil && size > s.answers.small {
+		c.room = s.answers.newAnswer(remote.RemoteAddr())
+	}
+	if c.room != nil {
+		c.room.start(size)
+	}
 	e := valueEncoder{copied: head}
 	err = e.add(resp, method.value, value)
 	if len(e.done) == 0 {
 		return e.copied, nil, err
 	}
 	return e.done[0].ReadOnlyData(), e.done[1].ReadOnlyData(), err
+}
+
+// awaitRoom finishes a call again once the budget has room for its response.
+func (c *hotCall) awaitRoom(size int64) {
+	defer c.remote.Finish()
+	if c.room, c.err = c.service.answers.take(c.remote.Context(), size); c.room != nil {
+		c.room.start(size) // the connection may already be stalled
+	}
+}
+
+// Progress implements h2.Observer.
+func (c *hotCall) Progress() { c.room.progress() }
+
+// Release implements h2.Observer. It prepares c for its next use.
+func (c *hotCall) Release() {
+	c.room.leave()
+	c.room = nil
+	c.held = nil // it is dropped with the call's context
+	c.forwarded = nil
+	c.result = kv.Result{}
+	c.key = nil
 }

@@ -39,7 +39,7 @@ func newHTTPServer(n *Node, kv *kvService, cluster *clusterService) *http.Server
 	cluster = new(*cluster)
 	cluster.leaderWait = httpLeaderWait
 	mux := http.NewServeMux()
-	serveJSON(mux, kv.answers.bound(kvv1.KV_ServiceDesc, n.forwardedValues), kv)
+	serveJSON(mux, kv.answers.bound(kvv1.KV_ServiceDesc, n.store, n.forwardedValues), kv)
 	serveJSON(mux, &clusterv1.Cluster_ServiceDesc, cluster)
 	serveJSON(mux, &grpc_health_v1.Health_ServiceDesc, n.health)
 	all := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -169,16 +169,9 @@ func (n *Node) serveKey(w http.ResponseWriter, r *http.Request, kv *kvService, k
 		writeError(w, r, kv.errors.status(invalidf("header %s is not supported: for a conditional write use %s",
 			conditions[condition], kvv1.KV_CompareAndSwap_FullMethodName)))
 	case reading:
-		resp, err := kv.Get(r.Context(), &kvv1.GetRequest{Key: key})
-		if err == nil && !resp.GetFound() {
-			err = status.Error(codes.NotFound, "the key does not exist")
-		}
-		if err != nil {
+		if err := kv.serveValue(r.Context(), w, key); err != nil {
 			writeError(w, r, err)
-			return
 		}
-		w.Header().Set("Content-Type", "application/octet-stream")
-		_, _ = w.Write(resp.GetValue())
 	case r.Method == http.MethodPut:
 		value, _ := io.ReadAll(r.Body) // in memory
 		resp, err := kv.Put(r.Context(), &kvv1.PutRequest{Key: key, Value: value})
@@ -190,6 +183,34 @@ func (n *Node) serveKey(w http.ResponseWriter, r *http.Request, kv *kvService, k
 		w.Header().Set("Allow", "GET, HEAD, PUT, DELETE")
 		http.Error(w, "a key takes GET, PUT and DELETE", http.StatusMethodNotAllowed)
 	}
+}
+
+// serveValue responds with the value of a key, or returns a gRPC status.
+func (s *kvService) serveValue(ctx context.Context, w http.ResponseWriter, key []byte) error {
+	room, err := s.answers.take(ctx, int64(s.store.ValueSize(key)))
+	if err != nil {
+		return s.errors.status(err)
+	}
+	defer func() { room.leave() }()
+	resp, err := s.Get(ctx, &kvv1.GetRequest{Key: key})
+	if err != nil {
+		return err
+	}
+	if !resp.GetFound() {
+		return status.Error(codes.NotFound, "the key does not exist")
+	}
+	size := int64(len(resp.GetValue()))
+	if room = s.answers.cover(ctx, room, size); room != nil {
+		room.start(size)
+	}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	for piece := range slices.Chunk(resp.GetValue(), answerPiece) {
+		if _, err := w.Write(piece); err != nil {
+			break // the client has left
+		}
+		room.progress()
+	}
+	return nil
 }
 
 // writeError answers with a gRPC status.

@@ -24,6 +24,9 @@ type job struct {
 	key   []byte                 // of a get: see kvService.get
 	next  *job                   // another read that waits for the same barrier
 	lease bool                   // it is a lease read
+
+	swapKey []byte     // of a compare-and-swap, until holdValue
+	held    *swapValue // see holdValue
 }
 
 // batch has jobs that came together. All operations of clients take this way.
@@ -47,6 +50,9 @@ func (b *batch) add(j *job, command kv.Command, c kvv1.Consistency) {
 	if command.Kind != kv.KindGet {
 		j.key = nil
 		j.lease = false
+		if command.Kind == kv.KindCompareAndSwap {
+			j.swapKey = command.Key
+		}
 		b.writes = append(b.writes, replica.Write{Command: command, Waiter: j})
 		return
 	}
@@ -103,6 +109,26 @@ func submit(r consensus, writes []replica.Write) {
 	}
 }
 
+// holdValue moves a large value from the result of a compare-and-swap into swaps. That is for results that have no room
+// yet. life returns a context that ends when nobody wants the response any more.
+func (j *job) holdValue(swaps *swapValues, r *kv.Result, life interface{ Context() context.Context }) {
+	if len(r.Value) > copiedValue && j.swapKey != nil {
+		j.held = swaps.hold(life.Context(), j.swapKey, r)
+	}
+	j.swapKey = nil
+}
+
+// valueSize returns the size in bytes of the value that is still to be added to the result of a finished job.
+func (j *job) valueSize(store *kv.Store) int64 {
+	switch {
+	case j.held != nil:
+		return j.held.size
+	case j.key != nil:
+		return int64(store.ValueSize(j.key))
+	}
+	return 0
+}
+
 // Done implements replica.Waiter.
 func (j *job) Done(_ int, result kv.Result, err error) {
 	if result.Refusal != 0 {
@@ -156,6 +182,10 @@ func (c *call) take(s *kvService) (kv.Result, error) {
 	if c.err == nil && key != nil {
 		result = s.get(key)
 		s.gets.Record(int64(time.Since(c.arrived)))
+	}
+	if c.held != nil {
+		result.Value, result.ValueOmitted = c.held.reclaim(s.store)
+		c.held = nil
 	}
 	return result, c.err
 }

@@ -3,13 +3,13 @@ package node
 import (
 	"errors"
 	"io"
-	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/encoding"
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/kv"
@@ -35,6 +35,7 @@ func (s *kvService) Stream(stream operationStream) error {
 		ended    = make(chan error, 1) // why receiving ended
 		relay    = s.forwarder.newRelay(ctx)
 	)
+	_ = grpc.SetSendCompressor(ctx, encoding.Identity) // a compressed copy would escape the budget for responses
 	go func() { ended <- s.receive(stream, relay, finished, slots) }()
 
 	var end error // set once nothing more comes in
@@ -42,21 +43,17 @@ func (s *kvService) Stream(stream operationStream) error {
 	for end == nil || len(slots) > 0 {
 		select {
 		case x := <-finished:
-			room, err := s.answers.take(ctx, copiesOf(x.response.Results, 0))
-			if err == nil {
-				x.read(s)
-				s.errors.limitValues(x.response.Results, s.maxResponse)
-				err = stream.SendMsg(room.with(&x.response, math.MaxInt64))
-			}
+			err := x.send(s)
 			x.release()
 			<-slots
 			if err != nil {
 				return err
 			}
 		case resp := <-relay.responses:
-			room, err := s.answers.take(ctx, int64(proto.Size(resp)))
+			size := int64(proto.Size(resp))
+			room, err := s.answers.take(ctx, size)
 			if err == nil {
-				err = stream.SendMsg(room.with(resp, math.MaxInt64))
+				err = stream.SendMsg(room.with(resp, size))
 			}
 			<-slots
 			if err != nil {
@@ -113,6 +110,8 @@ func (s *kvService) receive(
 		}
 		x := exchanges.Get().(*exchange)
 		x.errors, x.finished = s.errors, finished
+		x.stream = stream
+		x.swaps = &s.answers.swaps
 		x.start(s.replica, req)
 	}
 }
@@ -123,6 +122,8 @@ func (s *kvService) receive(
 type exchange struct {
 	batch
 
+	stream   operationStream
+	swaps    *swapValues
 	errors   translator
 	finished chan<- *exchange // has room for every exchange in flight
 	arrived  time.Time
@@ -156,6 +157,7 @@ func (x *exchange) start(r consensus, req *kvv1.StreamRequest) {
 
 // finish notes the result of a job.
 func (x *exchange) finish(i int, r *kv.Result, err error) {
+	x.jobs[i].holdValue(x.swaps, r, x.stream)
 	if err != nil {
 		x.results[i].Error = x.errors.operation(err)
 	} else if x.jobs[i].key == nil {
@@ -171,7 +173,29 @@ func (x *exchange) finishOne() {
 	}
 }
 
-// read answers the gets.
+// send waits for room, completes the response and sends it.
+func (x *exchange) send(s *kvService) error {
+	ctx := x.stream.Context()
+	expected := copiesOf(x.response.Results, 0)
+	if s.answers.exhausted() {
+		for i := range x.results {
+			expected += x.jobs[i].valueSize(s.store)
+		}
+	}
+	room, err := s.answers.take(ctx, expected)
+	if err != nil {
+		return err
+	}
+	x.read(s)
+	s.errors.limitValues(x.response.Results, s.maxResponse)
+	var size int64
+	for i := range x.results {
+		size += answerOverhead + int64(len(x.results[i].Value))
+	}
+	return x.stream.SendMsg(s.answers.cover(ctx, room, size).with(&x.response, size))
+}
+
+// read adds the values of gets and of failed swaps.
 func (x *exchange) read(s *kvService) {
 	gets := uint64(0)
 	for i := range x.results {
@@ -180,6 +204,9 @@ func (x *exchange) read(s *kvService) {
 			fillResult(&x.results[i], &r)
 			x.results[i].Leader = s.leaderFor(x.jobs[i].lease)
 			gets++
+		}
+		if held := x.jobs[i].held; held != nil {
+			x.results[i].Value, x.results[i].ValueOmitted = held.reclaim(s.store)
 		}
 	}
 	if gets > 0 {
@@ -193,7 +220,9 @@ func (x *exchange) release() {
 	for i := range x.results {
 		x.results[i].Reset()
 		x.jobs[i].key = nil
+		x.jobs[i].held = nil
 	}
+	x.stream = nil
 	x.finished = nil
 	exchanges.Put(x)
 }

@@ -1183,7 +1183,8 @@ type CompareAndSwapResponse struct {
 	// On a mismatch: whether the key exists, and its current value.
 	Found bool   `protobuf:"varint,7,opt,name=found,proto3" json:"found,omitempty"`
 	Value []byte `protobuf:"bytes,8,opt,name=value,proto3" json:"value,omitempty"`
-	// The answer to a repeated write omits a value above 4 KiB.
+	// The answer to a repeated write omits a value above 4 KiB. A node with too
+	// many unread responses may omit a value that has since been overwritten.
 	ValueOmitted bool `protobuf:"varint,9,opt,name=value_omitted,json=valueOmitted,proto3" json:"value_omitted,omitempty"`
 	// Set if another node leads; see the service's comment.
 	Leader        *NotLeader `protobuf:"bytes,10,opt,name=leader,proto3" json:"leader,omitempty"`

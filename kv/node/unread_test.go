@@ -1,0 +1,252 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"runtime"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/net/http2"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/protobuf/proto"
+
+	"raftlab/kv"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
+	"raftlab/tests"
+)
+
+func (a *answers) setPatience(d time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.patience = d
+	a.changed.Broadcast()
+}
+
+func (a *answers) used() int64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.bytes
+}
+
+// A client asks again and again for a large value that keeps changing, and reads nothing. The old values don't stay in
+// memory, small calls go on, and the client loses its connection when another needs the room.
+func TestUnreadValues(t *testing.T) {
+	key := []byte("k")
+	// A requester connects and returns a function that sends one request.
+	type requester func(t *testing.T, m *member) (request func())
+	overGRPC := func(method string, req proto.Message, window uint32) requester {
+		return func(t *testing.T, m *member) func() {
+			t.Helper()
+			c := dialRaw(t, m.Addr())
+			require.NoError(t, c.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: window}))
+			require.NoError(t, c.WriteWindowUpdate(0, window))
+			message, err := proto.Marshal(req)
+			require.NoError(t, err)
+			unary := method != kvv1.KV_Stream_FullMethodName
+			return func() {
+				if unary || c.id == 1 {
+					c.open(callHeaders(method))
+				}
+				c.send(message, unary)
+			}
+		}
+	}
+	overHTTP := func(request string) requester {
+		return func(t *testing.T, m *member) func() {
+			t.Helper()
+			return func() {
+				_, err := tests.Connect(t, m.HTTPAddr()).Write([]byte(request))
+				require.NoError(t, err)
+			}
+		}
+	}
+	post := func(path string) string {
+		return "POST " + path + " HTTP/1.1\r\nHost: localhost\r\nContent-Length: 14\r\n\r\n" + `{"key":"aw=="}`
+	}
+	const closed, open = 1, 1 << 30 // with an open window, the socket is what stalls
+	get := &kvv1.GetRequest{Key: key}
+	swap := &kvv1.CompareAndSwapRequest{Key: key}
+	gets := []*kvv1.Operation{op(1, opGet, "k", "")}
+	swaps := []*kvv1.Operation{op(1, opSwap, "k", "")}
+	for name, test := range map[string]struct {
+		server  string
+		connect requester
+		slow    bool
+	}{
+		"get":               {GRPCServerLoop, overGRPC(kvv1.KV_Get_FullMethodName, get, closed), false},
+		"get, open window":  {GRPCServerLoop, overGRPC(kvv1.KV_Get_FullMethodName, get, open), true},
+		"swap":              {GRPCServerLoop, overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, closed), true},
+		"swap, open window": {GRPCServerLoop, overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, open), true},
+		"get by grpc-go":    {"library", overGRPC(kvv1.KV_Get_FullMethodName, get, closed), false},
+		"swap by grpc-go":   {"library", overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, closed), true},
+		"batch": {
+			"library", overGRPC(kvv1.KV_Batch_FullMethodName, &kvv1.BatchRequest{Operations: gets}, closed), true,
+		},
+		"swaps on a stream": {
+			"library", overGRPC(kvv1.KV_Stream_FullMethodName, &kvv1.StreamRequest{Operations: swaps}, closed), false,
+		},
+		"gets on many streams": {"library", func(t *testing.T, m *member) func() {
+			t.Helper()
+			connect := overGRPC(kvv1.KV_Stream_FullMethodName, &kvv1.StreamRequest{Operations: gets}, closed)
+			return func() { connect(t, m)() }
+		}, true},
+		"HTTP value": {"library", overHTTP("GET /v1/keys/k HTTP/1.1\r\nHost: localhost\r\n\r\n"), true},
+		"JSON get":   {"library", overHTTP(post(kvv1.KV_Get_FullMethodName)), true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if test.slow {
+				tests.Slow(t)
+			}
+			const valueSize, versions = 3 << 20, 20
+			m := startCluster(t, 1, func(o *Options) {
+				o.Config.GRPCServer = test.server
+				o.Config.MemoryLimit = 64 << 20
+				o.Config.LogSize = 1 << 20
+				o.Config.HTTPAddr = "127.0.0.1:0"
+			})[0]
+			budget := m.Node.kv.answers
+			budget.setPatience(time.Hour)
+			ctx := tests.Context(t)
+			request := test.connect(t, m)
+			before := tests.Heap()
+			for range versions {
+				require.NoError(t, putValue(ctx, m.kv, make([]byte, valueSize)))
+				request()
+				_, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("small")})
+				require.NoError(t, err)
+			}
+			tests.Eventually(t, "the responses count", func() bool { return budget.used() >= valueSize })
+			tests.Eventually(t, "little of 60 MiB is in memory", func() bool { return tests.Heap()-before < 30<<20 })
+
+			budget.setPatience(100 * time.Millisecond)
+			tests.Eventually(t, "another client gets the value", func() bool { // it may lose its connection, too
+				got, _ := m.kv.Get(ctx, get)
+				return len(got.GetValue()) == valueSize
+			})
+		})
+	}
+}
+
+// Clients that read their responses get all of them, however small the budget is, and give all room back.
+func TestReadersShareASmallBudget(t *testing.T) {
+	for _, server := range []string{"library", GRPCServerLoop} {
+		t.Run(server, func(t *testing.T) {
+			m := startCluster(t, 1, func(o *Options) {
+				o.Config.GRPCServer = server
+				o.Config.HTTPAddr = "127.0.0.1:0"
+			})[0]
+			budget := m.Node.kv.answers
+			budget.setPatience(time.Hour)
+			budget.most = 0
+			budget.swaps.limit = 0
+			ctx := tests.Context(t)
+			key := []byte("k")
+			value := bytes.Repeat([]byte("value"), 30_000)
+			require.NoError(t, putValue(ctx, m.kv, value))
+			var readers sync.WaitGroup
+			for range 16 {
+				readers.Go(func() {
+					got, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: key})
+					assert.NoError(t, err)
+					assert.Len(t, got.GetValue(), len(value))
+					swapped, err := m.kv.CompareAndSwap(ctx, &kvv1.CompareAndSwapRequest{Key: key})
+					assert.NoError(t, err)
+					assert.Len(t, swapped.GetValue(), len(value))
+
+					stream, err := m.kv.Stream(ctx)
+					require.NoError(t, err)
+					operations := []*kvv1.Operation{op(1, opSwap, "k", ""), op(2, opGet, "k", "")}
+					assert.NoError(t, stream.Send(&kvv1.StreamRequest{Operations: operations}))
+					resp, err := stream.Recv()
+					assert.NoError(t, err)
+					for _, result := range resp.GetResults() {
+						assert.Len(t, result.GetValue(), len(value))
+					}
+
+					req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+m.HTTPAddr()+keysPath+"k", nil)
+					require.NoError(t, err)
+					req.Close = true
+					page, err := http.DefaultClient.Do(req)
+					require.NoError(t, err)
+					var body bytes.Buffer
+					_, err = body.ReadFrom(page.Body)
+					assert.NoError(t, err)
+					assert.NoError(t, page.Body.Close())
+					assert.Equal(t, len(value), body.Len())
+				})
+			}
+			readers.Wait()
+			for range 16 { // calls that are given up return their room, too
+				readers.Go(func() { _, _ = m.kv.Get(tests.Within(t, time.Millisecond), &kvv1.GetRequest{Key: key}) })
+			}
+			readers.Wait()
+			tests.Eventually(t, "all room is free", func() bool {
+				runtime.GC() // finds what gRPC has dropped
+				return budget.used() == 0
+			})
+		})
+	}
+}
+
+// A response that waits behind another on its connection doesn't make the client look stalled.
+func TestProgressCountsPerConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, _ := net.Pipe()
+		port := (&Node{log: slog.New(slog.DiscardHandler)}).sparing(&oneConn{conn: near, closed: make(chan struct{})}, 0)
+		defer port.Close() //nolint:errcheck // the test is over
+		conn, err := port.Accept()
+		require.NoError(t, err)
+		ctx := peer.NewContext(t.Context(), &peer.Peer{Addr: conn.RemoteAddr()})
+		a := newAnswers(1 << 20)
+		var rooms [2]*answer
+		for i := range rooms {
+			rooms[i], err = a.take(ctx, 1<<20)
+			require.NoError(t, err)
+			rooms[i].start(1 << 20)
+		}
+		start := time.Now()
+		go func() {
+			for range 10 {
+				time.Sleep(time.Second)
+				rooms[0].progress()
+			}
+		}()
+		_, err = a.take(t.Context(), 1<<20)
+		require.NoError(t, err)
+		assert.Equal(t, 10*time.Second+answerTime, time.Since(start))
+	})
+}
+
+// The value of a failed swap is omitted only if it was dropped for newer ones and has been overwritten.
+func TestSwapValues(t *testing.T) {
+	s, _ := newTestService(t)
+	swaps := &swapValues{limit: 10}
+	ctx, cancel := context.WithCancel(t.Context())
+	hold := func(key string) *swapValue {
+		put(t, s, key, "old of "+key)
+		r := s.get([]byte(key))
+		return swaps.hold(ctx, []byte(key), &kv.Result{Value: r.Value, ModRevision: r.ModRevision})
+	}
+	held := []*swapValue{hold("a"), hold("b"), hold("c"), hold("d")}
+	put(t, s, "a", "new")
+	put(t, s, "c", "new")
+	for i, want := range []string{" true", "old of b false", "old of c false"} {
+		value, omitted := held[i].reclaim(s.store)
+		assert.Equal(t, want, fmt.Sprintf("%s %v", value, omitted))
+	}
+	cancel()
+	tests.Eventually(t, "the value of an ended call is dropped", func() bool {
+		swaps.mu.Lock()
+		defer swaps.mu.Unlock()
+		return swaps.bytes == 0
+	})
+}
