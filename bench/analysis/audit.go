@@ -15,10 +15,11 @@ type Warning struct {
 	Text     string   `json:"text"`
 }
 
-// audit returns the warnings of a run, the most serious first: excluded trials, possible lost writes, warnings of single
+// audit returns the warnings of a run, the most serious first: cold servers, excluded trials, possible lost writes, warnings of single
 // trials such as failed operations, then doubts about the figures.
 func audit(run *results.Run, variants []VariantSummary) []Warning {
 	warnings := []Warning{} // a list for programs, even if it is empty
+	warnings = append(warnings, auditCold(run)...)
 	invalid := slices.DeleteFunc(run.Invalid(), func(t *results.Trial) bool { return t.Kind != results.TrialMeasured })
 	if len(invalid) > 0 {
 		t := invalid[0]

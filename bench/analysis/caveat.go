@@ -11,7 +11,50 @@ import (
 
 // caveat returns why a variant's metric can't be compared with its baseline's. It is empty if it can.
 func (s *summarizer) caveat(metric string, b, baseline *blockFigures) string {
-	return cmp.Or(s.censoring(metric, b), s.censoring(metric, baseline))
+	return cmp.Or(s.censoring(metric, b), s.censoring(metric, baseline), s.cold(b, baseline), s.cold(baseline, b))
+}
+
+// Keys of blockFigures.halves.
+const firstHalf, secondHalf = "first", "second"
+
+func (b *blockFigures) setHalves(t *results.Trial) {
+	if len(t.Events) == 0 {
+		first, second := halves(t, b.variant.Rate() > 0)
+		b.halves.set(firstHalf, t.Block, first)
+		b.halves.set(secondHalf, t.Block, second)
+	}
+}
+
+// cold says that a variant was not warm when it was measured: its warm-up ran out, or it clearly sped up within its
+// windows, and more than the other variant did. It is empty otherwise.
+func (s *summarizer) cold(b, other *blockFigures) string {
+	if b.variant.Cold {
+		return stillCold(s.inSentence(b.variant.ID))
+	}
+	own := stats.PairedRatio(b.halves[secondHalf], b.halves[firstHalf], confidence)
+	if own.Lo <= 1+steadyMargin {
+		return ""
+	}
+	speedups := func(of *blockFigures) []float64 { return quotients(of.halves[secondHalf], of.halves[firstHalf]) }
+	if stats.PairedRatio(speedups(b), speedups(other), confidence).Lo <= 1 {
+		return ""
+	}
+	return fmt.Sprintf("%s was not warm, since it got %.1fx as fast within its trials; use a longer --warmup",
+		s.inSentence(b.variant.ID), own.Center)
+}
+
+func stillCold(name string) string {
+	return name + " was still getting faster when its warm-up ended; use a longer --warmup"
+}
+
+// auditCold warns of variants whose own metrics are those of cold servers.
+func auditCold(run *results.Run) (warnings []Warning) {
+	for _, v := range run.Measured() {
+		if v.Cold {
+			warnings = append(warnings, Warning{[]string{v.ID}, stillCold("variant " + v.Name)})
+		}
+	}
+	return warnings
 }
 
 // censoring says that a variant's metric is only a lower bound; it is empty for an exact one.
@@ -35,7 +78,8 @@ func (s *summarizer) applyCaveat(row *Comparison, b, baseline *blockFigures) {
 	if row.Caveat == "" {
 		return
 	}
-	boundIsWorse := row.Gate == GateRegression && b.censored(row.Metric) && !baseline.censored(row.Metric)
+	boundIsWorse := row.Gate == GateRegression && b.censored(row.Metric) && !baseline.censored(row.Metric) &&
+		!b.variant.Cold
 	if !boundIsWorse {
 		row.Gate = GateInconclusive
 		row.Verdict = stats.Inconclusive

@@ -29,16 +29,22 @@ func WindowChange(run *results.Run) stats.Estimate {
 		if t.Outcome != results.OutcomeOK || len(t.Events) > 0 {
 			continue
 		}
-		window := Window(t)
-		half := len(window) / 2
+		early, late := halves(t, paced[t.Variant])
 		blocks = append(blocks, t.Block)
-		first = append(first, speed(window[:half], paced[t.Variant]))
-		second = append(second, speed(window[len(window)-half:], paced[t.Variant]))
+		first = append(first, early)
+		second = append(second, late)
 	}
 	if run.Experiment.SideBySide {
 		first, second = meanByBlock(blocks, first), meanByBlock(blocks, second)
 	}
 	return stats.PairedRatio(second, first, confidence)
+}
+
+// halves returns the speed in each half of a trial's window.
+func halves(t *results.Trial, openLoop bool) (first, second float64) {
+	window := Window(t)
+	half := len(window) / 2
+	return speed(window[:half], openLoop), speed(window[len(window)-half:], openLoop)
 }
 
 // Window returns a trial's time series without the drain, and without an interval that the end cuts short.

@@ -143,10 +143,11 @@ type blockFigures struct {
 	figures        series
 	void           int      // trials that failed or are invalid
 	atLeast        []string // metrics of which some trial has only a lower bound
+	halves         series   // the speed in the firstHalf and the secondHalf of each window without events
 }
 
 func newBlockFigures(run *results.Run, v *results.Variant, failed map[string]string) *blockFigures {
-	b := &blockFigures{variant: v, figures: series{}, latencies: map[string][]tail{}}
+	b := &blockFigures{variant: v, figures: series{}, halves: series{}, latencies: map[string][]tail{}}
 	b.Problem, b.Failed = failed[v.ID]
 	for _, t := range run.TrialsOf(v.ID, results.TrialMeasured) {
 		if t.Problem != "" && b.Problem == "" {
@@ -172,6 +173,7 @@ func newBlockFigures(run *results.Run, v *results.Variant, failed map[string]str
 				b.figures.set(m.Key, t.Block, x)
 			}
 		}
+		b.setHalves(t)
 		b.setCPU(run, t)
 		b.setStages(t)
 	}

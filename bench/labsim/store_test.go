@@ -43,6 +43,9 @@ type truth struct {
 	PutDelay map[string]time.Duration // extra time of a put that holds up no other operation, by values
 	GetDelay map[string]time.Duration // likewise
 	PutsFail string                   // the value with which every put of the load fails
+	Cold     string                   // the value with which the store is slow after each start
+	// Coldness returns how many times as long an operation takes at an age of such a store.
+	Coldness func(age time.Duration) float64
 }
 
 // has reports whether settings have these values.
@@ -105,6 +108,7 @@ func (w *world) start(c target.Cluster) (*target.Servers, error) {
 		world: w, name: fmt.Sprint("sim-", len(w.stores)), loses: k.has(w.Loses), values: map[string][]byte{}, began: time.Now(),
 		speed: w.speed(k) * math.Exp(w.Spread*w.random.NormFloat64()),
 	}
+	s.cold = k.has(w.Cold)
 	if w.random.Float64() < w.Slow {
 		s.speed /= 2
 	}
@@ -131,6 +135,7 @@ type store struct {
 	name   string
 	speed  float64
 	loses  bool
+	cold   bool
 	began  time.Time
 	free   time.Time // when it can serve the next operation
 	values map[string][]byte
@@ -154,6 +159,9 @@ func (s *store) serve(ctx context.Context, apply func()) error {
 	took := 1 / s.speed
 	if !s.Even {
 		took *= s.random.ExpFloat64()
+	}
+	if s.cold {
+		took *= s.Coldness(s.free.Sub(s.began))
 	}
 	if s.Keys > 0 {
 		took *= 1 + float64(len(s.values))/s.Keys

@@ -166,6 +166,8 @@ type Variant struct {
 	// ServerEnv is the whole environment of the server processes that the run started: NAME=VALUE, or only NAME if the
 	// value may be a secret.
 	ServerEnv []string `json:"server_env,omitempty"`
+	// Cold tells that its servers were still getting faster when the longest warm-up ended.
+	Cold bool `json:"cold,omitempty"`
 	// Ceilings are the IDs of the echo variants with the same load.
 	Ceilings []string `json:"ceilings,omitempty"`
 	// Against is the ID of the baseline for this one's verdict: it agrees on every axis

@@ -15,4 +15,4 @@ vary:
   target: [raftkv, nats, etcd]
 baseline: {target: raftkv}
 ceiling: none
-measure: {warmup: 300ms, duration: 800ms, blocks: 4, profile: 0s}
+measure: {duration: 800ms, blocks: 4, profile: 0s}

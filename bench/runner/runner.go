@@ -98,9 +98,9 @@ type runner struct {
 	began    time.Time
 	underWay int
 	errors   uint64
-	waiting  float64                    // CPU seconds of servers that waited for their turn
-	rate     float64                    // that a slow system can serve in an experiment for raftkv; 0 if unknown
-	cold     map[string][]time.Duration // that targets took to get up to speed, see awaitSpeed
+	waiting  float64           // CPU seconds of servers that waited for their turn
+	rate     float64           // that a slow system can serve in an experiment for raftkv; 0 if unknown
+	warmups  map[string]warmup // by warmupKey
 
 	// Keys in an external cluster begin with the run's prefix and a number for each trial.
 	keyPrefix  string
@@ -122,7 +122,7 @@ func Execute(ctx context.Context, o Options) (*results.Run, error) {
 	defer o.Folder.Close()
 	e := o.Experiment
 	environment := generator.Environment(o.Build)
-	r := &runner{Options: o, cold: map[string][]time.Duration{}}
+	r := &runner{Options: o, warmups: map[string]warmup{}}
 	r.permanent = map[string]string{}
 	r.Space = cmp.Or(r.Space, &SpaceBudget{})
 	if r.Notify == nil {

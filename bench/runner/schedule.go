@@ -149,6 +149,7 @@ func Budget(
 		blocks, profiles = o.Rounds+1, false
 	}
 	jobs := slices.Concat(schedule(m, blocks, 0, profiles && measure.Profile > 0, 0)...)
+	d = watchTime(m, measure)
 	for _, j := range jobs {
 		d += estimate(&m.Variants[j.variant], j.kind, measure)
 	}

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/experiment"
 	"raftlab/bench/results"
 	"raftlab/bench/target"
 	"raftlab/tests"
@@ -24,7 +26,8 @@ func TestSettled(t *testing.T) {
 		"fast at once":   {repeat(100, 16), 0},
 		"noise":          {[]time.Duration{120, 90, 180, 100, 95, 110, 85, 130, 100, 90, 105, 115, 95, 240, 100, 90}, 0},
 		"a step":         {slices.Concat(repeat(300, 10), repeat(100, 10)), 10},
-		"a slope":        {[]time.Duration{900, 700, 500, 400, 300, 220, 160, 120, 115, 110, 105, 100, 100, 100, 100, 100}, 7},
+		"a slope":        {[]time.Duration{900, 700, 500, 400, 300, 220, 160, 120, 115, 110, 105, 100, 100, 100, 100, 100}, 9},
+		"a small step":   {slices.Concat(repeat(115, 10), repeat(100, 10)), 10},
 		"a step so late": {slices.Concat(repeat(300, 12), repeat(100, 4)), 12},
 		"slower":         {slices.Concat(repeat(100, 8), repeat(200, 8)), 0},
 	} {
@@ -77,4 +80,18 @@ func TestColdSystem(t *testing.T) {
 		assert.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
 	}
 	assert.Greater(t, ages[2], time.Second, "measured while it was slow")
+}
+
+// Each build of raftkv in a comparison learns its own warm-up. The usual build costs no such time.
+func TestBuildsLearnTheirWarmup(t *testing.T) {
+	e, err := experiment.LoadExperiment("quick")
+	require.NoError(t, err)
+	m, err := experiment.Expand(e)
+	require.NoError(t, err)
+	assert.Zero(t, watchTime(m, e.Measure))
+
+	require.NoError(t, e.SetVary(results.ServerBinKey, []string{"/old/raftkv", "/new/raftkv"}))
+	m, err = experiment.Expand(e)
+	require.NoError(t, err)
+	assert.Equal(t, 2*shortestLook*speedInterval, watchTime(m, e.Measure))
 }
