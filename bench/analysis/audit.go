@@ -2,6 +2,7 @@ package analysis
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -15,11 +16,13 @@ type Warning struct {
 	Text     string   `json:"text"`
 }
 
-// audit returns the warnings of a run, the most serious first: cold servers, excluded trials, possible lost writes, warnings of single
+// audit returns the warnings of a run, the most serious first: cold servers, coordinated omission,
+// excluded trials, possible lost writes, warnings of single
 // trials such as failed operations, then doubts about the figures.
 func audit(run *results.Run, variants []VariantSummary) []Warning {
 	warnings := []Warning{} // a list for programs, even if it is empty
 	warnings = append(warnings, auditCold(run)...)
+	warnings = append(warnings, auditClosedLoop(run)...)
 	invalid := slices.DeleteFunc(run.Invalid(), func(t *results.Trial) bool { return t.Kind != results.TrialMeasured })
 	if len(invalid) > 0 {
 		t := invalid[0]
@@ -80,6 +83,34 @@ func trialWarnings(run *results.Run, of func(*results.Trial) string) []Warning {
 		warnings = append(warnings, Warning{variants[text], SomeOf(trials[text], 1) + ": " + text})
 	}
 	return warnings
+}
+
+// auditClosedLoop warns of coordinated omission if a latency percentile decides a run without a fixed rate. The maximum
+// is exempt: a stall shows in it even if it delays only one operation per client.
+func auditClosedLoop(run *results.Run) []Warning {
+	m := results.MetricOf(run.Experiment.Metric)
+	if run.Objective != nil || m.Quantile == 0 || m.Quantile == 1 {
+		return nil
+	}
+	var closed []string
+	slowest := math.Inf(1)
+	for _, v := range run.Measured() {
+		if v.Rate() > 0 {
+			continue
+		}
+		closed = append(closed, v.ID)
+		for _, t := range run.TrialsOf(v.ID, results.TrialMeasured) {
+			if t.Outcome == results.OutcomeOK && t.OpsPerS > 0 {
+				slowest = min(slowest, t.OpsPerS)
+			}
+		}
+	}
+	if math.IsInf(slowest, 1) {
+		return nil
+	}
+	return []Warning{{closed, fmt.Sprintf("%s is from a closed loop, which hides stalls (coordinated omission): "+
+		"clients stop sending while they wait. Measure latency at a fixed rate, such as --set rate=%.0f",
+		m.Name, max(1, results.RoundRate(slowest/2)))}}
 }
 
 // auditSteady returns a warning if the windows of a run were not steady.

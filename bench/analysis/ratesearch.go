@@ -16,6 +16,10 @@ import (
 const (
 	wide     = 0.25 // interval, to either side, of which the middle says little
 	mostVoid = 3    // trials without a result before a variant is given up
+	// ClientsFactor multiplies the clients of a search whenever they may be the limit.
+	ClientsFactor = 4
+	// minGain is the change of throughput that counts as an effect of more clients.
+	minGain = 0.1
 )
 
 // RateSearch is the state of a variant's search for the highest rate that meets the
@@ -30,6 +34,10 @@ type RateSearch struct {
 	thresholds map[int][]*stats.Threshold
 	result     results.RateFound // so far, without its outcome
 	void       int
+
+	maxClients int
+	// fewerClients is the number before the last increase, while that has yet to be measured in a closed loop; else 0.
+	fewerClients int
 }
 
 // NewRateSearch begins a search.
@@ -42,15 +50,62 @@ func NewRateSearch(o *results.Objective, v *results.Variant) *RateSearch {
 	}
 }
 
+// AllowClients lets the search raise the number of clients from first to at most limit. Call it before the first trial.
+func (p *RateSearch) AllowClients(first, limit int) {
+	p.result.FirstClients = first
+	p.result.Clients = first
+	p.maxClients = limit
+}
+
+// Clients returns the number of clients for the next trial; 0 without AllowClients.
+func (p *RateSearch) Clients() int { return p.result.Clients }
+
+// addClients raises the number of clients if they may have limited the throughput of the closed loop. They can't have if
+// their mean latency already exceeds the objective's limit: by Little's law, a rate that meets it needs fewer.
+func (p *RateSearch) addClients() {
+	f := &p.result
+	meanLatency := float64(f.Clients) / f.ClosedLoop * float64(time.Second)
+	switch {
+	case f.Clients == 0, meanLatency >= float64(p.objective.LimitNs):
+	case f.Clients >= p.maxClients:
+		f.ClientBound = true
+	default:
+		p.fewerClients = f.Clients
+		f.Clients = min(ClientsFactor*f.Clients, p.maxClients)
+	}
+}
+
+// observeMoreClients adds the closed loop that followed an increase of clients, and takes back one that did harm.
+func (p *RateSearch) observeMoreClients(t *results.Trial, usable bool) {
+	failedPart := func(t *results.Trial) float64 { return float64(t.Failed()) / float64(t.Failed()+t.Operations) }
+	fewer := p.fewerClients
+	p.fewerClients = 0
+	gain := t.OpsPerS/p.result.ClosedLoop - 1
+	if !usable || gain < -minGain || failedPart(t) > failedPart(p.closed)+mostFailed {
+		p.result.Clients = fewer
+		return
+	}
+	if gain > 0 {
+		p.result.ClosedLoop = t.OpsPerS
+		p.closed = t
+	}
+	if gain > minGain {
+		p.addClients()
+	}
+}
+
 // Observe adds a trial.
 func (p *RateSearch) Observe(t *results.Trial) {
 	_, err := p.objective.Met(t)
 	switch {
+	case p.fewerClients > 0:
+		p.observeMoreClients(t, err == nil && t.Outcome != results.OutcomeFailed && t.Operations > 0)
 	case err != nil, t.Rate == 0 && (t.Outcome == results.OutcomeFailed || t.Operations == 0):
 		p.void++
 		p.result.Problem = t.Problem
 	case t.Rate == 0:
 		p.result.ClosedLoop, p.closed = t.OpsPerS, t
+		p.addClients()
 	case p.closed != nil:
 		p.tried = append(p.tried, t)
 	}
@@ -102,7 +157,7 @@ func (p *RateSearch) Next() (rate float64, more bool) {
 	switch {
 	case p.void >= mostVoid, len(p.tried) >= p.objective.Rounds:
 		return 0, false
-	case p.closed == nil:
+	case p.closed == nil, p.fewerClients > 0:
 		return 0, true
 	}
 	limit := 0

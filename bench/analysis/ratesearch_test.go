@@ -235,3 +235,29 @@ func TestMeasuredAt(t *testing.T) {
 		assert.InDelta(t, tt.want, MeasuredAt(run, "v01").Rate, 0, "met: %v", tt.met)
 	}
 }
+
+// A search adds clients while they raise throughput, and takes back those that do harm.
+func TestSearchChoosesClients(t *testing.T) {
+	for name, c := range map[string]struct {
+		throughput func(clients int) float64
+		clients    int
+		bound      bool
+	}{
+		"saturated at 64":         {func(n int) float64 { return 1000 * float64(min(n, 64)) }, 256, false},
+		"never saturated":         {func(n int) float64 { return 1000 * float64(n) }, 1024, true},
+		"collapses beyond 64":     {func(n int) float64 { return map[int]float64{16: 16e3, 64: 64e3, 256: 9e3}[n] }, 64, false},
+		"fails beyond 16":         {func(n int) float64 { return map[int]float64{16: 16e3}[n] }, 16, false},
+		"already above its limit": {func(int) float64 { return 100 }, 16, false},
+	} {
+		objective, err := results.ParseObjective("p99<100ms")
+		require.NoError(t, err)
+		search := NewRateSearch(objective, &results.Variant{ID: "v01"})
+		search.AllowClients(16, 1024)
+		for rate, more := search.Next(); more && rate == 0; rate, more = search.Next() {
+			ops := c.throughput(search.Clients())
+			search.Observe(&results.Trial{Outcome: results.OutcomeOK, WindowS: 1, OpsPerS: ops, Operations: uint64(ops)})
+		}
+		assert.Equal(t, c.clients, search.Clients(), name)
+		assert.Equal(t, c.bound, search.Found().ClientBound, name)
+	}
+}

@@ -174,6 +174,10 @@ func rateWords(run *results.Run, f *results.RateFound) string {
 	tried = slices.DeleteFunc(tried, func(t *results.Trial) bool { return t.Met == nil })
 	misses, _ := missed(o, tried)
 	reached := fmt.Sprintf("Without a limit, the same clients reached %s.", rate(f.ClosedLoop))
+	if f.Clients > f.FirstClients {
+		reached = fmt.Sprintf("The search raised clients from %d to %d, which reached %s in a closed loop.",
+			f.FirstClients, f.Clients, rate(f.ClosedLoop))
+	}
 	var sentence string
 	switch f.Outcome {
 	case results.RateIsFound:
@@ -203,6 +207,10 @@ func rateWords(run *results.Run, f *results.RateFound) string {
 			sentence = fmt.Sprintf("Not decided: it is missed above %s ops/s, and perhaps at any rate: %s. %sLonger measurements "+
 				"tell more: --duration %v.", rate(f.Rate.Hi), lowestWords(f, lowest(tried)), reachableWords(o, f), longer)
 		}
+	}
+	if f.ClientBound {
+		sentence += fmt.Sprintf(" The limit may be that of clients=%d, which the search could not raise: "+
+			"the service may sustain more.", f.Clients)
 	}
 	if f.Late > 0 {
 		sentence += fmt.Sprintf(" In %d of the measurements that missed it the generator was late: "+

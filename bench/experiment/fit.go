@@ -1,6 +1,8 @@
 package experiment
 
 import (
+	"slices"
+
 	"raftlab/bench/cluster"
 	"raftlab/bench/target"
 	"raftlab/kv/setting"
@@ -30,6 +32,31 @@ func (m *Matrix) fit(p *point) {
 	}
 	if e.Each && !given("log-size") {
 		p.settings.Node.LogSize = max(16<<20, 4*p.settings.sent())
+	}
+}
+
+// MaxSearchClients returns the number of clients up to which a search for a rate may raise those of a variant. An
+// experiment that varies clients compares these very numbers, so they stay.
+func (m *Matrix) MaxSearchClients(v *Variant) int {
+	const maxClients, maxBytesInFlight = 4096, 64 << 20
+	clients := v.Settings.Load.Clients
+	differs := func(other Variant) bool { return other.Params["clients"] != v.Params["clients"] }
+	if slices.ContainsFunc(m.Variants, differs) {
+		return clients
+	}
+	return max(clients, min(maxClients, maxBytesInFlight/max(1, int(v.Settings.ValueSize))))
+}
+
+// SetClients changes the number of clients of a variant, and the connections that follow from it.
+func (v *Variant) SetClients(clients int) {
+	asked := v.asked.settings
+	asked.Load.Clients = clients
+	v.Settings.Load.Clients = clients
+	v.Settings.Client.Conns = asked.normalised().Client.Conns
+	for _, key := range []string{"clients", "conns"} {
+		if _, shown := v.Config[key]; shown {
+			v.Config[key] = v.Settings.Get(key)
+		}
 	}
 }
 

@@ -154,5 +154,26 @@ func caveats(runs ...*Data) string {
 	default:
 		words = append(words, "The load generator takes up to "+percent(share)+" of the CPU and is not the limit.")
 	}
-	return strings.TrimSpace(strings.Join(words, " "))
+	return strings.TrimSpace(strings.Join(append(words, uptime(runs)), " "))
+}
+
+// uptime says how long the servers had been running when their trials ended; "" if that is unknown.
+func uptime(runs []*Data) string {
+	var seconds []float64
+	for _, d := range runs {
+		for i := range d.Run.Trials {
+			if t := &d.Run.Trials[i]; t.UptimeS > 0 && t.Kind != results.TrialProfile {
+				seconds = append(seconds, t.UptimeS)
+			}
+		}
+	}
+	if len(seconds) == 0 {
+		return ""
+	}
+	shortest := analysis.Seconds(slices.Min(seconds))
+	span := analysis.Seconds(slices.Max(seconds))
+	if shortest != span {
+		span = shortest + " to " + span
+	}
+	return "Server uptime was " + span + " at the end of a trial, so less frequent periodic jobs don't show."
 }

@@ -153,6 +153,11 @@ type RateFound struct {
 	Operation string `json:"operation,omitempty"`
 	// ClosedLoop is the throughput without a rate: no rate above it can be met.
 	ClosedLoop float64 `json:"closed_loop_ops_per_s"`
+	// FirstClients is the number of clients that the search began with. It added more, up to Clients, while they
+	// raised ClosedLoop. ClientBound tells that it could not add as many as it needed, so the service may sustain more.
+	FirstClients int  `json:"first_clients,omitempty"`
+	Clients      int  `json:"clients,omitempty"`
+	ClientBound  bool `json:"client_bound,omitempty"`
 	// Late counts the trials that missed it only since the generator was late: the
 	// variant may bear more than Rate.
 	Late int `json:"late"`

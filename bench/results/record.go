@@ -252,10 +252,15 @@ type Trial struct {
 	// objective, nil if that is unknown.
 	Rate float64 `json:"rate,omitempty"`
 	Met  *bool   `json:"met,omitempty"`
+	// Clients is set in the trials of a search, which adds clients as it needs them.
+	Clients int `json:"clients,omitempty"`
 	// Beyond has the operations beyond each of the objective's Limits, failed ones included.
 	Beyond []uint64 `json:"beyond,omitempty"`
 	// BeyondByOperation has the same for each operation type.
 	BeyondByOperation map[string][]uint64 `json:"beyond_by_operation,omitempty"`
+
+	// UptimeS is how long the servers had been running when the measurement ended; 0 if the run didn't start them.
+	UptimeS float64 `json:"uptime_s,omitempty"`
 
 	WindowS    float64 `json:"window_s"`
 	Operations uint64  `json:"operations"` // acknowledged in the window

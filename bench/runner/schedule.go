@@ -149,6 +149,12 @@ func Budget(
 		blocks, profiles = o.Rounds+1, false
 	}
 	jobs := slices.Concat(schedule(m, blocks, 0, profiles && measure.Profile > 0, 0)...)
+	for i := 0; o != nil && i < len(m.Variants); i++ { // a closed loop after each increase of clients
+		v := &m.Variants[i]
+		for n := v.Settings.Load.Clients; n < m.MaxSearchClients(v); n *= analysis.ClientsFactor {
+			jobs = append(jobs, job{variant: i, kind: results.TrialSearch})
+		}
+	}
 	d = watchTime(m, measure)
 	for _, j := range jobs {
 		d += estimate(&m.Variants[j.variant], j.kind, measure)
@@ -160,8 +166,10 @@ func Budget(
 // undecided variant, in random order.
 func (r *runner) search(ctx context.Context) error {
 	variants, searches := r.Matrix.Variants, map[string]*analysis.RateSearch{}
-	for _, v := range r.run.Measured() {
-		searches[v.ID] = analysis.NewRateSearch(r.run.Objective, v)
+	for i := range variants {
+		v := &variants[i]
+		searches[v.ID] = analysis.NewRateSearch(r.run.Objective, &v.Variant)
+		searches[v.ID].AllowClients(v.Settings.Load.Clients, r.Matrix.MaxSearchClients(v))
 	}
 	for round := 0; ; round++ {
 		var turns [][]job
@@ -184,6 +192,9 @@ func (r *runner) search(ctx context.Context) error {
 		}
 		for _, t := range r.run.Trials[done:] {
 			searches[t.Variant].Observe(&t)
+		}
+		for i := range variants {
+			variants[i].SetClients(searches[variants[i].ID].Clients())
 		}
 		r.run.Objective.Rates = []results.RateFound{}
 		for _, v := range r.run.Measured() {

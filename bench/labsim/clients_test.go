@@ -1,0 +1,63 @@
+package labsim
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+)
+
+// said returns the report without its line breaks.
+func (o outcome) said() string { return strings.Join(strings.Fields(o.stdout), " ") }
+
+// distant serves 200 ops/s at a round trip of 100 ms, so four clients reach only 38 ops/s.
+var distant = truth{Speed: 200, Even: true, Away: 100 * time.Millisecond}
+
+func TestSearchAddsClients(t *testing.T) {
+	o := command(t, distant, 1, "quick --set op=put --set clients=4 --objective p99<300ms --blocks 8")
+	found := o.answers[0].Answers[0].Rate
+	assert.InDelta(t, 200, found.ClosedLoop, 5, o.stdout)
+	assert.Greater(t, found.Rate.Center, 150.0, o.stdout)
+	assert.False(t, found.ClientBound)
+	assert.Contains(t, o.said(), "The search raised clients from 4 to 64")
+	assert.Equal(t, "64", o.answers[0].Variants[0].Variant.Config["clients"])
+}
+
+func TestSearchKeepsVariedClients(t *testing.T) {
+	o := command(t, distant, 1, "quick --set op=put --vary clients=2,4 --objective p99<300ms --blocks 2")
+	assert.Contains(t, o.said(), "The limit may be that of clients=2,")
+	assert.Contains(t, o.said(), "The limit may be that of clients=4,")
+}
+
+// A rate that the service sustains, but its clients don't, is not blamed on the service.
+func TestRateBeyondTheClients(t *testing.T) {
+	const advice = "the limit may be clients=4 and not the service: try --set clients=16"
+	const run = "quick --set op=put --warmup 1s --duration 5s --blocks 1 "
+	for _, rate := range []string{"33", "100"} { // operations only wait, or are never sent
+		o := command(t, distant, 1, run+"--set clients=4 --set rate="+rate)
+		assert.Contains(t, o.said()+o.stderr, advice)
+	}
+	o := command(t, distant, 1, run+"--set clients=64 --set rate=100")
+	assert.NotContains(t, o.said(), "free client")
+}
+
+func TestCoordinatedOmissionAndUptime(t *testing.T) {
+	const run = "quick --set op=put --set clients=4 --vary build=old,new --warmup 1s --duration 1s --blocks 4 "
+	for flags, warns := range map[string]bool{
+		"--metric p99":                     true,
+		"--metric p99 --max-regression 5%": true,
+		"--metric p99 --set rate=20":       false,
+		"":                                 false,
+	} {
+		o := command(t, truth{Speed: 100, Even: true}, 1, run+flags)
+		if warns {
+			assert.Regexp(t, `coordinated omission.* --set rate=50`, o.said())
+		} else {
+			assert.NotContains(t, o.said(), "coordinated omission")
+		}
+		if strings.Contains(flags, "rate") { // each variant runs alone
+			assert.Regexp(t, `Server uptime was 2(\.\d+)? s`, o.said())
+		}
+	}
+}
