@@ -201,13 +201,11 @@ func TestReadersShareASmallBudget(t *testing.T) {
 func TestProgressCountsPerConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, _ := net.Pipe()
-		port := (&Node{log: slog.New(slog.DiscardHandler)}).sparing(&oneConn{conn: near, closed: make(chan struct{})}, 0)
-		defer port.Close() //nolint:errcheck // the test is over
-		conn, err := port.Accept()
-		require.NoError(t, err)
+		conn := &stranger{Conn: near, port: &sparingListener{Listener: &oneConn{}, log: slog.New(slog.DiscardHandler)}}
 		ctx := peer.NewContext(t.Context(), &peer.Peer{Addr: conn.RemoteAddr()})
 		a := newAnswers(1 << 20)
 		var rooms [2]*answer
+		var err error
 		for i := range rooms {
 			rooms[i], err = a.take(ctx, 1<<20)
 			require.NoError(t, err)
