@@ -59,7 +59,7 @@ func TestMemory(t *testing.T) {
 	}{
 		{"small-values", "256", 16, "1"},
 		{"small-values", "256", 2, "3"},
-		{"small-values", "256", 1, "6"},
+		{"small-values", "256", 1, "7"},
 		{"settings", "1MiB", 16, "1"},
 		{"settings", "4MiB", 1, "11"},
 		{"quick", "256", 1, "6"},
