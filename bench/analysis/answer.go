@@ -22,6 +22,9 @@ type Answer struct {
 	// Best is the ID of the variant to use: the baseline, unless another is proven to be better. It is empty
 	// without figures.
 	Best string `json:"best"`
+	// Contenders are the IDs of the variants that Best is not significantly better than, in an answer of kind Use.
+	// Beating the baseline doesn't make a variant the best.
+	Contenders []string `json:"contenders,omitempty"`
 	// Baseline is the ID of the variant that Effects compare with: the experiment's baseline or, if that doesn't
 	// work, the first variant that does.
 	Baseline string `json:"baseline"`
@@ -58,7 +61,7 @@ const (
 const mostFailed = 0.01
 
 // mostPossible limits the possible gain of other variants. With more, nothing is decided.
-const mostPossible = 0.5
+const mostPossible = stats.EquivalenceMargin
 
 // Decided reports whether the blocks were enough for an answer.
 func (a *Answer) Decided() bool { return a.Kind != Undecided }
@@ -75,6 +78,11 @@ func (a *Answer) Possible() (most float64) {
 		}
 	}
 	return most
+}
+
+// gainIsPossible reports whether a variant that isn't significantly better than the baseline may still be clearly better.
+func (a *Answer) gainIsPossible() bool {
+	return a.Possible() > mostPossible || a.caveat() != "" || a.unmeasured() != nil
 }
 
 // answers returns one answer for all variants under the same conditions.
@@ -152,7 +160,7 @@ func (s *summarizer) answer(variants []*results.Variant) Answer {
 				s.compareWith(b, &a)
 			}
 		}
-	case len(working) == 1 && !baseline.variant.Baseline, slices.ContainsFunc(a.Effects, improves):
+	case len(working) == 1 && !baseline.variant.Baseline && a.unmeasured() == nil, slices.ContainsFunc(a.Effects, improves):
 		a.Kind = Use
 	case slices.ContainsFunc(a.Effects, gains): // for one operation type only
 		a.Kind = TradeOff
@@ -165,13 +173,47 @@ func (s *summarizer) answer(variants []*results.Variant) Answer {
 	if i := slices.IndexFunc(a.Effects, improves); i >= 0 && (a.Kind == Use || a.Kind == TradeOff) {
 		a.Best = a.Effects[i].Variant
 	}
-	if a.Possible() > mostPossible && (a.Kind == Load || a.Kind == Keep) {
-		a.Kind = Undecided
+	if a.Kind == Use {
+		a.Contenders = s.contenders(&a)
 	}
 	if a.Kind == Use || a.Kind == Keep || a.Kind == TradeOff {
 		a.Reason = s.reason(&a)
 	}
+	if (a.Kind == Load || a.Kind == Keep) && a.gainIsPossible() {
+		a.Kind = Undecided
+	}
 	return a
+}
+
+// contenders returns the variants that an answer's best one is not significantly better than. It has to beat each of
+// them, so the comparisons need no correction for their number.
+func (s *summarizer) contenders(a *Answer) []string {
+	var ids []string
+	for _, e := range a.Effects {
+		if e.Variant == a.Best || e.Fails() {
+			continue
+		}
+		lead := stats.PairedRatio(s.blocks[a.Best].figures[a.Metric], s.blocks[e.Variant].figures[a.Metric], s.sure)
+		if lead.Verdict(direction(a.Metric)) != stats.Better {
+			ids = append(ids, e.Variant)
+		}
+	}
+	return ids
+}
+
+// SignificantlyBest reports whether Best is significantly better than every other variant that works.
+func (a *Answer) SignificantlyBest() bool {
+	return a.Kind == Use && a.Best != a.Baseline && len(a.Contenders) == 0
+}
+
+// unmeasured returns the names of the variants that have no valid trial although they did not fail.
+func (a *Answer) unmeasured() (names []string) {
+	for _, e := range a.Effects {
+		if e.Problem != "" && !e.Fails() {
+			names = append(names, e.Name)
+		}
+	}
+	return names
 }
 
 // compareWith fills in the effects of an answer's variants over one of them, which counts as the best.
@@ -257,8 +299,8 @@ func compareEffects(a, b Comparison) int {
 func (s *summarizer) rank(a *Answer) {
 	a.Kind = Ranking
 	slices.SortStableFunc(a.Effects, compareEffects)
-	matters := func(e Comparison) bool { return e.Problem != "" || e.matters(s.run.Experiment.Margin) }
-	if !slices.ContainsFunc(a.Effects, matters) && (a.Possible() > mostPossible || a.caveat() != "") {
+	matters := func(e Comparison) bool { return e.Fails() || e.matters(s.run.Experiment.Margin) }
+	if !slices.ContainsFunc(a.Effects, matters) && a.gainIsPossible() {
 		a.Kind = Undecided
 	}
 	i := slices.IndexFunc(a.Effects, func(e Comparison) bool { return matters(e) && e.improves(s.run.Experiment.Margin) })
@@ -316,6 +358,10 @@ type Comparison struct {
 	MaxLoss *float64 `json:"max_loss,omitempty"`
 }
 
+// Fails reports whether the variant can't do the work. A variant without a valid trial has a Problem too, but says
+// nothing about its settings.
+func (e *Comparison) Fails() bool { return e.Problem != "" && e.Verdict != stats.Inconclusive }
+
 // Outcome returns the verdict for a table. A wide interval without a significant difference is no tie.
 func (e *Comparison) Outcome() string {
 	if e.Verdict == stats.Tie && !e.Ratio.Equivalent() {
@@ -366,6 +412,9 @@ func (s *summarizer) compareBy(metric string, sure float64, baseline *blockFigur
 			continue
 		case !b.worked():
 			c.Problem, _, _ = strings.Cut(cmp.Or(b.Problem, "no measurement is valid"), "\n")
+			if !b.Failed { // the run was interrupted, or the generator was late
+				c.Verdict = stats.Inconclusive
+			}
 		case b.fails(metric):
 			c.Problem = "too many " + nounOf(results.MetricOf(metric).Operation()) + " fail"
 		case metric != results.MetricOutage && b.failsMore(baseline) != "":

@@ -75,7 +75,7 @@ func TestNoiseHidesAGain(t *testing.T) {
 		run := arms("a", map[string][]float64{axis + "=1": {100, 100, 100, 100}, axis + "=2": {100, 150, 300, 600}})
 		run.Variants[0].Baseline = true
 		got := Summarize(run).Answers[0].Sentence
-		assert.Equal(t, "Not decided: something could still be more than 50 % better.", got, axis)
+		assert.Regexp(t, `^Not decided: something could still be up to \d+ % better than \w+ 1\. Measured: an inconclusive`, got)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/bench/results"
+	"raftlab/bench/stats"
 )
 
 // Warning is a reason to doubt the figures of a run.
@@ -53,14 +54,37 @@ func audit(run *results.Run, variants []VariantSummary) []Warning {
 		}
 		if v.Figures[results.OfEcho].Center > 1 && v.Variant.Config["grpc-server"] != "loop" { // which costs less than grpc-go's
 			warnings = append(warnings, Warning{[]string{v.Variant.ID}, v.Variant.Name +
-				" beats a bare gRPC exchange, which must have been disturbed: ignore shares of it"})
+				" beats a bare gRPC exchange, which was probably disturbed: ignore shares of it"})
 		}
+	}
+	if control := WidestControl(variants); control != nil && !control.Ratio.Proven() && !control.Ratio.Equivalent() {
+		warnings = append(warnings, Warning{[]string{control.Variant.ID, control.Variant.Against}, fmt.Sprintf(
+			"the A/A control is inconclusive: two clusters with the same settings measured %s. "+
+				"Use more repetitions, by --blocks, or a quieter machine", RatioRange(control.Ratio))})
 	}
 	warnings = append(warnings, auditSteady(run)...)
 	for _, text := range run.Warnings {
 		warnings = append(warnings, Warning{Text: text})
 	}
 	return warnings
+}
+
+// WidestControl returns the A/A arm that agrees least with its baseline: one that differs significantly, or else the one
+// whose interval reaches farthest from 1. It is nil if no A/A arm has an interval.
+func WidestControl(variants []VariantSummary) *VariantSummary {
+	reach := func(e stats.Estimate) float64 { return max(e.Hi-1, 1-e.Lo) }
+	var widest *VariantSummary
+	for i := range variants {
+		v := &variants[i]
+		switch {
+		case v.Variant.Role != results.RoleAA || !v.Ratio.HasInterval():
+		case v.Ratio.Proven():
+			return v
+		case widest == nil || reach(v.Ratio) > reach(widest.Ratio):
+			widest = v
+		}
+	}
+	return widest
 }
 
 // trialWarnings returns the warnings of single trials, each once.
@@ -113,16 +137,31 @@ func auditClosedLoop(run *results.Run) []Warning {
 		m.Name, max(1, results.RoundRate(slowest/2)))}}
 }
 
-// auditSteady returns a warning if the windows of a run were not steady.
+// auditSteady returns a warning if the windows of a run were not steady on average, or else one for each variant whose
+// windows were not.
 func auditSteady(run *results.Run) []Warning {
-	change := WindowChange(run)
+	if text := unsteady(run, WindowChange(run)); text != "" {
+		return []Warning{{Text: text}}
+	}
+	var warnings []Warning
+	measured := run.Measured()
+	for _, v := range measured {
+		if text := unsteady(run, windowChange(run, v.ID, stats.SingleConfidence(confidence, len(measured)))); text != "" {
+			warnings = append(warnings, Warning{[]string{v.ID}, v.Name + ": " + text})
+		}
+	}
+	return warnings
+}
+
+// unsteady describes a change within windows that is significant and large; it is empty for others.
+func unsteady(run *results.Run, change stats.Estimate) string {
 	if !change.Proven() || max(change.Center, 1/change.Center) <= 1+steadyMargin {
-		return nil
+		return ""
 	}
 	longer, flag := 2*time.Duration(run.Experiment.MeasureS*float64(time.Second)), "duration"
 	if change.Center > 1 {
 		flag = "warmup"
 	}
-	return []Warning{{Text: fmt.Sprintf("rates were not steady: %s speed in the second half (%s). Add --%s %v",
-		Ratio(change), RatioRange(change), flag, longer)}}
+	return fmt.Sprintf("rates were not steady: %s speed in the second half (%s). Add --%s %v",
+		Ratio(change), RatioRange(change), flag, longer)
 }

@@ -18,14 +18,17 @@ const steadyMargin = 0.1
 // throughput or, at a fixed rate, one over the median latency. Near 1, a longer warm-up would not
 // change the results. A single trial can't show that: neighbouring intervals share their noise, and it
 // looks like a trend.
-func WindowChange(run *results.Run) stats.Estimate {
+func WindowChange(run *results.Run) stats.Estimate { return windowChange(run, "", confidence) }
+
+// windowChange is the WindowChange of one variant or, for "", of all.
+func windowChange(run *results.Run, variant string, confidence float64) stats.Estimate {
 	paced := map[string]bool{} // by the IDs of the variants
 	for i := range run.Variants {
 		paced[run.Variants[i].ID] = run.Variants[i].Rate() > 0
 	}
 	var first, second []float64
 	var blocks []int
-	for _, t := range run.TrialsOf("", results.TrialMeasured) {
+	for _, t := range run.TrialsOf(variant, results.TrialMeasured) {
 		if t.Outcome != results.OutcomeOK || len(t.Events) > 0 {
 			continue
 		}

@@ -77,7 +77,7 @@ func TestTogether(t *testing.T) {
 	}{
 		{0, "h=2", "Avoid i 1. Try h 2: 30 % more (30 to 30 %). 2 more were better alone, but not measured together with it."},
 		{1.6, "v99", "Avoid i 1. Try g 1, h 2, all together: 60 % more (60 to 60 %)."},
-		{1.31, "h=2", "Avoid i 1. Try h 2: 30 % more (30 to 30 %). Together, g 1, h 2 brought no more."},
+		{1.31, "h=2", "Avoid i 1. Try h 2: 30 % more (30 to 30 %). Together, g 1, h 2 brought no clear gain over that: 31 % more (31 to 31 %)."},
 		{0.67, "h=2", "Avoid i 1. Try h 2: 30 % more (30 to 30 %). Don't combine g 1, h 2: together they brought 33 % less (33 to 33 %)."},
 		{1.1, "h=2", "Avoid i 1. Try h 2: 30 % more (30 to 30 %). Don't combine g 1, h 2: together they brought 10 % more (10 to 10 %)."},
 	} {

@@ -193,8 +193,10 @@ func (s *summarizer) whoIsFaster(a *Answer) string {
 		switch {
 		case slices.Contains(told, name):
 			continue
-		case e.Problem != "":
+		case e.Fails():
 			parts = append(parts, name+" failed")
+		case e.Problem != "":
+			parts = append(parts, name+" has no valid measurement")
 		case e.Caveat != "":
 			parts = append(parts, name+" inconclusive")
 		default:

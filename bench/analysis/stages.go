@@ -19,6 +19,11 @@ const (
 	wholeWrite  = "write"
 	ofMean      = "/mean"
 	ofP99       = "/p99"
+
+	// These are differences of means. They have no p99, since percentiles of different operations can't be subtracted.
+	outsideRaft  = onWrite + "client"
+	unaccounted  = onWrite + "unaccounted"
+	restOfCommit = onWrite + "network"
 )
 
 // stage is a part of a write, or another distribution that nodes record.
@@ -33,7 +38,13 @@ var (
 		{onWrite + "commit", "commit", "proposed until the leader knows of its commit", "replication"},
 		{onWrite + "apply", "apply", "committed until the leader's store has it", "applying"},
 		{onWrite + "respond", "respond", "applied until the caller has the answer", "answering"},
-		{onWrite + "client", "client+rpc", "client, gRPC and handler: the client's time less the stages", "client and RPC"},
+		// raftkv's stages cover a write from its arrival at the leader's replica to its response, without a gap.
+		{
+			outsideRaft, "outside Raft", "the client's time less the stages: client, network, gRPC and handler",
+			"time outside the leader's stages (client, network, gRPC and handler)",
+		},
+		// Other systems time only some parts of a write, so the rest may be anywhere, even on their disks.
+		{unaccounted, "unaccounted", "the client's time less the stages that the system reports", "time that no stage accounts for"},
 	}
 	commitSteps = []stage{
 		{onLeader + "stage_append_nanos", "commit: leader's log", "the leader's own log takes the entry", "the leader's log"},
@@ -50,8 +61,8 @@ var (
 			"processed by Raft until in the log and acknowledged, on followers", "the followers' logs",
 		},
 		{
-			onWrite + "network", "commit: round trip",
-			"commit less the followers' work: network, gRPC, queues, the leader's loop", "the network and its queues",
+			restOfCommit, "commit: the rest",
+			"commit less the followers' work: network, gRPC, queues, the leader's loop", "time outside the followers' work",
 		},
 	}
 	sizes = []stage{
@@ -105,7 +116,17 @@ func (b *blockFigures) setStages(t *results.Trial) {
 	if t.Stages == nil || t.Stages.Void != "" {
 		return
 	}
+	service := t.Service["put"]
+	slowest := float64(service.MaxNs)
+	b.slowestWrite = max(b.slowestWrite, slowest)
 	set := func(name string, mean, p99 float64) {
+		if slowest > 0 && partOfWrite(name) {
+			const resolution = 16.0 / 15 // of the nodes' histograms
+			if mean > slowest || p99 > resolution*slowest {
+				b.notPartOfWrite = append(b.notPartOfWrite, name)
+			}
+			p99 = min(p99, slowest)
+		}
 		b.figures.set(name+ofMean, t.Block, mean)
 		b.figures.set(name+ofP99, t.Block, p99)
 	}
@@ -123,16 +144,49 @@ func (b *blockFigures) setStages(t *results.Trial) {
 	for i, name := range w.Stages {
 		set(onWrite+name, w.Mean[i], p99[i])
 	}
-	if service, ok := t.Service["put"]; ok {
+	if service.MeanNs > 0 {
+		rest := unaccounted
+		if timesWholeWrites := w.Count > 0; timesWholeWrites {
+			rest = outsideRaft
+		}
 		b.figures.set(wholeWrite, t.Block, service.MeanNs)
-		set(onWrite+"client", service.MeanNs-floats.Sum(w.Mean), float64(service.P99Ns)-floats.Sum(p99[:len(w.Stages)]))
+		b.figures.set(rest+ofMean, t.Block, service.MeanNs-floats.Sum(w.Mean))
 	}
 	// The part of commit in which no follower works on the entry, by the leader's clock less theirs.
 	step, stepped := t.Stages.OnFollowers["stage_step_nanos"]
 	durable, kept := t.Stages.OnFollowers["stage_durable_nanos"]
 	if i := slices.Index(w.Stages, "commit"); i >= 0 && stepped && kept {
-		set(onWrite+"network", w.Mean[i]-step.Mean-durable.Mean, p99[i]-float64(step.P99+durable.P99))
+		b.figures.set(restOfCommit+ofMean, t.Block, w.Mean[i]-step.Mean-durable.Mean)
 	}
+}
+
+// partOfWrite reports whether a report presents a figure, given without ofMean or ofP99, as a part of a write.
+func partOfWrite(figure string) bool {
+	return strings.HasPrefix(figure, onWrite) ||
+		slices.ContainsFunc(commitSteps, func(s stage) bool { return s.figure == figure })
+}
+
+// dropImpossibleStages removes each stage that outlasted the slowest write of a trial. No write waited for such a
+// stage: it is the work of a follower outside the quorum or, in an older run, the time for which the nodes were suspended.
+func (b *blockFigures) dropImpossibleStages() {
+	for _, name := range b.notPartOfWrite {
+		delete(b.figures, name+ofMean)
+		delete(b.figures, name+ofP99)
+		if name == onFollowers+"stage_step_nanos" || name == onFollowers+"stage_durable_nanos" {
+			delete(b.figures, restOfCommit+ofMean)
+		}
+	}
+}
+
+// meanOfStage returns the mean of a stage of a write. Its interval is cut to the durations that a stage can have, from 0
+// to the slowest write; that costs no coverage.
+func (b *blockFigures) meanOfStage(figure string) stats.Estimate {
+	e := stats.Mean(b.figures[figure], confidence)
+	e.Lo = max(e.Lo, 0)
+	if b.slowestWrite > 0 {
+		e.Hi = min(e.Hi, b.slowestWrite)
+	}
+	return e
 }
 
 // Reason explains an answer by the stage of a write that makes most of the difference.
@@ -171,7 +225,7 @@ func (s *summarizer) writeDifference(best, other *blockFigures) *Reason {
 	}
 	r := &Reason{d, s.inSentence(other.variant.ID), s.inSentence(best.variant.ID), []string{stage}, lost / d.Center}
 	if stage == writeStages[1].words {
-		if step, _ := mostLost(best, other, commitSteps); step != "" {
+		if step, stepLost := mostLost(best, other, commitSteps); stepLost > lost/2 {
 			r.Parts = append(r.Parts, step)
 		}
 	}

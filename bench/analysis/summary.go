@@ -116,7 +116,7 @@ func (s *summarizer) variant(v *results.Variant, answers []Answer) VariantSummar
 	sum := b.VariantSummary
 	sum.Variant, sum.Name, sum.Figures = *v, s.nameOf(v), map[string]stats.Estimate{}
 	for figure := range b.figures {
-		// Around a percentile a stage may take less than no time, since client and server measure other writes.
+		// The time that other stages leave over is negative if these overlap. It is then no duration.
 		if e := b.estimate(figure); e.N > 0 && e.Center >= 0 {
 			sum.Figures[figure] = e
 		}
@@ -141,6 +141,8 @@ type blockFigures struct {
 	series         [][]results.Point // of the same trials
 	variant        *results.Variant
 	figures        series
+	slowestWrite   float64  // in nanoseconds, of the trials with stages
+	notPartOfWrite []string // stages that took longer than the slowest write of a trial
 	void           int      // trials that failed or are invalid
 	atLeast        []string // metrics of which some trial has only a lower bound
 	halves         series   // the speed in the firstHalf and the secondHalf of each window without events
@@ -177,6 +179,7 @@ func newBlockFigures(run *results.Run, v *results.Variant, failed map[string]str
 		b.setCPU(run, t)
 		b.setStages(t)
 	}
+	b.dropImpossibleStages()
 	return b
 }
 
@@ -215,7 +218,7 @@ func (b *blockFigures) estimate(metric string) stats.Estimate {
 		return pooled(b.latencies[m.Operation()], m.Quantile)
 	}
 	if strings.HasPrefix(metric, onWrite) { // means add up, medians do not
-		return stats.Mean(b.figures[metric], confidence)
+		return b.meanOfStage(metric)
 	}
 	e := stats.MedianInterval(b.figures[metric], confidence)
 	if b.censored(metric) {

@@ -100,7 +100,8 @@ func TestSummarize(t *testing.T) {
 	a := s.Answers[0]
 	require.Equal(t, "v03", a.Best)
 	require.Equal(t, 0.95, a.Confidence, "best are %v with %v", a.Best, a.Confidence)
-	const want = "Use chunking bounded: 201 ops/s, 2.0 times chunking raft (2.0 to 2.0). Also better: chunking fragment (2.0 times)."
+	const want = "Use chunking bounded: 201 ops/s, 2.0 times chunking raft (2.0 to 2.0). Also better: chunking fragment (2.0 times)." +
+		" But chunking bounded is not significantly better than chunking fragment."
 	assert.EqualValues(t, want, a.Sentence, "sentence %q", a.Sentence)
 }
 

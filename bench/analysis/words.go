@@ -44,14 +44,17 @@ func (s *summarizer) sentence(a *Answer) string {
 		if warning := stats.Warning(a.Blocks); warning != "" {
 			return "Not decided: " + warning + "."
 		}
-		return fmt.Sprintf("Not decided: something could still be more than %s better.", Percent(mostPossible))
+		if s.run.Experiment.Each || len(a.unmeasured()) == len(a.Effects) { // a ranking has its changes in the table
+			return "Not decided: " + possibleGain(a, baseline) + "."
+		}
+		return fmt.Sprintf("Not decided: %s. Measured: %s.", possibleGain(a, baseline), SomeOf(changes, mostNamed))
 	case Single:
 		return figure + "."
 	case Use:
 		if a.Best == a.Baseline {
 			return fmt.Sprintf("Use %s: nothing else could do the work.", best)
 		}
-		return useWords(a, best, figure, baseline, s.run.Experiment.Margin)
+		return useWords(a, best, figure, baseline, s.run.Experiment.Margin) + s.contenderWords(a)
 	case Keep:
 		keep := "Keep "
 		if !s.blocks[a.Baseline].variant.Baseline { // it only came first
@@ -62,6 +65,9 @@ func (s *summarizer) sentence(a *Answer) string {
 		return s.tradeOffWords(a, baseline)
 	case Load:
 		load := Setting(s.blocks[a.Best].variant, s.loadAxis)
+		if m := results.MetricOf(a.Metric); m.Quantity != "throughput" {
+			return fmt.Sprintf("No load has a significantly lower %s than %s.", m.Quantity, load)
+		}
 		if a.Best == a.Variants[len(a.Variants)-1] {
 			return fmt.Sprintf("Throughput still grows at %s, the most measured.", load)
 		}
@@ -71,6 +77,29 @@ func (s *summarizer) sentence(a *Answer) string {
 	case Rate: // rateWords
 	}
 	return ""
+}
+
+// possibleGain says what keeps an answer from advising its baseline.
+func possibleGain(a *Answer, baseline string) string {
+	switch names := a.unmeasured(); {
+	case names != nil:
+		return "there is no valid measurement of " + SomeOf(names, mostNamed)
+	case a.caveat() != "":
+		return a.caveat()
+	}
+	return fmt.Sprintf("something could still be up to %s better than %s", Percent(a.Possible()), baseline)
+}
+
+// contenderWords returns a sentence with the variants that may be as good as the advised one; "" without any.
+func (s *summarizer) contenderWords(a *Answer) string {
+	if len(a.Contenders) == 0 {
+		return ""
+	}
+	var names []string
+	for _, id := range a.Contenders {
+		names = append(names, s.inSentence(id))
+	}
+	return fmt.Sprintf(" But %s is not significantly better than %s.", s.inSentence(a.Best), SomeOf(names, mostNamed))
 }
 
 // inSentence names a variant. A baseline without a setting of its own is "the baseline".
@@ -122,15 +151,16 @@ func (s *summarizer) rankingWords(a *Answer) string {
 	betterFirst := false
 	for _, e := range a.Effects { // the largest first
 		switch {
-		case e.Problem != "", e.matters(s.run.Experiment.Margin) && e.Verdict == stats.Worse:
+		case e.Fails(), e.matters(s.run.Experiment.Margin) && e.Verdict == stats.Worse:
 			avoid = append(avoid, e.Name)
 		case e.matters(s.run.Experiment.Margin) && e.improves(s.run.Experiment.Margin):
 			better, betterFirst = append(better, e), betterFirst || len(avoid) == 0
 		}
 	}
+	mayMatter := func(e Comparison) bool { return !e.Ratio.Equivalent() || e.matters(s.run.Experiment.Margin) }
 	above, try := "Avoid ", tryWords(a, better)
 	switch {
-	case len(avoid) == 0 && len(better) == 0:
+	case len(avoid) == 0 && len(better) == 0 && !slices.ContainsFunc(a.Effects, mayMatter):
 		return "Keep the defaults: no setting was found to matter."
 	case len(avoid) == 0:
 		return try
@@ -146,7 +176,11 @@ func (s *summarizer) rankingWords(a *Answer) string {
 
 // tryWords advises the better settings of a ranking together if that brings more, else the best one.
 func tryWords(a *Answer, better []Comparison) string {
-	if len(better) == 0 {
+	switch {
+	case len(better) > 0:
+	case a.gainIsPossible():
+		return "No gain is significant, but " + possibleGain(a, "the defaults") + "."
+	default:
 		return "Keep the defaults."
 	}
 	one, together := better[0], a.Together
@@ -161,12 +195,22 @@ func tryWords(a *Answer, better []Comparison) string {
 		return fmt.Sprintf("%s %d more were better alone, but not measured together with it.", try, len(better)-1)
 	case a.Best == together.Variant:
 		return fmt.Sprintf("Try %s, all together: %s.", together.Name, withRange(together.Ratio))
-	case together.Problem != "":
+	case together.Fails():
 		return fmt.Sprintf("%s Don't combine %s: %s.", try, together.Name, together.Problem)
-	case together.Verdict == stats.Better && together.factor() >= one.factor():
-		return fmt.Sprintf("%s Together, %s brought no more.", try, together.Name)
+	case !together.Ratio.HasInterval():
+		return fmt.Sprintf("%s There is no result for %s together.", try, together.Name)
+	case !clearlyWorse(together, &one):
+		return fmt.Sprintf("%s Together, %s brought no clear gain over that: %s.", try, together.Name, withRange(together.Ratio))
 	}
 	return fmt.Sprintf("%s Don't combine %s: together they brought %s.", try, together.Name, withRange(together.Ratio))
+}
+
+// clearlyWorse reports whether the whole interval of a comparison is worse than that of another.
+func clearlyWorse(c, than *Comparison) bool {
+	if direction(c.Metric) == stats.HigherIsBetter {
+		return c.Ratio.Hi < than.Ratio.Lo
+	}
+	return c.Ratio.Lo > than.Ratio.Hi
 }
 
 func rateWords(run *results.Run, f *results.RateFound) string {
@@ -287,6 +331,8 @@ func (e *Comparison) Words() string {
 		return e.Caveat
 	case !e.Ratio.HasInterval():
 		return "too few repetitions" + with
+	case !e.Ratio.Proven() && !e.Ratio.Equivalent():
+		return fmt.Sprintf("an inconclusive result%s (%s)", with, RatioRange(e.Ratio))
 	case !e.Ratio.Proven():
 		return fmt.Sprintf("no difference was found%s (%s)", with, RatioRange(e.Ratio))
 	}

@@ -65,6 +65,14 @@ func newAxis(lo, hi, from, to float64) axis {
 	return axis{s, from, to}
 }
 
+// extent returns the range that an axis must cover to show an estimate with its whole error bar.
+func extent(e stats.Estimate) (lo, hi float64) {
+	if e.Hi <= e.Lo {
+		return e.Center, e.Center
+	}
+	return min(e.Lo, e.Center), max(e.Hi, e.Center)
+}
+
 func (a axis) at(v float64) float64 { return a.from + a.Map(v)*(a.to-a.from) }
 
 // labels returns round values with their places.
@@ -180,7 +188,9 @@ func draw(x axis, all []series, format func(float64) string) *panel {
 				p.Note = "Failed operations are at the top. "
 				continue
 			}
-			lo, hi = min(lo, pt.y.Center), max(hi, pt.y.Center, pt.y.Hi)
+			from, to := extent(pt.y)
+			lo = min(lo, from)
+			hi = max(hi, to)
 		}
 	}
 	if hi <= 10*lo { // else the axis is logarithmic

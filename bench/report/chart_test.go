@@ -52,7 +52,7 @@ func between(t *testing.T, ticks []tick, value float64) float64 {
 	first, last := ticks[0], ticks[len(ticks)-1]
 	a, b := quantity(t, first.Label), quantity(t, last.Label)
 	from, to := pixels(t, first.At)[0], pixels(t, last.At)[0]
-	if a > 0 && b/a >= 10 {
+	if a > 0 && b/a >= 10 && quantity(t, ticks[1].Label)/a >= 10 {
 		a, b, value = math.Log(a), math.Log(b), math.Log(value)
 	}
 	return from + (value-a)*(to-from)/(b-a)
@@ -127,7 +127,7 @@ func TestMarkOfTheBest(t *testing.T) {
 	d := chunkLike()
 	table := d.variants(true)
 	for i, g := range table.Groups {
-		marked := slices.DeleteFunc(slices.Clone(g.Rows), func(r variantRow) bool { return !r.Best })
+		marked := slices.DeleteFunc(slices.Clone(g.Rows), func(r variantRow) bool { return !r.Advised })
 		require.Len(t, marked, 1)
 		assert.Equal(t, d.Summary.Answers[i].Best, marked[0].Variant.ID)
 	}
@@ -194,4 +194,34 @@ func TestObjectiveOfSixVariants(t *testing.T) {
 	}
 	text := render(t, d.text)
 	require.Contains(t, text, "1         2.5k  2.4k–2.6k  0 ns  8 ms?\n", "the measured p99 is missing:\n%s", text)
+}
+
+// The page marks a variant as the best only if it beats the runner-up too.
+func TestBestNeedsALead(t *testing.T) {
+	d := chunkLike() // the two fastest variants are 2% apart, and trials have 3% of noise
+	assert.NotContains(t, render(t, d.HTML), `<tr class="best">`)
+	for _, trial := range d.Run.TrialsOf("v09", results.TrialMeasured) {
+		trial.OpsPerS *= 1.5
+	}
+	d.Summary = analysis.Summarize(d.Run)
+	assert.Equal(t, 1, strings.Count(render(t, d.HTML), `<tr class="best">`))
+}
+
+// An error bar that reaches below the lowest median is drawn to its end, on linear and logarithmic axes.
+func TestErrorBarsAreNotClipped(t *testing.T) {
+	for _, highest := range []float64{120, 5000} {
+		estimates := []stats.Estimate{{Center: 100, Lo: 20, Hi: 110}, {Center: highest, Lo: highest - 5, Hi: highest + 5}}
+		var group variantGroup
+		var line series
+		for i, e := range estimates {
+			summary := &analysis.VariantSummary{Figures: map[string]stats.Estimate{"ops/s": e}}
+			group.Rows = append(group.Rows, variantRow{VariantSummary: summary})
+			line.points = append(line.points, point{x: float64(i), y: e})
+		}
+		group.addDots(columnOf("ops/s"))
+		assert.InDelta(t, between(t, group.Ticks, 20), pixels(t, group.Rows[1].Dot.Lo)[0], 1, "dots up to %v", highest)
+
+		chart := draw(newAxis(0, 1, chartLeft, chartRight), []series{line}, count)
+		assert.InDelta(t, between(t, chart.YTicks, 20), pixels(t, chart.Lines[0].D)[2], 1, "chart up to %v", highest)
+	}
 }

@@ -19,6 +19,9 @@ type column struct {
 
 func (c *column) format(x float64) string { return analysis.Show(&c.Metric, x) }
 
+// failed reports whether a value is a percentile that falls on a failed operation.
+func (c *column) failed(x float64) bool { return c.Quantile > 0 && x >= float64(results.FailedNs) }
+
 // Groups of figures in the details of a variant.
 const (
 	moreFigures = "More figures, medians of the repetitions"
@@ -118,7 +121,7 @@ func (d *Data) cell(c *column, v *analysis.VariantSummary) cell {
 		if v.Verdict == "" || v.Failed {
 			return cell{}
 		}
-		text := string(v.Verdict)
+		text := v.Outcome()
 		if v.Ratio.Proven() {
 			text = analysis.Ratio(v.Ratio)
 		}

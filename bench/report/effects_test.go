@@ -50,7 +50,7 @@ func TestRanking(t *testing.T) {
 	text := strings.Join(strings.Fields(render(t, d.text)), " ")
 	for _, want := range []string{
 		"Which settings matter?", "batching none greedy 30 % less 29 to 30 % put waiting commands into one Raft proposal", answer,
-		"grpc-window 64KiB 10 % less", "grpc.StaticStreamWindowSize", "No difference was found for the others: codec proto (1 % less to 1 % more).", "defaults: 1k ops/s",
+		"grpc-window 64KiB 10 % less", "grpc.StaticStreamWindowSize", "No difference was found: codec proto (1 % less to 1 % more).", "defaults: 1k ops/s",
 	} {
 		assert.Contains(t, text, want)
 	}

@@ -152,7 +152,7 @@ func caveats(runs ...*Data) string {
 		words = append(words, fmt.Sprintf("All cores were busy, and the load generator took up to %s of that: "+
 			"on machines of their own, nodes do more.", percent(share)))
 	default:
-		words = append(words, "The load generator takes up to "+percent(share)+" of the CPU and is not the limit.")
+		words = append(words, "The load generator takes up to "+percent(share)+" of the CPU.")
 	}
 	return strings.TrimSpace(strings.Join(append(words, uptime(runs)), " "))
 }

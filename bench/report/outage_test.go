@@ -93,7 +93,7 @@ func TestChecked(t *testing.T) {
 	d.Summary = analysis.Summarize(d.Run)
 	for form, s := range map[string]string{"text": strings.Join(strings.Fields(render(t, d.text)), " "), "html": render(t, d.HTML)} {
 		for _, want := range []string{
-			"None of the 8.6k acknowledged keys that were read back was lost; 400 others were not read.",
+			"None of the 8.6k acknowledged keys that were read back was lost; 1.4k others were not read.",
 			"with profiles: acknowledged keys could not be read back: no node answers",
 			"638 histories of single keys are linearizable: 5k operations, 30 of them unanswered; 2 more took too long to check.",
 		} {

@@ -42,8 +42,13 @@ func (d *Data) goVariants() []*results.Variant {
 				}
 			}
 		}
-		if !a.Decided() {
+		switch {
+		case !a.Decided():
 			name += ", not decided"
+		case a.Kind == analysis.TradeOff:
+			name += ", a trade-off"
+		case len(a.Contenders) > 0:
+			name += ", not significantly better than every other variant"
 		}
 		v.ID, v.Name = "", plain(strings.TrimPrefix(d.conditions(a.Conditions)+": "+name, ": "))
 		best = append(best, &v)

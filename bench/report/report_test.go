@@ -239,7 +239,7 @@ func TestOtherwise(t *testing.T) {
 // TestCaveats: the first lines tell whether the load generator was a limit.
 func TestCaveats(t *testing.T) {
 	d := quickLike()
-	assert.Equal(t, "No disk takes part. The load generator takes up to 28 % of the CPU and is not the limit.", caveats(d))
+	assert.Equal(t, "No disk takes part. The load generator takes up to 28 % of the CPU.", caveats(d))
 	d.Run.OthersCPU = 0.15
 	d.Summary = analysis.Summarize(d.Run)
 	d.Run.Variants[0].Config["storage"] = "wal" // a ceiling, which has none
@@ -249,7 +249,7 @@ func TestCaveats(t *testing.T) {
 	for _, v := range d.Run.Measured() {
 		v.Config["rate"] = "500"
 	}
-	assert.Contains(t, caveats(d), "not the limit", "a clock sets the rates")
+	assert.Contains(t, caveats(d), "The load generator takes up to", "a clock sets the rates")
 	maps.Copy(d.Run.Measured()[0].Config, map[string]string{"storage": "wal", "sync": "never"})
 	assert.NotContains(t, caveats(d), "disk", "true of some variants only")
 }
@@ -271,4 +271,25 @@ func TestViolationIsNotDenied(t *testing.T) {
 			assert.NotRegexp(t, `read back|linearizable`, out)
 		}
 	}
+}
+
+// An A/A control with a wide interval has checked nothing, even beside a narrow one. Wide comparisons are no ties.
+func TestWideIntervalsAreInconclusive(t *testing.T) {
+	const passed = "same settings: no difference was found"
+	words := func(d *Data) string { return strings.Join(strings.Fields(render(t, d.text)), " ") }
+	shake := func(d *Data, variant string) *Data {
+		for i, trial := range d.Run.TrialsOf(variant, results.TrialMeasured) {
+			trial.OpsPerS *= []float64{0.6, 1.1, 0.7, 1.2}[i%4]
+		}
+		d.Summary = analysis.Summarize(d.Run)
+		return d
+	}
+	assert.Contains(t, words(chunkLike()), passed)
+	text := words(shake(chunkLike(), "v10"))
+	assert.NotContains(t, text, passed)
+	assert.Contains(t, text, "! the A/A control is inconclusive")
+
+	assert.Contains(t, words(shake(ranked(), "v04")), "Inconclusive: ")
+	assert.Regexp(t, `hashicorp [\d.k]+ \(\?\)`, words(shake(systemsLike(), "v04")))
+	assert.Contains(t, render(t, shake(chunkLike(), "v02").HTML), "</span>inconclusive <small>")
 }

@@ -49,8 +49,8 @@ func (d *Data) tables(most int) []table {
 func (d *Data) systemsTable() table {
 	answers := d.Summary.Answers
 	metric := columnOf(answers[0].Metric)
-	t := table{left: 1, Lines: [][]string{{metric.Name}}, Note: "In brackets: times the first line; a tie is no " +
-		"proven difference. The HTML report has the intervals, by variant." + d.legend(nil)}
+	t := table{left: 1, Lines: [][]string{{metric.Name}}, Note: "In brackets: times the first line; a tie is " +
+		"within 10 %, and (?) is inconclusive. The HTML report has the intervals, by variant." + d.legend(nil)}
 	for _, a := range answers {
 		var load []string
 		for _, axis := range d.differing() {
@@ -72,8 +72,10 @@ func (d *Data) systemsTable() table {
 				line[i+1] = "fails"
 			case v.Variant.ID == a.Baseline || x.Text == "":
 				line[i+1] = cmp.Or(x.Text, absent)
-			case v.Verdict == stats.Tie:
+			case v.Outcome() == string(stats.Tie):
 				line[i+1] = x.Text + " (tie)"
+			case v.Outcome() == string(stats.Inconclusive) || v.Ratio.N == 0:
+				line[i+1] = x.Text + " (?)"
 			default:
 				line[i+1] = fmt.Sprintf("%s (%.2f)", x.Text, v.Ratio.Center)
 			}
@@ -94,12 +96,12 @@ func (d *Data) differing() []string {
 func (d *Data) effectsTable(a *analysis.Answer) table {
 	t := table{Title: strings.TrimPrefix(d.conditions(a.Conditions)+"; "+d.start(a), "; "), left: 5}
 	heading := []string{"setting changed", "before", columnOf(a.Metric).Name, "95 % sure", "in a service of your own"}
-	var same, unsure, failed []string
+	var same, wide, unsure, failed []string
 	for i := range a.Effects {
 		e := &a.Effects[i]
 		standard, counterpart := d.changed(e)
 		switch {
-		case e.Problem != "":
+		case e.Fails():
 			t.Lines = append(t.Lines, []string{e.Name, standard, "fails", "", ""})
 			failed = append(failed, e.Name+" fails: "+e.Problem+".")
 		case e.Caveat != "":
@@ -108,22 +110,26 @@ func (d *Data) effectsTable(a *analysis.Answer) table {
 		case e.Ratio.Proven():
 			line := []string{e.Name, standard, analysis.Ratio(e.Ratio), analysis.RatioRange(e.Ratio), counterpart}
 			t.Lines = append(t.Lines, line)
-		case e.Ratio.HasInterval():
+		case e.Ratio.Equivalent():
 			same = append(same, fmt.Sprintf("%s (%s)", e.Name, analysis.RatioRange(e.Ratio)))
+		case e.Ratio.HasInterval():
+			wide = append(wide, fmt.Sprintf("%s (%s)", e.Name, analysis.RatioRange(e.Ratio)))
 		default:
 			unsure = append(unsure, e.Name)
 		}
 	}
-	if e := a.Together; e != nil {
+	if e := a.Together; e != nil && e.Ratio.N > 0 {
 		t.Lines = append(t.Lines, []string{"the better ones together", "", analysis.Ratio(e.Ratio), analysis.RatioRange(e.Ratio), ""})
 	}
-	found := "No difference was found:"
 	if len(t.Lines) > 0 {
-		t.Lines, found = slices.Insert(t.Lines, 0, heading), "No difference was found for the others:"
+		t.Lines = slices.Insert(t.Lines, 0, heading)
 		t.tidy(len(heading))
 	}
 	if len(same) > 0 {
-		t.Note = found + " " + strings.Join(same, ", ") + "."
+		t.Note = "No difference was found: " + strings.Join(same, ", ") + "."
+	}
+	if len(wide) > 0 {
+		t.Note += " Inconclusive: " + strings.Join(wide, ", ") + "."
 	}
 	if len(unsure) > 0 {
 		t.Note += " Too few repetitions for " + strings.Join(unsure, ", ") + "."

@@ -6,8 +6,6 @@ import (
 	"slices"
 
 	"raftlab/bench/analysis"
-	"raftlab/bench/results"
-	"raftlab/bench/stats"
 )
 
 // list is a titled list of sentences.
@@ -54,8 +52,9 @@ func (d *Data) checked() []string {
 	var out []string
 	var acked, verified, histories, operations, unanswered, undecided int
 	for _, t := range d.Run.Trials {
+		acked += t.AckedKeys
 		if t.Unverified == "" { // else there is a warning
-			acked, verified = acked+t.AckedKeys, verified+t.VerifiedKeys
+			verified += t.VerifiedKeys
 		}
 		if h := t.Histories; h != nil {
 			histories += h.Keys
@@ -81,20 +80,14 @@ func (d *Data) checked() []string {
 		}
 		out = append(out, said+".")
 	}
-	var noise stats.Estimate // the widest interval of an A/A pair; if one excludes 1, that is a warning
-	for _, v := range d.Summary.Variants {
-		r := v.Ratio
-		equal := v.Variant.Role == results.RoleAA && r.HasInterval() && !r.Proven()
-		if equal && (noise.N == 0 || r.Farthest() > noise.Farthest()) {
-			noise = r
+	if control := analysis.WidestControl(d.Summary.Variants); control != nil {
+		if r := control.Ratio; r.Equivalent() && !r.Proven() { // else there is a warning
+			out = append(out, fmt.Sprintf("Two clusters with the same settings: no difference was found (%s).", analysis.RatioRange(r)))
 		}
-	}
-	if noise.N > 0 {
-		out = append(out, fmt.Sprintf("Two clusters with the same settings: no difference was found (%s).", analysis.RatioRange(noise)))
 	}
 	if change := analysis.WindowChange(d.Run); analysis.Steady(change) {
 		most := max(change.Farthest()-1, 0.01)
-		out = append(out, fmt.Sprintf("Rates were steady within %s.", percent(math.Ceil(100*most)/100)))
+		out = append(out, fmt.Sprintf("On average, rates were steady within %s.", percent(math.Ceil(100*most)/100)))
 	}
 	return out
 }

@@ -33,7 +33,8 @@ type variantRow struct {
 	*analysis.VariantSummary
 	Name       string            // without the title of its group
 	Conditions map[string]string // of its answer
-	Best       bool              // proven to be better than the baseline
+	Advised    bool              // significantly better than the baseline, and the best estimate
+	Best       bool              // significantly better than every other variant
 	Dot        *dot
 }
 
@@ -54,7 +55,13 @@ func (d *Data) variants(dots bool) variantTable {
 			if len(a.Variants) > 1 && v.Variant.Baseline {
 				name = cmp.Or(name, "baseline")
 			}
-			g.Rows = append(g.Rows, variantRow{v, name, a.Conditions, a.Kind == analysis.Use && a.Best == id, nil})
+			g.Rows = append(g.Rows, variantRow{
+				VariantSummary: v,
+				Name:           name,
+				Conditions:     a.Conditions,
+				Advised:        a.Best == id && a.Kind == analysis.Use,
+				Best:           a.Best == id && a.SignificantlyBest(),
+			})
 		}
 		if len(g.Rows) == 1 {
 			alone.Rows = append(alone.Rows, g.Rows...)
@@ -104,16 +111,19 @@ const dotsWidth, dotsMargin = 220.0, 16.0
 // addDots sorts the rows by a figure, the best first, and draws it on an axis of their own.
 func (g *variantGroup) addDots(c *column) {
 	value := func(r *variantRow) (e stats.Estimate) {
-		if !r.Failed {
-			e = r.Figures[c.Key]
+		e = r.Figures[c.Key]
+		if r.Failed || c.failed(e.Center) { // a failure has no place on the axis
+			return stats.Estimate{}
 		}
 		return e
 	}
 	lo, hi, baseline := math.Inf(1), 0.0, 0.0
 	for i := range g.Rows {
 		e := value(&g.Rows[i])
-		if e.Center > 0 && e.Center < float64(results.FailedNs) { // failures are drawn at the end
-			lo, hi = min(lo, e.Center), max(hi, e.Center, e.Hi)
+		if e.Center > 0 {
+			from, to := extent(e)
+			lo = min(lo, from)
+			hi = max(hi, to)
 		}
 		if g.Rows[i].Variant.Baseline {
 			baseline = e.Center
@@ -122,8 +132,8 @@ func (g *variantGroup) addDots(c *column) {
 	slices.SortStableFunc(g.Rows, func(a, b variantRow) int {
 		x, y := value(&a).Center, value(&b).Center
 		switch {
-		case a.Best != b.Best: // ratios within blocks may order two close medians differently
-			return map[bool]int{true: -1, false: 1}[a.Best]
+		case a.Advised != b.Advised: // ratios within blocks may order two close medians differently
+			return map[bool]int{true: -1, false: 1}[a.Advised]
 		case c.MoreIsBetter, x == 0, y == 0:
 			return cmp.Compare(y, x)
 		}
@@ -173,8 +183,8 @@ func (d *Data) lines(most int) table {
 			if long && (i == 0 || g.Title == "") {
 				t.Lines = append(t.Lines, []string{d.conditions(r.Conditions)})
 			}
-			if all > most && i > 0 && !r.Best {
-				t.Note = fmt.Sprintf("Only baselines and the best are listed. The HTML report has all %d variants.", all)
+			if all > most && i > 0 && !r.Advised {
+				t.Note = fmt.Sprintf("Only baselines and advised variants are listed. The HTML report has all %d variants.", all)
 				continue
 			}
 			var line []string

@@ -2,7 +2,7 @@ package results
 
 // Stages are the nodes' histograms of a trial's window. The last word of each name is
 // the unit. Percentiles are upper bounds of buckets, at most a 15th too high; means are
-// exact.
+// exact, or within a 32nd if values were left out.
 type Stages struct {
 	// Void says why the rest is empty: the leader changed, or there was none.
 	Void string `json:"void,omitempty"`
@@ -12,6 +12,9 @@ type Stages struct {
 	// are taken together.
 	OnLeader    map[string]Distribution `json:"on_leader,omitempty"`
 	OnFollowers map[string]Distribution `json:"on_followers,omitempty"`
+	// LeftOut counts durations longer than the slowest operation, in a trial whose nodes were suspended between slices.
+	// They may include the suspension.
+	LeftOut uint64 `json:"left_out,omitempty"`
 	// Writes are by the leader's clock.
 	Writes *Whole `json:"writes,omitempty"`
 }

@@ -145,7 +145,7 @@ type Verdict string
 const (
 	Better       Verdict = "better"
 	Worse        Verdict = "worse"
-	Tie          Verdict = "tie"          // no difference was found
+	Tie          Verdict = "tie"          // no significant difference; see Estimate.Equivalent
 	Inconclusive Verdict = "inconclusive" // too few blocks
 )
 
