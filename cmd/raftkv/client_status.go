@@ -86,10 +86,15 @@ func (s *invocation) askOthers(ctx context.Context, st *clusterv1.StatusResponse
 	isMember := func(address string) bool {
 		return slices.ContainsFunc(st.GetMembership().GetNodes(), func(m *kvv1.Member) bool { return m.GetAddress() == address })
 	}
+	// The leader may respond at a forwarded port instead of its own address.
+	isLeader := func(other *clusterv1.StatusResponse) bool {
+		return other.GetNodeId() == st.GetLeaderId() && other.GetClusterId() == st.GetClusterId()
+	}
+	leaderResponds := isLeader(st) || slices.ContainsFunc(answers, isLeader)
 	for i, other := range answers {
 		switch id, cluster := other.GetNodeId(), other.GetClusterId(); {
 		case failures[i] != nil:
-			if addresses[i] == st.GetLeaderAddress() {
+			if addresses[i] == st.GetLeaderAddress() && !leaderResponds {
 				problems = append(problems, fmt.Sprintf("the leader does not answer here: %v", failures[i]))
 			}
 		case cluster != 0 && cluster != st.GetClusterId():

@@ -469,3 +469,20 @@ func TestStatusAsksAllMembers(t *testing.T) {
 	got := raftkv(t.Context(), "", "cluster", "status", "--endpoints", cluster.Node(3).Address)
 	require.Contains(t, got.stdout, "! node 2: its disk is gone\n", "%+v", got)
 }
+
+// Behind forwarded ports, commands work although the addresses that the nodes advertise are out of reach.
+func TestForwardedPorts(t *testing.T) {
+	cluster := clienttest.Start(t, 3)
+	ports := cluster.Addresses()
+	cluster.SetLeader(3)
+	for id := range uint64(3) {
+		cluster.Node(id + 1).Address = "127.0.0.1:1"
+	}
+	got := raftkv(t.Context(), "", "put", "k", "v", "--endpoints", strings.Join(ports, ","))
+	require.EqualValues(t, exitDone, got.code, "%+v", got)
+
+	advertised := cluster.Node(3).Address
+	got = raftkv(t.Context(), "", "cluster", "status", "--endpoints", strings.Join(append(ports, advertised), ","))
+	require.Contains(t, got.stdout, "node 3 leads")
+	require.NotContains(t, got.stdout, "the leader does not answer here")
+}
