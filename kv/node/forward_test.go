@@ -264,10 +264,7 @@ func TestForwardedWriteWithoutResponse(t *testing.T) {
 				metadata.ValueFromIncomingContext(forwarded, dial.ClusterHeader))
 			want, _ := ctx.Deadline()
 			got, _ := forwarded.Deadline()
-			fastPath := server == GRPCServerLoop && !onStream
-			if !fastPath {
-				assert.WithinDuration(t, want, got, 10*time.Second, "the deadline")
-			}
+			assert.WithinDuration(t, want, got, 10*time.Second, "the deadline")
 			stunt.outcome <- status.Error(codes.Unavailable, "connection reset")
 			failed(t, <-result, codes.Unavailable, unknown, "forwarded to node 1")
 
@@ -281,9 +278,6 @@ func TestForwardedWriteWithoutResponse(t *testing.T) {
 			forwarded = <-stunt.received
 			cancel()
 			<-result
-			if fastPath { // which passes on the deadline only
-				m.leaderChanged(0)
-			}
 			tests.Eventually(t, "the leader sees the cancellation", func() bool { return forwarded.Err() != nil })
 
 			requireNothingInFlight(t, m)
