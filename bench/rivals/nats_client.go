@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	natsgo "github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"raftlab/bench/load"
 	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )
@@ -47,6 +49,10 @@ func (nats) connect(ctx context.Context, at target.Connection) (target.Client, e
 	c := &natsClient{connection: at, access: access}
 	if err := c.chooseEndpoint(ctx); err != nil {
 		return nil, err
+	}
+	// A run goes on if Space fails, but it must not ignore limits that the user pointed it to.
+	if _, err := c.serverSpaces(ctx, jetstream.FileStorage); err != nil {
+		return nil, target.Permanent(err)
 	}
 	for range max(at.Conns, 1) {
 		if err := c.openBucket(ctx); err != nil {
@@ -143,9 +149,24 @@ func (c *natsClient) leader() int { return c.leaderAt }
 // Notes implements target.Noter.
 func (c *natsClient) Notes() []string { return c.notes }
 
-// natsKey ends a token of the subject after each dash. Key prefixes end with a dash, so a wildcard can select all keys
-// of a run or of a trial.
-func natsKey(key []byte) string { return strings.ReplaceAll(string(key), "-", "-.") }
+// groupDigits is the number of final digits in which the keys of a load.KeyGroup differ.
+var groupDigits = len(strconv.Itoa(load.KeyGroup - 1))
+
+// natsKey inserts dots into a key of a run at --endpoints, wherever a prefix for DeletePrefix may end: after each dash,
+// and before the digits within its group. A wildcard can select keys only at a dot.
+func natsKey(key []byte) string {
+	dash := bytes.LastIndexByte(key, '-')
+	if dash < 0 {
+		return string(key)
+	}
+	group := max(dash+1, len(key)-groupDigits)
+	return natsPrefix(key[:group]) + string(key[group:])
+}
+
+// natsPrefix returns what natsKey makes of a prefix, with the final dot.
+func natsPrefix(prefix []byte) string {
+	return strings.TrimSuffix(strings.ReplaceAll(string(prefix), "-", "-."), ".") + "."
+}
 
 func (c *natsClient) Put(ctx context.Context, key, value []byte) error {
 	b := c.next()
@@ -192,9 +213,6 @@ func (c *natsClient) GetStale(ctx context.Context, key []byte) (value []byte, fo
 // DeletePrefix implements target.PrefixDeleter. Unlike deleting keys, a purge leaves no markers in the bucket, and
 // works when the bucket is full. It has a connection of its own, because a denied request closes a connection.
 func (c *natsClient) DeletePrefix(ctx context.Context, prefix []byte) error {
-	if !strings.HasSuffix(string(prefix), "-") {
-		return fmt.Errorf("key prefix %q doesn't end with a dash, so no subject selects its keys", prefix)
-	}
 	conn, err := dialNATS(c.endpoints, c.access)
 	if err != nil {
 		return c.explain(err)
@@ -202,7 +220,7 @@ func (c *natsClient) DeletePrefix(ctx context.Context, prefix []byte) error {
 	defer conn.Close()
 	stream, err := conn.js.Stream(ctx, bucketStream)
 	if err == nil {
-		err = stream.Purge(ctx, jetstream.WithPurgeSubject(bucketSubjects+natsKey(prefix)+">"))
+		err = stream.Purge(ctx, jetstream.WithPurgeSubject(bucketSubjects+natsPrefix(prefix)+">"))
 	}
 	return c.explain(conn.cause(err))
 }
@@ -220,7 +238,7 @@ func (c *natsClient) Space(ctx context.Context) (target.Space, error) {
 	}
 	limits, err := c.serverSpaces(ctx, info.Config.Storage)
 	if err != nil {
-		return target.Space{}, target.Permanent(err)
+		return target.Space{}, err
 	}
 	// A server reserves a bucket's maximum size. Without one, the server's own limit counts, which may be unknown.
 	if info.Config.MaxBytes > 0 || len(limits) == 0 {
@@ -233,7 +251,9 @@ func (c *natsClient) Space(ctx context.Context) (target.Space, error) {
 	}
 	space := leastFree(limits)
 	space.OverwritesInPlace = info.Config.MaxMsgsPerSubject == 1
-	space.Advice = "run `nats stream purge " + bucketStream + "`, which deletes all keys of the bucket"
+	if !space.OverwritesInPlace {
+		space.Advice = "check with `nats kv status " + bucket + "` that the run's purge has removed the keys' history"
+	}
 	return space, nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/load"
 	"raftlab/bench/target"
 )
 
@@ -184,7 +185,14 @@ func TestNATSDeletesOnlyItsKeys(t *testing.T) {
 	at := external(settingsOf[natsSettings](t), startNATS(t, ""))
 	createBucket(t, at, jetstream.KeyValueConfig{})
 	client := connected(t, nats{}, at).(*natsClient)
-	keys := []string{"run-1-0001", "run-1-0002", "run-10-0001", "other-1-0001"}
+	trial := load.Config{KeyPrefix: "run-1-"}
+	keys := []string{
+		string(trial.AppendKey(nil, 0)),
+		string(trial.AppendKey(nil, load.KeyGroup-1)),
+		string(trial.AppendKey(nil, load.KeyGroup)),
+		string(load.Config{KeyPrefix: "run-10-"}.AppendKey(nil, 0)),
+		string(load.Config{KeyPrefix: "other-1-"}.AppendKey(nil, 0)),
+	}
 	for _, key := range keys {
 		require.NoError(t, client.Put(t.Context(), []byte(key), []byte("value")))
 	}
@@ -195,10 +203,12 @@ func TestNATSDeletesOnlyItsKeys(t *testing.T) {
 			return !found
 		})
 	}
-	require.NoError(t, client.DeletePrefix(t.Context(), []byte("run-1-")))
+	require.NoError(t, client.DeletePrefix(t.Context(), trial.AppendGroupPrefix(nil, 0)))
 	assert.Equal(t, keys[2:], left())
-	require.NoError(t, client.DeletePrefix(t.Context(), []byte("run-")))
+	require.NoError(t, client.DeletePrefix(t.Context(), []byte(trial.KeyPrefix)))
 	assert.Equal(t, keys[3:], left())
+	require.NoError(t, client.DeletePrefix(t.Context(), []byte("run-")))
+	assert.Equal(t, keys[4:], left())
 	info, err := client.buckets[0].conn.bucketInfo(t.Context())
 	require.NoError(t, err)
 	assert.EqualValues(t, 2, info.State.Msgs, "no markers are left")
@@ -208,6 +218,10 @@ func TestNATSLimits(t *testing.T) {
 	monitor := cluster.FreeAddress()
 	_, monitorPort, err := net.SplitHostPort(monitor)
 	require.NoError(t, err)
+	unmonitored := external(settingsOf[natsSettings](t, "monitor-port="+monitorPort), startNATS(t, ""))
+	createBucket(t, unmonitored, jetstream.KeyValueConfig{})
+	rejected(t, nats{}, unmonitored, "must be the servers' http_port")
+
 	const account = "accounts { A { jetstream { max_file: 2MiB }, users: [{user: a, password: a}] } }\nno_auth_user: a"
 	for _, c := range []struct {
 		name, config string
