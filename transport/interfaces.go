@@ -37,7 +37,7 @@ type Config struct {
 	// disables this.
 	SnapshotKeep time.Duration
 	// DeadTimeout is how long a peer's machine may acknowledge no packet before a TCP connection to it is replaced.
-	// 0 leaves that to HTTP/2 pings.
+	// A long round-trip time extends it. 0 leaves dead connections to HTTP/2 pings.
 	DeadTimeout time.Duration
 	// GRPCWindow is the HTTP/2 window of streams and connections. GRPCWriteBuffer is the
 	// number of bytes that gRPC gathers per connection before it writes. 0 selects gRPC's

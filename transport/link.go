@@ -155,21 +155,21 @@ func (c *condition) arrival(left time.Time) time.Time {
 type overLink struct {
 	credentials.TransportCredentials
 
-	link        *link
-	deadTimeout time.Duration
+	link     *link
+	liveness *liveness
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
 func (o overLink) ClientHandshake(
 	ctx context.Context, authority string, conn net.Conn,
 ) (net.Conn, credentials.AuthInfo, error) {
-	detectDeadPeer(conn, o.deadTimeout)
+	o.liveness.watch(conn)
 	return o.TransportCredentials.ClientHandshake(ctx, authority, newLinked(conn, o.link))
 }
 
 // Clone implements credentials.TransportCredentials.
 func (o overLink) Clone() credentials.TransportCredentials {
-	return overLink{o.TransportCredentials.Clone(), o.link, o.deadTimeout}
+	return overLink{o.TransportCredentials.Clone(), o.link, o.liveness}
 }
 
 // linked is a connection over a link. One goroutine at a time writes, and one reads. While

@@ -49,8 +49,8 @@ func (f *firewall) dropState(t *testing.T) int {
 	return len(f.conns)
 }
 
-// testDeadTimeout is the shortest that the kernel's keepalive supports.
-const testDeadTimeout = 2 * time.Second
+// testDeadTimeout is about what the RTO makes of any shorter one.
+const testDeadTimeout = 3 * time.Second
 
 func pairBehindFirewall(t *testing.T, cfg Config) (a, b *testServer, wall *firewall) {
 	t.Helper()
@@ -63,8 +63,12 @@ func pairBehindFirewall(t *testing.T, cfg Config) (a, b *testServer, wall *firew
 
 // Dead connections are replaced by the kernel's timeout. HTTP/2 pings would not even start before keepaliveTime.
 func TestDeadConnectionsAreReplaced(t *testing.T) {
-	t.Run("idle lanes", func(t *testing.T) {
-		t.Parallel()
+	// The cases mostly wait, so they all run at once, however few cores there are.
+	var cases sync.WaitGroup
+	defer cases.Wait()
+	run := func(name string, test func(*testing.T)) { cases.Go(func() { t.Run(name, test) }) }
+
+	run("idle lanes", func(t *testing.T) {
 		a, b, wall := pairBehindFirewall(t, Config{Direct: true})
 		dead, began := wall.dropState(t), time.Now()
 		a.await(t, "new connections", func() bool {
@@ -75,8 +79,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 		b.await(t, "messages on both lanes and paths", func() bool { return len(b.stepped) == 3 })
 	})
 	for name, cfg := range map[string]Config{"fast path": {Direct: true}, "stream": {}, "unary": {Kind: KindUnary}} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		run(name, func(t *testing.T) {
 			a, b, wall := pairBehindFirewall(t, cfg)
 			wall.dropState(t)
 			began, index := time.Now(), uint64(0)
@@ -92,8 +95,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 			assert.Less(t, time.Since(began), keepaliveTime)
 		})
 	}
-	t.Run("snapshot", func(t *testing.T) {
-		t.Parallel()
+	run("snapshot", func(t *testing.T) {
 		a, _, wall := pairBehindFirewall(t, Config{SnapshotKeep: time.Minute, SnapshotTimeout: time.Minute})
 		a.snapshot = randomBytes(8<<20, 1)
 		var once sync.Once
@@ -112,24 +114,48 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 	})
 
 	// Neither a peer that is too busy to respond nor a message that takes long to arrive looks dead.
-	t.Run("busy peer", func(t *testing.T) {
-		t.Parallel()
+	run("busy peer", func(t *testing.T) {
 		a, b, _ := pairBehindFirewall(t, Config{Direct: true})
 		dials := a.stat().Dials.Load()
 		b.change(func() { // blocks Step
 			a.transport.Send([]*pb.Message{heartbeat(1, 2), appendMessage(0, 100)})
-			time.Sleep(3 * testDeadTimeout / 2)
+			time.Sleep(testDeadTimeout + time.Second)
 		})
 		b.await(t, "both messages", func() bool { return len(b.stepped) == 2 })
 		assert.Equal(t, dials, a.stat().Dials.Load())
 	})
-	t.Run("slow link", func(t *testing.T) {
-		t.Parallel()
+	run("slow link", func(t *testing.T) {
 		const size = 300_000
-		a, b, _ := pairBehindFirewall(t, Config{Direct: true, Faults: Faults{Rate: size / 3}})
+		a, b, _ := pairBehindFirewall(t, Config{Direct: true, Faults: Faults{Rate: size / 4}})
 		dials := a.stat().Dials.Load()
 		a.transport.Send([]*pb.Message{appendMessage(0, size)})
 		b.await(t, "the message", func() bool { return len(b.stepped) == 1 })
 		assert.Equal(t, dials, a.stat().Dials.Load())
 	})
+}
+
+// The timeout follows the round-trip time, but neither the backoff of a dead connection nor an outdated measurement.
+func TestTimeoutFollowsTheRoundTrip(t *testing.T) {
+	const ms = time.Millisecond
+	assert.Equal(t, 201*ms, rtoOf(&unix.TCPInfo{Rtt: 1000, Rttvar: 500, Rto: 3_200_000}))
+	assert.Equal(t, 1200*ms, rtoOf(&unix.TCPInfo{Rtt: 800_000, Rttvar: 100_000}))
+	assert.Zero(t, rtoOf(&unix.TCPInfo{Rtt: 800_000, Last_data_sent: 60_000}))
+
+	socket := tests.Connect(t, tests.Listen(t).Addr().String()).(*net.TCPConn)
+	l := &liveness{minTimeout: time.Second}
+	l.watch(socket)
+	tests.Eventually(t, "a timeout of several RTOs", func() bool {
+		var millis int
+		_, _ = socket.Write([]byte{0}) // keeps it from being idle
+		require.NoError(t, control(socket, func(fd int) (err error) {
+			millis, err = unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)
+			return err
+		}))
+		return millis >= retransmissionBudget*200
+	})
+	require.NoError(t, socket.Close())
+	l.retune()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	assert.Empty(t, l.sockets)
 }

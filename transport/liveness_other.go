@@ -9,3 +9,5 @@ import (
 )
 
 func setUserTimeout(*net.TCPConn, time.Duration) error { return errors.ErrUnsupported }
+
+func currentRTO(*net.TCPConn) time.Duration { return 0 }

@@ -18,6 +18,7 @@ type peer struct {
 // newPeer keeps the faults and counters of a peer that has moved; moved is nil for others.
 func (t *Transport) newPeer(of Peer, moved *peer) *peer {
 	r := &remote{local: t.local, Peer: of, count: new(counters), link: newLink(t.self, of.ID, t.faults)}
+	r.liveness.minTimeout = t.cfg.DeadTimeout
 	if moved != nil {
 		r.count, r.link = moved.count, moved.link
 	}

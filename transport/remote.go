@@ -50,6 +50,7 @@ type remote struct {
 
 	count     *counters
 	link      *link
+	liveness  liveness
 	announced func(limit uint64) // called with the receive limit in each Hello
 }
 

@@ -134,12 +134,9 @@ const (
 	snapshotKeep    = 30 * time.Second // to resume an interrupted snapshot; the log is kept for it
 )
 
-// deadPeerTimeout returns how long a peer's machine may acknowledge no packet before a connection to it is replaced.
-// Four seconds allow four retransmissions on a fast network. Slow networks need a longer election timeout anyway, and
-// get a longer timeout with it.
-func (c Config) deadPeerTimeout() time.Duration {
-	return max(4*time.Second, 2*c.Tick*time.Duration(c.ElectionTicks))
-}
+// deadPeerTimeout is how long a peer's machine may acknowledge no packet before a connection to it is replaced. It
+// allows four retransmissions on a fast network, and the transport extends it on a slow one.
+const deadPeerTimeout = 4 * time.Second
 
 // maxNodeID leaves out the two ids that raft keeps for itself.
 const maxNodeID = math.MaxUint64 - 2

@@ -49,6 +49,7 @@ func TestSettingsReachTheirParts(t *testing.T) {
 		seen[name] = true
 	}
 	standard := parts(t, "storage=wal")
+	assert.Contains(t, standard["transport"], fmt.Sprintf("DeadTimeout:%d", deadPeerTimeout))
 	dir := t.TempDir()
 	for _, test := range []struct{ set, part, want string }{
 		{"id=7", "node", "id 7,"},
@@ -84,7 +85,6 @@ func TestSettingsReachTheirParts(t *testing.T) {
 		{"packing=entry", "raft", "PackSize:0"},
 		{"tick=7ms", "raft", "Tick:7000000"},
 		{"election-ticks=7", "raft", "ElectionTicks:7 "},
-		{"election-ticks=35", "transport", "DeadTimeout:7000000000"},
 		{"inflight-messages=7", "raft", "InflightMsgs:7 "},
 		{"storage=memory", "raft", "Journal:<nil>"},
 		{"sync=never storage=wal", "disk", "Sync:never"},
