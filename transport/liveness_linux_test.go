@@ -58,11 +58,13 @@ func pairBehindFirewall(t *testing.T, cfg Config) (a, b *testServer, wall *firew
 	wall = &firewall{Listener: tests.Listen(t)}
 	a, b = startServer(t, 1, cfg), startServerOn(t, newFakeNode(2), cfg, wall)
 	connect(t, a, b)
+	time.Sleep(300 * time.Millisecond) // for delayed acknowledgments: the firewall lets b's retransmissions out
 	return a, b, wall
 }
 
-// Dead connections are replaced by the kernel's timeout. HTTP/2 pings would not even start before keepaliveTime.
+// Dead connections are replaced by the kernel's timeout.
 func TestDeadConnectionsAreReplaced(t *testing.T) {
+	const soonerThanPings = keepaliveTime + keepaliveWait - time.Second
 	// The cases mostly wait, so they all run at once, however few cores there are.
 	var cases sync.WaitGroup
 	defer cases.Wait()
@@ -74,7 +76,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 		a.await(t, "new connections", func() bool {
 			return a.stat().Dials.Load() >= 2*uint64(dead) && a.stat().Connected
 		})
-		assert.Less(t, time.Since(began), keepaliveTime)
+		assert.Less(t, time.Since(began), soonerThanPings)
 		a.transport.Send([]*pb.Message{heartbeat(1, 2), appendMessage(0, 100), appendMessage(1, 1<<20)})
 		b.await(t, "messages on both lanes and paths", func() bool { return len(b.stepped) == 3 })
 	})
@@ -92,7 +94,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 				}
 				return len(kinds) == 2
 			})
-			assert.Less(t, time.Since(began), keepaliveTime)
+			assert.Less(t, time.Since(began), soonerThanPings)
 		})
 	}
 	run("snapshot", func(t *testing.T) {
@@ -107,7 +109,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 		began := time.Now()
 		a.transport.Send([]*pb.Message{snap()})
 		a.await(t, "the failure", func() bool { return len(a.reports) == 1 })
-		assert.Less(t, time.Since(began), keepaliveTime)
+		assert.Less(t, time.Since(began), soonerThanPings)
 		a.transport.Send([]*pb.Message{snap()})
 		a.await(t, "the second transfer", func() bool { return len(a.reports) == 2 })
 		assert.Equal(t, []bool{false, true}, a.reports)

@@ -151,8 +151,8 @@ func (p *testPort) stall(text string) {
 	}()
 }
 
-// connect completes a handshake, in which the client takes some time to respond.
-func (p *testPort) connect(responseTime time.Duration) error {
+// connect completes a handshake, in which the client calls think before it responds.
+func (p *testPort) connect(think func()) error {
 	conn := p.dial()
 	defer conn.Close() //nolint:errcheck // in memory
 	_, _ = io.WriteString(conn, p.greeting)
@@ -160,7 +160,7 @@ func (p *testPort) connect(responseTime time.Duration) error {
 		return err
 	}
 	if p.listener.protocol == speaksTLS {
-		time.Sleep(responseTime)
+		think()
 		_, _ = conn.Write([]byte{1})
 	}
 	_, err := conn.Read(make([]byte, 1))
@@ -188,7 +188,7 @@ func TestIdleHandshakesCostASocket(t *testing.T) {
 					p.stall(g.text[:1+i%(len(g.text)-1)])
 				}
 				began := time.Now()
-				require.NoError(t, p.connect(0))
+				require.NoError(t, p.connect(func() {}))
 				assert.Less(t, time.Since(began), 2*greetingTime)
 				assert.EqualValues(t, 1, p.served.Load())
 				synctest.Wait()
@@ -200,32 +200,42 @@ func TestIdleHandshakesCostASocket(t *testing.T) {
 	}
 }
 
-// Connections that stop after a complete ClientHello delay a new client by one handshakeTime for each full stage.
+// Connections that stop after a complete ClientHello delay a new client by at most stallTime.
 func TestStalledTLSHandshakesMakeRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := startTestPort(t, speaksTLS, tlsGreeting)
 		for range 3000 {
 			p.stall(tlsGreeting)
 		}
-		time.Sleep(handshakeTime / 2)
+		time.Sleep(stallTime / 2)
+		assert.EqualValues(t, handshakeWindow, p.served.Load())
+		time.Sleep(3 * time.Second)
 		limits := p.listener.limits
-		assert.EqualValues(t, limits.handshakes, p.served.Load())
+		assert.Greater(t, p.served.Load(), int64(limits.handshakes))
 		assert.LessOrEqual(t, p.open.Load(), int64(limits.lobby+limits.handshakes+1))
 		began := time.Now()
-		require.NoError(t, p.connect(0))
-		assert.Less(t, time.Since(began), 2*handshakeTime)
+		require.NoError(t, p.connect(func() {}))
+		assert.LessOrEqual(t, time.Since(began), stallTime)
 	})
 }
 
-// All of 2,000 clients that connect at once get in, although they are slow and the server takes seconds for them.
+// All of 2,000 clients that connect at once get in, although they share a machine that needs 20 s to respond to all,
+// and responds to none in the first 1.5 s.
 func TestManyClientsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := startTestPort(t, speaksTLS, tlsGreeting)
+		core := make(chan struct{}, 1)
+		compute := func(d time.Duration) {
+			core <- struct{}{}
+			time.Sleep(d)
+			<-core
+		}
+		go compute(1500 * time.Millisecond)
 		var clients sync.WaitGroup
 		var failures atomic.Int64
 		for range 2000 {
 			clients.Go(func() {
-				if p.connect(800*time.Millisecond) != nil {
+				if p.connect(func() { compute(10 * time.Millisecond) }) != nil {
 					failures.Add(1)
 				}
 			})

@@ -33,6 +33,10 @@ const (
 	// for handshakeTime in each later stage.
 	greetingTime  = 50 * time.Millisecond
 	handshakeTime = time.Second
+	// A port works on handshakeWindow handshakes at a time, so that a burst doesn't overwhelm slow clients until their
+	// handshakes time out. It begins more only if none has succeeded for stallTime.
+	handshakeWindow = 128
+	stallTime       = 500 * time.Millisecond
 	// fullRecheck is how often a full port looks for room.
 	fullRecheck = 5 * time.Millisecond
 )
@@ -47,7 +51,7 @@ type pendingLimits struct {
 // memory is so scarce that the minimums apply, a port's pending connections take less than 5% of it.
 func newPendingLimits(memory int64, files uint64) pendingLimits {
 	lobby := min(max(memory/64/lobbyBytes, 2048), 16384)
-	handshakes := min(max(memory/32/handshakeBytes, 256), 4096)
+	handshakes := min(max(memory/32/handshakeBytes, 512), 4096)
 	return pendingLimits{
 		lobby:      int(max(1, min(uint64(lobby), files/8))),
 		handshakes: int(max(1, min(uint64(handshakes), files/16))),
@@ -75,12 +79,13 @@ type sparingListener struct {
 	some     rate.Sometimes // of the refusals are logged
 
 	started  sync.Once
-	arrived  chan struct{} // capacity 1; signals a new connection in ready
+	changed  chan struct{} // capacity 1; signals a new connection in ready, or room for one
 	failures chan error    // of the inner listener
 	closed   chan struct{}
 
 	mu                          sync.Mutex
 	greeting, ready, handshakes list.List // of *stranger, the oldest first
+	succeeded                   time.Time // when the last handshake did
 }
 
 func (n *Node) sparing(l net.Listener, spare uint64, protocol portProtocol) *sparingListener {
@@ -90,7 +95,7 @@ func (n *Node) sparing(l net.Listener, spare uint64, protocol portProtocol) *spa
 	return &sparingListener{
 		Listener: l, protocol: protocol, limits: newPendingLimits(n.cfg.memoryLimit(), fileLimit()),
 		turns: n.turns, spare: spare, log: n.log, some: rate.Sometimes{Interval: 10 * time.Second},
-		arrived: make(chan struct{}, 1), failures: make(chan error), closed: make(chan struct{}),
+		changed: make(chan struct{}, 1), failures: make(chan error), closed: make(chan struct{}),
 	}
 }
 
@@ -111,7 +116,7 @@ func (l *sparingListener) Accept() (net.Conn, error) {
 			recheck = time.After(fullRecheck)
 		}
 		select {
-		case <-l.arrived:
+		case <-l.changed:
 		case <-recheck:
 		case err := <-l.failures:
 			return nil, err
@@ -134,11 +139,25 @@ func (l *sparingListener) next() (s *stranger, full bool) {
 		s.moveTo(nil)
 		return s, false
 	}
-	if l.handshakes.Len() >= l.limits.handshakes && !l.evict(&l.handshakes, handshakeTime) {
+	if !l.makeRoomForHandshake() {
 		return nil, true
 	}
 	s.moveTo(&l.handshakes)
 	return s, false
+}
+
+// makeRoomForHandshake reports whether another handshake may begin. The caller holds mu.
+func (l *sparingListener) makeRoomForHandshake() bool {
+	window := min(handshakeWindow, l.limits.handshakes)
+	if l.handshakes.Len() < window {
+		return true
+	}
+	oldestInWindow := l.handshakes.Back()
+	for range window - 1 {
+		oldestInWindow = oldestInWindow.Prev()
+	}
+	stalled := time.Since(l.succeeded) >= stallTime && time.Since(oldestInWindow.Value.(*stranger).since) >= stallTime
+	return stalled && (l.handshakes.Len() < l.limits.handshakes || l.evict(&l.handshakes, handshakeTime))
 }
 
 // fillLobby accepts connections until the listener is closed.
@@ -202,8 +221,13 @@ func (l *sparingListener) awaitGreeting(s *stranger) {
 	for before := s.place.Prev(); before != nil && before.Value.(*stranger).arrival > s.arrival; before = s.place.Prev() {
 		l.ready.MoveBefore(s.place, before)
 	}
+	l.wake()
+}
+
+// wake makes Accept look for work.
+func (l *sparingListener) wake() {
 	select {
-	case l.arrived <- struct{}{}:
+	case l.changed <- struct{}{}:
 	default:
 	}
 }
@@ -297,14 +321,18 @@ func (s *stranger) moveTo(stage *list.List) {
 }
 
 // finish ends the handshake.
-func (s *stranger) finish() {
+func (s *stranger) finish(success bool) {
 	if s.established.Swap(true) {
 		return
 	}
 	s.endTurn()
 	s.port.mu.Lock()
 	defer s.port.mu.Unlock()
+	if success && s.stage != nil {
+		s.port.succeeded = time.Now()
+	}
 	s.moveTo(nil)
+	s.port.wake()
 }
 
 var errLongHandshake = errors.New("the client sent more than 64 KiB without finishing its handshake")
@@ -387,7 +415,7 @@ func (s *stranger) showProgress() {
 // SetDeadline implements net.Conn. Without a deadline the handshake is finished.
 func (s *stranger) SetDeadline(t time.Time) error {
 	if t.IsZero() {
-		s.finish()
+		s.finish(true)
 	}
 	return s.Conn.SetDeadline(t)
 }
@@ -395,14 +423,14 @@ func (s *stranger) SetDeadline(t time.Time) error {
 // SetReadDeadline implements net.Conn, like SetDeadline.
 func (s *stranger) SetReadDeadline(t time.Time) error {
 	if t.IsZero() {
-		s.finish()
+		s.finish(true)
 	}
 	return s.Conn.SetReadDeadline(t)
 }
 
 // Close implements net.Conn.
 func (s *stranger) Close() error {
-	s.finish()
+	s.finish(false)
 	return s.Conn.Close()
 }
 
