@@ -80,7 +80,7 @@ func (a *Answer) Possible() (most float64) {
 	return most
 }
 
-// gainIsPossible reports whether a variant that isn't significantly better than the baseline may still be clearly better.
+// gainIsPossible reports whether a variant without a significant gain may still be clearly better than the baseline.
 func (a *Answer) gainIsPossible() bool {
 	return a.Possible() > mostPossible || a.caveat() != "" || a.unmeasured() != nil
 }
@@ -143,6 +143,7 @@ func (s *summarizer) answer(variants []*results.Variant) Answer {
 	margin := s.run.Experiment.Margin
 	improves := func(e Comparison) bool { return e.improves(margin) }
 	gains := func(e Comparison) bool { return isBetter(e) || e.anyOperation(stats.Better, margin) }
+	othersFail := len(working) == 1 && !baseline.variant.Baseline && a.unmeasured() == nil
 	guarantees := func(axis string) bool { return differ(variants, axis) }
 	switch {
 	case len(variants) == 1 && !baseline.tooShort(metric):
@@ -160,7 +161,7 @@ func (s *summarizer) answer(variants []*results.Variant) Answer {
 				s.compareWith(b, &a)
 			}
 		}
-	case len(working) == 1 && !baseline.variant.Baseline && a.unmeasured() == nil, slices.ContainsFunc(a.Effects, improves):
+	case othersFail, slices.ContainsFunc(a.Effects, improves):
 		a.Kind = Use
 	case slices.ContainsFunc(a.Effects, gains): // for one operation type only
 		a.Kind = TradeOff
@@ -299,18 +300,18 @@ func compareEffects(a, b Comparison) int {
 func (s *summarizer) rank(a *Answer) {
 	a.Kind = Ranking
 	slices.SortStableFunc(a.Effects, compareEffects)
-	matters := func(e Comparison) bool { return e.Fails() || e.matters(s.run.Experiment.Margin) }
+	margin := s.run.Experiment.Margin
+	matters := func(e Comparison) bool { return e.Fails() || e.matters(margin) }
 	if !slices.ContainsFunc(a.Effects, matters) && a.gainIsPossible() {
 		a.Kind = Undecided
 	}
-	i := slices.IndexFunc(a.Effects, func(e Comparison) bool { return matters(e) && e.improves(s.run.Experiment.Margin) })
+	i := slices.IndexFunc(a.Effects, func(e Comparison) bool { return matters(e) && e.improves(margin) })
 	if i < 0 {
 		return
 	}
 	best := &a.Effects[i]
 	if b := s.beside(a.Baseline, results.RoleTogether); b != nil {
 		a.Together = &s.compare(a.Metric, s.blocks[a.Baseline], b.variant.ID)[0]
-		margin := s.run.Experiment.Margin
 		if a.Together.improves(margin) && a.Together.factor() >= best.factor()*(1+margin) {
 			best = a.Together
 		}

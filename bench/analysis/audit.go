@@ -69,8 +69,8 @@ func audit(run *results.Run, variants []VariantSummary) []Warning {
 	return warnings
 }
 
-// WidestControl returns the A/A arm that agrees least with its baseline: one that differs significantly, or else the one
-// whose interval reaches farthest from 1. It is nil if no A/A arm has an interval.
+// WidestControl returns the A/A arm that agrees least with its baseline: one that differs significantly, or else
+// the one whose interval reaches farthest from 1. It is nil if no A/A arm has an interval.
 func WidestControl(variants []VariantSummary) *VariantSummary {
 	reach := func(e stats.Estimate) float64 { return max(e.Hi-1, 1-e.Lo) }
 	var widest *VariantSummary
@@ -145,8 +145,9 @@ func auditSteady(run *results.Run) []Warning {
 	}
 	var warnings []Warning
 	measured := run.Measured()
+	each := stats.SingleConfidence(confidence, len(measured))
 	for _, v := range measured {
-		if text := unsteady(run, windowChange(run, v.ID, stats.SingleConfidence(confidence, len(measured)))); text != "" {
+		if text := unsteady(run, windowChange(run, v.ID, each)); text != "" {
 			warnings = append(warnings, Warning{[]string{v.ID}, v.Name + ": " + text})
 		}
 	}

@@ -72,7 +72,9 @@ func (b *blockFigures) failsMore(baseline *blockFigures) string {
 
 // anyOperation reports whether an operation type has this verdict, by at least the margin.
 func (e *Comparison) anyOperation(verdict stats.Verdict, margin float64) bool {
-	return slices.ContainsFunc(e.ByOperation, func(c Comparison) bool { return c.Verdict == verdict && c.matters(margin) })
+	return slices.ContainsFunc(e.ByOperation, func(c Comparison) bool {
+		return c.Verdict == verdict && c.matters(margin)
+	})
 }
 
 // improves reports whether a variant is better than its baseline, and no operation type pays for that.

@@ -44,7 +44,10 @@ var (
 			"time outside the leader's stages (client, network, gRPC and handler)",
 		},
 		// Other systems time only some parts of a write, so the rest may be anywhere, even on their disks.
-		{unaccounted, "unaccounted", "the client's time less the stages that the system reports", "time that no stage accounts for"},
+		{
+			unaccounted, "unaccounted", "the client's time less the stages that the system reports",
+			"time that no stage accounts for",
+		},
 	}
 	commitSteps = []stage{
 		{onLeader + "stage_append_nanos", "commit: leader's log", "the leader's own log takes the entry", "the leader's log"},
@@ -61,8 +64,9 @@ var (
 			"processed by Raft until in the log and acknowledged, on followers", "the followers' logs",
 		},
 		{
-			restOfCommit, "commit: the rest",
-			"commit less the followers' work: network, gRPC, queues, the leader's loop", "time outside the followers' work",
+			restOfCommit, "commit: round trip",
+			"commit less the followers' work: network, gRPC, queues, the leader's loop",
+			"time outside the followers' work",
 		},
 	}
 	sizes = []stage{
@@ -162,12 +166,12 @@ func (b *blockFigures) setStages(t *results.Trial) {
 
 // partOfWrite reports whether a report presents a figure, given without ofMean or ofP99, as a part of a write.
 func partOfWrite(figure string) bool {
-	return strings.HasPrefix(figure, onWrite) ||
+	return strings.HasPrefix(figure, onWrite) || strings.HasPrefix(figure, onLeader+"stage_") ||
 		slices.ContainsFunc(commitSteps, func(s stage) bool { return s.figure == figure })
 }
 
 // dropImpossibleStages removes each stage that outlasted the slowest write of a trial. No write waited for such a
-// stage: it is the work of a follower outside the quorum or, in an older run, the time for which the nodes were suspended.
+// stage: it is the work of a follower outside the quorum or, in an older run, a suspension of the nodes.
 func (b *blockFigures) dropImpossibleStages() {
 	for _, name := range b.notPartOfWrite {
 		delete(b.figures, name+ofMean)
@@ -178,8 +182,8 @@ func (b *blockFigures) dropImpossibleStages() {
 	}
 }
 
-// meanOfStage returns the mean of a stage of a write. Its interval is cut to the durations that a stage can have, from 0
-// to the slowest write; that costs no coverage.
+// meanOfStage returns the mean of a stage of a write. Its interval is cut to the durations that a stage can have,
+// from 0 to the slowest write; that costs no coverage.
 func (b *blockFigures) meanOfStage(figure string) stats.Estimate {
 	e := stats.Mean(b.figures[figure], confidence)
 	e.Lo = max(e.Lo, 0)

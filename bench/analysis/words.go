@@ -200,7 +200,8 @@ func tryWords(a *Answer, better []Comparison) string {
 	case !together.Ratio.HasInterval():
 		return fmt.Sprintf("%s There is no result for %s together.", try, together.Name)
 	case !clearlyWorse(together, &one):
-		return fmt.Sprintf("%s Together, %s brought no clear gain over that: %s.", try, together.Name, withRange(together.Ratio))
+		return fmt.Sprintf("%s Together, %s brought no clear gain over that: %s.",
+			try, together.Name, withRange(together.Ratio))
 	}
 	return fmt.Sprintf("%s Don't combine %s: together they brought %s.", try, together.Name, withRange(together.Ratio))
 }

@@ -22,9 +22,10 @@ func (d *Data) operationsTable(maxVariants int) *table {
 	if len(mixed) == 0 {
 		return nil
 	}
-	t := &table{Title: byOperation, left: 2, Lines: [][]string{{"variant", "op", "ops/s", "errors", "p50", "p99", "max"}}}
+	heading := []string{"variant", "op", "ops/s", "errors", "p50", "p99", "max"}
+	t := &table{Title: byOperation, left: 2, Lines: [][]string{heading}}
 	if len(mixed) > maxVariants {
-		t.Note = fmt.Sprintf("Only those with the highest p99 are listed. The HTML report has all %d variants.", len(mixed))
+		t.Note = fmt.Sprintf("These have the highest p99. The HTML report has all %d variants.", len(mixed))
 		slices.SortStableFunc(mixed, func(a, b *analysis.VariantSummary) int {
 			return cmp.Compare(slowestP99(b), slowestP99(a))
 		})
@@ -54,7 +55,7 @@ func (d *Data) operationsTable(maxVariants int) *table {
 	if thin {
 		t.Note = strings.TrimSpace(t.Note + " " + thinNote)
 	}
-	t.tidy(len(t.Lines[0]))
+	t.tidy(len(heading))
 	return t
 }
 

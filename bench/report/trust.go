@@ -82,7 +82,8 @@ func (d *Data) checked() []string {
 	}
 	if control := analysis.WidestControl(d.Summary.Variants); control != nil {
 		if r := control.Ratio; r.Equivalent() && !r.Proven() { // else there is a warning
-			out = append(out, fmt.Sprintf("Two clusters with the same settings: no difference was found (%s).", analysis.RatioRange(r)))
+			const passed = "Two clusters with the same settings: no difference was found (%s)."
+			out = append(out, fmt.Sprintf(passed, analysis.RatioRange(r)))
 		}
 	}
 	if change := analysis.WindowChange(d.Run); analysis.Steady(change) {

@@ -46,7 +46,8 @@ func ParseObjective(text string) (*Objective, error) {
 	}
 	metric, err := FindMetric(name)
 	if err != nil || !IsLatency(metric) {
-		return fail("does not limit one of p50, p90, p99, p99.9 or max, of all operations or of one type, such as put-p99")
+		return fail("does not limit one of p50, p90, p99, p99.9 or max, " +
+			"of all operations or of one type, such as put-p99")
 	}
 	d, err := time.ParseDuration(limit)
 	if err != nil || d <= 0 || d > time.Minute {

@@ -108,7 +108,9 @@ func (t *Trial) SetLatencies(rec *load.Recording, o *Objective) {
 // failed while the other type works.
 func operationLatency(h *load.Histogram, failed uint64) Latency {
 	if h.TotalCount() == 0 {
-		return Latency{Failed: failed, P50Ns: FailedNs, P90Ns: FailedNs, P99Ns: FailedNs, P999Ns: FailedNs, MaxNs: FailedNs}
+		return Latency{
+			Failed: failed, P50Ns: FailedNs, P90Ns: FailedNs, P99Ns: FailedNs, P999Ns: FailedNs, MaxNs: FailedNs,
+		}
 	}
 	clone := load.NewHistogram()
 	clone.Add(h)
