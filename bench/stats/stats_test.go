@@ -24,11 +24,11 @@ func TestMedianInterval(t *testing.T) {
 		{[]float64{nan}, Estimate{}},
 		{[]float64{5}, Estimate{Center: 5, N: 1}},
 		{[]float64{3, 1, 2}, Estimate{Center: 2, N: 3}},
-		{[]float64{3, 1, 2, 10}, Estimate{2.5, 1, 10, 0.875, 4}},
-		{[]float64{3, 1, nan, 2, 10, 4, math.Inf(1)}, Estimate{3, 1, 10, 0.9375, 5}},
-		{[]float64{6, 5, 4, 3, 2, 1}, Estimate{3.5, 1, 6, 0.96875, 6}},
+		{[]float64{3, 1, 2, 10}, Estimate{Center: 2.5, Lo: 1, Hi: 10, Confidence: 0.875, N: 4}},
+		{[]float64{3, 1, nan, 2, 10, 4, math.Inf(1)}, Estimate{Center: 3, Lo: 1, Hi: 10, Confidence: 0.9375, N: 5}},
+		{[]float64{6, 5, 4, 3, 2, 1}, Estimate{Center: 3.5, Lo: 1, Hi: 6, Confidence: 0.96875, N: 6}},
 		// Order statistics 2 and 9 of 10: 1 - 2*(1+10)/1024.
-		{[]float64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10}, Estimate{5.5, 2, 9, 1 - 22.0/1024, 10}},
+		{[]float64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10}, Estimate{Center: 5.5, Lo: 2, Hi: 9, Confidence: 1 - 22.0/1024, N: 10}},
 	} {
 		got := MedianInterval(tt.values, 0.95)
 		if !near(got.Confidence, tt.want.Confidence, 1e-12) {
@@ -48,7 +48,7 @@ func TestMedianIntervalIsBenchstats(t *testing.T) {
 		got := MedianInterval(values, 0.95)
 		require.True(t, slices.Equal(before, values), "the sample was changed")
 		s := benchmath.AssumeNothing.Summary(benchmath.NewSample(values, &benchmath.DefaultThresholds), 0.95)
-		want := (Estimate{s.Center, s.Lo, s.Hi, s.Confidence, len(before)})
+		want := (Estimate{Center: s.Center, Lo: s.Lo, Hi: s.Hi, Confidence: s.Confidence, N: len(before)})
 		require.Equal(t, want, got, "%+v, benchstat has %+v", got, want)
 	})
 }
@@ -96,7 +96,9 @@ func TestPairedRatioProperties(t *testing.T) {
 
 // A difference is proven if the interval excludes 1, however small it is.
 func TestVerdict(t *testing.T) {
-	of := func(lo, center, hi float64) Estimate { return Estimate{center, lo, hi, 0.95, 5} }
+	of := func(lo, center, hi float64) Estimate {
+		return Estimate{Center: center, Lo: lo, Hi: hi, Confidence: 0.95, N: 5}
+	}
 	for _, tt := range []struct {
 		ratio       Estimate
 		more, fewer Verdict // higher is better, lower is better
@@ -123,7 +125,7 @@ func TestSignedRanks(t *testing.T) {
 		values = append(values, float64(i))
 	}
 	e := signedRanks(values, 0.95)
-	assert.Equal(t, Estimate{5.5, 3, 8, 0.95, 12}, e)
+	assert.Equal(t, Estimate{Center: 5.5, Lo: 3, Hi: 8, Confidence: 0.95, N: 12}, e)
 	values[11] = 1e9
 	moved := signedRanks(values, 0.95)
 	assert.InDelta(t, e.Center, moved.Center, 1, "an outlier moves the centre")
