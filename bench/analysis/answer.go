@@ -82,7 +82,7 @@ func (a *Answer) Possible() (most float64) {
 
 // gainIsPossible reports whether a variant without a significant gain may still be clearly better than the baseline.
 func (a *Answer) gainIsPossible() bool {
-	return a.Possible() > mostPossible || a.caveat() != "" || a.unmeasured() != nil
+	return a.Possible() > mostPossible || a.Caveat() != "" || a.unmeasured() != nil
 }
 
 // answers returns one answer for all variants under the same conditions.
@@ -148,7 +148,7 @@ func (s *summarizer) answer(variants []*results.Variant) Answer {
 	switch {
 	case len(variants) == 1 && !baseline.tooShort(metric):
 		a.Kind = Single
-	case len(variants) == 1, a.Blocks < stats.MinBlocks, a.caveat() != "" && !s.run.Experiment.Each:
+	case len(variants) == 1, a.Blocks < stats.MinBlocks, a.Caveat() != "" && !s.run.Experiment.Each:
 		a.Kind = Undecided
 	case baseline.variant.Baseline && s.run.Experiment.Each && !differ(variants, results.ServerBinKey):
 		s.rank(&a)

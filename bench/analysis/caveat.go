@@ -88,8 +88,8 @@ func (s *summarizer) applyCaveat(row *Comparison, b, baseline *blockFigures) {
 	row.MaxLoss = nil
 }
 
-// caveat returns the first caveat among an answer's comparisons; it is empty without any.
-func (a *Answer) caveat() string {
+// Caveat returns the first caveat among an answer's comparisons; it is empty without any.
+func (a *Answer) Caveat() string {
 	for _, e := range a.Effects {
 		if e.Caveat != "" {
 			return e.Caveat

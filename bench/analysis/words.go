@@ -35,7 +35,7 @@ func (s *summarizer) sentence(a *Answer) string {
 		}
 		return none + "."
 	case Undecided:
-		if caveat := a.caveat(); caveat != "" {
+		if caveat := a.Caveat(); caveat != "" {
 			return "Inconclusive: " + caveat + "."
 		}
 		if len(a.Variants) == 1 {
@@ -84,8 +84,8 @@ func possibleGain(a *Answer, baseline string) string {
 	switch names := a.unmeasured(); {
 	case names != nil:
 		return "there is no valid measurement of " + SomeOf(names, mostNamed)
-	case a.caveat() != "":
-		return a.caveat()
+	case a.Caveat() != "":
+		return a.Caveat()
 	}
 	return fmt.Sprintf("something could still be up to %s better than %s", Percent(a.Possible()), baseline)
 }
@@ -252,6 +252,9 @@ func rateWords(run *results.Run, f *results.RateFound) string {
 			sentence = fmt.Sprintf("Not decided: it is missed above %s ops/s, and perhaps at any rate: %s. %sLonger measurements "+
 				"tell more: --duration %v.", rate(f.Rate.Hi), lowestWords(f, lowest(tried)), reachableWords(o, f), longer)
 		}
+	}
+	if f.Clients > f.FirstClients && f.Outcome == results.RateInconclusive {
+		sentence += " " + reached
 	}
 	if f.ClientBound {
 		sentence += fmt.Sprintf(" The limit may be that of clients=%d, which the search could not raise: "+

@@ -59,6 +59,7 @@ func TestColdVariantIsNotCompared(t *testing.T) {
 		o := command(t, truth{Speed: 100, Even: true, Cold: "build=new", Coldness: c.coldness}, 1, twoBuilds+c.flags)
 		require.Regexp(t, c.says, strings.Join(strings.Fields(o.stdout), " "))
 		assert.Equal(t, c.code, o.code, o.stdout)
+		assert.NotContains(t, o.stdout, "--blocks", "more repetitions would not help")
 		assert.False(t, o.answers[0].Answers[0].Effects[0].Ratio.HasInterval(), o.stdout)
 	}
 }

@@ -238,6 +238,9 @@ func nextSteps(runs ...*Data) []fact {
 	}
 	for i, d := range runs {
 		unsure := func(a analysis.Answer) bool {
+			if a.Caveat() != "" && a.Kind == analysis.Undecided { // more repetitions don't help
+				return false
+			}
 			return a.Kind != analysis.Use && a.Possible() > d.Run.Experiment.Margin || !a.Decided()
 		}
 		if !slices.ContainsFunc(d.Summary.Answers, unsure) {
