@@ -27,6 +27,7 @@ type SpaceBudget struct {
 
 	begun    bool
 	reported bool         // first and latest are from the store
+	assumed  bool         // the store has reported no quota
 	first    target.Space // before the first write
 	latest   target.Space
 	written  int64            // bytes charged for all puts
@@ -80,6 +81,7 @@ func (b *SpaceBudget) observe(report *target.Space, problem string) (notice stri
 	}
 	b.begun = true
 	b.reported = report != nil
+	b.assumed = !known
 	b.first = s
 
 	notice = fmt.Sprintf("the store uses %s of %s", bytesText(s.Used), bytesText(s.Quota))
@@ -122,8 +124,11 @@ func (b *SpaceBudget) release(prefix string) { delete(b.live, prefix) }
 func (b *SpaceBudget) exceeded(work string) error {
 	advice := "use a smaller value-size, fewer keys, a lower rate, a shorter --duration or fewer --blocks, " +
 		"or give the store more space"
-	if !b.reported || b.Quota == 0 && b.first.Quota == target.DefaultQuota {
+	if b.assumed {
 		advice += "; if its quota is more than " + bytesText(b.first.Quota) + ", give it with --quota"
+	}
+	if b.written == 0 && b.first.Advice != "" { // otherwise leftBehind has it
+		advice += ". To free space, " + b.first.Advice
 	}
 	return fmt.Errorf("%w: %s could use more than %s, half of the %s that were free at the start: %s",
 		ErrSpaceLimit, work, bytesText(b.limit()), bytesText(max(0, free(b.first))), advice)

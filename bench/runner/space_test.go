@@ -223,6 +223,13 @@ func TestQuota(t *testing.T) {
 	assert.ErrorContains(t, err, "more than 512 KiB")
 	_, _, err = attempt(t, fmt.Sprintf(source, 200), quota(1<<30))
 	assert.ErrorAs(t, err, new(*results.UsageError))
+
+	full := &meteredStore{quota: target.DefaultQuota, used: target.DefaultQuota + 1}
+	addStore(t, full)
+	_, _, err = attempt(t, fmt.Sprintf(source, 1), nil)
+	require.ErrorContains(t, err, "To free space, run `defrag`")
+	assert.NotContains(t, err.Error(), "--quota", "it can't raise a quota that the store reports")
+	assert.Zero(t, full.puts+full.deleteCalls)
 }
 
 // raftkv reports its space, and a generator in another process keeps to the budget.
