@@ -1,7 +1,6 @@
 package runner
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -139,7 +138,9 @@ func (r *runner) cleanUp(ctx context.Context) {
 	r.deleteKept(ctx)
 	var failed error
 	for _, t := range r.left {
-		failed = cmp.Or(failed, t.reopened(ctx, t.deleteKeys))
+		if failed = t.reopened(ctx, t.deleteKeys); failed != nil {
+			break // each further trial would make the user wait as long, for the same advice
+		}
 	}
 	var remains []string
 	if failed != nil {
