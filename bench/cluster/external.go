@@ -78,7 +78,8 @@ func (c *Cluster) attach(ctx context.Context) (err error) {
 func (c *Cluster) accessWithoutLeader(ctx context.Context, known *clusterv1.StatusResponse, balancers []string) access {
 	leader := fmt.Sprintf("node %d at %s", known.GetLeaderId(), known.GetLeaderAddress())
 	note := fmt.Sprintf("no endpoint is the leader (%s): the load stays on %s, so a follower forwards the writes and "+
-		"asks the leader before linearizable and lease reads. Add an endpoint for the leader to measure without this hop",
+		"asks the leader before linearizable and lease reads. "+
+		"Add an endpoint for the leader to measure without this hop",
 		leader, strings.Join(c.cfg.Endpoints, ", "))
 	if len(balancers) > 0 {
 		note = fmt.Sprintf("several nodes respond at %s, as behind a load balancer: the load stays on the endpoints, "+
@@ -90,7 +91,8 @@ func (c *Cluster) accessWithoutLeader(ctx context.Context, known *clusterv1.Stat
 	if err != nil || st.GetClusterId() != known.GetClusterId() || st.GetNodeId() != known.GetLeaderId() {
 		a.leaderHidden = true
 		a.notes = append(a.notes,
-			fmt.Sprintf("the leader (%s) can't be reached from here, so the report has no metrics of the nodes", leader))
+			fmt.Sprintf("the leader (%s) can't be reached from here, so the report has no metrics of the nodes",
+				leader))
 	}
 	return a
 }

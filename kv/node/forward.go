@@ -87,8 +87,12 @@ func newForwarder(n *Node) *forwarder {
 	f := &forwarder{n: n, links: map[route][]*link{}}
 	f.grace = n.cfg.Tick * time.Duration(n.cfg.ElectionTicks)
 	f.receiving = make(chan struct{}, max(1, n.cfg.memoryLimit()/16/int64(n.cfg.MaxRequest)))
-	f.reign, f.endReign = context.WithCancel(context.Background())
+	f.beginReign()
 	return f
+}
+
+func (f *forwarder) beginReign() {
+	f.reign, f.endReign = context.WithCancel(context.Background()) //nolint:gosec // leaderChanged cancels it
 }
 
 // leaderChanged gives the former leader one election timeout to report the outcomes of the writes that were
@@ -97,7 +101,7 @@ func (f *forwarder) leaderChanged() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	time.AfterFunc(f.grace, f.endReign)
-	f.reign, f.endReign = context.WithCancel(context.Background())
+	f.beginReign()
 }
 
 // duringReign returns a context that also ends shortly after the next change of the leader.
@@ -245,7 +249,8 @@ func forwardingError(ctx context.Context, node uint64, err error) error {
 	case e.applied != kvv1.Applied_APPLIED_UNSPECIFIED:
 		return e
 	case ctx.Err() != nil:
-		return interrupted(ctx.Err(), fmt.Sprintf("the request was forwarded to node %d and may still be applied", node))
+		note := fmt.Sprintf("the request was forwarded to node %d and may still be applied", node)
+		return interrupted(ctx.Err(), note)
 	case e.code == codes.Canceled: // by duringReign or close
 		e.code = codes.Unavailable
 		e.text = "the leader changed, or this node stopped"

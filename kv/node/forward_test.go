@@ -72,7 +72,8 @@ func TestEveryMethodIsForwarded(t *testing.T) {
 		mismatch, err := m.kv.CompareAndSwap(ctx, &kvv1.CompareAndSwapRequest{Key: []byte("large"), Expect: key})
 		namesLeader(mismatch, err)
 		assert.Len(t, mismatch.GetValue(), 1<<20)
-		namesLeader(m.kv.CompareAndSwap(ctx, &kvv1.CompareAndSwapRequest{Key: key, Expect: []byte("1"), Value: []byte("2")}))
+		swap := &kvv1.CompareAndSwapRequest{Key: key, Expect: []byte("1"), Value: []byte("2")}
+		namesLeader(m.kv.CompareAndSwap(ctx, swap))
 		got, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: key, Consistency: lease})
 		namesLeader(got, err)
 		assert.Equal(t, "2", string(got.GetValue()))
@@ -102,7 +103,7 @@ func TestEveryMethodIsForwarded(t *testing.T) {
 		_, err = m.kv.Put(ctx, once)
 		_, direct := leader.kv.Put(ctx, once)
 		require.Error(t, direct)
-		tests.Equal(t, status.Convert(direct).Proto(), status.Convert(err).Proto(), "the leader's error with its details")
+		tests.Equal(t, status.Convert(direct).Proto(), status.Convert(err).Proto(), "the leader's error")
 
 		third := start(t, 3, nil)
 		namesLeader(m.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 3, Address: third.Addr()}))
@@ -277,7 +278,7 @@ func TestForwardedWriteWithoutResponse(t *testing.T) {
 			result = putBy(abandoned, m, onStream)
 			forwarded = <-stunt.received
 			cancel()
-			<-result
+			require.Error(t, <-result)
 			tests.Eventually(t, "the leader sees the cancellation", func() bool { return forwarded.Err() != nil })
 
 			requireNothingInFlight(t, m)

@@ -48,7 +48,8 @@ func assertNothingRegistered(t *testing.T) {
 	assert.Nil(t, encoding.GetCompressor(transport.CompressionGzip))
 	assert.Nil(t, encoding.GetCompressor(transport.CompressionZstd))
 	for _, path := range []string{"/", "/metrics", "/debug/pprof/"} {
-		_, pattern := http.DefaultServeMux.Handler(httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil))
+		request := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil)
+		_, pattern := http.DefaultServeMux.Handler(request)
 		assert.Empty(t, pattern, "the default HTTP mux serves %s", path)
 	}
 	families, err := prometheus.DefaultGatherer.Gather()
