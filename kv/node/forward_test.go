@@ -51,6 +51,15 @@ func addLearner(t *testing.T, leader *member, id uint64, set func(*Options)) *me
 	return learner
 }
 
+// crashAll stops nodes at once. Otherwise the last one would try to transfer its leadership for an election timeout.
+func crashAll(members ...*member) {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	for _, m := range members {
+		_ = m.Stop(ctx) // the cleanup of start checks the error
+	}
+}
+
 func noForward(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, dial.NoForwardHeader, "1")
 }
@@ -58,7 +67,11 @@ func noForward(ctx context.Context) context.Context {
 // Every method that needs the leader works on another node, and the response names the leader.
 func TestEveryMethodIsForwarded(t *testing.T) {
 	forBothServers(t, func(t *testing.T, server string) {
-		leader, m := startWithLearner(t, func(o *Options) { o.Config.GRPCServer = server })
+		leader, m := startWithLearner(t, func(o *Options) {
+			o.Config.GRPCServer = server
+			o.Config.ElectionTicks = 1200 // the transfer must not time out on a slow machine
+		})
+		defer crashAll(leader, m)
 		ctx, key := tests.Context(t), []byte("k")
 		want := &kvv1.NotLeader{LeaderId: leader.ID(), LeaderAddress: leader.Addr()}
 		namesLeader := func(resp interface{ GetLeader() *kvv1.NotLeader }, err error) {
@@ -166,6 +179,7 @@ func TestForwardedStreamKeepsItsOrder(t *testing.T) {
 // One stream works on while its node becomes the leader and then a follower again.
 func TestForwardedStreamFollowsTheLeader(t *testing.T) {
 	members := startCluster(t, 2, func(o *Options) { o.Config.ElectionTicks = 1200 })
+	defer crashAll(members...)
 	ctx := tests.Context(t)
 	stream, err := members[1].kv.Stream(ctx)
 	require.NoError(t, err)
