@@ -33,7 +33,7 @@
 // receive limit. A connection carries the messages of one cluster, and ends when its node joins another.
 // When a connection breaks, the lane drops its messages and reports the peer
 // once. It reconnects with a back-off of up to a second. A connection that dies silently is
-// broken by the kernel (liveness.go).
+// closed after a few seconds (liveness.go).
 //
 // A node that returns with a new incarnation has lost its memory, and may have forgotten its
 // vote. So each side refuses the other.

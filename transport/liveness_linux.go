@@ -2,43 +2,44 @@ package transport
 
 import (
 	"cmp"
-	"math"
 	"net"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// setUserTimeout limits how long sent data may remain unacknowledged (RFC 5482).
-func setUserTimeout(socket *net.TCPConn, timeout time.Duration) error {
-	millis := int(min(timeout.Milliseconds(), math.MaxInt32))
+// clearUserTimeout turns off TCP_USER_TIMEOUT.
+func clearUserTimeout(socket *net.TCPConn) error {
 	return control(socket, func(fd int) error {
-		return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, millis)
+		return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, 0)
 	})
 }
 
-// currentRTO returns a connection's retransmission timeout without backoff, or 0 if it is unknown.
-func currentRTO(socket *net.TCPConn) time.Duration {
-	var info *unix.TCPInfo
-	err := control(socket, func(fd int) (err error) {
-		info, err = unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+// stateOf returns an error if the connection is closed.
+func stateOf(socket *net.TCPConn) (state tcpState, err error) {
+	err = control(socket, func(fd int) error {
+		info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+		if err == nil {
+			state = stateFrom(info)
+		}
 		return err
 	})
-	if err != nil {
-		return 0
-	}
-	return rtoOf(info)
+	return state, err
 }
 
-// rtoOf computes the RTO as Linux does. info.Rto would include the backoff, which grows on a dead connection. A
-// connection that has been idle knows nothing about the link's present state.
-func rtoOf(info *unix.TCPInfo) time.Duration {
-	const minVariation, maxIdle = 200 * time.Millisecond, 10 * time.Second
-	if time.Duration(info.Last_data_sent)*time.Millisecond > maxIdle {
-		return 0
+func stateFrom(info *unix.TCPInfo) (state tcpState) {
+	// A single probe may have just been sent: those for a closed receive window are up to minutes apart.
+	if info.Retransmits > 0 || info.Probes > 1 {
+		state.silence = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
 	}
-	roundTrip := time.Duration(info.Rtt) * time.Microsecond
-	return roundTrip + max(minVariation, 4*time.Duration(info.Rttvar)*time.Microsecond)
+	// This is Linux's formula. info.Rto would include the backoff, which grows on a dead connection. A connection that
+	// has been idle knows nothing about the link's present state.
+	const minVariation, maxIdle = 200 * time.Millisecond, 10 * time.Second
+	if time.Duration(info.Last_data_sent)*time.Millisecond <= maxIdle {
+		roundTrip := time.Duration(info.Rtt) * time.Microsecond
+		state.rto = roundTrip + max(minVariation, 4*time.Duration(info.Rttvar)*time.Microsecond)
+	}
+	return state
 }
 
 func control(socket *net.TCPConn, f func(fd int) error) error {

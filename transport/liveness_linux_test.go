@@ -62,7 +62,7 @@ func pairBehindFirewall(t *testing.T, cfg Config) (a, b *testServer, wall *firew
 	return a, b, wall
 }
 
-// Dead connections are replaced by the kernel's timeout.
+// Dead connections are replaced before a ping would find them.
 func TestDeadConnectionsAreReplaced(t *testing.T) {
 	const soonerThanPings = keepaliveTime + keepaliveWait - time.Second
 	// The cases mostly wait, so they all run at once, however few cores there are.
@@ -136,28 +136,26 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 	})
 }
 
-// The timeout follows the round-trip time, but neither the backoff of a dead connection nor an outdated measurement.
-func TestTimeoutFollowsTheRoundTrip(t *testing.T) {
+func TestTCPState(t *testing.T) {
 	const ms = time.Millisecond
-	assert.Equal(t, 201*ms, rtoOf(&unix.TCPInfo{Rtt: 1000, Rttvar: 500, Rto: 3_200_000}))
-	assert.Equal(t, 1200*ms, rtoOf(&unix.TCPInfo{Rtt: 800_000, Rttvar: 100_000}))
-	assert.Zero(t, rtoOf(&unix.TCPInfo{Rtt: 800_000, Last_data_sent: 60_000}))
-
-	socket := tests.Connect(t, tests.Listen(t).Addr().String()).(*net.TCPConn)
-	l := &liveness{minTimeout: time.Second}
-	l.watch(socket)
-	tests.Eventually(t, "a timeout of several RTOs", func() bool {
-		var millis int
-		_, _ = socket.Write([]byte{0}) // keeps it from being idle
-		require.NoError(t, control(socket, func(fd int) (err error) {
-			millis, err = unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)
-			return err
-		}))
-		return millis >= retransmissionBudget*200
-	})
-	require.NoError(t, socket.Close())
-	l.retune()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	assert.Empty(t, l.sockets)
+	for name, test := range map[string]struct {
+		info unix.TCPInfo
+		want tcpState
+	}{
+		"dead, with backoff": {
+			unix.TCPInfo{Rtt: 1000, Rto: 3_200_000, Retransmits: 4, Last_ack_recv: 4000, Last_data_recv: 4000},
+			tcpState{silence: 4000 * ms, rto: 201 * ms},
+		},
+		"dead and idle, with an outdated round-trip time": {
+			unix.TCPInfo{Rtt: 800_000, Probes: 3, Last_ack_recv: 4000, Last_data_recv: 60_000, Last_data_sent: 60_000},
+			tcpState{silence: 4000 * ms},
+		},
+		"slow": {unix.TCPInfo{Rtt: 800_000, Rttvar: 100_000}, tcpState{rto: 1200 * ms}},
+		"paused peer": {
+			unix.TCPInfo{Probes: 1, Last_ack_recv: 30_000, Last_data_recv: 60_000, Last_data_sent: 60_000},
+			tcpState{},
+		},
+	} {
+		assert.Equal(t, test.want, stateFrom(&test.info), name)
+	}
 }

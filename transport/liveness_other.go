@@ -5,9 +5,8 @@ package transport
 import (
 	"errors"
 	"net"
-	"time"
 )
 
-func setUserTimeout(*net.TCPConn, time.Duration) error { return errors.ErrUnsupported }
+func clearUserTimeout(*net.TCPConn) error { return errors.ErrUnsupported }
 
-func currentRTO(*net.TCPConn) time.Duration { return 0 }
+func stateOf(*net.TCPConn) (tcpState, error) { return tcpState{}, errors.ErrUnsupported }

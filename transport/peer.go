@@ -19,6 +19,7 @@ type peer struct {
 func (t *Transport) newPeer(of Peer, moved *peer) *peer {
 	r := &remote{local: t.local, Peer: of, count: new(counters), link: newLink(t.self, of.ID, t.faults)}
 	r.liveness.minTimeout = t.cfg.DeadTimeout
+	r.liveness.log = t.log.With("peer", of.ID)
 	if moved != nil {
 		r.count, r.link = moved.count, moved.link
 	}
