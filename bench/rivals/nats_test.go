@@ -78,7 +78,9 @@ func TestNATSCredentials(t *testing.T) {
 		{"token as user", tokenConfig, []string{"token-file=" + secretFile}, map[string]string{"NATS_USER": secret}, "NATS_TOKEN"},
 		{
 			"nkey", fmt.Sprintf("authorization { users: [{nkey: %q}] }", publicKey),
-			[]string{"nkey=" + seedFile}, map[string]string{"NATS_NKEY": seedFile}, "NATS_NKEY",
+			[]string{"nkey=" + seedFile},
+			map[string]string{"NATS_NKEY": seedFile},
+			"NATS_NKEY",
 		},
 		{"creds", operatorConfig, []string{"creds=" + credsFile}, map[string]string{"NATS_CREDS": credsFile}, "NATS_CREDS"},
 		{
