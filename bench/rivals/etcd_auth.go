@@ -21,6 +21,7 @@ import (
 	"raftlab/internal/h2"
 )
 
+//nolint:gosec // advice, not a secret
 const etcdCredentials = "set ETCDCTL_USER and ETCDCTL_PASSWORD, or use --set user=NAME --set password-file=FILE"
 
 // etcdEndpoints returns the addresses with their TLS configuration. As for etcdctl, https:// uses TLS, http:// doesn't,

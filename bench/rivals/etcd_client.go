@@ -31,7 +31,6 @@ const (
 type etcdClient struct {
 	*etcdSession
 	connection target.Connection
-	leaderAt   int // number of the endpoint that led when the client connected, from 1; 0 for none
 	notes      []string
 }
 
@@ -94,7 +93,6 @@ func (c *etcdClient) statuses(ctx context.Context, enough func(memberStatus) boo
 func (c *etcdClient) chooseEndpoint(ctx context.Context) error {
 	members := c.statuses(ctx, memberStatus.leads)
 	chosen := slices.IndexFunc(members, memberStatus.leads)
-	c.leaderAt = chosen + 1
 	if chosen < 0 && c.connection.External {
 		chosen = slices.IndexFunc(members, func(m memberStatus) bool {
 			return m.GetLeader() != 0 && !m.GetIsLearner() || m.withheld()
@@ -169,8 +167,6 @@ func (c *etcdClient) note(format string, args ...any) {
 
 // Notes implements target.Noter.
 func (c *etcdClient) Notes() []string { return c.notes }
-
-func (c *etcdClient) leader() int { return c.leaderAt }
 
 func (c *etcdClient) call(ctx context.Context, do func(etcdserverpb.KVClient) error) error {
 	return c.explain(c.use(ctx, func(all *conns) error {

@@ -11,7 +11,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	natsgo "github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -19,6 +21,7 @@ import (
 	"raftlab/bench/load"
 	"raftlab/bench/target"
 	"raftlab/kv/setting"
+	"raftlab/transport/timer"
 )
 
 // natsClient connects only to the endpoints that it was given. It prefers the bucket's leader, which saves a hop.
@@ -26,7 +29,6 @@ type natsClient struct {
 	connection target.Connection
 	access     []natsgo.Option
 	endpoints  []string // the preferred one first
-	leaderAt   int      // number of the endpoint that led when the client connected, from 1; 0 for none
 	notes      []string
 
 	buckets []natsBucket
@@ -68,6 +70,11 @@ func (c *natsClient) chooseEndpoint(ctx context.Context) error {
 	var info *jetstream.StreamInfo
 	var errs []error
 	chosen := -1
+	foundLeader := false
+	ask := (*natsConn).pollBucketInfo
+	if c.connection.External {
+		ask = (*natsConn).bucketInfo
+	}
 	for i, endpoint := range given {
 		conn, err := dialNATS([]string{endpoint}, c.access)
 		if err != nil {
@@ -76,7 +83,7 @@ func (c *natsClient) chooseEndpoint(ctx context.Context) error {
 		}
 		server := conn.ConnectedServerName()
 		if info == nil {
-			info, err = conn.bucketInfo(ctx)
+			info, err = ask(conn, ctx)
 			chosen = i
 		}
 		conn.Close()
@@ -86,14 +93,14 @@ func (c *natsClient) chooseEndpoint(ctx context.Context) error {
 		standalone := info.Cluster == nil || info.Cluster.Name == ""
 		if standalone || info.Cluster.Leader == server {
 			chosen = i
-			c.leaderAt = i + 1
+			foundLeader = true
 			break
 		}
 	}
 	switch {
 	case info == nil:
 		return errors.Join(errs...)
-	case c.leaderAt > 0:
+	case foundLeader:
 	case info.Cluster.Leader == "" || !c.connection.External:
 		return errors.New("no node leads the bucket")
 	default:
@@ -125,6 +132,30 @@ func (c *natsConn) bucketInfo(ctx context.Context) (*jetstream.StreamInfo, error
 	return stream.CachedInfo(), nil
 }
 
+// pollBucketInfo repeats the request until one gets a response, without giving up on the earlier ones. NATS drops
+// requests during an election, and a run measures how long that takes.
+func (c *natsConn) pollBucketInfo(ctx context.Context) (*jetstream.StreamInfo, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var first sync.Once
+	var info *jetstream.StreamInfo
+	var err error
+	for {
+		go func() {
+			response, failure := c.bucketInfo(ctx)
+			first.Do(func() {
+				info = response
+				err = failure
+			})
+			cancel()
+		}()
+		if timer.Sleep(ctx, 50*time.Millisecond) != nil {
+			first.Do(func() { err = ctx.Err() })
+			return info, err
+		}
+	}
+}
+
 func (c *natsClient) openBucket(ctx context.Context) error {
 	conn, err := dialNATS(c.endpoints, c.access)
 	if err != nil {
@@ -143,8 +174,6 @@ func (c *natsClient) next() *natsBucket {
 	}
 	return &c.buckets[c.turn.Add(1)%uint64(len(c.buckets))]
 }
-
-func (c *natsClient) leader() int { return c.leaderAt }
 
 // Notes implements target.Noter.
 func (c *natsClient) Notes() []string { return c.notes }

@@ -22,7 +22,7 @@ import (
 func script(t *testing.T, name, body string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
-	require.NoError(t, os.WriteFile(path, []byte("#!/bin/sh\n"+body), 0o700)) //nolint:gosec // it has to be executable
+	require.NoError(t, os.WriteFile(path, []byte("#!/bin/sh\n"+body), 0o700))
 	return path
 }
 
@@ -45,7 +45,7 @@ exec %s $(echo "$@" | sed s/--experimental-/--/)
 	servers, err := startSystem(t, etcd{}, target.Cluster{Nodes: 1, Settings: settingsOf[etcdSettings](t, bin)}, defaults)
 	require.NoError(t, err)
 	assert.Equal(t, []string{"snapshot-catchup-entries"}, servers.Unsupported)
-	flags, err := os.ReadFile(log) //nolint:gosec // the test's own file
+	flags, err := os.ReadFile(log)
 	require.NoError(t, err)
 	assert.Contains(t, string(flags), "--snapshot-count=10000 ", "the default of 3.4 is 100000")
 	assert.Contains(t, string(flags), "--experimental-backend-bbolt-freelist-type=map ")
