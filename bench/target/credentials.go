@@ -17,7 +17,7 @@ type CredentialFile string
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (f *CredentialFile) UnmarshalText(path []byte) error {
 	if len(path) > 0 {
-		info, err := os.Stat(string(path))
+		info, err := os.Stat(string(path)) //nolint:gosec // the file that the user named
 		if err != nil {
 			return setting.HideValue(fmt.Errorf("must be the path of a file: %w", errors.Unwrap(err)))
 		}

@@ -28,11 +28,12 @@ func (s *System) CheckEndpoints(endpoints []string) error {
 	for _, endpoint := range endpoints {
 		scheme, address := SplitEndpoint(endpoint)
 		if address != endpoint && !slices.Contains(s.Schemes, scheme) {
-			forms := "host:port"
+			forms := []string{"host:port"}
 			for _, known := range s.Schemes {
-				forms += " or " + known + "://host:port"
+				forms = append(forms, known+"://host:port")
 			}
-			return setting.Errorf("endpoint", strconv.Quote(endpoint), "is not %s, which target %s takes", forms, s.Name)
+			return setting.Errorf("endpoint", strconv.Quote(endpoint), "is not %s, which target %s takes",
+				strings.Join(forms, " or "), s.Name)
 		}
 		if err := setting.CheckAddress("endpoint", address, 1); err != nil {
 			return err
