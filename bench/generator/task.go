@@ -164,6 +164,7 @@ func (t *Task) reportProgress() (cfg load.Config, stop func()) {
 // Puts counts the puts of a task with MaxPuts.
 type Puts struct {
 	Sent         int64 // without those that the store rejected with a permanent error
+	Acknowledged bool  // at least one
 	LimitReached bool  // MaxPuts ended the task
 }
 
@@ -175,6 +176,7 @@ type putLimiter struct {
 
 	limit           int64
 	begun, rejected atomic.Int64
+	acknowledged    atomic.Bool
 }
 
 func (l *putLimiter) Open(ctx context.Context, client int) (load.Sender, error) {
@@ -187,7 +189,9 @@ func (l *putLimiter) Open(ctx context.Context, client int) (load.Sender, error) 
 			return load.Result{Err: errPutLimit}
 		}
 		r := send(ctx, op)
-		if r.Err != nil && load.IsPermanent(r.Err) {
+		if r.Err == nil {
+			l.acknowledged.Store(true)
+		} else if load.IsPermanent(r.Err) {
 			l.rejected.Add(1)
 		}
 		return r
@@ -196,5 +200,9 @@ func (l *putLimiter) Open(ctx context.Context, client int) (load.Sender, error) 
 
 func (l *putLimiter) puts() *Puts {
 	begun := l.begun.Load()
-	return &Puts{Sent: min(begun, l.limit) - l.rejected.Load(), LimitReached: begun > l.limit}
+	return &Puts{
+		Sent:         min(begun, l.limit) - l.rejected.Load(),
+		Acknowledged: l.acknowledged.Load(),
+		LimitReached: begun > l.limit,
+	}
 }

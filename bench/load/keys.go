@@ -48,12 +48,14 @@ type Reading struct {
 }
 
 // ReadBack reads the first must keys, at least one, and the others until the time limit, by cfg.Clients
-// clients. It returns the keys read, and the first error that repeating didn't help. Times in the readings count from since.
+// clients. It returns the keys read, and the first error that repeating didn't help.
+// Times in the readings count from since.
 func ReadBack(
 	ctx context.Context, cfg Config, target Target, keys []int, must int, limit time.Duration, since time.Time,
 ) ([]Reading, error) {
 	readings := make([][]Reading, cfg.Clients)
-	_, err := each(ctx, cfg, target, len(keys), max(must, 1), limit, func(ctx context.Context, client, i int, s Sender) error {
+	must = max(must, 1)
+	_, err := each(ctx, cfg, target, len(keys), must, limit, func(ctx context.Context, client, i int, s Sender) error {
 		a := Access{Client: afterLoad + client, Kind: Get, Call: time.Since(since)}
 		got := s(ctx, &Op{Kind: Get, Key: cfg.AppendKey(nil, keys[i]), ReadBack: true})
 		if got.Err != nil {
@@ -69,9 +71,9 @@ func ReadBack(
 	return slices.Concat(readings...), err
 }
 
-// each calls do for the numbers from 0 to before n, by cfg.Clients clients whose senders repeat failed operations. After
-// the time limit it only begins those below must. An error ends its client: the others may still find a lost write. It
-// returns how many it has begun.
+// each calls do for the numbers from 0 to before n, by cfg.Clients clients whose senders repeat failed operations.
+// After the time limit it only begins those below must. An error ends its client: the others may still find a lost
+// write. It returns how many it has begun.
 func each(
 	ctx context.Context, cfg Config, target Target, n, must int, limit time.Duration,
 	do func(ctx context.Context, client, i int, s Sender) error,

@@ -28,6 +28,7 @@ type SpaceBudget struct {
 	begun    bool
 	reported bool         // first and latest are from the store
 	assumed  bool         // the store has reported no quota
+	acked    bool         // the store has acknowledged a put
 	first    target.Space // before the first write
 	latest   target.Space
 	written  int64            // bytes charged for all puts
@@ -138,7 +139,7 @@ func (b *SpaceBudget) exceeded(work string) error {
 func (b *SpaceBudget) leftBehind() string {
 	var text string
 	switch {
-	case b.written == 0:
+	case !b.acked && b.growth() <= 0:
 		return ""
 	case !b.reported:
 		return fmt.Sprintf("if the store keeps old versions of deleted keys, the puts so far still take up to %s: "+
@@ -197,7 +198,7 @@ func (g guardedGenerator) Run(ctx context.Context, task *generator.Task) (*gener
 	task.MaxPuts = &maxPuts
 	result, err := g.Generator.Run(ctx, task)
 
-	puts := generator.Puts{Sent: maxPuts} // the worst case, if a remote generator was lost
+	puts := generator.Puts{Sent: maxPuts, Acknowledged: true} // the worst case, if a remote generator was lost
 	keys := cfg.Keys
 	if result.Puts != nil {
 		puts = *result.Puts
@@ -205,6 +206,7 @@ func (g guardedGenerator) Run(ctx context.Context, task *generator.Task) (*gener
 			keys = result.Written
 		}
 	}
+	budget.acked = budget.acked || puts.Acknowledged
 	if puts.Sent > 0 {
 		budget.charge(cfg.KeyPrefix, cfg.Keys, putSize, puts.Sent)
 		t.stored.keys = max(t.stored.keys, keys)

@@ -265,7 +265,8 @@ func TestPrefixIsAnnouncedBeforeTheFirstWrite(t *testing.T) {
 		return nil
 	}}
 	addStore(t, store)
-	run, _, err := attempt(t, "fixed: {"+atEndpoints+", op: get, keys: 5}\nmeasure: {warmup: 0s, duration: 50ms, blocks: 1}",
+	run, _, err := attempt(t,
+		"fixed: {"+atEndpoints+", op: get, keys: 5}\nmeasure: {warmup: 0s, duration: 50ms, blocks: 1}",
 		func(o *Options) { o.Notify = func(notice string) { notices = append(notices, notice) } })
 	require.NoError(t, err)
 	assert.Equal(t, map[string]bool{run.KeyPrefix + "1-": true}, store.prefixes)
@@ -361,6 +362,9 @@ func TestPermanentErrorEndsTheRun(t *testing.T) {
 				assert.Len(t, run.Trials, len(run.Variants))
 				assert.LessOrEqual(t, store.puts, c.accepted+experiment.DefaultSettings().Load.Clients, "puts were retried")
 				assert.NotContains(t, strings.Join(run.Warnings, "\n"), "left in the store")
+				if c.accepted == 0 {
+					assert.NotContains(t, strings.Join(run.Warnings, "\n"), "old versions", "nothing was stored")
+				}
 			})
 		}
 	}
