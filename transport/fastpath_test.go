@@ -113,7 +113,7 @@ func TestFastPathHonorsTheCodec(t *testing.T) {
 // withVirtualLinks runs a test in virtual time, with simulated links that don't use the kernel's timers.
 func withVirtualLinks(t *testing.T, test func(*testing.T)) {
 	t.Helper()
-	preciseTimers = false
-	defer func() { preciseTimers = true }()
+	runtimeTimers.Store(true)
+	defer runtimeTimers.Store(false)
 	synctest.Test(t, test)
 }

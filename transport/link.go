@@ -56,8 +56,8 @@ const (
 	recheck = 20 * time.Millisecond
 )
 
-// preciseTimers is false in tests that run in virtual time.
-var preciseTimers = true
+// runtimeTimers is set in tests that run in virtual time.
+var runtimeTimers atomic.Bool
 
 func newLink(from, to uint64, f Faults) *link {
 	k := new(link)
@@ -316,7 +316,7 @@ func (c *linked) pass(to chan<- packet, p packet) bool {
 
 // deliver hands packets over when they arrive, in order.
 func (c *linked) deliver(from <-chan packet, hand func(packet)) {
-	clock := timer.New(c.ctx, preciseTimers)
+	clock := timer.New(c.ctx, !runtimeTimers.Load())
 	defer clock.Close()
 	for {
 		select {

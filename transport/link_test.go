@@ -70,8 +70,8 @@ func TestLosses(t *testing.T) {
 // receives, and sends back what it gets.
 func inVirtualTime(t *testing.T, f Faults, test func(k *link, dial func() (near net.Conn, peer net.Conn))) {
 	t.Helper()
-	preciseTimers = false // synctest doesn't control the kernel's
-	defer func() { preciseTimers = true }()
+	runtimeTimers.Store(true) // synctest doesn't control the kernel's
+	defer runtimeTimers.Store(false)
 	synctest.Test(t, func(*testing.T) {
 		k := newLink(1, 2, f)
 		var open []net.Conn
