@@ -20,6 +20,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/experiment"
+	"raftlab/kv/node"
 	"raftlab/kv/replica"
 	"raftlab/kv/setting"
 	"raftlab/kv/storage"
@@ -261,7 +262,10 @@ func TestDocumentsNameWhatExists(t *testing.T) {
 		known[k.Name] = true
 	}
 	metrics := make(map[string]bool)
-	for _, counted := range []any{&replica.Counters{}, &replica.Histograms{}, &storage.Counters{}, &transport.Totals{}, &transport.PeerStats{}, &auth.Left{}} {
+	for _, counted := range []any{
+		&replica.Counters{}, &replica.Histograms{}, &storage.Counters{}, &transport.Totals{}, &transport.PeerStats{},
+		&auth.Left{}, &node.ForwardCounters{}, &node.MemoryStats{},
+	} {
 		metric.Each(counted, func(m metric.Metric) { metrics[strings.Replace(m.Name, "_nanos", "_seconds", 1)] = true })
 	}
 	experiments, text := experiment.Names(), ""
@@ -282,7 +286,8 @@ func TestDocumentsNameWhatExists(t *testing.T) {
 		}
 	}
 	for _, m := range regexp.MustCompile("`([a-z]+(?:_[a-z]+)+)`").FindAllStringSubmatch(text, -1) {
-		if other := m[1] == "applied_index" || m[1] == "grpc_health_probe"; !other && !metrics[strings.TrimSuffix(strings.TrimPrefix(m[1], "raftlab_"), "_total")] {
+		other := slices.Contains([]string{"applied_index", "value_omitted", "grpc_health_probe"}, m[1])
+		if !other && !metrics[strings.TrimSuffix(strings.TrimPrefix(m[1], "raftlab_"), "_total")] {
 			t.Errorf("there is no metric %s", m[1])
 		}
 	}

@@ -41,8 +41,8 @@ const (
 	forwardOverhead = 32 << 10
 )
 
-// forwardCounters count the work of a forwarder.
-type forwardCounters struct {
+// ForwardCounters count the requests that a node passes on to another.
+type ForwardCounters struct {
 	Forwarded uint64 `counter:"forwarded_requests" usage:"RPCs and stream messages that this node forwarded to another"`
 }
 
@@ -63,7 +63,7 @@ type forwarder struct {
 	mu       sync.Mutex
 	links    map[route][]*link // nil after close
 	bytes    int64             // of the RPCs in flight
-	counters forwardCounters
+	counters ForwardCounters
 	// reign is canceled shortly after the current leader has lost its leadership, as far as this node knows.
 	reign    context.Context
 	endReign context.CancelFunc
@@ -129,7 +129,7 @@ func (f *forwarder) close() {
 	}
 }
 
-func (f *forwarder) stats() forwardCounters {
+func (f *forwarder) stats() ForwardCounters {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.counters

@@ -39,7 +39,7 @@ func scrape(t *testing.T, m *member) (families map[string]*dto.MetricFamily, tex
 
 // eachDeclared calls f for each metric that a node can have.
 func eachDeclared(f func(ofPeer bool, m metric.Metric)) {
-	for _, of := range []any{replica.Status{}, replica.Counters{}, &replica.Histograms{}, &serviceHistograms{}, forwardCounters{}, MemoryStats{}, storage.Counters{}, transport.Totals{}, auth.Left{}} {
+	for _, of := range []any{replica.Status{}, replica.Counters{}, &replica.Histograms{}, &serviceHistograms{}, ForwardCounters{}, MemoryStats{}, storage.Counters{}, transport.Totals{}, auth.Left{}} {
 		metric.Each(of, func(m metric.Metric) { f(false, m) })
 	}
 	for _, of := range []any{transport.PeerStats{}, &transport.Counters{}, replica.Progress{}} {

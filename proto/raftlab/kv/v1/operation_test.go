@@ -22,6 +22,7 @@ func TestEveryFieldIsCarriedOver(t *testing.T) {
 	}
 	result := &Result{
 		Revision: 1, AppliedIndex: 2, Version: 3, CreateRevision: 4, ModRevision: 5, Found: true, Value: []byte("v"), ValueOmitted: true,
+		Leader: &NotLeader{LeaderId: 6},
 	}
 	for _, resp := range []proto.Message{&WriteResponse{}, &GetResponse{}, &DeleteResponse{}, &CompareAndSwapResponse{}} {
 		result.Respond(resp)
