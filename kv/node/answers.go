@@ -22,6 +22,11 @@ import (
 const (
 	// answerTime is how long a client may take nothing of an answer while others wait for room.
 	answerTime = 2 * time.Second
+	// connectionShare is the divisor of the budget above which a connection's further responses wait, so that one slow
+	// client doesn't hold up the others.
+	connectionShare = 4
+	// ownPatience multiplies answerTime while only the client's own responses wait.
+	ownPatience = 5
 	// answerOverhead is the size of a result without its value, about.
 	answerOverhead = 256
 )
@@ -36,8 +41,9 @@ type answers struct {
 	patience time.Duration
 	swaps    swapValues
 
-	queue chan struct{} // capacity 1; held by the response that gets room next
-	full  atomic.Bool   // bytes > most
+	queue   chan struct{} // capacity 1; held by the response that gets room next
+	waiting atomic.Int64  // calls of take in progress
+	crowded atomic.Bool   // a connection may hold more than its share
 
 	mu      sync.Mutex
 	changed sync.Cond
@@ -56,6 +62,14 @@ func newAnswers(most int64) *answers {
 	a.changed.L = &a.mu
 	return a
 }
+
+// account is the part of the budget that one connection holds.
+type account struct {
+	queue chan struct{} // capacity 1; held by the connection's response that gets room next
+	bytes int64         // with answers.mu
+}
+
+func newAccount() account { return account{queue: make(chan struct{}, 1)} }
 
 // answer is a message with its room. As the pool of its buffers it learns what gRPC has sent.
 type answer struct {
@@ -139,17 +153,31 @@ func copiesOf[O interface{ GetKind() kvv1.OperationKind }](operations []O, dista
 	return bytes
 }
 
-// exhausted reports whether a large response would have to wait. While it is false, a caller that sends at once can
+// mayWait reports whether a large response might have to wait. While it is false, a caller that sends at once can
 // skip the estimate for take, and use cover.
-func (a *answers) exhausted() bool { return a.full.Load() || len(a.queue) > 0 }
+func (a *answers) mayWait() bool { return a.crowded.Load() || a.waiting.Load() > 0 }
 
-// take waits until there is room for a response, first come, first served, and returns nil for a small one. If a client
-// takes nothing for answerTime meanwhile, its connection ends.
+// take waits until there is room for a response, and returns nil for a small one. The response waits first for its
+// connection's share, and then for the whole budget. So the responses of a connection are served in order, and
+// connections take turns. If a client stops reading meanwhile, its connection ends.
 func (a *answers) take(ctx context.Context, bytes int64) (*answer, error) {
 	if bytes <= a.small {
 		return nil, nil //nolint:nilnil // no room is needed
 	}
+	a.waiting.Add(1)
+	defer a.waiting.Add(-1)
 	x := a.newAnswer(clientOf(ctx))
+	if x.client != nil {
+		select {
+		case x.client.responses.queue <- struct{}{}:
+			defer func() { <-x.client.responses.queue }()
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+		if err := a.awaitShare(ctx, x.client); err != nil {
+			return nil, err
+		}
+	}
 	select {
 	case a.queue <- struct{}{}:
 		defer func() { <-a.queue }()
@@ -162,12 +190,28 @@ func (a *answers) take(ctx context.Context, bytes int64) (*answer, error) {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		if left := a.evictStalled(); left > 0 {
+		if left := a.evictStalled(a.sending, a.patience); left > 0 {
 			a.wait(ctx, left)
 		}
 	}
 	a.resize(x, bytes)
 	return x, nil
+}
+
+// awaitShare waits until a connection holds no more than its share of the budget.
+func (a *answers) awaitShare(ctx context.Context, client *stranger) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for client.responses.bytes > a.most/connectionShare {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		own := slices.DeleteFunc(slices.Clone(a.sending), func(x *answer) bool { return x.client != client })
+		if left := a.evictStalled(own, ownPatience*a.patience); left > 0 {
+			a.wait(ctx, left)
+		}
+	}
+	return nil
 }
 
 // cover returns x or, if that is nil and the response turned out to be large, room that it didn't wait for.
@@ -207,22 +251,22 @@ func (a *answers) wait(ctx context.Context, d time.Duration) {
 	a.changed.Wait()
 }
 
-// evictStalled ends the connection of the slowest response, if the client has taken nothing for too long. It returns
-// the time until it should be called again.
-func (a *answers) evictStalled() time.Duration {
-	if len(a.sending) == 0 {
-		return a.patience
+// evictStalled ends the connection of the slowest of some responses, if the client has taken nothing for as long as
+// patience. It returns the time until it should be called again.
+func (a *answers) evictStalled(responses []*answer, patience time.Duration) time.Duration {
+	if len(responses) == 0 {
+		return patience
 	}
-	slowest := slices.MinFunc(a.sending, func(x, y *answer) int { return x.moved.Compare(y.moved) })
-	if left := time.Until(slowest.moved.Add(a.patience)); left > 0 {
+	slowest := slices.MinFunc(responses, func(x, y *answer) int { return x.moved.Compare(y.moved) })
+	if left := time.Until(slowest.moved.Add(patience)); left > 0 {
 		return left
 	}
-	for _, other := range a.sending { // the response may wait behind another on its connection
+	for _, other := range responses { // the response may wait behind another on its connection
 		if other.client != nil && other.client == slowest.client && other.moved.After(slowest.moved) {
 			slowest.moved = other.moved
 		}
 	}
-	if time.Since(slowest.moved) >= a.patience {
+	if time.Since(slowest.moved) >= patience {
 		a.remove(slowest)
 		if client := slowest.client; client != nil {
 			client.port.refuse(client, "a client reads no responses, and others wait")
@@ -232,10 +276,14 @@ func (a *answers) evictStalled() time.Duration {
 }
 
 func (a *answers) resize(x *answer, bytes int64) {
-	a.bytes += bytes - x.bytes
+	growth := bytes - x.bytes
 	x.bytes = bytes
-	a.full.Store(a.bytes > a.most)
-	if a.bytes <= a.most {
+	a.bytes += growth
+	if x.client != nil {
+		x.client.responses.bytes += growth
+	}
+	a.crowded.Store(a.bytes > a.most/connectionShare)
+	if growth < 0 {
 		a.changed.Broadcast()
 	}
 }

@@ -82,7 +82,7 @@ func (s hotService) decode(call *h2.Call, op *kvv1.Operation) error {
 // Answer implements h2.Service. It doesn't copy large values.
 func (s hotService) Answer(remote *h2.Call, head []byte) (message, tail []byte, err error) {
 	c := remote.State.(*hotCall)
-	if c.room == nil && c.err == nil && s.answers.exhausted() {
+	if c.room == nil && c.err == nil && s.answers.mayWait() {
 		if size := c.valueSize(s.store); size > s.answers.small {
 			go c.awaitRoom(size)
 			return head, nil, h2.ErrLater

@@ -177,7 +177,7 @@ func (l *sparingListener) fillLobby() {
 			l.refuse(conn, "too many file descriptors are open", "open", number, "most", most, "limit", limit)
 			continue
 		}
-		s := &stranger{Conn: conn, port: l, arrival: arrival}
+		s := &stranger{Conn: conn, port: l, arrival: arrival, responses: newAccount()}
 		for !l.enterLobby(s) {
 			select {
 			case <-time.After(fullRecheck):
@@ -290,8 +290,9 @@ func (l *sparingListener) refuse(conn net.Conn, reason string, figures ...any) {
 type stranger struct {
 	net.Conn
 
-	port    *sparingListener
-	arrival uint64 // position in the order of the port's connections
+	port      *sparingListener
+	arrival   uint64  // position in the order of the port's connections
+	responses account // in the budget for responses
 
 	// With port.mu.
 	stage *list.List // nil if the connection is established or closed
@@ -306,6 +307,8 @@ type stranger struct {
 	established atomic.Bool // the handshake is over
 	queued      atomic.Bool // it waits for a turn
 	computes    atomic.Bool // it has a turn
+
+	lowWatermark sync.Once // see showProgress
 }
 
 // moveTo moves the connection to the end of a stage, or with nil out of all stages. The caller holds port.mu.
@@ -405,11 +408,13 @@ func (s *stranger) showProgress() {
 	if !ok || runtime.GOOS != "linux" {
 		return
 	}
-	if raw, err := conn.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpNotsentLowat, 128<<10) // other kernels may lack it
-		})
-	}
+	s.lowWatermark.Do(func() {
+		if raw, err := conn.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { // older kernels may lack the option
+				_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpNotsentLowat, 128<<10)
+			})
+		}
+	})
 }
 
 // SetDeadline implements net.Conn. Without a deadline the handshake is finished.

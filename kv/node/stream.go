@@ -177,7 +177,7 @@ func (x *exchange) finishOne() {
 func (x *exchange) send(s *kvService) error {
 	ctx := x.stream.Context()
 	expected := copiesOf(x.response.Results, 0)
-	if s.answers.exhausted() {
+	if s.answers.mayWait() {
 		for i := range x.results {
 			expected += x.jobs[i].valueSize(s.store)
 		}

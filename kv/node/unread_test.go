@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -197,18 +198,60 @@ func TestReadersShareASmallBudget(t *testing.T) {
 	}
 }
 
+// newClientContext returns the context of a call on a new connection, and the client's end of that connection.
+func newClientContext(t *testing.T) (context.Context, net.Conn) {
+	t.Helper()
+	near, far := net.Pipe()
+	port := &sparingListener{Listener: &oneConn{}, log: slog.New(slog.DiscardHandler)}
+	conn := &stranger{Conn: near, port: port, responses: newAccount()}
+	return peer.NewContext(t.Context(), &peer.Peer{Addr: conn.RemoteAddr()}), far
+}
+
+// A client asks for far more than the budget and reads slowly. Other clients don't wait for it. It keeps its
+// connection while it reads and through a short pause, and loses it when it has stopped for good.
+func TestSlowReaderDelaysNobodyElse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 4 << 20
+		a := newAnswers(8 * size)
+		slow, slowConn := newClientContext(t)
+		slow, hangUp := context.WithCancel(slow)
+		defer hangUp()
+		granted := make(chan *answer, 100)
+		for range cap(granted) {
+			go func() {
+				if room, err := a.take(slow, size); err == nil {
+					room.start(size)
+					granted <- room
+				}
+			}()
+		}
+		other, _ := newClientContext(t)
+		for range 10 {
+			time.Sleep(answerTime / 2)
+			synctest.Wait()
+			assert.LessOrEqual(t, a.used(), a.most/connectionShare+size)
+			start := time.Now()
+			room, err := a.take(other, size)
+			require.NoError(t, err)
+			require.Zero(t, time.Since(start))
+			room.leave()
+			(<-granted).leave()
+		}
+		stopped := time.Now()
+		_, err := slowConn.Read(make([]byte, 1))
+		require.ErrorIs(t, err, io.EOF)
+		assert.Equal(t, ownPatience*answerTime, time.Since(stopped))
+	})
+}
+
 // A response that waits behind another on its connection doesn't make the client look stalled.
 func TestProgressCountsPerConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		near, _ := net.Pipe()
-		conn := &stranger{Conn: near, port: &sparingListener{Listener: &oneConn{}, log: slog.New(slog.DiscardHandler)}}
-		ctx := peer.NewContext(t.Context(), &peer.Peer{Addr: conn.RemoteAddr()})
+		ctx, _ := newClientContext(t)
 		a := newAnswers(1 << 20)
 		var rooms [2]*answer
-		var err error
 		for i := range rooms {
-			rooms[i], err = a.take(ctx, 1<<20)
-			require.NoError(t, err)
+			rooms[i] = a.cover(ctx, nil, 1<<20)
 			rooms[i].start(1 << 20)
 		}
 		start := time.Now()
@@ -218,7 +261,7 @@ func TestProgressCountsPerConnection(t *testing.T) {
 				rooms[0].progress()
 			}
 		}()
-		_, err = a.take(t.Context(), 1<<20)
+		_, err := a.take(t.Context(), 1<<20)
 		require.NoError(t, err)
 		assert.Equal(t, 10*time.Second+answerTime, time.Since(start))
 	})
