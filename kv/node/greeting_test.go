@@ -219,6 +219,22 @@ func TestStalledTLSHandshakesMakeRoom(t *testing.T) {
 	})
 }
 
+// Handshakes that have stalled don't ration those of other clients.
+func TestStalledTLSHandshakesDelayNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := startTestPort(t, speaksTLS, tlsGreeting)
+		for range handshakeWindow {
+			p.stall(tlsGreeting)
+		}
+		time.Sleep(2 * stallTime)
+		began := time.Now()
+		for range 100 {
+			require.NoError(t, p.connect(func() {}))
+		}
+		assert.Less(t, time.Since(began), stallTime)
+	})
+}
+
 // All of 2,000 clients that connect at once get in, although they share a machine that needs 20 s to respond to all,
 // and responds to none in the first 1.5 s.
 func TestManyClientsAtOnce(t *testing.T) {

@@ -34,7 +34,8 @@ const (
 	greetingTime  = 50 * time.Millisecond
 	handshakeTime = time.Second
 	// A port works on handshakeWindow handshakes at a time, so that a burst doesn't overwhelm slow clients until their
-	// handshakes time out. It begins more only if none has succeeded for stallTime.
+	// handshakes time out. A handshake stops counting after stallTime if a later one has succeeded, or if none has
+	// succeeded for that long.
 	handshakeWindow = 128
 	stallTime       = 500 * time.Millisecond
 	// fullRecheck is how often a full port looks for room.
@@ -86,6 +87,7 @@ type sparingListener struct {
 	mu                          sync.Mutex
 	greeting, ready, handshakes list.List // of *stranger, the oldest first
 	succeeded                   time.Time // when the last handshake did
+	overtaken                   time.Time // handshakes that began before it were overtaken by one that succeeded
 }
 
 func (n *Node) sparing(l net.Listener, spare uint64, protocol portProtocol) *sparingListener {
@@ -156,7 +158,9 @@ func (l *sparingListener) makeRoomForHandshake() bool {
 	for range window - 1 {
 		oldestInWindow = oldestInWindow.Prev()
 	}
-	stalled := time.Since(l.succeeded) >= stallTime && time.Since(oldestInWindow.Value.(*stranger).since) >= stallTime
+	began := oldestInWindow.Value.(*stranger).since
+	leftBehind := began.Before(l.overtaken) || time.Since(l.succeeded) >= stallTime
+	stalled := leftBehind && time.Since(began) >= stallTime
 	return stalled && (l.handshakes.Len() < l.limits.handshakes || l.evict(&l.handshakes, handshakeTime))
 }
 
@@ -333,6 +337,9 @@ func (s *stranger) finish(success bool) {
 	defer s.port.mu.Unlock()
 	if success && s.stage != nil {
 		s.port.succeeded = time.Now()
+		if s.since.After(s.port.overtaken) {
+			s.port.overtaken = s.since
+		}
 	}
 	s.moveTo(nil)
 	s.port.wake()
