@@ -111,13 +111,16 @@ func (r *router) at(address string) (*node, error) {
 
 // endpointOf returns the endpoint that is known to lead to the leader, or nil.
 func (r *router) endpointOf(leader *kvv1.NotLeader) *node {
+	var sameAddress *node
 	for _, n := range r.endpoints {
-		sameID := leader.GetLeaderId() != 0 && n.id.Load() == leader.GetLeaderId()
-		if sameID || n.address == leader.GetLeaderAddress() {
+		switch {
+		case leader.GetLeaderId() != 0 && n.id.Load() == leader.GetLeaderId():
 			return n
+		case n.address == leader.GetLeaderAddress():
+			sameAddress = n // a local port with the leader's number may be forwarded to another node
 		}
 	}
-	return nil
+	return sameAddress
 }
 
 // advertised returns the node at the leader's own address, or nil if that is unknown.

@@ -50,6 +50,16 @@ func TestEndpointsStayBesideMembers(t *testing.T) {
 	assert.True(t, slices.Equal(addresses, want), "calls go to %v, want %v", addresses, want)
 }
 
+// A forwarded local port may have the address that the leader advertises on its own machine, and lead to a follower.
+func TestLeaderIsFoundByIDBeforeAddress(t *testing.T) {
+	r := newThree(t)
+	for i, id := range []uint64{3, 2, 1} {
+		r.endpoints[i].id.Store(id)
+	}
+	r.follow(r.target.Load(), &kvv1.NotLeader{LeaderId: 1, LeaderAddress: "127.0.0.1:1"})
+	assert.Equal(t, "127.0.0.1:3", r.target.Load().address)
+}
+
 // A node on a machine that has vanished stays down: attempts to connect neither succeed nor fail.
 func TestVanishedNodeIsDown(t *testing.T) {
 	hang := func(ctx context.Context, _ string) (net.Conn, error) { <-ctx.Done(); return nil, ctx.Err() }
