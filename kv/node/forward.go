@@ -4,24 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"slices"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"raftlab/kv/client"
 	"raftlab/kv/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/transport/auth"
 	"raftlab/transport/dial"
 	"raftlab/transport/timer"
 )
@@ -35,8 +29,6 @@ const (
 	// forwardPause is the pause between two attempts to forward a request.
 	forwardPause = 5 * time.Millisecond
 
-	// forwardWindow is the number of bytes of a forwarded response that arrive before this node reads it.
-	forwardWindow = 64 << 10
 	// forwardOverhead approximates the bytes that a forwarded RPC needs besides its request.
 	forwardOverhead = 32 << 10
 )
@@ -52,7 +44,8 @@ type ForwardCounters struct {
 //   - A request is sent again only if it certainly wasn't applied. Otherwise its outcome is unknown.
 //   - The client's deadline and cancellation reach the other node.
 //   - The other node grants the request no right that the client lacks.
-//   - Requests in flight are limited by admission-bytes.
+//   - Unary requests in flight are limited by admission-bytes, and the messages of a stream by flow control.
+//   - A client that doesn't read its responses holds up no other client.
 //
 // It is safe for concurrent use. A nil forwarder forwards nothing.
 type forwarder struct {
@@ -62,25 +55,12 @@ type forwarder struct {
 
 	mu       sync.Mutex
 	links    map[route][]*link // nil after close
-	bytes    int64             // of the RPCs in flight
+	bytes    int64             // of the unary RPCs in flight
 	counters ForwardCounters
 	// reign is canceled shortly after the current leader has lost its leadership, as far as this node knows.
 	reign    context.Context
 	endReign context.CancelFunc
 	grace    time.Duration // between a change of the leader and the end of reign
-}
-
-// route identifies the connections that a forwarded request may use.
-type route struct {
-	node      uint64
-	address   string
-	anonymous bool // the client presented no certificate, so the connection presents none
-}
-
-// link is a connection to the client port of another node.
-type link struct {
-	conn *grpc.ClientConn
-	rpcs int // in flight
 }
 
 func newForwarder(n *Node) *forwarder {
@@ -262,11 +242,16 @@ func forwardingError(ctx context.Context, node uint64, err error) error {
 
 // invoke makes a unary RPC. If sent is false, no part of the request has left this node.
 func (f *forwarder) invoke(ctx context.Context, node uint64, address string, r forwarded) (sent bool, err error) {
-	rpc, release, err := f.open(ctx, node, address, &grpc.StreamDesc{}, r.method, proto.Size(r.req))
+	release, err := f.admit(proto.Size(r.req))
 	if err != nil {
 		return false, err
 	}
 	defer release()
+	rpc, err := f.open(ctx, node, address, &grpc.StreamDesc{}, r.method)
+	if err != nil {
+		return false, err
+	}
+	defer rpc.release()
 	f.count()
 	if err := rpc.SendMsg(r.req); err != nil {
 		return true, err
@@ -292,79 +277,21 @@ func mayReturnValues(req proto.Message) bool {
 	return false
 }
 
-// open starts an RPC to a node on behalf of the client of ctx. size is the number of bytes of its request.
-// The caller must call release when it has finished with the RPC.
-func (f *forwarder) open(
-	ctx context.Context, node uint64, address string, kind *grpc.StreamDesc, method string, size int,
-) (rpc grpc.ClientStream, release func(), err error) {
-	anonymous := f.n.cfg.ClientAuth == ClientAuthOff && auth.Caller(ctx) == auth.Identity{}
+// admit counts a unary request of this many bytes against admission-bytes, until the caller calls release.
+func (f *forwarder) admit(size int) (release func(), err error) {
 	cost := int64(forwardOverhead + size)
-	l, err := f.acquire(route{node: node, address: address, anonymous: anonymous}, cost)
-	if err != nil {
-		return nil, nil, err
-	}
-	ctx, cancel := context.WithCancel(metadata.NewOutgoingContext(ctx, metadata.Pairs(
-		dial.ClusterHeader, fmt.Sprintf("%016x", f.n.cluster()),
-		dial.NoForwardHeader, "1",
-	)))
-	release = func() {
-		cancel()
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		l.rpcs--
-		f.bytes -= cost
-	}
-	if rpc, err = l.conn.NewStream(ctx, kind, method); err != nil {
-		release()
-		return nil, nil, err
-	}
-	return rpc, release, nil
-}
-
-// acquire admits an RPC and returns a connection that has room for it.
-func (f *forwarder) acquire(to route, cost int64) (*link, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.links == nil {
-		return nil, replica.ErrStopped
-	}
 	if limit := int64(f.n.cfg.AdmissionBytes); f.bytes > 0 && f.bytes+cost > limit {
 		return nil, fmt.Errorf("%w: forwarded requests of %d bytes are in flight, and admission-bytes is %d: "+
 			"send fewer at a time, or send them to the leader", replica.ErrOverloaded, f.bytes, limit)
 	}
-	i := slices.IndexFunc(f.links[to], func(l *link) bool { return l.rpcs < client.CallsPerConn })
-	if i < 0 {
-		conn, err := dial.To(to.address, f.dialOptions(to)...)
-		if err != nil {
-			return nil, err
-		}
-		i = len(f.links[to])
-		f.links[to] = append(f.links[to], &link{conn: conn})
-	}
-	l := f.links[to][i]
-	l.rpcs++
 	f.bytes += cost
-	return l, nil
-}
-
-func (f *forwarder) dialOptions(to route) []grpc.DialOption {
-	options := append(f.n.dialOptions(to.node),
-		grpc.WithDisableServiceConfig(),
-		grpc.WithDisableRetry(),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)), // the other node limits its responses
-		grpc.WithStaticStreamWindowSize(forwardWindow),
-		grpc.WithStaticConnWindowSize(client.CallsPerConn*forwardWindow),
-		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, MaxDelay: time.Second},
-			MinConnectTimeout: 2 * time.Second,
-		}),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
-		grpc.WithIdleTimeout(clientIdle/2), // before the other node closes the connection under a new request
-	)
-	if to.anonymous {
-		options = append(options, f.n.certificate.DialAnonymously(to.node))
-	}
-	return options
+	return func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.bytes -= cost
+	}, nil
 }
 
 // forwardedValues returns the maximum number of bytes of values that a response brings from another node.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
@@ -173,7 +175,11 @@ func TestForwardedStreamKeepsItsOrder(t *testing.T) {
 	}
 	_, err = stream.Recv()
 	assert.ErrorIs(t, err, io.EOF)
-	requireNothingInFlight(t, m)
+	tests.Eventually(t, "the client's link is closed", func() bool {
+		m.forwarder.mu.Lock()
+		defer m.forwarder.mu.Unlock()
+		return len(m.forwarder.links) == 0
+	})
 }
 
 // One stream works on while its node becomes the leader and then a follower again.
@@ -198,6 +204,11 @@ func requireNothingInFlight(t *testing.T, m *member) {
 	tests.Eventually(t, "the forwarder has released its memory", func() bool {
 		m.forwarder.mu.Lock()
 		defer m.forwarder.mu.Unlock()
+		for _, links := range m.forwarder.links {
+			if slices.ContainsFunc(links, func(l *link) bool { return l.rpcs > 0 }) {
+				return false
+			}
+		}
 		return m.forwarder.bytes == 0
 	})
 }
@@ -331,6 +342,97 @@ func TestForwardingIsBounded(t *testing.T) {
 		<-stunt.received
 	}
 	failed(t, <-putBy(ctx, m, false), codes.ResourceExhausted, no, "admission-bytes")
+}
+
+// Open streams without writes in flight don't use up admission-bytes.
+func TestIdleStreamsLeaveRoomForWrites(t *testing.T) {
+	_, m := startWithLearner(t, func(o *Options) { o.Config.AdmissionBytes = 2 * forwardOverhead })
+	ctx := tests.Context(t)
+	for range 4 {
+		require.NoError(t, <-putBy(ctx, m, true)) // its stream stays open
+	}
+	assert.NoError(t, <-putBy(ctx, m, false))
+}
+
+// requestWithoutReading opens streams on one connection, and on each sends swaps that return the value of "k".
+// The version of "count" tells how many were applied.
+func requestWithoutReading(t *testing.T, m *member, streams, swaps int) {
+	t.Helper()
+	operations := []*kvv1.Operation{op(1, opSwap, "k", ""), op(2, opPut, "count", "")}
+	message, err := proto.Marshal(&kvv1.StreamRequest{Operations: operations})
+	require.NoError(t, err)
+	c := dialRaw(t, m.Addr())
+	for range streams {
+		c.open(callHeaders(kvv1.KV_Stream_FullMethodName))
+		for range swaps {
+			c.send(message, false)
+		}
+	}
+}
+
+// watchedConn reports the end of a connection.
+type watchedConn struct {
+	net.Conn
+
+	closed *atomic.Bool
+}
+
+func (c watchedConn) Close() error {
+	c.closed.Store(true)
+	return c.Conn.Close()
+}
+
+// The leader closes the connection that carries the stream of a client that doesn't read. The forwarded writes of other
+// clients must not be on it.
+func TestStalledStreamHarmsNoOtherClient(t *testing.T) {
+	var stalled, othersClosed, stalledClosed atomic.Bool
+	leader := startCluster(t, 1, func(o *Options) { o.Config.MemoryLimit = 64 << 20 })[0]
+	m := addLearner(t, leader, 2, func(o *Options) {
+		o.ClientDial = func(ctx context.Context, address string) (net.Conn, error) {
+			closed := &othersClosed
+			if stalled.Load() {
+				closed = &stalledClosed
+			}
+			conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+			return watchedConn{Conn: conn, closed: closed}, err
+		}
+	})
+	defer crashAll(leader, m)
+	ctx := tests.Context(t)
+	require.NoError(t, <-putBy(ctx, m, false))
+	require.NoError(t, putValue(ctx, leader.kv, make([]byte, 5<<20))) // more than the leader's budget
+
+	stalled.Store(true)
+	leader.Node.kv.answers.setPatience(100 * time.Millisecond)
+	requestWithoutReading(t, m, 1, 10)
+	tests.Eventually(t, "the leader closes a connection", func() bool {
+		return stalledClosed.Load() || othersClosed.Load()
+	})
+	assert.False(t, othersClosed.Load())
+}
+
+// A follower stops fetching responses for a client that doesn't read them, however many streams that client has.
+func TestUnreadForwardedResponses(t *testing.T) {
+	const valueSize, streams = 3 << 20, 40
+	leader, m := startWithLearner(t, func(o *Options) { o.Config.MemoryLimit = 64 << 20 })
+	defer crashAll(leader, m)
+	ctx := tests.Context(t)
+	require.NoError(t, putValue(ctx, leader.kv, make([]byte, valueSize)))
+	m.Node.kv.answers.setPatience(time.Hour)
+	leader.Node.kv.answers.setPatience(time.Hour)
+	before := tests.Heap()
+	requestWithoutReading(t, m, streams, 1)
+	tests.Eventually(t, "all swaps are applied", func() bool {
+		count, _, _ := leader.store.Get([]byte("count"))
+		return count.Version == streams
+	})
+	leader.Node.kv.answers.setPatience(300 * time.Millisecond)
+	// The leader serves this get after the swaps, or after it has closed their connection.
+	tests.Eventually(t, "the leader serves another client", func() bool {
+		got, _ := leader.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k")})
+		return len(got.GetValue()) == valueSize
+	})
+	tests.Eventually(t, "little of 120 MiB is in memory", func() bool { return tests.Heap()-before < 60<<20 })
 }
 
 // Forwarding gives a client no right that the leader would deny it, and a node none either.

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
 
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport/dial"
@@ -18,8 +19,8 @@ import (
 // that receives the client's messages calls its methods.
 type relay struct {
 	forwarder *forwarder
-	responses chan *kvv1.StreamResponse // one for each forwarded message
-	broken    chan error                // capacity 1; the reason why some forwarded messages get no response
+	responses chan relayed // one for each forwarded message
+	broken    chan error   // capacity 1; the reason why some forwarded messages get no response
 
 	upstream *upstream // nil while nothing is forwarded
 }
@@ -27,7 +28,7 @@ type relay struct {
 // upstream is a stream to a leader.
 type upstream struct {
 	leader *kvv1.NotLeader
-	rpc    grpc.ClientStream
+	rpc    *linkRPC
 	done   chan struct{} // closed after ended is set
 
 	mu      sync.Mutex
@@ -35,12 +36,29 @@ type upstream struct {
 	ended   bool
 }
 
+// relayed is a response of the leader. It counts in backlog until it has room in the budget for responses.
+type relayed struct {
+	response *kvv1.StreamResponse
+	size     int64
+	backlog  *backlog
+}
+
+// send waits for room and sends the response to the client.
+func (r relayed) send(budget *answers, stream operationStream) error {
+	room, err := budget.take(stream.Context(), r.size)
+	r.backlog.add(-r.size)
+	if err != nil {
+		return err
+	}
+	return stream.SendMsg(room.with(r.response, r.size))
+}
+
 // newRelay returns the relay for the stream of a context. It takes no messages if they must not be forwarded.
 func (f *forwarder) newRelay(ctx context.Context) *relay {
 	if !f.permits(ctx) {
 		return &relay{}
 	}
-	return &relay{forwarder: f, responses: make(chan *kvv1.StreamResponse), broken: make(chan error, 1)}
+	return &relay{forwarder: f, responses: make(chan relayed), broken: make(chan error, 1)}
 }
 
 // take reports whether the relay takes over a message. If it doesn't, this node serves the message, and rejects its
@@ -80,8 +98,8 @@ func (r *relay) open(ctx context.Context) *upstream {
 		cancel()
 		return nil
 	}
-	rpc, release, err := r.forwarder.open(reign, leader.GetLeaderId(), leader.GetLeaderAddress(),
-		&grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, kvv1.KV_Stream_FullMethodName, forwardWindow)
+	rpc, err := r.forwarder.open(reign, leader.GetLeaderId(), leader.GetLeaderAddress(),
+		&grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, kvv1.KV_Stream_FullMethodName)
 	if err != nil {
 		cancel()
 		return nil
@@ -90,7 +108,7 @@ func (r *relay) open(ctx context.Context) *upstream {
 	go func() {
 		defer close(u.done)
 		defer cancel()
-		defer release()
+		defer rpc.release()
 		err := u.receive(ctx, r.responses)
 		u.mu.Lock()
 		defer u.mu.Unlock()
@@ -120,7 +138,7 @@ func (u *upstream) send(req *kvv1.StreamRequest) bool {
 }
 
 // receive passes on the leader's responses until the stream ends, and returns the reason.
-func (u *upstream) receive(ctx context.Context, responses chan<- *kvv1.StreamResponse) error {
+func (u *upstream) receive(ctx context.Context, responses chan<- relayed) error {
 	for {
 		resp := &kvv1.StreamResponse{}
 		if err := u.rpc.RecvMsg(resp); err != nil {
@@ -129,9 +147,12 @@ func (u *upstream) receive(ctx context.Context, responses chan<- *kvv1.StreamRes
 		for _, result := range resp.GetResults() {
 			result.Leader = u.leader
 		}
+		r := relayed{response: resp, size: int64(proto.Size(resp)), backlog: u.rpc.backlog}
+		r.backlog.add(r.size)
 		select {
-		case responses <- resp:
+		case responses <- r:
 		case <-ctx.Done():
+			r.backlog.add(-r.size)
 			return ctx.Err()
 		}
 		u.mu.Lock()

@@ -10,7 +10,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/encoding"
-	"google.golang.org/protobuf/proto"
 
 	"raftlab/kv"
 	"raftlab/kv/replica"
@@ -50,11 +49,7 @@ func (s *kvService) Stream(stream operationStream) error {
 				return err
 			}
 		case resp := <-relay.responses:
-			size := int64(proto.Size(resp))
-			room, err := s.answers.take(ctx, size)
-			if err == nil {
-				err = stream.SendMsg(room.with(resp, size))
-			}
+			err := resp.send(s.answers, stream)
 			<-slots
 			if err != nil {
 				return err
