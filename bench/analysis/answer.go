@@ -66,11 +66,11 @@ const mostPossible = stats.EquivalenceMargin
 // Decided reports whether the blocks were enough for an answer.
 func (a *Answer) Decided() bool { return a.Kind != Undecided }
 
-// Possible returns the largest gain over the baseline within the intervals of ties.
+// Possible returns the largest gain over the baseline within the intervals that show no significant difference.
 func (a *Answer) Possible() (most float64) {
 	for _, e := range a.Effects {
 		switch {
-		case e.Verdict != stats.Tie:
+		case !e.Ratio.HasInterval(), e.Ratio.Proven():
 		case direction(a.Metric) == stats.HigherIsBetter:
 			most = max(most, e.Ratio.Hi-1)
 		default:
@@ -362,14 +362,6 @@ type Comparison struct {
 // Fails reports whether the variant can't do the work. A variant without a valid trial has a Problem too, but says
 // nothing about its settings.
 func (e *Comparison) Fails() bool { return e.Problem != "" && e.Verdict != stats.Inconclusive }
-
-// Outcome returns the verdict for a table. A wide interval without a significant difference is no tie.
-func (e *Comparison) Outcome() string {
-	if e.Verdict == stats.Tie && !e.Ratio.Equivalent() {
-		return string(stats.Inconclusive)
-	}
-	return string(e.Verdict)
-}
 
 // factor returns the size of the difference in either direction.
 func (e *Comparison) factor() float64 { return max(e.Ratio.Center, 1/e.Ratio.Center) }

@@ -130,7 +130,11 @@ func TestBuildsHaveOneAnswer(t *testing.T) {
 
 // The possible gain is the better end of the interval: the upper for throughput, the lower for latency.
 func TestPossibleGainIsOnTheBetterSide(t *testing.T) {
-	effects := []Comparison{{Verdict: stats.Better, Ratio: stats.Estimate{Lo: 5, Hi: 9}}, {Verdict: stats.Tie, Ratio: stats.Estimate{Lo: 0.9, Hi: 1.25}}}
+	effects := []Comparison{
+		{Ratio: stats.Estimate{Lo: 5, Hi: 9, Confidence: confidence}},
+		{Ratio: stats.Estimate{Lo: 0.9, Hi: 1.25, Confidence: confidence}},
+		{Ratio: stats.Estimate{Center: 3}},
+	}
 	for metric, want := range map[string]float64{"ops/s": 0.25, "p99-latency-ns": 0.1} {
 		assert.InDelta(t, want, (&Answer{Metric: metric, Effects: effects}).Possible(), 1e-9, metric)
 	}

@@ -43,7 +43,7 @@ func TestEffects(t *testing.T) {
 		got = append(got, fmt.Sprintf("%s %s %s%s", e.Name, Ratio(e.Ratio), e.Verdict, e.Problem))
 	}
 	want := "chunking none 100 % less too large; transport unary 80 % less worse; batching none 30 % less worse; gomaxprocs 1 10 % more better; " +
-		"lanes shared 0 % more tie; codec proto 0 % less tie"
+		"lanes shared 0 % more tie; codec proto 0 % less inconclusive"
 	assert.Equal(t, want, strings.Join(got, "; "))
 	require.Equal(t, "Avoid chunking none, transport unary and batching none. Where nodes share cores, gomaxprocs 1 brought 10 % more (10 to 10 %).", a.Sentence, "with a gain")
 	require.Equal(t, 0.95, a.Confidence, "with a gain")

@@ -121,7 +121,7 @@ func (d *Data) cell(c *column, v *analysis.VariantSummary) cell {
 		if v.Verdict == "" || v.Failed {
 			return cell{}
 		}
-		text := v.Outcome()
+		text := string(v.Verdict)
 		if v.Ratio.Proven() {
 			text = analysis.Ratio(v.Ratio)
 		}

@@ -72,9 +72,9 @@ func (d *Data) systemsTable() table {
 				line[i+1] = "fails"
 			case v.Variant.ID == a.Baseline || x.Text == "":
 				line[i+1] = cmp.Or(x.Text, absent)
-			case v.Outcome() == string(stats.Tie):
+			case v.Verdict == stats.Tie:
 				line[i+1] = x.Text + " (tie)"
-			case v.Outcome() == string(stats.Inconclusive) || v.Ratio.N == 0:
+			case v.Verdict == stats.Inconclusive || v.Ratio.N == 0:
 				line[i+1] = x.Text + " (?)"
 			default:
 				line[i+1] = fmt.Sprintf("%s (%.2f)", x.Text, v.Ratio.Center)
@@ -230,7 +230,7 @@ func (d *Data) loadsTable() table {
 		if d.Summary.Gate != nil {
 			line = append(line, maxLoss(&c))
 		}
-		verdict := cmp.Or(problem, verdicts[c.Gate], c.Outcome())
+		verdict := cmp.Or(problem, verdicts[c.Gate], string(c.Verdict))
 		if c.Load == analysis.Geomean && c.Gate == analysis.GatePassed { // an average passes nothing
 			verdict = ""
 		}

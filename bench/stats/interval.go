@@ -145,8 +145,8 @@ type Verdict string
 const (
 	Better       Verdict = "better"
 	Worse        Verdict = "worse"
-	Tie          Verdict = "tie"          // no significant difference; see Estimate.Equivalent
-	Inconclusive Verdict = "inconclusive" // too few blocks
+	Tie          Verdict = "tie"          // no significant difference, and equivalent within EquivalenceMargin
+	Inconclusive Verdict = "inconclusive" // no interval, or one that is too wide for any other verdict
 )
 
 // Proven reports whether a ratio's interval excludes 1. It is the rule of all comparisons.
@@ -155,10 +155,10 @@ func (e Estimate) Proven() bool { return e.HasInterval() && (e.Lo > 1 || e.Hi < 
 // Verdict returns the verdict for a ratio to the baseline.
 func (e Estimate) Verdict(direction Direction) Verdict {
 	switch {
-	case !e.HasInterval():
-		return Inconclusive
-	case !e.Proven():
+	case !e.Proven() && e.Equivalent():
 		return Tie
+	case !e.Proven():
+		return Inconclusive
 	case (e.Lo > 1) == bool(direction):
 		return Better
 	}

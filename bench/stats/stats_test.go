@@ -106,7 +106,9 @@ func TestVerdict(t *testing.T) {
 	}{
 		{of(1.001, 1.005, 1.01), Better, Worse, 1.01},
 		{of(0.5, 0.8, 0.99), Worse, Better, 2},
-		{of(0.9, 1.1, 1.3), Tie, Tie, 1.3},
+		{of(0.9, 1.1, 1.3), Inconclusive, Inconclusive, 1.3},
+		{of(0.8, 0.9, 1.01), Inconclusive, Inconclusive, 1.25},
+		{of(0.95, 1, 1.1), Tie, Tie, 1.1},
 		{of(1, 1, 1), Tie, Tie, 1},
 		{Estimate{Center: 5, N: 3}, Inconclusive, Inconclusive, math.Inf(1)},
 	} {
