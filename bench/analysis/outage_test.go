@@ -2,6 +2,7 @@ package analysis
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -34,4 +35,29 @@ func TestOnlyOneWithTrials(t *testing.T) {
 		trial.Outcome = results.OutcomeFailed
 	}
 	assert.Equal(t, "Use tick 1: nothing else could do the work.", Summarize(run).Answers[0].Sentence)
+}
+
+// The election is called a part of the downtime only if it fits into it, and a new leader is claimed only if one led.
+func TestElectionWithinDowntime(t *testing.T) {
+	const downtime = "1 s without service after the leader died"
+	for _, c := range []struct {
+		election time.Duration
+		atLeast  []string
+		want     string
+	}{
+		{900 * time.Millisecond, nil, downtime + ", 900 ms of it until another node led."},
+		{900 * time.Millisecond, []string{results.Leaderless}, downtime + ", at least 900 ms of it without a new leader."},
+		{1100 * time.Millisecond, nil, downtime + "."},
+		{0, nil, downtime + "."},
+	} {
+		run := arms("a", map[string][]float64{"clients=1": quiet})
+		run.Experiment.Metric = results.MetricOutage
+		run.Variants[0].Config["events"] = "kill leader at 1s"
+		for _, trial := range run.TrialsOf("", results.TrialMeasured) {
+			trial.OutageNs = int64(time.Second)
+			trial.LeaderlessNs = int64(c.election)
+			trial.AtLeast = c.atLeast
+		}
+		assert.Equal(t, c.want, Summarize(run).Headline)
+	}
 }

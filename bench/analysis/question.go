@@ -223,9 +223,7 @@ func (s *summarizer) howLong(a *Answer) string {
 	events := s.blocks[a.Baseline].variant.Config["events"]
 	sentence := fmt.Sprintf("%s without service %s", shown(a.Baseline), happened(events))
 	sentence = strings.ToUpper(sentence[:1]) + sentence[1:]
-	if election := s.blocks[a.Baseline].estimate(results.Leaderless); election.Center > 0 {
-		sentence += fmt.Sprintf(", %s of it until another node led", ShowEstimate(results.MetricOf(results.Leaderless), election))
-	}
+	sentence += s.blocks[a.Baseline].electionWords()
 	if name := s.nameOf(s.blocks[a.Baseline].variant); name != "" {
 		sentence += ", with " + name
 	}
@@ -236,6 +234,21 @@ func (s *summarizer) howLong(a *Answer) string {
 		}
 	}
 	return strings.Join(parts, "; ") + "."
+}
+
+// electionWords returns a clause with the part of the downtime that had no leader. It is empty if the election took
+// longer, since it is then no part of the downtime: stale reads need no leader, and clients may find the new one before
+// the runner's next poll does.
+func (b *blockFigures) electionWords() string {
+	election := b.estimate(results.Leaderless)
+	if election.Center == 0 || election.Center > b.estimate(results.MetricOutage).Center {
+		return ""
+	}
+	shown := ShowEstimate(results.MetricOf(results.Leaderless), election)
+	if election.AtLeast { // perhaps no other node ever led
+		return ", " + shown + " of it without a new leader"
+	}
+	return ", " + shown + " of it until another node led"
 }
 
 // happened words the first of some events: "after the leader died".
