@@ -44,6 +44,25 @@ func finish(dir string, run *results.Run, verify bool, err error) (*report.Data,
 	return data, &program.ExitError{Code: cmp.Or(code, exitFailed), Err: errors.New(report.GateSentence(r))}
 }
 
+// checkMeasured returns an error if a recorded run, which may be incomplete, has no measurement to report.
+func checkMeasured(run *results.Run) error {
+	acknowledged := func(t results.Trial) bool { return t.Operations > 0 && !isCeiling(run, t.Variant) }
+	switch {
+	case run.Complete && run.Objective == nil:
+		return checkAnswered(run)
+	case !slices.ContainsFunc(run.Trials, acknowledged):
+		return errors.New("nothing was measured: no completed trial has an acknowledged operation")
+	}
+	return nil
+}
+
+// isCeiling reports whether a variant is an echo server. That it works proves nothing about the cluster.
+func isCeiling(run *results.Run, variant string) bool {
+	return slices.ContainsFunc(run.Variants, func(v results.Variant) bool {
+		return v.ID == variant && v.Role == results.RoleCeiling
+	})
+}
+
 // checkAnswered returns an error if no variant has a value of the deciding metric, although some trials are valid. A
 // variant that worked at first and then failed for good has none, for example.
 func checkAnswered(run *results.Run) error {
@@ -64,9 +83,8 @@ func checkAnswered(run *results.Run) error {
 func checkUsable(run *results.Run, verify bool) error {
 	operations, outcomes, checked, problem := uint64(0), map[results.Outcome]int{}, 0, ""
 	for _, t := range run.TrialsOf("", results.TrialMeasured) {
-		isCeiling := func(v results.Variant) bool { return v.ID == t.Variant && v.Role == results.RoleCeiling }
-		if slices.ContainsFunc(run.Variants, isCeiling) {
-			continue // a working echo server proves nothing about the cluster
+		if isCeiling(run, t.Variant) {
+			continue
 		}
 		operations += t.Operations
 		outcomes[t.Outcome]++

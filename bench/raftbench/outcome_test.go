@@ -48,6 +48,32 @@ func TestRunThatMeasuredNothingFails(t *testing.T) {
 	assert.Contains(t, stderr, "nothing was measured: target forgetful: out of order")
 }
 
+// The report of a run that measured nothing is printed, but the command fails, as the run did.
+func TestReportOfNothingFails(t *testing.T) {
+	good := runFolder(t, "aaaa", map[string][]float64{"old": {1000, 1001}, "new": {0, 0}})
+	failed := runFolder(t, "bbbb", map[string][]float64{"old": {0, 0}})
+	for format := range formats {
+		code, stdout, stderr := cli(t.Context(), "report", failed, "--format", format)
+		assert.Equal(t, exitFailed, code, format)
+		if format != "go" { // it has no settings to advise
+			assert.NotEmpty(t, stdout, format)
+			assert.Contains(t, stderr, failed+": nothing was measured: all refused", format)
+		}
+	}
+	code, _, _ := cli(t.Context(), "report", failed, good)
+	assert.Equal(t, exitFailed, code)
+	code, _, stderr := cli(t.Context(), "report", good)
+	assert.Equal(t, exitDone, code, stderr)
+
+	interrupted := &results.Run{
+		Variants: []results.Variant{{ID: "v01", Role: results.RoleMeasured}, {ID: "v02", Role: results.RoleCeiling}},
+		Trials:   []results.Trial{{Variant: "v02", Operations: 1}},
+	}
+	assert.ErrorContains(t, checkMeasured(interrupted), "nothing was measured")
+	interrupted.Trials[0].Variant = "v01"
+	assert.NoError(t, checkMeasured(interrupted))
+}
+
 // The space limit ends the command, not only one experiment.
 func TestSpaceLimitEndsTheCommand(t *testing.T) {
 	addForgetful(t, nil)

@@ -1,6 +1,7 @@
 package raftbench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,8 @@ func reportCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "report RUN|latest...",
 		Short: "Print the reports of runs",
-		Long:  "Print the reports of runs. RUN is a run folder, or the name or id of one in " + runsRoot + ".",
+		Long:  "Print the reports of runs. RUN is a run folder, or the name or id of one in " + runsRoot + ".\n" +
+			"The command fails if a run measured nothing.",
 		Args:  cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			write, ok := formats[format]
@@ -43,6 +45,7 @@ func reportCommand() *cobra.Command {
 				return program.Usagef("format html takes one run, not %d: the command view shows all runs in a browser", len(args))
 			}
 			var runs []*report.Data
+			var empty error
 			for _, name := range args {
 				dir, err := results.FindRun(runsRoot, name)
 				if err != nil {
@@ -53,8 +56,11 @@ func reportCommand() *cobra.Command {
 					return err
 				}
 				runs = append(runs, data)
+				if err := checkMeasured(data.Run); err != nil {
+					empty = errors.Join(empty, fmt.Errorf("run %s: %w", dir, err))
+				}
 			}
-			return write(cmd.OutOrStdout(), runs)
+			return cmp.Or(write(cmd.OutOrStdout(), runs), empty)
 		},
 	}
 	cmd.Flags().StringVar(&format, "format", "text", "text, html, markdown, json, or go: the best settings as Go code")
