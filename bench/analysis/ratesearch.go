@@ -83,6 +83,7 @@ func (p *RateSearch) observeMoreClients(t *results.Trial, usable bool) {
 	gain := t.OpsPerS/p.result.ClosedLoop - 1
 	if !usable || gain < -minGain || failedPart(t) > failedPart(p.closed)+mostFailed {
 		p.result.Clients = fewer
+		p.result.ClientBound = !usable // nothing has shown that the service is the limit
 		return
 	}
 	if gain > 0 {

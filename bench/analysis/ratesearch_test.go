@@ -246,7 +246,7 @@ func TestSearchChoosesClients(t *testing.T) {
 		"saturated at 64":         {func(n int) float64 { return 1000 * float64(min(n, 64)) }, 256, false},
 		"never saturated":         {func(n int) float64 { return 1000 * float64(n) }, 1024, true},
 		"collapses beyond 64":     {func(n int) float64 { return map[int]float64{16: 16e3, 64: 64e3, 256: 9e3}[n] }, 64, false},
-		"fails beyond 16":         {func(n int) float64 { return map[int]float64{16: 16e3}[n] }, 16, false},
+		"fails beyond 16":         {func(n int) float64 { return map[int]float64{16: 16e3}[n] }, 16, true},
 		"already above its limit": {func(int) float64 { return 100 }, 16, false},
 	} {
 		objective, err := results.ParseObjective("p99<100ms")
