@@ -501,7 +501,7 @@ func TestTargetWithoutQuorum(t *testing.T) {
 	for _, id := range []uint64{1, 2} {
 		require.NoError(t, c.Node(id).Kill())
 	}
-	file := experimentFile(t, "name: x\nfixed: {clients: 3}\nmeasure: {warmup: 0s, duration: 500ms, blocks: 2}\n")
+	file := experimentFile(t, "name: x\nfixed: {clients: 3}\nmeasure: {warmup: 0s, duration: 500ms, blocks: 1}\n")
 	dir := filepath.Join(t.TempDir(), "run")
 	code, out, stderr := cli(t.Context(), "run", file, "--out", dir, "--endpoints", endpoint, "--no-profiles")
 	require.EqualValues(t, exitFailed, code, "exit %d", code)
