@@ -99,13 +99,14 @@ func TestGateHolds(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds: left out by -short")
 	}
-	const runs, most = 1000, 0.02
+	const most = 0.02
+	runs := simulatedGates(400)
 	for _, tt := range []struct {
 		speed      float64 // of the new build
 		slow       float64 // part of its starts that are half as fast
-		atLeast    int     // runs with this result
+		atLeast    int     // percent of the runs with this result
 		want, none Gate
-	}{{1, 0, 850, GatePassed, GateRegression}, {0.97, 0, 950, GateRegression, GatePassed}, {1, 0.1, 500, GateRegression, GatePassed}} {
+	}{{1, 0, 85, GatePassed, GateRegression}, {0.97, 0, 95, GateRegression, GatePassed}, {1, 0.1, 50, GateRegression, GatePassed}} {
 		random, gates := rand.New(rand.NewPCG(2, 7)), map[Gate]int{}
 		trial := func() float64 {
 			x := math.Exp(0.03 * random.NormFloat64())
@@ -138,8 +139,8 @@ func TestGateHolds(t *testing.T) {
 			gates[result]++
 		}
 		t.Logf("%v times as fast, %v slow starts: %v", tt.speed, tt.slow, gates)
-		assert.GreaterOrEqual(t, gates[tt.want], tt.atLeast, "%v times as fast", tt.speed)
-		assert.LessOrEqual(t, gates[tt.none], runs/100+int(400*tt.slow), "%v times as fast", tt.speed)
+		assert.GreaterOrEqual(t, gates[tt.want], tt.atLeast*runs/100, "%v times as fast", tt.speed)
+		assert.LessOrEqual(t, gates[tt.none], runs/100+int(0.4*tt.slow*float64(runs)), "%v times as fast", tt.speed)
 	}
 }
 

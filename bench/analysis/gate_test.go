@@ -220,6 +220,12 @@ func TestGatedSlowStarts(t *testing.T) {
 	}
 }
 
+// simulatedGates returns how many gates a test simulates for each case: the usual number, or RAFTLAB_GATES if that is more.
+func simulatedGates(usual int) int {
+	asked, _ := strconv.Atoi(os.Getenv("RAFTLAB_GATES")) // 0 if it is not set
+	return max(usual, asked)
+}
+
 // simulateGate runs a 2% gate as the runner does. The new build has these throughputs, relative to the old one, under
 // each load. Noise is the standard deviation of a trial.
 func simulateGate(seed uint64, speeds []float64, noise float64) (gate Gate, blocks int) {
@@ -250,10 +256,7 @@ func simulateGate(seed uint64, speeds []float64, noise float64) (gate Gate, bloc
 // With the seven loads of the experiment quick, gains under six loads don't hide a loss under the seventh, and identical
 // builds don't fail. RAFTLAB_GATES=200 logs precise rates.
 func TestGateWithSevenLoads(t *testing.T) {
-	runs, err := strconv.Atoi(os.Getenv("RAFTLAB_GATES"))
-	if err != nil {
-		runs = 4
-	}
+	runs := simulatedGates(4)
 	for _, tt := range []struct {
 		first, others, noise float64
 		wrong                Gate

@@ -151,6 +151,12 @@ type blockFigures struct {
 func newBlockFigures(run *results.Run, v *results.Variant, failed map[string]string) *blockFigures {
 	b := &blockFigures{variant: v, figures: series{}, halves: series{}, latencies: map[string][]tail{}}
 	b.Problem, b.Failed = failed[v.ID]
+	var metrics []*results.Metric
+	for i := range results.Metrics {
+		if m := &results.Metrics[i]; reported(run, v, m) {
+			metrics = append(metrics, m)
+		}
+	}
 	for _, t := range run.TrialsOf(v.ID, results.TrialMeasured) {
 		if t.Problem != "" && b.Problem == "" {
 			b.Problem = t.Problem
@@ -170,8 +176,8 @@ func newBlockFigures(run *results.Run, v *results.Variant, failed map[string]str
 		for op := range t.Response {
 			b.latencies[op] = append(b.latencies[op], tailOf(t, op))
 		}
-		for _, m := range results.Metrics {
-			if x, ok := m.Of(t); ok && reported(run, v, &m) {
+		for _, m := range metrics {
+			if x, ok := m.Of(t); ok {
 				b.figures.set(m.Key, t.Block, x)
 			}
 		}

@@ -30,6 +30,8 @@ type Threshold struct {
 	// weight has the relative probability of each service: by the threshold of its queue alone, its queue and its stalls.
 	weight    []float64
 	threshold []int // of each service, an index of rates
+	// mass caches the sum of the weights for each of the rates; nil after the weights have changed.
+	mass []float64
 }
 
 // queue has the shape of a queue, relative to M/M/1.
@@ -130,6 +132,7 @@ func (t *Threshold) Observe(rate, slow, operations float64) {
 		}
 	}
 	floats.Scale(1/floats.Max(t.weight), t.weight)
+	t.mass = nil
 }
 
 // parts of a number of slow operations that may have one of two causes: the probability of none, the densities in the
@@ -193,12 +196,14 @@ func (t *Threshold) Estimate(confidence float64) Estimate {
 }
 
 func (t *Threshold) quantile(q float64) float64 {
-	mass := make([]float64, len(t.rates))
-	for i, w := range t.weight {
-		mass[t.threshold[i]] += w
+	if t.mass == nil {
+		t.mass = make([]float64, len(t.rates))
+		for i, w := range t.weight {
+			t.mass[t.threshold[i]] += w
+		}
 	}
-	all := floats.Sum(mass)
-	for i, m := range mass {
+	all := floats.Sum(t.mass)
+	for i, m := range t.mass {
 		if q -= m / all; q <= 0 { // a grid point stands for the step around it
 			step := t.rates[max(i, 1)] / t.rates[max(i, 1)-1]
 			return t.rates[i] * math.Pow(step, 0.5+q*all/m)
