@@ -132,3 +132,13 @@ func TestCensoredDowntime(t *testing.T) {
 	assert.NoError(t, err)
 	assert.Contains(t, string(encoded), `"at_least":true`)
 }
+
+// A latency means little without the rate at which it was measured.
+func TestFixedRateIsNamed(t *testing.T) {
+	d := failing()
+	assert.NotContains(t, joinFacts(d.fixed()), "rate")
+	for _, v := range d.Run.Measured() {
+		v.Config["rate"] = "600"
+	}
+	assert.Contains(t, render(t, d.text), "rate 600")
+}
