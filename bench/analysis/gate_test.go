@@ -220,7 +220,8 @@ func TestGatedSlowStarts(t *testing.T) {
 	}
 }
 
-// simulatedGates returns how many gates a test simulates for each case: the usual number, or RAFTLAB_GATES if that is more.
+// simulatedGates returns how many gates a test simulates for each case: the usual number, or RAFTLAB_GATES if
+// that is more.
 func simulatedGates(usual int) int {
 	asked, _ := strconv.Atoi(os.Getenv("RAFTLAB_GATES")) // 0 if it is not set
 	return max(usual, asked)

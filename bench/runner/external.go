@@ -88,7 +88,8 @@ func (t *trial) needsKeysOf(other *trial) bool {
 func (t *trial) releaseKeys(run context.Context) {
 	// A late put, or a write that was lost before, would look like a lost write to the next trial.
 	reusable := t.stored.loadRate > 0 && !t.stored.unsettled && len(t.Violations) == 0
-	// A store that has acknowledged no put is unlikely to acknowledge a deletion, so only the end of the run waits for it.
+	// A store that has acknowledged no put is unlikely to acknowledge a deletion,
+	// so only the end of the run waits for it.
 	unresponsive := t.stored.keys > 0 && !t.r.Space.acked
 	if reusable {
 		t.r.kept = t
