@@ -33,9 +33,9 @@ func reportCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "report RUN|latest...",
 		Short: "Print the reports of runs",
-		Long:  "Print the reports of runs. RUN is a run folder, or the name or id of one in " + runsRoot + ".\n" +
+		Long: "Print the reports of runs. RUN is a run folder, or the name or id of one in " + runsRoot + ".\n" +
 			"The command fails if a run measured nothing.",
-		Args:  cobra.MinimumNArgs(1),
+		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			write, ok := formats[format]
 			if !ok {
