@@ -10,6 +10,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/generator"
+	"raftlab/bench/load"
 	"raftlab/bench/target"
 )
 
@@ -146,8 +147,11 @@ func (r *runner) cleanUp(ctx context.Context) {
 		}
 	}
 	var remains []string
-	if failed != nil {
-		text := fmt.Sprintf("keys of this run are left in the store (%v): delete all that begin with %s", failed, r.keyPrefix)
+	// A store that has accepted no put and rejects the deletion for good, as it does without permission, has no keys.
+	neverWritten := !r.Space.acked && load.IsPermanent(failed)
+	if failed != nil && !neverWritten {
+		text := fmt.Sprintf("keys of this run are left in the store (%v): delete all that begin with %s",
+			failed, r.keyPrefix)
 		if command := r.deleteCommand(); command != "" {
 			text += ", by `" + command + "`"
 		}

@@ -14,7 +14,8 @@ import (
 )
 
 // Live shows the progress of a run about once a second: in one line if w is a terminal, and to those who
-// watch the run folder. Any other w gets a line every ten seconds while keys are loaded or deleted. It is not safe for concurrent use.
+// watch the run folder. Any other w gets a line every ten seconds while keys are loaded or deleted. It is not safe for
+// concurrent use.
 type Live struct {
 	w      io.Writer // the terminal, or io.Discard
 	out    io.Writer

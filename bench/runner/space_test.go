@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -223,6 +224,10 @@ func TestQuota(t *testing.T) {
 	assert.ErrorContains(t, err, "more than 512 KiB")
 	_, _, err = attempt(t, fmt.Sprintf(source, 200), quota(1<<30))
 	assert.ErrorAs(t, err, new(*results.UsageError))
+	withoutPreload := "fixed: {" + atEndpoints + ", op: put}\nmeasure: {warmup: 0s, duration: 50ms}"
+	run, _, err := attempt(t, withoutPreload, quota(1<<30))
+	assert.ErrorAs(t, err, new(*results.UsageError))
+	assert.Empty(t, run.Trials)
 
 	full := &meteredStore{quota: target.DefaultQuota, used: target.DefaultQuota + 1}
 	addStore(t, full)
@@ -368,6 +373,36 @@ func TestPermanentErrorEndsTheRun(t *testing.T) {
 			})
 		}
 	}
+}
+
+// forbiddingStore denies the second put while the first is in flight, and all deletions.
+type forbiddingStore struct {
+	meteredStore
+
+	begun atomic.Int64
+}
+
+var errDenied = target.Permanent(errors.New("permission denied"))
+
+func (s *forbiddingStore) Put(ctx context.Context, _, _ []byte) error {
+	if s.begun.Add(1) > 1 {
+		return errDenied
+	}
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func (*forbiddingStore) DeletePrefix(context.Context, []byte) error { return errDenied }
+
+func TestNoKeysAreLeftWithoutPermission(t *testing.T) {
+	store := &forbiddingStore{}
+	addSystem(t, target.System{
+		Connect: func(context.Context, target.Connection) (target.Client, error) { return store, nil },
+	})
+	source := "fixed: {" + atEndpoints + ", op: put, clients: 2}\nmeasure: {warmup: 0s, duration: 1h}"
+	_, notices, err := attempt(t, source, nil)
+	require.ErrorContains(t, err, "permission denied")
+	assert.NotContains(t, strings.Join(notices, "\n"), "left in the store")
 }
 
 // Variants that fail permanently are tried once and don't keep the others from being measured.
