@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/bench/load"
 	"raftlab/bench/target"
 	"raftlab/internal/h2"
 	"raftlab/kv/setting"
@@ -121,7 +122,15 @@ func (c *etcdClient) noEndpointError(members []memberStatus) error {
 		default:
 			err = errors.New("it is a follower")
 		}
-		errs = append(errs, fmt.Errorf("endpoint %s: %w", c.connection.Endpoints[m.endpoint], err))
+		err = fmt.Errorf("endpoint %s: %w", c.connection.Endpoints[m.endpoint], err)
+		if load.IsPermanent(err) { // the other endpoints would repeat the same advice
+			return err
+		}
+		errs = append(errs, err)
+	}
+	responds := func(m memberStatus) bool { return status.Code(m.err) != codes.Unavailable }
+	if c.connection.External && !slices.ContainsFunc(members, responds) {
+		errs = append(errs, errors.New("give etcd's client URLs, with https:// if it uses TLS and http:// if not"))
 	}
 	return errors.Join(errs...)
 }
@@ -134,6 +143,7 @@ func (c *etcdClient) describe(ctx context.Context, m memberStatus) {
 	metrics, err := scrapeEtcd(ctx, c.endpoints[m.endpoint])
 	leads := m.leads() || err == nil && metrics.leads()
 	changesMember := err == nil && m.err == nil && metrics.memberID() != fmt.Sprintf("%x", m.GetHeader().GetMemberId())
+	const hop = "puts and linearizable gets include a hop to the leader"
 	switch {
 	case c.isProxy(ctx, m.endpoint):
 		c.note("endpoint %s is a proxy, not the leader: latency includes the hop through it, "+
@@ -142,9 +152,9 @@ func (c *etcdClient) describe(ctx context.Context, m memberStatus) {
 		c.note("endpoint %s is a load balancer: connections may reach followers, and metrics may be missing", name)
 	case leads:
 	case err != nil && m.withheld():
-		c.note("endpoint %s doesn't say whether it is the leader: if not, latency includes a hop to the leader", name)
+		c.note("endpoint %s doesn't say whether it is the leader: if not, %s", name, hop)
 	default:
-		c.note("endpoint %s is not the leader: latency includes a hop to the leader", name)
+		c.note("endpoint %s is not the leader: %s", name, hop)
 	}
 	if err != nil {
 		c.note("endpoint %s serves no metrics of an etcd member: the report lacks its CPU time, counters and stages", name)

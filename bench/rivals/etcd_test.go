@@ -3,9 +3,13 @@ package main
 import (
 	"context"
 	"errors"
+	"log"
+	"net/http/httptrace"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -88,12 +92,14 @@ func TestEtcdTLS(t *testing.T) {
 
 	defaults := settingsOf[etcdSettings](t)
 	rejected(t, etcd{}, external(defaults, "https://"+address), "cacert")
+	_, err := etcd{}.connect(t.Context(), external(defaults, address))
+	require.ErrorContains(t, err, "https:// if it uses TLS")
 	t.Setenv("ETCDCTL_CACERT", client.CA)
 	t.Setenv("ETCDCTL_CERT", client.Cert)
 	t.Setenv("ETCDCTL_KEY", client.Key)
 	connected(t, etcd{}, external(defaults, "https://"+address))
 
-	_, err := startSystem(t, etcd{}, target.Cluster{Nodes: 1, Settings: defaults}, defaults)
+	_, err = startSystem(t, etcd{}, target.Cluster{Nodes: 1, Settings: defaults}, defaults)
 	require.NoError(t, err, "the variables are not meant for servers that a run starts")
 }
 
@@ -137,6 +143,15 @@ func TestEtcdEndpoints(t *testing.T) {
 		notes := notesOf(connected(t, etcd{}, external(defaults, address)))
 		assert.Contains(t, notes, "serves no metrics")
 		assert.NotContains(t, notes, "leader")
+
+		// This port greets each connection with HTTP/2 settings. The delay lets them arrive before the request.
+		var logged strings.Builder
+		defer log.SetOutput(log.Writer())
+		log.SetOutput(&logged)
+		delay := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { time.Sleep(100 * time.Millisecond) }}
+		_, err := scrapeEtcd(httptrace.WithClientTrace(t.Context(), delay), grpcEndpoint{address: address})
+		require.Error(t, err)
+		assert.Empty(t, logged.String())
 	})
 	t.Run("serializable gets need no quorum", func(t *testing.T) {
 		client := connected(t, etcd{}, external(defaults, followers[0]))

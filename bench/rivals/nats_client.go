@@ -105,7 +105,8 @@ func (c *natsClient) chooseEndpoint(ctx context.Context) error {
 		return errors.New("no node leads the bucket")
 	default:
 		c.notes = append(c.notes, fmt.Sprintf(
-			"endpoint %s is not the leader of the bucket: latency includes a hop to the leader", given[chosen]))
+			"endpoint %s is not the leader of the bucket: all operations but direct gets include a hop to the leader",
+			given[chosen]))
 	}
 	c.endpoints = slices.Concat(given[chosen:], given[:chosen])
 	return c.checkDirectGets(info)
