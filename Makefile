@@ -89,11 +89,11 @@ soak: build ## simulated clusters for 10 minutes; a real one killed 20 times, st
 bench: build ## measure: how fast it is and which settings matter, about 4 minutes
 	bin/raftbench run quick small-values large-values
 
-rivals: build build-rivals ## measure raftlab beside etcd, NATS, hashicorp/raft and dragonboat, about 11 minutes
+rivals: build build-rivals ## measure raftlab beside etcd, NATS, hashicorp/raft and dragonboat, about 10 minutes
 	bin/rivals run bench/rivals/rivals.yaml bench/rivals/leader-reads.yaml bench/rivals/stale-reads.yaml
 
 test-rivals: build-rivals $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) ## start each rival, put and get; lint their module
-	$(GO) test -C bench/rivals -count=1 ./...
+	$(GO) test -C bench/rivals -count=1 -timeout 20m ./...
 	cd bench/rivals && $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) run ./... && $(GO) mod tidy -diff
 
 # The first time it compiles etcd and NATS, for some minutes, so `make check` leaves the module alone.
