@@ -70,9 +70,7 @@ func (c *Core) lostByMajority(m *raftpb.Message) bool {
 	if m.GetType() == raftpb.MsgHeartbeat {
 		return m.GetTerm() == c.lossyTerm
 	}
-	first, err := c.log.FirstIndex()
-	if m.GetType() != raftpb.MsgApp || m.GetTerm() < c.term || m.GetIndex() > c.applied || err != nil ||
-		first <= c.installed { // the log still has what the snapshot replaces
+	if m.GetType() != raftpb.MsgApp || m.GetTerm() < c.term || m.GetIndex() > c.applied || c.logIsStale() {
 		return false
 	}
 	index, theirs := m.GetIndex(), m.GetLogTerm()

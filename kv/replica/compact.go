@@ -19,7 +19,7 @@ func (c *Core) logBytes() uint64 {
 // after another.
 func (c *Core) compact() {
 	first, err := c.log.FirstIndex()
-	if err != nil || c.applied < first {
+	if err != nil || c.applied < first || c.logIsStale() {
 		return
 	}
 	count, bytes := c.applied-first+1, c.logBytes()

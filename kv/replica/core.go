@@ -49,7 +49,7 @@ type position struct {
 	term      uint64
 	committed uint64 // at least the commit index of every message sent
 	applied   uint64 // by the store, as Applied reported
-	installed uint64 // index of the last snapshot from a leader
+	restoring int    // snapshots from a leader that have not reached the log yet; see logIsStale
 	entryTerm uint64 // of the last entry handed out for applying
 	lossyTerm uint64 // term of the leader that lostByMajority found
 	problem   string // why this node refuses its leader; empty if it doesn't
@@ -231,6 +231,9 @@ func (c *Core) Read(w ReadWaiter) {
 // to peers.
 func (c *Core) Appended(m *raftpb.Message) (messages []*raftpb.Message) {
 	c.pace.durable = c.pace.durable || c.pace.append == m
+	if !raft.IsEmptySnap(m.GetSnapshot()) {
+		c.restoring--
+	}
 	for _, r := range m.GetResponses() {
 		if r.GetTo() != c.cfg.ID {
 			c.tellCommit(r)

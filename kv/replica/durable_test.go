@@ -439,3 +439,52 @@ func TestCandidateRequestsVotesOnceItsTermIsDurable(t *testing.T) {
 	env.settle()
 	assert.EqualValues(t, 2, env.leader(), "once the term is durable")
 }
+
+// The store installs a leader's snapshot before the WAL has it. Until then the log of a former leader still holds
+// uncommitted entries at the applied index, and nothing may take them for committed ones.
+func TestStaleLogIsNotTrustedWhileASnapshotIsWritten(t *testing.T) {
+	env := formed(t, 3)
+	former, next := env.nodes[0], env.nodes[1]
+	env.cut = former.id
+	for range 200 {
+		former.propose(1)
+		former.pump()
+	}
+	next.takeOver(next.core.term)
+	for range 20 { // until the new leader has dropped the entries that the former one lacks
+		env.settle()
+		next.propose(1)
+	}
+	env.settle()
+
+	env.cut = 0
+	for i := 0; !former.core.logIsStale(); i++ {
+		require.Less(t, i, 100, "no snapshot is sent")
+		former.pump()
+		next.core.Tick()
+		next.pump()
+		for len(env.wire) > 0 {
+			env.deliver(0)
+		}
+	}
+	firstIndex, _ := former.log.FirstIndex()
+	for len(former.applies) > 0 {
+		former.apply()
+	}
+	applied := former.store.State()
+	staleTerm, err := former.log.Term(applied.Index)
+	require.NoError(t, err)
+	require.Less(t, staleTerm, applied.Term, "the term of the uncommitted entry")
+
+	compacted, _ := former.log.FirstIndex()
+	assert.Equal(t, firstIndex, compacted, "the first index of the stale log")
+	assert.False(t, former.core.lostByMajority(&raftpb.Message{
+		Type: raftpb.MsgApp.Enum(), Term: &applied.Term, Index: &applied.Index, LogTerm: &applied.Term,
+	}), "whether it rejects the leader")
+	rejection := &raftpb.Message{Type: raftpb.MsgVoteResp.Enum(), Reject: new(true)}
+	former.core.tellCommit(rejection)
+	assert.Zero(t, rejection.GetCommit(), "the commit index that it tells a candidate")
+
+	env.settle()
+	assert.False(t, former.core.logIsStale())
+}

@@ -152,13 +152,18 @@ func (c *Core) restore(meta *raftpb.SnapshotMetadata, eff *Effects) {
 	}
 	view := c.received[i]
 	c.count.SnapshotsInstalled++
-	c.confIndex, c.installed = meta.GetIndex(), meta.GetIndex()
+	c.confIndex = meta.GetIndex()
+	c.restoring++
 	c.membership = view.Membership()
 	eff.Snapshot, eff.Membership = view, c.membership
 	eff.Applies = append(eff.Applies, &ApplyTask{Restore: view}) // after older entries
 	c.failPending(math.MaxUint64, ErrUnknownOutcome, eff)        // the snapshot may contain them
 	c.abandonChange(ErrNotLeader, errChangeUnknown)
 }
+
+// logIsStale reports whether the log still holds what a leader's snapshot replaces. The store may install the
+// snapshot before the WAL has it, and until then the log's entries at applied indexes may never have been committed.
+func (c *Core) logIsStale() bool { return c.restoring > 0 }
 
 // OpenSnapshot streams the snapshot that an outgoing MsgSnap describes. The caller must
 // close the reader. Safe for concurrent use.

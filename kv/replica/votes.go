@@ -13,7 +13,7 @@ import (
 // tellCommit adds a committed index and the term of its entry to a refused vote. The index is
 // the applied one: beyond it, the log may still have an entry that an append under way replaces.
 func (c *Core) tellCommit(m *raftpb.Message) {
-	if !m.GetReject() || !isVoteResponse(m) {
+	if !m.GetReject() || !isVoteResponse(m) || c.logIsStale() {
 		return
 	}
 	if term, err := c.log.Term(c.applied); err == nil {
