@@ -157,7 +157,7 @@ func caveats(runs ...*Data) string {
 	return strings.TrimSpace(strings.Join(append(words, uptime(runs)), " "))
 }
 
-// uptime says how long the servers had been running when their trials ended; "" if that is unknown.
+// uptime says how long the servers had been running when their measurement windows ended; "" if that is unknown.
 func uptime(runs []*Data) string {
 	var seconds []float64
 	for _, d := range runs {
@@ -175,5 +175,5 @@ func uptime(runs []*Data) string {
 	if shortest != span {
 		span = shortest + " to " + span
 	}
-	return "Server uptime was " + span + " at the end of a trial, so less frequent periodic jobs don't show."
+	return "Server uptime was " + span + " at the end of a measurement window, so less frequent periodic jobs don't show."
 }
