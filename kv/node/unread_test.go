@@ -147,8 +147,12 @@ func TestReadersShareASmallBudget(t *testing.T) {
 			})[0]
 			budget := m.Node.kv.answers
 			budget.setPatience(time.Hour)
+			budget.mu.Lock()
 			budget.most = 0
+			budget.mu.Unlock()
+			budget.swaps.mu.Lock()
 			budget.swaps.limit = 0
+			budget.swaps.mu.Unlock()
 			ctx := tests.Context(t)
 			key := []byte("k")
 			value := bytes.Repeat([]byte("value"), 30_000)
