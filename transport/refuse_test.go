@@ -77,7 +77,7 @@ func TestForgottenNodeIsToldToEnd(t *testing.T) {
 		fresh.change(func() { told = len(fresh.refused) > 0 })
 		return told
 	})
-	assert.ErrorContains(t, fresh.refused[0], want)
+	fresh.change(func() { assert.ErrorContains(t, fresh.refused[0], want) })
 	a.await(t, "problem", func() bool { return strings.Contains(a.stat().Problem, want) })
 	require.False(t, a.stat().Connected, "messages get through")
 	// The node's own calls are refused as well.
