@@ -27,7 +27,7 @@ linters:
     forbidigo:
       analyze-types: true
       forbid:
-        - {pkg: ^google\.golang\.org/grpc$, pattern: ^grpc\.(NewClient|Dial|DialContext)$, msg: transport/dial keeps connections off proxies}
+        - {pkg: ^google\.golang\.org/grpc$, pattern: ^grpc\.(NewClient|Dial|DialContext)$, msg: internal/dial keeps connections off proxies}
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -72,24 +72,24 @@ linters:
             - {pkg: raftlab/kv/, desc: kv is below its subfolders}
         replica:
           list-mode: lax
-          files: ["**/kv/replica/*.go", "!$test"]
+          files: ["**/kv/internal/replica/*.go", "!$test"]
           deny:
             - {pkg: raftlab/bench, desc: what is measured never knows the bench}
             - {pkg: raftlab/cmd, desc: programs are on top}
             - {pkg: raftlab/transport, desc: kv and transport meet in kv/node only}
-            - {pkg: raftlab/kv/storage, desc: replica says what it needs as an interface}
+            - {pkg: raftlab/kv/internal/storage, desc: replica says what it needs as an interface}
             - {pkg: raftlab/kv/node, desc: node is above replica}
             - {pkg: raftlab/kv/client, desc: client is on the other side of the wire}
             - {pkg: google.golang.org/grpc, desc: replica knows no RPC}
           allow:
-            - raftlab/transport/metric # a leaf: counters and histograms
+            - raftlab/internal/metric # a leaf: counters and histograms
         storage:
           list-mode: lax
-          files: ["**/kv/storage/*.go", "!$test"]
+          files: ["**/kv/internal/storage/*.go", "!$test"]
           deny:
             - {pkg: raftlab/, desc: storage knows raft's types only}
           allow:
-            - raftlab/transport/metric # a leaf: counters and histograms
+            - raftlab/internal/metric # a leaf: counters and histograms
         client:
           list-mode: lax
           files: ["**/kv/client/*.go", "!$test"]
@@ -97,10 +97,10 @@ linters:
             - {pkg: raftlab/bench, desc: what is measured never knows the bench}
             - {pkg: raftlab/kv$, desc: the client knows the wire only}
             - {pkg: raftlab/kv/node, desc: the client knows the wire only}
-            - {pkg: raftlab/kv/replica, desc: the client knows the wire only}
+            - {pkg: raftlab/kv/internal/replica, desc: the client knows the wire only}
             - {pkg: raftlab/transport, desc: the client knows the wire only}
           allow:
-            - raftlab/transport/dial # a leaf
+            - raftlab/internal/dial # a leaf
         node:
           list-mode: lax
           files: ["**/kv/node/*.go", "!$test"]
@@ -109,7 +109,7 @@ linters:
             - {pkg: raftlab/cmd, desc: programs are on top}
         setting-and-process:
           list-mode: lax
-          files: ["**/kv/setting/*.go", "**/kv/process/*.go", "!$test"]
+          files: ["**/kv/setting/*.go", "**/internal/process/*.go", "!$test"]
           deny:
             - {pkg: raftlab/, desc: every program can use them without a node}
           allow:
@@ -133,59 +133,59 @@ linters:
             - {pkg: raftlab/, desc: the HTTP/2 fast path imports nothing of ours}
         load-and-stats:
           list-mode: lax
-          files: ["**/bench/load/*.go", "**/bench/stats/*.go", "!$test"]
+          files: ["**/bench/internal/load/*.go", "**/bench/internal/stats/*.go", "!$test"]
           deny:
             - {pkg: raftlab/, desc: load and stats import nothing of ours}
           allow:
-            - raftlab/transport/timer # a leaf
+            - raftlab/internal/timer # a leaf
         check:
           list-mode: lax
-          files: ["**/bench/check/*.go", "!$test"]
+          files: ["**/bench/internal/history/*.go", "!$test"]
           deny:
             - {pkg: raftlab/, desc: a check knows histories only}
           allow:
-            - raftlab/bench/load
+            - raftlab/bench/internal/load
         results:
           list-mode: lax
-          files: ["**/bench/results/*.go", "!$test"]
+          files: ["**/bench/internal/results/*.go", "!$test"]
           deny:
             - {pkg: raftlab/, desc: a record knows what was measured only}
           allow:
-            - raftlab/bench/load
-            - raftlab/bench/stats
+            - raftlab/bench/internal/load
+            - raftlab/bench/internal/stats
         experiment:
           list-mode: lax
-          files: ["**/bench/experiment/*.go", "!$test"]
+          files: ["**/bench/internal/experiment/*.go", "!$test"]
           deny:
-            - {pkg: raftlab/bench/analysis, desc: what to measure comes before what it means}
-            - {pkg: raftlab/bench/runner, desc: what to measure comes before measuring}
-            - {pkg: raftlab/bench/report, desc: reports are on top}
+            - {pkg: raftlab/bench/internal/analysis, desc: what to measure comes before what it means}
+            - {pkg: raftlab/bench/internal/runner, desc: what to measure comes before measuring}
+            - {pkg: raftlab/bench/internal/report, desc: reports are on top}
         generator:
           list-mode: lax
-          files: ["**/bench/generator/*.go", "!$test"]
+          files: ["**/bench/internal/remote/*.go", "!$test"]
           deny:
-            - {pkg: raftlab/bench/analysis, desc: a generator knows its task only}
+            - {pkg: raftlab/bench/internal/analysis, desc: a generator knows its task only}
             - {pkg: raftlab/bench/cluster, desc: a generator knows its task only}
-            - {pkg: raftlab/bench/experiment, desc: a generator knows its task only}
-            - {pkg: raftlab/bench/runner, desc: a generator knows its task only}
-            - {pkg: raftlab/bench/report, desc: reports are on top}
+            - {pkg: raftlab/bench/internal/experiment, desc: a generator knows its task only}
+            - {pkg: raftlab/bench/internal/runner, desc: a generator knows its task only}
+            - {pkg: raftlab/bench/internal/report, desc: reports are on top}
         analysis:
           list-mode: lax
-          files: ["**/bench/analysis/*.go", "!$test"]
+          files: ["**/bench/internal/analysis/*.go", "!$test"]
           deny:
-            - {pkg: raftlab/bench/experiment, desc: analysis reads records only}
-            - {pkg: raftlab/bench/runner, desc: analysis reads records only}
-            - {pkg: raftlab/bench/report, desc: reports are on top}
+            - {pkg: raftlab/bench/internal/experiment, desc: analysis reads records only}
+            - {pkg: raftlab/bench/internal/runner, desc: analysis reads records only}
+            - {pkg: raftlab/bench/internal/report, desc: reports are on top}
         runner:
           list-mode: lax
-          files: ["**/bench/runner/*.go", "!$test"]
+          files: ["**/bench/internal/runner/*.go", "!$test"]
           deny:
-            - {pkg: raftlab/bench/report, desc: reports are on top}
+            - {pkg: raftlab/bench/internal/report, desc: reports are on top}
         report:
           list-mode: lax
-          files: ["**/bench/report/*.go", "!$test"]
+          files: ["**/bench/internal/report/*.go", "!$test"]
           deny:
-            - {pkg: raftlab/bench/runner, desc: a report knows runs only}
+            - {pkg: raftlab/bench/internal/runner, desc: a report knows runs only}
             - {pkg: raftlab/kv, desc: a report knows runs only}
             - {pkg: raftlab/transport, desc: a report knows runs only}
             - {pkg: raftlab/cmd, desc: programs are on top}
@@ -196,7 +196,7 @@ linters:
             - {pkg: raftlab/bench, desc: raftkv never links the bench}
         program:
           list-mode: lax
-          files: ["**/cmd/program/*.go", "!$test"]
+          files: ["**/internal/cli/*.go", "!$test"]
           deny:
             - {pkg: raftlab/bench, desc: raftkv links it and never links the bench}
   exclusions:

@@ -9,7 +9,7 @@ ACTIONLINT_VERSION := v1.7.12
 
 COMMIT := $(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
 DIRTY  := $(shell if git rev-parse HEAD >/dev/null 2>&1; then test -z "$$(git status --porcelain 2>/dev/null)" && echo false || echo true; else echo unknown; fi)
-RAFTKV_FLAGS    := -X raftlab/kv/process.commit=$(COMMIT) -X raftlab/kv/process.dirty=$(DIRTY)
+RAFTKV_FLAGS    := -X raftlab/internal/process.commit=$(COMMIT) -X raftlab/internal/process.dirty=$(DIRTY)
 
 # For `make cluster`.
 BASE_PORT ?= 21001
@@ -21,7 +21,7 @@ PUSH  ?=
 IMAGE ?= $(or $(PUSH),localhost/raftlab:dev)
 
 .DEFAULT_GOAL := help
-.PHONY: help build image test test-kubernetes race check lint vet-cross fmt proto check-generate bench aa detect-slowdown cluster rivals test-rivals build-rivals scenario conformance soak fuzz clean tools
+.PHONY: help build image test test-kubernetes race check lint vet-cross fmt proto check-generate bench aa detect-slowdown cluster compare test-stores build-stores scenario conformance soak fuzz clean tools
 
 help: ## list the targets
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -82,25 +82,25 @@ conformance: ## test suites of gRPC and HTTP/2 judge grpc-server loop, 2 minutes
 	./.ci/conformance/run
 
 soak: build ## simulated clusters for 10 minutes; a real one killed 20 times, stopped for 60 s, with 1 GiB in large values
-	RAFTLAB_SIMULATE=10m $(GO) test ./kv/simulation -count=1 -timeout 20m
+	RAFTLAB_SIMULATE=10m $(GO) test ./kv/internal/simulation -count=1 -timeout 20m
 	RAFTLAB_KILLS=20 RAFTLAB_PAUSE=60s RAFTLAB_BULK=1GiB RAFTLAB_STRANGERS=20s $(GO) test ./bench/cluster -v -count=1 -timeout 20m \
 		-run 'TestNothingDurableIsLost|TestStoppedFollower|TestBulkDisturbsNoElection|TestStrangers'
 
 bench: build ## measure: how fast it is and which settings matter, about 4 minutes
 	bin/raftbench run quick small-values large-values
 
-rivals: build build-rivals ## measure raftlab beside etcd, NATS, hashicorp/raft and dragonboat, about 10 minutes
-	bin/rivals run bench/rivals/rivals.yaml bench/rivals/leader-reads.yaml bench/rivals/stale-reads.yaml
+compare: build build-stores ## measure raftlab beside etcd, NATS, hashicorp/raft and dragonboat, about 10 minutes
+	bin/raftbench-stores run bench/stores/stores.yaml bench/stores/leader-reads.yaml bench/stores/stale-reads.yaml
 
-test-rivals: build-rivals $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) ## start each rival, put and get; lint their module
-	$(GO) test -C bench/rivals -count=1 -timeout 20m ./...
-	cd bench/rivals && $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) run ./... && $(GO) mod tidy -diff
+test-stores: build-stores $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) ## start each rival, put and get; lint their module
+	$(GO) test -C bench/stores -count=1 -timeout 20m ./...
+	cd bench/stores && $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) run ./... && $(GO) mod tidy -diff
 
 # The first time it compiles etcd and NATS, for some minutes, so `make check` leaves the module alone.
-build-rivals:
-	CGO_ENABLED=0 $(GO) build -C bench/rivals -trimpath -o $(BIN)/etcd go.etcd.io/etcd/server/v3
-	CGO_ENABLED=0 $(GO) build -C bench/rivals -trimpath -o $(BIN)/ ./raftnode github.com/nats-io/nats-server/v2
-	CGO_ENABLED=0 $(GO) build -C bench/rivals -trimpath -ldflags '$(RAFTKV_FLAGS)' -o $(BIN)/ .
+build-stores:
+	CGO_ENABLED=0 $(GO) build -C bench/stores -trimpath -o $(BIN)/etcd go.etcd.io/etcd/server/v3
+	CGO_ENABLED=0 $(GO) build -C bench/stores -trimpath -o $(BIN)/ ./raftnode github.com/nats-io/nats-server/v2
+	CGO_ENABLED=0 $(GO) build -C bench/stores -trimpath -ldflags '$(RAFTKV_FLAGS)' -o $(BIN)/raftbench-stores .
 
 aa: ## 20 repetitions of an A/A pair: how often noise looks like a difference, 4 minutes
 	RAFTLAB_AA=20 $(GO) test -count=1 -v -timeout 15m -run TestAARepeated ./bench/raftbench

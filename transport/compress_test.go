@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 	"pgregory.net/rapid"
 
+	"raftlab/internal/testutil"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
-	"raftlab/tests"
 )
 
 var compressions = []string{CompressionNone, CompressionGzip, CompressionZstd}
@@ -53,7 +53,7 @@ func inflated(t testing.TB, name string, b []byte) ([]byte, error) {
 // An incompressible frame of the size FrameLimit passes the limit, however gRPC splits it
 // into writes.
 func TestFrameLimit(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	rapid.Check(t, func(r *rapid.T) {
 		name := rapid.SampledFrom(compressions[1:]).Draw(r, "compression")
 		limit := rapid.OneOf(rapid.IntRange(MinLimit, 4096), rapid.IntRange(MinLimit, 3<<20)).Draw(r, "limit")

@@ -23,7 +23,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/proto"
 
-	"raftlab/tests"
+	"raftlab/internal/testutil"
 )
 
 // fakeNode is the Handler of a transport in these tests.
@@ -163,7 +163,7 @@ func (w *fakeWriter) Abort() { w.node.change(func() { w.node.aborts++ }) }
 // await waits until cond holds for the node.
 func (n *fakeNode) await(t testing.TB, what string, cond func() bool) {
 	t.Helper()
-	tests.Eventually(t, what, func() bool {
+	testutil.Eventually(t, what, func() bool {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		return cond()

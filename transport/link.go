@@ -15,7 +15,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/grpc/credentials"
 
-	"raftlab/transport/timer"
+	"raftlab/internal/timer"
 )
 
 // link simulates the network to one peer, below gRPC and TLS. So gRPC's windows fill as they

@@ -11,7 +11,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"golang.org/x/sys/unix"
 
-	"raftlab/tests"
+	"raftlab/internal/testutil"
 )
 
 // firewall is a listener that can forget the connections that it has accepted so far.
@@ -55,7 +55,7 @@ const testDeadTimeout = 3 * time.Second
 func pairBehindFirewall(t *testing.T, cfg Config) (a, b *testServer, wall *firewall) {
 	t.Helper()
 	cfg.DeadTimeout = testDeadTimeout
-	wall = &firewall{Listener: tests.Listen(t)}
+	wall = &firewall{Listener: testutil.Listen(t)}
 	a, b = startServer(t, 1, cfg), startServerOn(t, newFakeNode(2), cfg, wall)
 	connect(t, a, b)
 	time.Sleep(300 * time.Millisecond) // for delayed acknowledgments: the firewall lets b's retransmissions out

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"raftlab/transport/metric"
+	"raftlab/internal/metric"
 )
 
 // maxReassembled is the largest entry that is reassembled.

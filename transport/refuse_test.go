@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/testutil"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
-	"raftlab/tests"
 )
 
 func TestCheckHello(t *testing.T) {
@@ -72,7 +72,7 @@ func TestForgottenNodeIsToldToEnd(t *testing.T) {
 	fresh.identity = Identity{Node: 2, Incarnation: 5}
 	startServerAt(t, fresh, Config{}, b.address)
 	const want = "remove node 2, add it again under a new id"
-	tests.Eventually(t, "the node is told", func() (told bool) {
+	testutil.Eventually(t, "the node is told", func() (told bool) {
 		a.transport.Send([]*pb.Message{heartbeat(1, 2)})
 		fresh.change(func() { told = len(fresh.refused) > 0 })
 		return told
@@ -119,7 +119,7 @@ func hello(t *testing.T, c transportv1.RaftTransportClient, epoch uint64) {
 		Protocol: Protocol, ClusterId: 77, From: 1, FromIncarnation: 1001, To: 2, ToIncarnation: 1002, ReceiveLimitBytes: 4096, Epoch: epoch,
 	})
 	require.NoError(t, err)
-	tests.Equal(t, &transportv1.HelloResponse{Protocol: Protocol, ClusterId: 77, Node: 2, Incarnation: 1002, ReceiveLimitBytes: 4 << 20}, answer)
+	testutil.Equal(t, &transportv1.HelloResponse{Protocol: Protocol, ClusterId: 77, Node: 2, Incarnation: 1002, ReceiveLimitBytes: 4 << 20}, answer)
 }
 
 // A caller that is refused over and over can't fill the log.
@@ -145,7 +145,7 @@ func TestRefusalsAreLoggedOnce(t *testing.T) {
 }
 
 func TestHostileFrames(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	b := startServer(t, 2, Config{})
 	c := raw(t, b)
 	vote := encodeHeader(&pb.Message{Type: pb.MsgVote.Enum(), To: new(uint64(2)), From: new(uint64(1)), Term: new(uint64(1))}, 0)

@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/testutil"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
-	"raftlab/tests"
 )
 
 func snap() *pb.Message { return snapshotMessage(func(*pb.SnapshotMetadata) {}) }
@@ -149,7 +149,7 @@ func TestHostileSnapshots(t *testing.T) {
 	}
 	assert.Zero(t, b.commits)
 	assert.EqualValues(t, 4, b.aborts)
-	tests.Eventually(t, "no snapshot is active", func() bool { return len(b.transport.activeSnapshots()) == 0 })
+	testutil.Eventually(t, "no snapshot is active", func() bool { return len(b.transport.activeSnapshots()) == 0 })
 }
 
 func (t *Transport) activeSnapshots() (ids []uint64) {

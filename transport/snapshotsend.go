@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/timer"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
-	"raftlab/transport/timer"
 )
 
 func checksum(p []byte) uint32 { return crc32.Checksum(p, crc32.MakeTable(crc32.Castagnoli)) }

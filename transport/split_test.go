@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
-	"raftlab/tests"
+	"raftlab/internal/testutil"
 )
 
 var strategies = []string{ChunkNone, ChunkRaft, ChunkReactive, ChunkFragment}
@@ -61,7 +61,7 @@ func joined(t testing.TB, original *pb.Message, parts []*pb.Message) *pb.Message
 		last := whole.Entries[len(whole.Entries)-1]
 		head, want := proto.CloneOf(p), proto.CloneOf(original)
 		head.Entries, want.Entries, want.Index, want.LogTerm = nil, nil, last.Index, last.Term
-		tests.Equal(t, want, head, "the head of a later part")
+		testutil.Equal(t, want, head, "the head of a later part")
 		whole.Entries = append(whole.Entries, p.Entries...)
 	}
 	return whole

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftlab/transport/metric"
+	"raftlab/internal/metric"
 )
 
 // PeerStats describes the connections to one peer.

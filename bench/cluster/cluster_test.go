@@ -18,10 +18,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/cluster/clustertest"
+	"raftlab/bench/internal/clustertest"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 func topologies() map[string]cluster.Config {
@@ -52,7 +52,7 @@ func write(ctx context.Context, c *cluster.Cluster, key, value string) (uint64, 
 // Learners that are added at the same time get different ids.
 func TestAddLearnersAtOnce(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{Nodes: 1})
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	var adding sync.WaitGroup
 	for range 4 {
 		adding.Go(func() {
@@ -70,7 +70,7 @@ func TestGracefulStop(t *testing.T) {
 	for name, cfg := range topologies() {
 		t.Run(name, func(t *testing.T) {
 			c := clustertest.Start(t, cfg)
-			ctx := tests.Context(t)
+			ctx := testutil.Context(t)
 			leader, err := c.Leader(ctx)
 			require.NoError(t, err)
 			if local := leader.Local(); local != nil {
@@ -87,9 +87,9 @@ func TestGracefulStop(t *testing.T) {
 }
 
 func TestPause(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, ServerBin: serverBin})
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	leader, err := c.Leader(ctx)
 	require.NoError(t, err)
 	require.NoError(t, leader.Pause())
@@ -127,7 +127,7 @@ func TestStartFails(t *testing.T) {
 		"no raftkv": {cluster.Config{Topology: cluster.Processes, ServerBin: "/bin/false"}, "ended before it was ready"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			ctx := tests.Context(t)
+			ctx := testutil.Context(t)
 			_, err := cluster.Start(ctx, c.cfg)
 			require.ErrorContains(t, err, c.want)
 		})
@@ -169,7 +169,7 @@ func TestDiesWithParent(t *testing.T) {
 	require.NoError(t, cmd.Process.Kill())
 	_ = cmd.Wait() // killed
 	require.Equal(t, 3, len(pids), "%d processes, want 3", len(pids))
-	tests.Eventually(t, "end of the nodes", func() bool { return !slices.ContainsFunc(pids, alive) })
+	testutil.Eventually(t, "end of the nodes", func() bool { return !slices.ContainsFunc(pids, alive) })
 }
 
 // alive reports whether a process runs. A zombie does not.

@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/cluster/clustertest"
+	"raftlab/bench/internal/clustertest"
+	"raftlab/internal/testutil"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
-	"raftlab/tests"
 )
 
 func durable(sync string, saveAfter setting.Size) node.Config {
@@ -40,13 +40,13 @@ func kills(t *testing.T) int {
 // All three processes are killed under load, again and again. After each restart every key has the
 // last acknowledged value or a later one.
 func TestNothingDurableIsLost(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	// With so small a limit, nodes save snapshots and truncate the journal all the time.
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: durable("batched", 64<<10)})
-	ctx := tests.Within(t, 10*time.Minute)
+	ctx := testutil.Within(t, 10*time.Minute)
 	for range kills(t) {
 		w := startWriters(ctx, t, c)
-		_ = tests.Sleep(ctx, 200*time.Millisecond)
+		_ = testutil.Sleep(ctx, 200*time.Millisecond)
 		nodes := c.Nodes()
 		var killing sync.WaitGroup
 		for _, n := range nodes {
@@ -67,7 +67,7 @@ func TestNothingDurableIsLost(t *testing.T) {
 // A node that lost its data folder is refused, and another takes its place.
 func TestLostFolderIsReplaced(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: durable("batched", 64<<20)})
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	require.NoError(t, c.Node(3).Kill())
 	require.NoError(t, os.RemoveAll(c.DataDir(3)))
 	again, err := c.Restart(ctx, 3)

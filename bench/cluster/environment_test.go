@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/cluster/clustertest"
+	"raftlab/bench/internal/clustertest"
 )
 
 // environmentOf returns the environment that the kernel gave to a process.

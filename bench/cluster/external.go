@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"raftlab/internal/dial"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
-	"raftlab/transport/dial"
 )
 
 // probeTimeout limits each question to a node of an external cluster.

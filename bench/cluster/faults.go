@@ -8,11 +8,11 @@ import (
 
 	"google.golang.org/grpc"
 
+	"raftlab/internal/dial"
+	"raftlab/internal/timer"
 	"raftlab/kv/node"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 	"raftlab/transport"
-	"raftlab/transport/dial"
-	"raftlab/transport/timer"
 )
 
 // SetFaults replaces the faults on the links from node n to the given peers. Without peers it

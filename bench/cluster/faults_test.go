@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/cluster/clustertest"
+	"raftlab/bench/internal/clustertest"
+	"raftlab/internal/testutil"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
-	"raftlab/tests"
 	"raftlab/transport"
 )
 
@@ -57,7 +57,7 @@ func sameState(ctx context.Context, t *testing.T, c *cluster.Cluster) {
 // A network that delays and loses messages costs time but no acknowledged write, and all nodes end in
 // the same state.
 func TestLossyNetwork(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	faults := transport.Faults{
 		Delay: 2 * time.Millisecond, Jitter: 2 * time.Millisecond, Drop: 0.1, Seed: 11,
 	}
@@ -77,7 +77,7 @@ func TestLossyNetwork(t *testing.T) {
 	for name, cfg := range all {
 		t.Run(name, func(t *testing.T) {
 			c := clustertest.Start(t, cfg)
-			ctx := tests.Context(t)
+			ctx := testutil.Context(t)
 			faults := faults
 			if cfg.Node.Transport == transport.KindUnary {
 				// Each message waits a round trip for the one before it. Longer delays would only
@@ -92,7 +92,7 @@ func TestLossyNetwork(t *testing.T) {
 			w := startWriters(ctx, t, c)
 			sawFaults(ctx, t, c, faults)
 			// Without faults a minute is enough, even on a slow machine.
-			ctx = tests.Context(t)
+			ctx = testutil.Context(t)
 			for _, n := range c.Nodes() {
 				require.NoError(t, c.SetFaults(ctx, n, nil, transport.Faults{}))
 			}
@@ -105,7 +105,7 @@ func TestLossyNetwork(t *testing.T) {
 func sawFaults(ctx context.Context, t *testing.T, c *cluster.Cluster, want transport.Faults) {
 	t.Helper()
 	for _, n := range c.Nodes() {
-		tests.Eventually(t, fmt.Sprintf("lost message of node %d", n.ID), func() bool {
+		testutil.Eventually(t, fmt.Sprintf("lost message of node %d", n.ID), func() bool {
 			st, err := c.Status(ctx, n)
 			require.NoError(t, err)
 			lost := uint64(0)

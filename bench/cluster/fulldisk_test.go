@@ -9,22 +9,22 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 // If its journal cannot grow, for a reason that waiting doesn't cure, a node ends with exit code 1
 // and names the file in one line. After a restart without the limit it still has every acknowledged
 // write.
 func TestJournalCannotGrow(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	sh, err := exec.LookPath("sh")
 	if err != nil {
 		t.Skipf("no shell to set the limit of the child: %v", err)
 	}
 	dir := filepath.Join(t.TempDir(), "data")
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	serve := []string{
 		"serve", "--exit-with-stdin", "--id", "1", "--addr", "127.0.0.1:0", "--log-level", "error",
 		"--storage", "wal", "--sync", "batched", "--data-dir", dir,

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/transport/timer"
+	"raftlab/internal/timer"
 )
 
 // kubectlCommand returns a command of the user's kubectl. It ends with ctx and with this process.

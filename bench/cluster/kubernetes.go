@@ -15,9 +15,9 @@ import (
 	"text/template"
 	"time"
 
+	"raftlab/internal/timer"
 	"raftlab/kv/node"
 	"raftlab/transport/auth"
-	"raftlab/transport/timer"
 )
 
 // Lease is how long the pods of a run outlive it at most, whatever ends it. The cluster then

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
-	"raftlab/tests"
 )
 
 // writers put rising values until they are stopped, each under its own key.
@@ -35,7 +35,7 @@ func startWriters(ctx context.Context, t *testing.T, c *cluster.Cluster) *writer
 				w.attempted[i].Store(value)
 				key := fmt.Append(nil, "writer", i)
 				if _, err := cl.Put(load, key, fmt.Append(nil, value)); err != nil {
-					_ = tests.Sleep(load, 5*time.Millisecond) // there is no leader
+					_ = testutil.Sleep(load, 5*time.Millisecond) // there is no leader
 					continue
 				}
 				w.acknowledged[i].Store(value)
@@ -58,7 +58,7 @@ func startWriters(ctx context.Context, t *testing.T, c *cluster.Cluster) *writer
 func (w *writers) more(t *testing.T) {
 	t.Helper()
 	want := w.total.Load() + 100
-	tests.Eventually(t, "100 more writes", func() bool { return w.total.Load() >= want })
+	testutil.Eventually(t, "100 more writes", func() bool { return w.total.Load() >= want })
 }
 
 func (w *writers) end() {

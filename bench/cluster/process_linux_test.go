@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"raftlab/bench/cluster"
-	"raftlab/tests"
-	"raftlab/transport/timer"
+	"raftlab/internal/testutil"
+	"raftlab/internal/timer"
 )
 
 // ShortSlices applies to all threads of this process, including later ones, but not to its child
@@ -42,7 +42,7 @@ func TestShortSlices(t *testing.T) {
 		})
 	}
 	looked.Wait()
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	c, err := cluster.Start(ctx, cluster.Config{Topology: cluster.Processes, Nodes: 1, ServerBin: serverBin})
 	require.NoError(t, err)
 	defer func() {

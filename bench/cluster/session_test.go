@@ -14,16 +14,16 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/cluster/clustertest"
+	"raftlab/bench/internal/clustertest"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 // A paused leader keeps its connections open. With AttemptTimeout, a session finds the new leader
 // anyway; without, it would wait for gRPC's keepalive, which this test turns off in effect.
 func TestSessionLeavesAStoppedLeader(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, ServerBin: serverBin})
 	cl, err := client.New(client.Config{
 		Endpoints: c.Endpoints(), AttemptTimeout: 500 * time.Millisecond,
@@ -31,15 +31,15 @@ func TestSessionLeavesAStoppedLeader(t *testing.T) {
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = cl.Close() })
-	s, err := cl.OpenSession(tests.Context(t), 0)
+	s, err := cl.OpenSession(testutil.Context(t), 0)
 	require.NoError(t, err)
-	leader, err := c.Leader(tests.Context(t))
+	leader, err := c.Leader(testutil.Context(t))
 	require.NoError(t, err)
 	require.NoError(t, leader.Pause())
 	defer func() {
 		assert.NoError(t, leader.Resume())
 	}()
-	r, err := s.Put(tests.Context(t), []byte("k"), nil)
+	r, err := s.Put(testutil.Context(t), []byte("k"), nil)
 	if err != nil || r.GetVersion() != 1 {
 		t.Errorf("version %d, %v", r.GetVersion(), err)
 	}
@@ -47,9 +47,9 @@ func TestSessionLeavesAStoppedLeader(t *testing.T) {
 
 // An abandoned session expires. The outcome of its repeated write is then reported as unknown.
 func TestSessionEnds(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.InProcess, Nodes: 1})
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	leaves, stays := newClient(t, c), newClient(t, c)
 	// The client renews a session every third of its TTL, and a busy machine may stall for 2 s.
 	const ttl = 4 * time.Second
@@ -65,7 +65,7 @@ func TestSessionEnds(t *testing.T) {
 	put := &kvv1.PutRequest{Key: []byte("k"), Session: &kvv1.SessionCommand{SessionId: s.ID(), Sequence: 1}}
 	_, err = raw.Put(ctx, put)
 	require.NoError(t, err)
-	tests.Eventually(t, "end of the session", func() bool {
+	testutil.Eventually(t, "end of the session", func() bool {
 		if _, err := kept.Put(ctx, []byte("other"), nil); err != nil { // advances the store's clock
 			t.Fatal(err)
 		}

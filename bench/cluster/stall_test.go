@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/cluster/clustertest"
-	"raftlab/bench/load"
+	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/target"
 )
 

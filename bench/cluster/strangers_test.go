@@ -28,10 +28,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/cluster/clustertest"
+	"raftlab/bench/internal/clustertest"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
-	"raftlab/tests"
 	"raftlab/transport"
 )
 
@@ -40,7 +40,7 @@ import (
 // client with 50 operations a second has no errors, new clients can connect, and the leader frees
 // the memory afterwards.
 func TestStrangers(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	for _, tls := range []string{cluster.TLSOff, cluster.TLSOn} {
 		t.Run("tls="+tls, func(t *testing.T) { testStrangers(t, tls) })
 	}
@@ -55,7 +55,7 @@ func testStrangers(t *testing.T, tls string) {
 	cfg := clustertest.Calm(cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, TLS: tls})
 	cfg.Node.HTTPAddr = "127.0.0.1:0"
 	c := clustertest.Start(t, cfg)
-	ctx := tests.Within(t, 3*last+2*time.Minute)
+	ctx := testutil.Within(t, 3*last+2*time.Minute)
 	leader, err := c.Leader(ctx)
 	require.NoError(t, err)
 	settled := newClient(t, c)
@@ -92,7 +92,7 @@ func testStrangers(t *testing.T, tls string) {
 	if tls == cluster.TLSOff {
 		impostor.Go(func() { impersonate(hostile, t, c, leader) })
 	}
-	_ = tests.Sleep(ctx, time.Duration(number)*knockEvery) // until all have connected
+	_ = testutil.Sleep(ctx, time.Duration(number)*knockEvery) // until all have connected
 	attacked, attackedConnect := measure()
 	files, held := openFiles(t, leader), heap(ctx, t, c, leader)
 	leave()
@@ -101,7 +101,7 @@ func testStrangers(t *testing.T, tls string) {
 
 	after := heap(ctx, t, c, leader)
 	for end := time.Now().Add(20 * time.Second); after > before+before/5 && time.Now().Before(end); after = heap(ctx, t, c, leader) {
-		_ = tests.Sleep(ctx, 100*time.Millisecond)
+		_ = testutil.Sleep(ctx, 100*time.Millisecond)
 	}
 	assert.LessOrEqual(t, after, before+before/5, "the live heap is %d KiB, before it was %d", after>>10, before>>10)
 	t.Logf("p99 %v, usually %v; with a new connection %v, usually %v", attacked, usual, attackedConnect, usualConnect)
@@ -149,14 +149,14 @@ func strangers(withTLS, count string, ports []string) int {
 	var knocks, ended atomic.Int64
 	for i := range number {
 		all.Go(func() {
-			_ = tests.Sleep(ctx, time.Duration(i)*knockEvery)
+			_ = testutil.Sleep(ctx, time.Duration(i)*knockEvery)
 			for ctx.Err() == nil {
 				next := time.Now().Add(handshakeTime)
 				knocks.Add(1)
 				if knock(ctx, ports[i%len(ports)], greetings[i/len(ports)%len(greetings)]) {
 					ended.Add(1)
 				}
-				_ = tests.Sleep(ctx, time.Until(next))
+				_ = testutil.Sleep(ctx, time.Until(next))
 			}
 		})
 	}
@@ -228,7 +228,7 @@ func impersonate(ctx context.Context, t *testing.T, c *cluster.Cluster, victim *
 	for send(99, nil, codes.PermissionDenied) &&
 		send(other.GetId(), &transportv1.Fragment{Total: 1 << 40, Data: data}, codes.ResourceExhausted) &&
 		send(other.GetId(), &transportv1.Fragment{Total: 1 << 16, Data: data}, codes.OK) {
-		_ = tests.Sleep(ctx, 10*time.Millisecond)
+		_ = testutil.Sleep(ctx, 10*time.Millisecond)
 	}
 }
 

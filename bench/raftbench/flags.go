@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/experiment"
-	"raftlab/bench/results"
-	"raftlab/bench/stats"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 	"raftlab/bench/target"
-	"raftlab/cmd/program"
+	"raftlab/internal/cli"
 	"raftlab/kv/setting"
 )
 
@@ -57,7 +57,7 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 	for _, s := range f.set {
 		key, value, ok := strings.Cut(s, "=")
 		if !ok {
-			return program.Usagef("--set %q is not SETTING=VALUE", s)
+			return cli.Usagef("--set %q is not SETTING=VALUE", s)
 		}
 		if err := e.Set(key, value); err != nil {
 			return err
@@ -67,13 +67,13 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 	for _, s := range f.vary {
 		key, list, ok := strings.Cut(s, "=")
 		if !ok || list == "" {
-			return program.Usagef("--vary %q is not SETTING=A,B", s)
+			return cli.Usagef("--vary %q is not SETTING=A,B", s)
 		}
 		reader := csv.NewReader(strings.NewReader(list))
 		reader.LazyQuotes = true
 		values, err := reader.Read()
 		if err != nil {
-			return program.Usagef("--vary %s: %w", s, err)
+			return cli.Usagef("--vary %s: %w", s, err)
 		}
 		if err := e.SetVary(key, values); err != nil {
 			return err
@@ -103,7 +103,7 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 	}
 	if changed("profile") {
 		if e.Measure.Profile = f.profile; f.noProfiles || f.objective != "" {
-			return program.Usagef("--profile %v has no effect on a run without profiles", f.profile)
+			return cli.Usagef("--profile %v has no effect on a run without profiles", f.profile)
 		}
 	}
 	if err := setting.Check(&e.Measure); err != nil {
@@ -112,14 +112,14 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 	var err error
 	if f.metric != "" {
 		if e.Metric, err = results.FindMetric(f.metric); err != nil {
-			return program.Usagef("--%w", err)
+			return cli.Usagef("--%w", err)
 		}
 	}
 	switch {
 	case f.objective == "":
 		return nil
 	case f.metric != "":
-		return program.Usagef("--metric %s has no effect on --objective, which names its own", f.metric)
+		return cli.Usagef("--metric %s has no effect on --objective, which names its own", f.metric)
 	}
 	if f.search, err = results.ParseObjective(f.objective); err != nil {
 		return err
@@ -138,16 +138,16 @@ func (f *runFlags) checkEffect(cmd *cobra.Command, m *experiment.Matrix) error {
 	}
 	switch {
 	case len(f.endpoints) == 0 && external:
-		return program.Usagef("topology external needs --endpoints")
+		return cli.Usagef("topology external needs --endpoints")
 	case slices.Contains(m.Axes, results.ServerBinKey) && !starts:
-		return program.Usagef("server-bin is an axis, but no variant starts a server; topology processes does")
+		return cli.Usagef("server-bin is an axis, but no variant starts a server; topology processes does")
 	case f.maxRegression != "" && !compares:
-		return program.Usagef("--max-regression has nothing to compare: " +
+		return cli.Usagef("--max-regression has nothing to compare: " +
 			"give --vary SETTING=A,B with values that differ in effect")
 	}
 	for _, name := range []string{"tls-cert", "tls-key", "tls-ca"} { // from the environment they are for raftkv too
 		if flag := cmd.Flags().Lookup(name); flag.Changed && (len(f.endpoints) == 0 || !raftkv) {
-			return program.Usagef("--%s %s has no effect without raftkv at --endpoints; "+
+			return cli.Usagef("--%s %s has no effect without raftkv at --endpoints; "+
 				"--set tls=on gives raftbench's own nodes TLS", name, flag.Value)
 		}
 	}
@@ -163,7 +163,7 @@ func checkOperation(metric string, m *experiment.Matrix) error {
 	}
 	for _, v := range m.Variants {
 		if v.Settings.Op != op && !v.Mixed() {
-			return program.Usagef("%s needs %ss in every load, but one has op=%s: use --set op=%s, or --set op=mixed "+
+			return cli.Usagef("%s needs %ss in every load, but one has op=%s: use --set op=%s, or --set op=mixed "+
 				"with a read-ratio above 0 and below 1", decides.Name, op, v.Settings.Op, op)
 		}
 	}
@@ -180,7 +180,7 @@ func (f *runFlags) checkTwice() error {
 		}
 		key, _, _ := strings.Cut(s, "=")
 		if first[key] != "" {
-			return program.Usagef("%s contradicts %s: name a setting once", flag, first[key])
+			return cli.Usagef("%s contradicts %s: name a setting once", flag, first[key])
 		}
 		first[key] = flag
 	}
@@ -197,12 +197,12 @@ func (f *runFlags) checkPods(m *experiment.Matrix) error {
 	}
 	switch {
 	case inPods > 0 && inPods < len(m.Variants):
-		return program.Usagef("topology kubernetes cannot be compared with others in one run: " +
+		return cli.Usagef("topology kubernetes cannot be compared with others in one run: " +
 			"the load comes from another machine")
 	case inPods > 0 && f.image == "":
-		return program.Usagef("topology kubernetes needs --image; `make image PUSH=REF` builds one")
+		return cli.Usagef("topology kubernetes needs --image; `make image PUSH=REF` builds one")
 	case inPods == 0 && f.image != "":
-		return program.Usagef("--image %s needs --set topology=kubernetes", f.image)
+		return cli.Usagef("--image %s needs --set topology=kubernetes", f.image)
 	}
 	return nil
 }
@@ -220,11 +220,11 @@ func (f *runFlags) gate(e *experiment.Experiment, limited bool) (err error) {
 	case err != nil:
 		return err
 	case f.objective != "":
-		return program.Usagef("--max-regression has no effect on --objective, which stops by itself")
+		return cli.Usagef("--max-regression has no effect on --objective, which stops by itself")
 	case len(f.vary) == 0:
-		return program.Usagef("--max-regression %s needs --vary SETTING=OLD,NEW", f.maxRegression)
+		return cli.Usagef("--max-regression %s needs --vary SETTING=OLD,NEW", f.maxRegression)
 	case limited && e.Measure.Blocks < stats.MinBlocks:
-		return program.Usagef("--max-regression needs at least %d --blocks, not %d", stats.MinBlocks, e.Measure.Blocks)
+		return cli.Usagef("--max-regression needs at least %d --blocks, not %d", stats.MinBlocks, e.Measure.Blocks)
 	}
 	if !limited {
 		e.Measure.Blocks = mostBlocks
@@ -241,7 +241,7 @@ func parseShare(name, value string) (float64, error) {
 		x /= 100
 	}
 	if err != nil || !(x > 0 && x < 1) {
-		return 0, program.Usagef("%s %q is not a share between 0 and 1, such as 5%% or 0.05", name, value)
+		return 0, cli.Usagef("%s %q is not a share between 0 and 1, such as 5%% or 0.05", name, value)
 	}
 	return x, nil
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/experiment"
+	"raftlab/bench/internal/experiment"
 )
 
 // expandWith expands an experiment file with the given body under the given flags.

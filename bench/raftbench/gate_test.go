@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/experiment"
-	"raftlab/bench/results"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
 )
 
 // runFolder writes a run with one variant a name, each with these throughputs; 0 is a
@@ -51,12 +51,12 @@ func runFolder(t *testing.T, id string, ops map[string][]float64) string {
 func TestReportOfSeveral(t *testing.T) {
 	a := runFolder(t, "aaaa", map[string][]float64{"old": {1000, 1001}})
 	b := runFolder(t, "bbbb", map[string][]float64{"old": {2000, 2001}, "new": {500, 501}})
-	code, stdout, stderr := cli(t.Context(), "report", a, b)
+	code, stdout, stderr := commandLine(t.Context(), "report", a, b)
 	require.Equal(t, 0, code, stderr)
 	for _, s := range []string{"1. made", "2. made"} {
 		require.Contains(t, stdout, s)
 	}
-	code, _, stderr = cli(t.Context(), "report", a, b, "--format", "html")
+	code, _, stderr = commandLine(t.Context(), "report", a, b, "--format", "html")
 	require.EqualValues(t, exitUsage, code, "html of two runs: exit %d", code)
 	require.Contains(t, stderr, "html takes one run, not 2", "html of two runs: exit %d", code)
 }
@@ -79,7 +79,7 @@ func TestBadRunFolders(t *testing.T) {
 		"unreadable":   {unreadable, 1, "is a directory"},
 	} {
 		for _, args := range [][]string{{"report", c.dir}, {"report", good, c.dir}} {
-			code, stdout, stderr := cli(t.Context(), args...)
+			code, stdout, stderr := commandLine(t.Context(), args...)
 			if code != c.code || !strings.Contains(stderr, c.want) || strings.Count(stderr, "\n") != 1 || stdout != "" {
 				t.Errorf("%s, %s: exit %d, %s%s", name, args[0], code, stdout, stderr)
 			}

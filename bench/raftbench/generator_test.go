@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/generator"
-	"raftlab/cmd/program"
-	"raftlab/kv/process"
+	"raftlab/bench/internal/remote"
+	"raftlab/internal/cli"
+	"raftlab/internal/process"
 )
 
 // The command says where it serves, and answers there. An interrupted one says so: a Job on
@@ -24,10 +24,10 @@ func TestGeneratorCommand(t *testing.T) {
 	go func() { code <- Run(ctx, []string{"raftbench", "generator", "--addr", "127.0.0.1:0"}, w, io.Discard) }()
 	var ready process.Ready
 	require.NoError(t, json.NewDecoder(stdout).Decode(&ready))
-	r, err := generator.Dial(ctx, ready.Addr)
+	r, err := remote.Dial(ctx, ready.Addr)
 	require.NoError(t, err)
 	interrupt()
 	got := <-code
-	assert.EqualValues(t, program.Interrupted, got, "exit code %d", got)
+	assert.EqualValues(t, cli.Interrupted, got, "exit code %d", got)
 	assert.NoError(t, r.Close())
 }

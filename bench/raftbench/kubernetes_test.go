@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/results"
+	"raftlab/bench/internal/results"
 )
 
 const podExperiment = `name: pods

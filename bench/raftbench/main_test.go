@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"raftlab/bench/results"
-	"raftlab/tests"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/testutil"
 )
 
 // bin holds a raftkv, a raftbench and a benchstat built for these tests.
@@ -39,8 +39,8 @@ func TestMain(m *testing.M) {
 	}))
 }
 
-// cli runs the program in this process.
-func cli(ctx context.Context, args ...string) (code int, stdout, stderr string) {
+// commandLine runs the program in this process.
+func commandLine(ctx context.Context, args ...string) (code int, stdout, stderr string) {
 	var out, errs bytes.Buffer
 	code = Run(ctx, append([]string{"raftbench"}, args...), &out, &errs)
 	return code, out.String(), errs.String()
@@ -135,7 +135,7 @@ func TestUsage(t *testing.T) {
 		{[]string{"report"}, 2, "requires at least 1 arg(s), only received 0; usage: raftbench report RUN|latest..."},
 	} {
 		t.Run(strings.Join(c.args, " "), func(t *testing.T) {
-			code, _, stderr := cli(t.Context(), c.args...)
+			code, _, stderr := commandLine(t.Context(), c.args...)
 			require.Equal(t, c.code, code, "exit %d with %q, want %d with %q", code, stderr, c.code, c.want)
 			require.Contains(t, stderr, c.want, "exit %d with %q, want %d with %q", code, stderr, c.code, c.want)
 			if c.args != nil && strings.Count(stderr, "\n") != 1 { // without a command, help follows
@@ -146,18 +146,18 @@ func TestUsage(t *testing.T) {
 }
 
 func TestListAndShow(t *testing.T) {
-	code, out, _ := cli(t.Context(), "list")
+	code, out, _ := commandLine(t.Context(), "list")
 	require.Equal(t, 0, code, "list: exit %d", code)
 	require.Contains(t, out, "quick ", "list: exit %d", code)
 	require.Contains(t, out, "chunk-size ", "list: exit %d", code)
-	code, out, _ = cli(t.Context(), "show", "quick")
+	code, out, _ = commandLine(t.Context(), "show", "quick")
 	require.Equal(t, 0, code, "show: exit %d", code)
 	require.Contains(t, out, "name: quick", "show: exit %d", code)
-	code, out, _ = cli(t.Context(), "show", "--fields")
+	code, out, _ = commandLine(t.Context(), "show", "--fields")
 	if code != 0 || !strings.Contains(out, "chunk-size ") || !strings.Contains(out, "key-distribution ") || strings.Contains(out, "peer-addr") {
 		t.Errorf("fields: exit %d, %q", code, out)
 	}
-	code, out, _ = cli(t.Context(), "version")
+	code, out, _ = commandLine(t.Context(), "version")
 	require.Equal(t, 0, code, "version: exit %d, %q", code, out)
 	require.True(t, strings.HasPrefix(out, "raftbench commit "), "version: exit %d, %q", code, out)
 }
@@ -230,9 +230,9 @@ func TestViolationFailsTheRun(t *testing.T) {
 
 // A server from another commit is refused, unless it was named.
 func TestBuildMismatch(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	dir := t.TempDir()
-	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags", "-X raftlab/kv/process.commit=0123abcd -X raftlab/kv/process.dirty=false",
+	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags", "-X raftlab/internal/process.commit=0123abcd -X raftlab/internal/process.dirty=false",
 		"-o", filepath.Join(dir, "raftbench"), "raftlab/cmd/raftbench")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

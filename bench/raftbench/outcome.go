@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"raftlab/bench/analysis"
-	"raftlab/bench/report"
-	"raftlab/bench/results"
-	"raftlab/cmd/program"
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/cli"
 )
 
 // finish saves the report and returns the run's result; err is why it ended early.
@@ -25,7 +25,7 @@ func finish(dir string, run *results.Run, verify bool, err error) (*report.Data,
 	}
 	if violations := run.Violations(); len(violations) > 0 { // whether or not the run was completed
 		violated := fmt.Errorf("%d consistency violations; the first: %s", len(violations), violations[0])
-		return data, errors.Join(&program.ExitError{Code: exitFailed, Err: violated}, err)
+		return data, errors.Join(&cli.ExitError{Code: exitFailed, Err: violated}, err)
 	}
 	if err == nil {
 		err = checkUsable(run, verify)
@@ -41,7 +41,7 @@ func finish(dir string, run *results.Run, verify bool, err error) (*report.Data,
 		return data, nil
 	}
 	code := map[analysis.Gate]int{analysis.GateRegression: exitMissed, analysis.GateInconclusive: exitInconclusive}[r.Gate]
-	return data, &program.ExitError{Code: cmp.Or(code, exitFailed), Err: errors.New(report.GateSentence(r))}
+	return data, &cli.ExitError{Code: cmp.Or(code, exitFailed), Err: errors.New(report.GateSentence(r))}
 }
 
 // checkMeasured returns an error if a recorded run, which may be incomplete, has no measurement to report.
@@ -76,7 +76,7 @@ func checkAnswered(run *results.Run) error {
 			return fmt.Errorf("nothing was measured: %s", problem)
 		}
 	}
-	return &program.ExitError{Code: exitInvalid, Err: errors.New("no variant has a value of the deciding metric")}
+	return &cli.ExitError{Code: exitInvalid, Err: errors.New("no variant has a value of the deciding metric")}
 }
 
 // checkUsable returns an error if a complete run has no usable result.
@@ -100,11 +100,11 @@ func checkUsable(run *results.Run, verify bool) error {
 	case searched == results.RateFailed:
 		return errors.New("a variant cannot do the work; the report says why")
 	case searched == results.RateMissed:
-		return &program.ExitError{Code: exitMissed, Err: errors.New("the objective is missed at the lowest rate")}
+		return &cli.ExitError{Code: exitMissed, Err: errors.New("the objective is missed at the lowest rate")}
 	case searched == results.RateInconclusive:
-		return &program.ExitError{Code: exitInconclusive, Err: errors.New("the search is inconclusive")}
+		return &cli.ExitError{Code: exitInconclusive, Err: errors.New("the search is inconclusive")}
 	case verify && operations > 0 && checked == 0:
-		return &program.ExitError{Code: exitInconclusive, Err: errors.New("--verify could not check any history")}
+		return &cli.ExitError{Code: exitInconclusive, Err: errors.New("--verify could not check any history")}
 	case run.Objective != nil:
 		return nil
 	case operations == 0 && strings.HasPrefix(problem, "no operation was acknowledged"):
@@ -114,7 +114,7 @@ func checkUsable(run *results.Run, verify bool) error {
 	case len(outcomes) == 1 && outcomes[results.OutcomeFailed] > 0:
 		return fmt.Errorf("nothing could do the work: %s", problem)
 	case outcomes[results.OutcomeOK] == 0:
-		return &program.ExitError{Code: exitInvalid, Err: fmt.Errorf("no measurement is valid; the first: %s", problem)}
+		return &cli.ExitError{Code: exitInvalid, Err: fmt.Errorf("no measurement is valid; the first: %s", problem)}
 	}
 	return nil
 }

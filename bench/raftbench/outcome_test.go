@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/results"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 )
 
@@ -42,7 +42,7 @@ func TestRunThatMeasuredNothingFails(t *testing.T) {
 		}
 		return &target.Servers{Endpoints: []string{"here"}}, nil
 	})
-	code, _, stderr := cli(t.Context(), "run", experimentFile(t, "name: x\nceiling: none\n"+
+	code, _, stderr := commandLine(t.Context(), "run", experimentFile(t, "name: x\nceiling: none\n"+
 		"fixed: {target: forgetful, op: put, clients: 1}\nmeasure: {warmup: 0s, duration: 50ms, blocks: 4, profile: 0s}\n"))
 	assert.Equal(t, exitFailed, code)
 	assert.Contains(t, stderr, "nothing was measured: target forgetful: out of order")
@@ -53,16 +53,16 @@ func TestReportOfNothingFails(t *testing.T) {
 	good := runFolder(t, "aaaa", map[string][]float64{"old": {1000, 1001}, "new": {0, 0}})
 	failed := runFolder(t, "bbbb", map[string][]float64{"old": {0, 0}})
 	for format := range formats {
-		code, stdout, stderr := cli(t.Context(), "report", failed, "--format", format)
+		code, stdout, stderr := commandLine(t.Context(), "report", failed, "--format", format)
 		assert.Equal(t, exitFailed, code, format)
 		if format != "go" { // it has no settings to advise
 			assert.NotEmpty(t, stdout, format)
 			assert.Contains(t, stderr, failed+": nothing was measured: all refused", format)
 		}
 	}
-	code, _, _ := cli(t.Context(), "report", failed, good)
+	code, _, _ := commandLine(t.Context(), "report", failed, good)
 	assert.Equal(t, exitFailed, code)
-	code, _, stderr := cli(t.Context(), "report", good)
+	code, _, stderr := commandLine(t.Context(), "report", good)
 	assert.Equal(t, exitDone, code, stderr)
 
 	interrupted := &results.Run{
@@ -80,7 +80,7 @@ func TestSpaceLimitEndsTheCommand(t *testing.T) {
 	const source = "name: x\nceiling: none\nfixed: {target: forgetful, op: get, value-size: 4KiB, keys: 3000}\n" +
 		"measure: {warmup: 0s, duration: 50ms, blocks: 1, profile: 0s}\n"
 	file := experimentFile(t, source) // one run of it fits, and two don't
-	code, _, stderr := cli(t.Context(), "run", file, file, file, "--endpoints", "127.0.0.1:1")
+	code, _, stderr := commandLine(t.Context(), "run", file, file, file, "--endpoints", "127.0.0.1:1")
 	assert.Equal(t, exitFailed, code)
 	assert.Equal(t, 1, strings.Count(stderr, "stopped to protect the store"), stderr)
 	folders, err := results.RunFolders(runsRoot)
@@ -88,7 +88,7 @@ func TestSpaceLimitEndsTheCommand(t *testing.T) {
 	assert.Len(t, folders, 2)
 
 	for _, args := range []string{"--quota 8GiB", "--quota much --endpoints 127.0.0.1:1"} {
-		code, _, stderr = cli(t.Context(), strings.Fields("run quick "+args)...)
+		code, _, stderr = commandLine(t.Context(), strings.Fields("run quick "+args)...)
 		assert.Equal(t, exitUsage, code)
 		assert.Contains(t, stderr, "--quota")
 	}

@@ -19,15 +19,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/experiment"
+	"raftlab/bench/internal/experiment"
+	"raftlab/internal/testutil"
 	"raftlab/kv/node"
-	"raftlab/kv/replica"
 	"raftlab/kv/setting"
-	"raftlab/kv/storage"
-	"raftlab/tests"
-	"raftlab/transport"
-	"raftlab/transport/auth"
-	"raftlab/transport/metric"
 )
 
 // documents returns the paths of all, README first.
@@ -55,7 +50,7 @@ var (
 // after a comment "not run: REASON" is not run. Of these commands, and of any of ours
 // in a sentence, the flags have to exist.
 func TestReadme(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	for _, path := range documents(t) {
 		if path == "docs/watch.md" {
 			continue // TestWatchPage runs it
@@ -101,7 +96,7 @@ func TestReadmeTest(t *testing.T) {
 
 // What the page about watching Raft says appears when its commands are typed into a shell.
 func TestWatchPage(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	patiently(t, func(errorf errorf) { // a node without CPU for a second loses the leadership
 		// No other process uses the page's ports at an address of the test's own.
 		host, dir := fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(250), rand.IntN(250), 1+rand.IntN(250)), t.TempDir()
@@ -262,11 +257,8 @@ func TestDocumentsNameWhatExists(t *testing.T) {
 		known[k.Name] = true
 	}
 	metrics := make(map[string]bool)
-	for _, counted := range []any{
-		&replica.Counters{}, &replica.Histograms{}, &storage.Counters{}, &transport.Totals{}, &transport.PeerStats{},
-		&auth.Left{}, &node.ForwardCounters{}, &node.MemoryStats{},
-	} {
-		metric.Each(counted, func(m metric.Metric) { metrics[strings.Replace(m.Name, "_nanos", "_seconds", 1)] = true })
+	for name := range node.MetricNames() {
+		metrics[strings.Replace(name, "_nanos", "_seconds", 1)] = true
 	}
 	experiments, text := experiment.Names(), ""
 	for _, path := range []string{"README.md", "docs/operating.md", "docs/settings.md"} {

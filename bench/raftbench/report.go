@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/bench/report"
-	"raftlab/bench/results"
-	"raftlab/cmd/program"
-	"raftlab/kv/process"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/cli"
+	"raftlab/internal/process"
 	"raftlab/kv/setting"
 )
 
@@ -39,10 +39,10 @@ func reportCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			write, ok := formats[format]
 			if !ok {
-				return program.Usagef("format %q is not one of text, html, markdown, json, go", format)
+				return cli.Usagef("format %q is not one of text, html, markdown, json, go", format)
 			}
 			if format == "html" && len(args) > 1 {
-				return program.Usagef("format html takes one run, not %d: the command view shows all runs in a browser", len(args))
+				return cli.Usagef("format html takes one run, not %d: the command view shows all runs in a browser", len(args))
 			}
 			var runs []*report.Data
 			var empty error
@@ -76,7 +76,7 @@ func viewCommand() *cobra.Command {
 			if err := setting.CheckLoopback("addr", addr); err != nil {
 				return err
 			}
-			program.OutliveReaders()
+			cli.OutliveReaders()
 			var lc net.ListenConfig
 			lis, err := lc.Listen(cmd.Context(), "tcp", addr)
 			if err != nil {

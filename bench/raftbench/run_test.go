@@ -20,12 +20,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/cluster/clustertest"
-	"raftlab/bench/experiment"
-	"raftlab/bench/report"
-	"raftlab/bench/results"
+	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
-	"raftlab/tests"
+	"raftlab/internal/testutil"
 )
 
 // smoke is small, and has every topology, target and kind of operation. Nobody is
@@ -62,7 +62,7 @@ measure: {warmup: 50ms, duration: 2s, blocks: 1, profile: 1s}
 
 // TestSmoke runs an experiment end to end and checks the run folder.
 func TestSmoke(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	patiently(t, func(errorf errorf) { smokes(t, errorf) })
 	noProcess(t)
 }
@@ -100,7 +100,7 @@ func smokes(t *testing.T, errorf errorf) {
 		require.NotEqualValues(t, 0, info.Size(), "%s", name)
 	}
 	for _, format := range []string{"text", "html"} {
-		if code, out, stderr := cli(t.Context(), "report", dir, "--format", format); code != 0 || len(out) < 500 {
+		if code, out, stderr := commandLine(t.Context(), "report", dir, "--format", format); code != 0 || len(out) < 500 {
 			t.Errorf("report as %s: exit %d, %d bytes, %s", format, code, len(out), stderr)
 		}
 	}
@@ -111,7 +111,7 @@ func smokes(t *testing.T, errorf errorf) {
 func ran(t *testing.T, errorf errorf, source string, args ...string) (run *results.Run, dir, out string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "run")
-	code, out, stderr := cli(t.Context(), append([]string{"run", experimentFile(t, source), "--out", dir}, args...)...)
+	code, out, stderr := commandLine(t.Context(), append([]string{"run", experimentFile(t, source), "--out", dir}, args...)...)
 	if code != exitDone && code != exitInvalid {
 		errorf("exit %d\n%s%s", code, out, stderr)
 		return nil, "", ""
@@ -122,7 +122,7 @@ func ran(t *testing.T, errorf errorf, source string, args ...string) (run *resul
 }
 
 func TestJoining(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	patiently(t, func(errorf errorf) {
 		run, dir, _ := ran(t, errorf, joining, "--set", "server-bin="+filepath.Join(bin, "raftkv"))
 		if run == nil {
@@ -217,7 +217,7 @@ func checkProfiles(errorf errorf, dir string, trial *results.Trial, v results.Va
 // noProcess checks that nothing of bin runs any more.
 func noProcess(t *testing.T) {
 	t.Helper()
-	tests.Eventually(t, "end of all processes", func() bool { return len(running(t)) == 0 })
+	testutil.Eventually(t, "end of all processes", func() bool { return len(running(t)) == 0 })
 }
 
 func running(t *testing.T) []string {
@@ -240,7 +240,7 @@ func running(t *testing.T) []string {
 // TestSideBySide: the clusters of a block take turns. Each trial has its own operations, counters and
 // CPU time, no leader is lost while its cluster is stopped, and all that was written is there.
 func TestSideBySide(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	const source = "name: beside\nceiling: none\nfixed: {topology: processes, keys: 100, tick: 500ms}\nvary: {clients: [1, 8]}\ninclude: [{op: [put, get]}]\n" +
 		"baseline: {clients: 1}\nmeasure: {warmup: 50ms, duration: 400ms, blocks: 2, profile: 0s}\n"
 	patiently(t, func(errorf errorf) {
@@ -268,7 +268,7 @@ func TestSideBySide(t *testing.T) {
 // A run that is cut short, in order or not, leaves a readable run that says so,
 // and no process, though most nodes of a block are stopped.
 func TestCutShort(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	file := experimentFile(t, "name: long\nceiling: none\nfixed: {topology: processes, keys: 100}\nvary: {clients: [1, 2]}\nbaseline: {clients: 1}\nmeasure: {warmup: 50ms, duration: 400ms, blocks: 50}\n")
 	for _, c := range []struct {
 		signal syscall.Signal
@@ -306,7 +306,7 @@ func TestCutShort(t *testing.T) {
 			if run.Complete || run.TrialsCompleted < 1 || run.TrialsCompleted >= run.TrialsPlanned {
 				t.Errorf("complete %v, %d of %d trials", run.Complete, run.TrialsCompleted, run.TrialsPlanned)
 			}
-			code, out, _ := cli(t.Context(), "report", dir)
+			code, out, _ := commandLine(t.Context(), "report", dir)
 			require.Equal(t, 0, code, "its report: exit %d\n%s", code, out)
 			require.Contains(t, out, "INCOMPLETE", "its report: exit %d\n%s", code, out)
 		})
@@ -322,7 +322,7 @@ func TestRunOfSeveral(t *testing.T) {
 	}}}
 	const source = "name: x\nceiling: none\nfixed: {%s, keys: 10}\nmeasure: {warmup: 0s, duration: 50ms, blocks: 1, profile: 0s}\n"
 	bad, good := experimentFile(t, fmt.Sprintf(source, "target: none")), experimentFile(t, fmt.Sprintf(source, "topology: in-process"))
-	code, _, stderr := cli(t.Context(), "run", "--seed", "7", bad, good)
+	code, _, stderr := commandLine(t.Context(), "run", "--seed", "7", bad, good)
 	assert.Equal(t, exitFailed, code, stderr)
 	folders, err := results.RunFolders(runsRoot)
 	require.NoError(t, err)
@@ -360,7 +360,7 @@ func TestRunOutlivesReader(t *testing.T) {
 
 // A cluster that runs already is driven where it is, and left there.
 func TestEndpoints(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.InProcess})
 	const source = "name: x\nfixed: {keys: 50}\nvary: {op: [put, get]}\nmeasure: {warmup: 20ms, duration: 500ms, blocks: 2}\n"
 	patiently(t, func(errorf errorf) {
@@ -385,7 +385,7 @@ func TestTargetDown(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	code, out, stderr := cli(ctx, "run", file, "--out", dir, "--endpoints", "127.0.0.1:1")
+	code, out, stderr := commandLine(ctx, "run", file, "--out", dir, "--endpoints", "127.0.0.1:1")
 	require.EqualValues(t, exitFailed, code, "exit %d", code)
 	require.Contains(t, stderr, "endpoint 127.0.0.1:1", "exit %d", code)
 	if strings.Contains(out, "p99 ") && strings.Contains(out, "ms ") {
@@ -396,7 +396,7 @@ func TestTargetDown(t *testing.T) {
 // TestFailover: nodes fail and return in a window. The run records the events, loses nothing
 // acknowledged and leaves no process behind.
 func TestFailover(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	patiently(t, func(errorf errorf) { failsOver(t, errorf) })
 	noProcess(t)
 }
@@ -417,7 +417,7 @@ metric: outage-ns
 ceiling: none
 measure: {warmup: 100ms, duration: 3s, blocks: 1, profile: 0s}
 `)
-	code, _, stderr := cli(t.Context(), "run", source, "--verify", "--out", dir, "--set", "server-bin="+filepath.Join(bin, "raftkv"))
+	code, _, stderr := commandLine(t.Context(), "run", source, "--verify", "--out", dir, "--set", "server-bin="+filepath.Join(bin, "raftkv"))
 	if !strings.Contains(stderr, "skipped events=kill follower at 500ms; restart killed at 1500ms storage=memory: events restarts a node, which needs storage wal") {
 		t.Fatalf("exit %d: %s", code, stderr)
 	}
@@ -469,13 +469,13 @@ measure: {warmup: 100ms, duration: 3s, blocks: 1, profile: 0s}
 // TestNoMajorityIsVerified: if events leave no majority, durable nodes restart after the
 // window, so that acknowledged writes can be read back.
 func TestNoMajorityIsVerified(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	source := experimentFile(t, "name: x\nceiling: none\nmetric: outage-ns\n"+
 		"fixed: {topology: processes, storage: wal, sync: batched, keys: 50, clients: 8, rate: 200, events: kill 1 at 500ms; kill 2 at 500ms}\n"+
 		"measure: {warmup: 0s, duration: 1500ms, blocks: 1, profile: 0s}\n")
 	patiently(t, func(errorf errorf) {
 		dir := filepath.Join(t.TempDir(), "run")
-		code, _, stderr := cli(t.Context(), "run", source, "--verify", "--out", dir, "--set", "server-bin="+filepath.Join(bin, "raftkv"))
+		code, _, stderr := commandLine(t.Context(), "run", source, "--verify", "--out", dir, "--set", "server-bin="+filepath.Join(bin, "raftkv"))
 		run, err := results.ReadRun(dir)
 		require.NoError(t, err)
 		trial := &run.Trials[0]
@@ -495,7 +495,7 @@ func TestNoMajorityIsVerified(t *testing.T) {
 // A cluster that is there but has no majority acknowledges nothing: exit 1,
 // errors or unanswered operations counted, and no percentile of nothing.
 func TestTargetWithoutQuorum(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.InProcess})
 	endpoint := c.Node(3).Addr
 	for _, id := range []uint64{1, 2} {
@@ -503,7 +503,7 @@ func TestTargetWithoutQuorum(t *testing.T) {
 	}
 	file := experimentFile(t, "name: x\nfixed: {clients: 3}\nmeasure: {warmup: 0s, duration: 500ms, blocks: 1}\n")
 	dir := filepath.Join(t.TempDir(), "run")
-	code, out, stderr := cli(t.Context(), "run", file, "--out", dir, "--endpoints", endpoint, "--no-profiles")
+	code, out, stderr := commandLine(t.Context(), "run", file, "--out", dir, "--endpoints", endpoint, "--no-profiles")
 	require.EqualValues(t, exitFailed, code, "exit %d", code)
 	require.Contains(t, stderr, "no operation was acknowledged", "exit %d", code)
 	checkNothing(t, dir, out)

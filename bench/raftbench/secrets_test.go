@@ -17,7 +17,7 @@ func TestSecretInEndpoints(t *testing.T) {
 		"user:" + secret + `"rest@127.0.0.1:1`, // not even a valid list
 	} {
 		dir := filepath.Join(t.TempDir(), "run")
-		code, stdout, stderr := cli(t.Context(), "run", "quick", "--endpoints", endpoints, "--out", dir)
+		code, stdout, stderr := commandLine(t.Context(), "run", "quick", "--endpoints", endpoints, "--out", dir)
 		assert.Equal(t, exitUsage, code)
 		assert.Contains(t, stderr, "endpoints")
 		assert.NotContains(t, stdout+stderr, secret)

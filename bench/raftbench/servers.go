@@ -12,13 +12,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/generator"
-	"raftlab/bench/results"
-	"raftlab/bench/runner"
+	"raftlab/bench/internal/remote"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/runner"
 	"raftlab/bench/target"
-	"raftlab/cmd/program"
+	"raftlab/internal/cli"
+	"raftlab/internal/process"
 	"raftlab/kv/node"
-	"raftlab/kv/process"
 	"raftlab/kv/setting"
 )
 
@@ -36,14 +36,14 @@ func findServers(ctx context.Context, o *runner.Options) error {
 		if !asked {
 			bin, err := cluster.FindServer(named)
 			if err != nil {
-				return &program.ExitError{Code: exitUsage, Err: err}
+				return &cli.ExitError{Code: exitUsage, Err: err}
 			}
 			if build, err = askBuild(ctx, bin); err != nil {
 				return err
 			}
 			own := len(target.Systems) > 0 && o.Build.Commit == "unknown" // a program of the user's own
 			if named == "" && !own && !build.Matches(o.Build) {
-				return program.Usagef("%s was built from commit %s dirty %s, raftbench from %s dirty %s; "+
+				return cli.Usagef("%s was built from commit %s dirty %s, raftbench from %s dirty %s; "+
 					"build both again, or name it with --set server-bin=FILE",
 					bin, build.Commit, build.Dirty, o.Build.Commit, o.Build.Dirty)
 			}
@@ -83,7 +83,7 @@ func askBuild(ctx context.Context, bin string) (process.Build, error) {
 		err = json.Unmarshal(out, &build)
 	}
 	if err != nil {
-		return build, &program.ExitError{Code: exitUsage, Err: fmt.Errorf("%s is no raftkv: %w", bin, err)}
+		return build, &cli.ExitError{Code: exitUsage, Err: fmt.Errorf("%s is no raftkv: %w", bin, err)}
 	}
 	return build, nil
 }
@@ -96,7 +96,7 @@ func serveCommand(
 	cmd := &cobra.Command{Use: name, Short: short, Hidden: true, Args: cobra.NoArgs}
 	cmd.Flags().StringVar(&addr, "addr", addr, "`HOST:PORT` to listen on")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		program.OutliveReaders()
+		cli.OutliveReaders()
 		defer cfg.SetProcess()()
 		var lc net.ListenConfig
 		lis, err := lc.Listen(cmd.Context(), "tcp", addr)
@@ -117,7 +117,7 @@ func generatorCommand() *cobra.Command {
 	cfg := node.DefaultConfig()
 	return serveCommand("generator", "Make load for a run on another machine", "127.0.0.1:21010", &cfg,
 		func(ctx context.Context, lis net.Listener) error {
-			if err := generator.Serve(ctx, lis); err != nil {
+			if err := remote.Serve(ctx, lis); err != nil {
 				return err
 			}
 			return ctx.Err() // with exit code 0 Kubernetes would take the run's Job for complete

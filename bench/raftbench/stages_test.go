@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/results"
+	"raftlab/bench/internal/results"
 )
 
 // checkStages wants a trial to tell the stages of its writes, in every topology that

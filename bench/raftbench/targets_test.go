@@ -15,15 +15,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/cluster/clustertest"
-	"raftlab/bench/results"
-	"raftlab/tests"
+	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/testutil"
 )
 
 // TestTargets follows docs/targets.md in a module of its own: first with a service that runs already,
 // then with one over gRPC, and one that the program starts.
 func TestTargets(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	text := readDocument(t, "docs/targets.md")
 	files := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(text, -1)
 	commands := shellBlock.FindAllStringSubmatch(text, -1)

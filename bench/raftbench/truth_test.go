@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/analysis"
-	"raftlab/bench/results"
-	"raftlab/bench/stats"
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // blocksOf reads how much an opt-in test shall do; it skips the test without.

@@ -9,16 +9,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/analysis"
-	"raftlab/bench/results"
-	"raftlab/kv/client/clienttest"
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/clienttest"
+	"raftlab/internal/testutil"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 // An answer that does not come costs the block that it was in, and no other.
 func TestOneAnswerIsLost(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	file := experimentFile(t, "name: x\nceiling: none\nfixed: {calls: gathered, keys: 16, clients: 1}\nmeasure: {warmup: 0s, duration: 100ms, blocks: 3, profile: 0s}\n")
 	patiently(t, func(errorf errorf) {
 		cluster := clienttest.Start(t, 1)
@@ -30,7 +30,7 @@ func TestOneAnswerIsLost(t *testing.T) {
 			return send(answer(req))
 		}
 		dir := filepath.Join(t.TempDir(), "run")
-		code, stdout, stderr := cli(t.Context(), "run", file, "--endpoints", cluster.Addresses()[0], "--out", dir)
+		code, stdout, stderr := commandLine(t.Context(), "run", file, "--endpoints", cluster.Addresses()[0], "--out", dir)
 		run, err := results.ReadRun(dir)
 		require.NoError(t, err)
 		if code != exitDone || len(run.Trials) != 3 {
@@ -61,7 +61,7 @@ measure: {warmup: 0s, duration: 500ms, blocks: 1, profile: 0s}
 // TestVerifyFindsViolations: a cluster that loses acknowledged writes or serves stale reads
 // fails the run, and the evidence is kept.
 func TestVerifyFindsViolations(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	for name, fault := range map[string]func(answer func(*kvv1.StreamRequest) *kvv1.StreamResponse, req *kvv1.StreamRequest) *kvv1.StreamResponse{
 		"none": nil,
 		"lost write": func(answer func(*kvv1.StreamRequest) *kvv1.StreamResponse, req *kvv1.StreamRequest) *kvv1.StreamResponse {
@@ -98,7 +98,7 @@ func verifies(t *testing.T, errorf errorf, fault func(answer func(*kvv1.StreamRe
 		return send(answer(req))
 	}
 	dir := filepath.Join(t.TempDir(), "run")
-	code, stdout, stderr := cli(t.Context(), "run", experimentFile(t, verified), "--verify", "--endpoints", cluster.Addresses()[0], "--out", dir)
+	code, stdout, stderr := commandLine(t.Context(), "run", experimentFile(t, verified), "--verify", "--endpoints", cluster.Addresses()[0], "--out", dir)
 	run, err := results.ReadRun(dir)
 	require.NoError(t, err, "exit %d, %s", code, stderr)
 	trial := run.Trials[0]

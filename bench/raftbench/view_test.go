@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/results"
+	"raftlab/bench/internal/results"
 )
 
 // runsHere changes to a folder with two small runs in profiles/, and one that is
@@ -31,7 +31,7 @@ func runsHere(t *testing.T) {
 			if err := os.RemoveAll(dir); err != nil { // of the try before
 				t.Fatal(err)
 			}
-			if code, _, stderr := cli(t.Context(), "run", file, "--out", dir); code != exitDone {
+			if code, _, stderr := commandLine(t.Context(), "run", file, "--out", dir); code != exitDone {
 				errorf("exit %d: %s", code, stderr)
 			}
 		})
@@ -50,7 +50,7 @@ func TestViewRefuses(t *testing.T) {
 		{"view --addr localhost", "is not host:port"},
 		{"view --addr 127.0.0.1:99999", "has a port outside 0 to 65535"},
 	} {
-		code, _, stderr := cli(t.Context(), strings.Fields(c.args)...)
+		code, _, stderr := commandLine(t.Context(), strings.Fields(c.args)...)
 		require.Equal(t, 2, code, "%s: exit %d", c.args, code)
 		require.Contains(t, stderr, c.want, "%s: exit %d", c.args, code)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/target"
-	"raftlab/kv/client/clienttest"
+	"raftlab/internal/clienttest"
 )
 
 // The setting conns makes more connections.

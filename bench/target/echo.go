@@ -8,11 +8,11 @@ import (
 
 	"google.golang.org/grpc"
 
-	"raftlab/bench/load"
+	"raftlab/bench/internal/load"
+	"raftlab/internal/dial"
 	"raftlab/internal/h2"
 	"raftlab/kv/node"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/transport/dial"
 )
 
 // EchoServer is a KV service without a store: it decodes requests and answers with constants.

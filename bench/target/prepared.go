@@ -13,11 +13,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"raftlab/bench/load"
+	"raftlab/bench/internal/load"
+	"raftlab/internal/dial"
 	"raftlab/internal/h2"
 	"raftlab/kv/client"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/transport/dial"
 )
 
 // prepared calls the nodes by package h2. The Go client chooses the address, and repeats what a node rejected: it

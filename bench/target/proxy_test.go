@@ -13,11 +13,11 @@ import (
 	"google.golang.org/grpc"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/load"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/target"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	"raftlab/kv/node"
-	"raftlab/tests"
 )
 
 // startSteady starts three nodes, of which the first leads until it is told otherwise.
@@ -25,7 +25,7 @@ func startSteady(t *testing.T) *cluster.Cluster {
 	t.Helper()
 	cfg := cluster.Config{Node: node.DefaultConfig()}
 	cfg.Node.ElectionTicks = 600
-	c, err := cluster.Start(tests.Context(t), cfg)
+	c, err := cluster.Start(testutil.Context(t), cfg)
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, c.Close()) })
 	return c
@@ -48,8 +48,8 @@ func TestLoadStaysOnAProxy(t *testing.T) {
 	slices.Reverse(nodes)
 	const rounds, keySize = 6, 4 << 10
 	key := strings.Repeat("k", keySize)
-	for name, start := range map[string]func(testing.TB, ...string) *tests.Proxy{
-		"gRPC": tests.GRPCProxy, "TCP": tests.TCPProxy,
+	for name, start := range map[string]func(testing.TB, ...string) *testutil.Proxy{
+		"gRPC": testutil.GRPCProxy, "TCP": testutil.TCPProxy,
 	} {
 		for _, calls := range []string{target.Prepared, target.Unary, target.Gathered} {
 			for _, read := range client.ReadNames() {
@@ -60,7 +60,7 @@ func TestLoadStaysOnAProxy(t *testing.T) {
 					})
 					require.NoError(t, err)
 					defer tg.Close() //nolint:errcheck // always nil
-					ctx := tests.Context(t)
+					ctx := testutil.Context(t)
 					send, err := tg.Open(ctx, 0)
 					require.NoError(t, err)
 					ops := []*load.Op{put(key, "v"), get(key)}
@@ -80,7 +80,7 @@ func TestLoadStaysOnAProxy(t *testing.T) {
 // The load stays on a follower that the user named. If the leader is an endpoint too, the load follows it.
 func TestLoadAndTheLeader(t *testing.T) {
 	c := startSteady(t)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	for _, calls := range []string{target.Prepared, target.Unary, target.Gathered} {
 		open := func(endpoints ...string) (putIsForwarded func() bool) {
 			tg, err := target.New(target.Raftkv, target.Options{Endpoints: endpoints, External: true, Calls: calls})
@@ -98,10 +98,10 @@ func TestLoadAndTheLeader(t *testing.T) {
 		for range 10 {
 			assert.True(t, atFollower(), calls)
 		}
-		atPorts := open(tests.TCPProxy(t, c.Node(2).Addr).Addr, tests.TCPProxy(t, c.Node(1).Addr).Addr)
+		atPorts := open(testutil.TCPProxy(t, c.Node(2).Addr).Addr, testutil.TCPProxy(t, c.Node(1).Addr).Addr)
 		for _, leader := range []uint64{2, 1} {
 			require.NoError(t, c.TransferLeadership(ctx, leader))
-			tests.Eventually(t, "the load reaches the leader", func() bool { return !atPorts() })
+			testutil.Eventually(t, "the load reaches the leader", func() bool { return !atPorts() })
 		}
 	}
 }
@@ -109,10 +109,10 @@ func TestLoadAndTheLeader(t *testing.T) {
 // The Go client goes to the leader where it may, and works where it can't.
 func TestGoClientAndTheLeader(t *testing.T) {
 	c := startSteady(t)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	var ports []string
 	for _, id := range []uint64{3, 2, 1} {
-		ports = append(ports, tests.TCPProxy(t, c.Node(id).Addr).Addr)
+		ports = append(ports, testutil.TCPProxy(t, c.Node(id).Addr).Addr)
 	}
 	follower := c.Node(2).Addr
 	for _, test := range []struct {
@@ -149,7 +149,7 @@ func TestGoClientAndTheLeader(t *testing.T) {
 				return resp.GetLeader() != nil
 			}
 			if test.reachesLeader {
-				tests.Eventually(t, "a put reaches the leader directly", func() bool { return !isForwarded() })
+				testutil.Eventually(t, "a put reaches the leader directly", func() bool { return !isForwarded() })
 				return
 			}
 			for i := range 20 {
@@ -164,14 +164,14 @@ func TestGoClientAndTheLeader(t *testing.T) {
 
 // With TLS a follower can't forward an administrator's call, so the client takes it to the leader.
 func TestAdminCallBehindAProxy(t *testing.T) {
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	cfg := cluster.Config{Node: node.DefaultConfig(), TLS: cluster.TLSOn, DataRoot: t.TempDir()}
 	cfg.Node.ElectionTicks = 600
 	c, err := cluster.Start(ctx, cfg)
 	require.NoError(t, err)
 	defer c.Close() //nolint:errcheck // the test is over
 	admin, err := client.New(client.Config{
-		Endpoints:   []string{tests.TCPProxy(t, c.Node(2).Addr).Addr},
+		Endpoints:   []string{testutil.TCPProxy(t, c.Node(2).Addr).Addr},
 		DialOptions: []grpc.DialOption{c.Certificate().Dial(0)},
 	})
 	require.NoError(t, err)
@@ -184,13 +184,13 @@ func TestAdminCallBehindAProxy(t *testing.T) {
 func TestNotesOnEndpoints(t *testing.T) {
 	nodes := startSteady(t).Endpoints()
 	for want, endpoints := range map[string][]string{
-		"": {nodes[1], tests.TCPProxy(t, nodes[0]).Addr},
+		"": {nodes[1], testutil.TCPProxy(t, nodes[0]).Addr},
 		"no endpoint is the leader (node 1 at " + nodes[0]: {nodes[1]},
-		"so a follower forwards the writes":                {tests.TCPProxy(t, nodes[2]).Addr},
-		"as behind a load balancer":                        {tests.TCPProxy(t, nodes...).Addr},
-		"several nodes respond at":                         {tests.GRPCProxy(t, nodes...).Addr},
+		"so a follower forwards the writes":                {testutil.TCPProxy(t, nodes[2]).Addr},
+		"as behind a load balancer":                        {testutil.TCPProxy(t, nodes...).Addr},
+		"several nodes respond at":                         {testutil.GRPCProxy(t, nodes...).Addr},
 	} {
-		ctx := tests.Context(t)
+		ctx := testutil.Context(t)
 		attached, err := cluster.Start(ctx, cluster.Config{Topology: cluster.External, Endpoints: endpoints})
 		require.NoError(t, err)
 		notes := strings.Join(attached.Notes(), "\n")

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"raftlab/bench/load"
+	"raftlab/bench/internal/load"
 	"raftlab/kv/client"
 	"raftlab/kv/node"
 	kvv1 "raftlab/proto/raftlab/kv/v1"

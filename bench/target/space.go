@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/bench/load"
+	"raftlab/bench/internal/load"
 	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/load"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/target"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"raftlab/bench/load"
+	"raftlab/bench/internal/load"
 )
 
 // systemTarget drives a System by one Client, which the first Open connects.

@@ -15,12 +15,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/cluster/clustertest"
-	"raftlab/bench/load"
+	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/target"
-	"raftlab/kv/client/clienttest"
+	"raftlab/internal/clienttest"
+	"raftlab/internal/testutil"
 	"raftlab/kv/node"
-	"raftlab/tests"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -103,7 +103,7 @@ func TestEchoHasNoUniformValue(t *testing.T) {
 
 // TestWireMendsItself: the server goes and comes back on its address.
 func TestWireMendsItself(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	addr, stop := serve(t, "127.0.0.1:0")
 	s := open(t, target.Echo, target.Options{Endpoints: []string{addr}})
 	answered := func() bool { return s(t.Context(), put("a", "1")).Err == nil }
@@ -148,7 +148,7 @@ func loadConfig() load.Config {
 // TestClusterTargets drives a cluster through each target and reads every acknowledged write
 // back.
 func TestClusterTargets(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	cfg := clustertest.Calm(cluster.Config{})
 	c := clustertest.Start(t, cfg)
 	var nodes []*node.Node

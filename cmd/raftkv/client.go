@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"raftlab/cmd/program"
+	"raftlab/internal/cli"
 	"raftlab/kv/client"
 	"raftlab/kv/setting"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -61,7 +61,7 @@ func withClient(
 		if err != nil {
 			return err
 		}
-		certificate, err := program.Certificate(opts.tls)
+		certificate, err := cli.Certificate(opts.tls)
 		if err != nil {
 			return err
 		}
@@ -108,7 +108,7 @@ func parseEndpoints(list []string) ([]string, error) {
 		endpoints = append(endpoints, e)
 	}
 	if len(endpoints) == 0 {
-		return nil, program.Usagef("no endpoints: give --endpoints or RAFTKV_ENDPOINTS")
+		return nil, cli.Usagef("no endpoints: give --endpoints or RAFTKV_ENDPOINTS")
 	}
 	return endpoints, nil
 }
@@ -121,9 +121,9 @@ func (o *globalOptions) explain(err error) error {
 	}
 	switch {
 	case e.Applied == kvv1.Applied_APPLIED_UNKNOWN:
-		return &program.ExitError{Code: exitUnknown, Err: err}
+		return &cli.ExitError{Code: exitUnknown, Err: err}
 	case e.Code == codes.InvalidArgument:
-		return &program.ExitError{Code: exitUsage, Err: err}
+		return &cli.ExitError{Code: exitUsage, Err: err}
 	case e.Unconnected:
 		return fmt.Errorf("%w (raftkv serve starts a node; one with TLS needs --tls-cert, --tls-key and --tls-ca)", err)
 	case e.Code == codes.DeadlineExceeded, errors.Is(err, context.DeadlineExceeded):
@@ -164,7 +164,7 @@ func written(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &program.ExitError{
+	return &cli.ExitError{
 		Code: exitUnknown,
 		Err:  fmt.Errorf("the write was applied, but its answer could not be printed: %w", err),
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/cmd/program"
+	"raftlab/internal/cli"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -103,10 +103,10 @@ func parseIDs(what string, list []string) ([]uint64, error) {
 	for _, s := range list {
 		id, err := strconv.ParseUint(strings.TrimSpace(s), 10, 64)
 		if err != nil || id == 0 {
-			return nil, program.Usagef("%s %q: an id is a whole number of at least 1", what, s)
+			return nil, cli.Usagef("%s %q: an id is a whole number of at least 1", what, s)
 		}
 		if slices.Contains(ids, id) {
-			return nil, program.Usagef("%s: id %d occurs twice", what, id)
+			return nil, cli.Usagef("%s: id %d occurs twice", what, id)
 		}
 		ids = append(ids, id)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/cmd/program"
+	"raftlab/internal/cli"
 	"raftlab/kv/client"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -61,7 +61,7 @@ func getCommand(opts *globalOptions) *cobra.Command {
 			if err := s.print(r, "%s", r.GetValue()); err != nil || r.GetFound() {
 				return err
 			}
-			return &program.ExitError{Code: exitNoKey, Err: fmt.Errorf("no such key: %s", printable([]byte(args[0])))}
+			return &cli.ExitError{Code: exitNoKey, Err: fmt.Errorf("no such key: %s", printable([]byte(args[0])))}
 		}),
 	}, &how)
 }
@@ -118,7 +118,7 @@ VALUE - reads standard input.`,
 				why = fmt.Sprintf("has another value, version %d", r.GetVersion())
 			}
 			err = fmt.Errorf("mismatch: %s %s", printable([]byte(args[0])), why)
-			return &program.ExitError{Code: exitMismatch, Err: err}
+			return &cli.ExitError{Code: exitMismatch, Err: err}
 		}),
 	}
 	cmd.Flags().StringVar(&expect, "expect", "", "expected value `OLD` of the key")

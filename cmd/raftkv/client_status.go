@@ -12,10 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/cmd/program"
+	"raftlab/internal/cli"
 	"raftlab/kv/client"
 	"raftlab/kv/node"
-	"raftlab/kv/replica"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport/auth"
@@ -33,7 +32,7 @@ With -o json, show everything that the first endpoint with a leader knows: its p
 that of its peers, its limits and counters, and how long each stage of a write takes.`,
 		PreRunE: func(*cobra.Command, []string) error {
 			if watched && opts.json() {
-				return program.Usagef("--watch prints text: for JSON, repeat raftkv cluster status -o json without it")
+				return cli.Usagef("--watch prints text: for JSON, repeat raftkv cluster status -o json without it")
 			}
 			if watched {
 				opts.attemptTimeout = cmp.Or(opts.attemptTimeout, time.Second) // of a node that hangs
@@ -129,7 +128,7 @@ func nodeProblems(st *clusterv1.StatusResponse) (problems []string) {
 	if err := node.FullDisk(st); err != nil {
 		problems = append(problems, err.Error())
 	}
-	if took := time.Duration(counters["append_nanos"]); took >= replica.SlowAppend {
+	if took := time.Duration(counters["append_nanos"]); took >= node.SlowAppend {
 		const slow = "node %d: the disk is slow: a write takes %v there. Relieve the disk, or replace the node. " +
 			"As long as a majority is quicker, another node leads"
 		problems = append(problems, fmt.Sprintf(slow, st.GetNodeId(), took.Round(time.Millisecond)))

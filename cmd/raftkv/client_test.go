@@ -19,10 +19,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"raftlab/kv/client/clienttest"
+	"raftlab/internal/clienttest"
+	"raftlab/internal/testutil"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 // outcome is the result of a run of the program.
@@ -140,7 +140,7 @@ func TestClientUsage(t *testing.T) {
 
 // Each kind of failure has its exit code and one line that names the cause.
 func TestClientExitCodes(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	refuse := func(code codes.Code, message string) clienttest.Step {
 		return clienttest.Step{Err: clienttest.Refusal(code, message)}
 	}
@@ -215,7 +215,7 @@ func TestExactlyOnce(t *testing.T) {
 
 // A write that may have been applied is repeated until a node is available again.
 func TestExactlyOnceOutlastsARestart(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	cluster := clienttest.Start(t, 1)
 	node, restarted := cluster.Node(1), make(chan struct{})
 	node.Script(clienttest.Put, clienttest.Step{Apply: true, Err: clienttest.Unknown(codes.Unavailable, "stopping"), Before: func() {
@@ -234,7 +234,7 @@ func TestExactlyOnceOutlastsARestart(t *testing.T) {
 
 // The first node is silent. With --attempt-timeout, another node answers.
 func TestAttemptTimeout(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	for _, c := range []struct {
 		silent string // silent method
 		args   []string

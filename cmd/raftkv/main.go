@@ -21,16 +21,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"raftlab/cmd/program"
+	"raftlab/internal/cli"
 	"raftlab/transport"
 	"raftlab/transport/auth"
 )
 
 // Exit codes. Scripts depend on them.
 const (
-	exitDone     = program.Done
-	exitFailed   = program.Failed
-	exitUsage    = program.Usage
+	exitDone     = cli.Done
+	exitFailed   = cli.Failed
+	exitUsage    = cli.Usage
 	exitMismatch = 3
 	exitNoKey    = 4
 	exitUnknown  = 5
@@ -58,14 +58,14 @@ func (o *globalOptions) json() bool { return o.output == "json" }
 func (o *globalOptions) check() error {
 	switch {
 	case o.timeout <= 0:
-		return program.Usagef("timeout %s must be greater than 0", o.timeout)
+		return cli.Usagef("timeout %s must be greater than 0", o.timeout)
 	case o.attemptTimeout < 0:
-		return program.Usagef("attempt-timeout %s must not be negative", o.attemptTimeout)
+		return cli.Usagef("attempt-timeout %s must not be negative", o.attemptTimeout)
 	case o.attemptTimeout >= o.timeout:
-		return program.Usagef("attempt-timeout %s must be less than timeout %s", o.attemptTimeout, o.timeout)
+		return cli.Usagef("attempt-timeout %s must be less than timeout %s", o.attemptTimeout, o.timeout)
 	}
 	if o.level.UnmarshalText([]byte(o.logLevel)) != nil {
-		return program.Usagef("log-level %q is not one of debug, info, warn, error", o.logLevel)
+		return cli.Usagef("log-level %q is not one of debug, info, warn, error", o.logLevel)
 	}
 	return nil
 }
@@ -81,14 +81,14 @@ func (o *globalOptions) logger(w io.Writer) *slog.Logger {
 func main() {
 	transport.ConfigureGRPC()
 	stderr := newLogWriter(os.Stderr)
-	code := run(program.Context(), os.Args[1:], os.Stdin, os.Stdout, stderr)
+	code := run(cli.Context(), os.Args[1:], os.Stdin, os.Stdout, stderr)
 	stderr.close()
 	os.Exit(code)
 }
 
 // run executes a command line and returns the exit code.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	return program.Run(ctx, newRoot(), args, stdin, stdout, stderr, func(error) int { return exitFailed })
+	return cli.Run(ctx, newRoot(), args, stdin, stdout, stderr, func(error) int { return exitFailed })
 }
 
 func newRoot() *cobra.Command {
@@ -102,17 +102,17 @@ func newRoot() *cobra.Command {
 	}
 	endpoints := strings.Split(cmp.Or(os.Getenv("RAFTKV_ENDPOINTS"), "127.0.0.1:21001"), ",")
 	flags := root.PersistentFlags()
-	program.FormatFlag(flags, &opts.output, "output", "o", "`FORMAT` of the answer: text or json")
+	cli.FormatFlag(flags, &opts.output, "output", "o", "`FORMAT` of the answer: text or json")
 	flags.DurationVar(&opts.timeout, "timeout", 10*time.Second,
 		"time limit `DUR` of a command; for serve, of its graceful stop")
 	flags.StringSliceVar(&opts.endpoints, "endpoints", endpoints,
 		"comma-separated client `ADDRS` of any nodes; RAFTKV_ENDPOINTS sets the default")
-	program.TLSFlags(flags, &opts.tls)
+	cli.TLSFlags(flags, &opts.tls)
 	flags.StringVar(&opts.logLevel, "log-level", "info", "`LEVEL` of logs: debug, info, warn or error")
-	program.FormatFlag(flags, &opts.logFormat, "log-format", "", "`FORMAT` of logs, which go to stderr: text or json")
+	cli.FormatFlag(flags, &opts.logFormat, "log-format", "", "`FORMAT` of logs, which go to stderr: text or json")
 
 	root.AddCommand(
-		serveCommand(opts), certsCommand(opts), program.VersionCommand(&opts.output), clusterCommand(opts),
+		serveCommand(opts), certsCommand(opts), cli.VersionCommand(&opts.output), clusterCommand(opts),
 		writeFlags(putCommand(opts), opts), attemptFlag(getCommand(opts), opts), writeFlags(delCommand(opts), opts),
 		writeFlags(casCommand(opts), opts), attemptFlag(scanCommand(opts), opts), writeFlags(loadCommand(opts), opts),
 	)

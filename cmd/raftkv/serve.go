@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"raftlab/cmd/program"
+	"raftlab/internal/cli"
+	"raftlab/internal/process"
 	"raftlab/kv/node"
-	"raftlab/kv/process"
 	"raftlab/kv/setting"
 )
 
@@ -84,9 +84,9 @@ Flags of all commands:
 }
 
 func serve(cmd *cobra.Command, opts *globalOptions, config node.Config, withStdin bool) error {
-	program.OutliveReaders()
+	cli.OutliveReaders()
 	if cmd.Flags().Changed("endpoints") {
-		return program.Usagef("endpoints %s has no effect on serve: --join names the nodes of a cluster",
+		return cli.Usagef("endpoints %s has no effect on serve: --join names the nodes of a cluster",
 			strings.Join(opts.endpoints, ","))
 	}
 	if err := config.CheckEffect(cmd.Flags().Changed); err != nil {
@@ -124,7 +124,7 @@ func serve(cmd *cobra.Command, opts *globalOptions, config node.Config, withStdi
 		return stop(n, opts)
 	case <-n.Done():
 		if err := n.Err(); errors.Is(err, node.ErrRemoved) {
-			return &program.ExitError{Code: exitRemoved, Err: err}
+			return &cli.ExitError{Code: exitRemoved, Err: err}
 		}
 		return n.Err()
 	}

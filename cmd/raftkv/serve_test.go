@@ -18,9 +18,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/internal/process"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
-	"raftlab/kv/process"
-	"raftlab/tests"
 )
 
 // serving is a `raftkv serve` in this process.
@@ -148,7 +148,7 @@ func TestServeOutlivesReaderOfLog(t *testing.T) {
 // Idle connections use up the file descriptors for clients. The node can still save
 // snapshots. It accepts new clients when the idle connections have timed out.
 func TestIdleClientsLeaveDescriptors(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel() // kills the process
 	dir := t.TempDir()
@@ -209,7 +209,7 @@ func TestServeNeedsNoReaderOfReadyLine(t *testing.T) {
 
 // Invalid starts (kv/node tests all settings) have the right exit code and one line with the reason.
 func TestServeRefuses(t *testing.T) {
-	taken := tests.Listen(t)
+	taken := testutil.Listen(t)
 	for _, test := range []struct {
 		args string
 		code int

@@ -22,8 +22,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/testutil"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 // store answers a get with its key, and a put according to its key.
@@ -83,7 +83,7 @@ func TestServers(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			lis := tests.Listen(t)
+			lis := testutil.Listen(t)
 			serve(t, lis)
 			client := open(t, lis)
 			kv := kvv1.NewKVClient(client)
@@ -244,7 +244,7 @@ func TestFrames(t *testing.T) {
 		"closed":      {func(s *script, _ uint32) { _ = s.conn.Close() }, codes.Unavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
-			lis := tests.Listen(t)
+			lis := testutil.Listen(t)
 			first := true
 			served := serveScript(lis, func(s *script, id uint32) {
 				if first {
@@ -269,7 +269,7 @@ func TestFrames(t *testing.T) {
 
 // A caller that waits for room, or for an answer, leaves when its context ends.
 func TestWaitingEnds(t *testing.T) {
-	lis := tests.Listen(t)
+	lis := testutil.Listen(t)
 	var served sync.WaitGroup
 	served.Go(func() {
 		conn, err := lis.Accept()
@@ -301,7 +301,7 @@ func TestWaitingEnds(t *testing.T) {
 
 // An error makes the numbers of older header fields mean others: the next one is as short as a success was.
 func TestRepeatedError(t *testing.T) {
-	lis, calls := tests.Listen(t), 0
+	lis, calls := testutil.Listen(t), 0
 	defer serveScript(lis, func(s *script, id uint32) {
 		if calls++; calls <= 3 {
 			s.ok(id)

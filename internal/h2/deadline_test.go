@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"raftlab/tests"
+	"raftlab/internal/testutil"
 )
 
 // A call that waits until the service has room expires on time, and never begins.
@@ -91,8 +91,8 @@ func TestDeadlineWhileWriting(t *testing.T) {
 	} {
 		for _, size := range []int{frameMax / 2, 4 << 20} {
 			t.Run(name, func(t *testing.T) {
-				lis := tests.Listen(t)
-				near := tests.Connect(t, lis.Addr().String())
+				lis := testutil.Listen(t)
+				near := testutil.Connect(t, lis.Addr().String())
 				require.NoError(t, near.(*net.TCPConn).SetWriteBuffer(4096))
 				far, err := lis.Accept()
 				require.NoError(t, err)
@@ -103,10 +103,10 @@ func TestDeadlineWhileWriting(t *testing.T) {
 				require.NoError(t, server.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 8 << 20}))
 				client := &Client{conn: NewConn(wrap(near), "x")}
 				defer client.Close() //nolint:errcheck // always nil
-				tests.Eventually(t, "the settings have arrived", func() bool { return client.conn.Room() > 0 })
+				testutil.Eventually(t, "the settings have arrived", func() bool { return client.conn.Room() > 0 })
 				request := wrapperspb.Bytes(make([]byte, size))
 				for range max(2, 200_000/size) {
-					err := client.Invoke(tests.Within(t, 10*time.Millisecond), method, request, request)
+					err := client.Invoke(testutil.Within(t, 10*time.Millisecond), method, request, request)
 					require.Equal(t, codes.DeadlineExceeded, status.Code(err), "%v", err)
 					require.False(t, client.conn.closing.Load(), "the caller waited until the connection ended")
 				}
@@ -117,15 +117,15 @@ func TestDeadlineWhileWriting(t *testing.T) {
 
 // A TLS handshake hangs. Another caller returns at its own deadline, and Close doesn't wait for the handshake.
 func TestDeadlineWhileDialing(t *testing.T) {
-	lis := tests.Listen(t)
+	lis := testutil.Listen(t)
 	client := NewClient(lis.Addr().String(), &tls.Config{ServerName: "x"})
 	client.timeout = time.Hour
 	first := make(chan error, 1)
-	go func() { first <- client.Connect(tests.Context(t)) }()
+	go func() { first <- client.Connect(testutil.Context(t)) }()
 	far, err := lis.Accept()
 	require.NoError(t, err)
 	defer far.Close() //nolint:errcheck // the test is over
-	err = client.Connect(tests.Within(t, 10*time.Millisecond))
+	err = client.Connect(testutil.Within(t, 10*time.Millisecond))
 	assert.Equal(t, codes.DeadlineExceeded, status.Code(err))
 	assert.True(t, Unprocessed(err))
 	require.NoError(t, client.Close())

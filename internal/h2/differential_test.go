@@ -24,7 +24,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"raftlab/tests"
+	"raftlab/internal/testutil"
 )
 
 // The tests here run each case against grpc-go alone and against the fast path, in virtual time, and expect the same.
@@ -427,17 +427,17 @@ func TestSameDeadlineForClients(t *testing.T) {
 					assert.Equal(t, begun, r.begun()-before, "calls that began")
 				}
 				for range testLimits.Streams + 1 { // each gives its stream back
-					expect(tests.Within(t, after), codes.DeadlineExceeded, after, 1)
+					expect(testutil.Within(t, after), codes.DeadlineExceeded, after, 1)
 					ctx, cancel := context.WithCancel(t.Context())
 					time.AfterFunc(after, cancel)
 					expect(ctx, codes.Canceled, after, 1)
 					expect(ctx, codes.Canceled, 0, 0)
 				}
-				expect(tests.Within(t, -after), codes.DeadlineExceeded, 0, 0)
+				expect(testutil.Within(t, -after), codes.DeadlineExceeded, 0, 0)
 				for range testLimits.Streams {
 					go invoke(t.Context()) //nolint:errcheck // ends with the test
 				}
-				expect(tests.Within(t, after), codes.DeadlineExceeded, after, 0) // waits for a stream
+				expect(testutil.Within(t, after), codes.DeadlineExceeded, after, 0) // waits for a stream
 				assert.Equal(t, r.fastPath, r.handled.Load() == 0, "calls with a deadline take the fast path")
 			})
 		})

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
-	"raftlab/tests"
+	"raftlab/internal/testutil"
 )
 
 // A client that sends without end and reads nothing costs little memory, and others are served. The
@@ -43,13 +43,13 @@ func TestFloods(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			before := tests.Heap()
+			before := testutil.Heap()
 			p := connect(t, address, http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1 << 30})
 			require.NoError(t, p.WriteWindowUpdate(0, 1<<30))
 			require.NoError(t, p.SetWriteDeadline(time.Now().Add(300*time.Millisecond)))
 			for id := uint32(1); flood(p, id) == nil; id += 2 { // the server doesn't read on, or closes the connection
 			}
-			assert.Less(t, tests.Heap()-before, int64(24<<20), "bytes")
+			assert.Less(t, testutil.Heap()-before, int64(24<<20), "bytes")
 			assert.NoError(t, exchange(t.Context(), client, 100), "another client")
 		})
 	}
@@ -76,7 +76,7 @@ func FuzzFrames(f *testing.F) {
 	seed(settings, appendPrefix(nil, http2.FrameHeaders, http2.FlagHeadersPadded|http2.FlagHeadersPriority, 1, 9), headers[:9],
 		appendPrefix(nil, http2.FrameContinuation, http2.FlagContinuationEndHeaders, 1, 0))
 	f.Fuzz(func(t *testing.T, frames []byte) {
-		conn := tests.Connect(t, address)
+		conn := testutil.Connect(t, address)
 		require.NoError(t, conn.(*net.TCPConn).SetLinger(0)) // ports are few
 		_, _ = conn.Write(append([]byte(http2.ClientPreface), frames...))
 		_ = conn.(*net.TCPConn).CloseWrite()

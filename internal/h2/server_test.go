@@ -28,7 +28,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"raftlab/tests"
+	"raftlab/internal/testutil"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -79,7 +79,7 @@ func (e *echo) finish(t testing.TB, n int) {
 // serve starts a server that the end of the test stops.
 func serve(t testing.TB, e *echo) (address string, server *grpc.Server) {
 	t.Helper()
-	lis := tests.Listen(t)
+	lis := testutil.Listen(t)
 	server = grpc.NewServer(grpc.Creds(Credentials(insecure.NewCredentials(), e, Limits{Streams: 100})),
 		grpc.MaxConcurrentStreams(100),
 		grpc.MaxRecvMsgSize(64<<20), grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
@@ -167,7 +167,7 @@ func TestCancelledCall(t *testing.T) {
 		}
 	}
 	require.NoError(t, p.call(1, 4, "hold", "1"))
-	tests.Eventually(t, "the call has begun", func() bool { return e.own.Load() == 1 })
+	testutil.Eventually(t, "the call has begun", func() bool { return e.own.Load() == 1 })
 	require.NoError(t, p.WriteRSTStream(1, http2.ErrCodeCancel))
 	answered(3) // so the server has read both
 	e.finish(t, 1)
@@ -342,7 +342,7 @@ func TestLargeAnswers(t *testing.T) {
 			return proto.Marshal(wrapperspb.Bytes(make([]byte, size.GetValue())))
 		},
 	}, Limits{})))
-	lis := tests.Listen(t)
+	lis := testutil.Listen(t)
 	go server.Serve(lis) //nolint:errcheck // ends with the server
 	t.Cleanup(server.Stop)
 	client := NewClient(lis.Addr().String(), nil) // its windows need no updates
@@ -372,7 +372,7 @@ type peer struct {
 
 func connect(t testing.TB, address string, settings ...http2.Setting) *peer {
 	t.Helper()
-	conn := tests.Connect(t, address)
+	conn := testutil.Connect(t, address)
 	p := greet(t, conn)
 	require.NoError(t, p.WriteSettings(settings...))
 	return p
@@ -437,7 +437,7 @@ func (p *peer) next(kind http2.FrameType) http2.Frame {
 func TestGreeting(t *testing.T) {
 	address, _ := serve(t, &echo{})
 	for range 20 {
-		conn := tests.Connect(t, address)
+		conn := testutil.Connect(t, address)
 		_, err := conn.Write(make([]byte, len(http2.ClientPreface)))
 		require.NoError(t, err)
 		_, err = io.ReadFull(conn, make([]byte, framePrefix))

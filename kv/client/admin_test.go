@@ -11,16 +11,16 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/clienttest"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
-	"raftlab/kv/client/clienttest"
-	"raftlab/tests"
 )
 
 // Calls for the leader find it. Calls about one node go to that node.
 func TestAdministration(t *testing.T) {
 	cluster := clienttest.Start(t, 3)
 	cluster.SetLeader(3)
-	c, ctx := open(t, cluster), tests.Context(t)
+	c, ctx := open(t, cluster), testutil.Context(t)
 	r, err := c.Init(ctx, false)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, r.GetNodeId())
@@ -39,13 +39,13 @@ func TestAdministrationRetries(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	c, node := open(t, cluster), cluster.Node(1)
 	node.Script(clienttest.RemoveNode, clienttest.Step{Err: clienttest.Refusal(codes.FailedPrecondition, "another change is under way")})
-	_, err := c.RemoveNode(tests.Context(t), 2)
+	_, err := c.RemoveNode(testutil.Context(t), 2)
 	failed(t, err, codes.FailedPrecondition, no)
 	node.Script(clienttest.Init, clienttest.Step{Delay: time.Minute})
-	_, err = c.Init(tests.Within(t, soon), false)
+	_, err = c.Init(testutil.Within(t, soon), false)
 	failed(t, err, codes.DeadlineExceeded, unknown)
 	node.Script(clienttest.Status, clienttest.Step{Err: status.Error(codes.Unavailable, "stopping")})
-	_, err = c.Status(tests.Context(t), "", false) // makes one attempt
+	_, err = c.Status(testutil.Context(t), "", false) // makes one attempt
 	failed(t, err, codes.Unavailable, no)
 }
 
@@ -76,9 +76,9 @@ func TestMembershipChangesAreRepeated(t *testing.T) {
 			busy := clienttest.Step{Err: clienttest.Refusal(codes.FailedPrecondition, "another change is under way")}
 			cluster.Node(2).Script(test.rpc, busy)
 			node.Script(test.rpc, lost, busy, busy)
-			assert.NoError(t, test.call(tests.Context(t), c), "not asked again")
+			assert.NoError(t, test.call(testutil.Context(t), c), "not asked again")
 			node.Script(test.rpc, clienttest.Step{Err: clienttest.Unknown(codes.DeadlineExceeded, "time is up")})
-			err := test.call(tests.Context(t), c)
+			err := test.call(testutil.Context(t), c)
 			failed(t, err, codes.DeadlineExceeded, unknown)
 		})
 	}
@@ -100,7 +100,7 @@ func TestErrorText(t *testing.T) {
 
 func TestNoNodeAnswers(t *testing.T) {
 	c := openConfig(t, client.Config{Endpoints: []string{"127.0.0.1:1", "127.0.0.1:2"}, RefreshInterval: -1})
-	_, err := c.FirstStatus(tests.Context(t))
+	_, err := c.FirstStatus(testutil.Context(t))
 	require.EqualError(t, err, "Status: Unavailable: no node answers: 127.0.0.1:1: connection refused, 127.0.0.1:2: connection refused")
 }
 
@@ -118,11 +118,11 @@ func TestStatusPrefersANodeWithALeader(t *testing.T) {
 	cluster := clienttest.Start(t, 2)
 	cluster.SetLeader(0)
 	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1})
-	st, err := c.FirstStatus(tests.Context(t))
+	st, err := c.FirstStatus(testutil.Context(t))
 	require.NoError(t, err)
 	require.EqualValues(t, 1, st.GetNodeId(), "without a leader")
 	cluster.Node(2).Script(clienttest.Status, clienttest.Step{Before: func() { cluster.SetLeader(2) }})
-	st, err = c.FirstStatus(tests.Context(t))
+	st, err = c.FirstStatus(testutil.Context(t))
 	require.NoError(t, err)
 	require.EqualValues(t, 2, st.GetNodeId())
 }

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"raftlab/internal/clienttest"
 	"raftlab/kv/client"
-	"raftlab/kv/client/clienttest"
 )
 
 // BenchmarkClient measures the cost of calls without raft, with a node of clienttest over

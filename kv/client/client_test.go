@@ -16,15 +16,15 @@ import (
 	"google.golang.org/grpc/encoding/gzip"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/clienttest"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
-	"raftlab/kv/client/clienttest"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 func TestOperations(t *testing.T) {
-	c, ctx := open(t, clienttest.Start(t, 1)), tests.Context(t)
+	c, ctx := open(t, clienttest.Start(t, 1)), testutil.Context(t)
 	got, err := c.Get(ctx, []byte("a"), lin)
 	require.NoError(t, err)
 	require.False(t, got.GetFound())
@@ -90,7 +90,7 @@ func TestRetryRules(t *testing.T) {
 		t.Run(fmt.Sprintf("%s/unary=%v", tc.name, unary), func(t *testing.T) {
 			cluster := clienttest.Start(t, 1)
 			c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1, Unary: unary})
-			ctx := tests.Context(t)
+			ctx := testutil.Context(t)
 			method, err := clienttest.Get, error(nil)
 			if tc.write {
 				method = clienttest.Put
@@ -119,7 +119,7 @@ func TestFollowsTheLeader(t *testing.T) {
 	cluster := clienttest.Start(t, 3)
 	cluster.SetLeader(3)
 	c := open(t, cluster, 1)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	for i := range 10 {
 		_, err := c.Put(ctx, []byte("k"), []byte("v"))
 		require.NoError(t, err)
@@ -147,21 +147,21 @@ func TestWaitsForALeader(t *testing.T) {
 		Endpoints:       append([]string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}, cluster.Addresses()...),
 		RefreshInterval: -1, UnreachableTime: time.Nanosecond,
 	})
-	_, err := c.Put(tests.Context(t), []byte("k"), nil)
+	_, err := c.Put(testutil.Context(t), []byte("k"), nil)
 	require.NoError(t, err)
 	assert.GreaterOrEqual(t, cluster.Node(2).Calls(clienttest.Put), 2, "node 2 was not asked before the election")
 }
 
 // If another server listens at a node's old address, the client tries the next node.
 func TestRotatesAwayFromStrangers(t *testing.T) {
-	lis := tests.Listen(t)
+	lis := testutil.Listen(t)
 	stranger := grpc.NewServer()
 	t.Cleanup(stranger.Stop)
 	go func() { _ = stranger.Serve(lis) }()
 	cfg := client.Config{Endpoints: []string{lis.Addr().String(), clienttest.Start(t, 1).Addresses()[0]}}
-	_, err := openConfig(t, cfg).Put(tests.Context(t), []byte("k"), nil)
+	_, err := openConfig(t, cfg).Put(testutil.Context(t), []byte("k"), nil)
 	assert.NoError(t, err)
-	_, err = openConfig(t, cfg).Get(tests.Context(t), []byte("k"), lin)
+	_, err = openConfig(t, cfg).Get(testutil.Context(t), []byte("k"), lin)
 	assert.NoError(t, err)
 }
 
@@ -178,7 +178,7 @@ func TestStaleLeaderHint(t *testing.T) {
 	cluster.SetLeader(3)
 	cluster.Node(1).Stop()
 	c := open(t, cluster)
-	_, err = c.Put(tests.Context(t), []byte("k"), nil)
+	_, err = c.Put(testutil.Context(t), []byte("k"), nil)
 	require.NoError(t, err)
 }
 
@@ -193,7 +193,7 @@ func TestNodesThatNameEachOther(t *testing.T) {
 			cluster.Node(id).Script(clienttest.Put, clienttest.Step{Err: st.Err()})
 		}
 	}
-	_, err := open(t, cluster).Put(tests.Within(t, 300*time.Millisecond), []byte("k"), nil)
+	_, err := open(t, cluster).Put(testutil.Within(t, 300*time.Millisecond), []byte("k"), nil)
 	n := cluster.Node(1).Calls(clienttest.Put) + cluster.Node(2).Calls(clienttest.Put)
 	require.Error(t, err, "%d puts", n)
 	require.LessOrEqual(t, n, 100, "%d puts", n)
@@ -223,21 +223,21 @@ func TestUnreachable(t *testing.T) {
 
 // A caller's own deadline doesn't blame the leader, and doesn't lead other calls away from it.
 func TestDeadline(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	cluster := clienttest.Start(t, 2)
 	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1, AttemptTimeout: time.Minute})
-	_, err := c.Put(tests.Context(t), []byte("warm"), nil)
+	_, err := c.Put(testutil.Context(t), []byte("warm"), nil)
 	require.NoError(t, err)
 	cluster.Node(1).Script(clienttest.Put, clienttest.Step{Delay: time.Minute})
-	_, err = c.Put(tests.Within(t, soon), []byte("k"), nil)
+	_, err = c.Put(testutil.Within(t, soon), []byte("k"), nil)
 	failed(t, err, codes.DeadlineExceeded, unknown)
 	require.NotContains(t, err.Error(), "attempt timeout")
 	cluster.Node(1).Script(clienttest.Get, clienttest.Step{Delay: time.Minute})
-	_, err = c.Get(tests.Within(t, soon), []byte("k"), lin)
+	_, err = c.Get(testutil.Within(t, soon), []byte("k"), lin)
 	failed(t, err, codes.DeadlineExceeded, no)
 	cluster.Node(1).Script(clienttest.Get, clienttest.Step{Err: clienttest.Refusal(codes.Unavailable, "no leader")},
 		clienttest.Step{Err: clienttest.Refusal(codes.DeadlineExceeded, "too late")})
-	_, err = open(t, cluster, 1).Get(tests.Context(t), []byte("k"), lin)
+	_, err = open(t, cluster, 1).Get(testutil.Context(t), []byte("k"), lin)
 	require.EqualError(t, err, "Get: DeadlineExceeded: too late; before that: no leader")
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -250,7 +250,7 @@ func TestDeadline(t *testing.T) {
 // The client gives up a silent node and tries another, even if the connection is alive. It
 // doesn't do this for a write that the silent node may still apply.
 func TestAttemptTimeout(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	cluster := clienttest.Start(t, 3)
 	const patience = soon // other answers arrive earlier
 	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1, AttemptTimeout: patience})
@@ -288,7 +288,7 @@ func TestAttemptTimeout(t *testing.T) {
 	})
 	cluster.Node(1).Script(clienttest.Status, clienttest.Step{Delay: time.Minute})
 	calls.Go(func() {
-		st, err := c.FirstStatus(tests.Within(t, 15*time.Second))
+		st, err := c.FirstStatus(testutil.Within(t, 15*time.Second))
 		assert.NoError(t, err)
 		assert.EqualValues(t, 2, st.GetNodeId())
 	})
@@ -335,7 +335,7 @@ func TestSizeLimits(t *testing.T) {
 			Endpoints: cluster.Addresses(), RefreshInterval: -1, RetryTime: time.Second,
 			Unary: true, DialOptions: []grpc.DialOption{grpc.WithUnaryInterceptor(count)},
 		})
-		_, err := c.Put(tests.Context(t), []byte("k"), make([]byte, 100<<10))
+		_, err := c.Put(testutil.Context(t), []byte("k"), make([]byte, 100<<10))
 		failed(t, err, codes.ResourceExhausted, no)
 		assert.Equal(t, 1, attempts)
 	})
@@ -361,7 +361,7 @@ func TestSizeLimits(t *testing.T) {
 
 func TestScan(t *testing.T) {
 	cluster := clienttest.Start(t, 3)
-	c, ctx := open(t, cluster), tests.Context(t)
+	c, ctx := open(t, cluster), testutil.Context(t)
 	putAll(ctx, t, c, 25)
 	node := cluster.Node(1)
 	scan := func(between func()) (keys int, err error) { // between the first two keys
@@ -414,7 +414,7 @@ func TestRefreshesByItself(t *testing.T) {
 	for range 3 {
 		select {
 		case <-asked:
-		case <-tests.Context(t).Done():
+		case <-testutil.Context(t).Done():
 			t.Fatal("the client does not ask for the members")
 		}
 	}
@@ -478,7 +478,7 @@ func TestEndpointsOfSeveralClusters(t *testing.T) {
 	endpoints := append(one.Addresses(), other.Addresses()...)
 	c := openConfig(t, client.Config{Endpoints: endpoints, RefreshInterval: -1})
 	c.AwaitEndpoints(time.Minute)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	require.Error(t, c.Refresh(ctx))
 	_, err := c.Put(ctx, []byte("k"), nil)
 	failed(t, err, codes.FailedPrecondition, no)
@@ -493,7 +493,7 @@ func TestEndpointsOfSeveralClusters(t *testing.T) {
 
 // A node may answer the client's first question and still report a failure.
 func TestFirstAnswerWithAFailure(t *testing.T) {
-	lis := tests.Listen(t)
+	lis := testutil.Listen(t)
 	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
 		require.NoError(t, s.SendMsg(&clusterv1.DescribeResponse{ClusterId: 1}))
 		return status.Error(codes.Unavailable, "stopping")

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"raftlab/internal/clienttest"
 	"raftlab/kv/client"
-	"raftlab/kv/client/clienttest"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 

@@ -18,10 +18,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/clienttest"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
-	"raftlab/kv/client/clienttest"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 type (
@@ -34,7 +34,7 @@ func TestCallersShareMessages(t *testing.T) {
 	for _, how := range []client.Read{client.ReadLinearizable, client.ReadFollower} {
 		cluster := clienttest.Start(t, 3)
 		c := open(t, cluster)
-		ctx := tests.Context(t)
+		ctx := testutil.Context(t)
 		var callers sync.WaitGroup
 		for caller := range 32 {
 			callers.Go(func() {
@@ -79,7 +79,7 @@ func TestCallsGather(t *testing.T) {
 		return nil
 	}
 	c := open(t, cluster)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	const calls = 500
 	var callers sync.WaitGroup
 	callers.Go(func() { putAll(ctx, t, c, calls) })
@@ -113,7 +113,7 @@ func TestStaleReadsPassOthers(t *testing.T) {
 		callers.Go(func() { _, _ = c.Get(waiting, []byte("k"), lin) })
 		<-arrived
 	}
-	_, err := c.Get(tests.Within(t, 10*time.Second), []byte("k"), stale)
+	_, err := c.Get(testutil.Within(t, 10*time.Second), []byte("k"), stale)
 	assert.NoError(t, err)
 	leave()
 	callers.Wait()
@@ -132,7 +132,7 @@ func TestCallsToADistantNode(t *testing.T) {
 		return nil
 	}
 	c := open(t, cluster)
-	ctx := tests.Within(t, 10*time.Second)
+	ctx := testutil.Within(t, 10*time.Second)
 	var callers sync.WaitGroup
 	for range 20 {
 		callers.Go(func() {
@@ -161,7 +161,7 @@ func TestCallersThatRunTogetherGather(t *testing.T) {
 		return send(answer(req))
 	}
 	c := open(t, cluster)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	for range rounds {
 		putAll(ctx, t, c, calls)
 	}
@@ -188,7 +188,7 @@ func TestLeavingDelaysNobody(t *testing.T) {
 		}()
 		return done
 	}
-	leaving, leave := context.WithCancel(tests.Context(t))
+	leaving, leave := context.WithCancel(testutil.Context(t))
 	defer leave()
 	first := put(leaving, "first")
 	<-received
@@ -196,7 +196,7 @@ func TestLeavingDelaysNobody(t *testing.T) {
 	for i := range 100 { // a few messages are sent, the other calls wait
 		all = append(all, put(leaving, fmt.Sprint(i)))
 	}
-	stays := put(tests.Context(t), "stays")
+	stays := put(testutil.Context(t), "stays")
 	time.Sleep(50 * time.Millisecond) // lets most calls be sent; the test doesn't depend on it
 	leave()
 	err := <-first
@@ -242,7 +242,7 @@ func TestAnswersInAnyOrder(t *testing.T) {
 	for caller := range calls {
 		callers.Go(func() {
 			key := fmt.Sprint(caller)
-			w, err := c.Put(tests.Context(t), []byte(key), nil)
+			w, err := c.Put(testutil.Context(t), []byte(key), nil)
 			assert.NoError(t, err)
 			assert.EqualValues(t, 1, w.GetVersion())
 		})
@@ -281,7 +281,7 @@ func TestBrokenStreams(t *testing.T) {
 				return send(resp)
 			}
 			c := open(t, cluster)
-			ctx := tests.Context(t)
+			ctx := testutil.Context(t)
 			if _, err := c.Put(ctx, []byte("a"), nil); client.Applied(err) != unknown {
 				t.Errorf("%v, applied %v", err, client.Applied(err))
 			}
@@ -307,7 +307,7 @@ func TestStreamOfANodeThatStops(t *testing.T) {
 		}
 		return send(answer(req))
 	}
-	if _, err := open(t, cluster).Put(tests.Context(t), []byte("w"), nil); err != nil || cluster.Applied("w") != 1 {
+	if _, err := open(t, cluster).Put(testutil.Context(t), []byte("w"), nil); err != nil || cluster.Applied("w") != 1 {
 		t.Errorf("%v, applied %d times", err, cluster.Applied("w"))
 	}
 }
@@ -319,7 +319,7 @@ func TestStuckServer(t *testing.T) {
 	cluster.Node(1).Options = []grpc.ServerOption{grpc.StaticStreamWindowSize(64 << 10), grpc.StaticConnWindowSize(64 << 10)}
 	cluster.Node(1).Restart()
 	release := make(chan struct{})
-	ctx, cancel := context.WithCancel(tests.Context(t))
+	ctx, cancel := context.WithCancel(testutil.Context(t))
 	cluster.Node(1).OnMessage = func(req *kvv1.StreamRequest, answer answerFunc, send sendFunc) error {
 		cancel()
 		<-release
@@ -345,7 +345,7 @@ func TestStuckServer(t *testing.T) {
 	assert.NotZero(t, perhaps.Load())
 	assert.NotZero(t, surely.Load())
 	close(release)
-	_, err := c.Put(tests.Context(t), []byte("after"), nil)
+	_, err := c.Put(testutil.Context(t), []byte("after"), nil)
 	require.NoError(t, err)
 	applied := 0
 	for i := range 16 {
@@ -362,7 +362,7 @@ func TestLargeValueIsReadAlone(t *testing.T) {
 	cluster.Node(1).OnMessage = func(req *kvv1.StreamRequest, answer answerFunc, send sendFunc) error {
 		return refuseAll.befall(cluster, nil, req, answer, send)
 	}
-	_, err := open(t, cluster).Get(tests.Within(t, 10*time.Second), []byte("k"), lin)
+	_, err := open(t, cluster).Get(testutil.Within(t, 10*time.Second), []byte("k"), lin)
 	assert.NoError(t, err)
 }
 
@@ -387,7 +387,7 @@ func TestIdleStreamsEnd(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	c := open(t, cluster)
 	c.EndIdle(time.Millisecond)
-	for ctx := tests.Context(t); cluster.Node(1).Calls(clienttest.Stream) < 5; time.Sleep(time.Millisecond) {
+	for ctx := testutil.Context(t); cluster.Node(1).Calls(clienttest.Stream) < 5; time.Sleep(time.Millisecond) {
 		_, err := c.Put(ctx, []byte("k"), nil)
 		require.NoError(t, err)
 	}

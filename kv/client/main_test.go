@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/clienttest"
 	"raftlab/kv/client"
-	"raftlab/kv/client/clienttest"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 

@@ -15,16 +15,16 @@ import (
 	"google.golang.org/grpc/status"
 	"pgregory.net/rapid"
 
+	"raftlab/internal/clienttest"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
-	"raftlab/kv/client/clienttest"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 // Whatever servers do, an answered write was applied once, a write reported as not applied
 // was not applied, and a write with an unknown outcome was applied at most once.
 func TestOutcomesHold(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		mischief := rapid.SliceOfN(rapid.SampledFrom([]fault{
 			serveIt, serveIt, serveIt, serveIt, shuffle, breakBefore, breakAfter, dropOne, moveLeader, refuseAll, refuseOne, loseLeader,

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 
+	"raftlab/internal/clienttest"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
-	"raftlab/kv/client/clienttest"
-	"raftlab/tests"
 )
 
 func TestReadNames(t *testing.T) {
@@ -39,7 +39,7 @@ func TestReadsGoWhereTheyMay(t *testing.T) {
 	} {
 		cluster := clienttest.Start(t, 3)
 		c := open(t, cluster, 2, 3, 1)
-		ctx := tests.Context(t)
+		ctx := testutil.Context(t)
 		for range 9 {
 			_, err := c.Get(ctx, []byte("k"), tt.how)
 			require.NoError(t, err)
@@ -54,7 +54,7 @@ func TestReadsGoWhereTheyMay(t *testing.T) {
 func TestRefreshFindsTheLeaderForReads(t *testing.T) {
 	cluster := clienttest.Start(t, 3)
 	c := open(t, cluster, 2)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	require.NoError(t, c.Refresh(ctx))
 	_, err := c.Get(ctx, []byte("k"), lin)
 	require.NoError(t, err)
@@ -71,7 +71,7 @@ func TestRefreshFindsTheLeaderForReads(t *testing.T) {
 // Reads that use all nodes never leave a dead leader, so a refresh must.
 func TestRefreshLeavesADeadNode(t *testing.T) {
 	cluster := clienttest.Start(t, 2)
-	c, ctx := open(t, cluster), tests.Context(t)
+	c, ctx := open(t, cluster), testutil.Context(t)
 	cluster.Node(1).Stop()
 	first, second := c.Refresh(ctx), c.Refresh(ctx)
 	require.Error(t, first, "the dead node: %v, the next one", first)
@@ -82,7 +82,7 @@ func TestRefreshLeavesADeadNode(t *testing.T) {
 func TestSpreadReadsSkipANodeThatIsDown(t *testing.T) {
 	cluster := clienttest.Start(t, 3)
 	c := open(t, cluster)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	read := func() {
 		t.Helper()
 		_, err := c.Get(ctx, []byte("k"), client.ReadFollower)
@@ -119,7 +119,7 @@ func TestSpreadReadsMoveNoWrites(t *testing.T) {
 	cluster := clienttest.Start(t, 2)
 	cluster.Node(1).Script(clienttest.Get, clienttest.Step{Err: clienttest.Refusal(codes.Unavailable, "busy")})
 	c := open(t, cluster)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	for range 2 {
 		_, err := c.Get(ctx, []byte("k"), stale)
 		require.NoError(t, err)

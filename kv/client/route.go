@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/dial"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/transport/dial"
 )
 
 // CallsPerConn is the number of RPCs, streams included, that a node serves concurrently on

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 
+	"raftlab/internal/testutil"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 // newThree returns the router of a client with three endpoints, where nobody listens.
@@ -68,7 +68,7 @@ func TestVanishedNodeIsDown(t *testing.T) {
 	defer c.Close() //nolint:errcheck // always nil
 	n := c.router.target.Load()
 	n.conns[0].Connect()
-	tests.Eventually(t, "it connects", func() bool { return n.conns[0].GetState() == connectivity.Connecting })
+	testutil.Eventually(t, "it connects", func() bool { return n.conns[0].GetState() == connectivity.Connecting })
 	n.failure.Store(new(time.Now().Add(-time.Minute)))
 	assert.True(t, n.isDown())
 }

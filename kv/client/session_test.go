@@ -13,16 +13,16 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/clienttest"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
-	"raftlab/kv/client/clienttest"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 func openSession(t *testing.T, c *client.Client) *client.Session {
 	t.Helper()
-	s, err := c.OpenSession(tests.Context(t), 0)
+	s, err := c.OpenSession(testutil.Context(t), 0)
 	require.NoError(t, err)
 	return s
 }
@@ -38,7 +38,7 @@ func TestSessionRepeats(t *testing.T) {
 		{Err: clienttest.Refusal(codes.Unavailable, "stopping")},
 	} {
 		cluster.Node(1).Script(clienttest.Put, step, step)
-		w, err := s.Put(tests.Context(t), []byte("k"), nil)
+		w, err := s.Put(testutil.Context(t), []byte("k"), nil)
 		require.NoError(t, err, "put %d", i)
 		require.EqualValues(t, i+1, w.GetVersion())
 		require.Equal(t, i+1, cluster.Applied("k"))
@@ -47,7 +47,7 @@ func TestSessionRepeats(t *testing.T) {
 
 func TestSessionOperations(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
-	s, ctx := openSession(t, open(t, cluster)), tests.Context(t)
+	s, ctx := openSession(t, open(t, cluster)), testutil.Context(t)
 	_, err := s.CompareAndSwap(ctx, &kvv1.CompareAndSwapRequest{Key: []byte("k"), ExpectAbsent: true})
 	require.NoError(t, err)
 	_, err = s.Batch(ctx, []*kvv1.Operation{put("k", "v")})
@@ -66,7 +66,7 @@ func TestSessionIsOpenedAgain(t *testing.T) {
 	cluster.Node(1).Script(clienttest.OpenSession, clienttest.Step{Err: clienttest.Unknown(codes.Unavailable, "leadership lost"), Apply: true})
 	require.EqualValues(t, 2, openSession(t, c).ID())
 	cluster.Node(1).Script(clienttest.OpenSession, clienttest.Step{Delay: time.Minute})
-	_, err := c.OpenSession(tests.Within(t, soon), 0)
+	_, err := c.OpenSession(testutil.Within(t, soon), 0)
 	failed(t, err, codes.DeadlineExceeded, no)
 }
 
@@ -75,7 +75,7 @@ func TestSessionIsOpenedAgain(t *testing.T) {
 func TestSessionWantsTheAnswerToARepeatedWrite(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	s := openSession(t, open(t, cluster))
-	ctx, answered := tests.Context(t), make(chan error)
+	ctx, answered := testutil.Context(t), make(chan error)
 	// begin writes a key and returns when the last step has started.
 	begin := func(key string, steps ...clienttest.Step) (release func()) {
 		begun, on := make(chan struct{}), make(chan struct{})
@@ -108,7 +108,7 @@ func TestSessionWantsTheAnswerToARepeatedWrite(t *testing.T) {
 func TestSessionWaitsForTheFirstAnswer(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	s := openSession(t, open(t, cluster))
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	begun, release, answered := make(chan struct{}), make(chan struct{}), make(chan error)
 	cluster.Node(1).Script(clienttest.Put, clienttest.Step{Before: func() {
 		close(begun)
@@ -124,7 +124,7 @@ func TestSessionWaitsForTheFirstAnswer(t *testing.T) {
 		_, err := s.Put(ctx, fmt.Append(nil, i), nil)
 		require.NoError(t, err)
 	}
-	_, err := s.Put(tests.Within(t, soon), []byte("early"), nil)
+	_, err := s.Put(testutil.Within(t, soon), []byte("early"), nil)
 	failed(t, err, codes.DeadlineExceeded, no)
 	require.Equal(t, room, cluster.Node(1).Calls(clienttest.Put))
 	go func() {
@@ -196,9 +196,9 @@ func TestOutcomeInAnEndedSession(t *testing.T) {
 		{[]clienttest.Step{lost, {Err: clienttest.Refusal(codes.InvalidArgument, "empty key")}}, codes.InvalidArgument, unknown},
 	} {
 		s := openSession(t, c)
-		require.NoError(t, s.Close(tests.Context(t)))
+		require.NoError(t, s.Close(testutil.Context(t)))
 		cluster.Node(1).Script(clienttest.Put, tc.steps...)
-		_, err := s.Put(tests.Context(t), []byte("k"), nil)
+		_, err := s.Put(testutil.Context(t), []byte("k"), nil)
 		failed(t, err, tc.code, tc.want)
 	}
 }

@@ -22,11 +22,11 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"raftlab/internal/testutil"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
-	"raftlab/tests"
 	"raftlab/transport"
 	"raftlab/transport/auth"
 )
@@ -88,7 +88,7 @@ func dialAs(t *testing.T, dir string, holder auth.Identity, addr string) *grpc.C
 func TestNodesSpeakForThemselves(t *testing.T) {
 	dir := t.TempDir()
 	members := startCluster(t, 2, withTLS(t, dir))
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	_, err := members[0].kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	require.NoError(t, err)
 	victim := members[0]
@@ -133,7 +133,7 @@ func TestNodeBehindAnothersAddress(t *testing.T) {
 	secure := withTLS(t, dir)
 	impostor := start(t, 3, secure)
 	members := startCluster(t, 1, secure)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	_, err := members[0].cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: impostor.Addr()})
 	failed(t, err, codes.FailedPrecondition, no, "the certificate is of node 3, not of node 2")
 	second := start(t, 2, func(o *Options) {
@@ -142,7 +142,7 @@ func TestNodeBehindAnothersAddress(t *testing.T) {
 	})
 	_, err = members[0].cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: second.Addr()})
 	require.NoError(t, err)
-	tests.Eventually(t, "the leader refuses the peer port", func() bool {
+	testutil.Eventually(t, "the leader refuses the peer port", func() bool {
 		stats := members[0].transport.Stats()
 		return len(stats) == 1 && strings.Contains(stats[0].Problem, "the certificate is of node 3, not of node 2")
 	})
@@ -167,7 +167,7 @@ func TestAdministrationNeedsAnAdministrator(t *testing.T) {
 		secure(o)
 		o.Config.HTTPAddr, o.Config.ClientAuth = "127.0.0.1:0", ClientAuthOff
 	})
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	for _, caller := range []auth.Identity{aClient, nobody} {
 		conn, web := dialAs(t, dir, caller, m.Addr()), webClient(certify(t, dir, caller))
 		var open []string
@@ -232,7 +232,7 @@ func TestDebugPortWithTLS(t *testing.T) {
 		secure(o)
 		o.Config.DebugAddr, o.Config.ClientAuth = "0.0.0.0:0", ClientAuthOff
 	})
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	addr := strings.Replace(m.DebugAddr(), "[::]", "127.0.0.1", 1)
 	for _, test := range []struct {
 		caller         auth.Identity
@@ -265,7 +265,7 @@ func TestRenewalUnderLoad(t *testing.T) {
 	dir := t.TempDir()
 	members := startCluster(t, 2, withTLS(t, dir))
 	leader, _ := leaderOf(t, members)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	var over atomic.Bool
 	ended := make(chan int)
 	put := func(kv kvv1.KVClient) {
@@ -291,7 +291,7 @@ func TestRenewalUnderLoad(t *testing.T) {
 	for _, m := range members {
 		certify(t, dir, nodeHolder(m.ID()))
 	}
-	tests.Eventually(t, "the node shows its new certificate", func() bool {
+	testutil.Eventually(t, "the node shows its new certificate", func() bool {
 		put(kvv1.NewKVClient(dialAs(t, dir, aClient, leader.Addr())))
 		return serial() != old
 	})
@@ -303,7 +303,7 @@ func TestRenewalUnderLoad(t *testing.T) {
 func TestPlainTextOnTLS(t *testing.T) {
 	m := start(t, 1, withTLS(t, t.TempDir()))
 	for _, addr := range []string{m.Addr(), m.PeerAddr()} {
-		conn := tests.Connect(t, addr)
+		conn := testutil.Connect(t, addr)
 		_, err := io.WriteString(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
 		require.NoError(t, err)
 		if answer, _ := io.ReadAll(conn); len(answer) > 7 { // an alert, at most

@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 
+	"raftlab/internal/testutil"
 	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 	"raftlab/transport"
 )
 
@@ -33,7 +33,7 @@ func (m *member) peer(t *testing.T, id uint64) *clusterv1.PeerTransport {
 func TestLateJoinerWithLowerLimit(t *testing.T) {
 	limit := setting.Size(4 << 20)
 	set := func(o *Options) { o.Config.Chunking, o.Config.MaxMessage = transport.ChunkRaft, limit }
-	leader, ctx := startCluster(t, 2, set)[0], tests.Context(t)
+	leader, ctx := startCluster(t, 2, set)[0], testutil.Context(t)
 	put := func(size int) error {
 		_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, size)})
 		return err
@@ -43,7 +43,7 @@ func TestLateJoinerWithLowerLimit(t *testing.T) {
 	late := start(t, 3, set)
 	_, err := leader.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 3, Address: late.Addr()})
 	require.NoError(t, err)
-	tests.Eventually(t, "the learner is shown as unable to follow", func() bool {
+	testutil.Eventually(t, "the learner is shown as unable to follow", func() bool {
 		return strings.Contains(leader.peer(t, 3).GetProblem(), "cannot follow: message 1048")
 	})
 	assert.Empty(t, leader.peer(t, 2).GetProblem(), "of the voter")
@@ -51,5 +51,5 @@ func TestLateJoinerWithLowerLimit(t *testing.T) {
 	failed(t, put(1<<20), codes.InvalidArgument, no, "exceeds the limit of")
 	_, err = leader.cluster.RemoveNode(ctx, &clusterv1.RemoveNodeRequest{Id: 3})
 	require.NoError(t, err)
-	tests.Eventually(t, "larger entries are taken again", func() bool { return put(1<<20) == nil })
+	testutil.Eventually(t, "larger entries are taken again", func() bool { return put(1<<20) == nil })
 }

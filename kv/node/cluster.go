@@ -14,12 +14,12 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"raftlab/kv/replica"
+	"raftlab/internal/dial"
+	"raftlab/kv/internal/replica"
 	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport"
-	"raftlab/transport/dial"
 )
 
 // clusterService serves raftlab.cluster.v1.Cluster.

@@ -10,15 +10,15 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 
+	"raftlab/internal/testutil"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 func TestMembershipIsIdempotent(t *testing.T) {
 	members := startCluster(t, 2, nil)
 	leader, _ := leaderOf(t, members)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	stranger := start(t, 9, nil)
 	foreign := start(t, 8, nil)
 	_, err := foreign.cluster.Init(ctx, &clusterv1.InitRequest{})
@@ -75,18 +75,18 @@ func TestMembershipIsIdempotent(t *testing.T) {
 
 // If a change times out, the caller receives the reason before its context ends.
 func TestChangeTooSlow(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	members := startCluster(t, 1, nil)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	late := start(t, 2, nil)
 	_, err := members[0].cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: late.Addr()})
 	require.NoError(t, err)
 	stopNode(t, late.Node)
-	tests.Eventually(t, "the leader notices", func() bool {
+	testutil.Eventually(t, "the leader notices", func() bool {
 		s, err := members[0].cluster.Status(ctx, &clusterv1.StatusRequest{})
 		return err == nil && len(s.GetProgress()) == 1 && !s.GetProgress()[0].GetRecentActive()
 	})
-	hurried := tests.Within(t, 3*time.Second)
+	hurried := testutil.Within(t, 3*time.Second)
 	_, err = (&clusterService{n: members[0].Node, errors: testTranslator}).ChangeMembership(hurried, &clusterv1.ChangeMembershipRequest{Voters: []uint64{1, 2}})
 	require.NoError(t, hurried.Err())
 	failed(t, err, codes.DeadlineExceeded, no, "node 2 has not caught up")
@@ -97,7 +97,7 @@ func TestChangeTooSlow(t *testing.T) {
 
 // A learner gets a snapshot of what the log has no more. It can't lead.
 func TestLearnerOfAShortLog(t *testing.T) {
-	leader, ctx := startCluster(t, 1, func(o *Options) { o.Config.LogEntries = 10 })[0], tests.Context(t)
+	leader, ctx := startCluster(t, 1, func(o *Options) { o.Config.LogEntries = 10 })[0], testutil.Context(t)
 	for i := range 30 {
 		_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: fmt.Append(nil, i)})
 		require.NoError(t, err)
@@ -105,7 +105,7 @@ func TestLearnerOfAShortLog(t *testing.T) {
 	learner := start(t, 2, nil)
 	_, err := leader.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: learner.Addr()})
 	require.NoError(t, err)
-	tests.Eventually(t, "equal state", func() bool { return learner.Store().View().Hash() == leader.Store().View().Hash() })
+	testutil.Eventually(t, "equal state", func() bool { return learner.Store().View().Hash() == leader.Store().View().Hash() })
 	s := learner.state(ctx, t)
 	assert.Equal(t, clusterv1.Role_ROLE_LEARNER, s.GetRole())
 	assert.EqualValues(t, 1, s.GetCounters()["snapshots_installed"])

@@ -13,7 +13,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
-	"raftlab/kv/replica"
+	"raftlab/kv/internal/replica"
 	"raftlab/kv/setting"
 	"raftlab/transport"
 	"raftlab/transport/auth"
@@ -328,3 +328,7 @@ func (c Config) CheckEffect(chosen func(name string) bool) error {
 	}
 	return nil
 }
+
+// PackingPacked is the value of [Config.Packing] that puts all commands of a proposal into one Raft
+// entry.
+const PackingPacked = replica.PackPacked

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/net/http2/hpack"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/testutil"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 // A client that allows all answers at once and reads none can't hold up raft, which answers lone calls.
@@ -18,7 +18,7 @@ func TestClientThatReadsNothing(t *testing.T) {
 	for _, server := range []string{"library", GRPCServerLoop} {
 		t.Run(server, func(t *testing.T) {
 			m := startCluster(t, 1, func(o *Options) { o.Config.GRPCServer = server })[0]
-			ctx := tests.Context(t)
+			ctx := testutil.Context(t)
 			key := []byte("k")
 			_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: key, Value: make([]byte, 1<<20)})
 			require.NoError(t, err)

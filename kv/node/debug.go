@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"google.golang.org/grpc"
 
-	"raftlab/kv/process"
+	"raftlab/internal/process"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 

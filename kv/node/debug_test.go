@@ -17,16 +17,16 @@ import (
 	"google.golang.org/grpc/reflection/grpc_reflection_v1"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/testutil"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	labv1 "raftlab/proto/raftlab/lab/v1"
-	"raftlab/tests"
 )
 
 // Health knows all services that reflection lists.
 func TestHealthAndReflection(t *testing.T) {
 	m := start(t, 1, nil)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	info, err := grpc_reflection_v1.NewServerReflectionClient(m.conn).ServerReflectionInfo(ctx)
 	require.NoError(t, err)
 	err = info.Send(&grpc_reflection_v1.ServerReflectionRequest{
@@ -78,7 +78,7 @@ func TestHealthAndReflection(t *testing.T) {
 
 func TestRequestLimits(t *testing.T) {
 	m := startCluster(t, 1, func(o *Options) { o.Config.MaxRequest = 1 << 20 })[0]
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	fits := &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, 1<<20-100)}
 	if _, err := m.kv.Put(ctx, fits); err != nil {
 		t.Errorf("a request within the limit: %v", err)
@@ -103,7 +103,7 @@ func TestRequestLimits(t *testing.T) {
 // debugPage returns a page of the node's debug port.
 func (m *member) debugPage(t *testing.T, path string) string {
 	t.Helper()
-	req, err := http.NewRequestWithContext(tests.Context(t), http.MethodGet, "http://"+m.DebugAddr()+path, http.NoBody)
+	req, err := http.NewRequestWithContext(testutil.Context(t), http.MethodGet, "http://"+m.DebugAddr()+path, http.NoBody)
 	require.NoError(t, err)
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := client.Do(req)
@@ -117,7 +117,7 @@ func (m *member) debugPage(t *testing.T, path string) string {
 
 func TestDebugPort(t *testing.T) {
 	m := start(t, 42, func(o *Options) { o.Config.DebugAddr = "127.0.0.1:0" })
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	index := m.debugPage(t, "/debug/pprof/")
 	assert.Contains(t, index, "goroutine", "the index is %q", index)
 	// The node's goroutines have a label, so that a profile can separate nodes.

@@ -8,10 +8,10 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"raftlab/internal/timer"
 	"raftlab/kv"
-	"raftlab/kv/replica"
-	"raftlab/kv/storage"
-	"raftlab/transport/timer"
+	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/storage"
 )
 
 // recover restores the store from the last snapshot and returns the log after it. Without a

@@ -11,12 +11,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/internal/testutil"
+	"raftlab/kv/internal/storage"
+	"raftlab/kv/internal/storage/storagetest"
 	"raftlab/kv/setting"
-	"raftlab/kv/storage"
-	"raftlab/kv/storage/storagetest"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 // durable makes a node store its log in a folder.
@@ -102,7 +102,7 @@ func TestNothingIsDoneBeforeTheDiskHasIt(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			ctx := tests.Context(t)
+			ctx := testutil.Context(t)
 			disk, fails := storagetest.New(), make(chan struct{})
 			var broken atomic.Bool
 			disk.Before = func(o storagetest.Op) error {
@@ -147,7 +147,7 @@ func TestStatusShowsRecentFsyncLatency(t *testing.T) {
 		durable(nodeDir, 64<<20)(o)
 		o.FS = disk
 	})[0]
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	for i := range 53 {
 		slow.Store(i >= 50)
 		_, err := n.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("key")})

@@ -10,11 +10,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
-	"raftlab/kv/replica"
+	"raftlab/internal/dial"
+	"raftlab/kv/internal/replica"
 	"raftlab/kv/setting"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport"
-	"raftlab/transport/dial"
 )
 
 // All errors for clients are created in this file. An answer must not deny a write that may

@@ -13,10 +13,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/testutil"
 	"raftlab/kv"
-	"raftlab/kv/replica"
+	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 var testTranslator = translator{leader: func() *kvv1.NotLeader {
@@ -95,11 +95,11 @@ func TestErrorTranslation(t *testing.T) {
 			if e, ok := errors.AsType[*clientError](test.err); ok {
 				want.SessionRefused = e.session
 			}
-			tests.Equal(t, want, testTranslator.operation(test.err))
+			testutil.Equal(t, want, testTranslator.operation(test.err))
 			err := testTranslator.status(test.err)
 			failed(t, err, test.code, test.applied, test.text)
 			_, _, leader := outcome(err)
-			tests.Equal(t, want.GetNotLeader(), leader)
+			testutil.Equal(t, want.GetNotLeader(), leader)
 			w := httptest.NewRecorder()
 			writeError(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", nil), err)
 			assert.Equal(t, test.http, w.Code)

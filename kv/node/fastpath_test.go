@@ -14,9 +14,9 @@ import (
 	"golang.org/x/net/http2/hpack"
 	"google.golang.org/grpc/codes"
 
+	"raftlab/internal/dial"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
-	"raftlab/transport/dial"
 )
 
 // rawClient makes calls frame by frame, so that it can exceed limits that gRPC's clients respect.

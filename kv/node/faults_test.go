@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc/status"
 	"pgregory.net/rapid"
 
+	"raftlab/internal/testutil"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	labv1 "raftlab/proto/raftlab/lab/v1"
-	"raftlab/tests"
 	"raftlab/transport"
 )
 
@@ -33,7 +33,7 @@ func TestFaultsMessage(t *testing.T) {
 // peers.
 func TestLabFaults(t *testing.T) {
 	members := startCluster(t, 2, func(o *Options) { o.Config.DebugAddr, o.Config.LinkSeed = "127.0.0.1:0", 3 })
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	lab := dialLab(t, members[0])
 	delays := func(want ...uint64) {
 		t.Helper()
@@ -78,7 +78,7 @@ func TestLabFaults(t *testing.T) {
 	code, answer := curlAddr(ctx, t, members[0].DebugAddr(), http.MethodPost, "/raftlab.lab.v1.Lab/SetFaults", "{}")
 	require.Equal(t, http.StatusOK, code, answer)
 	delays(0, 0)
-	tests.Eventually(t, "the third node has the write", func() bool {
+	testutil.Eventually(t, "the third node has the write", func() bool {
 		_, _, found := third.Store().Get([]byte("k"))
 		return found
 	})

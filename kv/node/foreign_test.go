@@ -17,18 +17,18 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"raftlab/internal/dial"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
-	"raftlab/kv/storage"
+	"raftlab/kv/internal/storage"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
-	"raftlab/transport/dial"
 )
 
 // A node refuses every call that names another cluster, except those about the node itself.
 func TestCallsForAnotherCluster(t *testing.T) {
 	m := startCluster(t, 1, func(o *Options) { o.Config.HTTPAddr = "127.0.0.1:0" })[0]
-	ctx, key := tests.Context(t), []byte("k")
+	ctx, key := testutil.Context(t), []byte("k")
 	calls := map[string]proto.Message{
 		"Put": &kvv1.PutRequest{Key: key}, "Get": &kvv1.GetRequest{Key: key, Consistency: stale},
 		"Delete": &kvv1.DeleteRequest{Key: key}, "CompareAndSwap": &kvv1.CompareAndSwapRequest{Key: key}, "Scan": &kvv1.ScanRequest{},
@@ -79,7 +79,7 @@ func newClient(t *testing.T, unary bool, endpoints ...string) *client.Client {
 
 // A client doesn't follow to another cluster when its own is gone, and says why.
 func TestClientStaysInItsCluster(t *testing.T) {
-	ctx, key := tests.Context(t), []byte("k")
+	ctx, key := testutil.Context(t), []byte("k")
 	own, other := startCluster(t, 1, nil)[0], start(t, 1, nil)
 	calls := map[string]func() error{}
 	for _, unary := range []bool{true, false} {
@@ -103,7 +103,7 @@ func TestClientStaysInItsCluster(t *testing.T) {
 	require.NoError(t, err)
 	stopNode(t, own.Node)
 	for name, call := range calls {
-		tests.Eventually(t, name+": the error names the other cluster", func() bool {
+		testutil.Eventually(t, name+": the error names the other cluster", func() bool {
 			err := call()
 			require.Error(t, err, "%s is answered by another cluster", name)
 			return strings.Contains(err.Error(), fmt.Sprintf("cluster %016x", other.Node.cluster()))
@@ -115,7 +115,7 @@ func TestClientStaysInItsCluster(t *testing.T) {
 
 // Init makes no second cluster beside that of another endpoint, nor while one can't be asked.
 func TestInitFindsOtherClusters(t *testing.T) {
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	first, lost, late := startCluster(t, 1, nil)[0], start(t, 2, nil), start(t, 3, nil)
 	stopNode(t, late.Node)
 	const refused, silent = codes.FailedPrecondition, codes.Unavailable
@@ -160,7 +160,7 @@ func TestInitFindsOtherClusters(t *testing.T) {
 
 // Callers that find no cluster make one together, whatever order and names they use.
 func TestSimultaneousInits(t *testing.T) {
-	ctx, second, first := tests.Context(t), start(t, 2, nil), start(t, 1, nil)
+	ctx, second, first := testutil.Context(t), start(t, 2, nil), start(t, 1, nil)
 	var calls sync.WaitGroup
 	for range 4 {
 		for _, endpoints := range [][]string{
@@ -186,11 +186,11 @@ func TestFolderStaysInItsCluster(t *testing.T) {
 		err = errors.Join(disk.SetClusterID(7), disk.Close())
 	}
 	require.NoError(t, err)
-	n, ctx := start(t, 1, durable(dir, 64<<20)), tests.Within(t, 100*time.Millisecond)
+	n, ctx := start(t, 1, durable(dir, 64<<20)), testutil.Within(t, 100*time.Millisecond)
 	r, err := n.cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.Error(t, err, "it makes a cluster: %v", r)
 	require.EqualValues(t, 0, n.Replica().Membership().GetClusterId(), "it makes a cluster: %v", r)
-	described, err := n.cluster.Describe(tests.Context(t), &clusterv1.DescribeRequest{})
+	described, err := n.cluster.Describe(testutil.Context(t), &clusterv1.DescribeRequest{})
 	require.NoError(t, err)
 	assert.EqualValues(t, 7, described.GetClusterId())
 }

@@ -14,10 +14,10 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"raftlab/kv/replica"
+	"raftlab/internal/dial"
+	"raftlab/internal/timer"
+	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/transport/dial"
-	"raftlab/transport/timer"
 )
 
 const (

@@ -20,11 +20,11 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"raftlab/internal/dial"
+	"raftlab/internal/testutil"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 	"raftlab/transport/auth"
-	"raftlab/transport/dial"
 )
 
 // forBothServers runs a test with each value of grpc-server.
@@ -47,9 +47,9 @@ func addLearner(t *testing.T, leader *member, id uint64, set func(*Options)) *me
 		o.Config.ElectionTicks = 1200 // it forgets a silent leader only after minutes
 		set(o)
 	})
-	_, err := leader.cluster.AddLearner(tests.Context(t), &clusterv1.AddLearnerRequest{Id: id, Address: learner.Addr()})
+	_, err := leader.cluster.AddLearner(testutil.Context(t), &clusterv1.AddLearnerRequest{Id: id, Address: learner.Addr()})
 	require.NoError(t, err)
-	tests.Eventually(t, "the learner knows the leader", func() bool { return learner.forwarder.otherLeader() != nil })
+	testutil.Eventually(t, "the learner knows the leader", func() bool { return learner.forwarder.otherLeader() != nil })
 	return learner
 }
 
@@ -74,12 +74,12 @@ func TestEveryMethodIsForwarded(t *testing.T) {
 			o.Config.ElectionTicks = 1200 // the transfer must not time out on a slow machine
 		})
 		defer crashAll(leader, m)
-		ctx, key := tests.Context(t), []byte("k")
+		ctx, key := testutil.Context(t), []byte("k")
 		want := &kvv1.NotLeader{LeaderId: leader.ID(), LeaderAddress: leader.Addr()}
 		namesLeader := func(resp interface{ GetLeader() *kvv1.NotLeader }, err error) {
 			t.Helper()
 			require.NoError(t, err)
-			tests.Equal(t, want, resp.GetLeader())
+			testutil.Equal(t, want, resp.GetLeader())
 		}
 
 		namesLeader(m.kv.Put(ctx, &kvv1.PutRequest{Key: key, Value: []byte("1")}))
@@ -118,7 +118,7 @@ func TestEveryMethodIsForwarded(t *testing.T) {
 		_, err = m.kv.Put(ctx, once)
 		_, direct := leader.kv.Put(ctx, once)
 		require.Error(t, direct)
-		tests.Equal(t, status.Convert(direct).Proto(), status.Convert(err).Proto(), "the leader's error")
+		testutil.Equal(t, status.Convert(direct).Proto(), status.Convert(err).Proto(), "the leader's error")
 
 		third := start(t, 3, nil)
 		namesLeader(m.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 3, Address: third.Addr()}))
@@ -136,8 +136,8 @@ func TestBehindABalancer(t *testing.T) {
 	set := func(*Options) {}
 	leader, second := startWithLearner(t, set)
 	third := addLearner(t, leader, 3, set)
-	stock := kvv1.NewKVClient(dialPort(t, tests.GRPCProxy(t, leader.Addr(), second.Addr(), third.Addr()).Addr))
-	ctx := tests.Context(t)
+	stock := kvv1.NewKVClient(dialPort(t, testutil.GRPCProxy(t, leader.Addr(), second.Addr(), third.Addr()).Addr))
+	ctx := testutil.Context(t)
 	const keys = 9
 	for i := range keys {
 		_, err := stock.Put(ctx, &kvv1.PutRequest{Key: []byte(strconv.Itoa(i))})
@@ -157,7 +157,7 @@ func TestBehindABalancer(t *testing.T) {
 // The writes of a stream keep their order on their way through another node, and all get a response.
 func TestForwardedStreamKeepsItsOrder(t *testing.T) {
 	leader, m := startWithLearner(t, func(*Options) {})
-	stream, err := m.kv.Stream(tests.Context(t))
+	stream, err := m.kv.Stream(testutil.Context(t))
 	require.NoError(t, err)
 	const writes = 3 * streamInFlight
 	go func() {
@@ -175,7 +175,7 @@ func TestForwardedStreamKeepsItsOrder(t *testing.T) {
 	}
 	_, err = stream.Recv()
 	assert.ErrorIs(t, err, io.EOF)
-	tests.Eventually(t, "the client's link is closed", func() bool {
+	testutil.Eventually(t, "the client's link is closed", func() bool {
 		m.forwarder.mu.Lock()
 		defer m.forwarder.mu.Unlock()
 		return len(m.forwarder.links) == 0
@@ -186,13 +186,13 @@ func TestForwardedStreamKeepsItsOrder(t *testing.T) {
 func TestForwardedStreamFollowsTheLeader(t *testing.T) {
 	members := startCluster(t, 2, func(o *Options) { o.Config.ElectionTicks = 1200 })
 	defer crashAll(members...)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	stream, err := members[1].kv.Stream(ctx)
 	require.NoError(t, err)
 	for i, leader := range []uint64{1, 2, 1} {
 		_, err := members[0].cluster.TransferLeadership(ctx, &clusterv1.TransferLeadershipRequest{To: leader})
 		require.NoError(t, err)
-		tests.Eventually(t, "node 2 knows the leader", func() bool { return members[1].replica.Leader() == leader })
+		testutil.Eventually(t, "node 2 knows the leader", func() bool { return members[1].replica.Leader() == leader })
 		result := exchangeOps(t, stream, op(1, opPut, "k", ""))[0]
 		assert.EqualValues(t, i+1, result.GetVersion(), "%v", result)
 		assert.Equal(t, leader == 1, result.GetLeader() != nil)
@@ -201,7 +201,7 @@ func TestForwardedStreamFollowsTheLeader(t *testing.T) {
 
 func requireNothingInFlight(t *testing.T, m *member) {
 	t.Helper()
-	tests.Eventually(t, "the forwarder has released its memory", func() bool {
+	testutil.Eventually(t, "the forwarder has released its memory", func() bool {
 		m.forwarder.mu.Lock()
 		defer m.forwarder.mu.Unlock()
 		for _, links := range m.forwarder.links {
@@ -235,7 +235,7 @@ func startWithStuntLeader(t *testing.T, set func(*Config)) (*stuntLeader, *membe
 			return rpc.Context().Err()
 		}
 	}))
-	listener := tests.Listen(t)
+	listener := testutil.Listen(t)
 	go server.Serve(listener) //nolint:errcheck // ends with Stop
 	m := addLearner(t, startCluster(t, 1, nil)[0], 2, func(o *Options) {
 		set(&o.Config)
@@ -282,7 +282,7 @@ func TestForwardedWriteWithoutResponse(t *testing.T) {
 		m.forwarder.grace = 0
 		m.forwarder.mu.Unlock()
 		for _, onStream := range []bool{false, true} {
-			ctx := tests.Context(t)
+			ctx := testutil.Context(t)
 			result := putBy(ctx, m, onStream)
 			forwarded := <-stunt.received
 			assert.NotEmpty(t, metadata.ValueFromIncomingContext(forwarded, dial.NoForwardHeader))
@@ -304,7 +304,7 @@ func TestForwardedWriteWithoutResponse(t *testing.T) {
 			forwarded = <-stunt.received
 			cancel()
 			require.Error(t, <-result)
-			tests.Eventually(t, "the leader sees the cancellation", func() bool { return forwarded.Err() != nil })
+			testutil.Eventually(t, "the leader sees the cancellation", func() bool { return forwarded.Err() != nil })
 
 			requireNothingInFlight(t, m)
 			assert.Empty(t, stunt.received, "a write was sent twice")
@@ -316,7 +316,7 @@ func TestForwardedWriteWithoutResponse(t *testing.T) {
 func TestWritesThatAreNotForwarded(t *testing.T) {
 	forBothServers(t, func(t *testing.T, server string) {
 		stunt, m := startWithStuntLeader(t, func(c *Config) { c.GRPCServer = server })
-		ctx := tests.Context(t)
+		ctx := testutil.Context(t)
 		check := func(ctx context.Context) {
 			for _, onStream := range []bool{false, true} {
 				err := <-putBy(ctx, m, onStream)
@@ -336,7 +336,7 @@ func TestWritesThatAreNotForwarded(t *testing.T) {
 func TestForwardingIsBounded(t *testing.T) {
 	const room = 3
 	stunt, m := startWithStuntLeader(t, func(c *Config) { c.AdmissionBytes = room*forwardOverhead + 100 })
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	for range room {
 		putBy(ctx, m, false)
 		<-stunt.received
@@ -347,7 +347,7 @@ func TestForwardingIsBounded(t *testing.T) {
 // Open streams without writes in flight don't use up admission-bytes.
 func TestIdleStreamsLeaveRoomForWrites(t *testing.T) {
 	_, m := startWithLearner(t, func(o *Options) { o.Config.AdmissionBytes = 2 * forwardOverhead })
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	for range 4 {
 		require.NoError(t, <-putBy(ctx, m, true)) // its stream stays open
 	}
@@ -398,14 +398,14 @@ func TestStalledStreamHarmsNoOtherClient(t *testing.T) {
 		}
 	})
 	defer crashAll(leader, m)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	require.NoError(t, <-putBy(ctx, m, false))
 	require.NoError(t, putValue(ctx, leader.kv, make([]byte, 5<<20))) // more than the leader's budget
 
 	stalled.Store(true)
 	leader.Node.kv.answers.setPatience(100 * time.Millisecond)
 	requestWithoutReading(t, m, 1, 10)
-	tests.Eventually(t, "the leader closes a connection", func() bool {
+	testutil.Eventually(t, "the leader closes a connection", func() bool {
 		return stalledClosed.Load() || othersClosed.Load()
 	})
 	assert.False(t, othersClosed.Load())
@@ -416,23 +416,23 @@ func TestUnreadForwardedResponses(t *testing.T) {
 	const valueSize, streams = 3 << 20, 40
 	leader, m := startWithLearner(t, func(o *Options) { o.Config.MemoryLimit = 64 << 20 })
 	defer crashAll(leader, m)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	require.NoError(t, putValue(ctx, leader.kv, make([]byte, valueSize)))
 	m.Node.kv.answers.setPatience(time.Hour)
 	leader.Node.kv.answers.setPatience(time.Hour)
-	before := tests.Heap()
+	before := testutil.Heap()
 	requestWithoutReading(t, m, streams, 1)
-	tests.Eventually(t, "all swaps are applied", func() bool {
+	testutil.Eventually(t, "all swaps are applied", func() bool {
 		count, _, _ := leader.store.Get([]byte("count"))
 		return count.Version == streams
 	})
 	leader.Node.kv.answers.setPatience(300 * time.Millisecond)
 	// The leader serves this get after the swaps, or after it has closed their connection.
-	tests.Eventually(t, "the leader serves another client", func() bool {
+	testutil.Eventually(t, "the leader serves another client", func() bool {
 		got, _ := leader.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k")})
 		return len(got.GetValue()) == valueSize
 	})
-	tests.Eventually(t, "little of 120 MiB is in memory", func() bool { return tests.Heap()-before < 60<<20 })
+	testutil.Eventually(t, "little of 120 MiB is in memory", func() bool { return testutil.Heap()-before < 60<<20 })
 }
 
 // Forwarding gives a client no right that the leader would deny it, and a node none either.
@@ -446,7 +446,7 @@ func TestForwardingGrantsNoRights(t *testing.T) {
 				o.Config.ClientAuth = ClientAuthOff
 			}
 		})
-		ctx := tests.Context(t)
+		ctx := testutil.Context(t)
 		as := func(holder auth.Identity) *member {
 			conn := dialAs(t, dir, holder, m.Addr())
 			return &member{kv: kvv1.NewKVClient(conn), cluster: clusterv1.NewClusterClient(conn)}

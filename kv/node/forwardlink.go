@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
 
+	"raftlab/internal/dial"
 	"raftlab/kv/client"
-	"raftlab/kv/replica"
+	"raftlab/kv/internal/replica"
 	"raftlab/transport/auth"
-	"raftlab/transport/dial"
 )
 
 const (

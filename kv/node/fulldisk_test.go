@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 
-	"raftlab/kv/storage/storagetest"
+	"raftlab/internal/testutil"
+	"raftlab/kv/internal/storage/storagetest"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 // A node refuses writes before its disk is full. It restarts even if other programs take the
@@ -23,7 +23,7 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 		o.Config.Storage, o.Config.DataDir, o.FS = StorageWAL, nodeDir, disk
 	}
 	m := startCluster(t, 1, set)[0]
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	put := func(i int) error {
 		_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte{byte(i)}, Value: make([]byte, 1<<20)})
 		return err
@@ -48,7 +48,7 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 		_, err := m.kv.Delete(ctx, &kvv1.DeleteRequest{Key: []byte{byte(i)}})
 		require.NoError(t, err, "a delete while full")
 	}
-	tests.Eventually(t, "writes after the deletes", func() bool { return put(0) == nil })
+	testutil.Eventually(t, "writes after the deletes", func() bool { return put(0) == nil })
 }
 
 // The leader has space, but so many of the voters have only enough for deletes that the cluster would stop.
@@ -64,16 +64,16 @@ func TestOthersAreFull(t *testing.T) {
 				disks[m.ID()].Resize(12 << 20)
 			}
 			put := func() error {
-				_, err := leader.kv.Put(tests.Context(t), &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})
+				_, err := leader.kv.Put(testutil.Context(t), &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})
 				return err
 			}
 			var err error
-			tests.Eventually(t, "the leader refuses writes", func() bool { err = put(); return err != nil })
+			testutil.Eventually(t, "the leader refuses writes", func() bool { err = put(); return err != nil })
 			failed(t, err, codes.ResourceExhausted, no, "the disk is full: node ")
-			_, err = leader.kv.Delete(tests.Context(t), &kvv1.DeleteRequest{Key: []byte("k")})
+			_, err = leader.kv.Delete(testutil.Context(t), &kvv1.DeleteRequest{Key: []byte("k")})
 			assert.NoError(t, err, "a delete while full")
 			disks[others[0].ID()].Resize(0)
-			tests.Eventually(t, "enough nodes have space", func() bool { return put() == nil })
+			testutil.Eventually(t, "enough nodes have space", func() bool { return put() == nil })
 		})
 	}
 }

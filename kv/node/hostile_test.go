@@ -15,23 +15,23 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/testutil"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 	"raftlab/transport"
 )
 
 // Clients send requests on streams and read no answers. The node keeps the answers only, and serves
 // others. It frees the memory when the streams end.
 func TestStreamsThatReadNothing(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	const streams, messages = 8, 40
 	m := startCluster(t, 1, nil)[0]
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	invalid := &kvv1.StreamRequest{}
 	for range 1024 { // whose answers soon fill the windows
 		invalid.Operations = append(invalid.Operations, op(1, opPut, "", string(make([]byte, 2000))))
 	}
-	before := tests.Heap()
+	before := testutil.Heap()
 	silent, leave := context.WithCancel(ctx)
 	defer leave()
 	var sending sync.WaitGroup
@@ -45,22 +45,22 @@ func TestStreamsThatReadNothing(t *testing.T) {
 		})
 	}
 	sending.Wait()
-	tests.Eventually(t, "requests of 640 MB are forgotten", func() bool { return tests.Heap()-before < 320<<20 })
+	testutil.Eventually(t, "requests of 640 MB are forgotten", func() bool { return testutil.Heap()-before < 320<<20 })
 	_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, 1<<20)})
 	require.NoError(t, err, "another client")
 	leave()
-	tests.Eventually(t, "memory is given back", func() bool { return tests.Heap()-before < 16<<20 })
+	testutil.Eventually(t, "memory is given back", func() bool { return testutil.Heap()-before < 16<<20 })
 }
 
 // Clients that don't read their answers take little memory, whatever they call, and others are served.
 func TestUnreadAnswers(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	const keys, clients = 8_000, 6
 	m := startCluster(t, 1, func(o *Options) { o.Config.MemoryLimit, o.Config.HTTPAddr = 64<<20, "127.0.0.1:0" })[0]
 	m.Node.kv.answers.mu.Lock()
 	m.Node.kv.answers.patience = 200 * time.Millisecond
 	m.Node.kv.answers.mu.Unlock()
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	value := make([]byte, 60_000)
 	rand.NewChaCha8([32]byte{}).Read(value) //nolint:errcheck // never fails
 	var small, large []*kvv1.Operation
@@ -80,14 +80,14 @@ func TestUnreadAnswers(t *testing.T) {
 	}
 	unary := func(method string, req proto.Message, options ...grpc.CallOption) func(*testing.T) {
 		return func(t *testing.T) {
-			stream, err := dialPort(t, m.Addr()).NewStream(tests.Context(t), &grpc.StreamDesc{ServerStreams: true}, method, options...)
+			stream, err := dialPort(t, m.Addr()).NewStream(testutil.Context(t), &grpc.StreamDesc{ServerStreams: true}, method, options...)
 			require.NoError(t, err)
 			require.NoError(t, stream.SendMsg(req))
 			_, err = stream.Header()
 			require.NoError(t, err)
 		}
 	}
-	all, before := &kvv1.BatchRequest{Operations: small}, tests.Heap()
+	all, before := &kvv1.BatchRequest{Operations: small}, testutil.Heap()
 	for name, call := range map[string]func(*testing.T){
 		"batch":            unary(kvv1.KV_Batch_FullMethodName, all),
 		"compressed batch": unary(kvv1.KV_Batch_FullMethodName, all, grpc.UseCompressor(transport.CompressionGzip)),
@@ -101,7 +101,7 @@ func TestUnreadAnswers(t *testing.T) {
 		"JSON": func(t *testing.T) {
 			body, err := protojson.Marshal(all)
 			require.NoError(t, err)
-			conn := tests.Connect(t, m.HTTPAddr())
+			conn := testutil.Connect(t, m.HTTPAddr())
 			_, err = fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", kvv1.KV_Batch_FullMethodName, len(body), body)
 			require.NoError(t, err)
 			_, err = conn.Read(make([]byte, 1))
@@ -112,8 +112,8 @@ func TestUnreadAnswers(t *testing.T) {
 			for range clients {
 				call(t)
 			}
-			tests.Eventually(t, "little of 64 MB is in memory", func() bool { return tests.Heap()-before < 28<<20 })
-			got, err := m.kv.Batch(tests.Context(t), all, grpc.MaxCallRecvMsgSize(math.MaxInt32))
+			testutil.Eventually(t, "little of 64 MB is in memory", func() bool { return testutil.Heap()-before < 28<<20 })
+			got, err := m.kv.Batch(testutil.Context(t), all, grpc.MaxCallRecvMsgSize(math.MaxInt32))
 			require.NoError(t, err, "another client")
 			assert.Len(t, got.GetResults()[keys-1].GetValue(), 1000)
 		})

@@ -9,12 +9,12 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/dial"
 	"raftlab/internal/h2"
 	"raftlab/kv"
-	"raftlab/kv/replica"
+	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport/auth"
-	"raftlab/transport/dial"
 )
 
 // hotService is a kvService for calls of one operation without gRPC. It implements h2.Service.

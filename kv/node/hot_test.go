@@ -16,13 +16,13 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/dial"
 	"raftlab/internal/h2"
+	"raftlab/internal/testutil"
 	"raftlab/kv"
-	"raftlab/kv/replica"
+	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 	"raftlab/transport/auth"
-	"raftlab/transport/dial"
 )
 
 // counted counts the calls of a hotService.
@@ -88,7 +88,7 @@ func TestLoopAnswersAsTheLibrary(t *testing.T) {
 						client = c
 					}
 					method, resp := methodOf(test.req)
-					err := client.Invoke(tests.Context(t), method, test.req, resp)
+					err := client.Invoke(testutil.Context(t), method, test.req, resp)
 					answers = append(answers, fmt.Sprint(prototext.Format(resp), prototext.Format(status.Convert(err).Proto())))
 					assert.Equal(t, server == GRPCServerLoop && !test.cold, hot.calls.Load() == 1, server)
 				}
@@ -169,7 +169,7 @@ func TestLoopWithTLS(t *testing.T) {
 	dir := t.TempDir()
 	m := startCluster(t, 1, func(o *Options) { withTLS(t, dir)(o); o.Config.GRPCServer = GRPCServerLoop })[0]
 	client := kvv1.NewKVClient(dialAs(t, dir, auth.Identity{Name: "app"}, m.Addr()))
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	_, err := client.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	assert.NoError(t, err)
 	_, err = client.Put(dial.InCluster(ctx, "1"), &kvv1.PutRequest{Key: []byte("k")})

@@ -23,11 +23,11 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"raftlab/kv/process"
+	"raftlab/internal/dial"
+	"raftlab/internal/process"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport/auth"
-	"raftlab/transport/dial"
 )
 
 // newHTTPServer serves the unary methods of the client port as JSON, each at its gRPC

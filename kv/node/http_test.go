@@ -13,10 +13,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
-	"raftlab/kv/storage/storagetest"
+	"raftlab/internal/testutil"
+	"raftlab/kv/internal/storage/storagetest"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 // curl sends a body like `curl -X METHOD -d BODY`. It returns the status and the answer,
@@ -55,7 +55,7 @@ func curlAddr(ctx context.Context, t *testing.T, addr, method, path, body string
 func TestHTTP(t *testing.T) {
 	members := startCluster(t, 2, func(o *Options) { o.Config.HTTPAddr, o.Config.MaxRequest = "127.0.0.1:0", 4096 })
 	leader, others := leaderOf(t, members)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	for _, test := range []struct {
 		to                 *member
 		method, path, body string
@@ -127,7 +127,7 @@ func TestHTTP(t *testing.T) {
 func TestHTTPWithoutALeader(t *testing.T) {
 	alone := start(t, 1, func(o *Options) { o.Config.HTTPAddr = "127.0.0.1:0" })
 	for _, method := range []string{http.MethodGet, http.MethodPut, http.MethodDelete} {
-		status, answer := curl(tests.Context(t), t, alone, method, "/v1/keys/k", "")
+		status, answer := curl(testutil.Context(t), t, alone, method, "/v1/keys/k", "")
 		assert.Equal(t, 503, status, "%s without a leader", method)
 		assert.Contains(t, answer, no.String(), "%s without a leader", method)
 	}
@@ -147,7 +147,7 @@ func TestStopAnswersHTTP(t *testing.T) {
 	m := start(t, 1, func(o *Options) {
 		o.FS, o.Config.Storage, o.Config.DataDir, o.Config.HTTPAddr = disk, StorageWAL, nodeDir, "127.0.0.1:0"
 	})
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	_, err := m.cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.NoError(t, err)
 	slow.Store(true)
@@ -156,13 +156,13 @@ func TestStopAnswersHTTP(t *testing.T) {
 		_, answer := curl(ctx, t, m, "PUT", "/v1/keys/k", "v")
 		answered <- answer
 	}()
-	tests.Eventually(t, "the put is under way", func() bool {
+	testutil.Eventually(t, "the put is under way", func() bool {
 		st, err := m.Replica().Status(ctx)
 		return err == nil && st.InFlight > 0
 	})
 	stopped := make(chan error)
 	go func() { stopped <- m.Stop(ctx) }()
-	tests.Eventually(t, "the replica stops", func() bool {
+	testutil.Eventually(t, "the replica stops", func() bool {
 		_, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k")})
 		return err != nil
 	})
@@ -175,14 +175,14 @@ func TestStopAnswersHTTP(t *testing.T) {
 // Writes through a follower reach the leader with the node's certificate, and the next leader when
 // that one has crashed.
 func TestHTTPWritesFindTheLeader(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	dir := t.TempDir()
 	secure := withTLS(t, dir)
 	members := startCluster(t, 3, func(o *Options) {
 		secure(o)
 		o.Config.HTTPAddr = "127.0.0.1:0"
 	})
-	ctx, web := tests.Context(t), webClient(certify(t, dir, aClient))
+	ctx, web := testutil.Context(t), webClient(certify(t, dir, aClient))
 	leader, others := leaderOf(t, members)
 	for range 2 {
 		for _, m := range others {
@@ -200,13 +200,13 @@ func TestHTTPWritesFindTheLeader(t *testing.T) {
 
 // A write that comes while the node joins, and knows no member yet, doesn't spoil later ones.
 func TestHTTPWriteDuringJoin(t *testing.T) {
-	ctx, first := tests.Context(t), startCluster(t, 1, nil)[0]
+	ctx, first := testutil.Context(t), startCluster(t, 1, nil)[0]
 	joins := start(t, 2, func(o *Options) { o.Config.HTTPAddr = "127.0.0.1:0" })
 	early, _ := curl(ctx, t, joins, http.MethodPut, "/v1/keys/a", "b")
 	require.Equal(t, http.StatusServiceUnavailable, early)
 	_, err := newClient(t, false, first.Addr()).AddLearner(ctx, joins.ID(), joins.Addr())
 	require.NoError(t, err)
-	tests.Eventually(t, "a write finds the leader", func() bool {
+	testutil.Eventually(t, "a write finds the leader", func() bool {
 		status, _ := curl(ctx, t, joins, http.MethodPut, "/v1/keys/a", "b")
 		return status == http.StatusOK
 	})
@@ -220,7 +220,7 @@ func TestWebsitesAreRefused(t *testing.T) {
 	open := start(t, 2, func(o *Options) {
 		o.Config.HTTPAddr, o.Config.Insecure, o.Config.Advertise = "0.0.0.0:0", true, "127.0.0.1:21001"
 	})
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	refused := func(addr, method string, header ...string) bool {
 		status, _ := curlAddr(ctx, t, addr, method, metricsPath, "", header...)
 		return status == http.StatusForbidden

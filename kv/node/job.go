@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftlab/kv"
-	"raftlab/kv/replica"
+	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 

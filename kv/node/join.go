@@ -15,13 +15,13 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/dial"
 	"raftlab/kv/client"
-	"raftlab/kv/replica"
-	"raftlab/kv/storage"
+	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/storage"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport"
-	"raftlab/transport/dial"
 )
 
 // chooseID returns the id of a node that was given none: that of its data folder, or a random one.

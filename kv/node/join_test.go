@@ -14,10 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"raftlab/kv/replica"
+	"raftlab/internal/testutil"
+	"raftlab/kv/internal/replica"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 	"raftlab/transport"
 )
 
@@ -28,7 +28,7 @@ type network struct{ listeners sync.Map }
 // its own address.
 func (w *network) join(t *testing.T, address, join string) func(*Options) {
 	return func(o *Options) {
-		l := tests.Listen(t)
+		l := testutil.Listen(t)
 		w.listeners.Store(address, l.Addr().String())
 		o.ClientListener, o.Config.Advertise, o.Config.Join = l, address, join
 		o.ClientDial = func(ctx context.Context, to string) (net.Conn, error) {
@@ -51,7 +51,7 @@ func TestJoin(t *testing.T) {
 	}
 	w := new(network)
 	begin := func(place string) *member { return start(t, 0, w.join(t, place, orders[place])) }
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	members := []*member{begin(places[0]), begin(places[1])}
 	for _, m := range members {
 		require.ErrorContains(t, m.join(), places[2]+" may have a cluster")
@@ -67,7 +67,7 @@ func TestJoin(t *testing.T) {
 			ids = append(ids, m.ID())
 		}
 		slices.Sort(ids)
-		tests.Eventually(t, "all vote", func() bool {
+		testutil.Eventually(t, "all vote", func() bool {
 			for _, m := range members {
 				_ = m.join() // instead of waiting for the ticker
 			}
@@ -93,7 +93,7 @@ func TestJoin(t *testing.T) {
 	if members[0].ID() == lost || !slices.Equal(m.GetRemovedIds(), []uint64{lost}) || m.GetClusterId() != cluster {
 		t.Errorf("node %d lost its data and is now node %d of %v", lost, members[0].ID(), m)
 	}
-	tests.Eventually(t, "the new node has the data", func() bool {
+	testutil.Eventually(t, "the new node has the data", func() bool {
 		got, err := members[0].kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k"), Consistency: stale})
 		return err == nil && string(got.GetValue()) == "v"
 	})
@@ -128,17 +128,17 @@ func TestRemovedNodeJoinsAgain(t *testing.T) {
 	votes := func(id uint64) func() bool {
 		return func() bool { return slices.Contains(leader.Replica().Membership().GetVoters(), id) }
 	}
-	tests.Eventually(t, "the fourth votes", votes(four.ID()))
+	testutil.Eventually(t, "the fourth votes", votes(four.ID()))
 	stopNode(t, four.Node)
-	tests.Eventually(t, "it is a silent learner", func() bool {
+	testutil.Eventually(t, "it is a silent learner", func() bool {
 		leader, _ = leaderOf(t, members)
-		_, err := leader.cluster.ChangeMembership(tests.Context(t), &clusterv1.ChangeMembershipRequest{Voters: voters, Retain: true})
+		_, err := leader.cluster.ChangeMembership(testutil.Context(t), &clusterv1.ChangeMembershipRequest{Voters: voters, Retain: true})
 		status, _ := leader.Replica().Status(t.Context())
 		return err == nil && !slices.ContainsFunc(status.Progress, func(p replica.Progress) bool { return p.ID == four.ID() && p.RecentActive })
 	})
 	assert.False(t, leader.departed("node4:1", departure-1), "it may return")
 	assert.False(t, leader.departed(four.PeerAddr(), departure), "an IP address has no name that could end")
-	tests.Eventually(t, "it is removed", func() bool {
+	testutil.Eventually(t, "it is removed", func() bool {
 		for _, m := range members {
 			_ = m.arrangeVotes(func(address string, _ time.Duration) bool { return address == four.Addr() })
 		}
@@ -149,7 +149,7 @@ func TestRemovedNodeJoinsAgain(t *testing.T) {
 	require.ErrorIs(t, ends(t, again.Node), ErrRemoved)
 	again = begin(4)
 	require.NotEqual(t, four.ID(), again.ID())
-	tests.Eventually(t, "it votes again", votes(again.ID()))
+	testutil.Eventually(t, "it votes again", votes(again.ID()))
 }
 
 // Whatever their number, no member leads without a majority of all.
@@ -161,11 +161,11 @@ func TestNoFirstMemberLeadsAlone(t *testing.T) {
 		}
 		leader, others := leaderOf(t, members)
 		assert.Len(t, leader.Replica().Membership().GetVoters(), number)
-		first, err := leader.Replica().Status(tests.Context(t))
+		first, err := leader.Replica().Status(testutil.Context(t))
 		require.NoError(t, err)
 		assert.GreaterOrEqual(t, first.Commit, uint64(number), "its log begins with all members")
 		for _, m := range others {
-			tests.Eventually(t, "all are in one cluster", func() bool { return m.Node.cluster() == leader.Node.cluster() })
+			testutil.Eventually(t, "all are in one cluster", func() bool { return m.Node.cluster() == leader.Node.cluster() })
 		}
 	}
 }
@@ -185,7 +185,7 @@ func TestDifferentFirstMembers(t *testing.T) {
 		}
 		other := start(t, id, w.join(t, "b:1", join))
 		require.ErrorContains(t, first.join(), want)
-		status, err := first.cluster.Status(tests.Context(t), &clusterv1.StatusRequest{})
+		status, err := first.cluster.Status(testutil.Context(t), &clusterv1.StatusRequest{})
 		require.NoError(t, err)
 		require.Contains(t, status.GetAwaited(), want)
 		require.Zero(t, first.Node.cluster())
@@ -203,7 +203,7 @@ func TestNeedlessVoters(t *testing.T) {
 // Two clusters add the same new node at once. It joins one, and its log has nothing of the other.
 func TestLogOfOneCluster(t *testing.T) {
 	for range 10 {
-		ctx := tests.Context(t)
+		ctx := testutil.Context(t)
 		a, b, fresh := startCluster(t, 1, nil)[0], startCluster(t, 1, nil)[0], start(t, 2, nil)
 		var added sync.WaitGroup
 		for _, m := range []*member{a, b} {
@@ -212,7 +212,7 @@ func TestLogOfOneCluster(t *testing.T) {
 			added.Go(func() { _, _ = m.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: fresh.Addr()}) })
 		}
 		added.Wait()
-		tests.Eventually(t, "it has a key", func() bool { return fresh.Store().State().Keys > 0 })
+		testutil.Eventually(t, "it has a key", func() bool { return fresh.Store().State().Keys > 0 })
 		own, other := a, b
 		if fresh.Node.cluster() == b.Node.cluster() {
 			own, other = b, a
@@ -221,7 +221,7 @@ func TestLogOfOneCluster(t *testing.T) {
 			_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("after")})
 			require.NoError(t, err)
 		}
-		tests.Eventually(t, "it follows", func() bool { return fresh.Store().State() == own.Store().State() })
+		testutil.Eventually(t, "it follows", func() bool { return fresh.Store().State() == own.Store().State() })
 		_, err := fresh.kv.Get(ctx, &kvv1.GetRequest{Key: []byte(own.Addr()), Consistency: stale})
 		require.NoError(t, err)
 	}
@@ -238,10 +238,10 @@ func TestNodeOfOneCluster(t *testing.T) {
 
 // While a new node catches up, others can be added: it gets its vote later.
 func TestSlowLearnerHoldsUpNobody(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	w := new(network)
 	leader, _ := leaderOf(t, []*member{start(t, 1, w.join(t, "a:1", "a:1"))})
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	for i := range 1000 {
 		_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: fmt.Append(nil, i), Value: make([]byte, 1000)})
 		require.NoError(t, err)
@@ -250,7 +250,7 @@ func TestSlowLearnerHoldsUpNobody(t *testing.T) {
 	for id := uint64(2); id <= 3; id++ {
 		address := fmt.Sprintf("node%d:1", id)
 		start(t, id, w.join(t, address, ""))
-		tests.Eventually(t, "it is added", func() bool {
+		testutil.Eventually(t, "it is added", func() bool {
 			_, err := leader.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: id, Address: address})
 			return err == nil
 		})

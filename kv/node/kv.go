@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/metric"
 	"raftlab/kv"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/transport/metric"
 )
 
 // kvService implements raftlab.kv.v1.KV. Its methods run on gRPC's goroutines.

@@ -14,11 +14,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/metric"
+	"raftlab/internal/testutil"
 	"raftlab/kv"
-	"raftlab/kv/replica"
+	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
-	"raftlab/transport/metric"
 )
 
 // fakeReplica applies commands at once. Hooks can refuse commands or delay answers.
@@ -200,7 +200,7 @@ func TestDeadlines(t *testing.T) {
 			before := f.calls
 			failed(t, s.call(passed, test.req), codes.DeadlineExceeded, no, "")
 			assert.Equal(t, before, f.calls, "proposals after the deadline")
-			failed(t, s.call(tests.Within(t, 20*time.Millisecond), test.req), codes.DeadlineExceeded, test.waited, "")
+			failed(t, s.call(testutil.Within(t, 20*time.Millisecond), test.req), codes.DeadlineExceeded, test.waited, "")
 		}
 	})
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/kv/storage/storagetest"
+	"raftlab/internal/testutil"
+	"raftlab/kv/internal/storage/storagetest"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 // A leader holds a lease that rests on the long election timeout of its followers. It is partitioned, and they
@@ -29,7 +29,7 @@ func testLeasePromise(t *testing.T, restarts int) {
 		longTick  = time.Second
 		shortTick = 100 * time.Millisecond
 	)
-	network := tests.NewNetwork()
+	network := testutil.NewNetwork()
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // lets the network deliver what the stopped nodes sent last
 	disks := []*storagetest.Disk{storagetest.New(), storagetest.New(), storagetest.New()}
 	withTick := func(tick time.Duration) func(*Options) {
@@ -50,20 +50,20 @@ func testLeasePromise(t *testing.T, restarts int) {
 	old, others := members[0], members[1:]
 	restart := func() {
 		for i, m := range others {
-			require.NoError(t, m.Stop(tests.Within(t, 0)))
+			require.NoError(t, m.Stop(testutil.Within(t, 0)))
 			others[i] = start(t, m.ID(), withTick(shortTick))
 		}
 	}
 	leaseRead := func() error {
 		request := &kvv1.GetRequest{Key: []byte("key"), Consistency: kvv1.Consistency_CONSISTENCY_LEASE}
-		_, err := old.KV().Get(tests.Within(t, time.Millisecond), request)
+		_, err := old.KV().Get(testutil.Within(t, time.Millisecond), request)
 		return err
 	}
 	require.NoError(t, leaseRead())
 
 	const leaderHost = "127.0.1.1"
 	for _, host := range []string{"127.0.1.2", "127.0.1.3"} {
-		network.Change(tests.Link{Cut: true}, tests.Way{From: leaderHost, To: host}, tests.Way{From: host, To: leaderHost})
+		network.Change(testutil.Link{Cut: true}, testutil.Way{From: leaderHost, To: host}, testutil.Way{From: host, To: leaderHost})
 	}
 	defer network.Heal()
 	partitioned := time.Now()

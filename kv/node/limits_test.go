@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/http2"
 
-	"raftlab/tests"
+	"raftlab/internal/testutil"
 )
 
 // The kernel takes little for a client that reads nothing. So a slow client is seen to read on.
@@ -28,7 +28,7 @@ func TestKernelShowsProgress(t *testing.T) {
 	require.NoError(t, err)
 	l := testListener(bound, speaksGRPC)
 	defer l.Close() //nolint:errcheck // the test is over
-	client := tests.Connect(t, l.Addr().String())
+	client := testutil.Connect(t, l.Addr().String())
 	require.NoError(t, client.(*net.TCPConn).SetReadBuffer(1))
 	_, err = client.Write([]byte(http2Greeting))
 	require.NoError(t, err)
@@ -52,9 +52,9 @@ func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 	require.NoError(t, err)
 	defer l.Close() //nolint:errcheck // the test is over
 	for range 3 {
-		tests.Connect(t, l.Addr().String())
+		testutil.Connect(t, l.Addr().String())
 	}
-	client := tests.Connect(t, l.Addr().String())
+	client := testutil.Connect(t, l.Addr().String())
 	_, err = client.Write([]byte{1})
 	require.NoError(t, err)
 	conn, err := l.Accept()
@@ -65,8 +65,8 @@ func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 
 // If a process may open only a few files, connections leave half of them free.
 func TestFewDescriptors(t *testing.T) {
-	bound := tests.Listen(t)
-	number, _ := descriptor(tests.Connect(t, bound.Addr().String()))
+	bound := testutil.Listen(t)
+	number, _ := descriptor(testutil.Connect(t, bound.Addr().String()))
 	var usual syscall.Rlimit
 	require.NoError(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &usual))
 	few := syscall.Rlimit{Cur: 2*number + 20, Max: usual.Max}
@@ -85,7 +85,7 @@ func TestFewDescriptors(t *testing.T) {
 	}()
 	refused := false
 	for range 8 { // each takes two files
-		caller := tests.Connect(t, bound.Addr().String())
+		caller := testutil.Connect(t, bound.Addr().String())
 		_, _ = caller.Write([]byte(http2Greeting)) // it may be closed already
 		require.NoError(t, caller.SetReadDeadline(time.Now().Add(100*time.Millisecond)))
 		_, err := caller.Read(make([]byte, 1))

@@ -7,8 +7,8 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 
+	"raftlab/internal/dial"
 	"raftlab/transport"
-	"raftlab/transport/dial"
 )
 
 func TestMain(m *testing.M) {

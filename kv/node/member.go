@@ -12,10 +12,10 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"raftlab/kv/replica"
+	"raftlab/internal/timer"
+	"raftlab/kv/internal/replica"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/transport/timer"
 )
 
 // ErrRemoved stops a node that was removed from its cluster.

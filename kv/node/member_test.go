@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/testutil"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 // ends waits until a node stops by itself and returns the reason.
@@ -43,7 +43,7 @@ type forger struct {
 
 func forge(t *testing.T) *forger {
 	t.Helper()
-	l := tests.Listen(t)
+	l := testutil.Listen(t)
 	f, server := &forger{address: l.Addr().String()}, grpc.NewServer()
 	clusterv1.RegisterClusterServer(server, f)
 	go server.Serve(l) //nolint:errcheck // ends with the test
@@ -104,7 +104,7 @@ func TestRemovalIsAskedOfEachMember(t *testing.T) {
 func TestMemberMoves(t *testing.T) {
 	dir := t.TempDir()
 	folder := func(id uint64) func(*Options) { return durable(filepath.Join(dir, string('0'+rune(id))), 1) }
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	members := startCluster(t, 3, func(o *Options) { folder(o.Config.ID)(o) })
 	for _, m := range members[1:] {
 		stopNode(t, m.Node)
@@ -113,11 +113,11 @@ func TestMemberMoves(t *testing.T) {
 	recorded := func(n *member) func() bool {
 		return func() bool { return proto.Equal(n.Replica().Membership().Member(2), moved.self) }
 	}
-	tests.Eventually(t, "the other member knows the addresses", recorded(members[0]))
-	tests.Eventually(t, "the member itself does", recorded(moved))
+	testutil.Eventually(t, "the other member knows the addresses", recorded(members[0]))
+	testutil.Eventually(t, "the member itself does", recorded(moved))
 	require.NotEqual(t, members[1].Addr(), moved.Addr(), "it did not move")
 	require.NotEqual(t, members[1].PeerAddr(), moved.PeerAddr())
-	tests.Eventually(t, "it leads", func() bool { // a busy node may miss an election timeout
+	testutil.Eventually(t, "it leads", func() bool { // a busy node may miss an election timeout
 		_, err := members[0].cluster.TransferLeadership(ctx, &clusterv1.TransferLeadershipRequest{To: 2})
 		return err == nil || moved.Replica().Leader() == 2
 	})
@@ -125,7 +125,7 @@ func TestMemberMoves(t *testing.T) {
 	stopNode(t, moved.Node)
 	require.NoError(t, os.CopyFS(filepath.Join(dir, "c"), os.DirFS(filepath.Join(dir, "2"))))
 	moved = start(t, 2, folder(2))
-	tests.Eventually(t, "it moves again", recorded(members[0]))
+	testutil.Eventually(t, "it moves again", recorded(members[0]))
 	o := Options{Config: testConfig(2)}
 	durable(filepath.Join(dir, "c"), 64<<20)(&o)
 	copied, err := New(o)
@@ -139,7 +139,7 @@ func TestMemberMoves(t *testing.T) {
 
 // Members on host names find each other when all addresses behind the names change at once.
 func TestAllMembersMove(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	dir, ip := t.TempDir(), "127.0.0.1"
 	ports := map[string]string{} // of each node's client and peer port
 	listener := func(port string) net.Listener {
@@ -168,14 +168,14 @@ func TestAllMembersMove(t *testing.T) {
 		members[i] = start(t, uint64(i)+1, onNames)
 	}
 	leader, _ := leaderOf(t, members)
-	_, err := leader.kv.Put(tests.Context(t), &kvv1.PutRequest{Key: []byte("k")})
+	_, err := leader.kv.Put(testutil.Context(t), &kvv1.PutRequest{Key: []byte("k")})
 	assert.NoError(t, err)
 }
 
 // A host name given to add-learner replaces the IP address that the node announces, on both
 // ports, as long as it leads there.
 func TestLearnerKeepsItsName(t *testing.T) {
-	leader, ctx := startCluster(t, 1, nil)[0], tests.Context(t)
+	leader, ctx := startCluster(t, 1, nil)[0], testutil.Context(t)
 	for id, ip := range map[uint64]string{2: "127.0.0.1", 3: "127.0.0.2"} {
 		n := start(t, id, func(o *Options) { o.Config.Addr, o.Config.PeerAddr = ip+":0", ip+":0" })
 		named := func(address string) string { return strings.Replace(address, ip, "localhost", 1) }

@@ -14,8 +14,8 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
-	"raftlab/kv/process"
-	"raftlab/kv/replica"
+	"raftlab/internal/process"
+	"raftlab/kv/internal/replica"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/testutil"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 // The garbage collector runs as rarely as the live heap allows, and is adjusted after each
@@ -28,7 +28,7 @@ func TestCollectorFollowsTheHeap(t *testing.T) {
 	cfg := DefaultConfig()
 	defer cfg.SetProcess()()
 	data := make([]byte, 128<<20) // never written, so it takes no memory
-	tests.Eventually(t, "a lower percentage", func() bool {
+	testutil.Eventually(t, "a lower percentage", func() bool {
 		runtime.GC()
 		now := debug.SetGCPercent(400)
 		debug.SetGCPercent(now)
@@ -92,7 +92,7 @@ func TestFullMemoryRefusesWrites(t *testing.T) {
 		_, err := m.kv.Delete(ctx, &kvv1.DeleteRequest{Key: key(i)})
 		require.NoError(t, err, "a delete while full")
 	}
-	tests.Eventually(t, "writes after the deletes", func() bool {
+	testutil.Eventually(t, "writes after the deletes", func() bool {
 		err := put(0)
 		if err != nil && status.Code(err) != codes.ResourceExhausted {
 			t.Fatal(err)

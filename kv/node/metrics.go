@@ -10,14 +10,20 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"raftlab/kv/replica"
-	"raftlab/transport/metric"
+	"raftlab/internal/metric"
+	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/storage"
+	"raftlab/transport"
+	"raftlab/transport/auth"
 )
 
 // serviceHistograms measure the KV service.
 type serviceHistograms struct {
 	Gets metric.Histogram `histogram:"get_nanos" usage:"from the arrival of a get at this node to its answer"`
 }
+
+// SlowAppend is the value of the append_nanos metric from which replication counts as slow.
+const SlowAppend = replica.SlowAppend
 
 // scrapeTimeout is how long a scrape waits for the raft goroutine.
 const scrapeTimeout = 5 * time.Second
@@ -49,6 +55,21 @@ func (n *Node) eachMetric(rs replica.Status, f func(peer uint64, m metric.Metric
 		metric.Each(p, ofPeer)
 		metric.Each(p.Counters, ofPeer)
 	}
+}
+
+// MetricNames returns the name of every metric that a node can report in its status, mapped to
+// whether that metric is a gauge. The difference between two readings is meaningful only for the
+// other metrics, which are counters and histograms. The caller owns the map.
+func MetricNames() map[string]bool {
+	isGauge := make(map[string]bool)
+	for _, declared := range []any{
+		&replica.Status{}, &replica.Counters{}, &replica.Histograms{}, &storage.Counters{},
+		&transport.Totals{}, &transport.PeerStats{}, &auth.Left{},
+		&ForwardCounters{}, &MemoryStats{}, &serviceHistograms{},
+	} {
+		metric.Each(declared, func(m metric.Metric) { isGauge[m.Name] = m.Kind == metric.Gauge })
+	}
+	return isGauge
 }
 
 // collector exports a node's metrics to Prometheus.

@@ -18,13 +18,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 
-	"raftlab/kv/replica"
-	"raftlab/kv/storage"
+	"raftlab/internal/metric"
+	"raftlab/internal/testutil"
+	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/storage"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 	"raftlab/transport"
 	"raftlab/transport/auth"
-	"raftlab/transport/metric"
 )
 
 // scrape reads /metrics from a node's debug port.
@@ -54,7 +54,7 @@ func TestPrometheus(t *testing.T) {
 		o.Config.DebugAddr = "127.0.0.1:0"
 		o.Config.Storage, o.Config.DataDir = StorageWAL, t.TempDir()
 	})
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	for range 10 {
 		_, err := members[0].kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, 1000)})
 		require.NoError(t, err)

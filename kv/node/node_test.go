@@ -15,11 +15,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 
-	"raftlab/kv/process"
+	"raftlab/internal/process"
+	"raftlab/internal/testutil"
 	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 	"raftlab/transport"
 )
 
@@ -75,7 +75,7 @@ func stopNode(t *testing.T, n *Node) {
 // startCluster starts n voters. The first one leads.
 func startCluster(t *testing.T, n int, set func(*Options)) []*member {
 	t.Helper()
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	members := []*member{start(t, 1, set)}
 	_, err := members[0].cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.NoError(t, err)
@@ -105,7 +105,7 @@ func (m *member) state(ctx context.Context, t *testing.T) *clusterv1.StatusRespo
 // leaderOf waits for a leader and returns it and the other members.
 func leaderOf(t *testing.T, members []*member) (leader *member, others []*member) {
 	t.Helper()
-	tests.Eventually(t, "a node leads", func() bool {
+	testutil.Eventually(t, "a node leads", func() bool {
 		leader, others = nil, nil
 		for _, m := range members {
 			if m.Replica().Leader() == m.ID() {
@@ -121,10 +121,10 @@ func leaderOf(t *testing.T, members []*member) (leader *member, others []*member
 
 // The first command of a new user may come before init, and init may come twice.
 func TestOneNode(t *testing.T) {
-	m, ctx := start(t, 1, nil), tests.Context(t)
+	m, ctx := start(t, 1, nil), testutil.Context(t)
 	described, err := m.cluster.Describe(ctx, &clusterv1.DescribeRequest{})
 	require.NoError(t, err)
-	tests.Equal(t, &clusterv1.DescribeResponse{Node: m.self, Protocol: transport.Protocol, MaxRequest: uint64(m.cfg.MaxRequest)}, described)
+	testutil.Equal(t, &clusterv1.DescribeResponse{Node: m.self, Protocol: transport.Protocol, MaxRequest: uint64(m.cfg.MaxRequest)}, described)
 	_, written := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	_, added := m.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: "127.0.0.1:1"})
 	_, read := m.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k")})
@@ -134,16 +134,16 @@ func TestOneNode(t *testing.T) {
 
 	first, err := m.cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.NoError(t, err)
-	tests.Equal(t, &clusterv1.InitResponse{ClusterId: m.Node.cluster(), NodeId: 1, Created: true}, first)
+	testutil.Equal(t, &clusterv1.InitResponse{ClusterId: m.Node.cluster(), NodeId: 1, Created: true}, first)
 	again, err := m.cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.NoError(t, err)
-	tests.Equal(t, &clusterv1.InitResponse{ClusterId: first.GetClusterId(), NodeId: 1}, again)
+	testutil.Equal(t, &clusterv1.InitResponse{ClusterId: first.GetClusterId(), NodeId: 1}, again)
 
 	refused := op(2, opSwap, "a", "3")
 	refused.Expect = []byte("2")
 	b, err := m.kv.Batch(ctx, &kvv1.BatchRequest{Operations: []*kvv1.Operation{op(1, opPut, "b", "1"), refused, op(3, opPut, "c", "1")}})
 	require.NoError(t, err)
-	tests.Equal(t, &kvv1.BatchResponse{Revision: 1, AppliedIndex: b.GetAppliedIndex(), Results: []*kvv1.Result{
+	testutil.Equal(t, &kvv1.BatchResponse{Revision: 1, AppliedIndex: b.GetAppliedIndex(), Results: []*kvv1.Result{
 		{Id: 1, Kind: opPut, Revision: 1, AppliedIndex: b.GetAppliedIndex()},
 		{Id: 2, Kind: opSwap, Revision: 1, AppliedIndex: b.GetAppliedIndex()},
 	}}, b)
@@ -151,7 +151,7 @@ func TestOneNode(t *testing.T) {
 
 func TestStatus(t *testing.T) {
 	m := startCluster(t, 1, func(o *Options) { o.Config.MaxMessage = 64 << 10 })[0]
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})
 	require.NoError(t, err)
 	s := m.state(ctx, t)
@@ -161,7 +161,7 @@ func TestStatus(t *testing.T) {
 	want.CommitIndex, want.AppliedIndex, want.Revision, want.Keys = s.GetLogLastIndex(), s.GetLogLastIndex(), 2, 1
 	want.StateHash, want.Version = hash[:], process.ThisBuild().Version()
 	want.Counters["elected"], want.Counters["commands_proposed"], want.Config["max-message"] = 1, 1, "64KiB"
-	tests.Equal(t, want, s)
+	testutil.Equal(t, want, s)
 	assert.NotZero(t, s.GetTerm())
 	assert.NotZero(t, s.GetLogFirstIndex())
 	assert.NotZero(t, s.GetLogBytes())
@@ -176,18 +176,18 @@ func TestStatus(t *testing.T) {
 func TestThreeNodes(t *testing.T) {
 	members := startCluster(t, 3, func(o *Options) { o.Config.Transport = transport.KindUnary })
 	leader, followers := leaderOf(t, members)
-	ctx := tests.Context(t)
+	ctx := testutil.Context(t)
 	_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})
 	require.NoError(t, err)
 	_, err = followers[0].kv.Put(noForward(ctx), &kvv1.PutRequest{Key: []byte("k"), Value: []byte("x")})
 	failed(t, err, codes.FailedPrecondition, no, "not the leader")
 	to := &kvv1.NotLeader{LeaderId: leader.ID(), LeaderAddress: leader.Addr()}
 	_, _, named := outcome(err)
-	tests.Equal(t, to, named)
+	testutil.Equal(t, to, named)
 	stream, err := followers[0].kv.Stream(noForward(ctx))
 	require.NoError(t, err)
 	results := exchangeOps(t, stream, op(1, opPut, "k", "x"), op(2, opGet, "k", ""))
-	tests.Equal(t, to, results[0].GetError().GetNotLeader())
+	testutil.Equal(t, to, results[0].GetError().GetNotLeader())
 	assert.Equal(t, "v", string(results[1].GetValue()))
 	var hashes [][]byte
 	for _, m := range members {

@@ -13,12 +13,12 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"raftlab/internal/testutil"
 	"raftlab/kv"
-	"raftlab/kv/storage"
+	"raftlab/kv/internal/storage"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
-	"raftlab/tests"
 	"raftlab/transport"
 )
 
@@ -95,14 +95,14 @@ func (b builtBefore) Describe(context.Context, *clusterv1.DescribeRequest) (*clu
 func TestNodesOfTwoBuilds(t *testing.T) {
 	const refusal = "node 9 is of another build: it speaks protocol 0, not 3. To change a cluster's build, save its data"
 	serve := func(cluster uint64) string {
-		l := tests.Listen(t)
+		l := testutil.Listen(t)
 		s := grpc.NewServer()
 		clusterv1.RegisterClusterServer(s, builtBefore{cluster: cluster})
 		go func() { _ = s.Serve(l) }()
 		t.Cleanup(s.Stop)
 		return l.Addr().String()
 	}
-	ctx, single, cluster := tests.Context(t), serve(0), serve(7)
+	ctx, single, cluster := testutil.Context(t), serve(0), serve(7)
 	_, err := startCluster(t, 1, nil)[0].cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 9, Address: single})
 	require.ErrorContains(t, err, refusal)
 	require.ErrorContains(t, start(t, 1, func(o *Options) { o.Config.Join = single }).join(), refusal)

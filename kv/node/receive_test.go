@@ -21,8 +21,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/h2"
+	"raftlab/internal/testutil"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 // Large writes take turns, whatever the call, and others don't wait for them longer than it takes to
@@ -51,13 +51,13 @@ func TestLargeWritesTakeTurns(t *testing.T) {
 			t.Cleanup(f.answer)
 			client := dialService(t, s)
 			go test.call(t.Context(), client, test.value) //nolint:errcheck // it ends with the test
-			tests.Eventually(t, "the first is under way", func() bool { return f.submitted() == 1 })
+			testutil.Eventually(t, "the first is under way", func() bool { return f.submitted() == 1 })
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			second := make(chan error, 1)
 			go func() { second <- putValue(ctx, client, make([]byte, 2*h2.RequestMax)) }() // without the loop
 			if !test.waits {
-				tests.Eventually(t, "the second is under way", func() bool { return f.submitted() == 2 })
+				testutil.Eventually(t, "the second is under way", func() bool { return f.submitted() == 2 })
 				return
 			}
 			assert.Equal(t, codes.DeadlineExceeded, status.Code(<-second))

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/dial"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/transport/dial"
 )
 
 // relay forwards the messages of one client's stream that contain writes, over a stream of its own to the leader.

@@ -13,9 +13,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/dial"
 	"raftlab/kv"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/transport/dial"
 )
 
 // Errors of page tokens.

@@ -16,9 +16,9 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 // A connection carries as many RPCs as the limit allows. The next one waits.
@@ -36,16 +36,16 @@ func TestStreamsAreLimited(t *testing.T) {
 			require.NoError(t, err)
 		}
 	}
-	_, err := m.kv.Get(tests.Within(t, 100*time.Millisecond), &kvv1.GetRequest{Key: []byte("k"), Consistency: stale})
+	_, err := m.kv.Get(testutil.Within(t, 100*time.Millisecond), &kvv1.GetRequest{Key: []byte("k"), Consistency: stale})
 	assert.Equal(t, codes.DeadlineExceeded, status.Code(err), "one more RPC: %v", err)
 	cancel()
-	_, err = m.kv.Get(tests.Context(t), &kvv1.GetRequest{Key: []byte("k"), Consistency: stale})
+	_, err = m.kv.Get(testutil.Context(t), &kvv1.GetRequest{Key: []byte("k"), Consistency: stale})
 	assert.NoError(t, err, "once the others are gone")
 }
 
 func TestHeadersAreLimited(t *testing.T) {
 	m := start(t, 1, nil)
-	ctx := metadata.AppendToOutgoingContext(tests.Context(t), "long", strings.Repeat("x", maxHeaderBytes))
+	ctx := metadata.AppendToOutgoingContext(testutil.Context(t), "long", strings.Repeat("x", maxHeaderBytes))
 	_, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k"), Consistency: stale})
 	require.Error(t, err, "headers over the limit")
 	require.Contains(t, err.Error(), "16384", "headers over the limit")
@@ -53,9 +53,9 @@ func TestHeadersAreLimited(t *testing.T) {
 
 // A connection that begins to greet, and then says nothing, is closed.
 func TestSilentConnection(t *testing.T) {
-	tests.Slow(t)
+	testutil.Slow(t)
 	t.Parallel()
-	conn := tests.Connect(t, start(t, 1, nil).Addr())
+	conn := testutil.Connect(t, start(t, 1, nil).Addr())
 	_, err := io.WriteString(conn, http2.ClientPreface[:1])
 	require.NoError(t, err)
 	require.NoError(t, conn.SetReadDeadline(time.Now().Add(4*connectionTimeout)))
@@ -67,7 +67,7 @@ func TestSilentConnection(t *testing.T) {
 
 func dialHTTP2(t *testing.T, addr string) *http2.Framer {
 	t.Helper()
-	conn := tests.Connect(t, addr)
+	conn := testutil.Connect(t, addr)
 	require.NoError(t, conn.SetDeadline(time.Now().Add(time.Minute)))
 	_, err := io.WriteString(conn, http2.ClientPreface)
 	require.NoError(t, err)

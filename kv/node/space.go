@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/kv/replica"
+	"raftlab/kv/internal/replica"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
 

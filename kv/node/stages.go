@@ -3,9 +3,9 @@ package node
 import (
 	"context"
 
-	"raftlab/kv/replica"
+	"raftlab/internal/metric"
+	"raftlab/kv/internal/replica"
 	labv1 "raftlab/proto/raftlab/lab/v1"
-	"raftlab/transport/metric"
 )
 
 // Stages returns the node's histograms since its start. It doesn't block.

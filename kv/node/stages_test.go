@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/kv/replica"
+	"raftlab/internal/testutil"
+	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	labv1 "raftlab/proto/raftlab/lab/v1"
-	"raftlab/tests"
 )
 
 func dialLab(t *testing.T, m *member) labv1.LabClient {
@@ -43,7 +43,7 @@ func TestStages(t *testing.T) {
 				o.Config.DebugAddr = "127.0.0.1:0"
 				o.Config.Storage, o.Config.DataDir, o.Config.Packing = StorageWAL, t.TempDir(), packing
 			})
-			ctx, lab := tests.Context(t), dialLab(t, members[0])
+			ctx, lab := testutil.Context(t), dialLab(t, members[0])
 			receive := func() map[string]*labv1.Histogram {
 				t.Helper()
 				resp, err := lab.Stages(ctx, &labv1.StagesRequest{})
@@ -103,7 +103,7 @@ func TestStages(t *testing.T) {
 			assert.Equal(t, committed, told["entry_commands"])
 			assert.Zero(t, told["stage_step_nanos"])
 			for _, m := range members[1:] {
-				tests.Eventually(t, "a follower has counted all entries", func() bool {
+				testutil.Eventually(t, "a follower has counted all entries", func() bool {
 					return countOf(histogramsOf(m.Stages())["stage_durable_nanos"]) >= committed
 				})
 			}

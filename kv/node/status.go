@@ -7,9 +7,9 @@ import (
 
 	"go.etcd.io/raft/v3"
 
-	"raftlab/kv/process"
+	"raftlab/internal/metric"
+	"raftlab/internal/process"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
-	"raftlab/transport/metric"
 )
 
 // Status implements Cluster. It doesn't need the leader and waits for nothing except this

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/encoding"
 
 	"raftlab/kv"
-	"raftlab/kv/replica"
+	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 

@@ -17,10 +17,10 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/test/bufconn"
 
+	"raftlab/internal/testutil"
 	"raftlab/kv"
-	"raftlab/kv/replica"
+	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 // dialService serves s over a connection in memory.
@@ -129,7 +129,7 @@ func TestStreamOperations(t *testing.T) {
 		return &kvv1.Result{Id: id, Kind: kind, Error: &kvv1.OperationError{Code: uint32(code), Applied: applied, Message: text}}
 	}
 	missing := &kvv1.Result{Id: 19, Kind: opGet, Succeeded: true, Revision: 3, AppliedIndex: 4}
-	tests.Equal(t, []*kvv1.Result{
+	testutil.Equal(t, []*kvv1.Result{
 		{Id: 10, Kind: opPut, Succeeded: true, Version: 1, CreateRevision: 2, ModRevision: 2, Revision: 2, AppliedIndex: 1},
 		{Id: 11, Kind: opPut, Succeeded: true, Version: 2, CreateRevision: 2, ModRevision: 3, Revision: 3, AppliedIndex: 2},
 		read(12, 4),
@@ -265,7 +265,7 @@ func TestStreamHoldsBack(t *testing.T) {
 	for i := range 2 * streamInFlight {
 		require.NoError(t, stream.Send(&kvv1.StreamRequest{Operations: []*kvv1.Operation{op(uint64(i), opPut, "k", "v")}}))
 	}
-	tests.Eventually(t, "the first are under way", func() bool { return f.submitted() == streamInFlight })
+	testutil.Eventually(t, "the first are under way", func() bool { return f.submitted() == streamInFlight })
 	for range 20 { // gives an excess request time to appear
 		time.Sleep(time.Millisecond)
 		require.Equal(t, streamInFlight, f.submitted(), "requests in flight")

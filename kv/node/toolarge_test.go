@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 	"raftlab/transport"
 )
 
@@ -27,7 +27,7 @@ func TestEntryTooLargeNamesTheWayOut(t *testing.T) {
 					o.Config.MaxMessage = 2 << 10
 				}
 			})
-			leader, ctx := members[0], tests.Context(t)
+			leader, ctx := members[0], testutil.Context(t)
 			key, value := []byte("k"), make([]byte, 3000)
 			goClient, err := client.New(client.Config{Endpoints: []string{leader.Addr()}})
 			require.NoError(t, err)

@@ -20,9 +20,9 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/proto"
 
+	"raftlab/internal/testutil"
 	"raftlab/kv"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	"raftlab/tests"
 )
 
 func (a *answers) setPatience(d time.Duration) {
@@ -65,7 +65,7 @@ func TestUnreadValues(t *testing.T) {
 		return func(t *testing.T, m *member) func() {
 			t.Helper()
 			return func() {
-				_, err := tests.Connect(t, m.HTTPAddr()).Write([]byte(request))
+				_, err := testutil.Connect(t, m.HTTPAddr()).Write([]byte(request))
 				require.NoError(t, err)
 			}
 		}
@@ -105,7 +105,7 @@ func TestUnreadValues(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if test.slow {
-				tests.Slow(t)
+				testutil.Slow(t)
 			}
 			const valueSize, versions = 3 << 20, 20
 			m := startCluster(t, 1, func(o *Options) {
@@ -116,20 +116,20 @@ func TestUnreadValues(t *testing.T) {
 			})[0]
 			budget := m.Node.kv.answers
 			budget.setPatience(time.Hour)
-			ctx := tests.Context(t)
+			ctx := testutil.Context(t)
 			request := test.connect(t, m)
-			before := tests.Heap()
+			before := testutil.Heap()
 			for range versions {
 				require.NoError(t, putValue(ctx, m.kv, make([]byte, valueSize)))
 				request()
 				_, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("small")})
 				require.NoError(t, err)
 			}
-			tests.Eventually(t, "the responses count", func() bool { return budget.used() >= valueSize })
-			tests.Eventually(t, "little of 60 MiB is in memory", func() bool { return tests.Heap()-before < 30<<20 })
+			testutil.Eventually(t, "the responses count", func() bool { return budget.used() >= valueSize })
+			testutil.Eventually(t, "little of 60 MiB is in memory", func() bool { return testutil.Heap()-before < 30<<20 })
 
 			budget.setPatience(100 * time.Millisecond)
-			tests.Eventually(t, "another client gets the value", func() bool { // it may lose its connection, too
+			testutil.Eventually(t, "another client gets the value", func() bool { // it may lose its connection, too
 				got, _ := m.kv.Get(ctx, get)
 				return len(got.GetValue()) == valueSize
 			})
@@ -153,7 +153,7 @@ func TestReadersShareASmallBudget(t *testing.T) {
 			budget.swaps.mu.Lock()
 			budget.swaps.limit = 0
 			budget.swaps.mu.Unlock()
-			ctx := tests.Context(t)
+			ctx := testutil.Context(t)
 			key := []byte("k")
 			value := bytes.Repeat([]byte("value"), 30_000)
 			require.NoError(t, putValue(ctx, m.kv, value))
@@ -191,10 +191,10 @@ func TestReadersShareASmallBudget(t *testing.T) {
 			}
 			readers.Wait()
 			for range 16 { // calls that are given up return their room, too
-				readers.Go(func() { _, _ = m.kv.Get(tests.Within(t, time.Millisecond), &kvv1.GetRequest{Key: key}) })
+				readers.Go(func() { _, _ = m.kv.Get(testutil.Within(t, time.Millisecond), &kvv1.GetRequest{Key: key}) })
 			}
 			readers.Wait()
-			tests.Eventually(t, "all room is free", func() bool {
+			testutil.Eventually(t, "all room is free", func() bool {
 				runtime.GC() // finds what gRPC has dropped
 				return budget.used() == 0
 			})
@@ -289,7 +289,7 @@ func TestSwapValues(t *testing.T) {
 		assert.Equal(t, want, fmt.Sprintf("%s %v", value, omitted))
 	}
 	cancel()
-	tests.Eventually(t, "the value of an ended call is dropped", func() bool {
+	testutil.Eventually(t, "the value of an ended call is dropped", func() bool {
 		swaps.mu.Lock()
 		defer swaps.mu.Unlock()
 		return swaps.bytes == 0

@@ -22,7 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
-	"raftlab/tests"
+	"raftlab/internal/testutil"
 )
 
 const life = 24 * time.Hour
@@ -52,8 +52,8 @@ func load(t *testing.T, f Files, log io.Writer) *Certificate {
 // when both sides write.
 func connect(t *testing.T) (client, server net.Conn) {
 	t.Helper()
-	l := tests.Listen(t)
-	client = tests.Connect(t, l.Addr().String())
+	l := testutil.Listen(t)
+	client = testutil.Connect(t, l.Addr().String())
 	server, err := l.Accept()
 	require.NoError(t, err)
 	return client, server
@@ -360,7 +360,7 @@ func TestRefusalOverGRPC(t *testing.T) {
 		StreamName: "y", ServerStreams: true,
 		Handler: func(_ any, rpc grpc.ServerStream) error { caller <- Caller(rpc.Context()); return nil },
 	}}}, nil)
-	l := tests.Listen(t)
+	l := testutil.Listen(t)
 	go s.Serve(l) //nolint:errcheck // ends with Stop
 	defer s.Stop()
 	for holder, want := range map[*CA]string{ca: "EOF", other: "bad certificate"} {

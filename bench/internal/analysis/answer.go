@@ -1,0 +1,448 @@
+package analysis
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// Answer compares the variants that were measured under the same conditions.
+type Answer struct {
+	Kind       Kind              `json:"kind"`
+	Conditions map[string]string `json:"conditions"` // the settings under which it holds
+	Metric     string            `json:"metric"`     // that decided
+	Variants   []string          `json:"variants"`   // IDs of the variants compared, the baseline first unless load differs
+	Compared   int               `json:"compared"`   // number of variants with results
+	Blocks     int               `json:"blocks"`     // that these have in common
+	// Best is the ID of the variant to use: the baseline, unless another is proven to be better. It is empty
+	// without figures.
+	Best string `json:"best"`
+	// Contenders are the IDs of the variants that Best is not significantly better than, in an answer of kind Use.
+	// Beating the baseline doesn't make a variant the best.
+	Contenders []string `json:"contenders,omitempty"`
+	// Baseline is the ID of the variant that Effects compare with: the experiment's baseline or, if that doesn't
+	// work, the first variant that does.
+	Baseline string `json:"baseline"`
+	// Effects hold together with Confidence. Proven ones come first, the largest at the top.
+	Effects    []Comparison `json:"effects"`
+	Confidence float64      `json:"confidence"`
+	// Together is the joint effect of all settings that a ranking would advise; nil if it wasn't measured.
+	Together *Comparison `json:"together,omitempty"`
+	// Reason explains the difference between the best and the others; nil if that is unknown.
+	Reason *Reason `json:"reason,omitempty"`
+	// Rate is the highest with Metric below LimitNs, if the run searched for it.
+	Rate     *results.RateFound `json:"rate,omitempty"`
+	LimitNs  int64              `json:"limit_ns,omitempty"`
+	Sentence string             `json:"advice"` // all of this in words
+}
+
+// Kind is what an answer says.
+type Kind string
+
+// Kinds of answers.
+const (
+	NoFigure  Kind = "no-figure" // no variant has a value of the metric
+	Undecided Kind = "undecided" // more blocks are needed
+	Single    Kind = "single"    // one variant, which has a figure
+	Use       Kind = "use"       // Best is better than the baseline, or nothing else works
+	Keep      Kind = "keep"      // nothing is proven to be better than the baseline
+	TradeOff  Kind = "trade-off" // variants differ in guarantees, or favor different operation types
+	Load      Kind = "load"      // only load differs: Best is where throughput stops growing
+	Ranking   Kind = "ranking"   // each variant changes one setting: Effects say which matter
+	Rate      Kind = "rate"      // the highest rate that meets an objective
+)
+
+// mostFailed limits the failed part of the operations of an advised variant, beyond that of its baseline.
+const mostFailed = 0.01
+
+// mostPossible limits the possible gain of other variants. With more, nothing is decided.
+const mostPossible = stats.EquivalenceMargin
+
+// Decided reports whether the blocks were enough for an answer.
+func (a *Answer) Decided() bool { return a.Kind != Undecided }
+
+// Possible returns the largest gain over the baseline within the intervals that show no significant difference.
+func (a *Answer) Possible() (most float64) {
+	for _, e := range a.Effects {
+		switch {
+		case !e.Ratio.HasInterval(), e.Ratio.Proven():
+		case direction(a.Metric) == stats.HigherIsBetter:
+			most = max(most, e.Ratio.Hi-1)
+		default:
+			most = max(most, 1-e.Ratio.Lo)
+		}
+	}
+	return most
+}
+
+// gainIsPossible reports whether a variant without a significant gain may still be clearly better than the baseline.
+func (a *Answer) gainIsPossible() bool {
+	return a.Possible() > mostPossible || a.Caveat() != "" || a.unmeasured() != nil
+}
+
+// answers returns one answer for all variants under the same conditions.
+func (s *summarizer) answers() []Answer {
+	var answers []Answer
+	for _, v := range s.run.Measured() {
+		if variants := s.alike(v); variants[0] == v { // else it is in an answer already
+			i := slices.IndexFunc(variants, func(v *results.Variant) bool { return v.Baseline })
+			if i > 0 && s.loadAxis == "" {
+				baseline := variants[i]
+				variants = slices.Insert(slices.Delete(variants, i, i+1), 0, baseline)
+			}
+			a := s.answer(variants)
+			a.Sentence = s.sentence(&a) + s.operationWords(&a)
+			answers = append(answers, a)
+		}
+	}
+	return answers
+}
+
+// alike returns the measured variants under the same conditions.
+func (s *summarizer) alike(v *results.Variant) []*results.Variant {
+	conditions := s.conditionsOf(v)
+	return slices.DeleteFunc(s.run.Measured(), func(other *results.Variant) bool {
+		return !maps.Equal(s.conditionsOf(other), conditions)
+	})
+}
+
+// differ reports whether variants have several values of a setting.
+func differ(variants []*results.Variant, axis string) bool {
+	return slices.ContainsFunc(variants, func(v *results.Variant) bool { return v.Params[axis] != variants[0].Params[axis] })
+}
+
+// MostAnswers limits the answers that a report spells out. With more, its table has the ratios.
+const MostAnswers = 4
+
+// answer compares variants under the same conditions and gives the reason for a difference.
+func (s *summarizer) answer(variants []*results.Variant) Answer {
+	metric := s.metric(variants[0])
+	a := Answer{Kind: NoFigure, Conditions: s.conditionsOf(variants[0]), Metric: metric}
+	var working []*blockFigures
+	for _, v := range variants {
+		a.Variants = append(a.Variants, v.ID)
+		b := s.blocks[v.ID]
+		if b.worked() {
+			a.Compared++
+		}
+		if b.worked() && !b.fails(metric) && len(b.figures[metric]) > 0 {
+			working = append(working, b)
+		}
+	}
+	if len(working) == 0 {
+		return a
+	}
+	baseline := working[0]
+	s.compareWith(baseline, &a)
+	isBetter := func(e Comparison) bool { return e.Verdict == stats.Better }
+	margin := s.run.Experiment.Margin
+	improves := func(e Comparison) bool { return e.improves(margin) }
+	gains := func(e Comparison) bool { return isBetter(e) || e.anyOperation(stats.Better, margin) }
+	othersFail := len(working) == 1 && !baseline.variant.Baseline && a.unmeasured() == nil
+	guarantees := func(axis string) bool { return differ(variants, axis) }
+	switch {
+	case len(variants) == 1 && !baseline.tooShort(metric):
+		a.Kind = Single
+	case len(variants) == 1, a.Blocks < stats.MinBlocks, a.Caveat() != "" && !s.run.Experiment.Each:
+		a.Kind = Undecided
+	case baseline.variant.Baseline && s.run.Experiment.Each && !differ(variants, results.ServerBinKey):
+		s.rank(&a)
+	case baseline.variant.Baseline && slices.ContainsFunc([]string{"storage", "sync", "read", "tls", "topology", "events"}, guarantees):
+		a.Kind = TradeOff
+	case s.loadAxis != "" && len(working) > 1:
+		a.Kind = Load
+		for _, b := range working[1:] { // the first that no other beats
+			if slices.ContainsFunc(a.Effects, isBetter) {
+				s.compareWith(b, &a)
+			}
+		}
+	case othersFail, slices.ContainsFunc(a.Effects, improves):
+		a.Kind = Use
+	case slices.ContainsFunc(a.Effects, gains): // for one operation type only
+		a.Kind = TradeOff
+	default:
+		a.Kind = Keep
+	}
+	if a.Kind == Use || a.Kind == Keep || a.Kind == Load {
+		slices.SortStableFunc(a.Effects, compareEffects)
+	}
+	if i := slices.IndexFunc(a.Effects, improves); i >= 0 && (a.Kind == Use || a.Kind == TradeOff) {
+		a.Best = a.Effects[i].Variant
+	}
+	if a.Kind == Use {
+		a.Contenders = s.contenders(&a)
+	}
+	if a.Kind == Use || a.Kind == Keep || a.Kind == TradeOff {
+		a.Reason = s.reason(&a)
+	}
+	if (a.Kind == Load || a.Kind == Keep) && a.gainIsPossible() {
+		a.Kind = Undecided
+	}
+	return a
+}
+
+// contenders returns the variants that an answer's best one is not significantly better than. It has to beat each of
+// them, so the comparisons need no correction for their number.
+func (s *summarizer) contenders(a *Answer) []string {
+	var ids []string
+	for _, e := range a.Effects {
+		if e.Variant == a.Best || e.Fails() {
+			continue
+		}
+		lead := stats.PairedRatio(s.blocks[a.Best].figures[a.Metric], s.blocks[e.Variant].figures[a.Metric], s.sure)
+		if lead.Verdict(direction(a.Metric)) != stats.Better {
+			ids = append(ids, e.Variant)
+		}
+	}
+	return ids
+}
+
+// SignificantlyBest reports whether Best is significantly better than every other variant that works.
+func (a *Answer) SignificantlyBest() bool {
+	return a.Kind == Use && a.Best != a.Baseline && len(a.Contenders) == 0
+}
+
+// unmeasured returns the names of the variants that have no valid trial although they did not fail.
+func (a *Answer) unmeasured() (names []string) {
+	for _, e := range a.Effects {
+		if e.Problem != "" && !e.Fails() {
+			names = append(names, e.Name)
+		}
+	}
+	return names
+}
+
+// compareWith fills in the effects of an answer's variants over one of them, which counts as the best.
+func (s *summarizer) compareWith(baseline *blockFigures, a *Answer) {
+	a.Baseline, a.Best, a.Effects = baseline.variant.ID, baseline.variant.ID, s.compare(a.Metric, baseline, a.Variants...)
+	a.Blocks, a.Confidence = len(baseline.figures[a.Metric]), 0
+	for _, e := range a.Effects {
+		if e.Problem == "" && e.Caveat == "" {
+			a.Blocks = min(a.Blocks, e.Ratio.N)
+		}
+	}
+	if a.Blocks >= stats.MinBlocks {
+		a.Confidence = s.sure
+	}
+}
+
+// isCondition reports whether an axis is given rather than compared.
+func (s *summarizer) isCondition(axis string) bool {
+	return slices.Contains(s.answerBy, axis) || results.IsLoad(axis) && s.loadAxis == ""
+}
+
+// splitByBaseline gives each baseline an answer of its own, by the axes in which baselines differ.
+func (s *summarizer) splitByBaseline() {
+	var axes []string
+	for _, v := range slices.DeleteFunc(s.run.Measured(), func(v *results.Variant) bool { return !v.Baseline }) {
+		alike := slices.DeleteFunc(s.alike(v), func(v *results.Variant) bool { return !v.Baseline })
+		for _, axis := range s.run.Experiment.Axes {
+			if s.loadAxis == "" && differ(alike, axis) {
+				axes = append(axes, axis)
+			}
+		}
+	}
+	s.answerBy = append(axes, s.answerBy...)
+}
+
+// LoadAxis returns the axis of an experiment on load alone, value-size or clients, else "".
+func LoadAxis(run *results.Run) string {
+	load := ""
+	for _, axis := range run.Experiment.Axes {
+		switch {
+		case slices.Contains(run.Experiment.AnswerBy, axis), axis == "keys":
+		case axis != "value-size" && axis != "clients":
+			return ""
+		case load != "value-size": // clients may follow from the size
+			load = axis
+		}
+	}
+	return load
+}
+
+// conditionsOf returns a variant's conditions. Where it has none, as target direct has no calls, those of its
+// baseline count.
+func (s *summarizer) conditionsOf(v *results.Variant) map[string]string {
+	conditions := map[string]string{}
+	if baseline := s.blocks[v.Against]; baseline != nil {
+		maps.Copy(conditions, baseline.variant.Params)
+	}
+	maps.Copy(conditions, v.Params)
+	maps.DeleteFunc(conditions, func(axis, _ string) bool { return !s.isCondition(axis) })
+	return conditions
+}
+
+// compareEffects orders failures first, then proven differences by size, then the others, the least certain last.
+func compareEffects(a, b Comparison) int {
+	rank := func(e *Comparison) (class int, size float64) {
+		switch {
+		case e.Problem != "":
+			return 0, 0
+		case e.Ratio.Proven():
+			return 1, -e.factor()
+		case e.Ratio.HasInterval():
+			return 2, e.Ratio.Farthest()
+		}
+		return 3, 0
+	}
+	classA, sizeA := rank(&a)
+	classB, sizeB := rank(&b)
+	return cmp.Or(cmp.Compare(classA, classB), cmp.Compare(sizeA, sizeB))
+}
+
+// rank sorts the effects of single settings, and finds the variant to use: all better settings, if together
+// they bring clearly more than the best one.
+func (s *summarizer) rank(a *Answer) {
+	a.Kind = Ranking
+	slices.SortStableFunc(a.Effects, compareEffects)
+	margin := s.run.Experiment.Margin
+	matters := func(e Comparison) bool { return e.Fails() || e.matters(margin) }
+	if !slices.ContainsFunc(a.Effects, matters) && a.gainIsPossible() {
+		a.Kind = Undecided
+	}
+	i := slices.IndexFunc(a.Effects, func(e Comparison) bool { return matters(e) && e.improves(margin) })
+	if i < 0 {
+		return
+	}
+	best := &a.Effects[i]
+	if b := s.beside(a.Baseline, results.RoleTogether); b != nil {
+		a.Together = &s.compare(a.Metric, s.blocks[a.Baseline], b.variant.ID)[0]
+		if a.Together.improves(margin) && a.Together.factor() >= best.factor()*(1+margin) {
+			best = a.Together
+		}
+	}
+	a.Best = best.Variant
+}
+
+// nameOf returns a variant's distinctive settings, without its conditions and its baseline's values. It
+// is empty for a variant without alternative.
+func (s *summarizer) nameOf(v *results.Variant) string {
+	var parts []string
+	alike, baseline := s.alike(v), s.blocks[v.Against]
+	for _, axis := range s.run.Experiment.Axes {
+		value, ok := v.Params[axis]
+		unchanged := baseline != nil && axis != s.loadAxis && baseline.variant.Params[axis] == value
+		another := func(v *results.Variant) bool { return v.Params[axis] != value }
+		switch {
+		case axis == "target" && s.comparesSystems():
+			parts = append(parts, value)
+		case ok && !s.isCondition(axis) && !unchanged && slices.ContainsFunc(alike, another):
+			parts = append(parts, Setting(v, axis))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// Comparison is a variant's figure over that of its baseline. Answers, regression gates, tables and answers.json
+// show the same ones.
+type Comparison struct {
+	Variant  string         `json:"variant"`        // its ID
+	Baseline string         `json:"baseline"`       // likewise
+	Name     string         `json:"name"`           // such as "batching none"
+	Ratio    stats.Estimate `json:"ratio,omitzero"` // to the baseline
+	Verdict  stats.Verdict  `json:"verdict"`
+	Problem  string         `json:"problem,omitempty"` // why the variant has no figure; of a gate also how much failed
+	Metric   string         `json:"metric"`            // that both are compared by
+	Load     string         `json:"load,omitempty"`    // the settings that both have
+	// Caveat says why there is no Ratio although both sides have figures, such as a figure that is only a lower bound.
+	Caveat string `json:"caveat,omitempty"`
+	// ByOperation compares the operation types of a mixed load, except the one that Metric is about.
+	ByOperation []Comparison `json:"by_operation,omitempty"`
+	// Gate and MaxLoss are set in the rows of a regression gate. MaxLoss is the one-sided confidence bound that the
+	// gate compares with its limit: 0.02 is 2%. It is nil with too few repetitions.
+	Gate    Gate     `json:"gate,omitempty"`
+	MaxLoss *float64 `json:"max_loss,omitempty"`
+}
+
+// Fails reports whether the variant can't do the work. A variant without a valid trial has a Problem too, but says
+// nothing about its settings.
+func (e *Comparison) Fails() bool { return e.Problem != "" && e.Verdict != stats.Inconclusive }
+
+// factor returns the size of the difference in either direction.
+func (e *Comparison) factor() float64 { return max(e.Ratio.Center, 1/e.Ratio.Center) }
+
+// speed returns a ratio that is higher for the better of two, 0 for a failure.
+func (e *Comparison) speed() float64 {
+	if direction(e.Metric) == stats.HigherIsBetter || e.Problem != "" {
+		return e.Ratio.Center
+	}
+	return 1 / e.Ratio.Center
+}
+
+// matters reports whether a difference is proven and not below the margin.
+func (e *Comparison) matters(margin float64) bool { return e.Ratio.Proven() && e.factor() >= 1+margin }
+
+// compare returns the comparisons of variants with a baseline, whose intervals hold together.
+func (s *summarizer) compare(metric string, baseline *blockFigures, variants ...string) []Comparison {
+	others := slices.DeleteFunc(s.operationMetrics(baseline.variant), func(other string) bool { return other == metric })
+	each := stats.SingleConfidence(s.sure, 1+len(others))
+	comparisons := s.compareBy(metric, each, baseline, variants)
+	for _, other := range others {
+		for i, c := range s.compareBy(other, each, baseline, variants) {
+			if c.Problem == "" && c.Ratio.N > 0 {
+				comparisons[i].ByOperation = append(comparisons[i].ByOperation, c)
+			}
+		}
+	}
+	return comparisons
+}
+
+// compareBy compares variants with a baseline by one metric. The intervals hold together with the given confidence.
+func (s *summarizer) compareBy(metric string, sure float64, baseline *blockFigures, variants []string) []Comparison {
+	var comparisons []Comparison
+	var figures [][]float64 // of variants that work
+	for _, id := range variants {
+		b := s.blocks[id]
+		c := Comparison{Variant: id, Baseline: baseline.variant.ID, Name: s.inSentence(id), Metric: metric}
+		c.Load, _ = s.sides(b.variant, baseline.variant)
+		switch caveat := s.caveat(metric, b, baseline); {
+		case b == baseline:
+			continue
+		case !b.worked():
+			c.Problem, _, _ = strings.Cut(cmp.Or(b.Problem, "no measurement is valid"), "\n")
+			if !b.Failed { // the run was interrupted, or the generator was late
+				c.Verdict = stats.Inconclusive
+			}
+		case b.fails(metric):
+			c.Problem = "too many " + nounOf(results.MetricOf(metric).Operation()) + " fail"
+		case metric != results.MetricOutage && b.failsMore(baseline) != "":
+			c.Problem = b.failsMore(baseline)
+		case caveat != "":
+			c.Caveat = caveat
+			c.Verdict = stats.Inconclusive
+		default:
+			figures = append(figures, b.figures[metric])
+		}
+		comparisons = append(comparisons, c)
+	}
+	by := baseline.figures[metric]
+	aa := s.beside(baseline.variant.ID, results.RoleAA)
+	if aa != nil && !slices.Contains(variants, aa.variant.ID) && !aa.censored(metric) {
+		by = geometricMeans(by, aa.figures[metric])
+	}
+	together := stats.PairedRatios(figures, by, sure)
+	for i := range comparisons {
+		if c := &comparisons[i]; c.Problem == "" && c.Caveat == "" {
+			c.Ratio, together = together[0], together[1:]
+			c.Verdict = c.Ratio.Verdict(direction(metric))
+		}
+	}
+	return comparisons
+}
+
+// geometricMeans returns the mean of a baseline and its A/A arm in each block. All comparisons share the baseline's
+// noise, and two clusters have less.
+func geometricMeans(baseline, aa []float64) []float64 {
+	means := slices.Clone(baseline)
+	for i := range min(len(means), len(aa)) {
+		if aa[i] > 0 {
+			means[i] = math.Sqrt(means[i] * aa[i])
+		}
+	}
+	return means
+}

@@ -1,0 +1,141 @@
+package history
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+
+	"raftlab/bench/internal/load"
+)
+
+// Result is the result of Histories.
+type Result struct {
+	Keys       int // with two operations or more: a single one proves nothing
+	Operations int // that were recorded
+	Unanswered int // among them
+	// Violated are the indices of histories that are not linearizable. Undecided are the ones
+	// that took too long to check.
+	Violated, Undecided []int
+}
+
+// Histories checks histories one by one, within limit in all.
+func Histories(all []load.History, limit time.Duration) Result {
+	var r Result
+	deadline := time.Now().Add(limit)
+	for i, h := range all {
+		if len(h.Accesses) < 2 {
+			continue
+		}
+		r.Keys++
+		r.Operations += len(h.Accesses)
+		for _, a := range h.Accesses {
+			if a.Return == load.Never {
+				r.Unanswered++
+			}
+		}
+		left := time.Until(deadline)
+		if left <= 0 { // 0 would mean no limit
+			r.Undecided = append(r.Undecided, i)
+			continue
+		}
+		switch porcupine.CheckOperationsTimeout(model, operations(h), left) {
+		case porcupine.Illegal:
+			r.Violated = append(r.Violated, i)
+		case porcupine.Unknown:
+			r.Undecided = append(r.Undecided, i)
+		case porcupine.Ok:
+		}
+	}
+	return r
+}
+
+// Picture writes porcupine's picture of a history: an HTML page with its longest linearizable parts.
+// The search for them ends after five seconds.
+func Picture(w io.Writer, h load.History) error {
+	_, info := porcupine.CheckOperationsVerbose(model, operations(h), 5*time.Second)
+	return porcupine.Visualize(model, info, w)
+}
+
+// state is the state of one key. Its zero value is unknown, as before the first operation.
+type state struct {
+	// revision is the key's revision, or 0 if the key does not exist. It is a lower bound unless
+	// exact.
+	revision uint64
+	exact    bool
+	value    uint64 // load.HashValue; 0 if unknown
+}
+
+// step applies an operation to a state. It returns false if the answer is impossible there.
+func (s state) step(a load.Access) (bool, state) {
+	answered := a.Return != load.Never
+	if a.Revision == load.NoRevision {
+		answered, a.Revision = false, max(s.revision, 1)
+	}
+	switch {
+	case a.Kind == load.Put && answered:
+		return a.Revision > s.revision, state{a.Revision, true, a.Value}
+	case a.Kind == load.Put:
+		return true, state{s.revision + 1, false, a.Value}
+	case !a.Found:
+		return s.revision == 0, state{exact: true}
+	}
+	sameRevision := a.Revision == s.revision || !s.exact && a.Revision > s.revision
+	sameValue := s.value == 0 || a.Value == 0 || a.Value == s.value
+	return a.Revision > 0 && sameRevision && sameValue, state{a.Revision, true, cmp.Or(s.value, a.Value)}
+}
+
+var model = porcupine.Model{
+	Init: func() any { return state{} },
+	Step: func(s, a, _ any) (bool, any) { return s.(state).step(a.(load.Access)) },
+	DescribeOperation: func(in, _ any) string {
+		switch a := in.(load.Access); {
+		case a.Kind == load.Put && a.Return == load.Never:
+			return fmt.Sprintf("put %04x: no answer", a.Value>>48)
+		case a.Kind == load.Put:
+			return fmt.Sprintf("put %04x: revision %d", a.Value>>48, a.Revision)
+		case !a.Found:
+			return "get: no such key"
+		default:
+			return fmt.Sprintf("get: %04x of revision %d", a.Value>>48, a.Revision)
+		}
+	},
+	DescribeState: func(s any) string {
+		st := s.(state)
+		switch {
+		case st == state{}:
+			return "unknown"
+		case st.exact && st.revision == 0:
+			return "no such key"
+		case !st.exact:
+			return fmt.Sprintf("%04x of revision %d or later", st.value>>48, st.revision)
+		}
+		return fmt.Sprintf("%04x of revision %d", st.value>>48, st.revision)
+	},
+}
+
+// operations converts a history for porcupine. After its cut, operations are missing: later writes
+// count as unanswered, and later gets are left out.
+func operations(h load.History) []porcupine.Operation {
+	var last time.Duration
+	for _, a := range h.Accesses {
+		last = max(last, a.Call)
+		if a.Return != load.Never {
+			last = max(last, a.Return)
+		}
+	}
+	var all []porcupine.Operation
+	for _, a := range h.Accesses {
+		end := a.Return
+		if a.Return >= h.Cut { // Never too
+			if a.Kind == load.Get {
+				continue
+			}
+			a.Return, end = load.Never, last+1
+		}
+		all = append(all, porcupine.Operation{ClientId: a.Client, Input: a, Call: int64(a.Call), Return: int64(end)})
+	}
+	return all
+}

@@ -1,0 +1,98 @@
+// Package importtest tests that raftlab's packages leave the process of their user alone. The test needs a binary of its
+// own, because other tests configure their process as raftlab's programs do.
+package importtest
+
+import (
+	"math"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"runtime/metrics"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/mem"
+
+	"raftlab/bench/cluster"
+	_ "raftlab/bench/internal/clustertest"
+	_ "raftlab/bench/internal/report"
+	_ "raftlab/bench/internal/runner"
+	_ "raftlab/bench/target"
+	_ "raftlab/internal/clienttest"
+	"raftlab/internal/testutil"
+	"raftlab/kv/node"
+	"raftlab/transport"
+)
+
+// runtimeSettings returns GOGC, GOMEMLIMIT and GOMAXPROCS as they are in effect.
+func runtimeSettings() map[string]uint64 {
+	samples := []metrics.Sample{
+		{Name: "/gc/gogc:percent"}, {Name: "/gc/gomemlimit:bytes"}, {Name: "/sched/gomaxprocs:threads"},
+	}
+	metrics.Read(samples)
+	settings := map[string]uint64{}
+	for _, sample := range samples {
+		settings[sample.Name] = sample.Value.Uint64()
+	}
+	return settings
+}
+
+func assertNothingRegistered(t *testing.T) {
+	t.Helper()
+	assert.NotSame(t, transport.BufferPool(), mem.DefaultBufferPool(), "gRPC's default buffer pool")
+	assert.Nil(t, encoding.GetCodecV2(transport.ServerCodec().Name()))
+	assert.Nil(t, encoding.GetCompressor(transport.CompressionGzip))
+	assert.Nil(t, encoding.GetCompressor(transport.CompressionZstd))
+	for _, path := range []string{"/", "/metrics", "/debug/pprof/"} {
+		request := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil)
+		_, pattern := http.DefaultServeMux.Handler(request)
+		assert.Empty(t, pattern, "the default HTTP mux serves %s", path)
+	}
+	families, err := prometheus.DefaultGatherer.Gather()
+	require.NoError(t, err)
+	for _, family := range families {
+		assert.NotContains(t, family.GetName(), "raft", "in Prometheus's default registry")
+	}
+}
+
+func TestImportsChangeNothing(t *testing.T) {
+	assertNothingRegistered(t)
+	if os.Getenv("GOGC") == "" {
+		assert.EqualValues(t, 100, runtimeSettings()["/gc/gogc:percent"])
+	}
+	if os.Getenv("GOMEMLIMIT") == "" {
+		assert.EqualValues(t, math.MaxInt64, runtimeSettings()["/gc/gomemlimit:bytes"])
+	}
+}
+
+// Nodes in the user's process change no setting of it, and compress their messages nonetheless.
+func TestClustersChangeNothing(t *testing.T) {
+	before := runtimeSettings()
+	for _, compression := range []string{transport.CompressionGzip, transport.CompressionZstd} {
+		ctx := testutil.Context(t)
+		cfg := cluster.Config{Nodes: 2, Node: node.DefaultConfig()}
+		cfg.Node.Compression = compression
+		cfg.Node.ElectionTicks = 600 // node 1 stays the leader
+		c, err := cluster.Start(ctx, cfg)
+		require.NoError(t, err)
+		t.Cleanup(func() { assert.NoError(t, c.Close()) })
+		kv, err := c.Client()
+		require.NoError(t, err)
+		t.Cleanup(func() { assert.NoError(t, kv.Close()) })
+
+		const size = 1 << 20
+		_, err = kv.Put(ctx, []byte("k"), []byte(strings.Repeat("v", size)))
+		require.NoError(t, err)
+		st, err := c.Status(ctx, c.Node(1))
+		require.NoError(t, err)
+		sent := st.GetTransport()[0].GetCounters()["wire_sent_bytes"]
+		assert.Positive(t, sent, compression)
+		assert.Less(t, sent, uint64(size/2), compression)
+		assert.Equal(t, before, runtimeSettings())
+		assertNothingRegistered(t)
+	}
+}

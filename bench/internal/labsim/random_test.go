@@ -1,0 +1,90 @@
+package labsim
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/analysis"
+)
+
+// TestRandomLab runs RAFTLAB_LAB random commands on random stores, for a night or a release. Intervals may miss the
+// truth in 5 %, and so may gates; the rest is always right.
+func TestRandomLab(t *testing.T) {
+	commands, err := strconv.Atoi(os.Getenv("RAFTLAB_LAB"))
+	if err != nil {
+		t.Skip("set RAFTLAB_LAB to a number of random commands")
+	}
+	first, _ := strconv.ParseUint(os.Getenv("RAFTLAB_LAB_SEED"), 10, 64)
+	intervals, missed, gates, wrong := 0, 0, 0, 0
+	for seed := first; seed < first+uint64(commands); seed++ {
+		r := rand.New(rand.NewPCG(seed, 1))
+		pick := func(values ...string) string { return values[r.IntN(len(values))] }
+		s := truth{Speed: 50 * math.Exp(r.Float64()), Spread: 0.05 * r.Float64(), Effects: map[string]float64{}}
+		for _, value := range []string{"build=new", "cache=small", "cache=large", "shards=4"} {
+			s.Effects[value] = 0.3 * r.NormFloat64() * float64(r.IntN(2))
+		}
+		if r.IntN(8) == 0 {
+			s.Loses = pick("build=new", "cache=large")
+		}
+		args := pick("quick --set op=put", "quick --set op=mixed", "settings") + " --set clients=" + pick("1", "4", "16") + " --vary build=old,new"
+		gate := r.IntN(4) == 0
+		if gate {
+			args += " --max-regression 10%"
+		} else {
+			args += pick("", " --vary cache=off,small,large --vary shards=1,4")
+		}
+		o := command(t, s, seed, args)
+		name := fmt.Sprintf("seed %d: %s\n%+v\nexit %d\n%s%s", seed, args, s, o.code, o.stderr, o.stdout)
+		if !assert.Len(t, o.answers, 1, name) {
+			continue
+		}
+		speed, a := map[string]float64{}, o.answers[0]
+		for _, v := range a.Variants {
+			sum := 0.0
+			for value, effect := range s.Effects {
+				if key, value, _ := strings.Cut(value, "="); v.Variant.Config[key] == value {
+					sum += effect
+				}
+			}
+			speed[v.Variant.ID] = math.Exp(sum)
+		}
+		switch {
+		case len(a.Violations) > 0:
+			assert.NotEmpty(t, s.Loses, name)
+			assert.Equal(t, 1, o.code, name)
+			continue
+		case gate:
+			gates++
+			worse := s.Effects["build=new"] < -math.Log(1.1)
+			if a.Gate == analysis.GatePassed && worse || a.Gate == analysis.GateRegression && s.Effects["build=new"] >= 0 {
+				wrong++
+				t.Log(name)
+			}
+			assert.Equal(t, map[analysis.Gate]int{analysis.GateRegression: 3, analysis.GateInconclusive: 4}[a.Gate], o.code, name)
+			continue
+		}
+		assert.Zero(t, o.code, name)
+		for _, answer := range a.Answers {
+			held := true
+			for _, e := range answer.Effects {
+				ratio := speed[e.Variant] / speed[answer.Baseline]
+				held = held && (!e.Ratio.HasInterval() || e.Ratio.Lo <= ratio && ratio <= e.Ratio.Hi)
+			}
+			if intervals++; !held {
+				missed++
+				t.Log(name)
+			}
+		}
+	}
+	t.Logf("%d of %d answers have an interval without the truth, %d of %d gates are wrong", missed, intervals, wrong, gates)
+	for _, n := range [][2]int{{missed, intervals}, {wrong, gates}} {
+		assert.LessOrEqual(t, float64(n[0]), 0.05*float64(n[1])+3*math.Sqrt(0.05*float64(n[1]))+1)
+	}
+}

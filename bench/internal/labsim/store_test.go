@@ -1,0 +1,212 @@
+package labsim
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/target"
+	"raftlab/kv/setting"
+)
+
+// knobs are the settings of the simulated store.
+type knobs struct {
+	Build  string `setting:"build" values:"old,new" usage:"the program"`
+	Cache  string `setting:"cache" values:"off,small,large" usage:"memory for values"`
+	Shards int    `setting:"shards" min:"1" max:"64" usage:"parts of the store"`
+}
+
+// truth is what the lab has to find out. Operations are served one after the other, each in an exponential time
+// (M/M/1), so throughput and latencies are known exactly.
+type truth struct {
+	Speed   float64            // operations a second with the default values
+	Even    bool               // all operations take the same time (M/D/1)
+	Effects map[string]float64 // logarithms of what values do to the speed, by "cache=large" or "cache=large build=new"
+	Spread  float64            // standard deviation of the speed's logarithm from start to start
+	Slow    float64            // share of the starts that are half as fast
+	Away    time.Duration      // round trip
+	Job     time.Duration      // it stops the store every 5 s
+	Keys    float64            // of this number, an operation takes twice as long
+	Errors  float64            // share of operations that fail
+	Loses   string             // the value with which acknowledged writes get lost, such as "build=new"
+	Breaks  string             // the value with which the store doesn't start
+	Heals   time.Duration      // from then on nothing gets lost; 0 for never
+
+	PutDelay map[string]time.Duration // extra time of a put that holds up no other operation, by values
+	GetDelay map[string]time.Duration // likewise
+	PutsFail string                   // the value with which every put of the load fails
+	Cold     string                   // the value with which the store is slow after each start
+	// Coldness returns how many times as long an operation takes at an age of such a store.
+	Coldness func(age time.Duration) float64
+}
+
+// has reports whether settings have these values.
+func (k *knobs) has(values string) bool {
+	for v := range strings.FieldsSeq(values) {
+		name, value, _ := strings.Cut(v, "=")
+		if s, _ := setting.Named(k, name); s.String() != value {
+			return false
+		}
+	}
+	return values != ""
+}
+
+// speed returns the true throughput.
+func (t *truth) speed(k *knobs) float64 {
+	speed := t.Speed
+	for values, effect := range t.Effects {
+		if k.has(values) {
+			speed *= math.Exp(effect)
+		}
+	}
+	return speed
+}
+
+// world has the stores of one command.
+type world struct {
+	truth
+	random *rand.Rand
+	begin  time.Time
+	mu     sync.Mutex
+	stores []*store
+}
+
+var now *world // of target sim
+
+func init() {
+	err := experiment.AddSystem(target.System{
+		Name: "sim", Usage: "a simulated store", Settings: &knobs{"old", "off", 1},
+		Start: func(_ context.Context, c target.Cluster) (*target.Servers, error) { return now.start(c) },
+		Connect: func(_ context.Context, c target.Connection) (target.Client, error) {
+			now.mu.Lock()
+			defer now.mu.Unlock()
+			i := slices.IndexFunc(now.stores, func(s *store) bool { return s.name == c.Endpoints[0] })
+			return now.stores[i], nil
+		},
+	})
+	if err != nil {
+		panic(err)
+	}
+}
+
+func (w *world) start(c target.Cluster) (*target.Servers, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	k := c.Settings.(*knobs)
+	if k.has(w.Breaks) {
+		return nil, errors.New("it broke")
+	}
+	s := &store{
+		world: w, name: fmt.Sprint("sim-", len(w.stores)), loses: k.has(w.Loses), values: map[string][]byte{}, began: time.Now(),
+		speed: w.speed(k) * math.Exp(w.Spread*w.random.NormFloat64()),
+	}
+	s.cold = k.has(w.Cold)
+	if w.random.Float64() < w.Slow {
+		s.speed /= 2
+	}
+	s.putDelay = delayOf(w.PutDelay, k)
+	s.getDelay = delayOf(w.GetDelay, k)
+	s.putsFail = k.has(w.PutsFail)
+	w.stores = append(w.stores, s)
+	return &target.Servers{Endpoints: []string{s.name}}, nil
+}
+
+// delayOf adds up the delays that apply to some settings.
+func delayOf(delays map[string]time.Duration, k *knobs) (sum time.Duration) {
+	for values, delay := range delays {
+		if k.has(values) {
+			sum += delay
+		}
+	}
+	return sum
+}
+
+// store is a running store, and its client.
+type store struct {
+	*world
+	name   string
+	speed  float64
+	loses  bool
+	cold   bool
+	began  time.Time
+	free   time.Time // when it can serve the next operation
+	values map[string][]byte
+
+	putDelay, getDelay time.Duration
+	putsFail           bool
+	gets               int
+}
+
+// serve waits until an operation has been served, and applies it then.
+func (s *store) serve(ctx context.Context, apply func()) error {
+	s.mu.Lock()
+	const every = 5 * time.Second
+	t := time.Now().Add(s.Away / 2)
+	if s.free.Before(t) {
+		s.free = t
+	}
+	if since := s.free.Sub(s.began) % every; since < s.Job {
+		s.free = s.free.Add(s.Job - since)
+	}
+	took := 1 / s.speed
+	if !s.Even {
+		took *= s.random.ExpFloat64()
+	}
+	if s.cold {
+		took *= s.Coldness(s.free.Sub(s.began))
+	}
+	if s.Keys > 0 {
+		took *= 1 + float64(len(s.values))/s.Keys
+	}
+	failed := s.random.Float64() < s.Errors
+	s.free = s.free.Add(time.Duration(took * float64(time.Second)))
+	wait := time.NewTimer(time.Until(s.free.Add(s.Away / 2)))
+	s.mu.Unlock()
+	defer wait.Stop()
+	select {
+	case <-wait.C:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if failed {
+		return errors.New("it failed")
+	}
+	apply()
+	return nil
+}
+
+func (s *store) Put(ctx context.Context, key, value []byte) error {
+	s.mu.Lock()
+	readOnly := s.putsFail && s.gets > 10 // so that the preload works
+	s.mu.Unlock()
+	if readOnly {
+		return errors.New("it is read-only")
+	}
+	time.Sleep(s.putDelay)
+	return s.serve(ctx, func() {
+		if !s.loses || s.Heals > 0 && time.Since(s.begin) > s.Heals || s.random.Float64() > 0.5 {
+			s.values[string(key)] = bytes.Clone(value)
+		}
+	})
+}
+
+func (s *store) Get(ctx context.Context, key []byte) (value []byte, found bool, err error) {
+	time.Sleep(s.getDelay)
+	err = s.serve(ctx, func() {
+		s.gets++
+		value, found = s.values[string(key)]
+	})
+	return value, found, err
+}
+
+func (s *store) Close() error { return nil }

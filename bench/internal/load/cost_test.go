@@ -1,0 +1,105 @@
+package load
+
+import (
+	"context"
+	"runtime"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/internal/timer"
+)
+
+func TestRecordingAllocatesNothing(t *testing.T) {
+	for _, rate := range []float64{0, 1000} {
+		c := config()
+		c.Rate = rate
+		shard, latency := newRecorder(&c, 2).shard(0), time.Microsecond
+		n := testing.AllocsPerRun(1000, func() {
+			shard.count(&Op{Kind: Get}, &Result{ModRevision: 1, Found: true}, &times{response: latency, service: latency / 2, lag: latency / 100})
+			latency = latency * 11 / 10 % time.Minute
+		})
+		assert.EqualValues(t, 0, n, "rate %v: %v allocations an operation", rate, n)
+	}
+}
+
+// patient is a target that answers when its time has come, and keeps nothing.
+type patient time.Duration
+
+func (p patient) Open(context.Context, int) (Sender, error) { return p.Do, nil }
+func (p patient) Do(context.Context, *Op) Result {
+	time.Sleep(time.Duration(p))
+	return Result{ModRevision: 1}
+}
+
+// collect also frees the memory that pools and finalizers of other tests still hold.
+func collect() {
+	for range 3 {
+		runtime.GC()
+	}
+}
+
+// TestMemoryIsBounded: with 256 clients the heap holds histograms, keys and clients, and ten
+// times the operations need no more. Only the time series grows, by at most 8 KB per interval.
+func TestMemoryIsBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds: left out by -short")
+	}
+	const clients = 256
+	for _, rate := range []float64{0, 1000} {
+		heap := func(operations, intervals int) (inUse uint64, done uint64) {
+			synctest.Test(t, func(t *testing.T) {
+				c := config()
+				c.Clients, c.Rate, c.ReadRatio, c.ValueSize = clients, rate, 0.5, 1024
+				perSecond := float64(clients) / 0.1
+				if rate > 0 {
+					perSecond = rate
+				}
+				c.Duration = time.Duration(float64(operations) / perSecond * float64(time.Second))
+				c.Interval = c.Duration / time.Duration(intervals)
+				var before, now runtime.MemStats
+				collect()
+				runtime.ReadMemStats(&before)
+				n := 0
+				r, err := Run(timer.FakeTime(t.Context()), c, patient(100*time.Millisecond), func(Interval) {
+					if n++; n == intervals-1 { // the last comes when the clients are gone
+						collect()
+						runtime.ReadMemStats(&now)
+					}
+				})
+				require.NoError(t, err)
+				inUse, done = now.HeapAlloc-min(before.HeapAlloc, now.HeapAlloc), r.Operations
+			})
+			return inUse, done
+		}
+		short, few := heap(5_000, 10)
+		long, many := heap(50_000, 10)
+		fine, _ := heap(5_000, 50)
+		t.Logf("rate %v: %d KB after %d operations, %d KB after %d, %d KB with 50 intervals", rate, short>>10, few, long>>10, many, fine>>10)
+		require.GreaterOrEqual(t, many, 9*few, "%d operations are not ten times %d", many, few)
+		// A count has six histograms of 221 KB; each shard has two counts, and beside
+		// there are an interval's and the window's. A client has less than 16 KB.
+		bound := uint64(2*runtime.GOMAXPROCS(0)+2)*6*230<<10 + clients*16<<10
+		assert.LessOrEqual(t, long, bound, "rate %v: %d KB in use, the bound is %d KB", rate, long>>10, bound>>10)
+		growth := int64(long) - int64(short)
+		assert.True(t, growth <= 512<<10, "rate %v: ten times the operations take %d KB more", rate, growth>>10)
+		if growth := int64(fine) - int64(short); growth > 50*8<<10 {
+			t.Errorf("rate %v: 50 intervals instead of 10 take %d KB more", rate, growth>>10)
+		}
+	}
+}
+
+// BenchmarkInterval: the work beside the servers after each slice.
+func BenchmarkInterval(b *testing.B) {
+	cfg := Config{Clients: 4, Keys: 10}.effective()
+	s := &Sliced{cfg: cfg, rec: newRecorder(&cfg, 2), interval: newCounts(false), out: &Recording{Config: cfg, counts: newCounts(false)}}
+	for b.Loop() {
+		for i := range 1000 {
+			s.rec.shard(i).count(&Op{}, &Result{}, &times{response: time.Duration(1+i) * 3 * time.Microsecond})
+		}
+		s.endInterval(Interval{Length: time.Second})
+	}
+}

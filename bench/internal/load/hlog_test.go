@@ -1,0 +1,81 @@
+package load
+
+import (
+	"bytes"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/internal/timer"
+)
+
+// TestHlogReadsBack reads the output of WriteHlog with the library's own reader.
+func TestHlogReadsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(123 * time.Millisecond) // a start between two seconds
+		f := newFake(takes(2 * time.Millisecond))
+		c := config()
+		c.Rate, c.ReadRatio, c.Warmup, c.Duration = 200, 0.5, 250*time.Millisecond, 2500*time.Millisecond
+		r, err := Run(timer.FakeTime(t.Context()), c, f, nil)
+		require.NoError(t, err)
+		var b bytes.Buffer
+		require.NoError(t, r.WriteHlog(&b))
+		text := b.String()
+		for _, want := range []string{
+			"#[Histogram log format version 1.3]\n",
+			"#[StartTime: 946684800.373 (seconds since epoch), 2000-01-01T00:00:00.373Z]\n",
+			"\"StartTimestamp\",\"Interval_Length\",\"Interval_Max\",\"Interval_Compressed_Histogram\"\n",
+		} {
+			assert.Contains(t, text, want, "no %q in\n%.400s", want, text)
+		}
+		log := hdrhistogram.NewHistogramLogReader(strings.NewReader(text))
+		count, starts := map[string]uint64{}, map[int64]int{}
+		for {
+			h, err := log.NextIntervalHistogram()
+			require.NoError(t, err)
+			if h == nil {
+				break
+			}
+			count[h.Tag()] += uint64(h.TotalCount())
+			if h.Tag() == "put" {
+				starts[h.StartTimeMs()-r.Start.UnixMilli()]++
+				if n := h.EndTimeMs() - h.StartTimeMs(); n > 1000 || n < 499 { // the reader cuts to the millisecond
+					t.Errorf("an interval of %d ms", n)
+				}
+			}
+		}
+		assert.EqualValues(t, r.Operations, count["put"]+count["get"])
+		assert.EqualValues(t, 500, r.Operations)
+		assert.NotZero(t, count["put"])
+		assert.NotZero(t, count["get"])
+		assert.EqualValues(t, count["put"], count["put-service"])
+		assert.EqualValues(t, count["get"], count["get-service"])
+		assert.EqualValues(t, r.Operations, count["lag"])
+		assert.Len(t, count, 5)
+		assert.Equal(t, 3, len(starts), "puts in intervals that start at %v ms", starts)
+	})
+}
+
+// readHlog adds up the histograms of each tag.
+func readHlog(t *testing.T, r io.Reader) map[string]*Histogram {
+	t.Helper()
+	byTag := map[string]*Histogram{}
+	log := hdrhistogram.NewHistogramLogReader(r)
+	for {
+		h, err := log.NextIntervalHistogram()
+		require.NoError(t, err)
+		if h == nil {
+			return byTag
+		}
+		if byTag[h.Tag()] == nil {
+			byTag[h.Tag()] = NewHistogram()
+		}
+		require.True(t, byTag[h.Tag()].read(h))
+	}
+}

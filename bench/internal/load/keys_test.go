@@ -1,0 +1,110 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"raftlab/internal/timer"
+)
+
+// senderTarget gives all clients the same sender.
+type senderTarget Sender
+
+func (s senderTarget) Open(context.Context, int) (Sender, error) { return Sender(s), nil }
+
+// failsBetween returns a target that takes 10 ms for an operation, and fails those that end in a span of time from now.
+func failsBetween(from, to time.Duration, failure error) Target {
+	begin := time.Now()
+	return senderTarget(func(ctx context.Context, _ *Op) Result {
+		if err := timer.Sleep(ctx, 10*time.Millisecond); err != nil {
+			return Result{Err: err}
+		}
+		if at := time.Since(begin); at >= from && at < to {
+			return Result{Err: failure}
+		}
+		return Result{}
+	})
+}
+
+func TestOnlyALackOfProgressEndsAWrite(t *testing.T) {
+	down := errors.New("no leader")
+	cfg := Config{Clients: 2, Keys: 20_000, Stall: 30 * time.Second}
+	synctest.Test(t, func(t *testing.T) {
+		begin := time.Now()
+		cfg.Completed = new(atomic.Int64)
+		written, err := Write(t.Context(), cfg, failsBetween(time.Minute, time.Minute+20*time.Second, down), Put, 0)
+		require.NoError(t, err)
+		assert.Equal(t, cfg.Keys, written)
+		assert.EqualValues(t, cfg.Keys, cfg.Completed.Load())
+		assert.Greater(t, time.Since(begin), 3*cfg.Stall)
+	})
+	synctest.Test(t, func(t *testing.T) {
+		begin := time.Now()
+		cfg.Completed = nil
+		_, err := Write(t.Context(), cfg, failsBetween(1005*time.Millisecond, time.Hour, down), Put, 0)
+		require.ErrorContains(t, err, "no progress for 30s after 200 of 20000 keys; the last error: no leader")
+		assert.InDelta(t, 32, time.Since(begin).Seconds(), 2)
+	})
+}
+
+func TestPermanentErrorEndsTheWorkAtOnce(t *testing.T) {
+	rejected := Permanent(errors.New("database space exceeded"))
+	cfg := Config{Clients: 4, Keys: 10_000, Warmup: time.Second, Duration: time.Minute, Stall: time.Minute}
+	open := cfg
+	open.Rate = 200
+	works := map[string]func(context.Context, Target) (any, error){
+		"closed loop": func(ctx context.Context, on Target) (any, error) { return Run(ctx, cfg, on, nil) },
+		"open loop":   func(ctx context.Context, on Target) (any, error) { return Run(ctx, open, on, nil) },
+		"preload":     func(ctx context.Context, on Target) (any, error) { return Write(ctx, cfg, on, Put, 0) },
+		"read-back": func(ctx context.Context, on Target) (any, error) {
+			return ReadBack(ctx, cfg, on, make([]int, cfg.Keys), cfg.Keys, 0, time.Now())
+		},
+		"slice": func(ctx context.Context, on Target) (any, error) {
+			s, err := NewSliced(ctx, cfg, on)
+			require.NoError(t, err)
+			defer s.Close()
+			return s.Run(ctx, cfg.Warmup, cfg.Duration)
+		},
+	}
+	for name, work := range works {
+		for _, from := range []time.Duration{0, 5 * time.Second} {
+			t.Run(fmt.Sprint(name, " from ", from), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					begin := time.Now()
+					_, err := work(timer.FakeTime(t.Context()), failsBetween(from, time.Hour, rejected))
+					require.ErrorIs(t, err, rejected)
+					assert.Less(t, time.Since(begin), from+50*time.Millisecond)
+				})
+			})
+		}
+	}
+}
+
+func TestIsPermanent(t *testing.T) {
+	const tooLarge = "grpc: received message larger than max (2097180 vs. 2097152)"
+	for err, want := range map[error]bool{
+		errors.New("connection refused"):                           false,
+		context.DeadlineExceeded:                                   false,
+		status.Error(codes.Unavailable, "no leader"):               false,
+		status.Error(codes.FailedPrecondition, "not the leader"):   false,
+		status.Error(codes.ResourceExhausted, "too many requests"): false,
+		status.Error(codes.ResourceExhausted, tooLarge):            true,
+		status.Error(codes.InvalidArgument, "entry too large"):     true,
+		status.Error(codes.Unauthenticated, "wrong password"):      true,
+		status.Error(codes.PermissionDenied, "read only"):          true,
+		Permanent(errors.New("full")):                              true,
+	} {
+		assert.Equal(t, want, IsPermanent(fmt.Errorf("put: %w", err)), "%v", err)
+	}
+	assert.NoError(t, Permanent(nil))
+}

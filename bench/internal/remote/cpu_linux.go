@@ -1,0 +1,16 @@
+package remote
+
+import "github.com/prometheus/procfs"
+
+// cpuModel returns the name of the processor, or "" if the system doesn't report it.
+func cpuModel() string {
+	proc, err := procfs.NewDefaultFS()
+	if err != nil {
+		return ""
+	}
+	cpus, err := proc.CPUInfo()
+	if err != nil || len(cpus) == 0 {
+		return ""
+	}
+	return cpus[0].ModelName
+}

@@ -1,0 +1,226 @@
+package remote
+
+import (
+	"context"
+	"io"
+	"net"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"raftlab/bench/internal/load"
+	"raftlab/bench/target"
+	"raftlab/internal/testutil"
+	"raftlab/kv/node"
+	labv1 "raftlab/proto/raftlab/lab/v1"
+	"raftlab/transport/auth"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// serve runs a server on a free port until the test ends.
+func serve(t *testing.T, server func(context.Context, net.Listener) error) (addr string) {
+	t.Helper()
+	lis, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error)
+	go func() { done <- server(ctx, lis) }()
+	t.Cleanup(func() {
+		cancel()
+		assert.NoError(t, <-done)
+	})
+	return lis.Addr().String()
+}
+
+// connect returns the generator at an address.
+func connect(t *testing.T, addr string) *Remote {
+	t.Helper()
+	r, err := Dial(t.Context(), addr)
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		assert.NoError(t, r.Close())
+	})
+	return r
+}
+
+// runTask is load on an echo server.
+func runTask(t *testing.T, clients int, length time.Duration) *Task {
+	echo := serve(t, func(ctx context.Context, lis net.Listener) error {
+		return target.ServeEcho(ctx, lis, node.DefaultConfig(), 8)
+	})
+	return &Task{Kind: Measure, Target: target.Echo, Options: target.Options{Endpoints: []string{echo}, Node: node.DefaultConfig()}, Load: load.Config{
+		Clients: clients, Keys: 10, ValueSize: 8, Duration: length,
+	}}
+}
+
+// A generator elsewhere sends what is due and tells of it meanwhile. Keys are read back by its clock, after
+// the load.
+func TestRemote(t *testing.T) {
+	r := connect(t, serve(t, Serve))
+	task := runTask(t, 5, 200*time.Millisecond)
+	task.Load.Rate, task.Load.Warmup, task.Load.Sample = 1000, 50*time.Millisecond, 1
+	began, seen := 0, uint64(0)
+	task.OnInterval = func(iv load.Interval) {
+		if iv.BeginsWindow() {
+			began++
+		}
+		seen += iv.Operations
+	}
+	got, err := r.Run(t.Context(), task)
+	require.NoError(t, err)
+	rec := got.Recording
+	require.EqualValues(t, 200, rec.Operations+rec.Unfinished, "operations that were due")
+	require.EqualValues(t, rec.Operations, rec.Response(load.Put).TotalCount())
+	require.Equal(t, 1, began, "beginnings of the window")
+	require.NotZero(t, seen, "no figures came while it ran")
+	accesses := rec.Histories[0].Accesses
+	got, err = r.Run(t.Context(), &Task{
+		Kind: ReadBack, Target: target.Echo, Options: task.Options, Load: rec.Config, Keys: []int{0}, Must: 1,
+	})
+	require.NoError(t, err)
+	require.Greater(t, got.Readings[0].Call, accesses[len(accesses)-1].Return)
+
+	task.Target = "telnet"
+	_, err = r.Run(t.Context(), task)
+	require.ErrorContains(t, err, `: target "telnet" is not one of`, "an impossible task")
+}
+
+// A private key is sent to generators only if nobody can read it on the way.
+func TestKeyStaysOffTheNetwork(t *testing.T) {
+	ca, err := auth.OpenCA(t.TempDir())
+	require.NoError(t, err)
+	files, err := ca.Issue(auth.Identity{Admin: true, Name: "admin"}, nil, time.Hour)
+	require.NoError(t, err)
+	task := &Task{Kind: Preload}
+	if task.Options.Certificate, err = auth.Load(files, nil); err != nil {
+		t.Fatal(err)
+	}
+	r := &Remote{addr: "192.0.2.1:21010"}
+	_, err = r.Run(t.Context(), task)
+	require.ErrorContains(t, err, "is not sent in plain text")
+}
+
+// A generator refuses tasks that it can't read or do, and those of another build.
+func TestRefusedTasks(t *testing.T) {
+	r := connect(t, serve(t, Serve))
+	for task, want := range map[string]struct {
+		code    codes.Code
+		message string
+	}{
+		`{"Kind": "run", "Build": {"commit": "abc", "dirty": "true"}}`: {codes.FailedPrecondition, "raftbench from abc dirty true"},
+		`{"Kind": 5}`: {codes.InvalidArgument, "cannot unmarshal number"},
+	} {
+		stream, err := labv1.NewGeneratorClient(r.conn).Drive(t.Context(), &labv1.DriveRequest{Task: []byte(task)})
+		require.NoError(t, err)
+		_, err = stream.Recv()
+		assert.Equal(t, want.code, status.Code(err), task)
+		assert.ErrorContains(t, err, want.message)
+	}
+	task := runTask(t, 1, time.Millisecond)
+	task.Kind = "sleep"
+	_, err := r.Run(t.Context(), task)
+	assert.ErrorContains(t, err, `task "sleep" is not one of`)
+}
+
+// The generator tells how much CPU time its process has taken.
+func TestUsage(t *testing.T) {
+	r := connect(t, serve(t, Serve))
+	used, err := labv1.NewLabClient(r.conn).Usage(t.Context(), &labv1.UsageRequest{})
+	require.NoError(t, err)
+	assert.Positive(t, used.GetCpuUserNanos()+used.GetCpuSystemNanos())
+}
+
+// frozen passes bytes on until it is frozen: then its connections stay open and silent, as
+// those of a machine that sleeps.
+type frozen struct {
+	to string
+	mu sync.RWMutex // held for writing while frozen
+}
+
+func (f *frozen) serve(ctx context.Context, lis net.Listener) error {
+	defer context.AfterFunc(ctx, func() { _ = lis.Close() })()
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for {
+		in, err := lis.Accept()
+		if err != nil {
+			return nil // closed
+		}
+		out, err := (&net.Dialer{}).DialContext(ctx, "tcp", f.to)
+		if err != nil {
+			return err
+		}
+		for _, way := range [][2]net.Conn{{in, out}, {out, in}} {
+			wg.Go(func() {
+				defer context.AfterFunc(ctx, func() { _ = way[0].Close() })()
+				_, _ = io.Copy(way[1], io.TeeReader(way[0], f))
+			})
+		}
+	}
+}
+
+func (f *frozen) Write(p []byte) (int, error) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return len(p), nil
+}
+
+// A caller whose machine sleeps leaves no load behind: another one gets its turn. The caller
+// is told that the generator is silent.
+func TestSilence(t *testing.T) {
+	testutil.Slow(t)
+	addr := serve(t, Serve)
+	f := &frozen{to: addr}
+	sleeper, other := connect(t, serve(t, f.serve)), connect(t, addr)
+	t.Cleanup(f.mu.Unlock)
+	long := runTask(t, 1, time.Hour)
+	long.OnInterval = func(iv load.Interval) {
+		if iv.BeginsWindow() {
+			f.mu.Lock()
+		}
+	}
+	failed := make(chan error)
+	go func() {
+		_, err := sleeper.Run(t.Context(), long)
+		failed <- err
+	}()
+	for f.mu.TryLock() { // until the window has begun
+		f.mu.Unlock()
+		time.Sleep(time.Millisecond)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	_, err := other.Run(ctx, runTask(t, 1, 10*time.Millisecond))
+	assert.NoError(t, err, "the next task")
+	if err := <-failed; err == nil || !strings.HasPrefix(err.Error(), "generator at "+sleeper.addr) {
+		t.Errorf("the sleeper was told %v", err)
+	}
+}
+
+// After an open loop GOMAXPROCS follows the CPU limit again. A closed loop needs no spare ones.
+func TestSpareProcs(t *testing.T) {
+	t.Setenv("GOMAXPROCS", "")
+	runtime.GOMAXPROCS(1)
+	SpareProcs(0)
+	assert.Equal(t, 1, runtime.GOMAXPROCS(0), "in a closed loop")
+	SpareProcs(100)()
+	got := runtime.GOMAXPROCS(0)
+	runtime.SetDefaultGOMAXPROCS()
+	assert.Equal(t, runtime.GOMAXPROCS(0), got, "GOMAXPROCS is %d", got)
+}
+
+func TestSpareProcsHonorsTheEnvironment(t *testing.T) {
+	t.Setenv("GOMAXPROCS", "1")
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	defer SpareProcs(100)()
+	assert.Equal(t, 1, runtime.GOMAXPROCS(0))
+}

@@ -1,0 +1,35 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+)
+
+// fastPath returns a sentence about the share of Raft messages that took the peer fast path, or "" if it is unknown.
+// If the variants differ, it names the two extremes. The page and the JSON have the share of each variant.
+func (d *Data) fastPath() string {
+	variants := slices.DeleteFunc(slices.Clone(d.Summary.Variants), func(v analysis.VariantSummary) bool {
+		return v.Variant.Role != results.RoleMeasured || v.Figures[results.FastPathShare].N == 0
+	})
+	if len(variants) == 0 {
+		return ""
+	}
+	share := func(v analysis.VariantSummary) float64 { return v.Figures[results.FastPathShare].Center }
+	byShare := func(a, b analysis.VariantSummary) int { return cmp.Compare(share(a), share(b)) }
+	lowest, highest := slices.MinFunc(variants, byShare), slices.MaxFunc(variants, byShare)
+	low, high := fmt.Sprintf("%.0f%%", 100*share(lowest)), fmt.Sprintf("%.0f%%", 100*share(highest))
+
+	const subject = "Raft messages on the peer fast path: "
+	notOff := func(v analysis.VariantSummary) bool { return v.Variant.Config["peer-fast-path"] != "off" }
+	switch {
+	case !slices.ContainsFunc(variants, notOff):
+		return subject + high + " (peer-fast-path=off)."
+	case low == high:
+		return subject + high + "."
+	}
+	return fmt.Sprintf("%sfrom %s (%s) to %s (%s).", subject, low, lowest.Variant.Name, high, highest.Variant.Name)
+}

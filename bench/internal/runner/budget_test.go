@@ -1,0 +1,82 @@
+package runner
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+func TestSearchBudget(t *testing.T) {
+	e, err := experiment.Parse([]byte("name: x\nvary: {clients: [1, 2]}\n"), "x.yaml")
+	require.NoError(t, err)
+	o, err := results.ParseObjective("p99<10ms")
+	require.NoError(t, err)
+	require.NoError(t, experiment.PrepareSearch(e, o, false, false))
+	m, err := experiment.Expand(e)
+	require.NoError(t, err)
+	trials, d := Budget(m, e.Measure, true, o)
+	require.Equal(t, 66, trials, "%d trials", trials)
+	require.GreaterOrEqual(t, d, 100*time.Second, "%d trials", trials)
+	require.LessOrEqual(t, d, 480*time.Second, "%d trials", trials)
+	for i := range m.Variants {
+		m.Variants[i].Settings.Cluster.Topology = cluster.Kubernetes
+	}
+	if _, d := Budget(m, e.Measure, true, o); d < 66*podOverhead {
+		t.Errorf("with new pods for each trial %v", d)
+	}
+}
+
+// Each built-in experiment stays within the time that its documentation gives for two cores.
+func TestBudgets(t *testing.T) {
+	for name, limit := range map[string]float64{"quick": 150, "chunk-size": 120, "reads": 100, "wan": 90, "failover": 300} {
+		e, err := experiment.LoadExperiment(name)
+		require.NoError(t, err)
+		m, err := experiment.Expand(e)
+		require.NoError(t, err)
+		trials, d := Budget(m, e.Measure, true, nil)
+		t.Logf("%s: %d trials, %v", name, trials, d)
+		assert.LessOrEqual(t, d.Seconds(), limit, "%s takes %v, more than %v s", name, d, limit)
+		if e.Measure.Blocks < stats.MinBlocks {
+			t.Errorf("%s has %d blocks, too few for verdicts", name, e.Measure.Blocks)
+		}
+	}
+}
+
+// TestMemory: clusters are up together as far as the memory goes, and a load that no cluster can carry is refused.
+func TestMemory(t *testing.T) {
+	for _, tt := range []struct {
+		experiment, size string
+		gib              float64
+		want             string // turns of a block, or the refusal
+	}{
+		{"small-values", "256", 16, "1"},
+		{"small-values", "256", 2, "3"},
+		{"small-values", "256", 1, "7"},
+		{"settings", "1MiB", 16, "1"},
+		{"settings", "4MiB", 1, "11"},
+		{"quick", "256", 1, "6"},
+		{"quick", "64MiB", 1, "need about"},
+	} {
+		e, err := experiment.LoadExperiment(tt.experiment)
+		require.NoError(t, err)
+		require.NoError(t, e.Set("value-size", tt.size))
+		m, err := experiment.Expand(e)
+		require.NoError(t, err)
+		memory := uint64(tt.gib * (1 << 30))
+		got := ""
+		if err := CheckMemory(m, memory); err != nil {
+			got = err.Error()
+		} else {
+			got = fmt.Sprint(len(schedule(m, 1, 1, false, memoryForNodes(memory))))
+		}
+		assert.Contains(t, got, tt.want, "%s with %s in %v GiB", tt.experiment, tt.size, tt.gib)
+	}
+}

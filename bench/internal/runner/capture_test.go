@@ -1,0 +1,69 @@
+package runner
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/target"
+	labv1 "raftlab/proto/raftlab/lab/v1"
+)
+
+// Gauges are no counters: what is under way now and then says nothing about the time between.
+func TestCountersOf(t *testing.T) {
+	c := clustertest.Start(t, cluster.Config{})
+	seen, err := target.Watch(c).Observe(t.Context(), c.Node(1))
+	require.NoError(t, err)
+	counters := seen.Counters
+	for name, counts := range map[string]bool{"proposals": true, results.WireBytes: true, "admitted_bytes": false, "commit_index": false} {
+		_, has := counters[name]
+		assert.Equal(t, counts, has, name)
+	}
+}
+
+// If a node ended or restarted, its usage and the sums of all counters are unknown.
+func TestSampleSince(t *testing.T) {
+	node1, node2, again := &cluster.Node{ID: 1}, &cluster.Node{ID: 2}, &cluster.Node{ID: 2}
+	used := func(bytes uint64) *labv1.UsageResponse { return &labv1.UsageResponse{AllocatedBytes: bytes} }
+	count := func(n uint64) map[string]uint64 { return map[string]uint64{"journal_fsyncs": n} }
+	before := sample{
+		usage:    map[string]*labv1.UsageResponse{"node1": used(10), "node2": used(20), results.ProcessGenerator: used(30)},
+		counters: map[*cluster.Node]map[string]uint64{node1: count(1), node2: count(2)},
+	}
+	for _, c := range []struct {
+		name     string
+		after    sample
+		node2    results.Process
+		counters map[string]uint64
+	}{
+		{"both lasted", sample{
+			usage:    map[string]*labv1.UsageResponse{"node1": used(15), "node2": used(26), results.ProcessGenerator: used(37)},
+			counters: map[*cluster.Node]map[string]uint64{node1: count(4), node2: count(6)},
+		}, results.Process{AllocBytes: 6}, count(7)},
+		{"a worker of one ended", sample{
+			usage:    map[string]*labv1.UsageResponse{"node1": used(15), "node2": used(19), results.ProcessGenerator: used(37)},
+			counters: map[*cluster.Node]map[string]uint64{node1: count(4), node2: count(6)},
+		}, results.Process{}, count(7)},
+		{"one ended", sample{
+			usage:    map[string]*labv1.UsageResponse{"node1": used(15), results.ProcessGenerator: used(37)},
+			counters: map[*cluster.Node]map[string]uint64{node1: count(4)},
+		}, results.Process{Unavailable: true}, nil},
+		{"one began anew", sample{
+			usage:    map[string]*labv1.UsageResponse{"node1": used(15), "node2": used(5), results.ProcessGenerator: used(37)},
+			counters: map[*cluster.Node]map[string]uint64{node1: count(4), again: count(1)},
+		}, results.Process{Unavailable: true}, nil},
+	} {
+		processes, counters := c.after.since(before)
+		want := map[string]results.Process{"node1": {AllocBytes: 5}, "node2": c.node2, results.ProcessGenerator: {AllocBytes: 7}}
+		diff := cmp.Diff(want, processes)
+		assert.Equal(t, "", diff, "%s: processes (-want +got):\n%s", c.name, diff)
+		if diff := cmp.Diff(c.counters, counters); diff != "" {
+			t.Errorf("%s: counters (-want +got):\n%s", c.name, diff)
+		}
+	}
+}

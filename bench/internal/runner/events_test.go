@@ -1,0 +1,252 @@
+package runner
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/target"
+	"raftlab/kv/node"
+	"raftlab/transport"
+)
+
+func watched(c *cluster.Cluster) *testbed {
+	return &testbed{nodes: c, observe: target.Watch(c).Observe}
+}
+
+// All steps of a plan happen in order. When the window ends during a step, it is undone.
+func TestEvents(t *testing.T) {
+	cfg := node.DefaultConfig()
+	cfg.Storage, cfg.LinkDelay = node.StorageWAL, time.Millisecond
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	c := clustertest.Start(t, cluster.Config{Topology: cluster.InProcess, Node: cfg, DataRoot: t.TempDir()})
+	first, err := c.Leader(ctx)
+	require.NoError(t, err)
+	plan, err := experiment.ParsePlan("transfer-leadership at 1ms; kill leader at 300ms; restart killed at 400ms; slow 3 by 1ms at 1s for 100ms; partition follower at 1200ms for 1h")
+	require.NoError(t, err)
+	window, end := context.WithCancel(ctx)
+	e := startEvents(window, window, time.Now(), watched(c), plan, cfg.Faults())
+	// A slow machine only delays the steps.
+	cut := func() bool {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		for _, h := range e.happened {
+			if h.Do == experiment.DoPartition {
+				return true
+			}
+		}
+		return false
+	}
+	for !cut() {
+		select {
+		case <-e.done:
+			t.Fatalf("the last step was not done: %v", e.err)
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+	end()
+	<-e.done
+	require.NoError(t, e.err)
+	var trial results.Trial
+	e.record(&trial)
+	var did []string
+	for _, event := range trial.Events {
+		if event.Do != "" {
+			did = append(did, event.Do)
+		}
+		if event.Do == experiment.DoTransfer && event.Node != first.ID {
+			t.Errorf("node %d handed over, node %d led", event.Node, first.ID)
+		}
+	}
+	got := strings.Join(did, " ")
+	assert.Equal(t, "transfer-leadership kill restart slow partition", got, "done were %s: %+v", got, trial.Events)
+	n := len(c.Nodes())
+	assert.Equal(t, 3, n, "%d nodes, want 3", n)
+	for _, n := range c.Nodes() {
+		st, err := c.Status(ctx, n)
+		require.NoError(t, err)
+		for _, p := range st.GetTransport() {
+			assert.EqualValues(t, time.Millisecond, p.GetCounters()["link_delay_nanos"], "from node %d to %d", n.ID, p.GetId())
+		}
+	}
+	_, err = c.Leader(ctx)
+	assert.NoError(t, err)
+}
+
+// The trial has the time until another node led.
+func TestElectionIsTimed(t *testing.T) {
+	c := clustertest.Start(t, cluster.Config{})
+	plan, err := experiment.ParsePlan("kill leader at 0s")
+	require.NoError(t, err)
+	e := startEvents(t.Context(), t.Context(), time.Now(), watched(c), plan, transport.Faults{})
+	<-e.done
+	var trial results.Trial
+	e.record(&trial)
+	require.Len(t, trial.Events, 2, "%+v", trial)
+	assert.Regexp(t, "^node . became the leader$", trial.Events[1].What)
+	assert.NotEqual(t, trial.Events[0].Node, trial.Events[1].Node)
+	assert.Positive(t, trial.LeaderlessNs)
+}
+
+// An election that outlasts the window is awaited. If the wait ends first, its time is a lower bound.
+func TestElectionAfterTheWindow(t *testing.T) {
+	for _, awaited := range []bool{true, false} {
+		c := clustertest.Start(t, cluster.Config{})
+		text := "kill leader at 0s"
+		if !awaited {
+			text = "kill follower at 0s; kill leader at 1ms"
+		}
+		plan, err := experiment.ParsePlan(text)
+		require.NoError(t, err)
+		window, endWindow := context.WithCancel(t.Context())
+		recovery, endRecovery := context.WithCancel(t.Context())
+		e := startEvents(window, recovery, time.Now(), watched(c), plan, transport.Faults{})
+		require.Eventually(t, func() bool { return len(c.Nodes()) == 3-len(plan) }, time.Minute, time.Millisecond)
+		endWindow()
+		if !awaited {
+			endRecovery()
+		}
+		<-e.done
+		endRecovery()
+		var trial results.Trial
+		e.record(&trial)
+		assert.Positive(t, trial.LeaderlessNs)
+		assert.Equal(t, !awaited, trial.Censored(results.Leaderless))
+	}
+}
+
+// A node that never catches up has a lower bound, which a later and faster node doesn't replace.
+func TestCatchUpIsCensored(t *testing.T) {
+	c := clustertest.Start(t, cluster.Config{})
+	leader, err := c.Leader(t.Context())
+	require.NoError(t, err)
+	behind := c.Node(leader.ID%3 + 1)
+	b := &testbed{nodes: c, observe: func(_ context.Context, n *cluster.Node) (*target.Observation, error) {
+		if n == behind {
+			return &target.Observation{}, nil
+		}
+		return &target.Observation{Applied: 10}, nil
+	}}
+	over, end := context.WithCancel(t.Context())
+	end()
+	e := &events{testbed: b, recovery: over}
+	e.awaitCatchUp(over, time.Now().Add(-time.Hour), behind)
+	e.polls.Wait()
+	e.recovery = t.Context()
+	e.awaitCatchUp(t.Context(), time.Now(), leader)
+	e.polls.Wait()
+	var trial results.Trial
+	e.record(&trial)
+	assert.GreaterOrEqual(t, trial.CatchUpS, 3600.0)
+	assert.True(t, trial.Censored(results.CatchUpS))
+}
+
+// A system that doesn't report its applied writes has no catch-up time, not even a lower bound.
+func TestCatchUpIsUnknown(t *testing.T) {
+	c := clustertest.Start(t, cluster.Config{})
+	observe := func(context.Context, *cluster.Node) (*target.Observation, error) { return &target.Observation{}, nil }
+	over, end := context.WithCancel(t.Context())
+	end()
+	recovery, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	e := &events{testbed: &testbed{nodes: c, observe: observe}, recovery: recovery}
+	e.awaitCatchUp(over, time.Now(), c.Node(1))
+	e.polls.Wait()
+	assert.Zero(t, e.caughtUp)
+}
+
+// The error of a failed step names the step.
+func TestEventsFail(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	c := clustertest.Start(t, cluster.Config{})
+	plan, err := experiment.ParsePlan("pause leader at 0s for 1ms")
+	require.NoError(t, err)
+	e := startEvents(ctx, ctx, time.Now(), watched(c), plan, transport.Faults{})
+	<-e.done
+	if err := e.err; err == nil || !strings.HasPrefix(err.Error(), `events "pause leader at 0s for 1ms": not supported in this topology`) {
+		t.Errorf("got %v", err)
+	}
+}
+
+// A fault that begins late, on a busy machine, lasts as long as planned.
+func TestLateFaultLasts(t *testing.T) {
+	c := clustertest.Start(t, cluster.Config{})
+	plan, err := experiment.ParsePlan("partition leader at 0s for 100ms")
+	require.NoError(t, err)
+	e := startEvents(t.Context(), t.Context(), time.Now().Add(-time.Second), watched(c), plan, transport.Faults{})
+	<-e.done
+	require.NoError(t, e.err)
+	require.Len(t, e.happened, 2)
+	assert.GreaterOrEqual(t, e.happened[1].OffsetS-e.happened[0].OffsetS, 0.1)
+}
+
+// Steps that come too late for the window are skipped, and a measured trial is then invalid. A step
+// for a node id does not wait for a leader.
+func TestEventsMissed(t *testing.T) {
+	c := clustertest.Start(t, cluster.Config{})
+	plan, err := experiment.ParsePlan("kill 1 at 0s; transfer-leadership at 1ms")
+	require.NoError(t, err)
+	over, end := context.WithCancel(t.Context())
+	end()
+	e := startEvents(over, over, time.Now(), watched(c), plan, transport.Faults{})
+	<-e.done
+	if err := e.err; err != nil || len(c.Nodes()) != 3 {
+		t.Errorf("%d nodes, %v", len(c.Nodes()), err)
+	}
+	trial := results.Trial{Kind: results.TrialMeasured, Outcome: results.OutcomeOK}
+	e.record(&trial)
+	want := `the window ended before events "kill 1 at 0s" and "transfer-leadership at 1ms"`
+	require.NotEqual(t, results.OutcomeOK, trial.Outcome)
+	require.Equal(t, want, trial.Problem)
+	profile := results.Trial{Kind: results.TrialProfile, Outcome: results.OutcomeOK}
+	e.record(&profile)
+	assert.Equal(t, results.OutcomeOK, profile.Outcome, "the profile block's: %q", profile.Problem)
+	_, err = e.pick(over, experiment.NodeLeader)
+	assert.Error(t, err, "found a leader without time to ask")
+	n, err := e.pick(over, "2")
+	require.NoError(t, err, "node 2")
+	require.EqualValues(t, 2, n.ID, "node 2: %v", n)
+	_, err = e.pick(over, "7")
+	require.Error(t, err, "node 7")
+	require.Equal(t, "there is no node 7, or it has ended", err.Error(), "node 7")
+}
+
+// A slow node has its delay on top of that of the links. While a node is cut off, neither side hears the
+// other. Both end with the step.
+func TestFaultsOnTopOfTheLinks(t *testing.T) {
+	c, links := clustertest.Start(t, cluster.Config{}), transport.Faults{Delay: 20 * time.Millisecond}
+	for step, want := range map[string]transport.Faults{
+		"slow 3 by 5ms at 0s for 1h": {Delay: 25 * time.Millisecond},
+		"partition 3 at 0s for 1h":   {Delay: 20 * time.Millisecond, Partition: true},
+	} {
+		plan, err := experiment.ParsePlan(step)
+		require.NoError(t, err)
+		e := &events{testbed: watched(c), plan: plan, links: links, begin: time.Now(), undo: map[int]func(context.Context) error{}}
+		have := func(want transport.Faults) {
+			for _, n := range c.Nodes() {
+				st, err := c.Status(t.Context(), n)
+				require.NoError(t, err)
+				for _, p := range st.GetTransport() {
+					if n.ID == 3 || p.GetId() == 3 {
+						assert.EqualValues(t, want.Delay, p.GetCounters()["link_delay_nanos"], "%s: node %d to %d", step, n.ID, p.GetId())
+						assert.Equal(t, want.Partition, strings.HasPrefix(p.GetProblem(), "partition"), "%s: %v", step, p)
+					}
+				}
+			}
+		}
+		require.NoError(t, e.start(t.Context(), 0))
+		have(want)
+		require.NoError(t, e.end(t.Context(), 0))
+		have(links)
+	}
+}

@@ -1,0 +1,162 @@
+package runner
+
+import (
+	"context"
+	"runtime/pprof"
+	"time"
+
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/remote"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/target"
+	"raftlab/internal/dial"
+)
+
+// openGenerator connects to the generator on another machine, or makes this process the generator.
+func (t *trial) openGenerator(ctx context.Context) error {
+	err := t.dialGenerator(ctx)
+	if err == nil && t.sharesStore() {
+		t.generator = guardedGenerator{t.generator, t}
+	}
+	return err
+}
+
+func (t *trial) dialGenerator(ctx context.Context) (err error) {
+	addr := t.r.Generator
+	if t.r.Pods != nil {
+		forwarded, stop, err := t.r.Pods.Generator(ctx)
+		if err != nil {
+			return err
+		}
+		t.closers = append(t.closers, func() error { stop(); return nil })
+		addr = forwarded
+	}
+	if addr == "" {
+		t.generator = t
+		t.target, err = t.openTarget(t.task(remote.Measure, t.loadConfig()))
+		return err
+	}
+	remoteGenerator, err := remote.Dial(ctx, addr)
+	if err != nil {
+		return err
+	}
+	t.generator = remoteGenerator
+	if !t.variant.Settings.InProcess() {
+		t.self = ""
+	}
+	t.closers = append(t.closers, remoteGenerator.Close)
+	t.pprof[results.ProcessGenerator] = addr
+	if t.remote, err = dial.To(addr); err == nil {
+		t.closers = append(t.closers, t.remote.Close)
+	}
+	return err
+}
+
+// Run implements remote.Generator: it generates the load in this process.
+func (t *trial) Run(ctx context.Context, task *remote.Task) (r *remote.Result, err error) {
+	on := t.target
+	// The client of a system remembers what was put.
+	if task.Kind != remote.Measure && t.system.Open != nil {
+		if on, err = t.openTarget(task); err != nil {
+			return &remote.Result{}, err
+		}
+	}
+	asGenerator(ctx, func(ctx context.Context) { r, err = task.Run(ctx, on) })
+	return r, err
+}
+
+// openTarget opens a task's target until the trial ends.
+func (t *trial) openTarget(task *remote.Task) (on target.Target, err error) {
+	// Profiles count the connections' goroutines as the generator.
+	asGenerator(context.Background(), func(context.Context) { on, err = target.New(task.Target, task.Options) })
+	if err == nil {
+		t.closers = append(t.closers, func() error {
+			t.r.addNotes(target.Notes(on))
+			return on.Close()
+		})
+	}
+	return on, err
+}
+
+// asGenerator labels f and the goroutines it starts as the generator in profiles. Nodes have labels
+// too.
+func asGenerator(ctx context.Context, f func(context.Context)) {
+	pprof.Do(ctx, pprof.Labels("node", results.ProcessGenerator), f)
+}
+
+// setProcess applies the runtime settings of a turn to this process until its result is called. Limits
+// of memory and cores are for nodes that run here: the generator must not be limited.
+func (r *runner) setProcess(turn []job) func() {
+	s := &r.Matrix.Variants[turn[0].variant].Settings
+	cfg := s.Node
+	if s.InProcess() {
+		return cfg.SetProcess()
+	}
+	rate := 0.0
+	for _, j := range turn {
+		rate = max(rate, j.rate, r.Matrix.Variants[j.variant].Settings.Load.Rate)
+	}
+	cfg.MemoryLimit, cfg.GOMAXPROCS = 0, 0
+	restoreProcs, restoreRest := remote.SpareProcs(rate), cfg.SetProcess()
+	return func() { restoreRest(); restoreProcs() }
+}
+
+// task returns work for the variant's own target.
+func (t *trial) task(kind remote.Kind, cfg load.Config) *remote.Task {
+	s := &t.variant.Settings
+	return &remote.Task{Kind: kind, Target: s.Target, Options: t.options(s.Client.Read), Load: cfg}
+}
+
+// fastTask returns unmeasured work, such as preloading, by the fastest calls.
+func (t *trial) fastTask(kind remote.Kind, cfg load.Config) *remote.Task {
+	s := &t.variant.Settings
+	cfg.Clients = max(1, min(256, (16<<20)/(int(s.ValueSize)+1))) // 16 MiB under way at most
+	task := t.task(kind, cfg)
+	if t.system.Fast != nil {
+		task.Options = t.system.Fast(task.Options)
+	} else { // it may take no more
+		task.Load.Clients = min(task.Load.Clients, s.Load.Clients)
+	}
+	return task
+}
+
+// bulkClients returns how many clients it takes to write or delete so many keys at the store's full speed. Small data
+// sets need none beyond those of the load, which a store is sure to accept.
+func (t *trial) bulkClients(keys, valueSize int) int {
+	const keysPerClient, maxInFlight = 1000, 8 << 20
+	limit := 256
+	if t.system.Fast != nil { // its clients share messages
+		limit = 2048
+	}
+	return min(keys/keysPerClient, limit, maxInFlight/(valueSize+1))
+}
+
+func (t *trial) loadConfig() load.Config {
+	s, m := &t.variant.Settings, t.r.Experiment.Measure
+	cfg := s.Load
+	cfg.KeyPrefix, cfg.ValueSize = t.keyPrefix, int(s.ValueSize)
+	// Each block has its own keys and values, so that the confidence interval over
+	// blocks includes their effect.
+	cfg.Seed = t.r.Seed + uint64(t.job.block)
+	cfg.Warmup, cfg.Duration, cfg.Interval, cfg.Drain = m.Warmup+t.cold, m.Duration, m.SeriesInterval(), drainTime
+	if cfg.Backlog = backlogTime; t.r.Matrix.HasEvents() { // which may interrupt the service for good
+		cfg.Drain = backlogTime
+		cfg.Recovery = t.recoveryTime()
+	}
+	switch s.Op {
+	case "put":
+		cfg.ReadRatio = 0
+	case "get":
+		cfg.ReadRatio = 1
+	}
+	if t.r.Verify && t.job.kind == results.TrialMeasured {
+		cfg.Sample = historyKeys
+	}
+	if t.r.Matrix.HasEvents() {
+		cfg.Completions = 4 << 20 // 32 MB
+	}
+	if t.job.kind == results.TrialProfile {
+		cfg.Duration = m.Profile.Truncate(time.Second)
+	}
+	return cfg
+}

@@ -1,0 +1,99 @@
+package runner
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+)
+
+// openLoop returns the completions of a server that answers at once, except in stalls. Operations
+// due in a stall are answered at its end.
+func openLoop(window time.Duration, stalls ...[2]time.Duration) []time.Duration {
+	var all []time.Duration
+	for due := time.Duration(0); due < window; due += time.Millisecond {
+		end := due + 200*time.Microsecond
+		for _, s := range stalls {
+			if end >= s[0] && end < s[1] {
+				end = s[1]
+			}
+		}
+		all = append(all, end)
+	}
+	return all
+}
+
+func recorded(completions []time.Duration) *load.Recording {
+	return &load.Recording{
+		Config:     load.Config{Completions: 1 << 20, Recovery: 30 * time.Second},
+		Operations: uint64(len(completions)), Completions: completions,
+	}
+}
+
+const ms = time.Millisecond
+
+func TestOutage(t *testing.T) {
+	event := func(at time.Duration, do string) results.Event { return results.Event{OffsetS: at.Seconds(), Do: do} }
+	for name, c := range map[string]struct {
+		stalls [][2]time.Duration
+		events []results.Event
+		outage time.Duration
+	}{
+		"one outage":        {[][2]time.Duration{{1000 * ms, 1500 * ms}}, []results.Event{event(1000*ms, experiment.DoKill)}, 500 * ms},
+		"some on their way": {[][2]time.Duration{{996 * ms, 1500 * ms}}, []results.Event{event(1000*ms, experiment.DoKill)}, 504 * ms},
+		"nothing to notice": {nil, []results.Event{event(1000*ms, experiment.DoKill)}, ms},
+		"the worst of two": {
+			[][2]time.Duration{{1000 * ms, 1100 * ms}, {3000 * ms, 3700 * ms}},
+			[]results.Event{event(1000*ms, experiment.DoKill), event(3000*ms, experiment.DoRestart)},
+			700 * ms,
+		},
+		"over before the restart": {
+			[][2]time.Duration{{1000 * ms, 1700 * ms}},
+			[]results.Event{event(1000*ms, experiment.DoKill), event(3000*ms, experiment.DoRestart)},
+			700 * ms,
+		},
+		"not back in the window": {[][2]time.Duration{{1000 * ms, 6000 * ms}}, []results.Event{event(1000*ms, experiment.DoKill)}, 5000 * ms},
+		"before the event":       {[][2]time.Duration{{200 * ms, 800 * ms}}, []results.Event{event(1000*ms, experiment.DoKill)}, ms},
+		"without events":         {[][2]time.Duration{{200 * ms, 800 * ms}}, []results.Event{event(900*ms, "")}, 600 * ms},
+	} {
+		trial := results.Trial{WindowS: 5, Events: c.events}
+		rec := recorded(openLoop(5*time.Second+ms, c.stalls...))
+		for _, at := range slices.Backward(rec.Completions) {
+			if at >= 5*time.Second {
+				rec.Resumed = at
+			}
+		}
+		measureOutage(&trial, rec)
+		assert.Empty(t, trial.AtLeast, name)
+		assert.InDelta(t, c.outage+ms, trial.OutageNs, float64(ms), name)
+	}
+}
+
+// If the service never returns, its downtime is at least as long as the trial waited.
+func TestOutageToTheEnd(t *testing.T) {
+	completions := openLoop(1200 * ms)
+	for _, events := range [][]results.Event{
+		nil, {{Do: experiment.DoKill, OffsetS: 1}}, {{Do: experiment.DoKill, OffsetS: 1}, {Do: experiment.DoPause, OffsetS: 1.5}},
+	} {
+		trial := results.Trial{WindowS: 2, Events: events}
+		measureOutage(&trial, recorded(completions))
+		assert.True(t, trial.Censored(results.MetricOutage))
+		assert.InDelta(t, 30800*ms, trial.OutageNs, float64(ms), "%d events", len(events))
+	}
+}
+
+// A stall that outlasts the window of a closed loop is its maximum latency.
+func TestOverrunIsTheMaximum(t *testing.T) {
+	var tr trial
+	tr.Response = map[string]results.Latency{"put": {MaxNs: 5}, "get": {MaxNs: 7}, "all": {MaxNs: 7}}
+	tr.Service = map[string]results.Latency{}
+	var rec load.Recording
+	rec.Overrun[load.Put] = 900
+	tr.includeOverrun(&rec)
+	assert.Equal(t, map[string]results.Latency{"put": {MaxNs: 900}, "get": {MaxNs: 7}, "all": {MaxNs: 900}}, tr.Response)
+}

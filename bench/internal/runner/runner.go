@@ -1,0 +1,259 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/remote"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/process"
+	"raftlab/kv/setting"
+	"raftlab/transport/auth"
+)
+
+// Options configure a run.
+type Options struct {
+	Experiment *experiment.Experiment
+	Matrix     *experiment.Matrix
+	Folder     *results.Folder
+	ID         string
+	Command    []string
+	Seed       uint64
+	Build      process.Build
+	// ServerBin is the raftkv of topology processes, unless a variant names another. ServerInfo
+	// describes its build.
+	ServerBin, ServerInfo string
+	// SelfBin is the raftbench binary, which also serves the ceilings of topology processes.
+	SelfBin string
+	// Endpoints and Certificate connect to an external cluster; a nil certificate means plain text.
+	Endpoints   []string
+	Certificate *auth.Certificate
+	// Space limits what the run writes to Endpoints. Runs of one command share it. With nil the run has its own.
+	Space *SpaceBudget
+	// Generator is the address of a `raftbench generator` that makes the load; "" for this process.
+	Generator string
+	// Pods starts the nodes and the generator of topology kubernetes.
+	Pods *cluster.Pods
+	// NoProfiles skips the profile block.
+	NoProfiles bool
+	// Verify records the histories of some keys in each trial and checks them for linearizability.
+	Verify bool
+	// Objective, if not nil, makes the run search the highest rate that meets it, instead of
+	// measuring blocks.
+	Objective *results.Objective
+	// MaxRegression is the largest loss that the run's gate accepts; 0 without a gate. A gate ends the run as
+	// soon as it is decided, see stats.Looks.
+	MaxRegression float64
+	// Progress, if not nil, is called at the start of each trial and after each interval. Calls do not
+	// overlap; a slow one delays the run.
+	Progress func(*Progress)
+	// Notify, if not nil, receives what the user has to know even if the run never gets to a report, such as the prefix
+	// of its keys. Calls don't overlap with each other or with those of Progress.
+	Notify func(string)
+}
+
+// Progress reports how far a run is.
+type Progress struct {
+	First, Last, Trials int // the trials under way, from 1: those side by side take turns
+	Variant             *results.Variant
+	Kind                string
+	Rate                float64       // operations a second that a search tries; 0 for a closed loop
+	Interval            load.Interval // the latest; zero at the start of a trial
+	Errors              uint64        // of the trials under way
+	Left                time.Duration // estimated time until the run ends
+	// Keys is not nil while a trial loads or deletes its keys. Interval then counts keys.
+	Keys *KeyProgress
+}
+
+// KeyProgress reports how far the loading or deletion of a trial's keys is.
+type KeyProgress struct {
+	Doing       string // "loading" or "deleting"
+	Done, Total int
+	Elapsed     time.Duration
+}
+
+// runner is the state of Execute.
+type runner struct {
+	Options
+	run *results.Run
+	// turns are the jobs of the run in order. Those of one turn are measured side by side.
+	turns [][]job
+	// memory is for the nodes of a turn; 0 if each variant has the machine for itself.
+	memory setting.Size
+	// nodeMemory limits each node of the turn under way, unless it has a limit.
+	nodeMemory setting.Size
+	planned    time.Duration
+	// repeated counts the turns that were measured again.
+	repeated int
+	// The turn under way began then, with so many trials, and had so many errors.
+	began    time.Time
+	underWay int
+	errors   uint64
+	waiting  float64           // CPU seconds of servers that waited for their turn
+	rate     float64           // that a slow system can serve in an experiment for raftkv; 0 if unknown
+	warmups  map[string]warmup // by warmupKey
+
+	// Keys in an external cluster begin with the run's prefix and a number for each trial.
+	keyPrefix  string
+	prefixes   int
+	left       []*trial // whose keys could not be deleted yet
+	kept       *trial   // whose keys the next trial may use
+	lastShared *trial   // the latest trial in an external cluster
+
+	// permanent has the errors that no retry can fix, by the ID of their variant.
+	permanent map[string]string
+
+	// unstarted counts consecutive trials, of any variants, that failed to start.
+	unstarted int
+}
+
+// Execute runs all trials of an experiment and updates the run folder after each. If ctx ends, it
+// drops the trials under way and returns the incomplete run with the context's error.
+func Execute(ctx context.Context, o Options) (*results.Run, error) {
+	defer o.Folder.Close()
+	e := o.Experiment
+	environment := remote.Environment(o.Build)
+	r := &runner{Options: o, warmups: map[string]warmup{}}
+	r.permanent = map[string]string{}
+	r.Space = cmp.Or(r.Space, &SpaceBudget{})
+	if r.Notify == nil {
+		r.Notify = func(string) {}
+	}
+	// Random, because two runs may share a seed. The run's ID makes the keys easy to find.
+	r.keyPrefix = o.ID + rand.Text()[:6] + "-" // keys may be a part of a path
+	_, r.planned = Budget(o.Matrix, e.Measure, false, nil)
+	if !o.alone() {
+		r.memory = memoryForNodes(environment.MemoryB)
+	}
+	r.turns = schedule(o.Matrix, e.Measure.Blocks, o.Seed, !o.NoProfiles && e.Measure.Profile > 0, r.memory)
+	r.run = &results.Run{
+		Schema: results.Schema, ID: o.ID, Command: o.Command, Seed: o.Seed, Started: time.Now(),
+		Experiment: results.ExperimentInfo{
+			Name: e.Name, Question: e.Question, Source: e.Source, Axes: o.Matrix.Axes, AnswerBy: slices.Clone(e.AnswerBy),
+			Each: e.Each, SideBySide: !o.alone(), MaxRegression: o.MaxRegression, Metric: e.Metric, Margin: experiment.Margin,
+			Blocks: e.Measure.Blocks, MeasureS: e.Measure.Duration.Seconds(),
+		},
+		TrialsPlanned: len(slices.Concat(r.turns...)), Environment: environment, Objective: o.Objective,
+		Skipped: slices.Clone(o.Matrix.Skipped), Trials: []results.Trial{},
+	}
+	if o.Pods != nil {
+		var err error
+		if r.run.Environment, err = observePods(ctx, o.Pods); err != nil {
+			return r.run, err
+		}
+	}
+	here, _ := os.Getwd() // records of different machines are alike without it
+	r.run.Environment.ServerBin, r.run.Environment.ServerInfo = strings.TrimPrefix(o.ServerBin, here+"/"), o.ServerInfo
+	for _, v := range o.Matrix.Variants {
+		r.run.Variants = append(r.run.Variants, v.Variant)
+	}
+	r.warn(auditReads(o.Matrix)...)
+	r.warn(auditStart(r.run)...)
+	if len(o.Endpoints) > 0 {
+		r.warn("the cluster is not fresh: measurements share its data and any other load on it")
+		r.announceKeys()
+	}
+	if o.Pods != nil && o.Pods.Crowded() != "" {
+		r.warn(o.Pods.Crowded())
+	}
+	if err := r.Folder.Write(r.run); err != nil {
+		return r.run, err
+	}
+	passed := watchMachine()
+	err := r.trials(ctx)
+	r.cleanUp(ctx)
+	if o.Pods == nil {
+		machine := passed()
+		r.warn(machine.audit(len(o.Endpoints) > 0)...)
+		r.run.OthersCPU = machine.others()
+		if share := r.waiting / machine.total; share > othersShare {
+			r.warn(fmt.Sprintf("servers that waited for their turn used %.0f %% of the CPU time: compare fewer settings at a time", 100*share))
+		}
+	}
+	r.run.Ended = time.Now()
+	r.run.Complete = err == nil
+	if written := r.Folder.Write(r.run); err == nil { // a full disk has ended the run with the same error
+		err = written
+	}
+	return r.run, err
+}
+
+func (r *runner) warn(warnings ...string) { r.run.Warnings = append(r.run.Warnings, warnings...) }
+
+func (r *runner) trials(ctx context.Context) error {
+	if r.Objective != nil {
+		return r.search(ctx)
+	}
+	for done := 0; done < len(r.turns); {
+		before := len(r.run.Trials)
+		err := r.measure(ctx, r.turns[done])
+		if err == nil && r.discard(before) {
+			err = r.measure(ctx, r.turns[done])
+		}
+		if err != nil {
+			return err
+		}
+		done++
+		r.plan(done)
+	}
+	return nil
+}
+
+// mostRepeated limits the turns that a run measures again.
+const mostRepeated = 2
+
+// discard removes the usable trials of a turn that has to be repeated, and reports whether it has: a single stall of the
+// machine is no reason to miss an answer. A lost write is.
+func (r *runner) discard(before int) bool {
+	valid := func(t results.Trial) bool {
+		return t.Kind != results.TrialMeasured || t.Outcome != results.OutcomeInvalid && t.Outcome != results.OutcomeLate
+	}
+	trials := r.run.Trials[before:]
+	lost := slices.ContainsFunc(trials, func(t results.Trial) bool { return len(t.Violations) > 0 })
+	invalid := slices.DeleteFunc(slices.Clone(trials), valid)
+	if lost || r.repeated == mostRepeated || len(invalid) == 0 {
+		return false
+	}
+	r.repeated++
+	r.run.Trials = slices.Concat(r.run.Trials[:before], invalid)
+	r.run.TrialsPlanned += len(r.run.Trials) - before
+	return true
+}
+
+// showKeys returns a function that shows the progress of loading or deleting keys.
+func (t *trial) showKeys(doing string, total int) func(load.Interval) {
+	done := 0
+	return func(iv load.Interval) {
+		done += int(iv.Operations)
+		t.r.show(t.job, iv, &KeyProgress{Doing: doing, Done: done, Total: total, Elapsed: iv.Offset + iv.Length})
+	}
+}
+
+func (r *runner) showProgress(j job, iv load.Interval) { r.show(j, iv, nil) }
+
+func (r *runner) show(j job, iv load.Interval, keys *KeyProgress) {
+	if r.Progress == nil {
+		return
+	}
+	r.errors += iv.Errors
+	done := len(r.run.Trials)
+	// Trials take as long as earlier ones, and the first as estimated.
+	each := estimate(&r.Matrix.Variants[j.variant], j.kind, r.Experiment.Measure)
+	if done > 0 {
+		each = r.began.Sub(r.run.Started) / time.Duration(done)
+	}
+	r.Progress(&Progress{
+		First: done + 1, Last: done + r.underWay, Trials: r.run.TrialsPlanned, Variant: &r.run.Variants[j.variant],
+		Kind: j.kind, Rate: j.rate, Interval: iv, Errors: r.errors, Keys: keys,
+		Left: max(0, each*time.Duration(r.run.TrialsPlanned-done)-time.Since(r.began)),
+	})
+}

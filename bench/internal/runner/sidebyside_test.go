@@ -1,0 +1,150 @@
+package runner
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/target"
+)
+
+// runnerOf returns a runner that has planned an experiment.
+func runnerOf(t *testing.T, source string) *runner {
+	t.Helper()
+	e, err := experiment.Parse([]byte(source), "x.yaml")
+	require.NoError(t, err)
+	m, err := experiment.Expand(e)
+	require.NoError(t, err)
+	o := Options{Experiment: e, Matrix: m, Seed: 1}
+	r := &runner{Options: o}
+	if !o.alone() {
+		r.memory = 64 << 30
+	}
+	r.turns = schedule(m, e.Measure.Blocks, 1, true, r.memory)
+	return r
+}
+
+// TestSideBySideGroups: variants that are compared share a block's machine: a baseline, its A/A arm,
+// its alternatives and their ceilings. Profiles follow, one at a time.
+func TestSideBySideGroups(t *testing.T) {
+	r := runnerOf(t, "name: x\nfixed: {topology: processes}\nvary: {clients: [1, 8], calls: [unary, gathered]}\n"+
+		"baseline: {calls: unary}\nmeasure: {blocks: 2}\n")
+	var got []string
+	for _, jobs := range r.turns {
+		var members []string
+		for _, j := range jobs {
+			v := r.Matrix.Variants[j.variant]
+			members = append(members, fmt.Sprintf("%s%s", v.Params["clients"], v.Role[:1]))
+		}
+		slices.Sort(members)
+		got = append(got, fmt.Sprintf("%d: %s", jobs[0].block, strings.Join(members, " ")))
+	}
+	slices.Sort(got)
+	want := []string{
+		"0: 1m", "0: 1m", "0: 8m", "0: 8m",
+		"1: 1a 1c 1m 1m", "1: 8c 8m 8m", "2: 1a 1c 1m 1m", "2: 8c 8m 8m",
+	}
+	assert.True(t, slices.Equal(got, want), "got  %q\nwant %q", got, want)
+}
+
+// TestLook: a regression gate stops as soon as it is decided.
+func TestLook(t *testing.T) {
+	for slower, want := range map[float64]int{1.5: 8, 1: 20} {
+		r := runnerOf(t, "name: x\nvary: {clients: [1, 8]}\nbaseline: {clients: 1}\nmeasure: {blocks: 20, profile: 0s}\n")
+		r.MaxRegression = 0.02
+		r.run = &results.Run{Experiment: results.ExperimentInfo{Blocks: 20, MaxRegression: 0.02, Axes: r.Matrix.Axes}}
+		for _, v := range r.Matrix.Variants {
+			r.run.Variants = append(r.run.Variants, v.Variant)
+		}
+		for done := 1; done <= len(r.turns); done++ {
+			for _, j := range r.turns[done-1] {
+				ops := 1000 + 100*float64(j.block%3)
+				if r.run.Variants[j.variant].Baseline {
+					ops = 1100 * slower
+				}
+				r.run.Trials = append(r.run.Trials, results.Trial{
+					Variant: r.run.Variants[j.variant].ID, Block: j.block, Kind: j.kind, Outcome: results.OutcomeOK, Operations: 1, OpsPerS: ops,
+				})
+			}
+			r.look(done)
+		}
+		assert.Equal(t, want, r.run.Experiment.Blocks, "%v times faster", slower)
+	}
+}
+
+// TestAlone: what can't be stopped between slices, or needs the whole machine, runs alone.
+func TestAlone(t *testing.T) {
+	for source, want := range map[string]bool{
+		"fixed: {topology: processes}":                                                      false,
+		"vary: {topology: [processes, in-process]}":                                         true,
+		"fixed: {topology: processes, events: kill leader at 1s}":                           true,
+		"fixed: {topology: processes}\nmetric: " + results.MetricMemory + "\nceiling: none": true,
+	} {
+		got := runnerOf(t, "name: x\n"+source+"\n").alone()
+		assert.Equal(t, want, got, "%q: alone %v", source, got)
+	}
+}
+
+// TestKeepRunning: beside a system that is not stopped between its turns, all keep running.
+func TestKeepRunning(t *testing.T) {
+	t.Cleanup(func() { target.Systems = nil })
+	target.Systems = []*target.System{{Name: "busy", PauseBetweenTurns: true}, {Name: "store"}}
+	o := &Options{Matrix: &experiment.Matrix{}}
+	for _, name := range []string{"raftkv", "busy", "store"} {
+		assert.False(t, o.keepRunning(), "before %s", name)
+		o.Matrix.Variants = append(o.Matrix.Variants, experiment.Variant{Settings: experiment.Settings{Target: name}})
+	}
+	assert.True(t, o.keepRunning())
+}
+
+func TestSlices(t *testing.T) {
+	r := &runner{Options: Options{Experiment: &experiment.Experiment{}}}
+	for _, tt := range []struct {
+		whole, response time.Duration
+		want            string
+	}{
+		{time.Second, time.Millisecond, "15ms 100ms x10"},
+		{time.Second, 10 * time.Millisecond, "30ms 200ms x5"},
+		{2 * time.Second, 100 * time.Millisecond, "125ms 500ms x4"}, // twenty of them would take all the time
+		{50 * time.Millisecond, time.Millisecond, "15ms 50ms x1"},
+		{time.Second, 0, "15ms 100ms x10"}, // unknown
+	} {
+		r.Experiment.Measure.Duration = tt.whole
+		settings := experiment.Settings{Load: load.Config{Clients: 4}}
+		measured := &trial{testbed: testbed{variant: experiment.Variant{Settings: settings}}}
+		skip, length, rounds := r.slices([]*slicedTrial{{trial: measured, response: tt.response}})
+		if got := fmt.Sprintf("%v %v x%d", skip, length, rounds); got != tt.want {
+			t.Errorf("%v with answers after %v: %s, want %s", tt.whole, tt.response, got, tt.want)
+		}
+	}
+}
+
+// TestUsageOfSlices: this process generates the load of all variants in turn. A trial has its usage in the trial's own
+// slices only, less the share of the operations that don't count. So has a server that goes on in between.
+func TestUsageOfSlices(t *testing.T) {
+	s := &slicedTrial{
+		trial: &trial{testbed: testbed{self: results.ProcessGenerator, r: &runner{}}}, warm: 50, busy: map[string]float64{"node2": 8},
+		own: results.Process{CPUS: 2, AllocBytes: 2000, AllocCount: 20},
+	}
+	s.Processes = map[string]results.Process{
+		results.ProcessGenerator: {CPUS: 30, AllocBytes: 30_000, AllocCount: 300},
+		"node1":                  {CPUS: 4, AllocBytes: 4000, AllocCount: 40},
+		"node2":                  {CPUS: 11},
+	}
+	s.Counters = map[string]uint64{"writes": 200}
+	s.countSlices(&load.Recording{Operations: 100, Warmup: 150}) // 50 before the first slice, 100 skipped
+	assert.Equal(t, map[string]results.Process{
+		results.ProcessGenerator: {CPUS: 1, AllocBytes: 1000, AllocCount: 10}, "node1": {CPUS: 2, AllocBytes: 2000, AllocCount: 20},
+		"node2": {CPUS: 4},
+	}, s.Processes)
+	assert.InDelta(t, 3, s.r.waiting, 0)
+	assert.Equal(t, map[string]uint64{"writes": 100}, s.Counters)
+}

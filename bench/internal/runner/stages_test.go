@@ -1,0 +1,154 @@
+package runner
+
+import (
+	"context"
+	"math"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/load"
+	"raftlab/bench/target"
+	"raftlab/internal/metric"
+	"raftlab/internal/timer"
+	labv1 "raftlab/proto/raftlab/lab/v1"
+)
+
+// fakeNode returns the stages of a node after the given numbers of writes and received entries.
+func fakeNode(leads bool, term uint64, writes, received int) *nodeStages {
+	var queue, step, frames metric.Histogram
+	w, r := metric.NewBreakdown("queue", "commit"), metric.NewBreakdown("step", "durable")
+	for i := range writes {
+		queue.Record(int64(i + 1))
+		w.RecordParts(1, int64(i+1), 100)
+	}
+	for range received {
+		step.Record(5)
+		r.RecordParts(1, 5, 7)
+	}
+	frames.RecordN(64, uint64(writes+received))
+	resp := &labv1.StagesResponse{}
+	for _, named := range []struct {
+		name string
+		of   *metric.Histogram
+	}{
+		{"stage_queue_nanos", &queue},
+		{"stage_step_nanos", &step},
+		{"frame_bytes", &frames},
+		{"frame_bytes", &frames},
+		{"write_nanos", w},
+		{"received_entry_nanos", r},
+	} {
+		s := named.of.Snapshot()
+		m := &labv1.Histogram{Name: named.name, Sum: s.Sum, Parts: named.of.Parts}
+		for _, b := range s.Buckets {
+			m.Buckets = append(m.Buckets, &labv1.Bucket{UpperBound: b.Upper, Count: b.Count, Sums: b.Sums})
+		}
+		resp.Histograms = append(resp.Histograms, m)
+	}
+	return newNodeStages(&target.Observation{Leads: leads, Term: term, Histograms: resp.GetHistograms()})
+}
+
+// The difference between two moments is merged by role: all followers together, and a node that has
+// joined from its start.
+func TestStagesBetween(t *testing.T) {
+	before := map[uint64]*nodeStages{1: fakeNode(false, 3, 0, 10), 2: fakeNode(true, 3, 100, 0), 3: fakeNode(false, 3, 0, 10)}
+	after := map[uint64]*nodeStages{
+		1: fakeNode(false, 3, 0, 30), 2: fakeNode(true, 3, 200, 0), 3: fakeNode(false, 3, 0, 40), 4: fakeNode(false, 3, 0, 1),
+	}
+	s := stagesBetween(before, after, 0)
+	require.NotNil(t, s)
+	require.Equal(t, "", s.Void)
+	require.EqualValues(t, 2, s.Leader)
+	// Queue times are 101 to 200 ns. The mean is exact; a percentile is at most 1/15 too high.
+	q := s.OnLeader["stage_queue_nanos"]
+	if q.Count != 100 || q.Mean != 150.5 || q.P50 < 150 || q.P50 > 160 || q.P99 < 199 || q.P99 > 213 {
+		t.Errorf("queue: %+v", q)
+	}
+	d := s.OnLeader["frame_bytes"]
+	require.EqualValues(t, 200, d.Count, "frames to two peers: %+v", d)
+	require.EqualValues(t, 64, d.Mean, "frames to two peers: %+v", d)
+	_, ok := s.OnLeader["stage_step_nanos"]
+	assert.False(t, ok, "the leader has a stage without values")
+	if d := s.OnFollowers["stage_step_nanos"]; d.Count != 51 || d.Mean != 5 {
+		t.Errorf("followers' step: %+v", d)
+	}
+	if w := s.Writes; w.Count != 100 || !slices.Equal(w.Stages, []string{"queue", "commit"}) ||
+		math.Abs(w.Mean[0]-150.5) > 1e-6 || math.Abs(w.P50[0]-150.5) > 10 || w.P99[0] < 190 || math.Abs(w.P99[1]-100) > 1e-6 {
+		t.Errorf("writes: %+v", w)
+	}
+}
+
+func TestStagesVoid(t *testing.T) {
+	leader, follower := fakeNode(true, 3, 10, 0), fakeNode(false, 3, 0, 10)
+	type nodes = map[uint64]*nodeStages
+	for name, c := range map[string]struct {
+		before, after nodes
+	}{
+		"another leads":        {nodes{1: leader, 2: follower}, nodes{1: fakeNode(false, 4, 10, 0), 2: fakeNode(true, 4, 1, 10)}},
+		"the same, elected":    {nodes{1: leader, 2: follower}, nodes{1: fakeNode(true, 5, 20, 0), 2: follower}},
+		"none leads":           {nodes{2: follower}, nodes{2: follower}},
+		"none leads any more":  {nodes{1: leader, 2: follower}, nodes{2: follower}},
+		"the leader restarted": {nodes{1: leader}, nodes{1: fakeNode(true, 3, 5, 0)}},
+	} {
+		s := stagesBetween(c.before, c.after, 0)
+		require.NotNil(t, s, name)
+		assert.NotEmpty(t, s.Void, name)
+		assert.Nil(t, s.OnLeader, name)
+	}
+	// An old leader may not know the new one yet. The higher term decides.
+	if s := stagesBetween(nodes{1: leader, 2: fakeNode(true, 4, 1, 0)}, nodes{1: leader, 2: fakeNode(true, 4, 2, 0)}, 0); s.Void != "" {
+		t.Errorf("%+v", s)
+	}
+	// A restarted follower is left out.
+	s := stagesBetween(nodes{1: leader, 2: follower, 3: follower}, nodes{1: leader, 2: fakeNode(false, 3, 0, 2), 3: fakeNode(false, 3, 0, 14)}, 0)
+	require.Equal(t, "", s.Void, "%+v", s)
+	require.EqualValues(t, 4, s.OnFollowers["stage_step_nanos"].Count, "%+v", s)
+	if s := stagesBetween(nil, nodes{1: leader}, 0); s != nil {
+		t.Errorf("nothing was asked at the begin, and %+v told", s)
+	}
+}
+
+// delayed is a target that responds after a fixed time.
+type delayed time.Duration
+
+func (d delayed) Open(context.Context, int) (load.Sender, error) {
+	return func(context.Context, *load.Op) load.Result {
+		time.Sleep(time.Duration(d))
+		return load.Result{}
+	}, nil
+}
+
+// A follower that is suspended in the middle of an entry records the suspension as a part of its work.
+func TestStagesLeaveOutSuspensions(t *testing.T) {
+	var rec *load.Recording
+	synctest.Test(t, func(t *testing.T) {
+		var err error
+		cfg := load.Config{Clients: 1, Keys: 1, Duration: time.Second}
+		rec, err = load.Run(timer.FakeTime(t.Context()), cfg, delayed(261*time.Millisecond), nil)
+		require.NoError(t, err)
+	})
+	var reassembly, frames metric.Histogram
+	reassembly.RecordN(int64(200*time.Millisecond), 30)
+	reassembly.Record(int64(3890 * time.Millisecond))
+	frames.Record(1 << 32)
+	follower := &nodeStages{histograms: map[string]metric.Snapshot{
+		"reassembly_nanos": reassembly.Snapshot(),
+		"frame_bytes":      frames.Snapshot(),
+	}}
+	for suspended, want := range map[bool]struct{ mean, p99, leftOut float64 }{true: {200e6, 200e6, 1}, false: {319e6, 3890e6, 0}} {
+		trial := &trial{testbed: testbed{r: &runner{}, system: &target.System{}}, suspended: suspended}
+		trial.before.stages = map[uint64]*nodeStages{1: fakeNode(true, 3, 0, 0)}
+		trial.after.stages = map[uint64]*nodeStages{1: fakeNode(true, 3, 10, 0), 2: follower}
+		trial.evaluate(rec)
+		got := trial.Stages.OnFollowers["reassembly_nanos"]
+		assert.InEpsilon(t, want.mean, got.Mean, 1.0/32)
+		assert.InEpsilon(t, want.p99, got.P99, 1.0/15)
+		assert.EqualValues(t, want.leftOut, trial.Stages.LeftOut)
+		assert.EqualValues(t, 1, trial.Stages.OnFollowers["frame_bytes"].Count, "only durations are left out")
+	}
+}

@@ -1,0 +1,246 @@
+package runner
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/target"
+)
+
+// addSystem makes a system the target mystore until the test ends. It starts nothing and has a slow store, unless the
+// test says otherwise.
+func addSystem(t *testing.T, s target.System) {
+	t.Helper()
+	s.Name = "mystore"
+	if s.Start == nil {
+		s.Start = func(context.Context, target.Cluster) (*target.Servers, error) {
+			return &target.Servers{Endpoints: []string{"here"}}, nil
+		}
+	}
+	if s.Connect == nil {
+		s.Connect = func(context.Context, target.Connection) (target.Client, error) {
+			return &slowStore{values: map[string][]byte{}}, nil
+		}
+	}
+	target.Systems = []*target.System{&s}
+	t.Cleanup(func() { target.Systems = nil })
+}
+
+// A program's own functions may return nothing. Then the trial says so.
+func TestSystemReturnsNothing(t *testing.T) {
+	for _, c := range []struct {
+		servers *target.Servers
+		problem string
+	}{
+		{nil, "target mystore: no servers from Start"},
+		{&target.Servers{Processes: []*cluster.Process{nil}}, "target mystore: process 1 is none, or this program"},
+		{&target.Servers{Processes: []*cluster.Process{{PID: os.Getpid()}}}, "target mystore: process 1 is none, or this program"},
+		{&target.Servers{Endpoints: []string{"127.0.0.1:1"}}, "target mystore: no client from Connect"},
+	} {
+		addSystem(t, target.System{
+			StartTime: 100 * time.Millisecond,
+			Start:     func(context.Context, target.Cluster) (*target.Servers, error) { return c.servers, nil },
+			Connect:   func(context.Context, target.Connection) (target.Client, error) { return nil, nil },
+		})
+		run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, topology: processes, keys: 10}\n"+
+			"measure: {warmup: 0s, duration: 50ms, blocks: 1, profile: 0s}\n", nil)
+		assert.Contains(t, run.Trials[0].Problem, c.problem)
+	}
+}
+
+// slowStore does one operation in 5 ms.
+type slowStore struct {
+	sync.Mutex
+	values map[string][]byte
+}
+
+func (s *slowStore) Put(_ context.Context, key, value []byte) error {
+	s.Lock()
+	defer s.Unlock()
+	time.Sleep(5 * time.Millisecond)
+	s.values[string(key)] = bytes.Clone(value)
+	return nil
+}
+
+func (s *slowStore) Get(_ context.Context, key []byte) ([]byte, bool, error) {
+	s.Lock()
+	defer s.Unlock()
+	time.Sleep(5 * time.Millisecond)
+	value, found := s.values[string(key)]
+	return value, found, nil
+}
+
+func (s *slowStore) Close() error { return nil }
+
+// A built-in experiment suits a service of 200 ops/s: it gets fewer keys and a rate that it can serve, and the run
+// says so.
+func TestSlowSystem(t *testing.T) {
+	addSystem(t, target.System{})
+	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, rate: 2000, keys: 100000}\n"+
+		"measure: {warmup: 0s, duration: 500ms, blocks: 1, profile: 0s}\n", asBuiltIn)
+	assert.NotEqual(t, results.OutcomeFailed, run.Trials[0].Outcome, run.Trials[0].Problem)
+	for setting, most := range map[string]float64{"keys": 1000, "rate": 50} {
+		value, err := strconv.ParseFloat(run.Variants[0].Config[setting], 64)
+		require.NoError(t, err)
+		assert.LessOrEqual(t, value, most, setting)
+	}
+	warnings := strings.Join(run.Warnings, "\n")
+	assert.Contains(t, warnings, "rate=2000 was lowered to "+run.Variants[0].Config["rate"])
+	assert.Contains(t, warnings, "keys=100000 was lowered to ")
+}
+
+// asBuiltIn makes the values of an experiment defaults that the user did not choose.
+func asBuiltIn(o *Options) {
+	o.Experiment.InFile = nil
+	o.Experiment.Measure.Exact = false
+}
+
+// The rate in a user's file is kept, even if the service can't sustain it.
+func TestRateOfAFileIsKept(t *testing.T) {
+	addSystem(t, target.System{})
+	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, rate: 600, keys: 10}\n"+
+		"measure: {warmup: 0s, duration: 100ms, blocks: 1, profile: 0s}\n", nil)
+	assert.Equal(t, "600", run.Variants[0].Config["rate"])
+}
+
+// moody is a store with the habits of many services: each hundredth call fails, it takes few calls at a time, and gets
+// find what was there before the last put.
+type moody struct {
+	slowStore
+	calls, underWay atomic.Int64
+}
+
+func (s *moody) call() (func(), error) {
+	left := func() { s.underWay.Add(-1) }
+	if s.underWay.Add(1) > 4 || s.calls.Add(1)%100 == 0 {
+		return left, errors.New("not now")
+	}
+	time.Sleep(100 * time.Microsecond)
+	return left, nil
+}
+
+func (s *moody) Put(_ context.Context, key, value []byte) error {
+	left, err := s.call()
+	defer left()
+	if err == nil {
+		s.Lock()
+		defer s.Unlock()
+		s.values["new "+string(key)], s.values[string(key)] = bytes.Clone(value), s.values["new "+string(key)]
+	}
+	return err
+}
+
+func (s *moody) Get(_ context.Context, key []byte) ([]byte, bool, error) {
+	left, err := s.call()
+	defer left()
+	s.Lock()
+	defer s.Unlock()
+	return s.values[string(key)], s.values[string(key)] != nil, err
+}
+
+// Errors, a limit of calls under way and old reads spoil no trial.
+func TestMoodySystem(t *testing.T) {
+	store := &moody{slowStore: slowStore{values: map[string][]byte{}}}
+	measure := func(stale bool) *results.Trial {
+		addSystem(t, target.System{
+			StaleReads: stale, Connect: func(context.Context, target.Connection) (target.Client, error) { return store, nil },
+		})
+		return &execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, clients: 4, keys: 200}\n"+
+			"measure: {warmup: 0s, duration: 200ms, blocks: 1, profile: 0s}\n", nil).Trials[0]
+	}
+	trial := measure(true)
+	assert.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
+	assert.Contains(t, trial.Warning, "reads may be stale")
+	trial = measure(false)
+	assert.Empty(t, trial.Unverified)
+	assert.NotEmpty(t, trial.Violations)
+	assert.Contains(t, trial.Warning, "set StaleReads")
+}
+
+// A system that tells what happens inside has counters and stages in the report, and "kill leader" finds the leader.
+func TestObservedSystem(t *testing.T) {
+	var seen atomic.Uint64
+	servers := &target.Servers{Endpoints: []string{"one", "two"}}
+	addSystem(t, target.System{
+		Start: func(context.Context, target.Cluster) (*target.Servers, error) { return servers, nil },
+		Observe: func(_ context.Context, c target.Connection) (*target.Observation, error) {
+			n := seen.Add(1)
+			return &target.Observation{
+				Leads: c.Endpoints[0] == "two", Counters: map[string]uint64{"journal_fsyncs": n},
+				Stages: []target.Stage{{Name: "validate", Took: time.Duration(n) * 500, Count: n}},
+			}, nil
+		},
+	})
+	nodes, _ := servers.Adopt(target.Systems[0], nil)
+	leader, err := nodes.Leader(t.Context())
+	require.NoError(t, err)
+	assert.EqualValues(t, 2, leader.ID)
+	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, keys: 10}\nmeasure: {warmup: 0s, duration: 100ms, blocks: 1, profile: 0s}\n", nil)
+	trial := &run.Trials[0]
+	assert.Positive(t, trial.Counters["journal_fsyncs"], "%+v", trial)
+	means, _ := analysis.Stages(run)
+	assert.Equal(t, "validate", means[0].Name)
+	figures := analysis.Summarize(run).Variants[0].Figures
+	assert.InDelta(t, 500, figures[means[0].Key].Center, 0)
+	assert.Contains(t, figures, "write/unaccounted/mean")
+}
+
+// Two failures in a row don't end the trials of a regression gate: they may be chance. The settings of each variant
+// reach the user's own servers and clients.
+func TestGateGoesOnAfterFailures(t *testing.T) {
+	type settings struct {
+		Shards int `setting:"shards" max:"100" usage:"parts"`
+	}
+	started, connected := map[int]int{}, map[int]int{}
+	addSystem(t, target.System{
+		Settings: &settings{Shards: 4},
+		Start: func(_ context.Context, c target.Cluster) (*target.Servers, error) {
+			shards := c.Settings.(*settings).Shards
+			if started[shards]++; shards == 7 && started[shards] <= results.GiveUpAfter {
+				return nil, context.DeadlineExceeded
+			}
+			return &target.Servers{Endpoints: []string{"here"}}, nil
+		},
+		Connect: func(_ context.Context, c target.Connection) (target.Client, error) {
+			connected[c.Settings.(*settings).Shards]++
+			return &slowStore{values: map[string][]byte{}}, nil
+		},
+	})
+	execute(t, "name: x\nceiling: none\nfixed: {target: mystore, keys: 10}\nvary: {shards: [5, 7]}\n"+
+		"measure: {warmup: 0s, duration: 50ms, blocks: 4, profile: 0s}\n", func(o *Options) { o.MaxRegression = 0.05 })
+	assert.Equal(t, map[int]int{5: 4, 7: 4}, started)
+	assert.ElementsMatch(t, []int{5, 7}, slices.Collect(maps.Keys(connected)))
+}
+
+// A run records the environment of its servers without secrets, and says that they don't get the shell's GOGC.
+func TestServerEnvironmentIsRecorded(t *testing.T) {
+	t.Setenv("GOGC", "77")
+	addSystem(t, target.System{Start: func(ctx context.Context, _ target.Cluster) (*target.Servers, error) {
+		addr := cluster.FreeAddress()
+		p, err := cluster.StartServerWithEnv(ctx, addr, []string{serveGenerator + "=" + addr}, os.Args[0])
+		return &target.Servers{Endpoints: []string{addr}, Processes: []*cluster.Process{p}}, err
+	}})
+	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, topology: processes, op: put}\n"+
+		"measure: {warmup: 0s, duration: 50ms, blocks: 1, profile: 0s}\n", nil)
+	recorded := run.Variants[0].ServerEnv
+	assert.Contains(t, recorded, "PATH="+os.Getenv("PATH"))
+	assert.Contains(t, recorded, serveGenerator, "the name without its value")
+	assert.NotContains(t, recorded, "GOGC=77")
+	assert.Regexp(t, "servers don't inherit GOGC=77", run.Warnings)
+}

@@ -1,0 +1,76 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/target"
+)
+
+// startTime is how long a trial's cluster may take to be ready.
+const startTime = 30 * time.Second
+
+// testbed has the servers that a trial measures, and the ways to watch them. Maps are by the name of a process.
+type testbed struct {
+	r       *runner
+	variant experiment.Variant
+
+	system  *target.System
+	nodes   *cluster.Cluster
+	observe target.Observe // nil if the nodes tell nothing
+
+	remote *grpc.ClientConn  // to a generator elsewhere
+	pids   map[string]int    // processes that /proc tells about
+	pprof  map[string]string // addresses of profiles
+	self   string            // name of this process; "" if it takes no part in the trial
+
+	closers []func() error
+}
+
+func (b *testbed) options(read string) target.Options {
+	s := &b.variant.Settings
+	o := s.Client
+	o.Read, o.Node = read, s.Node
+	o.Endpoints, o.Certificate, o.System = b.nodes.Endpoints(), b.nodes.Certificate(), s.System()
+	o.External = s.Cluster.Topology == cluster.External
+	for _, n := range b.nodes.Nodes() {
+		if local := n.Local(); local != nil {
+			o.Direct = append(o.Direct, local)
+		}
+	}
+	return o
+}
+
+// whileAlive returns a context that ends when a server does, with the reason as its cause. With planned events, which
+// may end servers, it ends with ctx.
+func (b *testbed) whileAlive(ctx context.Context, planned bool) (context.Context, func()) {
+	alive, end := context.WithCancelCause(ctx)
+	if !planned {
+		for _, n := range b.nodes.Nodes() {
+			go func() {
+				select {
+				case <-n.Done():
+					end(n.Failure())
+				case <-alive.Done():
+				}
+			}()
+		}
+	}
+	return alive, func() { end(nil) }
+}
+
+// close stops everything in reverse order. It may be called again.
+func (b *testbed) close() error {
+	var errs []error
+	for n := len(b.closers); n > 0; n = len(b.closers) { // some add others
+		c := b.closers[n-1]
+		b.closers = b.closers[:n-1]
+		errs = append(errs, c())
+	}
+	return errors.Join(errs...)
+}

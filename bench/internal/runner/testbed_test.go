@@ -1,0 +1,41 @@
+package runner
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/load"
+)
+
+// All variants of a block do the same operations. The next block has others.
+func TestBlocksHaveOneSeed(t *testing.T) {
+	e, err := experiment.Parse([]byte("name: x\nceiling: none\nvary: {clients: [1, 2]}\n"), "x.yaml")
+	require.NoError(t, err)
+	m, err := experiment.Expand(e)
+	require.NoError(t, err)
+	config := func(variant, block int) load.Config {
+		r := &runner{Options: Options{Experiment: e, Matrix: m, Seed: 5}}
+		measured := trial{testbed: testbed{r: r, variant: m.Variants[variant]}, job: job{block: block}}
+		return measured.loadConfig()
+	}
+	one, two, later := config(0, 1), config(1, 1), config(1, 2)
+	require.Equal(t, two.Seed, one.Seed, "%+v\n%+v\n%+v", one, two, later)
+	require.NotEqual(t, two.Seed, later.Seed, "%+v\n%+v\n%+v", one, two, later)
+}
+
+// TestWhileAlive: a node that ends by itself ends the trial, and is named.
+func TestWhileAlive(t *testing.T) {
+	b := testbed{nodes: clustertest.Start(t, cluster.Config{})}
+	alive, end := b.whileAlive(t.Context(), false)
+	defer end()
+	require.NoError(t, alive.Err())
+	require.NoError(t, b.nodes.Node(2).Kill())
+	<-alive.Done()
+	assert.EqualError(t, context.Cause(alive), "node 2 ended")
+}

@@ -1,0 +1,157 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+)
+
+// kept is a target that stores a revision by key, some of them wrong.
+type kept struct {
+	revisions map[string]uint64
+	delay     time.Duration
+
+	mu    sync.Mutex
+	asked []string
+}
+
+func (k *kept) Open(context.Context, int) (load.Sender, error) { return (*keptSession)(k).Do, nil }
+
+type keptSession kept
+
+func (s *keptSession) Do(_ context.Context, op *load.Op) load.Result {
+	time.Sleep(s.delay)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	revision, ok := s.revisions[string(op.Key)]
+	s.asked = append(s.asked, string(op.Key))
+	return load.Result{ModRevision: revision, Found: ok, Value: []byte("v")}
+}
+
+// acknowledged returns a recording and a target with the same keys. Key i was acknowledged at
+// revision i+1; key 0 was never written.
+func acknowledged(keys int) (*load.Recording, *kept) {
+	r := &load.Recording{Config: load.Config{Clients: 2}, Start: time.Now()}
+	k := &kept{revisions: map[string]uint64{}}
+	for i := range keys {
+		r.Acked = append(r.Acked, 0)
+		if i > 0 {
+			r.Acked[i] = uint64(i + 1)
+			k.revisions[string(r.Config.AppendKey(nil, i))] = uint64(i + 1)
+		}
+	}
+	return r, k
+}
+
+// readBack reads a recording's keys back and checks their revisions.
+func readBack(t *testing.T, rec *load.Recording, from load.Target, limit time.Duration) *results.Trial {
+	t.Helper()
+	keys, must := keysToRead(rec)
+	read, err := load.ReadBack(t.Context(), rec.Config, from, keys, must, limit, rec.Start)
+	require.NoError(t, err)
+	trial := &results.Trial{}
+	checkReadings(trial, rec, read)
+	return trial
+}
+
+// Every acknowledged key is read once. An older revision is reported as a violation, a newer one is
+// not.
+func TestReadBack(t *testing.T) {
+	r, k := acknowledged(1000)
+	k.revisions["0000000000000100"]-- // a write was lost
+	delete(k.revisions, "0000000000000200")
+	k.revisions["0000000000000300"]++ // somebody wrote later
+	trial := readBack(t, r, k, time.Minute)
+	slices.Sort(k.asked)
+	if trial.VerifiedKeys != 999 || len(slices.Compact(k.asked)) != 999 {
+		t.Errorf("%d keys read, %d of them once", trial.VerifiedKeys, len(slices.Compact(k.asked)))
+	}
+	slices.Sort(trial.Violations)
+	want := []string{
+		"key 0000000000000100 is at revision 100, but revision 101 was acknowledged",
+		"key 0000000000000200 is missing, but a put of it was acknowledged",
+	}
+	if !slices.Equal(trial.Violations, want) {
+		t.Errorf("told %q", trial.Violations)
+	}
+}
+
+// If no time is left, all keys with a history are still read, and only keys that were read count as
+// verified.
+func TestReadBackWithoutTime(t *testing.T) {
+	r, k := acknowledged(1000)
+	k.delay = time.Millisecond
+	for key := 0; key < 1000; key += 100 {
+		r.Histories = append(r.Histories, load.History{Key: key})
+	}
+	trial := readBack(t, r, k, 0)
+	// Nine of the ten keys with a history were acknowledged. Eight senders read four keys each.
+	if trial.VerifiedKeys < 9 || trial.VerifiedKeys > 9+8*4 {
+		t.Errorf("%d keys read", trial.VerifiedKeys)
+	}
+	for _, h := range r.Histories {
+		require.Equal(t, 1, len(h.Accesses), "key %d was read %d times", h.Key, len(h.Accesses))
+		a := h.Accesses[0]
+		if a.Kind != load.Get || a.Client < 2 || a.Return <= a.Call || a.Found != (h.Key > 0) || a.Revision != r.Acked[h.Key] {
+			t.Errorf("key %d: %+v", h.Key, a)
+		}
+	}
+}
+
+type failing struct{ *kept }
+
+func (f failing) Open(context.Context, int) (load.Sender, error) { return nil, errors.New("no node") }
+
+func TestReadBackFails(t *testing.T) {
+	r, k := acknowledged(10)
+	_, err := load.ReadBack(t.Context(), r.Config, failing{k}, []int{1}, 0, time.Minute, r.Start)
+	assert.Error(t, err, "nothing could be read, and that is no error")
+}
+
+// Some keys are read back even if the time is over before the first.
+func TestReadBackReadsSomething(t *testing.T) {
+	r, k := acknowledged(1000)
+	trial := readBack(t, r, k, -time.Second)
+	assert.NotEqual(t, 0, trial.VerifiedKeys, "no key was read, and that is no error")
+}
+
+// A history that is not linearizable makes its trial invalid and is saved with a picture.
+func TestCheckHistories(t *testing.T) {
+	folder, err := results.CreateFolder(filepath.Join(t.TempDir(), "run"))
+	require.NoError(t, err)
+	lost := load.History{Key: 7, Cut: load.Never, Accesses: []load.Access{
+		{Kind: load.Put, Call: 1, Return: 2, Revision: 5, Value: 1}, {Kind: load.Get, Call: 3, Return: 4},
+	}}
+	fine := load.History{Key: 8, Cut: load.Never, Accesses: []load.Access{lost.Accesses[0], {Kind: load.Get, Call: 3, Return: 4, Revision: 5, Found: true, Value: 1}}}
+	rec := &load.Recording{Histories: []load.History{fine, lost}}
+	trial := results.Trial{Variant: "v03", Block: 2, Outcome: results.OutcomeOK}
+	require.NoError(t, checkHistories(&trial, folder, rec, time.Minute))
+	files := []string{"histories/v03-b2-key7.json", "histories/v03-b2-key7.html"}
+	assert.NotEqualValues(t, results.OutcomeOK, trial.Outcome)
+	assert.Len(t, trial.Violations, 1)
+	assert.Contains(t, trial.Problem, "key 0000000000000007: its 2 operations are not linearizable")
+	assert.Equal(t, files, trial.Histories.Files)
+	for _, name := range files {
+		info, err := os.Stat(filepath.Join(folder.Dir, name))
+		require.NoError(t, err, "%s", name)
+		require.NotEqualValues(t, 0, info.Size(), "%s", name)
+	}
+	// Without time to check, the trial gets a warning but no violation.
+	trial = results.Trial{Outcome: results.OutcomeOK}
+	require.NoError(t, checkHistories(&trial, folder, rec, 0))
+	if trial.Outcome != results.OutcomeOK || trial.Histories.Undecided != 2 || !strings.HasPrefix(trial.Warning, "2 of 2 histories could not be checked") {
+		t.Errorf("got %+v, %+v", trial, trial.Histories)
+	}
+}

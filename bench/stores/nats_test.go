@@ -1,0 +1,259 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/nats-io/jwt/v2"
+	natsgo "github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/nats-io/nkeys"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/target"
+)
+
+func newNKey(t *testing.T, create func() (nkeys.KeyPair, error)) (pair nkeys.KeyPair, public string, seed []byte) {
+	t.Helper()
+	pair, err := create()
+	require.NoError(t, err)
+	public, err = pair.PublicKey()
+	require.NoError(t, err)
+	seed, err = pair.Seed()
+	require.NoError(t, err)
+	return pair, public, seed
+}
+
+// operatorMode returns a server's configuration for JWT authentication, and the content of a user's credentials file.
+func operatorMode(t *testing.T) (config, creds string) {
+	t.Helper()
+	sign := func(claims jwt.Claims, by nkeys.KeyPair) string {
+		token, err := claims.Encode(by)
+		require.NoError(t, err)
+		return token
+	}
+	operator, operatorID, _ := newNKey(t, nkeys.CreateOperator)
+	account, accountID, _ := newNKey(t, nkeys.CreateAccount)
+	_, systemID, _ := newNKey(t, nkeys.CreateAccount)
+	_, userID, userSeed := newNKey(t, nkeys.CreateUser)
+	limits := jwt.NewAccountClaims(accountID)
+	limits.Limits.DiskStorage = 1 << 20
+	content, err := jwt.FormatUserConfig(sign(jwt.NewUserClaims(userID), account), userSeed)
+	require.NoError(t, err)
+	config = fmt.Sprintf("operator: %q\nsystem_account: %q\nresolver: MEMORY\nresolver_preload { %s: %q, %s: %q }",
+		sign(jwt.NewOperatorClaims(operatorID), operator), systemID,
+		accountID, sign(limits, operator), systemID, sign(jwt.NewAccountClaims(systemID), operator))
+	return config, string(content)
+}
+
+func TestNATSCredentials(t *testing.T) {
+	_, publicKey, seed := newNKey(t, nkeys.CreateUser)
+	seedFile := writeFile(t, string(seed))
+	operatorConfig, creds := operatorMode(t)
+	credsFile := writeFile(t, creds)
+	secretFile := writeFile(t, secret+"\n")
+	server, client := certificates(t)
+	tokenConfig := fmt.Sprintf("authorization { token: %q }", secret)
+	for _, c := range []struct {
+		name, config string
+		settings     []string
+		variables    map[string]string
+		advice       string
+	}{
+		{
+			"password", fmt.Sprintf("authorization { user: alice, password: %q }", secret),
+			[]string{"user=alice", "password-file=" + secretFile},
+			map[string]string{"NATS_USER": "alice", "NATS_PASSWORD": secret},
+			"NATS_PASSWORD",
+		},
+		{"token", tokenConfig, []string{"token-file=" + secretFile}, map[string]string{"NATS_TOKEN": secret}, "NATS_TOKEN"},
+		{"token as user", tokenConfig, []string{"token-file=" + secretFile}, map[string]string{"NATS_USER": secret}, "NATS_TOKEN"},
+		{
+			"nkey", fmt.Sprintf("authorization { users: [{nkey: %q}] }", publicKey),
+			[]string{"nkey=" + seedFile},
+			map[string]string{"NATS_NKEY": seedFile},
+			"NATS_NKEY",
+		},
+		{"creds", operatorConfig, []string{"creds=" + credsFile}, map[string]string{"NATS_CREDS": credsFile}, "NATS_CREDS"},
+		{
+			"TLS", fmt.Sprintf("tls { cert_file: %q, key_file: %q, ca_file: %q, verify: true }", server.Cert, server.Key, server.CA),
+			[]string{"tlsca=" + client.CA, "tlscert=" + client.Cert, "tlskey=" + client.Key},
+			map[string]string{"NATS_CA": client.CA, "NATS_CERT": client.Cert, "NATS_KEY": client.Key},
+			"tlsca",
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			address := startNATS(t, c.config)
+			withFiles := external(settingsOf[natsSettings](t, c.settings...), address)
+			createBucket(t, withFiles, jetstream.KeyValueConfig{})
+			connected(t, nats{}, withFiles)
+
+			plain := external(settingsOf[natsSettings](t), "nats://"+address)
+			rejected(t, nats{}, plain, c.advice)
+			for name, value := range c.variables {
+				t.Setenv(name, value)
+			}
+			connected(t, nats{}, plain)
+			if c.name == "password" || c.name == "token as user" {
+				runKeepsSecret(t, true, "--set=target=nats", "--endpoints", address)
+				runKeepsSecret(t, false, "--set=target=nats", "--endpoints", secret+"@"+address)
+			}
+		})
+	}
+}
+
+func TestNATSPermissions(t *testing.T) {
+	address := startNATS(t, fmt.Sprintf(
+		`authorization { users: [{user: alice, password: %q, permissions: {publish: "$JS.API.>"}}] }`, secret))
+	at := external(settingsOf[natsSettings](t, "user=alice", "password-file="+writeFile(t, secret)), address)
+	createBucket(t, at, jetstream.KeyValueConfig{})
+	rejected(t, nats{}, at, "must be permitted to publish to $KV.bench.>")
+}
+
+func TestNATSEndpoints(t *testing.T) {
+	defaults := settingsOf[natsSettings](t)
+	servers, err := startSystem(t, nats{}, target.Cluster{Nodes: 3, Settings: defaults}, defaults)
+	require.NoError(t, err)
+	leader, err := servers.Leader(t.Context())
+	require.NoError(t, err)
+	follower := leader % 3 // an index
+
+	t.Run("the leader is preferred, and a dead endpoint is skipped", func(t *testing.T) {
+		at := external(defaults, cluster.FreeAddress(), servers.Endpoints[follower], servers.Endpoints[leader-1])
+		at.Conns = 3
+		client := connected(t, nats{}, at).(*natsClient)
+		assert.Empty(t, notesOf(client))
+		require.Len(t, client.buckets, 3)
+		for _, b := range client.buckets {
+			assert.Equal(t, servers.Endpoints[leader-1], b.conn.ConnectedAddr())
+		}
+	})
+	t.Run("only direct gets bypass the leader", func(t *testing.T) {
+		client := connected(t, nats{}, external(defaults, servers.Endpoints[leader-1])).(*natsClient)
+		direct, err := client.buckets[0].conn.SubscribeSync("$JS.API.DIRECT.GET.>")
+		require.NoError(t, err)
+		directGets := func() int {
+			require.NoError(t, client.buckets[0].conn.Flush())
+			pending, _, err := direct.Pending()
+			require.NoError(t, err)
+			return pending
+		}
+		_, _, err = client.Get(t.Context(), []byte("key"))
+		require.NoError(t, err)
+		assert.Zero(t, directGets())
+		_, _, err = client.GetStale(t.Context(), []byte("key"))
+		require.NoError(t, err)
+		assert.Equal(t, 1, directGets())
+	})
+	t.Run("a follower serves, and the client knows no other server", func(t *testing.T) {
+		address := servers.Endpoints[follower]
+		client := connected(t, nats{}, external(defaults, address)).(*natsClient)
+		assert.Contains(t, notesOf(client), address+" is not the leader")
+		assert.Equal(t, []string{"nats://" + address}, client.buckets[0].conn.Servers())
+	})
+}
+
+// nats-server 2.9 describes a stream without a cluster if it has none.
+func TestNATSWithoutClusterInfo(t *testing.T) {
+	address := cluster.FreeAddress()
+	host, port, err := net.SplitHostPort(address)
+	require.NoError(t, err)
+	startServer(t, address, "nats-server", "-a", host, "-p", port)
+	old, err := natsgo.Connect(address)
+	require.NoError(t, err)
+	defer old.Close()
+	info, err := json.Marshal(jetstream.StreamInfo{Config: jetstream.StreamConfig{Name: bucketStream, MaxMsgsPerSubject: 1}})
+	require.NoError(t, err)
+	_, err = old.Subscribe("$JS.API.STREAM.INFO."+bucketStream, func(m *natsgo.Msg) { assert.NoError(t, m.Respond(info)) })
+	require.NoError(t, err)
+	require.NoError(t, old.Flush())
+
+	client, err := nats{}.connect(t.Context(), external(settingsOf[natsSettings](t), address))
+	require.NoError(t, err)
+	assert.Empty(t, notesOf(client))
+	require.NoError(t, client.Close())
+	rejected(t, nats{}, external(settingsOf[natsSettings](t, "direct-get=true"), address), "--allow-direct")
+}
+
+func TestNATSDeletesOnlyItsKeys(t *testing.T) {
+	at := external(settingsOf[natsSettings](t), startNATS(t, ""))
+	createBucket(t, at, jetstream.KeyValueConfig{})
+	client := connected(t, nats{}, at).(*natsClient)
+	trial := load.Config{KeyPrefix: "run-1-"}
+	keys := []string{
+		string(trial.AppendKey(nil, 0)),
+		string(trial.AppendKey(nil, load.KeyGroup-1)),
+		string(trial.AppendKey(nil, load.KeyGroup)),
+		string(load.Config{KeyPrefix: "run-10-"}.AppendKey(nil, 0)),
+		string(load.Config{KeyPrefix: "other-1-"}.AppendKey(nil, 0)),
+	}
+	for _, key := range keys {
+		require.NoError(t, client.Put(t.Context(), []byte(key), []byte("value")))
+	}
+	left := func() []string {
+		return slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
+			_, found, err := client.Get(t.Context(), []byte(key))
+			require.NoError(t, err)
+			return !found
+		})
+	}
+	require.NoError(t, client.DeletePrefix(t.Context(), trial.AppendGroupPrefix(nil, 0)))
+	assert.Equal(t, keys[2:], left())
+	require.NoError(t, client.DeletePrefix(t.Context(), []byte(trial.KeyPrefix)))
+	assert.Equal(t, keys[3:], left())
+	require.NoError(t, client.DeletePrefix(t.Context(), []byte("run-")))
+	assert.Equal(t, keys[4:], left())
+	info, err := client.buckets[0].conn.bucketInfo(t.Context())
+	require.NoError(t, err)
+	assert.EqualValues(t, 2, info.State.Msgs, "no markers are left")
+}
+
+func TestNATSLimits(t *testing.T) {
+	monitor := cluster.FreeAddress()
+	_, monitorPort, err := net.SplitHostPort(monitor)
+	require.NoError(t, err)
+	unmonitored := external(settingsOf[natsSettings](t, "monitor-port="+monitorPort), startNATS(t, ""))
+	createBucket(t, unmonitored, jetstream.KeyValueConfig{})
+	rejected(t, nats{}, unmonitored, "must be the servers' http_port")
+
+	const account = "accounts { A { jetstream { max_file: 2MiB }, users: [{user: a, password: a}] } }\nno_auth_user: a"
+	for _, c := range []struct {
+		name, config string
+		bucket       jetstream.KeyValueConfig
+		settings     []string
+		quota        int64
+		advice       string
+	}{
+		{name: "bucket", bucket: jetstream.KeyValueConfig{MaxBytes: 1 << 20}, quota: 1 << 20, advice: "the bucket is full"},
+		{name: "account", config: account, quota: 2 << 20, advice: "the account's storage is full"},
+		{name: "server", config: "http: " + monitor, settings: []string{"monitor-port=" + monitorPort}, quota: 64 << 20, advice: "max_file_store"},
+		{name: "value", bucket: jetstream.KeyValueConfig{MaxValueSize: 1000}, advice: "maximum value size"},
+		{name: "payload", config: "max_payload: 64KiB", advice: "exceeds max_payload=64KiB"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			at := external(settingsOf[natsSettings](t, c.settings...), startNATS(t, c.config))
+			createBucket(t, at, c.bucket)
+			client := connected(t, nats{}, at)
+			space, err := client.(target.SpaceReporter).Space(t.Context())
+			require.NoError(t, err)
+			assert.Equal(t, c.quota, space.Quota)
+			assert.Positive(t, space.Used)
+			assert.True(t, space.OverwritesInPlace)
+
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			for i := 0; err == nil && i < 200; i++ {
+				err = client.Put(ctx, fmt.Append(nil, i), make([]byte, 512<<10))
+			}
+			assertPermanent(t, err, c.advice)
+		})
+	}
+}

@@ -1,0 +1,204 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/stores/options"
+	"raftlab/bench/target"
+	"raftlab/kv/setting"
+	"raftlab/transport/auth"
+)
+
+const secret = "correct-horse-battery"
+
+// program returns the path of a program that `make build-stores` has built.
+func program(t *testing.T, name string) string {
+	t.Helper()
+	path, err := filepath.Abs(filepath.Join("../../bin", name))
+	require.NoError(t, err)
+	return path
+}
+
+func writeFile(t *testing.T, content string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file")
+	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+	return path
+}
+
+// settingsOf returns default settings with changes of the form name=value.
+func settingsOf[T any](t *testing.T, changes ...string) *T {
+	t.Helper()
+	settings := options.Default[T]()
+	for _, change := range changes {
+		name, value, _ := strings.Cut(change, "=")
+		k, ok := setting.Named(settings, name)
+		require.True(t, ok, name)
+		require.NoError(t, k.Set(value))
+	}
+	return settings
+}
+
+// eventually repeats f until it succeeds, which takes a server that has just started some time.
+func eventually(t *testing.T, f func(context.Context) error) {
+	t.Helper()
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		assert.NoError(c, f(ctx))
+	}, time.Minute, 50*time.Millisecond)
+}
+
+func startServer(t *testing.T, address, name string, args ...string) *cluster.Process {
+	t.Helper()
+	p, err := cluster.StartServer(t.Context(), address, program(t, name), args...)
+	require.NoError(t, err)
+	t.Cleanup(func() { assert.NoError(t, p.Kill()) })
+	return p
+}
+
+// startSystem starts servers as a run does.
+func startSystem(t *testing.T, r rival, c target.Cluster, defaults any) (*target.Servers, error) {
+	t.Helper()
+	t.Setenv("PATH", program(t, "")+":"+os.Getenv("PATH"))
+	c.Dir = t.TempDir()
+	servers, err := start(t.Context(), r, c, defaults)
+	require.NotNil(t, servers, "%v", err)
+	t.Cleanup(func() {
+		assert.NoError(t, cluster.Adopt(nil, servers.Processes, nil).Close())
+		assert.NoError(t, servers.Close())
+	})
+	return servers, err
+}
+
+// startEtcd starts somebody's etcd of one member, and returns its host:port.
+func startEtcd(t *testing.T, scheme string, flags ...string) string {
+	t.Helper()
+	address := cluster.FreeAddress()
+	client := scheme + "://" + address
+	peer := "http://" + cluster.FreeAddress()
+	startServer(t, address, "etcd", append([]string{
+		"--data-dir", filepath.Join(t.TempDir(), "data"), "--unsafe-no-fsync", "--bcrypt-cost=4",
+		"--listen-client-urls", client, "--advertise-client-urls", client,
+		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default=" + peer,
+	}, flags...)...)
+	return address
+}
+
+// startNATS starts somebody's NATS server, and returns its host:port.
+func startNATS(t *testing.T, config string) string {
+	t.Helper()
+	address := cluster.FreeAddress()
+	config = fmt.Sprintf("listen: %q\njetstream { store_dir: %q, max_file_store: 64MiB }\n%s", address, t.TempDir(), config)
+	startServer(t, address, "nats-server", "-c", writeFile(t, config))
+	return address
+}
+
+func createBucket(t *testing.T, at target.Connection, config jetstream.KeyValueConfig) {
+	t.Helper()
+	access, err := natsAccess(at)
+	require.NoError(t, err)
+	config.Bucket = bucket
+	eventually(t, func(ctx context.Context) error {
+		conn, err := dialNATS(at.Endpoints, access)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		_, err = conn.js.CreateOrUpdateKeyValue(ctx, config)
+		return err
+	})
+}
+
+func external(settings any, endpoints ...string) target.Connection {
+	return target.Connection{Endpoints: endpoints, Settings: settings, External: true}
+}
+
+// connected returns a client that has put and read a key.
+func connected(t *testing.T, r rival, at target.Connection) (client target.Client) {
+	t.Helper()
+	eventually(t, func(ctx context.Context) (err error) {
+		client, err = r.connect(ctx, at)
+		return err
+	})
+	t.Cleanup(func() { assert.NoError(t, client.Close()) })
+	require.NoError(t, client.Put(t.Context(), []byte("key"), []byte("value")))
+	value, found, err := client.Get(t.Context(), []byte("key"))
+	require.NoError(t, err)
+	require.True(t, found)
+	require.Equal(t, "value", string(value))
+	return client
+}
+
+// rejected checks that connecting or the first put fails for good.
+func rejected(t *testing.T, r rival, at target.Connection, advice string) {
+	t.Helper()
+	client, err := r.connect(t.Context(), at)
+	if err == nil {
+		err = errors.Join(client.Put(t.Context(), []byte("key"), []byte("value")), client.Close())
+	}
+	assertPermanent(t, err, advice)
+}
+
+func assertPermanent(t *testing.T, err error, advice string) {
+	t.Helper()
+	require.ErrorContains(t, err, advice)
+	assert.True(t, load.IsPermanent(err), "%v", err)
+	assert.NotContains(t, err.Error(), secret)
+}
+
+func notesOf(client target.Client) string { return strings.Join(client.(target.Noter).Notes(), "\n") }
+
+// certificates returns those of a server on loopback and of a client.
+func certificates(t *testing.T) (server, client auth.Files) {
+	t.Helper()
+	ca, err := auth.OpenCA(t.TempDir())
+	require.NoError(t, err)
+	server, err = ca.Issue(auth.Identity{Node: 1, Name: "server"}, []string{"127.0.0.1"}, time.Hour)
+	require.NoError(t, err)
+	client, err = ca.Issue(auth.Identity{Name: "client"}, nil, time.Hour)
+	require.NoError(t, err)
+	return server, client
+}
+
+// runKeepsSecret runs the program, and searches its output and every file that it wrote for the secret.
+func runKeepsSecret(t *testing.T, succeeds bool, args ...string) {
+	t.Helper()
+	dir := t.TempDir()
+	cmd := exec.CommandContext(t.Context(), program(t, "raftbench-stores"), append([]string{
+		"run", "quick", "--blocks=1", "--warmup=0s", "--duration=500ms", "--set=op=put", "--set=clients=2",
+	}, args...)...)
+	cmd.Dir = dir
+	output, err := cmd.CombinedOutput()
+	require.Equal(t, succeeds, err == nil, "%v\n%s", err, output)
+	assert.NotContains(t, string(output), secret)
+
+	var files []string
+	require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		files = append(files, entry.Name())
+		content, err := fs.ReadFile(os.DirFS(dir), path)
+		assert.False(t, strings.Contains(string(content), secret), "%s has the secret", path)
+		return err
+	}))
+	if succeeds {
+		assert.Subset(t, files, []string{"run.json", "report.html", "answers.json", "results.txt"})
+	}
+}

@@ -1,0 +1,170 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/stores/options"
+	"raftlab/bench/target"
+)
+
+// A put needs a majority of the nodes, and Close leaves neither processes nor files.
+func TestSystems(t *testing.T) {
+	bin, err := filepath.Abs("../../bin")
+	require.NoError(t, err)
+	t.Setenv("PATH", bin)
+	ownMemoryDirs := fmt.Sprintf("/dev/shm/raftlab-%d-*", os.Getpid()) // other runs may be making theirs
+	for _, s := range systems() {
+		for _, durable := range []bool{false, true} {
+			t.Run(s.Name+map[bool]string{true: "/durable"}[durable], func(t *testing.T) {
+				memory, err := filepath.Glob(ownMemoryDirs)
+				require.NoError(t, err)
+				dir := filepath.Join(t.TempDir(), "data")
+				require.NoError(t, os.Mkdir(dir, 0o700))
+				servers, err := s.Start(t.Context(), target.Cluster{Nodes: 3, Durable: durable, Dir: dir, Settings: s.Settings})
+				require.NoError(t, err)
+				nodes := cluster.Adopt(nil, servers.Processes, nil)
+				defer func() { assert.NoError(t, nodes.Close()) }()
+				assert.Len(t, servers.Processes, 3)
+				assert.NotEmpty(t, servers.Version)
+				t.Log("version", servers.Version)
+
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				client, err := s.Connect(ctx, target.Connection{Endpoints: servers.Endpoints, Settings: s.Settings})
+				require.NoError(t, err)
+				_, found, err := client.Get(ctx, []byte("k"))
+				require.NoError(t, err)
+				assert.False(t, found)
+				require.NoError(t, client.Put(ctx, []byte("k"), []byte("old")))
+				require.NoError(t, client.Put(ctx, []byte("k"), []byte("new")))
+				value, found, err := client.Get(ctx, []byte("k"))
+				require.NoError(t, err)
+				assert.True(t, found)
+				assert.Equal(t, "new", string(value))
+				needsMajority(t, client, nodes.Nodes())
+				require.NoError(t, client.Close())
+
+				files, err := os.ReadDir(dir)
+				require.NoError(t, err)
+				assert.Equal(t, durable, len(files) > 0, "only a durable log is in the run's folder")
+				require.NoError(t, nodes.Close())
+				require.NoError(t, servers.Close())
+				left, err := filepath.Glob(ownMemoryDirs)
+				require.NoError(t, err)
+				assert.Subset(t, memory, left)
+			})
+		}
+	}
+}
+
+// The next leader is found while the former one is paused and responds to nothing.
+func TestLeaderAfterAPause(t *testing.T) {
+	for i, r := range []rival{etcd{}, nats{}, library("hashicorp"), library("dragonboat")} {
+		s := systems()[i]
+		t.Run(s.Name, func(t *testing.T) {
+			servers, err := startSystem(t, r, target.Cluster{Nodes: 3, Settings: s.Settings}, s.Settings)
+			require.NoError(t, err)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			former, err := servers.Leader(ctx)
+			require.NoError(t, err)
+			require.NoError(t, cluster.Adopt(nil, servers.Processes, nil).Nodes()[former-1].Pause())
+			for leader := former; leader == former; {
+				leader, err = servers.Leader(ctx)
+				require.NoError(t, err)
+			}
+		})
+	}
+}
+
+// Errors of a start and of a running cluster say what to change.
+func TestMistakes(t *testing.T) {
+	bin, err := filepath.Abs("../../bin")
+	require.NoError(t, err)
+	t.Setenv("PATH", bin)
+	slow := options.Default[etcdSettings]()
+	slow.HeartbeatInterval = slow.ElectionTimeout
+	_, err = systems()[0].Start(t.Context(), target.Cluster{Nodes: 1, Dir: t.TempDir(), Settings: slow})
+	require.ErrorContains(t, err, "--election-timeout")
+
+	addr := cluster.FreeAddress()
+	_, port, err := net.SplitHostPort(addr)
+	require.NoError(t, err)
+	empty, err := cluster.StartServer(t.Context(), addr, filepath.Join(bin, "nats-server"), "-a", "127.0.0.1", "-p", port, "-js", "-sd", t.TempDir())
+	require.NoError(t, err)
+	defer func() { assert.NoError(t, empty.Kill()) }()
+	_, err = nats{}.connect(t.Context(), external(options.Default[natsSettings](), addr))
+	require.ErrorContains(t, err, "nats kv add bench")
+}
+
+// The commands of docs/systems.md are accepted and measure.
+func TestDocument(t *testing.T) {
+	root, err := filepath.Abs("../..")
+	require.NoError(t, err)
+	text, err := os.ReadFile(filepath.Join(root, "docs", "systems.md"))
+	require.NoError(t, err)
+	t.Setenv("PATH", filepath.Join(root, "bin")+":"+os.Getenv("PATH"))
+	etcd := systems()[0]
+	servers, err := etcd.Start(t.Context(), target.Cluster{Nodes: 3, Dir: t.TempDir(), Settings: etcd.Settings})
+	require.NoError(t, err)
+	defer func() {
+		assert.NoError(t, cluster.Adopt(nil, servers.Processes, nil).Close())
+		assert.NoError(t, servers.Close())
+	}()
+	commands := regexp.MustCompile("(?m)^bin/raftbench-stores run .*").FindAllString(string(text), -1)
+	require.Len(t, commands, 5)
+	shorten := strings.NewReplacer(
+		// Without --warmup, each variant would run for at least 8 s. Of two equal flags, the later one counts.
+		"run ", "run --blocks 1 --no-profiles --warmup 100ms --duration 100ms ",
+		"failover", "failover --set 'events=kill leader at 200ms' --duration 2s",
+		"--max-regression 5%", "--max-regression 5% --blocks 4",
+		"OLD,NEW", "bin/etcd,./bin/../bin/etcd",
+		"HOST1:2379,HOST2:2379,HOST3:2379", strings.Join(servers.Endpoints, ","),
+	)
+	for _, line := range commands {
+		line = shorten.Replace(line) + " --out " + t.TempDir()
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", line)
+		cmd.Dir = root
+		out, err := cmd.CombinedOutput()
+		t.Logf("$ %s\n%s", line, out)
+		var exit *exec.ExitError
+		answered := errors.As(err, &exit) && (exit.ExitCode() == 3 || exit.ExitCode() == 4) // missed, or undecided in so short a time
+		assert.True(t, err == nil || answered, "%v", err)
+	}
+}
+
+// needsMajority stops each two of three nodes in turn, and puts a key.
+func needsMajority(t *testing.T, client target.Client, nodes []*cluster.Node) {
+	put := func(limit time.Duration) error {
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		defer cancel()
+		return client.Put(ctx, []byte("k"), []byte("v"))
+	}
+	for _, running := range nodes {
+		for _, n := range nodes {
+			if n != running {
+				require.NoError(t, n.Pause())
+			}
+		}
+		// A process stops only once its threads get a core.
+		assert.Eventually(t, func() bool { return put(400*time.Millisecond) != nil }, 10*time.Second, time.Millisecond, "with one node")
+		for _, n := range nodes {
+			require.NoError(t, n.Resume())
+		}
+		require.Eventually(t, func() bool { return put(time.Second) == nil }, 30*time.Second, 10*time.Millisecond, "with all nodes again")
+	}
+}

@@ -1,0 +1,133 @@
+package testutil
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
+
+	"raftlab/internal/dial"
+)
+
+// Proxy is a round-robin load balancer that runs until its test ends.
+type Proxy struct {
+	Addr string
+
+	turns atomic.Int64
+	bytes atomic.Int64
+}
+
+// Bytes returns the number of bytes that the proxy has received from its clients.
+func (p *Proxy) Bytes() int64 { return p.bytes.Load() }
+
+// Write implements io.Writer by counting the bytes.
+func (p *Proxy) Write(data []byte) (int, error) {
+	p.bytes.Add(int64(len(data)))
+	return len(data), nil
+}
+
+func (p *Proxy) next(backends int) int { return int(p.turns.Add(1)-1) % backends }
+
+// TCPProxy starts a proxy that chooses a backend for each connection. With one backend, it is a forwarded port.
+func TCPProxy(t testing.TB, backends ...string) *Proxy {
+	t.Helper()
+	listener := Listen(t)
+	p := &Proxy{Addr: listener.Addr().String()}
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() {
+		for {
+			near, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			backend := backends[p.next(len(backends))]
+			running.Go(func() { p.pipe(ctx, near, backend) })
+		}
+	})
+	t.Cleanup(func() {
+		_ = listener.Close()
+		cancel()
+		running.Wait()
+	})
+	return p
+}
+
+// pipe copies bytes in both directions until either connection or ctx ends.
+func (p *Proxy) pipe(ctx context.Context, near net.Conn, backend string) {
+	closeNear := func() { _ = near.Close() }
+	defer closeNear()
+	defer context.AfterFunc(ctx, closeNear)()
+	far, err := new(net.Dialer).DialContext(ctx, "tcp", backend)
+	if err != nil {
+		return
+	}
+	var back sync.WaitGroup
+	back.Go(func() {
+		_, _ = io.Copy(near, far)
+		closeNear()
+	})
+	_, _ = io.Copy(far, io.TeeReader(near, p))
+	_ = far.Close()
+	back.Wait()
+}
+
+// GRPCProxy starts a proxy that chooses a backend for each RPC. It supports no TLS.
+func GRPCProxy(t testing.TB, backends ...string) *Proxy {
+	t.Helper()
+	listener := Listen(t)
+	p := &Proxy{Addr: listener.Addr().String()}
+	var conns []*grpc.ClientConn
+	for _, backend := range backends {
+		conn, err := dial.To(backend)
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = conn.Close() })
+		conns = append(conns, conn)
+	}
+	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, near grpc.ServerStream) error {
+		return p.relay(near, conns[p.next(len(conns))])
+	}))
+	go server.Serve(listener) //nolint:errcheck // ends with Stop
+	t.Cleanup(server.Stop)
+	return p
+}
+
+// relay passes an RPC on. An Empty message keeps all fields of another message, as unknown fields.
+func (p *Proxy) relay(near grpc.ServerStream, backend *grpc.ClientConn) error {
+	method, _ := grpc.MethodFromServerStream(near)
+	headers, _ := metadata.FromIncomingContext(near.Context())
+	far, err := backend.NewStream(metadata.NewOutgoingContext(near.Context(), headers),
+		&grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method)
+	if err != nil {
+		return err
+	}
+	go func() {
+		for request := new(emptypb.Empty); near.RecvMsg(request) == nil; request = new(emptypb.Empty) {
+			p.bytes.Add(int64(proto.Size(request)))
+			_ = far.SendMsg(request) // RecvMsg reports the error
+		}
+		_ = far.CloseSend()
+	}()
+	for {
+		response := new(emptypb.Empty)
+		err := far.RecvMsg(response)
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err == nil {
+			err = near.SendMsg(response)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,313 @@
+package simulation
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"raftlab/internal/testutil"
+	"raftlab/kv/client"
+	"raftlab/kv/node"
+)
+
+// choices are values of settings that a simulation may have instead of the defaults.
+var choices = map[string][]string{
+	"transport": {"unary"}, "lanes": {"shared"}, "chunking": {"raft", "reactive"}, "codec": {"proto"},
+	"compression": {"gzip"}, "batching": {"none", "linger"}, "packing": {"entry"}, "grpc-server": {"loop"},
+	"peer-fast-path": {"off"},
+	"max-message":    {"16KiB", "64KiB"}, "snapshot-rate": {"20KiB/s", "1MiB/s"},
+	"save-after": {"4KiB", "64KiB"}, "log-size": {"4KiB", "64KiB"}, "election-ticks": {"5"}, "sync": {"never"},
+}
+
+// configure sets what is the same on all nodes.
+func (s *simulation) configure(m *machine, c *node.Config) {
+	for name, value := range s.settings {
+		if err := c.Set(name, value); err != nil {
+			panic(err)
+		}
+	}
+	if s.settings["log-size"] != "" {
+		c.LogEntries = 20
+	}
+	var first []string
+	for _, i := range m.rng.Perm(s.join) {
+		first = append(first, fmt.Sprintf("127.0.1.%d:1", i+1))
+	}
+	c.Join = strings.Join(first, ",")
+}
+
+// run is the whole simulation.
+func (s *simulation) run() {
+	s.net = testutil.NewNetwork()
+	s.keys, s.largest, s.pause = 1+s.rng.IntN(8), 100, time.Duration(50+s.rng.IntN(300))*time.Millisecond
+	s.settings = map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(choices)) {
+		if values := choices[name]; s.rng.IntN(3) == 0 {
+			s.settings[name] = values[s.rng.IntN(len(values))]
+		}
+	}
+	if s.rng.IntN(4) == 0 {
+		s.largest = 200 << 10
+	}
+	count := 2 + s.rng.IntN(4)
+	if s.rng.IntN(3) == 0 {
+		s.join = count
+	}
+	s.say("%d nodes, join %d, keys %d, values of %d bytes, settings %v", count, s.join, s.keys, s.largest, s.settings)
+	var starts, work sync.WaitGroup
+	for i := range count {
+		id := uint64(i + 1)
+		if s.join > 0 && s.rng.IntN(2) == 0 {
+			id = 0
+		}
+		m, delay := s.newMachine(id), time.Duration(s.rng.Int64N(int64(2*time.Second)))
+		starts.Go(func() { time.Sleep(delay); m.start() })
+	}
+	working, rest := context.WithCancel(context.Background())
+	for i := range 2 + s.rng.IntN(4) {
+		u := s.newUser(i + 1)
+		work.Go(func() { u.work(working) })
+	}
+	a := s.newAdministrator()
+	faults, calm := context.WithTimeout(context.Background(), time.Duration(10+s.rng.IntN(20))*time.Second)
+	defer calm()
+	done := make(chan struct{})
+	go func() { a.work(faults); close(done) }()
+	starts.Wait()
+	s.disturb(faults)
+	s.heal()
+	select {
+	case <-done:
+	case <-time.After(2 * time.Minute):
+		s.fail("2 minutes after the last fault, a change of members has not ended")
+		a.end()
+		<-done
+	}
+	s.serves("after the last fault")
+	s.limp()
+	s.maintain()
+	if s.join == 0 && s.rng.IntN(4) == 0 {
+		a.move()
+		s.serves("on new machines")
+	}
+	a.end()
+	rest()
+	work.Wait()
+	s.converge(0)
+	last := s.newUser(100)
+	for _, how := range []client.Read{client.ReadLinearizable, client.ReadFollower, client.ReadFollower, client.ReadFollower} {
+		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+		if err := last.scan(ctx, how); err != nil {
+			s.fail("the last scan: %v", err)
+		}
+		cancel()
+	}
+	_ = last.client.Close()
+	for _, m := range s.all() {
+		starts.Go(func() { m.down(stopped) })
+	}
+	starts.Wait()
+	time.Sleep(10 * time.Second) // until nothing is on its way
+}
+
+// serves waits until each user had an answer to an operation that began after this moment.
+func (s *simulation) serves(when string) {
+	from := s.now()
+	waits := func(u *user) bool { return u.served < from }
+	for range 60 {
+		time.Sleep(time.Second)
+		s.mu.Lock()
+		waiting := slices.ContainsFunc(s.users, waits)
+		s.mu.Unlock()
+		if !waiting {
+			return
+		}
+	}
+	s.fail("some user had no answer for a minute %s", when)
+}
+
+// members returns the machines that are not being removed, and the smallest number of voters that any of their nodes
+// knows; 0 if one is down or has no leader.
+func (s *simulation) members() (machines []*machine, voters int) {
+	voters = 100
+	for _, m := range s.all() {
+		if m.leaving.Load() {
+			continue
+		}
+		machines = append(machines, m)
+		if n := m.node(); n == nil || n.Replica().Leader() == 0 || len(n.Replica().Membership().GetVotersOutgoing()) > 0 {
+			voters = 0
+		} else {
+			voters = min(voters, len(n.Replica().Membership().GetVoters()))
+		}
+	}
+	return machines, voters
+}
+
+// limp lets one machine stay broken for a while: the others must go on without it.
+func (s *simulation) limp() {
+	machines, voters := s.members()
+	if voters < 3 {
+		return
+	}
+	how := s.harm(machines[s.rng.IntN(len(machines))])
+	time.Sleep(5 * time.Second)
+	s.serves("while " + how)
+	s.heal()
+	s.serves("after " + how)
+}
+
+// maintain stops and starts each node in turn. No user notices who waits ten seconds for an answer.
+func (s *simulation) maintain() {
+	s.converge(100)
+	machines, voters := s.members()
+	if voters < 3 {
+		return
+	}
+	s.maintained.Store(int64(s.now()))
+	defer s.maintained.Store(0)
+	for _, m := range machines {
+		m.down(stopped)
+		m.start()
+		s.converge(100)
+	}
+}
+
+// disturb makes faults until ctx ends.
+func (s *simulation) disturb(ctx context.Context) {
+	for pause := int64(100 + s.rng.IntN(3000)); testutil.Sleep(ctx, time.Duration(s.rng.Int64N(pause))*time.Millisecond) == nil; {
+		machines := s.all()
+		switch s.rng.IntN(12) {
+		case 0, 1, 2, 3:
+			s.heal()
+		case 4:
+			s.say("all will lose their power, each at a disk operation")
+			for _, m := range machines {
+				m.fuse.Store(1 + s.rng.Int64N(30))
+			}
+		default:
+			s.harm(machines[s.rng.IntN(len(machines))])
+		}
+	}
+}
+
+// harm breaks something of a machine until heal, and says what.
+func (s *simulation) harm(m *machine) (how string) {
+	var in, out []testutil.Way
+	for _, other := range s.all() {
+		if other != m {
+			in = append(in, testutil.Way{From: other.host, To: m.host})
+			out = append(out, testutil.Way{From: m.host, To: other.host})
+		}
+	}
+	one := s.rng.IntN(len(in))
+	switch s.rng.IntN(12) {
+	case 0:
+		how = "is alone"
+		s.net.Change(testutil.Link{Cut: true}, append(in, out...)...)
+	case 1:
+		how = "hears no other"
+		s.net.Change(testutil.Link{Cut: true}, in...)
+	case 2:
+		how = "reaches no other"
+		s.net.Change(testutil.Link{Cut: true}, out...)
+	case 3, 4:
+		how = "does not hear " + in[one].From
+		s.net.Change(testutil.Link{Cut: true}, in[one])
+	case 5:
+		how = "loses its connections with " + in[one].From
+		s.net.Reset(in[one])
+	case 6:
+		slow := testutil.Link{Delay: time.Duration(s.rng.Int64N(int64(200 * time.Millisecond))), Rate: int64(10_000 + s.rng.IntN(1_000_000))}
+		if s.settings["transport"] != "" { // unary: each message waits for the answer to the one before
+			slow.Delay /= 20
+		}
+		how = fmt.Sprintf("has slow links: %+v", slow)
+		s.net.Change(slow, append(in, out...)...)
+	case 7:
+		m.slow.Store(s.rng.Int64N(int64(2 * time.Second)))
+		how = fmt.Sprintf("has a slow disk: %v", time.Duration(m.slow.Load()))
+	case 8:
+		size := s.rng.Int64N(40 << 20)
+		how = fmt.Sprintf("has a disk of %d bytes", size)
+		m.locked(func() { m.disk.Resize(size) })
+	case 9:
+		how = "can't make anything durable"
+		m.bad.Store(true)
+	default:
+		how = []string{stopped, killed, powerOff}[s.rng.IntN(3)]
+		m.down(how)
+	}
+	how = m.host + " " + how
+	s.say("%s", how)
+	return how
+}
+
+// heal repairs everything.
+func (s *simulation) heal() {
+	s.say("all is repaired")
+	s.net.Heal()
+	for _, m := range s.all() {
+		m.slow.Store(0)
+		m.fuse.Store(0)
+		m.bad.Store(false)
+		m.locked(func() { m.disk.Resize(0) })
+		if n := m.node(); n == nil || n.Err() != nil && !m.leaving.Load() {
+			m.down(powerOff)
+			m.start()
+		}
+	}
+}
+
+// converge waits until all nodes are members of one cluster, and differ by no more than some entries.
+func (s *simulation) converge(entries uint64) {
+	problem := ""
+	for range 600 {
+		if problem = s.difference(entries); problem == "" {
+			return
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	s.fail("for a minute without faults: %s", problem)
+}
+
+// difference returns what is not so yet.
+func (s *simulation) difference(entries uint64) string {
+	var first *node.Node
+	for _, m := range s.all() {
+		n := m.node()
+		switch {
+		case m.leaving.Load() && (n == nil || n.Err() != nil):
+			continue
+		case m.leaving.Load():
+			return fmt.Sprintf("node %d was removed, and goes on", n.ID())
+		case n == nil:
+			return m.host + " is down"
+		}
+		if first == nil {
+			first = n
+		}
+		is, want := n.Replica().Membership(), first.Replica().Membership()
+		a, b := n.Store().View(), first.Store().View()
+		hash, wanted := a.Hash(), b.Hash()
+		index, other := a.State().Index, b.State().Index
+		switch {
+		case is.GetClusterId() != want.GetClusterId():
+			return fmt.Sprintf("nodes %d and %d are in two clusters", n.ID(), first.ID())
+		case is.Member(n.ID()) == nil || len(is.GetVotersOutgoing()) > 0:
+			return fmt.Sprintf("node %d has the members %v", n.ID(), is)
+		case n.Replica().Leader() == 0:
+			return fmt.Sprintf("node %d has no leader", n.ID())
+		case index == other && !bytes.Equal(hash[:], wanted[:]):
+			s.fail("nodes %d and %d have different data at index %d", n.ID(), first.ID(), index)
+		case max(index, other)-min(index, other) > entries:
+			return fmt.Sprintf("node %d has index %d, node %d %d", n.ID(), index, first.ID(), other)
+		}
+	}
+	return ""
+}
