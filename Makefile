@@ -78,7 +78,7 @@ fuzz: ## search each fuzz target for 30 seconds; the tests run the seeds
 scenario: build ## three processes through the whole sequence, each command with its answer
 	./.ci/scenario $(BIN)/raftkv
 
-conformance: ## test suites of gRPC and HTTP/2 judge grpc-server loop, 2 minutes
+conformance: ## test suites of gRPC and HTTP/2 judge grpc-server inline, 2 minutes
 	./.ci/conformance/run
 
 soak: build ## simulated clusters for 10 minutes; a real one killed 20 times, stopped for 60 s, with 1 GiB in large values

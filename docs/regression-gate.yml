@@ -20,7 +20,7 @@ jobs:
           git worktree add ../base HEAD^1
           make -C ../base build
       - name: Measure # exit code 4 is undecided, which fails nobody
-        run: bin/raftbench run quick --vary server-bin=../base/bin/raftkv,bin/raftkv --max-regression 2% --blocks 50 --out profiles/gate || test $? = 4
+        run: bin/raftbench run quick --vary server-bin=../base/bin/raftkv,bin/raftkv --max-regression 2% --repetitions 50 --out profiles/gate || test $? = 4
       - name: Summary
         if: always()
         run: bin/raftbench report profiles/gate --format markdown >> "$GITHUB_STEP_SUMMARY"

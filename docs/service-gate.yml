@@ -28,7 +28,7 @@ jobs:
           go mod edit -replace=raftlab=../raftlab
           go build -o ../mybench .
       - name: Measure # exit code 4 is undecided, which fails nobody
-        run: ./mybench run quick --set target=mystore --set op=put --set clients=16 --vary mystore-bin=../base/mystore,./mystore --max-regression 5% --blocks 50 --out profiles/gate || test $? = 4
+        run: ./mybench run quick --set target=mystore --set op=put --set clients=16 --vary mystore-bin=../base/mystore,./mystore --max-regression 5% --repetitions 50 --out profiles/gate || test $? = 4
       - name: Summary
         if: always()
         run: ./mybench report profiles/gate --format markdown >> "$GITHUB_STEP_SUMMARY"

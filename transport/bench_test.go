@@ -15,7 +15,7 @@ func BenchmarkLoopback(b *testing.B) {
 	for _, kind := range []string{KindStream, KindUnary} {
 		for _, size := range []int{256, 64 << 10, 1 << 20} {
 			for _, chunk := range []int{64 << 10, 1 << 20} {
-				b.Run(fmt.Sprintf("transport=%s/size=%d/chunk=%d", kind, size, chunk), func(b *testing.B) {
+				b.Run(fmt.Sprintf("peer-transport=%s/size=%d/chunk=%d", kind, size, chunk), func(b *testing.B) {
 					from, to := pair(b, Config{Kind: kind, ChunkSize: chunk, GRPCWindow: 1 << 20})
 					var arrived atomic.Int64
 					slots := make(chan struct{}, window)

@@ -28,7 +28,7 @@ func encodings(t testing.TB, f *Frame) []byte {
 	require.Len(t, want, f.Size())
 	for _, least := range []int{1, 100, 1000, scatterSize} {
 		out := encodeScatter(f, least)
-		require.True(t, bytes.Equal(out.Materialize(), want), "scatter from %d bytes makes other bytes", least)
+		require.True(t, bytes.Equal(out.Materialize(), want), "zero-copy from %d bytes makes other bytes", least)
 		out.Free()
 	}
 	return want

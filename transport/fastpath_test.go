@@ -13,16 +13,16 @@ import (
 // Small appends take the fast path and arrive intact, whatever the other settings are.
 func TestFastPathWithOtherSettings(t *testing.T) {
 	for name, cfg := range map[string]Config{
-		"chunking=none":     {Chunking: ChunkNone},
-		"chunking=raft":     {Chunking: ChunkRaft},
-		"chunking=reactive": {Chunking: ChunkReactive},
-		"chunk-size=512":    {ChunkSize: 512},
-		"max-message=512":   {MaxMessage: 512},
-		"codec=proto":       {Codec: CodecProto},
-		"lanes=shared":      {Lanes: LanesShared},
-		"grpc-window=64KiB": {GRPCWindow: 64 << 10},
-		"link-delay":        {Faults: Faults{Delay: 5 * time.Millisecond, Jitter: time.Millisecond}},
-		"link-rate":         {Faults: Faults{Rate: 10e6}},
+		"chunking=none":        {Chunking: ChunkNone},
+		"chunking=raft":        {Chunking: ChunkRaft},
+		"chunking=reactive":    {Chunking: ChunkReactive},
+		"chunk-size=512":       {ChunkSize: 512},
+		"max-message-size=512": {MaxMessage: 512},
+		"codec=proto":          {Codec: CodecProto},
+		"lanes=shared":         {Lanes: LanesShared},
+		"grpc-window=64KiB":    {GRPCWindow: 64 << 10},
+		"link-delay":           {Faults: Faults{Delay: 5 * time.Millisecond, Jitter: time.Millisecond}},
+		"link-bandwidth":       {Faults: Faults{Rate: 10e6}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withVirtualLinks(t, func(t *testing.T) {

@@ -86,7 +86,7 @@ type Handler interface {
 	// overflows, and for each message to an unknown peer.
 	ReportUnreachable(id uint64)
 	// ReportSnapshot reports the outcome of each MsgSnap passed to Send. Without it, raft
-	// sends the follower nothing else (trap 16).
+	// sends the follower nothing else (pitfall 16).
 	ReportSnapshot(id uint64, ok bool)
 	// OpenSnapshot opens the snapshot of a MsgSnap from this node.
 	OpenSnapshot(m *raftpb.Message) (io.ReadCloser, error)
@@ -130,8 +130,8 @@ const (
 
 // Codecs. All produce the same bytes, so the nodes of a cluster may use different codecs.
 const (
-	CodecProto   = "proto"   // generated message and stock marshaller
-	CodecScatter = "scatter" // no copy of large data
+	CodecProto   = "proto"     // generated message and stock marshaller
+	CodecScatter = "zero-copy" // no copy of large data
 )
 
 // Compression of messages to peers. zstd uses its fastest level, gzip its default. Split

@@ -8,7 +8,7 @@ import (
 
 // cannotFollow returns the error for a frame that a peer needs but can't accept.
 func cannotFollow(size, limit int) error {
-	return fmt.Errorf("cannot follow: message %d > limit %d bytes; raise the follower's max-message, "+
+	return fmt.Errorf("cannot follow: message %d > limit %d bytes; raise the follower's max-message-size, "+
 		"or set chunking=fragment on all nodes", size, limit)
 }
 

@@ -94,16 +94,16 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 	if changed("warmup") {
 		e.Measure.Warmup, e.Measure.Exact = f.warmup, true
 	}
-	if changed("blocks") {
+	if changed("repetitions") {
 		e.Measure.Blocks = f.blocks
 	}
-	blocksAsked := changed("blocks") || e.Asked("blocks")
+	blocksAsked := changed("repetitions") || e.Asked("repetitions")
 	if err := f.gate(e, blocksAsked); err != nil {
 		return err
 	}
-	if changed("profile") {
+	if changed("profile-duration") {
 		if e.Measure.Profile = f.profile; f.noProfiles || f.objective != "" {
-			return cli.Usagef("--profile %v has no effect on a run without profiles", f.profile)
+			return cli.Usagef("--profile-duration %v has no effect on a run without profiles", f.profile)
 		}
 	}
 	if err := setting.Check(&e.Measure); err != nil {
@@ -119,7 +119,7 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 	case f.objective == "":
 		return nil
 	case f.metric != "":
-		return cli.Usagef("--metric %s has no effect on --objective, which names its own", f.metric)
+		return cli.Usagef("--metric %s has no effect on --slo, which names its own", f.metric)
 	}
 	if f.search, err = results.ParseObjective(f.objective); err != nil {
 		return err
@@ -207,7 +207,7 @@ func (f *runFlags) checkPods(m *experiment.Matrix) error {
 	return nil
 }
 
-// mostBlocks limits a regression gate, unless --blocks or the user's file does.
+// mostBlocks limits a regression gate, unless --repetitions or the user's file does.
 const mostBlocks = 140
 
 // gate applies --max-regression. Such a run ends early, and measures only what it compares.
@@ -220,11 +220,11 @@ func (f *runFlags) gate(e *experiment.Experiment, limited bool) (err error) {
 	case err != nil:
 		return err
 	case f.objective != "":
-		return cli.Usagef("--max-regression has no effect on --objective, which stops by itself")
+		return cli.Usagef("--max-regression has no effect on --slo, which stops by itself")
 	case len(f.vary) == 0:
 		return cli.Usagef("--max-regression %s needs --vary SETTING=OLD,NEW", f.maxRegression)
 	case limited && e.Measure.Blocks < stats.MinBlocks:
-		return cli.Usagef("--max-regression needs at least %d --blocks, not %d", stats.MinBlocks, e.Measure.Blocks)
+		return cli.Usagef("--max-regression needs at least %d --repetitions, not %d", stats.MinBlocks, e.Measure.Blocks)
 	}
 	if !limited {
 		e.Measure.Blocks = mostBlocks

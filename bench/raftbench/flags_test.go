@@ -30,10 +30,10 @@ func TestFileMeansWhatFlagsMean(t *testing.T) {
 		{file: "fixed: {clients: 64, keys: 99}", flags: "--set clients=64 --set keys=99", both: "--set value-size=1MiB"},
 		{file: "measure: {warmup: 1s}", flags: "--warmup 1s"},
 		{file: "measure: {duration: 3s}", flags: "--duration 3s", both: "--set rate=600"},
-		{file: "measure: {duration: 1s, blocks: 7}", flags: "--duration 1s --blocks 7", both: "--objective p99<1s"},
-		{file: "measure: {blocks: 8}", flags: "--blocks 8", both: gate},
-		{file: "measure: {blocks: 2}", flags: "--blocks 2", both: gate, rejected: "at least 4"},
-		{file: "fixed: {rate: 600}", flags: "--set rate=600", both: "--objective p99<1s", rejected: "rate has no effect"},
+		{file: "measure: {duration: 1s, repetitions: 7}", flags: "--duration 1s --repetitions 7", both: "--slo p99<1s"},
+		{file: "measure: {repetitions: 8}", flags: "--repetitions 8", both: gate},
+		{file: "measure: {repetitions: 2}", flags: "--repetitions 2", both: gate, rejected: "at least 4"},
+		{file: "fixed: {rate: 600}", flags: "--set rate=600", both: "--slo p99<1s", rejected: "rate has no effect"},
 		{file: "fixed: {read-ratio: 0.1}", flags: "--set read-ratio=0.1", rejected: "read-ratio=0.1 has no effect"},
 	} {
 		t.Run(c.flags+" "+c.both, func(t *testing.T) {
@@ -61,7 +61,7 @@ func TestFileMeansWhatFlagsMean(t *testing.T) {
 
 // A rate or an objective lengthens only a warm-up that the user did not choose.
 func TestChosenWarmupIsKept(t *testing.T) {
-	for _, flags := range []string{"--set rate=600", "--objective p99<1s"} {
+	for _, flags := range []string{"--set rate=600", "--slo p99<1s"} {
 		e, _, err := expandWith(t, "", flags+" --warmup 10ms")
 		require.NoError(t, err)
 		assert.Equal(t, 10*time.Millisecond, e.Measure.Warmup, flags)

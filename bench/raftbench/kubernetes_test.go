@@ -22,7 +22,7 @@ import (
 const podExperiment = `name: pods
 fixed: {topology: kubernetes, op: put, clients: 8, keys: 100}
 vary: {storage: [memory, wal]}
-measure: {blocks: 1, warmup: 100ms, duration: 500ms, profile: 1s}
+measure: {repetitions: 1, warmup: 100ms, duration: 500ms, profile-duration: 1s}
 ceiling: `
 
 // podRun is a raftbench that measures in pods.
@@ -71,7 +71,7 @@ func TestKubernetes(t *testing.T) {
 		}
 	})
 	t.Run("generator is removed", func(t *testing.T) {
-		r := start(t, "none", "--set", "storage=memory", "--blocks", "3", "--duration", "10s", "--no-profiles")
+		r := start(t, "none", "--set", "storage=memory", "--repetitions", "3", "--duration", "10s", "--no-profiles")
 		for len(r.record(t).Trials) == 0 {
 			r.wait(t)
 		}

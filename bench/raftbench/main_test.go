@@ -97,7 +97,7 @@ func TestUsage(t *testing.T) {
 		{[]string{"run", file, "--set", "clients=0"}, 2, "clients 0 must be at least 1"},
 		{[]string{"run", file, "--set", "rate=0"}, 2, "rate 0 sends nothing; it must be greater than 0"},
 		{[]string{"run", file, "--set", "key-distribution=gauss"}, 2, `key-distribution "gauss" is not one of uniform, sequential`},
-		{[]string{"run", file, "--blocks", "x"}, 2, `blocks "x" is not a whole number`},
+		{[]string{"run", file, "--repetitions", "x"}, 2, `blocks "x" is not a whole number`},
 		{[]string{"run", file, "--duration", "5"}, 2, `duration "5" is not a duration such as 500ms or 2s`},
 		{[]string{"run", "quick", "--endpoints", "foo"}, 2, `endpoint "foo" is not host:port`},
 		{[]string{"run", "quick", "--endpoints", "127.0.0.1:99999"}, 2, `endpoint "127.0.0.1:99999" has a port outside 1 to 65535`},
@@ -109,19 +109,19 @@ func TestUsage(t *testing.T) {
 		{[]string{"run", file, "--duration", "0"}, 2, "duration 0s must be at least 50ms"},
 		{[]string{"run", file, "--out", full}, 2, "is not empty"},
 		{[]string{"run", file, "--out", "/proc/nothing/here"}, 2, "run folder"},
-		{[]string{"run", file, "--objective", "ops/s>100"}, 2, "limits throughput, which is what is looked for"},
+		{[]string{"run", file, "--slo", "ops/s>100"}, 2, "limits throughput, which is what is looked for"},
 		{[]string{"run", "quick", "--metric", "put-p99"}, 2, "put-p99 needs puts in every load, but one has op=get"},
-		{[]string{"run", "quick", "--set", "op=put", "--objective", "get-p99<1s"}, 2, "get-p99 needs gets in every load"},
+		{[]string{"run", "quick", "--set", "op=put", "--slo", "get-p99<1s"}, 2, "get-p99 needs gets in every load"},
 		{[]string{"run", "quick", "--max-regression", "2%"}, 2, "--max-regression 2% needs --vary SETTING=OLD,NEW"},
 		{[]string{"run", "quick", "--max-regression", "2%", "--vary", "codec=proto"}, 2, "nothing to compare: give --vary SETTING=A,B"},
-		{[]string{"run", "quick", "--vary", "codec=proto,scatter", "--max-regression", "2%", "--blocks", "3"}, 2, "--max-regression needs at least 4 --blocks, not 3"},
-		{[]string{"run", file, "--objective", "p99<fast"}, 2, "has a limit that is not a duration"},
+		{[]string{"run", "quick", "--vary", "codec=proto,zero-copy", "--max-regression", "2%", "--repetitions", "3"}, 2, "--max-regression needs at least 4 --repetitions, not 3"},
+		{[]string{"run", file, "--slo", "p99<fast"}, 2, "has a limit that is not a duration"},
 		{[]string{"run", "quick", "--set", "sync=never"}, 2, "--set sync=never has no effect without storage wal"},
 		{[]string{"run", "quick", "--vary", "sync=never,batched"}, 2, "--vary sync=never,batched has no effect without storage wal"},
 		{[]string{"run", file, "clients=4"}, 2, "clients=4"}, // before it measures file
 		{[]string{"run", "quick", "--metric", "speed"}, 2, `--metric "speed" is not one of auto, ops/s`},
-		{[]string{"run", "quick", "--metric", "p99", "--objective", "p99<1s"}, 2, "--metric p99 has no effect on --objective"},
-		{[]string{"run", "quick", "--objective", "p99<1s", "--set", "rate=500"}, 2, "rate has no effect with --objective"},
+		{[]string{"run", "quick", "--metric", "p99", "--slo", "p99<1s"}, 2, "--metric p99 has no effect on --slo"},
+		{[]string{"run", "quick", "--slo", "p99<1s", "--set", "rate=500"}, 2, "rate has no effect with --slo"},
 		{[]string{"run", file, "--set", "server-bin=x"}, 2, "--set server-bin=x has no effect without nodes of raftkv in topology processes"},
 		{[]string{"run", file, "--tls-ca", "x"}, 2, "--tls-ca x has no effect without raftkv at --endpoints"},
 		{[]string{"run", file, "--vary", "server-bin=a,b"}, 2, "--vary server-bin=a,b has no effect without nodes of raftkv in topology processes"},
@@ -238,7 +238,7 @@ func TestBuildMismatch(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	require.NoError(t, os.Symlink(filepath.Join(bin, "raftkv"), filepath.Join(dir, "raftkv")))
-	file := experimentFile(t, "name: x\nceiling: none\nfixed: {topology: processes, keys: 10}\nmeasure: {warmup: 0s, duration: 500ms, blocks: 1}\n")
+	file := experimentFile(t, "name: x\nceiling: none\nfixed: {topology: processes, keys: 10}\nmeasure: {warmup: 0s, duration: 500ms, repetitions: 1}\n")
 	run := func(args ...string) (string, error) {
 		cmd := exec.CommandContext(t.Context(), filepath.Join(dir, "raftbench"), append([]string{"run", file, "--no-profiles"}, args...)...)
 		out, err := cmd.CombinedOutput()

@@ -43,7 +43,7 @@ func TestRunThatMeasuredNothingFails(t *testing.T) {
 		return &target.Servers{Endpoints: []string{"here"}}, nil
 	})
 	code, _, stderr := commandLine(t.Context(), "run", experimentFile(t, "name: x\nceiling: none\n"+
-		"fixed: {target: forgetful, op: put, clients: 1}\nmeasure: {warmup: 0s, duration: 50ms, blocks: 4, profile: 0s}\n"))
+		"fixed: {target: forgetful, op: put, clients: 1}\nmeasure: {warmup: 0s, duration: 50ms, repetitions: 4, profile-duration: 0s}\n"))
 	assert.Equal(t, exitFailed, code)
 	assert.Contains(t, stderr, "nothing was measured: target forgetful: out of order")
 }
@@ -78,7 +78,7 @@ func TestReportOfNothingFails(t *testing.T) {
 func TestSpaceLimitEndsTheCommand(t *testing.T) {
 	addForgetful(t, nil)
 	const source = "name: x\nceiling: none\nfixed: {target: forgetful, op: get, value-size: 4KiB, keys: 3000}\n" +
-		"measure: {warmup: 0s, duration: 50ms, blocks: 1, profile: 0s}\n"
+		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n"
 	file := experimentFile(t, source) // one run of it fits, and two don't
 	code, _, stderr := commandLine(t.Context(), "run", file, file, file, "--endpoints", "127.0.0.1:1")
 	assert.Equal(t, exitFailed, code)

@@ -38,14 +38,14 @@ include:
   - {topology: in-process, target: direct, op: [put, mixed]}
   - {topology: in-process, op: put}
   - {topology: processes, op: [put, get]}
-  - {topology: processes, calls: gathered, op: mixed, read: follower}
-  - {topology: [in-process, processes], calls: gathered, op: mixed}
+  - {topology: processes, calls: batched, op: mixed, read: follower}
+  - {topology: [in-process, processes], calls: batched, op: mixed}
   - {topology: in-process, op: put, rate: 500}
-  - {topology: processes, calls: gathered, op: mixed, key-distribution: sequential}
-  - {topology: in-process, op: put, value-size: 600KiB, chunking: [none, fragment], chunk-size: 64KiB, max-message: 512KiB}
+  - {topology: processes, calls: batched, op: mixed, key-distribution: sequential}
+  - {topology: in-process, op: put, value-size: 600KiB, chunking: [none, fragment], chunk-size: 64KiB, max-message-size: 512KiB}
 baseline: {chunking: fragment}
 ceiling: echo
-measure: {warmup: 50ms, duration: 400ms, blocks: 1, profile: 0s}
+measure: {warmup: 50ms, duration: 400ms, repetitions: 1, profile-duration: 0s}
 `
 
 // joining has windows in which a process can start on a machine that is busy, and
@@ -53,11 +53,11 @@ measure: {warmup: 50ms, duration: 400ms, blocks: 1, profile: 0s}
 const joining = `
 name: joining
 question: Does a node that joins keep others from their work?
-fixed: {keys: 100, clients: 4, op: put, log-size: 64KiB, tick: 500ms}
+fixed: {keys: 100, clients: 4, op: put, log-retention: 64KiB, tick: 500ms}
 include:
   - {topology: [in-process, processes], events: join at 20ms}
 ceiling: none
-measure: {warmup: 50ms, duration: 2s, blocks: 1, profile: 1s}
+measure: {warmup: 50ms, duration: 2s, repetitions: 1, profile-duration: 1s}
 `
 
 // TestSmoke runs an experiment end to end and checks the run folder.
@@ -242,7 +242,7 @@ func running(t *testing.T) []string {
 func TestSideBySide(t *testing.T) {
 	testutil.Slow(t)
 	const source = "name: beside\nceiling: none\nfixed: {topology: processes, keys: 100, tick: 500ms}\nvary: {clients: [1, 8]}\ninclude: [{op: [put, get]}]\n" +
-		"baseline: {clients: 1}\nmeasure: {warmup: 50ms, duration: 400ms, blocks: 2, profile: 0s}\n"
+		"baseline: {clients: 1}\nmeasure: {warmup: 50ms, duration: 400ms, repetitions: 2, profile-duration: 0s}\n"
 	patiently(t, func(errorf errorf) {
 		run, _, _ := ran(t, errorf, source, "--set", "server-bin="+filepath.Join(bin, "raftkv"))
 		if run == nil {
@@ -269,7 +269,7 @@ func TestSideBySide(t *testing.T) {
 // and no process, though most nodes of a block are stopped.
 func TestCutShort(t *testing.T) {
 	testutil.Slow(t)
-	file := experimentFile(t, "name: long\nceiling: none\nfixed: {topology: processes, keys: 100}\nvary: {clients: [1, 2]}\nbaseline: {clients: 1}\nmeasure: {warmup: 50ms, duration: 400ms, blocks: 50}\n")
+	file := experimentFile(t, "name: long\nceiling: none\nfixed: {topology: processes, keys: 100}\nvary: {clients: [1, 2]}\nbaseline: {clients: 1}\nmeasure: {warmup: 50ms, duration: 400ms, repetitions: 50}\n")
 	for _, c := range []struct {
 		signal syscall.Signal
 		code   int
@@ -320,7 +320,7 @@ func TestRunOfSeveral(t *testing.T) {
 	target.Systems = []*target.System{{Name: "none", Start: func(context.Context, target.Cluster) (*target.Servers, error) {
 		return nil, errors.New("no server")
 	}}}
-	const source = "name: x\nceiling: none\nfixed: {%s, keys: 10}\nmeasure: {warmup: 0s, duration: 50ms, blocks: 1, profile: 0s}\n"
+	const source = "name: x\nceiling: none\nfixed: {%s, keys: 10}\nmeasure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n"
 	bad, good := experimentFile(t, fmt.Sprintf(source, "target: none")), experimentFile(t, fmt.Sprintf(source, "topology: in-process"))
 	code, _, stderr := commandLine(t.Context(), "run", "--seed", "7", bad, good)
 	assert.Equal(t, exitFailed, code, stderr)
@@ -337,14 +337,14 @@ func TestRunOfSeveral(t *testing.T) {
 // Each run records the command that repeats it, without the experiments beside it.
 func TestCommandOfOne(t *testing.T) {
 	cmd := runCommand()
-	require.NoError(t, cmd.ParseFlags(strings.Fields("my.yaml --set op=get quick --verify --endpoints a:1,b:1 --blocks=2 --set nodes=1")))
-	const want = "run quick --blocks 2 --endpoints a:1 --endpoints b:1 --set op=get --set nodes=1 --verify"
+	require.NoError(t, cmd.ParseFlags(strings.Fields("my.yaml --set op=get quick --verify --endpoints a:1,b:1 --repetitions=2 --set nodes=1")))
+	const want = "run quick --repetitions 2 --endpoints a:1 --endpoints b:1 --set op=get --set nodes=1 --verify"
 	assert.Equal(t, want, strings.Join(command(cmd, "quick")[1:], " "))
 }
 
 // TestRunOutlivesReader: a run completes and writes its report after its output was closed.
 func TestRunOutlivesReader(t *testing.T) {
-	file := experimentFile(t, "name: x\nceiling: none\nfixed: {topology: in-process, target: direct, keys: 50}\nmeasure: {warmup: 20ms, duration: 100ms, blocks: 1}\n")
+	file := experimentFile(t, "name: x\nceiling: none\nfixed: {topology: in-process, target: direct, keys: 50}\nmeasure: {warmup: 20ms, duration: 100ms, repetitions: 1}\n")
 	dir := filepath.Join(t.TempDir(), "run")
 	reader, writer, err := os.Pipe()
 	require.NoError(t, err)
@@ -362,7 +362,7 @@ func TestRunOutlivesReader(t *testing.T) {
 func TestEndpoints(t *testing.T) {
 	testutil.Slow(t)
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.InProcess})
-	const source = "name: x\nfixed: {keys: 50}\nvary: {op: [put, get]}\nmeasure: {warmup: 20ms, duration: 500ms, blocks: 2}\n"
+	const source = "name: x\nfixed: {keys: 50}\nvary: {op: [put, get]}\nmeasure: {warmup: 20ms, duration: 500ms, repetitions: 2}\n"
 	patiently(t, func(errorf errorf) {
 		run, dir, _ := ran(t, errorf, source, "--no-profiles", "--endpoints", strings.Join(c.Endpoints(), ","))
 		if run == nil {
@@ -381,7 +381,7 @@ func TestEndpoints(t *testing.T) {
 
 // Nobody there: exit 1, and no figure is made up.
 func TestTargetDown(t *testing.T) {
-	file := experimentFile(t, "name: x\nmeasure: {warmup: 0s, duration: 50ms, blocks: 2}\n")
+	file := experimentFile(t, "name: x\nmeasure: {warmup: 0s, duration: 50ms, repetitions: 2}\n")
 	dir := filepath.Join(t.TempDir(), "run")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -412,10 +412,10 @@ include:
   - {storage: wal, events: kill leader at 500ms; restart killed at 1500ms}
   - {storage: memory, events: [none, pause leader at 500ms for 500ms, partition leader at 500ms for 500ms, slow follower by 10ms at 500ms for 500ms, transfer-leadership at 500ms]}
   - {storage: memory, events: kill follower at 500ms; restart killed at 1500ms}
-answer-by: [events]
+group-by: [events]
 metric: outage-ns
 ceiling: none
-measure: {warmup: 100ms, duration: 3s, blocks: 1, profile: 0s}
+measure: {warmup: 100ms, duration: 3s, repetitions: 1, profile-duration: 0s}
 `)
 	code, _, stderr := commandLine(t.Context(), "run", source, "--verify", "--out", dir, "--set", "server-bin="+filepath.Join(bin, "raftkv"))
 	if !strings.Contains(stderr, "skipped events=kill follower at 500ms; restart killed at 1500ms storage=memory: events restarts a node, which needs storage wal") {
@@ -472,7 +472,7 @@ func TestNoMajorityIsVerified(t *testing.T) {
 	testutil.Slow(t)
 	source := experimentFile(t, "name: x\nceiling: none\nmetric: outage-ns\n"+
 		"fixed: {topology: processes, storage: wal, sync: batched, keys: 50, clients: 8, rate: 200, events: kill 1 at 500ms; kill 2 at 500ms}\n"+
-		"measure: {warmup: 0s, duration: 1500ms, blocks: 1, profile: 0s}\n")
+		"measure: {warmup: 0s, duration: 1500ms, repetitions: 1, profile-duration: 0s}\n")
 	patiently(t, func(errorf errorf) {
 		dir := filepath.Join(t.TempDir(), "run")
 		code, _, stderr := commandLine(t.Context(), "run", source, "--verify", "--out", dir, "--set", "server-bin="+filepath.Join(bin, "raftkv"))
@@ -501,7 +501,7 @@ func TestTargetWithoutQuorum(t *testing.T) {
 	for _, id := range []uint64{1, 2} {
 		require.NoError(t, c.Node(id).Kill())
 	}
-	file := experimentFile(t, "name: x\nfixed: {clients: 3}\nmeasure: {warmup: 0s, duration: 500ms, blocks: 1}\n")
+	file := experimentFile(t, "name: x\nfixed: {clients: 3}\nmeasure: {warmup: 0s, duration: 500ms, repetitions: 1}\n")
 	dir := filepath.Join(t.TempDir(), "run")
 	code, out, stderr := commandLine(t.Context(), "run", file, "--out", dir, "--endpoints", endpoint, "--no-profiles")
 	require.EqualValues(t, exitFailed, code, "exit %d", code)

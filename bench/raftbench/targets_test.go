@@ -41,9 +41,9 @@ func TestTargets(t *testing.T) {
 		line = strings.NewReplacer("/path/to/raftlab", filepath.Join(here, "..", ".."), "127.0.0.1:8080", addr).Replace(line)
 		switch {
 		case strings.HasPrefix(line, "./mybench run failover"):
-			line += " --warmup 100ms --blocks 1 --duration 4s --vary 'events=kill leader at 100ms; restart killed at 2s'" // long beside a busy machine's delays
+			line += " --warmup 100ms --repetitions 1 --duration 4s --vary 'events=kill leader at 100ms; restart killed at 2s'" // long beside a busy machine's delays
 		case strings.HasPrefix(line, "./mybench run"):
-			line += " --warmup 100ms --blocks 1 --duration 200ms --set op=put --set clients=4"
+			line += " --warmup 100ms --repetitions 1 --duration 200ms --set op=put --set clients=4"
 		}
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", line)
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOFLAGS=-buildvcs=false")

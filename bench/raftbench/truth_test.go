@@ -48,7 +48,7 @@ func builtRaftbench(t *testing.T, args ...string) (stdout string, code int) {
 func TestAARepeated(t *testing.T) {
 	repetitions := blocksOf(t, "RAFTLAB_AA", "it measures for minutes")
 	file := experimentFile(t, "name: aa\nceiling: none\nfixed: {topology: processes, keys: 1000}\nvary: {clients: [16]}\n"+
-		"baseline: {clients: 16}\nmeasure: {warmup: 100ms, duration: 500ms, blocks: 6, profile: 0s}\n")
+		"baseline: {clients: 16}\nmeasure: {warmup: 100ms, duration: 500ms, repetitions: 6, profile-duration: 0s}\n")
 	excluded, verdicts := 0, map[stats.Verdict]int{}
 	for i := range repetitions {
 		dir := filepath.Join(t.TempDir(), "run")
@@ -97,7 +97,7 @@ func TestSlowdownIsFound(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for range repetitions {
-				out, code := builtRaftbench(t, "run", "quick", "--set", "op=put", "--set", "calls=unary", "--set", "clients=1", "--set", "grpc-server=library", "--vary", "server-bin="+plain+","+c.bin,
+				out, code := builtRaftbench(t, "run", "quick", "--set", "op=put", "--set", "calls=unary", "--set", "clients=1", "--set", "grpc-server=grpc-go", "--vary", "server-bin="+plain+","+c.bin,
 					"--max-regression", "1.5%", "--out", filepath.Join(t.TempDir(), "run"))
 				assert.Equal(t, c.code, code, "exit %d", code)
 				t.Log(out)

@@ -19,7 +19,7 @@ import (
 // An answer that does not come costs the block that it was in, and no other.
 func TestOneAnswerIsLost(t *testing.T) {
 	testutil.Slow(t)
-	file := experimentFile(t, "name: x\nceiling: none\nfixed: {calls: gathered, keys: 16, clients: 1}\nmeasure: {warmup: 0s, duration: 100ms, blocks: 3, profile: 0s}\n")
+	file := experimentFile(t, "name: x\nceiling: none\nfixed: {calls: batched, keys: 16, clients: 1}\nmeasure: {warmup: 0s, duration: 100ms, repetitions: 3, profile-duration: 0s}\n")
 	patiently(t, func(errorf errorf) {
 		cluster := clienttest.Start(t, 1)
 		var messages atomic.Int64
@@ -53,9 +53,9 @@ func TestOneAnswerIsLost(t *testing.T) {
 const verified = `
 name: verified
 question: Does it keep its promises?
-fixed: {op: mixed, calls: gathered, keys: 16, clients: 8}
+fixed: {op: mixed, calls: batched, keys: 16, clients: 8}
 ceiling: none
-measure: {warmup: 0s, duration: 500ms, blocks: 1, profile: 0s}
+measure: {warmup: 0s, duration: 500ms, repetitions: 1, profile-duration: 0s}
 `
 
 // TestVerifyFindsViolations: a cluster that loses acknowledged writes or serves stale reads

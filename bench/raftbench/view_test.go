@@ -23,7 +23,7 @@ import (
 // broken.
 func runsHere(t *testing.T) {
 	t.Helper()
-	file := experimentFile(t, "name: x\nceiling: none\nquestion: What?\nfixed: {topology: in-process, target: direct, keys: 10}\nmeasure: {warmup: 0s, duration: 300ms, blocks: 1, profile: 0s}\n")
+	file := experimentFile(t, "name: x\nceiling: none\nquestion: What?\nfixed: {topology: in-process, target: direct, keys: 10}\nmeasure: {warmup: 0s, duration: 300ms, repetitions: 1, profile-duration: 0s}\n")
 	t.Chdir(t.TempDir())
 	for _, name := range []string{"first", "second"} {
 		patiently(t, func(errorf errorf) {

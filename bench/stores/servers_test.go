@@ -181,7 +181,7 @@ func runKeepsSecret(t *testing.T, succeeds bool, args ...string) {
 	t.Helper()
 	dir := t.TempDir()
 	cmd := exec.CommandContext(t.Context(), program(t, "raftbench-stores"), append([]string{
-		"run", "quick", "--blocks=1", "--warmup=0s", "--duration=500ms", "--set=op=put", "--set=clients=2",
+		"run", "quick", "--repetitions=1", "--warmup=0s", "--duration=500ms", "--set=op=put", "--set=clients=2",
 	}, args...)...)
 	cmd.Dir = dir
 	output, err := cmd.CombinedOutput()

@@ -15,4 +15,4 @@ vary:
   target: [raftkv, nats, etcd]
 baseline: {target: raftkv}
 ceiling: none
-measure: {duration: 800ms, blocks: 4, profile: 0s}
+measure: {duration: 800ms, repetitions: 4, profile-duration: 0s}

@@ -129,9 +129,9 @@ func TestDocument(t *testing.T) {
 	require.Len(t, commands, 5)
 	shorten := strings.NewReplacer(
 		// Without --warmup, each variant would run for at least 8 s. Of two equal flags, the later one counts.
-		"run ", "run --blocks 1 --no-profiles --warmup 100ms --duration 100ms ",
+		"run ", "run --repetitions 1 --no-profiles --warmup 100ms --duration 100ms ",
 		"failover", "failover --set 'events=kill leader at 200ms' --duration 2s",
-		"--max-regression 5%", "--max-regression 5% --blocks 4",
+		"--max-regression 5%", "--max-regression 5% --repetitions 4",
 		"OLD,NEW", "bin/etcd,./bin/../bin/etcd",
 		"HOST1:2379,HOST2:2379,HOST3:2379", strings.Join(servers.Endpoints, ","),
 	)

@@ -52,13 +52,13 @@ func (t *raftkv) do(ctx context.Context, op *load.Op) load.Result {
 	return load.Result{ModRevision: resp.GetModRevision(), Err: markTooLarge(err)}
 }
 
-// markTooLarge marks the Go client's rejection of a request above max-request as permanent. A node that is only busy
+// markTooLarge marks the Go client's rejection of a request above max-request-size as permanent. A node that is only busy
 // uses the same code, but reports an outcome.
 func markTooLarge(err error) error {
 	if status.Code(err) != codes.ResourceExhausted {
 		return err
 	}
-	if st := status.Convert(err); len(st.Details()) == 0 && strings.Contains(st.Message(), "max-request") {
+	if st := status.Convert(err); len(st.Details()) == 0 && strings.Contains(st.Message(), "max-request-size") {
 		return Permanent(err)
 	}
 	return err

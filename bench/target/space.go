@@ -103,13 +103,13 @@ func spaceOf(st *clusterv1.StatusResponse) Space {
 		Used:              gauge("memory_live_bytes"),
 		Quota:             gauge("memory_max_live_bytes"),
 		OverwritesInPlace: true,
-		LogSize:           max(0, size("log-size")-int64(st.GetLogBytes())),
+		LogSize:           max(0, size("log-retention")-int64(st.GetLogBytes())),
 		Amplification:     inMemory,
 	}
 	if _, hasDisk := st.GetCounters()["disk_free_bytes"]; hasDisk {
 		free := asMemory(max(0, gauge("disk_free_bytes")-gauge("disk_reserve_bytes")))
 		s.Quota = min(cmp.Or(s.Quota, DefaultQuota), max(1, s.Used+free))
-		s.LogSize = max(s.LogSize, asMemory(size("save-after")))
+		s.LogSize = max(s.LogSize, asMemory(size("snapshot-threshold-size")))
 	}
 	return s
 }

@@ -59,7 +59,7 @@ Exit codes: 0 stopped, 1 failed, 2 invalid setting, 6 removed from the cluster.`
 
 // commonFlags come first in the help of serve.
 var commonFlags = []string{
-	"id", "addr", "storage", "data-dir", "advertise", "debug-addr", "http-addr", "max-message", "memory-limit", "tick",
+	"id", "addr", "storage", "data-dir", "advertise", "debug-addr", "http-addr", "max-message-size", "memory-limit", "tick",
 }
 
 func serveUsage(cmd *cobra.Command) error {

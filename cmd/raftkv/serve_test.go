@@ -153,7 +153,7 @@ func TestIdleClientsLeaveDescriptors(t *testing.T) {
 	defer cancel() // kills the process
 	dir := t.TempDir()
 	cmd := exec.CommandContext(ctx, "sh", "-c", `ulimit -n 256; exec "$0" "$@"`, os.Args[0],
-		"serve", "--id", "1", "--addr", "127.0.0.1:0", "--storage", "wal", "--data-dir", dir, "--save-after", "1")
+		"serve", "--id", "1", "--addr", "127.0.0.1:0", "--storage", "wal", "--data-dir", dir, "--snapshot-threshold-size", "1")
 	cmd.Env = append(os.Environ(), asProgram+"=1")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr

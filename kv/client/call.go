@@ -155,7 +155,7 @@ func (c *Client) try(ctx context.Context, m method, n *node, limit time.Duration
 		reached, err = c.learnCluster(bounded, n)
 	}
 	if size, known := proto.Size(req), c.cluster.Load(); err == nil && known != nil && size > known.maxRequest {
-		return m.notSent(codes.ResourceExhausted, "request of %d bytes exceeds the nodes' max-request, %d bytes: "+
+		return m.notSent(codes.ResourceExhausted, "request of %d bytes exceeds the nodes' max-request-size, %d bytes: "+
 			"send less at once, or raise it", size, known.maxRequest)
 	}
 	if err == nil {

@@ -317,7 +317,7 @@ func TestSizeLimits(t *testing.T) {
 		require.NoError(t, err)
 		_, err = c.Put(t.Context(), []byte("k"), make([]byte, fits+1))
 		failed(t, err, codes.ResourceExhausted, no)
-		require.Contains(t, err.Error(), "request of 1001 bytes exceeds the nodes' max-request, 1000 bytes")
+		require.Contains(t, err.Error(), "request of 1001 bytes exceeds the nodes' max-request-size, 1000 bytes")
 		require.Equal(t, 1, cluster.Node(1).Calls(clienttest.Put))
 	})
 	t.Run("refused by the server", func(t *testing.T) {

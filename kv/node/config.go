@@ -37,8 +37,8 @@ type Config struct {
 	DebugAddr     string `setting:"debug-addr" kind:"identity"`
 	HTTPAddr      string `setting:"http-addr" kind:"identity"`
 
-	MaxMessage setting.Size `setting:"max-message" default:"4MiB" min:"512" max:"2147483647"`
-	MaxRequest setting.Size `setting:"max-request" default:"64MiB" min:"512" max:"64MiB"`
+	MaxMessage setting.Size `setting:"max-message-size" default:"4MiB" min:"512" max:"2147483647"`
+	MaxRequest setting.Size `setting:"max-request-size" default:"64MiB" min:"512" max:"64MiB"`
 
 	TLSCert    string `setting:"tls-cert" kind:"identity"`
 	TLSKey     string `setting:"tls-key" kind:"identity"`
@@ -50,8 +50,8 @@ type Config struct {
 	ChunkSize  setting.Size `setting:"chunk-size" min:"512" kind:"strategy" auto:"0"`
 	AppendSize setting.Size `setting:"append-size" auto:"0"`
 
-	Transport   string `setting:"transport" default:"stream" kind:"strategy" values:"unary,stream"`
-	Codec       string `setting:"codec" default:"scatter" kind:"strategy" values:"proto,scatter"`
+	Transport   string `setting:"peer-transport" default:"stream" kind:"strategy" values:"unary,stream"`
+	Codec       string `setting:"codec" default:"zero-copy" kind:"strategy" values:"proto,zero-copy"`
 	Compression string `setting:"compression" default:"none" values:"none,gzip,zstd"`
 	Lanes       string `setting:"lanes" default:"split" kind:"strategy" values:"shared,split"`
 
@@ -59,7 +59,7 @@ type Config struct {
 
 	LinkDelay  time.Duration       `setting:"link-delay"`
 	LinkJitter time.Duration       `setting:"link-jitter"`
-	LinkRate   setting.Rate        `setting:"link-rate"`
+	LinkRate   setting.Rate        `setting:"link-bandwidth"`
 	LinkDrop   setting.Probability `setting:"link-drop"`
 	LinkSeed   uint64              `setting:"link-seed" needs:"link-drop"`
 
@@ -78,15 +78,15 @@ type Config struct {
 	Storage   string       `setting:"storage" default:"memory" kind:"strategy" values:"memory,wal"`
 	Sync      string       `setting:"sync" needs:"storage=wal" default:"batched" kind:"strategy" values:"batched,never"`
 	DataDir   string       `setting:"data-dir" kind:"identity"`
-	SaveAfter setting.Size `setting:"save-after" needs:"storage=wal" default:"64MiB" min:"1"`
+	SaveAfter setting.Size `setting:"snapshot-threshold-size" needs:"storage=wal" default:"64MiB" min:"1"`
 
-	LogSize        setting.Size `setting:"log-size" default:"64MiB" min:"1"`
+	LogSize        setting.Size `setting:"log-retention" default:"64MiB" min:"1"`
 	AdmissionBytes setting.Size `setting:"admission-bytes" default:"256MiB" min:"1"`
 
 	// gRPC silently ignores windows below 64 KiB.
 	GRPCWindow      setting.Size `setting:"grpc-window" default:"8MiB" min:"0|64KiB" max:"2147483647"`
 	GRPCWriteBuffer setting.Size `setting:"grpc-write-buffer" min:"0|4KiB" max:"64MiB"`
-	GRPCServer      string       `setting:"grpc-server" default:"loop" kind:"strategy" values:"library,loop"`
+	GRPCServer      string       `setting:"grpc-server" default:"inline" kind:"strategy" values:"grpc-go,inline"`
 	StreamWorkers   int          `setting:"stream-workers" default:"256" max:"65536"`
 	MemoryLimit     setting.Size `setting:"memory-limit" min:"0|32MiB"`
 	GOMAXPROCS      int          `setting:"gomaxprocs" max:"1024"`
@@ -95,7 +95,7 @@ type Config struct {
 
 	// Nobody needs other values of these, but tests use smaller ones. 0 is the default.
 
-	LogEntries   int // applied entries to keep for followers that lag; log-size limits their memory
+	LogEntries   int // applied entries to keep for followers that lag; log-retention limits their memory
 	AdmissionOps int // most operations in progress; admission-bytes limits all but tiny ones
 }
 
@@ -114,7 +114,7 @@ const (
 )
 
 // GRPCServerLoop is a value of the setting grpc-server.
-const GRPCServerLoop = "loop"
+const GRPCServerLoop = "inline"
 
 // Values of the setting peer-fast-path. Effective replaces FastPathAuto with one of the others.
 const (
@@ -175,7 +175,7 @@ func (c Config) Effective() Config {
 	if c.AppendSize == 0 {
 		c.AppendSize = 16 << 20
 		if c.Chunking == transport.ChunkRaft {
-			// Raft counts entries without the overhead of frames (trap 1).
+			// Raft counts entries without the overhead of frames (pitfall 1).
 			c.AppendSize = c.ChunkSize - c.ChunkSize/8 - packFraming
 		}
 	}
@@ -200,7 +200,7 @@ func (c Config) AutoFastPath() string {
 func (c Config) fastPathConflict() string {
 	switch {
 	case c.Transport == transport.KindUnary:
-		return "transport=" + c.Transport
+		return "peer-transport=" + c.Transport
 	case c.Compression != transport.CompressionNone:
 		return "compression=" + c.Compression
 	}
@@ -294,7 +294,7 @@ func (c Config) Validate() error {
 	}
 	switch {
 	case c.ChunkSize > c.MaxMessage && c.Chunking != transport.ChunkNone && c.Chunking != transport.ChunkReactive:
-		return setting.Errorf("chunk-size", c.ChunkSize, "exceeds max-message %s", c.MaxMessage)
+		return setting.Errorf("chunk-size", c.ChunkSize, "exceeds max-message-size %s", c.MaxMessage)
 	case c.PeerFastPath == FastPathOn && c.fastPathConflict() != "":
 		return setting.Errorf("peer-fast-path", c.PeerFastPath,
 			"can't be combined with %s, which sends every message through grpc-go: set peer-fast-path=off",

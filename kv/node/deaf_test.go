@@ -15,7 +15,7 @@ import (
 
 // A client that allows all answers at once and reads none can't hold up raft, which answers lone calls.
 func TestClientThatReadsNothing(t *testing.T) {
-	for _, server := range []string{"library", GRPCServerLoop} {
+	for _, server := range []string{"grpc-go", GRPCServerLoop} {
 		t.Run(server, func(t *testing.T) {
 			m := startCluster(t, 1, func(o *Options) { o.Config.GRPCServer = server })[0]
 			ctx := testutil.Context(t)

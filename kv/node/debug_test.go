@@ -85,7 +85,7 @@ func TestRequestLimits(t *testing.T) {
 	}
 	beyond := &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, 1<<20)}
 	if _, err := m.kv.Put(ctx, beyond); status.Code(err) != codes.ResourceExhausted {
-		t.Errorf("a request over max-request: %v", err)
+		t.Errorf("a request over max-request-size: %v", err)
 	}
 	_, err := m.kv.Put(ctx, fits, grpc.UseCompressor(gzip.Name))
 	require.NoError(t, err, "a compressed request within the limit")

@@ -63,7 +63,7 @@ func TestDurableSettings(t *testing.T) {
 		{func(c *Config) { c.Storage = StorageWAL }, "data-dir must be set with storage wal"},
 		{func(c *Config) { c.DataDir = "d" }, `data-dir "d" needs storage wal: storage memory keeps nothing there`},
 		{func(c *Config) { c.Storage, c.DataDir, c.Sync = StorageWAL, "d", "often" }, "sync often is not one of batched, never"},
-		{func(c *Config) { c.Storage, c.DataDir, c.SaveAfter = StorageWAL, "d", 0 }, "save-after 0 must be at least 1"},
+		{func(c *Config) { c.Storage, c.DataDir, c.SaveAfter = StorageWAL, "d", 0 }, "snapshot-threshold-size 0 must be at least 1"},
 	} {
 		cfg := validConfig()
 		c.set(&cfg)

@@ -162,8 +162,8 @@ func (n *Node) tooLargeAdvice() string {
 			node, limit = peer.ID, announced
 		}
 	}
-	return fmt.Sprintf("With chunking=%s an entry must fit into one message, and node %d has max-message=%s. "+
-		"Set chunking=fragment or a larger max-message on all nodes, or write less at once", n.cfg.Chunking, node, limit)
+	return fmt.Sprintf("With chunking=%s an entry must fit into one message, and node %d has max-message-size=%s. "+
+		"Set chunking=fragment or a larger max-message-size on all nodes, or write less at once", n.cfg.Chunking, node, limit)
 }
 
 // status returns a gRPC status with the detail Outcome and, if they apply, NotLeader or

@@ -85,7 +85,7 @@ func (c *rawClient) call(headers []string, message []byte) string {
 // Both ports have the same limits with and without the fast path.
 func TestFastPathKeepsTheLimits(t *testing.T) {
 	const maxRequest, maxMessage = 2000, 1000
-	for server, peerFastPath := range map[string]string{"library": FastPathOff, GRPCServerLoop: FastPathOn} {
+	for server, peerFastPath := range map[string]string{"grpc-go": FastPathOff, GRPCServerLoop: FastPathOn} {
 		m := startCluster(t, 1, func(o *Options) {
 			o.Config.GRPCServer = server
 			o.Config.PeerFastPath = peerFastPath

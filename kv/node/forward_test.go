@@ -29,7 +29,7 @@ import (
 
 // forBothServers runs a test with each value of grpc-server.
 func forBothServers(t *testing.T, test func(t *testing.T, server string)) {
-	for _, server := range []string{GRPCServerLoop, "library"} {
+	for _, server := range []string{GRPCServerLoop, "grpc-go"} {
 		t.Run(server, func(t *testing.T) { test(t, server) })
 	}
 }

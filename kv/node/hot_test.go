@@ -71,7 +71,7 @@ func TestLoopAnswersAsTheLibrary(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var answers []string
-			for _, server := range []string{"library", GRPCServerLoop} {
+			for _, server := range []string{"grpc-go", GRPCServerLoop} {
 				for _, prepared := range []bool{false, true} {
 					s, f := newTestService(t)
 					put(t, s, "k", "old")

@@ -94,8 +94,8 @@ func TestHTTP(t *testing.T) {
 
 		{leader, "POST", "/raftlab.kv.v1.KV/Put", `{"key":"aw==","vaule":"eA=="}`, 400, []string{`unknown field`, `vaule`}},
 		{leader, "POST", "/raftlab.kv.v1.KV/Put", `key=k`, 400, []string{"invalid_argument", "invalid value key"}},
-		{leader, "POST", "/raftlab.kv.v1.KV/Put", `{"key":"` + strings.Repeat("A", 4096) + `"}`, 400, []string{"exceeds max-request, 4096 bytes"}},
-		{leader, "PUT", "/v1/keys/k", strings.Repeat("A", 4097), 400, []string{"exceeds max-request, 4096 bytes"}},
+		{leader, "POST", "/raftlab.kv.v1.KV/Put", `{"key":"` + strings.Repeat("A", 4096) + `"}`, 400, []string{"exceeds max-request-size, 4096 bytes"}},
+		{leader, "PUT", "/v1/keys/k", strings.Repeat("A", 4097), 400, []string{"exceeds max-request-size, 4096 bytes"}},
 		{leader, "POST", "/raftlab.kv.v1.KV/Nothing", "{}", 404, nil},
 		{leader, "GET", "/raftlab.kv.v1.KV/Put", "", 405, nil},
 

@@ -24,7 +24,7 @@ type kvService struct {
 	answers     *answers
 	gets        *metric.Histogram
 	maxPage     int             // maximum number of keys per page of Scan
-	maxResponse int             // max-request: bytes of a request, and of values in an answer to several operations
+	maxResponse int             // max-request-size: bytes of a request, and of values in an answer to several operations
 	life        context.Context // ends when open streams must end
 	forwarder   *forwarder
 	leaderWait  time.Duration // how long a write waits for a leader that it can be forwarded to
@@ -169,7 +169,7 @@ func (t translator) limitValues(results []*kvv1.Result, limit int) {
 		}
 		r.Succeeded, r.Error = false, t.operation(&clientError{
 			code: codes.ResourceExhausted, applied: kvv1.Applied_APPLIED_NO,
-			text: fmt.Sprintf("the values of this answer exceed max-request, %d bytes: read this key by itself", limit),
+			text: fmt.Sprintf("the values of this answer exceed max-request-size, %d bytes: read this key by itself", limit),
 		})
 	}
 }

@@ -49,7 +49,7 @@ func TestSettingsReachTheirParts(t *testing.T) {
 		seen[name] = true
 	}
 	standard := parts(t, "storage=wal")
-	assert.Contains(t, standard["transport"], fmt.Sprintf("DeadTimeout:%d", deadPeerTimeout))
+	assert.Contains(t, standard["peer-transport"], fmt.Sprintf("DeadTimeout:%d", deadPeerTimeout))
 	dir := t.TempDir()
 	for _, test := range []struct{ set, part, want string }{
 		{"id=7", "node", "id 7,"},
@@ -60,13 +60,13 @@ func TestSettingsReachTheirParts(t *testing.T) {
 		{"debug-addr=127.0.0.1:0", "node", `debug "127`},
 		{"http-addr=127.0.0.1:0", "node", `http "127`},
 		{"scan-pin-time=7s", "node", "pins 7s"},
-		{"max-message=3MiB", "transport", "MaxMessage:3145728"},
-		{"max-message=3MiB", "peers", "maxReceiveMessageSize:3145728"},
-		{"max-request=3MiB", "clients", "maxReceiveMessageSize:3145728"},
+		{"max-message-size=3MiB", "transport", "MaxMessage:3145728"},
+		{"max-message-size=3MiB", "peers", "maxReceiveMessageSize:3145728"},
+		{"max-request-size=3MiB", "clients", "maxReceiveMessageSize:3145728"},
 		{"chunking=none", "transport", "Chunking:none"},
 		{"chunk-size=7KiB", "transport", "ChunkSize:7168"},
 		{"append-size=7KiB", "raft", "AppendSize:7168"},
-		{"transport=unary", "transport", "Kind:unary"},
+		{"peer-transport=unary", "transport", "Kind:unary"},
 		{"codec=proto", "transport", "Codec:proto"},
 		{"compression=zstd", "transport", "Compression:zstd"},
 		{"lanes=shared", "transport", "Lanes:shared"},
@@ -74,7 +74,7 @@ func TestSettingsReachTheirParts(t *testing.T) {
 		{"peer-fast-path=off", "peers", "creds:<nil>"},
 		{"link-delay=7ms", "transport", "Delay:7000000"},
 		{"link-jitter=7ms link-delay=7ms", "transport", "Jitter:7000000"},
-		{"link-rate=7KiB/s", "transport", "{Delay:0 Jitter:0 Rate:7168"},
+		{"link-bandwidth=7KiB/s", "transport", "{Delay:0 Jitter:0 Rate:7168"},
 		{"link-drop=0.7", "transport", "Drop:0.7"},
 		{"link-seed=7", "transport", "Seed:7"},
 		{"snapshot-rate=7KiB/s", "transport", "SnapshotRate:7168"},
@@ -89,8 +89,8 @@ func TestSettingsReachTheirParts(t *testing.T) {
 		{"storage=memory", "raft", "Journal:<nil>"},
 		{"sync=never storage=wal", "disk", "Sync:never"},
 		{"data-dir=" + dir + " storage=wal", "disk", "Dir:" + dir},
-		{"save-after=7KiB", "raft", "SaveAfter:7168"},
-		{"log-size=7KiB", "raft", "LogSize:7168"},
+		{"snapshot-threshold-size=7KiB", "raft", "SaveAfter:7168"},
+		{"log-retention=7KiB", "raft", "LogSize:7168"},
 		{"admission-bytes=7KiB", "raft", "AdmissionBytes:7168"},
 		{"grpc-window=70KiB", "transport", "GRPCWindow:71680"},
 		{"grpc-window=70KiB", "clients", "initialWindowSize:71680"},
@@ -98,7 +98,7 @@ func TestSettingsReachTheirParts(t *testing.T) {
 		{"grpc-write-buffer=7KiB", "transport", "GRPCWriteBuffer:7168"},
 		{"grpc-write-buffer=7KiB", "clients", "writeBufferSize:7168"},
 		{"grpc-write-buffer=7KiB", "peers", "writeBufferSize:7168"},
-		{"grpc-server=library", "clients", "creds:<nil>"},
+		{"grpc-server=grpc-go", "clients", "creds:<nil>"},
 		{"stream-workers=7", "clients", "numServerWorkers:7 "},
 	} {
 		name, _, _ := strings.Cut(test.set, "=")

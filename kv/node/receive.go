@@ -112,7 +112,7 @@ func (in intake) bodies(limit int64, next http.Handler) http.Handler {
 			}
 		}
 		if _, large := errors.AsType[*http.MaxBytesError](err); large {
-			err = invalidf("the request exceeds max-request, %d bytes", limit)
+			err = invalidf("the request exceeds max-request-size, %d bytes", limit)
 		}
 		if err != nil {
 			writeError(answer, r, translator{}.status(err))

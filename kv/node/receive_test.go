@@ -72,7 +72,7 @@ func TestLargeWritesTakeTurns(t *testing.T) {
 // on side by side, unless there is little memory.
 func TestNumberOfTurns(t *testing.T) {
 	for settings, turns := range map[string]int{
-		"memory-limit=1GiB": 2, "memory-limit=1GiB max-request=1MiB": 128, "memory-limit=96MiB": 1,
+		"memory-limit=1GiB": 2, "memory-limit=1GiB max-request-size=1MiB": 128, "memory-limit=96MiB": 1,
 	} {
 		c, err := configOf(settings)
 		require.NoError(t, err)

@@ -163,7 +163,7 @@ func TestAnswersAreBounded(t *testing.T) {
 			case e == nil:
 				fmt.Fprint(&got, len(r.GetValue()), " ")
 			default:
-				assert.Contains(t, e.GetMessage(), "exceed max-request, 100 bytes")
+				assert.Contains(t, e.GetMessage(), "exceed max-request-size, 100 bytes")
 				got.WriteString(codes.Code(e.GetCode()).String() + " ")
 			}
 		}

@@ -45,7 +45,7 @@ func TestEntryTooLargeNamesTheWayOut(t *testing.T) {
 			}
 			for surface, text := range texts {
 				assert.Regexp(t, `entry too large: a size of 30\d\d bytes exceeds the limit of 19\d\d bytes`, text, surface)
-				for _, want := range []string{"chunking=" + chunking, "node 2 has max-message=2KiB", "Set chunking=fragment"} {
+				for _, want := range []string{"chunking=" + chunking, "node 2 has max-message-size=2KiB", "Set chunking=fragment"} {
 					assert.Contains(t, text, want, surface)
 				}
 			}

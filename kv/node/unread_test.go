@@ -87,21 +87,21 @@ func TestUnreadValues(t *testing.T) {
 		"get, open window":  {GRPCServerLoop, overGRPC(kvv1.KV_Get_FullMethodName, get, open), true},
 		"swap":              {GRPCServerLoop, overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, closed), true},
 		"swap, open window": {GRPCServerLoop, overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, open), true},
-		"get by grpc-go":    {"library", overGRPC(kvv1.KV_Get_FullMethodName, get, closed), false},
-		"swap by grpc-go":   {"library", overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, closed), true},
+		"get by grpc-go":    {"grpc-go", overGRPC(kvv1.KV_Get_FullMethodName, get, closed), false},
+		"swap by grpc-go":   {"grpc-go", overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, closed), true},
 		"batch": {
-			"library", overGRPC(kvv1.KV_Batch_FullMethodName, &kvv1.BatchRequest{Operations: gets}, closed), true,
+			"grpc-go", overGRPC(kvv1.KV_Batch_FullMethodName, &kvv1.BatchRequest{Operations: gets}, closed), true,
 		},
 		"swaps on a stream": {
-			"library", overGRPC(kvv1.KV_Stream_FullMethodName, &kvv1.StreamRequest{Operations: swaps}, closed), false,
+			"grpc-go", overGRPC(kvv1.KV_Stream_FullMethodName, &kvv1.StreamRequest{Operations: swaps}, closed), false,
 		},
-		"gets on many streams": {"library", func(t *testing.T, m *member) func() {
+		"gets on many streams": {"grpc-go", func(t *testing.T, m *member) func() {
 			t.Helper()
 			connect := overGRPC(kvv1.KV_Stream_FullMethodName, &kvv1.StreamRequest{Operations: gets}, closed)
 			return func() { connect(t, m)() }
 		}, true},
-		"HTTP value": {"library", overHTTP("GET /v1/keys/k HTTP/1.1\r\nHost: localhost\r\n\r\n"), true},
-		"JSON get":   {"library", overHTTP(post(kvv1.KV_Get_FullMethodName)), true},
+		"HTTP value": {"grpc-go", overHTTP("GET /v1/keys/k HTTP/1.1\r\nHost: localhost\r\n\r\n"), true},
+		"JSON get":   {"grpc-go", overHTTP(post(kvv1.KV_Get_FullMethodName)), true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if test.slow {
@@ -139,7 +139,7 @@ func TestUnreadValues(t *testing.T) {
 
 // Clients that read their responses get all of them, however small the budget is, and give all room back.
 func TestReadersShareASmallBudget(t *testing.T) {
-	for _, server := range []string{"library", GRPCServerLoop} {
+	for _, server := range []string{"grpc-go", GRPCServerLoop} {
 		t.Run(server, func(t *testing.T) {
 			m := startCluster(t, 1, func(o *Options) {
 				o.Config.GRPCServer = server

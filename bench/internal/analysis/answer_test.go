@@ -117,7 +117,7 @@ func TestBuildsHaveOneAnswer(t *testing.T) {
 		run := made(t, e, 1)
 		rates := map[string]float64{}
 		for _, v := range run.Variants {
-			rates[v.ID] = 1000 * map[string]float64{"gathered": 4, "prepared": 2, "unary": 1}[v.Config["calls"]] * map[string]float64{"old": 1, "new": 0.8}[v.Config["server-bin"]]
+			rates[v.ID] = 1000 * map[string]float64{"batched": 4, "unary-raw": 2, "unary": 1}[v.Config["calls"]] * map[string]float64{"old": 1, "new": 0.8}[v.Config["server-bin"]]
 		}
 		for i := range run.Trials {
 			run.Trials[i].OpsPerS = rates[run.Trials[i].Variant]

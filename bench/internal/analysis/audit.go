@@ -49,10 +49,10 @@ func audit(run *results.Run, variants []VariantSummary) []Warning {
 		if r := v.Ratio; v.Variant.Role == results.RoleAA && r.Proven() {
 			warnings = append(warnings, Warning{[]string{v.Variant.ID, v.Variant.Against}, fmt.Sprintf(
 				"two clusters with the same settings, %s, differ by ×%.2f (%.2f to %.2f, %.0f %% confidence). "+
-					"Chance does that once in %.0f times. Use more repetitions, by --blocks",
+					"Chance does that once in %.0f times. Use more repetitions, by --repetitions",
 				strings.TrimSuffix(v.Variant.Name, "/arm=aa"), r.Center, r.Lo, r.Hi, 100*r.Confidence, 1/(1-r.Confidence))})
 		}
-		if v.Figures[results.OfEcho].Center > 1 && v.Variant.Config["grpc-server"] != "loop" { // which costs less than grpc-go's
+		if v.Figures[results.OfEcho].Center > 1 && v.Variant.Config["grpc-server"] != "inline" { // which costs less than grpc-go's
 			warnings = append(warnings, Warning{[]string{v.Variant.ID}, v.Variant.Name +
 				" beats a bare gRPC exchange, which was probably disturbed: ignore shares of it"})
 		}
@@ -60,7 +60,7 @@ func audit(run *results.Run, variants []VariantSummary) []Warning {
 	if control := WidestControl(variants); control != nil && !control.Ratio.Proven() && !control.Ratio.Equivalent() {
 		warnings = append(warnings, Warning{[]string{control.Variant.ID, control.Variant.Against}, fmt.Sprintf(
 			"the A/A control is inconclusive: two clusters with the same settings measured %s. "+
-				"Use more repetitions, by --blocks, or a quieter machine", RatioRange(control.Ratio))})
+				"Use more repetitions, by --repetitions, or a quieter machine", RatioRange(control.Ratio))})
 	}
 	warnings = append(warnings, auditSteady(run)...)
 	for _, text := range run.Warnings {

@@ -29,9 +29,9 @@ func TestEffects(t *testing.T) {
 	base := []float64{1000, 1002, 998, 1001, 999, 1000}
 	ops := map[string][]float64{
 		"v00": base, "lanes=shared": {1010, 990, 1005, 995, 1000, 1001}, "codec=proto": {1100, 900, 1050, 950, 1000, 1010},
-		"batching=none": scaled(0.7, base), "gomaxprocs=1": scaled(1.1, base), "transport=unary": scaled(0.2, base), "chunking=none": {0, 0, 0, 0, 0, 0},
+		"batching=none": scaled(0.7, base), "gomaxprocs=1": scaled(1.1, base), "peer-transport=unary": scaled(0.2, base), "chunking=none": {0, 0, 0, 0, 0, 0},
 	}
-	run := changed(ops, "codec=proto", "lanes=shared", "gomaxprocs=1", "batching=none", "transport=unary", "chunking=none")
+	run := changed(ops, "codec=proto", "lanes=shared", "gomaxprocs=1", "batching=none", "peer-transport=unary", "chunking=none")
 	for i := range run.Trials {
 		if tr := &run.Trials[i]; tr.Variant == "chunking=none" {
 			tr.Outcome, tr.Problem = results.OutcomeFailed, "too large"
@@ -42,10 +42,10 @@ func TestEffects(t *testing.T) {
 	for _, e := range a.Effects {
 		got = append(got, fmt.Sprintf("%s %s %s%s", e.Name, Ratio(e.Ratio), e.Verdict, e.Problem))
 	}
-	want := "chunking none 100 % less too large; transport unary 80 % less worse; batching none 30 % less worse; gomaxprocs 1 10 % more better; " +
+	want := "chunking none 100 % less too large; peer-transport unary 80 % less worse; batching none 30 % less worse; gomaxprocs 1 10 % more better; " +
 		"lanes shared 0 % more tie; codec proto 0 % less inconclusive"
 	assert.Equal(t, want, strings.Join(got, "; "))
-	require.Equal(t, "Avoid chunking none, transport unary and batching none. Where nodes share cores, gomaxprocs 1 brought 10 % more (10 to 10 %).", a.Sentence, "with a gain")
+	require.Equal(t, "Avoid chunking none, peer-transport unary and batching none. Where nodes share cores, gomaxprocs 1 brought 10 % more (10 to 10 %).", a.Sentence, "with a gain")
 	require.Equal(t, 0.95, a.Confidence, "with a gain")
 	delete(ops, "gomaxprocs=1")
 	small := changed(map[string][]float64{"v00": base, "packing=entry": scaled(0.97, base)}, "packing=entry")
@@ -53,7 +53,7 @@ func TestEffects(t *testing.T) {
 	if got := Summarize(small).Answers[0]; !got.Effects[0].Ratio.Proven() || got.Sentence != "Keep the defaults: no setting was found to matter." {
 		t.Errorf("with a small difference: %s", got.Sentence)
 	}
-	if got := Summarize(changed(ops, "batching=none", "lanes=shared", "transport=unary")).Answers[0].Sentence; got != "Keep the defaults. Avoid transport unary and batching none." {
+	if got := Summarize(changed(ops, "batching=none", "lanes=shared", "peer-transport=unary")).Answers[0].Sentence; got != "Keep the defaults. Avoid peer-transport unary and batching none." {
 		t.Errorf("without: %s", got)
 	}
 	ops["lanes=shared"] = []float64{2000, 500, 1500, 700, 900, 1000}

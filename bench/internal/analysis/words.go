@@ -228,7 +228,7 @@ func rateWords(run *results.Run, f *results.RateFound) string {
 	case results.RateIsFound:
 		sentence = keepWords(o, f.Rate) + " "
 		if halfWidth(f.Rate) > wide {
-			sentence += "In between, measurements differ; more repetitions, by --blocks, tell more. "
+			sentence += "In between, measurements differ; more repetitions, by --repetitions, tell more. "
 		}
 		if f.Operation != "" && results.MetricOf(o.Metric).Operation() == results.AllOperations {
 			sentence += "The limit holds for puts and for gets separately. "

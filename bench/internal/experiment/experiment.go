@@ -48,7 +48,7 @@ type Experiment struct {
 	// Baseline selects the variants that others are compared with, by their settings. Empty for
 	// no comparison.
 	Baseline Fields
-	AnswerBy list `yaml:"answer-by"`
+	AnswerBy list `yaml:"group-by"`
 	// Metric decides: one of Metrics, or MetricAuto.
 	Metric string
 	// Ceiling tells to measure a bare gRPC server, target echo, with the load of each gRPC variant.
@@ -115,12 +115,12 @@ type Measure struct {
 	Warmup   time.Duration `setting:"warmup" max:"1h"`
 	Exact    bool
 	Duration time.Duration `setting:"duration" min:"50ms" max:"1h"`
-	Blocks   int           `setting:"blocks" min:"1" max:"1000"`
+	Blocks   int           `setting:"repetitions" min:"1" max:"1000"`
 	// Interval of the time series; see SeriesInterval.
 	Interval time.Duration `setting:"interval" min:"0|10ms" max:"1h"`
 	// Profile is the measured window of the profile block, whole seconds; 0 for
 	// no such block.
-	Profile time.Duration `setting:"profile" min:"0|1s" max:"1h"`
+	Profile time.Duration `setting:"profile-duration" min:"0|1s" max:"1h"`
 }
 
 // Lengthen raises the window to at least duration, and the warm-up to at least warmup unless it is Exact.

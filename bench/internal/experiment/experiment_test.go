@@ -37,13 +37,13 @@ func TestParseFaults(t *testing.T) {
 		{"baseline alone", "name: x\nbaseline: {clients: 1}\n", "baseline without vary or include has nothing to compare with"},
 		{"each and include", "name: x\ninclude: [{clients: 1}]\neach: {codec: proto}\n", "each has a baseline of its own: leave out include and baseline"},
 		{"several settings at once", "name: x\neach: {codec: [{}]}\n", "line 2: cannot unmarshal !!map into string"},
-		{"answer-by fixed", "name: x\nvary: {clients: [1, 2]}\nanswer-by: [value-size]\n", "answer-by names value-size, which does not vary"},
+		{"group-by fixed", "name: x\nvary: {clients: [1, 2]}\ngroup-by: [value-size]\n", "group-by names value-size, which does not vary"},
 		{"metric", "name: x\nmetric: speed\n", `metric "speed" is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, outage-ns, memory/data, ` +
 			"or a percentile of one operation type, such as put-p99"},
 		{"ceiling", "name: x\nceiling: sky\n", `ceiling "sky" is not echo or none`},
 		{"unknown measure", "name: x\nmeasure:\n  block: 3\n", "line 3: block is not one of warmup, duration, blocks, interval and profile, with one value"},
 		{"not a duration", "name: x\nmeasure: {warmup: 3}\n", `line 2: warmup "3" is not a duration such as 5ms or 1s`},
-		{"no blocks", "name: x\nmeasure: {blocks: 0}\n", "line 2: blocks 0 must be at least 1"},
+		{"no blocks", "name: x\nmeasure: {repetitions: 0}\n", "line 2: repetitions 0 must be at least 1"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := Parse([]byte(c.source), "x.yaml")
@@ -70,9 +70,9 @@ include:
   - {chunking: raft, append-size: 1MiB}
   - {chunking: fragment, chunk-size: [256KiB, auto]}
 baseline: {chunking: raft, append-size: 1MiB}
-answer-by: [link-delay]
+group-by: [link-delay]
 metric: p99-latency-ns
-measure: {warmup: 1s, duration: 2s, blocks: 7}
+measure: {warmup: 1s, duration: 2s, repetitions: 7}
 `
 
 func TestParse(t *testing.T) {

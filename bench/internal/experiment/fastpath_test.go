@@ -40,14 +40,14 @@ func TestExperimentsHoldTheFastPath(t *testing.T) {
 func TestVaryHoldsTheFastPath(t *testing.T) {
 	const (
 		plain   = "{name: plain, ceiling: none}"
-		ranking = "{name: ranking, ceiling: none, each: {codec: proto, transport: unary}}"
+		ranking = "{name: ranking, ceiling: none, each: {codec: proto, peer-transport: unary}}"
 	)
 	for _, test := range []struct{ source, set, vary, want, skipped string }{
 		{source: plain, vary: "chunking=fragment,none,raft,reactive", want: "on on on on"},
-		{source: plain, vary: "codec=scatter,proto", want: "on on"},
-		{source: plain, vary: "grpc-server=loop,library", want: "on on"},
+		{source: plain, vary: "codec=zero-copy,proto", want: "on on"},
+		{source: plain, vary: "grpc-server=inline,grpc-go", want: "on on"},
 		{source: plain, vary: "compression=none,gzip", want: "off off"},
-		{source: plain, vary: "transport=stream,unary", want: "off off"},
+		{source: plain, vary: "peer-transport=stream,unary", want: "off off"},
 		{source: plain, vary: "peer-fast-path=on,off", want: "on off"},
 		{
 			source: plain, set: "on", vary: "compression=none,gzip", want: "on",
@@ -56,7 +56,7 @@ func TestVaryHoldsTheFastPath(t *testing.T) {
 		{source: ranking, vary: "lanes=shared", want: "off off off off"},
 		{
 			source: ranking, vary: "peer-fast-path=off", want: "on on off",
-			skipped: "peer-fast-path on can't be combined with transport=unary",
+			skipped: "peer-fast-path on can't be combined with peer-transport=unary",
 		},
 	} {
 		e := parse(t, test.source)

@@ -30,7 +30,7 @@ func (m *Matrix) fit(p *point) {
 	if resized && !e.Asked("keys") || e.Each && !given("keys") {
 		l.Keys = min(l.Keys, max(dataSize/size, l.Clients))
 	}
-	if e.Each && !given("log-size") {
+	if e.Each && !given("log-retention") {
 		p.settings.Node.LogSize = max(16<<20, 4*p.settings.sent())
 	}
 }

@@ -181,7 +181,7 @@ var habits = map[string]string{
 	"grpc-server":    "send many operations on one stream",
 	"peer-fast-path": "none in grpc-go; raftkv has its own HTTP/2 code for this",
 	"gomaxprocs":     "runtime.GOMAXPROCS, if nodes share cores",
-	"transport":      "send Raft messages on one stream",
+	"peer-transport": "send Raft messages on one stream",
 	"batching":       "put waiting commands into one Raft proposal",
 	"packing":        "put a proposal's commands into one Raft entry",
 	"chunking":       "send large appends in pieces",

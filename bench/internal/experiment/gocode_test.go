@@ -37,7 +37,7 @@ func TestGoCodeCompiles(t *testing.T) {
 	var files []string
 	for name, fields := range map[string][]string{
 		"default": nil,
-		"zstd":    {"topology=processes", "compression=zstd", "conns=4", "calls=gathered", "linger=1ms", "batching=linger"},
+		"zstd":    {"topology=processes", "compression=zstd", "conns=4", "calls=batched", "linger=1ms", "batching=linger"},
 		"process": {"topology=processes", "memory-limit=1GiB", "gomaxprocs=2", "grpc-write-buffer=64KiB"},
 	} {
 		code, err := GoCode(goVariant(t, fields...))
@@ -57,15 +57,15 @@ func TestGoCodeCompiles(t *testing.T) {
 }
 
 func TestGoCodeSays(t *testing.T) {
-	v := goVariant(t, "topology=processes", "chunking=fragment", "chunk-size=256KiB", "append-size=2MiB", "max-message=8MiB", "calls=gathered")
+	v := goVariant(t, "topology=processes", "chunking=fragment", "chunk-size=256KiB", "append-size=2MiB", "max-message-size=8MiB", "calls=batched")
 	v.Params = map[string]string{"append-size": ""}
 	code, err := GoCode(v)
 	require.NoError(t, err)
 	code = strings.Join(strings.Fields(code), " ") // gofmt lines comments up
 	for _, want := range []string{
 		"// - v07 topology=processes/chunking=fragment/", "// - chunk-size 256KiB: target size of a message between nodes", "// - tick 100ms: raft.RawNode.Tick",
-		"MaxSizePerMsg: 2097152, // append-size 2MiB, compared", "PreVote: true,", "grpc.MaxRecvMsgSize(8388608), // max-message 8MiB",
-		"grpc.WithStaticStreamWindowSize(8388608), // grpc-window 8MiB", "// - calls gathered: how clients call the target",
+		"MaxSizePerMsg: 2097152, // append-size 2MiB, compared", "PreVote: true,", "grpc.MaxRecvMsgSize(8388608), // max-message-size 8MiB",
+		"grpc.WithStaticStreamWindowSize(8388608), // grpc-window 8MiB", "// - calls batched: how clients call the target",
 	} {
 		assert.Contains(t, code, want, "it lacks %q", want)
 	}

@@ -155,7 +155,7 @@ func (m *Matrix) ofRaftkv(key string, base *Settings) bool {
 
 // neverSplits returns the reason if a change of chunking has no effect on messages of this size, else "".
 func (p point) neverSplits(unchanged point) string {
-	if !p.fields.has("chunking") && !p.fields.has("chunk-size") && !p.fields.has("max-message") {
+	if !p.fields.has("chunking") && !p.fields.has("chunk-size") && !p.fields.has("max-message-size") {
 		return ""
 	}
 	l, limit := &p.settings.Load, setting.Size(math.MaxInt64)

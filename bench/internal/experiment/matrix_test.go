@@ -86,15 +86,15 @@ func TestExpandGolden(t *testing.T) {
 			return parse(t, "name: x\nvary: {value-size: [1MiB, 8MiB], chunking: [none, fragment], chunk-size: [1MiB, 8MiB]}\n")
 		},
 		"targets": func(t *testing.T) *Experiment {
-			return parse(t, "name: x\nvary: {topology: [in-process, processes], target: [raftkv, direct, echo], calls: [unary, gathered], rate: [auto, 1000]}\n")
+			return parse(t, "name: x\nvary: {topology: [in-process, processes], target: [raftkv, direct, echo], calls: [unary, batched], rate: [auto, 1000]}\n")
 		},
 		"baseline-alone": func(t *testing.T) *Experiment {
 			// With no comparison, the experiment says how many A/A arms there are.
-			return parse(t, "name: x\nceiling: none\nvary: {clients: [1, 16]}\nbaseline: {nodes: 3}\nanswer-by: [clients]\n")
+			return parse(t, "name: x\nceiling: none\nvary: {clients: [1, 16]}\nbaseline: {nodes: 3}\ngroup-by: [clients]\n")
 		},
 		"each": func(t *testing.T) *Experiment {
 			// One baseline for each value-size. What --set gives a setting is no change any more.
-			e := parse(t, "name: x\nceiling: none\nfixed: {topology: processes, clients: 4}\nvary: {value-size: [256, 4MiB]}\nanswer-by: [value-size]\n"+
+			e := parse(t, "name: x\nceiling: none\nfixed: {topology: processes, clients: 4}\nvary: {value-size: [256, 4MiB]}\ngroup-by: [value-size]\n"+
 				"each: {codec: proto, chunk-size: [16KiB, 4MiB], lanes: shared}\n")
 			require.NoError(t, e.Set("lanes", "shared"))
 			return e
@@ -127,7 +127,7 @@ func TestExpandGolden(t *testing.T) {
 
 func TestExpandFaults(t *testing.T) {
 	for source, want := range map[string]string{
-		"name: x\nfixed: {chunk-size: 8MiB}\n":                                                "no variant is possible: chunk-size 8MiB exceeds max-message 4MiB",
+		"name: x\nfixed: {chunk-size: 8MiB}\n":                                                "no variant is possible: chunk-size 8MiB exceeds max-message-size 4MiB",
 		"name: x\nfixed: {election-ticks: 1}\n":                                               "no variant is possible: election-ticks 1 must be at least 2",
 		"name: x\nvary: {clients: [1, 2]}\nbaseline: {topology: processes, target: direct}\n": "no variant has the baseline's settings",
 		"name: x\nfixed: {topology: processes, target: direct}\n":                             "no variant is possible: target direct drives nodes in this process, not topology processes",
@@ -143,11 +143,11 @@ func TestExpandFaults(t *testing.T) {
 func TestConnsFollowClients(t *testing.T) {
 	const left = " conns=1 2500 clients need 3 connections"
 	for source, want := range map[string]string{
-		"vary: {clients: [1024, 1025, 100000]}\n":                    "1 2 98",
-		"fixed: {clients: 2500}\nvary: {conns: [1, 3, 4]}\n":         "3 4" + left,
-		"fixed: {clients: 2500}\nvary: {calls: [unary, gathered]}\n": "3 1",
-		"fixed: {clients: 2500, conns: 1}\n":                         "3" + left,
-		"fixed: {clients: 2500, conns: 1, target: direct}\n":         "1 conns=1 no effect without gRPC calls from clients",
+		"vary: {clients: [1024, 1025, 100000]}\n":                   "1 2 98",
+		"fixed: {clients: 2500}\nvary: {conns: [1, 3, 4]}\n":        "3 4" + left,
+		"fixed: {clients: 2500}\nvary: {calls: [unary, batched]}\n": "3 1",
+		"fixed: {clients: 2500, conns: 1}\n":                        "3" + left,
+		"fixed: {clients: 2500, conns: 1, target: direct}\n":        "1 conns=1 no effect without gRPC calls from clients",
 	} {
 		m, err := Expand(parse(t, "name: x\nceiling: none\n"+source))
 		require.NoError(t, err)
@@ -207,7 +207,7 @@ func TestOverridesLeaveAPlan(t *testing.T) {
 var drawnAxes = map[string][]string{
 	"topology":   {"in-process", "processes"},
 	"target":     {"raftkv", "direct"},
-	"calls":      {"unary", "gathered"},
+	"calls":      {"unary", "batched"},
 	"clients":    {"1", "16", "256"},
 	"chunking":   {"none", "raft", "reactive", "fragment"},
 	"chunk-size": {"64KiB", "1MiB", "8MiB", "auto"},

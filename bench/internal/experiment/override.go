@@ -115,7 +115,7 @@ func (e *Experiment) drop(key string) {
 // the user chose. Errors are *UsageError.
 func PrepareSearch(e *Experiment, o *results.Objective, windowAsked, roundsAsked bool) error {
 	if e.HasRate() && e.Asked("rate") {
-		return results.Usagef("rate has no effect with --objective, which searches for the rate: leave it out")
+		return results.Usagef("rate has no effect with --slo, which searches for the rate: leave it out")
 	}
 	if err := e.Set("rate", "auto"); err != nil {
 		return err

@@ -176,7 +176,7 @@ func (d *document) complete() (err error) {
 	}
 	for _, key := range e.AnswerBy {
 		if !slices.Contains(e.axisKeys(), key) {
-			err = cmp.Or(err, fmt.Errorf("answer-by names %s, which does not vary", key))
+			err = cmp.Or(err, fmt.Errorf("group-by names %s, which does not vary", key))
 		}
 	}
 	return err

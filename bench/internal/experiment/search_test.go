@@ -11,7 +11,7 @@ import (
 )
 
 func TestPrepareObjective(t *testing.T) {
-	e := parse(t, "name: x\nvary: {clients: [1, 2], rate: [100, 200]}\nbaseline: {clients: 1}\nmeasure: {duration: 500ms, blocks: 5}\n")
+	e := parse(t, "name: x\nvary: {clients: [1, 2], rate: [100, 200]}\nbaseline: {clients: 1}\nmeasure: {duration: 500ms, repetitions: 5}\n")
 	o, err := results.ParseObjective("p99<10ms")
 	require.NoError(t, err)
 	require.NoError(t, PrepareSearch(e, o, false, false))

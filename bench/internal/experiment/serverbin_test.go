@@ -42,14 +42,14 @@ func TestServerBinFaults(t *testing.T) {
 func TestBaselineOfVary(t *testing.T) {
 	for args, want := range map[string]string{
 		"quick batching=greedy,none":                            "7x2 [{batching greedy}]",
-		"quick batching=greedy,none calls=unary,gathered":       "4x4 [{batching greedy} {calls unary}]",
-		"quick server-bin=a,b codec=scatter,proto":              "14x2 [{server-bin a}]",
-		"quick clients=2,4":                                     "4x2.5 [{calls prepared}]",
-		"quick codec=proto":                                     "4x1.75 [{calls prepared}]",
+		"quick batching=greedy,none calls=unary,batched":        "4x4 [{batching greedy} {calls unary}]",
+		"quick server-bin=a,b codec=zero-copy,proto":            "14x2 [{server-bin a}]",
+		"quick clients=2,4":                                     "4x2.5 [{calls unary-raw}]",
+		"quick codec=proto":                                     "4x1.75 [{calls unary-raw}]",
 		"chunk-size chunk-size=1KiB,2KiB":                       "2x2 [{chunk-size 1KiB}]",
 		"large-values grpc-window=8MiB,2MiB server-bin=old,new": "2x2 [{server-bin old}]",
 		"large-values lanes=split,shared": "1x8 [{grpc-window 8MiB} {grpc-write-buffer 0} {chunk-size 0} " +
-			"{codec scatter} {transport stream} {lanes split}]",
+			"{codec zero-copy} {peer-transport stream} {lanes split}]",
 	} {
 		words := strings.Fields(args)
 		e, err := LoadExperiment(words[0])

@@ -284,16 +284,16 @@ func (s *Settings) needs() []need {
 		{"server-bin", s.Cluster.Topology == cluster.Processes && !echo, "nodes of raftkv in topology processes"},
 
 		{"memory-limit gomaxprocs", begun, ownServers},
-		{"max-request stream-workers", begun && !direct, "gRPC calls from clients"},
+		{"max-request-size stream-workers", begun && !direct, "gRPC calls from clients"},
 		{"grpc-server", nodes && !direct, "calls from clients to raftkv"},
 		{"grpc-window grpc-write-buffer", frames || begun && !direct, "gRPC between nodes or to clients"},
 		{"tls", nodes, ownNodes},
 		{"append-size", peers || packed, "followers or packing packed"},
 		{"inflight-messages", peers, "followers"},
 		{"storage", nodes || begun && target.SystemOf(s.Target) != nil, ownNodes},
-		{"link-delay link-jitter link-rate link-drop link-seed", nodes && peers, "followers"},
+		{"link-delay link-jitter link-bandwidth link-drop link-seed", nodes && peers, "followers"},
 		{"transport lanes codec compression peer-fast-path", frames, "gRPC between nodes"},
-		{"chunking max-message", framed, "gRPC between nodes"},
+		{"chunking max-message-size", framed, "gRPC between nodes"},
 		{"chunk-size", framed && chunked || behind, "gRPC between nodes, and chunking raft or fragment"},
 		{"snapshot-rate", behind, "gRPC between nodes, and events that leave one behind, such as join at 1s"},
 		{"scan-pin-time", false, "scans, which the load lacks"},
@@ -319,7 +319,7 @@ func (s *Settings) impossible() string {
 	case system != nil && system.Start == nil && topology != cluster.External:
 		return fmt.Sprintf("target %s is not started by this program: start it, and name it with --endpoints", s.Target)
 	case s.Target == target.Echo && s.Client.Calls != target.Prepared && s.Client.Calls != target.Unary:
-		return fmt.Sprintf("target echo has calls prepared and unary, not %s", s.Client.Calls)
+		return fmt.Sprintf("target echo has calls unary-raw and unary, not %s", s.Client.Calls)
 	}
 	if reason := s.Events.impossible(s); reason != "" && s.Target != target.Echo {
 		return reason
@@ -336,7 +336,7 @@ func (s *Settings) impossible() string {
 		entry := uint64(s.ValueSize) + overhead
 		limit := transport.MaxEntryBytes(n.Chunking, transport.FrameLimit(n.Compression, int(n.MaxMessage)))
 		if s.reads("chunking") && s.Op != "get" && entry > limit {
-			return fmt.Sprintf("value-size %s makes an entry larger than chunking %s can carry under max-message %s",
+			return fmt.Sprintf("value-size %s makes an entry larger than chunking %s can carry under max-message-size %s",
 				s.ValueSize, n.Chunking, n.MaxMessage)
 		}
 	}

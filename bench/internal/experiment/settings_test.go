@@ -12,16 +12,16 @@ import (
 // Which settings are read where. The probes are one setting of each need, and one that
 // has none.
 func TestReads(t *testing.T) {
-	const probes = "clients conns nodes events attempt-timeout calls server-bin memory-limit batching max-request " +
-		"grpc-window packing batch-count append-size link-delay codec chunking snapshot-rate save-after scan-pin-time"
+	const probes = "clients conns nodes events attempt-timeout calls server-bin memory-limit batching max-request-size " +
+		"grpc-window packing batch-count append-size link-delay codec chunking snapshot-rate snapshot-threshold-size scan-pin-time"
 	for _, c := range []struct{ name, fields, want string }{
-		{"default", "", "clients conns nodes events attempt-timeout calls memory-limit batching max-request grpc-window packing batch-count append-size link-delay codec chunking"},
-		{"alone", "nodes=1,packing=entry", "clients conns nodes events attempt-timeout calls memory-limit batching max-request grpc-window packing batch-count"},
-		{"packed", "nodes=1", "clients conns nodes events attempt-timeout calls memory-limit batching max-request grpc-window packing batch-count append-size chunking"},
-		{"joined", "nodes=1,packing=entry,events=join at 1s", "clients conns nodes events attempt-timeout calls memory-limit batching max-request grpc-window packing batch-count append-size link-delay codec chunking snapshot-rate"},
+		{"default", "", "clients conns nodes events attempt-timeout calls memory-limit batching max-request-size grpc-window packing batch-count append-size link-delay codec chunking"},
+		{"alone", "nodes=1,packing=entry", "clients conns nodes events attempt-timeout calls memory-limit batching max-request-size grpc-window packing batch-count"},
+		{"packed", "nodes=1", "clients conns nodes events attempt-timeout calls memory-limit batching max-request-size grpc-window packing batch-count append-size chunking"},
+		{"joined", "nodes=1,packing=entry,events=join at 1s", "clients conns nodes events attempt-timeout calls memory-limit batching max-request-size grpc-window packing batch-count append-size link-delay codec chunking snapshot-rate"},
 		{"direct", "target=direct,nodes=1,packing=entry", "clients nodes events memory-limit batching packing batch-count"},
-		{"processes", "topology=processes,calls=gathered,storage=wal", "clients conns nodes events attempt-timeout calls server-bin memory-limit batching max-request grpc-window packing batch-count append-size link-delay codec chunking save-after"},
-		{"echo", "target=echo", "clients conns calls memory-limit max-request grpc-window"},
+		{"processes", "topology=processes,calls=batched,storage=wal", "clients conns nodes events attempt-timeout calls server-bin memory-limit batching max-request-size grpc-window packing batch-count append-size link-delay codec chunking snapshot-threshold-size"},
+		{"echo", "target=echo", "clients conns calls memory-limit max-request-size grpc-window"},
 		{"external", "topology=external", "clients conns events attempt-timeout calls"}, // where events are refused
 	} {
 		got := readOf(t, c.fields, probes)
@@ -59,7 +59,7 @@ func TestReadsWith(t *testing.T) {
 	for _, c := range []struct{ fields, of, want string }{
 		{"op=mixed", "read-ratio read", "read-ratio read"},
 		{"op=get", "read-ratio read", "read"},
-		{"storage=wal", "sync save-after", "sync save-after"},
+		{"storage=wal", "sync snapshot-threshold-size", "sync snapshot-threshold-size"},
 		{"chunking=fragment", "chunk-size", "chunk-size"},
 		{"chunking=raft", "chunk-size", "chunk-size"},
 		{"chunking=raft,append-size=1MiB", "chunk-size", ""},
@@ -98,7 +98,7 @@ func TestOverridesWithoutEffect(t *testing.T) {
 		{head, "sync=never", "--set sync=never has no effect without storage wal"},
 		{head, "sync=batched", "v01 default\n"},
 		{head + "vary: {storage: [memory, wal]}\n", "sync=never", "v01 storage=memory\nv02 storage=wal\n"},
-		{"name: x\nceiling: none\nfixed: {topology: in-process, target: direct}\n", "calls=gathered", "--set calls=gathered has no effect without target raftkv or echo"},
+		{"name: x\nceiling: none\nfixed: {topology: in-process, target: direct}\n", "calls=batched", "--set calls=batched has no effect without target raftkv or echo"},
 		{head, "read=stale", "--set read=stale has no effect without op get or mixed"},
 		{head, "linger=5ms", "--set linger=5ms has no effect without batching linger"},
 		{head, "scan-pin-time=10s", "--set scan-pin-time=10s has no effect without scans, which the load lacks"},

@@ -37,10 +37,10 @@ func TestSystems(t *testing.T) {
 	for _, c := range []struct{ source, set, want string }{
 		{head + "vary: {shards: [4, 16]}\n", "target=mystore", "axes shards\nv01 shards=4\nv02 shards=16\n"},
 		{
-			head + "vary: {calls: [unary, gathered], target: [raftkv, mystore]}\nceiling: none\n", "shards=8",
-			"axes calls target\nv01 calls=unary/target=raftkv\nv02 target=mystore\nv03 calls=gathered/target=raftkv\n",
+			head + "vary: {calls: [unary, batched], target: [raftkv, mystore]}\nceiling: none\n", "shards=8",
+			"axes calls target\nv01 calls=unary/target=raftkv\nv02 target=mystore\nv03 calls=batched/target=raftkv\n",
 		},
-		{head + "vary: {calls: [unary, gathered]}\n", "target=mystore", "axes calls\nv01 default\n"},
+		{head + "vary: {calls: [unary, batched]}\n", "target=mystore", "axes calls\nv01 default\n"},
 		{head, "shards=8", "--set shards=8 has no effect without target mystore"},
 		{head, "shards=0", "--set shards: shards 0 must be at least 1"},
 		{head + "vary: {target: [mystore]}\n", "read=stale", "--set read=stale is for raftkv: leave it out. The command show --fields lists the settings of target mystore"},

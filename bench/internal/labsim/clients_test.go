@@ -15,7 +15,7 @@ func (o outcome) said() string { return strings.Join(strings.Fields(o.stdout), "
 var distant = truth{Speed: 200, Even: true, Away: 100 * time.Millisecond}
 
 func TestSearchAddsClients(t *testing.T) {
-	o := command(t, distant, 1, "quick --set op=put --set clients=4 --objective p99<300ms --blocks 8")
+	o := command(t, distant, 1, "quick --set op=put --set clients=4 --slo p99<300ms --repetitions 8")
 	found := o.answers[0].Answers[0].Rate
 	assert.InDelta(t, 200, found.ClosedLoop, 5, o.stdout)
 	assert.Greater(t, found.Rate.Center, 150.0, o.stdout)
@@ -25,7 +25,7 @@ func TestSearchAddsClients(t *testing.T) {
 }
 
 func TestSearchKeepsVariedClients(t *testing.T) {
-	o := command(t, distant, 1, "quick --set op=put --vary clients=2,4 --objective p99<300ms --blocks 2")
+	o := command(t, distant, 1, "quick --set op=put --vary clients=2,4 --slo p99<300ms --repetitions 2")
 	assert.Contains(t, o.said(), "The limit may be that of clients=2,")
 	assert.Contains(t, o.said(), "The limit may be that of clients=4,")
 }
@@ -33,7 +33,7 @@ func TestSearchKeepsVariedClients(t *testing.T) {
 // A rate that the service sustains, but its clients don't, is not blamed on the service.
 func TestRateBeyondTheClients(t *testing.T) {
 	const advice = "the limit may be clients=4 and not the service: try --set clients=16"
-	const run = "quick --set op=put --warmup 1s --duration 5s --blocks 1 "
+	const run = "quick --set op=put --warmup 1s --duration 5s --repetitions 1 "
 	for _, rate := range []string{"33", "100"} { // operations only wait, or are never sent
 		o := command(t, distant, 1, run+"--set clients=4 --set rate="+rate)
 		assert.Contains(t, o.said()+o.stderr, advice)
@@ -43,7 +43,7 @@ func TestRateBeyondTheClients(t *testing.T) {
 }
 
 func TestCoordinatedOmissionAndUptime(t *testing.T) {
-	const run = "quick --set op=put --set clients=4 --vary build=old,new --warmup 1s --duration 1s --blocks 4 "
+	const run = "quick --set op=put --set clients=4 --vary build=old,new --warmup 1s --duration 1s --repetitions 4 "
 	for flags, warns := range map[string]bool{
 		"--metric p99":                     true,
 		"--metric p99 --max-regression 5%": true,

@@ -64,22 +64,22 @@ func TestMixedLoad(t *testing.T) {
 		{
 			"an objective that the puts miss",
 			truth{PutDelay: always},
-			mixed + "0.995 --objective p99<100ms", 3, `No rate is low enough: .* 100 % of the puts took longer`,
+			mixed + "0.995 --slo p99<100ms", 3, `No rate is low enough: .* 100 % of the puts took longer`,
 		},
 		{
 			"an objective that rare puts meet",
 			truth{},
-			mixed + "0.99 --objective p99<100ms", 0, `=> \d+ operations a second keep p99 below 100ms`,
+			mixed + "0.99 --slo p99<100ms", 0, `=> \d+ operations a second keep p99 below 100ms`,
 		},
 		{
 			"an objective for gets only",
 			truth{PutDelay: always},
-			mixed + "0.995 --objective get-p99<100ms", 0, `=> [34]\d\d operations a second keep get-p99 below 100ms`,
+			mixed + "0.995 --slo get-p99<100ms", 0, `=> [34]\d\d operations a second keep get-p99 below 100ms`,
 		},
 		{
 			"an objective that both types meet", // the truth is 500 - ln(100)/0.1 = 454
 			truth{},
-			mixed + "0.5 --objective p99<100ms", 0, `=> 4\d\d operations a second keep p99 .* for puts and for gets separately`,
+			mixed + "0.5 --slo p99<100ms", 0, `=> 4\d\d operations a second keep p99 .* for puts and for gets separately`,
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -40,7 +40,7 @@ func TestEachVariantIsWarm(t *testing.T) {
 // A build that is only 15% slower in its first seconds is no regression.
 func TestEachBuildOfAGateIsWarm(t *testing.T) {
 	s := truth{Speed: 100, Even: true, Cold: "build=new", Coldness: slowFor(5*time.Second, 1.15)}
-	o := command(t, s, 1, twoBuilds+" --max-regression 5% --blocks 8")
+	o := command(t, s, 1, twoBuilds+" --max-regression 5% --repetitions 8")
 	assert.Equal(t, analysis.GatePassed, o.answers[0].Gate, o.stdout)
 }
 
@@ -59,7 +59,7 @@ func TestColdVariantIsNotCompared(t *testing.T) {
 		o := command(t, truth{Speed: 100, Even: true, Cold: "build=new", Coldness: c.coldness}, 1, twoBuilds+c.flags)
 		require.Regexp(t, c.says, strings.Join(strings.Fields(o.stdout), " "))
 		assert.Equal(t, c.code, o.code, o.stdout)
-		assert.NotContains(t, o.stdout, "--blocks", "more repetitions would not help")
+		assert.NotContains(t, o.stdout, "--repetitions", "more repetitions would not help")
 		assert.False(t, o.answers[0].Answers[0].Effects[0].Ratio.HasInterval(), o.stdout)
 	}
 }

@@ -101,7 +101,7 @@ func TestChart(t *testing.T) {
 func TestDots(t *testing.T) {
 	d := chunkLike()
 	table, references := d.variants(true), d.references()
-	if len(table.Groups) != 2 || len(references.Groups) != 1 || table.Groups[0].Title != "link-delay 0s · link-rate unlimited" {
+	if len(table.Groups) != 2 || len(references.Groups) != 1 || table.Groups[0].Title != "link-delay 0s · link-bandwidth unlimited" {
 		t.Fatalf("%d groups, %d of references, the first %q", len(table.Groups), len(references.Groups), table.Groups[0].Title)
 	}
 	for _, g := range table.Groups {
@@ -164,7 +164,7 @@ func TestUnits(t *testing.T) {
 		latency(812e3): "812 µs", latency(950): "950 ns", latency(1.25e6): "1.25 ms", latency(999.9e3): "1 ms", latency(2.5e9): "2.5 s", latency(0): "0 ns",
 		percent(0.634): "63 %", percent(0.004): "0.4 %", percent(1): "100 %", percent(0.95): "95 %",
 		memory(3 << 20): "3 MiB", seconds(0.4): "0.4 s", seconds(131): "2 min 11 s", seconds(120): "2 min", columnOf(results.MetricBytes).format(45.2e6): "45.2",
-		analysis.SettingValue("link-rate", "0"): "unlimited", analysis.SettingValue("rate", "0"): "closed loop", analysis.SettingValue("clients", "0"): "0",
+		analysis.SettingValue("link-bandwidth", "0"): "unlimited", analysis.SettingValue("rate", "0"): "closed loop", analysis.SettingValue("clients", "0"): "0",
 	} {
 		assert.Equal(t, want, got)
 	}

@@ -58,7 +58,7 @@ func TestRanking(t *testing.T) {
 	assert.Contains(t, page, answer)
 	assert.Contains(t, page, "<small>before: greedy; in a service of your own: put waiting commands into one Raft proposal</small>")
 	assert.Equal(t, 2, strings.Count(page, "in a service of your own"), "of the settings that matter")
-	d.Run.Variants[0].Config["grpc-server"] = "library"
+	d.Run.Variants[0].Config["grpc-server"] = "grpc-go"
 	assert.Contains(t, render(t, d.text), "with grpc-go's server: 1k ops/s", "which isn't the default")
 }
 
@@ -120,7 +120,7 @@ func TestJSONIsRepeatable(t *testing.T) {
 
 // A problem of a gate's builds is told once, and never in a cell of the table.
 func TestGateProblems(t *testing.T) {
-	const why = "old ended before it was ready: raftkv: unknown flag: --log-size; see raftkv serve --help (exit status 2)"
+	const why = "old ended before it was ready: raftkv: unknown flag: --log-retention; see raftkv serve --help (exit status 2)"
 	compared := func(load string, gate analysis.Gate, problem string) analysis.Comparison {
 		return analysis.Comparison{Load: load, Name: "new", Metric: "ops/s", Gate: gate, Problem: problem}
 	}

@@ -41,7 +41,7 @@ func newMaker(seed uint64, info results.ExperimentInfo) *maker {
 func (m *maker) variant(role string, rate, p50ns float64, params ...string) *results.Variant {
 	v := results.Variant{
 		ID: fmt.Sprintf("v%02d", len(m.run.Variants)+1), Name: strings.Join(params, "/"), Role: role, Params: map[string]string{},
-		Config: map[string]string{"value-size": "256", "rate": "0", "max-message": "4MiB", "storage": "memory"},
+		Config: map[string]string{"value-size": "256", "rate": "0", "max-message-size": "4MiB", "storage": "memory"},
 	}
 	for _, p := range params {
 		key, value, _ := strings.Cut(p, "=")
@@ -133,7 +133,7 @@ func quickLike() *Data {
 			}
 		}
 	}
-	m.variant(results.RoleMeasured, 267e3, 3.2e6, "topology=processes", "calls=gathered", "op=put", "clients=16").Against = "v05"
+	m.variant(results.RoleMeasured, 267e3, 3.2e6, "topology=processes", "calls=batched", "op=put", "clients=16").Against = "v05"
 	m.variant(results.RoleAA, 10000, 1.6e6, "topology=processes", "calls=unary", "op=put", "clients=16").Against = "v17"
 	m.trials()
 	m.run.Warnings = []string{"the machine's 1-minute load was 0.31 before the first trial", "2 cores run the generator and three nodes: they take CPU from each other"}
@@ -150,13 +150,13 @@ func quickLike() *Data {
 func chunkLike() *Data {
 	m := newMaker(2, results.ExperimentInfo{
 		Name: "chunk-size", Question: "Which chunking strategy and size replicates 1 MiB values fastest under a 4 MiB message limit, on loopback and on a slower link?",
-		Axes: []string{"link-delay", "link-rate", "chunking", "chunk-size", "chunk-count"}, Metric: "ops/s",
-		Blocks: 4, MeasureS: 2, Source: "name: chunk-size\nanswer-by: [link-delay, link-rate]\n",
+		Axes: []string{"link-delay", "link-bandwidth", "chunking", "chunk-size", "chunk-count"}, Metric: "ops/s",
+		Blocks: 4, MeasureS: 2, Source: "name: chunk-size\ngroup-by: [link-delay, link-bandwidth]\n",
 	})
 	for _, link := range []struct {
 		params    []string
 		rate, p50 float64
-	}{{[]string{"link-delay=0s", "link-rate=0"}, 310, 48e6}, {[]string{"link-delay=1ms", "link-rate=200MB/s"}, 88, 170e6}} {
+	}{{[]string{"link-delay=0s", "link-bandwidth=0"}, 310, 48e6}, {[]string{"link-delay=1ms", "link-bandwidth=200MB/s"}, 88, 170e6}} {
 		baseline := ""
 		for _, c := range []struct {
 			speed  float64
@@ -191,7 +191,7 @@ func chunkLike() *Data {
 			t.Errors, t.ErrorsByCode = 16, map[string]uint64{"RESOURCE_EXHAUSTED": 16}
 		}
 	}
-	m.run.Skipped = []results.Skipped{{Params: map[string]string{"chunking": "bounded", "chunk-size": "8MiB"}, Reason: "chunk-size 8MiB exceeds max-message 4MiB"}}
+	m.run.Skipped = []results.Skipped{{Params: map[string]string{"chunking": "bounded", "chunk-size": "8MiB"}, Reason: "chunk-size 8MiB exceeds max-message-size 4MiB"}}
 	d := m.data()
 	for i := range d.Summary.Variants {
 		if v := &d.Summary.Variants[i]; !v.Failed {
@@ -224,7 +224,7 @@ func systemsLike() *Data {
 			system, calls string
 			speed         float64
 		}{
-			{"raftkv", "prepared", 1}, {"raftkv", "gathered", 2.3}, {"nats", "", 0.76}, {"hashicorp", "", 0.98}, {"etcd", "", 0.34},
+			{"raftkv", "unary-raw", 1}, {"raftkv", "batched", 2.3}, {"nats", "", 0.76}, {"hashicorp", "", 0.98}, {"etcd", "", 0.34},
 		} {
 			params := []string{"target=" + v.system, "op=" + load.op, "clients=" + load.clients}
 			if v.calls != "" {
@@ -268,16 +268,16 @@ func loaded() *Data {
 		Name: "quick", Question: "How many operations a second does raftkv do?", Axes: []string{"op", "calls", "clients"},
 		Metric: "ops/s", Blocks: 4, MeasureS: 1,
 	})
-	ceiling := m.variant(results.RoleCeiling, 92e3, 2.7e6, "target=echo", "calls=prepared", "clients=256").ID
-	m.variant(results.RoleMeasured, 2300, 4e5, "op=put", "calls=prepared", "clients=1")
+	ceiling := m.variant(results.RoleCeiling, 92e3, 2.7e6, "target=echo", "calls=unary-raw", "clients=256").ID
+	m.variant(results.RoleMeasured, 2300, 4e5, "op=put", "calls=unary-raw", "clients=1")
 	for _, op := range []struct {
 		name string
 		rate float64
 	}{{"put", 50e3}, {"get", 63e3}} {
-		one := m.variant(results.RoleMeasured, op.rate, 256e9/op.rate, "op="+op.name, "calls=prepared", "clients=256")
+		one := m.variant(results.RoleMeasured, op.rate, 256e9/op.rate, "op="+op.name, "calls=unary-raw", "clients=256")
 		one.Baseline, one.Ceilings = true, []string{ceiling}
 		against := one.ID
-		m.variant(results.RoleMeasured, 2.55*op.rate, 1e11/op.rate, "op="+op.name, "calls=gathered", "clients=256").Against = against
+		m.variant(results.RoleMeasured, 2.55*op.rate, 1e11/op.rate, "op="+op.name, "calls=batched", "clients=256").Against = against
 	}
 	m.trials()
 	return m.data()

@@ -72,7 +72,7 @@ func joinFacts(facts []fact) string {
 func (d *Data) fixed() []fact {
 	var out []fact
 	for _, key := range []string{
-		"target", "topology", "nodes", "op", "value-size", "clients", "rate", "storage", "link-delay", "link-rate",
+		"target", "topology", "nodes", "op", "value-size", "clients", "rate", "storage", "link-delay", "link-bandwidth",
 		"value-compressibility",
 	} {
 		values := valuesOf(d.Run.Measured(), key)

@@ -102,7 +102,7 @@ func TestIncomplete(t *testing.T) {
 	short := chunkLike()
 	short.Run.Complete, short.Run.Trials = false, short.Run.Trials[:8] // one block says nothing about noise
 	short.Summary = analysis.Summarize(short.Run)
-	assert.Regexp(t, fmt.Sprintf("the whole answer .* --blocks %d\n", short.Run.Experiment.Blocks), render(t, short.text))
+	assert.Regexp(t, fmt.Sprintf("the whole answer .* --repetitions %d\n", short.Run.Experiment.Blocks), render(t, short.text))
 	raw, err := json.Marshal(d.Run)
 	require.NoError(t, err)
 	dir := filepath.Join(t.TempDir(), "run #1")

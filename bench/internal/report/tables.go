@@ -163,7 +163,7 @@ func (d *Data) start(a *analysis.Answer) string {
 		}
 	}
 	name := "defaults"
-	if v.Variant.Config["grpc-server"] == "library" {
+	if v.Variant.Config["grpc-server"] == "grpc-go" {
 		name = "with grpc-go's server"
 	}
 	return name + ": " + strings.Join(figures, ", ")
@@ -288,7 +288,7 @@ func GateSentence(r *analysis.Regression) string {
 	if r.Unfinished {
 		return sentence + "Let the run finish."
 	}
-	return sentence + "Use more repetitions, by --blocks, or a quieter machine."
+	return sentence + "Use more repetitions, by --repetitions, or a quieter machine."
 }
 
 // signedRatio shows a ratio as a percentage with its interval.

@@ -253,7 +253,7 @@ func nextSteps(runs ...*Data) []fact {
 		if len(runs) > 1 {
 			name += fmt.Sprintf(" to question %d", i+1)
 		}
-		steps = append(steps, fact{name, d.command("--blocks", fmt.Sprint(blocks))})
+		steps = append(steps, fact{name, d.command("--repetitions", fmt.Sprint(blocks))})
 	}
 	if code, _ := experiment.GoCode(runs[0].goVariants()...); len(runs) == 1 && runs[0].Dir != "" && code != "" {
 		steps = append(steps, fact{"these settings as Go code", program + " report " + shellQuote(runs[0].Dir) + " --format go"})

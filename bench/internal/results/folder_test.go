@@ -36,11 +36,11 @@ func recorded() *Run {
 	}
 	run := &Run{
 		Schema: Schema, ID: "1f0c", Seed: 7, Started: time.Unix(1_800_000_000, 0), TrialsPlanned: 3, TrialsCompleted: 3,
-		Experiment:  ExperimentInfo{Name: "sample", Axes: []string{"topology", "link-rate"}},
+		Experiment:  ExperimentInfo{Name: "sample", Axes: []string{"topology", "link-bandwidth"}},
 		Environment: Environment{OS: "linux", Arch: "amd64", CPU: Unavailable, GOMAXPROCS: 2, Commit: "abc", Dirty: "false"},
 		Variants: []Variant{
 			{
-				ID: "v01", Role: RoleMeasured, Params: map[string]string{"topology": "processes", "link-rate": "200MB/s"},
+				ID: "v01", Role: RoleMeasured, Params: map[string]string{"topology": "processes", "link-bandwidth": "200MB/s"},
 				Config: map[string]string{"op": "put"},
 			},
 			{ID: "v02", Role: RoleAA, Params: map[string]string{"topology": "processes"}, Config: map[string]string{"op": "get"}},
@@ -88,7 +88,7 @@ func TestResultsParse(t *testing.T) {
 	}
 	require.NoError(t, reader.Err())
 	require.Equal(t, 2, len(names), "names are %q", names)
-	require.Equal(t, "Put/topology=processes/link-rate=200MBps-2", names[0], "names are %q", names)
+	require.Equal(t, "Put/topology=processes/link-bandwidth=200MBps-2", names[0], "names are %q", names)
 	require.Equal(t, "Get/topology=processes/arm=aa-2", names[1], "names are %q", names)
 	for unit, want := range map[string]float64{
 		"sec/op": 500e-6, "ops/s": 2000, "B/s": 512_000, "p50-latency-ns": 100_000, "p90-latency-ns": 150_000, "p99-latency-ns": 250_000,

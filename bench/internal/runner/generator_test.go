@@ -53,7 +53,7 @@ func TestRemoteGenerator(t *testing.T) {
 name: x
 question: q
 fixed: {topology: in-process, tls: on, op: mixed, clients: 5, keys: 200}
-measure: {warmup: 100ms, duration: 300ms, blocks: 1}
+measure: {warmup: 100ms, duration: 300ms, repetitions: 1}
 `, func(o *Options) { o.Generator, o.Verify = addr, true })
 	for i := range run.Trials {
 		trial := &run.Trials[i]
@@ -81,7 +81,7 @@ name: x
 question: q
 fixed: {topology: in-process, clients: 4}
 ceiling: none
-measure: {warmup: 0s, duration: 1s, blocks: 1}
+measure: {warmup: 0s, duration: 1s, repetitions: 1}
 `, func(o *Options) {
 		o.Generator, o.NoProfiles = victim, true
 		o.Progress = func(p *Progress) {

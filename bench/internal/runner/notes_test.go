@@ -56,7 +56,7 @@ func TestStaleGetsOfASystem(t *testing.T) {
 		},
 	})
 	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, keys: 10, clients: 4, conns: 3}\n"+
-		"measure: {warmup: 0s, duration: 200ms, blocks: 2, profile: 0s}\n", nil)
+		"measure: {warmup: 0s, duration: 200ms, repetitions: 2, profile-duration: 0s}\n", nil)
 	assert.Empty(t, run.Violations())
 	assert.Positive(t, run.Trials[0].VerifiedKeys+run.Trials[1].VerifiedKeys)
 	assert.Positive(t, store.staleGets.Load())
@@ -97,7 +97,7 @@ func TestUnsupportedSettings(t *testing.T) {
 		},
 	})
 	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, shards: 1, clients: 1}\n"+
-		"measure: {warmup: 0s, duration: 50ms, blocks: 1, profile: 0s}\n", nil)
+		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	assert.Contains(t, explicit, "shards")
 	assert.NotContains(t, explicit, "cache")
 	config := run.Variants[0].Config

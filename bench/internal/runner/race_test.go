@@ -18,9 +18,9 @@ import (
 // rank runs the experiment of TestRanking with simulated speeds, and returns the number of blocks of each variant. spent
 // is the part of the planned time that has passed whenever the run looks.
 func rank(t *testing.T, spent float64) (*runner, map[string]int) {
-	r := runnerOf(t, "name: x\nfixed: {topology: processes}\neach: {transport: unary, codec: proto, lanes: shared, gomaxprocs: 1, tick: 10ms, packing: entry, compression: gzip}\n"+
-		"ceiling: none\nmeasure: {blocks: 8, profile: 0s}\n")
-	speed := map[string]float64{"transport=unary": 0.2, "codec=proto": 1.25, "lanes=shared": 1.25, "lanes=shared/codec=proto": 0.7, "codec=proto/lanes=shared": 0.7, "packing=entry": 0.3}
+	r := runnerOf(t, "name: x\nfixed: {topology: processes}\neach: {peer-transport: unary, codec: proto, lanes: shared, gomaxprocs: 1, tick: 10ms, packing: entry, compression: gzip}\n"+
+		"ceiling: none\nmeasure: {repetitions: 8, profile-duration: 0s}\n")
+	speed := map[string]float64{"peer-transport=unary": 0.2, "codec=proto": 1.25, "lanes=shared": 1.25, "lanes=shared/codec=proto": 0.7, "codec=proto/lanes=shared": 0.7, "packing=entry": 0.3}
 	r.planned = time.Hour
 	r.run = &results.Run{
 		Started: time.Now().Add(-time.Duration(spent * float64(r.planned))), TrialsPlanned: 72,
@@ -56,7 +56,7 @@ func rank(t *testing.T, spent float64) (*runner, map[string]int) {
 // TestRanking: settings that are clearly worse, fail or hardly matter leave after four blocks. Those that gain are then measured together, beside the defaults: here the two together lose.
 func TestRanking(t *testing.T) {
 	r, blocks := rank(t, 0.001)
-	for name, want := range map[string]int{"transport=unary": 4, "compression=gzip": 4, "tick=10ms": 4, "packing=entry": 8, "codec=proto": 8} {
+	for name, want := range map[string]int{"peer-transport=unary": 4, "compression=gzip": 4, "tick=10ms": 4, "packing=entry": 8, "codec=proto": 8} {
 		assert.GreaterOrEqual(t, blocks[name], want, name)
 		assert.Less(t, blocks[name], want+3, name)
 	}

@@ -35,8 +35,8 @@ func runnerOf(t *testing.T, source string) *runner {
 // TestSideBySideGroups: variants that are compared share a block's machine: a baseline, its A/A arm,
 // its alternatives and their ceilings. Profiles follow, one at a time.
 func TestSideBySideGroups(t *testing.T) {
-	r := runnerOf(t, "name: x\nfixed: {topology: processes}\nvary: {clients: [1, 8], calls: [unary, gathered]}\n"+
-		"baseline: {calls: unary}\nmeasure: {blocks: 2}\n")
+	r := runnerOf(t, "name: x\nfixed: {topology: processes}\nvary: {clients: [1, 8], calls: [unary, batched]}\n"+
+		"baseline: {calls: unary}\nmeasure: {repetitions: 2}\n")
 	var got []string
 	for _, jobs := range r.turns {
 		var members []string
@@ -58,7 +58,7 @@ func TestSideBySideGroups(t *testing.T) {
 // TestLook: a regression gate stops as soon as it is decided.
 func TestLook(t *testing.T) {
 	for slower, want := range map[float64]int{1.5: 8, 1: 20} {
-		r := runnerOf(t, "name: x\nvary: {clients: [1, 8]}\nbaseline: {clients: 1}\nmeasure: {blocks: 20, profile: 0s}\n")
+		r := runnerOf(t, "name: x\nvary: {clients: [1, 8]}\nbaseline: {clients: 1}\nmeasure: {repetitions: 20, profile-duration: 0s}\n")
 		r.MaxRegression = 0.02
 		r.run = &results.Run{Experiment: results.ExperimentInfo{Blocks: 20, MaxRegression: 0.02, Axes: r.Matrix.Axes}}
 		for _, v := range r.Matrix.Variants {

@@ -123,7 +123,7 @@ func (b *SpaceBudget) release(prefix string) { delete(b.live, prefix) }
 
 // exceeded returns the error for work that doesn't fit.
 func (b *SpaceBudget) exceeded(work string) error {
-	advice := "use a smaller value-size, fewer keys, a lower rate, a shorter --duration or fewer --blocks, " +
+	advice := "use a smaller value-size, fewer keys, a lower rate, a shorter --duration or fewer --repetitions, " +
 		"or give the store more space"
 	if b.assumed {
 		advice += "; if its quota is more than " + bytesText(b.first.Quota) + ", give it with --quota"

@@ -168,7 +168,7 @@ func TestRunUsesHalfOfTheFreeSpace(t *testing.T) {
 func TestRunsShareASpaceBudget(t *testing.T) {
 	store := &meteredStore{quota: 8 << 20}
 	addStore(t, store)
-	source := "fixed: {" + atEndpoints + ", op: get, keys: 300}\nmeasure: {warmup: 0s, duration: 50ms, blocks: 1}"
+	source := "fixed: {" + atEndpoints + ", op: get, keys: 300}\nmeasure: {warmup: 0s, duration: 50ms, repetitions: 1}"
 	budget := &SpaceBudget{}
 	_, _, err := attempt(t, source, func(o *Options) { o.Space = budget })
 	require.NoError(t, err)
@@ -197,7 +197,7 @@ func TestOverwritesInPlaceAreFree(t *testing.T) {
 	store := &meteredStore{quota: 40 << 10, inPlace: true} // half of it holds two values
 	addStore(t, store)
 	source := "fixed: {" + atEndpoints + ", op: put, clients: 4}\nvary: {keys: [1, 2]}\n" +
-		"measure: {warmup: 0s, duration: 50ms, blocks: 2}"
+		"measure: {warmup: 0s, duration: 50ms, repetitions: 2}"
 	_, notices, err := attempt(t, source, nil)
 	require.NoError(t, err)
 	assert.Greater(t, store.puts, 5)
@@ -208,7 +208,7 @@ func TestOverwritesInPlaceAreFree(t *testing.T) {
 }
 
 func TestQuota(t *testing.T) {
-	source := "fixed: {" + atEndpoints + ", op: get, keys: %d}\nmeasure: {warmup: 0s, duration: 50ms, blocks: 1}"
+	source := "fixed: {" + atEndpoints + ", op: get, keys: %d}\nmeasure: {warmup: 0s, duration: 50ms, repetitions: 1}"
 	quota := func(bytes int64) func(*Options) { return func(o *Options) { o.Space = &SpaceBudget{Quota: bytes} } }
 
 	addStore(t, &meteredStore{})
@@ -271,7 +271,7 @@ func TestPrefixIsAnnouncedBeforeTheFirstWrite(t *testing.T) {
 	}}
 	addStore(t, store)
 	run, _, err := attempt(t,
-		"fixed: {"+atEndpoints+", op: get, keys: 5}\nmeasure: {warmup: 0s, duration: 50ms, blocks: 1}",
+		"fixed: {"+atEndpoints+", op: get, keys: 5}\nmeasure: {warmup: 0s, duration: 50ms, repetitions: 1}",
 		func(o *Options) { o.Notify = func(notice string) { notices = append(notices, notice) } })
 	require.NoError(t, err)
 	assert.Equal(t, map[string]bool{run.KeyPrefix + "1-": true}, store.prefixes)
@@ -291,7 +291,7 @@ func TestLargeDataSet(t *testing.T) {
 	var shown []KeyProgress
 	run, _, err := attempt(t,
 		"fixed: {target: mystore, topology: external, op: get, clients: 1, keys: 25000}\n"+
-			"measure: {warmup: 0s, duration: 50ms, blocks: 3}",
+			"measure: {warmup: 0s, duration: 50ms, repetitions: 3}",
 		func(o *Options) {
 			o.Progress = func(p *Progress) {
 				if p.Keys == nil || p.Keys.Doing != "loading" {
@@ -361,7 +361,7 @@ func TestPermanentErrorEndsTheRun(t *testing.T) {
 					return nil
 				}}
 				addStore(t, store)
-				run, _, err := attempt(t, c.source+"\nmeasure: {warmup: "+warmup+", duration: 1h, blocks: 5}", nil)
+				run, _, err := attempt(t, c.source+"\nmeasure: {warmup: "+warmup+", duration: 1h, repetitions: 5}", nil)
 				require.ErrorContains(t, err, "the disk has no space")
 				assert.NotContains(t, err.Error(), "StartTime")
 				assert.Len(t, run.Trials, len(run.Variants))
@@ -422,7 +422,7 @@ func TestPermanentErrorEndsOnlyItsVariant(t *testing.T) {
 		},
 	})
 	run, _, err := attempt(t, "fixed: {target: mystore, op: put, clients: 1}\nvary: {user: [1, 2, 3, 4, 5, 6]}\n"+
-		"measure: {warmup: 0s, duration: 50ms, blocks: 3}", nil)
+		"measure: {warmup: 0s, duration: 50ms, repetitions: 3}", nil)
 	require.NoError(t, err)
 	assert.Len(t, run.FailedVariants(), 5)
 	for user := 2; user <= 6; user++ {
@@ -437,7 +437,7 @@ func TestValueAboveTheLimitOfRaftkv(t *testing.T) {
 	c := clustertest.Start(t, cfg)
 	for _, remote := range []string{"", startGenerator(t, "127.0.0.1:0").Ready.Addr} {
 		run, _, err := attempt(t, "fixed: {topology: external, op: put, value-size: 2MiB, clients: 1}\n"+
-			"vary: {calls: [prepared, unary, gathered]}\nmeasure: {warmup: 0s, duration: 1h}", func(o *Options) {
+			"vary: {calls: [unary-raw, unary, batched]}\nmeasure: {warmup: 0s, duration: 1h}", func(o *Options) {
 			o.Endpoints = c.Endpoints()
 			o.Generator = remote
 		})

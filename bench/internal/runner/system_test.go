@@ -59,7 +59,7 @@ func TestSystemReturnsNothing(t *testing.T) {
 			Connect:   func(context.Context, target.Connection) (target.Client, error) { return nil, nil },
 		})
 		run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, topology: processes, keys: 10}\n"+
-			"measure: {warmup: 0s, duration: 50ms, blocks: 1, profile: 0s}\n", nil)
+			"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
 		assert.Contains(t, run.Trials[0].Problem, c.problem)
 	}
 }
@@ -93,7 +93,7 @@ func (s *slowStore) Close() error { return nil }
 func TestSlowSystem(t *testing.T) {
 	addSystem(t, target.System{})
 	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, rate: 2000, keys: 100000}\n"+
-		"measure: {warmup: 0s, duration: 500ms, blocks: 1, profile: 0s}\n", asBuiltIn)
+		"measure: {warmup: 0s, duration: 500ms, repetitions: 1, profile-duration: 0s}\n", asBuiltIn)
 	assert.NotEqual(t, results.OutcomeFailed, run.Trials[0].Outcome, run.Trials[0].Problem)
 	for setting, most := range map[string]float64{"keys": 1000, "rate": 50} {
 		value, err := strconv.ParseFloat(run.Variants[0].Config[setting], 64)
@@ -115,7 +115,7 @@ func asBuiltIn(o *Options) {
 func TestRateOfAFileIsKept(t *testing.T) {
 	addSystem(t, target.System{})
 	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, rate: 600, keys: 10}\n"+
-		"measure: {warmup: 0s, duration: 100ms, blocks: 1, profile: 0s}\n", nil)
+		"measure: {warmup: 0s, duration: 100ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	assert.Equal(t, "600", run.Variants[0].Config["rate"])
 }
 
@@ -162,7 +162,7 @@ func TestMoodySystem(t *testing.T) {
 			StaleReads: stale, Connect: func(context.Context, target.Connection) (target.Client, error) { return store, nil },
 		})
 		return &execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, clients: 4, keys: 200}\n"+
-			"measure: {warmup: 0s, duration: 200ms, blocks: 1, profile: 0s}\n", nil).Trials[0]
+			"measure: {warmup: 0s, duration: 200ms, repetitions: 1, profile-duration: 0s}\n", nil).Trials[0]
 	}
 	trial := measure(true)
 	assert.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
@@ -191,7 +191,7 @@ func TestObservedSystem(t *testing.T) {
 	leader, err := nodes.Leader(t.Context())
 	require.NoError(t, err)
 	assert.EqualValues(t, 2, leader.ID)
-	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, keys: 10}\nmeasure: {warmup: 0s, duration: 100ms, blocks: 1, profile: 0s}\n", nil)
+	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, keys: 10}\nmeasure: {warmup: 0s, duration: 100ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	trial := &run.Trials[0]
 	assert.Positive(t, trial.Counters["journal_fsyncs"], "%+v", trial)
 	means, _ := analysis.Stages(run)
@@ -223,7 +223,7 @@ func TestGateGoesOnAfterFailures(t *testing.T) {
 		},
 	})
 	execute(t, "name: x\nceiling: none\nfixed: {target: mystore, keys: 10}\nvary: {shards: [5, 7]}\n"+
-		"measure: {warmup: 0s, duration: 50ms, blocks: 4, profile: 0s}\n", func(o *Options) { o.MaxRegression = 0.05 })
+		"measure: {warmup: 0s, duration: 50ms, repetitions: 4, profile-duration: 0s}\n", func(o *Options) { o.MaxRegression = 0.05 })
 	assert.Equal(t, map[int]int{5: 4, 7: 4}, started)
 	assert.ElementsMatch(t, []int{5, 7}, slices.Collect(maps.Keys(connected)))
 }
@@ -237,7 +237,7 @@ func TestServerEnvironmentIsRecorded(t *testing.T) {
 		return &target.Servers{Endpoints: []string{addr}, Processes: []*cluster.Process{p}}, err
 	}})
 	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, topology: processes, op: put}\n"+
-		"measure: {warmup: 0s, duration: 50ms, blocks: 1, profile: 0s}\n", nil)
+		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	recorded := run.Variants[0].ServerEnv
 	assert.Contains(t, recorded, "PATH="+os.Getenv("PATH"))
 	assert.Contains(t, recorded, serveGenerator, "the name without its value")

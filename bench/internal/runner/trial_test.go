@@ -60,7 +60,7 @@ func TestKeysAreDeleted(t *testing.T) {
 	before := store.State().Revision
 	for _, interrupted := range []bool{false, true} {
 		e, err := experiment.Parse([]byte("name: x\nceiling: none\nfixed: {topology: external, op: mixed, keys: 100}\n"+
-			"measure: {warmup: 0s, duration: 100ms, interval: 20ms, blocks: 1, profile: 0s}\n"), "test.yaml")
+			"measure: {warmup: 0s, duration: 100ms, interval: 20ms, repetitions: 1, profile-duration: 0s}\n"), "test.yaml")
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)
 		require.NoError(t, err)
@@ -107,7 +107,7 @@ func TestKeysAreDeletedLater(t *testing.T) {
 			Connect:       func(context.Context, target.Connection) (target.Client, error) { return store, nil },
 		})
 		run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, topology: external, keys: 10}\n"+
-			"measure: {warmup: 0s, duration: 50ms, blocks: 2, profile: 0s}\n", func(o *Options) { o.Endpoints = []string{"here"} })
+			"measure: {warmup: 0s, duration: 50ms, repetitions: 2, profile-duration: 0s}\n", func(o *Options) { o.Endpoints = []string{"here"} })
 		require.Len(t, run.Trials, 2)
 		assert.Contains(t, store.values, "foreign")
 		assert.Equal(t, left, len(store.values) > 1, "%v", store.values)
@@ -131,7 +131,7 @@ func TestKeysAreDeletedLater(t *testing.T) {
 func TestOutageBeyondTheWindow(t *testing.T) {
 	testutil.Slow(t)
 	run := execute(t, "name: x\nceiling: none\nmetric: outage-ns\n"+
-		"fixed: {keys: 10, clients: 8, rate: 200, events: kill 1 at 2520ms; kill 2 at 2520ms}\nmeasure: {warmup: 0s, duration: 5s, blocks: 1, profile: 0s}\n", nil)
+		"fixed: {keys: 10, clients: 8, rate: 200, events: kill 1 at 2520ms; kill 2 at 2520ms}\nmeasure: {warmup: 0s, duration: 5s, repetitions: 1, profile-duration: 0s}\n", nil)
 	trial := &run.Trials[0]
 	require.Equal(t, results.OutcomeOK, trial.Outcome)
 	require.Equal(t, "", trial.Problem)
@@ -159,7 +159,7 @@ func TestDowntimeIsAwaited(t *testing.T) {
 	testutil.Slow(t)
 	run := execute(t, "name: x\nceiling: none\nmetric: outage-ns\n"+
 		"fixed: {keys: 10, clients: 8, rate: 200, tick: 100ms, election-ticks: 45, events: kill leader at 1s}\n"+
-		"measure: {warmup: 0s, duration: 2s, blocks: 1, profile: 0s}\n", nil)
+		"measure: {warmup: 0s, duration: 2s, repetitions: 1, profile-duration: 0s}\n", nil)
 	trial := &run.Trials[0]
 	assert.Empty(t, trial.AtLeast, trial.Problem)
 	assert.Greater(t, time.Duration(trial.OutageNs), 4*time.Second, "no election ends before its timeout")
@@ -182,7 +182,7 @@ func TestTrialsThatFailAreVerified(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			plan, err := experiment.ParsePlan(c.events)
 			require.NoError(t, err)
-			run := execute(t, "name: x\nceiling: none\nfixed: {keys: 10, "+c.fields+"}\nmeasure: {warmup: "+c.warmup+", duration: 1s, blocks: 1, profile: 0s}\n",
+			run := execute(t, "name: x\nceiling: none\nfixed: {keys: 10, "+c.fields+"}\nmeasure: {warmup: "+c.warmup+", duration: 1s, repetitions: 1, profile-duration: 0s}\n",
 				func(o *Options) { o.Verify, o.Matrix.Variants[0].Settings.Events = true, plan })
 			trial := &run.Trials[0]
 			require.NotEqual(t, results.OutcomeOK, trial.Outcome)

@@ -75,7 +75,7 @@ func TestColdSystem(t *testing.T) {
 		},
 	})
 	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: put, keys: 10, clients: 2}\n"+
-		"measure: {warmup: 50ms, duration: 100ms, blocks: 3, profile: 0s}\n", asBuiltIn)
+		"measure: {warmup: 50ms, duration: 100ms, repetitions: 3, profile-duration: 0s}\n", asBuiltIn)
 	for _, trial := range run.Trials {
 		assert.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // sent records how far this leader has sent its log and its reads in a term. Followers
-// can't acknowledge more. Raft doesn't check that (trap 14): it panics on an acknowledged
+// can't acknowledge more. Raft doesn't check that (pitfall 14): it panics on an acknowledged
 // read that it never sent, and stops committing when a majority acknowledges entries that
 // don't exist.
 type sent struct {
@@ -64,7 +64,7 @@ const (
 
 // lostByMajority reports whether m is from a leader that has another entry where this node has
 // applied one. Only a power failure without fsync makes that possible. Raft would answer each append
-// with the commit index, and the leader would send the same entries again at once (trap 25).
+// with the commit index, and the leader would send the same entries again at once (pitfall 25).
 // Heartbeats of this leader are refused too, or this node would confirm reads of its own state.
 func (c *Core) lostByMajority(m *raftpb.Message) bool {
 	if m.GetType() == raftpb.MsgHeartbeat {

@@ -1,6 +1,6 @@
 package replica
 
-// HardLogFactor is the maximum size of the log as a multiple of log-size. Above it the
+// HardLogFactor is the maximum size of the log as a multiple of log-retention. Above it the
 // log is cut, even if followers then need a snapshot.
 const HardLogFactor = 4
 
@@ -67,8 +67,8 @@ func (c *Core) needsFrom(p Progress) uint64 {
 }
 
 // outrunProblem is the Progress.Problem of a follower that was outrun.
-const outrunProblem = "the log outgrew log-size before the node caught up, so it needs another snapshot: " +
-	"if it never catches up, raise log-size or snapshot-rate"
+const outrunProblem = "the log outgrew log-retention before the node caught up, so it needs another snapshot: " +
+	"if it never catches up, raise log-retention or snapshot-rate"
 
 // outrun marks and logs the followers that still need entries between first and to, where
 // the log is about to be cut.
@@ -76,7 +76,7 @@ func (c *Core) outrun(first, to uint64) {
 	c.visitProgress(func(p Progress) {
 		if from := c.needsFrom(p); from+1 >= first && from < to {
 			c.cutWithout[p.ID] = true
-			c.cfg.Logger.Warn(outrunProblem, "peer", p.ID, "log-size", c.cfg.LogSize, "kept", HardLogFactor*c.cfg.LogSize)
+			c.cfg.Logger.Warn(outrunProblem, "peer", p.ID, "log-retention", c.cfg.LogSize, "kept", HardLogFactor*c.cfg.LogSize)
 		}
 	})
 }

@@ -64,7 +64,7 @@ type Config struct {
 
 const (
 	// applySize is how many bytes of committed entries the store receives at a time. It is
-	// independent of AppendSize (trap 2).
+	// independent of AppendSize (pitfall 2).
 	applySize = 64 << 20
 	// inflightSize is the limit in bytes on appends that a peer has not acknowledged. Larger
 	// appends still travel two at a time.
@@ -72,7 +72,7 @@ const (
 )
 
 // Raft returns the raft configuration without storage and logger. Some values are fixed
-// (traps 2 and 11).
+// (pitfalls 2 and 11).
 func (c *Config) Raft() raft.Config {
 	return raft.Config{
 		ID:                       c.ID,
@@ -95,7 +95,7 @@ func (c *Config) Raft() raft.Config {
 // electionTimeout returns the shortest silence of a leader after which a follower campaigns.
 func (c *Config) electionTimeout() time.Duration { return c.Tick * time.Duration(c.ElectionTicks) }
 
-// validate refuses settings with which raft would panic (trap 3).
+// validate refuses settings with which raft would panic (pitfall 3).
 func (c *Config) validate() error {
 	switch {
 	case c.ElectionTicks < 2:

@@ -117,7 +117,7 @@ func (c *Core) Step(m *raftpb.Message) {
 	c.heardAt[m.GetFrom()] = c.ticks
 	if m.GetType() == raftpb.MsgHeartbeat {
 		// A leader never sends a commit index beyond the entries that this node
-		// acknowledged. This one knows a different log, and raft would panic (traps 14,
+		// acknowledged. This one knows a different log, and raft would panic (pitfalls 14,
 		// 19).
 		if last, err := c.log.LastIndex(); err != nil || m.GetCommit() > last {
 			c.problem = lostEntries
@@ -211,7 +211,7 @@ func (c *Core) forgetLeader() {
 // ReportUnreachable tells raft that messages to a peer get lost.
 func (c *Core) ReportUnreachable(id uint64) { c.rn.ReportUnreachable(id) }
 
-// ReportSnapshot tells raft whether a snapshot transfer succeeded (trap 16).
+// ReportSnapshot tells raft whether a snapshot transfer succeeded (pitfall 16).
 func (c *Core) ReportSnapshot(id uint64, ok bool) {
 	status := raft.SnapshotFinish
 	if !ok {
@@ -332,7 +332,7 @@ func (c *Core) ready(rd raft.Ready, eff *Effects) {
 	if len(voteRequests) > 0 {
 		// Raft would send these at once, and the votes of the others can elect a node whose own term is not durable.
 		// After a crash it could win the same term again and write different entries with the same term and index
-		// (trap 26). A campaign changes the hard state, so this Ready always has an append to wait for.
+		// (pitfall 26). A campaign changes the hard state, so this Ready always has an append to wait for.
 		eff.Append.Responses = append(eff.Append.Responses, voteRequests...)
 	}
 	if rd.SoftState != nil {

@@ -18,7 +18,7 @@ import (
 const saveAgain = 5
 
 // append makes an append durable. With a journal, the journal goroutine writes it first,
-// after the snapshot at which it restarts the log (trap 7).
+// after the snapshot at which it restarts the log (pitfall 7).
 func (r *Replica) append(m *raftpb.Message, snapshot *kv.View) error {
 	if len(m.GetEntries()) > 0 {
 		start := appendStart{handed: r.core.now.Sub(r.core.began)}

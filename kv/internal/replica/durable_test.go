@@ -264,7 +264,7 @@ func TestJournalErrorEndsTheReplica(t *testing.T) {
 // mistake entries of its former run for its own.
 func TestReplicaComesBackWithItsMemory(t *testing.T) {
 	for _, saveAfter := range []int64{1, 2000, 1 << 30} {
-		t.Run(fmt.Sprint("save-after=", saveAfter), func(t *testing.T) {
+		t.Run(fmt.Sprint("snapshot-threshold-size=", saveAfter), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				d := newDisk(t)
 				want := ""

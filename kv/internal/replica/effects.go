@@ -37,7 +37,7 @@ type CompletedReads struct {
 }
 
 // ApplyTask is a task of the apply queue: apply entries, install a snapshot, take a view
-// or save one. Tasks run in order, so a snapshot never overtakes older entries (trap 8).
+// or save one. Tasks run in order, so a snapshot never overtakes older entries (pitfall 8).
 type ApplyTask struct {
 	Entries     []*raftpb.Entry
 	Memberships map[uint64]*kvv1.Membership // by the index of the configuration change in Entries

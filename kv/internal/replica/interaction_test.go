@@ -237,7 +237,7 @@ func (env *transcript) add(id uint64, d *datadriven.TestData) {
 	d.MaybeScanArgs(env.t, "log-entries", &cfg.LogEntries)
 	n := &transcriptNode{env: env, id: id}
 	cfg.Send = func(ms []*raftpb.Message) { env.wire = append(env.wire, ms...) }
-	d.MaybeScanArgs(env.t, "log-size", &cfg.LogSize)
+	d.MaybeScanArgs(env.t, "log-retention", &cfg.LogSize)
 	d.MaybeScanArgs(env.t, "inflight", &cfg.InflightMsgs)
 	d.MaybeScanArgs(env.t, "append-size", &cfg.AppendSize)
 	cfg.LeaderChanged = func(leader uint64) { env.printf("%d: leader is %d\n", id, leader) }

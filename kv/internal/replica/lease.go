@@ -19,7 +19,7 @@ import (
 // tick intervals: the first may be due at once, and the second may be late because the
 // goroutine was busy. So the lease ends at t + (ElectionTicks-2) ticks, less a tenth for
 // clock drift. Raft's own lease (ReadOnlyLeaseBased) counts the leader's ticks, which
-// stop with the process (trap 13).
+// stop with the process (pitfall 13).
 //
 // Early end. MsgTimeoutNow makes a node campaign at once, and promises don't hold back
 // votes for it. The message may arrive at any time in the term, so a term has no lease

@@ -189,7 +189,7 @@ func (c *Core) proposeChange(request *raftpb.ConfChangeV2) error {
 	if errors.Is(err, raft.ErrProposalDropped) { // leadership is being transferred
 		return nil
 	}
-	// Raft replaces the change with an empty entry (trap 10) while a new leader has not yet
+	// Raft replaces the change with an empty entry (pitfall 10) while a new leader has not yet
 	// applied its log.
 	if err != nil || m.GetEntries()[0].GetType() != raftpb.EntryConfChangeV2 {
 		return err
@@ -203,7 +203,7 @@ func (c *Core) proposeChange(request *raftpb.ConfChangeV2) error {
 }
 
 // applyConfChange passes a committed configuration change to raft and derives the new
-// membership. It must run before raft receives the entry's MsgStorageApplyResp (trap 9).
+// membership. It must run before raft receives the entry's MsgStorageApplyResp (pitfall 9).
 func (c *Core) applyConfChange(e *raftpb.Entry, t *ApplyTask, eff *Effects) {
 	var cc raftpb.ConfChangeI
 	if e.GetType() == raftpb.EntryConfChange {

@@ -24,7 +24,7 @@ type proposals struct {
 	failPendingAt uint64          // tick
 	deposedAt     uint64          // tick at which this node last stopped leading
 	proposedAt    uint64          // tick of the last proposal, or of the election
-	scratch       []byte          // buffer for encoding; raft copies proposals (trap 5)
+	scratch       []byte          // buffer for encoding; raft copies proposals (pitfall 5)
 	maxEntry      uint64          // largest encoded entry that all peers accept
 }
 

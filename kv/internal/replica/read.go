@@ -66,7 +66,7 @@ func (r *reads) tick() {
 }
 
 // retry returns the reads in flight to the queue. The next round gets a new context,
-// because the old one may still be answered (trap 12).
+// because the old one may still be answered (pitfall 12).
 func (r *reads) retry() {
 	r.waiting = append(r.inFlight, r.waiting...)
 	r.inFlight = nil

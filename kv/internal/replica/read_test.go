@@ -72,7 +72,7 @@ func TestReadOnALearnerWithoutItsLeader(t *testing.T) {
 }
 
 // Raft may return the answer to a read together with a new term. Such an answer proves
-// nothing, so the read is repeated (trap 12).
+// nothing, so the read is repeated (pitfall 12).
 func TestReadAnswerOfAnEarlierTerm(t *testing.T) {
 	env := formed(t, 3)
 	n, term := env.nodes[1], env.nodes[0].core.term

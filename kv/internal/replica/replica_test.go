@@ -309,7 +309,7 @@ func TestRefusedWithoutTrace(t *testing.T) {
 }
 
 // A majority that lost writes elects a leader without them. A node that has applied them refuses this
-// leader and says why, and follows the next one that has them (trap 25).
+// leader and says why, and follows the next one that has them (pitfall 25).
 func TestLeaderWithoutAppliedEntries(t *testing.T) {
 	env := formed(t, 3)
 	env.nodes[0].propose(1)
@@ -336,7 +336,7 @@ func TestLeaderWithoutAppliedEntries(t *testing.T) {
 	require.Empty(t, c.Status().Problem)
 }
 
-// Raft would panic on a heartbeat with a commit index beyond the log. The node refuses it, and logs that once (traps 14
+// Raft would panic on a heartbeat with a commit index beyond the log. The node refuses it, and logs that once (pitfalls 14
 // and 19).
 func TestHeartbeatBeyondTheLog(t *testing.T) {
 	core, logged := newRandomCluster(t, 1, 10, 1).nodes[0].core, new(bytes.Buffer)

@@ -15,7 +15,7 @@ import (
 
 // snapshotLog adds snapshots on demand to the log. A view of the store is cheap, but only
 // the apply queue can take one. So Snapshot first answers "temporarily unavailable", and
-// raft asks again (trap 15). Raft gets the metadata only (trap 5).
+// raft asks again (pitfall 15). Raft gets the metadata only (pitfall 5).
 type snapshotLog struct {
 	Log
 	core *Core
@@ -50,7 +50,7 @@ func (s *snapshotLog) Snapshot() (*raftpb.Snapshot, error) {
 func (s *snapshotLog) usable() bool {
 	first, err := s.FirstIndex()
 	// A snapshot older than the last configuration change may lack its receiver, which
-	// would then ignore it (trap 18).
+	// would then ignore it (pitfall 18).
 	return err == nil && s.view != nil && s.view.State().Index+1 >= first && s.view.State().Index >= s.core.confIndex
 }
 

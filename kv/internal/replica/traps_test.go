@@ -631,7 +631,7 @@ func TestTrapsAreCitedByNumber(t *testing.T) {
 			text, err := os.ReadFile(file)
 			require.NoError(t, err)
 			comments := regexp.MustCompile(`\s*//\s*`).ReplaceAll(text, []byte(" "))
-			for _, cite := range regexp.MustCompile(`\(traps? [^)]*\)`).FindAll(comments, -1) {
+			for _, cite := range regexp.MustCompile(`\(pitfalls? [^)]*\)`).FindAll(comments, -1) {
 				for _, number := range regexp.MustCompile(`\d+`).FindAllString(string(cite), -1) {
 					if name := filepath.Base(file); !strings.HasSuffix(file, "_test.go") && !slices.Contains(cited[number], name) {
 						cited[number] = append(cited[number], name)

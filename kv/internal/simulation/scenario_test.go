@@ -17,11 +17,11 @@ import (
 
 // choices are values of settings that a simulation may have instead of the defaults.
 var choices = map[string][]string{
-	"transport": {"unary"}, "lanes": {"shared"}, "chunking": {"raft", "reactive"}, "codec": {"proto"},
-	"compression": {"gzip"}, "batching": {"none", "linger"}, "packing": {"entry"}, "grpc-server": {"loop"},
-	"peer-fast-path": {"off"},
-	"max-message":    {"16KiB", "64KiB"}, "snapshot-rate": {"20KiB/s", "1MiB/s"},
-	"save-after": {"4KiB", "64KiB"}, "log-size": {"4KiB", "64KiB"}, "election-ticks": {"5"}, "sync": {"never"},
+	"peer-transport": {"unary"}, "lanes": {"shared"}, "chunking": {"raft", "reactive"}, "codec": {"proto"},
+	"compression": {"gzip"}, "batching": {"none", "linger"}, "packing": {"entry"}, "grpc-server": {"inline"},
+	"peer-fast-path":   {"off"},
+	"max-message-size": {"16KiB", "64KiB"}, "snapshot-rate": {"20KiB/s", "1MiB/s"},
+	"snapshot-threshold-size": {"4KiB", "64KiB"}, "log-retention": {"4KiB", "64KiB"}, "election-ticks": {"5"}, "sync": {"never"},
 }
 
 // configure sets what is the same on all nodes.
@@ -31,7 +31,7 @@ func (s *simulation) configure(m *machine, c *node.Config) {
 			panic(err)
 		}
 	}
-	if s.settings["log-size"] != "" {
+	if s.settings["log-retention"] != "" {
 		c.LogEntries = 20
 	}
 	var first []string
@@ -224,7 +224,7 @@ func (s *simulation) harm(m *machine) (how string) {
 		s.net.Reset(in[one])
 	case 6:
 		slow := testutil.Link{Delay: time.Duration(s.rng.Int64N(int64(200 * time.Millisecond))), Rate: int64(10_000 + s.rng.IntN(1_000_000))}
-		if s.settings["transport"] != "" { // unary: each message waits for the answer to the one before
+		if s.settings["peer-transport"] != "" { // unary: each message waits for the answer to the one before
 			slow.Delay /= 20
 		}
 		how = fmt.Sprintf("has slow links: %+v", slow)

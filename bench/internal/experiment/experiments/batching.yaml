@@ -8,6 +8,6 @@ include:
   - {batching: [greedy, none]}
   - {batching: linger, linger: 5ms}
 baseline: {batching: greedy}
-answer-by: [link-delay]
+group-by: [link-delay]
 ceiling: none
-measure: {warmup: 300ms, duration: 1500ms, blocks: 4, profile: 1s}
+measure: {warmup: 300ms, duration: 1500ms, repetitions: 4, profile-duration: 1s}

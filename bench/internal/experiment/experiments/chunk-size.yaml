@@ -1,13 +1,13 @@
 # Values as large as the message limit, so that every setting has to split them.
 name: chunk-size
 question: Which chunk size replicates large values fastest?
-fixed: {topology: processes, nodes: 3, op: put, clients: 2, conns: 2, value-size: 16MiB, keys: 4, max-message: 16MiB, chunking: fragment}
+fixed: {topology: processes, nodes: 3, op: put, clients: 2, conns: 2, value-size: 16MiB, keys: 4, max-message-size: 16MiB, chunking: fragment}
 vary:
   chunk-size: [1MiB, 16KiB, 16MiB]
 include:
-  - {link-delay: 0s, link-rate: 0}
-  - {link-delay: 1ms, link-rate: 200MB/s}
+  - {link-delay: 0s, link-bandwidth: 0}
+  - {link-delay: 1ms, link-bandwidth: 200MB/s}
 baseline: {chunk-size: 1MiB}
-answer-by: [link-delay, link-rate]
+group-by: [link-delay, link-bandwidth]
 ceiling: none
-measure: {warmup: 500ms, duration: 2s, blocks: 4, profile: 0s}
+measure: {warmup: 500ms, duration: 2s, repetitions: 4, profile-duration: 0s}

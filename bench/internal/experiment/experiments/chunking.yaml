@@ -5,9 +5,9 @@ fixed: {topology: processes, nodes: 3, op: put, clients: 12, conns: 4, value-siz
 vary:
   chunking: [fragment, none, reactive, raft]
 include:
-  - {link-delay: 0s, link-rate: 0}
-  - {link-delay: 1ms, link-rate: 200MB/s}
+  - {link-delay: 0s, link-bandwidth: 0}
+  - {link-delay: 1ms, link-bandwidth: 200MB/s}
 baseline: {chunking: fragment}
-answer-by: [link-delay, link-rate]
+group-by: [link-delay, link-bandwidth]
 ceiling: none
-measure: {warmup: 300ms, duration: 1500ms, blocks: 4, profile: 0s}
+measure: {warmup: 300ms, duration: 1500ms, repetitions: 4, profile-duration: 0s}

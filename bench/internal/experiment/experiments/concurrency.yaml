@@ -3,8 +3,8 @@ name: concurrency
 question: What do more clients bring?
 fixed: {topology: processes, nodes: 3, op: put, value-size: 256, keys: 10000, conns: 4}
 vary:
-  calls: [prepared, gathered]
+  calls: [unary-raw, batched]
   clients: [1, 16, 256, 1024]
-baseline: {calls: prepared}
-answer-by: [calls]
-measure: {warmup: 300ms, duration: 1s, blocks: 4, profile: 1s}
+baseline: {calls: unary-raw}
+group-by: [calls]
+measure: {warmup: 300ms, duration: 1s, repetitions: 4, profile-duration: 1s}

@@ -21,7 +21,7 @@ include:
   # A paused node keeps its connections open, so clients need a timeout of their own.
   - {storage: memory, election-ticks: [15, 50], events: pause leader at 1s for 2.5s, attempt-timeout: 200ms}
 baseline: {election-ticks: 50}
-answer-by: [events]
+group-by: [events]
 metric: outage-ns
 ceiling: none
-measure: {warmup: 300ms, duration: 4500ms, blocks: 4, interval: 50ms, profile: 0s}
+measure: {warmup: 300ms, duration: 4500ms, repetitions: 4, interval: 50ms, profile-duration: 0s}

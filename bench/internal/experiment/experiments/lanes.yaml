@@ -10,9 +10,9 @@ fixed:
   clients: 4
   conns: 4
   keys: 8
-  max-message: 16MiB
+  max-message-size: 16MiB
   link-delay: 1ms
-  link-rate: 100MB/s
+  link-bandwidth: 100MB/s
   tick: 10ms
   election-ticks: 10
 vary:
@@ -21,6 +21,6 @@ include:
   - {chunking: none}
   - {chunking: fragment, chunk-size: 1MiB}
 baseline: {lanes: shared}
-answer-by: [chunking]
+group-by: [chunking]
 ceiling: none
-measure: {warmup: 500ms, duration: 3s, blocks: 4, profile: 1s}
+measure: {warmup: 500ms, duration: 3s, repetitions: 4, profile-duration: 1s}

@@ -7,6 +7,6 @@ each:
   grpc-write-buffer: 4KiB
   chunk-size: [16KiB, 4MiB]
   codec: proto
-  transport: unary
+  peer-transport: unary
 ceiling: none
-measure: {warmup: 400ms, duration: 800ms, blocks: 6, profile: 0s}
+measure: {warmup: 400ms, duration: 800ms, repetitions: 6, profile-duration: 0s}

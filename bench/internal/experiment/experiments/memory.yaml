@@ -5,7 +5,7 @@ question: How much memory does a node need for its data?
 fixed:
   topology: processes
   nodes: 3
-  calls: gathered
+  calls: batched
   op: put
   clients: 1024
   conns: 4
@@ -15,4 +15,4 @@ vary:
   keys: [3000000]
 metric: RSS/live
 ceiling: none
-measure: {warmup: 10s, duration: 4s, blocks: 4, profile: 0s}
+measure: {warmup: 10s, duration: 4s, repetitions: 4, profile-duration: 0s}

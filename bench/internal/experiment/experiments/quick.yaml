@@ -3,8 +3,8 @@ name: quick
 question: How many operations a second does raftkv do?
 fixed: {topology: processes, nodes: 3, value-size: 256, keys: 10000}
 include:
-  - {op: put, calls: prepared, clients: [1, 16, 256]}
-  - {op: put, calls: [unary, gathered], clients: 256}
-  - {op: get, calls: [prepared, gathered], clients: 256}
-baseline: {calls: prepared}
-measure: {warmup: 300ms, duration: 1s, blocks: 4, profile: 1s}
+  - {op: put, calls: unary-raw, clients: [1, 16, 256]}
+  - {op: put, calls: [unary, batched], clients: 256}
+  - {op: get, calls: [unary-raw, batched], clients: 256}
+baseline: {calls: unary-raw}
+measure: {warmup: 300ms, duration: 1s, repetitions: 4, profile-duration: 1s}

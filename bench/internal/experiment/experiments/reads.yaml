@@ -9,6 +9,6 @@ include:
   - {link-delay: 0s, clients: 256}
   - {link-delay: 2ms, clients: 16}
 baseline: {read: linearizable}
-answer-by: [link-delay]
+group-by: [link-delay]
 ceiling: none
-measure: {warmup: 300ms, duration: 1s, blocks: 4, profile: 1s}
+measure: {warmup: 300ms, duration: 1s, repetitions: 4, profile-duration: 1s}

@@ -1,20 +1,20 @@
 # Some values are what other projects use, others may be better than the default.
 name: settings
 question: Which settings matter?
-fixed: {topology: processes, nodes: 3, op: put, value-size: 256, clients: 64, grpc-server: library, peer-fast-path: off}
+fixed: {topology: processes, nodes: 3, op: put, value-size: 256, clients: 64, grpc-server: grpc-go, peer-fast-path: off}
 each:
-  transport: unary
+  peer-transport: unary
   batching: none
   packing: entry
   chunking: [reactive, raft]
   chunk-size: [16KiB, 4MiB]
-  max-message: [64KiB, 64MiB]
+  max-message-size: [64KiB, 64MiB]
   codec: proto
   compression: gzip
   lanes: shared
   grpc-window: [64KiB, 1MiB]
   grpc-write-buffer: 4KiB
-  grpc-server: loop
+  grpc-server: inline
   peer-fast-path: on
   stream-workers: 0
   conns: 4
@@ -22,4 +22,4 @@ each:
   inflight-messages: 1
   tick: 10ms
 ceiling: none
-measure: {warmup: 150ms, duration: 600ms, blocks: 6, profile: 0s}
+measure: {warmup: 150ms, duration: 600ms, repetitions: 6, profile-duration: 0s}

@@ -1,18 +1,18 @@
 # The settings that mattered most in the experiment settings.
 name: small-values
 question: Which settings matter for small values?
-fixed: {topology: processes, nodes: 3, op: put, value-size: 256, clients: 64, grpc-server: library, peer-fast-path: off}
+fixed: {topology: processes, nodes: 3, op: put, value-size: 256, clients: 64, grpc-server: grpc-go, peer-fast-path: off}
 each:
-  transport: unary
+  peer-transport: unary
   batching: none
   packing: entry
   compression: gzip
   codec: proto
-  grpc-server: loop
+  grpc-server: inline
   peer-fast-path: on
   stream-workers: 0
   grpc-window: 64KiB
   inflight-messages: 1
   gomaxprocs: 1
 ceiling: none
-measure: {warmup: 150ms, duration: 400ms, blocks: 8, profile: 0s}
+measure: {warmup: 150ms, duration: 400ms, repetitions: 8, profile-duration: 0s}

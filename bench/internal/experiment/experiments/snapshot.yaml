@@ -12,10 +12,10 @@ fixed:
   conns: 4
   value-size: 64KiB
   keys: 1000
-  log-size: 4MiB
+  log-retention: 4MiB
 include:
   - {events: none, snapshot-rate: 0}
   - {events: join at 500ms, snapshot-rate: [0, 100MB/s, 20MB/s]}
 baseline: {events: none, snapshot-rate: 0}
 ceiling: none
-measure: {warmup: 300ms, duration: 5s, blocks: 4, profile: 0s}
+measure: {warmup: 300ms, duration: 5s, repetitions: 4, profile-duration: 0s}

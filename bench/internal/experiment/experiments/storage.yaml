@@ -8,6 +8,6 @@ include:
   - {storage: memory}
   - {storage: wal, sync: [batched, never]}
 baseline: {storage: memory}
-answer-by: [clients]
+group-by: [clients]
 ceiling: none
-measure: {warmup: 300ms, duration: 1s, blocks: 4, profile: 1s}
+measure: {warmup: 300ms, duration: 1s, repetitions: 4, profile-duration: 1s}

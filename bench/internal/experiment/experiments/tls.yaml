@@ -4,8 +4,8 @@ question: What does TLS cost?
 fixed: {topology: processes, nodes: 3, op: put, value-size: 256, keys: 10000}
 include:
   - {calls: unary, clients: [1, 64], tls: [off, on]}
-  - {calls: gathered, clients: 256, tls: [off, on]}
+  - {calls: batched, clients: 256, tls: [off, on]}
 baseline: {tls: off}
-answer-by: [calls, clients]
+group-by: [calls, clients]
 ceiling: none
-measure: {warmup: 300ms, duration: 800ms, blocks: 4, profile: 1s}
+measure: {warmup: 300ms, duration: 800ms, repetitions: 4, profile-duration: 1s}

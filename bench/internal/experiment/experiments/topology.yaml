@@ -8,6 +8,6 @@ include:
   - {topology: in-process, target: [direct, raftkv]}
   - {topology: processes}
 baseline: {topology: processes, target: raftkv}
-answer-by: [nodes]
+group-by: [nodes]
 ceiling: none
-measure: {warmup: 300ms, duration: 1s, blocks: 4, profile: 1s}
+measure: {warmup: 300ms, duration: 1s, repetitions: 4, profile-duration: 1s}

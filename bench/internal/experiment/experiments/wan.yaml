@@ -13,6 +13,6 @@ include:
   - {link-delay: 5ms, link-jitter: 0s, link-drop: 0.01}
   - {link-delay: 25ms, link-jitter: 0s, link-drop: 0}
 baseline: {inflight-messages: 256}
-answer-by: [link-delay, link-jitter, link-drop]
+group-by: [link-delay, link-jitter, link-drop]
 ceiling: none
-measure: {warmup: 300ms, duration: 1s, blocks: 4, profile: 0s}
+measure: {warmup: 300ms, duration: 1s, repetitions: 4, profile-duration: 0s}
