@@ -14,7 +14,7 @@ const (
 	KindBatch          Kind = 4
 	KindGet            Kind = 5
 	KindOpenSession    Kind = 6
-	KindKeepSession    Kind = 7
+	KindRenewSession   Kind = 7
 	KindCloseSession   Kind = 8
 )
 

@@ -28,8 +28,8 @@ const (
 const (
 	// MaxSessions is the maximum number of open sessions.
 	MaxSessions = 10000
-	// MaxSessionAnswers is the maximum number of unacknowledged answers in a session.
-	MaxSessionAnswers = 1024
+	// MaxSessionResponses is the maximum number of unacknowledged answers in a session.
+	MaxSessionResponses = 1024
 	// maxSessionBytes limits the unacknowledged answers of a session, measured by
 	// storedBytes. The last answer may exceed it, by up to 7 MiB for a batch of 65,536
 	// steps. A session must fit into one snapshot record.
@@ -153,7 +153,7 @@ func (s *sessions) open(ttl int64) uint64 {
 
 // full reports whether there is no room for another answer in v.
 func (s *sessions) full(v *session) bool {
-	return len(v.answers) >= MaxSessionAnswers || v.bytes >= maxSessionBytes || s.bytes >= maxSessionsBytes
+	return len(v.answers) >= MaxSessionResponses || v.bytes >= maxSessionBytes || s.bytes >= maxSessionsBytes
 }
 
 // use renews a session and returns it for changes, or nil if it has ended.
@@ -185,7 +185,7 @@ func (s *Store) applyInSession(c *Command, index uint64, r *Result) {
 	switch c.Kind {
 	case KindCloseSession:
 		s.sessions.remove(v)
-	case KindKeepSession:
+	case KindRenewSession:
 		s.sessions.forget(v, c.SessionAcknowledged)
 	case KindPut, KindDelete, KindCompareAndSwap, KindBatch, KindGet, KindOpenSession:
 		s.sessions.forget(v, c.SessionAcknowledged)
@@ -285,7 +285,7 @@ func (v *session) proto() *kvv1.Session {
 		Id: v.id, TtlNanos: uint64(v.ttl), ActiveNanos: uint64(v.active), Acknowledged: v.acknowledged,
 	}
 	for i := range v.answers {
-		m.Answers = append(m.Answers, &kvv1.SessionAnswer{
+		m.Responses = append(m.Responses, &kvv1.SessionResponse{
 			Sequence: v.answers[i].sequence, Result: v.answers[i].result,
 		})
 	}
@@ -296,7 +296,7 @@ func sessionFromProto(m *kvv1.Session) *session {
 	v := &session{
 		id: m.GetId(), ttl: int64(m.GetTtlNanos()), active: int64(m.GetActiveNanos()), acknowledged: m.GetAcknowledged(),
 	}
-	for _, a := range m.GetAnswers() {
+	for _, a := range m.GetResponses() {
 		n := storedBytes(a.GetResult())
 		v.answers = append(v.answers, answer{a.GetSequence(), n, a.GetResult()})
 		v.bytes += n

@@ -96,12 +96,12 @@ func TestSessionRefusals(t *testing.T) {
 		{"acknowledged", 100, inSession(put("a", "2"), id, 2, 2), 0},
 		{"answer was acknowledged", 100, inSession(put("a", "1"), id, 1, 1), RefusedAcknowledged},
 		{"nobody's", 100, inSession(put("a", "1"), id+1, 1, 1), RefusedExpired},
-		{"kept", 150, inSession(Command{Kind: KindKeepSession}, id, 0, 0), 0},
+		{"kept", 150, inSession(Command{Kind: KindRenewSession}, id, 0, 0), 0},
 		{"at its end", 250, inSession(put("a", "3"), id, 3, 2), 0},
 		{"once more", 250, inSession(put("a", "4"), id, 4, 2), 0},
 		{"after its end", 351, inSession(put("a", "5"), id, 5, 2), RefusedExpired},
 		{"repeated after its end", 351, inSession(put("a", "4"), id, 4, 2), RefusedExpired},
-		{"kept after its end", 351, inSession(Command{Kind: KindKeepSession}, id, 0, 0), RefusedExpired},
+		{"kept after its end", 351, inSession(Command{Kind: KindRenewSession}, id, 0, 0), RefusedExpired},
 		{"closed after its end", 351, inSession(Command{Kind: KindCloseSession}, id, 0, 0), 0},
 	} {
 		if r := applyAt(t, s, c.clock, c.command)[0]; r.Refusal != c.want || r.Succeeded == (c.want != 0) {
@@ -115,12 +115,12 @@ func TestSessionRefusals(t *testing.T) {
 func TestSessionsAreBounded(t *testing.T) {
 	s := NewStore()
 	id := openSession(t, s, 0, 100)
-	for i := range uint64(MaxSessionAnswers) {
+	for i := range uint64(MaxSessionResponses) {
 		applyAt(t, s, 0, inSession(put("a", "1"), id, i+1, 1))
 	}
-	next := inSession(put("b", "1"), id, MaxSessionAnswers+1, 1)
+	next := inSession(put("b", "1"), id, MaxSessionResponses+1, 1)
 	r := applyAt(t, s, 0, next)[0]
-	assert.Equal(t, RefusedTooMany, r.Refusal, "refusal %d for answer %d", r.Refusal, MaxSessionAnswers+1)
+	assert.Equal(t, RefusedTooMany, r.Refusal, "refusal %d for answer %d", r.Refusal, MaxSessionResponses+1)
 	_, _, found := s.Get([]byte("b"))
 	assert.False(t, found, "a refused command was applied")
 	next.SessionAcknowledged = 2
@@ -130,7 +130,7 @@ func TestSessionsAreBounded(t *testing.T) {
 	for s.sessions.size() < MaxSessions {
 		openSession(t, s, 0, 1)
 	}
-	applyAt(t, s, 1, inSession(Command{Kind: KindKeepSession}, id, 0, 0))
+	applyAt(t, s, 1, inSession(Command{Kind: KindRenewSession}, id, 0, 0))
 	openSession(t, s, 1, 1) // the longest unused one makes room
 	assert.Equal(t, MaxSessions, s.sessions.size())
 	applyAt(t, s, 50)
@@ -183,7 +183,7 @@ func TestAnswersOfAllSessionsAreBoundedInBytes(t *testing.T) {
 	testutil.Slow(t)
 	s := NewStore()
 	apply(t, s, put("k", string(make([]byte, maxAnswerValues))))
-	commands := make([]Command, MaxSessionAnswers)
+	commands := make([]Command, MaxSessionResponses)
 	var ids []uint64
 	for refused := false; !refused; {
 		if len(ids) > 50 {
@@ -194,7 +194,7 @@ func TestAnswersOfAllSessionsAreBoundedInBytes(t *testing.T) {
 		for i := range commands { // each swap fails and returns the value
 			commands[i] = inSession(Command{Kind: KindCompareAndSwap, Key: []byte("k")}, id, uint64(i)+1, 0)
 		}
-		refused = applyAt(t, s, 0, commands...)[MaxSessionAnswers-1].Refusal == RefusedTooMany
+		refused = applyAt(t, s, 0, commands...)[MaxSessionResponses-1].Refusal == RefusedTooMany
 	}
 	idle := openSession(t, s, 0, 1000)
 	next := inSession(put("a", "1"), idle, 1, 0)
@@ -211,7 +211,7 @@ func TestAnswersOfAllSessionsAreBoundedInBytes(t *testing.T) {
 	applyAt(t, s, int64(len(ids)))
 	n := s.sessions.bytes
 	assert.Less(t, n, 2*resultBytes, "answers of %d bytes are counted, one is left", n)
-	applyAt(t, s, 0, inSession(Command{Kind: KindKeepSession}, idle, 0, 2))
+	applyAt(t, s, 0, inSession(Command{Kind: KindRenewSession}, idle, 0, 2))
 	assert.Zero(t, s.sessions.bytes)
 }
 

@@ -214,7 +214,7 @@ func (s *Store) applyStep(c *Command, revision uint64, r *Result, undoable bool)
 		r.show(before)
 		r.Succeeded = true
 		return change{}
-	case KindBatch, KindOpenSession, KindKeepSession, KindCloseSession:
+	case KindBatch, KindOpenSession, KindRenewSession, KindCloseSession:
 	}
 	panic(fmt.Sprintf("kv: step of kind %d passed the decoder", c.Kind))
 }

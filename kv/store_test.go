@@ -148,7 +148,7 @@ var (
 		case KindCompareAndSwap:
 			c.Value, c.Expect = fewValues.Draw(t, "value"), fewValues.Draw(t, "expect")
 			c.ExpectAbsent = rapid.Bool().Draw(t, "absent")
-		case KindDelete, KindGet, KindBatch, KindOpenSession, KindKeepSession, KindCloseSession:
+		case KindDelete, KindGet, KindBatch, KindOpenSession, KindRenewSession, KindCloseSession:
 		}
 		return c
 	})

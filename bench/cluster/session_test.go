@@ -69,7 +69,7 @@ func TestSessionEnds(t *testing.T) {
 		if _, err := kept.Put(ctx, []byte("other"), nil); err != nil { // advances the store's clock
 			t.Fatal(err)
 		}
-		_, err := raw.KeepSession(ctx, &kvv1.KeepSessionRequest{SessionId: s.ID() + 1000})
+		_, err := raw.RenewSession(ctx, &kvv1.RenewSessionRequest{SessionId: s.ID() + 1000})
 		require.Equal(t, codes.FailedPrecondition, status.Code(err), "a session that never was: %v", err)
 		st := status.Convert(func() error { _, err := raw.Put(ctx, put); return err }())
 		if st.Code() == codes.OK {

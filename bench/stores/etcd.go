@@ -207,7 +207,7 @@ func (o *etcdObserver) observe(ctx context.Context, c target.Connection) (*targe
 		Stages: []target.Stage{fsync, m.stage("apply", "etcd_server_apply_duration_seconds")},
 		Usage: &labv1.UsageResponse{
 			CpuUserNanos: uint64(m.sum("process_cpu_seconds_total") * 1e9),
-			RssBytes:     uint64(m.sum("process_resident_memory_bytes")),
+			PeakRssBytes: uint64(m.sum("process_resident_memory_bytes")),
 		},
 	}, nil
 }

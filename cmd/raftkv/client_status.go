@@ -181,8 +181,8 @@ func printStatus(w io.Writer, st *clusterv1.StatusResponse, running statuses, pr
 func headline(st *clusterv1.StatusResponse) string {
 	members := st.GetMembership()
 	switch {
-	case st.GetAwaited() != "":
-		return fmt.Sprintf("node %d is in no cluster yet: %s", st.GetNodeId(), st.GetAwaited())
+	case st.GetJoinWaitReason() != "":
+		return fmt.Sprintf("node %d is in no cluster yet: %s", st.GetNodeId(), st.GetJoinWaitReason())
 	case st.GetClusterId() == 0:
 		return fmt.Sprintf("node %d is in no cluster yet: use raftkv cluster init or add-learner", st.GetNodeId())
 	case len(members.GetVoters()) == 0:
@@ -235,7 +235,7 @@ without a cluster is ready too while it waits for the others that --join names: 
 may start only after this one.`,
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, _ []string) error {
 			st, err := s.Status(ctx, "", false)
-			if err != nil || st.GetAwaited() != "" {
+			if err != nil || st.GetJoinWaitReason() != "" {
 				return err
 			}
 			if st.GetConfig()["join"] != "" && slices.Contains(st.GetMembership().GetLearners(), st.GetNodeId()) {

@@ -213,7 +213,7 @@ func (n *Node) administer(req any) any {
 		return &clusterv1.InitResponse{ClusterId: m.GetClusterId(), NodeId: n.ID, Created: true}
 	case *clusterv1.DescribeRequest:
 		self := &kvv1.Member{Id: n.ID, Address: n.Address}
-		return &clusterv1.DescribeResponse{Node: self, ClusterId: m.GetClusterId(), MaxRequest: n.MaxRequest}
+		return &clusterv1.DescribeResponse{Node: self, ClusterId: m.GetClusterId(), MaxRequestSize: n.MaxRequest}
 	case *clusterv1.AddLearnerRequest:
 		return &clusterv1.AddLearnerResponse{Membership: m}
 	case *clusterv1.ChangeMembershipRequest:

@@ -70,8 +70,8 @@ func (n *Node) operate(ctx context.Context, op *kvv1.Operation) *kvv1.Result {
 			e.Applied = d.GetApplied()
 		case *kvv1.NotLeader:
 			e.NotLeader = d
-		case *kvv1.SessionRefused:
-			e.SessionRefused = d
+		case *kvv1.SessionRejected:
+			e.SessionRejected = d
 		}
 	}
 	return &kvv1.Result{Id: op.GetId(), Kind: op.GetKind(), Error: e}

@@ -105,7 +105,7 @@ func Usage(req *labv1.UsageRequest) *labv1.UsageResponse {
 		return usage // the system has no /proc
 	}
 	if status, err := self.NewStatus(); err == nil {
-		usage.RssBytes = status.VmHWM
+		usage.PeakRssBytes = status.VmHWM
 	}
 	return usage
 }

@@ -222,7 +222,7 @@ func (c *Client) learnCluster(ctx context.Context, n *node) (reach, error) {
 		return queued, status.Errorf(codes.FailedPrecondition, "the endpoints belong to different clusters: %s to %016x%s. "+
 			"Name those of one cluster; raftkv cluster status says how to add the others to it", n.address, id, places)
 	}
-	limit := cmp.Or(int(there.GetMaxRequest()), math.MaxInt32)
+	limit := cmp.Or(int(there.GetMaxRequestSize()), math.MaxInt32)
 	c.cluster.CompareAndSwap(nil, &cluster{fmt.Sprintf("%016x", id), limit})
 	return queued, c.checkCluster(n, id)
 }

@@ -106,8 +106,8 @@ func newError(m method, err error, received bool) *Error {
 			if d.GetApplied() != kvv1.Applied_APPLIED_UNSPECIFIED {
 				e.Applied, e.outcomeTold = d.GetApplied(), true
 			}
-		case *kvv1.SessionRefused:
-			e.sessionEnded = d.GetReason() == kvv1.SessionRefused_REASON_ENDED
+		case *kvv1.SessionRejected:
+			e.sessionEnded = d.GetReason() == kvv1.SessionRejected_REASON_ENDED
 		case *kvv1.NotLeader:
 			e.NotLeader = d
 		}

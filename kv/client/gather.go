@@ -102,7 +102,7 @@ func (x *streamCall) end(reached reach, r *kvv1.Result, err error) {
 		return
 	}
 	if x.reached, x.err = reached, err; err == nil {
-		r.Respond(x.resp)
+		r.CopyToResponse(x.resp)
 	}
 	x.done <- struct{}{}
 }

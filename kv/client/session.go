@@ -14,7 +14,7 @@ import (
 var (
 	// A read, because opening a session writes no key, and an unused session expires.
 	methodOpenSession  = method{path: kvv1.KV_OpenSession_FullMethodName, kind: read}
-	methodKeepSession  = method{path: kvv1.KV_KeepSession_FullMethodName, kind: exactlyOnce}
+	methodRenewSession = method{path: kvv1.KV_RenewSession_FullMethodName, kind: exactlyOnce}
 	methodCloseSession = method{path: kvv1.KV_CloseSession_FullMethodName, kind: exactlyOnce}
 )
 
@@ -38,7 +38,7 @@ type Session struct {
 }
 
 // sessionRoom is the number of sequences in use, counted from the first unanswered one. The
-// cluster keeps all answers after that one. With more than kv.MaxSessionAnswers it would
+// cluster keeps all answers after that one. With more than kv.MaxSessionResponses it would
 // refuse every command, including the first one.
 const sessionRoom = 1024
 
@@ -85,8 +85,8 @@ func (s *Session) keep(ctx context.Context) {
 		s.mu.Lock()
 		acknowledged := s.first
 		s.mu.Unlock()
-		req := &kvv1.KeepSessionRequest{SessionId: s.id, Acknowledged: acknowledged}
-		_, err := call[kvv1.KeepSessionResponse](attempt, s.client, methodKeepSession, destination{}, req)
+		req := &kvv1.RenewSessionRequest{SessionId: s.id, Acknowledged: acknowledged}
+		_, err := call[kvv1.RenewSessionResponse](attempt, s.client, methodRenewSession, destination{}, req)
 		cancel()
 		if e, ok := errors.AsType[*Error](err); ok && e.sessionEnded {
 			return // the next write reports the error

@@ -153,7 +153,7 @@ func TestKeepingASession(t *testing.T) {
 				reply.(*kvv1.OpenSessionResponse).TtlMillis = req.GetTtlMillis()
 			case *kvv1.PutRequest:
 				<-release
-			case *kvv1.KeepSessionRequest:
+			case *kvv1.RenewSessionRequest:
 				acknowledged = append(acknowledged, req.GetAcknowledged())
 				if len(acknowledged) == 1 {
 					<-ctx.Done()

@@ -155,7 +155,7 @@ var forClients = []string{
 	"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
 	"/raftlab.cluster.v1.Cluster/Describe", "/raftlab.cluster.v1.Cluster/Status",
 	"/raftlab.kv.v1.KV/Batch", "/raftlab.kv.v1.KV/CloseSession", "/raftlab.kv.v1.KV/CompareAndSwap", "/raftlab.kv.v1.KV/Delete",
-	"/raftlab.kv.v1.KV/Get", "/raftlab.kv.v1.KV/KeepSession", "/raftlab.kv.v1.KV/OpenSession", "/raftlab.kv.v1.KV/Put",
+	"/raftlab.kv.v1.KV/Get", "/raftlab.kv.v1.KV/RenewSession", "/raftlab.kv.v1.KV/OpenSession", "/raftlab.kv.v1.KV/Put",
 	"/raftlab.kv.v1.KV/Scan", "/raftlab.kv.v1.KV/Stream",
 }
 

@@ -81,7 +81,7 @@ func (s *clusterService) awaitCluster(ctx context.Context, created bool) error {
 func (s *clusterService) Describe(context.Context, *clusterv1.DescribeRequest) (*clusterv1.DescribeResponse, error) {
 	return &clusterv1.DescribeResponse{
 		Node: s.n.self, ClusterId: s.n.cluster(), Join: s.n.cfg.firstMembers(), Protocol: transport.Protocol,
-		MaxRequest: uint64(s.n.cfg.MaxRequest),
+		MaxRequestSize: uint64(s.n.cfg.MaxRequest),
 	}, nil
 }
 

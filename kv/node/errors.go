@@ -38,7 +38,7 @@ type clientError struct {
 	code    codes.Code
 	applied kvv1.Applied
 	text    string
-	session *kvv1.SessionRefused // may be nil
+	session *kvv1.SessionRejected // may be nil
 }
 
 func (e *clientError) Error() string { return e.text }
@@ -167,7 +167,7 @@ func (n *Node) tooLargeAdvice() string {
 }
 
 // status returns a gRPC status with the detail Outcome and, if they apply, NotLeader or
-// SessionRefused. It returns nil for nil.
+// SessionRejected. It returns nil for nil.
 func (t translator) status(err error) error {
 	if err == nil {
 		return nil
@@ -186,7 +186,7 @@ func (t translator) operation(err error) *kvv1.OperationError {
 		e.NotLeader = t.leader()
 	}
 	if refused, ok := errors.AsType[*clientError](err); ok {
-		e.SessionRefused = refused.session
+		e.SessionRejected = refused.session
 	}
 	return e
 }

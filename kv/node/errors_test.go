@@ -93,7 +93,7 @@ func TestErrorTranslation(t *testing.T) {
 				want.NotLeader = testTranslator.leader()
 			}
 			if e, ok := errors.AsType[*clientError](test.err); ok {
-				want.SessionRefused = e.session
+				want.SessionRejected = e.session
 			}
 			testutil.Equal(t, want, testTranslator.operation(test.err))
 			err := testTranslator.status(test.err)

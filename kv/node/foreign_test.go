@@ -33,7 +33,7 @@ func TestCallsForAnotherCluster(t *testing.T) {
 		"Put": &kvv1.PutRequest{Key: key}, "Get": &kvv1.GetRequest{Key: key, Consistency: stale},
 		"Delete": &kvv1.DeleteRequest{Key: key}, "CompareAndSwap": &kvv1.CompareAndSwapRequest{Key: key}, "Scan": &kvv1.ScanRequest{},
 		"Batch":       &kvv1.BatchRequest{Operations: []*kvv1.Operation{op(1, opPut, "k", "")}},
-		"OpenSession": &kvv1.OpenSessionRequest{}, "KeepSession": &kvv1.KeepSessionRequest{SessionId: 1}, "CloseSession": &kvv1.CloseSessionRequest{SessionId: 1},
+		"OpenSession": &kvv1.OpenSessionRequest{}, "RenewSession": &kvv1.RenewSessionRequest{SessionId: 1}, "CloseSession": &kvv1.CloseSessionRequest{SessionId: 1},
 		"AddLearner": &clusterv1.AddLearnerRequest{Id: 2, Address: "127.0.0.1:1"}, "ChangeMembership": &clusterv1.ChangeMembershipRequest{Voters: []uint64{1}},
 		"RemoveNode": &clusterv1.RemoveNodeRequest{Id: 2}, "TransferLeadership": &clusterv1.TransferLeadershipRequest{To: 1},
 	}

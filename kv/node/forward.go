@@ -217,7 +217,7 @@ func forwardingError(ctx context.Context, node uint64, err error) error {
 		switch detail := detail.(type) {
 		case *kvv1.Outcome:
 			e.applied = detail.GetApplied()
-		case *kvv1.SessionRefused:
+		case *kvv1.SessionRejected:
 			e.session = detail
 		case *kvv1.NotLeader:
 			notLeader = true

@@ -113,7 +113,7 @@ func TestEveryMethodIsForwarded(t *testing.T) {
 			namesLeader(written, err)
 			assert.EqualValues(t, 1, written.GetVersion())
 		}
-		namesLeader(m.kv.KeepSession(ctx, &kvv1.KeepSessionRequest{SessionId: id}))
+		namesLeader(m.kv.RenewSession(ctx, &kvv1.RenewSessionRequest{SessionId: id}))
 		namesLeader(m.kv.CloseSession(ctx, &kvv1.CloseSessionRequest{SessionId: id}))
 		_, err = m.kv.Put(ctx, once)
 		_, direct := leader.kv.Put(ctx, once)

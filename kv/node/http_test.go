@@ -87,7 +87,7 @@ func TestHTTP(t *testing.T) {
 		{leader, "POST", "/raftlab.kv.v1.KV/Put", `{"key":"aw==","session":{"sequence":1}}`, 400, []string{"session.session_id is 0, which is no session"}},
 		{leader, "POST", "/raftlab.kv.v1.KV/Put", `{"key":"aw==","session":{"sessionId":1}}`, 400, []string{"session.sequence is 0; it counts from 1"}},
 		{leader, "POST", "/raftlab.kv.v1.KV/Put", `{"key":"aw==","session":{"sessionId":1,"sequence":2,"acknowledged":3}}`, 400, []string{"session.acknowledged 3 is beyond sequence 2"}},
-		{others[0], "POST", "/raftlab.kv.v1.KV/KeepSession", `{"sessionId":9}`, 400, []string{"the session has ended", `"applied":"APPLIED_UNKNOWN"`}},
+		{others[0], "POST", "/raftlab.kv.v1.KV/RenewSession", `{"sessionId":9}`, 400, []string{"the session has ended", `"applied":"APPLIED_UNKNOWN"`}},
 		{others[0], "DELETE", "/v1/keys/k", "", 200, []string{`"deleted":true`}},
 		{others[0], "POST", "/raftlab.cluster.v1.Cluster/RemoveNode", `{"id":9}`, 400, []string{"node 9 is not a member"}},
 		{others[0], "PUT", "/v1/keys/forwarded", "v", 200, []string{`"leaderAddress":"` + leader.Addr() + `"`}},

@@ -187,7 +187,7 @@ func TestDifferentFirstMembers(t *testing.T) {
 		require.ErrorContains(t, first.join(), want)
 		status, err := first.cluster.Status(testutil.Context(t), &clusterv1.StatusRequest{})
 		require.NoError(t, err)
-		require.Contains(t, status.GetAwaited(), want)
+		require.Contains(t, status.GetJoinWaitReason(), want)
 		require.Zero(t, first.Node.cluster())
 		stopNode(t, other.Node)
 	}

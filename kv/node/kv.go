@@ -185,5 +185,5 @@ func fillResult(dst *kvv1.Result, r *kv.Result) {
 func respond(resp proto.Message, r *kv.Result, leader *kvv1.NotLeader) {
 	result := kvv1.Result{Leader: leader}
 	fillResult(&result, r)
-	result.Respond(resp)
+	result.CopyToResponse(resp)
 }

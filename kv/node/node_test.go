@@ -124,7 +124,7 @@ func TestOneNode(t *testing.T) {
 	m, ctx := start(t, 1, nil), testutil.Context(t)
 	described, err := m.cluster.Describe(ctx, &clusterv1.DescribeRequest{})
 	require.NoError(t, err)
-	testutil.Equal(t, &clusterv1.DescribeResponse{Node: m.self, Protocol: transport.Protocol, MaxRequest: uint64(m.cfg.MaxRequest)}, described)
+	testutil.Equal(t, &clusterv1.DescribeResponse{Node: m.self, Protocol: transport.Protocol, MaxRequestSize: uint64(m.cfg.MaxRequest)}, described)
 	_, written := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	_, added := m.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: "127.0.0.1:1"})
 	_, read := m.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k")})

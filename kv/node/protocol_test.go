@@ -47,7 +47,7 @@ func TestProtocol(t *testing.T) {
 		{Kind: kv.KindBatch, Steps: []kv.Command{{Kind: kv.KindPut, Key: value, Value: value}, {Kind: kv.KindGet, Key: key}}},
 		{Kind: kv.KindDelete, Key: []byte("absent")},
 		{Kind: kv.KindOpenSession, SessionTTL: 2e9},
-		{Kind: kv.KindKeepSession, SessionID: 1, SessionAcknowledged: 2},
+		{Kind: kv.KindRenewSession, SessionID: 1, SessionAcknowledged: 2},
 		{Kind: kv.KindCloseSession, SessionID: 2},
 	} {
 		data, index := kv.AppendCommand(kv.AppendHeader(nil, 5), &c), uint64(i+1)

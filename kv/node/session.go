@@ -24,15 +24,15 @@ var refusals = map[kv.Refusal]error{
 	kv.RefusedExpired: &clientError{
 		codes.FailedPrecondition, kvv1.Applied_APPLIED_UNKNOWN,
 		"the session has ended: it was unused for too long, was closed, or made room for newer ones",
-		&kvv1.SessionRefused{Reason: kvv1.SessionRefused_REASON_ENDED},
+		&kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_ENDED},
 	},
 	kv.RefusedAcknowledged: &clientError{
 		codes.FailedPrecondition, kvv1.Applied_APPLIED_UNKNOWN, "the answer was acknowledged",
-		&kvv1.SessionRefused{Reason: kvv1.SessionRefused_REASON_ACKNOWLEDGED},
+		&kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_ACKNOWLEDGED},
 	},
 	kv.RefusedTooMany: &clientError{
 		codes.ResourceExhausted, kvv1.Applied_APPLIED_NO, "too many or too large answers that are not acknowledged",
-		&kvv1.SessionRefused{Reason: kvv1.SessionRefused_REASON_TOO_MANY},
+		&kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_TOO_MANY},
 	},
 }
 
@@ -87,11 +87,11 @@ func (s *kvService) openSession(ctx context.Context, request, response proto.Mes
 	return err
 }
 
-// KeepSession implements KV.
-func (s *kvService) KeepSession(ctx context.Context, req *kvv1.KeepSessionRequest) (*kvv1.KeepSessionResponse, error) {
-	resp := &kvv1.KeepSessionResponse{}
-	return resp, s.submitForSession(ctx, kvv1.KV_KeepSession_FullMethodName, req, resp, kv.Command{
-		Kind: kv.KindKeepSession, SessionID: req.GetSessionId(), SessionAcknowledged: req.GetAcknowledged(),
+// RenewSession implements KV.
+func (s *kvService) RenewSession(ctx context.Context, req *kvv1.RenewSessionRequest) (*kvv1.RenewSessionResponse, error) {
+	resp := &kvv1.RenewSessionResponse{}
+	return resp, s.submitForSession(ctx, kvv1.KV_RenewSession_FullMethodName, req, resp, kv.Command{
+		Kind: kv.KindRenewSession, SessionID: req.GetSessionId(), SessionAcknowledged: req.GetAcknowledged(),
 	})
 }
 

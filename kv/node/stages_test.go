@@ -97,7 +97,7 @@ func TestStages(t *testing.T) {
 				assert.LessOrEqual(t, d.GetP50(), d.GetP99(), "%v", d)
 				assert.LessOrEqual(t, d.GetP99(), d.GetMax(), "%v", d)
 				assert.LessOrEqual(t, d.GetMean(), float64(d.GetMax()), "%v", d)
-				assert.NotEmpty(t, d.GetSentence(), "%v", d)
+				assert.NotEmpty(t, d.GetDescription(), "%v", d)
 			}
 			assert.EqualValues(t, commands, told["stage_commit_nanos"])
 			assert.Equal(t, committed, told["entry_commands"])

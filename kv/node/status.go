@@ -52,7 +52,7 @@ func (n *Node) status(ctx context.Context) (*clusterv1.StatusResponse, error) {
 		resp.Role = clusterv1.Role_ROLE_LEARNER
 	}
 	if resp.GetClusterId() == 0 {
-		resp.Awaited = *n.awaited.Load()
+		resp.JoinWaitReason = *n.awaited.Load()
 	}
 	problems := make(map[uint64]string)
 	for _, p := range rs.Progress {
@@ -75,7 +75,7 @@ func (n *Node) status(ctx context.Context) (*clusterv1.StatusResponse, error) {
 		if m.Kind == metric.HistogramKind {
 			if s := m.Histogram.Snapshot(); len(s.Buckets) > 0 {
 				resp.Distributions = append(resp.Distributions, &clusterv1.Distribution{
-					Name: m.Name, Sentence: sentence(m.Usage), PeerId: peer, Count: s.Count(),
+					Name: m.Name, Description: sentence(m.Usage), PeerId: peer, Count: s.Count(),
 					Mean: s.Mean(), P50: s.Quantile(0.5), P99: s.Quantile(0.99), Max: s.Quantile(1),
 				})
 			}

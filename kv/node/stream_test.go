@@ -312,6 +312,6 @@ func TestStreamSessions(t *testing.T) {
 	e := put(&kvv1.SessionCommand{SessionId: session.GetSessionId()}).GetError()
 	assert.Equal(t, codes.InvalidArgument, codes.Code(e.GetCode()), "without a sequence: %v", e)
 	e = put(&kvv1.SessionCommand{SessionId: 999, Sequence: 1}).GetError()
-	require.Equal(t, kvv1.SessionRefused_REASON_ENDED, e.GetSessionRefused().GetReason(), "of no session: %v", e)
+	require.Equal(t, kvv1.SessionRejected_REASON_ENDED, e.GetSessionRejected().GetReason(), "of no session: %v", e)
 	require.Equal(t, unknown, e.GetApplied(), "of no session: %v", e)
 }

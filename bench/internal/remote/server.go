@@ -90,7 +90,7 @@ func (s *server) Drive(req *labv1.DriveRequest, stream grpc.ServerStreamingServe
 	t.OnInterval = func(iv load.Interval) {
 		data, _ := json.Marshal(iv)
 		// Without a caller ctx ends.
-		_ = stream.Send(&labv1.DriveResponse{Answer: &labv1.DriveResponse_Interval{Interval: data}})
+		_ = stream.Send(&labv1.DriveResponse{Event: &labv1.DriveResponse_Interval{Interval: data}})
 	}
 	r, err := s.run(ctx, &t)
 	a := reply{Result: *r}
@@ -102,7 +102,7 @@ func (s *server) Drive(req *labv1.DriveRequest, stream grpc.ServerStreamingServe
 	if err != nil {
 		return err
 	}
-	return stream.Send(&labv1.DriveResponse{Answer: &labv1.DriveResponse_Result{Result: data}})
+	return stream.Send(&labv1.DriveResponse{Event: &labv1.DriveResponse_Result{Result: data}})
 }
 
 func (s *server) run(ctx context.Context, t *Task) (r *Result, err error) {

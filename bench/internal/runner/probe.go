@@ -86,7 +86,7 @@ func processUsage(pid int) (usage *labv1.UsageResponse) {
 		usage.CpuUserNanos += (uint64(member.UTime+member.STime) + ended) * uint64(time.Second) / ticks
 		if proc, err := procfs.NewProc(member.PID); err == nil {
 			status, _ := proc.NewStatus() // zero if it has just ended
-			usage.RssBytes += status.VmHWM
+			usage.PeakRssBytes += status.VmHWM
 		}
 	}
 	return usage
@@ -111,7 +111,7 @@ func (s sample) since(before sample) (map[string]results.Process, map[string]uin
 		}
 		processes[name] = results.Process{
 			CPUS:     float64(grown(cpuNanos(after), cpuNanos(b))) / 1e9,
-			RSSBytes: after.GetRssBytes(), HeapBytes: after.GetHeapLiveBytes(),
+			RSSBytes: after.GetPeakRssBytes(), HeapBytes: after.GetHeapLiveBytes(),
 			AllocBytes: grown(after.GetAllocatedBytes(), b.GetAllocatedBytes()),
 			AllocCount: grown(after.GetAllocatedObjects(), b.GetAllocatedObjects()),
 		}

@@ -15,7 +15,7 @@ import (
 func TestSessionsOutlastLeapsOfTheClock(t *testing.T) {
 	env := formed(t, 3)
 	id := env.do(kv.Command{Kind: kv.KindOpenSession, SessionTTL: int64(time.Second)}).SessionID
-	keep := kv.Command{Kind: kv.KindKeepSession, SessionID: id}
+	keep := kv.Command{Kind: kv.KindRenewSession, SessionID: id}
 	for _, leap := range []time.Duration{2 * time.Hour, -2 * time.Hour, 2 * time.Hour} {
 		env.now = env.now.Add(leap)
 		r := env.do(keep)
@@ -32,7 +32,7 @@ func TestSessionsOutlastLeapsOfTheClock(t *testing.T) {
 func TestSessionsOutlastAnElection(t *testing.T) {
 	env := formed(t, 3)
 	id := env.do(kv.Command{Kind: kv.KindOpenSession, SessionTTL: int64(time.Second)}).SessionID
-	keep := kv.Command{Kind: kv.KindKeepSession, SessionID: id}
+	keep := kv.Command{Kind: kv.KindRenewSession, SessionID: id}
 	for range 40 { // 2 seconds
 		env.do(keep)
 	}

@@ -220,15 +220,15 @@ type DescribeResponse struct {
 	Node  *v1.Member             `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	// 0 if the node belongs to no cluster.
 	ClusterId uint64 `protobuf:"fixed64,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// First members that the node's setting join names, in order; empty without
-	// the setting.
+	// Addresses of the initial members in the node's join setting, sorted. It is empty
+	// if join is not set.
 	Join []string `protobuf:"bytes,3,rep,name=join,proto3" json:"join,omitempty"`
-	// Version of what the node exchanges with others. All nodes of a cluster have the same.
+	// Version of the peer protocol. All nodes of a cluster must use the same version.
 	Protocol uint32 `protobuf:"varint,4,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	// Largest request that the node accepts from a client, in bytes.
-	MaxRequest    uint64 `protobuf:"varint,5,opt,name=max_request,json=maxRequest,proto3" json:"max_request,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	MaxRequestSize uint64 `protobuf:"varint,5,opt,name=max_request_size,json=maxRequestSize,proto3" json:"max_request_size,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DescribeResponse) Reset() {
@@ -289,9 +289,9 @@ func (x *DescribeResponse) GetProtocol() uint32 {
 	return 0
 }
 
-func (x *DescribeResponse) GetMaxRequest() uint64 {
+func (x *DescribeResponse) GetMaxRequestSize() uint64 {
 	if x != nil {
-		return x.MaxRequest
+		return x.MaxRequestSize
 	}
 	return 0
 }
@@ -786,13 +786,13 @@ type StatusResponse struct {
 	Version  string            `protobuf:"bytes,21,opt,name=version,proto3" json:"version,omitempty"`
 	// Effective settings by name.
 	Config map[string]string `protobuf:"bytes,22,rep,name=config,proto3" json:"config,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Summary of this node's histograms, without empty ones. Stages of the Lab
-	// service returns their buckets.
+	// Summaries of this node's non-empty histograms. The Stages RPC of the Lab service
+	// returns their buckets.
 	Distributions []*Distribution `protobuf:"bytes,23,rep,name=distributions,proto3" json:"distributions,omitempty"`
-	// Why this node can't form a cluster yet with the others that its setting join
-	// names, such as one that does not answer: it may have a cluster.
-	Awaited string `protobuf:"bytes,24,opt,name=awaited,proto3" json:"awaited,omitempty"`
-	// Why this node refuses its leader, and what to do about it; empty if it doesn't.
+	// Why this node can't yet bootstrap a cluster with the other nodes in its join
+	// setting. For example, one of them does not respond and may already be in a cluster.
+	JoinWaitReason string `protobuf:"bytes,24,opt,name=join_wait_reason,json=joinWaitReason,proto3" json:"join_wait_reason,omitempty"`
+	// Why this node rejects its leader, and what to do about it; empty if it doesn't.
 	Problem       string `protobuf:"bytes,25,opt,name=problem,proto3" json:"problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -982,9 +982,9 @@ func (x *StatusResponse) GetDistributions() []*Distribution {
 	return nil
 }
 
-func (x *StatusResponse) GetAwaited() string {
+func (x *StatusResponse) GetJoinWaitReason() string {
 	if x != nil {
-		return x.Awaited
+		return x.JoinWaitReason
 	}
 	return ""
 }
@@ -996,18 +996,18 @@ func (x *StatusResponse) GetProblem() string {
 	return ""
 }
 
-// Distribution summarises the values measured since the node started.
+// Distribution summarizes the values measured since the node started.
 type Distribution struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Ends in the unit: nanos, bytes or the counted things.
+	// The name ends in the unit: nanos, bytes, or a noun for what is counted.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Description of the value.
-	Sentence string `protobuf:"bytes,2,opt,name=sentence,proto3" json:"sentence,omitempty"`
+	// What is measured, as one sentence.
+	Description string `protobuf:"bytes,2,opt,name=description,proto3" json:"description,omitempty"`
 	// 0 if the values don't belong to a peer.
 	PeerId uint64  `protobuf:"varint,3,opt,name=peer_id,json=peerId,proto3" json:"peer_id,omitempty"`
 	Count  uint64  `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
 	Mean   float64 `protobuf:"fixed64,5,opt,name=mean,proto3" json:"mean,omitempty"`
-	// Percentiles are at most 1/15 too large.
+	// Percentiles are bucket upper bounds, which exceed the true value by at most 1/15.
 	P50           uint64 `protobuf:"varint,6,opt,name=p50,proto3" json:"p50,omitempty"`
 	P99           uint64 `protobuf:"varint,7,opt,name=p99,proto3" json:"p99,omitempty"`
 	Max           uint64 `protobuf:"varint,8,opt,name=max,proto3" json:"max,omitempty"`
@@ -1052,9 +1052,9 @@ func (x *Distribution) GetName() string {
 	return ""
 }
 
-func (x *Distribution) GetSentence() string {
+func (x *Distribution) GetDescription() string {
 	if x != nil {
-		return x.Sentence
+		return x.Description
 	}
 	return ""
 }
@@ -1258,15 +1258,14 @@ const file_raftlab_cluster_v1_cluster_proto_rawDesc = "" +
 	"cluster_id\x18\x01 \x01(\x06R\tclusterId\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\x04R\x06nodeId\x12\x18\n" +
 	"\acreated\x18\x03 \x01(\bR\acreated\"\x11\n" +
-	"\x0fDescribeRequest\"\xad\x01\n" +
+	"\x0fDescribeRequest\"\xb6\x01\n" +
 	"\x10DescribeResponse\x12)\n" +
 	"\x04node\x18\x01 \x01(\v2\x15.raftlab.kv.v1.MemberR\x04node\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x02 \x01(\x06R\tclusterId\x12\x12\n" +
 	"\x04join\x18\x03 \x03(\tR\x04join\x12\x1a\n" +
-	"\bprotocol\x18\x04 \x01(\rR\bprotocol\x12\x1f\n" +
-	"\vmax_request\x18\x05 \x01(\x04R\n" +
-	"maxRequest\"=\n" +
+	"\bprotocol\x18\x04 \x01(\rR\bprotocol\x12(\n" +
+	"\x10max_request_size\x18\x05 \x01(\x04R\x0emaxRequestSize\"=\n" +
 	"\x11AddLearnerRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\"\x81\x01\n" +
@@ -1297,7 +1296,7 @@ const file_raftlab_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x120\n" +
 	"\x06leader\x18\x03 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"7\n" +
 	"\rStatusRequest\x12&\n" +
-	"\x0fwith_state_hash\x18\x01 \x01(\bR\rwithStateHash\"\xd0\b\n" +
+	"\x0fwith_state_hash\x18\x01 \x01(\bR\rwithStateHash\"\xe0\b\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x06R\vincarnation\x12\x1d\n" +
@@ -1325,18 +1324,18 @@ const file_raftlab_cluster_v1_cluster_proto_rawDesc = "" +
 	"\bcounters\x18\x14 \x03(\v20.raftlab.cluster.v1.StatusResponse.CountersEntryR\bcounters\x12\x18\n" +
 	"\aversion\x18\x15 \x01(\tR\aversion\x12F\n" +
 	"\x06config\x18\x16 \x03(\v2..raftlab.cluster.v1.StatusResponse.ConfigEntryR\x06config\x12F\n" +
-	"\rdistributions\x18\x17 \x03(\v2 .raftlab.cluster.v1.DistributionR\rdistributions\x12\x18\n" +
-	"\aawaited\x18\x18 \x01(\tR\aawaited\x12\x18\n" +
+	"\rdistributions\x18\x17 \x03(\v2 .raftlab.cluster.v1.DistributionR\rdistributions\x12(\n" +
+	"\x10join_wait_reason\x18\x18 \x01(\tR\x0ejoinWaitReason\x12\x18\n" +
 	"\aproblem\x18\x19 \x01(\tR\aproblem\x1a;\n" +
 	"\rCountersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a9\n" +
 	"\vConfigEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb7\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbd\x01\n" +
 	"\fDistribution\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
-	"\bsentence\x18\x02 \x01(\tR\bsentence\x12\x17\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
+	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x17\n" +
 	"\apeer_id\x18\x03 \x01(\x04R\x06peerId\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x12\n" +
 	"\x04mean\x18\x05 \x01(\x01R\x04mean\x12\x10\n" +

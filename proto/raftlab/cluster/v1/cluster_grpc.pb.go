@@ -34,13 +34,13 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Cluster is served on the client port. Any node answers Init, Describe
-// and Status about itself. The other calls need the leader, and other nodes forward
+// Cluster is served on the client port. Every node handles Init, Describe
+// and Status itself. The other calls need the leader, and other nodes forward
 // them as in KV. With TLS, a node whose own certificate doesn't permit the call responds
 // with FAILED_PRECONDITION and a NotLeader detail instead. Calls are idempotent: repeating
 // one succeeds. Errors carry an Outcome detail, as in KV.
 type ClusterClient interface {
-	// Init makes this node a cluster of one.
+	// Init bootstraps a single-node cluster on this node.
 	Init(ctx context.Context, in *InitRequest, opts ...grpc.CallOption) (*InitResponse, error)
 	// Describe returns the identity and addresses of this node. The leader
 	// calls it to add the node.
@@ -54,10 +54,10 @@ type ClusterClient interface {
 	// learners have caught up, and returns when the joint configuration has
 	// ended.
 	ChangeMembership(ctx context.Context, in *ChangeMembershipRequest, opts ...grpc.CallOption) (*ChangeMembershipResponse, error)
-	// RemoveNode removes a voter or learner. Its id can't be used again.
+	// RemoveNode removes a voter or learner. Its ID can't be used again.
 	RemoveNode(ctx context.Context, in *RemoveNodeRequest, opts ...grpc.CallOption) (*RemoveNodeResponse, error)
-	// TransferLeadership transfers leadership to a voter and returns when it
-	// leads.
+	// TransferLeadership transfers leadership to a voter and returns when that voter
+	// is the leader.
 	TransferLeadership(ctx context.Context, in *TransferLeadershipRequest, opts ...grpc.CallOption) (*TransferLeadershipResponse, error)
 	// Status returns the state of this node and its view of its peers.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
@@ -145,13 +145,13 @@ func (c *clusterClient) Status(ctx context.Context, in *StatusRequest, opts ...g
 // All implementations must embed UnimplementedClusterServer
 // for forward compatibility.
 //
-// Cluster is served on the client port. Any node answers Init, Describe
-// and Status about itself. The other calls need the leader, and other nodes forward
+// Cluster is served on the client port. Every node handles Init, Describe
+// and Status itself. The other calls need the leader, and other nodes forward
 // them as in KV. With TLS, a node whose own certificate doesn't permit the call responds
 // with FAILED_PRECONDITION and a NotLeader detail instead. Calls are idempotent: repeating
 // one succeeds. Errors carry an Outcome detail, as in KV.
 type ClusterServer interface {
-	// Init makes this node a cluster of one.
+	// Init bootstraps a single-node cluster on this node.
 	Init(context.Context, *InitRequest) (*InitResponse, error)
 	// Describe returns the identity and addresses of this node. The leader
 	// calls it to add the node.
@@ -165,10 +165,10 @@ type ClusterServer interface {
 	// learners have caught up, and returns when the joint configuration has
 	// ended.
 	ChangeMembership(context.Context, *ChangeMembershipRequest) (*ChangeMembershipResponse, error)
-	// RemoveNode removes a voter or learner. Its id can't be used again.
+	// RemoveNode removes a voter or learner. Its ID can't be used again.
 	RemoveNode(context.Context, *RemoveNodeRequest) (*RemoveNodeResponse, error)
-	// TransferLeadership transfers leadership to a voter and returns when it
-	// leads.
+	// TransferLeadership transfers leadership to a voter and returns when that voter
+	// is the leader.
 	TransferLeadership(context.Context, *TransferLeadershipRequest) (*TransferLeadershipResponse, error)
 	// Status returns the state of this node and its view of its peers.
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)

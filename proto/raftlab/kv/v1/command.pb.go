@@ -33,7 +33,7 @@ const (
 	CommandKind_COMMAND_KIND_GET CommandKind = 5
 	// Never inside a batch.
 	CommandKind_COMMAND_KIND_OPEN_SESSION  CommandKind = 6
-	CommandKind_COMMAND_KIND_KEEP_SESSION  CommandKind = 7
+	CommandKind_COMMAND_KIND_RENEW_SESSION CommandKind = 7
 	CommandKind_COMMAND_KIND_CLOSE_SESSION CommandKind = 8
 )
 
@@ -47,7 +47,7 @@ var (
 		4: "COMMAND_KIND_BATCH",
 		5: "COMMAND_KIND_GET",
 		6: "COMMAND_KIND_OPEN_SESSION",
-		7: "COMMAND_KIND_KEEP_SESSION",
+		7: "COMMAND_KIND_RENEW_SESSION",
 		8: "COMMAND_KIND_CLOSE_SESSION",
 	}
 	CommandKind_value = map[string]int32{
@@ -58,7 +58,7 @@ var (
 		"COMMAND_KIND_BATCH":            4,
 		"COMMAND_KIND_GET":              5,
 		"COMMAND_KIND_OPEN_SESSION":     6,
-		"COMMAND_KIND_KEEP_SESSION":     7,
+		"COMMAND_KIND_RENEW_SESSION":    7,
 		"COMMAND_KIND_CLOSE_SESSION":    8,
 	}
 )
@@ -90,7 +90,7 @@ func (CommandKind) EnumDescriptor() ([]byte, []int) {
 	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{0}
 }
 
-// Entry is the data of a normal raft entry: a header and one or more commands.
+// Entry is the data of a normal Raft entry: a header and one or more commands.
 type Entry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *EntryHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -148,9 +148,9 @@ type EntryHeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Format version; 3.
 	Format uint32 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
-	// Time since the leader proposed the entry before, or since it leads. The leader
-	// measures it, whatever its clock shows. Sessions therefore expire at the same
-	// entry on every node.
+	// Time since the leader proposed the previous entry, or since it was elected. The
+	// leader measures it with its monotonic clock and replicates it, so that sessions
+	// expire at the same entry on every node.
 	ElapsedNanos  uint64 `protobuf:"fixed64,2,opt,name=elapsed_nanos,json=elapsedNanos,proto3" json:"elapsed_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -212,11 +212,11 @@ type Command struct {
 	Steps []*Command `protobuf:"bytes,6,rep,name=steps,proto3" json:"steps,omitempty"`
 	// Session for exactly-once writes; 0 if there is none.
 	SessionId uint64 `protobuf:"varint,7,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Number of the command in its session, from 1.
+	// Sequence number of the command in its session, starting at 1.
 	SessionSequence uint64 `protobuf:"varint,8,opt,name=session_sequence,json=sessionSequence,proto3" json:"session_sequence,omitempty"`
-	// The client has the answers to all commands before this sequence.
+	// The client has received the responses to all commands before this sequence number.
 	SessionAcknowledged uint64 `protobuf:"varint,9,opt,name=session_acknowledged,json=sessionAcknowledged,proto3" json:"session_acknowledged,omitempty"`
-	// Time after which a new session expires without a command.
+	// Time to live of a new session: it expires after being idle for this long.
 	SessionTtlNanos uint64 `protobuf:"varint,10,opt,name=session_ttl_nanos,json=sessionTtlNanos,proto3" json:"session_ttl_nanos,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -325,7 +325,7 @@ func (x *Command) GetSessionTtlNanos() uint64 {
 // MembershipChange is the context of a configuration change entry.
 type MembershipChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Id of the cluster, in its first entry.
+	// ID of the cluster. It is set in the cluster's first entry.
 	ClusterId uint64 `protobuf:"fixed64,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// Nodes that the change adds or gives a new address.
 	Nodes         []*Member `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"`
@@ -377,7 +377,7 @@ func (x *MembershipChange) GetNodes() []*Member {
 	return nil
 }
 
-// Member describes a node, except for its raft role.
+// Member describes a node, except for its Raft role.
 type Member struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Id          uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -447,7 +447,7 @@ func (x *Member) GetPeerAddress() string {
 	return ""
 }
 
-// Membership is the raft configuration with the nodes' addresses.
+// Membership is the Raft configuration with the nodes' addresses.
 type Membership struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId      uint64                 `protobuf:"fixed64,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
@@ -456,9 +456,9 @@ type Membership struct {
 	VotersOutgoing []uint64               `protobuf:"varint,4,rep,packed,name=voters_outgoing,json=votersOutgoing,proto3" json:"voters_outgoing,omitempty"`
 	LearnersNext   []uint64               `protobuf:"varint,5,rep,packed,name=learners_next,json=learnersNext,proto3" json:"learners_next,omitempty"`
 	AutoLeave      bool                   `protobuf:"varint,6,opt,name=auto_leave,json=autoLeave,proto3" json:"auto_leave,omitempty"`
-	// All nodes of the configuration, ordered by id.
+	// All nodes of the configuration, ordered by ID.
 	Nodes []*Member `protobuf:"bytes,7,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	// Ids of removed nodes, which can't be used again.
+	// IDs of removed nodes, which can't be used again.
 	RemovedIds    []uint64 `protobuf:"varint,8,rep,packed,name=removed_ids,json=removedIds,proto3" json:"removed_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -551,7 +551,7 @@ func (x *Membership) GetRemovedIds() []uint64 {
 }
 
 // SnapshotRecord is a length-delimited record of a snapshot. A snapshot consists of
-// a header, groups of keys in order, sessions by id and a trailer.
+// a header, groups of keys in order, sessions ordered by ID and a trailer.
 type SnapshotRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Record:
@@ -676,7 +676,8 @@ type SnapshotHeader struct {
 	Membership *Membership `protobuf:"bytes,4,opt,name=membership,proto3" json:"membership,omitempty"`
 	Revision   uint64      `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
 	Keys       uint64      `protobuf:"varint,6,opt,name=keys,proto3" json:"keys,omitempty"`
-	// The time in all entries so far, and the last session id in use.
+	// The replicated clock, which is the sum of elapsed_nanos of all applied entries, and
+	// the last session ID that was assigned.
 	ClockNanos    uint64 `protobuf:"fixed64,7,opt,name=clock_nanos,json=clockNanos,proto3" json:"clock_nanos,omitempty"`
 	LastSessionId uint64 `protobuf:"varint,8,opt,name=last_session_id,json=lastSessionId,proto3" json:"last_session_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -814,16 +815,16 @@ func (x *SnapshotItems) GetItems() []*KeyValue {
 }
 
 // Session is the state that the store keeps for a client, so that it applies a
-// repeated command only once.
+// retried command only once.
 type Session struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Id       uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	TtlNanos uint64                 `protobuf:"varint,2,opt,name=ttl_nanos,json=ttlNanos,proto3" json:"ttl_nanos,omitempty"`
 	// clock_nanos at the session's last command. The session expires ttl_nanos later.
 	ActiveNanos uint64 `protobuf:"fixed64,3,opt,name=active_nanos,json=activeNanos,proto3" json:"active_nanos,omitempty"`
-	// The store has dropped the answers to commands before this sequence.
-	Acknowledged  uint64           `protobuf:"varint,4,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
-	Answers       []*SessionAnswer `protobuf:"bytes,5,rep,name=answers,proto3" json:"answers,omitempty"`
+	// The store has discarded the responses to commands before this sequence number.
+	Acknowledged  uint64             `protobuf:"varint,4,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
+	Responses     []*SessionResponse `protobuf:"bytes,5,rep,name=responses,proto3" json:"responses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -886,15 +887,15 @@ func (x *Session) GetAcknowledged() uint64 {
 	return 0
 }
 
-func (x *Session) GetAnswers() []*SessionAnswer {
+func (x *Session) GetResponses() []*SessionResponse {
 	if x != nil {
-		return x.Answers
+		return x.Responses
 	}
 	return nil
 }
 
-// SessionAnswer is the answer to one command of a session.
-type SessionAnswer struct {
+// SessionResponse is the stored response to one command of a session.
+type SessionResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sequence      uint64                 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	Result        *StoredResult          `protobuf:"bytes,2,opt,name=result,proto3" json:"result,omitempty"`
@@ -902,20 +903,20 @@ type SessionAnswer struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *SessionAnswer) Reset() {
-	*x = SessionAnswer{}
+func (x *SessionResponse) Reset() {
+	*x = SessionResponse{}
 	mi := &file_raftlab_kv_v1_command_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *SessionAnswer) String() string {
+func (x *SessionResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*SessionAnswer) ProtoMessage() {}
+func (*SessionResponse) ProtoMessage() {}
 
-func (x *SessionAnswer) ProtoReflect() protoreflect.Message {
+func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_raftlab_kv_v1_command_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -927,19 +928,19 @@ func (x *SessionAnswer) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use SessionAnswer.ProtoReflect.Descriptor instead.
-func (*SessionAnswer) Descriptor() ([]byte, []int) {
+// Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
+func (*SessionResponse) Descriptor() ([]byte, []int) {
 	return file_raftlab_kv_v1_command_proto_rawDescGZIP(), []int{10}
 }
 
-func (x *SessionAnswer) GetSequence() uint64 {
+func (x *SessionResponse) GetSequence() uint64 {
 	if x != nil {
 		return x.Sequence
 	}
 	return 0
 }
 
-func (x *SessionAnswer) GetResult() *StoredResult {
+func (x *SessionResponse) GetResult() *StoredResult {
 	if x != nil {
 		return x.Result
 	}
@@ -1173,14 +1174,14 @@ const file_raftlab_kv_v1_command_proto_rawDesc = "" +
 	"clockNanos\x12&\n" +
 	"\x0flast_session_id\x18\b \x01(\x04R\rlastSessionId\">\n" +
 	"\rSnapshotItems\x12-\n" +
-	"\x05items\x18\x01 \x03(\v2\x17.raftlab.kv.v1.KeyValueR\x05items\"\xb5\x01\n" +
+	"\x05items\x18\x01 \x03(\v2\x17.raftlab.kv.v1.KeyValueR\x05items\"\xbb\x01\n" +
 	"\aSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tttl_nanos\x18\x02 \x01(\x04R\bttlNanos\x12!\n" +
 	"\factive_nanos\x18\x03 \x01(\x06R\vactiveNanos\x12\"\n" +
-	"\facknowledged\x18\x04 \x01(\x04R\facknowledged\x126\n" +
-	"\aanswers\x18\x05 \x03(\v2\x1c.raftlab.kv.v1.SessionAnswerR\aanswers\"`\n" +
-	"\rSessionAnswer\x12\x1a\n" +
+	"\facknowledged\x18\x04 \x01(\x04R\facknowledged\x12<\n" +
+	"\tresponses\x18\x05 \x03(\v2\x1e.raftlab.kv.v1.SessionResponseR\tresponses\"b\n" +
+	"\x0fSessionResponse\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x123\n" +
 	"\x06result\x18\x02 \x01(\v2\x1b.raftlab.kv.v1.StoredResultR\x06result\"\xc8\x02\n" +
 	"\fStoredResult\x12\x1a\n" +
@@ -1196,7 +1197,7 @@ const file_raftlab_kv_v1_command_proto_rawDesc = "" +
 	"\x05steps\x18\n" +
 	" \x03(\v2\x1b.raftlab.kv.v1.StoredResultR\x05steps\")\n" +
 	"\x0fSnapshotTrailer\x12\x16\n" +
-	"\x06crc32c\x18\x02 \x01(\aR\x06crc32c*\x89\x02\n" +
+	"\x06crc32c\x18\x02 \x01(\aR\x06crc32c*\x8a\x02\n" +
 	"\vCommandKind\x12\x1c\n" +
 	"\x18COMMAND_KIND_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10COMMAND_KIND_PUT\x10\x01\x12\x17\n" +
@@ -1204,8 +1205,8 @@ const file_raftlab_kv_v1_command_proto_rawDesc = "" +
 	"\x1dCOMMAND_KIND_COMPARE_AND_SWAP\x10\x03\x12\x16\n" +
 	"\x12COMMAND_KIND_BATCH\x10\x04\x12\x14\n" +
 	"\x10COMMAND_KIND_GET\x10\x05\x12\x1d\n" +
-	"\x19COMMAND_KIND_OPEN_SESSION\x10\x06\x12\x1d\n" +
-	"\x19COMMAND_KIND_KEEP_SESSION\x10\a\x12\x1e\n" +
+	"\x19COMMAND_KIND_OPEN_SESSION\x10\x06\x12\x1e\n" +
+	"\x1aCOMMAND_KIND_RENEW_SESSION\x10\a\x12\x1e\n" +
 	"\x1aCOMMAND_KIND_CLOSE_SESSION\x10\bB\"Z raftlab/proto/raftlab/kv/v1;kvv1b\x06proto3"
 
 var (
@@ -1234,7 +1235,7 @@ var file_raftlab_kv_v1_command_proto_goTypes = []any{
 	(*SnapshotHeader)(nil),   // 8: raftlab.kv.v1.SnapshotHeader
 	(*SnapshotItems)(nil),    // 9: raftlab.kv.v1.SnapshotItems
 	(*Session)(nil),          // 10: raftlab.kv.v1.Session
-	(*SessionAnswer)(nil),    // 11: raftlab.kv.v1.SessionAnswer
+	(*SessionResponse)(nil),  // 11: raftlab.kv.v1.SessionResponse
 	(*StoredResult)(nil),     // 12: raftlab.kv.v1.StoredResult
 	(*SnapshotTrailer)(nil),  // 13: raftlab.kv.v1.SnapshotTrailer
 	(*KeyValue)(nil),         // 14: raftlab.kv.v1.KeyValue
@@ -1252,8 +1253,8 @@ var file_raftlab_kv_v1_command_proto_depIdxs = []int32{
 	10, // 9: raftlab.kv.v1.SnapshotRecord.session:type_name -> raftlab.kv.v1.Session
 	6,  // 10: raftlab.kv.v1.SnapshotHeader.membership:type_name -> raftlab.kv.v1.Membership
 	14, // 11: raftlab.kv.v1.SnapshotItems.items:type_name -> raftlab.kv.v1.KeyValue
-	11, // 12: raftlab.kv.v1.Session.answers:type_name -> raftlab.kv.v1.SessionAnswer
-	12, // 13: raftlab.kv.v1.SessionAnswer.result:type_name -> raftlab.kv.v1.StoredResult
+	11, // 12: raftlab.kv.v1.Session.responses:type_name -> raftlab.kv.v1.SessionResponse
+	12, // 13: raftlab.kv.v1.SessionResponse.result:type_name -> raftlab.kv.v1.StoredResult
 	12, // 14: raftlab.kv.v1.StoredResult.steps:type_name -> raftlab.kv.v1.StoredResult
 	15, // [15:15] is the sub-list for method output_type
 	15, // [15:15] is the sub-list for method input_type

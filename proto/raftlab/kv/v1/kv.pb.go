@@ -26,10 +26,10 @@ const (
 // Consistency is the guarantee of a read. The client chooses the node. The setting
 // "read" of raftlab's clients combines both:
 //
-//	linearizable   LINEARIZABLE, from the believed leader
+//	linearizable   LINEARIZABLE, from the presumed leader
 //	lease          LEASE, from the leader
-//	follower       LINEARIZABLE, from all nodes in turn
-//	stale          STALE, from all nodes in turn
+//	follower       LINEARIZABLE, from all nodes, round robin
+//	stale          STALE, from all nodes, round robin
 type Consistency int32
 
 const (
@@ -37,17 +37,17 @@ const (
 	// before it, and everything seen by earlier linearizable reads.
 	Consistency_CONSISTENCY_UNSPECIFIED Consistency = 0
 	// The leader first confirms its leadership in a ReadIndex round (Raft
-	// thesis, section 6.4). A follower asks the leader for the round and
-	// answers from its own state.
+	// thesis, section 6.4). A follower asks the leader for the read index
+	// and then serves the read from its own state.
 	Consistency_CONSISTENCY_LINEARIZABLE Consistency = 1
-	// The node answers from its own state, which may be old.
+	// The node serves the read from its own state, which may be stale.
 	Consistency_CONSISTENCY_STALE Consistency = 2
-	// Linearizable, without a round while the leader holds a lease. The lease
-	// lasts for most of an election timeout after an answer from a quorum.
-	// Without a lease, the leader makes a round. Other nodes serve the read as
-	// CONSISTENCY_LINEARIZABLE.
+	// Linearizable, but without a ReadIndex round while the leader holds a lease. The
+	// lease lasts for most of an election timeout after a quorum has responded.
+	// Without a lease, the leader falls back to ReadIndex. Other nodes serve the read
+	// as CONSISTENCY_LINEARIZABLE.
 	//
-	// A lease relies on clocks: all must run, at rates within a tenth of each
+	// A lease relies on bounded clock drift: all clock rates must be within 10% of each
 	// other. It is unsafe if the leader's clock stops, as in a suspended
 	// virtual machine. A stopped process or a long garbage collection does no
 	// harm. All nodes need the same tick and election-ticks.
@@ -158,7 +158,7 @@ type Applied int32
 
 const (
 	Applied_APPLIED_UNSPECIFIED Applied = 0
-	// The write was not applied and never will be. Repeating it is safe.
+	// The write was not applied and never will be. Retrying it is safe.
 	Applied_APPLIED_NO Applied = 1
 	// The write may have been applied or may still be.
 	Applied_APPLIED_UNKNOWN Applied = 2
@@ -205,29 +205,29 @@ func (Applied) EnumDescriptor() ([]byte, []int) {
 	return file_raftlab_kv_v1_kv_proto_rawDescGZIP(), []int{2}
 }
 
-type SessionRefused_Reason int32
+type SessionRejected_Reason int32
 
 const (
-	SessionRefused_REASON_UNSPECIFIED SessionRefused_Reason = 0
-	// The session has expired, was closed or made room for newer ones. One
-	// client gets at most a tenth of all sessions; its longest unused ones go
-	// first.
-	SessionRefused_REASON_ENDED SessionRefused_Reason = 1
-	// The client acknowledged the answer, so the cluster dropped it.
-	SessionRefused_REASON_ACKNOWLEDGED SessionRefused_Reason = 2
-	// The unacknowledged answers are too many or too large.
-	SessionRefused_REASON_TOO_MANY SessionRefused_Reason = 3
+	SessionRejected_REASON_UNSPECIFIED SessionRejected_Reason = 0
+	// The session has expired, was closed, or was evicted to make room for newer
+	// ones. One client may hold at most a tenth of all sessions; its least recently
+	// used sessions are evicted first.
+	SessionRejected_REASON_ENDED SessionRejected_Reason = 1
+	// The client acknowledged the response, so the cluster discarded it.
+	SessionRejected_REASON_ACKNOWLEDGED SessionRejected_Reason = 2
+	// The session has too many unacknowledged responses, or they are too large.
+	SessionRejected_REASON_TOO_MANY SessionRejected_Reason = 3
 )
 
-// Enum value maps for SessionRefused_Reason.
+// Enum value maps for SessionRejected_Reason.
 var (
-	SessionRefused_Reason_name = map[int32]string{
+	SessionRejected_Reason_name = map[int32]string{
 		0: "REASON_UNSPECIFIED",
 		1: "REASON_ENDED",
 		2: "REASON_ACKNOWLEDGED",
 		3: "REASON_TOO_MANY",
 	}
-	SessionRefused_Reason_value = map[string]int32{
+	SessionRejected_Reason_value = map[string]int32{
 		"REASON_UNSPECIFIED":  0,
 		"REASON_ENDED":        1,
 		"REASON_ACKNOWLEDGED": 2,
@@ -235,37 +235,37 @@ var (
 	}
 )
 
-func (x SessionRefused_Reason) Enum() *SessionRefused_Reason {
-	p := new(SessionRefused_Reason)
+func (x SessionRejected_Reason) Enum() *SessionRejected_Reason {
+	p := new(SessionRejected_Reason)
 	*p = x
 	return p
 }
 
-func (x SessionRefused_Reason) String() string {
+func (x SessionRejected_Reason) String() string {
 	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
 }
 
-func (SessionRefused_Reason) Descriptor() protoreflect.EnumDescriptor {
+func (SessionRejected_Reason) Descriptor() protoreflect.EnumDescriptor {
 	return file_raftlab_kv_v1_kv_proto_enumTypes[3].Descriptor()
 }
 
-func (SessionRefused_Reason) Type() protoreflect.EnumType {
+func (SessionRejected_Reason) Type() protoreflect.EnumType {
 	return &file_raftlab_kv_v1_kv_proto_enumTypes[3]
 }
 
-func (x SessionRefused_Reason) Number() protoreflect.EnumNumber {
+func (x SessionRejected_Reason) Number() protoreflect.EnumNumber {
 	return protoreflect.EnumNumber(x)
 }
 
-// Deprecated: Use SessionRefused_Reason.Descriptor instead.
-func (SessionRefused_Reason) EnumDescriptor() ([]byte, []int) {
+// Deprecated: Use SessionRejected_Reason.Descriptor instead.
+func (SessionRejected_Reason) EnumDescriptor() ([]byte, []int) {
 	return file_raftlab_kv_v1_kv_proto_rawDescGZIP(), []int{7, 0}
 }
 
 type OpenSessionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Time after which the session expires without a command. Time without a
-	// leader doesn't count. 0 means 60,000; otherwise 1,000 to 86,400,000.
+	// Time to live: the session expires after being idle for this long. Time without a
+	// leader doesn't count. The range is 1,000 to 86,400,000; 0 selects 60,000.
 	TtlMillis     uint64 `protobuf:"varint,1,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -312,7 +312,7 @@ type OpenSessionResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	SessionId uint64                 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	TtlMillis uint64                 `protobuf:"varint,2,opt,name=ttl_millis,json=ttlMillis,proto3" json:"ttl_millis,omitempty"`
-	// Set if another node leads; see the service's comment.
+	// Set if another node is the leader; see the comment of the KV service.
 	Leader        *NotLeader `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -369,7 +369,7 @@ func (x *OpenSessionResponse) GetLeader() *NotLeader {
 	return nil
 }
 
-type KeepSessionRequest struct {
+type RenewSessionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	SessionId     uint64                 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	Acknowledged  uint64                 `protobuf:"varint,2,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
@@ -377,20 +377,20 @@ type KeepSessionRequest struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *KeepSessionRequest) Reset() {
-	*x = KeepSessionRequest{}
+func (x *RenewSessionRequest) Reset() {
+	*x = RenewSessionRequest{}
 	mi := &file_raftlab_kv_v1_kv_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *KeepSessionRequest) String() string {
+func (x *RenewSessionRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*KeepSessionRequest) ProtoMessage() {}
+func (*RenewSessionRequest) ProtoMessage() {}
 
-func (x *KeepSessionRequest) ProtoReflect() protoreflect.Message {
+func (x *RenewSessionRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_raftlab_kv_v1_kv_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -402,47 +402,47 @@ func (x *KeepSessionRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use KeepSessionRequest.ProtoReflect.Descriptor instead.
-func (*KeepSessionRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use RenewSessionRequest.ProtoReflect.Descriptor instead.
+func (*RenewSessionRequest) Descriptor() ([]byte, []int) {
 	return file_raftlab_kv_v1_kv_proto_rawDescGZIP(), []int{2}
 }
 
-func (x *KeepSessionRequest) GetSessionId() uint64 {
+func (x *RenewSessionRequest) GetSessionId() uint64 {
 	if x != nil {
 		return x.SessionId
 	}
 	return 0
 }
 
-func (x *KeepSessionRequest) GetAcknowledged() uint64 {
+func (x *RenewSessionRequest) GetAcknowledged() uint64 {
 	if x != nil {
 		return x.Acknowledged
 	}
 	return 0
 }
 
-type KeepSessionResponse struct {
+type RenewSessionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Set if another node leads; see the service's comment.
+	// Set if another node is the leader; see the comment of the KV service.
 	Leader        *NotLeader `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *KeepSessionResponse) Reset() {
-	*x = KeepSessionResponse{}
+func (x *RenewSessionResponse) Reset() {
+	*x = RenewSessionResponse{}
 	mi := &file_raftlab_kv_v1_kv_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *KeepSessionResponse) String() string {
+func (x *RenewSessionResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*KeepSessionResponse) ProtoMessage() {}
+func (*RenewSessionResponse) ProtoMessage() {}
 
-func (x *KeepSessionResponse) ProtoReflect() protoreflect.Message {
+func (x *RenewSessionResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_raftlab_kv_v1_kv_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -454,12 +454,12 @@ func (x *KeepSessionResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use KeepSessionResponse.ProtoReflect.Descriptor instead.
-func (*KeepSessionResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use RenewSessionResponse.ProtoReflect.Descriptor instead.
+func (*RenewSessionResponse) Descriptor() ([]byte, []int) {
 	return file_raftlab_kv_v1_kv_proto_rawDescGZIP(), []int{3}
 }
 
-func (x *KeepSessionResponse) GetLeader() *NotLeader {
+func (x *RenewSessionResponse) GetLeader() *NotLeader {
 	if x != nil {
 		return x.Leader
 	}
@@ -512,7 +512,7 @@ func (x *CloseSessionRequest) GetSessionId() uint64 {
 
 type CloseSessionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Set if another node leads; see the service's comment.
+	// Set if another node is the leader; see the comment of the KV service.
 	Leader        *NotLeader `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -555,15 +555,15 @@ func (x *CloseSessionResponse) GetLeader() *NotLeader {
 	return nil
 }
 
-// SessionCommand identifies a write in its session. A repeated write with the same
-// sequence gets the original answer.
+// SessionCommand identifies a write in its session. A retried write with the same
+// sequence number gets the original response.
 type SessionCommand struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	SessionId uint64                 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// Number of the write in the session, from 1. Several writes may be in
+	// Sequence number of the write in the session, starting at 1. Several writes may be in
 	// flight and arrive in any order.
 	Sequence uint64 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	// The client no longer needs the answers to writes before this sequence.
+	// The client no longer needs the responses to writes before this sequence number.
 	Acknowledged  uint64 `protobuf:"varint,3,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -620,29 +620,29 @@ func (x *SessionCommand) GetAcknowledged() uint64 {
 	return 0
 }
 
-// SessionRefused is a status detail of a session's write that was refused. Unless
+// SessionRejected is a status detail of a session's write that was rejected. Unless
 // the reason is TOO_MANY, an earlier attempt at the write may have been applied.
-type SessionRefused struct {
+type SessionRejected struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Reason        SessionRefused_Reason  `protobuf:"varint,1,opt,name=reason,proto3,enum=raftlab.kv.v1.SessionRefused_Reason" json:"reason,omitempty"`
+	Reason        SessionRejected_Reason `protobuf:"varint,1,opt,name=reason,proto3,enum=raftlab.kv.v1.SessionRejected_Reason" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *SessionRefused) Reset() {
-	*x = SessionRefused{}
+func (x *SessionRejected) Reset() {
+	*x = SessionRejected{}
 	mi := &file_raftlab_kv_v1_kv_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *SessionRefused) String() string {
+func (x *SessionRejected) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*SessionRefused) ProtoMessage() {}
+func (*SessionRejected) ProtoMessage() {}
 
-func (x *SessionRefused) ProtoReflect() protoreflect.Message {
+func (x *SessionRejected) ProtoReflect() protoreflect.Message {
 	mi := &file_raftlab_kv_v1_kv_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -654,16 +654,16 @@ func (x *SessionRefused) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use SessionRefused.ProtoReflect.Descriptor instead.
-func (*SessionRefused) Descriptor() ([]byte, []int) {
+// Deprecated: Use SessionRejected.ProtoReflect.Descriptor instead.
+func (*SessionRejected) Descriptor() ([]byte, []int) {
 	return file_raftlab_kv_v1_kv_proto_rawDescGZIP(), []int{7}
 }
 
-func (x *SessionRefused) GetReason() SessionRefused_Reason {
+func (x *SessionRejected) GetReason() SessionRejected_Reason {
 	if x != nil {
 		return x.Reason
 	}
-	return SessionRefused_REASON_UNSPECIFIED
+	return SessionRejected_REASON_UNSPECIFIED
 }
 
 type PutRequest struct {
@@ -726,7 +726,7 @@ func (x *PutRequest) GetSession() *SessionCommand {
 	return nil
 }
 
-// WriteResponse is the answer to an applied write.
+// WriteResponse is the response to a write that was applied.
 type WriteResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Store revision after the write. It counts the commands that changed data.
@@ -739,7 +739,7 @@ type WriteResponse struct {
 	CreateRevision uint64 `protobuf:"varint,4,opt,name=create_revision,json=createRevision,proto3" json:"create_revision,omitempty"`
 	// Store revision that last changed the key.
 	ModRevision uint64 `protobuf:"varint,5,opt,name=mod_revision,json=modRevision,proto3" json:"mod_revision,omitempty"`
-	// Set if another node leads; see the service's comment.
+	// Set if another node is the leader; see the comment of the KV service.
 	Leader        *NotLeader `protobuf:"bytes,6,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -878,7 +878,7 @@ type GetResponse struct {
 	ModRevision    uint64                 `protobuf:"varint,5,opt,name=mod_revision,json=modRevision,proto3" json:"mod_revision,omitempty"`
 	Found          bool                   `protobuf:"varint,6,opt,name=found,proto3" json:"found,omitempty"`
 	Value          []byte                 `protobuf:"bytes,7,opt,name=value,proto3" json:"value,omitempty"`
-	// Set if another node leads; see the service's comment.
+	// Set if another node is the leader; see the comment of the KV service.
 	Leader        *NotLeader `protobuf:"bytes,8,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1028,7 +1028,7 @@ type DeleteResponse struct {
 	AppliedIndex uint64                 `protobuf:"varint,2,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
 	// Whether the key existed.
 	Deleted bool `protobuf:"varint,3,opt,name=deleted,proto3" json:"deleted,omitempty"`
-	// Set if another node leads; see the service's comment.
+	// Set if another node is the leader; see the comment of the KV service.
 	Leader        *NotLeader `protobuf:"bytes,4,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1174,8 +1174,8 @@ type CompareAndSwapResponse struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Revision     uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	AppliedIndex uint64                 `protobuf:"varint,2,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
-	// After the swap or, on a mismatch, of the current value. Zero if the key
-	// does not exist.
+	// Version and revisions of the key after the swap or, on a mismatch, of its current
+	// value. They are zero if the key does not exist.
 	Version        uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	CreateRevision uint64 `protobuf:"varint,4,opt,name=create_revision,json=createRevision,proto3" json:"create_revision,omitempty"`
 	ModRevision    uint64 `protobuf:"varint,5,opt,name=mod_revision,json=modRevision,proto3" json:"mod_revision,omitempty"`
@@ -1183,10 +1183,10 @@ type CompareAndSwapResponse struct {
 	// On a mismatch: whether the key exists, and its current value.
 	Found bool   `protobuf:"varint,7,opt,name=found,proto3" json:"found,omitempty"`
 	Value []byte `protobuf:"bytes,8,opt,name=value,proto3" json:"value,omitempty"`
-	// The answer to a repeated write omits a value above 4 KiB. A node with too
+	// The response to a retried write omits a value above 4 KiB. A node with too
 	// many unread responses may omit a value that has since been overwritten.
 	ValueOmitted bool `protobuf:"varint,9,opt,name=value_omitted,json=valueOmitted,proto3" json:"value_omitted,omitempty"`
-	// Set if another node leads; see the service's comment.
+	// Set if another node is the leader; see the comment of the KV service.
 	Leader        *NotLeader `protobuf:"bytes,10,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1305,7 +1305,8 @@ type ScanRequest struct {
 	// node that issued it, and expires. Other nodes forward the request there.
 	PageToken   []byte      `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	Consistency Consistency `protobuf:"varint,6,opt,name=consistency,proto3,enum=raftlab.kv.v1.Consistency" json:"consistency,omitempty"`
-	// Only keep page_token valid. The answer has no items and repeats the token.
+	// Only extends the lifetime of page_token. The response has no items and repeats the
+	// token.
 	Renew         bool `protobuf:"varint,7,opt,name=renew,proto3" json:"renew,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1643,29 +1644,29 @@ func (x *Operation) GetSession() *SessionCommand {
 	return nil
 }
 
-// Result is the answer to one Operation.
+// Result is the result of one Operation.
 type Result struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	Kind  OperationKind          `protobuf:"varint,2,opt,name=kind,proto3,enum=raftlab.kv.v1.OperationKind" json:"kind,omitempty"`
-	// Store revision after the operation, and raft index of its entry.
+	// Store revision after the operation, and Raft index of its entry.
 	Revision       uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
 	AppliedIndex   uint64 `protobuf:"varint,4,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
 	Version        uint64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
 	CreateRevision uint64 `protobuf:"varint,6,opt,name=create_revision,json=createRevision,proto3" json:"create_revision,omitempty"`
 	ModRevision    uint64 `protobuf:"varint,7,opt,name=mod_revision,json=modRevision,proto3" json:"mod_revision,omitempty"`
-	// Whether the key existed: at a get, before a delete, or at a failed swap.
+	// Whether the key existed. It is set for a get, a delete and a failed swap.
 	Found bool `protobuf:"varint,8,opt,name=found,proto3" json:"found,omitempty"`
 	// False after a failed swap or an error.
 	Succeeded bool `protobuf:"varint,9,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
 	// Value found by a get, or current value at a failed swap.
 	Value []byte `protobuf:"bytes,10,opt,name=value,proto3" json:"value,omitempty"`
-	// Set if the operation was refused or its outcome is unknown.
+	// Set if the operation was rejected or its outcome is unknown.
 	Error *OperationError `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`
-	// The value is missing for the reason in CompareAndSwapResponse, or because
-	// the values of this answer exceed max-request.
+	// The value was omitted, either for a reason given in CompareAndSwapResponse or
+	// because the values in this response exceed max-request-size.
 	ValueOmitted bool `protobuf:"varint,12,opt,name=value_omitted,json=valueOmitted,proto3" json:"value_omitted,omitempty"`
-	// Set if another node leads; see the service's comment.
+	// Set if another node is the leader; see the comment of the KV service.
 	Leader        *NotLeader `protobuf:"bytes,13,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1795,13 +1796,13 @@ func (x *Result) GetLeader() *NotLeader {
 type OperationError struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A google.rpc.Code.
-	Code           uint32          `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
-	Message        string          `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
-	Applied        Applied         `protobuf:"varint,3,opt,name=applied,proto3,enum=raftlab.kv.v1.Applied" json:"applied,omitempty"`
-	NotLeader      *NotLeader      `protobuf:"bytes,4,opt,name=not_leader,json=notLeader,proto3" json:"not_leader,omitempty"`
-	SessionRefused *SessionRefused `protobuf:"bytes,5,opt,name=session_refused,json=sessionRefused,proto3" json:"session_refused,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	Code            uint32           `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
+	Message         string           `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Applied         Applied          `protobuf:"varint,3,opt,name=applied,proto3,enum=raftlab.kv.v1.Applied" json:"applied,omitempty"`
+	NotLeader       *NotLeader       `protobuf:"bytes,4,opt,name=not_leader,json=notLeader,proto3" json:"not_leader,omitempty"`
+	SessionRejected *SessionRejected `protobuf:"bytes,5,opt,name=session_rejected,json=sessionRejected,proto3" json:"session_rejected,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *OperationError) Reset() {
@@ -1862,9 +1863,9 @@ func (x *OperationError) GetNotLeader() *NotLeader {
 	return nil
 }
 
-func (x *OperationError) GetSessionRefused() *SessionRefused {
+func (x *OperationError) GetSessionRejected() *SessionRejected {
 	if x != nil {
-		return x.SessionRefused
+		return x.SessionRejected
 	}
 	return nil
 }
@@ -1930,7 +1931,7 @@ type BatchResponse struct {
 	// changed, and the last result is the mismatch.
 	Succeeded bool      `protobuf:"varint,3,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
 	Results   []*Result `protobuf:"bytes,4,rep,name=results,proto3" json:"results,omitempty"`
-	// Set if another node leads; see the service's comment.
+	// Set if another node is the leader; see the comment of the KV service.
 	Leader        *NotLeader `protobuf:"bytes,5,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2134,8 +2135,8 @@ func (x *Outcome) GetApplied() Applied {
 	return Applied_APPLIED_UNSPECIFIED
 }
 
-// NotLeader names the leader known to a node that doesn't lead. It is a status detail
-// and a field of responses.
+// NotLeader identifies the leader, as known to a node that is not the leader itself. It
+// is used as a status detail and as a field of responses.
 type NotLeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 0 if no leader is known.
@@ -2203,12 +2204,12 @@ const file_raftlab_kv_v1_kv_proto_rawDesc = "" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +
 	"\n" +
 	"ttl_millis\x18\x02 \x01(\x04R\tttlMillis\x120\n" +
-	"\x06leader\x18\x03 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"W\n" +
-	"\x12KeepSessionRequest\x12\x1d\n" +
+	"\x06leader\x18\x03 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"X\n" +
+	"\x13RenewSessionRequest\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\"\n" +
-	"\facknowledged\x18\x02 \x01(\x04R\facknowledged\"G\n" +
-	"\x13KeepSessionResponse\x120\n" +
+	"\facknowledged\x18\x02 \x01(\x04R\facknowledged\"H\n" +
+	"\x14RenewSessionResponse\x120\n" +
 	"\x06leader\x18\x01 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"4\n" +
 	"\x13CloseSessionRequest\x12\x1d\n" +
 	"\n" +
@@ -2219,9 +2220,9 @@ const file_raftlab_kv_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\"\n" +
-	"\facknowledged\x18\x03 \x01(\x04R\facknowledged\"\xb0\x01\n" +
-	"\x0eSessionRefused\x12<\n" +
-	"\x06reason\x18\x01 \x01(\x0e2$.raftlab.kv.v1.SessionRefused.ReasonR\x06reason\"`\n" +
+	"\facknowledged\x18\x03 \x01(\x04R\facknowledged\"\xb2\x01\n" +
+	"\x0fSessionRejected\x12=\n" +
+	"\x06reason\x18\x01 \x01(\x0e2%.raftlab.kv.v1.SessionRejected.ReasonR\x06reason\"`\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fREASON_ENDED\x10\x01\x12\x17\n" +
@@ -2321,14 +2322,14 @@ const file_raftlab_kv_v1_kv_proto_rawDesc = "" +
 	" \x01(\fR\x05value\x123\n" +
 	"\x05error\x18\v \x01(\v2\x1d.raftlab.kv.v1.OperationErrorR\x05error\x12#\n" +
 	"\rvalue_omitted\x18\f \x01(\bR\fvalueOmitted\x120\n" +
-	"\x06leader\x18\r \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"\xf1\x01\n" +
+	"\x06leader\x18\r \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"\xf4\x01\n" +
 	"\x0eOperationError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x120\n" +
 	"\aapplied\x18\x03 \x01(\x0e2\x16.raftlab.kv.v1.AppliedR\aapplied\x127\n" +
 	"\n" +
-	"not_leader\x18\x04 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\tnotLeader\x12F\n" +
-	"\x0fsession_refused\x18\x05 \x01(\v2\x1d.raftlab.kv.v1.SessionRefusedR\x0esessionRefused\"\x81\x01\n" +
+	"not_leader\x18\x04 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\tnotLeader\x12I\n" +
+	"\x10session_rejected\x18\x05 \x01(\v2\x1e.raftlab.kv.v1.SessionRejectedR\x0fsessionRejected\"\x81\x01\n" +
 	"\fBatchRequest\x128\n" +
 	"\n" +
 	"operations\x18\x01 \x03(\v2\x18.raftlab.kv.v1.OperationR\n" +
@@ -2366,7 +2367,7 @@ const file_raftlab_kv_v1_kv_proto_rawDesc = "" +
 	"\x13APPLIED_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
 	"APPLIED_NO\x10\x01\x12\x13\n" +
-	"\x0fAPPLIED_UNKNOWN\x10\x022\xfd\x05\n" +
+	"\x0fAPPLIED_UNKNOWN\x10\x022\x80\x06\n" +
 	"\x02KV\x12>\n" +
 	"\x03Put\x12\x19.raftlab.kv.v1.PutRequest\x1a\x1c.raftlab.kv.v1.WriteResponse\x12<\n" +
 	"\x03Get\x12\x19.raftlab.kv.v1.GetRequest\x1a\x1a.raftlab.kv.v1.GetResponse\x12E\n" +
@@ -2375,8 +2376,8 @@ const file_raftlab_kv_v1_kv_proto_rawDesc = "" +
 	"\x04Scan\x12\x1a.raftlab.kv.v1.ScanRequest\x1a\x1b.raftlab.kv.v1.ScanResponse\x12B\n" +
 	"\x05Batch\x12\x1b.raftlab.kv.v1.BatchRequest\x1a\x1c.raftlab.kv.v1.BatchResponse\x12I\n" +
 	"\x06Stream\x12\x1c.raftlab.kv.v1.StreamRequest\x1a\x1d.raftlab.kv.v1.StreamResponse(\x010\x01\x12T\n" +
-	"\vOpenSession\x12!.raftlab.kv.v1.OpenSessionRequest\x1a\".raftlab.kv.v1.OpenSessionResponse\x12T\n" +
-	"\vKeepSession\x12!.raftlab.kv.v1.KeepSessionRequest\x1a\".raftlab.kv.v1.KeepSessionResponse\x12W\n" +
+	"\vOpenSession\x12!.raftlab.kv.v1.OpenSessionRequest\x1a\".raftlab.kv.v1.OpenSessionResponse\x12W\n" +
+	"\fRenewSession\x12\".raftlab.kv.v1.RenewSessionRequest\x1a#.raftlab.kv.v1.RenewSessionResponse\x12W\n" +
 	"\fCloseSession\x12\".raftlab.kv.v1.CloseSessionRequest\x1a#.raftlab.kv.v1.CloseSessionResponseB\"Z raftlab/proto/raftlab/kv/v1;kvv1b\x06proto3"
 
 var (
@@ -2397,15 +2398,15 @@ var file_raftlab_kv_v1_kv_proto_goTypes = []any{
 	(Consistency)(0),               // 0: raftlab.kv.v1.Consistency
 	(OperationKind)(0),             // 1: raftlab.kv.v1.OperationKind
 	(Applied)(0),                   // 2: raftlab.kv.v1.Applied
-	(SessionRefused_Reason)(0),     // 3: raftlab.kv.v1.SessionRefused.Reason
+	(SessionRejected_Reason)(0),    // 3: raftlab.kv.v1.SessionRejected.Reason
 	(*OpenSessionRequest)(nil),     // 4: raftlab.kv.v1.OpenSessionRequest
 	(*OpenSessionResponse)(nil),    // 5: raftlab.kv.v1.OpenSessionResponse
-	(*KeepSessionRequest)(nil),     // 6: raftlab.kv.v1.KeepSessionRequest
-	(*KeepSessionResponse)(nil),    // 7: raftlab.kv.v1.KeepSessionResponse
+	(*RenewSessionRequest)(nil),    // 6: raftlab.kv.v1.RenewSessionRequest
+	(*RenewSessionResponse)(nil),   // 7: raftlab.kv.v1.RenewSessionResponse
 	(*CloseSessionRequest)(nil),    // 8: raftlab.kv.v1.CloseSessionRequest
 	(*CloseSessionResponse)(nil),   // 9: raftlab.kv.v1.CloseSessionResponse
 	(*SessionCommand)(nil),         // 10: raftlab.kv.v1.SessionCommand
-	(*SessionRefused)(nil),         // 11: raftlab.kv.v1.SessionRefused
+	(*SessionRejected)(nil),        // 11: raftlab.kv.v1.SessionRejected
 	(*PutRequest)(nil),             // 12: raftlab.kv.v1.PutRequest
 	(*WriteResponse)(nil),          // 13: raftlab.kv.v1.WriteResponse
 	(*GetRequest)(nil),             // 14: raftlab.kv.v1.GetRequest
@@ -2429,9 +2430,9 @@ var file_raftlab_kv_v1_kv_proto_goTypes = []any{
 }
 var file_raftlab_kv_v1_kv_proto_depIdxs = []int32{
 	31, // 0: raftlab.kv.v1.OpenSessionResponse.leader:type_name -> raftlab.kv.v1.NotLeader
-	31, // 1: raftlab.kv.v1.KeepSessionResponse.leader:type_name -> raftlab.kv.v1.NotLeader
+	31, // 1: raftlab.kv.v1.RenewSessionResponse.leader:type_name -> raftlab.kv.v1.NotLeader
 	31, // 2: raftlab.kv.v1.CloseSessionResponse.leader:type_name -> raftlab.kv.v1.NotLeader
-	3,  // 3: raftlab.kv.v1.SessionRefused.reason:type_name -> raftlab.kv.v1.SessionRefused.Reason
+	3,  // 3: raftlab.kv.v1.SessionRejected.reason:type_name -> raftlab.kv.v1.SessionRejected.Reason
 	10, // 4: raftlab.kv.v1.PutRequest.session:type_name -> raftlab.kv.v1.SessionCommand
 	31, // 5: raftlab.kv.v1.WriteResponse.leader:type_name -> raftlab.kv.v1.NotLeader
 	0,  // 6: raftlab.kv.v1.GetRequest.consistency:type_name -> raftlab.kv.v1.Consistency
@@ -2450,7 +2451,7 @@ var file_raftlab_kv_v1_kv_proto_depIdxs = []int32{
 	31, // 19: raftlab.kv.v1.Result.leader:type_name -> raftlab.kv.v1.NotLeader
 	2,  // 20: raftlab.kv.v1.OperationError.applied:type_name -> raftlab.kv.v1.Applied
 	31, // 21: raftlab.kv.v1.OperationError.not_leader:type_name -> raftlab.kv.v1.NotLeader
-	11, // 22: raftlab.kv.v1.OperationError.session_refused:type_name -> raftlab.kv.v1.SessionRefused
+	11, // 22: raftlab.kv.v1.OperationError.session_rejected:type_name -> raftlab.kv.v1.SessionRejected
 	23, // 23: raftlab.kv.v1.BatchRequest.operations:type_name -> raftlab.kv.v1.Operation
 	10, // 24: raftlab.kv.v1.BatchRequest.session:type_name -> raftlab.kv.v1.SessionCommand
 	24, // 25: raftlab.kv.v1.BatchResponse.results:type_name -> raftlab.kv.v1.Result
@@ -2466,7 +2467,7 @@ var file_raftlab_kv_v1_kv_proto_depIdxs = []int32{
 	26, // 35: raftlab.kv.v1.KV.Batch:input_type -> raftlab.kv.v1.BatchRequest
 	28, // 36: raftlab.kv.v1.KV.Stream:input_type -> raftlab.kv.v1.StreamRequest
 	4,  // 37: raftlab.kv.v1.KV.OpenSession:input_type -> raftlab.kv.v1.OpenSessionRequest
-	6,  // 38: raftlab.kv.v1.KV.KeepSession:input_type -> raftlab.kv.v1.KeepSessionRequest
+	6,  // 38: raftlab.kv.v1.KV.RenewSession:input_type -> raftlab.kv.v1.RenewSessionRequest
 	8,  // 39: raftlab.kv.v1.KV.CloseSession:input_type -> raftlab.kv.v1.CloseSessionRequest
 	13, // 40: raftlab.kv.v1.KV.Put:output_type -> raftlab.kv.v1.WriteResponse
 	15, // 41: raftlab.kv.v1.KV.Get:output_type -> raftlab.kv.v1.GetResponse
@@ -2476,7 +2477,7 @@ var file_raftlab_kv_v1_kv_proto_depIdxs = []int32{
 	27, // 45: raftlab.kv.v1.KV.Batch:output_type -> raftlab.kv.v1.BatchResponse
 	29, // 46: raftlab.kv.v1.KV.Stream:output_type -> raftlab.kv.v1.StreamResponse
 	5,  // 47: raftlab.kv.v1.KV.OpenSession:output_type -> raftlab.kv.v1.OpenSessionResponse
-	7,  // 48: raftlab.kv.v1.KV.KeepSession:output_type -> raftlab.kv.v1.KeepSessionResponse
+	7,  // 48: raftlab.kv.v1.KV.RenewSession:output_type -> raftlab.kv.v1.RenewSessionResponse
 	9,  // 49: raftlab.kv.v1.KV.CloseSession:output_type -> raftlab.kv.v1.CloseSessionResponse
 	40, // [40:50] is the sub-list for method output_type
 	30, // [30:40] is the sub-list for method input_type

@@ -29,7 +29,7 @@ const (
 	KV_Batch_FullMethodName          = "/raftlab.kv.v1.KV/Batch"
 	KV_Stream_FullMethodName         = "/raftlab.kv.v1.KV/Stream"
 	KV_OpenSession_FullMethodName    = "/raftlab.kv.v1.KV/OpenSession"
-	KV_KeepSession_FullMethodName    = "/raftlab.kv.v1.KV/KeepSession"
+	KV_RenewSession_FullMethodName   = "/raftlab.kv.v1.KV/RenewSession"
 	KV_CloseSession_FullMethodName   = "/raftlab.kv.v1.KV/CloseSession"
 )
 
@@ -40,44 +40,46 @@ const (
 // KV is served on the client port of every node. Any node accepts any request, so
 // a load balancer may distribute them freely. Followers and learners serve reads
 // themselves and forward writes to the leader. Their responses to writes and to lease
-// gets name the leader in the field "leader"; going there directly saves a hop.
+// gets name the leader in the field "leader"; contacting it directly saves a hop.
 //
 // A node that knows no leader, or can't reach it, rejects a write with
 // FAILED_PRECONDITION and a NotLeader detail. So does a follower if the request has the
 // metadata raftlab-no-forward, with any value.
 //
-// A node's error for a write has an Outcome detail, which says whether the write may
-// have been applied. An error without one, as from a proxy, leaves that open.
+// When a node fails a write, the status has an Outcome detail that says whether the write
+// may have been applied. If the detail is missing, for example in an error from a proxy,
+// the outcome is unknown.
 //
-// The metadata raftlab-cluster names the cluster that a call is for, by its id in
-// hexadecimal digits. Nodes of other clusters answer UNAVAILABLE.
+// The optional metadata raftlab-cluster holds the hexadecimal ID of the cluster that a
+// request is meant for. Nodes of other clusters respond with UNAVAILABLE.
 type KVClient interface {
 	// Put writes a key.
 	Put(ctx context.Context, in *PutRequest, opts ...grpc.CallOption) (*WriteResponse, error)
-	// Get reads a key. A missing key is an answer (found = false), not an error.
+	// Get reads a key. A missing key is not an error: the response has found = false.
 	Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (*GetResponse, error)
 	// Delete removes a key. Deleting a missing key succeeds and changes nothing.
 	Delete(ctx context.Context, in *DeleteRequest, opts ...grpc.CallOption) (*DeleteResponse, error)
 	// CompareAndSwap writes a key if it has the expected value, or doesn't
-	// exist. A mismatch is an answer (succeeded = false) with the current
-	// value.
+	// exist. A mismatch is not an error: the response has succeeded = false and
+	// the current value.
 	CompareAndSwap(ctx context.Context, in *CompareAndSwapRequest, opts ...grpc.CallOption) (*CompareAndSwapResponse, error)
 	// Scan reads one page of a consistent snapshot, in key order.
 	Scan(ctx context.Context, in *ScanRequest, opts ...grpc.CallOption) (*ScanResponse, error)
 	// Batch applies several operations atomically, as one command in one entry.
 	Batch(ctx context.Context, in *BatchRequest, opts ...grpc.CallOption) (*BatchResponse, error)
-	// Stream sends many independent operations without waiting for
-	// answers. The writes of a stream keep their order. Answers may come in any
-	// order; match them by id. If the stream breaks, the outcome of unanswered
-	// writes is unknown, unless the status has an Outcome detail for them. Send
-	// values above 1 MiB by Put: only there does a node receive them in turn.
+	// Stream pipelines independent operations: the client sends them without waiting
+	// for responses. The writes of a stream are applied in order. Results may arrive in
+	// any order; match them by id. If the stream breaks, the outcome of the writes in
+	// flight is unknown, unless the status has an Outcome detail for them. Send values
+	// above 1 MiB with Put, because only for unary RPCs does a node limit how many large
+	// requests it receives at once.
 	Stream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[StreamRequest, StreamResponse], error)
 	// OpenSession opens a session. Its writes are applied exactly once, however
 	// often they are sent (Raft thesis, section 6.3).
 	OpenSession(ctx context.Context, in *OpenSessionRequest, opts ...grpc.CallOption) (*OpenSessionResponse, error)
-	// KeepSession restarts the time after which the session expires, as each of
-	// its writes does.
-	KeepSession(ctx context.Context, in *KeepSessionRequest, opts ...grpc.CallOption) (*KeepSessionResponse, error)
+	// RenewSession resets the session's time to live (TTL). Every write in the session
+	// does so too.
+	RenewSession(ctx context.Context, in *RenewSessionRequest, opts ...grpc.CallOption) (*RenewSessionResponse, error)
 	// CloseSession ends a session. Closing it again succeeds.
 	CloseSession(ctx context.Context, in *CloseSessionRequest, opts ...grpc.CallOption) (*CloseSessionResponse, error)
 }
@@ -173,10 +175,10 @@ func (c *kVClient) OpenSession(ctx context.Context, in *OpenSessionRequest, opts
 	return out, nil
 }
 
-func (c *kVClient) KeepSession(ctx context.Context, in *KeepSessionRequest, opts ...grpc.CallOption) (*KeepSessionResponse, error) {
+func (c *kVClient) RenewSession(ctx context.Context, in *RenewSessionRequest, opts ...grpc.CallOption) (*RenewSessionResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(KeepSessionResponse)
-	err := c.cc.Invoke(ctx, KV_KeepSession_FullMethodName, in, out, cOpts...)
+	out := new(RenewSessionResponse)
+	err := c.cc.Invoke(ctx, KV_RenewSession_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -200,44 +202,46 @@ func (c *kVClient) CloseSession(ctx context.Context, in *CloseSessionRequest, op
 // KV is served on the client port of every node. Any node accepts any request, so
 // a load balancer may distribute them freely. Followers and learners serve reads
 // themselves and forward writes to the leader. Their responses to writes and to lease
-// gets name the leader in the field "leader"; going there directly saves a hop.
+// gets name the leader in the field "leader"; contacting it directly saves a hop.
 //
 // A node that knows no leader, or can't reach it, rejects a write with
 // FAILED_PRECONDITION and a NotLeader detail. So does a follower if the request has the
 // metadata raftlab-no-forward, with any value.
 //
-// A node's error for a write has an Outcome detail, which says whether the write may
-// have been applied. An error without one, as from a proxy, leaves that open.
+// When a node fails a write, the status has an Outcome detail that says whether the write
+// may have been applied. If the detail is missing, for example in an error from a proxy,
+// the outcome is unknown.
 //
-// The metadata raftlab-cluster names the cluster that a call is for, by its id in
-// hexadecimal digits. Nodes of other clusters answer UNAVAILABLE.
+// The optional metadata raftlab-cluster holds the hexadecimal ID of the cluster that a
+// request is meant for. Nodes of other clusters respond with UNAVAILABLE.
 type KVServer interface {
 	// Put writes a key.
 	Put(context.Context, *PutRequest) (*WriteResponse, error)
-	// Get reads a key. A missing key is an answer (found = false), not an error.
+	// Get reads a key. A missing key is not an error: the response has found = false.
 	Get(context.Context, *GetRequest) (*GetResponse, error)
 	// Delete removes a key. Deleting a missing key succeeds and changes nothing.
 	Delete(context.Context, *DeleteRequest) (*DeleteResponse, error)
 	// CompareAndSwap writes a key if it has the expected value, or doesn't
-	// exist. A mismatch is an answer (succeeded = false) with the current
-	// value.
+	// exist. A mismatch is not an error: the response has succeeded = false and
+	// the current value.
 	CompareAndSwap(context.Context, *CompareAndSwapRequest) (*CompareAndSwapResponse, error)
 	// Scan reads one page of a consistent snapshot, in key order.
 	Scan(context.Context, *ScanRequest) (*ScanResponse, error)
 	// Batch applies several operations atomically, as one command in one entry.
 	Batch(context.Context, *BatchRequest) (*BatchResponse, error)
-	// Stream sends many independent operations without waiting for
-	// answers. The writes of a stream keep their order. Answers may come in any
-	// order; match them by id. If the stream breaks, the outcome of unanswered
-	// writes is unknown, unless the status has an Outcome detail for them. Send
-	// values above 1 MiB by Put: only there does a node receive them in turn.
+	// Stream pipelines independent operations: the client sends them without waiting
+	// for responses. The writes of a stream are applied in order. Results may arrive in
+	// any order; match them by id. If the stream breaks, the outcome of the writes in
+	// flight is unknown, unless the status has an Outcome detail for them. Send values
+	// above 1 MiB with Put, because only for unary RPCs does a node limit how many large
+	// requests it receives at once.
 	Stream(grpc.BidiStreamingServer[StreamRequest, StreamResponse]) error
 	// OpenSession opens a session. Its writes are applied exactly once, however
 	// often they are sent (Raft thesis, section 6.3).
 	OpenSession(context.Context, *OpenSessionRequest) (*OpenSessionResponse, error)
-	// KeepSession restarts the time after which the session expires, as each of
-	// its writes does.
-	KeepSession(context.Context, *KeepSessionRequest) (*KeepSessionResponse, error)
+	// RenewSession resets the session's time to live (TTL). Every write in the session
+	// does so too.
+	RenewSession(context.Context, *RenewSessionRequest) (*RenewSessionResponse, error)
 	// CloseSession ends a session. Closing it again succeeds.
 	CloseSession(context.Context, *CloseSessionRequest) (*CloseSessionResponse, error)
 	mustEmbedUnimplementedKVServer()
@@ -274,8 +278,8 @@ func (UnimplementedKVServer) Stream(grpc.BidiStreamingServer[StreamRequest, Stre
 func (UnimplementedKVServer) OpenSession(context.Context, *OpenSessionRequest) (*OpenSessionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method OpenSession not implemented")
 }
-func (UnimplementedKVServer) KeepSession(context.Context, *KeepSessionRequest) (*KeepSessionResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method KeepSession not implemented")
+func (UnimplementedKVServer) RenewSession(context.Context, *RenewSessionRequest) (*RenewSessionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RenewSession not implemented")
 }
 func (UnimplementedKVServer) CloseSession(context.Context, *CloseSessionRequest) (*CloseSessionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CloseSession not implemented")
@@ -434,20 +438,20 @@ func _KV_OpenSession_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
-func _KV_KeepSession_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(KeepSessionRequest)
+func _KV_RenewSession_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RenewSessionRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(KVServer).KeepSession(ctx, in)
+		return srv.(KVServer).RenewSession(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: KV_KeepSession_FullMethodName,
+		FullMethod: KV_RenewSession_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(KVServer).KeepSession(ctx, req.(*KeepSessionRequest))
+		return srv.(KVServer).RenewSession(ctx, req.(*RenewSessionRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -506,8 +510,8 @@ var KV_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _KV_OpenSession_Handler,
 		},
 		{
-			MethodName: "KeepSession",
-			Handler:    _KV_KeepSession_Handler,
+			MethodName: "RenewSession",
+			Handler:    _KV_RenewSession_Handler,
 		},
 		{
 			MethodName: "CloseSession",

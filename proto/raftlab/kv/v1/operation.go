@@ -7,50 +7,80 @@ import (
 	"google.golang.org/protobuf/protoadapt"
 )
 
-// FromRequest makes op, which must be empty, the operation that a unary request asks for. It refers to
-// the request's bytes. It returns false for requests that are no single operation.
+// FromRequest fills op, which must be empty, with the operation of a unary request. op then shares
+// the request's byte slices. FromRequest returns false, and leaves op unchanged, if req is not a
+// put, get, delete or compare-and-swap request.
 func (op *Operation) FromRequest(req proto.Message) bool {
 	switch req := req.(type) {
 	case *PutRequest:
-		op.Kind, op.Key, op.Value, op.Session = OperationKind_OPERATION_KIND_PUT, req.GetKey(), req.GetValue(), req.GetSession()
+		op.Kind = OperationKind_OPERATION_KIND_PUT
+		op.Key = req.GetKey()
+		op.Value = req.GetValue()
+		op.Session = req.GetSession()
 	case *GetRequest:
-		op.Kind, op.Key, op.Consistency = OperationKind_OPERATION_KIND_GET, req.GetKey(), req.GetConsistency()
+		op.Kind = OperationKind_OPERATION_KIND_GET
+		op.Key = req.GetKey()
+		op.Consistency = req.GetConsistency()
 	case *DeleteRequest:
-		op.Kind, op.Key, op.Session = OperationKind_OPERATION_KIND_DELETE, req.GetKey(), req.GetSession()
+		op.Kind = OperationKind_OPERATION_KIND_DELETE
+		op.Key = req.GetKey()
+		op.Session = req.GetSession()
 	case *CompareAndSwapRequest:
-		op.Kind, op.Key, op.Value, op.Session = OperationKind_OPERATION_KIND_COMPARE_AND_SWAP, req.GetKey(), req.GetValue(), req.GetSession()
-		op.Expect, op.ExpectAbsent = req.GetExpect(), req.GetExpectAbsent()
+		op.Kind = OperationKind_OPERATION_KIND_COMPARE_AND_SWAP
+		op.Key = req.GetKey()
+		op.Value = req.GetValue()
+		op.Session = req.GetSession()
+		op.Expect = req.GetExpect()
+		op.ExpectAbsent = req.GetExpectAbsent()
 	default:
 		return false
 	}
 	return true
 }
 
-// Respond copies the result of a successful operation to the response of its unary method.
-func (r *Result) Respond(resp proto.Message) {
+// CopyToResponse copies the result of a successful operation into resp, the response of the
+// corresponding unary RPC. resp then shares r's value. Other message types are left unchanged.
+func (r *Result) CopyToResponse(resp proto.Message) {
 	switch resp := resp.(type) {
 	case *WriteResponse:
 		resp.Leader = r.GetLeader()
-		resp.Revision, resp.AppliedIndex = r.GetRevision(), r.GetAppliedIndex()
-		resp.Version, resp.CreateRevision, resp.ModRevision = r.GetVersion(), r.GetCreateRevision(), r.GetModRevision()
+		resp.Revision = r.GetRevision()
+		resp.AppliedIndex = r.GetAppliedIndex()
+		resp.Version = r.GetVersion()
+		resp.CreateRevision = r.GetCreateRevision()
+		resp.ModRevision = r.GetModRevision()
 	case *GetResponse:
 		resp.Leader = r.GetLeader()
-		resp.Revision, resp.AppliedIndex, resp.Found, resp.Value = r.GetRevision(), r.GetAppliedIndex(), r.GetFound(), r.GetValue()
-		resp.Version, resp.CreateRevision, resp.ModRevision = r.GetVersion(), r.GetCreateRevision(), r.GetModRevision()
+		resp.Revision = r.GetRevision()
+		resp.AppliedIndex = r.GetAppliedIndex()
+		resp.Found = r.GetFound()
+		resp.Value = r.GetValue()
+		resp.Version = r.GetVersion()
+		resp.CreateRevision = r.GetCreateRevision()
+		resp.ModRevision = r.GetModRevision()
 	case *DeleteResponse:
 		resp.Leader = r.GetLeader()
-		resp.Revision, resp.AppliedIndex, resp.Deleted = r.GetRevision(), r.GetAppliedIndex(), r.GetFound()
+		resp.Revision = r.GetRevision()
+		resp.AppliedIndex = r.GetAppliedIndex()
+		resp.Deleted = r.GetFound()
 	case *CompareAndSwapResponse:
 		resp.Leader = r.GetLeader()
-		resp.Revision, resp.AppliedIndex, resp.Succeeded = r.GetRevision(), r.GetAppliedIndex(), r.GetSucceeded()
-		resp.Version, resp.CreateRevision, resp.ModRevision = r.GetVersion(), r.GetCreateRevision(), r.GetModRevision()
+		resp.Revision = r.GetRevision()
+		resp.AppliedIndex = r.GetAppliedIndex()
+		resp.Succeeded = r.GetSucceeded()
+		resp.Version = r.GetVersion()
+		resp.CreateRevision = r.GetCreateRevision()
+		resp.ModRevision = r.GetModRevision()
 		if !r.GetSucceeded() {
-			resp.Found, resp.Value, resp.ValueOmitted = r.GetFound(), r.GetValue(), r.GetValueOmitted()
+			resp.Found = r.GetFound()
+			resp.Value = r.GetValue()
+			resp.ValueOmitted = r.GetValueOmitted()
 		}
 	}
 }
 
-// Err returns the gRPC status with which a unary call fails for the same reason, and nil for nil.
+// Err returns the gRPC status error that a unary RPC would return for the same failure, with the
+// same details. It returns nil if e is nil.
 func (e *OperationError) Err() error {
 	if e == nil {
 		return nil
@@ -62,8 +92,8 @@ func (e *OperationError) Err() error {
 	if e.GetNotLeader() != nil {
 		details = append(details, e.GetNotLeader())
 	}
-	if e.GetSessionRefused() != nil {
-		details = append(details, e.GetSessionRefused())
+	if e.GetSessionRejected() != nil {
+		details = append(details, e.GetSessionRejected())
 	}
 	st := status.New(codes.Code(e.GetCode()), e.GetMessage())
 	if detailed, err := st.WithDetails(details...); err == nil { // these details always marshal

@@ -25,7 +25,7 @@ func TestEveryFieldIsCarriedOver(t *testing.T) {
 		Leader: &NotLeader{LeaderId: 6},
 	}
 	for _, resp := range []proto.Message{&WriteResponse{}, &GetResponse{}, &DeleteResponse{}, &CompareAndSwapResponse{}} {
-		result.Respond(resp)
+		result.CopyToResponse(resp)
 		compareFields(t, resp, result)
 	}
 }

@@ -69,11 +69,11 @@ func (x *DriveRequest) GetTask() []byte {
 
 type DriveResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Types that are valid to be assigned to Answer:
+	// Types that are valid to be assigned to Event:
 	//
 	//	*DriveResponse_Result
 	//	*DriveResponse_Interval
-	Answer        isDriveResponse_Answer `protobuf_oneof:"answer"`
+	Event         isDriveResponse_Event `protobuf_oneof:"event"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -108,16 +108,16 @@ func (*DriveResponse) Descriptor() ([]byte, []int) {
 	return file_raftlab_lab_v1_lab_proto_rawDescGZIP(), []int{1}
 }
 
-func (x *DriveResponse) GetAnswer() isDriveResponse_Answer {
+func (x *DriveResponse) GetEvent() isDriveResponse_Event {
 	if x != nil {
-		return x.Answer
+		return x.Event
 	}
 	return nil
 }
 
 func (x *DriveResponse) GetResult() []byte {
 	if x != nil {
-		if x, ok := x.Answer.(*DriveResponse_Result); ok {
+		if x, ok := x.Event.(*DriveResponse_Result); ok {
 			return x.Result
 		}
 	}
@@ -126,46 +126,47 @@ func (x *DriveResponse) GetResult() []byte {
 
 func (x *DriveResponse) GetInterval() []byte {
 	if x != nil {
-		if x, ok := x.Answer.(*DriveResponse_Interval); ok {
+		if x, ok := x.Event.(*DriveResponse_Interval); ok {
 			return x.Interval
 		}
 	}
 	return nil
 }
 
-type isDriveResponse_Answer interface {
-	isDriveResponse_Answer()
+type isDriveResponse_Event interface {
+	isDriveResponse_Event()
 }
 
 type DriveResponse_Result struct {
-	// The result of the task, as JSON. Nothing comes after it.
+	// The result of the task, as JSON. It is the last message of the stream.
 	Result []byte `protobuf:"bytes,3,opt,name=result,proto3,oneof"`
 }
 
 type DriveResponse_Interval struct {
-	// An interval of the load that has just ended, as JSON.
+	// The metrics of the reporting interval that has just ended, as JSON.
 	Interval []byte `protobuf:"bytes,4,opt,name=interval,proto3,oneof"`
 }
 
-func (*DriveResponse_Result) isDriveResponse_Answer() {}
+func (*DriveResponse_Result) isDriveResponse_Event() {}
 
-func (*DriveResponse_Interval) isDriveResponse_Answer() {}
+func (*DriveResponse_Interval) isDriveResponse_Event() {}
 
-// Faults of the way from one node to one peer, in that direction only. What is
-// left out is none.
+// Faults describes the faults injected into the link from one node to one peer, in that
+// direction only. A field that is zero injects nothing.
 type Faults struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Travel time in each direction, at most 500 ms.
+	// One-way delay, at most 500 ms.
 	DelayNanos int64 `protobuf:"varint,1,opt,name=delay_nanos,json=delayNanos,proto3" json:"delay_nanos,omitempty"`
-	// Random change of the delay, up or down and uniform. At most delay_nanos.
+	// Maximum deviation from the delay, which is uniformly distributed in both directions.
+	// It must not exceed delay_nanos.
 	JitterNanos int64 `protobuf:"varint,2,opt,name=jitter_nanos,json=jitterNanos,proto3" json:"jitter_nanos,omitempty"`
-	// 0 is unlimited.
-	RateBytesPerSecond int64 `protobuf:"varint,3,opt,name=rate_bytes_per_second,json=rateBytesPerSecond,proto3" json:"rate_bytes_per_second,omitempty"`
-	// Probability, 0 to 1, that a raft message is lost.
+	// Bandwidth of the link; 0 means unlimited.
+	BandwidthBytesPerSecond int64 `protobuf:"varint,3,opt,name=bandwidth_bytes_per_second,json=bandwidthBytesPerSecond,proto3" json:"bandwidth_bytes_per_second,omitempty"`
+	// Probability, 0 to 1, that a Raft message is dropped.
 	Drop float64 `protobuf:"fixed64,4,opt,name=drop,proto3" json:"drop,omitempty"`
-	// All messages to the peer are lost. Messages from the peer still arrive.
+	// All messages to the peer are dropped. Messages from the peer still arrive.
 	Partition bool `protobuf:"varint,7,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Seed of the losses.
+	// Seed of the random number generator that decides which messages are dropped.
 	Seed          uint64 `protobuf:"varint,8,opt,name=seed,proto3" json:"seed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -215,9 +216,9 @@ func (x *Faults) GetJitterNanos() int64 {
 	return 0
 }
 
-func (x *Faults) GetRateBytesPerSecond() int64 {
+func (x *Faults) GetBandwidthBytesPerSecond() int64 {
 	if x != nil {
-		return x.RateBytesPerSecond
+		return x.BandwidthBytesPerSecond
 	}
 	return 0
 }
@@ -371,8 +372,8 @@ func (*StagesRequest) Descriptor() ([]byte, []int) {
 
 type StagesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Stages of writes and other distributions, including empty ones. Those of several
-	// peers have the same name.
+	// The latency of each stage of a write, and other distributions, including empty ones.
+	// A per-peer histogram occurs once for each peer, under the same name.
 	Histograms    []*Histogram `protobuf:"bytes,3,rep,name=histograms,proto3" json:"histograms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -416,17 +417,17 @@ func (x *StagesResponse) GetHistograms() []*Histogram {
 }
 
 // Histogram counts values since the node started. The difference between two
-// responses has the values in between. The numbers of the fields are those of
-// earlier builds, because raftbench compares builds.
+// responses has the values in between. The field numbers must stay as they are,
+// because raftbench compares different builds.
 type Histogram struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Ends in the unit: nanos, bytes or the counted things. Names of stages begin
-	// with stage_.
+	// The name ends in the unit: nanos, bytes, or a noun for what is counted. Names of
+	// stages begin with stage_.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Sum  uint64 `protobuf:"varint,5,opt,name=sum,proto3" json:"sum,omitempty"`
-	// What the values are sums of, if they are also counted by part.
+	// Names of the parts that each value is the sum of, if values are broken down by part.
 	Parts []string `protobuf:"bytes,7,rep,name=parts,proto3" json:"parts,omitempty"`
-	// Ordered by upper bound, without empty ones.
+	// The non-empty buckets, ordered by upper bound.
 	Buckets       []*Bucket `protobuf:"bytes,6,rep,name=buckets,proto3" json:"buckets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -603,8 +604,8 @@ type UsageResponse struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	CpuUserNanos   uint64                 `protobuf:"varint,1,opt,name=cpu_user_nanos,json=cpuUserNanos,proto3" json:"cpu_user_nanos,omitempty"`
 	CpuSystemNanos uint64                 `protobuf:"varint,2,opt,name=cpu_system_nanos,json=cpuSystemNanos,proto3" json:"cpu_system_nanos,omitempty"`
-	// The most resident memory since the process started; 0 if the system has no /proc.
-	RssBytes         uint64 `protobuf:"varint,3,opt,name=rss_bytes,json=rssBytes,proto3" json:"rss_bytes,omitempty"`
+	// Peak resident set size since the process started; 0 if the system has no /proc.
+	PeakRssBytes     uint64 `protobuf:"varint,3,opt,name=peak_rss_bytes,json=peakRssBytes,proto3" json:"peak_rss_bytes,omitempty"`
 	HeapLiveBytes    uint64 `protobuf:"varint,4,opt,name=heap_live_bytes,json=heapLiveBytes,proto3" json:"heap_live_bytes,omitempty"`
 	AllocatedBytes   uint64 `protobuf:"varint,5,opt,name=allocated_bytes,json=allocatedBytes,proto3" json:"allocated_bytes,omitempty"`
 	AllocatedObjects uint64 `protobuf:"varint,6,opt,name=allocated_objects,json=allocatedObjects,proto3" json:"allocated_objects,omitempty"`
@@ -656,9 +657,9 @@ func (x *UsageResponse) GetCpuSystemNanos() uint64 {
 	return 0
 }
 
-func (x *UsageResponse) GetRssBytes() uint64 {
+func (x *UsageResponse) GetPeakRssBytes() uint64 {
 	if x != nil {
-		return x.RssBytes
+		return x.PeakRssBytes
 	}
 	return 0
 }
@@ -690,16 +691,16 @@ const file_raftlab_lab_v1_lab_proto_rawDesc = "" +
 	"\n" +
 	"\x18raftlab/lab/v1/lab.proto\x12\x0eraftlab.lab.v1\"\"\n" +
 	"\fDriveRequest\x12\x12\n" +
-	"\x04task\x18\x01 \x01(\fR\x04task\"Q\n" +
+	"\x04task\x18\x01 \x01(\fR\x04task\"P\n" +
 	"\rDriveResponse\x12\x18\n" +
 	"\x06result\x18\x03 \x01(\fH\x00R\x06result\x12\x1c\n" +
-	"\binterval\x18\x04 \x01(\fH\x00R\bintervalB\b\n" +
-	"\x06answer\"\xc5\x01\n" +
+	"\binterval\x18\x04 \x01(\fH\x00R\bintervalB\a\n" +
+	"\x05event\"\xcf\x01\n" +
 	"\x06Faults\x12\x1f\n" +
 	"\vdelay_nanos\x18\x01 \x01(\x03R\n" +
 	"delayNanos\x12!\n" +
-	"\fjitter_nanos\x18\x02 \x01(\x03R\vjitterNanos\x121\n" +
-	"\x15rate_bytes_per_second\x18\x03 \x01(\x03R\x12rateBytesPerSecond\x12\x12\n" +
+	"\fjitter_nanos\x18\x02 \x01(\x03R\vjitterNanos\x12;\n" +
+	"\x1abandwidth_bytes_per_second\x18\x03 \x01(\x03R\x17bandwidthBytesPerSecond\x12\x12\n" +
 	"\x04drop\x18\x04 \x01(\x01R\x04drop\x12\x1c\n" +
 	"\tpartition\x18\a \x01(\bR\tpartition\x12\x12\n" +
 	"\x04seed\x18\b \x01(\x04R\x04seed\"]\n" +
@@ -723,11 +724,11 @@ const file_raftlab_lab_v1_lab_proto_rawDesc = "" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12\x12\n" +
 	"\x04sums\x18\x03 \x03(\x04R\x04sums\"7\n" +
 	"\fUsageRequest\x12'\n" +
-	"\x0fcollect_garbage\x18\x01 \x01(\bR\x0ecollectGarbage\"\xfa\x01\n" +
+	"\x0fcollect_garbage\x18\x01 \x01(\bR\x0ecollectGarbage\"\x83\x02\n" +
 	"\rUsageResponse\x12$\n" +
 	"\x0ecpu_user_nanos\x18\x01 \x01(\x04R\fcpuUserNanos\x12(\n" +
-	"\x10cpu_system_nanos\x18\x02 \x01(\x04R\x0ecpuSystemNanos\x12\x1b\n" +
-	"\trss_bytes\x18\x03 \x01(\x04R\brssBytes\x12&\n" +
+	"\x10cpu_system_nanos\x18\x02 \x01(\x04R\x0ecpuSystemNanos\x12$\n" +
+	"\x0epeak_rss_bytes\x18\x03 \x01(\x04R\fpeakRssBytes\x12&\n" +
 	"\x0fheap_live_bytes\x18\x04 \x01(\x04R\rheapLiveBytes\x12'\n" +
 	"\x0fallocated_bytes\x18\x05 \x01(\x04R\x0eallocatedBytes\x12+\n" +
 	"\x11allocated_objects\x18\x06 \x01(\x04R\x10allocatedObjects2\xe6\x01\n" +

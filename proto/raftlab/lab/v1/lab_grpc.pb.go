@@ -30,16 +30,15 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Lab is served on the debug port, loopback only.
+// Lab is served on the debug port, which requires TLS unless it is bound to loopback.
 type LabClient interface {
 	// Usage returns the resources that the process has used so far.
 	Usage(ctx context.Context, in *UsageRequest, opts ...grpc.CallOption) (*UsageResponse, error)
-	// SetFaults changes the simulated faults from this node to its peers, for
-	// messages sent from then on. After an error nothing has changed.
-	// INVALID_ARGUMENT names the field, the value and the limit, or a node that
-	// is not a peer.
+	// SetFaults changes the faults injected into the links from this node to its peers.
+	// It affects the messages sent afterward. It fails with INVALID_ARGUMENT, and changes
+	// nothing, if a value is out of range or a node is not a peer.
 	SetFaults(ctx context.Context, in *SetFaultsRequest, opts ...grpc.CallOption) (*SetFaultsResponse, error)
-	// Stages returns the node's histograms.
+	// Stages returns the node's histograms, including the latency of each stage of a write.
 	Stages(ctx context.Context, in *StagesRequest, opts ...grpc.CallOption) (*StagesResponse, error)
 }
 
@@ -85,16 +84,15 @@ func (c *labClient) Stages(ctx context.Context, in *StagesRequest, opts ...grpc.
 // All implementations must embed UnimplementedLabServer
 // for forward compatibility.
 //
-// Lab is served on the debug port, loopback only.
+// Lab is served on the debug port, which requires TLS unless it is bound to loopback.
 type LabServer interface {
 	// Usage returns the resources that the process has used so far.
 	Usage(context.Context, *UsageRequest) (*UsageResponse, error)
-	// SetFaults changes the simulated faults from this node to its peers, for
-	// messages sent from then on. After an error nothing has changed.
-	// INVALID_ARGUMENT names the field, the value and the limit, or a node that
-	// is not a peer.
+	// SetFaults changes the faults injected into the links from this node to its peers.
+	// It affects the messages sent afterward. It fails with INVALID_ARGUMENT, and changes
+	// nothing, if a value is out of range or a node is not a peer.
 	SetFaults(context.Context, *SetFaultsRequest) (*SetFaultsResponse, error)
-	// Stages returns the node's histograms.
+	// Stages returns the node's histograms, including the latency of each stage of a write.
 	Stages(context.Context, *StagesRequest) (*StagesResponse, error)
 	mustEmbedUnimplementedLabServer()
 }
@@ -222,9 +220,11 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Generator makes load for a raftbench in another process. Both are of one build.
+// Generator is a load generator that a raftbench in another process controls. Both
+// processes must be the same build.
 type GeneratorClient interface {
-	// Drive does a task and ends with the call. It waits while another task is under way.
+	// Drive runs a task. Canceling the RPC stops the task. Tasks run one at a time, so
+	// Drive first waits for a task that is already running.
 	Drive(ctx context.Context, in *DriveRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DriveResponse], error)
 }
 
@@ -259,9 +259,11 @@ type Generator_DriveClient = grpc.ServerStreamingClient[DriveResponse]
 // All implementations must embed UnimplementedGeneratorServer
 // for forward compatibility.
 //
-// Generator makes load for a raftbench in another process. Both are of one build.
+// Generator is a load generator that a raftbench in another process controls. Both
+// processes must be the same build.
 type GeneratorServer interface {
-	// Drive does a task and ends with the call. It waits while another task is under way.
+	// Drive runs a task. Canceling the RPC stops the task. Tasks run one at a time, so
+	// Drive first waits for a task that is already running.
 	Drive(*DriveRequest, grpc.ServerStreamingServer[DriveResponse]) error
 	mustEmbedUnimplementedGeneratorServer()
 }

@@ -26,8 +26,8 @@ const (
 type HelloRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Protocol uint32                 `protobuf:"varint,1,opt,name=protocol,proto3" json:"protocol,omitempty"`
-	// Cluster whose messages the connection carries. A joining node answers its
-	// callers in the name of their cluster.
+	// Cluster whose messages the connection carries. A node that is still joining
+	// responds with its caller's cluster ID.
 	ClusterId       uint64 `protobuf:"fixed64,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	From            uint64 `protobuf:"varint,3,opt,name=from,proto3" json:"from,omitempty"`
 	FromIncarnation uint64 `protobuf:"fixed64,4,opt,name=from_incarnation,json=fromIncarnation,proto3" json:"from_incarnation,omitempty"`
@@ -36,11 +36,11 @@ type HelloRequest struct {
 	ToIncarnation uint64 `protobuf:"fixed64,6,opt,name=to_incarnation,json=toIncarnation,proto3" json:"to_incarnation,omitempty"`
 	// Largest gRPC message the caller's peer port accepts.
 	ReceiveLimitBytes uint64 `protobuf:"varint,7,opt,name=receive_limit_bytes,json=receiveLimitBytes,proto3" json:"receive_limit_bytes,omitempty"`
-	// Grows with each connection of the caller. The receiver drops fragments of
+	// Increases with each connection that the caller opens. The receiver drops fragments of
 	// an older epoch.
 	Epoch uint64 `protobuf:"varint,8,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// Advertised address of the caller's peer port. A node that doesn't know
-	// the membership yet answers there.
+	// the membership yet sends its responses there.
 	FromAddress   string `protobuf:"bytes,9,opt,name=from_address,json=fromAddress,proto3" json:"from_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -215,11 +215,11 @@ func (x *HelloResponse) GetReceiveLimitBytes() uint64 {
 	return 0
 }
 
-// Frame is a raft message or a part of one. chunk-size and max-message apply to its
+// Frame is a Raft message or a part of one. chunk-size and max-message-size apply to its
 // encoded size.
 type Frame struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Number of the frame in its lane. This field and the next three have a
+	// Sequence number of the frame in its lane. This field and the next three have a
 	// fixed width, so that they don't change the overhead of a frame.
 	Sequence uint64 `protobuf:"fixed64,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	Epoch    uint64 `protobuf:"fixed64,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
@@ -620,14 +620,14 @@ func (x *SnapshotOffer) GetMessage() []byte {
 	return nil
 }
 
-// SnapshotAck answers the offer and the last frame.
+// SnapshotAck acknowledges the offer and the last frame.
 type SnapshotAck struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The offset from which to continue, above 0 if an earlier transfer of the
+	// The offset at which to resume. It is above 0 if an earlier transfer of the
 	// same index and term was interrupted.
 	Offset uint64 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
-	// Set when the snapshot was verified and passed to raft, or if the receiver
-	// doesn't need it. This may come at any time.
+	// Set when the snapshot was verified and passed to Raft, or if the receiver
+	// doesn't need it. It may arrive at any time.
 	Done          bool `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -32,14 +32,15 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // RaftTransport is served on the peer port. The port's gRPC receive limit is the
-// node's max-message.
+// node's max-message-size.
 type RaftTransportClient interface {
-	// Hello is the first call on every connection. It identifies the caller and
-	// the intended receiver, and exchanges their receive limits.
+	// Hello is the handshake, the first RPC on every connection. It identifies the caller
+	// and the intended receiver, and exchanges their receive limits.
 	Hello(ctx context.Context, in *HelloRequest, opts ...grpc.CallOption) (*HelloResponse, error)
-	// Send transfers one frame.
+	// Send transfers one frame in a unary RPC (peer-transport=unary).
 	Send(ctx context.Context, in *Frame, opts ...grpc.CallOption) (*FrameAck, error)
-	// Channel transfers the frames of a lane over one long-lived stream.
+	// Channel transfers the frames of a lane over one long-lived stream
+	// (peer-transport=stream).
 	Channel(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[Frame, Control], error)
 	// Snapshot transfers a snapshot to a node that lacks entries no longer in
 	// the log.
@@ -105,14 +106,15 @@ type RaftTransport_SnapshotClient = grpc.BidiStreamingClient[SnapshotFrame, Snap
 // for forward compatibility.
 //
 // RaftTransport is served on the peer port. The port's gRPC receive limit is the
-// node's max-message.
+// node's max-message-size.
 type RaftTransportServer interface {
-	// Hello is the first call on every connection. It identifies the caller and
-	// the intended receiver, and exchanges their receive limits.
+	// Hello is the handshake, the first RPC on every connection. It identifies the caller
+	// and the intended receiver, and exchanges their receive limits.
 	Hello(context.Context, *HelloRequest) (*HelloResponse, error)
-	// Send transfers one frame.
+	// Send transfers one frame in a unary RPC (peer-transport=unary).
 	Send(context.Context, *Frame) (*FrameAck, error)
-	// Channel transfers the frames of a lane over one long-lived stream.
+	// Channel transfers the frames of a lane over one long-lived stream
+	// (peer-transport=stream).
 	Channel(grpc.BidiStreamingServer[Frame, Control]) error
 	// Snapshot transfers a snapshot to a node that lacks entries no longer in
 	// the log.
