@@ -12,11 +12,11 @@ import (
 // limited number of messages in flight.
 func BenchmarkLoopback(b *testing.B) {
 	const window = 32
-	for _, kind := range []string{KindStream, KindUnary} {
+	for _, kind := range []string{PeerTransportStream, PeerTransportUnary} {
 		for _, size := range []int{256, 64 << 10, 1 << 20} {
 			for _, chunk := range []int{64 << 10, 1 << 20} {
 				b.Run(fmt.Sprintf("peer-transport=%s/size=%d/chunk=%d", kind, size, chunk), func(b *testing.B) {
-					from, to := pair(b, Config{Kind: kind, ChunkSize: chunk, GRPCWindow: 1 << 20})
+					from, to := pair(b, Config{PeerTransport: kind, ChunkSize: chunk, GRPCWindow: 1 << 20})
 					var arrived atomic.Int64
 					slots := make(chan struct{}, window)
 					counting := &countingNode{fakeNode: to.fakeNode, step: func() {

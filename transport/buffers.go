@@ -7,6 +7,6 @@ import "google.golang.org/grpc/mem"
 //
 // gRPC's default pool has no size between 32 KiB and 1 MiB, so a frame of 40 KiB pays for
 // clearing 1 MiB. This one has every power of two from 1 KiB to 8 MiB.
-func BufferPool() mem.BufferPool { return buffers }
+func BufferPool() mem.BufferPool { return bufferPool }
 
-var buffers, _ = mem.NewBinaryTieredBufferPool(10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23) // fails above 63
+var bufferPool, _ = mem.NewBinaryTieredBufferPool(10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23) // fails above 63

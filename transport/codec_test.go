@@ -17,17 +17,17 @@ import (
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
 
-var codecNames = []string{CodecProto, CodecScatter}
+var codecNames = []string{CodecProto, CodecZeroCopy}
 
 // encodings encodes a frame by each codec, and by scatter with several thresholds, and
 // checks that the bytes are the same.
 func encodings(t testing.TB, f *Frame) []byte {
 	t.Helper()
-	want, err := proto.Marshal(protoFrame(f))
+	want, err := proto.Marshal(toProtoFrame(f))
 	require.NoError(t, err)
 	require.Len(t, want, f.Size())
-	for _, least := range []int{1, 100, 1000, scatterSize} {
-		out := encodeScatter(f, least)
+	for _, least := range []int{1, 100, 1000, minZeroCopySize} {
+		out := encodeZeroCopy(f, least)
 		require.True(t, bytes.Equal(out.Materialize(), want), "zero-copy from %d bytes makes other bytes", least)
 		out.Free()
 	}
@@ -38,7 +38,7 @@ func encodings(t testing.TB, f *Frame) []byte {
 // encodes to the same bytes by every codec.
 func FuzzDecode(f *testing.F) {
 	for _, m := range []*pb.Message{appendMessage(5, 10, 0, 300), appendMessage(0), {Type: pb.MsgHeartbeat.Enum(), Context: make([]byte, 8)}} {
-		frames, err := Split(ChunkFragment, nil, m, 512)
+		frames, err := Split(ChunkingFragment, nil, m, 512)
 		require.NoError(f, err)
 		stamp(frames)
 		for i := range frames {
@@ -55,7 +55,7 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		require.NoError(t, cutErr)
-		require.True(t, proto.Equal(protoFrame(&frame), protoFrame(&cut)), "cut up: %+v, whole %+v", cut, frame)
+		require.True(t, proto.Equal(toProtoFrame(&frame), toProtoFrame(&cut)), "cut up: %+v, whole %+v", cut, frame)
 	})
 }
 
@@ -75,7 +75,7 @@ func TestDecodeRefuses(t *testing.T) {
 		"entry of junk":         encode(&transportv1.Frame{Entries: [][]byte{{0x1c}}}),
 		"fragment of nothing":   encode(&transportv1.Frame{Fragment: &transportv1.Fragment{}}),
 		"fragment, then epoch":  append(encode(&transportv1.Frame{Fragment: &transportv1.Fragment{Total: 9, Data: make([]byte, 700)}}), 0x11, 0, 0, 0, 0, 0, 0, 0, 1),
-		"long header":           encode(&transportv1.Frame{Header: encode(&pb.Message{Context: make([]byte, MinLimit)})}),
+		"long header":           encode(&transportv1.Frame{Header: encode(&pb.Message{Context: make([]byte, MinReceiveLimit)})}),
 		"fragment and entries":  encode(&transportv1.Frame{Fragment: &transportv1.Fragment{Total: 9}, Entries: [][]byte{{}}}),
 	} {
 		_, _, err := receive(b, len(b))
@@ -91,14 +91,14 @@ func TestDecodeSmallestEntries(t *testing.T) {
 	}
 	back, _, err := receive(encodings(t, &f), 100)
 	require.NoError(t, err)
-	require.True(t, proto.Equal(protoFrame(&f), protoFrame(&back)))
+	require.True(t, proto.Equal(toProtoFrame(&f), toProtoFrame(&back)))
 }
 
 // Scatter passes the entries' own bytes to gRPC, with only a few allocations.
 func TestScatterShares(t *testing.T) {
-	f := &Frame{Entries: appendMessage(5, 100, scatterSize, scatterSize-1, 1<<20).Entries}
+	f := &Frame{Entries: appendMessage(5, 100, minZeroCopySize, minZeroCopySize-1, 1<<20).Entries}
 	shared := 0
-	for _, b := range encodeScatter(f, scatterSize) {
+	for _, b := range encodeZeroCopy(f, minZeroCopySize) {
 		for _, e := range f.Entries {
 			if &b.ReadOnlyData()[0] == &e.Data[0] {
 				shared++
@@ -106,7 +106,7 @@ func TestScatterShares(t *testing.T) {
 		}
 	}
 	assert.Equal(t, 2, shared)
-	assert.LessOrEqual(t, testing.AllocsPerRun(100, func() { encodeScatter(f, scatterSize) }), 3.0)
+	assert.LessOrEqual(t, testing.AllocsPerRun(100, func() { encodeZeroCopy(f, minZeroCopySize) }), 3.0)
 }
 
 // Keeping a large entry doesn't keep a frame with many entries in memory.
@@ -115,10 +115,10 @@ func TestLargeEntriesAreAlone(t *testing.T) {
 		sizes []int
 		alone bool
 	}{
-		{[]int{aloneFrom}, false},
-		{[]int{aloneFrom, aloneFrom / 4}, false},
-		{[]int{aloneFrom, aloneFrom, aloneFrom}, true},
-		{[]int{aloneFrom - 1, aloneFrom, aloneFrom}, false},
+		{[]int{minDetachedEntrySize}, false},
+		{[]int{minDetachedEntrySize, minDetachedEntrySize / 4}, false},
+		{[]int{minDetachedEntrySize, minDetachedEntrySize, minDetachedEntrySize}, true},
+		{[]int{minDetachedEntrySize - 1, minDetachedEntrySize, minDetachedEntrySize}, false},
 	} {
 		src := appendFrame(nil, &Frame{Entries: appendMessage(5, c.sizes...).Entries})
 		var f Frame
@@ -136,14 +136,14 @@ func TestDecodeAllocations(t *testing.T) {
 	for _, entries := range []int{1, 100, 1000} {
 		frame := benchFrames(t, entries, 256, 1<<20)[0]
 		arrived := mem.BufferSlice{mem.SliceBuffer(appendFrame(nil, &frame))}
-		in, f := new(incoming), new(Frame)
+		in, f := new(incomingFrame), new(Frame)
 		n := testing.AllocsPerRun(100, func() { take(t, in, arrived, f) })
 		assert.LessOrEqual(t, n, 3.0, "allocations for a frame of %d entries", entries)
 	}
 }
 
 // take decodes a frame from gRPC's buffers, without its header.
-func take(t testing.TB, in *incoming, arrived mem.BufferSlice, f *Frame) {
+func take(t testing.TB, in *incomingFrame, arrived mem.BufferSlice, f *Frame) {
 	err := grpcCodec{}.Unmarshal(arrived, in)
 	if err == nil {
 		err = decodeFrame(in.src, in.rest, f)
@@ -158,7 +158,7 @@ func benchFrames(b testing.TB, entries, size, limit int) []Frame {
 	for i := range sizes {
 		sizes[i] = size
 	}
-	frames, err := Split(ChunkFragment, nil, appendMessage(1000, sizes...), limit)
+	frames, err := Split(ChunkingFragment, nil, appendMessage(1000, sizes...), limit)
 	require.NoError(b, err)
 	stamp(frames)
 	return frames
@@ -183,7 +183,7 @@ func BenchmarkEncode(b *testing.B) {
 	eachShape(b, func(b *testing.B, frames []Frame) {
 		for b.Loop() {
 			for i := range frames {
-				out := encodeScatter(&frames[i], scatterSize)
+				out := encodeZeroCopy(&frames[i], minZeroCopySize)
 				out.Free()
 			}
 		}
@@ -199,24 +199,24 @@ func BenchmarkDecode(b *testing.B) {
 				encoded[i] = append(encoded[i], mem.SliceBuffer(part))
 			}
 		}
-		in, r := new(incoming), NewReassembler()
+		in, r := new(incomingFrame), newReassembler()
 		var f Frame
 		for b.Loop() {
 			for _, parts := range encoded {
 				take(b, in, parts, &f)
 				m, err := decodeHeader(&f)
 				if err == nil && f.Fragment.Total > 0 {
-					_, err = r.Add(&f, m, time.Time{})
+					_, err = r.addFragment(&f, m, time.Time{})
 				}
 				require.NoError(b, err)
 				in.release()
 			}
-			r.Forget(1)
+			r.forget(1)
 		}
 	})
 }
 
-// BenchmarkScatter justifies scatterSize. It encodes a frame with 1 MiB of equal entries
+// BenchmarkScatter justifies minZeroCopySize. It encodes a frame with 1 MiB of equal entries
 // with and without copies, then copies the result like gRPC into the write buffer of HTTP/2
 // frames.
 func BenchmarkScatter(b *testing.B) {
@@ -230,7 +230,7 @@ func BenchmarkScatter(b *testing.B) {
 				var parts [][]byte
 				written := make([]byte, http2Frame)
 				for b.Loop() {
-					out := encodeScatter(&frames[0], least)
+					out := encodeZeroCopy(&frames[0], least)
 					r := out.Reader()
 					out.Free()
 					for r.Remaining() > 0 {

@@ -126,7 +126,7 @@ func compressOption(name string) grpc.DialOption {
 func (t *Transport) ServerOptions() []grpc.ServerOption {
 	options := []grpc.ServerOption{grpc.ForceServerCodecV2(ServerCodec())}
 	if c := compressors[t.cfg.Compression]; c != nil && encoding.GetCompressor(c.name) == nil {
-		local := localDecompressor{c, int64(t.cfg.MaxMessage)}
+		local := localDecompressor{c, int64(t.cfg.MaxMessageSize)}
 		options = append(options, grpc.RPCDecompressor(local)) //nolint:staticcheck // see compressOption
 	}
 	return options
@@ -163,10 +163,10 @@ func (d localDecompressor) Do(from io.Reader) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(r, d.limit+1))
 }
 
-// FrameLimit returns the largest encoded frame, in bytes, that always passes a gRPC receive
+// MaxFrameSize returns the largest encoded frame, in bytes, that always passes a gRPC receive
 // limit. gRPC applies the limit before and after decompression, and compression makes
 // incompressible bytes longer by the headers of stored blocks.
-func FrameLimit(compression string, receiveLimit int) int {
+func MaxFrameSize(compression string, receiveLimit int) int {
 	if compression == CompressionNone || compression == "" || receiveLimit <= 0 {
 		return receiveLimit
 	}
@@ -174,12 +174,12 @@ func FrameLimit(compression string, receiveLimit int) int {
 	return receiveLimit - 64 - receiveLimit/2048
 }
 
-// grpcHeader is the length of gRPC's header of each message, in bytes.
-const grpcHeader = 5
+// grpcHeaderSize is the length of gRPC's header of each message, in bytes.
+const grpcHeaderSize = 5
 
 // wireCounter is a stats.Handler that counts compressed bytes. Only connections with
 // compression use it, because it makes gRPC allocate.
-type wireCounter struct{ count *counters }
+type wireCounter struct{ count *peerCounters }
 
 func (wireCounter) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context { return ctx }
 

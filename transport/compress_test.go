@@ -50,14 +50,14 @@ func inflated(t testing.TB, name string, b []byte) ([]byte, error) {
 	return io.ReadAll(r)
 }
 
-// An incompressible frame of the size FrameLimit passes the limit, however gRPC splits it
+// An incompressible frame of the size MaxFrameSize passes the limit, however gRPC splits it
 // into writes.
 func TestFrameLimit(t *testing.T) {
 	testutil.Slow(t)
 	rapid.Check(t, func(r *rapid.T) {
 		name := rapid.SampledFrom(compressions[1:]).Draw(r, "compression")
-		limit := rapid.OneOf(rapid.IntRange(MinLimit, 4096), rapid.IntRange(MinLimit, 3<<20)).Draw(r, "limit")
-		data := randomBytes(FrameLimit(name, limit), rapid.Uint64().Draw(r, "seed"))
+		limit := rapid.OneOf(rapid.IntRange(MinReceiveLimit, 4096), rapid.IntRange(MinReceiveLimit, 3<<20)).Draw(r, "limit")
+		data := randomBytes(MaxFrameSize(name, limit), rapid.Uint64().Draw(r, "seed"))
 		cut := rapid.IntRange(0, len(data)).Draw(r, "cut")
 		b := compressed(t, name, data[:cut/2], data[cut/2:cut], data[cut:])
 		require.LessOrEqual(t, len(b), limit, "%s: %d bytes become %d, limit %d", name, len(data), len(b), limit)
@@ -65,7 +65,7 @@ func TestFrameLimit(t *testing.T) {
 		require.NoError(t, err, "%s: %d bytes come back as %d (%v)", name, len(data), len(back), err)
 		require.True(t, bytes.Equal(back, data), "%s: %d bytes come back as %d (%v)", name, len(data), len(back), err)
 	})
-	n := FrameLimit(CompressionNone, 4096)
+	n := MaxFrameSize(CompressionNone, 4096)
 	assert.Equal(t, 4096, n, "%d of 4096 bytes without compression", n)
 }
 
@@ -73,12 +73,12 @@ func TestFrameLimit(t *testing.T) {
 // within the limit. All messages arrive, with every strategy that supports their size.
 func TestCompressionOverRealLimit(t *testing.T) {
 	const limit = 4096
-	for _, kind := range []string{KindStream, KindUnary} {
+	for _, kind := range []string{PeerTransportStream, PeerTransportUnary} {
 		for _, name := range compressions {
-			for _, chunking := range []string{ChunkFragment, ChunkReactive} {
+			for _, chunking := range []string{ChunkingFragment, ChunkingReactive} {
 				t.Run(fmt.Sprintf("%s/%s/%s", kind, name, chunking), func(t *testing.T) {
-					a, b := pair(t, Config{Kind: kind, Chunking: chunking, Compression: name, MaxMessage: limit, ChunkSize: limit})
-					fits := int(MaxEntryBytes(ChunkNone, FrameLimit(name, limit)))
+					a, b := pair(t, Config{PeerTransport: kind, Chunking: chunking, Compression: name, MaxMessageSize: limit, ChunkSize: limit})
+					fits := int(MaxEntrySize(ChunkingNone, MaxFrameSize(name, limit)))
 					var sent []*pb.Message
 					send := func(random bool, sizes ...int) {
 						m := appendMessage(uint64(len(sent))*5, sizes...)
@@ -101,13 +101,13 @@ func TestCompressionOverRealLimit(t *testing.T) {
 					a.transport.Send([]*pb.Message{exact})
 					b.receives(t, append(sent, exact)...)
 					s, refusals := a.stat(), uint64(0)
-					if chunking == ChunkReactive {
+					if chunking == ChunkingReactive {
 						refusals = 1
 					}
 					assert.Equal(t, traffic{messages: s.MessagesSent.Load(), refusals: refusals}, a.traffic(t, 2))
 					if name == CompressionNone {
 						frames := s.FrameBytes.Snapshot()
-						assert.Equal(t, frames.Sum+grpcHeader*frames.Count(), s.WireBytesSent.Load())
+						assert.Equal(t, frames.Sum+grpcHeaderSize*frames.Count(), s.WireBytesSent.Load())
 					} else if wire == 0 || wire*4 > encoded {
 						t.Errorf("%d bytes took %d on the wire", encoded, wire)
 					}
@@ -120,11 +120,11 @@ func TestCompressionOverRealLimit(t *testing.T) {
 // A node refuses a message that decompresses to more than the limit, and stays up. The size
 // declared by a stream can't make the decoder allocate memory.
 func TestDecompressionBomb(t *testing.T) {
-	a, b := pair(t, Config{MaxMessage: 64 << 10, ChunkSize: 64 << 10})
+	a, b := pair(t, Config{MaxMessageSize: 64 << 10, ChunkSize: 64 << 10})
 	for _, name := range compressions[1:] {
 		frame := &transportv1.Frame{Header: make([]byte, 16<<20)}
 		_, err := raw(t, b).Send(t.Context(), frame, grpc.UseCompressor(name))
-		limit, ok := parseRefusal(err)
+		limit, ok := parseSizeRejection(err)
 		require.Equal(t, codes.ResourceExhausted, status.Code(err), "%s: %v", name, err)
 		require.True(t, ok, "%s: %v", name, err)
 		require.Equal(t, 64<<10, limit, "%s: %v", name, err)

@@ -51,8 +51,8 @@ func decodeFrame(src []byte, rest [][]byte, f *Frame) error {
 		return r.err
 	case r.beyond > 0:
 		return fmt.Errorf("%w: a field after the fragment", errMalformed)
-	case len(f.Header) > MinLimit:
-		return fmt.Errorf("%w: header of %d bytes, above the maximum %d", errMalformed, len(f.Header), MinLimit)
+	case len(f.Header) > MinReceiveLimit:
+		return fmt.Errorf("%w: header of %d bytes, above the maximum %d", errMalformed, len(f.Header), MinReceiveLimit)
 	case entries > 0 && fragmented:
 		return fmt.Errorf("%w: both entries and a fragment", errMalformed)
 	case entries == 0:
@@ -119,7 +119,7 @@ func decodeEntries(src []byte, n int, f *Frame) error {
 		if err := decodeEntry(r.bytes, s); err != nil {
 			return err
 		}
-		if n := len(s.entry.Data); n >= aloneFrom && 2*n < f.size {
+		if n := len(s.entry.Data); n >= minDetachedEntrySize && 2*n < f.size {
 			s.entry.Data = slices.Clone(s.entry.Data)
 		}
 		f.Entries = append(f.Entries, &s.entry)
@@ -127,10 +127,10 @@ func decodeEntries(src []byte, n int, f *Frame) error {
 	return r.err
 }
 
-// aloneFrom is the size from which an entry's data gets memory of its own, unless it fills
+// minDetachedEntrySize is the size from which an entry's data gets memory of its own, unless it fills
 // half of its frame. The store may keep only part of an entry, such as a large value, and
 // so never holds more than twice the memory that it needs.
-const aloneFrom = 256 << 10
+const minDetachedEntrySize = 256 << 10
 
 func decodeEntry(src []byte, s *entrySlab) error {
 	r := reader{rest: src}

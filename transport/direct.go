@@ -22,17 +22,17 @@ import (
 // a call it allows a late answer.
 const directHeader = "raftlab-direct"
 
-// direct carries the small frames of a lane, each in a call of Send, over a connection without grpc-go. The goroutine
+// fastPathSender carries the small frames of a lane, each in a call of Send, over a connection without grpc-go. The goroutine
 // that has a frame writes it to the socket, and the peer's goroutine that reads the connection passes it to raft.
-type direct struct {
-	*stream
+type fastPathSender struct {
+	*streamSender
 
-	to      *h2.Conn
+	h2Conn  *h2.Conn
 	encoded []byte
 }
 
 // openDirect connects to the node that s has reached. The connection ends with s, and s with it.
-func openDirect(s *stream) (*direct, error) {
+func openDirect(s *streamSender) (*fastPathSender, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, helloTimeout)
 	defer cancel()
 	raw, err := s.conn.dial(ctx, s.conn.address)
@@ -44,43 +44,43 @@ func openDirect(s *stream) (*direct, error) {
 		_ = raw.Close()
 		return nil, err
 	}
-	d := &direct{stream: s, to: h2.NewConn(conn, s.conn.address, hpack.HeaderField{Name: directHeader})}
-	context.AfterFunc(s.ctx, func() { _ = d.to.Close() })
+	d := &fastPathSender{streamSender: s, h2Conn: h2.NewConn(conn, s.conn.address, hpack.HeaderField{Name: directHeader})}
+	context.AfterFunc(s.ctx, func() { _ = d.h2Conn.Close() })
 	s.conn.running.Go(func() {
-		<-d.to.Done()
+		<-d.h2Conn.Done()
 		s.cancel(status.Error(codes.Unavailable, "the peer closed the connection"))
 	})
 	// Until then the first messages would take the stream, and later ones would follow them there.
-	if err := d.to.AwaitSettings(ctx); err != nil {
+	if err := d.h2Conn.AwaitSettings(ctx); err != nil {
 		return nil, err
 	}
 	return d, nil
 }
 
 // send implements carrier.
-func (d *direct) send(f *Frame) error {
+func (d *fastPathSender) send(f *Frame) error {
 	sent, sequence := time.Now(), f.Sequence
 	d.newest.Store(sequence)
 	if err := d.encode(f); err != nil {
 		return err
 	}
-	d.to.Send(transportv1.RaftTransport_Send_FullMethodName, d.encoded, func(err error) {
+	d.h2Conn.Send(transportv1.RaftTransport_Send_FullMethodName, d.encoded, func(err error) {
 		if err != nil {
 			d.cancel(err)
 			return
 		}
 		d.acknowledge(sequence)
 		if sequence == d.newest.Load() { // the answers to others were held
-			d.conn.count.RoundTrips.Record(int64(time.Since(sent)))
+			d.conn.counters.RoundTrips.Record(int64(time.Since(sent)))
 		}
 	})
 	return nil
 }
 
 // encode encodes a frame into d.encoded with the configured codec.
-func (d *direct) encode(f *Frame) (err error) {
+func (d *fastPathSender) encode(f *Frame) (err error) {
 	if d.conn.cfg.Codec == CodecProto {
-		d.encoded, err = proto.Marshal(protoFrame(f))
+		d.encoded, err = proto.Marshal(toProtoFrame(f))
 		return err
 	}
 	d.encoded = appendFrame(d.encoded[:0], f)
@@ -90,16 +90,16 @@ func (d *direct) encode(f *Frame) (err error) {
 // carrierOf returns the carrier for a message. Small messages take the fast path, but they follow earlier messages
 // over the stream until the peer has acknowledged those. The receiver keeps the order in the other direction; see
 // laneOrder.
-func (l *lane) carrierOf(q queued) carrier {
-	s, _ := l.carrier.(*stream)
-	if s == nil || s.direct == nil || l.keepsWarm(q.message) {
-		return l.carrier
+func (l *lane) carrierOf(q queuedMessage) frameSender {
+	s, _ := l.sender.(*streamSender)
+	if s == nil || s.fastPath == nil || l.keepsWarm(q.message) {
+		return l.sender
 	}
 	wouldOvertake := s.known.Load() < s.fence
-	if wouldOvertake || !l.fitsFastPath(q.size, s.direct.to.Room()) {
-		return l.carrier
+	if wouldOvertake || !l.fitsFastPath(q.size, s.fastPath.h2Conn.Room()) {
+		return l.sender
 	}
-	return s.direct
+	return s.fastPath
 }
 
 // fitsFastPath reports whether a message of size bytes is small, and can be sent within a flow-control window of room
@@ -121,13 +121,13 @@ func (l *lane) keepsWarm(m *pb.Message) bool {
 	return l.name == "log" && m.GetType() == pb.MsgHeartbeat
 }
 
-// Direct returns credentials for the server of the peer port. It then takes the small frames of peers with
-// Config.Direct without grpc-go. headerBytes and streams repeat the server's grpc.MaxHeaderListSize and
-// grpc.MaxConcurrentStreams, or are 0 if it has no such option. The limit on messages is Config.MaxMessage.
-func (t *Transport) Direct(
+// FastPathCredentials returns credentials for the server of the peer port. It then takes the small frames of peers with
+// Config.FastPath without grpc-go. headerBytes and streams repeat the server's grpc.MaxHeaderListSize and
+// grpc.MaxConcurrentStreams, or are 0 if it has no such option. The limit on messages is Config.MaxMessageSize.
+func (t *Transport) FastPathCredentials(
 	inner credentials.TransportCredentials, headerBytes, streams int,
 ) credentials.TransportCredentials {
-	limits := h2.Limits{MessageBytes: t.cfg.MaxMessage, HeaderBytes: headerBytes, Streams: streams}
+	limits := h2.Limits{MessageBytes: t.cfg.MaxMessageSize, HeaderBytes: headerBytes, Streams: streams}
 	return h2.Credentials(inner, &t.arrivals, limits)
 }
 
@@ -149,13 +149,13 @@ func (a *arrivals) Begin(calls []*h2.Call) {
 	late := false
 	for _, c := range calls {
 		ctx := grpcpeer.NewContext(a.ctx, &grpcpeer.Peer{AuthInfo: c.Client})
-		_, err := a.receiveOne(ctx, &incoming{src: c.Request})
+		_, err := a.receiveOne(ctx, &incomingFrame{src: c.Request})
 		c.State, late = err, late || err != nil || len(c.Metadata) == 0 // others wait for it
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.held = append(a.held, calls...)
-	if late || len(a.held) >= controlFrames || time.Since(a.answered) >= controlEvery {
+	if late || len(a.held) >= ackAfterFrames || time.Since(a.answered) >= controlEvery {
 		a.answer()
 	}
 }

@@ -13,9 +13,9 @@ import (
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
 
-// protoFrame converts a frame to the generated message, for codec proto. This codec is the
+// toProtoFrame converts a frame to the generated message, for codec proto. This codec is the
 // baseline: a program without its own codec.
-func protoFrame(f *Frame) *transportv1.Frame {
+func toProtoFrame(f *Frame) *transportv1.Frame {
 	g := &transportv1.Frame{Sequence: f.Sequence, Epoch: f.Epoch, From: f.From, To: f.To, Header: f.Header}
 	for _, e := range f.Entries {
 		b, _ := proto.Marshal(e) // fails for invalid strings only
@@ -27,14 +27,14 @@ func protoFrame(f *Frame) *transportv1.Frame {
 	return g
 }
 
-// scatterSize is the smallest data that a node passes to gRPC without a copy. Each piece
+// minZeroCopySize is the smallest data that a node passes to gRPC without a copy. Each piece
 // costs gRPC one buffer, plus one for the bytes that follow. In BenchmarkScatter this costs
 // as much as copying 2 KiB, and less than copying 4 KiB.
-const scatterSize = 4 << 10
+const minZeroCopySize = 4 << 10
 
-// encodeScatter encodes a frame but copies only data of less than least bytes. Larger data
+// encodeZeroCopy encodes a frame but copies only data of less than least bytes. Larger data
 // stays in the log's memory, which the frames of all followers share.
-func encodeScatter(f *Frame, least int) mem.BufferSlice {
+func encodeZeroCopy(f *Frame, least int) mem.BufferSlice {
 	large, bytes := 0, 0
 	count := func(data []byte) {
 		if len(data) >= least {
@@ -52,9 +52,9 @@ func encodeScatter(f *Frame, least int) mem.BufferSlice {
 		if mem.IsBelowBufferPoolingThreshold(f.Size()) {
 			return mem.BufferSlice{mem.SliceBuffer(appendFrame(make([]byte, 0, f.Size()), f))}
 		}
-		buf := buffers.Get(f.Size())
+		buf := bufferPool.Get(f.Size())
 		*buf = appendFrame((*buf)[:0], f)
-		return mem.BufferSlice{mem.NewBuffer(buf, buffers)}
+		return mem.BufferSlice{mem.NewBuffer(buf, bufferPool)}
 	}
 	w := writer{buf: make([]byte, 0, f.Size()-bytes), pieces: make([]piece, 0, 2*large+1), least: least}
 	w.frame(f)

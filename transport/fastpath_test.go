@@ -13,20 +13,20 @@ import (
 // Small appends take the fast path and arrive intact, whatever the other settings are.
 func TestFastPathWithOtherSettings(t *testing.T) {
 	for name, cfg := range map[string]Config{
-		"chunking=none":        {Chunking: ChunkNone},
-		"chunking=raft":        {Chunking: ChunkRaft},
-		"chunking=reactive":    {Chunking: ChunkReactive},
+		"chunking=none":        {Chunking: ChunkingNone},
+		"chunking=raft":        {Chunking: ChunkingRaft},
+		"chunking=reactive":    {Chunking: ChunkingReactive},
 		"chunk-size=512":       {ChunkSize: 512},
-		"max-message-size=512": {MaxMessage: 512},
+		"max-message-size=512": {MaxMessageSize: 512},
 		"codec=proto":          {Codec: CodecProto},
 		"lanes=shared":         {Lanes: LanesShared},
 		"grpc-window=64KiB":    {GRPCWindow: 64 << 10},
 		"link-delay":           {Faults: Faults{Delay: 5 * time.Millisecond, Jitter: time.Millisecond}},
-		"link-bandwidth":       {Faults: Faults{Rate: 10e6}},
+		"link-bandwidth":       {Faults: Faults{Bandwidth: 10e6}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withVirtualLinks(t, func(t *testing.T) {
-				cfg.Direct = true
+				cfg.FastPath = true
 				a, b := pairInMemory(t, cfg)
 				var sent []*pb.Message
 				for i := range uint64(100) {
@@ -52,11 +52,11 @@ func TestFastPathHonorsTheLink(t *testing.T) {
 		atLeast time.Duration
 	}{
 		"delay": {Faults{Delay: 100 * time.Millisecond}, 100 * time.Millisecond},
-		"rate":  {Faults{Rate: 10 * count * size}, 100 * time.Millisecond},
+		"rate":  {Faults{Bandwidth: 10 * count * size}, 100 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a, b := pair(t, Config{Direct: true}) // real sockets, which the fast path otherwise writes to directly
-			(*a.transport.peers.Load())[2].link.set(1, 2, test.faults)
+			a, b := pair(t, Config{FastPath: true}) // real sockets, which the fast path otherwise writes to directly
+			(*a.transport.peers.Load())[2].link.setFaults(1, 2, test.faults)
 			began := time.Now()
 			for i := range uint64(count) {
 				a.transport.Send([]*pb.Message{appendMessage(i, size)})
@@ -71,7 +71,7 @@ func TestFastPathHonorsTheLink(t *testing.T) {
 // An idle fast path survives on a link with a delay.
 func TestFastPathIdlesOnASlowLink(t *testing.T) {
 	withVirtualLinks(t, func(t *testing.T) {
-		a, _ := pairInMemory(t, Config{Direct: true, Faults: Faults{Delay: 50 * time.Millisecond}})
+		a, _ := pairInMemory(t, Config{FastPath: true, Faults: Faults{Delay: 50 * time.Millisecond}})
 		dials := a.stat().Dials.Load()
 		time.Sleep(2 * time.Minute)
 		assert.Equal(t, dials, a.stat().Dials.Load())
@@ -81,39 +81,39 @@ func TestFastPathIdlesOnASlowLink(t *testing.T) {
 // With chunking=reactive, the fast path neither evades the peer's limit nor keeps acknowledged messages.
 func TestFastPathWithReactiveChunking(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, b := pairInMemory(t, Config{Direct: true, Chunking: ChunkReactive, MaxMessage: 4096})
+		a, b := pairInMemory(t, Config{FastPath: true, Chunking: ChunkingReactive, MaxMessageSize: 4096})
 		sent := []*pb.Message{appendMessage(0, 100), appendMessage(1, 3000, 3000)}
 		a.transport.Send(sent)
 		b.receives(t, sent...)
-		require.EqualValues(t, 1, a.stat().Refusals.Load())
+		require.EqualValues(t, 1, a.stat().RejectedTooLarge.Load())
 
 		for i := range uint64(1000) {
 			a.transport.Send([]*pb.Message{appendMessage(3+i, 100)})
 			synctest.Wait()
 		}
 		l := (*a.transport.peers.Load())[2].lanes[1]
-		l.sending.Lock()
-		defer l.sending.Unlock()
-		assert.LessOrEqual(t, len(l.sent), controlFrames+1)
+		l.sendMu.Lock()
+		defer l.sendMu.Unlock()
+		assert.LessOrEqual(t, len(l.unacked), ackAfterFrames+1)
 	})
 }
 
 // codec=proto really runs the stock marshaler, which allocates where our encoder doesn't.
 func TestFastPathHonorsTheCodec(t *testing.T) {
-	frame := part(appendMessage(0, 100), 0, 1)
+	frame := newFrame(appendMessage(0, 100), 0, 1)
 	allocations := func(codec string) float64 {
-		node := &local{cfg: Config{Codec: codec}}
-		d := &direct{stream: &stream{conn: &connection{remote: &remote{local: node}}}}
+		node := &localNode{cfg: Config{Codec: codec}}
+		d := &fastPathSender{streamSender: &streamSender{conn: &connection{remoteNode: &remoteNode{localNode: node}}}}
 		return testing.AllocsPerRun(100, func() { _ = d.encode(&frame) })
 	}
-	assert.Zero(t, allocations(CodecScatter))
+	assert.Zero(t, allocations(CodecZeroCopy))
 	assert.Positive(t, allocations(CodecProto))
 }
 
 // withVirtualLinks runs a test in virtual time, with simulated links that don't use the kernel's timers.
 func withVirtualLinks(t *testing.T, test func(*testing.T)) {
 	t.Helper()
-	runtimeTimers.Store(true)
-	defer runtimeTimers.Store(false)
+	useRuntimeTimers.Store(true)
+	defer useRuntimeTimers.Store(false)
 	synctest.Test(t, test)
 }

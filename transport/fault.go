@@ -19,8 +19,8 @@ type Faults struct {
 	// changes it by a uniform random amount from -Jitter to +Jitter. Since bytes wait for those
 	// before them, it raises the average delay of a busy link, as with TCP.
 	Delay, Jitter time.Duration
-	// Rate is the link's capacity in bytes per second; 0 is unlimited.
-	Rate int64
+	// Bandwidth is the link's capacity in bytes per second; 0 is unlimited.
+	Bandwidth int64
 	// Drop is the probability, 0 to 1, that a message is lost, or that a snapshot fails before
 	// it starts.
 	Drop float64
@@ -32,8 +32,8 @@ type Faults struct {
 	Seed uint64
 }
 
-// MaxLinkDelay bounds Faults.Delay. With more, connections would time out.
-const MaxLinkDelay = 500 * time.Millisecond
+// maxLinkDelay bounds Faults.Delay. With more, connections would time out.
+const maxLinkDelay = 500 * time.Millisecond
 
 // FaultsError reports an invalid field of Faults, with its value and limit.
 type FaultsError struct {
@@ -42,19 +42,19 @@ type FaultsError struct {
 
 func (e *FaultsError) Error() string { return e.Field + " " + e.Value + " " + e.Problem }
 
-// Check validates f. Errors are *FaultsError.
-func (f Faults) Check() error {
+// Validate validates f. Errors are *FaultsError.
+func (f Faults) Validate() error {
 	switch {
 	case f.Delay < 0:
 		return &FaultsError{"delay", f.Delay.String(), "must not be negative"}
 	case f.Jitter < 0:
 		return &FaultsError{"jitter", f.Jitter.String(), "must not be negative"}
-	case f.Delay > MaxLinkDelay:
-		return &FaultsError{"delay", f.Delay.String(), fmt.Sprintf("exceeds the maximum %v", MaxLinkDelay)}
+	case f.Delay > maxLinkDelay:
+		return &FaultsError{"delay", f.Delay.String(), fmt.Sprintf("exceeds the maximum %v", maxLinkDelay)}
 	case f.Jitter > f.Delay:
 		return &FaultsError{"jitter", f.Jitter.String(), fmt.Sprintf("exceeds the delay of %v", f.Delay)}
-	case f.Rate < 0:
-		return &FaultsError{"rate", fmt.Sprint(f.Rate), "must not be negative"}
+	case f.Bandwidth < 0:
+		return &FaultsError{"rate", fmt.Sprint(f.Bandwidth), "must not be negative"}
 	case !(f.Drop >= 0 && f.Drop <= 1): // refuses NaN
 		return &FaultsError{"drop", fmt.Sprint(f.Drop), "is not a probability from 0 to 1"}
 	}

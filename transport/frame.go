@@ -65,8 +65,8 @@ const (
 
 	fragmentOverhead = 9 + 9 // offset and total
 
-	// MinLimit is the smallest receive limit. Every message without entries fits it.
-	MinLimit = 512
+	// MinReceiveLimit is the smallest receive limit. Every message without entries fits it.
+	MinReceiveLimit = 512
 )
 
 // fieldSize returns the encoded size of a bytes field of n bytes with a one-byte tag.
@@ -128,9 +128,9 @@ func fragmentSize(f *Fragment) int {
 	return n
 }
 
-// maxPiece returns the size of the largest fragment in a frame of limit bytes. The first
+// maxFragmentData returns the size of the largest fragment in a frame of limit bytes. The first
 // fragment shares its frame with the message's header.
-func maxPiece(limit int, first bool) int {
+func maxFragmentData(limit int, first bool) int {
 	overhead := stampSize
 	if first {
 		overhead = appendOverhead

@@ -14,13 +14,13 @@ import (
 )
 
 var kinds = []struct{ kind, lanes string }{
-	{KindStream, LanesSplit}, {KindStream, LanesShared}, {KindUnary, LanesSplit}, {KindUnary, LanesShared},
+	{PeerTransportStream, LanesSplit}, {PeerTransportStream, LanesShared}, {PeerTransportUnary, LanesSplit}, {PeerTransportUnary, LanesShared},
 }
 
 func eachKind(t *testing.T, test func(t *testing.T, cfg Config)) {
 	t.Helper()
 	for _, k := range kinds {
-		t.Run(k.kind+"/"+k.lanes, func(t *testing.T) { test(t, Config{Kind: k.kind, Lanes: k.lanes}) })
+		t.Run(k.kind+"/"+k.lanes, func(t *testing.T) { test(t, Config{PeerTransport: k.kind, Lanes: k.lanes}) })
 	}
 }
 
@@ -44,10 +44,10 @@ func TestSendReceive(t *testing.T) {
 // Messages passed to Step don't refer to pooled memory. TestMain overwrites released buffers, and later frames reuse
 // them. Every receiver accepts every codec.
 func TestHandedUpIsKept(t *testing.T) {
-	for _, cfg := range []Config{{Kind: KindStream}, {Kind: KindStream, Direct: true}, {Kind: KindUnary}} {
+	for _, cfg := range []Config{{PeerTransport: PeerTransportStream}, {PeerTransport: PeerTransportStream, FastPath: true}, {PeerTransport: PeerTransportUnary}} {
 		for i, codec := range codecNames {
 			for j, compression := range compressions {
-				t.Run(fmt.Sprintf("%s/direct=%v/%s/%s", cfg.Kind, cfg.Direct, codec, compression), func(t *testing.T) {
+				t.Run(fmt.Sprintf("%s/direct=%v/%s/%s", cfg.PeerTransport, cfg.FastPath, codec, compression), func(t *testing.T) {
 					cfg.Codec, cfg.Compression = codec, compression
 					a := startServer(t, 1, cfg)
 					cfg.Codec, cfg.Compression = codecNames[(i+1)%len(codecNames)], compressions[(j+1)%len(compressions)]
@@ -84,21 +84,21 @@ func TestHandedUpIsKept(t *testing.T) {
 // Each strategy sends entries of several sizes to a peer with a receive limit of 1 KiB.
 func TestStrategiesOverRealLimit(t *testing.T) {
 	const limit = 1024
-	largest := int(MaxEntryBytes(ChunkNone, limit))
-	for _, kind := range []string{KindStream, KindUnary} {
+	largest := int(MaxEntrySize(ChunkingNone, limit))
+	for _, kind := range []string{PeerTransportStream, PeerTransportUnary} {
 		for _, name := range strategies {
 			for _, test := range []struct {
 				entry  int
 				passes bool
 			}{
-				{200, true}, {largest, true}, {limit, name == ChunkFragment}, {64 << 10, name == ChunkFragment},
+				{200, true}, {largest, true}, {limit, name == ChunkingFragment}, {64 << 10, name == ChunkingFragment},
 			} {
 				t.Run(fmt.Sprintf("%s/%s/%d", kind, name, test.entry), func(t *testing.T) {
-					a, b := pair(t, Config{Kind: kind, Chunking: name, MaxMessage: limit, ChunkSize: limit})
+					a, b := pair(t, Config{PeerTransport: kind, Chunking: name, MaxMessageSize: limit, ChunkSize: limit})
 					m := appendMessage(5)
 					m.Entries = []*pb.Entry{entryOf(6, test.entry)}
 					a.transport.Send([]*pb.Message{m})
-					want := min(MaxEntryBytes(name, limit), maxReassembled)
+					want := min(MaxEntrySize(name, limit), maxReassembledSize)
 					a.await(t, "entry limit", func() bool { return len(a.limits) > 0 && a.limits[len(a.limits)-1] == want })
 					if test.passes {
 						b.await(t, "the entry", func() bool { return len(b.stepped) == 1 })
@@ -114,9 +114,9 @@ func TestStrategiesOverRealLimit(t *testing.T) {
 						again.Index = &i // the queue ignores repetitions
 						a.transport.Send([]*pb.Message{again})
 					}
-					a.await(t, "drops", func() bool { return a.stat().DroppedCannotFollow.Load() == 51 })
+					a.await(t, "drops", func() bool { return a.stat().DroppedTooLarge.Load() == 51 })
 					refusals := uint64(0)
-					if name == ChunkReactive {
+					if name == ChunkingReactive {
 						refusals = 1
 					}
 					assert.Equal(t, traffic{refusals, 51, refusals, 1, a.stat().Problem}, a.traffic(t, 2))
@@ -135,7 +135,7 @@ func TestStrategiesOverRealLimit(t *testing.T) {
 // connection, and never exceeds the limit again.
 func TestReactiveLearnsOnce(t *testing.T) {
 	eachKind(t, func(t *testing.T, cfg Config) {
-		cfg.Chunking, cfg.MaxMessage = ChunkReactive, 4096
+		cfg.Chunking, cfg.MaxMessageSize = ChunkingReactive, 4096
 		a, b := pair(t, cfg)
 		dials := a.stat().Dials.Load()
 		var sent []*pb.Message
@@ -154,7 +154,7 @@ func TestReactiveLearnsOnce(t *testing.T) {
 }
 
 func TestSendNeverBlocks(t *testing.T) {
-	a := startServer(t, 1, Config{QueueBytes: 1 << 20})
+	a := startServer(t, 1, Config{MaxQueueBytes: 1 << 20})
 	a.transport.SetPeers([]Peer{{ID: 2, Address: "127.0.0.1:1"}})
 	began := time.Now()
 	for i := range 20000 {
@@ -164,9 +164,9 @@ func TestSendNeverBlocks(t *testing.T) {
 	s := a.stat()
 	require.True(t, s.QueueBytes <= 2*(1<<20)+2000, "%+v", s)
 	assert.GreaterOrEqual(t, s.dropped(), uint64(30000))
-	assert.Positive(t, s.DroppedUnconnected.Load())
+	assert.Positive(t, s.DroppedDisconnected.Load())
 	a.transport.Send([]*pb.Message{heartbeat(1, 9), heartbeat(1, 9), heartbeat(4, 2)})
-	got := a.transport.Totals().DroppedUnknownPeer
+	got := a.transport.NodeStats().DroppedUnknownPeer
 	assert.EqualValues(t, 3, got, "%d of 3 messages for nobody are counted", got)
 }
 

@@ -28,16 +28,16 @@ func (grpcCodec) Name() string { return frameSubtype }
 // which must not change any more.
 func (grpcCodec) Marshal(v any) (mem.BufferSlice, error) {
 	if f, ok := v.(*Frame); ok {
-		return encodeScatter(f, scatterSize), nil
+		return encodeZeroCopy(f, minZeroCopySize), nil
 	}
 	return stockCodec.Marshal(v)
 }
 
 // maxFrameStart is the size of a frame with a fragment, at most, up to the fragment's data.
-const maxFrameStart = stampSize + 1 + 2 + MinLimit + 1 + 5 + fragmentOverhead + 1 + 5
+const maxFrameStart = stampSize + 1 + 2 + MinReceiveLimit + 1 + 5 + fragmentOverhead + 1 + 5
 
-// incoming receives the bytes of a frame from gRPC, for decodeFrame.
-type incoming struct {
+// incomingFrame receives the bytes of a frame from gRPC, for decodeFrame.
+type incomingFrame struct {
 	start  [maxFrameStart]byte
 	src    []byte          // the frame, or its start
 	rest   [][]byte        // the remaining data of a fragment
@@ -48,7 +48,7 @@ type incoming struct {
 // buffer, so Unmarshal copies entries once, into memory of the frame's size. The data of a
 // fragment stays in pooled buffers, because the Reassembler copies it.
 func (grpcCodec) Unmarshal(data mem.BufferSlice, v any) error {
-	in, ok := v.(*incoming)
+	in, ok := v.(*incomingFrame)
 	if !ok {
 		return stockCodec.Unmarshal(data, v)
 	}
@@ -77,7 +77,7 @@ func (grpcCodec) Unmarshal(data mem.BufferSlice, v any) error {
 }
 
 // release returns pooled buffers. Nothing decoded from them may be in use.
-func (in *incoming) release() {
+func (in *incomingFrame) release() {
 	in.pooled.Free()
 	clear(in.rest)
 	in.pooled, in.src, in.rest = nil, nil, in.rest[:0]

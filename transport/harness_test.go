@@ -53,7 +53,7 @@ type fakeNode struct {
 
 func newFakeNode(id uint64) *fakeNode {
 	return &fakeNode{
-		identity: Identity{ClusterID: 77, Node: id, Incarnation: 1000 + id}, keep: true,
+		identity: Identity{ClusterID: 77, NodeID: id, Incarnation: 1000 + id}, keep: true,
 		down: map[uint64]int{},
 	}
 }
@@ -73,7 +73,7 @@ func (n *fakeNode) Identity() Identity {
 func (n *fakeNode) Step(cluster uint64, m *pb.Message) (err error) {
 	n.change(func() {
 		if n.identity.ClusterID != 0 && cluster != n.identity.ClusterID {
-			err = errForeign(n.identity, cluster)
+			err = errWrongCluster(n.identity, cluster)
 			return
 		}
 		n.steps++
@@ -89,9 +89,11 @@ func (n *fakeNode) ReportSnapshot(_ uint64, ok bool) {
 	n.change(func() { n.reports = append(n.reports, ok) })
 }
 
-func (n *fakeNode) EntryLimit(bytes uint64) { n.change(func() { n.limits = append(n.limits, bytes) }) }
+func (n *fakeNode) SetMaxEntrySize(bytes uint64) {
+	n.change(func() { n.limits = append(n.limits, bytes) })
+}
 
-func (n *fakeNode) Refused(err error) { n.change(func() { n.refused = append(n.refused, err) }) }
+func (n *fakeNode) ReportRejected(err error) { n.change(func() { n.refused = append(n.refused, err) }) }
 
 func (n *fakeNode) OpenSnapshot(*pb.Message) (io.ReadCloser, error) {
 	if n.openErr != nil {
@@ -185,7 +187,7 @@ func (w *wireStats) HandleRPC(_ context.Context, s stats.RPCStats) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.largest = max(w.largest, in.Length)
-		if _, frame := in.Payload.(*incoming); frame {
+		if _, frame := in.Payload.(*incomingFrame); frame {
 			w.frames++
 		}
 	}
@@ -199,14 +201,14 @@ func (w *wireStats) get() (frames, largest int) {
 
 // withDefaults sets the fields that a test leaves at zero.
 func (c Config) withDefaults() Config {
-	c.Kind = cmp.Or(c.Kind, KindStream)
+	c.PeerTransport = cmp.Or(c.PeerTransport, PeerTransportStream)
 	c.Lanes = cmp.Or(c.Lanes, LanesSplit)
-	c.Chunking = cmp.Or(c.Chunking, ChunkFragment)
-	c.Codec = cmp.Or(c.Codec, CodecScatter)
+	c.Chunking = cmp.Or(c.Chunking, ChunkingFragment)
+	c.Codec = cmp.Or(c.Codec, CodecZeroCopy)
 	c.Compression = cmp.Or(c.Compression, CompressionNone)
-	c.MaxMessage = cmp.Or(c.MaxMessage, 4<<20)
-	c.ChunkSize = cmp.Or(c.ChunkSize, min(1<<20, c.MaxMessage))
-	c.QueueBytes = cmp.Or(c.QueueBytes, 128<<20)
+	c.MaxMessageSize = cmp.Or(c.MaxMessageSize, 4<<20)
+	c.ChunkSize = cmp.Or(c.ChunkSize, min(1<<20, c.MaxMessageSize))
+	c.MaxQueueBytes = cmp.Or(c.MaxQueueBytes, 128<<20)
 	c.SnapshotTimeout = cmp.Or(c.SnapshotTimeout, 10*time.Second)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
@@ -261,10 +263,10 @@ func startServerOn(t testing.TB, node *fakeNode, cfg Config, l net.Listener) *te
 	window := int32(cmp.Or(cfg.GRPCWindow, 1<<20))
 	s.transport = New(cfg, node)
 	creds := insecure.NewCredentials()
-	if cfg.Direct {
-		creds = s.transport.Direct(creds, 0, 0)
+	if cfg.FastPath {
+		creds = s.transport.FastPathCredentials(creds, 0, 0)
 	}
-	s.grpc = grpc.NewServer(grpc.Creds(creds), grpc.MaxRecvMsgSize(cfg.MaxMessage), grpc.StatsHandler(s.wire), experimental.BufferPool(buffers),
+	s.grpc = grpc.NewServer(grpc.Creds(creds), grpc.MaxRecvMsgSize(cfg.MaxMessageSize), grpc.StatsHandler(s.wire), experimental.BufferPool(bufferPool),
 		grpc.ForceServerCodecV2(ServerCodec()),
 		grpc.StaticStreamWindowSize(window), grpc.StaticConnWindowSize(window),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}))
@@ -288,7 +290,7 @@ func (s *testServer) stop() {
 
 func (s *testServer) peer() Peer {
 	id := s.Identity()
-	return Peer{Cluster: 77, ID: id.Node, Incarnation: id.Incarnation, Address: s.address}
+	return Peer{ClusterID: 77, ID: id.NodeID, Incarnation: id.Incarnation, Address: s.address}
 }
 
 // connect makes two nodes peers of each other and waits for the connections.
@@ -298,15 +300,15 @@ func connect(t testing.TB, a, b *testServer) {
 		pair[0].transport.SetPeers([]Peer{pair[1].peer()})
 	}
 	for _, s := range []*testServer{a, b} {
-		s.await(t, "connection", func() bool { return s.transport.Stats()[0].Connected })
+		s.await(t, "connection", func() bool { return s.transport.PeerStats()[0].Connected })
 	}
 }
 
-func (s *testServer) stat() PeerStats { return s.transport.Stats()[0] }
+func (s *testServer) stat() PeerStats { return s.transport.PeerStats()[0] }
 
 // dropped returns the number of messages to the peer that were dropped.
 func (c *Counters) dropped() uint64 {
-	return c.DroppedQueueFull.Load() + c.DroppedUnconnected.Load() + c.DroppedBroken.Load() + c.DroppedCannotFollow.Load()
+	return c.DroppedQueueFull.Load() + c.DroppedDisconnected.Load() + c.DroppedConnectionLost.Load() + c.DroppedTooLarge.Load()
 }
 
 // traffic has the counters of a peer that tests compare.
@@ -321,7 +323,7 @@ func (s *testServer) traffic(t testing.TB, id uint64) traffic {
 	t.Helper()
 	s.await(t, "an empty queue", func() bool { return s.statOf(id).QueueBytes == 0 })
 	p := s.statOf(id)
-	return traffic{p.MessagesSent.Load(), p.dropped(), p.Refusals.Load(), uint64(s.down[id]), p.Problem}
+	return traffic{p.MessagesSent.Load(), p.dropped(), p.RejectedTooLarge.Load(), uint64(s.down[id]), p.Problem}
 }
 
 // receives waits for all entries of some messages. They come in order and as they were sent, and perhaps twice.
@@ -370,7 +372,7 @@ func pairInMemory(t *testing.T, cfg Config) (a, b *testServer) {
 	start = func(node *fakeNode) *testServer {
 		l := bufconn.Listen(1 << 16)
 		s := startServerOn(t, node, cfg, l)
-		s.address, s.again = fmt.Sprintf("node%d:1", node.identity.Node), func() *testServer { return start(node) }
+		s.address, s.again = fmt.Sprintf("node%d:1", node.identity.NodeID), func() *testServer { return start(node) }
 		listeners.Store(s.address, l)
 		return s
 	}

@@ -19,12 +19,12 @@ func TestRestartedCallerWithAnEarlierEpoch(t *testing.T) {
 	frames := pieces(t)
 	for run, epoch := range []uint64{3e9, 2e9, 1e9} {
 		_, err := c.Hello(t.Context(), &transportv1.HelloRequest{
-			Protocol: Protocol, ClusterId: 77, From: 1, FromIncarnation: 1 + uint64(run)/2, To: 2, ReceiveLimitBytes: 4096, Epoch: epoch,
+			Protocol: ProtocolVersion, ClusterId: 77, From: 1, FromIncarnation: 1 + uint64(run)/2, To: 2, ReceiveLimitBytes: 4096, Epoch: epoch,
 		})
 		require.NoError(t, err)
 		for i := range frames {
 			frames[i].Epoch = epoch
-			_, err := c.Send(t.Context(), protoFrame(&frames[i]))
+			_, err := c.Send(t.Context(), toProtoFrame(&frames[i]))
 			require.NoError(t, err, "run %d, piece %d", run, i)
 		}
 	}
@@ -33,7 +33,7 @@ func TestRestartedCallerWithAnEarlierEpoch(t *testing.T) {
 
 // A caller checks for itself that it reached the intended node.
 func TestCheckHelloResponse(t *testing.T) {
-	peer := Peer{Cluster: 77, ID: 2, Incarnation: 12, Address: "there"}
+	peer := Peer{ClusterID: 77, ID: 2, Incarnation: 12, Address: "there"}
 	for _, test := range []struct {
 		name   string
 		change func(*transportv1.HelloResponse)
@@ -45,9 +45,9 @@ func TestCheckHelloResponse(t *testing.T) {
 		{"another node", func(r *transportv1.HelloResponse) { r.Node = 3 }, "there is node 3, not node 2"},
 		{"another cluster", func(r *transportv1.HelloResponse) { r.ClusterId = 78 }, "is in cluster 000000000000004e, not 000000000000004d"},
 		{"another memory", func(r *transportv1.HelloResponse) { r.Incarnation = 13 }, "remove node 2, add it again under a new id"},
-		{"receive limit", func(r *transportv1.HelloResponse) { r.ReceiveLimitBytes = MinLimit - 1 }, "below the minimum"},
+		{"receive limit", func(r *transportv1.HelloResponse) { r.ReceiveLimitBytes = MinReceiveLimit - 1 }, "below the minimum"},
 	} {
-		r := &transportv1.HelloResponse{Protocol: Protocol, ClusterId: 77, Node: 2, Incarnation: 12, ReceiveLimitBytes: MinLimit}
+		r := &transportv1.HelloResponse{Protocol: ProtocolVersion, ClusterId: 77, Node: 2, Incarnation: 12, ReceiveLimitBytes: MinReceiveLimit}
 		test.change(r)
 		err := checkHelloResponse(peer, r)
 		if test.text == "" {

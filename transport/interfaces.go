@@ -15,16 +15,16 @@ import (
 // Config says how one node talks to the others. kv/node has the defaults: only Dial
 // and Certificate may be nil.
 type Config struct {
-	// Values are constants of this package, such as KindStream.
-	Kind, Lanes, Chunking, Codec, Compression string
-	// MaxMessage is the receive limit of the peer port in bytes. Hello announces it to
+	// Values are constants of this package, such as PeerTransportStream.
+	PeerTransport, Lanes, Chunking, Codec, Compression string
+	// MaxMessageSize is the receive limit of the peer port in bytes. Hello announces it to
 	// peers.
-	MaxMessage int
+	MaxMessageSize int
 	// ChunkSize is the target size of an encoded frame with chunking fragment, inclusive,
 	// and of the frames of snapshots.
 	ChunkSize int
-	// QueueBytes bounds the messages queued in one lane to a peer.
-	QueueBytes int64
+	// MaxQueueBytes bounds the messages queued in one lane to a peer.
+	MaxQueueBytes int64
 	// Faults apply to all peers until SetFaults changes them.
 	Faults Faults
 	// SnapshotRate bounds the snapshot bytes per second to all peers together; 0 is
@@ -33,20 +33,20 @@ type Config struct {
 	// SnapshotTimeout is how long a transfer may go without progress. The duration of a
 	// whole transfer has no limit.
 	SnapshotTimeout time.Duration
-	// SnapshotKeep is how long the receiver keeps an interrupted snapshot to resume it; 0
+	// SnapshotResumeWindow is how long the receiver keeps an interrupted snapshot to resume it; 0
 	// disables this.
-	SnapshotKeep time.Duration
-	// DeadTimeout is how long a peer's machine may acknowledge no packet before a TCP connection to it is replaced.
+	SnapshotResumeWindow time.Duration
+	// DeadConnTimeout is how long a peer's machine may acknowledge no packet before a TCP connection to it is replaced.
 	// A long round-trip time extends it. 0 leaves dead connections to HTTP/2 pings.
-	DeadTimeout time.Duration
+	DeadConnTimeout time.Duration
 	// GRPCWindow is the HTTP/2 window of streams and connections. GRPCWriteBuffer is the
 	// number of bytes that gRPC gathers per connection before it writes. 0 selects gRPC's
 	// default.
 	GRPCWindow, GRPCWriteBuffer int
-	// Direct enables the fast path, which sends messages of up to 16 KiB without grpc-go to peers that also enable it.
-	// It requires KindStream and CompressionNone, and the server of the peer port needs the credentials that
-	// Transport.Direct returns.
-	Direct bool
+	// FastPath enables the fast path, which sends messages of up to 16 KiB without grpc-go to peers that also enable it.
+	// It requires PeerTransportStream and CompressionNone, and the server of the peer port needs the credentials that
+	// Transport.FastPathCredentials returns.
+	FastPath bool
 	// Dial connects to a peer port; nil is TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Certificate of this node. With one, a peer must show its own, and speak for itself
@@ -57,7 +57,7 @@ type Config struct {
 
 // Peer is another node of a cluster. A connection to it carries messages of that cluster only.
 type Peer struct {
-	Cluster, ID uint64
+	ClusterID, ID uint64
 	// Incarnation from the membership. A node that answers with another one is refused; 0
 	// disables the check.
 	Incarnation uint64
@@ -68,10 +68,10 @@ type Peer struct {
 // Identity is the node's description of itself in Hello.
 type Identity struct {
 	ClusterID   uint64 // 0 if the node belongs to no cluster
-	Node        uint64
+	NodeID      uint64
 	Incarnation uint64
 	PeerAddress string // advertised address of the peer port
-	Alone       bool   // no other node belongs to its cluster
+	SoleMember  bool   // no other node belongs to its cluster
 }
 
 // Handler is the node that uses the transport. Its methods are called concurrently and must
@@ -92,12 +92,12 @@ type Handler interface {
 	OpenSnapshot(m *raftpb.Message) (io.ReadCloser, error)
 	// AcceptSnapshot starts to receive the snapshot of a peer's MsgSnap. Errors are like those of Step.
 	AcceptSnapshot(cluster uint64, m *raftpb.Message) (SnapshotWriter, error)
-	// EntryLimit reports the size in bytes of the largest encoded raft entry that all peers
+	// SetMaxEntrySize reports the size in bytes of the largest encoded raft entry that all peers
 	// accept. It is called when the transport is created and after each change.
-	EntryLimit(bytes uint64)
-	// Refused is called when a peer permanently refuses this node, because the node has
+	SetMaxEntrySize(bytes uint64)
+	// ReportRejected is called when a peer permanently refuses this node, because the node has
 	// lost the memory that the cluster knows. The node must stop.
-	Refused(err error)
+	ReportRejected(err error)
 }
 
 // SnapshotWriter receives one snapshot in order. One goroutine at a time uses it. When the
@@ -114,28 +114,28 @@ type SnapshotWriter interface {
 	Abort()
 }
 
-// Chunking strategies. ChunkNone and ChunkRaft never split a message.
+// Chunking strategies. ChunkingNone and ChunkingRaft never split a message.
 const (
-	ChunkNone     = "none"
-	ChunkRaft     = "raft"     // limits the size of raft's appends
-	ChunkReactive = "reactive" // learns the peer's limit from a refusal
-	ChunkFragment = "fragment" // splits large entries, too
+	ChunkingNone     = "none"
+	ChunkingRaft     = "raft"     // limits the size of raft's appends
+	ChunkingReactive = "reactive" // learns the peer's limit from a refusal
+	ChunkingFragment = "fragment" // splits large entries, too
 )
 
 // Transport kinds.
 const (
-	KindUnary  = "unary"
-	KindStream = "stream"
+	PeerTransportUnary  = "unary"
+	PeerTransportStream = "stream"
 )
 
 // Codecs. All produce the same bytes, so the nodes of a cluster may use different codecs.
 const (
-	CodecProto   = "proto"     // generated message and stock marshaller
-	CodecScatter = "zero-copy" // no copy of large data
+	CodecProto    = "proto"     // generated message and stock marshaller
+	CodecZeroCopy = "zero-copy" // no copy of large data
 )
 
 // Compression of messages to peers. zstd uses its fastest level, gzip its default. Split
-// uses the uncompressed size of frames; see FrameLimit.
+// uses the uncompressed size of frames; see MaxFrameSize.
 const (
 	CompressionNone = "none"
 	CompressionGzip = "gzip"

@@ -31,7 +31,7 @@ func connectTo(t *testing.T, a *testServer, peers ...*testServer) {
 	}
 	a.transport.SetPeers(list)
 	a.await(t, "connections", func() bool {
-		for _, s := range a.transport.Stats() {
+		for _, s := range a.transport.PeerStats() {
 			if !s.Connected {
 				return false
 			}
@@ -41,7 +41,7 @@ func connectTo(t *testing.T, a *testServer, peers ...*testServer) {
 }
 
 func (s *testServer) statOf(id uint64) PeerStats {
-	for _, p := range s.transport.Stats() {
+	for _, p := range s.transport.PeerStats() {
 		if p.ID == id {
 			return p
 		}
@@ -53,13 +53,13 @@ func (s *testServer) statOf(id uint64) PeerStats {
 // entry depends on the current peers.
 func TestLimitsDifferByPeer(t *testing.T) {
 	limits := map[uint64]int{2: 1 << 10, 3: 64 << 10, 4: 4 << 20}
-	for _, kind := range []string{KindStream, KindUnary} {
+	for _, kind := range []string{PeerTransportStream, PeerTransportUnary} {
 		t.Run(kind, func(t *testing.T) {
-			cfg := Config{Kind: kind, MaxMessage: 4 << 20}
+			cfg := Config{PeerTransport: kind, MaxMessageSize: 4 << 20}
 			a := startServer(t, 1, cfg)
 			var peers []*testServer
 			for id := uint64(2); id <= 4; id++ {
-				cfg.MaxMessage = limits[id]
+				cfg.MaxMessageSize = limits[id]
 				peers = append(peers, startServer(t, id, cfg))
 			}
 			connectTo(t, a, peers...)
@@ -68,7 +68,7 @@ func TestLimitsDifferByPeer(t *testing.T) {
 				a.transport.Send([]*pb.Message{appendTo(id, size)})
 			}
 			for _, p := range peers {
-				id := p.identity.Node
+				id := p.identity.NodeID
 				p.await(t, "the entry", func() bool { return len(p.stepped) == 1 })
 				assert.True(t, proto.Equal(p.stepped[0], appendTo(id, size)), "node %d has something else", id)
 				want := min(limits[id], frameSize(appendTo(id, size)))
@@ -84,11 +84,11 @@ func TestLimitsDifferByPeer(t *testing.T) {
 }
 
 func TestEntryLimitFollowsPeers(t *testing.T) {
-	cfg := Config{Chunking: ChunkNone, MaxMessage: 4 << 20}
+	cfg := Config{Chunking: ChunkingNone, MaxMessageSize: 4 << 20}
 	a := startServer(t, 1, cfg)
 	servers := map[uint64]*testServer{}
 	for id, limit := range map[uint64]int{2: 1 << 10, 3: 64 << 10, 4: 4 << 20, 5: 8 << 20} {
-		servers[id] = startServer(t, id, Config{Chunking: ChunkNone, MaxMessage: limit})
+		servers[id] = startServer(t, id, Config{Chunking: ChunkingNone, MaxMessageSize: limit})
 	}
 	for _, step := range []struct {
 		peers []uint64
@@ -109,7 +109,7 @@ func TestEntryLimitFollowsPeers(t *testing.T) {
 			peers = append(peers, servers[id])
 		}
 		connectTo(t, a, peers...)
-		want := MaxEntryBytes(ChunkNone, step.least)
+		want := MaxEntrySize(ChunkingNone, step.least)
 		a.await(t, fmt.Sprintf("peers %v: entries up to %d", step.peers, want), func() bool {
 			return len(a.limits) > 0 && a.limits[len(a.limits)-1] == want
 		})
@@ -127,11 +127,11 @@ func TestCannotFollowHeals(t *testing.T) {
 		s.stop()
 		return startServerAt(t, s.fakeNode, cfg, s.address)
 	}
-	for _, name := range []string{ChunkNone, ChunkRaft, ChunkReactive} {
+	for _, name := range []string{ChunkingNone, ChunkingRaft, ChunkingReactive} {
 		for _, heal := range []string{"peer takes more", "sender cuts"} {
 			t.Run(name+"/"+heal, func(t *testing.T) {
-				cfg := Config{Chunking: name, MaxMessage: 4 << 20}
-				a, b, c := startServer(t, 1, cfg), startServer(t, 2, cfg), startServer(t, 3, Config{Chunking: name, MaxMessage: low})
+				cfg := Config{Chunking: name, MaxMessageSize: 4 << 20}
+				a, b, c := startServer(t, 1, cfg), startServer(t, 2, cfg), startServer(t, 3, Config{Chunking: name, MaxMessageSize: low})
 				connectTo(t, a, b, c)
 				send := func() { a.transport.Send([]*pb.Message{appendTo(2, size), appendTo(3, size)}) }
 				send()
@@ -153,7 +153,7 @@ func TestCannotFollowHeals(t *testing.T) {
 				c.await(t, "a heartbeat", func() bool { return len(c.stepped) == 1 })
 
 				if heal == "sender cuts" {
-					cfg.Chunking = ChunkFragment
+					cfg.Chunking = ChunkingFragment
 					a = restart(t, a, cfg)
 					connectTo(t, a, b, c)
 				} else {
@@ -181,7 +181,7 @@ func TestLanesOrder(t *testing.T) {
 	for _, chunk := range []int{1 << 10, 64 << 10} {
 		for lanes, rate := range map[string]int64{LanesSplit: 1 << 20, LanesShared: 64 << 20} {
 			t.Run(fmt.Sprintf("%s/%dKiB", lanes, chunk>>10), func(t *testing.T) {
-				a, b := pair(t, Config{Lanes: lanes, ChunkSize: chunk, MaxMessage: 64 << 10, Faults: Faults{Rate: rate}})
+				a, b := pair(t, Config{Lanes: lanes, ChunkSize: chunk, MaxMessageSize: 64 << 10, Faults: Faults{Bandwidth: rate}})
 				a.transport.Send([]*pb.Message{appendMessage(5, size)})
 				b.await(t, "some frames", func() bool { frames, _ := b.wire.get(); return frames >= 3 })
 				a.transport.Send([]*pb.Message{heartbeat(1, 2)})

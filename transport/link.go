@@ -29,7 +29,7 @@ import (
 //
 // Connections take turns, so a heartbeat doesn't wait for all that another lane has to send.
 // What the peer sends back takes Delay, too, but has no rate: it is only answers.
-type link struct{ now atomic.Pointer[condition] }
+type link struct{ state atomic.Pointer[condition] }
 
 // condition is a link with faults that never change. A new one replaces it.
 type condition struct {
@@ -44,42 +44,42 @@ type condition struct {
 }
 
 const (
-	// linkQueue is how early a packet may be put on a busy link. A goroutine that wakes up
+	// maxLinkBacklog is how early a packet may be put on a busy link. A goroutine that wakes up
 	// late doesn't waste the link's time.
-	linkQueue = 4 * time.Millisecond
-	// A connection has its turn for a packet or for linkTurn, whichever is more.
-	linkTurn   = time.Millisecond
-	packetSize = 1500
+	maxLinkBacklog = 4 * time.Millisecond
+	// A connection has its turn for a packet or for linkQuantum, whichever is more.
+	linkQuantum = time.Millisecond
+	packetSize  = 1500
 	// maxTravelling bounds the packets of a connection in each direction.
 	maxTravelling = 4096
-	// recheck is the longest wait before checking whether the faults were replaced.
-	recheck = 20 * time.Millisecond
+	// faultPollInterval is the longest wait before checking whether the faults were replaced.
+	faultPollInterval = 20 * time.Millisecond
 )
 
-// runtimeTimers is set in tests that run in virtual time.
-var runtimeTimers atomic.Bool
+// useRuntimeTimers is set in tests that run in virtual time.
+var useRuntimeTimers atomic.Bool
 
 func newLink(from, to uint64, f Faults) *link {
 	k := new(link)
-	k.set(from, to, f)
+	k.setFaults(from, to, f)
 	return k
 }
 
-// set replaces the faults. The random sequence of losses begins anew, with one of its own
+// setFaults replaces the faults. The random sequence of losses begins anew, with one of its own
 // for each ordered pair of nodes.
-func (k *link) set(from, to uint64, f Faults) {
+func (k *link) setFaults(from, to uint64, f Faults) {
 	const golden = 0x9e3779b97f4a7c15 // spreads small ids over all bits
 	pair := from*golden + bits.RotateLeft64(to*golden, 32)
 	random := rand.New(rand.NewPCG(f.Seed, pair)) //nolint:gosec // must be repeatable, not secret
-	k.now.Store(&condition{Faults: f, of: k, turn: make(chan struct{}, 1), random: random})
+	k.state.Store(&condition{Faults: f, of: k, turn: make(chan struct{}, 1), random: random})
 }
 
-func (k *link) faults() Faults { return k.now.Load().Faults }
+func (k *link) faults() Faults { return k.state.Load().Faults }
 
-// loses draws whether a message is lost before it is queued. During a partition snapshots
+// shouldDrop draws whether a message is lost before it is queued. During a partition snapshots
 // wait instead.
-func (k *link) loses(m *pb.Message) bool {
-	c := k.now.Load()
+func (k *link) shouldDrop(m *pb.Message) bool {
+	c := k.state.Load()
 	if c.Drop > 0 {
 		c.drawing.Lock()
 		defer c.drawing.Unlock()
@@ -92,8 +92,8 @@ func (k *link) loses(m *pb.Message) bool {
 
 // awaitHealing blocks during a partition.
 func (k *link) awaitHealing(ctx context.Context) error {
-	for k.now.Load().Partition {
-		if err := timer.Sleep(ctx, recheck); err != nil {
+	for k.state.Load().Partition {
+		if err := timer.Sleep(ctx, faultPollInterval); err != nil {
 			return err
 		}
 	}
@@ -101,16 +101,16 @@ func (k *link) awaitHealing(ctx context.Context) error {
 }
 
 // fast reports that bytes needn't wait.
-func (c *condition) fast() bool { return c.Delay == 0 && c.Rate == 0 }
+func (c *condition) fast() bool { return c.Delay == 0 && c.Bandwidth == 0 }
 
 // sleep waits until a time, or until the faults are replaced.
 func (c *condition) sleep(t *timer.Timer, until time.Time) error {
-	for c.of.now.Load() == c {
+	for c.of.state.Load() == c {
 		wait := time.Until(until)
 		if wait <= 0 {
 			break
 		}
-		if err := t.Wait(min(wait, recheck)); err != nil {
+		if err := t.Wait(min(wait, faultPollInterval)); err != nil {
 			return err
 		}
 	}
@@ -125,25 +125,25 @@ func (c *condition) put(ctx context.Context, n int) (int, time.Time, error) {
 	case <-ctx.Done():
 		return 0, time.Time{}, ctx.Err()
 	}
-	if c.Rate > 0 {
+	if c.Bandwidth > 0 {
 		t := timer.New(ctx, false)
 		defer t.Close()
-		if err := c.sleep(t, c.free.Add(-linkQueue)); err != nil {
+		if err := c.sleep(t, c.free.Add(-maxLinkBacklog)); err != nil {
 			return 0, time.Time{}, err
 		}
 	}
 	if now := time.Now(); c.free.Before(now) {
 		c.free = now
 	}
-	if c.Rate > 0 {
-		n = min(n, max(packetSize, int(float64(c.Rate)*linkTurn.Seconds())))
-		c.free = c.free.Add(time.Duration(float64(n) / float64(c.Rate) * float64(time.Second)))
+	if c.Bandwidth > 0 {
+		n = min(n, max(packetSize, int(float64(c.Bandwidth)*linkQuantum.Seconds())))
+		c.free = c.free.Add(time.Duration(float64(n) / float64(c.Bandwidth) * float64(time.Second)))
 	}
-	return n, c.arrival(c.free), nil
+	return n, c.arrivalTime(c.free), nil
 }
 
-// arrival returns when bytes arrive that left at a time.
-func (c *condition) arrival(left time.Time) time.Time {
+// arrivalTime returns when bytes arrive that left at a time.
+func (c *condition) arrivalTime(left time.Time) time.Time {
 	if c.Jitter > 0 {
 		left = left.Add(rand.N(2*c.Jitter) - c.Jitter) //nolint:gosec // no secret
 	}
@@ -164,7 +164,7 @@ func (o overLink) ClientHandshake(
 	ctx context.Context, authority string, conn net.Conn,
 ) (net.Conn, credentials.AuthInfo, error) {
 	o.liveness.watch(conn)
-	return o.TransportCredentials.ClientHandshake(ctx, authority, newLinked(conn, o.link))
+	return o.TransportCredentials.ClientHandshake(ctx, authority, newLinkConn(conn, o.link))
 }
 
 // Clone implements credentials.TransportCredentials.
@@ -198,7 +198,7 @@ type packet struct {
 	arrives time.Time
 }
 
-func newLinked(conn net.Conn, k *link) *linked {
+func newLinkConn(conn net.Conn, k *link) *linked {
 	c := &linked{Conn: conn, link: k}
 	c.ctx, c.close = context.WithCancel(context.Background())
 	return c
@@ -224,7 +224,7 @@ type linkedSocket linked
 func (s *linkedSocket) SyscallConn() (syscall.RawConn, error) {
 	c := (*linked)(s)
 	socket, isTCP := c.Conn.(*net.TCPConn)
-	if !isTCP || !c.passesThrough(c.link.now.Load()) {
+	if !isTCP || !c.passesThrough(c.link.state.Load()) {
 		return nil, errors.ErrUnsupported
 	}
 	return socket.SyscallConn()
@@ -240,7 +240,7 @@ func (c *linked) SetReadDeadline(t time.Time) error {
 
 func (c *linked) Write(b []byte) (int, error) {
 	for sent := 0; sent < len(b); {
-		now := c.link.now.Load()
+		now := c.link.state.Load()
 		if c.passesThrough(now) {
 			n, err := c.Conn.Write(b[sent:])
 			return sent + n, err
@@ -267,7 +267,7 @@ func (c *linked) Write(b []byte) (int, error) {
 
 func (c *linked) Read(b []byte) (int, error) {
 	if c.in == nil {
-		if c.link.now.Load().fast() {
+		if c.link.state.Load().fast() {
 			return c.Conn.Read(b)
 		}
 		c.readsAhead.Store(true)
@@ -296,8 +296,8 @@ func (c *linked) receive(to chan<- packet) {
 	b := make([]byte, 32<<10)
 	for {
 		n, err := c.Conn.Read(b)
-		now := c.link.now.Load()
-		p := packet{bytes.Clone(b[:n]), err, now, now.arrival(time.Now())}
+		now := c.link.state.Load()
+		p := packet{bytes.Clone(b[:n]), err, now, now.arrivalTime(time.Now())}
 		if !c.pass(to, p) || err != nil {
 			return
 		}
@@ -316,7 +316,7 @@ func (c *linked) pass(to chan<- packet, p packet) bool {
 
 // deliver hands packets over when they arrive, in order.
 func (c *linked) deliver(from <-chan packet, hand func(packet)) {
-	clock := timer.New(c.ctx, !runtimeTimers.Load())
+	clock := timer.New(c.ctx, !useRuntimeTimers.Load())
 	defer clock.Close()
 	for {
 		select {

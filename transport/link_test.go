@@ -26,17 +26,17 @@ func TestFaultsCheck(t *testing.T) {
 		want string
 	}{
 		{Faults{}, ""},
-		{Faults{Delay: ms, Jitter: ms, Rate: 1, Drop: 1, Partition: true, Seed: 1}, ""},
+		{Faults{Delay: ms, Jitter: ms, Bandwidth: 1, Drop: 1, Partition: true, Seed: 1}, ""},
 		{Faults{Delay: -ms}, "delay -1ms must not be negative"},
 		{Faults{Delay: time.Hour}, "delay 1h0m0s exceeds the maximum 500ms"},
 		{Faults{Delay: ms, Jitter: 2 * ms}, "jitter 2ms exceeds the delay of 1ms"},
 		{Faults{Delay: ms, Jitter: -ms}, "jitter -1ms must not be negative"},
-		{Faults{Rate: -1}, "rate -1 must not be negative"},
+		{Faults{Bandwidth: -1}, "rate -1 must not be negative"},
 		{Faults{Drop: 1.1}, "drop 1.1 is not a probability from 0 to 1"},
 		{Faults{Drop: math.NaN()}, "drop NaN is not a probability from 0 to 1"},
 	} {
 		got := ""
-		if err := test.f.Check(); err != nil {
+		if err := test.f.Validate(); err != nil {
 			got = err.Error()
 		}
 		assert.Equal(t, test.want, got, "%+v", test.f)
@@ -53,11 +53,11 @@ func TestLosses(t *testing.T) {
 		k, again := newLink(pair[0], pair[1], f), newLink(pair[0], pair[1], f)
 		lost, fates := 0, make([]byte, n)
 		for i := range n {
-			if k.loses(heartbeat(1, 2)) {
+			if k.shouldDrop(heartbeat(1, 2)) {
 				lost++
 				fates[i] = 1
 			}
-			require.Equal(t, fates[i] == 1, again.loses(heartbeat(1, 2)), "message %d", i)
+			require.Equal(t, fates[i] == 1, again.shouldDrop(heartbeat(1, 2)), "message %d", i)
 		}
 		// The seed is fixed, so this test always has the same result.
 		assert.InDelta(t, n*f.Drop, lost, 4*math.Sqrt(n*f.Drop*(1-f.Drop)))
@@ -70,14 +70,14 @@ func TestLosses(t *testing.T) {
 // receives, and sends back what it gets.
 func inVirtualTime(t *testing.T, f Faults, test func(k *link, dial func() (near net.Conn, peer net.Conn))) {
 	t.Helper()
-	runtimeTimers.Store(true) // synctest doesn't control the kernel's
-	defer runtimeTimers.Store(false)
+	useRuntimeTimers.Store(true) // synctest doesn't control the kernel's
+	defer useRuntimeTimers.Store(false)
 	synctest.Test(t, func(*testing.T) {
 		k := newLink(1, 2, f)
 		var open []net.Conn
 		test(k, func() (net.Conn, net.Conn) {
 			raw, peer := net.Pipe()
-			near := newLinked(raw, k)
+			near := newLinkConn(raw, k)
 			open = append(open, near, peer)
 			return near, peer
 		})
@@ -94,7 +94,7 @@ func TestLinkInVirtualTime(t *testing.T) {
 		delay := time.Duration(rapid.SampledFrom([]int64{0, 1, 5, 50}).Draw(t, "delay")) * time.Millisecond
 		return Faults{
 			Delay: delay, Jitter: time.Duration(rapid.Int64Range(0, int64(delay)).Draw(t, "jitter")),
-			Rate: rapid.SampledFrom([]int64{0, 100_000, 10_000_000}).Draw(t, "rate"),
+			Bandwidth: rapid.SampledFrom([]int64{0, 100_000, 10_000_000}).Draw(t, "rate"),
 		}
 	})
 	rapid.Check(t, func(rt *rapid.T) {
@@ -120,8 +120,8 @@ func TestLinkInVirtualTime(t *testing.T) {
 					}
 					got.Write(b[:n])
 					earliest := f.Delay - f.Jitter
-					if f.Rate > 0 {
-						earliest += time.Duration(float64(got.Len())/float64(f.Rate)*1e9) - time.Microsecond
+					if f.Bandwidth > 0 {
+						earliest += time.Duration(float64(got.Len())/float64(f.Bandwidth)*1e9) - time.Microsecond
 					}
 					if after := time.Since(began); change >= len(sizes) && after < earliest {
 						rt.Errorf("%d bytes arrived after %v, earliest %v", got.Len(), after, earliest)
@@ -130,7 +130,7 @@ func TestLinkInVirtualTime(t *testing.T) {
 			}()
 			for i, n := range sizes {
 				if i == change {
-					k.set(1, 2, then)
+					k.setFaults(1, 2, then)
 				}
 				data := randomBytes(n, uint64(i))
 				sent.Write(data)
@@ -139,9 +139,9 @@ func TestLinkInVirtualTime(t *testing.T) {
 			}
 			if change < len(sizes) {
 				healed := time.Now()
-				k.set(1, 2, Faults{})
+				k.setFaults(1, 2, Faults{})
 				<-done
-				require.LessOrEqual(rt, time.Since(healed), 2*recheck)
+				require.LessOrEqual(rt, time.Since(healed), 2*faultPollInterval)
 			}
 			<-done
 			require.True(rt, bytes.Equal(sent.Bytes(), got.Bytes()), "other bytes arrived")
@@ -151,7 +151,7 @@ func TestLinkInVirtualTime(t *testing.T) {
 
 // All connections to a peer share the rate of its link, as lanes and snapshots do on a real network.
 func TestConnectionsShareTheRate(t *testing.T) {
-	inVirtualTime(t, Faults{Rate: 1_000_000}, func(_ *link, dial func() (net.Conn, net.Conn)) {
+	inVirtualTime(t, Faults{Bandwidth: 1_000_000}, func(_ *link, dial func() (net.Conn, net.Conn)) {
 		began := time.Now()
 		var all sync.WaitGroup
 		for range 3 {
@@ -167,7 +167,7 @@ func TestConnectionsShareTheRate(t *testing.T) {
 // A heartbeat gets its turn while another lane has more to send than the link can carry, and
 // its answer is delayed, too.
 func TestHeartbeatBesideBulkInVirtualTime(t *testing.T) {
-	f := Faults{Delay: 5 * time.Millisecond, Rate: 20_000_000}
+	f := Faults{Delay: 5 * time.Millisecond, Bandwidth: 20_000_000}
 	inVirtualTime(t, f, func(_ *link, dial func() (net.Conn, net.Conn)) {
 		for range 3 {
 			bulk, sink := dial()
@@ -205,7 +205,7 @@ func TestHeartbeatBesideBulkInVirtualTime(t *testing.T) {
 			require.NoError(t, err)
 			took := time.Since(began)
 			assert.GreaterOrEqual(t, took, 2*f.Delay)
-			assert.LessOrEqual(t, took, 2*f.Delay+linkQueue+5*linkTurn)
+			assert.LessOrEqual(t, took, 2*f.Delay+maxLinkBacklog+5*linkQuantum)
 			time.Sleep(10 * time.Millisecond)
 		}
 	})
@@ -214,9 +214,9 @@ func TestHeartbeatBesideBulkInVirtualTime(t *testing.T) {
 // Jitter shortens a delay as often as it lengthens it, so a quiet link has the mean that the user set.
 func TestJitter(t *testing.T) {
 	f, now := Faults{Delay: 10 * time.Millisecond, Jitter: 5 * time.Millisecond}, time.Now()
-	on, shortest, longest := newLink(1, 2, f).now.Load(), time.Hour, time.Duration(0)
+	on, shortest, longest := newLink(1, 2, f).state.Load(), time.Hour, time.Duration(0)
 	for range 1000 {
-		took := on.arrival(now).Sub(now)
+		took := on.arrivalTime(now).Sub(now)
 		shortest, longest = min(shortest, took), max(longest, took)
 	}
 	assert.InDelta(t, f.Delay-f.Jitter, shortest, float64(time.Millisecond))
@@ -240,7 +240,7 @@ func TestWindowOverLink(t *testing.T) {
 // With one RPC at a time, each frame pays a round trip.
 func TestUnaryOverLink(t *testing.T) {
 	const delay = 50 * time.Millisecond
-	a, b := pair(t, Config{Faults: Faults{Delay: delay}, Kind: KindUnary})
+	a, b := pair(t, Config{Faults: Faults{Delay: delay}, PeerTransport: PeerTransportUnary})
 	began := time.Now()
 	for i := range 5 {
 		a.transport.Send([]*pb.Message{appendMessage(uint64(i), 100)})
@@ -257,7 +257,7 @@ func TestPartition(t *testing.T) {
 	a.transport.Send([]*pb.Message{heartbeat(1, 2), snap()})
 	b.transport.Send([]*pb.Message{heartbeat(2, 1)})
 	a.await(t, "the other way", func() bool { return a.steps == 1 })
-	time.Sleep(3 * recheck)
+	time.Sleep(3 * faultPollInterval)
 	s := a.stat()
 	require.True(t, s.Connected, "%+v", s)
 	require.True(t, strings.HasPrefix(s.Problem, "partition"), "%+v", s)

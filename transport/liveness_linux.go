@@ -20,14 +20,14 @@ func stateOf(socket *net.TCPConn) (state tcpState, err error) {
 	err = control(socket, func(fd int) error {
 		info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 		if err == nil {
-			state = stateFrom(info)
+			state = tcpStateFromInfo(info)
 		}
 		return err
 	})
 	return state, err
 }
 
-func stateFrom(info *unix.TCPInfo) (state tcpState) {
+func tcpStateFromInfo(info *unix.TCPInfo) (state tcpState) {
 	// A single probe may have just been sent: those for a closed receive window are up to minutes apart.
 	if info.Retransmits > 0 || info.Probes > 1 {
 		state.silence = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond

@@ -54,7 +54,7 @@ const testDeadTimeout = 3 * time.Second
 
 func pairBehindFirewall(t *testing.T, cfg Config) (a, b *testServer, wall *firewall) {
 	t.Helper()
-	cfg.DeadTimeout = testDeadTimeout
+	cfg.DeadConnTimeout = testDeadTimeout
 	wall = &firewall{Listener: testutil.Listen(t)}
 	a, b = startServer(t, 1, cfg), startServerOn(t, newFakeNode(2), cfg, wall)
 	connect(t, a, b)
@@ -64,14 +64,14 @@ func pairBehindFirewall(t *testing.T, cfg Config) (a, b *testServer, wall *firew
 
 // Dead connections are replaced before a ping would find them.
 func TestDeadConnectionsAreReplaced(t *testing.T) {
-	const soonerThanPings = keepaliveTime + keepaliveWait - time.Second
+	const soonerThanPings = keepaliveTime + keepaliveTimeout - time.Second
 	// The cases mostly wait, so they all run at once, however few cores there are.
 	var cases sync.WaitGroup
 	defer cases.Wait()
 	run := func(name string, test func(*testing.T)) { cases.Go(func() { t.Run(name, test) }) }
 
 	run("idle lanes", func(t *testing.T) {
-		a, b, wall := pairBehindFirewall(t, Config{Direct: true})
+		a, b, wall := pairBehindFirewall(t, Config{FastPath: true})
 		dead, began := wall.dropState(t), time.Now()
 		a.await(t, "new connections", func() bool {
 			return a.stat().Dials.Load() >= 2*uint64(dead) && a.stat().Connected
@@ -80,7 +80,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 		a.transport.Send([]*pb.Message{heartbeat(1, 2), appendMessage(0, 100), appendMessage(1, 1<<20)})
 		b.await(t, "messages on both lanes and paths", func() bool { return len(b.stepped) == 3 })
 	})
-	for name, cfg := range map[string]Config{"fast path": {Direct: true}, "stream": {}, "unary": {Kind: KindUnary}} {
+	for name, cfg := range map[string]Config{"fast path": {FastPath: true}, "stream": {}, "unary": {PeerTransport: PeerTransportUnary}} {
 		run(name, func(t *testing.T) {
 			a, b, wall := pairBehindFirewall(t, cfg)
 			wall.dropState(t)
@@ -98,7 +98,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 		})
 	}
 	run("snapshot", func(t *testing.T) {
-		a, _, wall := pairBehindFirewall(t, Config{SnapshotKeep: time.Minute, SnapshotTimeout: time.Minute})
+		a, _, wall := pairBehindFirewall(t, Config{SnapshotResumeWindow: time.Minute, SnapshotTimeout: time.Minute})
 		a.snapshot = randomBytes(8<<20, 1)
 		var once sync.Once
 		a.onRead = func(offset int) {
@@ -117,7 +117,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 
 	// Neither a peer that is too busy to respond nor a message that takes long to arrive looks dead.
 	run("busy peer", func(t *testing.T) {
-		a, b, _ := pairBehindFirewall(t, Config{Direct: true})
+		a, b, _ := pairBehindFirewall(t, Config{FastPath: true})
 		dials := a.stat().Dials.Load()
 		b.change(func() { // blocks Step
 			a.transport.Send([]*pb.Message{heartbeat(1, 2), appendMessage(0, 100)})
@@ -128,7 +128,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 	})
 	run("slow link", func(t *testing.T) {
 		const size = 300_000
-		a, b, _ := pairBehindFirewall(t, Config{Direct: true, Faults: Faults{Rate: size / 4}})
+		a, b, _ := pairBehindFirewall(t, Config{FastPath: true, Faults: Faults{Bandwidth: size / 4}})
 		dials := a.stat().Dials.Load()
 		a.transport.Send([]*pb.Message{appendMessage(0, size)})
 		b.await(t, "the message", func() bool { return len(b.stepped) == 1 })
@@ -156,6 +156,6 @@ func TestTCPState(t *testing.T) {
 			tcpState{},
 		},
 	} {
-		assert.Equal(t, test.want, stateFrom(&test.info), name)
+		assert.Equal(t, test.want, tcpStateFromInfo(&test.info), name)
 	}
 }

@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	ConfigureGRPC()
 	if flag.Lookup("test.bench").Value.String() == "" {
-		buffers = poisoned{buffers}
+		bufferPool = poisoned{bufferPool}
 		experimental.SetDefaultBufferPool(poisoned{mem.DefaultBufferPool()})
 	}
 	goleak.VerifyTestMain(m)
@@ -71,7 +71,7 @@ func entryOf(index uint64, most int) *pb.Entry {
 
 // frameSize returns the encoded size of a message in one frame.
 func frameSize(m *pb.Message) int {
-	f := part(m, 0, len(m.Entries))
+	f := newFrame(m, 0, len(m.Entries))
 	return f.Size()
 }
 
@@ -80,9 +80,9 @@ func frameSize(m *pb.Message) int {
 func receive(b []byte, n int) (f Frame, m *pb.Message, err error) {
 	var arrived mem.BufferSlice
 	for part := range slices.Chunk(b, n) {
-		arrived = append(arrived, mem.Copy(part, buffers))
+		arrived = append(arrived, mem.Copy(part, bufferPool))
 	}
-	in := new(incoming)
+	in := new(incomingFrame)
 	defer in.release()
 	err = grpcCodec{}.Unmarshal(arrived, in)
 	arrived.Free() // as gRPC does

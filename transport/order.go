@@ -31,8 +31,8 @@ type laneOrder struct {
 	lanes map[laneID]*laneProgress
 }
 
-// open starts to track a lane that has said Hello.
-func (o *laneOrder) open(id laneID) {
+// track starts to track a lane that has said Hello.
+func (o *laneOrder) track(id laneID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.touch(id)
@@ -71,8 +71,8 @@ func (p *laneProgress) wake() {
 	}
 }
 
-// delivered records that a frame of the fast path was passed to Raft.
-func (o *laneOrder) delivered(f *Frame) {
+// markDelivered records that a frame of the fast path was passed to Raft.
+func (o *laneOrder) markDelivered(f *Frame) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	p := o.touch(laneID{f.From, f.Epoch})
@@ -80,9 +80,9 @@ func (o *laneOrder) delivered(f *Frame) {
 	p.wake()
 }
 
-// await blocks until the fast path has delivered the frame before f, or until ctx ends. It needs no timeout, because
+// waitForPredecessor blocks until the fast path has delivered the frame before f, or until ctx ends. It needs no timeout, because
 // a sender whose fast path breaks also ends its stream.
-func (o *laneOrder) await(ctx context.Context, f *Frame) error {
+func (o *laneOrder) waitForPredecessor(ctx context.Context, f *Frame) error {
 	for {
 		advanced := o.pending(f)
 		if advanced == nil {

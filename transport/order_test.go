@@ -15,8 +15,8 @@ import (
 // divert one of them, and neither may the Hellos of other connections.
 func TestFastPathKeepsOrderWithoutStalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, b := pairInMemory(t, Config{Direct: true})
-		other := &connection{remote: (*a.transport.peers.Load())[2].remote}
+		a, b := pairInMemory(t, Config{FastPath: true})
+		other := &connection{remoteNode: (*a.transport.peers.Load())[2].remoteNode}
 		defer other.close()
 		began := time.Now()
 		sent := 0
@@ -31,7 +31,7 @@ func TestFastPathKeepsOrderWithoutStalls(t *testing.T) {
 		for range 330 {
 			time.Sleep(200 * time.Millisecond)
 			send(100, 100, 100)
-			_, err := other.hello(t.Context(), a.transport.epochs.Add(1))
+			_, err := other.hello(t.Context(), a.transport.lastEpoch.Add(1))
 			require.NoError(t, err)
 			send(32 << 10)
 		}
@@ -46,7 +46,7 @@ func TestFastPathKeepsOrderWithoutStalls(t *testing.T) {
 // Messages without entries spill over to the stream when too many calls are in flight. Later ones don't overtake them.
 func TestFastPathKeepsOrderOfResponses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, b := pairInMemory(t, Config{Direct: true})
+		a, b := pairInMemory(t, Config{FastPath: true})
 		synctest.Wait()
 		const count = 5000
 		for i := range uint64(count) {
@@ -64,21 +64,21 @@ func TestFastPathKeepsOrderOfResponses(t *testing.T) {
 func TestLaneOrder(t *testing.T) {
 	frame := func(sequence uint64) *Frame { return &Frame{From: 1, Epoch: 1, Sequence: sequence} }
 	var order laneOrder
-	order.open(laneID{1, 1})
+	order.track(laneID{1, 1})
 	assert.NotNil(t, order.pending(frame(2)), "the first frame has not arrived")
 
-	order.delivered(frame(5))
-	order.delivered(frame(4))
+	order.markDelivered(frame(5))
+	order.markDelivered(frame(4))
 	assert.Nil(t, order.pending(frame(6)), "a late frame must not lower the sequence number")
 
 	for epoch := range uint64(2 * maxTrackedLanes) {
-		order.open(laneID{2, epoch})
-		order.delivered(frame(5))
+		order.track(laneID{2, epoch})
+		order.markDelivered(frame(5))
 	}
 	assert.Len(t, order.lanes, maxTrackedLanes)
 	assert.NotNil(t, order.pending(frame(7)), "a lane in use must not be forgotten")
 
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	assert.ErrorIs(t, order.await(ended, frame(7)), context.Canceled)
+	assert.ErrorIs(t, order.waitForPredecessor(ended, frame(7)), context.Canceled)
 }

@@ -9,7 +9,7 @@ import (
 
 // peer is another node as a destination of messages. It sorts them into lanes and snapshots.
 type peer struct {
-	*remote
+	*remoteNode
 	lanes     []*lane // for control messages and for log entries, or one for both
 	snapshots *snapshotSender
 	cancel    context.CancelFunc // when the node is no longer a peer
@@ -17,15 +17,15 @@ type peer struct {
 
 // newPeer keeps the faults and counters of a peer that has moved; moved is nil for others.
 func (t *Transport) newPeer(of Peer, moved *peer) *peer {
-	r := &remote{local: t.local, Peer: of, count: new(counters), link: newLink(t.self, of.ID, t.faults)}
-	r.liveness.minTimeout = t.cfg.DeadTimeout
+	r := &remoteNode{localNode: t.localNode, Peer: of, counters: new(peerCounters), link: newLink(t.self, of.ID, t.faults)}
+	r.liveness.minTimeout = t.cfg.DeadConnTimeout
 	r.liveness.log = t.log.With("peer", of.ID)
 	if moved != nil {
-		r.count, r.link = moved.count, moved.link
+		r.counters, r.link = moved.counters, moved.link
 	}
-	r.announced = func(limit uint64) { t.updateLimit(r.count, limit) }
+	r.announced = func(limit uint64) { t.updateLimit(r.counters, limit) }
 	ctx, cancel := context.WithCancel(t.ctx)
-	p := &peer{remote: r, cancel: cancel, snapshots: newSnapshotSender(ctx, r)}
+	p := &peer{remoteNode: r, cancel: cancel, snapshots: newSnapshotSender(ctx, r)}
 	names := []string{"control", "log"}
 	if t.cfg.Lanes == LanesShared {
 		names = []string{"shared"}
@@ -42,40 +42,40 @@ func (t *Transport) newPeer(of Peer, moved *peer) *peer {
 // send passes a message on, unless a fault loses it. Appends, the bulk of the data, have a
 // lane of their own: elections and acknowledgements depend on the other messages.
 func (p *peer) send(m *pb.Message) {
-	lost := p.link.loses(m)
+	lost := p.link.shouldDrop(m)
 	if lost {
-		p.count.MessagesLost.Add(1)
+		p.counters.MessagesLost.Add(1)
 	}
 	switch {
 	case m.GetType() == pb.MsgSnap:
 		p.snapshots.start(m, lost)
 	case lost:
 	case m.GetType() == pb.MsgApp:
-		p.lanes[len(p.lanes)-1].push(m)
+		p.lanes[len(p.lanes)-1].enqueue(m)
 	default:
-		p.lanes[0].push(m)
+		p.lanes[0].enqueue(m)
 		// After a silence TCP sends slowly again, and the next large entry takes several round trips
 		// more. So heartbeats keep the other lane awake; raft ignores the second one.
 		if m.GetType() == pb.MsgHeartbeat && len(m.GetContext()) == 0 && len(p.lanes) > 1 {
-			p.lanes[1].push(m)
+			p.lanes[1].enqueue(m)
 		}
 	}
 }
 
 func (p *peer) stats() PeerStats {
 	faults := p.link.faults()
-	s := PeerStats{ID: p.ID, Address: p.Address, Connected: true, LinkDelay: faults.Delay, Counters: &p.count.Counters}
+	s := PeerStats{ID: p.ID, Address: p.Address, Connected: true, LinkDelay: faults.Delay, Counters: &p.counters.Counters}
 	var problem, follow *string
 	for _, l := range p.lanes {
-		s.Connected = s.Connected && l.up.Load()
+		s.Connected = s.Connected && l.connected.Load()
 		s.QueueBytes += uint64(max(0, l.queue.bytes.Load()))
 		follow = cmp.Or(follow, l.follow.Load())
 		why := l.problem.Load()
 		if refused := why != nil && l.denied.Load(); refused || problem == nil {
-			problem, s.Refused = why, refused // a refusal says more than a broken connection
+			problem, s.Rejected = why, refused // a refusal says more than a broken connection
 		}
 	}
-	if problem = cmp.Or(problem, follow, p.count.problem.Load()); problem != nil {
+	if problem = cmp.Or(problem, follow, p.counters.problem.Load()); problem != nil {
 		s.Problem = *problem
 	} else if faults.Partition {
 		s.Problem = "partition: a fault that was set keeps everything from this peer"

@@ -45,7 +45,7 @@ func (t *Transport) SetPeers(peers []Peer) {
 	t.members = slices.Clone(peers)
 	t.callers = slices.DeleteFunc(t.callers, func(c Peer) bool {
 		replaced := func(p Peer) bool { return p.ID == c.ID || p.Address == c.Address }
-		return slices.ContainsFunc(peers, replaced) || c.Cluster != own
+		return slices.ContainsFunc(peers, replaced) || c.ClusterID != own
 	})
 	t.connect()
 }
@@ -95,7 +95,7 @@ func (t *Transport) connect() {
 		p.cancel()
 		if !has(wanted, id) {
 			t.handshakes.forget(id)
-			t.reassembler.Forget(id)
+			t.reassembler.forget(id)
 		}
 	}
 	for _, d := range wanted {
@@ -116,7 +116,7 @@ func (t *Transport) sorted() []*peer {
 // SetFaults changes the faults for the given peers, or for all current and future peers if
 // there are none. What is on the link arrives at once. After an error nothing has changed.
 func (t *Transport) SetFaults(ids []uint64, f Faults) error {
-	if err := f.Check(); err != nil {
+	if err := f.Validate(); err != nil {
 		return err
 	}
 	t.setting.Lock()
@@ -132,13 +132,13 @@ func (t *Transport) SetFaults(ids []uint64, f Faults) error {
 		t.faults, ids = f, known
 	}
 	for _, id := range ids {
-		peers[id].link.set(t.self, id, f)
+		peers[id].link.setFaults(t.self, id, f)
 	}
 	return nil
 }
 
-// Stats returns the counters of each peer, in order of id.
-func (t *Transport) Stats() []PeerStats {
+// PeerStats returns the counters of each peer, in order of id.
+func (t *Transport) PeerStats() []PeerStats {
 	var stats []PeerStats
 	for _, p := range t.sorted() {
 		stats = append(stats, p.stats())

@@ -12,7 +12,7 @@ import (
 // encode messages of 32 KiB to 1 MiB for clients more slowly, and accept only the compression that they use themselves
 // from their peers.
 func ConfigureGRPC() {
-	experimental.SetDefaultBufferPool(buffers) // the stock codec can use no other
+	experimental.SetDefaultBufferPool(bufferPool) // the stock codec can use no other
 	for _, c := range compressors {
 		encoding.RegisterCompressor(c)
 	}

@@ -8,8 +8,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// queued is a message in a lane's queue.
-type queued struct {
+// queuedMessage is a message in a lane's queue.
+type queuedMessage struct {
 	message *pb.Message
 	size    int    // encoded size without splitting, at most
 	last    uint64 // sequence of its last frame, once sent
@@ -27,18 +27,18 @@ func messageSize(m *pb.Message) int {
 // maxQueued bounds the number of queued messages, whatever their size.
 const maxQueued = 1 << 16
 
-// queue holds the messages for a lane's goroutine, which takes all of them at once. Any
+// sendQueue holds the messages for a lane's goroutine, which takes all of them at once. Any
 // goroutine may push.
-type queue struct {
+type sendQueue struct {
 	maxBytes int64
-	count    *counters     // for dropped messages
+	count    *peerCounters // for dropped messages
 	wake     chan struct{} // capacity 1
 
 	bytes atomic.Int64 // of all messages pushed but not released
 
 	mu       sync.Mutex
-	waiting  []queued
-	spare    []queued
+	waiting  []queuedMessage
+	spare    []queuedMessage
 	closed   bool // push drops messages
 	overflow bool // since the last take
 	// Of the last append pushed: its term, the index before its entries, and the bytes behind it.
@@ -46,24 +46,24 @@ type queue struct {
 	behind       int64
 }
 
-func newQueue(maxBytes int64, count *counters) *queue {
-	return &queue{maxBytes: maxBytes, count: count, wake: make(chan struct{}, 1)}
+func newSendQueue(maxBytes int64, count *peerCounters) *sendQueue {
+	return &sendQueue{maxBytes: maxBytes, count: count, wake: make(chan struct{}, 1)}
 }
 
-// push never blocks. It drops the message if the queue is closed or full, and returns true
+// enqueue never blocks. It drops the message if the queue is closed or full, and returns true
 // for the first message dropped since the last take. An empty queue accepts a message of
 // any size.
 //
 // Raft repeats an append to a peer that is behind with each heartbeat, until the peer answers. Over a slow
 // network the repetitions would fill the queue, so push ignores them while the first one waits.
-func (q *queue) push(m queued) (overflowed bool) {
+func (q *sendQueue) enqueue(m queuedMessage) (overflowed bool) {
 	first := false
 	q.mu.Lock()
 	bytes := q.bytes.Load()
 	term, before, entries := m.message.GetTerm(), m.message.GetIndex(), len(m.message.GetEntries()) > 0
 	switch {
 	case q.closed:
-		q.count.DroppedUnconnected.Add(1)
+		q.count.DroppedDisconnected.Add(1)
 	case entries && bytes > q.behind && term == q.term && before == q.before:
 	case len(q.waiting) >= maxQueued || bytes > 0 && bytes+int64(m.size) > q.maxBytes:
 		q.count.DroppedQueueFull.Add(1)
@@ -85,16 +85,16 @@ func (q *queue) push(m queued) (overflowed bool) {
 	return overflowed
 }
 
-func (q *queue) signal() {
+func (q *sendQueue) signal() {
 	select {
 	case q.wake <- struct{}{}:
 	default:
 	}
 }
 
-// take returns all messages. The slice is valid until the next take; the bytes count until
+// dequeueAll returns all messages. The slice is valid until the next take; the bytes count until
 // release.
-func (q *queue) take() []queued {
+func (q *sendQueue) dequeueAll() []queuedMessage {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	messages := q.waiting
@@ -107,8 +107,8 @@ func (q *queue) take() []queued {
 	return messages
 }
 
-// putBack returns messages to the front of the queue.
-func (q *queue) putBack(messages []queued) {
+// requeue returns messages to the front of the queue.
+func (q *sendQueue) requeue(messages []queuedMessage) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.waiting = slices.Concat(messages, q.waiting)
@@ -116,20 +116,20 @@ func (q *queue) putBack(messages []queued) {
 }
 
 // release subtracts the bytes of messages that were sent or dropped.
-func (q *queue) release(bytes int) { q.bytes.Add(-int64(bytes)) }
+func (q *sendQueue) release(bytes int) { q.bytes.Add(-int64(bytes)) }
 
-func (q *queue) open() {
+func (q *sendQueue) open() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed = false
 }
 
 // close drops all messages, including later ones until the next open.
-func (q *queue) close() {
+func (q *sendQueue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed = true
-	q.count.DroppedUnconnected.Add(uint64(len(q.waiting)))
+	q.count.DroppedDisconnected.Add(uint64(len(q.waiting)))
 	for i := range q.waiting {
 		q.release(q.waiting[i].size)
 	}

@@ -16,11 +16,11 @@ import (
 )
 
 func TestQueue(t *testing.T) {
-	count := new(counters)
-	q := newQueue(1000, count)
+	count := new(peerCounters)
+	q := newSendQueue(1000, count)
 	push := func(size int) string {
 		full, before := count.DroppedQueueFull.Load(), count.dropped()
-		overflowed := q.push(queued{size: size})
+		overflowed := q.enqueue(queuedMessage{size: size})
 		switch full = count.DroppedQueueFull.Load() - full; {
 		case count.dropped() == before && !overflowed:
 			return "taken"
@@ -37,7 +37,7 @@ func TestQueue(t *testing.T) {
 	}{{5000, "taken"}, {1, "first drop"}, {1, "drop"}} {
 		assert.Equal(t, step.want, push(step.size), "step %d", i)
 	}
-	batch := q.take()
+	batch := q.dequeueAll()
 	require.Equal(t, 1, len(batch), "what was taken does not count until it is released")
 	require.Equal(t, "first drop", push(1))
 	q.release(batch[0].size)
@@ -46,13 +46,13 @@ func TestQueue(t *testing.T) {
 	}
 	assert.Equal(t, "drop", push(1), "taken above the limit")
 	q.close()
-	require.EqualValues(t, 10, count.DroppedUnconnected.Load(), "a closed queue holds messages")
+	require.EqualValues(t, 10, count.DroppedDisconnected.Load(), "a closed queue holds messages")
 	require.EqualValues(t, 0, q.bytes.Load())
 	require.Equal(t, "closed", push(1))
 	q.open()
 	assert.Equal(t, "taken", push(1), "an opened queue takes none")
-	q.putBack([]queued{{size: 7}})
-	if batch := q.take(); len(batch) != 2 || batch[0].size != 7 {
+	q.requeue([]queuedMessage{{size: 7}})
+	if batch := q.dequeueAll(); len(batch) != 2 || batch[0].size != 7 {
 		t.Error("what was put back is not first")
 	}
 }
@@ -60,50 +60,50 @@ func TestQueue(t *testing.T) {
 // Raft repeats an append to a peer that is behind with each heartbeat. Over a slow network the repetitions must not
 // take the room of the appends that follow.
 func TestQueueIgnoresRepetitions(t *testing.T) {
-	count := new(counters)
-	q := newQueue(1000, count)
+	count := new(peerCounters)
+	q := newSendQueue(1000, count)
 	push := func(before uint64) {
-		assert.False(t, q.push(queued{message: appendMessage(before, 400), size: 400}), "after index %d", before)
+		assert.False(t, q.enqueue(queuedMessage{message: appendMessage(before, 400), size: 400}), "after index %d", before)
 	}
 	push(7)
-	sent := q.take()
+	sent := q.dequeueAll()
 	for range 5 {
 		push(7)
 	}
 	push(8)
-	assert.Len(t, q.take(), 1)
-	q.push(queued{message: heartbeat(1, 2), size: 10})
+	assert.Len(t, q.dequeueAll(), 1)
+	q.enqueue(queuedMessage{message: heartbeat(1, 2), size: 10})
 	q.release(400 * (len(sent) + 1))
 	push(8)
-	assert.Len(t, q.take(), 2, "the first one may be lost, whatever is behind it")
+	assert.Len(t, q.dequeueAll(), 2, "the first one may be lost, whatever is behind it")
 	assert.Zero(t, count.dropped())
 }
 
 // brokenCarrier fails with the first frame.
-type brokenCarrier struct{ carrier }
+type brokenCarrier struct{ frameSender }
 
 func (brokenCarrier) send(*Frame) error { return io.EOF }
 
 // Messages lost with a connection free their room in the queue. Those that had none are reported.
 func TestBrokenConnectionFreesTheQueue(t *testing.T) {
-	s := startServer(t, 1, Config{QueueBytes: 2000})
+	s := startServer(t, 1, Config{MaxQueueBytes: 2000})
 	s.transport.SetPeers([]Peer{{ID: 2, Address: "127.0.0.1:1"}})
-	l := newLane("log", (*s.transport.peers.Load())[2].remote)
+	l := newLane("log", (*s.transport.peers.Load())[2].remoteNode)
 	for i := range 5 { // three have room
-		l.push(appendMessage(uint64(i), 400))
+		l.enqueue(appendMessage(uint64(i), 400))
 	}
 	assert.Equal(t, 1, s.logs.count("queue to peer overflows"))
-	assert.ErrorIs(t, l.pump(t.Context(), brokenCarrier{}), io.EOF)
+	assert.ErrorIs(t, l.sendLoop(t.Context(), brokenCarrier{}), io.EOF)
 	assert.Zero(t, l.queue.bytes.Load())
 }
 
 // A peer is connected if all its lanes are: without the lane of heartbeats it is not.
 func TestConnectedByAllLanes(t *testing.T) {
-	to := &remote{local: &local{}, count: new(counters), link: newLink(1, 2, Faults{})}
-	p := &peer{remote: to, lanes: []*lane{newLane("control", to), newLane("log", to)}}
+	to := &remoteNode{localNode: &localNode{}, counters: new(peerCounters), link: newLink(1, 2, Faults{})}
+	p := &peer{remoteNode: to, lanes: []*lane{newLane("control", to), newLane("log", to)}}
 	for _, up := range [][2]bool{{false, false}, {true, false}, {false, true}, {true, true}} {
 		for i, l := range p.lanes {
-			l.up.Store(up[i])
+			l.connected.Store(up[i])
 		}
 		assert.Equal(t, up[0] && up[1], p.stats().Connected, "lanes: %v", up)
 	}

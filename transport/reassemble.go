@@ -11,19 +11,19 @@ import (
 	"raftlab/internal/metric"
 )
 
-// maxReassembled is the largest entry that is reassembled.
-const maxReassembled = 256 << 20
+// maxReassembledSize is the largest entry that is reassembled.
+const maxReassembledSize = 256 << 20
 
-// Reassembler joins the fragments of an entry. Each peer sends one entry at a time, in
+// reassembler joins the fragments of an entry. Each peer sends one entry at a time, in
 // order. A Reassembler has no clock and no goroutine, and is safe for concurrent use.
 //
 // Errors are gRPC statuses: InvalidArgument for a fragment that doesn't continue the
 // current entry, ResourceExhausted for an exceeded bound. After an error the peer's current
 // entry is dropped.
-type Reassembler struct {
-	mu    sync.Mutex
-	peers map[uint64]*assembly
-	took  *metric.Histogram
+type reassembler struct {
+	mu        sync.Mutex
+	peers     map[uint64]*assembly
+	durations *metric.Histogram
 }
 
 // assembly is the current entry of one peer.
@@ -34,15 +34,15 @@ type assembly struct {
 	begun  time.Time
 }
 
-// NewReassembler returns an empty Reassembler.
-func NewReassembler() *Reassembler {
-	return &Reassembler{peers: make(map[uint64]*assembly), took: new(metric.Histogram)}
+// newReassembler returns an empty Reassembler.
+func newReassembler() *reassembler {
+	return &reassembler{peers: make(map[uint64]*assembly), durations: new(metric.Histogram)}
 }
 
-// Add copies the fragment of a frame, whose header is that of the message. After the last
+// addFragment copies the fragment of a frame, whose header is that of the message. After the last
 // fragment it returns the message with its one entry, and nil before. The caller must have
 // checked the sender and its epoch.
-func (r *Reassembler) Add(f *Frame, header *pb.Message, now time.Time) (*pb.Message, error) {
+func (r *reassembler) addFragment(f *Frame, header *pb.Message, now time.Time) (*pb.Message, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	a := r.peers[f.From]
@@ -64,7 +64,7 @@ func (r *Reassembler) Add(f *Frame, header *pb.Message, now time.Time) (*pb.Mess
 	return m, err
 }
 
-func (r *Reassembler) add(a *assembly, f *Frame, header *pb.Message, now time.Time) (*pb.Message, error) {
+func (r *reassembler) add(a *assembly, f *Frame, header *pb.Message, now time.Time) (*pb.Message, error) {
 	if f.Fragment.Offset == 0 {
 		a.drop()
 		if err := a.begin(f, header); err != nil {
@@ -83,7 +83,7 @@ func (r *Reassembler) add(a *assembly, f *Frame, header *pb.Message, now time.Ti
 		return nil, invalidf("reassembled entry: %v", err)
 	}
 	a.drop()
-	r.took.Record(int64(now.Sub(a.begun)))
+	r.durations.Record(int64(now.Sub(a.begun)))
 	m.Entries = []*pb.Entry{&s.entry}
 	return m, nil
 }
@@ -94,9 +94,9 @@ func (a *assembly) begin(f *Frame, header *pb.Message) error {
 	switch {
 	case header == nil || header.GetType() != pb.MsgApp:
 		return invalidf("first fragment without a MsgApp")
-	case total > maxReassembled:
+	case total > maxReassembledSize:
 		return status.Errorf(codes.ResourceExhausted, "fragmented entry of %d bytes exceeds the limit of %d", total,
-			maxReassembled)
+			maxReassembledSize)
 	}
 	a.header, a.data = header, make([]byte, 0, total)
 	return nil
@@ -118,8 +118,8 @@ func (a *assembly) write(p *Fragment) error {
 	return nil
 }
 
-// End drops the current entry of a peer's epoch, after its connection closed.
-func (r *Reassembler) End(from, epoch uint64) {
+// endEpoch drops the current entry of a peer's epoch, after its connection closed.
+func (r *reassembler) endEpoch(from, epoch uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if a := r.peers[from]; a != nil && a.epoch == epoch {
@@ -127,8 +127,8 @@ func (r *Reassembler) End(from, epoch uint64) {
 	}
 }
 
-// Forget drops everything about a peer.
-func (r *Reassembler) Forget(from uint64) {
+// forget drops everything about a peer.
+func (r *reassembler) forget(from uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.peers, from)

@@ -13,7 +13,7 @@ import (
 )
 
 // Held returns the number of unfinished entries and the bytes they declared.
-func (r *Reassembler) Held() (entries, bytes int) {
+func (r *reassembler) Held() (entries, bytes int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, a := range r.peers {
@@ -25,7 +25,7 @@ func (r *Reassembler) Held() (entries, bytes int) {
 	return entries, bytes
 }
 
-func (r *Reassembler) holds(t testing.TB, entries, bytes int) {
+func (r *reassembler) holds(t testing.TB, entries, bytes int) {
 	t.Helper()
 	n, declared := r.Held()
 	require.Equal(t, []int{entries, bytes}, []int{n, declared}, "unfinished entries, and their bytes")
@@ -34,19 +34,19 @@ func (r *Reassembler) holds(t testing.TB, entries, bytes int) {
 // pieces returns the frames of an entry of 3000 bytes in fragments of 512.
 func pieces(t testing.TB) []Frame {
 	t.Helper()
-	frames, err := Split(ChunkFragment, nil, appendMessage(5, 3000), 512)
+	frames, err := Split(ChunkingFragment, nil, appendMessage(5, 3000), 512)
 	require.NoError(t, err)
 	stamp(frames)
 	return frames
 }
 
 // addFrame adds a frame with its header.
-func (r *Reassembler) addFrame(f *Frame, now time.Time) (*pb.Message, error) {
+func (r *reassembler) addFrame(f *Frame, now time.Time) (*pb.Message, error) {
 	m, err := decodeHeader(f)
 	if err != nil {
 		return nil, err
 	}
-	return r.Add(f, m, now)
+	return r.addFragment(f, m, now)
 }
 
 func TestReassemblerAbuse(t *testing.T) {
@@ -68,7 +68,7 @@ func TestReassemblerAbuse(t *testing.T) {
 		{"total of 0", func(f []Frame) []Frame { f[1].Fragment.Total = 0; return f }, codes.InvalidArgument},
 		{"total of 2^31", func(f []Frame) []Frame { f[0].Fragment.Total = 1 << 31; return f }, codes.ResourceExhausted},
 		{"total of 2^64-1", func(f []Frame) []Frame { f[0].Fragment.Total = 1<<64 - 1; return f }, codes.ResourceExhausted},
-		{"total above the limit", func(f []Frame) []Frame { f[0].Fragment.Total = maxReassembled + 1; return f }, codes.ResourceExhausted},
+		{"total above the limit", func(f []Frame) []Frame { f[0].Fragment.Total = maxReassembledSize + 1; return f }, codes.ResourceExhausted},
 		{"total changes", func(f []Frame) []Frame { f[1].Fragment.Total++; return f }, codes.InvalidArgument},
 		{"offset past total", func(f []Frame) []Frame { f[1].Fragment.Offset = f[1].Fragment.Total; return f }, codes.InvalidArgument},
 		{"offset far past total", func(f []Frame) []Frame { f[1].Fragment.Offset = 1<<64 - 1; return f }, codes.InvalidArgument},
@@ -90,7 +90,7 @@ func TestReassemblerAbuse(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			r := NewReassembler()
+			r := newReassembler()
 			messages := 0
 			var err error
 			for _, f := range test.change(pieces(t)) {
@@ -117,7 +117,7 @@ func TestReassemblerAbuse(t *testing.T) {
 
 // The histogram records the time from an entry's first fragment to its last.
 func TestReassemblyTakes(t *testing.T) {
-	r := NewReassembler()
+	r := newReassembler()
 	f := pieces(t)
 	now := time.Unix(1000, 0)
 	for i := range f {
@@ -128,13 +128,13 @@ func TestReassemblyTakes(t *testing.T) {
 		require.NoError(t, err)
 	}
 	want := uint64(len(f)-1) * uint64(time.Millisecond)
-	if s := r.took.Snapshot(); s.Count() != 1 || s.Sum != want {
+	if s := r.durations.Snapshot(); s.Count() != 1 || s.Sum != want {
 		t.Errorf("%d entries took %d ns, want one of %d", s.Count(), s.Sum, want)
 	}
 }
 
 func TestReassemblerLastMissing(t *testing.T) {
-	r := NewReassembler()
+	r := newReassembler()
 	f := pieces(t)
 	now := time.Unix(1000, 0)
 	size := int(f[0].Fragment.Total)
@@ -143,9 +143,9 @@ func TestReassemblerLastMissing(t *testing.T) {
 		require.Nil(t, m)
 		require.NoError(t, err)
 	}
-	r.End(1, 6) // another epoch's
+	r.endEpoch(1, 6) // another epoch's
 	r.holds(t, 1, size)
-	r.End(1, 7)
+	r.endEpoch(1, 7)
 	r.holds(t, 0, 0)
 }
 
@@ -161,7 +161,7 @@ func opened(t testing.TB, from, epoch, total uint64) *Frame {
 
 // Each peer has one unfinished entry, the newest of its newest epoch.
 func TestReassemblerEpochs(t *testing.T) {
-	r := NewReassembler()
+	r := newReassembler()
 	for i, step := range []struct {
 		epoch, total uint64
 		held         int
@@ -187,10 +187,10 @@ func FuzzFragment(f *testing.F) {
 	f.Add(uint64(4), uint64(7), []byte{26, 1, 0}, false, uint64(7))
 	f.Add(uint64(0), uint64(4), []byte{8, 0, 16, 1}, true, uint64(6))
 	f.Fuzz(func(t *testing.T, offset, total uint64, body []byte, header bool, epoch uint64) {
-		if total == 0 || total > 1<<20 && total <= maxReassembled {
+		if total == 0 || total > 1<<20 && total <= maxReassembledSize {
 			return // not a fragment, or one that takes much memory
 		}
-		r := NewReassembler()
+		r := newReassembler()
 		_, err := r.addFrame(opened(t, 1, 7, 100), time.Unix(0, 0))
 		require.NoError(t, err)
 		p := Frame{Epoch: epoch, From: 1, To: 2, Fragment: Fragment{Offset: offset, Total: total, Data: [][]byte{body}}}

@@ -24,30 +24,30 @@ func (t service) Hello(ctx context.Context, r *transportv1.HelloRequest) (*trans
 	known := t.member(r.GetFrom())
 	fatal, err := checkHello(self, known, r)
 	if fatal {
-		t.handler.Refused(err)
+		t.handler.ReportRejected(err)
 	}
 	if err != nil {
 		return nil, t.refuse(r.GetFrom(), err)
 	}
 	from := Peer{
-		Cluster: r.GetClusterId(), ID: r.GetFrom(), Incarnation: r.GetFromIncarnation(),
+		ClusterID: r.GetClusterId(), ID: r.GetFrom(), Incarnation: r.GetFromIncarnation(),
 		Address: r.GetFromAddress(),
 	}
 	if t.handshakes.add(from, r.GetEpoch()) {
-		t.reassembler.Forget(r.GetFrom())
+		t.reassembler.forget(r.GetFrom())
 	}
 	if known.ID == 0 {
 		t.learn(from)
 	} else if p := (*t.peers.Load())[from.ID]; p != nil {
-		t.updateLimit(p.count, r.GetReceiveLimitBytes())
+		t.updateLimit(p.counters, r.GetReceiveLimitBytes())
 	}
-	if t.cfg.Direct {
-		t.order.open(laneID{from.ID, r.GetEpoch()})
+	if t.cfg.FastPath {
+		t.order.track(laneID{from.ID, r.GetEpoch()})
 		_ = grpc.SetHeader(ctx, metadata.Pairs(directHeader, "")) // without it the peer uses grpc-go
 	}
 	return &transportv1.HelloResponse{
-		Protocol: Protocol, ClusterId: self.ClusterID, Node: self.Node, Incarnation: self.Incarnation,
-		ReceiveLimitBytes: uint64(t.cfg.MaxMessage),
+		Protocol: ProtocolVersion, ClusterId: self.ClusterID, Node: self.NodeID, Incarnation: self.Incarnation,
+		ReceiveLimitBytes: uint64(t.cfg.MaxMessageSize),
 	}, nil
 }
 
@@ -56,7 +56,7 @@ func (t *Transport) checkCaller(ctx context.Context, from uint64) error {
 	if t.cfg.Certificate == nil {
 		return nil
 	}
-	if caller := auth.Caller(ctx); !caller.SpeaksFor(from) {
+	if caller := auth.IdentityFromContext(ctx); !caller.CanActAs(from) {
 		return t.refuse(from, deniedf("%s speaks for node %d", caller, from))
 	}
 	return nil
@@ -69,7 +69,7 @@ func (t *Transport) checkCaller(ctx context.Context, from uint64) error {
 func sendHandler(
 	srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor,
 ) (any, error) {
-	in := new(incoming)
+	in := new(incomingFrame)
 	defer in.release()
 	disableCompression(ctx)
 	if err := decode(in); err != nil {
@@ -85,7 +85,7 @@ func sendHandler(
 	}, handle)
 }
 
-func (t *Transport) receiveOne(ctx context.Context, in *incoming) (*transportv1.FrameAck, error) {
+func (t *Transport) receiveOne(ctx context.Context, in *incomingFrame) (*transportv1.FrameAck, error) {
 	if !t.enter() {
 		return nil, errStopping
 	}
@@ -101,7 +101,7 @@ func (t *Transport) receiveOne(ctx context.Context, in *incoming) (*transportv1.
 	if err := t.accept(cluster, &f, time.Now()); err != nil {
 		return nil, t.refuse(f.From, err)
 	}
-	t.order.delivered(&f)
+	t.order.markDelivered(&f)
 	return new(transportv1.FrameAck), nil
 }
 
@@ -147,9 +147,9 @@ func (t service) Channel(rpc grpc.BidiStreamingServer[transportv1.Frame, transpo
 // A Control is sent after this many frames or bytes, after this time, and before the stream
 // ends.
 const (
-	controlFrames = 64
-	controlBytes  = 1 << 20
-	controlEvery  = 100 * time.Millisecond
+	ackAfterFrames = 64
+	controlBytes   = 1 << 20
+	controlEvery   = 100 * time.Millisecond
 )
 
 // receive handles the frames of one stream until it ends.
@@ -159,7 +159,7 @@ func (t *Transport) receive(rpc grpc.ServerStream) error {
 	if err := rpc.SendHeader(nil); err != nil {
 		return err
 	}
-	in := new(incoming)
+	in := new(incomingFrame)
 	defer in.release()
 	var (
 		f               Frame
@@ -170,7 +170,7 @@ func (t *Transport) receive(rpc grpc.ServerStream) error {
 		last, lastAcked uint64
 		control         transportv1.Control
 	)
-	defer func() { t.reassembler.End(from, epoch) }()
+	defer func() { t.reassembler.endEpoch(from, epoch) }()
 	answer := func(held time.Duration) error {
 		control.EchoSequence, control.HoldNanos = last, uint64(held)
 		frames, bytes, lastAcked = 0, 0, last
@@ -201,8 +201,8 @@ func (t *Transport) receive(rpc grpc.ServerStream) error {
 		if f.From != from || f.Epoch != epoch || f.To != t.self {
 			return deniedf("frame from node %d, epoch %d, on a stream of node %d, epoch %d", f.From, f.Epoch, from, epoch)
 		}
-		if t.cfg.Direct && f.Sequence > last+1 { // the frames in between took the fast path
-			if err := t.order.await(rpc.Context(), &f); err != nil {
+		if t.cfg.FastPath && f.Sequence > last+1 { // the frames in between took the fast path
+			if err := t.order.waitForPredecessor(rpc.Context(), &f); err != nil {
 				return err
 			}
 		}
@@ -212,7 +212,7 @@ func (t *Transport) receive(rpc grpc.ServerStream) error {
 		last = f.Sequence
 		frames++
 		bytes += f.size
-		if frames >= controlFrames || bytes >= controlBytes || now.Sub(answered) >= controlEvery {
+		if frames >= ackAfterFrames || bytes >= controlBytes || now.Sub(answered) >= controlEvery {
 			answered = now
 			if err := answer(time.Since(now)); err != nil {
 				return err
@@ -230,11 +230,11 @@ func (t *Transport) checkFrame(ctx context.Context, f *Frame) (cluster uint64, e
 	if f.To != t.self {
 		return 0, deniedf("frame for node %d at node %d", f.To, t.self)
 	}
-	if cluster = t.handshakes.cluster(f.From, f.Epoch); cluster == 0 {
+	if cluster = t.handshakes.clusterID(f.From, f.Epoch); cluster == 0 {
 		return 0, deniedf("frame from node %d, epoch %d, before its Hello", f.From, f.Epoch)
 	}
 	if self := t.handler.Identity(); self.ClusterID != 0 && cluster != self.ClusterID { // joined since
-		return 0, errForeign(self, cluster)
+		return 0, errWrongCluster(self, cluster)
 	}
 	return cluster, nil
 }
@@ -247,13 +247,13 @@ func (t *Transport) accept(cluster uint64, f *Frame, now time.Time) error {
 		return malformed(err)
 	}
 	if f.Fragment.Total > 0 {
-		if m, err = t.reassembler.Add(f, m, now); m == nil {
+		if m, err = t.reassembler.addFragment(f, m, now); m == nil {
 			return err
 		}
 	} else if m != nil {
 		m.Entries = f.Entries
 	}
-	if err := Validate(m, t.self, f.From); err != nil {
+	if err := validateMessage(m, t.self, f.From); err != nil {
 		return err
 	}
 	return t.handler.Step(cluster, m)

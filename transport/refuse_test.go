@@ -20,10 +20,10 @@ import (
 )
 
 func TestCheckHello(t *testing.T) {
-	self := Identity{ClusterID: 77, Node: 2, Incarnation: 20}
+	self := Identity{ClusterID: 77, NodeID: 2, Incarnation: 20}
 	known := Peer{ID: 1, Incarnation: 10}
 	good := func() *transportv1.HelloRequest {
-		return &transportv1.HelloRequest{Protocol: Protocol, ClusterId: 77, From: 1, FromIncarnation: 10, To: 2, ToIncarnation: 20, ReceiveLimitBytes: 4096, Epoch: 1}
+		return &transportv1.HelloRequest{Protocol: ProtocolVersion, ClusterId: 77, From: 1, FromIncarnation: 10, To: 2, ToIncarnation: 20, ReceiveLimitBytes: 4096, Epoch: 1}
 	}
 	tests := []struct {
 		name   string
@@ -46,7 +46,9 @@ func TestCheckHello(t *testing.T) {
 		{"caller forgot", func(_ *Identity, r *transportv1.HelloRequest) { r.FromIncarnation = 11 }, codes.FailedPrecondition, "remove node 1, add it again under a new id", false},
 		{"caller is wrong about me", func(_ *Identity, r *transportv1.HelloRequest) { r.ToIncarnation = 19 }, codes.FailedPrecondition, "remove node 2, add it again under a new id", false},
 		{"I forgot", func(i *Identity, r *transportv1.HelloRequest) { i.ClusterID, r.ToIncarnation = 0, 19 }, codes.FailedPrecondition, "remove node 2, add it again under a new id", true},
-		{"I forgot, and made a cluster", func(i *Identity, r *transportv1.HelloRequest) { i.ClusterID, i.Alone, r.ToIncarnation = 78, true, 19 }, codes.FailedPrecondition, "remove node 2, add it again under a new id", true},
+		{"I forgot, and made a cluster", func(i *Identity, r *transportv1.HelloRequest) {
+			i.ClusterID, i.SoleMember, r.ToIncarnation = 78, true, 19
+		}, codes.FailedPrecondition, "remove node 2, add it again under a new id", true},
 		{"an old address of another cluster's member", func(i *Identity, r *transportv1.HelloRequest) { i.ClusterID, r.ToIncarnation = 78, 19 }, codes.FailedPrecondition, "is in cluster 000000000000004e, not 000000000000004d", false},
 	}
 	for _, test := range tests {
@@ -69,7 +71,7 @@ func TestForgottenNodeIsToldToEnd(t *testing.T) {
 	a, b := pair(t, Config{})
 	b.stop()
 	fresh := newFakeNode(2)
-	fresh.identity = Identity{Node: 2, Incarnation: 5}
+	fresh.identity = Identity{NodeID: 2, Incarnation: 5}
 	startServerAt(t, fresh, Config{}, b.address)
 	const want = "remove node 2, add it again under a new id"
 	testutil.Eventually(t, "the node is told", func() (told bool) {
@@ -87,7 +89,7 @@ func TestForgottenNodeIsToldToEnd(t *testing.T) {
 	})
 	back := New(Config{}.withDefaults(), fresh)
 	back.SetPeers([]Peer{a.peer()})
-	fresh.await(t, "refusal", func() bool { return strings.Contains(back.Stats()[0].Problem, want) })
+	fresh.await(t, "refusal", func() bool { return strings.Contains(back.PeerStats()[0].Problem, want) })
 	back.Close()
 }
 
@@ -116,10 +118,10 @@ func raw(t *testing.T, s *testServer) transportv1.RaftTransportClient {
 func hello(t *testing.T, c transportv1.RaftTransportClient, epoch uint64) {
 	t.Helper()
 	answer, err := c.Hello(t.Context(), &transportv1.HelloRequest{
-		Protocol: Protocol, ClusterId: 77, From: 1, FromIncarnation: 1001, To: 2, ToIncarnation: 1002, ReceiveLimitBytes: 4096, Epoch: epoch,
+		Protocol: ProtocolVersion, ClusterId: 77, From: 1, FromIncarnation: 1001, To: 2, ToIncarnation: 1002, ReceiveLimitBytes: 4096, Epoch: epoch,
 	})
 	require.NoError(t, err)
-	testutil.Equal(t, &transportv1.HelloResponse{Protocol: Protocol, ClusterId: 77, Node: 2, Incarnation: 1002, ReceiveLimitBytes: 4 << 20}, answer)
+	testutil.Equal(t, &transportv1.HelloResponse{Protocol: ProtocolVersion, ClusterId: 77, Node: 2, Incarnation: 1002, ReceiveLimitBytes: 4 << 20}, answer)
 }
 
 // A caller that is refused over and over can't fill the log.
@@ -205,31 +207,31 @@ func TestHostileFrames(t *testing.T) {
 // A lane that keeps sending stays known while the node's other connections, one per
 // snapshot, say Hello repeatedly, until the node restarts or joins another cluster.
 func TestEpochsOfOneLife(t *testing.T) {
-	s := handshakes{byNode: map[uint64]caller{}}
+	s := handshakeTable{byNode: map[uint64]handshake{}}
 	for _, epoch := range []uint64{1, 30, 10, 20, 40, 60, 50, 90, 80, 70, 100} { // lanes connect in any order
-		require.False(t, s.add(Peer{Cluster: 7, ID: 5, Incarnation: 1}, epoch), "another life")
+		require.False(t, s.add(Peer{ClusterID: 7, ID: 5, Incarnation: 1}, epoch), "another life")
 	}
 	for epoch, cluster := range map[uint64]uint64{0: 0, 1: 7, 20: 7, 100: 7, 101: 0} {
-		assert.Equal(t, cluster, s.cluster(5, epoch), "epoch %d", epoch)
+		assert.Equal(t, cluster, s.clusterID(5, epoch), "epoch %d", epoch)
 	}
-	for i, other := range []Peer{{Cluster: 7, ID: 5, Incarnation: 2}, {Cluster: 8, ID: 5, Incarnation: 2}} {
+	for i, other := range []Peer{{ClusterID: 7, ID: 5, Incarnation: 2}, {ClusterID: 8, ID: 5, Incarnation: 2}} {
 		require.True(t, s.add(other, 101+uint64(i)), "another life of the caller was not noticed")
-		require.Zero(t, s.cluster(5, 100+uint64(i)))
-		require.Equal(t, other.Cluster, s.cluster(5, 101+uint64(i)))
+		require.Zero(t, s.clusterID(5, 100+uint64(i)))
+		require.Equal(t, other.ClusterID, s.clusterID(5, 101+uint64(i)))
 	}
 }
 
 // A connection belongs to one cluster: it ends when its node joins another, and carries nothing more.
 func TestConnectionsEndWhenTheNodeJoinsAnotherCluster(t *testing.T) {
-	for _, kind := range []string{KindStream, KindUnary} {
-		a, b := startServer(t, 1, Config{Kind: kind}), startServer(t, 2, Config{Kind: kind})
+	for _, kind := range []string{PeerTransportStream, PeerTransportUnary} {
+		a, b := startServer(t, 1, Config{PeerTransport: kind}), startServer(t, 2, Config{PeerTransport: kind})
 		a.change(func() { a.identity.PeerAddress = a.address })
 		b.change(func() { b.identity.ClusterID = 0 })
 		a.transport.SetPeers([]Peer{b.peer()})
 		a.transport.Send([]*pb.Message{heartbeat(1, 2)})
 		b.await(t, "a call before it has a cluster", func() bool { return b.steps == 1 })
 		b.change(func() { b.identity.ClusterID = 78 })
-		b.transport.SetPeers([]Peer{{Cluster: 78, ID: 3, Address: "127.0.0.1:1"}})
+		b.transport.SetPeers([]Peer{{ClusterID: 78, ID: 3, Address: "127.0.0.1:1"}})
 		assert.Zero(t, b.statOf(1).ID, "it still answers the other cluster")
 		assert.Eventually(t, func() bool {
 			a.transport.Send([]*pb.Message{heartbeat(1, 2)})
@@ -242,7 +244,7 @@ func TestConnectionsEndWhenTheNodeJoinsAnotherCluster(t *testing.T) {
 // A node that joined a cluster after the Hello of another one takes no frame and no rest of a snapshot from that.
 func TestHelloBeforeTheNodeJoined(t *testing.T) {
 	s := startServer(t, 1, Config{})
-	s.transport.handshakes.add(Peer{Cluster: 78, ID: 2}, 5)
+	s.transport.handshakes.add(Peer{ClusterID: 78, ID: 2}, 5)
 	_, err := s.transport.checkFrame(t.Context(), &Frame{From: 2, To: 1, Epoch: 5})
 	assert.ErrorContains(t, err, "node 1 is in cluster 000000000000004d, not 000000000000004e")
 }
@@ -254,12 +256,12 @@ func TestCallerIsAnswered(t *testing.T) {
 	b.change(func() { b.identity.ClusterID = 0 })
 	a.transport.SetPeers([]Peer{b.peer()})
 	a.transport.Send([]*pb.Message{appendMessage(0)})
-	b.await(t, "the call", func() bool { return len(b.stepped) == 1 && len(b.transport.Stats()) == 1 })
+	b.await(t, "the call", func() bool { return len(b.stepped) == 1 && len(b.transport.PeerStats()) == 1 })
 	b.transport.Send([]*pb.Message{{Type: pb.MsgAppResp.Enum(), To: new(uint64(1)), From: new(uint64(2)), Term: new(uint64(3))}})
 	a.await(t, "the answer", func() bool { return len(a.stepped) == 1 })
-	b.change(func() { b.identity.ClusterID = a.peer().Cluster })
-	b.transport.SetPeers([]Peer{{Cluster: a.peer().Cluster, ID: 3, Address: a.address}})
-	assert.Len(t, b.transport.Stats(), 1)
+	b.change(func() { b.identity.ClusterID = a.peer().ClusterID })
+	b.transport.SetPeers([]Peer{{ClusterID: a.peer().ClusterID, ID: 3, Address: a.address}})
+	assert.Len(t, b.transport.PeerStats(), 1)
 }
 
 // However a stream ends, an unfinished entry leaves the memory.
@@ -267,14 +269,14 @@ func TestRefusedWithinAnEntry(t *testing.T) {
 	b := startServer(t, 2, Config{})
 	c := raw(t, b)
 	hello(t, c, 100)
-	frames, err := Split(ChunkFragment, nil, appendMessage(5, 5000), 1024)
+	frames, err := Split(ChunkingFragment, nil, appendMessage(5, 5000), 1024)
 	require.NoError(t, err)
 	stream, err := c.Channel(t.Context())
 	require.NoError(t, err)
 	stamp(frames)
 	for i := range frames[:2] {
 		frames[i].Epoch = 100 + uint64(i) // the second is another stream's
-		require.NoError(t, stream.Send(protoFrame(&frames[i])))
+		require.NoError(t, stream.Send(toProtoFrame(&frames[i])))
 	}
 	for err == nil {
 		_, err = stream.Recv()
@@ -289,7 +291,7 @@ func TestLostFragment(t *testing.T) {
 	b := startServer(t, 2, Config{})
 	c := raw(t, b)
 	m := appendMessage(5, 5000)
-	frames, err := Split(ChunkFragment, nil, m, 1024)
+	frames, err := Split(ChunkingFragment, nil, m, 1024)
 	require.NoError(t, err)
 	for lost := range len(frames) + 1 {
 		epoch := uint64(100 + lost)
@@ -300,7 +302,7 @@ func TestLostFragment(t *testing.T) {
 		for i := range frames {
 			frames[i].Epoch = epoch
 			if i != lost {
-				if err := stream.Send(protoFrame(&frames[i])); err != nil {
+				if err := stream.Send(toProtoFrame(&frames[i])); err != nil {
 					break // it was refused before
 				}
 			}

@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// local is this node, as all parts of the transport use it.
-type local struct {
+// localNode is this node, as all parts of the transport use it.
+type localNode struct {
 	self       uint64
 	cfg        Config
 	handler    Handler
 	log        *slog.Logger
-	epochs     atomic.Uint64 // the last one given to a connection
-	handshakes handshakes
+	lastEpoch  atomic.Uint64 // the last one given to a connection
+	handshakes handshakeTable
 	throttle   throttle // for all snapshots sent
 
 	running sync.WaitGroup
@@ -22,18 +22,18 @@ type local struct {
 	closed  bool
 }
 
-func newLocal(cfg Config, h Handler) *local {
-	n := &local{
-		self: h.Identity().Node, cfg: cfg, handler: h, log: cfg.Logger,
-		handshakes: handshakes{byNode: make(map[uint64]caller)}, throttle: newThrottle(cfg),
+func newLocal(cfg Config, h Handler) *localNode {
+	n := &localNode{
+		self: h.Identity().NodeID, cfg: cfg, handler: h, log: cfg.Logger,
+		handshakes: handshakeTable{byNode: make(map[uint64]handshake)}, throttle: newSnapshotLimiter(cfg),
 	}
 	// Epochs also grow across restarts, unless the clock was set back.
-	n.epochs.Store(uint64(time.Now().UnixNano()))
+	n.lastEpoch.Store(uint64(time.Now().UnixNano()))
 	return n
 }
 
 // enter registers a goroutine. It returns false if the transport is closed.
-func (n *local) enter() bool {
+func (n *localNode) enter() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {
@@ -43,20 +43,20 @@ func (n *local) enter() bool {
 	return true
 }
 
-// remote is another node, as all connections to it use it.
-type remote struct {
-	*local
+// remoteNode is another node, as all connections to it use it.
+type remoteNode struct {
+	*localNode
 	Peer
 
-	count     *counters
+	counters  *peerCounters
 	link      *link
 	liveness  liveness
 	announced func(limit uint64) // called with the receive limit in each Hello
 }
 
 // unreachable reports the node to raft, once until the next connection.
-func (r *remote) unreachable() {
-	if r.count.unreachable.CompareAndSwap(false, true) {
+func (r *remoteNode) unreachable() {
+	if r.counters.unreachable.CompareAndSwap(false, true) {
 		r.handler.ReportUnreachable(r.ID)
 	}
 }

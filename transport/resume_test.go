@@ -53,7 +53,7 @@ func (c *cutter) cut(to *testServer) {
 const resumeSize, resumeWindow, resumeChunk = 2 << 20, 160 << 10, 4096
 
 func resumeConfig(c *cutter) Config {
-	return Config{ChunkSize: resumeChunk, GRPCWindow: 64 << 10, SnapshotKeep: time.Minute, Dial: c.dial}
+	return Config{ChunkSize: resumeChunk, GRPCWindow: 64 << 10, SnapshotResumeWindow: time.Minute, Dial: c.dial}
 }
 
 // sendUntilTaken sends a snapshot like raft, again after each failure.
@@ -147,7 +147,7 @@ func TestSnapshotResumesFromAnother(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var c cutter
 			cfg := resumeConfig(&c)
-			cfg.SnapshotKeep = test.keep
+			cfg.SnapshotResumeWindow = test.keep
 			a, b := pair(t, cfg)
 			cfg.Dial = nil // the second sender's connections are not cut
 			other := startServer(t, 3, cfg)
@@ -207,7 +207,7 @@ func sendRaw(t *testing.T, stream transportv1.RaftTransport_SnapshotClient, offs
 // A sender that starts a new stream ends its previous one, which may hang on a dead
 // connection. An older stream doesn't end a newer one.
 func TestSnapshotSupersedes(t *testing.T) {
-	b := startServer(t, 2, Config{SnapshotKeep: time.Minute})
+	b := startServer(t, 2, Config{SnapshotResumeWindow: time.Minute})
 	c := raw(t, b)
 	hello(t, c, 5)
 	hello(t, c, 6)
@@ -234,7 +234,7 @@ func TestSnapshotSupersedes(t *testing.T) {
 // A snapshot that fails verification is dropped, and the next transfer starts from the
 // beginning.
 func TestSnapshotDropsWhatIsWrong(t *testing.T) {
-	b := startServer(t, 2, Config{SnapshotKeep: time.Minute})
+	b := startServer(t, 2, Config{SnapshotResumeWindow: time.Minute})
 	c := raw(t, b)
 	hello(t, c, 5)
 	good := checksum([]byte("good "))
@@ -263,13 +263,13 @@ func TestSnapshotDropsWhatIsWrong(t *testing.T) {
 // useful.
 func TestSnapshotIsKeptForSoLong(t *testing.T) {
 	n := newFakeNode(2)
-	all := inboundSnapshots{keep: time.Minute, active: make(map[uint64]*activeStream)}
-	point, now := snapshotPoint{9, 2}, time.Unix(1700000000, 0)
-	begin := func(bytes string) *inbound {
+	all := inboundSnapshots{resumeWindow: time.Minute, active: make(map[uint64]*activeStream)}
+	point, now := snapshotID{9, 2}, time.Unix(1700000000, 0)
+	begin := func(bytes string) *inboundSnapshot {
 		t.Helper()
 		w, err := n.AcceptSnapshot(77, nil)
 		require.NoError(t, err)
-		in := &inbound{all: &all, point: point, writer: w, moved: now}
+		in := &inboundSnapshot{owner: &all, id: point, writer: w, lastProgress: now}
 		require.NoError(t, in.write([]byte(bytes), now))
 		return in
 	}
@@ -278,48 +278,48 @@ func TestSnapshotIsKeptForSoLong(t *testing.T) {
 		assert.Equal(t, want, n.aborts, what)
 	}
 	in := begin("data")
-	all.park(in, now)
+	all.suspend(in, now)
 	all.expire(now.Add(time.Minute - 1))
 	aborted("before its time", 0)
 	assert.True(t, all.resume(point, now.Add(time.Minute-1)) == in, "not resumed")
-	all.park(in, now.Add(time.Minute-1)) // no progress
+	all.suspend(in, now.Add(time.Minute-1)) // no progress
 	all.expire(now.Add(time.Minute))
 	aborted("after its time", 1)
 	assert.Nil(t, all.resume(point, now), "resumed after its time")
-	all.park(begin("data"), now)
-	assert.Nil(t, all.resume(snapshotPoint{9, 3}, now), "another term was resumed")
+	all.suspend(begin("data"), now)
+	assert.Nil(t, all.resume(snapshotID{9, 3}, now), "another term was resumed")
 	aborted("another point", 2)
-	all.park(begin(""), now)
+	all.suspend(begin(""), now)
 	aborted("nothing came", 3)
 	long, later := begin("data"), now
 	for range 5 { // it counts from the last bytes
 		later = later.Add(time.Minute)
 		require.NoError(t, long.write([]byte("data"), later))
 	}
-	all.park(long, later)
+	all.suspend(long, later)
 	all.expire(later.Add(time.Minute / 2))
 	assert.Same(t, long, all.resume(point, later.Add(time.Minute/2)), "it has to begin anew")
 
-	all.park(begin("data"), now)
+	all.suspend(begin("data"), now)
 	n.needless = true
 	all.expire(now)
 	aborted("of no use", 4)
 	n.needless = false
-	all.park(begin("data"), now)
+	all.suspend(begin("data"), now)
 	all.close()
 	aborted("closed", 5)
-	all.park(begin("data"), now)
+	all.suspend(begin("data"), now)
 	aborted("after close", 6)
 }
 
 // Small chunks reach the full rate even if the sender wakes up only every millisecond.
 func TestSnapshotRate(t *testing.T) {
 	const fast = 100 << 20
-	limiter := newThrottle(Config{ChunkSize: 4 << 10, SnapshotRate: fast, SnapshotTimeout: 10 * time.Second})
+	limiter := newSnapshotLimiter(Config{ChunkSize: 4 << 10, SnapshotRate: fast, SnapshotTimeout: 10 * time.Second})
 	began, sent := time.Now(), 0
 	now := began
-	for ; now.Sub(began) < time.Second; sent += limiter.chunk {
-		wait := limiter.ReserveN(now, limiter.chunk).DelayFrom(now)
+	for ; now.Sub(began) < time.Second; sent += limiter.maxChunk {
+		wait := limiter.ReserveN(now, limiter.maxChunk).DelayFrom(now)
 		now = now.Add((wait + time.Millisecond - 1).Truncate(time.Millisecond))
 	}
 	assert.GreaterOrEqual(t, sent, fast*9/10, "%d bytes in a second at %d bytes a second", sent, fast)
@@ -395,7 +395,7 @@ func TestSnapshotThatIsNotNeededAnyMore(t *testing.T) {
 
 // The receiver gives up a silent sender, and the transfer can resume.
 func TestSnapshotTimeout(t *testing.T) {
-	b := startServer(t, 2, Config{SnapshotKeep: time.Minute, SnapshotTimeout: 50 * time.Millisecond})
+	b := startServer(t, 2, Config{SnapshotResumeWindow: time.Minute, SnapshotTimeout: 50 * time.Millisecond})
 	c := raw(t, b)
 	epoch := uint64(5)
 	offer := func() (transportv1.RaftTransport_SnapshotClient, *transportv1.SnapshotAck, error) {
@@ -442,22 +442,22 @@ func TestSnapshotNoProgress(t *testing.T) {
 }
 
 // interrupted returns a snapshot that is still needed, beside the streams of some nodes.
-func interrupted(t *testing.T, streams int) (all *inboundSnapshots, half *inbound, of *fakeNode) {
+func interrupted(t *testing.T, streams int) (all *inboundSnapshots, half *inboundSnapshot, of *fakeNode) {
 	t.Helper()
-	all, of = &inboundSnapshots{keep: time.Minute, active: map[uint64]*activeStream{}}, newFakeNode(2)
+	all, of = &inboundSnapshots{resumeWindow: time.Minute, active: map[uint64]*activeStream{}}, newFakeNode(2)
 	for from := range streams {
 		all.active[uint64(from+1)] = &activeStream{}
 	}
 	w, err := of.AcceptSnapshot(77, nil)
 	require.NoError(t, err)
-	return all, &inbound{all: all, writer: w, offset: 1, moved: time.Now()}, of
+	return all, &inboundSnapshot{owner: all, writer: w, offset: 1, lastProgress: time.Now()}, of
 }
 
 // An interrupted snapshot is kept only if no other one arrives. Its own stream still counts.
 func TestInterruptedSnapshotBesideAnother(t *testing.T) {
 	for streams := range 3 {
 		all, half, of := interrupted(t, streams)
-		all.park(half, half.moved)
+		all.suspend(half, half.lastProgress)
 		assert.Equal(t, streams > 1, of.aborts == 1, "beside %d streams it is dropped", streams)
 	}
 }
@@ -467,7 +467,7 @@ func TestInterruptedByClose(t *testing.T) {
 	for range 100 {
 		all, half, of := interrupted(t, 0)
 		var parked sync.WaitGroup
-		parked.Go(func() { all.park(half, half.moved) })
+		parked.Go(func() { all.suspend(half, half.lastProgress) })
 		runtime.Gosched()
 		all.close()
 		parked.Wait()

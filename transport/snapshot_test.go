@@ -24,9 +24,9 @@ func snap() *pb.Message { return snapshotMessage(func(*pb.SnapshotMetadata) {}) 
 
 func TestSnapshot(t *testing.T) {
 	eachKind(t, func(t *testing.T, cfg Config) {
-		cfg.MaxMessage, cfg.ChunkSize = 4096, 4096
+		cfg.MaxMessageSize, cfg.ChunkSize = 4096, 4096
 		a, b := pair(t, cfg)
-		chunk := snapshotChunk(4096)
+		chunk := maxSnapshotChunk(4096)
 		for i, size := range []int{0, 1, chunk - 1, chunk, chunk + 1, 16 * 4096, 3 << 20} {
 			a.snapshot = randomBytes(size, uint64(i))
 			before := a.stat().SnapshotBytesSent.Load()
@@ -93,7 +93,7 @@ func TestRefusedSnapshotIsNotSentAllTheTime(t *testing.T) {
 		require.True(t, n >= 10 && n <= 15, "offered %d times in a minute", n)
 		ok, took := attempt("good")
 		require.True(t, ok && took <= polls, "a good one: taken %v, in %v", ok, took)
-		if ok, took := attempt("bad"); ok || took < refusalPause || took > refusalPause+polls {
+		if ok, took := attempt("bad"); ok || took < minSnapshotBackoff || took > minSnapshotBackoff+polls {
 			t.Errorf("refused anew: taken %v, reported after %v", ok, took)
 		}
 		b.stop()

@@ -94,14 +94,14 @@ func (t *Transport) checkOffer(
 	if m.GetType() != pb.MsgSnap {
 		return 0, nil, invalidf("snapshot offered by a %s", m.GetType())
 	}
-	if err := Validate(m, t.self, offer.GetFrom()); err != nil {
+	if err := validateMessage(m, t.self, offer.GetFrom()); err != nil {
 		return 0, nil, err
 	}
 	return cluster, m, nil
 }
 
 // openInbound resumes the offered snapshot or starts it.
-func (t *Transport) openInbound(cluster uint64, m *pb.Message) (*inbound, error) {
+func (t *Transport) openInbound(cluster uint64, m *pb.Message) (*inboundSnapshot, error) {
 	now := time.Now()
 	if in := t.inbound.resume(pointOf(m), now); in != nil {
 		return in, nil
@@ -110,7 +110,7 @@ func (t *Transport) openInbound(cluster uint64, m *pb.Message) (*inbound, error)
 	if err != nil {
 		return nil, snapshotError("accept", err)
 	}
-	return &inbound{all: &t.inbound, point: pointOf(m), writer: w, moved: now}, nil
+	return &inboundSnapshot{owner: &t.inbound, id: pointOf(m), writer: w, lastProgress: now}, nil
 }
 
 // takeSnapshot receives the chunks and commits the snapshot. If the stream breaks, it keeps
@@ -123,12 +123,12 @@ func (t *Transport) takeSnapshot(cluster uint64, m *pb.Message, r *snapshotRecei
 	switch err := t.takeChunks(in, m.GetFrom(), r); {
 	case err == nil:
 	case errors.Is(err, errNeedless):
-		t.provoked.Do(func() { t.log.Info("snapshot is not needed", "index", in.point.index, "offset", in.offset) })
+		t.provoked.Do(func() { t.log.Info("snapshot is not needed", "index", in.id.index, "offset", in.offset) })
 		in.writer.Abort()
 		return r.Send(&transportv1.SnapshotAck{Done: true})
 	default:
 		if _, broken := errors.AsType[brokenError](err); broken {
-			t.inbound.park(in, time.Now())
+			t.inbound.suspend(in, time.Now())
 		} else {
 			in.writer.Abort()
 		}
@@ -145,13 +145,13 @@ func (t *Transport) takeSnapshot(cluster uint64, m *pb.Message, r *snapshotRecei
 var errNeedless = errors.New("needless")
 
 // takeChunks writes the chunks of one stream in order, up to the last.
-func (t *Transport) takeChunks(in *inbound, from uint64, r *snapshotReceiver) error {
+func (t *Transport) takeChunks(in *inboundSnapshot, from uint64, r *snapshotReceiver) error {
 	if !in.writer.Needed() {
 		return errNeedless
 	}
 	if start := in.offset; start > 0 {
 		t.provoked.Do(func() {
-			t.log.Info("resuming a snapshot", "from", from, "index", in.point.index, "offset", start)
+			t.log.Info("resuming a snapshot", "from", from, "index", in.id.index, "offset", start)
 		})
 	}
 	if err := r.Send(&transportv1.SnapshotAck{Offset: in.offset}); err != nil {

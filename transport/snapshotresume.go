@@ -13,10 +13,10 @@ import (
 // inboundSnapshots manages the snapshots being received, one from each sender, and one
 // interrupted snapshot that can be resumed.
 type inboundSnapshots struct {
-	mu     sync.Mutex
-	keep   time.Duration            // how long an interrupted snapshot can be resumed
-	active map[uint64]*activeStream // by sender
-	kept   *inbound                 // interrupted snapshot or nil
+	mu           sync.Mutex
+	resumeWindow time.Duration            // how long an interrupted snapshot can be resumed
+	active       map[uint64]*activeStream // by sender
+	kept         *inboundSnapshot         // interrupted snapshot or nil
 }
 
 // activeStream is one stream with an incoming snapshot.
@@ -26,24 +26,24 @@ type activeStream struct {
 	ended chan struct{}
 }
 
-// snapshotPoint identifies a snapshot. All nodes have the same state at an index and term,
+// snapshotID identifies a snapshot. All nodes have the same state at an index and term,
 // and encode it to the same bytes. One node can therefore continue a transfer that another
 // started.
-type snapshotPoint struct{ index, term uint64 }
+type snapshotID struct{ index, term uint64 }
 
-func pointOf(m *pb.Message) snapshotPoint {
+func pointOf(m *pb.Message) snapshotID {
 	meta := m.GetSnapshot().GetMetadata()
-	return snapshotPoint{meta.GetIndex(), meta.GetTerm()}
+	return snapshotID{meta.GetIndex(), meta.GetTerm()}
 }
 
-// inbound is an incoming snapshot, which may take several streams. One goroutine at a time
+// inboundSnapshot is an incoming snapshot, which may take several streams. One goroutine at a time
 // uses it.
-type inbound struct {
-	all    *inboundSnapshots
-	point  snapshotPoint
-	writer SnapshotWriter
-	offset uint64    // bytes verified and written
-	moved  time.Time // last progress
+type inboundSnapshot struct {
+	owner        *inboundSnapshots
+	id           snapshotID
+	writer       SnapshotWriter
+	offset       uint64    // bytes verified and written
+	lastProgress time.Time // last progress
 }
 
 var errSuperseded = status.Error(codes.Aborted, "the sender began another transfer of its snapshot")
@@ -82,11 +82,11 @@ func (i *inboundSnapshots) end(from uint64) {
 
 // resume returns the interrupted snapshot if it is the requested one and still usable.
 // Otherwise resume drops it, because another snapshot starts.
-func (i *inboundSnapshots) resume(point snapshotPoint, now time.Time) *inbound {
+func (i *inboundSnapshots) resume(point snapshotID, now time.Time) *inboundSnapshot {
 	i.mu.Lock()
 	in := i.kept
 	i.kept = nil
-	right := in == nil || in.point == point && in.usable(now)
+	right := in == nil || in.id == point && in.usable(now)
 	i.mu.Unlock()
 	if right {
 		return in
@@ -95,14 +95,14 @@ func (i *inboundSnapshots) resume(point snapshotPoint, now time.Time) *inbound {
 	return nil
 }
 
-// park keeps an interrupted snapshot, unless it is no longer useful or a newer one is being
+// suspend keeps an interrupted snapshot, unless it is no longer useful or a newer one is being
 // received. Its own stream still counts as active.
-func (i *inboundSnapshots) park(in *inbound, now time.Time) {
+func (i *inboundSnapshots) suspend(in *inboundSnapshot, now time.Time) {
 	i.mu.Lock()
 	drop := in
 	if in.offset > 0 && in.usable(now) && len(i.active) <= 1 {
 		drop, i.kept = i.kept, in
-		time.AfterFunc(i.keep, func() { i.expire(time.Now()) })
+		time.AfterFunc(i.resumeWindow, func() { i.expire(time.Now()) })
 	}
 	i.mu.Unlock()
 	if drop != nil {
@@ -128,21 +128,21 @@ func (i *inboundSnapshots) expire(now time.Time) {
 // close drops the interrupted snapshot. Later ones are not kept.
 func (i *inboundSnapshots) close() {
 	i.mu.Lock()
-	i.keep = 0
+	i.resumeWindow = 0
 	i.mu.Unlock()
 	i.expire(time.Now())
 }
 
 // usable reports whether an interrupted snapshot is worth keeping. Attempts without
 // progress don't extend its time.
-func (in *inbound) usable(now time.Time) bool {
-	return now.Sub(in.moved) < in.all.keep && in.writer.Needed()
+func (in *inboundSnapshot) usable(now time.Time) bool {
+	return now.Sub(in.lastProgress) < in.owner.resumeWindow && in.writer.Needed()
 }
 
 // write appends the next bytes.
-func (in *inbound) write(p []byte, now time.Time) error {
+func (in *inboundSnapshot) write(p []byte, now time.Time) error {
 	in.offset += uint64(len(p))
-	in.moved = now
+	in.lastProgress = now
 	if _, err := in.writer.Write(p); err != nil {
 		return snapshotError("write", err)
 	}

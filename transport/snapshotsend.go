@@ -25,21 +25,21 @@ func checksum(p []byte) uint32 { return crc32.Checksum(p, crc32.MakeTable(crc32.
 // Frame size without the data: offset, checksum and the flag of the last chunk.
 const snapshotOverhead = 9 + 5 + 2
 
-// snapshotChunk returns the snapshot bytes that fit into a frame of limit bytes.
-func snapshotChunk(limit int) int { return max(1, maxField(limit-snapshotOverhead)) }
+// maxSnapshotChunk returns the snapshot bytes that fit into a frame of limit bytes.
+func maxSnapshotChunk(limit int) int { return max(1, maxField(limit-snapshotOverhead)) }
 
 // throttle is the token bucket for all outgoing snapshots.
 type throttle struct {
 	*rate.Limiter
 
-	chunk int // largest that it passes in time
+	maxChunk int // largest that it passes in time
 }
 
-// newThrottle makes chunks small enough at a low rate for several peers to make progress
+// newSnapshotLimiter makes chunks small enough at a low rate for several peers to make progress
 // within the snapshot timeout. The bucket holds 20 ms of the rate, because a goroutine can
 // wake up a millisecond or more late, which must not reduce the rate.
-func newThrottle(cfg Config) throttle {
-	chunk := snapshotChunk(cfg.ChunkSize)
+func newSnapshotLimiter(cfg Config) throttle {
+	chunk := maxSnapshotChunk(cfg.ChunkSize)
 	if cfg.SnapshotRate <= 0 {
 		return throttle{rate.NewLimiter(rate.Inf, 0), chunk}
 	}
@@ -51,13 +51,13 @@ func newThrottle(cfg Config) throttle {
 // How long to delay the report of a refused snapshot. Raft retries with the next heartbeat
 // after the report.
 const (
-	refusalPause    = 100 * time.Millisecond
-	refusalPauseMax = 10 * time.Second
+	minSnapshotBackoff = 100 * time.Millisecond
+	refusalPauseMax    = 10 * time.Second
 )
 
 // snapshotSender sends snapshots to one peer, one at a time.
 type snapshotSender struct {
-	*remote
+	*remoteNode
 
 	conn *connection
 	ctx  context.Context // ends when the node is no longer a peer
@@ -68,8 +68,8 @@ type snapshotSender struct {
 	pause time.Duration // last delay; used by the sending goroutine only
 }
 
-func newSnapshotSender(ctx context.Context, to *remote) *snapshotSender {
-	s := &snapshotSender{remote: to, conn: &connection{remote: to}, ctx: ctx}
+func newSnapshotSender(ctx context.Context, to *remoteNode) *snapshotSender {
+	s := &snapshotSender{remoteNode: to, conn: &connection{remoteNode: to}, ctx: ctx}
 	context.AfterFunc(ctx, s.conn.close)
 	return s
 }
@@ -108,7 +108,7 @@ func (s *snapshotSender) rest(ctx context.Context, err error) {
 		s.pause = 0
 		return
 	default:
-		s.pause = min(max(refusalPause, 2*s.pause), refusalPauseMax)
+		s.pause = min(max(minSnapshotBackoff, 2*s.pause), refusalPauseMax)
 	}
 	if timer.Sleep(ctx, s.pause) != nil {
 		s.pause = 0
@@ -132,11 +132,11 @@ func (s *snapshotSender) start(m *pb.Message, lost bool) {
 		case ctx.Err() != nil: // canceled: the peer no longer needs it
 		case err != nil:
 			text := "snapshot: " + status.Convert(err).Message()
-			s.count.problem.Store(&text)
+			s.counters.problem.Store(&text)
 			s.log.Warn("snapshot to peer failed", "peer", s.ID, "error", text)
 		default:
-			s.count.problem.Store(nil)
-			s.count.SnapshotsSent.Add(1)
+			s.counters.problem.Store(nil)
+			s.counters.SnapshotsSent.Add(1)
 			s.log.Info("sent snapshot", "peer", s.ID, "index", m.GetSnapshot().GetMetadata().GetIndex(),
 				"bytes", bytes, "took", time.Since(began))
 		}
@@ -159,7 +159,7 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 	defer data.Close() //nolint:errcheck // only read
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	epoch := s.epochs.Add(1)
+	epoch := s.lastEpoch.Add(1)
 	limit, err := s.conn.hello(ctx, epoch)
 	if err != nil {
 		return 0, err
@@ -177,14 +177,14 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 		cancel(status.Errorf(codes.DeadlineExceeded, "no progress for %v", patience))
 	})
 	defer watchdog.Stop()
-	out := &transfer{remote: s.remote, ctx: ctx, rpc: rpc, progress: func() { watchdog.Reset(patience) }}
+	out := &transfer{remoteNode: s.remoteNode, ctx: ctx, rpc: rpc, progress: func() { watchdog.Reset(patience) }}
 	first := &transportv1.SnapshotFrame{Offer: &transportv1.SnapshotOffer{
 		From: s.self, To: s.ID, Epoch: epoch, Message: offer,
 	}}
 	if n := proto.Size(first); n > limit {
 		return 0, cannotFollow(n, limit)
 	}
-	err = out.run(first, data, min(snapshotChunk(min(s.cfg.ChunkSize, limit)), s.throttle.chunk))
+	err = out.run(first, data, min(maxSnapshotChunk(min(s.cfg.ChunkSize, limit)), s.throttle.maxChunk))
 	if status.Code(err) == codes.Unavailable {
 		s.conn.drop()
 	}
@@ -197,7 +197,7 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 // transfer is an outgoing snapshot. gRPC's window bounds the bytes that the peer has not
 // read.
 type transfer struct {
-	*remote
+	*remoteNode
 
 	ctx      context.Context
 	rpc      transportv1.RaftTransport_SnapshotClient
@@ -237,7 +237,7 @@ func (t *transfer) run(first *transportv1.SnapshotFrame, data io.Reader, chunk i
 		if err != nil {
 			return err
 		}
-		t.count.SnapshotBytesSent.Add(uint64(n))
+		t.counters.SnapshotBytesSent.Add(uint64(n))
 		offset += uint64(n)
 		t.sent += int64(n)
 	}
@@ -267,8 +267,8 @@ func (t *transfer) skip(data io.Reader, offset uint64) error {
 		return fmt.Errorf("peer wants to resume at offset %d, after %d bytes: %w", offset, n, err)
 	}
 	t.progress()
-	t.count.SnapshotsResumed.Add(1)
-	t.count.SnapshotBytesResumed.Add(offset)
+	t.counters.SnapshotsResumed.Add(1)
+	t.counters.SnapshotBytesResumed.Add(offset)
 	return nil
 }
 

@@ -12,12 +12,12 @@ func cannotFollow(size, limit int) error {
 		"or set chunking=fragment on all nodes", size, limit)
 }
 
-// MaxEntryBytes returns the size of the largest encoded raftpb.Entry for a peer with a
+// MaxEntrySize returns the size of the largest encoded raftpb.Entry for a peer with a
 // receive limit of limit bytes. Most strategies send an entry in one frame. With fragment,
 // only the receiver's Reassembler bounds the size.
-func MaxEntryBytes(chunking string, limit int) uint64 {
-	if chunking == ChunkFragment {
-		return maxReassembled
+func MaxEntrySize(chunking string, limit int) uint64 {
+	if chunking == ChunkingFragment {
+		return maxReassembledSize
 	}
 	return uint64(max(0, maxField(limit-appendOverhead)))
 }
@@ -27,11 +27,11 @@ func MaxEntryBytes(chunking string, limit int) uint64 {
 // returns an error if chunking can't fit an entry or the message into the limit.
 // The frames returned with the error carry the preceding entries and should be sent.
 func Split(chunking string, dst []Frame, m *pb.Message, limit int) ([]Frame, error) {
-	whole := part(m, 0, len(m.Entries))
+	whole := newFrame(m, 0, len(m.Entries))
 	if whole.Size() <= limit {
 		return append(dst, whole), nil
 	}
-	if m.GetType() != pb.MsgApp || len(m.Entries) == 0 || chunking == ChunkNone || chunking == ChunkRaft {
+	if m.GetType() != pb.MsgApp || len(m.Entries) == 0 || chunking == ChunkingNone || chunking == ChunkingRaft {
 		return dst, cannotFollow(whole.Size(), limit)
 	}
 	from, size := 0, appendOverhead
@@ -42,26 +42,26 @@ func Split(chunking string, dst []Frame, m *pb.Message, limit int) ([]Frame, err
 			continue
 		}
 		if i > from {
-			dst = append(dst, part(m, from, i))
+			dst = append(dst, newFrame(m, from, i))
 		}
 		from, size = i, appendOverhead+n
 		if size <= limit {
 			continue
 		}
-		if chunking != ChunkFragment {
+		if chunking != ChunkingFragment {
 			return dst, cannotFollow(size, limit)
 		}
 		dst = fragments(dst, m, i, limit)
 		from, size = i+1, appendOverhead
 	}
 	if from < len(m.Entries) {
-		dst = append(dst, part(m, from, len(m.Entries)))
+		dst = append(dst, newFrame(m, from, len(m.Entries)))
 	}
 	return dst, nil
 }
 
-// part returns a frame with m.Entries[from:to].
-func part(m *pb.Message, from, to int) Frame {
+// newFrame returns a frame with m.Entries[from:to].
+func newFrame(m *pb.Message, from, to int) Frame {
 	return Frame{Header: encodeHeader(m, from), Entries: m.Entries[from:to:to]}
 }
 
@@ -72,7 +72,7 @@ func fragments(dst []Frame, m *pb.Message, i, limit int) []Frame {
 	total := len(head) + len(e.Data)
 	for offset := 0; offset < total; {
 		first := offset == 0
-		end := min(offset+maxPiece(limit, first), total)
+		end := min(offset+maxFragmentData(limit, first), total)
 		f := Frame{Fragment: Fragment{Offset: uint64(offset), Total: uint64(total), Data: [][]byte{
 			head[min(offset, len(head)):min(end, len(head))],
 			e.Data[max(0, offset-len(head)):max(0, end-len(head))],

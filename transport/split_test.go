@@ -16,14 +16,14 @@ import (
 	"raftlab/internal/testutil"
 )
 
-var strategies = []string{ChunkNone, ChunkRaft, ChunkReactive, ChunkFragment}
+var strategies = []string{ChunkingNone, ChunkingRaft, ChunkingReactive, ChunkingFragment}
 
 // fragmentFrames returns the number of frames for an encoded entry of this size.
 func fragmentFrames(entryBytes, limit int) int {
 	if appendOverhead+fieldSize(entryBytes) <= limit {
 		return 1
 	}
-	rest, piece := entryBytes-maxPiece(limit, true), maxPiece(limit, false)
+	rest, piece := entryBytes-maxFragmentData(limit, true), maxFragmentData(limit, false)
 	return 1 + (rest+piece-1)/piece
 }
 
@@ -31,20 +31,20 @@ func fragmentFrames(entryBytes, limit int) int {
 func travel(t testing.TB, frames []Frame, limit int) []*pb.Message {
 	t.Helper()
 	stamp(frames)
-	r := NewReassembler()
+	r := newReassembler()
 	var out []*pb.Message
 	for i := range frames {
 		b := encodings(t, &frames[i])
 		require.LessOrEqual(t, len(b), limit, "frame %d of %d", i, len(frames))
 		f, m, err := receive(b, 1+i%700)
 		require.NoError(t, err)
-		require.True(t, proto.Equal(protoFrame(&f), protoFrame(&frames[i])), "frame %d arrived as %+v", i, f)
+		require.True(t, proto.Equal(toProtoFrame(&f), toProtoFrame(&frames[i])), "frame %d arrived as %+v", i, f)
 		if f.Fragment.Total > 0 {
-			m, err = r.Add(&f, m, time.Unix(0, 0))
+			m, err = r.addFragment(&f, m, time.Unix(0, 0))
 			require.NoError(t, err)
 		}
 		if m != nil {
-			require.NoError(t, Validate(m, 2, 1))
+			require.NoError(t, validateMessage(m, 2, 1))
 			out = append(out, m)
 		}
 	}
@@ -72,7 +72,7 @@ func TestSplitRoundTrip(t *testing.T) {
 		m := messages().Draw(r, "message")
 		before := proto.Clone(m)
 		name := rapid.SampledFrom(strategies).Draw(r, "strategy")
-		checkSplit(t, name, m, rapid.IntRange(MinLimit, 16384).Draw(r, "limit"))
+		checkSplit(t, name, m, rapid.IntRange(MinReceiveLimit, 16384).Draw(r, "limit"))
 		require.True(t, proto.Equal(before, m), "the message was changed")
 	})
 }
@@ -82,7 +82,7 @@ func checkSplit(t testing.TB, name string, m *pb.Message, limit int) {
 	frames, err := Split(name, nil, m, limit)
 	if err != nil {
 		require.ErrorContains(t, err, fmt.Sprintf("> limit %d", limit))
-		require.NotEqual(t, ChunkFragment, name)
+		require.NotEqual(t, ChunkingFragment, name)
 		if len(frames) == 0 {
 			return
 		}
@@ -99,14 +99,14 @@ func checkSplit(t testing.TB, name string, m *pb.Message, limit int) {
 	require.True(t, proto.Equal(whole, m), "%s, limit %d:\n got %v\nwant %v", name, limit, whole, m)
 }
 
-// An entry of MaxEntryBytes fits into a frame, whatever its index and term. With the largest
+// An entry of MaxEntrySize fits into a frame, whatever its index and term. With the largest
 // ones, one more byte is too many.
 func TestSplitBoundaries(t *testing.T) {
 	for _, limit := range []int{512, 513, 1024, 4096, 16383, 16384, 16511, 65536, 1 << 20} {
 		for _, index := range []uint64{1, 128, 1 << 40, math.MaxUint64 - 2} {
 			m := appendMessage(index)
 			m.To, m.From, m.Term, m.LogTerm, m.Commit = &index, &index, &index, &index, &index
-			e := entryOf(index+1, int(MaxEntryBytes(ChunkNone, limit)))
+			e := entryOf(index+1, int(MaxEntrySize(ChunkingNone, limit)))
 			m.Entries = []*pb.Entry{e}
 			for _, name := range strategies {
 				frames, err := Split(name, nil, m, limit)
@@ -117,9 +117,9 @@ func TestSplitBoundaries(t *testing.T) {
 				continue
 			}
 			e.Data = append(e.Data, 0)
-			_, err := Split(ChunkNone, nil, m, limit)
+			_, err := Split(ChunkingNone, nil, m, limit)
 			require.Error(t, err, "limit %d", limit)
-			frames, err := Split(ChunkFragment, nil, m, limit)
+			frames, err := Split(ChunkingFragment, nil, m, limit)
 			require.NoError(t, err)
 			require.Len(t, frames, 2)
 		}
@@ -133,13 +133,13 @@ func TestSplitStrategies(t *testing.T) {
 		entries []int // of each frame
 		problem string
 	}{
-		{ChunkNone, appendMessage(5, 400, 400), []int{2}, ""},
-		{ChunkNone, appendMessage(5, 500, 500), nil, "cannot follow: message 1076 > limit 1024"},
-		{ChunkRaft, appendMessage(5, 1000, 10), nil, "cannot follow"},
-		{ChunkReactive, appendMessage(5, 400, 400, 400), []int{2, 1}, ""},
-		{ChunkReactive, appendMessage(5, 10, 5000), []int{1}, "cannot follow"},
-		{ChunkFragment, appendMessage(5, 10, 3000, 10, 10), []int{1, 0, 0, 0, 0, 2}, ""},
-		{ChunkFragment, appendMessage(5), []int{0}, ""},
+		{ChunkingNone, appendMessage(5, 400, 400), []int{2}, ""},
+		{ChunkingNone, appendMessage(5, 500, 500), nil, "cannot follow: message 1076 > limit 1024"},
+		{ChunkingRaft, appendMessage(5, 1000, 10), nil, "cannot follow"},
+		{ChunkingReactive, appendMessage(5, 400, 400, 400), []int{2, 1}, ""},
+		{ChunkingReactive, appendMessage(5, 10, 5000), []int{1}, "cannot follow"},
+		{ChunkingFragment, appendMessage(5, 10, 3000, 10, 10), []int{1, 0, 0, 0, 0, 2}, ""},
+		{ChunkingFragment, appendMessage(5), []int{0}, ""},
 	}
 	for _, test := range tests {
 		frames, err := Split(test.name, nil, test.message, 1024)
@@ -163,8 +163,8 @@ func TestHeadersFitMinLimit(t *testing.T) {
 			Commit: new(top), Vote: new(top), Reject: new(true), RejectHint: new(top), Context: make([]byte, 64),
 			Entries: []*pb.Entry{{Data: make([]byte, 64)}},
 		}
-		_, err := Split(ChunkNone, nil, m, MinLimit)
+		_, err := Split(ChunkingNone, nil, m, MinReceiveLimit)
 		assert.NoError(t, err)
 	}
-	assert.Greater(t, MaxEntryBytes(ChunkNone, MinLimit), uint64(300))
+	assert.Greater(t, MaxEntrySize(ChunkingNone, MinReceiveLimit), uint64(300))
 }

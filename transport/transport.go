@@ -19,14 +19,14 @@ import (
 // Transport carries raft messages between the nodes of one cluster. All methods are safe
 // for concurrent use.
 type Transport struct {
-	*local
+	*localNode
 
 	provoked rate.Sometimes // limits log lines that a caller can cause at will
 
 	ctx  context.Context // lifetime of the transport
 	stop context.CancelFunc
 
-	reassembler *Reassembler
+	reassembler *reassembler
 	inbound     inboundSnapshots
 	arrivals    arrivals
 	order       laneOrder
@@ -48,8 +48,8 @@ type Transport struct {
 // changes.
 func New(cfg Config, h Handler) *Transport {
 	t := &Transport{
-		local: newLocal(cfg, h), provoked: rate.Sometimes{Interval: 10 * time.Second}, reassembler: NewReassembler(),
-		inbound: inboundSnapshots{keep: cfg.SnapshotKeep, active: make(map[uint64]*activeStream)},
+		localNode: newLocal(cfg, h), provoked: rate.Sometimes{Interval: 10 * time.Second}, reassembler: newReassembler(),
+		inbound: inboundSnapshots{resumeWindow: cfg.SnapshotResumeWindow, active: make(map[uint64]*activeStream)},
 		faults:  cfg.Faults,
 	}
 	t.ctx, t.stop = context.WithCancel(context.Background())
@@ -60,9 +60,9 @@ func New(cfg Config, h Handler) *Transport {
 	return t
 }
 
-// Totals returns counters that don't belong to a peer.
-func (t *Transport) Totals() Totals {
-	return Totals{Reassembly: t.reassembler.took, DroppedUnknownPeer: t.unknownDropped.Load()}
+// NodeStats returns counters that don't belong to a peer.
+func (t *Transport) NodeStats() NodeStats {
+	return NodeStats{Reassembly: t.reassembler.durations, DroppedUnknownPeer: t.unknownDropped.Load()}
 }
 
 // Close stops sending and receiving and waits for all goroutines.
@@ -82,26 +82,26 @@ func (t *Transport) Close() {
 
 // updateLimit stores a peer's receive limit. It reports the largest entry that all peers
 // accept to the handler.
-func (t *Transport) updateLimit(c *counters, limit uint64) {
+func (t *Transport) updateLimit(c *peerCounters, limit uint64) {
 	t.limiting.Lock()
 	defer t.limiting.Unlock()
 	if c != nil {
 		c.ReceiveLimitBytes.Store(limit)
 	}
-	least := uint64(max(MinLimit, t.cfg.MaxMessage))
+	least := uint64(max(MinReceiveLimit, t.cfg.MaxMessageSize))
 	for _, p := range *t.peers.Load() {
-		if told := p.count.ReceiveLimitBytes.Load(); told > 0 {
+		if told := p.counters.ReceiveLimitBytes.Load(); told > 0 {
 			least = min(least, told)
 		}
 	}
-	if entry := MaxEntryBytes(t.cfg.Chunking, FrameLimit(t.cfg.Compression, int(least))); entry != t.limit {
+	if entry := MaxEntrySize(t.cfg.Chunking, MaxFrameSize(t.cfg.Compression, int(least))); entry != t.limit {
 		t.limit = entry
-		t.handler.EntryLimit(entry) // under the lock, to keep the order
+		t.handler.SetMaxEntrySize(entry) // under the lock, to keep the order
 	}
 }
 
 // Register adds the RaftTransport service to the server of the peer port. The server must
-// have the receive limit Config.MaxMessage and be forced to use ServerCodec.
+// have the receive limit Config.MaxMessageSize and be forced to use ServerCodec.
 func (t *Transport) Register(r grpc.ServiceRegistrar) {
 	d := transportv1.RaftTransport_ServiceDesc
 	d.Methods = slices.Clone(d.Methods)

@@ -14,13 +14,13 @@ import (
 // reservedIDs is the first of the ids that raft reserves for its own goroutines.
 const reservedIDs = math.MaxUint64 - 1
 
-// Validate checks a complete message from the network, because some messages make raft
+// validateMessage checks a complete message from the network, because some messages make raft
 // panic or corrupt its state. self is the receiving node, from the authenticated sender.
 // Errors are gRPC statuses: PermissionDenied for a forged sender or a message type that
 // nodes never send, InvalidArgument otherwise.
 //
 // Validate doesn't check whether a commit index lies beyond the log; the replica does.
-func Validate(m *pb.Message, self, from uint64) error {
+func validateMessage(m *pb.Message, self, from uint64) error {
 	if m == nil || m.Type == nil {
 		return invalidf("raft message without a type")
 	}

@@ -120,16 +120,16 @@ func TestValidate(t *testing.T) {
 		{"snapshot with a crowd", snapshotMessage(func(s *pb.SnapshotMetadata) { s.ConfState.Voters = make([]uint64, 5000) }), invalid},
 	}
 	for _, test := range tests {
-		err := Validate(test.m, 2, 1)
+		err := validateMessage(test.m, 2, 1)
 		assert.Equal(t, test.code, status.Code(err), "%s: %v", test.name, err)
 	}
 	// Reserved ids are refused even from a caller that has such an id.
 	for _, from := range []uint64{0, 2, math.MaxUint64 - 1, math.MaxUint64} {
-		err := Validate(of(pb.MsgVote, func(m *pb.Message) { m.From = &from }), 2, from)
+		err := validateMessage(of(pb.MsgVote, func(m *pb.Message) { m.From = &from }), 2, from)
 		assert.Equal(t, denied, status.Code(err), "from %d: %v", from, err)
 	}
 	last := of(pb.MsgApp, func(m *pb.Message) { m.Index, m.LogTerm = new(uint64(math.MaxUint64)), new(uint64(1)) })
-	err := Validate(last, 2, 1)
+	err := validateMessage(last, 2, 1)
 	assert.Equal(t, invalid, status.Code(err), "after the last index there can be: %v", err)
 }
 
@@ -152,7 +152,7 @@ func FuzzValidate(f *testing.F) {
 			return
 		}
 		m.To, m.From = new(uint64(2)), new(uint64(1))
-		if Validate(m, 2, 1) != nil {
+		if validateMessage(m, 2, 1) != nil {
 			return
 		}
 		m.Commit = new(uint64(0))

@@ -109,7 +109,7 @@ func (c *Cluster) balances(ctx context.Context, endpoint string, first *clusterv
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	members := first.GetMembership()
-	if dial.SamePort(ctx, endpoint, members.Member(first.GetNodeId()).GetAddress()) {
+	if dial.SameEndpoint(ctx, endpoint, members.Member(first.GetNodeId()).GetAddress()) {
 		return false
 	}
 	const questionsPerNode = 3 // a balancer may choose at random

@@ -43,7 +43,7 @@ func duration(t *testing.T, variable string, short time.Duration) time.Duration 
 // heap returns the bytes of a node's live heap after a garbage collection.
 func heap(ctx context.Context, t *testing.T, c *cluster.Cluster, n *cluster.Node) uint64 {
 	t.Helper()
-	conn, err := grpc.NewClient(n.DebugAddr, c.Certificate().Dial(0))
+	conn, err := grpc.NewClient(n.DebugAddr, c.Certificate().DialOption(0))
 	require.NoError(t, err)
 	defer func() { _ = conn.Close() }()
 	u, err := labv1.NewLabClient(conn).Usage(ctx, &labv1.UsageRequest{CollectGarbage: true})

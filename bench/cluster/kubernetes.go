@@ -297,7 +297,7 @@ func (c *Cluster) secret() (map[string][]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		content, name := certificate.Copy().Content, fmt.Sprintf("node%d", id)
+		content, name := certificate.Bundle().Content, fmt.Sprintf("node%d", id)
 		secret[name+".crt"], secret[name+".key"], secret["ca.crt"] = content[0], content[1], content[2]
 	}
 	return secret, nil

@@ -18,7 +18,7 @@ import (
 	"raftlab/internal/timer"
 )
 
-// ShortSlices applies to all threads of this process, including later ones, but not to its child
+// ShortenTimeSlices applies to all threads of this process, including later ones, but not to its child
 // processes.
 func TestShortSlices(t *testing.T) {
 	usual := slice(t, 0)
@@ -27,7 +27,7 @@ func TestShortSlices(t *testing.T) {
 	}
 	setSlices(t, usual)
 	t.Cleanup(func() { setSlices(t, usual) })
-	restore := timer.ShortSlices()
+	restore := timer.ShortenTimeSlices()
 	const short = 100 * time.Microsecond
 	var locked, looked sync.WaitGroup
 	locked.Add(20)

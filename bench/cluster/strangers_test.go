@@ -61,7 +61,7 @@ func testStrangers(t *testing.T, tls string) {
 	settled := newClient(t, c)
 	put := func() error { _, err := settled.Put(ctx, []byte("k"), []byte("v")); return err }
 	connect := func() error {
-		newcomer, err := client.New(client.Config{Endpoints: []string{leader.Addr}, DialOptions: []grpc.DialOption{c.Certificate().Dial(0)}})
+		newcomer, err := client.New(client.Config{Endpoints: []string{leader.Addr}, DialOptions: []grpc.DialOption{c.Certificate().DialOption(0)}})
 		if err != nil {
 			return err
 		}
@@ -210,7 +210,7 @@ func impersonate(ctx context.Context, t *testing.T, c *cluster.Cluster, victim *
 	peer := transportv1.NewRaftTransportClient(conn)
 	const epoch = 1 << 62 // later than any real one
 	if _, err := peer.Hello(ctx, &transportv1.HelloRequest{
-		Protocol: transport.Protocol, ClusterId: st.GetMembership().GetClusterId(), ReceiveLimitBytes: 4096, Epoch: epoch,
+		Protocol: transport.ProtocolVersion, ClusterId: st.GetMembership().GetClusterId(), ReceiveLimitBytes: 4096, Epoch: epoch,
 		From: other.GetId(), FromIncarnation: other.GetIncarnation(), To: self.GetId(), ToIncarnation: self.GetIncarnation(),
 	}); err != nil {
 		t.Error(err)

@@ -169,7 +169,7 @@ func certificates(t *testing.T) (server, client auth.Files) {
 	t.Helper()
 	ca, err := auth.OpenCA(t.TempDir())
 	require.NoError(t, err)
-	server, err = ca.Issue(auth.Identity{Node: 1, Name: "server"}, []string{"127.0.0.1"}, time.Hour)
+	server, err = ca.Issue(auth.Identity{NodeID: 1, Name: "server"}, []string{"127.0.0.1"}, time.Hour)
 	require.NoError(t, err)
 	client, err = ca.Issue(auth.Identity{Name: "client"}, nil, time.Hour)
 	require.NoError(t, err)

@@ -134,7 +134,7 @@ func (t *prepared) route(ctx context.Context, spread bool, number int) (*route, 
 func (t *prepared) dial(address string) (conns []*h2.Client) {
 	var secure *tls.Config
 	if t.options.Certificate != nil {
-		secure = t.options.Certificate.Client(0)
+		secure = t.options.Certificate.ClientTLSConfig(0)
 	}
 	for range t.options.Conns {
 		conns = append(conns, h2.NewClient(address, secure, hpack.HeaderField{Name: dial.ClusterHeader, Value: t.cluster}))

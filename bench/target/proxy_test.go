@@ -172,7 +172,7 @@ func TestAdminCallBehindAProxy(t *testing.T) {
 	defer c.Close() //nolint:errcheck // the test is over
 	admin, err := client.New(client.Config{
 		Endpoints:   []string{testutil.TCPProxy(t, c.Node(2).Addr).Addr},
-		DialOptions: []grpc.DialOption{c.Certificate().Dial(0)},
+		DialOptions: []grpc.DialOption{c.Certificate().DialOption(0)},
 	})
 	require.NoError(t, err)
 	defer admin.Close() //nolint:errcheck // always nil

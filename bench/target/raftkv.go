@@ -26,7 +26,7 @@ type raftkv struct {
 func newRaftkv(o Options) (*raftkv, error) {
 	c, err := client.New(client.Config{
 		Endpoints: o.Endpoints, EndpointsOnly: o.External, Conns: o.Conns, AttemptTimeout: o.AttemptTimeout,
-		Unary: o.Calls == Unary || o.Calls == Prepared, DialOptions: append(o.dialOptions(), o.Certificate.Dial(0)),
+		Unary: o.Calls == Unary || o.Calls == Prepared, DialOptions: append(o.dialOptions(), o.Certificate.DialOption(0)),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("target raftkv: %w", err)

@@ -64,24 +64,24 @@ func makeCertificates(dir string, nodes []uint64, hosts []string) ([]auth.Files,
 	if err != nil {
 		return nil, err
 	}
-	present, err := ca.Nodes()
+	present, err := ca.NodeHosts()
 	if err != nil {
 		return nil, err
 	}
-	shared := auth.Identity{Node: auth.AnyNode, Name: "nodes"}
+	shared := auth.Identity{NodeID: auth.AnyNode, Name: "nodes"}
 	if len(nodes) == 0 {
-		nodes = slices.DeleteFunc(slices.Sorted(maps.Keys(present)), func(id uint64) bool { return id == shared.Node })
+		nodes = slices.DeleteFunc(slices.Sorted(maps.Keys(present)), func(id uint64) bool { return id == shared.NodeID })
 	}
 	if len(nodes) == 0 {
 		nodes = []uint64{1, 2, 3}
 	}
 	holders := []auth.Identity{{Admin: true, Name: "admin"}, {Name: "client"}, shared}
 	for _, id := range nodes {
-		holders = append(holders, auth.Identity{Node: id, Name: fmt.Sprintf("node%d", id)})
+		holders = append(holders, auth.Identity{NodeID: id, Name: fmt.Sprintf("node%d", id)})
 	}
 	var files []auth.Files
 	for i, holder := range holders {
-		names := slices.Concat(hosts, present[holder.Node], []string{"localhost", "127.0.0.1", "::1"})
+		names := slices.Concat(hosts, present[holder.NodeID], []string{"localhost", "127.0.0.1", "::1"})
 		slices.Sort(names)
 		f, err := ca.Issue(holder, slices.Compact(names), certificateLife-time.Duration(i)*24*time.Hour)
 		if err != nil {

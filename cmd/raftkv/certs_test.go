@@ -74,7 +74,7 @@ func TestCertificates(t *testing.T) {
 func TestCertificatesThatEndSoon(t *testing.T) {
 	ca, err := auth.OpenCA(t.TempDir())
 	require.NoError(t, err)
-	f, err := ca.Issue(auth.Identity{Node: 1, Name: "node1"}, nil, 10*24*time.Hour+time.Hour)
+	f, err := ca.Issue(auth.Identity{NodeID: 1, Name: "node1"}, nil, 10*24*time.Hour+time.Hour)
 	require.NoError(t, err)
 	node := startServe(t, "--tls-cert", f.Cert, "--tls-key", f.Key, "--tls-ca", f.CA)
 	got := raftkv(t.Context(), "", "cluster", "status", "--endpoints", node.ready.Addr, "--tls-cert", f.Cert, "--tls-key", f.Key, "--tls-ca", f.CA)

@@ -68,7 +68,7 @@ func withClient(
 		// A command is too short for members to change.
 		cfg := client.Config{
 			Endpoints: endpoints, RefreshInterval: -1, AttemptTimeout: opts.attemptTimeout,
-			DialOptions: []grpc.DialOption{certificate.Dial(0)},
+			DialOptions: []grpc.DialOption{certificate.DialOption(0)},
 		}
 		if !opts.exactlyOnce {
 			cfg.UnreachableTime = unreachableTime

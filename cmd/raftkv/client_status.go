@@ -137,7 +137,7 @@ func nodeProblems(st *clusterv1.StatusResponse) (problems []string) {
 		problems = append(problems, fmt.Sprintf("node %d: %s", st.GetNodeId(), st.GetProblem()))
 	}
 	if left, secure := counters["certificate_left_nanos"]; secure {
-		lives := auth.Left{Certificate: time.Duration(left), CA: time.Duration(counters["ca_left_nanos"])}
+		lives := auth.Expiry{Certificate: time.Duration(left), CA: time.Duration(counters["ca_left_nanos"])}
 		for _, warning := range lives.Warnings() {
 			problems = append(problems, fmt.Sprintf("node %d: %s", st.GetNodeId(), warning))
 		}

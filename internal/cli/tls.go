@@ -22,14 +22,14 @@ func TLSFlags(flags *pflag.FlagSet, f *auth.Files) {
 // Certificate loads the files of TLSFlags. It returns nil if none is named. It warns on stderr of a
 // certificate that ends soon.
 func Certificate(f auth.Files) (*auth.Certificate, error) {
-	if err := f.Check(); err != nil {
+	if err := f.Validate(); err != nil {
 		return nil, Usagef("%w", err)
 	}
 	certificate, err := auth.Load(f, nil)
 	if certificate == nil || err != nil {
 		return nil, err
 	}
-	for _, warning := range certificate.Left().Warnings() {
+	for _, warning := range certificate.Expiry().Warnings() {
 		_, _ = fmt.Fprintf(os.Stderr, "warning: %s (--tls-cert %s, --tls-ca %s)\n", warning, f.Cert, f.CA)
 	}
 	return certificate, nil

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// SamePort reports whether two addresses, each host:port, name the same port of the same machine. It resolves the
+// SameEndpoint reports whether two addresses, each host:port, name the same port of the same machine. It resolves the
 // hosts if they differ, and returns false if that fails.
-func SamePort(ctx context.Context, a, b string) bool {
+func SameEndpoint(ctx context.Context, a, b string) bool {
 	if a == b {
 		return true
 	}

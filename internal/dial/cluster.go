@@ -14,7 +14,7 @@ const ClusterHeader = "raftlab-cluster"
 // matter. Nodes set it on the calls that they forward, which rules out loops.
 const NoForwardHeader = "raftlab-no-forward"
 
-// InCluster returns a context for calls that only a cluster's nodes may answer.
-func InCluster(ctx context.Context, cluster string) context.Context {
+// WithCluster returns a context for calls that only a cluster's nodes may answer.
+func WithCluster(ctx context.Context, cluster string) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, ClusterHeader, cluster)
 }

@@ -7,9 +7,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Reason returns the message of an error from gRPC without gRPC's wrapping of connection errors.
+// DescribeError returns the message of an error from gRPC without gRPC's wrapping of connection errors.
 // For common TLS errors it returns an explanation instead.
-func Reason(err error) string {
+func DescribeError(err error) string {
 	message := status.Convert(err).Message()
 	quoted, ok := strings.CutPrefix(message, "connection error: desc = ")
 	why, bad := strconv.Unquote(quoted)

@@ -35,20 +35,20 @@ func TestBreakdownAgainstValues(t *testing.T) {
 		}
 		whole := all.Snapshot()
 		require.Equal(t, uint64(2*len(values)), whole.Count())
-		since := whole.Since(before)
+		since := whole.Sub(before)
 		diff := gocmp.Diff(later.Snapshot(), since)
 		require.Equal(t, "", diff, "since the cut (-recorded +told):\n%s", diff)
 		require.Empty(t, gocmp.Diff(whole, before.Merge(since)))
 		slices.SortStableFunc(values, func(x, y value) int { return cmp.Compare(x.a+x.b, y.a+y.b) })
 		edges := []int{0}
 		for i := 1; i < len(values); i++ {
-			if bucketOf(uint64(values[i].a+values[i].b)) != bucketOf(uint64(values[i-1].a+values[i-1].b)) {
+			if bucketIndex(uint64(values[i].a+values[i].b)) != bucketIndex(uint64(values[i-1].a+values[i-1].b)) {
 				edges = append(edges, i)
 			}
 		}
 		from := rapid.SampledFrom(edges).Draw(t, "from")
 		n := float64(len(values))
-		got := whole.Between(float64(from)/n, 1)
+		got := whole.PartMeans(float64(from)/n, 1)
 		var want [2]float64
 		for _, v := range values[from:] {
 			want[0] += float64(v.a) / float64(len(values)-from)
@@ -69,12 +69,12 @@ func TestBreakdownOfTheSlow(t *testing.T) {
 	b.RecordParts(1, 1000, 10)
 	b.RecordParts(1, 100, 910)
 	s := b.Snapshot()
-	assert.Equal(t, []float64{550, 460}, s.Between(0.98, 1))
-	got := s.Between(0.45, 0.55)
+	assert.Equal(t, []float64{550, 460}, s.PartMeans(0.98, 1))
+	got := s.PartMeans(0.45, 0.55)
 	require.Equal(t, 2, len(got), "the middle is %v", got)
 	require.LessOrEqual(t, math.Abs(got[0]-100), 1e-9, "the middle is %v", got)
 	require.LessOrEqual(t, math.Abs(got[1]-10), 1e-9, "the middle is %v", got)
-	assert.Nil(t, new(Snapshot).Between(0, 1))
+	assert.Nil(t, new(Snapshot).PartMeans(0, 1))
 	n := testing.AllocsPerRun(1000, func() { b.RecordParts(1, 12, 34) })
 	assert.EqualValues(t, 0, n, "%.1f allocations a record", n)
 }

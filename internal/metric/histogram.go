@@ -8,34 +8,34 @@ import (
 // Each power of two is divided into 16 buckets of equal width. A quantile is therefore
 // never too small and at most 1/16 too large. Values up to 16 have their own buckets.
 const (
-	subBits = 4
-	sub     = 1 << subBits
-	maxBits = 42 // 4 TiB or 73 minutes in nanoseconds; larger values count as this one
+	subBits    = 4
+	subBuckets = 1 << subBits
+	maxBits    = 42 // 4 TiB or 73 minutes in nanoseconds; larger values count as this one
 	// Bucket 0 holds the value 0.
-	bucketCount = 1 + (maxBits-subBits+1)*sub
+	bucketCount = 1 + (maxBits-subBits+1)*subBuckets
 )
 
-// bucketOf returns the bucket of v. As in Prometheus, a bucket includes its upper bound:
+// bucketIndex returns the bucket of v. As in Prometheus, a bucket includes its upper bound:
 // hence v-1.
-func bucketOf(v uint64) int {
+func bucketIndex(v uint64) int {
 	if v == 0 {
 		return 0
 	}
 	u := min(v, 1<<maxBits) - 1
-	if u < sub {
+	if u < subBuckets {
 		return 1 + int(u)
 	}
 	shift := bits.Len64(u) - 1 - subBits
-	return 1 + shift*sub + int(u>>shift)
+	return 1 + shift*subBuckets + int(u>>shift)
 }
 
 // upperBound returns the largest value of a bucket.
 func upperBound(bucket int) uint64 {
-	if bucket <= sub {
+	if bucket <= subBuckets {
 		return uint64(bucket)
 	}
-	shift := (bucket-1)/sub - 1
-	return uint64(bucket-shift*sub) << shift
+	shift := (bucket-1)/subBuckets - 1
+	return uint64(bucket-shift*subBuckets) << shift
 }
 
 // Histogram counts values by size. The zero value is empty and ready to use; it must not be
@@ -63,7 +63,7 @@ func (h *Histogram) Record(value int64) { h.RecordN(value, 1) }
 func (h *Histogram) RecordN(value int64, n uint64) {
 	v := uint64(max(0, value))
 	h.sum.Add(v * n)
-	h.counts[bucketOf(v)].Add(n)
+	h.counts[bucketIndex(v)].Add(n)
 }
 
 // RecordParts counts n equal sums, given their parts in the order of Parts. Negative parts
@@ -73,7 +73,7 @@ func (h *Histogram) RecordParts(n uint64, parts ...int64) {
 	for _, p := range parts {
 		total += max(0, p)
 	}
-	first := bucketOf(uint64(total)) * len(h.Parts)
+	first := bucketIndex(uint64(total)) * len(h.Parts)
 	for i, p := range parts {
 		h.sums[first+i].Add(uint64(max(0, p)) * n)
 	}
@@ -88,7 +88,7 @@ func (h *Histogram) Snapshot() Snapshot {
 		if n == 0 {
 			continue
 		}
-		b := Bucket{Upper: upperBound(i), Count: n}
+		b := Bucket{UpperBound: upperBound(i), Count: n}
 		for j := range h.Parts {
 			b.Sums = append(b.Sums, h.sums[i*len(h.Parts)+j].Load())
 		}

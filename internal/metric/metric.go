@@ -24,9 +24,9 @@ type Kind string
 
 // Kinds. The values are the names of the tags.
 const (
-	Counter       Kind = "counter"
-	Gauge         Kind = "gauge"
-	HistogramKind Kind = "histogram"
+	KindCounter   Kind = "counter"
+	KindGauge     Kind = "gauge"
+	KindHistogram Kind = "histogram"
 )
 
 // Metric is one declared field with its value.
@@ -42,8 +42,8 @@ type Metric struct {
 // Unit returns the last word of the name: bytes, nanos or the counted things.
 func (m Metric) Unit() string { return m.Name[strings.LastIndexByte(m.Name, '_')+1:] }
 
-// Nanos reports whether the value is a time in nanoseconds.
-func (m Metric) Nanos() bool { return m.Unit() == "nanos" }
+// IsDuration reports whether the value is a time in nanoseconds.
+func (m Metric) IsDuration() bool { return m.Unit() == "nanos" }
 
 // Each calls f for each tagged field of a struct, in order. Field types are unsigned
 // integers, durations (in nanoseconds), bools (0 or 1) and *Histogram. The struct behind a
@@ -78,7 +78,7 @@ func Each(of any, f func(Metric)) {
 // declared reads the tags of a field.
 func declared(field reflect.StructField) (m Metric, ok bool) {
 	m.Usage = field.Tag.Get("usage")
-	for _, m.Kind = range []Kind{Counter, Gauge, HistogramKind} {
+	for _, m.Kind = range []Kind{KindCounter, KindGauge, KindHistogram} {
 		if m.Name, ok = field.Tag.Lookup(string(m.Kind)); ok {
 			return m, true
 		}

@@ -19,15 +19,15 @@ import (
 func TestBuckets(t *testing.T) {
 	for i := 1; i < bucketCount; i++ {
 		low, high := upperBound(i-1)+1, upperBound(i)
-		require.Equal(t, i, bucketOf(low))
-		require.Equal(t, i, bucketOf(high))
-		if high > sub && float64(high-low+1) > float64(high)/sub {
+		require.Equal(t, i, bucketIndex(low))
+		require.Equal(t, i, bucketIndex(high))
+		if high > subBuckets && float64(high-low+1) > float64(high)/subBuckets {
 			t.Errorf("bucket %d is %d to %d: wider than a 16th", i, low, high)
 		}
 	}
 	top := upperBound(bucketCount - 1)
 	require.EqualValues(t, 1<<maxBits, top, "the last bucket ends at %d", top)
-	require.Equal(t, bucketCount-1, bucketOf(math.MaxUint64), "the last bucket ends at %d", top)
+	require.Equal(t, bucketCount-1, bucketIndex(math.MaxUint64), "the last bucket ends at %d", top)
 }
 
 // The results of a histogram agree with the sorted values.
@@ -56,13 +56,13 @@ func TestHistogramAgainstValues(t *testing.T) {
 		for _, v := range values[cut:] {
 			after.Record(v)
 		}
-		diff := cmp.Diff(after.Snapshot(), s.Since(before))
+		diff := cmp.Diff(after.Snapshot(), s.Sub(before))
 		require.Equal(t, "", diff, "since the cut (-recorded +told):\n%s", diff)
 		require.Empty(t, cmp.Diff(s, before.Merge(after.Snapshot())))
 		slices.Sort(values)
 		for _, q := range []float64{0, 0.5, 0.99, 1} {
 			exact := uint64(values[max(0, int(math.Ceil(q*float64(len(values))))-1)])
-			if got := s.Quantile(q); got < exact || float64(got-exact) > float64(exact)/(sub-1)+1 {
+			if got := s.Quantile(q); got < exact || float64(got-exact) > float64(exact)/(subBuckets-1)+1 {
 				t.Fatalf("quantile %g is %d, of the values %d", q, got, exact)
 			}
 		}
@@ -113,18 +113,18 @@ func TestEach(t *testing.T) {
 	}{Frames: 3, Took: 5 * time.Microsecond, Up: true, Latency: h}
 	from.Live.Store(7)
 	want := []Metric{
-		{Kind: Counter, Name: "frames", Usage: "frames sent", Value: 3},
-		{Kind: Counter, Name: "fsync_nanos", Usage: "time spent", Value: 5000},
-		{Kind: Gauge, Name: "connected", Usage: "whether it is", Value: 1},
-		{Kind: HistogramKind, Name: "latency_nanos", Usage: "how long", Histogram: h},
-		{Kind: Counter, Name: "dials", Usage: "connections opened", Value: 7},
-		{Kind: HistogramKind, Name: "frame_bytes", Usage: "how large", Histogram: &from.Sizes},
+		{Kind: KindCounter, Name: "frames", Usage: "frames sent", Value: 3},
+		{Kind: KindCounter, Name: "fsync_nanos", Usage: "time spent", Value: 5000},
+		{Kind: KindGauge, Name: "connected", Usage: "whether it is", Value: 1},
+		{Kind: KindHistogram, Name: "latency_nanos", Usage: "how long", Histogram: h},
+		{Kind: KindCounter, Name: "dials", Usage: "connections opened", Value: 7},
+		{Kind: KindHistogram, Name: "frame_bytes", Usage: "how large", Histogram: &from.Sizes},
 	}
 	var got []Metric
 	Each(&from, func(m Metric) { got = append(got, m) })
 	assert.Equal(t, want, got)
 	assert.Equal(t, "nanos", want[1].Unit())
-	assert.True(t, want[1].Nanos())
+	assert.True(t, want[1].IsDuration())
 	assert.Equal(t, "frames", want[0].Unit())
 }
 

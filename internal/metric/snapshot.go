@@ -17,8 +17,8 @@ type Snapshot struct {
 // them are greater than 15/16 of the upper bound; below 16, each value has its own bucket.
 // Sums has the total of each part, if there are any.
 type Bucket struct {
-	Upper, Count uint64
-	Sums         []uint64
+	UpperBound, Count uint64
+	Sums              []uint64
 }
 
 // Count returns the number of values.
@@ -29,7 +29,7 @@ func (s Snapshot) Count() uint64 { return s.CountUpTo(math.MaxUint64) }
 func (s Snapshot) CountUpTo(bound uint64) uint64 {
 	var n uint64
 	for _, b := range s.Buckets {
-		if b.Upper <= bound {
+		if b.UpperBound <= bound {
 			n += b.Count
 		}
 	}
@@ -45,7 +45,7 @@ func (s Snapshot) Quantile(q float64) uint64 {
 	rank := max(1, uint64(math.Ceil(q*float64(s.Count()))))
 	var n, upper uint64
 	for _, b := range s.Buckets {
-		upper = b.Upper
+		upper = b.UpperBound
 		if n += b.Count; n >= rank {
 			break
 		}
@@ -53,15 +53,15 @@ func (s Snapshot) Quantile(q float64) uint64 {
 	return upper
 }
 
-// Since returns the growth after an earlier snapshot.
-func (s Snapshot) Since(earlier Snapshot) Snapshot {
+// Sub returns the growth after an earlier snapshot.
+func (s Snapshot) Sub(earlier Snapshot) Snapshot {
 	less := func(now, before uint64) uint64 { return now - min(now, before) }
 	d, old := Snapshot{Sum: less(s.Sum, earlier.Sum)}, earlier.Buckets
 	for _, b := range s.Buckets {
-		for len(old) > 0 && old[0].Upper < b.Upper {
+		for len(old) > 0 && old[0].UpperBound < b.UpperBound {
 			old = old[1:]
 		}
-		if len(old) > 0 && old[0].Upper == b.Upper {
+		if len(old) > 0 && old[0].UpperBound == b.UpperBound {
 			b = b.combine(old[0], less)
 		}
 		if b.Count > 0 {
@@ -75,9 +75,9 @@ func (s Snapshot) Since(earlier Snapshot) Snapshot {
 func (s Snapshot) Merge(other Snapshot) Snapshot {
 	m := Snapshot{Sum: s.Sum + other.Sum}
 	all := slices.Concat(s.Buckets, other.Buckets)
-	slices.SortFunc(all, func(a, b Bucket) int { return cmp.Compare(a.Upper, b.Upper) })
+	slices.SortFunc(all, func(a, b Bucket) int { return cmp.Compare(a.UpperBound, b.UpperBound) })
 	for _, b := range all {
-		if last := len(m.Buckets) - 1; last >= 0 && m.Buckets[last].Upper == b.Upper {
+		if last := len(m.Buckets) - 1; last >= 0 && m.Buckets[last].UpperBound == b.UpperBound {
 			m.Buckets[last] = b.combine(m.Buckets[last], func(a, b uint64) uint64 { return a + b })
 		} else {
 			m.Buckets = append(m.Buckets, b)
@@ -87,17 +87,17 @@ func (s Snapshot) Merge(other Snapshot) Snapshot {
 }
 
 func (b Bucket) combine(other Bucket, f func(a, b uint64) uint64) Bucket {
-	c := Bucket{Upper: b.Upper, Count: f(b.Count, other.Count)}
+	c := Bucket{UpperBound: b.UpperBound, Count: f(b.Count, other.Count)}
 	for i := range min(len(b.Sums), len(other.Sums)) {
 		c.Sums = append(c.Sums, f(b.Sums[i], other.Sums[i]))
 	}
 	return c
 }
 
-// Between returns the mean of each part over the sums between two
+// PartMeans returns the mean of each part over the sums between two
 // quantiles, 0 to 1. If a quantile falls within a bucket, the bucket counts in proportion.
 // It returns nil without values.
-func (s Snapshot) Between(low, high float64) []float64 {
+func (s Snapshot) PartMeans(low, high float64) []float64 {
 	total := float64(s.Count())
 	from, to := low*total, high*total
 	var means []float64

@@ -14,11 +14,11 @@ import (
 // shortSlice is the shortest time slice that Linux accepts.
 const shortSlice = 100 * time.Microsecond
 
-// ShortSlices gives the threads of this process, and those that they start, shorter time
+// ShortenTimeSlices gives the threads of this process, and those that they start, shorter time
 // slices until restore is called (sched_setattr, Linux 6.12 or later). They run sooner after
 // they wake, with the same share of the CPU, but interrupt other processes more often. It does
 // nothing if the kernel refuses. Only one caller at a time may use it.
-func ShortSlices() (restore func()) {
+func ShortenTimeSlices() (restore func()) {
 	if setSlices(shortSlice) != nil {
 		return func() {}
 	}
@@ -45,9 +45,9 @@ func setSlices(slice time.Duration) error {
 	return nil
 }
 
-// UsualSlice calls f, which starts a process, on a thread with the kernel's usual slices: a
+// WithDefaultTimeSlice calls f, which starts a process, on a thread with the kernel's usual slices: a
 // process inherits them.
-func UsualSlice(f func() error) error {
+func WithDefaultTimeSlice(f func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	before, err := setSlice(0, 0)

@@ -2,8 +2,8 @@
 
 package timer
 
-// ShortSlices does nothing where the kernel has no such setting.
-func ShortSlices() (restore func()) { return func() {} }
+// ShortenTimeSlices does nothing where the kernel has no such setting.
+func ShortenTimeSlices() (restore func()) { return func() {} }
 
-// UsualSlice calls f.
-func UsualSlice(f func() error) error { return f() }
+// WithDefaultTimeSlice calls f.
+func WithDefaultTimeSlice(f func() error) error { return f() }

@@ -29,8 +29,10 @@ func New(ctx context.Context, precise bool) *Timer {
 
 type fakeTime struct{}
 
-// FakeTime returns a context for testing/synctest, in which no timer is precise: a kernel timer would never end there.
-func FakeTime(ctx context.Context) context.Context { return context.WithValue(ctx, fakeTime{}, true) }
+// WithFakeTime returns a context for testing/synctest, in which no timer is precise: a kernel timer would never end there.
+func WithFakeTime(ctx context.Context) context.Context {
+	return context.WithValue(ctx, fakeTime{}, true)
+}
 
 // Wait returns after d. It returns earlier, with an error, if the context ends.
 func (t *Timer) Wait(d time.Duration) error {

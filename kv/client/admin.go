@@ -95,7 +95,7 @@ func (c *Client) describe(ctx context.Context, address string) (resp *clusterv1.
 
 // unconnectedTo returns an address and its connection error.
 func (e *Error) unconnectedTo(address string) string {
-	why := strings.TrimPrefix(dial.Reason(e.status.Err()), "dial tcp "+address+": ")
+	why := strings.TrimPrefix(dial.DescribeError(e.status.Err()), "dial tcp "+address+": ")
 	return address + ": " + strings.TrimPrefix(why, "connect: ")
 }
 

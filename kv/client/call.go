@@ -257,7 +257,7 @@ func (c *Client) callUnary(ctx context.Context, m method, n *node, req, resp pro
 
 func (c *Client) inCluster(ctx context.Context) context.Context {
 	if known := c.cluster.Load(); known != nil {
-		return dial.InCluster(ctx, known.id)
+		return dial.WithCluster(ctx, known.id)
 	}
 	return ctx
 }

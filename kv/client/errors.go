@@ -55,7 +55,7 @@ func (e *Error) Error() string {
 
 // why returns the node's message, with the leader if the node doesn't lead.
 func (e *Error) why() string {
-	message := dial.Reason(e.status.Err())
+	message := dial.DescribeError(e.status.Err())
 	if leader := e.NotLeader; leader.GetLeaderAddress() != "" {
 		return fmt.Sprintf("%s (leader is node %d at %s)", message, leader.GetLeaderId(), leader.GetLeaderAddress())
 	}

@@ -310,7 +310,7 @@ func (c *Client) identify(ctx context.Context, n *node, there *clusterv1.Describ
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resolveTime)
 	defer cancel()
-	if !dial.SamePort(ctx, n.address, own) {
+	if !dial.SameEndpoint(ctx, n.address, own) {
 		c.router.confined.Store(true)
 	}
 }

@@ -45,7 +45,7 @@ func permitted(caller auth.Identity, path string, req any) bool {
 		}
 	}
 	added, _ := req.(*clusterv1.AddLearnerRequest)
-	return caller.Admin || caller.Node == auth.AnyNode || caller.SpeaksFor(added.GetId())
+	return caller.Admin || caller.NodeID == auth.AnyNode || caller.CanActAs(added.GetId())
 }
 
 // allow returns an error if the caller needs to be an administrator for a path.
@@ -65,11 +65,11 @@ func clientAccess(cfg Config, certificate *auth.Certificate) []grpc.ServerOption
 	if certificate == nil {
 		return nil
 	}
-	return append(certificate.Serve(cfg.ClientAuth == ClientAuthOff, nil),
+	return append(certificate.ServerOptions(cfg.ClientAuth == ClientAuthOff, nil),
 		grpc.ChainUnaryInterceptor(func(
 			ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler,
 		) (any, error) {
-			if err := allow(auth.Caller(ctx), info.FullMethod, req); err != nil {
+			if err := allow(auth.IdentityFromContext(ctx), info.FullMethod, req); err != nil {
 				return nil, err
 			}
 			return handler(ctx, req)
@@ -77,7 +77,7 @@ func clientAccess(cfg Config, certificate *auth.Certificate) []grpc.ServerOption
 		grpc.ChainStreamInterceptor(func(
 			srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler,
 		) error {
-			if err := allow(auth.Caller(ss.Context()), info.FullMethod, nil); err != nil {
+			if err := allow(auth.IdentityFromContext(ss.Context()), info.FullMethod, nil); err != nil {
 				return err
 			}
 			return handler(srv, ss)
@@ -89,10 +89,10 @@ func secureHTTP(certificate *auth.Certificate, anonymous bool, s *http.Server) *
 	if certificate == nil {
 		return s
 	}
-	s.TLSConfig = certificate.Server(anonymous, nil)
+	s.TLSConfig = certificate.ServerTLSConfig(anonymous, nil)
 	next := s.Handler
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := allow(auth.Holder(r.TLS), r.URL.Path, nil); err != nil {
+		if err := allow(auth.IdentityFromTLS(r.TLS), r.URL.Path, nil); err != nil {
 			writeError(w, r, err)
 			return
 		}
@@ -121,7 +121,7 @@ func (n *Node) knownHosts(l net.Listener) func(host string) bool {
 
 // nodesOnly admits callers to the peer port.
 func nodesOnly(caller auth.Identity) error {
-	if caller.Node == 0 {
+	if caller.NodeID == 0 {
 		return fmt.Errorf("%s is no node: the peer port is for nodes", caller)
 	}
 	return nil
@@ -133,7 +133,7 @@ func loadCertificate(cfg Config, log *slog.Logger) (*auth.Certificate, error) {
 	if err != nil || certificate == nil {
 		return nil, err
 	}
-	if holder := certificate.Holder(); !holder.SpeaksFor(cfg.ID) {
+	if holder := certificate.Identity(); !holder.CanActAs(cfg.ID) {
 		return nil, setting.Errorf("tls-cert", cfg.TLSCert, "is of %s, not of node %d (%s)", holder, cfg.ID,
 			auth.NodeURI(cfg.ID))
 	}

@@ -38,7 +38,7 @@ var (
 )
 
 func nodeHolder(id uint64) auth.Identity {
-	return auth.Identity{Node: id, Name: fmt.Sprint("node", id)}
+	return auth.Identity{NodeID: id, Name: fmt.Sprint("node", id)}
 }
 
 // certify issues a certificate of the CA in a folder, and loads it. Of nobody it has the CA.
@@ -46,7 +46,7 @@ func certify(t *testing.T, dir string, holder auth.Identity) *auth.Certificate {
 	t.Helper()
 	ca, err := auth.OpenCA(dir)
 	require.NoError(t, err)
-	files := auth.Files{CA: ca.File}
+	files := auth.Files{CA: ca.CertFile}
 	if holder != nobody {
 		if files, err = ca.Issue(holder, nil, time.Hour); err != nil {
 			t.Fatal(err)
@@ -78,7 +78,7 @@ func asAdmin(t *testing.T, c Config) *auth.Certificate {
 
 func dialAs(t *testing.T, dir string, holder auth.Identity, addr string) *grpc.ClientConn {
 	t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+addr, certify(t, dir, holder).Dial(0))
+	conn, err := grpc.NewClient("passthrough:///"+addr, certify(t, dir, holder).DialOption(0))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	return conn
@@ -95,7 +95,7 @@ func TestNodesSpeakForThemselves(t *testing.T) {
 	peer := transportv1.NewRaftTransportClient(dialAs(t, dir, nodeHolder(2), victim.PeerAddr()))
 	hello := func(from uint64) error {
 		_, err := peer.Hello(ctx, &transportv1.HelloRequest{
-			Protocol: transport.Protocol, ClusterId: victim.Replica().Membership().GetClusterId(), ReceiveLimitBytes: 4096, Epoch: 1,
+			Protocol: transport.ProtocolVersion, ClusterId: victim.Replica().Membership().GetClusterId(), ReceiveLimitBytes: 4096, Epoch: 1,
 			From: from, To: 1, ToIncarnation: victim.self.GetIncarnation(), FromIncarnation: members[1].self.GetIncarnation(),
 		})
 		return err
@@ -143,7 +143,7 @@ func TestNodeBehindAnothersAddress(t *testing.T) {
 	_, err = members[0].cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: second.Addr()})
 	require.NoError(t, err)
 	testutil.Eventually(t, "the leader refuses the peer port", func() bool {
-		stats := members[0].transport.Stats()
+		stats := members[0].transport.PeerStats()
 		return len(stats) == 1 && strings.Contains(stats[0].Problem, "the certificate is of node 3, not of node 2")
 	})
 }
@@ -207,7 +207,7 @@ func TestAdministrationNeedsAnAdministrator(t *testing.T) {
 }
 
 func webClient(c *auth.Certificate) *http.Client {
-	return &http.Client{Transport: &http.Transport{TLSClientConfig: c.Client(0), DisableKeepAlives: true}}
+	return &http.Client{Transport: &http.Transport{TLSClientConfig: c.ClientTLSConfig(0), DisableKeepAlives: true}}
 }
 
 // post returns the status of the answer; 0 without one.
@@ -282,7 +282,7 @@ func TestRenewalUnderLoad(t *testing.T) {
 		ended <- n
 	}()
 	serial := func() string {
-		conn, err := (&tls.Dialer{Config: certify(t, dir, aClient).Client(leader.ID())}).DialContext(ctx, "tcp", leader.Addr())
+		conn, err := (&tls.Dialer{Config: certify(t, dir, aClient).ClientTLSConfig(leader.ID())}).DialContext(ctx, "tcp", leader.Addr())
 		require.NoError(t, err)
 		defer conn.Close() //nolint:errcheck // it has done its work
 		return conn.(*tls.Conn).ConnectionState().PeerCertificates[0].SerialNumber.String()

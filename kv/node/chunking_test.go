@@ -32,7 +32,7 @@ func (m *member) peer(t *testing.T, id uint64) *clusterv1.PeerTransport {
 // continue, and entries above its limit are refused until it is removed.
 func TestLateJoinerWithLowerLimit(t *testing.T) {
 	limit := setting.Size(4 << 20)
-	set := func(o *Options) { o.Config.Chunking, o.Config.MaxMessage = transport.ChunkRaft, limit }
+	set := func(o *Options) { o.Config.Chunking, o.Config.MaxMessage = transport.ChunkingRaft, limit }
 	leader, ctx := startCluster(t, 2, set)[0], testutil.Context(t)
 	put := func(size int) error {
 		_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, size)})

@@ -80,7 +80,7 @@ func (s *clusterService) awaitCluster(ctx context.Context, created bool) error {
 // Describe implements Cluster.
 func (s *clusterService) Describe(context.Context, *clusterv1.DescribeRequest) (*clusterv1.DescribeResponse, error) {
 	return &clusterv1.DescribeResponse{
-		Node: s.n.self, ClusterId: s.n.cluster(), Join: s.n.cfg.firstMembers(), Protocol: transport.Protocol,
+		Node: s.n.self, ClusterId: s.n.cluster(), Join: s.n.cfg.firstMembers(), Protocol: transport.ProtocolVersion,
 		MaxRequestSize: uint64(s.n.cfg.MaxRequest),
 	}, nil
 }
@@ -112,7 +112,7 @@ func (s *clusterService) lead(
 // mayForward reports whether the leader would accept a change from this node. The leader sees this node's
 // certificate, not the client's. If it took a node's word for an administrator, each node would be one.
 func (s *clusterService) mayForward(method string, req proto.Message) bool {
-	return s.n.certificate == nil || permitted(s.n.certificate.Holder(), method, req)
+	return s.n.certificate == nil || permitted(s.n.certificate.Identity(), method, req)
 }
 
 // AddLearner implements Cluster.
@@ -144,14 +144,14 @@ func (s *clusterService) addLearner(ctx context.Context, req *clusterv1.AddLearn
 		switch {
 		case known == nil:
 			return nil, fmt.Errorf("%w: the node at %s does not answer: %s", replica.ErrRefused, req.GetAddress(),
-				dial.Reason(err))
+				dial.DescribeError(err))
 		case known.GetAddress() != req.GetAddress():
 			return nil, fmt.Errorf("%w: node %d is a member at %s, not %s, which does not answer: %s",
-				replica.ErrRefused, req.GetId(), known.GetAddress(), req.GetAddress(), dial.Reason(err))
+				replica.ErrRefused, req.GetId(), known.GetAddress(), req.GetAddress(), dial.DescribeError(err))
 		}
 		return membership, nil // the member is down, but already has this address
 	}
-	another := transport.CheckProtocol(req.GetId(), there.GetProtocol())
+	another := transport.CheckProtocolVersion(req.GetId(), there.GetProtocol())
 	switch {
 	case another != nil:
 		return nil, fmt.Errorf("%w: %s", replica.ErrRefused, status.Convert(another).Message())
@@ -185,7 +185,7 @@ func askNode[Request, Response any](ctx context.Context, n *Node, id uint64, add
 
 // dialOptions are for connections to the client port of another node; 0 is any node.
 func (n *Node) dialOptions(id uint64) []grpc.DialOption {
-	return []grpc.DialOption{n.certificate.Dial(id), grpc.WithContextDialer(n.connect)}
+	return []grpc.DialOption{n.certificate.DialOption(id), grpc.WithContextDialer(n.connect)}
 }
 
 // connect opens a connection to a client port. Machines behind a router often can't reach their own public

@@ -174,7 +174,7 @@ func (c Config) Effective() Config {
 	}
 	if c.AppendSize == 0 {
 		c.AppendSize = 16 << 20
-		if c.Chunking == transport.ChunkRaft {
+		if c.Chunking == transport.ChunkingRaft {
 			// Raft counts entries without the overhead of frames (pitfall 1).
 			c.AppendSize = c.ChunkSize - c.ChunkSize/8 - packFraming
 		}
@@ -199,7 +199,7 @@ func (c Config) AutoFastPath() string {
 // fastPathConflict returns the setting that the peer fast path can't honor as name=value, or "" if there is none.
 func (c Config) fastPathConflict() string {
 	switch {
-	case c.Transport == transport.KindUnary:
+	case c.Transport == transport.PeerTransportUnary:
 		return "peer-transport=" + c.Transport
 	case c.Compression != transport.CompressionNone:
 		return "compression=" + c.Compression
@@ -293,7 +293,7 @@ func (c Config) Validate() error {
 		}
 	}
 	switch {
-	case c.ChunkSize > c.MaxMessage && c.Chunking != transport.ChunkNone && c.Chunking != transport.ChunkReactive:
+	case c.ChunkSize > c.MaxMessage && c.Chunking != transport.ChunkingNone && c.Chunking != transport.ChunkingReactive:
 		return setting.Errorf("chunk-size", c.ChunkSize, "exceeds max-message-size %s", c.MaxMessage)
 	case c.PeerFastPath == FastPathOn && c.fastPathConflict() != "":
 		return setting.Errorf("peer-fast-path", c.PeerFastPath,
@@ -308,7 +308,7 @@ func (c Config) Validate() error {
 		return setting.Errorf("data-dir", strconv.Quote(c.DataDir),
 			"needs storage wal: storage %s keeps nothing there", c.Storage)
 	}
-	if e, bad := errors.AsType[*transport.FaultsError](c.Faults().Check()); bad {
+	if e, bad := errors.AsType[*transport.FaultsError](c.Faults().Validate()); bad {
 		return setting.Errorf("link-"+e.Field, e.Value, "%s", e.Problem)
 	}
 	return nil

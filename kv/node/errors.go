@@ -153,11 +153,11 @@ func (t translator) text(err error) string {
 
 // tooLargeAdvice names the settings that limit the size of an entry, and says what to do about it.
 func (n *Node) tooLargeAdvice() string {
-	if n.cfg.Chunking == transport.ChunkFragment {
+	if n.cfg.Chunking == transport.ChunkingFragment {
 		return "No setting raises this limit. Write less at once"
 	}
 	node, limit := n.ID(), n.cfg.MaxMessage
-	for _, peer := range n.transport.Stats() {
+	for _, peer := range n.transport.PeerStats() {
 		if announced := setting.Size(peer.ReceiveLimitBytes.Load()); announced > 0 && announced < limit {
 			node, limit = peer.ID, announced
 		}

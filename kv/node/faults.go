@@ -14,7 +14,7 @@ import (
 // Faults returns the faults that the settings define for all links.
 func (c Config) Faults() transport.Faults {
 	return transport.Faults{
-		Delay: c.LinkDelay, Jitter: c.LinkJitter, Rate: int64(c.LinkRate),
+		Delay: c.LinkDelay, Jitter: c.LinkJitter, Bandwidth: int64(c.LinkRate),
 		Drop: float64(c.LinkDrop), Seed: c.LinkSeed,
 	}
 }
@@ -40,7 +40,7 @@ func (s labService) SetFaults(_ context.Context, req *labv1.SetFaultsRequest) (*
 // FaultsMessage converts faults to a message of the Lab service.
 func FaultsMessage(f transport.Faults) *labv1.Faults {
 	return &labv1.Faults{
-		DelayNanos: int64(f.Delay), JitterNanos: int64(f.Jitter), BandwidthBytesPerSecond: f.Rate,
+		DelayNanos: int64(f.Delay), JitterNanos: int64(f.Jitter), BandwidthBytesPerSecond: f.Bandwidth,
 		Drop: f.Drop, Partition: f.Partition, Seed: f.Seed,
 	}
 }
@@ -48,7 +48,7 @@ func FaultsMessage(f transport.Faults) *labv1.Faults {
 // FaultsOf converts a message of the Lab service to faults, which may be invalid.
 func FaultsOf(m *labv1.Faults) transport.Faults {
 	return transport.Faults{
-		Delay: time.Duration(m.GetDelayNanos()), Jitter: time.Duration(m.GetJitterNanos()), Rate: m.GetBandwidthBytesPerSecond(),
+		Delay: time.Duration(m.GetDelayNanos()), Jitter: time.Duration(m.GetJitterNanos()), Bandwidth: m.GetBandwidthBytesPerSecond(),
 		Drop: m.GetDrop(), Partition: m.GetPartition(), Seed: m.GetSeed(),
 	}
 }

@@ -22,7 +22,7 @@ func TestFaultsMessage(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := transport.Faults{
 			Delay: time.Duration(rapid.Int64Range(0, math.MaxInt64).Draw(t, "delay")), Jitter: time.Duration(rapid.Int64Range(0, math.MaxInt64).Draw(t, "jitter")),
-			Rate: rapid.Int64Range(0, math.MaxInt64).Draw(t, "rate"), Drop: rapid.Float64Range(0, 1).Draw(t, "drop"),
+			Bandwidth: rapid.Int64Range(0, math.MaxInt64).Draw(t, "rate"), Drop: rapid.Float64Range(0, 1).Draw(t, "drop"),
 			Partition: rapid.Bool().Draw(t, "partition"), Seed: rapid.Uint64().Draw(t, "seed"),
 		}
 		require.Equal(t, f, FaultsOf(FaultsMessage(f)))

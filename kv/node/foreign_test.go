@@ -48,7 +48,7 @@ func TestCallsForAnotherCluster(t *testing.T) {
 			if req == nil {
 				req = &emptypb.Empty{} // Init, Describe and Status
 			}
-			err := m.conn.Invoke(dial.InCluster(ctx, "1"), "/"+service.ServiceName+"/"+method.MethodName, req, &emptypb.Empty{})
+			err := m.conn.Invoke(dial.WithCluster(ctx, "1"), "/"+service.ServiceName+"/"+method.MethodName, req, &emptypb.Empty{})
 			if calls[method.MethodName] != nil {
 				refused(err)
 			} else {
@@ -56,7 +56,7 @@ func TestCallsForAnotherCluster(t *testing.T) {
 			}
 		}
 	}
-	stream, err := m.kv.Stream(dial.InCluster(ctx, "no id"))
+	stream, err := m.kv.Stream(dial.WithCluster(ctx, "no id"))
 	if err == nil {
 		_, err = stream.Recv()
 	}
@@ -64,7 +64,7 @@ func TestCallsForAnotherCluster(t *testing.T) {
 	code, answer := curl(ctx, t, m, "PUT", "/v1/keys/k", "v", dial.ClusterHeader, "1")
 	assert.EqualValues(t, http.StatusServiceUnavailable, code, "HTTP: %d, %s", code, answer)
 	assert.Equal(t, before, m.Store().State(), "the state was %v", before)
-	_, err = m.kv.Put(dial.InCluster(ctx, fmt.Sprintf("%016x", m.Node.cluster())), &kvv1.PutRequest{Key: key})
+	_, err = m.kv.Put(dial.WithCluster(ctx, fmt.Sprintf("%016x", m.Node.cluster())), &kvv1.PutRequest{Key: key})
 	assert.NoError(t, err, "its own cluster")
 }
 

@@ -204,7 +204,7 @@ func (f *forwarder) tryLeader(ctx context.Context, r forwarded) error {
 	case errors.Is(err, replica.ErrOverloaded):
 		return err
 	}
-	return fmt.Errorf("%w, and can't forward to it: %s", replica.ErrNotLeader, dial.Reason(err))
+	return fmt.Errorf("%w, and can't forward to it: %s", replica.ErrNotLeader, dial.DescribeError(err))
 }
 
 // forwardingError converts the error of an RPC that may have reached a node. Only that node can tell that the

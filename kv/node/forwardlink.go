@@ -58,7 +58,7 @@ func (f *forwarder) open(
 	ctx context.Context, node uint64, address string, kind *grpc.StreamDesc, method string,
 ) (*linkRPC, error) {
 	to := route{node: node, address: address}
-	to.anonymous = f.n.cfg.ClientAuth == ClientAuthOff && auth.Caller(ctx) == auth.Identity{}
+	to.anonymous = f.n.cfg.ClientAuth == ClientAuthOff && auth.IdentityFromContext(ctx) == auth.Identity{}
 	if from := clientOf(ctx); kind.ServerStreams && from != nil {
 		to.client = from.String()
 	}
@@ -145,7 +145,7 @@ func (f *forwarder) newLink(to route) (*link, error) {
 		grpc.WithIdleTimeout(clientIdle/2), // before the other node closes the connection under a new request
 	)
 	if to.anonymous {
-		options = append(options, f.n.certificate.DialAnonymously(to.node))
+		options = append(options, f.n.certificate.AnonymousDialOption(to.node))
 	}
 	waiting := newBacklog(f.n.kv.answers.most)
 	if to.client != "" {

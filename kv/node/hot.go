@@ -34,7 +34,7 @@ var hotMethods = map[string]struct {
 // Methods implements h2.Service.
 func (s hotService) Methods(client credentials.AuthInfo) []string {
 	return slices.DeleteFunc(slices.Collect(maps.Keys(hotMethods)), func(method string) bool {
-		return allow(auth.Client(client), method, nil) != nil
+		return allow(auth.IdentityFromAuthInfo(client), method, nil) != nil
 	})
 }
 

@@ -172,7 +172,7 @@ func TestLoopWithTLS(t *testing.T) {
 	ctx := testutil.Context(t)
 	_, err := client.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	assert.NoError(t, err)
-	_, err = client.Put(dial.InCluster(ctx, "1"), &kvv1.PutRequest{Key: []byte("k")})
+	_, err = client.Put(dial.WithCluster(ctx, "1"), &kvv1.PutRequest{Key: []byte("k")})
 	failed(t, err, codes.Unavailable, no, "is in cluster")
 	_, err = kvv1.NewKVClient(dialPort(t, m.Addr())).Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	assert.Error(t, err, "plain text")

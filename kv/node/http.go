@@ -245,7 +245,7 @@ func namesLeader(detail any) bool {
 
 // serveHTTP serves until Shutdown or Close, and then returns nil.
 func (n *Node) serveHTTP(s *http.Server, l net.Listener) error {
-	s.ErrorLog = auth.ErrorLog(n.log)
+	s.ErrorLog = auth.HTTPErrorLog(n.log)
 	serve := s.Serve
 	if s.TLSConfig != nil {
 		serve = func(l net.Listener) error { return s.ServeTLS(l, "", "") }

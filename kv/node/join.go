@@ -131,8 +131,8 @@ func (n *Node) seek() error {
 	n.awaited.Store(new(string))
 	for i, there := range answers {
 		if there.GetClusterId() != 0 {
-			if err := transport.CheckProtocol(there.GetNode().GetId(), there.GetProtocol()); err != nil {
-				peerHandler{n: n}.Refused(err)
+			if err := transport.CheckProtocolVersion(there.GetNode().GetId(), there.GetProtocol()); err != nil {
+				peerHandler{n: n}.ReportRejected(err)
 				return err
 			}
 			return n.addTo(n.life, first[i])
@@ -141,10 +141,10 @@ func (n *Node) seek() error {
 	members := make(map[uint64]*kvv1.Member)
 	for i, there := range answers {
 		id, problem := there.GetNode().GetId(), ""
-		another := transport.CheckProtocol(id, there.GetProtocol())
+		another := transport.CheckProtocolVersion(id, there.GetProtocol())
 		switch {
 		case problems[i] != nil:
-			problem = fmt.Sprintf("%s may have a cluster, and does not answer: %s", first[i], dial.Reason(problems[i]))
+			problem = fmt.Sprintf("%s may have a cluster, and does not answer: %s", first[i], dial.DescribeError(problems[i]))
 		case another != nil:
 			problem = status.Convert(another).Message()
 		case !slices.Equal(there.GetJoin(), first):

@@ -246,7 +246,7 @@ func TestSlowLearnerHoldsUpNobody(t *testing.T) {
 		_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: fmt.Append(nil, i), Value: make([]byte, 1000)})
 		require.NoError(t, err)
 	}
-	require.NoError(t, leader.SetFaults(nil, transport.Faults{Rate: 10_000})) // it takes 100 s
+	require.NoError(t, leader.SetFaults(nil, transport.Faults{Bandwidth: 10_000})) // it takes 100 s
 	for id := uint64(2); id <= 3; id++ {
 		address := fmt.Sprintf("node%d:1", id)
 		start(t, id, w.join(t, address, ""))

@@ -39,9 +39,9 @@ func (n *Node) eachMetric(rs replica.Status, f func(peer uint64, m metric.Metric
 		metric.Each(n.disk.Stats(), own)
 	}
 	metric.Each(memoryStats(), own)
-	metric.Each(n.transport.Totals(), own)
+	metric.Each(n.transport.NodeStats(), own)
 	if n.certificate != nil {
-		metric.Each(n.certificate.Left(), own)
+		metric.Each(n.certificate.Expiry(), own)
 	}
 	metric.Each(&n.histograms, own)
 	metric.Each(n.forwarder.stats(), own)
@@ -50,7 +50,7 @@ func (n *Node) eachMetric(rs replica.Status, f func(peer uint64, m metric.Metric
 			metric.Each(p, func(m metric.Metric) { f(p.ID, m) })
 		}
 	}
-	for _, p := range n.transport.Stats() {
+	for _, p := range n.transport.PeerStats() {
 		ofPeer := func(m metric.Metric) { f(p.ID, m) }
 		metric.Each(p, ofPeer)
 		metric.Each(p.Counters, ofPeer)
@@ -64,10 +64,10 @@ func MetricNames() map[string]bool {
 	isGauge := make(map[string]bool)
 	for _, declared := range []any{
 		&replica.Status{}, &replica.Counters{}, &replica.Histograms{}, &storage.Counters{},
-		&transport.Totals{}, &transport.PeerStats{}, &auth.Left{},
+		&transport.NodeStats{}, &transport.PeerStats{}, &auth.Expiry{},
 		&ForwardCounters{}, &MemoryStats{}, &serviceHistograms{},
 	} {
-		metric.Each(declared, func(m metric.Metric) { isGauge[m.Name] = m.Kind == metric.Gauge })
+		metric.Each(declared, func(m metric.Metric) { isGauge[m.Name] = m.Kind == metric.KindGauge })
 	}
 	return isGauge
 }
@@ -87,10 +87,10 @@ func newRegistry(n *Node) *prometheus.Registry {
 // seconds, and the names of counters end in total.
 func prometheusName(m metric.Metric) string {
 	name := "raftlab_" + m.Name
-	if m.Nanos() {
+	if m.IsDuration() {
 		name = strings.TrimSuffix(name, "nanos") + "seconds"
 	}
-	if m.Kind == metric.Counter {
+	if m.Kind == metric.KindCounter {
 		name += "_total"
 	}
 	return name
@@ -121,11 +121,11 @@ func prometheusMetric(peer uint64, m metric.Metric) prometheus.Metric {
 	}
 	desc := prometheus.NewDesc(prometheusName(m), sentence(m.Usage), names, nil)
 	scale := 1.0
-	if m.Nanos() {
+	if m.IsDuration() {
 		scale = float64(time.Second)
 	}
 	switch m.Kind {
-	case metric.HistogramKind:
+	case metric.KindHistogram:
 		s := m.Histogram.Snapshot()
 		first, last := bounds(m)
 		buckets := make(map[float64]uint64)
@@ -133,7 +133,7 @@ func prometheusMetric(peer uint64, m metric.Metric) prometheus.Metric {
 			buckets[float64(uint64(1)<<b)/scale] = s.CountUpTo(1 << b)
 		}
 		return prometheus.MustNewConstHistogram(desc, s.Count(), float64(s.Sum)/scale, buckets, labels...)
-	case metric.Gauge:
+	case metric.KindGauge:
 		return prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(m.Value)/scale, labels...)
 	default:
 		return prometheus.MustNewConstMetric(desc, prometheus.CounterValue, float64(m.Value)/scale, labels...)

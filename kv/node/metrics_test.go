@@ -39,7 +39,7 @@ func scrape(t *testing.T, m *member) (families map[string]*dto.MetricFamily, tex
 
 // eachDeclared calls f for each metric that a node can have.
 func eachDeclared(f func(ofPeer bool, m metric.Metric)) {
-	for _, of := range []any{replica.Status{}, replica.Counters{}, &replica.Histograms{}, &serviceHistograms{}, ForwardCounters{}, MemoryStats{}, storage.Counters{}, transport.Totals{}, auth.Left{}} {
+	for _, of := range []any{replica.Status{}, replica.Counters{}, &replica.Histograms{}, &serviceHistograms{}, ForwardCounters{}, MemoryStats{}, storage.Counters{}, transport.NodeStats{}, auth.Expiry{}} {
 		metric.Each(of, func(m metric.Metric) { f(false, m) })
 	}
 	for _, of := range []any{transport.PeerStats{}, &transport.Counters{}, replica.Progress{}} {
@@ -77,7 +77,7 @@ func TestPrometheus(t *testing.T) {
 	assert.InDelta(t, canceled, counted(codes.Canceled), 0, "a client that leaves is no error")
 	families, text := scrape(t, members[0])
 	types := map[metric.Kind]dto.MetricType{
-		metric.Counter: dto.MetricType_COUNTER, metric.Gauge: dto.MetricType_GAUGE, metric.HistogramKind: dto.MetricType_HISTOGRAM,
+		metric.KindCounter: dto.MetricType_COUNTER, metric.KindGauge: dto.MetricType_GAUGE, metric.KindHistogram: dto.MetricType_HISTOGRAM,
 	}
 	left := maps.Clone(families)
 	declared := map[string]bool{}
@@ -96,7 +96,7 @@ func TestPrometheus(t *testing.T) {
 		delete(left, name)
 		assert.Equal(t, types[m.Kind], f.GetType(), name)
 		assert.Equal(t, sentence(m.Usage), f.GetHelp(), name)
-		assert.Equal(t, strings.HasSuffix(name, "_total"), m.Kind == metric.Counter, "%s is a %s", name, m.Kind)
+		assert.Equal(t, strings.HasSuffix(name, "_total"), m.Kind == metric.KindCounter, "%s is a %s", name, m.Kind)
 		if strings.Contains(m.Name, "bytes") && m.Unit() != "bytes" {
 			t.Errorf("%s: the unit is not the last word", m.Name)
 		}

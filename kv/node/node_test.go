@@ -51,7 +51,7 @@ func start(t *testing.T, id uint64, set func(*Options)) *member {
 	require.NoError(t, err)
 	require.NoError(t, n.Start())
 	t.Cleanup(func() { stopNode(t, n) })
-	conn, err := grpc.NewClient("passthrough:///"+n.Addr(), asAdmin(t, o.Config).Dial(id), grpc.WithContextDialer(n.connect))
+	conn, err := grpc.NewClient("passthrough:///"+n.Addr(), asAdmin(t, o.Config).DialOption(id), grpc.WithContextDialer(n.connect))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	return &member{Node: n, conn: conn, kv: kvv1.NewKVClient(conn), cluster: clusterv1.NewClusterClient(conn)}
@@ -124,7 +124,7 @@ func TestOneNode(t *testing.T) {
 	m, ctx := start(t, 1, nil), testutil.Context(t)
 	described, err := m.cluster.Describe(ctx, &clusterv1.DescribeRequest{})
 	require.NoError(t, err)
-	testutil.Equal(t, &clusterv1.DescribeResponse{Node: m.self, Protocol: transport.Protocol, MaxRequestSize: uint64(m.cfg.MaxRequest)}, described)
+	testutil.Equal(t, &clusterv1.DescribeResponse{Node: m.self, Protocol: transport.ProtocolVersion, MaxRequestSize: uint64(m.cfg.MaxRequest)}, described)
 	_, written := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	_, added := m.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: "127.0.0.1:1"})
 	_, read := m.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k")})
@@ -174,7 +174,7 @@ func TestStatus(t *testing.T) {
 // A follower that must not forward sends writers to the leader, on a stream too, and answers reads. All nodes tell
 // the state of the cluster.
 func TestThreeNodes(t *testing.T) {
-	members := startCluster(t, 3, func(o *Options) { o.Config.Transport = transport.KindUnary })
+	members := startCluster(t, 3, func(o *Options) { o.Config.Transport = transport.PeerTransportUnary })
 	leader, followers := leaderOf(t, members)
 	ctx := testutil.Context(t)
 	_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})
@@ -207,8 +207,8 @@ func TestFatalError(t *testing.T) {
 	m := startCluster(t, 1, nil)[0]
 	require.NoError(t, m.Err())
 	why := fmt.Errorf("remove node 1, add it again under a new id")
-	peerHandler{m.replica, m.Node}.Refused(why)
-	peerHandler{m.replica, m.Node}.Refused(fmt.Errorf("a second reason"))
+	peerHandler{m.replica, m.Node}.ReportRejected(why)
+	peerHandler{m.replica, m.Node}.ReportRejected(fmt.Errorf("a second reason"))
 	assert.Equal(t, why, ends(t, m.Node))
 	assert.Equal(t, why, m.Stop(t.Context()))
 	m.err = nil // for the cleanup

@@ -25,8 +25,8 @@ var _ transport.Handler = peerHandler{}
 // Identity implements transport.Handler.
 func (h peerHandler) Identity() transport.Identity {
 	return transport.Identity{
-		ClusterID: h.n.cluster(), Node: h.n.self.GetId(), Incarnation: h.n.self.GetIncarnation(),
-		PeerAddress: h.n.self.GetPeerAddress(), Alone: len(h.n.replica.Membership().GetNodes()) == 1,
+		ClusterID: h.n.cluster(), NodeID: h.n.self.GetId(), Incarnation: h.n.self.GetIncarnation(),
+		PeerAddress: h.n.self.GetPeerAddress(), SoleMember: len(h.n.replica.Membership().GetNodes()) == 1,
 	}
 }
 
@@ -72,12 +72,12 @@ func (h peerHandler) AcceptSnapshot(cluster uint64, m *raftpb.Message) (transpor
 	return sink, nil
 }
 
-// EntryLimit implements transport.Handler.
-func (h peerHandler) EntryLimit(bytes uint64) { h.n.replica.SetMaxEntryBytes(bytes) }
+// SetMaxEntrySize implements transport.Handler.
+func (h peerHandler) SetMaxEntrySize(bytes uint64) { h.n.replica.SetMaxEntryBytes(bytes) }
 
-// Refused implements transport.Handler. The cluster relies on data that this node has lost,
+// ReportRejected implements transport.Handler. The cluster relies on data that this node has lost,
 // so the node must stop.
-func (h peerHandler) Refused(err error) {
+func (h peerHandler) ReportRejected(err error) {
 	if st, ok := status.FromError(err); ok {
 		err = errors.New(st.Message())
 	}
@@ -90,7 +90,7 @@ func (n *Node) membershipChanged(m *kvv1.Membership) {
 	for _, member := range m.GetNodes() {
 		if member.GetId() != n.self.GetId() {
 			peers = append(peers, transport.Peer{
-				Cluster: m.GetClusterId(), ID: member.GetId(), Incarnation: member.GetIncarnation(),
+				ClusterID: m.GetClusterId(), ID: member.GetId(), Incarnation: member.GetIncarnation(),
 				Address: member.GetPeerAddress(),
 			})
 		}

@@ -27,7 +27,7 @@ import (
 func TestProtocol(t *testing.T) {
 	const file = "testdata/protocol.txt"
 	var now strings.Builder
-	fmt.Fprintf(&now, "protocol %d\n", transport.Protocol)
+	fmt.Fprintf(&now, "protocol %d\n", transport.ProtocolVersion)
 	for _, m := range []protoreflect.ProtoMessage{
 		new(raftpb.Message), new(raftpb.ConfChangeV2), new(kvv1.MembershipChange), new(kvv1.Entry), new(kvv1.SnapshotRecord),
 		new(transportv1.HelloRequest), new(transportv1.HelloResponse), new(transportv1.Frame), new(transportv1.Control),
@@ -43,7 +43,7 @@ func TestProtocol(t *testing.T) {
 		{Kind: kv.KindOpenSession, SessionTTL: 1e9},
 		{Kind: kv.KindPut, Key: key, Value: value, SessionID: 1, SessionSequence: 1},
 		{Kind: kv.KindCompareAndSwap, Key: key, Value: []byte("new"), Expect: value, SessionID: 1, SessionSequence: 2, SessionAcknowledged: 1},
-		{Kind: kv.KindCompareAndSwap, Key: []byte("absent"), ExpectAbsent: true, Value: make([]byte, transport.MinLimit)},
+		{Kind: kv.KindCompareAndSwap, Key: []byte("absent"), ExpectAbsent: true, Value: make([]byte, transport.MinReceiveLimit)},
 		{Kind: kv.KindBatch, Steps: []kv.Command{{Kind: kv.KindPut, Key: value, Value: value}, {Kind: kv.KindGet, Key: key}}},
 		{Kind: kv.KindDelete, Key: []byte("absent")},
 		{Kind: kv.KindOpenSession, SessionTTL: 2e9},
@@ -55,9 +55,9 @@ func TestProtocol(t *testing.T) {
 		_, err := store.Apply(index, 1, data, nil)
 		require.NoError(t, err)
 	}
-	frames, err := transport.Split(transport.ChunkFragment, nil, &raftpb.Message{
+	frames, err := transport.Split(transport.ChunkingFragment, nil, &raftpb.Message{
 		Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(1)), Entries: entries,
-	}, transport.MinLimit)
+	}, transport.MinReceiveLimit)
 	require.NoError(t, err)
 	for i := range frames {
 		encoded, err := transport.ServerCodec().Marshal(&frames[i])
@@ -68,7 +68,7 @@ func TestProtocol(t *testing.T) {
 	require.NoError(t, kv.WriteSnapshot(&snapshot, store.View()))
 	fmt.Fprintf(&now, "snapshot %x\n", snapshot.Bytes())
 
-	require.EqualValues(t, transport.Protocol, storage.Format, "a data folder has entries: storage.Format must be transport.Protocol")
+	require.EqualValues(t, transport.ProtocolVersion, storage.Format, "a data folder has entries: storage.Format must be transport.Protocol")
 	old, err := os.ReadFile(file)
 	require.NoError(t, err)
 	number, _, _ := strings.Cut(now.String(), "\n")

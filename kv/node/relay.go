@@ -117,7 +117,7 @@ func (r *relay) open(ctx context.Context) *upstream {
 			r.broken <- &clientError{
 				code: codes.Unavailable, applied: kvv1.Applied_APPLIED_UNKNOWN,
 				text: fmt.Sprintf("writes without a response were forwarded to node %d and may have been applied: %s",
-					leader.GetLeaderId(), dial.Reason(err)),
+					leader.GetLeaderId(), dial.DescribeError(err)),
 			}
 		}
 	}()

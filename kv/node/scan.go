@@ -139,7 +139,7 @@ func (s *kvService) forwardScan(
 	}
 	return nil, &clientError{
 		code: st.Code(), applied: kvv1.Applied_APPLIED_NO,
-		text: fmt.Sprintf("node %d, which issued the page token: %s", owner.GetId(), dial.Reason(err)),
+		text: fmt.Sprintf("node %d, which issued the page token: %s", owner.GetId(), dial.DescribeError(err)),
 	}
 }
 

@@ -12,13 +12,13 @@ import (
 func (n *Node) Stages() *labv1.StagesResponse {
 	resp := &labv1.StagesResponse{}
 	n.eachMetric(replica.Status{}, func(_ uint64, m metric.Metric) {
-		if m.Kind != metric.HistogramKind {
+		if m.Kind != metric.KindHistogram {
 			return
 		}
 		s := m.Histogram.Snapshot()
 		h := &labv1.Histogram{Name: m.Name, Sum: s.Sum, Parts: m.Histogram.Parts}
 		for _, b := range s.Buckets {
-			h.Buckets = append(h.Buckets, &labv1.Bucket{UpperBound: b.Upper, Count: b.Count, Sums: b.Sums})
+			h.Buckets = append(h.Buckets, &labv1.Bucket{UpperBound: b.UpperBound, Count: b.Count, Sums: b.Sums})
 		}
 		resp.Histograms = append(resp.Histograms, h)
 	})

@@ -65,14 +65,14 @@ func (n *Node) status(ctx context.Context) (*clusterv1.StatusResponse, error) {
 		}
 	}
 	counters := map[uint64]map[string]uint64{0: resp.GetCounters()} // by peer
-	for _, p := range n.transport.Stats() {
+	for _, p := range n.transport.PeerStats() {
 		counters[p.ID] = map[string]uint64{}
 		resp.Transport = append(resp.Transport, &clusterv1.PeerTransport{
 			Id: p.ID, PeerAddress: p.Address, Problem: cmp.Or(p.Problem, problems[p.ID]), Counters: counters[p.ID],
 		})
 	}
 	n.eachMetric(rs, func(peer uint64, m metric.Metric) {
-		if m.Kind == metric.HistogramKind {
+		if m.Kind == metric.KindHistogram {
 			if s := m.Histogram.Snapshot(); len(s.Buckets) > 0 {
 				resp.Distributions = append(resp.Distributions, &clusterv1.Distribution{
 					Name: m.Name, Description: sentence(m.Usage), PeerId: peer, Count: s.Count(),

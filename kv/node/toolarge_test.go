@@ -17,7 +17,7 @@ import (
 // A write that is too large to replicate gets an error that names its size, the node with the lowest limit, both
 // settings and the way out, whichever way the client calls.
 func TestEntryTooLargeNamesTheWayOut(t *testing.T) {
-	for _, chunking := range []string{transport.ChunkNone, transport.ChunkRaft, transport.ChunkReactive} {
+	for _, chunking := range []string{transport.ChunkingNone, transport.ChunkingRaft, transport.ChunkingReactive} {
 		t.Run(chunking, func(t *testing.T) {
 			t.Parallel()
 			members := startCluster(t, 2, func(o *Options) {

@@ -78,21 +78,21 @@ func shake(t *testing.T, client, server *tls.Config) (clientErr, serverErr error
 
 func TestHandshake(t *testing.T) {
 	ca, other := newCA(t), newCA(t)
-	node1, node2 := Identity{Node: 1, Name: "node1"}, Identity{Node: 2, Name: "node2"}
+	node1, node2 := Identity{NodeID: 1, Name: "node1"}, Identity{NodeID: 2, Name: "node2"}
 	server := load(t, ca.issue(t, node1, life), io.Discard)
 	client := load(t, ca.issue(t, Identity{Name: "app"}, life), io.Discard)
 	peer := load(t, ca.issue(t, node2, life), io.Discard)
-	without := load(t, Files{CA: ca.File}, io.Discard)
+	without := load(t, Files{CA: ca.CertFile}, io.Discard)
 	stranger := load(t, other.issue(t, node2, life), io.Discard)
-	stranger.held.roots = server.held.roots // it trusts, but is not trusted
+	stranger.keys.roots = server.keys.roots // it trusts, but is not trusted
 	expired := load(t, ca.issue(t, Identity{Name: "late"}, life), io.Discard)
 	ended, err := ca.Issue(Identity{Name: "ended"}, nil, -time.Minute)
 	require.NoError(t, err)
-	if expired.held.certificate, err = tls.LoadX509KeyPair(ended.Cert, ended.Key); err != nil {
+	if expired.keys.certificate, err = tls.LoadX509KeyPair(ended.Cert, ended.Key); err != nil {
 		t.Fatal(err)
 	}
 	nodesOnly := func(id Identity) error {
-		if id.Node == 0 {
+		if id.NodeID == 0 {
 			return errors.New("no node")
 		}
 		return nil
@@ -103,18 +103,18 @@ func TestHandshake(t *testing.T) {
 		client, server     *tls.Config
 		atClient, atServer string
 	}{
-		{"client", client.Client(0), server.Server(false, nil), all, all},
-		{"peer", peer.Client(1), server.Server(false, nodesOnly), all, all},
-		{"no certificate", without.Client(0), server.Server(false, nil), "certificate required", "client didn't provide a certificate"},
-		{"no certificate where none is needed", without.Client(0), server.Server(true, nil), all, all},
-		{"wrong CA of a client", stranger.Client(0), server.Server(false, nil), "bad certificate", "unknown authority"},
-		{"wrong CA where none is needed", stranger.Client(0), server.Server(true, nil), "bad certificate", "unknown authority"},
-		{"wrong CA of a server", client.Client(0), stranger.Server(false, nil), "unknown authority", "bad certificate"},
-		{"expired", expired.Client(0), server.Server(false, nil), "bad certificate", "has expired"},
-		{"client among peers", client.Client(0), server.Server(false, nodesOnly), "bad certificate", "no node"},
-		{"another node", client.Client(3), server.Server(false, nil), "the certificate is of node 1, not of node 3", "bad certificate"},
-		{"client as a server", client.Client(0), client.Server(false, nil), "incompatible key usage", "bad certificate"},
-		{"TLS 1.2", &tls.Config{MaxVersion: tls.VersionTLS12, InsecureSkipVerify: true}, server.Server(true, nil), "protocol version", "unsupported versions"},
+		{"client", client.ClientTLSConfig(0), server.ServerTLSConfig(false, nil), all, all},
+		{"peer", peer.ClientTLSConfig(1), server.ServerTLSConfig(false, nodesOnly), all, all},
+		{"no certificate", without.ClientTLSConfig(0), server.ServerTLSConfig(false, nil), "certificate required", "client didn't provide a certificate"},
+		{"no certificate where none is needed", without.ClientTLSConfig(0), server.ServerTLSConfig(true, nil), all, all},
+		{"wrong CA of a client", stranger.ClientTLSConfig(0), server.ServerTLSConfig(false, nil), "bad certificate", "unknown authority"},
+		{"wrong CA where none is needed", stranger.ClientTLSConfig(0), server.ServerTLSConfig(true, nil), "bad certificate", "unknown authority"},
+		{"wrong CA of a server", client.ClientTLSConfig(0), stranger.ServerTLSConfig(false, nil), "unknown authority", "bad certificate"},
+		{"expired", expired.ClientTLSConfig(0), server.ServerTLSConfig(false, nil), "bad certificate", "has expired"},
+		{"client among peers", client.ClientTLSConfig(0), server.ServerTLSConfig(false, nodesOnly), "bad certificate", "no node"},
+		{"another node", client.ClientTLSConfig(3), server.ServerTLSConfig(false, nil), "the certificate is of node 1, not of node 3", "bad certificate"},
+		{"client as a server", client.ClientTLSConfig(0), client.ServerTLSConfig(false, nil), "incompatible key usage", "bad certificate"},
+		{"TLS 1.2", &tls.Config{MaxVersion: tls.VersionTLS12, InsecureSkipVerify: true}, server.ServerTLSConfig(true, nil), "protocol version", "unsupported versions"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			atClient, atServer := shake(t, test.client, test.server)
@@ -135,16 +135,16 @@ func TestHandshake(t *testing.T) {
 func TestOpenPortFollowsItsCAs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old, next := newCA(t), newCA(t)
-		node, app := next.issue(t, Identity{Node: 1, Name: "node1"}, life), old.issue(t, Identity{Name: "app"}, life)
+		node, app := next.issue(t, Identity{NodeID: 1, Name: "node1"}, life), old.issue(t, Identity{Name: "app"}, life)
 		node.CA, app.CA = bothCAs(t, old, next), bothCAs(t, old, next)
 		server, client := load(t, node, io.Discard), load(t, app, io.Discard)
-		atServer := server.Server(false, nil)
-		err, err2 := shake(t, client.Client(1), atServer)
+		atServer := server.ServerTLSConfig(false, nil)
+		err, err2 := shake(t, client.ClientTLSConfig(1), atServer)
 		require.NoError(t, err)
 		require.NoError(t, err2)
-		require.NoError(t, os.Rename(next.File, node.CA))
-		time.Sleep(reread)
-		_, err = shake(t, client.Client(1), atServer)
+		require.NoError(t, os.Rename(next.CertFile, node.CA))
+		time.Sleep(reloadInterval)
+		_, err = shake(t, client.ClientTLSConfig(1), atServer)
 		require.Error(t, err, "a client of the CA that was removed")
 		require.Contains(t, err.Error(), "unknown authority", "a client of the CA that was removed")
 	})
@@ -153,9 +153,9 @@ func TestOpenPortFollowsItsCAs(t *testing.T) {
 // New certificates are good at once where the clock is a little behind, and none outlives its CA.
 func TestValidityOfNewCertificates(t *testing.T) {
 	ca := newCA(t)
-	leaf := load(t, ca.issue(t, Identity{Name: "app"}, 2*caLife), io.Discard).current().certificate.Leaf
+	leaf := load(t, ca.issue(t, Identity{Name: "app"}, 2*caValidity), io.Discard).current().certificate.Leaf
 	for name, c := range map[string]*x509.Certificate{"CA": ca.certificate, "certificate": leaf} {
-		assert.Less(t, c.NotBefore, time.Now().Add(-skew/2), "%s valid from", name)
+		assert.Less(t, c.NotBefore, time.Now().Add(-maxClockSkew/2), "%s valid from", name)
 		assert.LessOrEqual(t, c.NotAfter, ca.certificate.NotAfter, "%s valid until", name)
 	}
 }
@@ -165,7 +165,7 @@ func TestValidityOfNewCertificates(t *testing.T) {
 func TestWarningsOfTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old := newCA(t)
-		time.Sleep(caLife - 60*life)
+		time.Sleep(caValidity - 60*life)
 		ca := newCA(t)
 		for _, test := range []struct {
 			files Files
@@ -177,12 +177,12 @@ func TestWarningsOfTheEnd(t *testing.T) {
 			test.files.CA = bothCAs(t, old, ca)
 			var log bytes.Buffer
 			c := load(t, test.files, &log)
-			c.held.certificate.Leaf.NotAfter = time.Now().Add(31*life - time.Hour)
+			c.keys.certificate.Leaf.NotAfter = time.Now().Add(31*life - time.Hour)
 			if test.want == 4 {
-				c.held.caEnd = c.held.certificate.Leaf.NotAfter
+				c.keys.caExpiry = c.keys.certificate.Leaf.NotAfter
 			}
 			ctx, stop := context.WithTimeout(t.Context(), 3*life-time.Hour)
-			c.Watch(ctx)
+			c.WatchExpiry(ctx)
 			stop()
 			if got := strings.Count(log.String(), "ends in"); got != test.want {
 				t.Errorf("%d warnings, want %d: %s", got, test.want, &log)
@@ -195,18 +195,18 @@ func TestWarningsOfTheEnd(t *testing.T) {
 func TestEndOfTheCAThatSigned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old := newCA(t)
-		time.Sleep(caLife / 2)
+		time.Sleep(caValidity / 2)
 		root, ca := newCA(t), newCA(t)
-		_, err := root.sign(ca.certificate, ca.key, ca.File)
+		_, err := root.sign(ca.certificate, ca.key, ca.CertFile)
 		require.NoError(t, err)
 		replaced, intermediate := old.issue(t, Identity{Name: "app"}, life), ca.issue(t, Identity{Name: "app"}, life)
 		replaced.CA = bothCAs(t, old, ca)
-		intermediate.Cert = bothCAs(t, &CA{File: intermediate.Cert}, ca) // as cert-manager writes it
+		intermediate.Cert = bothCAs(t, &CA{CertFile: intermediate.Cert}, ca) // as cert-manager writes it
 		for _, test := range []struct {
 			files Files
 			want  time.Duration
-		}{{replaced, caLife / 2}, {intermediate, caLife}} {
-			assert.InDelta(t, test.want, load(t, test.files, io.Discard).Left().CA, float64(life))
+		}{{replaced, caValidity / 2}, {intermediate, caValidity}} {
+			assert.InDelta(t, test.want, load(t, test.files, io.Discard).Expiry().CA, float64(life))
 		}
 	})
 }
@@ -217,7 +217,7 @@ func bothCAs(t *testing.T, a, b *CA) string {
 	file := filepath.Join(t.TempDir(), "ca.crt")
 	var content []byte
 	for _, ca := range []*CA{a, b} {
-		one, err := os.ReadFile(ca.File)
+		one, err := os.ReadFile(ca.CertFile)
 		require.NoError(t, err)
 		content = append(content, one...)
 	}
@@ -229,18 +229,18 @@ func bothCAs(t *testing.T, a, b *CA) string {
 func TestReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca := newCA(t)
-		node := Identity{Node: 1, Name: "node1"}
+		node := Identity{NodeID: 1, Name: "node1"}
 		var log bytes.Buffer
 		f := ca.issue(t, node, life)
 		c := load(t, f, &log)
 		first := c.current()
 		ca.issue(t, node, 2*life)
 		assert.True(t, c.current() == first, "the files are read at every handshake")
-		time.Sleep(reread)
+		time.Sleep(reloadInterval)
 		second := c.current()
 		assert.NotEqual(t, first, second)
 		assert.Contains(t, log.String(), "read the renewed certificate")
-		wrong := ca.issue(t, Identity{Node: 2, Name: "node2"}, life)
+		wrong := ca.issue(t, Identity{NodeID: 2, Name: "node2"}, life)
 		for _, bad := range []struct {
 			name string
 			do   func() error
@@ -255,7 +255,7 @@ func TestReload(t *testing.T) {
 			log.Reset()
 			require.NoError(t, bad.do())
 			for range 3 {
-				time.Sleep(reread)
+				time.Sleep(reloadInterval)
 				assert.True(t, c.current() == second, "%s: the good certificate is gone", bad.name)
 			}
 			if n := strings.Count(log.String(), "level=ERROR"); n != 1 || !strings.Contains(log.String(), bad.want) {
@@ -307,7 +307,7 @@ func TestIdentify(t *testing.T) {
 		{nil, Identity{Name: "x"}, ""},
 		{[]string{"spiffe://example.org/app"}, Identity{Name: "x"}, ""},
 		{[]string{"raftlab:admin"}, Identity{Name: "x", Admin: true}, ""},
-		{[]string{"spiffe://example.org/app", "raftlab:node/7"}, Identity{Name: "x", Node: 7}, ""},
+		{[]string{"spiffe://example.org/app", "raftlab:node/7"}, Identity{Name: "x", NodeID: 7}, ""},
 		{[]string{"raftlab:node/7", "raftlab:node/8"}, Identity{}, "raftlab:node/7 and of raftlab:node/8"},
 		{[]string{"raftlab:node/7", "raftlab:admin"}, Identity{}, "raftlab:node/7 and of raftlab:admin"},
 		{[]string{"raftlab:node/0"}, Identity{}, "neither"},
@@ -321,7 +321,7 @@ func TestIdentify(t *testing.T) {
 			require.NoError(t, err)
 			certificate.URIs = append(certificate.URIs, parsed)
 		}
-		got, err := identify(certificate)
+		got, err := parseIdentity(certificate)
 		assert.Equal(t, test.want, got, test.uris)
 		if test.bad == "" {
 			assert.NoError(t, err, test.uris)
@@ -335,10 +335,10 @@ func TestIdentify(t *testing.T) {
 func TestRefusalsAreLoggedRarely(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		r := newRefusals(slog.New(slog.NewTextHandler(&log, nil)))
-		r.note("10.0.0.1:5: EOF")
+		r := newHandshakeLog(slog.New(slog.NewTextHandler(&log, nil)))
+		r.record("10.0.0.1:5: EOF")
 		for range 100 {
-			r.note("10.0.0.1:5: tls: no")
+			r.record("10.0.0.1:5: tls: no")
 		}
 		time.Sleep(10 * time.Second)
 		_, _ = r.Write([]byte("http: TLS handshake error from 10.0.0.2:6: tls: no\n"))
@@ -353,12 +353,12 @@ func TestRefusalOverGRPC(t *testing.T) {
 	ca, other := newCA(t), newCA(t)
 	both := bothCAs(t, ca, other)
 	var log bytes.Buffer
-	server := load(t, ca.issue(t, Identity{Node: 1, Name: "node1"}, life), &log)
-	s := grpc.NewServer(server.Serve(false, nil)...)
+	server := load(t, ca.issue(t, Identity{NodeID: 1, Name: "node1"}, life), &log)
+	s := grpc.NewServer(server.ServerOptions(false, nil)...)
 	caller := make(chan Identity, 1)
 	s.RegisterService(&grpc.ServiceDesc{ServiceName: "x", Streams: []grpc.StreamDesc{{
 		StreamName: "y", ServerStreams: true,
-		Handler: func(_ any, rpc grpc.ServerStream) error { caller <- Caller(rpc.Context()); return nil },
+		Handler: func(_ any, rpc grpc.ServerStream) error { caller <- IdentityFromContext(rpc.Context()); return nil },
 	}}}, nil)
 	l := testutil.Listen(t)
 	go s.Serve(l) //nolint:errcheck // ends with Stop
@@ -366,7 +366,7 @@ func TestRefusalOverGRPC(t *testing.T) {
 	for holder, want := range map[*CA]string{ca: "EOF", other: "bad certificate"} {
 		files := holder.issue(t, Identity{Name: "app"}, life)
 		files.CA = both
-		conn, err := grpc.NewClient("passthrough:///"+l.Addr().String(), load(t, files, io.Discard).Dial(1))
+		conn, err := grpc.NewClient("passthrough:///"+l.Addr().String(), load(t, files, io.Discard).DialOption(1))
 		require.NoError(t, err)
 		rpc, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true}, "/x/y")
 		if err == nil {

@@ -21,13 +21,13 @@ import (
 )
 
 const (
-	caLife = 10 * 365 * 24 * time.Hour
-	skew   = time.Hour // that clocks may differ
+	caValidity   = 10 * 365 * 24 * time.Hour
+	maxClockSkew = time.Hour // that clocks may differ
 )
 
 // CA signs the certificates of a cluster.
 type CA struct {
-	File        string // its certificate
+	CertFile    string // its certificate
 	dir         string
 	certificate *x509.Certificate
 	key         crypto.Signer
@@ -35,20 +35,20 @@ type CA struct {
 
 // OpenCA returns the CA of a folder, ca.crt and ca.key, which it makes if neither is there.
 func OpenCA(dir string) (*CA, error) {
-	ca := &CA{File: filepath.Join(dir, "ca.crt"), dir: dir}
+	ca := &CA{CertFile: filepath.Join(dir, "ca.crt"), dir: dir}
 	keyFile := filepath.Join(dir, "ca.key")
-	_, noCertificate := os.Stat(ca.File)
+	_, noCertificate := os.Stat(ca.CertFile)
 	_, noKey := os.Stat(keyFile)
 	if errors.Is(noCertificate, os.ErrNotExist) && errors.Is(noKey, os.ErrNotExist) {
 		return ca, ca.create(keyFile)
 	}
-	pair, err := tls.LoadX509KeyPair(ca.File, keyFile)
+	pair, err := tls.LoadX509KeyPair(ca.CertFile, keyFile)
 	if err != nil {
 		return nil, err
 	}
 	ca.certificate, ca.key = pair.Leaf, pair.PrivateKey.(crypto.Signer)
 	if until := ca.certificate.NotAfter; time.Now().After(until) {
-		return nil, fmt.Errorf("%s expired on %s", ca.File, until.Format(time.DateOnly))
+		return nil, fmt.Errorf("%s expired on %s", ca.CertFile, until.Format(time.DateOnly))
 	}
 	return ca, nil
 }
@@ -64,11 +64,11 @@ func (ca *CA) create(keyFile string) error {
 	now := time.Now()
 	template := &x509.Certificate{
 		Subject:   pkix.Name{CommonName: "raftlab CA"},
-		NotBefore: now.Add(-skew), NotAfter: now.Add(caLife),
+		NotBefore: now.Add(-maxClockSkew), NotAfter: now.Add(caValidity),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
 	ca.certificate, ca.key = template, key
-	der, err := ca.sign(template, key, ca.File)
+	der, err := ca.sign(template, key, ca.CertFile)
 	if err != nil {
 		return err
 	}
@@ -82,15 +82,15 @@ func (ca *CA) create(keyFile string) error {
 func (ca *CA) Issue(holder Identity, hosts []string, life time.Duration) (Files, error) {
 	f := Files{
 		Cert: filepath.Join(ca.dir, holder.Name+".crt"), Key: filepath.Join(ca.dir, holder.Name+".key"),
-		CA: ca.File,
+		CA: ca.CertFile,
 	}
 	now := time.Now()
 	template := &x509.Certificate{
 		Subject:   pkix.Name{CommonName: holder.Name},
-		NotBefore: now.Add(-skew), NotAfter: now.Add(life),
+		NotBefore: now.Add(-maxClockSkew), NotAfter: now.Add(life),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
-	if holder.Node != 0 {
+	if holder.NodeID != 0 {
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
 		template.DNSNames, template.IPAddresses = split(hosts)
 	}
@@ -112,8 +112,8 @@ func (ca *CA) Issue(holder Identity, hosts []string, life time.Duration) (Files,
 	return f, err
 }
 
-// Nodes returns the hosts in the certificates of nodes that the folder has, by the nodes' ids.
-func (ca *CA) Nodes() (map[uint64][]string, error) {
+// NodeHosts returns the hosts in the certificates of nodes that the folder has, by the nodes' ids.
+func (ca *CA) NodeHosts() (map[uint64][]string, error) {
 	folder := os.DirFS(ca.dir)
 	files, err := fs.Glob(folder, "node*.crt")
 	if err != nil {
@@ -134,12 +134,12 @@ func (ca *CA) Nodes() (map[uint64][]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}
-		if holder, err := identify(certificate); err == nil && holder.Node != 0 && name == holder.Name+".crt" {
+		if holder, err := parseIdentity(certificate); err == nil && holder.NodeID != 0 && name == holder.Name+".crt" {
 			hosts := slices.Clone(certificate.DNSNames)
 			for _, ip := range certificate.IPAddresses {
 				hosts = append(hosts, ip.String())
 			}
-			nodes[holder.Node] = hosts
+			nodes[holder.NodeID] = hosts
 		}
 	}
 	return nodes, nil

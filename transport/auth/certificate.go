@@ -18,8 +18,8 @@ import (
 // intermediate certificates behind its own; the last may have several CAs.
 type Files struct{ Cert, Key, CA string }
 
-// reread is the shortest time between two looks at the files.
-const reread = time.Second
+// reloadInterval is the shortest time between two looks at the files.
+const reloadInterval = time.Second
 
 // Certificate is one's own certificate and the CA that others are measured by. Its files
 // are read again when they change: handshakes use the new ones, connections stay. All
@@ -31,18 +31,18 @@ type Certificate struct {
 	refusals *refusals
 
 	mu      sync.Mutex
-	held    *held
+	keys    *keyMaterial
 	read    time.Time
 	problem string // of the files as they are now; empty when held is up to date
 }
 
-// held is the content of the files.
-type held struct {
+// keyMaterial is the content of the files.
+type keyMaterial struct {
 	content     [3][]byte
 	certificate tls.Certificate // empty for a client without one
 	holder      Identity
 	roots       *x509.CertPool
-	caEnd       time.Time // of the CA that signed the certificate
+	caExpiry    time.Time // of the CA that signed the certificate
 }
 
 // Load reads the files. It returns nil if none is named. Cert and Key may be missing
@@ -56,26 +56,26 @@ func Load(f Files, log *slog.Logger) (*Certificate, error) {
 		return nil, err
 	}
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
-	return &Certificate{files: f, log: log, refusals: newRefusals(log), held: held, read: time.Now()}, nil
+	return &Certificate{files: f, log: log, refusals: newHandshakeLog(log), keys: held, read: time.Now()}, nil
 }
 
-// Copy has the content of a certificate's files, its private key too, for a process without
+// Bundle has the content of a certificate's files, its private key too, for a process without
 // the files.
-type Copy struct {
+type Bundle struct {
 	Files   Files // as they are named where they are, for errors
 	Content [3][]byte
 }
 
-// Copy returns what the files have now; nil for plain text.
-func (c *Certificate) Copy() *Copy {
+// Bundle returns what the files have now; nil for plain text.
+func (c *Certificate) Bundle() *Bundle {
 	if c == nil {
 		return nil
 	}
-	return &Copy{c.files, c.current().content}
+	return &Bundle{c.files, c.current().content}
 }
 
-// Certificate returns the certificate of a copy, which is not renewed; nil for a nil Copy.
-func (c *Copy) Certificate() (*Certificate, error) {
+// Load returns the certificate of a copy, which is not renewed; nil for a nil Copy.
+func (c *Bundle) Load() (*Certificate, error) {
 	if c == nil {
 		return nil, nil
 	}
@@ -84,10 +84,10 @@ func (c *Copy) Certificate() (*Certificate, error) {
 		return nil, err
 	}
 	log := slog.New(slog.DiscardHandler)
-	return &Certificate{log: log, refusals: newRefusals(log), held: held}, nil
+	return &Certificate{log: log, refusals: newHandshakeLog(log), keys: held}, nil
 }
 
-func (f Files) load() (*held, error) {
+func (f Files) load() (*keyMaterial, error) {
 	content, err := f.contents()
 	if err != nil {
 		return nil, err
@@ -95,8 +95,8 @@ func (f Files) load() (*held, error) {
 	return f.parse(content)
 }
 
-// Check refuses files that don't go together. It reads none of them.
-func (f Files) Check() error {
+// Validate refuses files that don't go together. It reads none of them.
+func (f Files) Validate() error {
 	switch {
 	case f == (Files{}):
 		return nil
@@ -109,7 +109,7 @@ func (f Files) Check() error {
 }
 
 func (f Files) contents() (content [3][]byte, err error) {
-	if err := f.Check(); err != nil {
+	if err := f.Validate(); err != nil {
 		return content, err
 	}
 	for i, file := range []struct{ setting, path string }{{"tls-cert", f.Cert}, {"tls-key", f.Key}, {"tls-ca", f.CA}} {
@@ -134,13 +134,13 @@ func (f Files) contents() (content [3][]byte, err error) {
 	return content, nil
 }
 
-func (f Files) parse(content [3][]byte) (h *held, err error) {
-	h = &held{content: content, roots: x509.NewCertPool()}
+func (f Files) parse(content [3][]byte) (h *keyMaterial, err error) {
+	h = &keyMaterial{content: content, roots: x509.NewCertPool()}
 	if !h.roots.AppendCertsFromPEM(content[2]) {
 		return nil, fmt.Errorf("tls-ca %s has no certificate", f.CA)
 	}
 	if f.Cert == "" {
-		h.caEnd = endOfCA(content[2], nil)
+		h.caExpiry = endOfCA(content[2], nil)
 		return h, nil
 	}
 	if h.certificate, err = tls.X509KeyPair(content[0], content[1]); err != nil {
@@ -155,13 +155,13 @@ func (f Files) parse(content [3][]byte) (h *held, err error) {
 		chain = append(chain, between)
 	}
 	h.holder, err = h.verify(chain, x509.ExtKeyUsageClientAuth)
-	if err == nil && h.holder.Node != 0 {
+	if err == nil && h.holder.NodeID != 0 {
 		_, err = h.verify(chain, x509.ExtKeyUsageServerAuth)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("tls-cert %s: %w", f.Cert, err)
 	}
-	h.caEnd = endOfCA(content[2], chain[len(chain)-1])
+	h.caExpiry = endOfCA(content[2], chain[len(chain)-1])
 	return h, nil
 }
 
@@ -182,7 +182,7 @@ func endOfCA(file []byte, signed *x509.Certificate) (end time.Time) {
 
 // verify returns the holder of a certificate, the first of its chain, if the CA signed it
 // for this use.
-func (h *held) verify(chain []*x509.Certificate, use x509.ExtKeyUsage) (Identity, error) {
+func (h *keyMaterial) verify(chain []*x509.Certificate, use x509.ExtKeyUsage) (Identity, error) {
 	between := x509.NewCertPool()
 	for _, certificate := range chain[1:] {
 		between.AddCert(certificate)
@@ -194,28 +194,28 @@ func (h *held) verify(chain []*x509.Certificate, use x509.ExtKeyUsage) (Identity
 	if err != nil {
 		return Identity{}, err
 	}
-	return identify(chain[0])
+	return parseIdentity(chain[0])
 }
 
-// Holder returns the identity in the certificate.
-func (c *Certificate) Holder() Identity { return c.current().holder }
+// Identity returns the identity in the certificate.
+func (c *Certificate) Identity() Identity { return c.current().holder }
 
 // current returns the content of the files, or their last valid content.
-func (c *Certificate) current() *held {
+func (c *Certificate) current() *keyMaterial {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	if c.files == (Files{}) || now.Sub(c.read) < reread {
-		return c.held
+	if c.files == (Files{}) || now.Sub(c.read) < reloadInterval {
+		return c.keys
 	}
 	c.read = now
 	if err := c.reload(); err == nil {
 		c.problem = ""
 	} else if text := err.Error(); text != c.problem {
 		c.problem = text
-		c.log.Error("kept the old certificate", "error", text, "expires", c.held.expires())
+		c.log.Error("kept the old certificate", "error", text, "expires", c.keys.expires())
 	}
-	return c.held
+	return c.keys
 }
 
 // reload compares contents, since times and sizes may stay the same.
@@ -224,7 +224,7 @@ func (c *Certificate) reload() error {
 	if err != nil {
 		return err
 	}
-	same := func(i int) bool { return bytes.Equal(content[i], c.held.content[i]) }
+	same := func(i int) bool { return bytes.Equal(content[i], c.keys.content[i]) }
 	if same(0) && same(1) && same(2) {
 		return nil
 	}
@@ -232,24 +232,24 @@ func (c *Certificate) reload() error {
 	if err != nil {
 		return err
 	}
-	if was, is := c.held.holder, renewed.holder; was.Node != is.Node || was.Admin != is.Admin {
+	if was, is := c.keys.holder, renewed.holder; was.NodeID != is.NodeID || was.Admin != is.Admin {
 		return fmt.Errorf("tls-cert %s is now of %s, not %s", c.files.Cert, is, was)
 	}
-	c.held = renewed
+	c.keys = renewed
 	c.log.Info("read the renewed certificate", "expires", renewed.expires())
 	return nil
 }
 
-func (h *held) expires() time.Time {
+func (h *keyMaterial) expires() time.Time {
 	if h.certificate.Leaf == nil {
 		return time.Time{}
 	}
 	return h.certificate.Leaf.NotAfter
 }
 
-// Server returns the TLS settings of a port. admit refuses holders of valid certificates;
+// ServerTLSConfig returns the TLS settings of a port. admit refuses holders of valid certificates;
 // nil lets all in. With anonymous a client needs no certificate, but a bad one is refused.
-func (c *Certificate) Server(anonymous bool, admit func(Identity) error) *tls.Config {
+func (c *Certificate) ServerTLSConfig(anonymous bool, admit func(Identity) error) *tls.Config {
 	need := tls.RequireAnyClientCert // which VerifyConnection verifies
 	if anonymous {
 		need = tls.RequestClientCert
@@ -266,9 +266,9 @@ func (c *Certificate) Server(anonymous bool, admit func(Identity) error) *tls.Co
 	}
 }
 
-// Client returns the TLS settings of connections to a node; 0 is any node. They accept no
+// ClientTLSConfig returns the TLS settings of connections to a node; 0 is any node. They accept no
 // other server, and any host name: nodes may move.
-func (c *Certificate) Client(node uint64) *tls.Config {
+func (c *Certificate) ClientTLSConfig(node uint64) *tls.Config {
 	return &tls.Config{
 		MinVersion:         tls.VersionTLS13,
 		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection verifies all but the host name
@@ -276,8 +276,8 @@ func (c *Certificate) Client(node uint64) *tls.Config {
 			return &c.current().certificate, nil
 		},
 		VerifyConnection: c.verifier(x509.ExtKeyUsageServerAuth, func(server Identity) error {
-			if server.Node == 0 || node != 0 && !server.SpeaksFor(node) {
-				return fmt.Errorf("the certificate is of %s, not of %s", server, Identity{Node: cmp.Or(node, AnyNode)})
+			if server.NodeID == 0 || node != 0 && !server.CanActAs(node) {
+				return fmt.Errorf("the certificate is of %s, not of %s", server, Identity{NodeID: cmp.Or(node, AnyNode)})
 			}
 			return nil
 		}),

@@ -10,27 +10,27 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// Dial returns the option of gRPC connections to a node; 0 is any node.
-func (c *Certificate) Dial(node uint64) grpc.DialOption {
-	return grpc.WithTransportCredentials(c.Credentials(node))
+// DialOption returns the option of gRPC connections to a node; 0 is any node.
+func (c *Certificate) DialOption(node uint64) grpc.DialOption {
+	return grpc.WithTransportCredentials(c.ClientCredentials(node))
 }
 
-// DialAnonymously is like Dial, but the connections present no certificate. They still verify the node's.
-func (c *Certificate) DialAnonymously(node uint64) grpc.DialOption {
+// AnonymousDialOption is like Dial, but the connections present no certificate. They still verify the node's.
+func (c *Certificate) AnonymousDialOption(node uint64) grpc.DialOption {
 	if c == nil {
-		return c.Dial(node)
+		return c.DialOption(node)
 	}
-	config := c.Client(node)
+	config := c.ClientTLSConfig(node)
 	config.GetClientCertificate = nil
 	return grpc.WithTransportCredentials(clientCredentials{credentials.NewTLS(config)})
 }
 
-// Credentials returns those of gRPC connections to a node.
-func (c *Certificate) Credentials(node uint64) credentials.TransportCredentials {
+// ClientCredentials returns those of gRPC connections to a node.
+func (c *Certificate) ClientCredentials(node uint64) credentials.TransportCredentials {
 	if c == nil {
 		return insecure.NewCredentials()
 	}
-	return clientCredentials{credentials.NewTLS(c.Client(node))}
+	return clientCredentials{credentials.NewTLS(c.ClientTLSConfig(node))}
 }
 
 type clientCredentials struct {
@@ -76,9 +76,9 @@ func (c *greeted) Write(p []byte) (int, error) {
 // Clone implements credentials.TransportCredentials.
 func (c clientCredentials) Clone() credentials.TransportCredentials { return c }
 
-// Serve returns the option of a gRPC port, which lets in whom Server's config does. It
+// ServerOptions returns the option of a gRPC port, which lets in whom Server's config does. It
 // returns no option for plain text.
-func (c *Certificate) Serve(anonymous bool, admit func(Identity) error) []grpc.ServerOption {
+func (c *Certificate) ServerOptions(anonymous bool, admit func(Identity) error) []grpc.ServerOption {
 	if c == nil {
 		return nil
 	}
@@ -90,7 +90,7 @@ func (c *Certificate) ServerCredentials(anonymous bool, admit func(Identity) err
 	if c == nil {
 		return insecure.NewCredentials()
 	}
-	return serverCredentials{credentials.NewTLS(c.Server(anonymous, admit)), c.refusals}
+	return serverCredentials{credentials.NewTLS(c.ServerTLSConfig(anonymous, admit)), c.refusals}
 }
 
 // serverCredentials log failed handshakes.
@@ -104,7 +104,7 @@ type serverCredentials struct {
 func (c serverCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, info, err := c.TransportCredentials.ServerHandshake(raw)
 	if err != nil {
-		c.refusals.note(raw.RemoteAddr().String() + ": " + err.Error())
+		c.refusals.record(raw.RemoteAddr().String() + ": " + err.Error())
 	}
 	return conn, info, err
 }

@@ -21,9 +21,9 @@ import (
 // Identity is the holder of a certificate: a node or an administrator by its URI, or else
 // another client. The zero Identity is a client without a certificate.
 type Identity struct {
-	Node  uint64 // id of the node, or AnyNode; 0 for others
-	Admin bool
-	Name  string // common name, for messages
+	NodeID uint64 // id of the node, or AnyNode; 0 for others
+	Admin  bool
+	Name   string // common name, for messages
 }
 
 // AnyNode is the id in a certificate that several nodes share. Raft gives it to no node.
@@ -44,18 +44,18 @@ func NodeURI(id uint64) string {
 	return nodePrefix + strconv.FormatUint(id, 10)
 }
 
-// SpeaksFor reports whether the holder may be the node with an id.
-func (i Identity) SpeaksFor(node uint64) bool {
-	return node != 0 && (i.Node == node || i.Node == AnyNode)
+// CanActAs reports whether the holder may be the node with an id.
+func (i Identity) CanActAs(node uint64) bool {
+	return node != 0 && (i.NodeID == node || i.NodeID == AnyNode)
 }
 
 // String names the holder in an error.
 func (i Identity) String() string {
 	switch {
-	case i.Node == AnyNode:
+	case i.NodeID == AnyNode:
 		return "any node"
-	case i.Node != 0:
-		return fmt.Sprintf("node %d", i.Node)
+	case i.NodeID != 0:
+		return fmt.Sprintf("node %d", i.NodeID)
 	case i.Admin:
 		return fmt.Sprintf("administrator %q", i.Name)
 	case i.Name != "":
@@ -67,16 +67,16 @@ func (i Identity) String() string {
 // uri is empty for other clients.
 func (i Identity) uri() string {
 	switch {
-	case i.Node != 0:
-		return NodeURI(i.Node)
+	case i.NodeID != 0:
+		return NodeURI(i.NodeID)
 	case i.Admin:
 		return AdminURI
 	}
 	return ""
 }
 
-// identify reads the URIs of a certificate. One certificate has one holder.
-func identify(certificate *x509.Certificate) (Identity, error) {
+// parseIdentity reads the URIs of a certificate. One certificate has one holder.
+func parseIdentity(certificate *x509.Certificate) (Identity, error) {
 	id := Identity{Name: certificate.Subject.CommonName}
 	for _, uri := range certificate.URIs {
 		if uri.Scheme != "raftlab" {
@@ -86,9 +86,9 @@ func identify(certificate *x509.Certificate) (Identity, error) {
 			return Identity{}, fmt.Errorf("the certificate is of %s and of %s", id.uri(), uri)
 		}
 		number, _ := strings.CutPrefix(uri.String(), nodePrefix)
-		id.Node, _ = strconv.ParseUint(number, 10, 64) // 0 of an administrator
+		id.NodeID, _ = strconv.ParseUint(number, 10, 64) // 0 of an administrator
 		if uri.String() == anyNodeURI {
-			id.Node = AnyNode
+			id.NodeID = AnyNode
 		}
 		id.Admin = uri.String() == AdminURI
 		if id.uri() != uri.String() {
@@ -98,25 +98,25 @@ func identify(certificate *x509.Certificate) (Identity, error) {
 	return id, nil
 }
 
-// Caller returns the identity of an RPC's caller.
-func Caller(ctx context.Context) Identity {
+// IdentityFromContext returns the identity of an RPC's caller.
+func IdentityFromContext(ctx context.Context) Identity {
 	if p, ok := peer.FromContext(ctx); ok {
-		return Client(p.AuthInfo)
+		return IdentityFromAuthInfo(p.AuthInfo)
 	}
 	return Identity{}
 }
 
-// Client returns the identity of the client on a connection of gRPC.
-func Client(info credentials.AuthInfo) Identity {
+// IdentityFromAuthInfo returns the identity of the client on a connection of gRPC.
+func IdentityFromAuthInfo(info credentials.AuthInfo) Identity {
 	secure, _ := info.(credentials.TLSInfo)
-	return Holder(&secure.State)
+	return IdentityFromTLS(&secure.State)
 }
 
-// Holder returns the identity of the peer of an accepted connection.
-func Holder(state *tls.ConnectionState) Identity {
+// IdentityFromTLS returns the identity of the peer of an accepted connection.
+func IdentityFromTLS(state *tls.ConnectionState) Identity {
 	if state == nil || len(state.PeerCertificates) == 0 {
 		return Identity{}
 	}
-	id, _ := identify(state.PeerCertificates[0]) // verified by the handshake
+	id, _ := parseIdentity(state.PeerCertificates[0]) // verified by the handshake
 	return id
 }

@@ -10,16 +10,16 @@ import (
 // endsSoon is the time left at which warnings begin.
 const endsSoon = 30 * 24 * time.Hour
 
-// Left is how long a certificate is valid; 0 if it has ended.
-type Left struct {
+// Expiry is how long a certificate is valid; 0 if it has ended.
+type Expiry struct {
 	Certificate time.Duration `gauge:"certificate_left_nanos" usage:"time until the node's certificate ends"`
 	CA          time.Duration `gauge:"ca_left_nanos" usage:"time until the CA ends that signed the node's certificate"`
 }
 
-// Left returns how long the certificate is valid.
-func (c *Certificate) Left() Left {
+// Expiry returns how long the certificate is valid.
+func (c *Certificate) Expiry() Expiry {
 	held := c.current()
-	left := Left{Certificate: math.MaxInt64, CA: max(0, time.Until(held.caEnd))}
+	left := Expiry{Certificate: math.MaxInt64, CA: max(0, time.Until(held.caExpiry))}
 	if held.certificate.Leaf != nil {
 		left.Certificate = max(0, time.Until(held.expires()))
 	}
@@ -27,7 +27,7 @@ func (c *Certificate) Left() Left {
 }
 
 // Warnings returns a sentence for each certificate that ends within 30 days.
-func (l Left) Warnings() []string {
+func (l Expiry) Warnings() []string {
 	var all []string
 	warn := func(name, advice string, left time.Duration) {
 		in := fmt.Sprintf("ends in %d days", int(left.Hours()/24))
@@ -46,10 +46,10 @@ func (l Left) Warnings() []string {
 	return all
 }
 
-// Watch logs the warnings until ctx ends, once a day.
-func (c *Certificate) Watch(ctx context.Context) {
+// WatchExpiry logs the warnings until ctx ends, once a day.
+func (c *Certificate) WatchExpiry(ctx context.Context) {
 	for {
-		for _, warning := range c.Left().Warnings() {
+		for _, warning := range c.Expiry().Warnings() {
 			c.log.Warn("certificates end soon", "warning", warning, "tls_cert", c.files.Cert, "tls_ca", c.files.CA)
 		}
 		select {

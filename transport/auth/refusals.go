@@ -15,12 +15,12 @@ type refusals struct {
 	some rate.Sometimes
 }
 
-func newRefusals(log *slog.Logger) *refusals {
+func newHandshakeLog(log *slog.Logger) *refusals {
 	return &refusals{log, rate.Sometimes{Interval: 10 * time.Second}}
 }
 
-// note logs "ADDRESS: reason". It leaves out probes that connect and say nothing.
-func (r *refusals) note(text string) {
+// record logs "ADDRESS: reason". It leaves out probes that connect and say nothing.
+func (r *refusals) record(text string) {
 	if !strings.HasSuffix(text, ": EOF") {
 		r.some.Do(func() { r.log.Warn("refused connections", "last", text) })
 	}
@@ -28,9 +28,9 @@ func (r *refusals) note(text string) {
 
 // Write takes a line of the log of an http.Server.
 func (r *refusals) Write(line []byte) (int, error) {
-	r.note(strings.TrimPrefix(strings.TrimSpace(string(line)), "http: TLS handshake error from "))
+	r.record(strings.TrimPrefix(strings.TrimSpace(string(line)), "http: TLS handshake error from "))
 	return len(line), nil
 }
 
-// ErrorLog returns the log of an HTTP port, for some of its lines.
-func ErrorLog(l *slog.Logger) *log.Logger { return log.New(newRefusals(l), "", 0) }
+// HTTPErrorLog returns the log of an HTTP port, for some of its lines.
+func HTTPErrorLog(l *slog.Logger) *log.Logger { return log.New(newHandshakeLog(l), "", 0) }

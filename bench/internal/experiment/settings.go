@@ -273,7 +273,7 @@ func (s *Settings) needs() []need {
 		frames = nodes && peers
 		framed = frames || nodes && packed
 		// Chunking raft derives append-size from chunk-size. Snapshots travel in chunks too.
-		chunked = n.Chunking == transport.ChunkFragment || n.Chunking == transport.ChunkRaft && n.AppendSize == 0
+		chunked = n.Chunking == transport.ChunkingFragment || n.Chunking == transport.ChunkingRaft && n.AppendSize == 0
 		// A node that never stops finds all entries in the log.
 		behind = nodes && peers && s.Events.Does(DoJoin, DoRestart, DoPause, DoPartition, DoSlow)
 	)
@@ -334,7 +334,7 @@ func (s *Settings) impossible() string {
 			return err.Error()
 		}
 		entry := uint64(s.ValueSize) + overhead
-		limit := transport.MaxEntryBytes(n.Chunking, transport.FrameLimit(n.Compression, int(n.MaxMessage)))
+		limit := transport.MaxEntrySize(n.Chunking, transport.MaxFrameSize(n.Compression, int(n.MaxMessage)))
 		if s.reads("chunking") && s.Op != "get" && entry > limit {
 			return fmt.Sprintf("value-size %s makes an entry larger than chunking %s can carry under max-message-size %s",
 				s.ValueSize, n.Chunking, n.MaxMessage)

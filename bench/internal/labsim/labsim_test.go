@@ -46,7 +46,7 @@ func command(t *testing.T, truth truth, seed uint64, args string) (o outcome) {
 		now = &world{truth: truth, random: rand.New(rand.NewPCG(seed, 0)), begin: begin}
 		var stdout, stderr bytes.Buffer
 		line := append(strings.Fields("raftbench run --no-profiles --set target=sim --seed 1"), strings.Fields(args)...)
-		o.code = raftbench.Run(timer.FakeTime(t.Context()), line, &stdout, &stderr)
+		o.code = raftbench.Run(timer.WithFakeTime(t.Context()), line, &stdout, &stderr)
 		o.stdout, o.stderr, o.lasted = stdout.String(), stderr.String(), time.Since(begin)
 	})
 	files, _ := filepath.Glob("profiles/*/answers.json")

@@ -27,7 +27,7 @@ func TestCompletions(t *testing.T) {
 		f := newFake(func(ctx context.Context, since time.Duration, _ *Op) Result { return sleep(ctx, serve(since)) })
 		c := config()
 		c.Clients, c.Rate, c.Warmup, c.Duration, c.Completions = 4, 100, 2*time.Second, 3*time.Second, 1<<20
-		r, err := Run(timer.FakeTime(t.Context()), c, f, nil)
+		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		var gap, last time.Duration
 		for _, done := range r.Completions {
@@ -43,7 +43,7 @@ func TestCompletions(t *testing.T) {
 		require.LessOrEqual(t, gap, want+10*time.Millisecond, "the longest gap is %v", gap)
 		// Too few to keep is none: half of them would show gaps that were not.
 		c.Completions = 100
-		if r, err = Run(timer.FakeTime(t.Context()), c, newFake(takes(time.Millisecond)), nil); err != nil || len(r.Completions) > 0 {
+		if r, err = Run(timer.WithFakeTime(t.Context()), c, newFake(takes(time.Millisecond)), nil); err != nil || len(r.Completions) > 0 {
 			t.Errorf("%d of %d completions kept, %v", len(r.Completions), r.Operations, err)
 		}
 	})

@@ -64,7 +64,7 @@ func TestMemoryIsBounded(t *testing.T) {
 				collect()
 				runtime.ReadMemStats(&before)
 				n := 0
-				r, err := Run(timer.FakeTime(t.Context()), c, patient(100*time.Millisecond), func(Interval) {
+				r, err := Run(timer.WithFakeTime(t.Context()), c, patient(100*time.Millisecond), func(Interval) {
 					if n++; n == intervals-1 { // the last comes when the clients are gone
 						collect()
 						runtime.ReadMemStats(&now)

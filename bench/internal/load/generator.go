@@ -104,7 +104,7 @@ func (g *generator) drive(ctx context.Context, meanwhile func() error) error {
 		g.due = g.cfg.due(g.from, g.to)
 		// Else a client that is due waits until nodes on the same cores have done their slices.
 		// A closed loop has no time to keep, and would only interrupt the nodes.
-		defer timer.ShortSlices()()
+		defer timer.ShortenTimeSlices()()
 	}
 	ops, cancel := context.WithCancel(g.ctx)
 	defer cancel()

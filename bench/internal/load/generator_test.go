@@ -174,7 +174,7 @@ func TestOpenLoopTellsTheStall(t *testing.T) {
 		})
 		c := config()
 		c.Clients, c.Rate, c.Warmup, c.Duration = 1, 100, 2*time.Second, 10*time.Second
-		r, err := Run(timer.FakeTime(t.Context()), c, f, nil)
+		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		check(t, r, f)
 		assert.EqualValues(t, 1000, r.Operations)
@@ -211,7 +211,7 @@ func TestClosedLoopHidesTheStall(t *testing.T) {
 		})
 		c := config()
 		c.Clients, c.Duration = 1, 10*time.Second
-		r, err := Run(timer.FakeTime(t.Context()), c, f, nil)
+		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		check(t, r, f)
 		// 500 before the stall, one in it, 399 after it. An operation that ends at 10 s sharp
@@ -243,7 +243,7 @@ func TestWindowCountsWhatDocSays(t *testing.T) {
 				c.ReadRatio, c.Warmup, c.Duration = 0.5, 1500*time.Millisecond, 2500*time.Millisecond
 				tt.change(&c)
 				var told []Interval
-				r, err := Run(timer.FakeTime(t.Context()), c, f, func(iv Interval) { told = append(told, iv) })
+				r, err := Run(timer.WithFakeTime(t.Context()), c, f, func(iv Interval) { told = append(told, iv) })
 				require.NoError(t, err)
 				check(t, r, f)
 				// The fake target starts an operation when it is due, never later, since
@@ -288,7 +288,7 @@ func TestIntervalPercentilesAreOfAll(t *testing.T) {
 		})
 		c := config()
 		c.ReadRatio, c.Interval = 0.9, c.Duration
-		r, err := Run(timer.FakeTime(t.Context()), c, f, nil)
+		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		if len(r.Intervals) != 1 {
 			t.Fatalf("%d intervals", len(r.Intervals))
@@ -306,7 +306,7 @@ func TestOverloadIsDrained(t *testing.T) {
 		f := newFake(takes(2 * time.Millisecond))
 		c := config()
 		c.Clients, c.Rate, c.Duration = 1, 1000, 2*time.Second
-		r, err := Run(timer.FakeTime(t.Context()), c, f, nil)
+		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		check(t, r, f)
 		if r.Operations != 2000 || r.Unfinished != 0 || r.Drained != 2*time.Second {
@@ -329,7 +329,7 @@ func TestBacklogEndsTheDrain(t *testing.T) {
 			c := config()
 			c.Rate, c.Clients, c.Backlog, c.Drain = 10, clients, time.Second, 10*time.Second
 			began := time.Now()
-			r, err := Run(timer.FakeTime(t.Context()), c, newFake(takes(5*time.Second)), nil)
+			r, err := Run(timer.WithFakeTime(t.Context()), c, newFake(takes(5*time.Second)), nil)
 			require.NoError(t, err)
 			assert.InDelta(t, (c.Duration + want).Seconds(), time.Since(began).Seconds(), 0.2, "%d clients", clients)
 			assert.Equal(t, clients == 1, r.Unfinished > 0, "%d clients: %d unfinished", clients, r.Unfinished)
@@ -343,7 +343,7 @@ func TestDrainEnds(t *testing.T) {
 		c := config()
 		c.Drain = 3 * time.Second
 		began := time.Now()
-		r, err := Run(timer.FakeTime(t.Context()), c, f, nil)
+		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		check(t, r, f)
 		took := time.Since(began)
@@ -354,7 +354,7 @@ func TestDrainEnds(t *testing.T) {
 
 		c.Rate = 10
 		f = newFake(takes(time.Hour))
-		if r, err = Run(timer.FakeTime(t.Context()), c, f, nil); err != nil {
+		if r, err = Run(timer.WithFakeTime(t.Context()), c, f, nil); err != nil {
 			t.Fatal(err)
 		}
 		if r.Operations != 0 || r.Unfinished != 10 {
@@ -372,7 +372,7 @@ func TestStopsWhenTold(t *testing.T) {
 				c := config()
 				c.Warmup, c.Duration, c.Rate = time.Second, 10*time.Second, rate
 				began := time.Now()
-				_, err := Run(timer.FakeTime(ctx), c, newFake(takes(10*time.Millisecond)), nil)
+				_, err := Run(timer.WithFakeTime(ctx), c, newFake(takes(10*time.Millisecond)), nil)
 				require.ErrorIs(t, err, context.DeadlineExceeded)
 				assert.Equal(t, at, time.Since(began), "rate %v", rate)
 			})
@@ -392,7 +392,7 @@ func TestErrorsAreCountedByCode(t *testing.T) {
 		})
 		c := config()
 		c.Rate = 1000
-		r, err := Run(timer.FakeTime(t.Context()), c, f, nil)
+		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		check(t, r, f)
 		// 100 operations in each tenth of a second.
@@ -411,7 +411,7 @@ func TestDeadTargetIsNotHammered(t *testing.T) {
 		})
 		c := config()
 		c.Clients, c.Duration = 1, 10*time.Second
-		r, err := Run(timer.FakeTime(t.Context()), c, f, nil)
+		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		check(t, r, f)
 		if r.Errors < 90 || r.Errors > 120 {

@@ -34,7 +34,7 @@ func TestHistories(t *testing.T) {
 		c := config()
 		c.Clients, c.Keys, c.ReadRatio, c.Sample = 2, 20, 0.5, 4
 		c.Warmup, c.Duration = 500*time.Millisecond, 2*time.Second
-		r, err := Run(timer.FakeTime(t.Context()), c, f, nil)
+		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		if len(r.Histories) != 4 {
 			t.Fatalf("%d histories", len(r.Histories))

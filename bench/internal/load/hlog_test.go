@@ -22,7 +22,7 @@ func TestHlogReadsBack(t *testing.T) {
 		f := newFake(takes(2 * time.Millisecond))
 		c := config()
 		c.Rate, c.ReadRatio, c.Warmup, c.Duration = 200, 0.5, 250*time.Millisecond, 2500*time.Millisecond
-		r, err := Run(timer.FakeTime(t.Context()), c, f, nil)
+		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		var b bytes.Buffer
 		require.NoError(t, r.WriteHlog(&b))

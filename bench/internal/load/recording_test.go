@@ -21,7 +21,7 @@ func TestRecordingTravels(t *testing.T) {
 			c := config()
 			c.Rate, c.ReadRatio, c.Sample, c.Completions = rate, 0.5, 10, 1<<20
 			c.Warmup, c.Duration, c.Interval = 50*time.Millisecond, 200*time.Millisecond, 100*time.Millisecond
-			want, err := Run(timer.FakeTime(t.Context()), c, newFake(takes(3*time.Millisecond)), nil)
+			want, err := Run(timer.WithFakeTime(t.Context()), c, newFake(takes(3*time.Millisecond)), nil)
 			require.NoError(t, err)
 			data, err := json.Marshal(want)
 			require.NoError(t, err)

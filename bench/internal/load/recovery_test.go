@@ -37,7 +37,7 @@ func TestRecovery(t *testing.T) {
 						Clients: 4, Keys: 10, ValueSize: 16, Rate: rate,
 						Duration: 4 * time.Second, Drain: 2 * time.Second, Recovery: 30 * time.Second,
 					}
-					r, err := Run(timer.FakeTime(t.Context()), c, downUntil(back, blocks), nil)
+					r, err := Run(timer.WithFakeTime(t.Context()), c, downUntil(back, blocks), nil)
 					require.NoError(t, err)
 					assert.InDelta(t, back, r.Resumed, float64(2*probeInterval))
 					if blocks {
@@ -50,7 +50,7 @@ func TestRecovery(t *testing.T) {
 					}
 
 					begin := time.Now()
-					r, err = Run(timer.FakeTime(t.Context()), c, downUntil(time.Hour, blocks), nil)
+					r, err = Run(timer.WithFakeTime(t.Context()), c, downUntil(time.Hour, blocks), nil)
 					require.NoError(t, err)
 					assert.Zero(t, r.Resumed)
 					assert.Equal(t, c.Duration+c.Recovery, time.Since(begin))

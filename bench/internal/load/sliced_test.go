@@ -43,7 +43,7 @@ func TestSlicedClosedLoop(t *testing.T) {
 			}
 			return sleep(ctx, 7*time.Millisecond)
 		})
-		s, err := NewSliced(timer.FakeTime(t.Context()), config(), f)
+		s, err := NewSliced(timer.WithFakeTime(t.Context()), config(), f)
 		require.NoError(t, err)
 		rec := fiveSlices(t, s, 20*time.Millisecond, 100*time.Millisecond, func() { begun = time.Now() })
 		check(t, rec, f)
@@ -79,7 +79,7 @@ func TestSlicedRate(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			cfg := config()
 			cfg.Clients = 2
-			s, err := NewSliced(timer.FakeTime(t.Context()), cfg, newFake(takes(70*time.Millisecond)))
+			s, err := NewSliced(timer.WithFakeTime(t.Context()), cfg, newFake(takes(70*time.Millisecond)))
 			require.NoError(t, err)
 			rec := fiveSlices(t, s, 15*time.Millisecond, length*time.Millisecond, func() {})
 			if rate := rec.OpsPerSecond(); math.Abs(rate-2/0.07) > 1e-6 {
@@ -94,7 +94,7 @@ func TestSlicedGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := config()
 		cfg.Drain = time.Second
-		s, err := NewSliced(timer.FakeTime(t.Context()), cfg, newFake(takes(time.Hour)))
+		s, err := NewSliced(timer.WithFakeTime(t.Context()), cfg, newFake(takes(time.Hour)))
 		require.NoError(t, err)
 		defer s.Close()
 		_, err = s.Run(t.Context(), 0, 100*time.Millisecond)

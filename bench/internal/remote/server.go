@@ -109,7 +109,7 @@ func (s *server) run(ctx context.Context, t *Task) (r *Result, err error) {
 	if t.Kind == Describe {
 		return &Result{Environment: Environment(process.ThisBuild())}, nil
 	}
-	if t.Options.Certificate, err = t.Certificate.Certificate(); err != nil {
+	if t.Options.Certificate, err = t.Certificate.Load(); err != nil {
 		return &Result{}, err
 	}
 	on, err := target.New(t.Target, t.Options)

@@ -56,7 +56,7 @@ type Task struct {
 	OnInterval func(load.Interval) `json:"-"`
 
 	Build       process.Build // of the process that wants it done
-	Certificate *auth.Copy    // that of Options, for a generator in another process
+	Certificate *auth.Bundle  // that of Options, for a generator in another process
 }
 
 // Result is that of a task, by its kind.

@@ -35,7 +35,7 @@ func mixedTrial(t *testing.T, rate float64, put putsBy) Trial {
 	var sent []byte
 	synctest.Test(t, func(t *testing.T) {
 		cfg := load.Config{Clients: 64, Rate: rate, Keys: 10, ValueSize: 8, ReadRatio: 0.995, Duration: 2 * time.Second, Seed: 1}
-		rec, err := load.Run(timer.FakeTime(t.Context()), cfg, put, nil)
+		rec, err := load.Run(timer.WithFakeTime(t.Context()), cfg, put, nil)
 		require.NoError(t, err)
 		sent, err = json.Marshal(rec)
 		require.NoError(t, err)

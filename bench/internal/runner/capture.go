@@ -40,7 +40,7 @@ func (b *testbed) newCapture(ctx context.Context, window time.Duration) (*captur
 	}
 	// Connections are kept alive: TLS connections that end after each answer are often reset, and
 	// after one reset kubectl ends the forwarding of all ports.
-	c.client.Transport = &http.Transport{TLSClientConfig: b.nodes.Certificate().Client(0)}
+	c.client.Transport = &http.Transport{TLSClientConfig: b.nodes.Certificate().ClientTLSConfig(0)}
 	b.closers = append(b.closers, func() error { c.client.CloseIdleConnections(); return nil })
 	for process, addr := range b.pprof {
 		scheme := "http://"

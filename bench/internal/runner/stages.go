@@ -33,7 +33,7 @@ func newNodeStages(o *target.Observation) *nodeStages {
 	for _, h := range o.Histograms {
 		snapshot := metric.Snapshot{Sum: h.GetSum()}
 		for _, b := range h.GetBuckets() {
-			bucket := metric.Bucket{Upper: b.GetUpperBound(), Count: b.GetCount(), Sums: b.GetSums()}
+			bucket := metric.Bucket{UpperBound: b.GetUpperBound(), Count: b.GetCount(), Sums: b.GetSums()}
 			snapshot.Buckets = append(snapshot.Buckets, bucket)
 		}
 		s.histograms[h.GetName()] = s.histograms[h.GetName()].Merge(snapshot)
@@ -53,7 +53,7 @@ func (s *nodeStages) addGrowth(before, after *nodeStages) bool {
 		}
 	}
 	for name, h := range after.histograms {
-		s.histograms[name] = s.histograms[name].Merge(h.Since(before.histograms[name]))
+		s.histograms[name] = s.histograms[name].Merge(h.Sub(before.histograms[name]))
 	}
 	s.parts = after.parts
 	return true
@@ -99,13 +99,13 @@ func stagesBetween(before, after map[uint64]*nodeStages, maxDuration time.Durati
 func (s *nodeStages) dropAbove(limit time.Duration) (dropped uint64) {
 	for name, h := range s.histograms {
 		// All values of a bucket are above 15/16 of its upper bound.
-		first := slices.IndexFunc(h.Buckets, func(b metric.Bucket) bool { return b.Upper-b.Upper/16 >= uint64(limit) })
+		first := slices.IndexFunc(h.Buckets, func(b metric.Bucket) bool { return b.UpperBound-b.UpperBound/16 >= uint64(limit) })
 		if first < 0 || !strings.HasSuffix(name, "_nanos") {
 			continue
 		}
 		kept := metric.Snapshot{Buckets: h.Buckets[:first]}
 		for _, b := range kept.Buckets {
-			kept.Sum += b.Count * (b.Upper - b.Upper/32)
+			kept.Sum += b.Count * (b.UpperBound - b.UpperBound/32)
 		}
 		dropped += h.Count() - kept.Count()
 		s.histograms[name] = kept
@@ -148,7 +148,7 @@ func (s *nodeStages) breakdown() *results.Whole {
 		return nil
 	}
 	return &results.Whole{
-		Count: w.Count(), Stages: s.parts, Mean: w.Between(0, 1),
-		P50: w.Between(0.45, 0.55), P99: w.Between(0.985, 0.995),
+		Count: w.Count(), Stages: s.parts, Mean: w.PartMeans(0, 1),
+		P50: w.PartMeans(0.45, 0.55), P99: w.PartMeans(0.985, 0.995),
 	}
 }

@@ -46,7 +46,7 @@ func fakeNode(leads bool, term uint64, writes, received int) *nodeStages {
 		s := named.of.Snapshot()
 		m := &labv1.Histogram{Name: named.name, Sum: s.Sum, Parts: named.of.Parts}
 		for _, b := range s.Buckets {
-			m.Buckets = append(m.Buckets, &labv1.Bucket{UpperBound: b.Upper, Count: b.Count, Sums: b.Sums})
+			m.Buckets = append(m.Buckets, &labv1.Bucket{UpperBound: b.UpperBound, Count: b.Count, Sums: b.Sums})
 		}
 		resp.Histograms = append(resp.Histograms, m)
 	}
@@ -129,7 +129,7 @@ func TestStagesLeaveOutSuspensions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var err error
 		cfg := load.Config{Clients: 1, Keys: 1, Duration: time.Second}
-		rec, err = load.Run(timer.FakeTime(t.Context()), cfg, delayed(261*time.Millisecond), nil)
+		rec, err = load.Run(timer.WithFakeTime(t.Context()), cfg, delayed(261*time.Millisecond), nil)
 		require.NoError(t, err)
 	})
 	var reassembly, frames metric.Histogram

@@ -13,7 +13,7 @@ func TestMeasureWrites(t *testing.T) {
 	h.measureWrites(p, 1100, 1107, 1110)
 	whole := h.Writes.Snapshot()
 	assert.EqualValues(t, 3, whole.Count())
-	assert.Equal(t, []float64{(30 + 2*60) / 3., 1000, 7, 3}, whole.Between(0, 1))
+	assert.Equal(t, []float64{(30 + 2*60) / 3., 1000, 7, 3}, whole.PartMeans(0, 1))
 	assert.EqualValues(t, 3, h.Apply.Snapshot().Count())
 	assert.EqualValues(t, 3, h.Respond.Snapshot().Count())
 }
