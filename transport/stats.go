@@ -14,7 +14,7 @@ type PeerStats struct {
 	Problem string // why nothing can be sent; empty if the peer is fine
 
 	Connected  bool          `gauge:"connected" usage:"1 if all lanes to the peer are connected"`
-	Rejected   bool          `gauge:"refused" usage:"1 if the peer answers, but refuses this node"`
+	Rejected   bool          `gauge:"rejected" usage:"1 if the peer answers, but refuses this node"`
 	LinkDelay  time.Duration `gauge:"link_delay_nanos" usage:"simulated delay of what is sent to the peer"`
 	QueueBytes uint64        `gauge:"queue_bytes" usage:"bytes of messages queued for the peer or being sent"`
 	*Counters
@@ -27,14 +27,14 @@ type Counters struct {
 	Dials            atomic.Uint64 `counter:"dials" usage:"connections opened"`
 	MessagesSent     atomic.Uint64 `counter:"messages_sent" usage:"raft messages sent, without snapshots"`
 	WireBytesSent    atomic.Uint64 `counter:"wire_sent_bytes" usage:"bytes of frames on the network: compressed, with five bytes of gRPC header each"`
-	RejectedTooLarge atomic.Uint64 `counter:"refusals" usage:"messages refused by the peer for their size"`
+	RejectedTooLarge atomic.Uint64 `counter:"messages_rejected_too_large" usage:"messages refused by the peer for their size"`
 
 	MessagesFastPath atomic.Uint64 `counter:"messages_sent_fast_path" usage:"raft messages sent on the fast path, which bypasses grpc-go"`
 
 	DroppedQueueFull      atomic.Uint64 `counter:"messages_dropped_queue_full" usage:"messages dropped because the peer's queue was full"`
-	DroppedDisconnected   atomic.Uint64 `counter:"messages_dropped_unconnected" usage:"messages dropped because there was no connection"`
-	DroppedConnectionLost atomic.Uint64 `counter:"messages_dropped_broken" usage:"messages dropped because the connection broke; the first of them may have arrived"`
-	DroppedTooLarge       atomic.Uint64 `counter:"messages_dropped_cannot_follow" usage:"messages dropped because the chunking strategy can't fit them into the peer's limit"`
+	DroppedDisconnected   atomic.Uint64 `counter:"messages_dropped_disconnected" usage:"messages dropped because there was no connection"`
+	DroppedConnectionLost atomic.Uint64 `counter:"messages_dropped_connection_lost" usage:"messages dropped because the connection broke; the first of them may have arrived"`
+	DroppedTooLarge       atomic.Uint64 `counter:"messages_dropped_too_large" usage:"messages dropped because the chunking strategy can't fit them into the peer's limit"`
 
 	MessagesLost atomic.Uint64 `counter:"messages_lost_by_fault" usage:"messages lost by a simulated fault"`
 

@@ -136,8 +136,8 @@ func nodeProblems(st *clusterv1.StatusResponse) (problems []string) {
 	if st.GetProblem() != "" {
 		problems = append(problems, fmt.Sprintf("node %d: %s", st.GetNodeId(), st.GetProblem()))
 	}
-	if left, secure := counters["certificate_left_nanos"]; secure {
-		lives := auth.Expiry{Certificate: time.Duration(left), CA: time.Duration(counters["ca_left_nanos"])}
+	if left, secure := counters["certificate_expires_in_nanos"]; secure {
+		lives := auth.Expiry{Certificate: time.Duration(left), CA: time.Duration(counters["ca_expires_in_nanos"])}
 		for _, warning := range lives.Warnings() {
 			problems = append(problems, fmt.Sprintf("node %d: %s", st.GetNodeId(), warning))
 		}
@@ -212,7 +212,7 @@ func peerProblems(st *clusterv1.StatusResponse, running statuses) (problems []st
 	progress, members := progressOf(st), st.GetMembership()
 	for _, peer := range st.GetTransport() {
 		why := peer.GetProblem()
-		if p := progress[peer.GetId()]; p != nil && !p.GetRecentActive() && peer.GetCounters()["refused"] == 0 {
+		if p := progress[peer.GetId()]; p != nil && !p.GetRecentActive() && peer.GetCounters()["rejected"] == 0 {
 			advice := "Start it again, or replace it if its data is lost"
 			if running[peer.GetId()] != nil {
 				advice = "It runs: check that the other nodes reach " + peer.GetPeerAddress()

@@ -411,7 +411,7 @@ func TestPrintStatus(t *testing.T) {
 		Progress: []*clusterv1.PeerProgress{
 			{Id: 2, MatchIndex: 120033}, {Id: 3, MatchIndex: 120032, RecentActive: true}, {Id: 4, MatchIndex: 10}, {Id: 6},
 		},
-		Transport: []*clusterv1.PeerTransport{{Id: 2, Problem: "of another build", Counters: map[string]uint64{"refused": 1}}, {Id: 3, Problem: "cannot follow: message 2048 > limit 1024"}, {Id: 4, Problem: "connection refused"}, {Id: 5, Problem: "it was removed"}, {Id: 6, PeerAddress: "10.0.0.6:22001"}},
+		Transport: []*clusterv1.PeerTransport{{Id: 2, Problem: "of another build", Counters: map[string]uint64{"rejected": 1}}, {Id: 3, Problem: "cannot follow: message 2048 > limit 1024"}, {Id: 4, Problem: "connection refused"}, {Id: 5, Problem: "it was removed"}, {Id: 6, PeerAddress: "10.0.0.6:22001"}},
 		Counters:  map[string]uint64{"disk_free_bytes": 5 << 20, "disk_reserve_bytes": 64 << 20, "append_nanos": 2e9},
 	}
 	running := statuses{

@@ -86,7 +86,7 @@ func TestPrometheus(t *testing.T) {
 		declared[m.Name] = true
 		name := prometheusName(m)
 		f := families[name]
-		if f == nil && strings.HasSuffix(m.Name, "_left_nanos") { // of certificates
+		if f == nil && strings.HasSuffix(m.Name, "_expires_in_nanos") { // of certificates
 			return
 		}
 		if f == nil {
@@ -161,7 +161,7 @@ func checkDashboard(t *testing.T, families map[string]*dto.MetricFamily) {
 	eachDeclared(func(_ bool, m metric.Metric) { known[prometheusName(m)] = true })
 	for _, name := range names {
 		f := families[string(name[1])]
-		if f == nil && known[string(name[1])] && bytes.HasSuffix(name[0], []byte("_left_seconds")) {
+		if f == nil && known[string(name[1])] && bytes.HasSuffix(name[0], []byte("_expires_in_seconds")) {
 			continue // of certificates, which this leader has none of
 		}
 		if assert.NotNil(t, f, "the dashboard has %s", name[0]) {

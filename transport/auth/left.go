@@ -12,8 +12,8 @@ const endsSoon = 30 * 24 * time.Hour
 
 // Expiry is how long a certificate is valid; 0 if it has ended.
 type Expiry struct {
-	Certificate time.Duration `gauge:"certificate_left_nanos" usage:"time until the node's certificate ends"`
-	CA          time.Duration `gauge:"ca_left_nanos" usage:"time until the CA ends that signed the node's certificate"`
+	Certificate time.Duration `gauge:"certificate_expires_in_nanos" usage:"time until the node's certificate ends"`
+	CA          time.Duration `gauge:"ca_expires_in_nanos" usage:"time until the CA ends that signed the node's certificate"`
 }
 
 // Expiry returns how long the certificate is valid.
