@@ -85,3 +85,16 @@ func fragments(dst []Frame, m *pb.Message, i, limit int) []Frame {
 	}
 	return dst
 }
+
+// EncodeMessage returns the gRPC messages that carry m to a peer.
+func EncodeMessage(chunking string, m *pb.Message, maxFrameSize int) ([][]byte, error) {
+	frames, err := Split(chunking, nil, m, maxFrameSize)
+	if err != nil {
+		return nil, err
+	}
+	encoded := make([][]byte, len(frames))
+	for i := range frames {
+		encoded[i] = appendFrame(nil, &frames[i])
+	}
+	return encoded, nil
+}

@@ -55,14 +55,12 @@ func TestProtocol(t *testing.T) {
 		_, err := store.Apply(index, 1, data, nil)
 		require.NoError(t, err)
 	}
-	frames, err := transport.Split(transport.ChunkingFragment, nil, &raftpb.Message{
+	frames, err := transport.EncodeMessage(transport.ChunkingFragment, &raftpb.Message{
 		Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(1)), Entries: entries,
 	}, transport.MinReceiveLimit)
 	require.NoError(t, err)
-	for i := range frames {
-		encoded, err := transport.ServerCodec().Marshal(&frames[i])
-		require.NoError(t, err)
-		fmt.Fprintf(&now, "frame %x\n", encoded.Materialize())
+	for _, frame := range frames {
+		fmt.Fprintf(&now, "frame %x\n", frame)
 	}
 	var snapshot bytes.Buffer
 	require.NoError(t, kv.WriteSnapshot(&snapshot, store.View()))

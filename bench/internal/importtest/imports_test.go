@@ -44,7 +44,7 @@ func runtimeSettings() map[string]uint64 {
 func assertNothingRegistered(t *testing.T) {
 	t.Helper()
 	assert.NotSame(t, transport.BufferPool(), mem.DefaultBufferPool(), "gRPC's default buffer pool")
-	assert.Nil(t, encoding.GetCodecV2(transport.ServerCodec().Name()))
+	assert.Nil(t, encoding.GetCodecV2("raftlab-frame"))
 	assert.Nil(t, encoding.GetCompressor(transport.CompressionGzip))
 	assert.Nil(t, encoding.GetCompressor(transport.CompressionZstd))
 	for _, path := range []string{"/", "/metrics", "/debug/pprof/"} {
