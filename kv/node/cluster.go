@@ -40,7 +40,7 @@ func (s *clusterService) Init(ctx context.Context, _ *clusterv1.InitRequest) (*c
 	created, err := false, error(nil)
 	if s.n.cluster() == 0 && s.n.cfg.Join != "" {
 		err = fmt.Errorf("%w: a node with the setting join makes a cluster with the others: see raftkv cluster status",
-			replica.ErrRefused)
+			replica.ErrRejected)
 	} else {
 		id, created, err = s.n.makeCluster(ctx, s.n.self)
 	}
@@ -135,7 +135,7 @@ func (s *clusterService) addLearner(ctx context.Context, req *clusterv1.AddLearn
 	membership := s.n.replica.Membership()
 	if slices.Contains(membership.GetRemovedIds(), req.GetId()) {
 		return nil, fmt.Errorf("%w: node %d was removed: an id is not used twice, add it again under a new id",
-			replica.ErrRefused, req.GetId())
+			replica.ErrRejected, req.GetId())
 	}
 	there, err := askNode(ctx, s.n, req.GetId(), req.GetAddress(), clusterv1.ClusterClient.Describe,
 		&clusterv1.DescribeRequest{})
@@ -143,24 +143,24 @@ func (s *clusterService) addLearner(ctx context.Context, req *clusterv1.AddLearn
 		known := membership.Member(req.GetId())
 		switch {
 		case known == nil:
-			return nil, fmt.Errorf("%w: the node at %s does not answer: %s", replica.ErrRefused, req.GetAddress(),
+			return nil, fmt.Errorf("%w: the node at %s does not answer: %s", replica.ErrRejected, req.GetAddress(),
 				dial.DescribeError(err))
 		case known.GetAddress() != req.GetAddress():
 			return nil, fmt.Errorf("%w: node %d is a member at %s, not %s, which does not answer: %s",
-				replica.ErrRefused, req.GetId(), known.GetAddress(), req.GetAddress(), dial.DescribeError(err))
+				replica.ErrRejected, req.GetId(), known.GetAddress(), req.GetAddress(), dial.DescribeError(err))
 		}
 		return membership, nil // the member is down, but already has this address
 	}
 	another := transport.CheckProtocolVersion(req.GetId(), there.GetProtocol())
 	switch {
 	case another != nil:
-		return nil, fmt.Errorf("%w: %s", replica.ErrRefused, status.Convert(another).Message())
+		return nil, fmt.Errorf("%w: %s", replica.ErrRejected, status.Convert(another).Message())
 	case there.GetNode().GetId() != req.GetId():
-		return nil, fmt.Errorf("%w: the node at %s is node %d, not %d", replica.ErrRefused, req.GetAddress(),
+		return nil, fmt.Errorf("%w: the node at %s is node %d, not %d", replica.ErrRejected, req.GetAddress(),
 			there.GetNode().GetId(), req.GetId())
 	case there.GetClusterId() != 0 && there.GetClusterId() != membership.GetClusterId():
 		return nil, fmt.Errorf("%w: node %d belongs to another cluster (%x, not %x)",
-			replica.ErrRefused, req.GetId(), there.GetClusterId(), membership.GetClusterId())
+			replica.ErrRejected, req.GetId(), there.GetClusterId(), membership.GetClusterId())
 	}
 	added := underName(there.GetNode(), req.GetAddress())
 	if s.n.cfg.Join != "" {
@@ -168,7 +168,7 @@ func (s *clusterService) addLearner(ctx context.Context, req *clusterv1.AddLearn
 			return nil, err
 		}
 	}
-	return s.n.replica.Change(ctx, replica.AddLearner(added))
+	return s.n.replica.ChangeMembership(ctx, replica.AddLearner(added))
 }
 
 // askNode calls a method of a node at its client address.
@@ -205,7 +205,7 @@ func (s *clusterService) ChangeMembership(
 ) (*clusterv1.ChangeMembershipResponse, error) {
 	resp := &clusterv1.ChangeMembershipResponse{}
 	change := func(ctx context.Context) (err error) {
-		resp.Membership, err = s.n.replica.Change(ctx, replica.SetVoters(req.GetVoters(), req.GetRetain()))
+		resp.Membership, err = s.n.replica.ChangeMembership(ctx, replica.SetVoters(req.GetVoters(), req.GetRetain()))
 		return err
 	}
 	invalid := checkVoters(req.GetVoters())
@@ -218,7 +218,7 @@ func (s *clusterService) RemoveNode(
 ) (*clusterv1.RemoveNodeResponse, error) {
 	resp := &clusterv1.RemoveNodeResponse{}
 	remove := func(ctx context.Context) (err error) {
-		resp.Membership, err = s.n.replica.Change(ctx, replica.RemoveNode(req.GetId()))
+		resp.Membership, err = s.n.replica.ChangeMembership(ctx, replica.RemoveNode(req.GetId()))
 		return err
 	}
 	invalid := checkNodeID("id", req.GetId())

@@ -214,8 +214,8 @@ func (c Config) replica() replica.Config {
 	return replica.Config{
 		ID:   c.ID,
 		Tick: c.Tick, ElectionTicks: c.ElectionTicks,
-		AppendSize: uint64(c.AppendSize), InflightMsgs: c.InflightMsgs, SaveAfter: int64(c.SaveAfter),
-		LogEntries: uint64(c.LogEntries), LogSize: uint64(c.LogSize), SnapshotKeep: snapshotKeep,
+		AppendSize: uint64(c.AppendSize), InflightMsgs: c.InflightMsgs, SnapshotThreshold: int64(c.SaveAfter),
+		LogEntries: uint64(c.LogEntries), LogSize: uint64(c.LogSize), SnapshotResumeWindow: snapshotKeep,
 		AdmissionOps: int64(c.AdmissionOps), AdmissionBytes: int64(c.AdmissionBytes),
 	}
 }

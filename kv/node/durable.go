@@ -84,10 +84,10 @@ func (n *Node) lowerLeasePromise() {
 	}
 }
 
-// journal adapts storage.Disk to replica.Journal.
+// journal adapts storage.Disk to replica.WAL.
 type journal struct{ *storage.Disk }
 
-// SaveSnapshot implements replica.Journal.
+// SaveSnapshot implements replica.WAL.
 func (j journal) SaveSnapshot(meta *raftpb.SnapshotMetadata, write func(io.Writer) error) error {
 	err := j.Disk.SaveSnapshot(meta, write)
 	if errors.Is(err, storage.ErrNoSpace) {

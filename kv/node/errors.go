@@ -71,7 +71,7 @@ func classify(err error) (codes.Code, kvv1.Applied) {
 			return ended, unknown
 		}
 		return codes.Unavailable, unknown
-	case errors.Is(err, replica.ErrNotLeader), errors.Is(err, replica.ErrRefused):
+	case errors.Is(err, replica.ErrNotLeader), errors.Is(err, replica.ErrRejected):
 		return codes.FailedPrecondition, no
 	case errors.Is(err, replica.ErrOverloaded), errors.Is(err, replica.ErrFull):
 		return codes.ResourceExhausted, no

@@ -70,7 +70,7 @@ func TestErrorTranslation(t *testing.T) {
 		{replica.ErrStopped, codes.Unavailable, no, 503, "node is stopping"},
 		{replica.ErrNoLeader, codes.Unavailable, no, 503, "no leader"},
 		{replica.ErrBehind, codes.Unavailable, no, 503, "this node does not keep up"},
-		{fmt.Errorf("%w: node 9 is not a member", replica.ErrRefused), codes.FailedPrecondition, no, 400, "refused: node 9 is not a member"},
+		{fmt.Errorf("%w: node 9 is not a member", replica.ErrRejected), codes.FailedPrecondition, no, 400, "refused: node 9 is not a member"},
 		{fmt.Errorf("%w: may still finish: %w", replica.ErrUnknownOutcome, context.DeadlineExceeded), codes.DeadlineExceeded, unknown, 504, "outcome unknown: may still finish: context deadline exceeded"},
 		{context.DeadlineExceeded, codes.DeadlineExceeded, no, 504, "context deadline exceeded"},
 		{context.Canceled, codes.Canceled, no, 499, "context canceled"},

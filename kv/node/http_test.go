@@ -158,7 +158,7 @@ func TestStopAnswersHTTP(t *testing.T) {
 	}()
 	testutil.Eventually(t, "the put is under way", func() bool {
 		st, err := m.Replica().Status(ctx)
-		return err == nil && st.InFlight > 0
+		return err == nil && st.InFlightEntries > 0
 	})
 	stopped := make(chan error)
 	go func() { stopped <- m.Stop(ctx) }()

@@ -86,12 +86,12 @@ func (n *Node) arrangeVotes(departed func(address string, silent time.Duration) 
 		}
 		switch {
 		case p.Learner && p.RecentActive:
-			_, behind := n.replica.Change(ctx, replica.Promote(p.ID))
+			_, behind := n.replica.ChangeMembership(ctx, replica.Promote(p.ID))
 			err = cmp.Or(behind, err)
 		case since == nil:
 		case p.Learner && departed(members.Member(p.ID).GetAddress(), silent):
 			n.log.Warn("a node without a vote is gone for good, and is removed", "removed", p.ID, "silent", silent)
-			_, kept := n.replica.Change(ctx, replica.RemoveNode(p.ID))
+			_, kept := n.replica.ChangeMembership(ctx, replica.RemoveNode(p.ID))
 			err = cmp.Or(kept, err)
 		case !p.Learner && silent > absence:
 			gone = append(gone, p.ID)
@@ -100,7 +100,7 @@ func (n *Node) arrangeVotes(departed func(address string, silent time.Duration) 
 	if needless := needlessVoters(len(voters), gone); len(needless) > 0 && err == nil {
 		n.log.Warn("voters are gone, and become learners until they return", "nodes", needless)
 		left := slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool { return slices.Contains(needless, id) })
-		_, err = n.replica.Change(ctx, replica.SetVoters(left, true))
+		_, err = n.replica.ChangeMembership(ctx, replica.SetVoters(left, true))
 	}
 	return err
 }
@@ -227,6 +227,6 @@ func (n *Node) replace(ctx context.Context, m *kvv1.Membership, added *kvv1.Memb
 	old := m.GetNodes()[lost].GetId()
 	n.log.Warn("a new node takes the place of one that lost its data", "addr", added.GetAddress(), "lost", old, "new",
 		added.GetId())
-	_, err := n.replica.Change(ctx, replica.RemoveNode(old))
+	_, err := n.replica.ChangeMembership(ctx, replica.RemoveNode(old))
 	return err
 }

@@ -155,7 +155,7 @@ func (n *Node) move(known, leader *kvv1.Member) error {
 	case 0:
 		return errors.New("no leader is known")
 	case n.ID():
-		_, err = n.replica.Change(ctx, replica.AddLearner(n.self))
+		_, err = n.replica.ChangeMembership(ctx, replica.AddLearner(n.self))
 	default:
 		err = n.addTo(ctx, leader.GetAddress())
 	}

@@ -23,7 +23,7 @@ type serviceHistograms struct {
 }
 
 // SlowAppend is the value of the append_nanos metric from which replication counts as slow.
-const SlowAppend = replica.SlowAppend
+const SlowAppend = replica.SlowAppendThreshold
 
 // scrapeTimeout is how long a scrape waits for the raft goroutine.
 const scrapeTimeout = 5 * time.Second

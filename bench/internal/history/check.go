@@ -13,16 +13,16 @@ import (
 
 // Result is the result of Histories.
 type Result struct {
-	Keys       int // with two operations or more: a single one proves nothing
-	Operations int // that were recorded
-	Unanswered int // among them
-	// Violated are the indices of histories that are not linearizable. Undecided are the ones
+	Keys            int // with two operations or more: a single one proves nothing
+	Operations      int // that were recorded
+	UnknownOutcomes int // among them
+	// Violations are the indices of histories that are not linearizable. Undecided are the ones
 	// that took too long to check.
-	Violated, Undecided []int
+	Violations, TimedOut []int
 }
 
-// Histories checks histories one by one, within limit in all.
-func Histories(all []load.History, limit time.Duration) Result {
+// Check checks histories one by one, within limit in all.
+func Check(all []load.History, limit time.Duration) Result {
 	var r Result
 	deadline := time.Now().Add(limit)
 	for i, h := range all {
@@ -33,34 +33,34 @@ func Histories(all []load.History, limit time.Duration) Result {
 		r.Operations += len(h.Accesses)
 		for _, a := range h.Accesses {
 			if a.Return == load.Never {
-				r.Unanswered++
+				r.UnknownOutcomes++
 			}
 		}
 		left := time.Until(deadline)
 		if left <= 0 { // 0 would mean no limit
-			r.Undecided = append(r.Undecided, i)
+			r.TimedOut = append(r.TimedOut, i)
 			continue
 		}
-		switch porcupine.CheckOperationsTimeout(model, operations(h), left) {
+		switch porcupine.CheckOperationsTimeout(model, toOperations(h), left) {
 		case porcupine.Illegal:
-			r.Violated = append(r.Violated, i)
+			r.Violations = append(r.Violations, i)
 		case porcupine.Unknown:
-			r.Undecided = append(r.Undecided, i)
+			r.TimedOut = append(r.TimedOut, i)
 		case porcupine.Ok:
 		}
 	}
 	return r
 }
 
-// Picture writes porcupine's picture of a history: an HTML page with its longest linearizable parts.
+// Visualize writes porcupine's picture of a history: an HTML page with its longest linearizable parts.
 // The search for them ends after five seconds.
-func Picture(w io.Writer, h load.History) error {
-	_, info := porcupine.CheckOperationsVerbose(model, operations(h), 5*time.Second)
+func Visualize(w io.Writer, h load.History) error {
+	_, info := porcupine.CheckOperationsVerbose(model, toOperations(h), 5*time.Second)
 	return porcupine.Visualize(model, info, w)
 }
 
-// state is the state of one key. Its zero value is unknown, as before the first operation.
-type state struct {
+// keyState is the state of one key. Its zero value is unknown, as before the first operation.
+type keyState struct {
 	// revision is the key's revision, or 0 if the key does not exist. It is a lower bound unless
 	// exact.
 	revision uint64
@@ -69,27 +69,27 @@ type state struct {
 }
 
 // step applies an operation to a state. It returns false if the answer is impossible there.
-func (s state) step(a load.Access) (bool, state) {
+func (s keyState) step(a load.Access) (bool, keyState) {
 	answered := a.Return != load.Never
 	if a.Revision == load.NoRevision {
 		answered, a.Revision = false, max(s.revision, 1)
 	}
 	switch {
 	case a.Kind == load.Put && answered:
-		return a.Revision > s.revision, state{a.Revision, true, a.Value}
+		return a.Revision > s.revision, keyState{a.Revision, true, a.Value}
 	case a.Kind == load.Put:
-		return true, state{s.revision + 1, false, a.Value}
+		return true, keyState{s.revision + 1, false, a.Value}
 	case !a.Found:
-		return s.revision == 0, state{exact: true}
+		return s.revision == 0, keyState{exact: true}
 	}
 	sameRevision := a.Revision == s.revision || !s.exact && a.Revision > s.revision
 	sameValue := s.value == 0 || a.Value == 0 || a.Value == s.value
-	return a.Revision > 0 && sameRevision && sameValue, state{a.Revision, true, cmp.Or(s.value, a.Value)}
+	return a.Revision > 0 && sameRevision && sameValue, keyState{a.Revision, true, cmp.Or(s.value, a.Value)}
 }
 
 var model = porcupine.Model{
-	Init: func() any { return state{} },
-	Step: func(s, a, _ any) (bool, any) { return s.(state).step(a.(load.Access)) },
+	Init: func() any { return keyState{} },
+	Step: func(s, a, _ any) (bool, any) { return s.(keyState).step(a.(load.Access)) },
 	DescribeOperation: func(in, _ any) string {
 		switch a := in.(load.Access); {
 		case a.Kind == load.Put && a.Return == load.Never:
@@ -103,9 +103,9 @@ var model = porcupine.Model{
 		}
 	},
 	DescribeState: func(s any) string {
-		st := s.(state)
+		st := s.(keyState)
 		switch {
-		case st == state{}:
+		case st == keyState{}:
 			return "unknown"
 		case st.exact && st.revision == 0:
 			return "no such key"
@@ -116,9 +116,9 @@ var model = porcupine.Model{
 	},
 }
 
-// operations converts a history for porcupine. After its cut, operations are missing: later writes
+// toOperations converts a history for porcupine. After its cut, operations are missing: later writes
 // count as unanswered, and later gets are left out.
-func operations(h load.History) []porcupine.Operation {
+func toOperations(h load.History) []porcupine.Operation {
 	var last time.Duration
 	for _, a := range h.Accesses {
 		last = max(last, a.Call)

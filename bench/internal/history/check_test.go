@@ -107,14 +107,14 @@ func TestPower(t *testing.T) {
 	for _, fault := range []string{sound, lostAnswer, staleRead, lostWrite, twice, otherValue} {
 		t.Run(fault, func(t *testing.T) {
 			histories := record(t, fault, 7)
-			r := Histories(histories, enough)
+			r := Check(histories, enough)
 			require.Equal(t, 8, r.Keys, "checked %+v", r)
 			require.GreaterOrEqual(t, r.Operations, 50, "checked %+v", r)
-			require.LessOrEqual(t, len(r.Undecided), 0, "checked %+v", r)
-			if broken := fault != sound && fault != lostAnswer; broken != (len(r.Violated) > 0) {
-				t.Errorf("%d of %d histories are violated", len(r.Violated), r.Keys)
+			require.LessOrEqual(t, len(r.TimedOut), 0, "checked %+v", r)
+			if broken := fault != sound && fault != lostAnswer; broken != (len(r.Violations) > 0) {
+				t.Errorf("%d of %d histories are violated", len(r.Violations), r.Keys)
 			}
-			assert.Equal(t, (r.Unanswered > 0), (fault == lostAnswer), "%d without an answer", r.Unanswered)
+			assert.Equal(t, (r.UnknownOutcomes > 0), (fault == lostAnswer), "%d without an answer", r.UnknownOutcomes)
 		})
 	}
 }
@@ -156,9 +156,9 @@ func TestModel(t *testing.T) {
 			if c.cut > 0 {
 				h.Cut = c.cut
 			}
-			r := Histories([]load.History{h}, enough)
-			require.Equal(t, c.bad, (len(r.Violated) > 0), "found %+v", r)
-			require.LessOrEqual(t, len(r.Undecided), 0, "found %+v", r)
+			r := Check([]load.History{h}, enough)
+			require.Equal(t, c.bad, (len(r.Violations) > 0), "found %+v", r)
+			require.LessOrEqual(t, len(r.TimedOut), 0, "found %+v", r)
 		})
 	}
 }
@@ -174,15 +174,15 @@ func TestCutIsSound(t *testing.T) {
 			cut = min(cut, a.Call)
 		}
 		h.Accesses, h.Cut = h.Accesses[:n], cut
-		r := Histories([]load.History{h}, enough)
-		require.LessOrEqual(t, len(r.Violated), 0, "violated when cut to %d", n)
+		r := Check([]load.History{h}, enough)
+		require.LessOrEqual(t, len(r.Violations), 0, "violated when cut to %d", n)
 	})
 }
 
 // A history of one operation proves nothing, so it doesn't count.
 func TestSingleOperation(t *testing.T) {
 	all := []load.History{{Cut: load.Never}, {Cut: load.Never, Accesses: []load.Access{{Kind: load.Put, Call: 1, Return: 2, Revision: 1}}}}
-	r := Histories(all, enough)
+	r := Check(all, enough)
 	require.Equal(t, 0, r.Keys, "found %+v", r)
 	require.Equal(t, 0, r.Operations, "found %+v", r)
 }
@@ -190,9 +190,9 @@ func TestSingleOperation(t *testing.T) {
 // Without time nothing is said to be right.
 func TestUndecided(t *testing.T) {
 	histories := record(t, sound, 1)
-	r := Histories(histories, 0)
-	require.Equal(t, len(histories), len(r.Undecided), "found %+v", r)
-	require.LessOrEqual(t, len(r.Violated), 0, "found %+v", r)
+	r := Check(histories, 0)
+	require.Equal(t, len(histories), len(r.TimedOut), "found %+v", r)
+	require.LessOrEqual(t, len(r.Violations), 0, "found %+v", r)
 }
 
 // The picture of a history that is wrong has all of it.
@@ -203,7 +203,7 @@ func TestPicture(t *testing.T) {
 		{Client: 9, Kind: load.Get, Call: 20, Return: 30},
 	}}
 	var picture bytes.Buffer
-	require.NoError(t, Picture(&picture, h))
+	require.NoError(t, Visualize(&picture, h))
 	for _, want := range []string{"<html", "put abcd: revision 7", "get: no such key", "put 0000: no answer"} {
 		assert.Contains(t, picture.String(), want, "the picture lacks %q", want)
 	}

@@ -12,21 +12,21 @@ import (
 	"raftlab/kv"
 )
 
-// stalling is a Waiter that holds up the goroutine that calls it, until the channel is closed.
-type stalling chan struct{}
+// blockingWaiter is a Waiter that holds up the goroutine that calls it, until the channel is closed.
+type blockingWaiter chan struct{}
 
-func (s stalling) Done(int, kv.Result, error) { <-s }
+func (s blockingWaiter) Done(int, kv.Result, error) { <-s }
 
 // A small entry is applied without the apply goroutine only if that has no earlier entries left.
 func TestSmallEntryWaitsForTheApplyGoroutine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, all := startReplicas(t, 2, nil)
-		form(t, all)
+		formCluster(t, all)
 		stalled, other := all[0], all[1]
-		large := strings.Repeat("v", 2*applyHereMax)
+		large := strings.Repeat("v", 2*maxInlineApplyBytes)
 
 		// Only a leader has waiters, and only a follower's writes always count as lone ones.
-		stall := make(stalling)
+		stall := make(blockingWaiter)
 		command := kv.Command{Kind: kv.KindPut, Key: []byte("stall"), Value: []byte(large)}
 		require.NoError(t, stalled.Submit([]Write{{Command: command, Waiter: stall}}))
 		time.Sleep(time.Second)

@@ -42,20 +42,20 @@ func (b *Batching) next(queue []Write, bytes int, age time.Duration) (take int, 
 	case fits:
 		return len(queue), 0
 	}
-	return fill(queue[:min(len(queue), b.MaxCount)], 0, b.MaxBytes), 0
+	return countFitting(queue[:min(len(queue), b.MaxCount)], 0, b.MaxBytes), 0
 }
 
-// packed returns how many writes share the next entry.
-func (c *Core) packed(writes []Write) int {
+// writesInNextEntry returns how many writes share the next entry.
+func (c *core) writesInNextEntry(writes []Write) int {
 	limit := c.cfg.PackSize
-	if c.maxEntry < math.MaxInt { // a peer may accept less
-		limit = min(limit, int(c.maxEntry)-entryFraming)
+	if c.maxEntrySize < math.MaxInt { // a peer may accept less
+		limit = min(limit, int(c.maxEntrySize)-maxEntryOverhead)
 	}
-	return fill(writes, kv.HeaderSize, limit)
+	return countFitting(writes, kv.HeaderSize, limit)
 }
 
-// fill returns how many writes fit into a limit in bytes beside size others, at least one.
-func fill(writes []Write, size, limit int) int {
+// countFitting returns how many writes fit into a limit in bytes beside size others, at least one.
+func countFitting(writes []Write, size, limit int) int {
 	n := 0
 	for n < len(writes) && (n == 0 || size+writes[n].size <= limit) {
 		size += writes[n].size
@@ -64,9 +64,9 @@ func fill(writes []Write, size, limit int) int {
 	return n
 }
 
-// entryFraming is the most that an encoded raft entry adds to its data, in bytes: a tag and
+// maxEntryOverhead is the most that an encoded raft entry adds to its data, in bytes: a tag and
 // a number for its term, its index and the size of the data.
-const entryFraming = 3 + 3*10
+const maxEntryOverhead = 3 + 3*10
 
-// unlimited disables the limit on the size of entries.
-const unlimited = math.MaxUint64
+// noLimit disables the limit on the size of entries.
+const noLimit = math.MaxUint64

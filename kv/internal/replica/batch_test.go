@@ -51,17 +51,17 @@ func TestBatching(t *testing.T) {
 
 // A large value must not leave a large buffer behind.
 func TestLargeProposalLeavesNoBuffer(t *testing.T) {
-	env := founded(t, 1)
+	env := bootstrappedCluster(t, 1)
 	c := env.nodes[0].core
-	for _, size := range []int{1 << 20, 2 * keepScratch} {
-		w := make(once, 1)
+	for _, size := range []int{1 << 20, 2 * maxScratchSize} {
+		w := make(chanWaiter, 1)
 		p := Write{Command: kv.Command{Kind: kv.KindPut, Key: []byte("k"), Value: make([]byte, size)}, Waiter: w}
 		p.size = kv.CommandSize(&p.Command)
 		c.Enqueue([]Write{p}, env.now)
 		env.settle()
 		o := <-w
 		require.NoError(t, o.err)
-		if n := cap(c.scratch); n > keepScratch || n < size && size < keepScratch {
+		if n := cap(c.scratch); n > maxScratchSize || n < size && size < maxScratchSize {
 			t.Errorf("after a value of %d bytes a buffer of %d is kept", size, n)
 		}
 	}

@@ -38,7 +38,7 @@ func benchmarkPut(b *testing.B, batching Batching, packing string, clients, ops 
 		c.Tick = 100 * time.Millisecond
 		c.LogEntries, c.LogSize = 10000, 64<<20
 	})
-	form(b, all)
+	formCluster(b, all)
 	value := make([]byte, 256)
 	var latencies []time.Duration
 	var mu sync.Mutex
@@ -48,21 +48,21 @@ func benchmarkPut(b *testing.B, batching Batching, packing string, clients, ops 
 	for client := range clients {
 		running.Go(func() {
 			own := make([]time.Duration, 0, b.N/clients/ops+1)
-			w := make(once, ops)
-			ps := make([]Write, ops)
+			w := make(chanWaiter, ops)
+			writes := make([]Write, ops)
 			keys := make([]byte, 16*ops)
 			for i := client * ops; i < b.N; i += clients * ops {
-				for j := range ps {
+				for j := range writes {
 					key := keys[16*j : 16*j+16]
 					binary.BigEndian.PutUint64(key, uint64((i+j)%100000))
-					ps[j] = Write{Command: kv.Command{Kind: kv.KindPut, Key: key, Value: value}, Waiter: w, Tag: j}
+					writes[j] = Write{Command: kv.Command{Kind: kv.KindPut, Key: key, Value: value}, Waiter: w, Tag: j}
 				}
 				start := time.Now()
-				if err := all[0].Submit(ps); err != nil {
+				if err := all[0].Submit(writes); err != nil {
 					b.Error(err)
 					return
 				}
-				for range ps {
+				for range writes {
 					if o := <-w; o.err != nil {
 						b.Error(o.err)
 						return

@@ -6,42 +6,42 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// sent records how far this leader has sent its log and its reads in a term. Followers
+// sentWatermark records how far this leader has sent its log and its reads in a term. Followers
 // can't acknowledge more. Raft doesn't check that (pitfall 14): it panics on an acknowledged
 // read that it never sent, and stops committing when a majority acknowledges entries that
 // don't exist.
-type sent struct {
-	term  uint64
-	index uint64 // of the last entry or snapshot sent
-	reads uint64 // sequence number that raft gave the last read
+type sentWatermark struct {
+	term      uint64
+	index     uint64 // of the last entry or snapshot sent
+	readRound uint64 // sequence number that raft gave the last read
 }
 
 // record notes an outgoing message.
-func (s *sent) record(m *raftpb.Message) {
+func (s *sentWatermark) record(m *raftpb.Message) {
 	switch m.GetType() { //nolint:exhaustive // the rest is not confirmed by others
 	case raftpb.MsgApp:
-		s.in(m.GetTerm()).index = max(s.index, m.GetIndex()+uint64(len(m.GetEntries())))
+		s.forTerm(m.GetTerm()).index = max(s.index, m.GetIndex()+uint64(len(m.GetEntries())))
 	case raftpb.MsgSnap:
-		s.in(m.GetTerm()).index = max(s.index, m.GetSnapshot().GetMetadata().GetIndex())
+		s.forTerm(m.GetTerm()).index = max(s.index, m.GetSnapshot().GetMetadata().GetIndex())
 	case raftpb.MsgHeartbeat:
-		s.in(m.GetTerm()).reads = max(s.reads, roundOf(m))
+		s.forTerm(m.GetTerm()).readRound = max(s.readRound, readRoundOf(m))
 	}
 }
 
-func (s *sent) in(term uint64) *sent {
+func (s *sentWatermark) forTerm(term uint64) *sentWatermark {
 	if s.term != term {
-		*s = sent{term: term}
+		*s = sentWatermark{term: term}
 	}
 	return s
 }
 
-// confirms reports whether a message acknowledges no more than was sent. Messages of
+// covers reports whether a message acknowledges no more than was sent. Messages of
 // earlier terms pass, because raft ignores them.
-func (s *sent) confirms(m *raftpb.Message) bool {
+func (s *sentWatermark) covers(m *raftpb.Message) bool {
 	if m.GetTerm() < s.term {
 		return true
 	}
-	most := sent{}
+	most := sentWatermark{}
 	if m.GetTerm() == s.term {
 		most = *s
 	}
@@ -49,28 +49,28 @@ func (s *sent) confirms(m *raftpb.Message) bool {
 	case raftpb.MsgAppResp:
 		return m.GetReject() || m.GetIndex() <= most.index
 	case raftpb.MsgHeartbeatResp:
-		return roundOf(m) <= most.reads
+		return readRoundOf(m) <= most.readRound
 	}
 	return true
 }
 
 // Problems after a power failure without fsync, or with an old copy of a data folder.
 const (
-	lostEntries = "this node lost entries that the leader counts on: another leader sends them again " +
+	problemLostEntries = "this node lost entries that the leader counts on: another leader sends them again " +
 		"(raftkv cluster transfer-leadership)"
-	lossyMajority = "a majority lost writes that this node has: save them (raftkv scan \"\" --read stale, with this node " +
+	problemMajorityLostWrites = "a majority lost writes that this node has: save them (raftkv scan \"\" --read stale, with this node " +
 		"as the only endpoint), then remove the node, and add it again under a new id with an empty folder"
 )
 
-// lostByMajority reports whether m is from a leader that has another entry where this node has
+// detectDivergentLeader reports whether m is from a leader that has another entry where this node has
 // applied one. Only a power failure without fsync makes that possible. Raft would answer each append
 // with the commit index, and the leader would send the same entries again at once (pitfall 25).
 // Heartbeats of this leader are refused too, or this node would confirm reads of its own state.
-func (c *Core) lostByMajority(m *raftpb.Message) bool {
+func (c *core) detectDivergentLeader(m *raftpb.Message) bool {
 	if m.GetType() == raftpb.MsgHeartbeat {
-		return m.GetTerm() == c.lossyTerm
+		return m.GetTerm() == c.divergentTerm
 	}
-	if m.GetType() != raftpb.MsgApp || m.GetTerm() < c.term || m.GetIndex() > c.applied || c.logIsStale() {
+	if m.GetType() != raftpb.MsgApp || m.GetTerm() < c.term || m.GetIndex() > c.applied || c.isLogStale() {
 		return false
 	}
 	index, theirs := m.GetIndex(), m.GetLogTerm()
@@ -78,19 +78,19 @@ func (c *Core) lostByMajority(m *raftpb.Message) bool {
 		index, theirs = index+n, m.GetEntries()[n-1].GetTerm()
 	}
 	own, err := c.log.Term(index)
-	if err != nil || own == theirs && !c.differs(index, m) {
+	if err != nil || own == theirs && !c.entryDataDiffers(index, m) {
 		return false
 	}
-	c.lossyTerm = m.GetTerm()
+	c.divergentTerm = m.GetTerm()
 	return true
 }
 
-// differs reports whether an append has other data at an index than this node. The failure may also
+// entryDataDiffers reports whether an append has other data at an index than this node. The failure may also
 // have taken votes, so that two leaders had the same term.
-func (c *Core) differs(index uint64, m *raftpb.Message) bool {
+func (c *core) entryDataDiffers(index uint64, m *raftpb.Message) bool {
 	if index == m.GetIndex() {
 		return false
 	}
-	own, err := c.log.Entries(index, index+1, unlimited)
+	own, err := c.log.Entries(index, index+1, noLimit)
 	return err == nil && !bytes.Equal(own[0].GetData(), m.GetEntries()[index-m.GetIndex()-1].GetData())
 }

@@ -14,8 +14,8 @@ import (
 // These functions compute the next membership from their arguments alone, so all nodes
 // agree on it.
 
-func refused(format string, args ...any) error {
-	return fmt.Errorf("%w: "+format, append([]any{ErrRefused}, args...)...)
+func rejectf(format string, args ...any) error {
+	return fmt.Errorf("%w: "+format, append([]any{ErrRejected}, args...)...)
 }
 
 // A ChangeFunc returns the change from a membership to the desired one, or nil if
@@ -31,7 +31,7 @@ func AddLearner(node *kvv1.Member) ChangeFunc {
 		if known := m.Member(node.GetId()); known != nil {
 			switch {
 			case known.GetIncarnation() != node.GetIncarnation():
-				return nil, refused("node %d is a member already, and has lost its data: start it with the folder that has it, "+
+				return nil, rejectf("node %d is a member already, and has lost its data: start it with the folder that has it, "+
 					"or remove node %d, add it again under a new id", known.GetId(), known.GetId())
 			case proto.Equal(known, node):
 				return nil, nil
@@ -45,23 +45,23 @@ func AddLearner(node *kvv1.Member) ChangeFunc {
 					{n.GetAddress(), node.GetAddress()}, {n.GetPeerAddress(), node.GetPeerAddress()},
 				} {
 					if taken[0] == taken[1] {
-						return nil, refused("address %s belongs to node %d: correct this node's address, or remove node %d if it is gone",
+						return nil, rejectf("address %s belongs to node %d: correct this node's address, or remove node %d if it is gone",
 							taken[0], n.GetId(), n.GetId())
 					}
 				}
 			}
-			if err := checkRemoved(m, node.GetId()); err != nil {
+			if err := checkNotRemoved(m, node.GetId()); err != nil {
 				return nil, err
 			}
 		}
 		context, err := proto.Marshal(&kvv1.MembershipChange{Nodes: []*kvv1.Member{node}})
-		return &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{changeOf(kind, node.GetId())}, Context: context}, err
+		return &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{singleChange(kind, node.GetId())}, Context: context}, err
 	}
 }
 
-func checkRemoved(m *kvv1.Membership, id uint64) error {
+func checkNotRemoved(m *kvv1.Membership, id uint64) error {
 	if slices.Contains(m.GetRemovedIds(), id) {
-		return refused("node %d was removed: an id is not used twice, add it again under a new id", id)
+		return rejectf("node %d was removed: an id is not used twice, add it again under a new id", id)
 	}
 	return nil
 }
@@ -71,18 +71,18 @@ func checkRemoved(m *kvv1.Membership, id uint64) error {
 func SetVoters(voters []uint64, retain bool) ChangeFunc {
 	return func(m *kvv1.Membership) (*raftpb.ConfChangeV2, error) {
 		if len(voters) == 0 {
-			return nil, refused("a cluster needs at least one voter")
+			return nil, rejectf("a cluster needs at least one voter")
 		}
 		request := &raftpb.ConfChangeV2{}
-		for _, id := range slices.Compact(sorted(voters)) {
-			if err := checkRemoved(m, id); err != nil {
+		for _, id := range slices.Compact(sortedIDs(voters)) {
+			if err := checkNotRemoved(m, id); err != nil {
 				return nil, err
 			}
 			if m.Member(id) == nil {
-				return nil, refused("node %d is not a member: add it as a learner first", id)
+				return nil, rejectf("node %d is not a member: add it as a learner first", id)
 			}
 			if !slices.Contains(m.GetVoters(), id) {
-				request.Changes = append(request.Changes, changeOf(raftpb.ConfChangeAddNode, id))
+				request.Changes = append(request.Changes, singleChange(raftpb.ConfChangeAddNode, id))
 			}
 		}
 		for _, id := range m.GetVoters() {
@@ -93,9 +93,9 @@ func SetVoters(voters []uint64, retain bool) ChangeFunc {
 			if retain {
 				kind = raftpb.ConfChangeAddLearnerNode
 			}
-			request.Changes = append(request.Changes, changeOf(kind, id))
+			request.Changes = append(request.Changes, singleChange(kind, id))
 		}
-		if len(request.Changes) == 0 && !joint(m) {
+		if len(request.Changes) == 0 && !isJoint(m) {
 			return nil, nil
 		}
 		// Use joint consensus for every change, even where a simple change would do. Then all
@@ -119,26 +119,26 @@ func RemoveNode(id uint64) ChangeFunc {
 		case m.Member(id) == nil && slices.Contains(m.GetRemovedIds(), id):
 			return nil, nil
 		case m.Member(id) == nil:
-			return nil, refused("node %d is not a member", id)
+			return nil, rejectf("node %d is not a member", id)
 		case len(m.GetVoters()) == 1 && m.GetVoters()[0] == id:
-			return nil, refused("node %d is the last voter", id)
+			return nil, rejectf("node %d is the last voter", id)
 		}
-		return &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{changeOf(raftpb.ConfChangeRemoveNode, id)}}, nil
+		return &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{singleChange(raftpb.ConfChangeRemoveNode, id)}}, nil
 	}
 }
 
-func changeOf(t raftpb.ConfChangeType, id uint64) *raftpb.ConfChangeSingle {
+func singleChange(t raftpb.ConfChangeType, id uint64) *raftpb.ConfChangeSingle {
 	return &raftpb.ConfChangeSingle{Type: t.Enum(), NodeId: new(id)}
 }
 
-// joint reports whether a membership is the joint configuration of a change of voters.
-func joint(m *kvv1.Membership) bool { return len(m.GetVotersOutgoing()) > 0 }
+// isJoint reports whether a membership is the joint configuration of a change of voters.
+func isJoint(m *kvv1.Membership) bool { return len(m.GetVotersOutgoing()) > 0 }
 
 // replacesVoters reports whether new voters take over with a change: it leaves a joint
 // configuration, or removes a node by a simple change.
 func replacesVoters(m *kvv1.Membership, change *raftpb.ConfChangeV2) bool {
 	_, enters := change.EnterJoint()
-	return joint(m) || !enters && slices.ContainsFunc(change.GetChanges(), func(s *raftpb.ConfChangeSingle) bool {
+	return isJoint(m) || !enters && slices.ContainsFunc(change.GetChanges(), func(s *raftpb.ConfChangeSingle) bool {
 		return s.GetType() == raftpb.ConfChangeRemoveNode
 	})
 }
@@ -173,4 +173,4 @@ func hasRole(m *kvv1.Membership, id uint64) bool {
 		slices.Contains(m.GetVotersOutgoing(), id) || slices.Contains(m.GetLearnersNext(), id)
 }
 
-func sorted(ids []uint64) []uint64 { return slices.Sorted(slices.Values(ids)) }
+func sortedIDs(ids []uint64) []uint64 { return slices.Sorted(slices.Values(ids)) }

@@ -12,7 +12,7 @@ import (
 
 // A member may take over an address that another member still has on record, so two
 // members can swap addresses. A new node may not.
-func TestAddressesOfALearner(t *testing.T) {
+func TestAddLearnerAddressConflicts(t *testing.T) {
 	at := func(id uint64, address, peerAddress string) *kvv1.Member {
 		return &kvv1.Member{Id: id, Incarnation: 10 + id, Address: address, PeerAddress: peerAddress}
 	}
@@ -40,22 +40,22 @@ func TestAddressesOfALearner(t *testing.T) {
 }
 
 // A learner that is down gets no vote, although it had the whole log: the cluster would depend on it.
-func TestNoVoteForALearnerThatIsDown(t *testing.T) {
-	env := newRandomCluster(t, 4, 5, 1)
+func TestUnreachableLearnerIsNotPromoted(t *testing.T) {
+	env := newTestCluster(t, 4, 5, 1)
 	env.form() // node 4 is a learner
-	env.cut = 4
+	env.partitioned = 4
 	for range 3 {
 		env.settle()
 	}
 	c := env.nodes[0].core
-	c.Change(SetVoters([]uint64{1, 2, 3, 4}, true), func(_ *kvv1.Membership, err error) { t.Errorf("the change ended: %v", err) })
+	c.ChangeMembership(SetVoters([]uint64{1, 2, 3, 4}, true), func(_ *kvv1.Membership, err error) { t.Errorf("the change ended: %v", err) })
 	env.settle()
 	require.Equal(t, []uint64{1, 2, 3}, c.membership.GetVoters())
 }
 
 // A learner gets its vote although it lacks a few entries: under load it always does.
-func TestCaughtUp(t *testing.T) {
+func TestIsCaughtUp(t *testing.T) {
 	p := Progress{Replicating: true, RecentActive: true, Match: 1000}
-	assert.True(t, caughtUp(p, p.Match+catchUpSlack))
-	assert.False(t, caughtUp(p, p.Match+catchUpSlack+1))
+	assert.True(t, isCaughtUp(p, p.Match+maxCatchUpLag))
+	assert.False(t, isCaughtUp(p, p.Match+maxCatchUpLag+1))
 }

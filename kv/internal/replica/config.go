@@ -20,8 +20,8 @@ type Config struct {
 
 	Tick          time.Duration // also between heartbeats
 	ElectionTicks int
-	// FormerLeasePromise is the longest LeasePromise of an earlier run that a leader may still rely on, or 0.
-	FormerLeasePromise time.Duration
+	// PreviousLeasePromise is the longest LeasePromise of an earlier run that a leader may still rely on, or 0.
+	PreviousLeasePromise time.Duration
 
 	AppendSize   uint64 // raft.Config.MaxSizePerMsg
 	InflightMsgs int    // raft.Config.MaxInflightMsgs
@@ -29,46 +29,46 @@ type Config struct {
 	Batching Batching
 	PackSize int // most data of an entry with several writes; 0 gives each its own entry
 
-	// Journal makes the log durable; nil keeps the log in memory. The node saves a
+	// WAL makes the log durable; nil keeps the log in memory. The node saves a
 	// snapshot and cuts the journal after SaveAfter bytes, or after the size of the last
 	// snapshot if that is larger.
-	Journal   Journal
-	SaveAfter int64
+	WAL               WAL
+	SnapshotThreshold int64
 
 	// Applied entries and log memory to keep for slow followers; see Core.compact.
 	LogEntries uint64
 	LogSize    uint64
-	// SnapshotKeep is how long a failed snapshot transfer can be resumed. The log keeps
+	// SnapshotResumeWindow is how long a failed snapshot transfer can be resumed. The log keeps
 	// the entries after the snapshot for that time.
-	SnapshotKeep time.Duration
+	SnapshotResumeWindow time.Duration
 
 	// Maximum operations under way (reads included), and maximum bytes of proposals.
 	AdmissionOps   int64
 	AdmissionBytes int64
-	// Full returns ErrFull while the node must refuse commands that store data, and nil
+	// CheckCapacity returns ErrFull while the node must refuse commands that store data, and nil
 	// otherwise. It gets the bytes of all commands under way and must be safe for
 	// concurrent use. Entries from another leader are always accepted.
-	Full func(bytes int64) error
+	CheckCapacity func(bytes int64) error
 
 	// Raft stands still while these functions run, so they must not block. Send passes
 	// messages to the transport.
 	Send func([]*raftpb.Message)
-	// MembershipChanged runs before raft sends messages to the new members. The
+	// OnMembershipChange runs before raft sends messages to the new members. The
 	// membership is shared and read-only.
-	MembershipChanged func(*kvv1.Membership)
-	// LeaderChanged receives the id of the new leader, or 0.
-	LeaderChanged func(id uint64)
+	OnMembershipChange func(*kvv1.Membership)
+	// OnLeaderChange receives the id of the new leader, or 0.
+	OnLeaderChange func(id uint64)
 
 	Logger *slog.Logger
 }
 
 const (
-	// applySize is how many bytes of committed entries the store receives at a time. It is
+	// maxApplyBytes is how many bytes of committed entries the store receives at a time. It is
 	// independent of AppendSize (pitfall 2).
-	applySize = 64 << 20
-	// inflightSize is the limit in bytes on appends that a peer has not acknowledged. Larger
+	maxApplyBytes = 64 << 20
+	// maxInflightBytes is the limit in bytes on appends that a peer has not acknowledged. Larger
 	// appends still travel two at a time.
-	inflightSize = 64 << 20
+	maxInflightBytes = 64 << 20
 )
 
 // Raft returns the raft configuration without storage and logger. Some values are fixed
@@ -80,9 +80,9 @@ func (c *Config) Raft() raft.Config {
 		HeartbeatTick:            1,
 		AsyncStorageWrites:       true,
 		MaxSizePerMsg:            c.AppendSize,
-		MaxCommittedSizePerReady: applySize,
+		MaxCommittedSizePerReady: maxApplyBytes,
 		MaxInflightMsgs:          c.InflightMsgs,
-		MaxInflightBytes:         max(inflightSize, 2*c.AppendSize),
+		MaxInflightBytes:         max(maxInflightBytes, 2*c.AppendSize),
 		// MaxUncommittedEntriesSize stays off: see Core.propose.
 		// StepDownOnRemoval stays off: see Core.leave.
 		CheckQuorum:               true,

@@ -7,24 +7,24 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// heldBack are messages that leave later, unless something makes them superfluous.
-type heldBack struct {
+// heldMessages are messages that leave later, unless something makes them superfluous.
+type heldMessages struct {
 	messages []*raftpb.Message // one per receiver
-	due      time.Time         // zero if there are none
+	deadline time.Time         // zero if there are none
 }
 
 // drop removes the message to a receiver.
-func (h *heldBack) drop(to uint64) {
+func (h *heldMessages) drop(to uint64) {
 	h.messages = slices.DeleteFunc(h.messages, func(m *raftpb.Message) bool { return m.GetTo() == to })
 }
 
-// take returns the messages once they are due.
-func (h *heldBack) take(now time.Time) []*raftpb.Message {
-	if h.due.IsZero() || now.Before(h.due) {
+// takeDue returns the messages once they are due.
+func (h *heldMessages) takeDue(now time.Time) []*raftpb.Message {
+	if h.deadline.IsZero() || now.Before(h.deadline) {
 		return nil
 	}
 	ms := h.messages
-	*h = heldBack{}
+	*h = heldMessages{}
 	return ms
 }
 
@@ -34,17 +34,17 @@ const commitDelay = 2 * time.Millisecond
 // delayedCommits holds back appends that only carry a new commit index. They are half of
 // all messages when writes come one by one, and the next write's append carries the same
 // index.
-type delayedCommits struct{ heldBack }
+type delayedCommits struct{ heldMessages }
 
-// hold returns the messages to send now. A later append replaces the held one for the
+// filter returns the messages to send now. A later append replaces the held one for the
 // same receiver.
-func (d *delayedCommits) hold(ms []*raftpb.Message, c *Core) []*raftpb.Message {
+func (d *delayedCommits) filter(ms []*raftpb.Message, c *core) []*raftpb.Message {
 	ms = slices.DeleteFunc(ms, func(m *raftpb.Message) bool {
 		if m.GetType() != raftpb.MsgApp {
 			return false
 		}
 		d.drop(m.GetTo())
-		if len(m.GetEntries()) > 0 || m.GetIndex() != c.sentIndex[m.GetTo()] {
+		if len(m.GetEntries()) > 0 || m.GetIndex() != c.lastSentIndex[m.GetTo()] {
 			return false
 		}
 		d.messages = append(d.messages, m)
@@ -52,9 +52,9 @@ func (d *delayedCommits) hold(ms []*raftpb.Message, c *Core) []*raftpb.Message {
 	})
 	switch {
 	case len(d.messages) == 0:
-		d.due = time.Time{}
-	case d.due.IsZero():
-		d.due = c.now.Add(commitDelay)
+		d.deadline = time.Time{}
+	case d.deadline.IsZero():
+		d.deadline = c.now.Add(commitDelay)
 	}
 	return ms
 }

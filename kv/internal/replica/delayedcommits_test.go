@@ -26,13 +26,13 @@ func countMessages(t *testing.T, these func(*raftpb.Message) bool) (*network, []
 			send(ms)
 		}
 	})
-	form(t, all)
+	formCluster(t, all)
 	return net, all, count
 }
 
 // In a series of writes, each append carries the commit of the one before. After the last
 // write, followers learn of its commit soon, without waiting for a heartbeat.
-func TestCommitIsToldWithTheNextWrite(t *testing.T) {
+func TestCommitIndexPiggybacksOnNextAppend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, all, empty := countMessages(t, func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0 })
 		time.Sleep(10 * time.Millisecond)
@@ -57,13 +57,13 @@ func TestCommitIsToldWithTheNextWrite(t *testing.T) {
 }
 
 // An append with a commit index leaves after commitDelay, whatever else the node does meanwhile.
-func TestNewsIsNotPutOff(t *testing.T) {
-	c := &Core{now: time.Now(), members: members{sentIndex: map[uint64]uint64{2: 5}}}
+func TestDelayedCommitKeepsItsDeadline(t *testing.T) {
+	c := &core{now: time.Now(), membershipState: membershipState{lastSentIndex: map[uint64]uint64{2: 5}}}
 	due := c.now.Add(commitDelay)
 	var d delayedCommits
-	d.hold([]*raftpb.Message{{Type: raftpb.MsgApp.Enum(), To: new(uint64(2)), Index: new(uint64(5))}}, c)
+	d.filter([]*raftpb.Message{{Type: raftpb.MsgApp.Enum(), To: new(uint64(2)), Index: new(uint64(5))}}, c)
 	c.now = c.now.Add(commitDelay / 2)
-	d.hold([]*raftpb.Message{{Type: raftpb.MsgHeartbeat.Enum(), To: new(uint64(3))}}, c)
-	ms := d.take(due)
+	d.filter([]*raftpb.Message{{Type: raftpb.MsgHeartbeat.Enum(), To: new(uint64(3))}}, c)
+	ms := d.takeDue(due)
 	assert.Equal(t, 1, len(ms), "%d messages leave when they are due", len(ms))
 }

@@ -21,11 +21,11 @@
 //	         [Core.Appended] tells raft, which counts this node's acknowledgement
 //	commit   Core.commit finds the [Waiter] of a committed entry by the entry's index
 //	apply    Replica.applyTask applies the entry to the store
-//	respond  Replica.respondEntry passes the results to the waiters
+//	respond  Replica.respondToWrites passes the results to the waiters
 //
 // Linearizable reads share ReadIndex rounds, one at a time (read.go). A leader with a
 // lease reads without a round; lease.go proves that such reads are linearizable. Other
-// goroutines check the lease with a few atomic loads (holdsLease in replica.go).
+// goroutines check the lease with a few atomic loads (canServeLeaseRead in replica.go).
 //
 // Comments refer to the traps of the raft library by number. docs/architecture.md lists
 // them.

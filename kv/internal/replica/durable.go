@@ -13,24 +13,24 @@ import (
 	"raftlab/kv"
 )
 
-// saveAgain is the time between attempts to save the leader's snapshot on a full disk, in
+// saveRetryTimeouts is the time between attempts to save the leader's snapshot on a full disk, in
 // election timeouts.
-const saveAgain = 5
+const saveRetryTimeouts = 5
 
-// append makes an append durable. With a journal, the journal goroutine writes it first,
+// startAppend makes an append durable. With a journal, the journal goroutine writes it first,
 // after the snapshot at which it restarts the log (pitfall 7).
-func (r *Replica) append(m *raftpb.Message, snapshot *kv.View) error {
+func (r *Replica) startAppend(m *raftpb.Message, snapshot *kv.View) error {
 	if len(m.GetEntries()) > 0 {
-		start := appendStart{handed: r.core.now.Sub(r.core.began)}
+		start := appendTiming{issuedAt: r.core.now.Sub(r.core.startTime)}
 		if r.core.role != raft.StateLeader {
-			start.received = r.received
+			start.receivedAt = r.receivedAt
 		}
-		r.appending = append(r.appending, start)
+		r.appendTimings = append(r.appendTimings, start)
 	}
-	if r.cfg.Journal == nil {
-		return r.appended(m)
+	if r.cfg.WAL == nil {
+		return r.finishAppend(m)
 	}
-	r.journal.put(func(w *journalWork) {
+	r.walQueue.enqueue(func(w *walWork) {
 		w.appends = append(w.appends, m)
 		if snapshot != nil {
 			w.snapshots = append(w.snapshots, snapshot)
@@ -39,9 +39,9 @@ func (r *Replica) append(m *raftpb.Message, snapshot *kv.View) error {
 	return nil
 }
 
-// appended adds a durable append to the log that raft reads, and sends the
+// finishAppend adds a durable append to the log that raft reads, and sends the
 // acknowledgements.
-func (r *Replica) appended(m *raftpb.Message) error {
+func (r *Replica) finishAppend(m *raftpb.Message) error {
 	if snap := m.GetSnapshot(); !raft.IsEmptySnap(snap) {
 		r.log.Restore(snap.GetMetadata())
 	}
@@ -53,57 +53,57 @@ func (r *Replica) appended(m *raftpb.Message) error {
 		return fmt.Errorf("appending to the log: %w", err)
 	}
 	if n := len(m.GetEntries()); n > 0 {
-		r.core.histograms.measureAppend(r.appending[0], time.Since(r.core.began), n)
-		r.appending = r.appending[1:]
+		r.core.histograms.recordAppend(r.appendTimings[0], time.Since(r.core.startTime), n)
+		r.appendTimings = r.appendTimings[1:]
 	}
 	r.send(r.core.Appended(m))
 	return nil
 }
 
-// saved tracks the snapshots on disk.
-type saved struct {
-	turn  chan struct{} // full while one is written
-	index atomic.Uint64 // of the last snapshot
-	bytes atomic.Int64  // of the last snapshot
-	count atomic.Uint64
-	busy  atomic.Bool // a snapshot is queued or being written
+// savedSnapshots tracks the snapshots on disk.
+type savedSnapshots struct {
+	lock       chan struct{} // full while one is written
+	index      atomic.Uint64 // of the last snapshot
+	size       atomic.Int64  // of the last snapshot
+	count      atomic.Uint64
+	inProgress atomic.Bool // a snapshot is queued or being written
 
-	since int64 // bytes written since the last snapshot was started; used by the journal goroutine
+	walBytes int64 // bytes written since the last snapshot was started; used by the journal goroutine
 }
 
-// runJournal is the journal goroutine.
-func (r *Replica) runJournal() {
+// runWAL is the journal goroutine.
+func (r *Replica) runWAL() {
 	for open := true; open; {
-		<-r.journal.wake
-		var work *journalWork
-		if work, open = r.journal.take(); len(work.appends) == 0 || r.failed.Load() {
+		<-r.walQueue.wake
+		var work *walWork
+		if work, open = r.walQueue.dequeueAll(); len(work.appends) == 0 || r.failed.Load() {
 			continue
 		}
-		if err := r.writeJournal(work); err != nil {
+		if err := r.writeWAL(work); err != nil {
 			r.fail(err)
 		}
 	}
 }
 
-func (r *Replica) writeJournal(work *journalWork) error {
+func (r *Replica) writeWAL(work *walWork) error {
 	for _, snapshot := range work.snapshots {
-		if err := r.saveIncoming(snapshot); err != nil {
+		if err := r.saveReceivedSnapshot(snapshot); err != nil {
 			return err
 		}
 	}
-	if err := r.cfg.Journal.Write(work.appends); err != nil {
+	if err := r.cfg.WAL.Write(work.appends); err != nil {
 		return fmt.Errorf("writing the journal: %w", err)
 	}
-	r.bring(len(work.appends) == 1, func(e *raftWork) { e.written = append(e.written, work.appends...) })
+	r.runOrEnqueue(len(work.appends) == 1, func(e *coreWork) { e.durable = append(e.durable, work.appends...) })
 	for _, m := range work.appends {
 		for _, e := range m.GetEntries() {
-			r.saved.since += int64(len(e.GetData())) + entryFraming
+			r.saved.walBytes += int64(len(e.GetData())) + maxEntryOverhead
 		}
 	}
 	// At this rate snapshots write no more bytes than the journal, and recovery reads at
 	// most about twice the size of the state.
-	if r.saved.since >= max(r.cfg.SaveAfter, r.saved.bytes.Load()) && r.SaveSnapshot() {
-		r.saved.since = 0
+	if r.saved.walBytes >= max(r.cfg.SnapshotThreshold, r.saved.size.Load()) && r.SaveSnapshot() {
+		r.saved.walBytes = 0
 	}
 	return nil
 }
@@ -111,17 +111,17 @@ func (r *Replica) writeJournal(work *journalWork) error {
 // SaveSnapshot starts to save a snapshot, after which the journal is cut. It returns false
 // if one is being saved already, or if nothing was applied since the last one.
 func (r *Replica) SaveSnapshot() bool {
-	if r.applied.Load() <= r.saved.index.Load() || !r.saved.busy.CompareAndSwap(false, true) {
+	if r.applied.Load() <= r.saved.index.Load() || !r.saved.inProgress.CompareAndSwap(false, true) {
 		return false
 	}
-	r.queueTasks(&ApplyTask{save: true})
+	r.enqueueApplyTasks(&applyTask{saveSnapshot: true})
 	return true
 }
 
 // saveInBackground saves a view while the store continues. Stopping the replica aborts
 // it, which loses nothing: the journal has all entries.
 func (r *Replica) saveInBackground(v *kv.View) {
-	r.running.Go(func() {
+	r.wg.Go(func() {
 		err := r.saveSnapshot(v, &r.stopping)
 		switch {
 		case errors.Is(err, ErrFull):
@@ -129,13 +129,13 @@ func (r *Replica) saveInBackground(v *kv.View) {
 		case err != nil && !errors.Is(err, ErrStopped):
 			r.fail(err)
 		}
-		r.saved.busy.Store(false)
+		r.saved.inProgress.Store(false)
 	})
 }
 
-// saveIncoming saves a snapshot from the leader to the end, even when the replica stops. It
+// saveReceivedSnapshot saves a snapshot from the leader to the end, even when the replica stops. It
 // waits while the disk is full.
-func (r *Replica) saveIncoming(v *kv.View) error {
+func (r *Replica) saveReceivedSnapshot(v *kv.View) error {
 	for {
 		err := r.saveSnapshot(v, new(atomic.Bool))
 		if !errors.Is(err, ErrFull) {
@@ -145,7 +145,7 @@ func (r *Replica) saveIncoming(v *kv.View) error {
 		select {
 		case <-r.quit:
 			return err
-		case <-time.After(saveAgain * r.cfg.electionTimeout()):
+		case <-time.After(saveRetryTimeouts * r.cfg.electionTimeout()):
 		}
 	}
 }
@@ -153,14 +153,14 @@ func (r *Replica) saveIncoming(v *kv.View) error {
 // saveSnapshot writes a view to disk, unless a newer snapshot is there, and cuts the
 // journal. It returns ErrStopped once stop is true.
 func (r *Replica) saveSnapshot(v *kv.View, stop *atomic.Bool) error {
-	r.saved.turn <- struct{}{}
-	defer func() { <-r.saved.turn }()
+	r.saved.lock <- struct{}{}
+	defer func() { <-r.saved.lock }()
 	state := v.State()
 	if state.Index <= r.saved.index.Load() {
 		return nil
 	}
 	var size int64
-	err := r.cfg.Journal.SaveSnapshot(MetadataOf(v), func(w io.Writer) error {
+	err := r.cfg.WAL.SaveSnapshot(MetadataOf(v), func(w io.Writer) error {
 		counted := &countingWriter{w: w, stop: stop}
 		err := kv.WriteSnapshot(counted, v)
 		size = counted.n
@@ -169,10 +169,10 @@ func (r *Replica) saveSnapshot(v *kv.View, stop *atomic.Bool) error {
 	if err != nil {
 		return fmt.Errorf("saving a snapshot at index %d: %w", state.Index, err)
 	}
-	r.saved.bytes.Store(size)
+	r.saved.size.Store(size)
 	r.saved.index.Store(state.Index)
 	r.saved.count.Add(1)
-	if err := r.cfg.Journal.Release(state.Index); err != nil {
+	if err := r.cfg.WAL.Release(state.Index); err != nil {
 		return fmt.Errorf("cutting the journal: %w", err)
 	}
 	return nil

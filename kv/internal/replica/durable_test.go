@@ -24,25 +24,25 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// disk is the journal of a node, on a disk in memory. Tests hold up its writes, or let them fail.
-type disk struct {
+// testWAL is the journal of a node, on a disk in memory. Tests hold up its writes, or let them fail.
+type testWAL struct {
 	*storage.Disk
-	fs   *storagetest.Disk
-	held atomic.Bool
-	free chan struct{}         // ends a write that is held up
-	fail atomic.Pointer[error] // returned by writes with entries
-	save func()                // called before each write to a snapshot; may be nil
-	full atomic.Int64          // number of snapshots that don't fit
+	fs              *storagetest.Disk
+	stalled         atomic.Bool
+	resume          chan struct{}         // ends a write that is held up
+	writeErr        atomic.Pointer[error] // returned by writes with entries
+	onSnapshotWrite func()                // called before each write to a snapshot; may be nil
+	noSpaceCount    atomic.Int64          // number of snapshots that don't fit
 }
 
-func newDisk(tb testing.TB) *disk {
+func newTestWAL(tb testing.TB) *testWAL {
 	tb.Helper()
-	d, _, _ := openDisk(tb, storagetest.New())
+	d, _, _ := openTestWAL(tb, storagetest.New())
 	return d
 }
 
-// openDisk returns a disk with the log and the state on it.
-func openDisk(tb testing.TB, fs *storagetest.Disk) (*disk, *storage.Memory, *kv.Store) {
+// openTestWAL returns a disk with the log and the state on it.
+func openTestWAL(tb testing.TB, fs *storagetest.Disk) (*testWAL, *storage.Memory, *kv.Store) {
 	tb.Helper()
 	store := kv.NewStore()
 	load := func(data io.Reader) (*raftpb.SnapshotMetadata, error) {
@@ -56,28 +56,28 @@ func openDisk(tb testing.TB, fs *storagetest.Disk) (*disk, *storage.Memory, *kv.
 	}
 	opened, err := storage.Open(storage.Options{Dir: "/data", FS: fs, Node: 1, Sync: storage.SyncBatched, Load: load})
 	require.NoError(tb, err)
-	return &disk{Disk: opened, fs: fs, free: make(chan struct{}, 1000)}, opened.Log(), store
+	return &testWAL{Disk: opened, fs: fs, resume: make(chan struct{}, 1000)}, opened.Log(), store
 }
 
 // crash returns what a node finds after a power cut.
-func (d *disk) crash(tb testing.TB) (*disk, *storage.Memory, *kv.Store) {
+func (d *testWAL) crash(tb testing.TB) (*testWAL, *storage.Memory, *kv.Store) {
 	tb.Helper()
-	return openDisk(tb, d.fs.Crash(0, nil))
+	return openTestWAL(tb, d.fs.Crash(0, nil))
 }
 
-func (d *disk) Write(appends []*raftpb.Message) error {
-	if d.held.Load() {
-		<-d.free
+func (d *testWAL) Write(appends []*raftpb.Message) error {
+	if d.stalled.Load() {
+		<-d.resume
 	}
 	hasEntries := func(m *raftpb.Message) bool { return len(m.GetEntries()) > 0 }
-	if err := d.fail.Load(); err != nil && slices.ContainsFunc(appends, hasEntries) {
+	if err := d.writeErr.Load(); err != nil && slices.ContainsFunc(appends, hasEntries) {
 		return *err
 	}
 	return d.Disk.Write(appends)
 }
 
-func (d *disk) SaveSnapshot(meta *raftpb.SnapshotMetadata, write func(io.Writer) error) error {
-	if d.full.Add(-1) >= 0 {
+func (d *testWAL) SaveSnapshot(meta *raftpb.SnapshotMetadata, write func(io.Writer) error) error {
+	if d.noSpaceCount.Add(-1) >= 0 {
 		return ErrFull
 	}
 	return d.Disk.SaveSnapshot(meta, func(w io.Writer) error { return write(snapshotWriter{d, w}) })
@@ -85,46 +85,46 @@ func (d *disk) SaveSnapshot(meta *raftpb.SnapshotMetadata, write func(io.Writer)
 
 // snapshotWriter is as slow as the test demands.
 type snapshotWriter struct {
-	disk *disk
-	to   io.Writer
+	wal *testWAL
+	to  io.Writer
 }
 
 func (w snapshotWriter) Write(p []byte) (int, error) {
-	if w.disk.save != nil {
-		w.disk.save()
+	if w.wal.onSnapshotWrite != nil {
+		w.wal.onSnapshotWrite()
 	}
 	return w.to.Write(p)
 }
 
-func TestNothingIsAcknowledgedBeforeTheJournalHasIt(t *testing.T) {
+func TestWriteIsAcknowledgedOnlyWhenDurable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disks := []*disk{newDisk(t), newDisk(t), newDisk(t)}
+		disks := []*testWAL{newTestWAL(t), newTestWAL(t), newTestWAL(t)}
 		next := 0
 		_, all := startReplicas(t, 3, func(c *Config) {
-			c.Journal, c.SaveAfter = disks[next], 1<<30
+			c.WAL, c.SnapshotThreshold = disks[next], 1<<30
 			next++
 		})
 		t.Cleanup(func() {
 			for _, d := range disks {
-				d.held.Store(false)
-				close(d.free)
+				d.stalled.Store(false)
+				close(d.resume)
 			}
 		})
-		form(t, all)
+		formCluster(t, all)
 		_, err := put(all[0], "k", "before")
 		require.NoError(t, err)
 		// Two of three disks are stuck, so there is no quorum, although all nodes have
 		// the write in memory.
-		disks[1].held.Store(true)
-		disks[2].held.Store(true)
-		w := make(once, 1)
+		disks[1].stalled.Store(true)
+		disks[2].stalled.Store(true)
+		w := make(chanWaiter, 1)
 		require.NoError(t, all[0].Submit([]Write{{Command: kv.Command{Kind: kv.KindPut, Key: []byte("k"), Value: []byte("v")}, Waiter: w}}))
 		synctest.Wait() // until all progress depends on a free disk
 		if len(w) > 0 {
 			t.Fatalf("acknowledged by one durable copy of three: %v", <-w)
 		}
-		disks[1].held.Store(false)
-		disks[1].free <- struct{}{}
+		disks[1].stalled.Store(false)
+		disks[1].resume <- struct{}{}
 		o := <-w
 		require.NoError(t, o.err)
 	})
@@ -132,11 +132,11 @@ func TestNothingIsAcknowledgedBeforeTheJournalHasIt(t *testing.T) {
 
 // A vote may only leave after it is durable. Otherwise the node could restart and vote
 // for a second candidate in the same term.
-func TestVoteLeavesWhenItIsDurable(t *testing.T) {
-	env := formed(t, 3)
+func TestVoteIsSentOnlyWhenDurable(t *testing.T) {
+	env := formedCluster(t, 3)
 	voter, last := env.nodes[1], env.nodes[2].store.State()
 	votes := func() (n int) {
-		for _, m := range env.wire {
+		for _, m := range env.inFlight {
 			if m.GetType() == raftpb.MsgVoteResp {
 				n++
 			}
@@ -149,13 +149,13 @@ func TestVoteLeavesWhenItIsDurable(t *testing.T) {
 	})
 	voter.advance()
 	assert.LessOrEqual(t, votes(), 0, "the vote left before it was durable")
-	voter.pump()
+	voter.runUntilIdle()
 	assert.EqualValues(t, 1, votes())
 }
 
 // A leader answers its proposals before it hands over or stops, even if its own disk and
 // a follower's are slow.
-func TestProposedBeforeTheLeaderLeaves(t *testing.T) {
+func TestProposalsCompleteBeforeLeaderStepsDown(t *testing.T) {
 	stop := func(ctx context.Context, r *Replica) error { return r.Stop(ctx) }
 	for _, test := range []struct {
 		name  string
@@ -170,34 +170,34 @@ func TestProposedBeforeTheLeaderLeaves(t *testing.T) {
 		{"stop of a single node", 1, stop},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			var disks []*disk
+			var disks []*testWAL
 			_, all := startReplicas(t, test.nodes, func(c *Config) {
-				disks = append(disks, newDisk(t))
-				c.Journal, c.SaveAfter, c.Tick = disks[len(disks)-1], 1<<30, 500*time.Millisecond
+				disks = append(disks, newTestWAL(t))
+				c.WAL, c.SnapshotThreshold, c.Tick = disks[len(disks)-1], 1<<30, 500*time.Millisecond
 			})
 			slow := disks[:max(1, len(disks)-1)]
 			free := sync.OnceFunc(func() {
 				for _, d := range slow {
-					d.held.Store(false)
-					close(d.free)
+					d.stalled.Store(false)
+					close(d.resume)
 				}
 			})
 			t.Cleanup(free)
-			form(t, all)
+			formCluster(t, all)
 			for _, d := range slow {
-				d.held.Store(true)
+				d.stalled.Store(true)
 			}
-			leader, written, changed, left := all[0], make(once, 1), make(chan error, 1), make(chan error, 1)
+			leader, written, changed, left := all[0], make(chanWaiter, 1), make(chan error, 1), make(chan error, 1)
 			before, err := leader.Status(t.Context())
 			require.NoError(t, err)
 			go func() {
-				_, err := leader.Change(t.Context(), AddLearner(&kvv1.Member{Id: 9, Incarnation: 9, Address: "client9", PeerAddress: "peer9"}))
+				_, err := leader.ChangeMembership(t.Context(), AddLearner(&kvv1.Member{Id: 9, Incarnation: 9, Address: "client9", PeerAddress: "peer9"}))
 				changed <- err
 			}()
 			require.NoError(t, leader.Submit([]Write{{Command: kv.Command{Kind: kv.KindPut, Key: []byte("k")}, Waiter: written}}))
 			testutil.Eventually(t, "write and change in the log", func() bool {
 				s, err := leader.Status(t.Context())
-				return err == nil && s.InFlight == 1 && s.Counters.MembershipChanges > before.Counters.MembershipChanges
+				return err == nil && s.InFlightEntries == 1 && s.Counters.MembershipChanges > before.Counters.MembershipChanges
 			})
 			go func() { left <- test.leave(t.Context(), leader) }()
 			testutil.Eventually(t, "end of the leadership", func() bool { return leader.Leader() != 1 || leader.stopping.Load() })
@@ -211,16 +211,16 @@ func TestProposedBeforeTheLeaderLeaves(t *testing.T) {
 	}
 }
 
-func TestWhatQueuesUpIsOneWrite(t *testing.T) {
-	d := newDisk(t)
+func TestGroupCommit(t *testing.T) {
+	d := newTestWAL(t)
 	_, all := startReplicas(t, 1, func(c *Config) {
-		c.Journal, c.SaveAfter, c.Batching.Strategy = d, 1<<30, BatchNone
+		c.WAL, c.SnapshotThreshold, c.Batching.Strategy = d, 1<<30, BatchNone
 	})
-	form(t, all)
-	d.held.Store(true)
+	formCluster(t, all)
+	d.stalled.Store(true)
 	before := d.Stats().Fsyncs
 	const puts = 50
-	w := make(once, puts)
+	w := make(chanWaiter, puts)
 	for i := range puts {
 		err := all[0].Submit([]Write{{Command: kv.Command{Kind: kv.KindPut, Key: []byte{byte(i)}}, Waiter: w}})
 		require.NoError(t, err)
@@ -229,8 +229,8 @@ func TestWhatQueuesUpIsOneWrite(t *testing.T) {
 		_, err = all[0].Status(t.Context())
 		require.NoError(t, err)
 	}
-	d.held.Store(false)
-	close(d.free)
+	d.stalled.Store(false)
+	close(d.resume)
 	for range puts {
 		o := <-w
 		require.NoError(t, o.err)
@@ -238,11 +238,11 @@ func TestWhatQueuesUpIsOneWrite(t *testing.T) {
 	assert.LessOrEqual(t, d.Stats().Fsyncs-before, uint64(5))
 }
 
-func TestJournalErrorEndsTheReplica(t *testing.T) {
-	d := newDisk(t)
+func TestWALErrorStopsReplica(t *testing.T) {
+	d := newTestWAL(t)
 	cfg := testConfig(1)
 	cfg.Send = func([]*raftpb.Message) {}
-	cfg.Journal, cfg.SaveAfter = d, 1<<30
+	cfg.WAL, cfg.SnapshotThreshold = d, 1<<30
 	r, err := New(cfg, storage.NewMemory(), kv.NewStore())
 	require.NoError(t, err)
 	r.Start()
@@ -253,7 +253,7 @@ func TestJournalErrorEndsTheReplica(t *testing.T) {
 	_, err = put(r, "k", "before")
 	require.NoError(t, err)
 	broken := errors.New("fsync: input/output error")
-	d.fail.Store(&broken)
+	d.writeErr.Store(&broken)
 	_, err = put(r, "k", "v")
 	assert.ErrorIs(t, err, ErrUnknownOutcome, "a write that the journal lost gets %v", err)
 	<-r.Done()
@@ -262,11 +262,11 @@ func TestJournalErrorEndsTheReplica(t *testing.T) {
 
 // A restarted replica has all acknowledged writes and rejoins the cluster. It does not
 // mistake entries of its former run for its own.
-func TestReplicaComesBackWithItsMemory(t *testing.T) {
+func TestRestartRecoversAcknowledgedWrites(t *testing.T) {
 	for _, saveAfter := range []int64{1, 2000, 1 << 30} {
 		t.Run(fmt.Sprint("snapshot-threshold-size=", saveAfter), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				d := newDisk(t)
+				d := newTestWAL(t)
 				want := ""
 				for run := range uint64(4) {
 					var log *storage.Memory
@@ -275,9 +275,9 @@ func TestReplicaComesBackWithItsMemory(t *testing.T) {
 					cfg := testConfig(1)
 					cfg.Incarnation = 100 + run
 					cfg.Send = func([]*raftpb.Message) {}
-					cfg.Journal, cfg.SaveAfter = d, saveAfter
+					cfg.WAL, cfg.SnapshotThreshold = d, saveAfter
 					if saveAfter == 1 {
-						d.full.Store(1) // the next snapshot is soon
+						d.noSpaceCount.Store(1) // the next snapshot is soon
 					}
 					r, err := New(cfg, log, store)
 					require.NoError(t, err)
@@ -309,22 +309,22 @@ func TestReplicaComesBackWithItsMemory(t *testing.T) {
 
 // A saved snapshot has the state at its index, even if entries are applied in the
 // meantime.
-func TestSavedSnapshotIsOfItsIndex(t *testing.T) {
-	d := newDisk(t)
+func TestSavedSnapshotMatchesItsIndex(t *testing.T) {
+	d := newTestWAL(t)
 	cfg := testConfig(1)
-	cfg.Journal = d
+	cfg.WAL = d
 	r, err := New(cfg, storage.NewMemory(), kv.NewStore())
 	require.NoError(t, err)
 	for index := uint64(1); index < 40; index += 2 {
-		for _, task := range []*ApplyTask{
-			{Entries: []*raftpb.Entry{{Index: new(index), Term: new(uint64(1))}}},
-			{save: true},
-			{Entries: []*raftpb.Entry{{Index: new(index + 1), Term: new(uint64(1))}}},
+		for _, task := range []*applyTask{
+			{entries: []*raftpb.Entry{{Index: new(index), Term: new(uint64(1))}}},
+			{saveSnapshot: true},
+			{entries: []*raftpb.Entry{{Index: new(index + 1), Term: new(uint64(1))}}},
 		} {
-			_, err := r.applyTask(task, nil)
+			_, err := r.runApplyTask(task, nil)
 			require.NoError(t, err)
 		}
-		r.running.Wait()
+		r.wg.Wait()
 		_, log, store := d.crash(t)
 		first, _ := log.FirstIndex()
 		require.Equal(t, [2]uint64{index, index}, [2]uint64{first - 1, store.State().Index}, "of the metadata and the state")
@@ -334,22 +334,22 @@ func TestSavedSnapshotIsOfItsIndex(t *testing.T) {
 // A follower saves an installed snapshot before its log restarts there. It waits until the
 // snapshot fits.
 func TestInstalledSnapshotIsSavedFirst(t *testing.T) {
-	disks := []*disk{newDisk(t), newDisk(t)}
+	disks := []*testWAL{newTestWAL(t), newTestWAL(t)}
 	next := 0
 	n, all := startReplicas(t, 1, func(c *Config) {
-		c.Journal, c.SaveAfter, c.LogEntries = disks[next], 1<<30, 10
+		c.WAL, c.SnapshotThreshold, c.LogEntries = disks[next], 1<<30, 10
 		next++
 	})
-	form(t, all)
+	formCluster(t, all)
 	for i := range 100 {
 		_, err := put(all[0], fmt.Sprint(i), "v")
 		require.NoError(t, err)
 	}
-	disks[1].full.Store(1)
-	late := n.start(t, 2, func(c *Config) { c.Journal, c.SaveAfter = disks[1], 1<<30 })
-	_, err := all[0].Change(t.Context(), AddLearner(memberFor(late.core)))
+	disks[1].noSpaceCount.Store(1)
+	late := n.start(t, 2, func(c *Config) { c.WAL, c.SnapshotThreshold = disks[1], 1<<30 })
+	_, err := all[0].ChangeMembership(t.Context(), AddLearner(memberFor(late.core)))
 	require.NoError(t, err)
-	_, err = all[0].Change(t.Context(), SetVoters([]uint64{1, 2}, false))
+	_, err = all[0].ChangeMembership(t.Context(), SetVoters([]uint64{1, 2}, false))
 	require.NoError(t, err)
 	require.NotEqualValues(t, 0, late.saved.count.Load(), "node 2 joined without a snapshot")
 	_, err = put(all[0], "last", "v")
@@ -363,11 +363,11 @@ func TestInstalledSnapshotIsSavedFirst(t *testing.T) {
 	assert.True(t, found, "node 2 would come back without the snapshot's keys")
 }
 
-// stuckSave returns a disk that blocks the first write to a snapshot until stopping
+// newStalledSnapshotWAL returns a disk that blocks the first write to a snapshot until stopping
 // returns true. begun signals that write.
-func stuckSave(t *testing.T, stopping func() bool) (d *disk, begun chan struct{}, writes *atomic.Int64) {
-	d, begun, writes = newDisk(t), make(chan struct{}), new(atomic.Int64)
-	d.save = func() {
+func newStalledSnapshotWAL(t *testing.T, stopping func() bool) (d *testWAL, begun chan struct{}, writes *atomic.Int64) {
+	d, begun, writes = newTestWAL(t), make(chan struct{}), new(atomic.Int64)
+	d.onSnapshotWrite = func() {
 		if writes.Add(1) > 1 {
 			return
 		}
@@ -380,14 +380,14 @@ func stuckSave(t *testing.T, stopping func() bool) (d *disk, begun chan struct{}
 }
 
 // Stop does not wait until a large state is saved to a slow disk.
-func TestStopGivesUpASnapshotBeingSaved(t *testing.T) {
+func TestStopAbortsLocalSnapshot(t *testing.T) {
 	var r *Replica
-	d, begun, writes := stuckSave(t, func() bool { return r.stopping.Load() })
-	_, all := startReplicas(t, 1, func(c *Config) { c.Journal, c.SaveAfter = d, 2<<20 })
+	d, begun, writes := newStalledSnapshotWAL(t, func() bool { return r.stopping.Load() })
+	_, all := startReplicas(t, 1, func(c *Config) { c.WAL, c.SnapshotThreshold = d, 2<<20 })
 	r = all[0]
-	form(t, all)
+	formCluster(t, all)
 	value := string(make([]byte, 64<<10))
-	for i := 0; !r.saved.busy.Load(); i++ {
+	for i := 0; !r.saved.inProgress.Load(); i++ {
 		_, err := put(r, fmt.Sprint(i), value)
 		require.NoError(t, err)
 	}
@@ -401,17 +401,17 @@ func TestStopGivesUpASnapshotBeingSaved(t *testing.T) {
 
 // Stop waits until an installed snapshot is saved, because the log is about to restart
 // there.
-func TestStopLetsAnInstalledSnapshotBeSaved(t *testing.T) {
+func TestStopWaitsForReceivedSnapshot(t *testing.T) {
 	n, all := startReplicas(t, 1, func(c *Config) { c.LogEntries = 10 })
-	form(t, all)
+	formCluster(t, all)
 	for i := range 100 {
 		_, err := put(all[0], fmt.Sprint(i), "v")
 		require.NoError(t, err)
 	}
 	var late *Replica
-	d, begun, _ := stuckSave(t, func() bool { return late.stopping.Load() })
-	late = n.start(t, 2, func(c *Config) { c.Journal, c.SaveAfter = d, 1<<30 })
-	_, err := all[0].Change(t.Context(), AddLearner(memberFor(late.core)))
+	d, begun, _ := newStalledSnapshotWAL(t, func() bool { return late.stopping.Load() })
+	late = n.start(t, 2, func(c *Config) { c.WAL, c.SnapshotThreshold = d, 1<<30 })
+	_, err := all[0].ChangeMembership(t.Context(), AddLearner(memberFor(late.core)))
 	require.NoError(t, err)
 	<-begun
 	require.NoError(t, late.Stop(testutil.Within(t, 0)))
@@ -422,16 +422,16 @@ func TestStopLetsAnInstalledSnapshotBeSaved(t *testing.T) {
 // A candidate whose WAL is stalled must not be elected by the votes of the others. If it led and then crashed, it
 // would forget the term, win the same term again, and put a second command at an index that already has one.
 func TestCandidateRequestsVotesOnceItsTermIsDurable(t *testing.T) {
-	env := formed(t, 3)
+	env := formedCluster(t, 3)
 	candidate := env.nodes[1]
-	candidate.takeOver(candidate.core.term)
+	candidate.stepTimeoutNow(candidate.core.term)
 	candidate.advance()
 	for range 3 { // a request, its response, and the first append of a new leader
-		for len(env.wire) > 0 {
+		for len(env.inFlight) > 0 {
 			env.deliver(0)
 		}
-		env.nodes[0].pump()
-		env.nodes[2].pump()
+		env.nodes[0].runUntilIdle()
+		env.nodes[2].runUntilIdle()
 	}
 	require.Equal(t, raft.StateCandidate, candidate.core.role, "with a term that is not durable")
 	assert.EqualValues(t, 1, env.leader())
@@ -443,27 +443,27 @@ func TestCandidateRequestsVotesOnceItsTermIsDurable(t *testing.T) {
 // The store installs a leader's snapshot before the WAL has it. Until then the log of a former leader still holds
 // uncommitted entries at the applied index, and nothing may take them for committed ones.
 func TestStaleLogIsNotTrustedWhileASnapshotIsWritten(t *testing.T) {
-	env := formed(t, 3)
+	env := formedCluster(t, 3)
 	former, next := env.nodes[0], env.nodes[1]
-	env.cut = former.id
+	env.partitioned = former.id
 	for range 200 {
 		former.propose(1)
-		former.pump()
+		former.runUntilIdle()
 	}
-	next.takeOver(next.core.term)
+	next.stepTimeoutNow(next.core.term)
 	for range 20 { // until the new leader has dropped the entries that the former one lacks
 		env.settle()
 		next.propose(1)
 	}
 	env.settle()
 
-	env.cut = 0
-	for i := 0; !former.core.logIsStale(); i++ {
+	env.partitioned = 0
+	for i := 0; !former.core.isLogStale(); i++ {
 		require.Less(t, i, 100, "no snapshot is sent")
-		former.pump()
+		former.runUntilIdle()
 		next.core.Tick()
-		next.pump()
-		for len(env.wire) > 0 {
+		next.runUntilIdle()
+		for len(env.inFlight) > 0 {
 			env.deliver(0)
 		}
 	}
@@ -478,13 +478,13 @@ func TestStaleLogIsNotTrustedWhileASnapshotIsWritten(t *testing.T) {
 
 	compacted, _ := former.log.FirstIndex()
 	assert.Equal(t, firstIndex, compacted, "the first index of the stale log")
-	assert.False(t, former.core.lostByMajority(&raftpb.Message{
+	assert.False(t, former.core.detectDivergentLeader(&raftpb.Message{
 		Type: raftpb.MsgApp.Enum(), Term: &applied.Term, Index: &applied.Index, LogTerm: &applied.Term,
 	}), "whether it rejects the leader")
 	rejection := &raftpb.Message{Type: raftpb.MsgVoteResp.Enum(), Reject: new(true)}
-	former.core.tellCommit(rejection)
+	former.core.attachCommitHint(rejection)
 	assert.Zero(t, rejection.GetCommit(), "the commit index that it tells a candidate")
 
 	env.settle()
-	assert.False(t, former.core.logIsStale())
+	assert.False(t, former.core.isLogStale())
 }

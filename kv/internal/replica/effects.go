@@ -9,52 +9,52 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// Effects are the actions that a core requests. Carry them out in this order: send
+// effects are the actions that a core requests. Carry them out in this order: send
 // Messages; pass Applies to the store and report each to Applied; complete Failed and
 // Reads; make Append durable and report it to Appended.
-type Effects struct {
-	Messages   []*raftpb.Message
-	Append     *raftpb.Message // MsgStorageAppend, or nil
-	Snapshot   *kv.View        // to save before Append, or nil
-	Applies    []*ApplyTask
-	Failed     []FailedWrites
-	Reads      []CompletedReads
-	Membership *kvv1.Membership // nil if unchanged
-	Leader     *uint64          // nil if unchanged
+type effects struct {
+	messages       []*raftpb.Message
+	storageAppend  *raftpb.Message // MsgStorageAppend, or nil
+	snapshot       *kv.View        // to save before Append, or nil
+	applyTasks     []*applyTask
+	failedWrites   []failedWrites
+	completedReads []completedReads
+	membership     *kvv1.Membership // nil if unchanged
+	leader         *uint64          // nil if unchanged
 }
 
-// FailedWrites completes writes with an error.
-type FailedWrites struct {
+// failedWrites completes writes with an error.
+type failedWrites struct {
 	refs  []waiterRef
 	bytes int
 	err   error
 }
 
-// CompletedReads are reads with their barrier or an error.
-type CompletedReads struct {
-	Waiters []ReadWaiter
-	Err     error
+// completedReads are reads with their barrier or an error.
+type completedReads struct {
+	waiters []ReadWaiter
+	err     error
 }
 
-// ApplyTask is a task of the apply queue: apply entries, install a snapshot, take a view
+// applyTask is a task of the apply queue: apply entries, install a snapshot, take a view
 // or save one. Tasks run in order, so a snapshot never overtakes older entries (pitfall 8).
-type ApplyTask struct {
-	Entries     []*raftpb.Entry
-	Memberships map[uint64]*kvv1.Membership // by the index of the configuration change in Entries
-	Restore     *kv.View                    // snapshot to install
-	View        bool                        // take a view of the store
+type applyTask struct {
+	entries     []*raftpb.Entry
+	memberships map[uint64]*kvv1.Membership // by the index of the configuration change in Entries
+	restore     *kv.View                    // snapshot to install
+	takeView    bool                        // take a view of the store
 
-	waiters   []*pendingEntry // of Entries; nil for an entry without waiters
-	committed time.Duration   // when the core learned of the commit, relative to Core.began
-	save      bool            // save the store to disk
-	message   *raftpb.Message // from raft; Applied delivers its responses
+	pending      []*pendingEntry // of Entries; nil for an entry without waiters
+	committedAt  time.Duration   // when the core learned of the commit, relative to Core.began
+	saveSnapshot bool            // save the store to disk
+	message      *raftpb.Message // from raft; Applied delivers its responses
 }
 
-func (e *Effects) reset() {
-	*e = Effects{Messages: e.Messages[:0], Applies: e.Applies[:0], Failed: e.Failed[:0], Reads: e.Reads[:0]}
+func (e *effects) reset() {
+	*e = effects{messages: e.messages[:0], applyTasks: e.applyTasks[:0], failedWrites: e.failedWrites[:0], completedReads: e.completedReads[:0]}
 }
 
-func (e *Effects) empty() bool {
-	return len(e.Messages) == 0 && e.Append == nil && len(e.Applies) == 0 &&
-		len(e.Failed) == 0 && len(e.Reads) == 0 && e.Membership == nil && e.Leader == nil
+func (e *effects) isEmpty() bool {
+	return len(e.messages) == 0 && e.storageAppend == nil && len(e.applyTasks) == 0 &&
+		len(e.failedWrites) == 0 && len(e.completedReads) == 0 && e.membership == nil && e.leader == nil
 }

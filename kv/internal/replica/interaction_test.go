@@ -25,7 +25,7 @@ import (
 // difference.
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		env := &transcript{t: t, nodes: make(map[uint64]*transcriptNode), halves: make(map[uint64]uint64), now: time.Unix(1700000000, 0)}
+		env := &transcriptEnv{t: t, nodes: make(map[uint64]*transcriptNode), partialSnapshots: make(map[uint64]uint64), now: time.Unix(1700000000, 0)}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			env.out.Reset()
 			env.t = t
@@ -38,36 +38,36 @@ func TestTranscripts(t *testing.T) {
 	})
 }
 
-// transcript is a cluster of cores with the messages in flight.
-type transcript struct {
-	t     *testing.T
-	nodes map[uint64]*transcriptNode
-	wire  []*raftpb.Message
-	cut   []uint64    // isolated nodes
-	links [][2]uint64 // sender and receiver of broken links
-	now   time.Time
-	out   strings.Builder
+// transcriptEnv is a cluster of cores with the messages in flight.
+type transcriptEnv struct {
+	t           *testing.T
+	nodes       map[uint64]*transcriptNode
+	inFlight    []*raftpb.Message
+	partitioned []uint64    // isolated nodes
+	brokenLinks [][2]uint64 // sender and receiver of broken links
+	now         time.Time
+	out         strings.Builder
 
-	slow      bool // snapshot transfers last until the script ends them
-	snapshots []snapshotOnItsWay
-	halves    map[uint64]uint64 // index of a partly received snapshot, which transports keep, by node
+	holdSnapshots    bool // snapshot transfers last until the script ends them
+	snapshots        []inFlightSnapshot
+	partialSnapshots map[uint64]uint64 // index of a partly received snapshot, which transports keep, by node
 }
 
-type snapshotOnItsWay struct {
+type inFlightSnapshot struct {
 	message *raftpb.Message
 	view    *kv.View
 }
 
 type transcriptNode struct {
-	*stepped
-	env   *transcript
-	id    uint64
-	holds bool // delays applying
+	*manualReplica
+	env         *transcriptEnv
+	id          uint64
+	holdApplies bool // delays applying
 }
 
-// pump completes all work of a node.
-func (n *transcriptNode) pump() {
-	for n.advance(); len(n.appends) > 0 || len(n.applies) > 0 && !n.holds; n.advance() {
+// runUntilIdle completes all work of a node.
+func (n *transcriptNode) runUntilIdle() {
+	for n.advance(); len(n.appends) > 0 || len(n.applies) > 0 && !n.holdApplies; n.advance() {
 		if len(n.appends) == 0 {
 			n.apply()
 		} else if _, snapshot := n.append(); snapshot != nil {
@@ -77,7 +77,7 @@ func (n *transcriptNode) pump() {
 }
 
 // handle executes a command of a script.
-func (env *transcript) handle(d *datadriven.TestData) {
+func (env *transcriptEnv) handle(d *datadriven.TestData) {
 	var id, to, count uint64
 	d.MaybeScanArgs(env.t, "id", &id)
 	d.MaybeScanArgs(env.t, "to", &to)
@@ -86,13 +86,13 @@ func (env *transcript) handle(d *datadriven.TestData) {
 	case "nodes":
 		d.ScanArgs(env.t, "count", &count)
 		for i := range count {
-			env.add(i+1, d)
+			env.addNode(i+1, d)
 		}
 	case "init":
 		created, err := n.core.Init(0xc1, n.member())
 		env.printf("created=%v err=%v\n", created, err)
 	case "propose":
-		var ps []Write
+		var writes []Write
 		for line := range strings.SplitSeq(strings.TrimSpace(d.Input), "\n") {
 			key, value, _ := strings.Cut(line, "=")
 			p := Write{
@@ -100,9 +100,9 @@ func (env *transcript) handle(d *datadriven.TestData) {
 				Waiter:  printWaiter{n, key},
 			}
 			p.size = kv.CommandSize(&p.Command)
-			ps = append(ps, p)
+			writes = append(writes, p)
 		}
-		n.core.Enqueue(ps, env.now)
+		n.core.Enqueue(writes, env.now)
 	case "pass": // advances the clock
 		var text string
 		d.ScanArgs(env.t, "time", &text)
@@ -112,18 +112,18 @@ func (env *transcript) handle(d *datadriven.TestData) {
 		}
 		env.now = env.now.Add(passed)
 	case "read":
-		n.core.Read(printRead{n, "read"})
+		n.core.Read(printReadWaiter{n, "read"})
 	case "lease-read":
-		n.core.ReadUnderLease(printRead{n, "lease read"})
+		n.core.ReadUnderLease(printReadWaiter{n, "lease read"})
 	case "tick":
 		count = 1
 		d.MaybeScanArgs(env.t, "count", &count)
 		for range count {
 			n.core.Tick()
-			n.pump()
+			n.runUntilIdle()
 		}
 	case "add-learner":
-		n.core.Change(AddLearner(env.nodes[to].member()), n.printChange("add-learner"))
+		n.core.ChangeMembership(AddLearner(env.nodes[to].member()), n.printChange("add-learner"))
 	case "change-voters":
 		var text string
 		d.ScanArgs(env.t, "voters", &text)
@@ -135,18 +135,18 @@ func (env *transcript) handle(d *datadriven.TestData) {
 			}
 			voters = append(voters, v)
 		}
-		n.core.Change(SetVoters(voters, d.HasArg("retain")), n.printChange("change-voters"))
+		n.core.ChangeMembership(SetVoters(voters, d.HasArg("retain")), n.printChange("change-voters"))
 	case "remove":
-		n.core.Change(RemoveNode(to), n.printChange("remove"))
+		n.core.ChangeMembership(RemoveNode(to), n.printChange("remove"))
 	case "transfer":
-		n.core.Transfer(to, func(err error) { env.printf("%d: transfer to %d: err=%v\n", id, to, err) })
+		n.core.TransferLeadership(to, func(err error) { env.printf("%d: transfer to %d: err=%v\n", id, to, err) })
 	case "compact":
 		n.core.compactNow()
 	case "cut":
-		env.cut = append(env.cut, id)
+		env.partitioned = append(env.partitioned, id)
 		return
 	case "heal":
-		env.cut, env.links = nil, nil
+		env.partitioned, env.brokenLinks = nil, nil
 		return
 	case "deliver":
 		d.ScanArgs(env.t, "count", &count)
@@ -170,18 +170,18 @@ func (env *transcript) handle(d *datadriven.TestData) {
 		return
 	case "counters":
 		c := n.core.Status().Counters
-		env.printf("read_rounds=%d lease_reads=%d lease_fallbacks=%d votes_refused=%d\n", c.ReadRounds, c.LeaseReads, c.LeaseFallbacks, c.VotesRefused)
+		env.printf("read_rounds=%d lease_reads=%d lease_fallbacks=%d votes_refused=%d\n", c.ReadRounds, c.LeaseReads, c.LeaseFallbacks, c.VotesRejected)
 		return
 	case "hold-applies":
-		n.holds = true
+		n.holdApplies = true
 		return
 	case "apply":
-		n.holds = false
+		n.holdApplies = false
 	case "hold-snapshots":
-		env.slow = true
+		env.holdSnapshots = true
 		return
 	case "pass-snapshots":
-		env.slow = false
+		env.holdSnapshots = false
 		return
 	case "finish-snapshot", "break-snapshot":
 		env.endSnapshot(d, id, to, d.Cmd == "finish-snapshot")
@@ -190,16 +190,16 @@ func (env *transcript) handle(d *datadriven.TestData) {
 		env.printHashes()
 		return
 	case "cut-link":
-		env.links = append(env.links, [2]uint64{id, to})
+		env.brokenLinks = append(env.brokenLinks, [2]uint64{id, to})
 		return
 	case "lose":
-		env.wire = nil
+		env.inFlight = nil
 		return
 	default:
 		d.Fatalf(env.t, "unknown command %q", d.Cmd)
 	}
 	if n != nil {
-		n.pump()
+		n.runUntilIdle()
 		n.printQueue()
 	}
 }
@@ -217,9 +217,9 @@ func (n *transcriptNode) printQueue() {
 	n.env.printf("\n")
 }
 
-func (env *transcript) printf(format string, args ...any) { fmt.Fprintf(&env.out, format, args...) }
+func (env *transcriptEnv) printf(format string, args ...any) { fmt.Fprintf(&env.out, format, args...) }
 
-func (env *transcript) add(id uint64, d *datadriven.TestData) {
+func (env *transcriptEnv) addNode(id uint64, d *datadriven.TestData) {
 	cfg := testConfig(id)
 	cfg.Batching.MaxCount = 100
 	d.MaybeScanArgs(env.t, "batching", &cfg.Batching.Strategy)
@@ -236,12 +236,12 @@ func (env *transcript) add(id uint64, d *datadriven.TestData) {
 	}
 	d.MaybeScanArgs(env.t, "log-entries", &cfg.LogEntries)
 	n := &transcriptNode{env: env, id: id}
-	cfg.Send = func(ms []*raftpb.Message) { env.wire = append(env.wire, ms...) }
+	cfg.Send = func(ms []*raftpb.Message) { env.inFlight = append(env.inFlight, ms...) }
 	d.MaybeScanArgs(env.t, "log-retention", &cfg.LogSize)
 	d.MaybeScanArgs(env.t, "inflight", &cfg.InflightMsgs)
 	d.MaybeScanArgs(env.t, "append-size", &cfg.AppendSize)
-	cfg.LeaderChanged = func(leader uint64) { env.printf("%d: leader is %d\n", id, leader) }
-	n.stepped = newStepped(env.t, cfg, storage.NewMemory(), kv.NewStore(), func() time.Time { return env.now })
+	cfg.OnLeaderChange = func(leader uint64) { env.printf("%d: leader is %d\n", id, leader) }
+	n.manualReplica = newManualReplica(env.t, cfg, storage.NewMemory(), kv.NewStore(), func() time.Time { return env.now })
 	env.nodes[id] = n
 }
 
@@ -253,8 +253,8 @@ func testConfig(id uint64) Config {
 		AppendSize: 1 << 20, InflightMsgs: 64,
 		Batching: Batching{Strategy: BatchGreedy, MaxCount: 1000, MaxBytes: 1 << 20}, PackSize: 1 << 16,
 		LogEntries: 1000, LogSize: 64 << 20,
-		SnapshotKeep: time.Second,
-		AdmissionOps: 100000, AdmissionBytes: 256 << 20,
+		SnapshotResumeWindow: time.Second,
+		AdmissionOps:         100000, AdmissionBytes: 256 << 20,
 		Logger: slog.New(slog.DiscardHandler),
 	}
 }
@@ -262,7 +262,7 @@ func testConfig(id uint64) Config {
 func (n *transcriptNode) member() *kvv1.Member { return memberFor(n.core) }
 
 // memberFor returns the membership record of a core.
-func memberFor(c *Core) *kvv1.Member {
+func memberFor(c *core) *kvv1.Member {
 	return &kvv1.Member{
 		Id: c.cfg.ID, Incarnation: c.cfg.Incarnation,
 		Address: fmt.Sprintf("client%d", c.cfg.ID), PeerAddress: fmt.Sprintf("peer%d", c.cfg.ID),
@@ -284,18 +284,18 @@ func (w printWaiter) Done(_ int, r kv.Result, err error) {
 	w.node.env.printf("%d: put %s: index=%d revision=%d err=%v\n", w.node.id, w.key, r.Index, r.Revision, err)
 }
 
-type printRead struct {
-	node *transcriptNode
-	what string
+type printReadWaiter struct {
+	node  *transcriptNode
+	label string
 }
 
-func (w printRead) Ready(err error) {
-	w.node.env.printf("%d: %s: keys=%d err=%v\n", w.node.id, w.what, w.node.store.State().Keys, err)
+func (w printReadWaiter) Ready(err error) {
+	w.node.env.printf("%d: %s: keys=%d err=%v\n", w.node.id, w.label, w.node.store.State().Keys, err)
 }
 
 // stabilize delivers messages in order until none are left. Nodes hold some back until the clock goes on.
-func (env *transcript) stabilize(quiet bool) {
-	for steps := 0; len(env.wire) > 0; steps++ {
+func (env *transcriptEnv) stabilize(quiet bool) {
+	for steps := 0; len(env.inFlight) > 0; steps++ {
 		if steps > 5000 {
 			env.t.Fatal("does not come to rest")
 		}
@@ -304,12 +304,12 @@ func (env *transcript) stabilize(quiet bool) {
 }
 
 // deliver delivers the next message.
-func (env *transcript) deliver(quiet bool) {
-	m := env.wire[0]
-	env.wire = env.wire[1:]
+func (env *transcriptEnv) deliver(quiet bool) {
+	m := env.inFlight[0]
+	env.inFlight = env.inFlight[1:]
 	text := raft.DescribeMessage(m, describeEntry)
-	lost := slices.Contains(env.cut, m.GetFrom()) || slices.Contains(env.cut, m.GetTo()) ||
-		slices.Contains(env.links, [2]uint64{m.GetFrom(), m.GetTo()}) || env.nodes[m.GetTo()] == nil
+	lost := slices.Contains(env.partitioned, m.GetFrom()) || slices.Contains(env.partitioned, m.GetTo()) ||
+		slices.Contains(env.brokenLinks, [2]uint64{m.GetFrom(), m.GetTo()}) || env.nodes[m.GetTo()] == nil
 	if lost {
 		if m.GetType() == raftpb.MsgSnap {
 			env.nodes[m.GetFrom()].core.ReportSnapshot(m.GetTo(), false)
@@ -324,24 +324,24 @@ func (env *transcript) deliver(quiet bool) {
 	}
 	to := env.nodes[m.GetTo()]
 	if m.GetType() == raftpb.MsgSnap {
-		s := snapshotOnItsWay{m, env.nodes[m.GetFrom()].core.snap.view}
-		if env.slow {
+		s := inFlightSnapshot{m, env.nodes[m.GetFrom()].core.snapshots.view}
+		if env.holdSnapshots {
 			env.beginSnapshot(s)
 		} else {
-			env.arrive(s)
+			env.deliverSnapshot(s)
 		}
 		return
 	}
 	to.core.Step(m)
-	to.pump()
+	to.runUntilIdle()
 	to.printQueue()
 }
 
 // beginSnapshot starts a transfer. Like a transport, it decides where to resume.
-func (env *transcript) beginSnapshot(s snapshotOnItsWay) {
+func (env *transcriptEnv) beginSnapshot(s inFlightSnapshot) {
 	env.snapshots = append(env.snapshots, s)
 	to := s.message.GetTo()
-	half, some := env.halves[to]
+	half, some := env.partialSnapshots[to]
 	switch {
 	case !some:
 		env.printf("%d: begins to take in a snapshot\n", to)
@@ -350,12 +350,12 @@ func (env *transcript) beginSnapshot(s snapshotOnItsWay) {
 	default:
 		env.printf("%d: drops the half it has, another snapshot begins\n", to)
 	}
-	delete(env.halves, to)
+	delete(env.partialSnapshots, to)
 }
 
 // endSnapshot ends the oldest transfer between two nodes.
-func (env *transcript) endSnapshot(d *datadriven.TestData, from, to uint64, ok bool) {
-	i := slices.IndexFunc(env.snapshots, func(s snapshotOnItsWay) bool {
+func (env *transcriptEnv) endSnapshot(d *datadriven.TestData, from, to uint64, ok bool) {
+	i := slices.IndexFunc(env.snapshots, func(s inFlightSnapshot) bool {
 		return s.message.GetFrom() == from && s.message.GetTo() == to
 	})
 	if i < 0 {
@@ -364,24 +364,24 @@ func (env *transcript) endSnapshot(d *datadriven.TestData, from, to uint64, ok b
 	s := env.snapshots[i]
 	env.snapshots = slices.Delete(env.snapshots, i, i+1)
 	if ok {
-		env.arrive(s)
+		env.deliverSnapshot(s)
 		return
 	}
-	env.halves[to] = s.message.GetSnapshot().GetMetadata().GetIndex()
+	env.partialSnapshots[to] = s.message.GetSnapshot().GetMetadata().GetIndex()
 	env.nodes[from].core.ReportSnapshot(to, false)
-	env.nodes[from].pump()
+	env.nodes[from].runUntilIdle()
 }
 
-func (env *transcript) arrive(s snapshotOnItsWay) {
+func (env *transcriptEnv) deliverSnapshot(s inFlightSnapshot) {
 	from, to := env.nodes[s.message.GetFrom()], env.nodes[s.message.GetTo()]
-	to.core.Install(s.message, carry(env.t, s.view))
-	to.pump()
+	to.core.StepSnapshot(s.message, roundTripSnapshot(env.t, s.view))
+	to.runUntilIdle()
 	from.core.ReportSnapshot(s.message.GetTo(), true)
-	from.pump()
+	from.runUntilIdle()
 }
 
 // printHashes prints which nodes have equal states.
-func (env *transcript) printHashes() {
+func (env *transcriptEnv) printHashes() {
 	for id := uint64(1); id <= uint64(len(env.nodes)); id++ {
 		view, first := env.nodes[id].store.View(), env.nodes[1].store.View()
 		same := map[bool]string{true: "the state of node 1", false: "another state"}[view.Hash() == first.Hash()]
@@ -389,8 +389,8 @@ func (env *transcript) printHashes() {
 	}
 }
 
-// carry encodes and decodes a view, like the transport.
-func carry(t *testing.T, v *kv.View) *kv.View {
+// roundTripSnapshot encodes and decodes a view, like the transport.
+func roundTripSnapshot(t *testing.T, v *kv.View) *kv.View {
 	t.Helper()
 	d := kv.NewSnapshotDecoder()
 	require.NoError(t, kv.WriteSnapshot(d, v))

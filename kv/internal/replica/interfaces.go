@@ -29,8 +29,8 @@ var (
 	// ErrUnknownOutcome means that the command may still be applied. This node stopped,
 	// or it lost leadership and did not learn the outcome from another leader in time.
 	ErrUnknownOutcome = errors.New("outcome unknown")
-	// ErrRefused means that the current membership does not allow the change.
-	ErrRefused = errors.New("refused")
+	// ErrRejected means that the current membership does not allow the change.
+	ErrRejected = errors.New("refused")
 	// ErrNoLeader means that a read found no leader in time.
 	ErrNoLeader = errors.New("no leader")
 	// ErrBehind means that this node's store lagged too far behind to answer a read in
@@ -53,9 +53,9 @@ type Log interface {
 	Bytes() uint64
 }
 
-// Journal makes the log durable. Every error is fatal to the node, except for ErrFull of
+// WAL makes the log durable. Every error is fatal to the node, except for ErrFull of
 // SaveSnapshot: the disk has no room for the snapshot now.
-type Journal interface {
+type WAL interface {
 	// Write makes appends durable, in order. They contain entries, hard state, and
 	// restarts of the log at a snapshot. Raft acknowledges them when Write returns. Calls
 	// don't overlap.
@@ -79,8 +79,8 @@ type Write struct {
 	Waiter  Waiter
 	Tag     int
 
-	size    int           // encoded size in bytes, set on admission
-	arrived time.Duration // relative to Core.began
+	size      int           // encoded size in bytes, set on admission
+	arrivedAt time.Duration // relative to Core.began
 }
 
 // ReadWaiter waits for a read barrier. Ready runs exactly once, perhaps before Read returns,

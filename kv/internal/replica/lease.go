@@ -33,27 +33,27 @@ import (
 //
 // Restarts. A node that restarts may have made a promise just before, under settings that it
 // no longer has. So it records [Config.LeasePromise] on disk before it makes that promise, and
-// after a restart neither votes nor campaigns until [Config.FormerLeasePromise] has passed.
+// after a restart neither votes nor campaigns until [Config.PreviousLeasePromise] has passed.
 //
 // Assumptions. The nodes' clocks never stop, and their rates differ by less than a tenth.
 // A stopped process or a long garbage collection does no harm. A suspended virtual machine
 // does: its clock stands still while the others elect a leader.
 type lease struct {
-	own      time.Duration            // how long other leaders may count on this node; not positive with few ElectionTicks
-	promised map[uint64]time.Duration // the same of other nodes, by their last answers
-	duration time.Duration            // the shortest of the last round
-	until    time.Time
-	term     uint64 // to which until belongs
-	handed   uint64 // in which this node last sent MsgTimeoutNow
-	wanted   bool   // a read has asked for the lease since the last round
+	localPromise time.Duration            // how long other leaders may count on this node; not positive with few ElectionTicks
+	peerPromises map[uint64]time.Duration // the same of other nodes, by their last answers
+	duration     time.Duration            // the shortest of the last round
+	expiry       time.Time
+	term         uint64 // to which until belongs
+	transferTerm uint64 // in which this node last sent MsgTimeoutNow
+	requested    bool   // a read has asked for the lease since the last round
 
 	// holdUntil is when the election timeout of a restarted node starts to count. It lies after the start only if
 	// the promise before the restart was longer than this node's.
 	holdUntil time.Time
 }
 
-// driftShare is the divisor of the lease that is given up for clock drift.
-const driftShare = 10
+// clockDriftDivisor is the divisor of the lease that is given up for clock drift.
+const clockDriftDivisor = 10
 
 // maxLeasePromise bounds the wait after a restart, even if a node once ran with an absurd election timeout.
 const maxLeasePromise = 10 * time.Second
@@ -65,90 +65,92 @@ func (c *Config) LeasePromise() time.Duration {
 }
 
 func (l *lease) init(cfg Config, now time.Time) {
-	l.own = cfg.LeasePromise()
-	l.holdUntil = now.Add(cfg.FormerLeasePromise - l.own)
-	l.own -= l.own / driftShare
-	l.duration, l.promised = l.own, make(map[uint64]time.Duration)
+	l.localPromise = cfg.LeasePromise()
+	l.holdUntil = now.Add(cfg.PreviousLeasePromise - l.localPromise)
+	l.localPromise -= l.localPromise / clockDriftDivisor
+	l.duration, l.peerPromises = l.localPromise, make(map[uint64]time.Duration)
 }
 
-// tell adds this node's time to its answer to a heartbeat, in a field that raft doesn't use there.
-func (l *lease) tell(m *raftpb.Message) { m.RejectHint = new(uint64(max(0, l.own.Microseconds()))) }
+// attachPromise adds this node's time to its answer to a heartbeat, in a field that raft doesn't use there.
+func (l *lease) attachPromise(m *raftpb.Message) {
+	m.RejectHint = new(uint64(max(0, l.localPromise.Microseconds())))
+}
 
-// hear reads the time of another node from its answer.
-func (l *lease) hear(m *raftpb.Message) {
+// recordPromise reads the time of another node from its answer.
+func (l *lease) recordPromise(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgHeartbeatResp {
-		l.promised[m.GetFrom()] = time.Duration(min(m.GetRejectHint(), uint64(max(0, l.own.Microseconds())))) * time.Microsecond
+		l.peerPromises[m.GetFrom()] = time.Duration(min(m.GetRejectHint(), uint64(max(0, l.localPromise.Microseconds())))) * time.Microsecond
 	}
 }
 
 // renew extends the lease after a confirmed round.
 func (l *lease) renew(began time.Time, term uint64) {
-	l.duration = l.own
-	for _, promised := range l.promised {
+	l.duration = l.localPromise
+	for _, promised := range l.peerPromises {
 		l.duration = min(l.duration, promised)
 	}
-	if until := began.Add(l.duration); l.duration > 0 && (l.term != term || until.After(l.until)) {
-		l.until, l.term = until, term
+	if until := began.Add(l.duration); l.duration > 0 && (l.term != term || until.After(l.expiry)) {
+		l.expiry, l.term = until, term
 	}
 }
 
-// leaseEnd returns the end of the lease, or the zero time if there is none.
-func (c *Core) leaseEnd() time.Time {
+// leaseExpiry returns the end of the lease, or the zero time if there is none.
+func (c *core) leaseExpiry() time.Time {
 	l := &c.lease
-	if c.role != raft.StateLeader || l.term != c.term || l.handed == c.term {
+	if c.role != raft.StateLeader || l.term != c.term || l.transferTerm == c.term {
 		return time.Time{}
 	}
-	return l.until
+	return l.expiry
 }
 
-// leaseDue reports whether a new round should renew the lease. It is due at half time, so
+// shouldRenewLease reports whether a new round should renew the lease. It is due at half time, so
 // that a lost round can be repeated.
-func (c *Core) leaseDue() bool {
+func (c *core) shouldRenewLease() bool {
 	l := &c.lease
-	return l.wanted && l.duration > 0 && c.role == raft.StateLeader &&
-		l.handed != c.term && !c.leaseEnd().After(c.now.Add(l.duration/2))
+	return l.requested && l.duration > 0 && c.role == raft.StateLeader &&
+		l.transferTerm != c.term && !c.leaseExpiry().After(c.now.Add(l.duration/2))
 }
 
 // ReadUnderLease queues a linearizable read for the leader. With a lease, the leader
 // answers it from its store, and otherwise as Read does. Other nodes refuse it.
-func (c *Core) ReadUnderLease(w ReadWaiter) { c.leased = append(c.leased, w) }
+func (c *core) ReadUnderLease(w ReadWaiter) { c.leaseReads = append(c.leaseReads, w) }
 
-// readUnderLease handles the queued lease reads. They wait until every committed entry is
+// serveLeaseReads handles the queued lease reads. They wait until every committed entry is
 // applied, not just every acknowledged one. A follower may have applied more than the
 // leader, and shown it to a client, but never more than the leader has committed.
-func (c *Core) readUnderLease(eff *Effects) {
-	if len(c.leased) == 0 {
+func (c *core) serveLeaseReads(eff *effects) {
+	if len(c.leaseReads) == 0 {
 		return
 	}
-	n := uint64(len(c.leased))
-	c.lease.wanted = true
+	n := uint64(len(c.leaseReads))
+	c.lease.requested = true
 	switch {
 	case c.role != raft.StateLeader:
-		eff.Reads = append(eff.Reads, CompletedReads{Waiters: slices.Clone(c.leased), Err: ErrNotLeader})
-	case c.leaseEnd().After(c.now):
-		c.count.LeaseReads += n
-		reads := make([]waitingRead, n)
-		for i, w := range c.leased {
-			reads[i] = waitingRead{w, c.reads.ticks}
+		eff.completedReads = append(eff.completedReads, completedReads{waiters: slices.Clone(c.leaseReads), err: ErrNotLeader})
+	case c.leaseExpiry().After(c.now):
+		c.counters.LeaseReads += n
+		reads := make([]pendingRead, n)
+		for i, w := range c.leaseReads {
+			reads[i] = pendingRead{w, c.reads.ticks}
 		}
-		c.reads.await(c.committed, reads)
+		c.reads.waitForIndex(c.committed, reads)
 	default:
-		c.count.LeaseFallbacks += n
-		for _, w := range c.leased {
+		c.counters.LeaseFallbacks += n
+		for _, w := range c.leaseReads {
 			c.reads.add(w)
 		}
 	}
-	clear(c.leased)
-	c.leased = c.leased[:0]
+	clear(c.leaseReads)
+	c.leaseReads = c.leaseReads[:0]
 }
 
 // campaignTransfer marks votes after MsgTimeoutNow. Raft does not export it.
 var campaignTransfer = []byte("CampaignTransfer")
 
-// promise makes this node refuse its vote for one election timeout after a leader's
+// renewPromise makes this node refuse its vote for one election timeout after a leader's
 // message. Raft's CheckQuorum does so only while the node remembers its leader. A restart
 // or any message of a higher term makes it forget.
-func (c *Core) promise(m *raftpb.Message) {
+func (c *core) renewPromise(m *raftpb.Message) {
 	switch m.GetType() { //nolint:exhaustive // only a leader sends these
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		if m.GetTerm() >= c.term {
@@ -157,9 +159,9 @@ func (c *Core) promise(m *raftpb.Message) {
 	}
 }
 
-// keepFormerPromise renews the promise not to vote while a longer one from before the restart may still count. It
+// honorPreviousPromise renews the promise not to vote while a longer one from before the restart may still count. It
 // reports whether it did, in which case this node must not campaign either.
-func (c *Core) keepFormerPromise() bool {
+func (c *core) honorPreviousPromise() bool {
 	if c.role != raft.StateFollower || !c.now.Before(c.lease.holdUntil) {
 		return false
 	}
@@ -167,9 +169,9 @@ func (c *Core) keepFormerPromise() bool {
 	return true
 }
 
-// refusesVote reports whether the promise forbids the vote that a message asks for. Raft
+// shouldRejectVote reports whether the promise forbids the vote that a message asks for. Raft
 // itself refuses requests of earlier terms, and answers with the current term.
-func (c *Core) refusesVote(m *raftpb.Message) bool {
+func (c *core) shouldRejectVote(m *raftpb.Message) bool {
 	vote := m.GetType() == raftpb.MsgVote || m.GetType() == raftpb.MsgPreVote
 	return vote && m.GetTerm() > c.term && c.ticks < c.noVoteBefore && !bytes.Equal(m.GetContext(), campaignTransfer)
 }

@@ -18,13 +18,13 @@ import (
 	"raftlab/kv/internal/storage"
 )
 
-// walkStep is the duration of a step in the random walk. It is short enough that tickers
+// stepDuration is the duration of a step in the random walk. It is short enough that tickers
 // are often late, and long enough that nodes handle most ticks.
-const walkStep = 250 * time.Microsecond
+const stepDuration = 250 * time.Microsecond
 
 // time returns the time on the node's clock. It runs up to 9 % faster or slower than
 // that of another node.
-func (n *randomNode) time() time.Time {
+func (n *testNode) time() time.Time {
 	start := time.Unix(1700000000, 0)
 	passed := n.env.now.Sub(start)
 	return start.Add(passed * time.Duration(94+3*n.id) / 100)
@@ -33,12 +33,12 @@ func (n *randomNode) time() time.Time {
 // tickDue ticks n or the next node with a due ticker, and returns it. If no ticker is
 // due, it returns n. Like a time.Ticker, each node keeps one late tick and drops the
 // others.
-func (env *randomCluster) tickDue(n *randomNode) *randomNode {
+func (env *testCluster) tickDue(n *testNode) *testNode {
 	for i := range env.nodes {
 		due := env.nodes[(int(n.id)+i-1)%len(env.nodes)]
 		fired := due.time().UnixNano() / int64(due.core.cfg.Tick)
-		if fired > due.ticked {
-			due.ticked = fired
+		if fired > due.lastTick {
+			due.lastTick = fired
 			due.core.Tick()
 			return due
 		}
@@ -46,58 +46,58 @@ func (env *randomCluster) tickDue(n *randomNode) *randomNode {
 	return n
 }
 
-func (env *randomCluster) leaseReads() (n uint64) {
+func (env *testCluster) leaseReads() (n uint64) {
 	for _, node := range env.nodes {
-		n += node.core.count.LeaseReads
+		n += node.core.counters.LeaseReads
 	}
 	return n
 }
 
 // A restarted node keeps its promise, although it has forgotten its leader.
 func TestRestartKeepsThePromise(t *testing.T) {
-	env := formed(t, 3)
+	env := formedCluster(t, 3)
 	old, candidate := env.nodes[1], env.nodes[2]
-	core, err := NewCore(old.core.cfg, old.log, old.store.State(), old.store.Membership(), env.now)
+	core, err := newCore(old.core.cfg, old.log, old.store.State(), old.store.Membership(), env.now)
 	require.NoError(t, err)
-	ask := func() (granted bool) {
+	request := func() (granted bool) {
 		old.core = core
 		term, last := candidate.core.term+1, candidate.store.State()
 		core.Step(&raftpb.Message{
 			Type: raftpb.MsgPreVote.Enum(), From: new(uint64(3)), To: new(uint64(2)),
 			Term: &term, Index: &last.Index, LogTerm: &last.Term,
 		})
-		old.pump()
-		for _, m := range env.wire {
+		old.runUntilIdle()
+		for _, m := range env.inFlight {
 			granted = granted || m.GetType() == raftpb.MsgPreVoteResp && !m.GetReject()
 		}
-		env.wire = nil
+		env.inFlight = nil
 		return granted
 	}
 	for tick := range core.cfg.ElectionTicks {
-		require.False(t, ask(), "it votes %d ticks after its start", tick)
+		require.False(t, request(), "it votes %d ticks after its start", tick)
 		core.Tick()
-		old.pump()
+		old.runUntilIdle()
 	}
-	require.True(t, ask(), "it never votes again")
+	require.True(t, request(), "it never votes again")
 }
 
 // When a leader is cut off, it answers lease reads until its lease ends. No other node
 // leads before that, not even with a shorter election timeout.
-func TestLeaseOfALeaderThatIsCutOff(t *testing.T) {
+func TestPartitionedLeaderLease(t *testing.T) {
 	for _, times := range []int{1, 5} {
-		t.Run(fmt.Sprint(times), func(t *testing.T) { testLease(t, times) })
+		t.Run(fmt.Sprint(times), func(t *testing.T) { testPartitionedLeaderLease(t, times) })
 	}
 }
 
-// testLease gives the leader an election timeout that many times as long.
-func testLease(t *testing.T, times int) {
+// testPartitionedLeaderLease gives the leader an election timeout that many times as long.
+func testPartitionedLeaderLease(t *testing.T, times int) {
 	synctest.Test(t, func(t *testing.T) {
 		n, all := startReplicas(t, 3, func(c *Config) {
 			if c.ID == 1 {
 				c.ElectionTicks *= times
 			}
 		})
-		form(t, all)
+		formCluster(t, all)
 		old := all[0]
 		_, err := put(old, "key", "old")
 		require.NoError(t, err)
@@ -115,7 +115,7 @@ func testLease(t *testing.T, times int) {
 			t.Fatalf("1000 reads in 1 s: %d under the lease, %d not, %d rounds", reads, fallbacks, rounds)
 		}
 
-		n.isolate(1)
+		n.partition(1)
 		cut := time.Now()
 		overwritten := make(chan time.Time, 1)
 		go func() {
@@ -156,10 +156,10 @@ func testLease(t *testing.T, times int) {
 }
 
 // An idle leader does not renew its lease.
-func TestLeaseIsKeptOnDemand(t *testing.T) {
+func TestLeaseIsRenewedOnDemand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, all := startReplicas(t, 3, nil)
-		form(t, all)
+		formCluster(t, all)
 		_, _, err := leaseRead(all[0], "key")
 		require.NoError(t, err)
 		time.Sleep(time.Second)
@@ -175,19 +175,19 @@ func TestLeaseIsKeptOnDemand(t *testing.T) {
 
 // A lease read waits until the leader has applied everything that a follower may have
 // applied, on the fast path too.
-func TestLeaseReadWaitsForWhatIsCommitted(t *testing.T) {
-	r := &Replica{core: &Core{began: time.Now()}}
-	r.leaseEnd.Store(int64(time.Hour))
+func TestLeaseReadWaitsForCommittedEntries(t *testing.T) {
+	r := &Replica{core: &core{startTime: time.Now()}}
+	r.leaseExpiry.Store(int64(time.Hour))
 	r.committed.Store(7)
 	for _, tt := range []struct {
 		applied uint64
 		held    bool
 	}{{6, false}, {7, true}, {8, true}} {
 		r.applied.Store(tt.applied)
-		assert.Equal(t, tt.held, r.holdsLease(), "with %d applied of 7: %v", tt.applied, !tt.held)
+		assert.Equal(t, tt.held, r.canServeLeaseRead(), "with %d applied of 7: %v", tt.applied, !tt.held)
 	}
-	r.leaseEnd.Store(int64(time.Since(r.core.began)))
-	assert.False(t, r.holdsLease(), "held after its end")
+	r.leaseExpiry.Store(int64(time.Since(r.core.startTime)))
+	assert.False(t, r.canServeLeaseRead(), "held after its end")
 }
 
 // Lease reads rely on the index that the store has applied, not on the index of a task
@@ -196,7 +196,7 @@ func TestLeaseIsNotAheadOfTheStore(t *testing.T) {
 	r, err := New(testConfig(1), storage.NewMemory(), kv.NewStore())
 	require.NoError(t, err)
 	damaged := []*raftpb.Entry{{Index: new(uint64(1)), Term: new(uint64(1)), Data: []byte{0xff}}}
-	_, err = r.applyTask(&ApplyTask{Entries: damaged}, nil)
+	_, err = r.runApplyTask(&applyTask{entries: damaged}, nil)
 	require.Error(t, err, "a damaged entry was applied")
 	if applied := r.applied.Load(); applied != 0 {
 		t.Errorf("readers take index %d for applied, the store is at %d", applied, r.store.State().Index)
@@ -205,17 +205,17 @@ func TestLeaseIsNotAheadOfTheStore(t *testing.T) {
 
 // Before a message leaves, readers see the commit index that it reveals. If it hands over
 // leadership, they see that the lease has ended.
-func TestLeaseIsPublishedBeforeMessagesLeave(t *testing.T) {
+func TestLeaseIsPublishedBeforeSending(t *testing.T) {
 	var r *Replica
 	var commit uint64
 	var end int64
 	cfg := testConfig(1)
-	cfg.Send = func([]*raftpb.Message) { commit, end = r.committed.Load(), r.leaseEnd.Load() }
+	cfg.Send = func([]*raftpb.Message) { commit, end = r.committed.Load(), r.leaseExpiry.Load() }
 	r, err := New(cfg, storage.NewMemory(), kv.NewStore())
 	require.NoError(t, err)
-	r.leaseEnd.Store(int64(time.Hour))
+	r.leaseExpiry.Store(int64(time.Hour))
 	r.core.committed = 7
-	require.NoError(t, r.perform(&Effects{Messages: make([]*raftpb.Message, 1)}))
+	require.NoError(t, r.executeEffects(&effects{messages: make([]*raftpb.Message, 1)}))
 	if commit != 7 || end > 0 {
 		t.Errorf("when a message leaves, readers know of commit %d, not 7, and of a lease until %s", commit, time.Duration(end))
 	}
@@ -223,8 +223,8 @@ func TestLeaseIsPublishedBeforeMessagesLeave(t *testing.T) {
 
 // MsgTimeoutNow may arrive at any later time in its term. After sending it, the leader
 // gets no new lease in that term, even if the transfer failed.
-func TestHandoverEndsTheLeaseForTheTerm(t *testing.T) {
-	env := formed(t, 3)
+func TestTransferRevokesLeaseForTheTerm(t *testing.T) {
+	env := formedCluster(t, 3)
 	leader := env.nodes[0]
 	read := func() (underLease bool) {
 		before := env.leaseReads()
@@ -234,9 +234,9 @@ func TestHandoverEndsTheLeaseForTheTerm(t *testing.T) {
 	}
 	read() // the round starts a lease
 	require.True(t, read(), "no lease to begin with")
-	transfer := leader.core.Transfer(2, func(error) {})
+	transfer := leader.core.TransferLeadership(2, func(error) {})
 	for range leader.core.cfg.ElectionTicks { // until raft gives up the transfer
-		env.settleWithout(raftpb.MsgTimeoutNow)
+		env.tickDropping(raftpb.MsgTimeoutNow)
 	}
 	leader.core.CancelTransfer(transfer, errors.New("given up"))
 	for range 3 {
@@ -256,7 +256,7 @@ func counters(t *testing.T, r *Replica) Counters {
 // leaseRead reads a key under the lease. It returns now if that needed no round, and
 // waits up to a second for a round.
 func leaseRead(r *Replica, key string) (value string, now bool, err error) {
-	w := make(once, 1)
+	w := make(chanWaiter, 1)
 	if now, err = r.ReadUnderLease(w); err != nil {
 		return "", false, err
 	}
@@ -291,17 +291,17 @@ func TestRandomLeases(t *testing.T) {
 	var leaders, leased, refused int
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			w := &leaseWalk{randomCluster: newRandomCluster(t, 3, 5, seed), lost: make(map[[2]uint64]bool)}
+			w := &leaseCluster{testCluster: newTestCluster(t, 3, 5, seed), brokenLinks: make(map[[2]uint64]bool)}
 			w.form()
 			for range 20000 {
 				w.step()
 			}
-			clear(w.lost)
-			w.heal()
+			clear(w.brokenLinks)
+			w.healAndVerify()
 			leaders += len(w.leaders)
 			leased += int(w.leaseReads())
 			for _, n := range w.nodes {
-				refused += int(n.core.count.VotesRefused)
+				refused += int(n.core.counters.VotesRejected)
 			}
 		})
 	}
@@ -313,14 +313,14 @@ func TestRandomLeases(t *testing.T) {
 	}
 }
 
-type leaseWalk struct {
-	*randomCluster
-	lost map[[2]uint64]bool // broken links, from sender to receiver
+type leaseCluster struct {
+	*testCluster
+	brokenLinks map[[2]uint64]bool // broken links, from sender to receiver
 }
 
-// believer returns a node that believes it leads, or any node.
-func (w *leaseWalk) believer() *randomNode {
-	n := w.node()
+// presumedLeader returns a node that believes it leads, or any node.
+func (w *leaseCluster) presumedLeader() *testNode {
+	n := w.randomNode()
 	for range w.nodes {
 		if n.core.role == raft.StateLeader {
 			return n
@@ -330,12 +330,12 @@ func (w *leaseWalk) believer() *randomNode {
 	return n
 }
 
-func (w *leaseWalk) step() {
+func (w *leaseCluster) step() {
 	w.now = w.now.Add(100 * time.Microsecond)
-	n := w.node()
+	n := w.randomNode()
 	switch p := w.rng.IntN(10000); {
 	case p < 5000:
-		w.carryOne()
+		w.deliverOne()
 		return
 	case p < 5600:
 		n.append()
@@ -344,45 +344,45 @@ func (w *leaseWalk) step() {
 	case p < 7200:
 		n = w.tickDue(n)
 	case p < 7700:
-		n = w.believer()
+		n = w.presumedLeader()
 		n.propose(1)
 	case p < 9200:
-		n = w.believer()
-		n.core.ReadUnderLease(&randomRead{n, w.waiter(), w.highest})
+		n = w.presumedLeader()
+		n.core.ReadUnderLease(&checkedRead{n, w.newWaiter(), w.maxRevisionSeen})
 	case p < 9300:
-		n.core.Read(&randomRead{n, w.waiter(), w.highest})
+		n.core.Read(&checkedRead{n, w.newWaiter(), w.maxRevisionSeen})
 	case p < 9312:
-		w.cut = w.believer().id
+		w.partitioned = w.presumedLeader().id
 	case p < 9322:
-		w.cut = 0
+		w.partitioned = 0
 	case p < 9342:
-		w.lost[[2]uint64{n.id, w.node().id}] = true
+		w.brokenLinks[[2]uint64{n.id, w.randomNode().id}] = true
 	case p < 9352:
-		clear(w.lost)
+		clear(w.brokenLinks)
 	case p < 9362:
-		n = w.believer()
-		n.core.Transfer(w.node().id, func(error) {})
+		n = w.presumedLeader()
+		n.core.TransferLeadership(w.randomNode().id, func(error) {})
 	default: // the log and the store rarely lag
-		n.pump()
+		n.runUntilIdle()
 	}
 	n.advance()
 }
 
-// carryOne delivers a message, mostly in the order of its link.
-func (w *leaseWalk) carryOne() {
-	if len(w.wire) == 0 {
+// deliverOne delivers a message, mostly in the order of its link.
+func (w *leaseCluster) deliverOne() {
+	if len(w.inFlight) == 0 {
 		return
 	}
 	i := 0
 	if w.rng.IntN(10) == 0 {
-		i = w.rng.IntN(len(w.wire))
+		i = w.rng.IntN(len(w.inFlight))
 	}
-	m := w.wire[i]
-	if w.lost[[2]uint64{m.GetFrom(), m.GetTo()}] {
-		cut := w.cut
-		w.cut = m.GetTo()
+	m := w.inFlight[i]
+	if w.brokenLinks[[2]uint64{m.GetFrom(), m.GetTo()}] {
+		cut := w.partitioned
+		w.partitioned = m.GetTo()
 		w.deliver(i)
-		w.cut = cut
+		w.partitioned = cut
 		return
 	}
 	w.deliver(i)

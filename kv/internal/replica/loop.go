@@ -16,12 +16,12 @@ import (
 // Start starts the goroutines. They inherit the caller's pprof labels.
 func (r *Replica) Start() {
 	r.started.Store(true)
-	r.running.Go(r.runRaft)
-	r.running.Go(r.runApply)
-	if r.cfg.Journal != nil {
-		r.running.Go(r.runJournal)
+	r.wg.Go(r.runRaft)
+	r.wg.Go(r.runApply)
+	if r.cfg.WAL != nil {
+		r.wg.Go(r.runWAL)
 	}
-	go func() { r.running.Wait(); close(r.done) }()
+	go func() { r.wg.Wait(); close(r.done) }()
 }
 
 // Done returns a channel that is closed when the replica has ended.
@@ -46,17 +46,17 @@ func (r *Replica) Stop(ctx context.Context) error {
 	if !r.started.Load() {
 		return nil
 	}
-	r.handOver(ctx)
+	r.transferBeforeStop(ctx)
 	r.stopping.Store(true)
-	_, _ = askCore(ctx, r, func(c *Core, reply func(struct{}, error)) { // a timeout is no error
-		c.Finish(sync.OnceFunc(func() { reply(struct{}{}, nil) }))
+	_, _ = callCore(ctx, r, func(c *core, reply func(struct{}, error)) { // a timeout is no error
+		c.Drain(sync.OnceFunc(func() { reply(struct{}{}, nil) }))
 	}, nil)
-	r.end()
+	r.signalStop()
 	<-r.done
 	return r.err
 }
 
-func (r *Replica) end() { r.stopOnce.Do(func() { close(r.quit) }) }
+func (r *Replica) signalStop() { r.stopOnce.Do(func() { close(r.quit) }) }
 
 // fail ends the replica with a fatal error.
 func (r *Replica) fail(err error) {
@@ -65,205 +65,207 @@ func (r *Replica) fail(err error) {
 		r.err = err
 		r.stopping.Store(true)
 		r.cfg.Logger.Error("replica failed", "error", err)
-		r.end()
+		r.signalStop()
 	})
 }
 
 // runRaft is the raft goroutine. It does what bring leaves to it, and all that depends on time.
 func (r *Replica) runRaft() {
-	defer r.tasks.close()
-	defer r.journal.close()
+	defer r.applyQueue.close()
+	defer r.walQueue.close()
 	ticker := time.NewTicker(r.cfg.Tick)
 	defer ticker.Stop()
-	defer r.wake.timer.Stop()
+	defer r.wakeTimer.timer.Stop()
 	for {
 		tick := false
 		select {
 		case <-r.quit:
-			r.turn <- struct{}{} // for good
-			r.drain()
+			r.coreLock <- struct{}{} // for good
+			r.failRemaining()
 			return
 		case <-r.inbox.wake:
 			// Let runnable goroutines write or read, so that they share the next proposal or round.
 			runtime.Gosched()
 		case <-ticker.C:
 			tick = true
-		case <-r.wake.timer.C:
+		case <-r.wakeTimer.timer.C:
 		}
-		r.turn <- struct{}{}
-		r.round(tick)
-		<-r.turn
+		r.coreLock <- struct{}{}
+		r.runCore(tick)
+		<-r.coreLock
 	}
 }
 
-// loneAfter is how many operations in a row must have been alone before the next one counts as lone. Otherwise the
+// minUncontendedStreak is how many operations in a row must have been alone before the next one counts as lone. Otherwise the
 // first of many callers would not wait for the others, and get a proposal of its own.
-const loneAfter = 16
+const minUncontendedStreak = 16
 
-// lone reports whether one client at a time writes or reads here, or none.
-func (r *Replica) lone() bool { return r.ops.Load() == 0 || r.alone.Load() >= loneAfter }
+// isUncontended reports whether one client at a time writes or reads here, or none.
+func (r *Replica) isUncontended() bool {
+	return r.admittedOps.Load() == 0 || r.uncontendedStreak.Load() >= minUncontendedStreak
+}
 
-// bring adds work for the core, and returns false after the end. If the core is idle and the work is for a lone
+// runOrEnqueue adds work for the core, and returns false after the end. If the core is idle and the work is for a lone
 // operation, the caller's goroutine does it: the operation then waits for no other goroutine. Otherwise the
 // raft goroutine does the work, together with all that arrives meanwhile.
-func (r *Replica) bring(lone bool, add func(*raftWork)) bool {
-	if !lone || !r.lone() {
-		return r.inbox.put(add)
+func (r *Replica) runOrEnqueue(lone bool, add func(*coreWork)) bool {
+	if !lone || !r.isUncontended() {
+		return r.inbox.enqueue(add)
 	}
 	select {
-	case r.turn <- struct{}{}:
+	case r.coreLock <- struct{}{}:
 	default: // whoever has the turn may be done with the inbox
-		return r.inbox.put(add)
+		return r.inbox.enqueue(add)
 	}
 	whole := false
 	defer func() {
 		if !whole {
 			r.fail(errors.New("a panic left raft's work undone")) // net/http would survive it
 		}
-		<-r.turn
+		<-r.coreLock
 	}()
-	ok := r.inbox.add(add)
-	r.round(false)
+	ok := r.inbox.enqueueWithoutSignal(add)
+	r.runCore(false)
 	whole = true
 	return ok
 }
 
-// round does all work that has arrived. The caller has the turn.
-func (r *Replica) round(tick bool) {
+// runCore does all work that has arrived. The caller has the turn.
+func (r *Replica) runCore(tick bool) {
 	if r.failed.Load() {
 		return // the raft goroutine ends
 	}
-	arrived, _ := r.inbox.take()
-	r.deliver(arrived)
+	arrived, _ := r.inbox.dequeueAll()
+	r.dispatch(arrived)
 	if tick {
-		r.core.lease.wanted = r.leaseWanted.Swap(false) || r.core.lease.wanted
+		r.core.lease.requested = r.leaseRequested.Swap(false) || r.core.lease.requested
 		r.core.Tick()
 	}
-	for !r.failed.Load() && r.core.Advance(time.Now(), &r.eff) {
-		if err := r.perform(&r.eff); err != nil {
+	for !r.failed.Load() && r.core.Advance(time.Now(), &r.effects) {
+		if err := r.executeEffects(&r.effects); err != nil {
 			r.fail(err)
 		}
 	}
-	r.send(r.delayed.take(r.core.now))
-	r.send(r.rounds.take(r.core.now))
-	r.wake.set(r.core.WakeAt(), r.core.now)
-	r.wake.set(r.delayed.due, r.core.now)
-	r.wake.set(r.rounds.due, r.core.now)
+	r.send(r.delayedCommits.takeDue(r.core.now))
+	r.send(r.readHeartbeats.takeDue(r.core.now))
+	r.wakeTimer.schedule(r.core.WakeAt(), r.core.now)
+	r.wakeTimer.schedule(r.delayedCommits.deadline, r.core.now)
+	r.wakeTimer.schedule(r.readHeartbeats.deadline, r.core.now)
 	r.publish()
 }
 
-// alarm wakes the raft goroutine for work that waits for more. In a busy process it is
+// wakeTimer wakes the raft goroutine for work that waits for more. In a busy process it is
 // accurate to microseconds. An idle process on Linux sleeps for whole milliseconds: there
 // a linger of 50 µs costs a lone client about 1 ms.
-type alarm struct {
-	timer *time.Timer
-	at    time.Time // it has rung if this has passed
+type wakeTimer struct {
+	timer    *time.Timer
+	deadline time.Time // it has rung if this has passed
 }
 
-// set sets the alarm to by, unless it rings earlier or by is zero. It never cancels the
+// schedule sets the alarm to by, unless it rings earlier or by is zero. It never cancels the
 // alarm, because resetting it for each write costs more than a few useless wake-ups.
-func (a *alarm) set(by, now time.Time) {
-	if by.IsZero() || now.Before(a.at) && !by.Before(a.at) {
+func (a *wakeTimer) schedule(by, now time.Time) {
+	if by.IsZero() || now.Before(a.deadline) && !by.Before(a.deadline) {
 		return
 	}
-	a.at = by
+	a.deadline = by
 	a.timer.Reset(time.Until(by))
 }
 
-// deliver passes work to the core.
-func (r *Replica) deliver(e *raftWork) {
-	r.received = e.received
+// dispatch passes work to the core.
+func (r *Replica) dispatch(e *coreWork) {
+	r.receivedAt = e.receivedAt
 	for _, m := range e.messages {
-		r.rounds.answered(m, r.core)
+		r.readHeartbeats.recordResponse(m, r.core)
 		r.core.Step(m)
 	}
 	for _, t := range e.applied {
 		r.core.Applied(t)
 	}
-	for _, m := range e.written {
-		if err := r.appended(m); err != nil {
+	for _, m := range e.durable {
+		if err := r.finishAppend(m); err != nil {
 			r.fail(err)
 		}
 	}
-	r.enqueue(e)
+	r.dispatchRequests(e)
 	for _, f := range e.calls {
 		f(r.core)
 	}
 }
 
-// enqueue passes writes and reads to the core.
-func (r *Replica) enqueue(e *raftWork) {
+// dispatchRequests passes writes and reads to the core.
+func (r *Replica) dispatchRequests(e *coreWork) {
 	if len(e.writes) > 0 {
-		r.core.Enqueue(e.writes, e.since)
+		r.core.Enqueue(e.writes, e.firstWriteAt)
 	}
 	for _, w := range e.reads {
 		r.core.Read(w)
 	}
-	for _, w := range e.leased {
+	for _, w := range e.leaseReads {
 		r.core.ReadUnderLease(w)
 	}
 }
 
-// perform carries out the effects.
-func (r *Replica) perform(eff *Effects) error {
-	if eff.Membership != nil {
-		r.membership.Store(eff.Membership)
-		if r.cfg.MembershipChanged != nil {
-			r.cfg.MembershipChanged(eff.Membership)
+// executeEffects carries out the effects.
+func (r *Replica) executeEffects(eff *effects) error {
+	if eff.membership != nil {
+		r.membership.Store(eff.membership)
+		if r.cfg.OnMembershipChange != nil {
+			r.cfg.OnMembershipChange(eff.membership)
 		}
 	}
 	r.publish() // before a MsgSnap leaves that refers to the core's view
-	r.send(r.rounds.hold(r.delayed.hold(eff.Messages, r.core), r.core))
-	here := r.applicable(eff.Applies)
-	if len(eff.Applies) > 0 && !here {
-		r.queueTasks(eff.Applies...)
+	r.send(r.readHeartbeats.filter(r.delayedCommits.filter(eff.messages, r.core), r.core))
+	here := r.canApplyInline(eff.applyTasks)
+	if len(eff.applyTasks) > 0 && !here {
+		r.enqueueApplyTasks(eff.applyTasks...)
 	}
-	if eff.Leader != nil { // before the answers that send clients to the new leader
-		r.leader.Store(*eff.Leader)
-		if r.cfg.LeaderChanged != nil {
-			r.cfg.LeaderChanged(*eff.Leader)
+	if eff.leader != nil { // before the answers that send clients to the new leader
+		r.leader.Store(*eff.leader)
+		if r.cfg.OnLeaderChange != nil {
+			r.cfg.OnLeaderChange(*eff.leader)
 		}
 	}
-	r.respond(eff)
-	if eff.Append != nil {
-		if err := r.append(eff.Append, eff.Snapshot); err != nil {
+	r.notifyWaiters(eff)
+	if eff.storageAppend != nil {
+		if err := r.startAppend(eff.storageAppend, eff.snapshot); err != nil {
 			return err
 		}
 	}
 	if here { // after a follower's acknowledgement, for which the leader waits
-		return r.applyHere(eff.Applies[0])
+		return r.applyInline(eff.applyTasks[0])
 	}
 	return nil
 }
 
-// applyHereMax is how many bytes of entries the store takes in less time than another goroutine needs to wake up.
-const applyHereMax = 4 << 10
+// maxInlineApplyBytes is how many bytes of entries the store takes in less time than another goroutine needs to wake up.
+const maxInlineApplyBytes = 4 << 10
 
-// applicable reports whether tasks are a few small entries, for which the store is ready.
-func (r *Replica) applicable(tasks []*ApplyTask) bool {
-	if !r.lone() || len(tasks) != 1 || len(tasks[0].Entries) == 0 || tasks[0].Entries[0].GetIndex() != r.core.applied+1 {
+// canApplyInline reports whether tasks are a few small entries, for which the store is ready.
+func (r *Replica) canApplyInline(tasks []*applyTask) bool {
+	if !r.isUncontended() || len(tasks) != 1 || len(tasks[0].entries) == 0 || tasks[0].entries[0].GetIndex() != r.core.applied+1 {
 		return false
 	}
 	bytes := 0
-	for _, e := range tasks[0].Entries {
-		bytes += entryFraming + len(e.GetData())
+	for _, e := range tasks[0].entries {
+		bytes += maxEntryOverhead + len(e.GetData())
 	}
-	return bytes <= applyHereMax
+	return bytes <= maxInlineApplyBytes
 }
 
-// applyHere applies entries without the apply goroutine, which has none.
-func (r *Replica) applyHere(t *ApplyTask) (err error) {
-	if r.results, err = r.applyEntries(t, r.results); err != nil {
-		r.abandon(t)
+// applyInline applies entries without the apply goroutine, which has none.
+func (r *Replica) applyInline(t *applyTask) (err error) {
+	if r.inlineResults, err = r.applyEntries(t, r.inlineResults); err != nil {
+		r.failTask(t)
 		return err
 	}
 	r.core.Applied(t)
 	return nil
 }
 
-// queueTasks passes tasks to the apply goroutine.
-func (r *Replica) queueTasks(tasks ...*ApplyTask) {
-	r.tasks.put(func(queue *[]*ApplyTask) { *queue = append(*queue, tasks...) })
+// enqueueApplyTasks passes tasks to the apply goroutine.
+func (r *Replica) enqueueApplyTasks(tasks ...*applyTask) {
+	r.applyQueue.enqueue(func(queue *[]*applyTask) { *queue = append(*queue, tasks...) })
 }
 
 // send passes messages to the transport, which does not keep the slice.
@@ -276,61 +278,61 @@ func (r *Replica) send(ms []*raftpb.Message) {
 // publish copies the core's state for other goroutines.
 func (r *Replica) publish() {
 	r.committed.Store(r.core.committed)
-	r.leaseEnd.Store(int64(r.core.leaseEnd().Sub(r.core.began))) // negative without a lease
-	r.view.Store(r.core.snap.view)
+	r.leaseExpiry.Store(int64(r.core.leaseExpiry().Sub(r.core.startTime))) // negative without a lease
+	r.snapshotView.Store(r.core.snapshots.view)
 }
 
-// respond completes reads and failed writes. The apply goroutine responds to applied ones.
-func (r *Replica) respond(eff *Effects) {
-	for _, a := range eff.Failed {
+// notifyWaiters completes reads and failed writes. The apply goroutine responds to applied ones.
+func (r *Replica) notifyWaiters(eff *effects) {
+	for _, a := range eff.failedWrites {
 		r.release(int64(len(a.refs)), int64(a.bytes))
 		for _, ref := range a.refs {
 			ref.waiter.Done(ref.tag, kv.Result{}, a.err)
 		}
 	}
-	for _, a := range eff.Reads {
-		r.release(int64(len(a.Waiters)), 0)
-		for _, w := range a.Waiters {
-			w.Ready(a.Err)
+	for _, a := range eff.completedReads {
+		r.release(int64(len(a.waiters)), 0)
+		for _, w := range a.waiters {
+			w.Ready(a.err)
 		}
 	}
 }
 
-// drain fails all remaining operations when the replica ends.
-func (r *Replica) drain() {
+// failRemaining fails all remaining operations when the replica ends.
+func (r *Replica) failRemaining() {
 	r.stopping.Store(true)
 	r.inbox.close()
-	left, _ := r.inbox.take()
-	r.enqueue(left)
-	r.eff.reset()
-	r.core.stop(&r.eff)
-	r.respond(&r.eff)
+	left, _ := r.inbox.dequeueAll()
+	r.dispatchRequests(left)
+	r.effects.reset()
+	r.core.failAll(&r.effects)
+	r.notifyWaiters(&r.effects)
 }
 
 // runApply is the apply goroutine.
 func (r *Replica) runApply() {
 	var results []kv.Result
 	for open := true; open; {
-		<-r.tasks.wake
-		var tasks *[]*ApplyTask
-		tasks, open = r.tasks.take()
+		<-r.applyQueue.wake
+		var tasks *[]*applyTask
+		tasks, open = r.applyQueue.dequeueAll()
 		for _, t := range *tasks {
 			if r.failed.Load() {
-				r.abandon(t)
+				r.failTask(t)
 				continue
 			}
 			var err error
-			if results, err = r.applyTask(t, results); err != nil {
+			if results, err = r.runApplyTask(t, results); err != nil {
 				r.fail(err)
-				r.abandon(t)
+				r.failTask(t)
 			}
 		}
 	}
 }
 
-// abandon fails the waiters of a task that will not run.
-func (r *Replica) abandon(t *ApplyTask) {
-	for _, f := range t.waiters {
+// failTask fails the waiters of a task that will not run.
+func (r *Replica) failTask(t *applyTask) {
+	for _, f := range t.pending {
 		if f == nil {
 			continue
 		}
@@ -341,30 +343,30 @@ func (r *Replica) abandon(t *ApplyTask) {
 	}
 }
 
-func (r *Replica) applyTask(t *ApplyTask, results []kv.Result) ([]kv.Result, error) {
+func (r *Replica) runApplyTask(t *applyTask, results []kv.Result) ([]kv.Result, error) {
 	switch {
-	case t.View:
+	case t.takeView:
 		view := r.store.View()
-		r.onCore(func(c *Core) { c.Viewed(view) })
+		r.enqueueCall(func(c *core) { c.ViewTaken(view) })
 		return results, nil
-	case t.save:
+	case t.saveSnapshot:
 		r.saveInBackground(r.store.View())
 		return results, nil
-	case t.Restore != nil:
-		r.store.Restore(t.Restore)
-		r.applied.Store(t.Restore.State().Index)
+	case t.restore != nil:
+		r.store.Restore(t.restore)
+		r.applied.Store(t.restore.State().Index)
 	}
 	results, err := r.applyEntries(t, results)
 	if err == nil {
-		r.inbox.put(func(e *raftWork) { e.applied = append(e.applied, t) })
+		r.inbox.enqueue(func(e *coreWork) { e.applied = append(e.applied, t) })
 	}
 	return results, err
 }
 
 // applyEntries applies the entries of a task and answers their waiters.
-func (r *Replica) applyEntries(t *ApplyTask, results []kv.Result) ([]kv.Result, error) {
-	for i, e := range t.Entries {
-		if m := t.Memberships[e.GetIndex()]; m != nil {
+func (r *Replica) applyEntries(t *applyTask, results []kv.Result) ([]kv.Result, error) {
+	for i, e := range t.entries {
+		if m := t.memberships[e.GetIndex()]; m != nil {
 			r.store.SetMembership(e.GetIndex(), e.GetTerm(), m)
 			r.applied.Store(e.GetIndex())
 			continue
@@ -375,23 +377,23 @@ func (r *Replica) applyEntries(t *ApplyTask, results []kv.Result) ([]kv.Result, 
 			return results, fmt.Errorf("entry %d cannot be applied: %w", e.GetIndex(), err)
 		}
 		r.applied.Store(e.GetIndex())
-		if t.waiters != nil && t.waiters[i] != nil {
-			r.respondEntry(t, i, results)
+		if t.pending != nil && t.pending[i] != nil {
+			r.respondToWrites(t, i, results)
 		}
 		clear(results) // releases the values
 	}
 	return results, nil
 }
 
-// respondEntry calls the waiters of the i-th entry.
-func (r *Replica) respondEntry(t *ApplyTask, i int, results []kv.Result) {
-	f := t.waiters[i]
-	t.waiters[i] = nil
-	applied := time.Since(r.core.began)
+// respondToWrites calls the waiters of the i-th entry.
+func (r *Replica) respondToWrites(t *applyTask, i int, results []kv.Result) {
+	f := t.pending[i]
+	t.pending[i] = nil
+	applied := time.Since(r.core.startTime)
 	r.release(int64(len(f.refs)), int64(f.bytes))
 	for j, ref := range f.refs {
 		ref.waiter.Done(ref.tag, results[j], nil)
 	}
-	r.core.histograms.measureWrites(f, t.committed, applied, time.Since(r.core.began))
+	r.core.histograms.recordWrites(f, t.committedAt, applied, time.Since(r.core.startTime))
 	f.free()
 }

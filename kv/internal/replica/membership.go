@@ -13,25 +13,25 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// Change is a membership change under way. Its steps: learners catch up, the leader
+// pendingChange is a membership change under way. Its steps: learners catch up, the leader
 // proposes the change, raft enters and leaves the joint configuration, and a majority
 // learns of it.
-type Change struct {
-	next   ChangeFunc
-	done   func(*kvv1.Membership, error)
-	term   uint64 // of the proposal; 0 if not yet proposed
-	leaves bool   // once proposed: this node loses its vote
+type pendingChange struct {
+	next      ChangeFunc
+	done      func(*kvv1.Membership, error)
+	term      uint64 // of the proposal; 0 if not yet proposed
+	losesVote bool   // once proposed: this node loses its vote
 }
 
 var errChangeUnknown = fmt.Errorf("%w: the membership change may still finish", ErrUnknownOutcome)
 
 // Init makes a cluster in which the members vote: this node, and others whose logs are empty, too.
-func (c *Core) Init(clusterID uint64, members ...*kvv1.Member) (created bool, err error) {
+func (c *core) Init(clusterID uint64, members ...*kvv1.Member) (created bool, err error) {
 	if c.membership.GetClusterId() != 0 {
 		return false, nil
 	}
 	if last, err := c.log.LastIndex(); err != nil || last != 0 {
-		return false, fmt.Errorf("%w: the log is not empty: this node is joining a cluster", ErrRefused)
+		return false, fmt.Errorf("%w: the log is not empty: this node is joining a cluster", ErrRejected)
 	}
 	m := &kvv1.Membership{ClusterId: clusterID, Nodes: members}
 	var peers []raft.Peer
@@ -49,13 +49,13 @@ func (c *Core) Init(clusterID uint64, members ...*kvv1.Member) (created bool, er
 	// Set the membership now, so that a repeated Init changes nothing. The entries repeat it.
 	c.membership = m
 	// Raft refuses to campaign until these entries are applied.
-	c.campaignAt = uint64(len(members))
+	c.campaignIndex = uint64(len(members))
 	return true, nil
 }
 
-// Change starts a membership change on the leader, unless another is under way, and calls
+// ChangeMembership starts a membership change on the leader, unless another is under way, and calls
 // done with its result. It returns nil if done was already called.
-func (c *Core) Change(next ChangeFunc, done func(*kvv1.Membership, error)) *Change {
+func (c *core) ChangeMembership(next ChangeFunc, done func(*kvv1.Membership, error)) *pendingChange {
 	if c.role != raft.StateLeader {
 		done(nil, ErrNotLeader)
 		return nil
@@ -64,12 +64,12 @@ func (c *Core) Change(next ChangeFunc, done func(*kvv1.Membership, error)) *Chan
 	switch {
 	case err != nil:
 		done(nil, err)
-	case request == nil && c.settled():
+	case request == nil && c.isMembershipStable():
 		done(c.membership, nil)
 	case c.change != nil:
-		done(nil, refused("another membership change is under way"))
+		done(nil, rejectf("another membership change is under way"))
 	default:
-		ch := &Change{next: next, done: done}
+		ch := &pendingChange{next: next, done: done}
 		c.change = ch
 		c.advanceChange()
 		return ch
@@ -79,41 +79,41 @@ func (c *Core) Change(next ChangeFunc, done func(*kvv1.Membership, error)) *Chan
 
 // CancelChange stops waiting for a change. The change may still take effect if it was
 // proposed. CancelChange ignores nil, which Change returns for a finished change.
-func (c *Core) CancelChange(ch *Change, cause error) {
+func (c *core) CancelChange(ch *pendingChange, cause error) {
 	if ch == nil || c.change != ch {
 		return
 	}
 	request, _ := ch.next(c.membership)
-	reason := cmp.Or(c.lagging(request), "raft held it back")
+	reason := cmp.Or(c.describeLaggingLearner(request), "raft held it back")
 	c.abandonChange(fmt.Errorf("not proposed: %s: %w", reason, cause), fmt.Errorf("%w: %w", errChangeUnknown, cause))
 }
 
 // advanceChange takes the next step of the change under way, if it is due.
-func (c *Core) advanceChange() {
+func (c *core) advanceChange() {
 	ch := c.change
-	if ch == nil || joint(c.membership) || c.applied < c.confIndex {
+	if ch == nil || isJoint(c.membership) || c.applied < c.confIndex {
 		return // raft accepts no change before the last one has ended
 	}
 	request, err := ch.next(c.membership)
 	switch {
 	case err != nil:
-		c.endChange(err)
+		c.finishChange(err)
 	case request == nil && c.role != raft.StateLeader:
 		c.abandonChange(nil, errChangeUnknown)
 	case request == nil:
-		if c.settled() {
-			c.endChange(nil)
+		if c.isMembershipStable() {
+			c.finishChange(nil)
 		}
 	case c.role != raft.StateLeader || ch.term > 0:
 		return // the log will tell
-	case c.lagging(request) == "":
+	case c.describeLaggingLearner(request) == "":
 		if err := c.proposeChange(request); err != nil {
-			c.endChange(err)
+			c.finishChange(err)
 		}
 	}
 }
 
-func (c *Core) endChange(err error) {
+func (c *core) finishChange(err error) {
 	ch := c.change
 	c.change = nil
 	if err != nil {
@@ -126,46 +126,46 @@ func (c *Core) endChange(err error) {
 // abandonChange ends the change under way, because this node no longer leads or its caller
 // gave up. A change that was not proposed fails with refused. The outcome of another is
 // unknown, unless a majority knows it.
-func (c *Core) abandonChange(refused, unknown error) {
+func (c *core) abandonChange(refused, unknown error) {
 	if c.change == nil {
 		return
 	}
-	switch reached := c.reached(); {
-	case reached && c.applied >= c.confIndex && c.majorityKnows():
-		c.endChange(nil)
+	switch reached := c.isChangeInEffect(); {
+	case reached && c.applied >= c.confIndex && c.quorumKnowsVoters():
+		c.finishChange(nil)
 	case reached || c.change.term > 0:
-		c.endChange(unknown)
+		c.finishChange(unknown)
 	default:
-		c.endChange(refused)
+		c.finishChange(refused)
 	}
 }
 
-// reached reports whether the membership is what the change under way wants.
-func (c *Core) reached() bool {
+// isChangeInEffect reports whether the membership is what the change under way wants.
+func (c *core) isChangeInEffect() bool {
 	request, err := c.change.next(c.membership)
 	return request == nil && err == nil
 }
 
-// settled reports whether the new voters can elect a leader without this node.
-func (c *Core) settled() bool { return !c.removed() && c.majorityKnows() }
+// isMembershipStable reports whether the new voters can elect a leader without this node.
+func (c *core) isMembershipStable() bool { return !c.hasLostVote() && c.quorumKnowsVoters() }
 
-// catchUpSlack is how many entries a learner may lack when it gets a vote. A few don't
+// maxCatchUpLag is how many entries a learner may lack when it gets a vote. A few don't
 // delay the cluster.
-const catchUpSlack = 256
+const maxCatchUpLag = 256
 
-func caughtUp(p Progress, last uint64) bool {
-	return p.Replicating && p.RecentActive && p.Match+catchUpSlack >= last
+func isCaughtUp(p Progress, last uint64) bool {
+	return p.Replicating && p.RecentActive && p.Match+maxCatchUpLag >= last
 }
 
-// lagging describes a learner that must catch up before a change gives it a vote. It
+// describeLaggingLearner describes a learner that must catch up before a change gives it a vote. It
 // returns "" if there is none.
-func (c *Core) lagging(request *raftpb.ConfChangeV2) (text string) {
+func (c *core) describeLaggingLearner(request *raftpb.ConfChangeV2) (text string) {
 	last, _ := c.log.LastIndex()
 	c.visitProgress(func(p Progress) {
 		promoted := slices.ContainsFunc(request.GetChanges(), func(s *raftpb.ConfChangeSingle) bool {
 			return s.GetType() == raftpb.ConfChangeAddNode && s.GetNodeId() == p.ID
 		})
-		if promoted && !caughtUp(p, last) {
+		if promoted && !isCaughtUp(p, last) {
 			text = fmt.Sprintf("node %d has not caught up: it has index %d of %d", p.ID, p.Match, last)
 			if p.Problem != "" {
 				text += "; " + p.Problem
@@ -176,7 +176,7 @@ func (c *Core) lagging(request *raftpb.ConfChangeV2) (text string) {
 }
 
 // proposeChange passes a change to raft. If raft takes none now, the next tick tries again.
-func (c *Core) proposeChange(request *raftpb.ConfChangeV2) error {
+func (c *core) proposeChange(request *raftpb.ConfChangeV2) error {
 	_, data, err := raftpb.MarshalConfChange(request)
 	if err != nil {
 		return err
@@ -195,16 +195,16 @@ func (c *Core) proposeChange(request *raftpb.ConfChangeV2) error {
 		return err
 	}
 	c.change.term = c.term
-	c.change.leaves = slices.ContainsFunc(request.GetChanges(), func(s *raftpb.ConfChangeSingle) bool {
+	c.change.losesVote = slices.ContainsFunc(request.GetChanges(), func(s *raftpb.ConfChangeSingle) bool {
 		return s.GetNodeId() == c.cfg.ID && s.GetType() != raftpb.ConfChangeAddNode
 	})
-	c.count.MembershipChanges++
+	c.counters.MembershipChanges++
 	return nil
 }
 
 // applyConfChange passes a committed configuration change to raft and derives the new
 // membership. It must run before raft receives the entry's MsgStorageApplyResp (pitfall 9).
-func (c *Core) applyConfChange(e *raftpb.Entry, t *ApplyTask, eff *Effects) {
+func (c *core) applyConfChange(e *raftpb.Entry, t *applyTask, eff *effects) {
 	var cc raftpb.ConfChangeI
 	if e.GetType() == raftpb.EntryConfChange {
 		v1 := new(raftpb.ConfChange)
@@ -219,40 +219,42 @@ func (c *Core) applyConfChange(e *raftpb.Entry, t *ApplyTask, eff *Effects) {
 	mustUnmarshal(e, cc.AsV2().GetContext(), context)
 
 	if replacesVoters(c.membership, cc.AsV2()) {
-		c.announceVoters() // must precede ApplyConfChange, because a removed leader can't propose
+		c.proposeVoterBarrier() // must precede ApplyConfChange, because a removed leader can't propose
 	}
 	c.membership = nextMembership(c.membership, c.rn.ApplyConfChange(cc), context)
 	c.confIndex = e.GetIndex()
 	for _, n := range context.GetNodes() {
-		c.heardAt[n.GetId()] = c.ticks // a new node needs time to answer
+		c.lastContact[n.GetId()] = c.ticks // a new node needs time to answer
 	}
-	if t.Memberships == nil {
-		t.Memberships = make(map[uint64]*kvv1.Membership)
+	if t.memberships == nil {
+		t.memberships = make(map[uint64]*kvv1.Membership)
 	}
-	t.Memberships[e.GetIndex()] = c.membership
-	eff.Membership = c.membership
+	t.memberships[e.GetIndex()] = c.membership
+	eff.membership = c.membership
 }
 
-// announceVoters proposes an empty entry after the commit of a change of voters. A follower
+// proposeVoterBarrier proposes an empty entry after the commit of a change of voters. A follower
 // that does not know of the commit still needs votes from the former voters. If they are
-// gone when the leader dies, it can't win an election. votersKnownAt is the first index
-// that was not sent before the commit. Once an entry at votersKnownAt is committed, the
+// gone when the leader dies, it can't win an election. voterBarrierIndex is the first index
+// that was not sent before the commit. Once an entry at voterBarrierIndex is committed, the
 // cluster survives the death of any minority:
 //
 //   - The append with that entry also carried a commit index that covers the change. So a
 //     majority of the new voters knows the change, and at least one of them survives.
 //   - A voter that does not know the change lacks the entry. Its log is shorter, so it
 //     votes for the survivor that knows.
-func (c *Core) announceVoters() {
-	c.votersKnownAt = 0
+func (c *core) proposeVoterBarrier() {
+	c.voterBarrierIndex = 0
 	m := &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(c.cfg.ID), Entries: []*raftpb.Entry{{}}}
 	if c.role == raft.StateLeader && c.rn.Step(m) == nil { // fails during a leadership transfer; the next tick tries again
-		c.votersKnownAt = c.sent.in(c.term).index + 1
+		c.voterBarrierIndex = c.sent.forTerm(c.term).index + 1
 	}
 }
 
-// majorityKnows reports whether a majority knows the last change of voters.
-func (c *Core) majorityKnows() bool { return c.votersKnownAt > 0 && c.applied >= c.votersKnownAt }
+// quorumKnowsVoters reports whether a majority knows the last change of voters.
+func (c *core) quorumKnowsVoters() bool {
+	return c.voterBarrierIndex > 0 && c.applied >= c.voterBarrierIndex
+}
 
 // mustUnmarshal decodes part of a committed entry. It panics on failure, because nodes
 // would otherwise diverge.
@@ -262,11 +264,11 @@ func mustUnmarshal(e *raftpb.Entry, data []byte, m proto.Message) {
 	}
 }
 
-// leaveJoint leaves a joint configuration. Raft tries to do so whenever it applies an
+// maybeLeaveJoint leaves a joint configuration. Raft tries to do so whenever it applies an
 // entry. The attempt fails during a leadership transfer, and an idle cluster has no later
 // entry.
-func (c *Core) leaveJoint() {
-	if c.role != raft.StateLeader || !joint(c.membership) {
+func (c *core) maybeLeaveJoint() {
+	if c.role != raft.StateLeader || !isJoint(c.membership) {
 		return
 	}
 	if last, err := c.log.LastIndex(); err != nil || last != c.applied {

@@ -14,13 +14,17 @@ import (
 // A change may wait until an abandoned earlier change is applied. Then it succeeds if the
 // membership is as requested, or fails with the reason why the request has become
 // impossible.
-func TestChangeOvertakenByOneGivenUp(t *testing.T) {
-	type change = func(*Core, func(*kvv1.Membership, error)) *Change
+func TestChangeAfterCanceledChange(t *testing.T) {
+	type change = func(*core, func(*kvv1.Membership, error)) *pendingChange
 	voters := func(ids ...uint64) change {
-		return func(c *Core, done func(*kvv1.Membership, error)) *Change { return c.Change(SetVoters(ids, true), done) }
+		return func(c *core, done func(*kvv1.Membership, error)) *pendingChange {
+			return c.ChangeMembership(SetVoters(ids, true), done)
+		}
 	}
 	remove := func(id uint64) change {
-		return func(c *Core, done func(*kvv1.Membership, error)) *Change { return c.Change(RemoveNode(id), done) }
+		return func(c *core, done func(*kvv1.Membership, error)) *pendingChange {
+			return c.ChangeMembership(RemoveNode(id), done)
+		}
 	}
 	for _, test := range []struct {
 		name            string
@@ -35,40 +39,40 @@ func TestChangeOvertakenByOneGivenUp(t *testing.T) {
 		{"removal of what is removed", remove(5), remove(5), []uint64{1, 2, 3}, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			env := formed(t, 5)
+			env := formedCluster(t, 5)
 			leader := env.nodes[0]
 			var unknown error
 			first := test.givenUp(leader.core, func(_ *kvv1.Membership, err error) { unknown = err })
 			leader.core.CancelChange(first, errors.New("given up"))
 			require.ErrorIs(t, unknown, ErrUnknownOutcome, "the change that was given up gets %v", unknown)
 			// Raft accepts no proposals during a leadership transfer.
-			leader.core.Transfer(2, func(error) {})
-			heard, result := 0, error(nil)
-			require.NotNil(t, test.second(leader.core, func(_ *kvv1.Membership, err error) { heard, result = heard+1, err }))
+			leader.core.TransferLeadership(2, func(error) {})
+			calls, result := 0, error(nil)
+			require.NotNil(t, test.second(leader.core, func(_ *kvv1.Membership, err error) { calls, result = calls+1, err }))
 			for range 4 * leader.core.cfg.ElectionTicks {
-				env.settleWithout(raftpb.MsgTimeoutNow)
+				env.tickDropping(raftpb.MsgTimeoutNow)
 			}
-			assert.Equal(t, 1, heard)
+			assert.Equal(t, 1, calls)
 			if test.problem == "" {
 				assert.NoError(t, result)
 			} else {
-				assert.ErrorIs(t, result, ErrRefused)
+				assert.ErrorIs(t, result, ErrRejected)
 				assert.ErrorContains(t, result, test.problem)
 			}
-			assert.Equal(t, test.voters, sorted(leader.core.membership.GetVoters()))
+			assert.Equal(t, test.voters, sortedIDs(leader.core.membership.GetVoters()))
 		})
 	}
 }
 
-// settleWithout runs one tick and loses all messages of one type.
-func (env *randomCluster) settleWithout(lost raftpb.MessageType) {
+// tickDropping runs one tick and loses all messages of one type.
+func (env *testCluster) tickDropping(lost raftpb.MessageType) {
 	for _, n := range env.nodes {
 		n.core.Tick()
-		n.pump()
+		n.runUntilIdle()
 	}
-	for len(env.wire) > 0 {
-		if env.wire[0].GetType() == lost {
-			env.wire = env.wire[1:]
+	for len(env.inFlight) > 0 {
+		if env.inFlight[0].GetType() == lost {
+			env.inFlight = env.inFlight[1:]
 			continue
 		}
 		env.deliver(0)

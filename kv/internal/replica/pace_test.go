@@ -15,7 +15,7 @@ import (
 
 // A leader with a much slower disk than a majority of the others hands over once. Otherwise nobody
 // hands over, however slow or noisy the disks are.
-func TestSlowDiskDoesNotLead(t *testing.T) {
+func TestSlowLeaderTransfersLeadership(t *testing.T) {
 	const hangs = time.Hour
 	steady := func(disks ...time.Duration) func(int) time.Duration {
 		return func(node int) time.Duration { return disks[node] }
@@ -42,7 +42,7 @@ func TestSlowDiskDoesNotLead(t *testing.T) {
 		{"all are very noisy", noise(500 * time.Millisecond), 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			env := newRandomCluster(t, 3, 200, 1) // an election timeout of 2 s
+			env := newTestCluster(t, 3, 200, 1) // an election timeout of 2 s
 			env.form()
 			terms := len(env.leaders)
 			var due [3]time.Time
@@ -62,10 +62,10 @@ func TestSlowDiskDoesNotLead(t *testing.T) {
 						n.apply()
 					}
 				}
-				for len(env.wire) > 0 {
+				for len(env.inFlight) > 0 {
 					env.deliver(0)
 				}
-				if leader := env.leader(); leader > 0 && len(env.open) == 0 {
+				if leader := env.leader(); leader > 0 && len(env.pendingWaiters) == 0 {
 					env.nodes[leader-1].propose(1)
 				}
 			}
@@ -81,23 +81,23 @@ func TestFrozenLeaderStepsDown(t *testing.T) {
 	for name, leader := range map[string]uint64{"after an election": 1, "after a transfer": 2} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var disks []*disk
+				var disks []*testWAL
 				_, all := startReplicas(t, 3, func(c *Config) {
-					disks = append(disks, newDisk(t))
-					c.Journal = disks[len(disks)-1]
-					c.SaveAfter = 1 << 30
+					disks = append(disks, newTestWAL(t))
+					c.WAL = disks[len(disks)-1]
+					c.SnapshotThreshold = 1 << 30
 					c.Tick = electionTimeout / time.Duration(c.ElectionTicks)
 				})
-				form(t, all)
+				formCluster(t, all)
 				_, err := all[0].TransferLeadership(t.Context(), leader)
 				require.NoError(t, err)
 				frozen := all[leader-1]
 				_, err = put(frozen, "key", "before")
 				require.NoError(t, err)
 
-				disks[leader-1].held.Store(true)
-				t.Cleanup(func() { close(disks[leader-1].free) })
-				inFlight := make(once, 1)
+				disks[leader-1].stalled.Store(true)
+				t.Cleanup(func() { close(disks[leader-1].resume) })
+				inFlight := make(chanWaiter, 1)
 				command := kv.Command{Kind: kv.KindPut, Key: []byte("key"), Value: []byte("in flight")}
 				require.NoError(t, frozen.Submit([]Write{{Command: command, Waiter: inFlight}}))
 				time.Sleep((stallTimeouts + 1) * electionTimeout)
@@ -119,21 +119,21 @@ func TestFrozenLeaderStepsDown(t *testing.T) {
 // A former leader that receives the heartbeats of its successor, but none of its entries, does not keep its clients
 // waiting for ever.
 func TestFormerLeaderBoundsItsWaitForOutcomes(t *testing.T) {
-	env := formed(t, 3)
+	env := formedCluster(t, 3)
 	former := env.nodes[0]
 	former.propose(1)
-	env.settleWithout(raftpb.MsgApp)
-	env.nodes[1].takeOver(former.core.term)
+	env.tickDropping(raftpb.MsgApp)
+	env.nodes[1].stepTimeoutNow(former.core.term)
 	timeout := former.core.cfg.ElectionTicks
 	for range 2 * timeout {
-		env.settleWithout(raftpb.MsgApp)
+		env.tickDropping(raftpb.MsgApp)
 	}
 	require.EqualValues(t, 2, former.core.leader)
-	require.Len(t, env.open, 1, "writes that still wait for their true outcome")
+	require.Len(t, env.pendingWaiters, 1, "writes that still wait for their true outcome")
 
-	for range (outcomeTimeouts - 1) * timeout {
-		env.settleWithout(raftpb.MsgApp)
+	for range (maxOutcomeTimeouts - 1) * timeout {
+		env.tickDropping(raftpb.MsgApp)
 	}
-	assert.Empty(t, env.open)
+	assert.Empty(t, env.pendingWaiters)
 	assert.Equal(t, 1, env.unknown)
 }

@@ -40,101 +40,101 @@ func TestRandomCluster(t *testing.T) {
 	}
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			env := newRandomCluster(t, 4, 5, seed)
+			env := newTestCluster(t, 4, 5, seed)
 			for _, n := range env.nodes {
-				n.core.cfg.Batching = env.batching()
+				n.core.cfg.Batching = env.randomBatching()
 			}
-			env.grows = true
+			env.addsAndRemovesNodes = true
 			env.form()
 			for range 6000 {
 				env.step()
 			}
-			env.heal()
+			env.healAndVerify()
 			t.Logf("%d writes acknowledged of %d, %d unknown, %d reads, %d under a lease; %d leaders, %d snapshots, %d changes",
-				len(env.acked), env.written, env.unknown, env.readsDone, env.leaseReads(), len(env.leaders), env.installed, env.changed)
+				len(env.acked), env.submitted, env.unknown, env.readsDone, env.leaseReads(), len(env.leaders), env.snapshotsInstalled, env.changesDone)
 		})
 	}
 }
 
-// randomCluster contains the cores, the messages in flight, and the results that clients
+// testCluster contains the cores, the messages in flight, and the results that clients
 // have seen.
-type randomCluster struct {
-	t             *testing.T
-	rng           *rand.Rand
-	now           time.Time
-	nodes         []*randomNode
-	wire          []*raftpb.Message
-	grows         bool // the test adds and removes nodes
-	electionTicks int
-	cut           uint64  // isolated node; 0 if none
-	loss          float64 // share of messages lost
+type testCluster struct {
+	t                   *testing.T
+	rng                 *rand.Rand
+	now                 time.Time
+	nodes               []*testNode
+	inFlight            []*raftpb.Message
+	addsAndRemovesNodes bool // the test adds and removes nodes
+	electionTicks       int
+	partitioned         uint64  // isolated node; 0 if none
+	lossRate            float64 // share of messages lost
 
-	written, unknown, readsDone int
-	installed, changed          int
-	acked                       map[string]uint64            // index of each acknowledged write; every key is written once
-	refused                     map[string]bool              // writes that certainly have no effect
-	entries                     map[uint64][sha256.Size]byte // hash of the entry applied at each index, on any node
-	leaders                     map[uint64]uint64            // by term
-	open                        map[int]bool                 // unanswered waiters
-	waiters                     int
-	highest                     uint64 // highest revision that a client has seen
+	submitted, unknown, readsDone   int
+	snapshotsInstalled, changesDone int
+	acked                           map[string]uint64            // index of each acknowledged write; every key is written once
+	rejected                        map[string]bool              // writes that certainly have no effect
+	entryHashes                     map[uint64][sha256.Size]byte // hash of the entry applied at each index, on any node
+	leaders                         map[uint64]uint64            // by term
+	pendingWaiters                  map[int]bool                 // unanswered waiters
+	lastWaiterID                    int
+	maxRevisionSeen                 uint64 // highest revision that a client has seen
 }
 
-// randomNode is a core whose log and store work only when the test tells them to.
-type randomNode struct {
-	*stepped
+// testNode is a core whose log and store work only when the test tells them to.
+type testNode struct {
+	*manualReplica
 
-	env     *randomCluster
-	id      uint64
-	log     savingLog
-	durable *kv.View          // last saved snapshot, or nil
-	written *raftpb.HardState // of the last durable append
-	synced  *raftpb.HardState // as of the last sync, caused by entries or a vote
-	term    uint64
-	index   uint64 // applied
-	ticked  int64  // ticks that had fired when it last handled one
+	env           *testCluster
+	id            uint64
+	log           snapshottingLog
+	savedSnapshot *kv.View          // last saved snapshot, or nil
+	written       *raftpb.HardState // of the last durable append
+	synced        *raftpb.HardState // as of the last sync, caused by entries or a vote
+	term          uint64
+	index         uint64 // applied
+	lastTick      int64  // ticks that had fired when it last handled one
 
-	newVoters uint64 // index of the last change of voters that the node applied
+	voterChangeIndex uint64 // index of the last change of voters that the node applied
 }
 
-func newRandomCluster(t *testing.T, count, electionTicks int, seed uint64) *randomCluster {
+func newTestCluster(t *testing.T, count, electionTicks int, seed uint64) *testCluster {
 	t.Helper()
-	env := &randomCluster{
+	env := &testCluster{
 		t: t, rng: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(1700000000, 0),
-		acked: make(map[string]uint64), refused: make(map[string]bool), entries: make(map[uint64][sha256.Size]byte),
-		leaders: make(map[uint64]uint64), open: make(map[int]bool),
+		acked: make(map[string]uint64), rejected: make(map[string]bool), entryHashes: make(map[uint64][sha256.Size]byte),
+		leaders: make(map[uint64]uint64), pendingWaiters: make(map[int]bool),
 	}
 	env.electionTicks = electionTicks
 	for range count {
-		env.start()
+		env.addNode()
 	}
 	return env
 }
 
-// founded returns a cluster of one node, and others that may join.
-func founded(t *testing.T, count int) *randomCluster {
+// bootstrappedCluster returns a cluster of one node, and others that may join.
+func bootstrappedCluster(t *testing.T, count int) *testCluster {
 	t.Helper()
-	env := newRandomCluster(t, count, 10, 1)
-	env.found()
+	env := newTestCluster(t, count, 10, 1)
+	env.bootstrap()
 	return env
 }
 
-// formed returns a cluster of three voters, and of learners beyond them.
-func formed(t *testing.T, count int) *randomCluster {
+// formedCluster returns a cluster of three voters, and of learners beyond them.
+func formedCluster(t *testing.T, count int) *testCluster {
 	t.Helper()
-	env := newRandomCluster(t, count, 10, 1)
+	env := newTestCluster(t, count, 10, 1)
 	env.form()
 	env.settle()
 	return env
 }
 
-// takeOver delivers the leader's MsgTimeoutNow.
-func (n *randomNode) takeOver(term uint64) {
+// stepTimeoutNow delivers the leader's MsgTimeoutNow.
+func (n *testNode) stepTimeoutNow(term uint64) {
 	n.core.Step(&raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: new(n.core.leader), To: &n.id, Term: &term})
 }
 
-// batching returns a random strategy with small random limits.
-func (env *randomCluster) batching() Batching {
+// randomBatching returns a random strategy with small random limits.
+func (env *testCluster) randomBatching() Batching {
 	return Batching{
 		Strategy: []string{BatchNone, BatchGreedy, BatchLinger}[env.rng.IntN(3)],
 		MaxCount: 1 + env.rng.IntN(10), MaxBytes: 1 + env.rng.IntN(500),
@@ -142,24 +142,24 @@ func (env *randomCluster) batching() Batching {
 	}
 }
 
-// start adds an empty node with the next id.
-func (env *randomCluster) start() *randomNode {
+// addNode adds an empty node with the next id.
+func (env *testCluster) addNode() *testNode {
 	env.t.Helper()
-	n := &randomNode{env: env, id: uint64(len(env.nodes) + 1), written: &raftpb.HardState{}, synced: &raftpb.HardState{}}
-	n.log = savingLog{storage.NewMemory(), n}
+	n := &testNode{env: env, id: uint64(len(env.nodes) + 1), written: &raftpb.HardState{}, synced: &raftpb.HardState{}}
+	n.log = snapshottingLog{storage.NewMemory(), n}
 	cfg := testConfig(n.id)
 	cfg.ElectionTicks, cfg.LogEntries, cfg.LogSize = env.electionTicks, 8, 4000
 	cfg.PackSize, cfg.AppendSize, cfg.InflightMsgs = 200, 300, 4
-	cfg.Send = func(ms []*raftpb.Message) { env.wire = append(env.wire, ms...) }
-	n.stepped = newStepped(env.t, cfg, n.log, kv.NewStore(), n.time)
+	cfg.Send = func(ms []*raftpb.Message) { env.inFlight = append(env.inFlight, ms...) }
+	n.manualReplica = newManualReplica(env.t, cfg, n.log, kv.NewStore(), n.time)
 	env.nodes = append(env.nodes, n)
 	return n
 }
 
-func (n *randomNode) member() *kvv1.Member { return memberFor(n.core) }
+func (n *testNode) member() *kvv1.Member { return memberFor(n.core) }
 
-// found makes the first node a cluster of one.
-func (env *randomCluster) found() {
+// bootstrap makes the first node a cluster of one.
+func (env *testCluster) bootstrap() {
 	env.t.Helper()
 	if _, err := env.nodes[0].core.Init(0xc1, env.nodes[0].member()); err != nil {
 		env.t.Fatal(err)
@@ -168,9 +168,9 @@ func (env *randomCluster) found() {
 }
 
 // form makes the first three nodes voters and the others learners.
-func (env *randomCluster) form() {
+func (env *testCluster) form() {
 	env.t.Helper()
-	env.found()
+	env.bootstrap()
 	first := env.nodes[0].core
 	failed := func(_ *kvv1.Membership, err error) {
 		if err != nil {
@@ -178,28 +178,28 @@ func (env *randomCluster) form() {
 		}
 	}
 	for _, n := range env.nodes[1:] {
-		first.Change(AddLearner(n.member()), failed)
+		first.ChangeMembership(AddLearner(n.member()), failed)
 		env.settle()
 	}
-	first.Change(SetVoters([]uint64{1, 2, 3}, true), failed)
+	first.ChangeMembership(SetVoters([]uint64{1, 2, 3}, true), failed)
 	env.settle()
 }
 
 // settle runs some ticks without any loss and completes all work.
-func (env *randomCluster) settle() {
+func (env *testCluster) settle() {
 	for range 5 {
 		env.now = env.now.Add(10 * time.Millisecond)
 		for _, n := range env.nodes {
 			n.core.Tick()
-			n.pump()
+			n.runUntilIdle()
 		}
-		for len(env.wire) > 0 {
+		for len(env.inFlight) > 0 {
 			env.deliver(0)
 		}
 	}
 }
 
-func (env *randomCluster) leader() uint64 {
+func (env *testCluster) leader() uint64 {
 	var leader, term uint64
 	for _, n := range env.nodes {
 		if n.core.role == raft.StateLeader && n.core.term >= term && n.core.membership.Member(n.id) != nil {
@@ -209,22 +209,22 @@ func (env *randomCluster) leader() uint64 {
 	return leader
 }
 
-func (env *randomCluster) node() *randomNode { return env.nodes[env.rng.IntN(len(env.nodes))] }
+func (env *testCluster) randomNode() *testNode { return env.nodes[env.rng.IntN(len(env.nodes))] }
 
 // step performs a random action.
-func (env *randomCluster) step() {
-	env.now = env.now.Add(walkStep)
-	n := env.node()
+func (env *testCluster) step() {
+	env.now = env.now.Add(stepDuration)
+	n := env.randomNode()
 	switch p := env.rng.IntN(1000); {
-	case p < 500 && len(env.wire) > 0:
+	case p < 500 && len(env.inFlight) > 0:
 		// Mostly deliver in order, like a connection.
 		i := 0
 		if env.rng.IntN(10) == 0 {
-			i = env.rng.IntN(len(env.wire))
+			i = env.rng.IntN(len(env.inFlight))
 		}
-		m := env.wire[i]
+		m := env.inFlight[i]
 		if m.GetType() != raftpb.MsgSnap && env.rng.IntN(20) == 0 {
-			env.wire = append(env.wire, copyMessage(m)) // duplicate
+			env.inFlight = append(env.inFlight, copyMessage(m)) // duplicate
 		}
 		env.deliver(i)
 		return
@@ -244,57 +244,57 @@ func (env *randomCluster) step() {
 	case p < 960:
 		n.core.compactNow()
 	case p < 970:
-		env.change()
+		env.changeMembership()
 	case p < 975:
-		n.core.Transfer(env.node().id, func(error) {})
+		n.core.TransferLeadership(env.randomNode().id, func(error) {})
 	case p < 985:
-		env.cut, env.loss = 0, 0
+		env.partitioned, env.lossRate = 0, 0
 	case p < 990:
-		env.cut = env.node().id
+		env.partitioned = env.randomNode().id
 	case p < 992:
-		env.loss = 0.3
+		env.lossRate = 0.3
 	case p < 993:
 		n.restart()
 	default:
-		n.core.ReportUnreachable(env.node().id)
+		n.core.ReportUnreachable(env.randomNode().id)
 	}
 	n.advance()
 }
 
-// savingLog saves a snapshot before each compaction, as a node with a journal does.
-type savingLog struct {
+// snapshottingLog saves a snapshot before each compaction, as a node with a journal does.
+type snapshottingLog struct {
 	*storage.Memory
-	node *randomNode
+	node *testNode
 }
 
-func (l savingLog) Compact(index uint64) error {
-	l.node.durable = l.node.store.View()
+func (l snapshottingLog) Compact(index uint64) error {
+	l.node.savedSnapshot = l.node.store.View()
 	return l.Memory.Compact(index)
 }
 
 // restart simulates a power cut. The node keeps its last snapshot, the durable entries after
 // it, and the hard state of the last sync. A snapshot that is being installed is completed.
-func (n *randomNode) restart() {
+func (n *testNode) restart() {
 	n.env.t.Helper()
-	for slices.ContainsFunc(n.appends, func(w journalWork) bool { return len(w.snapshots) > 0 }) {
+	for slices.ContainsFunc(n.appends, func(w walWork) bool { return len(w.snapshots) > 0 }) {
 		n.append()
 	}
-	var eff Effects
-	n.core.stop(&eff)
+	var eff effects
+	n.core.failAll(&eff)
 	for _, task := range n.applies {
-		for _, f := range task.waiters {
+		for _, f := range task.pending {
 			if f != nil {
-				eff.Failed = append(eff.Failed, FailedWrites{refs: f.refs, err: ErrUnknownOutcome})
+				eff.failedWrites = append(eff.failedWrites, failedWrites{refs: f.refs, err: ErrUnknownOutcome})
 			}
 		}
 	}
-	n.respond(&eff)
+	n.notifyWaiters(&eff)
 
 	meta := &raftpb.SnapshotMetadata{Index: new(uint64(0)), Term: new(uint64(0))}
 	store := kv.NewStore()
-	if n.durable != nil {
-		meta = MetadataOf(n.durable)
-		store.Restore(n.durable)
+	if n.savedSnapshot != nil {
+		meta = MetadataOf(n.savedSnapshot)
+		store.Restore(n.savedSnapshot)
 	}
 	last, _ := n.log.LastIndex() // never fails
 	for _, lost := range n.appends {
@@ -305,7 +305,7 @@ func (n *randomNode) restart() {
 	var entries []*raftpb.Entry
 	if last > meta.GetIndex() {
 		var err error
-		if entries, err = n.log.Entries(meta.GetIndex()+1, last+1, unlimited); err != nil {
+		if entries, err = n.log.Entries(meta.GetIndex()+1, last+1, noLimit); err != nil {
 			n.env.t.Fatal(err)
 		}
 	}
@@ -318,43 +318,43 @@ func (n *randomNode) restart() {
 	n.term, n.index, n.written = 0, 0, hs
 	cfg := n.core.cfg
 	cfg.Incarnation += 1000
-	n.stepped = newStepped(n.env.t, cfg, n.log, store, n.time)
+	n.manualReplica = newManualReplica(n.env.t, cfg, n.log, store, n.time)
 }
 
-// change asks the leader for a random set of one to three voters. In a growing cluster it
+// changeMembership asks the leader for a random set of one to three voters. In a growing cluster it
 // may also add or remove a node.
-func (env *randomCluster) change() {
+func (env *testCluster) changeMembership() {
 	leader := env.leader()
 	if leader == 0 {
 		return
 	}
 	c := env.nodes[leader-1].core
 	members := env.members(leader)
-	waiter, cancelled := env.waiter(), false
+	waiter, cancelled := env.newWaiter(), false
 	reached := func(*kvv1.Membership) bool { return true }
 	done := func(m *kvv1.Membership, err error) {
-		env.heard(waiter)
+		env.completeWaiter(waiter)
 		if err != nil {
 			return
 		}
-		env.changed++
+		env.changesDone++
 		if !reached(m) {
 			env.t.Fatalf("a change that asked for something else succeeds with %v", m)
 		}
 		if m == c.membership && !cancelled {
-			env.checkKnown(m, env.nodes[leader-1].newVoters)
+			env.checkElectable(m, env.nodes[leader-1].voterChangeIndex)
 		}
 	}
 	one := members[env.rng.IntN(len(members))]
-	var ch *Change
+	var ch *pendingChange
 	switch p := env.rng.IntN(4); {
-	case env.grows && p == 0 && len(members) < 6:
-		added := env.newcomer().member()
+	case env.addsAndRemovesNodes && p == 0 && len(members) < 6:
+		added := env.spareNode().member()
 		reached = func(m *kvv1.Membership) bool { return m.Member(added.GetId()) != nil }
-		ch = c.Change(AddLearner(added), done)
-	case env.grows && p == 1 && len(members) > 4:
+		ch = c.ChangeMembership(AddLearner(added), done)
+	case env.addsAndRemovesNodes && p == 1 && len(members) > 4:
 		reached = func(m *kvv1.Membership) bool { return m.Member(one.id) == nil }
-		ch = c.Change(RemoveNode(one.id), done)
+		ch = c.ChangeMembership(RemoveNode(one.id), done)
 	default:
 		var voters []uint64
 		count := 3
@@ -364,8 +364,8 @@ func (env *randomCluster) change() {
 		for _, i := range env.rng.Perm(len(members))[:min(count, len(members))] {
 			voters = append(voters, members[i].id)
 		}
-		reached = func(m *kvv1.Membership) bool { return slices.Equal(sorted(m.GetVoters()), sorted(voters)) }
-		ch = c.Change(SetVoters(voters, true), done)
+		reached = func(m *kvv1.Membership) bool { return slices.Equal(sortedIDs(m.GetVoters()), sortedIDs(voters)) }
+		ch = c.ChangeMembership(SetVoters(voters, true), done)
 	}
 	if ch != nil && env.rng.IntN(4) == 0 {
 		cancelled = true
@@ -374,10 +374,10 @@ func (env *randomCluster) change() {
 	env.nodes[leader-1].advance()
 }
 
-// checkKnown checks that the voters can elect a leader after the death of any minority.
+// checkElectable checks that the voters can elect a leader after the death of any minority.
 // For that, a majority must know the change of voters at the given index, and no other
 // voter may have a longer log.
-func (env *randomCluster) checkKnown(m *kvv1.Membership, change uint64) {
+func (env *testCluster) checkElectable(m *kvv1.Membership, change uint64) {
 	env.t.Helper()
 	type end struct{ term, index uint64 }
 	var knowing []end
@@ -404,18 +404,18 @@ func (env *randomCluster) checkKnown(m *kvv1.Membership, change uint64) {
 	}
 }
 
-// newcomer returns a node that has never been a member.
-func (env *randomCluster) newcomer() *randomNode {
+// spareNode returns a node that has never been a member.
+func (env *testCluster) spareNode() *testNode {
 	last := env.nodes[len(env.nodes)-1]
-	if m := env.newest(); m.Member(last.id) != nil || slices.Contains(m.GetRemovedIds(), last.id) {
-		last = env.start()
-		last.core.cfg.Batching = env.batching()
+	if m := env.latestMembership(); m.Member(last.id) != nil || slices.Contains(m.GetRemovedIds(), last.id) {
+		last = env.addNode()
+		last.core.cfg.Batching = env.randomBatching()
 	}
 	return last
 }
 
-// newest returns the membership of the node that has applied most.
-func (env *randomCluster) newest() *kvv1.Membership {
+// latestMembership returns the membership of the node that has applied most.
+func (env *testCluster) latestMembership() *kvv1.Membership {
 	most := env.nodes[0]
 	for _, n := range env.nodes {
 		if n.core.applied > most.core.applied {
@@ -426,7 +426,7 @@ func (env *randomCluster) newest() *kvv1.Membership {
 }
 
 // members returns the members that a node knows.
-func (env *randomCluster) members(id uint64) (nodes []*randomNode) {
+func (env *testCluster) members(id uint64) (nodes []*testNode) {
 	for _, m := range env.nodes[id-1].core.membership.GetNodes() {
 		nodes = append(nodes, env.nodes[m.GetId()-1])
 	}
@@ -442,22 +442,22 @@ func copyMessage(m *raftpb.Message) *raftpb.Message {
 }
 
 // deliver delivers the i-th message, or loses it.
-func (env *randomCluster) deliver(i int) {
-	m := env.wire[i]
-	env.wire = slices.Delete(env.wire, i, i+1)
+func (env *testCluster) deliver(i int) {
+	m := env.inFlight[i]
+	env.inFlight = slices.Delete(env.inFlight, i, i+1)
 	from, to := env.nodes[m.GetFrom()-1], env.nodes[m.GetTo()-1]
-	lost := from.id == env.cut || to.id == env.cut || env.rng.Float64() < env.loss
+	lost := from.id == env.partitioned || to.id == env.partitioned || env.rng.Float64() < env.lossRate
 	if m.GetType() == raftpb.MsgSnap {
 		index := m.GetSnapshot().GetMetadata().GetIndex()
-		view := from.core.snap.view
+		view := from.core.snapshots.view
 		gone := view == nil || view.State().Index != index
 		first, _ := from.log.FirstIndex() // never fails
-		if s := from.core.snap; gone && s.transfers[to.id].index == index && index+1 >= first && index >= from.core.confIndex {
+		if s := from.core.snapshots; gone && s.transfers[to.id].index == index && index+1 >= first && index >= from.core.confIndex {
 			env.t.Fatalf("node %d let go of the snapshot at index %d on its way to node %d", from.id, index, to.id)
 		}
 		lost = lost || gone
 		if !lost {
-			to.core.Install(m, carry(env.t, view))
+			to.core.StepSnapshot(m, roundTripSnapshot(env.t, view))
 		}
 		from.core.ReportSnapshot(to.id, !lost)
 		from.advance()
@@ -465,24 +465,24 @@ func (env *randomCluster) deliver(i int) {
 	if lost {
 		return
 	}
-	if to.core.role == raft.StateLeader && !to.core.sent.confirms(m) {
+	if to.core.role == raft.StateLeader && !to.core.sent.covers(m) {
 		env.t.Fatalf("node %d would not believe an honest %s", to.id, raft.DescribeMessage(m, describeEntry))
 	}
 	if m.GetType() != raftpb.MsgSnap {
-		to.rounds.answered(m, to.core)
+		to.readHeartbeats.recordResponse(m, to.core)
 		to.core.Step(m)
 	}
 	to.advance()
 }
 
 // advance does a round and checks the node.
-func (n *randomNode) advance() {
-	n.stepped.advance()
-	n.check()
+func (n *testNode) advance() {
+	n.manualReplica.advance()
+	n.checkInvariants()
 }
 
-// pump completes all work of the node.
-func (n *randomNode) pump() {
+// runUntilIdle completes all work of the node.
+func (n *testNode) runUntilIdle() {
 	n.advance()
 	for len(n.appends) > 0 || len(n.applies) > 0 {
 		n.append()
@@ -491,13 +491,13 @@ func (n *randomNode) pump() {
 }
 
 // append makes one append durable.
-func (n *randomNode) append() {
+func (n *testNode) append() {
 	if len(n.appends) == 0 {
 		return
 	}
-	m, snapshot := n.stepped.append()
+	m, snapshot := n.manualReplica.append()
 	if snapshot != nil {
-		n.durable = snapshot
+		n.savedSnapshot = snapshot
 	}
 	if m.Term != nil {
 		n.written = &raftpb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit}
@@ -509,47 +509,47 @@ func (n *randomNode) append() {
 }
 
 // apply runs one task.
-func (n *randomNode) apply() {
+func (n *testNode) apply() {
 	if len(n.applies) == 0 {
 		return
 	}
 	t := n.applies[0]
-	if t.Restore != nil {
-		n.env.installed++
+	if t.restore != nil {
+		n.env.snapshotsInstalled++
 	}
 	before := n.store.Membership()
-	for _, e := range t.Entries {
-		n.env.agree(n, e)
-		if m := t.Memberships[e.GetIndex()]; m != nil {
-			if joint(before) || !slices.Equal(before.GetVoters(), m.GetVoters()) {
-				n.newVoters = e.GetIndex()
+	for _, e := range t.entries {
+		n.env.checkSameEntry(n, e)
+		if m := t.memberships[e.GetIndex()]; m != nil {
+			if isJoint(before) || !slices.Equal(before.GetVoters(), m.GetVoters()) {
+				n.voterChangeIndex = e.GetIndex()
 			}
 			before = m
 		}
 	}
-	n.stepped.apply()
+	n.manualReplica.apply()
 	n.advance()
 }
 
-// agree checks that all nodes apply the same entry at an index.
-func (env *randomCluster) agree(n *randomNode, e *raftpb.Entry) {
+// checkSameEntry checks that all nodes apply the same entry at an index.
+func (env *testCluster) checkSameEntry(n *testNode, e *raftpb.Entry) {
 	env.t.Helper()
 	h := sha256.Sum256(fmt.Appendf(nil, "%d %d %s", e.GetTerm(), e.GetType(), e.GetData()))
-	if other, seen := env.entries[e.GetIndex()]; seen && other != h {
+	if other, seen := env.entryHashes[e.GetIndex()]; seen && other != h {
 		env.t.Fatalf("node %d applies another entry at index %d", n.id, e.GetIndex())
 	}
-	env.entries[e.GetIndex()] = h
+	env.entryHashes[e.GetIndex()] = h
 }
 
-// check checks the invariants of a node.
-func (n *randomNode) check() {
+// checkInvariants checks the invariants of a node.
+func (n *testNode) checkInvariants() {
 	t, s := n.env.t, n.store.State()
 	t.Helper()
 	if n.core.term < n.term || s.Index < n.index {
 		t.Fatalf("node %d went back from term %d index %d to term %d index %d", n.id, n.term, n.index, n.core.term, s.Index)
 	}
-	if n.core.lossyTerm > 0 {
-		t.Fatalf("node %d refused the leader of term %d, and no write was lost", n.id, n.core.lossyTerm)
+	if n.core.divergentTerm > 0 {
+		t.Fatalf("node %d refused the leader of term %d, and no write was lost", n.id, n.core.divergentTerm)
 	}
 	n.term, n.index = n.core.term, s.Index
 	if n.core.role == raft.StateLeader {
@@ -562,35 +562,35 @@ func (n *randomNode) check() {
 	}
 }
 
-func (env *randomCluster) waiter() int {
-	env.waiters++
-	env.open[env.waiters] = true
-	return env.waiters
+func (env *testCluster) newWaiter() int {
+	env.lastWaiterID++
+	env.pendingWaiters[env.lastWaiterID] = true
+	return env.lastWaiterID
 }
 
-func (env *randomCluster) heard(waiter int) {
+func (env *testCluster) completeWaiter(waiter int) {
 	env.t.Helper()
-	if !env.open[waiter] {
+	if !env.pendingWaiters[waiter] {
 		env.t.Fatalf("waiter %d heard twice", waiter)
 	}
-	delete(env.open, waiter)
+	delete(env.pendingWaiters, waiter)
 }
 
-// randomWrite waits for a write.
-type randomWrite struct {
-	env    *randomCluster
+// checkedWrite waits for a write.
+type checkedWrite struct {
+	env    *testCluster
 	waiter int
 	key    string
 }
 
-func (w *randomWrite) Done(_ int, r kv.Result, err error) {
-	w.env.heard(w.waiter)
+func (w *checkedWrite) Done(_ int, r kv.Result, err error) {
+	w.env.completeWaiter(w.waiter)
 	switch {
 	case err == nil:
 		w.env.acked[w.key] = r.Index
-		w.env.highest = max(w.env.highest, r.Revision)
+		w.env.maxRevisionSeen = max(w.env.maxRevisionSeen, r.Revision)
 	case errors.Is(err, ErrNotLeader), errors.Is(err, ErrStopped):
-		w.env.refused[w.key] = true
+		w.env.rejected[w.key] = true
 	case errors.Is(err, ErrUnknownOutcome):
 		w.env.unknown++
 	default:
@@ -598,42 +598,42 @@ func (w *randomWrite) Done(_ int, r kv.Result, err error) {
 	}
 }
 
-func (n *randomNode) propose(count int) {
-	var ps []Write
+func (n *testNode) propose(count int) {
+	var writes []Write
 	for range count {
-		n.env.written++
-		w := &randomWrite{n.env, n.env.waiter(), fmt.Sprintf("k%d", n.env.written)}
+		n.env.submitted++
+		w := &checkedWrite{n.env, n.env.newWaiter(), fmt.Sprintf("k%d", n.env.submitted)}
 		p := Write{Command: kv.Command{Kind: kv.KindPut, Key: []byte(w.key), Value: make([]byte, n.env.rng.IntN(100))}, Waiter: w}
 		p.size = kv.CommandSize(&p.Command)
-		ps = append(ps, p)
+		writes = append(writes, p)
 	}
-	n.core.Enqueue(ps, n.time())
+	n.core.Enqueue(writes, n.time())
 }
 
-// randomRead waits for a read, which must see every revision acknowledged before it
+// checkedRead waits for a read, which must see every revision acknowledged before it
 // began.
-type randomRead struct {
-	node   *randomNode
-	waiter int
-	least  uint64
+type checkedRead struct {
+	node        *testNode
+	waiter      int
+	minRevision uint64
 }
 
-func (r *randomRead) Ready(err error) {
+func (r *checkedRead) Ready(err error) {
 	env := r.node.env
-	env.heard(r.waiter)
+	env.completeWaiter(r.waiter)
 	if err != nil {
 		return
 	}
 	env.readsDone++
 	s := r.node.store.State()
-	if s.Revision < r.least {
-		env.t.Fatalf("node %d reads revision %d, %d was acknowledged before", r.node.id, s.Revision, r.least)
+	if s.Revision < r.minRevision {
+		env.t.Fatalf("node %d reads revision %d, %d was acknowledged before", r.node.id, s.Revision, r.minRevision)
 	}
-	env.highest = max(env.highest, s.Revision) // later reads must see this revision too
+	env.maxRevisionSeen = max(env.maxRevisionSeen, s.Revision) // later reads must see this revision too
 }
 
-func (n *randomNode) read() {
-	r := &randomRead{n, n.env.waiter(), n.env.highest}
+func (n *testNode) read() {
+	r := &checkedRead{n, n.env.newWaiter(), n.env.maxRevisionSeen}
 	if n.env.rng.IntN(2) == 0 {
 		n.core.Read(r)
 		return
@@ -647,7 +647,7 @@ func (n *randomNode) read() {
 
 // joinBehindSnapshot adds a node while the leader has an older snapshot. The node would
 // ignore that snapshot, so it must get a new one.
-func (env *randomCluster) joinBehindSnapshot() {
+func (env *testCluster) joinBehindSnapshot() {
 	for range 20 {
 		env.settle()
 		leader := env.leader()
@@ -656,19 +656,19 @@ func (env *randomCluster) joinBehindSnapshot() {
 		}
 		n := env.nodes[leader-1]
 		n.core.compactNow()
-		n.pump()
-		waiter := env.waiter()
-		n.core.Change(AddLearner(env.newcomer().member()), func(*kvv1.Membership, error) { env.heard(waiter) })
-		n.pump()
+		n.runUntilIdle()
+		waiter := env.newWaiter()
+		n.core.ChangeMembership(AddLearner(env.spareNode().member()), func(*kvv1.Membership, error) { env.completeWaiter(waiter) })
+		n.runUntilIdle()
 		return
 	}
 }
 
-// heal repairs the network, waits until the cluster is idle, and checks its state.
-func (env *randomCluster) heal() {
+// healAndVerify repairs the network, waits until the cluster is idle, and checks its state.
+func (env *testCluster) healAndVerify() {
 	t := env.t
 	t.Helper()
-	env.cut, env.loss = 0, 0
+	env.partitioned, env.lossRate = 0, 0
 	done := func() bool {
 		leader := env.leader()
 		if leader == 0 {
@@ -680,9 +680,9 @@ func (env *randomCluster) heal() {
 				return false
 			}
 		}
-		return len(env.open) == 0
+		return len(env.pendingWaiters) == 0
 	}
-	if env.grows {
+	if env.addsAndRemovesNodes {
 		env.joinBehindSnapshot()
 	}
 	for round := 0; !done(); round++ {
@@ -690,7 +690,7 @@ func (env *randomCluster) heal() {
 			for _, n := range env.nodes {
 				t.Logf("node %d: %+v", n.id, n.core.Status())
 			}
-			t.Fatalf("does not come to rest: %d waiters have not heard", len(env.open))
+			t.Fatalf("does not come to rest: %d waiters have not heard", len(env.pendingWaiters))
 		}
 		env.settle()
 	}
@@ -705,7 +705,7 @@ func (env *randomCluster) heal() {
 				t.Fatalf("node %d lost the acknowledged write of %s", n.id, key)
 			}
 		}
-		for key := range env.refused {
+		for key := range env.rejected {
 			if _, _, found := n.store.Get([]byte(key)); found {
 				t.Fatalf("node %d has %s, whose write was refused", n.id, key)
 			}
@@ -714,9 +714,9 @@ func (env *randomCluster) heal() {
 }
 
 // compactNow takes a view as for a follower, and drops every applied entry that no live follower needs.
-func (c *Core) compactNow() {
-	c.snap.wanted = true
-	to := min(c.applied, c.neededFrom())
+func (c *core) compactNow() {
+	c.snapshots.viewRequested = true
+	to := min(c.applied, c.maxCompactIndex())
 	if first, err := c.log.FirstIndex(); err == nil && to >= first {
 		_ = c.log.Compact(to) // never fails in this range
 	}

@@ -14,15 +14,15 @@ import (
 
 // readResult records the result of a read.
 type readResult struct {
-	heard int
+	calls int
 	err   error
 }
 
-func (r *readResult) Ready(err error) { r.heard, r.err = r.heard+1, err }
+func (r *readResult) Ready(err error) { r.calls, r.err = r.calls+1, err }
 
 // Reads succeed even if a round trip takes longer than the initial patience.
-func TestReadsOverALongWay(t *testing.T) {
-	env := formed(t, 3)
+func TestReadsWithHighLatency(t *testing.T) {
+	env := formedCluster(t, 3)
 	const delay = 3 // in ticks, one way
 	w := new(readResult)
 	leader := env.nodes[env.leader()-1]
@@ -31,28 +31,28 @@ func TestReadsOverALongWay(t *testing.T) {
 	for range 4 * leader.core.cfg.ElectionTicks {
 		for _, n := range env.nodes {
 			n.core.Tick()
-			n.pump()
+			n.runUntilIdle()
 		}
-		env.wire, way[0], way[1], way[2] = way[2], env.wire, way[0], way[1]
-		for _, m := range env.wire {
+		env.inFlight, way[0], way[1], way[2] = way[2], env.inFlight, way[0], way[1]
+		for _, m := range env.inFlight {
 			env.nodes[m.GetTo()-1].core.Step(m)
 		}
-		env.wire = nil
+		env.inFlight = nil
 		for _, n := range env.nodes {
-			n.pump()
+			n.runUntilIdle()
 		}
 	}
-	require.EqualValues(t, 1, w.heard)
+	require.EqualValues(t, 1, w.calls)
 	require.NoError(t, w.err)
 }
 
 // Raft lets a learner keep a dead leader for ever. Core drops the leader, so that reads
 // on the learner fail in time.
 func TestReadOnALearnerWithoutItsLeader(t *testing.T) {
-	env := newRandomCluster(t, 2, 10, 1)
+	env := newTestCluster(t, 2, 10, 1)
 	first, learner := env.nodes[0], env.nodes[1]
-	env.found()
-	first.core.Change(AddLearner(learner.member()), func(_ *kvv1.Membership, err error) {
+	env.bootstrap()
+	first.core.ChangeMembership(AddLearner(learner.member()), func(_ *kvv1.Membership, err error) {
 		assert.NoError(t, err)
 	})
 	env.settle()
@@ -61,10 +61,10 @@ func TestReadOnALearnerWithoutItsLeader(t *testing.T) {
 	learner.core.Read(w)
 	for range 10 * learner.core.cfg.ElectionTicks {
 		learner.core.Tick()
-		learner.pump()
-		env.wire = nil
+		learner.runUntilIdle()
+		env.inFlight = nil
 	}
-	require.EqualValues(t, 1, w.heard)
+	require.EqualValues(t, 1, w.calls)
 	require.ErrorIs(t, w.err, ErrNoLeader)
 	assert.Equal(t, raft.None, learner.core.leader)
 	env.settle()
@@ -73,61 +73,61 @@ func TestReadOnALearnerWithoutItsLeader(t *testing.T) {
 
 // Raft may return the answer to a read together with a new term. Such an answer proves
 // nothing, so the read is repeated (pitfall 12).
-func TestReadAnswerOfAnEarlierTerm(t *testing.T) {
-	env := formed(t, 3)
+func TestReadResponseFromEarlierTerm(t *testing.T) {
+	env := formedCluster(t, 3)
 	n, term := env.nodes[1], env.nodes[0].core.term
 	w := new(readResult)
 	n.core.Read(w)
 	n.advance()
-	ask := env.wire[len(env.wire)-1]
-	require.Equal(t, raftpb.MsgReadIndex, ask.GetType())
-	env.wire = nil
-	answer := func(term uint64, m *raftpb.Message) {
+	request := env.inFlight[len(env.inFlight)-1]
+	require.Equal(t, raftpb.MsgReadIndex, request.GetType())
+	env.inFlight = nil
+	response := func(term uint64, m *raftpb.Message) {
 		n.core.Step(&raftpb.Message{
 			Type: raftpb.MsgReadIndexResp.Enum(), From: new(uint64(1)), To: new(n.id), Term: &term,
 			Index: new(n.store.State().Index), Entries: m.GetEntries(),
 		})
 	}
-	answer(term, ask)
+	response(term, request)
 	term++
 	n.core.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(3)), To: new(n.id), Term: &term})
-	n.pump()
-	require.Equal(t, 0, w.heard, "answered by a leader that another has followed")
-	for _, m := range env.wire {
+	n.runUntilIdle()
+	require.Equal(t, 0, w.calls, "answered by a leader that another has followed")
+	for _, m := range env.inFlight {
 		if m.GetType() == raftpb.MsgReadIndex && m.GetTo() == 3 {
-			answer(term, m)
+			response(term, m)
 		}
 	}
-	n.pump()
-	require.EqualValues(t, 1, w.heard, env.wire)
+	n.runUntilIdle()
+	require.EqualValues(t, 1, w.calls, env.inFlight)
 	require.NoError(t, w.err)
 }
 
 // A confirmed read ends even if the node never receives the entries it must see. This
 // happens to a removed node, and to one that stops.
-func TestReadOnANodeThatStaysBehind(t *testing.T) {
+func TestReadOnLaggingNode(t *testing.T) {
 	for _, want := range []error{ErrBehind, ErrStopped} {
-		n, w := formed(t, 3).nodes[1], new(readResult)
+		n, w := formedCluster(t, 3).nodes[1], new(readResult)
 		n.core.Read(w)
 		n.advance()
-		ask := n.env.wire[len(n.env.wire)-1]
+		request := n.env.inFlight[len(n.env.inFlight)-1]
 		n.core.Step(&raftpb.Message{
 			Type: raftpb.MsgReadIndexResp.Enum(), From: new(uint64(1)), To: new(n.id), Term: new(n.core.term),
-			Index: new(n.store.State().Index + 1), Entries: ask.GetEntries(),
+			Index: new(n.store.State().Index + 1), Entries: request.GetEntries(),
 		})
-		n.pump()
-		for range n.core.reads.giveUpTicks - 1 {
+		n.runUntilIdle()
+		for range n.core.reads.timeoutTicks - 1 {
 			n.core.Tick()
-			n.pump()
+			n.runUntilIdle()
 		}
-		require.Zero(t, w.heard, "given up early: %v", w.err)
+		require.Zero(t, w.calls, "given up early: %v", w.err)
 		if errors.Is(want, ErrStopped) {
-			n.drain()
+			n.failRemaining()
 		} else {
 			n.core.Tick()
-			n.pump()
+			n.runUntilIdle()
 		}
-		require.Equal(t, 1, w.heard)
+		require.Equal(t, 1, w.calls)
 		require.ErrorIs(t, w.err, want)
 	}
 }
@@ -135,16 +135,16 @@ func TestReadOnANodeThatStaysBehind(t *testing.T) {
 // After a crash, the only voter may not know the commit index of its last write. Raft
 // would let it read as soon as it leads, before that write is committed again.
 func TestReadAfterACrashOfTheOnlyVoter(t *testing.T) {
-	env := founded(t, 1)
+	env := bootstrappedCluster(t, 1)
 	n := env.nodes[0]
 	n.propose(1)
-	n.pump()
+	n.runUntilIdle()
 	n.restart()
-	n.core.Read(&randomRead{n, env.waiter(), env.highest})
-	for len(env.open) > 0 && n.core.ticks < 100 {
+	n.core.Read(&checkedRead{n, env.newWaiter(), env.maxRevisionSeen})
+	for len(env.pendingWaiters) > 0 && n.core.ticks < 100 {
 		n.core.Tick()
-		n.pump()
+		n.runUntilIdle()
 	}
-	require.NotZero(t, env.highest)
+	require.NotZero(t, env.maxRevisionSeen)
 	require.EqualValues(t, 1, env.readsDone)
 }

@@ -21,39 +21,39 @@ type Replica struct {
 	cfg   Config
 	store *kv.Store
 
-	inbox *mailbox[raftWork] // for the core
+	inbox *workQueue[coreWork] // for the core
 
-	turn      chan struct{} // full while a goroutine uses the fields up to appending
-	core      *Core
-	log       Log
-	eff       Effects
-	results   []kv.Result // of applyHere
-	wake      alarm       // of the raft goroutine
-	delayed   delayedCommits
-	rounds    rounds
-	received  time.Duration // raftWork.received of the work that the core is handling
-	appending []appendStart // in order
+	coreLock       chan struct{} // full while a goroutine uses the fields up to appending
+	core           *core
+	log            Log
+	effects        effects
+	inlineResults  []kv.Result // of applyInline
+	wakeTimer      wakeTimer   // of the raft goroutine
+	delayedCommits delayedCommits
+	readHeartbeats readHeartbeats
+	receivedAt     time.Duration  // coreWork.received of the work that the core is handling
+	appendTimings  []appendTiming // in order
 
-	tasks   *mailbox[[]*ApplyTask] // for the apply goroutine
-	journal *mailbox[journalWork]  // for the journal goroutine
-	saved   saved
+	applyQueue *workQueue[[]*applyTask] // for the apply goroutine
+	walQueue   *workQueue[walWork]      // for the journal goroutine
+	saved      savedSnapshots
 
 	// Copies of the core's state for other goroutines.
-	leader     atomic.Uint64
-	committed  atomic.Uint64 // no other node has applied a higher index
-	leaseEnd   atomic.Int64  // relative to Core.began, in nanoseconds
-	membership atomic.Pointer[kvv1.Membership]
-	view       atomic.Pointer[kv.View] // to which a MsgSnap may refer
+	leader       atomic.Uint64
+	committed    atomic.Uint64 // no other node has applied a higher index
+	leaseExpiry  atomic.Int64  // relative to Core.began, in nanoseconds
+	membership   atomic.Pointer[kvv1.Membership]
+	snapshotView atomic.Pointer[kv.View] // to which a MsgSnap may refer
 
-	applied     atomic.Uint64 // by the store
-	leaseWanted atomic.Bool   // a read has asked for the lease since the last tick
-	leaseReads  atomic.Uint64 // answered under the lease without the core
-	maxEntry    atomic.Uint64 // largest encoded entry that all peers accept
-	ops         atomic.Int64  // admitted and not yet answered
-	bytes       atomic.Int64
-	alone       atomic.Int64 // requests in a row that began while nothing was under way
+	applied           atomic.Uint64 // by the store
+	leaseRequested    atomic.Bool   // a read has asked for the lease since the last tick
+	leaseReads        atomic.Uint64 // answered under the lease without the core
+	maxEntrySize      atomic.Uint64 // largest encoded entry that all peers accept
+	admittedOps       atomic.Int64  // admitted and not yet answered
+	admittedBytes     atomic.Int64
+	uncontendedStreak atomic.Int64 // requests in a row that began while nothing was under way
 
-	running  sync.WaitGroup
+	wg       sync.WaitGroup
 	started  atomic.Bool
 	stopping atomic.Bool
 	failed   atomic.Bool
@@ -66,19 +66,19 @@ type Replica struct {
 
 // New returns a replica. The log and the store must match. Call Start to run it.
 func New(cfg Config, log Log, store *kv.Store) (*Replica, error) {
-	core, err := NewCore(cfg, log, store.State(), store.Membership(), time.Now())
+	core, err := newCore(cfg, log, store.State(), store.Membership(), time.Now())
 	if err != nil {
 		return nil, err
 	}
 	r := &Replica{
 		cfg: cfg, core: core, log: log, store: store,
-		inbox: newMailbox((*raftWork).reset), tasks: newMailbox(empty[*ApplyTask]), journal: newMailbox((*journalWork).reset),
-		turn: make(chan struct{}, 1), saved: saved{turn: make(chan struct{}, 1)},
-		wake: alarm{timer: time.NewTimer(time.Hour)}, quit: make(chan struct{}), done: make(chan struct{}),
+		inbox: newWorkQueue((*coreWork).reset), applyQueue: newWorkQueue(resetSlice[*applyTask]), walQueue: newWorkQueue((*walWork).reset),
+		coreLock: make(chan struct{}, 1), saved: savedSnapshots{lock: make(chan struct{}, 1)},
+		wakeTimer: wakeTimer{timer: time.NewTimer(time.Hour)}, quit: make(chan struct{}), done: make(chan struct{}),
 	}
 	r.applied.Store(store.State().Index)
 	r.saved.index.Store(store.State().Index)
-	r.maxEntry.Store(unlimited)
+	r.maxEntrySize.Store(noLimit)
 	r.publish()
 	r.membership.Store(store.Membership())
 	return r, nil
@@ -94,8 +94,8 @@ func (r *Replica) Membership() *kvv1.Membership { return r.membership.Load() }
 // SetMaxEntryBytes sets the largest encoded raft entry that all peers accept. Submit
 // refuses larger writes, and packing respects the limit.
 func (r *Replica) SetMaxEntryBytes(n uint64) {
-	r.maxEntry.Store(n)
-	r.onCore(func(c *Core) { c.maxEntry = n })
+	r.maxEntrySize.Store(n)
+	r.enqueueCall(func(c *core) { c.maxEntrySize = n })
 }
 
 // Submit accepts writes for the log, in order, on the leader. If it returns nil, each
@@ -105,27 +105,27 @@ func (r *Replica) Submit(writes []Write) error {
 	if r.stopping.Load() {
 		return ErrStopped
 	}
-	limit, total, stores := r.maxEntry.Load(), int64(0), false
+	limit, total, stores := r.maxEntrySize.Load(), int64(0), false
 	for i := range writes {
 		w := &writes[i]
 		stores = stores || w.Command.Stores()
 		w.size = kv.CommandSize(&w.Command)
-		if n := uint64(entryFraming + kv.HeaderSize + w.size); n > limit {
-			return r.refusal(fmt.Errorf("%w: a size of %d bytes exceeds the limit of %d bytes", ErrTooLarge, n, limit))
+		if n := uint64(maxEntryOverhead + kv.HeaderSize + w.size); n > limit {
+			return r.rejectOrRedirect(fmt.Errorf("%w: a size of %d bytes exceeds the limit of %d bytes", ErrTooLarge, n, limit))
 		}
 		total += int64(w.size)
 	}
-	if stores && r.cfg.Full != nil {
-		if err := r.cfg.Full(r.bytes.Load() + total); err != nil {
-			return r.refusal(err)
+	if stores && r.cfg.CheckCapacity != nil {
+		if err := r.cfg.CheckCapacity(r.admittedBytes.Load() + total); err != nil {
+			return r.rejectOrRedirect(err)
 		}
 	}
 	if err := r.admit(int64(len(writes)), total); err != nil {
 		return err
 	}
-	queued := r.bring(true, func(e *raftWork) {
+	queued := r.runOrEnqueue(true, func(e *coreWork) {
 		if len(e.writes) == 0 {
-			e.since = time.Now()
+			e.firstWriteAt = time.Now()
 		}
 		e.writes = append(e.writes, writes...)
 	})
@@ -136,9 +136,9 @@ func (r *Replica) Submit(writes []Write) error {
 	return nil
 }
 
-// refusal returns err on the leader. Elsewhere it returns ErrNotLeader, because the leader
+// rejectOrRedirect returns err on the leader. Elsewhere it returns ErrNotLeader, because the leader
 // may have more room and accept larger entries.
-func (r *Replica) refusal(err error) error {
+func (r *Replica) rejectOrRedirect(err error) error {
 	if r.Leader() != r.cfg.ID {
 		return ErrNotLeader
 	}
@@ -148,82 +148,82 @@ func (r *Replica) refusal(err error) error {
 // Read requests a linearizable read barrier on any node. The waiter is called when the
 // store contains every write that was acknowledged before the call.
 func (r *Replica) Read(w ReadWaiter) error {
-	return r.queueRead(func(e *raftWork) { e.reads = append(e.reads, w) })
+	return r.submitRead(func(e *coreWork) { e.reads = append(e.reads, w) })
 }
 
-func (r *Replica) queueRead(add func(*raftWork)) error {
+func (r *Replica) submitRead(add func(*coreWork)) error {
 	if r.stopping.Load() {
 		return ErrStopped
 	}
 	if err := r.admit(1, 0); err != nil {
 		return err
 	}
-	if !r.bring(true, add) {
+	if !r.runOrEnqueue(true, add) {
 		r.release(1, 0)
 		return ErrStopped
 	}
 	return nil
 }
 
-// holdsLease reports whether the store may be read now.
+// canServeLeaseRead reports whether the store may be read now.
 //
-// Such a read is linearizable. After the read begins, holdsLease finds that the lease has
+// Such a read is linearizable. After the read begins, canServeLeaseRead finds that the lease has
 // not ended, so no other node leads at that moment. Every write that was acknowledged
 // earlier, or shown by an earlier linearizable read, was therefore committed here. Its
 // index is at most committed, because committed is published before any message tells
 // others of it. It is at most applied, too, so the store contains it. Later events, even an
 // election, are concurrent with the read.
-func (r *Replica) holdsLease() bool {
-	end := r.leaseEnd.Load()
-	return end > int64(time.Since(r.core.began)) && r.applied.Load() >= r.committed.Load()
+func (r *Replica) canServeLeaseRead() bool {
+	end := r.leaseExpiry.Load()
+	return end > int64(time.Since(r.core.startTime)) && r.applied.Load() >= r.committed.Load()
 }
 
 // ReadUnderLease is a linearizable read on the leader. If now is true, the leader has the
 // lease: read the store at once, the waiter is not called. Otherwise the waiter is called
 // once, as with Read. Other nodes return ErrNotLeader.
 func (r *Replica) ReadUnderLease(w ReadWaiter) (now bool, err error) {
-	if !r.stopping.Load() && r.holdsLease() {
+	if !r.stopping.Load() && r.canServeLeaseRead() {
 		r.leaseReads.Add(1)
-		if !r.leaseWanted.Load() { // writing it each time would slow down other cores
-			r.leaseWanted.Store(true)
+		if !r.leaseRequested.Load() { // writing it each time would slow down other cores
+			r.leaseRequested.Store(true)
 		}
 		return true, nil
 	}
 	if r.Leader() != r.cfg.ID {
 		return false, ErrNotLeader
 	}
-	return false, r.queueRead(func(e *raftWork) { e.leased = append(e.leased, w) })
+	return false, r.submitRead(func(e *coreWork) { e.leaseReads = append(e.leaseReads, w) })
 }
 
 // admit counts operations that begin, or refuses them. A single request may exceed
 // AdmissionBytes if nothing else is under way.
 func (r *Replica) admit(ops, bytes int64) error {
-	nowOps, nowBytes := r.ops.Add(ops), r.bytes.Add(bytes)
+	nowOps, nowBytes := r.admittedOps.Add(ops), r.admittedBytes.Add(bytes)
 	if (nowOps > r.cfg.AdmissionOps && nowOps > ops) || (nowBytes > r.cfg.AdmissionBytes && nowBytes > bytes) {
 		r.release(ops, bytes)
 		return fmt.Errorf("%w: %d operations of %d bytes under way, admission-ops %d, admission-bytes %d",
 			ErrOverloaded, nowOps-ops, nowBytes-bytes, r.cfg.AdmissionOps, r.cfg.AdmissionBytes)
 	}
 	if nowOps == ops {
-		r.alone.Add(1)
-	} else if r.alone.Load() > 0 { // writing it each time would slow down other cores
-		r.alone.Store(0)
+		r.uncontendedStreak.Add(1)
+	} else if r.uncontendedStreak.Load() > 0 { // writing it each time would slow down other cores
+		r.uncontendedStreak.Store(0)
 	}
 	return nil
 }
 
 func (r *Replica) release(ops, bytes int64) {
-	r.ops.Add(-ops)
-	r.bytes.Add(-bytes)
+	r.admittedOps.Add(-ops)
+	r.admittedBytes.Add(-bytes)
 }
 
 // Step passes a message from a peer to raft.
 func (r *Replica) Step(m *raftpb.Message) {
 	// While there are other writes, an append arrives before those ahead of it are committed.
 	lone := m.GetType() != raftpb.MsgApp || m.GetCommit() >= m.GetIndex()
-	r.bring(lone, func(e *raftWork) {
-		if e.received == 0 && m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0 {
-			e.received = time.Since(r.core.began)
+	r.runOrEnqueue(lone, func(e *coreWork) {
+		if e.receivedAt == 0 && m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0 {
+			e.receivedAt = time.Since(r.core.startTime)
 		}
 		e.messages = append(e.messages, m)
 	})
@@ -231,34 +231,34 @@ func (r *Replica) Step(m *raftpb.Message) {
 
 // ReportUnreachable reports that messages to a peer get lost.
 func (r *Replica) ReportUnreachable(id uint64) {
-	r.onCore(func(c *Core) { c.ReportUnreachable(id) })
+	r.enqueueCall(func(c *core) { c.ReportUnreachable(id) })
 }
 
 // ReportSnapshot reports whether a snapshot transfer to a peer succeeded.
 func (r *Replica) ReportSnapshot(id uint64, ok bool) {
-	r.onCore(func(c *Core) { c.ReportSnapshot(id, ok) })
+	r.enqueueCall(func(c *core) { c.ReportSnapshot(id, ok) })
 }
 
-// onCore has the raft goroutine run f, or whoever has the next turn.
-func (r *Replica) onCore(f func(*Core)) {
-	r.inbox.put(func(e *raftWork) { e.calls = append(e.calls, f) })
+// enqueueCall has the raft goroutine run f, or whoever has the next turn.
+func (r *Replica) enqueueCall(f func(*core)) {
+	r.inbox.enqueue(func(e *coreWork) { e.calls = append(e.calls, f) })
 }
 
-// askCore runs f like onCore and waits for its reply. If ctx ends first, it runs
+// callCore runs f like enqueueCall and waits for its reply. If ctx ends first, it runs
 // abandon likewise and returns the reply that abandon causes. If the replica ends first, the
 // outcome of f is unknown.
-func askCore[T any](
-	ctx context.Context, r *Replica, f func(c *Core, reply func(T, error)), abandon func(c *Core, cause error),
+func callCore[T any](
+	ctx context.Context, r *Replica, f func(c *core, reply func(T, error)), abandon func(c *core, cause error),
 ) (T, error) {
-	type answer struct {
+	type response struct {
 		value T
 		err   error
 	}
 	var none T
-	ch := make(chan answer, 2)
-	reply := func(value T, err error) { ch <- answer{value, err} }
+	ch := make(chan response, 2)
+	reply := func(value T, err error) { ch <- response{value, err} }
 	begun := false // read after done is closed
-	r.onCore(func(c *Core) { begun = true; f(c, reply) })
+	r.enqueueCall(func(c *core) { begun = true; f(c, reply) })
 	select {
 	case a := <-ch:
 		return a.value, a.err
@@ -267,7 +267,7 @@ func askCore[T any](
 		if abandon == nil {
 			return none, ctx.Err()
 		}
-		r.onCore(func(c *Core) { abandon(c, ctx.Err()) })
+		r.enqueueCall(func(c *core) { abandon(c, ctx.Err()) })
 	}
 	select {
 	case a := <-ch:
@@ -292,7 +292,7 @@ func (r *Replica) Init(ctx context.Context, members ...*kvv1.Member) (clusterID 
 	if _, err := rand.Read(id[:]); err != nil {
 		return 0, false, err
 	}
-	created, err = askCore(ctx, r, func(c *Core, reply func(bool, error)) {
+	created, err = callCore(ctx, r, func(c *core, reply func(bool, error)) {
 		created, err := c.Init(binary.LittleEndian.Uint64(id[:])|1, members...)
 		r.membership.Store(c.membership)
 		reply(created, err)
@@ -300,13 +300,13 @@ func (r *Replica) Init(ctx context.Context, members ...*kvv1.Member) (clusterID 
 	return r.Membership().GetClusterId(), created, err
 }
 
-// Change changes the membership. It first waits until new voters have caught up. It
+// ChangeMembership changes the membership. It first waits until new voters have caught up. It
 // returns when a majority knows the new configuration, so that any minority may fail.
-func (r *Replica) Change(ctx context.Context, next ChangeFunc) (*kvv1.Membership, error) {
-	var ch *Change
-	return askCore(ctx, r, func(c *Core, reply func(*kvv1.Membership, error)) {
-		ch = c.Change(next, reply)
-	}, func(c *Core, cause error) {
+func (r *Replica) ChangeMembership(ctx context.Context, next ChangeFunc) (*kvv1.Membership, error) {
+	var ch *pendingChange
+	return callCore(ctx, r, func(c *core, reply func(*kvv1.Membership, error)) {
+		ch = c.ChangeMembership(next, reply)
+	}, func(c *core, cause error) {
 		c.CancelChange(ch, cause)
 	})
 }
@@ -314,16 +314,16 @@ func (r *Replica) Change(ctx context.Context, next ChangeFunc) (*kvv1.Membership
 // TransferLeadership hands leadership to a voter and returns when that node leads. If ctx
 // ends first, the node may still take over.
 func (r *Replica) TransferLeadership(ctx context.Context, to uint64) (term uint64, err error) {
-	var done *Transfer
-	return askCore(ctx, r, func(c *Core, reply func(uint64, error)) {
-		done = c.Transfer(to, func(err error) { reply(c.term, err) })
-	}, func(c *Core, cause error) { c.CancelTransfer(done, cause) })
+	var done *pendingTransfer
+	return callCore(ctx, r, func(c *core, reply func(uint64, error)) {
+		done = c.TransferLeadership(to, func(err error) { reply(c.term, err) })
+	}, func(c *core, cause error) { c.CancelTransfer(done, cause) })
 }
 
 // Status returns the replica's view of itself.
 func (r *Replica) Status(ctx context.Context) (Status, error) {
-	s, err := askCore(ctx, r, func(c *Core, reply func(Status, error)) { reply(c.Status(), nil) }, nil)
-	s.Admitted, s.AdmittedBytes = uint64(max(0, r.ops.Load())), uint64(max(0, r.bytes.Load()))
+	s, err := callCore(ctx, r, func(c *core, reply func(Status, error)) { reply(c.Status(), nil) }, nil)
+	s.AdmittedOps, s.AdmittedBytes = uint64(max(0, r.admittedOps.Load())), uint64(max(0, r.admittedBytes.Load()))
 	s.Counters.LeaseReads += r.leaseReads.Load()
 	s.Counters.SnapshotsSaved = r.saved.count.Load()
 	return s, err

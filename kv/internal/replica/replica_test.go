@@ -32,10 +32,10 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // network connects the replicas of a test. It passes messages by calling Step, and copies
 // snapshots.
 type network struct {
-	mu       sync.RWMutex
-	replicas map[uint64]*Replica
-	cut      []uint64 // isolated nodes
-	carrying sync.WaitGroup
+	mu                sync.RWMutex
+	replicas          map[uint64]*Replica
+	partitioned       []uint64 // isolated nodes
+	snapshotTransfers sync.WaitGroup
 }
 
 func (n *network) send(from uint64, ms []*raftpb.Message) {
@@ -52,31 +52,31 @@ func (n *network) route(from uint64, m *raftpb.Message) *Replica {
 	defer n.mu.RUnlock()
 	to := n.replicas[m.GetTo()]
 	switch {
-	case to == nil, n.removed(from, m.GetTo()), slices.Contains(n.cut, from), slices.Contains(n.cut, m.GetTo()):
+	case to == nil, n.hasRemoved(from, m.GetTo()), slices.Contains(n.partitioned, from), slices.Contains(n.partitioned, m.GetTo()):
 		if m.GetType() == raftpb.MsgSnap {
 			n.replicas[from].ReportSnapshot(m.GetTo(), false)
 		}
 	case m.GetType() == raftpb.MsgSnap:
-		n.carrying.Go(func() { n.carry(n.replicas[from], to, m) })
+		n.snapshotTransfers.Go(func() { n.transferSnapshot(n.replicas[from], to, m) })
 	default:
 		return to
 	}
 	return nil
 }
 
-// isolate cuts these nodes off, and no others.
-func (n *network) isolate(ids ...uint64) {
+// partition cuts these nodes off, and no others.
+func (n *network) partition(ids ...uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.cut = ids
+	n.partitioned = ids
 }
 
-// removed reports whether a node has closed its connections to a removed one.
-func (n *network) removed(by, id uint64) bool {
+// hasRemoved reports whether a node has closed its connections to a removed one.
+func (n *network) hasRemoved(by, id uint64) bool {
 	return slices.Contains(n.replicas[by].Membership().GetRemovedIds(), id)
 }
 
-func (n *network) carry(from, to *Replica, m *raftpb.Message) {
+func (n *network) transferSnapshot(from, to *Replica, m *raftpb.Message) {
 	err := func() error {
 		source, err := from.OpenSnapshot(m)
 		if err != nil {
@@ -124,13 +124,13 @@ func (n *network) start(tb testing.TB, id uint64, change func(*Config)) *Replica
 		ctx, cancel := context.WithTimeout(context.Background(), 0)
 		defer cancel()
 		assert.NoError(tb, r.Stop(ctx), "replica %d", id)
-		n.carrying.Wait()
+		n.snapshotTransfers.Wait()
 	})
 	return r
 }
 
-// form makes all replicas voters of a cluster. The first one leads.
-func form(tb testing.TB, all []*Replica) {
+// formCluster makes all replicas voters of a cluster. The first one leads.
+func formCluster(tb testing.TB, all []*Replica) {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -140,27 +140,27 @@ func form(tb testing.TB, all []*Replica) {
 	testutil.Eventually(tb, "a leader", func() bool { return all[0].Leader() == 1 })
 	voters := []uint64{1}
 	for _, r := range all[1:] {
-		_, err := all[0].Change(ctx, AddLearner(memberFor(r.core)))
+		_, err := all[0].ChangeMembership(ctx, AddLearner(memberFor(r.core)))
 		require.NoError(tb, err)
 		voters = append(voters, r.cfg.ID)
 	}
-	_, err = all[0].Change(ctx, SetVoters(voters, false))
+	_, err = all[0].ChangeMembership(ctx, SetVoters(voters, false))
 	require.NoError(tb, err)
 }
 
-// once waits for one command or read.
-type once chan onceResult
+// chanWaiter waits for one command or read.
+type chanWaiter chan waiterResult
 
-type onceResult struct {
+type waiterResult struct {
 	result kv.Result
 	err    error
 }
 
-func (o once) Done(_ int, r kv.Result, err error) { o <- onceResult{r, err} }
-func (o once) Ready(err error)                    { o <- onceResult{err: err} }
+func (o chanWaiter) Done(_ int, r kv.Result, err error) { o <- waiterResult{r, err} }
+func (o chanWaiter) Ready(err error)                    { o <- waiterResult{err: err} }
 
 func put(r *Replica, key, value string) (kv.Result, error) {
-	w := make(once, 1)
+	w := make(chanWaiter, 1)
 	err := r.Submit([]Write{{
 		Command: kv.Command{Kind: kv.KindPut, Key: []byte(key), Value: []byte(value)}, Waiter: w,
 	}})
@@ -172,7 +172,7 @@ func put(r *Replica, key, value string) (kv.Result, error) {
 }
 
 func read(r *Replica, key string) (string, error) {
-	w := make(once, 1)
+	w := make(chanWaiter, 1)
 	if err := r.Read(w); err != nil {
 		return "", err
 	}
@@ -184,38 +184,38 @@ func read(r *Replica, key string) (string, error) {
 }
 
 // The caller of a lone write does all that a single node has to do for it.
-func TestLoneWriteNeedsNoOtherGoroutine(t *testing.T) {
+func TestUncontendedWriteRunsInline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, all := startReplicas(t, 1, nil)
-		form(t, all)
+		formCluster(t, all)
 		synctest.Wait() // until the others sleep
-		all[0].alone.Store(loneAfter)
-		w := make(once, 1)
+		all[0].uncontendedStreak.Store(minUncontendedStreak)
+		w := make(chanWaiter, 1)
 		require.NoError(t, all[0].Submit([]Write{{Command: kv.Command{Kind: kv.KindPut, Key: []byte("key")}, Waiter: w}}))
 		assert.Len(t, w, 1, "the result when Submit returns")
 	})
 }
 
 // A caller that survives its panic must not leave a node that does nothing.
-func TestPanicOfCallerEndsTheReplica(t *testing.T) {
+func TestPanicOnFastPathStopsReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(1)
 		cfg.Send = func([]*raftpb.Message) {}
 		r, err := New(cfg, storage.NewMemory(), kv.NewStore())
 		require.NoError(t, err)
 		r.Start()
-		form(t, []*Replica{r})
+		formCluster(t, []*Replica{r})
 		synctest.Wait() // until the others sleep
-		r.alone.Store(loneAfter)
-		assert.Panics(t, func() { _ = r.Read(panicking{}) })
+		r.uncontendedStreak.Store(minUncontendedStreak)
+		assert.Panics(t, func() { _ = r.Read(panickingWaiter{}) })
 		<-r.Done()
 		assert.Error(t, r.Err())
 	})
 }
 
-type panicking struct{}
+type panickingWaiter struct{}
 
-func (panicking) Ready(error) { panic("broken") }
+func (panickingWaiter) Ready(error) { panic("broken") }
 
 // A leader without free memory refuses new data. Followers still accept the leader's
 // entries.
@@ -223,14 +223,14 @@ func TestFullMemory(t *testing.T) {
 	var leaderFull atomic.Bool
 	_, all := startReplicas(t, 3, func(c *Config) {
 		follower := c.ID != 1
-		c.Full = func(int64) error {
+		c.CheckCapacity = func(int64) error {
 			if follower || leaderFull.Load() {
 				return ErrFull
 			}
 			return nil
 		}
 	})
-	form(t, all)
+	formCluster(t, all)
 	_, err := put(all[0], "key", "value")
 	require.NoError(t, err)
 	leaderFull.Store(true)
@@ -246,7 +246,7 @@ func TestFullMemory(t *testing.T) {
 		{kv.Command{Kind: kv.KindBatch, Steps: steps[:1]}, false},
 		{kv.Command{Kind: kv.KindDelete, Key: key}, false},
 	} {
-		w := make(once, 1)
+		w := make(chanWaiter, 1)
 		err := all[0].Submit([]Write{{Command: c.command, Waiter: w}})
 		if err == nil {
 			err = (<-w).err
@@ -268,7 +268,7 @@ func TestFollowerLimits(t *testing.T) {
 	var full atomic.Bool
 	_, all := startReplicas(t, 2, func(c *Config) {
 		if c.ID != 1 {
-			c.Full = func(int64) error {
+			c.CheckCapacity = func(int64) error {
 				if full.Load() {
 					return ErrFull
 				}
@@ -276,48 +276,48 @@ func TestFollowerLimits(t *testing.T) {
 			}
 		}
 	})
-	form(t, all)
+	formCluster(t, all)
 	all[1].SetMaxEntryBytes(10)
 	_, err := put(all[1], "key", "value")
 	assert.ErrorIs(t, err, ErrNotLeader, "a follower that takes only small entries answers a write with %v", err)
-	all[1].SetMaxEntryBytes(unlimited)
+	all[1].SetMaxEntryBytes(noLimit)
 	full.Store(true)
 	_, err = put(all[1], "key", "value")
 	assert.ErrorIs(t, err, ErrNotLeader, "a full follower answers a write with %v", err)
 }
 
-func TestRefusedWithoutTrace(t *testing.T) {
+func TestAdmissionLimits(t *testing.T) {
 	_, all := startReplicas(t, 1, func(c *Config) { c.AdmissionOps, c.AdmissionBytes = 2, 1000 })
 	r := all[0]
-	form(t, all)
+	formCluster(t, all)
 	r.SetMaxEntryBytes(500)
 	_, err := put(r, "key", string(make([]byte, 500)))
 	require.ErrorIs(t, err, ErrTooLarge)
 	assert.ErrorContains(t, err, "exceeds the limit of 500 bytes")
-	r.SetMaxEntryBytes(unlimited)
+	r.SetMaxEntryBytes(noLimit)
 	// A single request may exceed the limit if nothing else is under way.
 	_, err = put(r, "key", string(make([]byte, 2000)))
 	assert.NoError(t, err, "a command above admission-bytes alone gets %v", err)
-	r.ops.Add(2)
+	r.admittedOps.Add(2)
 	_, err = put(r, "key", "v")
 	assert.ErrorIs(t, err, ErrOverloaded, "above admission-ops a write gets %v", err)
 	_, err = read(r, "key")
 	assert.ErrorIs(t, err, ErrOverloaded, "above admission-ops a read gets %v", err)
-	r.ops.Add(-2)
-	assert.Zero(t, r.ops.Load())
-	assert.Zero(t, r.bytes.Load())
+	r.admittedOps.Add(-2)
+	assert.Zero(t, r.admittedOps.Load())
+	assert.Zero(t, r.admittedBytes.Load())
 }
 
 // A majority that lost writes elects a leader without them. A node that has applied them refuses this
 // leader and says why, and follows the next one that has them (pitfall 25).
 func TestLeaderWithoutAppliedEntries(t *testing.T) {
-	env := formed(t, 3)
+	env := formedCluster(t, 3)
 	env.nodes[0].propose(1)
 	env.nodes[0].advance()
 	env.settle()
 	c := env.nodes[1].core
 	applied, term := c.applied, c.term
-	own, err := c.log.Entries(applied, applied+1, unlimited)
+	own, err := c.log.Entries(applied, applied+1, noLimit)
 	require.NoError(t, err)
 	stepAppend := func(leads, entry uint64, data []byte) {
 		c.Step(&raftpb.Message{
@@ -327,30 +327,30 @@ func TestLeaderWithoutAppliedEntries(t *testing.T) {
 		c.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(3)), To: new(uint64(2)), Term: &leads})
 	}
 	stepAppend(term+1, term+1, own[0].GetData())
-	require.EqualValues(t, 2, c.count.MessagesRefused, "the append and the heartbeat")
+	require.EqualValues(t, 2, c.counters.MessagesRejected, "the append and the heartbeat")
 	stepAppend(term+2, term, []byte("the votes of this term were lost, too"))
-	require.EqualValues(t, 4, c.count.MessagesRefused, "the append and the heartbeat")
-	require.Equal(t, lossyMajority, c.Status().Problem)
+	require.EqualValues(t, 4, c.counters.MessagesRejected, "the append and the heartbeat")
+	require.Equal(t, problemMajorityLostWrites, c.Status().Problem)
 	stepAppend(term+3, term, own[0].GetData())
-	require.EqualValues(t, 4, c.count.MessagesRefused, "of a leader with the entry")
+	require.EqualValues(t, 4, c.counters.MessagesRejected, "of a leader with the entry")
 	require.Empty(t, c.Status().Problem)
 }
 
 // Raft would panic on a heartbeat with a commit index beyond the log. The node refuses it, and logs that once (pitfalls 14
 // and 19).
 func TestHeartbeatBeyondTheLog(t *testing.T) {
-	core, logged := newRandomCluster(t, 1, 10, 1).nodes[0].core, new(bytes.Buffer)
+	core, logged := newTestCluster(t, 1, 10, 1).nodes[0].core, new(bytes.Buffer)
 	core.cfg.Logger = slog.New(slog.NewTextHandler(logged, nil))
 	for range 10 {
 		core.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(2)), Term: new(uint64(1)), Commit: new(uint64(99))})
 	}
-	assert.EqualValues(t, 10, core.count.MessagesRefused)
-	assert.Equal(t, lostEntries, core.Status().Problem)
+	assert.EqualValues(t, 10, core.counters.MessagesRejected)
+	assert.Equal(t, problemLostEntries, core.Status().Problem)
 	assert.Equal(t, 1, strings.Count(logged.String(), "raft message refused"), "lines in the log")
 }
 
 // Raft's info is for debugging, and what it can't go on after ends the node.
-func TestLogOfRaft(t *testing.T) {
+func TestRaftLogger(t *testing.T) {
 	var out bytes.Buffer
 	l := &raftLogger{slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug}))}
 	for level, log := range map[string]func(...any){"DEBUG": l.Info, "WARN": l.Warning, "ERROR": l.Error} {
@@ -363,21 +363,21 @@ func TestLogOfRaft(t *testing.T) {
 }
 
 // A stopping leader hands over, and to the other follower when one has just died.
-func TestStopHandsOver(t *testing.T) {
+func TestStopTransfersLeadership(t *testing.T) {
 	for _, dead := range []uint64{0, 2, 3} {
 		t.Run(fmt.Sprint(dead), func(t *testing.T) {
 			// Raft limits a transfer to one election timeout. It is long enough for a busy machine.
 			n, all := startReplicas(t, 3, func(c *Config) { c.Tick = 500 * time.Millisecond })
-			form(t, all)
-			n.isolate(dead)
+			formCluster(t, all)
+			n.partition(dead)
 			require.NoError(t, all[0].Stop(testutil.Context(t)))
 			assert.NotContains(t, []uint64{0, 1, dead}, all[0].Leader())
-			assert.ErrorIs(t, all[0].Submit([]Write{{Waiter: make(once, 1)}}), ErrStopped)
+			assert.ErrorIs(t, all[0].Submit([]Write{{Waiter: make(chanWaiter, 1)}}), ErrStopped)
 		})
 	}
 }
 
-func TestHeirs(t *testing.T) {
+func TestTransferCandidates(t *testing.T) {
 	status := Status{ID: 1, Progress: []Progress{
 		{ID: 1, Match: 100, RecentActive: true},
 		{ID: 2, Match: 90, RecentActive: true, SilentTicks: 2},
@@ -386,52 +386,52 @@ func TestHeirs(t *testing.T) {
 		{ID: 5, Match: 100, SilentTicks: 20},
 		{ID: 6, Match: 95, RecentActive: true, SilentTicks: 1},
 	}}
-	got := heirs(status)
+	got := transferCandidates(status)
 	assert.True(t, slices.Equal(got, []uint64{6, 2, 3}), "heirs are %v", got)
 }
 
 // A call that the raft goroutine started, but did not answer before its end, has an
 // unknown outcome. A call that it never saw has no effect.
-func TestOutcomeOfACallThatTheEndCuts(t *testing.T) {
+func TestCallInterruptedByStop(t *testing.T) {
 	_, all := startReplicas(t, 1, nil)
 	r := all[0]
-	_, err := askCore(t.Context(), r, func(*Core, func(int, error)) { r.end() }, nil)
+	_, err := callCore(t.Context(), r, func(*core, func(int, error)) { r.signalStop() }, nil)
 	assert.ErrorIs(t, err, ErrUnknownOutcome, "a call that was begun gets %v", err)
 	_, err = r.Status(t.Context())
 	assert.ErrorIs(t, err, ErrStopped, "a call after the end gets %v", err)
 }
 
 // A fatal error reaches every waiter.
-func TestFailureTellsEveryWaiter(t *testing.T) {
+func TestFatalErrorNotifiesWaiters(t *testing.T) {
 	r, err := New(testConfig(1), storage.NewMemory(), kv.NewStore())
 	require.NoError(t, err)
-	r.ops.Add(1)
-	applying := make(once, 1)
-	r.queueTasks(&ApplyTask{Entries: make([]*raftpb.Entry, 1), waiters: []*pendingEntry{{refs: []waiterRef{{applying, 0}}}}})
+	r.admittedOps.Add(1)
+	applying := make(chanWaiter, 1)
+	r.enqueueApplyTasks(&applyTask{entries: make([]*raftpb.Entry, 1), pending: []*pendingEntry{{refs: []waiterRef{{applying, 0}}}}})
 	r.fail(errors.New("broken"))
-	r.tasks.close()
+	r.applyQueue.close()
 	r.runApply()
-	if o := <-applying; !errors.Is(o.err, ErrUnknownOutcome) || r.ops.Load() != 0 {
-		t.Errorf("a write that is committed gets %v; %d operations under way", o.err, r.ops.Load())
+	if o := <-applying; !errors.Is(o.err, ErrUnknownOutcome) || r.admittedOps.Load() != 0 {
+		t.Errorf("a write that is committed gets %v; %d operations under way", o.err, r.admittedOps.Load())
 	}
 }
 
-// leaderAtAnswer records the known leader at the time of the answer.
-type leaderAtAnswer struct {
+// leaderRecorder records the known leader at the time of the answer.
+type leaderRecorder struct {
 	replica *Replica
 	leader  uint64
 }
 
-func (l *leaderAtAnswer) Done(int, kv.Result, error) { l.leader = l.replica.Leader() }
+func (l *leaderRecorder) Done(int, kv.Result, error) { l.leader = l.replica.Leader() }
 
 // When a write is refused with ErrNotLeader, the node already knows the new leader.
-func TestLeaderIsKnownBeforeTheRefusal(t *testing.T) {
+func TestLeaderIsPublishedBeforeRejection(t *testing.T) {
 	r, err := New(testConfig(1), storage.NewMemory(), kv.NewStore())
 	require.NoError(t, err)
 	r.leader.Store(1)
-	w := &leaderAtAnswer{replica: r}
-	err = r.perform(&Effects{
-		Leader: new(uint64(2)), Failed: []FailedWrites{{refs: []waiterRef{{w, 0}}, err: ErrNotLeader}},
+	w := &leaderRecorder{replica: r}
+	err = r.executeEffects(&effects{
+		leader: new(uint64(2)), failedWrites: []failedWrites{{refs: []waiterRef{{w, 0}}, err: ErrNotLeader}},
 	})
 	assert.NoError(t, err)
 	assert.EqualValues(t, 2, w.leader)
@@ -439,7 +439,7 @@ func TestLeaderIsKnownBeforeTheRefusal(t *testing.T) {
 
 // Two leaders may send snapshots at the same time. Raft installs the newer one, in
 // whatever order they arrive.
-func TestSnapshotsThatCross(t *testing.T) {
+func TestConcurrentSnapshots(t *testing.T) {
 	cfg := testConfig(1)
 	cfg.Send = func([]*raftpb.Message) {}
 	r, err := New(cfg, storage.NewMemory(), kv.NewStore())
@@ -472,17 +472,17 @@ func TestSnapshotsThatCross(t *testing.T) {
 
 // If a peer accepts less than the packing size, entries are packed to fit that peer.
 func TestPackedEntriesFitTheSmallestPeer(t *testing.T) {
-	env := founded(t, 1)
+	env := bootstrappedCluster(t, 1)
 	n := env.nodes[0]
 	n.core.cfg.PackSize = 1 << 20
 	const limit = 300
-	n.core.maxEntry = limit
+	n.core.maxEntrySize = limit
 	for range 5 {
 		n.propose(4)
 	}
-	n.pump()
+	n.runUntilIdle()
 	last, _ := n.log.LastIndex()
-	entries, err := n.log.Entries(3, last+1, unlimited)
+	entries, err := n.log.Entries(3, last+1, noLimit)
 	require.NoError(t, err, "%d entries", len(entries))
 	require.GreaterOrEqual(t, len(entries), 2, "%d entries", len(entries))
 	for _, e := range entries {
@@ -494,14 +494,14 @@ func TestPackedEntriesFitTheSmallestPeer(t *testing.T) {
 
 // Queued commands count as admitted. They are answered when they can no longer be
 // proposed.
-func TestWaitingCommandsAreAnswered(t *testing.T) {
+func TestQueuedWritesAreCompleted(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		end  func(*network, []*Replica)
 		want error
 	}{
 		{"leadership lost", func(n *network, _ []*Replica) {
-			n.isolate(1)
+			n.partition(1)
 		}, ErrNotLeader},
 		{"stopped", func(_ *network, all []*Replica) {
 			ended, cancel := context.WithCancel(context.Background())
@@ -517,24 +517,24 @@ func TestWaitingCommandsAreAnswered(t *testing.T) {
 				n, all := startReplicas(t, 3, func(c *Config) {
 					c.Batching.Strategy, c.Batching.Linger, c.AdmissionOps = BatchLinger, time.Hour, 3
 				})
-				form(t, all)
-				answered := make(once, 3)
+				formCluster(t, all)
+				results := make(chanWaiter, 3)
 				for range 3 {
 					err := all[0].Submit([]Write{{
-						Command: kv.Command{Kind: kv.KindPut, Key: []byte("key"), Value: []byte("value")}, Waiter: answered,
+						Command: kv.Command{Kind: kv.KindPut, Key: []byte("key"), Value: []byte("value")}, Waiter: results,
 					}})
 					require.NoError(t, err)
 				}
 				_, err := put(all[0], "key", "value")
 				assert.ErrorIs(t, err, ErrOverloaded, "beyond the cap")
 				time.Sleep(time.Second)
-				require.LessOrEqual(t, len(answered), 0, "answered while it waits")
+				require.LessOrEqual(t, len(results), 0, "answered while it waits")
 				c.end(n, all)
 				for range 3 {
-					o := <-answered
+					o := <-results
 					assert.ErrorIs(t, o.err, c.want, "answered %v", o.err)
 				}
-				ops, bytes := all[0].ops.Load(), all[0].bytes.Load()
+				ops, bytes := all[0].admittedOps.Load(), all[0].admittedBytes.Load()
 				require.EqualValues(t, 0, ops, "%d operations of %d bytes stay admitted", ops, bytes)
 				require.EqualValues(t, 0, bytes, "%d operations of %d bytes stay admitted", ops, bytes)
 			})
@@ -566,8 +566,8 @@ func TestSnapshotSinkVerifies(t *testing.T) {
 	m, data := snapshotBytes(t, 20, "a")
 	_, other := snapshotBytes(t, 20, "b")
 	later, _ := snapshotBytes(t, 21, "a")
-	stranger, _ := snapshotBytes(t, 20, "a")
-	stranger.Snapshot.Metadata.ConfState.Voters = []uint64{2, 3}
+	otherConfig, _ := snapshotBytes(t, 20, "a")
+	otherConfig.Snapshot.Metadata.ConfState.Voters = []uint64{2, 3}
 	half := len(data) / 2
 	for name, test := range map[string]struct {
 		data []byte
@@ -577,7 +577,7 @@ func TestSnapshotSinkVerifies(t *testing.T) {
 		"halves of two states":  {append(data[:half:half], other[half:]...), m, "checksum"},
 		"half":                  {data[:half], m, "truncated"},
 		"another index":         {data, later, "was announced as"},
-		"another configuration": {data, stranger, "was announced as"},
+		"another configuration": {data, otherConfig, "was announced as"},
 	} {
 		sink, err := r.AcceptSnapshot(m)
 		require.NoError(t, err)
@@ -587,7 +587,7 @@ func TestSnapshotSinkVerifies(t *testing.T) {
 		require.Error(t, err, "%s", name)
 		require.Contains(t, err.Error(), test.want, "%s", name)
 	}
-	arrived, _ := r.inbox.take()
+	arrived, _ := r.inbox.dequeueAll()
 	assert.LessOrEqual(t, len(arrived.calls), 0, "raft was told of a snapshot that is wrong")
 	sink, err := r.AcceptSnapshot(m)
 	require.NoError(t, err, "not needed at the beginning")

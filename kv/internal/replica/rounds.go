@@ -9,57 +9,57 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// roundDelay is how long a read round waits for its quickest voters before it asks the others.
-const roundDelay = 2 * time.Millisecond
+// readHedgeDelay is how long a read round waits for its quickest voters before it asks the others.
+const readHedgeDelay = 2 * time.Millisecond
 
-// rounds sends the heartbeats of a read round to just enough voters for a quorum, first to the
+// readHeartbeats sends the heartbeats of a read round to just enough voters for a quorum, first to the
 // quickest of the last round. If they don't answer in time, it sends the others too. Every node
 // still gets one heartbeat per tick, or it would stand for election.
-type rounds struct {
-	term  uint64
-	told  map[uint64]uint64 // tick of the last heartbeat, by node
-	round uint64            // the newest that was answered
-	quick []uint64          // voters, in the order of their answers to it
+type readHeartbeats struct {
+	term         uint64
+	lastSentTick map[uint64]uint64 // tick of the last heartbeat, by node
+	ackedRound   uint64            // the newest that was answered
+	responders   []uint64          // voters, in the order of their answers to it
 
-	heldBack // of round last
-	last     uint64
-	others   int // voters that it needs
+	heldMessages // of round last
+	heldRound    uint64
+	acksNeeded   int // voters that it needs
 }
 
-// over reports whether the last round has its quorum.
-func (r *rounds) over() bool {
-	return r.round > r.last || r.round == r.last && len(r.quick) >= r.others
+// hasQuorum reports whether the last round has its quorum.
+func (r *readHeartbeats) hasQuorum() bool {
+	return r.ackedRound > r.heldRound || r.ackedRound == r.heldRound && len(r.responders) >= r.acksNeeded
 }
 
-// roundOf returns the number that raft gives a round, rising in a term; 0 for a heartbeat
+// readRoundOf returns the number that raft gives a round, rising in a term; 0 for a heartbeat
 // without one.
-func roundOf(m *raftpb.Message) uint64 {
+func readRoundOf(m *raftpb.Message) uint64 {
 	if len(m.GetContext()) < 8 {
 		return 0
 	}
 	return binary.LittleEndian.Uint64(m.GetContext())
 }
 
-// answered records the order of the voters' answers.
-func (r *rounds) answered(m *raftpb.Message, c *Core) {
-	round := roundOf(m)
-	if m.GetType() != raftpb.MsgHeartbeatResp || round == 0 || m.GetTerm() != r.term || !c.sent.confirms(m) ||
+// recordResponse records the order of the voters' answers.
+func (r *readHeartbeats) recordResponse(m *raftpb.Message, c *core) {
+	round := readRoundOf(m)
+	if m.GetType() != raftpb.MsgHeartbeatResp || round == 0 || m.GetTerm() != r.term || !c.sent.covers(m) ||
 		!slices.Contains(c.membership.GetVoters(), m.GetFrom()) {
 		return
 	}
-	if round > r.round {
-		r.round, r.quick = round, r.quick[:0]
+	if round > r.ackedRound {
+		r.ackedRound, r.responders = round, r.responders[:0]
 	}
-	if round == r.round && !slices.Contains(r.quick, m.GetFrom()) {
-		r.quick = append(r.quick, m.GetFrom())
+	if round == r.ackedRound && !slices.Contains(r.responders, m.GetFrom()) {
+		r.responders = append(r.responders, m.GetFrom())
 	}
 }
 
-// hold returns the messages to send now.
-func (r *rounds) hold(ms []*raftpb.Message, c *Core) []*raftpb.Message {
+// filter returns the messages to send now.
+func (r *readHeartbeats) filter(ms []*raftpb.Message, c *core) []*raftpb.Message {
 	voters := c.membership.GetVoters()
 	others := len(voters) / 2 // with the leader a majority
-	if joint(c.membership) || !slices.Contains(voters, c.cfg.ID) {
+	if isJoint(c.membership) || !slices.Contains(voters, c.cfg.ID) {
 		others = math.MaxInt
 	}
 	return slices.DeleteFunc(ms, func(m *raftpb.Message) bool {
@@ -67,28 +67,28 @@ func (r *rounds) hold(ms []*raftpb.Message, c *Core) []*raftpb.Message {
 			return false
 		}
 		if r.term != c.term {
-			*r = rounds{term: c.term, told: make(map[uint64]uint64)}
+			*r = readHeartbeats{term: c.term, lastSentTick: make(map[uint64]uint64)}
 		}
-		to, round := m.GetTo(), roundOf(m)
-		if r.told[to] != c.ticks || round == 0 ||
-			len(r.quick) < others || slices.Contains(r.quick[:others], to) {
-			r.told[to] = c.ticks
+		to, round := m.GetTo(), readRoundOf(m)
+		if r.lastSentTick[to] != c.ticks || round == 0 ||
+			len(r.responders) < others || slices.Contains(r.responders[:others], to) {
+			r.lastSentTick[to] = c.ticks
 			return false
 		}
-		if r.due.IsZero() || r.over() {
-			r.heldBack = heldBack{due: c.now.Add(roundDelay)}
+		if r.deadline.IsZero() || r.hasQuorum() {
+			r.heldMessages = heldMessages{deadline: c.now.Add(readHedgeDelay)}
 		}
 		// A later round confirms the earlier ones, too.
 		r.drop(to)
-		r.messages, r.last, r.others = append(r.messages, m), round, others
+		r.messages, r.heldRound, r.acksNeeded = append(r.messages, m), round, others
 		return true
 	})
 }
 
-// take returns the messages of a round that was not answered in time.
-func (r *rounds) take(now time.Time) []*raftpb.Message {
-	ms := r.heldBack.take(now)
-	if r.over() {
+// takeDue returns the messages of a round that was not answered in time.
+func (r *readHeartbeats) takeDue(now time.Time) []*raftpb.Message {
+	ms := r.heldMessages.takeDue(now)
+	if r.hasQuorum() {
 		return nil
 	}
 	return ms

@@ -12,9 +12,9 @@ import (
 )
 
 // A read asks one follower of two, the one that answers first. When that one is silent, the
-// read waits for the other no longer than roundDelay, and the next reads don't wait. An answer
+// read waits for the other no longer than readHedgeDelay, and the next reads don't wait. An answer
 // to a round that never was changes nothing.
-func TestReadsAskAQuorum(t *testing.T) {
+func TestReadContactsOnlyAQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, all, heartbeats := countMessages(t, func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgHeartbeat })
 		reads := func(count int) time.Duration {
@@ -36,9 +36,9 @@ func TestReadsAskAQuorum(t *testing.T) {
 			Context: bytes.Repeat([]byte{255}, 8),
 		})
 		for _, silent := range []uint64{2, 3} {
-			net.isolate(silent)
+			net.partition(silent)
 			took := reads(100)
-			assert.LessOrEqual(t, took, roundDelay, "without node %d, 100 reads took %v", silent, took)
+			assert.LessOrEqual(t, took, readHedgeDelay, "without node %d, 100 reads took %v", silent, took)
 		}
 	})
 }
@@ -48,7 +48,7 @@ func TestReadsWithAnEvenNumberOfVoters(t *testing.T) {
 	for _, voters := range []int{2, 4} {
 		synctest.Test(t, func(t *testing.T) {
 			_, all := startReplicas(t, voters, func(c *Config) { c.Tick = time.Second })
-			form(t, all)
+			formCluster(t, all)
 			time.Sleep(all[0].cfg.Tick)
 			var began time.Time
 			for i := range 12 {

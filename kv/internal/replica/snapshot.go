@@ -13,18 +13,18 @@ import (
 	"raftlab/kv"
 )
 
-// snapshotLog adds snapshots on demand to the log. A view of the store is cheap, but only
+// snapshotStorage adds snapshots on demand to the log. A view of the store is cheap, but only
 // the apply queue can take one. So Snapshot first answers "temporarily unavailable", and
 // raft asks again (pitfall 15). Raft gets the metadata only (pitfall 5).
-type snapshotLog struct {
+type snapshotStorage struct {
 	Log
-	core *Core
+	core *core
 
-	view   *kv.View
-	meta   *raftpb.Snapshot
-	idle   int // ticks since raft last asked for the view
-	wanted bool
-	making bool
+	view          *kv.View
+	descriptor    *raftpb.Snapshot
+	idleTicks     int // ticks since raft last asked for the view
+	viewRequested bool
+	viewScheduled bool
 
 	transfers map[uint64]snapshotTransfer // by peer
 }
@@ -32,31 +32,31 @@ type snapshotLog struct {
 // snapshotTransfer is a snapshot transfer that is under way, or has failed and may be
 // resumed.
 type snapshotTransfer struct {
-	index  uint64
-	failed uint64 // tick of the failure; 0 while the transfer is under way
+	index    uint64
+	failedAt uint64 // tick of the failure; 0 while the transfer is under way
 }
 
 // Snapshot implements raft.Storage.
-func (s *snapshotLog) Snapshot() (*raftpb.Snapshot, error) {
-	if !s.usable() {
-		s.wanted = true
+func (s *snapshotStorage) Snapshot() (*raftpb.Snapshot, error) {
+	if !s.isViewUsable() {
+		s.viewRequested = true
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
-	s.idle = 0
-	return s.meta, nil
+	s.idleTicks = 0
+	return s.descriptor, nil
 }
 
-// usable reports whether a follower could continue from the view with the log.
-func (s *snapshotLog) usable() bool {
+// isViewUsable reports whether a follower could continue from the view with the log.
+func (s *snapshotStorage) isViewUsable() bool {
 	first, err := s.FirstIndex()
 	// A snapshot older than the last configuration change may lack its receiver, which
 	// would then ignore it (pitfall 18).
 	return err == nil && s.view != nil && s.view.State().Index+1 >= first && s.view.State().Index >= s.core.confIndex
 }
 
-// inUse reports whether a transfer of the view is under way or may be resumed. Replacing
+// isViewInUse reports whether a transfer of the view is under way or may be resumed. Replacing
 // the view would make the receiver start again.
-func (s *snapshotLog) inUse() bool {
+func (s *snapshotStorage) isViewInUse() bool {
 	for _, t := range s.transfers {
 		if s.view != nil && t.index == s.view.State().Index {
 			return true
@@ -65,66 +65,66 @@ func (s *snapshotLog) inUse() bool {
 	return false
 }
 
-// sending records the start of a transfer.
-func (s *snapshotLog) sending(m *raftpb.Message) {
+// startTransfer records the start of a transfer.
+func (s *snapshotStorage) startTransfer(m *raftpb.Message) {
 	s.transfers[m.GetTo()] = snapshotTransfer{index: m.GetSnapshot().GetMetadata().GetIndex()}
 }
 
-// sent records the end of a transfer.
-func (s *snapshotLog) sent(id uint64, ok bool) {
+// finishTransfer records the end of a transfer.
+func (s *snapshotStorage) finishTransfer(id uint64, ok bool) {
 	t, known := s.transfers[id]
 	if ok || !known {
 		delete(s.transfers, id)
 		return
 	}
-	t.failed = s.core.ticks + 1 // so that it is never 0
+	t.failedAt = s.core.ticks + 1 // so that it is never 0
 	s.transfers[id] = t
 }
 
-// expire forgets failed transfers that were not resumed in time.
-func (s *snapshotLog) expire() {
-	keep := uint64(s.core.cfg.SnapshotKeep / max(1, s.core.cfg.Tick))
+// expireTransfers forgets failed transfers that were not resumed in time.
+func (s *snapshotStorage) expireTransfers() {
+	keep := uint64(s.core.cfg.SnapshotResumeWindow / max(1, s.core.cfg.Tick))
 	for id, t := range s.transfers {
-		if t.failed > 0 && s.core.ticks-(t.failed-1) > keep {
+		if t.failedAt > 0 && s.core.ticks-(t.failedAt-1) > keep {
 			delete(s.transfers, id)
 		}
 	}
 }
 
-// due reports whether a new view must be taken. It returns true once per request.
-func (s *snapshotLog) due() bool {
-	if !s.wanted || s.making {
+// maybeScheduleView reports whether a new view must be taken. It returns true once per request.
+func (s *snapshotStorage) maybeScheduleView() bool {
+	if !s.viewRequested || s.viewScheduled {
 		return false
 	}
-	s.making = true
+	s.viewScheduled = true
 	return true
 }
 
 // tick drops an unused view, because it keeps overwritten keys in memory. A view in use
 // stays as long as the log continues from it. So the hard limit of the log also limits
 // that memory.
-func (s *snapshotLog) tick() {
-	s.expire()
+func (s *snapshotStorage) tick() {
+	s.expireTransfers()
 	switch {
 	case s.view == nil:
 		return
-	case s.inUse() && s.usable():
-		s.idle = 0
+	case s.isViewInUse() && s.isViewUsable():
+		s.idleTicks = 0
 		return
 	}
-	if s.idle++; s.idle > 2*s.core.cfg.ElectionTicks {
-		s.view, s.meta = nil, nil
+	if s.idleTicks++; s.idleTicks > 2*s.core.cfg.ElectionTicks {
+		s.view, s.descriptor = nil, nil
 	}
 }
 
-// Viewed receives the view that an ApplyTask took.
-func (c *Core) Viewed(v *kv.View) {
-	s := c.snap
-	s.making, s.wanted = false, false
-	if keep := s.inUse() && s.usable(); v.State().Index > 0 && !keep {
-		s.view, s.idle = v, 0
-		s.meta = &raftpb.Snapshot{Metadata: MetadataOf(v)}
-		c.count.SnapshotsTaken++
+// ViewTaken receives the view that an applyTask took.
+func (c *core) ViewTaken(v *kv.View) {
+	s := c.snapshots
+	s.viewScheduled, s.viewRequested = false, false
+	if keep := s.isViewInUse() && s.isViewUsable(); v.State().Index > 0 && !keep {
+		s.view, s.idleTicks = v, 0
+		s.descriptor = &raftpb.Snapshot{Metadata: MetadataOf(v)}
+		c.counters.SnapshotsTaken++
 	}
 }
 
@@ -138,38 +138,38 @@ func MetadataOf(v *kv.View) *raftpb.SnapshotMetadata {
 	}}
 }
 
-// Install passes a received snapshot to raft. Raft installs it, unless it is too old.
-func (c *Core) Install(m *raftpb.Message, view *kv.View) {
-	c.received = append(c.received, view) // until the next Ready: two leaders may send snapshots
+// StepSnapshot passes a received snapshot to raft. Raft installs it, unless it is too old.
+func (c *core) StepSnapshot(m *raftpb.Message, view *kv.View) {
+	c.receivedSnapshots = append(c.receivedSnapshots, view) // until the next Ready: two leaders may send snapshots
 	c.Step(m)
 }
 
-// restore requests the installation of the snapshot that raft has chosen.
-func (c *Core) restore(meta *raftpb.SnapshotMetadata, eff *Effects) {
-	i := slices.IndexFunc(c.received, func(v *kv.View) bool { return v.State().Index == meta.GetIndex() })
+// handleSnapshot requests the installation of the snapshot that raft has chosen.
+func (c *core) handleSnapshot(meta *raftpb.SnapshotMetadata, eff *effects) {
+	i := slices.IndexFunc(c.receivedSnapshots, func(v *kv.View) bool { return v.State().Index == meta.GetIndex() })
 	if i < 0 {
 		panic(fmt.Sprintf("raft installs a snapshot at index %d that this node never received", meta.GetIndex()))
 	}
-	view := c.received[i]
-	c.count.SnapshotsInstalled++
+	view := c.receivedSnapshots[i]
+	c.counters.SnapshotsInstalled++
 	c.confIndex = meta.GetIndex()
-	c.restoring++
+	c.pendingRestores++
 	c.membership = view.Membership()
-	eff.Snapshot, eff.Membership = view, c.membership
-	eff.Applies = append(eff.Applies, &ApplyTask{Restore: view}) // after older entries
-	c.failPending(math.MaxUint64, ErrUnknownOutcome, eff)        // the snapshot may contain them
+	eff.snapshot, eff.membership = view, c.membership
+	eff.applyTasks = append(eff.applyTasks, &applyTask{restore: view}) // after older entries
+	c.failPending(math.MaxUint64, ErrUnknownOutcome, eff)              // the snapshot may contain them
 	c.abandonChange(ErrNotLeader, errChangeUnknown)
 }
 
-// logIsStale reports whether the log still holds what a leader's snapshot replaces. The store may install the
+// isLogStale reports whether the log still holds what a leader's snapshot replaces. The store may install the
 // snapshot before the WAL has it, and until then the log's entries at applied indexes may never have been committed.
-func (c *Core) logIsStale() bool { return c.restoring > 0 }
+func (c *core) isLogStale() bool { return c.pendingRestores > 0 }
 
 // OpenSnapshot streams the snapshot that an outgoing MsgSnap describes. The caller must
 // close the reader. Safe for concurrent use.
 func (r *Replica) OpenSnapshot(m *raftpb.Message) (io.ReadCloser, error) {
 	index := m.GetSnapshot().GetMetadata().GetIndex()
-	view := r.view.Load()
+	view := r.snapshotView.Load()
 	if view == nil || view.State().Index != index {
 		return nil, fmt.Errorf("snapshot at index %d no longer exists", index)
 	}
@@ -212,7 +212,7 @@ func (s *SnapshotSink) Commit(m *raftpb.Message) error {
 	if own, announced := MetadataOf(view), m.GetSnapshot().GetMetadata(); !proto.Equal(own, announced) {
 		return fmt.Errorf("snapshot {%v} was announced as {%v}", own, announced)
 	}
-	s.replica.onCore(func(c *Core) { c.Install(m, view) })
+	s.replica.enqueueCall(func(c *core) { c.StepSnapshot(m, view) })
 	return nil
 }
 

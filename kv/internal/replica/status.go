@@ -23,11 +23,11 @@ type Status struct {
 	Counters   Counters
 	Problem    string // why this node refuses its leader; empty if it doesn't
 
-	Waiting       uint64 `gauge:"commands_waiting" usage:"commands queued for a proposal"`
-	InFlight      uint64 `gauge:"entries_in_flight" usage:"entries with commands proposed and not yet committed"`
-	Admitted      uint64 `gauge:"operations_admitted" usage:"commands and reads under way"`
-	AdmittedBytes uint64 `gauge:"admitted_bytes" usage:"bytes of the commands under way"`
-	AppendTime    uint64 `gauge:"append_nanos" usage:"time that an append takes to reach this node's log: the shorter of the last two, or longer if one under way takes longer"`
+	QueuedCommands  uint64 `gauge:"commands_waiting" usage:"commands queued for a proposal"`
+	InFlightEntries uint64 `gauge:"entries_in_flight" usage:"entries with commands proposed and not yet committed"`
+	AdmittedOps     uint64 `gauge:"operations_admitted" usage:"commands and reads under way"`
+	AdmittedBytes   uint64 `gauge:"admitted_bytes" usage:"bytes of the commands under way"`
+	AppendLatency   uint64 `gauge:"append_nanos" usage:"time that an append takes to reach this node's log: the shorter of the last two, or longer if one under way takes longer"`
 }
 
 // Progress describes the log of a node, as the leader knows it.
@@ -44,7 +44,7 @@ type Progress struct {
 
 // Counters count events since the replica started.
 type Counters struct {
-	Elected            uint64 `counter:"elected" usage:"times this node became leader"`
+	ElectionsWon       uint64 `counter:"elected" usage:"times this node became leader"`
 	Commands           uint64 `counter:"commands_proposed" usage:"commands accepted for a proposal"`
 	Proposals          uint64 `counter:"proposals" usage:"MsgProp messages passed to raft"`
 	Entries            uint64 `counter:"entries_proposed" usage:"log entries proposed"`
@@ -52,8 +52,8 @@ type Counters struct {
 	ReadRounds         uint64 `counter:"read_rounds" usage:"ReadIndex rounds begun, for reads or to renew the lease"`
 	LeaseReads         uint64 `counter:"lease_reads" usage:"lease reads answered under the lease, without a round"`
 	LeaseFallbacks     uint64 `counter:"lease_fallbacks" usage:"lease reads without a lease, which took a ReadIndex round"`
-	VotesRefused       uint64 `counter:"votes_refused" usage:"votes refused within an election timeout after a message from a leader"`
-	MessagesRefused    uint64 `counter:"messages_refused" usage:"raft messages refused"`
+	VotesRejected      uint64 `counter:"votes_refused" usage:"votes refused within an election timeout after a message from a leader"`
+	MessagesRejected   uint64 `counter:"messages_refused" usage:"raft messages refused"`
 	MembershipChanges  uint64 `counter:"membership_changes" usage:"membership changes proposed"`
 	SnapshotsTaken     uint64 `counter:"snapshots_taken" usage:"views of the store made for followers"`
 	SnapshotsInstalled uint64 `counter:"snapshots_installed" usage:"snapshots installed from a leader"`
@@ -61,7 +61,7 @@ type Counters struct {
 }
 
 // visitProgress calls f for each node. Only a leader knows the progress.
-func (c *Core) visitProgress(f func(Progress)) {
+func (c *core) visitProgress(f func(Progress)) {
 	if c.role != raft.StateLeader {
 		return
 	}
@@ -71,27 +71,27 @@ func (c *Core) visitProgress(f func(Progress)) {
 			Replicating: p.State == tracker.StateReplicate, RecentActive: id == c.cfg.ID,
 		}
 		if id != c.cfg.ID {
-			at, heard := c.heardAt[id]
+			at, calls := c.lastContact[id]
 			out.SilentTicks = c.ticks - at
 			// Raft clears its own flag once per election timeout, until the next answer.
-			out.RecentActive = heard && out.SilentTicks <= uint64(c.cfg.ElectionTicks)
+			out.RecentActive = calls && out.SilentTicks <= uint64(c.cfg.ElectionTicks)
 		}
 		if p.State == tracker.StateSnapshot {
 			out.PendingSnapshot = p.PendingSnapshot
 		}
-		if c.cutWithout[id] {
-			out.Problem = outrunProblem
+		if c.compactedPast[id] {
+			out.Problem = problemLogCompacted
 		}
 		f(out)
 	})
 }
 
 // Status returns the current status.
-func (c *Core) Status() Status {
+func (c *core) Status() Status {
 	s := Status{
 		ID: c.cfg.ID, Leader: c.leader, Applied: c.applied,
-		LogBytes: c.logBytes(), Membership: c.membership, Counters: c.count, Problem: c.problem,
-		Waiting: uint64(len(c.queue)), InFlight: uint64(len(c.pending)), AppendTime: uint64(c.pace.latest()),
+		LogBytes: c.logBytes(), Membership: c.membership, Counters: c.counters, Problem: c.problem,
+		QueuedCommands: uint64(len(c.queue)), InFlightEntries: uint64(len(c.pending)), AppendLatency: uint64(c.appendMonitor.latency()),
 	}
 	basic := c.rn.BasicStatus()
 	s.Role, s.Term, s.Commit = basic.RaftState, basic.GetTerm(), basic.GetCommit()

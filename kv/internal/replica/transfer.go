@@ -8,26 +8,26 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// Transfer is a leadership transfer under way.
-type Transfer struct {
+// pendingTransfer is a leadership transfer under way.
+type pendingTransfer struct {
 	to   uint64
 	done func(error)
 }
 
-// Transfer hands leadership to a voter and calls done when that node leads. The result is
+// TransferLeadership hands leadership to a voter and calls done when that node leads. The result is
 // for CancelTransfer. It is nil if done was already called.
-func (c *Core) Transfer(to uint64, done func(error)) *Transfer {
+func (c *core) TransferLeadership(to uint64, done func(error)) *pendingTransfer {
 	switch {
 	case c.role != raft.StateLeader:
 		done(ErrNotLeader)
 	case !slices.Contains(c.membership.GetVoters(), to):
-		done(refused("node %d is not a voter", to))
+		done(rejectf("node %d is not a voter", to))
 	case to == c.cfg.ID:
 		done(nil)
 	case c.transfer != nil:
-		done(refused("a transfer to node %d is under way", c.transfer.to))
+		done(rejectf("a transfer to node %d is under way", c.transfer.to))
 	default:
-		c.transfer = &Transfer{to: to, done: done}
+		c.transfer = &pendingTransfer{to: to, done: done}
 		c.rn.TransferLeader(to)
 		return c.transfer
 	}
@@ -36,56 +36,56 @@ func (c *Core) Transfer(to uint64, done func(error)) *Transfer {
 
 // CancelTransfer stops waiting for a transfer and allows another. The chosen node may
 // still take over.
-func (c *Core) CancelTransfer(t *Transfer, cause error) {
+func (c *core) CancelTransfer(t *pendingTransfer, cause error) {
 	if t != nil && c.transfer == t {
 		c.transfer = nil
 		t.done(cause)
 	}
 }
 
-// endTransfer ends the transfer under way if another node leads, or if raft has given up.
-func (c *Core) endTransfer() {
+// maybeFinishTransfer ends the transfer under way if another node leads, or if raft has given up.
+func (c *core) maybeFinishTransfer() {
 	switch t := c.transfer; {
 	case t == nil:
 	case c.leader == t.to:
 		c.CancelTransfer(t, nil)
 	case c.leader != raft.None && c.leader != c.cfg.ID:
-		c.CancelTransfer(t, refused("leadership went to node %d", c.leader))
+		c.CancelTransfer(t, rejectf("leadership went to node %d", c.leader))
 	case c.role == raft.StateLeader && c.rn.BasicStatus().LeadTransferee == raft.None:
-		c.CancelTransfer(t, refused("node %d did not take over within an election timeout", t.to))
+		c.CancelTransfer(t, rejectf("node %d did not take over within an election timeout", t.to))
 	}
 }
 
-// handOverIfRemoved hands over leadership when this node has lost its vote. Raft's StepDownOnRemoval
+// transferIfRemoved hands over leadership when this node has lost its vote. Raft's StepDownOnRemoval
 // would end the leadership at once, and possibly leave no electable node. Nodes that
 // don't know the end of a joint configuration still need votes of the former one. A
 // removed node with the longest log refuses them. So this node leads until a majority
 // knows the change. The change is done, and the node may stop, only when another node
 // leads.
-func (c *Core) handOverIfRemoved() {
-	if c.role != raft.StateLeader || !c.removed() || c.applied < max(c.confIndex, c.votersKnownAt) {
+func (c *core) transferIfRemoved() {
+	if c.role != raft.StateLeader || !c.hasLostVote() || c.applied < max(c.confIndex, c.voterBarrierIndex) {
 		return
 	}
 	if c.rn.BasicStatus().LeadTransferee != raft.None {
 		return // under way
 	}
-	if heirs := heirs(c.Status()); len(heirs) > 0 {
+	if heirs := transferCandidates(c.Status()); len(heirs) > 0 {
 		c.rn.TransferLeader(heirs[0])
 	}
 }
 
-// removed reports whether this node has lost its vote.
-func (c *Core) removed() bool {
-	return !joint(c.membership) && !slices.Contains(c.membership.GetVoters(), c.cfg.ID)
+// hasLostVote reports whether this node has lost its vote.
+func (c *core) hasLostVote() bool {
+	return !isJoint(c.membership) && !slices.Contains(c.membership.GetVoters(), c.cfg.ID)
 }
 
-// handOver transfers leadership away from this node, if possible.
-func (r *Replica) handOver(ctx context.Context) {
+// transferBeforeStop transfers leadership away from this node, if possible.
+func (r *Replica) transferBeforeStop(ctx context.Context) {
 	status, err := r.Status(ctx)
 	if err != nil || status.Role != raft.StateLeader {
 		return
 	}
-	heirs := heirs(status)
+	heirs := transferCandidates(status)
 	// During a transfer raft accepts no proposals, and it gives up after an election
 	// timeout. A live heir takes over much faster. A dead one must not use up the time of
 	// the others.
@@ -107,9 +107,9 @@ func (r *Replica) handOver(ctx context.Context) {
 	}
 }
 
-// heirs returns the possible next leaders, best first: voters heard since about the last
+// transferCandidates returns the possible next leaders, best first: voters heard since about the last
 // heartbeat, and among them the longest log.
-func heirs(status Status) (ids []uint64) {
+func transferCandidates(status Status) (ids []uint64) {
 	voters := slices.DeleteFunc(slices.Clone(status.Progress), func(p Progress) bool {
 		return p.ID == status.ID || p.Learner || !p.RecentActive
 	})

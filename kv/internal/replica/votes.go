@@ -10,10 +10,10 @@ import (
 // longer log refuses, but does not campaign itself because it knows that it has no vote. So no node
 // could ever lead. Therefore a refusal tells the candidate the commit index.
 
-// tellCommit adds a committed index and the term of its entry to a refused vote. The index is
+// attachCommitHint adds a committed index and the term of its entry to a refused vote. The index is
 // the applied one: beyond it, the log may still have an entry that an append under way replaces.
-func (c *Core) tellCommit(m *raftpb.Message) {
-	if !m.GetReject() || !isVoteResponse(m) || c.logIsStale() {
+func (c *core) attachCommitHint(m *raftpb.Message) {
+	if !m.GetReject() || !isVoteResponse(m) || c.isLogStale() {
 		return
 	}
 	if term, err := c.log.Term(c.applied); err == nil {
@@ -25,11 +25,11 @@ func isVoteResponse(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgVoteResp || m.GetType() == raftpb.MsgPreVoteResp
 }
 
-// learnCommit takes over the commit index of the last refused vote, unless a node leads by the
+// applyCommitHint takes over the commit index of the last refused vote, unless a node leads by the
 // next tick. An entry of the same index and term is the same on all nodes, and so is the log
 // before it. Raft takes a commit index only from a leader, so the refusing node passes for one
 // until the end of the call. That would end a candidacy, so a candidate first waits for its votes.
-func (c *Core) learnCommit() {
+func (c *core) applyCommitHint() {
 	m, own := c.commitHint, c.rn.BasicStatus()
 	if m == nil || own.RaftState == raft.StateCandidate {
 		return

@@ -41,29 +41,29 @@ type writer interface {
 
 // user makes one operation after the other.
 type user struct {
-	s      *simulation
-	name   string
-	rng    *rand.Rand
-	client *client.Client
-	writer writer
-	known  map[string]string // last values that it knows
-	served time.Duration     // begin of the last operation that succeeded; simulation.mu guards it
+	s           *simulation
+	name        string
+	rng         *rand.Rand
+	client      *client.Client
+	writer      writer
+	lastSeen    map[string]string // last values that it knows
+	lastSuccess time.Duration     // begin of the last operation that succeeded; simulation.mu guards it
 }
 
 // newUser returns a user who knows only the machines that are there.
 func (s *simulation) newUser(number int) *user {
 	u := &user{
 		s: s, name: fmt.Sprintf("127.0.2.%d", number), rng: rand.New(rand.NewPCG(s.seed, 1000+uint64(number))),
-		known: map[string]string{},
+		lastSeen: map[string]string{},
 	}
-	u.client = s.newClient(u.name, u.rng, s.all()...)
+	u.client = s.newClient(u.name, u.rng, s.allMachines()...)
 	u.writer = u.client
 	s.users = append(s.users, u)
 	return u
 }
 
-// work makes operations until ctx ends, and returns after the answer to the last one.
-func (u *user) work(ctx context.Context) {
+// run makes operations until ctx ends, and returns after the answer to the last one.
+func (u *user) run(ctx context.Context) {
 	defer u.client.Close() //nolint:errcheck // always nil
 	for wants := u.rng.IntN(3) == 0; wants && ctx.Err() == nil; {
 		attempt, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -73,29 +73,29 @@ func (u *user) work(ctx context.Context) {
 		cancel()
 	}
 	for count := 0; ctx.Err() == nil; count++ {
-		patience := time.Duration(1+u.rng.IntN(10)) * time.Second
-		if u.s.maintained.Load() > 0 {
-			patience = 10 * time.Second
+		timeout := time.Duration(1+u.rng.IntN(10)) * time.Second
+		if u.s.rollingRestartSince.Load() > 0 {
+			timeout = 10 * time.Second
 		}
-		attempt, cancel := context.WithTimeout(context.Background(), patience)
+		attempt, cancel := context.WithTimeout(context.Background(), timeout)
 		if how := client.Read(u.rng.IntN(3)); u.rng.IntN(20) == 0 {
 			_ = u.scan(attempt, how)
 		} else {
-			u.operate(attempt, fmt.Sprintf("%s.%d", u.name, count), how)
+			u.runOperation(attempt, fmt.Sprintf("%s.%d", u.name, count), how)
 		}
 		cancel()
-		_ = testutil.Sleep(ctx, time.Duration(u.rng.Int64N(int64(u.s.pause))))
+		_ = testutil.Sleep(ctx, time.Duration(u.rng.Int64N(int64(u.s.maxThinkTime))))
 	}
 }
 
-// operate makes one operation, perhaps with this new value.
-func (u *user) operate(ctx context.Context, value string, how client.Read) {
+// runOperation makes one operation, perhaps with this new value.
+func (u *user) runOperation(ctx context.Context, value string, how client.Read) {
 	o := operation{client: u.name, key: fmt.Sprint("k", u.rng.IntN(u.s.keys)), value: absent, got: absent, call: u.s.now()}
-	if o.expect = u.known[o.key]; o.expect == "" {
+	if o.expect = u.lastSeen[o.key]; o.expect == "" {
 		o.expect = absent
 	}
 	if u.rng.IntN(20) == 0 {
-		value += strings.Repeat("x", u.rng.IntN(u.s.largest))
+		value += strings.Repeat("x", u.rng.IntN(u.s.maxValueSize))
 	}
 	var err error
 	var r interface{ GetRevision() uint64 }
@@ -117,29 +117,29 @@ func (u *user) operate(ctx context.Context, value string, how client.Read) {
 		o.kind = get
 		r, err = u.client.Get(ctx, []byte(o.key), how)
 	}
-	o.read(r)
+	o.setResult(r)
 	u.record(o, err)
 	switch {
 	case err != nil:
 	case o.kind == put || o.kind == swap && o.ok:
-		u.known[o.key] = o.value
+		u.lastSeen[o.key] = o.value
 	case o.kind != del && o.got != omitted:
-		u.known[o.key] = o.got
+		u.lastSeen[o.key] = o.got
 	}
 }
 
 // record adds an operation to the history, unless it certainly had no effect.
 func (u *user) record(o operation, err error) {
 	s := u.s
-	o.ended, o.unknown = s.now(), err != nil
-	s.say("%v %v", o, err)
-	if since := time.Duration(s.maintained.Load()); since > 0 && o.call > since && err != nil && status.Code(err) != codes.InvalidArgument {
-		s.fail("a planned stop disturbs %s: %s %s: %v", u.name, o.kind, o.key, err)
+	o.returned, o.unknown = s.now(), err != nil
+	s.logf("%v %v", o, err)
+	if since := time.Duration(s.rollingRestartSince.Load()); since > 0 && o.call > since && err != nil && status.Code(err) != codes.InvalidArgument {
+		s.failf("a planned stop disturbs %s: %s %s: %v", u.name, o.kind, o.key, err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil {
-		u.served = max(u.served, o.call)
+		u.lastSuccess = max(u.lastSuccess, o.call)
 	}
 	if err == nil || o.kind != get && client.Applied(err) != kvv1.Applied_APPLIED_NO {
 		s.history = append(s.history, o)

@@ -27,7 +27,7 @@ type operation struct {
 	client, kind, key string
 	value             string // to write; values are never written twice
 	expect            string // by swap
-	call, ended       time.Duration
+	call, returned    time.Duration
 	unknown           bool // a write without an answer
 
 	ok       bool   // the swap matched, or the deleted key was there
@@ -37,16 +37,16 @@ type operation struct {
 }
 
 func (o operation) String() string {
-	end := fmt.Sprintf("%.4f", o.ended.Seconds())
+	end := fmt.Sprintf("%.4f", o.returned.Seconds())
 	if o.unknown {
 		end = "unknown"
 	}
 	return fmt.Sprintf("%.4f-%s %s: %s %s value=%s expect=%s ok=%v got=%s version=%d revision=%d",
-		o.call.Seconds(), end, o.client, o.kind, o.key, short(o.value), short(o.expect), o.ok, short(o.got), o.version, o.revision)
+		o.call.Seconds(), end, o.client, o.kind, o.key, truncate(o.value), truncate(o.expect), o.ok, truncate(o.got), o.version, o.revision)
 }
 
-// read takes the answer from a response.
-func (o *operation) read(response interface{ GetRevision() uint64 }) {
+// setResult takes the answer from a response.
+func (o *operation) setResult(response interface{ GetRevision() uint64 }) {
 	o.revision = response.GetRevision()
 	switch r := response.(type) {
 	case *kvv1.WriteResponse:
@@ -70,24 +70,24 @@ func valueOf(found bool, value []byte) string {
 	return string(value)
 }
 
-func short(s string) string { return s[:min(len(s), 24)] }
+func truncate(s string) string { return s[:min(len(s), 24)] }
 
-// key is the state of a key. Each write adds 1 to its version, so a write that is applied twice shows.
-type key struct {
+// keyState is the state of a key. Each write adds 1 to its version, so a write that is applied twice shows.
+type keyState struct {
 	value   string
 	version uint64
 }
 
 // step returns whether an answer is right, and the state after the operation.
-func (k key) step(o operation) (bool, key) {
-	written := key{o.value, k.version + 1}
+func (k keyState) step(o operation) (bool, keyState) {
+	written := keyState{o.value, k.version + 1}
 	switch o.kind {
 	case get:
 		return o.got == k.value && o.version == k.version, k
 	case put:
 		return o.unknown || o.version == written.version, written
 	case del:
-		return o.unknown || o.ok == (k.value != absent), key{absent, 0}
+		return o.unknown || o.ok == (k.value != absent), keyState{absent, 0}
 	}
 	if k.value != o.expect {
 		return o.unknown || !o.ok && (o.got == k.value || o.got == omitted), k
@@ -96,15 +96,15 @@ func (k key) step(o operation) (bool, key) {
 }
 
 var model = porcupine.Model{
-	Init: func() any { return key{absent, 0} },
-	Step: func(s, in, _ any) (bool, any) { ok, k := s.(key).step(in.(operation)); return ok, k },
+	Init: func() any { return keyState{absent, 0} },
+	Step: func(s, in, _ any) (bool, any) { ok, k := s.(keyState).step(in.(operation)); return ok, k },
 }
 
 // checkHistory returns what is wrong with the answers of all clients.
 func checkHistory(all []operation) (faults []string) {
 	byKey := map[string][]porcupine.Operation{}
 	for i, o := range all {
-		end := int64(o.ended)
+		end := int64(o.returned)
 		if o.unknown {
 			end = 1 << 62
 		}
@@ -125,11 +125,11 @@ func checkHistory(all []operation) (faults []string) {
 // checkRevisions checks that revisions follow real time, whatever the keys.
 func checkRevisions(all []operation) []string {
 	answered := slices.DeleteFunc(slices.Clone(all), func(o operation) bool { return o.unknown || o.revision == 0 })
-	byEnd := slices.SortedFunc(slices.Values(answered), func(a, b operation) int { return cmp.Compare(a.ended, b.ended) })
+	byEnd := slices.SortedFunc(slices.Values(answered), func(a, b operation) int { return cmp.Compare(a.returned, b.returned) })
 	slices.SortStableFunc(answered, func(a, b operation) int { return cmp.Compare(a.call, b.call) })
 	var newest operation
 	for _, o := range answered {
-		for ; len(byEnd) > 0 && byEnd[0].ended < o.call; byEnd = byEnd[1:] {
+		for ; len(byEnd) > 0 && byEnd[0].returned < o.call; byEnd = byEnd[1:] {
 			if byEnd[0].revision > newest.revision {
 				newest = byEnd[0]
 			}

@@ -15,8 +15,8 @@ import (
 	"raftlab/kv/node"
 )
 
-// choices are values of settings that a simulation may have instead of the defaults.
-var choices = map[string][]string{
+// settingChoices are values of settings that a simulation may have instead of the defaults.
+var settingChoices = map[string][]string{
 	"peer-transport": {"unary"}, "lanes": {"shared"}, "chunking": {"raft", "reactive"}, "codec": {"proto"},
 	"compression": {"gzip"}, "batching": {"none", "linger"}, "packing": {"entry"}, "grpc-server": {"inline"},
 	"peer-fast-path":   {"off"},
@@ -35,7 +35,7 @@ func (s *simulation) configure(m *machine, c *node.Config) {
 		c.LogEntries = 20
 	}
 	var first []string
-	for _, i := range m.rng.Perm(s.join) {
+	for _, i := range m.rng.Perm(s.joinCount) {
 		first = append(first, fmt.Sprintf("127.0.1.%d:1", i+1))
 	}
 	c.Join = strings.Join(first, ",")
@@ -44,25 +44,25 @@ func (s *simulation) configure(m *machine, c *node.Config) {
 // run is the whole simulation.
 func (s *simulation) run() {
 	s.net = testutil.NewNetwork()
-	s.keys, s.largest, s.pause = 1+s.rng.IntN(8), 100, time.Duration(50+s.rng.IntN(300))*time.Millisecond
+	s.keys, s.maxValueSize, s.maxThinkTime = 1+s.rng.IntN(8), 100, time.Duration(50+s.rng.IntN(300))*time.Millisecond
 	s.settings = map[string]string{}
-	for _, name := range slices.Sorted(maps.Keys(choices)) {
-		if values := choices[name]; s.rng.IntN(3) == 0 {
+	for _, name := range slices.Sorted(maps.Keys(settingChoices)) {
+		if values := settingChoices[name]; s.rng.IntN(3) == 0 {
 			s.settings[name] = values[s.rng.IntN(len(values))]
 		}
 	}
 	if s.rng.IntN(4) == 0 {
-		s.largest = 200 << 10
+		s.maxValueSize = 200 << 10
 	}
 	count := 2 + s.rng.IntN(4)
 	if s.rng.IntN(3) == 0 {
-		s.join = count
+		s.joinCount = count
 	}
-	s.say("%d nodes, join %d, keys %d, values of %d bytes, settings %v", count, s.join, s.keys, s.largest, s.settings)
+	s.logf("%d nodes, join %d, keys %d, values of %d bytes, settings %v", count, s.joinCount, s.keys, s.maxValueSize, s.settings)
 	var starts, work sync.WaitGroup
 	for i := range count {
 		id := uint64(i + 1)
-		if s.join > 0 && s.rng.IntN(2) == 0 {
+		if s.joinCount > 0 && s.rng.IntN(2) == 0 {
 			id = 0
 		}
 		m, delay := s.newMachine(id), time.Duration(s.rng.Int64N(int64(2*time.Second)))
@@ -71,54 +71,54 @@ func (s *simulation) run() {
 	working, rest := context.WithCancel(context.Background())
 	for i := range 2 + s.rng.IntN(4) {
 		u := s.newUser(i + 1)
-		work.Go(func() { u.work(working) })
+		work.Go(func() { u.run(working) })
 	}
 	a := s.newAdministrator()
 	faults, calm := context.WithTimeout(context.Background(), time.Duration(10+s.rng.IntN(20))*time.Second)
 	defer calm()
 	done := make(chan struct{})
-	go func() { a.work(faults); close(done) }()
+	go func() { a.run(faults); close(done) }()
 	starts.Wait()
-	s.disturb(faults)
+	s.injectFaults(faults)
 	s.heal()
 	select {
 	case <-done:
 	case <-time.After(2 * time.Minute):
-		s.fail("2 minutes after the last fault, a change of members has not ended")
-		a.end()
+		s.failf("2 minutes after the last fault, a change of members has not ended")
+		a.cancel()
 		<-done
 	}
-	s.serves("after the last fault")
-	s.limp()
-	s.maintain()
-	if s.join == 0 && s.rng.IntN(4) == 0 {
-		a.move()
-		s.serves("on new machines")
+	s.waitAvailable("after the last fault")
+	s.tolerateOneFault()
+	s.rollingRestart()
+	if s.joinCount == 0 && s.rng.IntN(4) == 0 {
+		a.migrate()
+		s.waitAvailable("on new machines")
 	}
-	a.end()
+	a.cancel()
 	rest()
 	work.Wait()
-	s.converge(0)
+	s.waitConverged(0)
 	last := s.newUser(100)
 	for _, how := range []client.Read{client.ReadLinearizable, client.ReadFollower, client.ReadFollower, client.ReadFollower} {
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 		if err := last.scan(ctx, how); err != nil {
-			s.fail("the last scan: %v", err)
+			s.failf("the last scan: %v", err)
 		}
 		cancel()
 	}
 	_ = last.client.Close()
-	for _, m := range s.all() {
-		starts.Go(func() { m.down(stopped) })
+	for _, m := range s.allMachines() {
+		starts.Go(func() { m.stop(stopped) })
 	}
 	starts.Wait()
 	time.Sleep(10 * time.Second) // until nothing is on its way
 }
 
-// serves waits until each user had an answer to an operation that began after this moment.
-func (s *simulation) serves(when string) {
+// waitAvailable waits until each user had an answer to an operation that began after this moment.
+func (s *simulation) waitAvailable(when string) {
 	from := s.now()
-	waits := func(u *user) bool { return u.served < from }
+	waits := func(u *user) bool { return u.lastSuccess < from }
 	for range 60 {
 		time.Sleep(time.Second)
 		s.mu.Lock()
@@ -128,15 +128,15 @@ func (s *simulation) serves(when string) {
 			return
 		}
 	}
-	s.fail("some user had no answer for a minute %s", when)
+	s.failf("some user had no answer for a minute %s", when)
 }
 
 // members returns the machines that are not being removed, and the smallest number of voters that any of their nodes
 // knows; 0 if one is down or has no leader.
 func (s *simulation) members() (machines []*machine, voters int) {
 	voters = 100
-	for _, m := range s.all() {
-		if m.leaving.Load() {
+	for _, m := range s.allMachines() {
+		if m.removed.Load() {
 			continue
 		}
 		machines = append(machines, m)
@@ -149,57 +149,57 @@ func (s *simulation) members() (machines []*machine, voters int) {
 	return machines, voters
 }
 
-// limp lets one machine stay broken for a while: the others must go on without it.
-func (s *simulation) limp() {
+// tolerateOneFault lets one machine stay broken for a while: the others must go on without it.
+func (s *simulation) tolerateOneFault() {
 	machines, voters := s.members()
 	if voters < 3 {
 		return
 	}
-	how := s.harm(machines[s.rng.IntN(len(machines))])
+	how := s.injectFault(machines[s.rng.IntN(len(machines))])
 	time.Sleep(5 * time.Second)
-	s.serves("while " + how)
+	s.waitAvailable("while " + how)
 	s.heal()
-	s.serves("after " + how)
+	s.waitAvailable("after " + how)
 }
 
-// maintain stops and starts each node in turn. No user notices who waits ten seconds for an answer.
-func (s *simulation) maintain() {
-	s.converge(100)
+// rollingRestart stops and starts each node in turn. No user notices who waits ten seconds for an answer.
+func (s *simulation) rollingRestart() {
+	s.waitConverged(100)
 	machines, voters := s.members()
 	if voters < 3 {
 		return
 	}
-	s.maintained.Store(int64(s.now()))
-	defer s.maintained.Store(0)
+	s.rollingRestartSince.Store(int64(s.now()))
+	defer s.rollingRestartSince.Store(0)
 	for _, m := range machines {
-		m.down(stopped)
+		m.stop(stopped)
 		m.start()
-		s.converge(100)
+		s.waitConverged(100)
 	}
 }
 
-// disturb makes faults until ctx ends.
-func (s *simulation) disturb(ctx context.Context) {
+// injectFaults makes faults until ctx ends.
+func (s *simulation) injectFaults(ctx context.Context) {
 	for pause := int64(100 + s.rng.IntN(3000)); testutil.Sleep(ctx, time.Duration(s.rng.Int64N(pause))*time.Millisecond) == nil; {
-		machines := s.all()
+		machines := s.allMachines()
 		switch s.rng.IntN(12) {
 		case 0, 1, 2, 3:
 			s.heal()
 		case 4:
-			s.say("all will lose their power, each at a disk operation")
+			s.logf("all will lose their power, each at a disk operation")
 			for _, m := range machines {
-				m.fuse.Store(1 + s.rng.Int64N(30))
+				m.opsUntilPowerLoss.Store(1 + s.rng.Int64N(30))
 			}
 		default:
-			s.harm(machines[s.rng.IntN(len(machines))])
+			s.injectFault(machines[s.rng.IntN(len(machines))])
 		}
 	}
 }
 
-// harm breaks something of a machine until heal, and says what.
-func (s *simulation) harm(m *machine) (how string) {
+// injectFault breaks something of a machine until heal, and says what.
+func (s *simulation) injectFault(m *machine) (how string) {
 	var in, out []testutil.Way
-	for _, other := range s.all() {
+	for _, other := range s.allMachines() {
 		if other != m {
 			in = append(in, testutil.Way{From: other.host, To: m.host})
 			out = append(out, testutil.Way{From: m.host, To: other.host})
@@ -230,61 +230,61 @@ func (s *simulation) harm(m *machine) (how string) {
 		how = fmt.Sprintf("has slow links: %+v", slow)
 		s.net.Change(slow, append(in, out...)...)
 	case 7:
-		m.slow.Store(s.rng.Int64N(int64(2 * time.Second)))
-		how = fmt.Sprintf("has a slow disk: %v", time.Duration(m.slow.Load()))
+		m.syncDelay.Store(s.rng.Int64N(int64(2 * time.Second)))
+		how = fmt.Sprintf("has a slow disk: %v", time.Duration(m.syncDelay.Load()))
 	case 8:
 		size := s.rng.Int64N(40 << 20)
 		how = fmt.Sprintf("has a disk of %d bytes", size)
-		m.locked(func() { m.disk.Resize(size) })
+		m.withLock(func() { m.disk.Resize(size) })
 	case 9:
 		how = "can't make anything durable"
-		m.bad.Store(true)
+		m.failSync.Store(true)
 	default:
 		how = []string{stopped, killed, powerOff}[s.rng.IntN(3)]
-		m.down(how)
+		m.stop(how)
 	}
 	how = m.host + " " + how
-	s.say("%s", how)
+	s.logf("%s", how)
 	return how
 }
 
 // heal repairs everything.
 func (s *simulation) heal() {
-	s.say("all is repaired")
+	s.logf("all is repaired")
 	s.net.Heal()
-	for _, m := range s.all() {
-		m.slow.Store(0)
-		m.fuse.Store(0)
-		m.bad.Store(false)
-		m.locked(func() { m.disk.Resize(0) })
-		if n := m.node(); n == nil || n.Err() != nil && !m.leaving.Load() {
-			m.down(powerOff)
+	for _, m := range s.allMachines() {
+		m.syncDelay.Store(0)
+		m.opsUntilPowerLoss.Store(0)
+		m.failSync.Store(false)
+		m.withLock(func() { m.disk.Resize(0) })
+		if n := m.node(); n == nil || n.Err() != nil && !m.removed.Load() {
+			m.stop(powerOff)
 			m.start()
 		}
 	}
 }
 
-// converge waits until all nodes are members of one cluster, and differ by no more than some entries.
-func (s *simulation) converge(entries uint64) {
+// waitConverged waits until all nodes are members of one cluster, and differ by no more than some entries.
+func (s *simulation) waitConverged(entries uint64) {
 	problem := ""
 	for range 600 {
-		if problem = s.difference(entries); problem == "" {
+		if problem = s.describeDivergence(entries); problem == "" {
 			return
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
-	s.fail("for a minute without faults: %s", problem)
+	s.failf("for a minute without faults: %s", problem)
 }
 
-// difference returns what is not so yet.
-func (s *simulation) difference(entries uint64) string {
+// describeDivergence returns what is not so yet.
+func (s *simulation) describeDivergence(entries uint64) string {
 	var first *node.Node
-	for _, m := range s.all() {
+	for _, m := range s.allMachines() {
 		n := m.node()
 		switch {
-		case m.leaving.Load() && (n == nil || n.Err() != nil):
+		case m.removed.Load() && (n == nil || n.Err() != nil):
 			continue
-		case m.leaving.Load():
+		case m.removed.Load():
 			return fmt.Sprintf("node %d was removed, and goes on", n.ID())
 		case n == nil:
 			return m.host + " is down"
@@ -304,7 +304,7 @@ func (s *simulation) difference(entries uint64) string {
 		case n.Replica().Leader() == 0:
 			return fmt.Sprintf("node %d has no leader", n.ID())
 		case index == other && !bytes.Equal(hash[:], wanted[:]):
-			s.fail("nodes %d and %d have different data at index %d", n.ID(), first.ID(), index)
+			s.failf("nodes %d and %d have different data at index %d", n.ID(), first.ID(), index)
 		case max(index, other)-min(index, other) > entries:
 			return fmt.Sprintf("node %d has index %d, node %d %d", n.ID(), index, first.ID(), other)
 		}

@@ -51,7 +51,7 @@ func simulate(t *testing.T, seed uint64) {
 	runtime.GC()
 	s := &simulation{seed: seed, rng: rand.New(rand.NewPCG(seed, 0))}
 	synctest.Test(t, func(*testing.T) {
-		s.began = time.Now()
+		s.startTime = time.Now()
 		s.run()
 	})
 	s.failures = append(s.failures, checkHistory(s.history)...)
@@ -65,46 +65,46 @@ func simulate(t *testing.T, seed uint64) {
 
 // simulation is a cluster with its machines, network and users.
 type simulation struct {
-	seed  uint64
-	rng   *rand.Rand // for the goroutine that decides
-	began time.Time
-	net   *testutil.Network
-	users []*user
+	seed      uint64
+	rng       *rand.Rand // for the goroutine that decides
+	startTime time.Time
+	net       *testutil.Network
+	users     []*user
 
-	settings map[string]string // of all nodes
-	join     int               // number of first members that make a cluster by themselves; 0 is none
-	keys     int               // that the users share
-	largest  int               // value, in bytes
-	pause    time.Duration     // the longest between two operations of a user
+	settings     map[string]string // of all nodes
+	joinCount    int               // number of first members that make a cluster by themselves; 0 is none
+	keys         int               // that the users share
+	maxValueSize int               // value, in bytes
+	maxThinkTime time.Duration     // the longest between two operations of a user
 
-	maintained atomic.Int64 // since when only planned stops happen, as in now; 0 is never
+	rollingRestartSince atomic.Int64 // since when only planned stops happen, as in now; 0 is never
 
-	mu       sync.Mutex
-	machines []*machine
-	ids      uint64
-	history  []operation
-	events   []string
-	failures []string
+	mu           sync.Mutex
+	machines     []*machine
+	allocatedIDs uint64
+	history      []operation
+	events       []string
+	failures     []string
 }
 
-func (s *simulation) now() time.Duration { return time.Since(s.began) }
+func (s *simulation) now() time.Duration { return time.Since(s.startTime) }
 
-func (s *simulation) all() []*machine {
+func (s *simulation) allMachines() []*machine {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.machines)
 }
 
-// say records an event.
-func (s *simulation) say(format string, args ...any) {
+// logf records an event.
+func (s *simulation) logf(format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.events = append(s.events, fmt.Sprintf("%9.4f ", s.now().Seconds())+fmt.Sprintf(format, args...))
 }
 
-// fail records a fault of the cluster. The run goes on.
-func (s *simulation) fail(format string, args ...any) {
-	s.say("FAULT: "+format, args...)
+// failf records a fault of the cluster. The run goes on.
+func (s *simulation) failf(format string, args ...any) {
+	s.logf("FAULT: "+format, args...)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.failures = append(s.failures, fmt.Sprintf(format, args...))
