@@ -179,8 +179,8 @@ func (c *natsClient) next() *natsBucket {
 // Notes implements target.Noter.
 func (c *natsClient) Notes() []string { return c.notes }
 
-// groupDigits is the number of final digits in which the keys of a load.KeyGroup differ.
-var groupDigits = len(strconv.Itoa(load.KeyGroup - 1))
+// groupDigits is the number of final digits in which the keys of a load.KeyGroupSize differ.
+var groupDigits = len(strconv.Itoa(load.KeyGroupSize - 1))
 
 // natsKey inserts dots into a key of a run at --endpoints, wherever a prefix for DeletePrefix may end: after each dash,
 // and before the digits within its group. A wildcard can select keys only at a dot.

@@ -190,8 +190,8 @@ func TestNATSDeletesOnlyItsKeys(t *testing.T) {
 	trial := load.Config{KeyPrefix: "run-1-"}
 	keys := []string{
 		string(trial.AppendKey(nil, 0)),
-		string(trial.AppendKey(nil, load.KeyGroup-1)),
-		string(trial.AppendKey(nil, load.KeyGroup)),
+		string(trial.AppendKey(nil, load.KeyGroupSize-1)),
+		string(trial.AppendKey(nil, load.KeyGroupSize)),
 		string(load.Config{KeyPrefix: "run-10-"}.AppendKey(nil, 0)),
 		string(load.Config{KeyPrefix: "other-1-"}.AppendKey(nil, 0)),
 	}

@@ -65,7 +65,7 @@ func TestLoadStaysOnAProxy(t *testing.T) {
 					require.NoError(t, err)
 					ops := []*load.Op{put(key, "v"), get(key)}
 					if calls == target.Gathered { // which deletes the keys of a run
-						ops = append(ops, &load.Op{Kind: load.Remove, Key: []byte(key)})
+						ops = append(ops, &load.Op{Kind: load.Delete, Key: []byte(key)})
 					}
 					for _, op := range slices.Repeat(ops, rounds) {
 						require.NoError(t, send(ctx, op).Err)

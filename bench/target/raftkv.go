@@ -44,7 +44,7 @@ func (t *raftkv) do(ctx context.Context, op *load.Op) load.Result {
 	if op.Kind == load.Get {
 		return result(t.client.Get(ctx, op.Key, t.options.read))
 	}
-	if op.Kind == load.Remove {
+	if op.Kind == load.Delete {
 		_, err := t.client.Delete(ctx, op.Key)
 		return load.Result{Err: err}
 	}

@@ -63,7 +63,7 @@ func TestSystemIsReadBack(t *testing.T) {
 		if r.Key == 3 {
 			assert.Zero(t, r.Revision, "the lost put is not told")
 		} else {
-			assert.Equal(t, recording.Acked[r.Key], r.Revision, "key %d", r.Key)
+			assert.Equal(t, recording.AckedRevisions[r.Key], r.Revision, "key %d", r.Key)
 		}
 	}
 	require.NoError(t, on.Close())

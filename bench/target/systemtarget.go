@@ -51,7 +51,7 @@ func (t *systemTarget) Close() error {
 }
 
 func (t *systemTarget) do(ctx context.Context, op *load.Op) load.Result {
-	if op.Kind == load.Remove {
+	if op.Kind == load.Delete {
 		if store, ok := t.client.(Deleter); ok {
 			return load.Result{Err: store.Delete(ctx, op.Key)}
 		}
@@ -125,7 +125,7 @@ func (t untracked) Open(ctx context.Context, client int) (load.Sender, error) {
 	}, err
 }
 
-// Delete removes the keys of a load. It honors cfg.Stall and cfg.Completed, as load.Write does.
+// Delete removes the keys of a load. It honors cfg.Stall and cfg.Completed, as load.WriteKeys does.
 func Delete(ctx context.Context, cfg load.Config, on load.Target) error {
 	if t, ok := on.(*systemTarget); ok && cfg.KeyPrefix != "" { // which other keys don't have
 		if _, err := t.Open(ctx, 0); err != nil {
@@ -135,25 +135,25 @@ func Delete(ctx context.Context, cfg load.Config, on load.Target) error {
 			return deleteGroups(ctx, cfg, store)
 		}
 	}
-	_, err := load.Write(ctx, cfg, on, load.Remove, 0)
+	_, err := load.WriteKeys(ctx, cfg, on, load.Delete, 0)
 	return err
 }
 
 // deleteGroups deletes the keys group by group. One call for millions of keys would block the store's other clients.
 func deleteGroups(ctx context.Context, cfg load.Config, store PrefixDeleter) error {
-	for first := 0; first < cfg.Keys; first += load.KeyGroup {
+	for first := 0; first < cfg.Keys; first += load.KeyGroupSize {
 		prefix := cfg.AppendGroupPrefix(nil, first)
-		if first+load.KeyGroup >= cfg.Keys { // the last call takes whatever is left
+		if first+load.KeyGroupSize >= cfg.Keys { // the last call takes whatever is left
 			prefix = []byte(cfg.KeyPrefix)
 		}
-		call, cancel := context.WithTimeout(ctx, cmp.Or(cfg.Stall, time.Minute))
+		call, cancel := context.WithTimeout(ctx, cmp.Or(cfg.StallTimeout, time.Minute))
 		err := store.DeletePrefix(call, prefix)
 		cancel()
 		if err != nil {
 			return err
 		}
 		if cfg.Completed != nil {
-			cfg.Completed.Add(int64(min(load.KeyGroup, cfg.Keys-first)))
+			cfg.Completed.Add(int64(min(load.KeyGroupSize, cfg.Keys-first)))
 		}
 	}
 	return nil

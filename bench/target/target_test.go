@@ -179,7 +179,7 @@ func TestClusterTargets(t *testing.T) {
 		tg, err := target.New(tt.name, o)
 		require.NoError(t, err)
 		cfg := loadConfig()
-		_, err = load.Write(t.Context(), cfg, tg, load.Put, 0)
+		_, err = load.WriteKeys(t.Context(), cfg, tg, load.Put, 0)
 		require.NoError(t, err)
 		var r *load.Recording
 		// A busy machine may do nothing for a whole short window.
@@ -191,8 +191,8 @@ func TestClusterTargets(t *testing.T) {
 				break
 			}
 		}
-		if r.Operations == 0 || r.Errors != 0 || r.Missing != 0 && tt.read != "stale" {
-			t.Errorf("%+v: %d operations, %v, %d missing", tt, r.Operations, r.ErrorsByCode, r.Missing)
+		if r.Operations == 0 || r.Errors != 0 || r.NotFound != 0 && tt.read != "stale" {
+			t.Errorf("%+v: %d operations, %v, %d missing", tt, r.Operations, r.ErrorsByCode, r.NotFound)
 		}
 		verify(t, tg, r, tt.read == "stale")
 		assert.NoError(t, tg.Close())
@@ -204,7 +204,7 @@ func verify(t *testing.T, tg target.Target, r *load.Recording, stale bool) {
 	t.Helper()
 	s, err := tg.Open(t.Context(), 0)
 	require.NoError(t, err)
-	for i, revision := range r.Acked {
+	for i, revision := range r.AckedRevisions {
 		read := func() load.Result {
 			return s(t.Context(), &load.Op{Kind: load.Get, Key: r.Config.AppendKey(nil, i)})
 		}

@@ -76,15 +76,15 @@ func (s keyState) step(a load.Access) (bool, keyState) {
 	}
 	switch {
 	case a.Kind == load.Put && answered:
-		return a.Revision > s.revision, keyState{a.Revision, true, a.Value}
+		return a.Revision > s.revision, keyState{a.Revision, true, a.ValueHash}
 	case a.Kind == load.Put:
-		return true, keyState{s.revision + 1, false, a.Value}
+		return true, keyState{s.revision + 1, false, a.ValueHash}
 	case !a.Found:
 		return s.revision == 0, keyState{exact: true}
 	}
 	sameRevision := a.Revision == s.revision || !s.exact && a.Revision > s.revision
-	sameValue := s.value == 0 || a.Value == 0 || a.Value == s.value
-	return a.Revision > 0 && sameRevision && sameValue, keyState{a.Revision, true, cmp.Or(s.value, a.Value)}
+	sameValue := s.value == 0 || a.ValueHash == 0 || a.ValueHash == s.value
+	return a.Revision > 0 && sameRevision && sameValue, keyState{a.Revision, true, cmp.Or(s.value, a.ValueHash)}
 }
 
 var model = porcupine.Model{
@@ -93,13 +93,13 @@ var model = porcupine.Model{
 	DescribeOperation: func(in, _ any) string {
 		switch a := in.(load.Access); {
 		case a.Kind == load.Put && a.Return == load.Never:
-			return fmt.Sprintf("put %04x: no answer", a.Value>>48)
+			return fmt.Sprintf("put %04x: no answer", a.ValueHash>>48)
 		case a.Kind == load.Put:
-			return fmt.Sprintf("put %04x: revision %d", a.Value>>48, a.Revision)
+			return fmt.Sprintf("put %04x: revision %d", a.ValueHash>>48, a.Revision)
 		case !a.Found:
 			return "get: no such key"
 		default:
-			return fmt.Sprintf("get: %04x of revision %d", a.Value>>48, a.Revision)
+			return fmt.Sprintf("get: %04x of revision %d", a.ValueHash>>48, a.Revision)
 		}
 	},
 	DescribeState: func(s any) string {
@@ -129,7 +129,7 @@ func toOperations(h load.History) []porcupine.Operation {
 	var all []porcupine.Operation
 	for _, a := range h.Accesses {
 		end := a.Return
-		if a.Return >= h.Cut { // Never too
+		if a.Return >= h.TruncatedAt { // Never too
 			if a.Kind == load.Get {
 				continue
 			}

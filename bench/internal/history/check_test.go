@@ -91,7 +91,7 @@ func record(t testing.TB, fault string, seed uint64) []load.History {
 	s := &store{fault: fault, random: rand.New(rand.NewPCG(seed, 1)), keys: map[string]register{}, before: map[string]register{}}
 	cfg := load.Config{
 		Clients: 8, ReadRatio: 0.5, Keys: 16, ValueSize: 8,
-		KeyDistribution: load.Uniform, Seed: seed, Duration: 300 * time.Millisecond, Sample: 8,
+		KeyDistribution: load.Uniform, Seed: seed, Duration: 300 * time.Millisecond, SampledKeys: 8,
 	}
 	r, err := load.Run(context.Background(), cfg, s, nil)
 	require.NoError(t, err)
@@ -122,10 +122,10 @@ func TestPower(t *testing.T) {
 // TestModel tells which single answers are possible after which operations.
 func TestModel(t *testing.T) {
 	put := func(call, ret time.Duration, revision, value uint64) load.Access {
-		return load.Access{Kind: load.Put, Call: call, Return: ret, Revision: revision, Value: value}
+		return load.Access{Kind: load.Put, Call: call, Return: ret, Revision: revision, ValueHash: value}
 	}
 	get := func(call, ret time.Duration, revision, value uint64) load.Access {
-		return load.Access{Kind: load.Get, Call: call, Return: ret, Revision: revision, Found: revision > 0, Value: value}
+		return load.Access{Kind: load.Get, Call: call, Return: ret, Revision: revision, Found: revision > 0, ValueHash: value}
 	}
 	const none = load.NoRevision
 	for name, c := range map[string]struct {
@@ -152,9 +152,9 @@ func TestModel(t *testing.T) {
 		"a value from nowhere":            {accesses: []load.Access{get(1, 2, 0, 0), get(3, 4, none, 1)}, bad: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := load.History{Accesses: c.accesses, Cut: load.Never}
+			h := load.History{Accesses: c.accesses, TruncatedAt: load.Never}
 			if c.cut > 0 {
-				h.Cut = c.cut
+				h.TruncatedAt = c.cut
 			}
 			r := Check([]load.History{h}, enough)
 			require.Equal(t, c.bad, (len(r.Violations) > 0), "found %+v", r)
@@ -173,7 +173,7 @@ func TestCutIsSound(t *testing.T) {
 		for _, a := range h.Accesses[n:] {
 			cut = min(cut, a.Call)
 		}
-		h.Accesses, h.Cut = h.Accesses[:n], cut
+		h.Accesses, h.TruncatedAt = h.Accesses[:n], cut
 		r := Check([]load.History{h}, enough)
 		require.LessOrEqual(t, len(r.Violations), 0, "violated when cut to %d", n)
 	})
@@ -181,7 +181,7 @@ func TestCutIsSound(t *testing.T) {
 
 // A history of one operation proves nothing, so it doesn't count.
 func TestSingleOperation(t *testing.T) {
-	all := []load.History{{Cut: load.Never}, {Cut: load.Never, Accesses: []load.Access{{Kind: load.Put, Call: 1, Return: 2, Revision: 1}}}}
+	all := []load.History{{TruncatedAt: load.Never}, {TruncatedAt: load.Never, Accesses: []load.Access{{Kind: load.Put, Call: 1, Return: 2, Revision: 1}}}}
 	r := Check(all, enough)
 	require.Equal(t, 0, r.Keys, "found %+v", r)
 	require.Equal(t, 0, r.Operations, "found %+v", r)
@@ -197,9 +197,9 @@ func TestUndecided(t *testing.T) {
 
 // The picture of a history that is wrong has all of it.
 func TestPicture(t *testing.T) {
-	h := load.History{Key: 3, Cut: load.Never, Accesses: []load.Access{
-		{Client: 1, Kind: load.Put, Call: -5, Return: 10, Revision: 7, Value: 0xabcd << 48},
-		{Client: 2, Kind: load.Put, Call: 3, Return: load.Never, Value: 1},
+	h := load.History{Key: 3, TruncatedAt: load.Never, Accesses: []load.Access{
+		{Client: 1, Kind: load.Put, Call: -5, Return: 10, Revision: 7, ValueHash: 0xabcd << 48},
+		{Client: 2, Kind: load.Put, Call: 3, Return: load.Never, ValueHash: 1},
 		{Client: 9, Kind: load.Get, Call: 20, Return: 30},
 	}}
 	var picture bytes.Buffer

@@ -1,7 +1,7 @@
 // Package history checks recorded histories for linearizability with porcupine. Keys are
 // independent, so a store is linearizable if each key is.
 //
-// load.Run records the histories of sampled keys (load.Config.Sample). Histories checks them,
+// load.Run records the histories of sampled keys (load.Config.SampledKeys). Histories checks them,
 // and Picture draws a violation.
 //
 // Answers hold the key's mod revision and a hash of its value. Revisions only grow, so the

@@ -8,26 +8,26 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// said returns the report without its line breaks.
-func (o outcome) said() string { return strings.Join(strings.Fields(o.stdout), " ") }
+// report returns the report without its line breaks.
+func (o outcome) report() string { return strings.Join(strings.Fields(o.stdout), " ") }
 
-// distant serves 200 ops/s at a round trip of 100 ms, so four clients reach only 38 ops/s.
-var distant = truth{Speed: 200, Even: true, Away: 100 * time.Millisecond}
+// distantStore serves 200 ops/s at a round trip of 100 ms, so four clients reach only 38 ops/s.
+var distantStore = groundTruth{Throughput: 200, Deterministic: true, RoundTrip: 100 * time.Millisecond}
 
 func TestSearchAddsClients(t *testing.T) {
-	o := command(t, distant, 1, "quick --set op=put --set clients=4 --slo p99<300ms --repetitions 8")
-	found := o.answers[0].Answers[0].Rate
+	o := runCommand(t, distantStore, 1, "quick --set op=put --set clients=4 --slo p99<300ms --repetitions 8")
+	found := o.results[0].Answers[0].Rate
 	assert.InDelta(t, 200, found.ClosedLoop, 5, o.stdout)
 	assert.Greater(t, found.Rate.Center, 150.0, o.stdout)
 	assert.False(t, found.ClientBound)
-	assert.Contains(t, o.said(), "The search raised clients from 4 to 64")
-	assert.Equal(t, "64", o.answers[0].Variants[0].Variant.Config["clients"])
+	assert.Contains(t, o.report(), "The search raised clients from 4 to 64")
+	assert.Equal(t, "64", o.results[0].Variants[0].Variant.Config["clients"])
 }
 
 func TestSearchKeepsVariedClients(t *testing.T) {
-	o := command(t, distant, 1, "quick --set op=put --vary clients=2,4 --slo p99<300ms --repetitions 2")
-	assert.Contains(t, o.said(), "The limit may be that of clients=2,")
-	assert.Contains(t, o.said(), "The limit may be that of clients=4,")
+	o := runCommand(t, distantStore, 1, "quick --set op=put --vary clients=2,4 --slo p99<300ms --repetitions 2")
+	assert.Contains(t, o.report(), "The limit may be that of clients=2,")
+	assert.Contains(t, o.report(), "The limit may be that of clients=4,")
 }
 
 // A rate that the service sustains, but its clients don't, is not blamed on the service.
@@ -35,11 +35,11 @@ func TestRateBeyondTheClients(t *testing.T) {
 	const advice = "the limit may be clients=4 and not the service: try --set clients=16"
 	const run = "quick --set op=put --warmup 1s --duration 5s --repetitions 1 "
 	for _, rate := range []string{"33", "100"} { // operations only wait, or are never sent
-		o := command(t, distant, 1, run+"--set clients=4 --set rate="+rate)
-		assert.Contains(t, o.said()+o.stderr, advice)
+		o := runCommand(t, distantStore, 1, run+"--set clients=4 --set rate="+rate)
+		assert.Contains(t, o.report()+o.stderr, advice)
 	}
-	o := command(t, distant, 1, run+"--set clients=64 --set rate=100")
-	assert.NotContains(t, o.said(), "free client")
+	o := runCommand(t, distantStore, 1, run+"--set clients=64 --set rate=100")
+	assert.NotContains(t, o.report(), "free client")
 }
 
 func TestCoordinatedOmissionAndUptime(t *testing.T) {
@@ -50,14 +50,14 @@ func TestCoordinatedOmissionAndUptime(t *testing.T) {
 		"--metric p99 --set rate=20":       false,
 		"":                                 false,
 	} {
-		o := command(t, truth{Speed: 100, Even: true}, 1, run+flags)
+		o := runCommand(t, groundTruth{Throughput: 100, Deterministic: true}, 1, run+flags)
 		if warns {
-			assert.Regexp(t, `coordinated omission.* --set rate=50`, o.said())
+			assert.Regexp(t, `coordinated omission.* --set rate=50`, o.report())
 		} else {
-			assert.NotContains(t, o.said(), "coordinated omission")
+			assert.NotContains(t, o.report(), "coordinated omission")
 		}
 		if strings.Contains(flags, "rate") { // each variant runs alone
-			assert.Regexp(t, `Server uptime was 2(\.\d+)? s`, o.said())
+			assert.Regexp(t, `Server uptime was 2(\.\d+)? s`, o.report())
 		}
 	}
 }

@@ -27,35 +27,35 @@ import (
 type outcome struct {
 	code           int
 	stdout, stderr string
-	answers        []answers // of each experiment
-	lasted         time.Duration
+	results        []experimentResult // of each experiment
+	elapsed        time.Duration
 }
 
-type answers struct {
+type experimentResult struct {
 	Gate       analysis.Gate
 	Violations []string
 	analysis.Summary
 }
 
-// command runs raftbench on stores that behave as told.
-func command(t *testing.T, truth truth, seed uint64, args string) (o outcome) {
+// runCommand runs raftbench on stores that behave as told.
+func runCommand(t *testing.T, truth groundTruth, seed uint64, args string) (o outcome) {
 	t.Helper()
 	t.Chdir(t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
-		now = &world{truth: truth, random: rand.New(rand.NewPCG(seed, 0)), begin: begin}
+		current = &simulation{groundTruth: truth, random: rand.New(rand.NewPCG(seed, 0)), begin: begin}
 		var stdout, stderr bytes.Buffer
 		line := append(strings.Fields("raftbench run --no-profiles --set target=sim --seed 1"), strings.Fields(args)...)
 		o.code = raftbench.Run(timer.WithFakeTime(t.Context()), line, &stdout, &stderr)
-		o.stdout, o.stderr, o.lasted = stdout.String(), stderr.String(), time.Since(begin)
+		o.stdout, o.stderr, o.elapsed = stdout.String(), stderr.String(), time.Since(begin)
 	})
 	files, _ := filepath.Glob("profiles/*/answers.json")
 	for _, f := range files {
-		var a answers
+		var a experimentResult
 		text, err := os.ReadFile(f)
 		require.NoError(t, err)
 		require.NoError(t, json.Unmarshal(text, &a))
-		o.answers = append(o.answers, a)
+		o.results = append(o.results, a)
 	}
 	return o
 }
@@ -70,37 +70,37 @@ func TestLab(t *testing.T) {
 	large := map[string]float64{"cache=large": math.Log(1.3)}
 	for _, c := range []struct {
 		name   string
-		truth  truth
+		truth  groundTruth
 		args   string
 		code   int
 		kind   analysis.Kind
 		advice string // a part of the report
 	}{
-		{"a faster value", truth{Effects: large, Spread: 0.01}, "quick --set op=put --set clients=4 --vary cache=off,large", 0, analysis.Use, "Use cache large: .* more than cache off"},
-		{"a ranking", truth{Effects: map[string]float64{"cache=large": 0.5, "shards=4": -0.6}, Spread: 0.01}, "settings --set clients=4 --vary cache=off,small,large --vary shards=1,4", 0, analysis.Ranking, "Avoid shards 4. Try cache large: |Try cache large: .* Avoid shards 4."},
-		{"a gate above its limit", truth{Effects: map[string]float64{"build=new": -0.4}}, "quick --set op=put --set clients=4 --vary build=old,new --max-regression 5%", 3, analysis.Keep, "=> REGRESSION: "},
-		{"a gate below its limit", truth{}, "quick --set op=put --set clients=4 --vary build=old,new --max-regression 20%", 0, "", "=> PASSED: a loss of more than 20 % is ruled out"},
-		{"lost writes", truth{Loses: "cache=large"}, "quick --set op=put --set clients=4 --vary cache=off,large", 1, "", "!! VIOLATION: cache=large.* but a put of it was acknowledged"},
-		{"failing operations", truth{Errors: 0.01}, "quick --set op=put --set clients=4", 0, analysis.Single, "it failed"},
-		{"a value that does not start", truth{Breaks: "cache=large"}, "quick --set op=put --set clients=4 --vary cache=off,large", 0, analysis.Keep, "Keep cache off: target sim: it broke with cache large"},
-		{"an objective", truth{}, "quick --set op=put --set clients=64 --slo p99<200ms", 0, analysis.Rate, " [789][0-9]? operations a second keep p99"},
-		{"an objective on a disk that stalls", truth{Speed: 500, Job: 250 * time.Millisecond}, "quick --set op=put --set clients=16 --slo p99<50ms", 3, analysis.Rate, "No rate is low enough: .* % of the operations took longer, up to 2.. ms, as when a disk or the machine stalls. [0-9]+ operations a second keep p99 below [1-3][0-9]+ms"},
-		{"an objective beyond the reach of its clients", truth{Away: 50 * time.Millisecond}, "quick --set op=put --set clients=4 --slo p99<400ms", 0, analysis.Rate, " [89][0-9] operations a second keep .*The search raised clients from 4 to (16|64), "},
-		{"an objective that is missed", truth{}, "quick --set op=put --set clients=64 --slo p50<1ns", 3, analysis.Rate, "p50 below 1ns: No rate is low enough: "},
-		{"a queue near its limit", truth{}, "quick --set op=put --set clients=64 --set rate=95", 0, analysis.Undecided, "=> Too short to tell: up to now, p99 "},
-		{"a job on a timer", truth{Speed: 500, Job: 300 * time.Millisecond}, "quick --set op=put --set clients=64 --set rate=50", 0, analysis.Single, "=> p99 2[2-7]. ms"},
-		{"puts that get slower with the keys", truth{Speed: 500, Keys: 1000}, "quick --set op=put --set clients=4 --set keys=2000", 0, analysis.Single, "=> 1[67]. puts a second"},
-		{"keys that take long to write", truth{}, "quick --set op=get --set clients=4 --set keys=1500", 0, analysis.Single, "Server uptime was 1[5-9].* => [0-9]+ gets a second"},
-		{"two experiments, the first is bad", truth{Loses: "cache=large", Heals: 25 * time.Second}, "quick quick --set op=put --set clients=4 --vary cache=off,large", 1, "", "Question 1: VIOLATION: .* ok Question 2: "},
+		{"a faster value", groundTruth{Effects: large, Spread: 0.01}, "quick --set op=put --set clients=4 --vary cache=off,large", 0, analysis.Use, "Use cache large: .* more than cache off"},
+		{"a ranking", groundTruth{Effects: map[string]float64{"cache=large": 0.5, "shards=4": -0.6}, Spread: 0.01}, "settings --set clients=4 --vary cache=off,small,large --vary shards=1,4", 0, analysis.Ranking, "Avoid shards 4. Try cache large: |Try cache large: .* Avoid shards 4."},
+		{"a gate above its limit", groundTruth{Effects: map[string]float64{"build=new": -0.4}}, "quick --set op=put --set clients=4 --vary build=old,new --max-regression 5%", 3, analysis.Keep, "=> REGRESSION: "},
+		{"a gate below its limit", groundTruth{}, "quick --set op=put --set clients=4 --vary build=old,new --max-regression 20%", 0, "", "=> PASSED: a loss of more than 20 % is ruled out"},
+		{"lost writes", groundTruth{LosesWrites: "cache=large"}, "quick --set op=put --set clients=4 --vary cache=off,large", 1, "", "!! VIOLATION: cache=large.* but a put of it was acknowledged"},
+		{"failing operations", groundTruth{ErrorRate: 0.01}, "quick --set op=put --set clients=4", 0, analysis.Single, "it failed"},
+		{"a value that does not start", groundTruth{FailsToStart: "cache=large"}, "quick --set op=put --set clients=4 --vary cache=off,large", 0, analysis.Keep, "Keep cache off: target sim: it broke with cache large"},
+		{"an objective", groundTruth{}, "quick --set op=put --set clients=64 --slo p99<200ms", 0, analysis.Rate, " [789][0-9]? operations a second keep p99"},
+		{"an objective on a disk that stalls", groundTruth{Throughput: 500, PeriodicStall: 250 * time.Millisecond}, "quick --set op=put --set clients=16 --slo p99<50ms", 3, analysis.Rate, "No rate is low enough: .* % of the operations took longer, up to 2.. ms, as when a disk or the machine stalls. [0-9]+ operations a second keep p99 below [1-3][0-9]+ms"},
+		{"an objective beyond the reach of its clients", groundTruth{RoundTrip: 50 * time.Millisecond}, "quick --set op=put --set clients=4 --slo p99<400ms", 0, analysis.Rate, " [89][0-9] operations a second keep .*The search raised clients from 4 to (16|64), "},
+		{"an objective that is missed", groundTruth{}, "quick --set op=put --set clients=64 --slo p50<1ns", 3, analysis.Rate, "p50 below 1ns: No rate is low enough: "},
+		{"a queue near its limit", groundTruth{}, "quick --set op=put --set clients=64 --set rate=95", 0, analysis.Undecided, "=> Too short to tell: up to now, p99 "},
+		{"a job on a timer", groundTruth{Throughput: 500, PeriodicStall: 300 * time.Millisecond}, "quick --set op=put --set clients=64 --set rate=50", 0, analysis.Single, "=> p99 2[2-7]. ms"},
+		{"puts that get slower with the keys", groundTruth{Throughput: 500, DoublingKeys: 1000}, "quick --set op=put --set clients=4 --set keys=2000", 0, analysis.Single, "=> 1[67]. puts a second"},
+		{"keys that take long to write", groundTruth{}, "quick --set op=get --set clients=4 --set keys=1500", 0, analysis.Single, "Server uptime was 1[5-9].* => [0-9]+ gets a second"},
+		{"two experiments, the first is bad", groundTruth{LosesWrites: "cache=large", HealsAfter: 25 * time.Second}, "quick quick --set op=put --set clients=4 --vary cache=off,large", 1, "", "Question 1: VIOLATION: .* ok Question 2: "},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if c.truth.Speed == 0 {
-				c.truth.Speed = 100
+			if c.truth.Throughput == 0 {
+				c.truth.Throughput = 100
 			}
-			o := command(t, c.truth, 1, c.args)
-			t.Logf("exit %d after %v\n%s\n%s", o.code, o.lasted, o.stderr, o.stdout)
+			o := runCommand(t, c.truth, 1, c.args)
+			t.Logf("exit %d after %v\n%s\n%s", o.code, o.elapsed, o.stderr, o.stdout)
 			assert.Equal(t, c.code, o.code)
-			assert.Contains(t, string(o.answers[0].Answers[0].Kind), string(c.kind))
+			assert.Contains(t, string(o.results[0].Answers[0].Kind), string(c.kind))
 			assert.Regexp(t, c.advice, strings.Join(strings.Fields(o.stdout), " "))
 		})
 	}

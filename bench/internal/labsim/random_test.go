@@ -26,12 +26,12 @@ func TestRandomLab(t *testing.T) {
 	for seed := first; seed < first+uint64(commands); seed++ {
 		r := rand.New(rand.NewPCG(seed, 1))
 		pick := func(values ...string) string { return values[r.IntN(len(values))] }
-		s := truth{Speed: 50 * math.Exp(r.Float64()), Spread: 0.05 * r.Float64(), Effects: map[string]float64{}}
+		s := groundTruth{Throughput: 50 * math.Exp(r.Float64()), Spread: 0.05 * r.Float64(), Effects: map[string]float64{}}
 		for _, value := range []string{"build=new", "cache=small", "cache=large", "shards=4"} {
 			s.Effects[value] = 0.3 * r.NormFloat64() * float64(r.IntN(2))
 		}
 		if r.IntN(8) == 0 {
-			s.Loses = pick("build=new", "cache=large")
+			s.LosesWrites = pick("build=new", "cache=large")
 		}
 		args := pick("quick --set op=put", "quick --set op=mixed", "settings") + " --set clients=" + pick("1", "4", "16") + " --vary build=old,new"
 		gate := r.IntN(4) == 0
@@ -40,12 +40,12 @@ func TestRandomLab(t *testing.T) {
 		} else {
 			args += pick("", " --vary cache=off,small,large --vary shards=1,4")
 		}
-		o := command(t, s, seed, args)
+		o := runCommand(t, s, seed, args)
 		name := fmt.Sprintf("seed %d: %s\n%+v\nexit %d\n%s%s", seed, args, s, o.code, o.stderr, o.stdout)
-		if !assert.Len(t, o.answers, 1, name) {
+		if !assert.Len(t, o.results, 1, name) {
 			continue
 		}
-		speed, a := map[string]float64{}, o.answers[0]
+		speed, a := map[string]float64{}, o.results[0]
 		for _, v := range a.Variants {
 			sum := 0.0
 			for value, effect := range s.Effects {
@@ -57,7 +57,7 @@ func TestRandomLab(t *testing.T) {
 		}
 		switch {
 		case len(a.Violations) > 0:
-			assert.NotEmpty(t, s.Loses, name)
+			assert.NotEmpty(t, s.LosesWrites, name)
 			assert.Equal(t, 1, o.code, name)
 			continue
 		case gate:

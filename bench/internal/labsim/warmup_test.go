@@ -27,11 +27,11 @@ const twoBuilds = "quick --set op=put --set clients=4 --vary build=old,new"
 // A variant that is slow for 5 s and then 25% faster than the other is measured warm, whichever starts first.
 func TestEachVariantIsWarm(t *testing.T) {
 	for cold, want := range map[string]float64{"build=new": 1.25, "build=old": 0.8} {
-		o := command(t, truth{
-			Speed: 100, Even: true, Effects: map[string]float64{cold: math.Log(1.25)},
-			Cold: cold, Coldness: slowFor(5*time.Second, 3.75),
+		o := runCommand(t, groundTruth{
+			Throughput: 100, Deterministic: true, Effects: map[string]float64{cold: math.Log(1.25)},
+			Cold: cold, ColdSlowdown: slowFor(5*time.Second, 3.75),
 		}, 1, twoBuilds)
-		ratio := o.answers[0].Answers[0].Effects[0].Ratio
+		ratio := o.results[0].Answers[0].Effects[0].Ratio
 		assert.InDelta(t, want, ratio.Center, 0.02, o.stdout)
 		assert.InDelta(t, ratio.Lo, ratio.Hi, 0.02, "a repetition was cold:\n%s", o.stdout)
 	}
@@ -39,9 +39,9 @@ func TestEachVariantIsWarm(t *testing.T) {
 
 // A build that is only 15% slower in its first seconds is no regression.
 func TestEachBuildOfAGateIsWarm(t *testing.T) {
-	s := truth{Speed: 100, Even: true, Cold: "build=new", Coldness: slowFor(5*time.Second, 1.15)}
-	o := command(t, s, 1, twoBuilds+" --max-regression 5% --repetitions 8")
-	assert.Equal(t, analysis.GatePassed, o.answers[0].Gate, o.stdout)
+	s := groundTruth{Throughput: 100, Deterministic: true, Cold: "build=new", ColdSlowdown: slowFor(5*time.Second, 1.15)}
+	o := runCommand(t, s, 1, twoBuilds+" --max-regression 5% --repetitions 8")
+	assert.Equal(t, analysis.GatePassed, o.results[0].Gate, o.stdout)
 }
 
 // A variant that is not warm gets no ratio, and the report says why.
@@ -56,10 +56,10 @@ func TestColdVariantIsNotCompared(t *testing.T) {
 		{neverSteady, " --max-regression 5%", "UNDECIDED: no exact comparison: build new was still getting faster", 4},
 		{neverSteady, " --warmup 100ms --duration 4s", "build new was not warm.*warmup=100ms was given", 0},
 	} {
-		o := command(t, truth{Speed: 100, Even: true, Cold: "build=new", Coldness: c.coldness}, 1, twoBuilds+c.flags)
+		o := runCommand(t, groundTruth{Throughput: 100, Deterministic: true, Cold: "build=new", ColdSlowdown: c.coldness}, 1, twoBuilds+c.flags)
 		require.Regexp(t, c.says, strings.Join(strings.Fields(o.stdout), " "))
 		assert.Equal(t, c.code, o.code, o.stdout)
 		assert.NotContains(t, o.stdout, "--repetitions", "more repetitions would not help")
-		assert.False(t, o.answers[0].Answers[0].Effects[0].Ratio.HasInterval(), o.stdout)
+		assert.False(t, o.results[0].Answers[0].Effects[0].Ratio.HasInterval(), o.stdout)
 	}
 }

@@ -24,9 +24,9 @@ func TestCompletions(t *testing.T) {
 			}
 			return time.Millisecond
 		}
-		f := newFake(func(ctx context.Context, since time.Duration, _ *Op) Result { return sleep(ctx, serve(since)) })
-		c := config()
-		c.Clients, c.Rate, c.Warmup, c.Duration, c.Completions = 4, 100, 2*time.Second, 3*time.Second, 1<<20
+		f := newFakeTarget(func(ctx context.Context, since time.Duration, _ *Op) Result { return sleep(ctx, serve(since)) })
+		c := testConfig()
+		c.Clients, c.Rate, c.Warmup, c.Duration, c.MaxCompletions = 4, 100, 2*time.Second, 3*time.Second, 1<<20
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		var gap, last time.Duration
@@ -42,8 +42,8 @@ func TestCompletions(t *testing.T) {
 		require.GreaterOrEqual(t, gap, want, "the longest gap is %v", gap)
 		require.LessOrEqual(t, gap, want+10*time.Millisecond, "the longest gap is %v", gap)
 		// Too few to keep is none: half of them would show gaps that were not.
-		c.Completions = 100
-		if r, err = Run(timer.WithFakeTime(t.Context()), c, newFake(takes(time.Millisecond)), nil); err != nil || len(r.Completions) > 0 {
+		c.MaxCompletions = 100
+		if r, err = Run(timer.WithFakeTime(t.Context()), c, newFakeTarget(fixedLatency(time.Millisecond)), nil); err != nil || len(r.Completions) > 0 {
 			t.Errorf("%d of %d completions kept, %v", len(r.Completions), r.Operations, err)
 		}
 	})
@@ -52,12 +52,12 @@ func TestCompletions(t *testing.T) {
 // Completions are incomplete if any shard dropped some.
 func TestDroppedCompletions(t *testing.T) {
 	for full := range 2 {
-		r := newRecorder(&Config{Keys: 1, Completions: 2}, 2)
+		r := newRecorder(&Config{Keys: 1, MaxCompletions: 2}, 2)
 		for _, shard := range []int{0, 1} {
-			r.shards[shard].count(&Op{}, &Result{}, &times{})
+			r.shards[shard].record(&Op{}, &Result{}, &timing{})
 		}
 		assert.Len(t, r.completions(), 2)
-		r.shards[full].count(&Op{}, &Result{}, &times{})
+		r.shards[full].record(&Op{}, &Result{}, &timing{})
 		assert.Empty(t, r.completions(), "shard %d dropped one", full)
 	}
 }

@@ -13,30 +13,30 @@ import (
 	"raftlab/internal/timer"
 )
 
-func TestRecordingAllocatesNothing(t *testing.T) {
+func TestRecordDoesNotAllocate(t *testing.T) {
 	for _, rate := range []float64{0, 1000} {
-		c := config()
+		c := testConfig()
 		c.Rate = rate
 		shard, latency := newRecorder(&c, 2).shard(0), time.Microsecond
 		n := testing.AllocsPerRun(1000, func() {
-			shard.count(&Op{Kind: Get}, &Result{ModRevision: 1, Found: true}, &times{response: latency, service: latency / 2, lag: latency / 100})
+			shard.record(&Op{Kind: Get}, &Result{ModRevision: 1, Found: true}, &timing{response: latency, service: latency / 2, lag: latency / 100})
 			latency = latency * 11 / 10 % time.Minute
 		})
 		assert.EqualValues(t, 0, n, "rate %v: %v allocations an operation", rate, n)
 	}
 }
 
-// patient is a target that answers when its time has come, and keeps nothing.
-type patient time.Duration
+// sleepingTarget is a target that answers when its time has come, and keeps nothing.
+type sleepingTarget time.Duration
 
-func (p patient) Open(context.Context, int) (Sender, error) { return p.Do, nil }
-func (p patient) Do(context.Context, *Op) Result {
+func (p sleepingTarget) Open(context.Context, int) (Sender, error) { return p.Do, nil }
+func (p sleepingTarget) Do(context.Context, *Op) Result {
 	time.Sleep(time.Duration(p))
 	return Result{ModRevision: 1}
 }
 
-// collect also frees the memory that pools and finalizers of other tests still hold.
-func collect() {
+// collectGarbage also frees the memory that pools and finalizers of other tests still hold.
+func collectGarbage() {
 	for range 3 {
 		runtime.GC()
 	}
@@ -52,7 +52,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	for _, rate := range []float64{0, 1000} {
 		heap := func(operations, intervals int) (inUse uint64, done uint64) {
 			synctest.Test(t, func(t *testing.T) {
-				c := config()
+				c := testConfig()
 				c.Clients, c.Rate, c.ReadRatio, c.ValueSize = clients, rate, 0.5, 1024
 				perSecond := float64(clients) / 0.1
 				if rate > 0 {
@@ -61,12 +61,12 @@ func TestMemoryIsBounded(t *testing.T) {
 				c.Duration = time.Duration(float64(operations) / perSecond * float64(time.Second))
 				c.Interval = c.Duration / time.Duration(intervals)
 				var before, now runtime.MemStats
-				collect()
+				collectGarbage()
 				runtime.ReadMemStats(&before)
 				n := 0
-				r, err := Run(timer.WithFakeTime(t.Context()), c, patient(100*time.Millisecond), func(Interval) {
+				r, err := Run(timer.WithFakeTime(t.Context()), c, sleepingTarget(100*time.Millisecond), func(Interval) {
 					if n++; n == intervals-1 { // the last comes when the clients are gone
-						collect()
+						collectGarbage()
 						runtime.ReadMemStats(&now)
 					}
 				})
@@ -94,11 +94,11 @@ func TestMemoryIsBounded(t *testing.T) {
 
 // BenchmarkInterval: the work beside the servers after each slice.
 func BenchmarkInterval(b *testing.B) {
-	cfg := Config{Clients: 4, Keys: 10}.effective()
-	s := &Sliced{cfg: cfg, rec: newRecorder(&cfg, 2), interval: newCounts(false), out: &Recording{Config: cfg, counts: newCounts(false)}}
+	cfg := Config{Clients: 4, Keys: 10}.withDefaults()
+	s := &Session{cfg: cfg, recorder: newRecorder(&cfg, 2), interval: newCounts(false), recording: &Recording{Config: cfg, counts: newCounts(false)}}
 	for b.Loop() {
 		for i := range 1000 {
-			s.rec.shard(i).count(&Op{}, &Result{}, &times{response: time.Duration(1+i) * 3 * time.Microsecond})
+			s.recorder.shard(i).record(&Op{}, &Result{}, &timing{response: time.Duration(1+i) * 3 * time.Microsecond})
 		}
 		s.endInterval(Interval{Length: time.Second})
 	}

@@ -23,9 +23,9 @@
 //
 // A closed loop counts operations that end in the window. As many are under way at its start as
 // at its end, so the rate is unbiased. An open loop counts operations that are due in the
-// window, with its backlog: these waited longest. Both wait up to Config.Drain for operations
-// under way, but an open loop only up to Config.Backlog if it is behind its schedule. The rest is
-// Unfinished. With Config.Recovery, both limits count from the moment the target serves again.
+// window, with its backlog: these waited longest. Both wait up to Config.DrainTimeout for operations
+// under way, but an open loop only up to Config.BacklogTimeout if it is behind its schedule. The rest is
+// Unfinished. With Config.RecoveryTimeout, both limits count from the moment the target serves again.
 //
 // Only acknowledged operations enter histograms (recorder.go), which merge without loss. The counts of an
 // .hlog, of the intervals and of Recording.Operations agree. Errors are counted by gRPC code.

@@ -14,9 +14,9 @@ import (
 	"raftlab/internal/timer"
 )
 
-// generator is one slice of a load. Times are durations since base, which is when it began.
-type generator struct {
-	*Sliced
+// driver is one slice of a load. Times are durations since base, which is when it began.
+type driver struct {
+	*Session
 	base     time.Time
 	from, to time.Duration // the window
 	origin   time.Duration // the recording's start: from, unless the window is a later slice
@@ -28,8 +28,8 @@ type generator struct {
 	last       atomic.Uint64 // when the last operation that counts was completed
 	busy       atomic.Int64  // of all clients in a slice, from the first operation that counts to the end of the last
 
-	overrun [kinds]atomic.Uint64 // see Recording.Overrun
-	probing atomic.Bool          // a client has taken on the probe
+	overrun [numKinds]atomic.Uint64 // see Recording.MaxOverrun
+	probing atomic.Bool             // a client has taken on the probe
 	resume  sync.Once
 	resumed chan struct{} // closed at the first acknowledgment after the window
 }
@@ -45,7 +45,7 @@ const probeInterval = 10 * time.Millisecond
 // an error without a recording. Errors of operations are counted, not returned, except that the first permanent one
 // (see IsPermanent) ends the load at once and is returned.
 func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interval)) (*Recording, error) {
-	s, err := NewSliced(ctx, cfg, target)
+	s, err := NewSession(ctx, cfg, target)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interva
 	if onInterval == nil {
 		onInterval = func(Interval) {}
 	}
-	g := &generator{Sliced: s, from: cfg.Warmup, to: cfg.Warmup + cfg.Duration}
+	g := &driver{Session: s, from: cfg.Warmup, to: cfg.Warmup + cfg.Duration}
 	var at time.Duration // end of the last interval
 	err = g.drive(ctx, func() (err error) {
 		at, err = g.recordIntervals(s.ctx, onInterval)
@@ -62,7 +62,7 @@ func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interva
 	if err != nil {
 		return nil, err
 	}
-	s.out.End = s.out.Start.Add(cfg.Duration)
+	s.recording.End = s.recording.Start.Add(cfg.Duration)
 	rest := Interval{Offset: at - g.from, Length: g.to - at}
 	if at == g.to {
 		rest.Length, rest.Drain = g.now()-at, true
@@ -76,7 +76,7 @@ func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interva
 // recordIntervals records the intervals of warm-up and window, and returns the end of the last one. It
 // leaves out a closed loop's last interval: its last operations may still be on their way to the
 // recorder.
-func (g *generator) recordIntervals(ctx context.Context, onInterval func(Interval)) (at time.Duration, err error) {
+func (g *driver) recordIntervals(ctx context.Context, onInterval func(Interval)) (at time.Duration, err error) {
 	if g.from == 0 {
 		onInterval(Interval{Warmup: true})
 	}
@@ -98,10 +98,10 @@ func (g *generator) recordIntervals(ctx context.Context, onInterval func(Interva
 }
 
 // drive runs all clients until their last answers, and calls meanwhile. Operations without an
-// answer after Config.Drain are given up.
-func (g *generator) drive(ctx context.Context, meanwhile func() error) error {
+// answer after Config.DrainTimeout are given up.
+func (g *driver) drive(ctx context.Context, meanwhile func() error) error {
 	if g.pacer != nil {
-		g.due = g.cfg.due(g.from, g.to)
+		g.due = g.cfg.countDue(g.from, g.to)
 		// Else a client that is due waits until nodes on the same cores have done their slices.
 		// A closed loop has no time to keep, and would only interrupt the nodes.
 		defer timer.ShortenTimeSlices()()
@@ -112,11 +112,11 @@ func (g *generator) drive(ctx context.Context, meanwhile func() error) error {
 	defer context.AfterFunc(ctx, giveUp)()
 
 	g.base = time.Now()
-	if g.out.Start.IsZero() {
-		g.out.Start = g.base.Add(g.from)
-		g.out.End = g.out.Start
+	if g.recording.Start.IsZero() {
+		g.recording.Start = g.base.Add(g.from)
+		g.recording.End = g.recording.Start
 	}
-	g.origin = g.out.Start.Sub(g.base)
+	g.origin = g.recording.Start.Sub(g.base)
 	g.resumed = make(chan struct{})
 	var limit, clients sync.WaitGroup
 	limit.Go(func() {
@@ -139,22 +139,22 @@ func (g *generator) drive(ctx context.Context, meanwhile func() error) error {
 	clients.Wait()
 	cancel()
 	limit.Wait()
-	for k := range kinds {
-		g.out.Overrun[k] = time.Duration(g.overrun[k].Load())
+	for k := range numKinds {
+		g.recording.MaxOverrun[k] = time.Duration(g.overrun[k].Load())
 	}
 	if g.pacer != nil {
-		g.out.Drained += max(0, time.Duration(g.last.Load())-g.to)
+		g.recording.DrainTime += max(0, time.Duration(g.last.Load())-g.to)
 	} else {
-		g.out.Unfinished += uint64(g.unfinished.Load())
+		g.recording.Unfinished += uint64(g.unfinished.Load())
 	}
 	return cmp.Or(ctx.Err(), context.Cause(g.ctx), err)
 }
 
-func (g *generator) awaitsRecovery() bool { return g.cfg.Recovery > 0 && !g.slice }
+func (g *driver) awaitsRecovery() bool { return g.cfg.RecoveryTimeout > 0 && !g.slice }
 
 // drainExpires waits until the operations in flight after the window have to be given up. It returns false if ctx ends
 // first.
-func (g *generator) drainExpires(ctx context.Context) bool {
+func (g *driver) drainExpires(ctx context.Context) bool {
 	reaches := func(at time.Duration, unless <-chan struct{}) bool {
 		expiry := time.NewTimer(at - g.now())
 		defer expiry.Stop()
@@ -168,20 +168,20 @@ func (g *generator) drainExpires(ctx context.Context) bool {
 	}
 	from := g.to
 	if g.awaitsRecovery() {
-		if reaches(g.to+g.cfg.Recovery, g.resumed) {
+		if reaches(g.to+g.cfg.RecoveryTimeout, g.resumed) {
 			return true
 		}
 		from = g.now()
 	}
-	if g.pacer != nil && reaches(from+min(g.cfg.Backlog, g.cfg.Drain), nil) && g.pacer.behind(g.to) {
+	if g.pacer != nil && reaches(from+min(g.cfg.BacklogTimeout, g.cfg.DrainTimeout), nil) && g.pacer.isBehind(g.to) {
 		return true
 	}
-	return reaches(from+g.cfg.Drain, nil)
+	return reaches(from+g.cfg.DrainTimeout, nil)
 }
 
 // probe sends operations after the window until one of any client is acknowledged. They don't count. Without it, a
 // target that fails operations at once would leave nothing in flight to show when it returns.
-func (g *generator) probe(ctx context.Context, number int, sender Sender, work *workload) {
+func (g *driver) probe(ctx context.Context, number int, sender Sender, work *workload) {
 	for pause := g.to - g.now(); timer.Sleep(ctx, pause) == nil && ctx.Err() == nil; pause = probeInterval {
 		select {
 		case <-g.resumed:
@@ -189,29 +189,29 @@ func (g *generator) probe(ctx context.Context, number int, sender Sender, work *
 		default:
 		}
 		op := work.next()
-		if r, _ := g.send(ctx, number, sender, work.index, op, g.now()); r.Err == nil {
+		if r, _ := g.send(ctx, number, sender, work.keyIndex, op, g.now()); r.Err == nil {
 			return
 		}
 	}
 }
 
 // send sends an operation on a key, notes it for the consistency checks, and returns its result and its end.
-func (g *generator) send(
+func (g *driver) send(
 	ctx context.Context, number int, sender Sender, key int, op *Op, start time.Duration,
 ) (Result, time.Duration) {
-	sampled := g.rec.sampler.begin(key, start-g.origin)
+	sampled := g.recorder.sampler.begin(key, start-g.origin)
 	r := sender(ctx, op)
 	end := g.now()
 	if sampled != nil {
-		sampled.end(number, op, &r, end-g.origin)
+		sampled.complete(number, op, &r, end-g.origin)
 	}
 	if r.Err != nil {
 		return r, end
 	}
-	g.rec.acknowledge(key, r.ModRevision)
+	g.recorder.acknowledge(key, r.ModRevision)
 	if end >= g.to && g.awaitsRecovery() {
 		g.resume.Do(func() {
-			g.out.Resumed = end - g.from
+			g.recording.ResumedAt = end - g.from
 			close(g.resumed)
 		})
 	}
@@ -234,12 +234,12 @@ func connect(ctx context.Context, target Target, clients int) ([]Sender, error) 
 	return senders, nil
 }
 
-func (g *generator) now() time.Duration { return time.Since(g.base) }
+func (g *driver) now() time.Duration { return time.Since(g.base) }
 
 // runClient sends one client's operations until the window is over. It allocates nothing an operation
 // unless it fails.
-func (g *generator) runClient(ctx context.Context, number int, sender Sender, work *workload) {
-	shard := g.rec.shard(number)
+func (g *driver) runClient(ctx context.Context, number int, sender Sender, work *workload) {
+	shard := g.recorder.shard(number)
 	clock := timer.New(ctx, g.pacer != nil)
 	defer clock.Close()
 	var backoff time.Duration
@@ -250,7 +250,7 @@ func (g *generator) runClient(ctx context.Context, number int, sender Sender, wo
 		ready := g.now()
 		intended := ready
 		if g.pacer != nil {
-			intended = g.pacer.take()
+			intended = g.pacer.claim()
 		}
 		if intended >= g.to && (!g.least || last > 0) {
 			return
@@ -263,7 +263,7 @@ func (g *generator) runClient(ctx context.Context, number int, sender Sender, wo
 			start = g.now()
 		}
 
-		r, end := g.send(ctx, number, sender, work.index, op, start)
+		r, end := g.send(ctx, number, sender, work.keyIndex, op, start)
 		switch {
 		case r.Err == nil:
 		case ctx.Err() != nil || g.stopped.Load():
@@ -273,9 +273,9 @@ func (g *generator) runClient(ctx context.Context, number int, sender Sender, wo
 			g.stopped.Store(true)
 			g.cancel(r.Err)
 			return
-		case g.rec.failure.Load() == nil:
+		case g.recorder.firstError.Load() == nil:
 			text := r.Err.Error()
-			g.rec.failure.CompareAndSwap(nil, &text)
+			g.recorder.firstError.CompareAndSwap(nil, &text)
 		}
 		if r.Err != nil && g.pacer == nil && !g.slice && end >= g.to && (!g.least || last > 0) {
 			g.abandon(op.Kind, intended) // it was repeated until after the window, which doesn't count it
@@ -283,7 +283,7 @@ func (g *generator) runClient(ctx context.Context, number int, sender Sender, wo
 		}
 		switch {
 		case g.inWindow(intended, end), g.least && last == 0 && intended >= g.from:
-			shard.count(op, &r, &times{
+			shard.record(op, &r, &timing{
 				response: end - intended, service: end - start, lag: start - max(intended, ready),
 				end: end - g.from,
 			})
@@ -293,7 +293,7 @@ func (g *generator) runClient(ctx context.Context, number int, sender Sender, wo
 			last = end
 			atomicMax(&g.last, uint64(end))
 		case end < g.from || g.pacer != nil || g.slice:
-			shard.warm(&r)
+			shard.recordWarmup(&r)
 		default:
 			atomicMax(&g.overrun[op.Kind], uint64(end-start))
 		}
@@ -310,7 +310,7 @@ func (g *generator) runClient(ctx context.Context, number int, sender Sender, wo
 }
 
 // abandon counts an operation that was sent and has no response.
-func (g *generator) abandon(kind Kind, intended time.Duration) {
+func (g *driver) abandon(kind Kind, intended time.Duration) {
 	g.unfinished.Add(1)
 	if g.pacer == nil || intended >= g.from { // an open loop counts only operations that were due in the window
 		g.abandoned[kind].Add(1)
@@ -318,7 +318,7 @@ func (g *generator) abandon(kind Kind, intended time.Duration) {
 }
 
 // inWindow reports whether an operation belongs to the window (see the package comment).
-func (g *generator) inWindow(intended, end time.Duration) bool {
+func (g *driver) inWindow(intended, end time.Duration) bool {
 	at := end
 	if g.pacer != nil || g.slice {
 		at = intended
@@ -326,8 +326,8 @@ func (g *generator) inWindow(intended, end time.Duration) bool {
 	return at >= g.from && at < g.to
 }
 
-// code returns the gRPC code of an error, including a context's.
-func code(err error) codes.Code {
+// errorCode returns the gRPC code of an error, including a context's.
+func errorCode(err error) codes.Code {
 	if s, ok := status.FromError(err); ok {
 		return s.Code()
 	}

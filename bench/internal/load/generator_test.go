@@ -22,39 +22,39 @@ import (
 	"raftlab/internal/timer"
 )
 
-// serve answers an operation that begins at a time.
-type serve func(ctx context.Context, since time.Duration, op *Op) Result
+// handler answers an operation that begins at a time.
+type handler func(ctx context.Context, since time.Duration, op *Op) Result
 
-// fake is a target that takes the time returned by serve, and counts the operations it
+// fakeTarget is a target that takes the time returned by serve, and counts the operations it
 // acknowledged.
-type fake struct {
-	serve serve
-	base  time.Time
+type fakeTarget struct {
+	handle handler
+	base   time.Time
 
-	mu       sync.Mutex
-	revision uint64
-	acked    map[string]uint64 // key -> highest revision
-	done     []answer
-	lives    []context.Context // of its senders
+	mu             sync.Mutex
+	revision       uint64
+	acked          map[string]uint64 // key -> highest revision
+	acknowledged   []timeSpan
+	senderContexts []context.Context // of its senders
 }
 
-// answer is one operation that the fake acknowledged.
-type answer struct{ start, end time.Duration }
+// timeSpan is one operation that the fake acknowledged.
+type timeSpan struct{ start, end time.Duration }
 
-func newFake(s serve) *fake {
-	return &fake{serve: s, base: time.Now(), acked: map[string]uint64{}}
+func newFakeTarget(s handler) *fakeTarget {
+	return &fakeTarget{handle: s, base: time.Now(), acked: map[string]uint64{}}
 }
 
-func (f *fake) Open(ctx context.Context, _ int) (Sender, error) {
+func (f *fakeTarget) Open(ctx context.Context, _ int) (Sender, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.lives = append(f.lives, ctx)
+	f.senderContexts = append(f.senderContexts, ctx)
 	return (*fakeSession)(f).Do, nil
 }
 
-// open counts the senders that have not ended.
-func (f *fake) open() (n int) {
-	for _, life := range f.lives {
+// openSenders counts the senders that have not ended.
+func (f *fakeTarget) openSenders() (n int) {
+	for _, life := range f.senderContexts {
 		if life.Err() == nil {
 			n++
 		}
@@ -62,11 +62,11 @@ func (f *fake) open() (n int) {
 	return n
 }
 
-type fakeSession fake
+type fakeSession fakeTarget
 
 func (s *fakeSession) Do(ctx context.Context, op *Op) Result {
 	start := time.Since(s.base)
-	r := s.serve(ctx, start, op)
+	r := s.handle(ctx, start, op)
 	if r.Err != nil {
 		return r
 	}
@@ -75,12 +75,12 @@ func (s *fakeSession) Do(ctx context.Context, op *Op) Result {
 	s.revision++
 	r.ModRevision = s.revision
 	s.acked[string(op.Key)] = s.revision
-	s.done = append(s.done, answer{start, time.Since(s.base)})
+	s.acknowledged = append(s.acknowledged, timeSpan{start, time.Since(s.base)})
 	return r
 }
 
-// takes answers every operation after d.
-func takes(d time.Duration) serve {
+// fixedLatency answers every operation after d.
+func fixedLatency(d time.Duration) handler {
 	return func(ctx context.Context, _ time.Duration, _ *Op) Result { return sleep(ctx, d) }
 }
 
@@ -93,21 +93,21 @@ func sleep(ctx context.Context, d time.Duration) Result {
 	}
 }
 
-// near tells whether a histogram's value is the wanted one to three digits.
-func near(got int64, want time.Duration) bool {
+// isNear tells whether a histogram's value is the wanted one to three digits.
+func isNear(got int64, want time.Duration) bool {
 	d := time.Duration(got) - want
 	return d.Abs() <= want/1000+1
 }
 
-// check asserts that all counts of a recording agree, and that the highest revisions are the
+// checkRecording asserts that all counts of a recording agree, and that the highest revisions are the
 // target's.
-func check(t *testing.T, r *Recording, f *fake) {
+func checkRecording(t *testing.T, r *Recording, f *fakeTarget) {
 	t.Helper()
 	var hlog bytes.Buffer
 	require.NoError(t, r.WriteHlog(&hlog))
 	tags := readHlog(t, &hlog)
 	var logged, series, errs, byCode uint64
-	for k := range kinds {
+	for k := range numKinds {
 		if h := tags[k.String()]; h != nil {
 			logged += uint64(h.TotalCount())
 			assert.Equal(t, r.Response(k), h, "%v: the hlog holds another histogram", k)
@@ -131,7 +131,7 @@ func check(t *testing.T, r *Recording, f *fake) {
 		t.Errorf("%d errors, %d in the intervals, %d by code", r.Errors, errs, byCode)
 	}
 	acked := map[string]uint64{}
-	for i, revision := range r.Acked {
+	for i, revision := range r.AckedRevisions {
 		if revision > 0 {
 			acked[string(r.Config.AppendKey(nil, i))] = revision
 		}
@@ -139,16 +139,16 @@ func check(t *testing.T, r *Recording, f *fake) {
 	if !maps.Equal(acked, f.acked) {
 		t.Errorf("%d keys acknowledged, the target says %d, or with other revisions", len(acked), len(f.acked))
 	}
-	if f.open() != 0 {
-		t.Errorf("%d clients are still open", f.open())
+	if f.openSenders() != 0 {
+		t.Errorf("%d clients are still open", f.openSenders())
 	}
 }
 
-// counted is how many operations the fake acknowledged in [from, to), by start
+// countAcknowledged is how many operations the fake acknowledged in [from, to), by start
 // or by end.
-func (f *fake) counted(from, to time.Duration, byEnd bool) uint64 {
+func (f *fakeTarget) countAcknowledged(from, to time.Duration, byEnd bool) uint64 {
 	var n uint64
-	for _, a := range f.done {
+	for _, a := range f.acknowledged {
 		at := a.start
 		if byEnd {
 			at = a.end
@@ -160,37 +160,37 @@ func (f *fake) counted(from, to time.Duration, byEnd bool) uint64 {
 	return n
 }
 
-// TestOpenLoopTellsTheStall: one client sends 100 operations a second of 1 ms each, and the
+// TestOpenLoopAvoidsCoordinatedOmission: one client sends 100 operations a second of 1 ms each, and the
 // target stalls for a second. By arithmetic, the operation due 10k ms into the stall takes
 // 1001-9k ms, and about 111 of 1,000 are late. Service time shows a single slow operation.
-func TestOpenLoopTellsTheStall(t *testing.T) {
+func TestOpenLoopAvoidsCoordinatedOmission(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(func(ctx context.Context, since time.Duration, _ *Op) Result {
+		f := newFakeTarget(func(ctx context.Context, since time.Duration, _ *Op) Result {
 			d := time.Millisecond
 			if stall := 7 * time.Second; since >= stall && since < stall+time.Second {
 				d += stall + time.Second - since
 			}
 			return sleep(ctx, d)
 		})
-		c := config()
+		c := testConfig()
 		c.Clients, c.Rate, c.Warmup, c.Duration = 1, 100, 2*time.Second, 10*time.Second
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
-		check(t, r, f)
+		checkRecording(t, r, f)
 		assert.EqualValues(t, 1000, r.Operations)
 		assert.Zero(t, r.Errors)
 		assert.Zero(t, r.Unfinished)
-		assert.EqualValues(t, 200, r.Warmup)
+		assert.EqualValues(t, 200, r.WarmupOperations)
 		ms := time.Millisecond
 		for _, want := range []struct {
 			percentile float64
 			value      time.Duration
 		}{{50, ms}, {88, ms}, {90, (1001 - 9*100) * ms}, {95, (1001 - 9*50) * ms}, {99, (1001 - 9*10) * ms}, {100, 1001 * ms}} {
-			if got := r.Response(Put).ValueAtPercentile(want.percentile); !near(got, want.value) {
+			if got := r.Response(Put).ValueAtPercentile(want.percentile); !isNear(got, want.value) {
 				t.Errorf("response p%v is %v, want %v", want.percentile, time.Duration(got), want.value)
 			}
 		}
-		if got := r.Service(Put).ValueAtPercentile(99.9); !near(got, ms) {
+		if got := r.Service(Put).ValueAtPercentile(99.9); !isNear(got, ms) {
 			t.Errorf("service p99.9 is %v: only one operation was slow by itself", time.Duration(got))
 		}
 		if got := r.Lag().Max(); got != 0 {
@@ -199,34 +199,34 @@ func TestOpenLoopTellsTheStall(t *testing.T) {
 	})
 }
 
-// TestClosedLoopHidesTheStall is the other half: why the open loop exists.
-func TestClosedLoopHidesTheStall(t *testing.T) {
+// TestClosedLoopHidesStall is the other half: why the open loop exists.
+func TestClosedLoopHidesStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(func(ctx context.Context, since time.Duration, _ *Op) Result {
+		f := newFakeTarget(func(ctx context.Context, since time.Duration, _ *Op) Result {
 			d := 10 * time.Millisecond
 			if since == 5*time.Second {
 				d = time.Second
 			}
 			return sleep(ctx, d)
 		})
-		c := config()
+		c := testConfig()
 		c.Clients, c.Duration = 1, 10*time.Second
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
-		check(t, r, f)
+		checkRecording(t, r, f)
 		// 500 before the stall, one in it, 399 after it. An operation that ends at 10 s sharp
 		// is outside of the window.
 		if r.Operations != 900 || r.Unfinished != 0 {
 			t.Errorf("%d operations, %d unfinished", r.Operations, r.Unfinished)
 		}
 		p99 := r.Response(Put).ValueAtPercentile(99.8)
-		assert.True(t, near(p99, 10*time.Millisecond), "p99.8 %v", time.Duration(p99))
-		assert.Zero(t, r.Drained)
+		assert.True(t, isNear(p99, 10*time.Millisecond), "p99.8 %v", time.Duration(p99))
+		assert.Zero(t, r.DrainTime)
 	})
 }
 
-// TestWindowCountsWhatDocSays compares with the target's own books.
-func TestWindowCountsWhatDocSays(t *testing.T) {
+// TestWindowAccounting compares with the target's own books.
+func TestWindowAccounting(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*Config)
@@ -238,31 +238,31 @@ func TestWindowCountsWhatDocSays(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := newFake(takes(3 * time.Millisecond))
-				c := config()
+				f := newFakeTarget(fixedLatency(3 * time.Millisecond))
+				c := testConfig()
 				c.ReadRatio, c.Warmup, c.Duration = 0.5, 1500*time.Millisecond, 2500*time.Millisecond
 				tt.change(&c)
 				var told []Interval
 				r, err := Run(timer.WithFakeTime(t.Context()), c, f, func(iv Interval) { told = append(told, iv) })
 				require.NoError(t, err)
-				check(t, r, f)
+				checkRecording(t, r, f)
 				// The fake target starts an operation when it is due, never later, since
 				// it is not overloaded here.
-				if want := f.counted(c.Warmup, c.Warmup+c.Duration, !c.openLoop()); r.Operations != want || want == 0 {
+				if want := f.countAcknowledged(c.Warmup, c.Warmup+c.Duration, !c.isOpenLoop()); r.Operations != want || want == 0 {
 					t.Errorf("%d operations, the target counted %d", r.Operations, want)
 				}
-				if want := f.counted(0, c.Warmup, !c.openLoop()); r.Warmup != want {
-					t.Errorf("%d operations before the window, the target counted %d", r.Warmup, want)
+				if want := f.countAcknowledged(0, c.Warmup, !c.isOpenLoop()); r.WarmupOperations != want {
+					t.Errorf("%d operations before the window, the target counted %d", r.WarmupOperations, want)
 				}
-				if c.openLoop() && r.Operations != uint64(c.Rate*c.Duration.Seconds()) {
+				if c.isOpenLoop() && r.Operations != uint64(c.Rate*c.Duration.Seconds()) {
 					t.Errorf("%d operations at %v a second", r.Operations, c.Rate)
 				}
 				if r.Window() != c.Duration {
 					t.Errorf("window of %v", r.Window())
 				}
 				gets := uint64(r.Response(Get).TotalCount())
-				if r.Missing != gets || r.ValueBytes != (r.Operations-gets)*uint64(c.ValueSize) {
-					t.Errorf("%d of %d gets found nothing, %d bytes", r.Missing, gets, r.ValueBytes)
+				if r.NotFound != gets || r.ValueBytes != (r.Operations-gets)*uint64(c.ValueSize) {
+					t.Errorf("%d of %d gets found nothing, %d bytes", r.NotFound, gets, r.ValueBytes)
 				}
 				measured := slices.DeleteFunc(slices.Clone(told), func(iv Interval) bool { return iv.Warmup })
 				if !slices.Equal(measured, r.Intervals) || measured[0].Offset != 0 {
@@ -276,17 +276,17 @@ func TestWindowCountsWhatDocSays(t *testing.T) {
 	}
 }
 
-// TestIntervalPercentilesAreOfAll: where gets take 1 ms and one operation in ten is a
+// TestIntervalPercentilesCoverAllKinds: where gets take 1 ms and one operation in ten is a
 // put of 20 ms, the median of an interval is a get's and its p99 a put's.
-func TestIntervalPercentilesAreOfAll(t *testing.T) {
+func TestIntervalPercentilesCoverAllKinds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(func(ctx context.Context, _ time.Duration, op *Op) Result {
+		f := newFakeTarget(func(ctx context.Context, _ time.Duration, op *Op) Result {
 			if op.Kind == Put {
 				return sleep(ctx, 20*time.Millisecond)
 			}
 			return sleep(ctx, time.Millisecond)
 		})
-		c := config()
+		c := testConfig()
 		c.ReadRatio, c.Interval = 0.9, c.Duration
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
@@ -294,8 +294,8 @@ func TestIntervalPercentilesAreOfAll(t *testing.T) {
 			t.Fatalf("%d intervals", len(r.Intervals))
 		}
 		iv := r.Intervals[0]
-		require.True(t, near(int64(iv.P50), time.Millisecond), "p50 %v, p99 %v", iv.P50, iv.P99)
-		require.True(t, near(int64(iv.P99), 20*time.Millisecond), "p50 %v, p99 %v", iv.P50, iv.P99)
+		require.True(t, isNear(int64(iv.P50), time.Millisecond), "p50 %v, p99 %v", iv.P50, iv.P99)
+		require.True(t, isNear(int64(iv.P99), 20*time.Millisecond), "p50 %v, p99 %v", iv.P50, iv.P99)
 	})
 }
 
@@ -303,19 +303,19 @@ func TestIntervalPercentilesAreOfAll(t *testing.T) {
 // reports the target's rate.
 func TestOverloadIsDrained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(takes(2 * time.Millisecond))
-		c := config()
+		f := newFakeTarget(fixedLatency(2 * time.Millisecond))
+		c := testConfig()
 		c.Clients, c.Rate, c.Duration = 1, 1000, 2*time.Second
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
-		check(t, r, f)
-		if r.Operations != 2000 || r.Unfinished != 0 || r.Drained != 2*time.Second {
-			t.Errorf("%d operations, %d unfinished, drained for %v", r.Operations, r.Unfinished, r.Drained)
+		checkRecording(t, r, f)
+		if r.Operations != 2000 || r.Unfinished != 0 || r.DrainTime != 2*time.Second {
+			t.Errorf("%d operations, %d unfinished, drained for %v", r.Operations, r.Unfinished, r.DrainTime)
 		}
 		rate := r.OpsPerSecond()
 		assert.EqualValues(t, 500, rate, "%v operations a second", rate)
 		last := r.Response(Put).Max()
-		assert.True(t, near(last, 4*time.Second-1999*time.Millisecond), "the last took %v", time.Duration(last))
+		assert.True(t, isNear(last, 4*time.Second-1999*time.Millisecond), "the last took %v", time.Duration(last))
 		if last := r.Intervals[len(r.Intervals)-1]; !last.Drain || last.Operations == 0 {
 			t.Errorf("last interval %+v", last)
 		}
@@ -323,13 +323,13 @@ func TestOverloadIsDrained(t *testing.T) {
 }
 
 // An open loop waits long for single late answers, but not if it can't send all that was due.
-func TestBacklogEndsTheDrain(t *testing.T) {
+func TestBacklogTimeout(t *testing.T) {
 	for clients, want := range map[int]time.Duration{100: 5 * time.Second, 1: time.Second} {
 		synctest.Test(t, func(t *testing.T) {
-			c := config()
-			c.Rate, c.Clients, c.Backlog, c.Drain = 10, clients, time.Second, 10*time.Second
+			c := testConfig()
+			c.Rate, c.Clients, c.BacklogTimeout, c.DrainTimeout = 10, clients, time.Second, 10*time.Second
 			began := time.Now()
-			r, err := Run(timer.WithFakeTime(t.Context()), c, newFake(takes(5*time.Second)), nil)
+			r, err := Run(timer.WithFakeTime(t.Context()), c, newFakeTarget(fixedLatency(5*time.Second)), nil)
 			require.NoError(t, err)
 			assert.InDelta(t, (c.Duration + want).Seconds(), time.Since(began).Seconds(), 0.2, "%d clients", clients)
 			assert.Equal(t, clients == 1, r.Unfinished > 0, "%d clients: %d unfinished", clients, r.Unfinished)
@@ -337,23 +337,23 @@ func TestBacklogEndsTheDrain(t *testing.T) {
 	}
 }
 
-func TestDrainEnds(t *testing.T) {
+func TestDrainTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(takes(time.Hour))
-		c := config()
-		c.Drain = 3 * time.Second
+		f := newFakeTarget(fixedLatency(time.Hour))
+		c := testConfig()
+		c.DrainTimeout = 3 * time.Second
 		began := time.Now()
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
-		check(t, r, f)
+		checkRecording(t, r, f)
 		took := time.Since(began)
-		assert.Equal(t, c.Duration+c.Drain, took, "took %v", took)
+		assert.Equal(t, c.Duration+c.DrainTimeout, took, "took %v", took)
 		if r.Operations != 0 || r.Errors != 0 || r.Unfinished != uint64(c.Clients) {
 			t.Errorf("%d operations, %d errors, %d unfinished", r.Operations, r.Errors, r.Unfinished)
 		}
 
 		c.Rate = 10
-		f = newFake(takes(time.Hour))
+		f = newFakeTarget(fixedLatency(time.Hour))
 		if r, err = Run(timer.WithFakeTime(t.Context()), c, f, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -363,16 +363,16 @@ func TestDrainEnds(t *testing.T) {
 	})
 }
 
-func TestStopsWhenTold(t *testing.T) {
+func TestRunStopsOnCancellation(t *testing.T) {
 	for _, at := range []time.Duration{500 * time.Millisecond, 2505 * time.Millisecond} {
 		for _, rate := range []float64{0, 50} {
 			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), at)
 				defer cancel()
-				c := config()
+				c := testConfig()
 				c.Warmup, c.Duration, c.Rate = time.Second, 10*time.Second, rate
 				began := time.Now()
-				_, err := Run(timer.WithFakeTime(ctx), c, newFake(takes(10*time.Millisecond)), nil)
+				_, err := Run(timer.WithFakeTime(ctx), c, newFakeTarget(fixedLatency(10*time.Millisecond)), nil)
 				require.ErrorIs(t, err, context.DeadlineExceeded)
 				assert.Equal(t, at, time.Since(began), "rate %v", rate)
 			})
@@ -386,15 +386,15 @@ func TestErrorsAreCountedByCode(t *testing.T) {
 			status.Error(codes.Unavailable, "no"), fmt.Errorf("wrapped: %w", status.Error(codes.ResourceExhausted, "full")),
 			errors.New("what is this?"), context.DeadlineExceeded, nil,
 		}
-		f := newFake(func(ctx context.Context, since time.Duration, _ *Op) Result {
+		f := newFakeTarget(func(ctx context.Context, since time.Duration, _ *Op) Result {
 			r := sleep(ctx, time.Millisecond)
 			return Result{Err: cmp.Or(r.Err, errs[since.Milliseconds()/100%5])}
 		})
-		c := config()
+		c := testConfig()
 		c.Rate = 1000
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
-		check(t, r, f)
+		checkRecording(t, r, f)
 		// 100 operations in each tenth of a second.
 		want := map[string]uint64{"Unavailable": 200, "ResourceExhausted": 200, "Unknown": 200, "DeadlineExceeded": 200}
 		if !maps.Equal(r.ErrorsByCode, want) || r.Operations != 200 {
@@ -403,17 +403,17 @@ func TestErrorsAreCountedByCode(t *testing.T) {
 	})
 }
 
-// TestDeadTargetIsNotHammered: a closed loop backs off from a target that fails at once.
-func TestDeadTargetIsNotHammered(t *testing.T) {
+// TestClosedLoopBacksOff: a closed loop backs off from a target that fails at once.
+func TestClosedLoopBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFake(func(context.Context, time.Duration, *Op) Result {
+		f := newFakeTarget(func(context.Context, time.Duration, *Op) Result {
 			return Result{Err: status.Error(codes.Unavailable, "dead")}
 		})
-		c := config()
+		c := testConfig()
 		c.Clients, c.Duration = 1, 10*time.Second
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
-		check(t, r, f)
+		checkRecording(t, r, f)
 		if r.Errors < 90 || r.Errors > 120 {
 			t.Errorf("%d operations in ten seconds", r.Errors)
 		}
@@ -421,60 +421,60 @@ func TestDeadTargetIsNotHammered(t *testing.T) {
 }
 
 func TestOpenFails(t *testing.T) {
-	target := &reluctant{fake: newFake(takes(0)), after: 2}
-	_, err := Run(t.Context(), config(), target, nil)
-	assert.ErrorIs(t, err, errReluctant)
-	if target.open() != 0 {
-		t.Errorf("%d clients left open", target.open())
+	target := &limitedTarget{fakeTarget: newFakeTarget(fixedLatency(0)), maxSenders: 2}
+	_, err := Run(t.Context(), testConfig(), target, nil)
+	assert.ErrorIs(t, err, errTooManyClients)
+	if target.openSenders() != 0 {
+		t.Errorf("%d clients left open", target.openSenders())
 	}
 }
 
-var errReluctant = errors.New("no more")
+var errTooManyClients = errors.New("no more")
 
-// reluctant opens only so many senders.
-type reluctant struct {
-	*fake
-	after int64
-	n     atomic.Int64
+// limitedTarget opens only so many senders.
+type limitedTarget struct {
+	*fakeTarget
+	maxSenders int64
+	opened     atomic.Int64
 }
 
-func (r *reluctant) Open(ctx context.Context, client int) (Sender, error) {
-	if r.n.Add(1) > r.after {
-		return nil, errReluctant
+func (r *limitedTarget) Open(ctx context.Context, client int) (Sender, error) {
+	if r.opened.Add(1) > r.maxSenders {
+		return nil, errTooManyClients
 	}
-	return r.fake.Open(ctx, client)
+	return r.fakeTarget.Open(ctx, client)
 }
 
 func TestPreloadWritesEveryKeyOnce(t *testing.T) {
 	for _, clients := range []int{1, 3, 16, 64} {
 		writes := map[string]int{}
-		var f *fake
-		f = newFake(func(_ context.Context, _ time.Duration, op *Op) Result {
+		var f *fakeTarget
+		f = newFakeTarget(func(_ context.Context, _ time.Duration, op *Op) Result {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			writes[string(op.Key)]++
 			return Result{}
 		})
-		c := config()
+		c := testConfig()
 		c.Clients, c.Keys, c.ReadRatio, c.KeyDistribution = clients, 50, 1, Uniform
-		_, err := Write(t.Context(), c, f, Put, 0)
+		_, err := WriteKeys(t.Context(), c, f, Put, 0)
 		require.NoError(t, err)
 		for i := range c.Keys {
 			n := writes[string(c.AppendKey(nil, i))]
 			assert.Equal(t, 1, n, "%d clients: key %d was written %d times", clients, i, n)
 		}
-		if f.open() != 0 {
-			t.Errorf("%d clients left open", f.open())
+		if f.openSenders() != 0 {
+			t.Errorf("%d clients left open", f.openSenders())
 		}
 	}
 }
 
 // A slow target has as many keys as it took in time, without gaps.
-func TestWriteWithinALimit(t *testing.T) {
+func TestWriteKeysTimeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, c := newFake(takes(10*time.Millisecond)), config()
+		f, c := newFakeTarget(fixedLatency(10*time.Millisecond)), testConfig()
 		c.Clients, c.Keys = 4, 1000
-		written, err := Write(t.Context(), c, f, Put, 100*time.Millisecond)
+		written, err := WriteKeys(t.Context(), c, f, Put, 100*time.Millisecond)
 		require.NoError(t, err)
 		assert.Equal(t, 40, written)
 		for i := range written {
@@ -485,12 +485,12 @@ func TestWriteWithinALimit(t *testing.T) {
 
 // An operation that fails now and then is repeated by Write and ReadBack, and no key is left out. One that
 // always fails ends them.
-func TestUnmeasuredWorkIsRepeated(t *testing.T) {
+func TestWriteKeysAndReadBackRetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		full := status.Error(codes.ResourceExhausted, "full")
 		calls, every := 0, 3 // calls that fail
-		var f *fake
-		f = newFake(func(context.Context, time.Duration, *Op) Result {
+		var f *fakeTarget
+		f = newFakeTarget(func(context.Context, time.Duration, *Op) Result {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			if calls++; calls%every == 0 {
@@ -498,9 +498,9 @@ func TestUnmeasuredWorkIsRepeated(t *testing.T) {
 			}
 			return Result{}
 		})
-		c := config()
+		c := testConfig()
 		keys := make([]int, c.Keys)
-		_, err := Write(t.Context(), c, f, Put, 0)
+		_, err := WriteKeys(t.Context(), c, f, Put, 0)
 		require.NoError(t, err)
 		assert.Len(t, f.acked, c.Keys)
 		readings, err := ReadBack(t.Context(), c, f, keys, c.Keys, 0, time.Now())
@@ -508,29 +508,29 @@ func TestUnmeasuredWorkIsRepeated(t *testing.T) {
 		assert.Len(t, readings, c.Keys)
 
 		every = 1
-		_, err = Write(t.Context(), c, f, Put, 0)
+		_, err = WriteKeys(t.Context(), c, f, Put, 0)
 		require.ErrorIs(t, err, full)
 		_, err = ReadBack(t.Context(), c, f, keys, 1, 0, time.Now())
 		require.ErrorIs(t, err, full)
 	})
 }
 
-// null answers at once.
-type null struct{}
+// noopTarget answers at once.
+type noopTarget struct{}
 
-func (null) Open(context.Context, int) (Sender, error) { return null{}.Do, nil }
-func (null) Do(context.Context, *Op) Result            { return Result{} }
+func (noopTarget) Open(context.Context, int) (Sender, error) { return noopTarget{}.Do, nil }
+func (noopTarget) Do(context.Context, *Op) Result            { return Result{} }
 
 // BenchmarkGenerator measures the generator's own cost per operation.
 func BenchmarkGenerator(b *testing.B) {
 	for _, clients := range []int{1, 256} {
 		b.Run(fmt.Sprintf("clients=%d", clients), func(b *testing.B) {
-			c := config()
+			c := testConfig()
 			c.Clients, c.ValueSize, c.Duration = clients, 256, 100*time.Millisecond
 			var ops uint64
 			var took time.Duration
 			for b.Loop() {
-				r, err := Run(b.Context(), c, null{}, nil)
+				r, err := Run(b.Context(), c, noopTarget{}, nil)
 				if err != nil {
 					b.Fatal(err)
 				}
@@ -543,15 +543,15 @@ func BenchmarkGenerator(b *testing.B) {
 	}
 }
 
-// TestClientAllocatesNothing per operation.
-func TestClientAllocatesNothing(t *testing.T) {
-	c := config()
+// TestClientDoesNotAllocate per operation.
+func TestClientDoesNotAllocate(t *testing.T) {
+	c := testConfig()
 	c.Clients, c.Duration = 1, 200*time.Millisecond
 	c.ReadRatio, c.ValueSize = 0.5, 64
-	c.Sample, c.Completions = 2, 1<<22 // sampling allocates once
+	c.SampledKeys, c.MaxCompletions = 2, 1<<22 // sampling allocates once
 	var ops uint64
 	allocs := testing.AllocsPerRun(1, func() {
-		r, err := Run(t.Context(), c, null{}, nil)
+		r, err := Run(t.Context(), c, noopTarget{}, nil)
 		if err != nil {
 			t.Error(err)
 			return
@@ -568,10 +568,10 @@ func TestClientAllocatesNothing(t *testing.T) {
 // TestOpenLoopIsOnTime uses real timers: a target that answers at once is asked on schedule.
 // The bound is wide, and one of five windows has to meet it, because the machine may be busy.
 func TestOpenLoopIsOnTime(t *testing.T) {
-	c := config()
+	c := testConfig()
 	c.Rate, c.Duration, c.Clients = 500, 400*time.Millisecond, 2
 	for try := 1; ; try++ {
-		r, err := Run(t.Context(), c, null{}, nil)
+		r, err := Run(t.Context(), c, noopTarget{}, nil)
 		require.NoError(t, err)
 		if r.Operations != 200 || r.Lag().TotalCount() != 200 {
 			t.Errorf("%d operations, %d lags", r.Operations, r.Lag().TotalCount())
@@ -588,7 +588,7 @@ func TestOpenLoopIsOnTime(t *testing.T) {
 	defer cancel()
 	c.Rate, c.Duration = 0.01, time.Hour // the second operation is due in 100 s
 	began := time.Now()
-	_, err := Run(ctx, c, null{}, nil)
+	_, err := Run(ctx, c, noopTarget{}, nil)
 	assert.ErrorIs(t, err, context.DeadlineExceeded)
 	took := time.Since(began)
 	assert.LessOrEqual(t, took, 10*time.Second, "stopping took %v", took)

@@ -12,8 +12,8 @@ const Never = time.Duration(math.MaxInt64)
 // NoRevision stands for a revision that the target doesn't tell.
 const NoRevision = math.MaxUint64
 
-// MostAccesses limits the recorded operations on a sampled key.
-const MostAccesses = 1000
+// MaxAccesses limits the recorded operations on a sampled key.
+const MaxAccesses = 1000
 
 // Access is one operation on a sampled key, as its client saw it. Times are from
 // the window's start, and negative in the warm-up.
@@ -27,17 +27,17 @@ type Access struct {
 	// Revision is the mod revision in the answer, or NoRevision; 0 without an answer or the key.
 	Revision uint64
 	Found    bool
-	// Value is HashValue of the value written or found; 0 if the target gave none.
-	Value uint64
+	// ValueHash is HashValue of the value written or found; 0 if the target gave none.
+	ValueHash uint64
 }
 
 // History has all operations on a sampled key, ordered for each client.
 type History struct {
 	Key      int
 	Accesses []Access
-	// Cut is the call of the first operation beyond MostAccesses; Never if there
+	// TruncatedAt is the call of the first operation beyond MaxAccesses; Never if there
 	// is none.
-	Cut time.Duration
+	TruncatedAt time.Duration
 }
 
 // HashValue returns the FNV-1a hash of a value, never 0.
@@ -57,9 +57,9 @@ type sampler struct {
 }
 
 type sampledKey struct {
-	accesses []Access // each written by the client that took it
-	taken    atomic.Int64
-	cut      atomic.Int64
+	accesses    []Access // each written by the client that took it
+	reserved    atomic.Int64
+	truncatedAt atomic.Int64
 }
 
 func newSampler(sample, keys int) *sampler {
@@ -68,8 +68,8 @@ func newSampler(sample, keys int) *sampler {
 	}
 	s := &sampler{stride: max(1, keys/sample), keys: make([]sampledKey, min(sample, keys))}
 	for i := range s.keys {
-		s.keys[i].accesses = make([]Access, MostAccesses)
-		s.keys[i].cut.Store(int64(Never))
+		s.keys[i].accesses = make([]Access, MaxAccesses)
+		s.keys[i].truncatedAt.Store(int64(Never))
 	}
 	return s
 }
@@ -80,25 +80,25 @@ func (s *sampler) begin(key int, call time.Duration) *Access {
 		return nil
 	}
 	k := &s.keys[key/s.stride]
-	if at := k.taken.Add(1) - 1; at < MostAccesses {
+	if at := k.reserved.Add(1) - 1; at < MaxAccesses {
 		place := &k.accesses[at]
 		place.Call, place.Return = call, Never
 		return place
 	}
-	for old := k.cut.Load(); int64(call) < old && !k.cut.CompareAndSwap(old, int64(call)); old = k.cut.Load() {
+	for old := k.truncatedAt.Load(); int64(call) < old && !k.truncatedAt.CompareAndSwap(old, int64(call)); old = k.truncatedAt.Load() {
 	}
 	return nil
 }
 
-// end stores the result of an operation in the place from begin.
-func (a *Access) end(client int, op *Op, r *Result, returned time.Duration) {
+// complete stores the result of an operation in the place from begin.
+func (a *Access) complete(client int, op *Op, r *Result, returned time.Duration) {
 	a.Client, a.Kind = client, op.Kind
 	value := op.Value
 	if a.Kind == Get {
 		value = r.Value
 	}
 	if a.Kind == Put || len(value) > 0 {
-		a.Value = HashValue(value)
+		a.ValueHash = HashValue(value)
 	}
 	if r.Err == nil {
 		a.Return, a.Revision, a.Found = returned, r.ModRevision, r.Found
@@ -113,8 +113,8 @@ func (s *sampler) histories() []History {
 	var all []History
 	for i := range s.keys {
 		k := &s.keys[i]
-		if n := min(k.taken.Load(), MostAccesses); n > 0 {
-			all = append(all, History{Key: i * s.stride, Accesses: k.accesses[:n], Cut: time.Duration(k.cut.Load())})
+		if n := min(k.reserved.Load(), MaxAccesses); n > 0 {
+			all = append(all, History{Key: i * s.stride, Accesses: k.accesses[:n], TruncatedAt: time.Duration(k.truncatedAt.Load())})
 		}
 	}
 	return all

@@ -15,12 +15,12 @@ import (
 	"raftlab/internal/timer"
 )
 
-// TestHlogReadsBack reads the output of WriteHlog with the library's own reader.
-func TestHlogReadsBack(t *testing.T) {
+// TestHlogRoundTrip reads the output of WriteHlog with the library's own reader.
+func TestHlogRoundTrip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(123 * time.Millisecond) // a start between two seconds
-		f := newFake(takes(2 * time.Millisecond))
-		c := config()
+		f := newFakeTarget(fixedLatency(2 * time.Millisecond))
+		c := testConfig()
 		c.Rate, c.ReadRatio, c.Warmup, c.Duration = 200, 0.5, 250*time.Millisecond, 2500*time.Millisecond
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
@@ -76,6 +76,6 @@ func readHlog(t *testing.T, r io.Reader) map[string]*Histogram {
 		if byTag[h.Tag()] == nil {
 			byTag[h.Tag()] = NewHistogram()
 		}
-		require.True(t, byTag[h.Tag()].read(h))
+		require.True(t, byTag[h.Tag()].addHDR(h))
 	}
 }

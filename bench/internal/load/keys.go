@@ -13,10 +13,10 @@ import (
 	"raftlab/internal/timer"
 )
 
-// Write puts or removes the keys in order, with random values, by cfg.Clients clients as fast as the target takes them.
+// WriteKeys puts or removes the keys in order, with random values, by cfg.Clients clients as fast as the target takes them.
 // It begins no further key after the time limit, if there is one, and returns how many it has written, or an error that
-// repeating didn't help. With an error it returns how many keys it has begun. See also Config.Stall.
-func Write(ctx context.Context, cfg Config, target Target, kind Kind, limit time.Duration) (written int, err error) {
+// repeating didn't help. With an error it returns how many keys it has begun. See also Config.StallTimeout.
+func WriteKeys(ctx context.Context, cfg Config, target Target, kind Kind, limit time.Duration) (written int, err error) {
 	cfg.Seed = ^cfg.Seed // other values than the run's
 	cfg.ReadRatio, cfg.Clients = 0, min(cfg.Clients, cfg.Keys)
 	var workloads []*workload
@@ -29,7 +29,7 @@ func Write(ctx context.Context, cfg Config, target Target, kind Kind, limit time
 	}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	return each(ctx, cfg, target, cfg.Keys, must, limit, func(ctx context.Context, client, key int, s Sender) error {
+	return forEachKey(ctx, cfg, target, cfg.Keys, must, limit, func(ctx context.Context, client, key int, s Sender) error {
 		err := s(ctx, workloads[client].set(kind, key)).Err
 		if err != nil {
 			stop(err) // the other keys are of no use without this one
@@ -38,8 +38,8 @@ func Write(ctx context.Context, cfg Config, target Target, kind Kind, limit time
 	})
 }
 
-// afterLoad is the number of the first client that reads back: higher than any client of a load.
-const afterLoad = 1_000_000
+// firstReadBackClient is the number of the first client that reads back: higher than any client of a load.
+const firstReadBackClient = 1_000_000
 
 // Reading is a key as ReadBack found it.
 type Reading struct {
@@ -55,15 +55,15 @@ func ReadBack(
 ) ([]Reading, error) {
 	readings := make([][]Reading, cfg.Clients)
 	must = max(must, 1)
-	_, err := each(ctx, cfg, target, len(keys), must, limit, func(ctx context.Context, client, i int, s Sender) error {
-		a := Access{Client: afterLoad + client, Kind: Get, Call: time.Since(since)}
+	_, err := forEachKey(ctx, cfg, target, len(keys), must, limit, func(ctx context.Context, client, i int, s Sender) error {
+		a := Access{Client: firstReadBackClient + client, Kind: Get, Call: time.Since(since)}
 		got := s(ctx, &Op{Kind: Get, Key: cfg.AppendKey(nil, keys[i]), ReadBack: true})
 		if got.Err != nil {
 			return got.Err
 		}
 		a.Return, a.Revision, a.Found = time.Since(since), got.ModRevision, got.Found
 		if len(got.Value) > 0 {
-			a.Value = HashValue(got.Value)
+			a.ValueHash = HashValue(got.Value)
 		}
 		readings[client] = append(readings[client], Reading{keys[i], a})
 		return nil
@@ -71,10 +71,10 @@ func ReadBack(
 	return slices.Concat(readings...), err
 }
 
-// each calls do for the numbers from 0 to before n, by cfg.Clients clients whose senders repeat failed operations.
+// forEachKey calls do for the numbers from 0 to before n, by cfg.Clients clients whose senders repeat failed operations.
 // After the time limit it only begins those below must. An error ends its client: the others may still find a lost
 // write. It returns how many it has begun.
-func each(
+func forEachKey(
 	ctx context.Context, cfg Config, target Target, n, must int, limit time.Duration,
 	do func(ctx context.Context, client, i int, s Sender) error,
 ) (begun int, err error) {
@@ -84,8 +84,8 @@ func each(
 	if err != nil {
 		return 0, err
 	}
-	p := &progress{stall: cfg.Stall, completed: cmp.Or(cfg.Completed, new(atomic.Int64))}
-	if p.stall > 0 {
+	p := &progressMonitor{stallTimeout: cfg.StallTimeout, completed: cmp.Or(cfg.Completed, new(atomic.Int64))}
+	if p.stallTimeout > 0 {
 		go func() { cancel(p.watch(ctx, n)) }()
 	}
 	begin := time.Now()
@@ -94,7 +94,7 @@ func each(
 	var wg sync.WaitGroup
 	for client, s := range senders {
 		wg.Go(func() {
-			send := p.persistent(s)
+			send := p.withRetries(s)
 			for errs[client] == nil && (int(next.Load()) < must || time.Since(begin) < limit) {
 				if errs[client] = ctx.Err(); errs[client] != nil { // a sender need not look at ctx
 					return
@@ -115,16 +115,16 @@ func each(
 	return min(int(next.Load()), n), err
 }
 
-// progress tracks whether unmeasured work gets anywhere.
-type progress struct {
-	stall     time.Duration // see Config.Stall
-	completed *atomic.Int64
-	failure   atomic.Pointer[error] // the latest
+// progressMonitor tracks whether unmeasured work gets anywhere.
+type progressMonitor struct {
+	stallTimeout time.Duration // see Config.StallTimeout
+	completed    *atomic.Int64
+	lastErr      atomic.Pointer[error] // the latest
 }
 
 // watch returns an error once no operation has been acknowledged for the stall time, or when ctx ends.
-func (p *progress) watch(ctx context.Context, total int) error {
-	ticker := time.NewTicker(p.stall / 10)
+func (p *progressMonitor) watch(ctx context.Context, total int) error {
+	ticker := time.NewTicker(p.stallTimeout / 10)
 	defer ticker.Stop()
 	completed := p.completed.Load()
 	// Ticks count, not the clock: time in which this process was suspended is not the target's fault.
@@ -140,17 +140,17 @@ func (p *progress) watch(ctx context.Context, total int) error {
 			idle = 0
 		}
 	}
-	err := fmt.Errorf("no progress for %v after %d of %d keys", p.stall, completed, total)
-	if failure := p.failure.Load(); failure != nil {
+	err := fmt.Errorf("no progress for %v after %d of %d keys", p.stallTimeout, completed, total)
+	if failure := p.lastErr.Load(); failure != nil {
 		err = fmt.Errorf("%w; the last error: %w", err, *failure)
 	}
 	return err
 }
 
-// persistent returns a sender that repeats an operation unless its error is permanent: a target may fail now and then,
+// withRetries returns a sender that repeats an operation unless its error is permanent: a target may fail now and then,
 // and only the load counts that. It gives up after a second. But with a stall time, and once the target has
 // acknowledged anything, it leaves that to watch, so that a long load survives an election.
-func (p *progress) persistent(sender Sender) Sender {
+func (p *progressMonitor) withRetries(sender Sender) Sender {
 	return func(ctx context.Context, op *Op) Result {
 		for begin, wait := time.Now(), time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
 			r := sender(ctx, op)
@@ -158,8 +158,8 @@ func (p *progress) persistent(sender Sender) Sender {
 				p.completed.Add(1)
 				return r
 			}
-			p.failure.Store(new(r.Err))
-			watched := p.stall > 0 && p.completed.Load() > 0
+			p.lastErr.Store(new(r.Err))
+			watched := p.stallTimeout > 0 && p.completed.Load() > 0
 			expired := !watched && time.Since(begin) > time.Second
 			if expired || IsPermanent(r.Err) || timer.Sleep(ctx, wait) != nil {
 				return r

@@ -36,44 +36,44 @@ func failsBetween(from, to time.Duration, failure error) Target {
 	})
 }
 
-func TestOnlyALackOfProgressEndsAWrite(t *testing.T) {
+func TestWriteKeysStallTimeout(t *testing.T) {
 	down := errors.New("no leader")
-	cfg := Config{Clients: 2, Keys: 20_000, Stall: 30 * time.Second}
+	cfg := Config{Clients: 2, Keys: 20_000, StallTimeout: 30 * time.Second}
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
 		cfg.Completed = new(atomic.Int64)
-		written, err := Write(t.Context(), cfg, failsBetween(time.Minute, time.Minute+20*time.Second, down), Put, 0)
+		written, err := WriteKeys(t.Context(), cfg, failsBetween(time.Minute, time.Minute+20*time.Second, down), Put, 0)
 		require.NoError(t, err)
 		assert.Equal(t, cfg.Keys, written)
 		assert.EqualValues(t, cfg.Keys, cfg.Completed.Load())
-		assert.Greater(t, time.Since(begin), 3*cfg.Stall)
+		assert.Greater(t, time.Since(begin), 3*cfg.StallTimeout)
 	})
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
 		cfg.Completed = nil
-		_, err := Write(t.Context(), cfg, failsBetween(1005*time.Millisecond, time.Hour, down), Put, 0)
+		_, err := WriteKeys(t.Context(), cfg, failsBetween(1005*time.Millisecond, time.Hour, down), Put, 0)
 		require.ErrorContains(t, err, "no progress for 30s after 200 of 20000 keys; the last error: no leader")
 		assert.InDelta(t, 32, time.Since(begin).Seconds(), 2)
 	})
 }
 
-func TestPermanentErrorEndsTheWorkAtOnce(t *testing.T) {
+func TestPermanentErrorStopsImmediately(t *testing.T) {
 	rejected := Permanent(errors.New("database space exceeded"))
-	cfg := Config{Clients: 4, Keys: 10_000, Warmup: time.Second, Duration: time.Minute, Stall: time.Minute}
+	cfg := Config{Clients: 4, Keys: 10_000, Warmup: time.Second, Duration: time.Minute, StallTimeout: time.Minute}
 	open := cfg
 	open.Rate = 200
 	works := map[string]func(context.Context, Target) (any, error){
 		"closed loop": func(ctx context.Context, on Target) (any, error) { return Run(ctx, cfg, on, nil) },
 		"open loop":   func(ctx context.Context, on Target) (any, error) { return Run(ctx, open, on, nil) },
-		"preload":     func(ctx context.Context, on Target) (any, error) { return Write(ctx, cfg, on, Put, 0) },
+		"preload":     func(ctx context.Context, on Target) (any, error) { return WriteKeys(ctx, cfg, on, Put, 0) },
 		"read-back": func(ctx context.Context, on Target) (any, error) {
 			return ReadBack(ctx, cfg, on, make([]int, cfg.Keys), cfg.Keys, 0, time.Now())
 		},
 		"slice": func(ctx context.Context, on Target) (any, error) {
-			s, err := NewSliced(ctx, cfg, on)
+			s, err := NewSession(ctx, cfg, on)
 			require.NoError(t, err)
 			defer s.Close()
-			return s.Run(ctx, cfg.Warmup, cfg.Duration)
+			return s.RunSlice(ctx, cfg.Warmup, cfg.Duration)
 		},
 	}
 	for name, work := range works {

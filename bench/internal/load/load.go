@@ -15,19 +15,19 @@ type Kind uint8
 const (
 	Put Kind = iota
 	Get
-	kinds          // of a load
-	Remove = kinds // by Delete
+	numKinds            // of a load
+	Delete   = numKinds // by Delete
 )
 
 // String returns the name for reports and the tag of lines in a .hlog.
-func (k Kind) String() string { return [kinds]string{"put", "get"}[k] }
+func (k Kind) String() string { return [numKinds]string{"put", "get"}[k] }
 
 // MarshalText implements encoding.TextMarshaler.
 func (k Kind) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (k *Kind) UnmarshalText(text []byte) error {
-	for *k = range kinds {
+	for *k = range numKinds {
 		if k.String() == string(text) {
 			return nil
 		}
@@ -101,33 +101,33 @@ type Config struct {
 	Duration time.Duration // of the measured window
 	// Interval is the resolution of the time series; 0 means a second.
 	Interval time.Duration
-	// Completions limits Recording.Completions, of 8 bytes each; 0 for none.
-	Completions int
-	// Sample limits Recording.Histories, of 56 KB each; 0 for none.
-	Sample int
-	// Drain limits the wait for operations under way after the window; 0 means ten seconds.
-	Drain time.Duration
-	// Backlog limits the wait, within Drain, if an open loop has operations that it could not send in the
+	// MaxCompletions limits Recording.Completions, of 8 bytes each; 0 for none.
+	MaxCompletions int
+	// SampledKeys limits Recording.Histories, of 56 KB each; 0 for none.
+	SampledKeys int
+	// DrainTimeout limits the wait for operations under way after the window; 0 means ten seconds.
+	DrainTimeout time.Duration
+	// BacklogTimeout limits the wait, within Drain, if an open loop has operations that it could not send in the
 	// window; 0 means Drain.
-	Backlog time.Duration
-	// Recovery limits the wait for a target that is down at the end of the window; 0 means no such wait. One client
-	// keeps sending until an operation is acknowledged (see Recording.Resumed), and Drain and Backlog count from then.
+	BacklogTimeout time.Duration
+	// RecoveryTimeout limits the wait for a target that is down at the end of the window; 0 means no such wait. One client
+	// keeps sending until an operation is acknowledged (see Recording.ResumedAt), and Drain and Backlog count from then.
 	// It applies only to Run.
-	Recovery time.Duration
+	RecoveryTimeout time.Duration
 
-	// Stall is how long Write and ReadBack go on without any acknowledged operation; 0 for no limit but the context's.
-	Stall time.Duration
+	// StallTimeout is how long Write and ReadBack go on without any acknowledged operation; 0 for no limit but the context's.
+	StallTimeout time.Duration
 	// Completed, if not nil, counts the keys that Write and ReadBack have finished. It may be read at any time.
 	Completed *atomic.Int64 `json:"-"`
 }
 
-func (c Config) effective() Config {
-	c.Interval, c.Drain = cmp.Or(c.Interval, time.Second), cmp.Or(c.Drain, 10*time.Second)
-	c.Backlog = cmp.Or(c.Backlog, c.Drain)
+func (c Config) withDefaults() Config {
+	c.Interval, c.DrainTimeout = cmp.Or(c.Interval, time.Second), cmp.Or(c.DrainTimeout, 10*time.Second)
+	c.BacklogTimeout = cmp.Or(c.BacklogTimeout, c.DrainTimeout)
 	return c
 }
 
-func (c *Config) openLoop() bool { return c.Rate > 0 }
+func (c *Config) isOpenLoop() bool { return c.Rate > 0 }
 
 // keyDigits follow the prefix of a key.
 const keyDigits = 16
@@ -137,10 +137,10 @@ func (c Config) AppendKey(dst []byte, index int) []byte {
 	return fmt.Appendf(dst, "%s%0*d", c.KeyPrefix, keyDigits, index)
 }
 
-// KeyGroup is the number of consecutive keys that share a prefix of AppendGroupPrefix.
-const KeyGroup = 10_000
+// KeyGroupSize is the number of consecutive keys that share a prefix of AppendGroupPrefix.
+const KeyGroupSize = 10_000
 
-// AppendGroupPrefix appends the prefix that the key of an index shares with the others of its KeyGroup.
+// AppendGroupPrefix appends the prefix that the key of an index shares with the others of its KeyGroupSize.
 func (c Config) AppendGroupPrefix(dst []byte, index int) []byte {
 	const groupDigits = 4
 	key := c.AppendKey(dst, index)

@@ -10,8 +10,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// config is a valid closed loop that tests vary.
-func config() Config {
+// testConfig is a valid closed loop that tests vary.
+func testConfig() Config {
 	return Config{
 		Clients: 4, Keys: 1000, KeyPrefix: "k/", KeyDistribution: Uniform,
 		ValueSize: 32, Seed: 1, Duration: time.Second,

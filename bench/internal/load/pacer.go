@@ -14,51 +14,51 @@ import (
 // Random arrivals are a Poisson process, as of many independent users: the times between
 // them are exponential.
 type pacer struct {
-	gap float64 // nanoseconds between operations, on average
+	meanGap float64 // nanoseconds between operations, on average
 
-	mu     sync.Mutex
-	random *rand.Rand // nil for even arrivals
-	next   float64    // when the next operation is due, in nanoseconds
+	mu      sync.Mutex
+	random  *rand.Rand // nil for even arrivals
+	nextDue float64    // when the next operation is due, in nanoseconds
 }
 
 // newPacer begins the schedule of a load. Equal seeds give equal arrivals.
 func newPacer(c *Config) *pacer {
-	p := &pacer{gap: 1e9 / c.Rate}
+	p := &pacer{meanGap: 1e9 / c.Rate}
 	if c.Arrivals == Random {
 		p.random = rand.New(rand.NewPCG(c.Seed, 0)) //nolint:gosec // a schedule, not a secret
-		p.next = p.wait()
+		p.nextDue = p.nextGap()
 	}
 	return p
 }
 
-// wait returns the time from one operation to the next.
-func (p *pacer) wait() float64 {
+// nextGap returns the time from one operation to the next.
+func (p *pacer) nextGap() float64 {
 	if p.random == nil {
-		return p.gap
+		return p.meanGap
 	}
-	return p.gap * p.random.ExpFloat64()
+	return p.meanGap * p.random.ExpFloat64()
 }
 
-// take gives the caller the next operation and returns its due time.
-func (p *pacer) take() time.Duration {
+// claim gives the caller the next operation and returns its due time.
+func (p *pacer) claim() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	due := time.Duration(min(math.Round(p.next), 1<<62)) // at the lowest rates it may not fit
-	p.next += p.wait()
+	due := time.Duration(min(math.Round(p.nextDue), 1<<62)) // at the lowest rates it may not fit
+	p.nextDue += p.nextGap()
 	return due
 }
 
-// behind reports whether operations due before an offset have not been taken.
-func (p *pacer) behind(at time.Duration) bool {
+// isBehind reports whether operations due before an offset have not been taken.
+func (p *pacer) isBehind(at time.Duration) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.next < float64(at)
+	return p.nextDue < float64(at)
 }
 
-// due counts the operations due from one time to before another.
-func (c *Config) due(from, to time.Duration) (n uint64) {
+// countDue counts the operations due from one time to before another.
+func (c *Config) countDue(from, to time.Duration) (n uint64) {
 	p := newPacer(c)
-	for at := p.take(); at < to; at = p.take() {
+	for at := p.claim(); at < to; at = p.claim() {
 		if at >= from {
 			n++
 		}

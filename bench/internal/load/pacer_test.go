@@ -10,43 +10,43 @@ import (
 	"pgregory.net/rapid"
 )
 
-func paced(rate float64) *pacer { return newPacer(&Config{Rate: rate}) }
+func newEvenPacer(rate float64) *pacer { return newPacer(&Config{Rate: rate}) }
 
-// takeAll is when the first n operations of a schedule are due.
-func takeAll(p *pacer, n int) []time.Duration {
+// claimAll is when the first n operations of a schedule are due.
+func claimAll(p *pacer, n int) []time.Duration {
 	due := make([]time.Duration, n)
 	for i := range due {
-		due[i] = p.take()
+		due[i] = p.claim()
 	}
 	return due
 }
 
 func TestScheduleIsNeverRebased(t *testing.T) {
-	p := paced(250)
-	for j, got := range takeAll(p, 1000) {
+	p := newEvenPacer(250)
+	for j, got := range claimAll(p, 1000) {
 		require.Equal(t, time.Duration(j)*4*time.Millisecond, got, "operation %d is due at %v", j, got)
 	}
 }
 
-func TestPacerCountsWhatIsDue(t *testing.T) {
+func TestCountDue(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := &Config{Rate: rapid.Float64Range(0.5, 1e5).Draw(t, "rate"), Arrivals: rapid.SampledFrom([]string{Random, Even}).Draw(t, "arrivals")}
 		p, want := newPacer(c), uint64(0)
 		from := time.Duration(rapid.Int64Range(0, int64(20*time.Millisecond)).Draw(t, "from"))
 		to := from + time.Duration(rapid.Int64Range(0, int64(20*time.Millisecond)).Draw(t, "length"))
-		for at := p.take(); at < to; at = p.take() {
+		for at := p.claim(); at < to; at = p.claim() {
 			if at >= from {
 				want++
 			}
 		}
-		require.Equal(t, want, c.due(from, to))
+		require.Equal(t, want, c.countDue(from, to))
 	})
 }
 
 // TestRandomArrivals: as many as the rate says, with as much variance as mean.
 func TestRandomArrivals(t *testing.T) {
 	due := make([]float64, 2000) // in each 10 ms
-	for _, at := range takeAll(newPacer(&Config{Rate: 1000, Arrivals: Random, Seed: 1}), 20_000) {
+	for _, at := range claimAll(newPacer(&Config{Rate: 1000, Arrivals: Random, Seed: 1}), 20_000) {
 		due[min(int(at/(10*time.Millisecond)), len(due)-1)]++
 	}
 	mean, variance := stat.MeanVariance(due[:1900], nil)

@@ -10,12 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// sparse is a target that has two keys of three.
-type sparse struct{}
+// sparseTarget is a target that has two keys of three.
+type sparseTarget struct{}
 
-func (s sparse) Open(context.Context, int) (Sender, error) { return s.Do, nil }
+func (s sparseTarget) Open(context.Context, int) (Sender, error) { return s.Do, nil }
 
-func (s sparse) Do(_ context.Context, op *Op) Result {
+func (s sparseTarget) Do(_ context.Context, op *Op) Result {
 	if op.Key[len(op.Key)-1]%3 == '0'%3 {
 		return Result{}
 	}
@@ -24,12 +24,12 @@ func (s sparse) Do(_ context.Context, op *Op) Result {
 
 // The answer for one key never hides that another is lost.
 func TestReadBackOfMissingKeys(t *testing.T) {
-	cfg := config()
+	cfg := testConfig()
 	keys := make([]int, cfg.Keys)
 	for i := range keys {
 		keys[i] = i
 	}
-	readings, err := ReadBack(t.Context(), cfg, sparse{}, keys, len(keys), time.Minute, time.Now())
+	readings, err := ReadBack(t.Context(), cfg, sparseTarget{}, keys, len(keys), time.Minute, time.Now())
 	require.NoError(t, err, "%d keys read", len(readings))
 	require.Equal(t, len(keys), len(readings), "%d keys read", len(readings))
 	for _, r := range readings {
@@ -40,12 +40,12 @@ func TestReadBackOfMissingKeys(t *testing.T) {
 }
 
 // Nor does an error for one key.
-func TestReadBackBesideAnError(t *testing.T) {
+func TestReadBackContinuesAfterError(t *testing.T) {
 	broken := errors.New("broken")
-	cfg, keys := config(), []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}
+	cfg, keys := testConfig(), []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}
 	cfg.Clients = 2
 	synctest.Test(t, func(t *testing.T) {
-		on := newFake(func(ctx context.Context, _ time.Duration, op *Op) Result {
+		on := newFakeTarget(func(ctx context.Context, _ time.Duration, op *Op) Result {
 			if op.Key[len(op.Key)-1] == '0' {
 				return Result{Err: broken}
 			}

@@ -11,28 +11,28 @@ import (
 
 // counts has the results of a shard, an interval or a whole window.
 type counts struct {
-	response [kinds]*Histogram
+	response [numKinds]*Histogram
 	// Of open loops; nil otherwise.
-	service [kinds]*Histogram
+	service [numKinds]*Histogram
 	lag     *Histogram
-	tagged  map[string]*Histogram // all of these, by their tags in an .hlog
+	byTag   map[string]*Histogram // all of these, by their tags in an .hlog
 
-	operations uint64 // acknowledged
-	missing    uint64 // gets among them that found no key
-	valueBytes uint64
-	warm       uint64 // operations acknowledged before the window
-	errors     [codes.Unauthenticated + 1]uint64
-	kindErrors [kinds]uint64 // the same errors, by kind of operation
-	warmErrors uint64
+	operations       uint64 // acknowledged
+	notFound         uint64 // gets among them that found no key
+	valueBytes       uint64
+	warmupOperations uint64 // operations acknowledged before the window
+	errors           [codes.Unauthenticated + 1]uint64
+	errorsByKind     [numKinds]uint64 // the same errors, by kind of operation
+	warmupErrors     uint64
 }
 
 func newCounts(open bool) *counts {
-	c := &counts{tagged: map[string]*Histogram{}}
+	c := &counts{byTag: map[string]*Histogram{}}
 	add := func(tag string) *Histogram {
-		c.tagged[tag] = NewHistogram()
-		return c.tagged[tag]
+		c.byTag[tag] = NewHistogram()
+		return c.byTag[tag]
 	}
-	for k := range kinds {
+	for k := range numKinds {
 		c.response[k] = add(k.String())
 		if open {
 			c.service[k] = add(k.String() + tagService)
@@ -46,30 +46,30 @@ func newCounts(open bool) *counts {
 
 // add adds other's counts; none is lost.
 func (c *counts) add(other *counts) {
-	for tag, h := range c.tagged {
-		h.Add(other.tagged[tag])
+	for tag, h := range c.byTag {
+		h.Add(other.byTag[tag])
 	}
 	for i := range c.errors {
 		c.errors[i] += other.errors[i]
 	}
-	for k := range kinds {
-		c.kindErrors[k] += other.kindErrors[k]
+	for k := range numKinds {
+		c.errorsByKind[k] += other.errorsByKind[k]
 	}
 	c.operations += other.operations
-	c.missing += other.missing
+	c.notFound += other.notFound
 	c.valueBytes += other.valueBytes
-	c.warm += other.warm
-	c.warmErrors += other.warmErrors
+	c.warmupOperations += other.warmupOperations
+	c.warmupErrors += other.warmupErrors
 }
 
 func (c *counts) reset() {
-	for _, h := range c.tagged {
+	for _, h := range c.byTag {
 		h.reset()
 	}
-	*c = counts{response: c.response, service: c.service, lag: c.lag, tagged: c.tagged}
+	*c = counts{response: c.response, service: c.service, lag: c.lag, byTag: c.byTag}
 }
 
-func (c *counts) failed() uint64 {
+func (c *counts) totalErrors() uint64 {
 	var n uint64
 	for _, e := range c.errors {
 		n += e
@@ -77,8 +77,8 @@ func (c *counts) failed() uint64 {
 	return n
 }
 
-// times are the times of an operation.
-type times struct {
+// timing are the times of an operation.
+type timing struct {
 	response, service, lag time.Duration
 	end                    time.Duration // from the window's start
 }
@@ -95,27 +95,27 @@ type shard struct {
 }
 
 type recorder struct {
-	shards  []shard
-	acked   []atomic.Uint64 // by key index
-	failure atomic.Pointer[string]
-	sampler *sampler
+	shards     []shard
+	acked      []atomic.Uint64 // by key index
+	firstError atomic.Pointer[string]
+	sampler    *sampler
 }
 
 func newRecorder(c *Config, shards int) *recorder {
 	r := &recorder{
-		shards: make([]shard, shards), acked: make([]atomic.Uint64, c.Keys), sampler: newSampler(c.Sample, c.Keys),
+		shards: make([]shard, shards), acked: make([]atomic.Uint64, c.Keys), sampler: newSampler(c.SampledKeys, c.Keys),
 	}
 	for i := range r.shards {
 		s := &r.shards[i]
-		s.active, s.spare = newCounts(c.openLoop()), newCounts(c.openLoop())
-		s.completions = make([]time.Duration, 0, c.Completions/shards)
+		s.active, s.spare = newCounts(c.isOpenLoop()), newCounts(c.isOpenLoop())
+		s.completions = make([]time.Duration, 0, c.MaxCompletions/shards)
 	}
 	return r
 }
 
 func (r *recorder) shard(client int) *shard { return &r.shards[client%len(r.shards)] }
 
-func (s *shard) count(op *Op, r *Result, t *times) {
+func (s *shard) record(op *Op, r *Result, t *timing) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.active
@@ -123,8 +123,8 @@ func (s *shard) count(op *Op, r *Result, t *times) {
 		c.lag.Record(t.lag, 1)
 	}
 	if r.Err != nil {
-		c.errors[min(code(r.Err), codes.Code(len(c.errors)-1))]++
-		c.kindErrors[op.Kind]++
+		c.errors[min(errorCode(r.Err), codes.Code(len(c.errors)-1))]++
+		c.errorsByKind[op.Kind]++
 		return
 	}
 	c.operations++
@@ -138,7 +138,7 @@ func (s *shard) count(op *Op, r *Result, t *times) {
 	case r.Found:
 		c.valueBytes += uint64(len(r.Value))
 	default:
-		c.missing++
+		c.notFound++
 	}
 	if len(s.completions) == cap(s.completions) {
 		s.dropped = true
@@ -147,13 +147,13 @@ func (s *shard) count(op *Op, r *Result, t *times) {
 	s.completions = append(s.completions, t.end)
 }
 
-func (s *shard) warm(r *Result) {
+func (s *shard) recordWarmup(r *Result) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.Err != nil {
-		s.active.warmErrors++
+		s.active.warmupErrors++
 	} else {
-		s.active.warm++
+		s.active.warmupOperations++
 	}
 }
 

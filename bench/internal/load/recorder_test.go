@@ -21,13 +21,13 @@ func TestShardsMergeWithoutLoss(t *testing.T) {
 		for range rapid.IntRange(0, 20).Draw(t, "operations") {
 			op := Op{Kind: rapid.SampledFrom([]Kind{Put, Get}).Draw(t, "kind")}
 			result := Result{Err: rapid.SampledFrom([]error{nil, errors.New("unknown"), status.Error(99, "new")}).Draw(t, "error")}
-			took := times{
-				response: time.Duration(rapid.Int64Range(-5, 2*int64(Longest)).Draw(t, "response")),
-				service:  time.Duration(rapid.Int64Range(0, int64(Longest)).Draw(t, "service")),
+			took := timing{
+				response: time.Duration(rapid.Int64Range(-5, 2*int64(MaxLatency)).Draw(t, "response")),
+				service:  time.Duration(rapid.Int64Range(0, int64(MaxLatency)).Draw(t, "service")),
 				lag:      time.Duration(rapid.Int64Range(0, 1e6).Draw(t, "lag")),
 			}
-			(&shard{active: naive}).count(&op, &result, &took)
-			r.shard(rapid.IntRange(0, 9).Draw(t, "client")).count(&op, &result, &took)
+			(&shard{active: naive}).record(&op, &result, &took)
+			r.shard(rapid.IntRange(0, 9).Draw(t, "client")).record(&op, &result, &took)
 			if rapid.IntRange(0, 5).Draw(t, "swap") == 0 {
 				r.swap(interval)
 				total.add(interval)
@@ -35,10 +35,10 @@ func TestShardsMergeWithoutLoss(t *testing.T) {
 			}
 		}
 		r.swap(total)
-		for tag, h := range total.tagged {
-			require.Equal(t, naive.tagged[tag], h, "histograms %s differ", tag)
+		for tag, h := range total.byTag {
+			require.Equal(t, naive.byTag[tag], h, "histograms %s differ", tag)
 		}
-		if total.operations != naive.operations || total.errors != naive.errors || total.missing != naive.missing {
+		if total.operations != naive.operations || total.errors != naive.errors || total.notFound != naive.notFound {
 			t.Fatalf("counts differ: %+v and %+v", total, naive)
 		}
 		require.EqualValues(t, total.operations, total.response[Put].TotalCount()+total.response[Get].TotalCount())
@@ -73,13 +73,13 @@ func TestPercentileRank(t *testing.T) {
 	assert.EqualValues(t, 0, got, "p99 of no values is %d", got)
 }
 
-func TestRecordDropsNothing(t *testing.T) {
+func TestHistogramClampsValues(t *testing.T) {
 	h := NewHistogram()
 	for _, d := range []time.Duration{-1, 0, 1, time.Minute, time.Minute + 1, time.Hour} {
 		h.Record(d, 1)
 	}
 	assert.EqualValues(t, 6, h.TotalCount())
-	assert.True(t, near(h.Max(), Longest), "%d", h.Max())
+	assert.True(t, isNear(h.Max(), MaxLatency), "%d", h.Max())
 	assert.EqualValues(t, 2, h.counts[0])
 }
 
@@ -89,9 +89,9 @@ func TestRecorderConcurrently(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range clients {
 		wg.Go(func() {
-			op, took := Op{Kind: Put}, times{response: time.Duration(i)}
+			op, took := Op{Kind: Put}, timing{response: time.Duration(i)}
 			for n := range operations {
-				r.shard(i).count(&op, &Result{}, &took)
+				r.shard(i).record(&op, &Result{}, &took)
 				r.acknowledge(0, uint64(n*clients+i))
 			}
 		})

@@ -24,44 +24,44 @@ type Recording struct {
 	Config Config
 	// Start and End bound the measured window.
 	Start, End time.Time
-	// Drained is from End to the completion of the last operation that counts; 0
+	// DrainTime is from End to the completion of the last operation that counts; 0
 	// in a closed loop.
-	Drained time.Duration
-	// Resumed is the time from Start to the first acknowledgment after the window. It is 0 if none came within
-	// Config.Recovery.
-	Resumed time.Duration
-	// Overrun is, for each Kind, the longest latency among the operations of a closed loop that were in flight at the
+	DrainTime time.Duration
+	// ResumedAt is the time from Start to the first acknowledgment after the window. It is 0 if none came within
+	// Config.RecoveryTimeout.
+	ResumedAt time.Duration
+	// MaxOverrun is, for each Kind, the longest latency among the operations of a closed loop that were in flight at the
 	// end of the window and acknowledged later. The histograms lack these operations.
-	Overrun [kinds]time.Duration
+	MaxOverrun [numKinds]time.Duration
 
 	// Operations is the number of acknowledged operations that count (see the
 	// package comment).
 	Operations uint64
-	// Missing are the gets among them that found no key.
-	Missing uint64
+	// NotFound are the gets among them that found no key.
+	NotFound uint64
 	// ValueBytes is the size of the values that they wrote or found.
 	ValueBytes uint64
 	// Errors is the sum of ErrorsByCode, by names of gRPC codes such as Unavailable.
 	Errors       uint64
 	ErrorsByCode map[string]uint64
-	Failure      string // the text of the first error
+	FirstError   string // the text of the first error
 	// Unfinished operations had no answer at the end of the drain. An open loop also counts
 	// operations that were due in the window and never sent.
 	Unfinished uint64
 	// FailedByKind splits the sum of Errors and Unfinished by Kind.
-	FailedByKind [kinds]uint64
-	// Warmup counts the operations acknowledged before the window.
-	Warmup uint64
+	FailedByKind [numKinds]uint64
+	// WarmupOperations counts the operations acknowledged before the window.
+	WarmupOperations uint64
 
-	// Acked has, by key index, the highest mod revision in any answer, warm-up
+	// AckedRevisions has, by key index, the highest mod revision in any answer, warm-up
 	// and drain included; 0 for none. The store must never show less.
-	Acked []uint64
+	AckedRevisions []uint64
 
 	Intervals []Interval
-	// Lines are the lines of the .hlog file: one per interval and a last one for the whole window.
-	Lines [][]byte
+	// HlogLines are the lines of the .hlog file: one per interval and a last one for the whole window.
+	HlogLines [][]byte
 
-	// Completions are the times of the answers behind Operations, from Start. It is empty if Config.Completions is too
+	// Completions are the times of the answers behind Operations, from Start. It is empty if Config.MaxCompletions is too
 	// small.
 	Completions []time.Duration
 	// Histories has the sampled keys, with warm-up and drain.
@@ -76,14 +76,14 @@ func (r *Recording) UnmarshalJSON(data []byte) error {
 	if err := json.Unmarshal(data, (*plain)(r)); err != nil {
 		return err
 	}
-	r.counts = newCounts(r.Config.openLoop())
-	log := hdrhistogram.NewHistogramLogReader(bytes.NewReader(bytes.Join(r.Lines, nil)))
+	r.counts = newCounts(r.Config.isOpenLoop())
+	log := hdrhistogram.NewHistogramLogReader(bytes.NewReader(bytes.Join(r.HlogLines, nil)))
 	for {
 		h, err := log.NextIntervalHistogram()
 		if err != nil || h == nil {
 			return err
 		}
-		if to := r.counts.tagged[h.Tag()]; to == nil || !to.read(h) {
+		if to := r.counts.byTag[h.Tag()]; to == nil || !to.addHDR(h) {
 			return fmt.Errorf("decode histogram %q: it is not of this recording", h.Tag())
 		}
 	}
@@ -140,12 +140,12 @@ func (r *Recording) Window() time.Duration { return r.End.Sub(r.Start) }
 // OpsPerSecond returns the rate of acknowledged operations over window and drain. An overloaded open
 // loop thus shows the target's rate, not its own.
 func (r *Recording) OpsPerSecond() float64 {
-	return float64(r.Operations) / max(r.Window()+r.Drained, time.Nanosecond).Seconds()
+	return float64(r.Operations) / max(r.Window()+r.DrainTime, time.Nanosecond).Seconds()
 }
 
 func merged(of func(Kind) *Histogram) *Histogram {
 	all := NewHistogram()
-	for k := range kinds {
+	for k := range numKinds {
 		all.Add(of(k))
 	}
 	return all
@@ -163,7 +163,7 @@ func (r *Recording) addInterval(iv *Interval, c *counts) {
 		iv.Max = time.Duration(all.Max())
 	}
 	var tags []string
-	for k := range kinds {
+	for k := range numKinds {
 		tags = append(tags, k.String(), k.String()+tagService)
 	}
 	r.Intervals = append(r.Intervals, *iv)
@@ -175,8 +175,8 @@ func (r *Recording) addInterval(iv *Interval, c *counts) {
 func (r *Recording) finish(rec *recorder) {
 	c := r.counts
 	r.Operations = c.operations
-	r.Missing = c.missing
-	r.Warmup = c.warm
+	r.NotFound = c.notFound
+	r.WarmupOperations = c.warmupOperations
 	r.ValueBytes = c.valueBytes
 	r.ErrorsByCode = map[string]uint64{}
 	for code, n := range c.errors {
@@ -185,14 +185,14 @@ func (r *Recording) finish(rec *recorder) {
 			r.Errors += n
 		}
 	}
-	if text := rec.failure.Load(); text != nil {
-		r.Failure = *text
+	if text := rec.firstError.Load(); text != nil {
+		r.FirstError = *text
 	}
 	r.Histories = rec.sampler.histories()
 	r.Completions = rec.completions()
-	r.Acked = make([]uint64, len(rec.acked))
+	r.AckedRevisions = make([]uint64, len(rec.acked))
 	for i := range rec.acked {
-		r.Acked[i] = rec.acked[i].Load()
+		r.AckedRevisions[i] = rec.acked[i].Load()
 	}
 	r.addLines(c, r.Start, r.End, tagLag)
 }
@@ -201,12 +201,12 @@ func (r *Recording) finish(rec *recorder) {
 func (r *Recording) addLines(c *counts, start, end time.Time, tags ...string) {
 	var lines []byte
 	for _, tag := range tags {
-		if h := c.tagged[tag]; h != nil && h.TotalCount() > 0 {
+		if h := c.byTag[tag]; h != nil && h.TotalCount() > 0 {
 			lines = fmt.Appendf(lines, "Tag=%s,%f,%f,%f,%s\n", tag, float64(start.UnixMilli())/1e3, end.Sub(start).Seconds(),
 				float64(h.Max())/1e6, h.encode())
 		}
 	}
-	r.Lines = append(r.Lines, lines)
+	r.HlogLines = append(r.HlogLines, lines)
 }
 
 // WriteHlog writes the recording in HdrHistogram's log format 1.3. The counts of
@@ -221,7 +221,7 @@ func (r *Recording) WriteHlog(w io.Writer) error {
 		"\"StartTimestamp\",\"Interval_Length\",\"Interval_Max\",\"Interval_Compressed_Histogram\"\n",
 		r.Config.Clients, r.Config.Rate, hdrhistogram.HISTOGRAM_LOG_FORMAT_VERSION,
 		ms/1000, ms%1000, r.Start.UTC().Format("2006-01-02T15:04:05.000Z07:00"))
-	if _, err := w.Write(append(header, bytes.Join(r.Lines, nil)...)); err != nil {
+	if _, err := w.Write(append(header, bytes.Join(r.HlogLines, nil)...)); err != nil {
 		return fmt.Errorf("write hlog: %w", err)
 	}
 	return nil

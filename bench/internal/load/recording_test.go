@@ -15,13 +15,13 @@ import (
 )
 
 // A recording that comes from another process is the same, to the last bucket of its histograms.
-func TestRecordingTravels(t *testing.T) {
+func TestRecordingJSONRoundTrip(t *testing.T) {
 	for _, rate := range []float64{0, 500} {
 		synctest.Test(t, func(t *testing.T) {
-			c := config()
-			c.Rate, c.ReadRatio, c.Sample, c.Completions = rate, 0.5, 10, 1<<20
+			c := testConfig()
+			c.Rate, c.ReadRatio, c.SampledKeys, c.MaxCompletions = rate, 0.5, 10, 1<<20
 			c.Warmup, c.Duration, c.Interval = 50*time.Millisecond, 200*time.Millisecond, 100*time.Millisecond
-			want, err := Run(timer.WithFakeTime(t.Context()), c, newFake(takes(3*time.Millisecond)), nil)
+			want, err := Run(timer.WithFakeTime(t.Context()), c, newFakeTarget(fixedLatency(3*time.Millisecond)), nil)
 			require.NoError(t, err)
 			data, err := json.Marshal(want)
 			require.NoError(t, err)
@@ -29,8 +29,8 @@ func TestRecordingTravels(t *testing.T) {
 			require.NoError(t, json.Unmarshal(data, &got))
 			require.NotZero(t, got.Operations)
 			assert.Empty(t, cmp.Diff(want, &got, cmpopts.IgnoreUnexported(Recording{})))
-			for tag, h := range want.counts.tagged {
-				assert.Equal(t, h, got.counts.tagged[tag], tag)
+			for tag, h := range want.counts.byTag {
+				assert.Equal(t, h, got.counts.byTag[tag], tag)
 			}
 		})
 	}

@@ -15,8 +15,8 @@ import (
 )
 
 // downUntil is a target that is down from 1 s until a time. Meanwhile its operations block, or fail at once.
-func downUntil(back time.Duration, blocks bool) *fake {
-	return newFake(func(ctx context.Context, since time.Duration, _ *Op) Result {
+func downUntil(back time.Duration, blocks bool) *fakeTarget {
+	return newFakeTarget(func(ctx context.Context, since time.Duration, _ *Op) Result {
 		switch {
 		case since < time.Second || since >= back:
 			return sleep(ctx, time.Millisecond)
@@ -35,25 +35,25 @@ func TestRecovery(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					c := Config{
 						Clients: 4, Keys: 10, ValueSize: 16, Rate: rate,
-						Duration: 4 * time.Second, Drain: 2 * time.Second, Recovery: 30 * time.Second,
+						Duration: 4 * time.Second, DrainTimeout: 2 * time.Second, RecoveryTimeout: 30 * time.Second,
 					}
 					r, err := Run(timer.WithFakeTime(t.Context()), c, downUntil(back, blocks), nil)
 					require.NoError(t, err)
-					assert.InDelta(t, back, r.Resumed, float64(2*probeInterval))
+					assert.InDelta(t, back, r.ResumedAt, float64(2*probeInterval))
 					if blocks {
 						assert.Zero(t, r.Unfinished, "the drain begins when the target is back")
 					}
 					if rate > 0 {
 						assert.EqualValues(t, 400, r.Operations+r.Errors, "probes don't count")
 					} else if blocks {
-						assert.Equal(t, back-time.Second, r.Overrun[Put])
+						assert.Equal(t, back-time.Second, r.MaxOverrun[Put])
 					}
 
 					begin := time.Now()
 					r, err = Run(timer.WithFakeTime(t.Context()), c, downUntil(time.Hour, blocks), nil)
 					require.NoError(t, err)
-					assert.Zero(t, r.Resumed)
-					assert.Equal(t, c.Duration+c.Recovery, time.Since(begin))
+					assert.Zero(t, r.ResumedAt)
+					assert.Equal(t, c.Duration+c.RecoveryTimeout, time.Since(begin))
 				})
 			})
 		}

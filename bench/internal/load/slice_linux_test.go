@@ -10,11 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sliced is a target that notes the time slice of the thread that calls it.
-type sliced struct{ slice time.Duration }
+// timeSliceTarget is a target that notes the time slice of the thread that calls it.
+type timeSliceTarget struct{ slice time.Duration }
 
-func (s *sliced) Open(context.Context, int) (Sender, error) { return s.Do, nil }
-func (s *sliced) Do(context.Context, *Op) Result {
+func (s *timeSliceTarget) Open(context.Context, int) (Sender, error) { return s.Do, nil }
+func (s *timeSliceTarget) Do(context.Context, *Op) Result {
 	attr, err := unix.SchedGetAttr(0, 0)
 	s.slice = time.Duration(attr.Runtime)
 	return Result{Err: err}
@@ -22,11 +22,11 @@ func (s *sliced) Do(context.Context, *Op) Result {
 
 // Short slices serve clients that have a time to keep. In a closed loop they would only interrupt
 // the nodes, which then do fewer operations.
-func TestOnlyPacedClientsHaveShortSlices(t *testing.T) {
+func TestOnlyOpenLoopShortensSchedulerSlices(t *testing.T) {
 	slice := func(rate float64) time.Duration {
-		c := config()
+		c := testConfig()
 		c.Clients, c.Rate, c.Warmup, c.Duration = 1, rate, 0, 20*time.Millisecond
-		var s sliced
+		var s timeSliceTarget
 		r, err := Run(t.Context(), c, &s, nil)
 		require.NoError(t, err, "rate %v", rate)
 		require.NotEqualValues(t, 0, r.Operations, "rate %v: %+v", rate, r)

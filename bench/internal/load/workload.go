@@ -12,19 +12,19 @@ type workload struct {
 	cfg *Config
 	// Two generators, so that keys do not depend on the size of values.
 	choose     *rand.Rand
-	values     random
+	values     wyrand
 	position   int // of sequential keys
 	op         Op
-	index      int // of its key
+	keyIndex   int // of its key
 	key, value []byte
 }
 
 func newWorkload(c *Config, client int) *workload {
-	choose := newRandom(c.Seed, uint64(2*client))
+	choose := newWyrand(c.Seed, uint64(2*client))
 	s := &workload{
 		cfg:    c,
 		choose: rand.New(&choose), //nolint:gosec // keys, not secrets
-		values: newRandom(c.Seed, uint64(2*client+1)),
+		values: newWyrand(c.Seed, uint64(2*client+1)),
 		// Sequential clients start at equal distances.
 		position: client * c.Keys / c.Clients,
 		key:      c.AppendKey(nil, 0),
@@ -51,7 +51,7 @@ func (s *workload) next() *Op {
 }
 
 func (s *workload) set(kind Kind, key int) *Op {
-	s.op, s.index = Op{Kind: kind, Key: s.key}, key
+	s.op, s.keyIndex = Op{Kind: kind, Key: s.key}, key
 	putDecimal(s.key[len(s.cfg.KeyPrefix):], key)
 	if kind == Put {
 		s.op.Value = s.value
@@ -78,28 +78,28 @@ func (s *workload) fill(value []byte) {
 	}
 }
 
-// random is wyrand: one 64-bit multiplication per word, 8 GB/s on the machine it was chosen on. The
+// wyrand is wyrand: one 64-bit multiplication per word, 8 GB/s on the machine it was chosen on. The
 // speed matters because each value has new content: values from one shared buffer would compress
 // and cache better than real data. PCG and ChaCha8 of math/rand/v2 generate about 1 GB/s, so a
 // value of 1 MiB would cost as much to generate as to send.
-type random struct{ state uint64 }
+type wyrand struct{ state uint64 }
 
-// newRandom gives each (seed, stream) a sequence of its own.
-func newRandom(seed, stream uint64) random {
-	r := random{state: seed}
+// newWyrand gives each (seed, stream) a sequence of its own.
+func newWyrand(seed, stream uint64) wyrand {
+	r := wyrand{state: seed}
 	r.state = r.Uint64() ^ stream*0x9e3779b97f4a7c15
 	r.state = r.Uint64()
 	return r
 }
 
 // Uint64 implements rand.Source.
-func (r *random) Uint64() uint64 {
+func (r *wyrand) Uint64() uint64 {
 	r.state += 0xa0761d6478bd642f
 	hi, lo := bits.Mul64(r.state, r.state^0xe7037ed1a0b428db)
 	return hi ^ lo
 }
 
-func (r *random) fill(p []byte) {
+func (r *wyrand) fill(p []byte) {
 	s := *r // in a register, not in memory
 	for len(p) >= 8 {
 		binary.LittleEndian.PutUint64(p, s.Uint64())

@@ -23,7 +23,7 @@ func trace(c Config, client, operations int, withValues bool) string {
 	s := newWorkload(&c, client)
 	for range operations {
 		op := s.next()
-		fmt.Fprintf(&b, "%s %s %d", op.Kind, op.Key, s.index)
+		fmt.Fprintf(&b, "%s %s %d", op.Kind, op.Key, s.keyIndex)
 		if withValues {
 			fmt.Fprintf(&b, " %x", op.Value)
 		}
@@ -34,7 +34,7 @@ func trace(c Config, client, operations int, withValues bool) string {
 
 func TestStreamDependsOnSeedAndClientOnly(t *testing.T) {
 	for _, distribution := range allDistributions {
-		c := config()
+		c := testConfig()
 		c.KeyDistribution, c.ReadRatio = distribution, 0.3
 		one := trace(c, 2, 100, true)
 		assert.Equal(t, trace(c, 2, 100, true), one, "%s: the same seed and client gave another stream", distribution)
@@ -63,7 +63,7 @@ func TestKeysMatchTheirIndex(t *testing.T) {
 		}
 		s := newWorkload(&c, rapid.IntRange(0, c.Clients-1).Draw(t, "client"))
 		for range 20 {
-			op, k := s.next(), s.index
+			op, k := s.next(), s.keyIndex
 			require.GreaterOrEqual(t, k, 0, "key %q has index %d", op.Key, k)
 			require.Less(t, k, c.Keys, "key %q has index %d", op.Key, k)
 			require.Equal(t, string(op.Key), string(c.AppendKey(nil, k)), "key %q has index %d", op.Key, k)
@@ -76,7 +76,7 @@ func TestKeysMatchTheirIndex(t *testing.T) {
 
 func TestReadRatio(t *testing.T) {
 	for _, ratio := range []float64{0, 0.25, 1} {
-		c := config()
+		c := testConfig()
 		c.ReadRatio = ratio
 		s, gets := newWorkload(&c, 0), 0
 		const n = 20000
@@ -92,7 +92,7 @@ func TestReadRatio(t *testing.T) {
 }
 
 func TestSequentialCoversAllKeys(t *testing.T) {
-	c := config()
+	c := testConfig()
 	c.KeyDistribution, c.Keys, c.Clients = Sequential, 10, 4
 	if got := trace(c, 1, 3, false); got != "put k/0000000000000002 2\nput k/0000000000000003 3\nput k/0000000000000004 4\n" {
 		t.Errorf("client 1 of 4: %s", got)
@@ -100,7 +100,7 @@ func TestSequentialCoversAllKeys(t *testing.T) {
 	s, seen := newWorkload(&c, 3), map[int]int{}
 	for range 2 * c.Keys {
 		s.next()
-		seen[s.index]++
+		seen[s.keyIndex]++
 	}
 	for k := range c.Keys {
 		if seen[k] != 2 {
@@ -111,7 +111,7 @@ func TestSequentialCoversAllKeys(t *testing.T) {
 
 // TestValuesDoNotCompress: values don't compress alone, in sequence, or across clients.
 func TestValuesDoNotCompress(t *testing.T) {
-	c := config()
+	c := testConfig()
 	c.ValueSize = 1003 // not a multiple of a word
 	var all bytes.Buffer
 	z, err := flate.NewWriter(&all, flate.BestCompression)
@@ -137,7 +137,7 @@ func TestValueCompressibility(t *testing.T) {
 	for _, name := range []string{"gzip", "zstd"} {
 		for _, size := range []int{256, 1000, 4 << 10, 64 << 10, 1 << 20} {
 			for _, want := range []float64{0, 0.1, 0.3, 0.5, 0.9, 1} {
-				c := config()
+				c := testConfig()
 				c.ValueSize, c.Compressibility = size, want
 				var message bytes.Buffer
 				w, err := encoding.GetCompressor(name).Compress(&message)

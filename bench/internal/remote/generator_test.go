@@ -42,7 +42,7 @@ func serve(t *testing.T, server func(context.Context, net.Listener) error) (addr
 }
 
 // connect returns the generator at an address.
-func connect(t *testing.T, addr string) *Remote {
+func connect(t *testing.T, addr string) *Client {
 	t.Helper()
 	r, err := Dial(t.Context(), addr)
 	require.NoError(t, err)
@@ -52,8 +52,8 @@ func connect(t *testing.T, addr string) *Remote {
 	return r
 }
 
-// runTask is load on an echo server.
-func runTask(t *testing.T, clients int, length time.Duration) *Task {
+// newEchoTask is load on an echo server.
+func newEchoTask(t *testing.T, clients int, length time.Duration) *Task {
 	echo := serve(t, func(ctx context.Context, lis net.Listener) error {
 		return target.ServeEcho(ctx, lis, node.DefaultConfig(), 8)
 	})
@@ -64,10 +64,10 @@ func runTask(t *testing.T, clients int, length time.Duration) *Task {
 
 // A generator elsewhere sends what is due and tells of it meanwhile. Keys are read back by its clock, after
 // the load.
-func TestRemote(t *testing.T) {
+func TestClientRunsTasks(t *testing.T) {
 	r := connect(t, serve(t, Serve))
-	task := runTask(t, 5, 200*time.Millisecond)
-	task.Load.Rate, task.Load.Warmup, task.Load.Sample = 1000, 50*time.Millisecond, 1
+	task := newEchoTask(t, 5, 200*time.Millisecond)
+	task.Load.Rate, task.Load.Warmup, task.Load.SampledKeys = 1000, 50*time.Millisecond, 1
 	began, seen := 0, uint64(0)
 	task.OnInterval = func(iv load.Interval) {
 		if iv.BeginsWindow() {
@@ -84,7 +84,7 @@ func TestRemote(t *testing.T) {
 	require.NotZero(t, seen, "no figures came while it ran")
 	accesses := rec.Histories[0].Accesses
 	got, err = r.Run(t.Context(), &Task{
-		Kind: ReadBack, Target: target.Echo, Options: task.Options, Load: rec.Config, Keys: []int{0}, Must: 1,
+		Kind: ReadBack, Target: target.Echo, Options: task.Options, Load: rec.Config, Keys: []int{0}, MinKeys: 1,
 	})
 	require.NoError(t, err)
 	require.Greater(t, got.Readings[0].Call, accesses[len(accesses)-1].Return)
@@ -95,7 +95,7 @@ func TestRemote(t *testing.T) {
 }
 
 // A private key is sent to generators only if nobody can read it on the way.
-func TestKeyStaysOffTheNetwork(t *testing.T) {
+func TestPrivateKeyRequiresLoopback(t *testing.T) {
 	ca, err := auth.OpenCA(t.TempDir())
 	require.NoError(t, err)
 	files, err := ca.Issue(auth.Identity{Admin: true, Name: "admin"}, nil, time.Hour)
@@ -104,13 +104,13 @@ func TestKeyStaysOffTheNetwork(t *testing.T) {
 	if task.Options.Certificate, err = auth.Load(files, nil); err != nil {
 		t.Fatal(err)
 	}
-	r := &Remote{addr: "192.0.2.1:21010"}
+	r := &Client{addr: "192.0.2.1:21010"}
 	_, err = r.Run(t.Context(), task)
 	require.ErrorContains(t, err, "is not sent in plain text")
 }
 
 // A generator refuses tasks that it can't read or do, and those of another build.
-func TestRefusedTasks(t *testing.T) {
+func TestRejectedTasks(t *testing.T) {
 	r := connect(t, serve(t, Serve))
 	for task, want := range map[string]struct {
 		code    codes.Code
@@ -125,7 +125,7 @@ func TestRefusedTasks(t *testing.T) {
 		assert.Equal(t, want.code, status.Code(err), task)
 		assert.ErrorContains(t, err, want.message)
 	}
-	task := runTask(t, 1, time.Millisecond)
+	task := newEchoTask(t, 1, time.Millisecond)
 	task.Kind = "sleep"
 	_, err := r.Run(t.Context(), task)
 	assert.ErrorContains(t, err, `task "sleep" is not one of`)
@@ -139,14 +139,14 @@ func TestUsage(t *testing.T) {
 	assert.Positive(t, used.GetCpuUserNanos()+used.GetCpuSystemNanos())
 }
 
-// frozen passes bytes on until it is frozen: then its connections stay open and silent, as
+// freezableProxy passes bytes on until it is frozen: then its connections stay open and silent, as
 // those of a machine that sleeps.
-type frozen struct {
+type freezableProxy struct {
 	to string
 	mu sync.RWMutex // held for writing while frozen
 }
 
-func (f *frozen) serve(ctx context.Context, lis net.Listener) error {
+func (f *freezableProxy) serve(ctx context.Context, lis net.Listener) error {
 	defer context.AfterFunc(ctx, func() { _ = lis.Close() })()
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -168,7 +168,7 @@ func (f *frozen) serve(ctx context.Context, lis net.Listener) error {
 	}
 }
 
-func (f *frozen) Write(p []byte) (int, error) {
+func (f *freezableProxy) Write(p []byte) (int, error) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return len(p), nil
@@ -176,13 +176,13 @@ func (f *frozen) Write(p []byte) (int, error) {
 
 // A caller whose machine sleeps leaves no load behind: another one gets its turn. The caller
 // is told that the generator is silent.
-func TestSilence(t *testing.T) {
+func TestKeepaliveCancelsAbandonedTask(t *testing.T) {
 	testutil.Slow(t)
 	addr := serve(t, Serve)
-	f := &frozen{to: addr}
+	f := &freezableProxy{to: addr}
 	sleeper, other := connect(t, serve(t, f.serve)), connect(t, addr)
 	t.Cleanup(f.mu.Unlock)
-	long := runTask(t, 1, time.Hour)
+	long := newEchoTask(t, 1, time.Hour)
 	long.OnInterval = func(iv load.Interval) {
 		if iv.BeginsWindow() {
 			f.mu.Lock()
@@ -199,7 +199,7 @@ func TestSilence(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	_, err := other.Run(ctx, runTask(t, 1, 10*time.Millisecond))
+	_, err := other.Run(ctx, newEchoTask(t, 1, 10*time.Millisecond))
 	assert.NoError(t, err, "the next task")
 	if err := <-failed; err == nil || !strings.HasPrefix(err.Error(), "generator at "+sleeper.addr) {
 		t.Errorf("the sleeper was told %v", err)
@@ -207,20 +207,20 @@ func TestSilence(t *testing.T) {
 }
 
 // After an open loop GOMAXPROCS follows the CPU limit again. A closed loop needs no spare ones.
-func TestSpareProcs(t *testing.T) {
+func TestRaiseGOMAXPROCS(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "")
 	runtime.GOMAXPROCS(1)
-	SpareProcs(0)
+	RaiseGOMAXPROCS(0)
 	assert.Equal(t, 1, runtime.GOMAXPROCS(0), "in a closed loop")
-	SpareProcs(100)()
+	RaiseGOMAXPROCS(100)()
 	got := runtime.GOMAXPROCS(0)
 	runtime.SetDefaultGOMAXPROCS()
 	assert.Equal(t, runtime.GOMAXPROCS(0), got, "GOMAXPROCS is %d", got)
 }
 
-func TestSpareProcsHonorsTheEnvironment(t *testing.T) {
+func TestRaiseGOMAXPROCSHonorsEnvironment(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "1")
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	defer SpareProcs(100)()
+	defer RaiseGOMAXPROCS(100)()
 	assert.Equal(t, 1, runtime.GOMAXPROCS(0))
 }

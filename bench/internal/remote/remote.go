@@ -20,8 +20,8 @@ import (
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
-// Remote is a generator in another process.
-type Remote struct {
+// Client is a generator in another process.
+type Client struct {
 	Environment results.Environment // of its machine
 
 	addr string
@@ -30,14 +30,14 @@ type Remote struct {
 
 // Dial waits until the generator at an address answers. The error is a *results.UsageError if it was built
 // from another commit than this program.
-func Dial(ctx context.Context, addr string) (*Remote, error) {
+func Dial(ctx context.Context, addr string) (*Client, error) {
 	conn, err := dial.To(addr, grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
 		// A generator that is silent for so long is given up.
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 2 * patience, Timeout: patience}))
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 2 * keepaliveTimeout, Timeout: keepaliveTimeout}))
 	if err != nil {
 		return nil, err
 	}
-	r := &Remote{addr: addr, conn: conn}
+	r := &Client{addr: addr, conn: conn}
 	found, err := r.Run(ctx, &Task{Kind: Describe})
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
@@ -47,14 +47,14 @@ func Dial(ctx context.Context, addr string) (*Remote, error) {
 }
 
 // Close closes the connection.
-func (r *Remote) Close() error { return r.conn.Close() }
+func (r *Client) Close() error { return r.conn.Close() }
 
 // Run implements Generator.
-func (r *Remote) Run(ctx context.Context, t *Task) (*Result, error) {
-	var a reply
+func (r *Client) Run(ctx context.Context, t *Task) (*Result, error) {
+	var a wireResult
 	err := r.drive(ctx, *t, &a)
-	if err == nil && a.Problem != "" {
-		err = errors.New(a.Problem)
+	if err == nil && a.Error != "" {
+		err = errors.New(a.Error)
 	}
 	if err == nil {
 		return &a.Result, nil
@@ -69,7 +69,7 @@ func (r *Remote) Run(ctx context.Context, t *Task) (*Result, error) {
 	return &a.Result, wrapped
 }
 
-func (r *Remote) drive(ctx context.Context, t Task, to *reply) error {
+func (r *Client) drive(ctx context.Context, t Task, to *wireResult) error {
 	t.Build, t.Certificate = process.ThisBuild(), t.Options.Certificate.Bundle()
 	if t.Certificate != nil && setting.CheckLoopback("generator", r.addr) != nil {
 		return errors.New("a private key for TLS is not sent in plain text: reach it through a forwarded port on loopback")

@@ -32,17 +32,17 @@ var cores = runtime.GOMAXPROCS(0)
 
 // A connection that is silent for so long is asked for a sign of life, and closed without
 // one after as long again: a caller whose machine sleeps must not leave its load behind.
-const patience = 5 * time.Second
+const keepaliveTimeout = 5 * time.Second
 
 // Serve serves a generator until ctx ends: tasks, the use of resources and profiles. A task
 // ends with its caller, and leaves nothing.
 func Serve(ctx context.Context, lis net.Listener) error {
 	s := grpc.NewServer(grpc.MaxRecvMsgSize(math.MaxInt32), grpc.WaitForHandlers(true))
-	g := &server{turn: make(chan struct{}, 1)}
+	g := &server{taskLock: make(chan struct{}, 1)}
 	labv1.RegisterGeneratorServer(s, g)
 	labv1.RegisterLabServer(s, g)
 	h := process.DebugServer(s, http.NewServeMux(), nil)
-	h.HTTP2 = &http.HTTP2Config{SendPingTimeout: patience, PingTimeout: patience}
+	h.HTTP2 = &http.HTTP2Config{SendPingTimeout: keepaliveTimeout, PingTimeout: keepaliveTimeout}
 	defer s.Stop()
 	defer context.AfterFunc(ctx, func() { _ = h.Close() })()
 	if err := h.Serve(lis); !errors.Is(err, http.ErrServerClosed) {
@@ -55,18 +55,18 @@ type server struct {
 	labv1.UnimplementedGeneratorServer
 	labv1.UnimplementedLabServer
 
-	turn  chan struct{} // taken by the task under way
-	began time.Time     // the window of the latest load
+	taskLock    chan struct{} // taken by the task under way
+	windowStart time.Time     // the window of the latest load
 }
 
 func (*server) Usage(_ context.Context, req *labv1.UsageRequest) (*labv1.UsageResponse, error) {
 	return process.Usage(req), nil
 }
 
-// reply is a Result as it travels.
-type reply struct {
+// wireResult is a Result as it travels.
+type wireResult struct {
 	Result
-	Problem   string // the task's error
+	Error     string // the task's error
 	Permanent bool   // see load.IsPermanent
 }
 
@@ -82,8 +82,8 @@ func (s *server) Drive(req *labv1.DriveRequest, stream grpc.ServerStreamingServe
 	}
 	ctx := stream.Context()
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case s.taskLock <- struct{}{}:
+		defer func() { <-s.taskLock }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -93,9 +93,9 @@ func (s *server) Drive(req *labv1.DriveRequest, stream grpc.ServerStreamingServe
 		_ = stream.Send(&labv1.DriveResponse{Event: &labv1.DriveResponse_Interval{Interval: data}})
 	}
 	r, err := s.run(ctx, &t)
-	a := reply{Result: *r}
+	a := wireResult{Result: *r}
 	if err != nil {
-		a.Problem = err.Error()
+		a.Error = err.Error()
 		a.Permanent = load.IsPermanent(err)
 	}
 	data, err := json.Marshal(a)
@@ -117,12 +117,12 @@ func (s *server) run(ctx context.Context, t *Task) (r *Result, err error) {
 		return &Result{}, err
 	}
 	if t.Kind == Measure {
-		defer SpareProcs(t.Load.Rate)()
+		defer RaiseGOMAXPROCS(t.Load.Rate)()
 		runtime.GC() // the garbage of the last trial is not for this one to collect
 	}
-	t.Since = s.began // readings and histories have one clock, this one
+	t.Since = s.windowStart // readings and histories have one clock, this one
 	if r, err = t.Run(ctx, on); r.Recording != nil {
-		s.began = r.Recording.Start
+		s.windowStart = r.Recording.Start
 	}
 	return r, errors.Join(err, on.Close())
 }

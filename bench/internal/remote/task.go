@@ -27,12 +27,12 @@ type Kind string
 
 // Kinds of tasks.
 const (
-	Measure  Kind = "measure"   // load.Run
-	Preload  Kind = "preload"   // load.Write, of puts
-	Delete   Kind = "delete"    // target.Delete
-	ReadBack Kind = "read-back" // load.ReadBack
-	Space    Kind = "space"     // target.ReadSpace
-	Describe Kind = "describe"  // Environment, of generators in other processes
+	Measure   Kind = "measure"   // load.Run
+	Preload   Kind = "preload"   // load.WriteKeys, of puts
+	Delete    Kind = "delete"    // target.Delete
+	ReadBack  Kind = "read-back" // load.ReadBack
+	ReadSpace Kind = "space"     // target.ReadSpace
+	Describe  Kind = "describe"  // Environment, of generators in other processes
 )
 
 // Task is work on a target.
@@ -42,11 +42,11 @@ type Task struct {
 	Options target.Options
 	Load    load.Config
 
-	Limit time.Duration // of Preload and ReadBack
+	TimeLimit time.Duration // of Preload and ReadBack
 	// Of ReadBack: see load.ReadBack.
-	Keys  []int
-	Must  int
-	Since time.Time `json:"-"`
+	Keys    []int
+	MinKeys int
+	Since   time.Time `json:"-"`
 
 	// MaxPuts, if not nil, limits the puts of Measure and Preload, whether they succeed or not. The task ends instead of
 	// sending one more.
@@ -61,22 +61,22 @@ type Task struct {
 
 // Result is that of a task, by its kind.
 type Result struct {
-	Recording *load.Recording
-	Readings  []load.Reading
-	Written   int // keys
+	Recording   *load.Recording
+	Readings    []load.Reading
+	KeysWritten int // keys
 	// Puts is nil unless the task has MaxPuts. It comes with errors too, unless a remote generator was lost.
-	Puts *Puts
-	// Space is nil if the store doesn't report it; SpaceProblem then says why.
-	Space        *target.Space
-	SpaceProblem string
+	Puts *PutStats
+	// Space is nil if the store doesn't report it; SpaceError then says why.
+	Space      *target.Space
+	SpaceError string
 	// Environment is that of the generator, if it is another process.
 	Environment results.Environment
 }
 
-// SpareProcs gives the generator of an open loop more of Go's processors than cores. Idle ones look
+// RaiseGOMAXPROCS gives the generator of an open loop more of Go's processors than cores. Idle ones look
 // after timers: else a due client waits for the work of others, though the kernel would run both.
 // It leaves a GOMAXPROCS that the user has set.
-func SpareProcs(rate float64) (restore func()) {
+func RaiseGOMAXPROCS(rate float64) (restore func()) {
 	const enough = 6
 	if rate == 0 || runtime.GOMAXPROCS(0) >= enough || os.Getenv("GOMAXPROCS") != "" {
 		return func() {}
@@ -94,7 +94,7 @@ func (t *Task) Run(ctx context.Context, on load.Target) (*Result, error) {
 	if t.MaxPuts != nil {
 		limited := &putLimiter{Target: on, limit: *t.MaxPuts}
 		on = limited
-		defer func() { r.Puts = limited.puts() }()
+		defer func() { r.Puts = limited.stats() }()
 	}
 	switch t.Kind {
 	case Measure:
@@ -102,26 +102,26 @@ func (t *Task) Run(ctx context.Context, on load.Target) (*Result, error) {
 	case Preload:
 		cfg, stop := t.reportProgress()
 		defer stop()
-		if r.Written, err = load.Write(ctx, cfg, on, load.Put, t.Limit); err != nil {
+		if r.KeysWritten, err = load.WriteKeys(ctx, cfg, on, load.Put, t.TimeLimit); err != nil {
 			err = fmt.Errorf("preload: %w", err)
 		}
 	case Delete:
 		cfg, stop := t.reportProgress()
 		defer stop()
 		err = target.Delete(ctx, cfg, on)
-	case Space:
+	case ReadSpace:
 		if _, err = on.Open(ctx, 0); err != nil {
 			break
 		}
 		if space, problem := target.ReadSpace(ctx, on); problem != nil {
-			r.SpaceProblem = problem.Error()
+			r.SpaceError = problem.Error()
 		} else {
 			r.Space = &space
 		}
 	case ReadBack:
-		r.Readings, err = load.ReadBack(ctx, t.Load, on, t.Keys, t.Must, t.Limit, t.Since)
+		r.Readings, err = load.ReadBack(ctx, t.Load, on, t.Keys, t.MinKeys, t.TimeLimit, t.Since)
 	default:
-		err = fmt.Errorf("task %q is not one of %s, %s, %s, %s, %s", t.Kind, Measure, Preload, Delete, ReadBack, Space)
+		err = fmt.Errorf("task %q is not one of %s, %s, %s, %s, %s", t.Kind, Measure, Preload, Delete, ReadBack, ReadSpace)
 	}
 	return &r, err
 }
@@ -161,8 +161,8 @@ func (t *Task) reportProgress() (cfg load.Config, stop func()) {
 	}
 }
 
-// Puts counts the puts of a task with MaxPuts.
-type Puts struct {
+// PutStats counts the puts of a task with MaxPuts.
+type PutStats struct {
 	Sent         int64 // without those that the store rejected with a permanent error
 	Acknowledged bool  // at least one
 	LimitReached bool  // MaxPuts ended the task
@@ -174,9 +174,9 @@ var errPutLimit = load.Permanent(errors.New("the task has reached its limit of p
 type putLimiter struct {
 	load.Target
 
-	limit           int64
-	begun, rejected atomic.Int64
-	acknowledged    atomic.Bool
+	limit               int64
+	attempted, rejected atomic.Int64
+	acknowledged        atomic.Bool
 }
 
 func (l *putLimiter) Open(ctx context.Context, client int) (load.Sender, error) {
@@ -185,7 +185,7 @@ func (l *putLimiter) Open(ctx context.Context, client int) (load.Sender, error) 
 		if op.Kind != load.Put {
 			return send(ctx, op)
 		}
-		if l.begun.Add(1) > l.limit {
+		if l.attempted.Add(1) > l.limit {
 			return load.Result{Err: errPutLimit}
 		}
 		r := send(ctx, op)
@@ -198,9 +198,9 @@ func (l *putLimiter) Open(ctx context.Context, client int) (load.Sender, error) 
 	}, err
 }
 
-func (l *putLimiter) puts() *Puts {
-	begun := l.begun.Load()
-	return &Puts{
+func (l *putLimiter) stats() *PutStats {
+	begun := l.attempted.Load()
+	return &PutStats{
 		Sent:         min(begun, l.limit) - l.rejected.Load(),
 		Acknowledged: l.acknowledged.Load(),
 		LimitReached: begun > l.limit,

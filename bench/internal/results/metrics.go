@@ -236,7 +236,7 @@ type Latency struct {
 
 // FailedNs is the latency of a failed operation in percentiles, longer than any answer.
 // Otherwise percentiles would improve by giving up on slow operations.
-const FailedNs = int64(load.Longest)
+const FailedNs = int64(load.MaxLatency)
 
 // NewLatency summarises a histogram, with failed operations in the percentiles. It adds them to the
 // histogram.
@@ -245,7 +245,7 @@ func NewLatency(h *load.Histogram, failed uint64) Latency {
 		return Latency{}
 	}
 	l := Latency{Count: uint64(h.TotalCount()), Failed: failed, MeanNs: h.Mean()}
-	h.Record(load.Longest, failed)
+	h.Record(load.MaxLatency, failed)
 	at := func(percentile float64) int64 { return min(h.ValueAtPercentile(percentile), FailedNs) }
 	l.P50Ns, l.P90Ns, l.P99Ns, l.P999Ns, l.MaxNs = at(50), at(90), at(99), at(99.9), min(h.Max(), FailedNs)
 	return l

@@ -129,7 +129,7 @@ func (o *Objective) Operations(v *Variant) []string {
 func (o *Objective) beyond(h *load.Histogram, failed uint64) []uint64 {
 	var counts []uint64
 	for _, limit := range o.Limits() {
-		counts = append(counts, h.Beyond(limit)+failed)
+		counts = append(counts, h.CountAbove(limit)+failed)
 	}
 	return counts
 }

@@ -17,18 +17,18 @@ import (
 
 // Thresholds of the audit. Beyond them the run warns that its figures are doubtful.
 const (
-	// stealShare is the share of CPU time that the hypervisor gives to other machines.
-	stealShare = 0.02
-	// lagShare is the generator's lag as a share of an open loop's p99. Beyond it the trial
+	// maxStealFraction is the share of CPU time that the hypervisor gives to other machines.
+	maxStealFraction = 0.02
+	// maxLagFraction is the generator's lag as a share of an open loop's p99. Beyond it the trial
 	// measures the generator.
-	lagShare = 0.1
-	// othersShare is the share of CPU time that other programs use during a run.
-	othersShare = 0.1
+	maxLagFraction = 0.1
+	// maxBackgroundCPUFraction is the share of CPU time that other programs use during a run.
+	maxBackgroundCPUFraction = 0.1
 )
 
 // auditStart returns warnings about the build and the number of blocks.
 func auditStart(run *results.Run) []string {
-	e, blocks := &run.Environment, run.Experiment.Blocks
+	e, repetitions := &run.Environment, run.Experiment.Blocks
 	var warnings []string
 	if e.Dirty == "true" {
 		warnings = append(warnings, "built with uncommitted changes: the recorded commit is not the measured code")
@@ -36,8 +36,8 @@ func auditStart(run *results.Run) []string {
 	if e.Race {
 		warnings = append(warnings, "built with the race detector: the figures are far too low")
 	}
-	if blocks < stats.MinBlocks && run.Objective == nil {
-		warnings = append(warnings, fmt.Sprintf("intervals need %d repetitions or more, not %d", stats.MinBlocks, blocks))
+	if repetitions < stats.MinBlocks && run.Objective == nil {
+		warnings = append(warnings, fmt.Sprintf("intervals need %d repetitions or more, not %d", stats.MinBlocks, repetitions))
 	}
 	return warnings
 }
@@ -47,7 +47,7 @@ func (t *trial) audit(rec *load.Recording) {
 	if t.variant.Settings.Load.Rate > 0 && t.Kind != results.TrialProfile {
 		t.auditLag(time.Duration(rec.Lag().ValueAtPercentile(99)))
 	}
-	if advice := t.tooFewClients(); advice != "" && t.Kind == results.TrialMeasured {
+	if advice := t.clientLimitAdvice(); advice != "" && t.Kind == results.TrialMeasured {
 		t.Warn(advice)
 	}
 	if t.Counters["elected"] > 0 && len(t.Events) == 0 {
@@ -59,29 +59,29 @@ func (t *trial) audit(rec *load.Recording) {
 	if t.Errors > 0 {
 		what := strings.Join(slices.Sorted(maps.Keys(t.ErrorsByCode)), ", ")
 		if t.ErrorsByCode[codes.Unknown.String()] > 0 {
-			what += ", such as " + rec.Failure
+			what += ", such as " + rec.FirstError
 		}
 		t.Warn("operations failed: " + what)
 	}
 	if t.Unanswered > 0 {
-		t.Warn(unanswered(t.Unanswered))
+		t.Warn(formatUnfinished(t.Unanswered))
 	}
-	if asked := t.r.Experiment.Measure.Duration.Seconds(); t.Kind == results.TrialMeasured && t.WindowS < asked/2 {
+	if asked := t.runner.Experiment.Measure.Duration.Seconds(); t.Kind == results.TrialMeasured && t.WindowS < asked/2 {
 		t.Warn(fmt.Sprintf("only %.2g s of %.2g s were measured, since some operations took longer than a turn on the "+
 			"machine: use a longer --duration", t.WindowS, asked))
 	}
 	s := &t.variant.Settings
 	stale := s.Client.Read == "stale" || t.system.StaleReads
-	if mustFind := s.Op != "put" && !stale && !t.system.Echoes && !t.forgets(); mustFind && rec.Missing > 0 {
-		missed := fmt.Sprintf("%d gets did not find a key that had been written", rec.Missing)
+	if mustFind := s.Op != "put" && !stale && !t.system.Echoes && !t.mayLoseData(); mustFind && rec.NotFound > 0 {
+		missed := fmt.Sprintf("%d gets did not find a key that had been written", rec.NotFound)
 		t.Violations = append(t.Violations, missed)
 		t.Downgrade(results.OutcomeInvalid, missed)
 	}
 }
 
-// tooFewClients returns advice if the operations of an open loop waited for a free client, and "" otherwise. Each client
+// clientLimitAdvice returns advice if the operations of an open loop waited for a free client, and "" otherwise. Each client
 // has one operation in flight, so few clients limit the rate just as a slow service does. Only more clients tell which.
-func (t *trial) tooFewClients() string {
+func (t *trial) clientLimitAdvice() string {
 	const (
 		// busyShare of the clients' time makes it likely that all are busy at once, even without a stall.
 		busyShare = 0.25
@@ -107,14 +107,14 @@ func (t *trial) auditLag(lag time.Duration) {
 	response, service := time.Duration(t.Response["all"].P99Ns), time.Duration(t.Service["all"].P99Ns)
 	limit, harm := response, min(lag, response-service)
 	what := fmt.Sprintf("response p99 %s, and service p99 is %s", analysis.Latency(response), analysis.Latency(service))
-	tooLate := func() bool { return float64(harm) > lagShare*float64(limit) }
-	if tooLate() && t.r.Experiment.Metric == results.MetricOutage {
+	tooLate := func() bool { return float64(harm) > maxLagFraction*float64(limit) }
+	if tooLate() && t.runner.Experiment.Metric == results.MetricOutage {
 		t.Warn("the generator was too late for exact latencies; the time without service is checked separately")
 		limit, harm = time.Duration(t.OutageNs), lag
 		what = "the time without service " + analysis.Latency(limit)
 	}
 	if tooLate() {
 		t.Downgrade(results.OutcomeLate, fmt.Sprintf("the generator fell behind its schedule: "+
-			"lag p99 %s is more than %.0f %% of %s", analysis.Latency(lag), 100*lagShare, what))
+			"lag p99 %s is more than %.0f %% of %s", analysis.Latency(lag), 100*maxLagFraction, what))
 	}
 }

@@ -17,8 +17,8 @@ import (
 	"raftlab/internal/testutil"
 )
 
-// warned checks that there is one warning with a text, or none if the text is empty.
-func warned(t *testing.T, want, name string, warnings ...string) {
+// assertWarning checks that there is one warning with a text, or none if the text is empty.
+func assertWarning(t *testing.T, want, name string, warnings ...string) {
 	t.Helper()
 	got := strings.Join(warnings, "\n")
 	assert.Equal(t, want == "", got == "", "%s: %s", name, got)
@@ -32,32 +32,32 @@ func TestAuditStart(t *testing.T) {
 		"race detector":                     {Experiment: results.ExperimentInfo{Blocks: 4}, Environment: results.Environment{Race: true}},
 		"need 4 repetitions or more, not 3": {Experiment: results.ExperimentInfo{Blocks: 3}},
 	} {
-		warned(t, want, "", auditStart(&run)...)
+		assertWarning(t, want, "", auditStart(&run)...)
 	}
-	warned(t, "", "a search", auditStart(&results.Run{Objective: &results.Objective{}})...)
+	assertWarning(t, "", "a search", auditStart(&results.Run{Objective: &results.Objective{}})...)
 }
 
 func TestAuditMachine(t *testing.T) {
 	for name, c := range map[string]struct {
-		passed   machineTime
+		passed   cpuTimes
 		external bool
 		want     string
 	}{
-		"all well":          {machineTime{total: 100, stolen: 1, programs: 90, own: 85}, false, ""},
-		"steal":             {machineTime{total: 100, stolen: 10, programs: 90, own: 85}, false, "10.0 %"},
-		"busy":              {machineTime{total: 100, programs: 90, own: 50}, false, "the machine was busy: other programs used 40 % of the CPU time"},
-		"external":          {machineTime{total: 100, programs: 90, own: 50}, true, ""},
-		"unavailable":       {machineTime{own: 5}, false, ""},
-		"more own than all": {machineTime{total: 100, programs: 90, own: 100}, false, ""}, // clocks of different grain
+		"all well":          {cpuTimes{total: 100, stolen: 1, programs: 90, own: 85}, false, ""},
+		"steal":             {cpuTimes{total: 100, stolen: 10, programs: 90, own: 85}, false, "10.0 %"},
+		"busy":              {cpuTimes{total: 100, programs: 90, own: 50}, false, "the machine was busy: other programs used 40 % of the CPU time"},
+		"external":          {cpuTimes{total: 100, programs: 90, own: 50}, true, ""},
+		"unavailable":       {cpuTimes{own: 5}, false, ""},
+		"more own than all": {cpuTimes{total: 100, programs: 90, own: 100}, false, ""}, // clocks of different grain
 	} {
-		warned(t, c.want, name, c.passed.audit(c.external)...)
+		assertWarning(t, c.want, name, c.passed.audit(c.external)...)
 	}
 }
 
 // The CPU time of a child process counts as this process's own once the child has ended.
-func TestMachineTimeSeesOthers(t *testing.T) {
+func TestCPUMonitorCountsChildren(t *testing.T) {
 	testutil.Slow(t)
-	passed := watchMachine()
+	passed := startCPUMonitor()
 	child := exec.CommandContext(t.Context(), "sh", "-c", "i=0; while [ $i -lt 200000 ]; do i=$((i+1)); done")
 	require.NoError(t, child.Run())
 	got, used := passed(), child.ProcessState.UserTime()+child.ProcessState.SystemTime()
@@ -67,8 +67,8 @@ func TestMachineTimeSeesOthers(t *testing.T) {
 }
 
 // The CPU time of the run itself is not that of others.
-func TestOthersOfAMachine(t *testing.T) {
-	assert.InDelta(t, 0.2, (&machineTime{total: 10, stolen: 1, programs: 6, own: 5}).others(), 1e-9)
+func TestBackgroundFraction(t *testing.T) {
+	assert.InDelta(t, 0.2, (&cpuTimes{total: 10, stolen: 1, programs: 6, own: 5}).backgroundFraction(), 1e-9)
 }
 
 // A trial warns of what makes its figures doubtful, and is invalid if a written key was missing.
@@ -89,10 +89,10 @@ func TestAuditTrial(t *testing.T) {
 		}, 0, "operations failed: Unknown, such as a bug", ""},
 	} {
 		r := &runner{Options: Options{Experiment: &experiment.Experiment{}}}
-		measured := &trial{Trial: c.seen, testbed: testbed{r: r, system: &target.System{}}}
-		measured.audit(&load.Recording{Missing: c.missing, Failure: "a bug"})
-		warned(t, c.want, name, measured.Warning)
-		warned(t, c.problem, name, measured.Problem)
+		measured := &trial{Trial: c.seen, testbed: testbed{runner: r, system: &target.System{}}}
+		measured.audit(&load.Recording{NotFound: c.missing, FirstError: "a bug"})
+		assertWarning(t, c.want, name, measured.Warning)
+		assertWarning(t, c.problem, name, measured.Problem)
 		assert.Equal(t, c.missing > 0, len(measured.Violations) > 0, "%s: a missing key is a violation", name)
 	}
 }
@@ -111,7 +111,7 @@ func TestAuditLag(t *testing.T) {
 		{1001, 1000, 0, 5999, "lag p99 1 ms is more than 10 % of the time without service 6 ms"},
 	} {
 		r := &runner{Options: Options{Experiment: &experiment.Experiment{}}}
-		measured := &trial{testbed: testbed{r: r, system: &target.System{}}}
+		measured := &trial{testbed: testbed{runner: r, system: &target.System{}}}
 		measured.Trial = results.Trial{
 			Outcome: results.OutcomeOK, OutageNs: c.outage * us, Response: map[string]results.Latency{"all": {P99Ns: c.response * us}},
 			Service: map[string]results.Latency{"all": {P99Ns: c.service * us}},
@@ -121,12 +121,12 @@ func TestAuditLag(t *testing.T) {
 		}
 		measured.auditLag(time.Duration(c.lag * us))
 		assert.Equal(t, c.want != "", measured.Outcome == results.OutcomeLate)
-		warned(t, c.want, "", measured.Problem)
+		assertWarning(t, c.want, "", measured.Problem)
 	}
 }
 
-func TestProgressWords(t *testing.T) {
-	p := &Progress{First: 3, Last: 3, Trials: 9, Left: 61 * time.Second, Variant: &results.Variant{Name: "clients=1"}, Kind: results.TrialProfile, Rate: 500}
+func TestProgressFields(t *testing.T) {
+	p := &Progress{First: 3, Last: 3, Trials: 9, Remaining: 61 * time.Second, Variant: &results.Variant{Name: "clients=1"}, Kind: results.TrialProfile, Rate: 500}
 	p.Interval = load.Interval{Length: 500 * time.Millisecond, Operations: 1000, P50: 123456, P99: 2 * time.Millisecond}
 	assert.Equal(t, "[[measurement 3 of 9] [left 1m1s] [ops/s 2k] [p50 123 µs] [p99 2 ms] [errors 0] [profiles of clients=1 at 500 ops/s]]", fmt.Sprint(p.fields()))
 	p = &Progress{First: 3, Last: 5, Trials: 9, Errors: 2, Variant: p.Variant}

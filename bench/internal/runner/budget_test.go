@@ -14,7 +14,7 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-func TestSearchBudget(t *testing.T) {
+func TestEstimateOfSearch(t *testing.T) {
 	e, err := experiment.Parse([]byte("name: x\nvary: {clients: [1, 2]}\n"), "x.yaml")
 	require.NoError(t, err)
 	o, err := results.ParseObjective("p99<10ms")
@@ -22,26 +22,26 @@ func TestSearchBudget(t *testing.T) {
 	require.NoError(t, experiment.PrepareSearch(e, o, false, false))
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
-	trials, d := Budget(m, e.Measure, true, o)
+	trials, d := Estimate(m, e.Measure, true, o)
 	require.Equal(t, 66, trials, "%d trials", trials)
 	require.GreaterOrEqual(t, d, 100*time.Second, "%d trials", trials)
 	require.LessOrEqual(t, d, 480*time.Second, "%d trials", trials)
 	for i := range m.Variants {
 		m.Variants[i].Settings.Cluster.Topology = cluster.Kubernetes
 	}
-	if _, d := Budget(m, e.Measure, true, o); d < 66*podOverhead {
+	if _, d := Estimate(m, e.Measure, true, o); d < 66*podOverhead {
 		t.Errorf("with new pods for each trial %v", d)
 	}
 }
 
 // Each built-in experiment stays within the time that its documentation gives for two cores.
-func TestBudgets(t *testing.T) {
+func TestEstimatesOfBuiltinExperiments(t *testing.T) {
 	for name, limit := range map[string]float64{"quick": 150, "chunk-size": 120, "reads": 100, "wan": 90, "failover": 300} {
 		e, err := experiment.LoadExperiment(name)
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)
 		require.NoError(t, err)
-		trials, d := Budget(m, e.Measure, true, nil)
+		trials, d := Estimate(m, e.Measure, true, nil)
 		t.Logf("%s: %d trials, %v", name, trials, d)
 		assert.LessOrEqual(t, d.Seconds(), limit, "%s takes %v, more than %v s", name, d, limit)
 		if e.Measure.Blocks < stats.MinBlocks {
@@ -50,8 +50,8 @@ func TestBudgets(t *testing.T) {
 	}
 }
 
-// TestMemory: clusters are up together as far as the memory goes, and a load that no cluster can carry is refused.
-func TestMemory(t *testing.T) {
+// TestScheduleFitsMemory: clusters are up together as far as the memory goes, and a load that no cluster can carry is refused.
+func TestScheduleFitsMemory(t *testing.T) {
 	for _, tt := range []struct {
 		experiment, size string
 		gib              float64

@@ -17,13 +17,13 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// capture writes the profiles of a trial's window to the run folder.
-type capture struct {
-	folder *results.Folder
-	prefix string            // such as pprof/v01
-	ports  map[string]string // URLs of debug ports, by process
-	client http.Client
-	window time.Duration // in whole seconds
+// profiler writes the profiles of a trial's window to the run folder.
+type profiler struct {
+	dir      *results.Folder
+	prefix   string            // such as pprof/v01
+	baseURLs map[string]string // URLs of debug ports, by process
+	client   http.Client
+	window   time.Duration // in whole seconds
 
 	wg    sync.WaitGroup
 	mu    sync.Mutex
@@ -31,12 +31,12 @@ type capture struct {
 	errs  []error
 }
 
-// newCapture prepares to profile all processes. It serves the profiles of this process over HTTP,
+// newProfiler prepares to profile all processes. It serves the profiles of this process over HTTP,
 // as nodes do, until the trial ends.
-func (b *testbed) newCapture(ctx context.Context, window time.Duration) (*capture, error) {
-	c := &capture{
-		folder: b.r.Folder, prefix: "pprof/" + b.variant.ID, window: window,
-		ports: map[string]string{},
+func (b *testbed) newProfiler(ctx context.Context, window time.Duration) (*profiler, error) {
+	c := &profiler{
+		dir: b.runner.Dir, prefix: "pprof/" + b.variant.ID, window: window,
+		baseURLs: map[string]string{},
 	}
 	// Connections are kept alive: TLS connections that end after each answer are often reset, and
 	// after one reset kubectl ends the forwarding of all ports.
@@ -47,9 +47,9 @@ func (b *testbed) newCapture(ctx context.Context, window time.Duration) (*captur
 		if b.nodes.Certificate() != nil && !results.IsGenerator(process) {
 			scheme = "https://"
 		}
-		c.ports[process] = scheme + addr
+		c.baseURLs[process] = scheme + addr
 	}
-	if b.self != "" {
+	if b.selfName != "" {
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 		if err != nil {
 			return nil, err
@@ -58,29 +58,29 @@ func (b *testbed) newCapture(ctx context.Context, window time.Duration) (*captur
 		served := make(chan error, 1)
 		go func() { served <- remote.Serve(serving, l) }()
 		b.closers = append(b.closers, func() error { stop(); return <-served })
-		c.ports[b.self] = "http://" + l.Addr().String()
+		c.baseURLs[b.selfName] = "http://" + l.Addr().String()
 	}
 	return c, nil
 }
 
-// begin starts profiles of the length of the window.
-func (c *capture) begin(ctx context.Context) {
-	for process := range c.ports {
+// start starts profiles of the length of the window.
+func (c *profiler) start(ctx context.Context) {
+	for process := range c.baseURLs {
 		for kind, path := range map[string]string{
 			"cpu": "profile?", "allocs": "allocs?",
 			"mutex": "mutex?rate=100&", "block": "block?rate=10000&", // one contention in 100, one event per 10 µs blocked
 		} {
-			c.wg.Go(func() { c.take(ctx, process, kind, fmt.Sprintf("%sseconds=%.0f", path, c.window.Seconds())) })
+			c.wg.Go(func() { c.save(ctx, process, kind, fmt.Sprintf("%sseconds=%.0f", path, c.window.Seconds())) })
 		}
 	}
 }
 
-// take writes a profile to the run folder.
-func (c *capture) take(ctx context.Context, process, kind, path string) {
+// save writes a profile to the run folder.
+func (c *profiler) save(ctx context.Context, process, kind, path string) {
 	file := c.prefix + "/" + process + "/" + kind + ".pb.gz"
-	data, err := c.get(ctx, c.ports[process]+"/debug/pprof/"+path)
+	data, err := c.get(ctx, c.baseURLs[process]+"/debug/pprof/"+path)
 	if err == nil {
-		err = c.folder.Create(file, func(w io.Writer) error {
+		err = c.dir.Create(file, func(w io.Writer) error {
 			_, err := w.Write(data)
 			return err
 		})
@@ -94,7 +94,7 @@ func (c *capture) take(ctx context.Context, process, kind, path string) {
 	c.files = append(c.files, file)
 }
 
-func (c *capture) get(ctx context.Context, url string) ([]byte, error) {
+func (c *profiler) get(ctx context.Context, url string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
@@ -111,14 +111,14 @@ func (c *capture) get(ctx context.Context, url string) ([]byte, error) {
 	return body, err
 }
 
-// end waits for the profiles, adds the current heap and goroutines, and records the files in the trial.
-func (c *capture) end(ctx context.Context, t *results.Trial) error {
+// finish waits for the profiles, adds the current heap and goroutines, and records the files in the trial.
+func (c *profiler) finish(ctx context.Context, t *results.Trial) error {
 	c.wg.Wait()
 	runtime.SetMutexProfileFraction(0)
 	runtime.SetBlockProfileRate(0)
-	for process := range c.ports {
+	for process := range c.baseURLs {
 		for _, kind := range []string{"heap", "goroutine"} {
-			c.take(ctx, process, kind, kind)
+			c.save(ctx, process, kind, kind)
 		}
 	}
 	t.Profiles = slices.Sorted(slices.Values(c.files))

@@ -15,7 +15,7 @@ import (
 )
 
 // Gauges are no counters: what is under way now and then says nothing about the time between.
-func TestCountersOf(t *testing.T) {
+func TestCountersExcludeGauges(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	seen, err := target.Watch(c).Observe(t.Context(), c.Node(1))
 	require.NoError(t, err)

@@ -18,52 +18,52 @@ import (
 	"raftlab/transport"
 )
 
-// events carries out a plan of faults and membership changes during a window.
-type events struct {
+// injector carries out a plan of faults and membership changes during a window.
+type injector struct {
 	*testbed
 
-	plan  experiment.Plan
-	links transport.Faults // of links without a planned fault
-	begin time.Time
+	plan       experiment.Plan
+	baseFaults transport.Faults // of links without a planned fault
+	begin      time.Time
 	// recovery outlasts the window. It limits the wait for an election or a catch-up.
 	recovery context.Context
 
 	// Only the goroutine that carries out the plan uses these until done.
-	undo   map[int]func(ctx context.Context) error // by step
-	killed []uint64
-	missed []string       // steps that came too late for the window
-	err    error          // of a step; no other follows it
-	polls  sync.WaitGroup // for nodes that are catching up
+	undo    map[int]func(ctx context.Context) error // by step
+	killed  []uint64
+	missed  []string       // steps that came too late for the window
+	err     error          // of a step; no other follows it
+	pollers sync.WaitGroup // for nodes that are catching up
 
-	mu       sync.Mutex
-	happened []results.Event
-	caughtUp longest // of joining and restarted nodes
-	elected  longest // until another node led
+	mu           sync.Mutex
+	events       []results.Event
+	catchUpTime  maxWait // of joining and restarted nodes
+	electionTime maxWait // until another node led
 
 	done chan struct{} // closed when all steps are done and undone
 }
 
-// longest is the maximum of several waits; 0 without any.
-type longest struct {
-	took    time.Duration
-	atLeast bool // some wait was cut short
+// maxWait is the maximum of several waits; 0 without any.
+type maxWait struct {
+	duration time.Duration
+	censored bool // some wait was cut short
 }
 
-// timed adds a wait that began at begin and ends now.
-func (e *events) timed(l *longest, begin time.Time, atLeast bool) {
+// recordWait adds a wait that began at begin and ends now.
+func (e *injector) recordWait(l *maxWait, begin time.Time, atLeast bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	l.took = max(l.took, time.Since(begin))
-	l.atLeast = l.atLeast || atLeast
+	l.duration = max(l.duration, time.Since(begin))
+	l.censored = l.censored || atLeast
 }
 
-// startEvents starts the plan of a window that began at begin. When ctx ends with the window, it
+// startInjector starts the plan of a window that began at begin. When ctx ends with the window, it
 // skips the remaining steps and undoes the current ones. Elections and catch-ups are awaited until recovery ends.
-func startEvents(
+func startInjector(
 	ctx, recovery context.Context, begin time.Time, b *testbed, plan experiment.Plan, links transport.Faults,
-) *events {
-	e := &events{
-		testbed: b, plan: plan, links: links, begin: begin, recovery: recovery,
+) *injector {
+	e := &injector{
+		testbed: b, plan: plan, baseFaults: links, begin: begin, recovery: recovery,
 		undo: map[int]func(context.Context) error{}, done: make(chan struct{}),
 	}
 	go func() {
@@ -76,9 +76,9 @@ func startEvents(
 			}
 			err := timer.Sleep(ctx, time.Until(at))
 			if m.Undo { // even after the window
-				err = e.end(ctx, m.Step)
+				err = e.undoStep(ctx, m.Step)
 			} else if err == nil && e.err == nil {
-				err = e.start(ctx, m.Step)
+				err = e.startStep(ctx, m.Step)
 				began[m.Step] = time.Now()
 			}
 			switch step := fmt.Sprintf("%q", e.plan[m.Step]); {
@@ -89,31 +89,31 @@ func startEvents(
 				e.missed = append(e.missed, step)
 			}
 		}
-		e.polls.Wait()
+		e.pollers.Wait()
 	}()
 	return e
 }
 
-// note records an event. do is the planned action, or empty for its consequences.
-func (e *events) note(do string, node uint64, format string, args ...any) {
+// logEvent records an event. do is the planned action, or empty for its consequences.
+func (e *injector) logEvent(do string, node uint64, format string, args ...any) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.happened = append(e.happened, results.Event{
+	e.events = append(e.events, results.Event{
 		OffsetS: time.Since(e.begin).Seconds(), What: fmt.Sprintf(format, args...), Do: do, Node: node,
 	})
 }
 
 // record copies the events to the trial, and makes it invalid if a step failed or came too late. In the
 // profile block late steps are fine, because its window may be shorter. Call it after done.
-func (e *events) record(t *results.Trial) {
-	t.Events = e.happened
-	t.CatchUpS = e.caughtUp.took.Seconds()
-	t.LeaderlessNs = int64(e.elected.took)
-	if e.caughtUp.atLeast {
+func (e *injector) record(t *results.Trial) {
+	t.Events = e.events
+	t.CatchUpS = e.catchUpTime.duration.Seconds()
+	t.LeaderlessNs = int64(e.electionTime.duration)
+	if e.catchUpTime.censored {
 		t.AtLeast = append(t.AtLeast, results.CatchUpS)
 		t.Warn("a node did not catch up while the load ran, so the catch-up time is a lower bound: use a longer --duration")
 	}
-	if e.elected.atLeast {
+	if e.electionTime.censored {
 		t.AtLeast = append(t.AtLeast, results.Leaderless)
 	}
 	if e.err != nil {
@@ -123,7 +123,7 @@ func (e *events) record(t *results.Trial) {
 	}
 }
 
-func (e *events) start(ctx context.Context, step int) error {
+func (e *injector) startStep(ctx context.Context, step int) error {
 	s := e.plan[step]
 	switch s.Do {
 	case experiment.DoJoin:
@@ -133,7 +133,7 @@ func (e *events) start(ctx context.Context, step int) error {
 	case experiment.DoTransfer:
 		return e.transfer(ctx)
 	}
-	n, err := e.pick(ctx, s.Node)
+	n, err := e.selectNode(ctx, s.Node)
 	if err != nil {
 		return err
 	}
@@ -146,35 +146,35 @@ func (e *events) start(ctx context.Context, step int) error {
 	}
 	switch s.Do {
 	case experiment.DoKill:
-		e.note(s.Do, n.ID, "node %d%s was killed", n.ID, role)
+		e.logEvent(s.Do, n.ID, "node %d%s was killed", n.ID, role)
 		e.killed = append(e.killed, n.ID)
 		return n.Kill()
 	case experiment.DoPause:
-		e.note(s.Do, n.ID, "node %d%s was paused", n.ID, role)
+		e.logEvent(s.Do, n.ID, "node %d%s was paused", n.ID, role)
 		e.undo[step] = func(context.Context) error {
 			if n.Ended() { // it was killed while paused
 				return nil
 			}
-			e.note("", n.ID, "node %d resumed", n.ID)
+			e.logEvent("", n.ID, "node %d resumed", n.ID)
 			return n.Resume()
 		}
 		return n.Pause()
 	}
-	faults, fault := e.links, "was cut off from the others"
+	faults, fault := e.baseFaults, "was cut off from the others"
 	faults.Delay, faults.Partition = faults.Delay+s.By, s.Do == experiment.DoPartition
 	if s.Do == experiment.DoSlow {
 		fault = fmt.Sprintf("got links with %v more delay", s.By)
 	}
-	e.note(s.Do, n.ID, "node %d%s %s", n.ID, role, fault)
+	e.logEvent(s.Do, n.ID, "node %d%s %s", n.ID, role, fault)
 	e.undo[step] = func(ctx context.Context) error {
-		e.note("", n.ID, "the links of node %d were restored", n.ID)
-		return e.nodes.SetFaultsAround(ctx, n, e.links)
+		e.logEvent("", n.ID, "the links of node %d were restored", n.ID)
+		return e.nodes.SetFaultsAround(ctx, n, e.baseFaults)
 	}
 	return e.nodes.SetFaultsAround(ctx, n, faults)
 }
 
-// end undoes a step if it was started, even after the window.
-func (e *events) end(ctx context.Context, step int) error {
+// undoStep undoes a step if it was started, even after the window.
+func (e *injector) undoStep(ctx context.Context, step int) error {
 	undo := e.undo[step]
 	if undo == nil {
 		return nil
@@ -184,8 +184,8 @@ func (e *events) end(ctx context.Context, step int) error {
 	return undo(ctx)
 }
 
-// pick returns a node by its ID or its present role. For a role it waits for a leader.
-func (e *events) pick(ctx context.Context, which string) (*cluster.Node, error) {
+// selectNode returns a node by its ID or its present role. For a role it waits for a leader.
+func (e *injector) selectNode(ctx context.Context, which string) (*cluster.Node, error) {
 	if id, err := strconv.ParseUint(which, 10, 64); err == nil {
 		if n := e.nodes.Node(id); n != nil && !n.Ended() {
 			return n, nil
@@ -206,9 +206,9 @@ func (e *events) pick(ctx context.Context, which string) (*cluster.Node, error) 
 
 // awaitLeader records when a node other than the lost one leads. If the fault ends first, or the wait for recovery,
 // the time is a lower bound. A fault of 0 s is a kill.
-func (e *events) awaitLeader(lost uint64, fault time.Duration) {
+func (e *injector) awaitLeader(lost uint64, fault time.Duration) {
 	begin := time.Now()
-	e.polls.Go(func() {
+	e.pollers.Go(func() {
 		ctx := e.recovery
 		if fault > 0 {
 			var cancel context.CancelFunc
@@ -219,57 +219,57 @@ func (e *events) awaitLeader(lost uint64, fault time.Duration) {
 			n, err := e.nodes.Leader(ctx)
 			// A killed node that leads has been restarted and elected again.
 			if err == nil && (n.ID != lost || fault == 0) {
-				e.note("", n.ID, "node %d became the leader", n.ID)
-				e.timed(&e.elected, begin, false)
+				e.logEvent("", n.ID, "node %d became the leader", n.ID)
+				e.recordWait(&e.electionTime, begin, false)
 				return
 			}
 			if timer.Sleep(ctx, 10*time.Millisecond) != nil {
-				e.timed(&e.elected, begin, true)
+				e.recordWait(&e.electionTime, begin, true)
 				return
 			}
 		}
 	})
 }
 
-func (e *events) transfer(ctx context.Context) error {
-	leader, err := e.pick(ctx, experiment.NodeLeader)
+func (e *injector) transfer(ctx context.Context) error {
+	leader, err := e.selectNode(ctx, experiment.NodeLeader)
 	if err != nil {
 		return err
 	}
-	to, err := e.pick(ctx, experiment.NodeFollower)
+	to, err := e.selectNode(ctx, experiment.NodeFollower)
 	if err != nil {
 		return err
 	}
-	e.note(experiment.DoTransfer, leader.ID, "node %d was asked to hand leadership to node %d", leader.ID, to.ID)
+	e.logEvent(experiment.DoTransfer, leader.ID, "node %d was asked to hand leadership to node %d", leader.ID, to.ID)
 	if err := e.nodes.TransferLeadership(ctx, to.ID); err != nil {
 		return err
 	}
-	e.note("", to.ID, "node %d became the leader", to.ID)
+	e.logEvent("", to.ID, "node %d became the leader", to.ID)
 	return nil
 }
 
 // restart restarts the last killed node with its data.
-func (e *events) restart(ctx context.Context) error {
+func (e *injector) restart(ctx context.Context) error {
 	if len(e.killed) == 0 {
 		return errors.New("no killed node is left to restart")
 	}
 	id := e.killed[len(e.killed)-1]
 	e.killed = e.killed[:len(e.killed)-1]
 	begin := time.Now()
-	e.note(experiment.DoRestart, id, "node %d was restarted", id)
+	e.logEvent(experiment.DoRestart, id, "node %d was restarted", id)
 	n, err := e.nodes.Restart(ctx, id)
 	canCatchUp := e.observe != nil && len(e.nodes.Nodes()) > 1
 	if !canCatchUp && err == nil {
-		e.note("", id, "node %d took connections again", id)
+		e.logEvent("", id, "node %d took connections again", id)
 	} else if err == nil {
 		e.awaitCatchUp(ctx, begin, n)
 	}
 	return err
 }
 
-func (e *events) join(ctx context.Context) error {
+func (e *injector) join(ctx context.Context) error {
 	begin := time.Now()
-	e.note(experiment.DoJoin, 0, "a node without data joined")
+	e.logEvent(experiment.DoJoin, 0, "a node without data joined")
 	n, err := e.nodes.AddLearner(ctx)
 	if err == nil {
 		e.awaitCatchUp(ctx, begin, n)
@@ -279,8 +279,8 @@ func (e *events) join(ctx context.Context) error {
 
 // awaitCatchUp records when a node has caught up with the leader's present state. The time is a lower bound if the node
 // never does, or only after the window: catching up is easier without load.
-func (e *events) awaitCatchUp(window context.Context, since time.Time, n *cluster.Node) {
-	e.polls.Go(func() {
+func (e *injector) awaitCatchUp(window context.Context, since time.Time, n *cluster.Node) {
+	e.pollers.Go(func() {
 		ctx := e.recovery
 		var goal uint64
 		silent := false // the system doesn't report its progress
@@ -296,25 +296,25 @@ func (e *events) awaitCatchUp(window context.Context, since time.Time, n *cluste
 				break
 			}
 			if silent && window.Err() != nil {
-				e.note("", n.ID, "it is unknown whether node %d caught up: the leader reports no applied writes", n.ID)
+				e.logEvent("", n.ID, "it is unknown whether node %d caught up: the leader reports no applied writes", n.ID)
 				return
 			}
 			if n.Ended() || timer.Sleep(ctx, 10*time.Millisecond) != nil {
-				e.note("", n.ID, "node %d had still not caught up", n.ID)
-				e.timed(&e.caughtUp, since, true)
+				e.logEvent("", n.ID, "node %d had still not caught up", n.ID)
+				e.recordWait(&e.catchUpTime, since, true)
 				return
 			}
 		}
-		e.note("", n.ID, "node %d had caught up", n.ID)
-		e.timed(&e.caughtUp, since, window.Err() != nil)
+		e.logEvent("", n.ID, "node %d had caught up", n.ID)
+		e.recordWait(&e.catchUpTime, since, window.Err() != nil)
 	})
 }
 
-// minRecoveryTime is how long a trial waits, after its window, for a service that planned events have interrupted.
-const minRecoveryTime = 30 * time.Second
+// minRecoveryTimeout is how long a trial waits, after its window, for a service that planned events have interrupted.
+const minRecoveryTimeout = 30 * time.Second
 
-// recoveryTime limits the wait for the service after a window with planned events.
-func (b *testbed) recoveryTime() time.Duration {
+// recoveryTimeout limits the wait for the service after a window with planned events.
+func (b *testbed) recoveryTimeout() time.Duration {
 	s := &b.variant.Settings
 	down := 0
 	for _, step := range s.Events {
@@ -326,17 +326,17 @@ func (b *testbed) recoveryTime() time.Duration {
 		}
 	}
 	if 2*down >= s.Cluster.Nodes { // no quorum is left, so waiting is pointless
-		return backlogTime
+		return backlogTimeout
 	}
 	// An election takes up to two timeouts, and a split vote repeats it.
-	return max(minRecoveryTime, 6*s.Node.Tick*time.Duration(s.Node.ElectionTicks))
+	return max(minRecoveryTimeout, 6*s.Node.Tick*time.Duration(s.Node.ElectionTicks))
 }
 
-// measureOutage records the longest time without a response since the first planned event; without events in the whole
+// measureDowntime records the longest time without a response since the first planned event; without events in the whole
 // window, for comparison. In an open loop operations are due all the time, so nobody was served in it. Downtime that
 // outlasts the window ends with the first response after it, and is a lower bound if none came.
-func measureOutage(t *results.Trial, rec *load.Recording) {
-	if rec.Config.Completions == 0 || rec.Operations == 0 {
+func measureDowntime(t *results.Trial, rec *load.Recording) {
+	if rec.Config.MaxCompletions == 0 || rec.Operations == 0 {
 		return
 	}
 	if len(rec.Completions) == 0 {
@@ -357,12 +357,12 @@ func measureOutage(t *results.Trial, rec *load.Recording) {
 		}
 		last = at
 	}
-	resumed := rec.Resumed
+	resumed := rec.ResumedAt
 	if resumed == 0 {
-		resumed = end + rec.Config.Recovery
+		resumed = end + rec.Config.RecoveryTimeout
 		t.AtLeast = append(t.AtLeast, results.MetricOutage)
 		t.Warn(fmt.Sprintf("the service had not returned %v after the window, so its downtime is a lower bound",
-			rec.Config.Recovery))
+			rec.Config.RecoveryTimeout))
 	}
 	t.OutageNs = int64(max(downtime, resumed-last))
 }

@@ -18,7 +18,7 @@ import (
 	"raftlab/transport"
 )
 
-func watched(c *cluster.Cluster) *testbed {
+func newTestbed(c *cluster.Cluster) *testbed {
 	return &testbed{nodes: c, observe: target.Watch(c).Observe}
 }
 
@@ -34,12 +34,12 @@ func TestEvents(t *testing.T) {
 	plan, err := experiment.ParsePlan("transfer-leadership at 1ms; kill leader at 300ms; restart killed at 400ms; slow 3 by 1ms at 1s for 100ms; partition follower at 1200ms for 1h")
 	require.NoError(t, err)
 	window, end := context.WithCancel(ctx)
-	e := startEvents(window, window, time.Now(), watched(c), plan, cfg.Faults())
+	e := startInjector(window, window, time.Now(), newTestbed(c), plan, cfg.Faults())
 	// A slow machine only delays the steps.
 	cut := func() bool {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		for _, h := range e.happened {
+		for _, h := range e.events {
 			if h.Do == experiment.DoPartition {
 				return true
 			}
@@ -87,7 +87,7 @@ func TestElectionIsTimed(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	plan, err := experiment.ParsePlan("kill leader at 0s")
 	require.NoError(t, err)
-	e := startEvents(t.Context(), t.Context(), time.Now(), watched(c), plan, transport.Faults{})
+	e := startInjector(t.Context(), t.Context(), time.Now(), newTestbed(c), plan, transport.Faults{})
 	<-e.done
 	var trial results.Trial
 	e.record(&trial)
@@ -109,7 +109,7 @@ func TestElectionAfterTheWindow(t *testing.T) {
 		require.NoError(t, err)
 		window, endWindow := context.WithCancel(t.Context())
 		recovery, endRecovery := context.WithCancel(t.Context())
-		e := startEvents(window, recovery, time.Now(), watched(c), plan, transport.Faults{})
+		e := startInjector(window, recovery, time.Now(), newTestbed(c), plan, transport.Faults{})
 		require.Eventually(t, func() bool { return len(c.Nodes()) == 3-len(plan) }, time.Minute, time.Millisecond)
 		endWindow()
 		if !awaited {
@@ -138,12 +138,12 @@ func TestCatchUpIsCensored(t *testing.T) {
 	}}
 	over, end := context.WithCancel(t.Context())
 	end()
-	e := &events{testbed: b, recovery: over}
+	e := &injector{testbed: b, recovery: over}
 	e.awaitCatchUp(over, time.Now().Add(-time.Hour), behind)
-	e.polls.Wait()
+	e.pollers.Wait()
 	e.recovery = t.Context()
 	e.awaitCatchUp(t.Context(), time.Now(), leader)
-	e.polls.Wait()
+	e.pollers.Wait()
 	var trial results.Trial
 	e.record(&trial)
 	assert.GreaterOrEqual(t, trial.CatchUpS, 3600.0)
@@ -158,10 +158,10 @@ func TestCatchUpIsUnknown(t *testing.T) {
 	end()
 	recovery, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	e := &events{testbed: &testbed{nodes: c, observe: observe}, recovery: recovery}
+	e := &injector{testbed: &testbed{nodes: c, observe: observe}, recovery: recovery}
 	e.awaitCatchUp(over, time.Now(), c.Node(1))
-	e.polls.Wait()
-	assert.Zero(t, e.caughtUp)
+	e.pollers.Wait()
+	assert.Zero(t, e.catchUpTime)
 }
 
 // The error of a failed step names the step.
@@ -171,7 +171,7 @@ func TestEventsFail(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	plan, err := experiment.ParsePlan("pause leader at 0s for 1ms")
 	require.NoError(t, err)
-	e := startEvents(ctx, ctx, time.Now(), watched(c), plan, transport.Faults{})
+	e := startInjector(ctx, ctx, time.Now(), newTestbed(c), plan, transport.Faults{})
 	<-e.done
 	if err := e.err; err == nil || !strings.HasPrefix(err.Error(), `events "pause leader at 0s for 1ms": not supported in this topology`) {
 		t.Errorf("got %v", err)
@@ -179,15 +179,15 @@ func TestEventsFail(t *testing.T) {
 }
 
 // A fault that begins late, on a busy machine, lasts as long as planned.
-func TestLateFaultLasts(t *testing.T) {
+func TestLateFaultKeepsItsDuration(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	plan, err := experiment.ParsePlan("partition leader at 0s for 100ms")
 	require.NoError(t, err)
-	e := startEvents(t.Context(), t.Context(), time.Now().Add(-time.Second), watched(c), plan, transport.Faults{})
+	e := startInjector(t.Context(), t.Context(), time.Now().Add(-time.Second), newTestbed(c), plan, transport.Faults{})
 	<-e.done
 	require.NoError(t, e.err)
-	require.Len(t, e.happened, 2)
-	assert.GreaterOrEqual(t, e.happened[1].OffsetS-e.happened[0].OffsetS, 0.1)
+	require.Len(t, e.events, 2)
+	assert.GreaterOrEqual(t, e.events[1].OffsetS-e.events[0].OffsetS, 0.1)
 }
 
 // Steps that come too late for the window are skipped, and a measured trial is then invalid. A step
@@ -198,7 +198,7 @@ func TestEventsMissed(t *testing.T) {
 	require.NoError(t, err)
 	over, end := context.WithCancel(t.Context())
 	end()
-	e := startEvents(over, over, time.Now(), watched(c), plan, transport.Faults{})
+	e := startInjector(over, over, time.Now(), newTestbed(c), plan, transport.Faults{})
 	<-e.done
 	if err := e.err; err != nil || len(c.Nodes()) != 3 {
 		t.Errorf("%d nodes, %v", len(c.Nodes()), err)
@@ -211,12 +211,12 @@ func TestEventsMissed(t *testing.T) {
 	profile := results.Trial{Kind: results.TrialProfile, Outcome: results.OutcomeOK}
 	e.record(&profile)
 	assert.Equal(t, results.OutcomeOK, profile.Outcome, "the profile block's: %q", profile.Problem)
-	_, err = e.pick(over, experiment.NodeLeader)
+	_, err = e.selectNode(over, experiment.NodeLeader)
 	assert.Error(t, err, "found a leader without time to ask")
-	n, err := e.pick(over, "2")
+	n, err := e.selectNode(over, "2")
 	require.NoError(t, err, "node 2")
 	require.EqualValues(t, 2, n.ID, "node 2: %v", n)
-	_, err = e.pick(over, "7")
+	_, err = e.selectNode(over, "7")
 	require.Error(t, err, "node 7")
 	require.Equal(t, "there is no node 7, or it has ended", err.Error(), "node 7")
 }
@@ -231,7 +231,7 @@ func TestFaultsOnTopOfTheLinks(t *testing.T) {
 	} {
 		plan, err := experiment.ParsePlan(step)
 		require.NoError(t, err)
-		e := &events{testbed: watched(c), plan: plan, links: links, begin: time.Now(), undo: map[int]func(context.Context) error{}}
+		e := &injector{testbed: newTestbed(c), plan: plan, baseFaults: links, begin: time.Now(), undo: map[int]func(context.Context) error{}}
 		have := func(want transport.Faults) {
 			for _, n := range c.Nodes() {
 				st, err := c.Status(t.Context(), n)
@@ -244,9 +244,9 @@ func TestFaultsOnTopOfTheLinks(t *testing.T) {
 				}
 			}
 		}
-		require.NoError(t, e.start(t.Context(), 0))
+		require.NoError(t, e.startStep(t.Context(), 0))
 		have(want)
-		require.NoError(t, e.end(t.Context(), 0))
+		require.NoError(t, e.undoStep(t.Context(), 0))
 		have(links)
 	}
 }

@@ -19,16 +19,16 @@ import (
 
 // storedKeys describes the keys of a trial in a store at Options.Endpoints.
 type storedKeys struct {
-	keys int // the keys with a lower index may exist
-	// unsettled tells that some puts have no known outcome, so the store may still apply them.
-	unsettled bool
+	count int // the keys with a lower index may exist
+	// inDoubt tells that some puts have no known outcome, so the store may still apply them.
+	inDoubt bool
 	// loadRate is the speed of the preload in keys per second, if the keys are worth keeping for the next trial: the
 	// user asked for them, and all exist. Otherwise it is 0.
 	loadRate float64
 }
 
-// sharesStore reports whether the trial writes to a store that others use.
-func (t *trial) sharesStore() bool {
+// usesExternalStore reports whether the trial writes to a store that others use.
+func (t *trial) usesExternalStore() bool {
 	return t.variant.Settings.Cluster.Topology == cluster.External && !t.system.Echoes
 }
 
@@ -55,29 +55,29 @@ func (r *runner) deleteCommand() string {
 // claimKeys gives the trial its key prefix. It takes over the keys that the previous trial kept if it needs the same
 // ones, and deletes them otherwise: loading millions of keys takes far longer than a trial.
 func (t *trial) claimKeys(run context.Context) {
-	r := t.r
-	r.lastShared = t
+	r := t.runner
+	r.lastExternal = t
 	t.closers = append(t.closers, func() error { t.releaseKeys(run); return nil })
-	if kept := r.kept; kept != nil && t.needsKeysOf(kept) {
-		r.kept = nil
+	if kept := r.retained; kept != nil && t.canReuseKeysOf(kept) {
+		r.retained = nil
 		t.keyPrefix = kept.keyPrefix
 		t.stored = kept.stored
 		return
 	}
-	r.deleteKept(run)
-	r.prefixes++
-	t.keyPrefix = fmt.Sprintf("%s%d-", r.keyPrefix, r.prefixes)
+	r.deleteRetained(run)
+	r.dataSets++
+	t.keyPrefix = fmt.Sprintf("%s%d-", r.keyPrefix, r.dataSets)
 }
 
-// deleteKept deletes the keys that a trial has kept, if any. If that fails, the end of the run tries again.
-func (r *runner) deleteKept(ctx context.Context) {
-	if t := r.kept; t != nil && t.reopened(ctx, t.deleteKeys) != nil {
-		r.left = append(r.left, t)
+// deleteRetained deletes the keys that a trial has kept, if any. If that fails, the end of the run tries again.
+func (r *runner) deleteRetained(ctx context.Context) {
+	if t := r.retained; t != nil && t.withNewGenerator(ctx, t.deleteKeys) != nil {
+		r.pendingDeletes = append(r.pendingDeletes, t)
 	}
-	r.kept = nil
+	r.retained = nil
 }
 
-func (t *trial) needsKeysOf(other *trial) bool {
+func (t *trial) canReuseKeysOf(other *trial) bool {
 	a, b := &t.variant.Settings, &other.variant.Settings
 	sameStore := a.Target == b.Target && reflect.DeepEqual(a.System(), b.System())
 	sameValues := a.ValueSize == b.ValueSize && a.Load.Compressibility == b.Load.Compressibility
@@ -88,23 +88,23 @@ func (t *trial) needsKeysOf(other *trial) bool {
 // tries again.
 func (t *trial) releaseKeys(run context.Context) {
 	// A late put, or a write that was lost before, would look like a lost write to the next trial.
-	reusable := t.stored.loadRate > 0 && !t.stored.unsettled && len(t.Violations) == 0
+	reusable := t.stored.loadRate > 0 && !t.stored.inDoubt && len(t.Violations) == 0
 	// A store that has acknowledged no put is unlikely to acknowledge a deletion,
 	// so only the end of the run waits for it.
-	unresponsive := t.stored.keys > 0 && !t.r.Space.acked
+	unresponsive := t.stored.count > 0 && !t.runner.Space.acked
 	if reusable {
-		t.r.kept = t
+		t.runner.retained = t
 	} else if unresponsive || t.deleteKeys(context.WithoutCancel(run)) != nil {
-		t.r.left = append(t.r.left, t)
+		t.runner.pendingDeletes = append(t.runner.pendingDeletes, t)
 	}
 }
 
 // deleteKeys deletes the trial's keys. Only a lack of progress limits its time.
 func (t *trial) deleteKeys(ctx context.Context) error {
-	passes := []int{t.stored.keys}
-	if t.stored.unsettled {
+	passes := []int{t.stored.count}
+	if t.stored.inDoubt {
 		// A late put may follow the deletion of its key. That can only happen to the keys that are deleted first.
-		passes = append(passes, min(t.stored.keys, 100_000))
+		passes = append(passes, min(t.stored.count, 100_000))
 	}
 	for _, keys := range passes {
 		if keys == 0 {
@@ -112,23 +112,23 @@ func (t *trial) deleteKeys(ctx context.Context) error {
 		}
 		cfg := t.loadConfig()
 		cfg.Keys = keys
-		task := t.fastTask(remote.Delete, cfg)
+		task := t.newBulkTask(remote.Delete, cfg)
 		task.Load.Clients = max(task.Load.Clients, t.bulkClients(keys, 0))
-		task.Load.Stall = drainTime
-		task.OnInterval = t.showKeys("deleting", keys)
+		task.Load.StallTimeout = drainTimeout
+		task.OnInterval = t.keyProgressReporter("deleting", keys)
 		if _, err := t.generator.Run(ctx, task); err != nil {
 			return err
 		}
 	}
 	t.stored = storedKeys{}
-	t.r.Space.release(t.keyPrefix)
+	t.runner.Space.release(t.keyPrefix)
 	return nil
 }
 
-// reopened calls do with a new generator for a trial that has been closed. The end of ctx doesn't stop it.
-func (t *trial) reopened(ctx context.Context, do func(context.Context) error) error {
+// withNewGenerator calls do with a new generator for a trial that has been closed. The end of ctx doesn't stop it.
+func (t *trial) withNewGenerator(ctx context.Context, do func(context.Context) error) error {
 	ctx = context.WithoutCancel(ctx)
-	opening, cancel := context.WithTimeout(ctx, drainTime)
+	opening, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	err := t.openGenerator(opening)
 	if err == nil {
@@ -139,10 +139,10 @@ func (t *trial) reopened(ctx context.Context, do func(context.Context) error) er
 
 // cleanUp deletes the keys that are still in the store, and says what remains.
 func (r *runner) cleanUp(ctx context.Context) {
-	r.deleteKept(ctx)
+	r.deleteRetained(ctx)
 	var failed error
-	for _, t := range r.left {
-		if failed = t.reopened(ctx, t.deleteKeys); failed != nil {
+	for _, t := range r.pendingDeletes {
+		if failed = t.withNewGenerator(ctx, t.deleteKeys); failed != nil {
 			break // each further trial would make the user wait as long, for the same advice
 		}
 	}
@@ -157,13 +157,13 @@ func (r *runner) cleanUp(ctx context.Context) {
 		}
 		remains = append(remains, text)
 	}
-	if t := r.lastShared; t != nil && r.Space.written > 0 {
-		_ = t.reopened(ctx, func(ctx context.Context) error { // without it, the previous reading has to do
-			ctx, cancel := context.WithTimeout(ctx, drainTime)
+	if t := r.lastExternal; t != nil && r.Space.written > 0 {
+		_ = t.withNewGenerator(ctx, func(ctx context.Context) error { // without it, the previous reading has to do
+			ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 			defer cancel()
 			return t.readSpace(ctx)
 		})
-		if text := r.Space.leftBehind(); text != "" {
+		if text := r.Space.describeResidue(); text != "" {
 			remains = append(remains, text)
 		}
 	}

@@ -15,16 +15,16 @@ import (
 // openGenerator connects to the generator on another machine, or makes this process the generator.
 func (t *trial) openGenerator(ctx context.Context) error {
 	err := t.dialGenerator(ctx)
-	if err == nil && t.sharesStore() {
-		t.generator = guardedGenerator{t.generator, t}
+	if err == nil && t.usesExternalStore() {
+		t.generator = budgetedGenerator{t.generator, t}
 	}
 	return err
 }
 
 func (t *trial) dialGenerator(ctx context.Context) (err error) {
-	addr := t.r.Generator
-	if t.r.Pods != nil {
-		forwarded, stop, err := t.r.Pods.Generator(ctx)
+	addr := t.runner.Generator
+	if t.runner.Pods != nil {
+		forwarded, stop, err := t.runner.Pods.Generator(ctx)
 		if err != nil {
 			return err
 		}
@@ -33,7 +33,7 @@ func (t *trial) dialGenerator(ctx context.Context) (err error) {
 	}
 	if addr == "" {
 		t.generator = t
-		t.target, err = t.openTarget(t.task(remote.Measure, t.loadConfig()))
+		t.target, err = t.openTarget(t.newTask(remote.Measure, t.loadConfig()))
 		return err
 	}
 	remoteGenerator, err := remote.Dial(ctx, addr)
@@ -42,12 +42,12 @@ func (t *trial) dialGenerator(ctx context.Context) (err error) {
 	}
 	t.generator = remoteGenerator
 	if !t.variant.Settings.InProcess() {
-		t.self = ""
+		t.selfName = ""
 	}
 	t.closers = append(t.closers, remoteGenerator.Close)
 	t.pprof[results.ProcessGenerator] = addr
-	if t.remote, err = dial.To(addr); err == nil {
-		t.closers = append(t.closers, t.remote.Close)
+	if t.generatorConn, err = dial.To(addr); err == nil {
+		t.closers = append(t.closers, t.generatorConn.Close)
 	}
 	return err
 }
@@ -71,7 +71,7 @@ func (t *trial) openTarget(task *remote.Task) (on target.Target, err error) {
 	asGenerator(context.Background(), func(context.Context) { on, err = target.New(task.Target, task.Options) })
 	if err == nil {
 		t.closers = append(t.closers, func() error {
-			t.r.addNotes(target.Notes(on))
+			t.runner.addNotes(target.Notes(on))
 			return on.Close()
 		})
 	}
@@ -84,34 +84,34 @@ func asGenerator(ctx context.Context, f func(context.Context)) {
 	pprof.Do(ctx, pprof.Labels("node", results.ProcessGenerator), f)
 }
 
-// setProcess applies the runtime settings of a turn to this process until its result is called. Limits
+// configureRuntime applies the runtime settings of a turn to this process until its result is called. Limits
 // of memory and cores are for nodes that run here: the generator must not be limited.
-func (r *runner) setProcess(turn []job) func() {
-	s := &r.Matrix.Variants[turn[0].variant].Settings
+func (r *runner) configureRuntime(group []job) func() {
+	s := &r.Matrix.Variants[group[0].variant].Settings
 	cfg := s.Node
 	if s.InProcess() {
 		return cfg.SetProcess()
 	}
 	rate := 0.0
-	for _, j := range turn {
+	for _, j := range group {
 		rate = max(rate, j.rate, r.Matrix.Variants[j.variant].Settings.Load.Rate)
 	}
 	cfg.MemoryLimit, cfg.GOMAXPROCS = 0, 0
-	restoreProcs, restoreRest := remote.SpareProcs(rate), cfg.SetProcess()
+	restoreProcs, restoreRest := remote.RaiseGOMAXPROCS(rate), cfg.SetProcess()
 	return func() { restoreRest(); restoreProcs() }
 }
 
-// task returns work for the variant's own target.
-func (t *trial) task(kind remote.Kind, cfg load.Config) *remote.Task {
+// newTask returns work for the variant's own target.
+func (t *trial) newTask(kind remote.Kind, cfg load.Config) *remote.Task {
 	s := &t.variant.Settings
-	return &remote.Task{Kind: kind, Target: s.Target, Options: t.options(s.Client.Read), Load: cfg}
+	return &remote.Task{Kind: kind, Target: s.Target, Options: t.targetOptions(s.Client.Read), Load: cfg}
 }
 
-// fastTask returns unmeasured work, such as preloading, by the fastest calls.
-func (t *trial) fastTask(kind remote.Kind, cfg load.Config) *remote.Task {
+// newBulkTask returns unmeasured work, such as preloading, by the fastest calls.
+func (t *trial) newBulkTask(kind remote.Kind, cfg load.Config) *remote.Task {
 	s := &t.variant.Settings
 	cfg.Clients = max(1, min(256, (16<<20)/(int(s.ValueSize)+1))) // 16 MiB under way at most
-	task := t.task(kind, cfg)
+	task := t.newTask(kind, cfg)
 	if t.system.Fast != nil {
 		task.Options = t.system.Fast(task.Options)
 	} else { // it may take no more
@@ -132,16 +132,16 @@ func (t *trial) bulkClients(keys, valueSize int) int {
 }
 
 func (t *trial) loadConfig() load.Config {
-	s, m := &t.variant.Settings, t.r.Experiment.Measure
+	s, m := &t.variant.Settings, t.runner.Experiment.Measure
 	cfg := s.Load
 	cfg.KeyPrefix, cfg.ValueSize = t.keyPrefix, int(s.ValueSize)
 	// Each block has its own keys and values, so that the confidence interval over
 	// blocks includes their effect.
-	cfg.Seed = t.r.Seed + uint64(t.job.block)
-	cfg.Warmup, cfg.Duration, cfg.Interval, cfg.Drain = m.Warmup+t.cold, m.Duration, m.SeriesInterval(), drainTime
-	if cfg.Backlog = backlogTime; t.r.Matrix.HasEvents() { // which may interrupt the service for good
-		cfg.Drain = backlogTime
-		cfg.Recovery = t.recoveryTime()
+	cfg.Seed = t.runner.Seed + uint64(t.job.repetition)
+	cfg.Warmup, cfg.Duration, cfg.Interval, cfg.DrainTimeout = m.Warmup+t.extraWarmup, m.Duration, m.SeriesInterval(), drainTimeout
+	if cfg.BacklogTimeout = backlogTimeout; t.runner.Matrix.HasEvents() { // which may interrupt the service for good
+		cfg.DrainTimeout = backlogTimeout
+		cfg.RecoveryTimeout = t.recoveryTimeout()
 	}
 	switch s.Op {
 	case "put":
@@ -149,11 +149,11 @@ func (t *trial) loadConfig() load.Config {
 	case "get":
 		cfg.ReadRatio = 1
 	}
-	if t.r.Verify && t.job.kind == results.TrialMeasured {
-		cfg.Sample = historyKeys
+	if t.runner.Verify && t.job.kind == results.TrialMeasured {
+		cfg.SampledKeys = historyKeys
 	}
-	if t.r.Matrix.HasEvents() {
-		cfg.Completions = 4 << 20 // 32 MB
+	if t.runner.Matrix.HasEvents() {
+		cfg.MaxCompletions = 4 << 20 // 32 MB
 	}
 	if t.job.kind == results.TrialProfile {
 		cfg.Duration = m.Profile.Truncate(time.Second)

@@ -16,11 +16,11 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// serveGenerator is the environment variable that makes this test program a generator.
-const serveGenerator = "RAFTLAB_TEST_GENERATOR"
+// generatorEnv is the environment variable that makes this test program a generator.
+const generatorEnv = "RAFTLAB_TEST_GENERATOR"
 
 func TestMain(m *testing.M) {
-	if addr := os.Getenv(serveGenerator); addr != "" {
+	if addr := os.Getenv(generatorEnv); addr != "" {
 		lis, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", addr)
 		if err == nil {
 			fmt.Printf("{\"event\": \"ready\", \"addr\": %q}\n", lis.Addr())
@@ -34,14 +34,14 @@ func TestMain(m *testing.M) {
 // startGenerator starts a generator in its own process.
 func startGenerator(t *testing.T, addr string) *cluster.Process {
 	t.Helper()
-	p, err := cluster.StartProcess(t.Context(), "env", serveGenerator+"="+addr, os.Args[0])
+	p, err := cluster.StartProcess(t.Context(), "env", generatorEnv+"="+addr, os.Args[0])
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = p.Kill() })
 	return p
 }
 
-// worked reports whether a trial succeeded or suffered only from a busy machine.
-func worked(t *results.Trial) bool {
+// succeeded reports whether a trial succeeded or suffered only from a busy machine.
+func succeeded(t *results.Trial) bool {
 	return t.Outcome == results.OutcomeOK || t.Outcome == results.OutcomeLate
 }
 
@@ -60,7 +60,7 @@ measure: {warmup: 100ms, duration: 300ms, repetitions: 1}
 		if run.Variants[0].ID != trial.Variant {
 			continue // its ceiling
 		}
-		if !worked(trial) || trial.Operations == 0 || trial.VerifiedKeys != trial.AckedKeys {
+		if !succeeded(trial) || trial.Operations == 0 || trial.VerifiedKeys != trial.AckedKeys {
 			t.Errorf("%s: %s; %d operations, %d of %d keys", trial.Outcome, trial.Problem, trial.Operations, trial.VerifiedKeys, trial.AckedKeys)
 		}
 		require.NotZero(t, trial.Processes["generator"].CPUS)
@@ -98,5 +98,5 @@ measure: {warmup: 0s, duration: 1s, repetitions: 1}
 	require.Equal(t, results.OutcomeInvalid, first.Outcome, "the trial with the death")
 	require.Contains(t, first.Problem, "generator at "+victim)
 	require.Equal(t, 1, second.Block)
-	require.True(t, worked(&second), "the next one is %s: %s", second.Outcome, second.Problem)
+	require.True(t, succeeded(&second), "the next one is %s: %s", second.Outcome, second.Problem)
 }

@@ -13,10 +13,10 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// Live shows the progress of a run about once a second: in one line if w is a terminal, and to those who
+// ProgressPrinter shows the progress of a run about once a second: in one line if w is a terminal, and to those who
 // watch the run folder. Any other w gets a line every ten seconds while keys are loaded or deleted. It is not safe for
 // concurrent use.
-type Live struct {
+type ProgressPrinter struct {
 	w      io.Writer // the terminal, or io.Discard
 	out    io.Writer
 	logged time.Time // the last line about keys
@@ -26,9 +26,9 @@ type Live struct {
 	first  int       // trial of the last
 }
 
-// NewLive returns a Live that writes to w and the folder.
-func NewLive(w io.Writer, folder *results.Folder) *Live {
-	l := &Live{w: io.Discard, out: w, folder: folder}
+// NewProgressPrinter returns a Live that writes to w and the folder.
+func NewProgressPrinter(w io.Writer, dir *results.Folder) *ProgressPrinter {
+	l := &ProgressPrinter{w: io.Discard, out: w, folder: dir}
 	if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		l.w, l.fd = w, int(f.Fd())
 	}
@@ -36,10 +36,10 @@ func NewLive(w io.Writer, folder *results.Folder) *Live {
 }
 
 // Show shows the progress, unless it did so within the last second for the same trial.
-func (l *Live) Show(p *Progress) {
+func (l *ProgressPrinter) Show(p *Progress) {
 	if k := p.Keys; k != nil && l.w == io.Discard && min(k.Elapsed, time.Since(l.logged)) >= logInterval {
 		l.logged = time.Now()
-		l.Notify(fmt.Sprintf("%s keys: %s", k.Doing, k))
+		l.Notify(fmt.Sprintf("%s keys: %s", k.Action, k))
 	}
 	if time.Since(l.last) < time.Second && p.First == l.first && p.Keys == nil {
 		return
@@ -62,7 +62,7 @@ func (l *Live) Show(p *Progress) {
 const logInterval = 10 * time.Second
 
 // Notify prints a line that stays.
-func (l *Live) Notify(line string) {
+func (l *ProgressPrinter) Notify(line string) {
 	l.Clear()
 	_, _ = fmt.Fprintln(l.out, line)
 }
@@ -73,7 +73,7 @@ func (k *KeyProgress) String() string {
 }
 
 // Clear erases the line.
-func (l *Live) Clear() {
+func (l *ProgressPrinter) Clear() {
 	_, _ = fmt.Fprint(l.w, "\r\x1b[K")
 }
 
@@ -99,14 +99,14 @@ func (p *Progress) fields() [][2]string {
 	if k := p.Keys; k != nil {
 		return [][2]string{
 			{what, fmt.Sprintf("%s of %d", number, p.Trials)},
-			{k.Doing + " keys", k.String()},
+			{k.Action + " keys", k.String()},
 			{"keys/s", rate},
 			{of, variant},
 		}
 	}
 	return [][2]string{
 		{what, fmt.Sprintf("%s of %d", number, p.Trials)},
-		{"left", p.Left.Round(time.Second).String()},
+		{"left", p.Remaining.Round(time.Second).String()},
 		{"ops/s", rate},
 		{"p50", p50},
 		{"p99", p99},

@@ -49,7 +49,7 @@ func knowsConsistency(s *experiment.Settings) bool {
 
 // explicitSettings returns the names of the settings that the user or the experiment chose for the variant.
 func (b *testbed) explicitSettings() (names []string) {
-	e := b.r.Experiment
+	e := b.runner.Experiment
 	for name := range b.variant.Config {
 		_, varies := b.variant.Params[name]
 		fixed := slices.ContainsFunc(e.Fixed, func(f experiment.Field) bool { return f.Key == name })

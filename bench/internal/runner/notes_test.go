@@ -44,7 +44,7 @@ func (s *replicatedStore) Close() error { return nil }
 func staleConsistency(any) string { return "stale" }
 
 // Stale gets violate nothing, and acknowledged keys are still read back, with consistent gets.
-func TestStaleGetsOfASystem(t *testing.T) {
+func TestStaleGets(t *testing.T) {
 	store := &replicatedStore{}
 	var conns int
 	addSystem(t, target.System{

@@ -12,9 +12,9 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// openLoop returns the completions of a server that answers at once, except in stalls. Operations
+// openLoopCompletions returns the completions of a server that answers at once, except in stalls. Operations
 // due in a stall are answered at its end.
-func openLoop(window time.Duration, stalls ...[2]time.Duration) []time.Duration {
+func openLoopCompletions(window time.Duration, stalls ...[2]time.Duration) []time.Duration {
 	var all []time.Duration
 	for due := time.Duration(0); due < window; due += time.Millisecond {
 		end := due + 200*time.Microsecond
@@ -28,16 +28,16 @@ func openLoop(window time.Duration, stalls ...[2]time.Duration) []time.Duration 
 	return all
 }
 
-func recorded(completions []time.Duration) *load.Recording {
+func newRecording(completions []time.Duration) *load.Recording {
 	return &load.Recording{
-		Config:     load.Config{Completions: 1 << 20, Recovery: 30 * time.Second},
+		Config:     load.Config{MaxCompletions: 1 << 20, RecoveryTimeout: 30 * time.Second},
 		Operations: uint64(len(completions)), Completions: completions,
 	}
 }
 
 const ms = time.Millisecond
 
-func TestOutage(t *testing.T) {
+func TestMeasureDowntime(t *testing.T) {
 	event := func(at time.Duration, do string) results.Event { return results.Event{OffsetS: at.Seconds(), Do: do} }
 	for name, c := range map[string]struct {
 		stalls [][2]time.Duration
@@ -62,26 +62,26 @@ func TestOutage(t *testing.T) {
 		"without events":         {[][2]time.Duration{{200 * ms, 800 * ms}}, []results.Event{event(900*ms, "")}, 600 * ms},
 	} {
 		trial := results.Trial{WindowS: 5, Events: c.events}
-		rec := recorded(openLoop(5*time.Second+ms, c.stalls...))
+		rec := newRecording(openLoopCompletions(5*time.Second+ms, c.stalls...))
 		for _, at := range slices.Backward(rec.Completions) {
 			if at >= 5*time.Second {
-				rec.Resumed = at
+				rec.ResumedAt = at
 			}
 		}
-		measureOutage(&trial, rec)
+		measureDowntime(&trial, rec)
 		assert.Empty(t, trial.AtLeast, name)
 		assert.InDelta(t, c.outage+ms, trial.OutageNs, float64(ms), name)
 	}
 }
 
 // If the service never returns, its downtime is at least as long as the trial waited.
-func TestOutageToTheEnd(t *testing.T) {
-	completions := openLoop(1200 * ms)
+func TestDowntimeIsCensored(t *testing.T) {
+	completions := openLoopCompletions(1200 * ms)
 	for _, events := range [][]results.Event{
 		nil, {{Do: experiment.DoKill, OffsetS: 1}}, {{Do: experiment.DoKill, OffsetS: 1}, {Do: experiment.DoPause, OffsetS: 1.5}},
 	} {
 		trial := results.Trial{WindowS: 2, Events: events}
-		measureOutage(&trial, recorded(completions))
+		measureDowntime(&trial, newRecording(completions))
 		assert.True(t, trial.Censored(results.MetricOutage))
 		assert.InDelta(t, 30800*ms, trial.OutageNs, float64(ms), "%d events", len(events))
 	}
@@ -93,7 +93,7 @@ func TestOverrunIsTheMaximum(t *testing.T) {
 	tr.Response = map[string]results.Latency{"put": {MaxNs: 5}, "get": {MaxNs: 7}, "all": {MaxNs: 7}}
 	tr.Service = map[string]results.Latency{}
 	var rec load.Recording
-	rec.Overrun[load.Put] = 900
+	rec.MaxOverrun[load.Put] = 900
 	tr.includeOverrun(&rec)
 	assert.Equal(t, map[string]results.Latency{"put": {MaxNs: 900}, "get": {MaxNs: 7}, "all": {MaxNs: 900}}, tr.Response)
 }

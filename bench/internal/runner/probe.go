@@ -50,9 +50,9 @@ func (b *testbed) sample(ctx context.Context) sample {
 			})
 		}
 	}
-	if b.remote != nil {
+	if b.generatorConn != nil {
 		wg.Go(func() {
-			if u, err := labv1.NewLabClient(b.remote).Usage(ctx, &labv1.UsageRequest{}); err == nil {
+			if u, err := labv1.NewLabClient(b.generatorConn).Usage(ctx, &labv1.UsageRequest{}); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				s.usage[results.ProcessGenerator] = u
@@ -61,8 +61,8 @@ func (b *testbed) sample(ctx context.Context) sample {
 	}
 	own := process.Usage(nil)
 	wg.Wait()
-	if b.self != "" {
-		s.usage[b.self] = own
+	if b.selfName != "" {
+		s.usage[b.selfName] = own
 	}
 	for name, pid := range b.pids {
 		if u := processUsage(pid); u != nil {
@@ -92,9 +92,9 @@ func processUsage(pid int) (usage *labv1.UsageResponse) {
 	return usage
 }
 
-// grown returns the increase of a counter; 0 if some of what it counted has gone, such as a worker that
+// counterDelta returns the increase of a counter; 0 if some of what it counted has gone, such as a worker that
 // ended.
-func grown(now, before uint64) uint64 { return now - min(now, before) }
+func counterDelta(now, before uint64) uint64 { return now - min(now, before) }
 
 // since returns the difference to an earlier sample. If a node has ended, restarted or stopped
 // answering, its process is unavailable and the counters are nil: their sums would be too small.
@@ -110,16 +110,16 @@ func (s sample) since(before sample) (map[string]results.Process, map[string]uin
 			continue
 		}
 		processes[name] = results.Process{
-			CPUS:     float64(grown(cpuNanos(after), cpuNanos(b))) / 1e9,
+			CPUS:     float64(counterDelta(cpuNanos(after), cpuNanos(b))) / 1e9,
 			RSSBytes: after.GetPeakRssBytes(), HeapBytes: after.GetHeapLiveBytes(),
-			AllocBytes: grown(after.GetAllocatedBytes(), b.GetAllocatedBytes()),
-			AllocCount: grown(after.GetAllocatedObjects(), b.GetAllocatedObjects()),
+			AllocBytes: counterDelta(after.GetAllocatedBytes(), b.GetAllocatedBytes()),
+			AllocCount: counterDelta(after.GetAllocatedObjects(), b.GetAllocatedObjects()),
 		}
 	}
 	counters := map[string]uint64{}
 	for of, now := range s.counters {
 		for name, n := range now {
-			counters[name] += grown(n, before.counters[of][name])
+			counters[name] += counterDelta(n, before.counters[of][name])
 		}
 	}
 	for of := range before.counters {
@@ -133,9 +133,9 @@ func (s sample) since(before sample) (map[string]results.Process, map[string]uin
 	return processes, counters
 }
 
-// observePods returns the environment of the generator's pod.
-func observePods(ctx context.Context, pods *cluster.Pods) (e results.Environment, err error) {
-	ctx, cancel := context.WithTimeout(ctx, startTime)
+// podEnvironment returns the environment of the generator's pod.
+func podEnvironment(ctx context.Context, pods *cluster.Pods) (e results.Environment, err error) {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	addr, stop, err := pods.Generator(ctx)
 	if err != nil {
@@ -151,42 +151,42 @@ func observePods(ctx context.Context, pods *cluster.Pods) (e results.Environment
 	return e, remoteGenerator.Close()
 }
 
-// machineTime is the CPU time that passed on a machine, in seconds.
-type machineTime struct {
+// cpuTimes is the CPU time that passed on a machine, in seconds.
+type cpuTimes struct {
 	total, stolen, programs float64 // by all, by the hypervisor and by programs
 	own                     float64 // of the run's processes
 }
 
 // audit returns warnings about other load on the machine. With an external cluster, the load may be
 // the cluster's own.
-func (t *machineTime) audit(external bool) (warnings []string) {
-	if share := t.stolen / t.total; share > stealShare {
+func (t *cpuTimes) audit(external bool) (warnings []string) {
+	if share := t.stolen / t.total; share > maxStealFraction {
 		warnings = append(warnings, fmt.Sprintf("other virtual machines took %.1f %% of the CPU time (steal)", 100*share))
 	}
-	if share := (t.programs - t.own) / t.total; share > othersShare && !external {
+	if share := (t.programs - t.own) / t.total; share > maxBackgroundCPUFraction && !external {
 		warnings = append(warnings, fmt.Sprintf(
 			"the machine was busy: other programs used %.0f %% of the CPU time during the run", 100*share))
 	}
 	return warnings
 }
 
-// others returns the part of the CPU time that other programs and virtual machines took.
-func (t *machineTime) others() float64 {
+// backgroundFraction returns the part of the CPU time that other programs and virtual machines took.
+func (t *cpuTimes) backgroundFraction() float64 {
 	return max(0, t.stolen+t.programs-t.own) / max(t.total, 1)
 }
 
-// watchMachine returns a function for the CPU times of this machine since the call.
-func watchMachine() func() *machineTime {
-	from := readMachine()
-	return func() *machineTime {
-		to := readMachine()
-		return &machineTime{to.total - from.total, to.stolen - from.stolen, to.programs - from.programs, to.own - from.own}
+// startCPUMonitor returns a function for the CPU times of this machine since the call.
+func startCPUMonitor() func() *cpuTimes {
+	from := readCPUTimes()
+	return func() *cpuTimes {
+		to := readCPUTimes()
+		return &cpuTimes{to.total - from.total, to.stolen - from.stolen, to.programs - from.programs, to.own - from.own}
 	}
 }
 
-// readMachine returns the CPU times since the machine started, those of others as 0 without /proc. Own time
+// readCPUTimes returns the CPU times since the machine started, those of others as 0 without /proc. Own time
 // includes this process and its ended children.
-func readMachine() (t machineTime) {
+func readCPUTimes() (t cpuTimes) {
 	var self, children syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &self) // never fails
 	_ = syscall.Getrusage(syscall.RUSAGE_CHILDREN, &children)

@@ -9,98 +9,98 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// plan changes the turns to come by the results of those that are done.
-func (r *runner) plan(done int) {
-	r.look(done)
-	r.race(done)
-	if done == len(r.turns) {
-		r.confirm()
+// adaptSchedule changes the turns to come by the results of those that are done.
+func (r *runner) adaptSchedule(done int) {
+	r.interimAnalysis(done)
+	r.eliminateVariants(done)
+	if done == len(r.groups) {
+		r.scheduleConfirmation()
 	}
 }
 
-// endsBlock returns the block that has ended with so many turns; 0 for none, and for those of confirm.
-func (r *runner) endsBlock(done int) int {
-	block := r.turns[done-1][0].block
-	if block > r.run.Experiment.Blocks || done < len(r.turns) && r.turns[done][0].block == block {
+// completedRepetition returns the block that has ended with so many turns; 0 for none, and for those of confirm.
+func (r *runner) completedRepetition(done int) int {
+	repetition := r.groups[done-1][0].repetition
+	if repetition > r.run.Experiment.Blocks || done < len(r.groups) && r.groups[done][0].repetition == repetition {
 		return 0
 	}
-	return block
+	return repetition
 }
 
-// look ends a regression gate after a block if it is decided.
-func (r *runner) look(done int) {
-	block := r.endsBlock(done)
+// interimAnalysis ends a regression gate after a block if it is decided.
+func (r *runner) interimAnalysis(done int) {
+	repetition := r.completedRepetition(done)
 	looks := stats.Looks(r.Experiment.Measure.Blocks)
-	i := slices.IndexFunc(looks, func(l stats.Look) bool { return l.Blocks == block })
+	i := slices.IndexFunc(looks, func(l stats.Look) bool { return l.Blocks == repetition })
 	if r.MaxRegression == 0 || i < 0 {
 		return
 	}
 	info := &r.run.Experiment
-	info.Blocks, info.Confidence = block, looks[i].Confidence
+	info.Blocks, info.Confidence = repetition, looks[i].Confidence
 	gate := analysis.Gated(r.run)
 	if gate == nil || gate.NeedsRepetitions() {
 		info.Blocks = r.Experiment.Measure.Blocks
 		return
 	}
-	r.turns = slices.DeleteFunc(r.turns, func(turn []job) bool { return turn[0].block > block })
-	r.run.TrialsPlanned = len(slices.Concat(r.turns...))
+	r.groups = slices.DeleteFunc(r.groups, func(group []job) bool { return group[0].repetition > repetition })
+	r.run.TrialsPlanned = len(slices.Concat(r.groups...))
 }
 
 const (
-	// clearLoss and knownLoss decide when a bad setting leaves a ranking: it costs at least so much, and is
+	// minClearLoss and maxLossHalfWidth decide when a bad setting leaves a ranking: it costs at least so much, and is
 	// known so well.
-	clearLoss, knownLoss = 0.1, 0.1
-	// minorEffect is the most that a setting may gain or cost if it leaves because it hardly matters. In simulated
+	minClearLoss, maxLossHalfWidth = 0.1, 0.1
+	// maxMinorEffect is the most that a setting may gain or cost if it leaves because it hardly matters. In simulated
 	// rankings this saves a third of the measurements, and effects of 9 % are found as often as before.
-	minorEffect = 0.1
-	// confirmBlocks measure advised settings together.
-	confirmBlocks = 8
+	maxMinorEffect = 0.1
+	// confirmationRepetitions measure advised settings together.
+	confirmationRepetitions = 8
 )
 
-// race lets settings leave a ranking once they are clearly worse, or hardly matter. The former leave their time to the
+// eliminateVariants lets settings leave a ranking once they are clearly worse, or hardly matter. The former leave their time to the
 // others, which get as many further blocks as the planned time allows.
-func (r *runner) race(done int) {
-	block := r.endsBlock(done)
-	if !r.Experiment.Each || r.MaxRegression > 0 || block < stats.MinBlocks || done == len(r.turns) {
+func (r *runner) eliminateVariants(done int) {
+	repetition := r.completedRepetition(done)
+	if !r.Experiment.Each || r.MaxRegression > 0 || repetition < stats.MinBlocks || done == len(r.groups) {
 		return // too early to say, or too late to gain time
 	}
 	left, minor, open := map[string]bool{}, map[string]bool{}, false
 	for _, answer := range analysis.Summarize(r.run).Answers {
 		for _, e := range answer.Effects {
 			width := (e.Ratio.Hi - e.Ratio.Lo) / 2 / max(1, e.Ratio.Center)
-			costly := e.Verdict == stats.Worse && max(e.Ratio.Lo, 1/e.Ratio.Hi) >= 1+clearLoss
-			minor[e.Variant] = e.Ratio.HasInterval() && e.Ratio.Farthest() <= 1+minorEffect
-			left[e.Variant] = e.Problem != "" || costly && width <= knownLoss || minor[e.Variant]
+			costly := e.Verdict == stats.Worse && max(e.Ratio.Lo, 1/e.Ratio.Hi) >= 1+minClearLoss
+			minor[e.Variant] = e.Ratio.HasInterval() && e.Ratio.Farthest() <= 1+maxMinorEffect
+			left[e.Variant] = e.Problem != "" || costly && width <= maxLossHalfWidth || minor[e.Variant]
 			open = open || !left[e.Variant]
 		}
 	}
-	later := r.turns[done:]
-	profiles := slices.DeleteFunc(slices.Clone(later), func(turn []job) bool { return turn[0].block > 0 })
+	later := r.groups[done:]
+	profiles := slices.DeleteFunc(slices.Clone(later), func(group []job) bool { return group[0].repetition > 0 })
 	rest := 0
 	for _, j := range slices.Concat(later...) {
-		if open && j.block > 0 && !minor[r.run.Variants[j.variant].ID] {
+		if open && j.repetition > 0 && !minor[r.run.Variants[j.variant].ID] {
 			rest++
 		}
 	}
 	spent := time.Since(r.run.Started) // slow operations take longer than was planned
-	rest = min(rest, int(float64(r.planned-spent)/float64(spent)*float64(len(r.run.Trials))))
-	r.turns = r.turns[:done:done]
+	rest = min(rest, int(float64(r.plannedDuration-spent)/float64(spent)*float64(len(r.run.Trials))))
+	r.groups = r.groups[:done:done]
 	for trials := 0; ; {
-		next := blockOf(r.Matrix, block+1, r.Seed, r.memory, left)
+		next := scheduleRepetition(r.Matrix, repetition+1, r.Seed, r.groupMemory, left)
 		if trials += len(slices.Concat(next...)); trials > rest {
 			break
 		}
-		block++
-		r.turns = append(r.turns, next...)
+		repetition++
+		r.groups = append(r.groups, next...)
 	}
-	r.turns = append(r.turns, profiles...)
-	r.run.Experiment.Blocks = block
-	r.run.TrialsPlanned = len(r.run.Trials) + len(slices.Concat(r.turns[done:]...))
+	r.groups = append(r.groups, profiles...)
+	r.run.Experiment.Blocks = repetition
+	r.run.TrialsPlanned = len(r.run.Trials) + len(slices.Concat(r.groups[done:]...))
 }
 
-// confirm adds blocks in which the settings that a ranking would advise are measured together, beside their
+// scheduleConfirmation adds blocks in which the settings that a ranking would advise are measured together, beside their
 // baseline.
-func (r *runner) confirm() {
+func (r *runner) scheduleConfirmation() {
 	for _, set := range analysis.Unconfirmed(r.run) {
 		i := slices.IndexFunc(r.run.Variants, func(v results.Variant) bool { return v.ID == set.Baseline })
 		v, err := r.Matrix.Together(i, set.Params)
@@ -109,15 +109,15 @@ func (r *runner) confirm() {
 			continue
 		}
 		r.run.Variants = append(r.run.Variants, v.Variant)
-		for n := range confirmBlocks {
-			block := r.run.Experiment.Blocks + 1 + n
-			turn := []job{{i, block, results.TrialMeasured, 0}, {len(r.Matrix.Variants) - 1, block, results.TrialMeasured, 0}}
-			if r.memory == 0 {
-				r.turns = append(r.turns, turn[:1], turn[1:])
+		for n := range confirmationRepetitions {
+			repetition := r.run.Experiment.Blocks + 1 + n
+			group := []job{{i, repetition, results.TrialMeasured, 0}, {len(r.Matrix.Variants) - 1, repetition, results.TrialMeasured, 0}}
+			if r.groupMemory == 0 {
+				r.groups = append(r.groups, group[:1], group[1:])
 			} else {
-				r.turns = append(r.turns, turn)
+				r.groups = append(r.groups, group)
 			}
-			r.run.TrialsPlanned += len(turn)
+			r.run.TrialsPlanned += len(group)
 		}
 	}
 }

@@ -15,24 +15,24 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// rank runs the experiment of TestRanking with simulated speeds, and returns the number of blocks of each variant. spent
+// simulateRanking runs the experiment of TestRanking with simulated speeds, and returns the number of blocks of each variant. spent
 // is the part of the planned time that has passed whenever the run looks.
-func rank(t *testing.T, spent float64) (*runner, map[string]int) {
-	r := runnerOf(t, "name: x\nfixed: {topology: processes}\neach: {peer-transport: unary, codec: proto, lanes: shared, gomaxprocs: 1, tick: 10ms, packing: entry, compression: gzip}\n"+
+func simulateRanking(t *testing.T, spent float64) (*runner, map[string]int) {
+	r := newTestRunner(t, "name: x\nfixed: {topology: processes}\neach: {peer-transport: unary, codec: proto, lanes: shared, gomaxprocs: 1, tick: 10ms, packing: entry, compression: gzip}\n"+
 		"ceiling: none\nmeasure: {repetitions: 8, profile-duration: 0s}\n")
 	speed := map[string]float64{"peer-transport=unary": 0.2, "codec=proto": 1.25, "lanes=shared": 1.25, "lanes=shared/codec=proto": 0.7, "codec=proto/lanes=shared": 0.7, "packing=entry": 0.3}
-	r.planned = time.Hour
+	r.plannedDuration = time.Hour
 	r.run = &results.Run{
-		Started: time.Now().Add(-time.Duration(spent * float64(r.planned))), TrialsPlanned: 72,
+		Started: time.Now().Add(-time.Duration(spent * float64(r.plannedDuration))), TrialsPlanned: 72,
 		Experiment: results.ExperimentInfo{Blocks: 8, Each: true, Axes: r.Matrix.Axes, Margin: 0.05},
 	}
 	for _, v := range r.Matrix.Variants {
 		r.run.Variants = append(r.run.Variants, v.Variant)
 	}
 	random := rand.New(rand.NewPCG(1, 1))
-	blocks := map[string]int{}
-	for done := 0; done < len(r.turns); {
-		for _, j := range r.turns[done] {
+	repetitions := map[string]int{}
+	for done := 0; done < len(r.groups); {
+		for _, j := range r.groups[done] {
 			v := r.Matrix.Variants[j.variant]
 			factor, noise, outcome := cmp.Or(speed[v.Name], 1), 0.02, results.OutcomeOK
 			switch v.Name {
@@ -41,24 +41,24 @@ func rank(t *testing.T, spent float64) (*runner, map[string]int) {
 			case "compression=gzip":
 				outcome = results.OutcomeFailed
 			}
-			blocks[v.Name]++
+			repetitions[v.Name]++
 			r.run.Trials = append(r.run.Trials, results.Trial{
-				Variant: v.ID, Block: j.block, Kind: j.kind, Outcome: outcome, Operations: 1000, WindowS: 1,
+				Variant: v.ID, Block: j.repetition, Kind: j.kind, Outcome: outcome, Operations: 1000, WindowS: 1,
 				OpsPerS: 1000 * factor * (1 + noise*random.Float64()),
 			})
 		}
 		done++
-		r.plan(done)
+		r.adaptSchedule(done)
 	}
-	return r, blocks
+	return r, repetitions
 }
 
-// TestRanking: settings that are clearly worse, fail or hardly matter leave after four blocks. Those that gain are then measured together, beside the defaults: here the two together lose.
-func TestRanking(t *testing.T) {
-	r, blocks := rank(t, 0.001)
+// TestEliminateVariants: settings that are clearly worse, fail or hardly matter leave after four blocks. Those that gain are then measured together, beside the defaults: here the two together lose.
+func TestEliminateVariants(t *testing.T) {
+	r, repetitions := simulateRanking(t, 0.001)
 	for name, want := range map[string]int{"peer-transport=unary": 4, "compression=gzip": 4, "tick=10ms": 4, "packing=entry": 8, "codec=proto": 8} {
-		assert.GreaterOrEqual(t, blocks[name], want, name)
-		assert.Less(t, blocks[name], want+3, name)
+		assert.GreaterOrEqual(t, repetitions[name], want, name)
+		assert.Less(t, repetitions[name], want+3, name)
 	}
 	last := r.run.Variants[len(r.run.Variants)-1]
 	require.Equal(t, results.RoleTogether, last.Role)
@@ -68,10 +68,10 @@ func TestRanking(t *testing.T) {
 		measured[trial.Block] = measured[trial.Block] || trial.Variant == last.ID
 	}
 	maps.DeleteFunc(measured, func(_ int, together bool) bool { return !together })
-	assert.Len(t, measured, confirmBlocks, "blocks of the two together")
+	assert.Len(t, measured, confirmationRepetitions, "blocks of the two together")
 	assert.Equal(t, len(r.run.Trials), r.run.TrialsPlanned)
 	assert.Empty(t, analysis.Unconfirmed(r.run))
 
-	_, blocks = rank(t, 0.75) // operations are slow: a third of what was done fits into the time
-	assert.Less(t, blocks["codec=proto"], 8)
+	_, repetitions = simulateRanking(t, 0.75) // operations are slow: a third of what was done fits into the time
+	assert.Less(t, repetitions["codec=proto"], 8)
 }

@@ -24,7 +24,7 @@ import (
 type Options struct {
 	Experiment *experiment.Experiment
 	Matrix     *experiment.Matrix
-	Folder     *results.Folder
+	Dir        *results.Folder
 	ID         string
 	Command    []string
 	Seed       uint64
@@ -47,9 +47,9 @@ type Options struct {
 	NoProfiles bool
 	// Verify records the histories of some keys in each trial and checks them for linearizability.
 	Verify bool
-	// Objective, if not nil, makes the run search the highest rate that meets it, instead of
+	// SLO, if not nil, makes the run search the highest rate that meets it, instead of
 	// measuring blocks.
-	Objective *results.Objective
+	SLO *results.Objective
 	// MaxRegression is the largest loss that the run's gate accepts; 0 without a gate. A gate ends the run as
 	// soon as it is decided, see stats.Looks.
 	MaxRegression float64
@@ -69,14 +69,14 @@ type Progress struct {
 	Rate                float64       // operations a second that a search tries; 0 for a closed loop
 	Interval            load.Interval // the latest; zero at the start of a trial
 	Errors              uint64        // of the trials under way
-	Left                time.Duration // estimated time until the run ends
+	Remaining           time.Duration // estimated time until the run ends
 	// Keys is not nil while a trial loads or deletes its keys. Interval then counts keys.
 	Keys *KeyProgress
 }
 
 // KeyProgress reports how far the loading or deletion of a trial's keys is.
 type KeyProgress struct {
-	Doing       string // "loading" or "deleting"
+	Action      string // "loading" or "deleting"
 	Done, Total int
 	Elapsed     time.Duration
 }
@@ -85,69 +85,69 @@ type KeyProgress struct {
 type runner struct {
 	Options
 	run *results.Run
-	// turns are the jobs of the run in order. Those of one turn are measured side by side.
-	turns [][]job
-	// memory is for the nodes of a turn; 0 if each variant has the machine for itself.
-	memory setting.Size
+	// groups are the jobs of the run in order. Those of one turn are measured side by side.
+	groups [][]job
+	// groupMemory is for the nodes of a turn; 0 if each variant has the machine for itself.
+	groupMemory setting.Size
 	// nodeMemory limits each node of the turn under way, unless it has a limit.
-	nodeMemory setting.Size
-	planned    time.Duration
-	// repeated counts the turns that were measured again.
-	repeated int
+	nodeMemory      setting.Size
+	plannedDuration time.Duration
+	// retries counts the turns that were measured again.
+	retries int
 	// The turn under way began then, with so many trials, and had so many errors.
-	began    time.Time
-	underWay int
-	errors   uint64
-	waiting  float64           // CPU seconds of servers that waited for their turn
-	rate     float64           // that a slow system can serve in an experiment for raftkv; 0 if unknown
-	warmups  map[string]warmup // by warmupKey
+	groupStart    time.Time
+	groupSize     int
+	groupErrors   uint64
+	idleServerCPU float64                   // CPU seconds of servers that waited for their turn
+	loweredRate   float64                   // that a slow system can serve in an experiment for raftkv; 0 if unknown
+	warmups       map[string]warmupEstimate // by warmupKey
 
 	// Keys in an external cluster begin with the run's prefix and a number for each trial.
-	keyPrefix  string
-	prefixes   int
-	left       []*trial // whose keys could not be deleted yet
-	kept       *trial   // whose keys the next trial may use
-	lastShared *trial   // the latest trial in an external cluster
+	keyPrefix      string
+	dataSets       int
+	pendingDeletes []*trial // whose keys could not be deleted yet
+	retained       *trial   // whose keys the next trial may use
+	lastExternal   *trial   // the latest trial in an external cluster
 
-	// permanent has the errors that no retry can fix, by the ID of their variant.
-	permanent map[string]string
+	// permanentErrors has the errors that no retry can fix, by the ID of their variant.
+	permanentErrors map[string]string
 
-	// unstarted counts consecutive trials, of any variants, that failed to start.
-	unstarted int
+	// failedStarts counts consecutive trials, of any variants, that failed to start.
+	failedStarts int
 }
 
 // Execute runs all trials of an experiment and updates the run folder after each. If ctx ends, it
 // drops the trials under way and returns the incomplete run with the context's error.
 func Execute(ctx context.Context, o Options) (*results.Run, error) {
-	defer o.Folder.Close()
+	defer o.Dir.Close()
 	e := o.Experiment
 	environment := remote.Environment(o.Build)
-	r := &runner{Options: o, warmups: map[string]warmup{}}
-	r.permanent = map[string]string{}
+	r := &runner{Options: o, warmups: map[string]warmupEstimate{}}
+	r.permanentErrors = map[string]string{}
 	r.Space = cmp.Or(r.Space, &SpaceBudget{})
 	if r.Notify == nil {
 		r.Notify = func(string) {}
 	}
 	// Random, because two runs may share a seed. The run's ID makes the keys easy to find.
 	r.keyPrefix = o.ID + rand.Text()[:6] + "-" // keys may be a part of a path
-	_, r.planned = Budget(o.Matrix, e.Measure, false, nil)
-	if !o.alone() {
-		r.memory = memoryForNodes(environment.MemoryB)
+	_, r.plannedDuration = Estimate(o.Matrix, e.Measure, false, nil)
+	if !o.needsSequentialTrials() {
+		r.groupMemory = memoryForNodes(environment.MemoryB)
 	}
-	r.turns = schedule(o.Matrix, e.Measure.Blocks, o.Seed, !o.NoProfiles && e.Measure.Profile > 0, r.memory)
+	r.groups = schedule(o.Matrix, e.Measure.Blocks, o.Seed, !o.NoProfiles && e.Measure.Profile > 0, r.groupMemory)
 	r.run = &results.Run{
 		Schema: results.Schema, ID: o.ID, Command: o.Command, Seed: o.Seed, Started: time.Now(),
 		Experiment: results.ExperimentInfo{
 			Name: e.Name, Question: e.Question, Source: e.Source, Axes: o.Matrix.Axes, AnswerBy: slices.Clone(e.AnswerBy),
-			Each: e.Each, SideBySide: !o.alone(), MaxRegression: o.MaxRegression, Metric: e.Metric, Margin: experiment.Margin,
+			Each: e.Each, SideBySide: !o.needsSequentialTrials(), MaxRegression: o.MaxRegression, Metric: e.Metric, Margin: experiment.Margin,
 			Blocks: e.Measure.Blocks, MeasureS: e.Measure.Duration.Seconds(),
 		},
-		TrialsPlanned: len(slices.Concat(r.turns...)), Environment: environment, Objective: o.Objective,
+		TrialsPlanned: len(slices.Concat(r.groups...)), Environment: environment, Objective: o.SLO,
 		Skipped: slices.Clone(o.Matrix.Skipped), Trials: []results.Trial{},
 	}
 	if o.Pods != nil {
 		var err error
-		if r.run.Environment, err = observePods(ctx, o.Pods); err != nil {
+		if r.run.Environment, err = podEnvironment(ctx, o.Pods); err != nil {
 			return r.run, err
 		}
 	}
@@ -165,23 +165,23 @@ func Execute(ctx context.Context, o Options) (*results.Run, error) {
 	if o.Pods != nil && o.Pods.Crowded() != "" {
 		r.warn(o.Pods.Crowded())
 	}
-	if err := r.Folder.Write(r.run); err != nil {
+	if err := r.Dir.Write(r.run); err != nil {
 		return r.run, err
 	}
-	passed := watchMachine()
-	err := r.trials(ctx)
+	passed := startCPUMonitor()
+	err := r.runTrials(ctx)
 	r.cleanUp(ctx)
 	if o.Pods == nil {
 		machine := passed()
 		r.warn(machine.audit(len(o.Endpoints) > 0)...)
-		r.run.OthersCPU = machine.others()
-		if share := r.waiting / machine.total; share > othersShare {
+		r.run.OthersCPU = machine.backgroundFraction()
+		if share := r.idleServerCPU / machine.total; share > maxBackgroundCPUFraction {
 			r.warn(fmt.Sprintf("servers that waited for their turn used %.0f %% of the CPU time: compare fewer settings at a time", 100*share))
 		}
 	}
 	r.run.Ended = time.Now()
 	r.run.Complete = err == nil
-	if written := r.Folder.Write(r.run); err == nil { // a full disk has ended the run with the same error
+	if written := r.Dir.Write(r.run); err == nil { // a full disk has ended the run with the same error
 		err = written
 	}
 	return r.run, err
@@ -189,71 +189,71 @@ func Execute(ctx context.Context, o Options) (*results.Run, error) {
 
 func (r *runner) warn(warnings ...string) { r.run.Warnings = append(r.run.Warnings, warnings...) }
 
-func (r *runner) trials(ctx context.Context) error {
-	if r.Objective != nil {
-		return r.search(ctx)
+func (r *runner) runTrials(ctx context.Context) error {
+	if r.SLO != nil {
+		return r.searchRates(ctx)
 	}
-	for done := 0; done < len(r.turns); {
+	for done := 0; done < len(r.groups); {
 		before := len(r.run.Trials)
-		err := r.measure(ctx, r.turns[done])
-		if err == nil && r.discard(before) {
-			err = r.measure(ctx, r.turns[done])
+		err := r.measure(ctx, r.groups[done])
+		if err == nil && r.discardForRetry(before) {
+			err = r.measure(ctx, r.groups[done])
 		}
 		if err != nil {
 			return err
 		}
 		done++
-		r.plan(done)
+		r.adaptSchedule(done)
 	}
 	return nil
 }
 
-// mostRepeated limits the turns that a run measures again.
-const mostRepeated = 2
+// maxRetries limits the turns that a run measures again.
+const maxRetries = 2
 
-// discard removes the usable trials of a turn that has to be repeated, and reports whether it has: a single stall of the
+// discardForRetry removes the usable trials of a turn that has to be repeated, and reports whether it has: a single stall of the
 // machine is no reason to miss an answer. A lost write is.
-func (r *runner) discard(before int) bool {
+func (r *runner) discardForRetry(before int) bool {
 	valid := func(t results.Trial) bool {
 		return t.Kind != results.TrialMeasured || t.Outcome != results.OutcomeInvalid && t.Outcome != results.OutcomeLate
 	}
 	trials := r.run.Trials[before:]
 	lost := slices.ContainsFunc(trials, func(t results.Trial) bool { return len(t.Violations) > 0 })
 	invalid := slices.DeleteFunc(slices.Clone(trials), valid)
-	if lost || r.repeated == mostRepeated || len(invalid) == 0 {
+	if lost || r.retries == maxRetries || len(invalid) == 0 {
 		return false
 	}
-	r.repeated++
+	r.retries++
 	r.run.Trials = slices.Concat(r.run.Trials[:before], invalid)
 	r.run.TrialsPlanned += len(r.run.Trials) - before
 	return true
 }
 
-// showKeys returns a function that shows the progress of loading or deleting keys.
-func (t *trial) showKeys(doing string, total int) func(load.Interval) {
+// keyProgressReporter returns a function that shows the progress of loading or deleting keys.
+func (t *trial) keyProgressReporter(doing string, total int) func(load.Interval) {
 	done := 0
 	return func(iv load.Interval) {
 		done += int(iv.Operations)
-		t.r.show(t.job, iv, &KeyProgress{Doing: doing, Done: done, Total: total, Elapsed: iv.Offset + iv.Length})
+		t.runner.reportProgress(t.job, iv, &KeyProgress{Action: doing, Done: done, Total: total, Elapsed: iv.Offset + iv.Length})
 	}
 }
 
-func (r *runner) showProgress(j job, iv load.Interval) { r.show(j, iv, nil) }
+func (r *runner) reportInterval(j job, iv load.Interval) { r.reportProgress(j, iv, nil) }
 
-func (r *runner) show(j job, iv load.Interval, keys *KeyProgress) {
+func (r *runner) reportProgress(j job, iv load.Interval, keys *KeyProgress) {
 	if r.Progress == nil {
 		return
 	}
-	r.errors += iv.Errors
+	r.groupErrors += iv.Errors
 	done := len(r.run.Trials)
 	// Trials take as long as earlier ones, and the first as estimated.
-	each := estimate(&r.Matrix.Variants[j.variant], j.kind, r.Experiment.Measure)
+	each := estimateTrial(&r.Matrix.Variants[j.variant], j.kind, r.Experiment.Measure)
 	if done > 0 {
-		each = r.began.Sub(r.run.Started) / time.Duration(done)
+		each = r.groupStart.Sub(r.run.Started) / time.Duration(done)
 	}
 	r.Progress(&Progress{
-		First: done + 1, Last: done + r.underWay, Trials: r.run.TrialsPlanned, Variant: &r.run.Variants[j.variant],
-		Kind: j.kind, Rate: j.rate, Interval: iv, Errors: r.errors, Keys: keys,
-		Left: max(0, each*time.Duration(r.run.TrialsPlanned-done)-time.Since(r.began)),
+		First: done + 1, Last: done + r.groupSize, Trials: r.run.TrialsPlanned, Variant: &r.run.Variants[j.variant],
+		Kind: j.kind, Rate: j.rate, Interval: iv, Errors: r.groupErrors, Keys: keys,
+		Remaining: max(0, each*time.Duration(r.run.TrialsPlanned-done)-time.Since(r.groupStart)),
 	})
 }

@@ -14,46 +14,46 @@ import (
 	"raftlab/kv/setting"
 )
 
-// mostTogether is how many clusters are up together, if there is memory. gRPC ends a connection that is silent
+// maxGroupSize is how many clusters are up together, if there is memory. gRPC ends a connection that is silent
 // for 15 s, so all of them must have a turn before.
-const mostTogether = 24
+const maxGroupSize = 24
 
 type job struct {
-	variant int
-	block   int // 0 for the profile block
-	kind    string
-	rate    float64 // operations a second that a search tries; 0 for a closed loop
+	variant    int
+	repetition int // 0 for the profile block
+	kind       string
+	rate       float64 // operations a second that a search tries; 0 for a closed loop
 }
 
 // schedule lists the trials in order: block by block, and profiles last, because they may heat the
 // machine. They cover measured variants only.
-func schedule(m *experiment.Matrix, blocks int, seed uint64, profiles bool, memory setting.Size) [][]job {
-	var turns [][]job
-	for block := 1; block <= blocks; block++ {
-		turns = append(turns, blockOf(m, block, seed, memory, nil)...)
+func schedule(m *experiment.Matrix, repetitions int, seed uint64, profiles bool, memory setting.Size) [][]job {
+	var groups [][]job
+	for repetition := 1; repetition <= repetitions; repetition++ {
+		groups = append(groups, scheduleRepetition(m, repetition, seed, memory, nil)...)
 	}
 	for i := range m.Variants {
 		if profiles && m.Variants[i].Role == results.RoleMeasured {
-			turns = append(turns, []job{{variant: i, kind: results.TrialProfile}})
+			groups = append(groups, []job{{variant: i, kind: results.TrialProfile}})
 		}
 	}
-	return turns
+	return groups
 }
 
-// blockOf lists the trials of a block, shuffled by the seed, without the variants that left. Compared variants
+// scheduleRepetition lists the trials of a block, shuffled by the seed, without the variants that left. Compared variants
 // share a turn as far as their nodes fit into the memory; without any, all are measured alone.
-func blockOf(m *experiment.Matrix, block int, seed uint64, memory setting.Size, left map[string]bool) [][]job {
-	groups := comparedGroups(m, memory > 0)
+func scheduleRepetition(m *experiment.Matrix, repetition int, seed uint64, memory setting.Size, left map[string]bool) [][]job {
+	groups := comparisonSets(m, memory > 0)
 	group := map[int][]job{}
-	order := slices.DeleteFunc(experiment.Order(seed, block, len(m.Variants)), func(i int) bool { return left[m.Variants[i].ID] })
+	order := slices.DeleteFunc(experiment.Order(seed, repetition, len(m.Variants)), func(i int) bool { return left[m.Variants[i].ID] })
 	for _, i := range order {
-		group[groups[i]] = append(group[groups[i]], job{variant: i, block: block, kind: results.TrialMeasured})
+		group[groups[i]] = append(group[groups[i]], job{variant: i, repetition: repetition, kind: results.TrialMeasured})
 	}
 	var turns [][]job
 	for _, i := range order {
 		if jobs := group[groups[i]]; len(jobs) > 0 {
-			parts := (len(jobs) + mostTogether - 1) / mostTogether
-			if _, needed := needs(m, jobs); memory > 0 {
+			parts := (len(jobs) + maxGroupSize - 1) / maxGroupSize
+			if _, needed := requiredResources(m, jobs); memory > 0 {
 				parts = min(max(parts, int((needed+memory-1)/memory)), len(jobs))
 			}
 			turns = slices.AppendSeq(turns, slices.Chunk(jobs, (len(jobs)+parts-1)/parts))
@@ -63,9 +63,9 @@ func blockOf(m *experiment.Matrix, block int, seed uint64, memory setting.Size, 
 	return turns
 }
 
-// needs returns how many nodes the jobs of a turn start on this machine, and the memory that they need.
-func needs(m *experiment.Matrix, turn []job) (nodes int, memory setting.Size) {
-	for _, j := range turn {
+// requiredResources returns how many nodes the jobs of a turn start on this machine, and the memory that they need.
+func requiredResources(m *experiment.Matrix, group []job) (nodes int, memory setting.Size) {
+	for _, j := range group {
 		n, each := m.Variants[j.variant].Settings.Processes()
 		nodes, memory = nodes+n, memory+setting.Size(n)*each
 	}
@@ -87,7 +87,7 @@ func memoryForNodes(all uint64) setting.Size {
 func CheckMemory(m *experiment.Matrix, all uint64) error {
 	memory := memoryForNodes(all)
 	for i, v := range m.Variants {
-		if nodes, needed := needs(m, []job{{variant: i}}); needed > memory {
+		if nodes, needed := requiredResources(m, []job{{variant: i}}); needed > memory {
 			return results.Usagef("%s: %s need about %d MiB of memory, and this machine or container has %d MiB for them. "+
 				"Set a smaller value-size, or fewer clients or keys", v.Name, results.Plural(nodes, "node"), needed>>20, memory>>20)
 		}
@@ -95,9 +95,9 @@ func CheckMemory(m *experiment.Matrix, all uint64) error {
 	return nil
 }
 
-// comparedGroups numbers the groups of compared variants: a baseline with its variants and their
+// comparisonSets numbers the groups of compared variants: a baseline with its variants and their
 // ceilings. Unless these are measured side by side, each variant is its own group.
-func comparedGroups(m *experiment.Matrix, sideBySide bool) []int {
+func comparisonSets(m *experiment.Matrix, sideBySide bool) []int {
 	group := make([]int, len(m.Variants))
 	for i := range group {
 		group[i] = i
@@ -119,52 +119,52 @@ func comparedGroups(m *experiment.Matrix, sideBySide bool) []int {
 
 // Times of a trial outside warm-up and window: start, preload, read back and stop.
 const (
-	overhead       = 180 * time.Millisecond  // three raftkv processes on two cores
-	systemOverhead = 1500 * time.Millisecond // other stores, such as etcd
-	podOverhead    = 4 * time.Second         // new pods whose machines have the image
+	processOverhead = 180 * time.Millisecond  // three raftkv processes on two cores
+	storeOverhead   = 1500 * time.Millisecond // other stores, such as etcd
+	podOverhead     = 4 * time.Second         // new pods whose machines have the image
 )
 
-func estimate(v *experiment.Variant, kind string, measure experiment.Measure) time.Duration {
+func estimateTrial(v *experiment.Variant, kind string, measure experiment.Measure) time.Duration {
 	window := measure.Duration
 	if kind == results.TrialProfile {
 		window = measure.Profile
 	}
-	around := overhead
+	around := processOverhead
 	switch {
 	case v.Settings.Cluster.Topology == cluster.Kubernetes:
 		around = podOverhead
 	case target.SystemOf(v.Settings.Target) != nil:
-		around = systemOverhead
+		around = storeOverhead
 	}
 	return measure.Warmup + window + around
 }
 
-// Budget estimates the number of trials of a run and their total time, to the second. With an objective
+// Estimate estimates the number of trials of a run and their total time, to the second. With an objective
 // both are upper limits.
-func Budget(
+func Estimate(
 	m *experiment.Matrix, measure experiment.Measure, profiles bool, o *results.Objective,
 ) (trials int, d time.Duration) {
-	blocks := measure.Blocks
+	repetitions := measure.Blocks
 	if o != nil {
-		blocks, profiles = o.Rounds+1, false
+		repetitions, profiles = o.Rounds+1, false
 	}
-	jobs := slices.Concat(schedule(m, blocks, 0, profiles && measure.Profile > 0, 0)...)
+	jobs := slices.Concat(schedule(m, repetitions, 0, profiles && measure.Profile > 0, 0)...)
 	for i := 0; o != nil && i < len(m.Variants); i++ { // a closed loop after each increase of clients
 		v := &m.Variants[i]
 		for n := v.Settings.Load.Clients; n < m.MaxSearchClients(v); n *= analysis.ClientsFactor {
 			jobs = append(jobs, job{variant: i, kind: results.TrialSearch})
 		}
 	}
-	d = watchTime(m, measure)
+	d = minCalibrationTime(m, measure)
 	for _, j := range jobs {
-		d += estimate(&m.Variants[j.variant], j.kind, measure)
+		d += estimateTrial(&m.Variants[j.variant], j.kind, measure)
 	}
 	return len(jobs), d.Round(time.Second)
 }
 
-// search finds each variant's highest rate within the objective. Each round runs one trial of every
+// searchRates finds each variant's highest rate within the objective. Each round runs one trial of every
 // undecided variant, in random order.
-func (r *runner) search(ctx context.Context) error {
+func (r *runner) searchRates(ctx context.Context) error {
 	variants, searches := r.Matrix.Variants, map[string]*analysis.RateSearch{}
 	for i := range variants {
 		v := &variants[i]
@@ -172,21 +172,21 @@ func (r *runner) search(ctx context.Context) error {
 		searches[v.ID].AllowClients(v.Settings.Load.Clients, r.Matrix.MaxSearchClients(v))
 	}
 	for round := 0; ; round++ {
-		var turns [][]job
+		var groups [][]job
 		for _, i := range experiment.Order(r.Seed, round, len(variants)) {
 			if rate, more := searches[variants[i].ID].Next(); more {
-				turns = append(turns, []job{{variant: i, block: round, kind: results.TrialSearch, rate: rate}})
+				groups = append(groups, []job{{variant: i, repetition: round, kind: results.TrialSearch, rate: rate}})
 			}
 		}
 		done := len(r.run.Trials)
-		most := 1 + max(0, r.Objective.Rounds-round) // of this round and those that may follow
-		r.turns = slices.Concat(r.turns[:done], slices.Repeat(turns, most))
-		r.run.TrialsPlanned = len(r.turns)
-		if len(turns) == 0 {
+		most := 1 + max(0, r.SLO.Rounds-round) // of this round and those that may follow
+		r.groups = slices.Concat(r.groups[:done], slices.Repeat(groups, most))
+		r.run.TrialsPlanned = len(r.groups)
+		if len(groups) == 0 {
 			return nil
 		}
-		for _, turn := range turns {
-			if err := r.measure(ctx, turn); err != nil {
+		for _, group := range groups {
+			if err := r.measure(ctx, group); err != nil {
 				return err
 			}
 		}

@@ -16,8 +16,8 @@ import (
 	"raftlab/bench/target"
 )
 
-// runnerOf returns a runner that has planned an experiment.
-func runnerOf(t *testing.T, source string) *runner {
+// newTestRunner returns a runner that has planned an experiment.
+func newTestRunner(t *testing.T, source string) *runner {
 	t.Helper()
 	e, err := experiment.Parse([]byte(source), "x.yaml")
 	require.NoError(t, err)
@@ -25,27 +25,27 @@ func runnerOf(t *testing.T, source string) *runner {
 	require.NoError(t, err)
 	o := Options{Experiment: e, Matrix: m, Seed: 1}
 	r := &runner{Options: o}
-	if !o.alone() {
-		r.memory = 64 << 30
+	if !o.needsSequentialTrials() {
+		r.groupMemory = 64 << 30
 	}
-	r.turns = schedule(m, e.Measure.Blocks, 1, true, r.memory)
+	r.groups = schedule(m, e.Measure.Blocks, 1, true, r.groupMemory)
 	return r
 }
 
-// TestSideBySideGroups: variants that are compared share a block's machine: a baseline, its A/A arm,
+// TestInterleavedGroups: variants that are compared share a block's machine: a baseline, its A/A arm,
 // its alternatives and their ceilings. Profiles follow, one at a time.
-func TestSideBySideGroups(t *testing.T) {
-	r := runnerOf(t, "name: x\nfixed: {topology: processes}\nvary: {clients: [1, 8], calls: [unary, batched]}\n"+
+func TestInterleavedGroups(t *testing.T) {
+	r := newTestRunner(t, "name: x\nfixed: {topology: processes}\nvary: {clients: [1, 8], calls: [unary, batched]}\n"+
 		"baseline: {calls: unary}\nmeasure: {repetitions: 2}\n")
 	var got []string
-	for _, jobs := range r.turns {
+	for _, jobs := range r.groups {
 		var members []string
 		for _, j := range jobs {
 			v := r.Matrix.Variants[j.variant]
 			members = append(members, fmt.Sprintf("%s%s", v.Params["clients"], v.Role[:1]))
 		}
 		slices.Sort(members)
-		got = append(got, fmt.Sprintf("%d: %s", jobs[0].block, strings.Join(members, " ")))
+		got = append(got, fmt.Sprintf("%d: %s", jobs[0].repetition, strings.Join(members, " ")))
 	}
 	slices.Sort(got)
 	want := []string{
@@ -55,57 +55,57 @@ func TestSideBySideGroups(t *testing.T) {
 	assert.True(t, slices.Equal(got, want), "got  %q\nwant %q", got, want)
 }
 
-// TestLook: a regression gate stops as soon as it is decided.
-func TestLook(t *testing.T) {
+// TestInterimAnalysis: a regression gate stops as soon as it is decided.
+func TestInterimAnalysis(t *testing.T) {
 	for slower, want := range map[float64]int{1.5: 8, 1: 20} {
-		r := runnerOf(t, "name: x\nvary: {clients: [1, 8]}\nbaseline: {clients: 1}\nmeasure: {repetitions: 20, profile-duration: 0s}\n")
+		r := newTestRunner(t, "name: x\nvary: {clients: [1, 8]}\nbaseline: {clients: 1}\nmeasure: {repetitions: 20, profile-duration: 0s}\n")
 		r.MaxRegression = 0.02
 		r.run = &results.Run{Experiment: results.ExperimentInfo{Blocks: 20, MaxRegression: 0.02, Axes: r.Matrix.Axes}}
 		for _, v := range r.Matrix.Variants {
 			r.run.Variants = append(r.run.Variants, v.Variant)
 		}
-		for done := 1; done <= len(r.turns); done++ {
-			for _, j := range r.turns[done-1] {
-				ops := 1000 + 100*float64(j.block%3)
+		for done := 1; done <= len(r.groups); done++ {
+			for _, j := range r.groups[done-1] {
+				ops := 1000 + 100*float64(j.repetition%3)
 				if r.run.Variants[j.variant].Baseline {
 					ops = 1100 * slower
 				}
 				r.run.Trials = append(r.run.Trials, results.Trial{
-					Variant: r.run.Variants[j.variant].ID, Block: j.block, Kind: j.kind, Outcome: results.OutcomeOK, Operations: 1, OpsPerS: ops,
+					Variant: r.run.Variants[j.variant].ID, Block: j.repetition, Kind: j.kind, Outcome: results.OutcomeOK, Operations: 1, OpsPerS: ops,
 				})
 			}
-			r.look(done)
+			r.interimAnalysis(done)
 		}
 		assert.Equal(t, want, r.run.Experiment.Blocks, "%v times faster", slower)
 	}
 }
 
-// TestAlone: what can't be stopped between slices, or needs the whole machine, runs alone.
-func TestAlone(t *testing.T) {
+// TestNeedsSequentialTrials: what can't be stopped between slices, or needs the whole machine, runs alone.
+func TestNeedsSequentialTrials(t *testing.T) {
 	for source, want := range map[string]bool{
 		"fixed: {topology: processes}":                                                      false,
 		"vary: {topology: [processes, in-process]}":                                         true,
 		"fixed: {topology: processes, events: kill leader at 1s}":                           true,
 		"fixed: {topology: processes}\nmetric: " + results.MetricMemory + "\nceiling: none": true,
 	} {
-		got := runnerOf(t, "name: x\n"+source+"\n").alone()
+		got := newTestRunner(t, "name: x\n"+source+"\n").needsSequentialTrials()
 		assert.Equal(t, want, got, "%q: alone %v", source, got)
 	}
 }
 
-// TestKeepRunning: beside a system that is not stopped between its turns, all keep running.
-func TestKeepRunning(t *testing.T) {
+// TestKeepsIdleServersRunning: beside a system that is not stopped between its turns, all keep running.
+func TestKeepsIdleServersRunning(t *testing.T) {
 	t.Cleanup(func() { target.Systems = nil })
 	target.Systems = []*target.System{{Name: "busy", PauseBetweenTurns: true}, {Name: "store"}}
 	o := &Options{Matrix: &experiment.Matrix{}}
 	for _, name := range []string{"raftkv", "busy", "store"} {
-		assert.False(t, o.keepRunning(), "before %s", name)
+		assert.False(t, o.keepsIdleServersRunning(), "before %s", name)
 		o.Matrix.Variants = append(o.Matrix.Variants, experiment.Variant{Settings: experiment.Settings{Target: name}})
 	}
-	assert.True(t, o.keepRunning())
+	assert.True(t, o.keepsIdleServersRunning())
 }
 
-func TestSlices(t *testing.T) {
+func TestPlanSlices(t *testing.T) {
 	r := &runner{Options: Options{Experiment: &experiment.Experiment{}}}
 	for _, tt := range []struct {
 		whole, response time.Duration
@@ -120,19 +120,19 @@ func TestSlices(t *testing.T) {
 		r.Experiment.Measure.Duration = tt.whole
 		settings := experiment.Settings{Load: load.Config{Clients: 4}}
 		measured := &trial{testbed: testbed{variant: experiment.Variant{Settings: settings}}}
-		skip, length, rounds := r.slices([]*slicedTrial{{trial: measured, response: tt.response}})
+		skip, length, rounds := r.planSlices([]*interleavedTrial{{trial: measured, meanLatency: tt.response}})
 		if got := fmt.Sprintf("%v %v x%d", skip, length, rounds); got != tt.want {
 			t.Errorf("%v with answers after %v: %s, want %s", tt.whole, tt.response, got, tt.want)
 		}
 	}
 }
 
-// TestUsageOfSlices: this process generates the load of all variants in turn. A trial has its usage in the trial's own
+// TestAttributeUsage: this process generates the load of all variants in turn. A trial has its usage in the trial's own
 // slices only, less the share of the operations that don't count. So has a server that goes on in between.
-func TestUsageOfSlices(t *testing.T) {
-	s := &slicedTrial{
-		trial: &trial{testbed: testbed{self: results.ProcessGenerator, r: &runner{}}}, warm: 50, busy: map[string]float64{"node2": 8},
-		own: results.Process{CPUS: 2, AllocBytes: 2000, AllocCount: 20},
+func TestAttributeUsage(t *testing.T) {
+	s := &interleavedTrial{
+		trial: &trial{testbed: testbed{selfName: results.ProcessGenerator, runner: &runner{}}}, warmupOperations: 50, serverCPU: map[string]float64{"node2": 8},
+		generatorUsage: results.Process{CPUS: 2, AllocBytes: 2000, AllocCount: 20},
 	}
 	s.Processes = map[string]results.Process{
 		results.ProcessGenerator: {CPUS: 30, AllocBytes: 30_000, AllocCount: 300},
@@ -140,11 +140,11 @@ func TestUsageOfSlices(t *testing.T) {
 		"node2":                  {CPUS: 11},
 	}
 	s.Counters = map[string]uint64{"writes": 200}
-	s.countSlices(&load.Recording{Operations: 100, Warmup: 150}) // 50 before the first slice, 100 skipped
+	s.attributeUsage(&load.Recording{Operations: 100, WarmupOperations: 150}) // 50 before the first slice, 100 skipped
 	assert.Equal(t, map[string]results.Process{
 		results.ProcessGenerator: {CPUS: 1, AllocBytes: 1000, AllocCount: 10}, "node1": {CPUS: 2, AllocBytes: 2000, AllocCount: 20},
 		"node2": {CPUS: 4},
 	}, s.Processes)
-	assert.InDelta(t, 3, s.r.waiting, 0)
+	assert.InDelta(t, 3, s.runner.idleServerCPU, 0)
 	assert.Equal(t, map[string]uint64{"writes": 100}, s.Counters)
 }

@@ -25,31 +25,31 @@ type SpaceBudget struct {
 	// Quota, in bytes, replaces target.DefaultQuota, or lowers the quota that the store reports. 0 does neither.
 	Quota int64
 
-	begun    bool
-	reported bool         // first and latest are from the store
-	assumed  bool         // the store has reported no quota
-	acked    bool         // the store has acknowledged a put
-	first    target.Space // before the first write
-	latest   target.Space
-	written  int64            // bytes charged for all puts
-	live     map[string]int64 // the part of them in keys that still exist, by prefix, if the store overwrites in place
+	initialized  bool
+	reported     bool         // first and latest are from the store
+	quotaAssumed bool         // the store has reported no quota
+	acked        bool         // the store has acknowledged a put
+	initial      target.Space // before the first write
+	latest       target.Space
+	written      int64            // bytes charged for all puts
+	live         map[string]int64 // the part of them in keys that still exist, by prefix, if the store overwrites in place
 }
 
-func free(s target.Space) int64 { return s.Quota - s.Used }
+func freeSpace(s target.Space) int64 { return s.Quota - s.Used }
 
-func bytesText(n int64) string { return analysis.Memory(float64(n)) }
+func formatBytes(n int64) string { return analysis.Memory(float64(n)) }
 
 // limit returns the bytes that the runs may use.
-func (b *SpaceBudget) limit() int64 { return max(0, free(b.first)) / 2 }
+func (b *SpaceBudget) limit() int64 { return max(0, freeSpace(b.initial)) / 2 }
 
 // growth returns by how many bytes the store's free space has shrunk, whoever wrote them.
-func (b *SpaceBudget) growth() int64 { return free(b.first) - free(b.latest) }
+func (b *SpaceBudget) growth() int64 { return freeSpace(b.initial) - freeSpace(b.latest) }
 
 // spent returns the bytes that count against the limit.
 func (b *SpaceBudget) spent() int64 {
 	charged := b.written
-	if b.first.OverwritesInPlace {
-		charged = min(b.written, b.first.LogSize)
+	if b.initial.OverwritesInPlace {
+		charged = min(b.written, b.initial.LogSize)
 		for _, bytes := range b.live {
 			charged += bytes
 		}
@@ -63,13 +63,13 @@ func (b *SpaceBudget) observe(report *target.Space, problem string) (notice stri
 	var s target.Space
 	if report != nil {
 		s = *report
-	} else if b.begun {
+	} else if b.initialized {
 		return "", nil
 	}
 	known := s.Quota > 0
 	if known && b.Quota > s.Quota && !b.reported {
 		return "", results.Usagef("--quota %s is above the quota that the store reports, %s: lower it or leave it out",
-			bytesText(b.Quota), bytesText(s.Quota))
+			formatBytes(b.Quota), formatBytes(s.Quota))
 	}
 	s.Quota = cmp.Or(s.Quota, b.Quota, target.DefaultQuota)
 	s.Quota = min(s.Quota, cmp.Or(b.Quota, s.Quota))
@@ -77,33 +77,33 @@ func (b *SpaceBudget) observe(report *target.Space, problem string) (notice stri
 	if b.reported {
 		return "", nil
 	}
-	if !b.begun {
+	if !b.initialized {
 		b.live = map[string]int64{}
 	}
-	b.begun = true
+	b.initialized = true
 	b.reported = report != nil
-	b.assumed = !known
-	b.first = s
+	b.quotaAssumed = !known
+	b.initial = s
 
-	notice = fmt.Sprintf("the store uses %s of %s", bytesText(s.Used), bytesText(s.Quota))
+	notice = fmt.Sprintf("the store uses %s of %s", formatBytes(s.Used), formatBytes(s.Quota))
 	if report == nil {
-		notice = fmt.Sprintf("the store's size is unknown (%s), so %s count as free", problem, bytesText(s.Quota))
+		notice = fmt.Sprintf("the store's size is unknown (%s), so %s count as free", problem, formatBytes(s.Quota))
 	}
 	if !known && b.Quota == 0 {
 		notice += " (an assumed quota; --quota SIZE sets the real one)"
 	}
-	return fmt.Sprintf("%s; this run uses at most %s, half of the free space", notice, bytesText(b.limit())), nil
+	return fmt.Sprintf("%s; this run uses at most %s, half of the free space", notice, formatBytes(b.limit())), nil
 }
 
 // maxPuts returns how many puts of a size fit, if they go to so many keys with a prefix.
 func (b *SpaceBudget) maxPuts(prefix string, keys int, putSize int64) int64 {
 	left := max(0, b.limit()-b.spent())
-	if !b.first.OverwritesInPlace {
+	if !b.initial.OverwritesInPlace {
 		return left / putSize
 	}
 	// Each put adds to the keys until all exist, and to the log until it has its full size.
 	newKeys := max(0, int64(keys)*putSize-b.live[prefix])
-	newLog := max(0, b.first.LogSize-b.written)
+	newLog := max(0, b.initial.LogSize-b.written)
 	if newKeys+newLog <= left {
 		return math.MaxInt64
 	}
@@ -121,102 +121,102 @@ func (b *SpaceBudget) charge(prefix string, keys int, putSize, puts int64) {
 // release records that the keys with a prefix are deleted.
 func (b *SpaceBudget) release(prefix string) { delete(b.live, prefix) }
 
-// exceeded returns the error for work that doesn't fit.
-func (b *SpaceBudget) exceeded(work string) error {
+// limitError returns the error for work that doesn't fit.
+func (b *SpaceBudget) limitError(work string) error {
 	advice := "use a smaller value-size, fewer keys, a lower rate, a shorter --duration or fewer --repetitions, " +
 		"or give the store more space"
-	if b.assumed {
-		advice += "; if its quota is more than " + bytesText(b.first.Quota) + ", give it with --quota"
+	if b.quotaAssumed {
+		advice += "; if its quota is more than " + formatBytes(b.initial.Quota) + ", give it with --quota"
 	}
-	if b.written == 0 && b.first.Advice != "" { // otherwise leftBehind has it
-		advice += ". To free space, " + b.first.Advice
+	if b.written == 0 && b.initial.Advice != "" { // otherwise leftBehind has it
+		advice += ". To free space, " + b.initial.Advice
 	}
 	return fmt.Errorf("%w: %s could use more than %s, half of the %s that were free at the start: %s",
-		ErrSpaceLimit, work, bytesText(b.limit()), bytesText(max(0, free(b.first))), advice)
+		ErrSpaceLimit, work, formatBytes(b.limit()), formatBytes(max(0, freeSpace(b.initial))), advice)
 }
 
-// leftBehind describes the space that remains in use after the keys were deleted, or returns "".
-func (b *SpaceBudget) leftBehind() string {
+// describeResidue describes the space that remains in use after the keys were deleted, or returns "".
+func (b *SpaceBudget) describeResidue() string {
 	var text string
 	switch {
 	case !b.acked && b.growth() <= 0:
 		return ""
 	case !b.reported:
 		return fmt.Sprintf("if the store keeps old versions of deleted keys, the puts so far still take up to %s: "+
-			"compact the store to free them", bytesText(b.written))
-	case b.first.OverwritesInPlace && (b.latest.Advice == "" || b.growth() <= 0):
+			"compact the store to free them", formatBytes(b.written))
+	case b.initial.OverwritesInPlace && (b.latest.Advice == "" || b.growth() <= 0):
 		return ""
 	case b.growth() <= 0: // it reused free pages, or hasn't reported the growth yet
-		text = fmt.Sprintf("old versions of deleted keys still take up to %s in the store", bytesText(b.written))
+		text = fmt.Sprintf("old versions of deleted keys still take up to %s in the store", formatBytes(b.written))
 	default:
 		text = fmt.Sprintf("the store has grown by %s and now uses %s of %s; deleting keys doesn't free that space",
-			bytesText(b.growth()), bytesText(b.latest.Used), bytesText(b.latest.Quota))
+			formatBytes(b.growth()), formatBytes(b.latest.Used), formatBytes(b.latest.Quota))
 	}
 	return text + ". To free it, " + cmp.Or(b.latest.Advice, "compact the store")
 }
 
 // readSpace asks the store for its size and passes it to the run's budget.
 func (t *trial) readSpace(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, t.startLimit())
+	ctx, cancel := context.WithTimeout(ctx, t.startTimeout())
 	defer cancel()
-	read, err := t.generator.Run(ctx, t.fastTask(remote.Space, t.loadConfig()))
+	read, err := t.generator.Run(ctx, t.newBulkTask(remote.ReadSpace, t.loadConfig()))
 	if err != nil {
 		return err
 	}
-	notice, err := t.r.Space.observe(read.Space, read.SpaceProblem)
+	notice, err := t.runner.Space.observe(read.Space, read.SpaceError)
 	if notice != "" {
-		t.r.Notify(notice)
+		t.runner.Notify(notice)
 	}
 	return err
 }
 
-// guardedGenerator runs the tasks of a trial at Options.Endpoints. Every write of the trial passes through it, so it
+// budgetedGenerator runs the tasks of a trial at Options.Endpoints. Every write of the trial passes through it, so it
 // enforces the run's SpaceBudget and knows which keys have to be deleted.
-type guardedGenerator struct {
+type budgetedGenerator struct {
 	remote.Generator
 
 	trial *trial
 }
 
-func (g guardedGenerator) Run(ctx context.Context, task *remote.Task) (*remote.Result, error) {
+func (g budgetedGenerator) Run(ctx context.Context, task *remote.Task) (*remote.Result, error) {
 	preloads := task.Kind == remote.Preload
 	writes := preloads || task.Kind == remote.Measure && task.Load.ReadRatio < 1
 	if !writes {
 		return g.Generator.Run(ctx, task)
 	}
 	t, cfg := g.trial, &task.Load
-	budget := t.r.Space
+	budget := t.runner.Space
 	if err := t.readSpace(ctx); err != nil {
 		return &remote.Result{}, err
 	}
-	putSize := budget.first.PutSize(len(cfg.AppendKey(nil, 0)) + cfg.ValueSize)
+	putSize := budget.initial.PutSize(len(cfg.AppendKey(nil, 0)) + cfg.ValueSize)
 	maxPuts := budget.maxPuts(cfg.KeyPrefix, cfg.Keys, putSize)
-	if preloads && task.Limit == 0 && int64(cfg.Keys) > maxPuts {
-		work := fmt.Sprintf("preloading keys=%d (up to %s)", cfg.Keys, bytesText(int64(cfg.Keys)*putSize))
-		return &remote.Result{}, budget.exceeded(work)
+	if preloads && task.TimeLimit == 0 && int64(cfg.Keys) > maxPuts {
+		work := fmt.Sprintf("preloading keys=%d (up to %s)", cfg.Keys, formatBytes(int64(cfg.Keys)*putSize))
+		return &remote.Result{}, budget.limitError(work)
 	}
 	task.MaxPuts = &maxPuts
 	result, err := g.Generator.Run(ctx, task)
 
-	puts := remote.Puts{Sent: maxPuts, Acknowledged: true} // the worst case, if a remote generator was lost
+	puts := remote.PutStats{Sent: maxPuts, Acknowledged: true} // the worst case, if a remote generator was lost
 	keys := cfg.Keys
 	if result.Puts != nil {
 		puts = *result.Puts
 		if preloads {
-			keys = result.Written
+			keys = result.KeysWritten
 		}
 	}
 	budget.acked = budget.acked || puts.Acknowledged
 	if puts.Sent > 0 {
 		budget.charge(cfg.KeyPrefix, cfg.Keys, putSize, puts.Sent)
-		t.stored.keys = max(t.stored.keys, keys)
+		t.stored.count = max(t.stored.count, keys)
 	}
 	rec := result.Recording
-	if err != nil || rec != nil && (rec.Failure != "" || rec.Unfinished > 0) {
-		t.stored.unsettled = true
+	if err != nil || rec != nil && (rec.FirstError != "" || rec.Unfinished > 0) {
+		t.stored.inDoubt = true
 	}
 	if puts.LimitReached {
-		err = budget.exceeded("further puts")
+		err = budget.limitError("further puts")
 	}
 	return result, err
 }

@@ -23,16 +23,16 @@ import (
 	"raftlab/kv/node"
 )
 
-// attempt runs an experiment that may end early.
-func attempt(t *testing.T, source string, change func(*Options)) (run *results.Run, notices []string, err error) {
+// tryExecute runs an experiment that may end early.
+func tryExecute(t *testing.T, source string, change func(*Options)) (run *results.Run, notices []string, err error) {
 	t.Helper()
 	e, err := experiment.Parse([]byte("name: x\nceiling: none\n"+source), "test.yaml")
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
-	folder, err := results.CreateFolder(filepath.Join(t.TempDir(), "run"))
+	dir, err := results.CreateFolder(filepath.Join(t.TempDir(), "run"))
 	require.NoError(t, err)
-	o := Options{Experiment: e, Matrix: m, Folder: folder, ID: "test", Seed: 1, NoProfiles: true}
+	o := Options{Experiment: e, Matrix: m, Dir: dir, ID: "test", Seed: 1, NoProfiles: true}
 	o.Notify = func(notice string) { notices = append(notices, notice) }
 	if strings.Contains(source, "topology: external") {
 		o.Endpoints = []string{"here"}
@@ -132,7 +132,7 @@ const atEndpoints = "target: mystore, topology: external, value-size: 4KiB"
 // However a run writes, it stops within half of the free space, deletes its keys, and says what is left.
 func TestRunUsesHalfOfTheFreeSpace(t *testing.T) {
 	const quota, others = 12 << 20, 4 << 20
-	objective, err := results.ParseObjective("p99<1s")
+	slo, err := results.ParseObjective("p99<1s")
 	require.NoError(t, err)
 	for name, c := range map[string]struct {
 		source string
@@ -146,13 +146,13 @@ func TestRunUsesHalfOfTheFreeSpace(t *testing.T) {
 		},
 		"search": {
 			source: "fixed: {%s, op: put}\nmeasure: {warmup: 0s, duration: 1h}",
-			change: func(o *Options) { o.Objective = objective },
+			change: func(o *Options) { o.SLO = slo },
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			store := &meteredStore{quota: quota, used: others}
 			addStore(t, store)
-			run, notices, err := attempt(t, fmt.Sprintf(c.source, atEndpoints), c.change)
+			run, notices, err := tryExecute(t, fmt.Sprintf(c.source, atEndpoints), c.change)
 			require.ErrorIs(t, err, ErrSpaceLimit)
 			assert.ErrorContains(t, err, "more than 4 MiB, half of the 8 MiB that were free")
 			assert.False(t, run.Complete)
@@ -170,9 +170,9 @@ func TestRunsShareASpaceBudget(t *testing.T) {
 	addStore(t, store)
 	source := "fixed: {" + atEndpoints + ", op: get, keys: 300}\nmeasure: {warmup: 0s, duration: 50ms, repetitions: 1}"
 	budget := &SpaceBudget{}
-	_, _, err := attempt(t, source, func(o *Options) { o.Space = budget })
+	_, _, err := tryExecute(t, source, func(o *Options) { o.Space = budget })
 	require.NoError(t, err)
-	_, _, err = attempt(t, source, func(o *Options) { o.Space = budget })
+	_, _, err = tryExecute(t, source, func(o *Options) { o.Space = budget })
 	require.ErrorIs(t, err, ErrSpaceLimit)
 	assert.ErrorContains(t, err, "preloading keys=300")
 	assert.Equal(t, 300, store.puts, "a preload that can't fit must not begin")
@@ -188,7 +188,7 @@ func TestGrowthOfTheStoreCounts(t *testing.T) {
 		return nil
 	}
 	addStore(t, store)
-	_, _, err := attempt(t, "fixed: {"+atEndpoints+", op: put, keys: 10}\nmeasure: {warmup: 0s, duration: 1h}", nil)
+	_, _, err := tryExecute(t, "fixed: {"+atEndpoints+", op: put, keys: 10}\nmeasure: {warmup: 0s, duration: 1h}", nil)
 	require.ErrorIs(t, err, ErrSpaceLimit)
 	assert.Equal(t, 10, store.puts)
 }
@@ -198,12 +198,12 @@ func TestOverwritesInPlaceAreFree(t *testing.T) {
 	addStore(t, store)
 	source := "fixed: {" + atEndpoints + ", op: put, clients: 4}\nvary: {keys: [1, 2]}\n" +
 		"measure: {warmup: 0s, duration: 50ms, repetitions: 2}"
-	_, notices, err := attempt(t, source, nil)
+	_, notices, err := tryExecute(t, source, nil)
 	require.NoError(t, err)
 	assert.Greater(t, store.puts, 5)
 	assert.NotContains(t, strings.Join(notices, "\n"), "To free it")
 
-	_, _, err = attempt(t, strings.Replace(source, "[1, 2]", "[3, 4]", 1), nil)
+	_, _, err = tryExecute(t, strings.Replace(source, "[1, 2]", "[3, 4]", 1), nil)
 	assert.ErrorIs(t, err, ErrSpaceLimit)
 }
 
@@ -212,26 +212,26 @@ func TestQuota(t *testing.T) {
 	quota := func(bytes int64) func(*Options) { return func(o *Options) { o.Space = &SpaceBudget{Quota: bytes} } }
 
 	addStore(t, &meteredStore{})
-	_, notices, err := attempt(t, fmt.Sprintf(source, 200_000), nil)
+	_, notices, err := tryExecute(t, fmt.Sprintf(source, 200_000), nil)
 	assert.ErrorContains(t, err, "more than 1 GiB, half of the 2 GiB")
 	assert.ErrorContains(t, err, "--quota")
 	assert.Regexp(t, "size is unknown.*an assumed quota", notices)
-	_, _, err = attempt(t, fmt.Sprintf(source, 200), quota(1<<20))
+	_, _, err = tryExecute(t, fmt.Sprintf(source, 200), quota(1<<20))
 	assert.ErrorContains(t, err, "more than 512 KiB")
 
 	addStore(t, &meteredStore{quota: 8 << 20})
-	_, _, err = attempt(t, fmt.Sprintf(source, 200), quota(1<<20))
+	_, _, err = tryExecute(t, fmt.Sprintf(source, 200), quota(1<<20))
 	assert.ErrorContains(t, err, "more than 512 KiB")
-	_, _, err = attempt(t, fmt.Sprintf(source, 200), quota(1<<30))
+	_, _, err = tryExecute(t, fmt.Sprintf(source, 200), quota(1<<30))
 	assert.ErrorAs(t, err, new(*results.UsageError))
 	withoutPreload := "fixed: {" + atEndpoints + ", op: put}\nmeasure: {warmup: 0s, duration: 50ms}"
-	run, _, err := attempt(t, withoutPreload, quota(1<<30))
+	run, _, err := tryExecute(t, withoutPreload, quota(1<<30))
 	assert.ErrorAs(t, err, new(*results.UsageError))
 	assert.Empty(t, run.Trials)
 
 	full := &meteredStore{quota: target.DefaultQuota, used: target.DefaultQuota + 1}
 	addStore(t, full)
-	_, _, err = attempt(t, fmt.Sprintf(source, 1), nil)
+	_, _, err = tryExecute(t, fmt.Sprintf(source, 1), nil)
 	require.ErrorContains(t, err, "To free space, run `defrag`")
 	assert.NotContains(t, err.Error(), "--quota", "it can't raise a quota that the store reports")
 	assert.Zero(t, full.puts+full.deleteCalls)
@@ -247,7 +247,7 @@ func TestSpaceOfRaftkvWithARemoteGenerator(t *testing.T) {
 	// This leaves less than the node's log would take, even if the heap of this process shrinks.
 	budget := &SpaceBudget{Quota: int64(st.GetCounters()["memory_live_bytes"]) + 100<<20}
 	const valueSize = 256 << 10
-	_, notices, err := attempt(t,
+	_, notices, err := tryExecute(t,
 		"fixed: {topology: external, op: put, value-size: 256KiB, clients: 2, keys: 2}\nmeasure: {warmup: 0s, duration: 1h}",
 		func(o *Options) {
 			o.Endpoints = c.Endpoints()
@@ -256,7 +256,7 @@ func TestSpaceOfRaftkvWithARemoteGenerator(t *testing.T) {
 		})
 	require.ErrorIs(t, err, ErrSpaceLimit)
 	assert.Regexp(t, "the store uses .* of", notices)
-	assert.Positive(t, budget.first.Used)
+	assert.Positive(t, budget.initial.Used)
 	assert.LessOrEqual(t, int64(store.State().Revision-before-4)*valueSize, budget.limit()) // 4 deletes
 	assert.Zero(t, store.State().Keys)
 }
@@ -270,7 +270,7 @@ func TestPrefixIsAnnouncedBeforeTheFirstWrite(t *testing.T) {
 		return nil
 	}}
 	addStore(t, store)
-	run, _, err := attempt(t,
+	run, _, err := tryExecute(t,
 		"fixed: {"+atEndpoints+", op: get, keys: 5}\nmeasure: {warmup: 0s, duration: 50ms, repetitions: 1}",
 		func(o *Options) { o.Notify = func(notice string) { notices = append(notices, notice) } })
 	require.NoError(t, err)
@@ -289,12 +289,12 @@ func TestLargeDataSet(t *testing.T) {
 	gated := &gatedStore{meteredStore: store, open: make(chan struct{})}
 	system.Connect = func(context.Context, target.Connection) (target.Client, error) { return gated, nil }
 	var shown []KeyProgress
-	run, _, err := attempt(t,
+	run, _, err := tryExecute(t,
 		"fixed: {target: mystore, topology: external, op: get, clients: 1, keys: 25000}\n"+
 			"measure: {warmup: 0s, duration: 50ms, repetitions: 3}",
 		func(o *Options) {
 			o.Progress = func(p *Progress) {
-				if p.Keys == nil || p.Keys.Doing != "loading" {
+				if p.Keys == nil || p.Keys.Action != "loading" {
 					return
 				}
 				if shown = append(shown, *p.Keys); len(shown) == 3 { // later than StartTime
@@ -361,7 +361,7 @@ func TestPermanentErrorEndsTheRun(t *testing.T) {
 					return nil
 				}}
 				addStore(t, store)
-				run, _, err := attempt(t, c.source+"\nmeasure: {warmup: "+warmup+", duration: 1h, repetitions: 5}", nil)
+				run, _, err := tryExecute(t, c.source+"\nmeasure: {warmup: "+warmup+", duration: 1h, repetitions: 5}", nil)
 				require.ErrorContains(t, err, "the disk has no space")
 				assert.NotContains(t, err.Error(), "StartTime")
 				assert.Len(t, run.Trials, len(run.Variants))
@@ -400,7 +400,7 @@ func TestNoKeysAreLeftWithoutPermission(t *testing.T) {
 		Connect: func(context.Context, target.Connection) (target.Client, error) { return store, nil },
 	})
 	source := "fixed: {" + atEndpoints + ", op: put, clients: 2}\nmeasure: {warmup: 0s, duration: 1h}"
-	_, notices, err := attempt(t, source, nil)
+	_, notices, err := tryExecute(t, source, nil)
 	require.ErrorContains(t, err, "permission denied")
 	assert.NotContains(t, strings.Join(notices, "\n"), "left in the store")
 }
@@ -421,7 +421,7 @@ func TestPermanentErrorEndsOnlyItsVariant(t *testing.T) {
 			return &slowStore{values: map[string][]byte{}}, nil
 		},
 	})
-	run, _, err := attempt(t, "fixed: {target: mystore, op: put, clients: 1}\nvary: {user: [1, 2, 3, 4, 5, 6]}\n"+
+	run, _, err := tryExecute(t, "fixed: {target: mystore, op: put, clients: 1}\nvary: {user: [1, 2, 3, 4, 5, 6]}\n"+
 		"measure: {warmup: 0s, duration: 50ms, repetitions: 3}", nil)
 	require.NoError(t, err)
 	assert.Len(t, run.FailedVariants(), 5)
@@ -436,7 +436,7 @@ func TestValueAboveTheLimitOfRaftkv(t *testing.T) {
 	cfg.Node.MaxRequest = 1 << 20
 	c := clustertest.Start(t, cfg)
 	for _, remote := range []string{"", startGenerator(t, "127.0.0.1:0").Ready.Addr} {
-		run, _, err := attempt(t, "fixed: {topology: external, op: put, value-size: 2MiB, clients: 1}\n"+
+		run, _, err := tryExecute(t, "fixed: {topology: external, op: put, value-size: 2MiB, clients: 1}\n"+
 			"vary: {calls: [unary-raw, unary, batched]}\nmeasure: {warmup: 0s, duration: 1h}", func(o *Options) {
 			o.Endpoints = c.Endpoints()
 			o.Generator = remote

@@ -11,12 +11,12 @@ import (
 	"raftlab/internal/metric"
 )
 
-// writes names the breakdown of writes into stages. It is kept among the histograms.
-const writes = "write_nanos"
+// writeHistogram names the breakdown of writes into stages. It is kept among the histograms.
+const writeHistogram = "write_nanos"
 
 // nodeStages has a node's histograms and its role at one moment.
 type nodeStages struct {
-	leads      bool
+	isLeader   bool
 	term       uint64
 	histograms map[string]metric.Snapshot // merged over all peers
 	parts      []string                   // the stages of writes
@@ -25,7 +25,7 @@ type nodeStages struct {
 func nodeName(id uint64) string { return fmt.Sprintf("node%d", id) }
 
 func newNodeStages(o *target.Observation) *nodeStages {
-	s := &nodeStages{leads: o.Leads, term: o.Term, histograms: map[string]metric.Snapshot{}}
+	s := &nodeStages{isLeader: o.Leads, term: o.Term, histograms: map[string]metric.Snapshot{}}
 	for _, own := range o.Stages {
 		s.parts = append(s.parts, own.Name)
 		s.histograms[own.Name] = metric.Snapshot{Sum: uint64(own.Took), Buckets: []metric.Bucket{{Count: own.Count}}}
@@ -37,16 +37,16 @@ func newNodeStages(o *target.Observation) *nodeStages {
 			snapshot.Buckets = append(snapshot.Buckets, bucket)
 		}
 		s.histograms[h.GetName()] = s.histograms[h.GetName()].Merge(snapshot)
-		if h.GetName() == writes {
+		if h.GetName() == writeHistogram {
 			s.parts = h.GetParts()
 		}
 	}
 	return s
 }
 
-// addGrowth adds the growth of a node's counts between two moments. It reports false if the node
+// addDelta adds the growth of a node's counts between two moments. It reports false if the node
 // restarted in between, which resets its counts.
-func (s *nodeStages) addGrowth(before, after *nodeStages) bool {
+func (s *nodeStages) addDelta(before, after *nodeStages) bool {
 	for name, h := range after.histograms {
 		if old := before.histograms[name]; h.Count() < old.Count() || h.Sum < old.Sum {
 			return false
@@ -66,8 +66,8 @@ func stagesBetween(before, after map[uint64]*nodeStages, maxDuration time.Durati
 	if len(before) == 0 || len(after) == 0 {
 		return nil
 	}
-	was, wasTerm := leaderOf(before)
-	leads, term := leaderOf(after)
+	was, wasTerm := findLeader(before)
+	leads, term := findLeader(after)
 	if leads == 0 || was != leads || wasTerm != term {
 		return &results.Stages{Void: "no reachable node led during the whole window"}
 	}
@@ -80,7 +80,7 @@ func stagesBetween(before, after map[uint64]*nodeStages, maxDuration time.Durati
 		if id == leads {
 			sum = leader
 		}
-		if !sum.addGrowth(old, s) && id == leads {
+		if !sum.addDelta(old, s) && id == leads {
 			return &results.Stages{Void: fmt.Sprintf("node %d restarted in the window", id)}
 		}
 	}
@@ -113,11 +113,11 @@ func (s *nodeStages) dropAbove(limit time.Duration) (dropped uint64) {
 	return dropped
 }
 
-// leaderOf returns the leader's id and term, or 0 without one. Of several claims, the highest term is
+// findLeader returns the leader's id and term, or 0 without one. Of several claims, the highest term is
 // right.
-func leaderOf(nodes map[uint64]*nodeStages) (id, term uint64) {
+func findLeader(nodes map[uint64]*nodeStages) (id, term uint64) {
 	for n, s := range nodes {
-		if s.leads && s.term >= term {
+		if s.isLeader && s.term >= term {
 			id, term = n, s.term
 		}
 	}
@@ -127,7 +127,7 @@ func leaderOf(nodes map[uint64]*nodeStages) (id, term uint64) {
 func (s *nodeStages) distributions() map[string]results.Distribution {
 	all := map[string]results.Distribution{}
 	for name, h := range s.histograms {
-		if n := h.Count(); n > 0 && name != writes {
+		if n := h.Count(); n > 0 && name != writeHistogram {
 			all[name] = results.Distribution{Count: n, Mean: h.Mean(), P50: h.Quantile(0.5), P99: h.Quantile(0.99)}
 		}
 	}
@@ -135,7 +135,7 @@ func (s *nodeStages) distributions() map[string]results.Distribution {
 }
 
 func (s *nodeStages) breakdown() *results.Whole {
-	w, own := s.histograms[writes], &results.Whole{}
+	w, own := s.histograms[writeHistogram], &results.Whole{}
 	for _, stage := range s.parts { // a system counts each by itself
 		if h := s.histograms[stage]; h.Count() > 0 {
 			own.Stages, own.Mean = append(own.Stages, stage), append(own.Mean, h.Mean())

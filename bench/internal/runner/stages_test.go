@@ -83,7 +83,7 @@ func TestStagesBetween(t *testing.T) {
 	}
 }
 
-func TestStagesVoid(t *testing.T) {
+func TestStagesRequireStableLeader(t *testing.T) {
 	leader, follower := fakeNode(true, 3, 10, 0), fakeNode(false, 3, 0, 10)
 	type nodes = map[uint64]*nodeStages
 	for name, c := range map[string]struct {
@@ -113,10 +113,10 @@ func TestStagesVoid(t *testing.T) {
 	}
 }
 
-// delayed is a target that responds after a fixed time.
-type delayed time.Duration
+// fixedLatencyTarget is a target that responds after a fixed time.
+type fixedLatencyTarget time.Duration
 
-func (d delayed) Open(context.Context, int) (load.Sender, error) {
+func (d fixedLatencyTarget) Open(context.Context, int) (load.Sender, error) {
 	return func(context.Context, *load.Op) load.Result {
 		time.Sleep(time.Duration(d))
 		return load.Result{}
@@ -124,12 +124,12 @@ func (d delayed) Open(context.Context, int) (load.Sender, error) {
 }
 
 // A follower that is suspended in the middle of an entry records the suspension as a part of its work.
-func TestStagesLeaveOutSuspensions(t *testing.T) {
+func TestStagesExcludeSuspensions(t *testing.T) {
 	var rec *load.Recording
 	synctest.Test(t, func(t *testing.T) {
 		var err error
 		cfg := load.Config{Clients: 1, Keys: 1, Duration: time.Second}
-		rec, err = load.Run(timer.WithFakeTime(t.Context()), cfg, delayed(261*time.Millisecond), nil)
+		rec, err = load.Run(timer.WithFakeTime(t.Context()), cfg, fixedLatencyTarget(261*time.Millisecond), nil)
 		require.NoError(t, err)
 	})
 	var reassembly, frames metric.Histogram
@@ -141,7 +141,7 @@ func TestStagesLeaveOutSuspensions(t *testing.T) {
 		"frame_bytes":      frames.Snapshot(),
 	}}
 	for suspended, want := range map[bool]struct{ mean, p99, leftOut float64 }{true: {200e6, 200e6, 1}, false: {319e6, 3890e6, 0}} {
-		trial := &trial{testbed: testbed{r: &runner{}, system: &target.System{}}, suspended: suspended}
+		trial := &trial{testbed: testbed{runner: &runner{}, system: &target.System{}}, suspended: suspended}
 		trial.before.stages = map[uint64]*nodeStages{1: fakeNode(true, 3, 0, 0)}
 		trial.after.stages = map[uint64]*nodeStages{1: fakeNode(true, 3, 10, 0), 2: follower}
 		trial.evaluate(rec)

@@ -28,7 +28,7 @@ import (
 func (b *testbed) start(ctx context.Context) error {
 	s := &b.variant.Settings
 	b.system = target.Find(s.Target)
-	folder, err := filepath.Abs(b.r.Folder.Dir)
+	folder, err := filepath.Abs(b.runner.Dir.Dir)
 	if err != nil {
 		return err
 	}
@@ -37,15 +37,15 @@ func (b *testbed) start(ctx context.Context) error {
 		return err
 	}
 	b.closers = append(b.closers, func() error { return os.RemoveAll(dir) })
-	cfg, err := b.config(dir)
+	cfg, err := b.clusterConfig(dir)
 	if err != nil {
 		return err
 	}
-	servers := &target.Servers{Endpoints: b.r.Endpoints, External: true}
+	servers := &target.Servers{Endpoints: b.runner.Endpoints, External: true}
 	if s.Cluster.Topology != cluster.External || b.system.Open != nil {
 		servers, err = b.system.Start(ctx, target.Cluster{
 			Nodes: s.Cluster.Nodes, Durable: s.Node.Storage == node.StorageWAL, Dir: dir, Settings: s.System(),
-			Config: cfg, Self: b.r.SelfBin, ValueSize: int(s.ValueSize), Explicit: b.explicitSettings(),
+			Config: cfg, Self: b.runner.SelfBin, ValueSize: int(s.ValueSize), Explicit: b.explicitSettings(),
 		})
 		if err == nil && servers == nil {
 			err = errors.New("no servers from Start")
@@ -61,7 +61,7 @@ func (b *testbed) start(ctx context.Context) error {
 		return fmt.Errorf("target %s: %w", b.system.Name, err)
 	}
 	b.recordEnvironment()
-	info := &b.r.run.Environment.ServerInfo
+	info := &b.runner.run.Environment.ServerInfo
 	if version := b.system.Name + " " + servers.Version; servers.Version != "" && !strings.Contains(*info, version) {
 		*info = strings.TrimPrefix(*info+", "+version, ", ")
 	}
@@ -79,7 +79,7 @@ func (b *testbed) recordEnvironment() {
 		return
 	}
 	slices.Sort(variables)
-	run := b.r.run
+	run := b.runner.run
 	i := slices.IndexFunc(run.Variants, func(v results.Variant) bool { return v.ID == b.variant.ID })
 	run.Variants[i].ServerEnv = slices.Compact(variables)
 
@@ -87,48 +87,48 @@ func (b *testbed) recordEnvironment() {
 	warning := fmt.Sprintf("servers don't inherit %s from the shell: use a setting such as --set gogc=400",
 		strings.Join(withheld, " "))
 	if len(withheld) > 0 && !slices.Contains(run.Warnings, warning) {
-		b.r.warn(warning)
+		b.runner.warn(warning)
 	}
 }
 
-// config describes nodes of raftlab.
-func (b *testbed) config(dir string) (cfg cluster.Config, err error) {
+// clusterConfig describes nodes of raftlab.
+func (b *testbed) clusterConfig(dir string) (cfg cluster.Config, err error) {
 	s := &b.variant.Settings
 	cfg = s.Cluster
-	cfg.Node, cfg.DataRoot, cfg.Endpoints, cfg.Certificate, cfg.Pods = s.Node, dir, b.r.Endpoints, b.r.Certificate, b.r.Pods
+	cfg.Node, cfg.DataRoot, cfg.Endpoints, cfg.Certificate, cfg.Pods = s.Node, dir, b.runner.Endpoints, b.runner.Certificate, b.runner.Pods
 	if cfg.Topology == cluster.Processes {
-		limit := b.r.nodeMemory
-		if b.r.Experiment.Each {
+		limit := b.runner.nodeMemory
+		if b.runner.Experiment.Each {
 			limit = min(limit, s.SteadyMemory())
 		}
 		cfg.Node.MemoryLimit = cmp.Or(cfg.Node.MemoryLimit, limit)
 	}
 	if cfg.ServerBin == "" {
-		cfg.ServerBin = b.r.ServerBin
+		cfg.ServerBin = b.runner.ServerBin
 		return cfg, nil
 	}
 	cfg.ServerBin, err = cluster.CopyProgram(cfg.ServerBin, dir)
 	return cfg, err
 }
 
-// preloadTime limits the preload of a system if the user didn't choose the number of keys.
-const preloadTime = 3 * time.Second
+// preloadTimeLimit limits the preload of a system if the user didn't choose the number of keys.
+const preloadTimeLimit = 3 * time.Second
 
 // preload writes the keys that the load reads, or that the user asked for. For a slow system it reduces a number of
 // keys that the experiment chose for raftkv, and such a rate to a quarter of what the first trial could write.
 func (t *trial) preload(ctx context.Context) error {
-	l, asked := &t.variant.Settings.Load, t.r.Experiment.Asked("keys")
+	l, asked := &t.variant.Settings.Load, t.runner.Experiment.Asked("keys")
 	if t.system.Echoes || t.variant.Settings.Op == "put" && !asked {
 		return nil
 	}
-	task := t.fastTask(remote.Preload, t.loadConfig())
+	task := t.newBulkTask(remote.Preload, t.loadConfig())
 	task.Load.Clients = min(task.Load.Clients, 16)
 	slow := t.system.Fast == nil // or not known to be quick enough
 	switch {
 	case asked:
 		task.Load.Clients = max(task.Load.Clients, t.bulkClients(l.Keys, task.Load.ValueSize))
 	case slow:
-		task.Limit = preloadTime
+		task.TimeLimit = preloadTimeLimit
 	}
 	keys, loadRate := l.Keys, t.stored.loadRate
 	if loadRate == 0 { // otherwise the previous trial has left the keys
@@ -146,42 +146,42 @@ func (t *trial) preload(ctx context.Context) error {
 		return nil
 	}
 	if keys < l.Keys {
-		t.noteLowered("keys", strconv.Itoa(l.Keys), strconv.Itoa(keys))
+		t.warnLowered("keys", strconv.Itoa(l.Keys), strconv.Itoa(keys))
 	}
 	l.Keys = keys
 	t.variant.Config["keys"] = strconv.Itoa(keys)
-	if l.Rate == 0 || t.job.rate > 0 || t.r.Experiment.Asked("rate") {
+	if l.Rate == 0 || t.job.rate > 0 || t.runner.Experiment.Asked("rate") {
 		return nil
 	}
-	if t.r.rate == 0 {
-		t.r.rate = max(1, min(l.Rate, math.Floor(loadRate/4)))
+	if t.runner.loweredRate == 0 {
+		t.runner.loweredRate = max(1, min(l.Rate, math.Floor(loadRate/4)))
 	}
-	if t.r.rate < l.Rate {
-		t.noteLowered("rate", experiment.Plain(l.Rate), experiment.Plain(t.r.rate))
-		l.Rate = t.r.rate
+	if t.runner.loweredRate < l.Rate {
+		t.warnLowered("rate", experiment.Plain(l.Rate), experiment.Plain(t.runner.loweredRate))
+		l.Rate = t.runner.loweredRate
 	}
 	t.variant.Config["rate"] = experiment.Plain(l.Rate)
 	return nil
 }
 
-// fullSeconds is how long a node has to be full before a preload gives up. A garbage collection or a snapshot may make
+// fullNodeGraceSeconds is how long a node has to be full before a preload gives up. A garbage collection or a snapshot may make
 // room within that time.
-const fullSeconds = 6
+const fullNodeGraceSeconds = 6
 
 // writeKeys runs a preload and returns how many keys it wrote. Only a lack of progress is a timeout.
 func (t *trial) writeKeys(ctx context.Context, task *remote.Task) (int, error) {
 	writing, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	show := t.showKeys("loading", task.Load.Keys)
+	show := t.keyProgressReporter("loading", task.Load.Keys)
 	idle := 0
-	task.Load.Stall = t.startLimit()
+	task.Load.StallTimeout = t.startTimeout()
 	task.OnInterval = func(iv load.Interval) {
 		show(iv)
 		if idle++; iv.Operations > 0 {
 			idle = 0
 		}
-		if idle >= fullSeconds { // raftkv's client retries such puts without a word
-			if err := t.fullNode(writing); err != nil {
+		if idle >= fullNodeGraceSeconds { // raftkv's client retries such puts without a word
+			if err := t.checkNodesFull(writing); err != nil {
 				stop(load.Permanent(fmt.Errorf("preload: %w", err)))
 			}
 		}
@@ -190,11 +190,11 @@ func (t *trial) writeKeys(ctx context.Context, task *remote.Task) (int, error) {
 	if cause := context.Cause(writing); err != nil && load.IsPermanent(cause) {
 		err = cause
 	}
-	return made.Written, err
+	return made.KeysWritten, err
 }
 
-// fullNode returns the problem of a node that has no room for writes, or nil.
-func (b *testbed) fullNode(ctx context.Context) error {
+// checkNodesFull returns the problem of a node that has no room for writes, or nil.
+func (b *testbed) checkNodesFull(ctx context.Context) error {
 	if b.observe == nil {
 		return nil
 	}
@@ -208,18 +208,18 @@ func (b *testbed) fullNode(ctx context.Context) error {
 	return nil
 }
 
-// noteLowered reports, once per run and setting, that a value the user did not choose was adapted to a slow system.
-func (t *trial) noteLowered(key, from, to string) {
+// warnLowered reports, once per run and setting, that a value the user did not choose was adapted to a slow system.
+func (t *trial) warnLowered(key, from, to string) {
 	lowered := fmt.Sprintf("%s=%s was lowered to ", key, from)
-	if slices.ContainsFunc(t.r.run.Warnings, func(w string) bool { return strings.HasPrefix(w, lowered) }) {
+	if slices.ContainsFunc(t.runner.run.Warnings, func(w string) bool { return strings.HasPrefix(w, lowered) }) {
 		return
 	}
-	t.r.warn(fmt.Sprintf("%s%s because target %s is too slow for the default; --set %s=%s keeps it",
+	t.runner.warn(fmt.Sprintf("%s%s because target %s is too slow for the default; --set %s=%s keeps it",
 		lowered, to, t.system.Name, key, from))
 }
 
-// forgets reports whether a system may have lost data: its processes were killed, and need not keep any.
-func (b *testbed) forgets() bool {
+// mayLoseData reports whether a system may have lost data: its processes were killed, and need not keep any.
+func (b *testbed) mayLoseData() bool {
 	s := &b.variant.Settings
 	return b.system.Open == nil && s.Events.Does(experiment.DoKill) && s.Node.Storage != node.StorageWAL
 }
@@ -248,7 +248,7 @@ func (b *testbed) adopt(servers *target.Servers) (err error) {
 		b.pprof[nodeName(uint64(i)+1)] = addr
 	}
 	b.nodes, b.observe = servers.Adopt(b.system, b.variant.Settings.System())
-	b.r.addNotes(b.nodes.Notes())
+	b.runner.addNotes(b.nodes.Notes())
 	b.variant.Settings.Cluster.Nodes = len(b.nodes.Nodes())
 	b.closers = append(b.closers, b.nodes.Close)
 	return err

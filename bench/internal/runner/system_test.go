@@ -119,23 +119,23 @@ func TestRateOfAFileIsKept(t *testing.T) {
 	assert.Equal(t, "600", run.Variants[0].Config["rate"])
 }
 
-// moody is a store with the habits of many services: each hundredth call fails, it takes few calls at a time, and gets
+// flakyStore is a store with the habits of many services: each hundredth call fails, it takes few calls at a time, and gets
 // find what was there before the last put.
-type moody struct {
+type flakyStore struct {
 	slowStore
-	calls, underWay atomic.Int64
+	calls, inFlight atomic.Int64
 }
 
-func (s *moody) call() (func(), error) {
-	left := func() { s.underWay.Add(-1) }
-	if s.underWay.Add(1) > 4 || s.calls.Add(1)%100 == 0 {
+func (s *flakyStore) call() (func(), error) {
+	left := func() { s.inFlight.Add(-1) }
+	if s.inFlight.Add(1) > 4 || s.calls.Add(1)%100 == 0 {
 		return left, errors.New("not now")
 	}
 	time.Sleep(100 * time.Microsecond)
 	return left, nil
 }
 
-func (s *moody) Put(_ context.Context, key, value []byte) error {
+func (s *flakyStore) Put(_ context.Context, key, value []byte) error {
 	left, err := s.call()
 	defer left()
 	if err == nil {
@@ -146,7 +146,7 @@ func (s *moody) Put(_ context.Context, key, value []byte) error {
 	return err
 }
 
-func (s *moody) Get(_ context.Context, key []byte) ([]byte, bool, error) {
+func (s *flakyStore) Get(_ context.Context, key []byte) ([]byte, bool, error) {
 	left, err := s.call()
 	defer left()
 	s.Lock()
@@ -155,8 +155,8 @@ func (s *moody) Get(_ context.Context, key []byte) ([]byte, bool, error) {
 }
 
 // Errors, a limit of calls under way and old reads spoil no trial.
-func TestMoodySystem(t *testing.T) {
-	store := &moody{slowStore: slowStore{values: map[string][]byte{}}}
+func TestFlakySystem(t *testing.T) {
+	store := &flakyStore{slowStore: slowStore{values: map[string][]byte{}}}
 	measure := func(stale bool) *results.Trial {
 		addSystem(t, target.System{
 			StaleReads: stale, Connect: func(context.Context, target.Connection) (target.Client, error) { return store, nil },
@@ -203,7 +203,7 @@ func TestObservedSystem(t *testing.T) {
 
 // Two failures in a row don't end the trials of a regression gate: they may be chance. The settings of each variant
 // reach the user's own servers and clients.
-func TestGateGoesOnAfterFailures(t *testing.T) {
+func TestGateContinuesAfterFailures(t *testing.T) {
 	type settings struct {
 		Shards int `setting:"shards" max:"100" usage:"parts"`
 	}
@@ -233,14 +233,14 @@ func TestServerEnvironmentIsRecorded(t *testing.T) {
 	t.Setenv("GOGC", "77")
 	addSystem(t, target.System{Start: func(ctx context.Context, _ target.Cluster) (*target.Servers, error) {
 		addr := cluster.FreeAddress()
-		p, err := cluster.StartServerWithEnv(ctx, addr, []string{serveGenerator + "=" + addr}, os.Args[0])
+		p, err := cluster.StartServerWithEnv(ctx, addr, []string{generatorEnv + "=" + addr}, os.Args[0])
 		return &target.Servers{Endpoints: []string{addr}, Processes: []*cluster.Process{p}}, err
 	}})
 	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, topology: processes, op: put}\n"+
 		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	recorded := run.Variants[0].ServerEnv
 	assert.Contains(t, recorded, "PATH="+os.Getenv("PATH"))
-	assert.Contains(t, recorded, serveGenerator, "the name without its value")
+	assert.Contains(t, recorded, generatorEnv, "the name without its value")
 	assert.NotContains(t, recorded, "GOGC=77")
 	assert.Regexp(t, "servers don't inherit GOGC=77", run.Warnings)
 }

@@ -12,27 +12,27 @@ import (
 	"raftlab/bench/target"
 )
 
-// startTime is how long a trial's cluster may take to be ready.
-const startTime = 30 * time.Second
+// startTimeout is how long a trial's cluster may take to be ready.
+const startTimeout = 30 * time.Second
 
 // testbed has the servers that a trial measures, and the ways to watch them. Maps are by the name of a process.
 type testbed struct {
-	r       *runner
+	runner  *runner
 	variant experiment.Variant
 
 	system  *target.System
 	nodes   *cluster.Cluster
 	observe target.Observe // nil if the nodes tell nothing
 
-	remote *grpc.ClientConn  // to a generator elsewhere
-	pids   map[string]int    // processes that /proc tells about
-	pprof  map[string]string // addresses of profiles
-	self   string            // name of this process; "" if it takes no part in the trial
+	generatorConn *grpc.ClientConn  // to a generator elsewhere
+	pids          map[string]int    // processes that /proc tells about
+	pprof         map[string]string // addresses of profiles
+	selfName      string            // name of this process; "" if it takes no part in the trial
 
 	closers []func() error
 }
 
-func (b *testbed) options(read string) target.Options {
+func (b *testbed) targetOptions(read string) target.Options {
 	s := &b.variant.Settings
 	o := s.Client
 	o.Read, o.Node = read, s.Node
@@ -46,9 +46,9 @@ func (b *testbed) options(read string) target.Options {
 	return o
 }
 
-// whileAlive returns a context that ends when a server does, with the reason as its cause. With planned events, which
+// cancelOnServerExit returns a context that ends when a server does, with the reason as its cause. With planned events, which
 // may end servers, it ends with ctx.
-func (b *testbed) whileAlive(ctx context.Context, planned bool) (context.Context, func()) {
+func (b *testbed) cancelOnServerExit(ctx context.Context, planned bool) (context.Context, func()) {
 	alive, end := context.WithCancelCause(ctx)
 	if !planned {
 		for _, n := range b.nodes.Nodes() {

@@ -14,14 +14,14 @@ import (
 )
 
 // All variants of a block do the same operations. The next block has others.
-func TestBlocksHaveOneSeed(t *testing.T) {
+func TestSeedPerRepetition(t *testing.T) {
 	e, err := experiment.Parse([]byte("name: x\nceiling: none\nvary: {clients: [1, 2]}\n"), "x.yaml")
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
-	config := func(variant, block int) load.Config {
+	config := func(variant, repetition int) load.Config {
 		r := &runner{Options: Options{Experiment: e, Matrix: m, Seed: 5}}
-		measured := trial{testbed: testbed{r: r, variant: m.Variants[variant]}, job: job{block: block}}
+		measured := trial{testbed: testbed{runner: r, variant: m.Variants[variant]}, job: job{repetition: repetition}}
 		return measured.loadConfig()
 	}
 	one, two, later := config(0, 1), config(1, 1), config(1, 2)
@@ -29,10 +29,10 @@ func TestBlocksHaveOneSeed(t *testing.T) {
 	require.NotEqual(t, two.Seed, later.Seed, "%+v\n%+v\n%+v", one, two, later)
 }
 
-// TestWhileAlive: a node that ends by itself ends the trial, and is named.
-func TestWhileAlive(t *testing.T) {
+// TestCancelOnServerExit: a node that ends by itself ends the trial, and is named.
+func TestCancelOnServerExit(t *testing.T) {
 	b := testbed{nodes: clustertest.Start(t, cluster.Config{})}
-	alive, end := b.whileAlive(t.Context(), false)
+	alive, end := b.cancelOnServerExit(t.Context(), false)
 	defer end()
 	require.NoError(t, alive.Err())
 	require.NoError(t, b.nodes.Node(2).Kill())

@@ -24,8 +24,8 @@ import (
 // A trial waits so long for answers after its window. A service that can't keep up with a rate will not
 // catch up in a longer time, but a single answer may come late.
 const (
-	backlogTime = 2 * time.Second
-	drainTime   = 10 * time.Second
+	backlogTimeout = 2 * time.Second
+	drainTimeout   = 10 * time.Second
 )
 
 // trial is a trial under way: its record, its servers and its load.
@@ -33,52 +33,52 @@ type trial struct {
 	results.Trial // a failed one has no servers
 	testbed
 
-	job        job
-	generator  remote.Generator // this trial, or a process on another machine
-	target     target.Target    // of this trial's own load
-	keyPrefix  string           // separates this trial's keys from others in an external cluster
-	stored     storedKeys       // with that prefix
-	verifyTime time.Duration    // to read back keys without a history
-	cold       time.Duration    // that the service takes to get up to speed
+	job          job
+	generator    remote.Generator // this trial, or a process on another machine
+	target       target.Target    // of this trial's own load
+	keyPrefix    string           // separates this trial's keys from others in an external cluster
+	stored       storedKeys       // with that prefix
+	readBackTime time.Duration    // to read back keys without a history
+	extraWarmup  time.Duration    // that the service takes to get up to speed
 
-	before, after sample  // at the ends of the window
-	events        *events // nil without a plan
-	suspended     bool    // the servers were stopped between slices
+	before, after sample    // at the ends of the window
+	injector      *injector // nil without a plan
+	suspended     bool      // the servers were stopped between slices
 }
 
 // openTrial starts the cluster and the generator of a trial, and preloads keys to read. It returns
 // a failed trial if that does not work, or an error if the run has to end.
 func (r *runner) openTrial(ctx context.Context, j job, verifyTime time.Duration) (*trial, error) {
 	t := &trial{
-		job: j, verifyTime: verifyTime, testbed: testbed{
-			r: r, variant: r.Matrix.Variants[j.variant], self: results.ProcessShared,
+		job: j, readBackTime: verifyTime, testbed: testbed{
+			runner: r, variant: r.Matrix.Variants[j.variant], selfName: results.ProcessShared,
 			pids: map[string]int{}, pprof: map[string]string{},
 		},
 	}
-	r.showProgress(j, load.Interval{})
+	r.reportInterval(j, load.Interval{})
 	if j.kind == results.TrialSearch {
 		t.variant.Settings.Load.Rate = j.rate
 	}
 	t.Trial = results.Trial{
-		Variant: t.variant.ID, Block: j.block, Kind: j.kind, Started: time.Now(), Outcome: results.OutcomeOK,
+		Variant: t.variant.ID, Block: j.repetition, Kind: j.kind, Started: time.Now(), Outcome: results.OutcomeOK,
 	}
 	if j.kind == results.TrialSearch {
 		t.Clients = t.variant.Settings.Load.Clients
 	}
-	if problem, ok := r.permanent[t.Variant]; ok {
+	if problem, ok := r.permanentErrors[t.Variant]; ok {
 		t.Downgrade(results.OutcomeFailed, problem)
 		return t, nil
 	}
 	// A gate tells chance from a regression by trying again.
-	giveUp := j.block == 0 || j.block > results.GiveUpAfter && r.MaxRegression == 0
+	giveUp := j.repetition == 0 || j.repetition > results.GiveUpAfter && r.MaxRegression == 0
 	if problem := r.run.FailedVariants()[t.Variant]; problem != "" && giveUp {
 		t.Downgrade(results.OutcomeFailed, problem)
 		return t, nil
 	}
-	r.unstarted++
+	r.failedStarts++
 	err := t.prepare(ctx)
 	if err == nil {
-		r.unstarted = 0
+		r.failedStarts = 0
 		return t, nil
 	}
 	err = errors.Join(err, t.close())
@@ -88,8 +88,8 @@ func (r *runner) openTrial(ctx context.Context, j job, verifyTime time.Duration)
 	case errors.Is(err, ErrSpaceLimit):
 		return nil, err
 	case load.IsPermanent(err): // it says nothing about the other variants
-		r.unstarted = 0
-	case r.unstarted == 3:
+		r.failedStarts = 0
+	case r.failedStarts == 3:
 		return nil, fmt.Errorf("three starts in a row failed; the last: %s: %w", t.variant.Name, err)
 	}
 	t.fail(err)
@@ -100,15 +100,15 @@ func (r *runner) openTrial(ctx context.Context, j job, verifyTime time.Duration)
 func (t *trial) fail(err error) {
 	t.Downgrade(results.OutcomeFailed, err.Error())
 	if load.IsPermanent(err) {
-		t.r.permanent[t.Variant] = err.Error()
+		t.runner.permanentErrors[t.Variant] = err.Error()
 	}
 }
 
-// hopeless returns an error if all measured variants have failed permanently.
-func (r *runner) hopeless() error {
+// checkAllFailed returns an error if all measured variants have failed permanently.
+func (r *runner) checkAllFailed() error {
 	var first error
 	for _, v := range r.run.Measured() {
-		problem, failed := r.permanent[v.ID]
+		problem, failed := r.permanentErrors[v.ID]
 		if !failed {
 			return nil
 		}
@@ -117,9 +117,9 @@ func (r *runner) hopeless() error {
 	return first
 }
 
-// startLimit returns how long the servers may take to start, and to show progress with the preload.
-func (t *trial) startLimit() time.Duration {
-	s, limit := &t.variant.Settings, startTime
+// startTimeout returns how long the servers may take to start, and to show progress with the preload.
+func (t *trial) startTimeout() time.Duration {
+	s, limit := &t.variant.Settings, startTimeout
 	if s.Cluster.Topology == cluster.Kubernetes {
 		limit = cluster.StartTime
 	}
@@ -129,23 +129,23 @@ func (t *trial) startLimit() time.Duration {
 func (t *trial) prepare(ctx context.Context) error {
 	s := &t.variant.Settings
 	run := ctx
-	ctx, cancel := context.WithTimeout(ctx, t.startLimit())
+	ctx, cancel := context.WithTimeout(ctx, t.startTimeout())
 	defer cancel()
 	if !s.InProcess() {
-		t.self = results.ProcessGenerator
+		t.selfName = results.ProcessGenerator
 	}
 	err := t.start(ctx)
 	if err == nil {
 		err = t.unlessServerExits(ctx, t.connect)
 	}
-	if err == nil && t.sharesStore() {
+	if err == nil && t.usesExternalStore() {
 		t.claimKeys(run)
 	}
 	if err == nil {
 		err = t.unlessServerExits(run, t.preload)
 	}
 	if err == nil {
-		err = t.awaitSpeed(run)
+		err = t.ensureWarm(run)
 	}
 	// Otherwise this trial would collect the garbage of the one before.
 	runtime.GC()
@@ -154,7 +154,7 @@ func (t *trial) prepare(ctx context.Context) error {
 
 // unlessServerExits calls do with a context that ends when a server exits, and then returns that as the error.
 func (t *trial) unlessServerExits(ctx context.Context, do func(context.Context) error) error {
-	alive, end := t.whileAlive(ctx, false)
+	alive, end := t.cancelOnServerExit(ctx, false)
 	defer end()
 	err := do(alive)
 	if err != nil && ctx.Err() == nil && alive.Err() != nil {
@@ -165,43 +165,43 @@ func (t *trial) unlessServerExits(ctx context.Context, do func(context.Context) 
 
 // connect connects the generator to servers that have started.
 func (t *trial) connect(ctx context.Context) error {
-	if t.system.Open == nil && !t.sharesStore() {
-		if err := t.awaitAnswer(ctx); err != nil {
+	if t.system.Open == nil && !t.usesExternalStore() {
+		if err := t.waitUntilServing(ctx); err != nil {
 			return err
 		}
 	}
 	return t.openGenerator(ctx)
 }
 
-func (t *trial) works() bool { return t.Outcome != results.OutcomeFailed }
+func (t *trial) isRunnable() bool { return t.Outcome != results.OutcomeFailed }
 
 // measure runs the trials of a turn and records them. An error ends the run; problems of one trial
 // are recorded in it.
-func (r *runner) measure(ctx context.Context, turn []job) error {
-	if err := r.measureTurn(ctx, turn); err != nil {
+func (r *runner) measure(ctx context.Context, group []job) error {
+	if err := r.measureGroup(ctx, group); err != nil {
 		return err
 	}
-	return r.hopeless()
+	return r.checkAllFailed()
 }
 
-func (r *runner) measureTurn(ctx context.Context, turn []job) error {
-	defer r.setProcess(turn)()
-	if nodes, _ := needs(r.Matrix, turn); nodes > 0 {
+func (r *runner) measureGroup(ctx context.Context, group []job) error {
+	defer r.configureRuntime(group)()
+	if nodes, _ := requiredResources(r.Matrix, group); nodes > 0 {
 		r.nodeMemory = memoryForNodes(r.run.Environment.MemoryB) / setting.Size(nodes)
 	}
-	r.began, r.underWay, r.errors = time.Now(), len(turn), 0
-	if len(turn) > 1 {
-		return r.measureSideBySide(ctx, turn)
+	r.groupStart, r.groupSize, r.groupErrors = time.Now(), len(group), 0
+	if len(group) > 1 {
+		return r.measureInterleaved(ctx, group)
 	}
-	verify := verifyTime
-	if r.Objective != nil { // of many trials
-		verify = sliceVerifyTime
+	verify := defaultReadBackTime
+	if r.SLO != nil { // of many trials
+		verify = shortReadBackTime
 	}
-	t, err := r.openTrial(ctx, turn[0], verify)
+	t, err := r.openTrial(ctx, group[0], verify)
 	if err != nil {
 		return err
 	}
-	if t.works() {
+	if t.isRunnable() {
 		err = t.measureWindow(ctx)
 	}
 	return r.record(ctx, t, err)
@@ -224,21 +224,21 @@ func (r *runner) record(ctx context.Context, t *trial, err error) error {
 		t.Downgrade(results.OutcomeInvalid, err.Error())
 	}
 	if t.Rate = t.job.rate; t.Rate > 0 {
-		if met, err := r.Objective.Met(&t.Trial); err == nil {
+		if met, err := r.SLO.Met(&t.Trial); err == nil {
 			t.Met = &met
 		}
 	}
 	r.run.Trials = append(r.run.Trials, t.Trial)
 	r.run.TrialsCompleted = len(r.run.Trials)
-	return r.Folder.Write(r.run)
+	return r.Dir.Write(r.run)
 }
 
 // measureWindow runs the load in one window, with the planned events and profiles.
 func (t *trial) measureWindow(ctx context.Context) (err error) {
-	var capture *capture
-	task := t.task(remote.Measure, t.loadConfig())
+	var capture *profiler
+	task := t.newTask(remote.Measure, t.loadConfig())
 	if t.job.kind == results.TrialProfile {
-		if capture, err = t.newCapture(ctx, task.Load.Duration); err != nil {
+		if capture, err = t.newProfiler(ctx, task.Load.Duration); err != nil {
 			return err
 		}
 	}
@@ -248,13 +248,13 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	task.OnInterval = func(iv load.Interval) {
 		if begin := time.Now(); iv.BeginsWindow() {
 			if capture != nil {
-				capture.begin(watching)
+				capture.start(watching)
 			}
-			window.Go(func() { t.watch(watching, begin, task.Load.Duration) })
+			window.Go(func() { t.monitorWindow(watching, begin, task.Load.Duration) })
 		}
-		t.r.showProgress(t.job, iv)
+		t.runner.reportInterval(t.job, iv)
 	}
-	alive, end := t.whileAlive(ctx, t.variant.Settings.Events != nil)
+	alive, end := t.cancelOnServerExit(ctx, t.variant.Settings.Events != nil)
 	defer end()
 	made, err := t.generator.Run(alive, task)
 	if err != nil {
@@ -270,24 +270,24 @@ func (t *trial) measureWindow(ctx context.Context) (err error) {
 	}
 	t.evaluate(made.Recording)
 	if capture != nil {
-		if err := capture.end(ctx, &t.Trial); err != nil {
+		if err := capture.finish(ctx, &t.Trial); err != nil {
 			t.Warn(err.Error())
 		}
 	}
 	return t.decideOutcome(ctx, made.Recording)
 }
 
-// watch samples all counters at both ends of a window, and carries out the planned events. These
+// monitorWindow samples all counters at both ends of a window, and carries out the planned events. These
 // follow the first sample, which would wait for a paused node.
-func (t *trial) watch(ctx context.Context, begin time.Time, length time.Duration) {
+func (t *trial) monitorWindow(ctx context.Context, begin time.Time, length time.Duration) {
 	window, end := context.WithDeadline(ctx, begin.Add(length))
 	defer end()
 	t.before = t.sample(ctx)
 	if plan := t.variant.Settings.Events; len(plan) > 0 {
-		recovery, stop := context.WithDeadline(ctx, begin.Add(length+t.recoveryTime()))
+		recovery, stop := context.WithDeadline(ctx, begin.Add(length+t.recoveryTimeout()))
 		defer stop()
-		t.events = startEvents(window, recovery, begin, &t.testbed, plan, t.variant.Settings.Node.Faults())
-		defer func() { <-t.events.done }()
+		t.injector = startInjector(window, recovery, begin, &t.testbed, plan, t.variant.Settings.Node.Faults())
+		defer func() { <-t.injector.done }()
 	}
 	if <-window.Done(); ctx.Err() == nil {
 		t.after = t.sample(ctx)
@@ -302,8 +302,8 @@ func (t *trial) evaluate(rec *load.Recording) {
 	if rec.Operations > 0 {
 		t.BytesPerS = t.OpsPerS * float64(rec.ValueBytes) / float64(rec.Operations)
 	}
-	t.SetLatencies(rec, t.r.Objective)
-	for _, revision := range rec.Acked {
+	t.SetLatencies(rec, t.runner.SLO)
+	for _, revision := range rec.AckedRevisions {
 		if revision > 0 && !t.system.Echoes { // an echo server stores nothing
 			t.AckedKeys++
 		}
@@ -318,18 +318,18 @@ func (t *trial) evaluate(rec *load.Recording) {
 		t.UptimeS = t.after.at.Sub(t.Started).Seconds()
 	}
 	t.Processes, t.Counters = t.after.since(t.before)
-	t.Stages = stagesBetween(t.before.stages, t.after.stages, t.maxStage(rec))
-	if t.events != nil {
-		t.events.record(&t.Trial)
+	t.Stages = stagesBetween(t.before.stages, t.after.stages, t.maxStageDuration(rec))
+	if t.injector != nil {
+		t.injector.record(&t.Trial)
 	}
-	measureOutage(&t.Trial, rec)
+	measureDowntime(&t.Trial, rec)
 	t.includeOverrun(rec)
 }
 
 // includeOverrun lets the maximum latency cover the operations that a closed loop had in flight at the end of its
 // window. Otherwise a stall that outlasts the window would show in no latency.
 func (t *trial) includeOverrun(rec *load.Recording) {
-	for kind, overrun := range rec.Overrun {
+	for kind, overrun := range rec.MaxOverrun {
 		for _, name := range []string{load.Kind(kind).String(), "all"} {
 			if l, ok := t.Response[name]; ok && int64(overrun) > l.MaxNs {
 				l.MaxNs = int64(overrun)
@@ -340,12 +340,12 @@ func (t *trial) includeOverrun(rec *load.Recording) {
 	}
 }
 
-// maxStage returns the longest duration that counts in the nodes' histograms; 0 for no limit.
+// maxStageDuration returns the longest duration that counts in the nodes' histograms; 0 for no limit.
 //
 // A follower outside the quorum may still be receiving an entry when its cluster is suspended between two slices. Its
 // clock runs on, so that step seems to last as long as the slices of all other clusters. No operation of the load spans
 // a suspension, and a step that outlasts the slowest operation can't be a part of any.
-func (t *trial) maxStage(rec *load.Recording) time.Duration {
+func (t *trial) maxStageDuration(rec *load.Recording) time.Duration {
 	if !t.suspended {
 		return 0
 	}
@@ -356,12 +356,12 @@ func (t *trial) maxStage(rec *load.Recording) time.Duration {
 // acknowledged writes back even if the trial failed: such trials are the most likely to lose writes.
 func (t *trial) decideOutcome(ctx context.Context, rec *load.Recording) error {
 	// Planned events may interrupt the service until after the window.
-	if t.Operations == 0 || t.stuck() && t.events == nil {
-		t.Downgrade(results.OutcomeFailed, t.problem(ctx, rec))
+	if t.Operations == 0 || t.isStalled() && t.injector == nil {
+		t.Downgrade(results.OutcomeFailed, t.describeFailure(ctx, rec))
 	} else {
 		if t.Kind == results.TrialMeasured {
 			t.Hlog = fmt.Sprintf("%s-b%d.hlog", t.Variant, t.Block)
-			if err := t.r.Folder.Create(t.Hlog, rec.WriteHlog); err != nil {
+			if err := t.runner.Dir.Create(t.Hlog, rec.WriteHlog); err != nil {
 				return err
 			}
 		}
@@ -370,27 +370,27 @@ func (t *trial) decideOutcome(ctx context.Context, rec *load.Recording) error {
 	return t.verify(ctx, rec)
 }
 
-// stuck reports whether the service stopped answering or fell behind: half of the clients wait for an
+// isStalled reports whether the service stopped answering or fell behind: half of the clients wait for an
 // answer, or more than 1 % of the operations have none. Fewer count as failed operations.
-func (t *trial) stuck() bool {
+func (t *trial) isStalled() bool {
 	l, unanswered := &t.variant.Settings.Load, t.Unanswered
 	return unanswered > 0 && (2*unanswered >= uint64(l.Clients) || 100*unanswered > t.Operations)
 }
 
-func unanswered(operations uint64) string {
-	return fmt.Sprintf("%s had no answer %v after the window", results.Plural(int(operations), "operation"), backlogTime)
+func formatUnfinished(operations uint64) string {
+	return fmt.Sprintf("%s had no answer %v after the window", results.Plural(int(operations), "operation"), backlogTimeout)
 }
 
-// problem explains why a variant failed in a window, as far as is known.
-func (t *trial) problem(ctx context.Context, rec *load.Recording) string {
-	problem, rate := unanswered(rec.Unfinished), t.variant.Settings.Load.Rate
+// describeFailure explains why a variant failed in a window, as far as is known.
+func (t *trial) describeFailure(ctx context.Context, rec *load.Recording) string {
+	problem, rate := formatUnfinished(rec.Unfinished), t.variant.Settings.Load.Rate
 	switch {
-	case rec.Operations+rec.Warmup == 0, rec.Operations == 0 && rate == 0:
+	case rec.Operations+rec.WarmupOperations == 0, rec.Operations == 0 && rate == 0:
 		problem = "no operation was acknowledged"
 	case rate > 0: // the window may have had answers only to operations from before
 		problem = fmt.Sprintf("%s cannot keep up with %s operations per second: %s",
 			results.Plural(t.variant.Settings.Load.Clients, "client"), experiment.Plain(rate), problem)
-		if advice := t.tooFewClients(); advice != "" {
+		if advice := t.clientLimitAdvice(); advice != "" {
 			problem += "; " + advice
 		}
 	}
@@ -399,13 +399,13 @@ func (t *trial) problem(ctx context.Context, rec *load.Recording) string {
 		for _, code := range slices.Sorted(maps.Keys(rec.ErrorsByCode)) {
 			codes = append(codes, fmt.Sprintf("%s %d", code, rec.ErrorsByCode[code]))
 		}
-		problem += " (" + strings.Join(codes, ", ") + "): " + rec.Failure
+		problem += " (" + strings.Join(codes, ", ") + "): " + rec.FirstError
 	}
-	return t.withCause(ctx, problem)
+	return t.appendNodeProblem(ctx, problem)
 }
 
-// withCause adds to a problem what a node says of itself.
-func (t *trial) withCause(ctx context.Context, problem string) string {
+// appendNodeProblem adds to a problem what a node says of itself.
+func (t *trial) appendNodeProblem(ctx context.Context, problem string) string {
 	for _, n := range t.nodes.Nodes() {
 		if t.observe == nil {
 			break

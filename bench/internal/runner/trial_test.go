@@ -33,9 +33,9 @@ func execute(t *testing.T, source string, change func(*Options)) *results.Run {
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
-	folder, err := results.CreateFolder(filepath.Join(t.TempDir(), "run"))
+	dir, err := results.CreateFolder(filepath.Join(t.TempDir(), "run"))
 	require.NoError(t, err)
-	o := Options{Experiment: e, Matrix: m, Folder: folder, ID: "test", Seed: 1}
+	o := Options{Experiment: e, Matrix: m, Dir: dir, ID: "test", Seed: 1}
 	if change != nil {
 		change(&o)
 	}
@@ -64,10 +64,10 @@ func TestKeysAreDeleted(t *testing.T) {
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)
 		require.NoError(t, err)
-		folder, err := results.CreateFolder(filepath.Join(t.TempDir(), "run"))
+		dir, err := results.CreateFolder(filepath.Join(t.TempDir(), "run"))
 		require.NoError(t, err)
 		ctx, interrupt := context.WithCancel(t.Context())
-		run, err := Execute(ctx, Options{Experiment: e, Matrix: m, Folder: folder, Endpoints: c.Endpoints(), Progress: func(p *Progress) {
+		run, err := Execute(ctx, Options{Experiment: e, Matrix: m, Dir: dir, Endpoints: c.Endpoints(), Progress: func(p *Progress) {
 			if interrupted && p.Interval.Operations > 0 {
 				interrupt()
 			}
@@ -81,17 +81,17 @@ func TestKeysAreDeleted(t *testing.T) {
 	store.View().Scan(nil, nil, func(i kv.Item) bool { return assert.Equal(t, "precious", string(i.Value)) })
 }
 
-// unwilling deletes only after some refusals, as a slow store does.
-type unwilling struct {
+// rejectingStore deletes only after some refusals, as a slow store does.
+type rejectingStore struct {
 	slowStore
-	refusals int
+	rejections int
 }
 
-func (s *unwilling) DeletePrefix(_ context.Context, prefix []byte) error {
+func (s *rejectingStore) DeletePrefix(_ context.Context, prefix []byte) error {
 	s.Lock()
 	defer s.Unlock()
-	if s.refusals > 0 {
-		s.refusals--
+	if s.rejections > 0 {
+		s.rejections--
 		return errors.New("too slow")
 	}
 	maps.DeleteFunc(s.values, func(key string, _ []byte) bool { return strings.HasPrefix(key, string(prefix)) })
@@ -100,8 +100,8 @@ func (s *unwilling) DeletePrefix(_ context.Context, prefix []byte) error {
 
 // Keys that a trial can't delete are deleted at the end of the run. If that fails too, one warning says how to.
 func TestKeysAreDeletedLater(t *testing.T) {
-	for refusals, left := range map[int]bool{1: false, 2: true} {
-		store := &unwilling{slowStore{values: map[string][]byte{"foreign": nil}}, refusals}
+	for rejections, left := range map[int]bool{1: false, 2: true} {
+		store := &rejectingStore{slowStore{values: map[string][]byte{"foreign": nil}}, rejections}
 		addSystem(t, target.System{
 			DeleteCommand: "del PREFIX*",
 			Connect:       func(context.Context, target.Connection) (target.Client, error) { return store, nil },
@@ -128,7 +128,7 @@ func TestKeysAreDeletedLater(t *testing.T) {
 // A planned outage may last beyond the end of the window. The trial then still has figures, counts
 // unanswered operations as failed, and cannot read keys back. The window is longer than any stall
 // of a busy machine.
-func TestOutageBeyondTheWindow(t *testing.T) {
+func TestDowntimeBeyondWindow(t *testing.T) {
 	testutil.Slow(t)
 	run := execute(t, "name: x\nceiling: none\nmetric: outage-ns\n"+
 		"fixed: {keys: 10, clients: 8, rate: 200, events: kill 1 at 2520ms; kill 2 at 2520ms}\nmeasure: {warmup: 0s, duration: 5s, repetitions: 1, profile-duration: 0s}\n", nil)
@@ -138,7 +138,7 @@ func TestOutageBeyondTheWindow(t *testing.T) {
 	require.Len(t, trial.Events, 2)
 	// Without a majority nobody is served until the window ends.
 	least := time.Duration((trial.WindowS - trial.Events[1].OffsetS - 0.25) * float64(time.Second))
-	if d := time.Duration(trial.OutageNs); d < least || d > 5*time.Second+backlogTime {
+	if d := time.Duration(trial.OutageNs); d < least || d > 5*time.Second+backlogTimeout {
 		t.Errorf("outage %v, at least %v are expected", d, least)
 	}
 	assert.True(t, trial.Censored(results.MetricOutage))
@@ -198,13 +198,13 @@ func TestTrialsThatFailAreVerified(t *testing.T) {
 	}
 }
 
-// speechless answers the first operation only.
-type speechless struct{ asked atomic.Int64 }
+// hangingTarget answers the first operation only.
+type hangingTarget struct{ calls atomic.Int64 }
 
-func (s *speechless) Open(context.Context, int) (load.Sender, error) { return s.Do, nil }
+func (s *hangingTarget) Open(context.Context, int) (load.Sender, error) { return s.Do, nil }
 
-func (s *speechless) Do(ctx context.Context, _ *load.Op) load.Result {
-	if s.asked.Add(1) == 1 {
+func (s *hangingTarget) Do(ctx context.Context, _ *load.Op) load.Result {
+	if s.calls.Add(1) == 1 {
 		return load.Result{}
 	}
 	<-ctx.Done()
@@ -212,13 +212,13 @@ func (s *speechless) Do(ctx context.Context, _ *load.Op) load.Result {
 }
 
 // In percentiles, operations without an answer take longer than all others.
-func TestRecord(t *testing.T) {
+func TestUnfinishedOperationsCountInPercentiles(t *testing.T) {
 	rec, err := load.Run(t.Context(), load.Config{
 		Clients: 2, Keys: 10, ValueSize: 8,
-		Duration: 500 * time.Millisecond, Drain: time.Millisecond,
-	}, &speechless{}, nil)
+		Duration: 500 * time.Millisecond, DrainTimeout: time.Millisecond,
+	}, &hangingTarget{}, nil)
 	require.NoError(t, err)
-	trial := &trial{testbed: testbed{r: &runner{}, system: &target.System{}}}
+	trial := &trial{testbed: testbed{runner: &runner{}, system: &target.System{}}}
 	trial.evaluate(rec)
 	if all := trial.Response["all"]; trial.Operations != 1 || trial.Unanswered != 2 || all.P50Ns != results.FailedNs {
 		t.Errorf("%d answered, %d not: %+v", trial.Operations, trial.Unanswered, all)

@@ -18,16 +18,16 @@ import (
 )
 
 const (
-	verifyTime   = time.Second      // to read back keys without a history
-	historyKeys  = 64               // keys with a history per trial, with Options.Verify
-	historyTime  = 10 * time.Second // to check all histories of a trial
-	mostPictures = 3                // per trial; the JSON of every wrong history is saved
+	defaultReadBackTime = time.Second      // to read back keys without a history
+	historyKeys         = 64               // keys with a history per trial, with Options.Verify
+	historyCheckTimeout = 10 * time.Second // to check all histories of a trial
+	maxVisualizations   = 3                // per trial; the JSON of every wrong history is saved
 )
 
 // verify reads acknowledged keys back and checks the histories, these reads included. If the cluster
 // does not answer, the trial is unverified. Without planned events it is also invalid.
 func (t *trial) verify(ctx context.Context, rec *load.Recording) error {
-	if t.system.Echoes || t.forgets() || t.AckedKeys == 0 && len(rec.Histories) == 0 {
+	if t.system.Echoes || t.mayLoseData() || t.AckedKeys == 0 && len(rec.Histories) == 0 {
 		return nil // no write was acknowledged, or none has to last
 	}
 	if t.system.StaleReads {
@@ -40,13 +40,13 @@ func (t *trial) verify(ctx context.Context, rec *load.Recording) error {
 			rec.Histories[i].Accesses = slices.DeleteFunc(rec.Histories[i].Accesses, promisesNothing)
 		}
 	}
-	if err := t.readKeys(ctx, rec); err != nil {
+	if err := t.readBack(ctx, rec); err != nil {
 		t.Unverified = err.Error()
 		if len(t.variant.Settings.Events) == 0 {
 			t.Downgrade(results.OutcomeInvalid, "acknowledged writes could not be read back: "+t.Unverified)
 		}
 	}
-	if rec.Config.Sample == 0 {
+	if rec.Config.SampledKeys == 0 {
 		return nil
 	}
 	if t.system.Open == nil { // its answers tell no revisions
@@ -56,18 +56,18 @@ func (t *trial) verify(ctx context.Context, rec *load.Recording) error {
 			}
 		}
 	}
-	return checkHistories(&t.Trial, t.r.Folder, rec, historyTime)
+	return checkHistories(&t.Trial, t.runner.Dir, rec, historyCheckTimeout)
 }
 
-// readKeys reads keys back and records their number and any lost writes in the trial.
-func (t *trial) readKeys(ctx context.Context, rec *load.Recording) error {
-	if err := t.restoreMajority(ctx); err != nil {
+// readBack reads keys back and records their number and any lost writes in the trial.
+func (t *trial) readBack(ctx context.Context, rec *load.Recording) error {
+	if err := t.restoreQuorum(ctx); err != nil {
 		return err
 	}
-	task := t.fastTask(remote.ReadBack, rec.Config)
-	task.Keys, task.Must = keysToRead(rec)
-	task.Limit, task.Since = t.verifyTime, rec.Start
-	ctx, cancel := context.WithTimeout(ctx, startTime)
+	task := t.newBulkTask(remote.ReadBack, rec.Config)
+	task.Keys, task.MinKeys = keysToRead(rec)
+	task.TimeLimit, task.Since = t.readBackTime, rec.Start
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	read, err := t.generator.Run(ctx, task)
 	checkReadings(&t.Trial, rec, read.Readings)
@@ -82,7 +82,7 @@ func (t *trial) readKeys(ctx context.Context, rec *load.Recording) error {
 func checkReadings(t *results.Trial, rec *load.Recording, readings []load.Reading) {
 	histories, before := historiesByKey(rec), len(t.Violations)
 	for _, r := range readings {
-		acked := rec.Acked[r.Key]
+		acked := rec.AckedRevisions[r.Key]
 		if acked > 0 {
 			t.VerifiedKeys++
 		}
@@ -115,9 +115,9 @@ func historiesByKey(rec *load.Recording) map[int]*load.History {
 	return histories
 }
 
-// restoreMajority restarts killed nodes if the others are no majority. This needs storage wal: with
+// restoreQuorum restarts killed nodes if the others are no majority. This needs storage wal: with
 // storage memory the killed nodes have lost their data.
-func (b *testbed) restoreMajority(ctx context.Context) error {
+func (b *testbed) restoreQuorum(ctx context.Context) error {
 	s := &b.variant.Settings
 	if s.Cluster.Topology == cluster.External {
 		return nil
@@ -135,7 +135,7 @@ func (b *testbed) restoreMajority(ctx context.Context) error {
 	if s.Node.Storage != node.StorageWAL {
 		return fmt.Errorf("%d of %d nodes are left, no majority", left, s.Cluster.Nodes)
 	}
-	ctx, cancel := context.WithTimeout(ctx, startTime)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for _, id := range down {
 		if _, err := b.nodes.Restart(ctx, id); err != nil {
@@ -154,7 +154,7 @@ func (b *testbed) restoreMajority(ctx context.Context) error {
 func keysToRead(rec *load.Recording) (keys []int, must int) {
 	histories := historiesByKey(rec)
 	var others []int
-	for key, revision := range rec.Acked {
+	for key, revision := range rec.AckedRevisions {
 		switch {
 		case histories[key] != nil:
 			keys = append(keys, key)
@@ -168,7 +168,7 @@ func keysToRead(rec *load.Recording) (keys []int, must int) {
 }
 
 // checkHistories records in the trial whether its histories are linearizable, and saves wrong ones.
-func checkHistories(t *results.Trial, folder *results.Folder, rec *load.Recording, limit time.Duration) error {
+func checkHistories(t *results.Trial, dir *results.Folder, rec *load.Recording, limit time.Duration) error {
 	found := history.Check(rec.Histories, limit)
 	c := &results.HistoryCheck{
 		Keys: found.Keys, Operations: found.Operations, Unanswered: found.UnknownOutcomes, Undecided: len(found.TimedOut),
@@ -180,10 +180,10 @@ func checkHistories(t *results.Trial, folder *results.Folder, rec *load.Recordin
 	for i, place := range found.Violations {
 		h := rec.Histories[place]
 		name := fmt.Sprintf("histories/%s-b%d-key%d", t.Variant, t.Block, h.Key)
-		err := folder.Create(name+".json", func(w io.Writer) error { return json.NewEncoder(w).Encode(h) })
+		err := dir.Create(name+".json", func(w io.Writer) error { return json.NewEncoder(w).Encode(h) })
 		c.Files = append(c.Files, name+".json")
-		if err == nil && i < mostPictures {
-			err = folder.Create(name+".html", func(w io.Writer) error { return history.Visualize(w, h) })
+		if err == nil && i < maxVisualizations {
+			err = dir.Create(name+".html", func(w io.Writer) error { return history.Visualize(w, h) })
 			c.Files = append(c.Files, name+".html")
 		}
 		if err != nil {

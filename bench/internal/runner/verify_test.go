@@ -18,37 +18,39 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// kept is a target that stores a revision by key, some of them wrong.
-type kept struct {
+// revisionTarget is a target that stores a revision by key, some of them wrong.
+type revisionTarget struct {
 	revisions map[string]uint64
 	delay     time.Duration
 
-	mu    sync.Mutex
-	asked []string
+	mu        sync.Mutex
+	requested []string
 }
 
-func (k *kept) Open(context.Context, int) (load.Sender, error) { return (*keptSession)(k).Do, nil }
+func (k *revisionTarget) Open(context.Context, int) (load.Sender, error) {
+	return (*revisionSession)(k).Do, nil
+}
 
-type keptSession kept
+type revisionSession revisionTarget
 
-func (s *keptSession) Do(_ context.Context, op *load.Op) load.Result {
+func (s *revisionSession) Do(_ context.Context, op *load.Op) load.Result {
 	time.Sleep(s.delay)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	revision, ok := s.revisions[string(op.Key)]
-	s.asked = append(s.asked, string(op.Key))
+	s.requested = append(s.requested, string(op.Key))
 	return load.Result{ModRevision: revision, Found: ok, Value: []byte("v")}
 }
 
-// acknowledged returns a recording and a target with the same keys. Key i was acknowledged at
+// newAckedRecording returns a recording and a target with the same keys. Key i was acknowledged at
 // revision i+1; key 0 was never written.
-func acknowledged(keys int) (*load.Recording, *kept) {
+func newAckedRecording(keys int) (*load.Recording, *revisionTarget) {
 	r := &load.Recording{Config: load.Config{Clients: 2}, Start: time.Now()}
-	k := &kept{revisions: map[string]uint64{}}
+	k := &revisionTarget{revisions: map[string]uint64{}}
 	for i := range keys {
-		r.Acked = append(r.Acked, 0)
+		r.AckedRevisions = append(r.AckedRevisions, 0)
 		if i > 0 {
-			r.Acked[i] = uint64(i + 1)
+			r.AckedRevisions[i] = uint64(i + 1)
 			k.revisions[string(r.Config.AppendKey(nil, i))] = uint64(i + 1)
 		}
 	}
@@ -69,14 +71,14 @@ func readBack(t *testing.T, rec *load.Recording, from load.Target, limit time.Du
 // Every acknowledged key is read once. An older revision is reported as a violation, a newer one is
 // not.
 func TestReadBack(t *testing.T) {
-	r, k := acknowledged(1000)
+	r, k := newAckedRecording(1000)
 	k.revisions["0000000000000100"]-- // a write was lost
 	delete(k.revisions, "0000000000000200")
 	k.revisions["0000000000000300"]++ // somebody wrote later
 	trial := readBack(t, r, k, time.Minute)
-	slices.Sort(k.asked)
-	if trial.VerifiedKeys != 999 || len(slices.Compact(k.asked)) != 999 {
-		t.Errorf("%d keys read, %d of them once", trial.VerifiedKeys, len(slices.Compact(k.asked)))
+	slices.Sort(k.requested)
+	if trial.VerifiedKeys != 999 || len(slices.Compact(k.requested)) != 999 {
+		t.Errorf("%d keys read, %d of them once", trial.VerifiedKeys, len(slices.Compact(k.requested)))
 	}
 	slices.Sort(trial.Violations)
 	want := []string{
@@ -91,7 +93,7 @@ func TestReadBack(t *testing.T) {
 // If no time is left, all keys with a history are still read, and only keys that were read count as
 // verified.
 func TestReadBackWithoutTime(t *testing.T) {
-	r, k := acknowledged(1000)
+	r, k := newAckedRecording(1000)
 	k.delay = time.Millisecond
 	for key := 0; key < 1000; key += 100 {
 		r.Histories = append(r.Histories, load.History{Key: key})
@@ -104,53 +106,55 @@ func TestReadBackWithoutTime(t *testing.T) {
 	for _, h := range r.Histories {
 		require.Equal(t, 1, len(h.Accesses), "key %d was read %d times", h.Key, len(h.Accesses))
 		a := h.Accesses[0]
-		if a.Kind != load.Get || a.Client < 2 || a.Return <= a.Call || a.Found != (h.Key > 0) || a.Revision != r.Acked[h.Key] {
+		if a.Kind != load.Get || a.Client < 2 || a.Return <= a.Call || a.Found != (h.Key > 0) || a.Revision != r.AckedRevisions[h.Key] {
 			t.Errorf("key %d: %+v", h.Key, a)
 		}
 	}
 }
 
-type failing struct{ *kept }
+type unreachableTarget struct{ *revisionTarget }
 
-func (f failing) Open(context.Context, int) (load.Sender, error) { return nil, errors.New("no node") }
+func (f unreachableTarget) Open(context.Context, int) (load.Sender, error) {
+	return nil, errors.New("no node")
+}
 
 func TestReadBackFails(t *testing.T) {
-	r, k := acknowledged(10)
-	_, err := load.ReadBack(t.Context(), r.Config, failing{k}, []int{1}, 0, time.Minute, r.Start)
+	r, k := newAckedRecording(10)
+	_, err := load.ReadBack(t.Context(), r.Config, unreachableTarget{k}, []int{1}, 0, time.Minute, r.Start)
 	assert.Error(t, err, "nothing could be read, and that is no error")
 }
 
 // Some keys are read back even if the time is over before the first.
 func TestReadBackReadsSomething(t *testing.T) {
-	r, k := acknowledged(1000)
+	r, k := newAckedRecording(1000)
 	trial := readBack(t, r, k, -time.Second)
 	assert.NotEqual(t, 0, trial.VerifiedKeys, "no key was read, and that is no error")
 }
 
 // A history that is not linearizable makes its trial invalid and is saved with a picture.
 func TestCheckHistories(t *testing.T) {
-	folder, err := results.CreateFolder(filepath.Join(t.TempDir(), "run"))
+	dir, err := results.CreateFolder(filepath.Join(t.TempDir(), "run"))
 	require.NoError(t, err)
-	lost := load.History{Key: 7, Cut: load.Never, Accesses: []load.Access{
-		{Kind: load.Put, Call: 1, Return: 2, Revision: 5, Value: 1}, {Kind: load.Get, Call: 3, Return: 4},
+	lost := load.History{Key: 7, TruncatedAt: load.Never, Accesses: []load.Access{
+		{Kind: load.Put, Call: 1, Return: 2, Revision: 5, ValueHash: 1}, {Kind: load.Get, Call: 3, Return: 4},
 	}}
-	fine := load.History{Key: 8, Cut: load.Never, Accesses: []load.Access{lost.Accesses[0], {Kind: load.Get, Call: 3, Return: 4, Revision: 5, Found: true, Value: 1}}}
+	fine := load.History{Key: 8, TruncatedAt: load.Never, Accesses: []load.Access{lost.Accesses[0], {Kind: load.Get, Call: 3, Return: 4, Revision: 5, Found: true, ValueHash: 1}}}
 	rec := &load.Recording{Histories: []load.History{fine, lost}}
 	trial := results.Trial{Variant: "v03", Block: 2, Outcome: results.OutcomeOK}
-	require.NoError(t, checkHistories(&trial, folder, rec, time.Minute))
+	require.NoError(t, checkHistories(&trial, dir, rec, time.Minute))
 	files := []string{"histories/v03-b2-key7.json", "histories/v03-b2-key7.html"}
 	assert.NotEqualValues(t, results.OutcomeOK, trial.Outcome)
 	assert.Len(t, trial.Violations, 1)
 	assert.Contains(t, trial.Problem, "key 0000000000000007: its 2 operations are not linearizable")
 	assert.Equal(t, files, trial.Histories.Files)
 	for _, name := range files {
-		info, err := os.Stat(filepath.Join(folder.Dir, name))
+		info, err := os.Stat(filepath.Join(dir.Dir, name))
 		require.NoError(t, err, "%s", name)
 		require.NotEqualValues(t, 0, info.Size(), "%s", name)
 	}
 	// Without time to check, the trial gets a warning but no violation.
 	trial = results.Trial{Outcome: results.OutcomeOK}
-	require.NoError(t, checkHistories(&trial, folder, rec, 0))
+	require.NoError(t, checkHistories(&trial, dir, rec, 0))
 	if trial.Outcome != results.OutcomeOK || trial.Histories.Undecided != 2 || !strings.HasPrefix(trial.Warning, "2 of 2 histories could not be checked") {
 		t.Errorf("got %+v, %+v", trial, trial.Histories)
 	}

@@ -18,9 +18,9 @@ import (
 	"raftlab/internal/timer"
 )
 
-// awaitAnswer waits until a started service has answered a put: its port may be open long before.
-func (t *trial) awaitAnswer(ctx context.Context) error {
-	task := t.task(remote.Preload, t.loadConfig())
+// waitUntilServing waits until a started service has answered a put: its port may be open long before.
+func (t *trial) waitUntilServing(ctx context.Context) error {
+	task := t.newTask(remote.Preload, t.loadConfig())
 	task.Load.Clients, task.Load.Keys = 1, 1
 	for last := error(nil); ; {
 		on, err := target.New(task.Target, task.Options)
@@ -38,26 +38,28 @@ func (t *trial) awaitAnswer(ctx context.Context) error {
 			last = err
 		}
 		// If it never answers, one trial is enough to find out.
-		if t.r.unstarted > 1 || timer.Sleep(ctx, 100*time.Millisecond) != nil {
+		if t.runner.failedStarts > 1 || timer.Sleep(ctx, 100*time.Millisecond) != nil {
 			return fmt.Errorf("target %s does not answer: %w. If it needs more time, set StartTime of its System", t.system.Name, last)
 		}
 	}
 }
 
 // A compiler at run time or a cache may take seconds before it shows any effect.
-const shortestLook, longestLook = 16, 60 // intervals
+const minWarmupIntervals, maxWarmupIntervals = 16, 60 // intervals
 
-var speedInterval = 500 * time.Millisecond // tests shorten it
+var warmupInterval = 500 * time.Millisecond // tests shorten it
 
-// warmup is what a run has learned about the time that servers of one kind take to reach their full speed.
-type warmup struct {
-	took []time.Duration // by each start that was watched
-	// unsettled tells that all of these were still getting faster when the watch ended.
-	unsettled bool
+// warmupEstimate is what a run has learned about the time that servers of one kind take to reach their full speed.
+type warmupEstimate struct {
+	durations []time.Duration // by each start that was watched
+	// neverSteady tells that all of these were still getting faster when the watch ended.
+	neverSteady bool
 }
 
-// known reports whether enough starts were watched. Noise can look like a slow start, so a second one has to confirm it.
-func (w warmup) known() bool { return len(w.took) == 2 || slices.Contains(w.took, 0) }
+// isConclusive reports whether enough starts were watched. Noise can look like a slow start, so a second one has to confirm it.
+func (w warmupEstimate) isConclusive() bool {
+	return len(w.durations) == 2 || slices.Contains(w.durations, 0)
+}
 
 // warmupKey names the variants that share what is learned about their warm-up. It is empty for those that need only
 // the experiment's warm-up: the build of raftkv that comes with raftbench has no just-in-time compiler and no cache.
@@ -77,21 +79,21 @@ func warmupKey(m *experiment.Matrix, v *experiment.Variant) string {
 	return v.ID
 }
 
-// watchTime returns the least time that a run spends on learning warm-ups.
-func watchTime(m *experiment.Matrix, measure experiment.Measure) time.Duration {
+// minCalibrationTime returns the least time that a run spends on learning warm-ups.
+func minCalibrationTime(m *experiment.Matrix, measure experiment.Measure) time.Duration {
 	keys := map[string]bool{}
 	for i := range m.Variants {
 		if key := warmupKey(m, &m.Variants[i]); key != "" && !measure.Exact {
 			keys[key] = true
 		}
 	}
-	return time.Duration(len(keys)) * shortestLook * speedInterval
+	return time.Duration(len(keys)) * minWarmupIntervals * warmupInterval
 }
 
-// awaitSpeed makes sure that a trial's servers are warm when they are measured. The first servers of each variant run
+// ensureWarm makes sure that a trial's servers are warm when they are measured. The first servers of each variant run
 // the load until they stop getting faster, and those of later trials are warmed up for as long.
-func (t *trial) awaitSpeed(ctx context.Context) error {
-	r := t.r
+func (t *trial) ensureWarm(ctx context.Context) error {
+	r := t.runner
 	key := warmupKey(r.Matrix, &t.variant)
 	if key == "" {
 		return nil
@@ -99,27 +101,27 @@ func (t *trial) awaitSpeed(ctx context.Context) error {
 	if m := r.Experiment.Measure; m.Exact {
 		warning := fmt.Sprintf("warmup=%v was given, so nothing checked that the servers were warm by then; "+
 			"without it, each variant runs until its speed is steady", m.Warmup)
-		if m.Warmup < shortestLook*speedInterval && !slices.Contains(r.run.Warnings, warning) {
+		if m.Warmup < minWarmupIntervals*warmupInterval && !slices.Contains(r.run.Warnings, warning) {
 			r.warn(warning)
 		}
 		return nil
 	}
 	w := r.warmups[key]
-	if w.known() {
-		t.cold = r.extraWarmup(key)
+	if w.isConclusive() {
+		t.extraWarmup = r.extraWarmup(key)
 	} else {
-		took, steady, err := t.watchSpeed(ctx)
+		took, steady, err := t.detectSteadyState(ctx)
 		if err != nil {
 			return err
 		}
 		if steady && t.keyPrefix != "" { // these servers stay warm
 			took = 0
 		}
-		w.unsettled = !steady && (len(w.took) == 0 || w.unsettled)
-		w.took = append(w.took, took)
+		w.neverSteady = !steady && (len(w.durations) == 0 || w.neverSteady)
+		w.durations = append(w.durations, took)
 		r.warmups[key] = w
 	}
-	r.run.Variants[t.job.variant].Cold = w.unsettled
+	r.run.Variants[t.job.variant].Cold = w.neverSteady
 	return nil
 }
 
@@ -127,38 +129,38 @@ func (t *trial) awaitSpeed(ctx context.Context) error {
 // ages, with different amounts of data, may differ by more than the gate's limit.
 func (r *runner) extraWarmup(key string) (extra time.Duration) {
 	for other, w := range r.warmups {
-		if w.known() && (other == key || r.MaxRegression > 0) {
-			extra = max(extra, slices.Min(w.took))
+		if w.isConclusive() && (other == key || r.MaxRegression > 0) {
+			extra = max(extra, slices.Min(w.durations))
 		}
 	}
 	return extra
 }
 
-// watchSpeed runs the load until the servers have been at their full speed for as long as they took to reach it, and
-// returns the latter time. If that doesn't happen within longestLook, they are not steady.
-func (t *trial) watchSpeed(ctx context.Context) (took time.Duration, steady bool, err error) {
+// detectSteadyState runs the load until the servers have been at their full speed for as long as they took to reach it, and
+// returns the latter time. If that doesn't happen within maxWarmupIntervals, they are not steady.
+func (t *trial) detectSteadyState(ctx context.Context) (took time.Duration, steady bool, err error) {
 	cfg := t.loadConfig()
 	cfg.Warmup = 0
-	cfg.Duration = 4 * speedInterval
-	cfg.Interval = speedInterval
-	cfg.Sample = 0
-	cfg.Completions = 0
-	cfg.Recovery = 0
+	cfg.Duration = 4 * warmupInterval
+	cfg.Interval = warmupInterval
+	cfg.SampledKeys = 0
+	cfg.MaxCompletions = 0
+	cfg.RecoveryTimeout = 0
 	var times []time.Duration // median response times
 	for {
-		r, err := t.generator.Run(ctx, t.task(remote.Measure, cfg))
+		r, err := t.generator.Run(ctx, t.newTask(remote.Measure, cfg))
 		if err != nil {
 			return 0, false, err
 		}
 		for _, iv := range r.Recording.Intervals {
 			if !iv.Drain {
-				times = append(times, cmp.Or(iv.P50, speedInterval))
+				times = append(times, cmp.Or(iv.P50, warmupInterval))
 			}
 		}
-		intervals := settled(times)
+		intervals := steadyStateStart(times)
 		steady = 2*intervals <= len(times)
-		if steady && len(times) >= shortestLook || len(times) >= longestLook {
-			return time.Duration(intervals) * speedInterval, steady, nil
+		if steady && len(times) >= minWarmupIntervals || len(times) >= maxWarmupIntervals {
+			return time.Duration(intervals) * warmupInterval, steady, nil
 		}
 	}
 }
@@ -166,8 +168,8 @@ func (t *trial) watchSpeed(ctx context.Context) (took time.Duration, steady bool
 // Response times count as settled within a tolerance that follows their noise, between these shares.
 const minTolerance, maxTolerance = 0.05, 0.25
 
-// settled returns the number of intervals before response times were near those of the last quarter.
-func settled(times []time.Duration) int {
+// steadyStateStart returns the number of intervals before response times were near those of the last quarter.
+func steadyStateStart(times []time.Duration) int {
 	var steps []float64 // their median is the noise, even if the level changes
 	for i := range len(times) - 1 {
 		steps = append(steps, math.Abs(math.Log(float64(times[i+1])/float64(times[i]))))

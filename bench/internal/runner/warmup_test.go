@@ -17,7 +17,7 @@ import (
 )
 
 // The time until a service is fast is found in spite of noise, and no time is lost on one that is fast at once.
-func TestSettled(t *testing.T) {
+func TestSteadyStateStart(t *testing.T) {
 	repeat := func(ms time.Duration, n int) []time.Duration { return slices.Repeat([]time.Duration{ms}, n) }
 	for name, c := range map[string]struct {
 		times []time.Duration
@@ -31,7 +31,7 @@ func TestSettled(t *testing.T) {
 		"a step so late": {slices.Concat(repeat(300, 12), repeat(100, 4)), 12},
 		"slower":         {slices.Concat(repeat(100, 8), repeat(200, 8)), 0},
 	} {
-		assert.Equal(t, c.want, settled(c.times), name)
+		assert.Equal(t, c.want, steadyStateStart(c.times), name)
 	}
 }
 
@@ -54,9 +54,9 @@ func (s *coldStore) Put(ctx context.Context, key, value []byte) error {
 // Each repetition starts a service anew, and measures it once it answers and is as fast as it gets.
 func TestColdSystem(t *testing.T) {
 	testutil.Slow(t)
-	usual := speedInterval
-	t.Cleanup(func() { speedInterval = usual })
-	speedInterval = 150 * time.Millisecond
+	usual := warmupInterval
+	t.Cleanup(func() { warmupInterval = usual })
+	warmupInterval = 150 * time.Millisecond
 	var store *coldStore
 	var ages []time.Duration
 	addSystem(t, target.System{
@@ -88,10 +88,10 @@ func TestBuildsLearnTheirWarmup(t *testing.T) {
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
-	assert.Zero(t, watchTime(m, e.Measure))
+	assert.Zero(t, minCalibrationTime(m, e.Measure))
 
 	require.NoError(t, e.SetVary(results.ServerBinKey, []string{"/old/raftkv", "/new/raftkv"}))
 	m, err = experiment.Expand(e)
 	require.NoError(t, err)
-	assert.Equal(t, 2*shortestLook*speedInterval, watchTime(m, e.Measure))
+	assert.Equal(t, 2*minWarmupIntervals*warmupInterval, minCalibrationTime(m, e.Measure))
 }
