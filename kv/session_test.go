@@ -151,7 +151,7 @@ func largeBatch() Command {
 // A session without acknowledgements must not outgrow a snapshot record. Otherwise no
 // node could save or send its state.
 func TestAnswersOfASessionAreBoundedInBytes(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	s := NewStore()
 	id := openSession(t, s, 0, 100)
 	batch, sequence := largeBatch(), uint64(1)
@@ -180,7 +180,7 @@ func TestAnswersOfASessionAreBoundedInBytes(t *testing.T) {
 }
 
 func TestAnswersOfAllSessionsAreBoundedInBytes(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	s := NewStore()
 	apply(t, s, put("k", string(make([]byte, maxAnswerValues))))
 	commands := make([]Command, MaxSessionResponses)

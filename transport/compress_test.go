@@ -53,7 +53,7 @@ func inflated(t testing.TB, name string, b []byte) ([]byte, error) {
 // An incompressible frame of the size MaxFrameSize passes the limit, however gRPC splits it
 // into writes.
 func TestFrameLimit(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	rapid.Check(t, func(r *rapid.T) {
 		name := rapid.SampledFrom(compressions[1:]).Draw(r, "compression")
 		limit := rapid.OneOf(rapid.IntRange(MinReceiveLimit, 4096), rapid.IntRange(MinReceiveLimit, 3<<20)).Draw(r, "limit")

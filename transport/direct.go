@@ -96,7 +96,7 @@ func (l *lane) carrierOf(q queuedMessage) frameSender {
 		return l.sender
 	}
 	wouldOvertake := s.known.Load() < s.fence
-	if wouldOvertake || !l.fitsFastPath(q.size, s.fastPath.h2Conn.Room()) {
+	if wouldOvertake || !l.fitsFastPath(q.size, s.fastPath.h2Conn.Available()) {
 		return l.sender
 	}
 	return s.fastPath
@@ -106,7 +106,7 @@ func (l *lane) carrierOf(q queuedMessage) frameSender {
 // bytes without blocking.
 func (l *lane) fitsFastPath(size, room int) bool {
 	largestFrame := min(size, l.frameLimit())
-	if size > h2.RequestMax || largestFrame > l.limit { // chunking=reactive learns the limit from grpc-go's rejection
+	if size > h2.MaxRequestSize || largestFrame > l.limit { // chunking=reactive learns the limit from grpc-go's rejection
 		return false
 	}
 	if size > largestFrame {
@@ -127,7 +127,7 @@ func (l *lane) keepsWarm(m *pb.Message) bool {
 func (t *Transport) FastPathCredentials(
 	inner credentials.TransportCredentials, headerBytes, streams int,
 ) credentials.TransportCredentials {
-	limits := h2.Limits{MessageBytes: t.cfg.MaxMessageSize, HeaderBytes: headerBytes, Streams: streams}
+	limits := h2.Limits{MaxRecvMsgSize: t.cfg.MaxMessageSize, MaxHeaderListSize: headerBytes, MaxConcurrentStreams: streams}
 	return h2.Credentials(inner, &t.arrivals, limits)
 }
 
@@ -168,8 +168,8 @@ func (a *arrivals) answer() {
 	a.held, a.answered = slices.Delete(a.held, 0, len(a.held)), time.Now()
 }
 
-// Answer implements h2.Service.
-func (a *arrivals) Answer(c *h2.Call, head []byte) (message, tail []byte, err error) {
+// Respond implements h2.Service.
+func (a *arrivals) Respond(c *h2.Call, head []byte) (message, tail []byte, err error) {
 	err, _ = c.State.(error)
 	return head, nil, err
 }

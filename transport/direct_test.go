@@ -29,7 +29,7 @@ func TestDirect(t *testing.T) {
 				l.sendMu.Lock()
 				defer l.sendMu.Unlock()
 				s := l.sender.(*streamSender)
-				return s.fastPath == nil || s.fastPath.h2Conn.Room() > 0
+				return s.fastPath == nil || s.fastPath.h2Conn.Available() > 0
 			}
 			a.await(t, "settings", func() bool { return ready((*a.transport.peers.Load())[2].lanes[1]) })
 			for range 200 {

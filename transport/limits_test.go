@@ -120,7 +120,7 @@ func TestEntryLimitFollowsPeers(t *testing.T) {
 // peers are not affected. The peer follows again when it accepts more or the sender
 // fragments entries.
 func TestCannotFollowHeals(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	const size, low = 1 << 20, 64 << 10
 	restart := func(t *testing.T, s *testServer, cfg Config) *testServer {
 		t.Helper()
@@ -176,7 +176,7 @@ func TestCannotFollowHeals(t *testing.T) {
 // own lane but waits behind it on a shared one. The entry takes 15 seconds on the slow
 // link, so the heartbeat arrives first on any machine.
 func TestLanesOrder(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	const size = 16 << 20
 	for _, chunk := range []int{1 << 10, 64 << 10} {
 		for lanes, rate := range map[string]int64{LanesSplit: 1 << 20, LanesShared: 64 << 20} {

@@ -213,7 +213,7 @@ func (c *linked) Close() error {
 // passesThrough reports whether bytes can be written at once without overtaking others.
 func (c *linked) passesThrough(now *condition) bool { return now.fast() && c.travelling.Load() == 0 }
 
-// Socket implements h2.Wrapper. linked itself must not be a syscall.Conn, because gRPC's TLS connection would inherit
+// Socket implements h2.SocketProvider. linked itself must not be a syscall.Conn, because gRPC's TLS connection would inherit
 // the method.
 func (c *linked) Socket() syscall.Conn { return (*linkedSocket)(c) }
 

@@ -225,7 +225,7 @@ func TestJitter(t *testing.T) {
 
 // A window that is smaller than the link holds limits large messages, as on a real network.
 func TestWindowOverLink(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	const delay, size = 50 * time.Millisecond, 1 << 20
 	for _, test := range []struct{ window, trips int }{{64 << 10, 15}, {4 << 20, 0}} {
 		a, b := pair(t, Config{GRPCWindow: test.window, Faults: Faults{Delay: delay}})

@@ -147,7 +147,7 @@ func TestRefusalsAreLoggedOnce(t *testing.T) {
 }
 
 func TestHostileFrames(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	b := startServer(t, 2, Config{})
 	c := raw(t, b)
 	vote := encodeHeader(&pb.Message{Type: pb.MsgVote.Enum(), To: new(uint64(2)), From: new(uint64(1)), Term: new(uint64(1))}, 0)

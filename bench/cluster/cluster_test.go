@@ -87,7 +87,7 @@ func TestGracefulStop(t *testing.T) {
 }
 
 func TestPause(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, ServerBin: serverBin})
 	ctx := testutil.Context(t)
 	leader, err := c.Leader(ctx)

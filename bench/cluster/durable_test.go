@@ -40,10 +40,10 @@ func kills(t *testing.T) int {
 // All three processes are killed under load, again and again. After each restart every key has the
 // last acknowledged value or a later one.
 func TestNothingDurableIsLost(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	// With so small a limit, nodes save snapshots and truncate the journal all the time.
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: durable("batched", 64<<10)})
-	ctx := testutil.Within(t, 10*time.Minute)
+	ctx := testutil.ContextWithTimeout(t, 10*time.Minute)
 	for range kills(t) {
 		w := startWriters(ctx, t, c)
 		_ = testutil.Sleep(ctx, 200*time.Millisecond)

@@ -57,7 +57,7 @@ func sameState(ctx context.Context, t *testing.T, c *cluster.Cluster) {
 // A network that delays and loses messages costs time but no acknowledged write, and all nodes end in
 // the same state.
 func TestLossyNetwork(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	faults := transport.Faults{
 		Delay: 2 * time.Millisecond, Jitter: 2 * time.Millisecond, Drop: 0.1, Seed: 11,
 	}

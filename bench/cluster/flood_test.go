@@ -54,14 +54,14 @@ func heap(ctx context.Context, t *testing.T, c *cluster.Cluster, n *cluster.Node
 // While one follower is paused, clients flood the cluster with writes of 64 KiB. The other nodes
 // continue to serve within their memory limits, and the follower catches up afterwards.
 func TestStoppedFollowerCostsNoMemory(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	const value, keys = 64 << 10, 200
 	cfg := clustertest.Calm(cluster.Config{Topology: cluster.Processes, ServerBin: serverBin})
 	n := &cfg.Node
 	n.LogSize, n.AdmissionBytes, n.AppendSize, n.InflightMsgs = 4<<20, 4<<20, 1<<20, 4
 	c := clustertest.Start(t, cfg)
 	pause := duration(t, "RAFTLAB_PAUSE", 3*time.Second)
-	ctx := testutil.Within(t, pause+2*time.Minute)
+	ctx := testutil.ContextWithTimeout(t, pause+2*time.Minute)
 	leader, err := c.Leader(ctx)
 	require.NoError(t, err)
 	follower := c.Node(leader.ID%3 + 1)
@@ -122,7 +122,7 @@ func TestStoppedFollowerCostsNoMemory(t *testing.T) {
 // Replicating large values delays no heartbeat and so causes no election: heartbeats have their own
 // lane.
 func TestBulkDisturbsNoElection(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	bytes := int64(64 << 20)
 	// Outside `make soak`, a machine that stalls for a while must not fail the test.
 	tick := 500 * time.Millisecond
@@ -140,7 +140,7 @@ func TestBulkDisturbsNoElection(t *testing.T) {
 			cfg := node.DefaultConfig()
 			cfg.Lanes, cfg.Tick = lanes, tick
 			c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: cfg})
-			ctx := testutil.Within(t, 5*time.Minute)
+			ctx := testutil.ContextWithTimeout(t, 5*time.Minute)
 			leader, err := c.Leader(ctx)
 			require.NoError(t, err)
 			before, err := c.Status(ctx, leader)
@@ -176,7 +176,7 @@ func TestBulkDisturbsNoElection(t *testing.T) {
 // If an entry is too large for a follower, the leader's status says so. The follower catches up
 // after a restart with larger limits.
 func TestFollowerThatCannotFollowHeals(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	for _, chunking := range []string{"none", "raft"} {
 		t.Run("chunking="+chunking, func(t *testing.T) {
 			cfg := durable("never", 64<<20)

@@ -18,7 +18,7 @@ import (
 // and names the file in one line. After a restart without the limit it still has every acknowledged
 // write.
 func TestJournalCannotGrow(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	sh, err := exec.LookPath("sh")
 	if err != nil {
 		t.Skipf("no shell to set the limit of the child: %v", err)

@@ -23,7 +23,7 @@ import (
 // A paused leader keeps its connections open. With AttemptTimeout, a session finds the new leader
 // anyway; without, it would wait for gRPC's keepalive, which this test turns off in effect.
 func TestSessionLeavesAStoppedLeader(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, ServerBin: serverBin})
 	cl, err := client.New(client.Config{
 		Endpoints: c.Endpoints(), AttemptTimeout: 500 * time.Millisecond,
@@ -47,7 +47,7 @@ func TestSessionLeavesAStoppedLeader(t *testing.T) {
 
 // An abandoned session expires. The outcome of its repeated write is then reported as unknown.
 func TestSessionEnds(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.InProcess, Nodes: 1})
 	ctx := testutil.Context(t)
 	leaves, stays := newClient(t, c), newClient(t, c)

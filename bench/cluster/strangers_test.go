@@ -40,7 +40,7 @@ import (
 // client with 50 operations a second has no errors, new clients can connect, and the leader frees
 // the memory afterwards.
 func TestStrangers(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	for _, tls := range []string{cluster.TLSOff, cluster.TLSOn} {
 		t.Run("tls="+tls, func(t *testing.T) { testStrangers(t, tls) })
 	}
@@ -55,7 +55,7 @@ func testStrangers(t *testing.T, tls string) {
 	cfg := clustertest.Calm(cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, TLS: tls})
 	cfg.Node.HTTPAddr = "127.0.0.1:0"
 	c := clustertest.Start(t, cfg)
-	ctx := testutil.Within(t, 3*last+2*time.Minute)
+	ctx := testutil.ContextWithTimeout(t, 3*last+2*time.Minute)
 	leader, err := c.Leader(ctx)
 	require.NoError(t, err)
 	settled := newClient(t, c)

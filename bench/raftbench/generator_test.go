@@ -28,6 +28,6 @@ func TestGeneratorCommand(t *testing.T) {
 	require.NoError(t, err)
 	interrupt()
 	got := <-code
-	assert.EqualValues(t, cli.Interrupted, got, "exit code %d", got)
+	assert.EqualValues(t, cli.ExitInterrupted, got, "exit code %d", got)
 	assert.NoError(t, r.Close())
 }

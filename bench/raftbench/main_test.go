@@ -230,7 +230,7 @@ func TestViolationFailsTheRun(t *testing.T) {
 
 // A server from another commit is refused, unless it was named.
 func TestBuildMismatch(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	dir := t.TempDir()
 	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags", "-X raftlab/internal/process.commit=0123abcd -X raftlab/internal/process.dirty=false",
 		"-o", filepath.Join(dir, "raftbench"), "raftlab/cmd/raftbench")

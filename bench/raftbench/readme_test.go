@@ -50,7 +50,7 @@ var (
 // after a comment "not run: REASON" is not run. Of these commands, and of any of ours
 // in a sentence, the flags have to exist.
 func TestReadme(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	for _, path := range documents(t) {
 		if path == "docs/watch.md" {
 			continue // TestWatchPage runs it
@@ -96,7 +96,7 @@ func TestReadmeTest(t *testing.T) {
 
 // What the page about watching Raft says appears when its commands are typed into a shell.
 func TestWatchPage(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	patiently(t, func(errorf errorf) { // a node without CPU for a second loses the leadership
 		// No other process uses the page's ports at an address of the test's own.
 		host, dir := fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(250), rand.IntN(250), 1+rand.IntN(250)), t.TempDir()

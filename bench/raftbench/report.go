@@ -76,14 +76,14 @@ func viewCommand() *cobra.Command {
 			if err := setting.CheckLoopback("addr", addr); err != nil {
 				return err
 			}
-			cli.OutliveReaders()
+			cli.IgnoreSIGPIPE()
 			var lc net.ListenConfig
 			lis, err := lc.Listen(cmd.Context(), "tcp", addr)
 			if err != nil {
 				return err
 			}
 			_, _ = fmt.Fprintf(cmd.OutOrStdout(), "runs in %s: http://%s/\n", runsRoot, lis.Addr())
-			handler := process.RefuseWebsites(nil, report.View(runsRoot))
+			handler := process.RejectCrossOrigin(nil, report.View(runsRoot))
 			server := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second}
 			context.AfterFunc(cmd.Context(), func() { _ = server.Close() })
 			if err := server.Serve(lis); !errors.Is(err, http.ErrServerClosed) {

@@ -62,7 +62,7 @@ measure: {warmup: 50ms, duration: 2s, repetitions: 1, profile-duration: 1s}
 
 // TestSmoke runs an experiment end to end and checks the run folder.
 func TestSmoke(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	patiently(t, func(errorf errorf) { smokes(t, errorf) })
 	noProcess(t)
 }
@@ -122,7 +122,7 @@ func ran(t *testing.T, errorf errorf, source string, args ...string) (run *resul
 }
 
 func TestJoining(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	patiently(t, func(errorf errorf) {
 		run, dir, _ := ran(t, errorf, joining, "--set", "server-bin="+filepath.Join(bin, "raftkv"))
 		if run == nil {
@@ -240,7 +240,7 @@ func running(t *testing.T) []string {
 // TestSideBySide: the clusters of a block take turns. Each trial has its own operations, counters and
 // CPU time, no leader is lost while its cluster is stopped, and all that was written is there.
 func TestSideBySide(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	const source = "name: beside\nceiling: none\nfixed: {topology: processes, keys: 100, tick: 500ms}\nvary: {clients: [1, 8]}\ninclude: [{op: [put, get]}]\n" +
 		"baseline: {clients: 1}\nmeasure: {warmup: 50ms, duration: 400ms, repetitions: 2, profile-duration: 0s}\n"
 	patiently(t, func(errorf errorf) {
@@ -268,7 +268,7 @@ func TestSideBySide(t *testing.T) {
 // A run that is cut short, in order or not, leaves a readable run that says so,
 // and no process, though most nodes of a block are stopped.
 func TestCutShort(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	file := experimentFile(t, "name: long\nceiling: none\nfixed: {topology: processes, keys: 100}\nvary: {clients: [1, 2]}\nbaseline: {clients: 1}\nmeasure: {warmup: 50ms, duration: 400ms, repetitions: 50}\n")
 	for _, c := range []struct {
 		signal syscall.Signal
@@ -360,7 +360,7 @@ func TestRunOutlivesReader(t *testing.T) {
 
 // A cluster that runs already is driven where it is, and left there.
 func TestEndpoints(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.InProcess})
 	const source = "name: x\nfixed: {keys: 50}\nvary: {op: [put, get]}\nmeasure: {warmup: 20ms, duration: 500ms, repetitions: 2}\n"
 	patiently(t, func(errorf errorf) {
@@ -396,7 +396,7 @@ func TestTargetDown(t *testing.T) {
 // TestFailover: nodes fail and return in a window. The run records the events, loses nothing
 // acknowledged and leaves no process behind.
 func TestFailover(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	patiently(t, func(errorf errorf) { failsOver(t, errorf) })
 	noProcess(t)
 }
@@ -469,7 +469,7 @@ measure: {warmup: 100ms, duration: 3s, repetitions: 1, profile-duration: 0s}
 // TestNoMajorityIsVerified: if events leave no majority, durable nodes restart after the
 // window, so that acknowledged writes can be read back.
 func TestNoMajorityIsVerified(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	source := experimentFile(t, "name: x\nceiling: none\nmetric: outage-ns\n"+
 		"fixed: {topology: processes, storage: wal, sync: batched, keys: 50, clients: 8, rate: 200, events: kill 1 at 500ms; kill 2 at 500ms}\n"+
 		"measure: {warmup: 0s, duration: 1500ms, repetitions: 1, profile-duration: 0s}\n")
@@ -495,7 +495,7 @@ func TestNoMajorityIsVerified(t *testing.T) {
 // A cluster that is there but has no majority acknowledges nothing: exit 1,
 // errors or unanswered operations counted, and no percentile of nothing.
 func TestTargetWithoutQuorum(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.InProcess})
 	endpoint := c.Node(3).Addr
 	for _, id := range []uint64{1, 2} {

@@ -96,7 +96,7 @@ func serveCommand(
 	cmd := &cobra.Command{Use: name, Short: short, Hidden: true, Args: cobra.NoArgs}
 	cmd.Flags().StringVar(&addr, "addr", addr, "`HOST:PORT` to listen on")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		cli.OutliveReaders()
+		cli.IgnoreSIGPIPE()
 		defer cfg.SetProcess()()
 		var lc net.ListenConfig
 		lis, err := lc.Listen(cmd.Context(), "tcp", addr)

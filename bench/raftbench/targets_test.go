@@ -23,7 +23,7 @@ import (
 // TestTargets follows docs/targets.md in a module of its own: first with a service that runs already,
 // then with one over gRPC, and one that the program starts.
 func TestTargets(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	text := readDocument(t, "docs/targets.md")
 	files := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(text, -1)
 	commands := shellBlock.FindAllStringSubmatch(text, -1)

@@ -18,7 +18,7 @@ import (
 
 // An answer that does not come costs the block that it was in, and no other.
 func TestOneAnswerIsLost(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	file := experimentFile(t, "name: x\nceiling: none\nfixed: {calls: batched, keys: 16, clients: 1}\nmeasure: {warmup: 0s, duration: 100ms, repetitions: 3, profile-duration: 0s}\n")
 	patiently(t, func(errorf errorf) {
 		cluster := clienttest.Start(t, 1)
@@ -61,7 +61,7 @@ measure: {warmup: 0s, duration: 500ms, repetitions: 1, profile-duration: 0s}
 // TestVerifyFindsViolations: a cluster that loses acknowledged writes or serves stale reads
 // fails the run, and the evidence is kept.
 func TestVerifyFindsViolations(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	for name, fault := range map[string]func(answer func(*kvv1.StreamRequest) *kvv1.StreamResponse, req *kvv1.StreamRequest) *kvv1.StreamResponse{
 		"none": nil,
 		"lost write": func(answer func(*kvv1.StreamRequest) *kvv1.StreamResponse, req *kvv1.StreamRequest) *kvv1.StreamResponse {

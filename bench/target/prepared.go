@@ -87,7 +87,7 @@ func (t *prepared) Open(ctx context.Context, number int) (load.Sender, error) {
 		if !spread && status.Code(r.Err) != codes.ResourceExhausted { // not the answer of a busy leader
 			t.leader.CompareAndSwap(to, nil)
 		}
-		if op.Kind == load.Get || h2.Unprocessed(r.Err) || client.Applied(r.Err) == kvv1.Applied_APPLIED_NO {
+		if op.Kind == load.Get || h2.IsUnprocessed(r.Err) || client.Applied(r.Err) == kvv1.Applied_APPLIED_NO {
 			return t.do(ctx, op)
 		}
 		return r

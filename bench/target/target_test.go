@@ -103,7 +103,7 @@ func TestEchoHasNoUniformValue(t *testing.T) {
 
 // TestWireMendsItself: the server goes and comes back on its address.
 func TestWireMendsItself(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	addr, stop := serve(t, "127.0.0.1:0")
 	s := open(t, target.Echo, target.Options{Endpoints: []string{addr}})
 	answered := func() bool { return s(t.Context(), put("a", "1")).Err == nil }
@@ -148,7 +148,7 @@ func loadConfig() load.Config {
 // TestClusterTargets drives a cluster through each target and reads every acknowledged write
 // back.
 func TestClusterTargets(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	cfg := clustertest.Calm(cluster.Config{})
 	c := clustertest.Start(t, cfg)
 	var nodes []*node.Node

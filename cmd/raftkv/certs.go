@@ -12,9 +12,9 @@ import (
 	"raftlab/transport/auth"
 )
 
-// certificateLife is the life of the administrator's and the client's certificate. Those of nodes end
+// certificateValidity is the life of the administrator's and the client's certificate. Those of nodes end
 // before, a day apart: if nobody renews them, the nodes don't all fail in the same second.
-const certificateLife = 365 * 24 * time.Hour
+const certificateValidity = 365 * 24 * time.Hour
 
 func certsCommand(opts *globalOptions) *cobra.Command {
 	var nodes, hosts []string
@@ -83,7 +83,7 @@ func makeCertificates(dir string, nodes []uint64, hosts []string) ([]auth.Files,
 	for i, holder := range holders {
 		names := slices.Concat(hosts, present[holder.NodeID], []string{"localhost", "127.0.0.1", "::1"})
 		slices.Sort(names)
-		f, err := ca.Issue(holder, slices.Compact(names), certificateLife-time.Duration(i)*24*time.Hour)
+		f, err := ca.Issue(holder, slices.Compact(names), certificateValidity-time.Duration(i)*24*time.Hour)
 		if err != nil {
 			return nil, err
 		}

@@ -33,7 +33,7 @@ func TestCertificates(t *testing.T) {
 	issue := func(args ...string) {
 		t.Helper()
 		got := raftkv(t.Context(), "", append([]string{"certs", dir}, args...)...)
-		require.EqualValues(t, exitDone, got.code, "%+v", got)
+		require.EqualValues(t, exitOK, got.code, "%+v", got)
 		require.Contains(t, got.stdout, "client.crt", "%+v", got)
 	}
 	issue("--nodes", "1,2", "--host", "db.example.org")
@@ -66,7 +66,7 @@ func TestCertificates(t *testing.T) {
 	assert.Equal(t, len(hosts), len(ends), "%d certificates end at %d times", len(hosts), len(ends))
 	require.NoError(t, os.Remove(filepath.Join(dir, "ca.key")))
 	got := raftkv(t.Context(), "", "certs", dir)
-	require.EqualValues(t, exitFailed, got.code, "without the CA's key: %+v", got)
+	require.EqualValues(t, exitFailure, got.code, "without the CA's key: %+v", got)
 	require.Equal(t, first["ca.crt"], read()["ca.crt"], "without the CA's key: %+v", got)
 }
 
@@ -87,7 +87,7 @@ func TestCertificatesThatEndSoon(t *testing.T) {
 func TestTLSOfCommands(t *testing.T) {
 	dir := t.TempDir()
 	got := raftkv(t.Context(), "", "certs", dir, "--nodes", "1")
-	require.EqualValues(t, exitDone, got.code, got.stderr)
+	require.EqualValues(t, exitOK, got.code, got.stderr)
 	file := func(name string) string { return filepath.Join(dir, name) }
 	secure := startServe(t, "--tls-cert", file("node1.crt"), "--tls-key", file("node1.key"), "--tls-ca", file("ca.crt")).ready.Addr
 	plain := startServe(t).ready.Addr
@@ -98,14 +98,14 @@ func TestTLSOfCommands(t *testing.T) {
 		code                    int
 		want                    string
 	}{
-		{"plain text to TLS", "put k v", secure, []string{"", "", ""}, exitFailed, "one with TLS needs --tls-cert, --tls-key and --tls-ca"},
-		{"TLS to plain text", "put k v", plain, as("client"), exitFailed, "the node has no TLS"},
-		{"no certificate", "put k v", secure, []string{"", "", file("ca.crt")}, exitFailed, "the node wants a client certificate"},
+		{"plain text to TLS", "put k v", secure, []string{"", "", ""}, exitFailure, "one with TLS needs --tls-cert, --tls-key and --tls-ca"},
+		{"TLS to plain text", "put k v", plain, as("client"), exitFailure, "the node has no TLS"},
+		{"no certificate", "put k v", secure, []string{"", "", file("ca.crt")}, exitFailure, "the node wants a client certificate"},
 		{"no CA", "put k v", secure, []string{file("client.crt"), file("client.key"), ""}, exitUsage, "tls-ca must be set"},
 		{"no key", "put k v", secure, []string{file("client.crt"), "", file("ca.crt")}, exitUsage, "tls-cert and tls-key must be set together"},
-		{"client", "cluster init", secure, as("client"), exitFailed, `client "client" may not call /raftlab.cluster.v1.Cluster/Init: it needs the certificate of an administrator (raftlab:admin)`},
-		{"administrator", "cluster init", secure, as("admin"), exitDone, ""},
-		{"client writes", "put k v", secure, as("client"), exitDone, ""},
+		{"client", "cluster init", secure, as("client"), exitFailure, `client "client" may not call /raftlab.cluster.v1.Cluster/Init: it needs the certificate of an administrator (raftlab:admin)`},
+		{"administrator", "cluster init", secure, as("admin"), exitOK, ""},
+		{"client writes", "put k v", secure, as("client"), exitOK, ""},
 	} {
 		for i, name := range []string{"RAFTKV_TLS_CERT", "RAFTKV_TLS_KEY", "RAFTKV_TLS_CA"} {
 			t.Setenv(name, test.files[i])

@@ -24,21 +24,21 @@ import (
 
 type invocation struct {
 	*client.Client
-	to   writer // the client, or its session with --exactly-once
-	cmd  *cobra.Command
-	opts *globalOptions
+	writer writer // the client, or its session with --exactly-once
+	cmd    *cobra.Command
+	opts   *globalOptions
 }
 
-func attemptFlag(cmd *cobra.Command, opts *globalOptions) *cobra.Command {
+func addAttemptTimeoutFlag(cmd *cobra.Command, opts *globalOptions) *cobra.Command {
 	cmd.Flags().DurationVar(&opts.attemptTimeout, "attempt-timeout", 0,
 		"try another node if one does not answer within `DUR` (0: never)")
 	return cmd
 }
 
-func writeFlags(cmd *cobra.Command, opts *globalOptions) *cobra.Command {
+func addWriteFlags(cmd *cobra.Command, opts *globalOptions) *cobra.Command {
 	cmd.Flags().BoolVar(&opts.exactlyOnce, "exactly-once", false,
 		"repeat the write until it has an answer or --timeout is over; the cluster applies it once")
-	return attemptFlag(cmd, opts)
+	return addAttemptTimeoutFlag(cmd, opts)
 }
 
 type writer interface {
@@ -48,8 +48,8 @@ type writer interface {
 	Batch(ctx context.Context, operations []*kvv1.Operation) (*kvv1.BatchResponse, error)
 }
 
-// unreachableTime is how long a command waits for a node, which is enough for a restart.
-const unreachableTime = time.Second
+// unreachableTimeout is how long a command waits for a node, which is enough for a restart.
+const unreachableTimeout = time.Second
 
 // withClient returns the RunE of a command that needs a cluster. It validates the
 // endpoints, applies --timeout and assigns exit codes to errors.
@@ -61,7 +61,7 @@ func withClient(
 		if err != nil {
 			return err
 		}
-		certificate, err := cli.Certificate(opts.tls)
+		certificate, err := cli.LoadCertificate(opts.tls)
 		if err != nil {
 			return err
 		}
@@ -71,7 +71,7 @@ func withClient(
 			DialOptions: []grpc.DialOption{certificate.DialOption(0)},
 		}
 		if !opts.exactlyOnce {
-			cfg.UnreachableTime = unreachableTime
+			cfg.UnreachableTime = unreachableTimeout
 		}
 		c, err := client.New(cfg)
 		if err != nil {
@@ -80,21 +80,21 @@ func withClient(
 		defer func() { _ = c.Close() }()
 		ctx, cancel := context.WithTimeout(cmd.Context(), opts.timeout)
 		defer cancel()
-		s := &invocation{Client: c, to: c, cmd: cmd, opts: opts}
+		s := &invocation{Client: c, writer: c, cmd: cmd, opts: opts}
 		if opts.exactlyOnce {
 			// The session outlasts the command, even if the client can't renew it.
-			once, err := c.OpenSession(ctx, min(opts.timeout, 23*time.Hour)+time.Minute)
+			session, err := c.OpenSession(ctx, min(opts.timeout, 23*time.Hour)+time.Minute)
 			if err != nil {
-				return opts.explain(err)
+				return opts.annotateError(err)
 			}
-			s.to = once
+			s.writer = session
 			defer func() {
 				ctx, cancel := context.WithTimeout(ctx, time.Second)
 				defer cancel()
-				_ = once.Close(ctx) // if it fails, the session expires
+				_ = session.Close(ctx) // if it fails, the session expires
 			}()
 		}
-		return opts.explain(do(ctx, s, args))
+		return opts.annotateError(do(ctx, s, args))
 	}
 }
 
@@ -113,8 +113,8 @@ func parseEndpoints(list []string) ([]string, error) {
 	return endpoints, nil
 }
 
-// explain assigns the exit code for an unknown outcome, and adds hints.
-func (o *globalOptions) explain(err error) error {
+// annotateError assigns the exit code for an unknown outcome, and adds hints.
+func (o *globalOptions) annotateError(err error) error {
 	var e *client.Error
 	if !errors.As(err, &e) {
 		e = &client.Error{}
@@ -158,9 +158,9 @@ func printJSON(w io.Writer, m proto.Message) error {
 	return err
 }
 
-// written converts a failure to print the answer of an applied write, which must not look
+// afterWrite converts a failure to print the answer of an applied write, which must not look
 // like a failed write.
-func written(err error) error {
+func afterWrite(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -170,8 +170,8 @@ func written(err error) error {
 	}
 }
 
-// value returns a VALUE argument, or reads standard input for "-".
-func (s *invocation) value(ctx context.Context, arg string) ([]byte, error) {
+// readValue returns a VALUE argument, or reads standard input for "-".
+func (s *invocation) readValue(ctx context.Context, arg string) ([]byte, error) {
 	if arg != "-" {
 		return []byte(arg), nil
 	}

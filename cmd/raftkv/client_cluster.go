@@ -23,7 +23,7 @@ succeeds and changes nothing.`,
 	}
 	cmd.AddCommand(
 		initCommand(opts), addLearnerCommand(opts), changeMembershipCommand(opts), removeNodeCommand(opts),
-		transferCommand(opts), attemptFlag(statusCommand(opts), opts), readyCommand(opts),
+		transferCommand(opts), addAttemptTimeoutFlag(statusCommand(opts), opts), readyCommand(opts),
 	)
 	return cmd
 }
@@ -64,12 +64,12 @@ func addLearnerCommand(opts *globalOptions) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return s.print(&clusterv1.AddLearnerResponse{Membership: m}, "node %d is a member: %s\n", id, membership(m))
+			return s.print(&clusterv1.AddLearnerResponse{Membership: m}, "node %d is a member: %s\n", id, formatMembership(m))
 		}),
 	}
 	cmd.Flags().Uint64Var(&id, "id", 0, "`ID` of the node, as in its serve command")
 	cmd.Flags().StringVar(&address, "addr", "", "client address `HOST:PORT` of the node, which must be running")
-	return required(cmd, "id", "addr")
+	return markRequired(cmd, "id", "addr")
 }
 
 func changeMembershipCommand(opts *globalOptions) *cobra.Command {
@@ -90,12 +90,12 @@ still complete (exit 5): repeat the command, or check cluster status.`,
 			if err != nil {
 				return err
 			}
-			return s.print(&clusterv1.ChangeMembershipResponse{Membership: m}, "%s\n", membership(m))
+			return s.print(&clusterv1.ChangeMembershipResponse{Membership: m}, "%s\n", formatMembership(m))
 		}),
 	}
 	cmd.Flags().StringSliceVar(&list, "voters", nil, "`IDS` of all voters, comma-separated")
 	cmd.Flags().BoolVar(&retain, "retain", false, "keep removed voters as learners")
-	return required(cmd, "voters")
+	return markRequired(cmd, "voters")
 }
 
 func parseIDs(what string, list []string) ([]uint64, error) {
@@ -123,11 +123,11 @@ func removeNodeCommand(opts *globalOptions) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return s.print(&clusterv1.RemoveNodeResponse{Membership: m}, "node %d removed: %s\n", id, membership(m))
+			return s.print(&clusterv1.RemoveNodeResponse{Membership: m}, "node %d removed: %s\n", id, formatMembership(m))
 		}),
 	}
 	cmd.Flags().Uint64Var(&id, "id", 0, "`ID` of the node")
-	return required(cmd, "id")
+	return markRequired(cmd, "id")
 }
 
 func transferCommand(opts *globalOptions) *cobra.Command {
@@ -144,10 +144,10 @@ func transferCommand(opts *globalOptions) *cobra.Command {
 		}),
 	}
 	cmd.Flags().Uint64Var(&to, "to", 0, "`ID` of the voter")
-	return required(cmd, "to")
+	return markRequired(cmd, "to")
 }
 
-func required(cmd *cobra.Command, flags ...string) *cobra.Command {
+func markRequired(cmd *cobra.Command, flags ...string) *cobra.Command {
 	for _, name := range flags {
 		if err := cmd.MarkFlagRequired(name); err != nil {
 			panic(err) // the flag was not declared
@@ -156,16 +156,16 @@ func required(cmd *cobra.Command, flags ...string) *cobra.Command {
 	return cmd
 }
 
-// membership returns the voters and learners in one line.
-func membership(m *kvv1.Membership) string {
-	text := "voters " + ids(m.GetVoters()) + "; learners " + ids(m.GetLearners())
+// formatMembership returns the voters and learners in one line.
+func formatMembership(m *kvv1.Membership) string {
+	text := "voters " + formatIDs(m.GetVoters()) + "; learners " + formatIDs(m.GetLearners())
 	if len(m.GetVotersOutgoing()) > 0 {
-		text += "; changing from voters " + ids(m.GetVotersOutgoing())
+		text += "; changing from voters " + formatIDs(m.GetVotersOutgoing())
 	}
 	return text
 }
 
-func ids(list []uint64) string {
+func formatIDs(list []uint64) string {
 	if len(list) == 0 {
 		return "none"
 	}

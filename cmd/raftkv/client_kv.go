@@ -23,47 +23,47 @@ func putCommand(opts *globalOptions) *cobra.Command {
 		Long:  "Write a key. VALUE - reads standard input. If VALUE begins with a dash, put -- before it.",
 		Args:  cobra.ExactArgs(2),
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, args []string) error {
-			value, err := s.value(ctx, args[1])
+			value, err := s.readValue(ctx, args[1])
 			if err != nil {
 				return err
 			}
-			w, err := s.to.Put(ctx, []byte(args[0]), value)
+			w, err := s.writer.Put(ctx, []byte(args[0]), value)
 			if err != nil {
 				return err
 			}
-			return written(s.print(w, "version %d, revision %d, index %d\n", w.GetVersion(), w.GetRevision(),
+			return afterWrite(s.print(w, "version %d, revision %d, index %d\n", w.GetVersion(), w.GetRevision(),
 				w.GetAppliedIndex()))
 		}),
 	}
 }
 
-func readFlag(cmd *cobra.Command, how *client.Read) *cobra.Command {
+func addReadFlag(cmd *cobra.Command, mode *client.Read) *cobra.Command {
 	usage := "`HOW` to read: " + strings.Join(client.ReadNames(), ", ") +
 		"; all except stale see every acknowledged write, follower and stale use any node, lease relies on the leader's clock"
 	cmd.Flags().Func("read", usage+` (default "linearizable")`, func(name string) (err error) {
-		*how, err = client.ParseRead(name)
+		*mode, err = client.ParseRead(name)
 		return err
 	})
 	return cmd
 }
 
 func getCommand(opts *globalOptions) *cobra.Command {
-	how := client.ReadLinearizable
-	return readFlag(&cobra.Command{
+	mode := client.ReadLinearizable
+	return addReadFlag(&cobra.Command{
 		Use:   "get KEY",
 		Short: "Print the unmodified value of a key; exit 4 if the key does not exist",
 		Args:  cobra.ExactArgs(1),
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, args []string) error {
-			r, err := s.Get(ctx, []byte(args[0]), how)
+			r, err := s.Get(ctx, []byte(args[0]), mode)
 			if err != nil {
 				return err
 			}
 			if err := s.print(r, "%s", r.GetValue()); err != nil || r.GetFound() {
 				return err
 			}
-			return &cli.ExitError{Code: exitNoKey, Err: fmt.Errorf("no such key: %s", printable([]byte(args[0])))}
+			return &cli.ExitError{Code: exitNoKey, Err: fmt.Errorf("no such key: %s", quoteIfNeeded([]byte(args[0])))}
 		}),
-	}, &how)
+	}, &mode)
 }
 
 func delCommand(opts *globalOptions) *cobra.Command {
@@ -72,7 +72,7 @@ func delCommand(opts *globalOptions) *cobra.Command {
 		Short: "Delete a key; deleting a missing key succeeds",
 		Args:  cobra.ExactArgs(1),
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, args []string) error {
-			r, err := s.to.Delete(ctx, []byte(args[0]))
+			r, err := s.writer.Delete(ctx, []byte(args[0]))
 			if err != nil {
 				return err
 			}
@@ -80,7 +80,7 @@ func delCommand(opts *globalOptions) *cobra.Command {
 			if !r.GetDeleted() {
 				did = "was not there"
 			}
-			return written(s.print(r, "%s, revision %d, index %d\n", did, r.GetRevision(), r.GetAppliedIndex()))
+			return afterWrite(s.print(r, "%s, revision %d, index %d\n", did, r.GetRevision(), r.GetAppliedIndex()))
 		}),
 	}
 }
@@ -96,18 +96,18 @@ On a mismatch the command prints the unmodified current value and exits with 3.
 VALUE - reads standard input.`,
 		Args: cobra.ExactArgs(2),
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, args []string) error {
-			value, err := s.value(ctx, args[1])
+			value, err := s.readValue(ctx, args[1])
 			if err != nil {
 				return err
 			}
-			r, err := s.to.CompareAndSwap(ctx, &kvv1.CompareAndSwapRequest{
+			r, err := s.writer.CompareAndSwap(ctx, &kvv1.CompareAndSwapRequest{
 				Key: []byte(args[0]), Expect: []byte(expect), ExpectAbsent: absent, Value: value,
 			})
 			if err != nil {
 				return err
 			}
 			if r.GetSucceeded() {
-				return written(s.print(r, "version %d, revision %d, index %d\n", r.GetVersion(), r.GetRevision(),
+				return afterWrite(s.print(r, "version %d, revision %d, index %d\n", r.GetVersion(), r.GetRevision(),
 					r.GetAppliedIndex()))
 			}
 			if err := s.print(r, "%s", r.GetValue()); err != nil {
@@ -117,7 +117,7 @@ VALUE - reads standard input.`,
 			if r.GetFound() {
 				why = fmt.Sprintf("has another value, version %d", r.GetVersion())
 			}
-			err = fmt.Errorf("mismatch: %s %s", printable([]byte(args[0])), why)
+			err = fmt.Errorf("mismatch: %s %s", quoteIfNeeded([]byte(args[0])), why)
 			return &cli.ExitError{Code: exitMismatch, Err: err}
 		}),
 	}
@@ -130,7 +130,7 @@ VALUE - reads standard input.`,
 
 func scanCommand(opts *globalOptions) *cobra.Command {
 	var limit uint32
-	how := client.ReadLinearizable
+	mode := client.ReadLinearizable
 	cmd := &cobra.Command{
 		Use:   "scan PREFIX",
 		Short: "Print the keys with a prefix and their values; PREFIX \"\" selects all",
@@ -146,14 +146,14 @@ With -o json, each line is an object with key and value in base64.`,
 			left, out := limit, s.cmd.OutOrStdout()
 			keys, sum := 0, crc32.NewIEEE()
 			req := &kvv1.ScanRequest{Prefix: []byte(args[0]), Limit: limit}
-			for item, err := range s.Scan(ctx, req, how) {
+			for item, err := range s.Scan(ctx, req, mode) {
 				if err != nil {
 					return err
 				}
 				if opts.json() {
 					err = printJSON(out, item)
 				} else {
-					key, value := printable(item.GetKey()), printable(item.GetValue())
+					key, value := quoteIfNeeded(item.GetKey()), quoteIfNeeded(item.GetValue())
 					_, err = fmt.Fprintf(io.MultiWriter(out, sum), "%s\t%s\n", key, value)
 				}
 				if err != nil {
@@ -167,17 +167,17 @@ With -o json, each line is an object with key and value in base64.`,
 			if opts.json() {
 				return nil
 			}
-			_, err := io.WriteString(out, lastLine(keys, sum))
+			_, err := io.WriteString(out, scanTrailer(keys, sum))
 			return err
 		}),
 	}
 	cmd.Flags().Uint32Var(&limit, "limit", 0, "print at most `N` keys (0: all)")
-	return readFlag(cmd, &how)
+	return addReadFlag(cmd, &mode)
 }
 
-// printable returns a key or value as text for parsePrintable. It quotes everything except
+// quoteIfNeeded returns a key or value as text for unquoteIfNeeded. It quotes everything except
 // plain words.
-func printable(b []byte) string {
+func quoteIfNeeded(b []byte) string {
 	s := string(b)
 	if !utf8.ValidString(s) || strings.HasPrefix(s, `"`) {
 		return strconv.Quote(s)
@@ -190,7 +190,7 @@ func printable(b []byte) string {
 	return s
 }
 
-func parsePrintable(s string) ([]byte, error) {
+func unquoteIfNeeded(s string) ([]byte, error) {
 	if !strings.HasPrefix(s, `"`) {
 		return []byte(s), nil
 	}

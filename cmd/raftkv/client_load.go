@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	loadBytes = 256 << 10 // per batch; a larger value has its own batch
-	putBytes  = 16        // overhead of a put, which also limits the number of puts
+	maxLoadBatchSize = 256 << 10 // per batch; a larger value has its own batch
+	putOverhead      = 16        // overhead of a put, which also limits the number of puts
 )
 
 func loadCommand(opts *globalOptions) *cobra.Command {
@@ -55,7 +55,7 @@ If load fails for another reason, some keys may have been written: load the file
 					}
 				}
 			}
-			keys, err := load(ctx, s.to, in, partial)
+			keys, err := load(ctx, s.writer, in, partial)
 			if err != nil {
 				return fmt.Errorf("%s: after %d keys: %w", args[0], keys, err)
 			}
@@ -71,12 +71,12 @@ If load fails for another reason, some keys may have been written: load the file
 	return cmd
 }
 
-// endOfScan begins the last line of scan. Lines with a key have a tab.
-const endOfScan = "# keys: "
+// scanTrailerPrefix begins the last line of scan. Lines with a key have a tab.
+const scanTrailerPrefix = "# keys: "
 
-// lastLine returns the last line of scan, for the sum of the lines before it.
-func lastLine(keys int, sum hash.Hash32) string {
-	return fmt.Sprintf(endOfScan+"%d, crc32: %08x\n", keys, sum.Sum32())
+// scanTrailer returns the last line of scan, for the sum of the lines before it.
+func scanTrailer(keys int, sum hash.Hash32) string {
+	return fmt.Sprintf(scanTrailerPrefix+"%d, crc32: %08x\n", keys, sum.Sum32())
 }
 
 // load writes the keys and values from in, the output of one or more scans; with a nil writer it
@@ -114,8 +114,8 @@ func load(ctx context.Context, to writer, in io.Reader, partial bool) (keys int,
 			return keys, err
 		}
 		key, value, tab := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
-		if !tab && strings.HasPrefix(line, endOfScan) {
-			if want := lastLine(scanned, sum); line != want && !partial {
+		if !tab && strings.HasPrefix(line, scanTrailerPrefix) {
+			if want := scanTrailer(scanned, sum); line != want && !partial {
 				return keys, fmt.Errorf("line %d is %q, but the lines before it add up to %q: "+
 					"some are missing or changed (--partial loads what is there)", n, line, want)
 			}
@@ -125,15 +125,15 @@ func load(ctx context.Context, to writer, in io.Reader, partial bool) (keys int,
 		}
 		put := &kvv1.Operation{Kind: kvv1.OperationKind_OPERATION_KIND_PUT}
 		var badKey, badValue error
-		put.Key, badKey = parsePrintable(key)
-		put.Value, badValue = parsePrintable(value)
+		put.Key, badKey = unquoteIfNeeded(key)
+		put.Value, badValue = unquoteIfNeeded(value)
 		if !tab || badKey != nil || badValue != nil {
 			return keys, fmt.Errorf("line %d is no line of scan: a key, a tab and a value, quoted as in Go", n)
 		}
 		scanned++
 		_, _ = io.WriteString(sum, line) // never fails
-		more := len(put.Key) + len(put.Value) + putBytes
-		if size+more > loadBytes {
+		more := len(put.Key) + len(put.Value) + putOverhead
+		if size+more > maxLoadBatchSize {
 			if err := flush(); err != nil {
 				return keys, err
 			}

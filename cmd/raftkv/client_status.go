@@ -21,7 +21,7 @@ import (
 )
 
 func statusCommand(opts *globalOptions) *cobra.Command {
-	watched := false
+	watch := false
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show who leads, who is behind, and what to do about problems",
@@ -31,16 +31,16 @@ their fsync latency: the median of their last five fsyncs.
 With -o json, show everything that the first endpoint with a leader knows: its progress and
 that of its peers, its limits and counters, and how long each stage of a write takes.`,
 		PreRunE: func(*cobra.Command, []string) error {
-			if watched && opts.json() {
+			if watch && opts.json() {
 				return cli.Usagef("--watch prints text: for JSON, repeat raftkv cluster status -o json without it")
 			}
-			if watched {
+			if watch {
 				opts.attemptTimeout = cmp.Or(opts.attemptTimeout, time.Second) // of a node that hangs
 			}
 			return nil
 		},
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, _ []string) error {
-			if watched {
+			if watch {
 				return s.watch(s.cmd.Context()) // which has no --timeout
 			}
 			st, err := s.FirstStatus(ctx)
@@ -50,21 +50,21 @@ that of its peers, its limits and counters, and how long each stage of a write t
 			if opts.json() {
 				return printJSON(s.cmd.OutOrStdout(), st)
 			}
-			st, running, problems := s.askOthers(ctx, st)
+			st, running, problems := s.collectStatuses(ctx, st)
 			return printStatus(s.cmd.OutOrStdout(), st, running, problems)
 		}),
 	}
-	cmd.Flags().BoolVar(&watched, "watch", false, "print what changes, until Ctrl-C")
+	cmd.Flags().BoolVar(&watch, "watch", false, "print what changes, until Ctrl-C")
 	return cmd
 }
 
 // statuses holds the status of each member that responded, by its id.
 type statuses map[uint64]*clusterv1.StatusResponse
 
-// askOthers asks the other members and endpoints, too: only a node knows its own problems, and only the
+// collectStatuses asks the other members and endpoints, too: only a node knows its own problems, and only the
 // leader knows who is behind. It returns the leader's status if that answers, or else st, and the members
 // that answer.
-func (s *invocation) askOthers(ctx context.Context, st *clusterv1.StatusResponse) (
+func (s *invocation) collectStatuses(ctx context.Context, st *clusterv1.StatusResponse) (
 	best *clusterv1.StatusResponse, running statuses, problems []string,
 ) {
 	addresses, own := slices.Clone(s.opts.endpoints), st.GetMembership().Member(st.GetNodeId()).GetAddress()
@@ -73,12 +73,12 @@ func (s *invocation) askOthers(ctx context.Context, st *clusterv1.StatusResponse
 	}
 	slices.Sort(addresses)
 	addresses = slices.DeleteFunc(slices.Compact(addresses), func(a string) bool { return a == own })
-	answers, failures := make([]*clusterv1.StatusResponse, len(addresses)), make([]error, len(addresses))
+	responses, failures := make([]*clusterv1.StatusResponse, len(addresses)), make([]error, len(addresses))
 	short, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	var asked sync.WaitGroup
 	for i, address := range addresses {
-		asked.Go(func() { answers[i], failures[i] = s.Status(short, address, false) })
+		asked.Go(func() { responses[i], failures[i] = s.Status(short, address, false) })
 	}
 	asked.Wait()
 	best, problems, running = st, nodeProblems(st), statuses{st.GetNodeId(): st}
@@ -89,8 +89,8 @@ func (s *invocation) askOthers(ctx context.Context, st *clusterv1.StatusResponse
 	isLeader := func(other *clusterv1.StatusResponse) bool {
 		return other.GetNodeId() == st.GetLeaderId() && other.GetClusterId() == st.GetClusterId()
 	}
-	leaderResponds := isLeader(st) || slices.ContainsFunc(answers, isLeader)
-	for i, other := range answers {
+	leaderResponds := isLeader(st) || slices.ContainsFunc(responses, isLeader)
+	for i, other := range responses {
 		switch id, cluster := other.GetNodeId(), other.GetClusterId(); {
 		case failures[i] != nil:
 			if addresses[i] == st.GetLeaderAddress() && !leaderResponds {
@@ -191,7 +191,7 @@ func headline(st *clusterv1.StatusResponse) string {
 	case st.GetLeaderId() == 0:
 		return fmt.Sprintf("cluster %016x has no leader: a majority of the nodes %s must run and reach each other. "+
 			"If their data is lost, save the rest (raftkv scan \"\" --read stale --endpoints %s), and load it into a new cluster",
-			st.GetClusterId(), ids(members.GetVoters()), members.Member(st.GetNodeId()).GetAddress())
+			st.GetClusterId(), formatIDs(members.GetVoters()), members.Member(st.GetNodeId()).GetAddress())
 	default:
 		return fmt.Sprintf("cluster %016x: node %d leads in term %d", st.GetClusterId(), st.GetLeaderId(),
 			st.GetTerm())

@@ -140,7 +140,7 @@ func TestClientUsage(t *testing.T) {
 
 // Each kind of failure has its exit code and one line that names the cause.
 func TestClientExitCodes(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	refuse := func(code codes.Code, message string) clienttest.Step {
 		return clienttest.Step{Err: clienttest.Refusal(code, message)}
 	}
@@ -153,23 +153,23 @@ func TestClientExitCodes(t *testing.T) {
 		says   string
 	}{
 		"invalid":              {clienttest.Put, refuse(codes.InvalidArgument, "key is empty"), []string{"put", "", "v"}, exitUsage, "key is empty"},
-		"retried":              {clienttest.Put, refuse(codes.Unavailable, "stopping"), []string{"put", "k", "v"}, exitDone, ""},
+		"retried":              {clienttest.Put, refuse(codes.Unavailable, "stopping"), []string{"put", "k", "v"}, exitOK, ""},
 		"write timed out":      {clienttest.Put, hang, []string{"put", "k", "v", "--timeout", "3s"}, exitUnknown, "outcome unknown"},
 		"delete timed out":     {clienttest.Delete, hang, []string{"del", "k", "--timeout", "3s"}, exitUnknown, "outcome unknown"},
 		"cas timed out":        {clienttest.CompareAndSwap, hang, []string{"cas", "k", "--expect", "a", "b", "--timeout", "3s"}, exitUnknown, "outcome unknown"},
 		"leadership lost":      {clienttest.Put, clienttest.Step{Err: clienttest.Unknown(codes.Unavailable, "leadership lost")}, []string{"put", "k", "v"}, exitUnknown, "leadership lost"},
-		"read timed out":       {clienttest.Get, hang, []string{"get", "k", "--timeout", "100ms"}, exitFailed, "DeadlineExceeded"},
-		"scan timed out":       {clienttest.Scan, hang, []string{"scan", "", "--timeout", "100ms"}, exitFailed, "(--timeout is 100ms)"},
-		"status timed out":     {clienttest.Status, hang, []string{"cluster", "status", "--timeout", "100ms"}, exitFailed, "DeadlineExceeded"},
+		"read timed out":       {clienttest.Get, hang, []string{"get", "k", "--timeout", "100ms"}, exitFailure, "DeadlineExceeded"},
+		"scan timed out":       {clienttest.Scan, hang, []string{"scan", "", "--timeout", "100ms"}, exitFailure, "(--timeout is 100ms)"},
+		"status timed out":     {clienttest.Status, hang, []string{"cluster", "status", "--timeout", "100ms"}, exitFailure, "DeadlineExceeded"},
 		"membership timed out": {clienttest.ChangeMembership, hang, []string{"cluster", "change-membership", "--voters", "1", "--timeout", "3s"}, exitUnknown, "outcome unknown"},
-		"membership refused":   {clienttest.ChangeMembership, refuse(codes.FailedPrecondition, "node 9 is unknown"), []string{"cluster", "change-membership", "--voters", "9"}, exitFailed, "node 9 is unknown"},
-		"init refused":         {clienttest.Init, refuse(codes.FailedPrecondition, "node 1 is in another cluster"), []string{"cluster", "init"}, exitFailed, "another cluster"},
-		"nobody there":         {"", clienttest.Step{}, []string{"put", "k", "v", "--endpoints", "127.0.0.1:1", "--timeout", "3s"}, exitFailed, "127.0.0.1:1: connect: connection refused (raftkv serve starts a node;"},
-		"no node answers":      {"", clienttest.Step{}, []string{"get", "k", "--endpoints", "127.0.0.1:1,127.0.0.1:2", "--timeout", "1m"}, exitFailed, "connect: connection refused (raftkv serve starts a node;"},
-		"no such file":         {"", clienttest.Step{}, []string{"load", filepath.Join(t.TempDir(), "none")}, exitFailed, "no such file"},
-		"nothing to load":      {"", clienttest.Step{}, []string{"load", os.DevNull}, exitFailed, "the last line of scan, with the number of keys, is missing"},
+		"membership refused":   {clienttest.ChangeMembership, refuse(codes.FailedPrecondition, "node 9 is unknown"), []string{"cluster", "change-membership", "--voters", "9"}, exitFailure, "node 9 is unknown"},
+		"init refused":         {clienttest.Init, refuse(codes.FailedPrecondition, "node 1 is in another cluster"), []string{"cluster", "init"}, exitFailure, "another cluster"},
+		"nobody there":         {"", clienttest.Step{}, []string{"put", "k", "v", "--endpoints", "127.0.0.1:1", "--timeout", "3s"}, exitFailure, "127.0.0.1:1: connect: connection refused (raftkv serve starts a node;"},
+		"no node answers":      {"", clienttest.Step{}, []string{"get", "k", "--endpoints", "127.0.0.1:1,127.0.0.1:2", "--timeout", "1m"}, exitFailure, "connect: connection refused (raftkv serve starts a node;"},
+		"no such file":         {"", clienttest.Step{}, []string{"load", filepath.Join(t.TempDir(), "none")}, exitFailure, "no such file"},
+		"nothing to load":      {"", clienttest.Step{}, []string{"load", os.DevNull}, exitFailure, "the last line of scan, with the number of keys, is missing"},
 		"once timed out":       {clienttest.Put, hang, []string{"put", "k", "v", "--exactly-once", "--timeout", "3s"}, exitUnknown, "outcome unknown"},
-		"no session":           {clienttest.OpenSession, hang, []string{"put", "k", "v", "--exactly-once", "--timeout", "100ms"}, exitFailed, "OpenSession: DeadlineExceeded"},
+		"no session":           {clienttest.OpenSession, hang, []string{"put", "k", "v", "--exactly-once", "--timeout", "100ms"}, exitFailure, "OpenSession: DeadlineExceeded"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cluster := clienttest.Start(t, 1)
@@ -180,10 +180,10 @@ func TestClientExitCodes(t *testing.T) {
 			got := raftkv(t.Context(), "", tc.args...)
 			assert.Equal(t, tc.code, got.code, "exit %d, want %d; stderr %q", got.code, tc.code, got.stderr)
 			assert.Contains(t, got.stderr, tc.says, "stderr %q does not say %q", got.stderr, tc.says)
-			if lines := strings.Count(got.stderr, "\n"); tc.code != exitDone && lines != 1 {
+			if lines := strings.Count(got.stderr, "\n"); tc.code != exitOK && lines != 1 {
 				t.Errorf("%d lines on stderr: %q", lines, got.stderr)
 			}
-			if tc.code != exitDone && got.stdout != "" {
+			if tc.code != exitOK && got.stdout != "" {
 				t.Errorf("stdout %q", got.stdout)
 			}
 		})
@@ -207,7 +207,7 @@ func TestExactlyOnce(t *testing.T) {
 		lost := clienttest.Step{Err: clienttest.Unknown(codes.Unavailable, "leadership lost"), Apply: true}
 		cluster.Node(1).Script(c.method, lost, lost)
 		got := raftkv(t.Context(), "", append(c.args, "--exactly-once", "--endpoints", cluster.Node(1).Address)...)
-		assert.Equal(t, exitDone, got.code, "%q: %+v", c.args, got)
+		assert.Equal(t, exitOK, got.code, "%q: %+v", c.args, got)
 		assert.Contains(t, got.stdout, c.want, "%q", c.args)
 		assert.Equal(t, 1, cluster.Node(1).Calls("CloseSession"), c.args)
 	}
@@ -215,26 +215,26 @@ func TestExactlyOnce(t *testing.T) {
 
 // A write that may have been applied is repeated until a node is available again.
 func TestExactlyOnceOutlastsARestart(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	cluster := clienttest.Start(t, 1)
 	node, restarted := cluster.Node(1), make(chan struct{})
 	node.Script(clienttest.Put, clienttest.Step{Apply: true, Err: clienttest.Unknown(codes.Unavailable, "stopping"), Before: func() {
 		go func() {
 			node.Stop()
-			time.Sleep(unreachableTime + 500*time.Millisecond)
+			time.Sleep(unreachableTimeout + 500*time.Millisecond)
 			node.Restart()
 			close(restarted)
 		}()
 	}})
 	got := raftkv(t.Context(), "", "put", "k", "v", "--exactly-once", "--timeout", "30s", "--endpoints", node.Address)
 	<-restarted
-	assert.Equal(t, exitDone, got.code)
+	assert.Equal(t, exitOK, got.code)
 	assert.EqualValues(t, 1, cluster.Applied("k"))
 }
 
 // The first node is silent. With --attempt-timeout, another node answers.
 func TestAttemptTimeout(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	for _, c := range []struct {
 		silent string // silent method
 		args   []string
@@ -246,10 +246,10 @@ func TestAttemptTimeout(t *testing.T) {
 		{clienttest.Put, []string{"put", "k", "v", "--exactly-once"}},
 	} {
 		cluster := clienttest.Start(t, 2)
-		require.Equal(t, exitDone, raftkv(t.Context(), "", "put", "k", "v", "--endpoints", cluster.Node(1).Address).code)
+		require.Equal(t, exitOK, raftkv(t.Context(), "", "put", "k", "v", "--endpoints", cluster.Node(1).Address).code)
 		cluster.Node(1).Script(c.silent, clienttest.Step{Delay: time.Minute, Before: func() { cluster.SetLeader(2) }})
 		got := raftkv(t.Context(), "", append(c.args, "--attempt-timeout", "500ms", "--endpoints", strings.Join(cluster.Addresses(), ","))...)
-		assert.EqualValues(t, exitDone, got.code, "%q: %+v", c.args, got)
+		assert.EqualValues(t, exitOK, got.code, "%q: %+v", c.args, got)
 	}
 }
 
@@ -273,7 +273,7 @@ func TestInputEndsWithTheCommand(t *testing.T) {
 		}()
 		select {
 		case got := <-code:
-			assert.EqualValues(t, exitFailed, got, "%s: exit %d", command, got)
+			assert.EqualValues(t, exitFailure, got, "%s: exit %d", command, got)
 		case <-time.After(time.Minute):
 			t.Fatalf("%s goes on", command)
 		}
@@ -296,7 +296,7 @@ func TestAnswerIsLost(t *testing.T) {
 	}{
 		{"put k v", exitUnknown},
 		{"cas k --expect v w", exitUnknown},
-		{"cas k --expect v w", exitFailed}, // a mismatch writes nothing
+		{"cas k --expect v w", exitFailure}, // a mismatch writes nothing
 		{"del k", exitUnknown},
 	} {
 		args := append(strings.Fields(c.command), "--endpoints", endpoint)
@@ -308,20 +308,20 @@ func TestAnswerIsLost(t *testing.T) {
 // load writes the output of scan to another cluster with the same bytes.
 func TestScanAndLoad(t *testing.T) {
 	items := map[string]string{
-		"a": "x\ty", "b": `"x\ty"`, "c": "", "d": "\xff\x00\r\n", `"e"`: " two words ", "f\t\n": "{}", "g": strings.Repeat("large", loadBytes/4),
-		"h\u00a0": "\u2028", endOfScan: endOfScan,
+		"a": "x\ty", "b": `"x\ty"`, "c": "", "d": "\xff\x00\r\n", `"e"`: " two words ", "f\t\n": "{}", "g": strings.Repeat("large", maxLoadBatchSize/4),
+		"h\u00a0": "\u2028", scanTrailerPrefix: scanTrailerPrefix,
 	}
 	old := clienttest.Start(t, 1).Addresses()[0]
 	for key, value := range items {
 		got := raftkv(t.Context(), value, "put", key, "-", "--endpoints", old)
-		require.EqualValues(t, exitDone, got.code, "%+v", got)
+		require.EqualValues(t, exitOK, got.code, "%+v", got)
 	}
 	saved := raftkv(t.Context(), "", "scan", "", "--endpoints", old).stdout
 	fresh := clienttest.Start(t, 1).Addresses()[0]
-	assert.Equal(t, outcome{exitDone, "keys loaded: 9\n", ""}, raftkv(t.Context(), saved, "load", "-", "--endpoints", fresh))
+	assert.Equal(t, outcome{exitOK, "keys loaded: 9\n", ""}, raftkv(t.Context(), saved, "load", "-", "--endpoints", fresh))
 	for key, value := range items {
 		got := raftkv(t.Context(), "", "get", key, "--endpoints", fresh)
-		assert.Equal(t, (outcome{exitDone, value, ""}), got, "%q has %+v", key, got)
+		assert.Equal(t, (outcome{exitOK, value, ""}), got, "%q has %+v", key, got)
 	}
 	loadParts(t, strings.SplitAfter(strings.TrimSuffix(saved, "\n"), "\n"))
 }
@@ -332,7 +332,7 @@ func TestLoadTimeout(t *testing.T) {
 	defer held.Close() //nolint:errcheck // nothing was written
 	var stderr bytes.Buffer
 	args := []string{"load", "-", "--timeout", "50ms", "--endpoints", clienttest.Start(t, 1).Addresses()[0]}
-	assert.EqualValues(t, exitFailed, run(t.Context(), args, in, io.Discard, &stderr))
+	assert.EqualValues(t, exitFailure, run(t.Context(), args, in, io.Discard, &stderr))
 	assert.Contains(t, stderr.String(), "(--timeout is 50ms)")
 }
 
@@ -348,7 +348,7 @@ func loadParts(t *testing.T, lines []string) {
 	}{
 		{"whole", whole, 9, ""},
 		{"two scans", whole + whole, 18, ""},
-		{"an empty scan", lastLine(0, crc32.NewIEEE()), 0, ""},
+		{"an empty scan", scanTrailer(0, crc32.NewIEEE()), 0, ""},
 		{"nothing", "", 0, "is missing"},
 		{"without the last line", strings.Join(lines[:last], ""), 9, "is missing"},
 		{"the first key", lines[0], 1, "is missing"},
@@ -375,12 +375,12 @@ func loadParts(t *testing.T, lines []string) {
 			var stdout, stderr bytes.Buffer
 			code := run(t.Context(), args, in, &stdout, &stderr)
 			switch {
-			case problem == "" && (code != exitDone || stdout.String() != fmt.Sprintf("keys loaded: %d\n", c.keys)),
-				problem != "" && (code != exitFailed || !strings.Contains(stderr.String(), problem)):
+			case problem == "" && (code != exitOK || stdout.String() != fmt.Sprintf("keys loaded: %d\n", c.keys)),
+				problem != "" && (code != exitFailure || !strings.Contains(stderr.String(), problem)):
 				t.Errorf("%s, %s: exit %d, %s%s", c.name, source, code, &stdout, &stderr)
 			}
 			left := raftkv(t.Context(), "", "scan", "", "--endpoints", fresh).stdout
-			if source == "file" && problem != "" && left != lastLine(0, crc32.NewIEEE()) {
+			if source == "file" && problem != "" && left != scanTrailer(0, crc32.NewIEEE()) {
 				t.Errorf("%s: a file that is not whole left %.200s", c.name, left)
 			}
 		}
@@ -393,8 +393,8 @@ func FuzzPrintable(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		word := printable([]byte(s))
-		got, err := parsePrintable(word)
+		word := quoteIfNeeded([]byte(s))
+		got, err := unquoteIfNeeded(word)
 		require.NoError(t, err, "%q printed %s, which became %q", s, word, got)
 		require.Equal(t, s, string(got), "%q printed %s, which became %q", s, word, got)
 		require.False(t, strings.ContainsAny(word, "\t\n"), "%q printed %s, which became %q, %v", s, word, got, err)
@@ -457,7 +457,7 @@ func TestStatusOfTheFirstThatAnswers(t *testing.T) {
 	cluster := clienttest.Start(t, 2)
 	cluster.Node(1).Script(clienttest.Status, clienttest.Step{Err: status.Error(codes.Unavailable, "stopping")})
 	got := raftkv(t.Context(), "", "cluster", "status", "--endpoints", strings.Join(cluster.Addresses(), ","))
-	require.EqualValues(t, exitDone, got.code, "%+v", got)
+	require.EqualValues(t, exitOK, got.code, "%+v", got)
 	require.Contains(t, got.stdout, "node 1 leads", "%+v", got)
 	require.Equal(t, 1, cluster.Node(2).Calls(clienttest.Status), "%+v", got)
 }
@@ -479,7 +479,7 @@ func TestForwardedPorts(t *testing.T) {
 		cluster.Node(id + 1).Address = "127.0.0.1:1"
 	}
 	got := raftkv(t.Context(), "", "put", "k", "v", "--endpoints", strings.Join(ports, ","))
-	require.EqualValues(t, exitDone, got.code, "%+v", got)
+	require.EqualValues(t, exitOK, got.code, "%+v", got)
 
 	advertised := cluster.Node(3).Address
 	got = raftkv(t.Context(), "", "cluster", "status", "--endpoints", strings.Join(append(ports, advertised), ","))

@@ -22,7 +22,7 @@ func (s *invocation) watch(ctx context.Context) error {
 		var problems []string
 		st, err := s.FirstStatus(ctx, w.addresses(s.opts.endpoints)...)
 		if st != nil {
-			st, running, problems = s.askOthers(ctx, st)
+			st, running, problems = s.collectStatuses(ctx, st)
 		}
 		if ctx.Err() != nil {
 			break // so the answers are incomplete
@@ -80,7 +80,7 @@ func (w *watcher) changes(st *clusterv1.StatusResponse, running statuses, proble
 	if st == nil {
 		return lines
 	}
-	if members := membership(st.GetMembership()); members != membership(w.st.GetMembership()) {
+	if members := formatMembership(st.GetMembership()); members != formatMembership(w.st.GetMembership()) {
 		lines = append(lines, members)
 	}
 	sent := map[uint64]uint64{} // snapshots by the same node before

@@ -17,7 +17,7 @@ import (
 
 // A trouble is told once, when two answers in a row agree on it, and so is its end.
 func TestWatchTellsChanges(t *testing.T) {
-	answer := func(leader, term, match uint64, problem string) *clusterv1.StatusResponse {
+	response := func(leader, term, match uint64, problem string) *clusterv1.StatusResponse {
 		return &clusterv1.StatusResponse{
 			NodeId: leader, ClusterId: 1, LeaderId: leader, Term: term, LogLastIndex: 10,
 			Membership: &kvv1.Membership{Voters: []uint64{1, 2}, Nodes: []*kvv1.Member{{Id: 1}, {Id: 2}}},
@@ -31,17 +31,17 @@ func TestWatchTellsChanges(t *testing.T) {
 		runs bool // node 2
 		want string
 	}{
-		{answer(1, 7, 10, ""), true, "node 1 leads in term 7, voters 1,2; learners none"},
-		{answer(1, 7, 9, "connection refused"), false, ""},
-		{answer(1, 7, 9, "connection refused"), false, "node 2 does not answer, node 2 is behind"},
-		{answer(1, 7, 9, "cannot follow: message 2 > limit 1"), true, ""},
-		{answer(1, 7, 9, "cannot follow: message 3 > limit 1"), true, "! node 2: cannot follow: message 3 > limit 1, node 2 answers again"},
-		{answer(1, 7, 10, ""), true, "node 2 got a snapshot"},
-		{answer(1, 7, 10, ""), true, "node 2 caught up, over: node 2: cannot follow"},
+		{response(1, 7, 10, ""), true, "node 1 leads in term 7, voters 1,2; learners none"},
+		{response(1, 7, 9, "connection refused"), false, ""},
+		{response(1, 7, 9, "connection refused"), false, "node 2 does not answer, node 2 is behind"},
+		{response(1, 7, 9, "cannot follow: message 2 > limit 1"), true, ""},
+		{response(1, 7, 9, "cannot follow: message 3 > limit 1"), true, "! node 2: cannot follow: message 3 > limit 1, node 2 answers again"},
+		{response(1, 7, 10, ""), true, "node 2 got a snapshot"},
+		{response(1, 7, 10, ""), true, "node 2 caught up, over: node 2: cannot follow"},
 		{nil, false, "no node answers"},
 		{nil, false, ""},
-		{answer(2, 8, 0, ""), true, "node 2 leads in term 8"}, // it has not heard from the other yet
-		{answer(2, 8, 10, ""), true, "node 1 got a snapshot"},
+		{response(2, 8, 0, ""), true, "node 2 leads in term 8"}, // it has not heard from the other yet
+		{response(2, 8, 10, ""), true, "node 1 got a snapshot"},
 	} {
 		running := statuses{1: {}}
 		if step.runs {
@@ -83,5 +83,5 @@ func TestWatchGoesOn(t *testing.T) {
 	says("node 2 leads")
 	interrupt()
 	_, _ = io.Copy(io.Discard, out)
-	require.Equal(t, exitDone, <-code)
+	require.Equal(t, exitOK, <-code)
 }

@@ -31,42 +31,42 @@ func TestEndToEnd(t *testing.T) {
 	}
 
 	// Without a leader before init, a write is refused and certainly not applied.
-	do(exitFailed, addr[1], "put", "greeting", "early", "--timeout", "300ms")
-	says(do(exitDone, addr[1], "cluster", "init"), "created")
-	says(do(exitDone, addr[1], "cluster", "init"), "nothing changed")
-	do(exitFailed, addr[2]+","+addr[1], "cluster", "init") // a second cluster
+	do(exitFailure, addr[1], "put", "greeting", "early", "--timeout", "300ms")
+	says(do(exitOK, addr[1], "cluster", "init"), "created")
+	says(do(exitOK, addr[1], "cluster", "init"), "nothing changed")
+	do(exitFailure, addr[2]+","+addr[1], "cluster", "init") // a second cluster
 	for id := 2; id <= 3; id++ {
 		for range 2 { // the second call changes nothing
-			says(do(exitDone, addr[1], "cluster", "add-learner", "--id", fmt.Sprint(id), "--addr", addr[id]), "learners ")
+			says(do(exitOK, addr[1], "cluster", "add-learner", "--id", fmt.Sprint(id), "--addr", addr[id]), "learners ")
 		}
 	}
 	for range 2 {
-		says(do(exitDone, addr[1], "cluster", "change-membership", "--voters", "1,2,3"), "voters 1,2,3; learners none")
+		says(do(exitOK, addr[1], "cluster", "change-membership", "--voters", "1,2,3"), "voters 1,2,3; learners none")
 	}
 
 	// The client finds the leader through a follower.
-	says(do(exitDone, addr[2], "put", "greeting", "hello"), "version 1,")
+	says(do(exitOK, addr[2], "put", "greeting", "hello"), "version 1,")
 	for id := 1; id <= 3; id++ {
-		assert.Equal(t, "hello", do(exitDone, addr[id], "get", "greeting"), "node %d", id)
+		assert.Equal(t, "hello", do(exitOK, addr[id], "get", "greeting"), "node %d", id)
 	}
 	do(exitNoKey, addr[3], "get", "nothing")
 	do(exitUsage, addr[3], "put", "", "an empty key")
 	got := do(exitMismatch, all, "cas", "greeting", "--expect", "bye", "x")
 	assert.Equal(t, "hello", got, "cas printed %q", got)
-	do(exitDone, all, "cas", "greeting", "--expect", "hello", "hello again")
-	do(exitDone, all, "put", "from-stdin", "-")
-	says(do(exitDone, addr[2], "scan", ""), "from-stdin\t1\ngreeting\thello again\n# keys: 2")
-	says(do(exitDone, all, "del", "from-stdin"), "deleted")
+	do(exitOK, all, "cas", "greeting", "--expect", "hello", "hello again")
+	do(exitOK, all, "put", "from-stdin", "-")
+	says(do(exitOK, addr[2], "scan", ""), "from-stdin\t1\ngreeting\thello again\n# keys: 2")
+	says(do(exitOK, all, "del", "from-stdin"), "deleted")
 
-	says(do(exitDone, all, "cluster", "transfer-leadership", "--to", "2"), "node 2 leads in term ")
-	says(do(exitDone, addr[1], "put", "after", "1"), "version 1,")
+	says(do(exitOK, all, "cluster", "transfer-leadership", "--to", "2"), "node 2 leads in term ")
+	says(do(exitOK, addr[1], "put", "after", "1"), "version 1,")
 	for _, a := range addr[1:] {
-		says(do(exitDone, a, "cluster", "status"), "  0 entries behind")
+		says(do(exitOK, a, "cluster", "status"), "  0 entries behind")
 	}
 
-	says(do(exitDone, all, "cluster", "remove-node", "--id", "3"), "node 3 removed: voters 1,2;")
+	says(do(exitOK, all, "cluster", "remove-node", "--id", "3"), "node 3 removed: voters 1,2;")
 	assert.Equal(t, exitRemoved, last.wait(t))
 	assert.Contains(t, last.stderr.String(), "node 3 was removed from the cluster")
-	says(do(exitDone, addr[1], "put", "after", "2"), "version 2,")
-	do(exitFailed, all, "cluster", "change-membership", "--voters", "9")
+	says(do(exitOK, addr[1], "put", "after", "2"), "version 2,")
+	do(exitFailure, all, "cluster", "change-membership", "--voters", "9")
 }

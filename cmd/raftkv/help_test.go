@@ -17,7 +17,7 @@ import (
 func TestServeHelp(t *testing.T) {
 	var out strings.Builder
 	code := run(t.Context(), []string{"serve", "--help"}, os.Stdin, &out, io.Discard)
-	require.EqualValues(t, exitDone, code, "exit %d", code)
+	require.EqualValues(t, exitOK, code, "exit %d", code)
 	c := node.DefaultConfig()
 	for _, k := range setting.Of(&c) {
 		n := strings.Count(out.String(), "      --"+k.Name+" ")

@@ -12,13 +12,13 @@ import (
 type logWriter struct {
 	lines   chan []byte // nil ends the goroutine
 	dropped atomic.Uint64
-	ended   chan struct{}
+	done    chan struct{}
 }
 
 func newLogWriter(w io.Writer) *logWriter {
-	l := &logWriter{lines: make(chan []byte, 1024), ended: make(chan struct{})}
+	l := &logWriter{lines: make(chan []byte, 1024), done: make(chan struct{})}
 	go func() {
-		defer close(l.ended)
+		defer close(l.done)
 		for line := range l.lines {
 			if line == nil {
 				return
@@ -46,7 +46,7 @@ func (l *logWriter) Write(line []byte) (int, error) {
 func (l *logWriter) close() {
 	go func() { l.lines <- nil }() // blocks if nobody reads the log
 	select {
-	case <-l.ended:
+	case <-l.done:
 	case <-time.After(time.Second):
 	}
 }

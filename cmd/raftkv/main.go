@@ -28,9 +28,9 @@ import (
 
 // Exit codes. Scripts depend on them.
 const (
-	exitDone     = cli.Done
-	exitFailed   = cli.Failed
-	exitUsage    = cli.Usage
+	exitOK       = cli.ExitOK
+	exitFailure  = cli.ExitFailure
+	exitUsage    = cli.ExitUsage
 	exitMismatch = 3
 	exitNoKey    = 4
 	exitUnknown  = 5
@@ -54,8 +54,8 @@ type globalOptions struct {
 
 func (o *globalOptions) json() bool { return o.output == "json" }
 
-// check validates the flags beyond their types.
-func (o *globalOptions) check() error {
+// validate validates the flags beyond their types.
+func (o *globalOptions) validate() error {
 	switch {
 	case o.timeout <= 0:
 		return cli.Usagef("timeout %s must be greater than 0", o.timeout)
@@ -81,14 +81,14 @@ func (o *globalOptions) logger(w io.Writer) *slog.Logger {
 func main() {
 	transport.ConfigureGRPC()
 	stderr := newLogWriter(os.Stderr)
-	code := run(cli.Context(), os.Args[1:], os.Stdin, os.Stdout, stderr)
+	code := run(cli.SignalContext(), os.Args[1:], os.Stdin, os.Stdout, stderr)
 	stderr.close()
 	os.Exit(code)
 }
 
 // run executes a command line and returns the exit code.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	return cli.Run(ctx, newRoot(), args, stdin, stdout, stderr, func(error) int { return exitFailed })
+	return cli.Run(ctx, newRoot(), args, stdin, stdout, stderr, func(error) int { return exitFailure })
 }
 
 func newRoot() *cobra.Command {
@@ -97,7 +97,7 @@ func newRoot() *cobra.Command {
 		Use:   "raftkv",
 		Short: "Run a node of a replicated key-value store, or use the cluster",
 		PersistentPreRunE: func(*cobra.Command, []string) error {
-			return opts.check()
+			return opts.validate()
 		},
 	}
 	endpoints := strings.Split(cmp.Or(os.Getenv("RAFTKV_ENDPOINTS"), "127.0.0.1:21001"), ",")
@@ -113,8 +113,8 @@ func newRoot() *cobra.Command {
 
 	root.AddCommand(
 		serveCommand(opts), certsCommand(opts), cli.VersionCommand(&opts.output), clusterCommand(opts),
-		writeFlags(putCommand(opts), opts), attemptFlag(getCommand(opts), opts), writeFlags(delCommand(opts), opts),
-		writeFlags(casCommand(opts), opts), attemptFlag(scanCommand(opts), opts), writeFlags(loadCommand(opts), opts),
+		addWriteFlags(putCommand(opts), opts), addAttemptTimeoutFlag(getCommand(opts), opts), addWriteFlags(delCommand(opts), opts),
+		addWriteFlags(casCommand(opts), opts), addAttemptTimeoutFlag(scanCommand(opts), opts), addWriteFlags(loadCommand(opts), opts),
 	)
 	return root
 }

@@ -20,7 +20,7 @@ import (
 )
 
 func serveCommand(opts *globalOptions) *cobra.Command {
-	config, withStdin := node.DefaultConfig(), false
+	config, exitWithStdin := node.DefaultConfig(), false
 	cmd := &cobra.Command{
 		Use:   "serve --id N",
 		Short: "Run one node until it is interrupted",
@@ -36,7 +36,7 @@ joins one (raftkv cluster add-learner).
 
 Exit codes: 0 stopped, 1 failed, 2 invalid setting, 6 removed from the cluster.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return serve(cmd, opts, config, withStdin)
+			return serve(cmd, opts, config, exitWithStdin)
 		},
 	}
 	flags := cmd.Flags()
@@ -51,7 +51,7 @@ Exit codes: 0 stopped, 1 failed, 2 invalid setting, 6 removed from the cluster.`
 			flag.NoOptDefVal = "true" // --insecure needs no value
 		}
 	}
-	flags.BoolVar(&withStdin, "exit-with-stdin", false,
+	flags.BoolVar(&exitWithStdin, "exit-with-stdin", false,
 		"stop when stdin ends, so that the node ends with the program that started it")
 	cmd.SetUsageFunc(serveUsage)
 	return cmd
@@ -83,8 +83,8 @@ Flags of all commands:
 	return err
 }
 
-func serve(cmd *cobra.Command, opts *globalOptions, config node.Config, withStdin bool) error {
-	cli.OutliveReaders()
+func serve(cmd *cobra.Command, opts *globalOptions, config node.Config, exitWithStdin bool) error {
+	cli.IgnoreSIGPIPE()
 	if cmd.Flags().Changed("endpoints") {
 		return cli.Usagef("endpoints %s has no effect on serve: --join names the nodes of a cluster",
 			strings.Join(opts.endpoints, ","))
@@ -101,7 +101,7 @@ func serve(cmd *cobra.Command, opts *globalOptions, config node.Config, withStdi
 	}
 	ctx, cancel := context.WithCancel(cmd.Context())
 	defer cancel()
-	if withStdin {
+	if exitWithStdin {
 		go func() {
 			_, _ = io.Copy(io.Discard, cmd.InOrStdin())
 			cancel()
@@ -112,7 +112,7 @@ func serve(cmd *cobra.Command, opts *globalOptions, config node.Config, withStdi
 	}
 	ready := process.Ready{
 		Event: "ready", ID: n.ID(), Addr: n.Addr(), PeerAddr: n.PeerAddr(), DebugAddr: n.DebugAddr(), HTTPAddr: n.HTTPAddr(),
-		PID: os.Getpid(), Version: process.ThisBuild().Version(),
+		PID: os.Getpid(), Version: process.CurrentBuild().Version(),
 	}
 	go func() { // writing to stdout may block or fail
 		if err := json.NewEncoder(cmd.OutOrStdout()).Encode(ready); err != nil {

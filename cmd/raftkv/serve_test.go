@@ -84,7 +84,7 @@ func TestReadyLine(t *testing.T) {
 		_ = conn.Close()
 	}
 	s.stop() // like SIGINT and SIGTERM
-	if code := s.wait(t); code != exitDone {
+	if code := s.wait(t); code != exitOK {
 		t.Errorf("exit code %d: %s", code, &s.stderr)
 	}
 	for line := range strings.Lines(s.stderr.String()) {
@@ -95,7 +95,7 @@ func TestReadyLine(t *testing.T) {
 func TestServeEndsWithStdin(t *testing.T) {
 	s := startServe(t, "--exit-with-stdin", "--log-level", "error")
 	require.NoError(t, s.stdin.Close())
-	if code := s.wait(t); code != exitDone || s.stderr.Len() > 0 {
+	if code := s.wait(t); code != exitOK || s.stderr.Len() > 0 {
 		t.Errorf("exit code %d: %s", code, &s.stderr)
 	}
 }
@@ -136,7 +136,7 @@ func TestServeOutlivesReaderOfLog(t *testing.T) {
 			c.lose(t, reader, writer)
 			for _, args := range []string{"cluster init", "put k v"} {
 				got := raftkv(ctx, "", append(strings.Fields(args), "--endpoints", ready.Addr)...)
-				assert.EqualValues(t, exitDone, got.code, "%s: exit code %d: %s", args, got.code, got.stderr)
+				assert.EqualValues(t, exitOK, got.code, "%s: exit code %d: %s", args, got.code, got.stderr)
 			}
 			assert.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
 			err = cmd.Wait()
@@ -148,7 +148,7 @@ func TestServeOutlivesReaderOfLog(t *testing.T) {
 // Idle connections use up the file descriptors for clients. The node can still save
 // snapshots. It accepts new clients when the idle connections have timed out.
 func TestIdleClientsLeaveDescriptors(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel() // kills the process
 	dir := t.TempDir()
@@ -163,7 +163,7 @@ func TestIdleClientsLeaveDescriptors(t *testing.T) {
 	var ready process.Ready
 	require.NoError(t, json.NewDecoder(stdout).Decode(&ready))
 	got := raftkv(ctx, "", "cluster", "init", "--endpoints", ready.Addr)
-	require.EqualValues(t, exitDone, got.code, got.stderr)
+	require.EqualValues(t, exitOK, got.code, got.stderr)
 	early, err := client.New(client.Config{Endpoints: []string{ready.Addr}})
 	require.NoError(t, err)
 	defer early.Close() //nolint:errcheck // the test is over
@@ -190,7 +190,7 @@ func TestIdleClientsLeaveDescriptors(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for raftkv(ctx, "", "put", "k", "v", "--endpoints", ready.Addr).code != exitDone {
+	for raftkv(ctx, "", "put", "k", "v", "--endpoints", ready.Addr).code != exitOK {
 		require.NoError(t, ctx.Err(), "new clients are locked out")
 	}
 	assert.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
@@ -204,7 +204,7 @@ func TestServeNeedsNoReaderOfReadyLine(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
 	code := run(ctx, []string{"serve", "--id", "1", "--addr", "127.0.0.1:0"}, os.Stdin, stdout, io.Discard)
-	assert.EqualValues(t, exitDone, code, "exit code %d", code)
+	assert.EqualValues(t, exitOK, code, "exit code %d", code)
 }
 
 // Invalid starts (kv/node tests all settings) have the right exit code and one line with the reason.
@@ -250,7 +250,7 @@ func TestVersion(t *testing.T) {
 	got := raftkv(t.Context(), "", "version", "-o", "json")
 	var v process.Build
 	err := json.Unmarshal([]byte(got.stdout), &v)
-	assert.EqualValues(t, exitDone, got.code)
+	assert.EqualValues(t, exitOK, got.code)
 	require.NoError(t, err)
 	assert.NotZero(t, v.Commit)
 	assert.NotZero(t, v.Go)
@@ -262,14 +262,14 @@ func TestReady(t *testing.T) {
 	command := func(of *serving, timeout string, words ...string) outcome {
 		return raftkv(t.Context(), "", append([]string{"cluster", "--endpoints", of.ready.Addr, "--timeout", timeout}, words...)...)
 	}
-	for command(waiting, "1m", "ready").code != exitDone {
+	for command(waiting, "1m", "ready").code != exitOK {
 		time.Sleep(10 * time.Millisecond) // until it has asked the other node
 	}
 	got := command(waiting, "1m", "status")
 	assert.Contains(t, got.stdout, "127.0.0.1:1 may have a cluster, and does not answer", "%+v", got)
-	assert.Equal(t, exitFailed, command(plain, "50ms", "ready").code)
-	require.Equal(t, exitDone, command(plain, "1m", "init").code)
-	assert.Equal(t, exitDone, command(plain, "1m", "ready").code)
+	assert.Equal(t, exitFailure, command(plain, "50ms", "ready").code)
+	require.Equal(t, exitOK, command(plain, "1m", "init").code)
+	assert.Equal(t, exitOK, command(plain, "1m", "ready").code)
 }
 
 // Nodes that were not told of each other make a cluster each, and status says so.
@@ -277,7 +277,7 @@ func TestStatusOfTwoClusters(t *testing.T) {
 	first, second := startServe(t), startServe(t, "--id", "2")
 	for _, s := range []*serving{first, second} {
 		got := raftkv(t.Context(), "", "cluster", "init", "--endpoints", s.ready.Addr)
-		require.Equal(t, exitDone, got.code, "%+v", got)
+		require.Equal(t, exitOK, got.code, "%+v", got)
 	}
 	got := raftkv(t.Context(), "", "cluster", "status", "--endpoints", first.ready.Addr+","+second.ready.Addr)
 	require.Contains(t, got.stdout, "! node 2 at "+second.ready.Addr+" is in another cluster, ", "%+v", got)

@@ -24,10 +24,10 @@ import (
 
 // Exit codes. Scripts depend on them.
 const (
-	Done        = 0
-	Failed      = 1
-	Usage       = 2
-	Interrupted = 130
+	ExitOK          = 0
+	ExitFailure     = 1
+	ExitUsage       = 2
+	ExitInterrupted = 130
 )
 
 // ExitError ends the program with a code.
@@ -41,15 +41,15 @@ func (e *ExitError) Unwrap() error { return e.Err }
 
 // Usagef returns an ExitError about the words that the user typed.
 func Usagef(format string, args ...any) error {
-	return &ExitError{Usage, fmt.Errorf(format, args...)}
+	return &ExitError{ExitUsage, fmt.Errorf(format, args...)}
 }
 
-// Context returns a context that ends with SIGINT, SIGTERM, SIGHUP or SIGQUIT, so that the program can clean up.
+// SignalContext returns a context that ends with SIGINT, SIGTERM, SIGHUP or SIGQUIT, so that the program can clean up.
 // SIGQUIT also prints the stacks of all goroutines, as it does in any Go program. SIGHUP stays ignored under nohup.
 //
 // A second signal kills the program, but only from one second after the first: timeout(1) signals twice, first its
 // child and then the whole process group. SIGHUP never kills, because a closing terminal and its shell both send it.
-func Context() context.Context {
+func SignalContext() context.Context {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGQUIT)
 	if !signal.Ignored(syscall.SIGHUP) {
@@ -68,9 +68,9 @@ func Context() context.Context {
 	return ctx
 }
 
-// OutliveReaders keeps the process alive when stdout or stderr loses its reader.
+// IgnoreSIGPIPE keeps the process alive when stdout or stderr loses its reader.
 // By default the next write ends it.
-func OutliveReaders() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
+func IgnoreSIGPIPE() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
 
 // Run executes a command line and returns the exit code. It prints an error on one
 // line. exitCode classifies errors of commands, except ExitError and setting.Error.
@@ -80,33 +80,33 @@ func Run(
 ) int {
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.CompletionOptions.HiddenDefaultCmd = true
-	root.SetFlagErrorFunc(badFlag)
-	settle(root, exitCode)
+	root.SetFlagErrorFunc(flagError)
+	wrapCommands(root, exitCode)
 	root.SetArgs(args)
 	root.SetIn(stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	err := root.ExecuteContext(ctx)
 	if err == nil {
-		return Done
+		return ExitOK
 	}
-	code := Usage // cobra's own errors
+	code := ExitUsage // cobra's own errors
 	if exit, ok := errors.AsType[*ExitError](err); ok {
 		code = exit.Code
 	}
 	text := strings.ReplaceAll(err.Error(), "\n", "; ")
-	if code == Interrupted {
+	if code == ExitInterrupted {
 		text = "interrupted"
 	}
 	_, _ = fmt.Fprintf(stderr, "%s: %s\n", root.Name(), text)
 	return code
 }
 
-// settle makes wrong arguments and unknown commands usage errors, and each error of
+// wrapCommands makes wrong arguments and unknown commands usage errors, and each error of
 // a command an ExitError.
-func settle(cmd *cobra.Command, exitCode func(error) int) {
+func wrapCommands(cmd *cobra.Command, exitCode func(error) int) {
 	for _, sub := range cmd.Commands() {
-		settle(sub, exitCode)
+		wrapCommands(sub, exitCode)
 	}
 	if cmd.HasSubCommands() {
 		cmd.SuggestionsMinimumDistance = 2
@@ -129,7 +129,7 @@ func settle(cmd *cobra.Command, exitCode func(error) int) {
 			return err
 		}
 		if _, wrong := errors.AsType[*setting.Error](err); wrong {
-			return &ExitError{Usage, err}
+			return &ExitError{ExitUsage, err}
 		}
 		return &ExitError{exitCode(err), err}
 	}
@@ -147,8 +147,8 @@ func runGroup(cmd *cobra.Command, args []string) error {
 	return errors.Join(Usagef("which command?"), cmd.Help())
 }
 
-// badFlag says in plain words why a flag is wrong.
-func badFlag(cmd *cobra.Command, err error) error {
+// flagError says in plain words why a flag is wrong.
+func flagError(cmd *cobra.Command, err error) error {
 	value, bad := errors.AsType[*pflag.InvalidValueError](err)
 	if !bad {
 		return Usagef("%w; see %s --help", err, cmd.CommandPath())
@@ -178,7 +178,7 @@ func VersionCommand(format *string) *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "Tell the commit this program was built from", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			build := process.ThisBuild()
+			build := process.CurrentBuild()
 			if *format == "json" {
 				return json.NewEncoder(cmd.OutOrStdout()).Encode(build)
 			}

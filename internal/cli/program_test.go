@@ -23,12 +23,12 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asChild) == "" {
 		os.Exit(m.Run())
 	}
-	ctx := Context()
+	ctx := SignalContext()
 	fmt.Println("running")
 	<-ctx.Done()
 	fmt.Println("cleaning up")
 	_, _ = io.Copy(io.Discard, os.Stdin)
-	os.Exit(Interrupted)
+	os.Exit(ExitInterrupted)
 }
 
 type child struct {
@@ -81,7 +81,7 @@ func TestSignalsLetTheProgramCleanUp(t *testing.T) {
 			c := startChild(t, "true")
 			require.NoError(t, c.Process.Signal(s))
 			c.expect(t, "cleaning up")
-			assert.Equal(t, Interrupted, c.exitCode())
+			assert.Equal(t, ExitInterrupted, c.exitCode())
 			assert.Equal(t, s == syscall.SIGQUIT, strings.Contains(c.stderr.String(), "goroutine 1 ["))
 		})
 	}
@@ -112,6 +112,6 @@ func TestNohup(t *testing.T) {
 	require.NoError(t, c.Process.Signal(syscall.SIGHUP))
 	require.NoError(t, c.Process.Signal(syscall.SIGQUIT))
 	c.expect(t, "cleaning up")
-	assert.Equal(t, Interrupted, c.exitCode())
+	assert.Equal(t, ExitInterrupted, c.exitCode())
 	assert.Contains(t, c.stderr.String(), "goroutine 1 [", "SIGQUIT was not the first signal that counted")
 }

@@ -19,9 +19,9 @@ func TLSFlags(flags *pflag.FlagSet, f *auth.Files) {
 		"`FILE` of the CA that signed the nodes' certificates; RAFTKV_TLS_CA sets the default")
 }
 
-// Certificate loads the files of TLSFlags. It returns nil if none is named. It warns on stderr of a
+// LoadCertificate loads the files of TLSFlags. It returns nil if none is named. It warns on stderr of a
 // certificate that ends soon.
-func Certificate(f auth.Files) (*auth.Certificate, error) {
+func LoadCertificate(f auth.Files) (*auth.Certificate, error) {
 	if err := f.Validate(); err != nil {
 		return nil, Usagef("%w", err)
 	}

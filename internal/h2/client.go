@@ -18,8 +18,8 @@ import (
 
 const (
 	dialTimeout = 2 * time.Second
-	// dialPause is the time after a failed attempt in which other callers get its error.
-	dialPause = 50 * time.Millisecond
+	// dialBackoff is the time after a failed attempt in which other callers get its error.
+	dialBackoff = 50 * time.Millisecond
 )
 
 // Client makes unary calls to one server, over one connection. The first call connects, as does the next
@@ -28,22 +28,22 @@ const (
 // It has no streams, compression, interceptors or retries, ignores call options, and sends no metadata
 // but that of NewClient.
 type Client struct {
-	address string
-	tls     *tls.Config
-	header  []hpack.HeaderField
-	timeout time.Duration // of an attempt to connect
+	address     string
+	tls         *tls.Config
+	header      []hpack.HeaderField
+	dialTimeout time.Duration // of an attempt to connect
 
-	mu      sync.Mutex
-	conn    *Conn
-	dialing *attempt  // nil unless one is in progress
-	failed  time.Time // the last attempt to connect
-	err     error     // its reason
-	closed  bool
+	mu       sync.Mutex
+	conn     *Conn
+	dialing  *dialAttempt // nil unless one is in progress
+	failedAt time.Time    // the last attempt to connect
+	err      error        // its reason
+	closed   bool
 }
 
-// attempt is an attempt to connect. It has a goroutine of its own, so that each caller waits only as long as its
+// dialAttempt is an attempt to connect. It has a goroutine of its own, so that each caller waits only as long as its
 // context allows.
-type attempt struct {
+type dialAttempt struct {
 	cancel context.CancelFunc
 	done   chan struct{} // closed once conn or err is set
 	conn   *Conn
@@ -59,7 +59,7 @@ func NewClient(address string, config *tls.Config, header ...hpack.HeaderField) 
 		config = config.Clone()
 		config.NextProtos = []string{http2.NextProtoTLS}
 	}
-	return &Client{address: address, tls: config, header: header, timeout: dialTimeout}
+	return &Client{address: address, tls: config, header: header, dialTimeout: dialTimeout}
 }
 
 // Connect connects now instead of with the first call.
@@ -87,31 +87,31 @@ func (c *Client) Close() error {
 
 // Invoke implements grpc.ClientConnInterface. Its error has a gRPC status.
 func (c *Client) Invoke(ctx context.Context, method string, req, resp any, _ ...grpc.CallOption) error {
-	x := calls.Get().(*call)
-	defer calls.Put(x)
+	x := clientCallPool.Get().(*clientCall)
+	defer clientCallPool.Put(x)
 	var err error
-	if x.message, err = (proto.MarshalOptions{}).MarshalAppend(x.message[:messagePrefix], req.(proto.Message)); err != nil {
+	if x.message, err = (proto.MarshalOptions{}).MarshalAppend(x.message[:messageHeaderSize], req.(proto.Message)); err != nil {
 		return status.Error(codes.Internal, err.Error())
 	}
-	answer, err := c.call(ctx, method, x)
-	if Unprocessed(err) && ctx.Err() == nil {
-		answer, err = c.call(ctx, method, x) // as grpc-go does: the server may have closed the connection
+	response, err := c.call(ctx, method, x)
+	if IsUnprocessed(err) && ctx.Err() == nil {
+		response, err = c.call(ctx, method, x) // as grpc-go does: the server may have closed the connection
 	}
 	if err != nil {
 		return err
 	}
-	if err := proto.Unmarshal(answer, resp.(proto.Message)); err != nil {
+	if err := proto.Unmarshal(response, resp.(proto.Message)); err != nil {
 		return status.Error(codes.Internal, err.Error())
 	}
 	return nil
 }
 
-func (c *Client) call(ctx context.Context, method string, x *call) ([]byte, error) {
+func (c *Client) call(ctx context.Context, method string, x *clientCall) ([]byte, error) {
 	conn, err := c.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return conn.do(ctx, method, x)
+	return conn.roundTrip(ctx, method, x)
 }
 
 // NewStream implements grpc.ClientConnInterface. It always fails.
@@ -119,23 +119,23 @@ func (c *Client) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.Ca
 	return nil, status.Error(codes.Unimplemented, "this client makes unary calls only")
 }
 
-// unprocessed wraps the status of a call that the server has not begun and will not begin.
-type unprocessed struct{ error }
+// unprocessedError wraps the status of a call that the server has not begun and will not begin.
+type unprocessedError struct{ error }
 
-func (e unprocessed) Unwrap() error { return e.error }
+func (e unprocessedError) Unwrap() error { return e.error }
 
-// Unprocessed reports whether a call failed before the server processed it, so that repeating it is
+// IsUnprocessed reports whether a call failed before the server processed it, so that repeating it is
 // safe.
-func Unprocessed(err error) bool {
-	_, ok := errors.AsType[unprocessed](err)
+func IsUnprocessed(err error) bool {
+	_, ok := errors.AsType[unprocessedError](err)
 	return ok
 }
 
-func refused(format string, args ...any) error {
-	return unprocessed{status.Errorf(codes.Unavailable, format, args...)}
+func unavailablef(format string, args ...any) error {
+	return unprocessedError{status.Errorf(codes.Unavailable, format, args...)}
 }
 
-var errClosed error = unprocessed{status.Error(codes.Canceled, "the client is closed")}
+var errClosed error = unprocessedError{status.Error(codes.Canceled, "the client is closed")}
 
 // connect returns a connection that takes calls.
 func (c *Client) connect(ctx context.Context) (*Conn, error) {
@@ -147,12 +147,12 @@ func (c *Client) connect(ctx context.Context) (*Conn, error) {
 	case <-dialing.done:
 		return dialing.conn, dialing.err
 	case <-ctx.Done():
-		return nil, unprocessed{status.FromContextError(ctx.Err()).Err()}
+		return nil, unprocessedError{status.FromContextError(ctx.Err()).Err()}
 	}
 }
 
 // current returns one of three: a connection that takes calls, an attempt to wait for, or an error.
-func (c *Client) current() (*Conn, *attempt, error) {
+func (c *Client) current() (*Conn, *dialAttempt, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -161,18 +161,18 @@ func (c *Client) current() (*Conn, *attempt, error) {
 	case c.conn != nil && !c.conn.closing.Load():
 		return c.conn, nil, nil
 	case c.dialing != nil:
-	case c.err != nil && time.Since(c.failed) < dialPause:
+	case c.err != nil && time.Since(c.failedAt) < dialBackoff:
 		return nil, nil, c.err
 	default:
-		ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
-		c.dialing = &attempt{cancel: cancel, done: make(chan struct{})}
-		go c.try(ctx, c.dialing)
+		ctx, cancel := context.WithTimeout(context.Background(), c.dialTimeout)
+		c.dialing = &dialAttempt{cancel: cancel, done: make(chan struct{})}
+		go c.runDial(ctx, c.dialing)
 	}
 	return nil, c.dialing, nil
 }
 
-// try makes an attempt to connect.
-func (c *Client) try(ctx context.Context, a *attempt) {
+// runDial makes an attempt to connect.
+func (c *Client) runDial(ctx context.Context, a *dialAttempt) {
 	defer close(a.done)
 	defer a.cancel()
 	conn, err := c.dial(ctx)
@@ -185,8 +185,8 @@ func (c *Client) try(ctx context.Context, a *attempt) {
 		}
 		a.err = errClosed
 	case err != nil:
-		c.failed = time.Now()
-		a.err = refused("%v", err)
+		c.failedAt = time.Now()
+		a.err = unavailablef("%v", err)
 	default:
 		a.conn = NewConn(conn, c.address, c.header...)
 		c.conn = a.conn

@@ -120,7 +120,7 @@ func TestServers(t *testing.T) {
 			_, err = kv.Put(short, &kvv1.PutRequest{Key: []byte("slow")})
 			assert.Equal(t, codes.DeadlineExceeded, status.Code(err), "%v", err)
 			_, err = kv.Put(short, &kvv1.PutRequest{})
-			assert.True(t, Unprocessed(err), "after the deadline: %v", err)
+			assert.True(t, IsUnprocessed(err), "after the deadline: %v", err)
 			_, err = kv.Get(t.Context(), &kvv1.GetRequest{}) // the connection goes on
 			assert.NoError(t, err)
 		})
@@ -160,12 +160,12 @@ func (s *script) next() uint32 {
 // ok answers a call.
 func (s *script) ok(id uint32) {
 	_ = s.WriteHeaders(http2.HeadersFrameParam{StreamID: id, EndHeaders: true, BlockFragment: s.headers(":status", "200")})
-	_ = s.WriteData(id, false, make([]byte, messagePrefix))
+	_ = s.WriteData(id, false, make([]byte, messageHeaderSize))
 	s.trailers(id, "grpc-status", "0")
 }
 
 // serveScript answers calls, of one connection after the other, until the listener closes.
-func serveScript(lis net.Listener, answer func(s *script, id uint32)) *sync.WaitGroup {
+func serveScript(lis net.Listener, response func(s *script, id uint32)) *sync.WaitGroup {
 	served := new(sync.WaitGroup)
 	served.Go(func() {
 		for conn, err := lis.Accept(); err == nil; conn, err = lis.Accept() {
@@ -174,7 +174,7 @@ func serveScript(lis net.Listener, answer func(s *script, id uint32)) *sync.Wait
 			s.fields = hpack.NewEncoder(&s.block)
 			_ = s.WriteSettings()
 			for id := s.next(); id != 0; id = s.next() {
-				answer(s, id)
+				response(s, id)
 			}
 			_ = conn.Close()
 		}
@@ -232,7 +232,7 @@ func TestFrames(t *testing.T) {
 		"a proxy's answer": {func(s *script, id uint32) { s.trailers(id, ":status", "502") }, codes.Unavailable},
 		"no message":       {func(s *script, id uint32) { s.trailers(id, ":status", "200", "grpc-status", "0") }, codes.Internal},
 		"data ends the stream": {func(s *script, id uint32) {
-			_ = s.WriteData(id, true, make([]byte, messagePrefix))
+			_ = s.WriteData(id, true, make([]byte, messageHeaderSize))
 		}, codes.Internal},
 		"broken headers": {func(s *script, id uint32) {
 			_ = s.WriteHeaders(http2.HeadersFrameParam{StreamID: id, EndHeaders: true, BlockFragment: []byte{0xff}})
@@ -329,9 +329,9 @@ func TestSilentServer(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		began := time.Now()
-		_, err := c.do(ctx, "/a/b", &call{message: make([]byte, messagePrefix), done: make(chan struct{}, 1)})
+		_, err := c.roundTrip(ctx, "/a/b", &clientCall{message: make([]byte, messageHeaderSize), done: make(chan struct{}, 1)})
 		assert.Equal(t, codes.Unavailable, status.Code(err), "%v", err)
-		assert.LessOrEqual(t, time.Since(began), 3*silence)
+		assert.LessOrEqual(t, time.Since(began), 3*keepaliveTime)
 		_ = c.Close()
 	})
 }
@@ -353,7 +353,7 @@ func TestWaitingForDifferentThings(t *testing.T) {
 			synctest.Wait()
 			ended := make(chan error, 1)
 			go func() {
-				_, err := c.do(t.Context(), "/a/b", &call{message: make([]byte, messagePrefix+size), done: make(chan struct{}, 1)})
+				_, err := c.roundTrip(t.Context(), "/a/b", &clientCall{message: make([]byte, messageHeaderSize+size), done: make(chan struct{}, 1)})
 				ended <- err
 			}()
 			return ended
@@ -373,13 +373,13 @@ func TestWaitingForDifferentThings(t *testing.T) {
 
 // The server gets window back before it has used all, also after gigabytes of answers.
 func TestServerMayGoOn(t *testing.T) {
-	c, left, frame := &Conn{}, windowMax, make([]byte, framePrefix+frameMax)
-	for received := 0; received < 3*windowMax && left > 0; received += frameMax {
-		n := min(frameMax, left)
-		require.NoError(t, c.data(nil, frame[:framePrefix+n]))
+	c, left, frame := &Conn{}, maxWindowSize, make([]byte, frameHeaderSize+maxFrameSize)
+	for received := 0; received < 3*maxWindowSize && left > 0; received += maxFrameSize {
+		n := min(maxFrameSize, left)
+		require.NoError(t, c.onData(nil, frame[:frameHeaderSize+n]))
 		left -= n
 		if len(c.out) > 0 {
-			left += int(binary.BigEndian.Uint32(c.out[framePrefix:]))
+			left += int(binary.BigEndian.Uint32(c.out[frameHeaderSize:]))
 			c.out = c.out[:0]
 		}
 	}

@@ -24,54 +24,54 @@ import (
 )
 
 const (
-	windowMax = math.MaxInt32
-	// requestBuffer is the number of unwritten bytes beyond which requests wait for their turn.
-	requestBuffer = 256 << 10
-	// silence is the time without an answer after which a ping asks whether the server is there.
-	silence = 10 * time.Second
+	maxWindowSize = math.MaxInt32
+	// maxClientBuffer is the number of unwritten bytes beyond which requests wait for their turn.
+	maxClientBuffer = 256 << 10
+	// keepaliveTime is the time without an answer after which a ping asks whether the server is there.
+	keepaliveTime = 10 * time.Second
 )
 
 // Conn is a client's connection. Callers write their frames, also those of others, and one goroutine reads
 // the answers.
 type Conn struct {
-	link // to the server
+	frameWriter // to the server
 
 	header  []hpack.HeaderField // of each call, besides its path and timeout
 	closing atomic.Bool         // it takes no more calls
-	ended   chan struct{}       // closed by the reader
+	done    chan struct{}       // closed by the reader
 
 	// With mu.
-	calls    map[uint32]*call
-	sending  []*call // with a partly sent request, in the order of their turns
-	next     uint32  // id of the next stream
-	refusal  error   // of new calls
-	finished []*call // the reader wakes their callers together
-	name     []byte  // of a header block
+	calls        map[uint32]*clientCall
+	sending      []*clientCall // with a partly sent request, in the order of their turns
+	nextStreamID uint32        // id of the next stream
+	drainErr     error         // of new calls
+	finished     []*clientCall // the reader wakes their callers together
+	cacheKey     []byte        // of a header block
 
 	// Of the reader.
-	responses  *decoder[response]
-	unreported int // received bytes since the last WINDOW_UPDATE
+	responses    *hpackDecoder[responseHeader]
+	unackedBytes int // received bytes since the last WINDOW_UPDATE
 }
 
-// call is a call with its buffers.
-type call struct {
-	outgoing
+// clientCall is a call with its buffers.
+type clientCall struct {
+	outgoingMessage
 
-	message []byte // with its prefix
-	answer  []byte
-	err     error
-	done    chan struct{} // capacity 1
-	then    func(error)   // called instead, if not nil
+	message  []byte // with its prefix
+	response []byte
+	err      error
+	done     chan struct{} // capacity 1
+	callback func(error)   // called instead, if not nil
 }
 
-func (x *call) pending() *outgoing { return &x.outgoing }
+func (x *clientCall) pending() *outgoingMessage { return &x.outgoingMessage }
 
-var calls = sync.Pool{New: func() any {
-	return &call{message: make([]byte, messagePrefix), done: make(chan struct{}, 1)}
+var clientCallPool = sync.Pool{New: func() any {
+	return &clientCall{message: make([]byte, messageHeaderSize), done: make(chan struct{}, 1)}
 }}
 
-// Wrapper is an unencrypted connection that lets a Conn write to the socket below it.
-type Wrapper interface {
+// SocketProvider is an unencrypted connection that lets a Conn write to the socket below it.
+type SocketProvider interface {
 	// Socket returns the socket. Its SyscallConn fails whenever bytes have to go through the wrapper.
 	Socket() syscall.Conn
 }
@@ -90,50 +90,50 @@ func NewConn(n net.Conn, authority string, header ...hpack.HeaderField) *Conn {
 		{Name: "content-type", Value: "application/grpc"},
 		{Name: "user-agent", Value: "raftlab"},
 		{Name: "te", Value: "trailers"},
-	}, header...), ended: make(chan struct{}), calls: map[uint32]*call{}, next: 1, responses: newDecoder(parseResponse)}
-	c.init(n, requestBuffer, c.sendWaiting)
+	}, header...), done: make(chan struct{}), calls: map[uint32]*clientCall{}, nextStreamID: 1, responses: newHPACKDecoder(parseResponseHeader)}
+	c.init(n, maxClientBuffer, c.sendWaiting)
 	switch n := n.(type) {
 	case *net.TCPConn:
-		c.plain = n
-	case Wrapper:
-		c.plain = n.Socket()
+		c.rawConn = n
+	case SocketProvider:
+		c.rawConn = n.Socket()
 	}
-	c.out = appendPrefix(append(c.out, http2.ClientPreface...), http2.FrameSettings, 0, 0, 12)
+	c.out = appendFrameHeader(append(c.out, http2.ClientPreface...), http2.FrameSettings, 0, 0, 12)
 	c.out = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(c.out, uint16(http2.SettingEnablePush)), 0)
-	c.out = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(c.out, uint16(http2.SettingInitialWindowSize)), windowMax)
-	c.out = appendNumber(c.out, http2.FrameWindowUpdate, 0, windowMax-windowFirst)
-	c.write()
+	c.out = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(c.out, uint16(http2.SettingInitialWindowSize)), maxWindowSize)
+	c.out = appendUint32Frame(c.out, http2.FrameWindowUpdate, 0, maxWindowSize-initialWindowSize)
+	c.flushAsync()
 	go func() {
-		defer close(c.ended)
-		err := c.read()
+		defer close(c.done)
+		err := c.readLoop()
 		_ = n.Close() // it has ended
 		c.mu.Lock()
-		c.endFrom(0, status.Errorf(codes.Unavailable, "the connection broke: %v", err))
-		c.wake()
+		c.finishFrom(0, status.Errorf(codes.Unavailable, "the connection broke: %v", err))
+		c.unlockAndNotify()
 	}()
 	return c
 }
 
 // Done returns a channel that is closed when the connection has ended.
-func (c *Conn) Done() <-chan struct{} { return c.ended }
+func (c *Conn) Done() <-chan struct{} { return c.done }
 
 // Close breaks the connection.
 func (c *Conn) Close() error {
-	err := c.to.Close() // the reader tells the callers
-	<-c.ended
+	err := c.netConn.Close() // the reader tells the callers
+	<-c.done
 	return err
 }
 
-// do calls a method with x.message, which has room for its prefix. The answer is valid until the next
+// roundTrip calls a method with x.message, which has room for its prefix. The answer is valid until the next
 // use of x.
-func (c *Conn) do(ctx context.Context, method string, x *call) ([]byte, error) {
-	binary.BigEndian.PutUint32(x.message[1:], uint32(len(x.message)-messagePrefix))
+func (c *Conn) roundTrip(ctx context.Context, method string, x *clientCall) ([]byte, error) {
+	binary.BigEndian.PutUint32(x.message[1:], uint32(len(x.message)-messageHeaderSize))
 	c.mu.Lock()
-	if err := c.begin(ctx, method, x); err != nil {
+	if err := c.openStream(ctx, method, x); err != nil {
 		c.mu.Unlock()
 		return nil, err
 	}
-	c.writeHere(ctx, x)
+	c.flushAndUnlock(ctx, x)
 	select {
 	case <-x.done:
 	case <-ctx.Done():
@@ -144,46 +144,46 @@ func (c *Conn) do(ctx context.Context, method string, x *call) ([]byte, error) {
 	}
 	if x.err != nil {
 		// A server that notices the deadline first resets the stream.
-		if deadline, limited := ctx.Deadline(); limited && status.Code(x.err) == codes.Canceled && !time.Now().Before(deadline) {
+		if deadline, hasDeadline := ctx.Deadline(); hasDeadline && status.Code(x.err) == codes.Canceled && !time.Now().Before(deadline) {
 			return nil, status.FromContextError(context.DeadlineExceeded).Err()
 		}
 		return nil, x.err
 	}
-	if len(x.answer) < messagePrefix || int(binary.BigEndian.Uint32(x.answer[1:])) != len(x.answer)-messagePrefix {
+	if len(x.response) < messageHeaderSize || int(binary.BigEndian.Uint32(x.response[1:])) != len(x.response)-messageHeaderSize {
 		return nil, status.Error(codes.Internal, "the answer is not one message")
 	}
-	if x.answer[0] != 0 {
+	if x.response[0] != 0 {
 		return nil, status.Error(codes.Internal, "the answer is compressed, which nobody asked for")
 	}
-	return x.answer[messagePrefix:], nil
+	return x.response[messageHeaderSize:], nil
 }
 
-// begin opens a stream, once the server takes one more, and adds its frames or queues them.
-func (c *Conn) begin(ctx context.Context, method string, x *call) error {
-	if len(c.calls) >= c.limit {
-		c.await(ctx, func() bool { return c.refusal != nil || len(c.calls) < c.limit })
+// openStream opens a stream, once the server takes one more, and adds its frames or queues them.
+func (c *Conn) openStream(ctx context.Context, method string, x *clientCall) error {
+	if len(c.calls) >= c.maxStreams {
+		c.await(ctx, func() bool { return c.drainErr != nil || len(c.calls) < c.maxStreams })
 	}
 	var timeout time.Duration
-	deadline, limited := ctx.Deadline()
-	if limited { // whole milliseconds, so that header blocks repeat
+	deadline, hasDeadline := ctx.Deadline()
+	if hasDeadline { // whole milliseconds, so that header blocks repeat
 		timeout = (time.Until(deadline) + time.Millisecond - 1).Truncate(time.Millisecond)
 	}
 	switch {
 	case ctx.Err() != nil:
-		return unprocessed{status.FromContextError(ctx.Err()).Err()}
-	case limited && timeout <= 0:
-		return unprocessed{status.FromContextError(context.DeadlineExceeded).Err()}
-	case c.refusal != nil:
-		return unprocessed{c.refusal}
+		return unprocessedError{status.FromContextError(ctx.Err()).Err()}
+	case hasDeadline && timeout <= 0:
+		return unprocessedError{status.FromContextError(context.DeadlineExceeded).Err()}
+	case c.drainErr != nil:
+		return unprocessedError{c.drainErr}
 	}
-	x.outgoing, x.answer, x.err = outgoing{id: c.next, head: x.message}, x.answer[:0], nil
+	x.outgoingMessage, x.response, x.err = outgoingMessage{id: c.nextStreamID, head: x.message}, x.response[:0], nil
 	c.calls[x.id] = x
-	if c.next += 2; c.next > math.MaxInt32 {
-		c.refuse(status.Error(codes.Unavailable, "the connection has no more stream ids"))
+	if c.nextStreamID += 2; c.nextStreamID > math.MaxInt32 {
+		c.drain(status.Error(codes.Unavailable, "the connection has no more stream ids"))
 	}
-	c.out = appendHeaders(c.out, x.id, false, c.headers(method, timeout))
+	c.out = appendHeaders(c.out, x.id, false, c.headerBlock(method, timeout))
 	if len(c.sending) == 0 {
-		c.send(&x.outgoing, http2.FlagDataEndStream)
+		c.appendData(&x.outgoingMessage, http2.FlagDataEndStream)
 	}
 	if x.unsent() > 0 {
 		c.sending = append(c.sending, x)
@@ -195,53 +195,53 @@ func (c *Conn) begin(ctx context.Context, method string, x *call) error {
 func (c *Conn) AwaitSettings(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.await(ctx, func() bool { return c.limit > 0 || c.refusal != nil })
-	if c.limit == 0 && c.refusal == nil {
+	c.await(ctx, func() bool { return c.maxStreams > 0 || c.drainErr != nil })
+	if c.maxStreams == 0 && c.drainErr == nil {
 		return status.FromContextError(ctx.Err()).Err()
 	}
-	return c.refusal
+	return c.drainErr
 }
 
 // sendWaiting adds frames of the requests that wait for their turn.
 func (c *Conn) sendWaiting() {
 	for {
-		if _, sent := sendNext(&c.link, &c.sending, http2.FlagDataEndStream); sent == 0 {
+		if _, sent := appendNextData(&c.frameWriter, &c.sending, http2.FlagDataEndStream); sent == 0 {
 			return
 		}
 	}
 }
 
-// Room returns the size of the largest request that Send sends at once and in order.
-func (c *Conn) Room() int {
+// Available returns the size of the largest request that Send sends at once and in order.
+func (c *Conn) Available() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.calls) >= min(c.limit, callsMax/4) || len(c.sending) > 0 {
+	if len(c.calls) >= min(c.maxStreams, maxCalls/4) || len(c.sending) > 0 {
 		return 0
 	}
-	return min(c.window, c.callWindow) - messagePrefix
+	return min(c.connWindow, c.initialStreamWindow) - messageHeaderSize
 }
 
 // Send makes a call and never blocks. then gets the error, or nil, and must not block. The call fails if the server
 // takes no more streams; see Room.
-func (c *Conn) Send(method string, request []byte, then func(error)) {
-	x := calls.Get().(*call)
-	x.message, x.then = append(x.message[:messagePrefix], request...), then
+func (c *Conn) Send(method string, request []byte, callback func(error)) {
+	x := clientCallPool.Get().(*clientCall)
+	x.message, x.callback = append(x.message[:messageHeaderSize], request...), callback
 	binary.BigEndian.PutUint32(x.message[1:], uint32(len(request)))
 	c.mu.Lock()
 	err := errNoStream
-	if len(c.calls) < c.limit || c.refusal != nil {
-		err = c.begin(context.Background(), method, x)
+	if len(c.calls) < c.maxStreams || c.drainErr != nil {
+		err = c.openStream(context.Background(), method, x)
 	}
 	if err == nil {
-		c.writeNow()
+		c.tryFlush()
 	}
 	c.mu.Unlock()
 	if err != nil {
-		then(err)
+		callback(err)
 	}
 }
 
-var errNoStream = refused("the server takes no more streams")
+var errNoStream = unavailablef("the server takes no more streams")
 
 // await waits until ready returns true or ctx ends. It unlocks c meanwhile.
 func (c *Conn) await(ctx context.Context, ready func() bool) {
@@ -255,35 +255,35 @@ func (c *Conn) await(ctx context.Context, ready func() bool) {
 	}
 }
 
-// headers returns the header block of a call. After the first calls the server's table has all fields.
-func (c *Conn) headers(method string, timeout time.Duration) []byte {
-	millis := min(timeout.Milliseconds(), timeoutMax)
-	c.name = append(strconv.AppendInt(c.name[:0], millis, 10), method...)
-	if block := c.fields.known[string(c.name)]; block != nil {
+// headerBlock returns the header block of a call. After the first calls the server's table has all fields.
+func (c *Conn) headerBlock(method string, timeout time.Duration) []byte {
+	millis := min(timeout.Milliseconds(), maxTimeoutValue)
+	c.cacheKey = append(strconv.AppendInt(c.cacheKey[:0], millis, 10), method...)
+	if block := c.headerEncoder.cache[string(c.cacheKey)]; block != nil {
 		return block
 	}
 	fields := append([]hpack.HeaderField{{Name: ":path", Value: method}}, c.header...)
 	if millis > 0 {
 		fields = append(fields, hpack.HeaderField{Name: "grpc-timeout", Value: strconv.FormatInt(millis, 10) + "m"})
 	}
-	return c.fields.encode(string(c.name), fields)
+	return c.headerEncoder.encode(string(c.cacheKey), fields)
 }
 
-func (c *Conn) reset(id uint32) {
-	c.out = appendNumber(c.out, http2.FrameRSTStream, id, uint32(http2.ErrCodeCancel))
-	c.write()
+func (c *Conn) resetStream(id uint32) {
+	c.out = appendUint32Frame(c.out, http2.FrameRSTStream, id, uint32(http2.ErrCodeCancel))
+	c.flushAsync()
 }
 
-// writeHere unlocks c, and writes the frames unless another goroutine does. The caller leaves when it has its response
+// flushAndUnlock unlocks c, and writes the frames unless another goroutine does. The caller leaves when it has its response
 // or its context has ended. Writes that may block, as all do with TLS, and long ones are left to another goroutine.
-func (c *Conn) writeHere(ctx context.Context, x *call) {
+func (c *Conn) flushAndUnlock(ctx context.Context, x *clientCall) {
 	defer c.mu.Unlock()
 	if c.writing {
 		return
 	}
 	socket := c.socket()
 	if socket == nil || len(c.sending) > 0 {
-		c.write()
+		c.flushAsync()
 		return
 	}
 	c.writing = true
@@ -295,99 +295,99 @@ func (c *Conn) writeHere(ctx context.Context, x *call) {
 }
 
 // cancel ends a call without its answer. It returns false if there is one.
-func (c *Conn) cancel(x *call) bool {
+func (c *Conn) cancel(x *clientCall) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.calls[x.id] != x {
 		return false
 	}
 	c.remove(x)
-	c.reset(x.id)
+	c.resetStream(x.id)
 	return true
 }
 
-func (c *Conn) remove(x *call) {
-	if len(c.calls) == c.limit {
+func (c *Conn) remove(x *clientCall) {
+	if len(c.calls) == c.maxStreams {
 		c.changed.Broadcast()
 	}
 	delete(c.calls, x.id)
 	if x.unsent() > 0 {
-		c.sending = slices.DeleteFunc(c.sending, func(other *call) bool { return other == x })
+		c.sending = slices.DeleteFunc(c.sending, func(other *clientCall) bool { return other == x })
 	}
-	c.closeDrained()
+	c.closeIfDrained()
 }
 
-// closeDrained closes the connection after its last call.
-func (c *Conn) closeDrained() {
-	if c.refusal != nil && len(c.calls) == 0 {
-		_ = c.to.Close() // the reader notices
+// closeIfDrained closes the connection after its last call.
+func (c *Conn) closeIfDrained() {
+	if c.drainErr != nil && len(c.calls) == 0 {
+		_ = c.netConn.Close() // the reader notices
 	}
 }
 
-// end ends a call. The reader wakes its caller later, together with others.
-func (c *Conn) end(x *call, err error) {
+// finish ends a call. The reader wakes its caller later, together with others.
+func (c *Conn) finish(x *clientCall, err error) {
 	c.remove(x)
 	if x.unsent() > 0 {
-		c.reset(x.id)
+		c.resetStream(x.id)
 	}
 	x.err = err
 	c.finished = append(c.finished, x)
 }
 
-// wake has the waiting frames written, unlocks c, and wakes the callers whose calls have ended.
-func (c *Conn) wake() {
+// unlockAndNotify has the waiting frames written, unlocks c, and wakes the callers whose calls have ended.
+func (c *Conn) unlockAndNotify() {
 	if len(c.out) > 0 || len(c.sending) > 0 { // the window may have grown
-		c.write()
+		c.flushAsync()
 	}
 	finished := c.finished
 	c.finished = c.finished[:0] // the reader is the only user
 	c.mu.Unlock()
 	for _, x := range finished {
-		if x.then == nil {
+		if x.callback == nil {
 			x.done <- struct{}{}
 			continue
 		}
-		x.then(x.err)
-		x.then = nil
-		calls.Put(x)
+		x.callback(x.err)
+		x.callback = nil
+		clientCallPool.Put(x)
 	}
 }
 
-// refuse refuses new calls.
-func (c *Conn) refuse(err error) {
-	if c.refusal == nil {
-		c.refusal = err
+// drain refuses new calls.
+func (c *Conn) drain(err error) {
+	if c.drainErr == nil {
+		c.drainErr = err
 	}
 	c.closing.Store(true)
 	c.changed.Broadcast()
-	c.closeDrained()
+	c.closeIfDrained()
 }
 
-// endFrom ends the calls from an id on, and refuses new ones.
-func (c *Conn) endFrom(from uint32, err error) {
-	c.refuse(err)
+// finishFrom ends the calls from an id on, and refuses new ones.
+func (c *Conn) finishFrom(from uint32, err error) {
+	c.drain(err)
 	for id, x := range c.calls {
 		if id >= from {
-			c.end(x, err)
+			c.finish(x, err)
 		}
 	}
 }
 
-// read reads answers until the connection ends.
-func (c *Conn) read() error {
+// readLoop reads answers until the connection ends.
+func (c *Conn) readLoop() error {
 	buf, have := make([]byte, 64<<10), 0 // several frames
 	var extended time.Time
 	pinged := false
 	for {
 		if now := time.Now(); now.Sub(extended) > time.Second { // not for each read
 			extended = now
-			_ = c.to.SetReadDeadline(now.Add(silence)) // if it fails, so does Read
+			_ = c.netConn.SetReadDeadline(now.Add(keepaliveTime)) // if it fails, so does Read
 		}
-		n, err := c.to.Read(buf[have:])
+		n, err := c.netConn.Read(buf[have:])
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			if pinged {
-				return fmt.Errorf("no answer to a ping within %v", silence)
+				return fmt.Errorf("no answer to a ping within %v", keepaliveTime)
 			}
 			extended, pinged = time.Time{}, c.ping()
 			continue
@@ -395,7 +395,7 @@ func (c *Conn) read() error {
 			return err
 		}
 		pinged = false
-		rest, err := c.handleAll(buf[:have+n])
+		rest, err := c.handleFrames(buf[:have+n])
 		if err != nil {
 			return err
 		}

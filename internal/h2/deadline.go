@@ -25,18 +25,18 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// watch makes sure that expire runs at a deadline, if there is one. It runs with mu locked.
-func (c *serverConn) watch(deadline time.Time) {
+// scheduleExpiry makes sure that expire runs at a deadline, if there is one. It runs with mu locked.
+func (c *serverConn) scheduleExpiry(deadline time.Time) {
 	next := earlier(c.nextExpiry, deadline)
 	if next.Equal(c.nextExpiry) || c.err != nil {
 		return
 	}
 	c.nextExpiry = next
 	wait := max(time.Until(next), expiryInterval)
-	if c.expiry == nil {
-		c.expiry = time.AfterFunc(wait, c.expire)
+	if c.expiryTimer == nil {
+		c.expiryTimer = time.AfterFunc(wait, c.expire)
 	} else {
-		c.expiry.Reset(wait)
+		c.expiryTimer.Reset(wait)
 	}
 }
 
@@ -54,23 +54,23 @@ func (c *serverConn) expire() {
 		}
 	}
 	c.nextExpiry = time.Time{}
-	c.watch(next)
+	c.scheduleExpiry(next)
 }
 
 // timeOut ends a call that is past its deadline. It runs with mu locked.
 func (c *serverConn) timeOut(x *Call) {
-	if x.answer.unsent() > 0 { // a status can't follow a part of a message
-		c.out = appendNumber(c.out, http2.FrameRSTStream, x.answer.id, uint32(http2.ErrCodeCancel))
+	if x.response.unsent() > 0 { // a status can't follow a part of a message
+		c.out = appendUint32Frame(c.out, http2.FrameRSTStream, x.response.id, uint32(http2.ErrCodeCancel))
 		c.abort(x)
 	} else {
-		c.refuse(x, errDeadline)
+		c.respondWithError(x, errDeadline)
 	}
-	c.write()
+	c.flushAsync()
 }
 
-// watchWaiting makes the next read end at the earliest deadline of the calls that wait for their message. These belong
+// updateReadDeadline makes the next read end at the earliest deadline of the calls that wait for their message. These belong
 // to the reading goroutine, so the timer can't end them.
-func (c *serverConn) watchWaiting() {
+func (c *serverConn) updateReadDeadline() {
 	var next time.Time
 	for _, x := range c.waiting {
 		next = earlier(next, x.deadline)
@@ -90,7 +90,7 @@ func (c *serverConn) expireWaiting() {
 		if !x.expired(now) {
 			return false
 		}
-		c.reject(x.answer.id, http2.ErrCodeCancel) // as grpc-go does
+		c.resetStream(x.response.id, http2.ErrCodeCancel) // as grpc-go does
 		x.release()
 		return true
 	})

@@ -24,20 +24,20 @@ func TestDeadlineBeforeTheCallBegins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &echo{}
 		p, c := alone(t, e)
-		p.ReadMetaHeaders = hpack.NewDecoder(tableMax, nil)
+		p.ReadMetaHeaders = hpack.NewDecoder(maxTableSize, nil)
 		synctest.Wait()
 		addLoad := func(cost int) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			c.underway += cost
+			c.inFlightBytes += cost
 			c.changed.Broadcast()
 		}
-		addLoad(underwayMax + 1)
+		addLoad(maxInFlightBytes + 1)
 		start := time.Now()
 		require.NoError(t, p.call(1, 4, "grpc-timeout", "200m"))
 		assert.True(t, p.next(http2.FrameHeaders).(*http2.MetaHeadersFrame).StreamEnded())
 		assert.Equal(t, 200*time.Millisecond, time.Since(start))
-		addLoad(-underwayMax)
+		addLoad(-maxInFlightBytes)
 		synctest.Wait()
 		assert.Zero(t, e.own.Load())
 		require.NoError(t, p.Close())
@@ -50,9 +50,9 @@ func TestCanceledBeforeTheCallBegins(t *testing.T) {
 		e := &echo{}
 		p, _ := alone(t, e)
 		frames := appendHeaders(nil, 1, false, p.header())
-		frames = appendPrefix(frames, http2.FrameData, http2.FlagDataEndStream, 1, messagePrefix)
-		frames = append(frames, make([]byte, messagePrefix)...)
-		_, err := p.Write(appendNumber(frames, http2.FrameRSTStream, 1, uint32(http2.ErrCodeCancel)))
+		frames = appendFrameHeader(frames, http2.FrameData, http2.FlagDataEndStream, 1, messageHeaderSize)
+		frames = append(frames, make([]byte, messageHeaderSize)...)
+		_, err := p.Write(appendUint32Frame(frames, http2.FrameRSTStream, 1, uint32(http2.ErrCodeCancel)))
 		require.NoError(t, err)
 		synctest.Wait()
 		assert.Zero(t, e.own.Load())
@@ -67,15 +67,15 @@ func TestIncompleteCallsHaveABudget(t *testing.T) {
 		go io.Copy(io.Discard, p.Conn) //nolint:errcheck // ends with the connection
 		const size = 16_000
 		part := append([]byte{0, 0, 0, size >> 8, size & 0xff}, make([]byte, size-1)...)
-		most := 0
-		for id := uint32(1); id < 4*incompleteMax/size; id += 2 {
+		mask := 0
+		for id := uint32(1); id < 4*maxWaitingBytes/size; id += 2 {
 			_, err := p.Write(appendHeaders(nil, id, false, p.header()))
 			require.NoError(t, err)
 			require.NoError(t, p.WriteData(id, false, part))
 			synctest.Wait()
-			most = max(most, len(c.waiting)*size)
+			mask = max(mask, len(c.waiting)*size)
 		}
-		assert.InEpsilon(t, incompleteMax*0.95, most, 0.05, "bytes")
+		assert.InEpsilon(t, maxWaitingBytes*0.95, mask, 0.05, "bytes")
 		require.NoError(t, p.Close())
 	})
 }
@@ -89,7 +89,7 @@ func TestDeadlineWhileWriting(t *testing.T) {
 		"socket":    func(c net.Conn) net.Conn { return c },
 		"no socket": func(c net.Conn) net.Conn { return hidden{c} },
 	} {
-		for _, size := range []int{frameMax / 2, 4 << 20} {
+		for _, size := range []int{maxFrameSize / 2, 4 << 20} {
 			t.Run(name, func(t *testing.T) {
 				lis := testutil.Listen(t)
 				near := testutil.Connect(t, lis.Addr().String())
@@ -103,10 +103,10 @@ func TestDeadlineWhileWriting(t *testing.T) {
 				require.NoError(t, server.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 8 << 20}))
 				client := &Client{conn: NewConn(wrap(near), "x")}
 				defer client.Close() //nolint:errcheck // always nil
-				testutil.Eventually(t, "the settings have arrived", func() bool { return client.conn.Room() > 0 })
+				testutil.Eventually(t, "the settings have arrived", func() bool { return client.conn.Available() > 0 })
 				request := wrapperspb.Bytes(make([]byte, size))
 				for range max(2, 200_000/size) {
-					err := client.Invoke(testutil.Within(t, 10*time.Millisecond), method, request, request)
+					err := client.Invoke(testutil.ContextWithTimeout(t, 10*time.Millisecond), method, request, request)
 					require.Equal(t, codes.DeadlineExceeded, status.Code(err), "%v", err)
 					require.False(t, client.conn.closing.Load(), "the caller waited until the connection ended")
 				}
@@ -119,15 +119,15 @@ func TestDeadlineWhileWriting(t *testing.T) {
 func TestDeadlineWhileDialing(t *testing.T) {
 	lis := testutil.Listen(t)
 	client := NewClient(lis.Addr().String(), &tls.Config{ServerName: "x"})
-	client.timeout = time.Hour
+	client.dialTimeout = time.Hour
 	first := make(chan error, 1)
 	go func() { first <- client.Connect(testutil.Context(t)) }()
 	far, err := lis.Accept()
 	require.NoError(t, err)
 	defer far.Close() //nolint:errcheck // the test is over
-	err = client.Connect(testutil.Within(t, 10*time.Millisecond))
+	err = client.Connect(testutil.ContextWithTimeout(t, 10*time.Millisecond))
 	assert.Equal(t, codes.DeadlineExceeded, status.Code(err))
-	assert.True(t, Unprocessed(err))
+	assert.True(t, IsUnprocessed(err))
 	require.NoError(t, client.Close())
 	assert.Equal(t, codes.Canceled, status.Code(<-first))
 }

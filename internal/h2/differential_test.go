@@ -29,7 +29,7 @@ import (
 
 // The tests here run each case against grpc-go alone and against the fast path, in virtual time, and expect the same.
 
-var testLimits = Limits{MessageBytes: 1000, HeaderBytes: 2000, Streams: 4}
+var testLimits = Limits{MaxRecvMsgSize: 1000, MaxHeaderListSize: 2000, MaxConcurrentStreams: 4}
 
 // pipes is a listener in memory. Its connections take no time, and buffer only what the client writes.
 type pipes struct {
@@ -107,13 +107,13 @@ func onBothServers(t *testing.T, test func(*testing.T, *rig)) {
 					creds = Credentials(creds, &r.service, testLimits)
 				}
 				server := grpc.NewServer(grpc.Creds(creds), grpc.UnknownServiceHandler(r.handle),
-					grpc.MaxRecvMsgSize(testLimits.MessageBytes),
-					grpc.MaxHeaderListSize(uint32(testLimits.HeaderBytes)),
-					grpc.MaxConcurrentStreams(uint32(testLimits.Streams)))
+					grpc.MaxRecvMsgSize(testLimits.MaxRecvMsgSize),
+					grpc.MaxHeaderListSize(uint32(testLimits.MaxHeaderListSize)),
+					grpc.MaxConcurrentStreams(uint32(testLimits.MaxConcurrentStreams)))
 				go server.Serve(r.pipes) //nolint:errcheck // ends with the server
 				t.Cleanup(func() {
 					server.Stop()
-					time.Sleep(2 * closeTime)
+					time.Sleep(2 * closeTimeout)
 				})
 				test(t, r)
 			})
@@ -152,7 +152,7 @@ type observed struct {
 func (r *rig) connect(t *testing.T, settings ...http2.Setting) *observed {
 	t.Helper()
 	o := &observed{peer: greet(t, r.dial(t)), endings: make(chan string, 100)}
-	o.ReadMetaHeaders = hpack.NewDecoder(tableMax, nil)
+	o.ReadMetaHeaders = hpack.NewDecoder(maxTableSize, nil)
 	go o.observe()
 	require.NoError(t, o.WriteSettings(settings...))
 	synctest.Wait()
@@ -240,10 +240,10 @@ func TestSameRequestsAreRejected(t *testing.T) {
 		size   int
 		want   string
 	}{
-		"message at the limit":    {usual(), testLimits.MessageBytes, ok},
-		"message above the limit": {usual(), testLimits.MessageBytes + 2, "status 8"},
-		"headers at the limit":    {padded(testLimits.HeaderBytes), 2, ok},
-		"headers above the limit": {padded(testLimits.HeaderBytes + 1), 2, "FRAME_SIZE_ERROR"},
+		"message at the limit":    {usual(), testLimits.MaxRecvMsgSize, ok},
+		"message above the limit": {usual(), testLimits.MaxRecvMsgSize + 2, "status 8"},
+		"headers at the limit":    {padded(testLimits.MaxHeaderListSize), 2, ok},
+		"headers above the limit": {padded(testLimits.MaxHeaderListSize + 1), 2, "FRAME_SIZE_ERROR"},
 		"timeout":                 {usual("grpc-timeout", "5S"), 2, ok},
 		"longest timeout":         {usual("grpc-timeout", "99999999H"), 2, ok},
 		"timeout of zero":         {usual("grpc-timeout", "0n"), 2, "status 4"},
@@ -287,7 +287,7 @@ func TestSameLimitOnStreams(t *testing.T) {
 			o.finish(id, 2)
 			return o.ending()
 		}
-		for range 2 * testLimits.Streams {
+		for range 2 * testLimits.MaxConcurrentStreams {
 			require.Equal(t, "status 0", call())
 			require.Equal(t, "status 0", call("host", "for grpc-go"))
 			require.Equal(t, "PROTOCOL_ERROR", call("connection", "close"))
@@ -321,7 +321,7 @@ func TestSameKeepalivePolicy(t *testing.T) {
 			require.NoError(t, o.WritePing(false, [8]byte{}))
 			require.Empty(t, o.ending())
 		}
-		for range pingsMax + 3 {
+		for range pingsPerResponse + 3 {
 			_ = o.WritePing(false, [8]byte{}) // the connection may have ended
 		}
 		assert.Equal(t, "GOAWAY ENHANCE_YOUR_CALM", o.ending())
@@ -409,7 +409,7 @@ func TestSameDeadlineForClients(t *testing.T) {
 			t.Cleanup(func() { _ = c.Close() })
 			return func(ctx context.Context) error {
 				// A call from the pool has a channel that virtual time doesn't know.
-				_, err := c.do(ctx, method, &call{message: make([]byte, messagePrefix), done: make(chan struct{}, 1)})
+				_, err := c.roundTrip(ctx, method, &clientCall{message: make([]byte, messageHeaderSize), done: make(chan struct{}, 1)})
 				return err
 			}
 		},
@@ -426,18 +426,18 @@ func TestSameDeadlineForClients(t *testing.T) {
 					assert.Equal(t, took, time.Since(start))
 					assert.Equal(t, begun, r.begun()-before, "calls that began")
 				}
-				for range testLimits.Streams + 1 { // each gives its stream back
-					expect(testutil.Within(t, after), codes.DeadlineExceeded, after, 1)
+				for range testLimits.MaxConcurrentStreams + 1 { // each gives its stream back
+					expect(testutil.ContextWithTimeout(t, after), codes.DeadlineExceeded, after, 1)
 					ctx, cancel := context.WithCancel(t.Context())
 					time.AfterFunc(after, cancel)
 					expect(ctx, codes.Canceled, after, 1)
 					expect(ctx, codes.Canceled, 0, 0)
 				}
-				expect(testutil.Within(t, -after), codes.DeadlineExceeded, 0, 0)
-				for range testLimits.Streams {
+				expect(testutil.ContextWithTimeout(t, -after), codes.DeadlineExceeded, 0, 0)
+				for range testLimits.MaxConcurrentStreams {
 					go invoke(t.Context()) //nolint:errcheck // ends with the test
 				}
-				expect(testutil.Within(t, after), codes.DeadlineExceeded, after, 0) // waits for a stream
+				expect(testutil.ContextWithTimeout(t, after), codes.DeadlineExceeded, after, 0) // waits for a stream
 				assert.Equal(t, r.fastPath, r.handled.Load() == 0, "calls with a deadline take the fast path")
 			})
 		})

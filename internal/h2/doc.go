@@ -11,7 +11,7 @@
 //	                 |                               |
 //	           Service.Begin                         |
 //	            Call.Finish                          |
-//	           Service.Answer                        |
+//	           Service.Respond                        |
 //	                 v                               v
 //	client <-- link.flush <-----frames------- serverConn.Write
 //

@@ -106,13 +106,13 @@ func TestSharedWindow(t *testing.T) {
 	for _, order := range [][]string{{"grpc-go", "fast-path"}, {"fast-path", "grpc-go"}} {
 		synctest.Test(t, func(t *testing.T) {
 			o := &observed{peer: serveSizes(t), endings: make(chan string, 2)}
-			o.ReadMetaHeaders = hpack.NewDecoder(tableMax, nil)
+			o.ReadMetaHeaders = hpack.NewDecoder(maxTableSize, nil)
 			go o.observe()
 			o.ask(1, 50, paths[order[0]])
 			assert.Equal(t, "status 0", o.ending())
 			o.ask(3, 50, paths[order[1]])
-			assert.EqualValues(t, windowFirst, o.received.Load(), "%v", order)
-			require.NoError(t, o.WriteWindowUpdate(0, windowFirst))
+			assert.EqualValues(t, initialWindowSize, o.received.Load(), "%v", order)
+			require.NoError(t, o.WriteWindowUpdate(0, initialWindowSize))
 			assert.Equal(t, "status 0", o.ending())
 		})
 	}
@@ -127,8 +127,8 @@ func TestSmallRequestBesideLargeOnes(t *testing.T) {
 		require.NoError(t, server.WriteWindowUpdate(0, 1<<30))
 		require.NoError(t, server.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1 << 30}))
 		for _, size := range []int{4 << 20, 4 << 20, 0} {
-			x := &call{message: make([]byte, messagePrefix+size), done: make(chan struct{}, 1)}
-			go c.do(t.Context(), method, x) //nolint:errcheck // ends with the connection
+			x := &clientCall{message: make([]byte, messageHeaderSize+size), done: make(chan struct{}, 1)}
+			go c.roundTrip(t.Context(), method, x) //nolint:errcheck // ends with the connection
 			synctest.Wait()
 		}
 		_, err := io.ReadFull(far, make([]byte, len(http2.ClientPreface)))

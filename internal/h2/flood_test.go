@@ -43,13 +43,13 @@ func TestFloods(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			before := testutil.Heap()
+			before := testutil.LiveHeap()
 			p := connect(t, address, http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1 << 30})
 			require.NoError(t, p.WriteWindowUpdate(0, 1<<30))
 			require.NoError(t, p.SetWriteDeadline(time.Now().Add(300*time.Millisecond)))
 			for id := uint32(1); flood(p, id) == nil; id += 2 { // the server doesn't read on, or closes the connection
 			}
-			assert.Less(t, testutil.Heap()-before, int64(24<<20), "bytes")
+			assert.Less(t, testutil.LiveHeap()-before, int64(24<<20), "bytes")
 			assert.NoError(t, exchange(t.Context(), client, 100), "another client")
 		})
 	}
@@ -67,14 +67,14 @@ func FuzzFrames(f *testing.F) {
 	}
 	p := &peer{}
 	p.fields = hpack.NewEncoder(&p.block)
-	settings := appendPrefix(nil, http2.FrameSettings, 0, 0, 0)
+	settings := appendFrameHeader(nil, http2.FrameSettings, 0, 0, 0)
 	headers, message := appendHeaders(nil, 1, false, p.header()), []byte{0, 0, 0, 0, 2, 10, 0}
-	data := append(appendPrefix(nil, http2.FrameData, http2.FlagDataEndStream, 1, len(message)), message...)
-	seed(settings, headers, data, headers, appendHeaders(nil, 3, false, p.header()), appendNumber(nil, http2.FrameRSTStream, 3, 8))
-	seed(settings, headers, appendNumber(nil, http2.FrameWindowUpdate, 1, 8), data, appendNumber(nil, http2.FrameWindowUpdate, 0, 8))
+	data := append(appendFrameHeader(nil, http2.FrameData, http2.FlagDataEndStream, 1, len(message)), message...)
+	seed(settings, headers, data, headers, appendHeaders(nil, 3, false, p.header()), appendUint32Frame(nil, http2.FrameRSTStream, 3, 8))
+	seed(settings, headers, appendUint32Frame(nil, http2.FrameWindowUpdate, 1, 8), data, appendUint32Frame(nil, http2.FrameWindowUpdate, 0, 8))
 	seed(settings, headers[:5], headers[5:])
-	seed(settings, appendPrefix(nil, http2.FrameHeaders, http2.FlagHeadersPadded|http2.FlagHeadersPriority, 1, 9), headers[:9],
-		appendPrefix(nil, http2.FrameContinuation, http2.FlagContinuationEndHeaders, 1, 0))
+	seed(settings, appendFrameHeader(nil, http2.FrameHeaders, http2.FlagHeadersPadded|http2.FlagHeadersPriority, 1, 9), headers[:9],
+		appendFrameHeader(nil, http2.FrameContinuation, http2.FlagContinuationEndHeaders, 1, 0))
 	f.Fuzz(func(t *testing.T, frames []byte) {
 		conn := testutil.Connect(t, address)
 		require.NoError(t, conn.(*net.TCPConn).SetLinger(0)) // ports are few

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	headersMax  = 1 << 16 // bytes of the header fields of a call
-	headersKept = 256     // blocks
-	blockKept   = 512     // bytes of the largest block that is kept
-	tableMax    = 4096    // bytes of the fields that can be referred to by number
+	maxHeaderListSize  = 1 << 16 // bytes of the header fields of a call
+	maxCachedBlocks    = 256     // blocks
+	maxCachedBlockSize = 512     // bytes of the largest block that is kept
+	maxTableSize       = 4096    // bytes of the fields that can be referred to by number
 )
 
 // keepsTable reports whether a valid header block leaves the table as it is. Then the same block means the same
@@ -23,9 +23,9 @@ func keepsTable(block []byte) bool {
 	for len(block) > 0 {
 		switch first := block[0]; {
 		case first >= 0x80: // refers to a field
-			_, block = number(block, 7)
+			_, block = readVarint(block, 7)
 		case first < 0x20: // has a field that isn't for the table, with the name by number or in full
-			name, rest := number(block, 4)
+			name, rest := readVarint(block, 4)
 			if name == 0 {
 				rest = skipString(rest)
 			}
@@ -38,36 +38,36 @@ func keepsTable(block []byte) bool {
 }
 
 func skipString(block []byte) []byte {
-	n, rest := number(block, 7)
+	n, rest := readVarint(block, 7)
 	return rest[n:]
 }
 
-// number decodes a number that begins in the last bits of the first byte.
-func number(block []byte, bits int) (n int, rest []byte) {
-	most := 1<<bits - 1
-	if n = int(block[0]) & most; n < most {
+// readVarint decodes a number that begins in the last bits of the first byte.
+func readVarint(block []byte, bits int) (n int, rest []byte) {
+	mask := 1<<bits - 1
+	if n = int(block[0]) & mask; n < mask {
 		return n, block[1:]
 	}
 	more, size := binary.Uvarint(block[1:])
 	return n + int(more), block[1+size:]
 }
 
-// encoder encodes the header blocks of one direction.
-type encoder struct {
+// hpackEncoder encodes the header blocks of one direction.
+type hpackEncoder struct {
 	hpack *hpack.Encoder
 	block bytes.Buffer
-	known map[string][]byte // by name
+	cache map[string][]byte // by name
 }
 
-func newEncoder() *encoder {
-	e := &encoder{known: map[string][]byte{}}
+func newHPACKEncoder() *hpackEncoder {
+	e := &hpackEncoder{cache: map[string][]byte{}}
 	e.hpack = hpack.NewEncoder(&e.block)
 	return e
 }
 
 // encode returns a block, valid until the next call. Blocks with a name are kept: it stands for the fields.
-func (e *encoder) encode(name string, fields []hpack.HeaderField) []byte {
-	if block := e.known[name]; block != nil {
+func (e *hpackEncoder) encode(name string, fields []hpack.HeaderField) []byte {
+	if block := e.cache[name]; block != nil {
 		return block
 	}
 	e.block.Reset()
@@ -76,49 +76,49 @@ func (e *encoder) encode(name string, fields []hpack.HeaderField) []byte {
 	}
 	block := e.block.Bytes()
 	if !keepsTable(block) {
-		clear(e.known) // new fields have moved the others
+		clear(e.cache) // new fields have moved the others
 	} else if name != "" {
-		e.known[name] = bytes.Clone(block)
+		e.cache[name] = bytes.Clone(block)
 	}
 	return block
 }
 
 // resize limits the table, as the other side wants.
-func (e *encoder) resize(bytes uint32) {
-	e.hpack.SetMaxDynamicTableSize(min(bytes, tableMax))
-	clear(e.known)
+func (e *hpackEncoder) resize(bytes uint32) {
+	e.hpack.SetMaxDynamicTableSize(min(bytes, maxTableSize))
+	clear(e.cache)
 }
 
-// decoder decodes the header blocks of one direction, each to a T.
-type decoder[T any] struct {
+// hpackDecoder decodes the header blocks of one direction, each to a T.
+type hpackDecoder[T any] struct {
 	parse func([]hpack.HeaderField) T // may keep the fields
-	known map[string]T                // by block
+	cache map[string]T                // by block
 
 	hpack  *hpack.Decoder
 	fields []hpack.HeaderField
 	size   int // bytes of the fields
 
-	open  uint32 // stream with an unfinished block, or 0
-	last  bool   // the block ends the stream
-	block []byte
+	openStream uint32 // stream with an unfinished block, or 0
+	endStream  bool   // the block ends the stream
+	block      []byte
 }
 
-func newDecoder[T any](parse func([]hpack.HeaderField) T) *decoder[T] {
-	d := &decoder[T]{parse: parse, known: map[string]T{}}
-	d.hpack = hpack.NewDecoder(tableMax, func(f hpack.HeaderField) {
-		if d.size += int(f.Size()); d.size <= headersMax {
+func newHPACKDecoder[T any](parse func([]hpack.HeaderField) T) *hpackDecoder[T] {
+	d := &hpackDecoder[T]{parse: parse, cache: map[string]T{}}
+	d.hpack = hpack.NewDecoder(maxTableSize, func(f hpack.HeaderField) {
+		if d.size += int(f.Size()); d.size <= maxHeaderListSize {
 			d.fields = append(d.fields, f)
 		}
 	})
-	d.hpack.SetMaxStringLength(headersMax)
+	d.hpack.SetMaxStringLength(maxHeaderListSize)
 	return d
 }
 
-var errOrder = errors.New("header frames out of order")
+var errHeaderOrder = errors.New("header frames out of order")
 
 // add adds a HEADERS or CONTINUATION frame. With the last one of a block, whole is true.
-func (d *decoder[T]) add(f frame) (parsed T, whole bool, err error) {
-	data := f.data()
+func (d *hpackDecoder[T]) add(f frame) (parsed T, complete bool, err error) {
+	data := f.payload()
 	if f.kind() == http2.FrameHeaders {
 		if data, err = f.unpadded(); err != nil {
 			return parsed, false, err
@@ -126,24 +126,24 @@ func (d *decoder[T]) add(f frame) (parsed T, whole bool, err error) {
 		if f.has(http2.FlagHeadersPriority) {
 			data = data[min(5, len(data)):]
 		}
-		d.open, d.last, d.block = f.id(), f.has(http2.FlagHeadersEndStream), d.block[:0]
+		d.openStream, d.endStream, d.block = f.streamID(), f.has(http2.FlagHeadersEndStream), d.block[:0]
 	}
-	if d.open == 0 || f.id() != d.open {
-		return parsed, false, errOrder
+	if d.openStream == 0 || f.streamID() != d.openStream {
+		return parsed, false, errHeaderOrder
 	}
-	if d.block = append(d.block, data...); len(d.block) > headersMax {
+	if d.block = append(d.block, data...); len(d.block) > maxHeaderListSize {
 		return parsed, false, errors.New("endless headers")
 	}
 	if !f.has(http2.FlagHeadersEndHeaders) {
 		return parsed, false, nil
 	}
-	d.open = 0
+	d.openStream = 0
 	parsed, err = d.decode()
 	return parsed, err == nil, err
 }
 
-func (d *decoder[T]) decode() (parsed T, err error) {
-	if parsed, ok := d.known[string(d.block)]; ok {
+func (d *hpackDecoder[T]) decode() (parsed T, err error) {
+	if parsed, ok := d.cache[string(d.block)]; ok {
 		return parsed, nil
 	}
 	d.fields = make([]hpack.HeaderField, 0, min(len(d.fields), 16)) // probably as many as before
@@ -151,18 +151,18 @@ func (d *decoder[T]) decode() (parsed T, err error) {
 	if _, err = d.hpack.Write(d.block); err == nil {
 		err = d.hpack.Close()
 	}
-	if err == nil && d.size > headersMax {
-		err = fmt.Errorf("headers of %d bytes exceed the limit of %d", d.size, headersMax)
+	if err == nil && d.size > maxHeaderListSize {
+		err = fmt.Errorf("headers of %d bytes exceed the limit of %d", d.size, maxHeaderListSize)
 	}
 	if err != nil {
 		return parsed, err
 	}
 	parsed = d.parse(d.fields)
-	if !keepsTable(d.block) || len(d.known) == headersKept {
-		clear(d.known) // new fields have moved the others
+	if !keepsTable(d.block) || len(d.cache) == maxCachedBlocks {
+		clear(d.cache) // new fields have moved the others
 	}
-	if len(d.block) <= blockKept && d.size <= tableMax && keepsTable(d.block) {
-		d.known[string(d.block)] = parsed
+	if len(d.block) <= maxCachedBlockSize && d.size <= maxTableSize && keepsTable(d.block) {
+		d.cache[string(d.block)] = parsed
 	}
 	return parsed, nil
 }

@@ -12,44 +12,44 @@ import (
 	"golang.org/x/net/http2/hpack"
 )
 
-// request has the header fields of a call.
-type request struct {
+// requestHeader has the header fields of a call.
+type requestHeader struct {
 	fields   []hpack.HeaderField // all
 	size     int                 // of the fields in bytes, as SETTINGS_MAX_HEADER_LIST_SIZE counts them
 	method   string              // empty if the call is for grpc-go
 	metadata []hpack.HeaderField
 	timeout  time.Duration // 0 if there is none
-	format   *format
+	format   *contentFormat
 }
 
-// format is a content type that the fast path serves, with the headers of its responses.
-type format struct {
+// contentFormat is a content type that the fast path serves, with the headers of its responses.
+type contentFormat struct {
 	contentType string
 	headers     []hpack.HeaderField
 }
 
-func newFormat(contentType string) *format {
-	return &format{contentType, []hpack.HeaderField{
+func newContentFormat(contentType string) *contentFormat {
+	return &contentFormat{contentType, []hpack.HeaderField{
 		{Name: ":status", Value: "200"}, {Name: "content-type", Value: contentType},
 	}}
 }
 
-var formats = []*format{newFormat("application/grpc"), newFormat("application/grpc+proto")}
+var contentFormats = []*contentFormat{newContentFormat("application/grpc"), newContentFormat("application/grpc+proto")}
 
 // pseudoHeaders are those that a call on the fast path has, each once and before all other fields.
 var pseudoHeaders = [...]string{":method", ":scheme", ":path", ":authority"}
 
-// request parses the header fields of a call. Only a call that grpc-go would certainly accept gets a method. grpc-go
+// parseRequest parses the header fields of a call. Only a call that grpc-go would certainly accept gets a method. grpc-go
 // decides about all others, so that they are rejected in its way.
-func (c *serverConn) request(fields []hpack.HeaderField) *request {
-	r := &request{fields: fields}
+func (c *serverConn) parseRequest(fields []hpack.HeaderField) *requestHeader {
+	r := &requestHeader{fields: fields}
 	valid := hasPseudoHeaders(fields)
 	for i, f := range fields {
 		r.size += int(f.Size())
 		misplaced := i >= len(pseudoHeaders) && f.IsPseudo()
 		valid = valid && !misplaced && r.add(f)
 	}
-	if !valid || r.format == nil || r.size > c.limits.HeaderBytes || !slices.Contains(c.methods, r.method) {
+	if !valid || r.format == nil || r.size > c.limits.MaxHeaderListSize || !slices.Contains(c.methods, r.method) {
 		r.method = ""
 	}
 	return r
@@ -66,7 +66,7 @@ func hasPseudoHeaders(fields []hpack.HeaderField) bool {
 }
 
 // add notes a header field. It returns false if the call is for grpc-go.
-func (r *request) add(f hpack.HeaderField) bool {
+func (r *requestHeader) add(f hpack.HeaderField) bool {
 	switch f.Name {
 	case ":path":
 		r.method = f.Value
@@ -74,9 +74,9 @@ func (r *request) add(f hpack.HeaderField) bool {
 	case ":method":
 		return f.Value == "POST"
 	case "content-type":
-		i := slices.IndexFunc(formats, func(known *format) bool { return known.contentType == f.Value })
+		i := slices.IndexFunc(contentFormats, func(known *contentFormat) bool { return known.contentType == f.Value })
 		if i >= 0 {
-			r.format = formats[i]
+			r.format = contentFormats[i]
 		}
 		return i >= 0
 	case "grpc-encoding":
@@ -111,9 +111,9 @@ func validMetadata(f hpack.HeaderField) bool {
 
 // The value of grpc-timeout is at most eight digits and a unit.
 const (
-	timeoutDigits = 8
-	timeoutMax    = 99_999_999
-	timeoutUnits  = "numSMH"
+	maxTimeoutDigits = 8
+	maxTimeoutValue  = 99_999_999
+	timeoutUnits     = "numSMH"
 )
 
 var timeoutSteps = [len(timeoutUnits)]time.Duration{
@@ -123,7 +123,7 @@ var timeoutSteps = [len(timeoutUnits)]time.Duration{
 // parseTimeout parses the value of grpc-timeout. It returns 0 if the value is malformed.
 func parseTimeout(value string) time.Duration {
 	digits := len(value) - 1
-	if digits < 1 || digits > timeoutDigits {
+	if digits < 1 || digits > maxTimeoutDigits {
 		return 0
 	}
 	unit := strings.IndexByte(timeoutUnits, value[digits])
@@ -141,14 +141,14 @@ func formatTimeout(d time.Duration) string {
 		return "0n"
 	}
 	unit := 0
-	for d/timeoutSteps[unit] >= timeoutMax {
+	for d/timeoutSteps[unit] >= maxTimeoutValue {
 		unit++
 	}
 	return strconv.FormatInt(int64((d-1)/timeoutSteps[unit]+1), 10) + timeoutUnits[unit:unit+1]
 }
 
 // withTimeout returns the fields with another grpc-timeout.
-func (r *request) withTimeout(d time.Duration) []hpack.HeaderField {
+func (r *requestHeader) withTimeout(d time.Duration) []hpack.HeaderField {
 	fields := slices.Clone(r.fields)
 	for i := range fields {
 		if fields[i].Name == "grpc-timeout" {

@@ -18,8 +18,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// response is what a header block says.
-type response struct {
+// responseHeader is what a header block says.
+type responseHeader struct {
 	failed bool  // by its HTTP status: no more comes
 	err    error // of the call, if the block is the last
 }
@@ -31,73 +31,73 @@ func (c *Conn) ping() bool {
 	if len(c.calls) == 0 {
 		return false
 	}
-	c.out = append(appendPrefix(c.out, http2.FramePing, 0, 0, 8), "raftlab?"...)
-	c.write()
+	c.out = append(appendFrameHeader(c.out, http2.FramePing, 0, 0, 8), "raftlab?"...)
+	c.flushAsync()
 	return true
 }
 
-// handleAll handles the whole frames in data, wakes the callers with answers, and returns the rest.
-func (c *Conn) handleAll(data []byte) (rest []byte, err error) {
+// handleFrames handles the whole frames in data, wakes the callers with answers, and returns the rest.
+func (c *Conn) handleFrames(data []byte) (rest []byte, err error) {
 	c.mu.Lock()
-	defer c.wake()
+	defer c.unlockAndNotify()
 	for {
-		f, rest, err := cut(data)
+		f, rest, err := nextFrame(data)
 		if f == nil || err != nil {
 			return rest, err
 		}
-		if err := c.handle(f); err != nil {
+		if err := c.handleFrame(f); err != nil {
 			return nil, err
 		}
 		data = rest
 	}
 }
 
-// sizes are the least bytes of frames with fixed fields.
-var sizes = [...]int{http2.FrameRSTStream: 4, http2.FramePing: 8, http2.FrameGoAway: 8, http2.FrameWindowUpdate: 4, http2.FrameContinuation: 0}
+// minPayloadSizes are the least bytes of frames with fixed fields.
+var minPayloadSizes = [...]int{http2.FrameRSTStream: 4, http2.FramePing: 8, http2.FrameGoAway: 8, http2.FrameWindowUpdate: 4, http2.FrameContinuation: 0}
 
-func (c *Conn) handle(f frame) error {
-	if int(f.kind()) < len(sizes) && len(f.data()) < sizes[f.kind()] {
+func (c *Conn) handleFrame(f frame) error {
+	if int(f.kind()) < len(minPayloadSizes) && len(f.payload()) < minPayloadSizes[f.kind()] {
 		return fmt.Errorf("a %v frame is cut short", f.kind())
 	}
-	x := c.calls[f.id()]
+	x := c.calls[f.streamID()]
 	switch f.kind() {
 	case http2.FrameData:
-		return c.data(x, f)
+		return c.onData(x, f)
 	case http2.FrameHeaders, http2.FrameContinuation:
-		r, whole, err := c.responses.add(f)
-		if whole && x != nil && (r.failed || c.responses.last) {
-			if !c.responses.last {
-				c.reset(x.id)
+		r, complete, err := c.responses.add(f)
+		if complete && x != nil && (r.failed || c.responses.endStream) {
+			if !c.responses.endStream {
+				c.resetStream(x.id)
 			}
-			c.end(x, r.err)
+			c.finish(x, r.err)
 		}
 		return err
 	case http2.FrameRSTStream:
 		if x != nil {
-			code := http2.ErrCode(binary.BigEndian.Uint32(f.data()))
+			code := http2.ErrCode(binary.BigEndian.Uint32(f.payload()))
 			err := status.Errorf(cmp.Or(resetCodes[code], codes.Internal), "the server reset the stream: %v", code)
 			if code == http2.ErrCodeRefusedStream {
-				err = unprocessed{err}
+				err = unprocessedError{err}
 			}
-			c.end(x, err)
+			c.finish(x, err)
 		}
 	case http2.FrameSettings:
 		if !f.has(http2.FlagSettingsAck) {
-			c.set(f)
-			c.out = appendPrefix(c.out, http2.FrameSettings, http2.FlagSettingsAck, 0, 0)
+			c.applySettings(f)
+			c.out = appendFrameHeader(c.out, http2.FrameSettings, http2.FlagSettingsAck, 0, 0)
 		}
 	case http2.FramePing:
 		if !f.has(http2.FlagPingAck) {
-			c.pong(f)
+			c.appendPingAck(f)
 		}
 	case http2.FrameWindowUpdate:
-		if f.id() == 0 {
-			c.window += int(f.number())
+		if f.streamID() == 0 {
+			c.connWindow += int(f.uint31())
 		} else if x != nil {
-			x.window += int(f.number())
+			x.window += int(f.uint31())
 		}
 	case http2.FrameGoAway:
-		c.endFrom(f.number()+1, refused("the server closes the connection"))
+		c.finishFrom(f.uint31()+1, unavailablef("the server closes the connection"))
 	case http2.FramePushPromise:
 		return errors.New("the server pushes, which it was told not to")
 	default: // HTTP/2 ignores unknown frames
@@ -105,18 +105,18 @@ func (c *Conn) handle(f frame) error {
 	return nil
 }
 
-func (c *Conn) data(x *call, f frame) error {
-	if c.unreported += len(f.data()); c.unreported > windowMax/2 {
-		c.out = appendNumber(c.out, http2.FrameWindowUpdate, 0, uint32(c.unreported))
-		c.unreported = 0
+func (c *Conn) onData(x *clientCall, f frame) error {
+	if c.unackedBytes += len(f.payload()); c.unackedBytes > maxWindowSize/2 {
+		c.out = appendUint32Frame(c.out, http2.FrameWindowUpdate, 0, uint32(c.unackedBytes))
+		c.unackedBytes = 0
 	}
 	data, err := f.unpadded()
 	if err != nil || x == nil {
 		return err
 	}
-	x.answer = append(x.answer, data...)
+	x.response = append(x.response, data...)
 	if f.has(http2.FlagDataEndStream) {
-		c.end(x, status.Error(codes.Internal, "the answer has no gRPC status"))
+		c.finish(x, status.Error(codes.Internal, "the answer has no gRPC status"))
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ var resetCodes = map[http2.ErrCode]codes.Code{
 	http2.ErrCodeEnhanceYourCalm: codes.ResourceExhausted,
 }
 
-func parseResponse(fields []hpack.HeaderField) (r response) {
+func parseResponseHeader(fields []hpack.HeaderField) (r responseHeader) {
 	var st spb.Status
 	http, ended := "", false
 	for _, f := range fields {

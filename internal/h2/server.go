@@ -16,8 +16,8 @@ import (
 	grpcpeer "google.golang.org/grpc/peer"
 )
 
-// RequestMax is the size in bytes of the largest requests that a Service gets. grpc-go takes larger ones.
-const RequestMax = frameMax - messagePrefix
+// MaxRequestSize is the size in bytes of the largest requests that a Service gets. grpc-go takes larger ones.
+const MaxRequestSize = maxFrameSize - messageHeaderSize
 
 // Service answers calls. No method may block. Several connections use it at a time. A call that is canceled or
 // past its deadline is not begun. If that happens later, the call ends at once, and Answer is not called for it.
@@ -28,14 +28,14 @@ type Service interface {
 	// Begin begins calls that came together, and must not keep the slice. Finish has to be called once for
 	// each.
 	Begin([]*Call)
-	// Answer returns the answer to a finished call, or an error with a gRPC status. The encoded message is
+	// Respond returns the answer to a finished call, or an error with a gRPC status. The encoded message is
 	// appended to head; if it ends with many bytes that need no copy, they are tail.
-	Answer(c *Call, head []byte) (message, tail []byte, err error)
+	Respond(c *Call, head []byte) (message, tail []byte, err error)
 }
 
-// ErrLater is returned by Service.Answer to postpone a response. The service must then call Finish once more, on
+// ErrDeferred is returned by Service.Respond to postpone a response. The service must then call Finish once more, on
 // another goroutine. Call.Request is nil from then on.
-var ErrLater = errors.New("the response is postponed")
+var ErrDeferred = errors.New("the response is postponed")
 
 // Observer follows a response until the client has it. Its methods must not block.
 type Observer interface {
@@ -67,8 +67,8 @@ func (h Handlers) Begin(calls []*Call) {
 	}
 }
 
-// Answer implements Service.
-func (h Handlers) Answer(c *Call, head []byte) (message, tail []byte, err error) {
+// Respond implements Service.
+func (h Handlers) Respond(c *Call, head []byte) (message, tail []byte, err error) {
 	tail, err = h[c.Method](c)
 	return head, tail, err
 }
@@ -83,19 +83,19 @@ type Call struct {
 	Observer Observer // may be set by the service
 
 	conn     *serverConn
-	header   *request
+	header   *requestHeader
 	deadline time.Time       // zero if there is none
 	ctx      context.Context // nil until the service asks for it
 	cancel   context.CancelFunc
-	answer   outgoing
-	memory   []byte // of the answer
-	ended    bool   // nobody waits for it any more
+	response outgoingMessage
+	buf      []byte // of the answer
+	closed   bool   // nobody waits for it any more
 }
 
-var served = sync.Pool{New: func() any { return new(Call) }}
+var serverCallPool = sync.Pool{New: func() any { return new(Call) }}
 
 // Context returns a context like that of a grpc-go handler. It has the call's deadline, metadata and peer, and ends
-// with the call. It is made on first use, so only calls that have to wait pay for it. Service.Answer must not call
+// with the call. It is made on first use, so only calls that have to wait pay for it. Service.Respond must not call
 // Context.
 func (c *Call) Context() context.Context {
 	c.conn.mu.Lock()
@@ -114,7 +114,7 @@ func (c *Call) Context() context.Context {
 	} else {
 		c.ctx, c.cancel = context.WithDeadline(ctx, c.deadline)
 	}
-	if c.ended {
+	if c.closed {
 		c.cancel()
 	}
 	return c.ctx
@@ -128,14 +128,14 @@ func (c *Call) cost() int { return 512 + c.header.size + len(c.Request) }
 
 func (c *Call) expired(now time.Time) bool { return !c.deadline.IsZero() && !c.deadline.After(now) }
 
-func (c *Call) pending() *outgoing { return &c.answer }
+func (c *Call) pending() *outgoingMessage { return &c.response }
 
 func (c *Call) release() {
 	if c.Observer != nil {
 		c.Observer.Release()
 	}
-	*c = Call{State: c.State, memory: c.memory}
-	served.Put(c)
+	*c = Call{State: c.State, buf: c.buf}
+	serverCallPool.Put(c)
 }
 
 // Finish says that the service has the answer. Any goroutine may call it.
@@ -144,34 +144,34 @@ func (c *Call) Finish() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.err != nil {
-		x.forget(c)
+		x.closeStream(c)
 		c.release()
 		return
 	}
-	x.done = append(x.done, c)
+	x.finished = append(x.finished, c)
 	if len(x.calls) > 1 { // others may finish now, too
-		x.write()
+		x.flushAsync()
 		return
 	}
-	x.writeNow()
+	x.tryFlush()
 }
 
 // Limits repeat the options of the grpc-go server that shares its connections with a Service. A zero field stands for
 // a server without that option.
 type Limits struct {
-	MessageBytes int // grpc.MaxRecvMsgSize
-	HeaderBytes  int // grpc.MaxHeaderListSize
-	Streams      int // grpc.MaxConcurrentStreams
+	MaxRecvMsgSize       int // grpc.MaxRecvMsgSize
+	MaxHeaderListSize    int // grpc.MaxHeaderListSize
+	MaxConcurrentStreams int // grpc.MaxConcurrentStreams
 }
 
 // Credentials returns credentials that let grpc-go's server share its connections with a service. The
 // handshake is the one place where grpc-go hands out a connection with its client's identity, and takes
 // another for it.
 func Credentials(inner credentials.TransportCredentials, s Service, limits Limits) credentials.TransportCredentials {
-	return shared{inner, s, limits}
+	return sharedCredentials{inner, s, limits}
 }
 
-type shared struct {
+type sharedCredentials struct {
 	credentials.TransportCredentials
 
 	service Service
@@ -179,7 +179,7 @@ type shared struct {
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
-func (s shared) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (s sharedCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, client, err := s.TransportCredentials.ServerHandshake(raw)
 	if err != nil {
 		return nil, nil, err
@@ -187,10 +187,10 @@ func (s shared) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, e
 	c := newServerConn(conn, s.service, s.service.Methods(client), s.limits)
 	c.client = client
 	if conn == raw {
-		c.plain, _ = raw.(syscall.Conn)
+		c.rawConn, _ = raw.(syscall.Conn)
 	}
 	return c, client, nil
 }
 
 // Clone implements credentials.TransportCredentials.
-func (s shared) Clone() credentials.TransportCredentials { return s }
+func (s sharedCredentials) Clone() credentials.TransportCredentials { return s }

@@ -57,7 +57,7 @@ func (e *echo) Begin(calls []*Call) {
 	}
 }
 
-func (e *echo) Answer(c *Call, head []byte) (message, tail []byte, err error) {
+func (e *echo) Respond(c *Call, head []byte) (message, tail []byte, err error) {
 	if len(c.Metadata) > 0 && c.Metadata[0].Name == "fail" {
 		return head, nil, status.Error(codes.Aborted, c.Metadata[0].Value)
 	}
@@ -80,7 +80,7 @@ func (e *echo) finish(t testing.TB, n int) {
 func serve(t testing.TB, e *echo) (address string, server *grpc.Server) {
 	t.Helper()
 	lis := testutil.Listen(t)
-	server = grpc.NewServer(grpc.Creds(Credentials(insecure.NewCredentials(), e, Limits{Streams: 100})),
+	server = grpc.NewServer(grpc.Creds(Credentials(insecure.NewCredentials(), e, Limits{MaxConcurrentStreams: 100})),
 		grpc.MaxConcurrentStreams(100),
 		grpc.MaxRecvMsgSize(64<<20), grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
 			if why := metadata.ValueFromIncomingContext(s.Context(), "fail"); why != nil {
@@ -205,7 +205,7 @@ func TestStopNamesTheLastCall(t *testing.T) {
 		require.NoError(t, p.WriteHeaders(http2.HeadersFrameParam{StreamID: id, EndHeaders: true, BlockFragment: p.header("hold", "1")}))
 	}
 	for _, id := range []uint32{3, 5, 1} {
-		require.NoError(t, p.WriteData(id, true, make([]byte, messagePrefix)))
+		require.NoError(t, p.WriteData(id, true, make([]byte, messageHeaderSize)))
 	}
 	require.Eventually(t, func() bool { return e.own.Load() == 3 }, time.Minute, time.Millisecond)
 	go server.GracefulStop()
@@ -220,15 +220,15 @@ func TestCloseWaitsForTheClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, server := net.Pipe()
 		c := newServerConn(server, &echo{}, nil, Limits{})
-		c.window = 0 // the service's answers have used it
-		_, err := c.Write(append(appendPrefix(nil, http2.FrameData, http2.FlagDataEndStream, 1, 4), "last"...))
+		c.connWindow = 0 // the service's answers have used it
+		_, err := c.Write(append(appendFrameHeader(nil, http2.FrameData, http2.FlagDataEndStream, 1, 4), "last"...))
 		require.NoError(t, err)
 		require.NoError(t, c.Close())
 		synctest.Wait()
-		c.control(appendNumber(nil, http2.FrameWindowUpdate, 0, 4))
+		c.onControlFrame(appendUint32Frame(nil, http2.FrameWindowUpdate, 0, 4))
 		got, err := io.ReadAll(client)
 		assert.NoError(t, err)
-		assert.Equal(t, "last", string(got[min(len(got), framePrefix):]))
+		assert.Equal(t, "last", string(got[min(len(got), frameHeaderSize):]))
 	})
 }
 
@@ -237,11 +237,11 @@ func TestSettingsCountOnceConfirmed(t *testing.T) {
 	client, server := net.Pipe()
 	go io.Copy(io.Discard, client) //nolint:errcheck // ends with the connection
 	c := newServerConn(server, &echo{}, nil, Limits{})
-	c.control(append(appendPrefix(nil, http2.FrameSettings, 0, 0, 6), 0, byte(http2.SettingInitialWindowSize), 0, 1, 2, 3))
-	assert.Equal(t, windowFirst, c.callWindow)
-	_, err := c.Write(appendPrefix(nil, http2.FrameSettings, http2.FlagSettingsAck, 0, 0))
+	c.onControlFrame(append(appendFrameHeader(nil, http2.FrameSettings, 0, 0, 6), 0, byte(http2.SettingInitialWindowSize), 0, 1, 2, 3))
+	assert.Equal(t, initialWindowSize, c.initialStreamWindow)
+	_, err := c.Write(appendFrameHeader(nil, http2.FrameSettings, http2.FlagSettingsAck, 0, 0))
 	require.NoError(t, err)
-	assert.Equal(t, 0x10203, c.callWindow)
+	assert.Equal(t, 0x10203, c.initialStreamWindow)
 	require.NoError(t, c.Close())
 }
 
@@ -249,11 +249,11 @@ func TestSettingsCountOnceConfirmed(t *testing.T) {
 func TestWindowIsPaidOnce(t *testing.T) {
 	_, server := net.Pipe()
 	c := newServerConn(server, &echo{}, nil, Limits{})
-	c.unpaid = 100
+	c.sendWindowDebt = 100
 	for _, want := range []uint32{50, 150} {
-		update := frame(appendNumber(nil, http2.FrameWindowUpdate, 0, 150))
-		assert.False(t, c.control(update))
-		assert.Equal(t, want, update.number())
+		update := frame(appendUint32Frame(nil, http2.FrameWindowUpdate, 0, 150))
+		assert.False(t, c.onControlFrame(update))
+		assert.Equal(t, want, update.uint31())
 	}
 	require.NoError(t, server.Close())
 }
@@ -266,7 +266,7 @@ func TestCloseWaitsForTheService(t *testing.T) {
 		require.NoError(t, p.call(1, 4, "hold", "1"))
 		synctest.Wait()
 		require.NoError(t, c.Close())
-		time.AfterFunc(closeTime/2, func() { e.finish(t, 1) })
+		time.AfterFunc(closeTimeout/2, func() { e.finish(t, 1) })
 		got, err := io.ReadAll(p.Conn)
 		assert.NoError(t, err)
 		assert.NotEmpty(t, got, "the answer")
@@ -280,9 +280,9 @@ func TestAbandonedCallsMakeRoom(t *testing.T) {
 		p, c := alone(t, e)
 		go io.Copy(io.Discard, p.Conn) //nolint:errcheck // ends with the connection
 		const size = 16_000
-		fields, err := hpack.NewDecoder(tableMax, nil).DecodeFull(newPeer(t, nil).header("hold", "1"))
+		fields, err := hpack.NewDecoder(maxTableSize, nil).DecodeFull(newPeer(t, nil).header("hold", "1"))
 		require.NoError(t, err)
-		calls := underwayMax/(&Call{Request: make([]byte, size), header: c.request(fields)}).cost() + 1
+		calls := maxInFlightBytes/(&Call{Request: make([]byte, size), header: c.parseRequest(fields)}).cost() + 1
 		for i := range calls {
 			require.NoError(t, p.call(uint32(2*i+1), size, "hold", "1"))
 			require.NoError(t, p.WriteRSTStream(uint32(2*i+1), http2.ErrCodeCancel))
@@ -293,12 +293,12 @@ func TestAbandonedCallsMakeRoom(t *testing.T) {
 		e.finish(t, calls)
 		synctest.Wait()
 		assert.EqualValues(t, calls+1, e.own.Load())
-		c.end(nil)
+		c.shutdown(nil)
 		_ = p.Close()
 	})
 }
 
-// However old a connection is, grpc-go gets one call in visitEvery, and the service all others.
+// However old a connection is, grpc-go gets one call in keepaliveCallInterval, and the service all others.
 func TestOldConnectionsKeepTheLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &echo{}
@@ -309,7 +309,7 @@ func TestOldConnectionsKeepTheLoop(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		assert.InDelta(t, 115, e.own.Load(), 3, "of 120 calls in two minutes")
-		c.end(nil)
+		c.shutdown(nil)
 		_ = p.Close()
 	})
 }
@@ -322,8 +322,8 @@ func TestNumbersOfFieldsChange(t *testing.T) {
 	for id := uint32(1); id < 13; id += 2 {
 		why := fmt.Sprint(id / 7) // for three calls each
 		require.NoError(t, p.call(id, 4, "fail", why))
-		answer := p.next(http2.FrameHeaders).(*http2.MetaHeadersFrame)
-		assert.Contains(t, answer.Fields, hpack.HeaderField{Name: "grpc-message", Value: why, Sensitive: true})
+		response := p.next(http2.FrameHeaders).(*http2.MetaHeadersFrame)
+		assert.Contains(t, response.Fields, hpack.HeaderField{Name: "grpc-message", Value: why, Sensitive: true})
 		if id == 5 {
 			p.fields.SetMaxDynamicTableSize(0) // forgets them
 			p.fields.SetMaxDynamicTableSize(4096)
@@ -357,7 +357,7 @@ func TestLargeAnswers(t *testing.T) {
 }
 
 func TestEscape(t *testing.T) {
-	assert.Equal(t, "a; b/c: 100 %25 %E2%98%83%0A", escape("a; b/c: 100 % \u2603\n"))
+	assert.Equal(t, "a; b/c: 100 %25 %E2%98%83%0A", encodeGRPCMessage("a; b/c: 100 % \u2603\n"))
 }
 
 // peer is a client that sends any frames.
@@ -418,7 +418,7 @@ func (p *peer) header(more ...string) []byte {
 func (p *peer) call(id uint32, size int, fields ...string) error {
 	message := append([]byte{0, 0, 0, byte(size >> 8), byte(size)}, make([]byte, size)...)
 	frames := appendHeaders(nil, id, false, p.header(fields...))
-	_, err := p.Write(append(appendPrefix(frames, http2.FrameData, http2.FlagDataEndStream, id, len(message)), message...))
+	_, err := p.Write(append(appendFrameHeader(frames, http2.FrameData, http2.FlagDataEndStream, id, len(message)), message...))
 	return err
 }
 
@@ -440,7 +440,7 @@ func TestGreeting(t *testing.T) {
 		conn := testutil.Connect(t, address)
 		_, err := conn.Write(make([]byte, len(http2.ClientPreface)))
 		require.NoError(t, err)
-		_, err = io.ReadFull(conn, make([]byte, framePrefix))
+		_, err = io.ReadFull(conn, make([]byte, frameHeaderSize))
 		assert.NoError(t, err)
 		assert.NoError(t, conn.Close())
 	}
@@ -480,7 +480,7 @@ func TestWindows(t *testing.T) {
 	for id := uint32(23); id <= 81; id += 2 {
 		require.NoError(t, p.call(id, 10_000))
 	}
-	receive(windowFirst)
+	receive(initialWindowSize)
 	require.NoError(t, p.WriteWindowUpdate(0, 1<<20))
 	receive(1055 + 30*10_005)
 }
@@ -492,11 +492,11 @@ func TestWindowIsGivenBack(t *testing.T) {
 	p := connect(t, address)
 	require.NoError(t, p.WriteWindowUpdate(0, 1<<30))
 	const together = 100
-	left, id := windowFirst, uint32(1)
-	for range windowFirst/messagePrefix/together + 10 {
+	left, id := initialWindowSize, uint32(1)
+	for range initialWindowSize/messageHeaderSize/together + 10 {
 		for range together {
 			require.NoError(t, p.call(id, 0))
-			left, id = left-messagePrefix, id+2
+			left, id = left-messageHeaderSize, id+2
 		}
 		for ended := 0; ended < together; {
 			f, err := p.ReadFrame()
@@ -510,6 +510,6 @@ func TestWindowIsGivenBack(t *testing.T) {
 				}
 			}
 		}
-		require.Greater(t, left, together*messagePrefix, "bytes that the client may still send")
+		require.Greater(t, left, together*messageHeaderSize, "bytes that the client may still send")
 	}
 }

@@ -16,20 +16,20 @@ import (
 )
 
 const (
-	callsMax      = 1024    // under way on a connection
-	underwayMax   = 4 << 20 // cost of calls
-	incompleteMax = 1 << 20 // cost of the calls that wait for their message; grpc-go takes over beyond it
-	pingsMax      = 3       // of the client after an answer
-	waitingMax    = 1 << 16 // bytes of waiting frames
-	// grpc-go closes idle connections, and doesn't know of the service's calls. After visitEvery it gets one.
-	visitEvery = 20 * time.Second
-	closeTime  = 5 * time.Second // for the last answers
+	maxCalls         = 1024    // under way on a connection
+	maxInFlightBytes = 4 << 20 // cost of calls
+	maxWaitingBytes  = 1 << 20 // cost of the calls that wait for their message; grpc-go takes over beyond it
+	pingsPerResponse = 3       // of the client after an answer
+	maxServerBuffer  = 1 << 16 // bytes of waiting frames
+	// grpc-go closes idle connections, and doesn't know of the service's calls. After keepaliveCallInterval it gets one.
+	keepaliveCallInterval = 20 * time.Second
+	closeTimeout          = 5 * time.Second // for the last answers
 )
 
 // serverConn is a client's connection, as grpc-go sees it.
 type serverConn struct {
 	net.Conn
-	link // to the client
+	frameWriter // to the client
 
 	service Service
 	client  credentials.AuthInfo
@@ -37,42 +37,42 @@ type serverConn struct {
 	limits  Limits
 
 	// Of grpc-go's reading goroutine.
-	greeted    bool
-	configured bool // the client has sent its first SETTINGS
-	buf        []byte
-	unread     []byte    // part of buf, with an incomplete frame
-	now        time.Time // of the last read
-	visited    time.Time // when grpc-go got its last call
-	requests   *decoder[*request]
-	passed     *encoder    // headers for grpc-go, which misses some of the client's
-	lastID     uint32      // of the client's streams
-	waiting    []*Call     // with headers, but without their message, by id
-	batch      []*Call     // to begin together
-	unseen     int         // bytes of messages for which grpc-go doesn't give the client more window
-	toServer   net.Buffers // grpc-go's next input
+	gotPreface      bool
+	gotSettings     bool // the client has sent its first SETTINGS
+	buf             []byte
+	unread          []byte    // part of buf, with an incomplete frame
+	now             time.Time // of the last read
+	lastDelegated   time.Time // when grpc-go got its last call
+	requests        *hpackDecoder[*requestHeader]
+	delegateEncoder *hpackEncoder // headers for grpc-go, which misses some of the client's
+	lastStreamID    uint32        // of the client's streams
+	waiting         []*Call       // with headers, but without their message, by id
+	batch           []*Call       // to begin together
+	recvWindowDebt  int           // bytes of messages for which grpc-go doesn't give the client more window
+	toGRPC          net.Buffers   // grpc-go's next input
 
-	streamsBound int       // at least the number of open streams
-	readDeadline time.Time // see watchWaiting
+	openStreamsBound int       // at least the number of open streams
+	readDeadline     time.Time // see updateReadDeadline
 
 	// With mu.
-	closing     bool // the client was told that new calls won't be answered
-	calls       map[uint32]*Call
-	grpcStreams map[uint32]struct{} // open streams of grpc-go
-	begunID     uint32              // the highest of the calls so far
-	underway    int                 // cost of the calls that the service has not finished, even if the client has left
-	done        []*Call             // to answer
-	blocked     []*Call             // with a partly sent response, in the order of their turns
-	grpcTurn    bool                // the next frame is grpc-go's, if it has one
-	unpaid      int                 // window that grpc-go doesn't know to be used
-	pings       int                 // that the client may still send, as it got answers
-	responses   *decoder[[]hpack.HeaderField]
-	fromServer  []byte  // frames of grpc-go that wait for window or for their turn
-	partial     []byte  // the beginning of grpc-go's next frame
-	opened      bool    // the client was sent the first frames
-	settings    []frame // of the client, until grpc-go confirms them
+	closing         bool // the client was told that new calls won't be answered
+	calls           map[uint32]*Call
+	grpcStreams     map[uint32]struct{} // open streams of grpc-go
+	lastBegunID     uint32              // the highest of the calls so far
+	inFlightBytes   int                 // cost of the calls that the service has not finished, even if the client has left
+	finished        []*Call             // to answer
+	blocked         []*Call             // with a partly sent response, in the order of their turns
+	grpcNext        bool                // the next frame is grpc-go's, if it has one
+	sendWindowDebt  int                 // window that grpc-go doesn't know to be used
+	pingAllowance   int                 // that the client may still send, as it got answers
+	responses       *hpackDecoder[[]hpack.HeaderField]
+	fromGRPC        []byte  // frames of grpc-go that wait for window or for their turn
+	partial         []byte  // the beginning of grpc-go's next frame
+	sentPreface     bool    // the client was sent the first frames
+	unackedSettings []frame // of the client, until grpc-go confirms them
 
-	expiry     *time.Timer // runs expire; nil before the first deadline
-	nextExpiry time.Time   // zero while the timer is not set
+	expiryTimer *time.Timer // runs expire; nil before the first deadline
+	nextExpiry  time.Time   // zero while the timer is not set
 }
 
 func newServerConn(c net.Conn, s Service, methods []string, limits Limits) *serverConn {
@@ -81,30 +81,30 @@ func newServerConn(c net.Conn, s Service, methods []string, limits Limits) *serv
 		service: s,
 		methods: methods,
 		limits: Limits{
-			MessageBytes: min(cmp.Or(limits.MessageBytes, RequestMax), RequestMax),
-			HeaderBytes:  cmp.Or(limits.HeaderBytes, headersMax),
-			Streams:      cmp.Or(limits.Streams, math.MaxInt),
+			MaxRecvMsgSize:       min(cmp.Or(limits.MaxRecvMsgSize, MaxRequestSize), MaxRequestSize),
+			MaxHeaderListSize:    cmp.Or(limits.MaxHeaderListSize, maxHeaderListSize),
+			MaxConcurrentStreams: cmp.Or(limits.MaxConcurrentStreams, math.MaxInt),
 		},
-		buf:         make([]byte, 3*frameMax),
-		passed:      newEncoder(),
-		calls:       map[uint32]*Call{},
-		grpcStreams: map[uint32]struct{}{},
-		responses:   newDecoder(func(fields []hpack.HeaderField) []hpack.HeaderField { return fields }),
+		buf:             make([]byte, 3*maxFrameSize),
+		delegateEncoder: newHPACKEncoder(),
+		calls:           map[uint32]*Call{},
+		grpcStreams:     map[uint32]struct{}{},
+		responses:       newHPACKDecoder(func(fields []hpack.HeaderField) []hpack.HeaderField { return fields }),
 	}
-	x.requests = newDecoder(x.request)
-	x.init(c, waitingMax, x.answerAll)
+	x.requests = newHPACKDecoder(x.parseRequest)
+	x.init(c, maxServerBuffer, x.fillOutput)
 	return x
 }
 
 // Read implements net.Conn. It returns the frames for grpc-go.
 func (c *serverConn) Read(p []byte) (int, error) {
-	for len(c.toServer) == 0 {
+	for len(c.toGRPC) == 0 {
 		if err := c.receive(); err != nil {
-			c.end(err)
+			c.shutdown(err)
 			return 0, err
 		}
 	}
-	n, _ := c.toServer.Read(p) // EOF says that toServer is empty
+	n, _ := c.toGRPC.Read(p) // EOF says that toGRPC is empty
 	return n, nil
 }
 
@@ -112,7 +112,7 @@ func (c *serverConn) Read(p []byte) (int, error) {
 func (c *serverConn) receive() error {
 	have := copy(c.buf, c.unread)
 	c.unread = c.buf[:have]
-	c.watchWaiting()
+	c.updateReadDeadline()
 	n, err := c.read(c.buf[have:])
 	if errors.Is(err, os.ErrDeadlineExceeded) && !c.readDeadline.IsZero() {
 		c.expireWaiting()
@@ -122,29 +122,29 @@ func (c *serverConn) receive() error {
 		return err
 	}
 	c.unread, c.now = c.buf[:have+n], time.Now()
-	if !c.greeted {
+	if !c.gotPreface {
 		if len(c.unread) < len(http2.ClientPreface) {
 			return nil
 		}
 		if string(c.unread[:len(http2.ClientPreface)]) != http2.ClientPreface {
 			return errPreface
 		}
-		c.greeted, c.visited = true, c.now
-		c.toServer = append(c.toServer, c.unread[:len(http2.ClientPreface)])
+		c.gotPreface, c.lastDelegated = true, c.now
+		c.toGRPC = append(c.toGRPC, c.unread[:len(http2.ClientPreface)])
 		c.unread = c.unread[len(http2.ClientPreface):]
 	}
 	for {
-		f, rest, err := cut(c.unread)
+		f, rest, err := nextFrame(c.unread)
 		if err != nil {
 			return err
 		}
 		if f == nil {
 			c.limitWaiting()
-			c.begin()
+			c.beginBatch()
 			return nil
 		}
 		c.unread = rest
-		if err := c.handle(f); err != nil {
+		if err := c.handleFrame(f); err != nil {
 			return err
 		}
 	}
@@ -158,86 +158,86 @@ func (c *serverConn) limitWaiting() {
 	for _, x := range c.waiting {
 		cost += x.cost()
 	}
-	if cost > incompleteMax {
-		c.leave(c.lastID)
+	if cost > maxWaitingBytes {
+		c.delegateWaiting(c.lastStreamID)
 	}
 }
 
-// handle handles a frame of the client.
-func (c *serverConn) handle(f frame) error {
-	if !c.configured && f.kind() != http2.FrameSettings {
+// handleFrame handles a frame of the client.
+func (c *serverConn) handleFrame(f frame) error {
+	if !c.gotSettings && f.kind() != http2.FrameSettings {
 		return errPreface
 	}
-	c.configured = true
-	if c.requests.open != 0 && f.kind() != http2.FrameContinuation {
-		return errOrder
+	c.gotSettings = true
+	if c.requests.openStream != 0 && f.kind() != http2.FrameContinuation {
+		return errHeaderOrder
 	}
 	switch f.kind() {
 	case http2.FrameHeaders, http2.FrameContinuation:
-		r, whole, err := c.requests.add(f)
-		if whole {
-			c.open(f.id(), r)
+		r, complete, err := c.requests.add(f)
+		if complete {
+			c.onHeaders(f.streamID(), r)
 		}
 		return err
 	case http2.FrameData:
-		if c.take(f) {
+		if c.onData(f) {
 			return nil
 		}
 	default:
-		if i := c.waits(f.id()); i >= 0 && c.adjust(i, f) {
+		if i := c.waitingIndex(f.streamID()); i >= 0 && c.onWaitingStreamFrame(i, f) {
 			return nil
-		} else if i < 0 && f.id() != 0 {
-			if c.cancelUnbegun(f) {
+		} else if i < 0 && f.streamID() != 0 {
+			if c.cancelBatched(f) {
 				return nil
 			}
-			c.begin() // the frame may concern these calls
+			c.beginBatch() // the frame may concern these calls
 		}
-		if c.control(f) {
+		if c.onControlFrame(f) {
 			return nil
 		}
 	}
-	c.leave(f.id())
-	c.toServer = append(c.toServer, f)
+	c.delegateWaiting(f.streamID())
+	c.toGRPC = append(c.toGRPC, f)
 	return nil
 }
 
-// take takes a part of a request, often the whole. It returns false if the call is for grpc-go.
-func (c *serverConn) take(f frame) bool {
-	i, last := c.waits(f.id()), f.has(http2.FlagDataEndStream)
+// onData takes a part of a request, often the whole. It returns false if the call is for grpc-go.
+func (c *serverConn) onData(f frame) bool {
+	i, last := c.waitingIndex(f.streamID()), f.has(http2.FlagDataEndStream)
 	if i < 0 || f.has(http2.FlagDataPadded) {
 		return false
 	}
 	x := c.waiting[i]
-	request := append(x.Request, f.data()...) //nolint:gocritic // it may be for grpc-go
-	if !c.isRequest(request, last) {
+	request := append(x.Request, f.payload()...) //nolint:gocritic // it may be for grpc-go
+	if !c.isFastPathMessage(request, last) {
 		return false
 	}
 	x.Request = request
-	c.unseen += len(f.data())
+	c.recvWindowDebt += len(f.payload())
 	if last {
-		x.Request = request[messagePrefix:]
+		x.Request = request[messageHeaderSize:]
 		c.batch = append(c.batch, x)
 		c.waiting = slices.Delete(c.waiting, i, i+1)
 	}
 	return true
 }
 
-// isRequest reports whether data is a small message without compression, or begins one if there is more.
-func (c *serverConn) isRequest(data []byte, whole bool) bool {
-	if len(data) < messagePrefix {
-		return !whole
+// isFastPathMessage reports whether data is a small message without compression, or begins one if there is more.
+func (c *serverConn) isFastPathMessage(data []byte, complete bool) bool {
+	if len(data) < messageHeaderSize {
+		return !complete
 	}
 	size := int(binary.BigEndian.Uint32(data[1:]))
-	missing := messagePrefix + size - len(data)
-	return data[0] == 0 && size <= c.limits.MessageBytes && (missing == 0 || missing > 0 && !whole)
+	missing := messageHeaderSize + size - len(data)
+	return data[0] == 0 && size <= c.limits.MaxRecvMsgSize && (missing == 0 || missing > 0 && !complete)
 }
 
-// cancelUnbegun reports whether a frame cancels a call that came with the same read, and drops that call.
-func (c *serverConn) cancelUnbegun(f frame) bool {
-	if f.kind() != http2.FrameRSTStream || len(f.data()) != 4 {
+// cancelBatched reports whether a frame cancels a call that came with the same read, and drops that call.
+func (c *serverConn) cancelBatched(f frame) bool {
+	if f.kind() != http2.FrameRSTStream || len(f.payload()) != 4 {
 		return false
 	}
-	i := slices.IndexFunc(c.batch, func(x *Call) bool { return x.answer.id == f.id() })
+	i := slices.IndexFunc(c.batch, func(x *Call) bool { return x.response.id == f.streamID() })
 	if i < 0 {
 		return false
 	}
@@ -246,14 +246,14 @@ func (c *serverConn) cancelUnbegun(f frame) bool {
 	return true
 }
 
-// adjust handles a frame between the headers of a call and its message. It returns false if that is for grpc-go.
-func (c *serverConn) adjust(i int, f frame) bool {
+// onWaitingStreamFrame handles a frame between the headers of a call and its message. It returns false if that is for grpc-go.
+func (c *serverConn) onWaitingStreamFrame(i int, f frame) bool {
 	x := c.waiting[i]
 	switch {
-	case len(f.data()) != 4:
+	case len(f.payload()) != 4:
 		return false
-	case f.kind() == http2.FrameWindowUpdate && f.number() > 0:
-		x.answer.window += int(f.number())
+	case f.kind() == http2.FrameWindowUpdate && f.uint31() > 0:
+		x.response.window += int(f.uint31())
 		return true
 	case f.kind() == http2.FrameRSTStream:
 		x.release()
@@ -263,25 +263,25 @@ func (c *serverConn) adjust(i int, f frame) bool {
 	return false
 }
 
-// waits returns the place of a call in waiting, or -1.
-func (c *serverConn) waits(id uint32) int {
-	return slices.IndexFunc(c.waiting, func(x *Call) bool { return x.answer.id == id })
+// waitingIndex returns the place of a call in waiting, or -1.
+func (c *serverConn) waitingIndex(id uint32) int {
+	return slices.IndexFunc(c.waiting, func(x *Call) bool { return x.response.id == id })
 }
 
-// open opens a stream.
-func (c *serverConn) open(id uint32, r *request) {
-	valid := id%2 == 1 && id > c.lastID
-	c.lastID = max(c.lastID, id)
+// onHeaders opens a stream.
+func (c *serverConn) onHeaders(id uint32, r *requestHeader) {
+	valid := id%2 == 1 && id > c.lastStreamID
+	c.lastStreamID = max(c.lastStreamID, id)
 	if valid && !c.admit(id) {
 		return
 	}
-	if r.method == "" || !valid || c.requests.last || c.visitDue() || len(c.waiting) == callsMax {
-		c.leave(id) // grpc-go wants ids in their order
-		c.pass(id, c.requests.last, r.fields)
+	if r.method == "" || !valid || c.requests.endStream || c.keepaliveCallDue() || len(c.waiting) == maxCalls {
+		c.delegateWaiting(id) // grpc-go wants ids in their order
+		c.delegateStream(id, c.requests.endStream, r.fields)
 		return
 	}
-	x := served.Get().(*Call)
-	x.conn, x.answer.id, x.header, x.Method, x.Metadata, x.Client = c, id, r, r.method, r.metadata, c.client
+	x := serverCallPool.Get().(*Call)
+	x.conn, x.response.id, x.header, x.Method, x.Metadata, x.Client = c, id, r, r.method, r.metadata, c.client
 	if r.timeout > 0 {
 		x.deadline = c.now.Add(r.timeout)
 	}
@@ -291,51 +291,51 @@ func (c *serverConn) open(id uint32, r *request) {
 // admit refuses a new stream above the limit, which holds for grpc-go's streams and the service's together. Counting
 // them needs the lock, so that is done only when the limit may have been reached.
 func (c *serverConn) admit(id uint32) bool {
-	if c.streamsBound < c.limits.Streams {
-		c.streamsBound++
+	if c.openStreamsBound < c.limits.MaxConcurrentStreams {
+		c.openStreamsBound++
 		return true
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.streamsBound = len(c.waiting) + len(c.batch) + len(c.calls) + len(c.grpcStreams)
-	if c.streamsBound < c.limits.Streams {
-		c.streamsBound++
+	c.openStreamsBound = len(c.waiting) + len(c.batch) + len(c.calls) + len(c.grpcStreams)
+	if c.openStreamsBound < c.limits.MaxConcurrentStreams {
+		c.openStreamsBound++
 		return true
 	}
-	for c.err == nil && len(c.out) > c.outMax {
+	for c.err == nil && len(c.out) > c.maxOut {
 		c.changed.Wait()
 	}
-	c.reject(id, http2.ErrCodeRefusedStream)
+	c.resetStream(id, http2.ErrCodeRefusedStream)
 	return false
 }
 
-// reject resets a stream that the service has not seen. It runs with mu locked.
-func (c *serverConn) reject(id uint32, code http2.ErrCode) {
-	c.out = appendNumber(c.out, http2.FrameRSTStream, id, uint32(code))
-	c.write()
+// resetStream resets a stream that the service has not seen. It runs with mu locked.
+func (c *serverConn) resetStream(id uint32, code http2.ErrCode) {
+	c.out = appendUint32Frame(c.out, http2.FrameRSTStream, id, uint32(code))
+	c.flushAsync()
 }
 
-// visitDue reports whether the next call goes to grpc-go, so that it doesn't close the connection as idle.
-func (c *serverConn) visitDue() bool {
-	if c.now.Sub(c.visited) <= visitEvery {
+// keepaliveCallDue reports whether the next call goes to grpc-go, so that it doesn't close the connection as idle.
+func (c *serverConn) keepaliveCallDue() bool {
+	if c.now.Sub(c.lastDelegated) <= keepaliveCallInterval {
 		return false
 	}
 	_, ordered := c.service.(Ordered)
 	return !ordered
 }
 
-// pass opens a stream at grpc-go.
-func (c *serverConn) pass(id uint32, last bool, fields []hpack.HeaderField) {
+// delegateStream opens a stream at grpc-go.
+func (c *serverConn) delegateStream(id uint32, last bool, fields []hpack.HeaderField) {
 	c.mu.Lock()
 	c.grpcStreams[id] = struct{}{}
 	c.mu.Unlock()
-	c.visited = c.now
-	c.toServer = append(c.toServer, appendHeaders(nil, id, last, c.passed.encode("", fields)))
+	c.lastDelegated = c.now
+	c.toGRPC = append(c.toGRPC, appendHeaders(nil, id, last, c.delegateEncoder.encode("", fields)))
 }
 
-// leave leaves the waiting calls up to an id to grpc-go.
-func (c *serverConn) leave(id uint32) {
-	for len(c.waiting) > 0 && c.waiting[0].answer.id <= id {
+// delegateWaiting leaves the waiting calls up to an id to grpc-go.
+func (c *serverConn) delegateWaiting(id uint32) {
+	for len(c.waiting) > 0 && c.waiting[0].response.id <= id {
 		x := c.waiting[0]
 		fields := x.header.fields
 		if !x.deadline.IsZero() {
@@ -344,33 +344,33 @@ func (c *serverConn) leave(id uint32) {
 				fields = x.header.withTimeout(left)
 			}
 		}
-		c.pass(x.answer.id, false, fields)
-		if x.answer.window > 0 {
-			c.toServer = append(c.toServer, appendNumber(nil, http2.FrameWindowUpdate, x.answer.id, uint32(x.answer.window)))
+		c.delegateStream(x.response.id, false, fields)
+		if x.response.window > 0 {
+			c.toGRPC = append(c.toGRPC, appendUint32Frame(nil, http2.FrameWindowUpdate, x.response.id, uint32(x.response.window)))
 		}
 		if n := len(x.Request); n > 0 {
-			c.toServer = append(c.toServer, append(appendPrefix(nil, http2.FrameData, 0, x.answer.id, n), x.Request...))
-			c.unseen -= n
+			c.toGRPC = append(c.toGRPC, append(appendFrameHeader(nil, http2.FrameData, 0, x.response.id, n), x.Request...))
+			c.recvWindowDebt -= n
 		}
 		x.release()
 		c.waiting = slices.Delete(c.waiting, 0, 1)
 	}
 }
 
-// begin begins the calls that came together, once the client takes its answers.
-func (c *serverConn) begin() {
-	if len(c.batch) == 0 && c.unseen <= windowFirst/2 {
+// beginBatch begins the calls that came together, once the client takes its answers.
+func (c *serverConn) beginBatch() {
+	if len(c.batch) == 0 && c.recvWindowDebt <= initialWindowSize/2 {
 		return
 	}
 	c.mu.Lock()
-	c.register()
-	for c.err == nil && (len(c.out) > c.outMax || c.underway > underwayMax) {
+	c.registerBatch()
+	for c.err == nil && (len(c.out) > c.maxOut || c.inFlightBytes > maxInFlightBytes) {
 		c.changed.Wait()
 	}
-	if c.unseen > windowFirst/2 {
-		c.out = appendNumber(c.out, http2.FrameWindowUpdate, 0, uint32(c.unseen))
-		c.unseen = 0
-		c.write()
+	if c.recvWindowDebt > initialWindowSize/2 {
+		c.out = appendUint32Frame(c.out, http2.FrameWindowUpdate, 0, uint32(c.recvWindowDebt))
+		c.recvWindowDebt = 0
+		c.flushAsync()
 	}
 	var now time.Time
 	if !c.nextExpiry.IsZero() {
@@ -378,15 +378,15 @@ func (c *serverConn) begin() {
 	}
 	taken := c.batch[:0]
 	for _, x := range c.batch {
-		if !x.ended && x.expired(now) {
+		if !x.closed && x.expired(now) {
 			c.timeOut(x)
 		}
-		if x.ended || c.err != nil {
-			c.forget(x)
+		if x.closed || c.err != nil {
+			c.closeStream(x)
 			x.release()
 			continue
 		}
-		c.underway += x.cost()
+		c.inFlightBytes += x.cost()
 		taken = append(taken, x)
 	}
 	c.mu.Unlock()
@@ -396,87 +396,87 @@ func (c *serverConn) begin() {
 	c.batch = c.batch[:0]
 }
 
-// register adds the batch to the open calls, so that they expire on time even if they have to wait before they begin.
+// registerBatch adds the batch to the open calls, so that they expire on time even if they have to wait before they begin.
 // It runs with mu locked.
-func (c *serverConn) register() {
+func (c *serverConn) registerBatch() {
 	var deadline time.Time
 	for _, x := range c.batch {
-		id := x.answer.id
-		if len(c.calls) >= callsMax || c.closing {
-			c.reject(id, http2.ErrCodeRefusedStream)
-			x.ended = true
+		id := x.response.id
+		if len(c.calls) >= maxCalls || c.closing {
+			c.resetStream(id, http2.ErrCodeRefusedStream)
+			x.closed = true
 			continue
 		}
 		c.calls[id] = x
-		c.begunID = max(c.begunID, id)
+		c.lastBegunID = max(c.lastBegunID, id)
 		deadline = earlier(deadline, x.deadline)
 	}
-	c.watch(deadline)
+	c.scheduleExpiry(deadline)
 }
 
-// control handles a frame that has no headers or data. It returns false if the frame is for grpc-go.
-func (c *serverConn) control(f frame) bool {
+// onControlFrame handles a frame that has no headers or data. It returns false if the frame is for grpc-go.
+func (c *serverConn) onControlFrame(f frame) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	x := c.calls[f.id()]
-	switch kind, n := f.kind(), len(f.data()); {
+	x := c.calls[f.streamID()]
+	switch kind, n := f.kind(), len(f.payload()); {
 	case kind == http2.FrameRSTStream && x != nil:
 		c.abort(x)
 		c.changed.Broadcast() // Close may wait for it
 		return true
 	case kind == http2.FrameRSTStream:
-		delete(c.grpcStreams, f.id())
-	case kind == http2.FramePing && !f.has(http2.FlagPingAck) && n == 8 && c.pings > 0:
+		delete(c.grpcStreams, f.streamID())
+	case kind == http2.FramePing && !f.has(http2.FlagPingAck) && n == 8 && c.pingAllowance > 0:
 		// grpc-go allows few pings without an answer, and doesn't know of ours.
-		c.pings--
-		c.pong(f)
-		c.write()
+		c.pingAllowance--
+		c.appendPingAck(f)
+		c.flushAsync()
 		return true
-	case kind == http2.FrameWindowUpdate && n == 4 && f.number() > 0:
-		return c.widen(f, x)
+	case kind == http2.FrameWindowUpdate && n == 4 && f.uint31() > 0:
+		return c.onWindowUpdate(f, x)
 	case kind == http2.FrameSettings && !f.has(http2.FlagSettingsAck):
-		c.settings = append(c.settings, slices.Clone(f))
+		c.unackedSettings = append(c.unackedSettings, slices.Clone(f))
 	}
 	return false
 }
 
-// widen handles a WINDOW_UPDATE, for a call x or nil.
-func (c *serverConn) widen(f frame, x *Call) bool {
-	if len(c.blocked)+len(c.fromServer) > 0 {
-		defer c.write()
+// onWindowUpdate handles a WINDOW_UPDATE, for a call x or nil.
+func (c *serverConn) onWindowUpdate(f frame, x *Call) bool {
+	if len(c.blocked)+len(c.fromGRPC) > 0 {
+		defer c.flushAsync()
 	}
-	more := int(f.number())
+	more := int(f.uint31())
 	if x != nil {
-		x.answer.window += more
+		x.response.window += more
 		return true
 	}
-	if f.id() != 0 {
+	if f.streamID() != 0 {
 		return false
 	}
-	c.window += more
-	paid := min(more, c.unpaid)
-	c.unpaid -= paid
-	f.setNumber(uint32(more - paid))
+	c.connWindow += more
+	paid := min(more, c.sendWindowDebt)
+	c.sendWindowDebt -= paid
+	f.setUint31(uint32(more - paid))
 	return more == paid
 }
 
-// end stops all writing.
-func (c *serverConn) end(err error) {
+// shutdown stops all writing.
+func (c *serverConn) shutdown(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err == nil {
 		c.err = err
 	}
-	if c.expiry != nil {
-		c.expiry.Stop()
+	if c.expiryTimer != nil {
+		c.expiryTimer.Stop()
 	}
 	for _, x := range c.calls {
-		c.forget(x)
+		c.closeStream(x)
 	}
-	for _, x := range slices.Concat(c.done, c.blocked) {
+	for _, x := range slices.Concat(c.finished, c.blocked) {
 		x.release()
 	}
-	c.done = nil
+	c.finished = nil
 	c.blocked = nil
 	c.changed.Broadcast()
 }
@@ -488,14 +488,14 @@ func (c *serverConn) Close() error {
 	defer c.mu.Unlock()
 	c.closing = true
 	go func() {
-		late := time.AfterFunc(closeTime, func() { c.end(net.ErrClosed) })
+		late := time.AfterFunc(closeTimeout, func() { c.shutdown(net.ErrClosed) })
 		c.mu.Lock()
-		for c.err == nil && (len(c.calls)+len(c.fromServer) > 0 || c.writing) {
+		for c.err == nil && (len(c.calls)+len(c.fromGRPC) > 0 || c.writing) {
 			c.changed.Wait()
 		}
 		c.mu.Unlock()
 		late.Stop()
-		c.end(net.ErrClosed)
+		c.shutdown(net.ErrClosed)
 		_ = c.Conn.Close() // it may be closed
 	}()
 	return nil

@@ -40,15 +40,15 @@ func replay(t *testing.T, recorded []byte) {
 	client, server := net.Pipe()
 	e := &echo{}
 	c := newServerConn(server, e, []string{"/raftlab.kv.v1.KV/Put"}, Limits{})
-	var passed, answers bytes.Buffer
-	go io.Copy(&passed, c)       //nolint:errcheck // ends with the connection
-	go io.Copy(&answers, client) //nolint:errcheck // ends with the connection
+	var passed, responses bytes.Buffer
+	go io.Copy(&passed, c)         //nolint:errcheck // ends with the connection
+	go io.Copy(&responses, client) //nolint:errcheck // ends with the connection
 	greet(t, client)
 	calls, cancelled := int64(0), map[uint32]bool{}
-	for f, rest, _ := cut(recorded); f != nil; f, rest, _ = cut(rest) {
+	for f, rest, _ := nextFrame(recorded); f != nil; f, rest, _ = nextFrame(rest) {
 		if f.kind() == http2.FrameRSTStream {
-			cancelled[f.id()] = true
-		} else if f.kind() == http2.FrameData && f.has(http2.FlagDataEndStream) && !cancelled[f.id()] {
+			cancelled[f.streamID()] = true
+		} else if f.kind() == http2.FrameData && f.has(http2.FlagDataEndStream) && !cancelled[f.streamID()] {
 			calls++
 		}
 		_, err := client.Write(f)
@@ -60,12 +60,12 @@ func replay(t *testing.T, recorded []byte) {
 
 	assert.Positive(t, calls)
 	assert.Equal(t, calls, e.own.Load(), "calls of the service")
-	for f, rest, _ := cut(passed.Bytes()[len(http2.ClientPreface):]); f != nil; f, rest, _ = cut(rest) {
+	for f, rest, _ := nextFrame(passed.Bytes()[len(http2.ClientPreface):]); f != nil; f, rest, _ = nextFrame(rest) {
 		assert.NotEqual(t, http2.FrameHeaders, f.kind(), "a call for grpc-go")
 	}
 	answered := int64(0)
-	framer := http2.NewFramer(io.Discard, &answers)
-	framer.ReadMetaHeaders = hpack.NewDecoder(tableMax, nil)
+	framer := http2.NewFramer(io.Discard, &responses)
+	framer.ReadMetaHeaders = hpack.NewDecoder(maxTableSize, nil)
 	for f, err := framer.ReadFrame(); err == nil; f, err = framer.ReadFrame() {
 		if h, ok := f.(*http2.MetaHeadersFrame); ok && h.StreamEnded() {
 			assert.Equal(t, []hpack.HeaderField{{Name: "grpc-status", Value: "0"}}, h.Fields)
@@ -113,5 +113,5 @@ func TestWindowOfParts(t *testing.T) {
 			}
 		}
 	}
-	assert.LessOrEqual(t, given, calls*(len(message)+part+messagePrefix), "bytes")
+	assert.LessOrEqual(t, given, calls*(len(message)+part+messageHeaderSize), "bytes")
 }

@@ -14,24 +14,24 @@ import (
 )
 
 const (
-	// MaxLabRequest is far more bytes than any request to a debug port has.
-	MaxLabRequest = 1 << 20
+	// MaxDebugRequestSize is far more bytes than any request to a debug port has.
+	MaxDebugRequestSize = 1 << 20
 
 	headerTimeout  = 5 * time.Second
 	maxHeaderBytes = 16 << 10
 )
 
-// DebugServer adds pprof to mux, and serves both mux and lab on one port. RefuseWebsites explains
+// DebugServer adds pprof to mux, and serves both mux and lab on one port. RejectCrossOrigin explains
 // known.
 //
 // The profiles are there only if the program imports net/http/pprof. This package doesn't, because that would add
 // them to the default mux of every program that imports it.
 func DebugServer(lab *grpc.Server, mux *http.ServeMux, known func(host string) bool) *http.Server {
 	mux.HandleFunc("/debug/pprof/", serveProfile)
-	mux.HandleFunc("/debug/pprof/mutex", rated(func(n int) { runtime.SetMutexProfileFraction(n) }))
-	mux.HandleFunc("/debug/pprof/block", rated(runtime.SetBlockProfileRate))
+	mux.HandleFunc("/debug/pprof/mutex", withSamplingRate(func(n int) { runtime.SetMutexProfileFraction(n) }))
+	mux.HandleFunc("/debug/pprof/block", withSamplingRate(runtime.SetBlockProfileRate))
 
-	pages := RefuseWebsites(known, http.MaxBytesHandler(mux, MaxLabRequest))
+	pages := RejectCrossOrigin(known, http.MaxBytesHandler(mux, MaxDebugRequestSize))
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
 	protocols.SetHTTP2(true)
@@ -63,9 +63,9 @@ func serveProfile(w http.ResponseWriter, r *http.Request) {
 	handler.ServeHTTP(w, r)
 }
 
-// rated serves a profile for which the runtime must first be told a sampling rate. The
+// withSamplingRate serves a profile for which the runtime must first be told a sampling rate. The
 // query "rate" sets it; 0 stops sampling.
-func rated(setRate func(int)) http.HandlerFunc {
+func withSamplingRate(setRate func(int)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if text := r.FormValue("rate"); text != "" {
 			rate, err := strconv.Atoi(text)
@@ -79,11 +79,11 @@ func rated(setRate func(int)) http.HandlerFunc {
 	}
 }
 
-// RefuseWebsites protects a port from web pages of others, which can send requests from a user's
+// RejectCrossOrigin protects a port from web pages of others, which can send requests from a user's
 // browser. A page can even point its own host name at this port, and then read the answers (DNS
 // rebinding). So requests have to name an IP address, localhost, or a host name that is known. On a port that
 // is reached by address only, known is nil.
-func RefuseWebsites(known func(host string) bool, next http.Handler) http.Handler {
+func RejectCrossOrigin(known func(host string) bool, next http.Handler) http.Handler {
 	next = http.NewCrossOriginProtection().Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host := strings.ToLower((&url.URL{Host: r.Host}).Hostname())

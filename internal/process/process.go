@@ -47,14 +47,14 @@ type Build struct {
 	Go     string `json:"go"`
 }
 
-// ThisBuild returns the build of this program.
-func ThisBuild() Build {
+// CurrentBuild returns the build of this program.
+func CurrentBuild() Build {
 	info, _ := debug.ReadBuildInfo()
-	return buildOf(commit, dirty, info)
+	return resolveBuild(commit, dirty, info)
 }
 
-// buildOf prefers the linker's values to those of the toolchain.
-func buildOf(commit, dirty string, info *debug.BuildInfo) Build {
+// resolveBuild prefers the linker's values to those of the toolchain.
+func resolveBuild(commit, dirty string, info *debug.BuildInfo) Build {
 	if commit == "" && info != nil && info.Main.Path == "raftlab" { // not another program with this package
 		for _, s := range info.Settings {
 			switch s.Key {
@@ -87,14 +87,14 @@ func Usage(req *labv1.UsageRequest) *labv1.UsageResponse {
 		runtime.GC()
 	}
 	usage := &labv1.UsageResponse{}
-	figures := []metrics.Sample{
+	samples := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"},
 		{Name: "/gc/heap/allocs:bytes"},
 		{Name: "/gc/heap/allocs:objects"},
 	}
-	metrics.Read(figures)
-	usage.HeapLiveBytes = figures[0].Value.Uint64()
-	usage.AllocatedBytes, usage.AllocatedObjects = figures[1].Value.Uint64(), figures[2].Value.Uint64()
+	metrics.Read(samples)
+	usage.HeapLiveBytes = samples[0].Value.Uint64()
+	usage.AllocatedBytes, usage.AllocatedObjects = samples[1].Value.Uint64(), samples[2].Value.Uint64()
 
 	var ru syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &ru); err == nil {

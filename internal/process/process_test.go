@@ -46,7 +46,7 @@ func TestBuildOf(t *testing.T) {
 		{"", "", &debug.BuildInfo{Main: debug.Module{Path: "mybench"}, Settings: vcs}, "unknown", "unknown"},
 		{"", "", nil, "unknown", "unknown"},
 	} {
-		v := buildOf(test.commit, test.dirty, test.info)
+		v := resolveBuild(test.commit, test.dirty, test.info)
 		require.Equal(t, test.want, v.Version(), "stamped %q %q: %+v", test.commit, test.dirty, v)
 		require.Equal(t, test.wantDirty, v.Dirty, "stamped %q %q: %+v", test.commit, test.dirty, v)
 	}

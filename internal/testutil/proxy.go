@@ -22,7 +22,7 @@ import (
 type Proxy struct {
 	Addr string
 
-	turns atomic.Int64
+	picks atomic.Int64
 	bytes atomic.Int64
 }
 
@@ -35,7 +35,7 @@ func (p *Proxy) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
-func (p *Proxy) next(backends int) int { return int(p.turns.Add(1)-1) % backends }
+func (p *Proxy) next(backends int) int { return int(p.picks.Add(1)-1) % backends }
 
 // TCPProxy starts a proxy that chooses a backend for each connection. With one backend, it is a forwarded port.
 func TCPProxy(t testing.TB, backends ...string) *Proxy {
@@ -46,12 +46,12 @@ func TCPProxy(t testing.TB, backends ...string) *Proxy {
 	var running sync.WaitGroup
 	running.Go(func() {
 		for {
-			near, err := listener.Accept()
+			downstream, err := listener.Accept()
 			if err != nil {
 				return
 			}
 			backend := backends[p.next(len(backends))]
-			running.Go(func() { p.pipe(ctx, near, backend) })
+			running.Go(func() { p.pipe(ctx, downstream, backend) })
 		}
 	})
 	t.Cleanup(func() {
@@ -63,21 +63,21 @@ func TCPProxy(t testing.TB, backends ...string) *Proxy {
 }
 
 // pipe copies bytes in both directions until either connection or ctx ends.
-func (p *Proxy) pipe(ctx context.Context, near net.Conn, backend string) {
-	closeNear := func() { _ = near.Close() }
-	defer closeNear()
-	defer context.AfterFunc(ctx, closeNear)()
-	far, err := new(net.Dialer).DialContext(ctx, "tcp", backend)
+func (p *Proxy) pipe(ctx context.Context, downstream net.Conn, backend string) {
+	closeDownstream := func() { _ = downstream.Close() }
+	defer closeDownstream()
+	defer context.AfterFunc(ctx, closeDownstream)()
+	upstream, err := new(net.Dialer).DialContext(ctx, "tcp", backend)
 	if err != nil {
 		return
 	}
 	var back sync.WaitGroup
 	back.Go(func() {
-		_, _ = io.Copy(near, far)
-		closeNear()
+		_, _ = io.Copy(downstream, upstream)
+		closeDownstream()
 	})
-	_, _ = io.Copy(far, io.TeeReader(near, p))
-	_ = far.Close()
+	_, _ = io.Copy(upstream, io.TeeReader(downstream, p))
+	_ = upstream.Close()
 	back.Wait()
 }
 
@@ -93,8 +93,8 @@ func GRPCProxy(t testing.TB, backends ...string) *Proxy {
 		t.Cleanup(func() { _ = conn.Close() })
 		conns = append(conns, conn)
 	}
-	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, near grpc.ServerStream) error {
-		return p.relay(near, conns[p.next(len(conns))])
+	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, downstream grpc.ServerStream) error {
+		return p.relay(downstream, conns[p.next(len(conns))])
 	}))
 	go server.Serve(listener) //nolint:errcheck // ends with Stop
 	t.Cleanup(server.Stop)
@@ -102,29 +102,29 @@ func GRPCProxy(t testing.TB, backends ...string) *Proxy {
 }
 
 // relay passes an RPC on. An Empty message keeps all fields of another message, as unknown fields.
-func (p *Proxy) relay(near grpc.ServerStream, backend *grpc.ClientConn) error {
-	method, _ := grpc.MethodFromServerStream(near)
-	headers, _ := metadata.FromIncomingContext(near.Context())
-	far, err := backend.NewStream(metadata.NewOutgoingContext(near.Context(), headers),
+func (p *Proxy) relay(downstream grpc.ServerStream, backend *grpc.ClientConn) error {
+	method, _ := grpc.MethodFromServerStream(downstream)
+	headers, _ := metadata.FromIncomingContext(downstream.Context())
+	upstream, err := backend.NewStream(metadata.NewOutgoingContext(downstream.Context(), headers),
 		&grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method)
 	if err != nil {
 		return err
 	}
 	go func() {
-		for request := new(emptypb.Empty); near.RecvMsg(request) == nil; request = new(emptypb.Empty) {
+		for request := new(emptypb.Empty); downstream.RecvMsg(request) == nil; request = new(emptypb.Empty) {
 			p.bytes.Add(int64(proto.Size(request)))
-			_ = far.SendMsg(request) // RecvMsg reports the error
+			_ = upstream.SendMsg(request) // RecvMsg reports the error
 		}
-		_ = far.CloseSend()
+		_ = upstream.CloseSend()
 	}()
 	for {
 		response := new(emptypb.Empty)
-		err := far.RecvMsg(response)
+		err := upstream.RecvMsg(response)
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		if err == nil {
-			err = near.SendMsg(response)
+			err = downstream.SendMsg(response)
 		}
 		if err != nil {
 			return err

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Slow leaves a test that takes seconds to make check.
-func Slow(t testing.TB) {
+// SkipIfShort leaves a test that takes seconds to make check.
+func SkipIfShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("takes seconds: left out by -short")
@@ -22,11 +22,11 @@ func Slow(t testing.TB) {
 // Context returns a context for a whole test. It ends after a minute, so that calls fail and don't hang.
 func Context(t testing.TB) context.Context {
 	t.Helper()
-	return Within(t, time.Minute)
+	return ContextWithTimeout(t, time.Minute)
 }
 
-// Within returns a context that ends with the test, or after d.
-func Within(t testing.TB, d time.Duration) context.Context {
+// ContextWithTimeout returns a context that ends with the test, or after d.
+func ContextWithTimeout(t testing.TB, d time.Duration) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	t.Cleanup(cancel)
@@ -37,9 +37,9 @@ func Within(t testing.TB, d time.Duration) context.Context {
 // tells what it has waited for.
 func Eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	const patience = 30 * time.Second
-	for deadline := time.Now().Add(patience); !ok(); time.Sleep(2 * time.Millisecond) {
-		require.False(t, time.Now().After(deadline), "still not so after %v: %s", patience, what)
+	const timeout = 30 * time.Second
+	for deadline := time.Now().Add(timeout); !ok(); time.Sleep(2 * time.Millisecond) {
+		require.False(t, time.Now().After(deadline), "still not so after %v: %s", timeout, what)
 	}
 }
 
@@ -61,8 +61,8 @@ func Connect(t testing.TB, address string) net.Conn {
 	return conn
 }
 
-// Heap returns the bytes of the live heap.
-func Heap() int64 {
+// LiveHeap returns the bytes of the live heap.
+func LiveHeap() int64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)

@@ -42,7 +42,7 @@ func TestAdministrationRetries(t *testing.T) {
 	_, err := c.RemoveNode(testutil.Context(t), 2)
 	failed(t, err, codes.FailedPrecondition, no)
 	node.Script(clienttest.Init, clienttest.Step{Delay: time.Minute})
-	_, err = c.Init(testutil.Within(t, soon), false)
+	_, err = c.Init(testutil.ContextWithTimeout(t, soon), false)
 	failed(t, err, codes.DeadlineExceeded, unknown)
 	node.Script(clienttest.Status, clienttest.Step{Err: status.Error(codes.Unavailable, "stopping")})
 	_, err = c.Status(testutil.Context(t), "", false) // makes one attempt

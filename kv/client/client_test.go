@@ -193,7 +193,7 @@ func TestNodesThatNameEachOther(t *testing.T) {
 			cluster.Node(id).Script(clienttest.Put, clienttest.Step{Err: st.Err()})
 		}
 	}
-	_, err := open(t, cluster).Put(testutil.Within(t, 300*time.Millisecond), []byte("k"), nil)
+	_, err := open(t, cluster).Put(testutil.ContextWithTimeout(t, 300*time.Millisecond), []byte("k"), nil)
 	n := cluster.Node(1).Calls(clienttest.Put) + cluster.Node(2).Calls(clienttest.Put)
 	require.Error(t, err, "%d puts", n)
 	require.LessOrEqual(t, n, 100, "%d puts", n)
@@ -223,17 +223,17 @@ func TestUnreachable(t *testing.T) {
 
 // A caller's own deadline doesn't blame the leader, and doesn't lead other calls away from it.
 func TestDeadline(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	cluster := clienttest.Start(t, 2)
 	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1, AttemptTimeout: time.Minute})
 	_, err := c.Put(testutil.Context(t), []byte("warm"), nil)
 	require.NoError(t, err)
 	cluster.Node(1).Script(clienttest.Put, clienttest.Step{Delay: time.Minute})
-	_, err = c.Put(testutil.Within(t, soon), []byte("k"), nil)
+	_, err = c.Put(testutil.ContextWithTimeout(t, soon), []byte("k"), nil)
 	failed(t, err, codes.DeadlineExceeded, unknown)
 	require.NotContains(t, err.Error(), "attempt timeout")
 	cluster.Node(1).Script(clienttest.Get, clienttest.Step{Delay: time.Minute})
-	_, err = c.Get(testutil.Within(t, soon), []byte("k"), lin)
+	_, err = c.Get(testutil.ContextWithTimeout(t, soon), []byte("k"), lin)
 	failed(t, err, codes.DeadlineExceeded, no)
 	cluster.Node(1).Script(clienttest.Get, clienttest.Step{Err: clienttest.Refusal(codes.Unavailable, "no leader")},
 		clienttest.Step{Err: clienttest.Refusal(codes.DeadlineExceeded, "too late")})
@@ -250,7 +250,7 @@ func TestDeadline(t *testing.T) {
 // The client gives up a silent node and tries another, even if the connection is alive. It
 // doesn't do this for a write that the silent node may still apply.
 func TestAttemptTimeout(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	cluster := clienttest.Start(t, 3)
 	const patience = soon // other answers arrive earlier
 	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1, AttemptTimeout: patience})
@@ -288,7 +288,7 @@ func TestAttemptTimeout(t *testing.T) {
 	})
 	cluster.Node(1).Script(clienttest.Status, clienttest.Step{Delay: time.Minute})
 	calls.Go(func() {
-		st, err := c.FirstStatus(testutil.Within(t, 15*time.Second))
+		st, err := c.FirstStatus(testutil.ContextWithTimeout(t, 15*time.Second))
 		assert.NoError(t, err)
 		assert.EqualValues(t, 2, st.GetNodeId())
 	})

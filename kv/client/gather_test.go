@@ -113,7 +113,7 @@ func TestStaleReadsPassOthers(t *testing.T) {
 		callers.Go(func() { _, _ = c.Get(waiting, []byte("k"), lin) })
 		<-arrived
 	}
-	_, err := c.Get(testutil.Within(t, 10*time.Second), []byte("k"), stale)
+	_, err := c.Get(testutil.ContextWithTimeout(t, 10*time.Second), []byte("k"), stale)
 	assert.NoError(t, err)
 	leave()
 	callers.Wait()
@@ -132,7 +132,7 @@ func TestCallsToADistantNode(t *testing.T) {
 		return nil
 	}
 	c := open(t, cluster)
-	ctx := testutil.Within(t, 10*time.Second)
+	ctx := testutil.ContextWithTimeout(t, 10*time.Second)
 	var callers sync.WaitGroup
 	for range 20 {
 		callers.Go(func() {
@@ -362,7 +362,7 @@ func TestLargeValueIsReadAlone(t *testing.T) {
 	cluster.Node(1).OnMessage = func(req *kvv1.StreamRequest, answer answerFunc, send sendFunc) error {
 		return refuseAll.befall(cluster, nil, req, answer, send)
 	}
-	_, err := open(t, cluster).Get(testutil.Within(t, 10*time.Second), []byte("k"), lin)
+	_, err := open(t, cluster).Get(testutil.ContextWithTimeout(t, 10*time.Second), []byte("k"), lin)
 	assert.NoError(t, err)
 }
 

@@ -24,7 +24,7 @@ import (
 // Whatever servers do, an answered write was applied once, a write reported as not applied
 // was not applied, and a write with an unknown outcome was applied at most once.
 func TestOutcomesHold(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		mischief := rapid.SliceOfN(rapid.SampledFrom([]fault{
 			serveIt, serveIt, serveIt, serveIt, shuffle, breakBefore, breakAfter, dropOne, moveLeader, refuseAll, refuseOne, loseLeader,

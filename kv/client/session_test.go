@@ -66,7 +66,7 @@ func TestSessionIsOpenedAgain(t *testing.T) {
 	cluster.Node(1).Script(clienttest.OpenSession, clienttest.Step{Err: clienttest.Unknown(codes.Unavailable, "leadership lost"), Apply: true})
 	require.EqualValues(t, 2, openSession(t, c).ID())
 	cluster.Node(1).Script(clienttest.OpenSession, clienttest.Step{Delay: time.Minute})
-	_, err := c.OpenSession(testutil.Within(t, soon), 0)
+	_, err := c.OpenSession(testutil.ContextWithTimeout(t, soon), 0)
 	failed(t, err, codes.DeadlineExceeded, no)
 }
 
@@ -124,7 +124,7 @@ func TestSessionWaitsForTheFirstAnswer(t *testing.T) {
 		_, err := s.Put(ctx, fmt.Append(nil, i), nil)
 		require.NoError(t, err)
 	}
-	_, err := s.Put(testutil.Within(t, soon), []byte("early"), nil)
+	_, err := s.Put(testutil.ContextWithTimeout(t, soon), []byte("early"), nil)
 	failed(t, err, codes.DeadlineExceeded, no)
 	require.Equal(t, room, cluster.Node(1).Calls(clienttest.Put))
 	go func() {

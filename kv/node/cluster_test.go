@@ -75,7 +75,7 @@ func TestMembershipIsIdempotent(t *testing.T) {
 
 // If a change times out, the caller receives the reason before its context ends.
 func TestChangeTooSlow(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	members := startCluster(t, 1, nil)
 	ctx := testutil.Context(t)
 	late := start(t, 2, nil)
@@ -86,7 +86,7 @@ func TestChangeTooSlow(t *testing.T) {
 		s, err := members[0].cluster.Status(ctx, &clusterv1.StatusRequest{})
 		return err == nil && len(s.GetProgress()) == 1 && !s.GetProgress()[0].GetRecentActive()
 	})
-	hurried := testutil.Within(t, 3*time.Second)
+	hurried := testutil.ContextWithTimeout(t, 3*time.Second)
 	_, err = (&clusterService{n: members[0].Node, errors: testTranslator}).ChangeMembership(hurried, &clusterv1.ChangeMembershipRequest{Voters: []uint64{1, 2}})
 	require.NoError(t, hurried.Err())
 	failed(t, err, codes.DeadlineExceeded, no, "node 2 has not caught up")

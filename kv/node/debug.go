@@ -16,7 +16,7 @@ const metricsPath = "/metrics"
 // newDebugServer serves pprof and metrics by HTTP/1.1, and the Lab service by gRPC and as JSON. With
 // TLS all but the metrics are for administrators.
 func newDebugServer(n *Node) *http.Server {
-	lab := grpc.NewServer(serverOptions(n.cfg, process.MaxLabRequest)...)
+	lab := grpc.NewServer(serverOptions(n.cfg, process.MaxDebugRequestSize)...)
 	labv1.RegisterLabServer(lab, labService{n: n})
 	mux := http.NewServeMux()
 	serveJSON(mux, &labv1.Lab_ServiceDesc, labService{n: n})

@@ -186,7 +186,7 @@ func TestFolderStaysInItsCluster(t *testing.T) {
 		err = errors.Join(disk.SetClusterID(7), disk.Close())
 	}
 	require.NoError(t, err)
-	n, ctx := start(t, 1, durable(dir, 64<<20)), testutil.Within(t, 100*time.Millisecond)
+	n, ctx := start(t, 1, durable(dir, 64<<20)), testutil.ContextWithTimeout(t, 100*time.Millisecond)
 	r, err := n.cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.Error(t, err, "it makes a cluster: %v", r)
 	require.EqualValues(t, 0, n.Replica().Membership().GetClusterId(), "it makes a cluster: %v", r)

@@ -420,7 +420,7 @@ func TestUnreadForwardedResponses(t *testing.T) {
 	require.NoError(t, putValue(ctx, leader.kv, make([]byte, valueSize)))
 	m.Node.kv.answers.setPatience(time.Hour)
 	leader.Node.kv.answers.setPatience(time.Hour)
-	before := testutil.Heap()
+	before := testutil.LiveHeap()
 	requestWithoutReading(t, m, streams, 1)
 	testutil.Eventually(t, "all swaps are applied", func() bool {
 		count, _, _ := leader.store.Get([]byte("count"))
@@ -432,7 +432,7 @@ func TestUnreadForwardedResponses(t *testing.T) {
 		got, _ := leader.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k")})
 		return len(got.GetValue()) == valueSize
 	})
-	testutil.Eventually(t, "little of 120 MiB is in memory", func() bool { return testutil.Heap()-before < 60<<20 })
+	testutil.Eventually(t, "little of 120 MiB is in memory", func() bool { return testutil.LiveHeap()-before < 60<<20 })
 }
 
 // Forwarding gives a client no right that the leader would deny it, and a node none either.

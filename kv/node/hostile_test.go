@@ -23,7 +23,7 @@ import (
 // Clients send requests on streams and read no answers. The node keeps the answers only, and serves
 // others. It frees the memory when the streams end.
 func TestStreamsThatReadNothing(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	const streams, messages = 8, 40
 	m := startCluster(t, 1, nil)[0]
 	ctx := testutil.Context(t)
@@ -31,7 +31,7 @@ func TestStreamsThatReadNothing(t *testing.T) {
 	for range 1024 { // whose answers soon fill the windows
 		invalid.Operations = append(invalid.Operations, op(1, opPut, "", string(make([]byte, 2000))))
 	}
-	before := testutil.Heap()
+	before := testutil.LiveHeap()
 	silent, leave := context.WithCancel(ctx)
 	defer leave()
 	var sending sync.WaitGroup
@@ -45,16 +45,16 @@ func TestStreamsThatReadNothing(t *testing.T) {
 		})
 	}
 	sending.Wait()
-	testutil.Eventually(t, "requests of 640 MB are forgotten", func() bool { return testutil.Heap()-before < 320<<20 })
+	testutil.Eventually(t, "requests of 640 MB are forgotten", func() bool { return testutil.LiveHeap()-before < 320<<20 })
 	_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, 1<<20)})
 	require.NoError(t, err, "another client")
 	leave()
-	testutil.Eventually(t, "memory is given back", func() bool { return testutil.Heap()-before < 16<<20 })
+	testutil.Eventually(t, "memory is given back", func() bool { return testutil.LiveHeap()-before < 16<<20 })
 }
 
 // Clients that don't read their answers take little memory, whatever they call, and others are served.
 func TestUnreadAnswers(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	const keys, clients = 8_000, 6
 	m := startCluster(t, 1, func(o *Options) { o.Config.MemoryLimit, o.Config.HTTPAddr = 64<<20, "127.0.0.1:0" })[0]
 	m.Node.kv.answers.mu.Lock()
@@ -87,7 +87,7 @@ func TestUnreadAnswers(t *testing.T) {
 			require.NoError(t, err)
 		}
 	}
-	all, before := &kvv1.BatchRequest{Operations: small}, testutil.Heap()
+	all, before := &kvv1.BatchRequest{Operations: small}, testutil.LiveHeap()
 	for name, call := range map[string]func(*testing.T){
 		"batch":            unary(kvv1.KV_Batch_FullMethodName, all),
 		"compressed batch": unary(kvv1.KV_Batch_FullMethodName, all, grpc.UseCompressor(transport.CompressionGzip)),
@@ -112,7 +112,7 @@ func TestUnreadAnswers(t *testing.T) {
 			for range clients {
 				call(t)
 			}
-			testutil.Eventually(t, "little of 64 MB is in memory", func() bool { return testutil.Heap()-before < 28<<20 })
+			testutil.Eventually(t, "little of 64 MB is in memory", func() bool { return testutil.LiveHeap()-before < 28<<20 })
 			got, err := m.kv.Batch(testutil.Context(t), all, grpc.MaxCallRecvMsgSize(math.MaxInt32))
 			require.NoError(t, err, "another client")
 			assert.Len(t, got.GetResults()[keys-1].GetValue(), 1000)

@@ -79,13 +79,13 @@ func (s hotService) decode(call *h2.Call, op *kvv1.Operation) error {
 	return nil
 }
 
-// Answer implements h2.Service. It doesn't copy large values.
-func (s hotService) Answer(remote *h2.Call, head []byte) (message, tail []byte, err error) {
+// Respond implements h2.Service. It doesn't copy large values.
+func (s hotService) Respond(remote *h2.Call, head []byte) (message, tail []byte, err error) {
 	c := remote.State.(*hotCall)
 	if c.room == nil && c.err == nil && s.answers.mayWait() {
 		if size := c.valueSize(s.store); size > s.answers.small {
 			go c.awaitRoom(size)
-			return head, nil, h2.ErrLater
+			return head, nil, h2.ErrDeferred
 		}
 	}
 	r, err := c.take(s.kvService)

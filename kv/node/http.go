@@ -67,7 +67,7 @@ func newHTTPServer(n *Node, kv *kvService, cluster *clusterService) *http.Server
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return peer.NewContext(ctx, &peer.Peer{Addr: c.RemoteAddr()}) // as gRPC does
 		},
-		Handler: process.RefuseWebsites(n.knownHosts(n.httpListener), newIntake(n.cfg).bodies(int64(n.cfg.MaxRequest), all)),
+		Handler: process.RejectCrossOrigin(n.knownHosts(n.httpListener), newIntake(n.cfg).bodies(int64(n.cfg.MaxRequest), all)),
 	})
 }
 

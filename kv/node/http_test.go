@@ -175,7 +175,7 @@ func TestStopAnswersHTTP(t *testing.T) {
 // Writes through a follower reach the leader with the node's certificate, and the next leader when
 // that one has crashed.
 func TestHTTPWritesFindTheLeader(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	dir := t.TempDir()
 	secure := withTLS(t, dir)
 	members := startCluster(t, 3, func(o *Options) {

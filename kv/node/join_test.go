@@ -238,7 +238,7 @@ func TestNodeOfOneCluster(t *testing.T) {
 
 // While a new node catches up, others can be added: it gets its vote later.
 func TestSlowLearnerHoldsUpNobody(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	w := new(network)
 	leader, _ := leaderOf(t, []*member{start(t, 1, w.join(t, "a:1", "a:1"))})
 	ctx := testutil.Context(t)

@@ -200,7 +200,7 @@ func TestDeadlines(t *testing.T) {
 			before := f.calls
 			failed(t, s.call(passed, test.req), codes.DeadlineExceeded, no, "")
 			assert.Equal(t, before, f.calls, "proposals after the deadline")
-			failed(t, s.call(testutil.Within(t, 20*time.Millisecond), test.req), codes.DeadlineExceeded, test.waited, "")
+			failed(t, s.call(testutil.ContextWithTimeout(t, 20*time.Millisecond), test.req), codes.DeadlineExceeded, test.waited, "")
 		}
 	})
 }

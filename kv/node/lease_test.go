@@ -50,20 +50,20 @@ func testLeasePromise(t *testing.T, restarts int) {
 	old, others := members[0], members[1:]
 	restart := func() {
 		for i, m := range others {
-			require.NoError(t, m.Stop(testutil.Within(t, 0)))
+			require.NoError(t, m.Stop(testutil.ContextWithTimeout(t, 0)))
 			others[i] = start(t, m.ID(), withTick(shortTick))
 		}
 	}
 	leaseRead := func() error {
 		request := &kvv1.GetRequest{Key: []byte("key"), Consistency: kvv1.Consistency_CONSISTENCY_LEASE}
-		_, err := old.KV().Get(testutil.Within(t, time.Millisecond), request)
+		_, err := old.KV().Get(testutil.ContextWithTimeout(t, time.Millisecond), request)
 		return err
 	}
 	require.NoError(t, leaseRead())
 
 	const leaderHost = "127.0.1.1"
 	for _, host := range []string{"127.0.1.2", "127.0.1.3"} {
-		network.Change(testutil.Link{Cut: true}, testutil.Way{From: leaderHost, To: host}, testutil.Way{From: host, To: leaderHost})
+		network.SetLinks(testutil.Link{Partitioned: true}, testutil.Route{From: leaderHost, To: host}, testutil.Route{From: host, To: leaderHost})
 	}
 	defer network.Heal()
 	partitioned := time.Now()

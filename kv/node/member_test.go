@@ -139,7 +139,7 @@ func TestMemberMoves(t *testing.T) {
 
 // Members on host names find each other when all addresses behind the names change at once.
 func TestAllMembersMove(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	dir, ip := t.TempDir(), "127.0.0.1"
 	ports := map[string]string{} // of each node's client and peer port
 	listener := func(port string) net.Listener {

@@ -159,7 +159,7 @@ func TestStatus(t *testing.T) {
 	want.NodeId, want.Incarnation, want.ClusterId, want.Membership = 1, m.self.GetIncarnation(), m.Node.cluster(), m.Replica().Membership()
 	want.Role, want.LeaderId, want.LeaderAddress = clusterv1.Role_ROLE_LEADER, 1, m.Addr()
 	want.CommitIndex, want.AppliedIndex, want.Revision, want.Keys = s.GetLogLastIndex(), s.GetLogLastIndex(), 2, 1
-	want.StateHash, want.Version = hash[:], process.ThisBuild().Version()
+	want.StateHash, want.Version = hash[:], process.CurrentBuild().Version()
 	want.Counters["elected"], want.Counters["commands_proposed"], want.Config["max-message-size"] = 1, 1, "64KiB"
 	testutil.Equal(t, want, s)
 	assert.NotZero(t, s.GetTerm())

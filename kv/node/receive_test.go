@@ -55,7 +55,7 @@ func TestLargeWritesTakeTurns(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			second := make(chan error, 1)
-			go func() { second <- putValue(ctx, client, make([]byte, 2*h2.RequestMax)) }() // without the loop
+			go func() { second <- putValue(ctx, client, make([]byte, 2*h2.MaxRequestSize)) }() // without the loop
 			if !test.waits {
 				testutil.Eventually(t, "the second is under way", func() bool { return f.submitted() == 2 })
 				return

@@ -36,7 +36,7 @@ func TestStreamsAreLimited(t *testing.T) {
 			require.NoError(t, err)
 		}
 	}
-	_, err := m.kv.Get(testutil.Within(t, 100*time.Millisecond), &kvv1.GetRequest{Key: []byte("k"), Consistency: stale})
+	_, err := m.kv.Get(testutil.ContextWithTimeout(t, 100*time.Millisecond), &kvv1.GetRequest{Key: []byte("k"), Consistency: stale})
 	assert.Equal(t, codes.DeadlineExceeded, status.Code(err), "one more RPC: %v", err)
 	cancel()
 	_, err = m.kv.Get(testutil.Context(t), &kvv1.GetRequest{Key: []byte("k"), Consistency: stale})
@@ -53,7 +53,7 @@ func TestHeadersAreLimited(t *testing.T) {
 
 // A connection that begins to greet, and then says nothing, is closed.
 func TestSilentConnection(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	t.Parallel()
 	conn := testutil.Connect(t, start(t, 1, nil).Addr())
 	_, err := io.WriteString(conn, http2.ClientPreface[:1])

@@ -45,7 +45,7 @@ func (n *Node) status(ctx context.Context) (*clusterv1.StatusResponse, error) {
 		Membership: rs.Membership, Revision: state.Revision, Keys: state.Keys,
 		Counters: map[string]uint64{},
 		Problem:  rs.Problem,
-		Version:  process.ThisBuild().Version(),
+		Version:  process.CurrentBuild().Version(),
 		Config:   n.cfg.Values(),
 	}
 	if rs.Role == raft.StateFollower && slices.Contains(rs.Membership.GetLearners(), n.ID()) {

@@ -105,7 +105,7 @@ func TestUnreadValues(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if test.slow {
-				testutil.Slow(t)
+				testutil.SkipIfShort(t)
 			}
 			const valueSize, versions = 3 << 20, 20
 			m := startCluster(t, 1, func(o *Options) {
@@ -118,7 +118,7 @@ func TestUnreadValues(t *testing.T) {
 			budget.setPatience(time.Hour)
 			ctx := testutil.Context(t)
 			request := test.connect(t, m)
-			before := testutil.Heap()
+			before := testutil.LiveHeap()
 			for range versions {
 				require.NoError(t, putValue(ctx, m.kv, make([]byte, valueSize)))
 				request()
@@ -126,7 +126,7 @@ func TestUnreadValues(t *testing.T) {
 				require.NoError(t, err)
 			}
 			testutil.Eventually(t, "the responses count", func() bool { return budget.used() >= valueSize })
-			testutil.Eventually(t, "little of 60 MiB is in memory", func() bool { return testutil.Heap()-before < 30<<20 })
+			testutil.Eventually(t, "little of 60 MiB is in memory", func() bool { return testutil.LiveHeap()-before < 30<<20 })
 
 			budget.setPatience(100 * time.Millisecond)
 			testutil.Eventually(t, "another client gets the value", func() bool { // it may lose its connection, too
@@ -191,7 +191,7 @@ func TestReadersShareASmallBudget(t *testing.T) {
 			}
 			readers.Wait()
 			for range 16 { // calls that are given up return their room, too
-				readers.Go(func() { _, _ = m.kv.Get(testutil.Within(t, time.Millisecond), &kvv1.GetRequest{Key: key}) })
+				readers.Go(func() { _, _ = m.kv.Get(testutil.ContextWithTimeout(t, time.Millisecond), &kvv1.GetRequest{Key: key}) })
 			}
 			readers.Wait()
 			testutil.Eventually(t, "all room is free", func() bool {

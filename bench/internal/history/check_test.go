@@ -103,7 +103,7 @@ const enough = time.Minute
 // Each way to break the promise is found; keeping it is not held against a store,
 // whatever answers are lost.
 func TestPower(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	for _, fault := range []string{sound, lostAnswer, staleRead, lostWrite, twice, otherValue} {
 		t.Run(fault, func(t *testing.T) {
 			histories := record(t, fault, 7)

@@ -61,7 +61,7 @@ func runCommand(t *testing.T, truth groundTruth, seed uint64, args string) (o ou
 }
 
 func TestMain(m *testing.M) {
-	cli.OutliveReaders() // starts the runtime's goroutine for signals, which no bubble may have
+	cli.IgnoreSIGPIPE() // starts the runtime's goroutine for signals, which no bubble may have
 	os.Exit(m.Run())
 }
 

@@ -177,7 +177,7 @@ func (f *freezableProxy) Write(p []byte) (int, error) {
 // A caller whose machine sleeps leaves no load behind: another one gets its turn. The caller
 // is told that the generator is silent.
 func TestKeepaliveCancelsAbandonedTask(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	addr := serve(t, Serve)
 	f := &freezableProxy{to: addr}
 	sleeper, other := connect(t, serve(t, f.serve)), connect(t, addr)

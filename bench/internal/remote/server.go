@@ -75,7 +75,7 @@ func (s *server) Drive(req *labv1.DriveRequest, stream grpc.ServerStreamingServe
 	if err := json.Unmarshal(req.GetTask(), &t); err != nil {
 		return status.Errorf(codes.InvalidArgument, "task: %v", err)
 	}
-	if own := process.ThisBuild(); !own.Matches(t.Build) {
+	if own := process.CurrentBuild(); !own.Matches(t.Build) {
 		return status.Errorf(codes.FailedPrecondition,
 			"it was built from commit %s dirty %s, raftbench from %s dirty %s; build both again",
 			own.Commit, own.Dirty, t.Build.Commit, t.Build.Dirty)
@@ -107,7 +107,7 @@ func (s *server) Drive(req *labv1.DriveRequest, stream grpc.ServerStreamingServe
 
 func (s *server) run(ctx context.Context, t *Task) (r *Result, err error) {
 	if t.Kind == Describe {
-		return &Result{Environment: Environment(process.ThisBuild())}, nil
+		return &Result{Environment: Environment(process.CurrentBuild())}, nil
 	}
 	if t.Options.Certificate, err = t.Certificate.Load(); err != nil {
 		return &Result{}, err

@@ -56,7 +56,7 @@ func TestAuditMachine(t *testing.T) {
 
 // The CPU time of a child process counts as this process's own once the child has ended.
 func TestCPUMonitorCountsChildren(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	passed := startCPUMonitor()
 	child := exec.CommandContext(t.Context(), "sh", "-c", "i=0; while [ $i -lt 200000 ]; do i=$((i+1)); done")
 	require.NoError(t, child.Run())

@@ -53,7 +53,7 @@ func (s *coldStore) Put(ctx context.Context, key, value []byte) error {
 
 // Each repetition starts a service anew, and measures it once it answers and is as fast as it gets.
 func TestColdSystem(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	usual := warmupInterval
 	t.Cleanup(func() { warmupInterval = usual })
 	warmupInterval = 150 * time.Millisecond

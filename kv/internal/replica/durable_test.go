@@ -300,7 +300,7 @@ func TestRestartRecoversAcknowledgedWrites(t *testing.T) {
 					if saveAfter < 1<<30 {
 						testutil.Eventually(t, "a saved snapshot", func() bool { return r.saved.count.Load() > 0 })
 					}
-					require.NoError(t, r.Stop(testutil.Within(t, 0)))
+					require.NoError(t, r.Stop(testutil.ContextWithTimeout(t, 0)))
 				}
 			})
 		})
@@ -392,7 +392,7 @@ func TestStopAbortsLocalSnapshot(t *testing.T) {
 		require.NoError(t, err)
 	}
 	<-begun
-	require.NoError(t, r.Stop(testutil.Within(t, 0)))
+	require.NoError(t, r.Stop(testutil.ContextWithTimeout(t, 0)))
 	require.EqualValues(t, 1, writes.Load(), "writes to the snapshot")
 	_, log, store := d.crash(t)
 	assert.Zero(t, store.State().Index, "of a snapshot")
@@ -414,7 +414,7 @@ func TestStopWaitsForReceivedSnapshot(t *testing.T) {
 	_, err := all[0].ChangeMembership(t.Context(), AddLearner(memberFor(late.core)))
 	require.NoError(t, err)
 	<-begun
-	require.NoError(t, late.Stop(testutil.Within(t, 0)))
+	require.NoError(t, late.Stop(testutil.ContextWithTimeout(t, 0)))
 	_, _, store := d.crash(t)
 	assert.EqualValues(t, 100, store.State().Keys, "on disk")
 }

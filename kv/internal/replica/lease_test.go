@@ -280,7 +280,7 @@ func leaseRead(r *Replica, key string) (value string, now bool, err error) {
 // that believe they lead answer reads. Each read must see every write acknowledged, and
 // every value read, before it began. See TestRandomCluster for the seed.
 func TestRandomLeases(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	seeds := []uint64{*randomSeed}
 	if *randomSeed == 0 {
 		seeds = seeds[:0]

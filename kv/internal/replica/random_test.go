@@ -30,7 +30,7 @@ var randomSeed = flag.Uint64("random.seed", 0, "seed of TestRandomCluster; 0 tak
 // A failure prints the seed. It reproduces the schedule, but not the election timeouts,
 // which raft draws from crypto/rand.
 func TestRandomCluster(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	seeds := []uint64{*randomSeed}
 	if *randomSeed == 0 {
 		seeds = seeds[:0]

@@ -339,7 +339,7 @@ func TestForgedAcknowledgments(t *testing.T) {
 
 // The files, tests and transcripts that docs/architecture.md names exist.
 func TestPitfallReferencesExist(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	const root = "../../.."
 	text, err := os.ReadFile(filepath.Join(root, "docs", "architecture.md"))
 	require.NoError(t, err)

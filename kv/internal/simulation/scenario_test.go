@@ -198,37 +198,37 @@ func (s *simulation) injectFaults(ctx context.Context) {
 
 // injectFault breaks something of a machine until heal, and says what.
 func (s *simulation) injectFault(m *machine) (how string) {
-	var in, out []testutil.Way
+	var in, out []testutil.Route
 	for _, other := range s.allMachines() {
 		if other != m {
-			in = append(in, testutil.Way{From: other.host, To: m.host})
-			out = append(out, testutil.Way{From: m.host, To: other.host})
+			in = append(in, testutil.Route{From: other.host, To: m.host})
+			out = append(out, testutil.Route{From: m.host, To: other.host})
 		}
 	}
 	one := s.rng.IntN(len(in))
 	switch s.rng.IntN(12) {
 	case 0:
 		how = "is alone"
-		s.net.Change(testutil.Link{Cut: true}, append(in, out...)...)
+		s.net.SetLinks(testutil.Link{Partitioned: true}, append(in, out...)...)
 	case 1:
 		how = "hears no other"
-		s.net.Change(testutil.Link{Cut: true}, in...)
+		s.net.SetLinks(testutil.Link{Partitioned: true}, in...)
 	case 2:
 		how = "reaches no other"
-		s.net.Change(testutil.Link{Cut: true}, out...)
+		s.net.SetLinks(testutil.Link{Partitioned: true}, out...)
 	case 3, 4:
 		how = "does not hear " + in[one].From
-		s.net.Change(testutil.Link{Cut: true}, in[one])
+		s.net.SetLinks(testutil.Link{Partitioned: true}, in[one])
 	case 5:
 		how = "loses its connections with " + in[one].From
 		s.net.Reset(in[one])
 	case 6:
-		slow := testutil.Link{Delay: time.Duration(s.rng.Int64N(int64(200 * time.Millisecond))), Rate: int64(10_000 + s.rng.IntN(1_000_000))}
+		slow := testutil.Link{Delay: time.Duration(s.rng.Int64N(int64(200 * time.Millisecond))), Bandwidth: int64(10_000 + s.rng.IntN(1_000_000))}
 		if s.settings["peer-transport"] != "" { // unary: each message waits for the answer to the one before
 			slow.Delay /= 20
 		}
 		how = fmt.Sprintf("has slow links: %+v", slow)
-		s.net.Change(slow, append(in, out...)...)
+		s.net.SetLinks(slow, append(in, out...)...)
 	case 7:
 		m.syncDelay.Store(s.rng.Int64N(int64(2 * time.Second)))
 		how = fmt.Sprintf("has a slow disk: %v", time.Duration(m.syncDelay.Load()))

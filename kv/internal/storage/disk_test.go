@@ -258,7 +258,7 @@ func TestReleasedSegmentsAreWrittenOver(t *testing.T) {
 
 // Snapshots, Release and Stats run concurrently with Write.
 func TestConcurrentUse(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	d := open(t, storage.Options{Dir: t.TempDir(), Node: 1, Sync: storage.SyncBatched, SegmentSize: 4 << 10})
 	const n = 300
 	done := make(chan struct{})

@@ -381,7 +381,7 @@ var errPower = errors.New("power is gone")
 
 // The power fails at every file system operation.
 func TestPowerLoss(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	operations, images, cuts, recycled := 0, 0, 0, 0
 	for seed := range uint64(3) {
 		s := newScript(seed, storage.SyncBatched)
@@ -436,7 +436,7 @@ func TestPowerLoss(t *testing.T) {
 // The process dies at every file system operation. The machine survives, so no written
 // data may be lost, whatever the policy.
 func TestProcessDeath(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	for seed := range uint64(12) {
 		s := newScript(seed, storage.SyncNever)
 		s.fs.Before = func(op storagetest.Op) error {
@@ -452,7 +452,7 @@ func TestProcessDeath(t *testing.T) {
 // Every operation fails once. The caller gets the error, nothing is acknowledged
 // afterwards, and a power cut loses nothing that was acknowledged before.
 func TestFaults(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SkipIfShort(t)
 	for _, fault := range []error{syscall.EIO, syscall.ENOSPC} {
 		for seed := range uint64(2) {
 			for at := 0; ; at++ {
