@@ -18,7 +18,7 @@ import (
 )
 
 func durable(sync string, saveAfter setting.Size) node.Config {
-	return node.Config{Storage: node.StorageWAL, Sync: sync, SaveAfter: saveAfter}
+	return node.Config{Storage: node.StorageWAL, Sync: sync, SnapshotThresholdSize: saveAfter}
 }
 
 // defaultKills is how often TestNothingDurableIsLost kills all nodes. `make soak` sets a higher

@@ -28,7 +28,7 @@ func (c *Cluster) SetFaults(ctx context.Context, n *Node, peers []uint64, f tran
 	default:
 		var conn *grpc.ClientConn
 		if conn, err = dial.To(n.DebugAddr, c.cfg.Certificate.DialOption(0)); err == nil {
-			_, err = labv1.NewLabClient(conn).SetFaults(ctx, &labv1.SetFaultsRequest{PeerIds: peers, Faults: node.FaultsMessage(f)})
+			_, err = labv1.NewLabClient(conn).SetFaults(ctx, &labv1.SetFaultsRequest{PeerIds: peers, Faults: node.FaultsToProto(f)})
 			err = errors.Join(err, conn.Close())
 		}
 	}

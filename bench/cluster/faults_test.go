@@ -66,7 +66,7 @@ func TestLossyNetwork(t *testing.T) {
 		all[name] = quick(cfg)
 	}
 	unary := quick(cluster.Config{Topology: cluster.InProcess})
-	unary.Node.Transport, unary.Node.Tick = transport.PeerTransportUnary, 50*time.Millisecond
+	unary.Node.PeerTransport, unary.Node.Tick = transport.PeerTransportUnary, 50*time.Millisecond
 	all["unary"] = unary
 	for _, topology := range []string{cluster.InProcess, cluster.Processes} {
 		set := quick(cluster.Config{Topology: topology, ServerBin: serverBin})
@@ -79,7 +79,7 @@ func TestLossyNetwork(t *testing.T) {
 			c := clustertest.Start(t, cfg)
 			ctx := testutil.Context(t)
 			faults := faults
-			if cfg.Node.Transport == transport.PeerTransportUnary {
+			if cfg.Node.PeerTransport == transport.PeerTransportUnary {
 				// Each message waits a round trip for the one before it. Longer delays would only
 				// fill the queue.
 				faults.Delay, faults.Jitter = 500*time.Microsecond, 500*time.Microsecond

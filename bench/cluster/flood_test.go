@@ -58,7 +58,7 @@ func TestStoppedFollowerCostsNoMemory(t *testing.T) {
 	const value, keys = 64 << 10, 200
 	cfg := clustertest.Calm(cluster.Config{Topology: cluster.Processes, ServerBin: serverBin})
 	n := &cfg.Node
-	n.LogSize, n.AdmissionBytes, n.AppendSize, n.InflightMsgs = 4<<20, 4<<20, 1<<20, 4
+	n.LogRetention, n.AdmissionBytes, n.AppendSize, n.InflightMessages = 4<<20, 4<<20, 1<<20, 4
 	c := clustertest.Start(t, cfg)
 	pause := duration(t, "RAFTLAB_PAUSE", 3*time.Second)
 	ctx := testutil.ContextWithTimeout(t, pause+2*time.Minute)
@@ -194,7 +194,7 @@ func TestFollowerThatCannotFollowHeals(t *testing.T) {
 			_, err = cl.Put(ctx, []byte("large"), make([]byte, 2<<20))
 			require.NoError(t, err)
 			small := clustertest.Calm(cluster.Config{Node: cfg}).Node
-			small.MaxMessage = 1 << 20
+			small.MaxMessageSize = 1 << 20
 			if chunking == "none" {
 				small.ChunkSize = 0
 			}

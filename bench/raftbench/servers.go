@@ -97,7 +97,7 @@ func serveCommand(
 	cmd.Flags().StringVar(&addr, "addr", addr, "`HOST:PORT` to listen on")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		cli.IgnoreSIGPIPE()
-		defer cfg.SetProcess()()
+		defer cfg.ConfigureRuntime()()
 		var lc net.ListenConfig
 		lis, err := lc.Listen(cmd.Context(), "tcp", addr)
 		if err != nil {

@@ -116,7 +116,7 @@ type messages struct {
 }
 
 func newMessages(o Options) *messages {
-	limit := int(o.Node.MaxRequest)
+	limit := int(o.Node.MaxRequestSize)
 	m := &messages{options: []grpc.CallOption{
 		grpc.StaticMethod(), grpc.MaxCallRecvMsgSize(limit + 1<<20), grpc.MaxCallSendMsgSize(limit),
 	}}

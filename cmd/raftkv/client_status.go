@@ -125,7 +125,7 @@ func howToAdd(st *clusterv1.StatusResponse, id uint64, address string) string {
 // nodeProblems returns what a node reports about its own disk and certificate.
 func nodeProblems(st *clusterv1.StatusResponse) (problems []string) {
 	counters := st.GetCounters()
-	if err := node.FullDisk(st); err != nil {
+	if err := node.CheckDiskSpace(st); err != nil {
 		problems = append(problems, err.Error())
 	}
 	if took := time.Duration(counters["append_nanos"]); took >= node.SlowAppend {

@@ -89,10 +89,10 @@ func serve(cmd *cobra.Command, opts *globalOptions, config node.Config, exitWith
 		return cli.Usagef("endpoints %s has no effect on serve: --join names the nodes of a cluster",
 			strings.Join(opts.endpoints, ","))
 	}
-	if err := config.CheckEffect(cmd.Flags().Changed); err != nil {
+	if err := config.ValidateExplicit(cmd.Flags().Changed); err != nil {
 		return err
 	}
-	defer config.SetProcess()()
+	defer config.ConfigureRuntime()()
 
 	log := opts.logger(cmd.ErrOrStderr())
 	n, err := node.New(node.Options{Config: config, Logger: log})

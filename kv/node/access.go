@@ -48,12 +48,12 @@ func permitted(caller auth.Identity, path string, req any) bool {
 	return caller.Admin || caller.NodeID == auth.AnyNode || caller.CanActAs(added.GetId())
 }
 
-// allow returns an error if the caller needs to be an administrator for a path.
-func allow(caller auth.Identity, path string, req any) error {
+// authorize returns an error if the caller needs to be an administrator for a path.
+func authorize(caller auth.Identity, path string, req any) error {
 	if permitted(caller, path, req) {
 		return nil
 	}
-	return translator{}.status(&clientError{
+	return errorTranslator{}.toStatus(&clientError{
 		code: codes.PermissionDenied, applied: kvv1.Applied_APPLIED_NO,
 		text: fmt.Sprintf("%s may not call %s: it needs the certificate of an administrator (%s)", caller, path,
 			auth.AdminURI),
@@ -65,11 +65,11 @@ func clientAccess(cfg Config, certificate *auth.Certificate) []grpc.ServerOption
 	if certificate == nil {
 		return nil
 	}
-	return append(certificate.ServerOptions(cfg.ClientAuth == ClientAuthOff, nil),
+	return append(certificate.ServerOptions(cfg.ClientAuth == clientAuthOff, nil),
 		grpc.ChainUnaryInterceptor(func(
 			ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler,
 		) (any, error) {
-			if err := allow(auth.IdentityFromContext(ctx), info.FullMethod, req); err != nil {
+			if err := authorize(auth.IdentityFromContext(ctx), info.FullMethod, req); err != nil {
 				return nil, err
 			}
 			return handler(ctx, req)
@@ -77,7 +77,7 @@ func clientAccess(cfg Config, certificate *auth.Certificate) []grpc.ServerOption
 		grpc.ChainStreamInterceptor(func(
 			srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler,
 		) error {
-			if err := allow(auth.IdentityFromContext(ss.Context()), info.FullMethod, nil); err != nil {
+			if err := authorize(auth.IdentityFromContext(ss.Context()), info.FullMethod, nil); err != nil {
 				return err
 			}
 			return handler(srv, ss)
@@ -92,7 +92,7 @@ func secureHTTP(certificate *auth.Certificate, anonymous bool, s *http.Server) *
 	s.TLSConfig = certificate.ServerTLSConfig(anonymous, nil)
 	next := s.Handler
 	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := allow(auth.IdentityFromTLS(r.TLS), r.URL.Path, nil); err != nil {
+		if err := authorize(auth.IdentityFromTLS(r.TLS), r.URL.Path, nil); err != nil {
 			writeError(w, r, err)
 			return
 		}
@@ -129,12 +129,12 @@ func nodesOnly(caller auth.Identity) error {
 
 // loadCertificate reads the certificate of the node; nil without TLS.
 func loadCertificate(cfg Config, log *slog.Logger) (*auth.Certificate, error) {
-	certificate, err := auth.Load(cfg.TLS(), log)
+	certificate, err := auth.Load(cfg.tlsFiles(), log)
 	if err != nil || certificate == nil {
 		return nil, err
 	}
-	if holder := certificate.Identity(); !holder.CanActAs(cfg.ID) {
-		return nil, setting.Errorf("tls-cert", cfg.TLSCert, "is of %s, not of node %d (%s)", holder, cfg.ID,
+	if identity := certificate.Identity(); !identity.CanActAs(cfg.ID) {
+		return nil, setting.Errorf("tls-cert", cfg.TLSCert, "is of %s, not of node %d (%s)", identity, cfg.ID,
 			auth.NodeURI(cfg.ID))
 	}
 	return certificate, nil
@@ -143,7 +143,7 @@ func loadCertificate(cfg Config, log *slog.Logger) (*auth.Certificate, error) {
 // checkExposed refuses a port that other machines reach without TLS.
 func (c Config) checkExposed(field, addr string, l net.Listener) error {
 	bound, ok := l.Addr().(*net.TCPAddr)
-	if !ok || bound.IP.IsLoopback() || c.TLS() != (auth.Files{}) {
+	if !ok || bound.IP.IsLoopback() || c.tlsFiles() != (auth.Files{}) {
 		return nil
 	}
 	problem := "can be reached by other machines and has no TLS: " +

@@ -32,23 +32,23 @@ import (
 )
 
 var (
-	anAdmin = auth.Identity{Admin: true, Name: "admin"}
-	aClient = auth.Identity{Name: "client"}
-	nobody  = auth.Identity{}
+	adminIdentity     = auth.Identity{Admin: true, Name: "admin"}
+	clientIdentity    = auth.Identity{Name: "client"}
+	anonymousIdentity = auth.Identity{}
 )
 
-func nodeHolder(id uint64) auth.Identity {
+func nodeIdentity(id uint64) auth.Identity {
 	return auth.Identity{NodeID: id, Name: fmt.Sprint("node", id)}
 }
 
-// certify issues a certificate of the CA in a folder, and loads it. Of nobody it has the CA.
-func certify(t *testing.T, dir string, holder auth.Identity) *auth.Certificate {
+// issueCertificate issues a certificate of the CA in a folder, and loads it. Of nobody it has the CA.
+func issueCertificate(t *testing.T, dir string, identity auth.Identity) *auth.Certificate {
 	t.Helper()
 	ca, err := auth.OpenCA(dir)
 	require.NoError(t, err)
 	files := auth.Files{CA: ca.CertFile}
-	if holder != nobody {
-		if files, err = ca.Issue(holder, nil, time.Hour); err != nil {
+	if identity != anonymousIdentity {
+		if files, err = ca.Issue(identity, nil, time.Hour); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -60,39 +60,39 @@ func certify(t *testing.T, dir string, holder auth.Identity) *auth.Certificate {
 // withTLS gives nodes certificates of the CA in a folder.
 func withTLS(t *testing.T, dir string) func(*Options) {
 	return func(o *Options) {
-		holder := nodeHolder(o.Config.ID)
-		certify(t, dir, holder)
-		file := func(end string) string { return filepath.Join(dir, holder.Name+end) }
+		identity := nodeIdentity(o.Config.ID)
+		issueCertificate(t, dir, identity)
+		file := func(end string) string { return filepath.Join(dir, identity.Name+end) }
 		o.Config.TLSCert, o.Config.TLSKey, o.Config.TLSCA = file(".crt"), file(".key"), filepath.Join(dir, "ca.crt")
 	}
 }
 
-// asAdmin returns an administrator's certificate for a node with TLS, else nil.
-func asAdmin(t *testing.T, c Config) *auth.Certificate {
+// adminCertificate returns an administrator's certificate for a node with TLS, else nil.
+func adminCertificate(t *testing.T, c Config) *auth.Certificate {
 	t.Helper()
 	if c.TLSCA == "" {
 		return nil
 	}
-	return certify(t, filepath.Dir(c.TLSCA), anAdmin)
+	return issueCertificate(t, filepath.Dir(c.TLSCA), adminIdentity)
 }
 
-func dialAs(t *testing.T, dir string, holder auth.Identity, addr string) *grpc.ClientConn {
+func dialAs(t *testing.T, dir string, identity auth.Identity, addr string) *grpc.ClientConn {
 	t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+addr, certify(t, dir, holder).DialOption(0))
+	conn, err := grpc.NewClient("passthrough:///"+addr, issueCertificate(t, dir, identity).DialOption(0))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	return conn
 }
 
 // The valid certificate of a node speaks for that node only.
-func TestNodesSpeakForThemselves(t *testing.T) {
+func TestNodeCannotImpersonateAnother(t *testing.T) {
 	dir := t.TempDir()
 	members := startCluster(t, 2, withTLS(t, dir))
 	ctx := testutil.Context(t)
 	_, err := members[0].kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	require.NoError(t, err)
 	victim := members[0]
-	peer := transportv1.NewRaftTransportClient(dialAs(t, dir, nodeHolder(2), victim.PeerAddr()))
+	peer := transportv1.NewRaftTransportClient(dialAs(t, dir, nodeIdentity(2), victim.PeerAddr()))
 	hello := func(from uint64) error {
 		_, err := peer.Hello(ctx, &transportv1.HelloRequest{
 			Protocol: transport.ProtocolVersion, ClusterId: victim.Replica().Membership().GetClusterId(), ReceiveLimitBytes: 4096, Epoch: 1,
@@ -103,7 +103,7 @@ func TestNodesSpeakForThemselves(t *testing.T) {
 	assert.NoError(t, hello(2), "node 2 as itself")
 	denied := func(err error) {
 		t.Helper()
-		failed(t, err, codes.PermissionDenied, unspecified, "node 2 speaks for node 3")
+		requireStatus(t, err, codes.PermissionDenied, outcomeUnspecified, "node 2 speaks for node 3")
 	}
 	denied(hello(3))
 	header, err := proto.Marshal(&pb.Message{Type: pb.MsgVote.Enum(), From: new(uint64(3)), To: new(uint64(1)), Term: new(uint64(9))})
@@ -121,22 +121,22 @@ func TestNodesSpeakForThemselves(t *testing.T) {
 	_ = snapshot.Send(&transportv1.SnapshotFrame{Offer: &transportv1.SnapshotOffer{From: 3, To: 1, Epoch: 1, Message: header}})
 	_, err = snapshot.Recv()
 	denied(err)
-	for _, stranger := range []auth.Identity{anAdmin, aClient, nobody} {
-		_, err := transportv1.NewRaftTransportClient(dialAs(t, dir, stranger, victim.PeerAddr())).Hello(ctx, &transportv1.HelloRequest{})
-		failed(t, err, codes.Unavailable, unspecified, "tls: ")
+	for _, outsider := range []auth.Identity{adminIdentity, clientIdentity, anonymousIdentity} {
+		_, err := transportv1.NewRaftTransportClient(dialAs(t, dir, outsider, victim.PeerAddr())).Hello(ctx, &transportv1.HelloRequest{})
+		requireStatus(t, err, codes.Unavailable, outcomeUnspecified, "tls: ")
 	}
 }
 
 // A node is no server for another one, wherever the membership says that it is.
-func TestNodeBehindAnothersAddress(t *testing.T) {
+func TestCertificateMustMatchDialedNode(t *testing.T) {
 	dir := t.TempDir()
 	secure := withTLS(t, dir)
-	impostor := start(t, 3, secure)
+	impostor := startNode(t, 3, secure)
 	members := startCluster(t, 1, secure)
 	ctx := testutil.Context(t)
 	_, err := members[0].cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: impostor.Addr()})
-	failed(t, err, codes.FailedPrecondition, no, "the certificate is of node 3, not of node 2")
-	second := start(t, 2, func(o *Options) {
+	requireStatus(t, err, codes.FailedPrecondition, notApplied, "the certificate is of node 3, not of node 2")
+	second := startNode(t, 2, func(o *Options) {
 		secure(o)
 		o.Config.AdvertisePeer = impostor.PeerAddr()
 	})
@@ -150,7 +150,7 @@ func TestNodeBehindAnothersAddress(t *testing.T) {
 
 // Methods that clients may call without being administrators. Whoever adds one to a service
 // decides here.
-var forClients = []string{
+var publicMethods = []string{
 	"/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/List", "/grpc.health.v1.Health/Watch",
 	"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
 	"/raftlab.cluster.v1.Cluster/Describe", "/raftlab.cluster.v1.Cluster/Status",
@@ -163,25 +163,25 @@ var forClients = []string{
 func TestAdministrationNeedsAnAdministrator(t *testing.T) {
 	dir := t.TempDir()
 	secure := withTLS(t, dir)
-	m := start(t, 1, func(o *Options) {
+	m := startNode(t, 1, func(o *Options) {
 		secure(o)
-		o.Config.HTTPAddr, o.Config.ClientAuth = "127.0.0.1:0", ClientAuthOff
+		o.Config.HTTPAddr, o.Config.ClientAuth = "127.0.0.1:0", clientAuthOff
 	})
 	ctx := testutil.Context(t)
-	for _, caller := range []auth.Identity{aClient, nobody} {
-		conn, web := dialAs(t, dir, caller, m.Addr()), webClient(certify(t, dir, caller))
+	for _, caller := range []auth.Identity{clientIdentity, anonymousIdentity} {
+		conn, httpClient := dialAs(t, dir, caller, m.Addr()), newHTTPSClient(issueCertificate(t, dir, caller))
 		var open []string
 		for name, service := range m.clientServer.GetServiceInfo() {
 			for _, method := range service.Methods {
 				path := "/" + name + "/" + method.Name
 				if method.IsServerStream {
-					if err := allow(caller, path, nil); err == nil {
+					if err := authorize(caller, path, nil); err == nil {
 						open = append(open, path)
 					}
 					continue
 				}
 				err := conn.Invoke(ctx, path, new(emptypb.Empty), new(emptypb.Empty))
-				byHTTP := post(ctx, t, web, "https://"+m.HTTPAddr()+path)
+				byHTTP := post(ctx, t, httpClient, "https://"+m.HTTPAddr()+path)
 				denied := status.Code(err) == codes.PermissionDenied
 				assert.Equal(t, denied, byHTTP == http.StatusForbidden, "%s %s: %v by gRPC, status %d by HTTP", caller, path, err, byHTTP)
 				if denied {
@@ -192,21 +192,21 @@ func TestAdministrationNeedsAnAdministrator(t *testing.T) {
 			}
 		}
 		slices.Sort(open)
-		assert.Equal(t, forClients, open, "what %s may call", caller)
+		assert.Equal(t, publicMethods, open, "what %s may call", caller)
 	}
 	_, err := m.cluster.Init(ctx, &clusterv1.InitRequest{})
 	assert.NoError(t, err, "an administrator")
-	_, err = kvv1.NewKVClient(dialAs(t, dir, nobody, m.Addr())).Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
+	_, err = kvv1.NewKVClient(dialAs(t, dir, anonymousIdentity, m.Addr())).Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	assert.NoError(t, err, "a put without a certificate")
 	// A node tells its new addresses, and no other's.
-	second := clusterv1.NewClusterClient(dialAs(t, dir, nodeHolder(2), m.Addr()))
+	second := clusterv1.NewClusterClient(dialAs(t, dir, nodeIdentity(2), m.Addr()))
 	for id, want := range map[uint64]codes.Code{2: codes.FailedPrecondition, 3: codes.PermissionDenied} {
 		_, err := second.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: id, Address: "127.0.0.1:1"})
-		failed(t, err, want, no, "")
+		requireStatus(t, err, want, notApplied, "")
 	}
 }
 
-func webClient(c *auth.Certificate) *http.Client {
+func newHTTPSClient(c *auth.Certificate) *http.Client {
 	return &http.Client{Transport: &http.Transport{TLSClientConfig: c.ClientTLSConfig(0), DisableKeepAlives: true}}
 }
 
@@ -228,9 +228,9 @@ func post(ctx context.Context, t *testing.T, c *http.Client, url string) int {
 func TestDebugPortWithTLS(t *testing.T) {
 	dir := t.TempDir()
 	secure := withTLS(t, dir)
-	m := start(t, 1, func(o *Options) {
+	m := startNode(t, 1, func(o *Options) {
 		secure(o)
-		o.Config.DebugAddr, o.Config.ClientAuth = "0.0.0.0:0", ClientAuthOff
+		o.Config.DebugAddr, o.Config.ClientAuth = "0.0.0.0:0", clientAuthOff
 	})
 	ctx := testutil.Context(t)
 	addr := strings.Replace(m.DebugAddr(), "[::]", "127.0.0.1", 1)
@@ -239,12 +239,12 @@ func TestDebugPortWithTLS(t *testing.T) {
 		metrics, pprof int
 		lab            codes.Code
 	}{
-		{nobody, 0, 0, codes.Unavailable},
-		{aClient, http.StatusOK, http.StatusForbidden, codes.PermissionDenied},
-		{anAdmin, http.StatusOK, http.StatusOK, codes.OK},
+		{anonymousIdentity, 0, 0, codes.Unavailable},
+		{clientIdentity, http.StatusOK, http.StatusForbidden, codes.PermissionDenied},
+		{adminIdentity, http.StatusOK, http.StatusOK, codes.OK},
 	} {
-		web := webClient(certify(t, dir, test.caller))
-		metrics, pprof := post(ctx, t, web, "https://"+addr+"/metrics"), post(ctx, t, web, "https://"+addr+"/debug/pprof/cmdline")
+		httpClient := newHTTPSClient(issueCertificate(t, dir, test.caller))
+		metrics, pprof := post(ctx, t, httpClient, "https://"+addr+"/metrics"), post(ctx, t, httpClient, "https://"+addr+"/debug/pprof/cmdline")
 		_, err := labv1.NewLabClient(dialAs(t, dir, test.caller, addr)).Usage(ctx, &labv1.UsageRequest{})
 		assert.Equal(t, []any{test.metrics, test.pprof, test.lab}, []any{metrics, pprof, status.Code(err)}, "metrics, pprof and Lab for %s", test.caller)
 	}
@@ -264,7 +264,7 @@ func TestRenewalUnderLoad(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	members := startCluster(t, 2, withTLS(t, dir))
-	leader, _ := leaderOf(t, members)
+	leader, _ := waitForLeader(t, members)
 	ctx := testutil.Context(t)
 	var over atomic.Bool
 	ended := make(chan int)
@@ -282,17 +282,17 @@ func TestRenewalUnderLoad(t *testing.T) {
 		ended <- n
 	}()
 	serial := func() string {
-		conn, err := (&tls.Dialer{Config: certify(t, dir, aClient).ClientTLSConfig(leader.ID())}).DialContext(ctx, "tcp", leader.Addr())
+		conn, err := (&tls.Dialer{Config: issueCertificate(t, dir, clientIdentity).ClientTLSConfig(leader.ID())}).DialContext(ctx, "tcp", leader.Addr())
 		require.NoError(t, err)
 		defer conn.Close() //nolint:errcheck // it has done its work
 		return conn.(*tls.Conn).ConnectionState().PeerCertificates[0].SerialNumber.String()
 	}
 	old := serial()
 	for _, m := range members {
-		certify(t, dir, nodeHolder(m.ID()))
+		issueCertificate(t, dir, nodeIdentity(m.ID()))
 	}
 	testutil.Eventually(t, "the node shows its new certificate", func() bool {
-		put(kvv1.NewKVClient(dialAs(t, dir, aClient, leader.Addr())))
+		put(kvv1.NewKVClient(dialAs(t, dir, clientIdentity, leader.Addr())))
 		return serial() != old
 	})
 	over.Store(true)
@@ -300,14 +300,14 @@ func TestRenewalUnderLoad(t *testing.T) {
 }
 
 // Whoever speaks no TLS, or another node's, gets nothing from a port with it.
-func TestPlainTextOnTLS(t *testing.T) {
-	m := start(t, 1, withTLS(t, t.TempDir()))
+func TestPlaintextOnTLSPort(t *testing.T) {
+	m := startNode(t, 1, withTLS(t, t.TempDir()))
 	for _, addr := range []string{m.Addr(), m.PeerAddr()} {
 		conn := testutil.Connect(t, addr)
 		_, err := io.WriteString(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
 		require.NoError(t, err)
-		if answer, _ := io.ReadAll(conn); len(answer) > 7 { // an alert, at most
-			t.Errorf("%s answers %q", addr, answer)
+		if response, _ := io.ReadAll(conn); len(response) > 7 { // an alert, at most
+			t.Errorf("%s answers %q", addr, response)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"raftlab/transport"
 )
 
-func (m *member) peer(t *testing.T, id uint64) *clusterv1.PeerTransport {
+func (m *testNode) peer(t *testing.T, id uint64) *clusterv1.PeerTransport {
 	t.Helper()
 	s, err := m.cluster.Status(t.Context(), &clusterv1.StatusRequest{})
 	require.NoError(t, err)
@@ -32,7 +32,7 @@ func (m *member) peer(t *testing.T, id uint64) *clusterv1.PeerTransport {
 // continue, and entries above its limit are refused until it is removed.
 func TestLateJoinerWithLowerLimit(t *testing.T) {
 	limit := setting.Size(4 << 20)
-	set := func(o *Options) { o.Config.Chunking, o.Config.MaxMessage = transport.ChunkingRaft, limit }
+	set := func(o *Options) { o.Config.Chunking, o.Config.MaxMessageSize = transport.ChunkingRaft, limit }
 	leader, ctx := startCluster(t, 2, set)[0], testutil.Context(t)
 	put := func(size int) error {
 		_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, size)})
@@ -40,7 +40,7 @@ func TestLateJoinerWithLowerLimit(t *testing.T) {
 	}
 	require.NoError(t, put(1<<20))
 	limit = 64 << 10
-	late := start(t, 3, set)
+	late := startNode(t, 3, set)
 	_, err := leader.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 3, Address: late.Addr()})
 	require.NoError(t, err)
 	testutil.Eventually(t, "the learner is shown as unable to follow", func() bool {
@@ -48,7 +48,7 @@ func TestLateJoinerWithLowerLimit(t *testing.T) {
 	})
 	assert.Empty(t, leader.peer(t, 2).GetProblem(), "of the voter")
 	require.NoError(t, put(100))
-	failed(t, put(1<<20), codes.InvalidArgument, no, "exceeds the limit of")
+	requireStatus(t, put(1<<20), codes.InvalidArgument, notApplied, "exceeds the limit of")
 	_, err = leader.cluster.RemoveNode(ctx, &clusterv1.RemoveNodeRequest{Id: 3})
 	require.NoError(t, err)
 	testutil.Eventually(t, "larger entries are taken again", func() bool { return put(1<<20) == nil })

@@ -27,7 +27,7 @@ type clusterService struct {
 	clusterv1.UnimplementedClusterServer
 
 	n          *Node
-	errors     translator
+	errors     errorTranslator
 	leaderWait time.Duration // how long a change waits for a leader that it can be forwarded to
 }
 
@@ -38,7 +38,7 @@ func (s *clusterService) Init(ctx context.Context, _ *clusterv1.InitRequest) (*c
 	defer cancel()
 	var id uint64
 	created, err := false, error(nil)
-	if s.n.cluster() == 0 && s.n.cfg.Join != "" {
+	if s.n.clusterID() == 0 && s.n.cfg.Join != "" {
 		err = fmt.Errorf("%w: a node with the setting join makes a cluster with the others: see raftkv cluster status",
 			replica.ErrRejected)
 	} else {
@@ -47,14 +47,14 @@ func (s *clusterService) Init(ctx context.Context, _ *clusterv1.InitRequest) (*c
 	if err == nil {
 		err = s.awaitCluster(ctx, created)
 	}
-	return &clusterv1.InitResponse{ClusterId: id, NodeId: s.n.ID(), Created: created}, s.errors.status(changing(err))
+	return &clusterv1.InitResponse{ClusterId: id, NodeId: s.n.ID(), Created: created}, s.errors.toStatus(changing(err))
 }
 
 // makeCluster makes a cluster of this node and others, unless it is in a cluster.
 func (n *Node) makeCluster(ctx context.Context, members ...*kvv1.Member) (id uint64, created bool, err error) {
 	n.joining <- struct{}{}
 	defer func() { <-n.joining }()
-	if id = n.cluster(); id != 0 {
+	if id = n.clusterID(); id != 0 {
 		return id, false, nil
 	}
 	return n.replica.Init(ctx, members...)
@@ -80,8 +80,8 @@ func (s *clusterService) awaitCluster(ctx context.Context, created bool) error {
 // Describe implements Cluster.
 func (s *clusterService) Describe(context.Context, *clusterv1.DescribeRequest) (*clusterv1.DescribeResponse, error) {
 	return &clusterv1.DescribeResponse{
-		Node: s.n.self, ClusterId: s.n.cluster(), Join: s.n.cfg.firstMembers(), Protocol: transport.ProtocolVersion,
-		MaxRequestSize: uint64(s.n.cfg.MaxRequest),
+		Node: s.n.self, ClusterId: s.n.clusterID(), Join: s.n.cfg.initialMembers(), Protocol: transport.ProtocolVersion,
+		MaxRequestSize: uint64(s.n.cfg.MaxRequestSize),
 	}, nil
 }
 
@@ -106,7 +106,7 @@ func (s *clusterService) lead(
 		r := forwarded{method: method, req: req, resp: resp, local: local, changesLeader: true}
 		err = s.n.forwarder.toLeader(ctx, r, s.leaderWait)
 	}
-	return s.errors.status(err)
+	return s.errors.toStatus(err)
 }
 
 // mayForward reports whether the leader would accept a change from this node. The leader sees this node's
@@ -162,9 +162,9 @@ func (s *clusterService) addLearner(ctx context.Context, req *clusterv1.AddLearn
 		return nil, fmt.Errorf("%w: node %d belongs to another cluster (%x, not %x)",
 			replica.ErrRejected, req.GetId(), there.GetClusterId(), membership.GetClusterId())
 	}
-	added := underName(there.GetNode(), req.GetAddress())
+	added := withHostName(there.GetNode(), req.GetAddress())
 	if s.n.cfg.Join != "" {
-		if err := s.n.replace(ctx, membership, added); err != nil {
+		if err := s.n.removeReplacedMember(ctx, membership, added); err != nil {
 			return nil, err
 		}
 	}
@@ -185,12 +185,12 @@ func askNode[Request, Response any](ctx context.Context, n *Node, id uint64, add
 
 // dialOptions are for connections to the client port of another node; 0 is any node.
 func (n *Node) dialOptions(id uint64) []grpc.DialOption {
-	return []grpc.DialOption{n.certificate.DialOption(id), grpc.WithContextDialer(n.connect)}
+	return []grpc.DialOption{n.certificate.DialOption(id), grpc.WithContextDialer(n.dialClientPort)}
 }
 
-// connect opens a connection to a client port. Machines behind a router often can't reach their own public
+// dialClientPort opens a connection to a client port. Machines behind a router often can't reach their own public
 // address, so a node reaches itself where it listens.
-func (n *Node) connect(ctx context.Context, address string) (net.Conn, error) {
+func (n *Node) dialClientPort(ctx context.Context, address string) (net.Conn, error) {
 	if bound, tcp := n.clientListener.Addr().(*net.TCPAddr); tcp && address == n.Addr() {
 		address = bound.String()
 	} else if n.dial != nil {
@@ -243,7 +243,7 @@ func (s *clusterService) TransferLeadership(
 // ErrUnknownOutcome, as returned by ChangeVoters, already says so.
 func changing(err error) error {
 	if contextCode(err) != codes.OK && !errors.Is(err, replica.ErrUnknownOutcome) {
-		return interrupted(err, noteChange)
+		return interruptedError(err, noteChange)
 	}
 	return err
 }

@@ -17,10 +17,10 @@ import (
 
 func TestMembershipIsIdempotent(t *testing.T) {
 	members := startCluster(t, 2, nil)
-	leader, _ := leaderOf(t, members)
+	leader, _ := waitForLeader(t, members)
 	ctx := testutil.Context(t)
-	stranger := start(t, 9, nil)
-	foreign := start(t, 8, nil)
+	outsider := startNode(t, 9, nil)
+	foreign := startNode(t, 8, nil)
 	_, err := foreign.cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.NoError(t, err)
 	add := func(id uint64, address string) error {
@@ -35,7 +35,7 @@ func TestMembershipIsIdempotent(t *testing.T) {
 		_, err := leader.cluster.RemoveNode(ctx, &clusterv1.RemoveNodeRequest{Id: id})
 		return err
 	}
-	const refused, invalid = codes.FailedPrecondition, codes.InvalidArgument
+	const rejected, invalid = codes.FailedPrecondition, codes.InvalidArgument
 	localhost := strings.Replace(members[1].Addr(), "127.0.0.1", "localhost", 1)
 	for _, test := range []struct {
 		name string
@@ -45,40 +45,40 @@ func TestMembershipIsIdempotent(t *testing.T) {
 	}{
 		{"the same again", add(2, members[1].Addr()), codes.OK, ""},
 		{"the same by another name", add(2, localhost), codes.OK, ""},
-		{"an id at another's address", add(2, stranger.Addr()), refused, "is node 9, not 2"},
-		{"a member elsewhere", add(2, "127.0.0.1:1"), refused, "node 2 is a member at " + localhost + ", not 127.0.0.1:1"},
-		{"a member's address for a new id", add(3, members[1].Addr()), refused, "is node 2, not 3"},
-		{"nobody there", add(3, "127.0.0.1:1"), refused, "the node at 127.0.0.1:1 does not answer: dial tcp 127.0.0.1:1: connect: connection refused"},
-		{"of another cluster", add(8, foreign.Addr()), refused, "node 8 belongs to another cluster"},
+		{"an id at another's address", add(2, outsider.Addr()), rejected, "is node 9, not 2"},
+		{"a member elsewhere", add(2, "127.0.0.1:1"), rejected, "node 2 is a member at " + localhost + ", not 127.0.0.1:1"},
+		{"a member's address for a new id", add(3, members[1].Addr()), rejected, "is node 2, not 3"},
+		{"nobody there", add(3, "127.0.0.1:1"), rejected, "the node at 127.0.0.1:1 does not answer: dial tcp 127.0.0.1:1: connect: connection refused"},
+		{"of another cluster", add(8, foreign.Addr()), rejected, "node 8 belongs to another cluster"},
 		{"no address", add(3, ""), invalid, `address "" is not host:port`},
-		{"no id", add(0, stranger.Addr()), invalid, "id 0 is outside 1 to 18446744073709551613"},
+		{"no id", add(0, outsider.Addr()), invalid, "id 0 is outside 1 to 18446744073709551613"},
 		{"the same voters", change(1, 2), codes.OK, ""},
-		{"no voters", change(), refused, "at least one voter"},
-		{"unknown voter", change(1, 2, 7), refused, "node 7 is not a member"},
+		{"no voters", change(), rejected, "at least one voter"},
+		{"unknown voter", change(1, 2, 7), rejected, "node 7 is not a member"},
 		{"a reserved voter", change(1, 1<<64-1), invalid, "voters 18446744073709551615 is outside"},
-		{"removal of an unknown node", remove(7), refused, "node 7 is not a member"},
-		{"a new node", add(9, stranger.Addr()), codes.OK, ""},
+		{"removal of an unknown node", remove(7), rejected, "node 7 is not a member"},
+		{"a new node", add(9, outsider.Addr()), codes.OK, ""},
 		{"its removal", remove(9), codes.OK, ""},
 		{"its removal again", remove(9), codes.OK, ""},
-		{"its id again", add(9, stranger.Addr()), refused, "node 9 was removed"},
+		{"its id again", add(9, outsider.Addr()), rejected, "node 9 was removed"},
 	} {
 		if test.code == codes.OK {
 			require.NoError(t, test.err, test.name)
 		} else {
-			failed(t, test.err, test.code, no, test.text)
+			requireStatus(t, test.err, test.code, notApplied, test.text)
 		}
 	}
 	_, err = members[1].cluster.RemoveNode(noForward(ctx), &clusterv1.RemoveNodeRequest{Id: 1})
-	_, _, to := outcome(err)
+	_, _, to := errorDetails(err)
 	assert.Equal(t, leader.Addr(), to.GetLeaderAddress(), "a change that a follower must not forward: %v", err)
 }
 
 // If a change times out, the caller receives the reason before its context ends.
-func TestChangeTooSlow(t *testing.T) {
+func TestMembershipChangeTimeout(t *testing.T) {
 	testutil.SkipIfShort(t)
 	members := startCluster(t, 1, nil)
 	ctx := testutil.Context(t)
-	late := start(t, 2, nil)
+	late := startNode(t, 2, nil)
 	_, err := members[0].cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: late.Addr()})
 	require.NoError(t, err)
 	stopNode(t, late.Node)
@@ -86,29 +86,29 @@ func TestChangeTooSlow(t *testing.T) {
 		s, err := members[0].cluster.Status(ctx, &clusterv1.StatusRequest{})
 		return err == nil && len(s.GetProgress()) == 1 && !s.GetProgress()[0].GetRecentActive()
 	})
-	hurried := testutil.ContextWithTimeout(t, 3*time.Second)
-	_, err = (&clusterService{n: members[0].Node, errors: testTranslator}).ChangeMembership(hurried, &clusterv1.ChangeMembershipRequest{Voters: []uint64{1, 2}})
-	require.NoError(t, hurried.Err())
-	failed(t, err, codes.DeadlineExceeded, no, "node 2 has not caught up")
+	shortCtx := testutil.ContextWithTimeout(t, 3*time.Second)
+	_, err = (&clusterService{n: members[0].Node, errors: testTranslator}).ChangeMembership(shortCtx, &clusterv1.ChangeMembershipRequest{Voters: []uint64{1, 2}})
+	require.NoError(t, shortCtx.Err())
+	requireStatus(t, err, codes.DeadlineExceeded, notApplied, "node 2 has not caught up")
 	// No change is in progress any more.
 	_, err = members[0].cluster.RemoveNode(ctx, &clusterv1.RemoveNodeRequest{Id: 2})
 	assert.NoError(t, err, "the next change")
 }
 
 // A learner gets a snapshot of what the log has no more. It can't lead.
-func TestLearnerOfAShortLog(t *testing.T) {
-	leader, ctx := startCluster(t, 1, func(o *Options) { o.Config.LogEntries = 10 })[0], testutil.Context(t)
+func TestLearnerCatchesUpFromSnapshot(t *testing.T) {
+	leader, ctx := startCluster(t, 1, func(o *Options) { o.Config.LogRetentionEntries = 10 })[0], testutil.Context(t)
 	for i := range 30 {
 		_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: fmt.Append(nil, i)})
 		require.NoError(t, err)
 	}
-	learner := start(t, 2, nil)
+	learner := startNode(t, 2, nil)
 	_, err := leader.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: learner.Addr()})
 	require.NoError(t, err)
 	testutil.Eventually(t, "equal state", func() bool { return learner.Store().View().Hash() == leader.Store().View().Hash() })
-	s := learner.state(ctx, t)
+	s := learner.fetchStatus(ctx, t)
 	assert.Equal(t, clusterv1.Role_ROLE_LEARNER, s.GetRole())
 	assert.EqualValues(t, 1, s.GetCounters()["snapshots_installed"])
 	_, err = leader.cluster.TransferLeadership(ctx, &clusterv1.TransferLeadershipRequest{To: 2})
-	failed(t, err, codes.FailedPrecondition, no, "node 2")
+	requireStatus(t, err, codes.FailedPrecondition, notApplied, "node 2")
 }

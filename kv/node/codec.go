@@ -14,8 +14,8 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// copiedValue is the size in bytes up to which answers have copies of values. The store copies no larger ones.
-const copiedValue = 1 << 10
+// maxCopiedValueSize is the size in bytes up to which answers have copies of values. The store copies no larger ones.
+const maxCopiedValueSize = 1 << 10
 
 // clientCodec is gRPC's protobuf codec with faster decoding of Put and Stream requests. It
 // copies the bytes of a request once, and keys and values refer to the copy. The stock
@@ -48,17 +48,17 @@ func decode(src []byte, req proto.Message) error {
 // don't take their answers would fill the memory with copies.
 func (c clientCodec) Marshal(v any) (mem.BufferSlice, error) {
 	switch m := v.(type) {
-	case *answer:
+	case *reservation:
 		whole, err := c.Marshal(m.message)
 		return m.cut(whole), err
 	case *kvv1.GetResponse:
-		if len(m.GetValue()) > copiedValue {
+		if len(m.GetValue()) > maxCopiedValueSize {
 			var e valueEncoder
 			err := e.add(m, 7, &m.Value)
 			return e.done, err
 		}
 	case *kvv1.CompareAndSwapResponse:
-		if len(m.GetValue()) > copiedValue {
+		if len(m.GetValue()) > maxCopiedValueSize {
 			var e valueEncoder
 			err := e.add(m, 8, &m.Value)
 			return e.done, err
@@ -80,7 +80,7 @@ func referEach[M proto.Message](codec encoding.CodecV2, m proto.Message, field p
 	valueField protowire.Number, value func(M) *[]byte,
 ) (mem.BufferSlice, error) {
 	items := *in
-	if !slices.ContainsFunc(items, func(item M) bool { return len(*value(item)) > copiedValue }) {
+	if !slices.ContainsFunc(items, func(item M) bool { return len(*value(item)) > maxCopiedValueSize }) {
 		return codec.Marshal(m)
 	}
 	*in = nil
@@ -106,11 +106,11 @@ type valueEncoder struct {
 // add encodes a message with a value in one of its fields.
 func (e *valueEncoder) add(m proto.Message, field protowire.Number, in *[]byte) (err error) {
 	value := *in
-	if len(value) > copiedValue {
+	if len(value) > maxCopiedValueSize {
 		*in = nil
 	}
 	e.copied, err = proto.MarshalOptions{}.MarshalAppend(e.copied, m)
-	if len(value) > copiedValue {
+	if len(value) > maxCopiedValueSize {
 		*in = value
 		e.head(field, len(value))
 		e.done, e.copied = append(e.done, mem.SliceBuffer(e.copied), mem.SliceBuffer(value)), nil

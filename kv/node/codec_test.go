@@ -15,9 +15,9 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// sameAsStock checks that the client port's codec accepts the same requests as the stock
+// checkMatchesStockCodec checks that the client port's codec accepts the same requests as the stock
 // codec, with the same result.
-func sameAsStock(t interface{ Fatalf(string, ...any) }, data []byte) {
+func checkMatchesStockCodec(t interface{ Fatalf(string, ...any) }, data []byte) {
 	codec := newClientCodec()
 	for _, m := range []func() proto.Message{
 		func() proto.Message { return new(kvv1.StreamRequest) },
@@ -47,7 +47,7 @@ func sameAsStock(t interface{ Fatalf(string, ...any) }, data []byte) {
 	}
 }
 
-func TestClientCodecIsStock(t *testing.T) {
+func TestClientCodecMatchesStockCodec(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		some := rapid.SliceOfN(rapid.Byte(), 0, 20)
 		stream := &kvv1.StreamRequest{}
@@ -66,16 +66,16 @@ func TestClientCodecIsStock(t *testing.T) {
 		for _, m := range []proto.Message{stream, put} {
 			data, err := proto.Marshal(m)
 			require.NoError(rt, err)
-			sameAsStock(rt, data)
-			sameAsStock(rt, append(data, data...)) // merges
-			sameAsStock(rt, append(data, some.Draw(rt, "more")...))
-			sameAsStock(rt, data[:rapid.IntRange(0, len(data)).Draw(rt, "cut")])
+			checkMatchesStockCodec(rt, data)
+			checkMatchesStockCodec(rt, append(data, data...)) // merges
+			checkMatchesStockCodec(rt, append(data, some.Draw(rt, "more")...))
+			checkMatchesStockCodec(rt, data[:rapid.IntRange(0, len(data)).Draw(rt, "cut")])
 		}
 	})
 }
 
-// allocated returns the bytes that a call allocates, including those it releases.
-func allocated(call func()) uint64 {
+// bytesAllocated returns the bytes that a call allocates, including those it releases.
+func bytesAllocated(call func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	call()
@@ -90,12 +90,12 @@ func FuzzClientCodec(f *testing.F) {
 	require.NoError(f, err)
 	f.Add(data)
 	f.Add([]byte{10, 2, 10, 0})
-	f.Fuzz(func(t *testing.T, data []byte) { sameAsStock(t, data) })
+	f.Fuzz(func(t *testing.T, data []byte) { checkMatchesStockCodec(t, data) })
 }
 
 // The answer to a read refers to large values instead of copying them, and copies the rest together.
 func TestLargeValuesAreNotCopied(t *testing.T) {
-	large := bytes.Repeat([]byte("v"), copiedValue+1)
+	large := bytes.Repeat([]byte("v"), maxCopiedValueSize+1)
 	results := []*kvv1.Result{{}, {Id: 1, Value: []byte("small")}, {Id: 2, Value: large}, {Id: 3}, {Id: 4, Value: large}, {Id: 5}}
 	for want, got := range map[proto.Message]proto.Message{
 		&kvv1.GetResponse{Revision: 1, ModRevision: 2, Found: true, Value: large}: &kvv1.GetResponse{},

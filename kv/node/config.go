@@ -37,8 +37,8 @@ type Config struct {
 	DebugAddr     string `setting:"debug-addr" kind:"identity"`
 	HTTPAddr      string `setting:"http-addr" kind:"identity"`
 
-	MaxMessage setting.Size `setting:"max-message-size" default:"4MiB" min:"512" max:"2147483647"`
-	MaxRequest setting.Size `setting:"max-request-size" default:"64MiB" min:"512" max:"64MiB"`
+	MaxMessageSize setting.Size `setting:"max-message-size" default:"4MiB" min:"512" max:"2147483647"`
+	MaxRequestSize setting.Size `setting:"max-request-size" default:"64MiB" min:"512" max:"64MiB"`
 
 	TLSCert    string `setting:"tls-cert" kind:"identity"`
 	TLSKey     string `setting:"tls-key" kind:"identity"`
@@ -50,18 +50,18 @@ type Config struct {
 	ChunkSize  setting.Size `setting:"chunk-size" min:"512" kind:"strategy" auto:"0"`
 	AppendSize setting.Size `setting:"append-size" auto:"0"`
 
-	Transport   string `setting:"peer-transport" default:"stream" kind:"strategy" values:"unary,stream"`
-	Codec       string `setting:"codec" default:"zero-copy" kind:"strategy" values:"proto,zero-copy"`
-	Compression string `setting:"compression" default:"none" values:"none,gzip,zstd"`
-	Lanes       string `setting:"lanes" default:"split" kind:"strategy" values:"shared,split"`
+	PeerTransport string `setting:"peer-transport" default:"stream" kind:"strategy" values:"unary,stream"`
+	Codec         string `setting:"codec" default:"zero-copy" kind:"strategy" values:"proto,zero-copy"`
+	Compression   string `setting:"compression" default:"none" values:"none,gzip,zstd"`
+	Lanes         string `setting:"lanes" default:"split" kind:"strategy" values:"shared,split"`
 
 	PeerFastPath string `setting:"peer-fast-path" default:"auto" kind:"strategy" values:"auto,on,off"`
 
-	LinkDelay  time.Duration       `setting:"link-delay"`
-	LinkJitter time.Duration       `setting:"link-jitter"`
-	LinkRate   setting.Rate        `setting:"link-bandwidth"`
-	LinkDrop   setting.Probability `setting:"link-drop"`
-	LinkSeed   uint64              `setting:"link-seed" needs:"link-drop"`
+	LinkDelay     time.Duration       `setting:"link-delay"`
+	LinkJitter    time.Duration       `setting:"link-jitter"`
+	LinkBandwidth setting.Rate        `setting:"link-bandwidth"`
+	LinkDrop      setting.Probability `setting:"link-drop"`
+	LinkSeed      uint64              `setting:"link-seed" needs:"link-drop"`
 
 	SnapshotRate setting.Rate `setting:"snapshot-rate" min:"0|1KiB/s"`
 
@@ -71,16 +71,16 @@ type Config struct {
 	BatchSize  setting.Size  `setting:"batch-size" needs:"batching=greedy,linger" default:"8MiB" min:"1" kind:"strategy"`
 	Packing    string        `setting:"packing" default:"packed" kind:"strategy" values:"entry,packed"`
 
-	Tick          time.Duration `setting:"tick" default:"100ms" min:"1ms"`
-	ElectionTicks int           `setting:"election-ticks" default:"10" min:"2"`
-	InflightMsgs  int           `setting:"inflight-messages" default:"256" min:"1"`
+	Tick             time.Duration `setting:"tick" default:"100ms" min:"1ms"`
+	ElectionTicks    int           `setting:"election-ticks" default:"10" min:"2"`
+	InflightMessages int           `setting:"inflight-messages" default:"256" min:"1"`
 
-	Storage   string       `setting:"storage" default:"memory" kind:"strategy" values:"memory,wal"`
-	Sync      string       `setting:"sync" needs:"storage=wal" default:"batched" kind:"strategy" values:"batched,never"`
-	DataDir   string       `setting:"data-dir" kind:"identity"`
-	SaveAfter setting.Size `setting:"snapshot-threshold-size" needs:"storage=wal" default:"64MiB" min:"1"`
+	Storage               string       `setting:"storage" default:"memory" kind:"strategy" values:"memory,wal"`
+	Sync                  string       `setting:"sync" needs:"storage=wal" default:"batched" kind:"strategy" values:"batched,never"`
+	DataDir               string       `setting:"data-dir" kind:"identity"`
+	SnapshotThresholdSize setting.Size `setting:"snapshot-threshold-size" needs:"storage=wal" default:"64MiB" min:"1"`
 
-	LogSize        setting.Size `setting:"log-retention" default:"64MiB" min:"1"`
+	LogRetention   setting.Size `setting:"log-retention" default:"64MiB" min:"1"`
 	AdmissionBytes setting.Size `setting:"admission-bytes" default:"256MiB" min:"1"`
 
 	// gRPC silently ignores windows below 64 KiB.
@@ -95,8 +95,8 @@ type Config struct {
 
 	// Nobody needs other values of these, but tests use smaller ones. 0 is the default.
 
-	LogEntries   int // applied entries to keep for followers that lag; log-retention limits their memory
-	AdmissionOps int // most operations in progress; admission-bytes limits all but tiny ones
+	LogRetentionEntries int // applied entries to keep for followers that lag; log-retention limits their memory
+	AdmissionOps        int // most operations in progress; admission-bytes limits all but tiny ones
 }
 
 // help explains each setting, and names in brackets the option of raft, gRPC or the runtime that gets it.
@@ -113,8 +113,8 @@ const (
 	StorageWAL    = "wal"
 )
 
-// GRPCServerLoop is a value of the setting grpc-server.
-const GRPCServerLoop = "inline"
+// grpcServerInline is a value of the setting grpc-server.
+const grpcServerInline = "inline"
 
 // Values of the setting peer-fast-path. Effective replaces FastPathAuto with one of the others.
 const (
@@ -123,9 +123,9 @@ const (
 	FastPathOff  = "off"
 )
 
-// ClientAuthOff is the value of the setting client-auth that lets in clients without a
+// clientAuthOff is the value of the setting client-auth that lets in clients without a
 // certificate.
-const ClientAuthOff = "off"
+const clientAuthOff = "off"
 
 // Limits of what is on its way to a peer.
 const (
@@ -170,19 +170,19 @@ func (c Config) Effective() Config {
 		}
 	}
 	if c.ChunkSize == 0 {
-		c.ChunkSize = min(1<<20, c.MaxMessage)
+		c.ChunkSize = min(1<<20, c.MaxMessageSize)
 	}
 	if c.AppendSize == 0 {
 		c.AppendSize = 16 << 20
 		if c.Chunking == transport.ChunkingRaft {
 			// Raft counts entries without the overhead of frames (pitfall 1).
-			c.AppendSize = c.ChunkSize - c.ChunkSize/8 - packFraming
+			c.AppendSize = c.ChunkSize - c.ChunkSize/8 - packOverhead
 		}
 	}
 	if c.PeerFastPath == FastPathAuto {
 		c.PeerFastPath = c.AutoFastPath()
 	}
-	c.LogEntries = cmp.Or(c.LogEntries, 10_000)
+	c.LogRetentionEntries = cmp.Or(c.LogRetentionEntries, 10_000)
 	c.AdmissionOps = cmp.Or(c.AdmissionOps, 100_000)
 	return c
 }
@@ -199,30 +199,30 @@ func (c Config) AutoFastPath() string {
 // fastPathConflict returns the setting that the peer fast path can't honor as name=value, or "" if there is none.
 func (c Config) fastPathConflict() string {
 	switch {
-	case c.Transport == transport.PeerTransportUnary:
-		return "peer-transport=" + c.Transport
+	case c.PeerTransport == transport.PeerTransportUnary:
+		return "peer-transport=" + c.PeerTransport
 	case c.Compression != transport.CompressionNone:
 		return "compression=" + c.Compression
 	}
 	return ""
 }
 
-// TLS returns the files that secure the ports, none for plain text.
-func (c Config) TLS() auth.Files { return auth.Files{Cert: c.TLSCert, Key: c.TLSKey, CA: c.TLSCA} }
+// tlsFiles returns the files that secure the ports, none for plain text.
+func (c Config) tlsFiles() auth.Files { return auth.Files{Cert: c.TLSCert, Key: c.TLSKey, CA: c.TLSCA} }
 
-func (c Config) replica() replica.Config {
+func (c Config) replicaConfig() replica.Config {
 	return replica.Config{
 		ID:   c.ID,
 		Tick: c.Tick, ElectionTicks: c.ElectionTicks,
-		AppendSize: uint64(c.AppendSize), InflightMsgs: c.InflightMsgs, SnapshotThreshold: int64(c.SaveAfter),
-		LogEntries: uint64(c.LogEntries), LogSize: uint64(c.LogSize), SnapshotResumeWindow: snapshotKeep,
+		AppendSize: uint64(c.AppendSize), InflightMsgs: c.InflightMessages, SnapshotThreshold: int64(c.SnapshotThresholdSize),
+		LogEntries: uint64(c.LogRetentionEntries), LogSize: uint64(c.LogRetention), SnapshotResumeWindow: snapshotKeep,
 		AdmissionOps: int64(c.AdmissionOps), AdmissionBytes: int64(c.AdmissionBytes),
 	}
 }
 
 // Raft returns the raft.Config for c, without storage and logger. Call Effective first.
 func (c Config) Raft() raft.Config {
-	rc := c.replica()
+	rc := c.replicaConfig()
 	return rc.Raft()
 }
 
@@ -288,13 +288,13 @@ func (c Config) Validate() error {
 	for _, file := range []struct{ field, path string }{
 		{"tls-cert", c.TLSCert}, {"tls-key", c.TLSKey}, {"tls-ca", c.TLSCA},
 	} {
-		if file.path == "" && c.TLS() != (auth.Files{}) {
+		if file.path == "" && c.tlsFiles() != (auth.Files{}) {
 			return setting.Errorf(file.field, "", "must be set: TLS needs tls-cert, tls-key and tls-ca")
 		}
 	}
 	switch {
-	case c.ChunkSize > c.MaxMessage && c.Chunking != transport.ChunkingNone && c.Chunking != transport.ChunkingReactive:
-		return setting.Errorf("chunk-size", c.ChunkSize, "exceeds max-message-size %s", c.MaxMessage)
+	case c.ChunkSize > c.MaxMessageSize && c.Chunking != transport.ChunkingNone && c.Chunking != transport.ChunkingReactive:
+		return setting.Errorf("chunk-size", c.ChunkSize, "exceeds max-message-size %s", c.MaxMessageSize)
 	case c.PeerFastPath == FastPathOn && c.fastPathConflict() != "":
 		return setting.Errorf("peer-fast-path", c.PeerFastPath,
 			"can't be combined with %s, which sends every message through grpc-go: set peer-fast-path=off",
@@ -314,12 +314,12 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// CheckEffect refuses a setting that a user chose, even its default, if it has no effect beside the
+// ValidateExplicit refuses a setting that a user chose, even its default, if it has no effect beside the
 // others: sync batched promises what storage memory doesn't keep. Errors are *setting.Error.
-func (c Config) CheckEffect(chosen func(name string) bool) error {
+func (c Config) ValidateExplicit(chosen func(name string) bool) error {
 	for _, k := range setting.Of(&c) {
 		what := k.Lacks(func(name string) (setting.Setting, bool) { return setting.Named(&c, name) })
-		if k.Name == "insecure" && c.Insecure && c.TLS() != (auth.Files{}) {
+		if k.Name == "insecure" && c.Insecure && c.tlsFiles() != (auth.Files{}) {
 			what = "a port in plain text, and tls-cert secures all"
 		}
 		if what != "" && chosen(k.Name) {

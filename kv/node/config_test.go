@@ -18,9 +18,9 @@ func validConfig() Config {
 	return c
 }
 
-// configOf returns the defaults with some settings, such as "tick=1s batching=linger". After an
+// parseConfig returns the defaults with some settings, such as "tick=1s batching=linger". After an
 // error it has those before.
-func configOf(settings string) (c Config, err error) {
+func parseConfig(settings string) (c Config, err error) {
 	c = validConfig()
 	for field := range strings.FieldsSeq(settings) {
 		name, value, _ := strings.Cut(field, "=")
@@ -77,7 +77,7 @@ func TestEffective(t *testing.T) {
 		{"", "append-size", "16MiB"},
 		{"chunking=raft chunk-size=64KiB", "append-size", "57088"},
 	} {
-		c, err := configOf(test.set)
+		c, err := parseConfig(test.set)
 		require.NoError(t, err)
 		c = c.Effective()
 		assert.Equal(t, test.value, c.Values()[test.setting], "%s of %q", test.setting, test.set)
@@ -146,7 +146,7 @@ func TestBadSettings(t *testing.T) {
 		{"linger=1s", ""},
 	} {
 		t.Run(test.set, func(t *testing.T) {
-			c, err := configOf(test.set)
+			c, err := parseConfig(test.set)
 			if err == nil {
 				err = c.Effective().Validate()
 			}
@@ -162,7 +162,7 @@ func TestBadSettings(t *testing.T) {
 }
 
 // A setting without effect is refused, even if it has its default.
-func TestCheckEffect(t *testing.T) {
+func TestValidateExplicit(t *testing.T) {
 	for _, test := range []struct{ set, want string }{
 		{"", ""},
 		{"sync=never", "sync never has no effect without storage wal"},
@@ -181,10 +181,10 @@ func TestCheckEffect(t *testing.T) {
 		{"link-seed=7", "link-seed 7 has no effect without link-drop"},
 		{"link-seed=7 link-drop=0.1", ""},
 	} {
-		c, err := configOf(test.set)
+		c, err := parseConfig(test.set)
 		require.NoError(t, err)
 		got := ""
-		if err := c.CheckEffect(func(name string) bool { return strings.Contains(" "+test.set, " "+name+"=") }); err != nil {
+		if err := c.ValidateExplicit(func(name string) bool { return strings.Contains(" "+test.set, " "+name+"=") }); err != nil {
 			got = err.Error()
 		}
 		assert.Equal(t, test.want, got, "%q", test.set)
@@ -198,17 +198,17 @@ func TestPackSize(t *testing.T) {
 		set  string // setting=value, separated by spaces
 		want setting.Size
 	}{
-		{"", packLimit},
+		{"", maxPackSize},
 		{"batch-size=512KiB", 512 << 10},
 		{"append-size=4KiB", 4 << 10},
-		{"chunk-size=64KiB", packLimit},
-		{"max-message-size=1KiB", packLimit},
-		{"chunking=reactive max-message-size=64MiB", packLimit},
-		{"chunking=none max-message-size=1KiB", 1<<10 - packFraming},
+		{"chunk-size=64KiB", maxPackSize},
+		{"max-message-size=1KiB", maxPackSize},
+		{"chunking=reactive max-message-size=64MiB", maxPackSize},
+		{"chunking=none max-message-size=1KiB", 1<<10 - packOverhead},
 		{"chunking=raft chunk-size=64KiB", 57088}, // same as append-size
-		{"chunking=none max-message-size=512", packFraming},
+		{"chunking=none max-message-size=512", packOverhead},
 	} {
-		c, err := configOf(test.set)
+		c, err := parseConfig(test.set)
 		require.NoError(t, err)
 		got := packSize(c.Effective())
 		assert.Equal(t, int(test.want), got, "%q: %d, want %d", test.set, got, test.want)

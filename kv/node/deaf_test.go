@@ -14,8 +14,8 @@ import (
 )
 
 // A client that allows all answers at once and reads none can't hold up raft, which answers lone calls.
-func TestClientThatReadsNothing(t *testing.T) {
-	for _, server := range []string{"grpc-go", GRPCServerLoop} {
+func TestStalledClientDoesNotBlockRaft(t *testing.T) {
+	for _, server := range []string{"grpc-go", grpcServerInline} {
 		t.Run(server, func(t *testing.T) {
 			m := startCluster(t, 1, func(o *Options) { o.Config.GRPCServer = server })[0]
 			ctx := testutil.Context(t)
@@ -23,9 +23,9 @@ func TestClientThatReadsNothing(t *testing.T) {
 			_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: key, Value: make([]byte, 1<<20)})
 			require.NoError(t, err)
 
-			deaf := dialHTTP2(t, m.Addr())
-			require.NoError(t, deaf.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1 << 30}))
-			require.NoError(t, deaf.WriteWindowUpdate(0, 1<<30))
+			stalled := dialHTTP2(t, m.Addr())
+			require.NoError(t, stalled.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1 << 30}))
+			require.NoError(t, stalled.WriteWindowUpdate(0, 1<<30))
 			message, err := proto.Marshal(&kvv1.CompareAndSwapRequest{Key: key}) // the answer has the value
 			require.NoError(t, err)
 			for id := uint32(1); id < 64; id += 2 {
@@ -37,10 +37,10 @@ func TestClientThatReadsNothing(t *testing.T) {
 					require.NoError(t, fields.WriteField(hpack.HeaderField{Name: name, Value: value}))
 				}
 				require.NoError(t, fields.WriteField(hpack.HeaderField{Name: "content-type", Value: "application/grpc"}))
-				require.NoError(t, deaf.WriteHeaders(http2.HeadersFrameParam{
+				require.NoError(t, stalled.WriteHeaders(http2.HeadersFrameParam{
 					StreamID: id, BlockFragment: block.Bytes(), EndHeaders: true,
 				}))
-				require.NoError(t, deaf.WriteData(id, true, append([]byte{0, 0, 0, 0, byte(len(message))}, message...)))
+				require.NoError(t, stalled.WriteData(id, true, append([]byte{0, 0, 0, 0, byte(len(message))}, message...)))
 				_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("other")})
 				require.NoError(t, err)
 			}

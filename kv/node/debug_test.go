@@ -25,7 +25,7 @@ import (
 
 // Health knows all services that reflection lists.
 func TestHealthAndReflection(t *testing.T) {
-	m := start(t, 1, nil)
+	m := startNode(t, 1, nil)
 	ctx := testutil.Context(t)
 	info, err := grpc_reflection_v1.NewServerReflectionClient(m.conn).ServerReflectionInfo(ctx)
 	require.NoError(t, err)
@@ -67,17 +67,17 @@ func TestHealthAndReflection(t *testing.T) {
 	expect(kvv1.KV_ServiceDesc.ServiceName, grpc_health_v1.HealthCheckResponse_SERVING)
 
 	// Watches receive the end and don't delay it.
-	began := time.Now()
+	startTime := time.Now()
 	stopNode(t, m.Node)
-	took := time.Since(began)
-	assert.LessOrEqual(t, took, stopTime/2, "stopping took %v with watches open", took)
+	elapsed := time.Since(startTime)
+	assert.LessOrEqual(t, elapsed, stopTimeout/2, "stopping took %v with watches open", elapsed)
 	for _, service := range services {
 		expect(service, grpc_health_v1.HealthCheckResponse_NOT_SERVING)
 	}
 }
 
 func TestRequestLimits(t *testing.T) {
-	m := startCluster(t, 1, func(o *Options) { o.Config.MaxRequest = 1 << 20 })[0]
+	m := startCluster(t, 1, func(o *Options) { o.Config.MaxRequestSize = 1 << 20 })[0]
 	ctx := testutil.Context(t)
 	fits := &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, 1<<20-100)}
 	if _, err := m.kv.Put(ctx, fits); err != nil {
@@ -97,11 +97,11 @@ func TestRequestLimits(t *testing.T) {
 	exchangeOps(t, stream, op(1, opPut, "k", "v"))
 	require.NoError(t, stream.Send(&kvv1.StreamRequest{Operations: []*kvv1.Operation{{Kind: opPut, Key: []byte("k"), Value: beyond.GetValue()}}}))
 	_, err = stream.Recv()
-	failed(t, err, codes.ResourceExhausted, unspecified, "") // others of the message may be applied
+	requireStatus(t, err, codes.ResourceExhausted, outcomeUnspecified, "") // others of the message may be applied
 }
 
 // debugPage returns a page of the node's debug port.
-func (m *member) debugPage(t *testing.T, path string) string {
+func (m *testNode) debugPage(t *testing.T, path string) string {
 	t.Helper()
 	req, err := http.NewRequestWithContext(testutil.Context(t), http.MethodGet, "http://"+m.DebugAddr()+path, http.NoBody)
 	require.NoError(t, err)
@@ -116,7 +116,7 @@ func (m *member) debugPage(t *testing.T, path string) string {
 }
 
 func TestDebugPort(t *testing.T) {
-	m := start(t, 42, func(o *Options) { o.Config.DebugAddr = "127.0.0.1:0" })
+	m := startNode(t, 42, func(o *Options) { o.Config.DebugAddr = "127.0.0.1:0" })
 	ctx := testutil.Context(t)
 	index := m.debugPage(t, "/debug/pprof/")
 	assert.Contains(t, index, "goroutine", "the index is %q", index)

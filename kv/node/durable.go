@@ -68,7 +68,7 @@ func (n *Node) raiseLeasePromise(promise time.Duration) error {
 // lowerLeasePromise records a shorter promise than the last run's once that has expired. Until then, another
 // restart has to wait for the longer one again.
 func (n *Node) lowerLeasePromise() {
-	cfg := n.cfg.replica()
+	cfg := n.cfg.replicaConfig()
 	former := n.disk.LeasePromise()
 	if former <= cfg.LeasePromise() {
 		return

@@ -19,16 +19,16 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// durable makes a node store its log in a folder.
-func durable(dir string, saveAfter setting.Size) func(*Options) {
+// withWAL makes a node store its log in a folder.
+func withWAL(dir string, saveAfter setting.Size) func(*Options) {
 	return func(o *Options) {
-		o.Config.Storage, o.Config.DataDir, o.Config.SaveAfter = StorageWAL, dir, saveAfter
+		o.Config.Storage, o.Config.DataDir, o.Config.SnapshotThresholdSize = StorageWAL, dir, saveAfter
 	}
 }
 
-func TestDataFolderIsOneNodes(t *testing.T) {
+func TestDataDirBelongsToOneNode(t *testing.T) {
 	dir := t.TempDir()
-	first := start(t, 2, durable(dir, 64<<20))
+	first := startNode(t, 2, withWAL(dir, 64<<20))
 	for _, c := range []struct {
 		id   uint64
 		dir  string
@@ -39,23 +39,23 @@ func TestDataFolderIsOneNodes(t *testing.T) {
 		{2, os.DevNull + "/x", "can't be created"},
 	} {
 		o := Options{Config: testConfig(c.id)}
-		durable(c.dir, 64<<20)(&o)
+		withWAL(c.dir, 64<<20)(&o)
 		_, err := New(o)
 		require.Error(t, err, "node %d on %s", c.id, c.dir)
 		require.Contains(t, err.Error(), c.want, "node %d on %s", c.id, c.dir)
 	}
 	stopNode(t, first.Node)
 	o := Options{Config: testConfig(1)}
-	durable(dir, 64<<20)(&o)
+	withWAL(dir, 64<<20)(&o)
 	_, err := New(o)
 	require.Error(t, err, "node 1 on the folder of node 2")
 	require.Contains(t, err.Error(), "belongs to node 2, started as node 1", "node 1 on the folder of node 2")
-	again := start(t, 2, durable(dir, 64<<20))
+	again := startNode(t, 2, withWAL(dir, 64<<20))
 	assert.Equal(t, first.self.GetIncarnation(), again.self.GetIncarnation())
-	assert.NotEqual(t, first.run, again.run)
+	assert.NotEqual(t, first.runID, again.runID)
 }
 
-func TestDurableSettings(t *testing.T) {
+func TestWALSettings(t *testing.T) {
 	for _, c := range []struct {
 		set  func(*Config)
 		want string
@@ -63,7 +63,7 @@ func TestDurableSettings(t *testing.T) {
 		{func(c *Config) { c.Storage = StorageWAL }, "data-dir must be set with storage wal"},
 		{func(c *Config) { c.DataDir = "d" }, `data-dir "d" needs storage wal: storage memory keeps nothing there`},
 		{func(c *Config) { c.Storage, c.DataDir, c.Sync = StorageWAL, "d", "often" }, "sync often is not one of batched, never"},
-		{func(c *Config) { c.Storage, c.DataDir, c.SaveAfter = StorageWAL, "d", 0 }, "snapshot-threshold-size 0 must be at least 1"},
+		{func(c *Config) { c.Storage, c.DataDir, c.SnapshotThresholdSize = StorageWAL, "d", 0 }, "snapshot-threshold-size 0 must be at least 1"},
 	} {
 		cfg := validConfig()
 		c.set(&cfg)
@@ -80,23 +80,23 @@ var errDisk = errors.New("the disk fails")
 
 // Init succeeds only after the disk has the entry, and never if the disk fails. The same
 // holds for a second caller that finds the first call in progress.
-func TestNothingIsDoneBeforeTheDiskHasIt(t *testing.T) {
-	learner := start(t, 2, nil)
-	initialize := func(ctx context.Context, n *member) error {
+func TestNoAcknowledgmentBeforeFsync(t *testing.T) {
+	learner := startNode(t, 2, nil)
+	initialize := func(ctx context.Context, n *testNode) error {
 		_, err := n.cluster.Init(ctx, &clusterv1.InitRequest{})
 		return err
 	}
-	for name, do := range map[string]func(context.Context, *member) error{
+	for name, do := range map[string]func(context.Context, *testNode) error{
 		"init": initialize,
-		"add-learner": func(ctx context.Context, n *member) error {
+		"add-learner": func(ctx context.Context, n *testNode) error {
 			_, err := n.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: learner.Addr()})
 			return err
 		},
-		"put": func(ctx context.Context, n *member) error {
+		"put": func(ctx context.Context, n *testNode) error {
 			_, err := n.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 			return err
 		},
-		"open session": func(ctx context.Context, n *member) error {
+		"open session": func(ctx context.Context, n *testNode) error {
 			_, err := n.kv.OpenSession(ctx, &kvv1.OpenSessionRequest{})
 			return err
 		},
@@ -112,8 +112,8 @@ func TestNothingIsDoneBeforeTheDiskHasIt(t *testing.T) {
 				<-fails
 				return errDisk
 			}
-			n := start(t, 1, func(o *Options) {
-				durable(nodeDir, 64<<20)(o)
+			n := startNode(t, 1, func(o *Options) {
+				withWAL(nodeDir, 64<<20)(o)
 				o.FS = disk
 			})
 			if name != "init" {
@@ -144,7 +144,7 @@ func TestStatusShowsRecentFsyncLatency(t *testing.T) {
 		return nil
 	}
 	n := startCluster(t, 1, func(o *Options) {
-		durable(nodeDir, 64<<20)(o)
+		withWAL(nodeDir, 64<<20)(o)
 		o.FS = disk
 	})[0]
 	ctx := testutil.Context(t)
@@ -153,5 +153,5 @@ func TestStatusShowsRecentFsyncLatency(t *testing.T) {
 		_, err := n.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("key")})
 		require.NoError(t, err)
 	}
-	assert.GreaterOrEqual(t, time.Duration(n.state(ctx, t).GetCounters()["journal_recent_fsync_nanos"]), delay)
+	assert.GreaterOrEqual(t, time.Duration(n.fetchStatus(ctx, t).GetCounters()["journal_recent_fsync_nanos"]), delay)
 }

@@ -20,8 +20,8 @@ import (
 // All errors for clients are created in this file. An answer must not deny a write that may
 // have been applied.
 
-// failures counts the operations and calls that nodes of this process answered with an error.
-var failures = prometheus.NewCounterVec(prometheus.CounterOpts{
+// errorsTotal counts the operations and calls that nodes of this process answered with an error.
+var errorsTotal = prometheus.NewCounterVec(prometheus.CounterOpts{
 	Name: "raftlab_errors_total", Help: "Operations and calls answered with an error, by gRPC code.",
 }, []string{"code"})
 
@@ -29,7 +29,7 @@ func init() { // without a first 0, Prometheus would miss the first errors
 	for _, code := range []codes.Code{
 		codes.FailedPrecondition, codes.ResourceExhausted, codes.Unavailable, codes.DeadlineExceeded,
 	} {
-		failures.WithLabelValues(code.String())
+		errorsTotal.WithLabelValues(code.String())
 	}
 }
 
@@ -48,14 +48,14 @@ func invalidf(format string, args ...any) error {
 	return &clientError{code: codes.InvalidArgument, applied: kvv1.Applied_APPLIED_NO, text: fmt.Sprintf(format, args...)}
 }
 
-// interrupted returns the error of a write that was proposed before its context ended.
-func interrupted(cause error, note string) error {
+// interruptedError returns the error of a write that was proposed before its context ended.
+func interruptedError(cause error, note string) error {
 	return &clientError{code: contextCode(cause), applied: kvv1.Applied_APPLIED_UNKNOWN, text: cause.Error() + ": " + note}
 }
 
 const (
-	noteWrite  = "the write was proposed and may still be applied"
-	noteChange = "the change was proposed and may still finish"
+	writeMayApply = "the write was proposed and may still be applied"
+	noteChange    = "the change was proposed and may still finish"
 )
 
 func classify(err error) (codes.Code, kvv1.Applied) {
@@ -96,9 +96,9 @@ func contextCode(err error) codes.Code {
 	return codes.OK
 }
 
-// translator converts errors to answers. leader returns the leader known to this node.
+// errorTranslator converts errors to answers. leader returns the leader known to this node.
 // cluster returns the id of the node's cluster, 0 if it is in none. It may be nil.
-type translator struct {
+type errorTranslator struct {
 	node    uint64
 	leader  func() *kvv1.NotLeader
 	cluster func() uint64
@@ -108,7 +108,7 @@ type translator struct {
 
 // checkCluster refuses a call that names another cluster than the node's. Another node may
 // answer it.
-func (t translator) checkCluster(ctx context.Context) error {
+func (t errorTranslator) checkCluster(ctx context.Context) error {
 	if header := metadata.ValueFromIncomingContext(ctx, dial.ClusterHeader); len(header) > 0 {
 		return t.checkNamed(header[0])
 	}
@@ -116,7 +116,7 @@ func (t translator) checkCluster(ctx context.Context) error {
 }
 
 // checkNamed is checkCluster for the cluster that a call names.
-func (t translator) checkNamed(named string) error {
+func (t errorTranslator) checkNamed(named string) error {
 	if t.cluster == nil {
 		return nil
 	}
@@ -136,7 +136,7 @@ func (t translator) checkNamed(named string) error {
 
 // text returns the message for clients. It adds an explanation to a bare ErrUnknownOutcome,
 // and the reason if there can be no leader.
-func (t translator) text(err error) string {
+func (t errorTranslator) text(err error) string {
 	leaderless := errors.Is(err, replica.ErrNotLeader) || errors.Is(err, replica.ErrNoLeader)
 	switch {
 	case err == replica.ErrUnknownOutcome: //nolint:errorlint // a wrapping error has its own reason
@@ -156,7 +156,7 @@ func (n *Node) tooLargeAdvice() string {
 	if n.cfg.Chunking == transport.ChunkingFragment {
 		return "No setting raises this limit. Write less at once"
 	}
-	node, limit := n.ID(), n.cfg.MaxMessage
+	node, limit := n.ID(), n.cfg.MaxMessageSize
 	for _, peer := range n.transport.PeerStats() {
 		if announced := setting.Size(peer.ReceiveLimitBytes.Load()); announced > 0 && announced < limit {
 			node, limit = peer.ID, announced
@@ -166,27 +166,27 @@ func (n *Node) tooLargeAdvice() string {
 		"Set chunking=fragment or a larger max-message-size on all nodes, or write less at once", n.cfg.Chunking, node, limit)
 }
 
-// status returns a gRPC status with the detail Outcome and, if they apply, NotLeader or
+// toStatus returns a gRPC status with the detail Outcome and, if they apply, NotLeader or
 // SessionRejected. It returns nil for nil.
-func (t translator) status(err error) error {
+func (t errorTranslator) toStatus(err error) error {
 	if err == nil {
 		return nil
 	}
-	return t.operation(err).Err()
+	return t.toOperationError(err).Err()
 }
 
-// operation returns the error of one operation.
-func (t translator) operation(err error) *kvv1.OperationError {
+// toOperationError returns the error of one operation.
+func (t errorTranslator) toOperationError(err error) *kvv1.OperationError {
 	code, applied := classify(err)
 	if code != codes.Canceled { // each client that leaves cancels its streams
-		failures.WithLabelValues(code.String()).Inc()
+		errorsTotal.WithLabelValues(code.String()).Inc()
 	}
 	e := &kvv1.OperationError{Code: uint32(code), Message: t.text(err), Applied: applied}
 	if errors.Is(err, replica.ErrNotLeader) {
 		e.NotLeader = t.leader()
 	}
-	if refused, ok := errors.AsType[*clientError](err); ok {
-		e.SessionRejected = refused.session
+	if rejected, ok := errors.AsType[*clientError](err); ok {
+		e.SessionRejected = rejected.session
 	}
 	return e
 }

@@ -83,14 +83,14 @@ func (c *rawClient) call(headers []string, message []byte) string {
 }
 
 // Both ports have the same limits with and without the fast path.
-func TestFastPathKeepsTheLimits(t *testing.T) {
+func TestFastPathEnforcesLimits(t *testing.T) {
 	const maxRequest, maxMessage = 2000, 1000
-	for server, peerFastPath := range map[string]string{"grpc-go": FastPathOff, GRPCServerLoop: FastPathOn} {
+	for server, peerFastPath := range map[string]string{"grpc-go": FastPathOff, grpcServerInline: FastPathOn} {
 		m := startCluster(t, 1, func(o *Options) {
 			o.Config.GRPCServer = server
 			o.Config.PeerFastPath = peerFastPath
-			o.Config.MaxRequest = maxRequest
-			o.Config.MaxMessage = maxMessage
+			o.Config.MaxRequestSize = maxRequest
+			o.Config.MaxMessageSize = maxMessage
 		})[0]
 		for name, port := range map[string]struct {
 			address, method string

@@ -18,14 +18,14 @@ import (
 	"raftlab/transport"
 )
 
-func TestFaultsMessage(t *testing.T) {
+func TestFaultsProtoRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := transport.Faults{
 			Delay: time.Duration(rapid.Int64Range(0, math.MaxInt64).Draw(t, "delay")), Jitter: time.Duration(rapid.Int64Range(0, math.MaxInt64).Draw(t, "jitter")),
 			Bandwidth: rapid.Int64Range(0, math.MaxInt64).Draw(t, "rate"), Drop: rapid.Float64Range(0, 1).Draw(t, "drop"),
 			Partition: rapid.Bool().Draw(t, "partition"), Seed: rapid.Uint64().Draw(t, "seed"),
 		}
-		require.Equal(t, f, FaultsOf(FaultsMessage(f)))
+		require.Equal(t, f, faultsFromProto(FaultsToProto(f)))
 	})
 }
 
@@ -51,7 +51,7 @@ func TestLabFaults(t *testing.T) {
 	delays(2e6)
 	_, err = members[0].kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})
 	require.NoError(t, err)
-	third := start(t, 3, nil)
+	third := startNode(t, 3, nil)
 	_, err = members[0].cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 3, Address: third.Addr()})
 	require.NoError(t, err)
 	delays(2e6, 2e6)
@@ -75,8 +75,8 @@ func TestLabFaults(t *testing.T) {
 		require.Equal(t, test.want, status.Convert(err).Message(), "%v", test.req)
 	}
 	delays(2e6, 0)
-	code, answer := curlAddr(ctx, t, members[0].DebugAddr(), http.MethodPost, "/raftlab.lab.v1.Lab/SetFaults", "{}")
-	require.Equal(t, http.StatusOK, code, answer)
+	code, response := curlAddr(ctx, t, members[0].DebugAddr(), http.MethodPost, "/raftlab.lab.v1.Lab/SetFaults", "{}")
+	require.Equal(t, http.StatusOK, code, response)
 	delays(0, 0)
 	testutil.Eventually(t, "the third node has the write", func() bool {
 		_, _, found := third.Store().Get([]byte("k"))

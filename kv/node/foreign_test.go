@@ -38,9 +38,9 @@ func TestCallsForAnotherCluster(t *testing.T) {
 		"RemoveNode": &clusterv1.RemoveNodeRequest{Id: 2}, "TransferLeadership": &clusterv1.TransferLeadershipRequest{To: 1},
 	}
 	before := m.Store().State()
-	refused := func(err error) {
+	rejected := func(err error) {
 		t.Helper()
-		failed(t, err, codes.Unavailable, no, "node 1 is in cluster ")
+		requireStatus(t, err, codes.Unavailable, notApplied, "node 1 is in cluster ")
 	}
 	for _, service := range []grpc.ServiceDesc{kvv1.KV_ServiceDesc, clusterv1.Cluster_ServiceDesc} {
 		for _, method := range service.Methods {
@@ -50,7 +50,7 @@ func TestCallsForAnotherCluster(t *testing.T) {
 			}
 			err := m.conn.Invoke(dial.WithCluster(ctx, "1"), "/"+service.ServiceName+"/"+method.MethodName, req, &emptypb.Empty{})
 			if calls[method.MethodName] != nil {
-				refused(err)
+				rejected(err)
 			} else {
 				assert.NoError(t, err, method.MethodName)
 			}
@@ -60,11 +60,11 @@ func TestCallsForAnotherCluster(t *testing.T) {
 	if err == nil {
 		_, err = stream.Recv()
 	}
-	refused(err)
-	code, answer := curl(ctx, t, m, "PUT", "/v1/keys/k", "v", dial.ClusterHeader, "1")
-	assert.EqualValues(t, http.StatusServiceUnavailable, code, "HTTP: %d, %s", code, answer)
+	rejected(err)
+	code, response := curl(ctx, t, m, "PUT", "/v1/keys/k", "v", dial.ClusterHeader, "1")
+	assert.EqualValues(t, http.StatusServiceUnavailable, code, "HTTP: %d, %s", code, response)
 	assert.Equal(t, before, m.Store().State(), "the state was %v", before)
-	_, err = m.kv.Put(dial.WithCluster(ctx, fmt.Sprintf("%016x", m.Node.cluster())), &kvv1.PutRequest{Key: key})
+	_, err = m.kv.Put(dial.WithCluster(ctx, fmt.Sprintf("%016x", m.Node.clusterID())), &kvv1.PutRequest{Key: key})
 	assert.NoError(t, err, "its own cluster")
 }
 
@@ -80,7 +80,7 @@ func newClient(t *testing.T, unary bool, endpoints ...string) *client.Client {
 // A client doesn't follow to another cluster when its own is gone, and says why.
 func TestClientStaysInItsCluster(t *testing.T) {
 	ctx, key := testutil.Context(t), []byte("k")
-	own, other := startCluster(t, 1, nil)[0], start(t, 1, nil)
+	own, other := startCluster(t, 1, nil)[0], startNode(t, 1, nil)
 	calls := map[string]func() error{}
 	for _, unary := range []bool{true, false} {
 		c := newClient(t, unary, own.Addr(), other.Addr())
@@ -106,7 +106,7 @@ func TestClientStaysInItsCluster(t *testing.T) {
 		testutil.Eventually(t, name+": the error names the other cluster", func() bool {
 			err := call()
 			require.Error(t, err, "%s is answered by another cluster", name)
-			return strings.Contains(err.Error(), fmt.Sprintf("cluster %016x", other.Node.cluster()))
+			return strings.Contains(err.Error(), fmt.Sprintf("cluster %016x", other.Node.clusterID()))
 		})
 	}
 	keys := other.Store().State().Keys
@@ -116,18 +116,18 @@ func TestClientStaysInItsCluster(t *testing.T) {
 // Init makes no second cluster beside that of another endpoint, nor while one can't be asked.
 func TestInitFindsOtherClusters(t *testing.T) {
 	ctx := testutil.Context(t)
-	first, lost, late := startCluster(t, 1, nil)[0], start(t, 2, nil), start(t, 3, nil)
+	first, lost, late := startCluster(t, 1, nil)[0], startNode(t, 2, nil), startNode(t, 3, nil)
 	stopNode(t, late.Node)
-	const refused, silent = codes.FailedPrecondition, codes.Unavailable
+	const rejected, silent = codes.FailedPrecondition, codes.Unavailable
 	for _, test := range []struct {
 		name      string
-		endpoints []*member
+		endpoints []*testNode
 		code      codes.Code
 		text      string
 	}{
-		{"another has one", []*member{lost, late, first}, refused, first.Addr() + " belongs to cluster "},
-		{"another is silent", []*member{lost, late}, silent, late.Addr() + ": connection refused; it may belong to a cluster"},
-		{"a member", []*member{first, late, lost}, codes.OK, ""},
+		{"another has one", []*testNode{lost, late, first}, rejected, first.Addr() + " belongs to cluster "},
+		{"another is silent", []*testNode{lost, late}, silent, late.Addr() + ": connection refused; it may belong to a cluster"},
+		{"a member", []*testNode{first, late, lost}, codes.OK, ""},
 	} {
 		var endpoints []string
 		for _, m := range test.endpoints {
@@ -148,9 +148,9 @@ func TestInitFindsOtherClusters(t *testing.T) {
 		_, err := c.Init(ctx, false)
 		made <- err
 	}()
-	start(t, 3, func(o *Options) { o.Config.Addr = late.Addr() })
+	startNode(t, 3, func(o *Options) { o.Config.Addr = late.Addr() })
 	assert.NoError(t, <-made)
-	alone := start(t, 4, nil)
+	alone := startNode(t, 4, nil)
 	for _, force := range []bool{true, false} {
 		r, err := newClient(t, false, alone.Addr(), first.Addr()).Init(ctx, force)
 		require.NoError(t, err, "force %v", force)
@@ -160,7 +160,7 @@ func TestInitFindsOtherClusters(t *testing.T) {
 
 // Callers that find no cluster make one together, whatever order and names they use.
 func TestSimultaneousInits(t *testing.T) {
-	ctx, second, first := testutil.Context(t), start(t, 2, nil), start(t, 1, nil)
+	ctx, second, first := testutil.Context(t), startNode(t, 2, nil), startNode(t, 1, nil)
 	var calls sync.WaitGroup
 	for range 4 {
 		for _, endpoints := range [][]string{
@@ -174,19 +174,19 @@ func TestSimultaneousInits(t *testing.T) {
 		}
 	}
 	calls.Wait()
-	assert.NotZero(t, first.Node.cluster())
-	assert.Zero(t, second.Node.cluster())
+	assert.NotZero(t, first.Node.clusterID())
+	assert.Zero(t, second.Node.clusterID())
 }
 
 // A data folder that lost its log in a power failure still belongs to its cluster.
-func TestFolderStaysInItsCluster(t *testing.T) {
+func TestDataDirStaysInItsCluster(t *testing.T) {
 	dir := t.TempDir()
 	disk, err := storage.Open(storage.Options{Dir: dir, Node: 1, Sync: DefaultConfig().Sync})
 	if err == nil {
 		err = errors.Join(disk.SetClusterID(7), disk.Close())
 	}
 	require.NoError(t, err)
-	n, ctx := start(t, 1, durable(dir, 64<<20)), testutil.ContextWithTimeout(t, 100*time.Millisecond)
+	n, ctx := startNode(t, 1, withWAL(dir, 64<<20)), testutil.ContextWithTimeout(t, 100*time.Millisecond)
 	r, err := n.cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.Error(t, err, "it makes a cluster: %v", r)
 	require.EqualValues(t, 0, n.Replica().Membership().GetClusterId(), "it makes a cluster: %v", r)

@@ -33,8 +33,8 @@ const (
 	forwardOverhead = 32 << 10
 )
 
-// ForwardCounters count the requests that a node passes on to another.
-type ForwardCounters struct {
+// forwardCounters count the requests that a node passes on to another.
+type forwardCounters struct {
 	Forwarded uint64 `counter:"forwarded_requests" usage:"RPCs and stream messages that this node forwarded to another"`
 }
 
@@ -53,20 +53,20 @@ type forwarder struct {
 	// receiving is a semaphore for reading responses, whose size gRPC reveals only afterward.
 	receiving chan struct{}
 
-	mu       sync.Mutex
-	links    map[route][]*link // nil after close
-	bytes    int64             // of the unary RPCs in flight
-	counters ForwardCounters
+	mu            sync.Mutex
+	conns         map[route][]*forwardConn // nil after close
+	inFlightBytes int64                    // of the unary RPCs in flight
+	counters      forwardCounters
 	// reign is canceled shortly after the current leader has lost its leadership, as far as this node knows.
-	reign    context.Context
-	endReign context.CancelFunc
-	grace    time.Duration // between a change of the leader and the end of reign
+	reign       context.Context
+	endReign    context.CancelFunc
+	gracePeriod time.Duration // between a change of the leader and the end of reign
 }
 
 func newForwarder(n *Node) *forwarder {
-	f := &forwarder{n: n, links: map[route][]*link{}}
-	f.grace = n.cfg.Tick * time.Duration(n.cfg.ElectionTicks)
-	f.receiving = make(chan struct{}, max(1, n.cfg.memoryLimit()/16/int64(n.cfg.MaxRequest)))
+	f := &forwarder{n: n, conns: map[route][]*forwardConn{}}
+	f.gracePeriod = n.cfg.Tick * time.Duration(n.cfg.ElectionTicks)
+	f.receiving = make(chan struct{}, max(1, n.cfg.memoryLimit()/16/int64(n.cfg.MaxRequestSize)))
 	f.beginReign()
 	return f
 }
@@ -80,7 +80,7 @@ func (f *forwarder) beginReign() {
 func (f *forwarder) leaderChanged() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	time.AfterFunc(f.grace, f.endReign)
+	time.AfterFunc(f.gracePeriod, f.endReign)
 	f.beginReign()
 }
 
@@ -99,8 +99,8 @@ func (f *forwarder) duringReign(ctx context.Context) (context.Context, context.C
 // close closes all connections, which ends the RPCs in flight.
 func (f *forwarder) close() {
 	f.mu.Lock()
-	all := f.links
-	f.links = nil
+	all := f.conns
+	f.conns = nil
 	f.mu.Unlock()
 	for _, links := range all {
 		for _, l := range links {
@@ -109,7 +109,7 @@ func (f *forwarder) close() {
 	}
 }
 
-func (f *forwarder) stats() ForwardCounters {
+func (f *forwarder) stats() forwardCounters {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.counters
@@ -135,7 +135,7 @@ func (f *forwarder) otherLeader() *kvv1.NotLeader {
 
 // permits reports whether the request of a context may be forwarded.
 func (f *forwarder) permits(ctx context.Context) bool {
-	return f != nil && f.n.cluster() != 0 && len(metadata.ValueFromIncomingContext(ctx, dial.NoForwardHeader)) == 0
+	return f != nil && f.n.clusterID() != 0 && len(metadata.ValueFromIncomingContext(ctx, dial.NoForwardHeader)) == 0
 }
 
 // takesOver reports whether a request that failed on this node with err should be forwarded to the leader.
@@ -230,7 +230,7 @@ func forwardingError(ctx context.Context, node uint64, err error) error {
 		return e
 	case ctx.Err() != nil:
 		note := fmt.Sprintf("the request was forwarded to node %d and may still be applied", node)
-		return interrupted(ctx.Err(), note)
+		return interruptedError(ctx.Err(), note)
 	case e.code == codes.Canceled: // by duringReign or close
 		e.code = codes.Unavailable
 		e.text = "the leader changed, or this node stopped"
@@ -282,15 +282,15 @@ func (f *forwarder) admit(size int) (release func(), err error) {
 	cost := int64(forwardOverhead + size)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if limit := int64(f.n.cfg.AdmissionBytes); f.bytes > 0 && f.bytes+cost > limit {
+	if limit := int64(f.n.cfg.AdmissionBytes); f.inFlightBytes > 0 && f.inFlightBytes+cost > limit {
 		return nil, fmt.Errorf("%w: forwarded requests of %d bytes are in flight, and admission-bytes is %d: "+
-			"send fewer at a time, or send them to the leader", replica.ErrOverloaded, f.bytes, limit)
+			"send fewer at a time, or send them to the leader", replica.ErrOverloaded, f.inFlightBytes, limit)
 	}
-	f.bytes += cost
+	f.inFlightBytes += cost
 	return func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		f.bytes -= cost
+		f.inFlightBytes -= cost
 	}, nil
 }
 
@@ -299,5 +299,5 @@ func (n *Node) forwardedValues() int64 {
 	if n.leadsSince.Load() != nil {
 		return 0
 	}
-	return int64(n.cfg.MaxRequest)
+	return int64(n.cfg.MaxRequestSize)
 }

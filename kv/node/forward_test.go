@@ -29,21 +29,21 @@ import (
 
 // forBothServers runs a test with each value of grpc-server.
 func forBothServers(t *testing.T, test func(t *testing.T, server string)) {
-	for _, server := range []string{GRPCServerLoop, "grpc-go"} {
+	for _, server := range []string{grpcServerInline, "grpc-go"} {
 		t.Run(server, func(t *testing.T) { test(t, server) })
 	}
 }
 
 // startWithLearner starts a single voter, which stays the leader on any machine, and a learner that knows it.
-func startWithLearner(t *testing.T, set func(*Options)) (leader, learner *member) {
+func startWithLearner(t *testing.T, set func(*Options)) (leader, learner *testNode) {
 	t.Helper()
 	leader = startCluster(t, 1, set)[0]
 	return leader, addLearner(t, leader, 2, set)
 }
 
-func addLearner(t *testing.T, leader *member, id uint64, set func(*Options)) *member {
+func addLearner(t *testing.T, leader *testNode, id uint64, set func(*Options)) *testNode {
 	t.Helper()
-	learner := start(t, id, func(o *Options) {
+	learner := startNode(t, id, func(o *Options) {
 		o.Config.ElectionTicks = 1200 // it forgets a silent leader only after minutes
 		set(o)
 	})
@@ -54,7 +54,7 @@ func addLearner(t *testing.T, leader *member, id uint64, set func(*Options)) *me
 }
 
 // crashAll stops nodes at once. Otherwise the last one would try to transfer its leadership for an election timeout.
-func crashAll(members ...*member) {
+func crashAll(members ...*testNode) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	for _, m := range members {
@@ -120,7 +120,7 @@ func TestEveryMethodIsForwarded(t *testing.T) {
 		require.Error(t, direct)
 		testutil.Equal(t, status.Convert(direct).Proto(), status.Convert(err).Proto(), "the leader's error")
 
-		third := start(t, 3, nil)
+		third := startNode(t, 3, nil)
 		namesLeader(m.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 3, Address: third.Addr()}))
 		namesLeader(m.cluster.RemoveNode(ctx, &clusterv1.RemoveNodeRequest{Id: 3}))
 		written, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: key})
@@ -132,7 +132,7 @@ func TestEveryMethodIsForwarded(t *testing.T) {
 }
 
 // A stock client behind a round-robin balancer writes, and reads all pages of a scan.
-func TestBehindABalancer(t *testing.T) {
+func TestBehindLoadBalancer(t *testing.T) {
 	set := func(*Options) {}
 	leader, second := startWithLearner(t, set)
 	third := addLearner(t, leader, 3, set)
@@ -143,7 +143,7 @@ func TestBehindABalancer(t *testing.T) {
 		_, err := stock.Put(ctx, &kvv1.PutRequest{Key: []byte(strconv.Itoa(i))})
 		require.NoError(t, err)
 	}
-	assert.EqualValues(t, keys/3, second.state(ctx, t).GetCounters()["forwarded_requests"])
+	assert.EqualValues(t, keys/3, second.fetchStatus(ctx, t).GetCounters()["forwarded_requests"])
 	scan := &kvv1.ScanRequest{Limit: 1}
 	for i := range keys {
 		page, err := stock.Scan(ctx, scan)
@@ -159,7 +159,7 @@ func TestForwardedStreamKeepsItsOrder(t *testing.T) {
 	leader, m := startWithLearner(t, func(*Options) {})
 	stream, err := m.kv.Stream(testutil.Context(t))
 	require.NoError(t, err)
-	const writes = 3 * streamInFlight
+	const writes = 3 * maxInFlightPerStream
 	go func() {
 		for i := range uint64(writes) {
 			assert.NoError(t, stream.Send(&kvv1.StreamRequest{Operations: []*kvv1.Operation{op(i+1, opPut, "k", "")}}))
@@ -178,7 +178,7 @@ func TestForwardedStreamKeepsItsOrder(t *testing.T) {
 	testutil.Eventually(t, "the client's link is closed", func() bool {
 		m.forwarder.mu.Lock()
 		defer m.forwarder.mu.Unlock()
-		return len(m.forwarder.links) == 0
+		return len(m.forwarder.conns) == 0
 	})
 }
 
@@ -199,37 +199,37 @@ func TestForwardedStreamFollowsTheLeader(t *testing.T) {
 	}
 }
 
-func requireNothingInFlight(t *testing.T, m *member) {
+func requireNothingInFlight(t *testing.T, m *testNode) {
 	t.Helper()
 	testutil.Eventually(t, "the forwarder has released its memory", func() bool {
 		m.forwarder.mu.Lock()
 		defer m.forwarder.mu.Unlock()
-		for _, links := range m.forwarder.links {
-			if slices.ContainsFunc(links, func(l *link) bool { return l.rpcs > 0 }) {
+		for _, links := range m.forwarder.conns {
+			if slices.ContainsFunc(links, func(l *forwardConn) bool { return l.rpcs > 0 }) {
 				return false
 			}
 		}
-		return m.forwarder.bytes == 0
+		return m.forwarder.inFlightBytes == 0
 	})
 }
 
-// stuntLeader takes the place of the leader's client port for a learner.
-type stuntLeader struct {
+// fakeLeader takes the place of the leader's client port for a learner.
+type fakeLeader struct {
 	received chan context.Context // of each RPC, once its first message has arrived
 	outcome  chan error           // ends an RPC
 	down     atomic.Bool          // rejects connections
 }
 
-func startWithStuntLeader(t *testing.T, set func(*Config)) (*stuntLeader, *member) {
+func startWithFakeLeader(t *testing.T, set func(*Config)) (*fakeLeader, *testNode) {
 	t.Helper()
-	stunt := &stuntLeader{received: make(chan context.Context, 100), outcome: make(chan error, 100)}
+	fake := &fakeLeader{received: make(chan context.Context, 100), outcome: make(chan error, 100)}
 	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, rpc grpc.ServerStream) error {
 		if err := rpc.RecvMsg(&emptypb.Empty{}); err != nil {
 			return err
 		}
-		stunt.received <- rpc.Context()
+		fake.received <- rpc.Context()
 		select {
-		case err := <-stunt.outcome:
+		case err := <-fake.outcome:
 			return err
 		case <-rpc.Context().Done():
 			return rpc.Context().Err()
@@ -240,18 +240,18 @@ func startWithStuntLeader(t *testing.T, set func(*Config)) (*stuntLeader, *membe
 	m := addLearner(t, startCluster(t, 1, nil)[0], 2, func(o *Options) {
 		set(&o.Config)
 		o.ClientDial = func(ctx context.Context, _ string) (net.Conn, error) {
-			if stunt.down.Load() {
+			if fake.down.Load() {
 				return nil, io.ErrClosedPipe
 			}
 			return new(net.Dialer).DialContext(ctx, "tcp", listener.Addr().String())
 		}
 	})
 	t.Cleanup(server.Stop)
-	return stunt, m
+	return fake, m
 }
 
-// putBy makes a put by a unary RPC or on a stream, and returns the channel of its error.
-func putBy(ctx context.Context, m *member, onStream bool) <-chan error {
+// putAsync makes a put by a unary RPC or on a stream, and returns the channel of its error.
+func putAsync(ctx context.Context, m *testNode, onStream bool) <-chan error {
 	put := func() error {
 		if !onStream {
 			_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
@@ -277,37 +277,37 @@ func putBy(ctx context.Context, m *member, onStream bool) <-chan error {
 // unknown, the client is told so, and the write isn't sent twice.
 func TestForwardedWriteWithoutResponse(t *testing.T) {
 	forBothServers(t, func(t *testing.T, server string) {
-		stunt, m := startWithStuntLeader(t, func(c *Config) { c.GRPCServer = server })
+		fake, m := startWithFakeLeader(t, func(c *Config) { c.GRPCServer = server })
 		m.forwarder.mu.Lock()
-		m.forwarder.grace = 0
+		m.forwarder.gracePeriod = 0
 		m.forwarder.mu.Unlock()
 		for _, onStream := range []bool{false, true} {
 			ctx := testutil.Context(t)
-			result := putBy(ctx, m, onStream)
-			forwarded := <-stunt.received
+			result := putAsync(ctx, m, onStream)
+			forwarded := <-fake.received
 			assert.NotEmpty(t, metadata.ValueFromIncomingContext(forwarded, dial.NoForwardHeader))
-			assert.Equal(t, []string{fmt.Sprintf("%016x", m.Node.cluster())},
+			assert.Equal(t, []string{fmt.Sprintf("%016x", m.Node.clusterID())},
 				metadata.ValueFromIncomingContext(forwarded, dial.ClusterHeader))
 			want, _ := ctx.Deadline()
 			got, _ := forwarded.Deadline()
 			assert.WithinDuration(t, want, got, 10*time.Second, "the deadline")
-			stunt.outcome <- status.Error(codes.Unavailable, "connection reset")
-			failed(t, <-result, codes.Unavailable, unknown, "forwarded to node 1")
+			fake.outcome <- status.Error(codes.Unavailable, "connection reset")
+			requireStatus(t, <-result, codes.Unavailable, outcomeUnknown, "forwarded to node 1")
 
-			result = putBy(ctx, m, onStream)
-			<-stunt.received
-			m.leaderChanged(0) // the former leader stays silent
-			failed(t, <-result, codes.Unavailable, unknown, "forwarded to node 1")
+			result = putAsync(ctx, m, onStream)
+			<-fake.received
+			m.onLeaderChange(0) // the former leader stays silent
+			requireStatus(t, <-result, codes.Unavailable, outcomeUnknown, "forwarded to node 1")
 
 			abandoned, cancel := context.WithCancel(context.Background())
-			result = putBy(abandoned, m, onStream)
-			forwarded = <-stunt.received
+			result = putAsync(abandoned, m, onStream)
+			forwarded = <-fake.received
 			cancel()
 			require.Error(t, <-result)
 			testutil.Eventually(t, "the leader sees the cancellation", func() bool { return forwarded.Err() != nil })
 
 			requireNothingInFlight(t, m)
-			assert.Empty(t, stunt.received, "a write was sent twice")
+			assert.Empty(t, fake.received, "a write was sent twice")
 		}
 	})
 }
@@ -315,48 +315,48 @@ func TestForwardedWriteWithoutResponse(t *testing.T) {
 // A write that hasn't left the node is rejected as not applied, with the leader's address.
 func TestWritesThatAreNotForwarded(t *testing.T) {
 	forBothServers(t, func(t *testing.T, server string) {
-		stunt, m := startWithStuntLeader(t, func(c *Config) { c.GRPCServer = server })
+		fake, m := startWithFakeLeader(t, func(c *Config) { c.GRPCServer = server })
 		ctx := testutil.Context(t)
 		check := func(ctx context.Context) {
 			for _, onStream := range []bool{false, true} {
-				err := <-putBy(ctx, m, onStream)
-				failed(t, err, codes.FailedPrecondition, no, "not the leader")
-				_, _, leader := outcome(err)
+				err := <-putAsync(ctx, m, onStream)
+				requireStatus(t, err, codes.FailedPrecondition, notApplied, "not the leader")
+				_, _, leader := errorDetails(err)
 				assert.EqualValues(t, 1, leader.GetLeaderId())
 			}
 		}
 		check(noForward(ctx))
-		stunt.down.Store(true)
+		fake.down.Store(true)
 		check(ctx)
-		assert.Empty(t, stunt.received)
+		assert.Empty(t, fake.received)
 	})
 }
 
 // Forwarded writes in flight are limited by admission-bytes.
 func TestForwardingIsBounded(t *testing.T) {
 	const room = 3
-	stunt, m := startWithStuntLeader(t, func(c *Config) { c.AdmissionBytes = room*forwardOverhead + 100 })
+	fake, m := startWithFakeLeader(t, func(c *Config) { c.AdmissionBytes = room*forwardOverhead + 100 })
 	ctx := testutil.Context(t)
 	for range room {
-		putBy(ctx, m, false)
-		<-stunt.received
+		putAsync(ctx, m, false)
+		<-fake.received
 	}
-	failed(t, <-putBy(ctx, m, false), codes.ResourceExhausted, no, "admission-bytes")
+	requireStatus(t, <-putAsync(ctx, m, false), codes.ResourceExhausted, notApplied, "admission-bytes")
 }
 
 // Open streams without writes in flight don't use up admission-bytes.
-func TestIdleStreamsLeaveRoomForWrites(t *testing.T) {
+func TestIdleStreamsDoNotCountAgainstAdmission(t *testing.T) {
 	_, m := startWithLearner(t, func(o *Options) { o.Config.AdmissionBytes = 2 * forwardOverhead })
 	ctx := testutil.Context(t)
 	for range 4 {
-		require.NoError(t, <-putBy(ctx, m, true)) // its stream stays open
+		require.NoError(t, <-putAsync(ctx, m, true)) // its stream stays open
 	}
-	assert.NoError(t, <-putBy(ctx, m, false))
+	assert.NoError(t, <-putAsync(ctx, m, false))
 }
 
 // requestWithoutReading opens streams on one connection, and on each sends swaps that return the value of "k".
 // The version of "count" tells how many were applied.
-func requestWithoutReading(t *testing.T, m *member, streams, swaps int) {
+func requestWithoutReading(t *testing.T, m *testNode, streams, swaps int) {
 	t.Helper()
 	operations := []*kvv1.Operation{op(1, opSwap, "k", ""), op(2, opPut, "count", "")}
 	message, err := proto.Marshal(&kvv1.StreamRequest{Operations: operations})
@@ -399,11 +399,11 @@ func TestStalledStreamHarmsNoOtherClient(t *testing.T) {
 	})
 	defer crashAll(leader, m)
 	ctx := testutil.Context(t)
-	require.NoError(t, <-putBy(ctx, m, false))
+	require.NoError(t, <-putAsync(ctx, m, false))
 	require.NoError(t, putValue(ctx, leader.kv, make([]byte, 5<<20))) // more than the leader's budget
 
 	stalled.Store(true)
-	leader.Node.kv.answers.setPatience(100 * time.Millisecond)
+	leader.Node.kv.budget.setStallTimeout(100 * time.Millisecond)
 	requestWithoutReading(t, m, 1, 10)
 	testutil.Eventually(t, "the leader closes a connection", func() bool {
 		return stalledClosed.Load() || othersClosed.Load()
@@ -418,15 +418,15 @@ func TestUnreadForwardedResponses(t *testing.T) {
 	defer crashAll(leader, m)
 	ctx := testutil.Context(t)
 	require.NoError(t, putValue(ctx, leader.kv, make([]byte, valueSize)))
-	m.Node.kv.answers.setPatience(time.Hour)
-	leader.Node.kv.answers.setPatience(time.Hour)
+	m.Node.kv.budget.setStallTimeout(time.Hour)
+	leader.Node.kv.budget.setStallTimeout(time.Hour)
 	before := testutil.LiveHeap()
 	requestWithoutReading(t, m, streams, 1)
 	testutil.Eventually(t, "all swaps are applied", func() bool {
 		count, _, _ := leader.store.Get([]byte("count"))
 		return count.Version == streams
 	})
-	leader.Node.kv.answers.setPatience(300 * time.Millisecond)
+	leader.Node.kv.budget.setStallTimeout(300 * time.Millisecond)
 	// The leader serves this get after the swaps, or after it has closed their connection.
 	testutil.Eventually(t, "the leader serves another client", func() bool {
 		got, _ := leader.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k")})
@@ -443,22 +443,22 @@ func TestForwardingGrantsNoRights(t *testing.T) {
 			withTLS(t, dir)(o)
 			o.Config.GRPCServer = server
 			if o.Config.ID == 2 {
-				o.Config.ClientAuth = ClientAuthOff
+				o.Config.ClientAuth = clientAuthOff
 			}
 		})
 		ctx := testutil.Context(t)
-		as := func(holder auth.Identity) *member {
-			conn := dialAs(t, dir, holder, m.Addr())
-			return &member{kv: kvv1.NewKVClient(conn), cluster: clusterv1.NewClusterClient(conn)}
+		as := func(identity auth.Identity) *testNode {
+			conn := dialAs(t, dir, identity, m.Addr())
+			return &testNode{kv: kvv1.NewKVClient(conn), cluster: clusterv1.NewClusterClient(conn)}
 		}
 		for _, onStream := range []bool{false, true} {
-			require.NoError(t, <-putBy(ctx, as(aClient), onStream))
-			failed(t, <-putBy(ctx, as(nobody), onStream), codes.FailedPrecondition, no, "not the leader")
+			require.NoError(t, <-putAsync(ctx, as(clientIdentity), onStream))
+			requireStatus(t, <-putAsync(ctx, as(anonymousIdentity), onStream), codes.FailedPrecondition, notApplied, "not the leader")
 		}
 		remove := &clusterv1.RemoveNodeRequest{Id: 2}
-		_, err := as(aClient).cluster.RemoveNode(ctx, remove)
-		failed(t, err, codes.PermissionDenied, no, "administrator")
-		_, err = as(anAdmin).cluster.RemoveNode(ctx, remove)
-		failed(t, err, codes.FailedPrecondition, no, "not the leader")
+		_, err := as(clientIdentity).cluster.RemoveNode(ctx, remove)
+		requireStatus(t, err, codes.PermissionDenied, notApplied, "administrator")
+		_, err = as(adminIdentity).cluster.RemoveNode(ctx, remove)
+		requireStatus(t, err, codes.FailedPrecondition, notApplied, "not the leader")
 	})
 }

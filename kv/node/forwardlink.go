@@ -38,8 +38,8 @@ type route struct {
 	client string
 }
 
-// link is a connection to the client port of another node.
-type link struct {
+// forwardConn is a connection to the client port of another node.
+type forwardConn struct {
 	conn    *grpc.ClientConn
 	backlog *backlog
 	rpcs    int // in flight; forwarder.mu guards it
@@ -58,7 +58,7 @@ func (f *forwarder) open(
 	ctx context.Context, node uint64, address string, kind *grpc.StreamDesc, method string,
 ) (*linkRPC, error) {
 	to := route{node: node, address: address}
-	to.anonymous = f.n.cfg.ClientAuth == ClientAuthOff && auth.IdentityFromContext(ctx) == auth.Identity{}
+	to.anonymous = f.n.cfg.ClientAuth == clientAuthOff && auth.IdentityFromContext(ctx) == auth.Identity{}
 	if from := clientOf(ctx); kind.ServerStreams && from != nil {
 		to.client = from.String()
 	}
@@ -67,7 +67,7 @@ func (f *forwarder) open(
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(metadata.NewOutgoingContext(ctx, metadata.Pairs(
-		dial.ClusterHeader, fmt.Sprintf("%016x", f.n.cluster()),
+		dial.ClusterHeader, fmt.Sprintf("%016x", f.n.clusterID()),
 		dial.NoForwardHeader, "1",
 	)))
 	rpc := &linkRPC{backlog: l.backlog, release: func() {
@@ -82,28 +82,28 @@ func (f *forwarder) open(
 }
 
 // acquire returns a link that has room for another RPC.
-func (f *forwarder) acquire(to route) (*link, error) {
+func (f *forwarder) acquire(to route) (*forwardConn, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.links == nil {
+	if f.conns == nil {
 		return nil, replica.ErrStopped
 	}
-	i := slices.IndexFunc(f.links[to], func(l *link) bool { return l.rpcs < client.CallsPerConn })
+	i := slices.IndexFunc(f.conns[to], func(l *forwardConn) bool { return l.rpcs < client.CallsPerConn })
 	if i < 0 {
 		l, err := f.newLink(to)
 		if err != nil {
 			return nil, err
 		}
-		i = len(f.links[to])
-		f.links[to] = append(f.links[to], l)
+		i = len(f.conns[to])
+		f.conns[to] = append(f.conns[to], l)
 	}
-	l := f.links[to][i]
+	l := f.conns[to][i]
 	l.rpcs++
 	return l, nil
 }
 
 // release undoes acquire.
-func (f *forwarder) release(to route, l *link) {
+func (f *forwarder) release(to route, l *forwardConn) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	l.rpcs--
@@ -116,21 +116,21 @@ func (f *forwarder) release(to route, l *link) {
 	}
 }
 
-func (f *forwarder) removeIfUnused(to route, l *link) (removed bool) {
+func (f *forwarder) removeIfUnused(to route, l *forwardConn) (removed bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	i := slices.Index(f.links[to], l)
+	i := slices.Index(f.conns[to], l)
 	if i < 0 || l.rpcs > 0 {
 		return false
 	}
-	f.links[to] = slices.Delete(f.links[to], i, i+1)
-	if len(f.links[to]) == 0 {
-		delete(f.links, to)
+	f.conns[to] = slices.Delete(f.conns[to], i, i+1)
+	if len(f.conns[to]) == 0 {
+		delete(f.conns, to)
 	}
 	return true
 }
 
-func (f *forwarder) newLink(to route) (*link, error) {
+func (f *forwarder) newLink(to route) (*forwardConn, error) {
 	options := append(f.n.dialOptions(to.node),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithDisableRetry(),
@@ -147,10 +147,10 @@ func (f *forwarder) newLink(to route) (*link, error) {
 	if to.anonymous {
 		options = append(options, f.n.certificate.AnonymousDialOption(to.node))
 	}
-	waiting := newBacklog(f.n.kv.answers.most)
+	waiting := newBacklog(f.n.kv.budget.limit)
 	if to.client != "" {
 		options = append(options, grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-			conn, err := f.n.connect(ctx, address)
+			conn, err := f.n.dialClientPort(ctx, address)
 			if err != nil {
 				return nil, err
 			}
@@ -161,7 +161,7 @@ func (f *forwarder) newLink(to route) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &link{conn: conn, backlog: waiting}, nil
+	return &forwardConn{conn: conn, backlog: waiting}, nil
 }
 
 // backlog counts the bytes of the responses that have arrived on a link and wait for their turn to be sent to the

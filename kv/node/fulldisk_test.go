@@ -32,7 +32,7 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 	for ; err == nil && n < size>>20; n++ {
 		err = put(n)
 	}
-	failed(t, err, codes.ResourceExhausted, no, "the disk is full: "+nodeDir)
+	requireStatus(t, err, codes.ResourceExhausted, notApplied, "the disk is full: "+nodeDir)
 	require.ErrorContains(t, err, "delete keys")
 	assert.GreaterOrEqual(t, n, 10, "%d MiB fill a disk of %d", n, size>>20)
 	stopNode(t, m.Node)
@@ -41,9 +41,9 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 	} else {
 		disk.Resize(size - free) // other programs took it
 	}
-	m = start(t, 1, set)
-	leaderOf(t, []*member{m})
-	failed(t, put(0), codes.ResourceExhausted, no, "full")
+	m = startNode(t, 1, set)
+	waitForLeader(t, []*testNode{m})
+	requireStatus(t, put(0), codes.ResourceExhausted, notApplied, "full")
 	for i := range n {
 		_, err := m.kv.Delete(ctx, &kvv1.DeleteRequest{Key: []byte{byte(i)}})
 		require.NoError(t, err, "a delete while full")
@@ -52,11 +52,11 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 }
 
 // The leader has space, but so many of the voters have only enough for deletes that the cluster would stop.
-func TestOthersAreFull(t *testing.T) {
+func TestQuorumOutOfDiskSpace(t *testing.T) {
 	for voters, full := range map[int]int{3: 2, 4: 2} {
 		t.Run(fmt.Sprint(full, " of ", voters), func(t *testing.T) {
 			disks := map[uint64]*storagetest.Disk{}
-			leader, others := leaderOf(t, startCluster(t, voters, func(o *Options) {
+			leader, others := waitForLeader(t, startCluster(t, voters, func(o *Options) {
 				disks[o.Config.ID] = storagetest.New()
 				o.Config.Storage, o.Config.DataDir, o.FS = StorageWAL, nodeDir, disks[o.Config.ID]
 			}))
@@ -69,7 +69,7 @@ func TestOthersAreFull(t *testing.T) {
 			}
 			var err error
 			testutil.Eventually(t, "the leader refuses writes", func() bool { err = put(); return err != nil })
-			failed(t, err, codes.ResourceExhausted, no, "the disk is full: node ")
+			requireStatus(t, err, codes.ResourceExhausted, notApplied, "the disk is full: node ")
 			_, err = leader.kv.Delete(testutil.Context(t), &kvv1.DeleteRequest{Key: []byte("k")})
 			assert.NoError(t, err, "a delete while full")
 			disks[others[0].ID()].Resize(0)

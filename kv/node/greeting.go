@@ -36,9 +36,9 @@ const (
 // The server reads the rest of a longer greeting itself, as part of the handshake.
 const maxGreeting = 4 << 10
 
-// readGreeting reads until the client's greeting is complete, for at most connectionTimeout.
+// readGreeting reads until the client's greeting is complete, for at most handshakeTimeout.
 func readGreeting(conn net.Conn, protocol portProtocol) (data []byte, state greetingState, err error) {
-	if err := conn.SetReadDeadline(time.Now().Add(connectionTimeout)); err != nil {
+	if err := conn.SetReadDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return nil, state, err
 	}
 	for state == greetingIncomplete {

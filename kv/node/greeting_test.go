@@ -115,7 +115,7 @@ func startTestPort(t *testing.T, protocol portProtocol, greeting string) *testPo
 
 func (p *testPort) serve(t *testing.T, conn net.Conn) {
 	defer conn.Close() //nolint:errcheck // in memory
-	_ = conn.SetDeadline(time.Now().Add(connectionTimeout))
+	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
 	got := make([]byte, len(p.greeting))
 	if _, err := io.ReadFull(conn, got); err != nil {
 		return
@@ -168,7 +168,7 @@ func (p *testPort) connect(think func()) error {
 }
 
 // A greeting is complete with its last byte and no earlier.
-func TestJudgeGreeting(t *testing.T) {
+func TestClassifyPreface(t *testing.T) {
 	for _, g := range greetings {
 		for n := range len(g.text) {
 			assert.Equal(t, greetingIncomplete, g.protocol.judge([]byte(g.text[:n])), "%s, %d bytes", g.name, n)
@@ -179,7 +179,7 @@ func TestJudgeGreeting(t *testing.T) {
 
 // The server never sees connections that stop within their greeting. They delay nobody, their number is bounded, and
 // they are closed in the end.
-func TestIdleHandshakesCostASocket(t *testing.T) {
+func TestIncompletePrefaceCostsOnlyASocket(t *testing.T) {
 	for _, g := range greetings[:5] {
 		t.Run(g.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -187,13 +187,13 @@ func TestIdleHandshakesCostASocket(t *testing.T) {
 				for i := range 3000 {
 					p.stall(g.text[:1+i%(len(g.text)-1)])
 				}
-				began := time.Now()
+				startTime := time.Now()
 				require.NoError(t, p.connect(func() {}))
-				assert.Less(t, time.Since(began), 2*greetingTime)
+				assert.Less(t, time.Since(startTime), 2*greetingTime)
 				assert.EqualValues(t, 1, p.served.Load())
 				synctest.Wait()
 				assert.LessOrEqual(t, p.open.Load(), int64(p.listener.limits.lobby))
-				time.Sleep(connectionTimeout + time.Second)
+				time.Sleep(handshakeTimeout + time.Second)
 				assert.Zero(t, p.open.Load())
 			})
 		})
@@ -201,7 +201,7 @@ func TestIdleHandshakesCostASocket(t *testing.T) {
 }
 
 // Connections that stop after a complete ClientHello delay a new client by at most stallTime.
-func TestStalledTLSHandshakesMakeRoom(t *testing.T) {
+func TestStalledTLSHandshakesAreEvicted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := startTestPort(t, speaksTLS, tlsGreeting)
 		for range 3000 {
@@ -213,9 +213,9 @@ func TestStalledTLSHandshakesMakeRoom(t *testing.T) {
 		limits := p.listener.limits
 		assert.Greater(t, p.served.Load(), int64(limits.handshakes))
 		assert.LessOrEqual(t, p.open.Load(), int64(limits.lobby+limits.handshakes+1))
-		began := time.Now()
+		startTime := time.Now()
 		require.NoError(t, p.connect(func() {}))
-		assert.LessOrEqual(t, time.Since(began), stallTime)
+		assert.LessOrEqual(t, time.Since(startTime), stallTime)
 	})
 }
 
@@ -227,11 +227,11 @@ func TestStalledTLSHandshakesDelayNobody(t *testing.T) {
 			p.stall(tlsGreeting)
 		}
 		time.Sleep(2 * stallTime)
-		began := time.Now()
+		startTime := time.Now()
 		for range 100 {
 			require.NoError(t, p.connect(func() {}))
 		}
-		assert.Less(t, time.Since(began), stallTime)
+		assert.Less(t, time.Since(startTime), stallTime)
 	})
 }
 
@@ -262,7 +262,7 @@ func TestManyClientsAtOnce(t *testing.T) {
 }
 
 // The server gets a greeting that exceeds the lobby's buffer in full, but a handshake can't go on forever.
-func TestLongGreeting(t *testing.T) {
+func TestLongPreface(t *testing.T) {
 	for size, succeeds := range map[int]bool{2 * maxGreeting: true, 2 * maxHandshakeInput: false} {
 		synctest.Test(t, func(t *testing.T) {
 			inner := &pipeListener{conns: make(chan net.Conn, 1), closed: make(chan struct{})}

@@ -22,7 +22,7 @@ import (
 
 // Clients send requests on streams and read no answers. The node keeps the answers only, and serves
 // others. It frees the memory when the streams end.
-func TestStreamsThatReadNothing(t *testing.T) {
+func TestStalledStreamsReleaseRequests(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const streams, messages = 8, 40
 	m := startCluster(t, 1, nil)[0]
@@ -53,13 +53,13 @@ func TestStreamsThatReadNothing(t *testing.T) {
 }
 
 // Clients that don't read their answers take little memory, whatever they call, and others are served.
-func TestUnreadAnswers(t *testing.T) {
+func TestUnreadResponses(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const keys, clients = 8_000, 6
 	m := startCluster(t, 1, func(o *Options) { o.Config.MemoryLimit, o.Config.HTTPAddr = 64<<20, "127.0.0.1:0" })[0]
-	m.Node.kv.answers.mu.Lock()
-	m.Node.kv.answers.patience = 200 * time.Millisecond
-	m.Node.kv.answers.mu.Unlock()
+	m.Node.kv.budget.mu.Lock()
+	m.Node.kv.budget.stallTimeout = 200 * time.Millisecond
+	m.Node.kv.budget.mu.Unlock()
 	ctx := testutil.Context(t)
 	value := make([]byte, 60_000)
 	rand.NewChaCha8([32]byte{}).Read(value) //nolint:errcheck // never fails

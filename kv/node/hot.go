@@ -17,11 +17,11 @@ import (
 	"raftlab/transport/auth"
 )
 
-// hotService is a kvService for calls of one operation without gRPC. It implements h2.Service.
-type hotService struct{ *kvService }
+// fastPathService is a kvService for calls of one operation without gRPC. It implements h2.Service.
+type fastPathService struct{ *kvService }
 
-// hotMethods are the methods of a hotService, with empty messages, and the field of a value in the response.
-var hotMethods = map[string]struct {
+// fastPathMethods are the methods of a fastPathService, with empty messages, and the field of a value in the response.
+var fastPathMethods = map[string]struct {
 	request, response proto.Message
 	value             protowire.Number
 }{
@@ -32,14 +32,14 @@ var hotMethods = map[string]struct {
 }
 
 // Methods implements h2.Service.
-func (s hotService) Methods(client credentials.AuthInfo) []string {
-	return slices.DeleteFunc(slices.Collect(maps.Keys(hotMethods)), func(method string) bool {
-		return allow(auth.IdentityFromAuthInfo(client), method, nil) != nil
+func (s fastPathService) Methods(client credentials.AuthInfo) []string {
+	return slices.DeleteFunc(slices.Collect(maps.Keys(fastPathMethods)), func(method string) bool {
+		return authorize(auth.IdentityFromAuthInfo(client), method, nil) != nil
 	})
 }
 
 // Begin implements h2.Service.
-func (s hotService) Begin(calls []*h2.Call) {
+func (s fastPathService) Begin(calls []*h2.Call) {
 	b, arrived := batch{writes: make([]replica.Write, 0, len(calls))}, time.Now()
 	for _, remote := range calls {
 		c, _ := remote.State.(*hotCall)
@@ -57,11 +57,11 @@ func (s hotService) Begin(calls []*h2.Call) {
 			b.operation(&c.job, &op)
 		}
 	}
-	b.begin(s.replica)
+	b.submit(s.replica)
 }
 
 // decode decodes a call for this node's cluster.
-func (s hotService) decode(call *h2.Call, op *kvv1.Operation) error {
+func (s fastPathService) decode(call *h2.Call, op *kvv1.Operation) error {
 	for _, f := range call.Metadata {
 		if f.Name != dial.ClusterHeader {
 			continue
@@ -71,7 +71,7 @@ func (s hotService) decode(call *h2.Call, op *kvv1.Operation) error {
 		}
 		break // like checkCluster
 	}
-	req := hotMethods[call.Method].request.ProtoReflect().New().Interface()
+	req := fastPathMethods[call.Method].request.ProtoReflect().New().Interface()
 	if err := decode(call.Request, req); err != nil {
 		return invalidf("the request is not valid: %v", err)
 	}
@@ -80,19 +80,19 @@ func (s hotService) decode(call *h2.Call, op *kvv1.Operation) error {
 }
 
 // Respond implements h2.Service. It doesn't copy large values.
-func (s hotService) Respond(remote *h2.Call, head []byte) (message, tail []byte, err error) {
+func (s fastPathService) Respond(remote *h2.Call, head []byte) (message, tail []byte, err error) {
 	c := remote.State.(*hotCall)
-	if c.room == nil && c.err == nil && s.answers.mayWait() {
-		if size := c.valueSize(s.store); size > s.answers.small {
+	if c.room == nil && c.err == nil && s.budget.mayWait() {
+		if size := c.valueSize(s.store); size > s.budget.small {
 			go c.awaitRoom(size)
 			return head, nil, h2.ErrDeferred
 		}
 	}
-	r, err := c.take(s.kvService)
+	r, err := c.takeResult(s.kvService)
 	if err != nil {
-		return head, nil, s.errors.status(err)
+		return head, nil, s.errors.toStatus(err)
 	}
-	method := hotMethods[remote.Method]
+	method := fastPathMethods[remote.Method]
 	resp := c.forwarded
 	if resp == nil {
 		resp = method.response.ProtoReflect().New().Interface()
@@ -103,11 +103,11 @@ func (s hotService) Respond(remote *h2.Call, head []byte) (message, tail []byte,
 		value = valuesOf(resp)[0]
 	}
 	size := int64(len(*value))
-	if c.room == nil && size > s.answers.small {
-		c.room = s.answers.newAnswer(remote.RemoteAddr())
+	if c.room == nil && size > s.budget.small {
+		c.room = s.budget.newAnswer(remote.RemoteAddr())
 	}
 	if c.room != nil {
-		c.room.start(size)
+		c.room.startSending(size)
 	}
 	e := valueEncoder{copied: head}
 	err = e.add(resp, method.value, value)
@@ -120,17 +120,17 @@ func (s hotService) Respond(remote *h2.Call, head []byte) (message, tail []byte,
 // awaitRoom finishes a call again once the budget has room for its response.
 func (c *hotCall) awaitRoom(size int64) {
 	defer c.remote.Finish()
-	if c.room, c.err = c.service.answers.take(c.remote.Context(), size); c.room != nil {
-		c.room.start(size) // the connection may already be stalled
+	if c.room, c.err = c.service.budget.acquire(c.remote.Context(), size); c.room != nil {
+		c.room.startSending(size) // the connection may already be stalled
 	}
 }
 
 // Progress implements h2.Observer.
-func (c *hotCall) Progress() { c.room.progress() }
+func (c *hotCall) Progress() { c.room.Progress() }
 
 // Release implements h2.Observer. It prepares c for its next use.
 func (c *hotCall) Release() {
-	c.room.leave()
+	c.room.Release()
 	c.room = nil
 	c.held = nil // it is dropped with the call's context
 	c.forwarded = nil

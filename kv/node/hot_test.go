@@ -25,20 +25,20 @@ import (
 	"raftlab/transport/auth"
 )
 
-// counted counts the calls of a hotService.
-type counted struct {
-	hotService
+// countingService counts the calls of a fastPathService.
+type countingService struct {
+	fastPathService
 
 	calls atomic.Int64
 }
 
-func (c *counted) Begin(calls []*h2.Call) {
+func (c *countingService) Begin(calls []*h2.Call) {
 	c.calls.Add(int64(len(calls)))
-	c.hotService.Begin(calls)
+	c.fastPathService.Begin(calls)
 }
 
 // The loop gives the same answers as grpc-go, to different clients.
-func TestLoopAnswersAsTheLibrary(t *testing.T) {
+func TestFastPathMatchesGRPCGo(t *testing.T) {
 	key, large := []byte("k"), make([]byte, 192<<10)
 	for name, test := range map[string]struct {
 		req  proto.Message
@@ -59,7 +59,7 @@ func TestLoopAnswersAsTheLibrary(t *testing.T) {
 		"swap":               {req: &kvv1.CompareAndSwapRequest{Key: key, Expect: []byte("old"), Value: []byte("v")}},
 		"mismatch":           {req: &kvv1.CompareAndSwapRequest{Key: []byte("large"), Value: []byte("v")}},
 		"not the leader": {&kvv1.PutRequest{Key: key}, func(f *fakeReplica) {
-			f.fate = func(*kv.Command) error { return replica.ErrNotLeader }
+			f.failCommand = func(*kv.Command) error { return replica.ErrNotLeader }
 		}, false},
 		"overloaded": {&kvv1.DeleteRequest{Key: key}, func(f *fakeReplica) {
 			f.admit = func([]replica.Write) error { return fmt.Errorf("%w: 100 %%\nof it", replica.ErrOverloaded) }
@@ -70,31 +70,31 @@ func TestLoopAnswersAsTheLibrary(t *testing.T) {
 		"scan": {req: &kvv1.ScanRequest{}, cold: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var answers []string
-			for _, server := range []string{"grpc-go", GRPCServerLoop} {
-				for _, prepared := range []bool{false, true} {
+			var responses []string
+			for _, server := range []string{"grpc-go", grpcServerInline} {
+				for _, raw := range []bool{false, true} {
 					s, f := newTestService(t)
 					put(t, s, "k", "old")
 					put(t, s, "large", string(large))
 					if test.set != nil {
 						test.set(f)
 					}
-					hot := &counted{hotService: hotService{s}}
-					address := serveHot(t, server, hot)
+					service := &countingService{fastPathService: fastPathService{s}}
+					address := serveKV(t, server, service)
 					var client grpc.ClientConnInterface = dialPort(t, address)
-					if prepared {
+					if raw {
 						c := h2.NewClient(address, nil)
 						defer c.Close() //nolint:errcheck // always nil
 						client = c
 					}
 					method, resp := methodOf(test.req)
 					err := client.Invoke(testutil.Context(t), method, test.req, resp)
-					answers = append(answers, fmt.Sprint(prototext.Format(resp), prototext.Format(status.Convert(err).Proto())))
-					assert.Equal(t, server == GRPCServerLoop && !test.cold, hot.calls.Load() == 1, server)
+					responses = append(responses, fmt.Sprint(prototext.Format(resp), prototext.Format(status.Convert(err).Proto())))
+					assert.Equal(t, server == grpcServerInline && !test.cold, service.calls.Load() == 1, server)
 				}
 			}
-			for _, answer := range answers[1:] {
-				assert.Equal(t, strings.ReplaceAll(answers[0], "  ", " "), strings.ReplaceAll(answer, "  ", " "))
+			for _, response := range responses[1:] {
+				assert.Equal(t, strings.ReplaceAll(responses[0], "  ", " "), strings.ReplaceAll(response, "  ", " "))
 			}
 		})
 	}
@@ -102,7 +102,7 @@ func TestLoopAnswersAsTheLibrary(t *testing.T) {
 
 // methodOf returns the method for a request, with an empty response.
 func methodOf(req proto.Message) (method string, resp proto.Message) {
-	for method, m := range hotMethods {
+	for method, m := range fastPathMethods {
 		if m.request.ProtoReflect().Descriptor() == req.ProtoReflect().Descriptor() {
 			return method, m.response.ProtoReflect().New().Interface()
 		}
@@ -110,21 +110,21 @@ func methodOf(req proto.Message) (method string, resp proto.Message) {
 	return kvv1.KV_Scan_FullMethodName, &kvv1.ScanResponse{}
 }
 
-func serveHot(t *testing.T, server string, hot *counted) (address string) {
+func serveKV(t *testing.T, server string, service *countingService) (address string) {
 	t.Helper()
 	cfg := validConfig().Effective()
 	cfg.GRPCServer = server
 	lis, err := listen(t.Context(), "127.0.0.1:0")
 	require.NoError(t, err)
-	g := newClientServer(hot.life, cfg, nil, hot)
-	kvv1.RegisterKVServer(g, hot.kvService)
+	g := newClientServer(service.ctx, cfg, nil, service)
+	kvv1.RegisterKVServer(g, service.kvService)
 	go g.Serve(lis) //nolint:errcheck // ends with the server
 	t.Cleanup(g.Stop)
 	return lis.Addr().String()
 }
 
 // Calls that come together are submitted together. If one is refused, the others are not.
-func TestRefusedWriteLeavesItsNeighbours(t *testing.T) {
+func TestRejectedWriteDoesNotFailItsBatch(t *testing.T) {
 	s, f := newTestService(t)
 	var together atomic.Bool
 	f.admit = func(writes []replica.Write) error {
@@ -134,12 +134,12 @@ func TestRefusedWriteLeavesItsNeighbours(t *testing.T) {
 		together.Store(together.Load() || len(writes) > 1)
 		return replica.ErrFull
 	}
-	client := h2.NewClient(serveHot(t, GRPCServerLoop, &counted{hotService: hotService{s}}), nil)
+	client := h2.NewClient(serveKV(t, grpcServerInline, &countingService{fastPathService: fastPathService{s}}), nil)
 	defer client.Close() //nolint:errcheck // always nil
-	var callers sync.WaitGroup
+	var clients sync.WaitGroup
 	for i := range 32 {
 		key := []string{"bad", "good"}[min(i, 1)]
-		callers.Go(func() {
+		clients.Go(func() {
 			for last := false; !last; {
 				last = together.Load()
 				_, err := kvv1.NewKVClient(client).Put(t.Context(), &kvv1.PutRequest{Key: []byte(key)})
@@ -147,7 +147,7 @@ func TestRefusedWriteLeavesItsNeighbours(t *testing.T) {
 			}
 		})
 	}
-	callers.Wait()
+	clients.Wait()
 }
 
 // The memory of a get whose client has left serves a put next.
@@ -157,23 +157,23 @@ func TestAbandonedGet(t *testing.T) {
 	c := newCall(func() {})
 	for _, kind := range []kv.Kind{kv.KindGet, kv.KindPut} {
 		b.add(&c.job, kv.Command{Kind: kind, Key: []byte("k")}, 0)
-		b.begin(f)
+		b.submit(f)
 	}
-	r, err := c.take(s)
+	r, err := c.takeResult(s)
 	assert.NoError(t, err)
 	assert.False(t, r.Found, "the key existed before the put")
 }
 
 // With TLS the loop answers clients that the node admits, in their cluster.
-func TestLoopWithTLS(t *testing.T) {
+func TestFastPathWithTLS(t *testing.T) {
 	dir := t.TempDir()
-	m := startCluster(t, 1, func(o *Options) { withTLS(t, dir)(o); o.Config.GRPCServer = GRPCServerLoop })[0]
+	m := startCluster(t, 1, func(o *Options) { withTLS(t, dir)(o); o.Config.GRPCServer = grpcServerInline })[0]
 	client := kvv1.NewKVClient(dialAs(t, dir, auth.Identity{Name: "app"}, m.Addr()))
 	ctx := testutil.Context(t)
 	_, err := client.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	assert.NoError(t, err)
 	_, err = client.Put(dial.WithCluster(ctx, "1"), &kvv1.PutRequest{Key: []byte("k")})
-	failed(t, err, codes.Unavailable, no, "is in cluster")
+	requireStatus(t, err, codes.Unavailable, notApplied, "is in cluster")
 	_, err = kvv1.NewKVClient(dialPort(t, m.Addr())).Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	assert.Error(t, err, "plain text")
 }

@@ -13,13 +13,13 @@ type hotCall struct {
 	remote    *h2.Call
 	service   *kvService
 	forwarded proto.Message // the response, if the call was forwarded
-	room      *answer       // of a large response
+	room      *reservation  // of a large response
 }
 
 func newHotCall(remote *h2.Call) *hotCall {
 	c := &hotCall{remote: remote}
 	c.call = newCall(func() {
-		c.holdValue(&c.service.answers.swaps, &c.result, remote)
+		c.holdValue(&c.service.budget.swaps, &c.result, remote)
 		if c.err != nil && rejectedByFollower(c.err) {
 			go c.forward()
 			return
@@ -36,19 +36,19 @@ func (c *hotCall) forward() {
 	if !c.service.forwarder.permits(ctx) {
 		return
 	}
-	method := hotMethods[c.remote.Method]
+	method := fastPathMethods[c.remote.Method]
 	req := method.request.ProtoReflect().New().Interface()
 	if c.err = decode(c.remote.Request, req); c.err != nil {
 		return
 	}
 	c.key = nil // the response is complete, even for a get
-	if c.room, c.err = c.service.answers.take(ctx, expectedSize(req, c.service.store, nil)); c.err != nil {
+	if c.room, c.err = c.service.budget.acquire(ctx, expectedSize(req, c.service.store, nil)); c.err != nil {
 		return
 	}
 	c.forwarded = method.response.ProtoReflect().New().Interface()
 	c.err = c.service.forward(ctx, c.remote.Method, req, c.forwarded, (*kvService).operation)
 	size := int64(proto.Size(c.forwarded))
-	if c.room = c.service.answers.cover(ctx, c.room, size); c.room != nil {
-		c.room.start(size)
+	if c.room = c.service.budget.acquireNow(ctx, c.room, size); c.room != nil {
+		c.room.startSending(size)
 	}
 }

@@ -39,7 +39,7 @@ func newHTTPServer(n *Node, kv *kvService, cluster *clusterService) *http.Server
 	cluster = new(*cluster)
 	cluster.leaderWait = httpLeaderWait
 	mux := http.NewServeMux()
-	serveJSON(mux, kv.answers.bound(kvv1.KV_ServiceDesc, n.store, n.forwardedValues), kv)
+	serveJSON(mux, kv.budget.bound(kvv1.KV_ServiceDesc, n.store, n.forwardedValues), kv)
 	serveJSON(mux, &clusterv1.Cluster_ServiceDesc, cluster)
 	serveJSON(mux, &grpc_health_v1.Health_ServiceDesc, n.health)
 	all := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -59,15 +59,15 @@ func newHTTPServer(n *Node, kv *kvService, cluster *clusterService) *http.Server
 	})
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
-	return secureHTTP(n.certificate, n.cfg.ClientAuth == ClientAuthOff, &http.Server{
+	return secureHTTP(n.certificate, n.cfg.ClientAuth == clientAuthOff, &http.Server{
 		Protocols:         &protocols,
-		ReadHeaderTimeout: connectionTimeout,
+		ReadHeaderTimeout: handshakeTimeout,
 		IdleTimeout:       clientIdle,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return peer.NewContext(ctx, &peer.Peer{Addr: c.RemoteAddr()}) // as gRPC does
 		},
-		Handler: process.RejectCrossOrigin(n.knownHosts(n.httpListener), newIntake(n.cfg).bodies(int64(n.cfg.MaxRequest), all)),
+		Handler: process.RejectCrossOrigin(n.knownHosts(n.httpListener), newRequestLimiter(n.cfg).wrapHandler(int64(n.cfg.MaxRequestSize), all)),
 	})
 }
 
@@ -89,7 +89,7 @@ func readJSON(body io.Reader, req proto.Message) error {
 		err = protojson.Unmarshal(data, req)
 	}
 	if err != nil {
-		return translator{}.status(invalidf("the request is not valid: %v", err))
+		return errorTranslator{}.toStatus(invalidf("the request is not valid: %v", err))
 	}
 	return nil
 }
@@ -102,7 +102,7 @@ func writeResponse(w http.ResponseWriter, r *http.Request, resp any, err error) 
 		return
 	}
 	to := io.Writer(w)
-	if room, ok := resp.(*answer); ok {
+	if room, ok := resp.(*reservation); ok {
 		room.parts, resp = 1, room.message
 		defer room.sent(1)
 		to = io.MultiWriter(w, room)
@@ -118,7 +118,7 @@ func writeResponse(w http.ResponseWriter, r *http.Request, resp any, err error) 
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	out := bufio.NewWriterSize(to, answerPiece)
+	out := bufio.NewWriterSize(to, responseChunkSize)
 	for _, value := range taken {
 		before, after, _ := bytes.Cut(body, []byte(`"value":`)) // in a text, JSON would escape the quotes
 		_, _ = out.Write(before)
@@ -135,8 +135,8 @@ func writeResponse(w http.ResponseWriter, r *http.Request, resp any, err error) 
 }
 
 // valuesOf returns the values in an answer, in the order of their encoding.
-func valuesOf(answer any) (values []*[]byte) {
-	switch answer := answer.(type) {
+func valuesOf(response any) (values []*[]byte) {
+	switch answer := response.(type) {
 	case *kvv1.GetResponse:
 		return []*[]byte{&answer.Value}
 	case *kvv1.CompareAndSwapResponse:
@@ -164,9 +164,9 @@ func (n *Node) serveKey(w http.ResponseWriter, r *http.Request, kv *kvService, k
 	condition := slices.IndexFunc(conditions, func(name string) bool { return r.Header.Get(name) != "" })
 	switch reading := r.Method == http.MethodGet || r.Method == http.MethodHead; {
 	case r.URL.RawQuery != "", r.URL.ForceQuery: // ForceQuery: it ends with a question mark
-		writeError(w, r, kv.errors.status(invalidf("key: a question mark in it has to be written as %%3F")))
+		writeError(w, r, kv.errors.toStatus(invalidf("key: a question mark in it has to be written as %%3F")))
 	case condition >= 0 && !reading:
-		writeError(w, r, kv.errors.status(invalidf("header %s is not supported: for a conditional write use %s",
+		writeError(w, r, kv.errors.toStatus(invalidf("header %s is not supported: for a conditional write use %s",
 			conditions[condition], kvv1.KV_CompareAndSwap_FullMethodName)))
 	case reading:
 		if err := kv.serveValue(r.Context(), w, key); err != nil {
@@ -187,11 +187,11 @@ func (n *Node) serveKey(w http.ResponseWriter, r *http.Request, kv *kvService, k
 
 // serveValue responds with the value of a key, or returns a gRPC status.
 func (s *kvService) serveValue(ctx context.Context, w http.ResponseWriter, key []byte) error {
-	room, err := s.answers.take(ctx, int64(s.store.ValueSize(key)))
+	room, err := s.budget.acquire(ctx, int64(s.store.ValueSize(key)))
 	if err != nil {
-		return s.errors.status(err)
+		return s.errors.toStatus(err)
 	}
-	defer func() { room.leave() }()
+	defer func() { room.Release() }()
 	resp, err := s.Get(ctx, &kvv1.GetRequest{Key: key})
 	if err != nil {
 		return err
@@ -200,15 +200,15 @@ func (s *kvService) serveValue(ctx context.Context, w http.ResponseWriter, key [
 		return status.Error(codes.NotFound, "the key does not exist")
 	}
 	size := int64(len(resp.GetValue()))
-	if room = s.answers.cover(ctx, room, size); room != nil {
-		room.start(size)
+	if room = s.budget.acquireNow(ctx, room, size); room != nil {
+		room.startSending(size)
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
-	for piece := range slices.Chunk(resp.GetValue(), answerPiece) {
+	for piece := range slices.Chunk(resp.GetValue(), responseChunkSize) {
 		if _, err := w.Write(piece); err != nil {
 			break // the client has left
 		}
-		room.progress()
+		room.Progress()
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ import (
 
 // curl sends a body like `curl -X METHOD -d BODY`. It returns the status and the answer,
 // without spaces if it is JSON.
-func curl(ctx context.Context, t *testing.T, m *member, method, path, body string, header ...string) (int, string) {
+func curl(ctx context.Context, t *testing.T, m *testNode, method, path, body string, header ...string) (int, string) {
 	t.Helper()
 	return curlAddr(ctx, t, m.HTTPAddr(), method, path, body, header...)
 }
@@ -42,22 +42,22 @@ func curlAddr(ctx context.Context, t *testing.T, addr, method, path, body string
 		return 0, ""
 	}
 	defer resp.Body.Close() //nolint:errcheck // read to its end
-	answer, err := io.ReadAll(resp.Body)
+	response, err := io.ReadAll(resp.Body)
 	assert.NoError(t, err, "%s", path)
 	if resp.Header.Get("Content-Type") == "application/json" {
 		var fields any
-		assert.NoError(t, json.Unmarshal(answer, &fields), "%s answers %q", path, answer)
-		answer, _ = json.Marshal(fields) // as it came
+		assert.NoError(t, json.Unmarshal(response, &fields), "%s answers %q", path, response)
+		response, _ = json.Marshal(fields) // as it came
 	}
-	return resp.StatusCode, string(answer)
+	return resp.StatusCode, string(response)
 }
 
 func TestHTTP(t *testing.T) {
-	members := startCluster(t, 2, func(o *Options) { o.Config.HTTPAddr, o.Config.MaxRequest = "127.0.0.1:0", 4096 })
-	leader, others := leaderOf(t, members)
+	members := startCluster(t, 2, func(o *Options) { o.Config.HTTPAddr, o.Config.MaxRequestSize = "127.0.0.1:0", 4096 })
+	leader, others := waitForLeader(t, members)
 	ctx := testutil.Context(t)
 	for _, test := range []struct {
-		to                 *member
+		to                 *testNode
 		method, path, body string
 		status             int
 		want               []string // expected parts of the answer
@@ -102,16 +102,16 @@ func TestHTTP(t *testing.T) {
 		{leader, "POST", "/raftlab.cluster.v1.Cluster/Status", "{}", 200, []string{`"role":"ROLE_LEADER"`}},
 		{leader, "POST", "/grpc.health.v1.Health/Check", `{"service":"raftlab.kv.v1.KV"}`, 200, []string{`"status":"SERVING"`}},
 	} {
-		status, answer := curl(ctx, t, test.to, test.method, test.path, test.body)
-		assert.Equal(t, test.status, status, "%v %v %v %v", test.method, test.path, test.body, answer)
+		status, response := curl(ctx, t, test.to, test.method, test.path, test.body)
+		assert.Equal(t, test.status, status, "%v %v %v %v", test.method, test.path, test.body, response)
 		for _, part := range test.want {
-			assert.Contains(t, answer, part, "%v %v %v", test.method, test.path, test.body)
+			assert.Contains(t, response, part, "%v %v %v", test.method, test.path, test.body)
 		}
 	}
 	for _, header := range conditions {
-		status, answer := curl(ctx, t, leader, "PUT", "/v1/keys/k", "part", header, "*")
+		status, response := curl(ctx, t, leader, "PUT", "/v1/keys/k", "part", header, "*")
 		require.EqualValues(t, http.StatusBadRequest, status, "a put with %s: status %d", header, status)
-		require.Contains(t, answer, header, "a put with %s: status %d", header, status)
+		require.Contains(t, response, header, "a put with %s: status %d", header, status)
 	}
 	// All unary methods of the client port are available.
 	for _, service := range []grpc.ServiceDesc{kvv1.KV_ServiceDesc, clusterv1.Cluster_ServiceDesc} {
@@ -125,36 +125,36 @@ func TestHTTP(t *testing.T) {
 
 // Without a leader the status says that a client should try again.
 func TestHTTPWithoutALeader(t *testing.T) {
-	alone := start(t, 1, func(o *Options) { o.Config.HTTPAddr = "127.0.0.1:0" })
+	alone := startNode(t, 1, func(o *Options) { o.Config.HTTPAddr = "127.0.0.1:0" })
 	for _, method := range []string{http.MethodGet, http.MethodPut, http.MethodDelete} {
-		status, answer := curl(testutil.Context(t), t, alone, method, "/v1/keys/k", "")
+		status, response := curl(testutil.Context(t), t, alone, method, "/v1/keys/k", "")
 		assert.Equal(t, 503, status, "%s without a leader", method)
-		assert.Contains(t, answer, no.String(), "%s without a leader", method)
+		assert.Contains(t, response, notApplied.String(), "%s without a leader", method)
 	}
 }
 
 // If the node stops while a put waits for the disk, the put is still answered.
-func TestStopAnswersHTTP(t *testing.T) {
+func TestStopDrainsHTTPRequests(t *testing.T) {
 	var slow atomic.Bool
-	goOn := make(chan struct{})
+	resume := make(chan struct{})
 	disk := storagetest.New()
 	disk.Before = func(op storagetest.Op) error {
 		if op.Kind == "sync" && slow.Load() {
-			<-goOn
+			<-resume
 		}
 		return nil
 	}
-	m := start(t, 1, func(o *Options) {
+	m := startNode(t, 1, func(o *Options) {
 		o.FS, o.Config.Storage, o.Config.DataDir, o.Config.HTTPAddr = disk, StorageWAL, nodeDir, "127.0.0.1:0"
 	})
 	ctx := testutil.Context(t)
 	_, err := m.cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.NoError(t, err)
 	slow.Store(true)
-	answered := make(chan string)
+	responded := make(chan string)
 	go func() {
-		_, answer := curl(ctx, t, m, "PUT", "/v1/keys/k", "v")
-		answered <- answer
+		_, response := curl(ctx, t, m, "PUT", "/v1/keys/k", "v")
+		responded <- response
 	}()
 	testutil.Eventually(t, "the put is under way", func() bool {
 		st, err := m.Replica().Status(ctx)
@@ -166,9 +166,9 @@ func TestStopAnswersHTTP(t *testing.T) {
 		_, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k")})
 		return err != nil
 	})
-	close(goOn)
-	answer := <-answered
-	assert.Contains(t, answer, `"version":"1"`, "the put got %s", answer)
+	close(resume)
+	response := <-responded
+	assert.Contains(t, response, `"version":"1"`, "the put got %s", response)
 	assert.NoError(t, <-stopped)
 }
 
@@ -182,13 +182,13 @@ func TestHTTPWritesFindTheLeader(t *testing.T) {
 		secure(o)
 		o.Config.HTTPAddr = "127.0.0.1:0"
 	})
-	ctx, web := testutil.Context(t), webClient(certify(t, dir, aClient))
-	leader, others := leaderOf(t, members)
+	ctx, httpClient := testutil.Context(t), newHTTPSClient(issueCertificate(t, dir, clientIdentity))
+	leader, others := waitForLeader(t, members)
 	for range 2 {
 		for _, m := range others {
 			status := http.StatusServiceUnavailable
 			for status == http.StatusServiceUnavailable { // a leader that was lost during the write
-				status = post(ctx, t, web, "https://"+m.HTTPAddr()+kvv1.KV_OpenSession_FullMethodName)
+				status = post(ctx, t, httpClient, "https://"+m.HTTPAddr()+kvv1.KV_OpenSession_FullMethodName)
 			}
 			assert.Equal(t, http.StatusOK, status, m.ID())
 		}
@@ -201,7 +201,7 @@ func TestHTTPWritesFindTheLeader(t *testing.T) {
 // A write that comes while the node joins, and knows no member yet, doesn't spoil later ones.
 func TestHTTPWriteDuringJoin(t *testing.T) {
 	ctx, first := testutil.Context(t), startCluster(t, 1, nil)[0]
-	joins := start(t, 2, func(o *Options) { o.Config.HTTPAddr = "127.0.0.1:0" })
+	joins := startNode(t, 2, func(o *Options) { o.Config.HTTPAddr = "127.0.0.1:0" })
 	early, _ := curl(ctx, t, joins, http.MethodPut, "/v1/keys/a", "b")
 	require.Equal(t, http.StatusServiceUnavailable, early)
 	_, err := newClient(t, false, first.Addr()).AddLearner(ctx, joins.ID(), joins.Addr())
@@ -213,15 +213,15 @@ func TestHTTPWriteDuringJoin(t *testing.T) {
 }
 
 // Web pages of others can't use the ports without TLS, even if they point their own host name here.
-func TestWebsitesAreRefused(t *testing.T) {
-	m := start(t, 1, func(o *Options) {
+func TestCrossSiteRequestsAreRejected(t *testing.T) {
+	m := startNode(t, 1, func(o *Options) {
 		o.Config.HTTPAddr, o.Config.DebugAddr, o.Config.Advertise = "127.0.0.1:0", "127.0.0.1:0", "DB1.example.org:21001"
 	})
-	open := start(t, 2, func(o *Options) {
+	open := startNode(t, 2, func(o *Options) {
 		o.Config.HTTPAddr, o.Config.Insecure, o.Config.Advertise = "0.0.0.0:0", true, "127.0.0.1:21001"
 	})
 	ctx := testutil.Context(t)
-	refused := func(addr, method string, header ...string) bool {
+	rejected := func(addr, method string, header ...string) bool {
 		status, _ := curlAddr(ctx, t, addr, method, metricsPath, "", header...)
 		return status == http.StatusForbidden
 	}
@@ -231,10 +231,10 @@ func TestWebsitesAreRefused(t *testing.T) {
 		"localhost": {}, "LOCALHOST:80": {}, "127.0.0.1:1": {}, "[::1]:80": {}, "[::1]": {}, "192.0.2.1": {}, "[fe80::1%25eth0]:80": {},
 		"raftkv:24001": {true, false}, "raftkv.default.svc": {true, false}, "raftkv-1.raftkv.default.svc.cluster.local:24001": {true, false},
 	} {
-		got := refused(m.HTTPAddr(), "GET", "Host", host)
+		got := rejected(m.HTTPAddr(), "GET", "Host", host)
 		assert.Equal(t, want.local, got, "HTTP port, host %s: refused is %v", host, got)
-		assert.Equal(t, want.local, refused(m.DebugAddr(), "GET", "Host", host), "debug port, host %s", host)
-		assert.Equal(t, want.open, refused(strings.Replace(open.HTTPAddr(), "[::]", "127.0.0.1", 1), "GET", "Host", host), "HTTP port on all interfaces, host %s", host)
+		assert.Equal(t, want.local, rejected(m.DebugAddr(), "GET", "Host", host), "debug port, host %s", host)
+		assert.Equal(t, want.open, rejected(strings.Replace(open.HTTPAddr(), "[::]", "127.0.0.1", 1), "GET", "Host", host), "HTTP port on all interfaces, host %s", host)
 	}
 	for _, addr := range []string{m.HTTPAddr(), m.DebugAddr()} {
 		for _, c := range []struct {
@@ -248,7 +248,7 @@ func TestWebsitesAreRefused(t *testing.T) {
 			{false, "GET", []string{"Sec-Fetch-Site", "cross-site", "Sec-Fetch-Dest", "document"}},
 			{false, "GET", []string{"Sec-Fetch-Site", "none"}},
 		} {
-			got := refused(addr, c.method, c.header...)
+			got := rejected(addr, c.method, c.header...)
 			assert.Equal(t, c.want, got, "%s %s %v: refused is %v", addr, c.method, c.header, got)
 		}
 	}

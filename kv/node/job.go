@@ -68,8 +68,8 @@ func (b *batch) add(j *job, command kv.Command, c kvv1.Consistency) {
 	}
 }
 
-// begin passes all jobs to the replica, and empties the batch.
-func (b *batch) begin(r consensus) {
+// submit passes all jobs to the replica, and empties the batch.
+func (b *batch) submit(r consensus) {
 	if len(b.writes) > 0 {
 		submit(r, b.writes)
 		clear(b.writes)
@@ -111,8 +111,8 @@ func submit(r consensus, writes []replica.Write) {
 
 // holdValue moves a large value from the result of a compare-and-swap into swaps. That is for results that have no room
 // yet. life returns a context that ends when nobody wants the response any more.
-func (j *job) holdValue(swaps *swapValues, r *kv.Result, life interface{ Context() context.Context }) {
-	if len(r.Value) > copiedValue && j.swapKey != nil {
+func (j *job) holdValue(swaps *swapValueCache, r *kv.Result, life interface{ Context() context.Context }) {
+	if len(r.Value) > maxCopiedValueSize && j.swapKey != nil {
 		j.held = swaps.hold(life.Context(), j.swapKey, r)
 	}
 	j.swapKey = nil
@@ -132,7 +132,7 @@ func (j *job) valueSize(store *kv.Store) int64 {
 // Done implements replica.Waiter.
 func (j *job) Done(_ int, result kv.Result, err error) {
 	if result.Refusal != 0 {
-		err = refusals[result.Refusal]
+		err = sessionErrors[result.Refusal]
 	}
 	j.done(result, err)
 }
@@ -175,13 +175,13 @@ func newCall(done func()) *call {
 	return c
 }
 
-// take returns the result, once the job is done, and forgets it.
-func (c *call) take(s *kvService) (kv.Result, error) {
+// takeResult returns the result, once the job is done, and forgets it.
+func (c *call) takeResult(s *kvService) (kv.Result, error) {
 	result, key := c.result, c.key
 	c.result, c.key = kv.Result{}, nil
 	if c.err == nil && key != nil {
 		result = s.get(key)
-		s.gets.Record(int64(time.Since(c.arrived)))
+		s.getLatency.Record(int64(time.Since(c.arrived)))
 	}
 	if c.held != nil {
 		result.Value, result.ValueOmitted = c.held.reclaim(s.store)
@@ -199,14 +199,14 @@ func (s *kvService) do(ctx context.Context, command kv.Command, c kvv1.Consisten
 	done := make(chan struct{})
 	x := newCall(func() { close(done) })
 	b.add(&x.job, command, c)
-	b.begin(s.replica)
+	b.submit(s.replica)
 	select {
 	case <-done:
-		return x.take(s)
+		return x.takeResult(s)
 	case <-ctx.Done():
 		if command.Kind == kv.KindGet {
 			return kv.Result{}, ctx.Err()
 		}
-		return kv.Result{}, interrupted(ctx.Err(), noteWrite)
+		return kv.Result{}, interruptedError(ctx.Err(), writeMayApply)
 	}
 }

@@ -42,26 +42,26 @@ func chooseID(cfg Config, fs storage.FS) (id uint64, err error) {
 func (n *Node) join() error {
 	switch {
 	case n.cfg.Join == "":
-	case n.cluster() == 0:
+	case n.clusterID() == 0:
 		return n.seek()
 	case n.replica.Leader() == n.ID():
-		return n.arrangeVotes(n.departed)
+		return n.reconcileVoters(n.hasDeparted)
 	}
 	return nil
 }
 
 const (
-	absence   = 10 * time.Second // of a voter, before it can lose its vote
-	departure = 10 * time.Minute // of a learner, before it can be removed: by then its log is old
+	absence             = 10 * time.Second // of a voter, before it can lose its vote
+	learnerRemovalDelay = 10 * time.Minute // of a learner, before it can be removed: by then its log is old
 )
 
-// departed reports whether a silent learner is gone for good: its host name no longer exists, like that of a
+// hasDeparted reports whether a silent learner is gone for good: its host name no longer exists, like that of a
 // pod after the cluster was made smaller.
-func (n *Node) departed(address string, silent time.Duration) bool {
-	if silent < departure {
+func (n *Node) hasDeparted(address string, silent time.Duration) bool {
+	if silent < learnerRemovalDelay {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(n.life, memberInterval/4)
+	ctx, cancel := context.WithTimeout(n.life, membershipCheckInterval/4)
 	defer cancel()
 	name, _, _ := net.SplitHostPort(address)
 	_, err := net.DefaultResolver.LookupHost(ctx, name)
@@ -69,11 +69,11 @@ func (n *Node) departed(address string, silent time.Duration) bool {
 	return ok && problem.IsNotFound
 }
 
-// arrangeVotes gives learners a vote that have caught up, and takes it from voters that are gone. It removes
+// reconcileVoters gives learners a vote that have caught up, and takes it from voters that are gone. It removes
 // learners that have departed.
-func (n *Node) arrangeVotes(departed func(address string, silent time.Duration) bool) error {
+func (n *Node) reconcileVoters(departed func(address string, silent time.Duration) bool) error {
 	// A learner that has not caught up must not hold up other changes.
-	ctx, cancel := context.WithTimeout(n.life, memberInterval/4)
+	ctx, cancel := context.WithTimeout(n.life, membershipCheckInterval/4)
 	defer cancel()
 	status, err := n.replica.Status(ctx)
 	since := n.leadsSince.Load() // it heard the other voters since then
@@ -97,7 +97,7 @@ func (n *Node) arrangeVotes(departed func(address string, silent time.Duration) 
 			gone = append(gone, p.ID)
 		}
 	}
-	if needless := needlessVoters(len(voters), gone); len(needless) > 0 && err == nil {
+	if needless := votersToDemote(len(voters), gone); len(needless) > 0 && err == nil {
 		n.log.Warn("voters are gone, and become learners until they return", "nodes", needless)
 		left := slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool { return slices.Contains(needless, id) })
 		_, err = n.replica.ChangeMembership(ctx, replica.SetVoters(left, true))
@@ -105,9 +105,9 @@ func (n *Node) arrangeVotes(departed func(address string, silent time.Duration) 
 	return err
 }
 
-// needlessVoters returns those of the lost voters without which a cluster survives more failures: an odd
+// votersToDemote returns those of the lost voters without which a cluster survives more failures: an odd
 // number is left. Five voters of which two are gone don't survive another failure, three do.
-func needlessVoters(voters int, gone []uint64) []uint64 {
+func votersToDemote(voters int, gone []uint64) []uint64 {
 	if (voters-len(gone))%2 == 0 && len(gone) > 0 {
 		gone = gone[1:]
 	}
@@ -117,19 +117,19 @@ func needlessVoters(voters int, gone []uint64) []uint64 {
 // seek joins the cluster that a first member has. If none has one, the first of them makes one in which
 // all vote, so no node ever leads alone. All must have answered: one that is down may have the data.
 func (n *Node) seek() error {
-	first := n.cfg.firstMembers()
-	answers, problems := make([]*clusterv1.DescribeResponse, len(first)), make([]error, len(first))
+	first := n.cfg.initialMembers()
+	responses, problems := make([]*clusterv1.DescribeResponse, len(first)), make([]error, len(first))
 	var asked sync.WaitGroup
 	for i, address := range first {
 		asked.Go(func() { // a lost machine must not delay the others' answers
 			ctx, cancel := context.WithTimeout(n.life, memberTimeout)
 			defer cancel()
-			answers[i], problems[i] = askNode(ctx, n, 0, address, clusterv1.ClusterClient.Describe, &clusterv1.DescribeRequest{})
+			responses[i], problems[i] = askNode(ctx, n, 0, address, clusterv1.ClusterClient.Describe, &clusterv1.DescribeRequest{})
 		})
 	}
 	asked.Wait()
 	n.awaited.Store(new(string))
-	for i, there := range answers {
+	for i, there := range responses {
 		if there.GetClusterId() != 0 {
 			if err := transport.CheckProtocolVersion(there.GetNode().GetId(), there.GetProtocol()); err != nil {
 				peerHandler{n: n}.ReportRejected(err)
@@ -139,7 +139,7 @@ func (n *Node) seek() error {
 		}
 	}
 	members := make(map[uint64]*kvv1.Member)
-	for i, there := range answers {
+	for i, there := range responses {
 		id, problem := there.GetNode().GetId(), ""
 		another := transport.CheckProtocolVersion(id, there.GetProtocol())
 		switch {
@@ -159,7 +159,7 @@ func (n *Node) seek() error {
 		}
 		members[id] = there.GetNode()
 	}
-	if answers[0].GetNode().GetId() != n.ID() {
+	if responses[0].GetNode().GetId() != n.ID() {
 		return nil // that node makes the cluster
 	}
 	byID := func(a, b *kvv1.Member) int { return cmp.Compare(a.GetId(), b.GetId()) }
@@ -180,8 +180,8 @@ func (n *Node) addTo(ctx context.Context, address string) error {
 	return err
 }
 
-// firstMembers returns the addresses in the setting join, in order and in one spelling.
-func (c Config) firstMembers() (addresses []string) {
+// initialMembers returns the addresses in the setting join, in order and in one spelling.
+func (c Config) initialMembers() (addresses []string) {
 	for all := range strings.SplitSeq(c.Join, ",") {
 		for _, address := range expand(strings.TrimSpace(all)) {
 			if host, port, err := net.SplitHostPort(address); err == nil {
@@ -215,9 +215,9 @@ func plainAddress(host, port string) string {
 	return net.JoinHostPort(strings.ToLower(host), port)
 }
 
-// replace removes the member that had the address of a new one, which has lost its data. A member
+// removeReplacedMember removes the member that had the address of a new one, which has lost its data. A member
 // that moves replaces nobody: the other one may have moved too.
-func (n *Node) replace(ctx context.Context, m *kvv1.Membership, added *kvv1.Member) error {
+func (n *Node) removeReplacedMember(ctx context.Context, m *kvv1.Membership, added *kvv1.Member) error {
 	lost := slices.IndexFunc(m.GetNodes(), func(old *kvv1.Member) bool {
 		return old.GetAddress() == added.GetAddress() && old.GetId() != added.GetId() && old.GetId() != n.ID()
 	})

@@ -21,12 +21,12 @@ import (
 	"raftlab/transport"
 )
 
-// network has the listeners of nodes by the addresses that they announce.
-type network struct{ listeners sync.Map }
+// fakeNetwork has the listeners of nodes by the addresses that they announce.
+type fakeNetwork struct{ listeners sync.Map }
 
 // join sets up a node that announces an address and joins others. As behind many routers, it can't reach
 // its own address.
-func (w *network) join(t *testing.T, address, join string) func(*Options) {
+func (w *fakeNetwork) join(t *testing.T, address, join string) func(*Options) {
 	return func(o *Options) {
 		l := testutil.Listen(t)
 		w.listeners.Store(address, l.Addr().String())
@@ -49,15 +49,15 @@ func TestJoin(t *testing.T) {
 		places[0]: "127.0.0.12:1,127.0.0.13:1, 127.0.0.11:1", places[1]: "127.0.0.12:1,127.0.0.11:1,127.0.0.13:1",
 		places[2]: "127.0.0.13:1 ,127.0.0.11:1,127.0.0.12:1",
 	}
-	w := new(network)
-	begin := func(place string) *member { return start(t, 0, w.join(t, place, orders[place])) }
+	w := new(fakeNetwork)
+	begin := func(place string) *testNode { return startNode(t, 0, w.join(t, place, orders[place])) }
 	ctx := testutil.Context(t)
-	members := []*member{begin(places[0]), begin(places[1])}
+	members := []*testNode{begin(places[0]), begin(places[1])}
 	for _, m := range members {
 		require.ErrorContains(t, m.join(), places[2]+" may have a cluster")
 		_, err := m.cluster.Init(ctx, &clusterv1.InitRequest{})
 		require.ErrorContains(t, err, "makes a cluster with the others")
-		require.Zero(t, m.Node.cluster())
+		require.Zero(t, m.Node.clusterID())
 	}
 	members = append(members, begin(places[2]))
 	vote := func() {
@@ -71,7 +71,7 @@ func TestJoin(t *testing.T) {
 			for _, m := range members {
 				_ = m.join() // instead of waiting for the ticker
 			}
-			return !slices.ContainsFunc(members, func(m *member) bool {
+			return !slices.ContainsFunc(members, func(m *testNode) bool {
 				is := m.Replica().Membership()
 				return !slices.Equal(is.GetVoters(), ids) || len(is.GetNodes()) != len(ids) || len(is.GetVotersOutgoing()) != 0
 			})
@@ -79,12 +79,12 @@ func TestJoin(t *testing.T) {
 	}
 	vote()
 	cluster := members[0].Replica().Membership().GetClusterId()
-	leader, others := leaderOf(t, members)
+	leader, others := waitForLeader(t, members)
 	_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})
 	require.NoError(t, err)
 	moved := proto.CloneOf(others[0].self) // to the address of a member that may have moved too
 	moved.Address = others[1].Addr()
-	assert.NoError(t, leader.replace(ctx, leader.Replica().Membership(), moved))
+	assert.NoError(t, leader.removeReplacedMember(ctx, leader.Replica().Membership(), moved))
 	lost := members[0].ID()
 	stopNode(t, members[0].Node)
 	members[0] = begin(places[0])
@@ -107,22 +107,22 @@ func TestJoin(t *testing.T) {
 	}
 	for _, m := range members[:2] {
 		assert.Error(t, m.join(), m.ID())
-		assert.Zero(t, m.Node.cluster())
+		assert.Zero(t, m.Node.clusterID())
 	}
 }
 
 // A node that departed is removed, as after the cluster was made smaller. When it returns with its old data,
 // it leaves that behind and joins under a new id.
 func TestRemovedNodeJoinsAgain(t *testing.T) {
-	w, dir, join := new(network), t.TempDir(), "node{1..3}:1"
-	begin := func(i int) *member {
-		return start(t, 0, func(o *Options) {
+	w, dir, join := new(fakeNetwork), t.TempDir(), "node{1..3}:1"
+	begin := func(i int) *testNode {
+		return startNode(t, 0, func(o *Options) {
 			w.join(t, fmt.Sprintf("node%d:1", i), join)(o)
-			durable(filepath.Join(dir, fmt.Sprint(i)), 64<<20)(o)
+			withWAL(filepath.Join(dir, fmt.Sprint(i)), 64<<20)(o)
 		})
 	}
-	members := []*member{begin(1), begin(2), begin(3)}
-	leader, _ := leaderOf(t, members)
+	members := []*testNode{begin(1), begin(2), begin(3)}
+	leader, _ := waitForLeader(t, members)
 	voters := leader.Replica().Membership().GetVoters()
 	four := begin(4) // finds the cluster, though the others' join doesn't name it
 	votes := func(id uint64) func() bool {
@@ -131,49 +131,49 @@ func TestRemovedNodeJoinsAgain(t *testing.T) {
 	testutil.Eventually(t, "the fourth votes", votes(four.ID()))
 	stopNode(t, four.Node)
 	testutil.Eventually(t, "it is a silent learner", func() bool {
-		leader, _ = leaderOf(t, members)
+		leader, _ = waitForLeader(t, members)
 		_, err := leader.cluster.ChangeMembership(testutil.Context(t), &clusterv1.ChangeMembershipRequest{Voters: voters, Retain: true})
 		status, _ := leader.Replica().Status(t.Context())
 		return err == nil && !slices.ContainsFunc(status.Progress, func(p replica.Progress) bool { return p.ID == four.ID() && p.RecentActive })
 	})
-	assert.False(t, leader.departed("node4:1", departure-1), "it may return")
-	assert.False(t, leader.departed(four.PeerAddr(), departure), "an IP address has no name that could end")
+	assert.False(t, leader.hasDeparted("node4:1", learnerRemovalDelay-1), "it may return")
+	assert.False(t, leader.hasDeparted(four.PeerAddr(), learnerRemovalDelay), "an IP address has no name that could end")
 	testutil.Eventually(t, "it is removed", func() bool {
 		for _, m := range members {
-			_ = m.arrangeVotes(func(address string, _ time.Duration) bool { return address == four.Addr() })
+			_ = m.reconcileVoters(func(address string, _ time.Duration) bool { return address == four.Addr() })
 		}
 		return slices.Contains(leader.Replica().Membership().GetRemovedIds(), four.ID())
 	})
 	again := begin(4)
 	require.Equal(t, four.ID(), again.ID())
-	require.ErrorIs(t, ends(t, again.Node), ErrRemoved)
+	require.ErrorIs(t, waitForExit(t, again.Node), ErrRemoved)
 	again = begin(4)
 	require.NotEqual(t, four.ID(), again.ID())
 	testutil.Eventually(t, "it votes again", votes(again.ID()))
 }
 
 // Whatever their number, no member leads without a majority of all.
-func TestNoFirstMemberLeadsAlone(t *testing.T) {
+func TestBootstrapIncludesAllInitialMembers(t *testing.T) {
 	for _, number := range []int{1, 2, 4, 5} {
-		w, members, join := new(network), []*member{}, fmt.Sprintf("NODE{1..%d}:1", number)
+		w, members, join := new(fakeNetwork), []*testNode{}, fmt.Sprintf("NODE{1..%d}:1", number)
 		for i := range number {
-			members = append(members, start(t, uint64(9-i), w.join(t, fmt.Sprintf("node%d:1", i+1), join)))
+			members = append(members, startNode(t, uint64(9-i), w.join(t, fmt.Sprintf("node%d:1", i+1), join)))
 		}
-		leader, others := leaderOf(t, members)
+		leader, others := waitForLeader(t, members)
 		assert.Len(t, leader.Replica().Membership().GetVoters(), number)
 		first, err := leader.Replica().Status(testutil.Context(t))
 		require.NoError(t, err)
 		assert.GreaterOrEqual(t, first.Commit, uint64(number), "its log begins with all members")
 		for _, m := range others {
-			testutil.Eventually(t, "all are in one cluster", func() bool { return m.Node.cluster() == leader.Node.cluster() })
+			testutil.Eventually(t, "all are in one cluster", func() bool { return m.Node.clusterID() == leader.Node.clusterID() })
 		}
 	}
 }
 
 // Mistakes in the setting join are told, and no cluster forms.
-func TestDifferentFirstMembers(t *testing.T) {
-	w := new(network)
-	first := start(t, 1, w.join(t, "a:1", "a:1,b:1"))
+func TestMismatchedJoinSettings(t *testing.T) {
+	w := new(fakeNetwork)
+	first := startNode(t, 1, w.join(t, "a:1", "a:1,b:1"))
 	for join, want := range map[string]string{
 		"b:1,c:1": `b:1 has join "b:1,c:1", and this node "a:1,b:1": give all the same`,
 		"":        `b:1 has join "", and this node "a:1,b:1"`,
@@ -183,30 +183,30 @@ func TestDifferentFirstMembers(t *testing.T) {
 		if join == "b:1,a:1" {
 			id = 1
 		}
-		other := start(t, id, w.join(t, "b:1", join))
+		other := startNode(t, id, w.join(t, "b:1", join))
 		require.ErrorContains(t, first.join(), want)
 		status, err := first.cluster.Status(testutil.Context(t), &clusterv1.StatusRequest{})
 		require.NoError(t, err)
 		require.Contains(t, status.GetJoinWaitReason(), want)
-		require.Zero(t, first.Node.cluster())
+		require.Zero(t, first.Node.clusterID())
 		stopNode(t, other.Node)
 	}
 }
 
 // Votes of nodes that are gone are taken if fewer failures could then stop the cluster.
-func TestNeedlessVoters(t *testing.T) {
+func TestVotersToDemote(t *testing.T) {
 	for _, test := range []struct{ voters, gone, needless int }{{3, 0, 0}, {3, 1, 0}, {4, 1, 1}, {5, 1, 0}, {5, 2, 2}, {6, 2, 1}, {7, 3, 2}} {
-		assert.Len(t, needlessVoters(test.voters, make([]uint64, test.gone)), test.needless, test)
+		assert.Len(t, votersToDemote(test.voters, make([]uint64, test.gone)), test.needless, test)
 	}
 }
 
 // Two clusters add the same new node at once. It joins one, and its log has nothing of the other.
-func TestLogOfOneCluster(t *testing.T) {
+func TestConcurrentAddByTwoClusters(t *testing.T) {
 	for range 10 {
 		ctx := testutil.Context(t)
-		a, b, fresh := startCluster(t, 1, nil)[0], startCluster(t, 1, nil)[0], start(t, 2, nil)
+		a, b, fresh := startCluster(t, 1, nil)[0], startCluster(t, 1, nil)[0], startNode(t, 2, nil)
 		var added sync.WaitGroup
-		for _, m := range []*member{a, b} {
+		for _, m := range []*testNode{a, b} {
 			_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte(m.Addr())})
 			require.NoError(t, err)
 			added.Go(func() { _, _ = m.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: fresh.Addr()}) })
@@ -214,10 +214,10 @@ func TestLogOfOneCluster(t *testing.T) {
 		added.Wait()
 		testutil.Eventually(t, "it has a key", func() bool { return fresh.Store().State().Keys > 0 })
 		own, other := a, b
-		if fresh.Node.cluster() == b.Node.cluster() {
+		if fresh.Node.clusterID() == b.Node.clusterID() {
 			own, other = b, a
 		}
-		for _, m := range []*member{own, other} {
+		for _, m := range []*testNode{own, other} {
 			_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("after")})
 			require.NoError(t, err)
 		}
@@ -228,19 +228,19 @@ func TestLogOfOneCluster(t *testing.T) {
 }
 
 // A node is of the cluster whose log begins in it, even if its folder has no more than that when it is killed.
-func TestNodeOfOneCluster(t *testing.T) {
-	for _, set := range []func(*Options){nil, durable(t.TempDir(), 64<<20)} {
-		n := start(t, 2, set).Node
-		require.NoError(t, n.inCluster(7, true, func() { assert.True(t, n.disk == nil || n.disk.ClusterID() == 7) }))
-		assert.ErrorContains(t, n.inCluster(8, true, func() { t.Error("it took the log of another") }), "has joined cluster 0000000000000007")
+func TestFirstEntryBindsNodeToCluster(t *testing.T) {
+	for _, set := range []func(*Options){nil, withWAL(t.TempDir(), 64<<20)} {
+		n := startNode(t, 2, set).Node
+		require.NoError(t, n.runInCluster(7, true, func() { assert.True(t, n.disk == nil || n.disk.ClusterID() == 7) }))
+		assert.ErrorContains(t, n.runInCluster(8, true, func() { t.Error("it took the log of another") }), "has joined cluster 0000000000000007")
 	}
 }
 
 // While a new node catches up, others can be added: it gets its vote later.
-func TestSlowLearnerHoldsUpNobody(t *testing.T) {
+func TestSlowLearnerDoesNotBlockChanges(t *testing.T) {
 	testutil.SkipIfShort(t)
-	w := new(network)
-	leader, _ := leaderOf(t, []*member{start(t, 1, w.join(t, "a:1", "a:1"))})
+	w := new(fakeNetwork)
+	leader, _ := waitForLeader(t, []*testNode{startNode(t, 1, w.join(t, "a:1", "a:1"))})
 	ctx := testutil.Context(t)
 	for i := range 1000 {
 		_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: fmt.Append(nil, i), Value: make([]byte, 1000)})
@@ -249,22 +249,22 @@ func TestSlowLearnerHoldsUpNobody(t *testing.T) {
 	require.NoError(t, leader.SetFaults(nil, transport.Faults{Bandwidth: 10_000})) // it takes 100 s
 	for id := uint64(2); id <= 3; id++ {
 		address := fmt.Sprintf("node%d:1", id)
-		start(t, id, w.join(t, address, ""))
+		startNode(t, id, w.join(t, address, ""))
 		testutil.Eventually(t, "it is added", func() bool {
 			_, err := leader.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: id, Address: address})
 			return err == nil
 		})
-		time.Sleep(2 * memberInterval) // the leader tries to give it a vote
+		time.Sleep(2 * membershipCheckInterval) // the leader tries to give it a vote
 	}
 	require.NoError(t, leader.SetFaults(nil, transport.Faults{})) // or connections would take seconds to close
 }
 
 // A node without an id has that of its data folder.
-func TestIDOfTheFolder(t *testing.T) {
+func TestIDComesFromDataDir(t *testing.T) {
 	dir := t.TempDir()
-	begin := func() *member {
-		return start(t, 0, func(o *Options) {
-			durable(dir, 64<<20)(o)
+	begin := func() *testNode {
+		return startNode(t, 0, func(o *Options) {
+			withWAL(dir, 64<<20)(o)
 			o.Config.Advertise, o.Config.Join = "127.0.0.1:1", "127.0.0.1:1"
 		})
 	}
@@ -278,7 +278,7 @@ func TestIDOfTheFolder(t *testing.T) {
 // The address of a pod needs brackets only with IPv6. A manifest writes them always.
 func TestAdvertisedWithoutNeedlessBrackets(t *testing.T) {
 	for value, want := range map[string]string{"[10.0.0.1]:21001": "10.0.0.1:21001", "[fd00::1]:21001": "[fd00::1]:21001"} {
-		got, err := advertised("addr", "", "advertise", value, nil)
+		got, err := advertisedAddress("addr", "", "advertise", value, nil)
 		require.Equal(t, want, got, "%s becomes %s", value, got)
 		require.NoError(t, err, "%s becomes %s", value, got)
 	}

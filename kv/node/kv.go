@@ -17,17 +17,17 @@ import (
 type kvService struct {
 	kvv1.UnimplementedKVServer
 
-	store       *kv.Store
-	replica     consensus
-	errors      translator
-	pins        *pins
-	answers     *answers
-	gets        *metric.Histogram
-	maxPage     int             // maximum number of keys per page of Scan
-	maxResponse int             // max-request-size: bytes of a request, and of values in an answer to several operations
-	life        context.Context // ends when open streams must end
-	forwarder   *forwarder
-	leaderWait  time.Duration // how long a write waits for a leader that it can be forwarded to
+	store           *kv.Store
+	replica         consensus
+	errors          errorTranslator
+	pins            *pinnedViews
+	budget          *responseBudget
+	getLatency      *metric.Histogram
+	maxPageKeys     int             // maximum number of keys per page of Scan
+	maxResponseSize int             // max-request-size: bytes of a request, and of values in an answer to several operations
+	ctx             context.Context // ends when open streams must end
+	forwarder       *forwarder
+	leaderWait      time.Duration // how long a write waits for a leader that it can be forwarded to
 }
 
 // unary answers a request for one operation by an R.
@@ -37,7 +37,7 @@ func unary[R any, P interface {
 }](ctx context.Context, s *kvService, method string, req proto.Message) (P, error) {
 	resp := P(new(R))
 	if err := s.serve(ctx, method, req, resp, (*kvService).operation); err != nil {
-		return nil, s.errors.status(err)
+		return nil, s.errors.toStatus(err)
 	}
 	return resp, nil
 }
@@ -113,7 +113,7 @@ func (s *kvService) CompareAndSwap(
 func (s *kvService) Batch(ctx context.Context, req *kvv1.BatchRequest) (*kvv1.BatchResponse, error) {
 	resp := &kvv1.BatchResponse{}
 	if err := s.serve(ctx, kvv1.KV_Batch_FullMethodName, req, resp, (*kvService).batch); err != nil {
-		return nil, s.errors.status(err)
+		return nil, s.errors.toStatus(err)
 	}
 	return resp, nil
 }
@@ -143,7 +143,7 @@ func (s *kvService) batch(ctx context.Context, request, response proto.Message) 
 		fillResult(&slab[i], &r.Steps[i])
 		resp.Results[i] = &slab[i]
 	}
-	s.errors.limitValues(resp.Results, s.maxResponse)
+	s.errors.limitValues(resp.Results, s.maxResponseSize)
 	return nil
 }
 
@@ -151,7 +151,7 @@ func (s *kvService) batch(ctx context.Context, request, response proto.Message) 
 // need more than the available memory. Values remain in the store until the answer is
 // encoded. The first value always fits. Above the limit, a get is refused, and a mismatched
 // swap returns its result without the value. The client then requests the rest.
-func (t translator) limitValues(results []*kvv1.Result, limit int) {
+func (t errorTranslator) limitValues(results []*kvv1.Result, limit int) {
 	bytes := 0
 	for _, r := range results {
 		n := len(r.GetValue())
@@ -167,7 +167,7 @@ func (t translator) limitValues(results []*kvv1.Result, limit int) {
 			r.ValueOmitted = true
 			continue
 		}
-		r.Succeeded, r.Error = false, t.operation(&clientError{
+		r.Succeeded, r.Error = false, t.toOperationError(&clientError{
 			code: codes.ResourceExhausted, applied: kvv1.Applied_APPLIED_NO,
 			text: fmt.Sprintf("the values of this answer exceed max-request-size, %d bytes: read this key by itself", limit),
 		})

@@ -30,16 +30,16 @@ type fakeReplica struct {
 	calls    int // calls of Propose
 	proposed [][]byte
 
-	admit func([]replica.Write) error // may refuse a call of Propose
-	fate  func(*kv.Command) error     // may fail one command
-	read  func(replica.ReadWaiter) error
-	lease func(replica.ReadWaiter) (bool, error)
-	hold  bool // delay answers to writes
-	held  []replica.Write
+	admit       func([]replica.Write) error // may refuse a call of Propose
+	failCommand func(*kv.Command) error     // may fail one command
+	read        func(replica.ReadWaiter) error
+	lease       func(replica.ReadWaiter) (bool, error)
+	hold        bool // delay answers to writes
+	held        []replica.Write
 }
 
-// answer fails the delayed writes and stops delaying.
-func (f *fakeReplica) answer() {
+// releaseHeld fails the delayed writes and stops delaying.
+func (f *fakeReplica) releaseHeld() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.hold = false
@@ -71,8 +71,8 @@ func (f *fakeReplica) Submit(ps []replica.Write) error {
 			f.held = append(f.held, p)
 			continue
 		}
-		if f.fate != nil {
-			if err := f.fate(&p.Command); err != nil {
+		if f.failCommand != nil {
+			if err := f.failCommand(&p.Command); err != nil {
 				p.Waiter.Done(p.Tag, kv.Result{}, err)
 				continue
 			}
@@ -110,7 +110,7 @@ func newTestService(t *testing.T) (*kvService, *fakeReplica) {
 	f := &fakeReplica{store: kv.NewStore()}
 	s := &kvService{
 		store: f.store, replica: f, errors: testTranslator,
-		pins: newPins(1, 7, time.Minute), answers: newAnswers(0), gets: new(metric.Histogram), maxPage: 10, maxResponse: 100, life: life,
+		pins: newPinnedViews(1, 7, time.Minute), budget: newResponseBudget(0), getLatency: new(metric.Histogram), maxPageKeys: 10, maxResponseSize: 100, ctx: life,
 	}
 	t.Cleanup(s.pins.close)
 	return s, f
@@ -170,7 +170,7 @@ func TestBadRequests(t *testing.T) {
 		{&kvv1.ScanRequest{Consistency: -1}, "consistency -1" + consistency},
 		{&kvv1.ScanRequest{PageToken: key}, "page_token is not one that Scan gave out"},
 	} {
-		failed(t, s.call(t.Context(), test.req), codes.InvalidArgument, no, test.want)
+		requireStatus(t, s.call(t.Context(), test.req), codes.InvalidArgument, notApplied, test.want)
 	}
 	assert.Zero(t, f.calls, "proposals")
 }
@@ -190,17 +190,17 @@ func TestDeadlines(t *testing.T) {
 			req    proto.Message
 			waited kvv1.Applied
 		}{
-			{&kvv1.PutRequest{Key: key}, unknown},
-			{&kvv1.DeleteRequest{Key: key}, unknown},
-			{&kvv1.CompareAndSwapRequest{Key: key}, unknown},
-			{&kvv1.BatchRequest{Operations: []*kvv1.Operation{op(1, opPut, "k", "")}}, unknown},
-			{&kvv1.GetRequest{Key: key}, no},
-			{&kvv1.ScanRequest{}, no},
+			{&kvv1.PutRequest{Key: key}, outcomeUnknown},
+			{&kvv1.DeleteRequest{Key: key}, outcomeUnknown},
+			{&kvv1.CompareAndSwapRequest{Key: key}, outcomeUnknown},
+			{&kvv1.BatchRequest{Operations: []*kvv1.Operation{op(1, opPut, "k", "")}}, outcomeUnknown},
+			{&kvv1.GetRequest{Key: key}, notApplied},
+			{&kvv1.ScanRequest{}, notApplied},
 		} {
 			before := f.calls
-			failed(t, s.call(passed, test.req), codes.DeadlineExceeded, no, "")
+			requireStatus(t, s.call(passed, test.req), codes.DeadlineExceeded, notApplied, "")
 			assert.Equal(t, before, f.calls, "proposals after the deadline")
-			failed(t, s.call(testutil.ContextWithTimeout(t, 20*time.Millisecond), test.req), codes.DeadlineExceeded, test.waited, "")
+			requireStatus(t, s.call(testutil.ContextWithTimeout(t, 20*time.Millisecond), test.req), codes.DeadlineExceeded, test.waited, "")
 		}
 	})
 }
@@ -245,11 +245,11 @@ func TestLeaseRead(t *testing.T) {
 	assert.NoError(t, s.call(t.Context(), &kvv1.GetRequest{Key: []byte("k"), Consistency: stale}))
 	assert.Error(t, s.call(t.Context(), &kvv1.GetRequest{Key: []byte("k")}), "by default")
 	held := make(chan replica.ReadWaiter, 1)
-	for name, answer := range map[string]func(replica.ReadWaiter) (bool, error){
+	for name, response := range map[string]func(replica.ReadWaiter) (bool, error){
 		"held":   nil,
 		"waited": func(w replica.ReadWaiter) (bool, error) { held <- w; return false, nil },
 	} {
-		f.lease = answer
+		f.lease = response
 		if name == "waited" {
 			go func() { (<-held).Ready(nil) }()
 		}
@@ -274,7 +274,7 @@ func TestLeaseRead(t *testing.T) {
 func TestCallsAreReusable(t *testing.T) {
 	s, f := newTestService(t)
 	boom := errors.New("boom")
-	f.fate = func(c *kv.Command) error {
+	f.failCommand = func(c *kv.Command) error {
 		if string(c.Key) == "bad" {
 			return boom
 		}

@@ -35,7 +35,7 @@ func testLeasePromise(t *testing.T, restarts int) {
 	withTick := func(tick time.Duration) func(*Options) {
 		return func(o *Options) {
 			host := fmt.Sprintf("127.0.1.%d", o.Config.ID)
-			durable(nodeDir, 64<<20)(o)
+			withWAL(nodeDir, 64<<20)(o)
 			o.FS = disks[o.Config.ID-1]
 			o.Config.Tick = tick
 			o.Config.Advertise = host + ":1"
@@ -51,7 +51,7 @@ func testLeasePromise(t *testing.T, restarts int) {
 	restart := func() {
 		for i, m := range others {
 			require.NoError(t, m.Stop(testutil.ContextWithTimeout(t, 0)))
-			others[i] = start(t, m.ID(), withTick(shortTick))
+			others[i] = startNode(t, m.ID(), withTick(shortTick))
 		}
 	}
 	leaseRead := func() error {

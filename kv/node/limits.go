@@ -158,9 +158,9 @@ func (l *sparingListener) makeRoomForHandshake() bool {
 	for range window - 1 {
 		oldestInWindow = oldestInWindow.Prev()
 	}
-	began := oldestInWindow.Value.(*stranger).since
-	leftBehind := began.Before(l.overtaken) || time.Since(l.succeeded) >= stallTime
-	stalled := leftBehind && time.Since(began) >= stallTime
+	startTime := oldestInWindow.Value.(*stranger).since
+	leftBehind := startTime.Before(l.overtaken) || time.Since(l.succeeded) >= stallTime
+	stalled := leftBehind && time.Since(startTime) >= stallTime
 	return stalled && (l.handshakes.Len() < l.limits.handshakes || l.evict(&l.handshakes, handshakeTime))
 }
 

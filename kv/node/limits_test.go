@@ -20,7 +20,7 @@ import (
 )
 
 // The kernel takes little for a client that reads nothing. So a slow client is seen to read on.
-func TestKernelShowsProgress(t *testing.T) {
+func TestLimitUnsentBytes(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("other kernels may lack TCP_NOTSENT_LOWAT")
 	}
@@ -40,14 +40,14 @@ func TestKernelShowsProgress(t *testing.T) {
 	written := 0
 	for err == nil {
 		var n int
-		n, err = conn.Write(make([]byte, answerPiece))
+		n, err = conn.Write(make([]byte, responseChunkSize))
 		written += n
 	}
 	assert.Less(t, written, 1<<20)
 }
 
 // A client gets in before connections that came first and say nothing.
-func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
+func TestIdleConnectionsDoNotDelayAccept(t *testing.T) {
 	l, err := listen(t.Context(), "127.0.0.1:0")
 	require.NoError(t, err)
 	defer l.Close() //nolint:errcheck // the test is over
@@ -64,7 +64,7 @@ func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 }
 
 // If a process may open only a few files, connections leave half of them free.
-func TestFewDescriptors(t *testing.T) {
+func TestLowFileLimit(t *testing.T) {
 	bound := testutil.Listen(t)
 	number, _ := descriptor(testutil.Connect(t, bound.Addr().String()))
 	var usual syscall.Rlimit
@@ -83,15 +83,15 @@ func TestFewDescriptors(t *testing.T) {
 			defer conn.Close() //nolint:errcheck // the test is over
 		}
 	}()
-	refused := false
+	rejected := false
 	for range 8 { // each takes two files
 		caller := testutil.Connect(t, bound.Addr().String())
 		_, _ = caller.Write([]byte(http2Greeting)) // it may be closed already
 		require.NoError(t, caller.SetReadDeadline(time.Now().Add(100*time.Millisecond)))
 		_, err := caller.Read(make([]byte, 1))
-		refused = refused || !errors.Is(err, os.ErrDeadlineExceeded)
+		rejected = rejected || !errors.Is(err, os.ErrDeadlineExceeded)
 	}
-	assert.True(t, refused, "no connection is refused, with %d files allowed", few.Cur)
+	assert.True(t, rejected, "no connection is refused, with %d files allowed", few.Cur)
 	_ = l.Close()
 	<-ended
 }
@@ -109,18 +109,18 @@ func (r *refusalsIn) Write(line []byte) (int, error) {
 // A hostile client of the debug port can't fill the log.
 func TestBrokenHTTP2IsLoggedOnce(t *testing.T) {
 	var logged refusalsIn
-	m := start(t, 1, func(o *Options) {
+	m := startNode(t, 1, func(o *Options) {
 		o.Config.DebugAddr, o.Logger = "127.0.0.1:0", slog.New(slog.NewTextHandler(&logged, nil))
 	})
-	var callers []*http2.Framer
+	var clients []*http2.Framer
 	for range 3 {
 		framer := dialHTTP2(t, m.DebugAddr())
-		callers = append(callers, framer)
+		clients = append(clients, framer)
 		if err := framer.WriteRawFrame(http2.FrameData, 0, 0, nil); err != nil { // of no stream
 			t.Fatal(err)
 		}
 	}
-	for _, framer := range callers { // each is sent away
+	for _, framer := range clients { // each is sent away
 		for err := error(nil); err == nil; {
 			_, err = framer.ReadFrame()
 		}

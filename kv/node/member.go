@@ -22,14 +22,14 @@ import (
 var ErrRemoved = errors.New("removed from the cluster")
 
 const (
-	memberInterval = time.Second     // interval between checks of the membership
-	memberTimeout  = 5 * time.Second // timeout for the answer of another member
+	membershipCheckInterval = time.Second     // interval between checks of the membership
+	memberTimeout           = 5 * time.Second // timeout for the answer of another member
 )
 
 // watchMembership makes this node a member and keeps it one, and logs each new problem.
 func (n *Node) watchMembership() {
 	problem := ""
-	n.every(memberInterval, func() {
+	n.every(membershipCheckInterval, func() {
 		text := ""
 		if err := cmp.Or(n.join(), n.checkMembership()); err != nil {
 			text = status.Convert(err).Message()
@@ -47,7 +47,7 @@ func (n *Node) checkMembership() error {
 	m, leader := n.replica.Membership(), n.replica.Leader()
 	if leader == 0 {
 		own := m
-		if m, leader = n.consult(own); m != own && slices.Contains(m.GetRemovedIds(), n.ID()) {
+		if m, leader = n.fetchMembership(own); m != own && slices.Contains(m.GetRemovedIds(), n.ID()) {
 			again := "to add it again, start it under a new id without its old data"
 			if n.cfg.Join != "" {
 				again = "started again, it deletes its data and joins under a new id"
@@ -57,7 +57,7 @@ func (n *Node) checkMembership() error {
 		}
 	}
 	known := m.Member(n.ID())
-	if known == n.checked || known.GetIncarnation() != n.self.GetIncarnation() || n.reachedAt(known) {
+	if known == n.checked || known.GetIncarnation() != n.self.GetIncarnation() || n.hasCurrentAddresses(known) {
 		n.checked = known
 		return nil
 	}
@@ -79,9 +79,9 @@ func (n *Node) every(interval time.Duration, f func()) {
 	}
 }
 
-// underName returns m under the host name of an address, if m announces an IP address and the
+// withHostName returns m under the host name of an address, if m announces an IP address and the
 // same port. The name stays when the IP address changes.
-func underName(m *kvv1.Member, address string) *kvv1.Member {
+func withHostName(m *kvv1.Member, address string) *kvv1.Member {
 	name, port, _ := net.SplitHostPort(address)
 	ip, announced, _ := net.SplitHostPort(m.GetAddress())
 	if port != announced || !isName(name) || isName(ip) {
@@ -95,13 +95,13 @@ func underName(m *kvv1.Member, address string) *kvv1.Member {
 	return m
 }
 
-// reachedAt reports whether the cluster's addresses of this node are right: the announced
+// hasCurrentAddresses reports whether the cluster's addresses of this node are right: the announced
 // ones, or a host name that leads to them. A name that can't be looked up stays.
-func (n *Node) reachedAt(known *kvv1.Member) bool {
+func (n *Node) hasCurrentAddresses(known *kvv1.Member) bool {
 	if proto.Equal(known, n.self) {
 		return true
 	}
-	if !proto.Equal(known, underName(n.self, known.GetAddress())) {
+	if !proto.Equal(known, withHostName(n.self, known.GetAddress())) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(n.life, memberTimeout)
@@ -112,13 +112,13 @@ func (n *Node) reachedAt(known *kvv1.Member) bool {
 	return err != nil || slices.Contains(found, ip)
 }
 
-// consult returns the membership and the leader known to another member, or m and 0 if no
+// fetchMembership returns the membership and the leader known to another member, or m and 0 if no
 // member knows more. One answer is enough to stop a removed node, because removed ids come
 // from committed entries and are never deleted. The answer must come from a known member
 // with the right cluster, id and incarnation, not from another server at its address. This
 // node's own log is not sufficient: voters that haven't received the removal may need this
 // node's vote to elect a leader.
-func (n *Node) consult(m *kvv1.Membership) (*kvv1.Membership, uint64) {
+func (n *Node) fetchMembership(m *kvv1.Membership) (*kvv1.Membership, uint64) {
 	for _, member := range m.GetNodes() {
 		if member.GetId() == n.ID() {
 			continue

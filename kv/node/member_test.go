@@ -22,8 +22,8 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// ends waits until a node stops by itself and returns the reason.
-func ends(t *testing.T, n *Node) error {
+// waitForExit waits until a node stops by itself and returns the reason.
+func waitForExit(t *testing.T, n *Node) error {
 	t.Helper()
 	select {
 	case <-n.Done():
@@ -33,33 +33,33 @@ func ends(t *testing.T, n *Node) error {
 	return n.Err()
 }
 
-// forger answers with the identity of a member.
-type forger struct {
+// fakeMember answers with the identity of a member.
+type fakeMember struct {
 	clusterv1.UnimplementedClusterServer
 
 	address string
-	answer  *clusterv1.StatusResponse
+	status  *clusterv1.StatusResponse
 }
 
-func forge(t *testing.T) *forger {
+func startFakeMember(t *testing.T) *fakeMember {
 	t.Helper()
 	l := testutil.Listen(t)
-	f, server := &forger{address: l.Addr().String()}, grpc.NewServer()
+	f, server := &fakeMember{address: l.Addr().String()}, grpc.NewServer()
 	clusterv1.RegisterClusterServer(server, f)
 	go server.Serve(l) //nolint:errcheck // ends with the test
 	t.Cleanup(server.Stop)
 	return f
 }
 
-func (f *forger) Status(context.Context, *clusterv1.StatusRequest) (*clusterv1.StatusResponse, error) {
-	return f.answer, nil
+func (f *fakeMember) Status(context.Context, *clusterv1.StatusRequest) (*clusterv1.StatusResponse, error) {
+	return f.status, nil
 }
 
 // Only a known member can tell a node that it was removed. Another node at that member's
 // address can't. The node's own log is not enough, because a member that hasn't received
 // the removal may need the node's vote.
-func TestStrangerRemovesNobody(t *testing.T) {
-	f, n := forge(t), start(t, 2, nil)
+func TestOnlyMembersCanReportRemoval(t *testing.T) {
+	f, n := startFakeMember(t), startNode(t, 2, nil)
 	m := &kvv1.Membership{ClusterId: 7, Nodes: []*kvv1.Member{{Id: 1, Incarnation: 11, Address: f.address}, n.self}}
 	informed := &kvv1.Membership{ClusterId: 7, Nodes: m.GetNodes()[:1], RemovedIds: []uint64{2}}
 	known := &clusterv1.StatusResponse{ClusterId: 7, NodeId: 1, Incarnation: 11, Membership: &kvv1.Membership{RemovedIds: []uint64{2}}}
@@ -74,10 +74,10 @@ func TestStrangerRemovesNobody(t *testing.T) {
 		{"another node", func(r *clusterv1.StatusResponse) { r.NodeId = 3 }, false},
 		{"without its memory", func(r *clusterv1.StatusResponse) { r.Incarnation = 12 }, false},
 	} {
-		f.answer = proto.Clone(known).(*clusterv1.StatusResponse)
-		test.change(f.answer)
+		f.status = proto.Clone(known).(*clusterv1.StatusResponse)
+		test.change(f.status)
 		for _, own := range []*kvv1.Membership{m, informed} { // whatever the node's own log contains
-			got, _ := n.consult(own)
+			got, _ := n.fetchMembership(own)
 			if removed := got != own && slices.Contains(got.GetRemovedIds(), 2); removed != test.removed {
 				t.Errorf("%s: the membership is %v", test.name, got)
 			}
@@ -86,15 +86,15 @@ func TestStrangerRemovesNobody(t *testing.T) {
 }
 
 // If a member hasn't received the removal, the removed node asks the next one.
-func TestRemovalIsAskedOfEachMember(t *testing.T) {
-	n := start(t, 2, nil)
+func TestRemovalCheckQueriesEachMember(t *testing.T) {
+	n := startNode(t, 2, nil)
 	own := &kvv1.Membership{ClusterId: 7, RemovedIds: []uint64{2}}
 	for i, known := range []*kvv1.Membership{{Nodes: []*kvv1.Member{n.self}}, {RemovedIds: []uint64{2}}} {
-		f, id := forge(t), uint64(3+i)
-		f.answer = &clusterv1.StatusResponse{ClusterId: 7, NodeId: id, Membership: known}
+		f, id := startFakeMember(t), uint64(3+i)
+		f.status = &clusterv1.StatusResponse{ClusterId: 7, NodeId: id, Membership: known}
 		own.Nodes = append(own.Nodes, &kvv1.Member{Id: id, Address: f.address})
 	}
-	got, _ := n.consult(own)
+	got, _ := n.fetchMembership(own)
 	require.True(t, got != own, "the membership is %v", got)
 	require.True(t, slices.Contains(got.GetRemovedIds(), 2), "the membership is %v", got)
 }
@@ -103,14 +103,14 @@ func TestRemovalIsAskedOfEachMember(t *testing.T) {
 // without its vote. A copy of it is refused.
 func TestMemberMoves(t *testing.T) {
 	dir := t.TempDir()
-	folder := func(id uint64) func(*Options) { return durable(filepath.Join(dir, string('0'+rune(id))), 1) }
+	dataDir := func(id uint64) func(*Options) { return withWAL(filepath.Join(dir, string('0'+rune(id))), 1) }
 	ctx := testutil.Context(t)
-	members := startCluster(t, 3, func(o *Options) { folder(o.Config.ID)(o) })
+	members := startCluster(t, 3, func(o *Options) { dataDir(o.Config.ID)(o) })
 	for _, m := range members[1:] {
 		stopNode(t, m.Node)
 	}
-	moved := start(t, 2, folder(2))
-	recorded := func(n *member) func() bool {
+	moved := startNode(t, 2, dataDir(2))
+	recorded := func(n *testNode) func() bool {
 		return func() bool { return proto.Equal(n.Replica().Membership().Member(2), moved.self) }
 	}
 	testutil.Eventually(t, "the other member knows the addresses", recorded(members[0]))
@@ -124,14 +124,14 @@ func TestMemberMoves(t *testing.T) {
 
 	stopNode(t, moved.Node)
 	require.NoError(t, os.CopyFS(filepath.Join(dir, "c"), os.DirFS(filepath.Join(dir, "2"))))
-	moved = start(t, 2, folder(2))
+	moved = startNode(t, 2, dataDir(2))
 	testutil.Eventually(t, "it moves again", recorded(members[0]))
 	o := Options{Config: testConfig(2)}
-	durable(filepath.Join(dir, "c"), 64<<20)(&o)
+	withWAL(filepath.Join(dir, "c"), 64<<20)(&o)
 	copied, err := New(o)
 	require.NoError(t, err)
 	require.NoError(t, copied.Start())
-	err = ends(t, copied)
+	err = waitForExit(t, copied)
 	require.Error(t, err, "the copy ends with %v", err)
 	require.Contains(t, err.Error(), "node 2 runs at "+moved.Addr()+" already", "the copy ends with %v", err)
 	assert.True(t, recorded(members[0])(), "the copy has taken its place")
@@ -149,10 +149,10 @@ func TestAllMembersMove(t *testing.T) {
 		return l
 	}
 	onNames := func(o *Options) {
-		folder := fmt.Sprint(o.Config.ID)
-		durable(filepath.Join(dir, folder), 64<<20)(o)
+		dataDir := fmt.Sprint(o.Config.ID)
+		withWAL(filepath.Join(dir, dataDir), 64<<20)(o)
 		o.Config.Addr, o.Config.PeerAddr = "localhost:0", "localhost:0"
-		o.ClientListener, o.PeerListener = listener("client"+folder), listener("peer"+folder)
+		o.ClientListener, o.PeerListener = listener("client"+dataDir), listener("peer"+dataDir)
 		now := ip
 		o.ClientDial = func(ctx context.Context, address string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", strings.Replace(address, "localhost", now, 1))
@@ -165,9 +165,9 @@ func TestAllMembersMove(t *testing.T) {
 	}
 	ip = "127.0.0.2"
 	for i := range members {
-		members[i] = start(t, uint64(i)+1, onNames)
+		members[i] = startNode(t, uint64(i)+1, onNames)
 	}
-	leader, _ := leaderOf(t, members)
+	leader, _ := waitForLeader(t, members)
 	_, err := leader.kv.Put(testutil.Context(t), &kvv1.PutRequest{Key: []byte("k")})
 	assert.NoError(t, err)
 }
@@ -177,12 +177,12 @@ func TestAllMembersMove(t *testing.T) {
 func TestLearnerKeepsItsName(t *testing.T) {
 	leader, ctx := startCluster(t, 1, nil)[0], testutil.Context(t)
 	for id, ip := range map[uint64]string{2: "127.0.0.1", 3: "127.0.0.2"} {
-		n := start(t, id, func(o *Options) { o.Config.Addr, o.Config.PeerAddr = ip+":0", ip+":0" })
+		n := startNode(t, id, func(o *Options) { o.Config.Addr, o.Config.PeerAddr = ip+":0", ip+":0" })
 		named := func(address string) string { return strings.Replace(address, ip, "localhost", 1) }
 		want := &kvv1.Member{Id: id, Incarnation: n.self.GetIncarnation(), Address: named(n.Addr()), PeerAddress: named(n.PeerAddr())}
-		got := underName(n.self, want.GetAddress())
+		got := withHostName(n.self, want.GetAddress())
 		assert.True(t, proto.Equal(got, want), "node %d becomes %v, want %v", id, got, want)
-		if leads := id == 2; n.reachedAt(want) != leads {
+		if leads := id == 2; n.hasCurrentAddresses(want) != leads {
 			t.Errorf("the name leads to node %d: %v, want %v", id, !leads, leads)
 		} else if !leads {
 			continue

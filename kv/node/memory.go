@@ -46,11 +46,11 @@ func (c Config) memoryLimit() int64 {
 	return cmp.Or(int64(c.MemoryLimit), debug.SetMemoryLimit(-1)) // -1 only returns the limit
 }
 
-// SetProcess applies memory-limit and gomaxprocs to the process and starts to tune the
+// ConfigureRuntime applies memory-limit and gomaxprocs to the process and starts to tune the
 // garbage collector. It leaves alone what the environment variables GOGC, GOMEMLIMIT and GOMAXPROCS
-// have set, unless one of these settings overrides it. restore undoes the changes. SetProcess is not
+// have set, unless one of these settings overrides it. restore undoes the changes. ConfigureRuntime is not
 // safe for concurrent use.
-func (c *Config) SetProcess() (restore func()) {
+func (c *Config) ConfigureRuntime() (restore func()) {
 	limit := debug.SetMemoryLimit(-1) // only returns the current one
 	switch {
 	case c.MemoryLimit > 0:

@@ -17,7 +17,7 @@ import (
 
 // The garbage collector runs as rarely as the live heap allows, and is adjusted after each
 // collection.
-func TestCollectorFollowsTheHeap(t *testing.T) {
+func TestGCPercentFollowsLiveHeap(t *testing.T) {
 	for _, c := range []struct {
 		live int64
 		want int
@@ -26,7 +26,7 @@ func TestCollectorFollowsTheHeap(t *testing.T) {
 	}
 	t.Setenv("GOGC", "")
 	cfg := DefaultConfig()
-	defer cfg.SetProcess()()
+	defer cfg.ConfigureRuntime()()
 	data := make([]byte, 128<<20) // never written, so it takes no memory
 	testutil.Eventually(t, "a lower percentage", func() bool {
 		runtime.GC()
@@ -38,7 +38,7 @@ func TestCollectorFollowsTheHeap(t *testing.T) {
 }
 
 // What the user has set in the environment stays in effect, and the memory limit is still watched.
-func TestEnvironmentOfTheRuntimeIsHonored(t *testing.T) {
+func TestRuntimeEnvironmentIsHonored(t *testing.T) {
 	for _, test := range []struct {
 		gogc, gomemlimit string
 		percent          int
@@ -55,7 +55,7 @@ func TestEnvironmentOfTheRuntimeIsHonored(t *testing.T) {
 			defer debug.SetMemoryLimit(debug.SetMemoryLimit(test.limit))
 			runtime.GC()
 			procs, cfg := runtime.GOMAXPROCS(0), DefaultConfig()
-			restore := cfg.SetProcess()
+			restore := cfg.ConfigureRuntime()
 			assert.Equal(t, test.percent, gcPercentInEffect())
 			assert.Equal(t, test.limit, debug.SetMemoryLimit(-1))
 			assert.Equal(t, procs, runtime.GOMAXPROCS(0))
@@ -67,12 +67,12 @@ func TestEnvironmentOfTheRuntimeIsHonored(t *testing.T) {
 }
 
 // A node near its memory limit refuses writes that add data. Deletes make room again.
-func TestFullMemoryRefusesWrites(t *testing.T) {
+func TestFullMemoryRejectsWrites(t *testing.T) {
 	m := startCluster(t, 1, nil)[0]
 	cfg := DefaultConfig()
 	cfg.MemoryLimit = 256 << 20
 	runtime.GC() // garbage of earlier tests
-	defer cfg.SetProcess()()
+	defer cfg.ConfigureRuntime()()
 	ctx := t.Context()
 	key := func(i int) []byte { return []byte{byte(i >> 8), byte(i)} }
 	put := func(i int) error {
@@ -83,7 +83,7 @@ func TestFullMemoryRefusesWrites(t *testing.T) {
 	for ; err == nil && n < 1000; n++ {
 		err = put(n)
 	}
-	failed(t, err, codes.ResourceExhausted, no, "memory is full")
+	requireStatus(t, err, codes.ResourceExhausted, notApplied, "memory is full")
 	require.ErrorContains(t, err, "204 MiB")
 	got, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: key(0)})
 	require.NoError(t, err, "a read while full")
@@ -102,7 +102,7 @@ func TestFullMemoryRefusesWrites(t *testing.T) {
 }
 
 // A node that ends while the memory is full leaves the next one of its process free to write.
-func TestFullMemoryIsForgotten(t *testing.T) {
+func TestStopClearsFullState(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(1 << 20)) // every program has more
 	full := startTuner()

@@ -65,7 +65,7 @@ func MetricNames() map[string]bool {
 	for _, declared := range []any{
 		&replica.Status{}, &replica.Counters{}, &replica.Histograms{}, &storage.Counters{},
 		&transport.NodeStats{}, &transport.PeerStats{}, &auth.Expiry{},
-		&ForwardCounters{}, &MemoryStats{}, &serviceHistograms{},
+		&forwardCounters{}, &MemoryStats{}, &serviceHistograms{},
 	} {
 		metric.Each(declared, func(m metric.Metric) { isGauge[m.Name] = m.Kind == metric.KindGauge })
 	}
@@ -78,7 +78,7 @@ type collector struct{ *Node }
 func newRegistry(n *Node) *prometheus.Registry {
 	r := prometheus.NewRegistry()
 	live := collectors.GoRuntimeMetricsRule{Matcher: regexp.MustCompile("^/gc/heap/live:bytes$")} // see tuner
-	r.MustRegister(collector{n}, failures, collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	r.MustRegister(collector{n}, errorsTotal, collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(live)))
 	return r
 }
@@ -96,8 +96,8 @@ func prometheusName(m metric.Metric) string {
 	return name
 }
 
-// sentence converts a usage text to a sentence.
-func sentence(usage string) string { return strings.ToUpper(usage[:1]) + usage[1:] + "." }
+// formatHelp converts a usage text to a sentence.
+func formatHelp(usage string) string { return strings.ToUpper(usage[:1]) + usage[1:] + "." }
 
 // Describe implements prometheus.Collector. Without descriptions, Collect may return any metrics.
 func (collector) Describe(chan<- *prometheus.Desc) {}
@@ -119,7 +119,7 @@ func prometheusMetric(peer uint64, m metric.Metric) prometheus.Metric {
 	if peer != 0 {
 		names, labels = []string{"peer"}, []string{strconv.FormatUint(peer, 10)}
 	}
-	desc := prometheus.NewDesc(prometheusName(m), sentence(m.Usage), names, nil)
+	desc := prometheus.NewDesc(prometheusName(m), formatHelp(m.Usage), names, nil)
 	scale := 1.0
 	if m.IsDuration() {
 		scale = float64(time.Second)

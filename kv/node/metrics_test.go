@@ -28,7 +28,7 @@ import (
 )
 
 // scrape reads /metrics from a node's debug port.
-func scrape(t *testing.T, m *member) (families map[string]*dto.MetricFamily, text string) {
+func scrape(t *testing.T, m *testNode) (families map[string]*dto.MetricFamily, text string) {
 	t.Helper()
 	text = m.debugPage(t, "/metrics")
 	parser := expfmt.NewTextParser(model.UTF8Validation)
@@ -39,7 +39,7 @@ func scrape(t *testing.T, m *member) (families map[string]*dto.MetricFamily, tex
 
 // eachDeclared calls f for each metric that a node can have.
 func eachDeclared(f func(ofPeer bool, m metric.Metric)) {
-	for _, of := range []any{replica.Status{}, replica.Counters{}, &replica.Histograms{}, &serviceHistograms{}, ForwardCounters{}, MemoryStats{}, storage.Counters{}, transport.NodeStats{}, auth.Expiry{}} {
+	for _, of := range []any{replica.Status{}, replica.Counters{}, &replica.Histograms{}, &serviceHistograms{}, forwardCounters{}, MemoryStats{}, storage.Counters{}, transport.NodeStats{}, auth.Expiry{}} {
 		metric.Each(of, func(m metric.Metric) { f(false, m) })
 	}
 	for _, of := range []any{transport.PeerStats{}, &transport.Counters{}, replica.Progress{}} {
@@ -66,14 +66,14 @@ func TestPrometheus(t *testing.T) {
 	exchangeOps(t, stream, op(1, opGet, "k", ""), op(2, opGet, "absent", ""))
 	counted := func(code codes.Code) float64 {
 		var m dto.Metric
-		require.NoError(t, failures.WithLabelValues(code.String()).Write(&m))
+		require.NoError(t, errorsTotal.WithLabelValues(code.String()).Write(&m))
 		return m.GetCounter().GetValue()
 	}
-	refused, canceled := counted(codes.FailedPrecondition), counted(codes.Canceled)
+	rejected, canceled := counted(codes.FailedPrecondition), counted(codes.Canceled)
 	_, err = members[1].kv.Put(noForward(ctx), &kvv1.PutRequest{Key: []byte("k")})
 	require.Error(t, err)
-	assert.Greater(t, counted(codes.FailedPrecondition), refused)
-	require.Error(t, testTranslator.status(context.Canceled))
+	assert.Greater(t, counted(codes.FailedPrecondition), rejected)
+	require.Error(t, testTranslator.toStatus(context.Canceled))
 	assert.InDelta(t, canceled, counted(codes.Canceled), 0, "a client that leaves is no error")
 	families, text := scrape(t, members[0])
 	types := map[metric.Kind]dto.MetricType{
@@ -95,7 +95,7 @@ func TestPrometheus(t *testing.T) {
 		}
 		delete(left, name)
 		assert.Equal(t, types[m.Kind], f.GetType(), name)
-		assert.Equal(t, sentence(m.Usage), f.GetHelp(), name)
+		assert.Equal(t, formatHelp(m.Usage), f.GetHelp(), name)
 		assert.Equal(t, strings.HasSuffix(name, "_total"), m.Kind == metric.KindCounter, "%s is a %s", name, m.Kind)
 		if strings.Contains(m.Name, "bytes") && m.Unit() != "bytes" {
 			t.Errorf("%s: the unit is not the last word", m.Name)
@@ -125,7 +125,7 @@ func TestPrometheus(t *testing.T) {
 	checkDashboard(t, families)
 
 	// The values are those of Status, with times in seconds.
-	st := members[0].state(ctx, t)
+	st := members[0].fetchStatus(ctx, t)
 	value := func(name string) float64 {
 		x := families[name].GetMetric()[0]
 		return x.GetCounter().GetValue() + x.GetGauge().GetValue()
@@ -172,7 +172,7 @@ func checkDashboard(t *testing.T, families map[string]*dto.MetricFamily) {
 
 // After the node has stopped, a scrape returns an error instead of no metrics.
 func TestPrometheusWithoutReplica(t *testing.T) {
-	m := start(t, 1, func(o *Options) { o.Config.DebugAddr = "127.0.0.1:0" })
+	m := startNode(t, 1, func(o *Options) { o.Config.DebugAddr = "127.0.0.1:0" })
 	registry := newRegistry(m.Node)
 	stopNode(t, m.Node)
 	_, err := registry.Gather()

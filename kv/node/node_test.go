@@ -23,8 +23,8 @@ import (
 	"raftlab/transport"
 )
 
-// member is a running node with a connection to its client port.
-type member struct {
+// testNode is a running node with a connection to its client port.
+type testNode struct {
 	*Node
 	conn    *grpc.ClientConn
 	kv      kvv1.KVClient
@@ -37,8 +37,8 @@ func testConfig(id uint64) Config {
 	return c
 }
 
-// start runs a node until the test ends. set may change its options.
-func start(t *testing.T, id uint64, set func(*Options)) *member {
+// startNode runs a node until the test ends. set may change its options.
+func startNode(t *testing.T, id uint64, set func(*Options)) *testNode {
 	t.Helper()
 	o := Options{Config: testConfig(id)}
 	if testing.Verbose() {
@@ -51,21 +51,21 @@ func start(t *testing.T, id uint64, set func(*Options)) *member {
 	require.NoError(t, err)
 	require.NoError(t, n.Start())
 	t.Cleanup(func() { stopNode(t, n) })
-	conn, err := grpc.NewClient("passthrough:///"+n.Addr(), asAdmin(t, o.Config).DialOption(id), grpc.WithContextDialer(n.connect))
+	conn, err := grpc.NewClient("passthrough:///"+n.Addr(), adminCertificate(t, o.Config).DialOption(id), grpc.WithContextDialer(n.dialClientPort))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
-	return &member{Node: n, conn: conn, kv: kvv1.NewKVClient(conn), cluster: clusterv1.NewClusterClient(conn)}
+	return &testNode{Node: n, conn: conn, kv: kvv1.NewKVClient(conn), cluster: clusterv1.NewClusterClient(conn)}
 }
 
 // nodeDir is the data folder of nodes on a disk in memory.
 const nodeDir = "/data/node"
 
-// stopTime limits how long a stopping node waits for others.
-const stopTime = 30 * time.Second
+// stopTimeout limits how long a stopping node waits for others.
+const stopTimeout = 30 * time.Second
 
 func stopNode(t *testing.T, n *Node) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	if err := n.Stop(ctx); err != nil && !errors.Is(err, ErrRemoved) && !errors.Is(err, errDisk) {
 		t.Errorf("node %d stopped with %v", n.ID(), err)
@@ -73,16 +73,16 @@ func stopNode(t *testing.T, n *Node) {
 }
 
 // startCluster starts n voters. The first one leads.
-func startCluster(t *testing.T, n int, set func(*Options)) []*member {
+func startCluster(t *testing.T, n int, set func(*Options)) []*testNode {
 	t.Helper()
 	ctx := testutil.Context(t)
-	members := []*member{start(t, 1, set)}
+	members := []*testNode{startNode(t, 1, set)}
 	_, err := members[0].cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.NoError(t, err)
 	voters := []uint64{1}
 	for i := range n - 1 {
 		id := uint64(i + 2)
-		m := start(t, id, set)
+		m := startNode(t, id, set)
 		members, voters = append(members, m), append(voters, id)
 		_, err := members[0].cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: id, Address: m.Addr()})
 		require.NoError(t, err)
@@ -95,15 +95,15 @@ func startCluster(t *testing.T, n int, set func(*Options)) []*member {
 	return members
 }
 
-func (m *member) state(ctx context.Context, t *testing.T) *clusterv1.StatusResponse {
+func (m *testNode) fetchStatus(ctx context.Context, t *testing.T) *clusterv1.StatusResponse {
 	t.Helper()
 	s, err := m.cluster.Status(ctx, &clusterv1.StatusRequest{WithStateHash: true})
 	require.NoError(t, err)
 	return s
 }
 
-// leaderOf waits for a leader and returns it and the other members.
-func leaderOf(t *testing.T, members []*member) (leader *member, others []*member) {
+// waitForLeader waits for a leader and returns it and the other members.
+func waitForLeader(t *testing.T, members []*testNode) (leader *testNode, others []*testNode) {
 	t.Helper()
 	testutil.Eventually(t, "a node leads", func() bool {
 		leader, others = nil, nil
@@ -121,10 +121,10 @@ func leaderOf(t *testing.T, members []*member) (leader *member, others []*member
 
 // The first command of a new user may come before init, and init may come twice.
 func TestOneNode(t *testing.T) {
-	m, ctx := start(t, 1, nil), testutil.Context(t)
+	m, ctx := startNode(t, 1, nil), testutil.Context(t)
 	described, err := m.cluster.Describe(ctx, &clusterv1.DescribeRequest{})
 	require.NoError(t, err)
-	testutil.Equal(t, &clusterv1.DescribeResponse{Node: m.self, Protocol: transport.ProtocolVersion, MaxRequestSize: uint64(m.cfg.MaxRequest)}, described)
+	testutil.Equal(t, &clusterv1.DescribeResponse{Node: m.self, Protocol: transport.ProtocolVersion, MaxRequestSize: uint64(m.cfg.MaxRequestSize)}, described)
 	_, written := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	_, added := m.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: "127.0.0.1:1"})
 	_, read := m.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k")})
@@ -134,14 +134,14 @@ func TestOneNode(t *testing.T) {
 
 	first, err := m.cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.NoError(t, err)
-	testutil.Equal(t, &clusterv1.InitResponse{ClusterId: m.Node.cluster(), NodeId: 1, Created: true}, first)
+	testutil.Equal(t, &clusterv1.InitResponse{ClusterId: m.Node.clusterID(), NodeId: 1, Created: true}, first)
 	again, err := m.cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.NoError(t, err)
 	testutil.Equal(t, &clusterv1.InitResponse{ClusterId: first.GetClusterId(), NodeId: 1}, again)
 
-	refused := op(2, opSwap, "a", "3")
-	refused.Expect = []byte("2")
-	b, err := m.kv.Batch(ctx, &kvv1.BatchRequest{Operations: []*kvv1.Operation{op(1, opPut, "b", "1"), refused, op(3, opPut, "c", "1")}})
+	rejected := op(2, opSwap, "a", "3")
+	rejected.Expect = []byte("2")
+	b, err := m.kv.Batch(ctx, &kvv1.BatchRequest{Operations: []*kvv1.Operation{op(1, opPut, "b", "1"), rejected, op(3, opPut, "c", "1")}})
 	require.NoError(t, err)
 	testutil.Equal(t, &kvv1.BatchResponse{Revision: 1, AppliedIndex: b.GetAppliedIndex(), Results: []*kvv1.Result{
 		{Id: 1, Kind: opPut, Revision: 1, AppliedIndex: b.GetAppliedIndex()},
@@ -150,13 +150,13 @@ func TestOneNode(t *testing.T) {
 }
 
 func TestStatus(t *testing.T) {
-	m := startCluster(t, 1, func(o *Options) { o.Config.MaxMessage = 64 << 10 })[0]
+	m := startCluster(t, 1, func(o *Options) { o.Config.MaxMessageSize = 64 << 10 })[0]
 	ctx := testutil.Context(t)
 	_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})
 	require.NoError(t, err)
-	s := m.state(ctx, t)
+	s := m.fetchStatus(ctx, t)
 	hash, want := m.Store().View().Hash(), proto.CloneOf(s)
-	want.NodeId, want.Incarnation, want.ClusterId, want.Membership = 1, m.self.GetIncarnation(), m.Node.cluster(), m.Replica().Membership()
+	want.NodeId, want.Incarnation, want.ClusterId, want.Membership = 1, m.self.GetIncarnation(), m.Node.clusterID(), m.Replica().Membership()
 	want.Role, want.LeaderId, want.LeaderAddress = clusterv1.Role_ROLE_LEADER, 1, m.Addr()
 	want.CommitIndex, want.AppliedIndex, want.Revision, want.Keys = s.GetLogLastIndex(), s.GetLogLastIndex(), 2, 1
 	want.StateHash, want.Version = hash[:], process.CurrentBuild().Version()
@@ -174,15 +174,15 @@ func TestStatus(t *testing.T) {
 // A follower that must not forward sends writers to the leader, on a stream too, and answers reads. All nodes tell
 // the state of the cluster.
 func TestThreeNodes(t *testing.T) {
-	members := startCluster(t, 3, func(o *Options) { o.Config.Transport = transport.PeerTransportUnary })
-	leader, followers := leaderOf(t, members)
+	members := startCluster(t, 3, func(o *Options) { o.Config.PeerTransport = transport.PeerTransportUnary })
+	leader, followers := waitForLeader(t, members)
 	ctx := testutil.Context(t)
 	_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})
 	require.NoError(t, err)
 	_, err = followers[0].kv.Put(noForward(ctx), &kvv1.PutRequest{Key: []byte("k"), Value: []byte("x")})
-	failed(t, err, codes.FailedPrecondition, no, "not the leader")
+	requireStatus(t, err, codes.FailedPrecondition, notApplied, "not the leader")
 	to := &kvv1.NotLeader{LeaderId: leader.ID(), LeaderAddress: leader.Addr()}
-	_, _, named := outcome(err)
+	_, _, named := errorDetails(err)
 	testutil.Equal(t, to, named)
 	stream, err := followers[0].kv.Stream(noForward(ctx))
 	require.NoError(t, err)
@@ -194,7 +194,7 @@ func TestThreeNodes(t *testing.T) {
 		page, err := m.kv.Scan(ctx, &kvv1.ScanRequest{})
 		require.NoError(t, err)
 		assert.Len(t, page.GetItems(), 1)
-		s := m.state(ctx, t)
+		s := m.fetchStatus(ctx, t)
 		hashes = append(hashes, s.GetStateHash())
 		assert.Len(t, s.GetTransport(), 2, "peers of node %d", m.ID())
 		assert.Equal(t, m == leader, len(s.GetProgress()) == 2, "progress told by node %d", m.ID())
@@ -209,13 +209,13 @@ func TestFatalError(t *testing.T) {
 	why := fmt.Errorf("remove node 1, add it again under a new id")
 	peerHandler{m.replica, m.Node}.ReportRejected(why)
 	peerHandler{m.replica, m.Node}.ReportRejected(fmt.Errorf("a second reason"))
-	assert.Equal(t, why, ends(t, m.Node))
+	assert.Equal(t, why, waitForExit(t, m.Node))
 	assert.Equal(t, why, m.Stop(t.Context()))
 	m.err = nil // for the cleanup
 }
 
-func TestNewRefuses(t *testing.T) {
-	running := start(t, 1, nil)
+func TestNewErrors(t *testing.T) {
+	running := startNode(t, 1, nil)
 	for _, test := range []struct {
 		set  func(*Config)
 		want string

@@ -25,7 +25,7 @@ var _ transport.Handler = peerHandler{}
 // Identity implements transport.Handler.
 func (h peerHandler) Identity() transport.Identity {
 	return transport.Identity{
-		ClusterID: h.n.cluster(), NodeID: h.n.self.GetId(), Incarnation: h.n.self.GetIncarnation(),
+		ClusterID: h.n.clusterID(), NodeID: h.n.self.GetId(), Incarnation: h.n.self.GetIncarnation(),
 		PeerAddress: h.n.self.GetPeerAddress(), SoleMember: len(h.n.replica.Membership().GetNodes()) == 1,
 	}
 }
@@ -34,17 +34,17 @@ func (h peerHandler) Identity() transport.Identity {
 func (h peerHandler) Step(cluster uint64, m *raftpb.Message) error {
 	// An empty log takes only entries from its beginning.
 	begins := m.GetType() == raftpb.MsgApp && m.GetIndex() == 0 && len(m.GetEntries()) > 0
-	return h.n.inCluster(cluster, begins, func() { h.Replica.Step(m) })
+	return h.n.runInCluster(cluster, begins, func() { h.Replica.Step(m) })
 }
 
-// inCluster runs f if this node belongs to a cluster or to none. joins says that f begins the log:
+// runInCluster runs f if this node belongs to a cluster or to none. joins says that f begins the log:
 // from then on it belongs to the cluster. So a log has the entries of one cluster only.
-func (n *Node) inCluster(cluster uint64, joins bool, f func()) error {
-	own := n.cluster()
+func (n *Node) runInCluster(cluster uint64, joins bool, f func()) error {
+	own := n.clusterID()
 	if own == 0 {
 		n.joining <- struct{}{} // f must come before another cluster's
 		defer func() { <-n.joining }()
-		if own = n.cluster(); own == 0 && joins {
+		if own = n.clusterID(); own == 0 && joins {
 			if n.disk != nil {
 				if err := n.disk.SetClusterID(cluster); err != nil {
 					return err
@@ -62,7 +62,7 @@ func (n *Node) inCluster(cluster uint64, joins bool, f func()) error {
 
 // AcceptSnapshot implements transport.Handler.
 func (h peerHandler) AcceptSnapshot(cluster uint64, m *raftpb.Message) (transport.SnapshotWriter, error) {
-	if err := h.n.inCluster(cluster, true, func() {}); err != nil {
+	if err := h.n.runInCluster(cluster, true, func() {}); err != nil {
 		return nil, err
 	}
 	sink, err := h.n.replica.AcceptSnapshot(m)
@@ -104,9 +104,9 @@ func (n *Node) membershipChanged(m *kvv1.Membership) {
 	}
 }
 
-// cluster returns the id of this node's cluster, 0 if it is in none. A node knows it before it has
+// clusterID returns the id of this node's cluster, 0 if it is in none. A node knows it before it has
 // applied its log: from its data folder, or because it has just joined.
-func (n *Node) cluster() uint64 {
+func (n *Node) clusterID() uint64 {
 	return cmp.Or(n.replica.Membership().GetClusterId(), n.joined.Load())
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-func TestSetProcess(t *testing.T) {
+func TestConfigureRuntime(t *testing.T) {
 	type state struct {
 		gc    int
 		limit int64
@@ -23,7 +23,7 @@ func TestSetProcess(t *testing.T) {
 	}
 	before, c := read(), DefaultConfig()
 	c.MemoryLimit, c.GOMAXPROCS = 3<<30, before.procs+1
-	restore := c.SetProcess()
+	restore := c.ConfigureRuntime()
 	set := read()
 	assert.Equal(t, state{set.gc, 3 << 30, before.procs + 1}, set)
 	restore()
@@ -34,7 +34,7 @@ func TestSetProcess(t *testing.T) {
 	c.MemoryLimit, c.GOMAXPROCS = 0, 0
 	for _, environment := range []int64{math.MaxInt64, 5 << 30} {
 		debug.SetMemoryLimit(environment)
-		restore = c.SetProcess()
+		restore = c.ConfigureRuntime()
 		set := read()
 		assert.Equal(t, before.procs, set.procs)
 		if environment == math.MaxInt64 {

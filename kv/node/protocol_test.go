@@ -78,39 +78,39 @@ func TestProtocol(t *testing.T) {
 	t.Fatalf("%s now has the bytes of %s: commit it", file, number)
 }
 
-// builtBefore is a node of a build before nodes named their protocol to those that join.
-type builtBefore struct {
+// legacyNode is a node of a build before nodes named their protocol to those that join.
+type legacyNode struct {
 	clusterv1.UnimplementedClusterServer
 
 	cluster uint64
 }
 
-func (b builtBefore) Describe(context.Context, *clusterv1.DescribeRequest) (*clusterv1.DescribeResponse, error) {
+func (b legacyNode) Describe(context.Context, *clusterv1.DescribeRequest) (*clusterv1.DescribeResponse, error) {
 	return &clusterv1.DescribeResponse{Node: &kvv1.Member{Id: 9}, ClusterId: b.cluster}, nil
 }
 
 // No cluster gets a member of another build: it could replace one that works. The new node says how to go on.
-func TestNodesOfTwoBuilds(t *testing.T) {
-	const refusal = "node 9 is of another build: it speaks protocol 0, not 3. To change a cluster's build, save its data"
+func TestProtocolMismatch(t *testing.T) {
+	const rejection = "node 9 is of another build: it speaks protocol 0, not 3. To change a cluster's build, save its data"
 	serve := func(cluster uint64) string {
 		l := testutil.Listen(t)
 		s := grpc.NewServer()
-		clusterv1.RegisterClusterServer(s, builtBefore{cluster: cluster})
+		clusterv1.RegisterClusterServer(s, legacyNode{cluster: cluster})
 		go func() { _ = s.Serve(l) }()
 		t.Cleanup(s.Stop)
 		return l.Addr().String()
 	}
 	ctx, single, cluster := testutil.Context(t), serve(0), serve(7)
 	_, err := startCluster(t, 1, nil)[0].cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 9, Address: single})
-	require.ErrorContains(t, err, refusal)
-	require.ErrorContains(t, start(t, 1, func(o *Options) { o.Config.Join = single }).join(), refusal)
+	require.ErrorContains(t, err, rejection)
+	require.ErrorContains(t, startNode(t, 1, func(o *Options) { o.Config.Join = single }).join(), rejection)
 	cfg := testConfig(1)
 	cfg.Join = cluster
 	fresh, err := New(Options{Config: cfg})
 	require.NoError(t, err)
 	require.NoError(t, fresh.Start())
 	<-fresh.Done()
-	require.ErrorContains(t, fresh.Err(), refusal)
+	require.ErrorContains(t, fresh.Err(), rejection)
 }
 
 // describeFields writes the number and type of each field of a message, and of the messages in it.

@@ -12,9 +12,9 @@ import (
 	"raftlab/kv/setting"
 )
 
-// parts prints what the parts of a new node were given, by their names.
-func parts(t *testing.T, settings string) map[string]string {
-	c, err := configOf("addr=127.0.0.1:0 " + settings)
+// componentConfigs prints what the parts of a new node were given, by their names.
+func componentConfigs(t *testing.T, settings string) map[string]string {
+	c, err := parseConfig("addr=127.0.0.1:0 " + settings)
 	require.NoError(t, err)
 	if c.Storage == StorageWAL && c.DataDir == "" {
 		c.DataDir = t.TempDir()
@@ -23,7 +23,7 @@ func parts(t *testing.T, settings string) map[string]string {
 	require.NoError(t, err, settings)
 	defer stopNode(t, n)
 	given := map[string]string{"node": fmt.Sprintf("id %d, at %s and %s, debug %q, http %q, pins %v",
-		n.ID(), n.self.GetAddress(), n.self.GetPeerAddress(), n.DebugAddr(), n.HTTPAddr(), n.pins.hold)}
+		n.ID(), n.self.GetAddress(), n.self.GetPeerAddress(), n.DebugAddr(), n.HTTPAddr(), n.pins.ttl)}
 	show := func(name string, of any, path ...string) {
 		v := reflect.ValueOf(of).Elem()
 		for _, field := range path {
@@ -42,13 +42,13 @@ func parts(t *testing.T, settings string) map[string]string {
 }
 
 // Each setting reaches the part of the node that it is for.
-func TestSettingsReachTheirParts(t *testing.T) {
+func TestSettingsReachTheirComponents(t *testing.T) {
 	seen := map[string]bool{}
-	// What these do is seen by TestJoin, TestNewRefuses, the tests with certificates, and TestSetProcess.
+	// What these do is seen by TestJoin, TestNewRefuses, the tests with certificates, and TestConfigureRuntime.
 	for name := range strings.FieldsSeq("join insecure tls-cert tls-key tls-ca client-auth memory-limit gomaxprocs") {
 		seen[name] = true
 	}
-	standard := parts(t, "storage=wal")
+	standard := componentConfigs(t, "storage=wal")
 	assert.Contains(t, standard["peer-transport"], fmt.Sprintf("DeadTimeout:%d", deadPeerTimeout))
 	dir := t.TempDir()
 	for _, test := range []struct{ set, part, want string }{
@@ -103,7 +103,7 @@ func TestSettingsReachTheirParts(t *testing.T) {
 	} {
 		name, _, _ := strings.Cut(test.set, "=")
 		seen[name] = true
-		assert.Contains(t, parts(t, test.set)[test.part], test.want, test.set)
+		assert.Contains(t, componentConfigs(t, test.set)[test.part], test.want, test.set)
 		assert.NotContains(t, standard[test.part], test.want, "the default of %s", test.set)
 	}
 	for _, k := range setting.Of(new(Config)) {

@@ -27,8 +27,8 @@ import (
 
 // Large writes take turns, whatever the call, and others don't wait for them longer than it takes to
 // receive them.
-func TestLargeWritesTakeTurns(t *testing.T) {
-	large := make([]byte, largeRequest)
+func TestLargeWritesAreLimited(t *testing.T) {
+	large := make([]byte, minLargeRequestSize)
 	for name, test := range map[string]struct {
 		call  func(context.Context, kvv1.KVClient, []byte) error
 		value []byte
@@ -48,7 +48,7 @@ func TestLargeWritesTakeTurns(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s, f := newTestService(t)
 			f.hold = true
-			t.Cleanup(f.answer)
+			t.Cleanup(f.releaseHeld)
 			client := dialService(t, s)
 			go test.call(t.Context(), client, test.value) //nolint:errcheck // it ends with the test
 			testutil.Eventually(t, "the first is under way", func() bool { return f.submitted() == 1 })
@@ -62,7 +62,7 @@ func TestLargeWritesTakeTurns(t *testing.T) {
 			}
 			assert.Equal(t, codes.DeadlineExceeded, status.Code(<-second))
 			assert.Equal(t, 1, f.submitted())
-			f.answer()
+			f.releaseHeld()
 			assert.NoError(t, putValue(t.Context(), client, large), "the next turn")
 		})
 	}
@@ -70,14 +70,14 @@ func TestLargeWritesTakeTurns(t *testing.T) {
 
 // All large writes under way fit into an eighth of the memory, and one always has a turn. Writes of 1 MiB go
 // on side by side, unless there is little memory.
-func TestNumberOfTurns(t *testing.T) {
+func TestRequestLimiterSlots(t *testing.T) {
 	for settings, turns := range map[string]int{
 		"memory-limit=1GiB": 2, "memory-limit=1GiB max-request-size=1MiB": 128, "memory-limit=96MiB": 1,
 	} {
-		c, err := configOf(settings)
+		c, err := parseConfig(settings)
 		require.NoError(t, err)
-		assert.Equal(t, turns, cap(newIntake(c).turns), settings)
-		assert.Equal(t, strings.Contains(settings, "1GiB"), newIntake(c).large > 2*largeRequest, settings)
+		assert.Equal(t, turns, cap(newRequestLimiter(c).slots), settings)
+		assert.Equal(t, strings.Contains(settings, "1GiB"), newRequestLimiter(c).largeSize > 2*minLargeRequestSize, settings)
 	}
 }
 
@@ -87,27 +87,27 @@ func putValue(ctx context.Context, c kvv1.KVClient, value []byte) error {
 }
 
 // Over HTTP, a client that stops to send or to read is cut off, and its turn is free again.
-func TestHTTPEndsWithoutProgress(t *testing.T) {
+func TestHTTPTransferTimeout(t *testing.T) {
 	for name, test := range map[string]struct {
 		sent  string
 		after time.Duration
 	}{
-		"sends a part": {"part", timeFor(largeRequest)},
-		"reads a part": {strings.Repeat("v", largeRequest), time.Hour + timeFor(largeRequest)},
+		"sends a part": {"part", transferTimeout(minLargeRequestSize)},
+		"reads a part": {strings.Repeat("v", minLargeRequestSize), time.Hour + transferTimeout(minLargeRequestSize)},
 		"has no body":  {"", time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				writes := intake{turns: make(chan struct{}, 1), large: largeRequest}
+				writes := requestLimiter{slots: make(chan struct{}, 1), largeSize: minLargeRequestSize}
 				ended := make(chan error, 1)
-				handler := writes.bodies(largeRequest, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				handler := writes.wrapHandler(minLargeRequestSize, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 					time.Sleep(time.Hour)
 					assert.NoError(t, r.Context().Err(), "the request ended while it was under way")
 					_, err := io.Copy(w, r.Body)
 					ended <- err
 				}))
 				client, server := net.Pipe()
-				l := &oneConn{conn: server, closed: make(chan struct{})}
+				l := &singleConnListener{conn: server, closed: make(chan struct{})}
 				s := &http.Server{Handler: handler}
 				go s.Serve(l)        //nolint:errcheck // ends with the test
 				defer s.Close()      //nolint:errcheck // the test is over
@@ -119,30 +119,30 @@ func TestHTTPEndsWithoutProgress(t *testing.T) {
 				}
 				_, err := io.WriteString(client, head+test.sent)
 				require.NoError(t, err)
-				if len(test.sent) == largeRequest {
+				if len(test.sent) == minLargeRequestSize {
 					time.Sleep(time.Hour + time.Second)
-					assert.Empty(t, writes.turns, "turns of answers")
+					assert.Empty(t, writes.slots, "turns of answers")
 					assert.Error(t, <-ended)
 				} else {
-					answer, err := http.ReadResponse(bufio.NewReader(client), nil)
+					response, err := http.ReadResponse(bufio.NewReader(client), nil)
 					require.NoError(t, err)
-					assert.NoError(t, answer.Body.Close())
+					assert.NoError(t, response.Body.Close())
 				}
 				assert.Equal(t, test.after, time.Since(start))
-				writes.turns <- struct{}{}
+				writes.slots <- struct{}{}
 				time.Sleep(time.Second) // net/http waits before it closes the connection
 			})
 		})
 	}
 }
 
-// oneConn is a listener with one connection.
-type oneConn struct {
+// singleConnListener is a listener with one connection.
+type singleConnListener struct {
 	conn   net.Conn
 	closed chan struct{}
 }
 
-func (l *oneConn) Accept() (net.Conn, error) {
+func (l *singleConnListener) Accept() (net.Conn, error) {
 	if conn := l.conn; conn != nil {
 		l.conn = nil
 		return conn, nil
@@ -151,24 +151,24 @@ func (l *oneConn) Accept() (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
-func (l *oneConn) Close() error   { close(l.closed); return nil }
-func (l *oneConn) Addr() net.Addr { return &net.TCPAddr{} }
+func (l *singleConnListener) Close() error   { close(l.closed); return nil }
+func (l *singleConnListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 // Answers in JSON are encoded piece by piece, so slow clients have no copies of large values.
 func TestJSONDoesNotCopyLargeValues(t *testing.T) {
-	large, other := bytes.Repeat([]byte("v"), 8<<20), bytes.Repeat([]byte("w"), copiedValue+2)
+	large, other := bytes.Repeat([]byte("v"), 8<<20), bytes.Repeat([]byte("w"), maxCopiedValueSize+2)
 	results := []*kvv1.Result{{Id: 1, Value: large}, {Id: 2, Value: []byte("small")}, {Id: 3, Value: other}, {Id: 4}}
-	for _, answer := range []proto.Message{
+	for _, response := range []proto.Message{
 		&kvv1.GetResponse{Found: true, Value: large},
 		&kvv1.CompareAndSwapResponse{Found: true, Value: large},
 		&kvv1.BatchResponse{Revision: 1, Results: results},
 		&kvv1.ScanResponse{Items: []*kvv1.KeyValue{{Key: []byte("a"), Value: large}, {Key: []byte("b"), Value: other}}, NextPageToken: []byte("t")},
 	} {
-		want, got := proto.Clone(answer), answer.ProtoReflect().New().Interface()
+		want, got := proto.Clone(response), response.ProtoReflect().New().Interface()
 		w := &httptest.ResponseRecorder{Body: bytes.NewBuffer(make([]byte, 0, 16<<20))}
-		taken := allocated(func() { writeResponse(w, nil, answer, nil) })
-		assert.Less(t, taken, uint64(2<<20), "%T", answer)
-		require.NoError(t, protojson.Unmarshal(w.Body.Bytes(), got), "%T", answer)
-		assert.True(t, proto.Equal(want, got), "%T", answer)
+		taken := bytesAllocated(func() { writeResponse(w, nil, response, nil) })
+		assert.Less(t, taken, uint64(2<<20), "%T", response)
+		require.NoError(t, protojson.Unmarshal(w.Body.Bytes(), got), "%T", response)
+		assert.True(t, proto.Equal(want, got), "%T", response)
 	}
 }

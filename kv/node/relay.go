@@ -44,13 +44,13 @@ type relayed struct {
 }
 
 // send waits for room and sends the response to the client.
-func (r relayed) send(budget *answers, stream operationStream) error {
-	room, err := budget.take(stream.Context(), r.size)
+func (r relayed) send(budget *responseBudget, stream operationStream) error {
+	room, err := budget.acquire(stream.Context(), r.size)
 	r.backlog.add(-r.size)
 	if err != nil {
 		return err
 	}
-	return stream.SendMsg(room.with(r.response, r.size))
+	return stream.SendMsg(room.attach(r.response, r.size))
 }
 
 // newRelay returns the relay for the stream of a context. It takes no messages if they must not be forwarded.

@@ -20,17 +20,17 @@ import (
 
 // Errors of page tokens.
 var (
-	errPageExpired = &clientError{
+	errPageTokenExpired = &clientError{
 		code: codes.FailedPrecondition, applied: kvv1.Applied_APPLIED_NO,
 		text: "page token expired, or belongs to another node",
 	}
-	errPageDamaged  = invalidf("page_token is not one that Scan gave out")
-	errPageMismatch = invalidf("page_token was given out for another range")
+	errPageTokenInvalid  = invalidf("page_token is not one that Scan gave out")
+	errPageTokenMismatch = invalidf("page_token was given out for another range")
 )
 
-// pageBytes bounds the keys and values per page of Scan. A larger item gets a page of its
+// maxPageBytes bounds the keys and values per page of Scan. A larger item gets a page of its
 // own.
-const pageBytes = 1 << 20
+const maxPageBytes = 1 << 20
 
 // keyRange includes start and excludes end; a nil end is unlimited.
 type keyRange struct{ start, end []byte }
@@ -66,7 +66,7 @@ func prefixEnd(prefix []byte) []byte {
 // node pins the view, and the page token contains the position in it.
 func (s *kvService) Scan(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) {
 	resp, err := s.scan(ctx, req)
-	return resp, s.errors.status(err)
+	return resp, s.errors.toStatus(err)
 }
 
 func (s *kvService) scan(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) {
@@ -93,9 +93,9 @@ func (s *kvService) scan(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.Scan
 		}
 		view = s.store.View()
 	}
-	limit := s.maxPage
+	limit := s.maxPageKeys
 	if n := req.GetLimit(); n > 0 {
-		limit = int(min(int64(n), int64(s.maxPage)))
+		limit = int(min(int64(n), int64(s.maxPageKeys)))
 	}
 	resp, next := page(view, keyRange{start: next, end: keys.end}, limit)
 	if next != nil {
@@ -110,7 +110,7 @@ func (s *kvService) scan(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.Scan
 // issuer returns the member that issued a page token, if that is another node and the request may be forwarded.
 // Behind a load balancer, each page of a scan may arrive at a different node.
 func (f *forwarder) issuer(ctx context.Context, token []byte) *kvv1.Member {
-	if len(token) < tokenHeader || !f.permits(ctx) {
+	if len(token) < pageTokenHeaderSize || !f.permits(ctx) {
 		return nil
 	}
 	id := binary.BigEndian.Uint64(token)
@@ -153,7 +153,7 @@ func page(v *kv.View, keys keyRange, limit int) (*kvv1.ScanResponse, []byte) {
 	)
 	v.Scan(keys.start, keys.end, func(item kv.Item) bool {
 		size += len(item.Key) + len(item.Value)
-		if len(resp.Items) == limit || len(resp.Items) > 0 && size > pageBytes {
+		if len(resp.Items) == limit || len(resp.Items) > 0 && size > maxPageBytes {
 			next = item.Key
 			return false
 		}
@@ -169,16 +169,16 @@ func page(v *kv.View, keys keyRange, limit int) (*kvv1.ScanResponse, []byte) {
 const (
 	maxPage = 1000 // keys per page of Scan
 	// maxPins is the number of scans after which one without a second page lasts no longer than
-	// pinGrace. Many scans need one page only, and each pinned view keeps what was overwritten since.
-	maxPins  = 64
-	pinGrace = time.Second
+	// excessPinTTL. Many scans need one page only, and each pinned view keeps what was overwritten since.
+	maxPins      = 64
+	excessPinTTL = time.Second
 )
 
-// pins holds the views of page tokens, each for hold after its last page. All methods are safe for
+// pinnedViews holds the views of page tokens, each for hold after its last page. All methods are safe for
 // concurrent use.
-type pins struct {
+type pinnedViews struct {
 	node uint64 // the id of this node
-	hold time.Duration
+	ttl  time.Duration
 
 	mu   sync.Mutex
 	last uint64 // newest id
@@ -193,13 +193,13 @@ type pin struct {
 	timer     *time.Timer
 }
 
-// newPins starts at a random id, so that the tokens of an earlier run match no pin.
-func newPins(node, random uint64, hold time.Duration) *pins {
-	return &pins{node: node, last: random, hold: hold, byID: map[uint64]*pin{}}
+// newPinnedViews starts at a random id, so that the tokens of an earlier run match no pin.
+func newPinnedViews(node, random uint64, hold time.Duration) *pinnedViews {
+	return &pinnedViews{node: node, last: random, ttl: hold, byID: map[uint64]*pin{}}
 }
 
 // pin stores a view and returns its id.
-func (p *pins) pin(v *kv.View, keys keyRange) uint64 {
+func (p *pinnedViews) pin(v *kv.View, keys keyRange) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.last++
@@ -207,52 +207,52 @@ func (p *pins) pin(v *kv.View, keys keyRange) uint64 {
 	if p.done {
 		return id // the token has expired
 	}
-	p.byID[id] = &pin{view: v, keys: keys, timer: time.AfterFunc(p.hold, func() {
+	p.byID[id] = &pin{view: v, keys: keys, timer: time.AfterFunc(p.ttl, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		delete(p.byID, id)
 	})}
 	if old := p.byID[id-maxPins]; old != nil && !old.continued && old.timer.Stop() {
-		old.timer.Reset(min(p.hold, pinGrace))
+		old.timer.Reset(min(p.ttl, excessPinTTL))
 	}
 	return id
 }
 
 // A page token contains the node's id, the pin's id and the next key.
-const tokenHeader = 16
+const pageTokenHeaderSize = 16
 
-func (p *pins) token(id uint64, next []byte) []byte {
+func (p *pinnedViews) token(id uint64, next []byte) []byte {
 	token := binary.BigEndian.AppendUint64(nil, p.node)
 	token = binary.BigEndian.AppendUint64(token, id)
 	return append(token, next...)
 }
 
 // resume returns the view of a token and renews its pin.
-func (p *pins) resume(token []byte, keys keyRange) (id uint64, next []byte, v *kv.View, err error) {
-	if len(token) < tokenHeader {
-		return 0, nil, nil, errPageDamaged
+func (p *pinnedViews) resume(token []byte, keys keyRange) (id uint64, next []byte, v *kv.View, err error) {
+	if len(token) < pageTokenHeaderSize {
+		return 0, nil, nil, errPageTokenInvalid
 	}
-	id, next = binary.BigEndian.Uint64(token[8:]), token[tokenHeader:]
+	id, next = binary.BigEndian.Uint64(token[8:]), token[pageTokenHeaderSize:]
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	found := p.byID[id]
 	switch {
 	case found == nil:
-		return 0, nil, nil, errPageExpired
+		return 0, nil, nil, errPageTokenExpired
 	case !found.keys.equal(keys):
-		return 0, nil, nil, errPageMismatch
+		return 0, nil, nil, errPageTokenMismatch
 	case bytes.Compare(next, keys.start) < 0 || keys.end != nil && bytes.Compare(next, keys.end) >= 0:
-		return 0, nil, nil, errPageDamaged
+		return 0, nil, nil, errPageTokenInvalid
 	case !found.timer.Stop():
-		return 0, nil, nil, errPageExpired
+		return 0, nil, nil, errPageTokenExpired
 	}
 	found.continued = true
-	found.timer.Reset(p.hold)
+	found.timer.Reset(p.ttl)
 	return id, next, found.view, nil
 }
 
 // close drops all pins. Later ones are not kept.
-func (p *pins) close() {
+func (p *pinnedViews) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.done = true

@@ -92,7 +92,7 @@ func TestPagesAreOneSnapshot(t *testing.T) {
 		})
 		require.True(rt, slices.Equal(keys, want), "scan gave %q, want %q", keys, want)
 		require.Equal(rt, slices.Max(revisions), slices.Min(revisions), "pages of revisions %v", revisions)
-		limit := s.maxPage
+		limit := s.maxPageKeys
 		if req.GetLimit() > 0 {
 			limit = min(limit, int(req.GetLimit()))
 		}
@@ -105,13 +105,13 @@ func TestPagesAreOneSnapshot(t *testing.T) {
 	})
 }
 
-func TestPagesEndByBytes(t *testing.T) {
+func TestPageSizeLimit(t *testing.T) {
 	s, _ := newTestService(t)
-	big := string(make([]byte, pageBytes/2-1))
+	big := string(make([]byte, maxPageBytes/2-1))
 	for i := range 5 {
 		put(t, s, fmt.Sprint(i), big)
 	}
-	put(t, s, "5", string(make([]byte, 3*pageBytes)))
+	put(t, s, "5", string(make([]byte, 3*maxPageBytes)))
 	var sizes []int
 	req := &kvv1.ScanRequest{}
 	for {
@@ -125,7 +125,7 @@ func TestPagesEndByBytes(t *testing.T) {
 	assert.True(t, slices.Equal(sizes, []int{2, 2, 1, 1}), "pages of %v items, want 2, 2, 1, 1", sizes)
 }
 
-func wantReason(t *testing.T, err error, code codes.Code, text string) {
+func requireCodeAndMessage(t *testing.T, err error, code codes.Code, text string) {
 	t.Helper()
 	st := status.Convert(err)
 	require.Equal(t, code, st.Code())
@@ -155,20 +155,20 @@ func TestPageTokens(t *testing.T) {
 			require.NoError(t, next(token))
 		}
 		_, err := s.Scan(t.Context(), &kvv1.ScanRequest{Prefix: []byte("j"), PageToken: token})
-		wantReason(t, err, codes.InvalidArgument, "page_token was given out for another range")
-		wantReason(t, next(append(token[:tokenHeader:tokenHeader], "zzz"...)), codes.InvalidArgument, "page_token is not one that Scan gave out")
-		wantReason(t, next(token[:5]), codes.InvalidArgument, "page_token is not one that Scan gave out")
-		other := newPins(2, 8, time.Minute)
-		wantReason(t, next(other.token(1, []byte("k05"))), codes.FailedPrecondition, expired)
+		requireCodeAndMessage(t, err, codes.InvalidArgument, "page_token was given out for another range")
+		requireCodeAndMessage(t, next(append(token[:pageTokenHeaderSize:pageTokenHeaderSize], "zzz"...)), codes.InvalidArgument, "page_token is not one that Scan gave out")
+		requireCodeAndMessage(t, next(token[:5]), codes.InvalidArgument, "page_token is not one that Scan gave out")
+		other := newPinnedViews(2, 8, time.Minute)
+		requireCodeAndMessage(t, next(other.token(1, []byte("k05"))), codes.FailedPrecondition, expired)
 
 		// Each page renews the pin.
 		for range 3 {
-			time.Sleep(s.pins.hold - time.Second)
+			time.Sleep(s.pins.ttl - time.Second)
 			require.NoError(t, next(token))
 		}
-		time.Sleep(s.pins.hold)
+		time.Sleep(s.pins.ttl)
 		synctest.Wait()
-		wantReason(t, next(token), codes.FailedPrecondition, expired)
+		requireCodeAndMessage(t, next(token), codes.FailedPrecondition, expired)
 		n := len(s.pins.byID)
 		assert.Equal(t, 0, n, "%d views are still pinned", n)
 
@@ -176,16 +176,16 @@ func TestPageTokens(t *testing.T) {
 		slow := first()
 		require.NoError(t, next(slow))
 		for range 3 {
-			time.Sleep(s.pins.hold / 2)
-			began := first()
+			time.Sleep(s.pins.ttl / 2)
+			startTime := first()
 			for range 2 * maxPins {
 				first()
 			}
-			for _, token := range [][]byte{began, slow} {
+			for _, token := range [][]byte{startTime, slow} {
 				require.NoError(t, next(token))
 			}
 		}
-		time.Sleep(pinGrace)
+		time.Sleep(excessPinTTL)
 		synctest.Wait()
 		if n := len(s.pins.byID); n > maxPins+4 {
 			t.Errorf("%d views are pinned, more than %d", n, maxPins+4)
@@ -195,13 +195,13 @@ func TestPageTokens(t *testing.T) {
 		require.LessOrEqual(t, len(renewed.GetItems()), 0, "renewed: %v", renewed)
 		require.True(t, bytes.Equal(renewed.GetNextPageToken(), slow), "renewed: %v", renewed)
 		s.pins.close()
-		wantReason(t, next(slow), codes.FailedPrecondition, expired)
-		wantReason(t, next(first()), codes.FailedPrecondition, expired)
+		requireCodeAndMessage(t, next(slow), codes.FailedPrecondition, expired)
+		requireCodeAndMessage(t, next(first()), codes.FailedPrecondition, expired)
 	})
 }
 
 func FuzzPageToken(f *testing.F) {
-	p := newPins(1, 7, time.Hour)
+	p := newPinnedViews(1, 7, time.Hour)
 	f.Cleanup(p.close)
 	id := p.pin(kv.NewStore().View(), keyRange{start: []byte("a"), end: []byte("b")})
 	f.Add(p.token(id, []byte("aa")))

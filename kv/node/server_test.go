@@ -24,7 +24,7 @@ import (
 // A connection carries as many RPCs as the limit allows. The next one waits.
 func TestStreamsAreLimited(t *testing.T) {
 	assert.EqualValues(t, maxStreams, client.CallsPerConn, "clients count on %d", client.CallsPerConn)
-	m := start(t, 1, nil)
+	m := startNode(t, 1, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	for i := range maxStreams {
@@ -44,7 +44,7 @@ func TestStreamsAreLimited(t *testing.T) {
 }
 
 func TestHeadersAreLimited(t *testing.T) {
-	m := start(t, 1, nil)
+	m := startNode(t, 1, nil)
 	ctx := metadata.AppendToOutgoingContext(testutil.Context(t), "long", strings.Repeat("x", maxHeaderBytes))
 	_, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k"), Consistency: stale})
 	require.Error(t, err, "headers over the limit")
@@ -55,10 +55,10 @@ func TestHeadersAreLimited(t *testing.T) {
 func TestSilentConnection(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	conn := testutil.Connect(t, start(t, 1, nil).Addr())
+	conn := testutil.Connect(t, startNode(t, 1, nil).Addr())
 	_, err := io.WriteString(conn, http2.ClientPreface[:1])
 	require.NoError(t, err)
-	require.NoError(t, conn.SetReadDeadline(time.Now().Add(4*connectionTimeout)))
+	require.NoError(t, conn.SetReadDeadline(time.Now().Add(4*handshakeTimeout)))
 	_, err = io.Copy(io.Discard, conn)
 	if timeout := net.Error(nil); errors.As(err, &timeout) && timeout.Timeout() {
 		t.Error("the connection is still open")

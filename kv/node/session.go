@@ -18,9 +18,9 @@ const (
 	maxSessionTTL     = 24 * time.Hour
 )
 
-// refusals are the errors for session commands that the store refused. Except with
+// sessionErrors are the errors for session commands that the store refused. Except with
 // RefusedTooMany, an earlier attempt at the command may have been applied.
-var refusals = map[kv.Refusal]error{
+var sessionErrors = map[kv.Refusal]error{
 	kv.RefusedExpired: &clientError{
 		codes.FailedPrecondition, kvv1.Applied_APPLIED_UNKNOWN,
 		"the session has ended: it was unused for too long, was closed, or made room for newer ones",
@@ -67,7 +67,7 @@ var errNoSession = invalidf("session.session_id is 0, which is no session")
 func (s *kvService) OpenSession(ctx context.Context, req *kvv1.OpenSessionRequest) (*kvv1.OpenSessionResponse, error) {
 	resp := &kvv1.OpenSessionResponse{}
 	err := s.serve(ctx, kvv1.KV_OpenSession_FullMethodName, req, resp, (*kvService).openSession)
-	return resp, s.errors.status(err)
+	return resp, s.errors.toStatus(err)
 }
 
 // openSession is the localMethod of OpenSession.
@@ -109,11 +109,11 @@ func (s *kvService) submitForSession(
 	ctx context.Context, method string, req, resp proto.Message, cmd kv.Command,
 ) error {
 	if cmd.SessionID == 0 {
-		return s.errors.status(errNoSession)
+		return s.errors.toStatus(errNoSession)
 	}
 	submit := func(s *kvService, ctx context.Context, _, _ proto.Message) error {
 		_, err := s.do(ctx, cmd, 0)
 		return err
 	}
-	return s.errors.status(s.serve(ctx, method, req, resp, submit))
+	return s.errors.toStatus(s.serve(ctx, method, req, resp, submit))
 }

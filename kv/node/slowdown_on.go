@@ -26,16 +26,16 @@ func slowdown() []grpc.ServerOption {
 	if err != nil {
 		panic("slowdownShare: " + err.Error())
 	}
-	began := time.Now()
-	var answered atomic.Int64 // when the last answer left, since began
+	startTime := time.Now()
+	var responded atomic.Int64 // when the last answer left, since began
 	return []grpc.ServerOption{grpc.UnaryInterceptor(
 		func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 			resp, err := handler(ctx, req)
-			now := time.Since(began)
-			delay := min(time.Duration(share*float64(now-time.Duration(answered.Load()))), slowdownMost)
-			for time.Since(began) < now+delay {
+			now := time.Since(startTime)
+			delay := min(time.Duration(share*float64(now-time.Duration(responded.Load()))), slowdownMost)
+			for time.Since(startTime) < now+delay {
 			}
-			answered.Store(int64(now + delay))
+			responded.Store(int64(now + delay))
 			return resp, err
 		})}
 }

@@ -13,7 +13,7 @@ import (
 
 // A setting with a field of raft.Config in its source tag changes this field to its value
 // and no other. Each field changed by a setting is named in a tag.
-func TestSourcesAreTrue(t *testing.T) {
+func TestHelpNamesRaftConfigFields(t *testing.T) {
 	base := DefaultConfig().Effective()
 	before := reflect.ValueOf(base.Raft())
 	for tagged, field := range reflect.ValueOf(&base).Elem().Fields() {

@@ -36,8 +36,8 @@ func diskFull(where string, free, reserve int64) error {
 		replica.ErrFull, where, free>>20, reserve>>20)
 }
 
-// FullDisk returns an error if the disk of a node is full, by its status.
-func FullDisk(st *clusterv1.StatusResponse) error {
+// CheckDiskSpace returns an error if the disk of a node is full, by its status.
+func CheckDiskSpace(st *clusterv1.StatusResponse) error {
 	free, reserve := int64(st.GetCounters()["disk_free_bytes"]), int64(st.GetCounters()["disk_reserve_bytes"])
 	if free >= reserve {
 		return nil
@@ -77,14 +77,14 @@ func (n *Node) askDisks() {
 			}
 			continue
 		}
-		ctx, cancel := context.WithTimeout(n.life, memberInterval)
+		ctx, cancel := context.WithTimeout(n.life, membershipCheckInterval)
 		st, err := askNode(ctx, n, id, m.Member(id).GetAddress(), clusterv1.ClusterClient.Status,
 			&clusterv1.StatusRequest{})
 		cancel()
 		if err != nil {
 			continue
 		}
-		if err := FullDisk(st); err != nil {
+		if err := CheckDiskSpace(st); err != nil {
 			fullNodes++
 			problem = err
 		}

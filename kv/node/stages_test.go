@@ -14,13 +14,13 @@ import (
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
-func dialLab(t *testing.T, m *member) labv1.LabClient {
+func dialLab(t *testing.T, m *testNode) labv1.LabClient {
 	t.Helper()
 	return labv1.NewLabClient(dialPort(t, m.DebugAddr()))
 }
 
-// histogramsOf returns the histograms of a response by name; of those of several peers, one.
-func histogramsOf(r *labv1.StagesResponse) map[string]*labv1.Histogram {
+// histogramsByName returns the histograms of a response by name; of those of several peers, one.
+func histogramsByName(r *labv1.StagesResponse) map[string]*labv1.Histogram {
 	all := map[string]*labv1.Histogram{}
 	for _, h := range r.GetHistograms() {
 		all[h.GetName()] = h
@@ -28,7 +28,7 @@ func histogramsOf(r *labv1.StagesResponse) map[string]*labv1.Histogram {
 	return all
 }
 
-func countOf(h *labv1.Histogram) (n uint64) {
+func sampleCount(h *labv1.Histogram) (n uint64) {
 	for _, b := range h.GetBuckets() {
 		n += b.GetCount()
 	}
@@ -48,10 +48,10 @@ func TestStages(t *testing.T) {
 				t.Helper()
 				resp, err := lab.Stages(ctx, &labv1.StagesRequest{})
 				require.NoError(t, err)
-				return histogramsOf(resp)
+				return histogramsByName(resp)
 			}
 			before := receive()
-			began := time.Now()
+			startTime := time.Now()
 			requests, err := members[0].kv.Stream(ctx)
 			require.NoError(t, err)
 			const messages, operations = 10, 20
@@ -62,49 +62,49 @@ func TestStages(t *testing.T) {
 				}
 				exchangeOps(t, requests, ops...)
 			}
-			took := time.Since(began)
+			elapsed := time.Since(startTime)
 			// An answer may arrive before it is counted.
 			var after map[string]*labv1.Histogram
-			committed := members[0].state(ctx, t).GetCounters()["entries_proposed"]
+			committed := members[0].fetchStatus(ctx, t).GetCounters()["entries_proposed"]
 			const commands = messages * operations
-			for after == nil || countOf(after["stage_commit_nanos"]) < commands || countOf(after["stage_respond_nanos"]) < commands {
+			for after == nil || sampleCount(after["stage_commit_nanos"]) < commands || sampleCount(after["stage_respond_nanos"]) < commands {
 				after = receive()
 			}
 			for _, stage := range []string{"queue", "append", "commit", "apply", "respond"} {
 				h := after["stage_"+stage+"_nanos"]
-				n, sum := countOf(h)-countOf(before[h.GetName()]), h.GetSum()-before[h.GetName()].GetSum()
+				n, sum := sampleCount(h)-sampleCount(before[h.GetName()]), h.GetSum()-before[h.GetName()].GetSum()
 				if stage == "append" { // includes entries for new terms and configuration changes
 					assert.InDelta(t, committed+10, n, 10, stage)
 				} else {
 					assert.EqualValues(t, commands, n, stage)
 				}
 				assert.Positive(t, sum, stage)
-				assert.LessOrEqual(t, sum, n*uint64(took), stage)
+				assert.LessOrEqual(t, sum, n*uint64(elapsed), stage)
 			}
 			assert.EqualValues(t, commands, after["entry_commands"].GetSum())
 			assert.EqualValues(t, commands, after["proposal_commands"].GetSum())
 			assert.GreaterOrEqual(t, after["message_entries"].GetSum(), 2*committed, "to two peers")
 			for _, name := range []string{"apply_lag_entries", "journal_fsync_duration_nanos", "frame_bytes", "round_trip_nanos"} {
-				assert.Positive(t, countOf(after[name]), name)
+				assert.Positive(t, sampleCount(after[name]), name)
 			}
-			assert.Zero(t, countOf(after["stage_step_nanos"]), "entries that the leader received")
-			assert.Zero(t, countOf(after["stage_durable_nanos"]), "entries that the leader received")
+			assert.Zero(t, sampleCount(after["stage_step_nanos"]), "entries that the leader received")
+			assert.Zero(t, sampleCount(after["stage_durable_nanos"]), "entries that the leader received")
 			checkBreakdown(ctx, t, members[0], "write_nanos", "queue", "commit", "apply", "respond")
-			told := map[string]uint64{}
-			for _, d := range members[0].state(ctx, t).GetDistributions() {
-				told[d.GetName()] = d.GetCount()
+			reported := map[string]uint64{}
+			for _, d := range members[0].fetchStatus(ctx, t).GetDistributions() {
+				reported[d.GetName()] = d.GetCount()
 				assert.Positive(t, d.GetCount(), "%v", d)
 				assert.LessOrEqual(t, d.GetP50(), d.GetP99(), "%v", d)
 				assert.LessOrEqual(t, d.GetP99(), d.GetMax(), "%v", d)
 				assert.LessOrEqual(t, d.GetMean(), float64(d.GetMax()), "%v", d)
 				assert.NotEmpty(t, d.GetDescription(), "%v", d)
 			}
-			assert.EqualValues(t, commands, told["stage_commit_nanos"])
-			assert.Equal(t, committed, told["entry_commands"])
-			assert.Zero(t, told["stage_step_nanos"])
+			assert.EqualValues(t, commands, reported["stage_commit_nanos"])
+			assert.Equal(t, committed, reported["entry_commands"])
+			assert.Zero(t, reported["stage_step_nanos"])
 			for _, m := range members[1:] {
 				testutil.Eventually(t, "a follower has counted all entries", func() bool {
-					return countOf(histogramsOf(m.Stages())["stage_durable_nanos"]) >= committed
+					return sampleCount(histogramsByName(m.Stages())["stage_durable_nanos"]) >= committed
 				})
 			}
 		})
@@ -113,9 +113,9 @@ func TestStages(t *testing.T) {
 
 // checkBreakdown checks that whole operations consist of these stages. The histograms of
 // the stages must agree if all were measured together.
-func checkBreakdown(ctx context.Context, t *testing.T, m *member, name string, parts ...string) {
+func checkBreakdown(ctx context.Context, t *testing.T, m *testNode, name string, parts ...string) {
 	t.Helper()
-	all := histogramsOf(m.Stages())
+	all := histogramsByName(m.Stages())
 	b := all[name]
 	require.Equal(t, parts, b.GetParts())
 	var count uint64
@@ -134,13 +134,13 @@ func checkBreakdown(ctx context.Context, t *testing.T, m *member, name string, p
 		below = k.GetUpperBound()
 	}
 	own := all["stage_"+parts[len(parts)-1]+"_nanos"]
-	if count != countOf(own) && ctx.Err() == nil { // the last operation is still being recorded
+	if count != sampleCount(own) && ctx.Err() == nil { // the last operation is still being recorded
 		time.Sleep(time.Millisecond)
 		checkBreakdown(ctx, t, m, name, parts...)
 		return
 	}
-	if count == 0 || count != countOf(own) || sums[len(parts)-1] != own.GetSum() {
+	if count == 0 || count != sampleCount(own) || sums[len(parts)-1] != own.GetSum() {
 		t.Errorf("%s has %d values with %d of the last part; its histogram %d with %d",
-			name, count, sums[len(parts)-1], countOf(own), own.GetSum())
+			name, count, sums[len(parts)-1], sampleCount(own), own.GetSum())
 	}
 }

@@ -17,7 +17,7 @@ import (
 func (s *clusterService) Status(ctx context.Context, req *clusterv1.StatusRequest) (*clusterv1.StatusResponse, error) {
 	resp, err := s.n.status(ctx)
 	if err != nil {
-		return nil, s.errors.status(err)
+		return nil, s.errors.toStatus(err)
 	}
 	if req.GetWithStateHash() {
 		// Use one view, so that hash, revision and index match.
@@ -37,7 +37,7 @@ func (n *Node) status(ctx context.Context) (*clusterv1.StatusResponse, error) {
 	}
 	state := n.store.State()
 	resp := &clusterv1.StatusResponse{
-		NodeId: n.self.GetId(), Incarnation: n.self.GetIncarnation(), ClusterId: n.cluster(),
+		NodeId: n.self.GetId(), Incarnation: n.self.GetIncarnation(), ClusterId: n.clusterID(),
 		Role: roles[rs.Role], Term: rs.Term,
 		LeaderId: rs.Leader, LeaderAddress: rs.Membership.Member(rs.Leader).GetAddress(),
 		CommitIndex: rs.Commit, AppliedIndex: state.Index,
@@ -75,7 +75,7 @@ func (n *Node) status(ctx context.Context) (*clusterv1.StatusResponse, error) {
 		if m.Kind == metric.KindHistogram {
 			if s := m.Histogram.Snapshot(); len(s.Buckets) > 0 {
 				resp.Distributions = append(resp.Distributions, &clusterv1.Distribution{
-					Name: m.Name, Description: sentence(m.Usage), PeerId: peer, Count: s.Count(),
+					Name: m.Name, Description: formatHelp(m.Usage), PeerId: peer, Count: s.Count(),
 					Mean: s.Mean(), P50: s.Quantile(0.5), P99: s.Quantile(0.99), Max: s.Quantile(1),
 				})
 			}

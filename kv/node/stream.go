@@ -16,21 +16,21 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// streamInFlight is the number of requests of a stream without an answer. Beyond it the stream is
+// maxInFlightPerStream is the number of requests of a stream without an answer. Beyond it the stream is
 // not read, and HTTP/2 slows the client down.
-const streamInFlight = 256
+const maxInFlightPerStream = 256
 
 type operationStream = grpc.BidiStreamingServer[kvv1.StreamRequest, kvv1.StreamResponse]
 
 // Stream implements KV. This goroutine sends; a second one receives.
 func (s *kvService) Stream(stream operationStream) error {
 	if err := s.errors.checkCluster(stream.Context()); err != nil {
-		return s.errors.status(err)
+		return s.errors.toStatus(err)
 	}
 	var (
 		ctx      = stream.Context()
-		finished = make(chan *exchange, streamInFlight)
-		slots    = make(chan struct{}, streamInFlight)
+		finished = make(chan *exchange, maxInFlightPerStream)
+		slots    = make(chan struct{}, maxInFlightPerStream)
 		ended    = make(chan error, 1) // why receiving ended
 		relay    = s.forwarder.newRelay(ctx)
 	)
@@ -38,7 +38,7 @@ func (s *kvService) Stream(stream operationStream) error {
 	go func() { ended <- s.receive(stream, relay, finished, slots) }()
 
 	var end error // set once nothing more comes in
-	stopping := s.life.Done()
+	stopping := s.ctx.Done()
 	for end == nil || len(slots) > 0 {
 		select {
 		case x := <-finished:
@@ -49,13 +49,13 @@ func (s *kvService) Stream(stream operationStream) error {
 				return err
 			}
 		case resp := <-relay.responses:
-			err := resp.send(s.answers, stream)
+			err := resp.send(s.budget, stream)
 			<-slots
 			if err != nil {
 				return err
 			}
 		case err := <-relay.broken:
-			return s.errors.status(err)
+			return s.errors.toStatus(err)
 		case end = <-ended:
 			ended = nil
 		case <-stopping:
@@ -65,7 +65,7 @@ func (s *kvService) Stream(stream operationStream) error {
 				end = replica.ErrStopped
 			}
 		case <-ctx.Done():
-			return s.errors.status(interrupted(ctx.Err(), "writes without an answer may have been applied"))
+			return s.errors.toStatus(interruptedError(ctx.Err(), "writes without an answer may have been applied"))
 		}
 	}
 	_, invalid := errors.AsType[*clientError](end)
@@ -74,7 +74,7 @@ func (s *kvService) Stream(stream operationStream) error {
 		return nil
 	case invalid, errors.Is(end, replica.ErrStopped):
 		// All requests that were received have their answer.
-		return s.errors.status(end)
+		return s.errors.toStatus(end)
 	}
 	// gRPC refused a message and ended the stream. Without an Outcome, the outcome of
 	// operations without an answer is unknown to the client.
@@ -100,13 +100,13 @@ func (s *kvService) receive(
 			return nil
 		}
 		// After the node has begun to stop, Stream may report all further requests as not applied.
-		if s.life.Err() == nil && relay.take(stream.Context(), req) {
+		if s.ctx.Err() == nil && relay.take(stream.Context(), req) {
 			continue
 		}
 		x := exchanges.Get().(*exchange)
 		x.errors, x.finished = s.errors, finished
 		x.stream = stream
-		x.swaps = &s.answers.swaps
+		x.swaps = &s.budget.swaps
 		x.start(s.replica, req)
 	}
 }
@@ -118,8 +118,8 @@ type exchange struct {
 	batch
 
 	stream   operationStream
-	swaps    *swapValues
-	errors   translator
+	swaps    *swapValueCache
+	errors   errorTranslator
 	finished chan<- *exchange // has room for every exchange in flight
 	arrived  time.Time
 	response kvv1.StreamResponse // points into results
@@ -146,7 +146,7 @@ func (x *exchange) start(r consensus, req *kvv1.StreamRequest) {
 		x.response.Results[i] = &x.results[i]
 		x.operation(&x.jobs[i], op)
 	}
-	x.begin(r)
+	x.submit(r)
 	x.finishOne()
 }
 
@@ -154,7 +154,7 @@ func (x *exchange) start(r consensus, req *kvv1.StreamRequest) {
 func (x *exchange) finish(i int, r *kv.Result, err error) {
 	x.jobs[i].holdValue(x.swaps, r, x.stream)
 	if err != nil {
-		x.results[i].Error = x.errors.operation(err)
+		x.results[i].Error = x.errors.toOperationError(err)
 	} else if x.jobs[i].key == nil {
 		fillResult(&x.results[i], r)
 	}
@@ -172,22 +172,22 @@ func (x *exchange) finishOne() {
 func (x *exchange) send(s *kvService) error {
 	ctx := x.stream.Context()
 	expected := copiesOf(x.response.Results, 0)
-	if s.answers.mayWait() {
+	if s.budget.mayWait() {
 		for i := range x.results {
 			expected += x.jobs[i].valueSize(s.store)
 		}
 	}
-	room, err := s.answers.take(ctx, expected)
+	room, err := s.budget.acquire(ctx, expected)
 	if err != nil {
 		return err
 	}
 	x.read(s)
-	s.errors.limitValues(x.response.Results, s.maxResponse)
+	s.errors.limitValues(x.response.Results, s.maxResponseSize)
 	var size int64
 	for i := range x.results {
 		size += answerOverhead + int64(len(x.results[i].Value))
 	}
-	return x.stream.SendMsg(s.answers.cover(ctx, room, size).with(&x.response, size))
+	return x.stream.SendMsg(s.budget.acquireNow(ctx, room, size).attach(&x.response, size))
 }
 
 // read adds the values of gets and of failed swaps.
@@ -205,7 +205,7 @@ func (x *exchange) read(s *kvService) {
 		}
 	}
 	if gets > 0 {
-		s.gets.RecordN(int64(time.Since(x.arrived)), gets)
+		s.getLatency.RecordN(int64(time.Since(x.arrived)), gets)
 	}
 }
 

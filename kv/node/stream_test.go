@@ -26,8 +26,8 @@ import (
 // dialService serves s over a connection in memory.
 func dialService(t *testing.T, s *kvService) kvv1.KVClient {
 	t.Helper()
-	server := newClientServer(s.life, validConfig().Effective(), nil, hotService{s})
-	server.RegisterService(intake{make(chan struct{}, 1), largeRequest}.bound(kvv1.KV_ServiceDesc), s)
+	server := newClientServer(s.ctx, validConfig().Effective(), nil, fastPathService{s})
+	server.RegisterService(requestLimiter{make(chan struct{}, 1), minLargeRequestSize}.wrapService(kvv1.KV_ServiceDesc), s)
 	l := bufconn.Listen(1 << 20)
 	go server.Serve(l) //nolint:errcheck // ends with the listener
 	t.Cleanup(server.Stop)
@@ -99,7 +99,7 @@ func TestStreamConsistencies(t *testing.T) {
 // others or the stream.
 func TestStreamOperations(t *testing.T) {
 	s, f := newTestService(t)
-	f.fate = func(c *kv.Command) error {
+	f.failCommand = func(c *kv.Command) error {
 		if string(c.Key) == "lost" {
 			return replica.ErrUnknownOutcome
 		}
@@ -133,9 +133,9 @@ func TestStreamOperations(t *testing.T) {
 		{Id: 10, Kind: opPut, Succeeded: true, Version: 1, CreateRevision: 2, ModRevision: 2, Revision: 2, AppliedIndex: 1},
 		{Id: 11, Kind: opPut, Succeeded: true, Version: 2, CreateRevision: 2, ModRevision: 3, Revision: 3, AppliedIndex: 2},
 		read(12, 4),
-		failure(13, opPut, codes.InvalidArgument, no, "key is empty; it needs at least 1 byte"),
-		failure(14, opPut, codes.Unavailable, unknown, "this node lost leadership or stopped before it learned whether the write was committed"),
-		failure(15, 9, codes.InvalidArgument, no, "kind 9 is not one of put (1), get (2), delete (3), compare-and-swap (4)"),
+		failure(13, opPut, codes.InvalidArgument, notApplied, "key is empty; it needs at least 1 byte"),
+		failure(14, opPut, codes.Unavailable, outcomeUnknown, "this node lost leadership or stopped before it learned whether the write was committed"),
+		failure(15, 9, codes.InvalidArgument, notApplied, "kind 9 is not one of put (1), get (2), delete (3), compare-and-swap (4)"),
 		swapped,
 		read(17, 4),
 		{Id: 18, Kind: opDel, Succeeded: true, Revision: 3, AppliedIndex: 4},
@@ -148,7 +148,7 @@ func TestStreamOperations(t *testing.T) {
 
 // If many reads of one value exceed the maximum size of an answer, the first ones are
 // answered and the others are refused individually.
-func TestAnswersAreBounded(t *testing.T) {
+func TestResponseSizeIsBounded(t *testing.T) {
 	s, _ := newTestService(t) // limits the values of an answer to 100 bytes
 	put(t, s, "k", strings.Repeat("v", 40))
 	put(t, s, "large", strings.Repeat("v", 140))
@@ -178,7 +178,7 @@ func TestAnswersAreBounded(t *testing.T) {
 	check("40 40 ResourceExhausted 0 ", resp.GetResults())
 }
 
-func TestStreamRefusals(t *testing.T) {
+func TestStreamRejections(t *testing.T) {
 	s, f := newTestService(t)
 	f.admit = func(ps []replica.Write) error {
 		for _, p := range ps {
@@ -192,7 +192,7 @@ func TestStreamRefusals(t *testing.T) {
 	stream := openStream(t, s)
 	codesOf := func(operations ...*kvv1.Operation) (all []codes.Code) {
 		for _, r := range exchangeOps(t, stream, operations...) {
-			assert.True(t, r.GetError() == nil || r.GetError().GetApplied() == no, "%v", r)
+			assert.True(t, r.GetError() == nil || r.GetError().GetApplied() == notApplied, "%v", r)
 			all = append(all, codes.Code(r.GetError().GetCode()))
 		}
 		return all
@@ -207,7 +207,7 @@ func TestStreamRefusals(t *testing.T) {
 }
 
 // An overloaded node takes the first writes of a message: a later one must not overtake a refused one.
-func TestStreamOfAnOverloadedNode(t *testing.T) {
+func TestStreamOnOverloadedNode(t *testing.T) {
 	s, f := newTestService(t)
 	asked := 0
 	f.admit = func(ps []replica.Write) error {
@@ -216,11 +216,11 @@ func TestStreamOfAnOverloadedNode(t *testing.T) {
 		}
 		return nil
 	}
-	var refused []bool
+	var rejected []bool
 	for _, r := range exchangeOps(t, openStream(t, s), op(1, opPut, "a", ""), op(2, opPut, "b", ""), op(3, opPut, "c", "")) {
-		refused = append(refused, r.GetError() != nil)
+		rejected = append(rejected, r.GetError() != nil)
 	}
-	assert.Equal(t, []bool{false, true, true}, refused)
+	assert.Equal(t, []bool{false, true, true}, rejected)
 	assert.Equal(t, 3, asked, "all together, a and b")
 }
 
@@ -242,42 +242,42 @@ func TestStreamKeepsOrder(t *testing.T) {
 	for i := range 1000 {
 		want = append(want, fmt.Appendf(nil, "%04d", i))
 	}
-	answered := 0
+	responded := 0
 	for {
 		resp, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		require.NoError(t, err)
-		answered += len(resp.GetResults())
+		responded += len(resp.GetResults())
 	}
-	assert.Equal(t, 1000, answered, "answers")
+	assert.Equal(t, 1000, responded, "answers")
 	assert.Equal(t, want, f.proposed)
 }
 
 // A stream accepts only a limited number of requests in flight, however many the client
 // sends.
-func TestStreamHoldsBack(t *testing.T) {
+func TestStreamBackpressure(t *testing.T) {
 	s, f := newTestService(t)
 	f.hold = true
-	t.Cleanup(f.answer)
+	t.Cleanup(f.releaseHeld)
 	stream := openStream(t, s)
-	for i := range 2 * streamInFlight {
+	for i := range 2 * maxInFlightPerStream {
 		require.NoError(t, stream.Send(&kvv1.StreamRequest{Operations: []*kvv1.Operation{op(uint64(i), opPut, "k", "v")}}))
 	}
-	testutil.Eventually(t, "the first are under way", func() bool { return f.submitted() == streamInFlight })
+	testutil.Eventually(t, "the first are under way", func() bool { return f.submitted() == maxInFlightPerStream })
 	for range 20 { // gives an excess request time to appear
 		time.Sleep(time.Millisecond)
-		require.Equal(t, streamInFlight, f.submitted(), "requests in flight")
+		require.Equal(t, maxInFlightPerStream, f.submitted(), "requests in flight")
 	}
 }
 
 // When the node stops, a stream sends the outstanding answers and then the reason for its
 // end.
-func TestStreamEndsWithTheNode(t *testing.T) {
+func TestStreamDrainsOnShutdown(t *testing.T) {
 	s, f := newTestService(t)
 	life, end := context.WithCancel(t.Context())
-	s.life = life
+	s.ctx = life
 	stream := openStream(t, s)
 	exchangeOps(t, stream, op(1, opPut, "k", "v"))
 	release := make(chan replica.ReadWaiter, 1)
@@ -290,7 +290,7 @@ func TestStreamEndsWithTheNode(t *testing.T) {
 	require.NoError(t, err, "the answer that was owed")
 	require.Equal(t, "v", string(resp.GetResults()[0].GetValue()), "the answer that was owed: %v", resp)
 	_, err = stream.Recv()
-	failed(t, err, codes.Unavailable, no, "")
+	requireStatus(t, err, codes.Unavailable, notApplied, "")
 }
 
 // A session's write on a stream is also validated and applied once.
@@ -313,5 +313,5 @@ func TestStreamSessions(t *testing.T) {
 	assert.Equal(t, codes.InvalidArgument, codes.Code(e.GetCode()), "without a sequence: %v", e)
 	e = put(&kvv1.SessionCommand{SessionId: 999, Sequence: 1}).GetError()
 	require.Equal(t, kvv1.SessionRejected_REASON_ENDED, e.GetSessionRejected().GetReason(), "of no session: %v", e)
-	require.Equal(t, unknown, e.GetApplied(), "of no session: %v", e)
+	require.Equal(t, outcomeUnknown, e.GetApplied(), "of no session: %v", e)
 }

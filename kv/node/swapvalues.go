@@ -9,10 +9,10 @@ import (
 	"raftlab/kv"
 )
 
-// swapValues bounds the values that failed compare-and-swaps return, while their responses wait for room or behind
+// swapValueCache bounds the values that failed compare-and-swaps return, while their responses wait for room or behind
 // other responses. A get reads its value only when it can be sent, but a swap gets its value when it is applied. Above
 // the limit the oldest values are dropped: those of clients that don't read. It is safe for concurrent use.
-type swapValues struct {
+type swapValueCache struct {
 	limit int64 // bytes, besides the newest value
 
 	mu    sync.Mutex
@@ -22,19 +22,19 @@ type swapValues struct {
 
 // swapValue is the value in the result of a compare-and-swap.
 type swapValue struct {
-	of       *swapValues
+	of       *swapValueCache
 	key      []byte
 	revision uint64 // that wrote the value
 	size     int64
 	stop     func() bool
 
-	// With the lock of swapValues. Both are nil once the value is dropped.
+	// With the lock of swapValueCache. Both are nil once the value is dropped.
 	value []byte
 	place *list.Element
 }
 
 // hold takes the value out of a result and keeps it until reclaim, or until ctx ends.
-func (s *swapValues) hold(ctx context.Context, key []byte, r *kv.Result) *swapValue {
+func (s *swapValueCache) hold(ctx context.Context, key []byte, r *kv.Result) *swapValue {
 	v := &swapValue{of: s, key: bytes.Clone(key), revision: r.ModRevision, size: int64(len(r.Value)), value: r.Value}
 	r.Value = nil
 	s.mu.Lock()
@@ -48,7 +48,7 @@ func (s *swapValues) hold(ctx context.Context, key []byte, r *kv.Result) *swapVa
 	return v
 }
 
-func (s *swapValues) drop(v *swapValue) {
+func (s *swapValueCache) drop(v *swapValue) {
 	if v.place != nil {
 		s.held.Remove(v.place)
 		s.bytes -= v.size

@@ -16,7 +16,7 @@ import (
 
 // A write that is too large to replicate gets an error that names its size, the node with the lowest limit, both
 // settings and the way out, whichever way the client calls.
-func TestEntryTooLargeNamesTheWayOut(t *testing.T) {
+func TestEntryTooLargeError(t *testing.T) {
 	for _, chunking := range []string{transport.ChunkingNone, transport.ChunkingRaft, transport.ChunkingReactive} {
 		t.Run(chunking, func(t *testing.T) {
 			t.Parallel()
@@ -24,7 +24,7 @@ func TestEntryTooLargeNamesTheWayOut(t *testing.T) {
 				o.Config.Chunking = chunking
 				o.Config.HTTPAddr = "127.0.0.1:0"
 				if o.Config.ID == 2 {
-					o.Config.MaxMessage = 2 << 10
+					o.Config.MaxMessageSize = 2 << 10
 				}
 			})
 			leader, ctx := members[0], testutil.Context(t)

@@ -25,17 +25,17 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-func (a *answers) setPatience(d time.Duration) {
+func (a *responseBudget) setStallTimeout(d time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.patience = d
+	a.stallTimeout = d
 	a.changed.Broadcast()
 }
 
-func (a *answers) used() int64 {
+func (a *responseBudget) used() int64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.bytes
+	return a.reservedBytes
 }
 
 // A client asks again and again for a large value that keeps changing, and reads nothing. The old values don't stay in
@@ -43,9 +43,9 @@ func (a *answers) used() int64 {
 func TestUnreadValues(t *testing.T) {
 	key := []byte("k")
 	// A requester connects and returns a function that sends one request.
-	type requester func(t *testing.T, m *member) (request func())
+	type requester func(t *testing.T, m *testNode) (request func())
 	overGRPC := func(method string, req proto.Message, window uint32) requester {
-		return func(t *testing.T, m *member) func() {
+		return func(t *testing.T, m *testNode) func() {
 			t.Helper()
 			c := dialRaw(t, m.Addr())
 			require.NoError(t, c.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: window}))
@@ -62,7 +62,7 @@ func TestUnreadValues(t *testing.T) {
 		}
 	}
 	overHTTP := func(request string) requester {
-		return func(t *testing.T, m *member) func() {
+		return func(t *testing.T, m *testNode) func() {
 			t.Helper()
 			return func() {
 				_, err := testutil.Connect(t, m.HTTPAddr()).Write([]byte(request))
@@ -83,10 +83,10 @@ func TestUnreadValues(t *testing.T) {
 		connect requester
 		slow    bool
 	}{
-		"get":               {GRPCServerLoop, overGRPC(kvv1.KV_Get_FullMethodName, get, closed), false},
-		"get, open window":  {GRPCServerLoop, overGRPC(kvv1.KV_Get_FullMethodName, get, open), true},
-		"swap":              {GRPCServerLoop, overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, closed), true},
-		"swap, open window": {GRPCServerLoop, overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, open), true},
+		"get":               {grpcServerInline, overGRPC(kvv1.KV_Get_FullMethodName, get, closed), false},
+		"get, open window":  {grpcServerInline, overGRPC(kvv1.KV_Get_FullMethodName, get, open), true},
+		"swap":              {grpcServerInline, overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, closed), true},
+		"swap, open window": {grpcServerInline, overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, open), true},
 		"get by grpc-go":    {"grpc-go", overGRPC(kvv1.KV_Get_FullMethodName, get, closed), false},
 		"swap by grpc-go":   {"grpc-go", overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, closed), true},
 		"batch": {
@@ -95,7 +95,7 @@ func TestUnreadValues(t *testing.T) {
 		"swaps on a stream": {
 			"grpc-go", overGRPC(kvv1.KV_Stream_FullMethodName, &kvv1.StreamRequest{Operations: swaps}, closed), false,
 		},
-		"gets on many streams": {"grpc-go", func(t *testing.T, m *member) func() {
+		"gets on many streams": {"grpc-go", func(t *testing.T, m *testNode) func() {
 			t.Helper()
 			connect := overGRPC(kvv1.KV_Stream_FullMethodName, &kvv1.StreamRequest{Operations: gets}, closed)
 			return func() { connect(t, m)() }
@@ -111,11 +111,11 @@ func TestUnreadValues(t *testing.T) {
 			m := startCluster(t, 1, func(o *Options) {
 				o.Config.GRPCServer = test.server
 				o.Config.MemoryLimit = 64 << 20
-				o.Config.LogSize = 1 << 20
+				o.Config.LogRetention = 1 << 20
 				o.Config.HTTPAddr = "127.0.0.1:0"
 			})[0]
-			budget := m.Node.kv.answers
-			budget.setPatience(time.Hour)
+			budget := m.Node.kv.budget
+			budget.setStallTimeout(time.Hour)
 			ctx := testutil.Context(t)
 			request := test.connect(t, m)
 			before := testutil.LiveHeap()
@@ -128,7 +128,7 @@ func TestUnreadValues(t *testing.T) {
 			testutil.Eventually(t, "the responses count", func() bool { return budget.used() >= valueSize })
 			testutil.Eventually(t, "little of 60 MiB is in memory", func() bool { return testutil.LiveHeap()-before < 30<<20 })
 
-			budget.setPatience(100 * time.Millisecond)
+			budget.setStallTimeout(100 * time.Millisecond)
 			testutil.Eventually(t, "another client gets the value", func() bool { // it may lose its connection, too
 				got, _ := m.kv.Get(ctx, get)
 				return len(got.GetValue()) == valueSize
@@ -139,16 +139,16 @@ func TestUnreadValues(t *testing.T) {
 
 // Clients that read their responses get all of them, however small the budget is, and give all room back.
 func TestReadersShareASmallBudget(t *testing.T) {
-	for _, server := range []string{"grpc-go", GRPCServerLoop} {
+	for _, server := range []string{"grpc-go", grpcServerInline} {
 		t.Run(server, func(t *testing.T) {
 			m := startCluster(t, 1, func(o *Options) {
 				o.Config.GRPCServer = server
 				o.Config.HTTPAddr = "127.0.0.1:0"
 			})[0]
-			budget := m.Node.kv.answers
-			budget.setPatience(time.Hour)
+			budget := m.Node.kv.budget
+			budget.setStallTimeout(time.Hour)
 			budget.mu.Lock()
-			budget.most = 0
+			budget.limit = 0
 			budget.mu.Unlock()
 			budget.swaps.mu.Lock()
 			budget.swaps.limit = 0
@@ -206,7 +206,7 @@ func TestReadersShareASmallBudget(t *testing.T) {
 func newClientContext(t *testing.T) (context.Context, net.Conn) {
 	t.Helper()
 	near, far := net.Pipe()
-	port := &sparingListener{Listener: &oneConn{}, log: slog.New(slog.DiscardHandler)}
+	port := &sparingListener{Listener: &singleConnListener{}, log: slog.New(slog.DiscardHandler)}
 	conn := &stranger{Conn: near, port: port, responses: newAccount()}
 	return peer.NewContext(t.Context(), &peer.Peer{Addr: conn.RemoteAddr()}), far
 }
@@ -216,35 +216,35 @@ func newClientContext(t *testing.T) (context.Context, net.Conn) {
 func TestSlowReaderDelaysNobodyElse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 4 << 20
-		a := newAnswers(8 * size)
+		a := newResponseBudget(8 * size)
 		slow, slowConn := newClientContext(t)
 		slow, hangUp := context.WithCancel(slow)
 		defer hangUp()
-		granted := make(chan *answer, 100)
+		granted := make(chan *reservation, 100)
 		for range cap(granted) {
 			go func() {
-				if room, err := a.take(slow, size); err == nil {
-					room.start(size)
+				if room, err := a.acquire(slow, size); err == nil {
+					room.startSending(size)
 					granted <- room
 				}
 			}()
 		}
 		other, _ := newClientContext(t)
 		for range 10 {
-			time.Sleep(answerTime / 2)
+			time.Sleep(responseStallTimeout / 2)
 			synctest.Wait()
-			assert.LessOrEqual(t, a.used(), a.most/connectionShare+size)
+			assert.LessOrEqual(t, a.used(), a.limit/connShareDivisor+size)
 			start := time.Now()
-			room, err := a.take(other, size)
+			room, err := a.acquire(other, size)
 			require.NoError(t, err)
 			require.Zero(t, time.Since(start))
-			room.leave()
-			(<-granted).leave()
+			room.Release()
+			(<-granted).Release()
 		}
 		stopped := time.Now()
 		_, err := slowConn.Read(make([]byte, 1))
 		require.ErrorIs(t, err, io.EOF)
-		assert.Equal(t, ownPatience*answerTime, time.Since(stopped))
+		assert.Equal(t, ownStallFactor*responseStallTimeout, time.Since(stopped))
 	})
 }
 
@@ -252,29 +252,29 @@ func TestSlowReaderDelaysNobodyElse(t *testing.T) {
 func TestProgressCountsPerConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, _ := newClientContext(t)
-		a := newAnswers(1 << 20)
-		var rooms [2]*answer
-		for i := range rooms {
-			rooms[i] = a.cover(ctx, nil, 1<<20)
-			rooms[i].start(1 << 20)
+		a := newResponseBudget(1 << 20)
+		var reservations [2]*reservation
+		for i := range reservations {
+			reservations[i] = a.acquireNow(ctx, nil, 1<<20)
+			reservations[i].startSending(1 << 20)
 		}
 		start := time.Now()
 		go func() {
 			for range 10 {
 				time.Sleep(time.Second)
-				rooms[0].progress()
+				reservations[0].Progress()
 			}
 		}()
-		_, err := a.take(t.Context(), 1<<20)
+		_, err := a.acquire(t.Context(), 1<<20)
 		require.NoError(t, err)
-		assert.Equal(t, 10*time.Second+answerTime, time.Since(start))
+		assert.Equal(t, 10*time.Second+responseStallTimeout, time.Since(start))
 	})
 }
 
 // The value of a failed swap is omitted only if it was dropped for newer ones and has been overwritten.
-func TestSwapValues(t *testing.T) {
+func TestSwapValueCache(t *testing.T) {
 	s, _ := newTestService(t)
-	swaps := &swapValues{limit: 10}
+	swaps := &swapValueCache{limit: 10}
 	ctx, cancel := context.WithCancel(t.Context())
 	hold := func(key string) *swapValue {
 		put(t, s, key, "old of "+key)

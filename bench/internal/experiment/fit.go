@@ -31,7 +31,7 @@ func (m *Matrix) fit(p *point) {
 		l.Keys = min(l.Keys, max(dataSize/size, l.Clients))
 	}
 	if e.Each && !given("log-retention") {
-		p.settings.Node.LogSize = max(16<<20, 4*p.settings.sent())
+		p.settings.Node.LogRetention = max(16<<20, 4*p.settings.sent())
 	}
 }
 
@@ -69,7 +69,7 @@ func (s *Settings) sent() setting.Size {
 // is under way.
 func (s *Settings) nodeMemory() setting.Size {
 	const process, key = 80 << 20, 200
-	return process + setting.Size(s.Load.Keys)*(s.ValueSize+key) + s.Node.LogSize + 4*s.sent()
+	return process + setting.Size(s.Load.Keys)*(s.ValueSize+key) + s.Node.LogRetention + 4*s.sent()
 }
 
 // SteadyMemory returns the memory limit of a node at which figures vary least. With less it collects garbage all the

@@ -161,7 +161,7 @@ func (p point) neverSplits(unchanged point) string {
 	l, limit := &p.settings.Load, setting.Size(math.MaxInt64)
 	for _, s := range []Settings{p.settings, unchanged.settings} {
 		n := s.Node.Effective()
-		limit = min(limit, n.ChunkSize, n.MaxMessage)
+		limit = min(limit, n.ChunkSize, n.MaxMessageSize)
 	}
 	most := setting.Size(l.Clients) * (p.settings.ValueSize + overhead)
 	if most > limit {

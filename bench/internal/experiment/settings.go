@@ -334,10 +334,10 @@ func (s *Settings) impossible() string {
 			return err.Error()
 		}
 		entry := uint64(s.ValueSize) + overhead
-		limit := transport.MaxEntrySize(n.Chunking, transport.MaxFrameSize(n.Compression, int(n.MaxMessage)))
+		limit := transport.MaxEntrySize(n.Chunking, transport.MaxFrameSize(n.Compression, int(n.MaxMessageSize)))
 		if s.reads("chunking") && s.Op != "get" && entry > limit {
 			return fmt.Sprintf("value-size %s makes an entry larger than chunking %s can carry under max-message-size %s",
-				s.ValueSize, n.Chunking, n.MaxMessage)
+				s.ValueSize, n.Chunking, n.MaxMessageSize)
 		}
 	}
 	return ""

@@ -90,14 +90,14 @@ func (r *runner) configureRuntime(group []job) func() {
 	s := &r.Matrix.Variants[group[0].variant].Settings
 	cfg := s.Node
 	if s.InProcess() {
-		return cfg.SetProcess()
+		return cfg.ConfigureRuntime()
 	}
 	rate := 0.0
 	for _, j := range group {
 		rate = max(rate, j.rate, r.Matrix.Variants[j.variant].Settings.Load.Rate)
 	}
 	cfg.MemoryLimit, cfg.GOMAXPROCS = 0, 0
-	restoreProcs, restoreRest := remote.RaiseGOMAXPROCS(rate), cfg.SetProcess()
+	restoreProcs, restoreRest := remote.RaiseGOMAXPROCS(rate), cfg.ConfigureRuntime()
 	return func() { restoreRest(); restoreProcs() }
 }
 

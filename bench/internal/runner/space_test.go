@@ -433,7 +433,7 @@ func TestPermanentErrorEndsOnlyItsVariant(t *testing.T) {
 // raftkv's limits are permanent too, with every kind of call, and for a generator in another process.
 func TestValueAboveTheLimitOfRaftkv(t *testing.T) {
 	cfg := cluster.Config{Nodes: 1, Node: node.DefaultConfig()}
-	cfg.Node.MaxRequest = 1 << 20
+	cfg.Node.MaxRequestSize = 1 << 20
 	c := clustertest.Start(t, cfg)
 	for _, remote := range []string{"", startGenerator(t, "127.0.0.1:0").Ready.Addr} {
 		run, _, err := tryExecute(t, "fixed: {topology: external, op: put, value-size: 2MiB, clients: 1}\n"+

@@ -30,7 +30,7 @@ type Config struct {
 	PackSize int // most data of an entry with several writes; 0 gives each its own entry
 
 	// WAL makes the log durable; nil keeps the log in memory. The node saves a
-	// snapshot and cuts the journal after SaveAfter bytes, or after the size of the last
+	// snapshot and cuts the journal after SnapshotThresholdSize bytes, or after the size of the last
 	// snapshot if that is larger.
 	WAL               WAL
 	SnapshotThreshold int64

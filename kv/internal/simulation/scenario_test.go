@@ -32,7 +32,7 @@ func (s *simulation) configure(m *machine, c *node.Config) {
 		}
 	}
 	if s.settings["log-retention"] != "" {
-		c.LogEntries = 20
+		c.LogRetentionEntries = 20
 	}
 	var first []string
 	for _, i := range m.rng.Perm(s.joinCount) {
