@@ -97,7 +97,7 @@ func TestUsage(t *testing.T) {
 		{[]string{"run", file, "--set", "clients=0"}, 2, "clients 0 must be at least 1"},
 		{[]string{"run", file, "--set", "rate=0"}, 2, "rate 0 sends nothing; it must be greater than 0"},
 		{[]string{"run", file, "--set", "key-distribution=gauss"}, 2, `key-distribution "gauss" is not one of uniform, sequential`},
-		{[]string{"run", file, "--repetitions", "x"}, 2, `blocks "x" is not a whole number`},
+		{[]string{"run", file, "--repetitions", "x"}, 2, `repetitions "x" is not a whole number`},
 		{[]string{"run", file, "--duration", "5"}, 2, `duration "5" is not a duration such as 500ms or 2s`},
 		{[]string{"run", "quick", "--endpoints", "foo"}, 2, `endpoint "foo" is not host:port`},
 		{[]string{"run", "quick", "--endpoints", "127.0.0.1:99999"}, 2, `endpoint "127.0.0.1:99999" has a port outside 1 to 65535`},

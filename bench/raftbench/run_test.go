@@ -338,7 +338,7 @@ func TestRunOfSeveral(t *testing.T) {
 func TestCommandOfOne(t *testing.T) {
 	cmd := runCommand()
 	require.NoError(t, cmd.ParseFlags(strings.Fields("my.yaml --set op=get quick --verify --endpoints a:1,b:1 --repetitions=2 --set nodes=1")))
-	const want = "run quick --repetitions 2 --endpoints a:1 --endpoints b:1 --set op=get --set nodes=1 --verify"
+	const want = "run quick --endpoints a:1 --endpoints b:1 --repetitions 2 --set op=get --set nodes=1 --verify"
 	assert.Equal(t, want, strings.Join(command(cmd, "quick")[1:], " "))
 }
 

@@ -119,7 +119,7 @@ func TestBadSettings(t *testing.T) {
 		{"linger=soon", `linger "soon" is not a duration such as 5ms or 1s`},
 		{"snapshot-rate=1000", "snapshot-rate 1KB/s must be at least 1KiB/s"},
 		{"chunking=zip", `chunking "zip" is not one of none, raft, reactive, fragment`},
-		{"codec=json", `codec "json" is not one of proto, scatter`},
+		{"codec=json", `codec "json" is not one of proto, zero-copy`},
 		{"compression=lzma", `compression "lzma" is not one of none, gzip, zstd`},
 		{"chunk-size=8MiB", "chunk-size 8MiB exceeds max-message-size 4MiB"},
 		{"chunk-size=511", "chunk-size 511 must be at least 512"},

@@ -49,7 +49,7 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		seen[name] = true
 	}
 	standard := componentConfigs(t, "storage=wal")
-	assert.Contains(t, standard["peer-transport"], fmt.Sprintf("DeadTimeout:%d", deadPeerTimeout))
+	assert.Contains(t, standard["transport"], fmt.Sprintf("DeadTimeout:%d", deadPeerTimeout))
 	dir := t.TempDir()
 	for _, test := range []struct{ set, part, want string }{
 		{"id=7", "node", "id 7,"},
