@@ -59,7 +59,7 @@ func TestDaemon(t *testing.T) {
 		p, err := cluster.StartServer(t.Context(), addr, "sh", "-c", `setsid "$0" "$@"`+output+" &", serverBin, "serve", "--id", "1", "--addr", addr)
 		if err == nil { // it served before the launcher's end was seen
 			<-p.Done()
-			err = cluster.Adopt(nil, []*cluster.Process{p}, nil).Node(1).Failure()
+			err = cluster.Adopt(nil, []*cluster.Process{p}, nil).Node(1).ExitError()
 		}
 		assert.ErrorContains(t, err, "start it so that it stays in the foreground")
 		_, err = new(net.Dialer).DialContext(t.Context(), "tcp", addr)

@@ -78,7 +78,7 @@ func TestGracefulStop(t *testing.T) {
 			} else {
 				require.NoError(t, syscall.Kill(leader.PID, syscall.SIGTERM))
 				<-leader.Done()
-				require.ErrorContains(t, leader.Failure(), "exit status 0")
+				require.ErrorContains(t, leader.ExitError(), "exit status 0")
 			}
 			_, err = write(ctx, c, "k", "v")
 			require.NoError(t, err)

@@ -25,9 +25,9 @@ type access struct {
 // external cluster, as Start found it.
 func (c *Cluster) Notes() []string { return slices.Clone(c.access.notes) }
 
-// LeaderHidden reports whether Start found no address that leads to the leader of an external cluster alone.
+// LeaderUnreachable reports whether Start found no address that leads to the leader of an external cluster alone.
 // Writes still work, because followers forward them.
-func (c *Cluster) LeaderHidden() bool { return c.access.leaderHidden }
+func (c *Cluster) LeaderUnreachable() bool { return c.access.leaderHidden }
 
 // attach asks an external cluster for its nodes.
 func (c *Cluster) attach(ctx context.Context) (err error) {

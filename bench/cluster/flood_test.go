@@ -56,7 +56,7 @@ func heap(ctx context.Context, t *testing.T, c *cluster.Cluster, n *cluster.Node
 func TestStoppedFollowerCostsNoMemory(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const value, keys = 64 << 10, 200
-	cfg := clustertest.Calm(cluster.Config{Topology: cluster.Processes, ServerBin: serverBin})
+	cfg := clustertest.WithStableLeader(cluster.Config{Topology: cluster.Processes, ServerBin: serverBin})
 	n := &cfg.Node
 	n.LogRetention, n.AdmissionBytes, n.AppendSize, n.InflightMessages = 4<<20, 4<<20, 1<<20, 4
 	c := clustertest.Start(t, cfg)
@@ -184,7 +184,7 @@ func TestFollowerThatCannotFollowHeals(t *testing.T) {
 			if chunking == "raft" {
 				cfg.ChunkSize = 64 << 10
 			}
-			c := clustertest.Start(t, clustertest.Calm(cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: cfg}))
+			c := clustertest.Start(t, clustertest.WithStableLeader(cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: cfg}))
 			ctx := testutil.Context(t)
 			leader, err := c.Leader(ctx)
 			require.NoError(t, err)
@@ -193,7 +193,7 @@ func TestFollowerThatCannotFollowHeals(t *testing.T) {
 			require.NoError(t, c.Node(id).Kill())
 			_, err = cl.Put(ctx, []byte("large"), make([]byte, 2<<20))
 			require.NoError(t, err)
-			small := clustertest.Calm(cluster.Config{Node: cfg}).Node
+			small := clustertest.WithStableLeader(cluster.Config{Node: cfg}).Node
 			small.MaxMessageSize = 1 << 20
 			if chunking == "none" {
 				small.ChunkSize = 0

@@ -50,7 +50,7 @@ func TestJournalCannotGrow(t *testing.T) {
 		t.Errorf("%d writes were acknowledged, then %v", acknowledged, err)
 	}
 	<-limited.Done()
-	ended := limited.Failure()
+	ended := limited.ExitError()
 	require.ErrorContains(t, ended, "raftkv: writing the journal: write to "+filepath.Join(dir, "journal-0000000001"))
 	require.ErrorContains(t, ended, "file too large")
 	again, err := cluster.StartProcess(ctx, serverBin, serve...)

@@ -159,8 +159,8 @@ func (p *Pods) Close() error {
 	return err
 }
 
-// Machines returns the number of machines with pods.
-func (p *Pods) Machines() int { return p.distinct }
+// NumHosts returns the number of machines with pods.
+func (p *Pods) NumHosts() int { return p.distinct }
 
 // Crowded returns a warning if pods share machines, else "".
 func (p *Pods) Crowded() string {
@@ -172,9 +172,9 @@ func (p *Pods) Crowded() string {
 		"they compete for CPU, and part of the network is loopback", p.distinct, pods)
 }
 
-// Generator forwards a port to the load generator until stop, and returns the address here. It waits for
+// ForwardGenerator forwards a port to the load generator until stop, and returns the address here. It waits for
 // a generator that restarts.
-func (p *Pods) Generator(ctx context.Context) (addr string, stop func(), err error) {
+func (p *Pods) ForwardGenerator(ctx context.Context) (addr string, stop func(), err error) {
 	pods, err := p.await(ctx, p.spec.selector(), 1)
 	if err != nil {
 		return "", nil, err

@@ -52,7 +52,7 @@ func testStrangers(t *testing.T, tls string) {
 	if strict {
 		number = 10_000
 	}
-	cfg := clustertest.Calm(cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, TLS: tls})
+	cfg := clustertest.WithStableLeader(cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, TLS: tls})
 	cfg.Node.HTTPAddr = "127.0.0.1:0"
 	c := clustertest.Start(t, cfg)
 	ctx := testutil.ContextWithTimeout(t, 3*last+2*time.Minute)

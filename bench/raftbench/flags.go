@@ -39,7 +39,7 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 		return nil, nil, err
 	}
 	for _, v := range m.Variants {
-		if err := target.Find(v.Settings.Target).CheckEndpoints(f.endpoints); err != nil {
+		if err := target.Find(v.Settings.Target).ValidateEndpoints(f.endpoints); err != nil {
 			return nil, nil, err
 		}
 	}

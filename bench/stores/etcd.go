@@ -167,7 +167,7 @@ func (m etcdMetrics) stage(name, histogram string) target.Stage {
 	s := target.Stage{Name: name}
 	for _, series := range m[histogram].GetMetric() {
 		s.Count += series.GetHistogram().GetSampleCount()
-		s.Took += time.Duration(series.GetHistogram().GetSampleSum() * 1e9)
+		s.Total += time.Duration(series.GetHistogram().GetSampleSum() * 1e9)
 	}
 	return s
 }
@@ -196,9 +196,9 @@ func (o *etcdObserver) observe(ctx context.Context, c target.Connection) (*targe
 	fsync := m.stage("fsync of the log", "etcd_disk_wal_fsync_duration_seconds")
 	elections := uint64(m.sum("etcd_server_leader_changes_seen_total"))
 	return &target.Observation{
-		Leads:   m.leads(),
-		Term:    elections,
-		Applied: uint64(m.sum("etcd_server_proposals_applied_total")),
+		IsLeader: m.leads(),
+		Term:     elections,
+		Applied:  uint64(m.sum("etcd_server_proposals_applied_total")),
 		Counters: map[string]uint64{
 			"wire_bytes_sent": uint64(m.sum("etcd_network_peer_sent_bytes_total")),
 			"journal_fsyncs":  fsync.Count,

@@ -175,7 +175,7 @@ func (c *etcdClient) note(format string, args ...any) {
 	c.notes = append(c.notes, fmt.Sprintf(format, args...))
 }
 
-// Notes implements target.Noter.
+// Notes implements target.NoteReporter.
 func (c *etcdClient) Notes() []string { return c.notes }
 
 func (c *etcdClient) call(ctx context.Context, do func(etcdserverpb.KVClient) error) error {

@@ -16,15 +16,15 @@ func systems() []target.System {
 	store := system("etcd", "etcd 3, by raftkv's load client", etcd{}, options.Default[etcdSettings]())
 	store.Observe = new(etcdObserver).observe
 	store.DeleteCommand = "etcdctl del --prefix PREFIX --endpoints ENDPOINTS"
-	store.PauseBetweenTurns = true // idle nodes take a percent of a core each
+	store.SuspendWhenIdle = true // idle nodes take a percent of a core each
 	store.Schemes = []string{"http", "https"}
-	store.Credentials = etcdCredentials
+	store.CredentialsHint = etcdCredentials
 
 	jetStream := system("nats", "NATS JetStream KV, by its own client", nats{}, options.Default[natsSettings]())
 	jetStream.DeleteCommand = "nats stream purge " + bucketStream + " --subject '" + bucketSubjects + "PREFIX.>'" +
 		" --server ENDPOINTS"
 	jetStream.Schemes = []string{"nats", "tls"}
-	jetStream.Credentials = natsCredentials
+	jetStream.CredentialsHint = natsCredentials
 	return []target.System{
 		store,
 		jetStream,

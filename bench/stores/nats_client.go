@@ -176,7 +176,7 @@ func (c *natsClient) next() *natsBucket {
 	return &c.buckets[c.turn.Add(1)%uint64(len(c.buckets))]
 }
 
-// Notes implements target.Noter.
+// Notes implements target.NoteReporter.
 func (c *natsClient) Notes() []string { return c.notes }
 
 // groupDigits is the number of final digits in which the keys of a load.KeyGroupSize differ.

@@ -75,9 +75,9 @@ func system(name, usage string, r rival, settings any) target.System {
 		Start: func(ctx context.Context, c target.Cluster) (*target.Servers, error) {
 			return start(ctx, r, c, settings)
 		},
-		Connect:     r.connect,
-		Consistency: r.consistency,
-		HasConns:    true,
+		Connect:       r.connect,
+		Consistency:   r.consistency,
+		SupportsConns: true,
 	}
 }
 

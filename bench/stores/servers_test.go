@@ -162,7 +162,9 @@ func assertPermanent(t *testing.T, err error, advice string) {
 	assert.NotContains(t, err.Error(), secret)
 }
 
-func notesOf(client target.Client) string { return strings.Join(client.(target.Noter).Notes(), "\n") }
+func notesOf(client target.Client) string {
+	return strings.Join(client.(target.NoteReporter).Notes(), "\n")
+}
 
 // certificates returns those of a server on loopback and of a client.
 func certificates(t *testing.T) (server, client auth.Files) {

@@ -17,9 +17,9 @@ func SplitEndpoint(endpoint string) (scheme, address string) {
 	return scheme, strings.TrimSuffix(address, "/")
 }
 
-// CheckEndpoints checks that each endpoint is host:port, optionally after one of the system's Schemes. It rejects
+// ValidateEndpoints checks that each endpoint is host:port, optionally after one of the system's Schemes. It rejects
 // credentials in an endpoint without repeating them. Errors are *setting.Error.
-func (s *System) CheckEndpoints(endpoints []string) error {
+func (s *System) ValidateEndpoints(endpoints []string) error {
 	// A comma in a password splits it across two endpoints, so none is printed before all are known to be harmless.
 	if strings.ContainsAny(strings.Join(endpoints, ","), "@?#") {
 		return setting.Errorf("--endpoints", "", "must not contain a user, password, token or query, "+
@@ -43,8 +43,8 @@ func (s *System) CheckEndpoints(endpoints []string) error {
 }
 
 func (s *System) credentialsAdvice() string {
-	if s.Credentials == "" {
+	if s.CredentialsHint == "" {
 		return ""
 	}
-	return ", and " + s.Credentials
+	return ", and " + s.CredentialsHint
 }

@@ -82,7 +82,7 @@ func (t *systemTarget) get(ctx context.Context, op *load.Op) (value []byte, foun
 // Notes returns those of a target's client, if it has connected and is a [Noter].
 func Notes(on Target) []string {
 	if t, ok := on.(*systemTarget); ok && t.err == nil {
-		if client, ok := t.client.(Noter); ok {
+		if client, ok := t.client.(NoteReporter); ok {
 			return client.Notes()
 		}
 	}

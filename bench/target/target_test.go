@@ -149,7 +149,7 @@ func loadConfig() load.Config {
 // back.
 func TestClusterTargets(t *testing.T) {
 	testutil.SkipIfShort(t)
-	cfg := clustertest.Calm(cluster.Config{})
+	cfg := clustertest.WithStableLeader(cluster.Config{})
 	c := clustertest.Start(t, cfg)
 	var nodes []*node.Node
 	for _, n := range c.Nodes() {
@@ -174,7 +174,7 @@ func TestClusterTargets(t *testing.T) {
 		{target.Direct, "", "stale"},
 	} {
 		o := target.Options{
-			Endpoints: c.Endpoints(), Conns: 2, Calls: tt.calls, Read: tt.read, Direct: nodes,
+			Endpoints: c.Endpoints(), Conns: 2, Calls: tt.calls, Read: tt.read, LocalNodes: nodes,
 		}
 		tg, err := target.New(tt.name, o)
 		require.NoError(t, err)
@@ -221,7 +221,7 @@ func verify(t *testing.T, tg target.Target, r *load.Recording, stale bool) {
 
 // Which nodes hear of gets, for each way to read.
 func TestReadsAreSharedOut(t *testing.T) {
-	cfg := clustertest.Calm(cluster.Config{})
+	cfg := clustertest.WithStableLeader(cluster.Config{})
 	c := clustertest.Start(t, cfg)
 	var nodes []*node.Node
 	for _, n := range c.Nodes() {
@@ -245,7 +245,7 @@ func TestReadsAreSharedOut(t *testing.T) {
 			"linearizable": {"reads"}, "follower": {"reads"}, "lease": {"lease_reads", "lease_fallbacks"}, "stale": nil,
 		} {
 			tg, err := target.New(name, target.Options{
-				Endpoints: c.Endpoints(), Calls: calls, Read: read, Direct: nodes,
+				Endpoints: c.Endpoints(), Calls: calls, Read: read, LocalNodes: nodes,
 			})
 			require.NoError(t, err)
 			before := make(map[string][]uint64)
@@ -298,7 +298,7 @@ func TestDirectWithoutALeader(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, n.Start())
 	defer n.Stop(t.Context()) //nolint:errcheck // best effort
-	s := open(t, target.Direct, target.Options{Direct: []*node.Node{n}})
+	s := open(t, target.Direct, target.Options{LocalNodes: []*node.Node{n}})
 	err = s(t.Context(), put("a", "1")).Err
 	assert.Equal(t, codes.Unavailable, status.Code(err), "got %v", err)
 }

@@ -20,9 +20,9 @@ func Start(t *testing.T, cfg cluster.Config) *cluster.Cluster {
 	return c
 }
 
-// Calm makes elections so slow that none happens after the start, even if a process gets no CPU for
+// WithStableLeader makes elections so slow that none happens after the start, even if a process gets no CPU for
 // seconds.
-func Calm(cfg cluster.Config) cluster.Config {
+func WithStableLeader(cfg cluster.Config) cluster.Config {
 	cfg.Node.Tick = 500 * time.Millisecond
 	return cfg
 }

@@ -207,7 +207,7 @@ func (s *Settings) lacks(key string) string {
 	_, ofNode := setting.Named(&s.Node, key)
 	_, ofClient := setting.Named(&s.Client, key)
 	switch system := target.SystemOf(s.Target); {
-	case system != nil && system.HasConns && key == "conns":
+	case system != nil && system.SupportsConns && key == "conns":
 		return ""
 	case system != nil && (ofNode && key != "storage" || ofClient || key == "tls" || key == results.ServerBinKey):
 		return ofRaftkv

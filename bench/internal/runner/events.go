@@ -152,7 +152,7 @@ func (e *injector) startStep(ctx context.Context, step int) error {
 	case experiment.DoPause:
 		e.logEvent(s.Do, n.ID, "node %d%s was paused", n.ID, role)
 		e.undo[step] = func(context.Context) error {
-			if n.Ended() { // it was killed while paused
+			if n.Exited() { // it was killed while paused
 				return nil
 			}
 			e.logEvent("", n.ID, "node %d resumed", n.ID)
@@ -187,7 +187,7 @@ func (e *injector) undoStep(ctx context.Context, step int) error {
 // selectNode returns a node by its ID or its present role. For a role it waits for a leader.
 func (e *injector) selectNode(ctx context.Context, which string) (*cluster.Node, error) {
 	if id, err := strconv.ParseUint(which, 10, 64); err == nil {
-		if n := e.nodes.Node(id); n != nil && !n.Ended() {
+		if n := e.nodes.Node(id); n != nil && !n.Exited() {
 			return n, nil
 		}
 		return nil, fmt.Errorf("there is no node %d, or it has ended", id)
@@ -299,7 +299,7 @@ func (e *injector) awaitCatchUp(window context.Context, since time.Time, n *clus
 				e.logEvent("", n.ID, "it is unknown whether node %d caught up: the leader reports no applied writes", n.ID)
 				return
 			}
-			if n.Ended() || timer.Sleep(ctx, 10*time.Millisecond) != nil {
+			if n.Exited() || timer.Sleep(ctx, 10*time.Millisecond) != nil {
 				e.logEvent("", n.ID, "node %d had still not caught up", n.ID)
 				e.recordWait(&e.catchUpTime, since, true)
 				return

@@ -24,7 +24,7 @@ func (t *trial) openGenerator(ctx context.Context) error {
 func (t *trial) dialGenerator(ctx context.Context) (err error) {
 	addr := t.runner.Generator
 	if t.runner.Pods != nil {
-		forwarded, stop, err := t.runner.Pods.Generator(ctx)
+		forwarded, stop, err := t.runner.Pods.ForwardGenerator(ctx)
 		if err != nil {
 			return err
 		}

@@ -48,8 +48,8 @@ func TestStaleGets(t *testing.T) {
 	store := &replicatedStore{}
 	var conns int
 	addSystem(t, target.System{
-		Consistency: staleConsistency,
-		HasConns:    true,
+		Consistency:   staleConsistency,
+		SupportsConns: true,
 		Connect: func(_ context.Context, c target.Connection) (target.Client, error) {
 			conns = c.Conns
 			return store, nil

@@ -137,7 +137,7 @@ func (s sample) since(before sample) (map[string]results.Process, map[string]uin
 func podEnvironment(ctx context.Context, pods *cluster.Pods) (e results.Environment, err error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	addr, stop, err := pods.Generator(ctx)
+	addr, stop, err := pods.ForwardGenerator(ctx)
 	if err != nil {
 		return e, err
 	}
@@ -147,7 +147,7 @@ func podEnvironment(ctx context.Context, pods *cluster.Pods) (e results.Environm
 		return e, err
 	}
 	e = remoteGenerator.Environment
-	e.Machines = pods.Machines()
+	e.Machines = pods.NumHosts()
 	return e, remoteGenerator.Close()
 }
 

@@ -96,7 +96,7 @@ func TestNeedsSequentialTrials(t *testing.T) {
 // TestKeepsIdleServersRunning: beside a system that is not stopped between its turns, all keep running.
 func TestKeepsIdleServersRunning(t *testing.T) {
 	t.Cleanup(func() { target.Systems = nil })
-	target.Systems = []*target.System{{Name: "busy", PauseBetweenTurns: true}, {Name: "store"}}
+	target.Systems = []*target.System{{Name: "busy", SuspendWhenIdle: true}, {Name: "store"}}
 	o := &Options{Matrix: &experiment.Matrix{}}
 	for _, name := range []string{"raftkv", "busy", "store"} {
 		assert.False(t, o.keepsIdleServersRunning(), "before %s", name)

@@ -285,7 +285,7 @@ func TestLargeDataSet(t *testing.T) {
 	store := &meteredStore{}
 	addStore(t, store)
 	system := target.Systems[0]
-	system.StartTime = 2 * time.Second
+	system.StartTimeout = 2 * time.Second
 	gated := &gatedStore{meteredStore: store, open: make(chan struct{})}
 	system.Connect = func(context.Context, target.Connection) (target.Client, error) { return gated, nil }
 	var shown []KeyProgress

@@ -25,10 +25,10 @@ type nodeStages struct {
 func nodeName(id uint64) string { return fmt.Sprintf("node%d", id) }
 
 func newNodeStages(o *target.Observation) *nodeStages {
-	s := &nodeStages{isLeader: o.Leads, term: o.Term, histograms: map[string]metric.Snapshot{}}
+	s := &nodeStages{isLeader: o.IsLeader, term: o.Term, histograms: map[string]metric.Snapshot{}}
 	for _, own := range o.Stages {
 		s.parts = append(s.parts, own.Name)
-		s.histograms[own.Name] = metric.Snapshot{Sum: uint64(own.Took), Buckets: []metric.Bucket{{Count: own.Count}}}
+		s.histograms[own.Name] = metric.Snapshot{Sum: uint64(own.Total), Buckets: []metric.Bucket{{Count: own.Count}}}
 	}
 	for _, h := range o.Histograms {
 		snapshot := metric.Snapshot{Sum: h.GetSum()}

@@ -50,7 +50,7 @@ func fakeNode(leads bool, term uint64, writes, received int) *nodeStages {
 		}
 		resp.Histograms = append(resp.Histograms, m)
 	}
-	return newNodeStages(&target.Observation{Leads: leads, Term: term, Histograms: resp.GetHistograms()})
+	return newNodeStages(&target.Observation{IsLeader: leads, Term: term, Histograms: resp.GetHistograms()})
 }
 
 // The difference between two moments is merged by role: all followers together, and a node that has

@@ -244,7 +244,7 @@ func (b *testbed) adopt(servers *target.Servers) (err error) {
 	for _, name := range servers.Unsupported {
 		delete(b.variant.Config, name)
 	}
-	for i, addr := range servers.Pprof {
+	for i, addr := range servers.PprofAddrs {
 		b.pprof[nodeName(uint64(i)+1)] = addr
 	}
 	b.nodes, b.observe = servers.Adopt(b.system, b.variant.Settings.System())

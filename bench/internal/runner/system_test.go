@@ -54,9 +54,9 @@ func TestSystemReturnsNothing(t *testing.T) {
 		{&target.Servers{Endpoints: []string{"127.0.0.1:1"}}, "target mystore: no client from Connect"},
 	} {
 		addSystem(t, target.System{
-			StartTime: 100 * time.Millisecond,
-			Start:     func(context.Context, target.Cluster) (*target.Servers, error) { return c.servers, nil },
-			Connect:   func(context.Context, target.Connection) (target.Client, error) { return nil, nil },
+			StartTimeout: 100 * time.Millisecond,
+			Start:        func(context.Context, target.Cluster) (*target.Servers, error) { return c.servers, nil },
+			Connect:      func(context.Context, target.Connection) (target.Client, error) { return nil, nil },
 		})
 		run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, topology: processes, keys: 10}\n"+
 			"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
@@ -182,8 +182,8 @@ func TestObservedSystem(t *testing.T) {
 		Observe: func(_ context.Context, c target.Connection) (*target.Observation, error) {
 			n := seen.Add(1)
 			return &target.Observation{
-				Leads: c.Endpoints[0] == "two", Counters: map[string]uint64{"journal_fsyncs": n},
-				Stages: []target.Stage{{Name: "validate", Took: time.Duration(n) * 500, Count: n}},
+				IsLeader: c.Endpoints[0] == "two", Counters: map[string]uint64{"journal_fsyncs": n},
+				Stages: []target.Stage{{Name: "validate", Total: time.Duration(n) * 500, Count: n}},
 			}, nil
 		},
 	})

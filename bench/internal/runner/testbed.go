@@ -36,11 +36,11 @@ func (b *testbed) targetOptions(read string) target.Options {
 	s := &b.variant.Settings
 	o := s.Client
 	o.Read, o.Node = read, s.Node
-	o.Endpoints, o.Certificate, o.System = b.nodes.Endpoints(), b.nodes.Certificate(), s.System()
+	o.Endpoints, o.Certificate, o.SystemSettings = b.nodes.Endpoints(), b.nodes.Certificate(), s.System()
 	o.External = s.Cluster.Topology == cluster.External
 	for _, n := range b.nodes.Nodes() {
 		if local := n.Local(); local != nil {
-			o.Direct = append(o.Direct, local)
+			o.LocalNodes = append(o.LocalNodes, local)
 		}
 	}
 	return o
@@ -55,7 +55,7 @@ func (b *testbed) cancelOnServerExit(ctx context.Context, planned bool) (context
 			go func() {
 				select {
 				case <-n.Done():
-					end(n.Failure())
+					end(n.ExitError())
 				case <-alive.Done():
 				}
 			}()

@@ -123,7 +123,7 @@ func (t *trial) startTimeout() time.Duration {
 	if s.Cluster.Topology == cluster.Kubernetes {
 		limit = cluster.StartTime
 	}
-	return cmp.Or(target.Find(s.Target).StartTime, limit)
+	return cmp.Or(target.Find(s.Target).StartTimeout, limit)
 }
 
 func (t *trial) prepare(ctx context.Context) error {

@@ -124,7 +124,7 @@ func (b *testbed) restoreQuorum(ctx context.Context) error {
 	}
 	var down []uint64
 	for id := uint64(1); id <= uint64(s.Cluster.Nodes); id++ { // higher ids are learners
-		if b.nodes.Node(id).Ended() {
+		if b.nodes.Node(id).Exited() {
 			down = append(down, id)
 		}
 	}
