@@ -21,18 +21,18 @@ import (
 
 // expand applies the flags to an experiment and expands it.
 func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experiment, *experiment.Matrix, error) {
-	e, err := experiment.LoadExperiment(name)
+	e, err := experiment.Load(name)
 	if err != nil {
 		return nil, nil, err
 	}
 	if err := f.applyTo(e, cmd.Flags().Changed); err != nil {
 		return nil, nil, err
 	}
-	durationAsked := cmd.Flags().Changed("duration") || e.Asked("duration")
-	if e.Asked("rate") && e.HasRate() && !durationAsked {
+	durationAsked := cmd.Flags().Changed("duration") || e.IsExplicit("duration")
+	if e.IsExplicit("rate") && e.HasRate() && !durationAsked {
 		// At a fixed rate queues grow for seconds, and servers have periodic work.
-		e.Measure.Lengthen(2*time.Second, 25*time.Second)
-		e.NoAA = true
+		e.Measure.Extend(2*time.Second, 25*time.Second)
+		e.SkipAA = true
 	}
 	m, err := experiment.Expand(e)
 	if err != nil {
@@ -92,18 +92,18 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 		e.Measure.Duration = f.duration
 	}
 	if changed("warmup") {
-		e.Measure.Warmup, e.Measure.Exact = f.warmup, true
+		e.Measure.Warmup, e.Measure.FixedWarmup = f.warmup, true
 	}
 	if changed("repetitions") {
-		e.Measure.Blocks = f.blocks
+		e.Measure.Repetitions = f.repetitions
 	}
-	blocksAsked := changed("repetitions") || e.Asked("repetitions")
+	blocksAsked := changed("repetitions") || e.IsExplicit("repetitions")
 	if err := f.gate(e, blocksAsked); err != nil {
 		return err
 	}
 	if changed("profile-duration") {
-		if e.Measure.Profile = f.profile; f.noProfiles || f.objective != "" {
-			return cli.Usagef("--profile-duration %v has no effect on a run without profiles", f.profile)
+		if e.Measure.ProfileDuration = f.profileDuration; f.noProfiles || f.sloText != "" {
+			return cli.Usagef("--profile-duration %v has no effect on a run without profiles", f.profileDuration)
 		}
 	}
 	if err := setting.Check(&e.Measure); err != nil {
@@ -111,20 +111,20 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 	}
 	var err error
 	if f.metric != "" {
-		if e.Metric, err = results.FindMetric(f.metric); err != nil {
+		if e.Metric, err = results.ParseMetric(f.metric); err != nil {
 			return cli.Usagef("--%w", err)
 		}
 	}
 	switch {
-	case f.objective == "":
+	case f.sloText == "":
 		return nil
 	case f.metric != "":
 		return cli.Usagef("--metric %s has no effect on --slo, which names its own", f.metric)
 	}
-	if f.search, err = results.ParseObjective(f.objective); err != nil {
+	if f.slo, err = results.ParseSLO(f.sloText); err != nil {
 		return err
 	}
-	return experiment.PrepareSearch(e, f.search, changed("duration") || e.Asked("duration"), blocksAsked)
+	return experiment.PrepareSearch(e, f.slo, changed("duration") || e.IsExplicit("duration"), blocksAsked)
 }
 
 // checkEffect refuses flags without effect on the run.
@@ -133,7 +133,7 @@ func (f *runFlags) checkEffect(cmd *cobra.Command, m *experiment.Matrix) error {
 	for _, v := range m.Variants {
 		external = external || v.Settings.Cluster.Topology == cluster.External
 		starts = starts || v.Settings.StartsServer()
-		compares = compares || v.Role == results.RoleMeasured && v.Against != ""
+		compares = compares || v.Role == results.RoleMeasured && v.BaselineID != ""
 		raftkv = raftkv || v.Settings.Target == target.Raftkv
 	}
 	switch {
@@ -156,7 +156,7 @@ func (f *runFlags) checkEffect(cmd *cobra.Command, m *experiment.Matrix) error {
 
 // checkOperation rejects a metric of an operation type, such as put-p99, if a load has no such operations.
 func checkOperation(metric string, m *experiment.Matrix) error {
-	decides := results.MetricOf(metric)
+	decides := results.MetricByKey(metric)
 	op := decides.Operation()
 	if op == results.AllOperations {
 		return nil
@@ -207,34 +207,34 @@ func (f *runFlags) checkPods(m *experiment.Matrix) error {
 	return nil
 }
 
-// mostBlocks limits a regression gate, unless --repetitions or the user's file does.
-const mostBlocks = 140
+// maxGateRepetitions limits a regression gate, unless --repetitions or the user's file does.
+const maxGateRepetitions = 140
 
 // gate applies --max-regression. Such a run ends early, and measures only what it compares.
 func (f *runFlags) gate(e *experiment.Experiment, limited bool) (err error) {
 	if f.maxRegression == "" {
 		return nil
 	}
-	f.most, err = parseShare("max-regression", f.maxRegression)
+	f.regressionLimit, err = parseFraction("max-regression", f.maxRegression)
 	switch {
 	case err != nil:
 		return err
-	case f.objective != "":
+	case f.sloText != "":
 		return cli.Usagef("--max-regression has no effect on --slo, which stops by itself")
 	case len(f.vary) == 0:
 		return cli.Usagef("--max-regression %s needs --vary SETTING=OLD,NEW", f.maxRegression)
-	case limited && e.Measure.Blocks < stats.MinBlocks:
-		return cli.Usagef("--max-regression needs at least %d --repetitions, not %d", stats.MinBlocks, e.Measure.Blocks)
+	case limited && e.Measure.Repetitions < stats.MinRepetitions:
+		return cli.Usagef("--max-regression needs at least %d --repetitions, not %d", stats.MinRepetitions, e.Measure.Repetitions)
 	}
 	if !limited {
-		e.Measure.Blocks = mostBlocks
+		e.Measure.Repetitions = maxGateRepetitions
 	}
-	e.Ceiling, e.NoAA, f.noProfiles = false, true, true
+	e.MeasureEcho, e.SkipAA, f.noProfiles = false, true, true
 	return nil
 }
 
-// parseShare reads 5% or 0.05.
-func parseShare(name, value string) (float64, error) {
+// parseFraction reads 5% or 0.05.
+func parseFraction(name, value string) (float64, error) {
 	number, percent := strings.CutSuffix(value, "%")
 	x, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 	if percent {

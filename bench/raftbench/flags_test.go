@@ -47,9 +47,9 @@ func TestFileMeansWhatFlagsMean(t *testing.T) {
 			require.NoError(t, fileErr)
 			require.NoError(t, flagErr)
 			assert.Equal(t, want.Measure, got.Measure)
-			assert.Equal(t, want.NoAA, got.NoAA)
+			assert.Equal(t, want.SkipAA, got.SkipAA)
 			for _, key := range []string{"rate", "keys", "clients"} {
-				assert.Equal(t, want.Asked(key), got.Asked(key), key)
+				assert.Equal(t, want.IsExplicit(key), got.IsExplicit(key), key)
 			}
 			require.Len(t, gotMatrix.Variants, len(wantMatrix.Variants))
 			for i, v := range wantMatrix.Variants {

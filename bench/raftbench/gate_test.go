@@ -22,7 +22,7 @@ func runFolder(t *testing.T, id string, ops map[string][]float64) string {
 	t.Helper()
 	run := &results.Run{
 		Schema: results.Schema, ID: id, Complete: true,
-		Experiment: results.ExperimentInfo{Name: "made", Metric: "ops/s", Axes: []string{"server-bin"}, Blocks: 6},
+		Experiment: results.ExperimentInfo{Name: "made", Metric: "ops/s", Axes: []string{"server-bin"}, Repetitions: 6},
 	}
 	for _, name := range []string{"old", "new", "other"} {
 		figures, ok := ops[name]
@@ -32,7 +32,7 @@ func runFolder(t *testing.T, id string, ops map[string][]float64) string {
 		v := results.Variant{ID: "v" + name, Name: "server-bin=" + name, Role: results.RoleMeasured, Params: map[string]string{"server-bin": name}}
 		run.Variants = append(run.Variants, v)
 		for i, x := range figures {
-			trial := results.Trial{Variant: v.ID, Block: i + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeFailed, Problem: "all refused"}
+			trial := results.Trial{Variant: v.ID, Repetition: i + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeFailed, Problem: "all refused"}
 			if x > 0 {
 				trial.Outcome, trial.Problem, trial.Operations, trial.OpsPerS = results.OutcomeOK, "", uint64(x), x
 				trial.Response = map[string]results.Latency{"all": {P99Ns: int64(1e9 / x)}}
@@ -97,20 +97,20 @@ func TestExitCodeOfAGate(t *testing.T) {
 		"the old one fails": {0, 1, 0.001, exitFailed},
 	} {
 		run := &results.Run{
-			Experiment: results.ExperimentInfo{Axes: []string{"codec"}, Metric: "ops/s", Margin: 0.02, Blocks: 8, MaxRegression: 0.05},
+			Experiment: results.ExperimentInfo{Axes: []string{"codec"}, Metric: "ops/s", Margin: 0.02, Repetitions: 8, MaxRegression: 0.05},
 			Variants: []results.Variant{
 				{ID: "v01", Role: results.RoleMeasured, Baseline: true, Params: map[string]string{"codec": "old"}},
-				{ID: "v02", Role: results.RoleMeasured, Against: "v01", Params: map[string]string{"codec": "new"}},
+				{ID: "v02", Role: results.RoleMeasured, BaselineID: "v01", Params: map[string]string{"codec": "new"}},
 			},
 		}
-		for block := 1; block <= 8; block++ {
-			for i, ops := range []float64{test.old, 1000 * test.factor * (1 + test.noise*float64(block%4-1))} {
+		for repetition := 1; repetition <= 8; repetition++ {
+			for i, ops := range []float64{test.old, 1000 * test.factor * (1 + test.noise*float64(repetition%4-1))} {
 				outcome := results.OutcomeOK
 				if ops == 0 {
 					outcome = results.OutcomeFailed
 				}
 				run.Trials = append(run.Trials, results.Trial{
-					Variant: run.Variants[i].ID, Block: block, Kind: results.TrialMeasured, Outcome: outcome,
+					Variant: run.Variants[i].ID, Repetition: repetition, Kind: results.TrialMeasured, Outcome: outcome,
 					WindowS: 1, Operations: uint64(ops), OpsPerS: ops,
 				})
 			}
@@ -125,10 +125,10 @@ func TestExitCodeOfAGate(t *testing.T) {
 
 // Flags reach the experiment.
 func TestFlagsOfAnExperiment(t *testing.T) {
-	f := runFlags{vary: []string{`server-bin="a,b",c`}, metric: "p99", profile: 7 * time.Second, duration: 3 * time.Second, blocks: 9}
-	e, err := experiment.LoadExperiment("quick")
+	f := runFlags{vary: []string{`server-bin="a,b",c`}, metric: "p99", profileDuration: 7 * time.Second, duration: 3 * time.Second, repetitions: 9}
+	e, err := experiment.Load("quick")
 	require.NoError(t, err)
 	require.NoError(t, f.applyTo(e, func(string) bool { return true }))
-	assert.Equal(t, "p99-latency-ns 7s 3s 9", fmt.Sprint(e.Metric, " ", e.Measure.Profile, " ", e.Measure.Duration, " ", e.Measure.Blocks))
+	assert.Equal(t, "p99-latency-ns 7s 3s 9", fmt.Sprint(e.Metric, " ", e.Measure.ProfileDuration, " ", e.Measure.Duration, " ", e.Measure.Repetitions))
 	assert.Contains(t, e.Alternatives[0], experiment.Axis{Key: "server-bin", Values: []string{"a,b", "c"}}, "a quoted comma")
 }

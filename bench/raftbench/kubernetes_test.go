@@ -61,10 +61,10 @@ func TestKubernetes(t *testing.T) {
 			}
 			run := r.record(t)
 			for _, trial := range run.Trials {
-				assert.Equal(t, results.OutcomeOK, trial.Outcome, "%s: %s", run.NameOf(&trial), trial.Problem)
+				assert.Equal(t, results.OutcomeOK, trial.Outcome, "%s: %s", run.TrialName(&trial), trial.Problem)
 				if trial.Kind == results.TrialProfile && (trial.Stages == nil || trial.Processes["node3"].CPUS == 0 ||
 					!slices.ContainsFunc(trial.Profiles, func(p string) bool { return strings.HasSuffix(p, "node3/cpu.pb.gz") })) {
-					t.Errorf("%s: stages %v, processes %v: %s", run.NameOf(&trial), trial.Stages, trial.Processes, trial.Warning)
+					t.Errorf("%s: stages %v, processes %v: %s", run.TrialName(&trial), trial.Stages, trial.Processes, trial.Warning)
 				}
 			}
 			gone(t, run.ID, 30*time.Second)
@@ -87,7 +87,7 @@ func TestKubernetes(t *testing.T) {
 		// A removed generator can have time to end its window. Otherwise the trial is repeated.
 		valid := 0
 		for _, trial := range r.record(t).Trials {
-			t.Log(trial.Variant, trial.Block, trial.Outcome, trial.Problem)
+			t.Log(trial.Variant, trial.Repetition, trial.Outcome, trial.Problem)
 			if trial.Outcome == results.OutcomeOK {
 				valid++
 			}
@@ -141,9 +141,9 @@ func followKubernetes(t *testing.T, image string) {
 	}
 	_, text, _ := strings.Cut(readDocument(t, "docs/operating.md"), "\n## Run a cluster on Kubernetes\n")
 	text, _, _ = strings.Cut(text, "\n## ")
-	blocks := shellBlock.FindAllStringSubmatch(strings.ReplaceAll(text, "registry.example.org/raftlab:1", image), -1)
-	require.Len(t, blocks, 3, "not those to start, to use and to repair")
-	_, begin, _ := strings.Cut(blocks[0][2], "\n") // without make image
+	repetitions := shellBlock.FindAllStringSubmatch(strings.ReplaceAll(text, "registry.example.org/raftlab:1", image), -1)
+	require.Len(t, repetitions, 3, "not those to start, to use and to repair")
+	_, begin, _ := strings.Cut(repetitions[0][2], "\n") // without make image
 	const apply = "kubectl apply -f raftkv.yaml"
 	prepare, settle, _ := strings.Cut(begin, apply)
 	shell(prepare + "sed -i 's/cpu: 500m/cpu: 100m/' raftkv.yaml") // five pods fit on a small machine
@@ -159,9 +159,9 @@ func followKubernetes(t *testing.T, image string) {
 			time.Sleep(time.Second)
 		}
 	}
-	for _, block := range blocks[1:] {
+	for _, repetition := range repetitions[1:] {
 		await(3)
-		shell(block[2])
+		shell(repetition[2])
 		shell(apply)
 		got := shell("kubectl exec raftkv-1 -- /raftkv get greeting --read follower")
 		assert.Equal(t, "hello", got, "greeting is %q", got)

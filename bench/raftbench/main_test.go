@@ -179,25 +179,25 @@ func TestJudge(t *testing.T) {
 		"only a ceiling": {[]results.Trial{failed, ceiling}, 1},
 	} {
 		code := exitDone
-		if err := checkUsable(&results.Run{Trials: c.trials, Variants: []results.Variant{{ID: "v03", Role: results.RoleCeiling}}}, false); err != nil {
+		if err := checkUsable(&results.Run{Trials: c.trials, Variants: []results.Variant{{ID: "v03", Role: results.RoleEcho}}}, false); err != nil {
 			code = exitCode(t.Context(), err)
 		}
 		assert.Equal(t, c.code, code, "%s: exit %d", name, code)
 	}
 	for undecided, want := range map[int]int{1: exitDone, 2: exitInconclusive} {
 		trial := good
-		trial.Histories = &results.HistoryCheck{Keys: 2, Undecided: undecided}
+		trial.Histories = &results.HistoryCheck{Keys: 2, Inconclusive: undecided}
 		code := exitDone
 		if err := checkUsable(&results.Run{Trials: []results.Trial{trial}}, true); err != nil {
 			code = exitCode(t.Context(), err)
 		}
 		assert.Equal(t, want, code, "--verify, %d of 2 histories undecided: exit %d", undecided, code)
 	}
-	for outcome, want := range map[results.RateOutcome]int{
-		results.RateIsFound: exitDone, results.RateMissed: exitMissed, results.RateInconclusive: exitInconclusive, results.RateFailed: exitFailed,
+	for outcome, want := range map[results.SearchOutcome]int{
+		results.SearchFound: exitDone, results.SearchMissed: exitMissed, results.SearchInconclusive: exitInconclusive, results.SearchFailed: exitFailed,
 	} {
 		code := exitDone
-		if err := checkUsable(&results.Run{Objective: &results.Objective{Rates: []results.RateFound{{Outcome: outcome}}}}, false); err != nil {
+		if err := checkUsable(&results.Run{SLO: &results.SLO{Rates: []results.SearchResult{{Outcome: outcome}}}}, false); err != nil {
 			code = exitCode(t.Context(), err)
 		}
 		assert.Equal(t, want, code, "a search that ends %s: exit %d", outcome, code)

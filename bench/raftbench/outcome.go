@@ -30,8 +30,8 @@ func finish(dir string, run *results.Run, verify bool, err error) (*report.Data,
 	if err == nil {
 		err = checkUsable(run, verify)
 	}
-	if err == nil && run.Objective == nil {
-		err = checkAnswered(run)
+	if err == nil && run.SLO == nil {
+		err = checkHasResult(run)
 	}
 	if err != nil {
 		return data, err
@@ -46,32 +46,32 @@ func finish(dir string, run *results.Run, verify bool, err error) (*report.Data,
 
 // checkMeasured returns an error if a recorded run, which may be incomplete, has no measurement to report.
 func checkMeasured(run *results.Run) error {
-	acknowledged := func(t results.Trial) bool { return t.Operations > 0 && !isCeiling(run, t.Variant) }
+	acknowledged := func(t results.Trial) bool { return t.Operations > 0 && !isEcho(run, t.Variant) }
 	switch {
-	case run.Complete && run.Objective == nil:
-		return checkAnswered(run)
+	case run.Complete && run.SLO == nil:
+		return checkHasResult(run)
 	case !slices.ContainsFunc(run.Trials, acknowledged):
 		return errors.New("nothing was measured: no completed trial has an acknowledged operation")
 	}
 	return nil
 }
 
-// isCeiling reports whether a variant is an echo server. That it works proves nothing about the cluster.
-func isCeiling(run *results.Run, variant string) bool {
+// isEcho reports whether a variant is an echo server. That it works proves nothing about the cluster.
+func isEcho(run *results.Run, variant string) bool {
 	return slices.ContainsFunc(run.Variants, func(v results.Variant) bool {
-		return v.ID == variant && v.Role == results.RoleCeiling
+		return v.ID == variant && v.Role == results.RoleEcho
 	})
 }
 
-// checkAnswered returns an error if no variant has a value of the deciding metric, although some trials are valid. A
+// checkHasResult returns an error if no variant has a value of the deciding metric, although some trials are valid. A
 // variant that worked at first and then failed for good has none, for example.
-func checkAnswered(run *results.Run) error {
+func checkHasResult(run *results.Run) error {
 	hasFigure := func(a analysis.Answer) bool { return a.Kind != analysis.NoFigure }
 	if slices.ContainsFunc(analysis.Summarize(run).Answers, hasFigure) {
 		return nil
 	}
 	failed := run.FailedVariants()
-	for _, v := range run.Measured() {
+	for _, v := range run.MeasuredVariants() {
 		if problem, ok := failed[v.ID]; ok {
 			return fmt.Errorf("nothing was measured: %s", problem)
 		}
@@ -83,13 +83,13 @@ func checkAnswered(run *results.Run) error {
 func checkUsable(run *results.Run, verify bool) error {
 	operations, outcomes, checked, problem := uint64(0), map[results.Outcome]int{}, 0, ""
 	for _, t := range run.TrialsOf("", results.TrialMeasured) {
-		if isCeiling(run, t.Variant) {
+		if isEcho(run, t.Variant) {
 			continue
 		}
 		operations += t.Operations
 		outcomes[t.Outcome]++
 		if h := t.Histories; h != nil {
-			checked += h.Keys - h.Undecided
+			checked += h.Keys - h.Inconclusive
 		}
 		if problem == "" {
 			problem = t.Problem
@@ -97,15 +97,15 @@ func checkUsable(run *results.Run, verify bool) error {
 	}
 	searched := run.SearchOutcome()
 	switch {
-	case searched == results.RateFailed:
+	case searched == results.SearchFailed:
 		return errors.New("a variant cannot do the work; the report says why")
-	case searched == results.RateMissed:
+	case searched == results.SearchMissed:
 		return &cli.ExitError{Code: exitMissed, Err: errors.New("the objective is missed at the lowest rate")}
-	case searched == results.RateInconclusive:
+	case searched == results.SearchInconclusive:
 		return &cli.ExitError{Code: exitInconclusive, Err: errors.New("the search is inconclusive")}
 	case verify && operations > 0 && checked == 0:
 		return &cli.ExitError{Code: exitInconclusive, Err: errors.New("--verify could not check any history")}
-	case run.Objective != nil:
+	case run.SLO != nil:
 		return nil
 	case operations == 0 && strings.HasPrefix(problem, "no operation was acknowledged"):
 		return errors.New(problem)

@@ -66,7 +66,7 @@ func TestReportOfNothingFails(t *testing.T) {
 	assert.Equal(t, exitDone, code, stderr)
 
 	interrupted := &results.Run{
-		Variants: []results.Variant{{ID: "v01", Role: results.RoleMeasured}, {ID: "v02", Role: results.RoleCeiling}},
+		Variants: []results.Variant{{ID: "v01", Role: results.RoleMeasured}, {ID: "v02", Role: results.RoleEcho}},
 		Trials:   []results.Trial{{Variant: "v02", Operations: 1}},
 	}
 	assert.ErrorContains(t, checkMeasured(interrupted), "nothing was measured")
@@ -83,7 +83,7 @@ func TestSpaceLimitEndsTheCommand(t *testing.T) {
 	code, _, stderr := commandLine(t.Context(), "run", file, file, file, "--endpoints", "127.0.0.1:1")
 	assert.Equal(t, exitFailed, code)
 	assert.Equal(t, 1, strings.Count(stderr, "stopped to protect the store"), stderr)
-	folders, err := results.RunFolders(runsRoot)
+	folders, err := results.ListRuns(runsRoot)
 	assert.NoError(t, err)
 	assert.Len(t, folders, 2)
 

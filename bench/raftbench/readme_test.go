@@ -57,9 +57,9 @@ func TestReadme(t *testing.T) {
 		}
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			r, text, commands := newReader(t), readDocument(t, path), 0
-			for _, block := range shellBlock.FindAllStringSubmatch(text, -1) {
-				for line := range strings.SplitSeq(block[2], "\n") {
-					if why := block[1]; why != "" {
+			for _, repetition := range shellBlock.FindAllStringSubmatch(text, -1) {
+				for line := range strings.SplitSeq(repetition[2], "\n") {
+					if why := repetition[1]; why != "" {
 						t.Logf("not run, %s: %s", why, line)
 						r.check(line)
 						continue
@@ -115,8 +115,8 @@ func TestWatchPage(t *testing.T) {
 		}()
 		_, _ = io.WriteString(stdin, "trap 'kill -KILL $(jobs -p)' EXIT\n") // if it fails, nothing appears
 		seen, watched := 0, []byte(nil)
-		for _, block := range shellBlock.FindAllStringSubmatch(readDocument(t, "docs/watch.md"), -1) {
-			commands := strings.ReplaceAll(block[2], "127.0.0.1", host)
+		for _, repetition := range shellBlock.FindAllStringSubmatch(readDocument(t, "docs/watch.md"), -1) {
+			commands := strings.ReplaceAll(repetition[2], "127.0.0.1", host)
 			if strings.HasSuffix(commands, "--watch") { // in a terminal of its own, once a node answers
 				commands = "until bin/raftkv cluster status; do sleep 0.1; done\n" + commands + " > watched &"
 			}

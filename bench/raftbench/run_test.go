@@ -152,12 +152,12 @@ func checkTrial(t *testing.T, errorf errorf, dir string, trial *results.Trial, v
 			trial.Problem, trial.Operations, trial.Errors, trial.ErrorsByCode)
 		return
 	}
-	if v.Role != results.RoleCeiling && trial.VerifiedKeys == 0 && v.Config["op"] != "get" {
+	if v.Role != results.RoleEcho && trial.VerifiedKeys == 0 && v.Config["op"] != "get" {
 		errorf("%s: no key was read back: %s", name, trial.Unverified)
 	}
-	joins, events := strings.HasPrefix(v.Config["events"], experiment.DoJoin), len(trial.Events)
+	joins, events := strings.HasPrefix(v.Config["events"], experiment.ActionJoin), len(trial.Events)
 	// The shorter window of a profile may end before the node has started.
-	if joins != (events == 2 || events == 1 && trial.Kind == results.TrialProfile) || joins && trial.Events[0].Do != experiment.DoJoin {
+	if joins != (events == 2 || events == 1 && trial.Kind == results.TrialProfile) || joins && trial.Events[0].Action != experiment.ActionJoin {
 		errorf("%s: events %+v", name, trial.Events)
 	}
 	checkStages(errorf, name, trial, v)
@@ -248,17 +248,17 @@ func TestSideBySide(t *testing.T) {
 		if run == nil {
 			return
 		}
-		if !run.Complete || !run.Experiment.SideBySide {
-			t.Errorf("complete %v, side by side %v", run.Complete, run.Experiment.SideBySide)
+		if !run.Complete || !run.Experiment.Interleaved {
+			t.Errorf("complete %v, side by side %v", run.Complete, run.Experiment.Interleaved)
 		}
 		for i := range run.Trials {
 			tr := &run.Trials[i]
 			ok := tr.Outcome == results.OutcomeOK || tr.Outcome == results.OutcomeLate // as the machine allows
 			if !ok || tr.Operations == 0 || tr.WindowS < 0.3 || tr.Processes[results.ProcessGenerator].CPUS <= 0 {
-				errorf("%s is %s (%s): %d operations in %.2f s, processes %+v", run.NameOf(tr), tr.Outcome, tr.Problem, tr.Operations, tr.WindowS, tr.Processes)
+				errorf("%s is %s (%s): %d operations in %.2f s, processes %+v", run.TrialName(tr), tr.Outcome, tr.Problem, tr.Operations, tr.WindowS, tr.Processes)
 			}
 			if tr.Counters["elected"] > 0 || tr.AckedKeys > 0 && tr.VerifiedKeys == 0 {
-				errorf("%s: %d elections, %d of %d keys read back", run.NameOf(tr), tr.Counters["elected"], tr.VerifiedKeys, tr.AckedKeys)
+				errorf("%s: %d elections, %d of %d keys read back", run.TrialName(tr), tr.Counters["elected"], tr.VerifiedKeys, tr.AckedKeys)
 			}
 		}
 	})
@@ -324,7 +324,7 @@ func TestRunOfSeveral(t *testing.T) {
 	bad, good := experimentFile(t, fmt.Sprintf(source, "target: none")), experimentFile(t, fmt.Sprintf(source, "topology: in-process"))
 	code, _, stderr := commandLine(t.Context(), "run", "--seed", "7", bad, good)
 	assert.Equal(t, exitFailed, code, stderr)
-	folders, err := results.RunFolders(runsRoot)
+	folders, err := results.ListRuns(runsRoot)
 	require.NoError(t, err)
 	require.Len(t, folders, 2)
 	for _, dir := range folders {
@@ -437,16 +437,16 @@ measure: {warmup: 100ms, duration: 3s, repetitions: 1, profile-duration: 0s}
 		if len(trial.Violations) > 0 {
 			t.Errorf("%s: %v", plan, trial.Violations)
 		}
-		if trial.VerifiedKeys == 0 || trial.OutageNs <= 0 {
-			errorf("%s: %d keys verified, outage %d; %s", plan, trial.VerifiedKeys, trial.OutageNs, trial.Problem)
+		if trial.VerifiedKeys == 0 || trial.DowntimeNs <= 0 {
+			errorf("%s: %d keys verified, outage %d; %s", plan, trial.VerifiedKeys, trial.DowntimeNs, trial.Problem)
 		}
 		if h := trial.Histories; h == nil || h.Keys != 50 || h.Operations < 100 {
 			errorf("%s: histories %+v", plan, h)
 		}
 		var did []string
 		for _, e := range trial.Events {
-			if e.Do != "" {
-				did = append(did, e.Do)
+			if e.Action != "" {
+				did = append(did, e.Action)
 				if e.OffsetS < 0.4 {
 					errorf("%s: %+v", plan, e)
 				}
@@ -460,8 +460,8 @@ measure: {warmup: 100ms, duration: 3s, repetitions: 1, profile-duration: 0s}
 		if got := strings.Join(did, " "); got != want[first] {
 			errorf("%s: done were %q: %s", plan, got, trial.Problem)
 		}
-		if strings.HasPrefix(plan, "pause") && trial.OutageNs < int64(200*time.Millisecond) {
-			errorf("%s: clients of the leader noticed %v only", plan, time.Duration(trial.OutageNs))
+		if strings.HasPrefix(plan, "pause") && trial.DowntimeNs < int64(200*time.Millisecond) {
+			errorf("%s: clients of the leader noticed %v only", plan, time.Duration(trial.DowntimeNs))
 		}
 	}
 }

@@ -12,18 +12,18 @@ import (
 func checkStages(errorf errorf, name string, trial *results.Trial, v results.Variant) {
 	s := trial.Stages
 	external := v.Config["topology"] == cluster.External // its debug ports are not known
-	if v.Role == results.RoleCeiling || external {
+	if v.Role == results.RoleEcho || external {
 		if s != nil && len(s.OnLeader) > 0 {
 			errorf("%s has stages: %+v", name, s)
 		}
 		return
 	}
-	if s == nil || s.Void == "" && len(s.OnLeader) == 0 {
+	if s == nil || s.InvalidReason == "" && len(s.OnLeader) == 0 {
 		errorf("%s: stages %+v", name, s)
 		return
 	}
 	const enough = 100 // one write in eight is measured
-	if writes := trial.Response["put"].Count; s.Void == "" && writes >= enough {
+	if writes := trial.Response["put"].Count; s.InvalidReason == "" && writes >= enough {
 		if s.Writes == nil || s.Writes.Count == 0 || !slices.Equal(s.Writes.Stages, []string{"queue", "commit", "apply", "respond"}) ||
 			s.Writes.Mean[1] <= 0 || len(s.Writes.P50) != 4 || len(s.Writes.P99) != 4 || s.OnLeader["entry_commands"].Count == 0 {
 			errorf("%s: of %d writes %+v", name, writes, s.Writes)

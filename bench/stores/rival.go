@@ -87,7 +87,7 @@ func start(ctx context.Context, r rival, c target.Cluster, defaults any) (*targe
 	name, module := r.program()
 	n := nodes{dir: c.Dir, durable: c.Durable, settings: c.Settings, defaults: defaults, explicit: c.Explicit}
 	if !c.Durable { // files too are in memory then, where the system has such a folder
-		if dir, err := results.MemoryFolder(); err == nil {
+		if dir, err := results.CreateMemoryDir(); err == nil {
 			n.dir = dir
 		}
 	}

@@ -118,8 +118,8 @@ func TestGateHolds(t *testing.T) {
 		for range runs {
 			var old, changed []float64
 			result := GateInconclusive
-			for _, look := range stats.Looks(140) {
-				for len(old) < look.Blocks && result == GateInconclusive {
+			for _, look := range stats.InterimAnalyses(140) {
+				for len(old) < look.Repetitions && result == GateInconclusive {
 					old, changed = append(old, trial()), append(changed, tt.speed*trial())
 					if random.Float64() < tt.slow {
 						changed[len(old)-1] /= 2
@@ -130,7 +130,7 @@ func TestGateHolds(t *testing.T) {
 					r := &Regression{MaxRegression: most}
 					row := Comparison{Metric: "ops/s"}
 					newSummarizer(run).gate(&row, changed, old)
-					r.judgeStarts(&row, stats.CountSlowStarts(changed, old))
+					r.judgeStarts(&row, stats.CountOutliers(changed, old))
 					if row.Gate != GatePassed || !r.FewStarts {
 						result = row.Gate
 					}
@@ -163,7 +163,7 @@ func TestRankingHolds(t *testing.T) {
 					values[i] = append(values[i], trial())
 				}
 			}
-			if slices.ContainsFunc(stats.PairedRatios(values, base, confidence), stats.Estimate.Proven) {
+			if slices.ContainsFunc(stats.PairedRatios(values, base, confidence), stats.Estimate.Significant) {
 				wrong++
 			}
 		}

@@ -36,9 +36,9 @@ type Answer struct {
 	// Reason explains the difference between the best and the others; nil if that is unknown.
 	Reason *Reason `json:"reason,omitempty"`
 	// Rate is the highest with Metric below LimitNs, if the run searched for it.
-	Rate     *results.RateFound `json:"rate,omitempty"`
-	LimitNs  int64              `json:"limit_ns,omitempty"`
-	Sentence string             `json:"advice"` // all of this in words
+	Rate     *results.SearchResult `json:"rate,omitempty"`
+	LimitNs  int64                 `json:"limit_ns,omitempty"`
+	Sentence string                `json:"advice"` // all of this in words
 }
 
 // Kind is what an answer says.
@@ -70,7 +70,7 @@ func (a *Answer) Decided() bool { return a.Kind != Undecided }
 func (a *Answer) Possible() (most float64) {
 	for _, e := range a.Effects {
 		switch {
-		case !e.Ratio.HasInterval(), e.Ratio.Proven():
+		case !e.Ratio.HasInterval(), e.Ratio.Significant():
 		case direction(a.Metric) == stats.HigherIsBetter:
 			most = max(most, e.Ratio.Hi-1)
 		default:
@@ -88,7 +88,7 @@ func (a *Answer) gainIsPossible() bool {
 // answers returns one answer for all variants under the same conditions.
 func (s *summarizer) answers() []Answer {
 	var answers []Answer
-	for _, v := range s.run.Measured() {
+	for _, v := range s.run.MeasuredVariants() {
 		if variants := s.alike(v); variants[0] == v { // else it is in an answer already
 			i := slices.IndexFunc(variants, func(v *results.Variant) bool { return v.Baseline })
 			if i > 0 && s.loadAxis == "" {
@@ -106,7 +106,7 @@ func (s *summarizer) answers() []Answer {
 // alike returns the measured variants under the same conditions.
 func (s *summarizer) alike(v *results.Variant) []*results.Variant {
 	conditions := s.conditionsOf(v)
-	return slices.DeleteFunc(s.run.Measured(), func(other *results.Variant) bool {
+	return slices.DeleteFunc(s.run.MeasuredVariants(), func(other *results.Variant) bool {
 		return !maps.Equal(s.conditionsOf(other), conditions)
 	})
 }
@@ -148,9 +148,9 @@ func (s *summarizer) answer(variants []*results.Variant) Answer {
 	switch {
 	case len(variants) == 1 && !baseline.tooShort(metric):
 		a.Kind = Single
-	case len(variants) == 1, a.Blocks < stats.MinBlocks, a.Caveat() != "" && !s.run.Experiment.Each:
+	case len(variants) == 1, a.Blocks < stats.MinRepetitions, a.Caveat() != "" && !s.run.Experiment.OneAtATime:
 		a.Kind = Undecided
-	case baseline.variant.Baseline && s.run.Experiment.Each && !differ(variants, results.ServerBinKey):
+	case baseline.variant.Baseline && s.run.Experiment.OneAtATime && !differ(variants, results.ServerBinKey):
 		s.rank(&a)
 	case baseline.variant.Baseline && slices.ContainsFunc([]string{"storage", "sync", "read", "tls", "topology", "events"}, guarantees):
 		a.Kind = TradeOff
@@ -226,20 +226,20 @@ func (s *summarizer) compareWith(baseline *blockFigures, a *Answer) {
 			a.Blocks = min(a.Blocks, e.Ratio.N)
 		}
 	}
-	if a.Blocks >= stats.MinBlocks {
+	if a.Blocks >= stats.MinRepetitions {
 		a.Confidence = s.sure
 	}
 }
 
 // isCondition reports whether an axis is given rather than compared.
 func (s *summarizer) isCondition(axis string) bool {
-	return slices.Contains(s.answerBy, axis) || results.IsLoad(axis) && s.loadAxis == ""
+	return slices.Contains(s.answerBy, axis) || results.IsWorkloadSetting(axis) && s.loadAxis == ""
 }
 
 // splitByBaseline gives each baseline an answer of its own, by the axes in which baselines differ.
 func (s *summarizer) splitByBaseline() {
 	var axes []string
-	for _, v := range slices.DeleteFunc(s.run.Measured(), func(v *results.Variant) bool { return !v.Baseline }) {
+	for _, v := range slices.DeleteFunc(s.run.MeasuredVariants(), func(v *results.Variant) bool { return !v.Baseline }) {
 		alike := slices.DeleteFunc(s.alike(v), func(v *results.Variant) bool { return !v.Baseline })
 		for _, axis := range s.run.Experiment.Axes {
 			if s.loadAxis == "" && differ(alike, axis) {
@@ -255,7 +255,7 @@ func LoadAxis(run *results.Run) string {
 	load := ""
 	for _, axis := range run.Experiment.Axes {
 		switch {
-		case slices.Contains(run.Experiment.AnswerBy, axis), axis == "keys":
+		case slices.Contains(run.Experiment.GroupBy, axis), axis == "keys":
 		case axis != "value-size" && axis != "clients":
 			return ""
 		case load != "value-size": // clients may follow from the size
@@ -269,7 +269,7 @@ func LoadAxis(run *results.Run) string {
 // baseline count.
 func (s *summarizer) conditionsOf(v *results.Variant) map[string]string {
 	conditions := map[string]string{}
-	if baseline := s.blocks[v.Against]; baseline != nil {
+	if baseline := s.blocks[v.BaselineID]; baseline != nil {
 		maps.Copy(conditions, baseline.variant.Params)
 	}
 	maps.Copy(conditions, v.Params)
@@ -283,10 +283,10 @@ func compareEffects(a, b Comparison) int {
 		switch {
 		case e.Problem != "":
 			return 0, 0
-		case e.Ratio.Proven():
+		case e.Ratio.Significant():
 			return 1, -e.factor()
 		case e.Ratio.HasInterval():
-			return 2, e.Ratio.Farthest()
+			return 2, e.Ratio.MaxFactor()
 		}
 		return 3, 0
 	}
@@ -310,7 +310,7 @@ func (s *summarizer) rank(a *Answer) {
 		return
 	}
 	best := &a.Effects[i]
-	if b := s.beside(a.Baseline, results.RoleTogether); b != nil {
+	if b := s.beside(a.Baseline, results.RoleCombined); b != nil {
 		a.Together = &s.compare(a.Metric, s.blocks[a.Baseline], b.variant.ID)[0]
 		if a.Together.improves(margin) && a.Together.factor() >= best.factor()*(1+margin) {
 			best = a.Together
@@ -323,7 +323,7 @@ func (s *summarizer) rank(a *Answer) {
 // is empty for a variant without alternative.
 func (s *summarizer) nameOf(v *results.Variant) string {
 	var parts []string
-	alike, baseline := s.alike(v), s.blocks[v.Against]
+	alike, baseline := s.alike(v), s.blocks[v.BaselineID]
 	for _, axis := range s.run.Experiment.Axes {
 		value, ok := v.Params[axis]
 		unchanged := baseline != nil && axis != s.loadAxis && baseline.variant.Params[axis] == value
@@ -375,12 +375,14 @@ func (e *Comparison) speed() float64 {
 }
 
 // matters reports whether a difference is proven and not below the margin.
-func (e *Comparison) matters(margin float64) bool { return e.Ratio.Proven() && e.factor() >= 1+margin }
+func (e *Comparison) matters(margin float64) bool {
+	return e.Ratio.Significant() && e.factor() >= 1+margin
+}
 
 // compare returns the comparisons of variants with a baseline, whose intervals hold together.
 func (s *summarizer) compare(metric string, baseline *blockFigures, variants ...string) []Comparison {
 	others := slices.DeleteFunc(s.operationMetrics(baseline.variant), func(other string) bool { return other == metric })
-	each := stats.SingleConfidence(s.sure, 1+len(others))
+	each := stats.PerComparisonConfidence(s.sure, 1+len(others))
 	comparisons := s.compareBy(metric, each, baseline, variants)
 	for _, other := range others {
 		for i, c := range s.compareBy(other, each, baseline, variants) {
@@ -409,8 +411,8 @@ func (s *summarizer) compareBy(metric string, sure float64, baseline *blockFigur
 				c.Verdict = stats.Inconclusive
 			}
 		case b.fails(metric):
-			c.Problem = "too many " + nounOf(results.MetricOf(metric).Operation()) + " fail"
-		case metric != results.MetricOutage && b.failsMore(baseline) != "":
+			c.Problem = "too many " + nounOf(results.MetricByKey(metric).Operation()) + " fail"
+		case metric != results.MetricDowntime && b.failsMore(baseline) != "":
 			c.Problem = b.failsMore(baseline)
 		case caveat != "":
 			c.Caveat = caveat

@@ -23,7 +23,7 @@ func made(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run {
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
 	run := &results.Run{Experiment: results.ExperimentInfo{
-		Name: e.Name, Question: e.Question, Axes: m.Axes, AnswerBy: e.AnswerBy, Metric: e.Metric, Margin: experiment.Margin, Blocks: e.Measure.Blocks,
+		Name: e.Name, Question: e.Question, Axes: m.Axes, GroupBy: e.GroupBy, Metric: e.Metric, Margin: experiment.Margin, Repetitions: e.Measure.Repetitions,
 	}}
 	random := rand.New(rand.NewPCG(seed, 1))
 	for _, p := range m.Variants {
@@ -31,12 +31,12 @@ func made(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run {
 		v.Config = maps.Clone(v.Config)
 		run.Variants = append(run.Variants, v)
 		level := 1000 + 1000*random.Float64()
-		for block := 1; block <= e.Measure.Blocks; block++ {
+		for block := 1; block <= e.Measure.Repetitions; block++ {
 			x := level * math.Exp(0.01*random.NormFloat64())
 			ns := int64(1e12 / x)
 			trial := results.Trial{
-				Variant: v.ID, Block: block, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: uint64(x), OpsPerS: x,
-				BytesPerS: x * float64(p.Settings.ValueSize), OutageNs: ns,
+				Variant: v.ID, Repetition: block, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: uint64(x), OpsPerS: x,
+				BytesPerS: x * float64(p.Settings.ValueSize), DowntimeNs: ns,
 				Response: map[string]results.Latency{"all": {MeanNs: float64(ns), P50Ns: ns, P90Ns: 2 * ns, P99Ns: 3 * ns, P999Ns: 4 * ns, MaxNs: 5 * ns}},
 			}
 			run.Trials = append(run.Trials, trial)
@@ -49,7 +49,7 @@ func made(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run {
 // answers has a confidence, and that an A/A arm backs each comparison.
 func TestExperimentsAnswer(t *testing.T) {
 	for i, name := range experiment.Names() {
-		e, err := experiment.LoadExperiment(name)
+		e, err := experiment.Load(name)
 		require.NoError(t, err)
 		if !strings.HasSuffix(e.Question, "?") {
 			t.Errorf("%s asks %q", name, e.Question)
@@ -62,9 +62,9 @@ func TestExperimentsAnswer(t *testing.T) {
 				t.Errorf("%s answers %v: %s, with confidence %v", name, a.Conditions, a.Sentence, a.Confidence)
 			}
 		}
-		for _, v := range run.Measured() {
+		for _, v := range run.MeasuredVariants() {
 			aa := func(aa results.Variant) bool { return aa.Role == results.RoleAA }
-			assert.False(t, v.Against != "" && !slices.ContainsFunc(run.Variants, aa), "%s judges %s without an A/A arm", name, v.Name)
+			assert.False(t, v.BaselineID != "" && !slices.ContainsFunc(run.Variants, aa), "%s judges %s without an A/A arm", name, v.Name)
 		}
 	}
 }
@@ -94,7 +94,7 @@ func TestAnswersToTheQuestion(t *testing.T) {
 		// There is nothing to choose.
 		{"storage", func(e *experiment.Experiment) error { return e.Set("storage", "memory") }, 3, " ops/s."},
 	} {
-		e, err := experiment.LoadExperiment(tt.name)
+		e, err := experiment.Load(tt.name)
 		require.NoError(t, err)
 		if tt.change != nil {
 			require.NoError(t, tt.change(e))
@@ -110,7 +110,7 @@ func TestAnswersToTheQuestion(t *testing.T) {
 // Two builds have one answer, whatever else the experiment compares.
 func TestBuildsHaveOneAnswer(t *testing.T) {
 	for _, name := range []string{"quick", "small-values", "chunk-size", "concurrency"} {
-		e, err := experiment.LoadExperiment(name)
+		e, err := experiment.Load(name)
 		require.NoError(t, err)
 		require.NoError(t, e.SetVary("batching", []string{"greedy", "none"}))
 		require.NoError(t, e.SetVary("server-bin", []string{"old", "new"}))
@@ -165,17 +165,17 @@ func TestUnderLoadsWithoutABaseline(t *testing.T) {
 		figures["clients="+clients+"/codec=a"], figures["clients="+clients+"/codec=b"] = quiet, scaled(0.5, quiet)
 	}
 	run := arms("a", figures)
-	run.Experiment.Axes, run.Experiment.Blocks = []string{"clients", "codec"}, 6
+	run.Experiment.Axes, run.Experiment.Repetitions = []string{"clients", "codec"}, 6
 	assert.Equal(t, "Keep codec a: 50 % less throughput with codec b (50 to 50 %), on average over 5 loads.", Summarize(run).Headline)
 }
 
 // An interrupted run lacks most loads, and with them the highest rate.
 func TestHowMuchAtLeast(t *testing.T) {
-	e, err := experiment.LoadExperiment("quick")
+	e, err := experiment.Load("quick")
 	require.NoError(t, err)
 	run := made(t, e, 1)
 	assert.NotContains(t, Summarize(run).Headline, "At least")
-	alone := run.Measured()[0].ID
+	alone := run.MeasuredVariants()[0].ID
 	run.Trials = slices.DeleteFunc(run.Trials, func(trial results.Trial) bool { return trial.Variant != alone })
 	assert.Regexp(t, `^At least [\d,]+ puts a second`, Summarize(run).Headline)
 	run.Complete = true

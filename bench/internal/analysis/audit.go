@@ -24,12 +24,12 @@ func audit(run *results.Run, variants []VariantSummary) []Warning {
 	warnings := []Warning{} // a list for programs, even if it is empty
 	warnings = append(warnings, auditCold(run)...)
 	warnings = append(warnings, auditClosedLoop(run)...)
-	invalid := slices.DeleteFunc(run.Invalid(), func(t *results.Trial) bool { return t.Kind != results.TrialMeasured })
+	invalid := slices.DeleteFunc(run.InvalidTrials(), func(t *results.Trial) bool { return t.Kind != results.TrialMeasured })
 	if len(invalid) > 0 {
 		t := invalid[0]
 		warnings = append(warnings, Warning{[]string{t.Variant}, fmt.Sprintf(
 			"invalid measurements are left out, %d of %d. The first, %s: %s",
-			len(invalid), len(run.TrialsOf("", results.TrialMeasured)), run.NameOf(t), t.Problem)})
+			len(invalid), len(run.TrialsOf("", results.TrialMeasured)), run.TrialName(t), t.Problem)})
 	}
 	warnings = append(warnings, trialWarnings(run, func(t *results.Trial) string {
 		if t.Unverified == "" {
@@ -38,7 +38,7 @@ func audit(run *results.Run, variants []VariantSummary) []Warning {
 		return "acknowledged keys could not be read back: " + t.Unverified
 	})...)
 	warnings = append(warnings, trialWarnings(run, func(t *results.Trial) string {
-		ceiling := func(v results.Variant) bool { return v.ID == t.Variant && v.Role == results.RoleCeiling }
+		ceiling := func(v results.Variant) bool { return v.ID == t.Variant && v.Role == results.RoleEcho }
 		if t.Kind == results.TrialProfile || slices.ContainsFunc(run.Variants, ceiling) {
 			return ""
 		}
@@ -46,19 +46,19 @@ func audit(run *results.Run, variants []VariantSummary) []Warning {
 	})...)
 	for i := range variants {
 		v := &variants[i]
-		if r := v.Ratio; v.Variant.Role == results.RoleAA && r.Proven() {
-			warnings = append(warnings, Warning{[]string{v.Variant.ID, v.Variant.Against}, fmt.Sprintf(
+		if r := v.Ratio; v.Variant.Role == results.RoleAA && r.Significant() {
+			warnings = append(warnings, Warning{[]string{v.Variant.ID, v.Variant.BaselineID}, fmt.Sprintf(
 				"two clusters with the same settings, %s, differ by ×%.2f (%.2f to %.2f, %.0f %% confidence). "+
 					"Chance does that once in %.0f times. Use more repetitions, by --repetitions",
 				strings.TrimSuffix(v.Variant.Name, "/arm=aa"), r.Center, r.Lo, r.Hi, 100*r.Confidence, 1/(1-r.Confidence))})
 		}
-		if v.Figures[results.OfEcho].Center > 1 && v.Variant.Config["grpc-server"] != "inline" { // which costs less than grpc-go's
+		if v.Figures[results.MetricEchoFraction].Center > 1 && v.Variant.Config["grpc-server"] != "inline" { // which costs less than grpc-go's
 			warnings = append(warnings, Warning{[]string{v.Variant.ID}, v.Variant.Name +
 				" beats a bare gRPC exchange, which was probably disturbed: ignore shares of it"})
 		}
 	}
-	if control := WidestControl(variants); control != nil && !control.Ratio.Proven() && !control.Ratio.Equivalent() {
-		warnings = append(warnings, Warning{[]string{control.Variant.ID, control.Variant.Against}, fmt.Sprintf(
+	if control := WidestControl(variants); control != nil && !control.Ratio.Significant() && !control.Ratio.Equivalent() {
+		warnings = append(warnings, Warning{[]string{control.Variant.ID, control.Variant.BaselineID}, fmt.Sprintf(
 			"the A/A control is inconclusive: two clusters with the same settings measured %s. "+
 				"Use more repetitions, by --repetitions, or a quieter machine", RatioRange(control.Ratio))})
 	}
@@ -78,7 +78,7 @@ func WidestControl(variants []VariantSummary) *VariantSummary {
 		v := &variants[i]
 		switch {
 		case v.Variant.Role != results.RoleAA || !v.Ratio.HasInterval():
-		case v.Ratio.Proven():
+		case v.Ratio.Significant():
 			return v
 		case widest == nil || reach(v.Ratio) > reach(widest.Ratio):
 			widest = v
@@ -100,7 +100,7 @@ func trialWarnings(run *results.Run, of func(*results.Trial) string) []Warning {
 		if trials[text] == nil {
 			texts = append(texts, text)
 		}
-		trials[text], variants[text] = append(trials[text], run.NameOf(t)), append(variants[text], t.Variant)
+		trials[text], variants[text] = append(trials[text], run.TrialName(t)), append(variants[text], t.Variant)
 	}
 	var warnings []Warning
 	for _, text := range texts {
@@ -112,13 +112,13 @@ func trialWarnings(run *results.Run, of func(*results.Trial) string) []Warning {
 // auditClosedLoop warns of coordinated omission if a latency percentile decides a run without a fixed rate. The maximum
 // is exempt: a stall shows in it even if it delays only one operation per client.
 func auditClosedLoop(run *results.Run) []Warning {
-	m := results.MetricOf(run.Experiment.Metric)
-	if run.Objective != nil || m.Quantile == 0 || m.Quantile == 1 {
+	m := results.MetricByKey(run.Experiment.Metric)
+	if run.SLO != nil || m.Quantile == 0 || m.Quantile == 1 {
 		return nil
 	}
 	var closed []string
 	slowest := math.Inf(1)
-	for _, v := range run.Measured() {
+	for _, v := range run.MeasuredVariants() {
 		if v.Rate() > 0 {
 			continue
 		}
@@ -144,8 +144,8 @@ func auditSteady(run *results.Run) []Warning {
 		return []Warning{{Text: text}}
 	}
 	var warnings []Warning
-	measured := run.Measured()
-	each := stats.SingleConfidence(confidence, len(measured))
+	measured := run.MeasuredVariants()
+	each := stats.PerComparisonConfidence(confidence, len(measured))
 	for _, v := range measured {
 		if text := unsteady(run, windowChange(run, v.ID, each)); text != "" {
 			warnings = append(warnings, Warning{[]string{v.ID}, v.Name + ": " + text})
@@ -156,10 +156,10 @@ func auditSteady(run *results.Run) []Warning {
 
 // unsteady describes a change within windows that is significant and large; it is empty for others.
 func unsteady(run *results.Run, change stats.Estimate) string {
-	if !change.Proven() || max(change.Center, 1/change.Center) <= 1+steadyMargin {
+	if !change.Significant() || max(change.Center, 1/change.Center) <= 1+steadyMargin {
 		return ""
 	}
-	longer, flag := 2*time.Duration(run.Experiment.MeasureS*float64(time.Second)), "duration"
+	longer, flag := 2*time.Duration(run.Experiment.DurationS*float64(time.Second)), "duration"
 	if change.Center > 1 {
 		flag = "warmup"
 	}

@@ -13,7 +13,7 @@ import (
 func TestAuditTrials(t *testing.T) {
 	run := synthetic(nil, []results.Variant{
 		variant("v01", "a=1", results.RoleMeasured, "", "v03"), variant("v02", "a=1/arm=aa", results.RoleAA, "v01", ""),
-		variant("v03", "target=echo", results.RoleCeiling, "", ""),
+		variant("v03", "target=echo", results.RoleEcho, "", ""),
 	}, map[string][]float64{
 		"v01": {100, 101, 99, 100, 100}, "v02": {120, 121, 119, 120, math.NaN()}, "v03": {50, 50, 50, 50, 50},
 	})

@@ -36,9 +36,9 @@ func TestBenchstatAgrees(t *testing.T) {
 	}
 	folder := func(run *results.Run) string {
 		dir := filepath.Join(t.TempDir(), run.ID)
-		f, err := results.CreateFolder(dir)
+		f, err := results.CreateRunDir(dir)
 		require.NoError(t, err)
-		require.NoError(t, f.Write(run))
+		require.NoError(t, f.WriteRun(run))
 		return filepath.Join(dir, results.ResultsFile)
 	}
 	a := arms("a", map[string][]float64{"clients=1": draw(8, 5000, 0.03), "clients=2": draw(8, 9000, 0.1), "clients=4": draw(8, 20000, 0.01)})
@@ -50,12 +50,12 @@ func TestBenchstatAgrees(t *testing.T) {
 	}
 	out, err := exec.CommandContext(t.Context(), benchstat, "-format", "csv", folder(a), folder(b)).Output()
 	require.NoError(t, err)
-	metrics := []string{"ops/s", results.MetricBytes, "p50-latency-ns", "p99-latency-ns"}
+	metrics := []string{"ops/s", results.MetricBytesPerSecond, "p50-latency-ns", "p99-latency-ns"}
 	rows := map[string][]stats.Estimate{} // of both runs
 	for _, run := range []*results.Run{a, b} {
 		for _, blocks := range newSummarizer(run).blocks {
 			for _, metric := range metrics {
-				name := strings.Replace(strings.TrimSuffix(metric, "-ns"), results.MetricBytes, "B/s", 1) + " " + blocks.variant.Name
+				name := strings.Replace(strings.TrimSuffix(metric, "-ns"), results.MetricBytesPerSecond, "B/s", 1) + " " + blocks.variant.Name
 				rows[name] = append(rows[name], blocks.estimate(metric))
 			}
 		}

@@ -20,15 +20,15 @@ const firstHalf, secondHalf = "first", "second"
 func (b *blockFigures) setHalves(t *results.Trial) {
 	if len(t.Events) == 0 {
 		first, second := halves(t, b.variant.Rate() > 0)
-		b.halves.set(firstHalf, t.Block, first)
-		b.halves.set(secondHalf, t.Block, second)
+		b.halves.set(firstHalf, t.Repetition, first)
+		b.halves.set(secondHalf, t.Repetition, second)
 	}
 }
 
 // cold says that a variant was not warm when it was measured: its warm-up ran out, or it clearly sped up within its
 // windows, and more than the other variant did. It is empty otherwise.
 func (s *summarizer) cold(b, other *blockFigures) string {
-	if b.variant.Cold {
+	if b.variant.WarmupIncomplete {
 		return stillCold(s.inSentence(b.variant.ID))
 	}
 	own := stats.PairedRatio(b.halves[secondHalf], b.halves[firstHalf], confidence)
@@ -49,8 +49,8 @@ func stillCold(name string) string {
 
 // auditCold warns of variants whose own metrics are those of cold servers.
 func auditCold(run *results.Run) (warnings []Warning) {
-	for _, v := range run.Measured() {
-		if v.Cold {
+	for _, v := range run.MeasuredVariants() {
+		if v.WarmupIncomplete {
 			warnings = append(warnings, Warning{[]string{v.ID}, stillCold("variant " + v.Name)})
 		}
 	}
@@ -60,10 +60,10 @@ func auditCold(run *results.Run) (warnings []Warning) {
 // censoring says that a variant's metric is only a lower bound; it is empty for an exact one.
 func (s *summarizer) censoring(metric string, b *blockFigures) string {
 	e := b.estimate(metric)
-	if !e.AtLeast {
+	if !e.Censored {
 		return ""
 	}
-	m := results.MetricOf(metric)
+	m := results.MetricByKey(metric)
 	return fmt.Sprintf("the %s with %s is %s, which is only a lower bound",
 		m.Quantity, s.inSentence(b.variant.ID), ShowEstimate(m, e))
 }
@@ -79,7 +79,7 @@ func (s *summarizer) applyCaveat(row *Comparison, b, baseline *blockFigures) {
 		return
 	}
 	boundIsWorse := row.Gate == GateRegression && b.censored(row.Metric) && !baseline.censored(row.Metric) &&
-		!b.variant.Cold
+		!b.variant.WarmupIncomplete
 	if !boundIsWorse {
 		row.Gate = GateInconclusive
 		row.Verdict = stats.Inconclusive
@@ -101,7 +101,7 @@ func (a *Answer) Caveat() string {
 // figureOf shows a variant's metric like FigureOf, and says so if it is a lower bound.
 func (b *blockFigures) figureOf(metric string) string {
 	e := b.estimate(metric)
-	if m := results.MetricOf(metric); e.AtLeast {
+	if m := results.MetricByKey(metric); e.Censored {
 		return m.Quantity + " " + ShowEstimate(m, e)
 	}
 	return FigureOf(metric, e.Center)
@@ -109,7 +109,7 @@ func (b *blockFigures) figureOf(metric string) string {
 
 // ShowEstimate prints the center of a metric's estimate, and says so if it is a lower bound.
 func ShowEstimate(m *results.Metric, e stats.Estimate) string {
-	if e.AtLeast {
+	if e.Censored {
 		return "at least " + Show(m, e.Center)
 	}
 	return Show(m, e.Center)

@@ -13,16 +13,16 @@ import (
 func twoBuilds(metric string, fill func(t *results.Trial, isNew bool)) *results.Run {
 	run := &results.Run{
 		Complete:   true,
-		Experiment: results.ExperimentInfo{Metric: metric, Axes: []string{"build"}, Blocks: 40},
+		Experiment: results.ExperimentInfo{Metric: metric, Axes: []string{"build"}, Repetitions: 40},
 		Variants: []results.Variant{
 			{ID: "v01", Role: results.RoleMeasured, Baseline: true, Params: map[string]string{"build": "old"}},
-			{ID: "v02", Role: results.RoleMeasured, Against: "v01", Params: map[string]string{"build": "new"}},
+			{ID: "v02", Role: results.RoleMeasured, BaselineID: "v01", Params: map[string]string{"build": "new"}},
 		},
 	}
-	for block := 1; block <= run.Experiment.Blocks; block++ {
+	for block := 1; block <= run.Experiment.Repetitions; block++ {
 		for _, v := range run.Variants {
 			t := results.Trial{
-				Variant: v.ID, Block: block, Kind: results.TrialMeasured, Outcome: results.OutcomeOK,
+				Variant: v.ID, Repetition: block, Kind: results.TrialMeasured, Outcome: results.OutcomeOK,
 				Operations: 1000, OpsPerS: 1000, WindowS: 1,
 			}
 			fill(&t, !v.Baseline)
@@ -47,14 +47,14 @@ func TestCensoredFiguresAreNotCompared(t *testing.T) {
 		"a bound that is already worse": {downtime{1, false}, downtime{33, true}, GateRegression},
 		"worse than a bound":            {downtime{5, true}, downtime{20, false}, GateInconclusive},
 	} {
-		run := twoBuilds(results.MetricOutage, func(t *results.Trial, isNew bool) {
+		run := twoBuilds(results.MetricDowntime, func(t *results.Trial, isNew bool) {
 			d := c.old
 			if isNew {
 				d = c.new
 			}
-			t.OutageNs = d.seconds*1e9 + int64(t.Block)
+			t.DowntimeNs = d.seconds*1e9 + int64(t.Repetition)
 			if d.atLeast {
-				t.AtLeast = []string{results.MetricOutage}
+				t.CensoredMetrics = []string{results.MetricDowntime}
 			}
 		})
 		answer := Summarize(run).Answers[0]

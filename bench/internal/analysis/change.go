@@ -33,11 +33,11 @@ func windowChange(run *results.Run, variant string, confidence float64) stats.Es
 			continue
 		}
 		early, late := halves(t, paced[t.Variant])
-		blocks = append(blocks, t.Block)
+		blocks = append(blocks, t.Repetition)
 		first = append(first, early)
 		second = append(second, late)
 	}
-	if run.Experiment.SideBySide {
+	if run.Experiment.Interleaved {
 		first, second = meanByBlock(blocks, first), meanByBlock(blocks, second)
 	}
 	return stats.PairedRatio(second, first, confidence)
@@ -96,7 +96,7 @@ func speed(points []results.Point, openLoop bool) float64 {
 
 // Steady reports whether a WindowChange is proven to be negligible.
 func Steady(change stats.Estimate) bool {
-	return change.HasInterval() && change.Farthest() <= 1+steadyMargin
+	return change.HasInterval() && change.MaxFactor() <= 1+steadyMargin
 }
 
 // RunsDiffer is the noise of ChangeSince between two runs of one build: four runs of quick within six hours differed
@@ -109,9 +109,9 @@ const RunsDiffer = 0.1
 func ChangeSince(earlier, run *results.Run) (mean, lowest float64) {
 	before, now := newSummarizer(earlier), newSummarizer(run)
 	var ratios []float64
-	for _, v := range run.Measured() {
-		for _, old := range earlier.Measured() {
-			ratio := now.blocks[v.ID].estimate(results.OfEcho).Center / before.blocks[old.ID].estimate(results.OfEcho).Center
+	for _, v := range run.MeasuredVariants() {
+		for _, old := range earlier.MeasuredVariants() {
+			ratio := now.blocks[v.ID].estimate(results.MetricEchoFraction).Center / before.blocks[old.ID].estimate(results.MetricEchoFraction).Center
 			if ratio > 0 && sameSettings(v, old) {
 				ratios = append(ratios, ratio)
 			}

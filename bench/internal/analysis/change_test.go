@@ -18,7 +18,7 @@ func TestChangeSince(t *testing.T) {
 			variant("v01", "clients=1", results.RoleMeasured, "", "v04"),
 			variant("v02", "clients=16", results.RoleMeasured, "", "v04"),
 			variant("v03", "clients=64", results.RoleMeasured, "", "v04"),
-			variant("v04", "target=echo", results.RoleCeiling, "", ""),
+			variant("v04", "target=echo", results.RoleEcho, "", ""),
 		}
 		for i := range variants { // the other build lacks a setting
 			variants[i].Config = map[string]string{"keys": "100", keys: "", results.ServerBinKey: fmt.Sprint(speed)}

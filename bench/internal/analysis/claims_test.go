@@ -20,7 +20,7 @@ func comparedWithFirst(ops map[string][]float64) *results.Run {
 	run := arms("a", ops)
 	run.Variants[0].Baseline = true
 	for i := 1; i < len(run.Variants); i++ {
-		run.Variants[i].Against = "v01"
+		run.Variants[i].BaselineID = "v01"
 	}
 	return run
 }

@@ -19,7 +19,7 @@ func changed(ops map[string][]float64, names ...string) *results.Run {
 		variants = append(variants, variant(name, name, results.RoleMeasured, "v00", ""))
 	}
 	run := synthetic(nil, variants, ops)
-	run.Experiment.Each = true
+	run.Experiment.OneAtATime = true
 	return run
 }
 
@@ -50,7 +50,7 @@ func TestEffects(t *testing.T) {
 	delete(ops, "gomaxprocs=1")
 	small := changed(map[string][]float64{"v00": base, "packing=entry": scaled(0.97, base)}, "packing=entry")
 	small.Experiment.Margin = 0.05
-	if got := Summarize(small).Answers[0]; !got.Effects[0].Ratio.Proven() || got.Sentence != "Keep the defaults: no setting was found to matter." {
+	if got := Summarize(small).Answers[0]; !got.Effects[0].Ratio.Significant() || got.Sentence != "Keep the defaults: no setting was found to matter." {
 		t.Errorf("with a small difference: %s", got.Sentence)
 	}
 	if got := Summarize(changed(ops, "batching=none", "lanes=shared", "peer-transport=unary")).Answers[0].Sentence; got != "Keep the defaults. Avoid peer-transport unary and batching none." {
@@ -85,11 +85,11 @@ func TestTogether(t *testing.T) {
 		run.Experiment.Margin = 0.05
 		sets := []Together{{"v00", map[string]string{"g": "1", "h": "2"}}}
 		if tt.together > 0 { // in blocks of its own, beside the baseline
-			run.Variants, sets = append(run.Variants, variant("v99", "g=1/h=2", results.RoleTogether, "v00", "")), nil
+			run.Variants, sets = append(run.Variants, variant("v99", "g=1/h=2", results.RoleCombined, "v00", "")), nil
 			for i, x := range base {
 				for id, ops := range map[string]float64{"v00": 2 * x, "v99": 2 * x * tt.together} {
 					run.Trials = append(run.Trials, results.Trial{
-						Variant: id, Block: len(base) + i + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: 1000, OpsPerS: ops,
+						Variant: id, Repetition: len(base) + i + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: 1000, OpsPerS: ops,
 					})
 				}
 			}

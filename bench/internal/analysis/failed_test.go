@@ -27,7 +27,7 @@ func TestWithFailed(t *testing.T) {
 			h.Record(time.Duration(ns), 1)
 		}
 		l := results.NewLatency(h, uint64(failed))
-		all := slices.Concat(answered, slices.Repeat([]int64{results.FailedNs}, failed))
+		all := slices.Concat(answered, slices.Repeat([]int64{results.FailedLatencyNs}, failed))
 		slices.Sort(all)
 		for _, q := range []struct {
 			permille int
@@ -35,7 +35,7 @@ func TestWithFailed(t *testing.T) {
 		}{{500, l.P50Ns}, {900, l.P90Ns}, {990, l.P99Ns}, {999, l.P999Ns}, {1000, l.MaxNs}} {
 			rank := (q.permille*len(all) + 999) / 1000 // rounded up
 			want := all[rank-1]
-			if diff := q.got - want; diff < 0 || diff > want/1000 && q.got != results.FailedNs || (want == results.FailedNs) != (q.got == results.FailedNs) {
+			if diff := q.got - want; diff < 0 || diff > want/1000 && q.got != results.FailedLatencyNs || (want == results.FailedLatencyNs) != (q.got == results.FailedLatencyNs) {
 				t.Fatalf("percentile %d/1000 of %d and %d that failed is %d, want %d", q.permille, len(answered), failed, q.got, want)
 			}
 		}
@@ -56,7 +56,7 @@ func givenUp(share []float64) *results.Run {
 	}
 	random := rand.New(rand.NewPCG(21, 22))
 	run := &results.Run{ID: "a", Complete: true, Variants: variants, Experiment: results.ExperimentInfo{
-		Metric: results.MetricAuto, Margin: 0.05, Axes: []string{"attempt-timeout"}, AnswerBy: []string{},
+		Metric: results.MetricAuto, Margin: 0.05, Axes: []string{"attempt-timeout"}, GroupBy: []string{},
 	}}
 	for block, failed := range share {
 		for i, v := range variants {
@@ -67,7 +67,7 @@ func givenUp(share []float64) *results.Run {
 				h.Record(time.Duration((1+random.Float64())*[]float64{50e6, 5e6}[i]), 1)
 			}
 			t := results.Trial{
-				Variant: v.ID, Block: block + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK,
+				Variant: v.ID, Repetition: block + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK,
 				Operations: uint64(answered), Errors: uint64(operations - answered), OpsPerS: float64(answered),
 			}
 			t.Response = map[string]results.Latency{"all": results.NewLatency(h, t.Errors)}

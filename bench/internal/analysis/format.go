@@ -34,22 +34,22 @@ func Latency[T ~int64 | float64](duration T) string {
 // Show prints a metric's value. Rates have no unit, since the metric's name has it.
 func Show(m *results.Metric, x float64) string {
 	switch m.Unit {
-	case results.Nanoseconds:
+	case results.UnitNanoseconds:
 		if isFailed(m.Key, x) {
 			return "failed"
 		}
 		return Latency(x)
-	case results.Seconds:
+	case results.UnitSeconds:
 		return Seconds(x)
-	case results.Bytes:
+	case results.UnitBytes:
 		return Memory(x)
-	case results.BytesPerSecond:
+	case results.UnitBytesPerSecond:
 		return Digits(x / 1e6)
-	case results.Share:
+	case results.UnitFraction:
 		return Percent(x)
-	case results.Factor:
+	case results.UnitRatio:
 		return Digits(x)
-	case results.Count:
+	case results.UnitCount:
 	}
 	return Count(x)
 }

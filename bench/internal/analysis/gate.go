@@ -39,7 +39,7 @@ type Regression struct {
 	Gate       Gate
 	Unfinished bool // the run was interrupted, or goes on
 	// Starts are those of all loads. Like the geometric mean, they can fail a build but not pass it.
-	Starts stats.SlowStarts
+	Starts stats.OutlierCounts
 	// FewStarts tells that a load had too few repetitions to rule out rare slow starts.
 	FewStarts bool
 }
@@ -60,17 +60,17 @@ func Gated(run *results.Run) *Regression { return newSummarizer(run).gated() }
 func (s *summarizer) gated() *Regression {
 	run, compared := s.run, s.compared()
 	r := &Regression{MaxRegression: run.Experiment.MaxRegression, Gate: GatePassed, Unfinished: !run.Complete}
-	if r.MaxRegression == 0 || run.Objective != nil || len(compared) == 0 {
+	if r.MaxRegression == 0 || run.SLO != nil || len(compared) == 0 {
 		return nil
 	}
 	gates := map[Gate]bool{}
 	var loads []Comparison // the rows without those of single operation types
 	for _, v := range compared {
 		b := s.blocks[v.ID]
-		baseline := s.blocks[v.Against]
+		baseline := s.blocks[v.BaselineID]
 		for i, metric := range s.gateMetrics(v) {
 			row := s.judge(b, baseline, metric)
-			var starts stats.SlowStarts
+			var starts stats.OutlierCounts
 			// A load that the baseline can't do, such as too large values, doesn't count beside others.
 			if !baseline.cannot() {
 				if row.Caveat == "" {
@@ -85,7 +85,7 @@ func (s *summarizer) gated() *Regression {
 				loads = append(loads, row)
 			}
 		}
-		if len(run.Violations(v.Against)) == 0 {
+		if len(run.Violations(v.BaselineID)) == 0 {
 			r.Violations = append(r.Violations, run.Violations(v.ID)...)
 		}
 	}
@@ -95,7 +95,7 @@ func (s *summarizer) gated() *Regression {
 			gates[GateRegression] = true
 		}
 	}
-	extraSlowStarts, _ := r.Starts.More()
+	extraSlowStarts, _ := r.Starts.ExcessRate()
 	switch {
 	case gates[GateRegression], len(r.Violations) > 0, extraSlowStarts > 0:
 		r.Gate = GateRegression
@@ -111,7 +111,7 @@ func (s *summarizer) gated() *Regression {
 // operation type.
 func (s *summarizer) gateMetrics(v *results.Variant) []string {
 	metrics := []string{s.askedMetric(v)}
-	if s.blocks[v.ID].cannot() || s.blocks[v.Against].cannot() {
+	if s.blocks[v.ID].cannot() || s.blocks[v.BaselineID].cannot() {
 		return metrics
 	}
 	return append(metrics, s.operationMetrics(v)...)
@@ -132,23 +132,23 @@ func (s *summarizer) gateRows() int {
 
 // compared returns the measured variants that have a baseline.
 func (s *summarizer) compared() []*results.Variant {
-	return slices.DeleteFunc(s.run.Measured(), func(v *results.Variant) bool { return s.blocks[v.Against] == nil })
+	return slices.DeleteFunc(s.run.MeasuredVariants(), func(v *results.Variant) bool { return s.blocks[v.BaselineID] == nil })
 }
 
 // slowStarts counts the repetitions in which a variant, or its baseline, was much worse than usual.
-func slowStarts(metric string, values, baseline []float64) stats.SlowStarts {
+func slowStarts(metric string, values, baseline []float64) stats.OutlierCounts {
 	if direction(metric) == stats.HigherIsBetter {
-		return stats.CountSlowStarts(values, baseline)
+		return stats.CountOutliers(values, baseline)
 	}
-	return stats.CountSlowStarts(baseline, values)
+	return stats.CountOutliers(baseline, values)
 }
 
 // judgeStarts lets no load pass that may be slow in more than one start of ten, or in as many as cost the acceptable
 // loss if each is half as fast.
-func (r *Regression) judgeStarts(row *Comparison, starts stats.SlowStarts) {
+func (r *Regression) judgeStarts(row *Comparison, starts stats.OutlierCounts) {
 	acceptable := max(0.1, 2*r.MaxRegression)
-	atLeast, atMost := starts.More()
-	_, resolution := (&stats.SlowStarts{Blocks: starts.Blocks}).More()
+	atLeast, atMost := starts.ExcessRate()
+	_, resolution := (&stats.OutlierCounts{Repetitions: starts.Repetitions}).ExcessRate()
 	tooFew := resolution > acceptable
 	r.FewStarts = r.FewStarts || tooFew
 	switch {
@@ -171,11 +171,11 @@ func (s *summarizer) judge(b, baseline *blockFigures, metric string) Comparison 
 		s.gate(&row, b.figures[metric], baseline.figures[metric])
 		s.applyCaveat(&row, b, baseline)
 	}
-	tooMany := "too many operations failed for a " + results.MetricOf(metric).Quantity
+	tooMany := "too many operations failed for a " + results.MetricByKey(metric).Quantity
 	// A loss of speed may be acceptable, failures that the baseline lacks are not. A single trial may fail by chance:
 	// processes start slowly on a busy machine.
-	often := b.void >= baseline.void+results.GiveUpAfter
-	op := results.MetricOf(metric).Operation()
+	often := b.void >= baseline.void+results.MaxConsecutiveFailures
+	op := results.MetricByKey(metric).Operation()
 	switch more := s.moreFailures(b, baseline, op, often); {
 	case b.cannot() && baseline.cannot():
 		row.Problem = "neither can do the work: " + b.Problem
@@ -192,7 +192,7 @@ func (s *summarizer) judge(b, baseline *blockFigures, metric string) Comparison 
 	case row.Caveat != "":
 		row.Problem = "no exact comparison: " + row.Caveat
 	case !row.Ratio.HasInterval():
-		row.Problem = stats.Warning(row.Ratio.N)
+		row.Problem = stats.SampleSizeWarning(row.Ratio.N)
 	}
 	row.Problem, _, _ = strings.Cut(row.Problem, "\n") // the first of many nodes says enough
 	return row
@@ -211,10 +211,10 @@ func (s *summarizer) moreFailures(b, baseline *blockFigures, op string, countVoi
 					part = math.NaN()
 				}
 			}
-			parts.set(side.variant.ID, t.Block, part)
+			parts.set(side.variant.ID, t.Repetition, part)
 		}
 	}
-	return stats.Difference(parts[b.variant.ID], parts[baseline.variant.ID], s.sure)
+	return stats.PairedDifference(parts[b.variant.ID], parts[baseline.variant.ID], s.sure)
 }
 
 // cannot reports whether no trial worked.
@@ -261,7 +261,7 @@ func (s *summarizer) overall(rows []Comparison) *Comparison {
 	if len(rows) < 2 || slices.ContainsFunc(rows, differs) {
 		return nil
 	}
-	ratios := slices.Repeat([]float64{1}, s.run.Experiment.Blocks)
+	ratios := slices.Repeat([]float64{1}, s.run.Experiment.Repetitions)
 	for _, r := range rows {
 		each := quotients(s.blocks[r.Variant].figures[r.Metric], s.blocks[r.Baseline].figures[r.Metric])
 		ratios = ratios[:min(len(ratios), len(each))]

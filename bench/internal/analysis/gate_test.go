@@ -55,14 +55,14 @@ var (
 func builds(before, after *results.Run) *results.Run {
 	run := &results.Run{ID: "builds", Complete: true, Experiment: before.Experiment}
 	run.Experiment.Axes = append([]string{results.ServerBinKey}, run.Experiment.Axes...)
-	run.Experiment.Blocks = 6
+	run.Experiment.Repetitions = 6
 	for i, side := range []*results.Run{before, after} {
 		for _, v := range side.Variants {
 			params := map[string]string{results.ServerBinKey: []string{"old", "new"}[i]}
 			maps.Copy(params, v.Params)
-			v.ID, v.Params, v.Baseline, v.Against = fmt.Sprintf("%s-%d", v.ID, i), params, i == 0, ""
+			v.ID, v.Params, v.Baseline, v.BaselineID = fmt.Sprintf("%s-%d", v.ID, i), params, i == 0, ""
 			if i == 1 {
-				v.Against = strings.TrimSuffix(v.ID, "-1") + "-0"
+				v.BaselineID = strings.TrimSuffix(v.ID, "-1") + "-0"
 			}
 			run.Variants = append(run.Variants, v)
 		}
@@ -103,7 +103,7 @@ func TestGated(t *testing.T) {
 	failing, unanswered, often := one(quiet), one(quiet), one(quiet)
 	for i := range failing.Trials {
 		failing.Trials[i].Errors = failing.Trials[i].Operations / 10
-		unanswered.Trials[i].Unanswered = 1
+		unanswered.Trials[i].Unfinished = 1
 		often.Trials[i].Errors = uint64(i % 2 * 200)
 	}
 	shaken := []float64{1300, 900, 1000, 800, 1100, 1050}
@@ -158,7 +158,7 @@ func TestGatedViolations(t *testing.T) {
 	for variant, want := range map[string]Gate{"v01-0": GatePassed, "v01-1": GateRegression} {
 		for _, kind := range []string{results.TrialMeasured, results.TrialProfile} {
 			run := builds(arms("a", figures), arms("b", figures))
-			run.Trials = append(run.Trials, results.Trial{Variant: variant, Kind: kind, Block: 7, Violations: []string{"key 7 is at revision 1, but revision 2 was acknowledged"}})
+			run.Trials = append(run.Trials, results.Trial{Variant: variant, Kind: kind, Repetition: 7, Violations: []string{"key 7 is at revision 1, but revision 2 was acknowledged"}})
 			r := compare(run, 0.05)
 			if r.Gate != want || r.Rows[0].Gate != GatePassed {
 				t.Errorf("%s in %s: gate %s, %q", variant, kind, r.Gate, r.Violations)
@@ -233,20 +233,20 @@ func simulateGate(seed uint64, speeds []float64, noise float64) (gate Gate, bloc
 	random := rand.New(rand.NewPCG(seed, 1))
 	before := map[string][]float64{}
 	after := map[string][]float64{}
-	for _, look := range stats.Looks(140) {
+	for _, look := range stats.InterimAnalyses(140) {
 		for load, speed := range speeds {
 			name := fmt.Sprintf("clients=%d", load+1)
-			for len(before[name]) < look.Blocks {
+			for len(before[name]) < look.Repetitions {
 				before[name] = append(before[name], 1e4*math.Exp(noise*random.NormFloat64()))
 				after[name] = append(after[name], 1e4*speed*math.Exp(noise*random.NormFloat64()))
 			}
 		}
 		run := builds(arms("a", before), arms("a", after))
-		run.Experiment.Blocks = look.Blocks
+		run.Experiment.Repetitions = look.Repetitions
 		run.Experiment.Confidence = look.Confidence
 		r := compare(run, 0.02)
 		gate = r.Gate
-		blocks = look.Blocks
+		blocks = look.Repetitions
 		if gate == GateRegression || gate == GatePassed && !r.FewStarts {
 			break
 		}

@@ -38,7 +38,7 @@ func (s *summarizer) operationMetrics(v *results.Variant) []string {
 	if !v.Mixed() {
 		return nil
 	}
-	return results.ByOperation(s.askedMetric(v))
+	return results.PerOperationMetrics(s.askedMetric(v))
 }
 
 // metric returns a variant's deciding metric. A percentile of a mixed load is that of its slowest operation type: over

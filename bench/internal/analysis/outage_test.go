@@ -11,8 +11,8 @@ import (
 
 // A metric that no trial has is told, not guessed.
 func TestAnswerWithoutFigures(t *testing.T) {
-	run := &results.Run{Variants: []results.Variant{{ID: "v01", Role: results.RoleMeasured}}, Experiment: results.ExperimentInfo{Metric: results.MetricOutage}}
-	run.Trials = []results.Trial{{Variant: "v01", Block: 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: 1, OpsPerS: 1}}
+	run := &results.Run{Variants: []results.Variant{{ID: "v01", Role: results.RoleMeasured}}, Experiment: results.ExperimentInfo{Metric: results.MetricDowntime}}
+	run.Trials = []results.Trial{{Variant: "v01", Repetition: 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: 1, OpsPerS: 1}}
 	assert.Equal(t, "No variant has a time without service.", Summarize(run).Answers[0].Sentence)
 }
 
@@ -20,15 +20,15 @@ func TestAnswerWithoutFigures(t *testing.T) {
 func TestOnlyOneWithTrials(t *testing.T) {
 	run := &results.Run{
 		Variants:   []results.Variant{{ID: "v01", Role: results.RoleMeasured, Params: map[string]string{"tick": "1"}}, {ID: "v02", Role: results.RoleMeasured}},
-		Experiment: results.ExperimentInfo{Metric: results.MetricOutage, Axes: []string{"tick"}},
+		Experiment: results.ExperimentInfo{Metric: results.MetricDowntime, Axes: []string{"tick"}},
 	}
 	for block, want := range []string{
 		"Not decided: it takes 4 valid repetitions, not 1.", "Not decided: it takes 4 valid repetitions, not 2.",
 		"Not decided: it takes 4 valid repetitions, not 3.", "Not decided: there is no valid measurement of the baseline.",
 	} {
 		run.Trials = append(run.Trials,
-			results.Trial{Variant: "v01", Block: block + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: 1, OpsPerS: 1, OutageNs: 5e6},
-			results.Trial{Variant: "v02", Block: block + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeInvalid})
+			results.Trial{Variant: "v01", Repetition: block + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: 1, OpsPerS: 1, DowntimeNs: 5e6},
+			results.Trial{Variant: "v02", Repetition: block + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeInvalid})
 		assert.Equal(t, want, Summarize(run).Answers[0].Sentence, "after %d blocks", block+1)
 	}
 	for _, trial := range run.TrialsOf("v02", results.TrialMeasured) {
@@ -46,17 +46,17 @@ func TestElectionWithinDowntime(t *testing.T) {
 		want     string
 	}{
 		{900 * time.Millisecond, nil, downtime + ", 900 ms of it until another node led."},
-		{900 * time.Millisecond, []string{results.Leaderless}, downtime + ", at least 900 ms of it without a new leader."},
+		{900 * time.Millisecond, []string{results.MetricLeaderless}, downtime + ", at least 900 ms of it without a new leader."},
 		{1100 * time.Millisecond, nil, downtime + "."},
 		{0, nil, downtime + "."},
 	} {
 		run := arms("a", map[string][]float64{"clients=1": quiet})
-		run.Experiment.Metric = results.MetricOutage
+		run.Experiment.Metric = results.MetricDowntime
 		run.Variants[0].Config["events"] = "kill leader at 1s"
 		for _, trial := range run.TrialsOf("", results.TrialMeasured) {
-			trial.OutageNs = int64(time.Second)
+			trial.DowntimeNs = int64(time.Second)
 			trial.LeaderlessNs = int64(c.election)
-			trial.AtLeast = c.atLeast
+			trial.CensoredMetrics = c.atLeast
 		}
 		assert.Equal(t, c.want, Summarize(run).Headline)
 	}

@@ -36,7 +36,7 @@ func TestOneBadBlock(t *testing.T) {
 	if s.Failed || s.Trials != len(quiet)-1 || s.Figures["ops/s"].N != len(quiet)-1 || s.Figures["ops/s"].Center != 1000 {
 		t.Errorf("%+v", s)
 	}
-	invalid := run.Invalid()
+	invalid := run.InvalidTrials()
 	require.Equal(t, 1, len(invalid), "%d invalid trials", len(invalid))
 	require.True(t, invalid[0] == bad, "%d invalid trials", len(invalid))
 	got := Summarize(run).Warnings[0].Text
@@ -54,6 +54,6 @@ func TestOneBadBlock(t *testing.T) {
 	if s = Summarize(run).Variants[0]; !s.Failed || s.Problem != problem || s.Trials != 2 || s.Figures["ops/s"].Center == 0 {
 		t.Errorf("%+v", s)
 	}
-	n := len(run.Invalid())
+	n := len(run.InvalidTrials())
 	assert.Equal(t, 0, n, "%d invalid trials of a variant that cannot", n)
 }

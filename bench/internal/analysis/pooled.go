@@ -67,7 +67,7 @@ func percentileOf(trials []tail, quantile float64) float64 {
 	for _, l := range trials {
 		allowed += (1 - quantile) * l.operations()
 	}
-	lo, hi := 1.0, float64(results.FailedNs)
+	lo, hi := 1.0, float64(results.FailedLatencyNs)
 	for range 50 {
 		slower, middle := 0.0, math.Sqrt(lo*hi)
 		for i := range trials {

@@ -27,18 +27,18 @@ const (
 
 // question derives the kind from what a run varies.
 func (s *summarizer) question() Question {
-	e, measured := s.run.Experiment, s.run.Measured()
+	e, measured := s.run.Experiment, s.run.MeasuredVariants()
 	other := func(axis string) bool {
 		return !slices.Contains([]string{"op", "calls", "clients", "keys"}, axis) && differ(measured, axis)
 	}
 	otherwise := func(v *results.Variant) bool { return s.metric(v) != "ops/s" }
 	switch {
-	case s.run.Objective != nil:
+	case s.run.SLO != nil:
 		return HowHigh
-	case e.Metric == results.MetricOutage:
+	case e.Metric == results.MetricDowntime:
 		return HowLong
 	case differ(measured, results.ServerBinKey):
-	case e.Each:
+	case e.OneAtATime:
 		return WhichMatter
 	case s.comparesSystems():
 		return WhoIsFaster
@@ -50,7 +50,7 @@ func (s *summarizer) question() Question {
 
 // comparesSystems reports whether stores are compared, rather than a store with a part of itself.
 func (s *summarizer) comparesSystems() bool {
-	return differ(slices.DeleteFunc(s.run.Measured(), func(v *results.Variant) bool {
+	return differ(slices.DeleteFunc(s.run.MeasuredVariants(), func(v *results.Variant) bool {
 		return v.Params["target"] == target.Direct || v.Params["target"] == target.Echo
 	}), "target")
 }
@@ -132,7 +132,7 @@ func (s *summarizer) howMuch() string {
 	var ops []string
 	one, many := map[string]float64{}, map[string]float64{} // rates by operation, with one or many in a message
 	atLeast, alone, called := "", "", ""
-	for _, v := range s.run.Measured() {
+	for _, v := range s.run.MeasuredVariants() {
 		b, op, rates := s.blocks[v.ID], cmp.Or(v.Config["op"], v.Params["op"]), one
 		if !b.worked() {
 			if !s.run.Complete { // the highest rate may be missing
@@ -218,7 +218,7 @@ func (s *summarizer) whoIsFaster(a *Answer) string {
 // howLong returns the time without service after an event, by the variants that differ otherwise.
 func (s *summarizer) howLong(a *Answer) string {
 	shown := func(id string) string {
-		return ShowEstimate(results.MetricOf(a.Metric), s.blocks[id].estimate(a.Metric))
+		return ShowEstimate(results.MetricByKey(a.Metric), s.blocks[id].estimate(a.Metric))
 	}
 	events := s.blocks[a.Baseline].variant.Config["events"]
 	sentence := fmt.Sprintf("%s without service %s", shown(a.Baseline), happened(events))
@@ -240,12 +240,12 @@ func (s *summarizer) howLong(a *Answer) string {
 // longer, since it is then no part of the downtime: stale reads need no leader, and clients may find the new one before
 // the runner's next poll does.
 func (b *blockFigures) electionWords() string {
-	election := b.estimate(results.Leaderless)
-	if election.Center == 0 || election.Center > b.estimate(results.MetricOutage).Center {
+	election := b.estimate(results.MetricLeaderless)
+	if election.Center == 0 || election.Center > b.estimate(results.MetricDowntime).Center {
 		return ""
 	}
-	shown := ShowEstimate(results.MetricOf(results.Leaderless), election)
-	if election.AtLeast { // perhaps no other node ever led
+	shown := ShowEstimate(results.MetricByKey(results.MetricLeaderless), election)
+	if election.Censored { // perhaps no other node ever led
 		return ", " + shown + " of it without a new leader"
 	}
 	return ", " + shown + " of it until another node led"

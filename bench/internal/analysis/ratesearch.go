@@ -25,14 +25,14 @@ const (
 // RateSearch is the state of a variant's search for the highest rate that meets the
 // objective.
 type RateSearch struct {
-	objective  *results.Objective
+	objective  *results.SLO
 	closed     *results.Trial   // the closed loop, nil before it was measured
 	tried      []*results.Trial // at rates
 	operations []string         // the types that must each meet the objective
 	// thresholds are those of the objective's limit and of the higher ones, as far as they were needed. Each limit has
 	// one for each of the operations.
-	thresholds map[int][]*stats.Threshold
-	result     results.RateFound // so far, without its outcome
+	thresholds map[int][]*stats.RateEstimator
+	result     results.SearchResult // so far, without its outcome
 	void       int
 
 	maxClients int
@@ -41,18 +41,18 @@ type RateSearch struct {
 }
 
 // NewRateSearch begins a search.
-func NewRateSearch(o *results.Objective, v *results.Variant) *RateSearch {
+func NewRateSearch(o *results.SLO, v *results.Variant) *RateSearch {
 	return &RateSearch{
 		objective:  o,
 		operations: o.Operations(v),
-		thresholds: map[int][]*stats.Threshold{},
-		result:     results.RateFound{Variant: v.ID},
+		thresholds: map[int][]*stats.RateEstimator{},
+		result:     results.SearchResult{Variant: v.ID},
 	}
 }
 
 // AllowClients lets the search raise the number of clients from first to at most limit. Call it before the first trial.
 func (p *RateSearch) AllowClients(first, limit int) {
-	p.result.FirstClients = first
+	p.result.InitialClients = first
 	p.result.Clients = first
 	p.maxClients = limit
 }
@@ -64,7 +64,7 @@ func (p *RateSearch) Clients() int { return p.result.Clients }
 // their mean latency already exceeds the objective's limit: by Little's law, a rate that meets it needs fewer.
 func (p *RateSearch) addClients() {
 	f := &p.result
-	meanLatency := float64(f.Clients) / f.ClosedLoop * float64(time.Second)
+	meanLatency := float64(f.Clients) / f.ClosedLoopOpsPerS * float64(time.Second)
 	switch {
 	case f.Clients == 0, meanLatency >= float64(p.objective.LimitNs):
 	case f.Clients >= p.maxClients:
@@ -80,14 +80,14 @@ func (p *RateSearch) observeMoreClients(t *results.Trial, usable bool) {
 	failedPart := func(t *results.Trial) float64 { return float64(t.Failed()) / float64(t.Failed()+t.Operations) }
 	fewer := p.fewerClients
 	p.fewerClients = 0
-	gain := t.OpsPerS/p.result.ClosedLoop - 1
+	gain := t.OpsPerS/p.result.ClosedLoopOpsPerS - 1
 	if !usable || gain < -minGain || failedPart(t) > failedPart(p.closed)+mostFailed {
 		p.result.Clients = fewer
 		p.result.ClientBound = !usable // nothing has shown that the service is the limit
 		return
 	}
 	if gain > 0 {
-		p.result.ClosedLoop = t.OpsPerS
+		p.result.ClosedLoopOpsPerS = t.OpsPerS
 		p.closed = t
 	}
 	if gain > minGain {
@@ -105,7 +105,7 @@ func (p *RateSearch) Observe(t *results.Trial) {
 		p.void++
 		p.result.Problem = t.Problem
 	case t.Rate == 0:
-		p.result.ClosedLoop, p.closed = t.OpsPerS, t
+		p.result.ClosedLoopOpsPerS, p.closed = t.OpsPerS, t
 		p.addClients()
 	case p.closed != nil:
 		p.tried = append(p.tried, t)
@@ -113,18 +113,18 @@ func (p *RateSearch) Observe(t *results.Trial) {
 }
 
 // thresholdsOf returns the threshold of each operation type for a limit, by all trials.
-func (p *RateSearch) thresholdsOf(limit int) []*stats.Threshold {
+func (p *RateSearch) thresholdsOf(limit int) []*stats.RateEstimator {
 	for i, op := range p.operations {
 		if len(p.thresholds[limit]) == i {
-			threshold := stats.NewThreshold(p.objective.Allowed(), p.closed.OpsPerS, p.closed.Operations)
+			threshold := stats.NewRateEstimator(p.objective.ErrorBudget(), p.closed.OpsPerS, p.closed.Operations)
 			acknowledged, _ := p.closed.Counts(op)
-			threshold.Share = float64(acknowledged) / float64(p.closed.Operations)
+			threshold.LoadFraction = float64(acknowledged) / float64(p.closed.Operations)
 			p.thresholds[limit] = append(p.thresholds[limit], threshold)
 		}
 		threshold := p.thresholds[limit][i]
 		for _, t := range p.tried[threshold.Trials:] {
 			acknowledged, failed := t.Counts(op)
-			threshold.Observe(t.Rate, float64(t.BeyondLimit(op, limit)), float64(acknowledged+failed))
+			threshold.Observe(t.Rate, float64(t.CountOverLimit(op, limit)), float64(acknowledged+failed))
 		}
 	}
 	return p.thresholds[limit]
@@ -156,44 +156,44 @@ func (p *RateSearch) estimate(limit int, confidence float64) stats.Estimate {
 // goes on with a higher limit that some rate seems to keep.
 func (p *RateSearch) Next() (rate float64, more bool) {
 	switch {
-	case p.void >= mostVoid, len(p.tried) >= p.objective.Rounds:
+	case p.void >= mostVoid, len(p.tried) >= p.objective.MaxTrials:
 		return 0, false
 	case p.closed == nil, p.fewerClients > 0:
 		return 0, true
 	}
 	limit := 0
-	if p.outcome(0) == results.RateMissed {
+	if p.outcome(0) == results.SearchMissed {
 		limit = p.higher(func(limit int) bool {
 			oftenSlow := func(op string) bool {
-				return slow(lowest(p.tried), op, limit) > p.objective.Allowed()/2
+				return slow(lowest(p.tried), op, limit) > p.objective.ErrorBudget()/2
 			}
-			return !slices.ContainsFunc(p.operations, oftenSlow) && p.outcome(limit) != results.RateMissed
+			return !slices.ContainsFunc(p.operations, oftenSlow) && p.outcome(limit) != results.SearchMissed
 		})
 		if limit == 0 {
 			return 0, false
 		}
 	}
 	enough := p.objective.Precision
-	if 2*len(p.tried) >= p.objective.Rounds {
+	if 2*len(p.tried) >= p.objective.MaxTrials {
 		enough = wide
 	}
-	if p.outcome(limit) == results.RateIsFound && halfWidth(p.estimate(limit, confidence)) <= enough {
+	if p.outcome(limit) == results.SearchFound && halfWidth(p.estimate(limit, confidence)) <= enough {
 		return 0, false
 	}
-	return results.RoundRate(p.thresholdsOf(limit)[p.bottleneck(limit)].Next()), true
+	return results.RoundRate(p.thresholdsOf(limit)[p.bottleneck(limit)].NextRate()), true
 }
 
 // outcome tells whether any rate that can be tried keeps a limit.
-func (p *RateSearch) outcome(limit int) results.RateOutcome {
-	lowest := stats.LowestPart * p.result.ClosedLoop
+func (p *RateSearch) outcome(limit int) results.SearchOutcome {
+	lowest := stats.MinRateFraction * p.result.ClosedLoopOpsPerS
 	switch {
 	case len(p.tried) == 0:
 	case p.estimate(limit, 2*confidence-1).Hi < lowest: // one side of the interval
-		return results.RateMissed
+		return results.SearchMissed
 	case p.estimate(limit, confidence).Lo >= lowest: // even if it is wide
-		return results.RateIsFound
+		return results.SearchFound
 	}
-	return results.RateInconclusive
+	return results.SearchInconclusive
 }
 
 // lowest returns the trials at the lowest rates, by rate.
@@ -207,19 +207,19 @@ func slow(trials []*results.Trial, op string, limit int) float64 {
 	var beyond, operations uint64
 	for _, t := range trials {
 		acknowledged, failed := t.Counts(op)
-		beyond += t.BeyondLimit(op, limit)
+		beyond += t.CountOverLimit(op, limit)
 		operations += acknowledged + failed
 	}
 	return float64(beyond) / float64(max(1, operations))
 }
 
 // missed returns the number of trials that missed an objective, and of those that did so since the generator was late.
-func missed(o *results.Objective, tried []*results.Trial) (missed, late int) {
+func missed(o *results.SLO, tried []*results.Trial) (missed, late int) {
 	for _, t := range tried {
 		if met, _ := o.Met(t); met {
 			continue
 		}
-		if missed++; o.Late(t) {
+		if missed++; o.MissedDueToLag(t) {
 			late++
 		}
 	}
@@ -240,12 +240,12 @@ func (p *RateSearch) higher(good func(limit int) bool) int {
 func halfWidth(e stats.Estimate) float64 { return math.Sqrt(e.Hi/e.Lo) - 1 }
 
 // Found returns the result of the search so far.
-func (p *RateSearch) Found() results.RateFound {
+func (p *RateSearch) Found() results.SearchResult {
 	f := p.result
-	f.Outcome = results.RateInconclusive
+	f.Outcome = results.SearchInconclusive
 	if len(p.tried) == 0 {
 		if p.void >= mostVoid {
-			f.Outcome = results.RateFailed
+			f.Outcome = results.SearchFailed
 		}
 		return f
 	}
@@ -254,14 +254,14 @@ func (p *RateSearch) Found() results.RateFound {
 		f.Operation = op
 	}
 	var all int
-	if all, f.Late = missed(p.objective, p.tried); 2*f.Late > all { // the figure says how busy the machine was
+	if all, f.LateTrials = missed(p.objective, p.tried); 2*f.LateTrials > all { // the figure says how busy the machine was
 		return f
 	}
-	if f.Outcome = p.outcome(0); f.Outcome == results.RateIsFound {
+	if f.Outcome = p.outcome(0); f.Outcome == results.SearchFound {
 		return f
 	}
-	if i := p.higher(func(limit int) bool { return p.outcome(limit) == results.RateIsFound }); i > 0 {
-		f.Reachable = &results.Reachable{LimitNs: int64(p.objective.Limits()[i]), Rate: p.estimate(i, confidence)}
+	if i := p.higher(func(limit int) bool { return p.outcome(limit) == results.SearchFound }); i > 0 {
+		f.Relaxed = &results.RelaxedSLO{LimitNs: int64(p.objective.Limits()[i]), Rate: p.estimate(i, confidence)}
 	}
 	return f
 }
@@ -303,7 +303,7 @@ func slowestStage(t *results.Trial) string {
 
 // addRates gives each variant of a search its rate, its latencies at this rate, and an answer.
 func (s *Summary) addRates(run *results.Run) {
-	o := run.Objective
+	o := run.SLO
 	for _, f := range o.Rates {
 		v := &s.Variants[slices.IndexFunc(s.Variants, func(v VariantSummary) bool { return v.Variant.ID == f.Variant })]
 		s.Answers = append(s.Answers, Answer{
@@ -319,11 +319,11 @@ func (s *Summary) addRates(run *results.Run) {
 		v.Trials, v.Samples, v.Errors = f.Rate.N, t.Operations, t.Failed()
 		v.countOperations(&v.Variant, t)
 		for _, m := range results.Metrics {
-			if x, ok := m.Of(t); ok && m.Quantile > 0 && reported(run, &v.Variant, &m) {
+			if x, ok := m.Value(t); ok && m.Quantile > 0 && reported(run, &v.Variant, &m) {
 				v.Figures[m.Key] = stats.Estimate{Center: x, N: 1}
 			}
 		}
-		if f.Outcome == results.RateIsFound {
+		if f.Outcome == results.SearchFound {
 			v.Figures["ops/s"] = f.Rate
 		}
 	}

@@ -47,11 +47,11 @@ func (s *stalling) search(t *testing.T, limit time.Duration, seed uint64, late b
 	t.Helper()
 	run := arms("a", map[string][]float64{"clients=1": nil})
 	var err error
-	run.Objective, err = results.ParseObjective("p99<" + limit.String())
+	run.SLO, err = results.ParseSLO("p99<" + limit.String())
 	require.NoError(t, err)
-	warmup, window := run.Objective.Times(300*time.Millisecond, results.ObjectiveWindow)
-	run.Experiment.MeasureS = window.Seconds()
-	random, search := rand.New(rand.NewPCG(seed, 1)), NewRateSearch(run.Objective, &run.Variants[0])
+	warmup, window := run.SLO.TrialDurations(300*time.Millisecond, results.MinSearchWindow)
+	run.Experiment.DurationS = window.Seconds()
+	random, search := rand.New(rand.NewPCG(seed, 1)), NewRateSearch(run.SLO, &run.Variants[0])
 	for rate, more := search.Next(); more; rate, more = search.Next() {
 		times := s.times(random, rate, warmup, window)
 		slices.Sort(times)
@@ -63,24 +63,24 @@ func (s *stalling) search(t *testing.T, limit time.Duration, seed uint64, late b
 				Count: uint64(len(times)), P50Ns: at(0.5), P90Ns: at(0.9), P99Ns: at(0.99), P999Ns: at(0.999), MaxNs: at(1),
 			}},
 		}
-		for _, limit := range run.Objective.Limits() {
+		for _, limit := range run.SLO.Limits() {
 			if late {
 				limit = 0
 			}
-			trial.Beyond = append(trial.Beyond, uint64(len(times)-sort.SearchFloat64s(times, limit.Seconds())))
+			trial.OverLimit = append(trial.OverLimit, uint64(len(times)-sort.SearchFloat64s(times, limit.Seconds())))
 		}
 		if late && rate > 0 {
-			trial.Outcome, trial.Service, trial.Response = results.OutcomeLate, trial.Response, map[string]results.Latency{"all": {P99Ns: results.FailedNs}}
+			trial.Outcome, trial.Service, trial.Response = results.OutcomeLate, trial.Response, map[string]results.Latency{"all": {P99Ns: results.FailedLatencyNs}}
 		}
 		if rate > 0 {
-			met, err := run.Objective.Met(&trial)
+			met, err := run.SLO.Met(&trial)
 			require.NoError(t, err)
 			trial.Met = &met
 		}
 		search.Observe(&trial)
 		run.Trials = append(run.Trials, trial)
 	}
-	run.Objective.Rates, run.Complete = []results.RateFound{search.Found()}, true
+	run.SLO.Rates, run.Complete = []results.SearchResult{search.Found()}, true
 	return run
 }
 
@@ -105,13 +105,13 @@ func TestRateSearch(t *testing.T) {
 		{50, 0.05, 0, 0.9},
 	} {
 		limit := tt.limit * time.Millisecond
-		held, outcomes, trials := 0, map[results.RateOutcome]int{}, 0
+		held, outcomes, trials := 0, map[results.SearchOutcome]int{}, 0
 		var widths []float64
 		for seed := range searches {
 			server := stalling{tt.slow / 0.08, limit}
 			run := server.search(t, limit, uint64(seed), false)
-			f := run.Objective.Rates[0]
-			if f.Rate.Lo <= tt.truth && tt.truth <= f.Rate.Hi || tt.truth == 0 && f.Outcome != results.RateIsFound {
+			f := run.SLO.Rates[0]
+			if f.Rate.Lo <= tt.truth && tt.truth <= f.Rate.Hi || tt.truth == 0 && f.Outcome != results.SearchFound {
 				held++
 			}
 			outcomes[f.Outcome]++
@@ -132,19 +132,19 @@ func TestRateSearchWords(t *testing.T) {
 		server   stalling
 		limit    time.Duration
 		late     bool
-		outcome  results.RateOutcome
+		outcome  results.SearchOutcome
 		sentence string
 	}{
-		{stalling{}, time.Millisecond, false, results.RateMissed, "^p99 below 1ms: No rate is low enough: at .* ops/s, [6-8]. % of the operations took longer, up to "},
-		{stalling{1, 20 * time.Millisecond}, 20 * time.Millisecond, false, results.RateMissed, "took longer, up to .* ms, as when a disk or the machine stalls. .* keep p99 below [1-9]00ms"},
-		{stalling{0.11, 50 * time.Millisecond}, 50 * time.Millisecond, false, results.RateInconclusive, "Not decided: .* Longer measurements tell more: --duration 24s.$"},
-		{stalling{}, time.Minute, false, results.RateIsFound, "^4.. operations a second keep .*Without a limit, the same clients reached"},
-		{stalling{}, 50 * time.Millisecond, true, results.RateInconclusive, "Not decided: the generator was late in "},
+		{stalling{}, time.Millisecond, false, results.SearchMissed, "^p99 below 1ms: No rate is low enough: at .* ops/s, [6-8]. % of the operations took longer, up to "},
+		{stalling{1, 20 * time.Millisecond}, 20 * time.Millisecond, false, results.SearchMissed, "took longer, up to .* ms, as when a disk or the machine stalls. .* keep p99 below [1-9]00ms"},
+		{stalling{0.11, 50 * time.Millisecond}, 50 * time.Millisecond, false, results.SearchInconclusive, "Not decided: .* Longer measurements tell more: --duration 24s.$"},
+		{stalling{}, time.Minute, false, results.SearchFound, "^4.. operations a second keep .*Without a limit, the same clients reached"},
+		{stalling{}, 50 * time.Millisecond, true, results.SearchInconclusive, "Not decided: the generator was late in "},
 	} {
 		run := tt.server.search(t, tt.limit, 1, tt.late)
-		assert.Equal(t, tt.outcome, run.SearchOutcome(), "%v: %+v", tt.limit, run.Objective.Rates)
+		assert.Equal(t, tt.outcome, run.SearchOutcome(), "%v: %+v", tt.limit, run.SLO.Rates)
 		assert.Regexp(t, tt.sentence, Summarize(run).Answers[0].Sentence)
-		if tt.outcome == results.RateInconclusive && !tt.late {
+		if tt.outcome == results.SearchInconclusive && !tt.late {
 			run.Complete = false
 			assert.Regexp(t, "Not decided: .* Let the search finish.$", Summarize(run).Answers[0].Sentence)
 		}
@@ -154,8 +154,8 @@ func TestRateSearchWords(t *testing.T) {
 // TestRateSearchGivesUp on a variant that does not start, or does nothing.
 func TestRateSearchGivesUp(t *testing.T) {
 	run := arms("a", map[string][]float64{"clients=1": nil})
-	run.Objective = &results.Objective{Metric: "p99-latency-ns", LimitNs: 10e6, Rounds: 20, Precision: 0.05}
-	tries, search := 0, NewRateSearch(run.Objective, &run.Variants[0])
+	run.SLO = &results.SLO{Metric: "p99-latency-ns", LimitNs: 10e6, MaxTrials: 20, Precision: 0.05}
+	tries, search := 0, NewRateSearch(run.SLO, &run.Variants[0])
 	for ; ; tries++ {
 		rate, more := search.Next()
 		if !more {
@@ -166,15 +166,15 @@ func TestRateSearchGivesUp(t *testing.T) {
 		search.Observe(&results.Trial{Variant: "v01", Kind: results.TrialSearch, Problem: "message too large"})
 	}
 	f := search.Found()
-	if tries != mostVoid || f.Outcome != results.RateFailed || rateWords(run, &f) != "p99 below 10ms: It cannot do the work: message too large." {
+	if tries != mostVoid || f.Outcome != results.SearchFailed || rateWords(run, &f) != "p99 below 10ms: It cannot do the work: message too large." {
 		t.Errorf("%d tries, %+v", tries, f)
 	}
-	run.Objective.Rates = []results.RateFound{{Outcome: results.RateMissed}, f}
-	assert.Equal(t, results.RateFailed, run.SearchOutcome())
+	run.SLO.Rates = []results.SearchResult{{Outcome: results.SearchMissed}, f}
+	assert.Equal(t, results.SearchFailed, run.SearchOutcome())
 }
 
 func TestObjectiveMet(t *testing.T) {
-	o := &results.Objective{Metric: "p99-latency-ns", LimitNs: 10e6}
+	o := &results.SLO{Metric: "p99-latency-ns", LimitNs: 10e6}
 	good := func(change func(*results.Trial)) *results.Trial {
 		trial := &results.Trial{
 			WindowS: 2, Outcome: results.OutcomeOK, Operations: 10000,
@@ -213,7 +213,7 @@ func TestObjectiveMet(t *testing.T) {
 		switch {
 		case err != nil:
 			got = "nothing: " + err.Error()
-		case !met && o.Late(tt.trial):
+		case !met && o.MissedDueToLag(tt.trial):
 			got += " late"
 		}
 		assert.Equal(t, tt.want, got, "%s", tt.name)
@@ -249,7 +249,7 @@ func TestSearchChoosesClients(t *testing.T) {
 		"fails beyond 16":         {func(n int) float64 { return map[int]float64{16: 16e3}[n] }, 16, true},
 		"already above its limit": {func(int) float64 { return 100 }, 16, false},
 	} {
-		objective, err := results.ParseObjective("p99<100ms")
+		objective, err := results.ParseSLO("p99<100ms")
 		require.NoError(t, err)
 		search := NewRateSearch(objective, &results.Variant{ID: "v01"})
 		search.AllowClients(16, 1024)

@@ -101,13 +101,13 @@ func ownStages(run *results.Run) []stage {
 // of other distributions. The means of the stages add up to that of the whole write.
 func Stages(run *results.Run) (means, tails []results.Metric) {
 	for _, s := range slices.Concat(ownStages(run), writeStages, commitSteps, sizes) {
-		unit := results.Count
+		unit := results.UnitCount
 		switch s.figure[strings.LastIndexAny(s.figure, "_/")+1:] {
 		case "bytes":
-			unit = results.Bytes
+			unit = results.UnitBytes
 		case "commands", "entries":
 		default:
-			unit = results.Nanoseconds
+			unit = results.UnitNanoseconds
 		}
 		means = append(means, results.Metric{Key: s.figure + ofMean, Name: s.name, Title: s.meaning, Unit: unit})
 		tails = append(tails, results.Metric{Key: s.figure + ofP99, Name: s.name, Title: s.meaning, Unit: unit})
@@ -117,7 +117,7 @@ func Stages(run *results.Run) (means, tails []results.Metric) {
 
 // setStages adds a trial's stages.
 func (b *blockFigures) setStages(t *results.Trial) {
-	if t.Stages == nil || t.Stages.Void != "" {
+	if t.Stages == nil || t.Stages.InvalidReason != "" {
 		return
 	}
 	service := t.Service["put"]
@@ -131,8 +131,8 @@ func (b *blockFigures) setStages(t *results.Trial) {
 			}
 			p99 = min(p99, slowest)
 		}
-		b.figures.set(name+ofMean, t.Block, mean)
-		b.figures.set(name+ofP99, t.Block, p99)
+		b.figures.set(name+ofMean, t.Repetition, mean)
+		b.figures.set(name+ofP99, t.Repetition, p99)
 	}
 	for name, d := range t.Stages.OnLeader {
 		set(onLeader+name, d.Mean, float64(d.P99))
@@ -153,14 +153,14 @@ func (b *blockFigures) setStages(t *results.Trial) {
 		if timesWholeWrites := w.Count > 0; timesWholeWrites {
 			rest = outsideRaft
 		}
-		b.figures.set(wholeWrite, t.Block, service.MeanNs)
-		b.figures.set(rest+ofMean, t.Block, service.MeanNs-floats.Sum(w.Mean))
+		b.figures.set(wholeWrite, t.Repetition, service.MeanNs)
+		b.figures.set(rest+ofMean, t.Repetition, service.MeanNs-floats.Sum(w.Mean))
 	}
 	// The part of commit in which no follower works on the entry, by the leader's clock less theirs.
 	step, stepped := t.Stages.OnFollowers["stage_step_nanos"]
 	durable, kept := t.Stages.OnFollowers["stage_durable_nanos"]
 	if i := slices.Index(w.Stages, "commit"); i >= 0 && stepped && kept {
-		b.figures.set(restOfCommit+ofMean, t.Block, w.Mean[i]-step.Mean-durable.Mean)
+		b.figures.set(restOfCommit+ofMean, t.Repetition, w.Mean[i]-step.Mean-durable.Mean)
 	}
 }
 
@@ -222,7 +222,7 @@ func (s *summarizer) reason(a *Answer) *Reason {
 // writeDifference returns the stage with another variant's largest proven loss; nil if it is less than a tenth
 // of the difference.
 func (s *summarizer) writeDifference(best, other *blockFigures) *Reason {
-	d := stats.Difference(other.figures[wholeWrite], best.figures[wholeWrite], confidence)
+	d := stats.PairedDifference(other.figures[wholeWrite], best.figures[wholeWrite], confidence)
 	stage, lost := mostLost(best, other, slices.Concat(ownStages(s.run), writeStages))
 	if !d.HasInterval() || d.Lo <= 0 || stage == "" || lost < 0.1*d.Center {
 		return nil
@@ -241,7 +241,7 @@ func (s *summarizer) writeDifference(best, other *blockFigures) *Reason {
 func mostLost(best, other *blockFigures, parts []stage) (words string, by float64) {
 	each := 1 - (1-confidence)/float64(len(parts))
 	for _, p := range parts {
-		d := stats.Difference(other.figures[p.figure+ofMean], best.figures[p.figure+ofMean], each)
+		d := stats.PairedDifference(other.figures[p.figure+ofMean], best.figures[p.figure+ofMean], each)
 		if d.HasInterval() && d.Lo > 0 && d.Center > by {
 			words, by = p.words, d.Center
 		}

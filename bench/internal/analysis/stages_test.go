@@ -19,13 +19,13 @@ func staged(run *results.Run, parts map[string][][]float64) {
 	for i := range run.Trials {
 		t := &run.Trials[i]
 		p := parts[t.Variant]
-		if p == nil || t.Block < 1 || t.Block > len(p) || p[t.Block-1] == nil {
+		if p == nil || t.Repetition < 1 || t.Repetition > len(p) || p[t.Repetition-1] == nil {
 			continue
 		}
-		stages := p[t.Block-1]
+		stages := p[t.Repetition-1]
 		inside := stages[:4]
 		t.Stages = &results.Stages{
-			Writes: &results.Whole{
+			Writes: &results.Breakdown{
 				Count: 80000, Stages: []string{"queue", "commit", "apply", "respond"},
 				Mean: inside, P50: inside, P99: tenfold(inside),
 			},
@@ -50,7 +50,7 @@ func TestStageSummary(t *testing.T) {
 	staged(run, map[string][][]float64{"v01": {
 		{10e3, 1000e3, 50e3, 5e3, 300e3}, {12e3, 1100e3, 50e3, 5e3, 310e3}, {11e3, 900e3, 50e3, 5e3, 290e3}, {11e3, 1000e3, 50e3, 5e3, 300e3}, nil,
 	}})
-	run.Trials[4].Stages = &results.Stages{Void: "the leader changed"}
+	run.Trials[4].Stages = &results.Stages{InvalidReason: "the leader changed"}
 	figures := Summarize(run).Variants[0].Figures
 	for stage, want := range map[string]float64{"queue": 11e3, "commit": 1000e3, "apply": 50e3, "respond": 5e3, "client": 300e3} {
 		mean := figures[onWrite+stage+ofMean]
@@ -158,7 +158,7 @@ func TestUnaccountedTime(t *testing.T) {
 	run := arms("a", map[string][]float64{"disk=fast": quiet, "disk=slow": scaled(0.2, quiet)})
 	for i := range run.Trials {
 		trial := &run.Trials[i]
-		trial.Stages = &results.Stages{Writes: &results.Whole{Stages: []string{"fsync of the log", "apply"}, Mean: []float64{500e3, 50e3}}}
+		trial.Stages = &results.Stages{Writes: &results.Breakdown{Stages: []string{"fsync of the log", "apply"}, Mean: []float64{500e3, 50e3}}}
 		trial.Service = map[string]results.Latency{"put": {MeanNs: 1e9 / trial.OpsPerS, MaxNs: 1e9}}
 	}
 	summary := Summarize(run)

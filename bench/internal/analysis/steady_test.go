@@ -19,7 +19,7 @@ func drifting(change map[string]float64, rate string) *results.Run {
 		v := &run.Variants[i]
 		v.Config = map[string]string{"rate": rate}
 		for block := range 6 {
-			t := results.Trial{Variant: v.ID, Block: block + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, WindowS: 1}
+			t := results.Trial{Variant: v.ID, Repetition: block + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, WindowS: 1}
 			noise := 0.0
 			for k := range 10 {
 				noise = 0.8*noise + 0.03*r.NormFloat64()
@@ -59,7 +59,7 @@ func TestAuditSteady(t *testing.T) {
 	}
 	run := drifting(map[string]float64{"v01": -0.5, "v02": -0.5}, "0")
 	for i := range run.Trials {
-		run.Trials[i].Events = []results.Event{{What: "kill"}}
+		run.Trials[i].Events = []results.Event{{Description: "kill"}}
 	}
 	assert.Nil(t, auditSteady(run), "events are meant to change the rate")
 }

@@ -63,7 +63,7 @@ const (
 func Summarize(run *results.Run) Summary {
 	s := newSummarizer(run)
 	summary := Summary{Question: s.question(), Gate: s.gated()}
-	if run.Objective == nil {
+	if run.SLO == nil {
 		summary.Answers = s.answers()
 		summary.Loads = s.underLoads(summary.Answers)
 		summary.Headline = s.headline(&summary)
@@ -71,7 +71,7 @@ func Summarize(run *results.Run) Summary {
 	for i := range run.Variants {
 		summary.Variants = append(summary.Variants, s.variant(&run.Variants[i], summary.Answers))
 	}
-	if run.Objective != nil {
+	if run.SLO != nil {
 		summary.addRates(run)
 	} else if summary.Gate != nil {
 		summary.Loads = summary.Gate.Rows
@@ -90,7 +90,7 @@ type summarizer struct {
 
 func newSummarizer(run *results.Run) *summarizer {
 	sure := cmp.Or(run.Experiment.Confidence, confidence)
-	s := &summarizer{run: run, loadAxis: LoadAxis(run), answerBy: run.Experiment.AnswerBy, blocks: map[string]*blockFigures{}, sure: sure}
+	s := &summarizer{run: run, loadAxis: LoadAxis(run), answerBy: run.Experiment.GroupBy, blocks: map[string]*blockFigures{}, sure: sure}
 	s.splitByBaseline()
 	failed := run.FailedVariants()
 	for i := range run.Variants {
@@ -98,14 +98,14 @@ func newSummarizer(run *results.Run) *summarizer {
 		s.blocks[v.ID] = newBlockFigures(run, v, failed)
 	}
 	for _, b := range s.blocks {
-		for _, id := range b.variant.Ceilings {
+		for _, id := range b.variant.EchoIDs {
 			if c := s.blocks[id]; c != nil && c.Trials > 0 && c.variant.Params["target"] == target.Echo {
-				b.figures[results.OfEcho] = quotients(b.figures["ops/s"], c.figures["ops/s"])
+				b.figures[results.MetricEchoFraction] = quotients(b.figures["ops/s"], c.figures["ops/s"])
 			}
 		}
 	}
 	if run.Experiment.MaxRegression > 0 {
-		s.sure = stats.SingleConfidence(s.sure, s.gateRows())
+		s.sure = stats.PerComparisonConfidence(s.sure, s.gateRows())
 	}
 	return s
 }
@@ -123,12 +123,12 @@ func (s *summarizer) variant(v *results.Variant, answers []Answer) VariantSummar
 	}
 	for _, a := range answers {
 		i := slices.IndexFunc(a.Effects, func(c Comparison) bool { return c.Variant == v.ID })
-		if i >= 0 && a.Baseline == v.Against {
+		if i >= 0 && a.Baseline == v.BaselineID {
 			sum.Comparison = a.Effects[i]
 			return sum
 		}
 	}
-	if baseline := s.blocks[v.Against]; baseline != nil {
+	if baseline := s.blocks[v.BaselineID]; baseline != nil {
 		sum.Comparison = s.compare(s.metric(v), baseline, v.ID)[0]
 	}
 	return sum
@@ -169,7 +169,7 @@ func newBlockFigures(run *results.Run, v *results.Variant, failed map[string]str
 			continue
 		}
 		b.Trials++
-		b.atLeast = append(b.atLeast, t.AtLeast...)
+		b.atLeast = append(b.atLeast, t.CensoredMetrics...)
 		b.Samples += t.Operations
 		b.countOperations(v, t)
 		b.series = append(b.series, t.Series)
@@ -177,8 +177,8 @@ func newBlockFigures(run *results.Run, v *results.Variant, failed map[string]str
 			b.latencies[op] = append(b.latencies[op], tailOf(t, op))
 		}
 		for _, m := range metrics {
-			if x, ok := m.Of(t); ok {
-				b.figures.set(m.Key, t.Block, x)
+			if x, ok := m.Value(t); ok {
+				b.figures.set(m.Key, t.Repetition, x)
 			}
 		}
 		b.setHalves(t)
@@ -192,7 +192,7 @@ func newBlockFigures(run *results.Run, v *results.Variant, failed map[string]str
 // setCPU sets the part of the CPU that the load generator and all programs used in a trial.
 func (b *blockFigures) setCPU(run *results.Run, t *results.Trial) {
 	load, cores := 0.0, float64(run.Environment.Cores)
-	all := run.OthersCPU * cores * t.WindowS
+	all := run.BackgroundCPU * cores * t.WindowS
 	for _, name := range slices.Sorted(maps.Keys(t.Processes)) { // the order decides how sums are rounded
 		p := t.Processes[name]
 		if all += p.CPUS; results.IsGenerator(name) {
@@ -202,8 +202,8 @@ func (b *blockFigures) setCPU(run *results.Run, t *results.Trial) {
 	if run.Environment.Machines > 0 { // the generator has one of its own
 		all = load
 	}
-	b.figures.set(LoadCPU, t.Block, load/t.WindowS/cores)
-	b.figures.set(UsedCPU, t.Block, all/t.WindowS/cores)
+	b.figures.set(LoadCPU, t.Repetition, load/t.WindowS/cores)
+	b.figures.set(UsedCPU, t.Repetition, all/t.WindowS/cores)
 }
 
 // series has the values of each figure by block, NaN if there is none.
@@ -220,7 +220,7 @@ func (s series) set(figure string, block int, value float64) {
 }
 
 func (b *blockFigures) estimate(metric string) stats.Estimate {
-	if m := results.MetricOf(metric); m.Quantile > 0 && b.variant.Rate() > 0 && len(b.latencies[m.Operation()]) > 0 {
+	if m := results.MetricByKey(metric); m.Quantile > 0 && b.variant.Rate() > 0 && len(b.latencies[m.Operation()]) > 0 {
 		return pooled(b.latencies[m.Operation()], m.Quantile)
 	}
 	if strings.HasPrefix(metric, onWrite) { // means add up, medians do not
@@ -228,7 +228,7 @@ func (b *blockFigures) estimate(metric string) stats.Estimate {
 	}
 	e := stats.MedianInterval(b.figures[metric], confidence)
 	if b.censored(metric) {
-		return stats.Estimate{Center: e.Center, N: e.N, AtLeast: true}
+		return stats.Estimate{Center: e.Center, N: e.N, Censored: true}
 	}
 	known := slices.DeleteFunc(slices.Clone(b.figures[metric]), math.IsNaN)
 	slices.Sort(known)
@@ -241,7 +241,7 @@ func (b *blockFigures) estimate(metric string) stats.Estimate {
 func (b *blockFigures) worked() bool { return !b.Failed && b.Trials > 0 }
 
 func isFailed(metric string, value float64) bool {
-	return results.IsLatency(metric) && value >= float64(results.FailedNs)
+	return results.IsLatency(metric) && value >= float64(results.FailedLatencyNs)
 }
 
 // fails reports whether the percentile falls on a failed operation.
@@ -254,7 +254,7 @@ func (b *blockFigures) failedPart(op string) float64 {
 		return float64(counts.Errors) / max(1, float64(counts.Errors+counts.Samples))
 	}
 	failed := 0.0
-	for _, n := range b.figures[results.FailedOps] {
+	for _, n := range b.figures[results.MetricFailedOps] {
 		if !math.IsNaN(n) {
 			failed += n
 		}
@@ -263,7 +263,7 @@ func (b *blockFigures) failedPart(op string) float64 {
 }
 
 func direction(metric string) stats.Direction {
-	return stats.Direction(results.MetricOf(metric).MoreIsBetter)
+	return stats.Direction(results.MetricByKey(metric).HigherIsBetter)
 }
 
 // askedMetric returns the experiment's metric or, for MetricAuto, p99 if all variants under the same conditions are

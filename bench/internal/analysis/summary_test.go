@@ -20,7 +20,7 @@ import (
 func synthetic(answerBy []string, variants []results.Variant, ops map[string][]float64) *results.Run {
 	run := &results.Run{
 		Schema: results.Schema, Variants: variants,
-		Experiment: results.ExperimentInfo{Name: "synthetic", Metric: "ops/s", Margin: 0.02, AnswerBy: answerBy, Blocks: 5},
+		Experiment: results.ExperimentInfo{Name: "synthetic", Metric: "ops/s", Margin: 0.02, GroupBy: answerBy, Repetitions: 5},
 	}
 	for _, v := range variants {
 		for _, key := range slices.Sorted(maps.Keys(v.Params)) {
@@ -31,7 +31,7 @@ func synthetic(answerBy []string, variants []results.Variant, ops map[string][]f
 	}
 	for _, v := range variants {
 		for i, x := range ops[v.ID] {
-			t := results.Trial{Variant: v.ID, Block: i + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK}
+			t := results.Trial{Variant: v.ID, Repetition: i + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK}
 			if math.IsNaN(x) {
 				t.Outcome, t.Problem = results.OutcomeInvalid, "broken"
 			} else {
@@ -45,9 +45,9 @@ func synthetic(answerBy []string, variants []results.Variant, ops map[string][]f
 }
 
 func variant(id, name, role, against, ceiling string) results.Variant {
-	v := results.Variant{ID: id, Name: name, Role: role, Against: against, Params: map[string]string{}}
+	v := results.Variant{ID: id, Name: name, Role: role, BaselineID: against, Params: map[string]string{}}
 	if ceiling != "" {
-		v.Ceilings = strings.Split(ceiling, ",")
+		v.EchoIDs = strings.Split(ceiling, ",")
 	}
 	for part := range strings.SplitSeq(name, "/") {
 		if key, value, ok := strings.Cut(part, "="); ok {
@@ -63,7 +63,7 @@ func TestSummarize(t *testing.T) {
 		variant("v02", "chunking=fragment", results.RoleMeasured, "v01", "v05"),
 		variant("v03", "chunking=bounded", results.RoleMeasured, "v01", "v05"),
 		variant("v04", "chunking=none", results.RoleMeasured, "v01", "v05"),
-		variant("v05", "target=echo", results.RoleCeiling, "", ""),
+		variant("v05", "target=echo", results.RoleEcho, "", ""),
 		variant("v06", "chunking=raft/arm=aa", results.RoleAA, "v01", "v05"),
 	}
 	variants[0].Baseline = true
@@ -75,9 +75,9 @@ func TestSummarize(t *testing.T) {
 		"v06": {101, 100, 100, 99, 100},
 	})
 	run.Trials = append(run.Trials,
-		results.Trial{Variant: "v04", Block: 1, Kind: results.TrialMeasured, Outcome: results.OutcomeFailed, Problem: "message too large"},
+		results.Trial{Variant: "v04", Repetition: 1, Kind: results.TrialMeasured, Outcome: results.OutcomeFailed, Problem: "message too large"},
 		// Profile trials count for nothing.
-		results.Trial{Variant: "v01", Block: 0, Kind: results.TrialProfile, Outcome: results.OutcomeOK, Operations: 1, OpsPerS: 1},
+		results.Trial{Variant: "v01", Repetition: 0, Kind: results.TrialProfile, Outcome: results.OutcomeOK, Operations: 1, OpsPerS: 1},
 	)
 	s := Summarize(run)
 	by := map[string]VariantSummary{}
@@ -92,7 +92,7 @@ func TestSummarize(t *testing.T) {
 		t.Errorf("twice as fast: %+v", v)
 	}
 	v := by["v06"]
-	assert.Equal(t, stats.Tie, v.Verdict, "A/A: %+v", v)
+	assert.Equal(t, stats.Equivalent, v.Verdict, "A/A: %+v", v)
 	if v := by["v04"]; !v.Failed || v.Problem != "message too large" || v.Trials != 0 || v.Verdict != "" {
 		t.Errorf("failed: %+v", v)
 	}
@@ -133,7 +133,7 @@ func TestSummarizeOpenLoop(t *testing.T) {
 			// The second of each pair is the quicker one.
 			tr := &run.Trials[i]
 			l := tr.Response["all"]
-			l.P99Ns = map[string]int64{"v01": 8e6, "v02": 4e6, "v03": 8e6, "v04": 5e6}[tr.Variant] + int64(tr.Block)
+			l.P99Ns = map[string]int64{"v01": 8e6, "v02": 4e6, "v03": 8e6, "v04": 5e6}[tr.Variant] + int64(tr.Repetition)
 			tr.Response["all"] = l
 		}
 		var got []string

@@ -15,13 +15,13 @@ type Together struct {
 }
 
 // Unconfirmed returns the sets of settings that the blocks so far would advise and that nobody has measured
-// together. To confirm one, measure a variant with [results.RoleTogether], these Params and Against = Baseline
+// together. To confirm one, measure a variant with [results.RoleCombined], these Params and Against = Baseline
 // in further blocks, each time with the baseline. [Summarize] then advises the set, or the best setting alone.
 func Unconfirmed(run *results.Run) []Together {
 	s := newSummarizer(run)
 	var sets []Together
 	for _, a := range s.answers() {
-		if a.Kind != Ranking || s.beside(a.Baseline, results.RoleTogether) != nil {
+		if a.Kind != Ranking || s.beside(a.Baseline, results.RoleCombined) != nil {
 			continue
 		}
 		baseline := s.blocks[a.Baseline].variant
@@ -45,7 +45,7 @@ func Unconfirmed(run *results.Run) []Together {
 // beside returns the variant with a role that was measured beside a baseline, such as its A/A arm; nil if there is none.
 func (s *summarizer) beside(baseline, role string) *blockFigures {
 	for _, b := range s.blocks {
-		if b.variant.Role == role && b.variant.Against == baseline {
+		if b.variant.Role == role && b.variant.BaselineID == baseline {
 			return b
 		}
 	}

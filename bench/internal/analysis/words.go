@@ -26,7 +26,7 @@ func (s *summarizer) sentence(a *Answer) string {
 	}
 	switch a.Kind {
 	case NoFigure:
-		none := fmt.Sprintf("No variant has a %s", results.MetricOf(a.Metric).Quantity)
+		none := fmt.Sprintf("No variant has a %s", results.MetricByKey(a.Metric).Quantity)
 		switch {
 		case a.Compared == 0:
 			return "Nothing was measured: no attempt is valid."
@@ -41,10 +41,10 @@ func (s *summarizer) sentence(a *Answer) string {
 		if len(a.Variants) == 1 {
 			return fmt.Sprintf("Too short to tell: up to now, %s. Use a longer --duration.", figure)
 		}
-		if warning := stats.Warning(a.Blocks); warning != "" {
+		if warning := stats.SampleSizeWarning(a.Blocks); warning != "" {
 			return "Not decided: " + warning + "."
 		}
-		if s.run.Experiment.Each || len(a.unmeasured()) == len(a.Effects) { // a ranking has its changes in the table
+		if s.run.Experiment.OneAtATime || len(a.unmeasured()) == len(a.Effects) { // a ranking has its changes in the table
 			return "Not decided: " + possibleGain(a, baseline) + "."
 		}
 		return fmt.Sprintf("Not decided: %s. Measured: %s.", possibleGain(a, baseline), SomeOf(changes, mostNamed))
@@ -65,7 +65,7 @@ func (s *summarizer) sentence(a *Answer) string {
 		return s.tradeOffWords(a, baseline)
 	case Load:
 		load := Setting(s.blocks[a.Best].variant, s.loadAxis)
-		if m := results.MetricOf(a.Metric); m.Quantity != "throughput" {
+		if m := results.MetricByKey(a.Metric); m.Quantity != "throughput" {
 			return fmt.Sprintf("No load has a significantly lower %s than %s.", m.Quantity, load)
 		}
 		if a.Best == a.Variants[len(a.Variants)-1] {
@@ -113,7 +113,7 @@ func (s *summarizer) tradeOffWords(a *Answer, baseline string) string {
 	parts := []string{figure(a.Baseline) + " with " + baseline}
 	for _, e := range a.Effects {
 		words := e.Words()
-		if e.Ratio.Proven() {
+		if e.Ratio.Significant() {
 			words = fmt.Sprintf("%s with %s, %s", figure(e.Variant), e.Name, withRange(e.Ratio))
 		}
 		parts = append(parts, words)
@@ -214,57 +214,57 @@ func clearlyWorse(c, than *Comparison) bool {
 	return c.Ratio.Lo > than.Ratio.Hi
 }
 
-func rateWords(run *results.Run, f *results.RateFound) string {
-	o, tried := run.Objective, run.TrialsOf(f.Variant, results.TrialSearch)
+func rateWords(run *results.Run, f *results.SearchResult) string {
+	o, tried := run.SLO, run.TrialsOf(f.Variant, results.TrialSearch)
 	tried = slices.DeleteFunc(tried, func(t *results.Trial) bool { return t.Met == nil })
 	misses, _ := missed(o, tried)
-	reached := fmt.Sprintf("Without a limit, the same clients reached %s.", rate(f.ClosedLoop))
-	if f.Clients > f.FirstClients {
+	reached := fmt.Sprintf("Without a limit, the same clients reached %s.", rate(f.ClosedLoopOpsPerS))
+	if f.Clients > f.InitialClients {
 		reached = fmt.Sprintf("The search raised clients from %d to %d, which reached %s in a closed loop.",
-			f.FirstClients, f.Clients, rate(f.ClosedLoop))
+			f.InitialClients, f.Clients, rate(f.ClosedLoopOpsPerS))
 	}
 	var sentence string
 	switch f.Outcome {
-	case results.RateIsFound:
+	case results.SearchFound:
 		sentence = keepWords(o, f.Rate) + " "
 		if halfWidth(f.Rate) > wide {
 			sentence += "In between, measurements differ; more repetitions, by --repetitions, tell more. "
 		}
-		if f.Operation != "" && results.MetricOf(o.Metric).Operation() == results.AllOperations {
+		if f.Operation != "" && results.MetricByKey(o.Metric).Operation() == results.AllOperations {
 			sentence += "The limit holds for puts and for gets separately. "
 		}
 		sentence += reached
-	case results.RateMissed:
+	case results.SearchMissed:
 		sentence = fmt.Sprintf("No rate is low enough: %s. %s%s", lowestWords(f, lowest(tried)), reachableWords(o, f), reached)
-	case results.RateFailed:
+	case results.SearchFailed:
 		sentence = "It cannot do the work: " + f.Problem + "."
-	case results.RateInconclusive:
+	case results.SearchInconclusive:
 		switch {
 		case f.Rate.N == 0:
 			sentence = "No rate was tried."
-		case 2*f.Late > misses:
+		case 2*f.LateTrials > misses:
 			return fmt.Sprintf("%s: Not decided: the generator was late in %s. The machine is too busy or too small.",
-				o.DescribeLimit(), results.Plural(f.Late, "measurement"))
+				o.DescribeLimit(), results.Plural(f.LateTrials, "measurement"))
 		case !run.Complete:
 			sentence = fmt.Sprintf("Not decided: %s ops/s %s. Let the search finish.", rate(f.Rate.Center), rateInterval(f.Rate))
 		default:
-			longer := time.Duration(4 * run.Experiment.MeasureS * float64(time.Second))
+			longer := time.Duration(4 * run.Experiment.DurationS * float64(time.Second))
 			sentence = fmt.Sprintf("Not decided: it is missed above %s ops/s, and perhaps at any rate: %s. %sLonger measurements "+
 				"tell more: --duration %v.", rate(f.Rate.Hi), lowestWords(f, lowest(tried)), reachableWords(o, f), longer)
 		}
 	}
-	if f.Clients > f.FirstClients && f.Outcome == results.RateInconclusive {
+	if f.Clients > f.InitialClients && f.Outcome == results.SearchInconclusive {
 		sentence += " " + reached
 	}
 	if f.ClientBound {
 		sentence += fmt.Sprintf(" The limit may be that of clients=%d, which the search could not raise: "+
 			"the service may sustain more.", f.Clients)
 	}
-	if f.Late > 0 {
+	if f.LateTrials > 0 {
 		sentence += fmt.Sprintf(" In %d of the measurements that missed it the generator was late: "+
-			"the servers alone may bear more.", f.Late)
+			"the servers alone may bear more.", f.LateTrials)
 	}
-	if f.Outcome == results.RateIsFound {
+	if f.Outcome == results.SearchFound {
 		return sentence
 	}
 	return o.DescribeLimit() + ": " + sentence
@@ -277,7 +277,7 @@ func rateInterval(e stats.Estimate) string {
 }
 
 // keepWords says which rate keeps an objective.
-func keepWords(o *results.Objective, e stats.Estimate) string {
+func keepWords(o *results.SLO, e stats.Estimate) string {
 	if halfWidth(e) <= wide {
 		return fmt.Sprintf("%s operations a second keep %s %s.", grouped(results.RoundRate(e.Center)), o.DescribeLimit(), rateInterval(e))
 	}
@@ -286,7 +286,7 @@ func keepWords(o *results.Objective, e stats.Estimate) string {
 }
 
 // lowestWords says how many operations were slow in trials, which are sorted by rate.
-func lowestWords(f *results.RateFound, trials []*results.Trial) string {
+func lowestWords(f *results.SearchResult, trials []*results.Trial) string {
 	rates := rate(trials[len(trials)-1].Rate)
 	if trials[0].Rate < trials[len(trials)-1].Rate {
 		rates = rate(trials[0].Rate) + " to " + rates
@@ -297,7 +297,7 @@ func lowestWords(f *results.RateFound, trials []*results.Trial) string {
 		longest = max(longest, t.Response[op].MaxNs)
 	}
 	words := fmt.Sprintf("at %s ops/s, %s %% of the %s took longer", rates, wholePercent(share), nounOf(op))
-	if longest < results.FailedNs {
+	if longest < results.FailedLatencyNs {
 		words += ", up to " + Latency(longest)
 	}
 	if share < 0.2 {
@@ -306,13 +306,13 @@ func lowestWords(f *results.RateFound, trials []*results.Trial) string {
 	return words
 }
 
-func reachableWords(o *results.Objective, f *results.RateFound) string {
-	if f.Reachable == nil {
+func reachableWords(o *results.SLO, f *results.SearchResult) string {
+	if f.Relaxed == nil {
 		return ""
 	}
 	higher := *o
-	higher.LimitNs = f.Reachable.LimitNs
-	return keepWords(&higher, f.Reachable.Rate) + " "
+	higher.LimitNs = f.Relaxed.LimitNs
+	return keepWords(&higher, f.Relaxed.Rate) + " "
 }
 
 // String returns a reason as a sentence.
@@ -335,16 +335,16 @@ func (e *Comparison) Words() string {
 		return e.Caveat
 	case !e.Ratio.HasInterval():
 		return "too few repetitions" + with
-	case !e.Ratio.Proven() && !e.Ratio.Equivalent():
+	case !e.Ratio.Significant() && !e.Ratio.Equivalent():
 		return fmt.Sprintf("an inconclusive result%s (%s)", with, RatioRange(e.Ratio))
-	case !e.Ratio.Proven():
+	case !e.Ratio.Significant():
 		return fmt.Sprintf("no difference was found%s (%s)", with, RatioRange(e.Ratio))
 	}
 	than := " "
 	if e.Ratio.Center >= 2 {
 		than = " the "
 	}
-	return fmt.Sprintf("%s%s%s%s (%s)", Ratio(e.Ratio), than, results.MetricOf(e.Metric).Quantity, with, RatioRange(e.Ratio))
+	return fmt.Sprintf("%s%s%s%s (%s)", Ratio(e.Ratio), than, results.MetricByKey(e.Metric).Quantity, with, RatioRange(e.Ratio))
 }
 
 // withRange words a ratio with its interval: "30 % less (27 to 33 %)".
@@ -393,13 +393,13 @@ func RatioRange(ratio stats.Estimate) string {
 
 // FigureOf shows a metric with its value: "12.3k ops/s", "p99 1.25 ms".
 func FigureOf(metric string, value float64) string {
-	m := results.MetricOf(metric)
+	m := results.MetricByKey(metric)
 	switch {
 	case isFailed(metric, value):
 		return "no " + m.Name
-	case m.Unit == results.Count, m.Unit == results.BytesPerSecond:
+	case m.Unit == results.UnitCount, m.Unit == results.UnitBytesPerSecond:
 		return Show(m, value) + " " + m.Name
-	case m.Quantile > 0, m.Unit == results.Factor:
+	case m.Quantile > 0, m.Unit == results.UnitRatio:
 		return m.Name + " " + Show(m, value)
 	}
 	return m.Quantity + " " + Show(m, value)

@@ -28,7 +28,7 @@ func (e *Experiment) SetExternal() error {
 	e.Baseline = slices.DeleteFunc(e.Baseline, func(b Field) bool {
 		// Some targets are of this process's own nodes or servers.
 		own := b.Key == "target" && (b.Value == target.Direct || b.Value == target.Echo)
-		return e.Fixed.has(b.Key) || own || !s.reads(b.Key)
+		return e.Fixed.has(b.Key) || own || !s.uses(b.Key)
 	})
 	return nil
 }
@@ -42,19 +42,19 @@ type Experiment struct {
 	Fixed    Fields
 	// Alternatives are measured, each the cross product of its axes.
 	Alternatives [][]Axis `yaml:"-"`
-	// Each tells that all variants but the baselines make one of these Changes.
-	Each    bool   `yaml:"-"`
-	Changes Fields `yaml:"-"`
+	// OneAtATime tells that all variants but the baselines make one of these Changes.
+	OneAtATime bool   `yaml:"-"`
+	Changes    Fields `yaml:"-"`
 	// Baseline selects the variants that others are compared with, by their settings. Empty for
 	// no comparison.
 	Baseline Fields
-	AnswerBy list `yaml:"group-by"`
+	GroupBy  list `yaml:"group-by"`
 	// Metric decides: one of Metrics, or MetricAuto.
 	Metric string
-	// Ceiling tells to measure a bare gRPC server, target echo, with the load of each gRPC variant.
-	Ceiling bool `yaml:"-"`
-	Measure Measure
-	NoAA    bool `yaml:"-"` // measure no baseline twice
+	// MeasureEcho tells to measure a bare gRPC server, target echo, with the load of each gRPC variant.
+	MeasureEcho bool `yaml:"-"`
+	Measure     Measure
+	SkipAA      bool `yaml:"-"` // measure no baseline twice
 	// Overridden lists the settings of Set and SetVary. If there are any, a baseline that no
 	// variant has any more is left out rather than refused.
 	Overridden []string `yaml:"-"`
@@ -63,9 +63,9 @@ type Experiment struct {
 	InFile []string `yaml:"-"`
 }
 
-// Asked reports whether the user chose a setting or its values, with a flag or in a file. Such a value is never
+// IsExplicit reports whether the user chose a setting or its values, with a flag or in a file. Such a value is never
 // adapted to the load or to the speed of a system.
-func (e *Experiment) Asked(setting string) bool {
+func (e *Experiment) IsExplicit(setting string) bool {
 	return slices.Contains(e.Overridden, setting) || slices.Contains(e.InFile, setting)
 }
 
@@ -112,21 +112,21 @@ func newAxis(key string, values []string) (axis Axis, err error) {
 // Measure says how long and how often.
 type Measure struct {
 	// Warmup is longer for a service that gets faster, unless it is Exact.
-	Warmup   time.Duration `setting:"warmup" max:"1h"`
-	Exact    bool
-	Duration time.Duration `setting:"duration" min:"50ms" max:"1h"`
-	Blocks   int           `setting:"repetitions" min:"1" max:"1000"`
+	Warmup      time.Duration `setting:"warmup" max:"1h"`
+	FixedWarmup bool
+	Duration    time.Duration `setting:"duration" min:"50ms" max:"1h"`
+	Repetitions int           `setting:"repetitions" min:"1" max:"1000"`
 	// Interval of the time series; see SeriesInterval.
 	Interval time.Duration `setting:"interval" min:"0|10ms" max:"1h"`
-	// Profile is the measured window of the profile block, whole seconds; 0 for
+	// ProfileDuration is the measured window of the profile block, whole seconds; 0 for
 	// no such block.
-	Profile time.Duration `setting:"profile-duration" min:"0|1s" max:"1h"`
+	ProfileDuration time.Duration `setting:"profile-duration" min:"0|1s" max:"1h"`
 }
 
-// Lengthen raises the window to at least duration, and the warm-up to at least warmup unless it is Exact.
-func (m *Measure) Lengthen(warmup, duration time.Duration) {
+// Extend raises the window to at least duration, and the warm-up to at least warmup unless it is Exact.
+func (m *Measure) Extend(warmup, duration time.Duration) {
 	m.Duration = max(m.Duration, duration)
-	if !m.Exact {
+	if !m.FixedWarmup {
 		m.Warmup = max(m.Warmup, warmup)
 	}
 }
@@ -155,8 +155,8 @@ func Names() []string {
 	return files
 }
 
-// LoadExperiment reads an embedded experiment or a file. Errors are *UsageError.
-func LoadExperiment(name string) (*Experiment, error) {
+// Load reads an embedded experiment or a file. Errors are *UsageError.
+func Load(name string) (*Experiment, error) {
 	if slices.Contains(Names(), name) {
 		source, err := embedded.ReadFile("experiments/" + name + ".yaml")
 		if err != nil {
@@ -174,17 +174,17 @@ func LoadExperiment(name string) (*Experiment, error) {
 	return Parse(source, name)
 }
 
-// mostPoints of a window's time series, unless an interval is set, so that neither memory
+// maxSeriesPoints of a window's time series, unless an interval is set, so that neither memory
 // nor file grows with the window.
-const mostPoints = 600
+const maxSeriesPoints = 600
 
 // SeriesInterval returns the interval of the time series. By default it is a tenth of the
-// window, at least 50 ms and at most a second, or more to keep within mostPoints.
+// window, at least 50 ms and at most a second, or more to keep within maxSeriesPoints.
 func (m Measure) SeriesInterval() time.Duration {
 	if m.Interval > 0 {
 		return m.Interval
 	}
-	return max(min(m.Duration/10, time.Second), 50*time.Millisecond, m.Duration/mostPoints)
+	return max(min(m.Duration/10, time.Second), 50*time.Millisecond, m.Duration/maxSeriesPoints)
 }
 
 // axisKeys returns the names of the varied fields, each once, in order.

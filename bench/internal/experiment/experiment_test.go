@@ -55,7 +55,7 @@ func TestParseFaults(t *testing.T) {
 }
 
 func TestUnknownExperiment(t *testing.T) {
-	_, err := LoadExperiment("quikc")
+	_, err := Load("quikc")
 	require.ErrorContains(t, err, `no experiment "quikc"; there are batching, `)
 }
 
@@ -96,9 +96,9 @@ func TestParse(t *testing.T) {
 			},
 		},
 		Baseline: []Field{{"chunking", "raft"}, {"append-size", "1MiB"}},
-		AnswerBy: []string{"link-delay"}, Metric: "p99-latency-ns", Ceiling: true,
+		GroupBy:  []string{"link-delay"}, Metric: "p99-latency-ns", MeasureEcho: true,
 
-		Measure: Measure{Warmup: time.Second, Duration: 2 * time.Second, Blocks: 7, Profile: time.Second},
+		Measure: Measure{Warmup: time.Second, Duration: 2 * time.Second, Repetitions: 7, ProfileDuration: time.Second},
 	}
 	diff := cmp.Diff(want, e)
 	assert.Equal(t, "", diff, "parsed (-want +got):\n%s", diff)
@@ -114,8 +114,8 @@ func TestSet(t *testing.T) {
 	if want := (Field{"chunking", "none"}); e.Baseline[0] != want {
 		t.Errorf("baseline has %v, want %v", e.Baseline[0], want)
 	}
-	if len(e.AnswerBy) != 0 {
-		t.Errorf("answers are still by %v", e.AnswerBy)
+	if len(e.GroupBy) != 0 {
+		t.Errorf("answers are still by %v", e.GroupBy)
 	}
 }
 

@@ -15,7 +15,7 @@ func (m *Matrix) holdFastPath(points []point) {
 	needsGRPC := func(p point) bool {
 		s := &p.settings
 		return s.Node.PeerFastPath == node.FastPathAuto && s.Node.AutoFastPath() == node.FastPathOff &&
-			s.reads(fastPathKey) && s.impossible() == ""
+			s.uses(fastPathKey) && s.infeasibleReason() == ""
 	}
 	compared := slices.Contains(m.Axes, fastPathKey)
 	m.fastPath = node.FastPathOn
@@ -29,7 +29,7 @@ func (m *Matrix) holdFastPath(points []point) {
 
 // resolveFastPath replaces peer-fast-path=auto with its meaning in this experiment.
 func (m *Matrix) resolveFastPath(s *Settings) {
-	if s.Node.PeerFastPath == node.FastPathAuto && s.reads(fastPathKey) {
+	if s.Node.PeerFastPath == node.FastPathAuto && s.uses(fastPathKey) {
 		s.Node.PeerFastPath = m.fastPath
 	}
 }

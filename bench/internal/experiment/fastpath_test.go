@@ -13,7 +13,7 @@ import (
 // fastPaths returns the value of peer-fast-path in each variant that has peers.
 func fastPaths(m *Matrix) (values []string) {
 	for _, v := range m.Variants {
-		if v.Settings.reads(fastPathKey) {
+		if v.Settings.uses(fastPathKey) {
 			values = append(values, v.Config[fastPathKey])
 		}
 	}
@@ -23,13 +23,13 @@ func fastPaths(m *Matrix) (values []string) {
 // In the built-in experiments, a variant's path differs from its baseline's only if its name says so.
 func TestExperimentsHoldTheFastPath(t *testing.T) {
 	for _, name := range Names() {
-		e, err := LoadExperiment(name)
+		e, err := Load(name)
 		require.NoError(t, err)
 		m, err := Expand(e)
 		require.NoError(t, err)
 		paths := map[string]bool{}
 		for _, v := range m.Variants {
-			if v.Settings.reads(fastPathKey) && !strings.Contains(v.Name, fastPathKey) {
+			if v.Settings.uses(fastPathKey) && !strings.Contains(v.Name, fastPathKey) {
 				paths[v.Config[fastPathKey]] = true
 			}
 		}
@@ -60,7 +60,7 @@ func TestVaryHoldsTheFastPath(t *testing.T) {
 		},
 	} {
 		e := parse(t, test.source)
-		e.NoAA = true
+		e.SkipAA = true
 		if test.set != "" {
 			require.NoError(t, e.Set(fastPathKey, test.set))
 		}

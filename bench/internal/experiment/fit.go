@@ -21,17 +21,17 @@ const (
 // load needs.
 func (m *Matrix) fit(p *point) {
 	e, l := m.experiment, &p.settings.Load
-	given := func(key string) bool { return e.Asked(key) || p.fields.has(key) || e.Fixed.has(key) }
+	given := func(key string) bool { return e.IsExplicit(key) || p.fields.has(key) || e.Fixed.has(key) }
 	size := max(1, int(p.settings.ValueSize))
-	resized := e.Asked("value-size")
-	if resized && !e.Asked("clients") {
+	resized := e.IsExplicit("value-size")
+	if resized && !e.IsExplicit("clients") {
 		l.Clients = min(l.Clients, max(2, underWay/size))
 	}
-	if resized && !e.Asked("keys") || e.Each && !given("keys") {
+	if resized && !e.IsExplicit("keys") || e.OneAtATime && !given("keys") {
 		l.Keys = min(l.Keys, max(dataSize/size, l.Clients))
 	}
-	if e.Each && !given("log-retention") {
-		p.settings.Node.LogRetention = max(16<<20, 4*p.settings.sent())
+	if e.OneAtATime && !given("log-retention") {
+		p.settings.Node.LogRetention = max(16<<20, 4*p.settings.bytesInFlight())
 	}
 }
 
@@ -52,7 +52,7 @@ func (v *Variant) SetClients(clients int) {
 	asked := v.asked.settings
 	asked.Load.Clients = clients
 	v.Settings.Load.Clients = clients
-	v.Settings.Client.Conns = asked.normalised().Client.Conns
+	v.Settings.Client.Conns = asked.normalized().Client.Conns
 	for _, key := range []string{"clients", "conns"} {
 		if _, shown := v.Config[key]; shown {
 			v.Config[key] = v.Settings.Get(key)
@@ -60,8 +60,8 @@ func (v *Variant) SetClients(clients int) {
 	}
 }
 
-// sent returns the bytes of values that all clients send at a time.
-func (s *Settings) sent() setting.Size {
+// bytesInFlight returns the bytes of values that all clients send at a time.
+func (s *Settings) bytesInFlight() setting.Size {
 	return setting.Size(s.Load.Clients) * s.ValueSize
 }
 
@@ -69,21 +69,21 @@ func (s *Settings) sent() setting.Size {
 // is under way.
 func (s *Settings) nodeMemory() setting.Size {
 	const process, key = 80 << 20, 200
-	return process + setting.Size(s.Load.Keys)*(s.ValueSize+key) + s.Node.LogRetention + 4*s.sent()
+	return process + setting.Size(s.Load.Keys)*(s.ValueSize+key) + s.Node.LogRetention + 4*s.bytesInFlight()
 }
 
-// SteadyMemory returns the memory limit of a node at which figures vary least. With less it collects garbage all the
+// StableMemoryLimit returns the memory limit of a node at which figures vary least. With less it collects garbage all the
 // time, with much more it always touches new memory.
-func (s *Settings) SteadyMemory() setting.Size { return s.nodeMemory() + 8*s.sent() }
+func (s *Settings) StableMemoryLimit() setting.Size { return s.nodeMemory() + 8*s.bytesInFlight() }
 
-// Processes returns how many nodes a variant starts on this machine, and the memory that each needs.
-func (s *Settings) Processes() (nodes int, memory setting.Size) {
+// LocalNodes returns how many nodes a variant starts on this machine, and the memory that each needs.
+func (s *Settings) LocalNodes() (nodes int, memory setting.Size) {
 	local := s.Cluster.Topology == cluster.Processes || s.InProcess()
 	switch {
 	case !local || target.SystemOf(s.Target) != nil:
 		return 0, 0
 	case s.Target == target.Echo:
-		return 1, 64<<20 + 4*s.sent()
+		return 1, 64<<20 + 4*s.bytesInFlight()
 	case s.Node.MemoryLimit > 0:
 		return s.Cluster.Nodes, s.Node.MemoryLimit
 	}

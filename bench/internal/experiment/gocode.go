@@ -129,7 +129,7 @@ func (s Settings) goLines(compared map[string]string) map[string][]string {
 				raftComments[field] = " // " + name
 			case ofGRPC:
 				addOption(lines, option, k.String(), " // "+name)
-			case !s.reads(k.Name), k.String() == "0": // no effect, or left to Go
+			case !s.uses(k.Name), k.String() == "0": // no effect, or left to Go
 			case source != "", k.Strategy, slices.Contains(clientSettings, k.Name):
 				lines["Own"] = append(lines["Own"], name+": "+cmp.Or(source, usage))
 			}

@@ -24,7 +24,7 @@ func goVariant(t *testing.T, fields ...string) *results.Variant {
 		require.NoError(t, s.Set(key, value))
 		name = append(name, f)
 	}
-	n := s.normalised()
+	n := s.normalized()
 	return &results.Variant{ID: "v07", Name: strings.Join(name, "/"), Config: n.Map()}
 }
 

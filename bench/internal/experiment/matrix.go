@@ -50,7 +50,7 @@ func Expand(e *Experiment) (*Matrix, error) {
 		return nil, err
 	}
 	for _, p := range points {
-		if reason := p.neverSplits(points[0]); e.Each && reason != "" {
+		if reason := p.neverSplits(points[0]); e.OneAtATime && reason != "" {
 			m.skip(paramsOf(p.fields), reason)
 			continue
 		}
@@ -69,30 +69,30 @@ func Expand(e *Experiment) (*Matrix, error) {
 		return nil, results.Usagef("the experiment has no variant")
 	}
 	for _, p := range points {
-		if reason := p.settings.Events.impossible(&p.settings); reason != "" && !m.HasEvents() {
+		if reason := p.settings.Events.infeasibleReason(&p.settings); reason != "" && !m.HasEvents() {
 			return nil, results.Usagef("no event is possible: %s", reason)
 		}
 	}
 	system := target.SystemOf(m.Variants[0].Settings.Target)
 	switch {
-	case !e.Each || system == nil || len(m.Variants) > 1:
+	case !e.OneAtATime || system == nil || len(m.Variants) > 1:
 	case m.Variants[0].Settings.Cluster.Topology == cluster.External:
 		return nil, results.Usagef("experiment %s needs servers with changed settings: leave out --endpoints to have them started", e.Name)
 	default:
 		return nil, results.Usagef(
 			"experiment %s compares settings of raftkv, which target %s lacks: add --vary with its own", e.Name, system.Name)
 	}
-	if e.Ceiling {
+	if e.MeasureEcho {
 		m.addCeilings()
 	}
-	if !e.NoAA {
+	if !e.SkipAA {
 		m.addAA()
 	}
 	return m, nil
 }
 
-// Together adds a variant that differs from the one at an index in several settings. Errors are *UsageError.
-func (m *Matrix) Together(baseline int, params map[string]string) (*Variant, error) {
+// AddCombined adds a variant that differs from the one at an index in several settings. Errors are *UsageError.
+func (m *Matrix) AddCombined(baseline int, params map[string]string) (*Variant, error) {
 	b := m.Variants[baseline]
 	var changes []Field
 	for _, key := range slices.Sorted(maps.Keys(params)) {
@@ -102,11 +102,11 @@ func (m *Matrix) Together(baseline int, params map[string]string) (*Variant, err
 	if err := p.settings.apply(changes); err != nil {
 		return nil, err
 	}
-	i := m.add(p, results.RoleTogether)
+	i := m.add(p, results.RoleCombined)
 	if i < 0 {
 		return nil, results.Usagef("the advised settings can't be combined: %s", m.Skipped[len(m.Skipped)-1])
 	}
-	m.Variants[i].Against = b.ID
+	m.Variants[i].BaselineID = b.ID
 	return &m.Variants[i], nil
 }
 
@@ -138,7 +138,7 @@ func (m *Matrix) points() ([]point, error) {
 			p.settings.Cluster.Topology = cluster.Processes
 		}
 		m.fit(&p)
-		if err := p.settings.Events.within(e.Measure.Duration); err != nil {
+		if err := p.settings.Events.validateWindow(e.Measure.Duration); err != nil {
 			return nil, &results.UsageError{Err: err}
 		}
 		points = append(points, p)
@@ -150,7 +150,7 @@ func (m *Matrix) points() ([]point, error) {
 // ofRaftkv reports whether a ranking compares a setting that the measured system lacks, and the user did not
 // ask for it.
 func (m *Matrix) ofRaftkv(key string, base *Settings) bool {
-	return target.SystemOf(base.Target) != nil && !base.reads(key) && !m.experiment.Asked(key)
+	return target.SystemOf(base.Target) != nil && !base.uses(key) && !m.experiment.IsExplicit(key)
 }
 
 // neverSplits returns the reason if a change of chunking has no effect on messages of this size, else "".
@@ -163,7 +163,7 @@ func (p point) neverSplits(unchanged point) string {
 		n := s.Node.Effective()
 		limit = min(limit, n.ChunkSize, n.MaxMessageSize)
 	}
-	most := setting.Size(l.Clients) * (p.settings.ValueSize + overhead)
+	most := setting.Size(l.Clients) * (p.settings.ValueSize + entryOverhead)
 	if most > limit {
 		return ""
 	}
@@ -194,13 +194,13 @@ func (s *Settings) apply(fields []Field) error {
 	return nil
 }
 
-// normalised resets settings without effect to their defaults and derives unset ones, so
+// normalized resets settings without effect to their defaults and derives unset ones, so
 // that equal variants have equal settings.
-func (s Settings) normalised() Settings {
+func (s Settings) normalized() Settings {
 	n := s
 	defaults := DefaultSettings()
 	for _, k := range s.All() {
-		if !s.reads(k.Name) {
+		if !s.uses(k.Name) {
 			if err := n.Set(k.Name, defaults.Get(k.Name)); err != nil {
 				panic(fmt.Sprintf("default of %s is refused: %v", k.Name, err)) // settings can read their own output
 			}
@@ -212,17 +212,17 @@ func (s Settings) normalised() Settings {
 // add appends a point as a variant, unless it is impossible or there already.
 // It returns the variant's index, or -1.
 func (m *Matrix) add(p point, role string) int {
-	settings := p.settings.normalised()
+	settings := p.settings.normalized()
 	params := make(map[string]string)
 	var name []string
 	for _, key := range m.Axes {
-		if p.fields.has(key) && p.settings.reads(key) {
+		if p.fields.has(key) && p.settings.uses(key) {
 			params[key] = settings.Get(key)
 			name = append(name, key+"="+params[key])
 		}
 	}
-	if reason := p.settings.impossible(); reason != "" {
-		ofOthers := func(f Field) bool { return p.settings.lacks(f.Key) == ofRaftkv }
+	if reason := p.settings.infeasibleReason(); reason != "" {
+		ofOthers := func(f Field) bool { return p.settings.unmetRequirement(f.Key) == ofRaftkv }
 		m.skip(paramsOf(slices.DeleteFunc(slices.Clone(p.fields), ofOthers)), reason)
 		return -1
 	}
@@ -238,7 +238,7 @@ func (m *Matrix) add(p point, role string) int {
 	m.seen[all] = len(m.Variants)
 	// These nodes have settings of their own.
 	if settings.Cluster.Topology == cluster.External || target.SystemOf(settings.Target) != nil {
-		maps.DeleteFunc(config, func(key, _ string) bool { return !p.settings.reads(key) })
+		maps.DeleteFunc(config, func(key, _ string) bool { return !p.settings.uses(key) })
 	}
 	m.Variants = append(m.Variants, Variant{
 		Variant: results.Variant{
@@ -264,7 +264,7 @@ func (m *Matrix) skip(params map[string]string, reason string) {
 // tellInert lists the settings without effect as skipped. It rejects those that the user chose.
 // Errors are *UsageError.
 func (m *Matrix) tellInert(points []point) error {
-	impossible := func(p point) bool { return p.settings.impossible() != "" } // skipped by themselves
+	impossible := func(p point) bool { return p.settings.infeasibleReason() != "" } // skipped by themselves
 	points = slices.DeleteFunc(slices.Clone(points), impossible)
 	if len(points) == 0 {
 		return nil
@@ -295,7 +295,7 @@ func (m *Matrix) tellInert(points []point) error {
 		value := strings.Join(axis.Values, ",")
 		overridden := slices.Contains(e.Overridden, key)
 		// A flag such as --endpoints may take the effect from a setting of a file, which is no mistake in that file.
-		asked := overridden || e.Asked(key) && len(e.Overridden) == 0
+		asked := overridden || e.IsExplicit(key) && len(e.Overridden) == 0
 		flag := "--set"
 		switch {
 		case !overridden:
@@ -303,15 +303,15 @@ func (m *Matrix) tellInert(points []point) error {
 		case i >= fixed:
 			flag = "--vary"
 		}
-		what := points[0].settings.lacks(key)
+		what := points[0].settings.unmetRequirement(key)
 		switch {
-		case len(axis.Values) == 0, slices.ContainsFunc(points, func(p point) bool { return p.settings.reads(key) }):
+		case len(axis.Values) == 0, slices.ContainsFunc(points, func(p point) bool { return p.settings.uses(key) }):
 		case asked && what == ofRaftkv:
 			return results.Usagef("%s %s=%s is for raftkv: leave it out. The command show --fields lists the settings of target %s",
 				flag, key, value, system)
 		case asked:
 			return results.Usagef("%s %s=%s has no effect without %s", flag, key, value, what)
-		case target.SystemOf(system) == nil || e.Asked(key): // else a built-in experiment sets it for raftkv
+		case target.SystemOf(system) == nil || e.IsExplicit(key): // else a built-in experiment sets it for raftkv
 			m.skip(map[string]string{key: value}, "no effect without "+what)
 		}
 	}
@@ -327,13 +327,13 @@ func (m *Matrix) isBaseline(s Settings) bool {
 	}
 	m.resolveFastPath(&baseline)
 	baseline = baseline.effective()
-	return !slices.ContainsFunc(m.experiment.Baseline, func(f Field) bool { return s.reads(f.Key) && s.Get(f.Key) != baseline.Get(f.Key) })
+	return !slices.ContainsFunc(m.experiment.Baseline, func(f Field) bool { return s.uses(f.Key) && s.Get(f.Key) != baseline.Get(f.Key) })
 }
 
 // linkBaselines links each variant to its own baseline. Errors are *UsageError.
 func (m *Matrix) linkBaselines() error {
 	known := func(f Field) bool { // Expand says why there is no variant
-		return len(m.Variants) > 0 && m.Variants[0].Settings.lacks(f.Key) != ofRaftkv
+		return len(m.Variants) > 0 && m.Variants[0].Settings.unmetRequirement(f.Key) != ofRaftkv
 	}
 	found := !slices.ContainsFunc(m.experiment.Baseline, known)
 	for i := range m.Variants {
@@ -344,12 +344,12 @@ func (m *Matrix) linkBaselines() error {
 		}
 		agrees := func(b Variant) bool { // on all axes that both read, except those of the baseline itself
 			return b.Baseline && !slices.ContainsFunc(m.Axes, func(key string) bool {
-				both := v.Settings.reads(key) && b.Settings.reads(key)
+				both := v.Settings.uses(key) && b.Settings.uses(key)
 				return both && !m.experiment.Baseline.has(key) && v.Settings.Get(key) != b.Settings.Get(key)
 			})
 		}
 		if b := slices.IndexFunc(m.Variants, agrees); b >= 0 {
-			v.Against = m.Variants[b].ID
+			v.BaselineID = m.Variants[b].ID
 		}
 	}
 	const reason = "no variant has the baseline's settings"
@@ -383,7 +383,7 @@ func (m *Matrix) addCeilings() {
 		s.Target, s.Op, s.Client.Conns = target.Echo, "put", 0
 		p := point{settings: s, fields: []Field{{"target", target.Echo}}}
 		for _, key := range m.Axes {
-			if key != "target" && key != "op" && key != "conns" && s.reads(key) {
+			if key != "target" && key != "op" && key != "conns" && s.uses(key) {
 				p.fields = append(p.fields, Field{key, s.Get(key)})
 			}
 		}
@@ -391,8 +391,8 @@ func (m *Matrix) addCeilings() {
 		if !slices.Contains(m.Axes, "target") {
 			m.Axes = slices.Concat([]string{"target"}, m.Axes)
 		}
-		if j := m.add(p, results.RoleCeiling); j >= 0 {
-			m.Variants[i].Ceilings = []string{m.Variants[j].ID}
+		if j := m.add(p, results.RoleEcho); j >= 0 {
+			m.Variants[i].EchoIDs = []string{m.Variants[j].ID}
 		}
 		m.Axes = axes
 	}
@@ -403,8 +403,8 @@ func (m *Matrix) addCeilings() {
 func (m *Matrix) addAA() {
 	done, compared := map[string]bool{}, map[string]bool{}
 	for _, v := range m.Variants {
-		if v.Against != "" {
-			compared[v.Against] = true
+		if v.BaselineID != "" {
+			compared[v.BaselineID] = true
 		}
 	}
 	for _, v := range slices.Clone(m.Variants) {
@@ -412,7 +412,7 @@ func (m *Matrix) addAA() {
 			continue
 		}
 		var conditions []string
-		for _, key := range m.experiment.AnswerBy {
+		for _, key := range m.experiment.GroupBy {
 			conditions = append(conditions, v.Params[key])
 		}
 		answer := strings.Join(conditions, "/")
@@ -421,13 +421,13 @@ func (m *Matrix) addAA() {
 		}
 		done[answer] = true
 		aa := v
-		aa.ID, aa.Role, aa.Baseline, aa.Against = variantID(len(m.Variants)), results.RoleAA, false, v.ID
+		aa.ID, aa.Role, aa.Baseline, aa.BaselineID = variantID(len(m.Variants)), results.RoleAA, false, v.ID
 		aa.Name += "/arm=aa"
 		m.Variants = append(m.Variants, aa)
 	}
 }
 
-// Order returns the order of n variants in a block, shuffled by the run's seed.
-func Order(seed uint64, block, n int) []int {
-	return rand.New(rand.NewPCG(seed, uint64(block))).Perm(n) //nolint:gosec // a schedule, not a secret
+// ShuffledOrder returns the order of n variants in a block, shuffled by the run's seed.
+func ShuffledOrder(seed uint64, repetition, n int) []int {
+	return rand.New(rand.NewPCG(seed, uint64(repetition))).Perm(n) //nolint:gosec // a schedule, not a secret
 }

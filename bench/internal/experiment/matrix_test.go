@@ -35,11 +35,11 @@ func matrixText(m *Matrix) string {
 		if v.Baseline {
 			b.WriteString(" baseline")
 		}
-		if v.Against != "" {
-			b.WriteString(" against " + v.Against)
+		if v.BaselineID != "" {
+			b.WriteString(" against " + v.BaselineID)
 		}
-		if len(v.Ceilings) > 0 {
-			b.WriteString(" below " + strings.Join(v.Ceilings, ", "))
+		if len(v.EchoIDs) > 0 {
+			b.WriteString(" below " + strings.Join(v.EchoIDs, ", "))
 		}
 		b.WriteByte('\n')
 	}
@@ -103,7 +103,7 @@ func TestExpandGolden(t *testing.T) {
 	}
 	for _, name := range Names() {
 		cases[name] = func(t *testing.T) *Experiment {
-			e, err := LoadExperiment(name)
+			e, err := Load(name)
 			require.NoError(t, err)
 			return e
 		}
@@ -175,7 +175,7 @@ func TestOverridesLeaveAPlan(t *testing.T) {
 	}
 	for _, name := range Names() {
 		for _, o := range overrides {
-			e, err := LoadExperiment(name)
+			e, err := Load(name)
 			if err == nil {
 				err = e.Set(o.Key, o.Value)
 			}
@@ -219,8 +219,8 @@ var drawnAxes = map[string][]string{
 }
 
 func drawExperiment(rt *rapid.T) *Experiment {
-	e := &Experiment{Name: "drawn", Metric: "ops/s", Measure: Measure{Duration: time.Second}, NoAA: true}
-	e.Ceiling = rapid.Bool().Draw(rt, "ceiling")
+	e := &Experiment{Name: "drawn", Metric: "ops/s", Measure: Measure{Duration: time.Second}, SkipAA: true}
+	e.MeasureEcho = rapid.Bool().Draw(rt, "ceiling")
 	keys := slices.Sorted(maps.Keys(drawnAxes))
 	values := func(key string) []string {
 		return rapid.SliceOfNDistinct(rapid.SampledFrom(drawnAxes[key]), 1, 3, rapid.ID[string]).Draw(rt, key)
@@ -275,7 +275,7 @@ func TestExpandProperties(t *testing.T) {
 			identities[id] = v.Name
 			if v.Role == results.RoleMeasured {
 				measured++
-			} else if v.Role == results.RoleCeiling && (v.Settings.Target != target.Echo || v.Settings.Load.Rate != 0) {
+			} else if v.Role == results.RoleEcho && (v.Settings.Target != target.Echo || v.Settings.Load.Rate != 0) {
 				rt.Fatalf("ceiling %s is no echo in a closed loop", v.Name)
 			}
 			if v.Role == results.RoleMeasured && setKey != "" && v.Settings.Get(setKey) != setValue {
@@ -299,14 +299,14 @@ func TestExpandProperties(t *testing.T) {
 
 func TestOrder(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		seed, block := rapid.Uint64().Draw(rt, "seed"), rapid.IntRange(1, 9).Draw(rt, "block")
+		seed, repetition := rapid.Uint64().Draw(rt, "seed"), rapid.IntRange(1, 9).Draw(rt, "block")
 		n := rapid.IntRange(0, 50).Draw(rt, "n")
-		order := Order(seed, block, n)
-		require.True(rt, slices.Equal(order, Order(seed, block, n)), "the same seed gives another order")
+		order := ShuffledOrder(seed, repetition, n)
+		require.True(rt, slices.Equal(order, ShuffledOrder(seed, repetition, n)), "the same seed gives another order")
 		slices.Sort(order)
 		for i, v := range order {
 			require.Equal(rt, v, i, "not a permutation: %v", order)
 		}
 	})
-	assert.False(t, slices.Equal(Order(1, 1, 30), Order(1, 2, 30)), "two blocks have the same order")
+	assert.False(t, slices.Equal(ShuffledOrder(1, 1, 30), ShuffledOrder(1, 2, 30)), "two blocks have the same order")
 }

@@ -23,8 +23,8 @@ func (e *Experiment) Set(key, value string) error {
 			e.Baseline[i].Value = value
 		}
 	}
-	e.AnswerBy = slices.DeleteFunc(e.AnswerBy, func(k string) bool { return k == key })
-	if system := target.SystemOf(value); key == "target" && e.Each && system != nil && system.Settings != nil {
+	e.GroupBy = slices.DeleteFunc(e.GroupBy, func(k string) bool { return k == key })
+	if system := target.SystemOf(value); key == "target" && e.OneAtATime && system != nil && system.Settings != nil {
 		for _, k := range setting.Of(system.Settings) {
 			if len(k.Try) > 0 && err == nil {
 				err = e.addEach(k.Name, k.Try)
@@ -50,13 +50,13 @@ func (e *Experiment) SetVary(key string, values []string) error {
 	old := func(f Field) bool { return !slices.Contains(e.Overridden, f.Key) }
 	i := slices.IndexFunc(e.Baseline, isKey)
 	switch {
-	case i >= 0 && e.Each:
+	case i >= 0 && e.OneAtATime:
 		e.Overridden, e.Changes = append(e.Overridden, key), slices.DeleteFunc(e.Changes, isKey)
 		return e.addEach(key, values)
 	case i >= 0:
 		e.Baseline[i] = first
-	case slices.ContainsFunc(e.Baseline, ofBuilds), results.IsLoad(key), slices.Contains(e.AnswerBy, key):
-	case e.Each && !ofBuilds(first):
+	case slices.ContainsFunc(e.Baseline, ofBuilds), results.IsWorkloadSetting(key), slices.Contains(e.GroupBy, key):
+	case e.OneAtATime && !ofBuilds(first):
 		e.Overridden = append(e.Overridden, key)
 		if len(s.owners(key)) > 0 { // its program may leave it without a default
 			e.Fixed, values = append(e.Fixed, first), values[1:]
@@ -113,22 +113,22 @@ func (e *Experiment) drop(key string) {
 // PrepareSearch leaves the rates of an experiment to the search, and drops baseline and
 // ceilings. Windows last many times the limit, unless the user set them. It refuses a rate that
 // the user chose. Errors are *UsageError.
-func PrepareSearch(e *Experiment, o *results.Objective, windowAsked, roundsAsked bool) error {
-	if e.HasRate() && e.Asked("rate") {
+func PrepareSearch(e *Experiment, o *results.SLO, windowAsked, roundsAsked bool) error {
+	if e.HasRate() && e.IsExplicit("rate") {
 		return results.Usagef("rate has no effect with --slo, which searches for the rate: leave it out")
 	}
 	if err := e.Set("rate", "auto"); err != nil {
 		return err
 	}
-	e.Baseline, e.Ceiling = nil, false
+	e.Baseline, e.MeasureEcho = nil, false
 	e.Metric = o.Metric
-	e.Measure.Profile = 0
+	e.Measure.ProfileDuration = 0
 	if !windowAsked {
-		e.Measure.Lengthen(o.Times(e.Measure.Warmup, max(e.Measure.Duration, results.ObjectiveWindow)))
+		e.Measure.Extend(o.TrialDurations(e.Measure.Warmup, max(e.Measure.Duration, results.MinSearchWindow)))
 	}
 	if roundsAsked {
-		o.Rounds = e.Measure.Blocks
+		o.MaxTrials = e.Measure.Repetitions
 	}
-	e.Measure.Blocks = o.Rounds
+	e.Measure.Repetitions = o.MaxTrials
 	return nil
 }

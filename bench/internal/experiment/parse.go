@@ -115,7 +115,7 @@ func Parse(source []byte, file string) (*Experiment, error) {
 	for _, f := range e.Fixed {
 		e.InFile = append(e.InFile, f.Key)
 	}
-	e.Measure.Exact = e.Asked("warmup")
+	e.Measure.FixedWarmup = e.IsExplicit("warmup")
 	return e, nil
 }
 
@@ -125,7 +125,7 @@ func parseBuiltIn(source []byte, file string) (*Experiment, error) {
 	decoder.KnownFields(true)
 	d := document{Ceiling: target.Echo, Experiment: Experiment{
 		Source: string(source), Metric: results.MetricAuto,
-		Measure: Measure{Warmup: 500 * time.Millisecond, Duration: 2 * time.Second, Blocks: 5, Profile: time.Second},
+		Measure: Measure{Warmup: 500 * time.Millisecond, Duration: 2 * time.Second, Repetitions: 5, ProfileDuration: time.Second},
 	}}
 	err := decoder.Decode(&d)
 	wrong, isWrong := errors.AsType[*yaml.TypeError](err)
@@ -151,7 +151,7 @@ var goodName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,63}$`)
 // complete checks a document, and derives the other fields of its experiment.
 func (d *document) complete() (err error) {
 	e := &d.Experiment
-	if e.Metric, err = results.FindMetric(e.Metric); err != nil {
+	if e.Metric, err = results.ParseMetric(e.Metric); err != nil {
 		return err
 	}
 	switch {
@@ -164,7 +164,7 @@ func (d *document) complete() (err error) {
 	case d.Ceiling != target.Echo && d.Ceiling != "none":
 		return fmt.Errorf("ceiling %q is not echo or none", d.Ceiling)
 	}
-	e.Ceiling, e.Each = d.Ceiling == target.Echo, d.Each != nil
+	e.MeasureEcho, e.OneAtATime = d.Ceiling == target.Echo, d.Each != nil
 	if d.Include == nil {
 		e.Alternatives = [][]Axis{d.Vary}
 	}
@@ -174,7 +174,7 @@ func (d *document) complete() (err error) {
 	for _, axis := range d.Each {
 		err = cmp.Or(err, e.addEach(axis.Key, axis.Values))
 	}
-	for _, key := range e.AnswerBy {
+	for _, key := range e.GroupBy {
 		if !slices.Contains(e.axisKeys(), key) {
 			err = cmp.Or(err, fmt.Errorf("group-by names %s, which does not vary", key))
 		}

@@ -23,23 +23,23 @@ type Plan []Step
 
 // Step is one planned event.
 type Step struct {
-	Do   string        // the first word of one of forms
-	Node string        // leader, follower or an id; "" where the event has none
-	By   time.Duration // link delay of slow
-	At   time.Duration // from the window's beginning
-	For  time.Duration // until it is undone; 0 where it stays
-	Text string        // the sentence
+	Action   string        // the first word of one of forms
+	Node     string        // leader, follower or an id; "" where the event has none
+	Delay    time.Duration // link delay of slow
+	At       time.Duration // from the window's beginning
+	Duration time.Duration // until it is undone; 0 where it stays
+	Text     string        // the sentence
 }
 
 // Events.
 const (
-	DoKill      = "kill"
-	DoRestart   = "restart"
-	DoPause     = "pause"
-	DoPartition = "partition"
-	DoSlow      = "slow"
-	DoTransfer  = "transfer-leadership"
-	DoJoin      = "join"
+	ActionKill               = "kill"
+	ActionRestart            = "restart"
+	ActionPause              = "pause"
+	ActionPartition          = "partition"
+	ActionSlow               = "slow"
+	ActionTransferLeadership = "transfer-leadership"
+	ActionJoin               = "join"
 )
 
 // forms lists the sentences. NODE is leader, follower or an id.
@@ -78,18 +78,18 @@ func ParsePlan(text string) (Plan, error) {
 	killed := 0
 	var last Step // that changed links
 	for _, s := range plan {
-		switch s.Do {
-		case DoKill:
+		switch s.Action {
+		case ActionKill:
 			killed++
-		case DoRestart:
+		case ActionRestart:
 			if killed--; killed < 0 {
 				return nil, fmt.Errorf("restarts a node at %v, but none is killed before", s.At)
 			}
-		case DoSlow, DoPartition:
+		case ActionSlow, ActionPartition:
 			// Nodes share links, and the end of one change would undo the other.
-			if s.At < last.At+last.For {
+			if s.At < last.At+last.Duration {
 				return nil, fmt.Errorf("begins %q before %q is over, but only one %s or %s at a time is possible",
-					s, last, DoSlow, DoPartition)
+					s, last, ActionSlow, ActionPartition)
 			}
 			last = s
 		}
@@ -112,20 +112,20 @@ func parseStep(sentence string) (s Step, err error) {
 	if len(words) != len(form) {
 		return s, wrong
 	}
-	s.Do, s.Text = words[0], strings.Join(words, " ")
+	s.Action, s.Text = words[0], strings.Join(words, " ")
 	for i, word := range words {
 		switch form[i] {
 		case "NODE":
 			s.Node = word
 			if id, err := strconv.Atoi(word); word != NodeLeader && word != NodeFollower && (err != nil || id < 1) {
-				return s, fmt.Errorf("cannot %s %q, which is not leader, follower or a node's number", s.Do, word)
+				return s, fmt.Errorf("cannot %s %q, which is not leader, follower or a node's number", s.Action, word)
 			}
 		case "TIME":
 			d, err := time.ParseDuration(word)
 			if err != nil || d < 0 || d == 0 && words[i-1] != "at" {
 				return s, fmt.Errorf("says %q: %s %q is not a duration such as 500ms or 2s", sentence, words[i-1], word)
 			}
-			*map[string]*time.Duration{"by": &s.By, "at": &s.At, "for": &s.For}[words[i-1]] = d
+			*map[string]*time.Duration{"by": &s.Delay, "at": &s.At, "for": &s.Duration}[words[i-1]] = d
 		case word:
 		default:
 			return s, wrong
@@ -161,43 +161,43 @@ func (p *Plan) UnmarshalText(text []byte) error {
 	return err
 }
 
-// Does reports whether any step is one of these actions.
-func (p Plan) Does(actions ...string) bool {
-	return slices.ContainsFunc(p, func(s Step) bool { return slices.Contains(actions, s.Do) })
+// HasAction reports whether any step is one of these actions.
+func (p Plan) HasAction(actions ...string) bool {
+	return slices.ContainsFunc(p, func(s Step) bool { return slices.Contains(actions, s.Action) })
 }
 
-// within refuses steps beyond the end of a window.
-func (p Plan) within(window time.Duration) error {
+// validateWindow refuses steps beyond the end of a window.
+func (p Plan) validateWindow(window time.Duration) error {
 	for _, s := range p {
-		if s.At >= window || s.At+s.For > window {
+		if s.At >= window || s.At+s.Duration > window {
 			return fmt.Errorf("events %q goes on beyond the window of %v", s, window)
 		}
 	}
 	return nil
 }
 
-// impossible returns the reason if such a cluster can't have the plan, else "".
-func (p Plan) impossible(s *Settings) string {
+// infeasibleReason returns the reason if such a cluster can't have the plan, else "".
+func (p Plan) infeasibleReason(s *Settings) string {
 	topology, nodes := s.Cluster.Topology, s.Cluster.Nodes
 	for _, step := range p {
 		id, _ := strconv.Atoi(step.Node) // 0 for a role
 		switch {
 		case topology == cluster.External:
 			return "events are for nodes that raftbench starts: leave out --endpoints"
-		case topology == cluster.Kubernetes && slices.Contains([]string{DoKill, DoPause, DoJoin}, step.Do):
+		case topology == cluster.Kubernetes && slices.Contains([]string{ActionKill, ActionPause, ActionJoin}, step.Action):
 			// It replaces killed pods by itself.
-			return fmt.Sprintf("topology kubernetes has only the events %s, %s and %s", DoPartition, DoSlow, DoTransfer)
-		case target.SystemOf(s.Target) != nil && !slices.Contains([]string{DoKill, DoRestart, DoPause}, step.Do):
-			return fmt.Sprintf("target %s has only the events %s, %s and %s", s.Target, DoKill, DoRestart, DoPause)
-		case step.Do == DoPause && topology != cluster.Processes:
+			return fmt.Sprintf("topology kubernetes has only the events %s, %s and %s", ActionPartition, ActionSlow, ActionTransferLeadership)
+		case target.SystemOf(s.Target) != nil && !slices.Contains([]string{ActionKill, ActionRestart, ActionPause}, step.Action):
+			return fmt.Sprintf("target %s has only the events %s, %s and %s", s.Target, ActionKill, ActionRestart, ActionPause)
+		case step.Action == ActionPause && topology != cluster.Processes:
 			return fmt.Sprintf("events pauses a process, but topology %s has the nodes in this one", topology)
-		case step.Do == DoKill && s.Target == target.Direct:
+		case step.Action == ActionKill && s.Target == target.Direct:
 			return "events kills a node, but target direct holds on to the nodes it began with"
-		case step.Do == DoRestart && s.Node.Storage != node.StorageWAL && target.SystemOf(s.Target) == nil:
+		case step.Action == ActionRestart && s.Node.Storage != node.StorageWAL && target.SystemOf(s.Target) == nil:
 			return "events restarts a node, which needs storage wal: a node of storage memory comes back without its data"
 		case id > nodes:
 			return fmt.Sprintf("events %q names node %d, but nodes is %d", step, id, nodes)
-		case nodes < 2 && (step.Node == NodeFollower || step.Do == DoTransfer):
+		case nodes < 2 && (step.Node == NodeFollower || step.Action == ActionTransferLeadership):
 			return fmt.Sprintf("events %q needs a follower, but nodes is %d", step, nodes)
 		}
 	}
@@ -209,24 +209,24 @@ func (m *Matrix) HasEvents() bool {
 	return slices.ContainsFunc(m.Variants, func(v Variant) bool { return len(v.Settings.Events) > 0 })
 }
 
-// Moment is the begin or the end of a step.
-type Moment struct {
+// Transition is the begin or the end of a step.
+type Transition struct {
 	At   time.Duration
 	Step int
 	Undo bool
 }
 
-// Moments lists the plan's moments in the order of time; at one time, undoing comes first.
-func (p Plan) Moments() []Moment {
-	var all []Moment
+// Timeline lists the plan's moments in the order of time; at one time, undoing comes first.
+func (p Plan) Timeline() []Transition {
+	var all []Transition
 	for i, s := range p {
-		if s.For > 0 {
-			all = append(all, Moment{s.At + s.For, i, true})
+		if s.Duration > 0 {
+			all = append(all, Transition{s.At + s.Duration, i, true})
 		}
 	}
 	for i, s := range p {
-		all = append(all, Moment{s.At, i, false})
+		all = append(all, Transition{s.At, i, false})
 	}
-	slices.SortStableFunc(all, func(a, b Moment) int { return int(a.At - b.At) })
+	slices.SortStableFunc(all, func(a, b Transition) int { return int(a.At - b.At) })
 	return all
 }

@@ -19,20 +19,20 @@ import (
 func TestParsePlan(t *testing.T) {
 	for text, want := range map[string]Plan{
 		"none":               nil,
-		"kill leader at 1s":  {{Do: DoKill, Node: NodeLeader, At: time.Second}},
-		"  join   at 500ms ": {{Do: DoJoin, At: 500 * time.Millisecond}},
+		"kill leader at 1s":  {{Action: ActionKill, Node: NodeLeader, At: time.Second}},
+		"  join   at 500ms ": {{Action: ActionJoin, At: 500 * time.Millisecond}},
 		"partition 1 at 0s for 1s; slow 2 by 1ms at 1s for 1s": { // one ends as the other begins
-			{Do: DoPartition, Node: "1", For: time.Second},
-			{Do: DoSlow, Node: "2", By: time.Millisecond, At: time.Second, For: time.Second},
+			{Action: ActionPartition, Node: "1", Duration: time.Second},
+			{Action: ActionSlow, Node: "2", Delay: time.Millisecond, At: time.Second, Duration: time.Second},
 		},
 		"pause 2 at 0s for 1s; transfer-leadership at 1ms": {
-			{Do: DoPause, Node: "2", For: time.Second},
-			{Do: DoTransfer, At: time.Millisecond},
+			{Action: ActionPause, Node: "2", Duration: time.Second},
+			{Action: ActionTransferLeadership, At: time.Millisecond},
 		},
 		"restart killed at 2s;slow follower by 50ms at 1s for 3s;kill follower at 1s": {
-			{Do: DoSlow, Node: NodeFollower, By: 50 * time.Millisecond, At: time.Second, For: 3 * time.Second},
-			{Do: DoKill, Node: NodeFollower, At: time.Second},
-			{Do: DoRestart, At: 2 * time.Second},
+			{Action: ActionSlow, Node: NodeFollower, Delay: 50 * time.Millisecond, At: time.Second, Duration: 3 * time.Second},
+			{Action: ActionKill, Node: NodeFollower, At: time.Second},
+			{Action: ActionRestart, At: 2 * time.Second},
 		},
 	} {
 		got, err := ParsePlan(text)
@@ -148,7 +148,7 @@ func TestPlanProperties(t *testing.T) {
 		require.NoError(t, err, "%s was read as %s", plan, again)
 		require.True(t, cmp.Equal(read, again), "%s was read as %s, %v", plan, again, err)
 		begun, undone, last := map[int]bool{}, map[int]bool{}, time.Duration(0)
-		for _, m := range read.Moments() {
+		for _, m := range read.Timeline() {
 			if m.At < last || m.Undo && !begun[m.Step] || m.Undo && undone[m.Step] {
 				t.Fatalf("%s: %+v comes at the wrong time", read, m)
 			}
@@ -160,7 +160,7 @@ func TestPlanProperties(t *testing.T) {
 			}
 		}
 		for i, s := range read {
-			if !begun[i] || undone[i] != (s.For > 0) {
+			if !begun[i] || undone[i] != (s.Duration > 0) {
 				t.Fatalf("%s: step %d begun %v, undone %v", read, i, begun[i], undone[i])
 			}
 		}

@@ -52,7 +52,7 @@ func TestBaselineOfVary(t *testing.T) {
 			"{codec zero-copy} {peer-transport stream} {lanes split}]",
 	} {
 		words := strings.Fields(args)
-		e, err := LoadExperiment(words[0])
+		e, err := Load(words[0])
 		require.NoError(t, err)
 		for _, w := range words[1:] {
 			key, values, _ := strings.Cut(w, "=")

@@ -177,28 +177,28 @@ func (s *Settings) calls(ways ...string) bool {
 func (s Settings) effective() Settings {
 	s.Node = s.Node.Effective()
 	if system := target.SystemOf(s.Target); system != nil && system.Consistency != nil {
-		s.Client.Read = system.Consistency(s.System())
+		s.Client.Read = system.Consistency(s.SystemSettings())
 	}
 	least := 1
 	switch {
 	case s.Target == target.Echo && s.Client.Conns == 0:
 		least = target.CeilingConns(s.Load.Clients)
-	case s.reads("conns") && !s.calls(target.Gathered):
+	case s.uses("conns") && !s.calls(target.Gathered):
 		least = target.LeastConns(s.Load.Clients)
 	}
 	s.Client.Conns = min(max(s.Client.Conns, least), max(s.Load.Clients, 1))
 	return s
 }
 
-// reads reports whether a setting has an effect beside these, before unset ones are derived. Without
+// uses reports whether a setting has an effect beside these, before unset ones are derived. Without
 // effect it neither names nor tells apart variants.
-func (s *Settings) reads(key string) bool { return s.lacks(key) == "" }
+func (s *Settings) uses(key string) bool { return s.unmetRequirement(key) == "" }
 
-// lacks returns a setting's missing condition, such as storage wal; empty if it has an effect.
-func (s *Settings) lacks(key string) string {
+// unmetRequirement returns a setting's missing condition, such as storage wal; empty if it has an effect.
+func (s *Settings) unmetRequirement(key string) string {
 	owners := s.owners(key)
 	if slices.Contains(owners, s.Target) {
-		own, _ := setting.Named(s.System(), key)
+		own, _ := setting.Named(s.SystemSettings(), key)
 		if own.Source != "" && s.Cluster.Topology == cluster.External {
 			return ownServers
 		}
@@ -215,7 +215,7 @@ func (s *Settings) lacks(key string) string {
 		return "target " + strings.Join(owners, " or ")
 	}
 	met, what := !ofNode || s.startsNodes(), ownNodes
-	for _, n := range s.needs() {
+	for _, n := range s.requirements() {
 		if slices.Contains(strings.Fields(n.settings), key) {
 			met, what = n.met, n.what
 		}
@@ -232,9 +232,9 @@ func (s *Settings) lacks(key string) string {
 	return what
 }
 
-// overhead has the bytes around a value in a message between nodes, at most: index and term of Raft's entry, header, tags
+// entryOverhead has the bytes around a value in a message between nodes, at most: index and term of Raft's entry, header, tags
 // and key of kv's.
-const overhead = 116
+const entryOverhead = 116
 
 const (
 	ofRaftkv   = "target raftkv"
@@ -243,23 +243,23 @@ const (
 )
 
 // StartsServer reports whether a variant starts a raftkv of its own.
-func (s *Settings) StartsServer() bool { return s.reads(results.ServerBinKey) }
+func (s *Settings) StartsServer() bool { return s.uses(results.ServerBinKey) }
 
 // startsNodes reports whether the bench starts nodes of raftkv.
 func (s *Settings) startsNodes() bool {
 	return s.Cluster.Topology != cluster.External && (s.Target == target.Raftkv || s.Target == target.Direct)
 }
 
-// need says whether the settings, by name, have an effect, and what they need for it.
-type need struct {
+// requirement says whether the settings, by name, have an effect, and what they need for it.
+type requirement struct {
 	settings string
 	met      bool
 	what     string
 }
 
-// needs returns the conditions of settings beyond those in their tags. Every raftkv reads the other
+// requirements returns the conditions of settings beyond those in their tags. Every raftkv reads the other
 // settings of nodes, and every variant reads the rest.
-func (s *Settings) needs() []need {
+func (s *Settings) requirements() []requirement {
 	n := &s.Node
 	var (
 		echo   = s.Target == target.Echo
@@ -267,7 +267,7 @@ func (s *Settings) needs() []need {
 
 		begun = s.Cluster.Topology != cluster.External // by the bench
 		nodes = s.startsNodes()
-		peers = begun && !echo && (s.Cluster.Nodes > 1 || nodes && s.Events.Does(DoJoin))
+		peers = begun && !echo && (s.Cluster.Nodes > 1 || nodes && s.Events.HasAction(ActionJoin))
 		// An entry of many commands is as large as a message may be, whoever gets it.
 		packed = begun && !echo && n.Packing == node.PackingPacked
 		frames = nodes && peers
@@ -275,9 +275,9 @@ func (s *Settings) needs() []need {
 		// Chunking raft derives append-size from chunk-size. Snapshots travel in chunks too.
 		chunked = n.Chunking == transport.ChunkingFragment || n.Chunking == transport.ChunkingRaft && n.AppendSize == 0
 		// A node that never stops finds all entries in the log.
-		behind = nodes && peers && s.Events.Does(DoJoin, DoRestart, DoPause, DoPartition, DoSlow)
+		behind = nodes && peers && s.Events.HasAction(ActionJoin, ActionRestart, ActionPause, ActionPartition, ActionSlow)
 	)
-	return []need{
+	return []requirement{
 		{"nodes", begun && !echo, "a cluster that raftbench starts"},
 		{"conns", !direct, "gRPC calls from clients"},
 		{"events", !echo, "a target that stores data"},
@@ -305,9 +305,9 @@ func (s *Settings) InProcess() bool {
 	return s.Cluster.Topology == cluster.InProcess
 }
 
-// impossible returns the reason if a cluster with these settings can't exist or can't do the work, else
+// infeasibleReason returns the reason if a cluster with these settings can't exist or can't do the work, else
 // "".
-func (s *Settings) impossible() string {
+func (s *Settings) infeasibleReason() string {
 	n, topology, system := &s.Node, s.Cluster.Topology, target.SystemOf(s.Target)
 	switch {
 	case s.Target == target.Direct && !s.InProcess():
@@ -321,7 +321,7 @@ func (s *Settings) impossible() string {
 	case s.Target == target.Echo && s.Client.Calls != target.Prepared && s.Client.Calls != target.Unary:
 		return fmt.Sprintf("target echo has calls unary-raw and unary, not %s", s.Client.Calls)
 	}
-	if reason := s.Events.impossible(s); reason != "" && s.Target != target.Echo {
+	if reason := s.Events.infeasibleReason(s); reason != "" && s.Target != target.Echo {
 		return reason
 	}
 	if s.startsNodes() {
@@ -333,9 +333,9 @@ func (s *Settings) impossible() string {
 		if err := c.Validate(); err != nil {
 			return err.Error()
 		}
-		entry := uint64(s.ValueSize) + overhead
+		entry := uint64(s.ValueSize) + entryOverhead
 		limit := transport.MaxEntrySize(n.Chunking, transport.MaxFrameSize(n.Compression, int(n.MaxMessageSize)))
-		if s.reads("chunking") && s.Op != "get" && entry > limit {
+		if s.uses("chunking") && s.Op != "get" && entry > limit {
 			return fmt.Sprintf("value-size %s makes an entry larger than chunking %s can carry under max-message-size %s",
 				s.ValueSize, n.Chunking, n.MaxMessageSize)
 		}
@@ -343,5 +343,5 @@ func (s *Settings) impossible() string {
 	return ""
 }
 
-// Plain formats a number without an exponent.
-func Plain(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }
+// FormatNumber formats a number without an exponent.
+func FormatNumber(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }

@@ -28,7 +28,7 @@ func TestReads(t *testing.T) {
 		assert.Equal(t, c.want, got, "%s (%s) reads\n%s, want\n%s", c.name, c.fields, got, c.want)
 	}
 	s := DefaultSettings()
-	for _, n := range s.needs() {
+	for _, n := range s.requirements() {
 		for key := range strings.FieldsSeq(n.settings) {
 			_, ok := s.setting(key)
 			assert.True(t, ok, "there is no setting %s", key)
@@ -40,7 +40,7 @@ func TestReads(t *testing.T) {
 func readOf(t *testing.T, fields, of string) string {
 	t.Helper()
 	s := settingsOf(t, fields)
-	return strings.Join(slices.DeleteFunc(strings.Fields(of), func(key string) bool { return !s.reads(key) }), " ")
+	return strings.Join(slices.DeleteFunc(strings.Fields(of), func(key string) bool { return !s.uses(key) }), " ")
 }
 
 func settingsOf(t *testing.T, fields string) *Settings {

@@ -13,8 +13,8 @@ import (
 
 var goodSystem = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
 
-// AddSystem adds a system to the targets of all experiments. Call it before any other function.
-func AddSystem(system target.System) error {
+// RegisterSystem adds a system to the targets of all experiments. Call it before any other function.
+func RegisterSystem(system target.System) error {
 	s := DefaultSettings()
 	switch {
 	case !goodSystem.MatchString(system.Name):
@@ -64,5 +64,5 @@ func (s *Settings) owners(key string) (names []string) {
 	return names
 }
 
-// System returns the target's own settings; nil without any.
-func (s *Settings) System() any { return s.systems[s.Target] }
+// SystemSettings returns the target's own settings; nil without any.
+func (s *Settings) SystemSettings() any { return s.systems[s.Target] }

@@ -26,8 +26,8 @@ func addSystems(t *testing.T) {
 	connect := func(context.Context, target.Connection) (target.Client, error) { return nil, nil }
 	start := func(context.Context, target.Cluster) (*target.Servers, error) { return nil, nil }
 	t.Cleanup(func() { target.Systems = nil })
-	require.NoError(t, AddSystem(target.System{Name: "mystore", Usage: "a map", Start: start, Connect: connect, Settings: &ownSettings{Shards: 4}}))
-	require.NoError(t, AddSystem(target.System{Name: "remote", Connect: connect}))
+	require.NoError(t, RegisterSystem(target.System{Name: "mystore", Usage: "a map", Start: start, Connect: connect, Settings: &ownSettings{Shards: 4}}))
+	require.NoError(t, RegisterSystem(target.System{Name: "remote", Connect: connect}))
 }
 
 // Experiments know the settings of a system, and say which of raftlab's it does not have.
@@ -73,7 +73,7 @@ func TestSystems(t *testing.T) {
 // The failover of a system doesn't tell of raftkv's settings, which its operator does not know.
 func TestSystemFails(t *testing.T) {
 	addSystems(t)
-	e, err := LoadExperiment("failover")
+	e, err := Load("failover")
 	require.NoError(t, err)
 	require.NoError(t, e.Set("target", "mystore"))
 	m, err := Expand(e)
@@ -86,7 +86,7 @@ func TestSystemFails(t *testing.T) {
 // defaults, and raftkv's settings are left out.
 func TestSystemIsRanked(t *testing.T) {
 	addSystems(t)
-	e, err := LoadExperiment("settings")
+	e, err := Load("settings")
 	require.NoError(t, err)
 	require.NoError(t, e.Set("target", "mystore"))
 	require.NoError(t, e.SetVary("shards", []string{"8", "2", "1"}))
@@ -95,7 +95,7 @@ func TestSystemIsRanked(t *testing.T) {
 	require.NoError(t, err)
 	var got []string
 	for _, v := range m.Variants {
-		got = append(got, fmt.Sprint(v.Role, v.Settings.System(), " against ", v.Against))
+		got = append(got, fmt.Sprint(v.Role, v.Settings.SystemSettings(), " against ", v.BaselineID))
 	}
 	assert.Equal(t, []string{
 		"measured&{8 red} against ", "measured&{2 red} against v01", "measured&{1 red} against v01",
@@ -117,8 +117,8 @@ func TestSystemRanksItself(t *testing.T) {
 	} {
 		addSystems(t)
 		own := target.System{Name: "own", Start: target.Systems[0].Start, Connect: target.Systems[0].Connect, Settings: &ranked{Threads: 4, Sync: "none"}}
-		require.NoError(t, AddSystem(own))
-		e, err := LoadExperiment("settings")
+		require.NoError(t, RegisterSystem(own))
+		e, err := Load("settings")
 		require.NoError(t, err)
 		require.NoError(t, e.Set("target", "own"))
 		if c.vary != "" {
@@ -138,7 +138,7 @@ func TestSystemSettings(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, m.Variants, 2)
 	for i, want := range []int{8, 16} {
-		assert.Equal(t, &ownSettings{Shards: want}, m.Variants[i].Settings.System())
+		assert.Equal(t, &ownSettings{Shards: want}, m.Variants[i].Settings.SystemSettings())
 		assert.NotContains(t, m.Variants[i].Config, "batching")
 		assert.Contains(t, m.Variants[i].Config, "nodes")
 	}
@@ -153,7 +153,7 @@ func TestSystemWithoutItsProgram(t *testing.T) {
 		Bin cluster.Program `setting:"mystore-bin" usage:"the server"`
 	}
 	addSystems(t)
-	require.NoError(t, AddSystem(target.System{Name: "own", Connect: target.Systems[0].Connect, Settings: &settings{}}))
+	require.NoError(t, RegisterSystem(target.System{Name: "own", Connect: target.Systems[0].Connect, Settings: &settings{}}))
 	e := parse(t, "name: x\n")
 	require.NoError(t, e.Set("target", "own"))
 	require.NoError(t, e.SetVary("mystore-bin", []string{"/bin/sh"}))
@@ -169,13 +169,13 @@ func TestSystemsShareNames(t *testing.T) {
 		GOMAXPROCS int `setting:"gomaxprocs" try:"3" usage:"of the servers"`
 	}
 	other := target.System{Name: "other", Start: target.Systems[0].Start, Connect: target.Systems[0].Connect, Settings: &runtime{Shards: 2}}
-	require.NoError(t, AddSystem(other))
+	require.NoError(t, RegisterSystem(other))
 	for system, want := range map[string]string{"mystore": "&{5 }", "other": "&{5 7}"} {
 		e := parse(t, "name: x\nfixed: {shards: 5, gomaxprocs: 7}\n")
 		require.NoError(t, e.Set("target", system))
 		m, err := Expand(e)
 		require.NoError(t, err)
-		assert.Equal(t, want, fmt.Sprint(m.Variants[0].Settings.System()))
+		assert.Equal(t, want, fmt.Sprint(m.Variants[0].Settings.SystemSettings()))
 	}
 	assert.Equal(t, &runtime{Shards: 2}, other.Settings)
 }
@@ -194,6 +194,6 @@ func TestAddSystemRefuses(t *testing.T) {
 		{target.System{Name: "other", Connect: connect, Settings: &load.Config{}}, "target other: there is a setting clients already"},
 		{target.System{Name: "other", Connect: connect, Settings: &ownSettings{}}, "target other: Settings: shards 0 must be at least 1"},
 	} {
-		assert.EqualError(t, AddSystem(c.system), c.want)
+		assert.EqualError(t, RegisterSystem(c.system), c.want)
 	}
 }

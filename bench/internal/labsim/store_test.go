@@ -82,7 +82,7 @@ type simulation struct {
 var current *simulation // of target sim
 
 func init() {
-	err := experiment.AddSystem(target.System{
+	err := experiment.RegisterSystem(target.System{
 		Name: "sim", Usage: "a simulated store", Settings: &storeSettings{"old", "off", 1},
 		Start: func(_ context.Context, c target.Cluster) (*target.Servers, error) { return current.start(c) },
 		Connect: func(_ context.Context, c target.Connection) (target.Client, error) {

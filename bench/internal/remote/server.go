@@ -145,6 +145,6 @@ func Environment(build process.Build) results.Environment {
 		e.Governor = strings.TrimSpace(string(text))
 	}
 	e.CPU = cmp.Or(cpuModel(), e.CPU)
-	e.MemoryB, _ = memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)() // 0 is unknown
+	e.MemoryBytes, _ = memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)() // 0 is unknown
 	return e
 }

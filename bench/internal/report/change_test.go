@@ -17,11 +17,11 @@ import (
 // recordQuick writes a run of quickLike and reads it back.
 func recordQuick(t *testing.T, dir string, change func(*results.Run)) *Data {
 	t.Helper()
-	folder, err := results.CreateFolder(dir)
+	folder, err := results.CreateRunDir(dir)
 	require.NoError(t, err)
 	run := quickLike().Run
 	change(run)
-	require.NoError(t, folder.Write(run))
+	require.NoError(t, folder.WriteRun(run))
 	d, err := Load(dir)
 	require.NoError(t, err)
 	return d
@@ -36,7 +36,7 @@ func TestSinceLast(t *testing.T) {
 	}{
 		"slower": {func(r *results.Run) {
 			for i := range r.Trials {
-				if slices.ContainsFunc(r.Measured(), func(v *results.Variant) bool { return v.ID == r.Trials[i].Variant }) {
+				if slices.ContainsFunc(r.MeasuredVariants(), func(v *results.Variant) bool { return v.ID == r.Trials[i].Variant }) {
 					r.Trials[i].OpsPerS *= 1.25
 				}
 			}
@@ -51,7 +51,7 @@ func TestSinceLast(t *testing.T) {
 				trial.OpsPerS *= 2
 			}
 		}, "That is the average; one variant measured 50 % less."},
-		"busy": {func(r *results.Run) { r.OthersCPU = 0.5 }, ""},
+		"busy": {func(r *results.Run) { r.BackgroundCPU = 0.5 }, ""},
 		"other settings": {func(r *results.Run) {
 			for i := range r.Variants {
 				r.Variants[i].Config["value-size"] = "64KiB"

@@ -105,8 +105,8 @@ type point struct {
 // size. It is nil in runs that compare settings: their table has dots.
 func (d *Data) chart() *panel {
 	p := d.loadChart()
-	if d.Run.Objective != nil {
-		p = d.objectiveChart(d.Run.Objective)
+	if d.Run.SLO != nil {
+		p = d.objectiveChart(d.Run.SLO)
 	}
 	if p == nil || len(p.Marks) < fewestPoints || len(p.Names) > colours {
 		return nil
@@ -140,7 +140,7 @@ func (d *Data) loadChart() *panel {
 	x := axis{&scale.Log{Min: slices.Min(loads), Max: slices.Max(loads), Base: 2}, chartLeft, chartRight}
 	p := draw(x, all, c.format)
 	p.XLabel, p.YLabel = load, c.Title
-	for _, value := range valuesOf(d.Run.Measured(), load) {
+	for _, value := range valuesOf(d.Run.MeasuredVariants(), load) {
 		p.XTicks = append(p.XTicks, tick{px(x.at(analysis.Number(value))), value})
 	}
 	return p
@@ -148,11 +148,11 @@ func (d *Data) loadChart() *panel {
 
 // objectiveChart has a mark for each trial of a search, hollow where the objective was missed, and a line at its
 // limit.
-func (d *Data) objectiveChart(o *results.Objective) *panel {
+func (d *Data) objectiveChart(o *results.SLO) *panel {
 	most := 0.0
 	var all []series
 	for _, t := range d.Run.TrialsOf("", results.TrialSearch) {
-		if ns := o.Figure(t.Response); t.Met != nil && ns > 0 {
+		if ns := o.Latency(t.Response); t.Met != nil && ns > 0 {
 			title := fmt.Sprintf("%s ops/s: %s", count(t.Rate), columnOf(o.Metric).format(ns))
 			mark := point{x: t.Rate, y: stats.Estimate{Center: ns}, title: title, hollow: !*t.Met}
 			all, most = addPoint(all, d.name(d.variant(t.Variant)), mark), max(most, t.Rate)
@@ -184,7 +184,7 @@ func draw(x axis, all []series, format func(float64) string) *panel {
 	for _, s := range all {
 		slices.SortStableFunc(s.points, func(a, b point) int { return cmp.Compare(a.x, b.x) })
 		for _, pt := range s.points {
-			if pt.y.Center >= float64(results.FailedNs) {
+			if pt.y.Center >= float64(results.FailedLatencyNs) {
 				p.Note = "Failed operations are at the top. "
 				continue
 			}
@@ -237,7 +237,7 @@ func draw(x axis, all []series, format func(float64) string) *panel {
 func (d *Data) timeline(variant string) []*panel {
 	var rates, times []series
 	var events []shape
-	x := newAxis(0, d.Run.Experiment.MeasureS, chartLeft, chartRight)
+	x := newAxis(0, d.Run.Experiment.DurationS, chartLeft, chartRight)
 	for _, t := range d.Run.TrialsOf(variant, results.TrialMeasured) {
 		window := analysis.Window(t)
 		if len(window) < fewestPoints {
@@ -258,7 +258,7 @@ func (d *Data) timeline(variant string) []*panel {
 		}
 		rates, times = append(rates, ops), append(times, p50, p99)
 		for _, e := range t.Events {
-			title := fmt.Sprintf("repetition %d: %s at %.2f s", t.Block, e.What, e.OffsetS)
+			title := fmt.Sprintf("repetition %d: %s at %.2f s", t.Repetition, e.Description, e.OffsetS)
 			events = append(events, shape{"rule", fmt.Sprintf("M%s %vV%v", px(x.at(e.OffsetS)), chartTop, chartBottom), title})
 		}
 	}

@@ -61,7 +61,7 @@ func between(t *testing.T, ticks []tick, value float64) float64 {
 // Runs over a load have a chart, with each mark where its axis has the figure.
 func TestChart(t *testing.T) {
 	d := quickLike()
-	d.Run.Experiment.AnswerBy = []string{"topology", "target", "calls", "op"}
+	d.Run.Experiment.GroupBy = []string{"topology", "target", "calls", "op"}
 	d.Summary = analysis.Summarize(d.Run)
 	p := d.chart()
 	if p == nil || p.XLabel != "clients" || len(p.Names) != 6 || len(p.Marks) != 18 {
@@ -163,7 +163,7 @@ func TestUnits(t *testing.T) {
 		count(0): "0", count(812): "812", count(12345): "12.3k", count(999.6): "1k", count(999600): "1M", count(1.4e6): "1.4M", count(3.14159): "3.14", count(100): "100",
 		latency(812e3): "812 µs", latency(950): "950 ns", latency(1.25e6): "1.25 ms", latency(999.9e3): "1 ms", latency(2.5e9): "2.5 s", latency(0): "0 ns",
 		percent(0.634): "63 %", percent(0.004): "0.4 %", percent(1): "100 %", percent(0.95): "95 %",
-		memory(3 << 20): "3 MiB", seconds(0.4): "0.4 s", seconds(131): "2 min 11 s", seconds(120): "2 min", columnOf(results.MetricBytes).format(45.2e6): "45.2",
+		memory(3 << 20): "3 MiB", seconds(0.4): "0.4 s", seconds(131): "2 min 11 s", seconds(120): "2 min", columnOf(results.MetricBytesPerSecond).format(45.2e6): "45.2",
 		analysis.SettingValue("link-bandwidth", "0"): "unlimited", analysis.SettingValue("rate", "0"): "closed loop", analysis.SettingValue("clients", "0"): "0",
 	} {
 		assert.Equal(t, want, got)
@@ -173,20 +173,20 @@ func TestUnits(t *testing.T) {
 // A search over six variants, as many as quick has, shows the rates, the latencies measured there
 // and a chart with the limit.
 func TestObjectiveOfSixVariants(t *testing.T) {
-	m := newMaker(5, results.ExperimentInfo{Name: "search", Question: "Which rate?", Axes: []string{"clients"}, Metric: "p99-latency-ns", Blocks: 3, MeasureS: 1})
-	m.run.Objective = &results.Objective{Metric: "p99-latency-ns", LimitNs: 10e6}
+	m := newMaker(5, results.ExperimentInfo{Name: "search", Question: "Which rate?", Axes: []string{"clients"}, Metric: "p99-latency-ns", Repetitions: 3, DurationS: 1})
+	m.run.SLO = &results.SLO{Metric: "p99-latency-ns", LimitNs: 10e6}
 	for i := range 6 {
 		v := m.variant(results.RoleMeasured, 1000, 1e6, fmt.Sprintf("clients=%d", i+1))
-		m.run.Objective.Rates = append(m.run.Objective.Rates, results.RateFound{
-			Variant: v.ID, Outcome: results.RateIsFound, Rate: stats.Estimate{Center: 2500, Lo: 2400, Hi: 2600, N: 3}, ClosedLoop: 4e3,
+		m.run.SLO.Rates = append(m.run.SLO.Rates, results.SearchResult{
+			Variant: v.ID, Outcome: results.SearchFound, Rate: stats.Estimate{Center: 2500, Lo: 2400, Hi: 2600, N: 3}, ClosedLoopOpsPerS: 4e3,
 		})
 	}
 	m.trials()
 	m.run.Trials = m.run.Trials[:18] // three of each
 	for i := range m.run.Trials {
 		trial := &m.run.Trials[i]
-		trial.Kind, trial.Rate, trial.Met = results.TrialSearch, 1e3*float64(trial.Block), new(trial.Block < 3)
-		trial.Response["all"] = results.Latency{Count: 1000, P99Ns: int64(trial.Block) * 4e6}
+		trial.Kind, trial.Rate, trial.Met = results.TrialSearch, 1e3*float64(trial.Repetition), new(trial.Repetition < 3)
+		trial.Response["all"] = results.Latency{Count: 1000, P99Ns: int64(trial.Repetition) * 4e6}
 	}
 	d := m.data()
 	if p := d.chart(); p == nil || len(p.Marks) != 18 || len(p.Names) != 6 || !slices.ContainsFunc(p.Lines, func(s shape) bool { return s.Class == "ln rule" }) {

@@ -20,7 +20,9 @@ type column struct {
 func (c *column) format(x float64) string { return analysis.Show(&c.Metric, x) }
 
 // failed reports whether a value is a percentile that falls on a failed operation.
-func (c *column) failed(x float64) bool { return c.Quantile > 0 && x >= float64(results.FailedNs) }
+func (c *column) failed(x float64) bool {
+	return c.Quantile > 0 && x >= float64(results.FailedLatencyNs)
+}
 
 // Groups of figures in the details of a variant.
 const (
@@ -33,10 +35,10 @@ const (
 
 // groups has the figures that are in the details, unless they decide. The table has the others.
 var groups = map[string]string{
-	results.MetricBytes: moreFigures, "p90-latency-ns": moreFigures, "p99.9-latency-ns": moreFigures, "max-latency-ns": moreFigures,
-	results.FailedOps: moreFigures, results.MetricMemory: otherCosts, results.CPUNanosPerOp: otherCosts, "wire-B/op": otherCosts,
+	results.MetricBytesPerSecond: moreFigures, "p90-latency-ns": moreFigures, "p99.9-latency-ns": moreFigures, "max-latency-ns": moreFigures,
+	results.MetricFailedOps: moreFigures, results.MetricMemoryRatio: otherCosts, results.MetricCPUPerOp: otherCosts, "wire-B/op": otherCosts,
 	"fsyncs/op": otherCosts, "RSS": otherCosts, "B/op": otherCosts, "allocs/op": otherCosts,
-	results.FastPathShare: moreFigures,
+	results.MetricFastPathFraction: moreFigures,
 }
 
 // verdict is the key of the column "vs baseline", which has no figure of its own.
@@ -47,7 +49,7 @@ var columns = makeColumns()
 func makeColumns() []column {
 	var all []column
 	for _, m := range results.Metrics {
-		short := slices.Contains([]string{"p50-latency-ns", results.LeaderCPU, results.OfEcho}, m.Key)
+		short := slices.Contains([]string{"p50-latency-ns", results.MetricLeaderCPU, results.MetricEchoFraction}, m.Key)
 		c := column{Metric: m, group: groups[m.Key], interval: !short}
 		if m.Operation() != results.AllOperations {
 			c.group = byOperation
@@ -68,7 +70,7 @@ func columnOf(metric string) *column {
 // columns returns the known columns of a run: first its deciding figure and the comparison by it.
 func (d *Data) columns() []column {
 	metric := "ops/s"
-	if len(d.Summary.Answers) > 0 && d.Run.Objective == nil {
+	if len(d.Summary.Answers) > 0 && d.Run.SLO == nil {
 		metric = d.Summary.Answers[0].Metric
 	}
 	known, all := []column{*columnOf(metric)}, slices.Clone(columns)
@@ -82,9 +84,9 @@ func (d *Data) columns() []column {
 		if c.Key == metric || !slices.ContainsFunc(d.Summary.Variants, has) {
 			continue
 		}
-		if metric == results.MetricOutage && c.Key != verdict { // its rate is fixed
+		if metric == results.MetricDowntime && c.Key != verdict { // its rate is fixed
 			c.group = cmp.Or(c.group, moreFigures)
-			if c.Key == results.FailedOps || c.Key == results.Leaderless {
+			if c.Key == results.MetricFailedOps || c.Key == results.MetricLeaderless {
 				c.group = ""
 			}
 		}
@@ -122,11 +124,11 @@ func (d *Data) cell(c *column, v *analysis.VariantSummary) cell {
 			return cell{}
 		}
 		text := string(v.Verdict)
-		if v.Ratio.Proven() {
+		if v.Ratio.Significant() {
 			text = analysis.Ratio(v.Ratio)
 		}
 		return cell{Text: text, Range: analysis.RatioRange(v.Ratio), Class: string(v.Verdict)}
-	case results.FailedOps:
+	case results.MetricFailedOps:
 		if out.Text = count(float64(v.Errors)); v.Errors > 0 {
 			out.Class = "bad"
 		}

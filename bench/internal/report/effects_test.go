@@ -18,8 +18,8 @@ import (
 // ranked is a run of eight blocks in which settings were changed one at a time.
 func ranked() *Data {
 	run := &results.Run{Schema: results.Schema, Complete: true, Experiment: results.ExperimentInfo{
-		Name: "settings", Question: "Which settings matter?", Axes: []string{"batching", "grpc-window", "codec"}, Each: true, SideBySide: true,
-		Metric: "ops/s", Margin: 0.05, Blocks: 8,
+		Name: "settings", Question: "Which settings matter?", Axes: []string{"batching", "grpc-window", "codec"}, OneAtATime: true, Interleaved: true,
+		Metric: "ops/s", Margin: 0.05, Repetitions: 8,
 	}}
 	for i, v := range []struct {
 		params map[string]string
@@ -29,13 +29,13 @@ func ranked() *Data {
 	} {
 		variant := results.Variant{ID: fmt.Sprintf("v%02d", i+1), Role: results.RoleMeasured, Params: v.params, Baseline: i == 0, Config: map[string]string{"value-size": "256", "clients": "64", "batching": "greedy"}}
 		if i > 0 {
-			variant.Against = "v01"
+			variant.BaselineID = "v01"
 		}
 		run.Variants = append(run.Variants, variant)
 		for block := range 8 {
 			ops := v.ops * (1 + 0.01*math.Sin(float64(7*i+block)))
 			run.Trials = append(run.Trials, results.Trial{
-				Variant: variant.ID, Block: block + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: uint64(ops), OpsPerS: ops, WindowS: 1,
+				Variant: variant.ID, Repetition: block + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: uint64(ops), OpsPerS: ops, WindowS: 1,
 			})
 		}
 	}

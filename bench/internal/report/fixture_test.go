@@ -31,7 +31,7 @@ func newMaker(seed uint64, info results.ExperimentInfo) *maker {
 			Environment: results.Environment{
 				Commit: "2f6c1a9be0d14b7f9f00aa3c5ddee0a1b2c3d4e5", Dirty: "false", ServerBin: "bin/raftkv", ServerInfo: "2f6c1a9be0d1",
 				Go: "go1.26.8", OS: "linux", Arch: "amd64", CPU: "Example CPU @ 2.80GHz", Cores: 2, GOMAXPROCS: 2,
-				MemoryB: 8 << 30, Kernel: "6.1.0", Governor: "unavailable",
+				MemoryBytes: 8 << 30, Kernel: "6.1.0", Governor: "unavailable",
 			},
 		},
 	}
@@ -54,11 +54,11 @@ func (m *maker) variant(role string, rate, p50ns float64, params ...string) *res
 
 // trials measures every variant once a block, then once more for its profiles.
 func (m *maker) trials() {
-	for b := range m.run.Experiment.Blocks + 1 {
+	for b := range m.run.Experiment.Repetitions + 1 {
 		for _, v := range m.run.Variants {
 			t := m.trial(v, b+1)
-			if b == m.run.Experiment.Blocks {
-				t.Kind, t.Block, t.Series = results.TrialProfile, 0, nil
+			if b == m.run.Experiment.Repetitions {
+				t.Kind, t.Repetition, t.Series = results.TrialProfile, 0, nil
 				for _, name := range sortedKeys(t.Processes) {
 					t.Profiles = append(t.Profiles, "pprof/"+v.ID+"/"+name+"/cpu.pb.gz")
 				}
@@ -71,14 +71,14 @@ func (m *maker) trials() {
 
 func (m *maker) trial(v results.Variant, block int) results.Trial {
 	scatter := func(x, by float64) float64 { return x * math.Exp(m.r.NormFloat64()*by) }
-	rate, window, p50 := scatter(m.rate[v.ID], 0.03), m.run.Experiment.MeasureS, m.p50[v.ID]
+	rate, window, p50 := scatter(m.rate[v.ID], 0.03), m.run.Experiment.DurationS, m.p50[v.ID]
 	size := analysis.Number(v.Config["value-size"])
 	l := results.Latency{
 		Count: uint64(rate * window), P50Ns: int64(scatter(p50, 0.01)), P90Ns: int64(scatter(1.6*p50, 0.02)),
 		P99Ns: int64(scatter(3.5*p50, 0.1)), P999Ns: int64(scatter(8*p50, 0.1)), MaxNs: int64(scatter(14*p50, 0.1)),
 	}
 	t := results.Trial{
-		Variant: v.ID, Block: block, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, WindowS: window,
+		Variant: v.ID, Repetition: block, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, WindowS: window,
 		Operations: l.Count, OpsPerS: rate, BytesPerS: rate * size, Response: map[string]results.Latency{"all": l}, Processes: map[string]results.Process{},
 	}
 	const points = 10
@@ -88,7 +88,7 @@ func (m *maker) trial(v results.Variant, block int) results.Trial {
 		})
 	}
 	names := []string{"generator", "node1", "node2", "node3"}
-	if v.Role == results.RoleCeiling {
+	if v.Role == results.RoleEcho {
 		names = []string{"generator", v.Params["target"]}
 	} else {
 		t.Stages = &results.Stages{Leader: 1}
@@ -106,12 +106,12 @@ func quickLike() *Data {
 	m := newMaker(1, results.ExperimentInfo{
 		Name: "quick", Question: "How many operations a second does a three-node cluster commit, by topology and concurrency, and what share of the bare gRPC ceiling is that?",
 		Axes: []string{"topology", "target", "calls", "op", "clients"}, Metric: "ops/s",
-		Blocks: 4, MeasureS: 0.4, Source: "name: quick\nfixed: {nodes: 3, value-size: 256, keys: 1000}\n",
+		Repetitions: 4, DurationS: 0.4, Source: "name: quick\nfixed: {nodes: 3, value-size: 256, keys: 1000}\n",
 	})
 	clients := []struct{ n, direct, grpc float64 }{{1, 61000, 1900}, {16, 420000, 14500}, {256, 730000, 21800}}
 	ceilings, baselines := map[float64][]string{}, map[string]string{}
 	for _, c := range clients {
-		wire := m.variant(results.RoleCeiling, c.grpc*1.6, c.n/c.grpc*6e8, "target=echo", "calls=unary", fmt.Sprint("clients=", c.n)).ID
+		wire := m.variant(results.RoleEcho, c.grpc*1.6, c.n/c.grpc*6e8, "target=echo", "calls=unary", fmt.Sprint("clients=", c.n)).ID
 		ceilings[c.n] = []string{wire}
 	}
 	for i, topology := range []string{"in-process", "in-process-grpc", "processes"} {
@@ -126,19 +126,19 @@ func quickLike() *Data {
 				}
 				v := m.variant(results.RoleMeasured, rate, c.n/rate*1e9, "topology="+topology, by, "op="+op, fmt.Sprint("clients=", c.n))
 				if v.Baseline = i == 0; i > 0 {
-					v.Ceilings, v.Against = ceilings[c.n], baselines[op+fmt.Sprint(c.n)]
+					v.EchoIDs, v.BaselineID = ceilings[c.n], baselines[op+fmt.Sprint(c.n)]
 				} else {
 					baselines[op+fmt.Sprint(c.n)] = v.ID
 				}
 			}
 		}
 	}
-	m.variant(results.RoleMeasured, 267e3, 3.2e6, "topology=processes", "calls=batched", "op=put", "clients=16").Against = "v05"
-	m.variant(results.RoleAA, 10000, 1.6e6, "topology=processes", "calls=unary", "op=put", "clients=16").Against = "v17"
+	m.variant(results.RoleMeasured, 267e3, 3.2e6, "topology=processes", "calls=batched", "op=put", "clients=16").BaselineID = "v05"
+	m.variant(results.RoleAA, 10000, 1.6e6, "topology=processes", "calls=unary", "op=put", "clients=16").BaselineID = "v17"
 	m.trials()
 	m.run.Warnings = []string{"the machine's 1-minute load was 0.31 before the first trial", "2 cores run the generator and three nodes: they take CPU from each other"}
 	for i := range m.run.Trials {
-		if t := &m.run.Trials[i]; t.Variant == "v15" && t.Block == 2 {
+		if t := &m.run.Trials[i]; t.Variant == "v15" && t.Repetition == 2 {
 			t.Outcome, t.Problem = results.OutcomeInvalid, "the generator used 61 % of the CPU it could have"
 		}
 	}
@@ -151,7 +151,7 @@ func chunkLike() *Data {
 	m := newMaker(2, results.ExperimentInfo{
 		Name: "chunk-size", Question: "Which chunking strategy and size replicates 1 MiB values fastest under a 4 MiB message limit, on loopback and on a slower link?",
 		Axes: []string{"link-delay", "link-bandwidth", "chunking", "chunk-size", "chunk-count"}, Metric: "ops/s",
-		Blocks: 4, MeasureS: 2, Source: "name: chunk-size\ngroup-by: [link-delay, link-bandwidth]\n",
+		Repetitions: 4, DurationS: 2, Source: "name: chunk-size\ngroup-by: [link-delay, link-bandwidth]\n",
 	})
 	for _, link := range []struct {
 		params    []string
@@ -181,7 +181,7 @@ func chunkLike() *Data {
 			case c.speed == 1:
 				v.Role = results.RoleAA
 			}
-			v.Against = baseline
+			v.BaselineID = baseline
 		}
 	}
 	m.trials()
@@ -212,8 +212,8 @@ func stagesLike(figures map[string]stats.Estimate) {
 // systemsLike has the axes of the experiment rivals: stores under three loads, and two ways to call the first.
 func systemsLike() *Data {
 	m := newMaker(3, results.ExperimentInfo{
-		Name: "rivals", Question: "How fast is raftlab compared with other stores?", Metric: "ops/s", Blocks: 4, MeasureS: 0.8,
-		Axes: []string{"target", "calls", "op", "clients"}, AnswerBy: []string{"op", "clients"},
+		Name: "rivals", Question: "How fast is raftlab compared with other stores?", Metric: "ops/s", Repetitions: 4, DurationS: 0.8,
+		Axes: []string{"target", "calls", "op", "clients"}, GroupBy: []string{"op", "clients"},
 	})
 	for _, load := range []struct {
 		op, clients string
@@ -231,7 +231,7 @@ func systemsLike() *Data {
 				params = append(params, "calls="+v.calls)
 			}
 			variant := m.variant(results.RoleMeasured, load.rate*v.speed, 1e9/load.rate, params...)
-			if variant.Against = baseline; baseline == "" {
+			if variant.BaselineID = baseline; baseline == "" {
 				baseline, variant.Baseline = variant.ID, true
 			}
 		}
@@ -243,20 +243,20 @@ func systemsLike() *Data {
 // failedOver has the axes of the experiment failover.
 func failedOver() *Data {
 	m := newMaker(4, results.ExperimentInfo{
-		Name: "failover", Question: "How long is there no service?", Axes: []string{"events", "storage", "election-ticks"}, AnswerBy: []string{"events"},
-		Metric: results.MetricOutage, Margin: 0.05, Blocks: 4, MeasureS: 2,
+		Name: "failover", Question: "How long is there no service?", Axes: []string{"events", "storage", "election-ticks"}, GroupBy: []string{"events"},
+		Metric: results.MetricDowntime, Margin: 0.05, Repetitions: 4, DurationS: 2,
 	})
 	const kill = "events=kill leader at 500ms; restart killed at 1500ms"
 	m.variant(results.RoleMeasured, 500, 4e5, "events=none", "storage=wal", "election-ticks=50")
 	m.variant(results.RoleMeasured, 500, 4e5, kill, "storage=wal", "election-ticks=50").Baseline = true
-	m.variant(results.RoleMeasured, 500, 4e5, kill, "storage=wal", "election-ticks=15").Against = "v02"
+	m.variant(results.RoleMeasured, 500, 4e5, kill, "storage=wal", "election-ticks=15").BaselineID = "v02"
 	for i := range m.run.Variants {
 		m.run.Variants[i].Config["tick"] = "20ms"
 	}
 	m.trials()
 	for i := range m.run.Trials {
 		trial := &m.run.Trials[i]
-		trial.OutageNs = map[string]int64{"v01": 5e6, "v02": 1100e6, "v03": 400e6}[trial.Variant] + int64(trial.Block)*1e6
+		trial.DowntimeNs = map[string]int64{"v01": 5e6, "v02": 1100e6, "v03": 400e6}[trial.Variant] + int64(trial.Repetition)*1e6
 		trial.LeaderlessNs = map[string]int64{"v02": 1060e6, "v03": 370e6}[trial.Variant]
 	}
 	return m.data()
@@ -266,18 +266,18 @@ func failedOver() *Data {
 func loaded() *Data {
 	m := newMaker(5, results.ExperimentInfo{
 		Name: "quick", Question: "How many operations a second does raftkv do?", Axes: []string{"op", "calls", "clients"},
-		Metric: "ops/s", Blocks: 4, MeasureS: 1,
+		Metric: "ops/s", Repetitions: 4, DurationS: 1,
 	})
-	ceiling := m.variant(results.RoleCeiling, 92e3, 2.7e6, "target=echo", "calls=unary-raw", "clients=256").ID
+	ceiling := m.variant(results.RoleEcho, 92e3, 2.7e6, "target=echo", "calls=unary-raw", "clients=256").ID
 	m.variant(results.RoleMeasured, 2300, 4e5, "op=put", "calls=unary-raw", "clients=1")
 	for _, op := range []struct {
 		name string
 		rate float64
 	}{{"put", 50e3}, {"get", 63e3}} {
 		one := m.variant(results.RoleMeasured, op.rate, 256e9/op.rate, "op="+op.name, "calls=unary-raw", "clients=256")
-		one.Baseline, one.Ceilings = true, []string{ceiling}
+		one.Baseline, one.EchoIDs = true, []string{ceiling}
 		against := one.ID
-		m.variant(results.RoleMeasured, 2.55*op.rate, 1e11/op.rate, "op="+op.name, "calls=batched", "clients=256").Against = against
+		m.variant(results.RoleMeasured, 2.55*op.rate, 1e11/op.rate, "op="+op.name, "calls=batched", "clients=256").BaselineID = against
 	}
 	m.trials()
 	return m.data()
@@ -285,15 +285,15 @@ func loaded() *Data {
 
 // searched is a search for the highest rate.
 func searched() *Data {
-	m := newMaker(6, results.ExperimentInfo{Name: "quick", Question: "How many operations a second does raftkv do?", Blocks: 1, MeasureS: 1})
+	m := newMaker(6, results.ExperimentInfo{Name: "quick", Question: "How many operations a second does raftkv do?", Repetitions: 1, DurationS: 1})
 	v := m.variant(results.RoleMeasured, 12e3, 8e5, "op=put", "clients=16")
 	for _, rate := range []float64{4000, 8000, 11000, 12000, 12500, 13000} {
 		t, met := m.trial(*v, 1), rate < 12400
 		t.Kind, t.Rate, t.Met = results.TrialSearch, rate, &met
 		m.run.Trials = append(m.run.Trials, t)
 	}
-	m.run.Objective = &results.Objective{Metric: "p99-latency-ns", LimitNs: 10e6, Rates: []results.RateFound{{
-		Variant: v.ID, Outcome: results.RateIsFound, ClosedLoop: 15600, Rate: stats.Estimate{Center: 12345, Lo: 11900, Hi: 12700, Confidence: 0.95, N: 6},
+	m.run.SLO = &results.SLO{Metric: "p99-latency-ns", LimitNs: 10e6, Rates: []results.SearchResult{{
+		Variant: v.ID, Outcome: results.SearchFound, ClosedLoopOpsPerS: 15600, Rate: stats.Estimate{Center: 12345, Lo: 11900, Hi: 12700, Confidence: 0.95, N: 6},
 	}}}
 	return m.data()
 }
@@ -303,13 +303,13 @@ func stalled() *Data {
 	d := searched()
 	for i := range d.Run.Trials {
 		*d.Run.Trials[i].Met = false
-		d.Run.Trials[i].Beyond = []uint64{d.Run.Trials[i].Operations / 25}
+		d.Run.Trials[i].OverLimit = []uint64{d.Run.Trials[i].Operations / 25}
 	}
 	d.Run.Variants[0].Config["storage"] = "wal"
-	d.Run.Objective.LimitNs = 2e6
-	f := &d.Run.Objective.Rates[0]
-	f.Outcome, f.Rate = results.RateMissed, stats.Estimate{Center: 300, Lo: 200, Hi: 500, Confidence: 0.95, N: 6}
-	f.Reachable = &results.Reachable{LimitNs: 10e6, Rate: stats.Estimate{Center: 12345, Lo: 11900, Hi: 12700, Confidence: 0.95, N: 6}}
+	d.Run.SLO.LimitNs = 2e6
+	f := &d.Run.SLO.Rates[0]
+	f.Outcome, f.Rate = results.SearchMissed, stats.Estimate{Center: 300, Lo: 200, Hi: 500, Confidence: 0.95, N: 6}
+	f.Relaxed = &results.RelaxedSLO{LimitNs: 10e6, Rate: stats.Estimate{Center: 12345, Lo: 11900, Hi: 12700, Confidence: 0.95, N: 6}}
 	d.Summary = analysis.Summarize(d.Run)
 	return d
 }

@@ -92,7 +92,7 @@ func hostile() *Data {
 		tr.Problem, tr.Warning, tr.Violations = attack, attack, []string{attack}
 		tr.ErrorsByCode = map[string]uint64{attack: 1}
 		tr.Processes[attack] = results.Process{CPUS: 1}
-		tr.Events = []results.Event{{What: attack}}
+		tr.Events = []results.Event{{Description: attack}}
 		tr.Profiles = []string{"javascript:alert(4)", "//example.com/x", attack, attack + "/cpu.pb.gz"}
 	}
 	return d

@@ -52,7 +52,7 @@ func settings(v *results.Variant, axes []string) string {
 // name returns a variant's distinctive settings within the run.
 func (d *Data) name(v *analysis.VariantSummary) string {
 	name := cmp.Or(settings(&v.Variant, d.axes()), v.Variant.Name)
-	return name + map[string]string{results.RoleAA: " (A/A)", results.RoleCeiling: " (ceiling)"}[v.Variant.Role]
+	return name + map[string]string{results.RoleAA: " (A/A)", results.RoleEcho: " (ceiling)"}[v.Variant.Role]
 }
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
@@ -78,7 +78,7 @@ var meanings = map[string]string{
 func (d *Data) legend(columns []column) string {
 	var parts []string
 	for _, axis := range []string{"target", "calls", "storage"} {
-		values := valuesOf(d.Run.Measured(), axis)
+		values := valuesOf(d.Run.MeasuredVariants(), axis)
 		for _, value := range values {
 			meaning := meanings[value]
 			if system := target.SystemOf(value); axis == "target" && system != nil {
@@ -91,9 +91,9 @@ func (d *Data) legend(columns []column) string {
 	}
 	for _, c := range columns {
 		switch c.Key {
-		case results.OfEcho:
+		case results.MetricEchoFraction:
 			parts = append(parts, c.Name+": compared with a grpc-go server that only returns the same messages; raftkv's own server can exceed it")
-		case results.LeaderCPU:
+		case results.MetricLeaderCPU:
 			parts = append(parts, c.Name+": for one operation; at full load a leader does at most its cores divided by this")
 		}
 	}

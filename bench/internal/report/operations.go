@@ -14,7 +14,7 @@ import (
 // than maxVariants such variants, it lists those with the slowest operation type.
 func (d *Data) operationsTable(maxVariants int) *table {
 	var mixed []*analysis.VariantSummary
-	for _, v := range d.Run.Measured() {
+	for _, v := range d.Run.MeasuredVariants() {
 		if summary := d.variant(v.ID); len(summary.Operations) > 0 && !summary.Failed {
 			mixed = append(mixed, summary)
 		}
@@ -34,7 +34,7 @@ func (d *Data) operationsTable(maxVariants int) *table {
 	thin := false
 	for _, v := range mixed {
 		name := ""
-		if len(d.Run.Measured()) > 1 {
+		if len(d.Run.MeasuredVariants()) > 1 {
 			name = cmp.Or(d.name(v), "baseline")
 		}
 		for _, op := range results.OperationTypes {
@@ -62,7 +62,7 @@ func (d *Data) operationsTable(maxVariants int) *table {
 // slowestP99 returns the highest p99 of a variant's operation types, in nanoseconds.
 func slowestP99(v *analysis.VariantSummary) float64 {
 	slowest := 0.0
-	for _, metric := range results.ByOperation("p99-latency-ns") {
+	for _, metric := range results.PerOperationMetrics("p99-latency-ns") {
 		slowest = max(slowest, v.Figures[metric].Center)
 	}
 	return slowest

@@ -29,7 +29,7 @@ func (d *Data) environment() []fact {
 		{"system", strings.TrimSpace(e.OS + "/" + e.Arch + " " + e.Kernel)},
 		{"CPU", e.CPU},
 		{"cores", fmt.Sprintf("%d (GOMAXPROCS %d)", e.Cores, e.GOMAXPROCS)},
-		{"memory", memory(float64(e.MemoryB))},
+		{"memory", memory(float64(e.MemoryBytes))},
 		{"frequency governor", e.Governor},
 		{"race detector", map[bool]string{true: "on: the figures mean little", false: "off"}[e.Race]},
 	}
@@ -84,7 +84,7 @@ func shortCommit(e results.Environment) string {
 // sinceLast returns the change of throughput since the last run, in words; "" for none. A run with several
 // builds has its own baseline.
 func (d *Data) sinceLast() string {
-	if d.Dir == "" || !d.Run.Complete || d.Run.Busy() || slices.Contains(d.Run.Experiment.Axes, results.ServerBinKey) {
+	if d.Dir == "" || !d.Run.Complete || d.Run.Noisy() || slices.Contains(d.Run.Experiment.Axes, results.ServerBinKey) {
 		return ""
 	}
 	earlier := results.EarlierRun(d.Dir, d.Run)
@@ -115,7 +115,7 @@ func caveats(runs ...*Data) string {
 		for _, v := range d.Summary.Variants {
 			c := v.Variant.Config
 			if c["topology"] != cluster.External { // else its nodes are others, too
-				others = max(others, d.Run.OthersCPU)
+				others = max(others, d.Run.BackgroundCPU)
 			}
 			ours := slices.Contains([]string{"", target.Raftkv, target.Direct}, c["target"]) && c["topology"] != cluster.External
 			switch {

@@ -16,8 +16,8 @@ import (
 // failing is a run that kills the leader in each window.
 func failing() *Data {
 	m := newMaker(3, results.ExperimentInfo{
-		Name: "failing", Question: "How long is there no service?", Axes: []string{"events"}, Metric: results.MetricOutage,
-		Margin: 0.05, Blocks: 4, MeasureS: 2,
+		Name: "failing", Question: "How long is there no service?", Axes: []string{"events"}, Metric: results.MetricDowntime,
+		Margin: 0.05, Repetitions: 4, DurationS: 2,
 	})
 	m.variant(results.RoleMeasured, 500, 4e5, "events=none")
 	killed := m.variant(results.RoleMeasured, 490, 5e5, "events=kill leader at 500ms").ID
@@ -27,17 +27,17 @@ func failing() *Data {
 		if t.Kind != results.TrialMeasured {
 			continue
 		}
-		t.OutageNs = 5e6
+		t.DowntimeNs = 5e6
 		if t.Variant != killed {
 			continue
 		}
-		t.OutageNs = int64(t.Block) * 100e6
-		t.Errors = uint64(t.Block)
+		t.DowntimeNs = int64(t.Repetition) * 100e6
+		t.Errors = uint64(t.Repetition)
 		for i := range t.Series { // nothing was answered
 			t.Series[i].P50Ns = 0
 		}
 		t.Events = []results.Event{
-			{OffsetS: 0.51, What: "node 2, the leader, was killed", Do: experiment.DoKill, Node: 2},
+			{OffsetS: 0.51, Description: "node 2, the leader, was killed", Action: experiment.ActionKill, Node: 2},
 		}
 	}
 	return &Data{Run: m.run, Summary: analysis.Summarize(m.run)}
@@ -85,9 +85,9 @@ func TestChecked(t *testing.T) {
 	assert.Nil(t, got, "nothing was checked, yet it says %q", got)
 	for i := range d.Run.Trials {
 		d.Run.Trials[i].AckedKeys, d.Run.Trials[i].VerifiedKeys = 1000, 1000
-		d.Run.Trials[i].Histories = &results.HistoryCheck{Keys: 64, Operations: 500, Unanswered: 3}
+		d.Run.Trials[i].Histories = &results.HistoryCheck{Keys: 64, Operations: 500, Indeterminate: 3}
 	}
-	d.Run.Trials[0].VerifiedKeys, d.Run.Trials[0].Histories.Undecided = 600, 2
+	d.Run.Trials[0].VerifiedKeys, d.Run.Trials[0].Histories.Inconclusive = 600, 2
 	last := &d.Run.Trials[len(d.Run.Trials)-1]
 	last.VerifiedKeys, last.Unverified = 0, "no node answers"
 	d.Summary = analysis.Summarize(d.Run)
@@ -102,7 +102,7 @@ func TestChecked(t *testing.T) {
 	}
 	for i := range d.Run.Trials {
 		t := &d.Run.Trials[i]
-		t.VerifiedKeys, t.Unverified, t.Histories.Undecided = 0, "no node answers", t.Histories.Keys
+		t.VerifiedKeys, t.Unverified, t.Histories.Inconclusive = 0, "no node answers", t.Histories.Keys
 	}
 	if got := d.checked(); got != nil {
 		t.Errorf("no key was read back and no history decided, yet it says %q", got)
@@ -121,14 +121,14 @@ func TestChecked(t *testing.T) {
 func TestCensoredDowntime(t *testing.T) {
 	d := failing()
 	for _, trial := range d.Run.TrialsOf("v02", results.TrialMeasured) {
-		trial.AtLeast = []string{results.MetricOutage}
+		trial.CensoredMetrics = []string{results.MetricDowntime}
 	}
 	d.Summary = analysis.Summarize(d.Run)
 	for form, s := range map[string]string{"text": render(t, d.text), "html": render(t, d.HTML)} {
 		assert.Contains(t, s, "at least 250 ms", form)
 		assert.NotContains(t, strings.ReplaceAll(strings.ToLower(s), "at least 250 ms", ""), "250 ms", form)
 	}
-	encoded, err := json.Marshal(d.Summary.Variants[1].Figures[results.MetricOutage])
+	encoded, err := json.Marshal(d.Summary.Variants[1].Figures[results.MetricDowntime])
 	assert.NoError(t, err)
 	assert.Contains(t, string(encoded), `"at_least":true`)
 }
@@ -137,7 +137,7 @@ func TestCensoredDowntime(t *testing.T) {
 func TestFixedRateIsNamed(t *testing.T) {
 	d := failing()
 	assert.NotContains(t, joinFacts(d.fixed()), "rate")
-	for _, v := range d.Run.Measured() {
+	for _, v := range d.Run.MeasuredVariants() {
 		v.Config["rate"] = "600"
 	}
 	assert.Contains(t, render(t, d.text), "rate 600")

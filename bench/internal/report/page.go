@@ -38,21 +38,21 @@ func (d *Data) HTML(w io.Writer) error { return pages.ExecuteTemplate(w, "page.g
 
 // facts returns the load, the cluster and the extent of a run.
 func (d *Data) facts() []fact {
-	info, variants, way := d.Run.Experiment, len(d.Run.Measured()), " one after the other"
+	info, variants, way := d.Run.Experiment, len(d.Run.MeasuredVariants()), " one after the other"
 	switch {
 	case variants == 1:
 		way = ""
-	case info.SideBySide:
+	case info.Interleaved:
 		way = " side by side"
 	}
 	measured := fmt.Sprintf("%s%s, %s, %s each time",
-		results.Plural(variants, "variant"), way, results.Plural(info.Blocks, "repetition"), seconds(info.MeasureS))
+		results.Plural(variants, "variant"), way, results.Plural(info.Repetitions, "repetition"), seconds(info.DurationS))
 	return append(d.fixed(), fact{"measured", measured}, fact{"started", d.Run.Started.UTC().Format("2006-01-02 15:04 UTC")})
 }
 
 // load names the systems of a run, and their common settings.
 func (d *Data) load() string {
-	systems := valuesOf(d.Run.Measured(), "target")
+	systems := valuesOf(d.Run.MeasuredVariants(), "target")
 	if i := slices.Index(systems, ""); i >= 0 {
 		systems[i] = target.Raftkv
 	}
@@ -75,7 +75,7 @@ func (d *Data) fixed() []fact {
 		"target", "topology", "nodes", "op", "value-size", "clients", "rate", "storage", "link-delay", "link-bandwidth",
 		"value-compressibility",
 	} {
-		values := valuesOf(d.Run.Measured(), key)
+		values := valuesOf(d.Run.MeasuredVariants(), key)
 		if len(values) == 1 && !slices.Contains([]string{"", "0", "0s", target.Raftkv}, values[0]) {
 			out = append(out, fact{key, analysis.SettingValue(key, values[0])})
 		}

@@ -102,7 +102,7 @@ func TestIncomplete(t *testing.T) {
 	short := chunkLike()
 	short.Run.Complete, short.Run.Trials = false, short.Run.Trials[:8] // one block says nothing about noise
 	short.Summary = analysis.Summarize(short.Run)
-	assert.Regexp(t, fmt.Sprintf("the whole answer .* --repetitions %d\n", short.Run.Experiment.Blocks), render(t, short.text))
+	assert.Regexp(t, fmt.Sprintf("the whole answer .* --repetitions %d\n", short.Run.Experiment.Repetitions), render(t, short.text))
 	raw, err := json.Marshal(d.Run)
 	require.NoError(t, err)
 	dir := filepath.Join(t.TempDir(), "run #1")
@@ -240,17 +240,17 @@ func TestOtherwise(t *testing.T) {
 func TestCaveats(t *testing.T) {
 	d := quickLike()
 	assert.Equal(t, "No disk takes part. The load generator takes up to 28 % of the CPU.", caveats(d))
-	d.Run.OthersCPU = 0.15
+	d.Run.BackgroundCPU = 0.15
 	d.Summary = analysis.Summarize(d.Run)
 	d.Run.Variants[0].Config["storage"] = "wal" // a ceiling, which has none
 	assert.Equal(t, "No disk takes part. All cores were busy, and the load generator took up to 28 % of that: on machines of their own, nodes do more.", caveats(d))
-	d.Run.OthersCPU = 0.9
+	d.Run.BackgroundCPU = 0.9
 	assert.Contains(t, caveats(d), "All cores were busy, and other programs took 90 % of that: on a quiet machine, nodes do more.")
-	for _, v := range d.Run.Measured() {
+	for _, v := range d.Run.MeasuredVariants() {
 		v.Config["rate"] = "500"
 	}
 	assert.Contains(t, caveats(d), "The load generator takes up to", "a clock sets the rates")
-	maps.Copy(d.Run.Measured()[0].Config, map[string]string{"storage": "wal", "sync": "never"})
+	maps.Copy(d.Run.MeasuredVariants()[0].Config, map[string]string{"storage": "wal", "sync": "never"})
 	assert.NotContains(t, caveats(d), "disk", "true of some variants only")
 }
 

@@ -32,7 +32,7 @@ func (d *Data) tables(most int) []table {
 	for i := range d.Summary.Answers {
 		a := &d.Summary.Answers[i]
 		ranks := a.Kind == analysis.Ranking || a.Kind == analysis.Undecided
-		if ranks && d.Run.Experiment.Each && d.Now == nil {
+		if ranks && d.Run.Experiment.OneAtATime && d.Now == nil {
 			tables = append(tables, d.effectsTable(a))
 		}
 	}
@@ -72,7 +72,7 @@ func (d *Data) systemsTable() table {
 				line[i+1] = "fails"
 			case v.Variant.ID == a.Baseline || x.Text == "":
 				line[i+1] = cmp.Or(x.Text, absent)
-			case v.Verdict == stats.Tie:
+			case v.Verdict == stats.Equivalent:
 				line[i+1] = x.Text + " (tie)"
 			case v.Verdict == stats.Inconclusive || v.Ratio.N == 0:
 				line[i+1] = x.Text + " (?)"
@@ -107,7 +107,7 @@ func (d *Data) effectsTable(a *analysis.Answer) table {
 		case e.Caveat != "":
 			t.Lines = append(t.Lines, []string{e.Name, standard, "inconclusive", "", ""})
 			failed = append(failed, e.Name+" is inconclusive: "+e.Caveat+".")
-		case e.Ratio.Proven():
+		case e.Ratio.Significant():
 			line := []string{e.Name, standard, analysis.Ratio(e.Ratio), analysis.RatioRange(e.Ratio), counterpart}
 			t.Lines = append(t.Lines, line)
 		case e.Ratio.Equivalent():
@@ -143,8 +143,8 @@ func (d *Data) start(a *analysis.Answer) string {
 	v := d.variant(a.Baseline)
 	metrics := []string{"ops/s", "p50-latency-ns", "p99-latency-ns"}
 	const large = 4096
-	if v.Figures[results.MetricBytes].Center >= large*v.Figures["ops/s"].Center {
-		metrics = slices.Insert(metrics, 1, results.MetricBytes)
+	if v.Figures[results.MetricBytesPerSecond].Center >= large*v.Figures["ops/s"].Center {
+		metrics = slices.Insert(metrics, 1, results.MetricBytesPerSecond)
 	}
 	if !slices.Contains(metrics, a.Metric) {
 		metrics = append(metrics, a.Metric)
@@ -153,7 +153,7 @@ func (d *Data) start(a *analysis.Answer) string {
 	for _, metric := range metrics {
 		if x := v.Figures[metric].Center; x > 0 {
 			figure := analysis.FigureOf(metric, x)
-			if v.Figures[metric].AtLeast {
+			if v.Figures[metric].Censored {
 				figure += " or more"
 			}
 			if d.cell(columnOf(metric), v).Thin {
@@ -172,7 +172,7 @@ func (d *Data) start(a *analysis.Answer) string {
 // changed returns the baseline's value of the changed setting, and its counterpart in other services.
 func (d *Data) changed(e *analysis.Comparison) (standard, counterpart string) {
 	v := d.variant(e.Variant).Variant
-	baseline := d.variant(v.Against).Variant
+	baseline := d.variant(v.BaselineID).Variant
 	for _, key := range d.Run.Experiment.Axes {
 		if value, ok := v.Params[key]; ok && baseline.Params[key] != value {
 			standard = baseline.Config[key]
@@ -191,7 +191,7 @@ func (d *Data) advice(v *analysis.VariantSummary) string {
 	switch {
 	case v.Failed:
 		return "fails"
-	case !d.Run.Experiment.Each || !v.Ratio.Proven():
+	case !d.Run.Experiment.OneAtATime || !v.Ratio.Significant():
 		return ""
 	case counterpart == "":
 		return "before: " + standard

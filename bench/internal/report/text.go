@@ -116,7 +116,7 @@ func (d *Data) pairing() string {
 		return "" // there are no medians, or no ratios
 	}
 	differs := func(v analysis.VariantSummary) bool {
-		medians := v.Figures[v.Metric].Center / d.variant(v.Variant.Against).Figures[v.Metric].Center
+		medians := v.Figures[v.Metric].Center / d.variant(v.Variant.BaselineID).Figures[v.Metric].Center
 		return v.Variant.Role == results.RoleMeasured && v.Ratio.HasInterval() && math.Abs(v.Ratio.Center/medians-1) > visible
 	}
 	if !slices.ContainsFunc(d.Summary.Variants, differs) {
@@ -246,9 +246,9 @@ func nextSteps(runs ...*Data) []fact {
 		if !slices.ContainsFunc(d.Summary.Answers, unsure) {
 			continue
 		}
-		name, blocks := "a surer answer", 3*max(d.Run.Experiment.Blocks, stats.MinBlocks)
+		name, blocks := "a surer answer", 3*max(d.Run.Experiment.Repetitions, stats.MinRepetitions)
 		if !d.Run.Complete { // nothing is known about its noise
-			name, blocks = "the whole answer", d.Run.Experiment.Blocks
+			name, blocks = "the whole answer", d.Run.Experiment.Repetitions
 		}
 		if len(runs) > 1 {
 			name += fmt.Sprintf(" to question %d", i+1)

@@ -17,8 +17,8 @@ type list struct {
 // doubts returns the warnings, invalid trials, skipped cells and passed checks of a run.
 func (d *Data) doubts() []list {
 	var invalid, skipped []string
-	for _, t := range d.Run.Invalid() {
-		invalid = append(invalid, d.Run.NameOf(t)+": "+t.Problem)
+	for _, t := range d.Run.InvalidTrials() {
+		invalid = append(invalid, d.Run.TrialName(t)+": "+t.Problem)
 	}
 	for _, s := range d.Run.Skipped {
 		skipped = append(skipped, s.String())
@@ -58,7 +58,7 @@ func (d *Data) checked() []string {
 		}
 		if h := t.Histories; h != nil {
 			histories += h.Keys
-			operations, unanswered, undecided = operations+h.Operations, unanswered+h.Unanswered, undecided+h.Undecided
+			operations, unanswered, undecided = operations+h.Operations, unanswered+h.Indeterminate, undecided+h.Inconclusive
 		}
 	}
 	if len(d.Run.Violations()) > 0 { // they come first in the report, and nothing may deny them
@@ -81,13 +81,13 @@ func (d *Data) checked() []string {
 		out = append(out, said+".")
 	}
 	if control := analysis.WidestControl(d.Summary.Variants); control != nil {
-		if r := control.Ratio; r.Equivalent() && !r.Proven() { // else there is a warning
+		if r := control.Ratio; r.Equivalent() && !r.Significant() { // else there is a warning
 			const passed = "Two clusters with the same settings: no difference was found (%s)."
 			out = append(out, fmt.Sprintf(passed, analysis.RatioRange(r)))
 		}
 	}
 	if change := analysis.WindowChange(d.Run); analysis.Steady(change) {
-		most := max(change.Farthest()-1, 0.01)
+		most := max(change.MaxFactor()-1, 0.01)
 		out = append(out, fmt.Sprintf("On average, rates were steady within %s.", percent(math.Ceil(100*most)/100)))
 	}
 	return out

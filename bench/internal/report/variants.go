@@ -134,7 +134,7 @@ func (g *variantGroup) addDots(c *column) {
 		switch {
 		case a.Advised != b.Advised: // ratios within blocks may order two close medians differently
 			return map[bool]int{true: -1, false: 1}[a.Advised]
-		case c.MoreIsBetter, x == 0, y == 0:
+		case c.HigherIsBetter, x == 0, y == 0:
 			return cmp.Compare(y, x)
 		}
 		return cmp.Compare(x, y)
@@ -171,7 +171,7 @@ func (d *Data) lines(most int) table {
 		return c.Key == verdict && len(d.Summary.Answers) <= analysis.MostAnswers
 	})
 	t := table{left: len(axes) + 1, Lines: [][]string{append(slices.Clone(axes), "")}}
-	thin, all := false, len(d.Run.Measured())
+	thin, all := false, len(d.Run.MeasuredVariants())
 	for i, c := range columns {
 		if t.Lines[0] = append(t.Lines[0], c.Name); i == 0 {
 			t.Lines[0] = append(t.Lines[0], "interval")

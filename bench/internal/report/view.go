@@ -59,7 +59,7 @@ func (r *viewedRun) has(words string) bool {
 }
 
 func viewRuns(w http.ResponseWriter, root, find string) {
-	folders, err := results.RunFolders(root)
+	folders, err := results.ListRuns(root)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return

@@ -101,9 +101,9 @@ func TestView(t *testing.T) {
 func TestFind(t *testing.T) {
 	root := t.TempDir()
 	for _, d := range []*Data{loaded(), chunkLike()} {
-		folder, err := results.CreateFolder(filepath.Join(root, d.Run.Experiment.Name))
+		folder, err := results.CreateRunDir(filepath.Join(root, d.Run.Experiment.Name))
 		require.NoError(t, err)
-		require.NoError(t, folder.Write(d.Run))
+		require.NoError(t, folder.WriteRun(d.Run))
 		folder.Close()
 	}
 	for find, want := range map[string][]string{"": {"chunk-size", "quick"}, "raftkv 256+fragment": {"chunk-size"}, "Lone+put": {"quick"}, "etcd": nil} {
@@ -149,12 +149,12 @@ func TestViewOfManyRuns(t *testing.T) {
 // TestViewOfRunning: pages follow a run until it ends.
 func TestViewOfRunning(t *testing.T) {
 	root := t.TempDir()
-	folder, err := results.CreateFolder(filepath.Join(root, "now"))
+	folder, err := results.CreateRunDir(filepath.Join(root, "now"))
 	require.NoError(t, err)
 	run := chunkLike().Run
 	run.Complete, run.Ended, run.Trials = false, time.Time{}, run.Trials[:30]
-	require.NoError(t, folder.Write(run))
-	require.NoError(t, folder.Report([][2]string{{"trials", "31 to 40 of 90"}}))
+	require.NoError(t, folder.WriteRun(run))
+	require.NoError(t, folder.WriteProgress([][2]string{{"trials", "31 to 40 of 90"}}))
 	handler := View(root)
 	for _, want := range []string{"31 to 40 of 90", "Incomplete run"} {
 		for _, path := range []string{"/", "/runs/now/report.html"} {

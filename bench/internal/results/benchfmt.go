@@ -30,7 +30,7 @@ func writeResults(w io.Writer, run *Run) error {
 		byOperation := m.Operation() != AllOperations
 		switch {
 		case byOperation && !mixed:
-		case !m.MoreIsBetter:
+		case !m.HigherIsBetter:
 			fmt.Fprintf(&b, "Unit %s better=lower\n", m.Key)
 		case byOperation:
 			fmt.Fprintf(&b, "Unit %s better=higher\n", m.Key)
@@ -56,12 +56,12 @@ func writeResult(b *strings.Builder, run *Run, v *Variant, t *Trial) {
 	}
 	value(1e9/t.OpsPerS, "ns/op")
 	for _, m := range Metrics {
-		x, ok := m.Of(t)
+		x, ok := m.Value(t)
 		switch {
-		case !ok, m.Key == FailedOps && t.OutageNs == 0, m.Key == MetricBytes && x == 0:
+		case !ok, m.Key == MetricFailedOps && t.DowntimeNs == 0, m.Key == MetricBytesPerSecond && x == 0:
 		case t.Censored(m.Key): // benchstat would compare a lower bound as if it were exact
 		case m.Operation() != AllOperations && !v.Mixed():
-		case m.Key == MetricBytes: // benchfmt itself knows that more is better
+		case m.Key == MetricBytesPerSecond: // benchfmt itself knows that more is better
 			value(x, "B/s")
 		default:
 			value(x, m.Key)

@@ -1,8 +1,8 @@
 package results
 
-// GiveUpAfter failures in a row, a variant is not tried again. A single failure may be chance, such as a port in
+// MaxConsecutiveFailures failures in a row, a variant is not tried again. A single failure may be chance, such as a port in
 // use.
-const GiveUpAfter = 2
+const MaxConsecutiveFailures = 2
 
 // FailedVariants returns the variants that failed in all trials or were given up, by ID, with
 // reasons.
@@ -17,7 +17,7 @@ func (r *Run) FailedVariants() map[string]string {
 			delete(failed, t.Variant)
 		default:
 			inRow[t.Variant]++
-			if !worked[t.Variant] || inRow[t.Variant] >= GiveUpAfter {
+			if !worked[t.Variant] || inRow[t.Variant] >= MaxConsecutiveFailures {
 				failed[t.Variant] = t.Problem
 			}
 		}
@@ -25,9 +25,9 @@ func (r *Run) FailedVariants() map[string]string {
 	return failed
 }
 
-// Invalid returns the trials without figures of working variants. To a search, a rate that is too high
+// InvalidTrials returns the trials without figures of working variants. To a search, a rate that is too high
 // is an answer. Profiles have no figures.
-func (r *Run) Invalid() []*Trial {
+func (r *Run) InvalidTrials() []*Trial {
 	var invalid []*Trial
 	failed := r.FailedVariants()
 	for i := range r.Trials {

@@ -19,15 +19,15 @@ const (
 	progressFile = ".progress.json" // until Close
 )
 
-// Folder is a run folder being written. run.json is replaced as a whole after every
+// RunDir is a run folder being written. run.json is replaced as a whole after every
 // trial, so a run that is cut short is readable and says that it is incomplete.
-type Folder struct {
-	Dir  string
+type RunDir struct {
+	Path string
 	lock *os.File // until Close, or until the process dies
 }
 
-// CreateFolder makes the folder of a run. An existing one must be empty.
-func CreateFolder(dir string) (*Folder, error) {
+// CreateRunDir makes the folder of a run. An existing one must be empty.
+func CreateRunDir(dir string) (*RunDir, error) {
 	err := os.MkdirAll(dir, 0o750)
 	folder, unopened := os.Open(dir) //nolint:gosec // the folder that the user named
 	entries, unreadable := folder.ReadDir(-1)
@@ -40,14 +40,14 @@ func CreateFolder(dir string) (*Folder, error) {
 	removeLeftovers(filepath.Dir(dir))
 	// Where a file system has no locks, the run only looks incomplete while it goes on.
 	_ = syscall.Flock(int(folder.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-	return &Folder{dir, folder}, nil
+	return &RunDir{dir, folder}, nil
 }
 
 const shm = "/dev/shm"
 
-// MemoryFolder makes a folder in memory, where the system has such a place. If this process is killed, the next run of
+// CreateMemoryDir makes a folder in memory, where the system has such a place. If this process is killed, the next run of
 // any program removes it.
-func MemoryFolder() (string, error) {
+func CreateMemoryDir() (string, error) {
 	return os.MkdirTemp(shm, fmt.Sprintf("raftlab-%d-", os.Getpid()))
 }
 
@@ -76,25 +76,25 @@ func removeLeftovers(root string) {
 	}
 }
 
-// Write replaces run.json and results.txt with the run as it is now.
-func (f *Folder) Write(run *Run) error {
-	err := WriteFile(filepath.Join(f.Dir, RunFile), func(w io.Writer) error {
+// WriteRun replaces run.json and results.txt with the run as it is now.
+func (f *RunDir) WriteRun(run *Run) error {
+	err := WriteFile(filepath.Join(f.Path, RunFile), func(w io.Writer) error {
 		e := json.NewEncoder(w)
 		e.SetIndent("", " ")
 		return e.Encode(run)
 	})
 	write := func(w io.Writer) error { return writeResults(w, run) }
-	return errors.Join(err, WriteFile(filepath.Join(f.Dir, ResultsFile), write))
+	return errors.Join(err, WriteFile(filepath.Join(f.Path, ResultsFile), write))
 }
 
-// Report replaces the progress that ReadProgress returns.
-func (f *Folder) Report(progress [][2]string) error {
-	return f.Create(progressFile, func(w io.Writer) error { return json.NewEncoder(w).Encode(progress) })
+// WriteProgress replaces the progress that ReadProgress returns.
+func (f *RunDir) WriteProgress(progress [][2]string) error {
+	return f.CreateFile(progressFile, func(w io.Writer) error { return json.NewEncoder(w).Encode(progress) })
 }
 
 // Close removes the progress and unlocks the folder.
-func (f *Folder) Close() {
-	_ = errors.Join(os.Remove(filepath.Join(f.Dir, progressFile)), f.lock.Close())
+func (f *RunDir) Close() {
+	_ = errors.Join(os.Remove(filepath.Join(f.Path, progressFile)), f.lock.Close())
 }
 
 // ReadProgress returns the progress of an unfinished run, nil for others.
@@ -111,9 +111,9 @@ func ReadProgress(dir string) (progress [][2]string) {
 	return progress
 }
 
-// Create makes a file of the run folder by its slash-separated relative name.
-func (f *Folder) Create(name string, write func(io.Writer) error) error {
-	path := filepath.Join(f.Dir, filepath.FromSlash(name))
+// CreateFile makes a file of the run folder by its slash-separated relative name.
+func (f *RunDir) CreateFile(name string, write func(io.Writer) error) error {
+	path := filepath.Join(f.Path, filepath.FromSlash(name))
 	if err := os.MkdirAll(filepath.Dir(path), 0o750); err != nil {
 		return err
 	}

@@ -24,10 +24,10 @@ import (
 
 // recorded is a small run with one valid trial, one invalid and one profile.
 func recorded() *Run {
-	trial := func(kind string, block int) Trial {
+	trial := func(kind string, repetition int) Trial {
 		l := Latency{Count: 1000, P50Ns: 100_000, P90Ns: 150_000, P99Ns: 250_000, P999Ns: 400_000, MaxNs: 500_000}
 		return Trial{
-			Variant: "v01", Block: block, Kind: kind, Outcome: OutcomeOK, WindowS: 0.5, Operations: 1000, OpsPerS: 2000,
+			Variant: "v01", Repetition: repetition, Kind: kind, Outcome: OutcomeOK, WindowS: 0.5, Operations: 1000, OpsPerS: 2000,
 			Response: map[string]Latency{"put": l, "all": l}, Service: map[string]Latency{},
 			Counters:  map[string]uint64{"wire_bytes_sent": 600_000},
 			BytesPerS: 512_000,
@@ -116,8 +116,8 @@ func TestResultsBeginWithTheBaseline(t *testing.T) {
 		run.Variants = append(run.Variants, Variant{
 			ID: id, Role: RoleMeasured, Name: "chunking=" + chunking, Params: map[string]string{"chunking": chunking}, Baseline: chunking == "raft",
 		})
-		for block := range 5 {
-			run.Trials = append(run.Trials, Trial{Variant: id, Block: block + 1, Kind: TrialMeasured, Outcome: OutcomeOK, Operations: 1, OpsPerS: 1})
+		for repetition := range 5 {
+			run.Trials = append(run.Trials, Trial{Variant: id, Repetition: repetition + 1, Kind: TrialMeasured, Outcome: OutcomeOK, Operations: 1, OpsPerS: 1})
 		}
 	}
 	rand.New(rand.NewPCG(15, 16)).Shuffle(len(run.Trials), func(i, j int) {
@@ -134,12 +134,12 @@ func TestResultsBeginWithTheBaseline(t *testing.T) {
 
 func TestFolder(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
-	f, err := CreateFolder(dir)
+	f, err := CreateRunDir(dir)
 	require.NoError(t, err)
 	run := recorded()
-	require.NoError(t, f.Write(run))
+	require.NoError(t, f.WriteRun(run))
 	run.Complete = true
-	require.NoError(t, f.Write(run))
+	require.NoError(t, f.WriteRun(run))
 	read, err := ReadRun(dir)
 	require.NoError(t, err)
 	assert.True(t, read.Complete)
@@ -150,11 +150,11 @@ func TestFolder(t *testing.T) {
 	assert.Equal(t, 2, len(files), "temporary files stay: %v", files)
 
 	var usage *UsageError
-	_, err = CreateFolder(dir)
+	_, err = CreateRunDir(dir)
 	assert.True(t, errors.As(err, &usage), "a folder with files was taken: %v", err)
-	_, err = CreateFolder(filepath.Join(dir, RunFile))
+	_, err = CreateRunDir(filepath.Join(dir, RunFile))
 	assert.True(t, errors.As(err, &usage), "a file was taken for a folder: %v", err)
-	if _, err = CreateFolder(t.TempDir()); err != nil {
+	if _, err = CreateRunDir(t.TempDir()); err != nil {
 		t.Errorf("an empty folder was refused: %v", err)
 	}
 }
@@ -163,20 +163,20 @@ func TestFolder(t *testing.T) {
 func TestLeftovers(t *testing.T) {
 	root := t.TempDir()
 	for _, name := range []string{"foreign", "killed", "running", "other"} {
-		f, err := CreateFolder(filepath.Join(root, name))
+		f, err := CreateRunDir(filepath.Join(root, name))
 		require.NoError(t, err)
 		if name != "other" {
-			require.NoError(t, f.Write(recorded()))
+			require.NoError(t, f.WriteRun(recorded()))
 		}
 		if name == "foreign" { // by another program
-			require.NoError(t, os.WriteFile(filepath.Join(f.Dir, RunFile), []byte(`{"name": "x"}`), 0o600))
+			require.NoError(t, os.WriteFile(filepath.Join(f.Path, RunFile), []byte(`{"name": "x"}`), 0o600))
 		}
-		require.NoError(t, os.Mkdir(filepath.Join(f.Dir, "raftlab-data-1"), 0o700))
+		require.NoError(t, os.Mkdir(filepath.Join(f.Path, "raftlab-data-1"), 0o700))
 		if name != "running" {
 			require.NoError(t, f.lock.Close()) // as the end of the process does
 		}
 	}
-	_, err := CreateFolder(filepath.Join(root, "new"))
+	_, err := CreateRunDir(filepath.Join(root, "new"))
 	require.NoError(t, err)
 	left, err := filepath.Glob(filepath.Join(root, "*", "raftlab-*"))
 	require.NoError(t, err)
@@ -184,7 +184,7 @@ func TestLeftovers(t *testing.T) {
 }
 
 func TestLeftoversInMemory(t *testing.T) {
-	own, err := MemoryFolder()
+	own, err := CreateMemoryDir()
 	if err != nil {
 		t.Skip("this system has no folder in memory: ", err)
 	}
@@ -193,7 +193,7 @@ func TestLeftoversInMemory(t *testing.T) {
 	require.NoError(t, ended.Run())
 	left := strings.Replace(own, strconv.Itoa(os.Getpid()), strconv.Itoa(ended.Process.Pid), 1)
 	require.NoError(t, os.Mkdir(left, 0o700))
-	_, err = CreateFolder(filepath.Join(t.TempDir(), "new"))
+	_, err = CreateRunDir(filepath.Join(t.TempDir(), "new"))
 	require.NoError(t, err)
 	assert.DirExists(t, own)
 	assert.NoDirExists(t, left)
@@ -203,15 +203,15 @@ func TestLeftoversInMemory(t *testing.T) {
 // run.json.
 func TestRunFileIsReplacedWhole(t *testing.T) {
 	dir := t.TempDir()
-	f, err := CreateFolder(dir)
+	f, err := CreateRunDir(dir)
 	require.NoError(t, err)
 	run := recorded()
-	require.NoError(t, f.Write(run))
+	require.NoError(t, f.WriteRun(run))
 	written := make(chan error, 1)
 	go func() {
 		for i := range 200 {
 			run.TrialsCompleted = i
-			if err := f.Write(run); err != nil {
+			if err := f.WriteRun(run); err != nil {
 				written <- err
 				return
 			}

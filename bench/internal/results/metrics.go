@@ -17,10 +17,10 @@ type Metric struct {
 	Title    string // what it is
 	Quantity string // in a sentence: 30 % less throughput
 	Unit     Unit
-	// MoreIsBetter is false for latencies and costs. Decides tells that it can decide an experiment.
-	MoreIsBetter, Decides bool
-	Quantile              float64                      // of a percentile of response times; 1 is the maximum
-	Of                    func(*Trial) (float64, bool) // false if it is unknown
+	// HigherIsBetter is false for latencies and costs. Decides tells that it can decide an experiment.
+	HigherIsBetter, CanBePrimary bool
+	Quantile                     float64                      // of a percentile of response times; 1 is the maximum
+	Value                        func(*Trial) (float64, bool) // false if it is unknown
 }
 
 // Unit is the unit of a metric, by which it is printed.
@@ -28,13 +28,13 @@ type Unit int
 
 // Units.
 const (
-	Count Unit = iota // or a rate
-	Nanoseconds
-	Seconds
-	Bytes
-	BytesPerSecond
-	Share
-	Factor
+	UnitCount Unit = iota // or a rate
+	UnitNanoseconds
+	UnitSeconds
+	UnitBytes
+	UnitBytesPerSecond
+	UnitFraction
+	UnitRatio
 )
 
 // MetricAuto decides by p99 in an open loop, else by ops/s.
@@ -42,57 +42,57 @@ const MetricAuto = "auto"
 
 // Keys of metrics.
 const (
-	MetricBytes   = "bytes/s"
-	MetricOutage  = "outage-ns"
-	MetricMemory  = "RSS/live"
-	CatchUpS      = "catch-up-s"
-	Leaderless    = "leaderless-ns"
-	FailedOps     = "failed-ops"
-	CPUNanosPerOp = "cpu-ns/op"
-	LeaderCPU     = "leader-cpu-ns/op" // without trials in which another node took the lead
-	OfEcho        = "echo-fraction"
-	FastPathShare = "fast-path-fraction"
+	MetricBytesPerSecond   = "bytes/s"
+	MetricDowntime         = "outage-ns"
+	MetricMemoryRatio      = "RSS/live"
+	MetricCatchUp          = "catch-up-s"
+	MetricLeaderless       = "leaderless-ns"
+	MetricFailedOps        = "failed-ops"
+	MetricCPUPerOp         = "cpu-ns/op"
+	MetricLeaderCPU        = "leader-cpu-ns/op" // without trials in which another node took the lead
+	MetricEchoFraction     = "echo-fraction"
+	MetricFastPathFraction = "fast-path-fraction"
 )
 
-// WireBytes counts the bytes between nodes after compression.
-const WireBytes = "wire_bytes_sent"
+// CounterWireBytes counts the bytes between nodes after compression.
+const CounterWireBytes = "wire_bytes_sent"
 
 // Metrics lists all metrics in the order of tables, those of single operation types last.
 var Metrics = slices.Concat(overallMetrics, operationMetrics())
 
 // overallMetrics cover all operations of a trial. Costs are of all its processes.
 var overallMetrics = []Metric{
-	{"ops/s", "ops/s", "operations per second", "throughput", Count, true, true, 0, opsPerS},
+	{"ops/s", "ops/s", "operations per second", "throughput", UnitCount, true, true, 0, opsPerS},
 	// It compares values of different sizes.
-	{MetricBytes, "MB/s", "megabytes of values per second", "throughput", BytesPerSecond, true, true, 0, bytesPerS},
+	{MetricBytesPerSecond, "MB/s", "megabytes of values per second", "throughput", UnitBytesPerSecond, true, true, 0, bytesPerS},
 	percentile("p50", "median response time", 0.5),
 	percentile("p90", "p90 of the response time", 0.9),
 	percentile("p99", "p99 of the response time", 0.99),
 	percentile("p99.9", "p99.9 of the response time", 0.999),
 	percentile("max", "slowest operation", 1),
-	{CatchUpS, "catch-up", "time until a node that joined had all data", "", Seconds, false, false, 0, catchUp},
-	{MetricOutage, "no service", "time without service", "time without service", Nanoseconds, false, true, 0, outage},
-	{Leaderless, "no leader", "time until another node led", "", Nanoseconds, false, false, 0, leaderless},
-	{MetricMemory, "memory/data", "most memory that a node took, by its live data", "memory", Factor, false, true, 0, memoryRatio},
-	{FailedOps, "errors", "operations that failed or had no answer, per repetition", "", Count, false, false, 0, failed},
-	{OfEcho, "of echo", "throughput over that of a grpc-go server that only returns the same messages", "", Share, true, false, 0, none},
-	{LeaderCPU, "leader CPU", "CPU time of the leader per operation", "leader CPU", Nanoseconds, false, false, 0, leaderCPU},
-	{CPUNanosPerOp, "CPU, all processes", "CPU time per operation", "CPU", Nanoseconds, false, false, 0, CPUPerOp},
-	{"wire-B/op", "wire-B/op", "bytes between nodes as they travelled", "", Bytes, false, false, 0, counterPerOp(WireBytes)},
+	{MetricCatchUp, "catch-up", "time until a node that joined had all data", "", UnitSeconds, false, false, 0, catchUp},
+	{MetricDowntime, "no service", "time without service", "time without service", UnitNanoseconds, false, true, 0, outage},
+	{MetricLeaderless, "no leader", "time until another node led", "", UnitNanoseconds, false, false, 0, leaderless},
+	{MetricMemoryRatio, "memory/data", "most memory that a node took, by its live data", "memory", UnitRatio, false, true, 0, memoryRatio},
+	{MetricFailedOps, "errors", "operations that failed or had no answer, per repetition", "", UnitCount, false, false, 0, failed},
+	{MetricEchoFraction, "of echo", "throughput over that of a grpc-go server that only returns the same messages", "", UnitFraction, true, false, 0, none},
+	{MetricLeaderCPU, "leader CPU", "CPU time of the leader per operation", "leader CPU", UnitNanoseconds, false, false, 0, leaderCPU},
+	{MetricCPUPerOp, "CPU, all processes", "CPU time per operation", "CPU", UnitNanoseconds, false, false, 0, cpuPerOp},
+	{"wire-B/op", "wire-B/op", "bytes between nodes as they travelled", "", UnitBytes, false, false, 0, counterPerOp(CounterWireBytes)},
 	{
-		Key: FastPathShare, Name: "fast path", Title: "share of Raft messages that took the peer fast path",
-		Unit: Share, MoreIsBetter: true, Of: fastPathShare,
+		Key: MetricFastPathFraction, Name: "fast path", Title: "share of Raft messages that took the peer fast path",
+		Unit: UnitFraction, HigherIsBetter: true, Value: fastPathShare,
 	},
-	{"fsyncs/op", "fsyncs/op", "fsyncs of all nodes' logs", "", Count, false, false, 0, counterPerOp("journal_fsyncs")},
-	{"RSS", "memory", "most memory that a node took", "memory", Bytes, false, false, 0, memory},
-	{"B/op", "B/op", "bytes allocated by nodes and generator", "", Bytes, false, false, 0, usedPerOp(allocBytes)},
-	{"allocs/op", "allocs/op", "objects allocated by nodes and generator", "", Count, false, false, 0, usedPerOp(allocCount)},
+	{"fsyncs/op", "fsyncs/op", "fsyncs of all nodes' logs", "", UnitCount, false, false, 0, counterPerOp("journal_fsyncs")},
+	{"RSS", "memory", "most memory that a node took", "memory", UnitBytes, false, false, 0, memory},
+	{"B/op", "B/op", "bytes allocated by nodes and generator", "", UnitBytes, false, false, 0, usedPerOp(allocBytes)},
+	{"allocs/op", "allocs/op", "objects allocated by nodes and generator", "", UnitCount, false, false, 0, usedPerOp(allocCount)},
 }
 
 func opsPerS(t *Trial) (float64, bool)   { return t.OpsPerS, true }
 func bytesPerS(t *Trial) (float64, bool) { return t.BytesPerS, true }
 func catchUp(t *Trial) (float64, bool)   { return t.CatchUpS, t.CatchUpS > 0 }
-func outage(t *Trial) (float64, bool)    { return float64(t.OutageNs), t.OutageNs > 0 }
+func outage(t *Trial) (float64, bool)    { return float64(t.DowntimeNs), t.DowntimeNs > 0 }
 func leaderless(t *Trial) (float64, bool) {
 	return float64(t.LeaderlessNs), t.LeaderlessNs > 0
 }
@@ -106,19 +106,19 @@ func percentile(name, title string, quantile float64) Metric {
 		all := t.Response["all"]
 		return all.at(quantile), true
 	}
-	return Metric{name + "-latency-ns", name, title, name + " latency", Nanoseconds, false, true, quantile, of}
+	return Metric{name + "-latency-ns", name, title, name + " latency", UnitNanoseconds, false, true, quantile, of}
 }
 
-// MetricOf returns the metric with a key, ops/s for an unknown one.
-func MetricOf(key string) *Metric {
+// MetricByKey returns the metric with a key, ops/s for an unknown one.
+func MetricByKey(key string) *Metric {
 	return &Metrics[max(0, slices.IndexFunc(Metrics, func(m Metric) bool { return m.Key == key }))]
 }
 
-// FindMetric returns the key of a metric that can decide an experiment, by its name or key.
-func FindMetric(name string) (key string, err error) {
+// ParseMetric returns the key of a metric that can decide an experiment, by its name or key.
+func ParseMetric(name string) (key string, err error) {
 	names := []string{MetricAuto}
 	for _, m := range Metrics {
-		if !m.Decides {
+		if !m.CanBePrimary {
 			continue
 		}
 		if name == m.Name || name == m.Key {
@@ -155,7 +155,7 @@ func fastPathShare(t *Trial) (float64, bool) {
 // leaderCPU returns the leader's CPU time for an operation in nanoseconds, false if it is unknown.
 func leaderCPU(t *Trial) (float64, bool) {
 	for name, p := range t.Processes {
-		if t.Leads(name) {
+		if t.IsLeader(name) {
 			return p.CPUS * 1e9 / float64(t.Operations), true
 		}
 	}
@@ -212,8 +212,8 @@ func memoryRatio(t *Trial) (float64, bool) {
 	return most, most > 0 && t.asked()
 }
 
-// CPUPerOp returns the CPU time of an operation in nanoseconds, false if it is unknown.
-func CPUPerOp(t *Trial) (float64, bool) {
+// cpuPerOp returns the CPU time of an operation in nanoseconds, false if it is unknown.
+func cpuPerOp(t *Trial) (float64, bool) {
 	sum := 0.0
 	for _, name := range slices.Sorted(maps.Keys(t.Processes)) { // the order decides how sums are rounded
 		sum += t.Processes[name].CPUS
@@ -234,9 +234,9 @@ type Latency struct {
 	MaxNs  int64   `json:"max_ns"`
 }
 
-// FailedNs is the latency of a failed operation in percentiles, longer than any answer.
+// FailedLatencyNs is the latency of a failed operation in percentiles, longer than any answer.
 // Otherwise percentiles would improve by giving up on slow operations.
-const FailedNs = int64(load.MaxLatency)
+const FailedLatencyNs = int64(load.MaxLatency)
 
 // NewLatency summarises a histogram, with failed operations in the percentiles. It adds them to the
 // histogram.
@@ -246,23 +246,23 @@ func NewLatency(h *load.Histogram, failed uint64) Latency {
 	}
 	l := Latency{Count: uint64(h.TotalCount()), Failed: failed, MeanNs: h.Mean()}
 	h.Record(load.MaxLatency, failed)
-	at := func(percentile float64) int64 { return min(h.ValueAtPercentile(percentile), FailedNs) }
-	l.P50Ns, l.P90Ns, l.P99Ns, l.P999Ns, l.MaxNs = at(50), at(90), at(99), at(99.9), min(h.Max(), FailedNs)
+	at := func(percentile float64) int64 { return min(h.ValueAtPercentile(percentile), FailedLatencyNs) }
+	l.P50Ns, l.P90Ns, l.P99Ns, l.P999Ns, l.MaxNs = at(50), at(90), at(99), at(99.9), min(h.Max(), FailedLatencyNs)
 	return l
 }
 
 // IsLatency reports whether a metric is a percentile of latency.
-func IsLatency(metric string) bool { return MetricOf(metric).Quantile > 0 }
+func IsLatency(metric string) bool { return MetricByKey(metric).Quantile > 0 }
 
 // at returns a percentile of the summary, 0 for others.
 func (l *Latency) at(quantile float64) float64 {
 	return float64(map[float64]int64{0.5: l.P50Ns, 0.9: l.P90Ns, 0.99: l.P99Ns, 0.999: l.P999Ns, 1: l.MaxNs}[quantile])
 }
 
-// Figure returns the percentile of a latency metric, 0 for other metrics.
-func (l Latency) Figure(metric string) float64 { return l.at(MetricOf(metric).Quantile) }
+// Percentile returns the percentile of a latency metric, 0 for other metrics.
+func (l Latency) Percentile(metric string) float64 { return l.at(MetricByKey(metric).Quantile) }
 
-// Figure returns the trial's response time by a latency metric.
-func (t *Trial) Figure(metric string) float64 {
-	return t.Response[MetricOf(metric).Operation()].Figure(metric)
+// ResponsePercentile returns the trial's response time by a latency metric.
+func (t *Trial) ResponsePercentile(metric string) float64 {
+	return t.Response[MetricByKey(metric).Operation()].Percentile(metric)
 }

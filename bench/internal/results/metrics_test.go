@@ -37,7 +37,7 @@ func TestCosts(t *testing.T) {
 			c.trial.Operations = 100
 			var got map[string]float64
 			for _, cost := range Metrics {
-				if x, ok := cost.Of(&c.trial); ok && slices.Contains([]string{"wire-B/op", "fsyncs/op", "B/op", "allocs/op", MetricMemory}, cost.Key) {
+				if x, ok := cost.Value(&c.trial); ok && slices.Contains([]string{"wire-B/op", "fsyncs/op", "B/op", "allocs/op", MetricMemoryRatio}, cost.Key) {
 					if got == nil {
 						got = map[string]float64{}
 					}
@@ -49,7 +49,7 @@ func TestCosts(t *testing.T) {
 				p.CPUS = 1
 				c.trial.Processes[name] = p
 			}
-			_, ok := CPUPerOp(&c.trial)
+			_, ok := cpuPerOp(&c.trial)
 			assert.Equal(t, c.cpu, ok, "CPU time known")
 		})
 	}
@@ -63,10 +63,10 @@ func TestLatencyHasItsPercentiles(t *testing.T) {
 	}
 	trial, ms := Trial{Response: map[string]Latency{"all": NewLatency(h, 0)}}, 0.0
 	for _, m := range Metrics {
-		if got, _ := m.Of(&trial); m.Quantile > 0 && m.Operation() == AllOperations {
+		if got, _ := m.Value(&trial); m.Quantile > 0 && m.Operation() == AllOperations {
 			ms++
 			assert.InEpsilon(t, ms*1e6, got, 0.01, m.Name)
-			assert.InEpsilon(t, ms*1e6, trial.Figure(m.Key), 0.01, m.Name)
+			assert.InEpsilon(t, ms*1e6, trial.ResponsePercentile(m.Key), 0.01, m.Name)
 		}
 	}
 	assert.InDelta(t, 5, ms, 0)

@@ -12,7 +12,7 @@ func TestParseObjective(t *testing.T) {
 	for text, want := range map[string]string{
 		"p99<10ms": "p99<10ms", " p99.9 <= 1s": "p99.9<1s", "p50-latency-ns<500us": "p50<500µs", "max<1m": "max<1m0s",
 	} {
-		o, err := ParseObjective(text)
+		o, err := ParseSLO(text)
 		require.NoError(t, err, "%q", text)
 		require.Equal(t, want, o.String(), "%q: %v", text, o)
 	}
@@ -28,7 +28,7 @@ func TestParseObjective(t *testing.T) {
 		"ops/s>10000":  `objective "ops/s>10000" limits throughput, which is what is looked for; limit a latency, such as p99<10ms`,
 		"ops/s < 1000": `objective "ops/s < 1000" limits throughput, which is what is looked for; limit a latency, such as p99<10ms`,
 	} {
-		_, err := ParseObjective(text)
+		_, err := ParseSLO(text)
 		require.Error(t, err, "%q", text)
 		require.Equal(t, want, err.Error(), "%q", text)
 		require.True(t, errors.As(err, new(*UsageError)), "%q: %v, want %s", text, err, want)

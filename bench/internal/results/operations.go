@@ -28,11 +28,11 @@ func operationMetrics() []Metric {
 		all = append(all,
 			Metric{
 				Key: op + "-ops/s", Name: op + "-ops/s", Title: op + "s per second", Quantity: op + " throughput",
-				Unit: Count, MoreIsBetter: true, Of: throughput,
+				Unit: UnitCount, HigherIsBetter: true, Value: throughput,
 			},
 			Metric{
 				Key: op + "-" + meanLatency, Name: op + "-mean", Title: "mean response time of " + op + "s",
-				Quantity: "mean " + op + " latency", Unit: Nanoseconds, Of: mean,
+				Quantity: "mean " + op + " latency", Unit: UnitNanoseconds, Value: mean,
 			})
 		for _, m := range overallMetrics {
 			if m.Quantile == 0 {
@@ -42,7 +42,7 @@ func operationMetrics() []Metric {
 			m.Name = op + "-" + m.Name
 			m.Title += ", of " + op + "s"
 			m.Quantity = op + " " + m.Quantity
-			m.Of = func(t *Trial) (float64, bool) {
+			m.Value = func(t *Trial) (float64, bool) {
 				l, ok := t.Response[op]
 				return l.at(m.Quantile), ok
 			}
@@ -60,15 +60,15 @@ func (m *Metric) Operation() string {
 	return AllOperations
 }
 
-// ByOperation returns the keys of the metrics that show for each operation type what a metric shows for all operations
+// PerOperationMetrics returns the keys of the metrics that show for each operation type what a metric shows for all operations
 // together; nil if there are none.
 //
 // For throughput these are the mean latencies. The read ratio fixes each type's share of the throughput, so only its
 // latency shows whether one type got slower.
-func ByOperation(metric string) []string {
-	m := MetricOf(metric)
+func PerOperationMetrics(metric string) []string {
+	m := MetricByKey(metric)
 	switch {
-	case m.Key == "ops/s", m.Key == MetricBytes:
+	case m.Key == "ops/s", m.Key == MetricBytesPerSecond:
 		metric = meanLatency
 	case m.Quantile == 0, m.Operation() != AllOperations:
 		return nil
@@ -82,13 +82,13 @@ func ByOperation(metric string) []string {
 
 // SetLatencies summarizes the histograms of a recording, for all operations and for each type that occurred. With an
 // objective, which may be nil, it also counts the operations beyond the objective's limits.
-func (t *Trial) SetLatencies(rec *load.Recording, o *Objective) {
+func (t *Trial) SetLatencies(rec *load.Recording, o *SLO) {
 	failed := rec.Errors + rec.Unfinished
 	t.Response = map[string]Latency{AllOperations: NewLatency(rec.ResponseAll(), failed)}
 	t.Service = map[string]Latency{AllOperations: NewLatency(rec.ServiceAll(), failed)}
 	if o != nil {
-		t.Beyond = o.beyond(rec.ResponseAll(), failed)
-		t.BeyondByOperation = map[string][]uint64{}
+		t.OverLimit = o.countOverLimits(rec.ResponseAll(), failed)
+		t.OverLimitByOperation = map[string][]uint64{}
 	}
 	for _, kind := range []load.Kind{load.Put, load.Get} {
 		op := kind.String()
@@ -99,7 +99,7 @@ func (t *Trial) SetLatencies(rec *load.Recording, o *Objective) {
 		t.Response[op] = operationLatency(rec.Response(kind), failed)
 		t.Service[op] = operationLatency(rec.Service(kind), failed)
 		if o != nil {
-			t.BeyondByOperation[op] = o.beyond(rec.Response(kind), failed)
+			t.OverLimitByOperation[op] = o.countOverLimits(rec.Response(kind), failed)
 		}
 	}
 }
@@ -109,7 +109,7 @@ func (t *Trial) SetLatencies(rec *load.Recording, o *Objective) {
 func operationLatency(h *load.Histogram, failed uint64) Latency {
 	if h.TotalCount() == 0 {
 		return Latency{
-			Failed: failed, P50Ns: FailedNs, P90Ns: FailedNs, P99Ns: FailedNs, P999Ns: FailedNs, MaxNs: FailedNs,
+			Failed: failed, P50Ns: FailedLatencyNs, P90Ns: FailedLatencyNs, P99Ns: FailedLatencyNs, P999Ns: FailedLatencyNs, MaxNs: FailedLatencyNs,
 		}
 	}
 	clone := load.NewHistogram()
@@ -125,12 +125,12 @@ func (t *Trial) Counts(op string) (acknowledged, failed uint64) {
 	return t.Response[op].Count, t.Response[op].Failed
 }
 
-// BeyondLimit returns how many operations of a type, or of AllOperations, exceeded one of the objective's Limits, given
+// CountOverLimit returns how many operations of a type, or of AllOperations, exceeded one of the objective's Limits, given
 // by its index. Failed operations exceed every limit.
-func (t *Trial) BeyondLimit(op string, limit int) uint64 {
-	beyond := t.Beyond
+func (t *Trial) CountOverLimit(op string, limit int) uint64 {
+	beyond := t.OverLimit
 	if op != AllOperations {
-		beyond = t.BeyondByOperation[op]
+		beyond = t.OverLimitByOperation[op]
 	}
 	if limit >= len(beyond) { // the trial had no such operation
 		return 0

@@ -44,9 +44,9 @@ func mixedTrial(t *testing.T, rate float64, put putsBy) Trial {
 	require.NoError(t, json.Unmarshal(sent, &rec))
 	trial := Trial{
 		Variant: "v01", Kind: TrialMeasured, Outcome: OutcomeOK, WindowS: 2,
-		Operations: rec.Operations, OpsPerS: rec.OpsPerSecond(), Errors: rec.Errors, Unanswered: rec.Unfinished,
+		Operations: rec.Operations, OpsPerS: rec.OpsPerSecond(), Errors: rec.Errors, Unfinished: rec.Unfinished,
 	}
-	trial.SetLatencies(&rec, &Objective{LimitNs: 100e6})
+	trial.SetLatencies(&rec, &SLO{LimitNs: 100e6})
 	return trial
 }
 
@@ -59,23 +59,23 @@ func TestLatenciesByOperation(t *testing.T) {
 		fails bool
 	}{
 		"slow":    {func(context.Context) error { time.Sleep(199 * time.Millisecond); return nil }, 200e6, false},
-		"failing": {func(context.Context) error { return errors.New("read-only") }, float64(FailedNs), true},
-		"hanging": {func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, float64(FailedNs), true},
+		"failing": {func(context.Context) error { return errors.New("read-only") }, float64(FailedLatencyNs), true},
+		"hanging": {func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, float64(FailedLatencyNs), true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			trial := mixedTrial(t, 2000, c.put)
-			assert.InEpsilon(t, 1e6, trial.Figure("p99-latency-ns"), 0.01)
-			assert.InEpsilon(t, 1e6, trial.Figure("get-max-latency-ns"), 0.01)
-			assert.InEpsilon(t, c.p99, trial.Figure("put-p99-latency-ns"), 0.01)
+			assert.InEpsilon(t, 1e6, trial.ResponsePercentile("p99-latency-ns"), 0.01)
+			assert.InEpsilon(t, 1e6, trial.ResponsePercentile("get-max-latency-ns"), 0.01)
+			assert.InEpsilon(t, c.p99, trial.ResponsePercentile("put-p99-latency-ns"), 0.01)
 
 			puts, failedPuts := trial.Counts("put")
 			assert.Equal(t, c.fails, failedPuts > 0)
 			assert.Equal(t, trial.Failed(), failedPuts)
-			assert.Equal(t, puts+failedPuts, trial.BeyondLimit("put", 0))
-			assert.Zero(t, trial.BeyondLimit("get", 0))
+			assert.Equal(t, puts+failedPuts, trial.CountOverLimit("put", 0))
+			assert.Zero(t, trial.CountOverLimit("get", 0))
 
 			for text, want := range map[string]bool{"p99<100ms": false, "put-p99<100ms": false, "get-p99<100ms": true} {
-				o, err := ParseObjective(text)
+				o, err := ParseSLO(text)
 				require.NoError(t, err)
 				met, err := o.Met(&trial)
 				require.NoError(t, err)

@@ -32,15 +32,15 @@ func ReadRun(dir string) (*Run, error) {
 	if run.Schema != Schema {
 		return nil, Usagef("%s has schema %d; this build reads %d", path, run.Schema, Schema)
 	}
-	if err := run.check(); err != nil {
+	if err := run.validate(); err != nil {
 		return nil, Usagef("%s: %w", path, err)
 	}
 	return run, nil
 }
 
-// check returns an error for a contradictory record or an unknown metric.
-func (r *Run) check() error {
-	if _, err := FindMetric(cmp.Or(r.Experiment.Metric, MetricAuto)); err != nil {
+// validate returns an error for a contradictory record or an unknown metric.
+func (r *Run) validate() error {
+	if _, err := ParseMetric(cmp.Or(r.Experiment.Metric, MetricAuto)); err != nil {
 		return err
 	}
 	known := map[string]bool{}
@@ -51,8 +51,8 @@ func (r *Run) check() error {
 		known[v.ID] = true
 	}
 	for _, v := range r.Variants {
-		if v.Against != "" && !known[v.Against] {
-			return fmt.Errorf("variant %s is against %s, which is not there", v.ID, v.Against)
+		if v.BaselineID != "" && !known[v.BaselineID] {
+			return fmt.Errorf("variant %s is against %s, which is not there", v.ID, v.BaselineID)
 		}
 	}
 	for i := range r.Trials {
@@ -60,8 +60,8 @@ func (r *Run) check() error {
 		switch {
 		case !known[t.Variant]:
 			return fmt.Errorf("trial %d is of variant %q, which is not there", i+1, t.Variant)
-		case t.Block < 0 || t.Block > 1e6: // which would take too much memory
-			return fmt.Errorf("trial %d is of block %d", i+1, t.Block)
+		case t.Repetition < 0 || t.Repetition > 1e6: // which would take too much memory
+			return fmt.Errorf("trial %d is of block %d", i+1, t.Repetition)
 		}
 	}
 	return nil

@@ -35,8 +35,8 @@ func TestReadRunRefuses(t *testing.T) {
 		"a text figure":   {`{"schema": 2, "trials": [{"ops_per_s": "5 k"}]}`, "run.json: trials.ops_per_s has type string, not float64"},
 		"an ID twice":     {edit(func(r *Run) { r.Variants[1].ID = "v01" }), `variant ID "v01" is empty or there twice`},
 		"a lost variant":  {edit(func(r *Run) { r.Trials[1].Variant = "v77" }), `trial 2 is of variant "v77", which is not there`},
-		"a lost baseline": {edit(func(r *Run) { r.Variants[1].Against = "v77" }), "variant v02 is against v77, which is not there"},
-		"a huge block":    {edit(func(r *Run) { r.Trials[0].Block = 1 << 40 }), "trial 1 is of block 1099511627776"},
+		"a lost baseline": {edit(func(r *Run) { r.Variants[1].BaselineID = "v77" }), "variant v02 is against v77, which is not there"},
+		"a huge block":    {edit(func(r *Run) { r.Trials[0].Repetition = 1 << 40 }), "trial 1 is of block 1099511627776"},
 	} {
 		dir := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(dir, RunFile), []byte(c.json), 0o600))

@@ -2,7 +2,7 @@
 //
 // A run folder holds run.json, results.txt for benchstat, time series, latency histograms
 // and pprof profiles; docs/experiments.md lists them. [ReadRun] reads a run back, [FindRun] and
-// [RunFolders] find it.
+// [ListRuns] find it.
 package results
 
 import (
@@ -34,19 +34,19 @@ type Run struct {
 	Environment     Environment `json:"environment"`
 	// KeyPrefix begins all keys that the run wrote to a store at --endpoints. It is empty for other runs.
 	KeyPrefix string `json:"key_prefix,omitempty"`
-	// OthersCPU is the part of the CPU time that other programs and virtual machines took; 0 if unknown.
-	OthersCPU float64   `json:"others_cpu,omitempty"`
-	Warnings  []string  `json:"warnings"`
-	Variants  []Variant `json:"variants"`
-	Skipped   []Skipped `json:"skipped"`
-	Trials    []Trial   `json:"trials"`
-	// Objective is nil unless rates were looked for.
-	Objective *Objective `json:"objective,omitempty"`
+	// BackgroundCPU is the part of the CPU time that other programs and virtual machines took; 0 if unknown.
+	BackgroundCPU float64   `json:"others_cpu,omitempty"`
+	Warnings      []string  `json:"warnings"`
+	Variants      []Variant `json:"variants"`
+	Skipped       []Skipped `json:"skipped"`
+	Trials        []Trial   `json:"trials"`
+	// SLO is nil unless rates were looked for.
+	SLO *SLO `json:"objective,omitempty"`
 }
 
-// Busy reports whether other programs disturbed the run. They slow a cluster down more than an echo server:
+// Noisy reports whether other programs disturbed the run. They slow a cluster down more than an echo server:
 // on a busy machine one caller had 17 % of bare gRPC instead of 35 %.
-func (r *Run) Busy() bool { return r.OthersCPU > 0.1 }
+func (r *Run) Noisy() bool { return r.BackgroundCPU > 0.1 }
 
 // Plural returns a number with its noun: 1 core, 2 cores.
 func Plural(n int, noun string) string {
@@ -56,8 +56,8 @@ func Plural(n int, noun string) string {
 	return fmt.Sprintf("%d %s", n, noun)
 }
 
-// Measured returns the variants without ceilings and A/A arms.
-func (r *Run) Measured() []*Variant {
+// MeasuredVariants returns the variants without ceilings and A/A arms.
+func (r *Run) MeasuredVariants() []*Variant {
 	var measured []*Variant
 	for i := range r.Variants {
 		if r.Variants[i].Role == RoleMeasured {
@@ -86,7 +86,7 @@ func (r *Run) Violations(variants ...string) []string {
 		t := &r.Trials[i]
 		for _, v := range t.Violations {
 			if len(variants) == 0 || slices.Contains(variants, t.Variant) {
-				all = append(all, r.NameOf(t)+": "+v)
+				all = append(all, r.TrialName(t)+": "+v)
 			}
 		}
 	}
@@ -101,41 +101,41 @@ type ExperimentInfo struct {
 	Source string `json:"source"`
 	// Axes are the settings that vary, in the order of the experiment.
 	Axes []string `json:"axes"`
-	// AnswerBy are axes, such as link-delay, that have an answer for each value.
-	AnswerBy []string `json:"answer_by"`
-	// Each tells that every variant but the baseline changes one setting.
-	Each bool `json:"each,omitempty"`
-	// SideBySide tells that the clusters of a block were up together and took turns.
-	SideBySide bool `json:"side_by_side,omitempty"`
+	// GroupBy are axes, such as link-delay, that have an answer for each value.
+	GroupBy []string `json:"answer_by"`
+	// OneAtATime tells that every variant but the baseline changes one setting.
+	OneAtATime bool `json:"each,omitempty"`
+	// Interleaved tells that the clusters of a block were up together and took turns.
+	Interleaved bool `json:"side_by_side,omitempty"`
 	// Metric decides: one of Metrics, or MetricAuto.
 	Metric string `json:"metric"`
 	// Margin is the least difference that a ranking advises about: 0.05 is 5 %.
-	Margin float64 `json:"margin"`
-	Blocks int     `json:"blocks"`
-	// Confidence of comparisons in a regression gate, which can stop early, see stats.Looks; else 0.
+	Margin      float64 `json:"margin"`
+	Repetitions int     `json:"blocks"`
+	// Confidence of comparisons in a regression gate, which can stop early, see stats.InterimAnalyses; else 0.
 	Confidence float64 `json:"confidence,omitempty"`
 	// MaxRegression is the largest acceptable loss, if the run is a regression gate; else 0.
 	MaxRegression float64 `json:"max_regression,omitempty"`
-	MeasureS      float64 `json:"measure_s"`
+	DurationS     float64 `json:"measure_s"`
 }
 
 // Environment is the machine and the build of a run. Unknown values are Unavailable.
 type Environment struct {
-	Commit     string `json:"commit"`
-	Dirty      string `json:"dirty"` // true, false or unknown
-	ServerBin  string `json:"server_bin"`
-	ServerInfo string `json:"server_info"`
-	Go         string `json:"go"`
-	OS         string `json:"os"`
-	Arch       string `json:"arch"`
-	CPU        string `json:"cpu"`
-	Cores      int    `json:"cores"`              // that a process may use
-	Machines   int    `json:"machines,omitempty"` // of that kind; 0 is this one
-	GOMAXPROCS int    `json:"gomaxprocs"`
-	MemoryB    uint64 `json:"memory_bytes"`
-	Kernel     string `json:"kernel"`
-	Governor   string `json:"governor"`
-	Race       bool   `json:"race"`
+	Commit      string `json:"commit"`
+	Dirty       string `json:"dirty"` // true, false or unknown
+	ServerBin   string `json:"server_bin"`
+	ServerInfo  string `json:"server_info"`
+	Go          string `json:"go"`
+	OS          string `json:"os"`
+	Arch        string `json:"arch"`
+	CPU         string `json:"cpu"`
+	Cores       int    `json:"cores"`              // that a process may use
+	Machines    int    `json:"machines,omitempty"` // of that kind; 0 is this one
+	GOMAXPROCS  int    `json:"gomaxprocs"`
+	MemoryBytes uint64 `json:"memory_bytes"`
+	Kernel      string `json:"kernel"`
+	Governor    string `json:"governor"`
+	Race        bool   `json:"race"`
 }
 
 // Unavailable stands for a value that this machine does not give.
@@ -144,11 +144,11 @@ const Unavailable = "unavailable"
 // Roles of a variant.
 const (
 	RoleMeasured = "measured"
-	RoleCeiling  = "ceiling" // target echo, as a bound for others
+	RoleEcho     = "ceiling" // target echo, as a bound for others
 	// RoleAA is the baseline measured a second time, to show the noise.
 	RoleAA = "aa"
-	// RoleTogether has all settings that a ranking would advise, so that they are confirmed together.
-	RoleTogether = "together"
+	// RoleCombined has all settings that a ranking would advise, so that they are confirmed together.
+	RoleCombined = "together"
 )
 
 // Variant is one point of the matrix.
@@ -166,13 +166,13 @@ type Variant struct {
 	// ServerEnv is the whole environment of the server processes that the run started: NAME=VALUE, or only NAME if the
 	// value may be a secret.
 	ServerEnv []string `json:"server_env,omitempty"`
-	// Cold tells that its servers were still getting faster when the longest warm-up ended.
-	Cold bool `json:"cold,omitempty"`
-	// Ceilings are the IDs of the echo variants with the same load.
-	Ceilings []string `json:"ceilings,omitempty"`
-	// Against is the ID of the baseline for this one's verdict: it agrees on every axis
+	// WarmupIncomplete tells that its servers were still getting faster when the longest warm-up ended.
+	WarmupIncomplete bool `json:"cold,omitempty"`
+	// EchoIDs are the IDs of the echo variants with the same load.
+	EchoIDs []string `json:"ceilings,omitempty"`
+	// BaselineID is the ID of the baseline for this one's verdict: it agrees on every axis
 	// that both read and the baseline leaves open. Empty for baselines and ceilings.
-	Against string `json:"against,omitempty"`
+	BaselineID string `json:"against,omitempty"`
 }
 
 // ServerBinKey is the setting that names the raftkv to start, to compare builds.
@@ -190,8 +190,8 @@ func (v *Variant) Mixed() bool {
 	return v.Config["op"] == "mixed" && ratio != "0" && ratio != "1"
 }
 
-// IsLoad reports whether a setting describes the load or the network, not a choice.
-func IsLoad(setting string) bool {
+// IsWorkloadSetting reports whether a setting describes the load or the network, not a choice.
+func IsWorkloadSetting(setting string) bool {
 	return strings.HasPrefix(setting, "link-") || slices.Contains([]string{
 		"nodes", "op", "read-ratio", "clients", "rate", "arrivals", "keys", "key-distribution", "value-size",
 		"value-compressibility",
@@ -240,13 +240,13 @@ const (
 
 // Trial is one measured window of one variant.
 type Trial struct {
-	Variant string    `json:"variant"`
-	Block   int       `json:"block"` // from 1; 0 in the profile block
-	Kind    string    `json:"kind"`
-	Started time.Time `json:"started"`
-	Outcome Outcome   `json:"outcome"`
-	Problem string    `json:"problem,omitempty"` // why the outcome is not ok
-	Warning string    `json:"warning,omitempty"`
+	Variant    string    `json:"variant"`
+	Repetition int       `json:"block"` // from 1; 0 in the profile block
+	Kind       string    `json:"kind"`
+	Started    time.Time `json:"started"`
+	Outcome    Outcome   `json:"outcome"`
+	Problem    string    `json:"problem,omitempty"` // why the outcome is not ok
+	Warning    string    `json:"warning,omitempty"`
 
 	// Rate is of a search's trial, 0 for its closed loop; Met says whether it met the
 	// objective, nil if that is unknown.
@@ -254,10 +254,10 @@ type Trial struct {
 	Met  *bool   `json:"met,omitempty"`
 	// Clients is set in the trials of a search, which adds clients as it needs them.
 	Clients int `json:"clients,omitempty"`
-	// Beyond has the operations beyond each of the objective's Limits, failed ones included.
-	Beyond []uint64 `json:"beyond,omitempty"`
-	// BeyondByOperation has the same for each operation type.
-	BeyondByOperation map[string][]uint64 `json:"beyond_by_operation,omitempty"`
+	// OverLimit has the operations beyond each of the objective's Limits, failed ones included.
+	OverLimit []uint64 `json:"beyond,omitempty"`
+	// OverLimitByOperation has the same for each operation type.
+	OverLimitByOperation map[string][]uint64 `json:"beyond_by_operation,omitempty"`
 
 	// UptimeS is how long the servers had been running when the measurement ended; 0 if the run didn't start them.
 	UptimeS float64 `json:"uptime_s,omitempty"`
@@ -267,12 +267,12 @@ type Trial struct {
 	Errors     uint64  `json:"errors"`
 	// ErrorsByCode counts by gRPC code name.
 	ErrorsByCode map[string]uint64 `json:"errors_by_code,omitempty"`
-	// Unanswered operations had no answer when the drain ended. Only planned events excuse them.
-	Unanswered uint64  `json:"unanswered,omitempty"`
+	// Unfinished operations had no answer when the drain ended. Only planned events excuse them.
+	Unfinished uint64  `json:"unanswered,omitempty"`
 	OpsPerS    float64 `json:"ops_per_s"`
 	BytesPerS  float64 `json:"bytes_per_s"` // of values, acknowledged
 	// Response is end - intended start, Service is end - actual start. The keys are the
-	// OperationTypes that occurred, and AllOperations. Percentiles include failed operations, as FailedNs.
+	// OperationTypes that occurred, and AllOperations. Percentiles include failed operations, as FailedLatencyNs.
 	Response map[string]Latency `json:"response"`
 	Service  map[string]Latency `json:"service"`
 
@@ -282,14 +282,14 @@ type Trial struct {
 	// CatchUpS is the longest time until a joining or restarted node had all data; 0 without such a node.
 	Events   []Event `json:"events,omitempty"`
 	CatchUpS float64 `json:"catch_up_s,omitempty"`
-	// OutageNs is the longest time without an answer: since the first event or, without any, in the window. It
+	// DowntimeNs is the longest time without an answer: since the first event or, without any, in the window. It
 	// takes an experiment with events.
-	OutageNs int64 `json:"outage_ns,omitempty"`
+	DowntimeNs int64 `json:"outage_ns,omitempty"`
 	// LeaderlessNs is the longest time from the loss of a leader until another node led; 0 if none was lost.
 	LeaderlessNs int64 `json:"leaderless_ns,omitempty"`
-	// AtLeast lists the keys of the metrics that are only lower bounds (censored), such as the downtime of a service
+	// CensoredMetrics lists the keys of the metrics that are only lower bounds (censored), such as the downtime of a service
 	// that had not returned when the trial stopped waiting.
-	AtLeast []string `json:"at_least,omitempty"`
+	CensoredMetrics []string `json:"at_least,omitempty"`
 
 	// AckedKeys had an operation acknowledged, warm-up and drain included. VerifiedKeys were read
 	// back after the window; Unverified says why others could not be. Histories are of --verify.
@@ -310,8 +310,8 @@ type Trial struct {
 	Profiles []string          `json:"profiles,omitempty"` // file names in the run folder
 }
 
-// NameOf returns the settings of a trial and its block.
-func (r *Run) NameOf(t *Trial) string {
+// TrialName returns the settings of a trial and its block.
+func (r *Run) TrialName(t *Trial) string {
 	name := t.Variant
 	if i := slices.IndexFunc(r.Variants, func(v Variant) bool { return v.ID == t.Variant }); i >= 0 {
 		name = cmp.Or(r.Variants[i].Name, name)
@@ -319,14 +319,14 @@ func (r *Run) NameOf(t *Trial) string {
 	if t.Kind == TrialProfile {
 		return name + " with profiles"
 	}
-	return fmt.Sprintf("%s, repetition %d", name, t.Block)
+	return fmt.Sprintf("%s, repetition %d", name, t.Repetition)
 }
 
 // Failed counts operations with an error or without an answer.
-func (t *Trial) Failed() uint64 { return t.Errors + t.Unanswered }
+func (t *Trial) Failed() uint64 { return t.Errors + t.Unfinished }
 
 // Censored reports whether the trial's value of a metric is only a lower bound.
-func (t *Trial) Censored(metric string) bool { return slices.Contains(t.AtLeast, metric) }
+func (t *Trial) Censored(metric string) bool { return slices.Contains(t.CensoredMetrics, metric) }
 
 // Warn adds a warning.
 func (t *Trial) Warn(warning string) {
@@ -350,12 +350,12 @@ func (t *Trial) Downgrade(outcome Outcome, problem string) {
 
 // Event happened to the cluster in a window.
 type Event struct {
-	OffsetS float64 `json:"offset_s"` // from the window's start
-	What    string  `json:"what"`
-	// Do is the planned action, such as kill, on Node. Both are empty for a consequence,
+	OffsetS     float64 `json:"offset_s"` // from the window's start
+	Description string  `json:"what"`
+	// Action is the planned action, such as kill, on Node. Both are empty for a consequence,
 	// such as a node that has caught up.
-	Do   string `json:"do,omitempty"`
-	Node uint64 `json:"node,omitempty"`
+	Action string `json:"do,omitempty"`
+	Node   uint64 `json:"node,omitempty"`
 }
 
 // Point is one interval of a trial's time series.
@@ -379,8 +379,8 @@ const (
 // generator2, ...
 func IsGenerator(process string) bool { return strings.HasPrefix(process, ProcessGenerator) }
 
-// Leads reports whether a process was the leader in the whole window.
-func (t *Trial) Leads(process string) bool {
+// IsLeader reports whether a process was the leader in the whole window.
+func (t *Trial) IsLeader(process string) bool {
 	return t.Stages != nil && process == fmt.Sprint("node", t.Stages.Leader)
 }
 
@@ -396,10 +396,10 @@ type Process struct {
 
 // HistoryCheck is the result of --verify.
 type HistoryCheck struct {
-	Keys       int `json:"keys"` // with a recorded history
-	Operations int `json:"operations"`
-	Unanswered int `json:"unanswered"`          // of Operations
-	Undecided  int `json:"undecided,omitempty"` // histories that took too long to check
+	Keys          int `json:"keys"` // with a recorded history
+	Operations    int `json:"operations"`
+	Indeterminate int `json:"unanswered"`          // of Operations
+	Inconclusive  int `json:"undecided,omitempty"` // histories that took too long to check
 	// Files of the run folder hold the histories that are not linearizable, and pictures.
 	Files []string `json:"files,omitempty"`
 }

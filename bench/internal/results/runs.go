@@ -17,9 +17,9 @@ import (
 // sampleRun is the folder that comes with the repository. A git pull may write it anew.
 const sampleRun = "reference"
 
-// RunFolders lists the folders under root with a run.json, the run that started last at the end. The date of the
+// ListRuns lists the folders under root with a run.json, the run that started last at the end. The date of the
 // file counts for a broken one, and for one from the future.
-func RunFolders(root string) ([]string, error) {
+func ListRuns(root string) ([]string, error) {
 	entries, err := os.ReadDir(root)
 	if err != nil {
 		return nil, err
@@ -48,7 +48,7 @@ func FindRun(root, name string) (string, error) {
 			return name, nil
 		}
 	}
-	folders, err := RunFolders(root)
+	folders, err := ListRuns(root)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
@@ -70,11 +70,11 @@ func FindRun(root, name string) (string, error) {
 // on a quiet machine; nil for none. Runs of another build come first, so that a repeated run still shows what
 // the build has changed. The sample run is left out.
 func EarlierRun(dir string, run *Run) *Run {
-	folders, _ := RunFolders(filepath.Join(dir, ".."))
+	folders, _ := ListRuns(filepath.Join(dir, ".."))
 	found := ""
 	for _, folder := range slices.Backward(folders) {
 		var e Run
-		if readHead(folder, &e) != nil || e.Schema != Schema || !e.Complete || e.Busy() || !e.Started.Before(run.Started) ||
+		if readHead(folder, &e) != nil || e.Schema != Schema || !e.Complete || e.Noisy() || !e.Started.Before(run.Started) ||
 			e.conditions() != run.conditions() || filepath.Base(folder) == sampleRun {
 			continue
 		}
@@ -115,7 +115,7 @@ func readHead(dir string, run *Run) error {
 func (r *Run) conditions() any {
 	x, e := &r.Experiment, &r.Environment
 	return [...]any{
-		x.Name, x.MeasureS, x.SideBySide,
-		e.Arch, e.CPU, e.Cores, e.Machines, e.GOMAXPROCS, e.MemoryB >> 30, e.Race,
+		x.Name, x.DurationS, x.Interleaved,
+		e.Arch, e.CPU, e.Cores, e.Machines, e.GOMAXPROCS, e.MemoryBytes >> 30, e.Race,
 	}
 }

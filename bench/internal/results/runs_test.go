@@ -18,13 +18,13 @@ func TestFindRun(t *testing.T) {
 	folder := func(name string) string { return filepath.Join(root, name) }
 	want := []string{folder("20260102-quick-bbbb"), folder("20260101-quick-aaaa"), folder("empty"), folder("newer"), folder("reference")}
 	for i, dir := range want {
-		f, err := CreateFolder(dir)
+		f, err := CreateRunDir(dir)
 		require.NoError(t, err)
 		run := recorded()
 		if run.Started = time.Unix(int64(i), 0); i == 0 {
 			run.Started = time.Now().AddDate(4, 0, 0) // by a wrong clock
 		}
-		require.NoError(t, f.Write(run))
+		require.NoError(t, f.WriteRun(run))
 		path := filepath.Join(dir, RunFile)
 		if content, broken := map[string]string{"newer": `{"schema": 99}`, "empty": ""}[filepath.Base(dir)]; broken {
 			require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
@@ -37,7 +37,7 @@ func TestFindRun(t *testing.T) {
 	}
 	require.NoError(t, os.Mkdir(folder("notes"), 0o700))
 	require.NoError(t, os.MkdirAll(filepath.Join(folder("strange"), RunFile), 0o700))
-	folders, err := RunFolders(root)
+	folders, err := ListRuns(root)
 	require.NoError(t, err)
 	assert.Equal(t, want, folders)
 
@@ -58,12 +58,12 @@ func TestFindRun(t *testing.T) {
 func TestEarlierRun(t *testing.T) {
 	root, now := t.TempDir(), time.Date(2026, 12, 24, 0, 0, 0, 0, time.UTC)
 	add := func(name string, day int, change func(*Run)) *Run {
-		f, err := CreateFolder(filepath.Join(root, name))
+		f, err := CreateRunDir(filepath.Join(root, name))
 		require.NoError(t, err)
 		run := recorded()
 		run.ID, run.Complete, run.Started = name, true, now.AddDate(0, 0, day)
 		change(run)
-		require.NoError(t, f.Write(run))
+		require.NoError(t, f.WriteRun(run))
 		return run
 	}
 	same := func(*Run) {}
@@ -72,10 +72,10 @@ func TestEarlierRun(t *testing.T) {
 	add(sampleRun, -1, same)
 	for name, change := range map[string]func(*Run){
 		"incomplete": func(r *Run) { r.Complete = false }, "newer schema": func(r *Run) { r.Schema++ },
-		"busy": func(r *Run) { r.OthersCPU = 0.5 }, "another experiment": func(r *Run) { r.Experiment.Name += "2" },
+		"busy": func(r *Run) { r.BackgroundCPU = 0.5 }, "another experiment": func(r *Run) { r.Experiment.Name += "2" },
 		"more machines": func(r *Run) { r.Environment.Machines = 3 }, "another CPU": func(r *Run) { r.Environment.CPU += " II" },
-		"longer":                func(r *Run) { r.Experiment.MeasureS++ },
-		"one after the other":   func(r *Run) { r.Experiment.SideBySide = !r.Experiment.SideBySide },
+		"longer":                func(r *Run) { r.Experiment.DurationS++ },
+		"one after the other":   func(r *Run) { r.Experiment.Interleaved = !r.Experiment.Interleaved },
 		"damaged, written anew": same,
 	} {
 		add(name, -1, change)

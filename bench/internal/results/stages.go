@@ -4,19 +4,19 @@ package results
 // the unit. Percentiles are upper bounds of buckets, at most a 15th too high; means are
 // exact, or within a 32nd if values were left out.
 type Stages struct {
-	// Void says why the rest is empty: the leader changed, or there was none.
-	Void string `json:"void,omitempty"`
+	// InvalidReason says why the rest is empty: the leader changed, or there was none.
+	InvalidReason string `json:"void,omitempty"`
 	// Leader is the id of the node that led all the time.
 	Leader uint64 `json:"leader,omitempty"`
 	// OnLeader and OnFollowers are by histogram, without empty ones; peers and followers
 	// are taken together.
 	OnLeader    map[string]Distribution `json:"on_leader,omitempty"`
 	OnFollowers map[string]Distribution `json:"on_followers,omitempty"`
-	// LeftOut counts durations longer than the slowest operation, in a trial whose nodes were suspended between slices.
+	// Discarded counts durations longer than the slowest operation, in a trial whose nodes were suspended between slices.
 	// They may include the suspension.
-	LeftOut uint64 `json:"left_out,omitempty"`
+	Discarded uint64 `json:"left_out,omitempty"`
 	// Writes are by the leader's clock.
-	Writes *Whole `json:"writes,omitempty"`
+	Writes *Breakdown `json:"writes,omitempty"`
 }
 
 // Distribution summarises one histogram.
@@ -27,9 +27,9 @@ type Distribution struct {
 	P99   uint64  `json:"p99"`
 }
 
-// Whole splits writes into Stages. Each slice has the mean of every stage in
+// Breakdown splits writes into Stages. Each slice has the mean of every stage in
 // nanoseconds, so that its sum is the mean of the whole.
-type Whole struct {
+type Breakdown struct {
 	Count  uint64   `json:"count"`
 	Stages []string `json:"stages"`
 	// Mean is over all wholes, P50 over the 45th to the 55th percentile of them, P99 over

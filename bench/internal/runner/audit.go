@@ -28,7 +28,7 @@ const (
 
 // auditStart returns warnings about the build and the number of blocks.
 func auditStart(run *results.Run) []string {
-	e, repetitions := &run.Environment, run.Experiment.Blocks
+	e, repetitions := &run.Environment, run.Experiment.Repetitions
 	var warnings []string
 	if e.Dirty == "true" {
 		warnings = append(warnings, "built with uncommitted changes: the recorded commit is not the measured code")
@@ -36,8 +36,8 @@ func auditStart(run *results.Run) []string {
 	if e.Race {
 		warnings = append(warnings, "built with the race detector: the figures are far too low")
 	}
-	if repetitions < stats.MinBlocks && run.Objective == nil {
-		warnings = append(warnings, fmt.Sprintf("intervals need %d repetitions or more, not %d", stats.MinBlocks, repetitions))
+	if repetitions < stats.MinRepetitions && run.SLO == nil {
+		warnings = append(warnings, fmt.Sprintf("intervals need %d repetitions or more, not %d", stats.MinRepetitions, repetitions))
 	}
 	return warnings
 }
@@ -63,8 +63,8 @@ func (t *trial) audit(rec *load.Recording) {
 		}
 		t.Warn("operations failed: " + what)
 	}
-	if t.Unanswered > 0 {
-		t.Warn(formatUnfinished(t.Unanswered))
+	if t.Unfinished > 0 {
+		t.Warn(formatUnfinished(t.Unfinished))
 	}
 	if asked := t.runner.Experiment.Measure.Duration.Seconds(); t.Kind == results.TrialMeasured && t.WindowS < asked/2 {
 		t.Warn(fmt.Sprintf("only %.2g s of %.2g s were measured, since some operations took longer than a turn on the "+
@@ -108,9 +108,9 @@ func (t *trial) auditLag(lag time.Duration) {
 	limit, harm := response, min(lag, response-service)
 	what := fmt.Sprintf("response p99 %s, and service p99 is %s", analysis.Latency(response), analysis.Latency(service))
 	tooLate := func() bool { return float64(harm) > maxLagFraction*float64(limit) }
-	if tooLate() && t.runner.Experiment.Metric == results.MetricOutage {
+	if tooLate() && t.runner.Experiment.Metric == results.MetricDowntime {
 		t.Warn("the generator was too late for exact latencies; the time without service is checked separately")
-		limit, harm = time.Duration(t.OutageNs), lag
+		limit, harm = time.Duration(t.DowntimeNs), lag
 		what = "the time without service " + analysis.Latency(limit)
 	}
 	if tooLate() {

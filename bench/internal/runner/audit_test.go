@@ -27,14 +27,14 @@ func assertWarning(t *testing.T, want, name string, warnings ...string) {
 
 func TestAuditStart(t *testing.T) {
 	for want, run := range map[string]results.Run{
-		"":                                  {Experiment: results.ExperimentInfo{Blocks: 4}, Environment: results.Environment{Dirty: "unknown"}},
-		"uncommitted changes":               {Experiment: results.ExperimentInfo{Blocks: 4}, Environment: results.Environment{Dirty: "true"}},
-		"race detector":                     {Experiment: results.ExperimentInfo{Blocks: 4}, Environment: results.Environment{Race: true}},
-		"need 4 repetitions or more, not 3": {Experiment: results.ExperimentInfo{Blocks: 3}},
+		"":                                  {Experiment: results.ExperimentInfo{Repetitions: 4}, Environment: results.Environment{Dirty: "unknown"}},
+		"uncommitted changes":               {Experiment: results.ExperimentInfo{Repetitions: 4}, Environment: results.Environment{Dirty: "true"}},
+		"race detector":                     {Experiment: results.ExperimentInfo{Repetitions: 4}, Environment: results.Environment{Race: true}},
+		"need 4 repetitions or more, not 3": {Experiment: results.ExperimentInfo{Repetitions: 3}},
 	} {
 		assertWarning(t, want, "", auditStart(&run)...)
 	}
-	assertWarning(t, "", "a search", auditStart(&results.Run{Objective: &results.Objective{}})...)
+	assertWarning(t, "", "a search", auditStart(&results.Run{SLO: &results.SLO{}})...)
 }
 
 func TestAuditMachine(t *testing.T) {
@@ -81,8 +81,8 @@ func TestAuditTrial(t *testing.T) {
 		"all well":   {results.Trial{Counters: map[string]uint64{}}, 0, "", ""},
 		"election":   {results.Trial{Counters: map[string]uint64{"elected": 1}}, 0, "a leader was elected", ""},
 		"a node":     {results.Trial{}, 0, "a node ended in the window", ""},
-		"planned":    {results.Trial{Events: []results.Event{{Do: experiment.DoKill}}}, 0, "", ""},
-		"unanswered": {results.Trial{Counters: map[string]uint64{}, Unanswered: 2}, 0, "2 operations had no answer 2s after", ""},
+		"planned":    {results.Trial{Events: []results.Event{{Action: experiment.ActionKill}}}, 0, "", ""},
+		"unanswered": {results.Trial{Counters: map[string]uint64{}, Unfinished: 2}, 0, "2 operations had no answer 2s after", ""},
 		"lost":       {results.Trial{Counters: map[string]uint64{}}, 3, "", "3 gets did not find a key that had been written"},
 		"errors": {results.Trial{
 			Counters: map[string]uint64{}, Errors: 1, ErrorsByCode: map[string]uint64{"Unknown": 1},
@@ -113,11 +113,11 @@ func TestAuditLag(t *testing.T) {
 		r := &runner{Options: Options{Experiment: &experiment.Experiment{}}}
 		measured := &trial{testbed: testbed{runner: r, system: &target.System{}}}
 		measured.Trial = results.Trial{
-			Outcome: results.OutcomeOK, OutageNs: c.outage * us, Response: map[string]results.Latency{"all": {P99Ns: c.response * us}},
+			Outcome: results.OutcomeOK, DowntimeNs: c.outage * us, Response: map[string]results.Latency{"all": {P99Ns: c.response * us}},
 			Service: map[string]results.Latency{"all": {P99Ns: c.service * us}},
 		}
 		if c.outage > 0 {
-			r.Experiment.Metric = results.MetricOutage
+			r.Experiment.Metric = results.MetricDowntime
 		}
 		measured.auditLag(time.Duration(c.lag * us))
 		assert.Equal(t, c.want != "", measured.Outcome == results.OutcomeLate)

@@ -17,7 +17,7 @@ import (
 func TestEstimateOfSearch(t *testing.T) {
 	e, err := experiment.Parse([]byte("name: x\nvary: {clients: [1, 2]}\n"), "x.yaml")
 	require.NoError(t, err)
-	o, err := results.ParseObjective("p99<10ms")
+	o, err := results.ParseSLO("p99<10ms")
 	require.NoError(t, err)
 	require.NoError(t, experiment.PrepareSearch(e, o, false, false))
 	m, err := experiment.Expand(e)
@@ -37,15 +37,15 @@ func TestEstimateOfSearch(t *testing.T) {
 // Each built-in experiment stays within the time that its documentation gives for two cores.
 func TestEstimatesOfBuiltinExperiments(t *testing.T) {
 	for name, limit := range map[string]float64{"quick": 150, "chunk-size": 120, "reads": 100, "wan": 90, "failover": 300} {
-		e, err := experiment.LoadExperiment(name)
+		e, err := experiment.Load(name)
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)
 		require.NoError(t, err)
 		trials, d := Estimate(m, e.Measure, true, nil)
 		t.Logf("%s: %d trials, %v", name, trials, d)
 		assert.LessOrEqual(t, d.Seconds(), limit, "%s takes %v, more than %v s", name, d, limit)
-		if e.Measure.Blocks < stats.MinBlocks {
-			t.Errorf("%s has %d blocks, too few for verdicts", name, e.Measure.Blocks)
+		if e.Measure.Repetitions < stats.MinRepetitions {
+			t.Errorf("%s has %d blocks, too few for verdicts", name, e.Measure.Repetitions)
 		}
 	}
 }
@@ -65,7 +65,7 @@ func TestScheduleFitsMemory(t *testing.T) {
 		{"quick", "256", 1, "6"},
 		{"quick", "64MiB", 1, "need about"},
 	} {
-		e, err := experiment.LoadExperiment(tt.experiment)
+		e, err := experiment.Load(tt.experiment)
 		require.NoError(t, err)
 		require.NoError(t, e.Set("value-size", tt.size))
 		m, err := experiment.Expand(e)

@@ -19,7 +19,7 @@ import (
 
 // profiler writes the profiles of a trial's window to the run folder.
 type profiler struct {
-	dir      *results.Folder
+	dir      *results.RunDir
 	prefix   string            // such as pprof/v01
 	baseURLs map[string]string // URLs of debug ports, by process
 	client   http.Client
@@ -80,7 +80,7 @@ func (c *profiler) save(ctx context.Context, process, kind, path string) {
 	file := c.prefix + "/" + process + "/" + kind + ".pb.gz"
 	data, err := c.get(ctx, c.baseURLs[process]+"/debug/pprof/"+path)
 	if err == nil {
-		err = c.dir.Create(file, func(w io.Writer) error {
+		err = c.dir.CreateFile(file, func(w io.Writer) error {
 			_, err := w.Write(data)
 			return err
 		})

@@ -20,7 +20,7 @@ func TestCountersExcludeGauges(t *testing.T) {
 	seen, err := target.Watch(c).Observe(t.Context(), c.Node(1))
 	require.NoError(t, err)
 	counters := seen.Counters
-	for name, counts := range map[string]bool{"proposals": true, results.WireBytes: true, "admitted_bytes": false, "commit_index": false} {
+	for name, counts := range map[string]bool{"proposals": true, results.CounterWireBytes: true, "admitted_bytes": false, "commit_index": false} {
 		_, has := counters[name]
 		assert.Equal(t, counts, has, name)
 	}

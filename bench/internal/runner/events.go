@@ -69,9 +69,9 @@ func startInjector(
 	go func() {
 		defer close(e.done)
 		began := map[int]time.Time{} // by step
-		for _, m := range plan.Moments() {
+		for _, m := range plan.Timeline() {
 			at := e.begin.Add(m.At)
-			if end := began[m.Step].Add(plan[m.Step].For); m.Undo && end.After(at) {
+			if end := began[m.Step].Add(plan[m.Step].Duration); m.Undo && end.After(at) {
 				at = end // a fault that began late lasts as long as planned
 			}
 			err := timer.Sleep(ctx, time.Until(at))
@@ -99,7 +99,7 @@ func (e *injector) logEvent(do string, node uint64, format string, args ...any) 
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.events = append(e.events, results.Event{
-		OffsetS: time.Since(e.begin).Seconds(), What: fmt.Sprintf(format, args...), Do: do, Node: node,
+		OffsetS: time.Since(e.begin).Seconds(), Description: fmt.Sprintf(format, args...), Action: do, Node: node,
 	})
 }
 
@@ -110,11 +110,11 @@ func (e *injector) record(t *results.Trial) {
 	t.CatchUpS = e.catchUpTime.duration.Seconds()
 	t.LeaderlessNs = int64(e.electionTime.duration)
 	if e.catchUpTime.censored {
-		t.AtLeast = append(t.AtLeast, results.CatchUpS)
+		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricCatchUp)
 		t.Warn("a node did not catch up while the load ran, so the catch-up time is a lower bound: use a longer --duration")
 	}
 	if e.electionTime.censored {
-		t.AtLeast = append(t.AtLeast, results.Leaderless)
+		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricLeaderless)
 	}
 	if e.err != nil {
 		t.Downgrade(results.OutcomeInvalid, e.err.Error())
@@ -125,32 +125,32 @@ func (e *injector) record(t *results.Trial) {
 
 func (e *injector) startStep(ctx context.Context, step int) error {
 	s := e.plan[step]
-	switch s.Do {
-	case experiment.DoJoin:
+	switch s.Action {
+	case experiment.ActionJoin:
 		return e.join(ctx)
-	case experiment.DoRestart:
+	case experiment.ActionRestart:
 		return e.restart(ctx)
-	case experiment.DoTransfer:
+	case experiment.ActionTransferLeadership:
 		return e.transfer(ctx)
 	}
 	n, err := e.selectNode(ctx, s.Node)
 	if err != nil {
 		return err
 	}
-	if s.Node == experiment.NodeLeader && s.Do != experiment.DoSlow && len(e.nodes.Nodes()) > 1 {
-		defer e.awaitLeader(n.ID, s.For)
+	if s.Node == experiment.NodeLeader && s.Action != experiment.ActionSlow && len(e.nodes.Nodes()) > 1 {
+		defer e.awaitLeader(n.ID, s.Duration)
 	}
 	role := ""
 	if len(e.nodes.Nodes()) > 1 {
 		role = map[string]string{experiment.NodeLeader: ", the leader,", experiment.NodeFollower: ", a follower,"}[s.Node]
 	}
-	switch s.Do {
-	case experiment.DoKill:
-		e.logEvent(s.Do, n.ID, "node %d%s was killed", n.ID, role)
+	switch s.Action {
+	case experiment.ActionKill:
+		e.logEvent(s.Action, n.ID, "node %d%s was killed", n.ID, role)
 		e.killed = append(e.killed, n.ID)
 		return n.Kill()
-	case experiment.DoPause:
-		e.logEvent(s.Do, n.ID, "node %d%s was paused", n.ID, role)
+	case experiment.ActionPause:
+		e.logEvent(s.Action, n.ID, "node %d%s was paused", n.ID, role)
 		e.undo[step] = func(context.Context) error {
 			if n.Exited() { // it was killed while paused
 				return nil
@@ -161,11 +161,11 @@ func (e *injector) startStep(ctx context.Context, step int) error {
 		return n.Pause()
 	}
 	faults, fault := e.baseFaults, "was cut off from the others"
-	faults.Delay, faults.Partition = faults.Delay+s.By, s.Do == experiment.DoPartition
-	if s.Do == experiment.DoSlow {
-		fault = fmt.Sprintf("got links with %v more delay", s.By)
+	faults.Delay, faults.Partition = faults.Delay+s.Delay, s.Action == experiment.ActionPartition
+	if s.Action == experiment.ActionSlow {
+		fault = fmt.Sprintf("got links with %v more delay", s.Delay)
 	}
-	e.logEvent(s.Do, n.ID, "node %d%s %s", n.ID, role, fault)
+	e.logEvent(s.Action, n.ID, "node %d%s %s", n.ID, role, fault)
 	e.undo[step] = func(ctx context.Context) error {
 		e.logEvent("", n.ID, "the links of node %d were restored", n.ID)
 		return e.nodes.SetFaultsAround(ctx, n, e.baseFaults)
@@ -240,7 +240,7 @@ func (e *injector) transfer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	e.logEvent(experiment.DoTransfer, leader.ID, "node %d was asked to hand leadership to node %d", leader.ID, to.ID)
+	e.logEvent(experiment.ActionTransferLeadership, leader.ID, "node %d was asked to hand leadership to node %d", leader.ID, to.ID)
 	if err := e.nodes.TransferLeadership(ctx, to.ID); err != nil {
 		return err
 	}
@@ -256,7 +256,7 @@ func (e *injector) restart(ctx context.Context) error {
 	id := e.killed[len(e.killed)-1]
 	e.killed = e.killed[:len(e.killed)-1]
 	begin := time.Now()
-	e.logEvent(experiment.DoRestart, id, "node %d was restarted", id)
+	e.logEvent(experiment.ActionRestart, id, "node %d was restarted", id)
 	n, err := e.nodes.Restart(ctx, id)
 	canCatchUp := e.observe != nil && len(e.nodes.Nodes()) > 1
 	if !canCatchUp && err == nil {
@@ -269,7 +269,7 @@ func (e *injector) restart(ctx context.Context) error {
 
 func (e *injector) join(ctx context.Context) error {
 	begin := time.Now()
-	e.logEvent(experiment.DoJoin, 0, "a node without data joined")
+	e.logEvent(experiment.ActionJoin, 0, "a node without data joined")
 	n, err := e.nodes.AddLearner(ctx)
 	if err == nil {
 		e.awaitCatchUp(ctx, begin, n)
@@ -318,10 +318,10 @@ func (b *testbed) recoveryTimeout() time.Duration {
 	s := &b.variant.Settings
 	down := 0
 	for _, step := range s.Events {
-		switch step.Do {
-		case experiment.DoKill:
+		switch step.Action {
+		case experiment.ActionKill:
 			down++
-		case experiment.DoRestart:
+		case experiment.ActionRestart:
 			down--
 		}
 	}
@@ -344,7 +344,7 @@ func measureDowntime(t *results.Trial, rec *load.Recording) {
 		return
 	}
 	var from, last, downtime time.Duration
-	if i := slices.IndexFunc(t.Events, func(e results.Event) bool { return e.Do != "" }); i >= 0 {
+	if i := slices.IndexFunc(t.Events, func(e results.Event) bool { return e.Action != "" }); i >= 0 {
 		from = time.Duration(t.Events[i].OffsetS * float64(time.Second))
 	}
 	end := time.Duration(t.WindowS * float64(time.Second))
@@ -360,9 +360,9 @@ func measureDowntime(t *results.Trial, rec *load.Recording) {
 	resumed := rec.ResumedAt
 	if resumed == 0 {
 		resumed = end + rec.Config.RecoveryTimeout
-		t.AtLeast = append(t.AtLeast, results.MetricOutage)
+		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricDowntime)
 		t.Warn(fmt.Sprintf("the service had not returned %v after the window, so its downtime is a lower bound",
 			rec.Config.RecoveryTimeout))
 	}
-	t.OutageNs = int64(max(downtime, resumed-last))
+	t.DowntimeNs = int64(max(downtime, resumed-last))
 }

@@ -40,7 +40,7 @@ func TestEvents(t *testing.T) {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		for _, h := range e.events {
-			if h.Do == experiment.DoPartition {
+			if h.Action == experiment.ActionPartition {
 				return true
 			}
 		}
@@ -60,10 +60,10 @@ func TestEvents(t *testing.T) {
 	e.record(&trial)
 	var did []string
 	for _, event := range trial.Events {
-		if event.Do != "" {
-			did = append(did, event.Do)
+		if event.Action != "" {
+			did = append(did, event.Action)
 		}
-		if event.Do == experiment.DoTransfer && event.Node != first.ID {
+		if event.Action == experiment.ActionTransferLeadership && event.Node != first.ID {
 			t.Errorf("node %d handed over, node %d led", event.Node, first.ID)
 		}
 	}
@@ -92,7 +92,7 @@ func TestElectionIsTimed(t *testing.T) {
 	var trial results.Trial
 	e.record(&trial)
 	require.Len(t, trial.Events, 2, "%+v", trial)
-	assert.Regexp(t, "^node . became the leader$", trial.Events[1].What)
+	assert.Regexp(t, "^node . became the leader$", trial.Events[1].Description)
 	assert.NotEqual(t, trial.Events[0].Node, trial.Events[1].Node)
 	assert.Positive(t, trial.LeaderlessNs)
 }
@@ -120,7 +120,7 @@ func TestElectionAfterTheWindow(t *testing.T) {
 		var trial results.Trial
 		e.record(&trial)
 		assert.Positive(t, trial.LeaderlessNs)
-		assert.Equal(t, !awaited, trial.Censored(results.Leaderless))
+		assert.Equal(t, !awaited, trial.Censored(results.MetricLeaderless))
 	}
 }
 
@@ -147,7 +147,7 @@ func TestCatchUpIsCensored(t *testing.T) {
 	var trial results.Trial
 	e.record(&trial)
 	assert.GreaterOrEqual(t, trial.CatchUpS, 3600.0)
-	assert.True(t, trial.Censored(results.CatchUpS))
+	assert.True(t, trial.Censored(results.MetricCatchUp))
 }
 
 // A system that doesn't report its applied writes has no catch-up time, not even a lower bound.

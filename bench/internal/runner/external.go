@@ -79,7 +79,7 @@ func (r *runner) deleteRetained(ctx context.Context) {
 
 func (t *trial) canReuseKeysOf(other *trial) bool {
 	a, b := &t.variant.Settings, &other.variant.Settings
-	sameStore := a.Target == b.Target && reflect.DeepEqual(a.System(), b.System())
+	sameStore := a.Target == b.Target && reflect.DeepEqual(a.SystemSettings(), b.SystemSettings())
 	sameValues := a.ValueSize == b.ValueSize && a.Load.Compressibility == b.Load.Compressibility
 	return sameStore && sameValues && a.Load.Keys == b.Load.Keys
 }

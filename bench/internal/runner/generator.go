@@ -156,7 +156,7 @@ func (t *trial) loadConfig() load.Config {
 		cfg.MaxCompletions = 4 << 20 // 32 MB
 	}
 	if t.job.kind == results.TrialProfile {
-		cfg.Duration = m.Profile.Truncate(time.Second)
+		cfg.Duration = m.ProfileDuration.Truncate(time.Second)
 	}
 	return cfg
 }

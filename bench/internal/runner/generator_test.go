@@ -97,6 +97,6 @@ measure: {warmup: 0s, duration: 1s, repetitions: 1}
 	first, second := run.Trials[0], run.Trials[1]
 	require.Equal(t, results.OutcomeInvalid, first.Outcome, "the trial with the death")
 	require.Contains(t, first.Problem, "generator at "+victim)
-	require.Equal(t, 1, second.Block)
+	require.Equal(t, 1, second.Repetition)
 	require.True(t, succeeded(&second), "the next one is %s: %s", second.Outcome, second.Problem)
 }

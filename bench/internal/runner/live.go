@@ -21,13 +21,13 @@ type ProgressPrinter struct {
 	out    io.Writer
 	logged time.Time // the last line about keys
 	fd     int
-	folder *results.Folder
+	folder *results.RunDir
 	last   time.Time // zero before the first
 	first  int       // trial of the last
 }
 
 // NewProgressPrinter returns a Live that writes to w and the folder.
-func NewProgressPrinter(w io.Writer, dir *results.Folder) *ProgressPrinter {
+func NewProgressPrinter(w io.Writer, dir *results.RunDir) *ProgressPrinter {
 	l := &ProgressPrinter{w: io.Discard, out: w, folder: dir}
 	if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		l.w, l.fd = w, int(f.Fd())
@@ -46,7 +46,7 @@ func (l *ProgressPrinter) Show(p *Progress) {
 	}
 	l.last, l.first = time.Now(), p.First
 	progress := p.fields()
-	_ = l.folder.Report(progress) // the run goes on without
+	_ = l.folder.WriteProgress(progress) // the run goes on without
 	width, _, err := term.GetSize(l.fd)
 	if err != nil || width <= 0 {
 		width = 80

@@ -22,7 +22,7 @@ func (r *runner) addNotes(notes []string) {
 // auditReads returns a warning for each pair of targets whose gets are compared although their consistency differs.
 func auditReads(m *experiment.Matrix) (warnings []string) {
 	for _, v := range m.Variants {
-		i := slices.IndexFunc(m.Variants, func(other experiment.Variant) bool { return other.ID == v.Against })
+		i := slices.IndexFunc(m.Variants, func(other experiment.Variant) bool { return other.ID == v.BaselineID })
 		if i < 0 || v.Role != results.RoleMeasured {
 			continue
 		}

@@ -38,27 +38,29 @@ func newRecording(completions []time.Duration) *load.Recording {
 const ms = time.Millisecond
 
 func TestMeasureDowntime(t *testing.T) {
-	event := func(at time.Duration, do string) results.Event { return results.Event{OffsetS: at.Seconds(), Do: do} }
+	event := func(at time.Duration, do string) results.Event {
+		return results.Event{OffsetS: at.Seconds(), Action: do}
+	}
 	for name, c := range map[string]struct {
 		stalls [][2]time.Duration
 		events []results.Event
 		outage time.Duration
 	}{
-		"one outage":        {[][2]time.Duration{{1000 * ms, 1500 * ms}}, []results.Event{event(1000*ms, experiment.DoKill)}, 500 * ms},
-		"some on their way": {[][2]time.Duration{{996 * ms, 1500 * ms}}, []results.Event{event(1000*ms, experiment.DoKill)}, 504 * ms},
-		"nothing to notice": {nil, []results.Event{event(1000*ms, experiment.DoKill)}, ms},
+		"one outage":        {[][2]time.Duration{{1000 * ms, 1500 * ms}}, []results.Event{event(1000*ms, experiment.ActionKill)}, 500 * ms},
+		"some on their way": {[][2]time.Duration{{996 * ms, 1500 * ms}}, []results.Event{event(1000*ms, experiment.ActionKill)}, 504 * ms},
+		"nothing to notice": {nil, []results.Event{event(1000*ms, experiment.ActionKill)}, ms},
 		"the worst of two": {
 			[][2]time.Duration{{1000 * ms, 1100 * ms}, {3000 * ms, 3700 * ms}},
-			[]results.Event{event(1000*ms, experiment.DoKill), event(3000*ms, experiment.DoRestart)},
+			[]results.Event{event(1000*ms, experiment.ActionKill), event(3000*ms, experiment.ActionRestart)},
 			700 * ms,
 		},
 		"over before the restart": {
 			[][2]time.Duration{{1000 * ms, 1700 * ms}},
-			[]results.Event{event(1000*ms, experiment.DoKill), event(3000*ms, experiment.DoRestart)},
+			[]results.Event{event(1000*ms, experiment.ActionKill), event(3000*ms, experiment.ActionRestart)},
 			700 * ms,
 		},
-		"not back in the window": {[][2]time.Duration{{1000 * ms, 6000 * ms}}, []results.Event{event(1000*ms, experiment.DoKill)}, 5000 * ms},
-		"before the event":       {[][2]time.Duration{{200 * ms, 800 * ms}}, []results.Event{event(1000*ms, experiment.DoKill)}, ms},
+		"not back in the window": {[][2]time.Duration{{1000 * ms, 6000 * ms}}, []results.Event{event(1000*ms, experiment.ActionKill)}, 5000 * ms},
+		"before the event":       {[][2]time.Duration{{200 * ms, 800 * ms}}, []results.Event{event(1000*ms, experiment.ActionKill)}, ms},
 		"without events":         {[][2]time.Duration{{200 * ms, 800 * ms}}, []results.Event{event(900*ms, "")}, 600 * ms},
 	} {
 		trial := results.Trial{WindowS: 5, Events: c.events}
@@ -69,8 +71,8 @@ func TestMeasureDowntime(t *testing.T) {
 			}
 		}
 		measureDowntime(&trial, rec)
-		assert.Empty(t, trial.AtLeast, name)
-		assert.InDelta(t, c.outage+ms, trial.OutageNs, float64(ms), name)
+		assert.Empty(t, trial.CensoredMetrics, name)
+		assert.InDelta(t, c.outage+ms, trial.DowntimeNs, float64(ms), name)
 	}
 }
 
@@ -78,12 +80,12 @@ func TestMeasureDowntime(t *testing.T) {
 func TestDowntimeIsCensored(t *testing.T) {
 	completions := openLoopCompletions(1200 * ms)
 	for _, events := range [][]results.Event{
-		nil, {{Do: experiment.DoKill, OffsetS: 1}}, {{Do: experiment.DoKill, OffsetS: 1}, {Do: experiment.DoPause, OffsetS: 1.5}},
+		nil, {{Action: experiment.ActionKill, OffsetS: 1}}, {{Action: experiment.ActionKill, OffsetS: 1}, {Action: experiment.ActionPause, OffsetS: 1.5}},
 	} {
 		trial := results.Trial{WindowS: 2, Events: events}
 		measureDowntime(&trial, newRecording(completions))
-		assert.True(t, trial.Censored(results.MetricOutage))
-		assert.InDelta(t, 30800*ms, trial.OutageNs, float64(ms), "%d events", len(events))
+		assert.True(t, trial.Censored(results.MetricDowntime))
+		assert.InDelta(t, 30800*ms, trial.DowntimeNs, float64(ms), "%d events", len(events))
 	}
 }
 

@@ -21,7 +21,7 @@ func (r *runner) adaptSchedule(done int) {
 // completedRepetition returns the block that has ended with so many turns; 0 for none, and for those of confirm.
 func (r *runner) completedRepetition(done int) int {
 	repetition := r.groups[done-1][0].repetition
-	if repetition > r.run.Experiment.Blocks || done < len(r.groups) && r.groups[done][0].repetition == repetition {
+	if repetition > r.run.Experiment.Repetitions || done < len(r.groups) && r.groups[done][0].repetition == repetition {
 		return 0
 	}
 	return repetition
@@ -30,16 +30,16 @@ func (r *runner) completedRepetition(done int) int {
 // interimAnalysis ends a regression gate after a block if it is decided.
 func (r *runner) interimAnalysis(done int) {
 	repetition := r.completedRepetition(done)
-	looks := stats.Looks(r.Experiment.Measure.Blocks)
-	i := slices.IndexFunc(looks, func(l stats.Look) bool { return l.Blocks == repetition })
+	looks := stats.InterimAnalyses(r.Experiment.Measure.Repetitions)
+	i := slices.IndexFunc(looks, func(l stats.InterimAnalysis) bool { return l.Repetitions == repetition })
 	if r.MaxRegression == 0 || i < 0 {
 		return
 	}
 	info := &r.run.Experiment
-	info.Blocks, info.Confidence = repetition, looks[i].Confidence
+	info.Repetitions, info.Confidence = repetition, looks[i].Confidence
 	gate := analysis.Gated(r.run)
 	if gate == nil || gate.NeedsRepetitions() {
-		info.Blocks = r.Experiment.Measure.Blocks
+		info.Repetitions = r.Experiment.Measure.Repetitions
 		return
 	}
 	r.groups = slices.DeleteFunc(r.groups, func(group []job) bool { return group[0].repetition > repetition })
@@ -61,7 +61,7 @@ const (
 // others, which get as many further blocks as the planned time allows.
 func (r *runner) eliminateVariants(done int) {
 	repetition := r.completedRepetition(done)
-	if !r.Experiment.Each || r.MaxRegression > 0 || repetition < stats.MinBlocks || done == len(r.groups) {
+	if !r.Experiment.OneAtATime || r.MaxRegression > 0 || repetition < stats.MinRepetitions || done == len(r.groups) {
 		return // too early to say, or too late to gain time
 	}
 	left, minor, open := map[string]bool{}, map[string]bool{}, false
@@ -69,7 +69,7 @@ func (r *runner) eliminateVariants(done int) {
 		for _, e := range answer.Effects {
 			width := (e.Ratio.Hi - e.Ratio.Lo) / 2 / max(1, e.Ratio.Center)
 			costly := e.Verdict == stats.Worse && max(e.Ratio.Lo, 1/e.Ratio.Hi) >= 1+minClearLoss
-			minor[e.Variant] = e.Ratio.HasInterval() && e.Ratio.Farthest() <= 1+maxMinorEffect
+			minor[e.Variant] = e.Ratio.HasInterval() && e.Ratio.MaxFactor() <= 1+maxMinorEffect
 			left[e.Variant] = e.Problem != "" || costly && width <= maxLossHalfWidth || minor[e.Variant]
 			open = open || !left[e.Variant]
 		}
@@ -94,7 +94,7 @@ func (r *runner) eliminateVariants(done int) {
 		r.groups = append(r.groups, next...)
 	}
 	r.groups = append(r.groups, profiles...)
-	r.run.Experiment.Blocks = repetition
+	r.run.Experiment.Repetitions = repetition
 	r.run.TrialsPlanned = len(r.run.Trials) + len(slices.Concat(r.groups[done:]...))
 }
 
@@ -103,14 +103,14 @@ func (r *runner) eliminateVariants(done int) {
 func (r *runner) scheduleConfirmation() {
 	for _, set := range analysis.Unconfirmed(r.run) {
 		i := slices.IndexFunc(r.run.Variants, func(v results.Variant) bool { return v.ID == set.Baseline })
-		v, err := r.Matrix.Together(i, set.Params)
+		v, err := r.Matrix.AddCombined(i, set.Params)
 		if err != nil {
 			r.warn(err.Error())
 			continue
 		}
 		r.run.Variants = append(r.run.Variants, v.Variant)
 		for n := range confirmationRepetitions {
-			repetition := r.run.Experiment.Blocks + 1 + n
+			repetition := r.run.Experiment.Repetitions + 1 + n
 			group := []job{{i, repetition, results.TrialMeasured, 0}, {len(r.Matrix.Variants) - 1, repetition, results.TrialMeasured, 0}}
 			if r.groupMemory == 0 {
 				r.groups = append(r.groups, group[:1], group[1:])

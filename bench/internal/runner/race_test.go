@@ -24,7 +24,7 @@ func simulateRanking(t *testing.T, spent float64) (*runner, map[string]int) {
 	r.plannedDuration = time.Hour
 	r.run = &results.Run{
 		Started: time.Now().Add(-time.Duration(spent * float64(r.plannedDuration))), TrialsPlanned: 72,
-		Experiment: results.ExperimentInfo{Blocks: 8, Each: true, Axes: r.Matrix.Axes, Margin: 0.05},
+		Experiment: results.ExperimentInfo{Repetitions: 8, OneAtATime: true, Axes: r.Matrix.Axes, Margin: 0.05},
 	}
 	for _, v := range r.Matrix.Variants {
 		r.run.Variants = append(r.run.Variants, v.Variant)
@@ -43,7 +43,7 @@ func simulateRanking(t *testing.T, spent float64) (*runner, map[string]int) {
 			}
 			repetitions[v.Name]++
 			r.run.Trials = append(r.run.Trials, results.Trial{
-				Variant: v.ID, Block: j.repetition, Kind: j.kind, Outcome: outcome, Operations: 1000, WindowS: 1,
+				Variant: v.ID, Repetition: j.repetition, Kind: j.kind, Outcome: outcome, Operations: 1000, WindowS: 1,
 				OpsPerS: 1000 * factor * (1 + noise*random.Float64()),
 			})
 		}
@@ -61,11 +61,11 @@ func TestEliminateVariants(t *testing.T) {
 		assert.Less(t, repetitions[name], want+3, name)
 	}
 	last := r.run.Variants[len(r.run.Variants)-1]
-	require.Equal(t, results.RoleTogether, last.Role)
+	require.Equal(t, results.RoleCombined, last.Role)
 	assert.Equal(t, "map[codec:proto lanes:shared]", fmt.Sprint(last.Params))
 	measured := map[int]bool{}
 	for _, trial := range r.run.Trials {
-		measured[trial.Block] = measured[trial.Block] || trial.Variant == last.ID
+		measured[trial.Repetition] = measured[trial.Repetition] || trial.Variant == last.ID
 	}
 	maps.DeleteFunc(measured, func(_ int, together bool) bool { return !together })
 	assert.Len(t, measured, confirmationRepetitions, "blocks of the two together")

@@ -24,7 +24,7 @@ import (
 type Options struct {
 	Experiment *experiment.Experiment
 	Matrix     *experiment.Matrix
-	Dir        *results.Folder
+	Dir        *results.RunDir
 	ID         string
 	Command    []string
 	Seed       uint64
@@ -49,9 +49,9 @@ type Options struct {
 	Verify bool
 	// SLO, if not nil, makes the run search the highest rate that meets it, instead of
 	// measuring blocks.
-	SLO *results.Objective
+	SLO *results.SLO
 	// MaxRegression is the largest loss that the run's gate accepts; 0 without a gate. A gate ends the run as
-	// soon as it is decided, see stats.Looks.
+	// soon as it is decided, see stats.InterimAnalyses.
 	MaxRegression float64
 	// Progress, if not nil, is called at the start of each trial and after each interval. Calls do not
 	// overlap; a slow one delays the run.
@@ -132,17 +132,17 @@ func Execute(ctx context.Context, o Options) (*results.Run, error) {
 	r.keyPrefix = o.ID + rand.Text()[:6] + "-" // keys may be a part of a path
 	_, r.plannedDuration = Estimate(o.Matrix, e.Measure, false, nil)
 	if !o.needsSequentialTrials() {
-		r.groupMemory = memoryForNodes(environment.MemoryB)
+		r.groupMemory = memoryForNodes(environment.MemoryBytes)
 	}
-	r.groups = schedule(o.Matrix, e.Measure.Blocks, o.Seed, !o.NoProfiles && e.Measure.Profile > 0, r.groupMemory)
+	r.groups = schedule(o.Matrix, e.Measure.Repetitions, o.Seed, !o.NoProfiles && e.Measure.ProfileDuration > 0, r.groupMemory)
 	r.run = &results.Run{
 		Schema: results.Schema, ID: o.ID, Command: o.Command, Seed: o.Seed, Started: time.Now(),
 		Experiment: results.ExperimentInfo{
-			Name: e.Name, Question: e.Question, Source: e.Source, Axes: o.Matrix.Axes, AnswerBy: slices.Clone(e.AnswerBy),
-			Each: e.Each, SideBySide: !o.needsSequentialTrials(), MaxRegression: o.MaxRegression, Metric: e.Metric, Margin: experiment.Margin,
-			Blocks: e.Measure.Blocks, MeasureS: e.Measure.Duration.Seconds(),
+			Name: e.Name, Question: e.Question, Source: e.Source, Axes: o.Matrix.Axes, GroupBy: slices.Clone(e.GroupBy),
+			OneAtATime: e.OneAtATime, Interleaved: !o.needsSequentialTrials(), MaxRegression: o.MaxRegression, Metric: e.Metric, Margin: experiment.Margin,
+			Repetitions: e.Measure.Repetitions, DurationS: e.Measure.Duration.Seconds(),
 		},
-		TrialsPlanned: len(slices.Concat(r.groups...)), Environment: environment, Objective: o.SLO,
+		TrialsPlanned: len(slices.Concat(r.groups...)), Environment: environment, SLO: o.SLO,
 		Skipped: slices.Clone(o.Matrix.Skipped), Trials: []results.Trial{},
 	}
 	if o.Pods != nil {
@@ -165,7 +165,7 @@ func Execute(ctx context.Context, o Options) (*results.Run, error) {
 	if o.Pods != nil && o.Pods.Crowded() != "" {
 		r.warn(o.Pods.Crowded())
 	}
-	if err := r.Dir.Write(r.run); err != nil {
+	if err := r.Dir.WriteRun(r.run); err != nil {
 		return r.run, err
 	}
 	passed := startCPUMonitor()
@@ -174,14 +174,14 @@ func Execute(ctx context.Context, o Options) (*results.Run, error) {
 	if o.Pods == nil {
 		machine := passed()
 		r.warn(machine.audit(len(o.Endpoints) > 0)...)
-		r.run.OthersCPU = machine.backgroundFraction()
+		r.run.BackgroundCPU = machine.backgroundFraction()
 		if share := r.idleServerCPU / machine.total; share > maxBackgroundCPUFraction {
 			r.warn(fmt.Sprintf("servers that waited for their turn used %.0f %% of the CPU time: compare fewer settings at a time", 100*share))
 		}
 	}
 	r.run.Ended = time.Now()
 	r.run.Complete = err == nil
-	if written := r.Dir.Write(r.run); err == nil { // a full disk has ended the run with the same error
+	if written := r.Dir.WriteRun(r.run); err == nil { // a full disk has ended the run with the same error
 		err = written
 	}
 	return r.run, err

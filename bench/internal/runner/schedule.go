@@ -45,7 +45,7 @@ func schedule(m *experiment.Matrix, repetitions int, seed uint64, profiles bool,
 func scheduleRepetition(m *experiment.Matrix, repetition int, seed uint64, memory setting.Size, left map[string]bool) [][]job {
 	groups := comparisonSets(m, memory > 0)
 	group := map[int][]job{}
-	order := slices.DeleteFunc(experiment.Order(seed, repetition, len(m.Variants)), func(i int) bool { return left[m.Variants[i].ID] })
+	order := slices.DeleteFunc(experiment.ShuffledOrder(seed, repetition, len(m.Variants)), func(i int) bool { return left[m.Variants[i].ID] })
 	for _, i := range order {
 		group[groups[i]] = append(group[groups[i]], job{variant: i, repetition: repetition, kind: results.TrialMeasured})
 	}
@@ -66,7 +66,7 @@ func scheduleRepetition(m *experiment.Matrix, repetition int, seed uint64, memor
 // requiredResources returns how many nodes the jobs of a turn start on this machine, and the memory that they need.
 func requiredResources(m *experiment.Matrix, group []job) (nodes int, memory setting.Size) {
 	for _, j := range group {
-		n, each := m.Variants[j.variant].Settings.Processes()
+		n, each := m.Variants[j.variant].Settings.LocalNodes()
 		nodes, memory = nodes+n, memory+setting.Size(n)*each
 	}
 	return nodes, memory
@@ -104,7 +104,7 @@ func comparisonSets(m *experiment.Matrix, sideBySide bool) []int {
 	}
 	for i, v := range m.Variants {
 		for j, other := range m.Variants {
-			if sideBySide && (other.ID == v.Against || slices.Contains(v.Ceilings, other.ID)) {
+			if sideBySide && (other.ID == v.BaselineID || slices.Contains(v.EchoIDs, other.ID)) {
 				from, to := group[i], group[j]
 				for k := range group {
 					if group[k] == from {
@@ -127,7 +127,7 @@ const (
 func estimateTrial(v *experiment.Variant, kind string, measure experiment.Measure) time.Duration {
 	window := measure.Duration
 	if kind == results.TrialProfile {
-		window = measure.Profile
+		window = measure.ProfileDuration
 	}
 	around := processOverhead
 	switch {
@@ -142,13 +142,13 @@ func estimateTrial(v *experiment.Variant, kind string, measure experiment.Measur
 // Estimate estimates the number of trials of a run and their total time, to the second. With an objective
 // both are upper limits.
 func Estimate(
-	m *experiment.Matrix, measure experiment.Measure, profiles bool, o *results.Objective,
+	m *experiment.Matrix, measure experiment.Measure, profiles bool, o *results.SLO,
 ) (trials int, d time.Duration) {
-	repetitions := measure.Blocks
+	repetitions := measure.Repetitions
 	if o != nil {
-		repetitions, profiles = o.Rounds+1, false
+		repetitions, profiles = o.MaxTrials+1, false
 	}
-	jobs := slices.Concat(schedule(m, repetitions, 0, profiles && measure.Profile > 0, 0)...)
+	jobs := slices.Concat(schedule(m, repetitions, 0, profiles && measure.ProfileDuration > 0, 0)...)
 	for i := 0; o != nil && i < len(m.Variants); i++ { // a closed loop after each increase of clients
 		v := &m.Variants[i]
 		for n := v.Settings.Load.Clients; n < m.MaxSearchClients(v); n *= analysis.ClientsFactor {
@@ -168,18 +168,18 @@ func (r *runner) searchRates(ctx context.Context) error {
 	variants, searches := r.Matrix.Variants, map[string]*analysis.RateSearch{}
 	for i := range variants {
 		v := &variants[i]
-		searches[v.ID] = analysis.NewRateSearch(r.run.Objective, &v.Variant)
+		searches[v.ID] = analysis.NewRateSearch(r.run.SLO, &v.Variant)
 		searches[v.ID].AllowClients(v.Settings.Load.Clients, r.Matrix.MaxSearchClients(v))
 	}
 	for round := 0; ; round++ {
 		var groups [][]job
-		for _, i := range experiment.Order(r.Seed, round, len(variants)) {
+		for _, i := range experiment.ShuffledOrder(r.Seed, round, len(variants)) {
 			if rate, more := searches[variants[i].ID].Next(); more {
 				groups = append(groups, []job{{variant: i, repetition: round, kind: results.TrialSearch, rate: rate}})
 			}
 		}
 		done := len(r.run.Trials)
-		most := 1 + max(0, r.SLO.Rounds-round) // of this round and those that may follow
+		most := 1 + max(0, r.SLO.MaxTrials-round) // of this round and those that may follow
 		r.groups = slices.Concat(r.groups[:done], slices.Repeat(groups, most))
 		r.run.TrialsPlanned = len(r.groups)
 		if len(groups) == 0 {
@@ -196,9 +196,9 @@ func (r *runner) searchRates(ctx context.Context) error {
 		for i := range variants {
 			variants[i].SetClients(searches[variants[i].ID].Clients())
 		}
-		r.run.Objective.Rates = []results.RateFound{}
-		for _, v := range r.run.Measured() {
-			r.run.Objective.Rates = append(r.run.Objective.Rates, searches[v.ID].Found())
+		r.run.SLO.Rates = []results.SearchResult{}
+		for _, v := range r.run.MeasuredVariants() {
+			r.run.SLO.Rates = append(r.run.SLO.Rates, searches[v.ID].Found())
 		}
 	}
 }

@@ -39,7 +39,7 @@ const (
 // nodes and load that this process can't stop.
 func (o *Options) needsSequentialTrials() bool {
 	return o.SLO != nil || o.Pods != nil || o.Generator != "" ||
-		o.Experiment.Metric == results.MetricMemory || o.Matrix.HasEvents() ||
+		o.Experiment.Metric == results.MetricMemoryRatio || o.Matrix.HasEvents() ||
 		slices.ContainsFunc(o.Matrix.Variants, func(v experiment.Variant) bool {
 			// Tails take time in one piece: queues grow, and servers do their periodic work.
 			return v.Settings.Cluster.Topology != cluster.Processes || v.Settings.Load.Rate > 0

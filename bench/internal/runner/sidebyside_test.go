@@ -28,7 +28,7 @@ func newTestRunner(t *testing.T, source string) *runner {
 	if !o.needsSequentialTrials() {
 		r.groupMemory = 64 << 30
 	}
-	r.groups = schedule(m, e.Measure.Blocks, 1, true, r.groupMemory)
+	r.groups = schedule(m, e.Measure.Repetitions, 1, true, r.groupMemory)
 	return r
 }
 
@@ -60,7 +60,7 @@ func TestInterimAnalysis(t *testing.T) {
 	for slower, want := range map[float64]int{1.5: 8, 1: 20} {
 		r := newTestRunner(t, "name: x\nvary: {clients: [1, 8]}\nbaseline: {clients: 1}\nmeasure: {repetitions: 20, profile-duration: 0s}\n")
 		r.MaxRegression = 0.02
-		r.run = &results.Run{Experiment: results.ExperimentInfo{Blocks: 20, MaxRegression: 0.02, Axes: r.Matrix.Axes}}
+		r.run = &results.Run{Experiment: results.ExperimentInfo{Repetitions: 20, MaxRegression: 0.02, Axes: r.Matrix.Axes}}
 		for _, v := range r.Matrix.Variants {
 			r.run.Variants = append(r.run.Variants, v.Variant)
 		}
@@ -71,22 +71,22 @@ func TestInterimAnalysis(t *testing.T) {
 					ops = 1100 * slower
 				}
 				r.run.Trials = append(r.run.Trials, results.Trial{
-					Variant: r.run.Variants[j.variant].ID, Block: j.repetition, Kind: j.kind, Outcome: results.OutcomeOK, Operations: 1, OpsPerS: ops,
+					Variant: r.run.Variants[j.variant].ID, Repetition: j.repetition, Kind: j.kind, Outcome: results.OutcomeOK, Operations: 1, OpsPerS: ops,
 				})
 			}
 			r.interimAnalysis(done)
 		}
-		assert.Equal(t, want, r.run.Experiment.Blocks, "%v times faster", slower)
+		assert.Equal(t, want, r.run.Experiment.Repetitions, "%v times faster", slower)
 	}
 }
 
 // TestNeedsSequentialTrials: what can't be stopped between slices, or needs the whole machine, runs alone.
 func TestNeedsSequentialTrials(t *testing.T) {
 	for source, want := range map[string]bool{
-		"fixed: {topology: processes}":                                                      false,
-		"vary: {topology: [processes, in-process]}":                                         true,
-		"fixed: {topology: processes, events: kill leader at 1s}":                           true,
-		"fixed: {topology: processes}\nmetric: " + results.MetricMemory + "\nceiling: none": true,
+		"fixed: {topology: processes}":                                                           false,
+		"vary: {topology: [processes, in-process]}":                                              true,
+		"fixed: {topology: processes, events: kill leader at 1s}":                                true,
+		"fixed: {topology: processes}\nmetric: " + results.MetricMemoryRatio + "\nceiling: none": true,
 	} {
 		got := newTestRunner(t, "name: x\n"+source+"\n").needsSequentialTrials()
 		assert.Equal(t, want, got, "%q: alone %v", source, got)

@@ -30,7 +30,7 @@ func tryExecute(t *testing.T, source string, change func(*Options)) (run *result
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
-	dir, err := results.CreateFolder(filepath.Join(t.TempDir(), "run"))
+	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
 	require.NoError(t, err)
 	o := Options{Experiment: e, Matrix: m, Dir: dir, ID: "test", Seed: 1, NoProfiles: true}
 	o.Notify = func(notice string) { notices = append(notices, notice) }
@@ -132,7 +132,7 @@ const atEndpoints = "target: mystore, topology: external, value-size: 4KiB"
 // However a run writes, it stops within half of the free space, deletes its keys, and says what is left.
 func TestRunUsesHalfOfTheFreeSpace(t *testing.T) {
 	const quota, others = 12 << 20, 4 << 20
-	slo, err := results.ParseObjective("p99<1s")
+	slo, err := results.ParseSLO("p99<1s")
 	require.NoError(t, err)
 	for name, c := range map[string]struct {
 		source string

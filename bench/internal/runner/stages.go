@@ -69,7 +69,7 @@ func stagesBetween(before, after map[uint64]*nodeStages, maxDuration time.Durati
 	was, wasTerm := findLeader(before)
 	leads, term := findLeader(after)
 	if leads == 0 || was != leads || wasTerm != term {
-		return &results.Stages{Void: "no reachable node led during the whole window"}
+		return &results.Stages{InvalidReason: "no reachable node led during the whole window"}
 	}
 	leader, followers := newNodeStages(&target.Observation{}), newNodeStages(&target.Observation{})
 	for id, s := range after {
@@ -81,12 +81,12 @@ func stagesBetween(before, after map[uint64]*nodeStages, maxDuration time.Durati
 			sum = leader
 		}
 		if !sum.addDelta(old, s) && id == leads {
-			return &results.Stages{Void: fmt.Sprintf("node %d restarted in the window", id)}
+			return &results.Stages{InvalidReason: fmt.Sprintf("node %d restarted in the window", id)}
 		}
 	}
 	stages := &results.Stages{Leader: leads}
 	if maxDuration > 0 {
-		stages.LeftOut = leader.dropAbove(maxDuration) + followers.dropAbove(maxDuration)
+		stages.Discarded = leader.dropAbove(maxDuration) + followers.dropAbove(maxDuration)
 	}
 	stages.OnLeader = leader.distributions()
 	stages.OnFollowers = followers.distributions()
@@ -134,8 +134,8 @@ func (s *nodeStages) distributions() map[string]results.Distribution {
 	return all
 }
 
-func (s *nodeStages) breakdown() *results.Whole {
-	w, own := s.histograms[writeHistogram], &results.Whole{}
+func (s *nodeStages) breakdown() *results.Breakdown {
+	w, own := s.histograms[writeHistogram], &results.Breakdown{}
 	for _, stage := range s.parts { // a system counts each by itself
 		if h := s.histograms[stage]; h.Count() > 0 {
 			own.Stages, own.Mean = append(own.Stages, stage), append(own.Mean, h.Mean())
@@ -147,7 +147,7 @@ func (s *nodeStages) breakdown() *results.Whole {
 	if w.Count() == 0 {
 		return nil
 	}
-	return &results.Whole{
+	return &results.Breakdown{
 		Count: w.Count(), Stages: s.parts, Mean: w.PartMeans(0, 1),
 		P50: w.PartMeans(0.45, 0.55), P99: w.PartMeans(0.985, 0.995),
 	}

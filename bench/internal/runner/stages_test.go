@@ -62,7 +62,7 @@ func TestStagesBetween(t *testing.T) {
 	}
 	s := stagesBetween(before, after, 0)
 	require.NotNil(t, s)
-	require.Equal(t, "", s.Void)
+	require.Equal(t, "", s.InvalidReason)
 	require.EqualValues(t, 2, s.Leader)
 	// Queue times are 101 to 200 ns. The mean is exact; a percentile is at most 1/15 too high.
 	q := s.OnLeader["stage_queue_nanos"]
@@ -97,16 +97,16 @@ func TestStagesRequireStableLeader(t *testing.T) {
 	} {
 		s := stagesBetween(c.before, c.after, 0)
 		require.NotNil(t, s, name)
-		assert.NotEmpty(t, s.Void, name)
+		assert.NotEmpty(t, s.InvalidReason, name)
 		assert.Nil(t, s.OnLeader, name)
 	}
 	// An old leader may not know the new one yet. The higher term decides.
-	if s := stagesBetween(nodes{1: leader, 2: fakeNode(true, 4, 1, 0)}, nodes{1: leader, 2: fakeNode(true, 4, 2, 0)}, 0); s.Void != "" {
+	if s := stagesBetween(nodes{1: leader, 2: fakeNode(true, 4, 1, 0)}, nodes{1: leader, 2: fakeNode(true, 4, 2, 0)}, 0); s.InvalidReason != "" {
 		t.Errorf("%+v", s)
 	}
 	// A restarted follower is left out.
 	s := stagesBetween(nodes{1: leader, 2: follower, 3: follower}, nodes{1: leader, 2: fakeNode(false, 3, 0, 2), 3: fakeNode(false, 3, 0, 14)}, 0)
-	require.Equal(t, "", s.Void, "%+v", s)
+	require.Equal(t, "", s.InvalidReason, "%+v", s)
 	require.EqualValues(t, 4, s.OnFollowers["stage_step_nanos"].Count, "%+v", s)
 	if s := stagesBetween(nil, nodes{1: leader}, 0); s != nil {
 		t.Errorf("nothing was asked at the begin, and %+v told", s)
@@ -148,7 +148,7 @@ func TestStagesExcludeSuspensions(t *testing.T) {
 		got := trial.Stages.OnFollowers["reassembly_nanos"]
 		assert.InEpsilon(t, want.mean, got.Mean, 1.0/32)
 		assert.InEpsilon(t, want.p99, got.P99, 1.0/15)
-		assert.EqualValues(t, want.leftOut, trial.Stages.LeftOut)
+		assert.EqualValues(t, want.leftOut, trial.Stages.Discarded)
 		assert.EqualValues(t, 1, trial.Stages.OnFollowers["frame_bytes"].Count, "only durations are left out")
 	}
 }

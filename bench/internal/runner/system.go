@@ -28,7 +28,7 @@ import (
 func (b *testbed) start(ctx context.Context) error {
 	s := &b.variant.Settings
 	b.system = target.Find(s.Target)
-	folder, err := filepath.Abs(b.runner.Dir.Dir)
+	folder, err := filepath.Abs(b.runner.Dir.Path)
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (b *testbed) start(ctx context.Context) error {
 	servers := &target.Servers{Endpoints: b.runner.Endpoints, External: true}
 	if s.Cluster.Topology != cluster.External || b.system.Open != nil {
 		servers, err = b.system.Start(ctx, target.Cluster{
-			Nodes: s.Cluster.Nodes, Durable: s.Node.Storage == node.StorageWAL, Dir: dir, Settings: s.System(),
+			Nodes: s.Cluster.Nodes, Durable: s.Node.Storage == node.StorageWAL, Dir: dir, Settings: s.SystemSettings(),
 			Config: cfg, Self: b.runner.SelfBin, ValueSize: int(s.ValueSize), Explicit: b.explicitSettings(),
 		})
 		if err == nil && servers == nil {
@@ -98,8 +98,8 @@ func (b *testbed) clusterConfig(dir string) (cfg cluster.Config, err error) {
 	cfg.Node, cfg.DataRoot, cfg.Endpoints, cfg.Certificate, cfg.Pods = s.Node, dir, b.runner.Endpoints, b.runner.Certificate, b.runner.Pods
 	if cfg.Topology == cluster.Processes {
 		limit := b.runner.nodeMemory
-		if b.runner.Experiment.Each {
-			limit = min(limit, s.SteadyMemory())
+		if b.runner.Experiment.OneAtATime {
+			limit = min(limit, s.StableMemoryLimit())
 		}
 		cfg.Node.MemoryLimit = cmp.Or(cfg.Node.MemoryLimit, limit)
 	}
@@ -117,7 +117,7 @@ const preloadTimeLimit = 3 * time.Second
 // preload writes the keys that the load reads, or that the user asked for. For a slow system it reduces a number of
 // keys that the experiment chose for raftkv, and such a rate to a quarter of what the first trial could write.
 func (t *trial) preload(ctx context.Context) error {
-	l, asked := &t.variant.Settings.Load, t.runner.Experiment.Asked("keys")
+	l, asked := &t.variant.Settings.Load, t.runner.Experiment.IsExplicit("keys")
 	if t.system.Echoes || t.variant.Settings.Op == "put" && !asked {
 		return nil
 	}
@@ -150,17 +150,17 @@ func (t *trial) preload(ctx context.Context) error {
 	}
 	l.Keys = keys
 	t.variant.Config["keys"] = strconv.Itoa(keys)
-	if l.Rate == 0 || t.job.rate > 0 || t.runner.Experiment.Asked("rate") {
+	if l.Rate == 0 || t.job.rate > 0 || t.runner.Experiment.IsExplicit("rate") {
 		return nil
 	}
 	if t.runner.loweredRate == 0 {
 		t.runner.loweredRate = max(1, min(l.Rate, math.Floor(loadRate/4)))
 	}
 	if t.runner.loweredRate < l.Rate {
-		t.warnLowered("rate", experiment.Plain(l.Rate), experiment.Plain(t.runner.loweredRate))
+		t.warnLowered("rate", experiment.FormatNumber(l.Rate), experiment.FormatNumber(t.runner.loweredRate))
 		l.Rate = t.runner.loweredRate
 	}
-	t.variant.Config["rate"] = experiment.Plain(l.Rate)
+	t.variant.Config["rate"] = experiment.FormatNumber(l.Rate)
 	return nil
 }
 
@@ -221,7 +221,7 @@ func (t *trial) warnLowered(key, from, to string) {
 // mayLoseData reports whether a system may have lost data: its processes were killed, and need not keep any.
 func (b *testbed) mayLoseData() bool {
 	s := &b.variant.Settings
-	return b.system.Open == nil && s.Events.Does(experiment.DoKill) && s.Node.Storage != node.StorageWAL
+	return b.system.Open == nil && s.Events.HasAction(experiment.ActionKill) && s.Node.Storage != node.StorageWAL
 }
 
 // adopt takes over what a system has started.
@@ -247,7 +247,7 @@ func (b *testbed) adopt(servers *target.Servers) (err error) {
 	for i, addr := range servers.PprofAddrs {
 		b.pprof[nodeName(uint64(i)+1)] = addr
 	}
-	b.nodes, b.observe = servers.Adopt(b.system, b.variant.Settings.System())
+	b.nodes, b.observe = servers.Adopt(b.system, b.variant.Settings.SystemSettings())
 	b.runner.addNotes(b.nodes.Notes())
 	b.variant.Settings.Cluster.Nodes = len(b.nodes.Nodes())
 	b.closers = append(b.closers, b.nodes.Close)

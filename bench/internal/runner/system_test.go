@@ -108,7 +108,7 @@ func TestSlowSystem(t *testing.T) {
 // asBuiltIn makes the values of an experiment defaults that the user did not choose.
 func asBuiltIn(o *Options) {
 	o.Experiment.InFile = nil
-	o.Experiment.Measure.Exact = false
+	o.Experiment.Measure.FixedWarmup = false
 }
 
 // The rate in a user's file is kept, even if the service can't sustain it.
@@ -212,7 +212,7 @@ func TestGateContinuesAfterFailures(t *testing.T) {
 		Settings: &settings{Shards: 4},
 		Start: func(_ context.Context, c target.Cluster) (*target.Servers, error) {
 			shards := c.Settings.(*settings).Shards
-			if started[shards]++; shards == 7 && started[shards] <= results.GiveUpAfter {
+			if started[shards]++; shards == 7 && started[shards] <= results.MaxConsecutiveFailures {
 				return nil, context.DeadlineExceeded
 			}
 			return &target.Servers{Endpoints: []string{"here"}}, nil

@@ -36,7 +36,7 @@ func (b *testbed) targetOptions(read string) target.Options {
 	s := &b.variant.Settings
 	o := s.Client
 	o.Read, o.Node = read, s.Node
-	o.Endpoints, o.Certificate, o.SystemSettings = b.nodes.Endpoints(), b.nodes.Certificate(), s.System()
+	o.Endpoints, o.Certificate, o.SystemSettings = b.nodes.Endpoints(), b.nodes.Certificate(), s.SystemSettings()
 	o.External = s.Cluster.Topology == cluster.External
 	for _, n := range b.nodes.Nodes() {
 		if local := n.Local(); local != nil {

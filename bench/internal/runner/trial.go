@@ -60,7 +60,7 @@ func (r *runner) openTrial(ctx context.Context, j job, verifyTime time.Duration)
 		t.variant.Settings.Load.Rate = j.rate
 	}
 	t.Trial = results.Trial{
-		Variant: t.variant.ID, Block: j.repetition, Kind: j.kind, Started: time.Now(), Outcome: results.OutcomeOK,
+		Variant: t.variant.ID, Repetition: j.repetition, Kind: j.kind, Started: time.Now(), Outcome: results.OutcomeOK,
 	}
 	if j.kind == results.TrialSearch {
 		t.Clients = t.variant.Settings.Load.Clients
@@ -70,7 +70,7 @@ func (r *runner) openTrial(ctx context.Context, j job, verifyTime time.Duration)
 		return t, nil
 	}
 	// A gate tells chance from a regression by trying again.
-	giveUp := j.repetition == 0 || j.repetition > results.GiveUpAfter && r.MaxRegression == 0
+	giveUp := j.repetition == 0 || j.repetition > results.MaxConsecutiveFailures && r.MaxRegression == 0
 	if problem := r.run.FailedVariants()[t.Variant]; problem != "" && giveUp {
 		t.Downgrade(results.OutcomeFailed, problem)
 		return t, nil
@@ -107,7 +107,7 @@ func (t *trial) fail(err error) {
 // checkAllFailed returns an error if all measured variants have failed permanently.
 func (r *runner) checkAllFailed() error {
 	var first error
-	for _, v := range r.run.Measured() {
+	for _, v := range r.run.MeasuredVariants() {
 		problem, failed := r.permanentErrors[v.ID]
 		if !failed {
 			return nil
@@ -187,7 +187,7 @@ func (r *runner) measure(ctx context.Context, group []job) error {
 func (r *runner) measureGroup(ctx context.Context, group []job) error {
 	defer r.configureRuntime(group)()
 	if nodes, _ := requiredResources(r.Matrix, group); nodes > 0 {
-		r.nodeMemory = memoryForNodes(r.run.Environment.MemoryB) / setting.Size(nodes)
+		r.nodeMemory = memoryForNodes(r.run.Environment.MemoryBytes) / setting.Size(nodes)
 	}
 	r.groupStart, r.groupSize, r.groupErrors = time.Now(), len(group), 0
 	if len(group) > 1 {
@@ -230,7 +230,7 @@ func (r *runner) record(ctx context.Context, t *trial, err error) error {
 	}
 	r.run.Trials = append(r.run.Trials, t.Trial)
 	r.run.TrialsCompleted = len(r.run.Trials)
-	return r.Dir.Write(r.run)
+	return r.Dir.WriteRun(r.run)
 }
 
 // measureWindow runs the load in one window, with the planned events and profiles.
@@ -297,7 +297,7 @@ func (t *trial) monitorWindow(ctx context.Context, begin time.Time, length time.
 // evaluate copies the figures of a recording to the trial.
 func (t *trial) evaluate(rec *load.Recording) {
 	t.WindowS = rec.Window().Seconds()
-	t.Operations, t.Errors, t.ErrorsByCode, t.Unanswered = rec.Operations, rec.Errors, rec.ErrorsByCode, rec.Unfinished
+	t.Operations, t.Errors, t.ErrorsByCode, t.Unfinished = rec.Operations, rec.Errors, rec.ErrorsByCode, rec.Unfinished
 	t.OpsPerS = rec.OpsPerSecond()
 	if rec.Operations > 0 {
 		t.BytesPerS = t.OpsPerS * float64(rec.ValueBytes) / float64(rec.Operations)
@@ -360,8 +360,8 @@ func (t *trial) decideOutcome(ctx context.Context, rec *load.Recording) error {
 		t.Downgrade(results.OutcomeFailed, t.describeFailure(ctx, rec))
 	} else {
 		if t.Kind == results.TrialMeasured {
-			t.Hlog = fmt.Sprintf("%s-b%d.hlog", t.Variant, t.Block)
-			if err := t.runner.Dir.Create(t.Hlog, rec.WriteHlog); err != nil {
+			t.Hlog = fmt.Sprintf("%s-b%d.hlog", t.Variant, t.Repetition)
+			if err := t.runner.Dir.CreateFile(t.Hlog, rec.WriteHlog); err != nil {
 				return err
 			}
 		}
@@ -373,7 +373,7 @@ func (t *trial) decideOutcome(ctx context.Context, rec *load.Recording) error {
 // isStalled reports whether the service stopped answering or fell behind: half of the clients wait for an
 // answer, or more than 1 % of the operations have none. Fewer count as failed operations.
 func (t *trial) isStalled() bool {
-	l, unanswered := &t.variant.Settings.Load, t.Unanswered
+	l, unanswered := &t.variant.Settings.Load, t.Unfinished
 	return unanswered > 0 && (2*unanswered >= uint64(l.Clients) || 100*unanswered > t.Operations)
 }
 
@@ -389,7 +389,7 @@ func (t *trial) describeFailure(ctx context.Context, rec *load.Recording) string
 		problem = "no operation was acknowledged"
 	case rate > 0: // the window may have had answers only to operations from before
 		problem = fmt.Sprintf("%s cannot keep up with %s operations per second: %s",
-			results.Plural(t.variant.Settings.Load.Clients, "client"), experiment.Plain(rate), problem)
+			results.Plural(t.variant.Settings.Load.Clients, "client"), experiment.FormatNumber(rate), problem)
 		if advice := t.clientLimitAdvice(); advice != "" {
 			problem += "; " + advice
 		}

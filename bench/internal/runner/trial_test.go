@@ -33,7 +33,7 @@ func execute(t *testing.T, source string, change func(*Options)) *results.Run {
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
-	dir, err := results.CreateFolder(filepath.Join(t.TempDir(), "run"))
+	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
 	require.NoError(t, err)
 	o := Options{Experiment: e, Matrix: m, Dir: dir, ID: "test", Seed: 1}
 	if change != nil {
@@ -64,7 +64,7 @@ func TestKeysAreDeleted(t *testing.T) {
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)
 		require.NoError(t, err)
-		dir, err := results.CreateFolder(filepath.Join(t.TempDir(), "run"))
+		dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
 		require.NoError(t, err)
 		ctx, interrupt := context.WithCancel(t.Context())
 		run, err := Execute(ctx, Options{Experiment: e, Matrix: m, Dir: dir, Endpoints: c.Endpoints(), Progress: func(p *Progress) {
@@ -138,18 +138,18 @@ func TestDowntimeBeyondWindow(t *testing.T) {
 	require.Len(t, trial.Events, 2)
 	// Without a majority nobody is served until the window ends.
 	least := time.Duration((trial.WindowS - trial.Events[1].OffsetS - 0.25) * float64(time.Second))
-	if d := time.Duration(trial.OutageNs); d < least || d > 5*time.Second+backlogTimeout {
+	if d := time.Duration(trial.DowntimeNs); d < least || d > 5*time.Second+backlogTimeout {
 		t.Errorf("outage %v, at least %v are expected", d, least)
 	}
-	assert.True(t, trial.Censored(results.MetricOutage))
-	if trial.Unanswered == 0 || trial.Failed() < trial.Unanswered || !strings.Contains(trial.Warning, "had no answer 2s after the window") {
-		t.Errorf("%d operations without an answer, %d failed: %q", trial.Unanswered, trial.Failed(), trial.Warning)
+	assert.True(t, trial.Censored(results.MetricDowntime))
+	if trial.Unfinished == 0 || trial.Failed() < trial.Unfinished || !strings.Contains(trial.Warning, "had no answer 2s after the window") {
+		t.Errorf("%d operations without an answer, %d failed: %q", trial.Unfinished, trial.Failed(), trial.Warning)
 	}
 	if trial.AckedKeys == 0 || trial.VerifiedKeys != 0 || trial.Unverified != "1 of 3 nodes are left, no majority" {
 		t.Errorf("%d of %d keys read back: %q", trial.VerifiedKeys, trial.AckedKeys, trial.Unverified)
 	}
 	v := analysis.Summarize(run).Variants[0]
-	if v.Failed || v.Figures[results.MetricOutage].N != 1 || v.Figures[results.FailedOps].Center != float64(trial.Failed()) {
+	if v.Failed || v.Figures[results.MetricDowntime].N != 1 || v.Figures[results.MetricFailedOps].Center != float64(trial.Failed()) {
 		t.Errorf("%+v", v)
 	}
 }
@@ -161,8 +161,8 @@ func TestDowntimeIsAwaited(t *testing.T) {
 		"fixed: {keys: 10, clients: 8, rate: 200, tick: 100ms, election-ticks: 45, events: kill leader at 1s}\n"+
 		"measure: {warmup: 0s, duration: 2s, repetitions: 1, profile-duration: 0s}\n", nil)
 	trial := &run.Trials[0]
-	assert.Empty(t, trial.AtLeast, trial.Problem)
-	assert.Greater(t, time.Duration(trial.OutageNs), 4*time.Second, "no election ends before its timeout")
+	assert.Empty(t, trial.CensoredMetrics, trial.Problem)
+	assert.Greater(t, time.Duration(trial.DowntimeNs), 4*time.Second, "no election ends before its timeout")
 	assert.Greater(t, time.Duration(trial.LeaderlessNs), 3*time.Second)
 }
 
@@ -220,8 +220,8 @@ func TestUnfinishedOperationsCountInPercentiles(t *testing.T) {
 	require.NoError(t, err)
 	trial := &trial{testbed: testbed{runner: &runner{}, system: &target.System{}}}
 	trial.evaluate(rec)
-	if all := trial.Response["all"]; trial.Operations != 1 || trial.Unanswered != 2 || all.P50Ns != results.FailedNs {
-		t.Errorf("%d answered, %d not: %+v", trial.Operations, trial.Unanswered, all)
+	if all := trial.Response["all"]; trial.Operations != 1 || trial.Unfinished != 2 || all.P50Ns != results.FailedLatencyNs {
+		t.Errorf("%d answered, %d not: %+v", trial.Operations, trial.Unfinished, all)
 	}
 	assert.Equal(t, trial.Response["all"], trial.Response["put"], "all operations were puts")
 }

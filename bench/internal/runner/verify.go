@@ -168,22 +168,22 @@ func keysToRead(rec *load.Recording) (keys []int, must int) {
 }
 
 // checkHistories records in the trial whether its histories are linearizable, and saves wrong ones.
-func checkHistories(t *results.Trial, dir *results.Folder, rec *load.Recording, limit time.Duration) error {
+func checkHistories(t *results.Trial, dir *results.RunDir, rec *load.Recording, limit time.Duration) error {
 	found := history.Check(rec.Histories, limit)
 	c := &results.HistoryCheck{
-		Keys: found.Keys, Operations: found.Operations, Unanswered: found.UnknownOutcomes, Undecided: len(found.TimedOut),
+		Keys: found.Keys, Operations: found.Operations, Indeterminate: found.UnknownOutcomes, Inconclusive: len(found.TimedOut),
 	}
 	t.Histories = c
-	if c.Undecided > 0 {
-		t.Warn(fmt.Sprintf("%d of %d histories could not be checked within %v", c.Undecided, c.Keys, limit))
+	if c.Inconclusive > 0 {
+		t.Warn(fmt.Sprintf("%d of %d histories could not be checked within %v", c.Inconclusive, c.Keys, limit))
 	}
 	for i, place := range found.Violations {
 		h := rec.Histories[place]
-		name := fmt.Sprintf("histories/%s-b%d-key%d", t.Variant, t.Block, h.Key)
-		err := dir.Create(name+".json", func(w io.Writer) error { return json.NewEncoder(w).Encode(h) })
+		name := fmt.Sprintf("histories/%s-b%d-key%d", t.Variant, t.Repetition, h.Key)
+		err := dir.CreateFile(name+".json", func(w io.Writer) error { return json.NewEncoder(w).Encode(h) })
 		c.Files = append(c.Files, name+".json")
 		if err == nil && i < maxVisualizations {
-			err = dir.Create(name+".html", func(w io.Writer) error { return history.Visualize(w, h) })
+			err = dir.CreateFile(name+".html", func(w io.Writer) error { return history.Visualize(w, h) })
 			c.Files = append(c.Files, name+".html")
 		}
 		if err != nil {

@@ -133,14 +133,14 @@ func TestReadBackReadsSomething(t *testing.T) {
 
 // A history that is not linearizable makes its trial invalid and is saved with a picture.
 func TestCheckHistories(t *testing.T) {
-	dir, err := results.CreateFolder(filepath.Join(t.TempDir(), "run"))
+	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
 	require.NoError(t, err)
 	lost := load.History{Key: 7, TruncatedAt: load.Never, Accesses: []load.Access{
 		{Kind: load.Put, Call: 1, Return: 2, Revision: 5, ValueHash: 1}, {Kind: load.Get, Call: 3, Return: 4},
 	}}
 	fine := load.History{Key: 8, TruncatedAt: load.Never, Accesses: []load.Access{lost.Accesses[0], {Kind: load.Get, Call: 3, Return: 4, Revision: 5, Found: true, ValueHash: 1}}}
 	rec := &load.Recording{Histories: []load.History{fine, lost}}
-	trial := results.Trial{Variant: "v03", Block: 2, Outcome: results.OutcomeOK}
+	trial := results.Trial{Variant: "v03", Repetition: 2, Outcome: results.OutcomeOK}
 	require.NoError(t, checkHistories(&trial, dir, rec, time.Minute))
 	files := []string{"histories/v03-b2-key7.json", "histories/v03-b2-key7.html"}
 	assert.NotEqualValues(t, results.OutcomeOK, trial.Outcome)
@@ -148,14 +148,14 @@ func TestCheckHistories(t *testing.T) {
 	assert.Contains(t, trial.Problem, "key 0000000000000007: its 2 operations are not linearizable")
 	assert.Equal(t, files, trial.Histories.Files)
 	for _, name := range files {
-		info, err := os.Stat(filepath.Join(dir.Dir, name))
+		info, err := os.Stat(filepath.Join(dir.Path, name))
 		require.NoError(t, err, "%s", name)
 		require.NotEqualValues(t, 0, info.Size(), "%s", name)
 	}
 	// Without time to check, the trial gets a warning but no violation.
 	trial = results.Trial{Outcome: results.OutcomeOK}
 	require.NoError(t, checkHistories(&trial, dir, rec, 0))
-	if trial.Outcome != results.OutcomeOK || trial.Histories.Undecided != 2 || !strings.HasPrefix(trial.Warning, "2 of 2 histories could not be checked") {
+	if trial.Outcome != results.OutcomeOK || trial.Histories.Inconclusive != 2 || !strings.HasPrefix(trial.Warning, "2 of 2 histories could not be checked") {
 		t.Errorf("got %+v, %+v", trial, trial.Histories)
 	}
 }

@@ -74,7 +74,7 @@ func warmupKey(m *experiment.Matrix, v *experiment.Variant) string {
 	case s.Cluster.Topology == cluster.External: // the same servers run on
 		return s.Target
 	case v.Role == results.RoleAA:
-		return v.Against
+		return v.BaselineID
 	}
 	return v.ID
 }
@@ -83,7 +83,7 @@ func warmupKey(m *experiment.Matrix, v *experiment.Variant) string {
 func minCalibrationTime(m *experiment.Matrix, measure experiment.Measure) time.Duration {
 	keys := map[string]bool{}
 	for i := range m.Variants {
-		if key := warmupKey(m, &m.Variants[i]); key != "" && !measure.Exact {
+		if key := warmupKey(m, &m.Variants[i]); key != "" && !measure.FixedWarmup {
 			keys[key] = true
 		}
 	}
@@ -98,7 +98,7 @@ func (t *trial) ensureWarm(ctx context.Context) error {
 	if key == "" {
 		return nil
 	}
-	if m := r.Experiment.Measure; m.Exact {
+	if m := r.Experiment.Measure; m.FixedWarmup {
 		warning := fmt.Sprintf("warmup=%v was given, so nothing checked that the servers were warm by then; "+
 			"without it, each variant runs until its speed is steady", m.Warmup)
 		if m.Warmup < minWarmupIntervals*warmupInterval && !slices.Contains(r.run.Warnings, warning) {
@@ -121,7 +121,7 @@ func (t *trial) ensureWarm(ctx context.Context) error {
 		w.durations = append(w.durations, took)
 		r.warmups[key] = w
 	}
-	r.run.Variants[t.job.variant].Cold = w.neverSteady
+	r.run.Variants[t.job.variant].WarmupIncomplete = w.neverSteady
 	return nil
 }
 

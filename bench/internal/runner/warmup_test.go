@@ -84,7 +84,7 @@ func TestColdSystem(t *testing.T) {
 
 // Each build of raftkv in a comparison learns its own warm-up. The usual build costs no such time.
 func TestBuildsLearnTheirWarmup(t *testing.T) {
-	e, err := experiment.LoadExperiment("quick")
+	e, err := experiment.Load("quick")
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)

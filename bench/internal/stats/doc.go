@@ -5,6 +5,6 @@
 // trial.
 //
 // [MedianInterval] returns benchstat's median and interval. [PairedRatios] compares variants with the baseline
-// within each block. A difference is proven if its interval excludes 1: [Estimate.Proven]. Below [MinBlocks]
+// within each block. A difference is proven if its interval excludes 1: [Estimate.Significant]. Below [MinRepetitions]
 // blocks there are no conclusions.
 package stats

@@ -10,29 +10,29 @@ import (
 	"gonum.org/v1/gonum/stat/distuv"
 )
 
-// MinBlocks is the least number of blocks for a conclusion.
-const MinBlocks = 4
+// MinRepetitions is the least number of blocks for a conclusion.
+const MinRepetitions = 4
 
-// Estimate is a figure with an interval. Lo and Hi are 0 below MinBlocks blocks.
+// Estimate is a figure with an interval. Lo and Hi are 0 below MinRepetitions blocks.
 type Estimate struct {
 	Center     float64 `json:"center"`
 	Lo         float64 `json:"lo"`
 	Hi         float64 `json:"hi"`
 	Confidence float64 `json:"confidence"` // of the interval; may be less than asked, 0 without one
 	N          int     `json:"n"`          // blocks behind it
-	// AtLeast tells that Center is only a lower bound, because some values were censored. It has no interval.
-	AtLeast bool `json:"at_least,omitempty"`
+	// Censored tells that Center is only a lower bound, because some values were censored. It has no interval.
+	Censored bool `json:"at_least,omitempty"`
 }
 
 // HasInterval reports whether there is an interval.
 func (e Estimate) HasInterval() bool { return e.Confidence > 0 }
 
-// Warning returns a warning about too few blocks for a conclusion, else "".
-func Warning(blocks int) string {
-	if blocks >= MinBlocks {
+// SampleSizeWarning returns a warning about too few blocks for a conclusion, else "".
+func SampleSizeWarning(repetitions int) string {
+	if repetitions >= MinRepetitions {
 		return ""
 	}
-	return fmt.Sprintf("it takes %d valid repetitions, not %d", MinBlocks, blocks)
+	return fmt.Sprintf("it takes %d valid repetitions, not %d", MinRepetitions, repetitions)
 }
 
 // MedianInterval returns the median of a variant's values and benchstat's
@@ -53,7 +53,7 @@ func MedianInterval(values []float64, confidence float64) Estimate {
 	switch {
 	case !math.IsInf(s.Lo, 0) && !math.IsInf(s.Hi, 0):
 		e.Lo, e.Hi, e.Confidence = s.Lo, s.Hi, s.Confidence
-	case n >= MinBlocks:
+	case n >= MinRepetitions:
 		// All values on one side of the median: 2 * 0.5^n.
 		e.Lo, e.Hi, e.Confidence = sample.Values[0], sample.Values[n-1], 1-math.Pow(0.5, float64(n-1))
 	}
@@ -70,7 +70,7 @@ func Mean(values []float64, confidence float64) Estimate {
 		return Estimate{}
 	}
 	e := Estimate{Center: stat.Mean(finite, nil), N: n}
-	if n < MinBlocks {
+	if n < MinRepetitions {
 		return e
 	}
 	half := studentQuantile(n-1, confidence) * standardError(finite)
@@ -82,7 +82,7 @@ func Mean(values []float64, confidence float64) Estimate {
 // them, in turn.
 func Jackknife(figure float64, without []float64, confidence float64) Estimate {
 	e := Estimate{Center: figure, N: len(without)}
-	if e.N < MinBlocks {
+	if e.N < MinRepetitions {
 		return e
 	}
 	each := standardError(logRatios(without, slices.Repeat([]float64{figure}, e.N)))
@@ -91,9 +91,9 @@ func Jackknife(figure float64, without []float64, confidence float64) Estimate {
 	return e
 }
 
-// Difference returns the mean of a - b within each block and its t-interval. It leaves out incomplete
+// PairedDifference returns the mean of a - b within each block and its t-interval. It leaves out incomplete
 // blocks.
-func Difference(a, b []float64, confidence float64) Estimate {
+func PairedDifference(a, b []float64, confidence float64) Estimate {
 	var differences []float64
 	for i, x := range a {
 		if i < len(b) {
@@ -145,19 +145,19 @@ type Verdict string
 const (
 	Better       Verdict = "better"
 	Worse        Verdict = "worse"
-	Tie          Verdict = "tie"          // no significant difference, and equivalent within EquivalenceMargin
+	Equivalent   Verdict = "tie"          // no significant difference, and equivalent within EquivalenceMargin
 	Inconclusive Verdict = "inconclusive" // no interval, or one that is too wide for any other verdict
 )
 
-// Proven reports whether a ratio's interval excludes 1. It is the rule of all comparisons.
-func (e Estimate) Proven() bool { return e.HasInterval() && (e.Lo > 1 || e.Hi < 1) }
+// Significant reports whether a ratio's interval excludes 1. It is the rule of all comparisons.
+func (e Estimate) Significant() bool { return e.HasInterval() && (e.Lo > 1 || e.Hi < 1) }
 
 // Verdict returns the verdict for a ratio to the baseline.
 func (e Estimate) Verdict(direction Direction) Verdict {
 	switch {
-	case !e.Proven() && e.Equivalent():
-		return Tie
-	case !e.Proven():
+	case !e.Significant() && e.Equivalent():
+		return Equivalent
+	case !e.Significant():
 		return Inconclusive
 	case (e.Lo > 1) == bool(direction):
 		return Better
@@ -165,8 +165,8 @@ func (e Estimate) Verdict(direction Direction) Verdict {
 	return Worse
 }
 
-// Farthest returns the largest difference within a ratio's interval, as a factor of at least 1.
-func (e Estimate) Farthest() float64 { return max(e.Hi, 1/e.Lo) }
+// MaxFactor returns the largest difference within a ratio's interval, as a factor of at least 1.
+func (e Estimate) MaxFactor() float64 { return max(e.Hi, 1/e.Lo) }
 
 // EquivalenceMargin is the largest difference that a report may call no difference: 0.1 is 10%.
 const EquivalenceMargin = 0.1

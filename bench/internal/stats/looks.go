@@ -5,33 +5,33 @@ import "math"
 // Confidence of a run's comparisons.
 const Confidence = 0.95
 
-// Look is a point at which a run may stop: after that many blocks, by intervals of that confidence.
-type Look struct {
-	Blocks     int
-	Confidence float64
+// InterimAnalysis is a point at which a run may stop: after that many blocks, by intervals of that confidence.
+type InterimAnalysis struct {
+	Repetitions int
+	Confidence  float64
 }
 
-// Looks returns the looks at a run of at most that many blocks. A run that stops at the first pleasing
+// InterimAnalyses returns the looks at a run of at most that many blocks. A run that stops at the first pleasing
 // result finds differences that don't exist. So the looks share the permitted error, in proportion to
 // their blocks, and all intervals hold with Confidence wherever the run stops (Bonferroni). A run that stops by
 // the width of its intervals needs no such share.
-func Looks(most int) []Look {
-	var looks []Look
+func InterimAnalyses(most int) []InterimAnalysis {
+	var looks []InterimAnalysis
 	all := 0.0
 	for n := 8.0; int(n) < most; n *= 1.6 {
-		looks = append(looks, Look{Blocks: int(n)})
+		looks = append(looks, InterimAnalysis{Repetitions: int(n)})
 		all += math.Floor(n)
 	}
-	looks = append(looks, Look{Blocks: most})
+	looks = append(looks, InterimAnalysis{Repetitions: most})
 	all += float64(most)
 	for i := range looks {
-		looks[i].Confidence = 1 - (1-Confidence)*float64(looks[i].Blocks)/all
+		looks[i].Confidence = 1 - (1-Confidence)*float64(looks[i].Repetitions)/all
 	}
 	return looks
 }
 
-// SingleConfidence returns the confidence of a single interval for a joint confidence of n intervals, whatever their
+// PerComparisonConfidence returns the confidence of a single interval for a joint confidence of n intervals, whatever their
 // dependence (Šidák, 1967).
-func SingleConfidence(confidence float64, n int) float64 {
+func PerComparisonConfidence(confidence float64, n int) float64 {
 	return math.Pow(confidence, 1/float64(max(n, 1)))
 }

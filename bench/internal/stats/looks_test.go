@@ -9,17 +9,17 @@ import (
 )
 
 func TestLooks(t *testing.T) {
-	looks := Looks(40)
-	blocks, failed := []int{}, 0.0
+	looks := InterimAnalyses(40)
+	repetitions, failed := []int{}, 0.0
 	for _, l := range looks {
-		blocks, failed = append(blocks, l.Blocks), failed+1-l.Confidence
+		repetitions, failed = append(repetitions, l.Repetitions), failed+1-l.Confidence
 	}
-	if len(looks) != 5 || blocks[0] != 8 || blocks[4] != 40 || math.Abs(failed-0.05) > 1e-12 {
+	if len(looks) != 5 || repetitions[0] != 8 || repetitions[4] != 40 || math.Abs(failed-0.05) > 1e-12 {
 		t.Errorf("%v, which fail in %.4f", looks, failed)
 	}
-	one := Looks(4)
+	one := InterimAnalyses(4)
 	require.Equal(t, 1, len(one), "a short run has the looks %v", one)
-	require.Equal(t, (Look{4, 0.95}), one[0], "a short run has the looks %v", one)
+	require.Equal(t, (InterimAnalysis{4, 0.95}), one[0], "a short run has the looks %v", one)
 }
 
 // TestStoppingEarlyFindsNoFalseDifferences: of pairs with equal settings, at most 5 % are called
@@ -32,8 +32,8 @@ func TestStoppingEarlyFindsNoFalseDifferences(t *testing.T) {
 	for range pairs {
 		var a, b []float64
 		found, fooled := false, false
-		for _, look := range Looks(60) {
-			for len(a) < look.Blocks {
+		for _, look := range InterimAnalyses(60) {
+			for len(a) < look.Repetitions {
 				machine := math.Exp(0.1 * r.NormFloat64())
 				a, b = append(a, machine*math.Exp(0.03*r.NormFloat64())), append(b, machine*math.Exp(0.03*r.NormFloat64()))
 			}

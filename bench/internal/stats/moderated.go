@@ -17,21 +17,21 @@ import (
 // noise: many blocks of them are compared by signed ranks.
 func PairedRatios(variants [][]float64, baseline []float64, confidence float64) []Estimate {
 	logs := make([][]float64, len(variants))
-	var noise []spread
+	var noise []varianceEstimate
 	for i, v := range variants {
 		logs[i] = logRatios(v, baseline)
-		if n := len(logs[i]); n >= MinBlocks {
-			noise = append(noise, spread{stat.Variance(logs[i], nil), float64(n - 1)})
+		if n := len(logs[i]); n >= MinRepetitions {
+			noise = append(noise, varianceEstimate{stat.Variance(logs[i], nil), float64(n - 1)})
 		}
 	}
-	usual, each := usualSpread(noise), SingleConfidence(confidence, len(variants))
+	usual, each := priorVariance(noise), PerComparisonConfidence(confidence, len(variants))
 	estimates := make([]Estimate, len(variants))
 	for i, l := range logs {
 		e := &estimates[i]
-		if *e = Mean(l, each); e.N >= rankBlocks && usual.degrees == 0 {
-			*e = signedRanks(l, each)
+		if *e = Mean(l, each); e.N >= minSignedRankRepetitions && usual.degrees == 0 {
+			*e = hodgesLehmann(l, each)
 		} else if e.HasInterval() {
-			s := usual.and(spread{stat.Variance(l, nil), float64(e.N - 1)})
+			s := usual.and(varianceEstimate{stat.Variance(l, nil), float64(e.N - 1)})
 			half := distuv.StudentsT{Sigma: 1, Nu: s.degrees}.Quantile((1+each)/2) * math.Sqrt(s.variance/float64(e.N))
 			e.Lo, e.Hi = e.Center-half, e.Center+half
 		}
@@ -45,29 +45,29 @@ func PairedRatios(variants [][]float64, baseline []float64, confidence float64) 
 	return estimates
 }
 
-// spread is an estimated variance with its degrees of freedom.
-type spread struct{ variance, degrees float64 }
+// varianceEstimate is an estimated variance with its degrees of freedom.
+type varianceEstimate struct{ variance, degrees float64 }
 
 // and combines two estimates of a variance.
-func (s spread) and(other spread) spread {
+func (s varianceEstimate) and(other varianceEstimate) varianceEstimate {
 	degrees := s.degrees + other.degrees
-	return spread{(s.degrees*s.variance + other.degrees*other.variance) / degrees, degrees}
+	return varianceEstimate{(s.degrees*s.variance + other.degrees*other.variance) / degrees, degrees}
 }
 
 // caution reduces the weight of the usual variance. With all of it, runs whose variants
 // differ much in noise named false differences in 6 % of the simulations instead of 5.
 const caution = 0.5
 
-// usualSpread returns the centre of the variances. Its degrees of freedom grow as they get closer to each
+// priorVariance returns the centre of the variances. Its degrees of freedom grow as they get closer to each
 // other, and are 0 if they say nothing about each other.
-func usualSpread(all []spread) spread {
+func priorVariance(all []varianceEstimate) varianceEstimate {
 	if len(all) < 3 {
-		return spread{}
+		return varianceEstimate{}
 	}
-	byVariance := func(a, b spread) int { return cmp.Compare(a.variance, b.variance) }
+	byVariance := func(a, b varianceEstimate) int { return cmp.Compare(a.variance, b.variance) }
 	typical := slices.SortedFunc(slices.Values(all), byVariance)[len(all)/2].variance
 	if typical == 0 {
-		return spread{}
+		return varianceEstimate{}
 	}
 	var logs []float64
 	expected, degrees := 0.0, 0.0 // variance of the logarithms if all had one variance
@@ -79,10 +79,10 @@ func usualSpread(all []spread) spread {
 	}
 	center, excess := stat.Mean(logs, nil), stat.Variance(logs, nil)-expected
 	if excess <= 0 {
-		return spread{math.Exp(center), degrees * caution}
+		return varianceEstimate{math.Exp(center), degrees * caution}
 	}
 	half := inverseTrigamma(excess)
-	return spread{math.Exp(center + mathext.Digamma(half) - math.Log(half)), min(2*half, degrees) * caution}
+	return varianceEstimate{math.Exp(center + mathext.Digamma(half) - math.Log(half)), min(2*half, degrees) * caution}
 }
 
 func trigamma(x float64) float64 { return mathext.Zeta(2, x) }
@@ -102,15 +102,15 @@ func inverseTrigamma(x float64) float64 {
 	return y
 }
 
-// rankBlocks is the number of blocks from which signed ranks replace Student's t. Of 1,000 simulated gates with
+// minSignedRankRepetitions is the number of blocks from which signed ranks replace Student's t. Of 1,000 simulated gates with
 // an outlier in one trial of 20, t passed 35 % of equal builds, signed ranks 91 %. With fewer blocks their
 // intervals are wider than those of t, and in rankings with any number.
-const rankBlocks = 12
+const minSignedRankRepetitions = 12
 
-// signedRanks returns the Hodges-Lehmann estimate, the median of the means of all pairs of values, and its
+// hodgesLehmann returns the Hodges-Lehmann estimate, the median of the means of all pairs of values, and its
 // Wilcoxon interval. Outliers hardly move either. The interval takes values with a symmetric distribution, and
-// is exact enough from rankBlocks values on.
-func signedRanks(values []float64, confidence float64) Estimate {
+// is exact enough from minSignedRankRepetitions values on.
+func hodgesLehmann(values []float64, confidence float64) Estimate {
 	n := float64(len(values))
 	means := make([]float64, 0, len(values)*(len(values)+1)/2)
 	for i, x := range values {

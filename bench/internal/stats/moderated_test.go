@@ -21,7 +21,7 @@ func TestInverseTrigamma(t *testing.T) {
 // TestPairedRatiosHoldTogether simulates runs of sixteen variants without any difference. At most 5 % of
 // them may have an interval without 1, whether all have the same noise or some have five times as much.
 func TestPairedRatiosHoldTogether(t *testing.T) {
-	const runs, variants, blocks = 2000, 16, 8
+	const runs, variants, repetitions = 2000, 16, 8
 	for name, noise := range map[string]func(i int) float64{
 		"equal noise": func(int) float64 { return 0.05 },
 		"two noisy":   func(i int) float64 { return map[bool]float64{true: 0.25, false: 0.05}[i < 2] },
@@ -32,7 +32,7 @@ func TestPairedRatiosHoldTogether(t *testing.T) {
 		for range runs {
 			var baseline []float64
 			values := make([][]float64, variants)
-			for range blocks {
+			for range repetitions {
 				machine := math.Exp(0.2 * r.NormFloat64())
 				baseline = append(baseline, machine*math.Exp(0.03*r.NormFloat64()))
 				for i := range values {
@@ -42,7 +42,7 @@ func TestPairedRatiosHoldTogether(t *testing.T) {
 			outside := false
 			for i, e := range PairedRatios(values, baseline, Confidence) {
 				outside = outside || e.Lo > 1 || e.Hi < 1
-				single := PairedRatio(values[i], baseline, SingleConfidence(Confidence, variants))
+				single := PairedRatio(values[i], baseline, PerComparisonConfidence(Confidence, variants))
 				width, alone = width+math.Log(e.Hi/e.Lo), alone+math.Log(single.Hi/single.Lo)
 			}
 			if outside {
@@ -65,7 +65,7 @@ func TestPairedRatiosOfFew(t *testing.T) {
 	base := []float64{1, 1, 1, 1, 1}
 	one, other := []float64{2, 2.1, 1.9, 2, 2.05}, []float64{1, 2, 1}
 	got := PairedRatios([][]float64{one, other}, base, Confidence)
-	want := PairedRatio(one, base, SingleConfidence(Confidence, 2))
+	want := PairedRatio(one, base, PerComparisonConfidence(Confidence, 2))
 	require.True(t, near(got[0].Lo, want.Lo, 1e-9), "%+v, want %+v and none", got, want)
 	require.True(t, near(got[0].Hi, want.Hi, 1e-9), "%+v, want %+v and none", got, want)
 	require.False(t, got[1].HasInterval(), "%+v, want %+v and none", got, want)

@@ -108,14 +108,14 @@ func TestVerdict(t *testing.T) {
 		{of(0.5, 0.8, 0.99), Worse, Better, 2},
 		{of(0.9, 1.1, 1.3), Inconclusive, Inconclusive, 1.3},
 		{of(0.8, 0.9, 1.01), Inconclusive, Inconclusive, 1.25},
-		{of(0.95, 1, 1.1), Tie, Tie, 1.1},
-		{of(1, 1, 1), Tie, Tie, 1},
+		{of(0.95, 1, 1.1), Equivalent, Equivalent, 1.1},
+		{of(1, 1, 1), Equivalent, Equivalent, 1},
 		{Estimate{Center: 5, N: 3}, Inconclusive, Inconclusive, math.Inf(1)},
 	} {
 		assert.Equal(t, tt.more, tt.ratio.Verdict(HigherIsBetter), "%+v", tt.ratio)
 		assert.Equal(t, tt.fewer, tt.ratio.Verdict(LowerIsBetter), "%+v, lower is better", tt.ratio)
-		assert.Equal(t, tt.more == Better || tt.more == Worse, tt.ratio.Proven(), "%+v", tt.ratio)
-		assert.InDelta(t, tt.farthest, min(tt.ratio.Farthest(), 1e9), max(0, tt.farthest-1e9), "%+v", tt.ratio)
+		assert.Equal(t, tt.more == Better || tt.more == Worse, tt.ratio.Significant(), "%+v", tt.ratio)
+		assert.InDelta(t, tt.farthest, min(tt.ratio.MaxFactor(), 1e9), max(0, tt.farthest-1e9), "%+v", tt.ratio)
 	}
 }
 
@@ -126,10 +126,10 @@ func TestSignedRanks(t *testing.T) {
 	for i := range 12 {
 		values = append(values, float64(i))
 	}
-	e := signedRanks(values, 0.95)
+	e := hodgesLehmann(values, 0.95)
 	assert.Equal(t, Estimate{Center: 5.5, Lo: 3, Hi: 8, Confidence: 0.95, N: 12}, e)
 	values[11] = 1e9
-	moved := signedRanks(values, 0.95)
+	moved := hodgesLehmann(values, 0.95)
 	assert.InDelta(t, e.Center, moved.Center, 1, "an outlier moves the centre")
 	assert.InDelta(t, e.Hi, moved.Hi, 2, "an outlier moves the end")
 }
@@ -140,11 +140,11 @@ func TestSignedRanksCover(t *testing.T) {
 		r, missed := rand.New(rand.NewPCG(8, 1)), 0
 		const runs = 10000
 		for range runs {
-			values := make([]float64, rankBlocks)
+			values := make([]float64, minSignedRankRepetitions)
 			for i := range values {
 				values[i] = r.NormFloat64()
 			}
-			if e := signedRanks(values, confidence); e.Lo > 0 || e.Hi < 0 {
+			if e := hodgesLehmann(values, confidence); e.Lo > 0 || e.Hi < 0 {
 				missed++
 			}
 		}
@@ -154,8 +154,8 @@ func TestSignedRanksCover(t *testing.T) {
 }
 
 func TestWarning(t *testing.T) {
-	assert.Equal(t, "it takes 4 valid repetitions, not 3", Warning(3))
-	assert.Equal(t, "", Warning(4))
+	assert.Equal(t, "it takes 4 valid repetitions, not 3", SampleSizeWarning(3))
+	assert.Equal(t, "", SampleSizeWarning(4))
 }
 
 // TestCriticalValues against tables of Student's t.
@@ -173,10 +173,10 @@ func TestCriticalValues(t *testing.T) {
 func TestSlowStartsOfSeveralLoads(t *testing.T) {
 	even := slices.Repeat([]float64{100}, 20)
 	late := slices.Concat(even[1:], []float64{50})
-	s := CountSlowStarts(late, even)
-	s.Add(CountSlowStarts(even, late))
-	s.Add(CountSlowStarts(even, even))
-	assert.Equal(t, SlowStarts{Variant: 1, Baseline: 1, Blocks: 60}, s)
+	s := CountOutliers(late, even)
+	s.Add(CountOutliers(even, late))
+	s.Add(CountOutliers(even, even))
+	assert.Equal(t, OutlierCounts{Variant: 1, Baseline: 1, Repetitions: 60}, s)
 }
 
 // The jackknife of a geometric mean has a known value: the t-interval of the logarithms.

@@ -7,7 +7,7 @@ import (
 	"gonum.org/v1/gonum/floats"
 )
 
-// Threshold searches the highest rate of a service at which no more than a share of the operations is slow, such as 1 %
+// RateEstimator searches the highest rate of a service at which no more than a share of the operations is slow, such as 1 %
 // for a p99.
 //
 // Slow operations have two causes, and come in clusters. Up to the capacity, at which a queue grows for ever, queues make
@@ -19,14 +19,14 @@ import (
 // is mostly below the true one, since few windows have the long queues or a stall.
 //
 // A Threshold is for one goroutine.
-type Threshold struct {
+type RateEstimator struct {
 	Trials int // observed
-	// Share is the part of the load that the observed operations make up, 1 unless they are one type of a mixed load.
+	// LoadFraction is the part of the load that the observed operations make up, 1 unless they are one type of a mixed load.
 	// A cluster of slow operations has only this share of them.
-	Share    float64
-	allowed  float64 // share of slow operations
-	capacity Estimate
-	rates    []float64 // rising
+	LoadFraction float64
+	allowed      float64 // share of slow operations
+	capacity     Estimate
+	rates        []float64 // rising
 	// weight has the relative probability of each service: by the threshold of its queue alone, its queue and its stalls.
 	weight    []float64
 	threshold []int // of each service, an index of rates
@@ -63,16 +63,16 @@ var (
 
 const (
 	thresholdSteps = 100
-	// LowestPart of the capacity is the lowest rate to try.
-	LowestPart = 0.05
+	// MinRateFraction of the capacity is the lowest rate to try.
+	MinRateFraction = 0.05
 	// repeats is how precisely a machine repeats a rate, at best.
 	repeats = 0.02
 )
 
-// NewThreshold searches up to a capacity that was measured by a number of operations.
-func NewThreshold(allowed, capacity float64, operations uint64) *Threshold {
+// NewRateEstimator searches up to a capacity that was measured by a number of operations.
+func NewRateEstimator(allowed, capacity float64, operations uint64) *RateEstimator {
 	noise := 1 + repeats + 2/math.Sqrt(float64(operations))
-	t := &Threshold{Share: 1, allowed: allowed}
+	t := &RateEstimator{LoadFraction: 1, allowed: allowed}
 	t.capacity = Estimate{Center: capacity, Lo: capacity / noise, Hi: capacity * noise}
 	for i := range thresholdSteps { // dense near the capacity, where queues change most
 		t.rates = append(t.rates, capacity/(1+math.Exp(4.4-9.2*(float64(i)+0.5)/thresholdSteps)))
@@ -92,25 +92,25 @@ func NewThreshold(allowed, capacity float64, operations uint64) *Threshold {
 	return t
 }
 
-// Next returns the rate to try next: one of the likely thresholds, evenly spread.
-func (t *Threshold) Next() float64 {
+// NextRate returns the rate to try next: one of the likely thresholds, evenly spread.
+func (t *RateEstimator) NextRate() float64 {
 	spread := 0.0
 	for i, part := t.Trials+1, 0.5; i > 0; i, part = i/2, part/2 { // van der Corput's sequence
 		spread += part * float64(i%2)
 	}
-	return max(t.quantile(0.2+0.6*spread), t.capacity.Center*LowestPart)
+	return max(t.quantile(0.2+0.6*spread), t.capacity.Center*MinRateFraction)
 }
 
 // idle returns the part of the time without work. The less, the longer the queue after a stall.
-func (t *Threshold) idle(rate float64) float64 { return 1 - min(rate/t.capacity.Center, 0.99) }
+func (t *RateEstimator) idle(rate float64) float64 { return 1 - min(rate/t.capacity.Center, 0.99) }
 
 // queued returns the share of slow operations by a queue with this threshold, relative to the allowed one.
-func (t *Threshold) queued(rate, threshold float64, q queue) float64 {
+func (t *RateEstimator) queued(rate, threshold float64, q queue) float64 {
 	return math.Exp(q.steep * max(-50, -math.Log(t.allowed)*(rate-threshold)/(1.0001*t.capacity.Center-threshold)))
 }
 
 // Observe updates the probabilities by a trial.
-func (t *Threshold) Observe(rate, slow, operations float64) {
+func (t *RateEstimator) Observe(rate, slow, operations float64) {
 	t.Trials++
 	if operations == 0 {
 		return
@@ -118,13 +118,13 @@ func (t *Threshold) Observe(rate, slow, operations float64) {
 	share := func(relative float64) float64 { return operations * min(t.allowed*relative, 0.5) }
 	stalled := make([]parts, len(allStalls))
 	for i, s := range allStalls {
-		stalled[i] = partsOf(slow, share(s.share/t.idle(rate)), max(1, t.Share*s.length*rate/t.idle(rate)))
+		stalled[i] = partsOf(slow, share(s.share/t.idle(rate)), max(1, t.LoadFraction*s.length*rate/t.idle(rate)))
 	}
 	i := 0
 	for _, alone := range t.rates {
 		idle := t.idle(max(rate, alone))
 		for _, q := range allQueues {
-			queued := partsOf(slow, share(t.queued(rate, alone, q)), max(1, t.Share*q.cluster/idle/idle))
+			queued := partsOf(slow, share(t.queued(rate, alone, q)), max(1, t.LoadFraction*q.cluster/idle/idle))
 			for j := range stalled {
 				t.weight[i] *= queued.and(&stalled[j], slow) + 1e-3/operations // the probability of anything else
 				i++
@@ -144,9 +144,9 @@ type parts struct {
 
 func partsOf(number, mean, cluster float64) (p parts) {
 	if p.none = math.Exp(-mean / cluster); mean > 0 && number > 0 {
-		p.all = clustered(number, mean, cluster)
+		p.all = compoundPoissonDensity(number, mean, cluster)
 		for i := range p.steps {
-			p.steps[i] = clustered(number*(float64(i)+0.5)/float64(len(p.steps)), mean, cluster)
+			p.steps[i] = compoundPoissonDensity(number*(float64(i)+0.5)/float64(len(p.steps)), mean, cluster)
 		}
 	}
 	return p
@@ -164,8 +164,8 @@ func (p *parts) and(q *parts, number float64) float64 {
 	return p.none*q.all + p.all*q.none + both*number/float64(len(p.steps))
 }
 
-// clustered returns the density of a number above 0 of operations that come in random clusters, with exponential sizes.
-func clustered(number, mean, cluster float64) float64 {
+// compoundPoissonDensity returns the density of a number above 0 of operations that come in random clusters, with exponential sizes.
+func compoundPoissonDensity(number, mean, cluster float64) float64 {
 	clusters, size := mean/cluster, number/cluster
 	x := 2 * math.Sqrt(clusters*size)
 	return math.Sqrt(clusters/size) / cluster * scaledI1(x) * math.Exp(x-clusters-size)
@@ -186,7 +186,7 @@ func scaledI1(x float64) float64 {
 
 // Estimate returns the threshold with its equal-tailed credible interval. N is the number of trials; without any there
 // is no interval. No rate is above the capacity.
-func (t *Threshold) Estimate(confidence float64) Estimate {
+func (t *RateEstimator) Estimate(confidence float64) Estimate {
 	e := Estimate{Center: min(t.quantile(0.5), t.capacity.Lo), N: t.Trials}
 	if t.Trials > 0 {
 		e.Lo = min(t.quantile((1-confidence)/2), e.Center) / (1 + repeats)
@@ -195,7 +195,7 @@ func (t *Threshold) Estimate(confidence float64) Estimate {
 	return e
 }
 
-func (t *Threshold) quantile(q float64) float64 {
+func (t *RateEstimator) quantile(q float64) float64 {
 	if t.mass == nil {
 		t.mass = make([]float64, len(t.rates))
 		for i, w := range t.weight {

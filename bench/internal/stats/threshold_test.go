@@ -10,13 +10,13 @@ import (
 
 // TestThreshold: any results leave an interval below the capacity, and slow operations don't move it up.
 func TestThreshold(t *testing.T) {
-	assert.False(t, NewThreshold(0.01, 100, 1000).Estimate(0.95).HasInterval(), "nothing tried")
+	assert.False(t, NewRateEstimator(0.01, 100, 1000).Estimate(0.95).HasInterval(), "nothing tried")
 	rapid.Check(t, func(t *rapid.T) {
 		capacity := rapid.Float64Range(0.1, 1e6).Draw(t, "capacity")
-		s := NewThreshold(rapid.SampledFrom([]float64{0.5, 0.01, 1e-4}).Draw(t, "allowed"), capacity, rapid.Uint64Range(1, 1e9).Draw(t, "operations"))
+		s := NewRateEstimator(rapid.SampledFrom([]float64{0.5, 0.01, 1e-4}).Draw(t, "allowed"), capacity, rapid.Uint64Range(1, 1e9).Draw(t, "operations"))
 		for range rapid.IntRange(1, 8).Draw(t, "trials") {
-			next := s.Next()
-			require.GreaterOrEqual(t, next, LowestPart*capacity)
+			next := s.NextRate()
+			require.GreaterOrEqual(t, next, MinRateFraction*capacity)
 			require.LessOrEqual(t, next, capacity)
 			before := s.Estimate(0.95)
 			operations := rapid.Float64Range(1, 1e7).Draw(t, "operations")
