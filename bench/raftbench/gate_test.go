@@ -75,7 +75,7 @@ func TestBadRunFolders(t *testing.T) {
 	}{
 		"missing":      {"/nonexistent/run", 2, `no run "/nonexistent/run": neither a run folder nor one in profiles`},
 		"empty folder": {t.TempDir(), 2, "neither a run folder nor one in profiles"},
-		"newer schema": {newer, 2, "schema 99; this build reads 3"},
+		"newer schema": {newer, 2, "schema 99; this build reads 4"},
 		"unreadable":   {unreadable, 1, "is a directory"},
 	} {
 		for _, args := range [][]string{{"report", c.dir}, {"report", good, c.dir}} {

@@ -413,7 +413,7 @@ include:
   - {storage: memory, events: [none, pause leader at 500ms for 500ms, partition leader at 500ms for 500ms, slow follower by 10ms at 500ms for 500ms, transfer-leadership at 500ms]}
   - {storage: memory, events: kill follower at 500ms; restart killed at 1500ms}
 group-by: [events]
-metric: outage-ns
+metric: downtime-ns
 ceiling: none
 measure: {warmup: 100ms, duration: 3s, repetitions: 1, profile-duration: 0s}
 `)
@@ -470,7 +470,7 @@ measure: {warmup: 100ms, duration: 3s, repetitions: 1, profile-duration: 0s}
 // window, so that acknowledged writes can be read back.
 func TestNoMajorityIsVerified(t *testing.T) {
 	testutil.SkipIfShort(t)
-	source := experimentFile(t, "name: x\nceiling: none\nmetric: outage-ns\n"+
+	source := experimentFile(t, "name: x\nceiling: none\nmetric: downtime-ns\n"+
 		"fixed: {topology: processes, storage: wal, sync: batched, keys: 50, clients: 8, rate: 200, events: kill 1 at 500ms; kill 2 at 500ms}\n"+
 		"measure: {warmup: 0s, duration: 1500ms, repetitions: 1, profile-duration: 0s}\n")
 	patiently(t, func(errorf errorf) {

@@ -93,5 +93,5 @@ func TestTargets(t *testing.T) {
 		assert.Positive(t, trial.Processes["node1"].RSSBytes)
 	}
 
-	assert.Regexp(t, `(?s)target mystore, .* nodes 1, .* no service `, run(commands[3][2]))
+	assert.Regexp(t, `(?s)target mystore, .* nodes 1, .* downtime `, run(commands[3][2]))
 }

@@ -38,7 +38,7 @@ func TestParseFaults(t *testing.T) {
 		{"each and include", "name: x\ninclude: [{clients: 1}]\neach: {codec: proto}\n", "each has a baseline of its own: leave out include and baseline"},
 		{"several settings at once", "name: x\neach: {codec: [{}]}\n", "line 2: cannot unmarshal !!map into string"},
 		{"group-by fixed", "name: x\nvary: {clients: [1, 2]}\ngroup-by: [value-size]\n", "group-by names value-size, which does not vary"},
-		{"metric", "name: x\nmetric: speed\n", `metric "speed" is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, outage-ns, memory/data, ` +
+		{"metric", "name: x\nmetric: speed\n", `metric "speed" is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, downtime-ns, memory/data, ` +
 			"or a percentile of one operation type, such as put-p99"},
 		{"ceiling", "name: x\nceiling: sky\n", `ceiling "sky" is not echo or none`},
 		{"unknown measure", "name: x\nmeasure:\n  block: 3\n", "line 3: block is not one of warmup, duration, blocks, interval and profile, with one value"},

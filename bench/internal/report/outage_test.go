@@ -48,7 +48,7 @@ func TestOutages(t *testing.T) {
 	d := failing()
 	text, page := render(t, d.text), render(t, d.HTML)
 	for form, s := range map[string]string{"text": text, "html": page} {
-		for _, want := range []string{"no service", "errors", "250 ms"} {
+		for _, want := range []string{"downtime", "errors", "250 ms"} {
 			assert.Contains(t, s, want, "%s lacks %q:\n%s", form, want, s)
 		}
 	}
@@ -130,7 +130,7 @@ func TestCensoredDowntime(t *testing.T) {
 	}
 	encoded, err := json.Marshal(d.Summary.Variants[1].Figures[results.MetricDowntime])
 	assert.NoError(t, err)
-	assert.Contains(t, string(encoded), `"at_least":true`)
+	assert.Contains(t, string(encoded), `"censored":true`)
 }
 
 // A latency means little without the rate at which it was measured.

@@ -43,7 +43,7 @@ const MetricAuto = "auto"
 // Keys of metrics.
 const (
 	MetricBytesPerSecond   = "bytes/s"
-	MetricDowntime         = "outage-ns"
+	MetricDowntime         = "downtime-ns"
 	MetricMemoryRatio      = "RSS/live"
 	MetricCatchUp          = "catch-up-s"
 	MetricLeaderless       = "leaderless-ns"
@@ -71,11 +71,11 @@ var overallMetrics = []Metric{
 	percentile("p99.9", "p99.9 of the response time", 0.999),
 	percentile("max", "slowest operation", 1),
 	{MetricCatchUp, "catch-up", "time until a node that joined had all data", "", UnitSeconds, false, false, 0, catchUp},
-	{MetricDowntime, "no service", "time without service", "time without service", UnitNanoseconds, false, true, 0, outage},
-	{MetricLeaderless, "no leader", "time until another node led", "", UnitNanoseconds, false, false, 0, leaderless},
+	{MetricDowntime, "downtime", "longest time without a successful response", "downtime", UnitNanoseconds, false, true, 0, outage},
+	{MetricLeaderless, "leaderless", "time until another node led", "", UnitNanoseconds, false, false, 0, leaderless},
 	{MetricMemoryRatio, "memory/data", "most memory that a node took, by its live data", "memory", UnitRatio, false, true, 0, memoryRatio},
 	{MetricFailedOps, "errors", "operations that failed or had no answer, per repetition", "", UnitCount, false, false, 0, failed},
-	{MetricEchoFraction, "of echo", "throughput over that of a grpc-go server that only returns the same messages", "", UnitFraction, true, false, 0, none},
+	{MetricEchoFraction, "vs echo", "throughput over that of a grpc-go server that only returns the same messages", "", UnitFraction, true, false, 0, none},
 	{MetricLeaderCPU, "leader CPU", "CPU time of the leader per operation", "leader CPU", UnitNanoseconds, false, false, 0, leaderCPU},
 	{MetricCPUPerOp, "CPU, all processes", "CPU time per operation", "CPU", UnitNanoseconds, false, false, 0, cpuPerOp},
 	{"wire-B/op", "wire-B/op", "bytes between nodes as they travelled", "", UnitBytes, false, false, 0, counterPerOp(CounterWireBytes)},

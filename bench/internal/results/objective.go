@@ -19,7 +19,7 @@ type SLO struct {
 	LimitNs int64  `json:"limit_ns"`
 	// MaxTrials is the maximum number of trials per variant, without the closed loop. Half of them are enough for an
 	// interval that isn't wide.
-	MaxTrials int `json:"rounds"`
+	MaxTrials int `json:"max_trials"`
 	// Precision ends a search earlier: 0.05 is an interval of 5 % on either side.
 	Precision float64        `json:"precision"`
 	Rates     []SearchResult `json:"rates"`
@@ -156,14 +156,14 @@ type SearchResult struct {
 	ClosedLoopOpsPerS float64 `json:"closed_loop_ops_per_s"`
 	// InitialClients is the number of clients that the search began with. It added more, up to Clients, while they
 	// raised ClosedLoopOpsPerS. ClientBound tells that it could not add as many as it needed, so the service may sustain more.
-	InitialClients int  `json:"first_clients,omitempty"`
+	InitialClients int  `json:"initial_clients,omitempty"`
 	Clients        int  `json:"clients,omitempty"`
 	ClientBound    bool `json:"client_bound,omitempty"`
 	// LateTrials counts the trials that missed it only since the generator was late: the
 	// variant may bear more than Rate.
-	LateTrials int `json:"late"`
+	LateTrials int `json:"late_trials"`
 	// Relaxed is a higher limit that the variant keeps, nil if it keeps the objective or no such limit is known.
-	Relaxed *RelaxedSLO `json:"reachable,omitempty"`
+	Relaxed *RelaxedSLO `json:"relaxed_slo,omitempty"`
 	Problem string      `json:"problem,omitempty"` // why no rate could be tried
 }
 

@@ -16,7 +16,7 @@ import (
 )
 
 // Schema is the version of run.json that this build writes and reads.
-const Schema = 3
+const Schema = 4
 
 // Run is run.json: the experiment, the machine, and every trial's figures.
 type Run struct {
@@ -35,13 +35,13 @@ type Run struct {
 	// KeyPrefix begins all keys that the run wrote to a store at --endpoints. It is empty for other runs.
 	KeyPrefix string `json:"key_prefix,omitempty"`
 	// BackgroundCPU is the part of the CPU time that other programs and virtual machines took; 0 if unknown.
-	BackgroundCPU float64   `json:"others_cpu,omitempty"`
+	BackgroundCPU float64   `json:"background_cpu,omitempty"`
 	Warnings      []string  `json:"warnings"`
 	Variants      []Variant `json:"variants"`
 	Skipped       []Skipped `json:"skipped"`
 	Trials        []Trial   `json:"trials"`
 	// SLO is nil unless rates were looked for.
-	SLO *SLO `json:"objective,omitempty"`
+	SLO *SLO `json:"slo,omitempty"`
 }
 
 // Noisy reports whether other programs disturbed the run. They slow a cluster down more than an echo server:
@@ -102,21 +102,21 @@ type ExperimentInfo struct {
 	// Axes are the settings that vary, in the order of the experiment.
 	Axes []string `json:"axes"`
 	// GroupBy are axes, such as link-delay, that have an answer for each value.
-	GroupBy []string `json:"answer_by"`
+	GroupBy []string `json:"group_by"`
 	// OneAtATime tells that every variant but the baseline changes one setting.
-	OneAtATime bool `json:"each,omitempty"`
+	OneAtATime bool `json:"one_at_a_time,omitempty"`
 	// Interleaved tells that the clusters of a block were up together and took turns.
-	Interleaved bool `json:"side_by_side,omitempty"`
+	Interleaved bool `json:"interleaved,omitempty"`
 	// Metric decides: one of Metrics, or MetricAuto.
 	Metric string `json:"metric"`
 	// Margin is the least difference that a ranking advises about: 0.05 is 5 %.
 	Margin      float64 `json:"margin"`
-	Repetitions int     `json:"blocks"`
+	Repetitions int     `json:"repetitions"`
 	// Confidence of comparisons in a regression gate, which can stop early, see stats.InterimAnalyses; else 0.
 	Confidence float64 `json:"confidence,omitempty"`
 	// MaxRegression is the largest acceptable loss, if the run is a regression gate; else 0.
 	MaxRegression float64 `json:"max_regression,omitempty"`
-	DurationS     float64 `json:"measure_s"`
+	DurationS     float64 `json:"duration_s"`
 }
 
 // Environment is the machine and the build of a run. Unknown values are Unavailable.
@@ -144,11 +144,11 @@ const Unavailable = "unavailable"
 // Roles of a variant.
 const (
 	RoleMeasured = "measured"
-	RoleEcho     = "ceiling" // target echo, as a bound for others
+	RoleEcho     = "echo" // target echo, as a bound for others
 	// RoleAA is the baseline measured a second time, to show the noise.
 	RoleAA = "aa"
 	// RoleCombined has all settings that a ranking would advise, so that they are confirmed together.
-	RoleCombined = "together"
+	RoleCombined = "combined"
 )
 
 // Variant is one point of the matrix.
@@ -167,12 +167,12 @@ type Variant struct {
 	// value may be a secret.
 	ServerEnv []string `json:"server_env,omitempty"`
 	// WarmupIncomplete tells that its servers were still getting faster when the longest warm-up ended.
-	WarmupIncomplete bool `json:"cold,omitempty"`
+	WarmupIncomplete bool `json:"warmup_incomplete,omitempty"`
 	// EchoIDs are the IDs of the echo variants with the same load.
-	EchoIDs []string `json:"ceilings,omitempty"`
+	EchoIDs []string `json:"echo_ids,omitempty"`
 	// BaselineID is the ID of the baseline for this one's verdict: it agrees on every axis
 	// that both read and the baseline leaves open. Empty for baselines and ceilings.
-	BaselineID string `json:"against,omitempty"`
+	BaselineID string `json:"baseline_id,omitempty"`
 }
 
 // ServerBinKey is the setting that names the raftkv to start, to compare builds.
@@ -241,7 +241,7 @@ const (
 // Trial is one measured window of one variant.
 type Trial struct {
 	Variant    string    `json:"variant"`
-	Repetition int       `json:"block"` // from 1; 0 in the profile block
+	Repetition int       `json:"repetition"` // from 1; 0 in the profile block
 	Kind       string    `json:"kind"`
 	Started    time.Time `json:"started"`
 	Outcome    Outcome   `json:"outcome"`
@@ -255,9 +255,9 @@ type Trial struct {
 	// Clients is set in the trials of a search, which adds clients as it needs them.
 	Clients int `json:"clients,omitempty"`
 	// OverLimit has the operations beyond each of the objective's Limits, failed ones included.
-	OverLimit []uint64 `json:"beyond,omitempty"`
+	OverLimit []uint64 `json:"over_limit,omitempty"`
 	// OverLimitByOperation has the same for each operation type.
-	OverLimitByOperation map[string][]uint64 `json:"beyond_by_operation,omitempty"`
+	OverLimitByOperation map[string][]uint64 `json:"over_limit_by_operation,omitempty"`
 
 	// UptimeS is how long the servers had been running when the measurement ended; 0 if the run didn't start them.
 	UptimeS float64 `json:"uptime_s,omitempty"`
@@ -268,7 +268,7 @@ type Trial struct {
 	// ErrorsByCode counts by gRPC code name.
 	ErrorsByCode map[string]uint64 `json:"errors_by_code,omitempty"`
 	// Unfinished operations had no answer when the drain ended. Only planned events excuse them.
-	Unfinished uint64  `json:"unanswered,omitempty"`
+	Unfinished uint64  `json:"unfinished,omitempty"`
 	OpsPerS    float64 `json:"ops_per_s"`
 	BytesPerS  float64 `json:"bytes_per_s"` // of values, acknowledged
 	// Response is end - intended start, Service is end - actual start. The keys are the
@@ -284,12 +284,12 @@ type Trial struct {
 	CatchUpS float64 `json:"catch_up_s,omitempty"`
 	// DowntimeNs is the longest time without an answer: since the first event or, without any, in the window. It
 	// takes an experiment with events.
-	DowntimeNs int64 `json:"outage_ns,omitempty"`
+	DowntimeNs int64 `json:"downtime_ns,omitempty"`
 	// LeaderlessNs is the longest time from the loss of a leader until another node led; 0 if none was lost.
 	LeaderlessNs int64 `json:"leaderless_ns,omitempty"`
 	// CensoredMetrics lists the keys of the metrics that are only lower bounds (censored), such as the downtime of a service
 	// that had not returned when the trial stopped waiting.
-	CensoredMetrics []string `json:"at_least,omitempty"`
+	CensoredMetrics []string `json:"censored_metrics,omitempty"`
 
 	// AckedKeys had an operation acknowledged, warm-up and drain included. VerifiedKeys were read
 	// back after the window; Unverified says why others could not be. Histories are of --verify.
@@ -351,10 +351,10 @@ func (t *Trial) Downgrade(outcome Outcome, problem string) {
 // Event happened to the cluster in a window.
 type Event struct {
 	OffsetS     float64 `json:"offset_s"` // from the window's start
-	Description string  `json:"what"`
+	Description string  `json:"description"`
 	// Action is the planned action, such as kill, on Node. Both are empty for a consequence,
 	// such as a node that has caught up.
-	Action string `json:"do,omitempty"`
+	Action string `json:"action,omitempty"`
 	Node   uint64 `json:"node,omitempty"`
 }
 
@@ -398,8 +398,8 @@ type Process struct {
 type HistoryCheck struct {
 	Keys          int `json:"keys"` // with a recorded history
 	Operations    int `json:"operations"`
-	Indeterminate int `json:"unanswered"`          // of Operations
-	Inconclusive  int `json:"undecided,omitempty"` // histories that took too long to check
+	Indeterminate int `json:"indeterminate"`          // of Operations
+	Inconclusive  int `json:"inconclusive,omitempty"` // histories that took too long to check
 	// Files of the run folder hold the histories that are not linearizable, and pictures.
 	Files []string `json:"files,omitempty"`
 }

@@ -80,7 +80,7 @@ func TestEarlierRun(t *testing.T) {
 	} {
 		add(name, -1, change)
 	}
-	require.NoError(t, os.WriteFile(filepath.Join(root, "damaged, written anew", RunFile), []byte(`{"schema": 3, "complete"`), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(root, "damaged, written anew", RunFile), []byte(`{"schema": 4, "complete"`), 0o600))
 	assert.Nil(t, EarlierRun(filepath.Join(root, "this"), run))
 	add("oldest", -5, same)
 	add("old", -4, same)

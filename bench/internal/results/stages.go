@@ -5,7 +5,7 @@ package results
 // exact, or within a 32nd if values were left out.
 type Stages struct {
 	// InvalidReason says why the rest is empty: the leader changed, or there was none.
-	InvalidReason string `json:"void,omitempty"`
+	InvalidReason string `json:"invalid_reason,omitempty"`
 	// Leader is the id of the node that led all the time.
 	Leader uint64 `json:"leader,omitempty"`
 	// OnLeader and OnFollowers are by histogram, without empty ones; peers and followers
@@ -14,7 +14,7 @@ type Stages struct {
 	OnFollowers map[string]Distribution `json:"on_followers,omitempty"`
 	// Discarded counts durations longer than the slowest operation, in a trial whose nodes were suspended between slices.
 	// They may include the suspension.
-	Discarded uint64 `json:"left_out,omitempty"`
+	Discarded uint64 `json:"discarded,omitempty"`
 	// Writes are by the leader's clock.
 	Writes *Breakdown `json:"writes,omitempty"`
 }

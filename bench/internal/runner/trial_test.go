@@ -130,7 +130,7 @@ func TestKeysAreDeletedLater(t *testing.T) {
 // of a busy machine.
 func TestDowntimeBeyondWindow(t *testing.T) {
 	testutil.SkipIfShort(t)
-	run := execute(t, "name: x\nceiling: none\nmetric: outage-ns\n"+
+	run := execute(t, "name: x\nceiling: none\nmetric: downtime-ns\n"+
 		"fixed: {keys: 10, clients: 8, rate: 200, events: kill 1 at 2520ms; kill 2 at 2520ms}\nmeasure: {warmup: 0s, duration: 5s, repetitions: 1, profile-duration: 0s}\n", nil)
 	trial := &run.Trials[0]
 	require.Equal(t, results.OutcomeOK, trial.Outcome)
@@ -157,7 +157,7 @@ func TestDowntimeBeyondWindow(t *testing.T) {
 // Downtime that outlasts both the window and the drain is measured to its end.
 func TestDowntimeIsAwaited(t *testing.T) {
 	testutil.SkipIfShort(t)
-	run := execute(t, "name: x\nceiling: none\nmetric: outage-ns\n"+
+	run := execute(t, "name: x\nceiling: none\nmetric: downtime-ns\n"+
 		"fixed: {keys: 10, clients: 8, rate: 200, tick: 100ms, election-ticks: 45, events: kill leader at 1s}\n"+
 		"measure: {warmup: 0s, duration: 2s, repetitions: 1, profile-duration: 0s}\n", nil)
 	trial := &run.Trials[0]

@@ -21,7 +21,7 @@ type Estimate struct {
 	Confidence float64 `json:"confidence"` // of the interval; may be less than asked, 0 without one
 	N          int     `json:"n"`          // blocks behind it
 	// Censored tells that Center is only a lower bound, because some values were censored. It has no interval.
-	Censored bool `json:"at_least,omitempty"`
+	Censored bool `json:"censored,omitempty"`
 }
 
 // HasInterval reports whether there is an interval.
@@ -145,7 +145,7 @@ type Verdict string
 const (
 	Better       Verdict = "better"
 	Worse        Verdict = "worse"
-	Equivalent   Verdict = "tie"          // no significant difference, and equivalent within EquivalenceMargin
+	Equivalent   Verdict = "equivalent"   // no significant difference, and equivalent within EquivalenceMargin
 	Inconclusive Verdict = "inconclusive" // no interval, or one that is too wide for any other verdict
 )
 

@@ -22,6 +22,6 @@ include:
   - {storage: memory, election-ticks: [15, 50], events: pause leader at 1s for 2.5s, attempt-timeout: 200ms}
 baseline: {election-ticks: 50}
 group-by: [events]
-metric: outage-ns
+metric: downtime-ns
 ceiling: none
 measure: {warmup: 300ms, duration: 4500ms, repetitions: 4, interval: 50ms, profile-duration: 0s}
