@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/subprocess"
 )
 
 // The processes of another store are killed and start again at their addresses. One that something
@@ -37,7 +38,7 @@ func TestAdopt(t *testing.T) {
 	soon, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
 	_, err = c.Leader(soon)
-	assert.ErrorContains(t, err, "no running node leads")
+	assert.ErrorContains(t, err, "no running node is the leader")
 	again, err := c.Restart(t.Context(), leader.ID)
 	require.NoError(t, err)
 	assert.NotEqual(t, leader.PID, again.PID)
@@ -48,7 +49,7 @@ func TestAdopt(t *testing.T) {
 	assert.ErrorIs(t, c.Node(3).Kill(), cluster.ErrUnsupported)
 	leads = 4
 	_, err = c.Leader(t.Context())
-	assert.EqualError(t, err, "node 4 leads, but there is none")
+	assert.EqualError(t, err, "the leader is node 4, but there is no such node")
 }
 
 // A program that goes on in the background is killed, and the error says what to do, whether it has left its
@@ -77,7 +78,7 @@ func TestLauncher(t *testing.T) {
 		}
 		p, err := start()
 		require.NoError(t, err)
-		family := cluster.Family(p.PID)
+		family := subprocess.Tree(p.PID)
 		require.Len(t, family, 2, launcher)
 		_, err = start()
 		assert.ErrorContains(t, err, "address "+addr+" is in use by another program")
@@ -85,11 +86,11 @@ func TestLauncher(t *testing.T) {
 		n := cluster.Adopt(nil, []*cluster.Process{p}, nil).Node(1)
 		require.NoError(t, n.Pause())
 		assert.Eventually(t, func() bool {
-			return !slices.ContainsFunc(cluster.Family(p.PID), func(s procfs.ProcStat) bool { return s.State != "T" })
+			return !slices.ContainsFunc(subprocess.Tree(p.PID), func(s procfs.ProcStat) bool { return s.State != "T" })
 		}, time.Minute, time.Millisecond, "some run on: %s", launcher)
 		require.NoError(t, n.Kill())
 		assert.Eventually(t, func() bool {
-			return !slices.ContainsFunc(family, func(s procfs.ProcStat) bool { return len(cluster.Family(s.PID)) > 0 })
+			return !slices.ContainsFunc(family, func(s procfs.ProcStat) bool { return len(subprocess.Tree(s.PID)) > 0 })
 		}, time.Minute, time.Millisecond, "some were left: %s", launcher)
 	}
 }

@@ -121,10 +121,10 @@ func TestStartFails(t *testing.T) {
 	}{
 		"topology":  {cluster.Config{Topology: "moon"}, "topology moon is not one of"},
 		"tls":       {cluster.Config{TLS: "on "}, "tls on  is not one of off, on"},
-		"endpoints": {cluster.Config{Topology: cluster.External}, "topology external needs endpoints"},
+		"endpoints": {cluster.Config{Topology: cluster.External}, "topology=external requires endpoints"},
 		"nobody":    {cluster.Config{Topology: cluster.External, Endpoints: []string{"127.0.0.1:1"}}, "endpoint 127.0.0.1:1"},
 		"no server": {cluster.Config{Topology: cluster.Processes, ServerBin: "/nonexistent/raftkv"}, "server-bin"},
-		"no raftkv": {cluster.Config{Topology: cluster.Processes, ServerBin: "/bin/false"}, "ended before it was ready"},
+		"no raftkv": {cluster.Config{Topology: cluster.Processes, ServerBin: "/bin/false"}, "exited before it was ready"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx := testutil.Context(t)

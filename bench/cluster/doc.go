@@ -1,4 +1,5 @@
-// Package cluster starts raftlab clusters for benchmarks and functional tests:
+// Package cluster starts raftkv clusters for benchmarks and integration tests, and injects faults
+// into them.
 //
 //	c, err := cluster.Start(ctx, cluster.Config{Nodes: 3})
 //	if err != nil {
@@ -7,14 +8,24 @@
 //	defer c.Close()
 //	client, err := c.Client()
 //
-// The topology decides where the nodes run:
+// [Start] takes the same steps as an operator: it initializes the first node, adds the others as
+// learners, and promotes them to voters.
 //
-//   - in-process: in this process, connected by loopback TCP.
-//   - processes: one child process, `raftkv serve`, per node. The children end with this process,
-//     even if it is killed.
-//   - kubernetes: in pods on several machines.
-//   - external: an existing cluster, which this package neither starts nor stops.
+// # Topologies
 //
-// Start does the same steps as an operator: it initializes the first node, adds the others as
-// learners and makes all of them voters.
+// [Config.Topology] determines where the nodes run, and which faults can be injected:
+//
+//	topology     the nodes run                     kill, restart   pause   link faults
+//	in-process   in this process, over loopback    yes             no      yes
+//	processes    as `raftkv serve` subprocesses    yes             yes     yes
+//	kubernetes   in pods on several hosts          no              no      yes
+//	external     in an existing cluster            no              no      no
+//
+// The other operations fail with [ErrUnsupported]. Child processes exit together with this process,
+// even if it is killed.
+//
+// # Other servers
+//
+// [StartServer] and [FreeAddress] run any server as a child process. Use them to implement
+// target.System.Start for a store of your own.
 package cluster

@@ -12,6 +12,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/subprocess"
 )
 
 // environmentOf returns the environment that the kernel gave to a process.
@@ -35,7 +36,7 @@ func TestServersGetAMinimalEnvironment(t *testing.T) {
 	t.Setenv("GOGC", "77")
 	t.Setenv("GORACE", "halt_on_error=1")
 	minimal := []string{"PATH=" + os.Getenv("PATH"), "GORACE=halt_on_error=1"}
-	assert.Equal(t, []string{"GOGC=77"}, cluster.WithheldVariables())
+	assert.Equal(t, []string{"GOGC=77"}, subprocess.WithheldEnv())
 
 	t.Run("raftkv", func(t *testing.T) {
 		c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, Nodes: 1, ServerBin: serverBin})

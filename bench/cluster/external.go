@@ -12,33 +12,37 @@ import (
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
 
-// probeTimeout limits each question to a node of an external cluster.
+// probeTimeout limits each probe of an external cluster's endpoint.
 const probeTimeout = 2 * time.Second
 
-// access describes how the endpoints lead to the nodes of an external cluster.
-type access struct {
-	notes        []string
-	leaderHidden bool
+// externalAccess describes how requests get from the endpoints to the leader of an external cluster.
+type externalAccess struct {
+	notes             []string
+	leaderUnreachable bool
 }
 
-// Notes returns what a reader of measurements must know about the way from the endpoints to the leader of an
-// external cluster, as Start found it.
+// Notes returns what a reader of benchmark results must know about the path from the endpoints to
+// the leader of an external cluster, such as an extra hop through a follower. The notes describe
+// what [Start] found. The caller owns the slice.
 func (c *Cluster) Notes() []string { return slices.Clone(c.access.notes) }
 
-// LeaderUnreachable reports whether Start found no address that leads to the leader of an external cluster alone.
-// Writes still work, because followers forward them.
-func (c *Cluster) LeaderUnreachable() bool { return c.access.leaderHidden }
+// LeaderUnreachable reports whether [Start] found no address that reliably reaches the leader of an
+// external cluster. Writes still work, because followers forward them.
+func (c *Cluster) LeaderUnreachable() bool { return c.access.leaderUnreachable }
 
-// attach asks an external cluster for its nodes.
+// attach discovers the nodes of an external cluster. It fails only if no endpoint is usable.
 func (c *Cluster) attach(ctx context.Context) (err error) {
 	if c.admin, err = c.Client(); err != nil {
 		return err
 	}
+
 	var (
-		errs      []error
-		known     *clusterv1.StatusResponse
-		balancers []string
-		behind    = map[uint64]string{} // endpoints, such as forwarded ports, by the one node that responds there
+		errs          []error
+		view          *clusterv1.StatusResponse // preferably from a node that knows the leader
+		loadBalancers []string
+		// endpointOf has the endpoints that always reach the same node, by node ID. They may differ
+		// from the advertised addresses, as forwarded ports do.
+		endpointOf = map[uint64]string{}
 	)
 	for _, endpoint := range c.cfg.Endpoints {
 		st, err := c.probe(ctx, endpoint)
@@ -47,54 +51,58 @@ func (c *Cluster) attach(ctx context.Context) (err error) {
 			errs = append(errs, fmt.Errorf("endpoint %s: %w", endpoint, err))
 			continue
 		case len(st.GetMembership().GetNodes()) == 0:
-			errs = append(errs, fmt.Errorf("endpoint %s belongs to no cluster yet", endpoint))
+			errs = append(errs, fmt.Errorf("endpoint %s does not belong to a cluster yet", endpoint))
 			continue
-		case c.balances(ctx, endpoint, st):
-			balancers = append(balancers, endpoint)
+		case c.isLoadBalancer(ctx, endpoint, st):
+			loadBalancers = append(loadBalancers, endpoint)
 		default:
-			behind[st.GetNodeId()] = endpoint
+			endpointOf[st.GetNodeId()] = endpoint
 		}
-		if known.GetLeaderId() == 0 || st.GetLeaderId() != 0 {
-			known = st
+		if view.GetLeaderId() == 0 || st.GetLeaderId() != 0 {
+			view = st
 		}
 	}
-	if known == nil {
+	if view == nil {
 		return errors.Join(errs...)
 	}
-	for _, m := range known.GetMembership().GetNodes() {
-		n := &Node{ID: m.GetId(), Addr: m.GetAddress(), PeerAddr: m.GetPeerAddress()}
-		if endpoint, ok := behind[n.ID]; ok {
+
+	for _, member := range view.GetMembership().GetNodes() {
+		n := &Node{ID: member.GetId(), Addr: member.GetAddress(), PeerAddr: member.GetPeerAddress()}
+		if endpoint, ok := endpointOf[n.ID]; ok {
 			n.Addr = endpoint
 		}
 		c.nodes = append(c.nodes, n)
 	}
-	if leader := known.GetLeaderId(); leader != 0 && behind[leader] == "" {
-		c.access = c.accessWithoutLeader(ctx, known, balancers)
+	if leader := view.GetLeaderId(); leader != 0 && endpointOf[leader] == "" {
+		c.access = c.describeIndirectAccess(ctx, view, loadBalancers)
 	}
 	return nil
 }
 
-// accessWithoutLeader describes endpoints of which none leads to the leader alone.
-func (c *Cluster) accessWithoutLeader(ctx context.Context, known *clusterv1.StatusResponse, balancers []string) access {
-	leader := fmt.Sprintf("node %d at %s", known.GetLeaderId(), known.GetLeaderAddress())
-	note := fmt.Sprintf("no endpoint is the leader (%s): the load stays on %s, so a follower forwards the writes and "+
-		"asks the leader before linearizable and lease reads. "+
+// describeIndirectAccess describes a cluster in which no endpoint always reaches the leader.
+func (c *Cluster) describeIndirectAccess(
+	ctx context.Context, view *clusterv1.StatusResponse, loadBalancers []string,
+) externalAccess {
+	leader := fmt.Sprintf("node %d at %s", view.GetLeaderId(), view.GetLeaderAddress())
+	note := fmt.Sprintf("no endpoint is the leader (%s): the load goes only to %s, "+
+		"so a follower forwards the writes and contacts the leader for linearizable and lease reads. "+
 		"Add an endpoint for the leader to measure without this hop",
 		leader, strings.Join(c.cfg.Endpoints, ", "))
-	if len(balancers) > 0 {
-		note = fmt.Sprintf("several nodes respond at %s, as behind a load balancer: the load stays on the endpoints, "+
-			"and the writes that reach a follower are forwarded to the leader, which adds a hop",
-			strings.Join(balancers, " and at "))
+	if len(loadBalancers) > 0 {
+		note = fmt.Sprintf("several nodes respond at %s, as behind a load balancer: "+
+			"the load goes only to the endpoints, and writes that reach a follower take an extra hop to the leader",
+			strings.Join(loadBalancers, " and at "))
 	}
-	a := access{notes: []string{note}}
-	st, err := c.probe(ctx, known.GetLeaderAddress())
-	if err != nil || st.GetClusterId() != known.GetClusterId() || st.GetNodeId() != known.GetLeaderId() {
-		a.leaderHidden = true
-		a.notes = append(a.notes,
-			fmt.Sprintf("the leader (%s) can't be reached from here, so the report has no metrics of the nodes",
-				leader))
+	access := externalAccess{notes: []string{note}}
+
+	st, err := c.probe(ctx, view.GetLeaderAddress())
+	reachesLeader := err == nil && st.GetClusterId() == view.GetClusterId() && st.GetNodeId() == view.GetLeaderId()
+	if !reachesLeader {
+		access.leaderUnreachable = true
+		access.notes = append(access.notes,
+			fmt.Sprintf("the leader (%s) is unreachable from here, so the report has no server metrics", leader))
 	}
-	return a
+	return access
 }
 
 func (c *Cluster) probe(ctx context.Context, address string) (*clusterv1.StatusResponse, error) {
@@ -103,23 +111,25 @@ func (c *Cluster) probe(ctx context.Context, address string) (*clusterv1.StatusR
 	return c.admin.Status(ctx, address, false)
 }
 
-// balances reports whether other nodes respond at an endpoint than the one whose status came from there. Each
-// question has a new connection, because a TCP proxy chooses the node once per connection.
-func (c *Cluster) balances(ctx context.Context, endpoint string, first *clusterv1.StatusResponse) bool {
+// isLoadBalancer reports whether more than one node responds at an endpoint, given the first status
+// received from it. Each probe uses a new connection, because a TCP proxy picks a backend per
+// connection.
+func (c *Cluster) isLoadBalancer(ctx context.Context, endpoint string, first *clusterv1.StatusResponse) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	members := first.GetMembership()
 	if dial.SameEndpoint(ctx, endpoint, members.Member(first.GetNodeId()).GetAddress()) {
 		return false
 	}
-	const questionsPerNode = 3 // a balancer may choose at random
-	for range questionsPerNode * (len(members.GetNodes()) - 1) {
-		fresh, err := c.Client()
+
+	const probesPerNode = 3 // a load balancer may pick backends at random
+	for range probesPerNode * (len(members.GetNodes()) - 1) {
+		prober, err := c.Client()
 		if err != nil {
 			return false
 		}
-		st, err := fresh.Status(ctx, endpoint, false)
-		_ = fresh.Close() // always nil
+		st, err := prober.Status(ctx, endpoint, false)
+		_ = prober.Close() // always returns nil
 		if err == nil && st.GetNodeId() != first.GetNodeId() {
 			return true
 		}

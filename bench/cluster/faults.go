@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"syscall"
 	"time"
 
-	"google.golang.org/grpc"
-
+	"raftlab/bench/internal/subprocess"
 	"raftlab/internal/dial"
 	"raftlab/internal/timer"
 	"raftlab/kv/node"
@@ -15,46 +15,77 @@ import (
 	"raftlab/transport"
 )
 
-// SetFaults replaces the faults on the links from node n to the given peers. Without peers it
-// applies to all, including nodes that join later. Zero faults heal the links. It returns
-// ErrUnsupported unless the node runs in this process or has a debug port.
-func (c *Cluster) SetFaults(ctx context.Context, n *Node, peers []uint64, f transport.Faults) error {
+// SetFaults replaces the faults on the links from n to the given peers. If peers is empty, the
+// faults apply to all links from n, including those to nodes that join later. The zero Faults heals
+// the links.
+//
+// SetFaults fails if the faults are invalid or a peer is unknown. The error wraps [ErrUnsupported]
+// unless the node runs in this process or has a debug port.
+func (c *Cluster) SetFaults(ctx context.Context, n *Node, peers []uint64, faults transport.Faults) error {
 	var err error
 	switch {
 	case n.local != nil:
-		err = n.local.SetFaults(peers, f)
-	case n.DebugAddr == "":
-		err = ErrUnsupported
+		err = n.local.SetFaults(peers, faults)
+	case n.DebugAddr != "":
+		err = c.setRemoteFaults(ctx, n, peers, faults)
 	default:
-		var conn *grpc.ClientConn
-		if conn, err = dial.To(n.DebugAddr, c.cfg.Certificate.DialOption(0)); err == nil {
-			_, err = labv1.NewLabClient(conn).SetFaults(ctx, &labv1.SetFaultsRequest{PeerIds: peers, Faults: node.FaultsToProto(f)})
-			err = errors.Join(err, conn.Close())
-		}
+		err = ErrUnsupported
 	}
 	if err != nil {
-		return fmt.Errorf("faults of node %d: %w", n.ID, err)
+		return fmt.Errorf("set faults on node %d: %w", n.ID, err)
 	}
 	return nil
 }
 
-// SetFaultsAround sets the faults of all links from and to a node. It skips stopped nodes.
-func (c *Cluster) SetFaultsAround(ctx context.Context, n *Node, f transport.Faults) error {
+func (c *Cluster) setRemoteFaults(ctx context.Context, n *Node, peers []uint64, faults transport.Faults) error {
+	conn, err := dial.To(n.DebugAddr, c.cfg.Certificate.DialOption(0))
+	if err != nil {
+		return err
+	}
+	req := &labv1.SetFaultsRequest{PeerIds: peers, Faults: node.FaultsToProto(faults)}
+	_, err = labv1.NewLabClient(conn).SetFaults(ctx, req)
+	return errors.Join(err, conn.Close())
+}
+
+// SetFaultsAround replaces the faults on all links from and to n, for example to partition it from
+// the rest of the cluster. It skips nodes that have exited. It retries each node for about five
+// seconds, and returns the errors of [Cluster.SetFaults] for those that still fail.
+func (c *Cluster) SetFaultsAround(ctx context.Context, n *Node, faults transport.Faults) error {
+	const (
+		maxRetries    = 500
+		retryInterval = 10 * time.Millisecond
+	)
 	var errs []error
-	for _, other := range c.Nodes() {
+	for _, from := range c.Nodes() {
 		var peers []uint64
-		if other.ID != n.ID {
+		if from.ID != n.ID {
 			peers = []uint64{n.ID}
 		}
-		err := c.SetFaults(ctx, other, peers, f)
-		// A node that was just restarted has yet to learn its peers from its log.
-		for tries := 0; err != nil && !errors.Is(err, ErrUnsupported) && tries < 500; tries++ {
-			if timer.Sleep(ctx, 10*time.Millisecond) != nil {
+		err := c.SetFaults(ctx, from, peers, faults)
+		// A node that has just restarted does not know its peers until it has replayed its log.
+		for range maxRetries {
+			if err == nil || errors.Is(err, ErrUnsupported) || timer.Sleep(ctx, retryInterval) != nil {
 				break
 			}
-			err = c.SetFaults(ctx, other, peers, f)
+			err = c.SetFaults(ctx, from, peers, faults)
 		}
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
+}
+
+// Signal sends a signal to every running node that has its own process on this host, and to their
+// descendants. Use SIGSTOP and SIGCONT to suspend and resume the whole cluster; this does not affect
+// [Node.Paused]. It fails if the operating system rejects the signal.
+func (c *Cluster) Signal(sig syscall.Signal) error {
+	var pids []int
+	for _, n := range c.Nodes() {
+		if n.PID != 0 {
+			pids = append(pids, n.PID)
+		}
+	}
+	if c.adoptedLeader == nil { // raftkv never forks, so there is no need to scan for descendants
+		return subprocess.SignalGroups(sig, pids...)
+	}
+	return subprocess.SignalTree(sig, pids...)
 }

@@ -34,7 +34,7 @@ func TestJournalCannotGrow(t *testing.T) {
 	limited, err := cluster.StartProcess(ctx, sh, append([]string{"-c", `ulimit -f 6000 && exec "$0" "$@"`, serverBin}, serve...)...)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = limited.Kill() })
-	c, err := client.New(client.Config{Endpoints: []string{limited.Ready.Addr}, RetryTime: -1})
+	c, err := client.New(client.Config{Endpoints: []string{limited.Addr}, RetryTime: -1})
 	require.NoError(t, err)
 	defer c.Close() //nolint:errcheck // the test is over
 	_, err = c.Init(ctx, false)
@@ -56,7 +56,7 @@ func TestJournalCannotGrow(t *testing.T) {
 	again, err := cluster.StartProcess(ctx, serverBin, serve...)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = again.Kill() })
-	c2, err := client.New(client.Config{Endpoints: []string{again.Ready.Addr}})
+	c2, err := client.New(client.Config{Endpoints: []string{again.Addr}})
 	require.NoError(t, err)
 	defer c2.Close() //nolint:errcheck // the test is over
 	for i := range acknowledged {

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/target"
 )
@@ -34,7 +35,7 @@ func TestStall(t *testing.T) {
 		window, stall = 2*time.Second, 200*time.Millisecond
 	}
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, Nodes: 1, ServerBin: serverBin})
-	unary, err := target.New(target.Raftkv, target.Options{Endpoints: c.Endpoints(), Conns: 1})
+	unary, err := driver.NewClient(target.Raftkv, driver.Options{Endpoints: c.Endpoints(), Conns: 1})
 	require.NoError(t, err)
 	defer func() {
 		assert.NoError(t, unary.Close())

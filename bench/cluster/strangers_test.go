@@ -29,6 +29,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/subprocess"
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
@@ -123,7 +124,7 @@ func sendStrangers(ctx context.Context, t *testing.T, tls string, number int, po
 	t.Helper()
 	cmd := exec.CommandContext(ctx, "nice", append([]string{"-n", "19", os.Args[0], tls, strconv.Itoa(number)}, ports...)...)
 	cmd.Env = append(os.Environ(), "RAFTLAB_TEST_STRANGERS=1")
-	cmd.SysProcAttr = cluster.ChildAttributes()
+	cmd.SysProcAttr = subprocess.Attributes()
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	var said strings.Builder
 	cmd.Stdout, cmd.Stderr = &said, os.Stderr

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -39,11 +40,11 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 		return nil, nil, err
 	}
 	for _, v := range m.Variants {
-		if err := target.Find(v.Settings.Target).ValidateEndpoints(f.endpoints); err != nil {
+		if err := driver.Lookup(v.Settings.Target).ValidateEndpoints(f.endpoints); err != nil {
 			return nil, nil, err
 		}
 	}
-	if name := m.Variants[0].Settings.Target; target.SystemOf(name) != nil && !slices.Contains(m.Axes, "target") {
+	if name := m.Variants[0].Settings.Target; driver.LookupSystem(name) != nil && !slices.Contains(m.Axes, "target") {
 		e.Question = strings.Replace(e.Question, "raftkv", name, 1)
 	}
 	return e, m, cmp.Or(f.checkEffect(cmd, m), f.checkPods(m), checkOperation(e.Metric, m))

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"raftlab/bench/cluster"
+	"raftlab/bench/internal/kube"
 	"raftlab/bench/internal/results"
 )
 
@@ -101,7 +101,7 @@ func TestKubernetes(t *testing.T) {
 		}
 		require.NoError(t, r.cmd.Process.Kill())
 		_ = r.cmd.Wait() // it was killed
-		gone(t, r.record(t).ID, cluster.Lease+30*time.Second)
+		gone(t, r.record(t).ID, kube.Lease+30*time.Second)
 	})
 	t.Run("no such image", func(t *testing.T) {
 		r := start(t, "echo", "--image", "localhost:1/none:1")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 )
@@ -26,8 +27,8 @@ func (forgetful) Space(context.Context) (target.Space, error) {
 func addForgetful(t *testing.T, start func(context.Context, target.Cluster) (*target.Servers, error)) {
 	t.Helper()
 	t.Chdir(t.TempDir())
-	t.Cleanup(func() { target.Systems = nil })
-	target.Systems = []*target.System{{
+	t.Cleanup(func() { driver.Systems = nil })
+	driver.Systems = []*target.System{{
 		Name: "forgetful", StaleReads: true, Start: start,
 		Connect: func(context.Context, target.Connection) (target.Client, error) { return forgetful{}, nil },
 	}}

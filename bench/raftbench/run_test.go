@@ -21,6 +21,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
@@ -316,8 +317,8 @@ func TestCutShort(t *testing.T) {
 // Of several experiments each can fail the command, not only the last, and all take the user's seed.
 func TestRunOfSeveral(t *testing.T) {
 	t.Chdir(t.TempDir())
-	t.Cleanup(func() { target.Systems = nil })
-	target.Systems = []*target.System{{Name: "none", Start: func(context.Context, target.Cluster) (*target.Servers, error) {
+	t.Cleanup(func() { driver.Systems = nil })
+	driver.Systems = []*target.System{{Name: "none", Start: func(context.Context, target.Cluster) (*target.Servers, error) {
 		return nil, errors.New("no server")
 	}}}
 	const source = "name: x\nceiling: none\nfixed: {%s, keys: 10}\nmeasure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n"

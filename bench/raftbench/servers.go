@@ -12,10 +12,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/builtin"
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/kube"
 	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/runner"
-	"raftlab/bench/target"
 	"raftlab/internal/cli"
 	"raftlab/internal/process"
 	"raftlab/kv/node"
@@ -41,7 +43,7 @@ func findServers(ctx context.Context, o *runner.Options) error {
 			if build, err = askBuild(ctx, bin); err != nil {
 				return err
 			}
-			own := len(target.Systems) > 0 && o.Build.Commit == "unknown" // a program of the user's own
+			own := len(driver.Systems) > 0 && o.Build.Commit == "unknown" // a program of the user's own
 			if named == "" && !own && !build.Matches(o.Build) {
 				return cli.Usagef("%s was built from commit %s dirty %s, raftbench from %s dirty %s; "+
 					"build both again, or name it with --set server-bin=FILE",
@@ -69,7 +71,7 @@ func (f *runFlags) startPods(cmd *cobra.Command, o *runner.Options) (stop func()
 		v.Server = o.Build.String() // the generator refuses another one
 	}
 	o.ServerBin, o.ServerInfo = f.image, o.Build.String()
-	if o.Pods, err = cluster.StartPods(cmd.Context(), o.ID, f.image, nodes); err != nil {
+	if o.Pods, err = kube.Start(cmd.Context(), o.ID, f.image, nodes); err != nil {
 		return nil, err
 	}
 	return o.Pods.Close, nil
@@ -127,14 +129,14 @@ func generatorCommand() *cobra.Command {
 // echoCommand serves target echo. It ends with its standard input, and so with the run.
 func echoCommand() *cobra.Command {
 	cfg, valueSize := node.DefaultConfig(), 0
-	cmd := serveCommand(target.EchoCommand, "Serve a bare gRPC echo", "127.0.0.1:0", &cfg,
+	cmd := serveCommand(builtin.EchoCommand, "Serve a bare gRPC echo", "127.0.0.1:0", &cfg,
 		func(ctx context.Context, lis net.Listener) error {
 			ctx, cancel := context.WithCancel(ctx)
 			go func() {
 				_, _ = io.Copy(io.Discard, os.Stdin)
 				cancel()
 			}()
-			return target.ServeEcho(ctx, lis, cfg, valueSize)
+			return builtin.ServeEcho(ctx, lis, cfg, valueSize)
 		})
 	cmd.Flags().IntVar(&valueSize, "value-size", 0, "bytes of the value that gets find")
 	for _, k := range setting.Of(&cfg) {

@@ -14,6 +14,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/target"
 	"raftlab/internal/timer"
 	"raftlab/kv/setting"
@@ -53,7 +54,7 @@ type nodes struct {
 // find returns the server: the one that a setting such as etcd-bin names, one on PATH, or the one beside this program.
 func (n *nodes) find(name string) (string, error) {
 	if bin, ok := setting.Named(n.settings, strings.TrimSuffix(name, "-server")+"-bin"); ok && bin.String() != "" {
-		return cluster.CopyProgram(bin.String(), n.dir)
+		return subprocess.CopyProgram(bin.String(), n.dir)
 	}
 	if found, err := exec.LookPath(name); err == nil {
 		return found, nil

@@ -51,22 +51,3 @@ func TestSecretInASettingIsNotRepeated(t *testing.T) {
 		assert.Empty(t, k.String())
 	}
 }
-
-func TestCheckEndpoints(t *testing.T) {
-	system := &System{Name: "mystore", Schemes: []string{"http", "https"}, CredentialsHint: "set STORE_PASSWORD"}
-	require.NoError(t, system.ValidateEndpoints([]string{"a:1", "http://b:2", "https://[::1]:3/"}))
-	require.ErrorContains(t, system.ValidateEndpoints([]string{"tls://a:1"}), "http://host:port or https://host:port")
-	require.ErrorContains(t, system.ValidateEndpoints([]string{"://a:1"}), "is not host:port")
-	require.ErrorContains(t, system.ValidateEndpoints([]string{"http://a"}), "is not host:port")
-	require.ErrorContains(t, Find(Raftkv).ValidateEndpoints([]string{"http://a:1"}), "is not host:port")
-	for _, endpoints := range [][]string{
-		{secret + "@a:1"},
-		{"a:1", "https://root:" + secret + "@b:2"},
-		{"root:" + secret, "rest@a:1"},
-		{"http://a:1/?token=" + secret},
-	} {
-		err := system.ValidateEndpoints(endpoints)
-		require.ErrorContains(t, err, "set STORE_PASSWORD")
-		assert.NotContains(t, err.Error(), secret)
-	}
-}

@@ -1,12 +1,21 @@
-// Package target connects the load generator to clusters and to servers for comparison. Each
-// client has one operation under way, so the number of clients is the concurrency.
+// Package target defines the interface between raftbench and a key-value store that you want to
+// benchmark.
 //
-//   - raftkv: a raftlab cluster. Calls are unary (one gRPC call per operation), or gathered (the Go
-//     client puts the calls of many goroutines into one message).
-//   - direct: the leader's service in this process, without gRPC.
-//   - echo: a gRPC server that returns constants of the same shape (echo.go).
+// Describe the store as a [System] and pass it to raftbench.Main. Every experiment and report then
+// works with --set target=NAME:
 //
-// A program adds others as a System.
+//	func main() {
+//		raftbench.Main(target.System{Name: "mystore", Connect: connect})
+//	}
 //
-// echo is the ceiling for raftlab on the same machine.
+// Only Name and Connect are required. Connect returns a [Client], which is enough to benchmark a
+// store that is already running at --endpoints. With Start, raftbench also launches a fresh cluster
+// for each trial, compares its settings and injects faults. With Observe, the report includes the
+// store's own metrics.
+//
+// A Client opts in to further features by implementing [StaleGetter], [Deleter], [PrefixDeleter],
+// [SpaceReporter] or [NoteReporter].
+//
+// For a tutorial, see docs/targets.md. The module bench/stores has complete implementations for
+// etcd, NATS, hashicorp/raft and dragonboat.
 package target

@@ -1,4 +1,4 @@
-// Package clustertest starts clusters for tests.
+// Package clustertest starts raftkv clusters for raftlab's own tests.
 package clustertest
 
 import (
@@ -11,7 +11,7 @@ import (
 	"raftlab/bench/cluster"
 )
 
-// Start starts a cluster that ends with the test.
+// Start starts a cluster and closes it when the test finishes. It fails the test on any error.
 func Start(t *testing.T, cfg cluster.Config) *cluster.Cluster {
 	t.Helper()
 	c, err := cluster.Start(t.Context(), cfg)
@@ -20,8 +20,8 @@ func Start(t *testing.T, cfg cluster.Config) *cluster.Cluster {
 	return c
 }
 
-// WithStableLeader makes elections so slow that none happens after the start, even if a process gets no CPU for
-// seconds.
+// WithStableLeader returns cfg with an election timeout so long that the first leader keeps its
+// leadership, even if a process is starved of CPU for seconds.
 func WithStableLeader(cfg cluster.Config) cluster.Config {
 	cfg.Node.Tick = 500 * time.Millisecond
 	return cfg

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )
@@ -80,7 +81,7 @@ func (s *Settings) StableMemoryLimit() setting.Size { return s.nodeMemory() + 8*
 func (s *Settings) LocalNodes() (nodes int, memory setting.Size) {
 	local := s.Cluster.Topology == cluster.Processes || s.InProcess()
 	switch {
-	case !local || target.SystemOf(s.Target) != nil:
+	case !local || driver.LookupSystem(s.Target) != nil:
 		return 0, 0
 	case s.Target == target.Echo:
 		return 1, 64<<20 + 4*s.bytesInFlight()

@@ -12,8 +12,8 @@ import (
 	"text/template"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )
 
@@ -73,7 +73,7 @@ func GoCode(variants ...*results.Variant) (string, error) {
 	var all []goSettings
 	for _, v := range variants {
 		s := DefaultSettings()
-		if s.Set("target", cmp.Or(v.Config["target"], s.Target)) != nil || target.SystemOf(s.Target) != nil {
+		if s.Set("target", cmp.Or(v.Config["target"], s.Target)) != nil || driver.LookupSystem(s.Target) != nil {
 			continue // a system of this program or of another
 		}
 		for key, value := range v.Config {

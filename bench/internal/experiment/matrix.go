@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 	"raftlab/kv/setting"
@@ -73,7 +74,7 @@ func Expand(e *Experiment) (*Matrix, error) {
 			return nil, results.Usagef("no event is possible: %s", reason)
 		}
 	}
-	system := target.SystemOf(m.Variants[0].Settings.Target)
+	system := driver.LookupSystem(m.Variants[0].Settings.Target)
 	switch {
 	case !e.OneAtATime || system == nil || len(m.Variants) > 1:
 	case m.Variants[0].Settings.Cluster.Topology == cluster.External:
@@ -133,7 +134,7 @@ func (m *Matrix) points() ([]point, error) {
 		if err := p.settings.apply(p.fields); err != nil {
 			return nil, err
 		}
-		ofSystem := target.SystemOf(p.settings.Target) != nil
+		ofSystem := driver.LookupSystem(p.settings.Target) != nil
 		if ofSystem && !p.fields.has("topology") && !e.Fixed.has("topology") {
 			p.settings.Cluster.Topology = cluster.Processes
 		}
@@ -150,7 +151,7 @@ func (m *Matrix) points() ([]point, error) {
 // ofRaftkv reports whether a ranking compares a setting that the measured system lacks, and the user did not
 // ask for it.
 func (m *Matrix) ofRaftkv(key string, base *Settings) bool {
-	return target.SystemOf(base.Target) != nil && !base.uses(key) && !m.experiment.IsExplicit(key)
+	return driver.LookupSystem(base.Target) != nil && !base.uses(key) && !m.experiment.IsExplicit(key)
 }
 
 // neverSplits returns the reason if a change of chunking has no effect on messages of this size, else "".
@@ -237,7 +238,7 @@ func (m *Matrix) add(p point, role string) int {
 	}
 	m.seen[all] = len(m.Variants)
 	// These nodes have settings of their own.
-	if settings.Cluster.Topology == cluster.External || target.SystemOf(settings.Target) != nil {
+	if settings.Cluster.Topology == cluster.External || driver.LookupSystem(settings.Target) != nil {
 		maps.DeleteFunc(config, func(key, _ string) bool { return !p.settings.uses(key) })
 	}
 	m.Variants = append(m.Variants, Variant{
@@ -272,7 +273,7 @@ func (m *Matrix) tellInert(points []point) error {
 	system := points[0].settings.Target
 	var given []Axis // first what is fixed
 	for _, f := range m.experiment.Fixed {
-		onlyWay := f.Key == "calls" && f.Value == target.Unary && target.SystemOf(system) != nil // of clients of other systems
+		onlyWay := f.Key == "calls" && f.Value == target.Unary && driver.LookupSystem(system) != nil // of clients of other systems
 		if !f.isDefault() && !onlyWay {
 			given = append(given, Axis{f.Key, []string{f.Value}})
 		}
@@ -311,7 +312,7 @@ func (m *Matrix) tellInert(points []point) error {
 				flag, key, value, system)
 		case asked:
 			return results.Usagef("%s %s=%s has no effect without %s", flag, key, value, what)
-		case target.SystemOf(system) == nil || e.IsExplicit(key): // else a built-in experiment sets it for raftkv
+		case driver.LookupSystem(system) == nil || e.IsExplicit(key): // else a built-in experiment sets it for raftkv
 			m.skip(map[string]string{key: value}, "no effect without "+what)
 		}
 	}

@@ -3,8 +3,8 @@ package experiment
 import (
 	"slices"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )
 
@@ -24,7 +24,7 @@ func (e *Experiment) Set(key, value string) error {
 		}
 	}
 	e.GroupBy = slices.DeleteFunc(e.GroupBy, func(k string) bool { return k == key })
-	if system := target.SystemOf(value); key == "target" && e.OneAtATime && system != nil && system.Settings != nil {
+	if system := driver.LookupSystem(value); key == "target" && e.OneAtATime && system != nil && system.Settings != nil {
 		for _, k := range setting.Of(system.Settings) {
 			if len(k.Try) > 0 && err == nil {
 				err = e.addEach(k.Name, k.Try)

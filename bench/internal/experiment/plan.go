@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/target"
 	"raftlab/kv/node"
 )
@@ -187,13 +188,13 @@ func (p Plan) infeasibleReason(s *Settings) string {
 		case topology == cluster.Kubernetes && slices.Contains([]string{ActionKill, ActionPause, ActionJoin}, step.Action):
 			// It replaces killed pods by itself.
 			return fmt.Sprintf("topology kubernetes has only the events %s, %s and %s", ActionPartition, ActionSlow, ActionTransferLeadership)
-		case target.SystemOf(s.Target) != nil && !slices.Contains([]string{ActionKill, ActionRestart, ActionPause}, step.Action):
+		case driver.LookupSystem(s.Target) != nil && !slices.Contains([]string{ActionKill, ActionRestart, ActionPause}, step.Action):
 			return fmt.Sprintf("target %s has only the events %s, %s and %s", s.Target, ActionKill, ActionRestart, ActionPause)
 		case step.Action == ActionPause && topology != cluster.Processes:
 			return fmt.Sprintf("events pauses a process, but topology %s has the nodes in this one", topology)
 		case step.Action == ActionKill && s.Target == target.Direct:
 			return "events kills a node, but target direct holds on to the nodes it began with"
-		case step.Action == ActionRestart && s.Node.Storage != node.StorageWAL && target.SystemOf(s.Target) == nil:
+		case step.Action == ActionRestart && s.Node.Storage != node.StorageWAL && driver.LookupSystem(s.Target) == nil:
 			return "events restarts a node, which needs storage wal: a node of storage memory comes back without its data"
 		case id > nodes:
 			return fmt.Sprintf("events %q names node %d, but nodes is %d", step, id, nodes)

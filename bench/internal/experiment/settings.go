@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
@@ -28,10 +29,10 @@ type Settings struct {
 	Events    Plan         `setting:"events" usage:"faults in each window, such as: kill leader at 1s; restart killed at 2s"`
 
 	Load    load.Config
-	Client  target.Options
+	Client  driver.Options
 	Cluster cluster.Config // but for its Node
 	Node    node.Config
-	// systems has the System.Settings of target.Systems by name. Set replaces them, since variants
+	// systems has the System.Settings of driver.Systems by name. Set replaces them, since variants
 	// share them.
 	systems map[string]any
 }
@@ -41,11 +42,11 @@ func DefaultSettings() Settings {
 	s := Settings{
 		Target: target.Raftkv, Op: "put", ValueSize: 256,
 		Load:    load.Config{Clients: 16, Arrivals: load.Random, ReadRatio: 0.5, Keys: 10000, KeyDistribution: load.Uniform},
-		Client:  target.Options{Calls: target.Prepared, Read: "linearizable"},
+		Client:  driver.Options{Calls: target.Prepared, Read: "linearizable"},
 		Cluster: cluster.Config{Topology: cluster.InProcess, Nodes: 3, TLS: cluster.TLSOff},
 		Node:    node.DefaultConfig(), systems: map[string]any{},
 	}
-	for _, system := range target.Systems {
+	for _, system := range driver.Systems {
 		if system.Settings != nil {
 			s.systems[system.Name] = system.Settings
 		}
@@ -176,15 +177,15 @@ func (s *Settings) calls(ways ...string) bool {
 // effective derives unset values from others.
 func (s Settings) effective() Settings {
 	s.Node = s.Node.Effective()
-	if system := target.SystemOf(s.Target); system != nil && system.Consistency != nil {
+	if system := driver.LookupSystem(s.Target); system != nil && system.Consistency != nil {
 		s.Client.Read = system.Consistency(s.SystemSettings())
 	}
 	least := 1
 	switch {
 	case s.Target == target.Echo && s.Client.Conns == 0:
-		least = target.CeilingConns(s.Load.Clients)
+		least = driver.EchoConns(s.Load.Clients)
 	case s.uses("conns") && !s.calls(target.Gathered):
-		least = target.LeastConns(s.Load.Clients)
+		least = driver.MinConns(s.Load.Clients)
 	}
 	s.Client.Conns = min(max(s.Client.Conns, least), max(s.Load.Clients, 1))
 	return s
@@ -206,7 +207,7 @@ func (s *Settings) unmetRequirement(key string) string {
 	}
 	_, ofNode := setting.Named(&s.Node, key)
 	_, ofClient := setting.Named(&s.Client, key)
-	switch system := target.SystemOf(s.Target); {
+	switch system := driver.LookupSystem(s.Target); {
 	case system != nil && system.SupportsConns && key == "conns":
 		return ""
 	case system != nil && (ofNode && key != "storage" || ofClient || key == "tls" || key == results.ServerBinKey):
@@ -224,7 +225,7 @@ func (s *Settings) unmetRequirement(key string) string {
 	case met:
 		k, _ := s.setting(key)
 		return k.Lacks(s.setting)
-	case ofNode && target.SystemOf(s.Target) != nil:
+	case ofNode && driver.LookupSystem(s.Target) != nil:
 		return ownServers
 	case ofNode && s.Cluster.Topology == cluster.External:
 		return ownNodes
@@ -290,7 +291,7 @@ func (s *Settings) requirements() []requirement {
 		{"tls", nodes, ownNodes},
 		{"append-size", peers || packed, "followers or packing packed"},
 		{"inflight-messages", peers, "followers"},
-		{"storage", nodes || begun && target.SystemOf(s.Target) != nil, ownNodes},
+		{"storage", nodes || begun && driver.LookupSystem(s.Target) != nil, ownNodes},
 		{"link-delay link-jitter link-bandwidth link-drop link-seed", nodes && peers, "followers"},
 		{"transport lanes codec compression peer-fast-path", frames, "gRPC between nodes"},
 		{"chunking max-message-size", framed, "gRPC between nodes"},
@@ -308,7 +309,7 @@ func (s *Settings) InProcess() bool {
 // infeasibleReason returns the reason if a cluster with these settings can't exist or can't do the work, else
 // "".
 func (s *Settings) infeasibleReason() string {
-	n, topology, system := &s.Node, s.Cluster.Topology, target.SystemOf(s.Target)
+	n, topology, system := &s.Node, s.Cluster.Topology, driver.LookupSystem(s.Target)
 	switch {
 	case s.Target == target.Direct && !s.InProcess():
 		return fmt.Sprintf("target direct drives nodes in this process, not topology %s", topology)

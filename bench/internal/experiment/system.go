@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )
@@ -19,7 +20,7 @@ func RegisterSystem(system target.System) error {
 	switch {
 	case !goodSystem.MatchString(system.Name):
 		return fmt.Errorf("target %q: the name must be lower-case letters, digits and dashes", system.Name)
-	case slices.Contains(target.Names(), system.Name):
+	case slices.Contains(driver.Names(), system.Name):
 		return fmt.Errorf("target %s: there is one already", system.Name)
 	case system.Connect == nil:
 		return fmt.Errorf("target %s: Connect is missing", system.Name)
@@ -39,15 +40,15 @@ func RegisterSystem(system target.System) error {
 			return fmt.Errorf("target %s: Settings: %w", system.Name, err)
 		}
 	}
-	target.Systems = append(target.Systems, &system)
+	driver.Systems = append(driver.Systems, &system)
 	return nil
 }
 
-// withSystems adds target.Systems to the setting target.
+// withSystems adds driver.Systems to the setting target.
 func withSystems(k setting.Setting) setting.Setting {
 	if k.Name == "target" {
-		k.Values = target.Names()
-		for _, system := range target.Systems {
+		k.Values = driver.Names()
+		for _, system := range driver.Systems {
 			k.Usage += "; " + system.Name + ": " + system.Usage
 		}
 	}

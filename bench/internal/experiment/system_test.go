@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/target"
 )
@@ -25,7 +26,7 @@ func addSystems(t *testing.T) {
 	t.Helper()
 	connect := func(context.Context, target.Connection) (target.Client, error) { return nil, nil }
 	start := func(context.Context, target.Cluster) (*target.Servers, error) { return nil, nil }
-	t.Cleanup(func() { target.Systems = nil })
+	t.Cleanup(func() { driver.Systems = nil })
 	require.NoError(t, RegisterSystem(target.System{Name: "mystore", Usage: "a map", Start: start, Connect: connect, Settings: &ownSettings{Shards: 4}}))
 	require.NoError(t, RegisterSystem(target.System{Name: "remote", Connect: connect}))
 }
@@ -116,7 +117,7 @@ func TestSystemRanksItself(t *testing.T) {
 		{"5", "v02 fsync=each against v01\nv03 threads=5 against v01\n"},
 	} {
 		addSystems(t)
-		own := target.System{Name: "own", Start: target.Systems[0].Start, Connect: target.Systems[0].Connect, Settings: &ranked{Threads: 4, Sync: "none"}}
+		own := target.System{Name: "own", Start: driver.Systems[0].Start, Connect: driver.Systems[0].Connect, Settings: &ranked{Threads: 4, Sync: "none"}}
 		require.NoError(t, RegisterSystem(own))
 		e, err := Load("settings")
 		require.NoError(t, err)
@@ -127,7 +128,7 @@ func TestSystemRanksItself(t *testing.T) {
 		m, err := Expand(e)
 		require.NoError(t, err)
 		assert.Contains(t, matrixText(m), "v01 default baseline\n"+c.want+"v0")
-		target.Systems = nil
+		driver.Systems = nil
 	}
 }
 
@@ -153,7 +154,7 @@ func TestSystemWithoutItsProgram(t *testing.T) {
 		Bin cluster.Program `setting:"mystore-bin" usage:"the server"`
 	}
 	addSystems(t)
-	require.NoError(t, RegisterSystem(target.System{Name: "own", Connect: target.Systems[0].Connect, Settings: &settings{}}))
+	require.NoError(t, RegisterSystem(target.System{Name: "own", Connect: driver.Systems[0].Connect, Settings: &settings{}}))
 	e := parse(t, "name: x\n")
 	require.NoError(t, e.Set("target", "own"))
 	require.NoError(t, e.SetVary("mystore-bin", []string{"/bin/sh"}))
@@ -168,7 +169,7 @@ func TestSystemsShareNames(t *testing.T) {
 		Shards     int `setting:"shards" min:"1" usage:"of the store"`
 		GOMAXPROCS int `setting:"gomaxprocs" try:"3" usage:"of the servers"`
 	}
-	other := target.System{Name: "other", Start: target.Systems[0].Start, Connect: target.Systems[0].Connect, Settings: &runtime{Shards: 2}}
+	other := target.System{Name: "other", Start: driver.Systems[0].Start, Connect: driver.Systems[0].Connect, Settings: &runtime{Shards: 2}}
 	require.NoError(t, RegisterSystem(other))
 	for system, want := range map[string]string{"mystore": "&{5 }", "other": "&{5 7}"} {
 		e := parse(t, "name: x\nfixed: {shards: 5, gomaxprocs: 7}\n")
@@ -182,7 +183,7 @@ func TestSystemsShareNames(t *testing.T) {
 
 func TestAddSystemRefuses(t *testing.T) {
 	addSystems(t)
-	connect := target.Systems[0].Connect
+	connect := driver.Systems[0].Connect
 	for _, c := range []struct {
 		system target.System
 		want   string

@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/bench/internal/builtin"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/target"
 	"raftlab/internal/testutil"
@@ -55,9 +57,9 @@ func connect(t *testing.T, addr string) *Client {
 // newEchoTask is load on an echo server.
 func newEchoTask(t *testing.T, clients int, length time.Duration) *Task {
 	echo := serve(t, func(ctx context.Context, lis net.Listener) error {
-		return target.ServeEcho(ctx, lis, node.DefaultConfig(), 8)
+		return builtin.ServeEcho(ctx, lis, node.DefaultConfig(), 8)
 	})
-	return &Task{Kind: Measure, Target: target.Echo, Options: target.Options{Endpoints: []string{echo}, Node: node.DefaultConfig()}, Load: load.Config{
+	return &Task{Kind: Measure, Target: target.Echo, Options: driver.Options{Endpoints: []string{echo}, Node: node.DefaultConfig()}, Load: load.Config{
 		Clients: clients, Keys: 10, ValueSize: 8, Duration: length,
 	}}
 }

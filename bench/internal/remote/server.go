@@ -20,9 +20,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/internal/process"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
@@ -112,7 +112,7 @@ func (s *server) run(ctx context.Context, t *Task) (r *Result, err error) {
 	if t.Options.Certificate, err = t.Certificate.Load(); err != nil {
 		return &Result{}, err
 	}
-	on, err := target.New(t.Target, t.Options)
+	on, err := driver.NewClient(t.Target, t.Options)
 	if err != nil {
 		return &Result{}, err
 	}

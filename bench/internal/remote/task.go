@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
@@ -29,9 +30,9 @@ type Kind string
 const (
 	Measure   Kind = "measure"   // load.Run
 	Preload   Kind = "preload"   // load.WriteKeys, of puts
-	Delete    Kind = "delete"    // target.Delete
+	Delete    Kind = "delete"    // driver.DeleteKeys
 	ReadBack  Kind = "read-back" // load.ReadBack
-	ReadSpace Kind = "space"     // target.ReadSpace
+	ReadSpace Kind = "space"     // driver.ReadSpace
 	Describe  Kind = "describe"  // Environment, of generators in other processes
 )
 
@@ -39,7 +40,7 @@ const (
 type Task struct {
 	Kind    Kind
 	Target  string
-	Options target.Options
+	Options driver.Options
 	Load    load.Config
 
 	TimeLimit time.Duration // of Preload and ReadBack
@@ -89,7 +90,7 @@ func (t *Task) Run(ctx context.Context, on load.Target) (*Result, error) {
 	var r Result
 	var err error
 	if t.Kind == Preload {
-		on = target.ForPreload(on, t.Load.Keys)
+		on = driver.ForPreload(on, t.Load.Keys)
 	}
 	if t.MaxPuts != nil {
 		limited := &putLimiter{Target: on, limit: *t.MaxPuts}
@@ -108,12 +109,12 @@ func (t *Task) Run(ctx context.Context, on load.Target) (*Result, error) {
 	case Delete:
 		cfg, stop := t.reportProgress()
 		defer stop()
-		err = target.Delete(ctx, cfg, on)
+		err = driver.DeleteKeys(ctx, cfg, on)
 	case ReadSpace:
 		if _, err = on.Open(ctx, 0); err != nil {
 			break
 		}
-		if space, problem := target.ReadSpace(ctx, on); problem != nil {
+		if space, problem := driver.ReadSpace(ctx, on); problem != nil {
 			r.SpaceError = problem.Error()
 		} else {
 			r.Space = &space

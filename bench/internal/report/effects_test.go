@@ -120,7 +120,7 @@ func TestJSONIsRepeatable(t *testing.T) {
 
 // A problem of a gate's builds is told once, and never in a cell of the table.
 func TestGateProblems(t *testing.T) {
-	const why = "old ended before it was ready: raftkv: unknown flag: --log-retention; see raftkv serve --help (exit status 2)"
+	const why = "old exited before it was ready: raftkv: unknown flag: --log-retention; see raftkv serve --help (exit status 2)"
 	compared := func(load string, gate analysis.Gate, problem string) analysis.Comparison {
 		return analysis.Comparison{Load: load, Name: "new", Metric: "ops/s", Gate: gate, Problem: problem}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 )
@@ -81,7 +82,7 @@ func (d *Data) legend(columns []column) string {
 		values := valuesOf(d.Run.MeasuredVariants(), axis)
 		for _, value := range values {
 			meaning := meanings[value]
-			if system := target.SystemOf(value); axis == "target" && system != nil {
+			if system := driver.LookupSystem(value); axis == "target" && system != nil {
 				meaning = system.Usage
 			}
 			if meaning != "" && len(values) > 1 {

@@ -72,7 +72,7 @@ func (t *trial) audit(rec *load.Recording) {
 	}
 	s := &t.variant.Settings
 	stale := s.Client.Read == "stale" || t.system.StaleReads
-	if mustFind := s.Op != "put" && !stale && !t.system.Echoes && !t.mayLoseData(); mustFind && rec.NotFound > 0 {
+	if mustFind := s.Op != "put" && !stale && !t.system.Stateless && !t.mayLoseData(); mustFind && rec.NotFound > 0 {
 		missed := fmt.Sprintf("%d gets did not find a key that had been written", rec.NotFound)
 		t.Violations = append(t.Violations, missed)
 		t.Downgrade(results.OutcomeInvalid, missed)

@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/internal/testutil"
 )
 
@@ -89,7 +89,7 @@ func TestAuditTrial(t *testing.T) {
 		}, 0, "operations failed: Unknown, such as a bug", ""},
 	} {
 		r := &runner{Options: Options{Experiment: &experiment.Experiment{}}}
-		measured := &trial{Trial: c.seen, testbed: testbed{runner: r, system: &target.System{}}}
+		measured := &trial{Trial: c.seen, testbed: testbed{runner: r, system: &driver.Driver{}}}
 		measured.audit(&load.Recording{NotFound: c.missing, FirstError: "a bug"})
 		assertWarning(t, c.want, name, measured.Warning)
 		assertWarning(t, c.problem, name, measured.Problem)
@@ -111,7 +111,7 @@ func TestAuditLag(t *testing.T) {
 		{1001, 1000, 0, 5999, "lag p99 1 ms is more than 10 % of the time without service 6 ms"},
 	} {
 		r := &runner{Options: Options{Experiment: &experiment.Experiment{}}}
-		measured := &trial{testbed: testbed{runner: r, system: &target.System{}}}
+		measured := &trial{testbed: testbed{runner: r, system: &driver.Driver{}}}
 		measured.Trial = results.Trial{
 			Outcome: results.OutcomeOK, DowntimeNs: c.outage * us, Response: map[string]results.Latency{"all": {P99Ns: c.response * us}},
 			Service: map[string]results.Latency{"all": {P99Ns: c.service * us}},

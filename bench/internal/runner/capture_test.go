@@ -8,16 +8,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
 // Gauges are no counters: what is under way now and then says nothing about the time between.
 func TestCountersExcludeGauges(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
-	seen, err := target.Watch(c).Observe(t.Context(), c.Node(1))
+	seen, err := builtin.Monitor(c).Observe(t.Context(), c.Node(1))
 	require.NoError(t, err)
 	counters := seen.Counters
 	for name, counts := range map[string]bool{"proposals": true, results.CounterWireBytes: true, "admitted_bytes": false, "commit_index": false} {

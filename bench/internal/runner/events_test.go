@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
@@ -19,7 +20,7 @@ import (
 )
 
 func newTestbed(c *cluster.Cluster) *testbed {
-	return &testbed{nodes: c, observe: target.Watch(c).Observe}
+	return &testbed{nodes: c, observe: builtin.Monitor(c).Observe}
 }
 
 // All steps of a plan happen in order. When the window ends during a step, it is undone.

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/remote"
-	"raftlab/bench/target"
 )
 
 // This file looks after the keys that a run writes to a store that it didn't start. Their prefix is the run's, followed
@@ -29,7 +29,7 @@ type storedKeys struct {
 
 // usesExternalStore reports whether the trial writes to a store that others use.
 func (t *trial) usesExternalStore() bool {
-	return t.variant.Settings.Cluster.Topology == cluster.External && !t.system.Echoes
+	return t.variant.Settings.Cluster.Topology == cluster.External && !t.system.Stateless
 }
 
 // announceKeys tells the user, before the first write, how to clean up after a run that gets killed.
@@ -45,7 +45,7 @@ func (r *runner) announceKeys() {
 func (r *runner) deleteCommand() string {
 	fill := strings.NewReplacer("PREFIX", r.keyPrefix, "ENDPOINTS", strings.Join(r.Endpoints, ","))
 	for _, v := range r.Matrix.Variants {
-		if command := target.Find(v.Settings.Target).DeleteCommand; command != "" {
+		if command := driver.Lookup(v.Settings.Target).DeleteCommand; command != "" {
 			return fill.Replace(command)
 		}
 	}

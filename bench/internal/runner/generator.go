@@ -5,10 +5,10 @@ import (
 	"runtime/pprof"
 	"time"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/internal/dial"
 )
 
@@ -56,7 +56,7 @@ func (t *trial) dialGenerator(ctx context.Context) (err error) {
 func (t *trial) Run(ctx context.Context, task *remote.Task) (r *remote.Result, err error) {
 	on := t.target
 	// The client of a system remembers what was put.
-	if task.Kind != remote.Measure && t.system.Open != nil {
+	if task.Kind != remote.Measure && t.system.ReportsRevisions {
 		if on, err = t.openTarget(task); err != nil {
 			return &remote.Result{}, err
 		}
@@ -66,12 +66,12 @@ func (t *trial) Run(ctx context.Context, task *remote.Task) (r *remote.Result, e
 }
 
 // openTarget opens a task's target until the trial ends.
-func (t *trial) openTarget(task *remote.Task) (on target.Target, err error) {
+func (t *trial) openTarget(task *remote.Task) (on driver.Client, err error) {
 	// Profiles count the connections' goroutines as the generator.
-	asGenerator(context.Background(), func(context.Context) { on, err = target.New(task.Target, task.Options) })
+	asGenerator(context.Background(), func(context.Context) { on, err = driver.NewClient(task.Target, task.Options) })
 	if err == nil {
 		t.closers = append(t.closers, func() error {
-			t.runner.addNotes(target.Notes(on))
+			t.runner.addNotes(driver.Notes(on))
 			return on.Close()
 		})
 	}
@@ -112,8 +112,8 @@ func (t *trial) newBulkTask(kind remote.Kind, cfg load.Config) *remote.Task {
 	s := &t.variant.Settings
 	cfg.Clients = max(1, min(256, (16<<20)/(int(s.ValueSize)+1))) // 16 MiB under way at most
 	task := t.newTask(kind, cfg)
-	if t.system.Fast != nil {
-		task.Options = t.system.Fast(task.Options)
+	if t.system.SupportsBatching {
+		task.Options = task.Options.Batched()
 	} else { // it may take no more
 		task.Load.Clients = min(task.Load.Clients, s.Load.Clients)
 	}
@@ -125,7 +125,7 @@ func (t *trial) newBulkTask(kind remote.Kind, cfg load.Config) *remote.Task {
 func (t *trial) bulkClients(keys, valueSize int) int {
 	const keysPerClient, maxInFlight = 1000, 8 << 20
 	limit := 256
-	if t.system.Fast != nil { // its clients share messages
+	if t.system.SupportsBatching { // its clients share messages
 		limit = 2048
 	}
 	return min(keys/keysPerClient, limit, maxInFlight/(valueSize+1))

@@ -48,7 +48,7 @@ func succeeded(t *results.Trial) bool {
 // A trial with a generator in another process has the same figures and checks as one with a local one, also
 // if the cluster has TLS.
 func TestRemoteGenerator(t *testing.T) {
-	addr := startGenerator(t, "127.0.0.1:0").Ready.Addr
+	addr := startGenerator(t, "127.0.0.1:0").Addr
 	run := execute(t, `
 name: x
 question: q
@@ -74,7 +74,7 @@ measure: {warmup: 100ms, duration: 300ms, repetitions: 1}
 // generator takes over the address, as after the restart of a pod.
 func TestGeneratorKilled(t *testing.T) {
 	process := startGenerator(t, "127.0.0.1:0")
-	victim := process.Ready.Addr
+	victim := process.Addr
 	killed := false
 	run := execute(t, `
 name: x

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 )
 
 // addNotes adds what a client says about its connection to the run's warnings, each note once. Notes come first,
@@ -43,8 +43,8 @@ func auditReads(m *experiment.Matrix) (warnings []string) {
 }
 
 func knowsConsistency(s *experiment.Settings) bool {
-	system := target.Find(s.Target)
-	return system.Consistency != nil || system.Open != nil && !system.Echoes
+	system := driver.Lookup(s.Target)
+	return system.Consistency != nil || system.SelectsConsistency
 }
 
 // explicitSettings returns the names of the settings that the user or the experiment chose for the variant.

@@ -10,8 +10,10 @@ import (
 	"github.com/prometheus/procfs"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/kube"
 	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/subprocess"
 	"raftlab/internal/process"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
@@ -78,7 +80,7 @@ func cpuNanos(u *labv1.UsageResponse) uint64 { return u.GetCpuUserNanos() + u.Ge
 // its family. It returns nil if all have ended.
 func processUsage(pid int) (usage *labv1.UsageResponse) {
 	const ticks = 100 // a second, as procfs has it
-	for _, member := range cluster.Family(pid) {
+	for _, member := range subprocess.Tree(pid) {
 		if usage == nil {
 			usage = &labv1.UsageResponse{}
 		}
@@ -134,7 +136,7 @@ func (s sample) since(before sample) (map[string]results.Process, map[string]uin
 }
 
 // podEnvironment returns the environment of the generator's pod.
-func podEnvironment(ctx context.Context, pods *cluster.Pods) (e results.Environment, err error) {
+func podEnvironment(ctx context.Context, pods *kube.Pods) (e results.Environment, err error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	addr, stop, err := pods.ForwardGenerator(ctx)

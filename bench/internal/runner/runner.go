@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/kube"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
@@ -42,7 +42,7 @@ type Options struct {
 	// Generator is the address of a `raftbench generator` that makes the load; "" for this process.
 	Generator string
 	// Pods starts the nodes and the generator of topology kubernetes.
-	Pods *cluster.Pods
+	Pods *kube.Pods
 	// NoProfiles skips the profile block.
 	NoProfiles bool
 	// Verify records the histories of some keys in each trial and checks them for linearizability.
@@ -162,8 +162,8 @@ func Execute(ctx context.Context, o Options) (*results.Run, error) {
 		r.warn("the cluster is not fresh: measurements share its data and any other load on it")
 		r.announceKeys()
 	}
-	if o.Pods != nil && o.Pods.Crowded() != "" {
-		r.warn(o.Pods.Crowded())
+	if o.Pods != nil && o.Pods.Colocated() {
+		r.warn(o.Pods.ColocationWarning())
 	}
 	if err := r.Dir.WriteRun(r.run); err != nil {
 		return r.run, err

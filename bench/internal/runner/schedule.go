@@ -8,9 +8,9 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )
 
@@ -133,7 +133,7 @@ func estimateTrial(v *experiment.Variant, kind string, measure experiment.Measur
 	switch {
 	case v.Settings.Cluster.Topology == cluster.Kubernetes:
 		around = podOverhead
-	case target.SystemOf(v.Settings.Target) != nil:
+	case driver.LookupSystem(v.Settings.Target) != nil:
 		around = storeOverhead
 	}
 	return measure.Warmup + window + around

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/internal/process"
 )
 
@@ -50,7 +50,7 @@ func (o *Options) needsSequentialTrials() bool {
 // otherwise. One such system decides for all: running servers are faster at the beginning of a slice.
 func (o *Options) keepsIdleServersRunning() bool {
 	return slices.ContainsFunc(o.Matrix.Variants, func(v experiment.Variant) bool {
-		return !target.Find(v.Settings.Target).SuspendWhenIdle
+		return !driver.Lookup(v.Settings.Target).SuspendWhenIdle
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
@@ -95,8 +96,8 @@ func TestNeedsSequentialTrials(t *testing.T) {
 
 // TestKeepsIdleServersRunning: beside a system that is not stopped between its turns, all keep running.
 func TestKeepsIdleServersRunning(t *testing.T) {
-	t.Cleanup(func() { target.Systems = nil })
-	target.Systems = []*target.System{{Name: "busy", SuspendWhenIdle: true}, {Name: "store"}}
+	t.Cleanup(func() { driver.Systems = nil })
+	driver.Systems = []*target.System{{Name: "busy", SuspendWhenIdle: true}, {Name: "store"}}
 	o := &Options{Matrix: &experiment.Matrix{}}
 	for _, name := range []string{"raftkv", "busy", "store"} {
 		assert.False(t, o.keepsIdleServersRunning(), "before %s", name)

@@ -17,6 +17,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
@@ -252,7 +253,7 @@ func TestSpaceOfRaftkvWithARemoteGenerator(t *testing.T) {
 		func(o *Options) {
 			o.Endpoints = c.Endpoints()
 			o.Space = budget
-			o.Generator = startGenerator(t, "127.0.0.1:0").Ready.Addr
+			o.Generator = startGenerator(t, "127.0.0.1:0").Addr
 		})
 	require.ErrorIs(t, err, ErrSpaceLimit)
 	assert.Regexp(t, "the store uses .* of", notices)
@@ -284,7 +285,7 @@ func TestLargeDataSet(t *testing.T) {
 	const keys = 25_000
 	store := &meteredStore{}
 	addStore(t, store)
-	system := target.Systems[0]
+	system := driver.Systems[0]
 	system.StartTimeout = 2 * time.Second
 	gated := &gatedStore{meteredStore: store, open: make(chan struct{})}
 	system.Connect = func(context.Context, target.Connection) (target.Client, error) { return gated, nil }
@@ -435,7 +436,7 @@ func TestValueAboveTheLimitOfRaftkv(t *testing.T) {
 	cfg := cluster.Config{Nodes: 1, Node: node.DefaultConfig()}
 	cfg.Node.MaxRequestSize = 1 << 20
 	c := clustertest.Start(t, cfg)
-	for _, remote := range []string{"", startGenerator(t, "127.0.0.1:0").Ready.Addr} {
+	for _, remote := range []string{"", startGenerator(t, "127.0.0.1:0").Addr} {
 		run, _, err := tryExecute(t, "fixed: {topology: external, op: put, value-size: 2MiB, clients: 1}\n"+
 			"vary: {calls: [unary-raw, unary, batched]}\nmeasure: {warmup: 0s, duration: 1h}", func(o *Options) {
 			o.Endpoints = c.Endpoints()

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/target"
 	"raftlab/internal/metric"
@@ -141,7 +142,7 @@ func TestStagesExcludeSuspensions(t *testing.T) {
 		"frame_bytes":      frames.Snapshot(),
 	}}
 	for suspended, want := range map[bool]struct{ mean, p99, leftOut float64 }{true: {200e6, 200e6, 1}, false: {319e6, 3890e6, 0}} {
-		trial := &trial{testbed: testbed{runner: &runner{}, system: &target.System{}}, suspended: suspended}
+		trial := &trial{testbed: testbed{runner: &runner{}, system: &driver.Driver{}}, suspended: suspended}
 		trial.before.stages = map[uint64]*nodeStages{1: fakeNode(true, 3, 0, 0)}
 		trial.after.stages = map[uint64]*nodeStages{1: fakeNode(true, 3, 10, 0), 2: follower}
 		trial.evaluate(rec)

@@ -16,10 +16,13 @@ import (
 	"github.com/prometheus/procfs"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/builtin"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/subprocess"
 	"raftlab/bench/target"
 	"raftlab/kv/node"
 )
@@ -27,7 +30,7 @@ import (
 // start starts the servers, or finds those that run already.
 func (b *testbed) start(ctx context.Context) error {
 	s := &b.variant.Settings
-	b.system = target.Find(s.Target)
+	b.system = driver.Lookup(s.Target)
 	folder, err := filepath.Abs(b.runner.Dir.Path)
 	if err != nil {
 		return err
@@ -41,21 +44,24 @@ func (b *testbed) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	servers := &target.Servers{Endpoints: b.runner.Endpoints, External: true}
-	if s.Cluster.Topology != cluster.External || b.system.Open != nil {
-		servers, err = b.system.Start(ctx, target.Cluster{
-			Nodes: s.Cluster.Nodes, Durable: s.Node.Storage == node.StorageWAL, Dir: dir, Settings: s.SystemSettings(),
-			Config: cfg, Self: b.runner.SelfBin, ValueSize: int(s.ValueSize), Explicit: b.explicitSettings(),
-		})
-		if err == nil && servers == nil {
-			err = errors.New("no servers from Start")
-		}
+	spec := target.Cluster{
+		Nodes:    s.Cluster.Nodes,
+		Durable:  s.Node.Storage == node.StorageWAL,
+		Dir:      dir,
+		Settings: s.SystemSettings(),
+		Explicit: b.explicitSettings(),
 	}
+	servers, err := b.system.Start(ctx, spec, builtin.StartConfig{
+		Cluster:    cfg,
+		Pods:       b.runner.Pods,
+		Executable: b.runner.SelfBin,
+		ValueSize:  int(s.ValueSize),
+	})
 	if servers != nil {
 		err = errors.Join(err, b.adopt(servers))
 	}
-	if err != nil && ctx.Err() != nil && b.system.Open == nil && !load.IsPermanent(err) {
-		err = fmt.Errorf("%w. If it needs more time, set StartTime of its System", err)
+	if err != nil && ctx.Err() != nil && !b.system.IsBuiltin() && !load.IsPermanent(err) {
+		err = fmt.Errorf("%w. If it needs more time, set System.StartTimeout", err)
 	}
 	if err != nil {
 		return fmt.Errorf("target %s: %w", b.system.Name, err)
@@ -83,7 +89,7 @@ func (b *testbed) recordEnvironment() {
 	i := slices.IndexFunc(run.Variants, func(v results.Variant) bool { return v.ID == b.variant.ID })
 	run.Variants[i].ServerEnv = slices.Compact(variables)
 
-	withheld := cluster.WithheldVariables()
+	withheld := subprocess.WithheldEnv()
 	warning := fmt.Sprintf("servers don't inherit %s from the shell: use a setting such as --set gogc=400",
 		strings.Join(withheld, " "))
 	if len(withheld) > 0 && !slices.Contains(run.Warnings, warning) {
@@ -95,7 +101,7 @@ func (b *testbed) recordEnvironment() {
 func (b *testbed) clusterConfig(dir string) (cfg cluster.Config, err error) {
 	s := &b.variant.Settings
 	cfg = s.Cluster
-	cfg.Node, cfg.DataRoot, cfg.Endpoints, cfg.Certificate, cfg.Pods = s.Node, dir, b.runner.Endpoints, b.runner.Certificate, b.runner.Pods
+	cfg.Node, cfg.DataRoot, cfg.Endpoints, cfg.Certificate = s.Node, dir, b.runner.Endpoints, b.runner.Certificate
 	if cfg.Topology == cluster.Processes {
 		limit := b.runner.nodeMemory
 		if b.runner.Experiment.OneAtATime {
@@ -107,7 +113,7 @@ func (b *testbed) clusterConfig(dir string) (cfg cluster.Config, err error) {
 		cfg.ServerBin = b.runner.ServerBin
 		return cfg, nil
 	}
-	cfg.ServerBin, err = cluster.CopyProgram(cfg.ServerBin, dir)
+	cfg.ServerBin, err = subprocess.CopyProgram(cfg.ServerBin, dir)
 	return cfg, err
 }
 
@@ -118,12 +124,12 @@ const preloadTimeLimit = 3 * time.Second
 // keys that the experiment chose for raftkv, and such a rate to a quarter of what the first trial could write.
 func (t *trial) preload(ctx context.Context) error {
 	l, asked := &t.variant.Settings.Load, t.runner.Experiment.IsExplicit("keys")
-	if t.system.Echoes || t.variant.Settings.Op == "put" && !asked {
+	if t.system.Stateless || t.variant.Settings.Op == "put" && !asked {
 		return nil
 	}
 	task := t.newBulkTask(remote.Preload, t.loadConfig())
 	task.Load.Clients = min(task.Load.Clients, 16)
-	slow := t.system.Fast == nil // or not known to be quick enough
+	slow := !t.system.SupportsBatching // or not known to be quick enough
 	switch {
 	case asked:
 		task.Load.Clients = max(task.Load.Clients, t.bulkClients(l.Keys, task.Load.ValueSize))
@@ -221,17 +227,17 @@ func (t *trial) warnLowered(key, from, to string) {
 // mayLoseData reports whether a system may have lost data: its processes were killed, and need not keep any.
 func (b *testbed) mayLoseData() bool {
 	s := &b.variant.Settings
-	return b.system.Open == nil && s.Events.HasAction(experiment.ActionKill) && s.Node.Storage != node.StorageWAL
+	return !b.system.PreventsAmnesia && s.Events.HasAction(experiment.ActionKill) && s.Node.Storage != node.StorageWAL
 }
 
 // adopt takes over what a system has started.
-func (b *testbed) adopt(servers *target.Servers) (err error) {
+func (b *testbed) adopt(servers *driver.Servers) (err error) {
 	if servers.Close != nil {
 		b.closers = append(b.closers, servers.Close)
 	}
 	isThis := func(member procfs.ProcStat) bool { return member.PID == os.Getpid() }
 	for i, p := range servers.Processes {
-		if p == nil || p.PID <= 0 || slices.ContainsFunc(cluster.Family(p.PID), isThis) { // SIGSTOP would stop this program
+		if p == nil || p.PID <= 0 || slices.ContainsFunc(subprocess.Tree(p.PID), isThis) { // SIGSTOP would stop this program
 			err = fmt.Errorf("process %d is none, or this program", i+1)
 			servers.Processes = servers.Processes[:i] // which have to end
 			break
@@ -247,7 +253,7 @@ func (b *testbed) adopt(servers *target.Servers) (err error) {
 	for i, addr := range servers.PprofAddrs {
 		b.pprof[nodeName(uint64(i)+1)] = addr
 	}
-	b.nodes, b.observe = servers.Adopt(b.system, b.variant.Settings.SystemSettings())
+	b.nodes, b.observe = b.system.Adopt(servers, b.variant.Settings.SystemSettings())
 	b.runner.addNotes(b.nodes.Notes())
 	b.variant.Settings.Cluster.Nodes = len(b.nodes.Nodes())
 	b.closers = append(b.closers, b.nodes.Close)

@@ -19,6 +19,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 )
@@ -38,8 +39,8 @@ func addSystem(t *testing.T, s target.System) {
 			return &slowStore{values: map[string][]byte{}}, nil
 		}
 	}
-	target.Systems = []*target.System{&s}
-	t.Cleanup(func() { target.Systems = nil })
+	driver.Systems = []*target.System{&s}
+	t.Cleanup(func() { driver.Systems = nil })
 }
 
 // A program's own functions may return nothing. Then the trial says so.
@@ -48,10 +49,10 @@ func TestSystemReturnsNothing(t *testing.T) {
 		servers *target.Servers
 		problem string
 	}{
-		{nil, "target mystore: no servers from Start"},
+		{nil, "target mystore: System.Start returned neither servers nor an error"},
 		{&target.Servers{Processes: []*cluster.Process{nil}}, "target mystore: process 1 is none, or this program"},
 		{&target.Servers{Processes: []*cluster.Process{{PID: os.Getpid()}}}, "target mystore: process 1 is none, or this program"},
-		{&target.Servers{Endpoints: []string{"127.0.0.1:1"}}, "target mystore: no client from Connect"},
+		{&target.Servers{Endpoints: []string{"127.0.0.1:1"}}, "target mystore: System.Connect returned neither a client nor an error"},
 	} {
 		addSystem(t, target.System{
 			StartTimeout: 100 * time.Millisecond,
@@ -187,7 +188,7 @@ func TestObservedSystem(t *testing.T) {
 			}, nil
 		},
 	})
-	nodes, _ := servers.Adopt(target.Systems[0], nil)
+	nodes, _ := driver.Lookup("mystore").Adopt(&driver.Servers{Servers: *servers}, nil)
 	leader, err := nodes.Leader(t.Context())
 	require.NoError(t, err)
 	assert.EqualValues(t, 2, leader.ID)

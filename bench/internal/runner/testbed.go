@@ -8,8 +8,9 @@ import (
 	"google.golang.org/grpc"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/builtin"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
-	"raftlab/bench/target"
 )
 
 // startTimeout is how long a trial's cluster may take to be ready.
@@ -20,9 +21,9 @@ type testbed struct {
 	runner  *runner
 	variant experiment.Variant
 
-	system  *target.System
+	system  *driver.Driver
 	nodes   *cluster.Cluster
-	observe target.Observe // nil if the nodes tell nothing
+	observe builtin.ObserveFunc // nil if the nodes tell nothing
 
 	generatorConn *grpc.ClientConn  // to a generator elsewhere
 	pids          map[string]int    // processes that /proc tells about
@@ -32,7 +33,7 @@ type testbed struct {
 	closers []func() error
 }
 
-func (b *testbed) targetOptions(read string) target.Options {
+func (b *testbed) targetOptions(read string) driver.Options {
 	s := &b.variant.Settings
 	o := s.Client
 	o.Read, o.Node = read, s.Node

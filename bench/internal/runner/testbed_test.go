@@ -37,5 +37,5 @@ func TestCancelOnServerExit(t *testing.T) {
 	require.NoError(t, alive.Err())
 	require.NoError(t, b.nodes.Node(2).Kill())
 	<-alive.Done()
-	assert.EqualError(t, context.Cause(alive), "node 2 ended")
+	assert.EqualError(t, context.Cause(alive), "node 2 exited")
 }

@@ -13,11 +13,12 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/kube"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )
 
@@ -35,7 +36,7 @@ type trial struct {
 
 	job          job
 	generator    remote.Generator // this trial, or a process on another machine
-	target       target.Target    // of this trial's own load
+	target       driver.Client    // of this trial's own load
 	keyPrefix    string           // separates this trial's keys from others in an external cluster
 	stored       storedKeys       // with that prefix
 	readBackTime time.Duration    // to read back keys without a history
@@ -121,9 +122,9 @@ func (r *runner) checkAllFailed() error {
 func (t *trial) startTimeout() time.Duration {
 	s, limit := &t.variant.Settings, startTimeout
 	if s.Cluster.Topology == cluster.Kubernetes {
-		limit = cluster.StartTime
+		limit = kube.StartTimeout
 	}
-	return cmp.Or(target.Find(s.Target).StartTimeout, limit)
+	return cmp.Or(driver.Lookup(s.Target).StartTimeout, limit)
 }
 
 func (t *trial) prepare(ctx context.Context) error {
@@ -165,7 +166,7 @@ func (t *trial) unlessServerExits(ctx context.Context, do func(context.Context) 
 
 // connect connects the generator to servers that have started.
 func (t *trial) connect(ctx context.Context) error {
-	if t.system.Open == nil && !t.usesExternalStore() {
+	if !t.system.ReadyOnStart && !t.usesExternalStore() {
 		if err := t.waitUntilServing(ctx); err != nil {
 			return err
 		}
@@ -304,7 +305,7 @@ func (t *trial) evaluate(rec *load.Recording) {
 	}
 	t.SetLatencies(rec, t.runner.SLO)
 	for _, revision := range rec.AckedRevisions {
-		if revision > 0 && !t.system.Echoes { // an echo server stores nothing
+		if revision > 0 && !t.system.Stateless { // an echo server stores nothing
 			t.AckedKeys++
 		}
 	}

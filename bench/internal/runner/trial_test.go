@@ -18,6 +18,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
@@ -218,7 +219,7 @@ func TestUnfinishedOperationsCountInPercentiles(t *testing.T) {
 		Duration: 500 * time.Millisecond, DrainTimeout: time.Millisecond,
 	}, &hangingTarget{}, nil)
 	require.NoError(t, err)
-	trial := &trial{testbed: testbed{runner: &runner{}, system: &target.System{}}}
+	trial := &trial{testbed: testbed{runner: &runner{}, system: &driver.Driver{}}}
 	trial.evaluate(rec)
 	if all := trial.Response["all"]; trial.Operations != 1 || trial.Unfinished != 2 || all.P50Ns != results.FailedLatencyNs {
 		t.Errorf("%d answered, %d not: %+v", trial.Operations, trial.Unfinished, all)

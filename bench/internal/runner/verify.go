@@ -27,7 +27,7 @@ const (
 // verify reads acknowledged keys back and checks the histories, these reads included. If the cluster
 // does not answer, the trial is unverified. Without planned events it is also invalid.
 func (t *trial) verify(ctx context.Context, rec *load.Recording) error {
-	if t.system.Echoes || t.mayLoseData() || t.AckedKeys == 0 && len(rec.Histories) == 0 {
+	if t.system.Stateless || t.mayLoseData() || t.AckedKeys == 0 && len(rec.Histories) == 0 {
 		return nil // no write was acknowledged, or none has to last
 	}
 	if t.system.StaleReads {
@@ -49,7 +49,7 @@ func (t *trial) verify(ctx context.Context, rec *load.Recording) error {
 	if rec.Config.SampledKeys == 0 {
 		return nil
 	}
-	if t.system.Open == nil { // its answers tell no revisions
+	if !t.system.ReportsRevisions { // its answers tell no revisions
 		for i := range rec.Histories {
 			for j := range rec.Histories[i].Accesses {
 				rec.Histories[i].Accesses[j].Revision = load.NoRevision
@@ -71,7 +71,7 @@ func (t *trial) readBack(ctx context.Context, rec *load.Recording) error {
 	defer cancel()
 	read, err := t.generator.Run(ctx, task)
 	checkReadings(&t.Trial, rec, read.Readings)
-	if len(t.Violations) > 0 && t.system.Open == nil {
+	if len(t.Violations) > 0 && !t.system.IsBuiltin() {
 		t.Warn("if reads of this service may be stale, or it stores nothing, set StaleReads of its System")
 	}
 	return err

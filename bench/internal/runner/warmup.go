@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/internal/timer"
 )
 
@@ -23,7 +23,7 @@ func (t *trial) waitUntilServing(ctx context.Context) error {
 	task := t.newTask(remote.Preload, t.loadConfig())
 	task.Load.Clients, task.Load.Keys = 1, 1
 	for last := error(nil); ; {
-		on, err := target.New(task.Target, task.Options)
+		on, err := driver.NewClient(task.Target, task.Options)
 		if err != nil {
 			return err
 		}
@@ -39,7 +39,7 @@ func (t *trial) waitUntilServing(ctx context.Context) error {
 		}
 		// If it never answers, one trial is enough to find out.
 		if t.runner.failedStarts > 1 || timer.Sleep(ctx, 100*time.Millisecond) != nil {
-			return fmt.Errorf("target %s does not answer: %w. If it needs more time, set StartTime of its System", t.system.Name, last)
+			return fmt.Errorf("target %s does not answer: %w. If it needs more time, set System.StartTimeout", t.system.Name, last)
 		}
 	}
 }
@@ -65,7 +65,7 @@ func (w warmupEstimate) isConclusive() bool {
 // the experiment's warm-up: the build of raftkv that comes with raftbench has no just-in-time compiler and no cache.
 func warmupKey(m *experiment.Matrix, v *experiment.Variant) string {
 	s := &v.Settings
-	foreign := target.SystemOf(s.Target) != nil
+	foreign := driver.LookupSystem(s.Target) != nil
 	switch {
 	case !foreign && s.StartsServer() && slices.Contains(m.Axes, results.ServerBinKey):
 		return results.ServerBinKey + "=" + s.Cluster.ServerBin

@@ -1,4 +1,4 @@
-package target_test
+package builtin_test
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/target"
 	"raftlab/internal/testutil"
@@ -55,7 +56,7 @@ func TestLoadStaysOnAProxy(t *testing.T) {
 			for _, read := range client.ReadNames() {
 				t.Run(fmt.Sprint(name, " ", calls, " ", read), func(t *testing.T) {
 					proxy := start(t, nodes...)
-					tg, err := target.New(target.Raftkv, target.Options{
+					tg, err := driver.NewClient(target.Raftkv, driver.Options{
 						Endpoints: []string{proxy.Addr}, External: true, Calls: calls, Read: read,
 					})
 					require.NoError(t, err)
@@ -83,7 +84,7 @@ func TestLoadAndTheLeader(t *testing.T) {
 	ctx := testutil.Context(t)
 	for _, calls := range []string{target.Prepared, target.Unary, target.Gathered} {
 		open := func(endpoints ...string) (putIsForwarded func() bool) {
-			tg, err := target.New(target.Raftkv, target.Options{Endpoints: endpoints, External: true, Calls: calls})
+			tg, err := driver.NewClient(target.Raftkv, driver.Options{Endpoints: endpoints, External: true, Calls: calls})
 			require.NoError(t, err)
 			t.Cleanup(func() { assert.NoError(t, tg.Close()) })
 			send, err := tg.Open(ctx, 0)

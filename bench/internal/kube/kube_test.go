@@ -1,4 +1,4 @@
-package cluster
+package kube
 
 import (
 	"bytes"
@@ -44,7 +44,7 @@ func objects(t *testing.T, text string) (all []object) {
 
 // A changed manifest can be applied again, which Jobs don't allow, and its nodes accept the flags.
 func TestManifest(t *testing.T) {
-	text, err := os.ReadFile("../../docs/kubernetes.yaml")
+	text, err := os.ReadFile("../../../docs/kubernetes.yaml")
 	require.NoError(t, err)
 	var kinds []string
 	for _, o := range objects(t, string(text)) {
@@ -68,7 +68,7 @@ func TestManifest(t *testing.T) {
 func TestPodsAreLeftAlone(t *testing.T) {
 	for _, name := range []string{"generator", "servers"} {
 		var text bytes.Buffer
-		if err := podTemplates.ExecuteTemplate(&text, name, podSpec{Run: "r", Set: "s", Generator: &podSpec{Run: "r"}}); err != nil {
+		if err := manifests.ExecuteTemplate(&text, name, manifestValues{JobName: "r", SetName: "s", Generator: &manifestValues{JobName: "r"}}); err != nil {
 			t.Fatal(err)
 		}
 		pod := objects(t, text.String())[0].Spec.Template.Metadata
@@ -93,14 +93,14 @@ func TestPodsThatDoNotStart(t *testing.T) {
 	for name, c := range map[string]struct{ patch, pods, events, want string }{
 		"no permission":     {"echo '" + forbidden + "' >&2; exit 1", "{}", "{}", forbidden},
 		"no such image":     {"", waiting, "{}", "pod p: ErrImagePull: registry.example/x:1: not found"},
-		"ends at its start": {"", ended, "{}", "pod p: it ended: unknown flag: --x"},
+		"ends at its start": {"", ended, "{}", "pod p: container exited: unknown flag: --x"},
 		"quota":             {"", "{}", quota, "exceeded quota: small"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			deleted := fakeKubectl(t, "patch*) "+c.patch+" ;;\n"+
 				"'get pods') echo '"+strings.ReplaceAll(c.pods, `\n`, `\\n`)+"' ;;\n"+
 				"'get events') echo '"+c.events+"' ;;")
-			_, err := StartPods(t.Context(), "1a", "registry.example/x:1", 3)
+			_, err := Start(t.Context(), "1a", "registry.example/x:1", 3)
 			require.ErrorContains(t, err, c.want)
 			require.Contains(t, deleted(), "delete job raftbench-1a")
 		})
@@ -128,15 +128,16 @@ func TestPodsStart(t *testing.T) {
 		`"conditions": [{"type": "Ready", "status": "True"}]}}]}`
 	deleted := fakeKubectl(t, "'get pods') echo '"+ready+"' ;;\n"+
 		"port-forward*) echo 'Forwarding from 127.0.0.1:9 -> 21010'; exec sleep 60 ;;")
-	p, err := StartPods(t.Context(), "1a", "registry.example/x:1", 1)
+	p, err := Start(t.Context(), "1a", "registry.example/x:1", 1)
 	require.NoError(t, err)
 	assert.Equal(t, 1, p.NumHosts())
-	assert.Contains(t, p.Crowded(), "fewer machines (1) than nodes and load generator (2)")
+	assert.True(t, p.Colocated())
+	assert.Contains(t, p.ColocationWarning(), "fewer hosts (1) than pods (2, including the load generator)")
 	addr, stop, err := p.ForwardGenerator(t.Context())
 	require.NoError(t, err)
 	assert.Equal(t, "127.0.0.1:9", addr)
 	stop()
-	s, err := p.StartServers(t.Context(), 1, "", nil, "/raftkv")
+	s, err := p.StartServers(t.Context(), ServerSpec{Replicas: 1, Command: []string{"/raftkv"}})
 	require.NoError(t, err)
 	assert.Equal(t, []string{"10.0.0.1:21001"}, s.Addrs())
 	require.NoError(t, s.Close())

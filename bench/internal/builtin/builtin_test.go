@@ -1,7 +1,6 @@
-package target_test
+package builtin_test
 
 import (
-	"bytes"
 	"context"
 	"net"
 	"sync"
@@ -15,7 +14,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/clustertest"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/target"
 	"raftlab/internal/clienttest"
@@ -29,14 +30,14 @@ func TestNewRefuses(t *testing.T) {
 	some := []string{"127.0.0.1:1"}
 	for _, tt := range []struct {
 		name    string
-		options target.Options
+		options driver.Options
 		want    string
 	}{
-		{"telnet", target.Options{Endpoints: some}, `target "telnet" is not one of raftkv, direct, echo`},
-		{target.Raftkv, target.Options{}, "target raftkv has no endpoints"},
-		{target.Echo, target.Options{}, "target echo has no endpoints"},
+		{"telnet", driver.Options{Endpoints: some}, `target "telnet" is not one of raftkv, direct, echo`},
+		{target.Raftkv, driver.Options{}, "target raftkv has no endpoints"},
+		{target.Echo, driver.Options{}, "target echo has no endpoints"},
 	} {
-		_, err := target.New(tt.name, tt.options)
+		_, err := driver.NewClient(tt.name, tt.options)
 		require.ErrorContains(t, err, tt.want, "%s", tt.name)
 	}
 }
@@ -48,7 +49,7 @@ func serve(t *testing.T, address string) (addr string, stop func()) {
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- target.ServeEcho(ctx, lis, node.DefaultConfig(), 100) }()
+	go func() { done <- builtin.ServeEcho(ctx, lis, node.DefaultConfig(), 100) }()
 	stop = sync.OnceFunc(func() {
 		cancel()
 		assert.NoError(t, <-done)
@@ -58,15 +59,15 @@ func serve(t *testing.T, address string) (addr string, stop func()) {
 }
 
 // echo starts an echo server and returns how to reach it.
-func echo(t *testing.T) target.Options {
+func echo(t *testing.T) driver.Options {
 	t.Helper()
 	addr, _ := serve(t, "127.0.0.1:0")
-	return target.Options{Endpoints: []string{addr}}
+	return driver.Options{Endpoints: []string{addr}}
 }
 
-func open(t *testing.T, name string, o target.Options) load.Sender {
+func open(t *testing.T, name string, o driver.Options) load.Sender {
 	t.Helper()
-	tg, err := target.New(name, o)
+	tg, err := driver.NewClient(name, o)
 	require.NoError(t, err)
 	s, err := tg.Open(t.Context(), 0)
 	require.NoError(t, err)
@@ -94,18 +95,11 @@ func TestWireAnswersEverything(t *testing.T) {
 	}
 }
 
-func TestEchoHasNoUniformValue(t *testing.T) {
-	r, err := target.NewEchoServer(5000).Get(t.Context(), nil)
-	require.NoError(t, err)
-	require.Len(t, r.Value, 5000)
-	require.LessOrEqual(t, bytes.Count(r.Value, r.Value[:1]), len(r.Value)/10)
-}
-
 // TestWireMendsItself: the server goes and comes back on its address.
 func TestWireMendsItself(t *testing.T) {
 	testutil.SkipIfShort(t)
 	addr, stop := serve(t, "127.0.0.1:0")
-	s := open(t, target.Echo, target.Options{Endpoints: []string{addr}})
+	s := open(t, target.Echo, driver.Options{Endpoints: []string{addr}})
 	answered := func() bool { return s(t.Context(), put("a", "1")).Err == nil }
 	require.True(t, answered())
 	stop()
@@ -117,7 +111,7 @@ func TestWireMendsItself(t *testing.T) {
 // After leadership has moved, calls go to the new leader, not first to the former one, which still answers.
 func TestFormerLeaderIsLeft(t *testing.T) {
 	c := clienttest.Start(t, 2)
-	s := open(t, target.Raftkv, target.Options{Endpoints: c.Addresses()})
+	s := open(t, target.Raftkv, driver.Options{Endpoints: c.Addresses()})
 	require.NoError(t, s(t.Context(), put("a", "1")).Err)
 	c.SetLeader(2)
 	before := c.Node(1).Calls(clienttest.Put)
@@ -132,7 +126,7 @@ func TestDoEndsWithItsContext(t *testing.T) {
 	lis, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer lis.Close() //nolint:errcheck // best effort
-	silent := open(t, target.Echo, target.Options{Endpoints: []string{lis.Addr().String()}})
+	silent := open(t, target.Echo, driver.Options{Endpoints: []string{lis.Addr().String()}})
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	require.Error(t, silent(ctx, put("a", "1")).Err, "a silent server answered")
@@ -173,10 +167,10 @@ func TestClusterTargets(t *testing.T) {
 		{target.Direct, "", "follower"},
 		{target.Direct, "", "stale"},
 	} {
-		o := target.Options{
+		o := driver.Options{
 			Endpoints: c.Endpoints(), Conns: 2, Calls: tt.calls, Read: tt.read, LocalNodes: nodes,
 		}
-		tg, err := target.New(tt.name, o)
+		tg, err := driver.NewClient(tt.name, o)
 		require.NoError(t, err)
 		cfg := loadConfig()
 		_, err = load.WriteKeys(t.Context(), cfg, tg, load.Put, 0)
@@ -200,7 +194,7 @@ func TestClusterTargets(t *testing.T) {
 }
 
 // verify reads every key back; stale reads may come to it late.
-func verify(t *testing.T, tg target.Target, r *load.Recording, stale bool) {
+func verify(t *testing.T, tg driver.Client, r *load.Recording, stale bool) {
 	t.Helper()
 	s, err := tg.Open(t.Context(), 0)
 	require.NoError(t, err)
@@ -244,7 +238,7 @@ func TestReadsAreSharedOut(t *testing.T) {
 		for read, counters := range map[string][]string{
 			"linearizable": {"reads"}, "follower": {"reads"}, "lease": {"lease_reads", "lease_fallbacks"}, "stale": nil,
 		} {
-			tg, err := target.New(name, target.Options{
+			tg, err := driver.NewClient(name, driver.Options{
 				Endpoints: c.Endpoints(), Calls: calls, Read: read, LocalNodes: nodes,
 			})
 			require.NoError(t, err)
@@ -275,7 +269,7 @@ func TestReadsAreSharedOut(t *testing.T) {
 			}
 		}
 	}
-	_, err := target.New(target.Raftkv, target.Options{Endpoints: c.Endpoints(), Read: "dirty"})
+	_, err := driver.NewClient(target.Raftkv, driver.Options{Endpoints: c.Endpoints(), Read: "dirty"})
 	want := `target raftkv: read "dirty" is not one of linearizable, lease, follower, stale`
 	require.Error(t, err)
 	require.Equal(t, want, err.Error())
@@ -285,7 +279,7 @@ func TestReadsAreSharedOut(t *testing.T) {
 func TestAttemptTimeoutIsPassedOn(t *testing.T) {
 	c := clienttest.Start(t, 2)
 	c.Node(1).Script(clienttest.Get, clienttest.Step{Delay: time.Minute})
-	s := open(t, target.Raftkv, target.Options{Endpoints: c.Addresses(), AttemptTimeout: 100 * time.Millisecond})
+	s := open(t, target.Raftkv, driver.Options{Endpoints: c.Addresses(), AttemptTimeout: 100 * time.Millisecond})
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	assert.NoError(t, s(ctx, get("a")).Err)
@@ -298,7 +292,7 @@ func TestDirectWithoutALeader(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, n.Start())
 	defer n.Stop(t.Context()) //nolint:errcheck // best effort
-	s := open(t, target.Direct, target.Options{LocalNodes: []*node.Node{n}})
+	s := open(t, target.Direct, driver.Options{LocalNodes: []*node.Node{n}})
 	err = s(t.Context(), put("a", "1")).Err
 	assert.Equal(t, codes.Unavailable, status.Code(err), "got %v", err)
 }

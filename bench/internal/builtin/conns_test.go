@@ -1,4 +1,4 @@
-package target_test
+package builtin_test
 
 import (
 	"io"
@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/builtin"
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/target"
 	"raftlab/internal/clienttest"
 )
@@ -21,17 +23,17 @@ func TestConnections(t *testing.T) {
 	raftkv := clienttest.Start(t, 1).Addresses()[0]
 	for _, tt := range []struct {
 		name, server string
-		few, many    target.Options
+		few, many    driver.Options
 	}{
-		{target.Echo, echo, target.Options{}, target.Options{Conns: 3}},
-		{target.Echo, echo, target.Options{Calls: target.Unary}, target.Options{Calls: target.Unary, Conns: 3}},
-		{target.Raftkv, raftkv, target.Options{Read: "stale"}, target.Options{Read: "stale", Conns: 3}},
+		{target.Echo, echo, driver.Options{}, driver.Options{Conns: 3}},
+		{target.Echo, echo, driver.Options{Calls: target.Unary}, driver.Options{Calls: target.Unary, Conns: 3}},
+		{target.Raftkv, raftkv, driver.Options{Read: "stale"}, driver.Options{Read: "stale", Conns: 3}},
 	} {
 		var made [2]int64
-		for i, o := range []target.Options{tt.few, tt.many} {
+		for i, o := range []driver.Options{tt.few, tt.many} {
 			address, accepted := counting(t, tt.server)
 			o.Endpoints = []string{address}
-			tg, err := target.New(tt.name, o)
+			tg, err := driver.NewClient(tt.name, o)
 			require.NoError(t, err)
 			for client := range 3 {
 				s, err := tg.Open(t.Context(), client)
@@ -54,7 +56,7 @@ func TestForwardedPorts(t *testing.T) {
 		c.Node(id + 1).Address = "127.0.0.1:1"
 	}
 	for _, calls := range []string{target.Prepared, target.Unary} {
-		tg, err := target.New(target.Raftkv, target.Options{Endpoints: endpoints, Calls: calls})
+		tg, err := driver.NewClient(target.Raftkv, driver.Options{Endpoints: endpoints, Calls: calls})
 		require.NoError(t, err)
 		s, err := tg.Open(t.Context(), 0)
 		require.NoError(t, err)
@@ -78,8 +80,8 @@ func TestForwardedPorts(t *testing.T) {
 	attached, err = cluster.Start(t.Context(), cluster.Config{Topology: cluster.External, Endpoints: endpoints[:1]})
 	require.NoError(t, err)
 	assert.Contains(t, attached.Notes(),
-		"the leader (node 2 at 127.0.0.1:1) can't be reached from here, so the report has no metrics of the nodes")
-	assert.Nil(t, target.Watch(attached).Observe)
+		"the leader (node 2 at 127.0.0.1:1) is unreachable from here, so the report has no server metrics")
+	assert.Nil(t, builtin.Monitor(attached).Observe)
 	leader, err := attached.Leader(t.Context())
 	require.NoError(t, err)
 	assert.EqualValues(t, 2, leader.ID)
@@ -130,7 +132,7 @@ func TestProblemOfNode(t *testing.T) {
 		{64 << 20, "this node lost entries", "node 1: this node lost entries"},
 	} {
 		c.Node(1).Problem, c.Node(1).Counters = tt.problem, map[string]uint64{"disk_free_bytes": tt.free, "disk_reserve_bytes": 64 << 20}
-		seen, err := target.Watch(attached).Observe(t.Context(), attached.Node(1))
+		seen, err := builtin.Monitor(attached).Observe(t.Context(), attached.Node(1))
 		require.NoError(t, err)
 		assert.Equal(t, tt.want, seen.Problem[:min(len(tt.want), len(seen.Problem))])
 		assert.Equal(t, tt.want == "", seen.Problem == "")

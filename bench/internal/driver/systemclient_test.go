@@ -1,4 +1,4 @@
-package target_test
+package driver_test
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/target"
 )
@@ -44,9 +45,9 @@ func (s *store) Close() error { return nil }
 func TestSystemIsReadBack(t *testing.T) {
 	cfg := load.Config{Clients: 8, Keys: 16, KeyDistribution: load.Uniform, ValueSize: 16, Duration: 100 * time.Millisecond}
 	s := &store{keys: map[string][]byte{}, lost: string(cfg.AppendKey(nil, 3))}
-	target.Systems = []*target.System{{Name: "map", Connect: func(context.Context, target.Connection) (target.Client, error) { return s, nil }}}
-	t.Cleanup(func() { target.Systems = nil })
-	on, err := target.New("map", target.Options{Endpoints: []string{"here"}})
+	driver.Systems = []*target.System{{Name: "map", Connect: func(context.Context, target.Connection) (target.Client, error) { return s, nil }}}
+	t.Cleanup(func() { driver.Systems = nil })
+	on, err := driver.NewClient("map", driver.Options{Endpoints: []string{"here"}})
 	require.NoError(t, err)
 	recording, err := load.Run(t.Context(), cfg, on, nil)
 	require.NoError(t, err)
@@ -71,12 +72,12 @@ func TestSystemIsReadBack(t *testing.T) {
 
 func TestSystemDoesNotConnect(t *testing.T) {
 	tries := 0
-	target.Systems = []*target.System{{Name: "map", Connect: func(context.Context, target.Connection) (target.Client, error) {
+	driver.Systems = []*target.System{{Name: "map", Connect: func(context.Context, target.Connection) (target.Client, error) {
 		tries++
 		return nil, errors.New("nobody there")
 	}}}
-	t.Cleanup(func() { target.Systems = nil })
-	on, err := target.New("map", target.Options{Endpoints: []string{"here"}})
+	t.Cleanup(func() { driver.Systems = nil })
+	on, err := driver.NewClient("map", driver.Options{Endpoints: []string{"here"}})
 	require.NoError(t, err)
 	for range 2 {
 		_, err = on.Open(t.Context(), 0)

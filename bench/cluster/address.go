@@ -1,0 +1,40 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+)
+
+// FreeAddress returns a loopback address whose port is currently free, as is the port 1000 above it.
+// The ports are not reserved, so another program may take them before the caller does.
+//
+// Both are below the ephemeral port range, where an outgoing connection could take the port of a
+// node that is about to restart. If no such port is free, FreeAddress returns "127.0.0.1:0".
+func FreeAddress() string {
+	const (
+		minPort     = 10_000
+		maxPort     = 31_000
+		maxAttempts = 1000
+	)
+	for range maxAttempts {
+		port := minPort + rand.IntN(maxPort-minPort) //nolint:gosec // not used for security
+		if isPortFree(port) && isPortFree(port+1000) {
+			return loopbackAddress(port)
+		}
+	}
+	return loopbackAddress(0)
+}
+
+func isPortFree(port int) bool {
+	lis, err := new(net.ListenConfig).Listen(context.Background(), "tcp", loopbackAddress(port))
+	return err == nil && lis.Close() == nil
+}
+
+func loopbackAddress(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
+
+func acceptsConnections(ctx context.Context, addr string) bool {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	return err == nil && conn.Close() == nil
+}

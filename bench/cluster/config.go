@@ -1,0 +1,88 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+
+	"raftlab/kv/node"
+	"raftlab/kv/setting"
+	"raftlab/transport/auth"
+)
+
+// Values of [Config.Topology].
+const (
+	InProcess  = "in-process" // the nodes run in this process
+	Processes  = "processes"  // each node runs in a child process
+	Kubernetes = "kubernetes" // each node runs in a pod
+	External   = "external"   // the cluster already exists, and is neither started nor stopped
+)
+
+// Values of [Config.TLS].
+const (
+	TLSOff = "off" // all connections are plaintext
+	TLSOn  = "on"  // all ports require mutual TLS
+)
+
+// Config describes a cluster. The zero value describes three nodes in this process.
+type Config struct {
+	// Topology determines where the nodes run. The default is [InProcess].
+	Topology string `setting:"topology" values:"in-process,processes,kubernetes,external" usage:"where the nodes run: in this process, in child processes, in Kubernetes pods, or in an existing cluster"`
+	// Nodes is the number of nodes. The default is 3.
+	Nodes int `setting:"nodes" min:"1" max:"9" usage:"number of nodes in the cluster"`
+	// Node has the settings that all nodes share. Unset fields take the defaults of raftkv serve.
+	// [Start] assigns the IDs, addresses, data directories and certificates.
+	Node node.Config
+	// ServerBin is the raftkv executable for the [Processes] topology. If it is empty, [FindServer]
+	// searches for one.
+	ServerBin string `setting:"server-bin" usage:"raftkv executable for topology=processes (default: next to raftbench, then on PATH)"`
+	// TLS is [TLSOff] by default. With [TLSOn], [Start] creates a CA and certificates for the cluster.
+	TLS string `setting:"tls" values:"off,on" usage:"mutual TLS on all ports of the nodes"`
+	// DataRoot is the directory under which the certificates and the nodes' data are stored until
+	// [Cluster.Close]. The default is [os.TempDir].
+	DataRoot string
+	// Endpoints are the client addresses of the cluster in the [External] topology.
+	Endpoints []string
+	// Certificate is the client certificate for the [External] topology, or nil for plaintext.
+	// Membership changes require an administrator's certificate.
+	Certificate *auth.Certificate
+	// Launcher starts the nodes in the [Kubernetes] topology. raftbench provides it.
+	Launcher Launcher
+}
+
+// Launcher starts raftkv nodes on other hosts.
+type Launcher interface {
+	// Launch starts n uninitialized nodes with the IDs 1 to n and the settings in cfg, and waits
+	// until they accept connections. certs has the TLS files of each node, and is empty without TLS.
+	// The context bounds only the startup. If Launch fails, it must leave nothing running.
+	Launch(ctx context.Context, n int, cfg node.Config, certs []auth.Files) (RemoteNodes, error)
+}
+
+// RemoteNodes is a set of nodes that a [Launcher] has started.
+type RemoteNodes interface {
+	// Nodes returns the nodes, sorted by ID.
+	Nodes() []*Node
+	// Dial connects to a [Node.Addr], which may not be directly reachable from this host. It must be
+	// safe for concurrent use.
+	Dial(ctx context.Context, addr string) (net.Conn, error)
+	// Close stops the nodes and removes their data.
+	Close() error
+}
+
+func (c *Config) setDefaults() {
+	c.Topology = cmp.Or(c.Topology, InProcess)
+	c.Nodes = cmp.Or(c.Nodes, 3)
+	c.Node = c.Node.WithDefaults()
+	c.TLS = cmp.Or(c.TLS, TLSOff)
+}
+
+func (c *Config) validate() error {
+	switch {
+	case c.Topology == Kubernetes && c.Launcher == nil:
+		return errors.New("topology=kubernetes requires Config.Launcher")
+	case c.Topology == External && len(c.Endpoints) == 0:
+		return errors.New("topology=external requires endpoints")
+	}
+	return setting.Check(c)
+}

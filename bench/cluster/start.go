@@ -1,0 +1,162 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"syscall"
+
+	"raftlab/kv/node"
+	"raftlab/kv/setting"
+)
+
+// maxStartAttempts limits how often a node is started if its ports turn out to be in use.
+const maxStartAttempts = 5
+
+// Restart starts a node that has exited again, with the same addresses and data directory, and
+// returns the new Node. It does not wait for the node to catch up. The context bounds only the
+// startup.
+//
+// Restart fails if the node is still running or cannot start. It returns [ErrUnsupported] for an
+// unknown ID and in the [Kubernetes] and [External] topologies.
+func (c *Cluster) Restart(ctx context.Context, id uint64) (*Node, error) {
+	return c.RestartWith(ctx, id, c.cfg.Node)
+}
+
+// RestartWith is like [Cluster.Restart], but uses cfg instead of [Config.Node] for this run of the
+// node.
+func (c *Cluster) RestartWith(ctx context.Context, id uint64, cfg node.Config) (*Node, error) {
+	previous := c.Node(id)
+	switch {
+	case c.cfg.Topology == External || c.cfg.Topology == Kubernetes || previous == nil:
+		return nil, ErrUnsupported
+	case !previous.Exited():
+		return nil, fmt.Errorf("node %d is still running", id)
+	}
+
+	var n *Node
+	var err error
+	if previous.child != nil && previous.child.isGenericServer {
+		n, err = restartAdopted(ctx, previous)
+	} else {
+		n, err = c.startNode(ctx, id, previous, cfg.WithDefaults())
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.nodes[c.indexLocked(id)] = n
+	return n, nil
+}
+
+// restartAdopted runs the command line of an adopted node again.
+func restartAdopted(ctx context.Context, previous *Node) (*Node, error) {
+	old := previous.child
+	p, err := StartServerWithEnv(ctx, old.Addr, old.extraEnv, old.cmd.Path, old.cmd.Args[1:]...)
+	if err != nil {
+		return nil, err
+	}
+	return &Node{ID: previous.ID, Addr: previous.Addr, PID: p.PID, child: p}, nil
+}
+
+// startNode starts a raftkv node on this host. If previous is not nil, the node reuses its addresses.
+func (c *Cluster) startNode(ctx context.Context, id uint64, previous *Node, cfg node.Config) (*Node, error) {
+	if c.cfg.Topology == External || c.cfg.Topology == Kubernetes {
+		return nil, ErrUnsupported
+	}
+	cfg.ID = id
+	cfg.DataDir = c.DataDir(id)
+	cfg.DebugAddr = ""
+	cfg.Advertise = ""
+	cfg.AdvertisePeer = ""
+	if c.ca != nil {
+		files, err := c.issueNodeCertificate(id)
+		if err != nil {
+			return nil, err
+		}
+		cfg.TLSCert = files.Cert
+		cfg.TLSKey = files.Key
+		cfg.TLSCA = files.CA
+	}
+
+	var n *Node
+	var err error
+	for range maxStartAttempts {
+		if previous != nil {
+			cfg.Addr = previous.Addr
+			cfg.PeerAddr = previous.PeerAddr
+		} else {
+			cfg.Addr = FreeAddress()
+			cfg.PeerAddr = FreeAddress()
+		}
+		if c.cfg.Topology == Processes {
+			n, err = startChildNode(ctx, c.serverBin, cfg)
+		} else {
+			n, err = startLocalNode(cfg)
+		}
+		if err == nil {
+			return n, nil
+		}
+		// Another program may have taken the port since FreeAddress checked it. A child process
+		// reports that only as text.
+		if !strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) {
+			break
+		}
+	}
+	return nil, fmt.Errorf("node %d: %w", id, err)
+}
+
+func startLocalNode(cfg node.Config) (*Node, error) {
+	n, err := node.New(node.Options{Config: cfg})
+	if err != nil {
+		return nil, err
+	}
+	if err := n.Start(); err != nil {
+		return nil, err
+	}
+	return &Node{ID: cfg.ID, Addr: n.Addr(), PeerAddr: n.PeerAddr(), HTTPAddr: n.HTTPAddr(), local: n}, nil
+}
+
+func startChildNode(ctx context.Context, bin string, cfg node.Config) (*Node, error) {
+	cfg.DebugAddr = "127.0.0.1:0"
+	args := append([]string{"serve", "--exit-with-stdin"}, serveFlags(cfg, true)...)
+	child, err := StartProcess(ctx, bin, args...)
+	if err != nil {
+		return nil, err
+	}
+	return &Node{
+		ID:        cfg.ID,
+		Addr:      child.ready.Addr,
+		PeerAddr:  child.ready.PeerAddr,
+		DebugAddr: child.ready.DebugAddr,
+		HTTPAddr:  child.ready.HTTPAddr,
+		PID:       child.PID,
+		child:     child,
+	}, nil
+}
+
+// ServerFlags returns the flags of raftkv serve for all settings in cfg that differ from the
+// defaults. It omits the settings that identify a node, such as its ID and addresses.
+func ServerFlags(cfg node.Config) []string { return serveFlags(cfg, false) }
+
+func serveFlags(cfg node.Config, includeIdentity bool) []string {
+	// Omit this flag when it is redundant, so that builds that predate it can be compared.
+	if cfg.PeerFastPath == cfg.AutoFastPath() {
+		cfg.PeerFastPath = node.FastPathAuto
+	}
+
+	defaultConfig := node.DefaultConfig()
+	defaults := map[string]string{}
+	for _, s := range setting.Of(&defaultConfig) {
+		defaults[s.Name] = s.String()
+	}
+	var flags []string
+	for _, s := range setting.Of(&cfg) {
+		if (includeIdentity || !s.Identity) && s.String() != defaults[s.Name] {
+			flags = append(flags, "--"+s.Name+"="+s.String())
+		}
+	}
+	return flags
+}

@@ -1,0 +1,62 @@
+package builtin
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"raftlab/bench/internal/load"
+	"raftlab/bench/target"
+	"raftlab/kv/client"
+	"raftlab/kv/node"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
+)
+
+// directTarget is a raftkv cluster in this process that is called without gRPC.
+type directTarget struct{ raftkvTarget }
+
+func (directTarget) System() target.System {
+	return target.System{
+		Name:            target.Direct,
+		Usage:           "raftkv called in-process, without gRPC",
+		SuspendWhenIdle: true,
+	}
+}
+
+func (directTarget) NewClient(cfg ClientConfig) (Client, error) {
+	if cfg.Calls == target.Gathered { // only for unmeasured work, such as preloading keys
+		return newGoClient(cfg)
+	}
+	return &directClient{nodes: cfg.LocalNodes, read: cfg.Read}, nil
+}
+
+// directClient calls the KV service of the leader as a Go method. Follower reads and stale reads go
+// to all nodes in round-robin order.
+type directClient struct {
+	nodes []*node.Node
+	read  client.Read
+	next  atomic.Uint32 // round-robin counter for reads
+}
+
+func (c *directClient) Open(context.Context, int) (load.Sender, error) { return c.send, nil }
+
+func (c *directClient) send(ctx context.Context, op *load.Op) load.Result {
+	leader := slices.IndexFunc(c.nodes, func(n *node.Node) bool { return n.Replica().Leader() == n.ID() })
+	if leader < 0 {
+		return load.Result{Err: status.Error(codes.Unavailable, "no leader in this process")}
+	}
+	n := c.nodes[leader]
+	if op.Kind == load.Get {
+		if c.read.Spread() {
+			n = c.nodes[int(c.next.Add(1))%len(c.nodes)]
+		}
+		return getResult(n.KV().Get(ctx, &kvv1.GetRequest{Key: op.Key, Consistency: c.read.Consistency()}))
+	}
+	resp, err := n.KV().Put(ctx, &kvv1.PutRequest{Key: op.Key, Value: op.Value})
+	return load.Result{ModRevision: resp.GetModRevision(), Err: err}
+}
+
+func (c *directClient) Close() error { return nil }

@@ -1,0 +1,116 @@
+package builtin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+
+	"google.golang.org/grpc"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/kube"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/target"
+	"raftlab/internal/dial"
+	"raftlab/internal/h2"
+)
+
+// echoTarget is the echo server, which measures the cost of gRPC alone.
+type echoTarget struct{}
+
+func (echoTarget) System() target.System {
+	return target.System{Name: target.Echo, Usage: "a gRPC echo server", SuspendWhenIdle: true}
+}
+
+func (echoTarget) Capabilities() Capabilities {
+	return Capabilities{ReadyOnStart: true, ReportsRevisions: true, PreventsAmnesia: true, Stateless: true}
+}
+
+// Start runs the echo server where the topology would run a node: in a pod, in a child process or
+// in this process.
+func (echoTarget) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
+	args := []string{EchoCommand, "--value-size", strconv.Itoa(cfg.ValueSize)}
+	args = append(args, cluster.ServerFlags(cfg.Cluster.Node)...)
+	switch cfg.Cluster.Topology {
+	case cluster.Kubernetes:
+		return startEchoPod(ctx, cfg.Pods, args)
+	case cluster.Processes:
+		return startEchoProcess(ctx, cfg.Executable, args)
+	}
+	return startEchoInProcess(ctx, cfg)
+}
+
+func startEchoPod(ctx context.Context, pods *kube.Pods, args []string) (*Servers, error) {
+	addrFlag := fmt.Sprintf("--addr=0.0.0.0:%d", kube.ClientPort)
+	set, err := pods.StartServers(ctx, kube.ServerSpec{
+		Replicas: 1,
+		Command:  slices.Concat([]string{"/raftbench"}, args, []string{addrFlag}),
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &Servers{Servers: target.Servers{Endpoints: set.Addrs(), Close: set.Close}}, nil
+}
+
+func startEchoProcess(ctx context.Context, bin string, args []string) (*Servers, error) {
+	p, err := cluster.StartProcess(ctx, bin, args...)
+	if err != nil {
+		return nil, err
+	}
+	return &Servers{Servers: target.Servers{Endpoints: []string{p.Addr}, Processes: []*cluster.Process{p}}}, nil
+}
+
+func startEchoInProcess(ctx context.Context, cfg StartConfig) (*Servers, error) {
+	lis, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	serveCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	done := make(chan error, 1)
+	go func() { done <- ServeEcho(serveCtx, lis, cfg.Cluster.Node, cfg.ValueSize) }()
+	stop := func() error {
+		cancel()
+		return <-done
+	}
+	return &Servers{Servers: target.Servers{Endpoints: []string{lis.Addr().String()}, Close: stop}}, nil
+}
+
+func (echoTarget) NewClient(cfg ClientConfig) (Client, error) {
+	c := &echoClient{cfg: cfg}
+	options := append(cfg.dialOptions(), grpc.WithDisableServiceConfig(), grpc.WithDisableRetry())
+	for range cfg.Conns {
+		if cfg.Calls == target.Prepared {
+			c.conns = append(c.conns, h2.NewClient(cfg.Endpoints[0], nil))
+			continue
+		}
+		conn, err := dial.To(cfg.Endpoints[0], options...)
+		if err != nil {
+			return nil, errors.Join(fmt.Errorf("target echo: %w", err), c.Close())
+		}
+		c.conns = append(c.conns, conn)
+	}
+	return c, nil
+}
+
+// echoClient calls the echo server with plain unary RPCs, without routing or retries.
+type echoClient struct {
+	conns []unaryConn
+	cfg   ClientConfig
+}
+
+func (c *echoClient) Open(_ context.Context, clientIndex int) (load.Sender, error) {
+	conn := c.conns[clientIndex%len(c.conns)]
+	caller := newUnaryCaller(c.cfg)
+	return func(ctx context.Context, op *load.Op) load.Result { return caller.call(ctx, conn, op) }, nil
+}
+
+func (c *echoClient) Close() error {
+	var errs []error
+	for _, conn := range c.conns {
+		errs = append(errs, conn.Close())
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,121 @@
+package builtin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+
+	"google.golang.org/grpc"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/target"
+	"raftlab/internal/dial"
+	"raftlab/kv/node"
+	clusterv1 "raftlab/proto/raftlab/cluster/v1"
+	labv1 "raftlab/proto/raftlab/lab/v1"
+)
+
+// Monitor returns the Servers of a running raftkv cluster, with an Observe function that collects
+// the metrics of its nodes. Their Close function closes the connections to the debug ports, but not
+// the cluster.
+func Monitor(c *cluster.Cluster) *Servers {
+	s := &Servers{Cluster: c}
+	debugConns := map[uint64]*grpc.ClientConn{} // by node ID
+	for _, n := range c.Nodes() {
+		if n.DebugAddr == "" {
+			continue
+		}
+		s.PprofAddrs = append(s.PprofAddrs, n.DebugAddr)
+		// Without this connection, the node's observations merely lack some metrics.
+		if conn, err := dial.To(n.DebugAddr, c.Certificate().DialOption(0)); err == nil {
+			debugConns[n.ID] = conn
+		}
+	}
+
+	// Without the leader's counters, the totals over all nodes would be wrong.
+	if !c.LeaderUnreachable() {
+		s.Observe = func(ctx context.Context, n *cluster.Node) (*target.Observation, error) {
+			return observeNode(ctx, c, n, debugConns[n.ID])
+		}
+	}
+	s.Close = func() error {
+		var errs []error
+		for _, conn := range debugConns {
+			errs = append(errs, conn.Close())
+		}
+		return errors.Join(errs...)
+	}
+	return s
+}
+
+// observeNode samples a raftkv node. If the node runs in another process and debugConn is nil, the
+// observation has no histograms and no resource usage.
+func observeNode(
+	ctx context.Context, c *cluster.Cluster, n *cluster.Node, debugConn *grpc.ClientConn,
+) (*target.Observation, error) {
+	o := &target.Observation{}
+	if local := n.Local(); local != nil {
+		o.Histograms = local.Stages().GetHistograms()
+	} else if debugConn != nil {
+		// A failed call returns a nil response, which leaves the field empty.
+		lab := labv1.NewLabClient(debugConn)
+		stages, _ := lab.Stages(ctx, &labv1.StagesRequest{})
+		o.Histograms = stages.GetHistograms()
+		o.Usage, _ = lab.Usage(ctx, &labv1.UsageRequest{})
+	}
+
+	st, err := c.Status(ctx, n)
+	if err != nil {
+		return o, err
+	}
+	o.IsLeader = st.GetRole() == clusterv1.Role_ROLE_LEADER
+	o.Term = st.GetTerm()
+	o.Applied = st.GetAppliedIndex()
+	o.Counters = nodeCounters(st)
+
+	if err := cmp.Or(node.CheckDiskSpace(st), checkMemory(st)); err != nil {
+		o.Problem = err.Error()
+		o.Full = true
+	} else if problem := st.GetProblem(); problem != "" {
+		o.Problem = fmt.Sprintf("node %d: %s", n.ID, problem)
+	}
+	for _, peer := range st.GetTransport() {
+		if problem := peer.GetProblem(); problem != "" && o.Problem == "" {
+			o.Problem = fmt.Sprintf("node %d to node %d: %s", n.ID, peer.GetId(), problem)
+		}
+	}
+	return o, nil
+}
+
+// nodeCounters returns a node's counters, plus the bytes and messages that it has sent to all
+// peers. It omits gauges, because the difference between two samples of a gauge is meaningless.
+func nodeCounters(st *clusterv1.StatusResponse) map[string]uint64 {
+	counters := maps.Clone(st.GetCounters())
+	for name, isGauge := range node.MetricNames() {
+		if isGauge {
+			delete(counters, name)
+		}
+	}
+	for _, peer := range st.GetTransport() {
+		counters["wire_bytes_sent"] += peer.GetCounters()["wire_sent_bytes"]
+		// Older builds lack this counter.
+		if fastPath, ok := peer.GetCounters()["messages_sent_fast_path"]; ok {
+			counters["peer_messages_fast_path"] += fastPath
+			counters["peer_messages"] += peer.GetCounters()["messages_sent"]
+		}
+	}
+	return counters
+}
+
+// checkMemory returns an error if the status shows that the node rejects writes for lack of memory.
+func checkMemory(st *clusterv1.StatusResponse) error {
+	live := st.GetCounters()["memory_live_bytes"]
+	limit := st.GetCounters()["memory_max_live_bytes"]
+	if live <= limit {
+		return nil
+	}
+	return fmt.Errorf("memory is full: node %d has %d MiB in use, and writes stop at %d MiB: "+
+		"use fewer keys or smaller values, or raise memory-limit", st.GetNodeId(), live>>20, limit>>20)
+}

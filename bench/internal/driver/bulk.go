@@ -1,0 +1,76 @@
+package driver
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"raftlab/bench/internal/load"
+	"raftlab/bench/target"
+)
+
+// maxTrackedPreloadKeys is the size of the largest data set whose preload is tracked for the
+// read-back. Tracking takes about 200 bytes per key.
+const maxTrackedPreloadKeys = 250_000
+
+// ForPreload returns the client to use for preloading the given number of keys.
+//
+// A large preload of an added system is not tracked, so the read-back covers only the keys that the
+// load itself writes. Tracking every key would make the load generator's garbage collector part of
+// the measurement.
+func ForPreload(client load.Target, keys int) load.Target {
+	if c, ok := client.(*systemClient); ok && keys > maxTrackedPreloadKeys {
+		return untrackedWriter{c}
+	}
+	return client
+}
+
+// untrackedWriter sends only puts, and tracks only those that fail.
+type untrackedWriter struct{ *systemClient }
+
+func (w untrackedWriter) Open(ctx context.Context, clientIndex int) (load.Sender, error) {
+	_, err := w.systemClient.Open(ctx, clientIndex)
+	return func(ctx context.Context, op *load.Op) load.Result {
+		err := w.client.Put(ctx, op.Key, op.Value)
+		if err != nil {
+			w.tracker(op.Key).begin() // the put may still be applied later
+		}
+		return load.Result{Err: err}
+	}, err
+}
+
+// DeleteKeys deletes the keys of a load. Like load.WriteKeys, it honors cfg.StallTimeout and cfg.Completed.
+func DeleteKeys(ctx context.Context, cfg load.Config, client load.Target) error {
+	// Deleting by prefix is safe only if the load has a prefix that no other keys share.
+	if c, ok := client.(*systemClient); ok && cfg.KeyPrefix != "" {
+		if _, err := c.Open(ctx, 0); err != nil {
+			return err
+		}
+		if deleter, ok := c.client.(target.PrefixDeleter); ok {
+			return deleteByPrefix(ctx, cfg, deleter)
+		}
+	}
+	_, err := load.WriteKeys(ctx, cfg, client, load.Delete, 0)
+	return err
+}
+
+// deleteByPrefix deletes one group of keys per call, because a single call for millions of keys
+// would block the store's other clients.
+func deleteByPrefix(ctx context.Context, cfg load.Config, deleter target.PrefixDeleter) error {
+	for first := 0; first < cfg.Keys; first += load.KeyGroupSize {
+		prefix := cfg.AppendGroupPrefix(nil, first)
+		if first+load.KeyGroupSize >= cfg.Keys { // the last call deletes everything that is left
+			prefix = []byte(cfg.KeyPrefix)
+		}
+		callCtx, cancel := context.WithTimeout(ctx, cmp.Or(cfg.StallTimeout, time.Minute))
+		err := deleter.DeletePrefix(callCtx, prefix)
+		cancel()
+		if err != nil {
+			return err
+		}
+		if cfg.Completed != nil {
+			cfg.Completed.Add(int64(min(load.KeyGroupSize, cfg.Keys-first)))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,105 @@
+package driver
+
+import (
+	"cmp"
+	"fmt"
+	"runtime"
+	"strings"
+	"time"
+
+	"raftlab/bench/internal/builtin"
+	"raftlab/bench/target"
+	"raftlab/kv/client"
+	"raftlab/kv/node"
+	"raftlab/transport/auth"
+)
+
+// Client is a load generator's set of connections to a target.
+type Client = builtin.Client
+
+// Options describe where a target is and how to call it. They are sent to remote load generators
+// as JSON.
+type Options struct {
+	// Endpoints are the client addresses of one or more nodes, or of the echo server. The direct
+	// target needs none.
+	Endpoints []string
+	// External is true if the endpoints come from --endpoints.
+	External bool
+	// Calls selects the RPC style. Empty means unary-raw.
+	Calls string `setting:"calls" needs:"target=raftkv,echo" values:"unary-raw,unary,batched" usage:"RPC style of the clients. unary-raw: one RPC per operation, from a minimal gRPC client that uses little CPU; unary: one RPC per operation, from grpc-go as in a typical Go service; batched: raftkv's Go client, which batches concurrent operations into one message"`
+	// Conns is the number of connections to each node, which are assigned to the load clients in
+	// round-robin order. Zero means one.
+	Conns int `setting:"conns" auto:"0" max:"10000" usage:"number of connections that the clients share; unary RPCs need one per 1,024 clients (default: as few as possible)"`
+	// Read is the consistency of gets, as the name of a client.Read. Empty means linearizable.
+	Read string `setting:"read" needs:"op=get,mixed" values:"linearizable,lease,follower,stale" usage:"consistency of gets. linearizable: the leader confirms its leadership with a quorum (ReadIndex); lease: the leader relies on its lease, and thus on clocks; follower: any node responds after a round trip to the leader; stale: any node responds immediately, possibly with outdated data"`
+	// LocalNodes are the nodes in this process, which the direct target calls.
+	LocalNodes []*node.Node `json:"-"`
+	// SystemSettings are the variant's values of System.Settings, for an added system.
+	SystemSettings any `json:"-"`
+	// Node has the settings of the nodes. Unset fields take the defaults of raftkv serve.
+	Node node.Config
+	// Certificate authenticates the client to raftkv. It is nil for plaintext connections.
+	Certificate *auth.Certificate `json:"-"`
+	// AttemptTimeout is passed to client.Config.
+	AttemptTimeout time.Duration `setting:"attempt-timeout" needs:"target=raftkv" max:"1h" usage:"how long to wait for a response before trying another node. A write that times out may have an unknown outcome (0: no limit)"`
+}
+
+// Batched returns the options with client-side batching and the default consistency. They need the
+// fewest messages, which suits unmeasured work on a target that SupportsBatching.
+func (o Options) Batched() Options {
+	o.Calls = target.Gathered
+	o.Read = ""
+	return o
+}
+
+// NewClient returns a client of the named target, which connects on the first call to Open. It
+// fails if the target is unknown or the options are invalid. The caller must close the client.
+func NewClient(name string, o Options) (Client, error) {
+	read, err := client.ParseRead(cmp.Or(o.Read, client.ReadLinearizable.String()))
+	if err != nil {
+		return nil, fmt.Errorf("target %s: %w", name, err)
+	}
+	d := Lookup(name)
+	if d == nil {
+		return nil, fmt.Errorf("target %q is not one of %s", name, strings.Join(Names(), ", "))
+	}
+	if len(o.Endpoints) == 0 && len(o.LocalNodes) == 0 {
+		return nil, fmt.Errorf("target %s has no endpoints", name)
+	}
+
+	conns := max(o.Conns, 1)
+	if d.IsBuiltin() {
+		return d.builtin.NewClient(builtin.ClientConfig{
+			Endpoints:      o.Endpoints,
+			EndpointsOnly:  o.External,
+			LocalNodes:     o.LocalNodes,
+			Calls:          cmp.Or(o.Calls, target.Prepared),
+			Conns:          conns,
+			Read:           read,
+			AttemptTimeout: o.AttemptTimeout,
+			Node:           o.Node.WithDefaults(),
+			Certificate:    o.Certificate,
+		})
+	}
+	connection := target.Connection{
+		Endpoints: o.Endpoints,
+		Settings:  o.SystemSettings,
+		Conns:     conns,
+		External:  o.External,
+	}
+	return newSystemClient(&d.System, connection, read == client.ReadStale), nil
+}
+
+// MinConns returns the number of connections that are needed for each client to have one RPC in
+// flight.
+func MinConns(clients int) int {
+	return max(1, (clients+client.CallsPerConn-1)/client.CallsPerConn)
+}
+
+// EchoConns returns the number of connections at which the echo server reaches its highest
+// throughput; with any other number, raftkv could exceed its supposed upper bound. Two connections
+// per core keep all cores busy, but each one needs at least four clients for messages to share
+// system calls.
+func EchoConns(clients int) int {
+	return max(MinConns(clients), min(clients/4, 2*runtime.NumCPU()))
+}

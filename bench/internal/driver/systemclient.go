@@ -1,0 +1,135 @@
+package driver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"sync"
+	"time"
+
+	"raftlab/bench/internal/load"
+	"raftlab/bench/target"
+)
+
+// connectTimeout limits System.Connect.
+const connectTimeout = 30 * time.Second
+
+// systemClient adapts the target.Client of an added system to the load generator. All load clients
+// share one target.Client, which the first call to Open connects.
+type systemClient struct {
+	system     *target.System
+	connection target.Connection
+	staleReads bool // whether the load calls GetStale instead of Get
+	seed       maphash.Seed
+	trackers   sync.Map // from the hash of a key to its *putTracker
+
+	connectOnce sync.Once
+	client      target.Client
+	connectErr  error
+}
+
+func newSystemClient(system *target.System, connection target.Connection, staleReads bool) *systemClient {
+	return &systemClient{system: system, connection: connection, staleReads: staleReads, seed: maphash.MakeSeed()}
+}
+
+func (c *systemClient) Open(ctx context.Context, _ int) (load.Sender, error) {
+	c.connectOnce.Do(func() {
+		if err := c.connect(ctx); err != nil {
+			c.connectErr = fmt.Errorf("target %s: %w", c.system.Name, err)
+		}
+	})
+	return c.send, c.connectErr
+}
+
+func (c *systemClient) connect(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	if c.client, err = c.system.Connect(ctx, c.connection); err != nil {
+		return err
+	}
+	if c.client == nil {
+		return errors.New("System.Connect returned neither a client nor an error")
+	}
+	if _, ok := c.client.(target.StaleGetter); c.staleReads && !ok {
+		return target.Permanent(errors.New("System.Consistency is stale, but the client has no method GetStale"))
+	}
+	return nil
+}
+
+func (c *systemClient) Close() error {
+	if c.client == nil {
+		return nil
+	}
+	return c.client.Close()
+}
+
+func (c *systemClient) send(ctx context.Context, op *load.Op) load.Result {
+	if op.Kind == load.Delete {
+		return load.Result{Err: c.delete(ctx, op.Key)}
+	}
+
+	tracker := c.tracker(op.Key)
+	if op.Kind == load.Get {
+		value, found, err := c.get(ctx, op)
+		if err != nil || !found {
+			return load.Result{Err: err}
+		}
+		return load.Result{Found: true, Value: value, ModRevision: tracker.revision(maphash.Bytes(c.seed, value))}
+	}
+
+	start := tracker.begin()
+	if err := c.client.Put(ctx, op.Key, op.Value); err != nil {
+		return load.Result{Err: err}
+	}
+	return load.Result{ModRevision: tracker.acknowledge(start, maphash.Bytes(c.seed, op.Value))}
+}
+
+func (c *systemClient) get(ctx context.Context, op *load.Op) (value []byte, found bool, err error) {
+	if c.staleReads && !op.ReadBack {
+		return c.client.(target.StaleGetter).GetStale(ctx, op.Key)
+	}
+	return c.client.Get(ctx, op.Key)
+}
+
+func (c *systemClient) delete(ctx context.Context, key []byte) error {
+	deleter, ok := c.client.(target.Deleter)
+	if !ok {
+		return target.Permanent(fmt.Errorf("the client of target %s has no method Delete", c.system.Name))
+	}
+	return deleter.Delete(ctx, key)
+}
+
+// tracker returns the putTracker of a key, creating it if necessary.
+func (c *systemClient) tracker(key []byte) *putTracker {
+	hash := maphash.Bytes(c.seed, key)
+	tracker, ok := c.trackers.Load(hash)
+	if !ok {
+		tracker, _ = c.trackers.LoadOrStore(hash, &putTracker{})
+	}
+	return tracker.(*putTracker)
+}
+
+// Notes returns the client's notes for the report. It returns nil unless the client has connected
+// to an added system and implements target.NoteReporter.
+func Notes(client Client) []string {
+	if c, ok := client.(*systemClient); ok && c.connectErr == nil {
+		if reporter, ok := c.client.(target.NoteReporter); ok {
+			return reporter.Notes()
+		}
+	}
+	return nil
+}
+
+// ReadSpace returns the storage usage of the store behind a client that has been opened. It fails
+// if the client does not implement target.SpaceReporter.
+func ReadSpace(ctx context.Context, client load.Target) (target.Space, error) {
+	var inner any = client
+	if c, ok := client.(*systemClient); ok {
+		inner = c.client
+	}
+	if reporter, ok := inner.(target.SpaceReporter); ok {
+		return reporter.Space(ctx)
+	}
+	return target.Space{}, errors.New("its client has no method Space")
+}

@@ -1,0 +1,59 @@
+package driver
+
+import (
+	"slices"
+	"sync"
+)
+
+// putTracker synthesizes the revisions of one key for a store that does not report them, so that
+// the read-back can detect lost writes.
+//
+// The key's revision is the logical time at which the latest acknowledged put started. A get
+// reports that revision if it finds the value of this put or of a concurrent one. If it finds an
+// older value, the put was lost, and the get reports revision 0.
+type putTracker struct {
+	mu          sync.Mutex
+	clock       uint64     // logical time; advances when a put starts or is acknowledged
+	latestStart uint64     // when the latest acknowledged put started
+	pending     int        // puts that are in flight or have failed, and may be applied at any time
+	candidates  []ackedPut // puts whose value the key may still have
+}
+
+// ackedPut is an acknowledged put.
+type ackedPut struct {
+	valueHash uint64
+	ackedAt   uint64
+}
+
+// begin records the start of a put and returns its logical time.
+func (t *putTracker) begin() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.clock++
+	t.pending++
+	return t.clock
+}
+
+// acknowledge records that the put with the given start time succeeded, and returns the key's
+// revision.
+func (t *putTracker) acknowledge(start, valueHash uint64) (revision uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.clock++
+	t.pending--
+	t.latestStart = max(t.latestStart, start)
+	t.candidates = append(t.candidates, ackedPut{valueHash: valueHash, ackedAt: t.clock})
+	t.candidates = slices.DeleteFunc(t.candidates, func(p ackedPut) bool { return p.ackedAt < t.latestStart })
+	return t.latestStart
+}
+
+// revision returns the revision to report for a get that found a value with the given hash.
+func (t *putTracker) revision(valueHash uint64) uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	matches := func(p ackedPut) bool { return p.valueHash == valueHash }
+	if t.pending > 0 || slices.ContainsFunc(t.candidates, matches) {
+		return t.latestStart
+	}
+	return 0
+}

@@ -1,0 +1,103 @@
+package kube
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+
+	"raftlab/bench/cluster"
+	"raftlab/kv/node"
+	"raftlab/transport/auth"
+)
+
+// Launch implements cluster.Launcher. It starts a raftkv node in each of n pods, and forwards local
+// ports to them.
+func (p *Pods) Launch(ctx context.Context, n int, cfg node.Config, certs []auth.Files) (cluster.RemoteNodes, error) {
+	spec, err := nodeSpec(n, cfg, certs)
+	if err != nil {
+		return nil, err
+	}
+	set, err := p.StartServers(ctx, spec)
+	if err != nil {
+		return nil, err
+	}
+	forwards, err := forwardPorts(ctx, set.pods, ClientPort, debugPort)
+	if err != nil {
+		return nil, errors.Join(err, set.Close())
+	}
+	return &nodeSet{set: set, forwards: forwards}, nil
+}
+
+// nodeSpec describes the pods of a raftkv cluster.
+func nodeSpec(n int, cfg node.Config, certs []auth.Files) (ServerSpec, error) {
+	spec := ServerSpec{Replicas: n}
+	spec.Command = []string{
+		"/raftkv", "serve",
+		"--id=$(ID)",
+		fmt.Sprintf("--debug-addr=127.0.0.1:%d", debugPort),
+		fmt.Sprintf("--addr=0.0.0.0:%d", ClientPort),
+		fmt.Sprintf("--advertise=[$(IP)]:%d", ClientPort),
+		fmt.Sprintf("--peer-addr=0.0.0.0:%d", peerPort),
+		fmt.Sprintf("--advertise-peer=[$(IP)]:%d", peerPort),
+	}
+	spec.Command = append(spec.Command, cluster.ServerFlags(cfg)...)
+	if cfg.Storage == node.StorageWAL {
+		spec.Volume = "/data"
+		// Use a subdirectory, because the root of the volume may contain lost+found.
+		spec.Command = append(spec.Command, "--data-dir=/data/raftkv")
+	}
+	if len(certs) == 0 {
+		spec.Command = append(spec.Command, "--insecure")
+		return spec, nil
+	}
+
+	spec.Command = append(spec.Command,
+		"--tls-cert=/certs/node$(ID).crt", "--tls-key=/certs/node$(ID).key", "--tls-ca=/certs/ca.crt")
+	spec.Secret = map[string][]byte{}
+	for i, files := range certs {
+		certificate, err := auth.Load(files, nil)
+		if err != nil {
+			return ServerSpec{}, err
+		}
+		pem := certificate.Bundle().Content
+		spec.Secret[fmt.Sprintf("node%d.crt", i+1)] = pem[0]
+		spec.Secret[fmt.Sprintf("node%d.key", i+1)] = pem[1]
+		spec.Secret["ca.crt"] = pem[2]
+	}
+	return spec, nil
+}
+
+// nodeSet implements cluster.RemoteNodes.
+type nodeSet struct {
+	set      *ServerSet
+	forwards portForwards
+}
+
+func (s *nodeSet) Nodes() []*cluster.Node {
+	var nodes []*cluster.Node
+	for i, f := range s.forwards {
+		nodes = append(nodes, &cluster.Node{
+			ID:        uint64(i) + 1,
+			Addr:      s.set.addr(i, ClientPort),
+			PeerAddr:  s.set.addr(i, peerPort),
+			DebugAddr: f.localAddrs[debugPort],
+		})
+	}
+	return nodes
+}
+
+// Dial replaces the address of a pod with that of its forwarded port.
+func (s *nodeSet) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	for i, f := range s.forwards {
+		if s.set.addr(i, ClientPort) == addr {
+			addr = f.localAddrs[ClientPort]
+		}
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", addr)
+}
+
+func (s *nodeSet) Close() error {
+	s.forwards.close()
+	return s.set.Close()
+}

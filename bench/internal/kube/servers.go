@@ -1,0 +1,74 @@
+package kube
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+)
+
+// ServerSpec describes a set of identical server pods.
+type ServerSpec struct {
+	// Replicas is the number of pods.
+	Replicas int
+	// Command is the command line. Kubernetes replaces $(ID) with the pod's number, counting from 1,
+	// and $(IP) with its IP address.
+	Command []string
+	// Volume is the path at which an empty persistent volume is mounted, or "" for no volume.
+	Volume string
+	// Secret has the contents of the files in /certs, by name. It may be nil.
+	Secret map[string][]byte
+}
+
+// ServerSet is a running StatefulSet of servers.
+type ServerSet struct {
+	name string
+	pods []pod
+}
+
+// StartServers creates the servers and waits until all of them listen on [ClientPort]. The caller
+// must close the returned set.
+func (p *Pods) StartServers(ctx context.Context, spec ServerSpec) (*ServerSet, error) {
+	values := p.generator
+	values.Component = "server"
+	values.SetName = fmt.Sprintf("%s-%d", values.JobName, p.numSets.Add(1))
+	values.Replicas = spec.Replicas
+	values.Command = spec.Command
+	values.Port = ClientPort
+	values.Volume = spec.Volume
+	values.Secret = spec.Secret
+	values.Hosts = p.serverHosts
+	values.Generator = &p.generator
+	if _, err := create(ctx, "servers", &values); err != nil {
+		return nil, err
+	}
+
+	s := &ServerSet{name: values.SetName}
+	var err error
+	if s.pods, err = p.waitReady(ctx, "set="+s.name, spec.Replicas); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// Addrs returns the servers' client addresses, which only other pods can reach.
+func (s *ServerSet) Addrs() []string {
+	var addrs []string
+	for i := range s.pods {
+		addrs = append(addrs, s.addr(i, ClientPort))
+	}
+	return addrs
+}
+
+func (s *ServerSet) addr(i, port int) string {
+	return net.JoinHostPort(s.pods[i].Status.PodIP, strconv.Itoa(port))
+}
+
+// Close deletes the servers and waits until they are gone.
+func (s *ServerSet) Close() error {
+	ctx, cancel := context.WithTimeout(context.Background(), deleteTimeout)
+	defer cancel()
+	_, err := kubectl(ctx, nil, "delete", "statefulset", s.name, "--cascade=foreground", "--ignore-not-found")
+	return err
+}

@@ -1,0 +1,47 @@
+package target
+
+import (
+	"time"
+
+	labv1 "raftlab/proto/raftlab/lab/v1"
+)
+
+// Observation is a sample of one node's state and metrics, as returned by [System.Observe]. All
+// fields are optional. Counters, stages, histograms and CPU time are cumulative since the node
+// started; raftbench reports the difference between two samples.
+type Observation struct {
+	// IsLeader is true if the node believes that it is the leader.
+	IsLeader bool
+	// Term increases with each election. If several nodes claim leadership, the highest term wins.
+	Term uint64
+	// Applied is the node's position in the replicated log. raftbench compares it with the leader's
+	// to find out when a node has caught up.
+	Applied uint64
+
+	// Counters are monotonically increasing metrics, by name.
+	Counters map[string]uint64
+	// Stages are the consecutive stages of a write. The report breaks latency down by them.
+	Stages []Stage
+	// Histograms are latency distributions under raftkv's metric names. Other stores use Stages.
+	Histograms []*labv1.Histogram
+	// Usage is the node's CPU time and memory. For a node in [Servers.Processes], raftbench reads
+	// them from /proc instead.
+	Usage *labv1.UsageResponse
+
+	// Problem describes what is wrong with the node or its links to peers, and is empty if the node
+	// is healthy. The report quotes it when a trial fails.
+	Problem string
+	// Full is true if the node rejects writes because it is out of memory or disk space. Problem
+	// then has the details.
+	Full bool
+}
+
+// Stage is the cumulative time that writes have spent in one stage, such as fsync.
+type Stage struct {
+	// Name labels the stage in the report.
+	Name string
+	// Total is the sum of the durations of all executions.
+	Total time.Duration
+	// Count is the number of executions.
+	Count uint64
+}
