@@ -33,10 +33,10 @@ type Command struct {
 	SessionTTL          int64  // of a session to be opened, nanoseconds
 }
 
-// Stores reports whether the command can add data to the store.
-func (c *Command) Stores() bool {
+// AddsData reports whether the command can add data to the store.
+func (c *Command) AddsData() bool {
 	return c.Kind == KindPut || c.Kind == KindCompareAndSwap ||
-		slices.ContainsFunc(c.Steps, func(step Command) bool { return step.Stores() })
+		slices.ContainsFunc(c.Steps, func(step Command) bool { return step.AddsData() })
 }
 
 // Result answers one Command. Its Value may alias the store and is read-only.
@@ -51,7 +51,7 @@ type Result struct {
 	Succeeded      bool     // false when a compare-and-swap did not match
 	Steps          []Result // of a batch, up to the one that failed
 
-	SessionID    uint64  // of the opened session
-	Refusal      Refusal // why the command was not applied; 0 if it was
-	ValueOmitted bool    // a repeated answer lacks its values
+	SessionID    uint64    // of the opened session
+	Rejection    Rejection // why the command was not applied; 0 if it was
+	ValueOmitted bool      // a repeated answer lacks its values
 }

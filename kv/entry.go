@@ -128,13 +128,13 @@ type entryDecoder struct {
 	steps   []Command // capacity for batches
 }
 
-// stepsKept is the longest batch whose step buffer is reused.
-const stepsKept = 1024
+// maxRetainedSteps is the longest batch whose step buffer is reused.
+const maxRetainedSteps = 1024
 
 // release drops all references to the entry, so that its memory can be freed.
 func (d *entryDecoder) release() {
 	clear(d.steps)
-	if cap(d.steps) > stepsKept {
+	if cap(d.steps) > maxRetainedSteps {
 		d.steps = nil
 	}
 	d.command, d.rest = Command{}, nil
@@ -202,9 +202,9 @@ func (d *entryDecoder) next() (*Command, error) {
 	return &d.command, nil
 }
 
-// keysAhead appends the keys of the next commands until keys is full. It validates
+// peekKeys appends the keys of the next commands until keys is full. It validates
 // nothing and stops at the first unexpected byte.
-func (d *entryDecoder) keysAhead(keys [][]byte) [][]byte {
+func (d *entryDecoder) peekKeys(keys [][]byte) [][]byte {
 	rest := d.rest
 	for len(keys) < cap(keys) && len(rest) > 0 && rest[0] == tagEntryCommand {
 		body, n := protowire.ConsumeBytes(rest[1:])

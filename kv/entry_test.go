@@ -215,22 +215,22 @@ func discardUnknown(e *kvv1.Entry) {
 	}
 }
 
-// keysAhead returns the keys of the next plain commands, and stops at anything else.
+// peekKeys returns the keys of the next plain commands, and stops at anything else.
 func TestKeysAhead(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		commands := rapid.SliceOfN(fewCommands, 0, 2*ahead).Draw(t, "commands")
+		commands := rapid.SliceOfN(fewCommands, 0, 2*prefetchWindow).Draw(t, "commands")
 		data := encode(0, commands...)
 		if rapid.Bool().Draw(t, "damaged") {
 			data = data[:rapid.IntRange(HeaderSize, len(data)).Draw(t, "length")]
 		}
 		var d entryDecoder
 		require.NoError(t, d.reset(data))
-		keys := d.keysAhead(make([][]byte, 0, ahead))
+		keys := d.peekKeys(make([][]byte, 0, prefetchWindow))
 		for i, key := range keys {
 			require.True(t, bytes.Equal(key, commands[i].Key))
 		}
 		plain := 0
-		for plain < min(ahead, len(commands)) && commands[plain].Kind != KindBatch {
+		for plain < min(prefetchWindow, len(commands)) && commands[plain].Kind != KindBatch {
 			plain++
 		}
 		if len(data) == len(encode(0, commands...)) && len(keys) != plain {

@@ -13,8 +13,8 @@ type group struct{ records []record }
 const (
 	groupRecords = 128
 	groupBytes   = 32 << 10
-	// groupedTo is the maximum size of a key with its value in a group.
-	groupedTo = 2 << 10
+	// maxGroupedSize is the maximum size of a key with its value in a group.
+	maxGroupedSize = 2 << 10
 )
 
 type allocator struct {
@@ -36,28 +36,28 @@ func (a *allocator) grouped(key, value []byte) *record {
 		a.group = &group{a.records[:0]}
 	}
 	r := &a.records[0]
-	r.group, r.head = a.group, a.bytes[:len(key):size]
+	r.group, r.inline = a.group, a.bytes[:len(key):size]
 	a.group.records = a.group.records[:len(a.group.records)+1]
 	a.records, a.bytes = a.records[1:], a.bytes[size:]
-	copy(r.head, key)
+	copy(r.inline, key)
 	copy(r.value(), value)
 	return r
 }
 
-// usage counts the records of each group that the store still uses.
-type usage struct {
+// groupUsage counts the records of each group that the store still uses.
+type groupUsage struct {
 	live   map[*group]int
 	sparse []*group // to be dissolved
 }
 
-func (u *usage) add(r *record) {
+func (u *groupUsage) add(r *record) {
 	if r.group != nil {
 		u.live[r.group]++
 	}
 }
 
 // drop removes a record; nil is allowed.
-func (u *usage) drop(r *record) {
+func (u *groupUsage) drop(r *record) {
 	if r == nil || r.group == nil {
 		return
 	}
@@ -85,9 +85,9 @@ func (s *Store) regroup() {
 		}
 		for i := range g.records {
 			r := &g.records[i]
-			if s.find(r.head) == r {
-				moved := s.allocator.grouped(r.head, r.value())
-				moved.create, moved.mod, moved.number = r.create, r.mod, r.number
+			if s.find(r.inline) == r {
+				moved := s.allocator.grouped(r.inline, r.value())
+				moved.createRevision, moved.modRevision, moved.version = r.createRevision, r.modRevision, r.version
 				s.set(moved)
 			}
 		}

@@ -6,12 +6,12 @@ import (
 	"math"
 )
 
-// index finds the record of a key by its hash. With 100,000 keys, almost every step of a
+// hashIndex finds the record of a key by its hash. With 100,000 keys, almost every step of a
 // tree search is a cache miss that waits for the one before. The cache misses of hash
 // lookups overlap.
 //
 // The index contains every key of the tree, except keys with a crowded hash.
-type index struct {
+type hashIndex struct {
 	hasher
 	records map[uint64]*record
 }
@@ -25,12 +25,12 @@ func newHasher() hasher { return hasher{maphash.MakeSeed(), math.MaxUint64} }
 
 func (h hasher) hash(key []byte) uint64 { return maphash.Bytes(h.seed, key) & h.mask }
 
-// crowded marks a hash that several keys share. Only the tree can tell them apart.
-var crowded = new(record)
+// collisionMarker marks a hash that several keys share. Only the tree can tell them apart.
+var collisionMarker = new(record)
 
 // newIndex builds the index of a tree and counts the records in use in each group.
-func newIndex(h hasher, t tree) (index, usage) {
-	x, u := index{h, make(map[uint64]*record, t.size())}, usage{live: map[*group]int{}}
+func newIndex(h hasher, t tree) (hashIndex, groupUsage) {
+	x, u := hashIndex{h, make(map[uint64]*record, t.size())}, groupUsage{live: map[*group]int{}}
 	t.scan(func(r *record) bool {
 		x.set(r)
 		u.add(r)
@@ -40,51 +40,51 @@ func newIndex(h hasher, t tree) (index, usage) {
 }
 
 // get returns the record of a key, nil if the key does not exist, or crowded.
-func (x *index) get(key []byte) *record {
+func (x *hashIndex) get(key []byte) *record {
 	r := x.records[x.hash(key)]
-	if r == nil || r == crowded || bytes.Equal(r.head, key) {
+	if r == nil || r == collisionMarker || bytes.Equal(r.inline, key) {
 		return r
 	}
 	return nil
 }
 
 // set adds a record or replaces the one with the same key.
-func (x *index) set(r *record) {
-	h := x.hash(r.head)
-	if old := x.records[h]; old == crowded || old != nil && !bytes.Equal(old.head, r.head) {
-		r = crowded
+func (x *hashIndex) set(r *record) {
+	h := x.hash(r.inline)
+	if old := x.records[h]; old == collisionMarker || old != nil && !bytes.Equal(old.inline, r.inline) {
+		r = collisionMarker
 	}
 	x.records[h] = r
 }
 
-func (x *index) remove(key []byte) {
-	if r := x.get(key); r != nil && r != crowded {
+func (x *hashIndex) remove(key []byte) {
+	if r := x.get(key); r != nil && r != collisionMarker {
 		delete(x.records, x.hash(key))
 	}
 }
 
-// ahead is the number of keys that are prefetched together.
-const ahead = 16
+// prefetchWindow is the number of keys that are prefetched together.
+const prefetchWindow = 16
 
 // prefetch loads the memory that get will read for these keys, at most ahead of them.
 // The loads within each loop are independent, so their cache misses overlap; a single get
 // waits for three in a row. The sum keeps the compiler from removing the loads.
-func (x *index) prefetch(keys [][]byte) (sum int) {
+func (x *hashIndex) prefetch(keys [][]byte) (sum int) {
 	if len(keys) < 2 {
 		return 0
 	}
-	var records [ahead]*record
+	var records [prefetchWindow]*record
 	for i, key := range keys {
 		records[i] = x.records[x.hash(key)]
 	}
 	for _, r := range records {
 		if r != nil {
-			sum += len(r.head)
+			sum += len(r.inline)
 		}
 	}
 	for _, r := range records {
-		if r != nil && len(r.head) > 0 {
-			sum += int(r.head[0])
+		if r != nil && len(r.inline) > 0 {
+			sum += int(r.inline[0])
 		}
 	}
 	return sum

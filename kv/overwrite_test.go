@@ -13,7 +13,7 @@ import (
 // Results of reads, failed swaps and batches stay valid when the key is overwritten, in
 // place or not. So do views.
 func TestAnswersStay(t *testing.T) {
-	for _, size := range []int{0, 1, 256, overwriteTo, overwriteTo + 1, shareFrom} {
+	for _, size := range []int{0, 1, 256, maxOverwriteSize, maxOverwriteSize + 1, minSharedValueSize} {
 		first, second := strings.Repeat("1", size), strings.Repeat("2", size)
 		key := []byte("k")
 		answers := func(s *Store) [][]byte {
@@ -90,14 +90,14 @@ func TestViewsInOtherStoresStay(t *testing.T) {
 func TestSharedWhenWrittenOver(t *testing.T) {
 	s := NewStore()
 	apply(t, s, put("k", "small"))
-	data := encode(0, put("k", strings.Repeat("x", shareFrom)))
+	data := encode(0, put("k", strings.Repeat("x", minSharedValueSize)))
 	_, err := s.Apply(2, 1, data, nil)
 	require.NoError(t, err)
 	it, _, _ := s.Get([]byte("k"))
 	data[bytes.IndexByte(data, 'x')] = 'y'
 	assert.EqualValues(t, 'y', it.Value[0], "not shared")
 	// A large value in an entry of several commands is copied.
-	data = encode(0, put("k", strings.Repeat("x", shareFrom)), put("l", strings.Repeat("z", shareFrom+1000)))
+	data = encode(0, put("k", strings.Repeat("x", minSharedValueSize)), put("l", strings.Repeat("z", minSharedValueSize+1000)))
 	_, err = s.Apply(3, 1, data, nil)
 	require.NoError(t, err)
 	it, _, _ = s.Get([]byte("k"))
@@ -113,7 +113,7 @@ func TestStoreLetsGo(t *testing.T) {
 			put("a", "1"), put("b", "1"), {Kind: KindCompareAndSwap, Key: []byte("a"), Expect: []byte(last), Value: []byte("x")},
 		}})
 		for _, c := range s.undo[:cap(s.undo)] {
-			require.False(t, c.happened(), "undo holds on to a record")
+			require.False(t, c.modified(), "undo holds on to a record")
 		}
 	}
 	apply(t, s, put("a", "1"), put("b", "1"))
@@ -134,7 +134,7 @@ func TestIndexHoldsTheTreeOnly(t *testing.T) {
 // test takes no view, because that would prevent puts in place.
 func TestReadersOfWhatIsOverwritten(t *testing.T) {
 	s := NewStore()
-	apply(t, s, put("k", strings.Repeat("0", overwriteTo)))
+	apply(t, s, put("k", strings.Repeat("0", maxOverwriteSize)))
 	var wg sync.WaitGroup
 	done := make(chan struct{})
 	for range 2 {
@@ -154,7 +154,7 @@ func TestReadersOfWhatIsOverwritten(t *testing.T) {
 		})
 	}
 	for i := range 20000 {
-		apply(t, s, put("k", strings.Repeat(string(rune('0'+i%10)), overwriteTo)))
+		apply(t, s, put("k", strings.Repeat(string(rune('0'+i%10)), maxOverwriteSize)))
 	}
 	close(done)
 	wg.Wait()

@@ -17,21 +17,21 @@ import (
 // newer than the last view. Readers of the live store must therefore copy small values.
 // They may keep large ones.
 type record struct {
-	create, mod, number uint64 // create revision, mod revision, version
-	head                []byte
-	large               *[]byte // the value, unless it is in head
-	group               *group  // nil if allocated alone
+	createRevision, modRevision, version uint64 // create revision, mod revision, version
+	inline                               []byte
+	shared                               *[]byte // the value, unless it is in head
+	group                                *group  // nil if allocated alone
 }
 
 const (
-	// shareFrom is the minimum size of a value that shares the memory of its entry. The
+	// minSharedValueSize is the minimum size of a value that shares the memory of its entry. The
 	// value must also be at least half of the entry, so it never pins more than twice its
 	// size.
-	shareFrom = 256 << 10
+	minSharedValueSize = 256 << 10
 
-	// overwriteTo is the maximum size of a value that is overwritten in place, and that
+	// maxOverwriteSize is the maximum size of a value that is overwritten in place, and that
 	// readers must copy.
-	overwriteTo = 1 << 10
+	maxOverwriteSize = 1 << 10
 )
 
 // notShared is an entry size that keeps every value from sharing it.
@@ -42,13 +42,13 @@ const notShared = math.MaxInt
 func (a *allocator) record(key, value []byte, entry int) *record {
 	size := len(key) + len(value)
 	switch {
-	case size <= groupedTo:
+	case size <= maxGroupedSize:
 		return a.grouped(key, value)
-	case len(value) >= shareFrom && 2*len(value) >= entry:
+	case len(value) >= minSharedValueSize && 2*len(value) >= entry:
 		shared := slices.Clip(value)
-		return &record{head: append(make([]byte, 0, len(key)), key...), large: &shared}
+		return &record{inline: append(make([]byte, 0, len(key)), key...), shared: &shared}
 	}
-	r := &record{head: append(make([]byte, 0, size), key...)}
+	r := &record{inline: append(make([]byte, 0, size), key...)}
 	copy(r.value(), value)
 	return r
 }
@@ -57,7 +57,7 @@ func (a *allocator) record(key, value []byte, entry int) *record {
 // allowed to write to the record.
 func (r *record) overwrite(value []byte) bool {
 	old := r.value()
-	if len(old) != len(value) || len(old) > overwriteTo {
+	if len(old) != len(value) || len(old) > maxOverwriteSize {
 		return false
 	}
 	copy(old, value)
@@ -65,24 +65,24 @@ func (r *record) overwrite(value []byte) bool {
 }
 
 // key returns the key. It is immutable, and appending to it copies it.
-func (r *record) key() []byte { return slices.Clip(r.head) }
+func (r *record) key() []byte { return slices.Clip(r.inline) }
 
 // value returns the value, which the next put may overwrite.
 func (r *record) value() []byte {
-	if r.large != nil {
-		return *r.large
+	if r.shared != nil {
+		return *r.shared
 	}
-	return r.head[len(r.head):cap(r.head)]
+	return r.inline[len(r.inline):cap(r.inline)]
 }
 
 // item returns the record of a view. Appending to its slices copies them.
 func (r *record) item() Item {
-	return Item{Key: r.key(), Value: r.value(), Version: r.number, CreateRevision: r.create, ModRevision: r.mod}
+	return Item{Key: r.key(), Value: r.value(), Version: r.version, CreateRevision: r.createRevision, ModRevision: r.modRevision}
 }
 
-// kept returns the value for a reader, copied if a later put may overwrite it.
-func (r *record) kept() []byte {
-	if v := r.value(); len(v) > overwriteTo {
+// stableValue returns the value for a reader, copied if a later put may overwrite it.
+func (r *record) stableValue() []byte {
+	if v := r.value(); len(v) > maxOverwriteSize {
 		return v
 	}
 	return bytes.Clone(r.value())

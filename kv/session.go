@@ -10,55 +10,55 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// Refusal says why the store did not apply a command of a session.
-type Refusal uint8
+// Rejection says why the store did not apply a command of a session.
+type Rejection uint8
 
-// RefusedTooMany guarantees that the command was never applied. After the other refusals,
+// RejectedSessionFull guarantees that the command was never applied. After the other refusals,
 // an earlier attempt may have been.
 const (
-	// RefusedExpired means that the session has ended and its answers are gone.
-	RefusedExpired Refusal = iota + 1
-	// RefusedAcknowledged means that the client has already acknowledged the answer.
-	RefusedAcknowledged
-	// RefusedTooMany means that the unacknowledged answers are too many or too large.
-	RefusedTooMany
+	// RejectedSessionExpired means that the session has ended and its answers are gone.
+	RejectedSessionExpired Rejection = iota + 1
+	// RejectedAcknowledged means that the client has already acknowledged the answer.
+	RejectedAcknowledged
+	// RejectedSessionFull means that the unacknowledged answers are too many or too large.
+	RejectedSessionFull
 )
 
 // Session limits. They are part of the state machine, so all nodes must agree on them.
 const (
-	// MaxSessions is the maximum number of open sessions.
-	MaxSessions = 10000
+	// maxSessions is the maximum number of open sessions.
+	maxSessions = 10000
 	// MaxSessionResponses is the maximum number of unacknowledged answers in a session.
 	MaxSessionResponses = 1024
 	// maxSessionBytes limits the unacknowledged answers of a session, measured by
 	// storedBytes. The last answer may exceed it, by up to 7 MiB for a batch of 65,536
 	// steps. A session must fit into one snapshot record.
 	maxSessionBytes = 32 << 20
-	// maxSessionsBytes limits the answers of all sessions together.
-	maxSessionsBytes = 128 << 20
-	// resultBytes is the memory that a result takes without its value. Its snapshot is
+	// maxTotalSessionBytes limits the answers of all sessions together.
+	maxTotalSessionBytes = 128 << 20
+	// resultOverhead is the memory that a result takes without its value. Its snapshot is
 	// smaller.
-	resultBytes = 112
-	// maxAnswerValues limits the values in a kept answer. A larger answer is repeated
+	resultOverhead = 112
+	// maxCachedValueBytes limits the values in a kept answer. A larger answer is repeated
 	// without its values.
-	maxAnswerValues = 4 << 10
+	maxCachedValueBytes = 4 << 10
 	// maxSessionTTL, 146 years, keeps the sum of a clock and a time to live from
 	// overflowing.
 	maxSessionTTL = 1 << 62
 )
 
-// sessions make repeated commands take effect once (Raft thesis, section 6.3). They keep
+// sessionTable make repeated commands take effect once (Raft thesis, section 6.3). They keep
 // each answer until the client acknowledges it. Entries say how much time has passed, so a
 // session expires at the same entry on every node. Leaders measure that time while they
 // lead. So no clock that is set can end a session, and time without a leader doesn't count.
 // The zero value is ready to use.
-type sessions struct {
+type sessionTable struct {
 	byID  btree.Map[uint64, *session]
 	last  uint64 // highest id
 	clock int64  // sum of the times in entries, in nanoseconds
 	owner *byte  // marks the sessions that no copy shares
 
-	bytes int // of all answers; copies lack it until index
+	resultBytes int // of all answers; copies lack it until index
 }
 
 // A session is mutable only for the sessions with the same owner. Others copy it first.
@@ -68,7 +68,7 @@ type session struct {
 	ttl, active  int64
 	acknowledged uint64
 	answers      []answer // by ascending sequence
-	bytes        int      // of the answers
+	resultBytes  int      // of the answers
 }
 
 type answer struct {
@@ -77,10 +77,10 @@ type answer struct {
 	result   *kvv1.StoredResult // immutable
 }
 
-func (s *sessions) size() int { return s.byID.Len() }
+func (s *sessionTable) size() int { return s.byID.Len() }
 
 // all iterates over the sessions by ascending id.
-func (s *sessions) all() iter.Seq[*session] {
+func (s *sessionTable) all() iter.Seq[*session] {
 	return func(yield func(*session) bool) {
 		s.byID.Scan(func(_ uint64, v *session) bool { return yield(v) })
 	}
@@ -88,15 +88,15 @@ func (s *sessions) all() iter.Seq[*session] {
 
 // copy takes constant time. Afterwards the original and the copy both copy a session before
 // they change it.
-func (s *sessions) copy() sessions {
+func (s *sessionTable) copy() sessionTable {
 	s.owner = new(byte)
-	return sessions{byID: *s.byID.Copy(), last: s.last, clock: s.clock, owner: new(byte)}
+	return sessionTable{byID: *s.byID.Copy(), last: s.last, clock: s.clock, owner: new(byte)}
 }
 
 // index prepares a copy for changes.
-func (s *sessions) index() {
+func (s *sessionTable) index() {
 	for v := range s.all() {
-		s.bytes += v.bytes
+		s.resultBytes += v.resultBytes
 	}
 }
 
@@ -104,7 +104,7 @@ func (s *sessions) index() {
 const expiryInterval = 1e9
 
 // advance adds the time of an entry and ends expired sessions.
-func (s *sessions) advance(elapsed int64) {
+func (s *sessionTable) advance(elapsed int64) {
 	before := s.clock
 	s.clock += elapsed
 	if before/expiryInterval != s.clock/expiryInterval {
@@ -117,7 +117,7 @@ func (s *sessions) advance(elapsed int64) {
 }
 
 // own returns v if it is mutable, and otherwise replaces it with a mutable copy.
-func (s *sessions) own(v *session) *session {
+func (s *sessionTable) own(v *session) *session {
 	if v.owner == s.owner {
 		return v
 	}
@@ -128,15 +128,15 @@ func (s *sessions) own(v *session) *session {
 }
 
 // remove ends a session.
-func (s *sessions) remove(v *session) {
+func (s *sessionTable) remove(v *session) {
 	s.byID.Delete(v.id)
-	s.bytes -= v.bytes
+	s.resultBytes -= v.resultBytes
 }
 
 // open starts a session and returns its id. If there are too many, the longest unused one makes
 // room.
-func (s *sessions) open(ttl int64) uint64 {
-	if s.size() >= MaxSessions {
+func (s *sessionTable) open(ttl int64) uint64 {
+	if s.size() >= maxSessions {
 		var unused *session
 		for v := range s.all() {
 			if unused == nil || v.active < unused.active {
@@ -152,12 +152,12 @@ func (s *sessions) open(ttl int64) uint64 {
 }
 
 // full reports whether there is no room for another answer in v.
-func (s *sessions) full(v *session) bool {
-	return len(v.answers) >= MaxSessionResponses || v.bytes >= maxSessionBytes || s.bytes >= maxSessionsBytes
+func (s *sessionTable) full(v *session) bool {
+	return len(v.answers) >= MaxSessionResponses || v.resultBytes >= maxSessionBytes || s.resultBytes >= maxTotalSessionBytes
 }
 
 // use renews a session and returns it for changes, or nil if it has ended.
-func (s *sessions) use(id uint64) *session {
+func (s *sessionTable) use(id uint64) *session {
 	v, ok := s.byID.Get(id)
 	if !ok {
 		return nil
@@ -178,7 +178,7 @@ func (s *Store) applyInSession(c *Command, index uint64, r *Result) {
 	if v == nil {
 		// Closing an ended session succeeds.
 		if c.Kind != KindCloseSession {
-			r.refuse(RefusedExpired)
+			r.refuse(RejectedSessionExpired)
 		}
 		return
 	}
@@ -202,9 +202,9 @@ func (s *Store) once(v *session, c *Command, index uint64, r *Result) {
 	case known:
 		*r = resultFromProto(v.answers[at].result)
 	case c.SessionSequence < v.acknowledged:
-		r.refuse(RefusedAcknowledged)
+		r.refuse(RejectedAcknowledged)
 	case s.sessions.full(v):
-		r.refuse(RefusedTooMany)
+		r.refuse(RejectedSessionFull)
 	default:
 		*r = Result{}
 		s.applyCommand(c, index, r)
@@ -212,23 +212,23 @@ func (s *Store) once(v *session, c *Command, index uint64, r *Result) {
 	}
 }
 
-func (r *Result) refuse(why Refusal) { r.Refusal, r.Succeeded = why, false }
+func (r *Result) refuse(why Rejection) { r.Rejection, r.Succeeded = why, false }
 
 // keep stores the answer to a command at position at.
-func (s *sessions) keep(v *session, at int, sequence uint64, r *kvv1.StoredResult) {
+func (s *sessionTable) keep(v *session, at int, sequence uint64, r *kvv1.StoredResult) {
 	n := storedBytes(r)
 	v.answers = slices.Insert(v.answers, at, answer{sequence, n, r})
 	s.count(v, n)
 }
 
 // count adds n to the bytes of the answers in v.
-func (s *sessions) count(v *session, n int) {
-	v.bytes += n
-	s.bytes += n
+func (s *sessionTable) count(v *session, n int) {
+	v.resultBytes += n
+	s.resultBytes += n
 }
 
 // forget drops the acknowledged answers.
-func (s *sessions) forget(v *session, acknowledged uint64) {
+func (s *sessionTable) forget(v *session, acknowledged uint64) {
 	if acknowledged <= v.acknowledged {
 		return
 	}
@@ -249,7 +249,7 @@ func (r *Result) stored() *kvv1.StoredResult {
 	for i := range r.Steps {
 		size += len(r.Steps[i].Value)
 	}
-	return r.proto(size <= maxAnswerValues)
+	return r.proto(size <= maxCachedValueBytes)
 }
 
 func (r *Result) proto(values bool) *kvv1.StoredResult {
@@ -272,15 +272,15 @@ func (r *Result) proto(values bool) *kvv1.StoredResult {
 // storedBytes returns the accounted size of an answer. It is the same on every node, even
 // after a snapshot.
 func storedBytes(m *kvv1.StoredResult) int {
-	n := resultBytes + len(m.GetValue())
+	n := resultOverhead + len(m.GetValue())
 	for _, step := range m.GetSteps() {
 		n += storedBytes(step)
 	}
 	return n
 }
 
-// proto encodes the session for a snapshot.
-func (v *session) proto() *kvv1.Session {
+// toProto encodes the session for a snapshot.
+func (v *session) toProto() *kvv1.Session {
 	m := &kvv1.Session{
 		Id: v.id, TtlNanos: uint64(v.ttl), ActiveNanos: uint64(v.active), Acknowledged: v.acknowledged,
 	}
@@ -299,7 +299,7 @@ func sessionFromProto(m *kvv1.Session) *session {
 	for _, a := range m.GetResponses() {
 		n := storedBytes(a.GetResult())
 		v.answers = append(v.answers, answer{a.GetSequence(), n, a.GetResult()})
-		v.bytes += n
+		v.resultBytes += n
 	}
 	return v
 }

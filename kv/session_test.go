@@ -33,7 +33,7 @@ func openSession(t testing.TB, s *Store, clock, ttl int64) uint64 {
 	t.Helper()
 	r := applyAt(t, s, clock, Command{Kind: KindOpenSession, SessionTTL: ttl})[0]
 	require.NotEqualValues(t, 0, r.SessionID, "no session: %+v", r)
-	require.EqualValues(t, 0, r.Refusal, "no session: %+v", r)
+	require.EqualValues(t, 0, r.Rejection, "no session: %+v", r)
 	return r.SessionID
 }
 
@@ -48,7 +48,7 @@ func TestACommandThatComesTwiceIsAppliedOnce(t *testing.T) {
 	swap := func(expect, value string) Command {
 		return Command{Kind: KindCompareAndSwap, Key: []byte("swap"), Expect: []byte(expect), Value: []byte(value)}
 	}
-	long := string(bytes.Repeat([]byte("x"), maxAnswerValues+1))
+	long := string(bytes.Repeat([]byte("x"), maxCachedValueBytes+1))
 	apply(t, s, put("swap", "present"), put("long", long))
 	commands := []Command{
 		put("a", "1"),
@@ -90,22 +90,22 @@ func TestSessionRefusals(t *testing.T) {
 		what    string
 		clock   int64
 		command Command
-		want    Refusal
+		want    Rejection
 	}{
 		{"in time", 100, inSession(put("a", "1"), id, 1, 1), 0},
 		{"acknowledged", 100, inSession(put("a", "2"), id, 2, 2), 0},
-		{"answer was acknowledged", 100, inSession(put("a", "1"), id, 1, 1), RefusedAcknowledged},
-		{"nobody's", 100, inSession(put("a", "1"), id+1, 1, 1), RefusedExpired},
+		{"answer was acknowledged", 100, inSession(put("a", "1"), id, 1, 1), RejectedAcknowledged},
+		{"nobody's", 100, inSession(put("a", "1"), id+1, 1, 1), RejectedSessionExpired},
 		{"kept", 150, inSession(Command{Kind: KindRenewSession}, id, 0, 0), 0},
 		{"at its end", 250, inSession(put("a", "3"), id, 3, 2), 0},
 		{"once more", 250, inSession(put("a", "4"), id, 4, 2), 0},
-		{"after its end", 351, inSession(put("a", "5"), id, 5, 2), RefusedExpired},
-		{"repeated after its end", 351, inSession(put("a", "4"), id, 4, 2), RefusedExpired},
-		{"kept after its end", 351, inSession(Command{Kind: KindRenewSession}, id, 0, 0), RefusedExpired},
+		{"after its end", 351, inSession(put("a", "5"), id, 5, 2), RejectedSessionExpired},
+		{"repeated after its end", 351, inSession(put("a", "4"), id, 4, 2), RejectedSessionExpired},
+		{"kept after its end", 351, inSession(Command{Kind: KindRenewSession}, id, 0, 0), RejectedSessionExpired},
 		{"closed after its end", 351, inSession(Command{Kind: KindCloseSession}, id, 0, 0), 0},
 	} {
-		if r := applyAt(t, s, c.clock, c.command)[0]; r.Refusal != c.want || r.Succeeded == (c.want != 0) {
-			t.Errorf("%s: refusal %d, succeeded %v; want %d", c.what, r.Refusal, r.Succeeded, c.want)
+		if r := applyAt(t, s, c.clock, c.command)[0]; r.Rejection != c.want || r.Succeeded == (c.want != 0) {
+			t.Errorf("%s: refusal %d, succeeded %v; want %d", c.what, r.Rejection, r.Succeeded, c.want)
 		}
 	}
 	it, _, _ := s.Get([]byte("a"))
@@ -120,19 +120,19 @@ func TestSessionsAreBounded(t *testing.T) {
 	}
 	next := inSession(put("b", "1"), id, MaxSessionResponses+1, 1)
 	r := applyAt(t, s, 0, next)[0]
-	assert.Equal(t, RefusedTooMany, r.Refusal, "refusal %d for answer %d", r.Refusal, MaxSessionResponses+1)
+	assert.Equal(t, RejectedSessionFull, r.Rejection, "refusal %d for answer %d", r.Rejection, MaxSessionResponses+1)
 	_, _, found := s.Get([]byte("b"))
 	assert.False(t, found, "a refused command was applied")
 	next.SessionAcknowledged = 2
-	if r := applyAt(t, s, 0, next)[0]; r.Refusal != 0 {
-		t.Errorf("refusal %d after an answer was acknowledged", r.Refusal)
+	if r := applyAt(t, s, 0, next)[0]; r.Rejection != 0 {
+		t.Errorf("refusal %d after an answer was acknowledged", r.Rejection)
 	}
-	for s.sessions.size() < MaxSessions {
+	for s.sessions.size() < maxSessions {
 		openSession(t, s, 0, 1)
 	}
 	applyAt(t, s, 1, inSession(Command{Kind: KindRenewSession}, id, 0, 0))
 	openSession(t, s, 1, 1) // the longest unused one makes room
-	assert.Equal(t, MaxSessions, s.sessions.size())
+	assert.Equal(t, maxSessions, s.sessions.size())
 	applyAt(t, s, 50)
 	n := s.sessions.size()
 	assert.Equal(t, 1, n, "%d sessions are left, want the one whose time is not over", n)
@@ -156,7 +156,7 @@ func TestAnswersOfASessionAreBoundedInBytes(t *testing.T) {
 	id := openSession(t, s, 0, 100)
 	batch, sequence := largeBatch(), uint64(1)
 	for ; sequence < 10; sequence++ {
-		if r := applyAt(t, s, 0, inSession(batch, id, sequence, 0))[0]; r.Refusal == RefusedTooMany {
+		if r := applyAt(t, s, 0, inSession(batch, id, sequence, 0))[0]; r.Rejection == RejectedSessionFull {
 			break
 		}
 	}
@@ -165,54 +165,54 @@ func TestAnswersOfASessionAreBoundedInBytes(t *testing.T) {
 		t.Fatalf("%d batches were answered, the key was written %d times", applied, it.Version)
 	}
 	v, _ := s.sessions.byID.Get(id)
-	if n := proto.Size(v.proto()); n > v.bytes || v.bytes > maxSnapshotRecord {
-		t.Errorf("a record of %d bytes counts for %d, a record may have %d", n, v.bytes, maxSnapshotRecord)
+	if n := proto.Size(v.toProto()); n > v.resultBytes || v.resultBytes > maxSnapshotRecordSize {
+		t.Errorf("a record of %d bytes counts for %d, a record may have %d", n, v.resultBytes, maxSnapshotRecordSize)
 	}
 	s = restored(t, s)
 	r := applyAt(t, s, 0, inSession(put("a", "1"), id, sequence, 0))[0]
-	assert.Equal(t, RefusedTooMany, r.Refusal, "refusal %d after a snapshot", r.Refusal)
-	if r := applyAt(t, s, 0, inSession(batch, id, 1, 0))[0]; r.Refusal != 0 || len(r.Steps) != 65536 {
-		t.Errorf("what came twice is answered by refusal %d, %d steps", r.Refusal, len(r.Steps))
+	assert.Equal(t, RejectedSessionFull, r.Rejection, "refusal %d after a snapshot", r.Rejection)
+	if r := applyAt(t, s, 0, inSession(batch, id, 1, 0))[0]; r.Rejection != 0 || len(r.Steps) != 65536 {
+		t.Errorf("what came twice is answered by refusal %d, %d steps", r.Rejection, len(r.Steps))
 	}
-	if r := applyAt(t, s, 0, inSession(put("a", "1"), id, sequence, 2))[0]; r.Refusal != 0 {
-		t.Errorf("refusal %d after an answer was acknowledged", r.Refusal)
+	if r := applyAt(t, s, 0, inSession(put("a", "1"), id, sequence, 2))[0]; r.Rejection != 0 {
+		t.Errorf("refusal %d after an answer was acknowledged", r.Rejection)
 	}
 }
 
 func TestAnswersOfAllSessionsAreBoundedInBytes(t *testing.T) {
 	testutil.SkipIfShort(t)
 	s := NewStore()
-	apply(t, s, put("k", string(make([]byte, maxAnswerValues))))
+	apply(t, s, put("k", string(make([]byte, maxCachedValueBytes))))
 	commands := make([]Command, MaxSessionResponses)
 	var ids []uint64
 	for refused := false; !refused; {
 		if len(ids) > 50 {
-			t.Fatalf("%d sessions keep answers of %d bytes", len(ids), s.sessions.bytes)
+			t.Fatalf("%d sessions keep answers of %d bytes", len(ids), s.sessions.resultBytes)
 		}
 		id := openSession(t, s, 0, int64(len(ids)))
 		ids = append(ids, id)
 		for i := range commands { // each swap fails and returns the value
 			commands[i] = inSession(Command{Kind: KindCompareAndSwap, Key: []byte("k")}, id, uint64(i)+1, 0)
 		}
-		refused = applyAt(t, s, 0, commands...)[MaxSessionResponses-1].Refusal == RefusedTooMany
+		refused = applyAt(t, s, 0, commands...)[MaxSessionResponses-1].Rejection == RejectedSessionFull
 	}
 	idle := openSession(t, s, 0, 1000)
 	next := inSession(put("a", "1"), idle, 1, 0)
-	if r := applyAt(t, s, 0, next)[0]; r.Refusal != RefusedTooMany {
-		t.Errorf("refusal %d with answers of %d bytes", r.Refusal, s.sessions.bytes)
+	if r := applyAt(t, s, 0, next)[0]; r.Rejection != RejectedSessionFull {
+		t.Errorf("refusal %d with answers of %d bytes", r.Rejection, s.sessions.resultBytes)
 	}
 	s = restored(t, s)
 	r := applyAt(t, s, 0, next)[0]
-	assert.Equal(t, RefusedTooMany, r.Refusal, "refusal %d after a snapshot", r.Refusal)
+	assert.Equal(t, RejectedSessionFull, r.Rejection, "refusal %d after a snapshot", r.Rejection)
 	applyAt(t, s, 0, inSession(Command{Kind: KindCloseSession}, ids[0], 0, 0))
-	if r := applyAt(t, s, 0, next)[0]; r.Refusal != 0 {
-		t.Errorf("refusal %d after a session was closed", r.Refusal)
+	if r := applyAt(t, s, 0, next)[0]; r.Rejection != 0 {
+		t.Errorf("refusal %d after a session was closed", r.Rejection)
 	}
 	applyAt(t, s, int64(len(ids)))
-	n := s.sessions.bytes
-	assert.Less(t, n, 2*resultBytes, "answers of %d bytes are counted, one is left", n)
+	n := s.sessions.resultBytes
+	assert.Less(t, n, 2*resultOverhead, "answers of %d bytes are counted, one is left", n)
 	applyAt(t, s, 0, inSession(Command{Kind: KindRenewSession}, idle, 0, 2))
-	assert.Zero(t, s.sessions.bytes)
+	assert.Zero(t, s.sessions.resultBytes)
 }
 
 // restored returns a copy of a store, made through a snapshot.
@@ -248,7 +248,7 @@ func TestSessionsAreExactlyOnce(t *testing.T) {
 			a := applyAt(t, one, clock, c)[0]
 			b := applyAt(t, two, clock, c)[0]
 			require.Equal(rt, describe(&b), describe(&a), "stores answer differently: %+v, %+v", a, b)
-			require.Equal(rt, b.Refusal, a.Refusal, "stores answer differently: %+v, %+v", a, b)
+			require.Equal(rt, b.Rejection, a.Rejection, "stores answer differently: %+v, %+v", a, b)
 			require.Equal(rt, b.SessionID, a.SessionID, "stores answer differently: %+v, %+v", a, b)
 			return a
 		}
@@ -279,13 +279,13 @@ func TestSessionsAreExactlyOnce(t *testing.T) {
 				history[id] = h
 				r := both(inSession(x.command, id, sequence, acknowledged[id]))
 				switch {
-				case r.Refusal == RefusedExpired:
-				case r.Refusal == RefusedAcknowledged:
+				case r.Rejection == RejectedSessionExpired:
+				case r.Rejection == RejectedAcknowledged:
 					if sequence >= acknowledged[id] {
 						rt.Fatalf("command %d refused, acknowledged are those before %d", sequence, acknowledged[id])
 					}
-				case r.Refusal != 0:
-					rt.Fatalf("refusal %d", r.Refusal)
+				case r.Rejection != 0:
+					rt.Fatalf("refusal %d", r.Rejection)
 				case x.answer == "":
 					writes[string(x.command.Key)]++
 					x.answer = describe(&r)
@@ -294,7 +294,7 @@ func TestSessionsAreExactlyOnce(t *testing.T) {
 				}
 			}
 			require.Equal(rt, two.View().Hash(), one.View().Hash(), "stores differ at index %d", one.State().Index)
-			a, b := one.sessions.bytes, two.sessions.bytes
+			a, b := one.sessions.resultBytes, two.sessions.resultBytes
 			require.Equal(rt, b, a, "answers count for %d bytes, and for %d", a, b)
 		}
 		for key, n := range writes {
@@ -324,8 +324,8 @@ func TestSessionsOfAViewStayAsTheyWere(t *testing.T) {
 	assert.True(t, bytes.Equal(records(view), want), "the view changed")
 	for name, store := range map[string]*Store{"the store": s, "its twin": twin} {
 		r := applyAt(t, store, 3, inSession(put("c", "4"), id, 2, 1))[0]
-		require.EqualValues(t, 0, r.Refusal, "%s answers what came twice with %+v", name, r)
+		require.EqualValues(t, 0, r.Rejection, "%s answers what came twice with %+v", name, r)
 		require.Less(t, r.Index, store.State().Index, "%s answers what came twice with %+v", name, r)
 	}
-	assert.Zero(t, applyAt(t, twin, 3, inSession(put("c", "4"), id, 1, 1))[0].Refusal)
+	assert.Zero(t, applyAt(t, twin, 3, inSession(put("c", "4"), id, 1, 1))[0].Rejection)
 }

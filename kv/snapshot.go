@@ -14,17 +14,17 @@ import (
 const (
 	snapshotFormat = 1 // SnapshotHeader.format in proto/raftlab/kv/v1/command.proto
 
-	// snapshotBatch is the target size of a record with several items, in bytes. It is
+	// snapshotBatchSize is the target size of a record with several items, in bytes. It is
 	// large enough to amortize the cost of a record, and small enough to buffer.
-	snapshotBatch = 64 << 10
+	snapshotBatchSize = 64 << 10
 
 	// MaxItemSize is the maximum size of a key with its value in a snapshot, in bytes.
 	// The caller must refuse larger writes, or the store can't be sent to another node.
 	MaxItemSize = 64 << 20
 
-	// A record has one item of any size, or several items of up to snapshotBatch. The
+	// A record has one item of any size, or several items of up to snapshotBatchSize. The
 	// rest is room for tags, lengths, revisions and the membership in the header.
-	maxSnapshotRecord = MaxItemSize + snapshotBatch
+	maxSnapshotRecordSize = MaxItemSize + snapshotBatchSize
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -67,8 +67,8 @@ type snapshotWriter struct {
 
 func (s *snapshotWriter) message(m *kvv1.SnapshotRecord) error {
 	size := proto.Size(m)
-	if size > maxSnapshotRecord {
-		return fmt.Errorf("record of %d bytes, at most %d: too large for a snapshot", size, maxSnapshotRecord)
+	if size > maxSnapshotRecordSize {
+		return fmt.Errorf("record of %d bytes, at most %d: too large for a snapshot", size, maxSnapshotRecordSize)
 	}
 	data, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(protowire.AppendVarint(nil, uint64(size)), m)
 	if err != nil {
@@ -93,13 +93,13 @@ func (s *snapshotWriter) content(v *View) error {
 	}
 	var err error
 	v.tree.scan(func(r *record) bool {
-		item := &kvv1.KeyValue{Key: r.head, Value: r.value(), Version: r.number, CreateRevision: r.create, ModRevision: r.mod}
+		item := &kvv1.KeyValue{Key: r.inline, Value: r.value(), Version: r.version, CreateRevision: r.createRevision, ModRevision: r.modRevision}
 		n := len(item.Key) + len(item.Value)
 		if n > MaxItemSize {
 			err = fmt.Errorf("item of %d bytes, at most %d: too large for a snapshot", n, MaxItemSize)
 			return false
 		}
-		if n = protowire.SizeBytes(proto.Size(item)) + 1; size+n > snapshotBatch {
+		if n = protowire.SizeBytes(proto.Size(item)) + 1; size+n > snapshotBatchSize {
 			err = flush()
 		}
 		items, size = append(items, item), size+n
@@ -112,7 +112,7 @@ func (s *snapshotWriter) content(v *View) error {
 		return fmt.Errorf("snapshot items: %w", err)
 	}
 	for session := range v.sessions.all() {
-		record := &kvv1.SnapshotRecord{Record: &kvv1.SnapshotRecord_Session{Session: session.proto()}}
+		record := &kvv1.SnapshotRecord{Record: &kvv1.SnapshotRecord_Session{Session: session.toProto()}}
 		if err := s.message(record); err != nil {
 			return fmt.Errorf("snapshot session %d: %w", session.id, err)
 		}

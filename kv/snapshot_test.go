@@ -34,14 +34,14 @@ func decode(data []byte, piece int) (*View, error) {
 }
 
 // sample returns a store with a snapshot of several records. One record has a single item
-// larger than snapshotBatch.
+// larger than snapshotBatchSize.
 func sample(t testing.TB) *Store {
 	t.Helper()
 	s := NewStore()
 	for i := range 700 {
 		apply(t, s, put(fmt.Sprintf("key-%04d", i*3%700), strings.Repeat("v", i)))
 	}
-	apply(t, s, put("key-0300x", strings.Repeat("x", 3*snapshotBatch)), put("", "the empty key"), put("empty", ""))
+	apply(t, s, put("key-0300x", strings.Repeat("x", 3*snapshotBatchSize)), put("", "the empty key"), put("empty", ""))
 	s.SetMembership(s.State().Index+1, 3, &kvv1.Membership{
 		ClusterId: 1, Voters: []uint64{1, 2, 3}, Nodes: []*kvv1.Member{{Id: 1, Address: "127.0.0.1:1", PeerAddress: "127.0.0.1:2"}},
 	})
@@ -79,7 +79,7 @@ func TestSnapshotIsProto(t *testing.T) {
 	want := collect(view, nil, nil)
 	for i, r := range records[1 : len(records)-1] {
 		items := r.GetItems().GetItems()
-		if len(items) == 0 || proto.Size(r) > snapshotBatch+16 && len(items) > 1 {
+		if len(items) == 0 || proto.Size(r) > snapshotBatchSize+16 && len(items) > 1 {
 			t.Errorf("record %d has %d items in %d bytes", i, len(items), proto.Size(r))
 		}
 		for _, got := range items {
@@ -327,7 +327,7 @@ func TestSnapshotBytesAreOfTheStateOnly(t *testing.T) {
 			case 2:
 				ids = append(ids, entry(Command{Kind: KindOpenSession, SessionTTL: rapid.Int64Range(0, 200).Draw(rt, "ttl")})[0].SessionID)
 			case 3:
-				large := bytes.Repeat([]byte{'x'}, snapshotBatch/3)
+				large := bytes.Repeat([]byte{'x'}, snapshotBatchSize/3)
 				entry(Command{Kind: KindPut, Key: fewKeys.Draw(rt, "key"), Value: large})
 			default:
 				commands := rapid.SliceOfN(fewCommands, 1, 5).Draw(rt, "commands")

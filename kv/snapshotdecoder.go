@@ -20,7 +20,7 @@ type SnapshotDecoder struct {
 	trailer *kvv1.SnapshotTrailer
 	tree    tree
 	records allocator
-	client  sessions
+	client  sessionTable
 	crc     uint32 // of the records before the current one
 	err     error
 }
@@ -75,7 +75,7 @@ func (d *SnapshotDecoder) write(p []byte) error {
 				return err
 			}
 			d.partial = d.partial[:0]
-			if cap(d.partial) > 4*snapshotBatch {
+			if cap(d.partial) > 4*snapshotBatchSize {
 				d.partial = nil
 			}
 		}
@@ -94,8 +94,8 @@ func recordSize(b []byte) (int, error) {
 		return 0, nil
 	case length == 0:
 		return 0, errors.New("malformed snapshot: an empty record")
-	case length > maxSnapshotRecord:
-		return 0, fmt.Errorf("record of %d bytes, at most %d: too large for a snapshot", length, maxSnapshotRecord)
+	case length > maxSnapshotRecordSize:
+		return 0, fmt.Errorf("record of %d bytes, at most %d: too large for a snapshot", length, maxSnapshotRecordSize)
 	}
 	return n + int(length), nil
 }
@@ -159,7 +159,7 @@ func (d *SnapshotDecoder) takeItems(body []byte) error {
 	}
 	for _, item := range m.GetItems() {
 		r := d.records.record(item.Key, item.Value, notShared)
-		r.create, r.mod, r.number = item.CreateRevision, item.ModRevision, item.Version
+		r.createRevision, r.modRevision, r.version = item.CreateRevision, item.ModRevision, item.Version
 		d.tree.load(r)
 	}
 	return nil

@@ -35,15 +35,15 @@ type Store struct {
 	hasher hasher // immutable
 
 	mu         sync.RWMutex
-	tree       tree   // records by key
-	index      index  // records by hash
-	usage      usage  // records in use, by group
-	shown      uint64 // revision of the last view, which shows no newer records
+	tree       tree       // records by key
+	index      hashIndex  // records by hash
+	usage      groupUsage // records in use, by group
+	shown      uint64     // revision of the last view, which shows no newer records
 	revision   uint64
 	applied    uint64           // index of the last entry
 	term       uint64           // of the last entry
 	membership *kvv1.Membership // replaced, never modified
-	sessions   sessions
+	sessions   sessionTable
 	view       *View // of the current state; nil if not yet taken
 
 	// The fields below belong to the applying goroutine.
@@ -56,7 +56,7 @@ type Store struct {
 // change holds the records of a key before and after a step; nil means no key.
 type change struct{ before, after *record }
 
-func (c change) happened() bool { return c.before != nil || c.after != nil }
+func (c change) modified() bool { return c.before != nil || c.after != nil }
 
 // NewStore returns an empty store at revision 1 and index 0.
 func NewStore() *Store { return newStore(newHasher()) }
@@ -89,10 +89,10 @@ func (s *Store) Apply(index, term uint64, data []byte, results []Result) ([]Resu
 		return results, fmt.Errorf("entry %d: %w", index, err)
 	}
 	s.sessions.advance(s.decoder.elapsed)
-	var keys [ahead][]byte
+	var keys [prefetchWindow][]byte
 	for n := 0; ; n++ {
-		if n%ahead == 0 {
-			s.prefetched += s.index.prefetch(s.decoder.keysAhead(keys[:0]))
+		if n%prefetchWindow == 0 {
+			s.prefetched += s.index.prefetch(s.decoder.peekKeys(keys[:0]))
 		}
 		c, err := s.decoder.next()
 		if err != nil {
@@ -119,7 +119,7 @@ func (s *Store) applyCommand(c *Command, index uint64, r *Result) {
 		s.applyBatch(c, index, r)
 		return
 	}
-	if ch := s.applyStep(c, s.revision+1, r, false); ch.happened() {
+	if ch := s.applyStep(c, s.revision+1, r, false); ch.modified() {
 		s.revision++
 	}
 	r.Revision, r.Index = s.revision, index
@@ -133,7 +133,7 @@ func (s *Store) applyBatch(c *Command, index uint64, r *Result) {
 	for i := range c.Steps {
 		r.Steps = append(r.Steps, Result{})
 		step := &r.Steps[i]
-		if ch := s.applyStep(&c.Steps[i], s.revision+1, step, true); ch.happened() {
+		if ch := s.applyStep(&c.Steps[i], s.revision+1, step, true); ch.modified() {
 			s.undo = append(s.undo, ch)
 		}
 		if !step.Succeeded {
@@ -161,7 +161,7 @@ func (s *Store) rollback(c *Command, r *Result) {
 		if ch.before != nil {
 			s.set(ch.before)
 		} else {
-			s.remove(ch.after.head)
+			s.remove(ch.after.inline)
 		}
 	}
 	for i := range r.Steps[:len(r.Steps)-1] {
@@ -174,7 +174,7 @@ func (s *Store) rollback(c *Command, r *Result) {
 // find returns the record of a key, or nil.
 func (s *Store) find(key []byte) *record {
 	r := s.index.get(key)
-	if r == crowded {
+	if r == collisionMarker {
 		return s.tree.get(key)
 	}
 	return r
@@ -222,18 +222,18 @@ func (s *Store) applyStep(c *Command, revision uint64, r *Result, undoable bool)
 // put writes a key. The old record, before, may be nil.
 func (s *Store) put(c *Command, revision uint64, r *Result, before *record, undoable bool) change {
 	after := before
-	if before != nil && before.mod > s.shown && !undoable && before.overwrite(c.Value) {
-		after.number++
+	if before != nil && before.modRevision > s.shown && !undoable && before.overwrite(c.Value) {
+		after.version++
 	} else {
 		after = s.allocator.record(c.Key, c.Value, s.decoder.size)
-		after.create, after.number = revision, 1
+		after.createRevision, after.version = revision, 1
 		if before != nil {
-			after.create, after.number = before.create, before.number+1
+			after.createRevision, after.version = before.createRevision, before.version+1
 		}
 		s.set(after)
 	}
-	after.mod = revision
-	r.CreateRevision, r.ModRevision, r.Version = after.create, after.mod, after.number
+	after.modRevision = revision
+	r.CreateRevision, r.ModRevision, r.Version = after.createRevision, after.modRevision, after.version
 	r.Succeeded = true
 	return change{before: before, after: after}
 }
@@ -243,8 +243,8 @@ func (r *Result) show(rec *record) {
 	if rec == nil {
 		return
 	}
-	r.Found, r.Value = true, rec.kept()
-	r.Version, r.CreateRevision, r.ModRevision = rec.number, rec.create, rec.mod
+	r.Found, r.Value = true, rec.stableValue()
+	r.Version, r.CreateRevision, r.ModRevision = rec.version, rec.createRevision, rec.modRevision
 }
 
 // SetMembership applies the configuration change at index. The store keeps m, which must
@@ -283,7 +283,7 @@ func (s *Store) Get(key []byte) (Item, State, bool) {
 		return Item{}, s.state(), false
 	}
 	item := rec.item()
-	item.Value = rec.kept()
+	item.Value = rec.stableValue()
 	return item, s.state(), true
 }
 

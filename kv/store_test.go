@@ -130,11 +130,11 @@ func (m *model) equal(t interface{ Fatalf(string, ...any) }, v *View, what strin
 }
 
 // Few keys and values, so that commands interact. Their sizes lie on both sides of
-// overwriteTo.
+// maxOverwriteSize.
 var (
 	fewKeys   = rapid.Custom(func(t *rapid.T) []byte { return fmt.Appendf(nil, "k%d", rapid.IntRange(0, 30).Draw(t, "key")) })
 	fewValues = rapid.Custom(func(t *rapid.T) []byte {
-		size := rapid.SampledFrom([]int{0, 250, 250, overwriteTo, overwriteTo + 1}).Draw(t, "size")
+		size := rapid.SampledFrom([]int{0, 250, 250, maxOverwriteSize, maxOverwriteSize + 1}).Draw(t, "size")
 		return bytes.Repeat([]byte{byte(rapid.IntRange(0, 2).Draw(t, "value"))}, size)
 	})
 	fewSteps = rapid.Custom(func(t *rapid.T) Command {
@@ -249,7 +249,7 @@ func TestStoreIsModel(t *testing.T) {
 					m.equal(t, store.View(), "store")
 				}
 				for key, want := range m.items {
-					if got := store.find([]byte(key)); got == nil || got != store.tree.get([]byte(key)) || got.mod != want.ModRevision {
+					if got := store.find([]byte(key)); got == nil || got != store.tree.get([]byte(key)) || got.modRevision != want.ModRevision {
 						t.Fatalf("%s: index and tree have %+v and %+v, want %+v", key, got, store.tree.get([]byte(key)), want)
 					}
 				}
@@ -443,7 +443,7 @@ func TestHashTellsStatesApart(t *testing.T) {
 // A value that is most of its entry shares the memory of the entry. Other values are
 // copied, so that they don't pin the entry.
 func TestLargeValuesAreShared(t *testing.T) {
-	large := bytes.Repeat([]byte("x"), shareFrom)
+	large := bytes.Repeat([]byte("x"), minSharedValueSize)
 	for _, c := range []struct {
 		what     string
 		commands []Command

@@ -22,12 +22,12 @@ func newTree() tree {
 
 const slotPrefix = 16
 
-func slotOf(r *record) slot {
-	if len(r.head) >= slotPrefix {
-		return slot{binary.BigEndian.Uint64(r.head), binary.BigEndian.Uint64(r.head[8:]), r}
+func newSlot(r *record) slot {
+	if len(r.inline) >= slotPrefix {
+		return slot{binary.BigEndian.Uint64(r.inline), binary.BigEndian.Uint64(r.inline[8:]), r}
 	}
 	var prefix [slotPrefix]byte
-	copy(prefix[:], r.head)
+	copy(prefix[:], r.inline)
 	return slot{binary.BigEndian.Uint64(prefix[:]), binary.BigEndian.Uint64(prefix[8:]), r}
 }
 
@@ -38,33 +38,33 @@ func slotLess(a, b slot) bool {
 	case a.low != b.low:
 		return a.low < b.low
 	}
-	if x, y := len(a.record.head), len(b.record.head); x <= slotPrefix && y <= slotPrefix {
+	if x, y := len(a.record.inline), len(b.record.inline); x <= slotPrefix && y <= slotPrefix {
 		// The keys differ only in trailing zeros.
 		return x < y
 	}
-	return bytes.Compare(a.record.head, b.record.head) < 0
+	return bytes.Compare(a.record.inline, b.record.inline) < 0
 }
 
 // set stores a record and returns the one it replaces, or nil.
 func (t tree) set(r *record) *record {
-	before, _ := t.slots.Set(slotOf(r))
+	before, _ := t.slots.Set(newSlot(r))
 	return before.record
 }
 
 // get returns the record of a key, or nil.
 func (t tree) get(key []byte) *record {
-	s, _ := t.slots.Get(slotOf(&record{head: key}))
+	s, _ := t.slots.Get(newSlot(&record{inline: key}))
 	return s.record
 }
 
 // remove removes a key and returns its record, or nil.
 func (t tree) remove(key []byte) *record {
-	before, _ := t.slots.Delete(slotOf(&record{head: key}))
+	before, _ := t.slots.Delete(newSlot(&record{inline: key}))
 	return before.record
 }
 
 // load appends a record. Its key must be the greatest.
-func (t tree) load(r *record) { t.slots.Load(slotOf(r)) }
+func (t tree) load(r *record) { t.slots.Load(newSlot(r)) }
 
 func (t tree) size() int { return t.slots.Len() }
 
@@ -73,7 +73,7 @@ func (t tree) copy() tree { return tree{t.slots.Copy()} }
 
 // ascend visits the records from a key onwards, in order, until visit returns false.
 func (t tree) ascend(from []byte, visit func(*record) bool) {
-	t.slots.Ascend(slotOf(&record{head: from}), func(s slot) bool { return visit(s.record) })
+	t.slots.Ascend(newSlot(&record{inline: from}), func(s slot) bool { return visit(s.record) })
 }
 
 func (t tree) scan(visit func(*record) bool) {

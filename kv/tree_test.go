@@ -17,7 +17,7 @@ func TestSlotOrder(t *testing.T) {
 		if rapid.Bool().Draw(t, "related") {
 			b = append(bytes.Clone(a), b...)
 		}
-		got, want := slotLess(slotOf(&record{head: a}), slotOf(&record{head: b})), bytes.Compare(a, b) < 0
+		got, want := slotLess(newSlot(&record{inline: a}), newSlot(&record{inline: b})), bytes.Compare(a, b) < 0
 		require.Equal(t, want, got, "slotLess(%x, %x) is %v", a, b, got)
 	})
 }

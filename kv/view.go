@@ -15,12 +15,12 @@ import (
 type View struct {
 	copying    sync.Mutex // because copying a tree modifies it
 	tree       tree
-	sessions   sessions
+	sessions   sessionTable
 	state      State
 	membership *kvv1.Membership
 }
 
-func (v *View) copy() (tree, sessions) {
+func (v *View) copy() (tree, sessionTable) {
 	v.copying.Lock()
 	defer v.copying.Unlock()
 	return v.tree.copy(), v.sessions.copy()
@@ -36,7 +36,7 @@ func (v *View) Membership() *kvv1.Membership { return v.membership }
 // returns false. A nil end means no limit.
 func (v *View) Scan(start, end []byte, visit func(Item) bool) {
 	v.tree.ascend(start, func(r *record) bool {
-		if end != nil && bytes.Compare(r.head, end) >= 0 {
+		if end != nil && bytes.Compare(r.inline, end) >= 0 {
 			return false
 		}
 		return visit(r.item())

@@ -84,5 +84,5 @@ func (c *Config) validate() error {
 	case c.Topology == External && len(c.Endpoints) == 0:
 		return errors.New("topology=external requires endpoints")
 	}
-	return setting.Check(c)
+	return setting.Validate(c)
 }

@@ -69,7 +69,7 @@ func TestStoppedFollowerCostsNoMemory(t *testing.T) {
 	// above allow 48 MiB, the snapshot 64. The Go runtime needs some memory too.
 	const limit = 2*keys*value + 176<<20
 
-	cl, err := client.New(client.Config{Endpoints: c.Endpoints(), RetryTime: -1, Conns: 4})
+	cl, err := client.New(client.Config{Endpoints: c.Endpoints(), RetryTimeout: -1, Conns: 4})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = cl.Close() })
 	require.NoError(t, follower.Pause())

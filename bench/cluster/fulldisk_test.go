@@ -34,7 +34,7 @@ func TestJournalCannotGrow(t *testing.T) {
 	limited, err := cluster.StartProcess(ctx, sh, append([]string{"-c", `ulimit -f 6000 && exec "$0" "$@"`, serverBin}, serve...)...)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = limited.Kill() })
-	c, err := client.New(client.Config{Endpoints: []string{limited.Addr}, RetryTime: -1})
+	c, err := client.New(client.Config{Endpoints: []string{limited.Addr}, RetryTimeout: -1})
 	require.NoError(t, err)
 	defer c.Close() //nolint:errcheck // the test is over
 	_, err = c.Init(ctx, false)

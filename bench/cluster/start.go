@@ -149,12 +149,12 @@ func serveFlags(cfg node.Config, includeIdentity bool) []string {
 
 	defaultConfig := node.DefaultConfig()
 	defaults := map[string]string{}
-	for _, s := range setting.Of(&defaultConfig) {
+	for _, s := range setting.List(&defaultConfig) {
 		defaults[s.Name] = s.String()
 	}
 	var flags []string
-	for _, s := range setting.Of(&cfg) {
-		if (includeIdentity || !s.Identity) && s.String() != defaults[s.Name] {
+	for _, s := range setting.List(&cfg) {
+		if (includeIdentity || !s.IsIdentity) && s.String() != defaults[s.Name] {
 			flags = append(flags, "--"+s.Name+"="+s.String())
 		}
 	}

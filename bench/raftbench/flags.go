@@ -107,7 +107,7 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 			return cli.Usagef("--profile-duration %v has no effect on a run without profiles", f.profileDuration)
 		}
 	}
-	if err := setting.Check(&e.Measure); err != nil {
+	if err := setting.Validate(&e.Measure); err != nil {
 		return err
 	}
 	var err error

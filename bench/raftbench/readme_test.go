@@ -253,7 +253,7 @@ func (r *reader) serve(line string) {
 func TestDocumentsNameWhatExists(t *testing.T) {
 	known := make(map[string]bool)
 	settings := experiment.Settings{}
-	for _, k := range slices.Concat(settings.All(), setting.Of(&settings.Node)) {
+	for _, k := range slices.Concat(settings.All(), setting.List(&settings.Node)) {
 		known[k.Name] = true
 	}
 	metrics := make(map[string]bool)
@@ -283,7 +283,7 @@ func TestDocumentsNameWhatExists(t *testing.T) {
 			t.Errorf("there is no metric %s", m[1])
 		}
 	}
-	for _, k := range setting.Of(&settings.Node) {
+	for _, k := range setting.List(&settings.Node) {
 		if !regexp.MustCompile("(`|--)"+k.Name+"[`= ]").MatchString(text) && k.Name != "id" {
 			t.Errorf("no document explains the setting %s", k.Name)
 		}

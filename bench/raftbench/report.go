@@ -73,7 +73,7 @@ func viewCommand() *cobra.Command {
 		Use: "view", Short: "Browse runs", Args: cobra.NoArgs,
 		Long: "Serve the runs in " + runsRoot + " on a loopback address until Ctrl-C.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := setting.CheckLoopback("addr", addr); err != nil {
+			if err := setting.ValidateLoopback("addr", addr); err != nil {
 				return err
 			}
 			cli.IgnoreSIGPIPE()

@@ -139,8 +139,8 @@ func echoCommand() *cobra.Command {
 			return builtin.ServeEcho(ctx, lis, cfg, valueSize)
 		})
 	cmd.Flags().IntVar(&valueSize, "value-size", 0, "bytes of the value that gets find")
-	for _, k := range setting.Of(&cfg) {
-		if !k.Identity {
+	for _, k := range setting.List(&cfg) {
+		if !k.IsIdentity {
 			cmd.Flags().Var(k, k.Name, k.Usage)
 		}
 	}

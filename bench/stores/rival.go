@@ -53,7 +53,7 @@ type nodes struct {
 
 // find returns the server: the one that a setting such as etcd-bin names, one on PATH, or the one beside this program.
 func (n *nodes) find(name string) (string, error) {
-	if bin, ok := setting.Named(n.settings, strings.TrimSuffix(name, "-server")+"-bin"); ok && bin.String() != "" {
+	if bin, ok := setting.Lookup(n.settings, strings.TrimSuffix(name, "-server")+"-bin"); ok && bin.String() != "" {
 		return subprocess.CopyProgram(bin.String(), n.dir)
 	}
 	if found, err := exec.LookPath(name); err == nil {

@@ -47,7 +47,7 @@ func settingsOf[T any](t *testing.T, changes ...string) *T {
 	settings := options.Default[T]()
 	for _, change := range changes {
 		name, value, _ := strings.Cut(change, "=")
-		k, ok := setting.Named(settings, name)
+		k, ok := setting.Lookup(settings, name)
 		require.True(t, ok, name)
 		require.NoError(t, k.Set(value))
 	}

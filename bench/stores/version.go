@@ -26,7 +26,7 @@ type option struct {
 
 // settingOptions returns an option for each setting that has a source, except for those of the Go runtime.
 func (n *nodes) settingOptions(name func(setting.Setting) string) (options []option) {
-	for _, k := range setting.Of(n.settings) {
+	for _, k := range setting.List(n.settings) {
 		if k.Source == "" || isRuntimeVariable(k) {
 			continue
 		}
@@ -47,7 +47,7 @@ func (n *nodes) settingOptions(name func(setting.Setting) string) (options []opt
 
 // environment returns the changed settings of the Go runtime as NAME=VALUE.
 func (n *nodes) environment() (variables []string) {
-	for _, k := range setting.Of(n.settings) {
+	for _, k := range setting.List(n.settings) {
 		if isRuntimeVariable(k) && n.changed(k) {
 			variables = append(variables, k.Source+"="+k.String())
 		}
@@ -56,7 +56,7 @@ func (n *nodes) environment() (variables []string) {
 }
 
 func (n *nodes) changed(k setting.Setting) bool {
-	unchanged, _ := setting.Named(n.defaults, k.Name)
+	unchanged, _ := setting.Lookup(n.defaults, k.Name)
 	return k.String() != unchanged.String()
 }
 

@@ -23,7 +23,7 @@ func (f *CredentialFile) UnmarshalText(path []byte) error {
 	if len(path) > 0 {
 		info, err := os.Stat(string(path)) //nolint:gosec // the user chose this file
 		if err != nil {
-			return setting.HideValue(fmt.Errorf("must be the path of a file: %w", errors.Unwrap(err)))
+			return setting.RedactValue(fmt.Errorf("must be the path of a file: %w", errors.Unwrap(err)))
 		}
 		if !info.Mode().IsRegular() {
 			return errors.New("must be a regular file, because it is read again for each connection")
@@ -71,7 +71,7 @@ type UserName string
 // error does not quote the value.
 func (u *UserName) UnmarshalText(name []byte) error {
 	if strings.Contains(string(name), ":") {
-		return setting.HideValue(errors.New(
+		return setting.RedactValue(errors.New(
 			"must not contain a password, since runs record their settings: use a file or an environment variable"))
 	}
 	*u = UserName(name)

@@ -44,7 +44,7 @@ func TestSecretInASettingIsNotRepeated(t *testing.T) {
 		Password CredentialFile `setting:"password-file"`
 	}
 	for name, value := range map[string]string{"user": "root:" + secret, "password-file": secret} {
-		k, _ := setting.Named(&settings, name)
+		k, _ := setting.Lookup(&settings, name)
 		err := k.Set(value)
 		require.ErrorContains(t, err, name+" must")
 		assert.NotContains(t, err.Error(), secret)

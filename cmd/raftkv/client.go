@@ -71,7 +71,7 @@ func withClient(
 			DialOptions: []grpc.DialOption{certificate.DialOption(0)},
 		}
 		if !opts.exactlyOnce {
-			cfg.UnreachableTime = unreachableTimeout
+			cfg.UnreachableTimeout = unreachableTimeout
 		}
 		c, err := client.New(cfg)
 		if err != nil {
@@ -102,7 +102,7 @@ func parseEndpoints(list []string) ([]string, error) {
 	endpoints := make([]string, 0, len(list))
 	for _, e := range list {
 		e = strings.TrimSpace(e)
-		if err := setting.CheckAddress("endpoint", e, 1); err != nil {
+		if err := setting.ValidateAddress("endpoint", e, 1); err != nil {
 			return nil, err
 		}
 		endpoints = append(endpoints, e)
@@ -124,7 +124,7 @@ func (o *globalOptions) annotateError(err error) error {
 		return &cli.ExitError{Code: exitUnknown, Err: err}
 	case e.Code == codes.InvalidArgument:
 		return &cli.ExitError{Code: exitUsage, Err: err}
-	case e.Unconnected:
+	case e.Unreachable:
 		return fmt.Errorf("%w (raftkv serve starts a node; one with TLS needs --tls-cert, --tls-key and --tls-ca)", err)
 	case e.Code == codes.DeadlineExceeded, errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("%w (--timeout is %s)", err, o.timeout)

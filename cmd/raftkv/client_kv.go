@@ -37,11 +37,11 @@ func putCommand(opts *globalOptions) *cobra.Command {
 	}
 }
 
-func addReadFlag(cmd *cobra.Command, mode *client.Read) *cobra.Command {
-	usage := "`HOW` to read: " + strings.Join(client.ReadNames(), ", ") +
+func addReadFlag(cmd *cobra.Command, mode *client.ReadMode) *cobra.Command {
+	usage := "`HOW` to read: " + strings.Join(client.ReadModeNames(), ", ") +
 		"; all except stale see every acknowledged write, follower and stale use any node, lease relies on the leader's clock"
 	cmd.Flags().Func("read", usage+` (default "linearizable")`, func(name string) (err error) {
-		*mode, err = client.ParseRead(name)
+		*mode, err = client.ParseReadMode(name)
 		return err
 	})
 	return cmd

@@ -142,7 +142,7 @@ func TestClientUsage(t *testing.T) {
 func TestClientExitCodes(t *testing.T) {
 	testutil.SkipIfShort(t)
 	refuse := func(code codes.Code, message string) clienttest.Step {
-		return clienttest.Step{Err: clienttest.Refusal(code, message)}
+		return clienttest.Step{Err: clienttest.Rejection(code, message)}
 	}
 	hang := clienttest.Step{Delay: time.Minute}
 	for name, tc := range map[string]struct {
@@ -157,7 +157,7 @@ func TestClientExitCodes(t *testing.T) {
 		"write timed out":      {clienttest.Put, hang, []string{"put", "k", "v", "--timeout", "3s"}, exitUnknown, "outcome unknown"},
 		"delete timed out":     {clienttest.Delete, hang, []string{"del", "k", "--timeout", "3s"}, exitUnknown, "outcome unknown"},
 		"cas timed out":        {clienttest.CompareAndSwap, hang, []string{"cas", "k", "--expect", "a", "b", "--timeout", "3s"}, exitUnknown, "outcome unknown"},
-		"leadership lost":      {clienttest.Put, clienttest.Step{Err: clienttest.Unknown(codes.Unavailable, "leadership lost")}, []string{"put", "k", "v"}, exitUnknown, "leadership lost"},
+		"leadership lost":      {clienttest.Put, clienttest.Step{Err: clienttest.UnknownOutcome(codes.Unavailable, "leadership lost")}, []string{"put", "k", "v"}, exitUnknown, "leadership lost"},
 		"read timed out":       {clienttest.Get, hang, []string{"get", "k", "--timeout", "100ms"}, exitFailure, "DeadlineExceeded"},
 		"scan timed out":       {clienttest.Scan, hang, []string{"scan", "", "--timeout", "100ms"}, exitFailure, "(--timeout is 100ms)"},
 		"status timed out":     {clienttest.Status, hang, []string{"cluster", "status", "--timeout", "100ms"}, exitFailure, "DeadlineExceeded"},
@@ -204,12 +204,12 @@ func TestExactlyOnce(t *testing.T) {
 	} {
 		cluster := clienttest.Start(t, 1)
 		raftkv(t.Context(), "", "put", "k", "before", "--endpoints", cluster.Node(1).Address)
-		lost := clienttest.Step{Err: clienttest.Unknown(codes.Unavailable, "leadership lost"), Apply: true}
+		lost := clienttest.Step{Err: clienttest.UnknownOutcome(codes.Unavailable, "leadership lost"), Apply: true}
 		cluster.Node(1).Script(c.method, lost, lost)
 		got := raftkv(t.Context(), "", append(c.args, "--exactly-once", "--endpoints", cluster.Node(1).Address)...)
 		assert.Equal(t, exitOK, got.code, "%q: %+v", c.args, got)
 		assert.Contains(t, got.stdout, c.want, "%q", c.args)
-		assert.Equal(t, 1, cluster.Node(1).Calls("CloseSession"), c.args)
+		assert.Equal(t, 1, cluster.Node(1).CallCount("CloseSession"), c.args)
 	}
 }
 
@@ -218,7 +218,7 @@ func TestExactlyOnceOutlastsARestart(t *testing.T) {
 	testutil.SkipIfShort(t)
 	cluster := clienttest.Start(t, 1)
 	node, restarted := cluster.Node(1), make(chan struct{})
-	node.Script(clienttest.Put, clienttest.Step{Apply: true, Err: clienttest.Unknown(codes.Unavailable, "stopping"), Before: func() {
+	node.Script(clienttest.Put, clienttest.Step{Apply: true, Err: clienttest.UnknownOutcome(codes.Unavailable, "stopping"), Before: func() {
 		go func() {
 			node.Stop()
 			time.Sleep(unreachableTimeout + 500*time.Millisecond)
@@ -229,7 +229,7 @@ func TestExactlyOnceOutlastsARestart(t *testing.T) {
 	got := raftkv(t.Context(), "", "put", "k", "v", "--exactly-once", "--timeout", "30s", "--endpoints", node.Address)
 	<-restarted
 	assert.Equal(t, exitOK, got.code)
-	assert.EqualValues(t, 1, cluster.Applied("k"))
+	assert.EqualValues(t, 1, cluster.WriteCount("k"))
 }
 
 // The first node is silent. With --attempt-timeout, another node answers.
@@ -459,7 +459,7 @@ func TestStatusOfTheFirstThatAnswers(t *testing.T) {
 	got := raftkv(t.Context(), "", "cluster", "status", "--endpoints", strings.Join(cluster.Addresses(), ","))
 	require.EqualValues(t, exitOK, got.code, "%+v", got)
 	require.Contains(t, got.stdout, "node 1 leads", "%+v", got)
-	require.Equal(t, 1, cluster.Node(2).Calls(clienttest.Status), "%+v", got)
+	require.Equal(t, 1, cluster.Node(2).CallCount(clienttest.Status), "%+v", got)
 }
 
 // status names the problems of all members, whichever it asks first.

@@ -19,7 +19,7 @@ func TestServeHelp(t *testing.T) {
 	code := run(t.Context(), []string{"serve", "--help"}, os.Stdin, &out, io.Discard)
 	require.EqualValues(t, exitOK, code, "exit %d", code)
 	c := node.DefaultConfig()
-	for _, k := range setting.Of(&c) {
+	for _, k := range setting.List(&c) {
 		n := strings.Count(out.String(), "      --"+k.Name+" ")
 		assert.Equal(t, 1, n, "--%s stands there %d times", k.Name, n)
 	}

@@ -41,7 +41,7 @@ Exit codes: 0 stopped, 1 failed, 2 invalid setting, 6 removed from the cluster.`
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false // keep the order of Config
-	for _, k := range setting.Of(&config) {
+	for _, k := range setting.List(&config) {
 		usage := k.Usage
 		if k.Source != "" {
 			usage += " [" + k.Source + "]"

@@ -2,7 +2,7 @@
 // scripted faults. One node of package node does the work for all of them.
 //
 //	cluster := clienttest.Start(t, 3)
-//	cluster.Node(1).Script(clienttest.Put, clienttest.Step{Err: clienttest.Refusal(codes.Unavailable, "stopping")})
+//	cluster.Node(1).Script(clienttest.Put, clienttest.Step{Err: clienttest.Rejection(codes.Unavailable, "stopping")})
 //	c, err := client.New(client.Config{Endpoints: cluster.Addresses()})
 //
 // The first node is the leader. Applied counts the writes of a key, which shows whether one
@@ -105,8 +105,8 @@ func (c *Cluster) Addresses() []string {
 // SetLeader moves leadership; 0 leaves the cluster without a leader.
 func (c *Cluster) SetLeader(id uint64) { c.leader.Store(id) }
 
-// Applied returns the number of applied writes of a key since it was created.
-func (c *Cluster) Applied(key string) int {
+// WriteCount returns the number of applied writes of a key since it was created.
+func (c *Cluster) WriteCount(key string) int {
 	item, _, _ := c.worker.Store().Get([]byte(key))
 	return int(item.Version)
 }
@@ -128,7 +128,7 @@ type Node struct {
 	// computes the results, send sends some of them. An error ends the stream.
 	OnMessage func(req *kvv1.StreamRequest, answer func(*kvv1.StreamRequest) *kvv1.StreamResponse,
 		send func(*kvv1.StreamResponse) error) error
-	MaxRequest uint64 // told to clients, not enforced; 0: no limit
+	MaxRequestSize uint64 // told to clients, not enforced; 0: no limit
 	// Options for the server, effective from the next Restart.
 	Options  []grpc.ServerOption
 	Problem  string // in the answer to Status, like Counters
@@ -178,13 +178,13 @@ func (n *Node) Restart() {
 	}()
 }
 
-// Refusal returns the error of a request that was not applied.
-func Refusal(code codes.Code, message string) error {
+// Rejection returns the error of a request that was not applied.
+func Rejection(code codes.Code, message string) error {
 	return refuse(code, message, &kvv1.Outcome{Applied: kvv1.Applied_APPLIED_NO})
 }
 
-// Unknown returns the error of a request that may have been applied.
-func Unknown(code codes.Code, message string) error {
+// UnknownOutcome returns the error of a request that may have been applied.
+func UnknownOutcome(code codes.Code, message string) error {
 	return refuse(code, message, &kvv1.Outcome{Applied: kvv1.Applied_APPLIED_UNKNOWN})
 }
 
@@ -213,7 +213,7 @@ func (n *Node) administer(req any) any {
 		return &clusterv1.InitResponse{ClusterId: m.GetClusterId(), NodeId: n.ID, Created: true}
 	case *clusterv1.DescribeRequest:
 		self := &kvv1.Member{Id: n.ID, Address: n.Address}
-		return &clusterv1.DescribeResponse{Node: self, ClusterId: m.GetClusterId(), MaxRequestSize: n.MaxRequest}
+		return &clusterv1.DescribeResponse{Node: self, ClusterId: m.GetClusterId(), MaxRequestSize: n.MaxRequestSize}
 	case *clusterv1.AddLearnerRequest:
 		return &clusterv1.AddLearnerResponse{Membership: m}
 	case *clusterv1.ChangeMembershipRequest:

@@ -59,9 +59,9 @@ func (n *Node) next(method string) Step {
 	return steps[0]
 }
 
-// Calls returns the number of requests of a method, including refused ones and operations
+// CallCount returns the number of requests of a method, including refused ones and operations
 // of streams. For Stream it returns the number of streams.
-func (n *Node) Calls(method string) int {
+func (n *Node) CallCount(method string) int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.calls[method]

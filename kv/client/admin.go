@@ -45,7 +45,7 @@ func (c *Client) Init(ctx context.Context, force bool) (*clusterv1.InitResponse,
 
 // chooseFirst returns the address for Init, or an error if that could make a second cluster.
 func (c *Client) chooseFirst(ctx context.Context) (address string, e *Error) {
-	p := patience{reached: true} // UnreachableTime does not apply
+	p := patience{reached: true} // UnreachableTimeout does not apply
 	var why string
 	for {
 		lowest, alone, silent := uint64(math.MaxUint64), false, ""
@@ -129,7 +129,7 @@ func change[R any, P interface {
 	if err != nil {
 		return nil, err
 	}
-	c.router.learn(resp.GetMembership())
+	c.router.updateMembers(resp.GetMembership())
 	return resp.GetMembership(), nil
 }
 

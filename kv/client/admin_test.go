@@ -38,7 +38,7 @@ func TestAdministration(t *testing.T) {
 func TestAdministrationRetries(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	c, node := open(t, cluster), cluster.Node(1)
-	node.Script(clienttest.RemoveNode, clienttest.Step{Err: clienttest.Refusal(codes.FailedPrecondition, "another change is under way")})
+	node.Script(clienttest.RemoveNode, clienttest.Step{Err: clienttest.Rejection(codes.FailedPrecondition, "another change is under way")})
 	_, err := c.RemoveNode(testutil.Context(t), 2)
 	failed(t, err, codes.FailedPrecondition, no)
 	node.Script(clienttest.Init, clienttest.Step{Delay: time.Minute})
@@ -72,12 +72,12 @@ func TestMembershipChangesAreRepeated(t *testing.T) {
 		t.Run(test.rpc, func(t *testing.T) {
 			cluster := clienttest.Start(t, 2)
 			c, node := open(t, cluster), cluster.Node(1)
-			lost := clienttest.Step{Err: clienttest.Unknown(codes.Unavailable, "leadership was lost")}
-			busy := clienttest.Step{Err: clienttest.Refusal(codes.FailedPrecondition, "another change is under way")}
+			lost := clienttest.Step{Err: clienttest.UnknownOutcome(codes.Unavailable, "leadership was lost")}
+			busy := clienttest.Step{Err: clienttest.Rejection(codes.FailedPrecondition, "another change is under way")}
 			cluster.Node(2).Script(test.rpc, busy)
 			node.Script(test.rpc, lost, busy, busy)
 			assert.NoError(t, test.call(testutil.Context(t), c), "not asked again")
-			node.Script(test.rpc, clienttest.Step{Err: clienttest.Unknown(codes.DeadlineExceeded, "time is up")})
+			node.Script(test.rpc, clienttest.Step{Err: clienttest.UnknownOutcome(codes.DeadlineExceeded, "time is up")})
 			err := test.call(testutil.Context(t), c)
 			failed(t, err, codes.DeadlineExceeded, unknown)
 		})
@@ -87,7 +87,7 @@ func TestMembershipChangesAreRepeated(t *testing.T) {
 func TestErrorText(t *testing.T) {
 	cluster := clienttest.Start(t, 2)
 	cluster.SetLeader(2)
-	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RetryTime: -1, RefreshInterval: -1})
+	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RetryTimeout: -1, RefreshInterval: -1})
 	_, err := c.Put(t.Context(), []byte("k"), nil)
 	require.EqualError(t, err, "Put: FailedPrecondition: not the leader (leader is node 2 at "+cluster.Node(2).Address+")")
 	inner := errors.Unwrap(err)
@@ -107,10 +107,10 @@ func TestNoNodeAnswers(t *testing.T) {
 // A client goes on to learn the members after a node has not answered.
 func TestRefreshGoesOnAfterAFailure(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
-	failing := clienttest.Step{Err: clienttest.Refusal(codes.Unavailable, "stopping")}
+	failing := clienttest.Step{Err: clienttest.Rejection(codes.Unavailable, "stopping")}
 	cluster.Node(1).Script(clienttest.Status, failing, failing, failing)
-	openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: time.Millisecond, RetryTime: -1})
-	assert.Eventually(t, func() bool { return cluster.Node(1).Calls(clienttest.Status) > 5 }, time.Minute, time.Millisecond)
+	openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: time.Millisecond, RetryTimeout: -1})
+	assert.Eventually(t, func() bool { return cluster.Node(1).CallCount(clienttest.Status) > 5 }, time.Minute, time.Millisecond)
 }
 
 // A node that is cut off from the others doesn't hide that they have a leader.
@@ -130,7 +130,7 @@ func TestStatusPrefersANodeWithALeader(t *testing.T) {
 // A leader that answers at an endpoint is used there: its own address may not be reached from here.
 func TestRefreshKeepsTheLeadersEndpoint(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
-	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RetryTime: -1, RefreshInterval: -1})
+	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RetryTimeout: -1, RefreshInterval: -1})
 	cluster.Node(1).Address = "127.0.0.1:1"
 	require.NoError(t, c.Refresh(t.Context()))
 	_, err := c.Put(t.Context(), []byte("k"), nil)

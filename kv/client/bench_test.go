@@ -12,10 +12,10 @@ import (
 // loopback. A pipeline has 64 operations in a call.
 func BenchmarkClient(b *testing.B) {
 	value := make([]byte, 256)
-	for _, how := range []string{"unary", "batched"} {
+	for _, mode := range []string{"unary", "batched"} {
 		for _, clients := range []int{1, 16, 128} {
-			b.Run(fmt.Sprintf("%s/clients-per-core=%d", how, clients), func(b *testing.B) {
-				c := openConfig(b, client.Config{Endpoints: clienttest.Start(b, 1).Addresses(), RefreshInterval: -1, Unary: how == "unary"})
+			b.Run(fmt.Sprintf("%s/clients-per-core=%d", mode, clients), func(b *testing.B) {
+				c := openConfig(b, client.Config{Endpoints: clienttest.Start(b, 1).Addresses(), RefreshInterval: -1, Unary: mode == "unary"})
 				b.ReportAllocs()
 				b.SetParallelism(clients)
 				b.RunParallel(func(pb *testing.PB) {

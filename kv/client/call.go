@@ -113,18 +113,18 @@ func (c *Client) callWithRetries(
 			followed = detour != nil
 		}
 		maybe = maybe || e.Applied == unknown
-		p.reached = p.reached || !e.Unconnected
+		p.reached = p.reached || !e.Unreachable
 		if !again || !p.wait(ctx, c, followed) {
 			if maybe {
 				e.Applied = unknown
 			}
-			if e.Code == codes.DeadlineExceeded || e.Unconnected && p.reached {
+			if e.Code == codes.DeadlineExceeded || e.Unreachable && p.reached {
 				e.before = before
 			}
-			e.Unconnected = !p.reached
+			e.Unreachable = !p.reached
 			return nil, e
 		}
-		if before == nil || !e.Unconnected {
+		if before == nil || !e.Unreachable {
 			before = e
 		}
 		// The answer to several calls may have been too large for this value.
@@ -169,7 +169,7 @@ func (c *Client) try(ctx context.Context, m method, n *node, limit time.Duration
 		return nil
 	}
 	e := newError(m, err, reached == sent && status.Code(err) != codes.Unimplemented)
-	e.Unconnected = reached == nowhere && e.Code == codes.Unavailable || e.Code == codes.Unimplemented
+	e.Unreachable = reached == nowhere && e.Code == codes.Unavailable || e.Code == codes.Unimplemented
 	// Client or server may have noticed the timeout, because gRPC sends the deadline to the server.
 	if limit > 0 && e.Code == codes.DeadlineExceeded && ctx.Err() == nil {
 		e.overdue = true
@@ -211,7 +211,7 @@ func (c *Client) learnCluster(ctx context.Context, n *node) (reach, error) {
 		return min(reached, queued), err
 	}
 	c.identify(ctx, n, there)
-	defer time.AfterFunc(c.grace, enough).Stop() // a silent endpoint must not delay the call
+	defer time.AfterFunc(c.discoveryGrace, enough).Stop() // a silent endpoint must not delay the call
 	asked.Wait()
 	for i, other := range ids {
 		if other != 0 && other != id {
@@ -274,14 +274,14 @@ func within(ctx context.Context, limit time.Duration) (context.Context, context.
 // a leader.
 func (c *Client) redirect(n *node, to destination, e *Error) (followed bool) {
 	if e.silent() {
-		n.failure.Store(new(time.Now()))
+		n.lastFailure.Store(new(time.Now()))
 	}
 	switch {
 	case to.pinned != nil, to.spread:
-	case e.NotLeader != nil && c.router.follow(n, e.NotLeader):
+	case e.NotLeader != nil && c.router.followHint(n, e.NotLeader):
 		return true
 	case e.NotLeader != nil, e.silent():
-		c.router.leave(n)
+		c.router.failOver(n)
 	}
 	return false
 }
@@ -307,7 +307,7 @@ const (
 // wait pauses before the next attempt, unless a node named the leader. It returns false if
 // there is no time for another attempt.
 func (p *patience) wait(ctx context.Context, c *Client, followed bool) bool {
-	if c.cfg.RetryTime < 0 || ctx.Err() != nil || c.ctx.Err() != nil {
+	if c.cfg.RetryTimeout < 0 || ctx.Err() != nil || c.ctx.Err() != nil {
 		return false
 	}
 	now := time.Now()
@@ -327,11 +327,11 @@ func (p *patience) wait(ctx context.Context, c *Client, followed bool) bool {
 	pause := p.delay/2 + rand.N(p.delay/2) //nolint:gosec // jitter
 	until, ok := ctx.Deadline()
 	if !ok {
-		until = p.start.Add(c.cfg.RetryTime)
+		until = p.start.Add(c.cfg.RetryTimeout)
 	}
 	// It takes seconds to find out that a stopped node is one, so each node gets its turn.
 	unreachable := !p.reached && p.attempts >= len(*c.router.ring.Load()) &&
-		c.cfg.UnreachableTime > 0 && now.Sub(p.start) > c.cfg.UnreachableTime
+		c.cfg.UnreachableTimeout > 0 && now.Sub(p.start) > c.cfg.UnreachableTimeout
 	if unreachable || now.Add(pause).After(until) {
 		return false
 	}

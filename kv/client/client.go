@@ -12,11 +12,11 @@ import (
 type Client struct {
 	writer
 
-	cfg     Config
-	router  *router
-	cluster atomic.Pointer[cluster] // the first one met, which all later calls name
-	idle    time.Duration           // an unused stream ends after one to two times this duration
-	grace   time.Duration           // for endpoints that answer the first question later than a node
+	cfg               Config
+	router            *router
+	cluster           atomic.Pointer[cluster] // the first one met, which all later calls name
+	streamIdleTimeout time.Duration           // an unused stream ends after one to two times this duration
+	discoveryGrace    time.Duration           // for endpoints that answer the first question later than a node
 
 	ctx    context.Context // ends on Close
 	cancel context.CancelFunc
@@ -30,7 +30,7 @@ func New(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{cfg: cfg, idle: 30 * time.Second, grace: 100 * time.Millisecond}
+	c := &Client{cfg: cfg, streamIdleTimeout: 30 * time.Second, discoveryGrace: 100 * time.Millisecond}
 	c.client = c
 	if c.router, err = newRouter(cfg); err != nil {
 		return nil, err

@@ -71,18 +71,18 @@ func TestRetryRules(t *testing.T) {
 		code  codes.Code
 		want  kvv1.Applied
 	}{
-		{"refused while stopping", step(clienttest.Refusal(codes.Unavailable, "stopping")), true, 2, codes.OK, 0},
-		{"refused by admission", step(clienttest.Refusal(codes.ResourceExhausted, "overloaded")), true, 2, codes.OK, 0},
-		{"invalid", step(clienttest.Refusal(codes.InvalidArgument, "empty key")), true, 1, codes.InvalidArgument, no},
-		{"deadline on arrival", step(clienttest.Refusal(codes.DeadlineExceeded, "late")), true, 1, codes.DeadlineExceeded, no},
-		{"unknown after a lost leadership", applied(clienttest.Unknown(codes.Unavailable, "leadership lost")), true, 1, codes.Unavailable, unknown},
+		{"refused while stopping", step(clienttest.Rejection(codes.Unavailable, "stopping")), true, 2, codes.OK, 0},
+		{"refused by admission", step(clienttest.Rejection(codes.ResourceExhausted, "overloaded")), true, 2, codes.OK, 0},
+		{"invalid", step(clienttest.Rejection(codes.InvalidArgument, "empty key")), true, 1, codes.InvalidArgument, no},
+		{"deadline on arrival", step(clienttest.Rejection(codes.DeadlineExceeded, "late")), true, 1, codes.DeadlineExceeded, no},
+		{"unknown after a lost leadership", applied(clienttest.UnknownOutcome(codes.Unavailable, "leadership lost")), true, 1, codes.Unavailable, unknown},
 		{"no details, applied", applied(plain(codes.Unavailable, "gone")), true, 1, codes.Unavailable, unknown},
 		{"no details, not applied", step(plain(codes.Unavailable, "gone")), true, 1, codes.Unavailable, unknown},
 		{"no details, precondition", step(plain(codes.FailedPrecondition, "no")), true, 1, codes.FailedPrecondition, unknown},
 		{"not implemented by gRPC", step(plain(codes.Unimplemented, "unknown service")), true, 2, codes.OK, 0},
 		{"read, unavailable", step(plain(codes.Unavailable, "gone")), false, 2, codes.OK, 0},
-		{"read, unknown makes no sense but is harmless", step(clienttest.Unknown(codes.Unavailable, "x")), false, 2, codes.OK, 0},
-		{"read, invalid", step(clienttest.Refusal(codes.InvalidArgument, "empty key")), false, 1, codes.InvalidArgument, no},
+		{"read, unknown makes no sense but is harmless", step(clienttest.UnknownOutcome(codes.Unavailable, "x")), false, 2, codes.OK, 0},
+		{"read, invalid", step(clienttest.Rejection(codes.InvalidArgument, "empty key")), false, 1, codes.InvalidArgument, no},
 		{"read, internal", step(plain(codes.Internal, "broken")), false, 1, codes.Internal, no},
 	}
 	for i := range 2 * len(cases) {
@@ -102,9 +102,9 @@ func TestRetryRules(t *testing.T) {
 			}
 			assert.Equal(t, tc.code, status.Code(err))
 			assert.Equal(t, tc.want, client.Applied(err))
-			n := cluster.Node(1).Calls(method)
+			n := cluster.Node(1).CallCount(method)
 			assert.Equal(t, tc.calls, n, "%d calls arrived", n)
-			if n := cluster.Applied("k"); n > 1 {
+			if n := cluster.WriteCount("k"); n > 1 {
 				t.Errorf("the write was applied %d times", n)
 			}
 			var e *client.Error
@@ -129,14 +129,14 @@ func TestFollowsTheLeader(t *testing.T) {
 	}
 	// Each change of leadership causes one refusal.
 	for id, want := range map[uint64]int{1: 1, 2: 5, 3: 6} {
-		n := cluster.Node(id).Calls(clienttest.Put)
+		n := cluster.Node(id).CallCount(clienttest.Put)
 		assert.Equal(t, want, n, "node %d got %d puts", id, n)
 	}
-	n := cluster.Applied("k")
+	n := cluster.WriteCount("k")
 	assert.Equal(t, 10, n, "%d writes applied, want 10", n)
 }
 
-// Calls wait for an election, even if some nodes are down and UnreachableTime is short.
+// Calls wait for an election, even if some nodes are down and UnreachableTimeout is short.
 func TestWaitsForALeader(t *testing.T) {
 	cluster := clienttest.Start(t, 3)
 	cluster.SetLeader(0)
@@ -145,11 +145,11 @@ func TestWaitsForALeader(t *testing.T) {
 	cluster.Node(3).Script(clienttest.Put, clienttest.Step{}, elect)
 	c := openConfig(t, client.Config{
 		Endpoints:       append([]string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}, cluster.Addresses()...),
-		RefreshInterval: -1, UnreachableTime: time.Nanosecond,
+		RefreshInterval: -1, UnreachableTimeout: time.Nanosecond,
 	})
 	_, err := c.Put(testutil.Context(t), []byte("k"), nil)
 	require.NoError(t, err)
-	assert.GreaterOrEqual(t, cluster.Node(2).Calls(clienttest.Put), 2, "node 2 was not asked before the election")
+	assert.GreaterOrEqual(t, cluster.Node(2).CallCount(clienttest.Put), 2, "node 2 was not asked before the election")
 }
 
 // If another server listens at a node's old address, the client tries the next node.
@@ -194,7 +194,7 @@ func TestNodesThatNameEachOther(t *testing.T) {
 		}
 	}
 	_, err := open(t, cluster).Put(testutil.ContextWithTimeout(t, 300*time.Millisecond), []byte("k"), nil)
-	n := cluster.Node(1).Calls(clienttest.Put) + cluster.Node(2).Calls(clienttest.Put)
+	n := cluster.Node(1).CallCount(clienttest.Put) + cluster.Node(2).CallCount(clienttest.Put)
 	require.Error(t, err, "%d puts", n)
 	require.LessOrEqual(t, n, 100, "%d puts", n)
 }
@@ -203,7 +203,7 @@ func TestUnreachable(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	cluster.Node(1).Stop()
 	// A deadline could end an attempt, and would then be the error.
-	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1, RetryTime: 100 * time.Millisecond})
+	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1, RetryTimeout: 100 * time.Millisecond})
 	_, err := c.Put(t.Context(), []byte("k"), nil)
 	failed(t, err, codes.Unavailable, no)
 	require.EqualError(t, err, "Put: Unavailable: dial tcp "+cluster.Node(1).Address+": connect: connection refused")
@@ -214,7 +214,7 @@ func TestUnreachable(t *testing.T) {
 	survivor := clienttest.Start(t, 1)
 	survivor.SetLeader(0)
 	c = openConfig(t, client.Config{
-		Endpoints: append(survivor.Addresses(), cluster.Addresses()...), RefreshInterval: -1, RetryTime: 4 * time.Millisecond,
+		Endpoints: append(survivor.Addresses(), cluster.Addresses()...), RefreshInterval: -1, RetryTimeout: 4 * time.Millisecond,
 	})
 	_, err = c.Put(t.Context(), []byte("k"), nil)
 	failed(t, err, codes.Unavailable, no)
@@ -235,16 +235,16 @@ func TestDeadline(t *testing.T) {
 	cluster.Node(1).Script(clienttest.Get, clienttest.Step{Delay: time.Minute})
 	_, err = c.Get(testutil.ContextWithTimeout(t, soon), []byte("k"), lin)
 	failed(t, err, codes.DeadlineExceeded, no)
-	cluster.Node(1).Script(clienttest.Get, clienttest.Step{Err: clienttest.Refusal(codes.Unavailable, "no leader")},
-		clienttest.Step{Err: clienttest.Refusal(codes.DeadlineExceeded, "too late")})
+	cluster.Node(1).Script(clienttest.Get, clienttest.Step{Err: clienttest.Rejection(codes.Unavailable, "no leader")},
+		clienttest.Step{Err: clienttest.Rejection(codes.DeadlineExceeded, "too late")})
 	_, err = open(t, cluster, 1).Get(testutil.Context(t), []byte("k"), lin)
 	require.EqualError(t, err, "Get: DeadlineExceeded: too late; before that: no leader")
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	calls := cluster.Node(1).Calls(clienttest.Put)
+	calls := cluster.Node(1).CallCount(clienttest.Put)
 	_, err = c.Put(ended, []byte("k"), nil)
 	failed(t, err, codes.Canceled, no)
-	require.Equal(t, calls, cluster.Node(1).Calls(clienttest.Put))
+	require.Equal(t, calls, cluster.Node(1).CallCount(clienttest.Put))
 }
 
 // The client gives up a silent node and tries another, even if the connection is alive. It
@@ -284,7 +284,7 @@ func TestAttemptTimeout(t *testing.T) {
 	calls.Go(func() {
 		_, err := c.AddLearner(t.Context(), 4, "127.0.0.1:4")
 		assert.NoError(t, err)
-		assert.Equal(t, 1, cluster.Node(1).Calls(clienttest.AddLearner))
+		assert.Equal(t, 1, cluster.Node(1).CallCount(clienttest.AddLearner))
 	})
 	cluster.Node(1).Script(clienttest.Status, clienttest.Step{Delay: time.Minute})
 	calls.Go(func() {
@@ -295,11 +295,11 @@ func TestAttemptTimeout(t *testing.T) {
 	calls.Wait()
 }
 
-// A call without a deadline is given up after Config.RetryTime, however many attempts it makes.
+// A call without a deadline is given up after Config.RetryTimeout, however many attempts it makes.
 func TestRetryTimeEndsACall(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	cluster.SetLeader(0)
-	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1, RetryTime: 200 * time.Millisecond})
+	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1, RetryTimeout: 200 * time.Millisecond})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer time.AfterFunc(20*time.Second, cancel).Stop()
 	_, err := c.Put(ctx, []byte("k"), nil)
@@ -309,7 +309,7 @@ func TestRetryTimeEndsACall(t *testing.T) {
 func TestSizeLimits(t *testing.T) {
 	t.Run("refused here", func(t *testing.T) {
 		cluster := clienttest.Start(t, 1)
-		cluster.Node(1).MaxRequest = 1000
+		cluster.Node(1).MaxRequestSize = 1000
 		c := open(t, cluster)
 		// The encoding has 2 bytes before the key and 3 before the value.
 		const fits = 1000 - 3 - 3
@@ -318,7 +318,7 @@ func TestSizeLimits(t *testing.T) {
 		_, err = c.Put(t.Context(), []byte("k"), make([]byte, fits+1))
 		failed(t, err, codes.ResourceExhausted, no)
 		require.Contains(t, err.Error(), "request of 1001 bytes exceeds the nodes' max-request-size, 1000 bytes")
-		require.Equal(t, 1, cluster.Node(1).Calls(clienttest.Put))
+		require.Equal(t, 1, cluster.Node(1).CallCount(clienttest.Put))
 	})
 	t.Run("refused by the server", func(t *testing.T) {
 		cluster := clienttest.Start(t, 1)
@@ -332,7 +332,7 @@ func TestSizeLimits(t *testing.T) {
 			return invoke(ctx, method, req, reply, conn, o...)
 		}
 		c := openConfig(t, client.Config{
-			Endpoints: cluster.Addresses(), RefreshInterval: -1, RetryTime: time.Second,
+			Endpoints: cluster.Addresses(), RefreshInterval: -1, RetryTimeout: time.Second,
 			Unary: true, DialOptions: []grpc.DialOption{grpc.WithUnaryInterceptor(count)},
 		})
 		_, err := c.Put(testutil.Context(t), []byte("k"), make([]byte, 100<<10))
@@ -378,7 +378,7 @@ func TestScan(t *testing.T) {
 	for _, between := range []func(){
 		func() {},
 		func() { // the client keeps the token of the next page valid
-			for before := node.Calls(clienttest.Scan); node.Calls(clienttest.Scan) < before+2; {
+			for before := node.CallCount(clienttest.Scan); node.CallCount(clienttest.Scan) < before+2; {
 				time.Sleep(time.Millisecond)
 			}
 		},
@@ -395,10 +395,10 @@ func TestScan(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, 25, keys)
 	}
-	require.Zero(t, cluster.Node(2).Calls(clienttest.Scan))
+	require.Zero(t, cluster.Node(2).CallCount(clienttest.Scan))
 	// An error ends the scan after the keys received so far.
 	keys, err := scan(func() {
-		cluster.Node(2).Script(clienttest.Scan, clienttest.Step{Err: clienttest.Refusal(codes.FailedPrecondition, "token expired")})
+		cluster.Node(2).Script(clienttest.Scan, clienttest.Step{Err: clienttest.Rejection(codes.FailedPrecondition, "token expired")})
 	})
 	failed(t, err, codes.FailedPrecondition, no)
 	require.Equal(t, 10, keys)
@@ -463,8 +463,8 @@ func TestAppliedOfForeignErrors(t *testing.T) {
 		{nil, kvv1.Applied_APPLIED_UNSPECIFIED},
 		{errors.New("something"), unknown},
 		{status.Error(codes.Unavailable, ""), unknown},
-		{clienttest.Refusal(codes.Unavailable, ""), no},
-		{fmt.Errorf("put: %w", clienttest.Refusal(codes.Unavailable, "")), no},
+		{clienttest.Rejection(codes.Unavailable, ""), no},
+		{fmt.Errorf("put: %w", clienttest.Rejection(codes.Unavailable, "")), no},
 		{(&kvv1.OperationError{Code: uint32(codes.Internal)}).Err(), unknown},
 	} {
 		got := client.Applied(tc.err)
@@ -477,7 +477,7 @@ func TestEndpointsOfSeveralClusters(t *testing.T) {
 	one, other := clienttest.Start(t, 2), clienttest.Start(t, 1)
 	endpoints := append(one.Addresses(), other.Addresses()...)
 	c := openConfig(t, client.Config{Endpoints: endpoints, RefreshInterval: -1})
-	c.AwaitEndpoints(time.Minute)
+	c.SetDiscoveryGrace(time.Minute)
 	ctx := testutil.Context(t)
 	require.Error(t, c.Refresh(ctx))
 	_, err := c.Put(ctx, []byte("k"), nil)
@@ -500,7 +500,7 @@ func TestFirstAnswerWithAFailure(t *testing.T) {
 	}))
 	go server.Serve(lis) //nolint:errcheck // ends with the server
 	defer server.Stop()
-	c := openConfig(t, client.Config{Endpoints: []string{lis.Addr().String()}, RetryTime: -1, RefreshInterval: -1})
+	c := openConfig(t, client.Config{Endpoints: []string{lis.Addr().String()}, RetryTimeout: -1, RefreshInterval: -1})
 	_, err := c.Put(t.Context(), []byte("k"), nil)
 	failed(t, err, codes.Unavailable, no)
 }

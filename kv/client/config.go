@@ -22,9 +22,9 @@ type Config struct {
 	EndpointsOnly bool
 	// Conns is the number of connections to each node. Calls use them in turn. Default 1.
 	Conns int
-	// RetryTime is how long a call without a deadline is retried. A call with a deadline is
+	// RetryTimeout is how long a call without a deadline is retried. A call with a deadline is
 	// retried until then. Default 10 s; negative: no retries.
-	RetryTime time.Duration
+	RetryTimeout time.Duration
 	// AttemptTimeout bounds one attempt of a key operation, TransferLeadership or
 	// FirstStatus. After it the client tries another node. A write that the silent node may
 	// still apply fails with an unknown outcome instead, unless it belongs to a Session.
@@ -34,9 +34,9 @@ type Config struct {
 	// Unary sends each call in its own RPC, like simple clients in other languages. It
 	// exists for measurements: gathered calls cost a fraction.
 	Unary bool
-	// UnreachableTime limits the retries of a call that has tried all nodes and reached none.
+	// UnreachableTimeout limits the retries of a call that has tried all nodes and reached none.
 	// Default 0: no separate limit.
-	UnreachableTime time.Duration
+	UnreachableTimeout time.Duration
 	// RefreshInterval is how often the client updates the members' addresses. Default 5 s;
 	// negative: never.
 	RefreshInterval time.Duration
@@ -61,7 +61,7 @@ func (c Config) withDefaults() (Config, error) {
 		return c, fmt.Errorf("client: attempt timeout %v is negative", c.AttemptTimeout)
 	}
 	c.Conns = cmp.Or(c.Conns, 1)
-	c.RetryTime = cmp.Or(c.RetryTime, 10*time.Second)
+	c.RetryTimeout = cmp.Or(c.RetryTimeout, 10*time.Second)
 	c.RefreshInterval = cmp.Or(c.RefreshInterval, 5*time.Second)
 	return c, nil
 }

@@ -15,7 +15,7 @@
 // # Retries
 //
 // The client retries a call that was not applied if the node doesn't lead, is stopping, is
-// overloaded or is unreachable, until the context ends or Config.RetryTime is over. It then
+// overloaded or is unreachable, until the context ends or Config.RetryTimeout is over. It then
 // returns the last refusal, which explains more than "deadline exceeded". It retries writes
 // with an unknown outcome only in a [Session]: the cluster applies those once.
 //

@@ -29,8 +29,8 @@ type Error struct {
 	// NotLeader names the leader, if a node refused the call because it doesn't lead. Else
 	// it is nil.
 	NotLeader *kvv1.NotLeader
-	// Unconnected reports that the call reached no node.
-	Unconnected bool
+	// Unreachable reports that the call reached no node.
+	Unreachable bool
 
 	status       *status.Status
 	outcomeTold  bool // the node reported the outcome; gRPC's own errors have none

@@ -2,8 +2,8 @@ package client
 
 import "time"
 
-// EndIdle makes streams end after this time without calls.
-func (c *Client) EndIdle(after time.Duration) { c.idle = after }
+// SetStreamIdleTimeout makes streams end after this time without calls.
+func (c *Client) SetStreamIdleTimeout(after time.Duration) { c.streamIdleTimeout = after }
 
-// AwaitEndpoints sets how long the first call waits for endpoints that answer late.
-func (c *Client) AwaitEndpoints(grace time.Duration) { c.grace = grace }
+// SetDiscoveryGrace sets how long the first call waits for endpoints that answer late.
+func (c *Client) SetDiscoveryGrace(grace time.Duration) { c.discoveryGrace = grace }

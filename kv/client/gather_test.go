@@ -31,7 +31,7 @@ type (
 
 // Callers share messages, but each gets the answers to its own calls in order.
 func TestCallersShareMessages(t *testing.T) {
-	for _, how := range []client.Read{client.ReadLinearizable, client.ReadFollower} {
+	for _, mode := range []client.ReadMode{client.ReadLinearizable, client.ReadFollower} {
 		cluster := clienttest.Start(t, 3)
 		c := open(t, cluster)
 		ctx := testutil.Context(t)
@@ -46,7 +46,7 @@ func TestCallersShareMessages(t *testing.T) {
 						t.Errorf("put %s: %v, version %d", buffer, err, w.GetVersion())
 						return
 					}
-					r, err := c.Get(ctx, key, how)
+					r, err := c.Get(ctx, key, mode)
 					if err != nil || string(r.GetValue()) != string(buffer) || r.GetModRevision() != w.GetModRevision() {
 						t.Errorf("get %s: %v, %q", buffer, err, r.GetValue())
 						return
@@ -55,7 +55,7 @@ func TestCallersShareMessages(t *testing.T) {
 			})
 		}
 		callers.Wait()
-		n := cluster.Node(1).Calls(clienttest.Stream)
+		n := cluster.Node(1).CallCount(clienttest.Stream)
 		assert.Equal(t, 1, n, "%d streams were opened", n)
 	}
 }
@@ -212,7 +212,7 @@ func TestLeavingDelaysNobody(t *testing.T) {
 	close(release)
 	assert.NoError(t, <-stays, "its company")
 	for key, applied := range told {
-		if n := cluster.Applied(key); n > 1 || n == 1 && applied == no {
+		if n := cluster.WriteCount(key); n > 1 || n == 1 && applied == no {
 			t.Errorf("%s is said to be %v, and was applied %d times", key, applied, n)
 		}
 	}
@@ -289,7 +289,7 @@ func TestBrokenStreams(t *testing.T) {
 			assert.NoError(t, err, "the next write")
 			_, err = c.Get(ctx, []byte("a"), lin)
 			assert.NoError(t, err, "a read")
-			a, n := cluster.Applied("a"), cluster.Node(1).Calls(clienttest.Stream)
+			a, n := cluster.WriteCount("a"), cluster.Node(1).CallCount(clienttest.Stream)
 			require.Equal(t, 1, a, "a was applied %d times, %d streams were opened", a, n)
 			require.GreaterOrEqual(t, n, 2, "a was applied %d times, %d streams were opened", a, n)
 		})
@@ -303,12 +303,12 @@ func TestStreamOfANodeThatStops(t *testing.T) {
 	var messages atomic.Int64
 	cluster.Node(1).OnMessage = func(req *kvv1.StreamRequest, answer answerFunc, send sendFunc) error {
 		if messages.Add(1) == 1 {
-			return clienttest.Refusal(codes.Unavailable, "stopping")
+			return clienttest.Rejection(codes.Unavailable, "stopping")
 		}
 		return send(answer(req))
 	}
-	if _, err := open(t, cluster).Put(testutil.Context(t), []byte("w"), nil); err != nil || cluster.Applied("w") != 1 {
-		t.Errorf("%v, applied %d times", err, cluster.Applied("w"))
+	if _, err := open(t, cluster).Put(testutil.Context(t), []byte("w"), nil); err != nil || cluster.WriteCount("w") != 1 {
+		t.Errorf("%v, applied %d times", err, cluster.WriteCount("w"))
 	}
 }
 
@@ -349,7 +349,7 @@ func TestStuckServer(t *testing.T) {
 	require.NoError(t, err)
 	applied := 0
 	for i := range 16 {
-		applied += cluster.Applied(fmt.Sprint(i))
+		applied += cluster.WriteCount(fmt.Sprint(i))
 	}
 	if int64(applied) > perhaps.Load() {
 		t.Errorf("%d applied, but only %d may have been", applied, perhaps.Load())
@@ -386,8 +386,8 @@ func TestStreamOpensPastASilentNode(t *testing.T) {
 func TestIdleStreamsEnd(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	c := open(t, cluster)
-	c.EndIdle(time.Millisecond)
-	for ctx := testutil.Context(t); cluster.Node(1).Calls(clienttest.Stream) < 5; time.Sleep(time.Millisecond) {
+	c.SetStreamIdleTimeout(time.Millisecond)
+	for ctx := testutil.Context(t); cluster.Node(1).CallCount(clienttest.Stream) < 5; time.Sleep(time.Millisecond) {
 		_, err := c.Put(ctx, []byte("k"), nil)
 		require.NoError(t, err)
 	}

@@ -70,19 +70,19 @@ func (w *writer) Batch(ctx context.Context, operations []*kvv1.Operation) (*kvv1
 }
 
 // Get reads a key. A missing key is an answer with Found false, not an error.
-func (c *Client) Get(ctx context.Context, key []byte, how Read) (*kvv1.GetResponse, error) {
-	req := &kvv1.GetRequest{Key: key, Consistency: how.Consistency()}
-	return call[kvv1.GetResponse](ctx, c, methodGet, destination{spread: how.Spread()}, req)
+func (c *Client) Get(ctx context.Context, key []byte, mode ReadMode) (*kvv1.GetResponse, error) {
+	req := &kvv1.GetRequest{Key: key, Consistency: mode.Consistency()}
+	return call[kvv1.GetResponse](ctx, c, methodGet, destination{spread: mode.IsLoadBalanced()}, req)
 }
 
 // Scan returns the keys selected by req, in order and from one consistent snapshot.
 // req.Limit is the page size. how replaces the consistency in req. An error comes last,
 // with a nil item; the keys before it are valid.
-func (c *Client) Scan(ctx context.Context, req *kvv1.ScanRequest, how Read) iter.Seq2[*kvv1.KeyValue, error] {
+func (c *Client) Scan(ctx context.Context, req *kvv1.ScanRequest, mode ReadMode) iter.Seq2[*kvv1.KeyValue, error] {
 	return func(yield func(*kvv1.KeyValue, error) bool) {
 		page := proto.CloneOf(req)
-		page.Consistency = how.Consistency()
-		to := destination{spread: how.Spread()}
+		page.Consistency = mode.Consistency()
+		to := destination{spread: mode.IsLoadBalanced()}
 		for {
 			resp := &kvv1.ScanResponse{}
 			answered, err := c.callWithRetries(ctx, methodScan, to, page, resp)

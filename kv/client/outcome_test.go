@@ -72,7 +72,7 @@ func TestOutcomesHold(t *testing.T) {
 		}
 		callers.Wait()
 		for key, told := range outcomes {
-			n := cluster.Applied(key)
+			n := cluster.WriteCount(key)
 			right := map[kvv1.Applied][]int{kvv1.Applied_APPLIED_UNSPECIFIED: {1}, no: {0}, unknown: {0, 1}}[told]
 			assert.Contains(rt, right, n, "how often the write of %s was applied, which is said to be %v", key, told)
 		}

@@ -14,12 +14,12 @@ import (
 )
 
 func TestReadNames(t *testing.T) {
-	for _, name := range client.ReadNames() {
-		how, err := client.ParseRead(name)
+	for _, name := range client.ReadModeNames() {
+		mode, err := client.ParseReadMode(name)
 		require.NoError(t, err, "%s", name)
-		require.Equal(t, name, how.String(), "%s: %v", name, how)
+		require.Equal(t, name, mode.String(), "%s: %v", name, mode)
 	}
-	_, err := client.ParseRead("dirty")
+	_, err := client.ParseReadMode("dirty")
 	want := `read "dirty" is not one of linearizable, lease, follower, stale`
 	require.Error(t, err)
 	require.Equal(t, want, err.Error())
@@ -29,7 +29,7 @@ func TestReadNames(t *testing.T) {
 // leads, and makes nine reads of each kind. A refused read counts, too.
 func TestReadsGoWhereTheyMay(t *testing.T) {
 	for _, tt := range []struct {
-		how  client.Read
+		how  client.ReadMode
 		want [3]int
 	}{
 		{client.ReadLinearizable, [3]int{0, 9, 0}}, // the client doesn't know the leader
@@ -45,7 +45,7 @@ func TestReadsGoWhereTheyMay(t *testing.T) {
 			require.NoError(t, err)
 		}
 		for i, want := range tt.want {
-			got := cluster.Node(uint64(i + 1)).Calls(clienttest.Get)
+			got := cluster.Node(uint64(i + 1)).CallCount(clienttest.Get)
 			assert.Equal(t, want, got, "%s: node %d was asked %d times", tt.how, i+1, got)
 		}
 	}
@@ -58,14 +58,14 @@ func TestRefreshFindsTheLeaderForReads(t *testing.T) {
 	require.NoError(t, c.Refresh(ctx))
 	_, err := c.Get(ctx, []byte("k"), lin)
 	require.NoError(t, err)
-	n := cluster.Node(1).Calls(clienttest.Get)
+	n := cluster.Node(1).CallCount(clienttest.Get)
 	assert.Equal(t, 1, n, "the leader was asked %d times", n)
 	// A member learned by a refresh also gets its share of reads.
 	for range 3 {
 		_, err := c.Get(ctx, []byte("k"), stale)
 		require.NoError(t, err)
 	}
-	assert.EqualValues(t, 1, cluster.Node(3).Calls(clienttest.Get))
+	assert.EqualValues(t, 1, cluster.Node(3).CallCount(clienttest.Get))
 }
 
 // Reads that use all nodes never leave a dead leader, so a refresh must.
@@ -92,24 +92,24 @@ func TestSpreadReadsSkipANodeThatIsDown(t *testing.T) {
 	for range 30 {
 		read()
 	}
-	a, b := cluster.Node(1).Calls(clienttest.Get), cluster.Node(3).Calls(clienttest.Get)
+	a, b := cluster.Node(1).CallCount(clienttest.Get), cluster.Node(3).CallCount(clienttest.Get)
 	require.Equal(t, 30, a+b, "30 reads went to the others %d and %d times", a, b)
 	require.GreaterOrEqual(t, a, 10, "30 reads went to the others %d and %d times", a, b)
 	require.GreaterOrEqual(t, b, 10, "30 reads went to the others %d and %d times", a, b)
 	cluster.Node(2).Restart()
-	for cluster.Node(2).Calls(clienttest.Get) == 0 {
+	for cluster.Node(2).CallCount(clienttest.Get) == 0 {
 		read()
 		time.Sleep(time.Millisecond)
 	}
 	// They also skip a node that reports that it can't answer.
-	before := cluster.Node(3).Calls(clienttest.Get)
-	cluster.Node(3).Script(clienttest.Get, clienttest.Step{Err: clienttest.Refusal(codes.Unavailable, "no leader")})
+	before := cluster.Node(3).CallCount(clienttest.Get)
+	cluster.Node(3).Script(clienttest.Get, clienttest.Step{Err: clienttest.Rejection(codes.Unavailable, "no leader")})
 	began := time.Now()
 	for range 12 {
 		read()
 	}
 	// They skip it for a second.
-	if n := cluster.Node(3).Calls(clienttest.Get) - before; n < 1 || n > 1+int(time.Since(began)/time.Second) {
+	if n := cluster.Node(3).CallCount(clienttest.Get) - before; n < 1 || n > 1+int(time.Since(began)/time.Second) {
 		t.Errorf("a node without a leader was asked %d times in %v", n, time.Since(began))
 	}
 }
@@ -117,14 +117,14 @@ func TestSpreadReadsSkipANodeThatIsDown(t *testing.T) {
 // A read that any node may answer fails at the leader. Writes still go to the leader.
 func TestSpreadReadsMoveNoWrites(t *testing.T) {
 	cluster := clienttest.Start(t, 2)
-	cluster.Node(1).Script(clienttest.Get, clienttest.Step{Err: clienttest.Refusal(codes.Unavailable, "busy")})
+	cluster.Node(1).Script(clienttest.Get, clienttest.Step{Err: clienttest.Rejection(codes.Unavailable, "busy")})
 	c := open(t, cluster)
 	ctx := testutil.Context(t)
 	for range 2 {
 		_, err := c.Get(ctx, []byte("k"), stale)
 		require.NoError(t, err)
 	}
-	if _, err := c.Put(ctx, []byte("k"), nil); err != nil || cluster.Node(2).Calls(clienttest.Put) != 0 {
-		t.Errorf("%v, node 2 got %d puts", err, cluster.Node(2).Calls(clienttest.Put))
+	if _, err := c.Put(ctx, []byte("k"), nil); err != nil || cluster.Node(2).CallCount(clienttest.Put) != 0 {
+		t.Errorf("%v, node 2 got %d puts", err, cluster.Node(2).CallCount(clienttest.Put))
 	}
 }

@@ -19,18 +19,18 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// CallsPerConn is the number of RPCs, streams included, that a node serves concurrently on
+// MaxCallsPerConn is the number of RPCs, streams included, that a node serves concurrently on
 // one connection. gRPC makes more wait in this process: set Config.Conns.
-const CallsPerConn = 1024
+const MaxCallsPerConn = 1024
 
 // node is one client address with its connections, which calls use in turn.
 type node struct {
-	address string
-	conns   []*grpc.ClientConn
-	streams []atomic.Pointer[stream] // for gathered calls, one on each connection
-	next    atomic.Uint32
-	failure atomic.Pointer[time.Time] // the last one
-	id      atomic.Uint64             // of the member that last responded at this endpoint; 0 if unknown
+	address     string
+	conns       []*grpc.ClientConn
+	streams     []atomic.Pointer[stream] // for gathered calls, one on each connection
+	next        atomic.Uint32
+	lastFailure atomic.Pointer[time.Time] // the last one
+	id          atomic.Uint64             // of the member that last responded at this endpoint; 0 if unknown
 }
 
 func (n *node) turn() int {
@@ -43,7 +43,7 @@ func (n *node) turn() int {
 // isDown reports whether the node failed within the last second or has had no connection since. Spread reads
 // skip it.
 func (n *node) isDown() bool {
-	failure := n.failure.Load()
+	failure := n.lastFailure.Load()
 	if failure == nil {
 		return false
 	}
@@ -77,7 +77,7 @@ func newRouter(cfg Config) (*router, error) {
 	}
 	r.target.Store(first)
 	r.confined.Store(cfg.EndpointsOnly)
-	r.learn(nil)
+	r.updateMembers(nil)
 	r.endpoints = *r.ring.Load()
 	return r, nil
 }
@@ -145,9 +145,9 @@ func (r *router) routeTo(n *node, leader *kvv1.NotLeader) *node {
 	return to
 }
 
-// follow makes the leader named by n the target, unless calls have already left n. It reports whether there is a
+// followHint makes the leader named by n the target, unless calls have already left n. It reports whether there is a
 // route to the leader.
-func (r *router) follow(n *node, leader *kvv1.NotLeader) bool {
+func (r *router) followHint(n *node, leader *kvv1.NotLeader) bool {
 	to := r.routeTo(n, leader)
 	if to != nil {
 		r.target.CompareAndSwap(n, to)
@@ -168,10 +168,10 @@ func (r *router) prefer(n *node, leader *kvv1.NotLeader) {
 	}
 }
 
-// leave moves calls from n to the next node of the ring, unless another call has done so.
+// failOver moves calls from n to the next node of the ring, unless another call has done so.
 // The next node follows the cursor, not n: otherwise a follower that keeps naming a dead
 // leader would hide the third node.
-func (r *router) leave(n *node) {
+func (r *router) failOver(n *node) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.target.Load() != n {
@@ -187,8 +187,8 @@ func (r *router) leave(n *node) {
 	}
 }
 
-// learn builds the ring from the endpoints and, unless calls are confined to those, these members.
-func (r *router) learn(m *kvv1.Membership) {
+// updateMembers builds the ring from the endpoints and, unless calls are confined to those, these members.
+func (r *router) updateMembers(m *kvv1.Membership) {
 	addresses := slices.Clone(r.cfg.Endpoints)
 	if !r.confined.Load() {
 		for _, member := range m.GetNodes() {
@@ -248,11 +248,11 @@ func (c *Client) Refresh(ctx context.Context) error {
 	if err != nil {
 		e := newError(methodStatus, err, false)
 		if e.silent() { // not if a busy leader is late
-			c.router.leave(n)
+			c.router.failOver(n)
 		}
 		return e
 	}
-	c.router.learn(st.GetMembership())
+	c.router.updateMembers(st.GetMembership())
 	if st.GetNodeId() == st.GetLeaderId() || st.GetLeaderId() == 0 {
 		return nil
 	}

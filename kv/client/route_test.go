@@ -30,9 +30,9 @@ func newThree(t *testing.T) *router {
 func TestLateFailuresMoveNobody(t *testing.T) {
 	r := newThree(t)
 	former := r.target.Load()
-	r.follow(former, &kvv1.NotLeader{LeaderAddress: "127.0.0.1:2"})
-	r.follow(former, &kvv1.NotLeader{LeaderAddress: "127.0.0.1:3"})
-	r.leave(former)
+	r.followHint(former, &kvv1.NotLeader{LeaderAddress: "127.0.0.1:2"})
+	r.followHint(former, &kvv1.NotLeader{LeaderAddress: "127.0.0.1:3"})
+	r.failOver(former)
 	at := r.target.Load().address
 	assert.Equal(t, "127.0.0.1:2", at, "calls go to %s", at)
 }
@@ -41,7 +41,7 @@ func TestLateFailuresMoveNobody(t *testing.T) {
 // members' own addresses.
 func TestEndpointsStayBesideMembers(t *testing.T) {
 	r := newThree(t)
-	r.learn(&kvv1.Membership{Nodes: []*kvv1.Member{{Address: "127.0.0.1:2"}, {Address: "127.0.0.1:4"}}})
+	r.updateMembers(&kvv1.Membership{Nodes: []*kvv1.Member{{Address: "127.0.0.1:2"}, {Address: "127.0.0.1:4"}}})
 	var addresses []string
 	for _, n := range *r.ring.Load() {
 		addresses = append(addresses, n.address)
@@ -56,7 +56,7 @@ func TestLeaderIsFoundByIDBeforeAddress(t *testing.T) {
 	for i, id := range []uint64{3, 2, 1} {
 		r.endpoints[i].id.Store(id)
 	}
-	r.follow(r.target.Load(), &kvv1.NotLeader{LeaderId: 1, LeaderAddress: "127.0.0.1:1"})
+	r.followHint(r.target.Load(), &kvv1.NotLeader{LeaderId: 1, LeaderAddress: "127.0.0.1:1"})
 	assert.Equal(t, "127.0.0.1:3", r.target.Load().address)
 }
 
@@ -69,6 +69,6 @@ func TestVanishedNodeIsDown(t *testing.T) {
 	n := c.router.target.Load()
 	n.conns[0].Connect()
 	testutil.Eventually(t, "it connects", func() bool { return n.conns[0].GetState() == connectivity.Connecting })
-	n.failure.Store(new(time.Now().Add(-time.Minute)))
+	n.lastFailure.Store(new(time.Now().Add(-time.Minute)))
 	assert.True(t, n.isDown())
 }

@@ -20,7 +20,7 @@ var (
 
 // Session applies writes exactly once. It repeats a write with an unknown outcome until it
 // gets the answer, and the cluster applies the write once. The outcome stays unknown only
-// if ctx or Config.RetryTime ends first or the session has expired. All methods are safe
+// if ctx or Config.RetryTimeout ends first or the session has expired. All methods are safe
 // for concurrent use. If a write remains unanswered, the 1,024th write after it waits for
 // its answer.
 type Session struct {

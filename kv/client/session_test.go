@@ -34,14 +34,14 @@ func TestSessionRepeats(t *testing.T) {
 	for i, step := range []clienttest.Step{
 		{Err: status.Error(codes.Unavailable, "gone"), Apply: true},
 		{Err: status.Error(codes.Unavailable, "gone")},
-		{Err: clienttest.Unknown(codes.Unavailable, "leadership lost"), Apply: true},
-		{Err: clienttest.Refusal(codes.Unavailable, "stopping")},
+		{Err: clienttest.UnknownOutcome(codes.Unavailable, "leadership lost"), Apply: true},
+		{Err: clienttest.Rejection(codes.Unavailable, "stopping")},
 	} {
 		cluster.Node(1).Script(clienttest.Put, step, step)
 		w, err := s.Put(testutil.Context(t), []byte("k"), nil)
 		require.NoError(t, err, "put %d", i)
 		require.EqualValues(t, i+1, w.GetVersion())
-		require.Equal(t, i+1, cluster.Applied("k"))
+		require.Equal(t, i+1, cluster.WriteCount("k"))
 	}
 }
 
@@ -52,7 +52,7 @@ func TestSessionOperations(t *testing.T) {
 	require.NoError(t, err)
 	_, err = s.Batch(ctx, []*kvv1.Operation{put("k", "v")})
 	require.NoError(t, err)
-	require.Equal(t, 2, cluster.Applied("k"))
+	require.Equal(t, 2, cluster.WriteCount("k"))
 	_, err = s.Delete(ctx, []byte("k"))
 	require.NoError(t, err)
 	require.Empty(t, cluster.Keys())
@@ -63,7 +63,7 @@ func TestSessionOperations(t *testing.T) {
 func TestSessionIsOpenedAgain(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	c := open(t, cluster)
-	cluster.Node(1).Script(clienttest.OpenSession, clienttest.Step{Err: clienttest.Unknown(codes.Unavailable, "leadership lost"), Apply: true})
+	cluster.Node(1).Script(clienttest.OpenSession, clienttest.Step{Err: clienttest.UnknownOutcome(codes.Unavailable, "leadership lost"), Apply: true})
 	require.EqualValues(t, 2, openSession(t, c).ID())
 	cluster.Node(1).Script(clienttest.OpenSession, clienttest.Step{Delay: time.Minute})
 	_, err := c.OpenSession(testutil.ContextWithTimeout(t, soon), 0)
@@ -99,7 +99,7 @@ func TestSessionWantsTheAnswerToARepeatedWrite(t *testing.T) {
 	first()
 	begin("later")()
 	repeated()
-	n := cluster.Applied("repeated")
+	n := cluster.WriteCount("repeated")
 	assert.Equal(t, 1, n, "applied %d times", n)
 }
 
@@ -126,7 +126,7 @@ func TestSessionWaitsForTheFirstAnswer(t *testing.T) {
 	}
 	_, err := s.Put(testutil.ContextWithTimeout(t, soon), []byte("early"), nil)
 	failed(t, err, codes.DeadlineExceeded, no)
-	require.Equal(t, room, cluster.Node(1).Calls(clienttest.Put))
+	require.Equal(t, room, cluster.Node(1).CallCount(clienttest.Put))
 	go func() {
 		_, err := s.Put(ctx, []byte("waits"), nil)
 		answered <- err
@@ -185,7 +185,7 @@ func TestKeepingASession(t *testing.T) {
 func TestOutcomeInAnEndedSession(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	c := open(t, cluster)
-	lost := clienttest.Step{Err: clienttest.Unknown(codes.Unavailable, "leadership lost")}
+	lost := clienttest.Step{Err: clienttest.UnknownOutcome(codes.Unavailable, "leadership lost")}
 	for _, tc := range []struct {
 		steps []clienttest.Step
 		code  codes.Code
@@ -193,7 +193,7 @@ func TestOutcomeInAnEndedSession(t *testing.T) {
 	}{
 		{nil, codes.FailedPrecondition, no},
 		{[]clienttest.Step{lost}, codes.FailedPrecondition, unknown},
-		{[]clienttest.Step{lost, {Err: clienttest.Refusal(codes.InvalidArgument, "empty key")}}, codes.InvalidArgument, unknown},
+		{[]clienttest.Step{lost, {Err: clienttest.Rejection(codes.InvalidArgument, "empty key")}}, codes.InvalidArgument, unknown},
 	} {
 		s := openSession(t, c)
 		require.NoError(t, s.Close(testutil.Context(t)))

@@ -52,10 +52,10 @@ const (
 // fault.
 type stream struct {
 	client *Client
-	at     *atomic.Pointer[stream] // where the node has it until it ends
+	slot   *atomic.Pointer[stream] // where the node has it until it ends
 	ctx    context.Context
 	cancel context.CancelFunc
-	wake   chan struct{} // capacity 1: there may be a message for runSender
+	wake   chan struct{} // capacity 1: there may be a message for sendLoop
 	late   *time.Timer   // signals wake when calls have waited for gatherTime
 
 	encoding sync.Mutex   // held while the sender reads the callers' bytes
@@ -63,11 +63,11 @@ type stream struct {
 
 	mu       sync.Mutex
 	rpc      grpc.ClientStream // nil until it is open
-	ended    bool
+	closed   bool
 	sending  bool // a goroutine is about to send a message, or does
 	unsent   int  // bytes of messages without all answers
 	number   uint64
-	messages map[uint64]*streamMessage
+	inFlight map[uint64]*batch
 	// By class: a read does not wait until the writes of its message are on disk, nor
 	// a stale one for a quorum.
 	queues [classes]queue
@@ -99,8 +99,8 @@ func (q *queue) remove(i, n int) {
 	q.waiting = slices.Delete(q.waiting, i, i+n)
 }
 
-// streamMessage is a message of several calls.
-type streamMessage struct {
+// batch is a message of several calls.
+type batch struct {
 	number  uint64
 	class   int
 	size    int
@@ -118,7 +118,7 @@ func (c *Client) stream(n *node) *stream {
 			return s
 		}
 		s := &stream{
-			client: c, at: at, wake: make(chan struct{}, 1), messages: map[uint64]*streamMessage{},
+			client: c, slot: at, wake: make(chan struct{}, 1), inFlight: map[uint64]*batch{},
 			result: new(kvv1.Result),
 		}
 		s.late = time.AfterFunc(gatherTime, s.signal)
@@ -145,7 +145,7 @@ func (s *stream) open(conn *grpc.ClientConn) {
 		s.rpc = rpc
 		s.mu.Unlock()
 		var sender sync.WaitGroup
-		sender.Go(s.runSender)
+		sender.Go(s.sendLoop)
 		s.signal()
 		err = s.receive()
 		s.cancel()
@@ -165,7 +165,7 @@ func (s *stream) signal() {
 // take a message at once, the caller sends it: that saves a switch of goroutines.
 func (s *stream) add(x *streamCall) bool {
 	s.mu.Lock()
-	if s.ended {
+	if s.closed {
 		s.mu.Unlock()
 		return false
 	}
@@ -191,7 +191,7 @@ func (s *stream) add(x *streamCall) bool {
 	return true
 }
 
-// prompt wakes runSender for the waiting calls, now or when they have waited for gatherTime.
+// prompt wakes sendLoop for the waiting calls, now or when they have waited for gatherTime.
 func (s *stream) prompt() {
 	if s.sending {
 		return // send does it
@@ -208,10 +208,10 @@ func (s *stream) prompt() {
 	}
 }
 
-// runSender sends the messages that callers have not sent themselves. It blocks while the server
+// sendLoop sends the messages that callers have not sent themselves. It blocks while the server
 // does not read. It ends an unused stream, because nodes close idle connections.
-func (s *stream) runSender() {
-	idle := time.NewTicker(s.client.idle)
+func (s *stream) sendLoop() {
+	idle := time.NewTicker(s.client.streamIdleTimeout)
 	defer idle.Stop()
 	last := uint64(0)
 	for {
@@ -221,9 +221,9 @@ func (s *stream) runSender() {
 			return
 		case <-idle.C:
 			s.mu.Lock()
-			if s.number == last && len(s.messages) == 0 && !s.sending {
-				s.ended = true // before any other call comes
-				s.at.CompareAndSwap(s, nil)
+			if s.number == last && len(s.inFlight) == 0 && !s.sending {
+				s.closed = true // before any other call comes
+				s.slot.CompareAndSwap(s, nil)
 				s.cancel()
 			}
 			last = s.number
@@ -240,8 +240,8 @@ func (s *stream) runSender() {
 
 // takeMessage takes the waiting calls of one class as the next message. It returns nil if none may be
 // sent now.
-func (s *stream) takeMessage() *streamMessage {
-	if s.sending || s.rpc == nil || s.ended {
+func (s *stream) takeMessage() *batch {
+	if s.sending || s.rpc == nil || s.closed {
 		return nil
 	}
 	for class := range s.queues {
@@ -251,7 +251,7 @@ func (s *stream) takeMessage() *streamMessage {
 		}
 		room := min(len(q.waiting), gatherOperations)
 		most := min(gatherBytes, s.client.cluster.Load().maxRequest/2)
-		m := &streamMessage{class: class, calls: make([]*streamCall, 0, room)}
+		m := &batch{class: class, calls: make([]*streamCall, 0, room)}
 		m.request.Operations = make([]*kvv1.Operation, 0, room)
 		for _, x := range q.waiting[:room] {
 			if m.size+x.size > most {
@@ -267,7 +267,7 @@ func (s *stream) takeMessage() *streamMessage {
 		q.several = len(m.calls) > 1
 		s.number++
 		m.number = s.number
-		s.messages[m.number] = m
+		s.inFlight[m.number] = m
 		s.unsent += m.size
 		return m
 	}
@@ -275,7 +275,7 @@ func (s *stream) takeMessage() *streamMessage {
 }
 
 // send sends a message. The stream is locked before and after, but not meanwhile.
-func (s *stream) send(m *streamMessage) {
+func (s *stream) send(m *batch) {
 	s.sending = true
 	s.encoding.Lock()
 	s.mu.Unlock()
@@ -293,7 +293,7 @@ func (s *stream) send(m *streamMessage) {
 }
 
 // encode returns the message in a pooled buffer, which gRPC gives back.
-func (m *streamMessage) encode() (mem.BufferSlice, error) {
+func (m *batch) encode() (mem.BufferSlice, error) {
 	for i, op := range m.request.GetOperations() {
 		op.Id = m.number<<placeBits | uint64(i)
 	}
@@ -327,7 +327,7 @@ func (s *stream) receive() error {
 // deliver hands out the results of a StreamResponse, which come in any order. One that
 // answers nothing under way is an error: nothing else on such a stream can be trusted.
 func (s *stream) deliver(response []byte) error {
-	var m *streamMessage
+	var m *batch
 	for len(response) > 0 {
 		field, kind, n := protowire.ConsumeTag(response)
 		if n < 0 || field != 1 || kind != protowire.BytesType {
@@ -345,7 +345,7 @@ func (s *stream) deliver(response []byte) error {
 		number := r.GetId() >> placeBits
 		if m == nil || m.number != number {
 			s.mu.Lock()
-			m = s.messages[number]
+			m = s.inFlight[number]
 			s.mu.Unlock()
 		}
 		place := int(r.GetId() & (1<<placeBits - 1))
@@ -364,10 +364,10 @@ func (s *stream) deliver(response []byte) error {
 var errStrayResult = errors.New("an answer to no operation under way")
 
 // finish makes room for the next message when all calls of m have their answers.
-func (s *stream) finish(m *streamMessage) {
+func (s *stream) finish(m *batch) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.messages, m.number)
+	delete(s.inFlight, m.number)
 	s.unsent -= m.size
 	s.queues[m.class].underWay--
 	s.prompt()
@@ -376,7 +376,7 @@ func (s *stream) finish(m *streamMessage) {
 func (s *stream) end(err error) {
 	s.cancel()
 	s.late.Stop()
-	s.at.CompareAndSwap(s, nil)
+	s.slot.CompareAndSwap(s, nil)
 	switch st := status.Convert(err); {
 	case s.client.ctx.Err() != nil:
 		err = statusClosed
@@ -388,12 +388,12 @@ func (s *stream) end(err error) {
 		err = status.Errorf(codes.Unavailable, "the stream broke: %s", st.Message())
 	}
 	s.mu.Lock()
-	s.ended = true
+	s.closed = true
 	s.mu.Unlock()
 	s.awaitEncoding()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, m := range s.messages {
+	for _, m := range s.inFlight {
 		for _, x := range m.calls {
 			if x != nil {
 				x.end(sent, nil, err)
@@ -409,7 +409,7 @@ func (s *stream) end(err error) {
 			x.end(reached, nil, err)
 		}
 	}
-	s.messages, s.queues = nil, [classes]queue{}
+	s.inFlight, s.queues = nil, [classes]queue{}
 }
 
 // withdraw withdraws an attempt when its caller stops waiting, and returns how far it came. It returns

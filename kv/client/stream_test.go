@@ -14,18 +14,18 @@ import (
 // others join its message.
 func TestStreamInUseIsNotIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &stream{client: &Client{idle: time.Second}, at: new(atomic.Pointer[stream]), messages: map[uint64]*streamMessage{1: {}}}
+		s := &stream{client: &Client{streamIdleTimeout: time.Second}, slot: new(atomic.Pointer[stream]), inFlight: map[uint64]*batch{1: {}}}
 		s.ctx, s.cancel = context.WithCancel(t.Context())
-		go s.runSender()
+		go s.sendLoop()
 		ended := func() bool {
-			time.Sleep(3 * s.client.idle)
+			time.Sleep(3 * s.client.streamIdleTimeout)
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			return s.ended
+			return s.closed
 		}
 		assert.False(t, ended(), "ended before the answer")
 		s.mu.Lock()
-		clear(s.messages)
+		clear(s.inFlight)
 		s.sending = true
 		s.mu.Unlock()
 		assert.False(t, ended(), "ended while a caller yields")

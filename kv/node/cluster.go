@@ -120,7 +120,7 @@ func (s *clusterService) AddLearner(
 	ctx context.Context, req *clusterv1.AddLearnerRequest,
 ) (*clusterv1.AddLearnerResponse, error) {
 	invalid := checkNodeID("id", req.GetId())
-	if err := setting.CheckAddress("address", req.GetAddress(), 0); err != nil && invalid == nil {
+	if err := setting.ValidateAddress("address", req.GetAddress(), 0); err != nil && invalid == nil {
 		invalid = invalidf("%v", err)
 	}
 	resp := &clusterv1.AddLearnerResponse{}

@@ -152,7 +152,7 @@ func DefaultConfig() Config { return defaults() }
 // WithDefaults returns c with defaults for what a literal leaves out. A complete Config keeps its zeros, which
 // can be values: stream-workers 0 is none.
 func (c Config) WithDefaults() Config {
-	if all := c.Effective(); setting.Check(&all) != nil {
+	if all := c.Effective(); setting.Validate(&all) != nil {
 		setting.SetDefaults(&c)
 	}
 	return c
@@ -228,7 +228,7 @@ func (c Config) Raft() raft.Config {
 
 // Set parses a value and stores it in c. Errors are *setting.Error.
 func (c *Config) Set(name, value string) error {
-	if k, ok := setting.Named(c, name); ok {
+	if k, ok := setting.Lookup(c, name); ok {
 		return k.Set(value)
 	}
 	return setting.Errorf(name, value, "is not a setting of a node")
@@ -236,7 +236,7 @@ func (c *Config) Set(name, value string) error {
 
 // Values returns all settings by name, formatted for Set.
 func (c Config) Values() map[string]string {
-	settings := setting.Of(&c)
+	settings := setting.List(&c)
 	values := make(map[string]string, len(settings))
 	for _, k := range settings {
 		values[k.Name] = k.String()
@@ -263,7 +263,7 @@ func (c Config) Validate() error {
 		if a.addr == "" && a.field != "addr" && a.field != "peer-addr" {
 			continue
 		}
-		err := setting.CheckAddress(a.field, a.addr, 0)
+		err := setting.ValidateAddress(a.field, a.addr, 0)
 		if bad, ok := errors.AsType[*setting.Error](err); ok && a.field == "peer-addr" {
 			bad.Problem += " (it defaults to the client port + 1000)"
 		}
@@ -274,7 +274,7 @@ func (c Config) Validate() error {
 	if c.Join != "" {
 		for address := range strings.SplitSeq(c.Join, ",") {
 			address = strings.TrimSpace(address)
-			if err := setting.CheckAddress("join", address, 1); err != nil {
+			if err := setting.ValidateAddress("join", address, 1); err != nil {
 				return err
 			}
 			if strings.Contains(expand(address)[0], "{") {
@@ -282,7 +282,7 @@ func (c Config) Validate() error {
 			}
 		}
 	}
-	if err := setting.Check(&c); err != nil {
+	if err := setting.Validate(&c); err != nil {
 		return err
 	}
 	for _, file := range []struct{ field, path string }{
@@ -317,8 +317,8 @@ func (c Config) Validate() error {
 // ValidateExplicit refuses a setting that a user chose, even its default, if it has no effect beside the
 // others: sync batched promises what storage memory doesn't keep. Errors are *setting.Error.
 func (c Config) ValidateExplicit(chosen func(name string) bool) error {
-	for _, k := range setting.Of(&c) {
-		what := k.Lacks(func(name string) (setting.Setting, bool) { return setting.Named(&c, name) })
+	for _, k := range setting.List(&c) {
+		what := k.UnmetRequirement(func(name string) (setting.Setting, bool) { return setting.Lookup(&c, name) })
 		if k.Name == "insecure" && c.Insecure && c.tlsFiles() != (auth.Files{}) {
 			what = "a port in plain text, and tls-cert secures all"
 		}

@@ -58,7 +58,7 @@ func TestSettingsRoundTrip(t *testing.T) {
 	if back = back.Effective(); back != c {
 		t.Errorf("read back\n%+v\nwant\n%+v", back, c)
 	}
-	for _, k := range setting.Of(&c) {
+	for _, k := range setting.List(&c) {
 		assert.NotEqual(t, "", k.Usage, "setting %s has no usage", k.Name)
 		if len(k.Values) > 0 && !slices.Contains(k.Values, k.String()) {
 			t.Errorf("setting %s: default %s is not one of %v", k.Name, k, k.Values)

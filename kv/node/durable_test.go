@@ -105,7 +105,7 @@ func TestNoAcknowledgmentBeforeFsync(t *testing.T) {
 			ctx := testutil.Context(t)
 			disk, fails := storagetest.New(), make(chan struct{})
 			var broken atomic.Bool
-			disk.Before = func(o storagetest.Op) error {
+			disk.BeforeOp = func(o storagetest.Op) error {
 				if o.Kind != "sync" || !broken.Load() {
 					return nil
 				}
@@ -137,7 +137,7 @@ func TestStatusShowsRecentFsyncLatency(t *testing.T) {
 	const delay = 80 * time.Millisecond
 	var slow atomic.Bool
 	disk := storagetest.New()
-	disk.Before = func(o storagetest.Op) error {
+	disk.BeforeOp = func(o storagetest.Op) error {
 		if o.Kind == "sync" && slow.Load() {
 			time.Sleep(delay)
 		}

@@ -81,8 +81,8 @@ func TestErrorTranslation(t *testing.T) {
 		{errPageTokenMismatch, codes.InvalidArgument, notApplied, 400, "page_token was given out for another range"},
 		{invalidf("key is empty"), codes.InvalidArgument, notApplied, 400, "key is empty"},
 		{replica.ErrFull, codes.ResourceExhausted, notApplied, 429, "full"},
-		{sessionErrors[kv.RefusedTooMany], codes.ResourceExhausted, notApplied, 429, "too many or too large answers that are not acknowledged"},
-		{sessionErrors[kv.RefusedExpired], codes.FailedPrecondition, outcomeUnknown, 400, "the session has ended: it was unused for too long, was closed, or made room for newer ones"},
+		{sessionErrors[kv.RejectedSessionFull], codes.ResourceExhausted, notApplied, 429, "too many or too large answers that are not acknowledged"},
+		{sessionErrors[kv.RejectedSessionExpired], codes.FailedPrecondition, outcomeUnknown, 400, "the session has ended: it was unused for too long, was closed, or made room for newer ones"},
 		{errNoSession, codes.InvalidArgument, notApplied, 400, "session.session_id is 0, which is no session"},
 		// After an unexpected error, the write may have been applied.
 		{errors.New("surprise"), codes.Internal, outcomeUnknown, 500, "surprise"},

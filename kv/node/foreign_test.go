@@ -71,7 +71,7 @@ func TestCallsForAnotherCluster(t *testing.T) {
 // newClient returns a client that makes one attempt for each call.
 func newClient(t *testing.T, unary bool, endpoints ...string) *client.Client {
 	t.Helper()
-	c, err := client.New(client.Config{Endpoints: endpoints, Unary: unary, RetryTime: -1, RefreshInterval: -1})
+	c, err := client.New(client.Config{Endpoints: endpoints, Unary: unary, RetryTimeout: -1, RefreshInterval: -1})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return c

@@ -88,7 +88,7 @@ func (f *forwarder) acquire(to route) (*forwardConn, error) {
 	if f.conns == nil {
 		return nil, replica.ErrStopped
 	}
-	i := slices.IndexFunc(f.conns[to], func(l *forwardConn) bool { return l.rpcs < client.CallsPerConn })
+	i := slices.IndexFunc(f.conns[to], func(l *forwardConn) bool { return l.rpcs < client.MaxCallsPerConn })
 	if i < 0 {
 		l, err := f.newLink(to)
 		if err != nil {
@@ -136,7 +136,7 @@ func (f *forwarder) newLink(to route) (*forwardConn, error) {
 		grpc.WithDisableRetry(),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)), // the other node limits its responses
 		grpc.WithStaticStreamWindowSize(forwardWindow),
-		grpc.WithStaticConnWindowSize(client.CallsPerConn*forwardWindow),
+		grpc.WithStaticConnWindowSize(client.MaxCallsPerConn*forwardWindow),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, MaxDelay: time.Second},
 			MinConnectTimeout: 2 * time.Second,

@@ -18,7 +18,7 @@ import (
 func TestFullDiskCanBeEmptied(t *testing.T) {
 	disk := storagetest.New()
 	const size = 64 << 20
-	disk.Resize(size)
+	disk.SetCapacity(size)
 	set := func(o *Options) {
 		o.Config.Storage, o.Config.DataDir, o.FS = StorageWAL, nodeDir, disk
 	}
@@ -39,7 +39,7 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 	if free, err := disk.Free(""); err != nil || free == 0 {
 		t.Errorf("%d bytes are free: %v", free, err)
 	} else {
-		disk.Resize(size - free) // other programs took it
+		disk.SetCapacity(size - free) // other programs took it
 	}
 	m = startNode(t, 1, set)
 	waitForLeader(t, []*testNode{m})
@@ -55,13 +55,13 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 func TestQuorumOutOfDiskSpace(t *testing.T) {
 	for voters, full := range map[int]int{3: 2, 4: 2} {
 		t.Run(fmt.Sprint(full, " of ", voters), func(t *testing.T) {
-			disks := map[uint64]*storagetest.Disk{}
+			disks := map[uint64]*storagetest.FS{}
 			leader, others := waitForLeader(t, startCluster(t, voters, func(o *Options) {
 				disks[o.Config.ID] = storagetest.New()
 				o.Config.Storage, o.Config.DataDir, o.FS = StorageWAL, nodeDir, disks[o.Config.ID]
 			}))
 			for _, m := range others[:full] {
-				disks[m.ID()].Resize(12 << 20)
+				disks[m.ID()].SetCapacity(12 << 20)
 			}
 			put := func() error {
 				_, err := leader.kv.Put(testutil.Context(t), &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})
@@ -72,7 +72,7 @@ func TestQuorumOutOfDiskSpace(t *testing.T) {
 			requireStatus(t, err, codes.ResourceExhausted, notApplied, "the disk is full: node ")
 			_, err = leader.kv.Delete(testutil.Context(t), &kvv1.DeleteRequest{Key: []byte("k")})
 			assert.NoError(t, err, "a delete while full")
-			disks[others[0].ID()].Resize(0)
+			disks[others[0].ID()].SetCapacity(0)
 			testutil.Eventually(t, "enough nodes have space", func() bool { return put() == nil })
 		})
 	}

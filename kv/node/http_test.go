@@ -138,7 +138,7 @@ func TestStopDrainsHTTPRequests(t *testing.T) {
 	var slow atomic.Bool
 	resume := make(chan struct{})
 	disk := storagetest.New()
-	disk.Before = func(op storagetest.Op) error {
+	disk.BeforeOp = func(op storagetest.Op) error {
 		if op.Kind == "sync" && slow.Load() {
 			<-resume
 		}

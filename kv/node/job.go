@@ -131,8 +131,8 @@ func (j *job) valueSize(store *kv.Store) int64 {
 
 // Done implements replica.Waiter.
 func (j *job) Done(_ int, result kv.Result, err error) {
-	if result.Refusal != 0 {
-		err = sessionErrors[result.Refusal]
+	if result.Rejection != 0 {
+		err = sessionErrors[result.Rejection]
 	}
 	j.done(result, err)
 }

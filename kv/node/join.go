@@ -28,7 +28,7 @@ import (
 // So a node that lost its data returns under a new id, as it must.
 func chooseID(cfg Config, fs storage.FS) (id uint64, err error) {
 	if cfg.Storage == StorageWAL && cfg.DataDir != "" {
-		if id, err = storage.Owner(fs, cfg.DataDir); err != nil {
+		if id, err = storage.ReadNodeID(fs, cfg.DataDir); err != nil {
 			return 0, fmt.Errorf("data-dir: %w", err)
 		}
 	}
@@ -170,7 +170,7 @@ func (n *Node) seek() error {
 // addTo has the leader of the cluster at an address add this node, or its new addresses.
 func (n *Node) addTo(ctx context.Context, address string) error {
 	c, err := client.New(client.Config{
-		Endpoints: []string{address}, RetryTime: memberTimeout, DialOptions: n.dialOptions(0),
+		Endpoints: []string{address}, RetryTimeout: memberTimeout, DialOptions: n.dialOptions(0),
 	})
 	if err != nil {
 		return err

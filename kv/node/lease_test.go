@@ -31,7 +31,7 @@ func testLeasePromise(t *testing.T, restarts int) {
 	)
 	network := testutil.NewNetwork()
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // lets the network deliver what the stopped nodes sent last
-	disks := []*storagetest.Disk{storagetest.New(), storagetest.New(), storagetest.New()}
+	disks := []*storagetest.FS{storagetest.New(), storagetest.New(), storagetest.New()}
 	withTick := func(tick time.Duration) func(*Options) {
 		return func(o *Options) {
 			host := fmt.Sprintf("127.0.1.%d", o.Config.ID)

@@ -165,7 +165,7 @@ func TestStatus(t *testing.T) {
 	assert.NotZero(t, s.GetTerm())
 	assert.NotZero(t, s.GetLogFirstIndex())
 	assert.NotZero(t, s.GetLogBytes())
-	assert.Len(t, s.GetConfig(), len(setting.Of(&Config{})))
+	assert.Len(t, s.GetConfig(), len(setting.List(&Config{})))
 	s, err = m.cluster.Status(ctx, &clusterv1.StatusRequest{})
 	require.NoError(t, err)
 	assert.Empty(t, s.GetStateHash(), "a hash that was not asked for")

@@ -66,7 +66,7 @@ func TestProtocol(t *testing.T) {
 	require.NoError(t, kv.WriteSnapshot(&snapshot, store.View()))
 	fmt.Fprintf(&now, "snapshot %x\n", snapshot.Bytes())
 
-	require.EqualValues(t, transport.ProtocolVersion, storage.Format, "a data folder has entries: storage.Format must be transport.Protocol")
+	require.EqualValues(t, transport.ProtocolVersion, storage.FormatVersion, "a data folder has entries: storage.Format must be transport.Protocol")
 	old, err := os.ReadFile(file)
 	require.NoError(t, err)
 	number, _, _ := strings.Cut(now.String(), "\n")

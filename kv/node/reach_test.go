@@ -106,7 +106,7 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		assert.Contains(t, componentConfigs(t, test.set)[test.part], test.want, test.set)
 		assert.NotContains(t, standard[test.part], test.want, "the default of %s", test.set)
 	}
-	for _, k := range setting.Of(new(Config)) {
+	for _, k := range setting.List(new(Config)) {
 		assert.True(t, seen[k.Name], "%s has no row", k.Name)
 	}
 }

@@ -23,7 +23,7 @@ import (
 
 // A connection carries as many RPCs as the limit allows. The next one waits.
 func TestStreamsAreLimited(t *testing.T) {
-	assert.EqualValues(t, maxStreams, client.CallsPerConn, "clients count on %d", client.CallsPerConn)
+	assert.EqualValues(t, maxStreams, client.MaxCallsPerConn, "clients count on %d", client.MaxCallsPerConn)
 	m := startNode(t, 1, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

@@ -19,18 +19,18 @@ const (
 )
 
 // sessionErrors are the errors for session commands that the store refused. Except with
-// RefusedTooMany, an earlier attempt at the command may have been applied.
-var sessionErrors = map[kv.Refusal]error{
-	kv.RefusedExpired: &clientError{
+// RejectedSessionFull, an earlier attempt at the command may have been applied.
+var sessionErrors = map[kv.Rejection]error{
+	kv.RejectedSessionExpired: &clientError{
 		codes.FailedPrecondition, kvv1.Applied_APPLIED_UNKNOWN,
 		"the session has ended: it was unused for too long, was closed, or made room for newer ones",
 		&kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_ENDED},
 	},
-	kv.RefusedAcknowledged: &clientError{
+	kv.RejectedAcknowledged: &clientError{
 		codes.FailedPrecondition, kvv1.Applied_APPLIED_UNKNOWN, "the answer was acknowledged",
 		&kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_ACKNOWLEDGED},
 	},
-	kv.RefusedTooMany: &clientError{
+	kv.RejectedSessionFull: &clientError{
 		codes.ResourceExhausted, kvv1.Applied_APPLIED_NO, "too many or too large answers that are not acknowledged",
 		&kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_TOO_MANY},
 	},

@@ -17,8 +17,8 @@ func TestHelpNamesRaftConfigFields(t *testing.T) {
 	base := DefaultConfig().Effective()
 	before := reflect.ValueOf(base.Raft())
 	for tagged, field := range reflect.ValueOf(&base).Elem().Fields() {
-		k, ok := setting.Named(&base, tagged.Tag.Get("setting"))
-		if !ok || k.Identity || !field.CanInt() {
+		k, ok := setting.Lookup(&base, tagged.Tag.Get("setting"))
+		if !ok || k.IsIdentity || !field.CanInt() {
 			continue
 		}
 		old := field.Int()

@@ -73,7 +73,7 @@ func (n *Node) shutdown(ctx context.Context, running bool) {
 	n.log.Info("stopping")
 	n.health.Shutdown()
 	if n.disk != nil {
-		defer context.AfterFunc(ctx, n.disk.Hurry)()
+		defer context.AfterFunc(ctx, n.disk.StopWaitingForSpace)()
 	}
 	if running {
 		// Transfers leadership, answers proposed commands and refuses the others.

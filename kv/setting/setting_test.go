@@ -16,7 +16,7 @@ func TestSizeRoundTrip(t *testing.T) {
 			t.Fatalf("ParseSize(%q) = %d, %v; want %d", s.String(), back, err, s)
 		}
 		r := Rate(s)
-		if back, err := ParseRate(r.String()); err != nil || back != r {
+		if back, err := parseRate(r.String()); err != nil || back != r {
 			t.Fatalf("ParseRate(%q) = %d, %v; want %d", r.String(), back, err, r)
 		}
 	})
@@ -67,18 +67,18 @@ func TestSettings(t *testing.T) {
 	SetDefaults(&p)
 	require.Equal(t, program{Count: 4, Lanes: "split", Size: 64 << 10, Mode: "a"}, p)
 	types := map[string]string{}
-	for _, k := range Of(&p) {
-		types[k.Name] = k.Type()
+	for _, s := range List(&p) {
+		types[s.Name] = s.Type()
 	}
 	assert.Equal(t, map[string]string{
 		"count": "N", "id": "N", "addr": "HOST:PORT", "note": "TEXT", "data-dir": "DIR", "server-bin": "FILE", "lanes": "shared|split",
 		"size": "SIZE", "rate": "SIZE/s", "drop": "P", "pause": "DUR", "fast": "bool", "ratio": "N", "heap": "N", "level": "N", "mode": "a|b",
 	}, types)
-	count, _ := Named(&p, "count")
+	count, _ := Lookup(&p, "count")
 	assert.Equal(t, [2]string{"how many there are", "runtime.GOMAXPROCS (all)"}, [2]string{count.Usage, count.Source})
 	for name, want := range map[string]string{"drop": "rate", "pause": ""} {
-		k, _ := Named(&p, name)
-		assert.Equal(t, want, k.Lacks(func(name string) (Setting, bool) { return Named(&p, name) }))
+		s, _ := Lookup(&p, name)
+		assert.Equal(t, want, s.UnmetRequirement(func(name string) (Setting, bool) { return Lookup(&p, name) }))
 	}
 	for _, test := range []struct{ name, value, want string }{
 		{"count", "x", `count "x" is not a whole number`},
@@ -97,10 +97,10 @@ func TestSettings(t *testing.T) {
 		{"mode", "c", `mode "c" is not one of a, b`},
 	} {
 		c := p
-		k, _ := Named(&c, test.name)
-		err := k.Set(test.value)
+		s, _ := Lookup(&c, test.name)
+		err := s.Set(test.value)
 		if err == nil {
-			err = Check(&c)
+			err = Validate(&c)
 		}
 		if test.want == "" {
 			assert.NoError(t, err)
@@ -113,13 +113,13 @@ func TestSettings(t *testing.T) {
 // A field of another type is refused before anything else reads it.
 func TestCheckFields(t *testing.T) {
 	var p program
-	assert.EqualError(t, CheckFields(&p), "count 0 must be at least 1")
+	assert.EqualError(t, ValidateFields(&p), "count 0 must be at least 1")
 	SetDefaults(&p)
-	assert.NoError(t, CheckFields(&p))
-	assert.EqualError(t, CheckFields(&struct {
+	assert.NoError(t, ValidateFields(&p))
+	assert.EqualError(t, ValidateFields(&struct {
 		Names []string `setting:"names"`
 	}{}), "names has type []string: use a number, string, bool, time.Duration or encoding.TextUnmarshaler")
-	assert.ErrorContains(t, CheckFields(&struct {
+	assert.ErrorContains(t, ValidateFields(&struct {
 		names string `setting:"names"`
 	}{}), "names is a field that starts with a small letter")
 }
@@ -132,7 +132,7 @@ func TestAddresses(t *testing.T) {
 		{"db", "a \"db\" is not host:port", "a \"db\" is not host:port"},
 	} {
 		for want, err := range map[*string]error{
-			&test.want: CheckAddress("a", test.addr, 1), &test.loopback: CheckLoopback("a", test.addr),
+			&test.want: ValidateAddress("a", test.addr, 1), &test.loopback: ValidateLoopback("a", test.addr),
 		} {
 			if *want == "" {
 				assert.NoError(t, err)

@@ -111,7 +111,7 @@ type ClientConfig struct {
 	// Conns is the number of connections to each node. It is at least 1.
 	Conns int
 	// Read is the consistency of gets.
-	Read client.Read
+	Read client.ReadMode
 	// AttemptTimeout is passed to client.Config.
 	AttemptTimeout time.Duration
 	// Node has the settings of the nodes, whose size limits and flow control the client matches.

@@ -114,11 +114,11 @@ func TestFormerLeaderIsLeft(t *testing.T) {
 	s := open(t, target.Raftkv, driver.Options{Endpoints: c.Addresses()})
 	require.NoError(t, s(t.Context(), put("a", "1")).Err)
 	c.SetLeader(2)
-	before := c.Node(1).Calls(clienttest.Put)
+	before := c.Node(1).CallCount(clienttest.Put)
 	for range 10 {
 		require.NoError(t, s(t.Context(), put("a", "1")).Err)
 	}
-	assert.LessOrEqual(t, c.Node(1).Calls(clienttest.Put)-before, 2, "of 10 puts")
+	assert.LessOrEqual(t, c.Node(1).CallCount(clienttest.Put)-before, 2, "of 10 puts")
 }
 
 func TestDoEndsWithItsContext(t *testing.T) {

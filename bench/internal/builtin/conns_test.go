@@ -67,7 +67,7 @@ func TestForwardedPorts(t *testing.T) {
 	}
 	asked := 0
 	for id := range uint64(3) {
-		asked += c.Node(id + 1).Calls("Status")
+		asked += c.Node(id + 1).CallCount("Status")
 	}
 	assert.Less(t, asked, 20, "the leader is looked for again and again")
 

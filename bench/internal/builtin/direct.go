@@ -37,7 +37,7 @@ func (directTarget) NewClient(cfg ClientConfig) (Client, error) {
 // to all nodes in round-robin order.
 type directClient struct {
 	nodes []*node.Node
-	read  client.Read
+	read  client.ReadMode
 	next  atomic.Uint32 // round-robin counter for reads
 }
 
@@ -50,7 +50,7 @@ func (c *directClient) send(ctx context.Context, op *load.Op) load.Result {
 	}
 	n := c.nodes[leader]
 	if op.Kind == load.Get {
-		if c.read.Spread() {
+		if c.read.IsLoadBalanced() {
 			n = c.nodes[int(c.next.Add(1))%len(c.nodes)]
 		}
 		return getResult(n.KV().Get(ctx, &kvv1.GetRequest{Key: op.Key, Consistency: c.read.Consistency()}))

@@ -53,7 +53,7 @@ func TestLoadStaysOnAProxy(t *testing.T) {
 		"gRPC": testutil.GRPCProxy, "TCP": testutil.TCPProxy,
 	} {
 		for _, calls := range []string{target.Prepared, target.Unary, target.Gathered} {
-			for _, read := range client.ReadNames() {
+			for _, read := range client.ReadModeNames() {
 				t.Run(fmt.Sprint(name, " ", calls, " ", read), func(t *testing.T) {
 					proxy := start(t, nodes...)
 					tg, err := driver.NewClient(target.Raftkv, driver.Options{

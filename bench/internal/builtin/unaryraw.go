@@ -63,7 +63,7 @@ func (c *rawClient) Open(ctx context.Context, clientIndex int) (load.Sender, err
 	}
 	caller := newUnaryCaller(c.cfg)
 	return func(ctx context.Context, op *load.Op) load.Result {
-		anyNode := op.Kind == load.Get && c.cfg.Read.Spread()
+		anyNode := op.Kind == load.Get && c.cfg.Read.IsLoadBalanced()
 		r, err := c.pickRoute(ctx, anyNode, clientIndex)
 		if err != nil {
 			return c.send(ctx, op)

@@ -30,7 +30,7 @@ type Options struct {
 	// Conns is the number of connections to each node, which are assigned to the load clients in
 	// round-robin order. Zero means one.
 	Conns int `setting:"conns" auto:"0" max:"10000" usage:"number of connections that the clients share; unary RPCs need one per 1,024 clients (default: as few as possible)"`
-	// Read is the consistency of gets, as the name of a client.Read. Empty means linearizable.
+	// Read is the consistency of gets, as the name of a client.ReadMode. Empty means linearizable.
 	Read string `setting:"read" needs:"op=get,mixed" values:"linearizable,lease,follower,stale" usage:"consistency of gets. linearizable: the leader confirms its leadership with a quorum (ReadIndex); lease: the leader relies on its lease, and thus on clocks; follower: any node responds after a round trip to the leader; stale: any node responds immediately, possibly with outdated data"`
 	// LocalNodes are the nodes in this process, which the direct target calls.
 	LocalNodes []*node.Node `json:"-"`
@@ -55,7 +55,7 @@ func (o Options) Batched() Options {
 // NewClient returns a client of the named target, which connects on the first call to Open. It
 // fails if the target is unknown or the options are invalid. The caller must close the client.
 func NewClient(name string, o Options) (Client, error) {
-	read, err := client.ParseRead(cmp.Or(o.Read, client.ReadLinearizable.String()))
+	read, err := client.ParseReadMode(cmp.Or(o.Read, client.ReadLinearizable.String()))
 	if err != nil {
 		return nil, fmt.Errorf("target %s: %w", name, err)
 	}
@@ -93,7 +93,7 @@ func NewClient(name string, o Options) (Client, error) {
 // MinConns returns the number of connections that are needed for each client to have one RPC in
 // flight.
 func MinConns(clients int) int {
-	return max(1, (clients+client.CallsPerConn-1)/client.CallsPerConn)
+	return max(1, (clients+client.MaxCallsPerConn-1)/client.MaxCallsPerConn)
 }
 
 // EchoConns returns the number of connections at which the echo server reaches its highest

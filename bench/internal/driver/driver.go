@@ -91,7 +91,7 @@ func (d *Driver) ValidateEndpoints(endpoints []string) error {
 			return setting.Errorf("endpoint", strconv.Quote(endpoint), "is not %s, as target=%s requires",
 				strings.Join(forms, " or "), d.Name)
 		}
-		if err := setting.CheckAddress("endpoint", address, 1); err != nil {
+		if err := setting.ValidateAddress("endpoint", address, 1); err != nil {
 			return err
 		}
 	}

@@ -130,7 +130,7 @@ func (s Settings) goLines(compared map[string]string) map[string][]string {
 			case ofGRPC:
 				addOption(lines, option, k.String(), " // "+name)
 			case !s.uses(k.Name), k.String() == "0": // no effect, or left to Go
-			case source != "", k.Strategy, slices.Contains(clientSettings, k.Name):
+			case source != "", k.IsStrategy, slices.Contains(clientSettings, k.Name):
 				lines["Own"] = append(lines["Own"], name+": "+cmp.Or(source, usage))
 			}
 		}

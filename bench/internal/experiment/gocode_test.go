@@ -91,7 +91,7 @@ func TestGoCodeHasEverySource(t *testing.T) {
 	code, err := GoCode(goVariant(t, "topology=processes", "compression=gzip", "memory-limit=1GiB", "gomaxprocs=2", "grpc-write-buffer=64KiB"))
 	require.NoError(t, err)
 	cfg := node.DefaultConfig()
-	for _, k := range setting.Of(&cfg) {
+	for _, k := range setting.List(&cfg) {
 		for source := range strings.SplitSeq(k.Source, ", ") {
 			name, _, _ := strings.Cut(source, " ")
 			name = name[strings.LastIndexByte(name, '.')+1:]

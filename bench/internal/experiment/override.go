@@ -25,9 +25,9 @@ func (e *Experiment) Set(key, value string) error {
 	}
 	e.GroupBy = slices.DeleteFunc(e.GroupBy, func(k string) bool { return k == key })
 	if system := driver.LookupSystem(value); key == "target" && e.OneAtATime && system != nil && system.Settings != nil {
-		for _, k := range setting.Of(system.Settings) {
-			if len(k.Try) > 0 && err == nil {
-				err = e.addEach(k.Name, k.Try)
+		for _, k := range setting.List(system.Settings) {
+			if len(k.Candidates) > 0 && err == nil {
+				err = e.addEach(k.Name, k.Candidates)
 			}
 		}
 	}

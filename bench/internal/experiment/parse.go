@@ -66,11 +66,11 @@ func (f *Fields) UnmarshalYAML(n *yaml.Node) error {
 // UnmarshalYAML sets the named fields.
 func (m *Measure) UnmarshalYAML(n *yaml.Node) error {
 	return eachSetting(n, func(name string, values list) error {
-		k, ok := setting.Named(m, name)
+		k, ok := setting.Lookup(m, name)
 		if !ok || len(values) != 1 {
 			return errors.New("is not one of warmup, duration, blocks, interval and profile, with one value")
 		}
-		return cmp.Or(k.Set(values[0]), k.Check())
+		return cmp.Or(k.Set(values[0]), k.Validate())
 	})
 }
 

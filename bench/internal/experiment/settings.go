@@ -72,11 +72,11 @@ func (s *Settings) All() []setting.Setting {
 	var all []setting.Setting
 	seen := map[string]bool{}
 	for _, part := range s.parts() {
-		for _, k := range setting.Of(part) {
+		for _, k := range setting.List(part) {
 			if owners := s.owners(k.Name); len(owners) > 0 && part != any(&s.Node) {
 				k.Usage = strings.Join(owners, ", ") + ": " + k.Usage
 			}
-			if !k.Identity && !seen[k.Name] {
+			if !k.IsIdentity && !seen[k.Name] {
 				seen[k.Name], all = true, append(all, withSystems(k))
 			}
 		}
@@ -87,8 +87,8 @@ func (s *Settings) All() []setting.Setting {
 // setting returns a setting by its name.
 func (s *Settings) setting(key string) (setting.Setting, bool) {
 	for _, part := range s.parts() {
-		if k, ok := setting.Named(part, key); ok {
-			return withSystems(k), !k.Identity
+		if k, ok := setting.Lookup(part, key); ok {
+			return withSystems(k), !k.IsIdentity
 		}
 	}
 	return setting.Setting{}, false
@@ -107,7 +107,7 @@ func (s *Settings) Set(key, value string) error {
 		return fmt.Errorf("unknown setting %q; the command show --fields lists all", key)
 	}
 	for _, part := range s.parts() {
-		if k, ok := setting.Named(part, key); ok {
+		if k, ok := setting.Lookup(part, key); ok {
 			if err := s.set(withSystems(k), value); err != nil {
 				return err
 			}
@@ -118,12 +118,12 @@ func (s *Settings) Set(key, value string) error {
 
 func (s *Settings) set(k setting.Setting, value string) error {
 	err := k.Set(value)
-	if k.Auto && value == "auto" {
+	if k.AllowsAuto && value == "auto" {
 		err = k.Set("0")
 	}
 	// A node checks its own settings together, once the unset ones are derived.
-	if _, ofNode := setting.Named(&s.Node, k.Name); err == nil && !ofNode {
-		err = k.Check()
+	if _, ofNode := setting.Lookup(&s.Node, k.Name); err == nil && !ofNode {
+		err = k.Validate()
 	}
 	if err != nil && k.Name == "target" {
 		err = fmt.Errorf("%w; docs/targets.md says how to add a service", err)
@@ -199,14 +199,14 @@ func (s *Settings) uses(key string) bool { return s.unmetRequirement(key) == "" 
 func (s *Settings) unmetRequirement(key string) string {
 	owners := s.owners(key)
 	if slices.Contains(owners, s.Target) {
-		own, _ := setting.Named(s.SystemSettings(), key)
+		own, _ := setting.Lookup(s.SystemSettings(), key)
 		if own.Source != "" && s.Cluster.Topology == cluster.External {
 			return ownServers
 		}
-		return own.Lacks(s.setting)
+		return own.UnmetRequirement(s.setting)
 	}
-	_, ofNode := setting.Named(&s.Node, key)
-	_, ofClient := setting.Named(&s.Client, key)
+	_, ofNode := setting.Lookup(&s.Node, key)
+	_, ofClient := setting.Lookup(&s.Client, key)
 	switch system := driver.LookupSystem(s.Target); {
 	case system != nil && system.SupportsConns && key == "conns":
 		return ""
@@ -224,7 +224,7 @@ func (s *Settings) unmetRequirement(key string) string {
 	switch {
 	case met:
 		k, _ := s.setting(key)
-		return k.Lacks(s.setting)
+		return k.UnmetRequirement(s.setting)
 	case ofNode && driver.LookupSystem(s.Target) != nil:
 		return ownServers
 	case ofNode && s.Cluster.Topology == cluster.External:

@@ -29,14 +29,14 @@ func RegisterSystem(system target.System) error {
 		if t.Kind() != reflect.Pointer || t.Elem().Kind() != reflect.Struct {
 			return fmt.Errorf("target %s: Settings is a %s, not a pointer to a struct", system.Name, t)
 		}
-		for _, k := range setting.Of(system.Settings) {
-			_, ofLab := setting.Named(&s, k.Name)
-			_, ofLoad := setting.Named(&s.Load, k.Name)
+		for _, k := range setting.List(system.Settings) {
+			_, ofLab := setting.Lookup(&s, k.Name)
+			_, ofLoad := setting.Lookup(&s.Load, k.Name)
 			if ofLab || ofLoad || slices.Contains([]string{"nodes", "storage", "topology"}, k.Name) { // which every system has
 				return fmt.Errorf("target %s: there is a setting %s already", system.Name, k.Name)
 			}
 		}
-		if err := setting.CheckFields(system.Settings); err != nil {
+		if err := setting.ValidateFields(system.Settings); err != nil {
 			return fmt.Errorf("target %s: Settings: %w", system.Name, err)
 		}
 	}
@@ -58,7 +58,7 @@ func withSystems(k setting.Setting) setting.Setting {
 // owners returns the names of the systems with a setting.
 func (s *Settings) owners(key string) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.systems)) {
-		if _, ok := setting.Named(s.systems[name], key); ok {
+		if _, ok := setting.Lookup(s.systems[name], key); ok {
 			names = append(names, name)
 		}
 	}

@@ -52,7 +52,7 @@ type groundTruth struct {
 func (k *storeSettings) matches(values string) bool {
 	for v := range strings.FieldsSeq(values) {
 		name, value, _ := strings.Cut(v, "=")
-		if s, _ := setting.Named(k, name); s.String() != value {
+		if s, _ := setting.Lookup(k, name); s.String() != value {
 			return false
 		}
 	}

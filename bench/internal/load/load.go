@@ -79,7 +79,7 @@ const (
 )
 
 // Config describes a load. The fields with a setting tag are settings of experiments; see
-// setting.Of.
+// setting.List.
 type Config struct {
 	Clients int `setting:"clients" min:"1" max:"100000" usage:"clients; each waits for its answer before it sends again"`
 	// Rate is 0 in a closed loop.

@@ -71,7 +71,7 @@ func (r *Client) Run(ctx context.Context, t *Task) (*Result, error) {
 
 func (r *Client) drive(ctx context.Context, t Task, to *wireResult) error {
 	t.Build, t.Certificate = process.CurrentBuild(), t.Options.Certificate.Bundle()
-	if t.Certificate != nil && setting.CheckLoopback("generator", r.addr) != nil {
+	if t.Certificate != nil && setting.ValidateLoopback("generator", r.addr) != nil {
 		return errors.New("a private key for TLS is not sent in plain text: reach it through a forwarded port on loopback")
 	}
 	data, err := json.Marshal(t)

@@ -45,7 +45,7 @@ type config struct {
 func main() {
 	libraries := map[string]func(config) (store, error){"dragonboat": newDragonboat, "hashicorp": newHashicorp}
 	c := config{hashicorp: options.Default[options.Hashicorp](), dragonboat: options.Default[options.Dragonboat]()}
-	for _, k := range slices.Concat(setting.Of(c.hashicorp), setting.Of(c.dragonboat)) {
+	for _, k := range slices.Concat(setting.List(c.hashicorp), setting.List(c.dragonboat)) {
 		if flag.Lookup(k.Name) == nil { // both are told of GOGC by the environment
 			flag.Var(k, k.Name, k.Usage)
 		}

@@ -27,7 +27,7 @@ import (
 // testWAL is the journal of a node, on a disk in memory. Tests hold up its writes, or let them fail.
 type testWAL struct {
 	*storage.Disk
-	fs              *storagetest.Disk
+	fs              *storagetest.FS
 	stalled         atomic.Bool
 	resume          chan struct{}         // ends a write that is held up
 	writeErr        atomic.Pointer[error] // returned by writes with entries
@@ -42,7 +42,7 @@ func newTestWAL(tb testing.TB) *testWAL {
 }
 
 // openTestWAL returns a disk with the log and the state on it.
-func openTestWAL(tb testing.TB, fs *storagetest.Disk) (*testWAL, *storage.Memory, *kv.Store) {
+func openTestWAL(tb testing.TB, fs *storagetest.FS) (*testWAL, *storage.Memory, *kv.Store) {
 	tb.Helper()
 	store := kv.NewStore()
 	load := func(data io.Reader) (*raftpb.SnapshotMetadata, error) {

@@ -108,7 +108,7 @@ func (r *Replica) Submit(writes []Write) error {
 	limit, total, stores := r.maxEntrySize.Load(), int64(0), false
 	for i := range writes {
 		w := &writes[i]
-		stores = stores || w.Command.Stores()
+		stores = stores || w.Command.AddsData()
 		w.size = kv.CommandSize(&w.Command)
 		if n := uint64(maxEntryOverhead + kv.HeaderSize + w.size); n > limit {
 			return r.rejectOrRedirect(fmt.Errorf("%w: a size of %d bytes exceeds the limit of %d bytes", ErrTooLarge, n, limit))

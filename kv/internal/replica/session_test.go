@@ -19,13 +19,13 @@ func TestSessionsSurviveClockJumps(t *testing.T) {
 	for _, leap := range []time.Duration{2 * time.Hour, -2 * time.Hour, 2 * time.Hour} {
 		env.now = env.now.Add(leap)
 		r := env.execute(keep)
-		require.EqualValues(t, 0, r.Refusal, "refusal %d after a leap by %v", r.Refusal, leap)
+		require.EqualValues(t, 0, r.Rejection, "refusal %d after a leap by %v", r.Rejection, leap)
 	}
 	for unused := time.Duration(0); unused <= time.Second; unused += 50 * time.Millisecond {
 		env.settle()
 	}
 	r := env.execute(keep)
-	assert.Equal(t, kv.RefusedExpired, r.Refusal, "refusal %d after its time", r.Refusal)
+	assert.Equal(t, kv.RejectedSessionExpired, r.Rejection, "refusal %d after its time", r.Rejection)
 }
 
 // A new leader counts no time from before its election.
@@ -38,7 +38,7 @@ func TestSessionsSurviveLeaderChange(t *testing.T) {
 	}
 	env.nodes[env.leader()-1].core.TransferLeadership(env.leader()%3+1, func(err error) { assert.NoError(t, err) })
 	env.settle()
-	assert.Zero(t, env.execute(keep).Refusal)
+	assert.Zero(t, env.execute(keep).Rejection)
 }
 
 // execute has the leader apply a command.

@@ -78,7 +78,7 @@ func (u *user) run(ctx context.Context) {
 			timeout = 10 * time.Second
 		}
 		attempt, cancel := context.WithTimeout(context.Background(), timeout)
-		if how := client.Read(u.rng.IntN(3)); u.rng.IntN(20) == 0 {
+		if how := client.ReadMode(u.rng.IntN(3)); u.rng.IntN(20) == 0 {
 			_ = u.scan(attempt, how)
 		} else {
 			u.runOperation(attempt, fmt.Sprintf("%s.%d", u.name, count), how)
@@ -89,7 +89,7 @@ func (u *user) run(ctx context.Context) {
 }
 
 // runOperation makes one operation, perhaps with this new value.
-func (u *user) runOperation(ctx context.Context, value string, how client.Read) {
+func (u *user) runOperation(ctx context.Context, value string, how client.ReadMode) {
 	o := operation{client: u.name, key: fmt.Sprint("k", u.rng.IntN(u.s.keys)), value: absent, got: absent, call: u.s.now()}
 	if o.expect = u.lastSeen[o.key]; o.expect == "" {
 		o.expect = absent
@@ -147,7 +147,7 @@ func (u *user) record(o operation, err error) {
 }
 
 // scan reads all keys at once, and records a read of each.
-func (u *user) scan(ctx context.Context, how client.Read) error {
+func (u *user) scan(ctx context.Context, how client.ReadMode) error {
 	began, found := u.s.now(), map[string]*kvv1.KeyValue{}
 	for item, err := range u.client.Scan(ctx, &kvv1.ScanRequest{Prefix: []byte("k"), Limit: 2}, how) {
 		if err != nil {

@@ -28,7 +28,7 @@ type machine struct {
 
 	lifecycleLock chan struct{} // full while the node starts or stops; guards the fields below
 	id            uint64        // of the node; 0 lets it choose
-	disk          *storagetest.Disk
+	disk          *storagetest.FS
 	process       *process // nil while the node is down
 
 	removed  atomic.Bool // its node is removed from the cluster
@@ -39,7 +39,7 @@ type machine struct {
 type process struct {
 	node       *node.Node
 	dead       atomic.Bool
-	crashImage *storagetest.Disk // after a power cut
+	crashImage *storagetest.FS // after a power cut
 }
 
 // newMachine returns a machine with an empty disk.
@@ -89,7 +89,7 @@ func (m *machine) start() {
 	}
 	m.s.net.Disconnect(m.host, false)
 	r, disk := new(process), m.disk
-	disk.Before = func(o storagetest.Op) error {
+	disk.BeforeOp = func(o storagetest.Op) error {
 		if o.Kind == "sync" || o.Kind == "syncdir" {
 			time.Sleep(rand.N(3*time.Millisecond) + time.Duration(m.syncDelay.Load()))
 		}
@@ -147,7 +147,7 @@ func (m *machine) watch(r *process) {
 }
 
 // cutPower takes the power from a machine. Its disk keeps what was synced, and perhaps more.
-func (m *machine) cutPower(r *process, disk *storagetest.Disk) {
+func (m *machine) cutPower(r *process, disk *storagetest.FS) {
 	if r.dead.Swap(true) {
 		return
 	}

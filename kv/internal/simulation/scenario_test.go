@@ -100,7 +100,7 @@ func (s *simulation) run() {
 	work.Wait()
 	s.waitConverged(0)
 	last := s.newUser(100)
-	for _, how := range []client.Read{client.ReadLinearizable, client.ReadFollower, client.ReadFollower, client.ReadFollower} {
+	for _, how := range []client.ReadMode{client.ReadLinearizable, client.ReadFollower, client.ReadFollower, client.ReadFollower} {
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 		if err := last.scan(ctx, how); err != nil {
 			s.failf("the last scan: %v", err)
@@ -235,7 +235,7 @@ func (s *simulation) injectFault(m *machine) (how string) {
 	case 8:
 		size := s.rng.Int64N(40 << 20)
 		how = fmt.Sprintf("has a disk of %d bytes", size)
-		m.withLock(func() { m.disk.Resize(size) })
+		m.withLock(func() { m.disk.SetCapacity(size) })
 	case 9:
 		how = "can't make anything durable"
 		m.failSync.Store(true)
@@ -256,7 +256,7 @@ func (s *simulation) heal() {
 		m.syncDelay.Store(0)
 		m.opsUntilPowerLoss.Store(0)
 		m.failSync.Store(false)
-		m.withLock(func() { m.disk.Resize(0) })
+		m.withLock(func() { m.disk.SetCapacity(0) })
 		if n := m.node(); n == nil || n.Err() != nil && !m.removed.Load() {
 			m.stop(powerOff)
 			m.start()

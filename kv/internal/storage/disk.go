@@ -50,7 +50,7 @@ type Options struct {
 
 func (o *Options) validate() error {
 	if o.FS == nil {
-		o.FS = OS{}
+		o.FS = osFS{}
 	}
 	if o.Sync == "" {
 		o.Sync = SyncBatched
@@ -122,7 +122,7 @@ type Disk struct {
 	ballast         atomic.Bool // see journalRoom
 
 	write   turn // held by Write, Release and Close; guards the journal
-	journal *journal
+	journal *wal
 
 	measured int64 // journal bytes at the last measurement
 
@@ -283,9 +283,9 @@ func (d *Disk) release(index uint64) error {
 	return noSpace(err)
 }
 
-// Hurry makes calls fail, instead of waiting, when no space is free.
+// StopWaitingForSpace makes calls fail, instead of waiting, when no space is free.
 // Safe for concurrent use.
-func (d *Disk) Hurry() { d.hurry() }
+func (d *Disk) StopWaitingForSpace() { d.hurry() }
 
 // Close syncs the journal (unless Sync is SyncNever), trims it and unlocks the folder. It
 // returns the fatal error, if any. Later calls return ErrClosed.

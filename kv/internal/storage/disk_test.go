@@ -181,7 +181,7 @@ func TestSegmentsGrowAhead(t *testing.T) {
 		grown := 0
 		f.use(func(d *storage.Disk) {
 			size := len(f.content(journal1))
-			f.fs.Before = func(o storagetest.Op) error {
+			f.fs.BeforeOp = func(o storagetest.Op) error {
 				if end := o.Offset + int64(len(o.Data)); o.Kind == "write" && end%4096 != 0 && policy != storage.SyncNever {
 					t.Errorf("%s: %v ends within a page", policy, o)
 				}
@@ -210,7 +210,7 @@ func TestReleasedSegmentsAreWrittenOver(t *testing.T) {
 	f := newFolder(t)
 	f.o.Sync, f.o.SegmentSize = storage.SyncBatched, 16<<10
 	created, index := 0, uint64(0)
-	f.fs.Before = func(op storagetest.Op) error {
+	f.fs.BeforeOp = func(op storagetest.Op) error {
 		if op.Kind == "create" && strings.Contains(op.Name, "journal-") {
 			created++
 		}
@@ -391,7 +391,7 @@ func TestAbandonedFolder(t *testing.T) {
 		require.NoError(t, d.Abandon())
 	})
 	f.remove(journal2)
-	owner, err := storage.Owner(f.o.FS, f.o.Dir)
+	owner, err := storage.ReadNodeID(f.o.FS, f.o.Dir)
 	require.NoError(t, err)
 	require.Zero(t, owner)
 	f.o.Node = 9
@@ -466,7 +466,7 @@ func TestSnapshotSavedTwice(t *testing.T) {
 // What a snapshot that failed had written is no free space.
 func TestFreeSpaceAfterAFailedSnapshot(t *testing.T) {
 	disk := storagetest.New()
-	disk.Resize(1 << 30)
+	disk.SetCapacity(1 << 30)
 	d := open(t, storage.Options{Dir: "/d", FS: disk, Node: 1})
 	broken := errors.New("no more")
 	require.ErrorIs(t, d.SaveSnapshot(meta(5, 1), func(w io.Writer) error {

@@ -10,8 +10,8 @@ import (
 func Seal(b []byte, incarnation uint64) []byte {
 	out := appendSegmentHeader(nil, incarnation, 1, 0)
 	seed := segmentHeaderCRC(out)
-	for len(b) > recordHead {
-		head, rest := b[:recordHead], b[recordHead:]
+	for len(b) > recordHeaderSize {
+		head, rest := b[:recordHeaderSize], b[recordHeaderSize:]
 		n := min(int(head[4]), len(rest))
 		at := len(out)
 		out = append(out, head...)
@@ -22,7 +22,7 @@ func Seal(b []byte, incarnation uint64) []byte {
 		r := out[at:]
 		binary.LittleEndian.PutUint32(r[4:], uint32(n))
 		binary.LittleEndian.PutUint64(r[8:], 0)
-		binary.LittleEndian.PutUint32(r[16:], crc32.Checksum(r[recordHead:], castagnoli))
+		binary.LittleEndian.PutUint32(r[16:], crc32.Checksum(r[recordHeaderSize:], castagnoli))
 		r[20] = kindMessage
 		binary.LittleEndian.PutUint32(r, recordCRC(seed, int64(at), r))
 		b = rest[n:]

@@ -34,10 +34,10 @@ import (
 // there; it proves that this segment existed. The space after the last record contains
 // zeros or the old content of a spare.
 const (
-	segmentMagic  = "raftlogj"
-	segmentHeader = 40
-	recordHead    = 24
-	recordAlign   = 8
+	segmentMagic      = "raftlogj"
+	segmentHeaderSize = 40
+	recordHeaderSize  = 24
+	recordAlign       = 8
 
 	kindMessage = 1 // the payload is a raftpb.Message: see appendMessage
 	kindEnd     = 2 // no payload
@@ -53,7 +53,7 @@ func segmentName(number uint64) string { return fmt.Sprintf("%s%010d", segmentPr
 func appendSegmentHeader(b []byte, incarnation, number uint64, previous int64) []byte {
 	start := len(b)
 	b = append(b, segmentMagic...)
-	b = binary.LittleEndian.AppendUint32(b, Format)
+	b = binary.LittleEndian.AppendUint32(b, FormatVersion)
 	b = binary.LittleEndian.AppendUint32(b, 0)
 	b = binary.LittleEndian.AppendUint64(b, incarnation)
 	b = binary.LittleEndian.AppendUint64(b, number)
@@ -63,13 +63,13 @@ func appendSegmentHeader(b []byte, incarnation, number uint64, previous int64) [
 }
 
 func segmentHeaderCRC(h []byte) uint32 {
-	return crc32.Update(crc32.Checksum(h[:12], castagnoli), castagnoli, h[16:segmentHeader])
+	return crc32.Update(crc32.Checksum(h[:12], castagnoli), castagnoli, h[16:segmentHeaderSize])
 }
 
 // recordCRC returns the checksum of a record's head. It differs for any other seed or
 // offset.
 func recordCRC(seed uint32, offset int64, head []byte) uint32 {
-	return crc32.Update(seed^uint32(offset/recordAlign), castagnoli, head[4:recordHead])
+	return crc32.Update(seed^uint32(offset/recordAlign), castagnoli, head[4:recordHeaderSize])
 }
 
 func align(n int) int { return (n + recordAlign - 1) &^ (recordAlign - 1) }
@@ -78,7 +78,7 @@ func align(n int) int { return (n + recordAlign - 1) &^ (recordAlign - 1) }
 // record.
 func appendRecord(b []byte, seed uint32, offset, synced int64, m *raftpb.Message) ([]byte, error) {
 	start := len(b)
-	var zeros [recordHead]byte
+	var zeros [recordHeaderSize]byte
 	b = append(b, zeros[:]...)
 	kind := byte(kindEnd)
 	if m != nil {
@@ -88,7 +88,7 @@ func appendRecord(b []byte, seed uint32, offset, synced int64, m *raftpb.Message
 			return b[:start], err
 		}
 	}
-	length := len(b) - start - recordHead
+	length := len(b) - start - recordHeaderSize
 	if length > maxPayload {
 		return b[:start], fmt.Errorf("message of %d bytes exceeds the %d of a journal record", length, uint32(maxPayload))
 	}
@@ -96,7 +96,7 @@ func appendRecord(b []byte, seed uint32, offset, synced int64, m *raftpb.Message
 	head := b[start:]
 	binary.LittleEndian.PutUint32(head[4:], uint32(length))
 	binary.LittleEndian.PutUint64(head[8:], uint64(synced))
-	binary.LittleEndian.PutUint32(head[16:], crc32.Checksum(head[recordHead:], castagnoli))
+	binary.LittleEndian.PutUint32(head[16:], crc32.Checksum(head[recordHeaderSize:], castagnoli))
 	head[20] = kind
 	binary.LittleEndian.PutUint32(head, recordCRC(seed, offset, head))
 	return b, nil

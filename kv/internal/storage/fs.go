@@ -40,14 +40,14 @@ type File interface {
 	Sync() error // makes the content and the size durable
 }
 
-// OS is the operating system's file system.
-type OS struct{}
+// osFS is the operating system's file system.
+type osFS struct{}
 
 // Mkdir implements FS.
-func (OS) Mkdir(dir string) error { return os.Mkdir(dir, 0o700) }
+func (osFS) Mkdir(dir string) error { return os.Mkdir(dir, 0o700) }
 
 // List implements FS.
-func (OS) List(dir string) ([]string, error) {
+func (osFS) List(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	names := make([]string, len(entries))
 	for i, e := range entries {
@@ -57,21 +57,21 @@ func (OS) List(dir string) ([]string, error) {
 }
 
 // Create implements FS.
-func (OS) Create(name string) (File, error) {
+func (osFS) Create(name string) (File, error) {
 	return osOpen(name, os.O_RDWR|os.O_CREATE|os.O_EXCL)
 }
 
 // Open implements FS.
-func (OS) Open(name string) (File, error) { return osOpen(name, os.O_RDWR) }
+func (osFS) Open(name string) (File, error) { return osOpen(name, os.O_RDWR) }
 
 // Rename implements FS.
-func (OS) Rename(from, to string) error { return os.Rename(from, to) }
+func (osFS) Rename(from, to string) error { return os.Rename(from, to) }
 
 // Remove implements FS.
-func (OS) Remove(name string) error { return os.Remove(name) }
+func (osFS) Remove(name string) error { return os.Remove(name) }
 
 // SyncDir implements FS.
-func (OS) SyncDir(dir string) error {
+func (osFS) SyncDir(dir string) error {
 	d, err := os.Open(filepath.Clean(dir))
 	if err != nil {
 		return err
@@ -80,7 +80,7 @@ func (OS) SyncDir(dir string) error {
 }
 
 // Free implements FS.
-func (OS) Free(dir string) (int64, error) {
+func (osFS) Free(dir string) (int64, error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(dir, &s); err != nil {
 		return 0, fmt.Errorf("free space of %s: %w", dir, err)
@@ -89,7 +89,7 @@ func (OS) Free(dir string) (int64, error) {
 }
 
 // Lock implements FS with flock, which also excludes other holders in the same process.
-func (OS) Lock(name string) (io.Closer, error) {
+func (osFS) Lock(name string) (io.Closer, error) {
 	f, err := os.OpenFile(filepath.Clean(name), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err

@@ -20,8 +20,8 @@ const (
 	maxIdentity = 4 << 10 // exceeds the size of any identity
 )
 
-// Format is the version of the folder layout, of all its files, and of the entries in them.
-const Format = 3
+// FormatVersion is the version of the folder layout, of all its files, and of the entries in them.
+const FormatVersion = 3
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -58,10 +58,10 @@ func (i identity) checksum() uint32 {
 	return crc32.Checksum(b, castagnoli)
 }
 
-// Owner returns the id of the node that a data folder belongs to, or 0 for a new or abandoned folder.
-func Owner(fsys FS, dir string) (uint64, error) {
+// ReadNodeID returns the id of the node that a data folder belongs to, or 0 for a new or abandoned folder.
+func ReadNodeID(fsys FS, dir string) (uint64, error) {
 	if fsys == nil {
-		fsys = OS{}
+		fsys = osFS{}
 	}
 	i, err := loadIdentity(fsys, dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -91,13 +91,13 @@ func loadIdentity(fsys FS, dir string) (identity, error) {
 		return i, fmt.Errorf("%s is %w: %w: %s", path, ErrCorrupt, err, giveUp)
 	}
 	switch {
-	case i.Format > Format:
-		return i, fmt.Errorf("%s has format %d, this program knows up to %d: use a newer program", path, i.Format, Format)
+	case i.Format > FormatVersion:
+		return i, fmt.Errorf("%s has format %d, this program knows up to %d: use a newer program", path, i.Format, FormatVersion)
 	case i.CRC32C != i.checksum() || i.LeasePromiseCRC32C != i.leasePromiseChecksum():
 		return i, fmt.Errorf("%s is %w: checksum mismatch: %s", path, ErrCorrupt, giveUp)
-	case i.Format != Format:
+	case i.Format != FormatVersion:
 		return i, fmt.Errorf("%s has format %d, this program knows only %d: "+
-			"save the data by raftkv scan of the older program, and load it into a new cluster", path, i.Format, Format)
+			"save the data by raftkv scan of the older program, and load it into a new cluster", path, i.Format, FormatVersion)
 	}
 	return i, nil
 }
@@ -132,7 +132,7 @@ func (i identity) save(fsys FS, dir string) error {
 func (d *Disk) Abandon() error {
 	d.write.Lock()
 	defer d.write.Unlock()
-	return identity{Format: Format}.save(d.o.FS, d.o.Dir)
+	return identity{Format: FormatVersion}.save(d.o.FS, d.o.Dir)
 }
 
 // SetClusterID durably records the cluster of the folder. The id can't be changed later.

@@ -41,10 +41,10 @@ type segment struct {
 	max    uint64 // highest index in the segment that the log may still contain
 }
 
-// journal appends messages to its last segment. Invariants: buf continues the segment at
+// wal appends messages to its last segment. Invariants: buf continues the segment at
 // offset size. No message in buf is acknowledged. No spare can get its old name back
 // after a power cut.
-type journal struct {
+type wal struct {
 	fs          FS
 	dir         string
 	policy      string
@@ -61,8 +61,8 @@ type journal struct {
 	buf      []byte
 
 	// State after the last message.
-	term, vote, commit   uint64
-	base, last, lastTerm uint64 // base is the index before the first entry
+	term, vote, commit             uint64
+	baseIndex, lastIndex, lastTerm uint64 // base is the index before the first entry
 
 	bytes  atomic.Uint64    // written since Open, without padding
 	fsyncs metric.Histogram // their duration in nanoseconds
@@ -86,18 +86,18 @@ func (m *movingMedian) add(d time.Duration) {
 	m.median.Store(int64(filled[len(filled)/2]))
 }
 
-func (j *journal) path(number uint64) string { return filepath.Join(j.dir, segmentName(number)) }
+func (j *wal) path(number uint64) string { return filepath.Join(j.dir, segmentName(number)) }
 
-func (j *journal) temp(number uint64) string { return j.path(number) + tempSuffix }
+func (j *wal) temp(number uint64) string { return j.path(number) + tempSuffix }
 
-func (j *journal) current() *segment { return &j.segments[len(j.segments)-1] }
+func (j *wal) current() *segment { return &j.segments[len(j.segments)-1] }
 
 // write appends messages. If raft acknowledges any of them, one fsync makes all durable,
 // except with SyncNever.
-func (j *journal) write(messages []*raftpb.Message) error {
+func (j *wal) write(messages []*raftpb.Message) error {
 	due := false
 	for _, m := range messages {
-		if err := j.check(m); err != nil {
+		if err := j.validate(m); err != nil {
 			return fmt.Errorf("%s: %w", j.dir, err)
 		}
 		if err := j.rotate(); err != nil {
@@ -115,9 +115,9 @@ func (j *journal) write(messages []*raftpb.Message) error {
 	return j.flush()
 }
 
-// check rejects a message that would corrupt the log.
-func (j *journal) check(m *raftpb.Message) error {
-	base, last := j.base, j.last
+// validate rejects a message that would corrupt the log.
+func (j *wal) validate(m *raftpb.Message) error {
+	base, last := j.baseIndex, j.lastIndex
 	if index := m.GetSnapshot().GetMetadata().GetIndex(); index > 0 {
 		if index < j.commit {
 			return fmt.Errorf("log restarts at %d, but %d is committed", index, j.commit)
@@ -149,31 +149,31 @@ func (j *journal) check(m *raftpb.Message) error {
 }
 
 // mustSync reports whether raft acknowledges anything in the message.
-func (j *journal) mustSync(m *raftpb.Message) bool {
+func (j *wal) mustSync(m *raftpb.Message) bool {
 	return len(m.GetEntries()) > 0 || m.GetSnapshot().GetMetadata().GetIndex() > 0 ||
 		m.Term != nil && (m.GetTerm() != j.term || m.GetVote() != j.vote)
 }
 
 // adopt applies a message to the in-memory state.
-func (j *journal) adopt(m *raftpb.Message) {
+func (j *wal) adopt(m *raftpb.Message) {
 	if m.Term != nil {
 		j.term, j.vote, j.commit = m.GetTerm(), m.GetVote(), m.GetCommit()
 	}
 	if meta := m.GetSnapshot().GetMetadata(); meta.GetIndex() > 0 {
-		j.base, j.last, j.lastTerm = meta.GetIndex(), meta.GetIndex(), meta.GetTerm()
+		j.baseIndex, j.lastIndex, j.lastTerm = meta.GetIndex(), meta.GetIndex(), meta.GetTerm()
 		for i := range j.segments {
-			j.segments[i].max = min(j.segments[i].max, j.last)
+			j.segments[i].max = min(j.segments[i].max, j.lastIndex)
 		}
 	}
 	if n := len(m.GetEntries()); n > 0 {
 		e := m.GetEntries()[n-1]
-		j.last, j.lastTerm = e.GetIndex(), e.GetTerm()
-		j.current().max = max(j.current().max, j.last)
+		j.lastIndex, j.lastTerm = e.GetIndex(), e.GetTerm()
+		j.current().max = max(j.current().max, j.lastIndex)
 	}
 }
 
 // append encodes m into the buffer and flushes a large buffer.
-func (j *journal) append(m *raftpb.Message) error {
+func (j *wal) append(m *raftpb.Message) error {
 	s := j.current()
 	buf, err := appendRecord(j.buf, j.seed, s.size+int64(len(j.buf)), j.synced, m)
 	if err != nil {
@@ -187,7 +187,7 @@ func (j *journal) append(m *raftpb.Message) error {
 }
 
 // flush writes the buffer to the file.
-func (j *journal) flush() error {
+func (j *wal) flush() error {
 	if len(j.buf) == 0 {
 		return nil
 	}
@@ -216,7 +216,7 @@ func (j *journal) flush() error {
 
 // patiently repeats an operation that fails because the disk is full. The operation must
 // be idempotent.
-func (j *journal) patiently(f func() error) error {
+func (j *wal) patiently(f func() error) error {
 	for {
 		if err := f(); err == nil || j.await == nil || !j.await(err) {
 			return err
@@ -226,7 +226,7 @@ func (j *journal) patiently(f func() error) error {
 
 // pad appends zeros to the buffer, up to the end of the page. If the file grows, it adds
 // the extension.
-func (j *journal) pad() {
+func (j *wal) pad() {
 	s := j.current()
 	end := s.size + int64(len(j.buf))
 	to := (end + page - 1) &^ (page - 1)
@@ -237,7 +237,7 @@ func (j *journal) pad() {
 }
 
 // sync writes the buffer and makes the segment durable. With SyncNever it only writes.
-func (j *journal) sync() error {
+func (j *wal) sync() error {
 	if err := j.flush(); err != nil {
 		return err
 	}
@@ -252,7 +252,7 @@ func (j *journal) sync() error {
 	return nil
 }
 
-func (j *journal) fsync(f File, path string) error {
+func (j *wal) fsync(f File, path string) error {
 	start := time.Now()
 	if err := f.Sync(); err != nil {
 		return &syncError{path, err}
@@ -264,7 +264,7 @@ func (j *journal) fsync(f File, path string) error {
 }
 
 // rotate starts a new segment if the current one is full.
-func (j *journal) rotate() error {
+func (j *wal) rotate() error {
 	s := j.current()
 	full := j.segmentSize
 	if j.scarce {
@@ -296,7 +296,7 @@ func (j *journal) rotate() error {
 // create starts a segment, in a spare file if there is one. The content becomes durable
 // before the file gets its name, so the segment exists completely or not at all.
 // SyncNever gives no such guarantee.
-func (j *journal) create(number uint64, previous int64) error {
+func (j *wal) create(number uint64, previous int64) error {
 	b, err := j.beginning(number, previous)
 	if err != nil {
 		return err
@@ -327,7 +327,7 @@ func (j *journal) create(number uint64, previous int64) error {
 }
 
 // name writes the beginning of a segment to a file and renames the file.
-func (j *journal) name(f File, beginning []byte, temp, path string) error {
+func (j *wal) name(f File, beginning []byte, temp, path string) error {
 	if err := j.patiently(func() error { _, err := f.WriteAt(beginning, 0); return err }); err != nil {
 		return fmt.Errorf("write to %s: %w", temp, err)
 	}
@@ -343,7 +343,7 @@ func (j *journal) name(f File, beginning []byte, temp, path string) error {
 }
 
 // syncDir makes the file names durable, except with SyncNever.
-func (j *journal) syncDir() error {
+func (j *wal) syncDir() error {
 	if j.policy == SyncNever {
 		return nil
 	}
@@ -355,20 +355,20 @@ func (j *journal) syncDir() error {
 
 // beginning encodes the header of a segment and its first record, which contains the
 // current state.
-func (j *journal) beginning(number uint64, previous int64) ([]byte, error) {
-	m := &raftpb.Message{Index: new(j.last), LogTerm: new(j.lastTerm)}
+func (j *wal) beginning(number uint64, previous int64) ([]byte, error) {
+	m := &raftpb.Message{Index: new(j.lastIndex), LogTerm: new(j.lastTerm)}
 	if j.term != 0 || j.vote != 0 || j.commit != 0 {
 		m.Term, m.Vote, m.Commit = new(j.term), new(j.vote), new(j.commit)
 	}
 	b := appendSegmentHeader(nil, j.incarnation, number, previous)
-	return appendRecord(b, segmentHeaderCRC(b), segmentHeader, 0, m)
+	return appendRecord(b, segmentHeaderCRC(b), segmentHeaderSize, 0, m)
 }
 
 // release drops the oldest segments that have no entries after index. They become spares, since
 // about as many will be filled before the next release, and surplus ones are removed. The
 // folder is synced after each segment. Without that, a crash could restore an older segment and
 // lose a newer one, which looks like damage, or give an overwritten spare its old name.
-func (j *journal) release(index uint64) error {
+func (j *wal) release(index uint64) error {
 	n := 0
 	for n < len(j.segments)-1 && j.segments[n].max <= index {
 		n++
@@ -398,7 +398,7 @@ func (j *journal) release(index uint64) error {
 
 // finish makes the journal durable and tidy, so that recovery has nothing to trim or
 // remove.
-func (j *journal) finish() error {
+func (j *wal) finish() error {
 	if err := j.sync(); err != nil {
 		return err
 	}
@@ -413,7 +413,7 @@ func (j *journal) finish() error {
 	return j.f.Truncate(s.size)
 }
 
-func (j *journal) dropSpares() error {
+func (j *wal) dropSpares() error {
 	for ; len(j.spares) > 0; j.spares = j.spares[1:] {
 		if err := j.fs.Remove(j.temp(j.spares[0].number)); err != nil {
 			return err
@@ -422,7 +422,7 @@ func (j *journal) dropSpares() error {
 	return nil
 }
 
-func (j *journal) close() error {
+func (j *wal) close() error {
 	if j.f == nil {
 		return nil
 	}

@@ -54,8 +54,8 @@ func TestMessagesRaftCannotMean(t *testing.T) {
 		{&raftpb.Message{Snapshot: &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(8))}}}, "log restarts at 8, but 9 is committed"},
 		{&raftpb.Message{Snapshot: &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(20))}}, Entries: entries(20, 1, 3)}, "entry 20 is not after 20, the start of the log"},
 	} {
-		j := &journal{base: 4, last: 10, term: 3, vote: 1, commit: 9}
-		err := j.check(c.m)
+		j := &wal{baseIndex: 4, lastIndex: 10, term: 3, vote: 1, commit: 9}
+		err := j.validate(c.m)
 		require.Error(t, err, "%v", c.m)
 		require.Equal(t, c.want, err.Error(), "%v", c.m)
 	}

@@ -21,8 +21,8 @@ type Memory struct {
 	bytes   uint64 // size of the entries' data
 
 	// Compacted entries that the array still holds.
-	dead      uint64
-	deadBytes uint64
+	compactedEntries uint64
+	compactedBytes   uint64
 
 	hardState *raftpb.HardState // nil if never set
 	confState *raftpb.ConfState // of the last restored snapshot
@@ -159,7 +159,7 @@ func (m *Memory) append(entries []*raftpb.Entry) error {
 		m.entries = m.entries[:keep:keep] // forces the append below to copy
 	}
 	if len(m.entries)+len(entries) > cap(m.entries) {
-		m.dead, m.deadBytes = 0, 0 // the new array has live entries only
+		m.compactedEntries, m.compactedBytes = 0, 0 // the new array has live entries only
 	}
 	m.entries = append(m.entries, entries...)
 	m.bytes += size
@@ -169,7 +169,7 @@ func (m *Memory) append(entries []*raftpb.Entry) error {
 // Restore empties the log and continues it after a snapshot. Term still knows the
 // snapshot's index.
 func (m *Memory) Restore(meta *raftpb.SnapshotMetadata) {
-	m.entries, m.bytes, m.dead, m.deadBytes = nil, 0, 0, 0
+	m.entries, m.bytes, m.compactedEntries, m.compactedBytes = nil, 0, 0, 0
 	m.base, m.term = meta.GetIndex(), meta.GetTerm()
 	m.confState = meta.GetConfState()
 	if m.confState == nil {
@@ -191,16 +191,16 @@ func (m *Memory) Compact(index uint64) error {
 	n := index - m.base
 	m.term = m.entries[n-1].GetTerm()
 	for _, e := range m.entries[:n] {
-		m.deadBytes += uint64(len(e.GetData()))
+		m.compactedBytes += uint64(len(e.GetData()))
 		m.bytes -= uint64(len(e.GetData()))
 	}
-	m.dead += n
+	m.compactedEntries += n
 	m.entries, m.base = m.entries[n:], index
-	if 4*m.dead > uint64(len(m.entries)) || 4*m.deadBytes > m.bytes {
+	if 4*m.compactedEntries > uint64(len(m.entries)) || 4*m.compactedBytes > m.bytes {
 		// Leave room to grow, or the next append would copy the array again.
 		live := make([]*raftpb.Entry, len(m.entries), len(m.entries)+len(m.entries)/2)
 		copy(live, m.entries)
-		m.entries, m.dead, m.deadBytes = live, 0, 0
+		m.entries, m.compactedEntries, m.compactedBytes = live, 0, 0
 	}
 	return nil
 }

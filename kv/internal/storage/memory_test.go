@@ -173,8 +173,8 @@ func TestMemoryIsTwin(t *testing.T) {
 // checkRetained checks the memory that Compact may retain: at most a quarter of the live
 // entries, and at most as much data.
 func checkRetained(t *rapid.T, m *Memory) {
-	if 4*m.dead > uint64(len(m.entries)) || 4*m.deadBytes > m.bytes {
-		t.Fatalf("%d entries and %d bytes kept for %d and %d", m.dead, m.deadBytes, len(m.entries), m.bytes)
+	if 4*m.compactedEntries > uint64(len(m.entries)) || 4*m.compactedBytes > m.bytes {
+		t.Fatalf("%d entries and %d bytes kept for %d and %d", m.compactedEntries, m.compactedBytes, len(m.entries), m.bytes)
 	}
 }
 

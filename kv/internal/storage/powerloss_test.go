@@ -125,7 +125,7 @@ func content(index uint64) string {
 // remain after a crash.
 type script struct {
 	rng  *rand.Rand
-	fs   *storagetest.Disk
+	fs   *storagetest.FS
 	o    storage.Options
 	disk *storage.Disk
 
@@ -341,7 +341,7 @@ func (s *script) step() error {
 
 // check opens the disk after a crash and compares its state with the allowed ones. Then
 // it writes, cuts the power again, and checks that the write has survived.
-func (s *script) check(left *storagetest.Disk) error {
+func (s *script) check(left *storagetest.FS) error {
 	o := s.o
 	o.FS = left
 	d, err := storage.Open(o)
@@ -396,7 +396,7 @@ func TestPowerLoss(t *testing.T) {
 			}
 		}
 		// Sometimes continue the script with the state after the power cut.
-		var left *storagetest.Disk
+		var left *storagetest.FS
 		created := ""
 		before := func(op storagetest.Op) error {
 			look(op)
@@ -414,11 +414,11 @@ func TestPowerLoss(t *testing.T) {
 			}
 			return nil
 		}
-		s.fs.Before = before
+		s.fs.BeforeOp = before
 		for i := range scriptSteps {
 			err := s.step()
 			if left != nil {
-				left.Before = before
+				left.BeforeOp = before
 				s.fs, s.o.FS, s.disk, left = left, left, nil, nil
 				cuts++
 			} else if err != nil {
@@ -439,7 +439,7 @@ func TestProcessDeath(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for seed := range uint64(12) {
 		s := newScript(seed, storage.SyncNever)
-		s.fs.Before = func(op storagetest.Op) error {
+		s.fs.BeforeOp = func(op storagetest.Op) error {
 			require.NoError(t, s.check(s.fs.Crash(100, nil)), "seed %d, process death before %v", seed, op)
 			return nil
 		}
@@ -474,7 +474,7 @@ func failAt(seed uint64, at int, fault error) (done bool, err error) {
 	s := newScript(seed, policy)
 	count := 0
 	var failed *storagetest.Op
-	s.fs.Before = func(op storagetest.Op) error {
+	s.fs.BeforeOp = func(op storagetest.Op) error {
 		count++
 		if count-1 != at {
 			return nil
@@ -508,7 +508,7 @@ func failAt(seed uint64, at int, fault error) (done bool, err error) {
 	if s.opening {
 		s.history = []state{{}}
 	}
-	s.fs.Before = nil
+	s.fs.BeforeOp = nil
 	if err := s.check(s.fs.Crash(0, nil)); err != nil {
 		return false, fmt.Errorf("power cut after %v failed: %w", failed, err)
 	}

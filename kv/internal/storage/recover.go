@@ -93,8 +93,8 @@ func (d *Disk) recover() error {
 	return d.repair(r, c, restart)
 }
 
-func (d *Disk) newJournal() *journal {
-	return &journal{
+func (d *Disk) newJournal() *wal {
+	return &wal{
 		fs: d.o.FS, dir: d.o.Dir, policy: d.o.Sync, segmentSize: d.o.SegmentSize, incarnation: d.identity.Incarnation,
 	}
 }
@@ -102,7 +102,7 @@ func (d *Disk) newJournal() *journal {
 // create initializes a new or abandoned folder. It writes the journal first and the identity last.
 // Files without an identity come from an interrupted create, or belong to something else.
 func (d *Disk) create(c contents) error {
-	d.identity = identity{Format: Format, Node: d.o.Node}
+	d.identity = identity{Format: FormatVersion, Node: d.o.Node}
 	for d.identity.Incarnation == 0 {
 		var b [8]byte
 		_, _ = rand.Read(b[:]) // never fails

@@ -23,10 +23,10 @@ import (
 
 const giveUp = ": remove the node, and add it again under a new id with an empty folder"
 
-// A folder is a data folder on a storagetest.Disk. No Disk has it open.
+// A folder is a data folder on a storagetest.FS. No Disk has it open.
 type folder struct {
 	t   testing.TB
-	fs  *storagetest.Disk
+	fs  *storagetest.FS
 	o   storage.Options
 	log bytes.Buffer
 }
@@ -88,12 +88,12 @@ func (f *folder) path(name string) string { return filepath.Join(f.o.Dir, name) 
 
 func (f *folder) change(name string, change func([]byte) []byte) {
 	f.t.Helper()
-	require.NoError(f.t, f.fs.Change(f.path(name), change))
+	require.NoError(f.t, f.fs.ModifyFile(f.path(name), change))
 }
 
 func (f *folder) put(name string, data []byte) {
 	f.t.Helper()
-	require.NoError(f.t, f.fs.Put(f.path(name), data))
+	require.NoError(f.t, f.fs.WriteFile(f.path(name), data))
 }
 
 func (f *folder) remove(name string) {
@@ -365,7 +365,7 @@ var recoveries = []struct {
 	},
 	{
 		name: "not writable", folder: one, damage: func(f *folder) {
-			f.fs.Before = func(op storagetest.Op) error {
+			f.fs.BeforeOp = func(op storagetest.Op) error {
 				if op.Kind == "lock" {
 					return fs.ErrPermission
 				}
@@ -377,7 +377,7 @@ var recoveries = []struct {
 	{
 		name: "no such parent, and none can be made", folder: newFolder, damage: func(f *folder) {
 			f.o.Dir = "/a/b"
-			f.fs.Before = func(op storagetest.Op) error {
+			f.fs.BeforeOp = func(op storagetest.Op) error {
 				if op.Kind == "mkdir" && op.Name == "/a" {
 					return fs.ErrPermission
 				}
@@ -445,14 +445,14 @@ func TestRecovery(t *testing.T) {
 }
 
 // checkRefused checks the error, and that the folder is unchanged.
-func checkRefused(t *testing.T, f *folder, before *storagetest.Disk, err error, want string) {
+func checkRefused(t *testing.T, f *folder, before *storagetest.FS, err error, want string) {
 	t.Helper()
 	require.Error(t, err)
 	require.Equal(t, want, err.Error())
 	if f.log.Len() > 0 {
 		t.Errorf("logged %s", &f.log)
 	}
-	f.fs.Before = nil
+	f.fs.BeforeOp = nil
 	was, err := before.List(f.o.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
@@ -463,8 +463,8 @@ func checkRefused(t *testing.T, f *folder, before *storagetest.Disk, err error, 
 	require.Equal(t, slices.DeleteFunc(is, isLock), slices.DeleteFunc(slices.Clone(was), isLock))
 	for _, name := range was {
 		var a, b []byte
-		err := errors.Join(before.Change(f.path(name), func(data []byte) []byte { a = data; return data }),
-			f.fs.Change(f.path(name), func(data []byte) []byte { b = data; return data }))
+		err := errors.Join(before.ModifyFile(f.path(name), func(data []byte) []byte { a = data; return data }),
+			f.fs.ModifyFile(f.path(name), func(data []byte) []byte { b = data; return data }))
 		require.NoError(t, err)
 		assert.True(t, bytes.Equal(a, b), "%s was changed", name)
 	}

@@ -15,7 +15,7 @@ import (
 
 // A replay restores the log and the state of the journal from its segments.
 type replay struct {
-	journal *journal
+	journal *wal
 	log     *Memory
 
 	// The log starts after a released segment. Later entries may replace some of that
@@ -81,7 +81,7 @@ func damaged(path string, offset int64, reason string) error {
 	return fmt.Errorf("%s is %w at offset %d: %s: %s", path, ErrCorrupt, offset, reason, giveUp)
 }
 
-func (j *journal) openForRead(number uint64) (*segmentFile, error) {
+func (j *wal) openForRead(number uint64) (*segmentFile, error) {
 	path := j.path(number)
 	f, err := j.fs.Open(path)
 	if err != nil {
@@ -99,10 +99,10 @@ func (s *segmentFile) readHeader(incarnation uint64) error {
 	if s.length, err = s.Size(); err != nil {
 		return err
 	}
-	if s.length < segmentHeader {
+	if s.length < segmentHeaderSize {
 		return damaged(s.path, 0, fmt.Sprintf("its header is cut off after %d bytes", s.length))
 	}
-	var h [segmentHeader]byte
+	var h [segmentHeaderSize]byte
 	if _, err := s.ReadAt(h[:], 0); err != nil {
 		return err
 	}
@@ -113,9 +113,9 @@ func (s *segmentFile) readHeader(incarnation uint64) error {
 		return damaged(s.path, 0, "its header is not a journal's")
 	case binary.LittleEndian.Uint32(h[12:]) != s.seed:
 		return damaged(s.path, 0, "checksum mismatch of its header")
-	case binary.LittleEndian.Uint32(h[8:]) != Format:
+	case binary.LittleEndian.Uint32(h[8:]) != FormatVersion:
 		return fmt.Errorf("%s: format %d, this program knows only %d: use a newer program", s.path,
-			binary.LittleEndian.Uint32(h[8:]), Format)
+			binary.LittleEndian.Uint32(h[8:]), FormatVersion)
 	case binary.LittleEndian.Uint64(h[16:]) != incarnation:
 		return fmt.Errorf("%s: it belongs to another data folder: give each node a folder of its own", s.path)
 	case binary.LittleEndian.Uint64(h[24:]) != s.number:
@@ -129,7 +129,7 @@ func (r *replay) segment(f, next *segmentFile, first bool) error {
 	end := f.length
 	if next != nil {
 		end = next.previous
-		if f.length < end || end < segmentHeader {
+		if f.length < end || end < segmentHeaderSize {
 			return damaged(f.path, f.length, fmt.Sprintf("the file has %d bytes, but the next segment says %d", f.length, end))
 		}
 	}
@@ -140,7 +140,7 @@ func (r *replay) segment(f, next *segmentFile, first bool) error {
 	switch {
 	case s.err != nil:
 		return fmt.Errorf("%s: %w", f.path, s.err)
-	case s.offset == segmentHeader && s.reason == "":
+	case s.offset == segmentHeaderSize && s.reason == "":
 		return damaged(f.path, s.offset, "its first record is missing")
 	case s.ended && next == nil:
 		return missing(r.journal.path(f.number + 1))
@@ -152,7 +152,7 @@ func (r *replay) segment(f, next *segmentFile, first bool) error {
 		return damaged(f.path, s.offset, s.reason)
 	case next != nil:
 		return damaged(f.path, s.offset, s.reason+", but a segment follows")
-	case s.offset == segmentHeader:
+	case s.offset == segmentHeaderSize:
 		return damaged(f.path, s.offset, s.reason)
 	default:
 		claim, err := evidence(f, f.seed, s.offset, f.length)
@@ -170,22 +170,22 @@ func (r *replay) segment(f, next *segmentFile, first bool) error {
 // apply replays the record at an offset.
 func (r *replay) apply(m *raftpb.Message, at int64, first bool) error {
 	j := r.journal
-	if at == segmentHeader {
+	if at == segmentHeaderSize {
 		if first {
-			j.base, j.last, j.lastTerm = m.GetIndex(), m.GetIndex(), m.GetLogTerm()
+			j.baseIndex, j.lastIndex, j.lastTerm = m.GetIndex(), m.GetIndex(), m.GetLogTerm()
 			r.log.base, r.log.term = m.GetIndex(), m.GetLogTerm()
 			r.released = m.GetIndex() > 0
 		}
-		if m.GetIndex() != j.last || m.GetLogTerm() != j.lastTerm {
+		if m.GetIndex() != j.lastIndex || m.GetLogTerm() != j.lastTerm {
 			return fmt.Errorf("the segment continues from index %d term %d, but the log ends at index %d term %d",
-				m.GetIndex(), m.GetLogTerm(), j.last, j.lastTerm)
+				m.GetIndex(), m.GetLogTerm(), j.lastIndex, j.lastTerm)
 		}
 	}
-	if es := m.GetEntries(); r.released && m.GetSnapshot() == nil && len(es) > 0 && es[0].GetIndex() <= j.base {
-		j.base, j.last = es[0].GetIndex()-1, es[0].GetIndex()-1
-		r.log.entries, r.log.bytes, r.log.base, r.log.term = nil, 0, j.base, 0
+	if es := m.GetEntries(); r.released && m.GetSnapshot() == nil && len(es) > 0 && es[0].GetIndex() <= j.baseIndex {
+		j.baseIndex, j.lastIndex = es[0].GetIndex()-1, es[0].GetIndex()-1
+		r.log.entries, r.log.bytes, r.log.base, r.log.term = nil, 0, j.baseIndex, 0
 	}
-	if err := j.check(m); err != nil {
+	if err := j.validate(m); err != nil {
 		return err
 	}
 	if meta := m.GetSnapshot().GetMetadata(); meta.GetIndex() > 0 {
@@ -219,25 +219,25 @@ type scanned struct {
 // scan calls f with each message of a segment and its offset. It allocates no more memory
 // than the size of the file.
 func scan(file io.ReaderAt, seed uint32, end int64, f func(*raftpb.Message, int64) error) scanned {
-	s := scanned{offset: segmentHeader}
-	in := reader(file, segmentHeader, end)
+	s := scanned{offset: segmentHeaderSize}
+	in := reader(file, segmentHeaderSize, end)
 	var payload []byte
 	for left := end - s.offset; left > 0; left = end - s.offset {
-		var head [recordHead]byte
-		if _, s.err = io.ReadFull(in, head[:min(left, recordHead)]); s.err != nil {
+		var head [recordHeaderSize]byte
+		if _, s.err = io.ReadFull(in, head[:min(left, recordHeaderSize)]); s.err != nil {
 			return s
 		}
 		h := parseHead(head[:])
 		size := int64(align(int(h.length)))
 		switch {
-		case head == [recordHead]byte{}:
+		case head == [recordHeaderSize]byte{}:
 			s.reason = zeros
-		case left < recordHead:
+		case left < recordHeaderSize:
 			s.reason = fmt.Sprintf("%d bytes, less than the head of a record", left)
 		case h.crc != recordCRC(seed, s.offset, head[:]):
 			s.reason = "checksum mismatch of a record's head"
-		case size > left-recordHead:
-			s.reason = fmt.Sprintf("a record of %d bytes, but only %d are left", size, left-recordHead)
+		case size > left-recordHeaderSize:
+			s.reason = fmt.Sprintf("a record of %d bytes, but only %d are left", size, left-recordHeaderSize)
 		}
 		if s.reason != "" {
 			return s
@@ -258,7 +258,7 @@ func scan(file io.ReaderAt, seed uint32, end int64, f func(*raftpb.Message, int6
 			s.reason, s.refused = err.Error(), true
 			return s
 		}
-		s.offset += recordHead + size
+		s.offset += recordHeaderSize + size
 		s.synced = int64(h.synced)
 	}
 	return s
@@ -279,8 +279,8 @@ func deliver(h head, payload []byte, offset int64, f func(*raftpb.Message, int64
 // offset, or 0.
 func evidence(file io.ReaderAt, seed uint32, offset, end int64) (int64, error) {
 	in := reader(file, offset, end)
-	for at := offset; at+recordHead <= end; at += recordAlign {
-		b, err := in.Peek(recordHead)
+	for at := offset; at+recordHeaderSize <= end; at += recordAlign {
+		b, err := in.Peek(recordHeaderSize)
 		if err != nil {
 			return 0, err
 		}

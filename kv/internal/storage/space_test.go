@@ -26,7 +26,7 @@ func TestJournalWaitsForSpace(t *testing.T) {
 				f := newFolder(t)
 				d := open(t, f.o)
 				write(t, d, message(1, 1, 1, 1, 1, 0))
-				f.fs.Resize(1)
+				f.fs.SetCapacity(1)
 				written := make(chan error, 1)
 				go func() {
 					for i := uint64(2); i < 5000; i++ { // more than the journal has ahead
@@ -43,9 +43,9 @@ func TestJournalWaitsForSpace(t *testing.T) {
 				free, reserve := d.Space()
 				assert.Less(t, free, reserve, "%d bytes are free, the reserve is %d", free, reserve)
 				if freed {
-					f.fs.Resize(0)
+					f.fs.SetCapacity(0)
 				} else {
-					d.Hurry()
+					d.StopWaitingForSpace()
 				}
 				err := <-written
 				if freed != (err == nil) || !freed && !errors.Is(err, storage.ErrNoSpace) {
@@ -55,7 +55,7 @@ func TestJournalWaitsForSpace(t *testing.T) {
 					_ = d.CheckSpace()
 					assert.False(t, d.Stalled(), "the journal still waits")
 				}
-				f.fs.Resize(0)
+				f.fs.SetCapacity(0)
 				_ = d.Close() // repeats the error
 				last, _ := open(t, f.o).Log().LastIndex()
 				if last == 0 || freed && last != 4999 {
@@ -85,7 +85,7 @@ func TestScarceSpace(t *testing.T) {
 	}
 	assert.False(t, d.CheckSpace(), "space is scarce on an empty disk")
 	require.NotZero(t, spares(), "nothing to free")
-	f.fs.Resize(16 << 20)
+	f.fs.SetCapacity(16 << 20)
 	assert.True(t, d.CheckSpace(), "space is not scarce")
 	assert.Zero(t, spares())
 	// The reserve covers the last snapshot and everything written since it began.
@@ -105,7 +105,7 @@ func TestKeptSpaceIsFree(t *testing.T) {
 	f := newFolder(t)
 	f.use(func(d *storage.Disk) {
 		write(t, d, message(1, 1, 1, 1, 1, 1))
-		f.fs.Resize(31 << 20)
+		f.fs.SetCapacity(31 << 20)
 		left, err := f.fs.Free("")
 		require.NoError(t, err)
 		for range 3 {
@@ -131,7 +131,7 @@ func TestSnapshotLeavesRoom(t *testing.T) {
 	f := newFolder(t)
 	f.use(func(d *storage.Disk) {
 		write(t, d, message(1, 1, 1, 1, 1, 1))
-		f.fs.Resize(20 << 20)
+		f.fs.SetCapacity(20 << 20)
 		size := 0
 		err := d.SaveSnapshot(meta(1, 1), func(w io.Writer) (err error) {
 			for ; err == nil; size++ {

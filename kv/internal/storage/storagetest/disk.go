@@ -35,14 +35,14 @@ func (o Op) String() string {
 	return o.Kind + " " + o.Name
 }
 
-// Disk is a storage.FS with its durable content apart from the visible one. It is harsher
+// FS is a storage.FS with its durable content apart from the visible one. It is harsher
 // than real ones: nothing is durable before a sync, not even names; sectors and names
 // survive in any combination, and lost sectors of a file that grew are zeros.
-type Disk struct {
-	// Before, if set, is called before each operation, in its goroutine. An error makes the
+type FS struct {
+	// BeforeOp, if set, is called before each operation, in its goroutine. An error makes the
 	// operation fail: half of a write is done, and a sync makes nothing durable but takes
 	// everything for clean, as kernels do. It may call Crash, but no operation.
-	Before func(Op) error
+	BeforeOp func(Op) error
 
 	mu      sync.Mutex
 	size    int64             // of the file system; 0 means unlimited
@@ -65,30 +65,30 @@ func newFile(data []byte) *inode {
 }
 
 // New returns an empty file system. Its root is there and durable.
-func New() *Disk {
+func New() *FS {
 	root := &inode{dir: true}
-	return &Disk{
+	return &FS{
 		names: map[string]*inode{"/": root, ".": root}, durable: map[string]*inode{"/": root, ".": root},
 		locks: map[string]bool{},
 	}
 }
 
-// Resize limits the sum of all file sizes, in bytes. Writes beyond it fail halfway with
+// SetCapacity limits the sum of all file sizes, in bytes. Writes beyond it fail halfway with
 // ENOSPC. 0 means unlimited.
-func (d *Disk) Resize(size int64) {
+func (d *FS) SetCapacity(size int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.size = size
 }
 
 // Free implements storage.FS.
-func (d *Disk) Free(string) (int64, error) {
+func (d *FS) Free(string) (int64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.free(), nil
 }
 
-func (d *Disk) free() int64 {
+func (d *FS) free() int64 {
 	if d.size == 0 {
 		return math.MaxInt64
 	}
@@ -100,7 +100,7 @@ func (d *Disk) free() int64 {
 }
 
 // Kill ends the process: its open files and locks are gone, its writes are not.
-func (d *Disk) Kill() {
+func (d *FS) Kill() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.life++
@@ -109,7 +109,7 @@ func (d *Disk) Kill() {
 
 // Crash returns the disk after a power cut at this moment: with all durable parts, and
 // each other part with a probability of percent. The Disk itself goes on.
-func (d *Disk) Crash(percent int, rng *rand.Rand) *Disk {
+func (d *FS) Crash(percent int, rng *rand.Rand) *FS {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	keep := func() bool { return percent >= 100 || percent > 0 && rng.IntN(100) < percent }
@@ -150,8 +150,8 @@ func (n *inode) crash(percent int, keep func() bool, rng *rand.Rand) *inode {
 	return newFile(data)
 }
 
-// Change changes the content of a file, durably, as bit rot does.
-func (d *Disk) Change(name string, f func([]byte) []byte) error {
+// ModifyFile changes the content of a file, durably, as bit rot does.
+func (d *FS) ModifyFile(name string, f func([]byte) []byte) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	n := d.names[filepath.Clean(name)]
@@ -162,8 +162,8 @@ func (d *Disk) Change(name string, f func([]byte) []byte) error {
 	return nil
 }
 
-// Put creates a file, durably.
-func (d *Disk) Put(name string, data []byte) error {
+// WriteFile creates a file, durably.
+func (d *FS) WriteFile(name string, data []byte) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	name = filepath.Clean(name)
@@ -176,10 +176,10 @@ func (d *Disk) Put(name string, data []byte) error {
 }
 
 // do does an operation on a name, whose folder must exist.
-func (d *Disk) do(kind, name string, f func(name string) error) error {
+func (d *FS) do(kind, name string, f func(name string) error) error {
 	var err error
-	if d.Before != nil {
-		err = d.Before(Op{Kind: kind, Name: name})
+	if d.BeforeOp != nil {
+		err = d.BeforeOp(Op{Kind: kind, Name: name})
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -196,7 +196,7 @@ func (d *Disk) do(kind, name string, f func(name string) error) error {
 	return nil
 }
 
-func (d *Disk) create(kind, name string, n *inode) error {
+func (d *FS) create(kind, name string, n *inode) error {
 	return d.do(kind, name, func(name string) error {
 		if d.names[name] != nil {
 			return fs.ErrExist
@@ -207,10 +207,10 @@ func (d *Disk) create(kind, name string, n *inode) error {
 }
 
 // Mkdir implements storage.FS.
-func (d *Disk) Mkdir(name string) error { return d.create("mkdir", name, &inode{dir: true}) }
+func (d *FS) Mkdir(name string) error { return d.create("mkdir", name, &inode{dir: true}) }
 
 // List implements storage.FS.
-func (d *Disk) List(name string) (names []string, err error) {
+func (d *FS) List(name string) (names []string, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if n := d.names[filepath.Clean(name)]; n == nil || !n.dir {
@@ -226,7 +226,7 @@ func (d *Disk) List(name string) (names []string, err error) {
 }
 
 // Create implements storage.FS.
-func (d *Disk) Create(name string) (storage.File, error) {
+func (d *FS) Create(name string) (storage.File, error) {
 	if err := d.create("create", name, newFile(nil)); err != nil {
 		return nil, err
 	}
@@ -234,7 +234,7 @@ func (d *Disk) Create(name string) (storage.File, error) {
 }
 
 // Open implements storage.FS.
-func (d *Disk) Open(name string) (storage.File, error) {
+func (d *FS) Open(name string) (storage.File, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	n := d.names[filepath.Clean(name)]
@@ -245,7 +245,7 @@ func (d *Disk) Open(name string) (storage.File, error) {
 }
 
 // Rename implements storage.FS, within one folder.
-func (d *Disk) Rename(from, to string) error {
+func (d *FS) Rename(from, to string) error {
 	return d.do("rename", from, func(from string) error {
 		if d.names[from] == nil {
 			return fs.ErrNotExist
@@ -257,7 +257,7 @@ func (d *Disk) Rename(from, to string) error {
 }
 
 // Remove implements storage.FS.
-func (d *Disk) Remove(name string) error {
+func (d *FS) Remove(name string) error {
 	return d.do("remove", name, func(name string) error {
 		if d.names[name] == nil {
 			return fs.ErrNotExist
@@ -268,7 +268,7 @@ func (d *Disk) Remove(name string) error {
 }
 
 // SyncDir implements storage.FS.
-func (d *Disk) SyncDir(name string) error {
+func (d *FS) SyncDir(name string) error {
 	return d.do("syncdir", name, func(dir string) error {
 		if d.names[dir] == nil {
 			return fs.ErrNotExist
@@ -285,7 +285,7 @@ func (d *Disk) SyncDir(name string) error {
 }
 
 // Lock implements storage.FS.
-func (d *Disk) Lock(name string) (io.Closer, error) {
+func (d *FS) Lock(name string) (io.Closer, error) {
 	l := &lock{d: d, name: name}
 	return l, d.do("lock", name, func(name string) error {
 		if d.locks[l.name] {
@@ -300,7 +300,7 @@ func (d *Disk) Lock(name string) (io.Closer, error) {
 }
 
 type lock struct {
-	d    *Disk
+	d    *FS
 	name string
 	life int
 }
@@ -318,7 +318,7 @@ func (l *lock) Close() error {
 type file struct {
 	*inode
 
-	d      *Disk
+	d      *FS
 	name   string
 	life   int
 	closed bool
@@ -327,8 +327,8 @@ type file struct {
 // do does an operation. Only f decides what a fault of Before means.
 func (f *file) do(o Op, act func(fault error) error) error {
 	var err error
-	if f.d.Before != nil && slices.Contains([]string{"write", "truncate", "sync"}, o.Kind) {
-		err = f.d.Before(o)
+	if f.d.BeforeOp != nil && slices.Contains([]string{"write", "truncate", "sync"}, o.Kind) {
+		err = f.d.BeforeOp(o)
 	}
 	f.d.mu.Lock()
 	defer f.d.mu.Unlock()
