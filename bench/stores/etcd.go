@@ -201,7 +201,7 @@ func (o *etcdObserver) observe(ctx context.Context, c target.Connection) (*targe
 		Applied:  uint64(m.sum("etcd_server_proposals_applied_total")),
 		Counters: map[string]uint64{
 			"wire_bytes_sent": uint64(m.sum("etcd_network_peer_sent_bytes_total")),
-			"journal_fsyncs":  fsync.Count,
+			"wal_fsyncs":      fsync.Count,
 			"elected":         elections,
 		},
 		Stages: []target.Stage{fsync, m.stage("apply", "etcd_server_apply_duration_seconds")},

@@ -166,7 +166,7 @@ func printStatus(w io.Writer, st *clusterv1.StatusResponse, running statuses, pr
 			}
 			state = fmt.Sprintf("%d %s behind", behind, noun)
 		}
-		if fsync := running[n.GetId()].GetCounters()["journal_recent_fsync_nanos"]; fsync > 0 {
+		if fsync := running[n.GetId()].GetCounters()["wal_recent_fsync_nanos"]; fsync > 0 {
 			state += fmt.Sprintf("\tfsync %.2f ms", float64(fsync)/float64(time.Millisecond))
 		}
 		_, _ = fmt.Fprintf(out, "  node %d\t%s\t%s\t%s\n", n.GetId(), role, n.GetAddress(), state)

@@ -415,8 +415,8 @@ func TestPrintStatus(t *testing.T) {
 		Counters:  map[string]uint64{"disk_free_bytes": 5 << 20, "disk_reserve_bytes": 64 << 20, "append_nanos": 2e9},
 	}
 	running := statuses{
-		2: {Counters: map[string]uint64{"journal_recent_fsync_nanos": 410_000}},
-		3: {Counters: map[string]uint64{"journal_recent_fsync_nanos": 80_300_000}},
+		2: {Counters: map[string]uint64{"wal_recent_fsync_nanos": 410_000}},
+		3: {Counters: map[string]uint64{"wal_recent_fsync_nanos": 80_300_000}},
 		6: {},
 	}
 	for _, test := range []struct {

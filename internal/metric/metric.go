@@ -2,7 +2,7 @@
 // histogram is a field of a struct, with tags for its kind, name and description:
 //
 //	type Counters struct {
-//		Fsyncs uint64           `counter:"journal_fsyncs" usage:"fsyncs of the journal's files"`
+//		Fsyncs uint64           `counter:"wal_fsyncs" usage:"fsyncs of the journal's files"`
 //		Free   uint64           `gauge:"disk_free_bytes" usage:"free space"`
 //		Took   metric.Histogram `histogram:"fsync_duration_nanos" usage:"how long an fsync took"`
 //	}

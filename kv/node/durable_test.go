@@ -153,5 +153,5 @@ func TestStatusShowsRecentFsyncLatency(t *testing.T) {
 		_, err := n.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("key")})
 		require.NoError(t, err)
 	}
-	assert.GreaterOrEqual(t, time.Duration(n.fetchStatus(ctx, t).GetCounters()["journal_recent_fsync_nanos"]), delay)
+	assert.GreaterOrEqual(t, time.Duration(n.fetchStatus(ctx, t).GetCounters()["wal_recent_fsync_nanos"]), delay)
 }

@@ -132,9 +132,9 @@ func TestPrometheus(t *testing.T) {
 	}
 	assert.EqualValues(t, 10, value("raftlab_commands_proposed_total"))
 	assert.EqualValues(t, st.GetTerm(), value("raftlab_term"))
-	fsyncs := families["raftlab_journal_fsync_duration_seconds"].GetMetric()[0].GetHistogram()
+	fsyncs := families["raftlab_wal_fsync_duration_seconds"].GetMetric()[0].GetHistogram()
 	assert.InDelta(t, 30, fsyncs.GetSampleSum(), 30, "seconds of all fsyncs")
-	assert.EqualValues(t, value("raftlab_journal_fsyncs_total"), fsyncs.GetSampleCount())
+	assert.EqualValues(t, value("raftlab_wal_fsyncs_total"), fsyncs.GetSampleCount())
 	writes := families["raftlab_write_seconds"].GetMetric()[0].GetHistogram().GetSampleCount()
 	assert.InDelta(t, 10, writes, 1, "a write is counted after its answer")
 	assert.EqualValues(t, 3, families["raftlab_get_seconds"].GetMetric()[0].GetHistogram().GetSampleCount())

@@ -84,7 +84,7 @@ func TestStages(t *testing.T) {
 			assert.EqualValues(t, commands, after["entry_commands"].GetSum())
 			assert.EqualValues(t, commands, after["proposal_commands"].GetSum())
 			assert.GreaterOrEqual(t, after["message_entries"].GetSum(), 2*committed, "to two peers")
-			for _, name := range []string{"apply_lag_entries", "journal_fsync_duration_nanos", "frame_bytes", "round_trip_nanos"} {
+			for _, name := range []string{"apply_lag_entries", "wal_fsync_duration_nanos", "frame_bytes", "round_trip_nanos"} {
 				assert.Positive(t, sampleCount(after[name]), name)
 			}
 			assert.Zero(t, sampleCount(after["stage_step_nanos"]), "entries that the leader received")

@@ -288,7 +288,7 @@ func slowestStage(t *results.Trial) string {
 	}
 	p99 := t.Stages.Writes.P99
 	whole := floats.Sum(p99)
-	if fsync := float64(t.Stages.OnLeader["journal_fsync_duration_nanos"].P99); fsync > whole/2 {
+	if fsync := float64(t.Stages.OnLeader["wal_fsync_duration_nanos"].P99); fsync > whole/2 {
 		return fmt.Sprintf(" An fsync takes %s at p99 on this disk.", Latency(time.Duration(fsync)))
 	}
 	i := floats.MaxIdx(p99)

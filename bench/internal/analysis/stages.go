@@ -74,7 +74,7 @@ var (
 		{figure: onLeader + "proposal_commands", name: "commands per proposal"},
 		{figure: onLeader + "message_entries", name: "entries per message"},
 		{figure: onLeader + "frame_bytes", name: "frame size"},
-		{figure: onLeader + "journal_fsync_duration_nanos", name: "fsync"},
+		{figure: onLeader + "wal_fsync_duration_nanos", name: "fsync"},
 		{figure: onLeader + "apply_lag_entries", name: "entries to apply, leader"},
 		{figure: onFollowers + "apply_lag_entries", name: "entries to apply, followers"},
 	}

@@ -83,7 +83,7 @@ var overallMetrics = []Metric{
 		Key: MetricFastPathFraction, Name: "fast path", Title: "share of Raft messages that took the peer fast path",
 		Unit: UnitFraction, HigherIsBetter: true, Value: fastPathShare,
 	},
-	{"fsyncs/op", "fsyncs/op", "fsyncs of all nodes' logs", "", UnitCount, false, false, 0, counterPerOp("journal_fsyncs")},
+	{"fsyncs/op", "fsyncs/op", "fsyncs of all nodes' logs", "", UnitCount, false, false, 0, counterPerOp("wal_fsyncs")},
 	{"RSS", "memory", "most memory that a node took", "memory", UnitBytes, false, false, 0, memory},
 	{"B/op", "B/op", "bytes allocated by nodes and generator", "", UnitBytes, false, false, 0, usedPerOp(allocBytes)},
 	{"allocs/op", "allocs/op", "objects allocated by nodes and generator", "", UnitCount, false, false, 0, usedPerOp(allocCount)},

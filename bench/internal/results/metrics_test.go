@@ -20,11 +20,11 @@ func TestCosts(t *testing.T) {
 		cpu   bool // whether that is known, which every process tells
 	}{
 		{"all known", Trial{
-			Counters:  map[string]uint64{"wire_bytes_sent": 600_000, "journal_fsyncs": 30},
+			Counters:  map[string]uint64{"wire_bytes_sent": 600_000, "wal_fsyncs": 30},
 			Processes: map[string]Process{"node1": used, ProcessGenerator: used},
 		}, map[string]float64{"wire-B/op": 6000, "fsyncs/op": 0.3, "B/op": 1000, "allocs/op": 6}, true},
 		{"nothing is synced", Trial{
-			Counters: map[string]uint64{"wire_bytes_sent": 0, "journal_fsyncs": 0}, Processes: map[string]Process{ProcessShared: used},
+			Counters: map[string]uint64{"wire_bytes_sent": 0, "wal_fsyncs": 0}, Processes: map[string]Process{ProcessShared: used},
 		}, map[string]float64{"wire-B/op": 0, "fsyncs/op": 0, "B/op": 500, "allocs/op": 3}, true},
 		{"the node that takes most memory counts", Trial{Processes: map[string]Process{
 			"node1": {RSSBytes: 300, HeapBytes: 200}, "node2": {RSSBytes: 500, HeapBytes: 200}, ProcessGenerator: {RSSBytes: 900, HeapBytes: 100},

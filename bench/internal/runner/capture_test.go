@@ -30,7 +30,7 @@ func TestCountersExcludeGauges(t *testing.T) {
 func TestSampleSince(t *testing.T) {
 	node1, node2, again := &cluster.Node{ID: 1}, &cluster.Node{ID: 2}, &cluster.Node{ID: 2}
 	used := func(bytes uint64) *labv1.UsageResponse { return &labv1.UsageResponse{AllocatedBytes: bytes} }
-	count := func(n uint64) map[string]uint64 { return map[string]uint64{"journal_fsyncs": n} }
+	count := func(n uint64) map[string]uint64 { return map[string]uint64{"wal_fsyncs": n} }
 	before := sample{
 		usage:    map[string]*labv1.UsageResponse{"node1": used(10), "node2": used(20), results.ProcessGenerator: used(30)},
 		counters: map[*cluster.Node]map[string]uint64{node1: count(1), node2: count(2)},

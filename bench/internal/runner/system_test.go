@@ -183,7 +183,7 @@ func TestObservedSystem(t *testing.T) {
 		Observe: func(_ context.Context, c target.Connection) (*target.Observation, error) {
 			n := seen.Add(1)
 			return &target.Observation{
-				IsLeader: c.Endpoints[0] == "two", Counters: map[string]uint64{"journal_fsyncs": n},
+				IsLeader: c.Endpoints[0] == "two", Counters: map[string]uint64{"wal_fsyncs": n},
 				Stages: []target.Stage{{Name: "validate", Total: time.Duration(n) * 500, Count: n}},
 			}, nil
 		},
@@ -194,7 +194,7 @@ func TestObservedSystem(t *testing.T) {
 	assert.EqualValues(t, 2, leader.ID)
 	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, keys: 10}\nmeasure: {warmup: 0s, duration: 100ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	trial := &run.Trials[0]
-	assert.Positive(t, trial.Counters["journal_fsyncs"], "%+v", trial)
+	assert.Positive(t, trial.Counters["wal_fsyncs"], "%+v", trial)
 	means, _ := analysis.Stages(run)
 	assert.Equal(t, "validate", means[0].Name)
 	figures := analysis.Summarize(run).Variants[0].Figures

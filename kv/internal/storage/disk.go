@@ -76,13 +76,13 @@ func (o *Options) validate() error {
 
 // Counters are totals since Open, unless their tag says otherwise.
 type Counters struct {
-	Bytes       uint64 `counter:"journal_written_bytes" usage:"bytes written to the journal, with headers, without padding"`
-	Fsyncs      uint64 `counter:"journal_fsyncs" usage:"fsyncs of the journal's files"`
+	Bytes       uint64 `counter:"wal_written_bytes" usage:"bytes written to the journal, with headers, without padding"`
+	Fsyncs      uint64 `counter:"wal_fsyncs" usage:"fsyncs of the journal's files"`
 	Free        uint64 `gauge:"disk_free_bytes" usage:"free space of the data folder's file system, with what the journal keeps for itself and a snapshot being written"`
 	Reserve     uint64 `gauge:"disk_reserve_bytes" usage:"free space below which the leader refuses writes; it is for deletes and the next snapshot"`
-	RecentFsync uint64 `gauge:"journal_recent_fsync_nanos" usage:"median duration of the last five fsyncs of the journal's files; 0 before the first"`
+	RecentFsync uint64 `gauge:"wal_recent_fsync_nanos" usage:"median duration of the last five fsyncs of the journal's files; 0 before the first"`
 	// All copies share the live histogram.
-	FsyncDuration *metric.Histogram `histogram:"journal_fsync_duration_nanos" usage:"duration of an fsync of the journal's files"`
+	FsyncDuration *metric.Histogram `histogram:"wal_fsync_duration_nanos" usage:"duration of an fsync of the journal's files"`
 }
 
 // Disk is the data folder of a node. It holds the node's identity, its journal and its
