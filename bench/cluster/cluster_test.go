@@ -119,8 +119,8 @@ func TestStartFails(t *testing.T) {
 		cfg  cluster.Config
 		want string
 	}{
-		"topology":  {cluster.Config{Topology: "moon"}, "topology moon is not one of"},
-		"tls":       {cluster.Config{TLS: "on "}, "tls on  is not one of off, on"},
+		"topology":  {cluster.Config{Topology: "moon"}, "topology=moon is not one of"},
+		"tls":       {cluster.Config{TLS: "on "}, "tls=on  is not one of off, on"},
 		"endpoints": {cluster.Config{Topology: cluster.External}, "topology=external requires endpoints"},
 		"nobody":    {cluster.Config{Topology: cluster.External, Endpoints: []string{"127.0.0.1:1"}}, "endpoint 127.0.0.1:1"},
 		"no server": {cluster.Config{Topology: cluster.Processes, ServerBin: "/nonexistent/raftkv"}, "server-bin"},

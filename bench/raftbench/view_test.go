@@ -44,7 +44,7 @@ func runsHere(t *testing.T) {
 
 func TestViewRefuses(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
-		{"view --addr :0", `addr ":0" must be a loopback address`},
+		{"view --addr :0", `addr=":0" must be a loopback address`},
 		{"view --addr 0.0.0.0:0", "must be a loopback address"},
 		{"view --addr 192.0.2.1:80", "must be a loopback address"},
 		{"view --addr localhost", "is not host:port"},

@@ -215,13 +215,13 @@ func TestServeRefuses(t *testing.T) {
 		code int
 		want string
 	}{
-		{"serve", 2, "id 0 must be at least 1, unless join names the first nodes"},
-		{"serve --id x", 2, `id "x" is not a whole number from 0 to 18446744073709551615`},
-		{"serve --id 1 --addr 127.0.0.1:65000", 2, `peer-addr "127.0.0.1:66000" has a port outside 0 to 65535 (it defaults to the client port + 1000)`},
+		{"serve", 2, "id=0 must be at least 1, unless join names the first nodes"},
+		{"serve --id x", 2, `id="x" is not an integer from 0 to 18446744073709551615`},
+		{"serve --id 1 --addr 127.0.0.1:65000", 2, `peer-addr="127.0.0.1:66000" has a port outside 0 to 65535 (it defaults to the client port + 1000)`},
 		{"serve --id 1 --timeout 5", 2, `timeout "5" is not a duration such as 500ms or 2s`},
-		{"serve --id 1 --sync never", 2, "sync never has no effect without storage wal"},
+		{"serve --id 1 --sync never", 2, "sync=never has no effect without storage=wal"},
 		{"serve --id 1 --endpoints a:1,b:1", 2, "endpoints a:1,b:1 has no effect on serve: --join names the nodes of a cluster"},
-		{"serve --id 1 --addr 127.0.0.1:0 --debug-addr 0.0.0.0:1", 2, `debug-addr 0.0.0.0:1 can be reached by other machines and has no TLS: set tls-cert, tls-key and tls-ca (raftkv certs makes them)`},
+		{"serve --id 1 --addr 127.0.0.1:0 --debug-addr 0.0.0.0:1", 2, `debug-addr=0.0.0.0:1 can be reached by other machines and has no TLS: set tls-cert, tls-key and tls-ca (raftkv certs makes them)`},
 		{"serve --id 1 --colour red", 2, "unknown flag: --colour; see raftkv serve --help"},
 		{"serve --id 1 more", 2, `unknown command "more" for "raftkv serve"; usage: raftkv serve --id N [flags]`},
 		{"serve --id 1 --log-level loud", 2, `log-level "loud" is not one of debug, info, warn, error`},

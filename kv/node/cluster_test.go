@@ -50,7 +50,7 @@ func TestMembershipIsIdempotent(t *testing.T) {
 		{"a member's address for a new id", add(3, members[1].Addr()), rejected, "is node 2, not 3"},
 		{"nobody there", add(3, "127.0.0.1:1"), rejected, "the node at 127.0.0.1:1 does not answer: dial tcp 127.0.0.1:1: connect: connection refused"},
 		{"of another cluster", add(8, foreign.Addr()), rejected, "node 8 belongs to another cluster"},
-		{"no address", add(3, ""), invalid, `address "" is not host:port`},
+		{"no address", add(3, ""), invalid, `address="" is not host:port`},
 		{"no id", add(0, outsider.Addr()), invalid, "id 0 is outside 1 to 18446744073709551613"},
 		{"the same voters", change(1, 2), codes.OK, ""},
 		{"no voters", change(), rejected, "at least one voter"},

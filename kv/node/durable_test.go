@@ -61,9 +61,9 @@ func TestWALSettings(t *testing.T) {
 		want string
 	}{
 		{func(c *Config) { c.Storage = StorageWAL }, "data-dir must be set with storage wal"},
-		{func(c *Config) { c.DataDir = "d" }, `data-dir "d" needs storage wal: storage memory keeps nothing there`},
-		{func(c *Config) { c.Storage, c.DataDir, c.Sync = StorageWAL, "d", "often" }, "sync often is not one of batched, never"},
-		{func(c *Config) { c.Storage, c.DataDir, c.SnapshotThresholdSize = StorageWAL, "d", 0 }, "snapshot-threshold-size 0 must be at least 1"},
+		{func(c *Config) { c.DataDir = "d" }, `data-dir="d" needs storage wal: storage memory keeps nothing there`},
+		{func(c *Config) { c.Storage, c.DataDir, c.Sync = StorageWAL, "d", "often" }, "sync=often is not one of batched, never"},
+		{func(c *Config) { c.Storage, c.DataDir, c.SnapshotThresholdSize = StorageWAL, "d", 0 }, "snapshot-threshold-size=0 must be at least 1"},
 	} {
 		cfg := validConfig()
 		c.set(&cfg)

@@ -220,12 +220,12 @@ func TestNewErrors(t *testing.T) {
 		set  func(*Config)
 		want string
 	}{
-		{func(c *Config) { c.ID = 0 }, "id 0 must be at least 1, unless join names the first nodes"},
+		{func(c *Config) { c.ID = 0 }, "id=0 must be at least 1, unless join names the first nodes"},
 		{func(c *Config) { c.Addr = running.Addr() }, "addr " + running.Addr() + ": listen tcp " + running.Addr() + ": bind: address already in use"},
 		{func(c *Config) { c.PeerAddr = running.PeerAddr() }, "peer-addr " + running.PeerAddr() + ": listen tcp " + running.PeerAddr() + ": bind: address already in use"},
-		{func(c *Config) { c.Addr = "0.0.0.0:0" }, "addr 0.0.0.0:0 can be reached by other machines and has no TLS: set tls-cert, tls-key and tls-ca (raftkv certs makes them), or insecure"},
-		{func(c *Config) { c.HTTPAddr = ":0" }, "http-addr :0 can be reached by other machines and has no TLS: set tls-cert, tls-key and tls-ca (raftkv certs makes them), or insecure"},
-		{func(c *Config) { c.DebugAddr, c.Insecure = ":0", true }, "debug-addr :0 can be reached by other machines and has no TLS: set tls-cert, tls-key and tls-ca (raftkv certs makes them)"},
+		{func(c *Config) { c.Addr = "0.0.0.0:0" }, "addr=0.0.0.0:0 can be reached by other machines and has no TLS: set tls-cert, tls-key and tls-ca (raftkv certs makes them), or insecure"},
+		{func(c *Config) { c.HTTPAddr = ":0" }, "http-addr=:0 can be reached by other machines and has no TLS: set tls-cert, tls-key and tls-ca (raftkv certs makes them), or insecure"},
+		{func(c *Config) { c.DebugAddr, c.Insecure = ":0", true }, "debug-addr=:0 can be reached by other machines and has no TLS: set tls-cert, tls-key and tls-ca (raftkv certs makes them)"},
 		{func(c *Config) { c.Addr, c.PeerAddr, c.Insecure = "0.0.0.0:0", "127.0.0.1:0", true }, "advertise must be set: addr 0.0.0.0:0 is every interface, which is no address to tell others"},
 		{func(c *Config) { c.PeerAddr, c.Insecure = "0.0.0.0:0", true }, "advertise-peer must be set: peer-addr 0.0.0.0:0 is every interface, which is no address to tell others"},
 	} {

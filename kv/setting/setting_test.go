@@ -81,20 +81,20 @@ func TestSettings(t *testing.T) {
 		assert.Equal(t, want, s.UnmetRequirement(func(name string) (Setting, bool) { return Lookup(&p, name) }))
 	}
 	for _, test := range []struct{ name, value, want string }{
-		{"count", "x", `count "x" is not a whole number`},
-		{"count", "50ms", `count "50ms" has a unit, but this is a whole number: how many there are`},
-		{"count", "0", "count 0 must be at least 1"},
-		{"count", "65", "count 65 exceeds the maximum 64"},
-		{"count", "-1", "count -1 must not be negative"},
-		{"size", "1KiB", "size 1KiB must be at least 4KiB"},
+		{"count", "x", `count="x" is not an integer`},
+		{"count", "50ms", `count="50ms" must be an integer without a unit: how many there are`},
+		{"count", "0", "count=0 must be at least 1"},
+		{"count", "65", "count=65 exceeds the maximum 64"},
+		{"count", "-1", "count=-1 must not be negative"},
+		{"size", "1KiB", "size=1KiB must be at least 4KiB"},
 		{"size", "0", ""},
-		{"lanes", "many", `lanes "many" is not one of shared, split`},
-		{"ratio", "NaN", `ratio "NaN" is not a number`},
-		{"fast", "no", `fast "no" is not true or false`},
+		{"lanes", "many", `lanes="many" is not one of shared, split`},
+		{"ratio", "NaN", `ratio="NaN" is not a number`},
+		{"fast", "no", `fast="no" is not true or false`},
 		{"heap", "9223372036854775807", ""},
-		{"level", "256", `level "256" is not a whole number from 0 to 255`},
-		{"level", "8", "level 8 exceeds the maximum 7"},
-		{"mode", "c", `mode "c" is not one of a, b`},
+		{"level", "256", `level="256" is not an integer from 0 to 255`},
+		{"level", "8", "level=8 exceeds the maximum 7"},
+		{"mode", "c", `mode="c" is not one of a, b`},
 	} {
 		c := p
 		s, _ := Lookup(&c, test.name)
@@ -113,7 +113,7 @@ func TestSettings(t *testing.T) {
 // A field of another type is refused before anything else reads it.
 func TestCheckFields(t *testing.T) {
 	var p program
-	assert.EqualError(t, ValidateFields(&p), "count 0 must be at least 1")
+	assert.EqualError(t, ValidateFields(&p), "count=0 must be at least 1")
 	SetDefaults(&p)
 	assert.NoError(t, ValidateFields(&p))
 	assert.EqualError(t, ValidateFields(&struct {
@@ -121,15 +121,15 @@ func TestCheckFields(t *testing.T) {
 	}{}), "names has type []string: use a number, string, bool, time.Duration or encoding.TextUnmarshaler")
 	assert.ErrorContains(t, ValidateFields(&struct {
 		names string `setting:"names"`
-	}{}), "names is a field that starts with a small letter")
+	}{}), "names is an unexported field")
 }
 
 func TestAddresses(t *testing.T) {
 	for _, test := range []struct{ addr, want, loopback string }{
 		{"127.0.0.1:1", "", ""},
-		{"localhost:0", "a \"localhost:0\" has a port outside 1 to 65535", ""},
-		{"db:1", "", "a \"db:1\" must be a loopback address, such as 127.0.0.1:0"},
-		{"db", "a \"db\" is not host:port", "a \"db\" is not host:port"},
+		{"localhost:0", "a=\"localhost:0\" has a port outside 1 to 65535", ""},
+		{"db:1", "", "a=\"db:1\" must be a loopback address, such as 127.0.0.1:0"},
+		{"db", "a=\"db\" is not host:port", "a=\"db\" is not host:port"},
 	} {
 		for want, err := range map[*string]error{
 			&test.want: ValidateAddress("a", test.addr, 1), &test.loopback: ValidateLoopback("a", test.addr),

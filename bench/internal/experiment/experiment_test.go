@@ -26,8 +26,8 @@ func TestParseFaults(t *testing.T) {
 		{"duplicate field", "name: x\nfixed:\n  clients: 1\n  clients: 2\n", `line 4: mapping key "clients" already defined at line 3`},
 		{"no name", "question: y\n", `name "" must be lower-case letters, digits and dashes`},
 		{"unknown field", "name: x\nfixed: {\n  chunk-sise: 1}\n", `line 3: unknown setting "chunk-sise"; the command show --fields lists all`},
-		{"wrong type", "name: x\nfixed:\n  clients: many\n", `line 3: clients "many" is not a whole number`},
-		{"above the maximum", "name: x\nvary:\n  attempt-timeout: [1s, 2h]\n", "line 3: attempt-timeout 2h0m0s exceeds the maximum 1h"},
+		{"wrong type", "name: x\nfixed:\n  clients: many\n", `line 3: clients="many" is not an integer`},
+		{"above the maximum", "name: x\nvary:\n  attempt-timeout: [1s, 2h]\n", "line 3: attempt-timeout=2h0m0s exceeds the maximum 1h"},
 		{"rate of nothing", "name: x\nfixed:\n  rate: 0\n", "line 3: rate 0 sends nothing; it must be greater than 0, or auto for a closed loop"},
 		{"list under fixed", "name: x\nfixed:\n  clients: [1, 2]\n", "line 3: clients takes one value under fixed and baseline; lists go under vary, include or each"},
 		{"mapping as value", "name: x\nfixed:\n  clients: {a: 1}\n", "line 3: cannot unmarshal !!map into string"},
@@ -42,8 +42,8 @@ func TestParseFaults(t *testing.T) {
 			"or a percentile of one operation type, such as put-p99"},
 		{"ceiling", "name: x\nceiling: sky\n", `ceiling "sky" is not echo or none`},
 		{"unknown measure", "name: x\nmeasure:\n  block: 3\n", "line 3: block is not one of warmup, duration, blocks, interval and profile, with one value"},
-		{"not a duration", "name: x\nmeasure: {warmup: 3}\n", `line 2: warmup "3" is not a duration such as 5ms or 1s`},
-		{"no blocks", "name: x\nmeasure: {repetitions: 0}\n", "line 2: repetitions 0 must be at least 1"},
+		{"not a duration", "name: x\nmeasure: {warmup: 3}\n", `line 2: warmup="3" is not a duration such as 5ms or 1s`},
+		{"no blocks", "name: x\nmeasure: {repetitions: 0}\n", "line 2: repetitions=0 must be at least 1"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := Parse([]byte(c.source), "x.yaml")
@@ -125,9 +125,9 @@ func TestOverrideFaults(t *testing.T) {
 		want string
 	}{
 		{func(e *Experiment) error { return e.Set("colour", "red") }, `--set colour: unknown setting "colour"; the command show --fields lists all`},
-		{func(e *Experiment) error { return e.Set("clients", "x") }, `--set clients: clients "x" is not a whole number`},
+		{func(e *Experiment) error { return e.Set("clients", "x") }, `--set clients: clients="x" is not an integer`},
 		{func(e *Experiment) error { return e.SetVary("value-size", []string{"1", "1B"}) }, `--vary value-size: lists 1 twice`},
-		{func(e *Experiment) error { return e.SetVary("tick", []string{"fast"}) }, `--vary tick: tick "fast" is not a duration such as 5ms or 1s`},
+		{func(e *Experiment) error { return e.SetVary("tick", []string{"fast"}) }, `--vary tick: tick="fast" is not a duration such as 5ms or 1s`},
 	} {
 		e, err := Parse([]byte(sampleYAML), "sample.yaml")
 		require.NoError(t, err)

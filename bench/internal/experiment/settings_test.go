@@ -95,16 +95,16 @@ func TestInertAxes(t *testing.T) {
 func TestOverridesWithoutEffect(t *testing.T) {
 	const head = "name: x\nceiling: none\nfixed: {topology: processes}\n"
 	for _, c := range []struct{ source, set, want string }{
-		{head, "sync=never", "--set sync=never has no effect without storage wal"},
+		{head, "sync=never", "--set sync=never has no effect without storage=wal"},
 		{head, "sync=batched", "v01 default\n"},
 		{head + "vary: {storage: [memory, wal]}\n", "sync=never", "v01 storage=memory\nv02 storage=wal\n"},
-		{"name: x\nceiling: none\nfixed: {topology: in-process, target: direct}\n", "calls=batched", "--set calls=batched has no effect without target raftkv or echo"},
-		{head, "read=stale", "--set read=stale has no effect without op get or mixed"},
-		{head, "linger=5ms", "--set linger=5ms has no effect without batching linger"},
+		{"name: x\nceiling: none\nfixed: {topology: in-process, target: direct}\n", "calls=batched", "--set calls=batched has no effect without target=raftkv or target=echo"},
+		{head, "read=stale", "--set read=stale has no effect without op=get or op=mixed"},
+		{head, "linger=5ms", "--set linger=5ms has no effect without batching=linger"},
 		{head, "scan-pin-time=10s", "--set scan-pin-time=10s has no effect without scans, which the load lacks"},
 		{"name: x\nceiling: none\nfixed: {target: echo}\n", "events=kill leader at 1s", "--set events=kill leader at 1s has no effect without a target that stores data"},
 		{"name: x\nceiling: none\nfixed: {events: kill leader at 1s}\n", "target=echo", "v01 default\nskipped events=kill leader at 1s: no effect without a target that stores data\n"},
-		{"name: x\nceiling: none\nfixed: {storage: wal, sync: never}\n", "storage=memory", "v01 default\nskipped sync=never: no effect without storage wal\n"},
+		{"name: x\nceiling: none\nfixed: {storage: wal, sync: never}\n", "storage=memory", "v01 default\nskipped sync=never: no effect without storage=wal\n"},
 		{"name: x\nceiling: none\nfixed: {topology: external}\n", "storage=wal", "--set storage=wal has no effect without nodes of raftkv that raftbench starts"},
 	} {
 		e := parse(t, c.source)

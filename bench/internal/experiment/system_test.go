@@ -43,12 +43,12 @@ func TestSystems(t *testing.T) {
 		},
 		{head + "vary: {calls: [unary, batched]}\n", "target=mystore", "axes calls\nv01 default\n"},
 		{head, "shards=8", "--set shards=8 has no effect without target mystore"},
-		{head, "shards=0", "--set shards: shards 0 must be at least 1"},
+		{head, "shards=0", "--set shards: shards=0 must be at least 1"},
 		{head + "vary: {target: [mystore]}\n", "read=stale", "--set read=stale is for raftkv: leave it out. The command show --fields lists the settings of target mystore"},
 		{head + "vary: {target: [mystore]}\n", "calls=unary", "axes target\nv01 target=mystore\n"}, // it makes them anyway
 		{head + "vary: {target: [mystore]}\n", "events=partition 1 at 0s for 1ms", "no variant is possible: target mystore has only the events kill, restart and pause"},
 		{head + "vary: {target: [mystore]}\n", "events=kill 1 at 0s; restart killed at 1ms", "axes target\nv01 target=mystore\n"},
-		{head, "target=other", "--set target: target \"other\" is not one of raftkv, direct, echo, mystore, remote; docs/targets.md says how to add a service"},
+		{head, "target=other", "--set target: target=\"other\" is not one of raftkv, direct, echo, mystore, remote; docs/targets.md says how to add a service"},
 		{head + "each:\n  codec: [proto]\n", "target=mystore", "experiment x compares settings of raftkv, which target mystore lacks: add --vary with its own"},
 		{head, "target=remote", "no variant is possible: target remote is not started by this program: start it, and name it with --endpoints"},
 		{"name: x\nvary: {shards: [4, 16]}\n", "target=mystore", "axes shards\nv01 shards=4\nv02 shards=16\n"}, // in processes of its own
@@ -193,7 +193,7 @@ func TestAddSystemRefuses(t *testing.T) {
 		{target.System{Name: "other"}, "target other: Connect is missing"},
 		{target.System{Name: "other", Connect: connect, Settings: ownSettings{}}, "target other: Settings is a experiment.ownSettings, not a pointer to a struct"},
 		{target.System{Name: "other", Connect: connect, Settings: &load.Config{}}, "target other: there is a setting clients already"},
-		{target.System{Name: "other", Connect: connect, Settings: &ownSettings{}}, "target other: Settings: shards 0 must be at least 1"},
+		{target.System{Name: "other", Connect: connect, Settings: &ownSettings{}}, "target other: Settings: shards=0 must be at least 1"},
 	} {
 		assert.EqualError(t, RegisterSystem(c.system), c.want)
 	}
