@@ -18,31 +18,31 @@ import (
 
 const (
 	dialTimeout = 2 * time.Second
-	// dialBackoff is the time after a failed attempt in which other callers get its error.
+	// dialBackoff is how long after a failed dial new calls get its error instead of dialing again.
 	dialBackoff = 50 * time.Millisecond
 )
 
-// Client makes unary calls to one server, over one connection. The first call connects, as does the next
-// one after the connection broke. Many goroutines may use it at a time.
+// Client makes unary RPCs to one server over a single connection. It connects on the first call,
+// and reconnects on the first call after the connection has failed. It is safe for concurrent use.
 //
-// It has no streams, compression, interceptors or retries, ignores call options, and sends no metadata
-// but that of NewClient.
+// It does not support streaming, compression, interceptors or retry policies, ignores call options,
+// and sends no metadata other than that passed to [NewClient].
 type Client struct {
 	address     string
 	tls         *tls.Config
 	header      []hpack.HeaderField
-	dialTimeout time.Duration // of an attempt to connect
+	dialTimeout time.Duration
 
 	mu       sync.Mutex
 	conn     *Conn
-	dialing  *dialAttempt // nil unless one is in progress
-	failedAt time.Time    // the last attempt to connect
-	err      error        // its reason
+	dialing  *dialAttempt // the dial in progress, or nil
+	failedAt time.Time    // when the last dial failed
+	err      error        // why the last dial failed
 	closed   bool
 }
 
-// dialAttempt is an attempt to connect. It has a goroutine of its own, so that each caller waits only as long as its
-// context allows.
+// dialAttempt is a dial in progress. It runs on its own goroutine, so that each caller waits only
+// as long as its own context allows.
 type dialAttempt struct {
 	cancel context.CancelFunc
 	done   chan struct{} // closed once conn or err is set
@@ -52,8 +52,9 @@ type dialAttempt struct {
 
 var _ grpc.ClientConnInterface = (*Client)(nil)
 
-// NewClient returns a client of the server at address, host:port. Without config it uses plain text. The
-// header fields are sent with each call; their names are in lower case.
+// NewClient returns a client for the server at address, which is host:port. It does not connect. If
+// config is nil, the client uses plaintext. The header fields are sent with every call; their names
+// must be lowercase.
 func NewClient(address string, config *tls.Config, header ...hpack.HeaderField) *Client {
 	if config != nil {
 		config = config.Clone()
@@ -62,13 +63,15 @@ func NewClient(address string, config *tls.Config, header ...hpack.HeaderField) 
 	return &Client{address: address, tls: config, header: header, dialTimeout: dialTimeout}
 }
 
-// Connect connects now instead of with the first call.
+// Connect establishes the connection without waiting for the first call. Its error has a gRPC
+// status.
 func (c *Client) Connect(ctx context.Context) error {
 	_, err := c.connect(ctx)
 	return err
 }
 
-// Close breaks the calls under way and waits until the connection's goroutines have ended.
+// Close fails the calls in flight and waits for the connection's goroutines to exit. It always
+// returns nil.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	c.closed = true
@@ -85,17 +88,20 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// Invoke implements grpc.ClientConnInterface. Its error has a gRPC status.
+// Invoke implements grpc.ClientConnInterface. Its error has a gRPC status. Like grpc-go, it
+// transparently retries a call once if the server has not processed it, for example because the
+// server was closing the connection.
 func (c *Client) Invoke(ctx context.Context, method string, req, resp any, _ ...grpc.CallOption) error {
-	x := clientCallPool.Get().(*clientCall)
-	defer clientCallPool.Put(x)
+	call := clientCallPool.Get().(*clientCall)
+	defer clientCallPool.Put(call)
 	var err error
-	if x.message, err = (proto.MarshalOptions{}).MarshalAppend(x.message[:messageHeaderSize], req.(proto.Message)); err != nil {
+	call.message, err = proto.MarshalOptions{}.MarshalAppend(call.message[:messageHeaderSize], req.(proto.Message))
+	if err != nil {
 		return status.Error(codes.Internal, err.Error())
 	}
-	response, err := c.call(ctx, method, x)
+	response, err := c.call(ctx, method, call)
 	if IsUnprocessed(err) && ctx.Err() == nil {
-		response, err = c.call(ctx, method, x) // as grpc-go does: the server may have closed the connection
+		response, err = c.call(ctx, method, call)
 	}
 	if err != nil {
 		return err
@@ -106,26 +112,26 @@ func (c *Client) Invoke(ctx context.Context, method string, req, resp any, _ ...
 	return nil
 }
 
-func (c *Client) call(ctx context.Context, method string, x *clientCall) ([]byte, error) {
+func (c *Client) call(ctx context.Context, method string, call *clientCall) ([]byte, error) {
 	conn, err := c.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return conn.roundTrip(ctx, method, x)
+	return conn.roundTrip(ctx, method, call)
 }
 
 // NewStream implements grpc.ClientConnInterface. It always fails.
 func (c *Client) NewStream(context.Context, *grpc.StreamDesc, string, ...grpc.CallOption) (grpc.ClientStream, error) {
-	return nil, status.Error(codes.Unimplemented, "this client makes unary calls only")
+	return nil, status.Error(codes.Unimplemented, "this client supports only unary RPCs")
 }
 
-// unprocessedError wraps the status of a call that the server has not begun and will not begin.
+// unprocessedError wraps the status of a call that the server has not processed and never will.
 type unprocessedError struct{ error }
 
 func (e unprocessedError) Unwrap() error { return e.error }
 
-// IsUnprocessed reports whether a call failed before the server processed it, so that repeating it is
-// safe.
+// IsUnprocessed reports whether a call failed before the server processed it, so that it is safe to
+// retry.
 func IsUnprocessed(err error) bool {
 	_, ok := errors.AsType[unprocessedError](err)
 	return ok
@@ -137,7 +143,7 @@ func unavailablef(format string, args ...any) error {
 
 var errClosed error = unprocessedError{status.Error(codes.Canceled, "the client is closed")}
 
-// connect returns a connection that takes calls.
+// connect returns a connection that accepts new calls.
 func (c *Client) connect(ctx context.Context) (*Conn, error) {
 	conn, dialing, err := c.current() //nolint:contextcheck // an attempt serves all callers
 	if dialing == nil {
@@ -151,7 +157,7 @@ func (c *Client) connect(ctx context.Context) (*Conn, error) {
 	}
 }
 
-// current returns one of three: a connection that takes calls, an attempt to wait for, or an error.
+// current returns exactly one of a usable connection, a dial to wait for, or an error.
 func (c *Client) current() (*Conn, *dialAttempt, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -171,7 +177,7 @@ func (c *Client) current() (*Conn, *dialAttempt, error) {
 	return nil, c.dialing, nil
 }
 
-// runDial makes an attempt to connect.
+// runDial dials the server and records the outcome.
 func (c *Client) runDial(ctx context.Context, a *dialAttempt) {
 	defer close(a.done)
 	defer a.cancel()

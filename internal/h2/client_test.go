@@ -26,7 +26,7 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// store answers a get with its key, and a put according to its key.
+// store responds to a get with its key, and to a put according to its key.
 type store struct{ kvv1.UnimplementedKVServer }
 
 func (store) Get(_ context.Context, req *kvv1.GetRequest) (*kvv1.GetResponse, error) {
@@ -62,11 +62,12 @@ func open(t *testing.T, lis net.Listener) *Client {
 	return c
 }
 
-// Both of Go's HTTP/2 servers, with limits that callers have to wait for.
+// The client works with grpc-go and with net/http, also when their limits make callers wait.
 func TestServers(t *testing.T) {
 	for name, serve := range map[string]func(*testing.T, net.Listener){
 		"grpc-go": func(t *testing.T, lis net.Listener) {
-			s := grpc.NewServer(grpc.MaxConcurrentStreams(7), grpc.InitialWindowSize(64<<10), grpc.InitialConnWindowSize(64<<10), grpc.MaxHeaderListSize(8<<10))
+			s := grpc.NewServer(grpc.MaxConcurrentStreams(7), grpc.InitialWindowSize(64<<10),
+				grpc.InitialConnWindowSize(64<<10), grpc.MaxHeaderListSize(8<<10))
 			kvv1.RegisterKVServer(s, store{})
 			go func() { _ = s.Serve(lis) }()
 			t.Cleanup(s.Stop)
@@ -75,7 +76,10 @@ func TestServers(t *testing.T) {
 			s := grpc.NewServer()
 			kvv1.RegisterKVServer(s, store{})
 			h := &http.Server{Handler: http.HandlerFunc(s.ServeHTTP), Protocols: new(http.Protocols), HTTP2: &http.HTTP2Config{
-				MaxConcurrentStreams: 7, MaxReceiveBufferPerStream: 30_000, MaxReceiveBufferPerConnection: 70_000, MaxDecoderHeaderTableSize: 100,
+				MaxConcurrentStreams:          7,
+				MaxReceiveBufferPerStream:     30_000,
+				MaxReceiveBufferPerConnection: 70_000,
+				MaxDecoderHeaderTableSize:     100,
 			}, ReadHeaderTimeout: time.Minute}
 			h.Protocols.SetUnencryptedHTTP2(true)
 			go func() { _ = h.Serve(lis) }()
@@ -98,7 +102,13 @@ func TestServers(t *testing.T) {
 						}
 						read, err := kv.Get(t.Context(), &kvv1.GetRequest{Key: value})
 						assert.NoError(t, err)
-						assert.True(t, bytes.Equal(value, read.GetValue()), "an answer of %d bytes, not %d", len(read.GetValue()), len(value))
+						assert.True(
+							t,
+							bytes.Equal(value, read.GetValue()),
+							"a response of %d bytes, not %d",
+							len(read.GetValue()),
+							len(value),
+						)
 						_, err = kv.Put(t.Context(), &kvv1.PutRequest{Key: []byte("fields"), Value: fmt.Append(nil, caller, "-", i)})
 						assert.NoError(t, err)
 					}
@@ -113,7 +123,11 @@ func TestServers(t *testing.T) {
 			if assert.Len(t, st.Details(), 1) {
 				assert.Equal(t, "there", st.Details()[0].(*kvv1.NotLeader).GetLeaderAddress())
 			}
-			assert.Equal(t, codes.Unimplemented, status.Code(client.Invoke(t.Context(), "/other.Service/Method", &kvv1.PutRequest{}, &kvv1.WriteResponse{})))
+			assert.Equal(
+				t,
+				codes.Unimplemented,
+				status.Code(client.Invoke(t.Context(), "/other.Service/Method", &kvv1.PutRequest{}, &kvv1.WriteResponse{})),
+			)
 
 			short, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 			defer cancel()
@@ -157,14 +171,14 @@ func (s *script) next() uint32 {
 	}
 }
 
-// ok answers a call.
+// ok sends a successful response.
 func (s *script) ok(id uint32) {
 	_ = s.WriteHeaders(http2.HeadersFrameParam{StreamID: id, EndHeaders: true, BlockFragment: s.headers(":status", "200")})
 	_ = s.WriteData(id, false, make([]byte, messageHeaderSize))
 	s.trailers(id, "grpc-status", "0")
 }
 
-// serveScript answers calls, of one connection after the other, until the listener closes.
+// serveScript serves one connection after another until the listener is closed.
 func serveScript(lis net.Listener, response func(s *script, id uint32)) *sync.WaitGroup {
 	served := new(sync.WaitGroup)
 	served.Go(func() {
@@ -182,16 +196,19 @@ func serveScript(lis net.Listener, response func(s *script, id uint32)) *sync.Wa
 	return served
 }
 
-// trailers ends an answer.
+// trailers ends a response.
 func (s *script) trailers(id uint32, pairs ...string) {
-	_ = s.WriteHeaders(http2.HeadersFrameParam{StreamID: id, EndHeaders: true, EndStream: true, BlockFragment: s.headers(pairs...)})
+	_ = s.WriteHeaders(
+		http2.HeadersFrameParam{StreamID: id, EndHeaders: true, EndStream: true, BlockFragment: s.headers(pairs...)},
+	)
 }
 
-// What Go's servers don't send. The client makes one call, and another one after an error.
+// The client handles frames that Go's servers never send. It makes one call, and a second one if
+// the first fails.
 func TestFrames(t *testing.T) {
 	for name, tt := range map[string]struct {
-		answer func(s *script, id uint32)
-		want   codes.Code
+		respond func(s *script, id uint32)
+		want    codes.Code
 	}{
 		"padding, priority and continuation": {func(s *script, id uint32) {
 			block := s.headers(":status", "200", "some", "field")
@@ -207,11 +224,13 @@ func TestFrames(t *testing.T) {
 			_ = s.WriteContinuation(id, true, block[1:])
 		}, codes.OK},
 		"informational headers, ping, unknown frame": {func(s *script, id uint32) {
-			_ = s.WriteHeaders(http2.HeadersFrameParam{StreamID: id, EndHeaders: true, BlockFragment: s.headers(":status", "103")})
+			block := s.headers(":status", "103")
+			_ = s.WriteHeaders(http2.HeadersFrameParam{StreamID: id, EndHeaders: true, BlockFragment: block})
 			_ = s.WritePing(false, [8]byte{1, 2, 3})
 			_ = s.WriteRawFrame(0xee, 0xff, id, []byte("?"))
 			for {
-				if f, err := s.ReadFrame(); err != nil || f.Header().Type == http2.FramePing && f.Header().Flags.Has(http2.FlagPingAck) {
+				f, err := s.ReadFrame()
+				if err != nil || f.Header().Type == http2.FramePing && f.Header().Flags.Has(http2.FlagPingAck) {
 					break
 				}
 			}
@@ -226,11 +245,21 @@ func TestFrames(t *testing.T) {
 			_ = s.WriteRSTStream(id, http2.ErrCodeRefusedStream)
 			s.ok(s.next())
 		}, codes.OK},
-		"reset":            {func(s *script, id uint32) { _ = s.WriteRSTStream(id, http2.ErrCodeInternal) }, codes.Internal},
-		"error in headers": {func(s *script, id uint32) { s.trailers(id, ":status", "200", "grpc-status", "8") }, codes.ResourceExhausted},
-		"no status":        {func(s *script, id uint32) { s.trailers(id, ":status", "200") }, codes.Unknown},
-		"a proxy's answer": {func(s *script, id uint32) { s.trailers(id, ":status", "502") }, codes.Unavailable},
-		"no message":       {func(s *script, id uint32) { s.trailers(id, ":status", "200", "grpc-status", "0") }, codes.Internal},
+		"reset": {func(s *script, id uint32) {
+			_ = s.WriteRSTStream(id, http2.ErrCodeInternal)
+		}, codes.Internal},
+		"error in headers": {func(s *script, id uint32) {
+			s.trailers(id, ":status", "200", "grpc-status", "8")
+		}, codes.ResourceExhausted},
+		"no status": {func(s *script, id uint32) {
+			s.trailers(id, ":status", "200")
+		}, codes.Unknown},
+		"a proxy's response": {func(s *script, id uint32) {
+			s.trailers(id, ":status", "502")
+		}, codes.Unavailable},
+		"no message": {func(s *script, id uint32) {
+			s.trailers(id, ":status", "200", "grpc-status", "0")
+		}, codes.Internal},
 		"data ends the stream": {func(s *script, id uint32) {
 			_ = s.WriteData(id, true, make([]byte, messageHeaderSize))
 		}, codes.Internal},
@@ -249,7 +278,7 @@ func TestFrames(t *testing.T) {
 			served := serveScript(lis, func(s *script, id uint32) {
 				if first {
 					first = false
-					tt.answer(s, id)
+					tt.respond(s, id)
 				} else {
 					s.ok(id)
 				}
@@ -267,7 +296,7 @@ func TestFrames(t *testing.T) {
 	}
 }
 
-// A caller that waits for room, or for an answer, leaves when its context ends.
+// A caller that is waiting for a stream or a response returns when its context is done.
 func TestWaitingEnds(t *testing.T) {
 	lis := testutil.Listen(t)
 	var served sync.WaitGroup
@@ -277,7 +306,10 @@ func TestWaitingEnds(t *testing.T) {
 			return
 		}
 		s := http2.NewFramer(conn, conn)
-		_ = s.WriteSettings(http2.Setting{ID: http2.SettingMaxConcurrentStreams, Val: 2}, http2.Setting{ID: http2.SettingInitialWindowSize})
+		_ = s.WriteSettings(
+			http2.Setting{ID: http2.SettingMaxConcurrentStreams, Val: 2},
+			http2.Setting{ID: http2.SettingInitialWindowSize},
+		)
 		_, _ = io.Copy(io.Discard, conn)
 		_ = conn.Close()
 	})
@@ -299,15 +331,19 @@ func TestWaitingEnds(t *testing.T) {
 	assert.Empty(t, client.conn.calls)
 }
 
-// An error makes the numbers of older header fields mean others: the next one is as short as a success was.
+// An error response shifts the HPACK indexes, so the next error can have the same encoding as an
+// earlier success. The cache must not confuse them.
 func TestRepeatedError(t *testing.T) {
-	lis, calls := testutil.Listen(t), 0
+	lis := testutil.Listen(t)
+	calls := 0
 	defer serveScript(lis, func(s *script, id uint32) {
 		if calls++; calls <= 3 {
 			s.ok(id)
 			return
 		}
-		_ = s.WriteHeaders(http2.HeadersFrameParam{StreamID: id, EndHeaders: true, BlockFragment: s.headers(":status", "200")})
+		_ = s.WriteHeaders(
+			http2.HeadersFrameParam{StreamID: id, EndHeaders: true, BlockFragment: s.headers(":status", "200")},
+		)
 		s.trailers(id, "grpc-status", "8")
 	}).Wait()
 	defer lis.Close() //nolint:errcheck // ends the server
@@ -319,7 +355,8 @@ func TestRepeatedError(t *testing.T) {
 	}
 }
 
-// The machine of the server has vanished: nothing comes, and no error either. Its calls fail.
+// Calls fail if the server goes silent without closing the connection, as when its host loses
+// power.
 func TestSilentServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
@@ -329,18 +366,25 @@ func TestSilentServer(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		began := time.Now()
-		_, err := c.roundTrip(ctx, "/a/b", &clientCall{message: make([]byte, messageHeaderSize), done: make(chan struct{}, 1)})
+		_, err := c.roundTrip(
+			ctx,
+			"/a/b",
+			&clientCall{message: make([]byte, messageHeaderSize), done: make(chan struct{}, 1)},
+		)
 		assert.Equal(t, codes.Unavailable, status.Code(err), "%v", err)
 		assert.LessOrEqual(t, time.Since(began), 3*keepaliveTime)
 		_ = c.Close()
 	})
 }
 
-// Callers wait for a stream and for window at the same time. Each goes on when there is what it waits for.
+// When one caller waits for a stream and another for flow-control window, each resumes once its own
+// condition is met.
 func TestWaitingForDifferentThings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
-		c, s, arrived := NewConn(near, ""), &script{Framer: http2.NewFramer(far, far)}, make(chan uint32, 9)
+		c := NewConn(near, "")
+		s := &script{Framer: http2.NewFramer(far, far)}
+		arrived := make(chan uint32, 9)
 		s.fields = hpack.NewEncoder(&s.block)
 		go func() {
 			_, _ = io.ReadFull(far, make([]byte, len(http2.ClientPreface)))
@@ -348,17 +392,29 @@ func TestWaitingForDifferentThings(t *testing.T) {
 				arrived <- id
 			}
 		}()
-		require.NoError(t, s.WriteSettings(http2.Setting{ID: http2.SettingMaxConcurrentStreams, Val: 2}, http2.Setting{ID: http2.SettingInitialWindowSize, Val: 100}))
+		require.NoError(
+			t,
+			s.WriteSettings(
+				http2.Setting{ID: http2.SettingMaxConcurrentStreams, Val: 2},
+				http2.Setting{ID: http2.SettingInitialWindowSize, Val: 100},
+			),
+		)
 		begin := func(size int) chan error {
 			synctest.Wait()
 			ended := make(chan error, 1)
 			go func() {
-				_, err := c.roundTrip(t.Context(), "/a/b", &clientCall{message: make([]byte, messageHeaderSize+size), done: make(chan struct{}, 1)})
+				_, err := c.roundTrip(
+					t.Context(),
+					"/a/b",
+					&clientCall{message: make([]byte, messageHeaderSize+size), done: make(chan struct{}, 1)},
+				)
 				ended <- err
 			}()
 			return ended
 		}
-		first, large, last := begin(0), begin(1000), begin(0)
+		first := begin(0)
+		large := begin(1000)
+		last := begin(0)
 		synctest.Wait()
 		began := time.Now()
 		for _, ended := range []chan error{first, last} {
@@ -371,9 +427,12 @@ func TestWaitingForDifferentThings(t *testing.T) {
 	})
 }
 
-// The server gets window back before it has used all, also after gigabytes of answers.
-func TestServerMayGoOn(t *testing.T) {
-	c, left, frame := &Conn{}, maxWindowSize, make([]byte, frameHeaderSize+maxFrameSize)
+// The client replenishes the server's window before it is exhausted, even after gigabytes of
+// responses.
+func TestClientReplenishesWindow(t *testing.T) {
+	c := &Conn{}
+	left := maxWindowSize
+	frame := make([]byte, frameHeaderSize+maxFrameSize)
 	for received := 0; received < 3*maxWindowSize && left > 0; received += maxFrameSize {
 		n := min(maxFrameSize, left)
 		require.NoError(t, c.onData(nil, frame[:frameHeaderSize+n]))

@@ -25,72 +25,83 @@ import (
 
 const (
 	maxWindowSize = math.MaxInt32
-	// maxClientBuffer is the number of unwritten bytes beyond which requests wait for their turn.
+	// maxClientBuffer is the size in bytes of the output buffer above which requests are queued.
 	maxClientBuffer = 256 << 10
-	// keepaliveTime is the time without an answer after which a ping asks whether the server is there.
+	// keepaliveTime is how long the server may be silent before the client sends a PING, and how long
+	// the client then waits for any response.
 	keepaliveTime = 10 * time.Second
 )
 
-// Conn is a client's connection. Callers write their frames, also those of others, and one goroutine reads
-// the answers.
+// Conn is the client side of an HTTP/2 connection. Callers write their own frames, along with any
+// that other callers have buffered, and a single goroutine reads the responses. It is safe for
+// concurrent use.
 type Conn struct {
-	frameWriter // to the server
+	frameWriter
 
-	header  []hpack.HeaderField // of each call, besides its path and timeout
-	closing atomic.Bool         // it takes no more calls
-	done    chan struct{}       // closed by the reader
+	header  []hpack.HeaderField // sent with every call, in addition to its path and timeout
+	closing atomic.Bool         // the connection accepts no new calls
+	done    chan struct{}       // closed when the read loop has exited
 
-	// With mu.
+	// These fields are guarded by mu.
 	calls        map[uint32]*clientCall
-	sending      []*clientCall // with a partly sent request, in the order of their turns
-	nextStreamID uint32        // id of the next stream
-	drainErr     error         // of new calls
-	finished     []*clientCall // the reader wakes their callers together
-	cacheKey     []byte        // of a header block
+	sending      []*clientCall // calls with a partly sent request, in round-robin order
+	nextStreamID uint32
+	drainErr     error         // the error that new calls get, or nil
+	finished     []*clientCall // calls whose callers the read loop has yet to notify
+	cacheKey     []byte        // scratch space for headerBlock
 
-	// Of the reader.
+	// These fields belong to the read loop.
 	responses    *hpackDecoder[responseHeader]
 	unackedBytes int // received bytes since the last WINDOW_UPDATE
 }
 
-// clientCall is a call with its buffers.
+// clientCall holds the state and the reusable buffers of one call.
 type clientCall struct {
 	outgoingMessage
 
-	message  []byte // with its prefix
+	message  []byte // the request, including its gRPC message header
 	response []byte
 	err      error
 	done     chan struct{} // capacity 1
-	callback func(error)   // called instead, if not nil
+	callback func(error)   // if not nil, called instead of signaling done
 }
 
-func (x *clientCall) pending() *outgoingMessage { return &x.outgoingMessage }
+func (call *clientCall) pending() *outgoingMessage { return &call.outgoingMessage }
 
 var clientCallPool = sync.Pool{New: func() any {
 	return &clientCall{message: make([]byte, messageHeaderSize), done: make(chan struct{}, 1)}
 }}
 
-// SocketProvider is an unencrypted connection that lets a Conn write to the socket below it.
+// SocketProvider is implemented by wrappers of unencrypted connections that allow a Conn to write
+// directly to the underlying socket.
 type SocketProvider interface {
-	// Socket returns the socket. Its SyscallConn fails whenever bytes have to go through the wrapper.
+	// Socket returns the underlying socket. Its SyscallConn method must fail whenever writes have to
+	// go through the wrapper.
 	Socket() syscall.Conn
 }
 
-// NewConn makes a client's connection from one to a server, which may be encrypted. The header fields are sent
-// with each call; their names are in lower case.
+// NewConn starts an HTTP/2 client on an established connection, which may be encrypted, and takes
+// ownership of it. The header fields are sent with every call; their names must be lowercase.
 func NewConn(n net.Conn, authority string, header ...hpack.HeaderField) *Conn {
 	scheme := "http"
 	if _, secure := n.(interface{ ConnectionState() tls.ConnectionState }); secure {
 		scheme = "https"
 	}
-	c := &Conn{header: append([]hpack.HeaderField{
+	common := []hpack.HeaderField{
 		{Name: ":method", Value: "POST"},
 		{Name: ":scheme", Value: scheme},
 		{Name: ":authority", Value: authority},
 		{Name: "content-type", Value: "application/grpc"},
 		{Name: "user-agent", Value: "raftlab"},
 		{Name: "te", Value: "trailers"},
-	}, header...), done: make(chan struct{}), calls: map[uint32]*clientCall{}, nextStreamID: 1, responses: newHPACKDecoder(parseResponseHeader)}
+	}
+	c := &Conn{
+		header:       append(common, header...),
+		done:         make(chan struct{}),
+		calls:        map[uint32]*clientCall{},
+		nextStreamID: 1,
+		responses:    newHPACKDecoder(parseResponseHeader),
+	}
 	c.init(n, maxClientBuffer, c.sendWaiting)
 	switch n := n.(type) {
 	case *net.TCPConn:
@@ -98,68 +109,72 @@ func NewConn(n net.Conn, authority string, header ...hpack.HeaderField) *Conn {
 	case SocketProvider:
 		c.rawConn = n.Socket()
 	}
-	c.out = appendFrameHeader(append(c.out, http2.ClientPreface...), http2.FrameSettings, 0, 0, 12)
-	c.out = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(c.out, uint16(http2.SettingEnablePush)), 0)
-	c.out = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(c.out, uint16(http2.SettingInitialWindowSize)), maxWindowSize)
+	c.out = appendFrameHeader(append(c.out, http2.ClientPreface...), http2.FrameSettings, 0, 0, 2*settingSize)
+	c.out = appendSetting(c.out, http2.SettingEnablePush, 0)
+	c.out = appendSetting(c.out, http2.SettingInitialWindowSize, maxWindowSize)
 	c.out = appendUint32Frame(c.out, http2.FrameWindowUpdate, 0, maxWindowSize-initialWindowSize)
 	c.flushAsync()
 	go func() {
 		defer close(c.done)
 		err := c.readLoop()
-		_ = n.Close() // it has ended
+		_ = n.Close() // the connection is unusable either way
 		c.mu.Lock()
-		c.finishFrom(0, status.Errorf(codes.Unavailable, "the connection broke: %v", err))
+		c.finishFrom(0, status.Errorf(codes.Unavailable, "the connection failed: %v", err))
 		c.unlockAndNotify()
 	}()
 	return c
 }
 
-// Done returns a channel that is closed when the connection has ended.
+// Done returns a channel that is closed once the connection has failed or was closed.
 func (c *Conn) Done() <-chan struct{} { return c.done }
 
-// Close breaks the connection.
+// Close closes the connection, which fails the calls in flight, and waits for the read loop to
+// exit.
 func (c *Conn) Close() error {
-	err := c.netConn.Close() // the reader tells the callers
+	err := c.netConn.Close() // the read loop notifies the callers
 	<-c.done
 	return err
 }
 
-// roundTrip calls a method with x.message, which has room for its prefix. The answer is valid until the next
-// use of x.
-func (c *Conn) roundTrip(ctx context.Context, method string, x *clientCall) ([]byte, error) {
-	binary.BigEndian.PutUint32(x.message[1:], uint32(len(x.message)-messageHeaderSize))
+// roundTrip sends call.message, which starts with space for the message header, and waits for the
+// response. The response is valid until call is reused.
+func (c *Conn) roundTrip(ctx context.Context, method string, call *clientCall) ([]byte, error) {
+	binary.BigEndian.PutUint32(call.message[1:], uint32(len(call.message)-messageHeaderSize))
 	c.mu.Lock()
-	if err := c.openStream(ctx, method, x); err != nil {
+	if err := c.openStream(ctx, method, call); err != nil {
 		c.mu.Unlock()
 		return nil, err
 	}
-	c.flushAndUnlock(ctx, x)
+	c.flushAndUnlock(ctx, call)
 	select {
-	case <-x.done:
+	case <-call.done:
 	case <-ctx.Done():
-		if c.cancel(x) {
+		if c.cancel(call) {
 			return nil, status.FromContextError(ctx.Err()).Err()
 		}
-		<-x.done
+		<-call.done
 	}
-	if x.err != nil {
+	if call.err != nil {
 		// A server that notices the deadline first resets the stream.
-		if deadline, hasDeadline := ctx.Deadline(); hasDeadline && status.Code(x.err) == codes.Canceled && !time.Now().Before(deadline) {
+		deadline, hasDeadline := ctx.Deadline()
+		if hasDeadline && status.Code(call.err) == codes.Canceled && !time.Now().Before(deadline) {
 			return nil, status.FromContextError(context.DeadlineExceeded).Err()
 		}
-		return nil, x.err
+		return nil, call.err
 	}
-	if len(x.response) < messageHeaderSize || int(binary.BigEndian.Uint32(x.response[1:])) != len(x.response)-messageHeaderSize {
-		return nil, status.Error(codes.Internal, "the answer is not one message")
+	size := len(call.response) - messageHeaderSize
+	if size < 0 || int(binary.BigEndian.Uint32(call.response[1:])) != size {
+		return nil, status.Error(codes.Internal, "the response does not consist of exactly one message")
 	}
-	if x.response[0] != 0 {
-		return nil, status.Error(codes.Internal, "the answer is compressed, which nobody asked for")
+	if call.response[0] != 0 {
+		return nil, status.Error(codes.Internal, "the response is compressed although the client did not accept compression")
 	}
-	return x.response[messageHeaderSize:], nil
+	return call.response[messageHeaderSize:], nil
 }
 
-// openStream opens a stream, once the server takes one more, and adds its frames or queues them.
-func (c *Conn) openStream(ctx context.Context, method string, x *clientCall) error {
+// openStream waits until the server allows another stream, opens it, and buffers or queues the
+// request. It requires c.mu.
+func (c *Conn) openStream(ctx context.Context, method string, call *clientCall) error {
 	if len(c.calls) >= c.maxStreams {
 		c.await(ctx, func() bool { return c.drainErr != nil || len(c.calls) < c.maxStreams })
 	}
@@ -176,22 +191,25 @@ func (c *Conn) openStream(ctx context.Context, method string, x *clientCall) err
 	case c.drainErr != nil:
 		return unprocessedError{c.drainErr}
 	}
-	x.outgoingMessage, x.response, x.err = outgoingMessage{id: c.nextStreamID, head: x.message}, x.response[:0], nil
-	c.calls[x.id] = x
+	call.outgoingMessage = outgoingMessage{id: c.nextStreamID, head: call.message}
+	call.response = call.response[:0]
+	call.err = nil
+	c.calls[call.id] = call
 	if c.nextStreamID += 2; c.nextStreamID > math.MaxInt32 {
-		c.drain(status.Error(codes.Unavailable, "the connection has no more stream ids"))
+		c.drain(status.Error(codes.Unavailable, "the connection has run out of stream IDs"))
 	}
-	c.out = appendHeaders(c.out, x.id, false, c.headerBlock(method, timeout))
+	c.out = appendHeaders(c.out, call.id, false, c.headerBlock(method, timeout))
 	if len(c.sending) == 0 {
-		c.appendData(&x.outgoingMessage, http2.FlagDataEndStream)
+		c.appendData(&call.outgoingMessage, http2.FlagDataEndStream)
 	}
-	if x.unsent() > 0 {
-		c.sending = append(c.sending, x)
+	if call.unsent() > 0 {
+		c.sending = append(c.sending, call)
 	}
 	return nil
 }
 
-// AwaitSettings waits for the server's SETTINGS, before which Room is 0. Its error has a gRPC status.
+// AwaitSettings waits for the server's first SETTINGS frame, before which [Conn.Available] returns
+// 0. Its error has a gRPC status.
 func (c *Conn) AwaitSettings(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -202,7 +220,8 @@ func (c *Conn) AwaitSettings(ctx context.Context) error {
 	return c.drainErr
 }
 
-// sendWaiting adds frames of the requests that wait for their turn.
+// sendWaiting moves frames of the queued requests to the output buffer, as far as flow control
+// allows.
 func (c *Conn) sendWaiting() {
 	for {
 		if _, sent := appendNextData(&c.frameWriter, &c.sending, http2.FlagDataEndStream); sent == 0 {
@@ -211,7 +230,8 @@ func (c *Conn) sendWaiting() {
 	}
 }
 
-// Available returns the size of the largest request that Send sends at once and in order.
+// Available returns the size in bytes of the largest request that [Conn.Send] can currently send
+// immediately and in order.
 func (c *Conn) Available() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -221,16 +241,18 @@ func (c *Conn) Available() int {
 	return min(c.connWindow, c.initialStreamWindow) - messageHeaderSize
 }
 
-// Send makes a call and never blocks. then gets the error, or nil, and must not block. The call fails if the server
-// takes no more streams; see Room.
+// Send starts a call with an encoded request, which it copies, and never blocks. The response is
+// discarded. callback is called once with the call's error or nil, possibly before Send returns,
+// and must not block. The call fails if the server allows no more streams; see [Conn.Available].
 func (c *Conn) Send(method string, request []byte, callback func(error)) {
-	x := clientCallPool.Get().(*clientCall)
-	x.message, x.callback = append(x.message[:messageHeaderSize], request...), callback
-	binary.BigEndian.PutUint32(x.message[1:], uint32(len(request)))
+	call := clientCallPool.Get().(*clientCall)
+	call.message = append(call.message[:messageHeaderSize], request...)
+	call.callback = callback
+	binary.BigEndian.PutUint32(call.message[1:], uint32(len(request)))
 	c.mu.Lock()
 	err := errNoStream
 	if len(c.calls) < c.maxStreams || c.drainErr != nil {
-		err = c.openStream(context.Background(), method, x)
+		err = c.openStream(context.Background(), method, call)
 	}
 	if err == nil {
 		c.tryFlush()
@@ -241,9 +263,10 @@ func (c *Conn) Send(method string, request []byte, callback func(error)) {
 	}
 }
 
-var errNoStream = unavailablef("the server takes no more streams")
+var errNoStream = unavailablef("the server allows no more concurrent streams")
 
-// await waits until ready returns true or ctx ends. It unlocks c meanwhile.
+// await waits until ready returns true or ctx is done. It requires c.mu and releases it while
+// waiting.
 func (c *Conn) await(ctx context.Context, ready func() bool) {
 	defer context.AfterFunc(ctx, func() {
 		c.mu.Lock()
@@ -255,7 +278,8 @@ func (c *Conn) await(ctx context.Context, ready func() bool) {
 	}
 }
 
-// headerBlock returns the header block of a call. After the first calls the server's table has all fields.
+// headerBlock returns the encoded request headers of a call. After the first few calls, all fields
+// are in the HPACK dynamic table and the block comes from the cache.
 func (c *Conn) headerBlock(method string, timeout time.Duration) []byte {
 	millis := min(timeout.Milliseconds(), maxTimeoutValue)
 	c.cacheKey = append(strconv.AppendInt(c.cacheKey[:0], millis, 10), method...)
@@ -274,9 +298,10 @@ func (c *Conn) resetStream(id uint32) {
 	c.flushAsync()
 }
 
-// flushAndUnlock unlocks c, and writes the frames unless another goroutine does. The caller leaves when it has its response
-// or its context has ended. Writes that may block, as all do with TLS, and long ones are left to another goroutine.
-func (c *Conn) flushAndUnlock(ctx context.Context, x *clientCall) {
+// flushAndUnlock writes the output buffer on the caller's goroutine, unless a flush is already
+// running, and releases c.mu. It stops once call has its response or ctx is done. Long writes, and
+// writes that may block, which includes all writes with TLS, are left to another goroutine.
+func (c *Conn) flushAndUnlock(ctx context.Context, call *clientCall) {
 	defer c.mu.Unlock()
 	if c.writing {
 		return
@@ -288,72 +313,74 @@ func (c *Conn) flushAndUnlock(ctx context.Context, x *clientCall) {
 	}
 	c.writing = true
 	c.mu.Unlock()
-	runtime.Gosched() // other callers that can run now add their frames
+	runtime.Gosched() // let runnable callers add their frames to this write
 	c.mu.Lock()
 	c.fill()
-	c.flushWithoutBlocking(socket, func() bool { return c.calls[x.id] != x || ctx.Err() != nil })
+	c.flushWithoutBlocking(socket, func() bool { return c.calls[call.id] != call || ctx.Err() != nil })
 }
 
-// cancel ends a call without its answer. It returns false if there is one.
-func (c *Conn) cancel(x *clientCall) bool {
+// cancel resets the stream of a call. It returns false if the call has already finished.
+func (c *Conn) cancel(call *clientCall) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.calls[x.id] != x {
+	if c.calls[call.id] != call {
 		return false
 	}
-	c.remove(x)
-	c.resetStream(x.id)
+	c.remove(call)
+	c.resetStream(call.id)
 	return true
 }
 
-func (c *Conn) remove(x *clientCall) {
+func (c *Conn) remove(call *clientCall) {
 	if len(c.calls) == c.maxStreams {
 		c.changed.Broadcast()
 	}
-	delete(c.calls, x.id)
-	if x.unsent() > 0 {
-		c.sending = slices.DeleteFunc(c.sending, func(other *clientCall) bool { return other == x })
+	delete(c.calls, call.id)
+	if call.unsent() > 0 {
+		c.sending = slices.DeleteFunc(c.sending, func(other *clientCall) bool { return other == call })
 	}
 	c.closeIfDrained()
 }
 
-// closeIfDrained closes the connection after its last call.
+// closeIfDrained closes a draining connection once its last call has finished.
 func (c *Conn) closeIfDrained() {
 	if c.drainErr != nil && len(c.calls) == 0 {
-		_ = c.netConn.Close() // the reader notices
+		_ = c.netConn.Close() // this stops the read loop
 	}
 }
 
-// finish ends a call. The reader wakes its caller later, together with others.
-func (c *Conn) finish(x *clientCall, err error) {
-	c.remove(x)
-	if x.unsent() > 0 {
-		c.resetStream(x.id)
+// finish completes a call with err, which may be nil. The caller is notified later, by
+// unlockAndNotify.
+func (c *Conn) finish(call *clientCall, err error) {
+	c.remove(call)
+	if call.unsent() > 0 {
+		c.resetStream(call.id)
 	}
-	x.err = err
-	c.finished = append(c.finished, x)
+	call.err = err
+	c.finished = append(c.finished, call)
 }
 
-// unlockAndNotify has the waiting frames written, unlocks c, and wakes the callers whose calls have ended.
+// unlockAndNotify starts a flush if frames are pending, releases c.mu, and notifies the callers
+// whose calls have finished.
 func (c *Conn) unlockAndNotify() {
 	if len(c.out) > 0 || len(c.sending) > 0 { // the window may have grown
 		c.flushAsync()
 	}
 	finished := c.finished
-	c.finished = c.finished[:0] // the reader is the only user
+	c.finished = c.finished[:0] // safe, because only the read loop appends to it
 	c.mu.Unlock()
-	for _, x := range finished {
-		if x.callback == nil {
-			x.done <- struct{}{}
+	for _, call := range finished {
+		if call.callback == nil {
+			call.done <- struct{}{}
 			continue
 		}
-		x.callback(x.err)
-		x.callback = nil
-		clientCallPool.Put(x)
+		call.callback(call.err)
+		call.callback = nil
+		clientCallPool.Put(call)
 	}
 }
 
-// drain refuses new calls.
+// drain makes new calls fail with err, and closes the connection after the calls in flight.
 func (c *Conn) drain(err error) {
 	if c.drainErr == nil {
 		c.drainErr = err
@@ -363,23 +390,24 @@ func (c *Conn) drain(err error) {
 	c.closeIfDrained()
 }
 
-// finishFrom ends the calls from an id on, and refuses new ones.
+// finishFrom fails the calls with stream IDs of at least from, and drains the connection.
 func (c *Conn) finishFrom(from uint32, err error) {
 	c.drain(err)
-	for id, x := range c.calls {
+	for id, call := range c.calls {
 		if id >= from {
-			c.finish(x, err)
+			c.finish(call, err)
 		}
 	}
 }
 
-// readLoop reads answers until the connection ends.
+// readLoop reads responses until the connection fails.
 func (c *Conn) readLoop() error {
-	buf, have := make([]byte, 64<<10), 0 // several frames
+	buf := make([]byte, 64<<10) // room for several frames
+	have := 0
 	var extended time.Time
 	pinged := false
 	for {
-		if now := time.Now(); now.Sub(extended) > time.Second { // not for each read
+		if now := time.Now(); now.Sub(extended) > time.Second { // setting a deadline for every read is too costly
 			extended = now
 			_ = c.netConn.SetReadDeadline(now.Add(keepaliveTime)) // if it fails, so does Read
 		}
@@ -387,9 +415,10 @@ func (c *Conn) readLoop() error {
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			if pinged {
-				return fmt.Errorf("no answer to a ping within %v", keepaliveTime)
+				return fmt.Errorf("no response to a keepalive ping within %v", keepaliveTime)
 			}
-			extended, pinged = time.Time{}, c.ping()
+			extended = time.Time{}
+			pinged = c.ping()
 			continue
 		case err != nil:
 			return err

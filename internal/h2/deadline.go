@@ -12,12 +12,12 @@ import (
 // Nearly every call has a deadline, and nearly none reaches it. So a connection has a single timer, which is set for
 // the earliest deadline and is not stopped when that call ends. Under steady load it fires once per timeout.
 
-// expiryInterval is the shortest time between two searches for expired calls.
+// expiryInterval is the minimum time between two scans for expired calls.
 const expiryInterval = time.Millisecond
 
 var errDeadline = status.FromContextError(context.DeadlineExceeded).Err()
 
-// earlier returns the earlier of two deadlines. The zero time stands for none.
+// earlier returns the earlier of two deadlines. The zero time means no deadline.
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
@@ -25,7 +25,8 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// scheduleExpiry makes sure that expire runs at a deadline, if there is one. It runs with mu locked.
+// scheduleExpiry arranges for expire to run no later than deadline, unless deadline is zero. It
+// requires c.mu.
 func (c *serverConn) scheduleExpiry(deadline time.Time) {
 	next := earlier(c.nextExpiry, deadline)
 	if next.Equal(c.nextExpiry) || c.err != nil {
@@ -40,40 +41,41 @@ func (c *serverConn) scheduleExpiry(deadline time.Time) {
 	}
 }
 
-// expire ends the calls that are past their deadline.
+// expire fails the calls that are past their deadline.
 func (c *serverConn) expire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var next time.Time
 	now := time.Now()
-	for _, x := range c.calls {
-		if x.expired(now) {
-			c.timeOut(x)
+	for _, call := range c.calls {
+		if call.expired(now) {
+			c.timeOut(call)
 		} else {
-			next = earlier(next, x.deadline)
+			next = earlier(next, call.deadline)
 		}
 	}
 	c.nextExpiry = time.Time{}
 	c.scheduleExpiry(next)
 }
 
-// timeOut ends a call that is past its deadline. It runs with mu locked.
-func (c *serverConn) timeOut(x *Call) {
-	if x.response.unsent() > 0 { // a status can't follow a part of a message
-		c.out = appendUint32Frame(c.out, http2.FrameRSTStream, x.response.id, uint32(http2.ErrCodeCancel))
-		c.abort(x)
+// timeOut fails a call that is past its deadline. It requires c.mu.
+func (c *serverConn) timeOut(call *Call) {
+	if call.response.unsent() > 0 { // trailers can't follow a partly sent message
+		c.out = appendUint32Frame(c.out, http2.FrameRSTStream, call.response.id, uint32(http2.ErrCodeCancel))
+		c.abort(call)
 	} else {
-		c.respondWithError(x, errDeadline)
+		c.respondWithError(call, errDeadline)
 	}
 	c.flushAsync()
 }
 
-// updateReadDeadline makes the next read end at the earliest deadline of the calls that wait for their message. These belong
-// to the reading goroutine, so the timer can't end them.
+// updateReadDeadline sets the read deadline to the earliest deadline of the calls that are still
+// waiting for their request message. These calls belong to the reading goroutine, so the timer
+// can't expire them.
 func (c *serverConn) updateReadDeadline() {
 	var next time.Time
-	for _, x := range c.waiting {
-		next = earlier(next, x.deadline)
+	for _, call := range c.waiting {
+		next = earlier(next, call.deadline)
 	}
 	if !next.Equal(c.readDeadline) {
 		c.readDeadline = next
@@ -81,17 +83,17 @@ func (c *serverConn) updateReadDeadline() {
 	}
 }
 
-// expireWaiting ends the calls whose message has not arrived by their deadline.
+// expireWaiting resets the streams whose request message has not arrived by their deadline.
 func (c *serverConn) expireWaiting() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	c.waiting = slices.DeleteFunc(c.waiting, func(x *Call) bool {
-		if !x.expired(now) {
+	c.waiting = slices.DeleteFunc(c.waiting, func(call *Call) bool {
+		if !call.expired(now) {
 			return false
 		}
-		c.resetStream(x.response.id, http2.ErrCodeCancel) // as grpc-go does
-		x.release()
+		c.resetStream(call.response.id, http2.ErrCodeCancel) // as grpc-go does
+		call.release()
 		return true
 	})
 }

@@ -19,7 +19,7 @@ import (
 	"raftlab/internal/testutil"
 )
 
-// A call that waits until the service has room expires on time, and never begins.
+// A call that is held back by backpressure expires on time and never reaches the service.
 func TestDeadlineBeforeTheCallBegins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &echo{}
@@ -60,7 +60,7 @@ func TestCanceledBeforeTheCallBegins(t *testing.T) {
 	})
 }
 
-// Calls that wait for the rest of their message have a budget.
+// Calls with an incomplete request message may use only a limited amount of memory.
 func TestIncompleteCallsHaveABudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, c := alone(t, &echo{})
@@ -83,7 +83,8 @@ func TestIncompleteCallsHaveABudget(t *testing.T) {
 // hidden hides the socket of a connection, as TLS does.
 type hidden struct{ net.Conn }
 
-// The server has stopped reading, like a paused process. Callers return at their deadline, not when the connection ends.
+// If the server stops reading, like a paused process, callers return at their deadline rather than
+// when the connection fails.
 func TestDeadlineWhileWriting(t *testing.T) {
 	for name, wrap := range map[string]func(net.Conn) net.Conn{
 		"socket":    func(c net.Conn) net.Conn { return c },
@@ -132,7 +133,7 @@ func TestDeadlineWhileDialing(t *testing.T) {
 	assert.Equal(t, codes.Canceled, status.Code(<-first))
 }
 
-// Send reports a call that can't begin, and doesn't wait for a stream.
+// Send fails a call for which no stream is available, instead of waiting.
 func TestSendNeverBlocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, _ := net.Pipe()
@@ -148,7 +149,7 @@ func TestSendNeverBlocks(t *testing.T) {
 	})
 }
 
-// The context of a call, with which raftkv forwards it, ends when the call does.
+// The context of a call, which raftkv uses to forward it, is canceled when the stream closes.
 func TestContextOfACall(t *testing.T) {
 	for name, end := range map[string]func(*peer) error{
 		"deadline": func(*peer) error {

@@ -27,7 +27,8 @@ import (
 	"raftlab/internal/testutil"
 )
 
-// The tests here run each case against grpc-go alone and against the fast path, in virtual time, and expect the same.
+// These differential tests run each case in virtual time against grpc-go alone and against the fast
+// path, and expect the same behavior.
 
 var testLimits = Limits{MaxRecvMsgSize: 1000, MaxHeaderListSize: 2000, MaxConcurrentStreams: 4}
 
@@ -140,7 +141,7 @@ func (r *rig) begun() int {
 	return int(r.handled.Load() + r.service.own.Load())
 }
 
-// observed is a peer that reads all the time, and notes what it gets.
+// observed is a peer that reads continuously and records what it receives.
 type observed struct {
 	*peer
 
@@ -151,7 +152,7 @@ type observed struct {
 
 func (r *rig) connect(t *testing.T, settings ...http2.Setting) *observed {
 	t.Helper()
-	o := &observed{peer: greet(t, r.dial(t)), endings: make(chan string, 100)}
+	o := &observed{peer: handshake(t, r.dial(t)), endings: make(chan string, 100)}
 	o.ReadMetaHeaders = hpack.NewDecoder(maxTableSize, nil)
 	go o.observe()
 	require.NoError(t, o.WriteSettings(settings...))
@@ -183,7 +184,7 @@ func (o *observed) observe() {
 	}
 }
 
-// ending returns the first ending since the last call, or "" if there was none.
+// ending returns how the first stream ended since the previous call, or "" if none did.
 func (o *observed) ending() string {
 	synctest.Wait()
 	first := ""
@@ -276,7 +277,7 @@ func TestSameRequestsAreRejected(t *testing.T) {
 	}
 }
 
-// The limit on streams holds for all of them together, wherever they are and however they ended.
+// The limit on concurrent streams covers both paths together, no matter how earlier streams ended.
 func TestSameLimitOnStreams(t *testing.T) {
 	onBothServers(t, func(t *testing.T, r *rig) {
 		o := r.connect(t)
@@ -310,7 +311,7 @@ func TestSameLimitOnStreams(t *testing.T) {
 	})
 }
 
-// A client may ping after each response, but not all the time.
+// A client may ping after each response, but not continuously.
 func TestSameKeepalivePolicy(t *testing.T) {
 	onBothServers(t, func(t *testing.T, r *rig) {
 		o := r.connect(t)
@@ -409,7 +410,8 @@ func TestSameDeadlineForClients(t *testing.T) {
 			t.Cleanup(func() { _ = c.Close() })
 			return func(ctx context.Context) error {
 				// A call from the pool has a channel that virtual time doesn't know.
-				_, err := c.roundTrip(ctx, method, &clientCall{message: make([]byte, messageHeaderSize), done: make(chan struct{}, 1)})
+				call := &clientCall{message: make([]byte, messageHeaderSize), done: make(chan struct{}, 1)}
+				_, err := c.roundTrip(ctx, method, call)
 				return err
 			}
 		},

@@ -1,26 +1,31 @@
-// Package h2 is raftlab's fast path for frequent gRPC calls, which takes a fraction of grpc-go's CPU time. On the wire
-// they are calls like all others. It is not for other servers: calls on the fast path bypass grpc-go's interceptors,
-// including those that authenticate and authorize, and its stats handlers.
+// Package h2 is raftlab's fast path for small unary RPCs. It takes a fraction of grpc-go's CPU time
+// per call, and on the wire its calls are ordinary gRPC over HTTP/2 (RFC 9113). It is not a
+// general-purpose server: calls on the fast path bypass grpc-go's stats handlers and interceptors,
+// including those that authenticate and authorize.
 //
 // # Server
 //
-// The package sits between the clients' connections and grpc-go. Small unary calls of chosen methods go to a
-// Service, many at a time, without a goroutine for each. All other frames go to grpc-go, which notices nothing:
+// The package sits between the clients' connections and grpc-go. Small unary calls of selected
+// methods go to a [Service] in batches, without a goroutine per call. All other frames are
+// delegated to grpc-go, which is unaware of the fast path:
 //
 //	client --> serverConn.Read ---other frames--> grpc-go
 //	                 |                               |
 //	           Service.Begin                         |
 //	            Call.Finish                          |
-//	           Service.Respond                        |
+//	          Service.Respond                        |
 //	                 v                               v
-//	client <-- link.flush <-----frames------- serverConn.Write
+//	client <-- frameWriter.flush <--frames-- serverConn.Write
 //
-// Handshakes, keepalive, health checks and graceful stops remain grpc-go's. A Service must repeat whatever the server's
-// interceptors check. A call that exceeds the Limits, or has headers that are not plainly valid, goes to grpc-go, which
-// rejects it. The fast path itself enforces deadlines and the limit on concurrent streams, which it shares with grpc-go.
+// grpc-go remains responsible for handshakes, keepalive, health checks and graceful shutdown. A
+// Service must repeat whatever checks the server's interceptors make. A call that exceeds the
+// [Limits], or whose headers are not obviously valid, is delegated to grpc-go, which rejects it.
+// The fast path itself enforces deadlines and the limit on concurrent streams, which it shares with
+// grpc-go.
 //
-// Streams share a connection by round robin, one frame at a time. While grpc-go and the fast path both have data to
-// send, they alternate.
+// Streams share a connection round robin, one frame at a time. While grpc-go and the fast path both
+// have data to send, they alternate. They also share the connection's flow-control windows, so the
+// fast path adjusts the WINDOW_UPDATE frames that pass through it.
 //
 // # Client
 //
@@ -28,9 +33,10 @@
 //	defer c.Close()
 //	resp, err := kvv1.NewKVClient(c).Put(ctx, &kvv1.PutRequest{Key: key, Value: value})
 //
-// Like h2load, it sends prepared frames: callers put them into a common buffer, and one of them writes it for
-// all; one goroutine reads the answers, many at a time. A caller never waits for the socket, so it returns as soon
-// as its context ends.
+// Like h2load, the client sends pre-encoded frames. Callers append their frames to a shared buffer,
+// and one of them writes it on behalf of all. A single goroutine reads the responses in batches. A
+// caller never blocks on the socket, so it returns as soon as its context is done.
 //
-// Conn.Send makes a call on the caller's goroutine without ever blocking, for messages between nodes.
+// [Conn.Send] starts a call on the caller's goroutine without ever blocking. The peer transport
+// uses it for Raft messages.
 package h2

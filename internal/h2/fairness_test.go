@@ -17,8 +17,8 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// serveSizes starts a server in virtual time, and returns a client of it. A request of n bytes gets a response of n KiB.
-// Calls with a host header go to grpc-go.
+// serveSizes starts a server in virtual time and returns a client for it. A request of n bytes gets
+// a response of n KiB. Calls with a host header go to grpc-go.
 func serveSizes(t *testing.T) *peer {
 	t.Helper()
 	fast := Handlers{method: func(c *Call) ([]byte, error) { return proto.Marshal(responseTo(c.Request)) }}
@@ -34,7 +34,7 @@ func serveSizes(t *testing.T) *peer {
 	listener := newPipes()
 	go server.Serve(listener) //nolint:errcheck // ends with the server
 	t.Cleanup(server.Stop)
-	p := greet(t, listener.dial(t))
+	p := handshake(t, listener.dial(t))
 	require.NoError(t, p.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1 << 30}))
 	return p
 }

@@ -14,8 +14,8 @@ import (
 	"raftlab/internal/testutil"
 )
 
-// A client that sends without end and reads nothing costs little memory, and others are served. The
-// goroutines end with the connection; see TestMain.
+// A client that keeps sending and never reads costs little memory and does not starve other
+// clients. TestMain checks that the goroutines exit with the connection.
 func TestFloods(t *testing.T) {
 	address, _ := serve(t, &echo{})
 	client := dial(t, address)
@@ -68,13 +68,31 @@ func FuzzFrames(f *testing.F) {
 	p := &peer{}
 	p.fields = hpack.NewEncoder(&p.block)
 	settings := appendFrameHeader(nil, http2.FrameSettings, 0, 0, 0)
-	headers, message := appendHeaders(nil, 1, false, p.header()), []byte{0, 0, 0, 0, 2, 10, 0}
+	headers := appendHeaders(nil, 1, false, p.header())
+	message := []byte{0, 0, 0, 0, 2, 10, 0}
 	data := append(appendFrameHeader(nil, http2.FrameData, http2.FlagDataEndStream, 1, len(message)), message...)
-	seed(settings, headers, data, headers, appendHeaders(nil, 3, false, p.header()), appendUint32Frame(nil, http2.FrameRSTStream, 3, 8))
-	seed(settings, headers, appendUint32Frame(nil, http2.FrameWindowUpdate, 1, 8), data, appendUint32Frame(nil, http2.FrameWindowUpdate, 0, 8))
+	seed(
+		settings,
+		headers,
+		data,
+		headers,
+		appendHeaders(nil, 3, false, p.header()),
+		appendUint32Frame(nil, http2.FrameRSTStream, 3, 8),
+	)
+	seed(
+		settings,
+		headers,
+		appendUint32Frame(nil, http2.FrameWindowUpdate, 1, 8),
+		data,
+		appendUint32Frame(nil, http2.FrameWindowUpdate, 0, 8),
+	)
 	seed(settings, headers[:5], headers[5:])
-	seed(settings, appendFrameHeader(nil, http2.FrameHeaders, http2.FlagHeadersPadded|http2.FlagHeadersPriority, 1, 9), headers[:9],
-		appendFrameHeader(nil, http2.FrameContinuation, http2.FlagContinuationEndHeaders, 1, 0))
+	seed(
+		settings,
+		appendFrameHeader(nil, http2.FrameHeaders, http2.FlagHeadersPadded|http2.FlagHeadersPriority, 1, 9),
+		headers[:9],
+		appendFrameHeader(nil, http2.FrameContinuation, http2.FlagContinuationEndHeaders, 1, 0),
+	)
 	f.Fuzz(func(t *testing.T, frames []byte) {
 		conn := testutil.Connect(t, address)
 		require.NoError(t, conn.(*net.TCPConn).SetLinger(0)) // ports are few

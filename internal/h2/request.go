@@ -12,17 +12,17 @@ import (
 	"golang.org/x/net/http2/hpack"
 )
 
-// requestHeader has the header fields of a call.
+// requestHeader holds the parsed request headers of a call.
 type requestHeader struct {
-	fields   []hpack.HeaderField // all
-	size     int                 // of the fields in bytes, as SETTINGS_MAX_HEADER_LIST_SIZE counts them
-	method   string              // empty if the call is for grpc-go
+	fields   []hpack.HeaderField // all fields, in order
+	size     int                 // in bytes, as defined for SETTINGS_MAX_HEADER_LIST_SIZE
+	method   string              // empty if the call must be delegated to grpc-go
 	metadata []hpack.HeaderField
 	timeout  time.Duration // 0 if there is none
 	format   *contentFormat
 }
 
-// contentFormat is a content type that the fast path serves, with the headers of its responses.
+// contentFormat is a content type that the fast path serves, with the matching response headers.
 type contentFormat struct {
 	contentType string
 	headers     []hpack.HeaderField
@@ -36,11 +36,13 @@ func newContentFormat(contentType string) *contentFormat {
 
 var contentFormats = []*contentFormat{newContentFormat("application/grpc"), newContentFormat("application/grpc+proto")}
 
-// pseudoHeaders are those that a call on the fast path has, each once and before all other fields.
+// pseudoHeaders lists the pseudo-header fields that a call on the fast path must have, each exactly
+// once and before all other fields.
 var pseudoHeaders = [...]string{":method", ":scheme", ":path", ":authority"}
 
-// parseRequest parses the header fields of a call. Only a call that grpc-go would certainly accept gets a method. grpc-go
-// decides about all others, so that they are rejected in its way.
+// parseRequest parses the request headers of a call. It sets the method only if grpc-go would
+// certainly accept the call. All other calls are delegated to grpc-go, so that invalid ones are
+// rejected exactly as they would be without the fast path.
 func (c *serverConn) parseRequest(fields []hpack.HeaderField) *requestHeader {
 	r := &requestHeader{fields: fields}
 	valid := hasPseudoHeaders(fields)
@@ -65,7 +67,8 @@ func hasPseudoHeaders(fields []hpack.HeaderField) bool {
 	return true
 }
 
-// add notes a header field. It returns false if the call is for grpc-go.
+// add records a header field. It returns false if the field means that the call must be delegated
+// to grpc-go.
 func (r *requestHeader) add(f hpack.HeaderField) bool {
 	switch f.Name {
 	case ":path":
@@ -147,7 +150,7 @@ func formatTimeout(d time.Duration) string {
 	return strconv.FormatInt(int64((d-1)/timeoutSteps[unit]+1), 10) + timeoutUnits[unit:unit+1]
 }
 
-// withTimeout returns the fields with another grpc-timeout.
+// withTimeout returns a copy of the header fields with grpc-timeout set to d.
 func (r *requestHeader) withTimeout(d time.Duration) []hpack.HeaderField {
 	fields := slices.Clone(r.fields)
 	for i := range fields {

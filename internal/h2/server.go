@@ -16,28 +16,34 @@ import (
 	grpcpeer "google.golang.org/grpc/peer"
 )
 
-// MaxRequestSize is the size in bytes of the largest requests that a Service gets. grpc-go takes larger ones.
+// MaxRequestSize is the size in bytes of the largest request that a Service receives. Larger
+// requests are delegated to grpc-go.
 const MaxRequestSize = maxFrameSize - messageHeaderSize
 
-// Service answers calls. No method may block. Several connections use it at a time. A call that is canceled or
-// past its deadline is not begun. If that happens later, the call ends at once, and Answer is not called for it.
+// Service handles calls on the fast path. Its methods must not block, and are called concurrently
+// for different connections.
+//
+// A call that is already canceled or past its deadline is never passed to Begin. If it is canceled
+// or expires afterward, its stream is closed at once and Respond is not called for it.
 type Service interface {
-	// Methods returns the methods to answer for a client, as /package.Service/Method. It is called once
-	// for each connection.
+	// Methods returns the methods to handle for a client, as /package.Service/Method. It is called
+	// once per connection.
 	Methods(client credentials.AuthInfo) []string
-	// Begin begins calls that came together, and must not keep the slice. Finish has to be called once for
-	// each.
+	// Begin starts a batch of calls that arrived in the same read. It must not retain the slice. The
+	// service must call Finish exactly once for each call.
 	Begin([]*Call)
-	// Respond returns the answer to a finished call, or an error with a gRPC status. The encoded message is
-	// appended to head; if it ends with many bytes that need no copy, they are tail.
+	// Respond returns the encoded response to a finished call, or an error with a gRPC status. It
+	// appends the response to head and returns the result as message. To avoid copying a large value
+	// at the end of the response, it may return that value as tail, which must not be modified
+	// afterward.
 	Respond(c *Call, head []byte) (message, tail []byte, err error)
 }
 
-// ErrDeferred is returned by Service.Respond to postpone a response. The service must then call Finish once more, on
-// another goroutine. Call.Request is nil from then on.
+// ErrDeferred is returned by [Service.Respond] to defer a response. The service must then call
+// Finish once more, from another goroutine. Call.Request is nil from then on.
 var ErrDeferred = errors.New("the response is postponed")
 
-// Observer follows a response until the client has it. Its methods must not block.
+// Observer is notified as a response is sent to the client. Its methods must not block.
 type Observer interface {
 	// Progress reports that a part of the response was sent and that more remains.
 	Progress()
@@ -45,16 +51,19 @@ type Observer interface {
 	Release()
 }
 
-// Ordered is a Service that needs the calls of a connection in the order in which they were sent. grpc-go runs each
-// call on its own goroutine, so it never gets the periodic call that shows it that the connection is in use. The
-// server must therefore not set MaxConnectionIdle.
+// Ordered is a Service that must receive the calls of a connection in the order in which they were
+// sent. Normally one call is delegated to grpc-go periodically, so that it does not close the
+// connection as idle. grpc-go runs each call on its own goroutine, which would reorder them, so
+// this is not done for an Ordered service. The server must therefore not set MaxConnectionIdle.
 type Ordered interface {
 	Service
+	// Ordered is a marker method. It is never called.
 	Ordered()
 }
 
-// Handlers is a Service of functions that answer at once, by method. They return the encoded answer, which
-// must not change afterwards, or an error with a gRPC status. Any client may call them.
+// Handlers is a Service that maps methods to nonblocking functions. Each function returns the
+// encoded response, which must not be modified afterward, or an error with a gRPC status. Any
+// client may call them.
 type Handlers map[string]func(*Call) ([]byte, error)
 
 // Methods implements Service.
@@ -73,14 +82,15 @@ func (h Handlers) Respond(c *Call, head []byte) (message, tail []byte, err error
 	return head, tail, err
 }
 
-// Call is a unary call. Its memory is used again after the answer.
+// Call is a unary RPC on the fast path. Calls are pooled, so a Service must not use one after its
+// response has been produced.
 type Call struct {
-	Method   string
-	Request  []byte              // encoded; the service may keep it
-	Metadata []hpack.HeaderField // read-only
-	State    any                 // of the service; the next user of the memory finds it
-	Client   credentials.AuthInfo
-	Observer Observer // may be set by the service
+	Method   string               // in the form /package.Service/Method
+	Request  []byte               // encoded request message; the service may retain it
+	Metadata []hpack.HeaderField  // read-only
+	State    any                  // owned by the service; it is preserved when the Call is reused
+	Client   credentials.AuthInfo // the result of the connection's handshake
+	Observer Observer             // may be set by the service
 
 	conn     *serverConn
 	header   *requestHeader
@@ -88,15 +98,16 @@ type Call struct {
 	ctx      context.Context // nil until the service asks for it
 	cancel   context.CancelFunc
 	response outgoingMessage
-	buf      []byte // of the answer
-	closed   bool   // nobody waits for it any more
+	buf      []byte // buffer for the response
+	closed   bool   // the stream is closed, so no response is needed
 }
 
 var serverCallPool = sync.Pool{New: func() any { return new(Call) }}
 
-// Context returns a context like that of a grpc-go handler. It has the call's deadline, metadata and peer, and ends
-// with the call. It is made on first use, so only calls that have to wait pay for it. Service.Respond must not call
-// Context.
+// Context returns a context like that of a grpc-go handler. It carries the call's deadline,
+// metadata and peer, and is canceled when the stream closes. It is created on first use, so only
+// calls that have to wait pay for it. [Service.Respond] must not call Context, because that would
+// deadlock.
 func (c *Call) Context() context.Context {
 	c.conn.mu.Lock()
 	defer c.conn.mu.Unlock()
@@ -123,7 +134,7 @@ func (c *Call) Context() context.Context {
 // RemoteAddr returns the address of the client.
 func (c *Call) RemoteAddr() net.Addr { return c.conn.RemoteAddr() }
 
-// cost returns the bytes that a call uses until it is answered, about.
+// cost estimates the memory in bytes that a call holds until it has a response.
 func (c *Call) cost() int { return 512 + c.header.size + len(c.Request) }
 
 func (c *Call) expired(now time.Time) bool { return !c.deadline.IsZero() && !c.deadline.After(now) }
@@ -138,37 +149,38 @@ func (c *Call) release() {
 	serverCallPool.Put(c)
 }
 
-// Finish says that the service has the answer. Any goroutine may call it.
+// Finish signals that the response is ready, so that [Service.Respond] will be called. It may be
+// called from any goroutine.
 func (c *Call) Finish() {
-	x := c.conn
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.err != nil {
-		x.closeStream(c)
+	conn := c.conn
+	conn.mu.Lock()
+	defer conn.mu.Unlock()
+	if conn.err != nil {
+		conn.closeStream(c)
 		c.release()
 		return
 	}
-	x.finished = append(x.finished, c)
-	if len(x.calls) > 1 { // others may finish now, too
-		x.flushAsync()
+	conn.finished = append(conn.finished, c)
+	if len(conn.calls) > 1 { // other calls may finish soon and share the write
+		conn.flushAsync()
 		return
 	}
-	x.tryFlush()
+	conn.tryFlush()
 }
 
-// Limits repeat the options of the grpc-go server that shares its connections with a Service. A zero field stands for
-// a server without that option.
+// Limits mirrors the options of the grpc-go server that shares its connections with a Service. A
+// field is zero if the server does not set that option.
 type Limits struct {
 	MaxRecvMsgSize       int // grpc.MaxRecvMsgSize
 	MaxHeaderListSize    int // grpc.MaxHeaderListSize
 	MaxConcurrentStreams int // grpc.MaxConcurrentStreams
 }
 
-// Credentials returns credentials that let grpc-go's server share its connections with a service. The
-// handshake is the one place where grpc-go hands out a connection with its client's identity, and takes
-// another for it.
+// Credentials wraps inner so that a grpc-go server shares its connections with s. The handshake is
+// the only hook where grpc-go exposes a connection together with the client's identity and accepts
+// a replacement for it.
 func Credentials(inner credentials.TransportCredentials, s Service, limits Limits) credentials.TransportCredentials {
-	return sharedCredentials{inner, s, limits}
+	return sharedCredentials{TransportCredentials: inner, service: s, limits: limits}
 }
 
 type sharedCredentials struct {

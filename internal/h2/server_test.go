@@ -35,7 +35,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const method = "/test.Echo/Call"
 
-// echo answers calls with their request, also those of grpc-go, and counts its own.
+// echo responds to calls with their request, on either path, and counts the calls on the fast path.
 type echo struct {
 	own  atomic.Int64
 	mu   sync.Mutex
@@ -67,7 +67,12 @@ func (e *echo) Respond(c *Call, head []byte) (message, tail []byte, err error) {
 // finish finishes the held calls, once there are n.
 func (e *echo) finish(t testing.TB, n int) {
 	t.Helper()
-	require.Eventually(t, func() bool { e.mu.Lock(); defer e.mu.Unlock(); return len(e.held) >= n }, time.Minute, time.Millisecond)
+	require.Eventually(
+		t,
+		func() bool { e.mu.Lock(); defer e.mu.Unlock(); return len(e.held) >= n },
+		time.Minute,
+		time.Millisecond,
+	)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, c := range e.held {
@@ -113,7 +118,8 @@ func dial(t testing.TB, address string) *grpc.ClientConn {
 }
 
 func exchange(ctx context.Context, c grpc.ClientConnInterface, size int, options ...grpc.CallOption) error {
-	value, got := bytes.Repeat([]byte{1, 2, 3, byte(size)}, size/4), new(wrapperspb.BytesValue)
+	value := bytes.Repeat([]byte{1, 2, 3, byte(size)}, size/4)
+	got := new(wrapperspb.BytesValue)
 	err := c.Invoke(ctx, method, wrapperspb.Bytes(value), got, options...)
 	if err == nil && !bytes.Equal(value, got.GetValue()) {
 		err = fmt.Errorf("%d bytes came back as %d others", len(value), len(got.GetValue()))
@@ -121,12 +127,13 @@ func exchange(ctx context.Context, c grpc.ClientConnInterface, size int, options
 	return err
 }
 
-// Small calls are the service's, on a connection that grpc-go uses for all others at the same time.
+// Small calls take the fast path while grpc-go serves all other calls on the same connection.
 func TestSharedConnection(t *testing.T) {
 	e := &echo{}
 	address, _ := serve(t, e)
-	conn, prepared := dial(t, address), NewClient(address, nil)
-	defer prepared.Close() //nolint:errcheck // always nil
+	conn := dial(t, address)
+	rawClient := NewClient(address, nil)
+	defer rawClient.Close() //nolint:errcheck // always nil
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var all sync.WaitGroup
@@ -136,7 +143,7 @@ func TestSharedConnection(t *testing.T) {
 			require.NoError(t, err)
 			for i := range 10 {
 				assert.NoError(t, exchange(ctx, conn, 4*i))
-				assert.NoError(t, exchange(ctx, prepared, 4*i))
+				assert.NoError(t, exchange(ctx, rawClient, 4*i))
 				assert.NoError(t, exchange(ctx, conn, []int{16 << 10, 70_000, 1 << 20}[(caller+i)%3]), "leaves the service")
 				assert.NoError(t, exchange(ctx, conn, 100, grpc.UseCompressor("gzip")))
 				message := wrapperspb.Bytes(make([]byte, 10_000*i))
@@ -150,15 +157,15 @@ func TestSharedConnection(t *testing.T) {
 		})
 	}
 	all.Wait()
-	assert.Greater(t, e.own.Load(), int64(300), "of 600 small calls; those that wait for their message go to grpc-go with the next call for it")
+	assert.Greater(t, e.own.Load(), int64(300), "of 600 small calls; incomplete ones are delegated along with large ones")
 }
 
-// A call that its client has cancelled gets no answer: some clients would end the connection.
-func TestCancelledCall(t *testing.T) {
+// A canceled call gets no response, because some clients would close the connection.
+func TestCanceledCall(t *testing.T) {
 	e := &echo{}
 	address, _ := serve(t, e)
 	p := connect(t, address)
-	answered := func(id uint32) {
+	responded := func(id uint32) {
 		t.Helper()
 		require.NoError(t, p.call(id, 4))
 		for got := uint32(0); got != id; {
@@ -169,9 +176,9 @@ func TestCancelledCall(t *testing.T) {
 	require.NoError(t, p.call(1, 4, "hold", "1"))
 	testutil.Eventually(t, "the call has begun", func() bool { return e.own.Load() == 1 })
 	require.NoError(t, p.WriteRSTStream(1, http2.ErrCodeCancel))
-	answered(3) // so the server has read both
+	responded(3) // so the server has read both
 	e.finish(t, 1)
-	answered(5)
+	responded(5)
 }
 
 // A graceful stop waits for calls of the service, and none begins after it.
@@ -179,9 +186,9 @@ func TestGracefulStop(t *testing.T) {
 	e := &echo{}
 	address, server := serve(t, e)
 	conn := dial(t, address)
-	answered := make(chan error)
+	responded := make(chan error)
 	for range 5 {
-		go func() { answered <- exchange(metadata.AppendToOutgoingContext(t.Context(), "hold", "1"), conn, 40) }()
+		go func() { responded <- exchange(metadata.AppendToOutgoingContext(t.Context(), "hold", "1"), conn, 40) }()
 	}
 	require.Eventually(t, func() bool { return e.own.Load() == 5 }, time.Minute, time.Millisecond)
 	stopped := make(chan struct{})
@@ -189,20 +196,23 @@ func TestGracefulStop(t *testing.T) {
 	require.Eventually(t, func() bool { return conn.GetState().String() != "READY" }, time.Minute, time.Millisecond)
 	e.finish(t, 5)
 	for range 5 {
-		assert.NoError(t, <-answered)
+		assert.NoError(t, <-responded)
 	}
 	<-stopped
 	assert.Equal(t, codes.Unavailable, status.Code(exchange(t.Context(), conn, 4)))
 }
 
-// A client repeats calls above the last that a stopping server names: none that began, whatever the order
-// of the messages.
-func TestStopNamesTheLastCall(t *testing.T) {
+// A client retries the calls above the last stream ID in GOAWAY. That ID must cover every call that
+// has begun, in whatever order their messages arrived.
+func TestGoAwayLastStreamID(t *testing.T) {
 	e := &echo{}
 	address, server := serve(t, e)
 	p := connect(t, address)
 	for id := uint32(1); id <= 5; id += 2 {
-		require.NoError(t, p.WriteHeaders(http2.HeadersFrameParam{StreamID: id, EndHeaders: true, BlockFragment: p.header("hold", "1")}))
+		require.NoError(
+			t,
+			p.WriteHeaders(http2.HeadersFrameParam{StreamID: id, EndHeaders: true, BlockFragment: p.header("hold", "1")}),
+		)
 	}
 	for _, id := range []uint32{3, 5, 1} {
 		require.NoError(t, p.WriteData(id, true, make([]byte, messageHeaderSize)))
@@ -215,12 +225,12 @@ func TestStopNamesTheLastCall(t *testing.T) {
 	e.finish(t, 3)
 }
 
-// What grpc-go has written reaches a client that takes it slowly, also when grpc-go closes the connection.
+// Frames that grpc-go has written reach a slow client even if grpc-go closes the connection.
 func TestCloseWaitsForTheClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, server := net.Pipe()
 		c := newServerConn(server, &echo{}, nil, Limits{})
-		c.connWindow = 0 // the service's answers have used it
+		c.connWindow = 0 // the fast path has used up the window
 		_, err := c.Write(append(appendFrameHeader(nil, http2.FrameData, http2.FlagDataEndStream, 1, 4), "last"...))
 		require.NoError(t, err)
 		require.NoError(t, c.Close())
@@ -232,12 +242,15 @@ func TestCloseWaitsForTheClient(t *testing.T) {
 	})
 }
 
-// A client's larger window counts once it is confirmed: some clients refuse more before.
-func TestSettingsCountOnceConfirmed(t *testing.T) {
+// A larger initial window takes effect only once it is acknowledged, because some clients reject
+// more data before then.
+func TestSettingsApplyOnceAcknowledged(t *testing.T) {
 	client, server := net.Pipe()
 	go io.Copy(io.Discard, client) //nolint:errcheck // ends with the connection
 	c := newServerConn(server, &echo{}, nil, Limits{})
-	c.onControlFrame(append(appendFrameHeader(nil, http2.FrameSettings, 0, 0, 6), 0, byte(http2.SettingInitialWindowSize), 0, 1, 2, 3))
+	c.onControlFrame(
+		append(appendFrameHeader(nil, http2.FrameSettings, 0, 0, 6), 0, byte(http2.SettingInitialWindowSize), 0, 1, 2, 3),
+	)
 	assert.Equal(t, initialWindowSize, c.initialStreamWindow)
 	_, err := c.Write(appendFrameHeader(nil, http2.FrameSettings, http2.FlagSettingsAck, 0, 0))
 	require.NoError(t, err)
@@ -245,8 +258,9 @@ func TestSettingsCountOnceConfirmed(t *testing.T) {
 	require.NoError(t, c.Close())
 }
 
-// A client's window update first covers what the service's answers have used, and only once. The rest is grpc-go's.
-func TestWindowIsPaidOnce(t *testing.T) {
+// A WINDOW_UPDATE first repays the window that the fast path has used, exactly once. grpc-go gets
+// the remainder.
+func TestSendWindowDebt(t *testing.T) {
 	_, server := net.Pipe()
 	c := newServerConn(server, &echo{}, nil, Limits{})
 	c.sendWindowDebt = 100
@@ -258,7 +272,7 @@ func TestWindowIsPaidOnce(t *testing.T) {
 	require.NoError(t, server.Close())
 }
 
-// It also waits for the service's calls, which grpc-go doesn't know.
+// Close also waits for the calls on the fast path, which grpc-go doesn't know about.
 func TestCloseWaitsForTheService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &echo{}
@@ -269,11 +283,12 @@ func TestCloseWaitsForTheService(t *testing.T) {
 		time.AfterFunc(closeTimeout/2, func() { e.finish(t, 1) })
 		got, err := io.ReadAll(p.Conn)
 		assert.NoError(t, err)
-		assert.NotEmpty(t, got, "the answer")
+		assert.NotEmpty(t, got, "the response")
 	})
 }
 
-// Requests of calls that their client has given up use memory until the service has finished them. Then others begin.
+// Canceled calls count against the in-flight limit until the service finishes them. Only then do
+// further calls begin.
 func TestAbandonedCallsMakeRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &echo{}
@@ -299,7 +314,7 @@ func TestAbandonedCallsMakeRoom(t *testing.T) {
 }
 
 // However old a connection is, grpc-go gets one call in keepaliveCallInterval, and the service all others.
-func TestOldConnectionsKeepTheLoop(t *testing.T) {
+func TestOldConnectionsStayOnTheFastPath(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &echo{}
 		p, c := alone(t, e)
@@ -314,8 +329,8 @@ func TestOldConnectionsKeepTheLoop(t *testing.T) {
 	})
 }
 
-// A client may use the numbers of its header fields for others, and then means those.
-func TestNumbersOfFieldsChange(t *testing.T) {
+// A client may reuse HPACK indexes for other fields, which must invalidate the cache.
+func TestHPACKIndexReuse(t *testing.T) {
 	address, _ := serve(t, &echo{})
 	p := connect(t, address)
 	p.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
@@ -331,8 +346,8 @@ func TestNumbersOfFieldsChange(t *testing.T) {
 	}
 }
 
-// An answer arrives whole, however much of it the kernel takes at once.
-func TestLargeAnswers(t *testing.T) {
+// A response arrives intact, however much of it the socket accepts at once.
+func TestLargeResponses(t *testing.T) {
 	server := grpc.NewServer(grpc.Creds(Credentials(insecure.NewCredentials(), Handlers{
 		method: func(c *Call) ([]byte, error) {
 			var size wrapperspb.UInt32Value
@@ -356,7 +371,7 @@ func TestLargeAnswers(t *testing.T) {
 	}
 }
 
-func TestEscape(t *testing.T) {
+func TestEncodeGRPCMessage(t *testing.T) {
 	assert.Equal(t, "a; b/c: 100 %25 %E2%98%83%0A", encodeGRPCMessage("a; b/c: 100 % \u2603\n"))
 }
 
@@ -373,7 +388,7 @@ type peer struct {
 func connect(t testing.TB, address string, settings ...http2.Setting) *peer {
 	t.Helper()
 	conn := testutil.Connect(t, address)
-	p := greet(t, conn)
+	p := handshake(t, conn)
 	require.NoError(t, p.WriteSettings(settings...))
 	return p
 }
@@ -385,7 +400,7 @@ func newPeer(t testing.TB, conn net.Conn) *peer {
 	return p
 }
 
-func greet(t testing.TB, conn net.Conn) *peer {
+func handshake(t testing.TB, conn net.Conn) *peer {
 	t.Helper()
 	p := newPeer(t, conn)
 	_, err := io.WriteString(conn, http2.ClientPreface)
@@ -393,13 +408,13 @@ func greet(t testing.TB, conn net.Conn) *peer {
 	return p
 }
 
-// alone returns a connection whose grpc-go answers nothing.
+// alone returns a connection on which grpc-go never responds.
 func alone(t testing.TB, e *echo) (*peer, *serverConn) {
 	t.Helper()
 	client, server := net.Pipe()
 	c := newServerConn(server, e, []string{method}, Limits{})
 	go io.Copy(io.Discard, c) //nolint:errcheck // ends with the connection
-	p := greet(t, client)
+	p := handshake(t, client)
 	require.NoError(t, p.WriteSettings())
 	return p, c
 }
@@ -407,7 +422,20 @@ func alone(t testing.TB, e *echo) (*peer, *serverConn) {
 // header returns the header block of a call, with more fields as names and values.
 func (p *peer) header(more ...string) []byte {
 	p.block.Reset()
-	fields := append([]string{":method", "POST", ":scheme", "http", ":path", method, ":authority", "x", "content-type", "application/grpc"}, more...)
+	fields := append(
+		[]string{
+			":method",
+			"POST",
+			":scheme",
+			"http",
+			":path",
+			method,
+			":authority",
+			"x",
+			"content-type",
+			"application/grpc",
+		},
+		more...)
 	for i := 0; i < len(fields); i += 2 {
 		_ = p.fields.WriteField(hpack.HeaderField{Name: fields[i], Value: fields[i+1]})
 	}
@@ -418,7 +446,9 @@ func (p *peer) header(more ...string) []byte {
 func (p *peer) call(id uint32, size int, fields ...string) error {
 	message := append([]byte{0, 0, 0, byte(size >> 8), byte(size)}, make([]byte, size)...)
 	frames := appendHeaders(nil, id, false, p.header(fields...))
-	_, err := p.Write(append(appendFrameHeader(frames, http2.FrameData, http2.FlagDataEndStream, id, len(message)), message...))
+	_, err := p.Write(
+		append(appendFrameHeader(frames, http2.FrameData, http2.FlagDataEndStream, id, len(message)), message...),
+	)
 	return err
 }
 
@@ -433,8 +463,8 @@ func (p *peer) next(kind http2.FrameType) http2.Frame {
 	}
 }
 
-// A client that speaks no HTTP/2 hears that the server does.
-func TestGreeting(t *testing.T) {
+// A client that doesn't speak HTTP/2 still receives the server's preface.
+func TestServerPreface(t *testing.T) {
 	address, _ := serve(t, &echo{})
 	for range 20 {
 		conn := testutil.Connect(t, address)
@@ -446,7 +476,8 @@ func TestGreeting(t *testing.T) {
 	}
 }
 
-// Answers respect both windows, even if they are closed at first, and a busy client may ping.
+// Responses respect the stream and connection windows, even if they start at zero, and a busy
+// client may ping.
 func TestWindows(t *testing.T) {
 	address, _ := serve(t, &echo{})
 	p := connect(t, address, http2.Setting{ID: http2.SettingInitialWindowSize, Val: 0})
@@ -487,16 +518,18 @@ func TestWindows(t *testing.T) {
 
 // A client gets back all of the window that its calls have used. If a few bytes of each were missing, the
 // connection would stop after millions of calls.
-func TestWindowIsGivenBack(t *testing.T) {
+func TestServerReplenishesWindow(t *testing.T) {
 	address, _ := serve(t, &echo{})
 	p := connect(t, address)
 	require.NoError(t, p.WriteWindowUpdate(0, 1<<30))
 	const together = 100
-	left, id := initialWindowSize, uint32(1)
+	left := initialWindowSize
+	id := uint32(1)
 	for range initialWindowSize/messageHeaderSize/together + 10 {
 		for range together {
 			require.NoError(t, p.call(id, 0))
-			left, id = left-messageHeaderSize, id+2
+			left = left - messageHeaderSize
+			id = id + 2
 		}
 		for ended := 0; ended < together; {
 			f, err := p.ReadFrame()

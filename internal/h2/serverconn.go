@@ -15,69 +15,77 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
+// Per-connection limits. They bound the memory that a client can make the server use.
 const (
-	maxCalls         = 1024    // under way on a connection
-	maxInFlightBytes = 4 << 20 // cost of calls
-	maxWaitingBytes  = 1 << 20 // cost of the calls that wait for their message; grpc-go takes over beyond it
-	pingsPerResponse = 3       // of the client after an answer
-	maxServerBuffer  = 1 << 16 // bytes of waiting frames
-	// grpc-go closes idle connections, and doesn't know of the service's calls. After keepaliveCallInterval it gets one.
-	keepaliveCallInterval = 20 * time.Second
-	closeTimeout          = 5 * time.Second // for the last answers
+	maxCalls         = 1024    // calls in flight on the fast path
+	maxInFlightBytes = 4 << 20 // total cost of the calls that the service has not finished
+	maxWaitingBytes  = 1 << 20 // total cost of incomplete calls; beyond it they are delegated to grpc-go
+	maxServerBuffer  = 1 << 16 // bytes of frames that are waiting to be written
+	pingsPerResponse = 3       // pings that the client may send after each response
 )
 
-// serverConn is a client's connection, as grpc-go sees it.
+const (
+	// keepaliveCallInterval is how often one call is delegated to grpc-go. grpc-go doesn't see the
+	// calls on the fast path, and would otherwise close a busy connection as idle.
+	keepaliveCallInterval = 20 * time.Second
+	// closeTimeout is how long Close waits for the remaining responses to be sent.
+	closeTimeout = 5 * time.Second
+)
+
+// serverConn is a client's connection as grpc-go sees it. Read handles the frames of the fast path
+// itself and returns only the others. Write merges grpc-go's frames with those of the fast path.
+//
+// A call on the fast path moves through waiting (the headers have arrived), batch (the request is
+// complete), calls (the service has it), finished, and blocked (flow control holds up its response).
 type serverConn struct {
 	net.Conn
-	frameWriter // to the client
+	frameWriter
 
 	service Service
 	client  credentials.AuthInfo
 	methods []string
 	limits  Limits
 
-	// Of grpc-go's reading goroutine.
-	gotPreface      bool
-	gotSettings     bool // the client has sent its first SETTINGS
-	buf             []byte
-	unread          []byte    // part of buf, with an incomplete frame
-	now             time.Time // of the last read
-	lastDelegated   time.Time // when grpc-go got its last call
-	requests        *hpackDecoder[*requestHeader]
-	delegateEncoder *hpackEncoder // headers for grpc-go, which misses some of the client's
-	lastStreamID    uint32        // of the client's streams
-	waiting         []*Call       // with headers, but without their message, by id
-	batch           []*Call       // to begin together
-	recvWindowDebt  int           // bytes of messages for which grpc-go doesn't give the client more window
-	toGRPC          net.Buffers   // grpc-go's next input
+	// These fields belong to the goroutine that calls Read.
+	gotPreface       bool
+	gotSettings      bool
+	buf              []byte
+	unread           []byte    // the part of buf that holds an incomplete frame
+	now              time.Time // when the last read returned
+	lastDelegated    time.Time // when grpc-go last received a call
+	requests         *hpackDecoder[*requestHeader]
+	delegateEncoder  *hpackEncoder // re-encodes headers for grpc-go, which sees only some header blocks
+	lastStreamID     uint32        // the highest stream ID that the client has used
+	waiting          []*Call       // calls whose request message is incomplete, ordered by stream ID
+	batch            []*Call       // complete calls for the next Service.Begin
+	recvWindowDebt   int           // bytes received on the fast path that no WINDOW_UPDATE has covered yet
+	toGRPC           net.Buffers   // frames for grpc-go to read
+	openStreamsBound int           // an upper bound on the number of open streams
+	readDeadline     time.Time     // see updateReadDeadline
 
-	openStreamsBound int       // at least the number of open streams
-	readDeadline     time.Time // see updateReadDeadline
-
-	// With mu.
-	closing         bool // the client was told that new calls won't be answered
-	calls           map[uint32]*Call
+	// These fields are guarded by mu.
+	closing         bool                // the connection is shutting down, so new streams are rejected
+	calls           map[uint32]*Call    // open streams of the fast path
 	grpcStreams     map[uint32]struct{} // open streams of grpc-go
-	lastBegunID     uint32              // the highest of the calls so far
-	inFlightBytes   int                 // cost of the calls that the service has not finished, even if the client has left
-	finished        []*Call             // to answer
-	blocked         []*Call             // with a partly sent response, in the order of their turns
-	grpcNext        bool                // the next frame is grpc-go's, if it has one
-	sendWindowDebt  int                 // window that grpc-go doesn't know to be used
-	pingAllowance   int                 // that the client may still send, as it got answers
+	lastBegunID     uint32              // the highest stream ID that was added to calls
+	inFlightBytes   int                 // cost of the calls that the service has not finished, even if canceled
+	finished        []*Call             // calls that are ready for Service.Respond
+	blocked         []*Call             // calls with a partly sent response, in round-robin order
+	grpcNext        bool                // grpc-go sends the next frame, if it has one
+	sendWindowDebt  int                 // send window that the fast path has used without grpc-go's knowledge
+	pingAllowance   int                 // pings that the fast path still acknowledges itself
 	responses       *hpackDecoder[[]hpack.HeaderField]
-	fromGRPC        []byte  // frames of grpc-go that wait for window or for their turn
-	partial         []byte  // the beginning of grpc-go's next frame
-	sentPreface     bool    // the client was sent the first frames
-	unackedSettings []frame // of the client, until grpc-go confirms them
-
-	expiryTimer *time.Timer // runs expire; nil before the first deadline
-	nextExpiry  time.Time   // zero while the timer is not set
+	fromGRPC        []byte      // frames of grpc-go that are waiting to be scheduled
+	partial         []byte      // the start of a frame that grpc-go has not finished writing
+	sentPreface     bool        // the server's first frames have been written
+	unackedSettings []frame     // the client's SETTINGS that grpc-go has not acknowledged yet
+	expiryTimer     *time.Timer // runs expire; nil before the first deadline
+	nextExpiry      time.Time   // zero while expiryTimer is not set
 }
 
-func newServerConn(c net.Conn, s Service, methods []string, limits Limits) *serverConn {
-	x := &serverConn{
-		Conn:    c,
+func newServerConn(conn net.Conn, s Service, methods []string, limits Limits) *serverConn {
+	c := &serverConn{
+		Conn:    conn,
 		service: s,
 		methods: methods,
 		limits: Limits{
@@ -91,12 +99,13 @@ func newServerConn(c net.Conn, s Service, methods []string, limits Limits) *serv
 		grpcStreams:     map[uint32]struct{}{},
 		responses:       newHPACKDecoder(func(fields []hpack.HeaderField) []hpack.HeaderField { return fields }),
 	}
-	x.requests = newHPACKDecoder(x.parseRequest)
-	x.init(c, maxServerBuffer, x.fillOutput)
-	return x
+	c.requests = newHPACKDecoder(c.parseRequest)
+	c.init(conn, maxServerBuffer, c.fillOutput)
+	return c
 }
 
-// Read implements net.Conn. It returns the frames for grpc-go.
+// Read implements net.Conn. It handles the frames of the fast path and returns the others, which
+// are meant for grpc-go.
 func (c *serverConn) Read(p []byte) (int, error) {
 	for len(c.toGRPC) == 0 {
 		if err := c.receive(); err != nil {
@@ -104,11 +113,11 @@ func (c *serverConn) Read(p []byte) (int, error) {
 			return 0, err
 		}
 	}
-	n, _ := c.toGRPC.Read(p) // EOF says that toGRPC is empty
+	n, _ := c.toGRPC.Read(p) // EOF only means that toGRPC is drained
 	return n, nil
 }
 
-// receive reads from the client, and handles all complete frames.
+// receive reads from the client once and handles all complete frames.
 func (c *serverConn) receive() error {
 	have := copy(c.buf, c.unread)
 	c.unread = c.buf[:have]
@@ -121,7 +130,8 @@ func (c *serverConn) receive() error {
 	if err != nil {
 		return err
 	}
-	c.unread, c.now = c.buf[:have+n], time.Now()
+	c.unread = c.buf[:have+n]
+	c.now = time.Now()
 	if !c.gotPreface {
 		if len(c.unread) < len(http2.ClientPreface) {
 			return nil
@@ -129,7 +139,8 @@ func (c *serverConn) receive() error {
 		if string(c.unread[:len(http2.ClientPreface)]) != http2.ClientPreface {
 			return errPreface
 		}
-		c.gotPreface, c.lastDelegated = true, c.now
+		c.gotPreface = true
+		c.lastDelegated = c.now
 		c.toGRPC = append(c.toGRPC, c.unread[:len(http2.ClientPreface)])
 		c.unread = c.unread[len(http2.ClientPreface):]
 	}
@@ -150,20 +161,20 @@ func (c *serverConn) receive() error {
 	}
 }
 
-var errPreface = errors.New("the client does not begin with the HTTP/2 preface and SETTINGS")
+var errPreface = errors.New("the client did not send the HTTP/2 connection preface and SETTINGS")
 
-// limitWaiting leaves the calls that wait for their message to grpc-go if they take too much memory.
+// limitWaiting delegates the incomplete calls to grpc-go if they use too much memory.
 func (c *serverConn) limitWaiting() {
 	cost := 0
-	for _, x := range c.waiting {
-		cost += x.cost()
+	for _, call := range c.waiting {
+		cost += call.cost()
 	}
 	if cost > maxWaitingBytes {
 		c.delegateWaiting(c.lastStreamID)
 	}
 }
 
-// handleFrame handles a frame of the client.
+// handleFrame handles a frame from the client, or queues it for grpc-go.
 func (c *serverConn) handleFrame(f frame) error {
 	if !c.gotSettings && f.kind() != http2.FrameSettings {
 		return errPreface
@@ -184,13 +195,15 @@ func (c *serverConn) handleFrame(f frame) error {
 			return nil
 		}
 	default:
-		if i := c.waitingIndex(f.streamID()); i >= 0 && c.onWaitingStreamFrame(i, f) {
+		i := c.waitingIndex(f.streamID())
+		if i >= 0 && c.onWaitingStreamFrame(i, f) {
 			return nil
-		} else if i < 0 && f.streamID() != 0 {
+		}
+		if i < 0 && f.streamID() != 0 {
 			if c.cancelBatched(f) {
 				return nil
 			}
-			c.beginBatch() // the frame may concern these calls
+			c.beginBatch() // the frame may refer to a call in the batch
 		}
 		if c.onControlFrame(f) {
 			return nil
@@ -201,43 +214,49 @@ func (c *serverConn) handleFrame(f frame) error {
 	return nil
 }
 
-// onData takes a part of a request, often the whole. It returns false if the call is for grpc-go.
+// onData handles a DATA frame, which usually holds an entire request. It returns false if the frame
+// must go to grpc-go.
 func (c *serverConn) onData(f frame) bool {
-	i, last := c.waitingIndex(f.streamID()), f.has(http2.FlagDataEndStream)
+	i := c.waitingIndex(f.streamID())
+	last := f.has(http2.FlagDataEndStream)
 	if i < 0 || f.has(http2.FlagDataPadded) {
 		return false
 	}
-	x := c.waiting[i]
-	request := append(x.Request, f.payload()...) //nolint:gocritic // it may be for grpc-go
+	call := c.waiting[i]
+	request := append(call.Request, f.payload()...) //nolint:gocritic
 	if !c.isFastPathMessage(request, last) {
 		return false
 	}
-	x.Request = request
+	call.Request = request
 	c.recvWindowDebt += len(f.payload())
 	if last {
-		x.Request = request[messageHeaderSize:]
-		c.batch = append(c.batch, x)
+		call.Request = request[messageHeaderSize:]
+		c.batch = append(c.batch, call)
 		c.waiting = slices.Delete(c.waiting, i, i+1)
 	}
 	return true
 }
 
-// isFastPathMessage reports whether data is a small message without compression, or begins one if there is more.
+// isFastPathMessage reports whether data is a single, small, uncompressed message or, if complete
+// is false, the start of one.
 func (c *serverConn) isFastPathMessage(data []byte, complete bool) bool {
 	if len(data) < messageHeaderSize {
 		return !complete
 	}
 	size := int(binary.BigEndian.Uint32(data[1:]))
 	missing := messageHeaderSize + size - len(data)
-	return data[0] == 0 && size <= c.limits.MaxRecvMsgSize && (missing == 0 || missing > 0 && !complete)
+	compressed := data[0] != 0
+	lengthMatches := missing == 0 || missing > 0 && !complete
+	return !compressed && size <= c.limits.MaxRecvMsgSize && lengthMatches
 }
 
-// cancelBatched reports whether a frame cancels a call that came with the same read, and drops that call.
+// cancelBatched handles a RST_STREAM for a call that arrived in the same read, by dropping the call
+// before the service sees it. It reports whether f was such a frame.
 func (c *serverConn) cancelBatched(f frame) bool {
 	if f.kind() != http2.FrameRSTStream || len(f.payload()) != 4 {
 		return false
 	}
-	i := slices.IndexFunc(c.batch, func(x *Call) bool { return x.response.id == f.streamID() })
+	i := slices.IndexFunc(c.batch, func(call *Call) bool { return call.response.id == f.streamID() })
 	if i < 0 {
 		return false
 	}
@@ -246,50 +265,58 @@ func (c *serverConn) cancelBatched(f frame) bool {
 	return true
 }
 
-// onWaitingStreamFrame handles a frame between the headers of a call and its message. It returns false if that is for grpc-go.
+// onWaitingStreamFrame handles a frame that arrives between the headers of c.waiting[i] and its
+// message. It returns false if the frame must go to grpc-go.
 func (c *serverConn) onWaitingStreamFrame(i int, f frame) bool {
-	x := c.waiting[i]
+	call := c.waiting[i]
 	switch {
 	case len(f.payload()) != 4:
 		return false
 	case f.kind() == http2.FrameWindowUpdate && f.uint31() > 0:
-		x.response.window += int(f.uint31())
+		call.response.window += int(f.uint31())
 		return true
 	case f.kind() == http2.FrameRSTStream:
-		x.release()
+		call.release()
 		c.waiting = slices.Delete(c.waiting, i, i+1)
 		return true
 	}
 	return false
 }
 
-// waitingIndex returns the place of a call in waiting, or -1.
+// waitingIndex returns the index in c.waiting of the call with the given stream ID, or -1.
 func (c *serverConn) waitingIndex(id uint32) int {
-	return slices.IndexFunc(c.waiting, func(x *Call) bool { return x.response.id == id })
+	return slices.IndexFunc(c.waiting, func(call *Call) bool { return call.response.id == id })
 }
 
-// onHeaders opens a stream.
+// onHeaders opens a stream, either on the fast path or in grpc-go.
 func (c *serverConn) onHeaders(id uint32, r *requestHeader) {
 	valid := id%2 == 1 && id > c.lastStreamID
 	c.lastStreamID = max(c.lastStreamID, id)
 	if valid && !c.admit(id) {
 		return
 	}
-	if r.method == "" || !valid || c.requests.endStream || c.keepaliveCallDue() || len(c.waiting) == maxCalls {
-		c.delegateWaiting(id) // grpc-go wants ids in their order
+	eligible := valid && r.method != "" && !c.requests.endStream
+	if !eligible || c.keepaliveCallDue() || len(c.waiting) == maxCalls {
+		c.delegateWaiting(id) // stream IDs must reach grpc-go in increasing order
 		c.delegateStream(id, c.requests.endStream, r.fields)
 		return
 	}
-	x := serverCallPool.Get().(*Call)
-	x.conn, x.response.id, x.header, x.Method, x.Metadata, x.Client = c, id, r, r.method, r.metadata, c.client
+	call := serverCallPool.Get().(*Call)
+	call.conn = c
+	call.response.id = id
+	call.header = r
+	call.Method = r.method
+	call.Metadata = r.metadata
+	call.Client = c.client
 	if r.timeout > 0 {
-		x.deadline = c.now.Add(r.timeout)
+		call.deadline = c.now.Add(r.timeout)
 	}
-	c.waiting = append(c.waiting, x)
+	c.waiting = append(c.waiting, call)
 }
 
-// admit refuses a new stream above the limit, which holds for grpc-go's streams and the service's together. Counting
-// them needs the lock, so that is done only when the limit may have been reached.
+// admit reports whether a new stream is within the limit on concurrent streams, and resets it if
+// not. The limit covers the streams of grpc-go and of the fast path together. Counting them
+// requires the lock, so admit counts only when the limit may have been reached.
 func (c *serverConn) admit(id uint32) bool {
 	if c.openStreamsBound < c.limits.MaxConcurrentStreams {
 		c.openStreamsBound++
@@ -309,13 +336,14 @@ func (c *serverConn) admit(id uint32) bool {
 	return false
 }
 
-// resetStream resets a stream that the service has not seen. It runs with mu locked.
+// resetStream resets a stream that the service has not seen. It requires c.mu.
 func (c *serverConn) resetStream(id uint32, code http2.ErrCode) {
 	c.out = appendUint32Frame(c.out, http2.FrameRSTStream, id, uint32(code))
 	c.flushAsync()
 }
 
-// keepaliveCallDue reports whether the next call goes to grpc-go, so that it doesn't close the connection as idle.
+// keepaliveCallDue reports whether the next call must be delegated to grpc-go, so that grpc-go
+// doesn't close the connection as idle.
 func (c *serverConn) keepaliveCallDue() bool {
 	if c.now.Sub(c.lastDelegated) <= keepaliveCallInterval {
 		return false
@@ -324,7 +352,7 @@ func (c *serverConn) keepaliveCallDue() bool {
 	return !ordered
 }
 
-// delegateStream opens a stream at grpc-go.
+// delegateStream opens a stream in grpc-go by passing it the request headers.
 func (c *serverConn) delegateStream(id uint32, last bool, fields []hpack.HeaderField) {
 	c.mu.Lock()
 	c.grpcStreams[id] = struct{}{}
@@ -333,31 +361,36 @@ func (c *serverConn) delegateStream(id uint32, last bool, fields []hpack.HeaderF
 	c.toGRPC = append(c.toGRPC, appendHeaders(nil, id, last, c.delegateEncoder.encode("", fields)))
 }
 
-// delegateWaiting leaves the waiting calls up to an id to grpc-go.
+// delegateWaiting hands the incomplete calls with stream IDs up to id over to grpc-go, replaying
+// the frames that have arrived for them.
 func (c *serverConn) delegateWaiting(id uint32) {
 	for len(c.waiting) > 0 && c.waiting[0].response.id <= id {
-		x := c.waiting[0]
-		fields := x.header.fields
-		if !x.deadline.IsZero() {
-			// grpc-go counts the timeout from now.
-			if left := x.deadline.Sub(c.now); x.header.timeout-left > expiryInterval {
-				fields = x.header.withTimeout(left)
+		call := c.waiting[0]
+		fields := call.header.fields
+		if !call.deadline.IsZero() {
+			// grpc-go starts the timeout when it sees the headers, so subtract the time spent waiting.
+			if left := call.deadline.Sub(c.now); call.header.timeout-left > expiryInterval {
+				fields = call.header.withTimeout(left)
 			}
 		}
-		c.delegateStream(x.response.id, false, fields)
-		if x.response.window > 0 {
-			c.toGRPC = append(c.toGRPC, appendUint32Frame(nil, http2.FrameWindowUpdate, x.response.id, uint32(x.response.window)))
+		c.delegateStream(call.response.id, false, fields)
+		if call.response.window > 0 {
+			update := appendUint32Frame(nil, http2.FrameWindowUpdate, call.response.id, uint32(call.response.window))
+			c.toGRPC = append(c.toGRPC, update)
 		}
-		if n := len(x.Request); n > 0 {
-			c.toGRPC = append(c.toGRPC, append(appendFrameHeader(nil, http2.FrameData, 0, x.response.id, n), x.Request...))
+		if n := len(call.Request); n > 0 {
+			header := appendFrameHeader(nil, http2.FrameData, 0, call.response.id, n)
+			c.toGRPC = append(c.toGRPC, append(header, call.Request...))
 			c.recvWindowDebt -= n
 		}
-		x.release()
+		call.release()
 		c.waiting = slices.Delete(c.waiting, 0, 1)
 	}
 }
 
-// beginBatch begins the calls that came together, once the client takes its answers.
+// beginBatch passes the batch to the service, and returns receive window to the client. It applies
+// backpressure: it blocks, which stops reading, while the client is not reading its responses or
+// the service has too much work in flight.
 func (c *serverConn) beginBatch() {
 	if len(c.batch) == 0 && c.recvWindowDebt <= initialWindowSize/2 {
 		return
@@ -376,91 +409,95 @@ func (c *serverConn) beginBatch() {
 	if !c.nextExpiry.IsZero() {
 		now = time.Now()
 	}
-	taken := c.batch[:0]
-	for _, x := range c.batch {
-		if !x.closed && x.expired(now) {
-			c.timeOut(x)
+	admitted := c.batch[:0]
+	for _, call := range c.batch {
+		if !call.closed && call.expired(now) {
+			c.timeOut(call)
 		}
-		if x.closed || c.err != nil {
-			c.closeStream(x)
-			x.release()
+		if call.closed || c.err != nil {
+			c.closeStream(call)
+			call.release()
 			continue
 		}
-		c.inFlightBytes += x.cost()
-		taken = append(taken, x)
+		c.inFlightBytes += call.cost()
+		admitted = append(admitted, call)
 	}
 	c.mu.Unlock()
-	if len(taken) > 0 {
-		c.service.Begin(taken)
+	if len(admitted) > 0 {
+		c.service.Begin(admitted)
 	}
 	c.batch = c.batch[:0]
 }
 
-// registerBatch adds the batch to the open calls, so that they expire on time even if they have to wait before they begin.
-// It runs with mu locked.
+// registerBatch adds the batch to the open calls, so that they expire on time even if backpressure
+// delays them. It requires c.mu.
 func (c *serverConn) registerBatch() {
 	var deadline time.Time
-	for _, x := range c.batch {
-		id := x.response.id
+	for _, call := range c.batch {
+		id := call.response.id
 		if len(c.calls) >= maxCalls || c.closing {
 			c.resetStream(id, http2.ErrCodeRefusedStream)
-			x.closed = true
+			call.closed = true
 			continue
 		}
-		c.calls[id] = x
+		c.calls[id] = call
 		c.lastBegunID = max(c.lastBegunID, id)
-		deadline = earlier(deadline, x.deadline)
+		deadline = earlier(deadline, call.deadline)
 	}
 	c.scheduleExpiry(deadline)
 }
 
-// onControlFrame handles a frame that has no headers or data. It returns false if the frame is for grpc-go.
+// onControlFrame handles a frame other than HEADERS, CONTINUATION and DATA. It returns false if the
+// frame must go to grpc-go.
 func (c *serverConn) onControlFrame(f frame) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	x := c.calls[f.streamID()]
+	call := c.calls[f.streamID()]
 	switch kind, n := f.kind(), len(f.payload()); {
-	case kind == http2.FrameRSTStream && x != nil:
-		c.abort(x)
-		c.changed.Broadcast() // Close may wait for it
+	case kind == http2.FrameRSTStream && call != nil:
+		c.abort(call)
+		c.changed.Broadcast() // Close may be waiting for this call
 		return true
 	case kind == http2.FrameRSTStream:
 		delete(c.grpcStreams, f.streamID())
 	case kind == http2.FramePing && !f.has(http2.FlagPingAck) && n == 8 && c.pingAllowance > 0:
-		// grpc-go allows few pings without an answer, and doesn't know of ours.
+		// grpc-go's keepalive policy allows few pings between two responses, and it doesn't see the
+		// responses of the fast path. So the fast path acknowledges these pings itself.
 		c.pingAllowance--
 		c.appendPingAck(f)
 		c.flushAsync()
 		return true
 	case kind == http2.FrameWindowUpdate && n == 4 && f.uint31() > 0:
-		return c.onWindowUpdate(f, x)
+		return c.onWindowUpdate(f, call)
 	case kind == http2.FrameSettings && !f.has(http2.FlagSettingsAck):
 		c.unackedSettings = append(c.unackedSettings, slices.Clone(f))
 	}
 	return false
 }
 
-// onWindowUpdate handles a WINDOW_UPDATE, for a call x or nil.
-func (c *serverConn) onWindowUpdate(f frame, x *Call) bool {
+// onWindowUpdate handles a WINDOW_UPDATE frame. call is the fast-path call that it refers to, or nil.
+// A connection-level increment first repays sendWindowDebt, and f is rewritten to carry only the
+// remainder to grpc-go. onWindowUpdate returns false if the frame must go to grpc-go.
+func (c *serverConn) onWindowUpdate(f frame, call *Call) bool {
 	if len(c.blocked)+len(c.fromGRPC) > 0 {
 		defer c.flushAsync()
 	}
-	more := int(f.uint31())
-	if x != nil {
-		x.response.window += more
+	increment := int(f.uint31())
+	if call != nil {
+		call.response.window += increment
 		return true
 	}
 	if f.streamID() != 0 {
 		return false
 	}
-	c.connWindow += more
-	paid := min(more, c.sendWindowDebt)
-	c.sendWindowDebt -= paid
-	f.setUint31(uint32(more - paid))
-	return more == paid
+	c.connWindow += increment
+	repaid := min(increment, c.sendWindowDebt)
+	c.sendWindowDebt -= repaid
+	f.setUint31(uint32(increment - repaid))
+	return increment == repaid
 }
 
-// shutdown stops all writing.
+// shutdown stops all writing and closes the streams of the fast path.
 func (c *serverConn) shutdown(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -470,33 +507,33 @@ func (c *serverConn) shutdown(err error) {
 	if c.expiryTimer != nil {
 		c.expiryTimer.Stop()
 	}
-	for _, x := range c.calls {
-		c.closeStream(x)
+	for _, call := range c.calls {
+		c.closeStream(call)
 	}
-	for _, x := range slices.Concat(c.finished, c.blocked) {
-		x.release()
+	for _, call := range slices.Concat(c.finished, c.blocked) {
+		call.release()
 	}
 	c.finished = nil
 	c.blocked = nil
 	c.changed.Broadcast()
 }
 
-// Close implements net.Conn. It returns at once; the connection closes after the answers to the service's
-// calls and grpc-go's frames, and then Read fails.
+// Close implements net.Conn. It returns immediately. The connection closes once the remaining
+// responses and grpc-go's frames have been written, or after closeTimeout; Read then fails.
 func (c *serverConn) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closing = true
 	go func() {
-		late := time.AfterFunc(closeTimeout, func() { c.shutdown(net.ErrClosed) })
+		timeout := time.AfterFunc(closeTimeout, func() { c.shutdown(net.ErrClosed) })
 		c.mu.Lock()
 		for c.err == nil && (len(c.calls)+len(c.fromGRPC) > 0 || c.writing) {
 			c.changed.Wait()
 		}
 		c.mu.Unlock()
-		late.Stop()
+		timeout.Stop()
 		c.shutdown(net.ErrClosed)
-		_ = c.Conn.Close() // it may be closed
+		_ = c.Conn.Close() // it may already be closed
 	}()
 	return nil
 }

@@ -18,13 +18,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// responseHeader is what a header block says.
+// responseHeader is the outcome that a response's headers or trailers report.
 type responseHeader struct {
-	failed bool  // by its HTTP status: no more comes
-	err    error // of the call, if the block is the last
+	failed bool  // the HTTP status is an error, so no trailers will follow
+	err    error // the call's error, if this block ends the stream
 }
 
-// ping asks whether the server is there, if a call waits for it.
+// ping sends a keepalive PING if any call is in flight, and reports whether it did.
 func (c *Conn) ping() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -36,7 +36,8 @@ func (c *Conn) ping() bool {
 	return true
 }
 
-// handleFrames handles the whole frames in data, wakes the callers with answers, and returns the rest.
+// handleFrames handles the complete frames in data, notifies the callers whose calls have finished,
+// and returns the remaining bytes.
 func (c *Conn) handleFrames(data []byte) (rest []byte, err error) {
 	c.mu.Lock()
 	defer c.unlockAndNotify()
@@ -52,34 +53,40 @@ func (c *Conn) handleFrames(data []byte) (rest []byte, err error) {
 	}
 }
 
-// minPayloadSizes are the least bytes of frames with fixed fields.
-var minPayloadSizes = [...]int{http2.FrameRSTStream: 4, http2.FramePing: 8, http2.FrameGoAway: 8, http2.FrameWindowUpdate: 4, http2.FrameContinuation: 0}
+// minPayloadSizes holds the minimum payload size of the frame types that have fixed fields.
+var minPayloadSizes = [...]int{
+	http2.FrameRSTStream:    4,
+	http2.FramePing:         8,
+	http2.FrameGoAway:       8,
+	http2.FrameWindowUpdate: 4,
+	http2.FrameContinuation: 0,
+}
 
 func (c *Conn) handleFrame(f frame) error {
 	if int(f.kind()) < len(minPayloadSizes) && len(f.payload()) < minPayloadSizes[f.kind()] {
-		return fmt.Errorf("a %v frame is cut short", f.kind())
+		return fmt.Errorf("a %v frame is truncated", f.kind())
 	}
-	x := c.calls[f.streamID()]
+	call := c.calls[f.streamID()]
 	switch f.kind() {
 	case http2.FrameData:
-		return c.onData(x, f)
+		return c.onData(call, f)
 	case http2.FrameHeaders, http2.FrameContinuation:
 		r, complete, err := c.responses.add(f)
-		if complete && x != nil && (r.failed || c.responses.endStream) {
+		if complete && call != nil && (r.failed || c.responses.endStream) {
 			if !c.responses.endStream {
-				c.resetStream(x.id)
+				c.resetStream(call.id)
 			}
-			c.finish(x, r.err)
+			c.finish(call, r.err)
 		}
 		return err
 	case http2.FrameRSTStream:
-		if x != nil {
+		if call != nil {
 			code := http2.ErrCode(binary.BigEndian.Uint32(f.payload()))
 			err := status.Errorf(cmp.Or(resetCodes[code], codes.Internal), "the server reset the stream: %v", code)
 			if code == http2.ErrCodeRefusedStream {
 				err = unprocessedError{err}
 			}
-			c.finish(x, err)
+			c.finish(call, err)
 		}
 	case http2.FrameSettings:
 		if !f.has(http2.FlagSettingsAck) {
@@ -93,54 +100,58 @@ func (c *Conn) handleFrame(f frame) error {
 	case http2.FrameWindowUpdate:
 		if f.streamID() == 0 {
 			c.connWindow += int(f.uint31())
-		} else if x != nil {
-			x.window += int(f.uint31())
+		} else if call != nil {
+			call.window += int(f.uint31())
 		}
 	case http2.FrameGoAway:
-		c.finishFrom(f.uint31()+1, unavailablef("the server closes the connection"))
+		c.finishFrom(f.uint31()+1, unavailablef("the server is closing the connection"))
 	case http2.FramePushPromise:
-		return errors.New("the server pushes, which it was told not to")
+		return errors.New("the server sent PUSH_PROMISE although server push is disabled")
 	default: // HTTP/2 ignores unknown frames
 	}
 	return nil
 }
 
-func (c *Conn) onData(x *clientCall, f frame) error {
+func (c *Conn) onData(call *clientCall, f frame) error {
 	if c.unackedBytes += len(f.payload()); c.unackedBytes > maxWindowSize/2 {
 		c.out = appendUint32Frame(c.out, http2.FrameWindowUpdate, 0, uint32(c.unackedBytes))
 		c.unackedBytes = 0
 	}
 	data, err := f.unpadded()
-	if err != nil || x == nil {
+	if err != nil || call == nil {
 		return err
 	}
-	x.response = append(x.response, data...)
+	call.response = append(call.response, data...)
 	if f.has(http2.FlagDataEndStream) {
-		c.finish(x, status.Error(codes.Internal, "the answer has no gRPC status"))
+		c.finish(call, status.Error(codes.Internal, "the response has no gRPC status"))
 	}
 	return nil
 }
 
-// resetCodes are gRPC's codes for streams that the server reset. All others are internal errors.
+// resetCodes maps the error code of a RST_STREAM frame to a gRPC code. Other error codes map to
+// Internal.
 var resetCodes = map[http2.ErrCode]codes.Code{
-	http2.ErrCodeRefusedStream: codes.Unavailable, http2.ErrCodeCancel: codes.Canceled,
+	http2.ErrCodeRefusedStream:   codes.Unavailable,
+	http2.ErrCodeCancel:          codes.Canceled,
 	http2.ErrCodeEnhanceYourCalm: codes.ResourceExhausted,
 }
 
 func parseResponseHeader(fields []hpack.HeaderField) (r responseHeader) {
 	var st spb.Status
-	http, ended := "", false
+	httpStatus := ""
+	hasStatus := false
 	for _, f := range fields {
 		switch f.Name {
 		case ":status":
-			http = f.Value
-			r.failed = http != "200" && !strings.HasPrefix(http, "1")
+			httpStatus = f.Value
+			r.failed = httpStatus != "200" && !strings.HasPrefix(httpStatus, "1")
 		case "grpc-status":
 			code, err := strconv.ParseUint(f.Value, 10, 31)
 			if err != nil {
 				code = uint64(codes.Unknown)
 			}
-			st.Code, ended = int32(code), true
+			st.Code = int32(code)
+			hasStatus = true
 		case "grpc-message":
 			if text, err := url.PathUnescape(f.Value); err == nil {
 				st.Message = text
@@ -155,12 +166,12 @@ func parseResponseHeader(fields []hpack.HeaderField) (r responseHeader) {
 			}
 		}
 	}
-	if r.err = status.ErrorProto(&st); !ended {
+	if r.err = status.ErrorProto(&st); !hasStatus {
 		code := codes.Unknown
-		if http >= "429" { // mostly a proxy without a server
+		if httpStatus >= "429" { // typically a proxy without a healthy backend
 			code = codes.Unavailable
 		}
-		r.err = status.Errorf(code, "the answer has HTTP status %q and no gRPC status", http)
+		r.err = status.Errorf(code, "the response has HTTP status %q and no gRPC status", httpStatus)
 	}
 	return r
 }

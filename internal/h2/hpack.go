@@ -11,20 +11,21 @@ import (
 )
 
 const (
-	maxHeaderListSize  = 1 << 16 // bytes of the header fields of a call
-	maxCachedBlocks    = 256     // blocks
-	maxCachedBlockSize = 512     // bytes of the largest block that is kept
-	maxTableSize       = 4096    // bytes of the fields that can be referred to by number
+	maxHeaderListSize  = 1 << 16 // total bytes of the header fields of a call
+	maxCachedBlocks    = 256     // header blocks in a decoder's cache
+	maxCachedBlockSize = 512     // bytes of the largest header block that is cached
+	maxTableSize       = 4096    // bytes of the HPACK dynamic table
 )
 
-// keepsTable reports whether a valid header block leaves the table as it is. Then the same block means the same
-// fields until another one changes the table.
+// keepsTable reports whether a valid header block leaves the HPACK dynamic table (RFC 7541)
+// unchanged. Such a block decodes to the same fields until another block changes the table, so it
+// can be cached.
 func keepsTable(block []byte) bool {
 	for len(block) > 0 {
 		switch first := block[0]; {
-		case first >= 0x80: // refers to a field
+		case first >= 0x80: // indexed field
 			_, block = readVarint(block, 7)
-		case first < 0x20: // has a field that isn't for the table, with the name by number or in full
+		case first < 0x20: // literal field without indexing; its name is indexed or literal
 			name, rest := readVarint(block, 4)
 			if name == 0 {
 				rest = skipString(rest)
@@ -42,7 +43,8 @@ func skipString(block []byte) []byte {
 	return rest[n:]
 }
 
-// readVarint decodes a number that begins in the last bits of the first byte.
+// readVarint decodes an HPACK integer with a prefix of the given number of bits (RFC 7541, section
+// 5.1).
 func readVarint(block []byte, bits int) (n int, rest []byte) {
 	mask := 1<<bits - 1
 	if n = int(block[0]) & mask; n < mask {
@@ -52,11 +54,12 @@ func readVarint(block []byte, bits int) (n int, rest []byte) {
 	return n + int(more), block[1+size:]
 }
 
-// hpackEncoder encodes the header blocks of one direction.
+// hpackEncoder encodes the header blocks of one direction of a connection, and caches those that
+// repeat.
 type hpackEncoder struct {
 	hpack *hpack.Encoder
 	block bytes.Buffer
-	cache map[string][]byte // by name
+	cache map[string][]byte // by the key passed to encode
 }
 
 func newHPACKEncoder() *hpackEncoder {
@@ -65,34 +68,36 @@ func newHPACKEncoder() *hpackEncoder {
 	return e
 }
 
-// encode returns a block, valid until the next call. Blocks with a name are kept: it stands for the fields.
-func (e *hpackEncoder) encode(name string, fields []hpack.HeaderField) []byte {
-	if block := e.cache[name]; block != nil {
+// encode returns the header block for fields, which is valid until the next call. If key is not
+// empty, it must identify the fields, and the block may be cached under it.
+func (e *hpackEncoder) encode(key string, fields []hpack.HeaderField) []byte {
+	if block := e.cache[key]; block != nil {
 		return block
 	}
 	e.block.Reset()
 	for _, f := range fields {
-		_ = e.hpack.WriteField(f) // to a buffer
+		_ = e.hpack.WriteField(f) // writing to a bytes.Buffer can't fail
 	}
 	block := e.block.Bytes()
 	if !keepsTable(block) {
-		clear(e.cache) // new fields have moved the others
-	} else if name != "" {
-		e.cache[name] = bytes.Clone(block)
+		clear(e.cache) // the indexes in the dynamic table have shifted
+	} else if key != "" {
+		e.cache[key] = bytes.Clone(block)
 	}
 	return block
 }
 
-// resize limits the table, as the other side wants.
+// resize applies the peer's SETTINGS_HEADER_TABLE_SIZE.
 func (e *hpackEncoder) resize(bytes uint32) {
 	e.hpack.SetMaxDynamicTableSize(min(bytes, maxTableSize))
 	clear(e.cache)
 }
 
-// hpackDecoder decodes the header blocks of one direction, each to a T.
+// hpackDecoder decodes the header blocks of one direction of a connection, parses each into a T,
+// and caches the results for blocks that repeat.
 type hpackDecoder[T any] struct {
-	parse func([]hpack.HeaderField) T // may keep the fields
-	cache map[string]T                // by block
+	parse func([]hpack.HeaderField) T // may retain the fields
+	cache map[string]T                // by encoded block
 
 	hpack  *hpack.Decoder
 	fields []hpack.HeaderField
@@ -116,7 +121,8 @@ func newHPACKDecoder[T any](parse func([]hpack.HeaderField) T) *hpackDecoder[T] 
 
 var errHeaderOrder = errors.New("header frames out of order")
 
-// add adds a HEADERS or CONTINUATION frame. With the last one of a block, whole is true.
+// add processes a HEADERS or CONTINUATION frame. If the frame completes a header block, add returns
+// the parsed block and complete is true.
 func (d *hpackDecoder[T]) add(f frame) (parsed T, complete bool, err error) {
 	data := f.payload()
 	if f.kind() == http2.FrameHeaders {
@@ -126,13 +132,15 @@ func (d *hpackDecoder[T]) add(f frame) (parsed T, complete bool, err error) {
 		if f.has(http2.FlagHeadersPriority) {
 			data = data[min(5, len(data)):]
 		}
-		d.openStream, d.endStream, d.block = f.streamID(), f.has(http2.FlagHeadersEndStream), d.block[:0]
+		d.openStream = f.streamID()
+		d.endStream = f.has(http2.FlagHeadersEndStream)
+		d.block = d.block[:0]
 	}
 	if d.openStream == 0 || f.streamID() != d.openStream {
 		return parsed, false, errHeaderOrder
 	}
 	if d.block = append(d.block, data...); len(d.block) > maxHeaderListSize {
-		return parsed, false, errors.New("endless headers")
+		return parsed, false, fmt.Errorf("a header block exceeds the limit of %d bytes", maxHeaderListSize)
 	}
 	if !f.has(http2.FlagHeadersEndHeaders) {
 		return parsed, false, nil
@@ -159,7 +167,7 @@ func (d *hpackDecoder[T]) decode() (parsed T, err error) {
 	}
 	parsed = d.parse(d.fields)
 	if !keepsTable(d.block) || len(d.cache) == maxCachedBlocks {
-		clear(d.cache) // new fields have moved the others
+		clear(d.cache) // the indexes in the dynamic table have shifted
 	}
 	if len(d.block) <= maxCachedBlockSize && d.size <= maxTableSize && keepsTable(d.block) {
 		d.cache[string(d.block)] = parsed

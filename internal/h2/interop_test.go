@@ -18,8 +18,9 @@ import (
 	"golang.org/x/net/http2/hpack"
 )
 
-// The service answers all small calls of the usual gRPC clients. Each file has the frames that one sent: lone
-// calls, four at once, some with a deadline or metadata, and a cancelled one.
+// The fast path handles all small calls of the common gRPC implementations. Each file holds the
+// frames that one client sent: sequential calls, four concurrent ones, some with a deadline or
+// metadata, and a canceled one.
 func TestOtherClients(t *testing.T) {
 	files, err := filepath.Glob("testdata/clients/*.hex")
 	require.NoError(t, err)
@@ -43,12 +44,13 @@ func replay(t *testing.T, recorded []byte) {
 	var passed, responses bytes.Buffer
 	go io.Copy(&passed, c)         //nolint:errcheck // ends with the connection
 	go io.Copy(&responses, client) //nolint:errcheck // ends with the connection
-	greet(t, client)
-	calls, cancelled := int64(0), map[uint32]bool{}
+	handshake(t, client)
+	calls := int64(0)
+	canceled := map[uint32]bool{}
 	for f, rest, _ := nextFrame(recorded); f != nil; f, rest, _ = nextFrame(rest) {
 		if f.kind() == http2.FrameRSTStream {
-			cancelled[f.streamID()] = true
-		} else if f.kind() == http2.FrameData && f.has(http2.FlagDataEndStream) && !cancelled[f.streamID()] {
+			canceled[f.streamID()] = true
+		} else if f.kind() == http2.FrameData && f.has(http2.FlagDataEndStream) && !canceled[f.streamID()] {
 			calls++
 		}
 		_, err := client.Write(f)
@@ -63,27 +65,30 @@ func replay(t *testing.T, recorded []byte) {
 	for f, rest, _ := nextFrame(passed.Bytes()[len(http2.ClientPreface):]); f != nil; f, rest, _ = nextFrame(rest) {
 		assert.NotEqual(t, http2.FrameHeaders, f.kind(), "a call for grpc-go")
 	}
-	answered := int64(0)
+	responded := int64(0)
 	framer := http2.NewFramer(io.Discard, &responses)
 	framer.ReadMetaHeaders = hpack.NewDecoder(maxTableSize, nil)
 	for f, err := framer.ReadFrame(); err == nil; f, err = framer.ReadFrame() {
 		if h, ok := f.(*http2.MetaHeadersFrame); ok && h.StreamEnded() {
 			assert.Equal(t, []hpack.HeaderField{{Name: "grpc-status", Value: "0"}}, h.Fields)
-			answered++
+			responded++
 		}
 	}
-	assert.Equal(t, calls, answered)
+	assert.Equal(t, calls, responded)
 }
 
 // A client that sends its messages in parts gets window for the rest, and no more than it has used if grpc-go
 // takes over.
-func TestWindowOfParts(t *testing.T) {
+func TestWindowForPartialMessages(t *testing.T) {
 	address, _ := serve(t, &echo{})
 	p := connect(t, address)
 	require.NoError(t, p.SetReadDeadline(time.Now().Add(time.Minute)))
 	const calls, part = 30, 2000
 	open := func(id uint32, fields ...string) {
-		require.NoError(t, p.WriteHeaders(http2.HeadersFrameParam{StreamID: id, EndHeaders: true, BlockFragment: p.header(fields...)}))
+		require.NoError(
+			t,
+			p.WriteHeaders(http2.HeadersFrameParam{StreamID: id, EndHeaders: true, BlockFragment: p.header(fields...)}),
+		)
 	}
 	message := append([]byte{0, 0, 0, 2 * part >> 8, 2 * part & 0xff}, make([]byte, 2*part)...)
 	for i := range uint32(calls) {
