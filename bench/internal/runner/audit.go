@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -106,15 +107,15 @@ func (t *trial) clientLimitAdvice() string {
 func (t *trial) auditLag(lag time.Duration) {
 	response, service := time.Duration(t.Response["all"].P99Ns), time.Duration(t.Service["all"].P99Ns)
 	limit, harm := response, min(lag, response-service)
-	what := fmt.Sprintf("response p99 %s, and service p99 is %s", analysis.Latency(response), analysis.Latency(service))
+	what := fmt.Sprintf("response p99 %s, and service p99 is %s", humanize.Latency(response), humanize.Latency(service))
 	tooLate := func() bool { return float64(harm) > maxLagFraction*float64(limit) }
 	if tooLate() && t.runner.Experiment.Metric == results.MetricDowntime {
 		t.Warn("the generator was too late for exact latencies; the time without service is checked separately")
 		limit, harm = time.Duration(t.DowntimeNs), lag
-		what = "the time without service " + analysis.Latency(limit)
+		what = "the time without service " + humanize.Latency(limit)
 	}
 	if tooLate() {
 		t.Downgrade(results.OutcomeLate, fmt.Sprintf("the generator fell behind its schedule: "+
-			"lag p99 %s is more than %.0f %% of %s", analysis.Latency(lag), 100*maxLagFraction, what))
+			"lag p99 %s is more than %.0f %% of %s", humanize.Latency(lag), 100*maxLagFraction, what))
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/timer"
@@ -119,7 +119,7 @@ func (e *injector) record(t *results.Trial) {
 	if e.err != nil {
 		t.Downgrade(results.OutcomeInvalid, e.err.Error())
 	} else if len(e.missed) > 0 && t.Kind != results.TrialProfile {
-		t.Downgrade(results.OutcomeInvalid, "the window ended before events "+analysis.JoinWords(e.missed))
+		t.Downgrade(results.OutcomeInvalid, "the window ended before events "+humanize.List(e.missed))
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/term"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 )
 
@@ -69,7 +69,7 @@ func (l *ProgressPrinter) Notify(line string) {
 
 // String returns the progress as "1.2M of 10M".
 func (k *KeyProgress) String() string {
-	return analysis.Count(float64(k.Done)) + " of " + analysis.Count(float64(k.Total))
+	return humanize.Count(float64(k.Done)) + " of " + humanize.Count(float64(k.Total))
 }
 
 // Clear erases the line.
@@ -87,13 +87,13 @@ func (p *Progress) fields() [][2]string {
 		of = "profiles of"
 	}
 	if p.Rate > 0 {
-		variant += " at " + analysis.Count(p.Rate) + " ops/s"
+		variant += " at " + humanize.Count(p.Rate) + " ops/s"
 	}
 	rate, p50, p99 := "–", "–", "–" // a trial that starts has none
 	if iv := &p.Interval; iv.Length > 0 {
-		rate = analysis.Count(float64(iv.Operations) / iv.Length.Seconds())
+		rate = humanize.Count(float64(iv.Operations) / iv.Length.Seconds())
 		if iv.P50 > 0 {
-			p50, p99 = analysis.Latency(iv.P50), analysis.Latency(iv.P99)
+			p50, p99 = humanize.Latency(iv.P50), humanize.Latency(iv.P99)
 		}
 	}
 	if k := p.Keys; k != nil {

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"math"
 
-	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
@@ -37,7 +37,7 @@ type SpaceBudget struct {
 
 func freeSpace(s target.Space) int64 { return s.Quota - s.Used }
 
-func formatBytes(n int64) string { return analysis.Memory(float64(n)) }
+func formatBytes(n int64) string { return humanize.Bytes(float64(n)) }
 
 // limit returns the bytes that the runs may use.
 func (b *SpaceBudget) limit() int64 { return max(0, freeSpace(b.initial)) / 2 }

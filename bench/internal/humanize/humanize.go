@@ -1,0 +1,83 @@
+// Package humanize formats numbers and lists for people to read.
+//
+// The runner's progress lines and the reports share it, so a value looks the same in both.
+package humanize
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Number formats x with two or three significant digits, and never in exponent notation.
+func Number(x float64) string {
+	switch abs := math.Abs(x); {
+	case abs >= 99.95:
+		return strconv.FormatFloat(x, 'f', 0, 64)
+	case abs < 0.0995 && x != 0:
+		return strconv.FormatFloat(x, 'f', 3, 64)
+	case abs < 1:
+		return strconv.FormatFloat(x, 'g', 2, 64)
+	}
+	return strconv.FormatFloat(x, 'g', 3, 64)
+}
+
+// Count formats a count or a rate with an SI prefix: "812", "12.3k", "1.4M".
+func Count(x float64) string { return scale(x, 1000, "", "k", "M", "G") }
+
+// Latency formats a [time.Duration] or a number of nanoseconds: "812 µs", "1.25 ms".
+func Latency[T ~int64 | float64](ns T) string {
+	return scale(float64(ns), 1000, " ns", " µs", " ms", " s")
+}
+
+// Bytes formats a size in binary units: "3 MiB".
+func Bytes(n float64) string { return scale(n, 1024, " B", " KiB", " MiB", " GiB") }
+
+// Seconds formats a duration that is given in seconds: "0.4 s", "1m40s", "2m".
+func Seconds(seconds float64) string {
+	if seconds < 60 {
+		return Number(seconds) + " s"
+	}
+	whole := int(math.Round(seconds))
+	if whole%60 == 0 {
+		return fmt.Sprintf("%dm", whole/60)
+	}
+	return fmt.Sprintf("%dm%ds", whole/60, whole%60)
+}
+
+// Percent formats a fraction as a percentage, with one decimal below 10%: "63%", "0.4%".
+func Percent(fraction float64) string {
+	percent := 100 * fraction
+	if percent >= 9.95 || percent == 0 {
+		return strconv.FormatFloat(percent, 'f', 0, 64) + "%"
+	}
+	return strconv.FormatFloat(math.Round(10*percent)/10, 'f', -1, 64) + "%"
+}
+
+// scale formats x in the largest of the units that fits. Each unit is base times the previous one.
+func scale(x, base float64, units ...string) string {
+	for math.Abs(x) >= base-0.5 && len(units) > 1 {
+		x /= base
+		units = units[1:]
+	}
+	return Number(x) + units[0]
+}
+
+// List joins items as an English list: "a, b and c".
+func List(items []string) string {
+	if len(items) < 2 {
+		return strings.Join(items, "")
+	}
+	last := len(items) - 1
+	return strings.Join(items[:last], ", ") + " and " + items[last]
+}
+
+// ShortList is like [List], but names at most limit items and counts the rest: "a, b and 3 more".
+func ShortList(items []string, limit int) string {
+	if omitted := len(items) - limit; omitted > 0 {
+		items = append(slices.Clone(items[:limit]), fmt.Sprintf("%d more", omitted))
+	}
+	return List(items)
+}
