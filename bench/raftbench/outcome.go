@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/report"
@@ -107,10 +106,8 @@ func checkUsable(run *results.Run, verify bool) error {
 		return &cli.ExitError{Code: exitInconclusive, Err: errors.New("--verify could not check any history")}
 	case run.SLO != nil:
 		return nil
-	case operations == 0 && strings.HasPrefix(problem, "no operation was acknowledged"):
-		return errors.New(problem)
 	case operations == 0:
-		return fmt.Errorf("no operation was acknowledged: %s", problem)
+		return fmt.Errorf("nothing was measured: %s", cmp.Or(problem, "no operation was acknowledged"))
 	case len(outcomes) == 1 && outcomes[results.OutcomeFailed] > 0:
 		return fmt.Errorf("nothing could do the work: %s", problem)
 	case outcomes[results.OutcomeOK] == 0:
