@@ -13,8 +13,8 @@ import (
 )
 
 // finish saves the report and returns the run's result; err is why it ended early.
-func finish(dir string, run *results.Run, verify bool, err error) (*report.Data, error) {
-	var data *report.Data
+func finish(dir string, run *results.Run, verify bool, err error) (*report.Report, error) {
+	var data *report.Report
 	if run.TrialsCompleted > 0 {
 		var unsaved error
 		if data, unsaved = report.Load(dir); unsaved == nil {
@@ -35,12 +35,12 @@ func finish(dir string, run *results.Run, verify bool, err error) (*report.Data,
 	if err != nil {
 		return data, err
 	}
-	r := analysis.Gated(run)
-	if r == nil || r.Gate == analysis.GatePassed {
+	r := analysis.EvaluateGate(run)
+	if r == nil || r.Status == analysis.GatePassed {
 		return data, nil
 	}
-	code := map[analysis.Gate]int{analysis.GateRegression: exitMissed, analysis.GateInconclusive: exitInconclusive}[r.Gate]
-	return data, &cli.ExitError{Code: cmp.Or(code, exitFailed), Err: errors.New(report.GateSentence(r))}
+	code := map[analysis.GateStatus]int{analysis.GateRegression: exitMissed, analysis.GateInconclusive: exitInconclusive}[r.Status]
+	return data, &cli.ExitError{Code: cmp.Or(code, exitFailed), Err: errors.New(report.FormatGate(r))}
 }
 
 // checkMeasured returns an error if a recorded run, which may be incomplete, has no measurement to report.
@@ -65,8 +65,8 @@ func isEcho(run *results.Run, variant string) bool {
 // checkHasResult returns an error if no variant has a value of the deciding metric, although some trials are valid. A
 // variant that worked at first and then failed for good has none, for example.
 func checkHasResult(run *results.Run) error {
-	hasFigure := func(a analysis.Answer) bool { return a.Kind != analysis.NoFigure }
-	if slices.ContainsFunc(analysis.Summarize(run).Answers, hasFigure) {
+	hasFigure := func(a analysis.Result) bool { return a.Kind != analysis.NoData }
+	if slices.ContainsFunc(analysis.Summarize(run).Results, hasFigure) {
 		return nil
 	}
 	failed := run.FailedVariants()

@@ -20,12 +20,12 @@ import (
 )
 
 // formats write the reports of one or more runs.
-var formats = map[string]func(io.Writer, []*report.Data) error{
-	"text":     func(w io.Writer, runs []*report.Data) error { return report.Text(w, runs...) },
-	"go":       report.Go,
-	"markdown": report.Markdown,
-	"json":     report.JSON,
-	"html":     func(w io.Writer, runs []*report.Data) error { return runs[0].HTML(w) },
+var formats = map[string]func(io.Writer, []*report.Report) error{
+	"text":     func(w io.Writer, runs []*report.Report) error { return report.WriteText(w, runs...) },
+	"go":       report.WriteGo,
+	"markdown": report.WriteMarkdown,
+	"json":     report.WriteJSON,
+	"html":     func(w io.Writer, runs []*report.Report) error { return runs[0].WriteHTML(w) },
 }
 
 func reportCommand() *cobra.Command {
@@ -44,7 +44,7 @@ func reportCommand() *cobra.Command {
 			if format == "html" && len(args) > 1 {
 				return cli.Usagef("format html takes one run, not %d: the command view shows all runs in a browser", len(args))
 			}
-			var runs []*report.Data
+			var runs []*report.Report
 			var empty error
 			for _, name := range args {
 				dir, err := results.FindRun(runsRoot, name)
@@ -83,7 +83,7 @@ func viewCommand() *cobra.Command {
 				return err
 			}
 			_, _ = fmt.Fprintf(cmd.OutOrStdout(), "runs in %s: http://%s/\n", runsRoot, lis.Addr())
-			handler := process.RejectCrossOrigin(nil, report.View(runsRoot))
+			handler := process.RejectCrossOrigin(nil, report.NewHandler(runsRoot))
 			server := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second}
 			context.AfterFunc(cmd.Context(), func() { _ = server.Close() })
 			if err := server.Serve(lis); !errors.Is(err, http.ErrServerClosed) {

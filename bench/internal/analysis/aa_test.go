@@ -49,8 +49,8 @@ func TestAASynthetic(t *testing.T) {
 	}
 	const runs = 1000
 	pairs := realPairs(t)
-	for _, blocks := range []int{4, 6, 10, 20} {
-		random := rand.New(rand.NewPCG(15, uint64(blocks)))
+	for _, repetitions := range []int{4, 6, 10, 20} {
+		random := rand.New(rand.NewPCG(15, uint64(repetitions)))
 		pair := func() (float64, float64) {
 			p := pairs[random.IntN(len(pairs))]
 			i := random.IntN(2) // which one was first tells nothing
@@ -60,7 +60,7 @@ func TestAASynthetic(t *testing.T) {
 		excluded, verdicts, regressions := 0, 0, 0
 		for range runs {
 			figures := map[string][]float64{}
-			for range blocks {
+			for range repetitions {
 				a, b := pair()
 				c, d := pair()
 				figures["v01"], figures["v02"], figures["v03"] = append(figures["v01"], a), append(figures["v02"], b), append(figures["v03"], a*d/c)
@@ -78,17 +78,17 @@ func TestAASynthetic(t *testing.T) {
 				verdicts++
 			}
 			c := compare(run, 0.001)
-			if c.Gate == GateRegression {
+			if c.Status == GateRegression {
 				regressions++
 			}
 		}
 		t.Logf("%d blocks: %d of %d intervals exclude 1; %d are called better or worse; the gate finds %d regressions",
-			blocks, excluded, runs, verdicts, regressions)
+			repetitions, excluded, runs, verdicts, regressions)
 		if excluded < 3*runs/100 || excluded > 7*runs/100 {
-			t.Errorf("%d blocks: %d of %d intervals exclude 1", blocks, excluded, runs)
+			t.Errorf("%d blocks: %d of %d intervals exclude 1", repetitions, excluded, runs)
 		}
 		if verdicts > 5*runs/100 || regressions > 5*runs/100 {
-			t.Errorf("%d blocks: %d of %d are called better or worse, %d regressions", blocks, verdicts, runs, regressions)
+			t.Errorf("%d blocks: %d of %d are called better or worse, %d regressions", repetitions, verdicts, runs, regressions)
 		}
 	}
 }
@@ -105,9 +105,9 @@ func TestGateHolds(t *testing.T) {
 		speed      float64 // of the new build
 		slow       float64 // part of its starts that are half as fast
 		atLeast    int     // percent of the runs with this result
-		want, none Gate
+		want, none GateStatus
 	}{{1, 0, 85, GatePassed, GateRegression}, {0.97, 0, 95, GateRegression, GatePassed}, {1, 0.1, 50, GateRegression, GatePassed}} {
-		random, gates := rand.New(rand.NewPCG(2, 7)), map[Gate]int{}
+		random, gates := rand.New(rand.NewPCG(2, 7)), map[GateStatus]int{}
 		trial := func() float64 {
 			x := math.Exp(0.03 * random.NormFloat64())
 			if random.Float64() < 0.05 {
@@ -127,11 +127,11 @@ func TestGateHolds(t *testing.T) {
 				}
 				if result == GateInconclusive {
 					run := &results.Run{Experiment: results.ExperimentInfo{Confidence: look.Confidence, MaxRegression: most}}
-					r := &Regression{MaxRegression: most}
+					r := &GateResult{MaxRegression: most}
 					row := Comparison{Metric: "ops/s"}
-					newSummarizer(run).gate(&row, changed, old)
+					newSummarizer(run).applyGate(&row, changed, old)
 					r.judgeStarts(&row, stats.CountOutliers(changed, old))
-					if row.Gate != GatePassed || !r.FewStarts {
+					if row.Gate != GatePassed || !r.TooFewStarts {
 						result = row.Gate
 					}
 				}
@@ -152,12 +152,12 @@ func TestRankingHolds(t *testing.T) {
 	}
 	const runs, settings = 1000, 16
 	pairs := realPairs(t)
-	for _, blocks := range []int{8, 16} {
-		random, wrong := rand.New(rand.NewPCG(4, uint64(blocks))), 0
+	for _, repetitions := range []int{8, 16} {
+		random, wrong := rand.New(rand.NewPCG(4, uint64(repetitions))), 0
 		for range runs {
 			values, base := make([][]float64, settings), []float64{}
 			trial := func() float64 { return pairs[random.IntN(len(pairs))][random.IntN(2)] }
-			for range blocks {
+			for range repetitions {
 				base = append(base, math.Sqrt(trial()*trial())) // with the A/A arm
 				for i := range values {
 					values[i] = append(values[i], trial())
@@ -167,7 +167,7 @@ func TestRankingHolds(t *testing.T) {
 				wrong++
 			}
 		}
-		t.Logf("%d blocks: %d of %d runs name a false difference", blocks, wrong, runs)
-		assert.LessOrEqual(t, wrong, runs/20, "%d blocks", blocks)
+		t.Logf("%d blocks: %d of %d runs name a false difference", repetitions, wrong, runs)
+		assert.LessOrEqual(t, wrong, runs/20, "%d blocks", repetitions)
 	}
 }

@@ -11,14 +11,14 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// Answer compares the variants that were measured under the same conditions.
-type Answer struct {
-	Kind       Kind              `json:"kind"`
-	Conditions map[string]string `json:"conditions"` // the settings under which it holds
-	Metric     string            `json:"metric"`     // that decided
-	Variants   []string          `json:"variants"`   // IDs of the variants compared, the baseline first unless load differs
-	Compared   int               `json:"compared"`   // number of variants with results
-	Blocks     int               `json:"blocks"`     // that these have in common
+// Result compares the variants that were measured under the same conditions.
+type Result struct {
+	Kind        ResultKind        `json:"kind"`
+	Conditions  map[string]string `json:"conditions"` // the settings under which it holds
+	Metric      string            `json:"metric"`     // that decided
+	Variants    []string          `json:"variants"`   // IDs of the variants compared, the baseline first unless load differs
+	Measured    int               `json:"compared"`   // number of variants with results
+	Repetitions int               `json:"blocks"`     // that these have in common
 	// Best is the ID of the variant to use: the baseline, unless another is proven to be better. It is empty
 	// without figures.
 	Best string `json:"best"`
@@ -28,33 +28,33 @@ type Answer struct {
 	// Baseline is the ID of the variant that Effects compare with: the experiment's baseline or, if that doesn't
 	// work, the first variant that does.
 	Baseline string `json:"baseline"`
-	// Effects hold together with Confidence. Proven ones come first, the largest at the top.
-	Effects    []Comparison `json:"effects"`
-	Confidence float64      `json:"confidence"`
-	// Together is the joint effect of all settings that a ranking would advise; nil if it wasn't measured.
-	Together *Comparison `json:"together,omitempty"`
-	// Reason explains the difference between the best and the others; nil if that is unknown.
-	Reason *Reason `json:"reason,omitempty"`
-	// Rate is the highest with Metric below LimitNs, if the run searched for it.
-	Rate     *results.SearchResult `json:"rate,omitempty"`
+	// Comparisons hold together with Confidence. Proven ones come first, the largest at the top.
+	Comparisons []Comparison `json:"effects"`
+	Confidence  float64      `json:"confidence"`
+	// Combined is the joint effect of all settings that a ranking would advise; nil if it wasn't measured.
+	Combined *Comparison `json:"together,omitempty"`
+	// Attribution explains the difference between the best and the others; nil if that is unknown.
+	Attribution *Attribution `json:"reason,omitempty"`
+	// Search is the highest with Metric below LimitNs, if the run searched for it.
+	Search   *results.SearchResult `json:"rate,omitempty"`
 	LimitNs  int64                 `json:"limit_ns,omitempty"`
 	Sentence string                `json:"advice"` // all of this in words
 }
 
-// Kind is what an answer says.
-type Kind string
+// ResultKind is what an answer says.
+type ResultKind string
 
 // Kinds of answers.
 const (
-	NoFigure  Kind = "no-figure" // no variant has a value of the metric
-	Undecided Kind = "undecided" // more blocks are needed
-	Single    Kind = "single"    // one variant, which has a figure
-	Use       Kind = "use"       // Best is better than the baseline, or nothing else works
-	Keep      Kind = "keep"      // nothing is proven to be better than the baseline
-	TradeOff  Kind = "trade-off" // variants differ in guarantees, or favor different operation types
-	Load      Kind = "load"      // only load differs: Best is where throughput stops growing
-	Ranking   Kind = "ranking"   // each variant changes one setting: Effects say which matter
-	Rate      Kind = "rate"      // the highest rate that meets an objective
+	NoData        ResultKind = "no-figure" // no variant has a value of the metric
+	Inconclusive  ResultKind = "undecided" // more blocks are needed
+	SingleVariant ResultKind = "single"    // one variant, which has a figure
+	UseBest       ResultKind = "use"       // Best is better than the baseline, or nothing else works
+	KeepBaseline  ResultKind = "keep"      // nothing is proven to be better than the baseline
+	TradeOff      ResultKind = "trade-off" // variants differ in guarantees, or favor different operation types
+	LoadSweep     ResultKind = "load"      // only load differs: Best is where throughput stops growing
+	Ranking       ResultKind = "ranking"   // each variant changes one setting: Effects say which matter
+	MaxRate       ResultKind = "rate"      // the highest rate that meets an objective
 )
 
 // mostFailed limits the failed part of the operations of an advised variant, beyond that of its baseline.
@@ -63,12 +63,12 @@ const mostFailed = 0.01
 // mostPossible limits the possible gain of other variants. With more, nothing is decided.
 const mostPossible = stats.EquivalenceMargin
 
-// Decided reports whether the blocks were enough for an answer.
-func (a *Answer) Decided() bool { return a.Kind != Undecided }
+// Conclusive reports whether the blocks were enough for an answer.
+func (a *Result) Conclusive() bool { return a.Kind != Inconclusive }
 
-// Possible returns the largest gain over the baseline within the intervals that show no significant difference.
-func (a *Answer) Possible() (most float64) {
-	for _, e := range a.Effects {
+// MaxPossibleGain returns the largest gain over the baseline within the intervals that show no significant difference.
+func (a *Result) MaxPossibleGain() (most float64) {
+	for _, e := range a.Comparisons {
 		switch {
 		case !e.Ratio.HasInterval(), e.Ratio.Significant():
 		case direction(a.Metric) == stats.HigherIsBetter:
@@ -81,13 +81,13 @@ func (a *Answer) Possible() (most float64) {
 }
 
 // gainIsPossible reports whether a variant without a significant gain may still be clearly better than the baseline.
-func (a *Answer) gainIsPossible() bool {
-	return a.Possible() > mostPossible || a.Caveat() != "" || a.unmeasured() != nil
+func (a *Result) gainIsPossible() bool {
+	return a.MaxPossibleGain() > mostPossible || a.Caveat() != "" || a.unmeasured() != nil
 }
 
 // answers returns one answer for all variants under the same conditions.
-func (s *summarizer) answers() []Answer {
-	var answers []Answer
+func (s *summarizer) answers() []Result {
+	var answers []Result
 	for _, v := range s.run.MeasuredVariants() {
 		if variants := s.alike(v); variants[0] == v { // else it is in an answer already
 			i := slices.IndexFunc(variants, func(v *results.Variant) bool { return v.Baseline })
@@ -116,19 +116,19 @@ func differ(variants []*results.Variant, axis string) bool {
 	return slices.ContainsFunc(variants, func(v *results.Variant) bool { return v.Params[axis] != variants[0].Params[axis] })
 }
 
-// MostAnswers limits the answers that a report spells out. With more, its table has the ratios.
-const MostAnswers = 4
+// MaxDetailedResults limits the answers that a report spells out. With more, its table has the ratios.
+const MaxDetailedResults = 4
 
 // answer compares variants under the same conditions and gives the reason for a difference.
-func (s *summarizer) answer(variants []*results.Variant) Answer {
+func (s *summarizer) answer(variants []*results.Variant) Result {
 	metric := s.metric(variants[0])
-	a := Answer{Kind: NoFigure, Conditions: s.conditionsOf(variants[0]), Metric: metric}
+	a := Result{Kind: NoData, Conditions: s.conditionsOf(variants[0]), Metric: metric}
 	var working []*blockFigures
 	for _, v := range variants {
 		a.Variants = append(a.Variants, v.ID)
-		b := s.blocks[v.ID]
+		b := s.samples[v.ID]
 		if b.worked() {
-			a.Compared++
+			a.Measured++
 		}
 		if b.worked() && !b.fails(metric) && len(b.figures[metric]) > 0 {
 			working = append(working, b)
@@ -147,54 +147,54 @@ func (s *summarizer) answer(variants []*results.Variant) Answer {
 	guarantees := func(axis string) bool { return differ(variants, axis) }
 	switch {
 	case len(variants) == 1 && !baseline.tooShort(metric):
-		a.Kind = Single
-	case len(variants) == 1, a.Blocks < stats.MinRepetitions, a.Caveat() != "" && !s.run.Experiment.OneAtATime:
-		a.Kind = Undecided
+		a.Kind = SingleVariant
+	case len(variants) == 1, a.Repetitions < stats.MinRepetitions, a.Caveat() != "" && !s.run.Experiment.OneAtATime:
+		a.Kind = Inconclusive
 	case baseline.variant.Baseline && s.run.Experiment.OneAtATime && !differ(variants, results.ServerBinKey):
 		s.rank(&a)
 	case baseline.variant.Baseline && slices.ContainsFunc([]string{"storage", "sync", "read", "tls", "topology", "events"}, guarantees):
 		a.Kind = TradeOff
 	case s.loadAxis != "" && len(working) > 1:
-		a.Kind = Load
+		a.Kind = LoadSweep
 		for _, b := range working[1:] { // the first that no other beats
-			if slices.ContainsFunc(a.Effects, isBetter) {
+			if slices.ContainsFunc(a.Comparisons, isBetter) {
 				s.compareWith(b, &a)
 			}
 		}
-	case othersFail, slices.ContainsFunc(a.Effects, improves):
-		a.Kind = Use
-	case slices.ContainsFunc(a.Effects, gains): // for one operation type only
+	case othersFail, slices.ContainsFunc(a.Comparisons, improves):
+		a.Kind = UseBest
+	case slices.ContainsFunc(a.Comparisons, gains): // for one operation type only
 		a.Kind = TradeOff
 	default:
-		a.Kind = Keep
+		a.Kind = KeepBaseline
 	}
-	if a.Kind == Use || a.Kind == Keep || a.Kind == Load {
-		slices.SortStableFunc(a.Effects, compareEffects)
+	if a.Kind == UseBest || a.Kind == KeepBaseline || a.Kind == LoadSweep {
+		slices.SortStableFunc(a.Comparisons, compareEffects)
 	}
-	if i := slices.IndexFunc(a.Effects, improves); i >= 0 && (a.Kind == Use || a.Kind == TradeOff) {
-		a.Best = a.Effects[i].Variant
+	if i := slices.IndexFunc(a.Comparisons, improves); i >= 0 && (a.Kind == UseBest || a.Kind == TradeOff) {
+		a.Best = a.Comparisons[i].Variant
 	}
-	if a.Kind == Use {
+	if a.Kind == UseBest {
 		a.Contenders = s.contenders(&a)
 	}
-	if a.Kind == Use || a.Kind == Keep || a.Kind == TradeOff {
-		a.Reason = s.reason(&a)
+	if a.Kind == UseBest || a.Kind == KeepBaseline || a.Kind == TradeOff {
+		a.Attribution = s.reason(&a)
 	}
-	if (a.Kind == Load || a.Kind == Keep) && a.gainIsPossible() {
-		a.Kind = Undecided
+	if (a.Kind == LoadSweep || a.Kind == KeepBaseline) && a.gainIsPossible() {
+		a.Kind = Inconclusive
 	}
 	return a
 }
 
 // contenders returns the variants that an answer's best one is not significantly better than. It has to beat each of
 // them, so the comparisons need no correction for their number.
-func (s *summarizer) contenders(a *Answer) []string {
+func (s *summarizer) contenders(a *Result) []string {
 	var ids []string
-	for _, e := range a.Effects {
+	for _, e := range a.Comparisons {
 		if e.Variant == a.Best || e.Fails() {
 			continue
 		}
-		lead := stats.PairedRatio(s.blocks[a.Best].figures[a.Metric], s.blocks[e.Variant].figures[a.Metric], s.sure)
+		lead := stats.PairedRatio(s.samples[a.Best].figures[a.Metric], s.samples[e.Variant].figures[a.Metric], s.sure)
 		if lead.Verdict(direction(a.Metric)) != stats.Better {
 			ids = append(ids, e.Variant)
 		}
@@ -203,13 +203,13 @@ func (s *summarizer) contenders(a *Answer) []string {
 }
 
 // SignificantlyBest reports whether Best is significantly better than every other variant that works.
-func (a *Answer) SignificantlyBest() bool {
-	return a.Kind == Use && a.Best != a.Baseline && len(a.Contenders) == 0
+func (a *Result) SignificantlyBest() bool {
+	return a.Kind == UseBest && a.Best != a.Baseline && len(a.Contenders) == 0
 }
 
 // unmeasured returns the names of the variants that have no valid trial although they did not fail.
-func (a *Answer) unmeasured() (names []string) {
-	for _, e := range a.Effects {
+func (a *Result) unmeasured() (names []string) {
+	for _, e := range a.Comparisons {
 		if e.Problem != "" && !e.Fails() {
 			names = append(names, e.Name)
 		}
@@ -218,15 +218,15 @@ func (a *Answer) unmeasured() (names []string) {
 }
 
 // compareWith fills in the effects of an answer's variants over one of them, which counts as the best.
-func (s *summarizer) compareWith(baseline *blockFigures, a *Answer) {
-	a.Baseline, a.Best, a.Effects = baseline.variant.ID, baseline.variant.ID, s.compare(a.Metric, baseline, a.Variants...)
-	a.Blocks, a.Confidence = len(baseline.figures[a.Metric]), 0
-	for _, e := range a.Effects {
+func (s *summarizer) compareWith(baseline *blockFigures, a *Result) {
+	a.Baseline, a.Best, a.Comparisons = baseline.variant.ID, baseline.variant.ID, s.compare(a.Metric, baseline, a.Variants...)
+	a.Repetitions, a.Confidence = len(baseline.figures[a.Metric]), 0
+	for _, e := range a.Comparisons {
 		if e.Problem == "" && e.Caveat == "" {
-			a.Blocks = min(a.Blocks, e.Ratio.N)
+			a.Repetitions = min(a.Repetitions, e.Ratio.N)
 		}
 	}
-	if a.Blocks >= stats.MinRepetitions {
+	if a.Repetitions >= stats.MinRepetitions {
 		a.Confidence = s.sure
 	}
 }
@@ -269,7 +269,7 @@ func LoadAxis(run *results.Run) string {
 // baseline count.
 func (s *summarizer) conditionsOf(v *results.Variant) map[string]string {
 	conditions := map[string]string{}
-	if baseline := s.blocks[v.BaselineID]; baseline != nil {
+	if baseline := s.samples[v.BaselineID]; baseline != nil {
 		maps.Copy(conditions, baseline.variant.Params)
 	}
 	maps.Copy(conditions, v.Params)
@@ -297,23 +297,23 @@ func compareEffects(a, b Comparison) int {
 
 // rank sorts the effects of single settings, and finds the variant to use: all better settings, if together
 // they bring clearly more than the best one.
-func (s *summarizer) rank(a *Answer) {
+func (s *summarizer) rank(a *Result) {
 	a.Kind = Ranking
-	slices.SortStableFunc(a.Effects, compareEffects)
+	slices.SortStableFunc(a.Comparisons, compareEffects)
 	margin := s.run.Experiment.Margin
 	matters := func(e Comparison) bool { return e.Fails() || e.matters(margin) }
-	if !slices.ContainsFunc(a.Effects, matters) && a.gainIsPossible() {
-		a.Kind = Undecided
+	if !slices.ContainsFunc(a.Comparisons, matters) && a.gainIsPossible() {
+		a.Kind = Inconclusive
 	}
-	i := slices.IndexFunc(a.Effects, func(e Comparison) bool { return matters(e) && e.improves(margin) })
+	i := slices.IndexFunc(a.Comparisons, func(e Comparison) bool { return matters(e) && e.improves(margin) })
 	if i < 0 {
 		return
 	}
-	best := &a.Effects[i]
+	best := &a.Comparisons[i]
 	if b := s.beside(a.Baseline, results.RoleCombined); b != nil {
-		a.Together = &s.compare(a.Metric, s.blocks[a.Baseline], b.variant.ID)[0]
-		if a.Together.improves(margin) && a.Together.factor() >= best.factor()*(1+margin) {
-			best = a.Together
+		a.Combined = &s.compare(a.Metric, s.samples[a.Baseline], b.variant.ID)[0]
+		if a.Combined.improves(margin) && a.Combined.factor() >= best.factor()*(1+margin) {
+			best = a.Combined
 		}
 	}
 	a.Best = best.Variant
@@ -323,7 +323,7 @@ func (s *summarizer) rank(a *Answer) {
 // is empty for a variant without alternative.
 func (s *summarizer) nameOf(v *results.Variant) string {
 	var parts []string
-	alike, baseline := s.alike(v), s.blocks[v.BaselineID]
+	alike, baseline := s.alike(v), s.samples[v.BaselineID]
 	for _, axis := range s.run.Experiment.Axes {
 		value, ok := v.Params[axis]
 		unchanged := baseline != nil && axis != s.loadAxis && baseline.variant.Params[axis] == value
@@ -355,8 +355,8 @@ type Comparison struct {
 	ByOperation []Comparison `json:"by_operation,omitempty"`
 	// Gate and MaxLoss are set in the rows of a regression gate. MaxLoss is the one-sided confidence bound that the
 	// gate compares with its limit: 0.02 is 2%. It is nil with too few repetitions.
-	Gate    Gate     `json:"gate,omitempty"`
-	MaxLoss *float64 `json:"max_loss,omitempty"`
+	Gate    GateStatus `json:"gate,omitempty"`
+	MaxLoss *float64   `json:"max_loss,omitempty"`
 }
 
 // Fails reports whether the variant can't do the work. A variant without a valid trial has a Problem too, but says
@@ -399,14 +399,14 @@ func (s *summarizer) compareBy(metric string, sure float64, baseline *blockFigur
 	var comparisons []Comparison
 	var figures [][]float64 // of variants that work
 	for _, id := range variants {
-		b := s.blocks[id]
+		b := s.samples[id]
 		c := Comparison{Variant: id, Baseline: baseline.variant.ID, Name: s.inSentence(id), Metric: metric}
 		c.Load, _ = s.sides(b.variant, baseline.variant)
 		switch caveat := s.caveat(metric, b, baseline); {
 		case b == baseline:
 			continue
 		case !b.worked():
-			c.Problem, _, _ = strings.Cut(cmp.Or(b.Problem, "no measurement is valid"), "\n")
+			c.Problem, _, _ = strings.Cut(cmp.Or(b.Error, "no measurement is valid"), "\n")
 			if !b.Failed { // the run was interrupted, or the generator was late
 				c.Verdict = stats.Inconclusive
 			}

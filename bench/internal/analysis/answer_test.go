@@ -31,11 +31,11 @@ func made(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run {
 		v.Config = maps.Clone(v.Config)
 		run.Variants = append(run.Variants, v)
 		level := 1000 + 1000*random.Float64()
-		for block := 1; block <= e.Measure.Repetitions; block++ {
+		for repetition := 1; repetition <= e.Measure.Repetitions; repetition++ {
 			x := level * math.Exp(0.01*random.NormFloat64())
 			ns := int64(1e12 / x)
 			trial := results.Trial{
-				Variant: v.ID, Repetition: block, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: uint64(x), OpsPerS: x,
+				Variant: v.ID, Repetition: repetition, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: uint64(x), OpsPerS: x,
 				BytesPerS: x * float64(p.Settings.ValueSize), DowntimeNs: ns,
 				Response: map[string]results.Latency{"all": {MeanNs: float64(ns), P50Ns: ns, P90Ns: 2 * ns, P99Ns: 3 * ns, P999Ns: 4 * ns, MaxNs: 5 * ns}},
 			}
@@ -56,9 +56,9 @@ func TestExperimentsAnswer(t *testing.T) {
 		}
 		run := made(t, e, uint64(i))
 		s := Summarize(run)
-		assert.NotEqual(t, 0, len(s.Answers), "%s has no answer", name)
-		for _, a := range s.Answers {
-			if a.Compared > 1 && a.Confidence == 0 || strings.Contains(a.Sentence, "than with .") || strings.Contains(a.Sentence, " :") {
+		assert.NotEqual(t, 0, len(s.Results), "%s has no answer", name)
+		for _, a := range s.Results {
+			if a.Measured > 1 && a.Confidence == 0 || strings.Contains(a.Sentence, "than with .") || strings.Contains(a.Sentence, " :") {
 				t.Errorf("%s answers %v: %s, with confidence %v", name, a.Conditions, a.Sentence, a.Confidence)
 			}
 		}
@@ -74,7 +74,7 @@ func TestNoiseHidesAGain(t *testing.T) {
 	for _, axis := range []string{"clients", "codec"} {
 		run := arms("a", map[string][]float64{axis + "=1": {100, 100, 100, 100}, axis + "=2": {100, 150, 300, 600}})
 		run.Variants[0].Baseline = true
-		got := Summarize(run).Answers[0].Sentence
+		got := Summarize(run).Results[0].Sentence
 		assert.Regexp(t, `^Not decided: something could still be up to \d+ % better than \w+ 1\. Measured: an inconclusive`, got)
 	}
 }
@@ -99,7 +99,7 @@ func TestAnswersToTheQuestion(t *testing.T) {
 		if tt.change != nil {
 			require.NoError(t, tt.change(e))
 		}
-		answers := Summarize(made(t, e, 3)).Answers
+		answers := Summarize(made(t, e, 3)).Results
 		assert.Equal(t, tt.answers, len(answers), "%s: %d answers", tt.name, len(answers))
 		for _, a := range answers {
 			assert.Contains(t, a.Sentence, tt.want, "%s answers %q, without %q", tt.name, a.Sentence, tt.want)
@@ -122,7 +122,7 @@ func TestBuildsHaveOneAnswer(t *testing.T) {
 		for i := range run.Trials {
 			run.Trials[i].OpsPerS = rates[run.Trials[i].Variant]
 		}
-		for _, a := range Summarize(run).Answers {
+		for _, a := range Summarize(run).Results {
 			assert.Equal(t, "Keep server-bin old: 20 % less throughput with server-bin new (20 to 20 %).", a.Sentence, "%s: %v", name, a.Conditions)
 		}
 	}
@@ -136,7 +136,7 @@ func TestPossibleGainIsOnTheBetterSide(t *testing.T) {
 		{Ratio: stats.Estimate{Center: 3}},
 	}
 	for metric, want := range map[string]float64{"ops/s": 0.25, "p99-latency-ns": 0.1} {
-		assert.InDelta(t, want, (&Answer{Metric: metric, Effects: effects}).Possible(), 1e-9, metric)
+		assert.InDelta(t, want, (&Result{Metric: metric, Comparisons: effects}).MaxPossibleGain(), 1e-9, metric)
 	}
 }
 

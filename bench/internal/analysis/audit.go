@@ -52,12 +52,12 @@ func audit(run *results.Run, variants []VariantSummary) []Warning {
 					"Chance does that once in %.0f times. Use more repetitions, by --repetitions",
 				strings.TrimSuffix(v.Variant.Name, "/arm=aa"), r.Center, r.Lo, r.Hi, 100*r.Confidence, 1/(1-r.Confidence))})
 		}
-		if v.Figures[results.MetricEchoFraction].Center > 1 && v.Variant.Config["grpc-server"] != "inline" { // which costs less than grpc-go's
+		if v.Metrics[results.MetricEchoFraction].Center > 1 && v.Variant.Config["grpc-server"] != "inline" { // which costs less than grpc-go's
 			warnings = append(warnings, Warning{[]string{v.Variant.ID}, v.Variant.Name +
 				" beats a bare gRPC exchange, which was probably disturbed: ignore shares of it"})
 		}
 	}
-	if control := WidestControl(variants); control != nil && !control.Ratio.Significant() && !control.Ratio.Equivalent() {
+	if control := WorstControl(variants); control != nil && !control.Ratio.Significant() && !control.Ratio.Equivalent() {
 		warnings = append(warnings, Warning{[]string{control.Variant.ID, control.Variant.BaselineID}, fmt.Sprintf(
 			"the A/A control is inconclusive: two clusters with the same settings measured %s. "+
 				"Use more repetitions, by --repetitions, or a quieter machine", RatioRange(control.Ratio))})
@@ -69,9 +69,9 @@ func audit(run *results.Run, variants []VariantSummary) []Warning {
 	return warnings
 }
 
-// WidestControl returns the A/A arm that agrees least with its baseline: one that differs significantly, or else
+// WorstControl returns the A/A arm that agrees least with its baseline: one that differs significantly, or else
 // the one whose interval reaches farthest from 1. It is nil if no A/A arm has an interval.
-func WidestControl(variants []VariantSummary) *VariantSummary {
+func WorstControl(variants []VariantSummary) *VariantSummary {
 	reach := func(e stats.Estimate) float64 { return max(e.Hi-1, 1-e.Lo) }
 	var widest *VariantSummary
 	for i := range variants {
@@ -140,7 +140,7 @@ func auditClosedLoop(run *results.Run) []Warning {
 // auditSteady returns a warning if the windows of a run were not steady on average, or else one for each variant whose
 // windows were not.
 func auditSteady(run *results.Run) []Warning {
-	if text := unsteady(run, WindowChange(run)); text != "" {
+	if text := unsteady(run, Drift(run)); text != "" {
 		return []Warning{{Text: text}}
 	}
 	var warnings []Warning

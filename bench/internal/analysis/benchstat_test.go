@@ -27,9 +27,9 @@ func TestBenchstatAgrees(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	random := rand.New(rand.NewPCG(13, 14))
-	draw := func(blocks int, level, noise float64) []float64 {
+	draw := func(repetitions int, level, noise float64) []float64 {
 		var v []float64
-		for range blocks {
+		for range repetitions {
 			v = append(v, math.Round(level*math.Exp(noise*random.NormFloat64())))
 		}
 		return v
@@ -53,10 +53,10 @@ func TestBenchstatAgrees(t *testing.T) {
 	metrics := []string{"ops/s", results.MetricBytesPerSecond, "p50-latency-ns", "p99-latency-ns"}
 	rows := map[string][]stats.Estimate{} // of both runs
 	for _, run := range []*results.Run{a, b} {
-		for _, blocks := range newSummarizer(run).blocks {
+		for _, repetitions := range newSummarizer(run).samples {
 			for _, metric := range metrics {
-				name := strings.Replace(strings.TrimSuffix(metric, "-ns"), results.MetricBytesPerSecond, "B/s", 1) + " " + blocks.variant.Name
-				rows[name] = append(rows[name], blocks.estimate(metric))
+				name := strings.Replace(strings.TrimSuffix(metric, "-ns"), results.MetricBytesPerSecond, "B/s", 1) + " " + repetitions.variant.Name
+				rows[name] = append(rows[name], repetitions.estimate(metric))
 			}
 		}
 	}

@@ -89,8 +89,8 @@ func (s *summarizer) applyCaveat(row *Comparison, b, baseline *blockFigures) {
 }
 
 // Caveat returns the first caveat among an answer's comparisons; it is empty without any.
-func (a *Answer) Caveat() string {
-	for _, e := range a.Effects {
+func (a *Result) Caveat() string {
+	for _, e := range a.Comparisons {
 		if e.Caveat != "" {
 			return e.Caveat
 		}

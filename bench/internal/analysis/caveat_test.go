@@ -19,10 +19,10 @@ func twoBuilds(metric string, fill func(t *results.Trial, isNew bool)) *results.
 			{ID: "v02", Role: results.RoleMeasured, BaselineID: "v01", Params: map[string]string{"build": "new"}},
 		},
 	}
-	for block := 1; block <= run.Experiment.Repetitions; block++ {
+	for repetition := 1; repetition <= run.Experiment.Repetitions; repetition++ {
 		for _, v := range run.Variants {
 			t := results.Trial{
-				Variant: v.ID, Repetition: block, Kind: results.TrialMeasured, Outcome: results.OutcomeOK,
+				Variant: v.ID, Repetition: repetition, Kind: results.TrialMeasured, Outcome: results.OutcomeOK,
 				Operations: 1000, OpsPerS: 1000, WindowS: 1,
 			}
 			fill(&t, !v.Baseline)
@@ -40,7 +40,7 @@ func TestCensoredFiguresAreNotCompared(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		old, new downtime
-		gate     Gate
+		gate     GateStatus
 	}{
 		"both cut off alike":            {downtime{33, true}, downtime{33, true}, GateInconclusive},
 		"a bound that seems better":     {downtime{20, false}, downtime{5, true}, GateInconclusive},
@@ -57,14 +57,14 @@ func TestCensoredFiguresAreNotCompared(t *testing.T) {
 				t.CensoredMetrics = []string{results.MetricDowntime}
 			}
 		})
-		answer := Summarize(run).Answers[0]
-		assert.Equal(t, Undecided, answer.Kind, name)
-		assert.Contains(t, answer.Sentence, "at least", name)
-		assert.Equal(t, stats.Estimate{}, answer.Effects[0].Ratio, name)
+		result := Summarize(run).Results[0]
+		assert.Equal(t, Inconclusive, result.Kind, name)
+		assert.Contains(t, result.Sentence, "at least", name)
+		assert.Equal(t, stats.Estimate{}, result.Comparisons[0].Ratio, name)
 
 		run.Experiment.MaxRegression = 0.05
-		gate := Gated(run)
-		assert.Equal(t, c.gate, gate.Gate, name)
+		gate := EvaluateGate(run)
+		assert.Equal(t, c.gate, gate.Status, name)
 		assert.Contains(t, gate.Rows[0].Problem, "at least", name)
 		assert.False(t, gate.NeedsRepetitions(), name)
 	}

@@ -14,31 +14,31 @@ import (
 // steadyMargin is the largest change between the halves of a window without a warning.
 const steadyMargin = 0.1
 
-// WindowChange returns the speed of the second half of the trials' windows over that of the first:
+// Drift returns the speed of the second half of the trials' windows over that of the first:
 // throughput or, at a fixed rate, one over the median latency. Near 1, a longer warm-up would not
 // change the results. A single trial can't show that: neighbouring intervals share their noise, and it
 // looks like a trend.
-func WindowChange(run *results.Run) stats.Estimate { return windowChange(run, "", confidence) }
+func Drift(run *results.Run) stats.Estimate { return windowChange(run, "", confidence) }
 
-// windowChange is the WindowChange of one variant or, for "", of all.
+// windowChange is the Drift of one variant or, for "", of all.
 func windowChange(run *results.Run, variant string, confidence float64) stats.Estimate {
 	paced := map[string]bool{} // by the IDs of the variants
 	for i := range run.Variants {
 		paced[run.Variants[i].ID] = run.Variants[i].Rate() > 0
 	}
 	var first, second []float64
-	var blocks []int
+	var repetitions []int
 	for _, t := range run.TrialsOf(variant, results.TrialMeasured) {
 		if t.Outcome != results.OutcomeOK || len(t.Events) > 0 {
 			continue
 		}
 		early, late := halves(t, paced[t.Variant])
-		blocks = append(blocks, t.Repetition)
+		repetitions = append(repetitions, t.Repetition)
 		first = append(first, early)
 		second = append(second, late)
 	}
 	if run.Experiment.Interleaved {
-		first, second = meanByBlock(blocks, first), meanByBlock(blocks, second)
+		first, second = meanByBlock(repetitions, first), meanByBlock(repetitions, second)
 	}
 	return stats.PairedRatio(second, first, confidence)
 }
@@ -61,16 +61,16 @@ func Window(t *results.Trial) []results.Point {
 
 // meanByBlock returns the geometric mean of each block's values. Trials side by side share the drift of
 // the machine, so they count once.
-func meanByBlock(blocks []int, values []float64) []float64 {
+func meanByBlock(repetitions []int, values []float64) []float64 {
 	byBlock := map[int][]float64{}
 	for i, x := range values {
 		if !math.IsNaN(x) {
-			byBlock[blocks[i]] = append(byBlock[blocks[i]], x)
+			byBlock[repetitions[i]] = append(byBlock[repetitions[i]], x)
 		}
 	}
 	var means []float64
-	for _, block := range slices.Sorted(maps.Keys(byBlock)) {
-		means = append(means, stat.GeometricMean(byBlock[block], nil))
+	for _, repetition := range slices.Sorted(maps.Keys(byBlock)) {
+		means = append(means, stat.GeometricMean(byBlock[repetition], nil))
 	}
 	return means
 }
@@ -94,14 +94,14 @@ func speed(points []results.Point, openLoop bool) float64 {
 	return operations
 }
 
-// Steady reports whether a WindowChange is proven to be negligible.
-func Steady(change stats.Estimate) bool {
+// IsSteady reports whether a Drift is proven to be negligible.
+func IsSteady(change stats.Estimate) bool {
 	return change.HasInterval() && change.MaxFactor() <= 1+steadyMargin
 }
 
-// RunsDiffer is the noise of ChangeSince between two runs of one build: four runs of quick within six hours differed
+// RunToRunNoise is the noise of ChangeSince between two runs of one build: four runs of quick within six hours differed
 // by that much.
-const RunsDiffer = 0.1
+const RunToRunNoise = 0.1
 
 // ChangeSince returns the throughput of a run over that of an earlier one: the geometric mean over equal variants, and
 // the lowest ratio of any of them. Each is relative to bare gRPC in its own run. Plain figures can't be compared, since
@@ -111,7 +111,7 @@ func ChangeSince(earlier, run *results.Run) (mean, lowest float64) {
 	var ratios []float64
 	for _, v := range run.MeasuredVariants() {
 		for _, old := range earlier.MeasuredVariants() {
-			ratio := now.blocks[v.ID].estimate(results.MetricEchoFraction).Center / before.blocks[old.ID].estimate(results.MetricEchoFraction).Center
+			ratio := now.samples[v.ID].estimate(results.MetricEchoFraction).Center / before.samples[old.ID].estimate(results.MetricEchoFraction).Center
 			if ratio > 0 && sameSettings(v, old) {
 				ratios = append(ratios, ratio)
 			}

@@ -32,14 +32,14 @@ func TestBestBeatsTheRunnerUp(t *testing.T) {
 		"size=b": {28.6, 27.8, 28.4, 28},
 		"size=c": {28, 28.3, 27.8, 28.3},
 	}
-	a := Summarize(comparedWithFirst(ops)).Answers[0]
+	a := Summarize(comparedWithFirst(ops)).Results[0]
 	assert.Equal(t, "v02", a.Best)
 	assert.Equal(t, []string{"v03"}, a.Contenders)
 	assert.False(t, a.SignificantlyBest())
 	assert.Contains(t, a.Sentence, "But size b is not significantly better than size c.")
 
 	ops["size=c"] = scaled(0.8, ops["size=c"])
-	a = Summarize(comparedWithFirst(ops)).Answers[0]
+	a = Summarize(comparedWithFirst(ops)).Results[0]
 	assert.True(t, a.SignificantlyBest())
 	assert.NotContains(t, a.Sentence, "But")
 }
@@ -64,7 +64,7 @@ func TestNoAdviceFromWideIntervals(t *testing.T) {
 		`^Keep the defaults\.$`: ranking(quiet, mayLose),
 		`^No load has a significantly lower p99 latency than clients 1\.$`: latencyByLoad,
 	} {
-		assert.Regexp(t, want, Summarize(run).Answers[0].Sentence)
+		assert.Regexp(t, want, Summarize(run).Results[0].Sentence)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestUnmeasuredVariantIsNotJudged(t *testing.T) {
 		comparedWithFirst(map[string][]float64{"b=0": quiet, "b=1": nil}),
 		comparedWithFirst(map[string][]float64{"b=1": nil, "b=2": quiet}),
 	} {
-		sentence := Summarize(run).Answers[0].Sentence
+		sentence := Summarize(run).Results[0].Sentence
 		assert.Contains(t, sentence, "there is no valid measurement of b 1")
 		assert.NotRegexp(t, `Keep|Use|Avoid.*b 1`, sentence)
 	}

@@ -21,8 +21,8 @@ func TestLeaderCPU(t *testing.T) {
 		trial.Processes[fmt.Sprint("node", i+1)] = results.Process{CPUS: 2}
 	}
 	run.Trials[2].Stages = &results.Stages{InvalidReason: "the leader changed"}
-	figures := Summarize(run).Variants[0].Figures
-	for figure, want := range map[string]float64{results.MetricLeaderCPU: 2000, LoadCPU: 0.125, UsedCPU: 0.875} {
+	figures := Summarize(run).Variants[0].Metrics
+	for figure, want := range map[string]float64{results.MetricLeaderCPU: 2000, MetricGeneratorCPU: 0.125, MetricTotalCPU: 0.875} {
 		assert.InDelta(t, want, figures[figure].Center, 1e-9, figure)
 	}
 }

@@ -37,9 +37,9 @@ func TestEffects(t *testing.T) {
 			tr.Outcome, tr.Problem = results.OutcomeFailed, "too large"
 		}
 	}
-	a := Summarize(run).Answers[0]
+	a := Summarize(run).Results[0]
 	var got []string
-	for _, e := range a.Effects {
+	for _, e := range a.Comparisons {
 		got = append(got, fmt.Sprintf("%s %s %s%s", e.Name, Ratio(e.Ratio), e.Verdict, e.Problem))
 	}
 	want := "chunking none 100 % less too large; peer-transport unary 80 % less worse; batching none 30 % less worse; gomaxprocs 1 10 % more better; " +
@@ -50,14 +50,14 @@ func TestEffects(t *testing.T) {
 	delete(ops, "gomaxprocs=1")
 	small := changed(map[string][]float64{"v00": base, "packing=entry": scaled(0.97, base)}, "packing=entry")
 	small.Experiment.Margin = 0.05
-	if got := Summarize(small).Answers[0]; !got.Effects[0].Ratio.Significant() || got.Sentence != "Keep the defaults: no setting was found to matter." {
+	if got := Summarize(small).Results[0]; !got.Comparisons[0].Ratio.Significant() || got.Sentence != "Keep the defaults: no setting was found to matter." {
 		t.Errorf("with a small difference: %s", got.Sentence)
 	}
-	if got := Summarize(changed(ops, "batching=none", "lanes=shared", "peer-transport=unary")).Answers[0].Sentence; got != "Keep the defaults. Avoid peer-transport unary and batching none." {
+	if got := Summarize(changed(ops, "batching=none", "lanes=shared", "peer-transport=unary")).Results[0].Sentence; got != "Keep the defaults. Avoid peer-transport unary and batching none." {
 		t.Errorf("without: %s", got)
 	}
 	ops["lanes=shared"] = []float64{2000, 500, 1500, 700, 900, 1000}
-	if got := Summarize(changed(ops, "lanes=shared")).Answers[0]; got.Decided() {
+	if got := Summarize(changed(ops, "lanes=shared")).Results[0]; got.Conclusive() {
 		t.Errorf("noise is taken for an answer: %s", got.Sentence)
 	}
 }
@@ -70,7 +70,7 @@ func TestTogether(t *testing.T) {
 		"v00": base, "g=1": scaled(1.25, base), "h=1": scaled(1.2, base), "h=2": scaled(1.3, base), "i=1": scaled(0.5, base), "j=1": base,
 	}
 	alone := changed(ops, "g=1", "i=1", "j=1")
-	assert.Empty(t, Unconfirmed(alone), "one setting was measured beside the defaults")
+	assert.Empty(t, UnconfirmedCombinations(alone), "one setting was measured beside the defaults")
 	for _, tt := range []struct {
 		together   float64 // throughput over the baseline's; 0 if it was not measured
 		best, want string
@@ -83,7 +83,7 @@ func TestTogether(t *testing.T) {
 	} {
 		run := changed(ops, "g=1", "h=1", "h=2", "i=1", "j=1")
 		run.Experiment.Margin = 0.05
-		sets := []Together{{"v00", map[string]string{"g": "1", "h": "2"}}}
+		sets := []Combination{{"v00", map[string]string{"g": "1", "h": "2"}}}
 		if tt.together > 0 { // in blocks of its own, beside the baseline
 			run.Variants, sets = append(run.Variants, variant("v99", "g=1/h=2", results.RoleCombined, "v00", "")), nil
 			for i, x := range base {
@@ -94,8 +94,8 @@ func TestTogether(t *testing.T) {
 				}
 			}
 		}
-		assert.Equal(t, sets, Unconfirmed(run))
-		a := Summarize(run).Answers[0]
+		assert.Equal(t, sets, UnconfirmedCombinations(run))
+		a := Summarize(run).Results[0]
 		assert.Equal(t, tt.want, a.Sentence)
 		assert.Equal(t, tt.best, a.Best)
 	}
@@ -103,9 +103,9 @@ func TestTogether(t *testing.T) {
 
 // An answer rests on as many blocks as the variant with the fewest.
 func TestBlocksOfAnAnswer(t *testing.T) {
-	a := Summarize(changed(map[string][]float64{"v00": quiet, "a=1": scaled(1.2, quiet[:3]), "a=2": quiet}, "a=1", "a=2")).Answers[0]
-	assert.Equal(t, 3, a.Blocks)
-	assert.Equal(t, Undecided, a.Kind)
+	a := Summarize(changed(map[string][]float64{"v00": quiet, "a=1": scaled(1.2, quiet[:3]), "a=2": quiet}, "a=1", "a=2")).Results[0]
+	assert.Equal(t, 3, a.Repetitions)
+	assert.Equal(t, Inconclusive, a.Kind)
 }
 
 // TestNoEffects: without a baseline that works, or with two builds, there is no ranking to advise from.
@@ -117,11 +117,11 @@ func TestNoEffects(t *testing.T) {
 			tr.Outcome, tr.Problem = results.OutcomeFailed, "too large"
 		}
 	}
-	a := Summarize(run).Answers[0]
+	a := Summarize(run).Results[0]
 	require.Equal(t, "Use a 1: too large with the baseline and no difference was found with a 2 (0 to 0 %).", a.Sentence)
 	builds := changed(map[string][]float64{"v00": base, "a=1": scaled(0.5, base), "a=2": base}, "a=1", "a=2")
 	builds.Variants[2].Baseline = true
-	if a := Summarize(builds).Answers[0]; a.Kind == Ranking {
-		t.Errorf("two builds: %+v", a.Effects)
+	if a := Summarize(builds).Results[0]; a.Kind == Ranking {
+		t.Errorf("two builds: %+v", a.Comparisons)
 	}
 }

@@ -58,7 +58,7 @@ func givenUp(share []float64) *results.Run {
 	run := &results.Run{ID: "a", Complete: true, Variants: variants, Experiment: results.ExperimentInfo{
 		Metric: results.MetricAuto, Margin: 0.05, Axes: []string{"attempt-timeout"}, GroupBy: []string{},
 	}}
-	for block, failed := range share {
+	for repetition, failed := range share {
 		for i, v := range variants {
 			h := load.NewHistogram()
 			const operations = 2000
@@ -67,7 +67,7 @@ func givenUp(share []float64) *results.Run {
 				h.Record(time.Duration((1+random.Float64())*[]float64{50e6, 5e6}[i]), 1)
 			}
 			t := results.Trial{
-				Variant: v.ID, Repetition: block + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK,
+				Variant: v.ID, Repetition: repetition + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK,
 				Operations: uint64(answered), Errors: uint64(operations - answered), OpsPerS: float64(answered),
 			}
 			t.Response = map[string]results.Latency{"all": results.NewLatency(h, t.Errors)}
@@ -113,7 +113,7 @@ func TestGivingUpIsNoWin(t *testing.T) {
 	} {
 		run := givenUp(tt.share)
 		s := Summarize(run)
-		assert.Equal(t, tt.sentence, s.Answers[0].Sentence, tt.name)
+		assert.Equal(t, tt.sentence, s.Results[0].Sentence, tt.name)
 		c := compare(run, 0.05)
 		r := c.Rows[0]
 		v := s.Variants[1].Comparison
@@ -134,7 +134,7 @@ func TestFewFail(t *testing.T) {
 			tr.Errors = tr.Operations / 30
 		}
 	}
-	assert.Equal(t, "Keep a 1: 3.2 % of the operations fail with a 2.", Summarize(run).Answers[0].Sentence)
+	assert.Equal(t, "Keep a 1: 3.2 % of the operations fail with a 2.", Summarize(run).Results[0].Sentence)
 }
 
 // Two that both fail are not the same, though their figures are.
@@ -150,7 +150,7 @@ func TestBothFail(t *testing.T) {
 	require.Equal(t, stats.Verdict(""), v.Verdict, "verdict %s, ratio %+v", v.Verdict, v.Ratio)
 	require.Equal(t, (stats.Estimate{}), v.Ratio, "verdict %s, ratio %+v", v.Verdict, v.Ratio)
 	const want = "No variant has a p99 latency: too many operations failed."
-	assert.EqualValues(t, want, s.Answers[0].Sentence)
+	assert.EqualValues(t, want, s.Results[0].Sentence)
 	c := compare(run, 0.05)
 	r := c.Rows[0]
 	require.Equal(t, GateInconclusive, r.Gate, "compare: %+v", r)

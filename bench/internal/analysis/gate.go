@@ -11,24 +11,24 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// Gate is the result of a regression gate.
-type Gate string
+// GateStatus is the result of a regression gate.
+type GateStatus string
 
 // Gates.
 const (
 	// GatePassed: a loss beyond the largest acceptable one is ruled out for every load.
-	GatePassed Gate = "passed"
+	GatePassed GateStatus = "passed"
 	// GateRegression: a variant is surely worse than its baseline, or has violations.
-	GateRegression Gate = "regression"
+	GateRegression GateStatus = "regression"
 	// GateInconclusive: neither is sure.
-	GateInconclusive Gate = "inconclusive"
+	GateInconclusive GateStatus = "inconclusive"
 	// GateNotCompared: no baseline worked, so the run says nothing about the variants.
-	GateNotCompared Gate = "not compared"
+	GateNotCompared GateStatus = "not compared"
 )
 
-// Regression is the comparison of a run's variants with their baselines, such as a new build with the
+// GateResult is the comparison of a run's variants with their baselines, such as a new build with the
 // old one under several loads.
-type Regression struct {
+type GateResult struct {
 	MaxRegression float64 // the largest acceptable loss: 0.05 is 5 %
 	// Rows have the loads, each mixed one followed by its operation types. If the loads have one metric, the last row is
 	// their geometric mean. The mean is more precise than a single load, so it can show a regression earlier. It never
@@ -36,38 +36,38 @@ type Regression struct {
 	Rows []Comparison
 	// Violations are lost writes or wrong reads of variants whose baselines have none.
 	Violations []string
-	Gate       Gate
-	Unfinished bool // the run was interrupted, or goes on
-	// Starts are those of all loads. Like the geometric mean, they can fail a build but not pass it.
-	Starts stats.OutlierCounts
-	// FewStarts tells that a load had too few repetitions to rule out rare slow starts.
-	FewStarts bool
+	Status     GateStatus
+	Incomplete bool // the run was interrupted, or goes on
+	// SlowStarts are those of all loads. Like the geometric mean, they can fail a build but not pass it.
+	SlowStarts stats.OutlierCounts
+	// TooFewStarts tells that a load had too few repetitions to rule out rare slow starts.
+	TooFewStarts bool
 }
 
 // NeedsRepetitions reports whether the gate is open and more repetitions can decide it. They can't lift a caveat.
-func (r *Regression) NeedsRepetitions() bool {
+func (r *GateResult) NeedsRepetitions() bool {
 	hasCaveat := slices.ContainsFunc(r.Rows, func(row Comparison) bool { return row.Caveat != "" })
-	return r.Gate == GateInconclusive && !hasCaveat || r.Gate == GatePassed && r.FewStarts
+	return r.Status == GateInconclusive && !hasCaveat || r.Status == GatePassed && r.TooFewStarts
 }
 
 // Geomean is the Load of the comparison that averages all loads.
 const Geomean = "geomean"
 
-// Gated tests the variants of a regression gate against its largest acceptable loss. A build passes only if it passes
+// EvaluateGate tests the variants of a regression gate against its largest acceptable loss. A build passes only if it passes
 // under every load. Gated returns nil for other runs.
-func Gated(run *results.Run) *Regression { return newSummarizer(run).gated() }
+func EvaluateGate(run *results.Run) *GateResult { return newSummarizer(run).gated() }
 
-func (s *summarizer) gated() *Regression {
+func (s *summarizer) gated() *GateResult {
 	run, compared := s.run, s.compared()
-	r := &Regression{MaxRegression: run.Experiment.MaxRegression, Gate: GatePassed, Unfinished: !run.Complete}
+	r := &GateResult{MaxRegression: run.Experiment.MaxRegression, Status: GatePassed, Incomplete: !run.Complete}
 	if r.MaxRegression == 0 || run.SLO != nil || len(compared) == 0 {
 		return nil
 	}
-	gates := map[Gate]bool{}
+	gates := map[GateStatus]bool{}
 	var loads []Comparison // the rows without those of single operation types
 	for _, v := range compared {
-		b := s.blocks[v.ID]
-		baseline := s.blocks[v.BaselineID]
+		b := s.samples[v.ID]
+		baseline := s.samples[v.BaselineID]
 		for i, metric := range s.gateMetrics(v) {
 			row := s.judge(b, baseline, metric)
 			var starts stats.OutlierCounts
@@ -81,7 +81,7 @@ func (s *summarizer) gated() *Regression {
 			}
 			r.Rows = append(r.Rows, row)
 			if i == 0 {
-				r.Starts.Add(starts)
+				r.SlowStarts.Add(starts)
 				loads = append(loads, row)
 			}
 		}
@@ -95,14 +95,14 @@ func (s *summarizer) gated() *Regression {
 			gates[GateRegression] = true
 		}
 	}
-	extraSlowStarts, _ := r.Starts.ExcessRate()
+	extraSlowStarts, _ := r.SlowStarts.ExcessRate()
 	switch {
 	case gates[GateRegression], len(r.Violations) > 0, extraSlowStarts > 0:
-		r.Gate = GateRegression
+		r.Status = GateRegression
 	case len(gates) == 0:
-		r.Gate = GateNotCompared
+		r.Status = GateNotCompared
 	case gates[GateInconclusive]:
-		r.Gate = GateInconclusive
+		r.Status = GateInconclusive
 	}
 	return r
 }
@@ -111,7 +111,7 @@ func (s *summarizer) gated() *Regression {
 // operation type.
 func (s *summarizer) gateMetrics(v *results.Variant) []string {
 	metrics := []string{s.askedMetric(v)}
-	if s.blocks[v.ID].cannot() || s.blocks[v.BaselineID].cannot() {
+	if s.samples[v.ID].cannot() || s.samples[v.BaselineID].cannot() {
 		return metrics
 	}
 	return append(metrics, s.operationMetrics(v)...)
@@ -132,7 +132,7 @@ func (s *summarizer) gateRows() int {
 
 // compared returns the measured variants that have a baseline.
 func (s *summarizer) compared() []*results.Variant {
-	return slices.DeleteFunc(s.run.MeasuredVariants(), func(v *results.Variant) bool { return s.blocks[v.BaselineID] == nil })
+	return slices.DeleteFunc(s.run.MeasuredVariants(), func(v *results.Variant) bool { return s.samples[v.BaselineID] == nil })
 }
 
 // slowStarts counts the repetitions in which a variant, or its baseline, was much worse than usual.
@@ -145,12 +145,12 @@ func slowStarts(metric string, values, baseline []float64) stats.OutlierCounts {
 
 // judgeStarts lets no load pass that may be slow in more than one start of ten, or in as many as cost the acceptable
 // loss if each is half as fast.
-func (r *Regression) judgeStarts(row *Comparison, starts stats.OutlierCounts) {
+func (r *GateResult) judgeStarts(row *Comparison, starts stats.OutlierCounts) {
 	acceptable := max(0.1, 2*r.MaxRegression)
 	atLeast, atMost := starts.ExcessRate()
 	_, resolution := (&stats.OutlierCounts{Repetitions: starts.Repetitions}).ExcessRate()
 	tooFew := resolution > acceptable
-	r.FewStarts = r.FewStarts || tooFew
+	r.TooFewStarts = r.TooFewStarts || tooFew
 	switch {
 	case atLeast > 0 && row.Gate != GateRegression:
 		row.Gate = GateRegression
@@ -168,7 +168,7 @@ func (s *summarizer) judge(b, baseline *blockFigures, metric string) Comparison 
 	row.Load, row.Name = s.sides(b.variant, baseline.variant)
 	lack, baselineLacks, most := b.fails(metric), baseline.fails(metric), s.run.Experiment.MaxRegression
 	if !lack || !baselineLacks {
-		s.gate(&row, b.figures[metric], baseline.figures[metric])
+		s.applyGate(&row, b.figures[metric], baseline.figures[metric])
 		s.applyCaveat(&row, b, baseline)
 	}
 	tooMany := "too many operations failed for a " + results.MetricByKey(metric).Quantity
@@ -178,9 +178,9 @@ func (s *summarizer) judge(b, baseline *blockFigures, metric string) Comparison 
 	op := results.MetricByKey(metric).Operation()
 	switch more := s.moreFailures(b, baseline, op, often); {
 	case b.cannot() && baseline.cannot():
-		row.Problem = "neither can do the work: " + b.Problem
+		row.Problem = "neither can do the work: " + b.Error
 	case baseline.cannot():
-		row.Gate, row.Problem = GatePassed, "the baseline cannot do the work: "+baseline.Problem
+		row.Gate, row.Problem = GatePassed, "the baseline cannot do the work: "+baseline.Error
 	case more.Lo > 0:
 		row.Gate, row.Problem = GateRegression, b.failure(op, often)
 	case b.cannot(), more.Hi > most && row.Gate != GateRegression:
@@ -224,10 +224,10 @@ func (b *blockFigures) cannot() bool { return b.Trials == 0 && b.void > 0 }
 func (b *blockFigures) failure(op string, often bool) string {
 	switch {
 	case b.cannot():
-		return "it cannot do the work: " + b.Problem
+		return "it cannot do the work: " + b.Error
 	case often:
 		all := results.Plural(b.void+b.Trials, "attempt")
-		return fmt.Sprintf("it could not do the work in %d of %s: %s", b.void, all, b.Problem)
+		return fmt.Sprintf("it could not do the work in %d of %s: %s", b.void, all, b.Error)
 	}
 	percent := Digits(100*b.failedPart(op)) + " %"
 	if op != results.AllOperations {
@@ -263,17 +263,17 @@ func (s *summarizer) overall(rows []Comparison) *Comparison {
 	}
 	ratios := slices.Repeat([]float64{1}, s.run.Experiment.Repetitions)
 	for _, r := range rows {
-		each := quotients(s.blocks[r.Variant].figures[r.Metric], s.blocks[r.Baseline].figures[r.Metric])
+		each := quotients(s.samples[r.Variant].figures[r.Metric], s.samples[r.Baseline].figures[r.Metric])
 		ratios = ratios[:min(len(ratios), len(each))]
-		for block := range ratios {
-			ratios[block] *= math.Pow(each[block], 1/float64(len(rows)))
+		for repetition := range ratios {
+			ratios[repetition] *= math.Pow(each[repetition], 1/float64(len(rows)))
 		}
 	}
 	if len(ratios) == 0 {
 		return nil
 	}
 	all := Comparison{Load: Geomean, Name: rows[0].Name, Metric: rows[0].Metric}
-	s.gate(&all, ratios, slices.Repeat([]float64{1}, len(ratios)))
+	s.applyGate(&all, ratios, slices.Repeat([]float64{1}, len(ratios)))
 	if s.run.Experiment.MaxRegression == 0 {
 		all.Gate = ""
 		all.MaxLoss = nil
@@ -281,13 +281,13 @@ func (s *summarizer) overall(rows []Comparison) *Comparison {
 	return &all
 }
 
-// gate fills in a row's ratio and result. It passes the row once a one-sided interval rules out a loss above the
+// applyGate fills in a row's ratio and result. It passes the row once a one-sided interval rules out a loss above the
 // acceptable one. It fails the row if a loss is significant and its estimate is above that limit.
 //
 // Any row can fail a build, so failing takes a confidence that is corrected for the number of rows. Passing needs no
 // correction: all rows must pass, so a regression passes no more often than its own row does (an intersection-union
 // test).
-func (s *summarizer) gate(row *Comparison, values, baseline []float64) {
+func (s *summarizer) applyGate(row *Comparison, values, baseline []float64) {
 	row.Ratio = stats.PairedRatio(values, baseline, s.sure)
 	row.Verdict = row.Ratio.Verdict(direction(row.Metric))
 	row.Gate = GateInconclusive

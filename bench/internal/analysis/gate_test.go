@@ -75,9 +75,9 @@ func builds(before, after *results.Run) *results.Run {
 }
 
 // compare makes a run a regression gate.
-func compare(run *results.Run, most float64) *Regression {
+func compare(run *results.Run, most float64) *GateResult {
 	run.Experiment.MaxRegression = most
-	return Gated(run)
+	return EvaluateGate(run)
 }
 
 func TestGated(t *testing.T) {
@@ -86,10 +86,10 @@ func TestGated(t *testing.T) {
 		return arms("a", map[string][]float64{"clients=1": first, "clients=2": second})
 	}
 	// voided makes a run of which some blocks have no result.
-	voided := func(outcome results.Outcome, blocks ...int) *results.Run {
+	voided := func(outcome results.Outcome, repetitions ...int) *results.Run {
 		run := one(quiet)
-		for _, block := range blocks {
-			run.Trials[block-1].Outcome, run.Trials[block-1].Problem = outcome, "slow start"
+		for _, repetition := range repetitions {
+			run.Trials[repetition-1].Outcome, run.Trials[repetition-1].Problem = outcome, "slow start"
 		}
 		return run
 	}
@@ -145,7 +145,7 @@ func TestGated(t *testing.T) {
 		for _, c := range r.Rows {
 			got = append(got, string(c.Gate))
 		}
-		if s := strings.Join(append(got, string(r.Gate)), " "); s != tt.want {
+		if s := strings.Join(append(got, string(r.Status)), " "); s != tt.want {
 			t.Errorf("%s: %s, want %s; %+v", tt.name, s, tt.want, r.Rows)
 		}
 	}
@@ -155,16 +155,16 @@ func TestGated(t *testing.T) {
 // the run it was. The old build's violations don't fail the new one.
 func TestGatedViolations(t *testing.T) {
 	figures := map[string][]float64{"clients=1": quiet}
-	for variant, want := range map[string]Gate{"v01-0": GatePassed, "v01-1": GateRegression} {
+	for variant, want := range map[string]GateStatus{"v01-0": GatePassed, "v01-1": GateRegression} {
 		for _, kind := range []string{results.TrialMeasured, results.TrialProfile} {
 			run := builds(arms("a", figures), arms("b", figures))
 			run.Trials = append(run.Trials, results.Trial{Variant: variant, Kind: kind, Repetition: 7, Violations: []string{"key 7 is at revision 1, but revision 2 was acknowledged"}})
 			r := compare(run, 0.05)
-			if r.Gate != want || r.Rows[0].Gate != GatePassed {
-				t.Errorf("%s in %s: gate %s, %q", variant, kind, r.Gate, r.Violations)
+			if r.Status != want || r.Rows[0].Gate != GatePassed {
+				t.Errorf("%s in %s: gate %s, %q", variant, kind, r.Status, r.Violations)
 			}
 			run.Trials = append(run.Trials, results.Trial{Variant: "v01-0", Violations: []string{"the same"}})
-			assert.Equal(t, GatePassed, compare(run, 0.05).Gate, "both builds have violations")
+			assert.Equal(t, GatePassed, compare(run, 0.05).Status, "both builds have violations")
 		}
 	}
 }
@@ -191,7 +191,7 @@ func TestGatedViolationsByLoad(t *testing.T) {
 	for _, id := range []string{"v01-0", "v02-1"} {
 		run.Trials = append(run.Trials, results.Trial{Variant: id, Violations: []string{"key 7 is missing"}})
 	}
-	assert.Equal(t, GateRegression, compare(run, 0.05).Gate)
+	assert.Equal(t, GateRegression, compare(run, 0.05).Status)
 }
 
 // Slow starts count against the build that has them, whether higher or lower values of the metric are better.
@@ -202,7 +202,7 @@ func TestGatedSlowStarts(t *testing.T) {
 		sometimesSlow[i] /= 2
 	}
 	for _, metric := range []string{"ops/s", "p99-latency-ns"} {
-		gate := func(before, after map[string][]float64) *Regression {
+		gate := func(before, after map[string][]float64) *GateResult {
 			run := builds(arms("a", before), arms("b", after))
 			run.Experiment.Metric = metric
 			return compare(run, 0.02)
@@ -210,13 +210,13 @@ func TestGatedSlowStarts(t *testing.T) {
 		good := map[string][]float64{"clients=1": steady}
 		bad := map[string][]float64{"clients=1": sometimesSlow}
 		r := gate(good, bad)
-		assert.Equal(t, GateRegression, r.Gate, metric)
+		assert.Equal(t, GateRegression, r.Status, metric)
 		assert.Equal(t, "slow starts: it was much slower in 12 of 120 starts, the baseline in 0", r.Rows[0].Problem, metric)
-		assert.Equal(t, GatePassed, gate(bad, good).Gate, metric)
+		assert.Equal(t, GatePassed, gate(bad, good).Status, metric)
 
 		good["clients=2"] = sometimesSlow
 		bad["clients=2"] = steady
-		assert.Equal(t, GateRegression, gate(good, bad).Gate, "%s: slow starts under two loads must not cancel out", metric)
+		assert.Equal(t, GateRegression, gate(good, bad).Status, "%s: slow starts under two loads must not cancel out", metric)
 	}
 }
 
@@ -229,7 +229,7 @@ func simulatedGates(usual int) int {
 
 // simulateGate runs a 2% gate as the runner does. The new build has these throughputs, relative to the old one, under
 // each load. Noise is the standard deviation of a trial.
-func simulateGate(seed uint64, speeds []float64, noise float64) (gate Gate, blocks int) {
+func simulateGate(seed uint64, speeds []float64, noise float64) (gate GateStatus, repetitions int) {
 	random := rand.New(rand.NewPCG(seed, 1))
 	before := map[string][]float64{}
 	after := map[string][]float64{}
@@ -245,13 +245,13 @@ func simulateGate(seed uint64, speeds []float64, noise float64) (gate Gate, bloc
 		run.Experiment.Repetitions = look.Repetitions
 		run.Experiment.Confidence = look.Confidence
 		r := compare(run, 0.02)
-		gate = r.Gate
-		blocks = look.Repetitions
-		if gate == GateRegression || gate == GatePassed && !r.FewStarts {
+		gate = r.Status
+		repetitions = look.Repetitions
+		if gate == GateRegression || gate == GatePassed && !r.TooFewStarts {
 			break
 		}
 	}
-	return gate, blocks
+	return gate, repetitions
 }
 
 // With the seven loads of the experiment quick, gains under six loads don't hide a loss under the seventh, and identical
@@ -260,7 +260,7 @@ func TestGateWithSevenLoads(t *testing.T) {
 	runs := simulatedGates(4)
 	for _, tt := range []struct {
 		first, others, noise float64
-		wrong                Gate
+		wrong                GateStatus
 	}{
 		{0.9, 1, 0.05, GatePassed},
 		{0.9, 1.05, 0.05, GatePassed},
@@ -271,12 +271,12 @@ func TestGateWithSevenLoads(t *testing.T) {
 		{1, 1, 0.05, GateRegression},
 	} {
 		speeds := append([]float64{tt.first}, slices.Repeat([]float64{tt.others}, 6)...)
-		gates := map[Gate]int{}
+		gates := map[GateStatus]int{}
 		allBlocks := 0
 		for seed := range runs {
-			gate, blocks := simulateGate(uint64(seed), speeds, tt.noise)
+			gate, repetitions := simulateGate(uint64(seed), speeds, tt.noise)
 			gates[gate]++
-			allBlocks += blocks
+			allBlocks += repetitions
 		}
 		t.Logf("speeds %v, noise %v: %v, %d repetitions on average", speeds, tt.noise, gates, allBlocks/runs)
 		assert.LessOrEqual(t, gates[tt.wrong], runs/20, "speeds %v, noise %v", speeds, tt.noise)

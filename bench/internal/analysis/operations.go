@@ -51,7 +51,7 @@ func (s *summarizer) metric(v *results.Variant) string {
 	slowest := 0.0
 	for _, candidate := range s.operationMetrics(v) {
 		for _, other := range s.alike(v) {
-			if ns := stats.MedianInterval(s.blocks[other.ID].figures[candidate], confidence).Center; ns > slowest {
+			if ns := stats.MedianInterval(s.samples[other.ID].figures[candidate], confidence).Center; ns > slowest {
 				slowest = ns
 				metric = candidate
 			}
@@ -84,12 +84,12 @@ func (e *Comparison) improves(margin float64) bool {
 
 // operationWords returns a sentence with the differences of operation types that the deciding metric doesn't show, or
 // understates; "" if there are none.
-func (s *summarizer) operationWords(a *Answer) string {
-	if a.Kind == Load { // more load is expected to take longer
+func (s *summarizer) operationWords(a *Result) string {
+	if a.Kind == LoadSweep { // more load is expected to take longer
 		return ""
 	}
 	var differences []Comparison
-	for _, e := range a.Effects {
+	for _, e := range a.Comparisons {
 		for _, c := range e.ByOperation {
 			expected := c.Verdict == e.Verdict && c.factor() < 2*e.factor()
 			if c.matters(s.run.Experiment.Margin) && !expected {

@@ -13,7 +13,7 @@ import (
 func TestAnswerWithoutFigures(t *testing.T) {
 	run := &results.Run{Variants: []results.Variant{{ID: "v01", Role: results.RoleMeasured}}, Experiment: results.ExperimentInfo{Metric: results.MetricDowntime}}
 	run.Trials = []results.Trial{{Variant: "v01", Repetition: 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: 1, OpsPerS: 1}}
-	assert.Equal(t, "No variant has a time without service.", Summarize(run).Answers[0].Sentence)
+	assert.Equal(t, "No variant has a time without service.", Summarize(run).Results[0].Sentence)
 }
 
 // TestOnlyOneWithTrials: a single variant with valid trials wins only after enough blocks, and only if the others failed.
@@ -22,19 +22,19 @@ func TestOnlyOneWithTrials(t *testing.T) {
 		Variants:   []results.Variant{{ID: "v01", Role: results.RoleMeasured, Params: map[string]string{"tick": "1"}}, {ID: "v02", Role: results.RoleMeasured}},
 		Experiment: results.ExperimentInfo{Metric: results.MetricDowntime, Axes: []string{"tick"}},
 	}
-	for block, want := range []string{
+	for repetition, want := range []string{
 		"Not decided: it takes 4 valid repetitions, not 1.", "Not decided: it takes 4 valid repetitions, not 2.",
 		"Not decided: it takes 4 valid repetitions, not 3.", "Not decided: there is no valid measurement of the baseline.",
 	} {
 		run.Trials = append(run.Trials,
-			results.Trial{Variant: "v01", Repetition: block + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: 1, OpsPerS: 1, DowntimeNs: 5e6},
-			results.Trial{Variant: "v02", Repetition: block + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeInvalid})
-		assert.Equal(t, want, Summarize(run).Answers[0].Sentence, "after %d blocks", block+1)
+			results.Trial{Variant: "v01", Repetition: repetition + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: 1, OpsPerS: 1, DowntimeNs: 5e6},
+			results.Trial{Variant: "v02", Repetition: repetition + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeInvalid})
+		assert.Equal(t, want, Summarize(run).Results[0].Sentence, "after %d blocks", repetition+1)
 	}
 	for _, trial := range run.TrialsOf("v02", results.TrialMeasured) {
 		trial.Outcome = results.OutcomeFailed
 	}
-	assert.Equal(t, "Use tick 1: nothing else could do the work.", Summarize(run).Answers[0].Sentence)
+	assert.Equal(t, "Use tick 1: nothing else could do the work.", Summarize(run).Results[0].Sentence)
 }
 
 // The election is called a part of the downtime only if it fits into it, and a new leader is claimed only if one led.

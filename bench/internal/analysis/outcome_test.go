@@ -33,7 +33,7 @@ func TestOneBadBlock(t *testing.T) {
 	bad := &run.Trials[2]
 	bad.Outcome, bad.Problem = results.OutcomeFailed, "1 operations had no answer"
 	s := Summarize(run).Variants[0]
-	if s.Failed || s.Trials != len(quiet)-1 || s.Figures["ops/s"].N != len(quiet)-1 || s.Figures["ops/s"].Center != 1000 {
+	if s.Failed || s.Trials != len(quiet)-1 || s.Metrics["ops/s"].N != len(quiet)-1 || s.Metrics["ops/s"].Center != 1000 {
 		t.Errorf("%+v", s)
 	}
 	invalid := run.InvalidTrials()
@@ -42,8 +42,8 @@ func TestOneBadBlock(t *testing.T) {
 	got := Summarize(run).Warnings[0].Text
 	assert.True(t, strings.HasPrefix(got, "invalid measurements are left out, 1 of 12"), "warnings %q", got)
 	c := compare(builds(arms("b", map[string][]float64{"clients=1": quiet}), run), 0.05)
-	if c.Gate != GatePassed || c.Rows[0].Problem != "" {
-		t.Errorf("gate %s: %+v", c.Gate, c.Rows)
+	if c.Status != GatePassed || c.Rows[0].Problem != "" {
+		t.Errorf("gate %s: %+v", c.Status, c.Rows)
 	}
 
 	// A variant that is given up gets no more trials, but keeps its earlier results.
@@ -51,7 +51,7 @@ func TestOneBadBlock(t *testing.T) {
 	for i := 3; i < len(quiet); i++ {
 		run.Trials[i].Outcome, run.Trials[i].Problem = results.OutcomeFailed, problem
 	}
-	if s = Summarize(run).Variants[0]; !s.Failed || s.Problem != problem || s.Trials != 2 || s.Figures["ops/s"].Center == 0 {
+	if s = Summarize(run).Variants[0]; !s.Failed || s.Error != problem || s.Trials != 2 || s.Metrics["ops/s"].Center == 0 {
 		t.Errorf("%+v", s)
 	}
 	n := len(run.InvalidTrials())

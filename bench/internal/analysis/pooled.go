@@ -11,35 +11,35 @@ import (
 )
 
 const (
-	// tooWide is the widest interval of a percentile, as its upper end over its lower one, that tells something.
-	tooWide = 2
-	// tooLasting is beyond what lasting finds for a queue that the trials saw often enough.
-	tooLasting = 0.05
+	// maxIntervalRatio is the widest interval of a percentile, as its upper end over its lower one, that tells something.
+	maxIntervalRatio = 2
+	// maxQueuePersistence is beyond what lasting finds for a queue that the trials saw often enough.
+	maxQueuePersistence = 0.05
 )
 
-// tail has the response times of a trial, with its failed operations.
-type tail struct {
+// trialLatency has the response times of a trial, with its failed operations.
+type trialLatency struct {
 	results.Latency
 	failed uint64
 }
 
 // tailOf returns the response times of one operation type, or of results.AllOperations.
-func tailOf(t *results.Trial, op string) tail {
+func tailOf(t *results.Trial, op string) trialLatency {
 	_, failed := t.Counts(op)
-	return tail{t.Response[op], failed}
+	return trialLatency{t.Response[op], failed}
 }
 
-func (t *tail) operations() float64 { return float64(t.Count + t.failed) }
+func (t *trialLatency) operations() float64 { return float64(t.Count + t.failed) }
 
 // tooShort reports whether trials at a fixed rate were too short for a percentile.
 func (b *blockFigures) tooShort(metric string) bool {
 	e := b.estimate(metric)
-	return b.variant.Rate() > 0 && results.IsLatency(metric) && (e.Hi > tooWide*e.Lo || lasting(b.series) > tooLasting)
+	return b.variant.Rate() > 0 && results.IsLatency(metric) && (e.Hi > maxIntervalRatio*e.Lo || queuePersistence(b.series) > maxQueuePersistence)
 }
 
-// pooled returns a percentile of the operations of all trials together. Slow operations come in clusters, so that the
+// pooledPercentile returns a percentile of the operations of all trials together. Slow operations come in clusters, so that the
 // median of the trials' percentiles would leave out the rare ones. The interval is by trials, each with whole clusters.
-func pooled(trials []tail, quantile float64) stats.Estimate {
+func pooledPercentile(trials []trialLatency, quantile float64) stats.Estimate {
 	var without []float64
 	for i := range trials {
 		without = append(without, percentileOf(slices.Delete(slices.Clone(trials), i, i+1), quantile))
@@ -47,9 +47,9 @@ func pooled(trials []tail, quantile float64) stats.Estimate {
 	return stats.Jackknife(percentileOf(trials, quantile), without, confidence)
 }
 
-// lasting returns the covariance of the logarithms of successive median latencies. It is large if queues last for
+// queuePersistence returns the covariance of the logarithms of successive median latencies. It is large if queues last for
 // seconds: then a trial has seen few of them, and began without any.
-func lasting(trials [][]results.Point) float64 {
+func queuePersistence(trials [][]results.Point) float64 {
 	var now, next []float64
 	for _, series := range trials {
 		for i := range series[:max(1, len(series))-1] {
@@ -62,7 +62,7 @@ func lasting(trials [][]results.Point) float64 {
 }
 
 // percentileOf finds the latency that the allowed number of operations exceeds.
-func percentileOf(trials []tail, quantile float64) float64 {
+func percentileOf(trials []trialLatency, quantile float64) float64 {
 	allowed := 0.0
 	for _, l := range trials {
 		allowed += (1 - quantile) * l.operations()
@@ -84,7 +84,7 @@ func percentileOf(trials []tail, quantile float64) float64 {
 
 // slowerThan estimates how many operations exceed a latency: from one known percentile to the next, the tail of a queue
 // falls exponentially.
-func slowerThan(l *tail, ns float64) float64 {
+func slowerThan(l *trialLatency, ns float64) float64 {
 	n, from, share := l.operations(), 0.0, 1.0
 	for _, p := range []struct {
 		ns    int64

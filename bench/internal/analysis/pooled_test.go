@@ -27,7 +27,7 @@ func TestPooled(t *testing.T) {
 		var found []float64
 		for seed := range runs {
 			random := rand.New(rand.NewPCG(uint64(seed), 2))
-			var trials []tail
+			var trials []trialLatency
 			var series [][]results.Point
 			for range 4 {
 				times := new(stalling).times(random, 500*load, 2*time.Second, 25*time.Second)
@@ -39,15 +39,15 @@ func TestPooled(t *testing.T) {
 				series = append(series, points)
 				slices.Sort(times)
 				at := func(quantile float64) int64 { return int64(1e9 * times[int(quantile*float64(len(times)-1))]) }
-				trials = append(trials, tail{Latency: results.Latency{Count: uint64(len(times)), P50Ns: at(0.5), P90Ns: at(0.9), P99Ns: at(0.99), P999Ns: at(0.999), MaxNs: at(1)}})
+				trials = append(trials, trialLatency{Latency: results.Latency{Count: uint64(len(times)), P50Ns: at(0.5), P90Ns: at(0.9), P99Ns: at(0.99), P999Ns: at(0.999), MaxNs: at(1)}})
 			}
-			e := pooled(trials, 0.99)
+			e := pooledPercentile(trials, 0.99)
 			found = append(found, e.Center/truth)
 			if e.Lo <= truth && truth <= e.Hi {
 				held++
 			}
 			switch right := math.Abs(e.Center/truth-1) <= 0.15; {
-			case e.Hi > tooWide*e.Lo, lasting(series) > tooLasting:
+			case e.Hi > maxIntervalRatio*e.Lo, queuePersistence(series) > maxQueuePersistence:
 				unsure++
 			case right:
 				near++

@@ -12,21 +12,21 @@ import (
 	"raftlab/bench/target"
 )
 
-// Question is the kind of an experiment's question. It decides how the answer reads.
-type Question string
+// ExperimentKind is the kind of an experiment's question. It decides how the answer reads.
+type ExperimentKind string
 
 // Kinds of questions.
 const (
-	HowMuch     Question = "how much"      // figures of one system
-	WhichIsBest Question = "which is best" // a choice
-	WhichMatter Question = "which matter"  // a ranking of settings
-	WhoIsFaster Question = "who is faster" // systems
-	HowHigh     Question = "how high"      // the highest rate within an objective
-	HowLong     Question = "how long"      // the time without service
+	ThroughputExperiment ExperimentKind = "how much"      // figures of one system
+	ComparisonExperiment ExperimentKind = "which is best" // a choice
+	RankingExperiment    ExperimentKind = "which matter"  // a ranking of settings
+	StoresExperiment     ExperimentKind = "who is faster" // systems
+	SLOExperiment        ExperimentKind = "how high"      // the highest rate within an objective
+	DowntimeExperiment   ExperimentKind = "how long"      // the time without service
 )
 
 // question derives the kind from what a run varies.
-func (s *summarizer) question() Question {
+func (s *summarizer) question() ExperimentKind {
 	e, measured := s.run.Experiment, s.run.MeasuredVariants()
 	other := func(axis string) bool {
 		return !slices.Contains([]string{"op", "calls", "clients", "keys"}, axis) && differ(measured, axis)
@@ -34,18 +34,18 @@ func (s *summarizer) question() Question {
 	otherwise := func(v *results.Variant) bool { return s.metric(v) != "ops/s" }
 	switch {
 	case s.run.SLO != nil:
-		return HowHigh
+		return SLOExperiment
 	case e.Metric == results.MetricDowntime:
-		return HowLong
+		return DowntimeExperiment
 	case differ(measured, results.ServerBinKey):
 	case e.OneAtATime:
-		return WhichMatter
+		return RankingExperiment
 	case s.comparesSystems():
-		return WhoIsFaster
+		return StoresExperiment
 	case len(measured) > 0 && !slices.ContainsFunc(e.Axes, other) && s.loadAxis == "" && !slices.ContainsFunc(measured, otherwise):
-		return HowMuch
+		return ThroughputExperiment
 	}
-	return WhichIsBest
+	return ComparisonExperiment
 }
 
 // comparesSystems reports whether stores are compared, rather than a store with a part of itself.
@@ -57,16 +57,16 @@ func (s *summarizer) comparesSystems() bool {
 
 // headline answers questions about more than one comparison; "" if the answers say it all.
 func (s *summarizer) headline(sum *Summary) string {
-	broken := func(a Answer) bool { return a.Best != "" && s.blocks[a.Best].variant.Config["events"] != "none" }
-	busy := slices.IndexFunc(sum.Answers, func(a Answer) bool { return len(a.Effects) > 0 && a.Conditions["clients"] != "1" })
-	outage := slices.IndexFunc(sum.Answers, broken)
+	broken := func(a Result) bool { return a.Best != "" && s.samples[a.Best].variant.Config["events"] != "none" }
+	busy := slices.IndexFunc(sum.Results, func(a Result) bool { return len(a.Comparisons) > 0 && a.Conditions["clients"] != "1" })
+	outage := slices.IndexFunc(sum.Results, broken)
 	switch {
-	case sum.Question == HowMuch:
+	case sum.Kind == ThroughputExperiment:
 		return s.howMuch()
-	case sum.Question == WhoIsFaster && busy >= 0:
-		return s.whoIsFaster(&sum.Answers[busy])
-	case sum.Question == HowLong && outage >= 0:
-		return s.howLong(&sum.Answers[outage])
+	case sum.Kind == StoresExperiment && busy >= 0:
+		return s.whoIsFaster(&sum.Results[busy])
+	case sum.Kind == DowntimeExperiment && outage >= 0:
+		return s.howLong(&sum.Results[outage])
 	case len(sum.Loads) > 0:
 		return s.underLoadsWords(sum)
 	}
@@ -75,15 +75,15 @@ func (s *summarizer) headline(sum *Summary) string {
 
 // underLoads returns the comparisons of one change, such as a new build, under more loads than a report has answers
 // for. The last one is of all loads together. Other runs have none.
-func (s *summarizer) underLoads(answers []Answer) []Comparison {
+func (s *summarizer) underLoads(answers []Result) []Comparison {
 	var rows []Comparison
 	for _, a := range answers {
-		if a.Kind != Single {
-			rows = append(rows, a.Effects...)
+		if a.Kind != SingleVariant {
+			rows = append(rows, a.Comparisons...)
 		}
 	}
 	all := s.overall(rows)
-	if len(rows) <= MostAnswers || all == nil {
+	if len(rows) <= MaxDetailedResults || all == nil {
 		return nil
 	}
 	return append(rows, *all)
@@ -107,7 +107,7 @@ func (s *summarizer) underLoadsWords(sum *Summary) string {
 			}
 		}
 	}
-	tradeOff := slices.ContainsFunc(sum.Answers, func(a Answer) bool { return a.Kind == TradeOff })
+	tradeOff := slices.ContainsFunc(sum.Results, func(a Result) bool { return a.Kind == TradeOff })
 	advice := "Compared with " + baseline
 	switch {
 	case tradeOff, len(exceptions) > 0:
@@ -133,7 +133,7 @@ func (s *summarizer) howMuch() string {
 	one, many := map[string]float64{}, map[string]float64{} // rates by operation, with one or many in a message
 	atLeast, alone, called := "", "", ""
 	for _, v := range s.run.MeasuredVariants() {
-		b, op, rates := s.blocks[v.ID], cmp.Or(v.Config["op"], v.Params["op"]), one
+		b, op, rates := s.samples[v.ID], cmp.Or(v.Config["op"], v.Params["op"]), one
 		if !b.worked() {
 			if !s.run.Complete { // the highest rate may be missing
 				atLeast = "At least "
@@ -178,14 +178,14 @@ func (s *summarizer) howMuch() string {
 }
 
 // whoIsFaster compares the baseline with the fastest variant of each other system.
-func (s *summarizer) whoIsFaster(a *Answer) string {
-	baseline := s.blocks[a.Baseline]
-	system := func(id string) string { return s.blocks[id].variant.Params["target"] }
+func (s *summarizer) whoIsFaster(a *Result) string {
+	baseline := s.samples[a.Baseline]
+	system := func(id string) string { return s.samples[id].variant.Params["target"] }
 	figure := baseline.figureOf(a.Metric)
 	if a.Metric == "ops/s" {
 		figure = Rounded(baseline.estimate(a.Metric).Center) + " " + nounOf(baseline.variant.Config["op"]) + " a second"
 	}
-	effects := slices.Clone(a.Effects)
+	effects := slices.Clone(a.Comparisons)
 	slices.SortStableFunc(effects, func(a, b Comparison) int { return cmp.Compare(b.speed(), a.speed()) })
 	times, told, parts := " times that", []string{system(a.Baseline)}, []string{system(a.Baseline) + " " + figure}
 	for _, e := range effects {
@@ -216,19 +216,19 @@ func (s *summarizer) whoIsFaster(a *Answer) string {
 }
 
 // howLong returns the time without service after an event, by the variants that differ otherwise.
-func (s *summarizer) howLong(a *Answer) string {
+func (s *summarizer) howLong(a *Result) string {
 	shown := func(id string) string {
-		return ShowEstimate(results.MetricByKey(a.Metric), s.blocks[id].estimate(a.Metric))
+		return ShowEstimate(results.MetricByKey(a.Metric), s.samples[id].estimate(a.Metric))
 	}
-	events := s.blocks[a.Baseline].variant.Config["events"]
+	events := s.samples[a.Baseline].variant.Config["events"]
 	sentence := fmt.Sprintf("%s without service %s", shown(a.Baseline), happened(events))
 	sentence = strings.ToUpper(sentence[:1]) + sentence[1:]
-	sentence += s.blocks[a.Baseline].electionWords()
-	if name := s.nameOf(s.blocks[a.Baseline].variant); name != "" {
+	sentence += s.samples[a.Baseline].electionWords()
+	if name := s.nameOf(s.samples[a.Baseline].variant); name != "" {
 		sentence += ", with " + name
 	}
 	parts := []string{sentence}
-	for _, e := range a.Effects {
+	for _, e := range a.Comparisons {
 		if e.Problem == "" {
 			parts = append(parts, shown(e.Variant)+" with "+e.Name)
 		}

@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	wide     = 0.25 // interval, to either side, of which the middle says little
-	mostVoid = 3    // trials without a result before a variant is given up
-	// ClientsFactor multiplies the clients of a search whenever they may be the limit.
-	ClientsFactor = 4
+	wide              = 0.25 // interval, to either side, of which the middle says little
+	maxUnusableTrials = 3    // trials without a result before a variant is given up
+	// ClientGrowthFactor multiplies the clients of a search whenever they may be the limit.
+	ClientGrowthFactor = 4
 	// minGain is the change of throughput that counts as an effect of more clients.
 	minGain = 0.1
 )
@@ -71,7 +71,7 @@ func (p *RateSearch) addClients() {
 		f.ClientBound = true
 	default:
 		p.fewerClients = f.Clients
-		f.Clients = min(ClientsFactor*f.Clients, p.maxClients)
+		f.Clients = min(ClientGrowthFactor*f.Clients, p.maxClients)
 	}
 }
 
@@ -156,7 +156,7 @@ func (p *RateSearch) estimate(limit int, confidence float64) stats.Estimate {
 // goes on with a higher limit that some rate seems to keep.
 func (p *RateSearch) Next() (rate float64, more bool) {
 	switch {
-	case p.void >= mostVoid, len(p.tried) >= p.objective.MaxTrials:
+	case p.void >= maxUnusableTrials, len(p.tried) >= p.objective.MaxTrials:
 		return 0, false
 	case p.closed == nil, p.fewerClients > 0:
 		return 0, true
@@ -239,12 +239,12 @@ func (p *RateSearch) higher(good func(limit int) bool) int {
 // halfWidth of an interval, relative to its middle.
 func halfWidth(e stats.Estimate) float64 { return math.Sqrt(e.Hi/e.Lo) - 1 }
 
-// Found returns the result of the search so far.
-func (p *RateSearch) Found() results.SearchResult {
+// Result returns the result of the search so far.
+func (p *RateSearch) Result() results.SearchResult {
 	f := p.result
 	f.Outcome = results.SearchInconclusive
 	if len(p.tried) == 0 {
-		if p.void >= mostVoid {
+		if p.void >= maxUnusableTrials {
 			f.Outcome = results.SearchFailed
 		}
 		return f
@@ -266,9 +266,9 @@ func (p *RateSearch) Found() results.SearchResult {
 	return f
 }
 
-// MeasuredAt returns a variant's trial at the highest successful rate or, without success, at the
+// representativeTrial returns a variant's trial at the highest successful rate or, without success, at the
 // lowest. It is nil if no trial at a rate had an answer.
-func MeasuredAt(run *results.Run, variant string) *results.Trial {
+func representativeTrial(run *results.Run, variant string) *results.Trial {
 	var best *results.Trial
 	for _, t := range run.TrialsOf(variant, results.TrialSearch) {
 		if t.Met == nil || t.Operations == 0 {
@@ -306,25 +306,25 @@ func (s *Summary) addRates(run *results.Run) {
 	o := run.SLO
 	for _, f := range o.Rates {
 		v := &s.Variants[slices.IndexFunc(s.Variants, func(v VariantSummary) bool { return v.Variant.ID == f.Variant })]
-		s.Answers = append(s.Answers, Answer{
-			Kind: Rate, Conditions: v.Variant.Params, Metric: o.Metric, Variants: []string{f.Variant},
-			Confidence: f.Rate.Confidence, Sentence: rateWords(run, &f), LimitNs: o.LimitNs, Rate: &f,
+		s.Results = append(s.Results, Result{
+			Kind: MaxRate, Conditions: v.Variant.Params, Metric: o.Metric, Variants: []string{f.Variant},
+			Confidence: f.Rate.Confidence, Sentence: rateWords(run, &f), LimitNs: o.LimitNs, Search: &f,
 		})
 		v.Name = "" // its conditions say all
-		t := MeasuredAt(run, f.Variant)
+		t := representativeTrial(run, f.Variant)
 		if t == nil {
 			continue
 		}
-		s.Answers[len(s.Answers)-1].Sentence += slowestStage(t)
+		s.Results[len(s.Results)-1].Sentence += slowestStage(t)
 		v.Trials, v.Samples, v.Errors = f.Rate.N, t.Operations, t.Failed()
 		v.countOperations(&v.Variant, t)
 		for _, m := range results.Metrics {
 			if x, ok := m.Value(t); ok && m.Quantile > 0 && reported(run, &v.Variant, &m) {
-				v.Figures[m.Key] = stats.Estimate{Center: x, N: 1}
+				v.Metrics[m.Key] = stats.Estimate{Center: x, N: 1}
 			}
 		}
 		if f.Outcome == results.SearchFound {
-			v.Figures["ops/s"] = f.Rate
+			v.Metrics["ops/s"] = f.Rate
 		}
 	}
 }

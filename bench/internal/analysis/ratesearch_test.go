@@ -80,7 +80,7 @@ func (s *stalling) search(t *testing.T, limit time.Duration, seed uint64, late b
 		search.Observe(&trial)
 		run.Trials = append(run.Trials, trial)
 	}
-	run.SLO.Rates, run.Complete = []results.SearchResult{search.Found()}, true
+	run.SLO.Rates, run.Complete = []results.SearchResult{search.Result()}, true
 	return run
 }
 
@@ -143,10 +143,10 @@ func TestRateSearchWords(t *testing.T) {
 	} {
 		run := tt.server.search(t, tt.limit, 1, tt.late)
 		assert.Equal(t, tt.outcome, run.SearchOutcome(), "%v: %+v", tt.limit, run.SLO.Rates)
-		assert.Regexp(t, tt.sentence, Summarize(run).Answers[0].Sentence)
+		assert.Regexp(t, tt.sentence, Summarize(run).Results[0].Sentence)
 		if tt.outcome == results.SearchInconclusive && !tt.late {
 			run.Complete = false
-			assert.Regexp(t, "Not decided: .* Let the search finish.$", Summarize(run).Answers[0].Sentence)
+			assert.Regexp(t, "Not decided: .* Let the search finish.$", Summarize(run).Results[0].Sentence)
 		}
 	}
 }
@@ -165,8 +165,8 @@ func TestRateSearchGivesUp(t *testing.T) {
 		require.LessOrEqual(t, tries, 10, "tries %v after %d", rate, tries)
 		search.Observe(&results.Trial{Variant: "v01", Kind: results.TrialSearch, Problem: "message too large"})
 	}
-	f := search.Found()
-	if tries != mostVoid || f.Outcome != results.SearchFailed || rateWords(run, &f) != "p99 below 10ms: It cannot do the work: message too large." {
+	f := search.Result()
+	if tries != maxUnusableTrials || f.Outcome != results.SearchFailed || rateWords(run, &f) != "p99 below 10ms: It cannot do the work: message too large." {
 		t.Errorf("%d tries, %+v", tries, f)
 	}
 	run.SLO.Rates = []results.SearchResult{{Outcome: results.SearchMissed}, f}
@@ -232,7 +232,7 @@ func TestMeasuredAt(t *testing.T) {
 				Variant: "v01", Kind: results.TrialSearch, Rate: float64(100 * (i + 1)), Met: new(tt.met[i]), Operations: 1000,
 			})
 		}
-		assert.InDelta(t, tt.want, MeasuredAt(run, "v01").Rate, 0, "met: %v", tt.met)
+		assert.InDelta(t, tt.want, representativeTrial(run, "v01").Rate, 0, "met: %v", tt.met)
 	}
 }
 
@@ -258,6 +258,6 @@ func TestSearchChoosesClients(t *testing.T) {
 			search.Observe(&results.Trial{Outcome: results.OutcomeOK, WindowS: 1, OpsPerS: ops, Operations: uint64(ops)})
 		}
 		assert.Equal(t, c.clients, search.Clients(), name)
-		assert.Equal(t, c.bound, search.Found().ClientBound, name)
+		assert.Equal(t, c.bound, search.Result().ClientBound, name)
 	}
 }

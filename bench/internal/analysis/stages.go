@@ -11,19 +11,19 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// Figures of a variant: onWrite + stage, onLeader or onFollowers + histogram, + ofMean or ofP99.
+// Figures of a variant: writePrefix + stage, leaderPrefix or followerPrefix + histogram, + MeanSuffix or P99Suffix.
 const (
-	onWrite     = "write/"
-	onLeader    = "leader/"
-	onFollowers = "followers/"
-	wholeWrite  = "write"
-	ofMean      = "/mean"
-	ofP99       = "/p99"
+	writePrefix    = "write/"
+	leaderPrefix   = "leader/"
+	followerPrefix = "followers/"
+	wholeWrite     = "write"
+	MeanSuffix     = "/mean"
+	P99Suffix      = "/p99"
 
 	// These are differences of means. They have no p99, since percentiles of different operations can't be subtracted.
-	outsideRaft  = onWrite + "client"
-	unaccounted  = onWrite + "unaccounted"
-	restOfCommit = onWrite + "network"
+	StageOutsideRaft = writePrefix + "client"
+	unaccounted      = writePrefix + "unaccounted"
+	StepRoundTrip    = writePrefix + "network"
 )
 
 // stage is a part of a write, or another distribution that nodes record.
@@ -34,13 +34,13 @@ type stage struct {
 
 var (
 	writeStages = []stage{
-		{onWrite + "queue", "queue", "received by the leader until proposed", "waiting to be proposed"},
-		{onWrite + "commit", "commit", "proposed until the leader knows of its commit", "replication"},
-		{onWrite + "apply", "apply", "committed until the leader's store has it", "applying"},
-		{onWrite + "respond", "respond", "applied until the caller has the answer", "answering"},
+		{writePrefix + "queue", "queue", "received by the leader until proposed", "waiting to be proposed"},
+		{writePrefix + "commit", "commit", "proposed until the leader knows of its commit", "replication"},
+		{writePrefix + "apply", "apply", "committed until the leader's store has it", "applying"},
+		{writePrefix + "respond", "respond", "applied until the caller has the answer", "answering"},
 		// raftkv's stages cover a write from its arrival at the leader's replica to its response, without a gap.
 		{
-			outsideRaft, "outside Raft", "the client's time less the stages: client, network, gRPC and handler",
+			StageOutsideRaft, "outside Raft", "the client's time less the stages: client, network, gRPC and handler",
 			"time outside the leader's stages (client, network, gRPC and handler)",
 		},
 		// Other systems time only some parts of a write, so the rest may be anywhere, even on their disks.
@@ -50,33 +50,33 @@ var (
 		},
 	}
 	commitSteps = []stage{
-		{onLeader + "stage_append_nanos", "commit: leader's log", "the leader's own log takes the entry", "the leader's log"},
+		{leaderPrefix + "stage_append_nanos", "commit: leader's log", "the leader's own log takes the entry", "the leader's log"},
 		{
-			onFollowers + "reassembly_nanos", "commit: fragments",
+			followerPrefix + "reassembly_nanos", "commit: fragments",
 			"from the first fragment of an entry to the last, on followers", "reassembling fragments",
 		},
 		{
-			onFollowers + "stage_step_nanos", "commit: follower waits",
+			followerPrefix + "stage_step_nanos", "commit: follower waits",
 			"received until Raft processes it, on followers", "waiting for Raft on the followers",
 		},
 		{
-			onFollowers + "stage_durable_nanos", "commit: follower's log",
+			followerPrefix + "stage_durable_nanos", "commit: follower's log",
 			"processed by Raft until in the log and acknowledged, on followers", "the followers' logs",
 		},
 		{
-			restOfCommit, "commit: round trip",
+			StepRoundTrip, "commit: round trip",
 			"commit less the followers' work: network, gRPC, queues, the leader's loop",
 			"time outside the followers' work",
 		},
 	}
 	sizes = []stage{
-		{figure: onLeader + "entry_commands", name: "commands per entry"},
-		{figure: onLeader + "proposal_commands", name: "commands per proposal"},
-		{figure: onLeader + "message_entries", name: "entries per message"},
-		{figure: onLeader + "frame_bytes", name: "frame size"},
-		{figure: onLeader + "wal_fsync_duration_nanos", name: "fsync"},
-		{figure: onLeader + "apply_lag_entries", name: "entries to apply, leader"},
-		{figure: onFollowers + "apply_lag_entries", name: "entries to apply, followers"},
+		{figure: leaderPrefix + "entry_commands", name: "commands per entry"},
+		{figure: leaderPrefix + "proposal_commands", name: "commands per proposal"},
+		{figure: leaderPrefix + "message_entries", name: "entries per message"},
+		{figure: leaderPrefix + "frame_bytes", name: "frame size"},
+		{figure: leaderPrefix + "wal_fsync_duration_nanos", name: "fsync"},
+		{figure: leaderPrefix + "apply_lag_entries", name: "entries to apply, leader"},
+		{figure: followerPrefix + "apply_lag_entries", name: "entries to apply, followers"},
 	}
 )
 
@@ -88,9 +88,9 @@ func ownStages(run *results.Run) []stage {
 			continue
 		}
 		for _, name := range t.Stages.Writes.Stages {
-			known := func(s stage) bool { return s.figure == onWrite+name }
+			known := func(s stage) bool { return s.figure == writePrefix+name }
 			if !slices.ContainsFunc(slices.Concat(own, writeStages), known) {
-				own = append(own, stage{figure: onWrite + name, name: name, words: name})
+				own = append(own, stage{figure: writePrefix + name, name: name, words: name})
 			}
 		}
 	}
@@ -109,8 +109,8 @@ func Stages(run *results.Run) (means, tails []results.Metric) {
 		default:
 			unit = results.UnitNanoseconds
 		}
-		means = append(means, results.Metric{Key: s.figure + ofMean, Name: s.name, Title: s.meaning, Unit: unit})
-		tails = append(tails, results.Metric{Key: s.figure + ofP99, Name: s.name, Title: s.meaning, Unit: unit})
+		means = append(means, results.Metric{Key: s.figure + MeanSuffix, Name: s.name, Title: s.meaning, Unit: unit})
+		tails = append(tails, results.Metric{Key: s.figure + P99Suffix, Name: s.name, Title: s.meaning, Unit: unit})
 	}
 	return means, tails
 }
@@ -131,14 +131,14 @@ func (b *blockFigures) setStages(t *results.Trial) {
 			}
 			p99 = min(p99, slowest)
 		}
-		b.figures.set(name+ofMean, t.Repetition, mean)
-		b.figures.set(name+ofP99, t.Repetition, p99)
+		b.figures.set(name+MeanSuffix, t.Repetition, mean)
+		b.figures.set(name+P99Suffix, t.Repetition, p99)
 	}
 	for name, d := range t.Stages.OnLeader {
-		set(onLeader+name, d.Mean, float64(d.P99))
+		set(leaderPrefix+name, d.Mean, float64(d.P99))
 	}
 	for name, d := range t.Stages.OnFollowers {
-		set(onFollowers+name, d.Mean, float64(d.P99))
+		set(followerPrefix+name, d.Mean, float64(d.P99))
 	}
 	w := t.Stages.Writes
 	if w == nil || len(w.Mean) < len(w.Stages) {
@@ -146,27 +146,27 @@ func (b *blockFigures) setStages(t *results.Trial) {
 	}
 	p99 := slices.Concat(w.P99, slices.Repeat([]float64{math.NaN()}, len(w.Stages))) // some systems know means only
 	for i, name := range w.Stages {
-		set(onWrite+name, w.Mean[i], p99[i])
+		set(writePrefix+name, w.Mean[i], p99[i])
 	}
 	if service.MeanNs > 0 {
 		rest := unaccounted
 		if timesWholeWrites := w.Count > 0; timesWholeWrites {
-			rest = outsideRaft
+			rest = StageOutsideRaft
 		}
 		b.figures.set(wholeWrite, t.Repetition, service.MeanNs)
-		b.figures.set(rest+ofMean, t.Repetition, service.MeanNs-floats.Sum(w.Mean))
+		b.figures.set(rest+MeanSuffix, t.Repetition, service.MeanNs-floats.Sum(w.Mean))
 	}
 	// The part of commit in which no follower works on the entry, by the leader's clock less theirs.
 	step, stepped := t.Stages.OnFollowers["stage_step_nanos"]
 	durable, kept := t.Stages.OnFollowers["stage_durable_nanos"]
 	if i := slices.Index(w.Stages, "commit"); i >= 0 && stepped && kept {
-		b.figures.set(restOfCommit+ofMean, t.Repetition, w.Mean[i]-step.Mean-durable.Mean)
+		b.figures.set(StepRoundTrip+MeanSuffix, t.Repetition, w.Mean[i]-step.Mean-durable.Mean)
 	}
 }
 
-// partOfWrite reports whether a report presents a figure, given without ofMean or ofP99, as a part of a write.
+// partOfWrite reports whether a report presents a figure, given without MeanSuffix or P99Suffix, as a part of a write.
 func partOfWrite(figure string) bool {
-	return strings.HasPrefix(figure, onWrite) || strings.HasPrefix(figure, onLeader+"stage_") ||
+	return strings.HasPrefix(figure, writePrefix) || strings.HasPrefix(figure, leaderPrefix+"stage_") ||
 		slices.ContainsFunc(commitSteps, func(s stage) bool { return s.figure == figure })
 }
 
@@ -174,10 +174,10 @@ func partOfWrite(figure string) bool {
 // stage: it is the work of a follower outside the quorum or, in an older run, a suspension of the nodes.
 func (b *blockFigures) dropImpossibleStages() {
 	for _, name := range b.notPartOfWrite {
-		delete(b.figures, name+ofMean)
-		delete(b.figures, name+ofP99)
-		if name == onFollowers+"stage_step_nanos" || name == onFollowers+"stage_durable_nanos" {
-			delete(b.figures, restOfCommit+ofMean)
+		delete(b.figures, name+MeanSuffix)
+		delete(b.figures, name+P99Suffix)
+		if name == followerPrefix+"stage_step_nanos" || name == followerPrefix+"stage_durable_nanos" {
+			delete(b.figures, StepRoundTrip+MeanSuffix)
 		}
 	}
 }
@@ -193,8 +193,8 @@ func (b *blockFigures) meanOfStage(figure string) stats.Estimate {
 	return e
 }
 
-// Reason explains an answer by the stage of a write that makes most of the difference.
-type Reason struct {
+// Attribution explains an answer by the stage of a write that makes most of the difference.
+type Attribution struct {
 	// More is the extra time of a write with variant Slower, compared with Faster, in nanoseconds.
 	More   stats.Estimate `json:"more_ns"`
 	Slower string         `json:"slower"` // its name
@@ -205,29 +205,29 @@ type Reason struct {
 }
 
 // reason explains the lead of the best variant over the baseline or, if the baseline is the best, over the worst.
-func (s *summarizer) reason(a *Answer) *Reason {
+func (s *summarizer) reason(a *Result) *Attribution {
 	if a.Metric != "ops/s" && !results.IsLatency(a.Metric) {
 		return nil // averages of a window explain no event, and bytes are not the same work
 	}
 	if a.Best != a.Baseline {
-		return s.writeDifference(s.blocks[a.Best], s.blocks[a.Baseline])
+		return s.writeDifference(s.samples[a.Best], s.samples[a.Baseline])
 	}
-	i := slices.IndexFunc(a.Effects, func(e Comparison) bool { return e.Verdict == stats.Worse }) // the largest
+	i := slices.IndexFunc(a.Comparisons, func(e Comparison) bool { return e.Verdict == stats.Worse }) // the largest
 	if i < 0 {
 		return nil
 	}
-	return s.writeDifference(s.blocks[a.Best], s.blocks[a.Effects[i].Variant])
+	return s.writeDifference(s.samples[a.Best], s.samples[a.Comparisons[i].Variant])
 }
 
 // writeDifference returns the stage with another variant's largest proven loss; nil if it is less than a tenth
 // of the difference.
-func (s *summarizer) writeDifference(best, other *blockFigures) *Reason {
+func (s *summarizer) writeDifference(best, other *blockFigures) *Attribution {
 	d := stats.PairedDifference(other.figures[wholeWrite], best.figures[wholeWrite], confidence)
 	stage, lost := mostLost(best, other, slices.Concat(ownStages(s.run), writeStages))
 	if !d.HasInterval() || d.Lo <= 0 || stage == "" || lost < 0.1*d.Center {
 		return nil
 	}
-	r := &Reason{d, s.inSentence(other.variant.ID), s.inSentence(best.variant.ID), []string{stage}, lost / d.Center}
+	r := &Attribution{d, s.inSentence(other.variant.ID), s.inSentence(best.variant.ID), []string{stage}, lost / d.Center}
 	if stage == writeStages[1].words {
 		if step, stepLost := mostLost(best, other, commitSteps); stepLost > lost/2 {
 			r.Parts = append(r.Parts, step)
@@ -241,7 +241,7 @@ func (s *summarizer) writeDifference(best, other *blockFigures) *Reason {
 func mostLost(best, other *blockFigures, parts []stage) (words string, by float64) {
 	each := 1 - (1-confidence)/float64(len(parts))
 	for _, p := range parts {
-		d := stats.PairedDifference(other.figures[p.figure+ofMean], best.figures[p.figure+ofMean], each)
+		d := stats.PairedDifference(other.figures[p.figure+MeanSuffix], best.figures[p.figure+MeanSuffix], each)
 		if d.HasInterval() && d.Lo > 0 && d.Center > by {
 			words, by = p.words, d.Center
 		}

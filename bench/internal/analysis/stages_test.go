@@ -51,29 +51,29 @@ func TestStageSummary(t *testing.T) {
 		{10e3, 1000e3, 50e3, 5e3, 300e3}, {12e3, 1100e3, 50e3, 5e3, 310e3}, {11e3, 900e3, 50e3, 5e3, 290e3}, {11e3, 1000e3, 50e3, 5e3, 300e3}, nil,
 	}})
 	run.Trials[4].Stages = &results.Stages{InvalidReason: "the leader changed"}
-	figures := Summarize(run).Variants[0].Figures
+	figures := Summarize(run).Variants[0].Metrics
 	for stage, want := range map[string]float64{"queue": 11e3, "commit": 1000e3, "apply": 50e3, "respond": 5e3, "client": 300e3} {
-		mean := figures[onWrite+stage+ofMean]
+		mean := figures[writePrefix+stage+MeanSuffix]
 		assert.InDelta(t, want, mean.Center, 1, stage)
 		assert.Equal(t, 4, mean.N, stage)
 		if stage != "client" {
-			assert.InDelta(t, 10*want, figures[onWrite+stage+ofP99].Center, 10, stage)
+			assert.InDelta(t, 10*want, figures[writePrefix+stage+P99Suffix].Center, 10, stage)
 		}
 	}
-	assert.NotContains(t, figures, outsideRaft+ofP99, "percentiles can't be subtracted")
-	commit := figures[onWrite+"commit"+ofMean]
+	assert.NotContains(t, figures, StageOutsideRaft+P99Suffix, "percentiles can't be subtracted")
+	commit := figures[writePrefix+"commit"+MeanSuffix]
 	require.Less(t, commit.Lo, 1000e3, "commit: %+v", commit)
 	require.Greater(t, commit.Hi, 1000e3, "commit: %+v", commit)
 	require.Equal(t, 0.95, commit.Confidence, "commit: %+v", commit)
-	assert.Equal(t, 600e3, figures[onFollowers+"stage_durable_nanos"+ofMean].Center)
-	assert.EqualValues(t, 4, figures[onFollowers+"stage_durable_nanos"+ofP99].Center)
+	assert.Equal(t, 600e3, figures[followerPrefix+"stage_durable_nanos"+MeanSuffix].Center)
+	assert.EqualValues(t, 4, figures[followerPrefix+"stage_durable_nanos"+P99Suffix].Center)
 }
 
 // Stages that overlap leave less than no time over. No duration is negative.
 func TestNoNegativeStage(t *testing.T) {
 	run := synthetic(nil, []results.Variant{variant("v01", "chunking=raft", results.RoleMeasured, "", "")}, map[string][]float64{"v01": {100}})
 	staged(run, map[string][][]float64{"v01": {{10e3, 1000e3, 50e3, 5e3, -300e3}}})
-	assert.NotContains(t, Summarize(run).Variants[0].Figures, onWrite+"client"+ofMean)
+	assert.NotContains(t, Summarize(run).Variants[0].Metrics, writePrefix+"client"+MeanSuffix)
 }
 
 // The answer says which stage loses most, when the blocks bear it out and only then.
@@ -112,7 +112,7 @@ func TestWhy(t *testing.T) {
 			variants[0].Baseline = true
 			run := synthetic(nil, variants, map[string][]float64{"v01": {100, 101, 99, 100, 100}, "v02": {200, 203, 198, 200, 201}})
 			staged(run, map[string][][]float64{"v01": c.slow, "v02": fast})
-			why := fmt.Sprint(Summarize(run).Answers[0].Reason)
+			why := fmt.Sprint(Summarize(run).Results[0].Attribution)
 			if !strings.Contains(why, c.want) || c.never != "" && strings.Contains(why, c.never) {
 				t.Errorf("why: %s\nwant %q, never %q", why, c.want, c.never)
 			}
@@ -129,7 +129,7 @@ func TestStageIntervalsArePossible(t *testing.T) {
 		trial.Stages.Writes.P99 = trial.Stages.Writes.Mean
 		trial.Service["put"] = results.Latency{MaxNs: 1e6}
 	}
-	commit := Summarize(run).Variants[0].Figures[onWrite+"commit"+ofMean]
+	commit := Summarize(run).Variants[0].Metrics[writePrefix+"commit"+MeanSuffix]
 	assert.Equal(t, []float64{0, 450.5e3, 1e6}, []float64{commit.Lo, commit.Center, commit.Hi})
 }
 
@@ -140,17 +140,17 @@ func TestNoStageOutlastsTheSlowestWrite(t *testing.T) {
 	for i := range run.Trials {
 		run.Trials[i].Stages.OnFollowers["stage_step_nanos"] = results.Distribution{Count: 10, Mean: 1e6, P99: 290e6}
 	}
-	step := onFollowers + "stage_step_nanos"
-	figures := Summarize(run).Variants[0].Figures
-	assert.Equal(t, 280e6, figures[step+ofP99].Center, "the upper bound of a bucket is cut to the slowest write")
-	assert.Contains(t, figures, restOfCommit+ofMean)
+	step := followerPrefix + "stage_step_nanos"
+	figures := Summarize(run).Variants[0].Metrics
+	assert.Equal(t, 280e6, figures[step+P99Suffix].Center, "the upper bound of a bucket is cut to the slowest write")
+	assert.Contains(t, figures, StepRoundTrip+MeanSuffix)
 
 	run.Trials[2].Stages.OnFollowers["stage_step_nanos"] = results.Distribution{Count: 10, Mean: 2e6, P99: 3890e6}
-	figures = Summarize(run).Variants[0].Figures
-	for _, figure := range []string{step + ofMean, step + ofP99, restOfCommit + ofMean} {
+	figures = Summarize(run).Variants[0].Metrics
+	for _, figure := range []string{step + MeanSuffix, step + P99Suffix, StepRoundTrip + MeanSuffix} {
 		assert.NotContains(t, figures, figure)
 	}
-	assert.Contains(t, figures, onWrite+"commit"+ofMean)
+	assert.Contains(t, figures, writePrefix+"commit"+MeanSuffix)
 }
 
 // etcd times its fsyncs, but not the writes to its WAL. If those get slow, the client is not to blame.
@@ -162,6 +162,6 @@ func TestUnaccountedTime(t *testing.T) {
 		trial.Service = map[string]results.Latency{"put": {MeanNs: 1e9 / trial.OpsPerS, MaxNs: 1e9}}
 	}
 	summary := Summarize(run)
-	assert.Contains(t, fmt.Sprint(summary.Answers[0].Reason), "most of it in time that no stage accounts for.")
-	assert.NotContains(t, summary.Variants[0].Figures, outsideRaft+ofMean)
+	assert.Contains(t, fmt.Sprint(summary.Results[0].Attribution), "most of it in time that no stage accounts for.")
+	assert.NotContains(t, summary.Variants[0].Metrics, StageOutsideRaft+MeanSuffix)
 }

@@ -18,8 +18,8 @@ func drifting(change map[string]float64, rate string) *results.Run {
 	for i := range run.Variants {
 		v := &run.Variants[i]
 		v.Config = map[string]string{"rate": rate}
-		for block := range 6 {
-			t := results.Trial{Variant: v.ID, Repetition: block + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, WindowS: 1}
+		for repetition := range 6 {
+			t := results.Trial{Variant: v.ID, Repetition: repetition + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, WindowS: 1}
 			noise := 0.0
 			for k := range 10 {
 				noise = 0.8*noise + 0.03*r.NormFloat64()
@@ -52,8 +52,8 @@ func TestAuditSteady(t *testing.T) {
 			if (tt.want == "") != (len(got) == 0) || tt.want != "" && !strings.HasPrefix(got[0].Text, tt.want) {
 				t.Errorf("%s, rate %s: warnings %q, want %q", tt.name, rate, got, tt.want)
 			}
-			change := WindowChange(run)
-			assert.Equal(t, tt.want == "", Steady(change), "%s, rate %s", tt.name, rate)
+			change := Drift(run)
+			assert.Equal(t, tt.want == "", IsSteady(change), "%s, rate %s", tt.name, rate)
 			assert.Equal(t, tt.change != nil, change.Center > 1.1, "%s, rate %s: %v", tt.name, rate, change.Center)
 		}
 	}

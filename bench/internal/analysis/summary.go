@@ -24,12 +24,12 @@ const confidence = stats.Confidence
 
 // Summary has a run's figures and answers, from its valid measured trials.
 type Summary struct {
-	Question Question         `json:"kind"`
+	Kind     ExperimentKind   `json:"kind"`
 	Headline string           `json:"-"` // answers the question; empty if Answers do
 	Variants []VariantSummary `json:"variants"`
-	Answers  []Answer         `json:"answers"`
+	Results  []Result         `json:"answers"`
 	Loads    []Comparison     `json:"loads,omitempty"` // of one change under many loads, then their Geomean
-	Gate     *Regression      `json:"-"`               // nil unless the run is a regression gate
+	Gate     *GateResult      `json:"-"`               // nil unless the run is a regression gate
 	Warnings []Warning        `json:"warnings"`        // the worst first
 }
 
@@ -39,9 +39,9 @@ type VariantSummary struct {
 	Name    string          `json:"name"`   // its settings without the conditions
 	Trials  int             `json:"trials"` // with figures
 	Failed  bool            `json:"failed"` // see results.Run.FailedVariants
-	Problem string          `json:"problem,omitempty"`
-	// Figures are medians over blocks: of results.Metrics and Stages by key, and the constants below.
-	Figures map[string]stats.Estimate `json:"figures"`
+	Error   string          `json:"problem,omitempty"`
+	// Metrics are medians over blocks: of results.Metrics and Stages by key, and the constants below.
+	Metrics map[string]stats.Estimate `json:"figures"`
 	// Samples are the operations behind the percentiles; Errors failed or had no answer. Both
 	// are of all blocks.
 	Samples uint64 `json:"samples"`
@@ -55,21 +55,21 @@ type VariantSummary struct {
 
 // Figures of the resources that a trial used.
 const (
-	LoadCPU = "load-cpu" // the part of the cores that the load generator used
-	UsedCPU = "used-cpu" // the part that anything used, other programs too
+	MetricGeneratorCPU = "load-cpu" // the part of the cores that the load generator used
+	MetricTotalCPU     = "used-cpu" // the part that anything used, other programs too
 )
 
 // Summarize computes the summary of a run, which may be incomplete.
 func Summarize(run *results.Run) Summary {
 	s := newSummarizer(run)
-	summary := Summary{Question: s.question(), Gate: s.gated()}
+	summary := Summary{Kind: s.question(), Gate: s.gated()}
 	if run.SLO == nil {
-		summary.Answers = s.answers()
-		summary.Loads = s.underLoads(summary.Answers)
+		summary.Results = s.answers()
+		summary.Loads = s.underLoads(summary.Results)
 		summary.Headline = s.headline(&summary)
 	}
 	for i := range run.Variants {
-		summary.Variants = append(summary.Variants, s.variant(&run.Variants[i], summary.Answers))
+		summary.Variants = append(summary.Variants, s.variant(&run.Variants[i], summary.Results))
 	}
 	if run.SLO != nil {
 		summary.addRates(run)
@@ -84,22 +84,22 @@ type summarizer struct {
 	run      *results.Run
 	loadAxis string                   // see LoadAxis
 	answerBy []string                 // axes that have an answer for each value
-	blocks   map[string]*blockFigures // by variant ID
+	samples  map[string]*blockFigures // by variant ID
 	sure     float64                  // confidence of comparisons
 }
 
 func newSummarizer(run *results.Run) *summarizer {
 	sure := cmp.Or(run.Experiment.Confidence, confidence)
-	s := &summarizer{run: run, loadAxis: LoadAxis(run), answerBy: run.Experiment.GroupBy, blocks: map[string]*blockFigures{}, sure: sure}
+	s := &summarizer{run: run, loadAxis: LoadAxis(run), answerBy: run.Experiment.GroupBy, samples: map[string]*blockFigures{}, sure: sure}
 	s.splitByBaseline()
 	failed := run.FailedVariants()
 	for i := range run.Variants {
 		v := &run.Variants[i]
-		s.blocks[v.ID] = newBlockFigures(run, v, failed)
+		s.samples[v.ID] = newBlockFigures(run, v, failed)
 	}
-	for _, b := range s.blocks {
+	for _, b := range s.samples {
 		for _, id := range b.variant.EchoIDs {
-			if c := s.blocks[id]; c != nil && c.Trials > 0 && c.variant.Params["target"] == target.Echo {
+			if c := s.samples[id]; c != nil && c.Trials > 0 && c.variant.Params["target"] == target.Echo {
 				b.figures[results.MetricEchoFraction] = quotients(b.figures["ops/s"], c.figures["ops/s"])
 			}
 		}
@@ -111,24 +111,24 @@ func newSummarizer(run *results.Run) *summarizer {
 }
 
 // variant summarizes a variant. Its comparison is that of its answer; A/A arms have one of their own.
-func (s *summarizer) variant(v *results.Variant, answers []Answer) VariantSummary {
-	b := s.blocks[v.ID]
+func (s *summarizer) variant(v *results.Variant, answers []Result) VariantSummary {
+	b := s.samples[v.ID]
 	sum := b.VariantSummary
-	sum.Variant, sum.Name, sum.Figures = *v, s.nameOf(v), map[string]stats.Estimate{}
+	sum.Variant, sum.Name, sum.Metrics = *v, s.nameOf(v), map[string]stats.Estimate{}
 	for figure := range b.figures {
 		// The time that other stages leave over is negative if these overlap. It is then no duration.
 		if e := b.estimate(figure); e.N > 0 && e.Center >= 0 {
-			sum.Figures[figure] = e
+			sum.Metrics[figure] = e
 		}
 	}
 	for _, a := range answers {
-		i := slices.IndexFunc(a.Effects, func(c Comparison) bool { return c.Variant == v.ID })
+		i := slices.IndexFunc(a.Comparisons, func(c Comparison) bool { return c.Variant == v.ID })
 		if i >= 0 && a.Baseline == v.BaselineID {
-			sum.Comparison = a.Effects[i]
+			sum.Comparison = a.Comparisons[i]
 			return sum
 		}
 	}
-	if baseline := s.blocks[v.BaselineID]; baseline != nil {
+	if baseline := s.samples[v.BaselineID]; baseline != nil {
 		sum.Comparison = s.compare(s.metric(v), baseline, v.ID)[0]
 	}
 	return sum
@@ -136,9 +136,9 @@ func (s *summarizer) variant(v *results.Variant, answers []Answer) VariantSummar
 
 // blockFigures are the figures of one variant by block, NaN if there is none.
 type blockFigures struct {
-	latencies      map[string][]tail // of each valid trial, by operation type and for results.AllOperations
-	VariantSummary                   // without its estimates
-	series         [][]results.Point // of the same trials
+	latencies      map[string][]trialLatency // of each valid trial, by operation type and for results.AllOperations
+	VariantSummary                           // without its estimates
+	series         [][]results.Point         // of the same trials
 	variant        *results.Variant
 	figures        series
 	slowestWrite   float64  // in nanoseconds, of the trials with stages
@@ -149,8 +149,8 @@ type blockFigures struct {
 }
 
 func newBlockFigures(run *results.Run, v *results.Variant, failed map[string]string) *blockFigures {
-	b := &blockFigures{variant: v, figures: series{}, halves: series{}, latencies: map[string][]tail{}}
-	b.Problem, b.Failed = failed[v.ID]
+	b := &blockFigures{variant: v, figures: series{}, halves: series{}, latencies: map[string][]trialLatency{}}
+	b.Error, b.Failed = failed[v.ID]
 	var metrics []*results.Metric
 	for i := range results.Metrics {
 		if m := &results.Metrics[i]; reported(run, v, m) {
@@ -158,8 +158,8 @@ func newBlockFigures(run *results.Run, v *results.Variant, failed map[string]str
 		}
 	}
 	for _, t := range run.TrialsOf(v.ID, results.TrialMeasured) {
-		if t.Problem != "" && b.Problem == "" {
-			b.Problem = t.Problem
+		if t.Problem != "" && b.Error == "" {
+			b.Error = t.Problem
 		}
 		b.Errors += t.Failed()
 		if t.Outcome == results.OutcomeFailed || t.Outcome == results.OutcomeInvalid {
@@ -202,28 +202,28 @@ func (b *blockFigures) setCPU(run *results.Run, t *results.Trial) {
 	if run.Environment.Machines > 0 { // the generator has one of its own
 		all = load
 	}
-	b.figures.set(LoadCPU, t.Repetition, load/t.WindowS/cores)
-	b.figures.set(UsedCPU, t.Repetition, all/t.WindowS/cores)
+	b.figures.set(MetricGeneratorCPU, t.Repetition, load/t.WindowS/cores)
+	b.figures.set(MetricTotalCPU, t.Repetition, all/t.WindowS/cores)
 }
 
 // series has the values of each figure by block, NaN if there is none.
 type series map[string][]float64
 
 // set puts a value at its block, counted from 1.
-func (s series) set(figure string, block int, value float64) {
-	for len(s[figure]) < block {
+func (s series) set(figure string, repetition int, value float64) {
+	for len(s[figure]) < repetition {
 		s[figure] = append(s[figure], math.NaN())
 	}
-	if block >= 1 {
-		s[figure][block-1] = value
+	if repetition >= 1 {
+		s[figure][repetition-1] = value
 	}
 }
 
 func (b *blockFigures) estimate(metric string) stats.Estimate {
 	if m := results.MetricByKey(metric); m.Quantile > 0 && b.variant.Rate() > 0 && len(b.latencies[m.Operation()]) > 0 {
-		return pooled(b.latencies[m.Operation()], m.Quantile)
+		return pooledPercentile(b.latencies[m.Operation()], m.Quantile)
 	}
-	if strings.HasPrefix(metric, onWrite) { // means add up, medians do not
+	if strings.HasPrefix(metric, writePrefix) { // means add up, medians do not
 		return b.meanOfStage(metric)
 	}
 	e := stats.MedianInterval(b.figures[metric], confidence)
@@ -281,8 +281,8 @@ func (s *summarizer) askedMetric(v *results.Variant) string {
 // quotients divides the values of each block; NaN when either is.
 func quotients(values, by []float64) []float64 {
 	var out []float64
-	for block := range min(len(values), len(by)) {
-		out = append(out, values[block]/by[block])
+	for repetition := range min(len(values), len(by)) {
+		out = append(out, values[repetition]/by[repetition])
 	}
 	return out
 }

@@ -84,20 +84,20 @@ func TestSummarize(t *testing.T) {
 	for _, v := range s.Variants {
 		by[v.Variant.ID] = v
 	}
-	if v := by["v01"]; v.Figures["ops/s"].Center != 100 || v.Trials != 5 || v.Figures["ops/s"].Lo != 99 || v.Figures["ops/s"].Hi != 101 || v.Verdict != "" {
+	if v := by["v01"]; v.Metrics["ops/s"].Center != 100 || v.Trials != 5 || v.Metrics["ops/s"].Lo != 99 || v.Metrics["ops/s"].Hi != 101 || v.Verdict != "" {
 		t.Errorf("baseline: %+v", v)
 	}
 	if v := by["v02"]; v.Verdict != "better" || math.Abs(v.Ratio.Center-2) > 0.02 ||
-		math.Abs(v.Figures["echo-fraction"].Center-0.5) > 0.005 {
+		math.Abs(v.Metrics["echo-fraction"].Center-0.5) > 0.005 {
 		t.Errorf("twice as fast: %+v", v)
 	}
 	v := by["v06"]
 	assert.Equal(t, stats.Equivalent, v.Verdict, "A/A: %+v", v)
-	if v := by["v04"]; !v.Failed || v.Problem != "message too large" || v.Trials != 0 || v.Verdict != "" {
+	if v := by["v04"]; !v.Failed || v.Error != "message too large" || v.Trials != 0 || v.Verdict != "" {
 		t.Errorf("failed: %+v", v)
 	}
-	require.Equal(t, 1, len(s.Answers), "%d answers", len(s.Answers))
-	a := s.Answers[0]
+	require.Equal(t, 1, len(s.Results), "%d answers", len(s.Results))
+	a := s.Results[0]
 	require.Equal(t, "v03", a.Best)
 	require.Equal(t, 0.95, a.Confidence, "best are %v with %v", a.Best, a.Confidence)
 	const want = "Use chunking bounded: 201 ops/s, 2.0 times chunking raft (2.0 to 2.0). Also better: chunking fragment (2.0 times)." +
@@ -137,7 +137,7 @@ func TestSummarizeOpenLoop(t *testing.T) {
 			tr.Response["all"] = l
 		}
 		var got []string
-		for _, a := range Summarize(run).Answers {
+		for _, a := range Summarize(run).Results {
 			got = append(got, a.Metric+" "+a.Best)
 		}
 		diff := cmp.Diff(tt.want, got)

@@ -7,27 +7,27 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// Together is a set of settings that a ranking would advise. Two settings that are better alone can be worse
+// Combination is a set of settings that a ranking would advise. Two settings that are better alone can be worse
 // together, so the set has to be measured beside its baseline before it is advised.
-type Together struct {
+type Combination struct {
 	Baseline string            // ID of the variant without these changes
 	Params   map[string]string // settings to change, at least two
 }
 
-// Unconfirmed returns the sets of settings that the blocks so far would advise and that nobody has measured
+// UnconfirmedCombinations returns the sets of settings that the blocks so far would advise and that nobody has measured
 // together. To confirm one, measure a variant with [results.RoleCombined], these Params and Against = Baseline
 // in further blocks, each time with the baseline. [Summarize] then advises the set, or the best setting alone.
-func Unconfirmed(run *results.Run) []Together {
+func UnconfirmedCombinations(run *results.Run) []Combination {
 	s := newSummarizer(run)
-	var sets []Together
+	var sets []Combination
 	for _, a := range s.answers() {
 		if a.Kind != Ranking || s.beside(a.Baseline, results.RoleCombined) != nil {
 			continue
 		}
-		baseline := s.blocks[a.Baseline].variant
-		set := Together{Baseline: a.Baseline, Params: map[string]string{}}
-		for _, e := range a.Effects { // the largest first
-			changed := maps.Clone(s.blocks[e.Variant].variant.Params)
+		baseline := s.samples[a.Baseline].variant
+		set := Combination{Baseline: a.Baseline, Params: map[string]string{}}
+		for _, e := range a.Comparisons { // the largest first
+			changed := maps.Clone(s.samples[e.Variant].variant.Params)
 			maps.DeleteFunc(changed, func(key, value string) bool { return baseline.Config[key] == value })
 			another := func(key string) bool { return set.Params[key] != "" }
 			advisable := e.improves(run.Experiment.Margin) && e.matters(run.Experiment.Margin)
@@ -44,7 +44,7 @@ func Unconfirmed(run *results.Run) []Together {
 
 // beside returns the variant with a role that was measured beside a baseline, such as its A/A arm; nil if there is none.
 func (s *summarizer) beside(baseline, role string) *blockFigures {
-	for _, b := range s.blocks {
+	for _, b := range s.samples {
 		if b.variant.Role == role && b.variant.BaselineID == baseline {
 			return b
 		}

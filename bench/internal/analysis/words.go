@@ -14,57 +14,57 @@ import (
 const mostNamed = 3
 
 // sentence returns an answer as advice: what to do, then the evidence.
-func (s *summarizer) sentence(a *Answer) string {
+func (s *summarizer) sentence(a *Result) string {
 	var best, baseline, figure string
 	if a.Best != "" {
 		best, baseline = s.inSentence(a.Best), s.inSentence(a.Baseline)
-		figure = s.blocks[a.Best].figureOf(a.Metric)
+		figure = s.samples[a.Best].figureOf(a.Metric)
 	}
 	var changes []string
-	for i := range a.Effects {
-		changes = append(changes, a.Effects[i].Words())
+	for i := range a.Comparisons {
+		changes = append(changes, a.Comparisons[i].Words())
 	}
 	switch a.Kind {
-	case NoFigure:
+	case NoData:
 		none := fmt.Sprintf("No variant has a %s", results.MetricByKey(a.Metric).Quantity)
 		switch {
-		case a.Compared == 0:
+		case a.Measured == 0:
 			return "Nothing was measured: no attempt is valid."
 		case results.IsLatency(a.Metric):
 			return none + ": too many operations failed."
 		}
 		return none + "."
-	case Undecided:
+	case Inconclusive:
 		if caveat := a.Caveat(); caveat != "" {
 			return "Inconclusive: " + caveat + "."
 		}
 		if len(a.Variants) == 1 {
 			return fmt.Sprintf("Too short to tell: up to now, %s. Use a longer --duration.", figure)
 		}
-		if warning := stats.SampleSizeWarning(a.Blocks); warning != "" {
+		if warning := stats.SampleSizeWarning(a.Repetitions); warning != "" {
 			return "Not decided: " + warning + "."
 		}
-		if s.run.Experiment.OneAtATime || len(a.unmeasured()) == len(a.Effects) { // a ranking has its changes in the table
+		if s.run.Experiment.OneAtATime || len(a.unmeasured()) == len(a.Comparisons) { // a ranking has its changes in the table
 			return "Not decided: " + possibleGain(a, baseline) + "."
 		}
 		return fmt.Sprintf("Not decided: %s. Measured: %s.", possibleGain(a, baseline), SomeOf(changes, mostNamed))
-	case Single:
+	case SingleVariant:
 		return figure + "."
-	case Use:
+	case UseBest:
 		if a.Best == a.Baseline {
 			return fmt.Sprintf("Use %s: nothing else could do the work.", best)
 		}
 		return useWords(a, best, figure, baseline, s.run.Experiment.Margin) + s.contenderWords(a)
-	case Keep:
+	case KeepBaseline:
 		keep := "Keep "
-		if !s.blocks[a.Baseline].variant.Baseline { // it only came first
+		if !s.samples[a.Baseline].variant.Baseline { // it only came first
 			keep = "Use "
 		}
 		return fmt.Sprintf("%s%s: %s.", keep, baseline, SomeOf(changes, mostNamed))
 	case TradeOff:
 		return s.tradeOffWords(a, baseline)
-	case Load:
-		load := Setting(s.blocks[a.Best].variant, s.loadAxis)
+	case LoadSweep:
+		load := Setting(s.samples[a.Best].variant, s.loadAxis)
 		if m := results.MetricByKey(a.Metric); m.Quantity != "throughput" {
 			return fmt.Sprintf("No load has a significantly lower %s than %s.", m.Quantity, load)
 		}
@@ -74,24 +74,24 @@ func (s *summarizer) sentence(a *Answer) string {
 		return fmt.Sprintf("Throughput stops growing at %s.", load)
 	case Ranking:
 		return s.rankingWords(a)
-	case Rate: // rateWords
+	case MaxRate: // rateWords
 	}
 	return ""
 }
 
 // possibleGain says what keeps an answer from advising its baseline.
-func possibleGain(a *Answer, baseline string) string {
+func possibleGain(a *Result, baseline string) string {
 	switch names := a.unmeasured(); {
 	case names != nil:
 		return "there is no valid measurement of " + SomeOf(names, mostNamed)
 	case a.Caveat() != "":
 		return a.Caveat()
 	}
-	return fmt.Sprintf("something could still be up to %s better than %s", Percent(a.Possible()), baseline)
+	return fmt.Sprintf("something could still be up to %s better than %s", Percent(a.MaxPossibleGain()), baseline)
 }
 
 // contenderWords returns a sentence with the variants that may be as good as the advised one; "" without any.
-func (s *summarizer) contenderWords(a *Answer) string {
+func (s *summarizer) contenderWords(a *Result) string {
 	if len(a.Contenders) == 0 {
 		return ""
 	}
@@ -104,14 +104,14 @@ func (s *summarizer) contenderWords(a *Answer) string {
 
 // inSentence names a variant. A baseline without a setting of its own is "the baseline".
 func (s *summarizer) inSentence(id string) string {
-	return cmp.Or(s.nameOf(s.blocks[id].variant), "the baseline")
+	return cmp.Or(s.nameOf(s.samples[id].variant), "the baseline")
 }
 
 // tradeOffWords returns the figure of each variant, and its difference from the baseline.
-func (s *summarizer) tradeOffWords(a *Answer, baseline string) string {
-	figure := func(id string) string { return s.blocks[id].figureOf(a.Metric) }
+func (s *summarizer) tradeOffWords(a *Result, baseline string) string {
+	figure := func(id string) string { return s.samples[id].figureOf(a.Metric) }
 	parts := []string{figure(a.Baseline) + " with " + baseline}
-	for _, e := range a.Effects {
+	for _, e := range a.Comparisons {
 		words := e.Words()
 		if e.Ratio.Significant() {
 			words = fmt.Sprintf("%s with %s, %s", figure(e.Variant), e.Name, withRange(e.Ratio))
@@ -122,10 +122,10 @@ func (s *summarizer) tradeOffWords(a *Answer, baseline string) string {
 }
 
 // useWords names the best variant, its lead over the baseline, and the others that lead too.
-func useWords(a *Answer, best, figure, baseline string, margin float64) string {
+func useWords(a *Result, best, figure, baseline string, margin float64) string {
 	var others []string
 	ratio := stats.Estimate{}
-	for _, e := range a.Effects {
+	for _, e := range a.Comparisons {
 		switch {
 		case e.Variant == a.Best:
 			ratio = e.Ratio
@@ -145,11 +145,11 @@ func useWords(a *Answer, best, figure, baseline string, margin float64) string {
 }
 
 // rankingWords returns the settings to avoid and those to try, first whatever matters most.
-func (s *summarizer) rankingWords(a *Answer) string {
+func (s *summarizer) rankingWords(a *Result) string {
 	var avoid []string
 	var better []Comparison
 	betterFirst := false
-	for _, e := range a.Effects { // the largest first
+	for _, e := range a.Comparisons { // the largest first
 		switch {
 		case e.Fails(), e.matters(s.run.Experiment.Margin) && e.Verdict == stats.Worse:
 			avoid = append(avoid, e.Name)
@@ -160,7 +160,7 @@ func (s *summarizer) rankingWords(a *Answer) string {
 	mayMatter := func(e Comparison) bool { return !e.Ratio.Equivalent() || e.matters(s.run.Experiment.Margin) }
 	above, try := "Avoid ", tryWords(a, better)
 	switch {
-	case len(avoid) == 0 && len(better) == 0 && !slices.ContainsFunc(a.Effects, mayMatter):
+	case len(avoid) == 0 && len(better) == 0 && !slices.ContainsFunc(a.Comparisons, mayMatter):
 		return "Keep the defaults: no setting was found to matter."
 	case len(avoid) == 0:
 		return try
@@ -175,7 +175,7 @@ func (s *summarizer) rankingWords(a *Answer) string {
 }
 
 // tryWords advises the better settings of a ranking together if that brings more, else the best one.
-func tryWords(a *Answer, better []Comparison) string {
+func tryWords(a *Result, better []Comparison) string {
 	switch {
 	case len(better) > 0:
 	case a.gainIsPossible():
@@ -183,7 +183,7 @@ func tryWords(a *Answer, better []Comparison) string {
 	default:
 		return "Keep the defaults."
 	}
-	one, together := better[0], a.Together
+	one, together := better[0], a.Combined
 	try := fmt.Sprintf("Try %s: %s.", one.Name, withRange(one.Ratio))
 	if strings.HasPrefix(one.Name, "gomaxprocs ") { // on cores of their own, nodes need them all
 		try = fmt.Sprintf("Where nodes share cores, %s brought %s.", one.Name, withRange(one.Ratio))
@@ -316,7 +316,7 @@ func reachableWords(o *results.SLO, f *results.SearchResult) string {
 }
 
 // String returns a reason as a sentence.
-func (r *Reason) String() string {
+func (r *Attribution) String() string {
 	share := "most"
 	if r.Share <= 0.5 {
 		share = Percent(r.Share)

@@ -16,7 +16,7 @@ var distantStore = groundTruth{Throughput: 200, Deterministic: true, RoundTrip: 
 
 func TestSearchAddsClients(t *testing.T) {
 	o := runCommand(t, distantStore, 1, "quick --set op=put --set clients=4 --slo p99<300ms --repetitions 8")
-	found := o.results[0].Answers[0].Rate
+	found := o.results[0].Results[0].Search
 	assert.InDelta(t, 200, found.ClosedLoopOpsPerS, 5, o.stdout)
 	assert.Greater(t, found.Rate.Center, 150.0, o.stdout)
 	assert.False(t, found.ClientBound)

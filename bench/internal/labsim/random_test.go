@@ -67,13 +67,13 @@ func TestRandomLab(t *testing.T) {
 				wrong++
 				t.Log(name)
 			}
-			assert.Equal(t, map[analysis.Gate]int{analysis.GateRegression: 3, analysis.GateInconclusive: 4}[a.Gate], o.code, name)
+			assert.Equal(t, map[analysis.GateStatus]int{analysis.GateRegression: 3, analysis.GateInconclusive: 4}[a.Gate], o.code, name)
 			continue
 		}
 		assert.Zero(t, o.code, name)
-		for _, answer := range a.Answers {
+		for _, answer := range a.Results {
 			held := true
-			for _, e := range answer.Effects {
+			for _, e := range answer.Comparisons {
 				ratio := speed[e.Variant] / speed[answer.Baseline]
 				held = held && (!e.Ratio.HasInterval() || e.Ratio.Lo <= ratio && ratio <= e.Ratio.Hi)
 			}

@@ -31,7 +31,7 @@ func TestEachVariantIsWarm(t *testing.T) {
 			Throughput: 100, Deterministic: true, Effects: map[string]float64{cold: math.Log(1.25)},
 			Cold: cold, ColdSlowdown: slowFor(5*time.Second, 3.75),
 		}, 1, twoBuilds)
-		ratio := o.results[0].Answers[0].Effects[0].Ratio
+		ratio := o.results[0].Results[0].Comparisons[0].Ratio
 		assert.InDelta(t, want, ratio.Center, 0.02, o.stdout)
 		assert.InDelta(t, ratio.Lo, ratio.Hi, 0.02, "a repetition was cold:\n%s", o.stdout)
 	}
@@ -60,6 +60,6 @@ func TestColdVariantIsNotCompared(t *testing.T) {
 		require.Regexp(t, c.says, strings.Join(strings.Fields(o.stdout), " "))
 		assert.Equal(t, c.code, o.code, o.stdout)
 		assert.NotContains(t, o.stdout, "--repetitions", "more repetitions would not help")
-		assert.False(t, o.results[0].Answers[0].Effects[0].Ratio.HasInterval(), o.stdout)
+		assert.False(t, o.results[0].Results[0].Comparisons[0].Ratio.HasInterval(), o.stdout)
 	}
 }

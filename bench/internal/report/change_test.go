@@ -15,7 +15,7 @@ import (
 )
 
 // recordQuick writes a run of quickLike and reads it back.
-func recordQuick(t *testing.T, dir string, change func(*results.Run)) *Data {
+func recordQuick(t *testing.T, dir string, change func(*results.Run)) *Report {
 	t.Helper()
 	folder, err := results.CreateRunDir(dir)
 	require.NoError(t, err)
@@ -63,13 +63,13 @@ func TestSinceLast(t *testing.T) {
 			recordQuick(t, filepath.Join(root, "first"), func(r *results.Run) { r.Started = r.Started.Add(-24 * time.Hour); tt.earlier(r) })
 			d := recordQuick(t, filepath.Join(root, "second"), func(r *results.Run) { r.Environment.ServerInfo = "0123456789ab go1.26.8" })
 			w := httptest.NewRecorder()
-			View(root).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/", nil))
+			NewHandler(root).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/", nil))
 			if tt.want == "" {
 				assert.Empty(t, d.sinceLast())
 				return
 			}
 			assert.Contains(t, d.sinceLast(), tt.want)
-			assert.Contains(t, render(t, d.HTML), tt.want, "the page")
+			assert.Contains(t, render(t, d.WriteHTML), tt.want, "the page")
 			assert.Contains(t, w.Body.String(), tt.want, "the list of runs")
 			d.Run.Experiment.Axes = append(d.Run.Experiment.Axes, results.ServerBinKey)
 			assert.Empty(t, d.sinceLast(), "compares builds itself")

@@ -103,7 +103,7 @@ type point struct {
 
 // chart returns latency over the rate for a run with an objective, else the deciding figure over clients or value
 // size. It is nil in runs that compare settings: their table has dots.
-func (d *Data) chart() *panel {
+func (d *Report) chart() *panel {
 	p := d.loadChart()
 	if d.Run.SLO != nil {
 		p = d.objectiveChart(d.Run.SLO)
@@ -115,18 +115,18 @@ func (d *Data) chart() *panel {
 }
 
 // loadChart has a line for each answer of an experiment on load alone, else it is nil.
-func (d *Data) loadChart() *panel {
+func (d *Report) loadChart() *panel {
 	load := analysis.LoadAxis(d.Run)
-	if load == "" || len(d.Summary.Answers) == 0 {
+	if load == "" || len(d.Summary.Results) == 0 {
 		return nil
 	}
-	c := columnOf(d.Summary.Answers[0].Metric)
+	c := columnOf(d.Summary.Results[0].Metric)
 	var all []series
 	var loads []float64
-	for _, a := range d.Summary.Answers {
+	for _, a := range d.Summary.Results {
 		for _, id := range a.Variants {
 			v := d.variant(id)
-			if y := v.Figures[c.Key]; !v.Failed && y.Center > 0 {
+			if y := v.Metrics[c.Key]; !v.Failed && y.Center > 0 {
 				title := fmt.Sprintf("%s: %s %s", d.name(v), analysis.ShowEstimate(&c.Metric, y), span(y, c.format))
 				at := analysis.Number(v.Variant.Params[load])
 				all, loads = addPoint(all, d.conditions(a.Conditions), point{x: at, y: y, title: title}), append(loads, at)
@@ -148,7 +148,7 @@ func (d *Data) loadChart() *panel {
 
 // objectiveChart has a mark for each trial of a search, hollow where the objective was missed, and a line at its
 // limit.
-func (d *Data) objectiveChart(o *results.SLO) *panel {
+func (d *Report) objectiveChart(o *results.SLO) *panel {
 	most := 0.0
 	var all []series
 	for _, t := range d.Run.TrialsOf("", results.TrialSearch) {
@@ -234,7 +234,7 @@ func draw(x axis, all []series, format func(float64) string) *panel {
 }
 
 // timeline draws throughput and response times of a variant's windows, a line a repetition; nil without a time series.
-func (d *Data) timeline(variant string) []*panel {
+func (d *Report) timeline(variant string) []*panel {
 	var rates, times []series
 	var events []shape
 	x := newAxis(0, d.Run.Experiment.DurationS, chartLeft, chartRight)

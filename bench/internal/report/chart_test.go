@@ -70,7 +70,7 @@ func TestChart(t *testing.T) {
 	for i := range d.Run.Variants {
 		d.Run.Variants[i].Baseline = i%2 > 0
 	}
-	for _, a := range analysis.Summarize(d.Run).Answers {
+	for _, a := range analysis.Summarize(d.Run).Results {
 		assert.True(t, slices.IsSorted(a.Variants), "loads are out of order: %v", a.Variants)
 	}
 	for _, m := range p.Marks {
@@ -113,7 +113,7 @@ func TestDots(t *testing.T) {
 				}
 				continue
 			}
-			value := d.variant(r.Variant.ID).Figures["ops/s"].Center
+			value := d.variant(r.Variant.ID).Metrics["ops/s"].Center
 			assert.LessOrEqual(t, value, last, "%s is better than the row before", r.Variant.ID)
 			last = value
 			at, want := pixels(t, r.Dot.At)[0], between(t, g.Ticks, value)
@@ -129,7 +129,7 @@ func TestMarkOfTheBest(t *testing.T) {
 	for i, g := range table.Groups {
 		marked := slices.DeleteFunc(slices.Clone(g.Rows), func(r variantRow) bool { return !r.Advised })
 		require.Len(t, marked, 1)
-		assert.Equal(t, d.Summary.Answers[i].Best, marked[0].Variant.ID)
+		assert.Equal(t, d.Summary.Results[i].Best, marked[0].Variant.ID)
 	}
 }
 
@@ -199,12 +199,12 @@ func TestObjectiveOfSixVariants(t *testing.T) {
 // The page marks a variant as the best only if it beats the runner-up too.
 func TestBestNeedsALead(t *testing.T) {
 	d := chunkLike() // the two fastest variants are 2% apart, and trials have 3% of noise
-	assert.NotContains(t, render(t, d.HTML), `<tr class="best">`)
+	assert.NotContains(t, render(t, d.WriteHTML), `<tr class="best">`)
 	for _, trial := range d.Run.TrialsOf("v09", results.TrialMeasured) {
 		trial.OpsPerS *= 1.5
 	}
 	d.Summary = analysis.Summarize(d.Run)
-	assert.Equal(t, 1, strings.Count(render(t, d.HTML), `<tr class="best">`))
+	assert.Equal(t, 1, strings.Count(render(t, d.WriteHTML), `<tr class="best">`))
 }
 
 // An error bar that reaches below the lowest median is drawn to its end, on linear and logarithmic axes.
@@ -214,7 +214,7 @@ func TestErrorBarsAreNotClipped(t *testing.T) {
 		var group variantGroup
 		var line series
 		for i, e := range estimates {
-			summary := &analysis.VariantSummary{Figures: map[string]stats.Estimate{"ops/s": e}}
+			summary := &analysis.VariantSummary{Metrics: map[string]stats.Estimate{"ops/s": e}}
 			group.Rows = append(group.Rows, variantRow{VariantSummary: summary})
 			line.points = append(line.points, point{x: float64(i), y: e})
 		}

@@ -68,10 +68,10 @@ func columnOf(metric string) *column {
 }
 
 // columns returns the known columns of a run: first its deciding figure and the comparison by it.
-func (d *Data) columns() []column {
+func (d *Report) columns() []column {
 	metric := "ops/s"
-	if len(d.Summary.Answers) > 0 && d.Run.SLO == nil {
-		metric = d.Summary.Answers[0].Metric
+	if len(d.Summary.Results) > 0 && d.Run.SLO == nil {
+		metric = d.Summary.Results[0].Metric
 	}
 	known, all := []column{*columnOf(metric)}, slices.Clone(columns)
 	known[0].group = ""
@@ -103,8 +103,8 @@ type cell struct {
 	Class string
 }
 
-func (d *Data) cell(c *column, v *analysis.VariantSummary) cell {
-	e := v.Figures[c.Key]
+func (d *Report) cell(c *column, v *analysis.VariantSummary) cell {
+	e := v.Metrics[c.Key]
 	var out cell
 	if e.N > 0 || e.Center != 0 {
 		out = cell{Text: analysis.ShowEstimate(&c.Metric, e)}

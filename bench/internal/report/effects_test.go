@@ -16,7 +16,7 @@ import (
 )
 
 // ranked is a run of eight blocks in which settings were changed one at a time.
-func ranked() *Data {
+func ranked() *Report {
 	run := &results.Run{Schema: results.Schema, Complete: true, Experiment: results.ExperimentInfo{
 		Name: "settings", Question: "Which settings matter?", Axes: []string{"batching", "grpc-window", "codec"}, OneAtATime: true, Interleaved: true,
 		Metric: "ops/s", Margin: 0.05, Repetitions: 8,
@@ -32,14 +32,14 @@ func ranked() *Data {
 			variant.BaselineID = "v01"
 		}
 		run.Variants = append(run.Variants, variant)
-		for block := range 8 {
-			ops := v.ops * (1 + 0.01*math.Sin(float64(7*i+block)))
+		for repetition := range 8 {
+			ops := v.ops * (1 + 0.01*math.Sin(float64(7*i+repetition)))
 			run.Trials = append(run.Trials, results.Trial{
-				Variant: variant.ID, Repetition: block + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: uint64(ops), OpsPerS: ops, WindowS: 1,
+				Variant: variant.ID, Repetition: repetition + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, Operations: uint64(ops), OpsPerS: ops, WindowS: 1,
 			})
 		}
 	}
-	return &Data{Run: run, Summary: analysis.Summarize(run)}
+	return &Report{Run: run, Summary: analysis.Summarize(run)}
 }
 
 // TestRanking: proven differences come with what to set in a service of one's own, the others with
@@ -54,7 +54,7 @@ func TestRanking(t *testing.T) {
 	} {
 		assert.Contains(t, text, want)
 	}
-	page := render(t, d.HTML)
+	page := render(t, d.WriteHTML)
 	assert.Contains(t, page, answer)
 	assert.Contains(t, page, "<small>before: greedy; in a service of your own: put waiting commands into one Raft proposal</small>")
 	assert.Equal(t, 2, strings.Count(page, "in a service of your own"), "of the settings that matter")
@@ -72,14 +72,14 @@ func TestNoDifference(t *testing.T) {
 	text := render(t, d.text)
 	assert.Contains(t, text, "No difference was found: batching none (")
 	assert.NotContains(t, text, "setting changed")
-	assert.NotContains(t, render(t, d.HTML), "in a service of your own")
+	assert.NotContains(t, render(t, d.WriteHTML), "in a service of your own")
 }
 
 // TestMarkdownIsSafe: a run may come from a stranger's branch.
 func TestMarkdownIsSafe(t *testing.T) {
 	d := ranked()
 	d.Run.Experiment.Question = "a|b <img src=x> [link](http://x)\n# title"
-	got := render(t, func(w io.Writer) error { return Markdown(w, []*Data{d}) })
+	got := render(t, func(w io.Writer) error { return WriteMarkdown(w, []*Report{d}) })
 	assert.Contains(t, got, "\n    a|b <img src=x> [link](http://x) # title\n")
 	for line := range strings.Lines(strings.TrimPrefix(got, "\n")) {
 		assert.True(t, strings.HasPrefix(line, "    "), line)
@@ -96,36 +96,36 @@ func TestJSON(t *testing.T) {
 		}
 	}
 	d.Summary = analysis.Summarize(d.Run)
-	text := render(t, func(w io.Writer) error { return JSON(w, []*Data{d}) })
+	text := render(t, func(w io.Writer) error { return WriteJSON(w, []*Report{d}) })
 	assert.Equal(t, 4, strings.Count(text, `"ratio":`), "of two working variants and their effects")
 	var got answers
 	require.NoError(t, json.Unmarshal([]byte(text), &got))
-	require.Len(t, got.Answers, 1)
-	a, want := got.Answers[0], d.Summary.Answers[0]
+	require.Len(t, got.Results, 1)
+	a, want := got.Results[0], d.Summary.Results[0]
 	assert.Equal(t, []string{want.Sentence, "v01", "v01", "ops/s"}, []string{a.Sentence, a.Baseline, a.Best, a.Metric})
-	assert.Equal(t, want.Effects, a.Effects)
-	assert.Equal(t, d.Summary.Variants[1].Figures, got.Variants[1].Figures)
+	assert.Equal(t, want.Comparisons, a.Comparisons)
+	assert.Equal(t, d.Summary.Variants[1].Metrics, got.Variants[1].Metrics)
 	assert.Equal(t, []string{"v01, repetition 1: key 1 is missing"}, got.Violations)
 }
 
 // TestJSONIsRepeatable: figures of one run are the same to the last digit, however often they are computed.
 func TestJSONIsRepeatable(t *testing.T) {
 	d := quickLike()
-	first := render(t, func(w io.Writer) error { return JSON(w, []*Data{d}) })
+	first := render(t, func(w io.Writer) error { return WriteJSON(w, []*Report{d}) })
 	for range 5 {
 		d.Summary = analysis.Summarize(d.Run)
-		require.Equal(t, first, render(t, func(w io.Writer) error { return JSON(w, []*Data{d}) }))
+		require.Equal(t, first, render(t, func(w io.Writer) error { return WriteJSON(w, []*Report{d}) }))
 	}
 }
 
 // A problem of a gate's builds is told once, and never in a cell of the table.
 func TestGateProblems(t *testing.T) {
 	const why = "old exited before it was ready: raftkv: unknown flag: --log-retention; see raftkv serve --help (exit status 2)"
-	compared := func(load string, gate analysis.Gate, problem string) analysis.Comparison {
+	compared := func(load string, gate analysis.GateStatus, problem string) analysis.Comparison {
 		return analysis.Comparison{Load: load, Name: "new", Metric: "ops/s", Gate: gate, Problem: problem}
 	}
 	for _, test := range []struct {
-		gate                 analysis.Gate
+		gate                 analysis.GateStatus
 		first, second        string // problems
 		sentence, note, cell string
 	}{
@@ -135,11 +135,11 @@ func TestGateProblems(t *testing.T) {
 		{analysis.GateInconclusive, "", "", "UNDECIDED: a loss of more than 5 % is neither shown nor ruled out. Let the run finish.", "", "not sure"},
 		{analysis.GatePassed, "the baseline fails: " + why, "", "PASSED: a loss of more than 5 % is ruled out.", "get: the baseline fails: " + why + ".", "the baseline fails"},
 	} {
-		r := &analysis.Regression{MaxRegression: 0.05, Gate: test.gate, Unfinished: true, Rows: []analysis.Comparison{
+		r := &analysis.GateResult{MaxRegression: 0.05, Status: test.gate, Incomplete: true, Rows: []analysis.Comparison{
 			compared("get", test.gate, test.first), compared("put", test.gate, test.second),
 		}}
-		assert.Equal(t, test.sentence, GateSentence(r))
-		table := (&Data{Summary: analysis.Summary{Gate: r, Loads: r.Rows}}).loadsTable()
+		assert.Equal(t, test.sentence, FormatGate(r))
+		table := (&Report{Summary: analysis.Summary{Gate: r, Loads: r.Rows}}).loadsTable()
 		assert.Equal(t, []string{test.note, test.cell}, []string{table.Note, table.Lines[1][5]}, test.sentence)
 	}
 }

@@ -11,14 +11,14 @@ import (
 
 // fastPath returns a sentence about the share of Raft messages that took the peer fast path, or "" if it is unknown.
 // If the variants differ, it names the two extremes. The page and the JSON have the share of each variant.
-func (d *Data) fastPath() string {
+func (d *Report) fastPath() string {
 	variants := slices.DeleteFunc(slices.Clone(d.Summary.Variants), func(v analysis.VariantSummary) bool {
-		return v.Variant.Role != results.RoleMeasured || v.Figures[results.MetricFastPathFraction].N == 0
+		return v.Variant.Role != results.RoleMeasured || v.Metrics[results.MetricFastPathFraction].N == 0
 	})
 	if len(variants) == 0 {
 		return ""
 	}
-	share := func(v analysis.VariantSummary) float64 { return v.Figures[results.MetricFastPathFraction].Center }
+	share := func(v analysis.VariantSummary) float64 { return v.Metrics[results.MetricFastPathFraction].Center }
 	byShare := func(a, b analysis.VariantSummary) int { return cmp.Compare(share(a), share(b)) }
 	lowest, highest := slices.MinFunc(variants, byShare), slices.MaxFunc(variants, byShare)
 	low, high := fmt.Sprintf("%.0f%%", 100*share(lowest)), fmt.Sprintf("%.0f%%", 100*share(highest))

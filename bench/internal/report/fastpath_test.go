@@ -24,8 +24,8 @@ func TestFastPathShare(t *testing.T) {
 		}
 	}
 	d.Summary = analysis.Summarize(d.Run)
-	assert.InDelta(t, 0.99, d.variant(first.ID).Figures[results.MetricFastPathFraction].Center, 1e-9)
+	assert.InDelta(t, 0.99, d.variant(first.ID).Metrics[results.MetricFastPathFraction].Center, 1e-9)
 	text := strings.Join(strings.Fields(render(t, d.text)), " ")
 	assert.Contains(t, text, "Raft messages on the peer fast path: from 0% ("+second.Name+") to 99% ("+first.Name+").")
-	assert.Contains(t, render(t, d.HTML), "share of Raft messages that took the peer fast path")
+	assert.Contains(t, render(t, d.WriteHTML), "share of Raft messages that took the peer fast path")
 }

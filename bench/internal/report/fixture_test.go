@@ -69,7 +69,7 @@ func (m *maker) trials() {
 	m.run.TrialsPlanned, m.run.TrialsCompleted = len(m.run.Trials), len(m.run.Trials)
 }
 
-func (m *maker) trial(v results.Variant, block int) results.Trial {
+func (m *maker) trial(v results.Variant, repetition int) results.Trial {
 	scatter := func(x, by float64) float64 { return x * math.Exp(m.r.NormFloat64()*by) }
 	rate, window, p50 := scatter(m.rate[v.ID], 0.03), m.run.Experiment.DurationS, m.p50[v.ID]
 	size := analysis.Number(v.Config["value-size"])
@@ -78,7 +78,7 @@ func (m *maker) trial(v results.Variant, block int) results.Trial {
 		P99Ns: int64(scatter(3.5*p50, 0.1)), P999Ns: int64(scatter(8*p50, 0.1)), MaxNs: int64(scatter(14*p50, 0.1)),
 	}
 	t := results.Trial{
-		Variant: v.ID, Repetition: block, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, WindowS: window,
+		Variant: v.ID, Repetition: repetition, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, WindowS: window,
 		Operations: l.Count, OpsPerS: rate, BytesPerS: rate * size, Response: map[string]results.Latency{"all": l}, Processes: map[string]results.Process{},
 	}
 	const points = 10
@@ -99,10 +99,10 @@ func (m *maker) trial(v results.Variant, block int) results.Trial {
 	return t
 }
 
-func (m *maker) data() *Data { return &Data{Run: m.run, Summary: analysis.Summarize(m.run)} }
+func (m *maker) data() *Report { return &Report{Run: m.run, Summary: analysis.Summarize(m.run)} }
 
 // quickLike has the axes of the experiment quick: topologies over clients, with ceilings.
-func quickLike() *Data {
+func quickLike() *Report {
 	m := newMaker(1, results.ExperimentInfo{
 		Name: "quick", Question: "How many operations a second does a three-node cluster commit, by topology and concurrency, and what share of the bare gRPC ceiling is that?",
 		Axes: []string{"topology", "target", "calls", "op", "clients"}, Metric: "ops/s",
@@ -147,7 +147,7 @@ func quickLike() *Data {
 
 // chunkLike has the axes of the experiment chunk-size: settings of their own for each
 // strategy, two links with an answer each, and one variant that cannot do the work.
-func chunkLike() *Data {
+func chunkLike() *Report {
 	m := newMaker(2, results.ExperimentInfo{
 		Name: "chunk-size", Question: "Which chunking strategy and size replicates 1 MiB values fastest under a 4 MiB message limit, on loopback and on a slower link?",
 		Axes: []string{"link-delay", "link-bandwidth", "chunking", "chunk-size", "chunk-count"}, Metric: "ops/s",
@@ -195,7 +195,7 @@ func chunkLike() *Data {
 	d := m.data()
 	for i := range d.Summary.Variants {
 		if v := &d.Summary.Variants[i]; !v.Failed {
-			stagesLike(v.Figures)
+			stagesLike(v.Metrics)
 		}
 	}
 	return d
@@ -210,7 +210,7 @@ func stagesLike(figures map[string]stats.Estimate) {
 }
 
 // systemsLike has the axes of the experiment rivals: stores under three loads, and two ways to call the first.
-func systemsLike() *Data {
+func systemsLike() *Report {
 	m := newMaker(3, results.ExperimentInfo{
 		Name: "rivals", Question: "How fast is raftlab compared with other stores?", Metric: "ops/s", Repetitions: 4, DurationS: 0.8,
 		Axes: []string{"target", "calls", "op", "clients"}, GroupBy: []string{"op", "clients"},
@@ -241,7 +241,7 @@ func systemsLike() *Data {
 }
 
 // failedOver has the axes of the experiment failover.
-func failedOver() *Data {
+func failedOver() *Report {
 	m := newMaker(4, results.ExperimentInfo{
 		Name: "failover", Question: "How long is there no service?", Axes: []string{"events", "storage", "election-ticks"}, GroupBy: []string{"events"},
 		Metric: results.MetricDowntime, Margin: 0.05, Repetitions: 4, DurationS: 2,
@@ -263,7 +263,7 @@ func failedOver() *Data {
 }
 
 // loaded has the axes of the experiment quick: loads, and two ways to call.
-func loaded() *Data {
+func loaded() *Report {
 	m := newMaker(5, results.ExperimentInfo{
 		Name: "quick", Question: "How many operations a second does raftkv do?", Axes: []string{"op", "calls", "clients"},
 		Metric: "ops/s", Repetitions: 4, DurationS: 1,
@@ -284,7 +284,7 @@ func loaded() *Data {
 }
 
 // searched is a search for the highest rate.
-func searched() *Data {
+func searched() *Report {
 	m := newMaker(6, results.ExperimentInfo{Name: "quick", Question: "How many operations a second does raftkv do?", Repetitions: 1, DurationS: 1})
 	v := m.variant(results.RoleMeasured, 12e3, 8e5, "op=put", "clients=16")
 	for _, rate := range []float64{4000, 8000, 11000, 12000, 12500, 13000} {
@@ -299,7 +299,7 @@ func searched() *Data {
 }
 
 // stalled is a search that finds no rate low enough for a p99 below 2ms.
-func stalled() *Data {
+func stalled() *Report {
 	d := searched()
 	for i := range d.Run.Trials {
 		*d.Run.Trials[i].Met = false

@@ -70,7 +70,7 @@ func loads(t *testing.T, page string) []string {
 const attack = `"><script>alert(1)</script><img src=x onerror=alert(2)>'` + "`{{.}}</style></svg></title>javascript:alert(3)"
 
 // hostile is a run in which every name tries to inject code.
-func hostile() *Data {
+func hostile() *Report {
 	d := chunkLike()
 	r := d.Run
 	r.ID, r.Experiment.Name, r.Experiment.Question, r.Experiment.Source = attack, attack, attack, attack
@@ -81,11 +81,11 @@ func hostile() *Data {
 		v := &d.Summary.Variants[i]
 		v.Variant.Params[attack] = fmt.Sprint(attack, i%2)
 		v.Variant.Params["chunking"] += attack
-		v.Verdict, v.Problem, v.Variant.Name = attack, attack, attack
+		v.Verdict, v.Error, v.Variant.Name = attack, attack, attack
 	}
-	for i := range d.Summary.Answers {
-		d.Summary.Answers[i].Sentence, d.Summary.Answers[i].Reason = attack, &analysis.Reason{Slower: attack, Faster: attack}
-		d.Summary.Answers[i].Conditions = map[string]string{attack: attack}
+	for i := range d.Summary.Results {
+		d.Summary.Results[i].Sentence, d.Summary.Results[i].Attribution = attack, &analysis.Attribution{Slower: attack, Faster: attack}
+		d.Summary.Results[i].Conditions = map[string]string{attack: attack}
 	}
 	for i := range r.Trials {
 		tr := &r.Trials[i]
@@ -99,7 +99,7 @@ func hostile() *Data {
 }
 
 func TestHostileNames(t *testing.T) {
-	page := render(t, hostile().HTML)
+	page := render(t, hostile().WriteHTML)
 	found := loads(t, page)
 	assert.LessOrEqual(t, len(found), 0, "got in: %q", found)
 	assert.Contains(t, page, "&lt;script&gt;alert(1)", "the names are not there, escaped")
@@ -107,10 +107,10 @@ func TestHostileNames(t *testing.T) {
 
 // The page loads nothing, has no broken references, and can be read aloud.
 func TestHTML(t *testing.T) {
-	reference := func() *Data { d, _ := Load("../../../profiles/reference"); return d } // with histograms
-	for name, like := range map[string]func() *Data{"quick": quickLike, "chunk-size": chunkLike, "reference": reference} {
+	reference := func() *Report { d, _ := Load("../../../profiles/reference"); return d } // with histograms
+	for name, like := range map[string]func() *Report{"quick": quickLike, "chunk-size": chunkLike, "reference": reference} {
 		d := like()
-		page := render(t, d.HTML)
+		page := render(t, d.WriteHTML)
 		found := loads(t, page)
 		assert.LessOrEqual(t, len(found), 0, "%s: the page is not self-contained: %q", name, found)
 		ids, refs, rows := map[string]bool{}, []string{}, 0
@@ -187,9 +187,9 @@ func TestChromium(t *testing.T) {
   document.querySelectorAll("tr details").forEach(row => { row.open = true });
   found.cut = [...document.querySelectorAll(".scroll")].some(box => box.scrollWidth > box.clientWidth);
 });</script>`
-	for name, like := range map[string]func() *Data{"quick": quickLike, "chunk-size": chunkLike} {
+	for name, like := range map[string]func() *Report{"quick": quickLike, "chunk-size": chunkLike} {
 		d := like()
-		page := strings.Replace(render(t, d.HTML), "<body>", "<body>"+probe, 1)
+		page := strings.Replace(render(t, d.WriteHTML), "<body>", "<body>"+probe, 1)
 		for _, window := range []string{"1400,900", "500,900"} {
 			body := regexp.MustCompile(`<body[^>]*>`).FindString(browse(t, page, window))
 			for _, want := range []string{`data-folded="true"`, `data-unfolded="true"`, `data-named="true"`, `data-wide="false"`, `data-cut="false"`} {

@@ -13,7 +13,7 @@ import (
 )
 
 // axes returns the settings that differ between variants.
-func (d *Data) axes() []string {
+func (d *Report) axes() []string {
 	axes := slices.Clone(d.Run.Experiment.Axes)
 	for _, v := range d.Run.Variants { // ceilings may add one, such as rpc
 		for _, a := range sortedKeys(v.Params) {
@@ -51,7 +51,7 @@ func settings(v *results.Variant, axes []string) string {
 }
 
 // name returns a variant's distinctive settings within the run.
-func (d *Data) name(v *analysis.VariantSummary) string {
+func (d *Report) name(v *analysis.VariantSummary) string {
 	name := cmp.Or(settings(&v.Variant, d.axes()), v.Variant.Name)
 	return name + map[string]string{results.RoleAA: " (A/A)", results.RoleEcho: " (ceiling)"}[v.Variant.Role]
 }
@@ -59,9 +59,9 @@ func (d *Data) name(v *analysis.VariantSummary) string {
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 // conditions spells out the conditions of an answer.
-func (d *Data) conditions(of map[string]string) string {
+func (d *Report) conditions(of map[string]string) string {
 	words := settings(&results.Variant{Params: of}, d.Run.Experiment.Axes)
-	if words == "" && len(d.Summary.Answers) > 1 { // the others change settings that this one leaves alone
+	if words == "" && len(d.Summary.Results) > 1 { // the others change settings that this one leaves alone
 		return "otherwise"
 	}
 	return words
@@ -76,7 +76,7 @@ var meanings = map[string]string{
 }
 
 // legend explains the compared targets, calls and storage, and some columns, as a sentence after others.
-func (d *Data) legend(columns []column) string {
+func (d *Report) legend(columns []column) string {
 	var parts []string
 	for _, axis := range []string{"target", "calls", "storage"} {
 		values := valuesOf(d.Run.MeasuredVariants(), axis)

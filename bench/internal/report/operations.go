@@ -12,7 +12,7 @@ import (
 
 // operationsTable has a line for each operation type of each variant with a mixed load; nil if there is none. With more
 // than maxVariants such variants, it lists those with the slowest operation type.
-func (d *Data) operationsTable(maxVariants int) *table {
+func (d *Report) operationsTable(maxVariants int) *table {
 	var mixed []*analysis.VariantSummary
 	for _, v := range d.Run.MeasuredVariants() {
 		if summary := d.variant(v.ID); len(summary.Operations) > 0 && !summary.Failed {
@@ -63,7 +63,7 @@ func (d *Data) operationsTable(maxVariants int) *table {
 func slowestP99(v *analysis.VariantSummary) float64 {
 	slowest := 0.0
 	for _, metric := range results.PerOperationMetrics("p99-latency-ns") {
-		slowest = max(slowest, v.Figures[metric].Center)
+		slowest = max(slowest, v.Metrics[metric].Center)
 	}
 	return slowest
 }

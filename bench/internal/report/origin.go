@@ -17,7 +17,7 @@ import (
 type fact struct{ Name, Value string }
 
 // environment describes the machine and the build.
-func (d *Data) environment() []fact {
+func (d *Report) environment() []fact {
 	e, r := d.Run.Environment, d.Run
 	return []fact{
 		{"run", r.ID},
@@ -36,7 +36,7 @@ func (d *Data) environment() []fact {
 }
 
 // command returns the command line to repeat this run into a new folder, with another value of a flag.
-func (d *Data) command(flag, value string) string {
+func (d *Report) command(flag, value string) string {
 	dropped := []string{"--out", flag}
 	var parts []string
 	for i, a := range d.Run.Command {
@@ -83,7 +83,7 @@ func shortCommit(e results.Environment) string {
 
 // sinceLast returns the change of throughput since the last run, in words; "" for none. A run with several
 // builds has its own baseline.
-func (d *Data) sinceLast() string {
+func (d *Report) sinceLast() string {
 	if d.Dir == "" || !d.Run.Complete || d.Run.Noisy() || slices.Contains(d.Run.Experiment.Axes, results.ServerBinKey) {
 		return ""
 	}
@@ -96,12 +96,12 @@ func (d *Data) sinceLast() string {
 	switch {
 	case math.IsNaN(mean):
 		return ""
-	case math.Abs(mean-1) <= analysis.RunsDiffer:
+	case math.Abs(mean-1) <= analysis.RunToRunNoise:
 		change = "no clear change of throughput (" + analysis.MoreOrLess(mean) + ")"
 	}
 	sentence := fmt.Sprintf("Since %s, commit %s: %s, relative to a bare gRPC exchange.",
 		earlier.Started.UTC().Format("2 January 15:04 UTC"), shortCommit(earlier.Environment), change)
-	if lowest < min(1, mean)-analysis.RunsDiffer {
+	if lowest < min(1, mean)-analysis.RunToRunNoise {
 		sentence += " That is the average; one variant measured " + analysis.MoreOrLess(lowest) + "."
 	}
 	return sentence
@@ -109,7 +109,7 @@ func (d *Data) sinceLast() string {
 
 // caveats returns the main conditions of the runs' rates: the wait for a disk, and the load generator's
 // largest share of the CPU.
-func caveats(runs ...*Data) string {
+func caveats(runs ...*Report) string {
 	disks, share, full, others := map[string]bool{}, 0.0, false, 0.0
 	for _, d := range runs {
 		for _, v := range d.Summary.Variants {
@@ -130,8 +130,8 @@ func caveats(runs ...*Data) string {
 			default:
 				disks["Writes wait for fsync."] = true
 			}
-			load := v.Figures[analysis.LoadCPU].Center
-			busy := v.Figures[analysis.UsedCPU].Center > 0.9 && v.Variant.Rate() == 0
+			load := v.Metrics[analysis.MetricGeneratorCPU].Center
+			busy := v.Metrics[analysis.MetricTotalCPU].Center > 0.9 && v.Variant.Rate() == 0
 			if load > 0 && (busy && !full || busy == full && load > share) { // in a process with nodes it is unknown
 				share, full = load, busy
 			}
@@ -158,7 +158,7 @@ func caveats(runs ...*Data) string {
 }
 
 // uptime says how long the servers had been running when their measurement windows ended; "" if that is unknown.
-func uptime(runs []*Data) string {
+func uptime(runs []*Report) string {
 	var seconds []float64
 	for _, d := range runs {
 		for i := range d.Run.Trials {

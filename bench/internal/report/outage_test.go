@@ -14,7 +14,7 @@ import (
 )
 
 // failing is a run that kills the leader in each window.
-func failing() *Data {
+func failing() *Report {
 	m := newMaker(3, results.ExperimentInfo{
 		Name: "failing", Question: "How long is there no service?", Axes: []string{"events"}, Metric: results.MetricDowntime,
 		Margin: 0.05, Repetitions: 4, DurationS: 2,
@@ -40,13 +40,13 @@ func failing() *Data {
 			{OffsetS: 0.51, Description: "node 2, the leader, was killed", Action: experiment.ActionKill, Node: 2},
 		}
 	}
-	return &Data{Run: m.run, Summary: analysis.Summarize(m.run)}
+	return &Report{Run: m.run, Summary: analysis.Summarize(m.run)}
 }
 
 // TestOutages: every format shows the time without service, and the operations that failed.
 func TestOutages(t *testing.T) {
 	d := failing()
-	text, page := render(t, d.text), render(t, d.HTML)
+	text, page := render(t, d.text), render(t, d.WriteHTML)
 	for form, s := range map[string]string{"text": text, "html": page} {
 		for _, want := range []string{"downtime", "errors", "250 ms"} {
 			assert.Contains(t, s, want, "%s lacks %q:\n%s", form, want, s)
@@ -62,7 +62,7 @@ func TestOutages(t *testing.T) {
 // are milliseconds, and no line is too long for a terminal.
 func TestFailover(t *testing.T) {
 	d := failedOver()
-	text, page := render(t, d.text), render(t, d.HTML)
+	text, page := render(t, d.text), render(t, d.WriteHTML)
 	for line := range strings.SplitSeq(text, "\n") {
 		if utf8.RuneCountInString(line) > textWidth && !strings.Contains(line, "raftbench") { // commands stay whole
 			t.Errorf("too long: %s", line)
@@ -91,7 +91,7 @@ func TestChecked(t *testing.T) {
 	last := &d.Run.Trials[len(d.Run.Trials)-1]
 	last.VerifiedKeys, last.Unverified = 0, "no node answers"
 	d.Summary = analysis.Summarize(d.Run)
-	for form, s := range map[string]string{"text": strings.Join(strings.Fields(render(t, d.text)), " "), "html": render(t, d.HTML)} {
+	for form, s := range map[string]string{"text": strings.Join(strings.Fields(render(t, d.text)), " "), "html": render(t, d.WriteHTML)} {
 		for _, want := range []string{
 			"None of the 8.6k acknowledged keys that were read back was lost; 1.4k others were not read.",
 			"with profiles: acknowledged keys could not be read back: no node answers",
@@ -124,11 +124,11 @@ func TestCensoredDowntime(t *testing.T) {
 		trial.CensoredMetrics = []string{results.MetricDowntime}
 	}
 	d.Summary = analysis.Summarize(d.Run)
-	for form, s := range map[string]string{"text": render(t, d.text), "html": render(t, d.HTML)} {
+	for form, s := range map[string]string{"text": render(t, d.text), "html": render(t, d.WriteHTML)} {
 		assert.Contains(t, s, "at least 250 ms", form)
 		assert.NotContains(t, strings.ReplaceAll(strings.ToLower(s), "at least 250 ms", ""), "250 ms", form)
 	}
-	encoded, err := json.Marshal(d.Summary.Variants[1].Figures[results.MetricDowntime])
+	encoded, err := json.Marshal(d.Summary.Variants[1].Metrics[results.MetricDowntime])
 	assert.NoError(t, err)
 	assert.Contains(t, string(encoded), `"censored":true`)
 }

@@ -23,21 +23,21 @@ var pages = template.Must(template.New("").Funcs(template.FuncMap{
 		return template.CSS(b), err //nolint:gosec // a constant of this package
 	},
 	"path": escapePath, "commit": shortCommit, "headline": headline, "caveats": caveats, "next": nextSteps, "goCode": goCode,
-	"answers": (*Data).answers, "incomplete": (*Data).incomplete, "sinceLast": (*Data).sinceLast, "tables": (*Data).tables,
-	"load": (*Data).load, "facts": (*Data).facts, "legend": (*Data).legend, "doubts": (*Data).doubts, "environment": (*Data).environment,
-	"chart": (*Data).chart, "variants": (*Data).variants, "references": (*Data).references,
-	"operations": (*Data).operationsTable,
-	"loads":      (*Data).loadsTable, "advice": (*Data).advice, "name": (*Data).name, "cell": (*Data).cell, "details": variantTable.details,
+	"answers": (*Report).answers, "incomplete": (*Report).incomplete, "sinceLast": (*Report).sinceLast, "tables": (*Report).tables,
+	"load": (*Report).load, "facts": (*Report).facts, "legend": (*Report).legend, "doubts": (*Report).doubts, "environment": (*Report).environment,
+	"chart": (*Report).chart, "variants": (*Report).variants, "references": (*Report).references,
+	"operations": (*Report).operationsTable,
+	"loads":      (*Report).loadsTable, "advice": (*Report).advice, "name": (*Report).name, "cell": (*Report).cell, "details": variantTable.details,
 }).ParseFS(assets, "*.gohtml"))
 
 // escapePath makes a link of a path: # and ? in names would end it.
 func escapePath(p string) string { return (&url.URL{Path: p}).EscapedPath() }
 
-// HTML writes the report as one self-contained file without scripts.
-func (d *Data) HTML(w io.Writer) error { return pages.ExecuteTemplate(w, "page.gohtml", d) }
+// WriteHTML writes the report as one self-contained file without scripts.
+func (d *Report) WriteHTML(w io.Writer) error { return pages.ExecuteTemplate(w, "page.gohtml", d) }
 
 // facts returns the load, the cluster and the extent of a run.
-func (d *Data) facts() []fact {
+func (d *Report) facts() []fact {
 	info, variants, way := d.Run.Experiment, len(d.Run.MeasuredVariants()), " one after the other"
 	switch {
 	case variants == 1:
@@ -51,7 +51,7 @@ func (d *Data) facts() []fact {
 }
 
 // load names the systems of a run, and their common settings.
-func (d *Data) load() string {
+func (d *Report) load() string {
 	systems := valuesOf(d.Run.MeasuredVariants(), "target")
 	if i := slices.Index(systems, ""); i >= 0 {
 		systems[i] = target.Raftkv
@@ -69,7 +69,7 @@ func joinFacts(facts []fact) string {
 }
 
 // fixed returns the common settings of all variants for load and cluster.
-func (d *Data) fixed() []fact {
+func (d *Report) fixed() []fact {
 	var out []fact
 	for _, key := range []string{
 		"target", "topology", "nodes", "op", "value-size", "clients", "rate", "storage", "link-delay", "link-bandwidth",

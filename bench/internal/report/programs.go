@@ -14,10 +14,10 @@ import (
 
 // goVariants returns the best variant of each answer. Its Name has the conditions and the doubts, its
 // Params the compared settings. Beside comparisons, answers about single variants are left out.
-func (d *Data) goVariants() []*results.Variant {
-	several := slices.ContainsFunc(d.Summary.Answers, compares)
+func (d *Report) goVariants() []*results.Variant {
+	several := slices.ContainsFunc(d.Summary.Results, compares)
 	var best []*results.Variant
-	for _, a := range d.Summary.Answers {
+	for _, a := range d.Summary.Results {
 		if a.Best == "" || several && !compares(a) {
 			continue
 		}
@@ -36,14 +36,14 @@ func (d *Data) goVariants() []*results.Variant {
 			if a.Best == a.Baseline {
 				name = "the defaults"
 			}
-			for _, e := range a.Effects {
+			for _, e := range a.Comparisons {
 				for setting := range d.variant(e.Variant).Variant.Params {
 					v.Params[setting] = v.Config[setting]
 				}
 			}
 		}
 		switch {
-		case !a.Decided():
+		case !a.Conclusive():
 			name += ", not decided"
 		case a.Kind == analysis.TradeOff:
 			name += ", a trade-off"
@@ -58,7 +58,7 @@ func (d *Data) goVariants() []*results.Variant {
 
 // goCode returns the settings of the best variants as a Go file. Without any, a comment gives the
 // reason.
-func goCode(runs ...*Data) string {
+func goCode(runs ...*Report) string {
 	var best []*results.Variant
 	for _, d := range runs {
 		best = append(best, d.goVariants()...)
@@ -74,30 +74,30 @@ func goCode(runs ...*Data) string {
 	return code
 }
 
-// Go writes the settings of the best variants of runs as one Go file.
-func Go(w io.Writer, runs []*Data) error {
+// WriteGo writes the settings of the best variants of runs as one Go file.
+func WriteGo(w io.Writer, runs []*Report) error {
 	_, err := io.WriteString(w, goCode(runs...))
 	return err
 }
 
-// AnswersFile has the answers of a run for programs, in the format of [JSON].
-const AnswersFile = "answers.json"
+// jsonFile has the answers of a run for programs, in the format of [JSON].
+const jsonFile = "answers.json"
 
 // answers is the document that [JSON] writes. New fields don't change the version of the format.
 type answers struct {
-	Schema     int           `json:"schema"`
-	Run        string        `json:"run"`
-	Experiment string        `json:"experiment"`
-	Question   string        `json:"question"`
-	Answer     string        `json:"answer"` // as in the report, a line for each condition
-	Complete   bool          `json:"complete"`
-	Gate       analysis.Gate `json:"gate,omitempty"` // of a regression gate
-	Violations []string      `json:"violations"`
+	Schema     int                 `json:"schema"`
+	Run        string              `json:"run"`
+	Experiment string              `json:"experiment"`
+	Question   string              `json:"question"`
+	Answer     string              `json:"answer"` // as in the report, a line for each condition
+	Complete   bool                `json:"complete"`
+	Gate       analysis.GateStatus `json:"gate,omitempty"` // of a regression gate
+	Violations []string            `json:"violations"`
 	analysis.Summary
 }
 
-// JSON writes the answers of runs for programs, an object for each run.
-func JSON(w io.Writer, runs []*Data) error {
+// WriteJSON writes the answers of runs for programs, an object for each run.
+func WriteJSON(w io.Writer, runs []*Report) error {
 	encoder := json.NewEncoder(w)
 	encoder.SetIndent("", " ")
 	encoder.SetEscapeHTML(false)
@@ -109,7 +109,7 @@ func JSON(w io.Writer, runs []*Data) error {
 			out.Answer = strings.TrimPrefix(out.Answer+"\n"+a.String(), "\n")
 		}
 		if r := d.Summary.Gate; r != nil {
-			out.Gate = r.Gate
+			out.Gate = r.Status
 		}
 		if err := encoder.Encode(out); err != nil {
 			return err

@@ -2,7 +2,7 @@
 // one HTML page that loads nothing.
 //
 //	d, err := report.Load("profiles/2026-01-31-quick-1f0c")
-//	err = report.Text(os.Stdout, d) // or d.HTML
+//	err = report.WriteText(os.Stdout, d) // or d.HTML
 //	err = d.Save()                  // report.html in the run folder
 //
 // [View] serves all runs of a folder, with their profiles in pprof.
@@ -38,18 +38,18 @@ var (
 	memory  = analysis.Memory
 )
 
-// Data is a run with its summary. Its methods only read it, so one Data may be
+// Report is a run with its summary. Its methods only read it, so one Data may be
 // rendered by several goroutines.
-type Data struct {
+type Report struct {
 	Dir     string // the run folder; empty for a run that is only in memory
 	Run     *results.Run
 	Summary analysis.Summary
 
-	Now [][2]string // the progress of a run that goes on; nil for others
+	Progress [][2]string // the progress of a run that goes on; nil for others
 }
 
 // Load reads run.json of a run folder, also of an unfinished run.
-func Load(dir string) (*Data, error) {
+func Load(dir string) (*Report, error) {
 	now := results.ReadProgress(dir) // first, so that a run that ends now is read whole
 	run, err := results.ReadRun(dir)
 	if err != nil {
@@ -58,18 +58,18 @@ func Load(dir string) (*Data, error) {
 	if run.Complete {
 		now = nil
 	}
-	return &Data{Dir: dir, Run: run, Summary: analysis.Summarize(run), Now: now}, nil
+	return &Report{Dir: dir, Run: run, Summary: analysis.Summarize(run), Progress: now}, nil
 }
 
 // Save writes report.html and answers.json into the run folder.
-func (d *Data) Save() error {
-	err := results.WriteFile(filepath.Join(d.Dir, HTMLFile), d.HTML)
-	answers := func(w io.Writer) error { return JSON(w, []*Data{d}) }
-	return errors.Join(err, results.WriteFile(filepath.Join(d.Dir, AnswersFile), answers))
+func (d *Report) Save() error {
+	err := results.WriteFile(filepath.Join(d.Dir, HTMLFile), d.WriteHTML)
+	answers := func(w io.Writer) error { return WriteJSON(w, []*Report{d}) }
+	return errors.Join(err, results.WriteFile(filepath.Join(d.Dir, jsonFile), answers))
 }
 
 // variant finds a variant by its ID.
-func (d *Data) variant(id string) *analysis.VariantSummary {
+func (d *Report) variant(id string) *analysis.VariantSummary {
 	i := slices.IndexFunc(d.Summary.Variants, func(v analysis.VariantSummary) bool { return v.Variant.ID == id })
 	if i < 0 {
 		return &analysis.VariantSummary{Variant: results.Variant{ID: id}}

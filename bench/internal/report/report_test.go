@@ -35,7 +35,7 @@ func render(t *testing.T, f func(io.Writer) error) string {
 	return b.String()
 }
 
-func (d *Data) text(w io.Writer) error { return Text(w, d) }
+func (d *Report) text(w io.Writer) error { return WriteText(w, d) }
 
 var (
 	hidden = regexp.MustCompile(`(?s)<(style|svg|details|head)\b.*?</(style|svg|details|head)>`)
@@ -63,15 +63,15 @@ func TestPairing(t *testing.T) {
 
 // TestGolden: the answer of each kind of question reads the same in the terminal, on the page and in JSON.
 func TestGolden(t *testing.T) {
-	asked := map[analysis.Question]*Data{}
-	for _, d := range []*Data{loaded(), chunkLike(), ranked(), systemsLike(), searched(), failedOver()} {
-		asked[d.Summary.Question] = d
+	asked := map[analysis.ExperimentKind]*Report{}
+	for _, d := range []*Report{loaded(), chunkLike(), ranked(), systemsLike(), searched(), failedOver()} {
+		asked[d.Summary.Kind] = d
 	}
 	require.Len(t, asked, 6, "each kind of question has a run")
 	asked["how high without a rate"] = stalled()
 	for question, d := range asked {
 		answer := d.answers()[0].Sentence
-		text, page, code := render(t, d.text), readable(render(t, d.HTML)), render(t, func(w io.Writer) error { return JSON(w, []*Data{d}) })
+		text, page, code := render(t, d.text), readable(render(t, d.WriteHTML)), render(t, func(w io.Writer) error { return WriteJSON(w, []*Report{d}) })
 		for form, s := range map[string]string{"text": text, "page": page, "JSON": code} {
 			assert.Contains(t, strings.Join(strings.Fields(s), " "), answer, "the %s of %s", form, question)
 		}
@@ -127,16 +127,16 @@ func TestIncomplete(t *testing.T) {
 // A run that ended before its first trial, or that has no axes, is still a report.
 func TestEmptyRuns(t *testing.T) {
 	one := results.Variant{ID: "v01", Name: "default", Role: results.RoleMeasured}
-	for name, d := range map[string]*Data{
+	for name, d := range map[string]*Report{
 		"nothing":     {Run: &results.Run{}},
 		"one variant": {Run: &results.Run{Variants: []results.Variant{one}}, Summary: analysis.Summary{Variants: []analysis.VariantSummary{{Variant: one}}}},
 		"one that fails": {
 			Run:     &results.Run{Variants: []results.Variant{one}},
-			Summary: analysis.Summary{Variants: []analysis.VariantSummary{{Variant: one}}, Answers: []analysis.Answer{{Best: "gone"}}},
+			Summary: analysis.Summary{Variants: []analysis.VariantSummary{{Variant: one}}, Results: []analysis.Result{{Best: "gone"}}},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for _, f := range []func(io.Writer) error{d.text, d.HTML} {
+			for _, f := range []func(io.Writer) error{d.text, d.WriteHTML} {
 				out := render(t, f)
 				require.NotContains(t, out, "NaN", "a figure that is none:\n%s", out)
 				require.NotContains(t, out, "Inf", "a figure that is none:\n%s", out)
@@ -180,7 +180,7 @@ func TestCommand(t *testing.T) {
 		{[]string{"raftbench", "run", "--out", "dir", "--out=dir", "quick"}, "raftbench run quick --seed 9"},
 		{[]string{"raftbench", "run", "my file.yaml", "--set=a='b'"}, `raftbench run 'my file.yaml' '--set=a='\''b'\''' --seed 9`},
 	} {
-		d := &Data{Run: &results.Run{Command: c.args, Experiment: results.ExperimentInfo{Name: "quick"}}}
+		d := &Report{Run: &results.Run{Command: c.args, Experiment: results.ExperimentInfo{Name: "quick"}}}
 		assert.Equal(t, c.want, d.command("--seed", "9"))
 	}
 }
@@ -195,8 +195,8 @@ func TestGoOfSeveralRuns(t *testing.T) {
 	for i := range chunk.Run.Variants { // so that the runs differ in code, too
 		chunk.Run.Variants[i].Config["tick"] = "20ms"
 	}
-	chunk.Summary.Answers[0].Kind = analysis.Undecided
-	code := render(t, func(w io.Writer) error { return Go(w, []*Data{quick, chunk}) })
+	chunk.Summary.Results[0].Kind = analysis.Inconclusive
+	code := render(t, func(w io.Writer) error { return WriteGo(w, []*Report{quick, chunk}) })
 	path := filepath.Join(t.TempDir(), "settings.go")
 	require.NoError(t, os.WriteFile(path, []byte(code), 0o600))
 	out, err := exec.CommandContext(t.Context(), "go", "vet", path).CombinedOutput()
@@ -214,7 +214,7 @@ func TestTextOfSeveralRuns(t *testing.T) {
 	quick, chunk := quickLike(), chunkLike()
 	quick.Summary.Warnings = []analysis.Warning{{Text: "the machine was busy"}, {Text: "v02 was not steady"}}
 	chunk.Summary.Warnings = quick.Summary.Warnings[:1]
-	out := render(t, func(w io.Writer) error { return Text(w, quick, chunk) })
+	out := render(t, func(w io.Writer) error { return WriteText(w, quick, chunk) })
 	for _, want := range []string{"\n  !  Question 1: the machine was busy\n", "\n  !  Question 1: v02 was not steady\n", "\n  ok Question 2: "} {
 		assert.Equal(t, 1, strings.Count(out, want), "not once %q:\n%s", want, out)
 	}
@@ -231,8 +231,8 @@ func TestShortCommit(t *testing.T) {
 
 // An answer without conditions of its own, beside others, has a name.
 func TestOtherwise(t *testing.T) {
-	d := &Data{Run: &results.Run{Experiment: results.ExperimentInfo{Axes: []string{"attempt-timeout"}}}}
-	d.Summary.Answers = []analysis.Answer{{Sentence: "a"}, {Sentence: "b", Conditions: map[string]string{"attempt-timeout": "200ms"}}}
+	d := &Report{Run: &results.Run{Experiment: results.ExperimentInfo{Axes: []string{"attempt-timeout"}}}}
+	d.Summary.Results = []analysis.Result{{Sentence: "a"}, {Sentence: "b", Conditions: map[string]string{"attempt-timeout": "200ms"}}}
 	assert.Equal(t, []answer{{Conditions: []string{"otherwise"}, Sentence: "a"}, {Conditions: []string{"attempt-timeout 200ms"}, Sentence: "b"}}, d.answers())
 }
 
@@ -262,7 +262,7 @@ func TestViolationIsNotDenied(t *testing.T) {
 		trial.AckedKeys = 100
 		trial.VerifiedKeys = verified
 		trial.Histories = &results.HistoryCheck{Keys: 4, Operations: 50}
-		for _, format := range []func(io.Writer) error{d.text, d.HTML} {
+		for _, format := range []func(io.Writer) error{d.text, d.WriteHTML} {
 			trial.Violations = nil
 			assert.Regexp(t, `(?s)read back.*linearizable`, render(t, format))
 			trial.Violations = []string{"key 1 is missing"}
@@ -276,8 +276,8 @@ func TestViolationIsNotDenied(t *testing.T) {
 // An A/A control with a wide interval has checked nothing, even beside a narrow one. Wide comparisons are no ties.
 func TestWideIntervalsAreInconclusive(t *testing.T) {
 	const passed = "same settings: no difference was found"
-	words := func(d *Data) string { return strings.Join(strings.Fields(render(t, d.text)), " ") }
-	shake := func(d *Data, variant string) *Data {
+	words := func(d *Report) string { return strings.Join(strings.Fields(render(t, d.text)), " ") }
+	shake := func(d *Report, variant string) *Report {
 		for i, trial := range d.Run.TrialsOf(variant, results.TrialMeasured) {
 			trial.OpsPerS *= []float64{0.6, 1.1, 0.7, 1.2}[i%4]
 		}
@@ -291,5 +291,5 @@ func TestWideIntervalsAreInconclusive(t *testing.T) {
 
 	assert.Contains(t, words(shake(ranked(), "v04")), "Inconclusive: ")
 	assert.Regexp(t, `hashicorp [\d.k]+ \(\?\)`, words(shake(systemsLike(), "v04")))
-	assert.Contains(t, render(t, shake(chunkLike(), "v02").HTML), "</span>inconclusive <small>")
+	assert.Contains(t, render(t, shake(chunkLike(), "v02").WriteHTML), "</span>inconclusive <small>")
 }

@@ -24,30 +24,30 @@ type table struct {
 
 // tables returns an experiment's result: a change under several loads, the effects of settings, or systems. Else it
 // returns the figures of at most that many variants.
-func (d *Data) tables(most int) []table {
+func (d *Report) tables(most int) []table {
 	if d.Summary.Loads != nil {
 		return []table{d.loadsTable()}
 	}
 	var tables []table
-	for i := range d.Summary.Answers {
-		a := &d.Summary.Answers[i]
-		ranks := a.Kind == analysis.Ranking || a.Kind == analysis.Undecided
-		if ranks && d.Run.Experiment.OneAtATime && d.Now == nil {
+	for i := range d.Summary.Results {
+		a := &d.Summary.Results[i]
+		ranks := a.Kind == analysis.Ranking || a.Kind == analysis.Inconclusive
+		if ranks && d.Run.Experiment.OneAtATime && d.Progress == nil {
 			tables = append(tables, d.effectsTable(a))
 		}
 	}
-	if d.Summary.Question == analysis.WhoIsFaster && d.Now == nil {
+	if d.Summary.Kind == analysis.StoresExperiment && d.Progress == nil {
 		tables = append(tables, d.systemsTable())
 	}
-	if len(tables) == 0 && len(d.Summary.Answers) > 0 {
+	if len(tables) == 0 && len(d.Summary.Results) > 0 {
 		tables = append(tables, d.lines(most))
 	}
 	return tables
 }
 
 // systemsTable has a line for each system, with its figure under each load and the ratio to the first line.
-func (d *Data) systemsTable() table {
-	answers := d.Summary.Answers
+func (d *Report) systemsTable() table {
+	answers := d.Summary.Results
 	metric := columnOf(answers[0].Metric)
 	t := table{left: 1, Lines: [][]string{{metric.Name}}, Note: "In brackets: times the first line; a tie is " +
 		"within 10 %, and (?) is inconclusive. The HTML report has the intervals, by variant." + d.legend(nil)}
@@ -85,20 +85,20 @@ func (d *Data) systemsTable() table {
 }
 
 // differing returns the axes in which the conditions of answers differ.
-func (d *Data) differing() []string {
+func (d *Report) differing() []string {
 	return slices.DeleteFunc(slices.Clone(d.Run.Experiment.Axes), func(axis string) bool {
-		first := d.Summary.Answers[0].Conditions[axis]
-		return !slices.ContainsFunc(d.Summary.Answers, func(a analysis.Answer) bool { return a.Conditions[axis] != first })
+		first := d.Summary.Results[0].Conditions[axis]
+		return !slices.ContainsFunc(d.Summary.Results, func(a analysis.Result) bool { return a.Conditions[axis] != first })
 	})
 }
 
 // effectsTable has a line for each setting with a proven effect, and a note about the others.
-func (d *Data) effectsTable(a *analysis.Answer) table {
+func (d *Report) effectsTable(a *analysis.Result) table {
 	t := table{Title: strings.TrimPrefix(d.conditions(a.Conditions)+"; "+d.start(a), "; "), left: 5}
 	heading := []string{"setting changed", "before", columnOf(a.Metric).Name, "95 % sure", "in a service of your own"}
 	var same, wide, unsure, failed []string
-	for i := range a.Effects {
-		e := &a.Effects[i]
+	for i := range a.Comparisons {
+		e := &a.Comparisons[i]
 		standard, counterpart := d.changed(e)
 		switch {
 		case e.Fails():
@@ -118,7 +118,7 @@ func (d *Data) effectsTable(a *analysis.Answer) table {
 			unsure = append(unsure, e.Name)
 		}
 	}
-	if e := a.Together; e != nil && e.Ratio.N > 0 {
+	if e := a.Combined; e != nil && e.Ratio.N > 0 {
 		t.Lines = append(t.Lines, []string{"the better ones together", "", analysis.Ratio(e.Ratio), analysis.RatioRange(e.Ratio), ""})
 	}
 	if len(t.Lines) > 0 {
@@ -139,11 +139,11 @@ func (d *Data) effectsTable(a *analysis.Answer) table {
 }
 
 // start returns the figures of a ranking's baseline.
-func (d *Data) start(a *analysis.Answer) string {
+func (d *Report) start(a *analysis.Result) string {
 	v := d.variant(a.Baseline)
 	metrics := []string{"ops/s", "p50-latency-ns", "p99-latency-ns"}
 	const large = 4096
-	if v.Figures[results.MetricBytesPerSecond].Center >= large*v.Figures["ops/s"].Center {
+	if v.Metrics[results.MetricBytesPerSecond].Center >= large*v.Metrics["ops/s"].Center {
 		metrics = slices.Insert(metrics, 1, results.MetricBytesPerSecond)
 	}
 	if !slices.Contains(metrics, a.Metric) {
@@ -151,9 +151,9 @@ func (d *Data) start(a *analysis.Answer) string {
 	}
 	var figures []string
 	for _, metric := range metrics {
-		if x := v.Figures[metric].Center; x > 0 {
+		if x := v.Metrics[metric].Center; x > 0 {
 			figure := analysis.FigureOf(metric, x)
-			if v.Figures[metric].Censored {
+			if v.Metrics[metric].Censored {
 				figure += " or more"
 			}
 			if d.cell(columnOf(metric), v).Thin {
@@ -170,7 +170,7 @@ func (d *Data) start(a *analysis.Answer) string {
 }
 
 // changed returns the baseline's value of the changed setting, and its counterpart in other services.
-func (d *Data) changed(e *analysis.Comparison) (standard, counterpart string) {
+func (d *Report) changed(e *analysis.Comparison) (standard, counterpart string) {
 	v := d.variant(e.Variant).Variant
 	baseline := d.variant(v.BaselineID).Variant
 	for _, key := range d.Run.Experiment.Axes {
@@ -186,7 +186,7 @@ func (d *Data) changed(e *analysis.Comparison) (standard, counterpart string) {
 }
 
 // advice explains a setting with a proven effect on the page: the value before, and its counterpart in other services.
-func (d *Data) advice(v *analysis.VariantSummary) string {
+func (d *Report) advice(v *analysis.VariantSummary) string {
 	standard, counterpart := d.changed(&v.Comparison)
 	switch {
 	case v.Failed:
@@ -200,14 +200,14 @@ func (d *Data) advice(v *analysis.VariantSummary) string {
 }
 
 // loadsTable compares one change under several loads, and on average.
-func (d *Data) loadsTable() table {
+func (d *Report) loadsTable() table {
 	rows := d.Summary.Loads
 	heading := []string{"load, " + columnOf(rows[0].Metric).Name, "changed", "baseline", "change", ""}
 	if d.Summary.Gate != nil {
 		heading = slices.Insert(heading, 4, "max loss")
 	}
 	t := table{left: 1, Lines: [][]string{heading}}
-	verdicts := map[analysis.Gate]string{
+	verdicts := map[analysis.GateStatus]string{
 		analysis.GatePassed: "passed", analysis.GateInconclusive: "not sure", analysis.GateRegression: "worse",
 	}
 	for _, c := range rows {
@@ -247,8 +247,8 @@ func maxLoss(c *analysis.Comparison) string {
 	return fmt.Sprintf("%.1f %%", math.Ceil(1000**c.MaxLoss)/10)
 }
 
-// GateSentence words the result of a regression gate.
-func GateSentence(r *analysis.Regression) string {
+// FormatGate words the result of a regression gate.
+func FormatGate(r *analysis.GateResult) string {
 	limit := "a loss of more than " + percent(r.MaxRegression)
 	var loss, problem string
 	var leastCertain *analysis.Comparison
@@ -269,13 +269,13 @@ func GateSentence(r *analysis.Regression) string {
 	switch {
 	case len(r.Violations) > 0:
 		return fmt.Sprintf("REGRESSION: %s, the first: %s.", results.Plural(len(r.Violations), "consistency violation"), r.Violations[0])
-	case r.Gate == analysis.GateRegression:
-		return "REGRESSION: " + cmp.Or(loss, r.Starts.String()+".")
-	case r.Gate == analysis.GatePassed && r.FewStarts:
+	case r.Status == analysis.GateRegression:
+		return "REGRESSION: " + cmp.Or(loss, r.SlowStarts.String()+".")
+	case r.Status == analysis.GatePassed && r.TooFewStarts:
 		return "PASSED: " + limit + " is ruled out, but not rare slow starts: that takes more repetitions."
-	case r.Gate == analysis.GatePassed:
+	case r.Status == analysis.GatePassed:
 		return "PASSED: " + limit + " is ruled out."
-	case r.Gate == analysis.GateNotCompared:
+	case r.Status == analysis.GateNotCompared:
 		return "NOT COMPARED: " + problem
 	case problem != "":
 		return "UNDECIDED: " + problem
@@ -285,7 +285,7 @@ func GateSentence(r *analysis.Regression) string {
 		where := strings.TrimSuffix(columnOf(c.Metric).Quantity+" under "+c.Load, " under ")
 		sentence += fmt.Sprintf("The %s may be up to %s worse. ", where, maxLoss(c))
 	}
-	if r.Unfinished {
+	if r.Incomplete {
 		return sentence + "Let the run finish."
 	}
 	return sentence + "Use more repetitions, by --repetitions, or a quieter machine."

@@ -28,9 +28,9 @@ const (
 	thinNote  = thinMark + " marks a percentile of too few operations to trust."
 )
 
-// Text writes the answers of runs for a terminal, then warnings and commands to run next. It
+// WriteText writes the answers of runs for a terminal, then warnings and commands to run next. It
 // replaces control characters, so that a run from elsewhere can't control the terminal.
-func Text(w io.Writer, runs ...*Data) error {
+func WriteText(w io.Writer, runs ...*Report) error {
 	var b strings.Builder
 	b.WriteString(headline(runs...) + "\n")
 	paragraph(&b, "", caveats(runs...))
@@ -53,7 +53,7 @@ func Text(w io.Writer, runs ...*Data) error {
 }
 
 // headline returns the machine and the total duration of runs.
-func headline(runs ...*Data) string {
+func headline(runs ...*Report) string {
 	run := runs[0].Run
 	took, lasted := time.Duration(0), "unknown"
 	for _, d := range runs {
@@ -77,10 +77,10 @@ func headline(runs ...*Data) string {
 }
 
 // writeAnswers writes the answers of a run, then its tables, then the reason for the first.
-func (d *Data) writeAnswers(b *strings.Builder, most int, reason bool) {
+func (d *Report) writeAnswers(b *strings.Builder, most int, reason bool) {
 	answers := d.answers()
 	for i, a := range answers {
-		if i == analysis.MostAnswers {
+		if i == analysis.MaxDetailedResults {
 			paragraph(b, "", "More answers are in the HTML report.")
 			break
 		}
@@ -109,14 +109,14 @@ func (d *Data) writeAnswers(b *strings.Builder, most int, reason bool) {
 }
 
 // pairing explains ratios that differ from those of the medians beside them.
-func (d *Data) pairing() string {
+func (d *Report) pairing() string {
 	const visible = 0.02
-	question, few := d.Summary.Question, len(d.Summary.Answers) <= analysis.MostAnswers
-	if question == analysis.WhichMatter || few && (question == analysis.HowMuch || question == analysis.HowLong) {
+	question, few := d.Summary.Kind, len(d.Summary.Results) <= analysis.MaxDetailedResults
+	if question == analysis.RankingExperiment || few && (question == analysis.ThroughputExperiment || question == analysis.DowntimeExperiment) {
 		return "" // there are no medians, or no ratios
 	}
 	differs := func(v analysis.VariantSummary) bool {
-		medians := v.Figures[v.Metric].Center / d.variant(v.Variant.BaselineID).Figures[v.Metric].Center
+		medians := v.Metrics[v.Metric].Center / d.variant(v.Variant.BaselineID).Metrics[v.Metric].Center
 		return v.Variant.Role == results.RoleMeasured && v.Ratio.HasInterval() && math.Abs(v.Ratio.Center/medians-1) > visible
 	}
 	if !slices.ContainsFunc(d.Summary.Variants, differs) {
@@ -141,17 +141,17 @@ func (a answer) String() string {
 
 // answers merges equal sentences. Beside comparisons it leaves out single variants: the table has their
 // figures. A regression gate has its result for an answer.
-func (d *Data) answers() []answer {
+func (d *Report) answers() []answer {
 	if r := d.Summary.Gate; r != nil {
-		return []answer{{Sentence: GateSentence(r)}}
+		return []answer{{Sentence: FormatGate(r)}}
 	}
 	if d.Summary.Headline != "" {
 		return []answer{{Sentence: d.Summary.Headline}}
 	}
-	compared := slices.ContainsFunc(d.Summary.Answers, compares)
+	compared := slices.ContainsFunc(d.Summary.Results, compares)
 	var out []answer
-	for _, a := range d.Summary.Answers {
-		if compared && a.Kind == analysis.Single {
+	for _, a := range d.Summary.Results {
+		if compared && a.Kind == analysis.SingleVariant {
 			continue
 		}
 		i := slices.IndexFunc(out, func(o answer) bool { return o.Sentence == a.Sentence })
@@ -159,25 +159,25 @@ func (d *Data) answers() []answer {
 			i, out = len(out), append(out, answer{Sentence: a.Sentence})
 		}
 		conditions := d.conditions(a.Conditions)
-		if len(d.Summary.Answers) > 1 {
+		if len(d.Summary.Results) > 1 {
 			out[i].Conditions = append(out[i].Conditions, conditions)
 		}
-		if a.Reason != nil {
-			why := a.Reason.String()
+		if a.Attribution != nil {
+			why := a.Attribution.String()
 			if len(out[i].Conditions) > 1 { // the figures are of one of them
 				why = conditions + ": " + why
 			}
 			out[i].Why = append(out[i].Why, why)
 		}
 	}
-	if len(out) == 1 && len(out[0].Conditions) == len(d.Summary.Answers) {
+	if len(out) == 1 && len(out[0].Conditions) == len(d.Summary.Results) {
 		out[0].Conditions = nil
 	}
 	return out
 }
 
-func compares(a analysis.Answer) bool {
-	return a.Kind != analysis.Single && a.Kind != analysis.NoFigure
+func compares(a analysis.Result) bool {
+	return a.Kind != analysis.SingleVariant && a.Kind != analysis.NoData
 }
 
 // paragraph writes a text below a mark, broken into lines. It writes nothing for an empty text.
@@ -197,7 +197,7 @@ func paragraph(b *strings.Builder, mark, s string) {
 }
 
 // writeTrust writes the violations, warnings and passed checks of runs, the same warning once.
-func writeTrust(b *strings.Builder, runs []*Data) {
+func writeTrust(b *strings.Builder, runs []*Report) {
 	told := map[string]bool{}
 	for i, d := range runs {
 		question, most := "", mostNotes
@@ -224,7 +224,7 @@ func writeTrust(b *strings.Builder, runs []*Data) {
 }
 
 // nextSteps lists commands to go on with, first to see charts.
-func nextSteps(runs ...*Data) []fact {
+func nextSteps(runs ...*Report) []fact {
 	if len(runs[0].Run.Command) == 0 {
 		return nil
 	}
@@ -237,23 +237,23 @@ func nextSteps(runs ...*Data) []fact {
 		}
 	}
 	for i, d := range runs {
-		unsure := func(a analysis.Answer) bool {
-			if a.Caveat() != "" && a.Kind == analysis.Undecided { // more repetitions don't help
+		unsure := func(a analysis.Result) bool {
+			if a.Caveat() != "" && a.Kind == analysis.Inconclusive { // more repetitions don't help
 				return false
 			}
-			return a.Kind != analysis.Use && a.Possible() > d.Run.Experiment.Margin || !a.Decided()
+			return a.Kind != analysis.UseBest && a.MaxPossibleGain() > d.Run.Experiment.Margin || !a.Conclusive()
 		}
-		if !slices.ContainsFunc(d.Summary.Answers, unsure) {
+		if !slices.ContainsFunc(d.Summary.Results, unsure) {
 			continue
 		}
-		name, blocks := "a surer answer", 3*max(d.Run.Experiment.Repetitions, stats.MinRepetitions)
+		name, repetitions := "a surer answer", 3*max(d.Run.Experiment.Repetitions, stats.MinRepetitions)
 		if !d.Run.Complete { // nothing is known about its noise
-			name, blocks = "the whole answer", d.Run.Experiment.Repetitions
+			name, repetitions = "the whole answer", d.Run.Experiment.Repetitions
 		}
 		if len(runs) > 1 {
 			name += fmt.Sprintf(" to question %d", i+1)
 		}
-		steps = append(steps, fact{name, d.command("--repetitions", fmt.Sprint(blocks))})
+		steps = append(steps, fact{name, d.command("--repetitions", fmt.Sprint(repetitions))})
 	}
 	if code, _ := experiment.GoCode(runs[0].goVariants()...); len(runs) == 1 && runs[0].Dir != "" && code != "" {
 		steps = append(steps, fact{"these settings as Go code", program + " report " + shellQuote(runs[0].Dir) + " --format go"})
@@ -274,11 +274,11 @@ func plain(s string) string {
 	}, s)
 }
 
-// Markdown writes the same as an indented block, for the summary of a pull request. No text from a stranger's
+// WriteMarkdown writes the same as an indented block, for the summary of a pull request. No text from a stranger's
 // branch can leave the block.
-func Markdown(w io.Writer, runs []*Data) error {
+func WriteMarkdown(w io.Writer, runs []*Report) error {
 	var b strings.Builder
-	err := Text(&b, runs...)
+	err := WriteText(&b, runs...)
 	_, unwritten := io.WriteString(w, "\n    "+strings.ReplaceAll(strings.TrimSpace(b.String()), "\n", "\n    ")+"\n")
 	return cmp.Or(err, unwritten)
 }

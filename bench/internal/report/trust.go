@@ -15,7 +15,7 @@ type list struct {
 }
 
 // doubts returns the warnings, invalid trials, skipped cells and passed checks of a run.
-func (d *Data) doubts() []list {
+func (d *Report) doubts() []list {
 	var invalid, skipped []string
 	for _, t := range d.Run.InvalidTrials() {
 		invalid = append(invalid, d.Run.TrialName(t)+": "+t.Problem)
@@ -31,7 +31,7 @@ func (d *Data) doubts() []list {
 	}, func(l list) bool { return len(l.Items) == 0 })
 }
 
-func (d *Data) warnings() (texts []string) {
+func (d *Report) warnings() (texts []string) {
 	for _, w := range d.Summary.Warnings {
 		texts = append(texts, w.Text)
 	}
@@ -39,7 +39,7 @@ func (d *Data) warnings() (texts []string) {
 }
 
 // incomplete returns the progress of an interrupted run, "" for others.
-func (d *Data) incomplete() string {
+func (d *Report) incomplete() string {
 	if d.Run.Complete {
 		return ""
 	}
@@ -48,7 +48,7 @@ func (d *Data) incomplete() string {
 }
 
 // checked returns the run's passed checks with their coverage. A check without coverage is none.
-func (d *Data) checked() []string {
+func (d *Report) checked() []string {
 	var out []string
 	var acked, verified, histories, operations, unanswered, undecided int
 	for _, t := range d.Run.Trials {
@@ -80,13 +80,13 @@ func (d *Data) checked() []string {
 		}
 		out = append(out, said+".")
 	}
-	if control := analysis.WidestControl(d.Summary.Variants); control != nil {
+	if control := analysis.WorstControl(d.Summary.Variants); control != nil {
 		if r := control.Ratio; r.Equivalent() && !r.Significant() { // else there is a warning
 			const passed = "Two clusters with the same settings: no difference was found (%s)."
 			out = append(out, fmt.Sprintf(passed, analysis.RatioRange(r)))
 		}
 	}
-	if change := analysis.WindowChange(d.Run); analysis.Steady(change) {
+	if change := analysis.Drift(d.Run); analysis.IsSteady(change) {
 		most := max(change.MaxFactor()-1, 0.01)
 		out = append(out, fmt.Sprintf("On average, rates were steady within %s.", percent(math.Ceil(100*most)/100)))
 	}

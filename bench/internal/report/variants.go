@@ -15,7 +15,7 @@ import (
 
 // variantTable has variants with their figures, for the terminal and the page.
 type variantTable struct {
-	Data    *Data
+	Data    *Report
 	Columns []column
 	hidden  []column // of the details
 	Groups  []variantGroup
@@ -43,10 +43,10 @@ type dot struct{ At, Lo, Hi, Baseline string }
 
 // variants returns the table of measured variants. With dots, those of each answer are sorted by the deciding figure,
 // the best first.
-func (d *Data) variants(dots bool) variantTable {
+func (d *Report) variants(dots bool) variantTable {
 	t := d.newTable()
 	var alone variantGroup // variants that are compared with none
-	for _, a := range d.Summary.Answers {
+	for _, a := range d.Summary.Results {
 		g := variantGroup{Title: d.conditions(a.Conditions)}
 		compared := slices.DeleteFunc(d.axes(), func(axis string) bool { _, given := a.Conditions[axis]; return given })
 		for _, id := range a.Variants {
@@ -59,7 +59,7 @@ func (d *Data) variants(dots bool) variantTable {
 				VariantSummary: v,
 				Name:           name,
 				Conditions:     a.Conditions,
-				Advised:        a.Best == id && a.Kind == analysis.Use,
+				Advised:        a.Best == id && a.Kind == analysis.UseBest,
 				Best:           a.Best == id && a.SignificantlyBest(),
 			})
 		}
@@ -79,7 +79,7 @@ func (d *Data) variants(dots bool) variantTable {
 	return t
 }
 
-func (d *Data) newTable() variantTable {
+func (d *Report) newTable() variantTable {
 	t := variantTable{Data: d}
 	for _, c := range d.columns() {
 		if c.group == "" {
@@ -92,7 +92,7 @@ func (d *Data) newTable() variantTable {
 }
 
 // references returns the table of ceilings and A/A arms.
-func (d *Data) references() variantTable {
+func (d *Report) references() variantTable {
 	t, g := d.newTable(), variantGroup{}
 	for i := range d.Summary.Variants {
 		if v := &d.Summary.Variants[i]; v.Variant.Role != results.RoleMeasured {
@@ -111,7 +111,7 @@ const dotsWidth, dotsMargin = 220.0, 16.0
 // addDots sorts the rows by a figure, the best first, and draws it on an axis of their own.
 func (g *variantGroup) addDots(c *column) {
 	value := func(r *variantRow) (e stats.Estimate) {
-		e = r.Figures[c.Key]
+		e = r.Metrics[c.Key]
 		if r.Failed || c.failed(e.Center) { // a failure has no place on the axis
 			return stats.Estimate{}
 		}
@@ -158,17 +158,17 @@ func (g *variantGroup) addDots(c *column) {
 
 // lines returns the table for a terminal: all variants, or only baselines and the best if there are more than most. It
 // has as many columns as fit.
-func (d *Data) lines(most int) table {
+func (d *Report) lines(most int) table {
 	v := d.variants(false)
 	axes := slices.DeleteFunc(d.differing(), func(axis string) bool { return axis == "keys" }) // they follow the size of values
 	long := slices.ContainsFunc(axes, func(axis string) bool {                                 // such as events
-		return slices.ContainsFunc(d.Summary.Answers, func(a analysis.Answer) bool { return len(a.Conditions[axis]) > textWidth/4 })
+		return slices.ContainsFunc(d.Summary.Results, func(a analysis.Result) bool { return len(a.Conditions[axis]) > textWidth/4 })
 	})
 	if long { // they have lines of their own
 		axes = nil
 	}
 	columns := slices.DeleteFunc(v.Columns, func(c column) bool { // the answers have the ratios, if they are few
-		return c.Key == verdict && len(d.Summary.Answers) <= analysis.MostAnswers
+		return c.Key == verdict && len(d.Summary.Results) <= analysis.MaxDetailedResults
 	})
 	t := table{left: len(axes) + 1, Lines: [][]string{append(slices.Clone(axes), "")}}
 	thin, all := false, len(d.Run.MeasuredVariants())
@@ -192,8 +192,8 @@ func (d *Data) lines(most int) table {
 				line = append(line, analysis.SettingValue(axis, r.Conditions[axis]))
 			}
 			line = append(line, r.Name)
-			if r.Failed && r.Problem != "" {
-				failed = append(failed, strings.TrimSpace(strings.Join(line, " "))+" failed: "+r.Problem)
+			if r.Failed && r.Error != "" {
+				failed = append(failed, strings.TrimSpace(strings.Join(line, " "))+" failed: "+r.Error)
 			}
 			for i, c := range columns {
 				x := d.cell(&c, r.VariantSummary)
@@ -259,7 +259,7 @@ func (t variantTable) details(r variantRow) details {
 }
 
 // pprofCommand opens the CPU profiles of a variant's processes together; "" without any.
-func (d *Data) pprofCommand(variant string) string {
+func (d *Report) pprofCommand(variant string) string {
 	profiled := func(t *results.Trial) bool { return len(t.Profiles) > 0 }
 	if d.Dir == "" || !slices.ContainsFunc(d.Run.TrialsOf(variant, results.TrialProfile), profiled) {
 		return ""

@@ -12,12 +12,12 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// View returns a handler that shows the runs in a folder. Runs may come from elsewhere, so pages
+// NewHandler returns a handler that shows the runs in a folder. Runs may come from elsewhere, so pages
 // load nothing, and paths can't leave the folder.
 //
 //	/?find=WORDS              the runs with all words, the newest first
 //	/runs/NAME/report.html    the report or the progress of a run
-func View(root string) http.Handler {
+func NewHandler(root string) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) { viewRuns(w, root, r.FormValue("find")) })
 	mux.HandleFunc("GET /runs/{run}/"+HTMLFile, func(w http.ResponseWriter, r *http.Request) {
@@ -38,16 +38,16 @@ const policy = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; ba
 // viewedRun is a run in the list.
 type viewedRun struct {
 	Name, Problem string // the reason if it can't be read; then there is no Data
-	*Data
+	*Report
 }
 
-// mostDescribed limits the runs that the list describes, because each takes milliseconds.
-const mostDescribed = 20
+// maxDetailedRuns limits the runs that the list describes, because each takes milliseconds.
+const maxDetailedRuns = 20
 
 // has reports whether a run's name, question, load or answer has all words.
 func (r *viewedRun) has(words string) bool {
 	text := []string{r.Name, r.Problem}
-	if r.Data != nil {
+	if r.Report != nil {
 		text = append(text, r.load(), r.Run.Experiment.Name, r.Run.Experiment.Question)
 		for _, a := range r.answers() {
 			text = append(text, a.String())
@@ -71,11 +71,11 @@ func viewRuns(w http.ResponseWriter, root, find string) {
 	}{Root: root, Find: find}
 	for _, dir := range slices.Backward(folders) {
 		r := viewedRun{Name: filepath.Base(dir)}
-		if len(page.Runs) == mostDescribed {
+		if len(page.Runs) == maxDetailedRuns {
 			page.Older = append(page.Older, r.Name)
 			continue
 		}
-		if r.Data, err = Load(dir); err != nil {
+		if r.Report, err = Load(dir); err != nil {
 			r.Problem = err.Error()
 		}
 		if r.has(find) {
@@ -98,7 +98,7 @@ func viewReport(w http.ResponseWriter, root, name string) {
 		http.Error(w, err.Error(), http.StatusNotFound)
 		return
 	}
-	if d.Now == nil {
+	if d.Progress == nil {
 		show(w, "page.gohtml", d)
 		return
 	}

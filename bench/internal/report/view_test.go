@@ -48,7 +48,7 @@ func viewed(t *testing.T) (run *results.Run, get func(path string) (*http.Respon
 		}
 	}
 	require.NoError(t, os.Symlink(filepath.Join(outer, "secret"), filepath.Join(root, "good", "link.txt")))
-	server := httptest.NewServer(View(root))
+	server := httptest.NewServer(NewHandler(root))
 	t.Cleanup(server.Close)
 	return d.Run, func(path string) (*http.Response, string) {
 		t.Helper()
@@ -69,7 +69,7 @@ func TestView(t *testing.T) {
 		t.Skip("takes seconds: left out by -short")
 	}
 	run, get := viewed(t)
-	sentence := analysis.Summarize(run).Answers[0].Sentence
+	sentence := analysis.Summarize(run).Results[0].Sentence
 	for _, c := range []struct {
 		path, kind string
 		want       []string
@@ -100,7 +100,7 @@ func TestView(t *testing.T) {
 // TestFind: the list says what a run measured, and shows the runs with all words of a search.
 func TestFind(t *testing.T) {
 	root := t.TempDir()
-	for _, d := range []*Data{loaded(), chunkLike()} {
+	for _, d := range []*Report{loaded(), chunkLike()} {
 		folder, err := results.CreateRunDir(filepath.Join(root, d.Run.Experiment.Name))
 		require.NoError(t, err)
 		require.NoError(t, folder.WriteRun(d.Run))
@@ -108,7 +108,7 @@ func TestFind(t *testing.T) {
 	}
 	for find, want := range map[string][]string{"": {"chunk-size", "quick"}, "raftkv 256+fragment": {"chunk-size"}, "Lone+put": {"quick"}, "etcd": nil} {
 		w := httptest.NewRecorder()
-		View(root).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/?find="+strings.ReplaceAll(find, " ", "+"), nil))
+		NewHandler(root).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/?find="+strings.ReplaceAll(find, " ", "+"), nil))
 		var got []string
 		for _, m := range regexp.MustCompile(`<h2><a href="[^"]*">([^<]*)</a> <small class="soft">raftkv, value-size `).FindAllStringSubmatch(w.Body.String(), -1) {
 			got = append(got, m[1])
@@ -128,7 +128,7 @@ func TestViewOfManyRuns(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	handler := View(root)
+	handler := NewHandler(root)
 	get := func(path string) string {
 		w := httptest.NewRecorder()
 		handler.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+path, nil))
@@ -139,7 +139,7 @@ func TestViewOfManyRuns(t *testing.T) {
 	}
 	list := get("/")
 	n := strings.Count(list, "Cannot be read.")
-	assert.EqualValues(t, mostDescribed, n, "the list describes %d runs", n)
+	assert.EqualValues(t, maxDetailedRuns, n, "the list describes %d runs", n)
 	newest, older, _ := strings.Cut(list, "Older runs")
 	require.Contains(t, newest, "run50", "the order is wrong:\n%s", list)
 	require.Contains(t, older, `"./runs/run00/report.html"`, "the order is wrong:\n%s", list)
@@ -155,7 +155,7 @@ func TestViewOfRunning(t *testing.T) {
 	run.Complete, run.Ended, run.Trials = false, time.Time{}, run.Trials[:30]
 	require.NoError(t, folder.WriteRun(run))
 	require.NoError(t, folder.WriteProgress([][2]string{{"trials", "31 to 40 of 90"}}))
-	handler := View(root)
+	handler := NewHandler(root)
 	for _, want := range []string{"31 to 40 of 90", "Incomplete run"} {
 		for _, path := range []string{"/", "/runs/now/report.html"} {
 			w := httptest.NewRecorder()

@@ -98,7 +98,7 @@ func (t *trial) clientLimitAdvice() string {
 		return ""
 	}
 	return fmt.Sprintf("operations waited for a free client, so the limit may be clients=%d and not the service: "+
-		"try --set clients=%d", s.Load.Clients, analysis.ClientsFactor*s.Load.Clients)
+		"try --set clients=%d", s.Load.Clients, analysis.ClientGrowthFactor*s.Load.Clients)
 }
 
 // auditLag checks an open loop's p99 of lag. Response times include the lag and service times do not.

@@ -37,7 +37,7 @@ func (r *runner) interimAnalysis(done int) {
 	}
 	info := &r.run.Experiment
 	info.Repetitions, info.Confidence = repetition, looks[i].Confidence
-	gate := analysis.Gated(r.run)
+	gate := analysis.EvaluateGate(r.run)
 	if gate == nil || gate.NeedsRepetitions() {
 		info.Repetitions = r.Experiment.Measure.Repetitions
 		return
@@ -65,8 +65,8 @@ func (r *runner) eliminateVariants(done int) {
 		return // too early to say, or too late to gain time
 	}
 	left, minor, open := map[string]bool{}, map[string]bool{}, false
-	for _, answer := range analysis.Summarize(r.run).Answers {
-		for _, e := range answer.Effects {
+	for _, answer := range analysis.Summarize(r.run).Results {
+		for _, e := range answer.Comparisons {
 			width := (e.Ratio.Hi - e.Ratio.Lo) / 2 / max(1, e.Ratio.Center)
 			costly := e.Verdict == stats.Worse && max(e.Ratio.Lo, 1/e.Ratio.Hi) >= 1+minClearLoss
 			minor[e.Variant] = e.Ratio.HasInterval() && e.Ratio.MaxFactor() <= 1+maxMinorEffect
@@ -101,7 +101,7 @@ func (r *runner) eliminateVariants(done int) {
 // scheduleConfirmation adds blocks in which the settings that a ranking would advise are measured together, beside their
 // baseline.
 func (r *runner) scheduleConfirmation() {
-	for _, set := range analysis.Unconfirmed(r.run) {
+	for _, set := range analysis.UnconfirmedCombinations(r.run) {
 		i := slices.IndexFunc(r.run.Variants, func(v results.Variant) bool { return v.ID == set.Baseline })
 		v, err := r.Matrix.AddCombined(i, set.Params)
 		if err != nil {

@@ -70,7 +70,7 @@ func TestEliminateVariants(t *testing.T) {
 	maps.DeleteFunc(measured, func(_ int, together bool) bool { return !together })
 	assert.Len(t, measured, confirmationRepetitions, "blocks of the two together")
 	assert.Equal(t, len(r.run.Trials), r.run.TrialsPlanned)
-	assert.Empty(t, analysis.Unconfirmed(r.run))
+	assert.Empty(t, analysis.UnconfirmedCombinations(r.run))
 
 	_, repetitions = simulateRanking(t, 0.75) // operations are slow: a third of what was done fits into the time
 	assert.Less(t, repetitions["codec=proto"], 8)

@@ -151,7 +151,7 @@ func Estimate(
 	jobs := slices.Concat(schedule(m, repetitions, 0, profiles && measure.ProfileDuration > 0, 0)...)
 	for i := 0; o != nil && i < len(m.Variants); i++ { // a closed loop after each increase of clients
 		v := &m.Variants[i]
-		for n := v.Settings.Load.Clients; n < m.MaxSearchClients(v); n *= analysis.ClientsFactor {
+		for n := v.Settings.Load.Clients; n < m.MaxSearchClients(v); n *= analysis.ClientGrowthFactor {
 			jobs = append(jobs, job{variant: i, kind: results.TrialSearch})
 		}
 	}
@@ -198,7 +198,7 @@ func (r *runner) searchRates(ctx context.Context) error {
 		}
 		r.run.SLO.Rates = []results.SearchResult{}
 		for _, v := range r.run.MeasuredVariants() {
-			r.run.SLO.Rates = append(r.run.SLO.Rates, searches[v.ID].Found())
+			r.run.SLO.Rates = append(r.run.SLO.Rates, searches[v.ID].Result())
 		}
 	}
 }

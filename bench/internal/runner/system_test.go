@@ -197,7 +197,7 @@ func TestObservedSystem(t *testing.T) {
 	assert.Positive(t, trial.Counters["wal_fsyncs"], "%+v", trial)
 	means, _ := analysis.Stages(run)
 	assert.Equal(t, "validate", means[0].Name)
-	figures := analysis.Summarize(run).Variants[0].Figures
+	figures := analysis.Summarize(run).Variants[0].Metrics
 	assert.InDelta(t, 500, figures[means[0].Key].Center, 0)
 	assert.Contains(t, figures, "write/unaccounted/mean")
 }

@@ -150,7 +150,7 @@ func TestDowntimeBeyondWindow(t *testing.T) {
 		t.Errorf("%d of %d keys read back: %q", trial.VerifiedKeys, trial.AckedKeys, trial.Unverified)
 	}
 	v := analysis.Summarize(run).Variants[0]
-	if v.Failed || v.Figures[results.MetricDowntime].N != 1 || v.Figures[results.MetricFailedOps].Center != float64(trial.Failed()) {
+	if v.Failed || v.Metrics[results.MetricDowntime].N != 1 || v.Metrics[results.MetricFailedOps].Center != float64(trial.Failed()) {
 		t.Errorf("%+v", v)
 	}
 }
