@@ -201,6 +201,6 @@ func runKeepsSecret(t *testing.T, succeeds bool, args ...string) {
 		return err
 	}))
 	if succeeds {
-		assert.Subset(t, files, []string{"run.json", "report.html", "answers.json", "results.txt"})
+		assert.Subset(t, files, []string{"run.json", "report.html", "results.json", "results.txt"})
 	}
 }

@@ -14,11 +14,11 @@ import (
 // Result compares the variants that were measured under the same conditions.
 type Result struct {
 	Kind        ResultKind        `json:"kind"`
-	Conditions  map[string]string `json:"conditions"` // the settings under which it holds
-	Metric      string            `json:"metric"`     // that decided
-	Variants    []string          `json:"variants"`   // IDs of the variants compared, the baseline first unless load differs
-	Measured    int               `json:"compared"`   // number of variants with results
-	Repetitions int               `json:"blocks"`     // that these have in common
+	Conditions  map[string]string `json:"conditions"`  // the settings under which it holds
+	Metric      string            `json:"metric"`      // that decided
+	Variants    []string          `json:"variants"`    // IDs of the variants compared, the baseline first unless load differs
+	Measured    int               `json:"measured"`    // number of variants with results
+	Repetitions int               `json:"repetitions"` // that these have in common
 	// Best is the ID of the variant to use: the baseline, unless another is proven to be better. It is empty
 	// without figures.
 	Best string `json:"best"`
@@ -29,16 +29,16 @@ type Result struct {
 	// work, the first variant that does.
 	Baseline string `json:"baseline"`
 	// Comparisons hold together with Confidence. Proven ones come first, the largest at the top.
-	Comparisons []Comparison `json:"effects"`
+	Comparisons []Comparison `json:"comparisons"`
 	Confidence  float64      `json:"confidence"`
 	// Combined is the joint effect of all settings that a ranking would advise; nil if it wasn't measured.
-	Combined *Comparison `json:"together,omitempty"`
+	Combined *Comparison `json:"combined,omitempty"`
 	// Attribution explains the difference between the best and the others; nil if that is unknown.
-	Attribution *Attribution `json:"reason,omitempty"`
+	Attribution *Attribution `json:"attribution,omitempty"`
 	// Search is the highest with Metric below LimitNs, if the run searched for it.
-	Search   *results.SearchResult `json:"rate,omitempty"`
+	Search   *results.SearchResult `json:"search,omitempty"`
 	LimitNs  int64                 `json:"limit_ns,omitempty"`
-	Sentence string                `json:"advice"` // all of this in words
+	Sentence string                `json:"conclusion"` // all of this in words
 }
 
 // ResultKind is what an answer says.
@@ -338,7 +338,7 @@ func (s *summarizer) nameOf(v *results.Variant) string {
 	return strings.Join(parts, ", ")
 }
 
-// Comparison is a variant's figure over that of its baseline. Answers, regression gates, tables and answers.json
+// Comparison is a variant's figure over that of its baseline. Answers, regression gates, tables and results.json
 // show the same ones.
 type Comparison struct {
 	Variant  string         `json:"variant"`        // its ID

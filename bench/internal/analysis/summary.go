@@ -27,7 +27,7 @@ type Summary struct {
 	Kind     ExperimentKind   `json:"kind"`
 	Headline string           `json:"-"` // answers the question; empty if Answers do
 	Variants []VariantSummary `json:"variants"`
-	Results  []Result         `json:"answers"`
+	Results  []Result         `json:"results"`
 	Loads    []Comparison     `json:"loads,omitempty"` // of one change under many loads, then their Geomean
 	Gate     *GateResult      `json:"-"`               // nil unless the run is a regression gate
 	Warnings []Warning        `json:"warnings"`        // the worst first
@@ -41,7 +41,7 @@ type VariantSummary struct {
 	Failed  bool            `json:"failed"` // see results.Run.FailedVariants
 	Error   string          `json:"problem,omitempty"`
 	// Metrics are medians over blocks: of results.Metrics and Stages by key, and the constants below.
-	Metrics map[string]stats.Estimate `json:"figures"`
+	Metrics map[string]stats.Estimate `json:"metrics"`
 	// Samples are the operations behind the percentiles; Errors failed or had no answer. Both
 	// are of all blocks.
 	Samples uint64 `json:"samples"`

@@ -49,7 +49,7 @@ func runCommand(t *testing.T, truth groundTruth, seed uint64, args string) (o ou
 		o.code = raftbench.Run(timer.WithFakeTime(t.Context()), line, &stdout, &stderr)
 		o.stdout, o.stderr, o.elapsed = stdout.String(), stderr.String(), time.Since(begin)
 	})
-	files, _ := filepath.Glob("profiles/*/answers.json")
+	files, _ := filepath.Glob("profiles/*/results.json")
 	for _, f := range files {
 		var a experimentResult
 		text, err := os.ReadFile(f)

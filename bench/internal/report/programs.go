@@ -81,7 +81,7 @@ func WriteGo(w io.Writer, runs []*Report) error {
 }
 
 // jsonFile has the answers of a run for programs, in the format of [JSON].
-const jsonFile = "answers.json"
+const jsonFile = "results.json"
 
 // answers is the document that [JSON] writes. New fields don't change the version of the format.
 type answers struct {
@@ -89,7 +89,7 @@ type answers struct {
 	Run        string              `json:"run"`
 	Experiment string              `json:"experiment"`
 	Question   string              `json:"question"`
-	Answer     string              `json:"answer"` // as in the report, a line for each condition
+	Answer     string              `json:"conclusion"` // as in the report, a line for each condition
 	Complete   bool                `json:"complete"`
 	Gate       analysis.GateStatus `json:"gate,omitempty"` // of a regression gate
 	Violations []string            `json:"violations"`

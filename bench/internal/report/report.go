@@ -61,7 +61,7 @@ func Load(dir string) (*Report, error) {
 	return &Report{Dir: dir, Run: run, Summary: analysis.Summarize(run), Progress: now}, nil
 }
 
-// Save writes report.html and answers.json into the run folder.
+// Save writes report.html and results.json into the run folder.
 func (d *Report) Save() error {
 	err := results.WriteFile(filepath.Join(d.Dir, HTMLFile), d.WriteHTML)
 	answers := func(w io.Writer) error { return WriteJSON(w, []*Report{d}) }

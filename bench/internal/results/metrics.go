@@ -12,7 +12,7 @@ import (
 // Metric is a figure of a trial and, over its blocks, of a variant. Files, tables and sentences take all that
 // they say about it from the list Metrics.
 type Metric struct {
-	Key      string // in run.json, results.txt and answers.json
+	Key      string // in run.json, results.txt and results.json
 	Name     string // in tables, and of --metric
 	Title    string // what it is
 	Quantity string // in a sentence: 30 % less throughput
