@@ -144,8 +144,8 @@ func TestSendNeverBlocks(t *testing.T) {
 		require.NoError(t, c.Close())
 		c.Send(method, nil, note)
 		require.Len(t, got, 2)
-		assert.ErrorContains(t, got[0], "no more streams")
-		assert.ErrorContains(t, got[1], "the connection broke")
+		assert.ErrorContains(t, got[0], "no more concurrent streams")
+		assert.ErrorContains(t, got[1], "the connection failed")
 	})
 }
 

@@ -223,7 +223,7 @@ func (c *serverConn) onData(f frame) bool {
 		return false
 	}
 	call := c.waiting[i]
-	request := append(call.Request, f.payload()...) //nolint:gocritic
+	request := append(call.Request, f.payload()...) //nolint:gocritic // grpc-go may yet take over
 	if !c.isFastPathMessage(request, last) {
 		return false
 	}
