@@ -14,18 +14,19 @@ import (
 )
 
 const (
-	// MaxDebugRequestSize is far more bytes than any request to a debug port has.
+	// MaxDebugRequestSize limits requests to a debug port, in bytes. Legitimate requests are far
+	// smaller.
 	MaxDebugRequestSize = 1 << 20
 
 	headerTimeout  = 5 * time.Second
 	maxHeaderBytes = 16 << 10
 )
 
-// DebugServer adds pprof to mux, and serves both mux and lab on one port. RejectCrossOrigin explains
-// known.
+// DebugServer adds the pprof handlers to mux, and returns a server that serves both mux and the
+// gRPC server lab on one port. See [RejectCrossOrigin] for the meaning of known.
 //
-// The profiles are there only if the program imports net/http/pprof. This package doesn't, because that would add
-// them to the default mux of every program that imports it.
+// Profiles are available only if the program imports net/http/pprof. This package doesn't import
+// it, because that would add the handlers to the default mux of every importing program.
 func DebugServer(lab *grpc.Server, mux *http.ServeMux, known func(host string) bool) *http.Server {
 	mux.HandleFunc("/debug/pprof/", serveProfile)
 	mux.HandleFunc("/debug/pprof/mutex", withSamplingRate(func(n int) { runtime.SetMutexProfileFraction(n) }))
@@ -63,14 +64,14 @@ func serveProfile(w http.ResponseWriter, r *http.Request) {
 	handler.ServeHTTP(w, r)
 }
 
-// withSamplingRate serves a profile for which the runtime must first be told a sampling rate. The
-// query "rate" sets it; 0 stops sampling.
+// withSamplingRate serves a profile that the runtime records only after a sampling rate has been
+// set. The query parameter "rate" sets it; 0 stops sampling.
 func withSamplingRate(setRate func(int)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if text := r.FormValue("rate"); text != "" {
 			rate, err := strconv.Atoi(text)
 			if err != nil || rate < 0 {
-				http.Error(w, "rate "+strconv.Quote(text)+" is not a whole number of 0 or more", http.StatusBadRequest)
+				http.Error(w, "rate "+strconv.Quote(text)+" is not a non-negative integer", http.StatusBadRequest)
 				return
 			}
 			setRate(rate)
@@ -79,26 +80,29 @@ func withSamplingRate(setRate func(int)) http.HandlerFunc {
 	}
 }
 
-// RejectCrossOrigin protects a port from web pages of others, which can send requests from a user's
-// browser. A page can even point its own host name at this port, and then read the answers (DNS
-// rebinding). So requests have to name an IP address, localhost, or a host name that is known. On a port that
-// is reached by address only, known is nil.
+// RejectCrossOrigin protects a port from requests that other websites send through the user's
+// browser. With DNS rebinding, a page can even point its own host name at this port and read the
+// responses. So the Host header must be an IP address, localhost, or a name for which known returns
+// true. known is nil for a port that is only reached by its address. Other requests get 403
+// Forbidden.
 func RejectCrossOrigin(known func(host string) bool, next http.Handler) http.Handler {
 	next = http.NewCrossOriginProtection().Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host := strings.ToLower((&url.URL{Host: r.Host}).Hostname())
-		_, notIP := netip.ParseAddr(host)
+		_, parseErr := netip.ParseAddr(host)
 		names := "localhost"
 		if known != nil {
 			names = "a name in --http-addr or --advertise"
 		}
+		isName := parseErr != nil && host != "" && host != "localhost"
 		switch {
-		case notIP != nil && host != "" && host != "localhost" && (known == nil || !known(host)):
-			http.Error(w, fmt.Sprintf("host %q is unknown here: use an IP address, or %s", host, names), http.StatusForbidden)
+		case isName && (known == nil || !known(host)):
+			http.Error(w, fmt.Sprintf("host %q is not allowed: use an IP address or %s", host, names), http.StatusForbidden)
 		case r.Header.Get("Sec-Fetch-Site") == "cross-site" && r.Header.Get("Sec-Fetch-Dest") != "document":
-			http.Error(w, "pages of other websites may only link here", http.StatusForbidden) // CrossOriginProtection allows GET
+			// CrossOriginProtection alone would allow GET.
+			http.Error(w, "cross-site requests are not allowed, except for links", http.StatusForbidden)
 		default:
-			w.Header().Set("X-Content-Type-Options", "nosniff") // no page may run a value as a script
+			w.Header().Set("X-Content-Type-Options", "nosniff") // stop pages from running a value as a script
 			next.ServeHTTP(w, r)
 		}
 	})

@@ -1,5 +1,5 @@
-// Package process describes a server of raftlab: its build, the resources it uses, and a
-// debug port with pprof.
+// Package process reports on the running raftlab process: its build, its resource usage, and its
+// pprof profiles, which it serves on a debug port.
 package process
 
 import (
@@ -15,8 +15,8 @@ import (
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
-// SetGOMAXPROCS sets runtime.GOMAXPROCS until restore is called. Then it follows the CPU limit of
-// the container again, unless the environment variable sets it. Calls must not overlap.
+// SetGOMAXPROCS sets runtime.GOMAXPROCS until restore is called. After that, GOMAXPROCS follows the
+// container's CPU limit again, unless the environment variable sets it. Calls must not overlap.
 func SetGOMAXPROCS(n int) (restore func()) {
 	before := runtime.GOMAXPROCS(n)
 	if os.Getenv("GOMAXPROCS") != "" { // SetDefaultGOMAXPROCS ignores it
@@ -25,9 +25,10 @@ func SetGOMAXPROCS(n int) (restore func()) {
 	return runtime.SetDefaultGOMAXPROCS
 }
 
-// Ready is the JSON line that a server prints to stdout when its ports answer.
+// Ready is the JSON line that a server prints to stdout once it accepts connections. An address is
+// empty if its port is disabled.
 type Ready struct {
-	Event     string `json:"event"` // always ready
+	Event     string `json:"event"` // always "ready"
 	ID        uint64 `json:"id"`
 	Addr      string `json:"addr"`
 	PeerAddr  string `json:"peer_addr"`
@@ -37,7 +38,8 @@ type Ready struct {
 	Version   string `json:"version"`
 }
 
-// Set by -ldflags -X, because the build may run without -buildvcs.
+// commit and dirty are set by -ldflags -X in the Makefile, because the build may run without
+// -buildvcs.
 var commit, dirty string
 
 // Build identifies the source of a program.
@@ -53,9 +55,10 @@ func CurrentBuild() Build {
 	return resolveBuild(commit, dirty, info)
 }
 
-// resolveBuild prefers the linker's values to those of the toolchain.
+// resolveBuild prefers the values set by the linker to those recorded by the toolchain.
 func resolveBuild(commit, dirty string, info *debug.BuildInfo) Build {
-	if commit == "" && info != nil && info.Main.Path == "raftlab" { // not another program with this package
+	// If another module imports raftlab, its commit says nothing about this code.
+	if commit == "" && info != nil && info.Main.Path == "raftlab" {
 		for _, s := range info.Settings {
 			switch s.Key {
 			case "vcs.revision":
@@ -68,7 +71,7 @@ func resolveBuild(commit, dirty string, info *debug.BuildInfo) Build {
 	return Build{Commit: cmp.Or(commit, "unknown"), Dirty: cmp.Or(dirty, "unknown"), Go: runtime.Version()}
 }
 
-// Version returns the commit, with a mark if the tree had changes.
+// Version returns the commit, with the suffix "-dirty" if the working tree had uncommitted changes.
 func (b Build) Version() string {
 	if b.Dirty == "true" {
 		return b.Commit + "-dirty"
@@ -81,7 +84,8 @@ func (b Build) String() string { return b.Version() + " " + b.Go }
 // Matches reports whether two programs were built from the same source.
 func (b Build) Matches(other Build) bool { return b.Commit == other.Commit && b.Dirty == other.Dirty }
 
-// Usage returns the resources used by this process. Unknown values are 0.
+// Usage returns the resources that this process has used so far. Values that the system does not
+// provide are 0.
 func Usage(req *labv1.UsageRequest) *labv1.UsageResponse {
 	if req.GetCollectGarbage() {
 		runtime.GC()
@@ -94,11 +98,13 @@ func Usage(req *labv1.UsageRequest) *labv1.UsageResponse {
 	}
 	metrics.Read(samples)
 	usage.HeapLiveBytes = samples[0].Value.Uint64()
-	usage.AllocatedBytes, usage.AllocatedObjects = samples[1].Value.Uint64(), samples[2].Value.Uint64()
+	usage.AllocatedBytes = samples[1].Value.Uint64()
+	usage.AllocatedObjects = samples[2].Value.Uint64()
 
 	var ru syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &ru); err == nil {
-		usage.CpuUserNanos, usage.CpuSystemNanos = nanos(ru.Utime), nanos(ru.Stime)
+		usage.CpuUserNanos = nanos(ru.Utime)
+		usage.CpuSystemNanos = nanos(ru.Stime)
 	}
 	self, err := procfs.Self()
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 	"google.golang.org/protobuf/testing/protocmp"
 )
 
-// Equal compares messages of protobuf, or what contains some. A failure shows the fields that differ.
+// Equal asserts that two protobuf messages, or values that contain some, are equal. A failure shows
+// the fields that differ.
 func Equal(t testing.TB, want, got any, what ...any) {
 	t.Helper()
 	assert.Empty(t, cmp.Diff(want, got, protocmp.Transform()), what...)

@@ -11,36 +11,37 @@ import (
 	"time"
 )
 
-// Network connects hosts in memory, also in virtual time. It keeps TCP's promises: the bytes of a connection arrive once
-// and in order. So a cut link delays them, and loses nothing.
+// Network connects hosts in memory, and works in the virtual time of testing/synctest. It keeps
+// TCP's guarantee that the bytes of a connection arrive once and in order, so a partition delays
+// them but loses nothing. It is safe for concurrent use.
 type Network struct {
-	mu        sync.Mutex // guards all below
+	mu        sync.Mutex // guards the fields below
 	listeners map[string]*listener
 	links     map[Route]Link
 	hosts     map[string]host
 	conns     map[*connection]bool
 }
 
-// Route is from one host to another, not back.
+// Route is one direction between two hosts.
 type Route struct{ From, To string }
 
-// Link is how bytes travel. The zero Link is a fast one.
+// Link describes the quality of a route. The zero Link is fast and reliable.
 type Link struct {
 	Delay       time.Duration
-	Bandwidth   int64 // bytes a second of each connection; 0 is unlimited
+	Bandwidth   int64 // bytes per second for each connection; 0 is unlimited
 	Partitioned bool
 }
 
 type host struct {
-	incarnation int  // grows when its process ends
-	poweredOff  bool // it has no power
+	incarnation int // incremented when the host's process exits
+	poweredOff  bool
 }
 
-// connection is relayed between two hosts, the first of which has opened it.
+// connection is a connection between two hosts. Route.From is the host that opened it.
 type connection struct {
 	Route
-	clientSide, serverSide net.Conn // towards them
-	lost                   bool     // one of the hosts does not know it any more
+	clientSide, serverSide net.Conn
+	lost                   bool // one of the hosts has forgotten the connection
 }
 
 const baseDelay = 100 * time.Microsecond
@@ -48,16 +49,19 @@ const baseDelay = 100 * time.Microsecond
 // NewNetwork returns a network of fast links.
 func NewNetwork() *Network {
 	return &Network{
-		listeners: map[string]*listener{}, links: map[Route]Link{}, hosts: map[string]host{}, conns: map[*connection]bool{},
+		listeners: map[string]*listener{},
+		links:     map[Route]Link{},
+		hosts:     map[string]host{},
+		conns:     map[*connection]bool{},
 	}
 }
 
-// SetLinks replaces the links on some ways.
+// SetLinks replaces the links of the given routes.
 func (n *Network) SetLinks(to Link, routes ...Route) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, w := range routes {
-		n.links[w] = to
+	for _, route := range routes {
+		n.links[route] = to
 	}
 }
 
@@ -68,27 +72,27 @@ func (n *Network) Heal() {
 	clear(n.links)
 }
 
-// link returns the link between two hosts. It is cut if one of them has no power.
-func (n *Network) link(w Route) Link {
+// link returns the link of a route. It is partitioned if either host is powered off.
+func (n *Network) link(route Route) Link {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	k := n.links[w]
-	k.Delay += baseDelay
-	k.Partitioned = k.Partitioned || n.hosts[w.From].poweredOff || n.hosts[w.To].poweredOff
-	return k
+	link := n.links[route]
+	link.Delay += baseDelay
+	link.Partitioned = link.Partitioned || n.hosts[route.From].poweredOff || n.hosts[route.To].poweredOff
+	return link
 }
 
-// Listen opens a port of a host.
+// Listen listens on an address of the form host:port.
 func (n *Network) Listen(address string) net.Listener {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	p := &listener{make(chan net.Conn), make(chan struct{}), sync.Once{}}
+	p := &listener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	n.listeners[address] = p
 	return p
 }
 
-// listener is a listener. gRPC's bufconn has timers that fire at once: with them Go 1.26's race detector crashes in virtual
-// time.
+// listener is an in-memory net.Listener. gRPC's bufconn can't be used in virtual time with the race
+// detector of Go 1.26.
 type listener struct {
 	conns  chan net.Conn
 	closed chan struct{}
@@ -111,12 +115,13 @@ func (p *listener) Close() error {
 
 func (p *listener) Addr() net.Addr { return &net.UnixAddr{Name: "memory", Net: "unix"} }
 
-// Disconnect ends or starts the process of a host. The kernel tells the others that their connections are gone. A host
-// without power tells nobody, until it is back.
+// Disconnect simulates the exit or restart of a host's process. Normally the kernel then resets the
+// host's connections. A host that is powered off sends nothing, so its peers find out only once it
+// is back.
 func (n *Network) Disconnect(name string, poweredOff bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.hosts[name] = host{n.hosts[name].incarnation + 1, poweredOff}
+	n.hosts[name] = host{incarnation: n.hosts[name].incarnation + 1, poweredOff: poweredOff}
 	maps.DeleteFunc(n.listeners, func(address string, _ *listener) bool { return strings.HasPrefix(address, name+":") })
 	for c := range n.conns {
 		switch {
@@ -124,19 +129,21 @@ func (n *Network) Disconnect(name string, poweredOff bool) {
 		case !poweredOff:
 			c.close()
 		case c.From == name:
-			c.lost, _ = true, c.clientSide.Close()
+			c.lost = true
+			_ = c.clientSide.Close()
 		default:
-			c.lost, _ = true, c.serverSide.Close()
+			c.lost = true
+			_ = c.serverSide.Close()
 		}
 	}
 }
 
-// Reset breaks all connections that the first of two hosts has opened.
-func (n *Network) Reset(w Route) {
+// Reset closes all connections that were opened along the route.
+func (n *Network) Reset(route Route) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for c := range n.conns {
-		if c.Route == w {
+		if c.Route == route {
 			c.close()
 		}
 	}
@@ -144,10 +151,12 @@ func (n *Network) Reset(w Route) {
 
 func (c *connection) close() {
 	c.lost = true
-	_, _ = c.clientSide.Close(), c.serverSide.Close()
+	_ = c.clientSide.Close()
+	_ = c.serverSide.Close()
 }
 
-// Dialer returns a function that connects from a host, as long as its process lives.
+// Dialer returns a function that dials from a host. It fails once the host's current process has
+// exited.
 func (n *Network) Dialer(from string) func(context.Context, string) (net.Conn, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -155,16 +164,18 @@ func (n *Network) Dialer(from string) func(context.Context, string) (net.Conn, e
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		to, _, _ := net.SplitHostPort(address)
 		for {
-			there, back := n.link(Route{from, to}), n.link(Route{to, from})
+			there := n.link(Route{from, to})
+			back := n.link(Route{to, from})
 			pause := there.Delay + back.Delay
 			if there.Partitioned || back.Partitioned {
-				pause = time.Second // TCP tries again
+				pause = time.Second // TCP retransmits the SYN
 			}
 			if err := Sleep(ctx, pause); err != nil {
 				return nil, err
 			}
 			n.mu.Lock()
-			port, alive := n.listeners[address], n.hosts[from].incarnation == incarnation
+			port := n.listeners[address]
+			alive := n.hosts[from].incarnation == incarnation
 			n.mu.Unlock()
 			switch {
 			case !alive:
@@ -179,7 +190,7 @@ func (n *Network) Dialer(from string) func(context.Context, string) (net.Conn, e
 	}
 }
 
-func (n *Network) connect(ctx context.Context, w Route, to *listener) (net.Conn, error) {
+func (n *Network) connect(ctx context.Context, route Route, to *listener) (net.Conn, error) {
 	upstream, accepted := net.Pipe()
 	select {
 	case to.conns <- accepted:
@@ -189,14 +200,14 @@ func (n *Network) connect(ctx context.Context, w Route, to *listener) (net.Conn,
 		return nil, ctx.Err()
 	}
 	own, downstream := net.Pipe()
-	c := &connection{Route: w, clientSide: downstream, serverSide: upstream}
+	c := &connection{Route: route, clientSide: downstream, serverSide: upstream}
 	n.mu.Lock()
 	n.conns[c] = true
 	n.mu.Unlock()
 	go func() {
 		var relays sync.WaitGroup
-		relays.Go(func() { n.relay(c, downstream, upstream, w) })
-		relays.Go(func() { n.relay(c, upstream, downstream, Route{w.To, w.From}) })
+		relays.Go(func() { n.relay(c, downstream, upstream, route) })
+		relays.Go(func() { n.relay(c, upstream, downstream, Route{route.To, route.From}) })
 		relays.Wait()
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -210,8 +221,8 @@ type packet struct {
 	arrives time.Time
 }
 
-// relay carries the bytes of one direction, and its end.
-func (n *Network) relay(c *connection, from, to net.Conn, w Route) {
+// relay forwards the bytes of one direction of a connection, and then its end of file.
+func (n *Network) relay(c *connection, from, to net.Conn, route Route) {
 	inFlight := make(chan packet, 1000)
 	go func() {
 		defer close(inFlight)
@@ -221,38 +232,39 @@ func (n *Network) relay(c *connection, from, to net.Conn, w Route) {
 			if err != nil {
 				return
 			}
-			k := n.link(w)
-			if k.Bandwidth > 0 {
-				time.Sleep(time.Duration(size) * time.Second / time.Duration(k.Bandwidth))
+			link := n.link(route)
+			if link.Bandwidth > 0 {
+				time.Sleep(time.Duration(size) * time.Second / time.Duration(link.Bandwidth))
 			}
-			inFlight <- packet{b[:size], time.Now().Add(k.Delay + rand.N(baseDelay))} //nolint:gosec // no secret
+			jitter := rand.N(baseDelay) //nolint:gosec // not security-sensitive
+			inFlight <- packet{data: b[:size], arrives: time.Now().Add(link.Delay + jitter)}
 		}
 	}()
 	for p := range inFlight {
 		time.Sleep(time.Until(p.arrives))
-		if n.waitForLink(c, w) {
-			_, _ = to.Write(p.data) // the other direction tells that nobody reads any more
+		if n.waitForLink(c, route) {
+			_, _ = to.Write(p.data) // the relay of the other direction reports a closed reader
 		}
 	}
-	if n.waitForLink(c, w) {
+	if n.waitForLink(c, route) {
 		_ = to.Close()
 	}
 }
 
-// waitForLink waits until a link is there. It returns false if the connection is lost.
-func (n *Network) waitForLink(c *connection, w Route) bool {
+// waitForLink waits until the route is not partitioned. It returns false if the connection is lost.
+func (n *Network) waitForLink(c *connection, route Route) bool {
 	for {
 		n.mu.Lock()
 		lost := c.lost
 		n.mu.Unlock()
-		if lost || !n.link(w).Partitioned {
+		if lost || !n.link(route).Partitioned {
 			return !lost
 		}
-		time.Sleep(rand.N(200 * time.Millisecond)) //nolint:gosec // no secret, but when TCP sends again
+		time.Sleep(rand.N(200 * time.Millisecond)) //nolint:gosec // only a retransmission delay
 	}
 }
 
-// Sleep returns the error of ctx if that ends first.
+// Sleep sleeps for d. If ctx is done first, it returns the context's error.
 func Sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):

@@ -81,7 +81,7 @@ func (p *Proxy) pipe(ctx context.Context, downstream net.Conn, backend string) {
 	back.Wait()
 }
 
-// GRPCProxy starts a proxy that chooses a backend for each RPC. It supports no TLS.
+// GRPCProxy starts a plaintext proxy that chooses a backend for each RPC.
 func GRPCProxy(t testing.TB, backends ...string) *Proxy {
 	t.Helper()
 	listener := Listen(t)
@@ -101,7 +101,8 @@ func GRPCProxy(t testing.TB, backends ...string) *Proxy {
 	return p
 }
 
-// relay passes an RPC on. An Empty message keeps all fields of another message, as unknown fields.
+// relay forwards an RPC to a backend. It decodes messages as Empty, which preserves all their
+// fields as unknown fields.
 func (p *Proxy) relay(downstream grpc.ServerStream, backend *grpc.ClientConn) error {
 	method, _ := grpc.MethodFromServerStream(downstream)
 	headers, _ := metadata.FromIncomingContext(downstream.Context())

@@ -1,4 +1,5 @@
-// Package testutil has what the tests of several packages share: waiting with a limit, ports, and a network in memory.
+// Package testutil holds helpers that the tests of several packages share: waiting with a timeout,
+// free ports, proxies and an in-memory network.
 package testutil
 
 import (
@@ -11,21 +12,22 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// SkipIfShort leaves a test that takes seconds to make check.
+// SkipIfShort skips a test that takes seconds if -short is set. make check runs it.
 func SkipIfShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("takes seconds: left out by -short")
+		t.Skip("skipped with -short because it takes several seconds")
 	}
 }
 
-// Context returns a context for a whole test. It ends after a minute, so that calls fail and don't hang.
+// Context returns a context for a whole test. It times out after a minute, so that calls fail
+// instead of hanging.
 func Context(t testing.TB) context.Context {
 	t.Helper()
 	return ContextWithTimeout(t, time.Minute)
 }
 
-// ContextWithTimeout returns a context that ends with the test, or after d.
+// ContextWithTimeout returns a context that is canceled when the test ends or after d.
 func ContextWithTimeout(t testing.TB, d time.Duration) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), d)
@@ -33,17 +35,17 @@ func ContextWithTimeout(t testing.TB, d time.Duration) context.Context {
 	return ctx
 }
 
-// Eventually waits until ok returns true, which other goroutines bring about. After half a minute the test fails and
-// tells what it has waited for.
+// Eventually polls until ok returns true. After 30 seconds it fails the test with what, which
+// describes the expected condition.
 func Eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	const timeout = 30 * time.Second
 	for deadline := time.Now().Add(timeout); !ok(); time.Sleep(2 * time.Millisecond) {
-		require.False(t, time.Now().After(deadline), "still not so after %v: %s", timeout, what)
+		require.False(t, time.Now().After(deadline), "timed out after %v waiting for: %s", timeout, what)
 	}
 }
 
-// Listen opens a free port, which the end of the test closes.
+// Listen listens on a free loopback port until the test ends.
 func Listen(t testing.TB) net.Listener {
 	t.Helper()
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -52,7 +54,7 @@ func Listen(t testing.TB) net.Listener {
 	return l
 }
 
-// Connect connects to a port. The end of the test closes the connection.
+// Connect opens a TCP connection that is closed when the test ends.
 func Connect(t testing.TB, address string) net.Conn {
 	t.Helper()
 	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
@@ -61,7 +63,7 @@ func Connect(t testing.TB, address string) net.Conn {
 	return conn
 }
 
-// LiveHeap returns the bytes of the live heap.
+// LiveHeap runs a garbage collection and returns the size of the live heap in bytes.
 func LiveHeap() int64 {
 	runtime.GC()
 	var m runtime.MemStats
