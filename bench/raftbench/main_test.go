@@ -84,9 +84,9 @@ func TestUsage(t *testing.T) {
 		code int
 		want string // on stderr
 	}{
-		{nil, 2, "which command?"},
+		{nil, 2, "a command is required"},
 		{[]string{"rum"}, 2, `unknown command "rum" (did you mean run?)`},
-		{[]string{"xyzzy"}, 2, `unknown command "xyzzy"; raftbench --help lists them`},
+		{[]string{"xyzzy"}, 2, `unknown command "xyzzy"; raftbench --help lists the commands`},
 		{[]string{"run", "quick", "reads", "--out", "x"}, 2, "--out x is for one experiment, not 2"},
 		{[]string{"run", "--blocsk", "3"}, 2, "unknown flag: --blocsk; see raftbench run --help"},
 		{[]string{"run", "quikc"}, 2, `no experiment "quikc"; there are batching, `},

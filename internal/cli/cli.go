@@ -1,5 +1,7 @@
-// Package cli runs the command lines of raftkv and raftbench. Both refuse
-// wrong usage in the same words and end with the same exit codes.
+// Package cli holds what the command lines of raftkv and raftbench have in common: exit codes,
+// usage errors, help texts, signal handling and TLS flags.
+//
+// A program builds a tree of cobra commands and passes it to [Run].
 package cli
 
 import (
@@ -8,12 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/signal"
-	"runtime/pprof"
 	"strings"
-	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -22,7 +19,7 @@ import (
 	"raftlab/kv/setting"
 )
 
-// Exit codes. Scripts depend on them.
+// Exit codes that both programs use. Scripts depend on them.
 const (
 	ExitOK          = 0
 	ExitFailure     = 1
@@ -30,56 +27,31 @@ const (
 	ExitInterrupted = 130
 )
 
-// ExitError ends the program with a code.
+// ExitError is an error that makes the program exit with a specific code.
 type ExitError struct {
-	Code int
-	Err  error
+	Code int   // the exit code
+	Err  error // the error to print
 }
 
 func (e *ExitError) Error() string { return e.Err.Error() }
 func (e *ExitError) Unwrap() error { return e.Err }
 
-// Usagef returns an ExitError about the words that the user typed.
+// Usagef returns an ExitError with the code ExitUsage, for an invalid command line.
 func Usagef(format string, args ...any) error {
-	return &ExitError{ExitUsage, fmt.Errorf(format, args...)}
+	return &ExitError{Code: ExitUsage, Err: fmt.Errorf(format, args...)}
 }
 
-// SignalContext returns a context that ends with SIGINT, SIGTERM, SIGHUP or SIGQUIT, so that the program can clean up.
-// SIGQUIT also prints the stacks of all goroutines, as it does in any Go program. SIGHUP stays ignored under nohup.
-//
-// A second signal kills the program, but only from one second after the first: timeout(1) signals twice, first its
-// child and then the whole process group. SIGHUP never kills, because a closing terminal and its shell both send it.
-func SignalContext() context.Context {
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGQUIT)
-	if !signal.Ignored(syscall.SIGHUP) {
-		signal.Notify(signals, syscall.SIGHUP)
-		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // this one outlasts signal.Stop
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	go func() {
-		first := <-signals
-		time.AfterFunc(time.Second, func() { signal.Stop(signals) })
-		if first == syscall.SIGQUIT {
-			_ = pprof.Lookup("goroutine").WriteTo(os.Stderr, 2) // 2 is the format of a panic
-		}
-		cancel()
-	}()
-	return ctx
-}
-
-// IgnoreSIGPIPE keeps the process alive when stdout or stderr loses its reader.
-// By default the next write ends it.
-func IgnoreSIGPIPE() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
-
-// Run executes a command line and returns the exit code. It prints an error on one
-// line. exitCode classifies errors of commands, except ExitError and setting.Error.
+// Run executes a command line and returns the exit code. If the command fails, Run prints the error
+// to stderr on a single line. An [ExitError] carries its own code, a [setting.Error] is a usage
+// error, and exitCode chooses the code for all other errors.
 func Run(
 	ctx context.Context, root *cobra.Command, args []string,
 	stdin io.Reader, stdout, stderr io.Writer, exitCode func(error) int,
 ) int {
-	root.SilenceErrors, root.SilenceUsage = true, true
+	root.SilenceErrors = true
+	root.SilenceUsage = true
 	root.CompletionOptions.HiddenDefaultCmd = true
+	root.SetHelpFunc(printHelp)
 	root.SetFlagErrorFunc(flagError)
 	wrapCommands(root, exitCode)
 	root.SetArgs(args)
@@ -102,18 +74,23 @@ func Run(
 	return code
 }
 
-// wrapCommands makes wrong arguments and unknown commands usage errors, and each error of
-// a command an ExitError.
+// wrapCommands wraps cmd and its subcommands so that invalid arguments and unknown commands become
+// usage errors, and every other error becomes an ExitError.
 func wrapCommands(cmd *cobra.Command, exitCode func(error) int) {
 	for _, sub := range cmd.Commands() {
 		wrapCommands(sub, exitCode)
 	}
 	if cmd.HasSubCommands() {
 		cmd.SuggestionsMinimumDistance = 2
-		cmd.Args, cmd.RunE = cobra.ArbitraryArgs, runGroup
+		cmd.Args = cobra.ArbitraryArgs
+		cmd.RunE = runGroup
 		return
 	}
-	check, run := cmd.Args, cmd.RunE
+	if cmd.Name() == versionName {
+		cmd.Example = "  " + cmd.CommandPath() // depends on the name of the program
+	}
+	check := cmd.Args
+	run := cmd.RunE
 	if check == nil {
 		check = cobra.NoArgs
 	}
@@ -125,13 +102,13 @@ func wrapCommands(cmd *cobra.Command, exitCode func(error) int) {
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		err := run(cmd, args)
-		if _, has := errors.AsType[*ExitError](err); err == nil || has {
+		if _, hasCode := errors.AsType[*ExitError](err); err == nil || hasCode {
 			return err
 		}
-		if _, wrong := errors.AsType[*setting.Error](err); wrong {
-			return &ExitError{ExitUsage, err}
+		if _, isSetting := errors.AsType[*setting.Error](err); isSetting {
+			return &ExitError{Code: ExitUsage, Err: err}
 		}
-		return &ExitError{exitCode(err), err}
+		return &ExitError{Code: exitCode(err), Err: err}
 	}
 }
 
@@ -141,28 +118,40 @@ func runGroup(cmd *cobra.Command, args []string) error {
 		if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
 			return Usagef("unknown command %q (did you mean %s?)", args[0], strings.Join(near, ", "))
 		}
-		return Usagef("unknown command %q; %s --help lists them", args[0], cmd.CommandPath())
+		return Usagef("unknown command %q; %s --help lists the commands", args[0], cmd.CommandPath())
 	}
 	cmd.SetOut(cmd.ErrOrStderr())
-	return errors.Join(Usagef("which command?"), cmd.Help())
+	return errors.Join(Usagef("a command is required"), cmd.Help())
 }
 
-// flagError says in plain words why a flag is wrong.
+// flagError turns an error from parsing flags into a usage error that names the flag, the value and
+// what was expected.
 func flagError(cmd *cobra.Command, err error) error {
-	value, bad := errors.AsType[*pflag.InvalidValueError](err)
-	if !bad {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		var names []string
+		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+			if !flag.Hidden {
+				names = append(names, flag.Name)
+			}
+		})
+		if similar := Suggest(unknown.GetSpecifiedName(), names); similar != "" {
+			return Usagef("unknown flag --%s (did you mean --%s?)", unknown.GetSpecifiedName(), similar)
+		}
+	}
+	value, ok := errors.AsType[*pflag.InvalidValueError](err)
+	if !ok {
 		return Usagef("%w; see %s --help", err, cmd.CommandPath())
 	}
 	if kind, known := flagKinds[value.GetFlag().Value.Type()]; known {
-		if strings.Contains(value.GetValue(), "@") { // user:password@host
+		if strings.Contains(value.GetValue(), "@") { // don't echo the password in user:password@host
 			return Usagef("%s is not %s", value.GetFlag().Name, kind)
 		}
 		return Usagef("%s %q is not %s", value.GetFlag().Name, value.GetValue(), kind)
 	}
-	return Usagef("%w", value.Unwrap()) // of a type of ours, which names the flag itself
+	return Usagef("%w", value.Unwrap()) // our own flag types already name the flag
 }
 
-// flagKinds describes the types of pflag.
+// flagKinds describes the valid values of pflag's built-in types.
 var flagKinds = map[string]string{
 	"bool":        "true or false",
 	"duration":    "a duration such as 500ms or 2s",
@@ -172,24 +161,28 @@ var flagKinds = map[string]string{
 	"stringSlice": "a comma-separated list",
 }
 
-// VersionCommand returns the command that prints the program's build in a format of
-// FormatFlag.
+const versionName = "version"
+
+// VersionCommand returns a command that prints the program's build. format points to the value of a
+// [FormatFlag].
 func VersionCommand(format *string) *cobra.Command {
 	return &cobra.Command{
-		Use: "version", Short: "Tell the commit this program was built from", Args: cobra.NoArgs,
+		Use:   versionName,
+		Short: "Print the commit that this program was built from",
+		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			build := process.CurrentBuild()
 			if *format == "json" {
 				return json.NewEncoder(cmd.OutOrStdout()).Encode(build)
 			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s commit %s dirty %s %s\n", cmd.Root().Name(), build.Commit, build.Dirty,
-				build.Go)
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s commit %s dirty %s %s\n",
+				cmd.Root().Name(), build.Commit, build.Dirty, build.Go)
 			return err
 		},
 	}
 }
 
-// FormatFlag adds a flag that is text, the default, or json.
+// FormatFlag adds a flag that selects an output format: text, which is the default, or json.
 func FormatFlag(flags *pflag.FlagSet, format *string, name, short, usage string) {
 	*format = "text"
 	flags.FuncP(name, short, usage+` (default "text")`, func(s string) error {

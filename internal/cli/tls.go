@@ -9,18 +9,20 @@ import (
 	"raftlab/transport/auth"
 )
 
-// TLSFlags adds the flags of a client's certificate. RAFTKV_TLS_CERT and its like set their
-// defaults.
+// TLSFlags adds the flags for a client's TLS files. The environment variables RAFTKV_TLS_CERT,
+// RAFTKV_TLS_KEY and RAFTKV_TLS_CA set their defaults.
 func TLSFlags(flags *pflag.FlagSet, f *auth.Files) {
 	flags.StringVar(&f.Cert, "tls-cert", os.Getenv("RAFTKV_TLS_CERT"),
-		"`FILE` of this client's certificate; RAFTKV_TLS_CERT sets the default")
-	flags.StringVar(&f.Key, "tls-key", os.Getenv("RAFTKV_TLS_KEY"), "`FILE` of its key; RAFTKV_TLS_KEY sets the default")
+		"`FILE` with the client's TLS certificate (env: RAFTKV_TLS_CERT)")
+	flags.StringVar(&f.Key, "tls-key", os.Getenv("RAFTKV_TLS_KEY"),
+		"`FILE` with the private key of --tls-cert (env: RAFTKV_TLS_KEY)")
 	flags.StringVar(&f.CA, "tls-ca", os.Getenv("RAFTKV_TLS_CA"),
-		"`FILE` of the CA that signed the nodes' certificates; RAFTKV_TLS_CA sets the default")
+		"`FILE` with the CA that signed the nodes' certificates (env: RAFTKV_TLS_CA)")
 }
 
-// LoadCertificate loads the files of TLSFlags. It returns nil if none is named. It warns on stderr of a
-// certificate that ends soon.
+// LoadCertificate loads the files named by [TLSFlags]. It returns nil if none is named, a usage
+// error if only some are, and another error if they can't be loaded. It prints a warning to stderr
+// if a certificate expires soon.
 func LoadCertificate(f auth.Files) (*auth.Certificate, error) {
 	if err := f.Validate(); err != nil {
 		return nil, Usagef("%w", err)

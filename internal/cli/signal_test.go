@@ -87,7 +87,7 @@ func TestSignalsLetTheProgramCleanUp(t *testing.T) {
 	}
 }
 
-// Hangups don't cut the cleanup short, however late they come. Another signal does.
+// SIGHUP doesn't interrupt the cleanup, however late it arrives. Any other signal does.
 func TestSecondSignal(t *testing.T) {
 	catchHangups(t)
 	c := startChild(t, "true")
