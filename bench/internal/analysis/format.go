@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )
 
@@ -88,7 +87,7 @@ func withUnit(v, each float64, units ...string) string {
 
 // callWords names the ways to call a store.
 var callWords = map[string]string{
-	target.Prepared: "one call each", target.Unary: "one call by grpc-go", target.Gathered: "many in one message",
+	results.CallsUnaryRaw: "one call each", results.CallsUnary: "one call by grpc-go", results.CallsBatched: "many in one message",
 }
 
 // Setting returns the name and value of a variant's setting. Ticks become a duration.

@@ -9,7 +9,6 @@ import (
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
-	"raftlab/bench/target"
 )
 
 // ExperimentKind is the kind of an experiment's question. It decides how the answer reads.
@@ -51,7 +50,7 @@ func (s *summarizer) question() ExperimentKind {
 // comparesSystems reports whether stores are compared, rather than a store with a part of itself.
 func (s *summarizer) comparesSystems() bool {
 	return differ(slices.DeleteFunc(s.run.MeasuredVariants(), func(v *results.Variant) bool {
-		return v.Params["target"] == target.Direct || v.Params["target"] == target.Echo
+		return v.Params["target"] == results.TargetDirect || v.Params["target"] == results.TargetEcho
 	}), "target")
 }
 
@@ -140,7 +139,7 @@ func (s *summarizer) howMuch() string {
 			}
 			continue
 		}
-		if v.Params["calls"] == target.Gathered {
+		if v.Params["calls"] == results.CallsBatched {
 			rates = many
 		} else if v.Params["calls"] != "" {
 			called = " with one gRPC call each"
@@ -209,7 +208,7 @@ func (s *summarizer) whoIsFaster(a *Result) string {
 		told = append(told, name)
 	}
 	load := cmp.Or(a.Conditions["clients"], baseline.variant.Config["clients"], "some") + " clients"
-	if baseline.variant.Config["calls"] != target.Gathered {
+	if baseline.variant.Config["calls"] != results.CallsBatched {
 		load += ", one call each"
 	}
 	return load + ": " + strings.Join(parts, ", ") + "."

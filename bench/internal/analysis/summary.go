@@ -15,7 +15,6 @@ import (
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
-	"raftlab/bench/target"
 )
 
 // confidence of all intervals, verdicts and answers. A run that could stop early has more for
@@ -99,7 +98,7 @@ func newSummarizer(run *results.Run) *summarizer {
 	}
 	for _, b := range s.samples {
 		for _, id := range b.variant.EchoIDs {
-			if c := s.samples[id]; c != nil && c.Trials > 0 && c.variant.Params["target"] == target.Echo {
+			if c := s.samples[id]; c != nil && c.Trials > 0 && c.variant.Params["target"] == results.TargetEcho {
 				b.figures[results.MetricEchoFraction] = quotients(b.figures["ops/s"], c.figures["ops/s"])
 			}
 		}

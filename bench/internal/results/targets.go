@@ -1,0 +1,16 @@
+package results
+
+// Values of the target setting that are built into raftlab. They are defined here so that code that
+// only reads a run does not link the servers. Package target exports them to users.
+const (
+	TargetRaftkv = "raftkv" // a raftkv cluster, over gRPC
+	TargetDirect = "direct" // raftkv's nodes, called in process without gRPC
+	TargetEcho   = "echo"   // the echo server
+)
+
+// Values of the calls setting, which selects how the load generator calls raftkv.
+const (
+	CallsUnaryRaw = "unary-raw" // unary RPCs from raftlab's own HTTP/2 client
+	CallsUnary    = "unary"     // unary RPCs from a stock grpc-go client
+	CallsBatched  = "batched"   // client-side batching on a stream
+)
