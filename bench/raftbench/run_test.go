@@ -258,8 +258,8 @@ func TestSideBySide(t *testing.T) {
 			if !ok || tr.Operations == 0 || tr.WindowS < 0.3 || tr.Processes[results.ProcessGenerator].CPUS <= 0 {
 				errorf("%s is %s (%s): %d operations in %.2f s, processes %+v", run.TrialName(tr), tr.Outcome, tr.Problem, tr.Operations, tr.WindowS, tr.Processes)
 			}
-			if tr.Counters["elected"] > 0 || tr.AckedKeys > 0 && tr.VerifiedKeys == 0 {
-				errorf("%s: %d elections, %d of %d keys read back", run.TrialName(tr), tr.Counters["elected"], tr.VerifiedKeys, tr.AckedKeys)
+			if tr.Counters["elections_won"] > 0 || tr.AckedKeys > 0 && tr.VerifiedKeys == 0 {
+				errorf("%s: %d elections, %d of %d keys read back", run.TrialName(tr), tr.Counters["elections_won"], tr.VerifiedKeys, tr.AckedKeys)
 			}
 		}
 	})

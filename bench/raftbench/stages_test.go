@@ -25,7 +25,7 @@ func checkStages(errorf errorf, name string, trial *results.Trial, v results.Var
 	const enough = 100 // one write in eight is measured
 	if writes := trial.Response["put"].Count; s.InvalidReason == "" && writes >= enough {
 		if s.Writes == nil || s.Writes.Count == 0 || !slices.Equal(s.Writes.Stages, []string{"queue", "commit", "apply", "respond"}) ||
-			s.Writes.Mean[1] <= 0 || len(s.Writes.P50) != 4 || len(s.Writes.P99) != 4 || s.OnLeader["entry_commands"].Count == 0 {
+			s.Writes.Mean[1] <= 0 || len(s.Writes.P50) != 4 || len(s.Writes.P99) != 4 || s.OnLeader["commands_per_entry"].Count == 0 {
 			errorf("%s: of %d writes %+v", name, writes, s.Writes)
 		}
 		if s.OnFollowers["stage_durable_nanos"].Count == 0 {

@@ -202,7 +202,7 @@ func (o *etcdObserver) observe(ctx context.Context, c target.Connection) (*targe
 		Counters: map[string]uint64{
 			"wire_bytes_sent": uint64(m.sum("etcd_network_peer_sent_bytes_total")),
 			"wal_fsyncs":      fsync.Count,
-			"elected":         elections,
+			"elections_won":   elections,
 		},
 		Stages: []target.Stage{fsync, m.stage("apply", "etcd_server_apply_duration_seconds")},
 		Usage: &labv1.UsageResponse{

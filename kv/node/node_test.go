@@ -160,7 +160,7 @@ func TestStatus(t *testing.T) {
 	want.Role, want.LeaderId, want.LeaderAddress = clusterv1.Role_ROLE_LEADER, 1, m.Addr()
 	want.CommitIndex, want.AppliedIndex, want.Revision, want.Keys = s.GetLogLastIndex(), s.GetLogLastIndex(), 2, 1
 	want.StateHash, want.Version = hash[:], process.CurrentBuild().Version()
-	want.Counters["elected"], want.Counters["commands_proposed"], want.Config["max-message-size"] = 1, 1, "64KiB"
+	want.Counters["elections_won"], want.Counters["commands_proposed"], want.Config["max-message-size"] = 1, 1, "64KiB"
 	testutil.Equal(t, want, s)
 	assert.NotZero(t, s.GetTerm())
 	assert.NotZero(t, s.GetLogFirstIndex())

@@ -81,9 +81,9 @@ func TestStages(t *testing.T) {
 				assert.Positive(t, sum, stage)
 				assert.LessOrEqual(t, sum, n*uint64(elapsed), stage)
 			}
-			assert.EqualValues(t, commands, after["entry_commands"].GetSum())
-			assert.EqualValues(t, commands, after["proposal_commands"].GetSum())
-			assert.GreaterOrEqual(t, after["message_entries"].GetSum(), 2*committed, "to two peers")
+			assert.EqualValues(t, commands, after["commands_per_entry"].GetSum())
+			assert.EqualValues(t, commands, after["commands_per_proposal"].GetSum())
+			assert.GreaterOrEqual(t, after["entries_per_message"].GetSum(), 2*committed, "to two peers")
 			for _, name := range []string{"apply_lag_entries", "wal_fsync_duration_nanos", "frame_bytes", "round_trip_nanos"} {
 				assert.Positive(t, sampleCount(after[name]), name)
 			}
@@ -100,7 +100,7 @@ func TestStages(t *testing.T) {
 				assert.NotEmpty(t, d.GetDescription(), "%v", d)
 			}
 			assert.EqualValues(t, commands, reported["stage_commit_nanos"])
-			assert.Equal(t, committed, reported["entry_commands"])
+			assert.Equal(t, committed, reported["commands_per_entry"])
 			assert.Zero(t, reported["stage_step_nanos"])
 			for _, m := range members[1:] {
 				testutil.Eventually(t, "a follower has counted all entries", func() bool {

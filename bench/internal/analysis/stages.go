@@ -70,9 +70,9 @@ var (
 		},
 	}
 	sizes = []stage{
-		{figure: leaderPrefix + "entry_commands", name: "commands per entry"},
-		{figure: leaderPrefix + "proposal_commands", name: "commands per proposal"},
-		{figure: leaderPrefix + "message_entries", name: "entries per message"},
+		{figure: leaderPrefix + "commands_per_entry", name: "commands per entry"},
+		{figure: leaderPrefix + "commands_per_proposal", name: "commands per proposal"},
+		{figure: leaderPrefix + "entries_per_message", name: "entries per message"},
 		{figure: leaderPrefix + "frame_bytes", name: "frame size"},
 		{figure: leaderPrefix + "wal_fsync_duration_nanos", name: "fsync"},
 		{figure: leaderPrefix + "apply_lag_entries", name: "entries to apply, leader"},

@@ -51,7 +51,7 @@ func (t *trial) audit(rec *load.Recording) {
 	if advice := t.clientLimitAdvice(); advice != "" && t.Kind == results.TrialMeasured {
 		t.Warn(advice)
 	}
-	if t.Counters["elected"] > 0 && len(t.Events) == 0 {
+	if t.Counters["elections_won"] > 0 && len(t.Events) == 0 {
 		t.Warn("a leader was elected in the window")
 	}
 	if t.Counters == nil && len(t.Events) == 0 {

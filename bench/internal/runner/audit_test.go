@@ -79,7 +79,7 @@ func TestAuditTrial(t *testing.T) {
 		want, problem string
 	}{
 		"all well":   {results.Trial{Counters: map[string]uint64{}}, 0, "", ""},
-		"election":   {results.Trial{Counters: map[string]uint64{"elected": 1}}, 0, "a leader was elected", ""},
+		"election":   {results.Trial{Counters: map[string]uint64{"elections_won": 1}}, 0, "a leader was elected", ""},
 		"a node":     {results.Trial{}, 0, "a node ended in the window", ""},
 		"planned":    {results.Trial{Events: []results.Event{{Action: experiment.ActionKill}}}, 0, "", ""},
 		"unanswered": {results.Trial{Counters: map[string]uint64{}, Unfinished: 2}, 0, "2 operations had no answer 2s after", ""},

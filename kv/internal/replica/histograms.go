@@ -13,9 +13,9 @@ import (
 // part of commit that this node's log takes. On a follower they count entries, in the
 // stages step and durable.
 type Histograms struct {
-	CommandsPerEntry    metric.Histogram `histogram:"entry_commands" usage:"commands in a proposed entry"`
-	CommandsPerProposal metric.Histogram `histogram:"proposal_commands" usage:"commands in a MsgProp"`
-	EntriesPerMessage   metric.Histogram `histogram:"message_entries" usage:"entries in a MsgApp, empty ones excluded"`
+	CommandsPerEntry    metric.Histogram `histogram:"commands_per_entry" usage:"commands in a proposed entry"`
+	CommandsPerProposal metric.Histogram `histogram:"commands_per_proposal" usage:"commands in a MsgProp"`
+	EntriesPerMessage   metric.Histogram `histogram:"entries_per_message" usage:"entries in a MsgApp, empty ones excluded"`
 	ApplyLag            metric.Histogram `histogram:"apply_lag_entries" usage:"committed entries not yet applied, each time the store receives more"`
 
 	Queue   metric.Histogram `histogram:"stage_queue_nanos" usage:"leader: from the arrival of a command to the proposal of its entry"`

@@ -170,7 +170,7 @@ func (env *transcriptEnv) handle(d *datadriven.TestData) {
 		return
 	case "counters":
 		c := n.core.Status().Counters
-		env.printf("read_rounds=%d lease_reads=%d lease_fallbacks=%d votes_refused=%d\n", c.ReadRounds, c.LeaseReads, c.LeaseFallbacks, c.VotesRejected)
+		env.printf("read_rounds=%d lease_reads=%d lease_fallbacks=%d votes_rejected=%d\n", c.ReadRounds, c.LeaseReads, c.LeaseFallbacks, c.VotesRejected)
 		return
 	case "hold-applies":
 		n.holdApplies = true

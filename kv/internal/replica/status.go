@@ -23,7 +23,7 @@ type Status struct {
 	Counters   Counters
 	Problem    string // why this node refuses its leader; empty if it doesn't
 
-	QueuedCommands  uint64 `gauge:"commands_waiting" usage:"commands queued for a proposal"`
+	QueuedCommands  uint64 `gauge:"commands_queued" usage:"commands queued for a proposal"`
 	InFlightEntries uint64 `gauge:"entries_in_flight" usage:"entries with commands proposed and not yet committed"`
 	AdmittedOps     uint64 `gauge:"operations_admitted" usage:"commands and reads under way"`
 	AdmittedBytes   uint64 `gauge:"admitted_bytes" usage:"bytes of the commands under way"`
@@ -44,7 +44,7 @@ type Progress struct {
 
 // Counters count events since the replica started.
 type Counters struct {
-	ElectionsWon       uint64 `counter:"elected" usage:"times this node became leader"`
+	ElectionsWon       uint64 `counter:"elections_won" usage:"times this node became leader"`
 	Commands           uint64 `counter:"commands_proposed" usage:"commands accepted for a proposal"`
 	Proposals          uint64 `counter:"proposals" usage:"MsgProp messages passed to raft"`
 	Entries            uint64 `counter:"entries_proposed" usage:"log entries proposed"`
@@ -52,8 +52,8 @@ type Counters struct {
 	ReadRounds         uint64 `counter:"read_rounds" usage:"ReadIndex rounds begun, for reads or to renew the lease"`
 	LeaseReads         uint64 `counter:"lease_reads" usage:"lease reads answered under the lease, without a round"`
 	LeaseFallbacks     uint64 `counter:"lease_fallbacks" usage:"lease reads without a lease, which took a ReadIndex round"`
-	VotesRejected      uint64 `counter:"votes_refused" usage:"votes refused within an election timeout after a message from a leader"`
-	MessagesRejected   uint64 `counter:"messages_refused" usage:"raft messages refused"`
+	VotesRejected      uint64 `counter:"votes_rejected" usage:"votes refused within an election timeout after a message from a leader"`
+	MessagesRejected   uint64 `counter:"messages_rejected" usage:"raft messages refused"`
 	MembershipChanges  uint64 `counter:"membership_changes" usage:"membership changes proposed"`
 	SnapshotsTaken     uint64 `counter:"snapshots_taken" usage:"views of the store made for followers"`
 	SnapshotsInstalled uint64 `counter:"snapshots_installed" usage:"snapshots installed from a leader"`
