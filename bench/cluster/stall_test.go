@@ -13,7 +13,7 @@ import (
 	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/target"
+	"raftlab/bench/internal/results"
 )
 
 // TestStall pauses the only node of a cluster, a process, for 1 s of a 10 s window. Arithmetic
@@ -35,7 +35,7 @@ func TestStall(t *testing.T) {
 		window, stall = 2*time.Second, 200*time.Millisecond
 	}
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, Nodes: 1, ServerBin: serverBin})
-	unary, err := driver.NewClient(target.Raftkv, driver.Options{Endpoints: c.Endpoints(), Conns: 1})
+	unary, err := driver.NewClient(results.TargetRaftkv, driver.Options{Endpoints: c.Endpoints(), Conns: 1})
 	require.NoError(t, err)
 	defer func() {
 		assert.NoError(t, unary.Close())

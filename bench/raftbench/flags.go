@@ -15,7 +15,6 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
-	"raftlab/bench/target"
 	"raftlab/internal/cli"
 	"raftlab/kv/setting"
 )
@@ -135,7 +134,7 @@ func (f *runFlags) checkEffect(cmd *cobra.Command, m *experiment.Matrix) error {
 		external = external || v.Settings.Cluster.Topology == cluster.External
 		starts = starts || v.Settings.StartsServer()
 		compares = compares || v.Role == results.RoleMeasured && v.BaselineID != ""
-		raftkv = raftkv || v.Settings.Target == target.Raftkv
+		raftkv = raftkv || v.Settings.Target == results.TargetRaftkv
 	}
 	switch {
 	case len(f.endpoints) == 0 && external:

@@ -18,7 +18,7 @@ import (
 	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/target"
+	"raftlab/bench/internal/results"
 	"raftlab/internal/clienttest"
 	"raftlab/internal/testutil"
 	"raftlab/kv/node"
@@ -34,8 +34,8 @@ func TestNewRefuses(t *testing.T) {
 		want    string
 	}{
 		{"telnet", driver.Options{Endpoints: some}, `target "telnet" is not one of raftkv, direct, echo`},
-		{target.Raftkv, driver.Options{}, "target raftkv has no endpoints"},
-		{target.Echo, driver.Options{}, "target echo has no endpoints"},
+		{results.TargetRaftkv, driver.Options{}, "target raftkv has no endpoints"},
+		{results.TargetEcho, driver.Options{}, "target echo has no endpoints"},
 	} {
 		_, err := driver.NewClient(tt.name, tt.options)
 		require.ErrorContains(t, err, tt.want, "%s", tt.name)
@@ -84,8 +84,8 @@ func get(key string) *load.Op { return &load.Op{Kind: load.Get, Key: []byte(key)
 
 func TestWireAnswersEverything(t *testing.T) {
 	o := echo(t)
-	for _, o.Calls = range []string{target.Prepared, target.Unary} {
-		s := open(t, target.Echo, o)
+	for _, o.Calls = range []string{results.CallsUnaryRaw, results.CallsUnary} {
+		s := open(t, results.TargetEcho, o)
 		for i, op := range []*load.Op{put("a", "1"), get("b"), put("c", "3")} {
 			r := s(t.Context(), op)
 			require.NoError(t, r.Err, "operation %d", i)
@@ -99,7 +99,7 @@ func TestWireAnswersEverything(t *testing.T) {
 func TestWireMendsItself(t *testing.T) {
 	testutil.SkipIfShort(t)
 	addr, stop := serve(t, "127.0.0.1:0")
-	s := open(t, target.Echo, driver.Options{Endpoints: []string{addr}})
+	s := open(t, results.TargetEcho, driver.Options{Endpoints: []string{addr}})
 	answered := func() bool { return s(t.Context(), put("a", "1")).Err == nil }
 	require.True(t, answered())
 	stop()
@@ -111,7 +111,7 @@ func TestWireMendsItself(t *testing.T) {
 // After leadership has moved, calls go to the new leader, not first to the former one, which still answers.
 func TestFormerLeaderIsLeft(t *testing.T) {
 	c := clienttest.Start(t, 2)
-	s := open(t, target.Raftkv, driver.Options{Endpoints: c.Addresses()})
+	s := open(t, results.TargetRaftkv, driver.Options{Endpoints: c.Addresses()})
 	require.NoError(t, s(t.Context(), put("a", "1")).Err)
 	c.SetLeader(2)
 	before := c.Node(1).CallCount(clienttest.Put)
@@ -126,7 +126,7 @@ func TestDoEndsWithItsContext(t *testing.T) {
 	lis, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer lis.Close() //nolint:errcheck // best effort
-	silent := open(t, target.Echo, driver.Options{Endpoints: []string{lis.Addr().String()}})
+	silent := open(t, results.TargetEcho, driver.Options{Endpoints: []string{lis.Addr().String()}})
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	require.Error(t, silent(ctx, put("a", "1")).Err, "a silent server answered")
@@ -152,20 +152,20 @@ func TestClusterTargets(t *testing.T) {
 	for _, tt := range []struct {
 		name, calls, read string
 	}{
-		{target.Raftkv, target.Prepared, ""},
-		{target.Raftkv, target.Prepared, "lease"},
-		{target.Raftkv, target.Prepared, "follower"},
-		{target.Raftkv, target.Prepared, "stale"},
-		{target.Raftkv, target.Unary, ""},
-		{target.Raftkv, target.Unary, "lease"},
-		{target.Raftkv, target.Unary, "follower"},
-		{target.Raftkv, target.Unary, "stale"},
-		{target.Raftkv, target.Gathered, ""},
-		{target.Raftkv, target.Gathered, "follower"},
-		{target.Direct, "", ""},
-		{target.Direct, "", "lease"},
-		{target.Direct, "", "follower"},
-		{target.Direct, "", "stale"},
+		{results.TargetRaftkv, results.CallsUnaryRaw, ""},
+		{results.TargetRaftkv, results.CallsUnaryRaw, "lease"},
+		{results.TargetRaftkv, results.CallsUnaryRaw, "follower"},
+		{results.TargetRaftkv, results.CallsUnaryRaw, "stale"},
+		{results.TargetRaftkv, results.CallsUnary, ""},
+		{results.TargetRaftkv, results.CallsUnary, "lease"},
+		{results.TargetRaftkv, results.CallsUnary, "follower"},
+		{results.TargetRaftkv, results.CallsUnary, "stale"},
+		{results.TargetRaftkv, results.CallsBatched, ""},
+		{results.TargetRaftkv, results.CallsBatched, "follower"},
+		{results.TargetDirect, "", ""},
+		{results.TargetDirect, "", "lease"},
+		{results.TargetDirect, "", "follower"},
+		{results.TargetDirect, "", "stale"},
 	} {
 		o := driver.Options{
 			Endpoints: c.Endpoints(), Conns: 2, Calls: tt.calls, Read: tt.read, LocalNodes: nodes,
@@ -230,10 +230,10 @@ func TestReadsAreSharedOut(t *testing.T) {
 		return of
 	}
 	const gets = 30
-	for _, calls := range []string{target.Prepared, target.Unary, target.Gathered, target.Direct} {
-		name := target.Raftkv
-		if calls == target.Direct {
-			name, calls = target.Direct, ""
+	for _, calls := range []string{results.CallsUnaryRaw, results.CallsUnary, results.CallsBatched, results.TargetDirect} {
+		name := results.TargetRaftkv
+		if calls == results.TargetDirect {
+			name, calls = results.TargetDirect, ""
 		}
 		for read, counters := range map[string][]string{
 			"linearizable": {"reads"}, "follower": {"reads"}, "lease": {"lease_reads", "lease_fallbacks"}, "stale": nil,
@@ -269,7 +269,7 @@ func TestReadsAreSharedOut(t *testing.T) {
 			}
 		}
 	}
-	_, err := driver.NewClient(target.Raftkv, driver.Options{Endpoints: c.Endpoints(), Read: "dirty"})
+	_, err := driver.NewClient(results.TargetRaftkv, driver.Options{Endpoints: c.Endpoints(), Read: "dirty"})
 	want := `target raftkv: read "dirty" is not one of linearizable, lease, follower, stale`
 	require.Error(t, err)
 	require.Equal(t, want, err.Error())
@@ -279,7 +279,7 @@ func TestReadsAreSharedOut(t *testing.T) {
 func TestAttemptTimeoutIsPassedOn(t *testing.T) {
 	c := clienttest.Start(t, 2)
 	c.Node(1).Script(clienttest.Get, clienttest.Step{Delay: time.Minute})
-	s := open(t, target.Raftkv, driver.Options{Endpoints: c.Addresses(), AttemptTimeout: 100 * time.Millisecond})
+	s := open(t, results.TargetRaftkv, driver.Options{Endpoints: c.Addresses(), AttemptTimeout: 100 * time.Millisecond})
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	assert.NoError(t, s(ctx, get("a")).Err)
@@ -292,7 +292,7 @@ func TestDirectWithoutALeader(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, n.Start())
 	defer n.Stop(t.Context()) //nolint:errcheck // best effort
-	s := open(t, target.Direct, driver.Options{LocalNodes: []*node.Node{n}})
+	s := open(t, results.TargetDirect, driver.Options{LocalNodes: []*node.Node{n}})
 	err = s(t.Context(), put("a", "1")).Err
 	assert.Equal(t, codes.Unavailable, status.Code(err), "got %v", err)
 }

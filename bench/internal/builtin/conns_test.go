@@ -12,7 +12,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/target"
+	"raftlab/bench/internal/results"
 	"raftlab/internal/clienttest"
 )
 
@@ -25,9 +25,9 @@ func TestConnections(t *testing.T) {
 		name, server string
 		few, many    driver.Options
 	}{
-		{target.Echo, echo, driver.Options{}, driver.Options{Conns: 3}},
-		{target.Echo, echo, driver.Options{Calls: target.Unary}, driver.Options{Calls: target.Unary, Conns: 3}},
-		{target.Raftkv, raftkv, driver.Options{Read: "stale"}, driver.Options{Read: "stale", Conns: 3}},
+		{results.TargetEcho, echo, driver.Options{}, driver.Options{Conns: 3}},
+		{results.TargetEcho, echo, driver.Options{Calls: results.CallsUnary}, driver.Options{Calls: results.CallsUnary, Conns: 3}},
+		{results.TargetRaftkv, raftkv, driver.Options{Read: "stale"}, driver.Options{Read: "stale", Conns: 3}},
 	} {
 		var made [2]int64
 		for i, o := range []driver.Options{tt.few, tt.many} {
@@ -55,8 +55,8 @@ func TestForwardedPorts(t *testing.T) {
 	for id := range uint64(3) {
 		c.Node(id + 1).Address = "127.0.0.1:1"
 	}
-	for _, calls := range []string{target.Prepared, target.Unary} {
-		tg, err := driver.NewClient(target.Raftkv, driver.Options{Endpoints: endpoints, Calls: calls})
+	for _, calls := range []string{results.CallsUnaryRaw, results.CallsUnary} {
+		tg, err := driver.NewClient(results.TargetRaftkv, driver.Options{Endpoints: endpoints, Calls: calls})
 		require.NoError(t, err)
 		s, err := tg.Open(t.Context(), 0)
 		require.NoError(t, err)

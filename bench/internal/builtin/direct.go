@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 	"raftlab/kv/client"
 	"raftlab/kv/node"
@@ -20,14 +21,14 @@ type directTarget struct{ raftkvTarget }
 
 func (directTarget) System() target.System {
 	return target.System{
-		Name:            target.Direct,
+		Name:            results.TargetDirect,
 		Usage:           "raftkv called in-process, without gRPC",
 		SuspendWhenIdle: true,
 	}
 }
 
 func (directTarget) NewClient(cfg ClientConfig) (Client, error) {
-	if cfg.Calls == target.Gathered { // only for unmeasured work, such as preloading keys
+	if cfg.Calls == results.CallsBatched { // only for unmeasured work, such as preloading keys
 		return newGoClient(cfg)
 	}
 	return &directClient{nodes: cfg.LocalNodes, read: cfg.Read}, nil

@@ -13,6 +13,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/kube"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 	"raftlab/internal/dial"
 	"raftlab/internal/h2"
@@ -22,7 +23,7 @@ import (
 type echoTarget struct{}
 
 func (echoTarget) System() target.System {
-	return target.System{Name: target.Echo, Usage: "a gRPC echo server", SuspendWhenIdle: true}
+	return target.System{Name: results.TargetEcho, Usage: "a gRPC echo server", SuspendWhenIdle: true}
 }
 
 func (echoTarget) Capabilities() Capabilities {
@@ -82,7 +83,7 @@ func (echoTarget) NewClient(cfg ClientConfig) (Client, error) {
 	c := &echoClient{cfg: cfg}
 	options := append(cfg.dialOptions(), grpc.WithDisableServiceConfig(), grpc.WithDisableRetry())
 	for range cfg.Conns {
-		if cfg.Calls == target.Prepared {
+		if cfg.Calls == results.CallsUnaryRaw {
 			c.conns = append(c.conns, h2.NewClient(cfg.Endpoints[0], nil))
 			continue
 		}

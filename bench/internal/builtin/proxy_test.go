@@ -15,7 +15,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/target"
+	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	"raftlab/kv/node"
@@ -52,11 +52,11 @@ func TestLoadStaysOnAProxy(t *testing.T) {
 	for name, start := range map[string]func(testing.TB, ...string) *testutil.Proxy{
 		"gRPC": testutil.GRPCProxy, "TCP": testutil.TCPProxy,
 	} {
-		for _, calls := range []string{target.Prepared, target.Unary, target.Gathered} {
+		for _, calls := range []string{results.CallsUnaryRaw, results.CallsUnary, results.CallsBatched} {
 			for _, read := range client.ReadModeNames() {
 				t.Run(fmt.Sprint(name, " ", calls, " ", read), func(t *testing.T) {
 					proxy := start(t, nodes...)
-					tg, err := driver.NewClient(target.Raftkv, driver.Options{
+					tg, err := driver.NewClient(results.TargetRaftkv, driver.Options{
 						Endpoints: []string{proxy.Addr}, External: true, Calls: calls, Read: read,
 					})
 					require.NoError(t, err)
@@ -65,7 +65,7 @@ func TestLoadStaysOnAProxy(t *testing.T) {
 					send, err := tg.Open(ctx, 0)
 					require.NoError(t, err)
 					ops := []*load.Op{put(key, "v"), get(key)}
-					if calls == target.Gathered { // which deletes the keys of a run
+					if calls == results.CallsBatched { // which deletes the keys of a run
 						ops = append(ops, &load.Op{Kind: load.Delete, Key: []byte(key)})
 					}
 					for _, op := range slices.Repeat(ops, rounds) {
@@ -82,9 +82,9 @@ func TestLoadStaysOnAProxy(t *testing.T) {
 func TestLoadAndTheLeader(t *testing.T) {
 	c := startSteady(t)
 	ctx := testutil.Context(t)
-	for _, calls := range []string{target.Prepared, target.Unary, target.Gathered} {
+	for _, calls := range []string{results.CallsUnaryRaw, results.CallsUnary, results.CallsBatched} {
 		open := func(endpoints ...string) (putIsForwarded func() bool) {
-			tg, err := driver.NewClient(target.Raftkv, driver.Options{Endpoints: endpoints, External: true, Calls: calls})
+			tg, err := driver.NewClient(results.TargetRaftkv, driver.Options{Endpoints: endpoints, External: true, Calls: calls})
 			require.NoError(t, err)
 			t.Cleanup(func() { assert.NoError(t, tg.Close()) })
 			send, err := tg.Open(ctx, 0)

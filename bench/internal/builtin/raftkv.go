@@ -11,6 +11,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 	"raftlab/kv/client"
 )
@@ -20,7 +21,7 @@ type raftkvTarget struct{}
 
 func (raftkvTarget) System() target.System {
 	return target.System{
-		Name:            target.Raftkv,
+		Name:            results.TargetRaftkv,
 		Usage:           "a raftkv cluster",
 		SuspendWhenIdle: true,
 		DeleteCommand: "raftkv scan PREFIX --endpoints ENDPOINTS | grep -o '^PREFIX[0-9-]*' | " +
@@ -54,7 +55,7 @@ func (raftkvTarget) NewClient(cfg ClientConfig) (Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cfg.Calls == target.Prepared {
+	if cfg.Calls == results.CallsUnaryRaw {
 		return newRawClient(c), nil
 	}
 	return c, nil
@@ -73,7 +74,7 @@ func newGoClient(cfg ClientConfig) (*goClient, error) {
 		EndpointsOnly:  cfg.EndpointsOnly,
 		Conns:          cfg.Conns,
 		AttemptTimeout: cfg.AttemptTimeout,
-		Unary:          cfg.Calls == target.Unary || cfg.Calls == target.Prepared,
+		Unary:          cfg.Calls == results.CallsUnary || cfg.Calls == results.CallsUnaryRaw,
 		DialOptions:    append(cfg.dialOptions(), cfg.Certificate.DialOption(0)),
 	})
 	if err != nil {

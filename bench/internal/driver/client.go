@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/bench/internal/builtin"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 	"raftlab/kv/client"
 	"raftlab/kv/node"
@@ -47,7 +48,7 @@ type Options struct {
 // Batched returns the options with client-side batching and the default consistency. They need the
 // fewest messages, which suits unmeasured work on a target that SupportsBatching.
 func (o Options) Batched() Options {
-	o.Calls = target.Gathered
+	o.Calls = results.CallsBatched
 	o.Read = ""
 	return o
 }
@@ -73,7 +74,7 @@ func NewClient(name string, o Options) (Client, error) {
 			Endpoints:      o.Endpoints,
 			EndpointsOnly:  o.External,
 			LocalNodes:     o.LocalNodes,
-			Calls:          cmp.Or(o.Calls, target.Prepared),
+			Calls:          cmp.Or(o.Calls, results.CallsUnaryRaw),
 			Conns:          conns,
 			Read:           read,
 			AttemptTimeout: o.AttemptTimeout,

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 )
 
@@ -16,7 +17,7 @@ func TestCheckEndpoints(t *testing.T) {
 	require.ErrorContains(t, system.ValidateEndpoints([]string{"tls://a:1"}), "http://host:port or https://host:port")
 	require.ErrorContains(t, system.ValidateEndpoints([]string{"://a:1"}), "is not host:port")
 	require.ErrorContains(t, system.ValidateEndpoints([]string{"http://a"}), "is not host:port")
-	require.ErrorContains(t, Lookup(target.Raftkv).ValidateEndpoints([]string{"http://a:1"}), "is not host:port")
+	require.ErrorContains(t, Lookup(results.TargetRaftkv).ValidateEndpoints([]string{"http://a:1"}), "is not host:port")
 	for _, endpoints := range [][]string{
 		{secret + "@a:1"},
 		{"a:1", "https://root:" + secret + "@b:2"},

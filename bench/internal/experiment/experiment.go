@@ -12,7 +12,6 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 )
 
 // SetExternal points an experiment at a running cluster. The baseline loses settings that are now fixed
@@ -27,7 +26,7 @@ func (e *Experiment) SetExternal() error {
 	}
 	e.Baseline = slices.DeleteFunc(e.Baseline, func(b Field) bool {
 		// Some targets are of this process's own nodes or servers.
-		own := b.Key == "target" && (b.Value == target.Direct || b.Value == target.Echo)
+		own := b.Key == "target" && (b.Value == results.TargetDirect || b.Value == results.TargetEcho)
 		return e.Fixed.has(b.Key) || own || !s.uses(b.Key)
 	})
 	return nil

@@ -5,7 +5,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/target"
+	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
 
@@ -83,7 +83,7 @@ func (s *Settings) LocalNodes() (nodes int, memory setting.Size) {
 	switch {
 	case !local || driver.LookupSystem(s.Target) != nil:
 		return 0, 0
-	case s.Target == target.Echo:
+	case s.Target == results.TargetEcho:
 		return 1, 64<<20 + 4*s.bytesInFlight()
 	case s.Node.MemoryLimit > 0:
 		return s.Cluster.Nodes, s.Node.MemoryLimit

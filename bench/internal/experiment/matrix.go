@@ -13,7 +13,6 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )
 
@@ -273,7 +272,7 @@ func (m *Matrix) tellInert(points []point) error {
 	system := points[0].settings.Target
 	var given []Axis // first what is fixed
 	for _, f := range m.experiment.Fixed {
-		onlyWay := f.Key == "calls" && f.Value == target.Unary && driver.LookupSystem(system) != nil // of clients of other systems
+		onlyWay := f.Key == "calls" && f.Value == results.CallsUnary && driver.LookupSystem(system) != nil // of clients of other systems
 		if !f.isDefault() && !onlyWay {
 			given = append(given, Axis{f.Key, []string{f.Value}})
 		}
@@ -378,11 +377,11 @@ func (m *Matrix) addCeilings() {
 	for i := range len(m.Variants) {
 		s := m.Variants[i].Settings
 		// The throughput of paced clients says nothing about servers.
-		if s.Load.Rate > 0 || !s.calls(target.Prepared, target.Unary) || s.Cluster.Topology == cluster.External {
+		if s.Load.Rate > 0 || !s.calls(results.CallsUnaryRaw, results.CallsUnary) || s.Cluster.Topology == cluster.External {
 			continue
 		}
-		s.Target, s.Op, s.Client.Conns = target.Echo, "put", 0
-		p := point{settings: s, fields: []Field{{"target", target.Echo}}}
+		s.Target, s.Op, s.Client.Conns = results.TargetEcho, "put", 0
+		p := point{settings: s, fields: []Field{{"target", results.TargetEcho}}}
 		for _, key := range m.Axes {
 			if key != "target" && key != "op" && key != "conns" && s.uses(key) {
 				p.fields = append(p.fields, Field{key, s.Get(key)})

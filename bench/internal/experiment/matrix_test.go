@@ -18,7 +18,6 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 )
 
 var update = flag.Bool("update", false, "rewrite the goldens in testdata")
@@ -168,7 +167,7 @@ func TestOverridesLeaveAPlan(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds: left out by -short")
 	}
-	overrides := []Field{{"target", target.Direct}, {"target", target.Echo}, {"conns", "0"}, {"chunk-size", "0"}}
+	overrides := []Field{{"target", results.TargetDirect}, {"target", results.TargetEcho}, {"conns", "0"}, {"chunk-size", "0"}}
 	topology, _ := new(Settings).setting("topology")
 	for _, value := range topology.Values {
 		overrides = append(overrides, Field{"topology", value})
@@ -275,7 +274,7 @@ func TestExpandProperties(t *testing.T) {
 			identities[id] = v.Name
 			if v.Role == results.RoleMeasured {
 				measured++
-			} else if v.Role == results.RoleEcho && (v.Settings.Target != target.Echo || v.Settings.Load.Rate != 0) {
+			} else if v.Role == results.RoleEcho && (v.Settings.Target != results.TargetEcho || v.Settings.Load.Rate != 0) {
 				rt.Fatalf("ceiling %s is no echo in a closed loop", v.Name)
 			}
 			if v.Role == results.RoleMeasured && setKey != "" && v.Settings.Get(setKey) != setValue {

@@ -16,7 +16,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )
 
@@ -123,7 +122,7 @@ func Parse(source []byte, file string) (*Experiment, error) {
 func parseBuiltIn(source []byte, file string) (*Experiment, error) {
 	decoder := yaml.NewDecoder(bytes.NewReader(source))
 	decoder.KnownFields(true)
-	d := document{Ceiling: target.Echo, Experiment: Experiment{
+	d := document{Ceiling: results.TargetEcho, Experiment: Experiment{
 		Source: string(source), Metric: results.MetricAuto,
 		Measure: Measure{Warmup: 500 * time.Millisecond, Duration: 2 * time.Second, Repetitions: 5, ProfileDuration: time.Second},
 	}}
@@ -161,10 +160,10 @@ func (d *document) complete() (err error) {
 		return errors.New("each has a baseline of its own: leave out include and baseline")
 	case d.Baseline != nil && d.Vary == nil && d.Include == nil:
 		return errors.New("baseline without vary or include has nothing to compare with")
-	case d.Ceiling != target.Echo && d.Ceiling != "none":
+	case d.Ceiling != results.TargetEcho && d.Ceiling != "none":
 		return fmt.Errorf("ceiling %q is not echo or none", d.Ceiling)
 	}
-	e.MeasureEcho, e.OneAtATime = d.Ceiling == target.Echo, d.Each != nil
+	e.MeasureEcho, e.OneAtATime = d.Ceiling == results.TargetEcho, d.Each != nil
 	if d.Include == nil {
 		e.Alternatives = [][]Axis{d.Vary}
 	}

@@ -9,7 +9,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
-	"raftlab/bench/target"
+	"raftlab/bench/internal/results"
 	"raftlab/kv/node"
 )
 
@@ -192,7 +192,7 @@ func (p Plan) infeasibleReason(s *Settings) string {
 			return fmt.Sprintf("target %s has only the events %s, %s and %s", s.Target, ActionKill, ActionRestart, ActionPause)
 		case step.Action == ActionPause && topology != cluster.Processes:
 			return fmt.Sprintf("events pauses a process, but topology %s has the nodes in this one", topology)
-		case step.Action == ActionKill && s.Target == target.Direct:
+		case step.Action == ActionKill && s.Target == results.TargetDirect:
 			return "events kills a node, but target direct holds on to the nodes it began with"
 		case step.Action == ActionRestart && s.Node.Storage != node.StorageWAL && driver.LookupSystem(s.Target) == nil:
 			return "events restarts a node, which needs storage wal: a node of storage memory comes back without its data"

@@ -14,7 +14,6 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 	"raftlab/transport"
@@ -40,9 +39,9 @@ type Settings struct {
 // DefaultSettings returns the settings of an empty experiment.
 func DefaultSettings() Settings {
 	s := Settings{
-		Target: target.Raftkv, Op: "put", ValueSize: 256,
+		Target: results.TargetRaftkv, Op: "put", ValueSize: 256,
 		Load:    load.Config{Clients: 16, Arrivals: load.Random, ReadRatio: 0.5, Keys: 10000, KeyDistribution: load.Uniform},
-		Client:  driver.Options{Calls: target.Prepared, Read: "linearizable"},
+		Client:  driver.Options{Calls: results.CallsUnaryRaw, Read: "linearizable"},
 		Cluster: cluster.Config{Topology: cluster.InProcess, Nodes: 3, TLS: cluster.TLSOff},
 		Node:    node.DefaultConfig(), systems: map[string]any{},
 	}
@@ -171,7 +170,7 @@ func canonical(key, value string) (string, error) {
 
 // calls reports whether clients call raftkv in one of these ways.
 func (s *Settings) calls(ways ...string) bool {
-	return s.Target == target.Raftkv && slices.Contains(ways, s.Client.Calls)
+	return s.Target == results.TargetRaftkv && slices.Contains(ways, s.Client.Calls)
 }
 
 // effective derives unset values from others.
@@ -182,9 +181,9 @@ func (s Settings) effective() Settings {
 	}
 	least := 1
 	switch {
-	case s.Target == target.Echo && s.Client.Conns == 0:
+	case s.Target == results.TargetEcho && s.Client.Conns == 0:
 		least = driver.EchoConns(s.Load.Clients)
-	case s.uses("conns") && !s.calls(target.Gathered):
+	case s.uses("conns") && !s.calls(results.CallsBatched):
 		least = driver.MinConns(s.Load.Clients)
 	}
 	s.Client.Conns = min(max(s.Client.Conns, least), max(s.Load.Clients, 1))
@@ -248,7 +247,7 @@ func (s *Settings) StartsServer() bool { return s.uses(results.ServerBinKey) }
 
 // startsNodes reports whether the bench starts nodes of raftkv.
 func (s *Settings) startsNodes() bool {
-	return s.Cluster.Topology != cluster.External && (s.Target == target.Raftkv || s.Target == target.Direct)
+	return s.Cluster.Topology != cluster.External && (s.Target == results.TargetRaftkv || s.Target == results.TargetDirect)
 }
 
 // requirement says whether the settings, by name, have an effect, and what they need for it.
@@ -263,8 +262,8 @@ type requirement struct {
 func (s *Settings) requirements() []requirement {
 	n := &s.Node
 	var (
-		echo   = s.Target == target.Echo
-		direct = s.Target == target.Direct
+		echo   = s.Target == results.TargetEcho
+		direct = s.Target == results.TargetDirect
 
 		begun = s.Cluster.Topology != cluster.External // by the bench
 		nodes = s.startsNodes()
@@ -311,18 +310,18 @@ func (s *Settings) InProcess() bool {
 func (s *Settings) infeasibleReason() string {
 	n, topology, system := &s.Node, s.Cluster.Topology, driver.LookupSystem(s.Target)
 	switch {
-	case s.Target == target.Direct && !s.InProcess():
+	case s.Target == results.TargetDirect && !s.InProcess():
 		return fmt.Sprintf("target direct drives nodes in this process, not topology %s", topology)
-	case s.Target == target.Echo && topology == cluster.External:
+	case s.Target == results.TargetEcho && topology == cluster.External:
 		return "target echo needs a server of its own, which topology external does not start"
 	case system != nil && topology != cluster.Processes && topology != cluster.External:
 		return fmt.Sprintf("target %s has processes of its own, or runs at --endpoints: not topology %s", s.Target, topology)
 	case system != nil && system.Start == nil && topology != cluster.External:
 		return fmt.Sprintf("target %s is not started by this program: start it, and name it with --endpoints", s.Target)
-	case s.Target == target.Echo && s.Client.Calls != target.Prepared && s.Client.Calls != target.Unary:
+	case s.Target == results.TargetEcho && s.Client.Calls != results.CallsUnaryRaw && s.Client.Calls != results.CallsUnary:
 		return fmt.Sprintf("target echo has calls unary-raw and unary, not %s", s.Client.Calls)
 	}
-	if reason := s.Events.infeasibleReason(s); reason != "" && s.Target != target.Echo {
+	if reason := s.Events.infeasibleReason(s); reason != "" && s.Target != results.TargetEcho {
 		return reason
 	}
 	if s.startsNodes() {

@@ -19,7 +19,7 @@ import (
 	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/target"
+	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
 	"raftlab/kv/node"
 	labv1 "raftlab/proto/raftlab/lab/v1"
@@ -59,7 +59,7 @@ func newEchoTask(t *testing.T, clients int, length time.Duration) *Task {
 	echo := serve(t, func(ctx context.Context, lis net.Listener) error {
 		return builtin.ServeEcho(ctx, lis, node.DefaultConfig(), 8)
 	})
-	return &Task{Kind: Measure, Target: target.Echo, Options: driver.Options{Endpoints: []string{echo}, Node: node.DefaultConfig()}, Load: load.Config{
+	return &Task{Kind: Measure, Target: results.TargetEcho, Options: driver.Options{Endpoints: []string{echo}, Node: node.DefaultConfig()}, Load: load.Config{
 		Clients: clients, Keys: 10, ValueSize: 8, Duration: length,
 	}}
 }
@@ -86,7 +86,7 @@ func TestClientRunsTasks(t *testing.T) {
 	require.NotZero(t, seen, "no figures came while it ran")
 	accesses := rec.Histories[0].Accesses
 	got, err = r.Run(t.Context(), &Task{
-		Kind: ReadBack, Target: target.Echo, Options: task.Options, Load: rec.Config, Keys: []int{0}, MinKeys: 1,
+		Kind: ReadBack, Target: results.TargetEcho, Options: task.Options, Load: rec.Config, Keys: []int{0}, MinKeys: 1,
 	})
 	require.NoError(t, err)
 	require.Greater(t, got.Readings[0].Call, accesses[len(accesses)-1].Return)

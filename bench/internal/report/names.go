@@ -9,7 +9,6 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 )
 
 // axes returns the settings that differ between variants.
@@ -69,10 +68,10 @@ func (d *Report) conditions(of map[string]string) string {
 
 // meanings explains values of the axes target, calls and storage.
 var meanings = map[string]string{
-	target.Direct:   "the nodes without gRPC",
-	target.Unary:    "its client takes more CPU than the load generator's own",
-	"wal":           "the log is on disk; otherwise in memory",
-	target.Gathered: "as raftlab's Go client sends them; your own service needs a stream or a batch RPC for it",
+	results.TargetDirect: "the nodes without gRPC",
+	results.CallsUnary:   "its client takes more CPU than the load generator's own",
+	"wal":                "the log is on disk; otherwise in memory",
+	results.CallsBatched: "as raftlab's Go client sends them; your own service needs a stream or a batch RPC for it",
 }
 
 // legend explains the compared targets, calls and storage, and some columns, as a sentence after others.

@@ -10,7 +10,6 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 )
 
 // fact is a name and a value.
@@ -117,7 +116,7 @@ func caveats(runs ...*Report) string {
 			if c["topology"] != cluster.External { // else its nodes are others, too
 				others = max(others, d.Run.BackgroundCPU)
 			}
-			ours := slices.Contains([]string{"", target.Raftkv, target.Direct}, c["target"]) && c["topology"] != cluster.External
+			ours := slices.Contains([]string{"", results.TargetRaftkv, results.TargetDirect}, c["target"]) && c["topology"] != cluster.External
 			switch {
 			case v.Variant.Role != results.RoleMeasured:
 				continue

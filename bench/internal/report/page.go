@@ -11,7 +11,6 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 )
 
 //go:embed *.gohtml style.css
@@ -54,7 +53,7 @@ func (d *Report) facts() []fact {
 func (d *Report) load() string {
 	systems := valuesOf(d.Run.MeasuredVariants(), "target")
 	if i := slices.Index(systems, ""); i >= 0 {
-		systems[i] = target.Raftkv
+		systems[i] = results.TargetRaftkv
 	}
 	settings := slices.DeleteFunc(d.fixed(), func(f fact) bool { return f.Name == "target" })
 	return strings.TrimSuffix(analysis.JoinWords(systems)+", "+joinFacts(settings), ", ")
@@ -76,7 +75,7 @@ func (d *Report) fixed() []fact {
 		"value-compressibility",
 	} {
 		values := valuesOf(d.Run.MeasuredVariants(), key)
-		if len(values) == 1 && !slices.Contains([]string{"", "0", "0s", target.Raftkv}, values[0]) {
+		if len(values) == 1 && !slices.Contains([]string{"", "0", "0s", results.TargetRaftkv}, values[0]) {
 			out = append(out, fact{key, analysis.SettingValue(key, values[0])})
 		}
 	}

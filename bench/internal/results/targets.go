@@ -1,7 +1,7 @@
 package results
 
 // Values of the target setting that are built into raftlab. They are defined here so that code that
-// only reads a run does not link the servers. Package target exports them to users.
+// only reads a run does not link the servers.
 const (
 	TargetRaftkv = "raftkv" // a raftkv cluster, over gRPC
 	TargetDirect = "direct" // raftkv's nodes, called in process without gRPC
