@@ -105,7 +105,7 @@ func TestBadSettings(t *testing.T) {
 		{"link-delay=-1ms", "link-delay=-1ms must not be negative"},
 		{"link-delay=soon", `link-delay="soon" is not a duration such as 5ms or 1s`},
 		{"link-delay=2s", "link-delay=2s exceeds the maximum 500ms"},
-		{"link-jitter=1ms", "link-jitter 1ms exceeds the delay of 0s"},
+		{"link-jitter=1ms", "link-jitter=1ms exceeds the delay of 0s"},
 		{"link-jitter=-1ms", "link-jitter=-1ms must not be negative"},
 		{"link-drop=5%", `link-drop="5%" is not a probability from 0 to 1, such as 0.05`},
 		{"link-drop=1.01", `link-drop="1.01" is not a probability from 0 to 1, such as 0.05`},

@@ -51,12 +51,12 @@ func TestVaryHoldsTheFastPath(t *testing.T) {
 		{source: plain, vary: "peer-fast-path=on,off", want: "on off"},
 		{
 			source: plain, set: "on", vary: "compression=none,gzip", want: "on",
-			skipped: "peer-fast-path on can't be combined with compression=gzip",
+			skipped: "peer-fast-path=on can't be combined with compression=gzip",
 		},
 		{source: ranking, vary: "lanes=shared", want: "off off off off"},
 		{
 			source: ranking, vary: "peer-fast-path=off", want: "on on off",
-			skipped: "peer-fast-path on can't be combined with peer-transport=unary",
+			skipped: "peer-fast-path=on can't be combined with peer-transport=unary",
 		},
 	} {
 		e := parse(t, test.source)

@@ -91,7 +91,9 @@ func eachSetting(n *yaml.Node, f func(name string, values list) error) error {
 		if err == nil {
 			continue
 		}
-		if text := err.Error(); !strings.HasPrefix(text, name+" ") && !strings.Contains(text, strconv.Quote(name)) {
+		_, namesSetting := errors.AsType[*setting.Error](err)
+		text := err.Error()
+		if !namesSetting && !strings.HasPrefix(text, name+" ") && !strings.Contains(text, strconv.Quote(name)) {
 			err = fmt.Errorf("%s %w", name, err)
 		}
 		return fmt.Errorf("line %d: %w", value.Line, err)

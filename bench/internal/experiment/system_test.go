@@ -159,7 +159,7 @@ func TestSystemWithoutItsProgram(t *testing.T) {
 	require.NoError(t, e.Set("target", "own"))
 	require.NoError(t, e.SetVary("mystore-bin", []string{"/bin/sh"}))
 	assert.EqualError(t, e.SetVary("mystore-bin", []string{"/bin/sh", "/typo"}),
-		`--vary mystore-bin: mystore-bin "/typo" is not an executable file: stat /typo: no such file or directory`)
+		`--vary mystore-bin: mystore-bin="/typo" is not an executable file: stat /typo: no such file or directory`)
 }
 
 // Systems may share the name of a setting, also with raftkv. Each has its own values to try.
