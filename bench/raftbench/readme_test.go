@@ -123,7 +123,7 @@ func TestWatchPage(t *testing.T) {
 			_, _ = io.WriteString(stdin, commands+"\n")
 			for _, comment := range regexp.MustCompile("(?m)^# (.*)$").FindAllStringSubmatch(commands, -1) {
 				// Any node may win an election, in any term.
-				line := regexp.MustCompile(`node \d leads in term \d+`).ReplaceAllString(regexp.QuoteMeta(comment[1]), `node \d leads in term \d+`)
+				line := regexp.MustCompile(`node \d is the leader in term \d+`).ReplaceAllString(regexp.QuoteMeta(comment[1]), `node \d is the leader in term \d+`)
 				appears := func() bool {
 					watched, _ = os.ReadFile(filepath.Join(dir, "watched")) // missing at first
 					return regexp.MustCompile("  " + line + "\n").Match(watched[seen:])

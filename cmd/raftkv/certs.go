@@ -12,23 +12,25 @@ import (
 	"raftlab/transport/auth"
 )
 
-// certificateValidity is the life of the administrator's and the client's certificate. Those of nodes end
-// before, a day apart: if nobody renews them, the nodes don't all fail in the same second.
+// certificateValidity is the validity period of the administrator's certificate. Each further
+// certificate expires one day earlier than the one before, so that the nodes don't all fail at once
+// if they are never renewed.
 const certificateValidity = 365 * 24 * time.Hour
 
 func certsCommand(opts *globalOptions) *cobra.Command {
 	var nodes, hosts []string
 	cmd := &cobra.Command{
 		Use:   "certs DIR [--nodes ID,...] [--host NAME,...]",
-		Short: "Make certificates for nodes, an administrator and a client, and the CA that signs them",
-		Long: `Make certificates for nodes, an administrator and a client, each as NAME.crt and
-NAME.key in DIR. They are valid for a year. nodes.crt is for nodes that share one, as
-on Kubernetes.
-
-The CA in DIR is used if there is one, or else made: run the command again to renew
-certificates, which keep their nodes and hosts, or to add nodes. Running nodes read
-renewed files by themselves. Keep
-ca.key secret: whoever has it can make an administrator's certificate.`,
+		Short: "Create TLS certificates for nodes, an administrator and a client",
+		Long: "Create TLS certificates for the nodes, an administrator and a client, each as NAME.crt and NAME.key " +
+			"in DIR. They are valid for about a year. nodes.crt is for nodes that share one certificate, as on " +
+			"Kubernetes.\n\n" +
+			"The certificates are signed by the CA in DIR, which is created if there is none. Run the command " +
+			"again to add nodes or to renew the certificates, which keep their node IDs and host names. Running " +
+			"nodes reload renewed files automatically.\n\n" +
+			"Keep ca.key secret: anyone who has it can issue an administrator's certificate.",
+		Example: `  raftkv certs certs
+  raftkv certs certs --nodes 1,2,3,4,5 --host kv.example.org`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ids, err := parseIDs("nodes", nodes)
@@ -53,37 +55,38 @@ ca.key secret: whoever has it can make an administrator's certificate.`,
 	cmd.Flags().StringSliceVar(&nodes, "nodes", nil,
 		"`IDS` of the nodes (default: those with a certificate in DIR, or 1,2,3)")
 	cmd.Flags().StringSliceVar(&hosts, "host", nil,
-		"`NAMES` and IP addresses of the nodes beside localhost and those in their present certificates, "+
-			"for curl and other programs that check them")
+		"host `NAMES` and IP addresses to add to the nodes' certificates, for clients such as curl that verify them; "+
+			"localhost and existing names are always included")
 	return cmd
 }
 
-// makeCertificates renews the certificates of all nodes if none is named. They keep their hosts.
+// makeCertificates issues the certificates and returns their files. If nodes is empty, it renews
+// those of all existing nodes. A renewed certificate keeps its host names.
 func makeCertificates(dir string, nodes []uint64, hosts []string) ([]auth.Files, error) {
 	ca, err := auth.OpenCA(dir)
 	if err != nil {
 		return nil, err
 	}
-	present, err := ca.NodeHosts()
+	existing, err := ca.NodeHosts()
 	if err != nil {
 		return nil, err
 	}
 	shared := auth.Identity{NodeID: auth.AnyNode, Name: "nodes"}
 	if len(nodes) == 0 {
-		nodes = slices.DeleteFunc(slices.Sorted(maps.Keys(present)), func(id uint64) bool { return id == shared.NodeID })
+		nodes = slices.DeleteFunc(slices.Sorted(maps.Keys(existing)), func(id uint64) bool { return id == shared.NodeID })
 	}
 	if len(nodes) == 0 {
 		nodes = []uint64{1, 2, 3}
 	}
-	holders := []auth.Identity{{Admin: true, Name: "admin"}, {Name: "client"}, shared}
+	identities := []auth.Identity{{Admin: true, Name: "admin"}, {Name: "client"}, shared}
 	for _, id := range nodes {
-		holders = append(holders, auth.Identity{NodeID: id, Name: fmt.Sprintf("node%d", id)})
+		identities = append(identities, auth.Identity{NodeID: id, Name: fmt.Sprintf("node%d", id)})
 	}
 	var files []auth.Files
-	for i, holder := range holders {
-		names := slices.Concat(hosts, present[holder.NodeID], []string{"localhost", "127.0.0.1", "::1"})
+	for i, identity := range identities {
+		names := slices.Concat(hosts, existing[identity.NodeID], []string{"localhost", "127.0.0.1", "::1"})
 		slices.Sort(names)
-		f, err := ca.Issue(holder, slices.Compact(names), certificateValidity-time.Duration(i)*24*time.Hour)
+		f, err := ca.Issue(identity, slices.Compact(names), certificateValidity-time.Duration(i)*24*time.Hour)
 		if err != nil {
 			return nil, err
 		}

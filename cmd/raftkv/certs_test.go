@@ -48,7 +48,8 @@ func TestCertificates(t *testing.T) {
 	}
 	issue("--nodes", "4", "--host", "10.0.0.4")
 	issue() // renews all
-	hosts, ends := map[string]string{}, map[time.Time]bool{}
+	hosts := map[string]string{}
+	ends := map[time.Time]bool{}
 	for name, content := range read() {
 		if block, _ := pem.Decode([]byte(content)); strings.HasPrefix(name, "node") && block.Type == "CERTIFICATE" {
 			certificate, err := x509.ParseCertificate(block.Bytes)
@@ -60,7 +61,9 @@ func TestCertificates(t *testing.T) {
 	usual := "[localhost] [127.0.0.1 ::1]"
 	want := map[string]string{
 		"node1.crt": "[db.example.org localhost] [127.0.0.1 ::1]", "node2.crt": "[db.example.org localhost] [127.0.0.1 ::1]",
-		"nodes.crt": "[db.example.org localhost] [10.0.0.4 127.0.0.1 ::1]", "node3.crt": usual, "node4.crt": "[localhost] [10.0.0.4 127.0.0.1 ::1]",
+		"nodes.crt": "[db.example.org localhost] [10.0.0.4 127.0.0.1 ::1]",
+		"node3.crt": usual,
+		"node4.crt": "[localhost] [10.0.0.4 127.0.0.1 ::1]",
 	}
 	assert.True(t, maps.Equal(hosts, want), "renewed certificates are of %v, want %v", hosts, want)
 	assert.Equal(t, len(hosts), len(ends), "%d certificates end at %d times", len(hosts), len(ends))
@@ -70,26 +73,28 @@ func TestCertificates(t *testing.T) {
 	require.Equal(t, first["ca.crt"], read()["ca.crt"], "without the CA's key: %+v", got)
 }
 
-// A node, its status and the command say which certificates end soon.
-func TestCertificatesThatEndSoon(t *testing.T) {
+// The node's log, its status and the client all warn about certificates that expire soon.
+func TestCertificatesExpiringSoon(t *testing.T) {
 	ca, err := auth.OpenCA(t.TempDir())
 	require.NoError(t, err)
 	f, err := ca.Issue(auth.Identity{NodeID: 1, Name: "node1"}, nil, 10*24*time.Hour+time.Hour)
 	require.NoError(t, err)
 	node := startServe(t, "--tls-cert", f.Cert, "--tls-key", f.Key, "--tls-ca", f.CA)
-	got := raftkv(t.Context(), "", "cluster", "status", "--endpoints", node.ready.Addr, "--tls-cert", f.Cert, "--tls-key", f.Key, "--tls-ca", f.CA)
+	got := raftkv(t.Context(), "", "cluster", "status", "--endpoints", node.ready.Addr, "--tls-cert", f.Cert, "--tls-key",
+		f.Key, "--tls-ca", f.CA)
 	want := "the certificate ends in 10 days: renew it"
 	require.Contains(t, got.stdout, want, "%+v", got)
 	require.NotContains(t, got.stdout, "the CA ends", "%+v", got)
 }
 
-// What the command says when one side has TLS and the other not, or no certificate.
+// Commands explain the failure when only one side uses TLS or a certificate is missing.
 func TestTLSOfCommands(t *testing.T) {
 	dir := t.TempDir()
 	got := raftkv(t.Context(), "", "certs", dir, "--nodes", "1")
 	require.EqualValues(t, exitOK, got.code, got.stderr)
 	file := func(name string) string { return filepath.Join(dir, name) }
-	secure := startServe(t, "--tls-cert", file("node1.crt"), "--tls-key", file("node1.key"), "--tls-ca", file("ca.crt")).ready.Addr
+	secure := startServe(t, "--tls-cert", file("node1.crt"), "--tls-key", file("node1.key"), "--tls-ca",
+		file("ca.crt")).ready.Addr
 	plain := startServe(t).ready.Addr
 	as := func(name string) []string { return []string{file(name + ".crt"), file(name + ".key"), file("ca.crt")} }
 	for _, test := range []struct {
@@ -98,12 +103,31 @@ func TestTLSOfCommands(t *testing.T) {
 		code                    int
 		want                    string
 	}{
-		{"plain text to TLS", "put k v", secure, []string{"", "", ""}, exitFailure, "one with TLS needs --tls-cert, --tls-key and --tls-ca"},
+		{
+			"plain text to TLS", "put k v", secure,
+			[]string{"", "", ""},
+			exitFailure,
+			"if it uses TLS, set --tls-cert, --tls-key and --tls-ca",
+		},
 		{"TLS to plain text", "put k v", plain, as("client"), exitFailure, "the node has no TLS"},
-		{"no certificate", "put k v", secure, []string{"", "", file("ca.crt")}, exitFailure, "the node wants a client certificate"},
+		{
+			"no certificate", "put k v", secure,
+			[]string{"", "", file("ca.crt")},
+			exitFailure,
+			"the node wants a client certificate",
+		},
 		{"no CA", "put k v", secure, []string{file("client.crt"), file("client.key"), ""}, exitUsage, "tls-ca must be set"},
-		{"no key", "put k v", secure, []string{file("client.crt"), "", file("ca.crt")}, exitUsage, "tls-cert and tls-key must be set together"},
-		{"client", "cluster init", secure, as("client"), exitFailure, `client "client" may not call /raftlab.cluster.v1.Cluster/Init: it needs the certificate of an administrator (raftlab:admin)`},
+		{
+			"no key", "put k v", secure,
+			[]string{file("client.crt"), "", file("ca.crt")},
+			exitUsage,
+			"tls-cert and tls-key must be set together",
+		},
+		{
+			"client", "cluster init", secure, as("client"), exitFailure,
+			`client "client" may not call /raftlab.cluster.v1.Cluster/Init: it needs the certificate of an administrator ` +
+				`(raftlab:admin)`,
+		},
 		{"administrator", "cluster init", secure, as("admin"), exitOK, ""},
 		{"client writes", "put k v", secure, as("client"), exitOK, ""},
 	} {

@@ -22,6 +22,7 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
+// invocation is one run of a client command.
 type invocation struct {
 	*client.Client
 	writer writer // the client, or its session with --exactly-once
@@ -31,16 +32,17 @@ type invocation struct {
 
 func addAttemptTimeoutFlag(cmd *cobra.Command, opts *globalOptions) *cobra.Command {
 	cmd.Flags().DurationVar(&opts.attemptTimeout, "attempt-timeout", 0,
-		"try another node if one does not answer within `DUR` (0: never)")
+		"try another node if one does not respond within `DUR` (0: never)")
 	return cmd
 }
 
 func addWriteFlags(cmd *cobra.Command, opts *globalOptions) *cobra.Command {
 	cmd.Flags().BoolVar(&opts.exactlyOnce, "exactly-once", false,
-		"repeat the write until it has an answer or --timeout is over; the cluster applies it once")
+		"retry the write until it gets a response or --timeout expires; the cluster applies it only once")
 	return addAttemptTimeoutFlag(cmd, opts)
 }
 
+// writer is implemented by both a client and a session.
 type writer interface {
 	Put(ctx context.Context, key, value []byte) (*kvv1.WriteResponse, error)
 	Delete(ctx context.Context, key []byte) (*kvv1.DeleteResponse, error)
@@ -48,7 +50,8 @@ type writer interface {
 	Batch(ctx context.Context, operations []*kvv1.Operation) (*kvv1.BatchResponse, error)
 }
 
-// unreachableTimeout is how long a command waits for a node, which is enough for a restart.
+// unreachableTimeout is how long a command waits for an unreachable node. It is long enough for a
+// restart.
 const unreachableTimeout = time.Second
 
 // withClient returns the RunE of a command that needs a cluster. It validates the
@@ -65,10 +68,11 @@ func withClient(
 		if err != nil {
 			return err
 		}
-		// A command is too short for members to change.
 		cfg := client.Config{
-			Endpoints: endpoints, RefreshInterval: -1, AttemptTimeout: opts.attemptTimeout,
-			DialOptions: []grpc.DialOption{certificate.DialOption(0)},
+			Endpoints:       endpoints,
+			RefreshInterval: -1, // a command is too short-lived for the membership to change
+			AttemptTimeout:  opts.attemptTimeout,
+			DialOptions:     []grpc.DialOption{certificate.DialOption(0)},
 		}
 		if !opts.exactlyOnce {
 			cfg.UnreachableTimeout = unreachableTimeout
@@ -108,12 +112,12 @@ func parseEndpoints(list []string) ([]string, error) {
 		endpoints = append(endpoints, e)
 	}
 	if len(endpoints) == 0 {
-		return nil, cli.Usagef("no endpoints: give --endpoints or RAFTKV_ENDPOINTS")
+		return nil, cli.Usagef("no endpoints: set --endpoints or RAFTKV_ENDPOINTS")
 	}
 	return endpoints, nil
 }
 
-// annotateError assigns the exit code for an unknown outcome, and adds hints.
+// annotateError gives a client's error its exit code, and adds a hint where one helps.
 func (o *globalOptions) annotateError(err error) error {
 	var e *client.Error
 	if !errors.As(err, &e) {
@@ -125,14 +129,15 @@ func (o *globalOptions) annotateError(err error) error {
 	case e.Code == codes.InvalidArgument:
 		return &cli.ExitError{Code: exitUsage, Err: err}
 	case e.Unreachable:
-		return fmt.Errorf("%w (raftkv serve starts a node; one with TLS needs --tls-cert, --tls-key and --tls-ca)", err)
+		return fmt.Errorf(
+			"%w (start a node with raftkv serve; if it uses TLS, set --tls-cert, --tls-key and --tls-ca)", err)
 	case e.Code == codes.DeadlineExceeded, errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("%w (--timeout is %s)", err, o.timeout)
 	}
 	return err
 }
 
-// print prints like fmt.Printf, or the message as JSON with -o json.
+// print prints the formatted text or, with -o json, the message m.
 func (s *invocation) print(m proto.Message, format string, args ...any) error {
 	if s.opts.json() {
 		return printJSON(s.cmd.OutOrStdout(), m)
@@ -158,19 +163,19 @@ func printJSON(w io.Writer, m proto.Message) error {
 	return err
 }
 
-// afterWrite converts a failure to print the answer of an applied write, which must not look
-// like a failed write.
+// afterWrite wraps an error from printing the response to a successful write. The exit code must
+// not suggest that the write failed.
 func afterWrite(err error) error {
 	if err == nil {
 		return nil
 	}
 	return &cli.ExitError{
 		Code: exitUnknown,
-		Err:  fmt.Errorf("the write was applied, but its answer could not be printed: %w", err),
+		Err:  fmt.Errorf("the write was applied, but the response could not be printed: %w", err),
 	}
 }
 
-// readValue returns a VALUE argument, or reads standard input for "-".
+// readValue returns the VALUE argument, or all of standard input if the argument is "-".
 func (s *invocation) readValue(ctx context.Context, arg string) ([]byte, error) {
 	if arg != "-" {
 		return []byte(arg), nil
@@ -182,8 +187,8 @@ func (s *invocation) readValue(ctx context.Context, arg string) ([]byte, error) 
 	return data, nil
 }
 
-// interruptible returns a reader of in that ends with ctx, even while a terminal or pipe has no
-// data.
+// interruptible wraps in so that reads fail once ctx is done, even if they are blocked on a
+// terminal or pipe.
 func interruptible(ctx context.Context, in io.Reader) io.Reader {
 	r, w := io.Pipe()
 	context.AfterFunc(ctx, func() { _ = w.CloseWithError(ctx.Err()) })

@@ -55,21 +55,37 @@ func TestClientCommands(t *testing.T) {
 		{args: []string{"put", "a", "-"}, stdin: "from\x00stdin\n", want: outcome{0, "version 2, revision 3, index N\n", ""}},
 		{args: []string{"get", "a"}, want: outcome{0, "from\x00stdin\n", ""}},
 		{args: []string{"put", "--", "dash", "-5"}, want: outcome{0, "version 1, revision 4, index N\n", ""}},
-		{args: []string{"cas", "a", "--expect", "other", "x"}, want: outcome{exitMismatch, "from\x00stdin\n", "raftkv: mismatch: a has another value, version 2\n"}},
-		{args: []string{"cas", "a", "--expect-absent", "x"}, want: outcome{exitMismatch, "from\x00stdin\n", "raftkv: mismatch: a has another value, version 2\n"}},
-		{args: []string{"cas", "gone", "--expect", "", "x"}, want: outcome{exitMismatch, "", "raftkv: mismatch: gone does not exist\n"}},
-		{args: []string{"cas", "a", "--expect", "from\x00stdin\n", "-"}, stdin: "new", want: outcome{0, "version 3, revision 5, index N\n", ""}},
+		{
+			args: []string{"cas", "a", "--expect", "other", "x"},
+			want: outcome{exitMismatch, "from\x00stdin\n", "raftkv: mismatch: a has a different value, version 2\n"},
+		},
+		{
+			args: []string{"cas", "a", "--expect-absent", "x"},
+			want: outcome{exitMismatch, "from\x00stdin\n", "raftkv: mismatch: a has a different value, version 2\n"},
+		},
+		{
+			args: []string{"cas", "gone", "--expect", "", "x"},
+			want: outcome{exitMismatch, "", "raftkv: mismatch: gone does not exist\n"},
+		},
+		{
+			args:  []string{"cas", "a", "--expect", "from\x00stdin\n", "-"},
+			stdin: "new",
+			want:  outcome{0, "version 3, revision 5, index N\n", ""},
+		},
 		{args: []string{"cas", "b", "--expect-absent", "1"}, want: outcome{0, "version 1, revision 6, index N\n", ""}},
 		{args: []string{"scan", ""}, want: outcome{0, "a\tnew\nb\t1\ndash\t-5\n# keys: 3, crc32: 2c657e2e\n", ""}},
 		{args: []string{"scan", "", "--limit", "2"}, want: outcome{0, "a\tnew\nb\t1\n# keys: 2, crc32: 8902afdb\n", ""}},
 		{args: []string{"scan", "d"}, want: outcome{0, "dash\t-5\n# keys: 1, crc32: 37cfc40b\n", ""}},
 		{args: []string{"scan", "none"}, want: outcome{0, "# keys: 0, crc32: 00000000\n", ""}},
 		{args: []string{"del", "b"}, want: outcome{0, "deleted, revision 7, index N\n", ""}},
-		{args: []string{"del", "b"}, want: outcome{0, "was not there, revision 7, index N\n", ""}},
+		{args: []string{"del", "b"}, want: outcome{0, "not found, revision 7, index N\n", ""}},
 		{args: []string{"put", "y z", "a\tb"}, want: outcome{0, "version 1, revision 8, index N\n", ""}},
 		{args: []string{"scan", "y"}, want: outcome{0, "y z\t\"a\\tb\"\n# keys: 1, crc32: 5577dd11\n", ""}},
 		{args: []string{"cluster", "init"}, want: outcome{0, "node 2: cluster ID created\n", ""}},
-		{args: []string{"cluster", "transfer-leadership", "--to", "3"}, want: outcome{0, "node 3 leads in term 4\n", ""}},
+		{
+			args: []string{"cluster", "transfer-leadership", "--to", "3"},
+			want: outcome{0, "node 3 is the leader in term 4\n", ""},
+		},
 	}
 	for _, step := range steps {
 		got := raftkv(t.Context(), step.stdin, step.args...)
@@ -105,7 +121,7 @@ func TestClientCommandsJSON(t *testing.T) {
 	}
 }
 
-// Wrong usage ends with one line that names the cause.
+// Invalid usage is reported on one line that names the cause.
 func TestClientUsage(t *testing.T) {
 	for command, says := range map[string]string{
 		"put k":                       "accepts 2 arg(s), received 1; usage: raftkv put KEY VALUE",
@@ -141,35 +157,69 @@ func TestClientUsage(t *testing.T) {
 // Each kind of failure has its exit code and one line that names the cause.
 func TestClientExitCodes(t *testing.T) {
 	testutil.SkipIfShort(t)
-	refuse := func(code codes.Code, message string) clienttest.Step {
+	reject := func(code codes.Code, message string) clienttest.Step {
 		return clienttest.Step{Err: clienttest.Rejection(code, message)}
 	}
 	hang := clienttest.Step{Delay: time.Minute}
 	for name, tc := range map[string]struct {
 		method string
 		step   clienttest.Step
-		args   []string
+		args   string
 		code   int
 		says   string
 	}{
-		"invalid":              {clienttest.Put, refuse(codes.InvalidArgument, "key is empty"), []string{"put", "", "v"}, exitUsage, "key is empty"},
-		"retried":              {clienttest.Put, refuse(codes.Unavailable, "stopping"), []string{"put", "k", "v"}, exitOK, ""},
-		"write timed out":      {clienttest.Put, hang, []string{"put", "k", "v", "--timeout", "3s"}, exitUnknown, "outcome unknown"},
-		"delete timed out":     {clienttest.Delete, hang, []string{"del", "k", "--timeout", "3s"}, exitUnknown, "outcome unknown"},
-		"cas timed out":        {clienttest.CompareAndSwap, hang, []string{"cas", "k", "--expect", "a", "b", "--timeout", "3s"}, exitUnknown, "outcome unknown"},
-		"leadership lost":      {clienttest.Put, clienttest.Step{Err: clienttest.UnknownOutcome(codes.Unavailable, "leadership lost")}, []string{"put", "k", "v"}, exitUnknown, "leadership lost"},
-		"read timed out":       {clienttest.Get, hang, []string{"get", "k", "--timeout", "100ms"}, exitFailure, "DeadlineExceeded"},
-		"scan timed out":       {clienttest.Scan, hang, []string{"scan", "", "--timeout", "100ms"}, exitFailure, "(--timeout is 100ms)"},
-		"status timed out":     {clienttest.Status, hang, []string{"cluster", "status", "--timeout", "100ms"}, exitFailure, "DeadlineExceeded"},
-		"membership timed out": {clienttest.ChangeMembership, hang, []string{"cluster", "change-membership", "--voters", "1", "--timeout", "3s"}, exitUnknown, "outcome unknown"},
-		"membership refused":   {clienttest.ChangeMembership, refuse(codes.FailedPrecondition, "node 9 is unknown"), []string{"cluster", "change-membership", "--voters", "9"}, exitFailure, "node 9 is unknown"},
-		"init refused":         {clienttest.Init, refuse(codes.FailedPrecondition, "node 1 is in another cluster"), []string{"cluster", "init"}, exitFailure, "another cluster"},
-		"nobody there":         {"", clienttest.Step{}, []string{"put", "k", "v", "--endpoints", "127.0.0.1:1", "--timeout", "3s"}, exitFailure, "127.0.0.1:1: connect: connection refused (raftkv serve starts a node;"},
-		"no node answers":      {"", clienttest.Step{}, []string{"get", "k", "--endpoints", "127.0.0.1:1,127.0.0.1:2", "--timeout", "1m"}, exitFailure, "connect: connection refused (raftkv serve starts a node;"},
-		"no such file":         {"", clienttest.Step{}, []string{"load", filepath.Join(t.TempDir(), "none")}, exitFailure, "no such file"},
-		"nothing to load":      {"", clienttest.Step{}, []string{"load", os.DevNull}, exitFailure, "the last line of scan, with the number of keys, is missing"},
-		"once timed out":       {clienttest.Put, hang, []string{"put", "k", "v", "--exactly-once", "--timeout", "3s"}, exitUnknown, "outcome unknown"},
-		"no session":           {clienttest.OpenSession, hang, []string{"put", "k", "v", "--exactly-once", "--timeout", "100ms"}, exitFailure, "OpenSession: DeadlineExceeded"},
+		"invalid": {
+			clienttest.Put, reject(codes.InvalidArgument, "key is empty"), "put '' v", exitUsage, "key is empty",
+		},
+		"retried":          {clienttest.Put, reject(codes.Unavailable, "stopping"), "put k v", exitOK, ""},
+		"write timed out":  {clienttest.Put, hang, "put k v --timeout 3s", exitUnknown, "outcome unknown"},
+		"delete timed out": {clienttest.Delete, hang, "del k --timeout 3s", exitUnknown, "outcome unknown"},
+		"cas timed out": {
+			clienttest.CompareAndSwap, hang, "cas k --expect a b --timeout 3s", exitUnknown, "outcome unknown",
+		},
+		"leadership lost": {
+			clienttest.Put,
+			clienttest.Step{Err: clienttest.UnknownOutcome(codes.Unavailable, "leadership lost")},
+			"put k v",
+			exitUnknown, "leadership lost",
+		},
+		"read timed out":   {clienttest.Get, hang, "get k --timeout 100ms", exitFailure, "DeadlineExceeded"},
+		"scan timed out":   {clienttest.Scan, hang, "scan '' --timeout 100ms", exitFailure, "(--timeout is 100ms)"},
+		"status timed out": {clienttest.Status, hang, "cluster status --timeout 100ms", exitFailure, "DeadlineExceeded"},
+		"membership timed out": {
+			clienttest.ChangeMembership, hang, "cluster change-membership --voters 1 --timeout 3s", exitUnknown,
+			"outcome unknown",
+		},
+		"membership rejected": {
+			clienttest.ChangeMembership, reject(codes.FailedPrecondition, "node 9 is unknown"),
+			"cluster change-membership --voters 9", exitFailure, "node 9 is unknown",
+		},
+		"init rejected": {
+			clienttest.Init, reject(codes.FailedPrecondition, "node 1 is in another cluster"), "cluster init", exitFailure,
+			"another cluster",
+		},
+		"nothing listening": {
+			"",
+			clienttest.Step{},
+			"put k v --endpoints 127.0.0.1:1 --timeout 3s", exitFailure,
+			"127.0.0.1:1: connect: connection refused (start a node with raftkv serve;",
+		},
+		"no node responds": {
+			"",
+			clienttest.Step{},
+			"get k --endpoints 127.0.0.1:1,127.0.0.1:2 --timeout 1m", exitFailure,
+			"connect: connection refused (start a node with raftkv serve;",
+		},
+		"no such file": {
+			"", clienttest.Step{}, "load " + filepath.Join(t.TempDir(), "none"), exitFailure, "no such file",
+		},
+		"nothing to load": {
+			"", clienttest.Step{}, "load " + os.DevNull, exitFailure, "trailer with the number of keys is missing",
+		},
+		"once timed out": {clienttest.Put, hang, "put k v --exactly-once --timeout 3s", exitUnknown, "outcome unknown"},
+		"no session": {
+			clienttest.OpenSession, hang, "put k v --exactly-once --timeout 100ms", exitFailure, "OpenSession: DeadlineExceeded",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cluster := clienttest.Start(t, 1)
@@ -177,7 +227,8 @@ func TestClientExitCodes(t *testing.T) {
 			if tc.method != "" {
 				cluster.Node(1).Script(tc.method, tc.step)
 			}
-			got := raftkv(t.Context(), "", tc.args...)
+			args := strings.Split(strings.ReplaceAll(tc.args, "''", ""), " ") // '' is an empty argument
+			got := raftkv(t.Context(), "", args...)
 			assert.Equal(t, tc.code, got.code, "exit %d, want %d; stderr %q", got.code, tc.code, got.stderr)
 			assert.Contains(t, got.stderr, tc.says, "stderr %q does not say %q", got.stderr, tc.says)
 			if lines := strings.Count(got.stderr, "\n"); tc.code != exitOK && lines != 1 {
@@ -190,8 +241,8 @@ func TestClientExitCodes(t *testing.T) {
 	}
 }
 
-// With --exactly-once, each write is applied once although answers are lost, and no session
-// remains open.
+// With --exactly-once, each write is applied once even if responses are lost, and no session is
+// left open.
 func TestExactlyOnce(t *testing.T) {
 	for _, c := range []struct {
 		method string
@@ -217,22 +268,27 @@ func TestExactlyOnce(t *testing.T) {
 func TestExactlyOnceOutlastsARestart(t *testing.T) {
 	testutil.SkipIfShort(t)
 	cluster := clienttest.Start(t, 1)
-	node, restarted := cluster.Node(1), make(chan struct{})
-	node.Script(clienttest.Put, clienttest.Step{Apply: true, Err: clienttest.UnknownOutcome(codes.Unavailable, "stopping"), Before: func() {
-		go func() {
-			node.Stop()
-			time.Sleep(unreachableTimeout + 500*time.Millisecond)
-			node.Restart()
-			close(restarted)
-		}()
-	}})
+	node := cluster.Node(1)
+	restarted := make(chan struct{})
+	node.Script(clienttest.Put, clienttest.Step{
+		Apply: true,
+		Err:   clienttest.UnknownOutcome(codes.Unavailable, "stopping"),
+		Before: func() {
+			go func() {
+				node.Stop()
+				time.Sleep(unreachableTimeout + 500*time.Millisecond)
+				node.Restart()
+				close(restarted)
+			}()
+		},
+	})
 	got := raftkv(t.Context(), "", "put", "k", "v", "--exactly-once", "--timeout", "30s", "--endpoints", node.Address)
 	<-restarted
 	assert.Equal(t, exitOK, got.code)
 	assert.EqualValues(t, 1, cluster.WriteCount("k"))
 }
 
-// The first node is silent. With --attempt-timeout, another node answers.
+// With --attempt-timeout, a command fails over from a node that doesn't respond.
 func TestAttemptTimeout(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for _, c := range []struct {
@@ -248,7 +304,8 @@ func TestAttemptTimeout(t *testing.T) {
 		cluster := clienttest.Start(t, 2)
 		require.Equal(t, exitOK, raftkv(t.Context(), "", "put", "k", "v", "--endpoints", cluster.Node(1).Address).code)
 		cluster.Node(1).Script(c.silent, clienttest.Step{Delay: time.Minute, Before: func() { cluster.SetLeader(2) }})
-		got := raftkv(t.Context(), "", append(c.args, "--attempt-timeout", "500ms", "--endpoints", strings.Join(cluster.Addresses(), ","))...)
+		got := raftkv(t.Context(), "",
+			append(c.args, "--attempt-timeout", "500ms", "--endpoints", strings.Join(cluster.Addresses(), ","))...)
 		assert.EqualValues(t, exitOK, got.code, "%q: %+v", c.args, got)
 	}
 }
@@ -261,7 +318,7 @@ func TestInterrupted(t *testing.T) {
 	assert.EqualValues(t, exitUnknown, got.code, "%+v", got)
 }
 
-// A command ends although its input, a terminal or pipe, has no data.
+// A command can be interrupted while it is blocked on a terminal or pipe.
 func TestInputEndsWithTheCommand(t *testing.T) {
 	endpoint := clienttest.Start(t, 1).Node(1).Address
 	for _, command := range []string{"put k -", "cas k --expect-absent -", "load -"} {
@@ -281,9 +338,8 @@ func TestInputEndsWithTheCommand(t *testing.T) {
 	}
 }
 
-// Exit code 1 means that nothing was written. It must not follow from a failure to print
-// the answer.
-func TestAnswerIsLost(t *testing.T) {
+// Exit code 1 means that nothing was written, so a failure to print the response must not cause it.
+func TestResponseCannotBePrinted(t *testing.T) {
 	endpoint := clienttest.Start(t, 1).Node(1).Address
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
 	if err != nil {
@@ -308,7 +364,13 @@ func TestAnswerIsLost(t *testing.T) {
 // load writes the output of scan to another cluster with the same bytes.
 func TestScanAndLoad(t *testing.T) {
 	items := map[string]string{
-		"a": "x\ty", "b": `"x\ty"`, "c": "", "d": "\xff\x00\r\n", `"e"`: " two words ", "f\t\n": "{}", "g": strings.Repeat("large", maxLoadBatchSize/4),
+		"a":       "x\ty",
+		"b":       `"x\ty"`,
+		"c":       "",
+		"d":       "\xff\x00\r\n",
+		`"e"`:     " two words ",
+		"f\t\n":   "{}",
+		"g":       strings.Repeat("large", maxLoadBatchSize/4),
 		"h\u00a0": "\u2028", scanTrailerPrefix: scanTrailerPrefix,
 	}
 	old := clienttest.Start(t, 1).Addresses()[0]
@@ -336,11 +398,12 @@ func TestLoadTimeout(t *testing.T) {
 	assert.Contains(t, stderr.String(), "(--timeout is 50ms)")
 }
 
-// loadParts loads whole and broken outputs of scan, from a file and from a pipe.
+// loadParts loads complete and damaged outputs of scan, from a file and from a pipe.
 func loadParts(t *testing.T, lines []string) {
 	t.Helper()
 	lines[len(lines)-1] += "\n"
-	whole, last := strings.Join(lines, ""), len(lines)-1
+	whole := strings.Join(lines, "")
+	last := len(lines) - 1
 	for _, c := range []struct {
 		name, text string
 		keys       int // in the part, or all if nothing is wrong
@@ -361,7 +424,8 @@ func loadParts(t *testing.T, lines []string) {
 	} {
 		for _, source := range []string{"file", "pipe", "partial"} {
 			fresh := clienttest.Start(t, 1).Addresses()[0]
-			args, in := []string{"load", "-", "--endpoints", fresh}, io.Reader(strings.NewReader(c.text))
+			args := []string{"load", "-", "--endpoints", fresh}
+			in := io.Reader(strings.NewReader(c.text))
 			if source != "file" {
 				in = io.MultiReader(in) // which can't seek
 			}
@@ -388,7 +452,7 @@ func loadParts(t *testing.T, lines []string) {
 }
 
 // Any bytes survive quoting in the output of scan.
-func FuzzPrintable(f *testing.F) {
+func FuzzQuoting(f *testing.F) {
 	for _, seed := range []string{"", "a", "a b\t", "\"", `"x\ty"`, "\\", "\x00\xff", "ü\n"} {
 		f.Add(seed)
 	}
@@ -402,7 +466,9 @@ func FuzzPrintable(f *testing.F) {
 }
 
 func TestPrintStatus(t *testing.T) {
-	members := &kvv1.Membership{Voters: []uint64{1, 2}, VotersOutgoing: []uint64{1, 3}, Learners: []uint64{4}, RemovedIds: []uint64{5}}
+	members := &kvv1.Membership{
+		Voters: []uint64{1, 2}, VotersOutgoing: []uint64{1, 3}, Learners: []uint64{4}, RemovedIds: []uint64{5},
+	}
 	for id := range uint64(4) {
 		members.Nodes = append(members.Nodes, &kvv1.Member{Id: id + 1, Address: fmt.Sprint("10.0.0.", id+1, ":21001")})
 	}
@@ -411,8 +477,14 @@ func TestPrintStatus(t *testing.T) {
 		Progress: []*clusterv1.PeerProgress{
 			{Id: 2, MatchIndex: 120033}, {Id: 3, MatchIndex: 120032, RecentActive: true}, {Id: 4, MatchIndex: 10}, {Id: 6},
 		},
-		Transport: []*clusterv1.PeerTransport{{Id: 2, Problem: "of another build", Counters: map[string]uint64{"rejected": 1}}, {Id: 3, Problem: "cannot follow: message 2048 > limit 1024"}, {Id: 4, Problem: "connection refused"}, {Id: 5, Problem: "it was removed"}, {Id: 6, PeerAddress: "10.0.0.6:22001"}},
-		Counters:  map[string]uint64{"disk_free_bytes": 5 << 20, "disk_reserve_bytes": 64 << 20, "append_nanos": 2e9},
+		Transport: []*clusterv1.PeerTransport{
+			{Id: 2, Problem: "of another build", Counters: map[string]uint64{"rejected": 1}},
+			{Id: 3, Problem: "cannot follow: message 2048 > limit 1024"},
+			{Id: 4, Problem: "connection refused"},
+			{Id: 5, Problem: "it was removed"},
+			{Id: 6, PeerAddress: "10.0.0.6:22001"},
+		},
+		Counters: map[string]uint64{"disk_free_bytes": 5 << 20, "disk_reserve_bytes": 64 << 20, "append_nanos": 2e9},
 	}
 	running := statuses{
 		2: {Counters: map[string]uint64{"wal_recent_fsync_nanos": 410_000}},
@@ -423,27 +495,30 @@ func TestPrintStatus(t *testing.T) {
 		st   *clusterv1.StatusResponse
 		want string
 	}{
-		{leader, `cluster 00000000feedbeef: node 1 leads in term 7
-  node 1  voter    10.0.0.1:21001  leads
-  node 2  voter    10.0.0.2:21001  0 entries behind  fsync 0.41 ms
-  node 3  voter    10.0.0.3:21001  1 entry behind    fsync 80.30 ms
-  node 4  learner  10.0.0.4:21001  120023 entries behind
-! the disk is full: node 1 has 5 MiB free, and writes stop at 64 MiB, the room for deletes and a snapshot: delete keys, or free space there
-! node 1: the disk is slow: a write takes 2s there. Relieve the disk, or replace the node. As long as a majority is quicker, another node leads
-! node 2: of another build
-! node 3: cannot follow: message 2048 > limit 1024
-! node 4: connection refused. Start it again, or replace it if its data is lost
-! node 6: no answer. It runs: check that the other nodes reach 10.0.0.6:22001
-`},
-		{&clusterv1.StatusResponse{NodeId: 3}, "node 3 is in no cluster yet: use raftkv cluster init or add-learner\n"},
+		{leader, "cluster 00000000feedbeef: node 1 is the leader in term 7\n" +
+			"  node 1  voter    10.0.0.1:21001  leader\n" +
+			"  node 2  voter    10.0.0.2:21001  0 entries behind  fsync 0.41 ms\n" +
+			"  node 3  voter    10.0.0.3:21001  1 entry behind    fsync 80.30 ms\n" +
+			"  node 4  learner  10.0.0.4:21001  120023 entries behind\n" +
+			"! the disk is full: node 1 has 5 MiB free, and writes stop at 64 MiB, the room for deletes and a snapshot: " +
+			"delete keys, or free space there\n" +
+			"! node 1: the disk is slow: a WAL append takes 2s. Reduce the load on the disk, or replace the node. Another " +
+			"node will be the leader as long as a quorum is faster\n" +
+			"! node 2: of another build\n" +
+			"! node 3: cannot follow: message 2048 > limit 1024\n" +
+			"! node 4: connection refused. Restart it, or replace it if its data is lost\n" +
+			"! node 6: no response. It is running, so check that the other nodes can reach 10.0.0.6:22001\n"},
+		{&clusterv1.StatusResponse{NodeId: 3}, "node 3 is not in a cluster yet: use raftkv cluster init or add-learner\n"},
 		{
 			&clusterv1.StatusResponse{NodeId: 3, ClusterId: 1},
-			"node 3 has nothing of the log of cluster 0000000000000001 yet: it waits for a leader. If all nodes do, their data is lost: delete their folders\n",
+			"cluster 0000000000000001: node 3 has an empty log and is waiting for a leader. If that is true of all nodes, " +
+				"their data is lost: delete their data directories\n",
 		},
 		{
 			&clusterv1.StatusResponse{NodeId: 3, ClusterId: 1, Membership: &kvv1.Membership{Voters: []uint64{1, 2, 3}}},
-			"cluster 0000000000000001 has no leader: a majority of the nodes 1,2,3 must run and reach each other. " +
-				"If their data is lost, save the rest (raftkv scan \"\" --read stale --endpoints ), and load it into a new cluster\n",
+			"cluster 0000000000000001: no leader: a quorum of nodes 1,2,3 must be running and able to reach each other. " +
+				"If their data is lost, export what is left (raftkv scan \"\" --read stale --endpoints ) and load it into a " +
+				"new cluster\n",
 		},
 	} {
 		var got bytes.Buffer
@@ -452,13 +527,13 @@ func TestPrintStatus(t *testing.T) {
 	}
 }
 
-// status tries the endpoints until one answers.
-func TestStatusOfTheFirstThatAnswers(t *testing.T) {
+// status tries the endpoints until one responds.
+func TestStatusTriesEachEndpoint(t *testing.T) {
 	cluster := clienttest.Start(t, 2)
 	cluster.Node(1).Script(clienttest.Status, clienttest.Step{Err: status.Error(codes.Unavailable, "stopping")})
 	got := raftkv(t.Context(), "", "cluster", "status", "--endpoints", strings.Join(cluster.Addresses(), ","))
 	require.EqualValues(t, exitOK, got.code, "%+v", got)
-	require.Contains(t, got.stdout, "node 1 leads", "%+v", got)
+	require.Contains(t, got.stdout, "node 1 is the leader", "%+v", got)
 	require.Equal(t, 1, cluster.Node(2).CallCount(clienttest.Status), "%+v", got)
 }
 
@@ -484,5 +559,5 @@ func TestForwardedPorts(t *testing.T) {
 	advertised := cluster.Node(3).Address
 	got = raftkv(t.Context(), "", "cluster", "status", "--endpoints", strings.Join(append(ports, advertised), ","))
 	require.Contains(t, got.stdout, "node 3 leads")
-	require.NotContains(t, got.stdout, "the leader does not answer here")
+	require.NotContains(t, got.stdout, "the leader is unreachable from this host")
 }

@@ -30,7 +30,7 @@ func TestEndToEnd(t *testing.T) {
 		assert.Contains(t, got, want, "printed %q, want %q in it", got, want)
 	}
 
-	// Without a leader before init, a write is refused and certainly not applied.
+	// Before init there is no leader, so a write is rejected and certainly not applied.
 	do(exitFailure, addr[1], "put", "greeting", "early", "--timeout", "300ms")
 	says(do(exitOK, addr[1], "cluster", "init"), "created")
 	says(do(exitOK, addr[1], "cluster", "init"), "nothing changed")
@@ -58,7 +58,7 @@ func TestEndToEnd(t *testing.T) {
 	says(do(exitOK, addr[2], "scan", ""), "from-stdin\t1\ngreeting\thello again\n# keys: 2")
 	says(do(exitOK, all, "del", "from-stdin"), "deleted")
 
-	says(do(exitOK, all, "cluster", "transfer-leadership", "--to", "2"), "node 2 leads in term ")
+	says(do(exitOK, all, "cluster", "transfer-leadership", "--to", "2"), "node 2 is the leader in term ")
 	says(do(exitOK, addr[1], "put", "after", "1"), "version 1,")
 	for _, a := range addr[1:] {
 		says(do(exitOK, a, "cluster", "status"), "  0 entries behind")

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// logWriter writes lines in its own goroutine, so that a full pipe or a paused terminal
-// can't block a node. It queues 1,024 lines and drops further ones.
+// logWriter writes log lines on its own goroutine, so that a full pipe or a paused terminal can't
+// block a node. It queues up to 1,024 lines and drops any more.
 type logWriter struct {
-	lines   chan []byte // nil ends the goroutine
+	lines   chan []byte // a nil line stops the goroutine
 	dropped atomic.Uint64
 	done    chan struct{}
 }
@@ -23,9 +23,9 @@ func newLogWriter(w io.Writer) *logWriter {
 			if line == nil {
 				return
 			}
-			_, _ = w.Write(line) // the node continues without a reader
+			_, _ = w.Write(line) // the node keeps running even if the log is lost
 			if n := l.dropped.Swap(0); n > 0 {
-				_, _ = fmt.Fprintf(w, "raftkv: dropped %d log lines: the log was not read\n", n)
+				_, _ = fmt.Fprintf(w, "raftkv: dropped %d log lines: stderr was not being read\n", n)
 			}
 		}
 	}()
@@ -42,9 +42,9 @@ func (l *logWriter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// close writes the queued lines, within a second.
+// close flushes the queued lines, waiting at most one second.
 func (l *logWriter) close() {
-	go func() { l.lines <- nil }() // blocks if nobody reads the log
+	go func() { l.lines <- nil }() // blocks if the log is not being read
 	select {
 	case <-l.done:
 	case <-time.After(time.Second):

@@ -1,12 +1,12 @@
-// Command raftkv runs a node of a raftlab cluster, and reads, writes and administers the
-// cluster.
+// Command raftkv runs a node of a raftlab cluster. It is also the client for reading, writing and
+// administering the cluster.
 //
 //	raftkv serve --id 1 --addr 127.0.0.1:21001
 //	raftkv cluster init --endpoints 127.0.0.1:21001
 //	raftkv put greeting hello
 //
-// Exit codes: 0 done; 1 refused or failed; 2 invalid usage; 3 compare-and-swap mismatch; 4
-// no such key; 5 outcome unknown; 6 the node was removed from its cluster.
+// Exit codes: 0 success, 1 failure, 2 invalid usage, 3 compare-and-swap mismatch, 4 key not found,
+// 5 outcome unknown, 6 node removed from its cluster.
 package main
 
 import (
@@ -40,9 +40,9 @@ const (
 // globalOptions holds the flags of all commands.
 type globalOptions struct {
 	output    string        // text or json
-	timeout   time.Duration // of a client command, or of serve's graceful stop
+	timeout   time.Duration // for a client command, or for the graceful shutdown of serve
 	endpoints []string      // any nodes of the cluster
-	tls       auth.Files    // of this client; none for plain text
+	tls       auth.Files    // the client's TLS files; empty for plaintext
 	logLevel  string
 	logFormat string
 	level     slog.Level // parsed logLevel
@@ -54,7 +54,7 @@ type globalOptions struct {
 
 func (o *globalOptions) json() bool { return o.output == "json" }
 
-// validate validates the flags beyond their types.
+// validate checks the constraints that the flags' types don't express.
 func (o *globalOptions) validate() error {
 	switch {
 	case o.timeout <= 0:
@@ -71,11 +71,11 @@ func (o *globalOptions) validate() error {
 }
 
 func (o *globalOptions) logger(w io.Writer) *slog.Logger {
-	ho := &slog.HandlerOptions{Level: o.level}
+	options := &slog.HandlerOptions{Level: o.level}
 	if o.logFormat == "json" {
-		return slog.New(slog.NewJSONHandler(w, ho))
+		return slog.New(slog.NewJSONHandler(w, options))
 	}
-	return slog.New(slog.NewTextHandler(w, ho))
+	return slog.New(slog.NewTextHandler(w, options))
 }
 
 func main() {
@@ -95,26 +95,42 @@ func newRoot() *cobra.Command {
 	opts := &globalOptions{}
 	root := &cobra.Command{
 		Use:   "raftkv",
-		Short: "Run a node of a replicated key-value store, or use the cluster",
+		Short: "Run and use a Raft key-value cluster",
+		Long: "raftkv runs a node of a key-value store that is replicated with Raft over gRPC. It is also the " +
+			"client for reading, writing and administering the cluster. To measure throughput and latency, use " +
+			"raftbench.\n\n" +
+			"Exit codes: 0 success, 1 failure, 2 invalid usage, 3 compare-and-swap mismatch, 4 key not found, 5 " +
+			"outcome unknown, 6 node removed from its cluster.",
+		Example: `  raftkv serve --id 1 --addr 127.0.0.1:21001
+  raftkv cluster init
+  raftkv put greeting hello
+  raftkv get greeting`,
 		PersistentPreRunE: func(*cobra.Command, []string) error {
 			return opts.validate()
 		},
 	}
 	endpoints := strings.Split(cmp.Or(os.Getenv("RAFTKV_ENDPOINTS"), "127.0.0.1:21001"), ",")
 	flags := root.PersistentFlags()
-	cli.FormatFlag(flags, &opts.output, "output", "o", "`FORMAT` of the answer: text or json")
+	cli.FormatFlag(flags, &opts.output, "output", "o", "output `FORMAT`: text or json")
 	flags.DurationVar(&opts.timeout, "timeout", 10*time.Second,
-		"time limit `DUR` of a command; for serve, of its graceful stop")
+		"timeout `DUR` for a command; for serve, the timeout of its graceful shutdown")
 	flags.StringSliceVar(&opts.endpoints, "endpoints", endpoints,
-		"comma-separated client `ADDRS` of any nodes; RAFTKV_ENDPOINTS sets the default")
+		"comma-separated client `ADDRS` of one or more nodes (env: RAFTKV_ENDPOINTS)")
 	cli.TLSFlags(flags, &opts.tls)
-	flags.StringVar(&opts.logLevel, "log-level", "info", "`LEVEL` of logs: debug, info, warn or error")
-	cli.FormatFlag(flags, &opts.logFormat, "log-format", "", "`FORMAT` of logs, which go to stderr: text or json")
+	flags.StringVar(&opts.logLevel, "log-level", "info", "log `LEVEL`: debug, info, warn or error")
+	cli.FormatFlag(flags, &opts.logFormat, "log-format", "", "log `FORMAT`: text or json; logs go to stderr")
 
 	root.AddCommand(
-		serveCommand(opts), certsCommand(opts), cli.VersionCommand(&opts.output), clusterCommand(opts),
-		addWriteFlags(putCommand(opts), opts), addAttemptTimeoutFlag(getCommand(opts), opts), addWriteFlags(delCommand(opts), opts),
-		addWriteFlags(casCommand(opts), opts), addAttemptTimeoutFlag(scanCommand(opts), opts), addWriteFlags(loadCommand(opts), opts),
+		serveCommand(opts),
+		certsCommand(opts),
+		cli.VersionCommand(&opts.output),
+		clusterCommand(opts),
+		addWriteFlags(putCommand(opts), opts),
+		addAttemptTimeoutFlag(getCommand(opts), opts),
+		addWriteFlags(delCommand(opts), opts),
+		addWriteFlags(casCommand(opts), opts),
+		addAttemptTimeoutFlag(scanCommand(opts), opts),
+		addWriteFlags(loadCommand(opts), opts),
 	)
 	return root
 }

@@ -4,14 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"raftlab/internal/cli"
 	"raftlab/internal/process"
@@ -20,73 +17,47 @@ import (
 )
 
 func serveCommand(opts *globalOptions) *cobra.Command {
-	config, exitWithStdin := node.DefaultConfig(), false
+	config := node.DefaultConfig()
+	exitWithStdin := false
 	cmd := &cobra.Command{
 		Use:   "serve --id N",
-		Short: "Run one node until it is interrupted",
-		Long: `Run one node until SIGINT, SIGTERM, SIGHUP or SIGQUIT. The node then stops gracefully:
-it transfers leadership and answers the requests in progress, for at most --timeout.
-
-When the node is ready, it prints one line of JSON to stdout with its id, addr,
-peer_addr, debug_addr and http_addr (empty if off), pid and version. Logs go to
-stderr.
-
-A new node waits until it becomes a cluster of its own (raftkv cluster init) or
-joins one (raftkv cluster add-learner).
-
-Exit codes: 0 stopped, 1 failed, 2 invalid setting, 6 removed from the cluster.`,
+		Short: "Run a node until it is interrupted",
+		Long: "Run a node until it receives SIGINT, SIGTERM, SIGHUP or SIGQUIT. The node then shuts down " +
+			"gracefully: it transfers leadership and finishes the requests in flight, for at most --timeout.\n\n" +
+			"Once the node accepts connections, it prints one line of JSON to stdout with its id, addr, " +
+			"peer_addr, debug_addr and http_addr (empty if disabled), pid and version. Logs go to stderr.\n\n" +
+			"A new node waits until it is bootstrapped (raftkv cluster init) or added to a cluster (raftkv " +
+			"cluster add-learner). With --join, the nodes form a cluster on their own.\n\n" +
+			"Exit codes: 0 stopped, 1 failure, 2 invalid setting, 6 removed from the cluster.",
+		Example: `  raftkv serve --id 1 --addr 127.0.0.1:21001
+  raftkv serve --id 2 --addr 127.0.0.1:21002 --storage wal --data-dir data/2`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return serve(cmd, opts, config, exitWithStdin)
 		},
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false // keep the order of Config
-	for _, k := range setting.List(&config) {
-		usage := k.Usage
-		if k.Source != "" {
-			usage += " [" + k.Source + "]"
+	for _, s := range setting.List(&config) {
+		usage := s.Usage
+		if s.Source != "" {
+			usage += " [" + s.Source + "]"
 		}
-		flag := flags.VarPF(k, k.Name, "", usage)
-		if k.Type() == "bool" {
+		flag := flags.VarPF(s, s.Name, "", usage)
+		if s.Type() == "bool" {
 			flag.NoOptDefVal = "true" // --insecure needs no value
 		}
 	}
 	flags.BoolVar(&exitWithStdin, "exit-with-stdin", false,
-		"stop when stdin ends, so that the node ends with the program that started it")
-	cmd.SetUsageFunc(serveUsage)
+		"shut down when stdin is closed, so that the node exits with the program that started it")
+	cli.MarkCommonFlags(cmd, "id", "addr", "storage", "data-dir", "advertise", "debug-addr", "http-addr",
+		"max-message-size", "memory-limit", "tick")
 	return cmd
-}
-
-// commonFlags come first in the help of serve.
-var commonFlags = []string{
-	"id", "addr", "storage", "data-dir", "advertise", "debug-addr", "http-addr", "max-message-size", "memory-limit", "tick",
-}
-
-func serveUsage(cmd *cobra.Command) error {
-	var common, others pflag.FlagSet
-	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if slices.Contains(commonFlags, f.Name) {
-			common.AddFlag(f)
-		} else {
-			others.AddFlag(f)
-		}
-	})
-	_, err := fmt.Fprintf(cmd.OutOrStderr(), `Usage:
-  %s
-
-Flags that most clusters need:
-%s
-Other flags:
-%s
-Flags of all commands:
-%s`, cmd.UseLine(), common.FlagUsages(), others.FlagUsages(), cmd.InheritedFlags().FlagUsages())
-	return err
 }
 
 func serve(cmd *cobra.Command, opts *globalOptions, config node.Config, exitWithStdin bool) error {
 	cli.IgnoreSIGPIPE()
 	if cmd.Flags().Changed("endpoints") {
-		return cli.Usagef("endpoints %s has no effect on serve: --join names the nodes of a cluster",
+		return cli.Usagef("endpoints %s has no effect on serve: use --join to name the nodes of a cluster",
 			strings.Join(opts.endpoints, ","))
 	}
 	if err := config.ValidateExplicit(cmd.Flags().Changed); err != nil {
@@ -111,12 +82,18 @@ func serve(cmd *cobra.Command, opts *globalOptions, config node.Config, exitWith
 		return errors.Join(err, stop(n, opts))
 	}
 	ready := process.Ready{
-		Event: "ready", ID: n.ID(), Addr: n.Addr(), PeerAddr: n.PeerAddr(), DebugAddr: n.DebugAddr(), HTTPAddr: n.HTTPAddr(),
-		PID: os.Getpid(), Version: process.CurrentBuild().Version(),
+		Event:     "ready",
+		ID:        n.ID(),
+		Addr:      n.Addr(),
+		PeerAddr:  n.PeerAddr(),
+		DebugAddr: n.DebugAddr(),
+		HTTPAddr:  n.HTTPAddr(),
+		PID:       os.Getpid(),
+		Version:   process.CurrentBuild().Version(),
 	}
 	go func() { // writing to stdout may block or fail
 		if err := json.NewEncoder(cmd.OutOrStdout()).Encode(ready); err != nil {
-			log.Warn("ready line not written", "error", err)
+			log.Warn("failed to write the ready line", "error", err)
 		}
 	}()
 	select {

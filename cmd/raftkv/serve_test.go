@@ -41,7 +41,8 @@ func startServe(t *testing.T, args ...string) *serving {
 	stdout, stdoutEnd := io.Pipe()
 	s.stdin = stdinEnd
 	go func() {
-		code := run(ctx, append([]string{"serve", "--id", "1", "--addr", "127.0.0.1:0"}, args...), stdin, stdoutEnd, &s.stderr)
+		code := run(ctx, append([]string{"serve", "--id", "1", "--addr", "127.0.0.1:0"}, args...), stdin, stdoutEnd,
+			&s.stderr)
 		_ = stdoutEnd.Close()
 		s.code <- code
 	}()
@@ -92,7 +93,7 @@ func TestReadyLine(t *testing.T) {
 	}
 }
 
-func TestServeEndsWithStdin(t *testing.T) {
+func TestServeExitsWithStdin(t *testing.T) {
 	s := startServe(t, "--exit-with-stdin", "--log-level", "error")
 	require.NoError(t, s.stdin.Close())
 	if code := s.wait(t); code != exitOK || s.stderr.Len() > 0 {
@@ -100,7 +101,7 @@ func TestServeEndsWithStdin(t *testing.T) {
 	}
 }
 
-// A node keeps running and stops gracefully although nobody reads its log.
+// A node keeps running, and shuts down gracefully, even if its log is not being read.
 func TestServeOutlivesReaderOfLog(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -127,7 +128,8 @@ func TestServeOutlivesReaderOfLog(t *testing.T) {
 			defer cancel() // kills the process
 			cmd := exec.CommandContext(ctx, os.Args[0], "serve", "--id", "1", "--addr", "127.0.0.1:0")
 			cmd.Env = append(os.Environ(), asProgram+"=1")
-			cmd.Stdout, cmd.Stderr = writer, writer
+			cmd.Stdout = writer
+			cmd.Stderr = writer
 			require.NoError(t, cmd.Start())
 			var ready process.Ready
 			for lines := bufio.NewScanner(reader); ready.Event == "" && lines.Scan(); {
@@ -153,7 +155,8 @@ func TestIdleClientsLeaveDescriptors(t *testing.T) {
 	defer cancel() // kills the process
 	dir := t.TempDir()
 	cmd := exec.CommandContext(ctx, "sh", "-c", `ulimit -n 256; exec "$0" "$@"`, os.Args[0],
-		"serve", "--id", "1", "--addr", "127.0.0.1:0", "--storage", "wal", "--data-dir", dir, "--snapshot-threshold-size", "1")
+		"serve", "--id", "1", "--addr", "127.0.0.1:0", "--storage", "wal", "--data-dir", dir, "--snapshot-threshold-size",
+		"1")
 	cmd.Env = append(os.Environ(), asProgram+"=1")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -173,7 +176,7 @@ func TestIdleClientsLeaveDescriptors(t *testing.T) {
 		require.NoError(t, err, "a client that is connected")
 	}
 	put()
-	for refused := false; !refused; {
+	for rejected := false; !rejected; {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", ready.Addr)
 		require.NoError(t, err)
 		defer conn.Close()                                    //nolint:errcheck // the test is over
@@ -181,8 +184,8 @@ func TestIdleClientsLeaveDescriptors(t *testing.T) {
 		_, err = conn.Write([]byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"))
 		require.NoError(t, err)
 		_, err = conn.Read(make([]byte, 1))
-		require.NotErrorIs(t, err, os.ErrDeadlineExceeded, "a connection is neither served nor refused")
-		refused = err != nil
+		require.NotErrorIs(t, err, os.ErrDeadlineExceeded, "a connection is neither served nor rejected")
+		rejected = err != nil
 	}
 	put()
 	for saved := []string(nil); len(saved) == 0; put() {
@@ -208,7 +211,7 @@ func TestServeNeedsNoReaderOfReadyLine(t *testing.T) {
 }
 
 // Invalid starts (kv/node tests all settings) have the right exit code and one line with the reason.
-func TestServeRefuses(t *testing.T) {
+func TestServeRejectsInvalidFlags(t *testing.T) {
 	taken := testutil.Listen(t)
 	for _, test := range []struct {
 		args string
@@ -217,17 +220,30 @@ func TestServeRefuses(t *testing.T) {
 	}{
 		{"serve", 2, "id=0 must be at least 1, unless join names the first nodes"},
 		{"serve --id x", 2, `id="x" is not an integer from 0 to 18446744073709551615`},
-		{"serve --id 1 --addr 127.0.0.1:65000", 2, `peer-addr="127.0.0.1:66000" has a port outside 0 to 65535 (it defaults to the client port + 1000)`},
+		{
+			"serve --id 1 --addr 127.0.0.1:65000", 2,
+			`peer-addr="127.0.0.1:66000" has a port outside 0 to 65535 (it defaults to the client port + 1000)`,
+		},
 		{"serve --id 1 --timeout 5", 2, `timeout "5" is not a duration such as 500ms or 2s`},
 		{"serve --id 1 --sync never", 2, "sync=never has no effect without storage=wal"},
-		{"serve --id 1 --endpoints a:1,b:1", 2, "endpoints a:1,b:1 has no effect on serve: --join names the nodes of a cluster"},
-		{"serve --id 1 --addr 127.0.0.1:0 --debug-addr 0.0.0.0:1", 2, `debug-addr=0.0.0.0:1 can be reached by other machines and has no TLS: set tls-cert, tls-key and tls-ca (raftkv certs makes them)`},
-		{"serve --id 1 --colour red", 2, "unknown flag: --colour; see raftkv serve --help"},
+		{
+			"serve --id 1 --endpoints a:1,b:1", 2,
+			"endpoints a:1,b:1 has no effect on serve: use --join to name the nodes of a cluster",
+		},
+		{
+			"serve --id 1 --addr 127.0.0.1:0 --debug-addr 0.0.0.0:1", 2,
+			`debug-addr=0.0.0.0:1 can be reached by other machines and has no TLS: set tls-cert, tls-key and tls-ca ` +
+				`(raftkv certs makes them)`,
+		},
+		{"serve --id 1 --zebra red", 2, "unknown flag: --zebra; see raftkv serve --help"},
 		{"serve --id 1 more", 2, `unknown command "more" for "raftkv serve"; usage: raftkv serve --id N [flags]`},
 		{"serve --id 1 --log-level loud", 2, `log-level "loud" is not one of debug, info, warn, error`},
 		{"serve --id 1 --log-format xml", 2, `log-format "xml" is not one of text, json`},
 		{"serve --id 1 --timeout 0s", 2, "timeout 0s must be greater than 0"},
-		{"serve --id 1 --addr " + taken.Addr().String(), 1, "addr " + taken.Addr().String() + ": listen tcp " + taken.Addr().String() + ": bind: address already in use"},
+		{
+			"serve --id 1 --addr " + taken.Addr().String(), 1,
+			"addr " + taken.Addr().String() + ": listen tcp " + taken.Addr().String() + ": bind: address already in use",
+		},
 		{"version -o yaml", 2, `output "yaml" is not one of text, json`},
 		{"sing", 2, `unknown command "sing"; raftkv --help lists the commands`},
 		{"srve", 2, `unknown command "srve" (did you mean serve?)`},
@@ -258,9 +274,11 @@ func TestVersion(t *testing.T) {
 
 // A node without a cluster is ready only while it waits for one that may start after it.
 func TestReady(t *testing.T) {
-	waiting, plain := startServe(t, "--join", "127.0.0.1:1"), startServe(t)
+	waiting := startServe(t, "--join", "127.0.0.1:1")
+	plain := startServe(t)
 	command := func(of *serving, timeout string, words ...string) outcome {
-		return raftkv(t.Context(), "", append([]string{"cluster", "--endpoints", of.ready.Addr, "--timeout", timeout}, words...)...)
+		return raftkv(t.Context(), "",
+			append([]string{"cluster", "--endpoints", of.ready.Addr, "--timeout", timeout}, words...)...)
 	}
 	for command(waiting, "1m", "ready").code != exitOK {
 		time.Sleep(10 * time.Millisecond) // until it has asked the other node
@@ -272,14 +290,15 @@ func TestReady(t *testing.T) {
 	assert.Equal(t, exitOK, command(plain, "1m", "ready").code)
 }
 
-// Nodes that were not told of each other make a cluster each, and status says so.
+// Nodes that were bootstrapped separately form two clusters, and status reports that.
 func TestStatusOfTwoClusters(t *testing.T) {
-	first, second := startServe(t), startServe(t, "--id", "2")
+	first := startServe(t)
+	second := startServe(t, "--id", "2")
 	for _, s := range []*serving{first, second} {
 		got := raftkv(t.Context(), "", "cluster", "init", "--endpoints", s.ready.Addr)
 		require.Equal(t, exitOK, got.code, "%+v", got)
 	}
 	got := raftkv(t.Context(), "", "cluster", "status", "--endpoints", first.ready.Addr+","+second.ready.Addr)
-	require.Contains(t, got.stdout, "! node 2 at "+second.ready.Addr+" is in another cluster, ", "%+v", got)
+	require.Contains(t, got.stdout, "! node 2 at "+second.ready.Addr+" belongs to another cluster, ", "%+v", got)
 	require.Contains(t, got.stdout, "correct --endpoints")
 }

@@ -19,9 +19,12 @@ import (
 func putCommand(opts *globalOptions) *cobra.Command {
 	return &cobra.Command{
 		Use:   "put KEY VALUE",
-		Short: "Write a key; VALUE - reads standard input",
-		Long:  "Write a key. VALUE - reads standard input. If VALUE begins with a dash, put -- before it.",
-		Args:  cobra.ExactArgs(2),
+		Short: "Write a key",
+		Long: "Write a key. If VALUE is -, the value is read from standard input. If VALUE begins with a dash, put " +
+			"-- before it.",
+		Example: `  raftkv put greeting hello
+  raftkv put photo - < photo.jpg`,
+		Args: cobra.ExactArgs(2),
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, args []string) error {
 			value, err := s.readValue(ctx, args[1])
 			if err != nil {
@@ -38,8 +41,9 @@ func putCommand(opts *globalOptions) *cobra.Command {
 }
 
 func addReadFlag(cmd *cobra.Command, mode *client.ReadMode) *cobra.Command {
-	usage := "`HOW` to read: " + strings.Join(client.ReadModeNames(), ", ") +
-		"; all except stale see every acknowledged write, follower and stale use any node, lease relies on the leader's clock"
+	usage := "consistency `MODE` of the read: " + strings.Join(client.ReadModeNames(), ", ") +
+		". All modes but stale see every acknowledged write; follower and stale use any node; " +
+		"lease relies on the leader's clock"
 	cmd.Flags().Func("read", usage+` (default "linearizable")`, func(name string) (err error) {
 		*mode, err = client.ParseReadMode(name)
 		return err
@@ -51,8 +55,12 @@ func getCommand(opts *globalOptions) *cobra.Command {
 	mode := client.ReadLinearizable
 	return addReadFlag(&cobra.Command{
 		Use:   "get KEY",
-		Short: "Print the unmodified value of a key; exit 4 if the key does not exist",
-		Args:  cobra.ExactArgs(1),
+		Short: "Print the value of a key",
+		Long: "Print the value of a key exactly as it is stored, without a trailing newline. If the key does not " +
+			"exist, exit with code 4.",
+		Example: `  raftkv get greeting
+  raftkv get greeting --read stale`,
+		Args: cobra.ExactArgs(1),
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, args []string) error {
 			r, err := s.Get(ctx, []byte(args[0]), mode)
 			if err != nil {
@@ -68,19 +76,21 @@ func getCommand(opts *globalOptions) *cobra.Command {
 
 func delCommand(opts *globalOptions) *cobra.Command {
 	return &cobra.Command{
-		Use:   "del KEY",
-		Short: "Delete a key; deleting a missing key succeeds",
-		Args:  cobra.ExactArgs(1),
+		Use:     "del KEY",
+		Short:   "Delete a key",
+		Long:    "Delete a key. Deleting a key that does not exist succeeds.",
+		Example: `  raftkv del greeting`,
+		Args:    cobra.ExactArgs(1),
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, args []string) error {
 			r, err := s.writer.Delete(ctx, []byte(args[0]))
 			if err != nil {
 				return err
 			}
-			did := "deleted"
+			outcome := "deleted"
 			if !r.GetDeleted() {
-				did = "was not there"
+				outcome = "not found"
 			}
-			return afterWrite(s.print(r, "%s, revision %d, index %d\n", did, r.GetRevision(), r.GetAppliedIndex()))
+			return afterWrite(s.print(r, "%s, revision %d, index %d\n", outcome, r.GetRevision(), r.GetAppliedIndex()))
 		}),
 	}
 }
@@ -90,10 +100,12 @@ func casCommand(opts *globalOptions) *cobra.Command {
 	var absent bool
 	cmd := &cobra.Command{
 		Use:   "cas KEY (--expect OLD|--expect-absent) VALUE",
-		Short: "Write a key if it has the value OLD or does not exist; otherwise exit 3",
-		Long: `Write a key if it has the value OLD or, with --expect-absent, if it does not exist.
-On a mismatch the command prints the unmodified current value and exits with 3.
-VALUE - reads standard input.`,
+		Short: "Compare and swap: write a key only if it has the expected value",
+		Long: "Write a key only if it has the value OLD or, with --expect-absent, only if it does not exist. On a " +
+			"mismatch, print the current value and exit with code 3. If VALUE is -, the value is read from " +
+			"standard input.",
+		Example: `  raftkv cas greeting --expect hello goodbye
+  raftkv cas lock --expect-absent mine`,
 		Args: cobra.ExactArgs(2),
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, args []string) error {
 			value, err := s.readValue(ctx, args[1])
@@ -113,11 +125,11 @@ VALUE - reads standard input.`,
 			if err := s.print(r, "%s", r.GetValue()); err != nil {
 				return err
 			}
-			why := "does not exist"
+			reason := "does not exist"
 			if r.GetFound() {
-				why = fmt.Sprintf("has another value, version %d", r.GetVersion())
+				reason = fmt.Sprintf("has a different value, version %d", r.GetVersion())
 			}
-			err = fmt.Errorf("mismatch: %s %s", quoteIfNeeded([]byte(args[0])), why)
+			err = fmt.Errorf("mismatch: %s %s", quoteIfNeeded([]byte(args[0])), reason)
 			return &cli.ExitError{Code: exitMismatch, Err: err}
 		}),
 	}
@@ -133,18 +145,22 @@ func scanCommand(opts *globalOptions) *cobra.Command {
 	mode := client.ReadLinearizable
 	cmd := &cobra.Command{
 		Use:   "scan PREFIX",
-		Short: "Print the keys with a prefix and their values; PREFIX \"\" selects all",
-		Long: `Print the keys with a prefix and their values in order, from one consistent snapshot.
-Each line has a key, a tab and a value. A key or value is quoted as in Go if it
-begins with a double quote or contains a tab, a line break or unprintable bytes.
-The last line has the number of keys and the CRC-32 of all lines before it. If it is
-missing, the output is incomplete. raftkv load checks it.
-
-With -o json, each line is an object with key and value in base64.`,
+		Short: "Print all keys with a prefix, and their values",
+		Long: "Print all keys that start with PREFIX, and their values, in key order and from one consistent " +
+			"snapshot. An empty PREFIX selects all keys.\n\n" +
+			"Each line holds a key, a tab and a value. A key or value is quoted as a Go string if it begins with " +
+			"a double quote or contains a tab, a line break or unprintable bytes. The last line is a trailer with " +
+			"the number of keys and the CRC-32 of all preceding lines. If it is missing, the output is " +
+			"incomplete. raftkv load verifies it.\n\n" +
+			"With -o json, each line is an object with the key and value in base64.",
+		Example: `  raftkv scan users/ --limit 10
+  raftkv scan "" > backup.txt`,
 		Args: cobra.ExactArgs(1),
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, args []string) error {
-			left, out := limit, s.cmd.OutOrStdout()
-			keys, sum := 0, crc32.NewIEEE()
+			remaining := limit
+			out := s.cmd.OutOrStdout()
+			keys := 0
+			sum := crc32.NewIEEE()
 			req := &kvv1.ScanRequest{Prefix: []byte(args[0]), Limit: limit}
 			for item, err := range s.Scan(ctx, req, mode) {
 				if err != nil {
@@ -153,14 +169,15 @@ With -o json, each line is an object with key and value in base64.`,
 				if opts.json() {
 					err = printJSON(out, item)
 				} else {
-					key, value := quoteIfNeeded(item.GetKey()), quoteIfNeeded(item.GetValue())
+					key := quoteIfNeeded(item.GetKey())
+					value := quoteIfNeeded(item.GetValue())
 					_, err = fmt.Fprintf(io.MultiWriter(out, sum), "%s\t%s\n", key, value)
 				}
 				if err != nil {
 					return err
 				}
 				keys++
-				if left--; left == 0 {
+				if remaining--; remaining == 0 {
 					break
 				}
 			}
@@ -175,8 +192,8 @@ With -o json, each line is an object with key and value in base64.`,
 	return addReadFlag(cmd, &mode)
 }
 
-// quoteIfNeeded returns a key or value as text for unquoteIfNeeded. It quotes everything except
-// plain words.
+// quoteIfNeeded formats a key or value for a line of text, in a way that unquoteIfNeeded reverses.
+// Printable UTF-8 is left as it is, unless it starts with a quote.
 func quoteIfNeeded(b []byte) string {
 	s := string(b)
 	if !utf8.ValidString(s) || strings.HasPrefix(s, `"`) {
@@ -196,7 +213,7 @@ func unquoteIfNeeded(s string) ([]byte, error) {
 	}
 	text, err := strconv.Unquote(s)
 	if err != nil {
-		return nil, fmt.Errorf("%s is not quoted as in Go", s)
+		return nil, fmt.Errorf("%s is not a valid quoted Go string", s)
 	}
 	return []byte(text), nil
 }

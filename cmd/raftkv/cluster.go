@@ -18,8 +18,12 @@ func clusterCommand(opts *globalOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
 		Short: "Create, change and inspect a cluster",
-		Long: `Create, change and inspect a cluster. All commands are idempotent: repeating one
-succeeds and changes nothing.`,
+		Long: "Create, change and inspect a cluster. All of these commands are idempotent: repeating one succeeds " +
+			"and changes nothing.",
+		Example: `  raftkv cluster init
+  raftkv cluster add-learner --id 2 --addr 127.0.0.1:21002
+  raftkv cluster change-membership --voters 1,2
+  raftkv cluster status`,
 	}
 	cmd.AddCommand(
 		initCommand(opts), addLearnerCommand(opts), changeMembershipCommand(opts), removeNodeCommand(opts),
@@ -29,27 +33,30 @@ succeeds and changes nothing.`,
 }
 
 func initCommand(opts *globalOptions) *cobra.Command {
-	force := false
+	var force bool
 	cmd := &cobra.Command{
 		Use:   "init",
-		Short: "Make the node with the lowest id a cluster of one",
-		Long: `Make a node a cluster of one: of those at the endpoints, that with the lowest id. If the
-first endpoint is a member of a cluster, the command changes nothing. Otherwise it asks the
-others first, again until --timeout is over. It refuses if one belongs to a cluster or does
-not answer, because clients could then write to either cluster.`,
+		Short: "Bootstrap a single-node cluster",
+		Long: "Bootstrap a single-node cluster on the node with the lowest ID among the endpoints. If the first " +
+			"endpoint is already a member of a cluster, the command changes nothing.\n\n" +
+			"Otherwise it first checks the other endpoints, retrying until --timeout. It fails if one of them " +
+			"belongs to a cluster or does not respond, because clients could then write to two different " +
+			"clusters.",
+		Example: `  raftkv cluster init --endpoints 127.0.0.1:21001`,
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, _ []string) error {
 			r, err := s.Init(ctx, force)
 			if err != nil {
 				return err
 			}
-			did := "created"
+			outcome := "created"
 			if !r.GetCreated() {
-				did = "was there already; nothing changed"
+				outcome = "already exists; nothing changed"
 			}
-			return s.print(r, "node %d: cluster %016x %s\n", r.GetNodeId(), r.GetClusterId(), did)
+			return s.print(r, "node %d: cluster %016x %s\n", r.GetNodeId(), r.GetClusterId(), outcome)
 		}),
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "make the node at the first endpoint a cluster, whatever the others say")
+	cmd.Flags().BoolVar(&force, "force", false,
+		"bootstrap the node at the first endpoint without checking the others")
 	return cmd
 }
 
@@ -57,8 +64,9 @@ func addLearnerCommand(opts *globalOptions) *cobra.Command {
 	var id uint64
 	var address string
 	cmd := &cobra.Command{
-		Use:   "add-learner --id N --addr HOST:PORT",
-		Short: "Add a node that replicates the data but has no vote",
+		Use:     "add-learner --id N --addr HOST:PORT",
+		Short:   "Add a node as a learner, which replicates the log but does not vote",
+		Example: `  raftkv cluster add-learner --id 2 --addr 127.0.0.1:21002`,
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, _ []string) error {
 			m, err := s.AddLearner(ctx, id, address)
 			if err != nil {
@@ -67,7 +75,7 @@ func addLearnerCommand(opts *globalOptions) *cobra.Command {
 			return s.print(&clusterv1.AddLearnerResponse{Membership: m}, "node %d is a member: %s\n", id, formatMembership(m))
 		}),
 	}
-	cmd.Flags().Uint64Var(&id, "id", 0, "`ID` of the node, as in its serve command")
+	cmd.Flags().Uint64Var(&id, "id", 0, "`ID` of the node, as given to raftkv serve")
 	cmd.Flags().StringVar(&address, "addr", "", "client address `HOST:PORT` of the node, which must be running")
 	return markRequired(cmd, "id", "addr")
 }
@@ -78,9 +86,10 @@ func changeMembershipCommand(opts *globalOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "change-membership --voters ID,ID,...",
 		Short: "Set the voters",
-		Long: `Set the voters in one step, by joint consensus. The command waits until new voters
-have the data and the change is complete. If --timeout ends first, the change may
-still complete (exit 5): repeat the command, or check cluster status.`,
+		Long: "Set the voters in one step, using joint consensus. The command waits until the new voters have " +
+			"caught up and the change is complete. If --timeout expires first, the command exits with code 5 and " +
+			"the change may still complete: repeat the command, or check raftkv cluster status.",
+		Example: `  raftkv cluster change-membership --voters 1,2,3`,
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, _ []string) error {
 			voters, err := parseIDs("voters", list)
 			if err != nil {
@@ -98,15 +107,15 @@ still complete (exit 5): repeat the command, or check cluster status.`,
 	return markRequired(cmd, "voters")
 }
 
-func parseIDs(what string, list []string) ([]uint64, error) {
+func parseIDs(flag string, list []string) ([]uint64, error) {
 	var ids []uint64
 	for _, s := range list {
 		id, err := strconv.ParseUint(strings.TrimSpace(s), 10, 64)
 		if err != nil || id == 0 {
-			return nil, cli.Usagef("%s %q: an id is a whole number of at least 1", what, s)
+			return nil, cli.Usagef("%s %q: an ID must be a positive integer", flag, s)
 		}
 		if slices.Contains(ids, id) {
-			return nil, cli.Usagef("%s: id %d occurs twice", what, id)
+			return nil, cli.Usagef("%s: ID %d occurs twice", flag, id)
 		}
 		ids = append(ids, id)
 	}
@@ -116,8 +125,9 @@ func parseIDs(what string, list []string) ([]uint64, error) {
 func removeNodeCommand(opts *globalOptions) *cobra.Command {
 	var id uint64
 	cmd := &cobra.Command{
-		Use:   "remove-node --id N",
-		Short: "Remove a voter or learner permanently; its id can't be used again",
+		Use:     "remove-node --id N",
+		Short:   "Remove a voter or learner permanently; its ID can't be reused",
+		Example: `  raftkv cluster remove-node --id 3`,
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, _ []string) error {
 			m, err := s.RemoveNode(ctx, id)
 			if err != nil {
@@ -133,14 +143,15 @@ func removeNodeCommand(opts *globalOptions) *cobra.Command {
 func transferCommand(opts *globalOptions) *cobra.Command {
 	var to uint64
 	cmd := &cobra.Command{
-		Use:   "transfer-leadership --to N",
-		Short: "Transfer leadership to a voter and wait until it leads",
+		Use:     "transfer-leadership --to N",
+		Short:   "Transfer leadership to a voter and wait until it is the leader",
+		Example: `  raftkv cluster transfer-leadership --to 2`,
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, _ []string) error {
 			r, err := s.TransferLeadership(ctx, to)
 			if err != nil {
 				return err
 			}
-			return s.print(r, "node %d leads in term %d\n", r.GetLeaderId(), r.GetTerm())
+			return s.print(r, "%s\n", formatLeader(r.GetLeaderId(), r.GetTerm()))
 		}),
 	}
 	cmd.Flags().Uint64Var(&to, "to", 0, "`ID` of the voter")
@@ -156,7 +167,7 @@ func markRequired(cmd *cobra.Command, flags ...string) *cobra.Command {
 	return cmd
 }
 
-// formatMembership returns the voters and learners in one line.
+// formatMembership lists the voters and learners on one line.
 func formatMembership(m *kvv1.Membership) string {
 	text := "voters " + formatIDs(m.GetVoters()) + "; learners " + formatIDs(m.GetLearners())
 	if len(m.GetVotersOutgoing()) > 0 {

@@ -15,45 +15,50 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// A trouble is told once, when two answers in a row agree on it, and so is its end.
-func TestWatchTellsChanges(t *testing.T) {
+// An alert is printed once, when two consecutive polls agree on it, and so is its resolution.
+func TestWatchReportsChanges(t *testing.T) {
 	response := func(leader, term, match uint64, problem string) *clusterv1.StatusResponse {
 		return &clusterv1.StatusResponse{
 			NodeId: leader, ClusterId: 1, LeaderId: leader, Term: term, LogLastIndex: 10,
 			Membership: &kvv1.Membership{Voters: []uint64{1, 2}, Nodes: []*kvv1.Member{{Id: 1}, {Id: 2}}},
 			Progress:   []*clusterv1.PeerProgress{{Id: 3 - leader, MatchIndex: match, RecentActive: true}},
-			Transport:  []*clusterv1.PeerTransport{{Id: 3 - leader, Problem: problem, Counters: map[string]uint64{"snapshots_sent": match / 10}}},
+			Transport: []*clusterv1.PeerTransport{
+				{Id: 3 - leader, Problem: problem, Counters: map[string]uint64{"snapshots_sent": match / 10}},
+			},
 		}
 	}
-	w := watcher{said: map[string]bool{}}
+	w := newWatcher()
 	for i, step := range []struct {
 		st   *clusterv1.StatusResponse
 		runs bool // node 2
 		want string
 	}{
-		{response(1, 7, 10, ""), true, "node 1 leads in term 7, voters 1,2; learners none"},
+		{response(1, 7, 10, ""), true, "node 1 is the leader in term 7, voters 1,2; learners none"},
 		{response(1, 7, 9, "connection refused"), false, ""},
-		{response(1, 7, 9, "connection refused"), false, "node 2 does not answer, node 2 is behind"},
+		{response(1, 7, 9, "connection refused"), false, "node 2 is unreachable, node 2 is behind"},
 		{response(1, 7, 9, "cannot follow: message 2 > limit 1"), true, ""},
-		{response(1, 7, 9, "cannot follow: message 3 > limit 1"), true, "! node 2: cannot follow: message 3 > limit 1, node 2 answers again"},
-		{response(1, 7, 10, ""), true, "node 2 got a snapshot"},
-		{response(1, 7, 10, ""), true, "node 2 caught up, over: node 2: cannot follow"},
-		{nil, false, "no node answers"},
+		{
+			response(1, 7, 9, "cannot follow: message 3 > limit 1"), true,
+			"! node 2: cannot follow: message 3 > limit 1, node 2 is reachable again",
+		},
+		{response(1, 7, 10, ""), true, "node 2 received a snapshot"},
+		{response(1, 7, 10, ""), true, "node 2 caught up, resolved: node 2: replication is stalled"},
+		{nil, false, "no node responds"},
 		{nil, false, ""},
-		{response(2, 8, 0, ""), true, "node 2 leads in term 8"}, // it has not heard from the other yet
-		{response(2, 8, 10, ""), true, "node 1 got a snapshot"},
+		{response(2, 8, 0, ""), true, "node 2 is the leader in term 8"}, // it has not heard from the other yet
+		{response(2, 8, 10, ""), true, "node 1 received a snapshot"},
 	} {
 		running := statuses{1: {}}
 		if step.runs {
 			running[2] = &clusterv1.StatusResponse{}
 		}
-		got := w.changes(step.st, running, nil)
-		assert.Equal(t, step.want, strings.Join(got, ", "), "answer %d", i)
+		got := w.update(step.st, running, nil)
+		assert.Equal(t, step.want, strings.Join(got, ", "), "poll %d", i)
 	}
 }
 
-// The watch outlives all nodes and a change of the leader, and ends without an error.
-func TestWatchGoesOn(t *testing.T) {
+// The watch survives a leader change and the loss of all nodes, and exits without an error.
+func TestWatchSurvivesOutages(t *testing.T) {
 	cluster := clienttest.Start(t, 2)
 	ctx, interrupt := context.WithCancel(t.Context())
 	out, stdout := io.Pipe()
@@ -71,16 +76,16 @@ func TestWatchGoesOn(t *testing.T) {
 				return
 			}
 		}
-		t.Fatalf("it ends without saying %q", want)
+		t.Fatalf("the watch ended without printing %q", want)
 	}
-	says("node 1 leads")
+	says("node 1 is the leader")
 	cluster.SetLeader(2)
 	cluster.Node(1).Stop()
-	says("node 2 leads")
+	says("node 2 is the leader")
 	cluster.Node(2).Stop()
-	says("no node answers")
+	says("no node responds")
 	cluster.Node(2).Restart()
-	says("node 2 leads")
+	says("node 2 is the leader")
 	interrupt()
 	_, _ = io.Copy(io.Discard, out)
 	require.Equal(t, exitOK, <-code)

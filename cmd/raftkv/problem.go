@@ -1,0 +1,121 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"raftlab/kv/node"
+	clusterv1 "raftlab/proto/raftlab/cluster/v1"
+	"raftlab/transport/auth"
+)
+
+// cause classifies a problem. Unlike the description, which holds numbers that change, it stays the
+// same for as long as the problem lasts.
+type cause string
+
+const (
+	causeDiskFull          cause = "disk is full"
+	causeDiskSlow          cause = "disk is slow"
+	causeRejectsLeader     cause = "rejects the leader"
+	causeCertificateExpiry cause = "certificate is expiring"
+	causeCAExpiry          cause = "CA is expiring"
+	causeOtherCluster      cause = "belongs to another cluster"
+	causeUnreachable       cause = "unreachable from this host"
+	causePeerRejects       cause = "rejects peer connections"
+	causePeerInactive      cause = "unreachable from the leader"
+	causePeerStalled       cause = "replication is stalled"
+)
+
+// problem is something that is wrong with a node.
+type problem struct {
+	node        uint64
+	cause       cause
+	description string // names the node, says what is wrong and, if possible, what to do
+}
+
+// problemf returns a problem whose description starts with the node's ID.
+func problemf(id uint64, c cause, format string, args ...any) problem {
+	return problem{node: id, cause: c, description: fmt.Sprintf("node %d: ", id) + fmt.Sprintf(format, args...)}
+}
+
+// nodeProblems returns the problems that a node reports about itself.
+func nodeProblems(st *clusterv1.StatusResponse) []problem {
+	var problems []problem
+	id := st.GetNodeId()
+	counters := st.GetCounters()
+	if err := node.CheckDiskSpace(st); err != nil {
+		problems = append(problems, problem{node: id, cause: causeDiskFull, description: err.Error()})
+	}
+	if latency := time.Duration(counters["append_nanos"]); latency >= node.SlowAppend {
+		problems = append(problems, problemf(id, causeDiskSlow,
+			"the disk is slow: a WAL append takes %v. Reduce the load on the disk, or replace the node. "+
+				"Another node will be the leader as long as a quorum is faster", latency.Round(time.Millisecond)))
+	}
+	if st.GetProblem() != "" {
+		problems = append(problems, problemf(id, causeRejectsLeader, "%s", st.GetProblem()))
+	}
+	if expiresIn, usesTLS := counters["certificate_expires_in_nanos"]; usesTLS {
+		// The certificate and the CA are separate problems, because they are renewed separately.
+		const never = math.MaxInt64
+		certificate := auth.Expiry{Certificate: time.Duration(expiresIn), CA: never}
+		for _, warning := range certificate.Warnings() {
+			problems = append(problems, problemf(id, causeCertificateExpiry, "%s", warning))
+		}
+		ca := auth.Expiry{Certificate: never, CA: time.Duration(counters["ca_expires_in_nanos"])}
+		for _, warning := range ca.Warnings() {
+			problems = append(problems, problemf(id, causeCAExpiry, "%s", warning))
+		}
+	}
+	return problems
+}
+
+// peerProblems returns the problems that a node, normally the leader, has with its peers. running
+// holds the members that responded to this command.
+func peerProblems(st *clusterv1.StatusResponse, running statuses) []problem {
+	var problems []problem
+	progress := progressByID(st)
+	for _, peer := range st.GetTransport() {
+		id := peer.GetId()
+		if slices.Contains(st.GetMembership().GetRemovedIds(), id) {
+			continue
+		}
+		reported := peer.GetProblem()
+		rejects := peer.GetCounters()["rejected"] != 0
+		inactive := progress[id] != nil && !progress[id].GetRecentActive()
+		switch {
+		case inactive && !rejects:
+			advice := "Restart it, or replace it if its data is lost"
+			if running[id] != nil {
+				advice = "It is running, so check that the other nodes can reach " + peer.GetPeerAddress()
+			}
+			problems = append(problems, problemf(id, causePeerInactive, "%s. %s", cmp.Or(reported, "no response"), advice))
+		case reported == "":
+		case rejects:
+			problems = append(problems, problemf(id, causePeerRejects, "%s", reported))
+		default:
+			problems = append(problems, problemf(id, causePeerStalled, "%s", reported))
+		}
+	}
+	return problems
+}
+
+// otherClusterProblem describes the node at address, which belongs to a different cluster than the
+// node that st is from.
+func otherClusterProblem(st, other *clusterv1.StatusResponse, address string) problem {
+	id := other.GetNodeId()
+	advice := fmt.Sprintf(
+		"restart it with an empty data directory, then run raftkv cluster add-learner --endpoints %s --id %d --addr %s",
+		st.GetMembership().Member(st.GetNodeId()).GetAddress(), id, address)
+	if join := st.GetConfig()["join"]; join != "" {
+		advice = "restart it with an empty data directory and --join " + join
+	}
+	return problem{
+		node:  id,
+		cause: causeOtherCluster,
+		description: fmt.Sprintf("node %d at %s belongs to another cluster, %016x: correct --endpoints. "+
+			"If it should be in this cluster and its data is not needed, %s", id, address, other.GetClusterId(), advice),
+	}
+}
