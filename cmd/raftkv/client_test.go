@@ -127,7 +127,7 @@ func TestClientUsage(t *testing.T) {
 		"put k":                       "accepts 2 arg(s), received 1; usage: raftkv put KEY VALUE",
 		"get k --attempt-timeout -1s": "attempt-timeout -1s must not be negative",
 		"get k --attempt-timeout 10s": "attempt-timeout 10s must be less than timeout 10s",
-		"cluster remove-node --id 2 --attempt-timeout 1s": "unknown flag: --attempt-timeout",
+		"cluster remove-node --id 2 --attempt-timeout 1s": "unknown flag --attempt-timeout (did you mean --timeout?)",
 		"get k --exactly-once":                            "unknown flag: --exactly-once",
 		"get k --nosuch":                                  "--nosuch",
 		"cas k v":                                         "expect",
@@ -558,6 +558,6 @@ func TestForwardedPorts(t *testing.T) {
 
 	advertised := cluster.Node(3).Address
 	got = raftkv(t.Context(), "", "cluster", "status", "--endpoints", strings.Join(append(ports, advertised), ","))
-	require.Contains(t, got.stdout, "node 3 leads")
+	require.Contains(t, got.stdout, "node 3 is the leader")
 	require.NotContains(t, got.stdout, "the leader is unreachable from this host")
 }

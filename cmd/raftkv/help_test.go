@@ -22,11 +22,11 @@ func TestServeHelp(t *testing.T) {
 	require.EqualValues(t, exitOK, code, "exit %d", code)
 	c := node.DefaultConfig()
 	for _, k := range setting.List(&c) {
-		n := strings.Count(out.String(), "      --"+k.Name+" ")
+		n := strings.Count(out.String(), "\n      --"+k.Name+" ")
 		assert.Equal(t, 1, n, "--%s is listed %d times", k.Name, n)
 	}
 	first, _, _ := strings.Cut(out.String(), "\nOther flags:")
-	n := strings.Count(first, "      --")
+	n := strings.Count(first, "\n      --")
 	require.Equal(t, 10, n, "the first group has %d flags:\n%s", n, first)
 	require.Contains(t, first, "--data-dir", "the first group has %d flags:\n%s", n, first)
 }

@@ -35,7 +35,7 @@ func TestWatchReportsChanges(t *testing.T) {
 	}{
 		{response(1, 7, 10, ""), true, "node 1 is the leader in term 7, voters 1,2; learners none"},
 		{response(1, 7, 9, "connection refused"), false, ""},
-		{response(1, 7, 9, "connection refused"), false, "node 2 is unreachable, node 2 is behind"},
+		{response(1, 7, 9, "connection refused"), false, "node 2 is behind, node 2 is unreachable"},
 		{response(1, 7, 9, "cannot follow: message 2 > limit 1"), true, ""},
 		{
 			response(1, 7, 9, "cannot follow: message 3 > limit 1"), true,
