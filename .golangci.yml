@@ -11,6 +11,7 @@ linters:
     - godoclint
     - gosec
     - intrange
+    - lll
     - misspell
     - modernize
     - nilerr
@@ -28,6 +29,10 @@ linters:
       analyze-types: true
       forbid:
         - {pkg: ^google\.golang\.org/grpc$, pattern: ^grpc\.(NewClient|Dial|DialContext)$, msg: internal/dial keeps connections off proxies}
+    lll:
+      line-length: 120
+    misspell:
+      locale: US
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -204,6 +209,9 @@ linters:
     rules:
       - path: _test\.go
         linters: [forbidigo, gosec, unparam]
+      # Struct tags and URLs can't be wrapped.
+      - source: '`\w+:"|https?://'
+        linters: [lll]
 formatters:
   enable:
     - gofumpt

@@ -30,15 +30,15 @@ build: ## build raftkv and raftbench into bin/
 	@mkdir -p $(BIN)
 	$(GO) build -trimpath -ldflags '$(RAFTKV_FLAGS)' -o $(BIN)/ ./cmd/raftkv ./cmd/raftbench
 
-image: ## build the image for Kubernetes as bin/image.tar; PUSH=REF also takes it to a registry
+image: ## build the container image as bin/image.tar; PUSH=REF also pushes it to a registry
 	@mkdir -p $(BIN)/linux-$(ARCH)
 	CGO_ENABLED=0 GOOS=linux GOARCH=$(ARCH) $(GO) build -trimpath -ldflags '$(RAFTKV_FLAGS)' -o $(BIN)/linux-$(ARCH)/ ./cmd/raftkv ./cmd/raftbench
 	$(GO) run -C .ci/image . -arch $(ARCH) -o $(BIN)/image.tar -name $(IMAGE) $(if $(PUSH),-push) $(BIN)/linux-$(ARCH)/raftkv $(BIN)/linux-$(ARCH)/raftbench
 
-test-kubernetes: build ## test IMAGE=REF in the cluster that the kubeconfig names
+test-kubernetes: build ## test IMAGE=REF in the Kubernetes cluster of the current kubeconfig
 	RAFTLAB_IMAGE=$(IMAGE) $(GO) test -count=1 -v -timeout 15m -run TestKubernetes ./bench/raftbench
 
-test: build ## run the tests that take no more than seconds; check runs all
+test: build ## run the short tests (make check runs all of them)
 	$(GO) test -short ./...
 
 race: build ## run all tests with the race detector, in random order
@@ -69,49 +69,49 @@ check-generate: $(TOOLS)/buf-$(BUF_VERSION) ## check that generated code and go.
 	$(GO) mod tidy -diff
 	$(GO) mod verify
 
-check: build lint vet-cross check-generate race scenario ## everything CI runs
+check: build lint vet-cross check-generate race scenario ## run everything that CI runs
 	@echo "check: all passed"
 
-fuzz: ## search each fuzz target for 30 seconds; the tests run the seeds
+fuzz: ## fuzz each target for 30 seconds (the tests only run the seed corpus)
 	./.ci/fuzz 30
 
-scenario: build ## three processes through the whole sequence, each command with its answer
+scenario: build ## take a three-process cluster through its life cycle, printing each command
 	./.ci/scenario $(BIN)/raftkv
 
-conformance: ## test suites of gRPC and HTTP/2 judge grpc-server inline, 2 minutes
+conformance: ## run the gRPC and HTTP/2 conformance suites against grpc-server=inline (2 minutes)
 	./.ci/conformance/run
 
-soak: build ## simulated clusters for 10 minutes; a real one killed 20 times, stopped for 60 s, with 1 GiB in large values
+soak: build ## simulate clusters for 10 minutes; kill, pause and overload a real one
 	RAFTLAB_SIMULATE=10m $(GO) test ./kv/internal/simulation -count=1 -timeout 20m
 	RAFTLAB_KILLS=20 RAFTLAB_PAUSE=60s RAFTLAB_BULK=1GiB RAFTLAB_STRANGERS=20s $(GO) test ./bench/cluster -v -count=1 -timeout 20m \
 		-run 'TestNothingDurableIsLost|TestStoppedFollower|TestBulkDisturbsNoElection|TestStrangers'
 
-bench: build ## measure: how fast it is and which settings matter, about 4 minutes
+bench: build ## measure throughput and latency, and how the settings affect them (about 4 minutes)
 	bin/raftbench run quick small-values large-values
 
-compare: build build-stores ## measure raftlab beside etcd, NATS, hashicorp/raft and dragonboat, about 10 minutes
+compare: build build-stores ## compare raftlab with etcd, NATS, hashicorp/raft and dragonboat (about 10 minutes)
 	bin/raftbench-stores run bench/stores/stores.yaml bench/stores/leader-reads.yaml bench/stores/stale-reads.yaml
 
-test-stores: build-stores $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) ## start each rival, put and get; lint their module
+test-stores: build-stores $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) ## test and lint the adapters for the other stores
 	$(GO) test -C bench/stores -count=1 -timeout 20m ./...
 	cd bench/stores && $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) run ./... && $(GO) mod tidy -diff
 
-# The first time it compiles etcd and NATS, for some minutes, so `make check` leaves the module alone.
-build-stores:
+# The first build compiles etcd and NATS, which takes minutes, so `make check` skips this module.
+build-stores: ## build bin/raftbench-stores and the servers of the other stores
 	CGO_ENABLED=0 $(GO) build -C bench/stores -trimpath -o $(BIN)/etcd go.etcd.io/etcd/server/v3
 	CGO_ENABLED=0 $(GO) build -C bench/stores -trimpath -o $(BIN)/ ./raftnode github.com/nats-io/nats-server/v2
 	CGO_ENABLED=0 $(GO) build -C bench/stores -trimpath -ldflags '$(RAFTKV_FLAGS)' -o $(BIN)/raftbench-stores .
 
-aa: ## 20 repetitions of an A/A pair: how often noise looks like a difference, 4 minutes
+aa: ## repeat an A/A control 20 times to measure the false positive rate (4 minutes)
 	RAFTLAB_AA=20 $(GO) test -count=1 -v -timeout 15m -run TestAARepeated ./bench/raftbench
 
-detect-slowdown: ## a build made 3 % slower is found 5 times, and the same build never, 10 minutes
+detect-slowdown: ## check that a 3% slowdown is detected 5 times, and an unchanged build never (10 minutes)
 	RAFTLAB_DETECT=5 $(GO) test -count=1 -v -timeout 60m -run TestSlowdownIsFound ./bench/raftbench
 
-cluster: build ## three local processes, initialised, until Ctrl-C (FLAGS=..., BASE_PORT=...)
+cluster: build ## run a three-node cluster on this host until Ctrl-C (FLAGS=..., BASE_PORT=...)
 	./.ci/cluster $(BIN)/raftkv $(BASE_PORT) $(FLAGS)
 
-clean: ## remove what was built (runs in profiles/ stay)
+clean: ## remove build output (results in profiles/ are kept)
 	rm -rf bin .tools/generated
 
 tools: $(TOOLS)/buf-$(BUF_VERSION) $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) $(TOOLS)/actionlint-$(ACTIONLINT_VERSION) ## install the pinned tools into .tools/

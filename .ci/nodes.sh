@@ -1,6 +1,5 @@
-# Sourced by .ci/scenario and .ci/cluster: starts raftkv processes that end with
-# the shell that started them, however it ends, because they live as long as a
-# pipe that it holds.
+# Sourced by .ci/scenario and .ci/cluster: starts raftkv processes that exit with the shell that
+# started them, however that shell exits, because their stdin is a pipe that it holds open.
 
 nodes_dir=$(mktemp -d)
 mkfifo "$nodes_dir/alive"

@@ -27,9 +27,9 @@ import (
 func main() {
 	log.SetFlags(0)
 	out := flag.String("o", "image.tar", "OCI archive to write")
-	arch := flag.String("arch", runtime.GOARCH, "processor that the programs are for")
+	arch := flag.String("arch", runtime.GOARCH, "architecture that the programs were built for")
 	name := flag.String("name", "localhost/raftlab:dev", "reference of the image")
-	push := flag.Bool("push", false, "also take it to its registry, as the user of ~/.docker/config.json")
+	push := flag.Bool("push", false, "also push the image, with the credentials in ~/.docker/config.json")
 	flag.Parse()
 	image, err := build(*arch, flag.Args())
 	if err == nil {
@@ -43,8 +43,7 @@ func main() {
 	}
 }
 
-// build makes an image with the programs in its root folder. The same programs make the
-// same image.
+// build makes an image with the programs in its root directory. The image is reproducible.
 func build(arch string, programs []string) (v1.Image, error) {
 	var files bytes.Buffer
 	w := tar.NewWriter(&files)
@@ -86,7 +85,7 @@ func archive(file, name string, image v1.Image) (err error) {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir) //nolint:errcheck // a temporary folder
+	defer os.RemoveAll(dir) //nolint:errcheck // a temporary directory
 	path, err := layout.Write(dir, empty.Index)
 	if err != nil {
 		return err
