@@ -140,9 +140,9 @@ func TestClientUsage(t *testing.T) {
 		"get k --endpoints localhost":                     `endpoint="localhost" is not host:port`,
 		"get k --endpoints=":                              "no endpoints",
 		"cluster remove-node":                             "id",
-		"cluster change-membership --voters 1,1":          "id 1 occurs twice",
+		"cluster change-membership --voters 1,1":          "ID 1 occurs twice",
 		"cluster change-membership --voters 1,b":          `"b"`,
-		"cluster status --watch -o json":                  "--watch prints text",
+		"cluster status --watch -o json":                  "--watch only prints text",
 		"get k -o yaml":                                   "yaml",
 		"cluster explode":                                 "explode",
 	} {
