@@ -36,22 +36,22 @@ func TestEtcdPassword(t *testing.T) {
 	_, grantErr := admin.UserGrantRole(ctx, &etcdserverpb.AuthUserGrantRoleRequest{User: "root", Role: "root"})
 	require.NoError(t, errors.Join(guestErr, roleErr, grantErr))
 	passwordFile := "password-file=" + writeFile(t, secret+"\n")
-	root := external(settingsOf[etcdSettings](t, "user=root", passwordFile), address)
-	early := connected(t, etcd{}, root) // like etcdctl, it does without a token while etcd needs none
+	root := externalConnection(newSettings[etcdSettings](t, "user=root", passwordFile), address)
+	early := mustConnect(t, etcd{}, root) // like etcdctl, it does without a token while etcd needs none
 	_, err := admin.AuthEnable(ctx, &etcdserverpb.AuthEnableRequest{})
 	require.NoError(t, err)
 	require.NoError(t, early.Put(ctx, []byte("key"), nil))
 
-	anonymous := external(settingsOf[etcdSettings](t), address)
-	rejected(t, etcd{}, anonymous, "ETCDCTL_USER")
-	rejected(t, etcd{}, external(settingsOf[etcdSettings](t, "user=root"), address), "need each other")
-	rejected(t, etcd{}, external(settingsOf[etcdSettings](t, "user=guest", passwordFile), address), "grant-permission")
+	anonymous := externalConnection(newSettings[etcdSettings](t), address)
+	assertRejected(t, etcd{}, anonymous, "ETCDCTL_USER")
+	assertRejected(t, etcd{}, externalConnection(newSettings[etcdSettings](t, "user=root"), address), "need each other")
+	assertRejected(t, etcd{}, externalConnection(newSettings[etcdSettings](t, "user=guest", passwordFile), address), "grant-permission")
 
 	t.Run("a rejected token is replaced once for all calls", func(t *testing.T) {
-		client := connected(t, etcd{}, root).(*etcdClient)
-		before := client.current.Load()
+		client := mustConnect(t, etcd{}, root).(*etcdClient)
+		before := client.pool.Load()
 		// Setting a password revokes the user's tokens.
-		_, err := etcdserverpb.NewAuthClient(before.to(0)).UserChangePassword(ctx,
+		_, err := etcdserverpb.NewAuthClient(before.get(0)).UserChangePassword(ctx,
 			&etcdserverpb.AuthUserChangePasswordRequest{Name: "root", Password: secret})
 		require.NoError(t, err)
 		var calls sync.WaitGroup
@@ -59,52 +59,52 @@ func TestEtcdPassword(t *testing.T) {
 			calls.Go(func() { assert.NoError(t, client.Put(ctx, []byte("key"), nil)) })
 		}
 		calls.Wait()
-		assert.NotSame(t, before, client.current.Load())
+		assert.NotSame(t, before, client.pool.Load())
 	})
 	t.Run("files", func(t *testing.T) {
-		runKeepsSecret(t, true, "--set=target=etcd", "--endpoints", address, "--set=user=root", "--set", passwordFile)
+		assertSecretNotLeaked(t, true, "--set=target=etcd", "--endpoints", address, "--set=user=root", "--set", passwordFile)
 	})
 	t.Run("variables", func(t *testing.T) {
 		t.Setenv("ETCDCTL_USER", "root:"+secret)
-		runKeepsSecret(t, true, "--set=target=etcd", "--endpoints", "http://"+address)
+		assertSecretNotLeaked(t, true, "--set=target=etcd", "--endpoints", "http://"+address)
 		t.Setenv("ETCDCTL_USER", "root")
 		t.Setenv("ETCDCTL_PASSWORD", secret)
-		connected(t, etcd{}, anonymous)
+		mustConnect(t, etcd{}, anonymous)
 		t.Setenv("ETCDCTL_PASSWORD", secret+"-wrong")
-		rejected(t, etcd{}, anonymous, "rejects the user or the password")
-		runKeepsSecret(t, false, "--set=target=etcd", "--endpoints", address)
+		assertRejected(t, etcd{}, anonymous, "rejects the user or the password")
+		assertSecretNotLeaked(t, false, "--set=target=etcd", "--endpoints", address)
 	})
 	t.Run("on the command line", func(t *testing.T) {
-		runKeepsSecret(t, false, "--set=target=etcd", "--endpoints", "http://root:"+secret+"@"+address)
-		runKeepsSecret(t, false, "--set=target=etcd", "--endpoints", address, "--set=user=root:"+secret)
-		runKeepsSecret(t, false, "--set=target=etcd", "--endpoints", address, "--set=password-file="+secret)
-		runKeepsSecret(t, false, "--set=target=etcd", "--endpoints", address, "--set=password="+secret)
+		assertSecretNotLeaked(t, false, "--set=target=etcd", "--endpoints", "http://root:"+secret+"@"+address)
+		assertSecretNotLeaked(t, false, "--set=target=etcd", "--endpoints", address, "--set=user=root:"+secret)
+		assertSecretNotLeaked(t, false, "--set=target=etcd", "--endpoints", address, "--set=password-file="+secret)
+		assertSecretNotLeaked(t, false, "--set=target=etcd", "--endpoints", address, "--set=password="+secret)
 	})
 }
 
 func TestEtcdTLS(t *testing.T) {
-	server, client := certificates(t)
+	server, client := issueCertificates(t)
 	address := startEtcd(t, "https", "--cert-file", server.Cert, "--key-file", server.Key,
 		"--client-cert-auth", "--trusted-ca-file", server.CA)
-	files := settingsOf[etcdSettings](t, "cacert="+client.CA, "cert="+client.Cert, "key="+client.Key)
-	assert.Empty(t, notesOf(connected(t, etcd{}, external(files, address))))
-	rejected(t, etcd{}, external(files, "http://"+address), "use https://")
+	files := newSettings[etcdSettings](t, "cacert="+client.CA, "cert="+client.Cert, "key="+client.Key)
+	assert.Empty(t, joinedNotes(mustConnect(t, etcd{}, externalConnection(files, address))))
+	assertRejected(t, etcd{}, externalConnection(files, "http://"+address), "use https://")
 
-	defaults := settingsOf[etcdSettings](t)
-	rejected(t, etcd{}, external(defaults, "https://"+address), "cacert")
-	_, err := etcd{}.connect(t.Context(), external(defaults, address))
+	defaults := newSettings[etcdSettings](t)
+	assertRejected(t, etcd{}, externalConnection(defaults, "https://"+address), "cacert")
+	_, err := etcd{}.connect(t.Context(), externalConnection(defaults, address))
 	require.ErrorContains(t, err, "https:// if it uses TLS")
 	t.Setenv("ETCDCTL_CACERT", client.CA)
 	t.Setenv("ETCDCTL_CERT", client.Cert)
 	t.Setenv("ETCDCTL_KEY", client.Key)
-	connected(t, etcd{}, external(defaults, "https://"+address))
+	mustConnect(t, etcd{}, externalConnection(defaults, "https://"+address))
 
 	_, err = startSystem(t, etcd{}, target.Cluster{Nodes: 1, Settings: defaults}, defaults)
 	require.NoError(t, err, "the variables are not meant for servers that a run starts")
 }
 
 func TestEtcdEndpoints(t *testing.T) {
-	defaults := settingsOf[etcdSettings](t)
+	defaults := newSettings[etcdSettings](t)
 	servers, err := startSystem(t, etcd{}, target.Cluster{Nodes: 3, Settings: defaults}, defaults)
 	require.NoError(t, err)
 	leader, err := servers.Leader(t.Context())
@@ -112,35 +112,35 @@ func TestEtcdEndpoints(t *testing.T) {
 	followers := slices.Delete(slices.Clone(servers.Endpoints), leader-1, leader)
 
 	t.Run("the leader is preferred, and a dead endpoint is skipped", func(t *testing.T) {
-		at := external(defaults, cluster.FreeAddress(), followers[0], servers.Endpoints[leader-1])
-		client := connected(t, etcd{}, at)
-		assert.Empty(t, notesOf(client))
-		assert.EqualValues(t, 2, client.(*etcdClient).current.Load().at.Load())
+		connection := externalConnection(defaults, cluster.FreeAddress(), followers[0], servers.Endpoints[leader-1])
+		client := mustConnect(t, etcd{}, connection)
+		assert.Empty(t, joinedNotes(client))
+		assert.EqualValues(t, 2, client.(*etcdClient).pool.Load().current.Load())
 	})
 	t.Run("follower", func(t *testing.T) {
-		client := connected(t, etcd{}, external(defaults, "http://"+followers[0]))
-		assert.Contains(t, notesOf(client), followers[0]+" is not the leader")
+		client := mustConnect(t, etcd{}, externalConnection(defaults, "http://"+followers[0]))
+		assert.Contains(t, joinedNotes(client), followers[0]+" is not the leader")
 	})
 	t.Run("grpc-proxy", func(t *testing.T) {
 		proxy := cluster.FreeAddress()
 		startServer(t, proxy, "etcd", "grpc-proxy", "start", "--listen-addr", proxy, "--data-dir", t.TempDir(),
 			"--endpoints", servers.Endpoints[leader-1])
-		client := connected(t, etcd{}, external(defaults, proxy))
-		assert.Contains(t, notesOf(client), proxy+" is a proxy")
+		client := mustConnect(t, etcd{}, externalConnection(defaults, proxy))
+		assert.Contains(t, joinedNotes(client), proxy+" is a proxy")
 		assertPermanent(t, client.Put(t.Context(), []byte("key"), make([]byte, 1600<<10)), "--max-request-bytes")
 	})
 	t.Run("load balancer", func(t *testing.T) {
-		at := external(defaults, testutil.TCPProxy(t, servers.Endpoints...).Addr)
-		assert.Contains(t, notesOf(connected(t, etcd{}, at)), "is a load balancer")
+		connection := externalConnection(defaults, testutil.TCPProxy(t, servers.Endpoints...).Addr)
+		assert.Contains(t, joinedNotes(mustConnect(t, etcd{}, connection)), "is a load balancer")
 		var observer etcdObserver
-		_, err := observer.observe(t.Context(), at)
+		_, err := observer.observe(t.Context(), connection)
 		require.NoError(t, err)
-		_, err = observer.observe(t.Context(), at)
+		_, err = observer.observe(t.Context(), connection)
 		require.ErrorContains(t, err, "several members")
 	})
 	t.Run("no metrics", func(t *testing.T) {
 		address := startEtcd(t, "http", "--listen-client-http-urls", "http://"+cluster.FreeAddress())
-		notes := notesOf(connected(t, etcd{}, external(defaults, address)))
+		notes := joinedNotes(mustConnect(t, etcd{}, externalConnection(defaults, address)))
 		assert.Contains(t, notes, "serves no metrics")
 		assert.NotContains(t, notes, "leader")
 
@@ -154,7 +154,7 @@ func TestEtcdEndpoints(t *testing.T) {
 		assert.Empty(t, logged.String())
 	})
 	t.Run("serializable gets need no quorum", func(t *testing.T) {
-		client := connected(t, etcd{}, external(defaults, followers[0]))
+		client := mustConnect(t, etcd{}, externalConnection(defaults, followers[0]))
 		for i, p := range servers.Processes {
 			if servers.Endpoints[i] != followers[0] {
 				require.NoError(t, p.Kill())
@@ -167,13 +167,13 @@ func TestEtcdEndpoints(t *testing.T) {
 }
 
 func TestEtcdLimits(t *testing.T) {
-	defaults := settingsOf[etcdSettings](t)
+	defaults := newSettings[etcdSettings](t)
 	large := make([]byte, 2<<20)
 	for _, limit := range []string{"1536KiB", "3MiB"} {
-		settings := settingsOf[etcdSettings](t, "max-request-bytes="+limit)
+		settings := newSettings[etcdSettings](t, "max-request-bytes="+limit)
 		servers, err := startSystem(t, etcd{}, target.Cluster{Nodes: 1, Settings: settings}, defaults)
 		require.NoError(t, err)
-		client := connected(t, etcd{}, target.Connection{Endpoints: servers.Endpoints, Settings: settings})
+		client := mustConnect(t, etcd{}, target.Connection{Endpoints: servers.Endpoints, Settings: settings})
 		if err := client.Put(t.Context(), []byte("key"), large); limit == "3MiB" {
 			require.NoError(t, err)
 		} else {
@@ -181,7 +181,7 @@ func TestEtcdLimits(t *testing.T) {
 		}
 	}
 
-	client := connected(t, etcd{}, external(defaults, startEtcd(t, "http", "--quota-backend-bytes=1000000")))
+	client := mustConnect(t, etcd{}, externalConnection(defaults, startEtcd(t, "http", "--quota-backend-bytes=1000000")))
 	space, err := client.(target.SpaceReporter).Space(t.Context())
 	require.NoError(t, err)
 	assert.EqualValues(t, 1000000, space.Quota)
@@ -190,7 +190,7 @@ func TestEtcdLimits(t *testing.T) {
 
 	// Before etcd 3.6, and for a user who may not call Status, the metrics have the same numbers.
 	withoutQuota := memberStatus{StatusResponse: &etcdserverpb.StatusResponse{}}
-	space, err = client.(*etcdClient).spaceOf(t.Context(), withoutQuota)
+	space, err = client.(*etcdClient).memberSpace(t.Context(), withoutQuota)
 	require.NoError(t, err)
 	assert.EqualValues(t, 1000000, space.Quota)
 	assert.Positive(t, space.Used)

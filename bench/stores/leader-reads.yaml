@@ -1,4 +1,4 @@
-# The leader serves these gets without asking a quorum. raftkv's lease also rules out a stale value.
+# The leader serves these gets without a quorum check. raftkv's lease also rules out stale values.
 name: leader-reads
 question: How fast are raftkv's lease reads compared with NATS reads from the leader?
 fixed: {topology: processes, nodes: 3, keys: 1000, value-size: 256B, op: get, clients: 256, read: lease}

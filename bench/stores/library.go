@@ -17,73 +17,84 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// library is a Raft library in the program ./raftnode.
+// library is a Raft library that raftnode wraps in a key-value store.
 type library string
 
-func (l library) program() (name, module string) {
-	return "raftnode", map[library]string{"hashicorp": "github.com/hashicorp/raft", "dragonboat": "github.com/lni/dragonboat/v4"}[l]
+// libraryModules maps each library to its Go module.
+var libraryModules = map[library]string{
+	"hashicorp":  "github.com/hashicorp/raft",
+	"dragonboat": "github.com/lni/dragonboat/v4",
 }
 
-func (l library) flags(n nodes, i int) ([]string, error) {
+func (l library) program() (name, module string) {
+	return "raftnode", libraryModules[l]
+}
+
+func (l library) commandLine(d deployment, i int) ([]string, error) {
 	flags := []string{
-		"-library", string(l), "-id", fmt.Sprint(i + 1), "-addr", n.clients[i], "-peers", strings.Join(n.peers, ","),
-		"-dir", fmt.Sprintf("%s/%d", n.dir, i+1), fmt.Sprintf("-durable=%t", n.durable),
+		"-library", string(l),
+		"-id", fmt.Sprint(i + 1),
+		"-addr", d.clientAddrs[i],
+		"-peers", strings.Join(d.peerAddrs, ","),
+		"-dir", fmt.Sprintf("%s/%d", d.dir, i+1),
+		fmt.Sprintf("-durable=%t", d.durable),
 	}
-	return append(flags, n.optionFlags()...), nil
+	return append(flags, d.optionFlags()...), nil
 }
 
 func (library) consistency(any) string { return "linearizable" }
 
-func (library) options(n nodes) ([]option, error) {
-	return n.settingOptions(func(k setting.Setting) string { return "--" + k.Name }), nil
+func (library) serverOptions(d deployment) ([]serverOption, error) {
+	return d.settingOptions(func(s setting.Setting) string { return "--" + s.Name }), nil
 }
 
-func (library) unknownOption(ctx context.Context, n nodes) (string, error) {
-	return n.unknownFlag(ctx, "--help")
+func (library) unknownOption(ctx context.Context, d deployment) (string, error) {
+	return d.unknownFlag(ctx, "--help")
 }
 
-func (library) prepare(context.Context, nodes) error { return nil }
+func (library) prepare(context.Context, deployment) error { return nil }
 
-func (library) connect(ctx context.Context, at target.Connection) (target.Client, error) {
+func (library) connect(ctx context.Context, connection target.Connection) (target.Client, error) {
 	var endpoints []grpcEndpoint
-	for _, address := range at.Endpoints {
+	for _, address := range connection.Endpoints {
 		endpoints = append(endpoints, grpcEndpoint{address: address})
 	}
-	c := &frontClient{connectAll(endpoints, at.Conns)}
+	c := &libraryClient{newConnPool(endpoints, connection.Conns)}
 	if _, _, err := c.Get(ctx, nil); err != nil { // finds the leader
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
 }
 
-// frontClient follows the leader.
-type frontClient struct{ *conns }
+// libraryClient is a client of raftnode that follows the leader.
+type libraryClient struct{ *connPool }
 
-func (c *frontClient) Put(ctx context.Context, key, value []byte) error {
+func (c *libraryClient) Put(ctx context.Context, key, value []byte) error {
 	err := c.call(ctx, func(kv kvv1.KVClient) error {
 		_, err := kv.Put(ctx, &kvv1.PutRequest{Key: key, Value: value})
 		return err
 	})
 	if exceedsMessageLimit(err) {
-		return target.Permanent(fmt.Errorf("a put with value-size=%s exceeds the 4MiB that the gRPC front accepts: "+
+		return target.Permanent(fmt.Errorf("a put with value-size=%s exceeds the 4MiB that raftnode accepts: "+
 			"lower value-size (%w)", setting.Size(len(value)), err))
 	}
 	return err
 }
 
-func (c *frontClient) Get(ctx context.Context, key []byte) (value []byte, found bool, err error) {
+func (c *libraryClient) Get(ctx context.Context, key []byte) (value []byte, found bool, err error) {
 	err = c.call(ctx, func(kv kvv1.KVClient) error {
-		r, err := kv.Get(ctx, &kvv1.GetRequest{Key: key})
-		value, found = r.GetValue(), r.GetFound()
+		resp, err := kv.Get(ctx, &kvv1.GetRequest{Key: key})
+		value = resp.GetValue()
+		found = resp.GetFound()
 		return err
 	})
 	return value, found, err
 }
 
-// call tries the next node if one does not lead.
-func (c *frontClient) call(ctx context.Context, do func(kvv1.KVClient) error) error {
+// call retries an RPC on one node after another until it reaches the leader or ctx is done.
+func (c *libraryClient) call(ctx context.Context, rpc func(kvv1.KVClient) error) error {
 	for {
-		err := c.follow(func(conn *h2.Client) error { return do(kvv1.NewKVClient(conn)) })
+		err := c.callWithFailover(func(conn *h2.Client) error { return rpc(kvv1.NewKVClient(conn)) })
 		if status.Code(err) != codes.FailedPrecondition || timer.Sleep(ctx, 5*time.Millisecond) != nil {
 			return err
 		}

@@ -1,5 +1,9 @@
-// Command rivals is raftbench with the stores and Raft libraries that a user would pick instead of
-// raftlab. `make compare` builds it with their servers.
+// Command raftbench-stores is raftbench with four additional targets: etcd, NATS JetStream,
+// hashicorp/raft and dragonboat.
+//
+// `make build-stores` builds it together with their servers, and `make compare` benchmarks them
+// against raftkv. See docs/systems.md. It is a separate module, so that raftlab does not depend on
+// any of these stores.
 package main
 
 import (
@@ -13,22 +17,24 @@ func main() {
 }
 
 func systems() []target.System {
-	store := system("etcd", "etcd 3, by raftkv's load client", etcd{}, options.Default[etcdSettings]())
-	store.Observe = new(etcdObserver).observe
-	store.DeleteCommand = "etcdctl del --prefix PREFIX --endpoints ENDPOINTS"
-	store.SuspendWhenIdle = true // idle nodes take a percent of a core each
-	store.Schemes = []string{"http", "https"}
-	store.CredentialsHint = etcdCredentials
+	etcdSystem := newSystem("etcd", "etcd 3, called with the unary-raw client", etcd{}, options.Default[etcdSettings]())
+	etcdSystem.Observe = new(etcdObserver).observe
+	etcdSystem.DeleteCommand = "etcdctl del --prefix PREFIX --endpoints ENDPOINTS"
+	etcdSystem.SuspendWhenIdle = true // each idle member uses 1% of a core
+	etcdSystem.Schemes = []string{"http", "https"}
+	etcdSystem.CredentialsHint = etcdCredentialsHint
 
-	jetStream := system("nats", "NATS JetStream KV, by its own client", nats{}, options.Default[natsSettings]())
-	jetStream.DeleteCommand = "nats stream purge " + bucketStream + " --subject '" + bucketSubjects + "PREFIX.>'" +
+	natsSystem := newSystem("nats", "NATS JetStream KV, called with nats.go", nats{}, options.Default[natsSettings]())
+	natsSystem.DeleteCommand = "nats stream purge " + bucketStream + " --subject '" + bucketSubjects + "PREFIX.>'" +
 		" --server ENDPOINTS"
-	jetStream.Schemes = []string{"nats", "tls"}
-	jetStream.CredentialsHint = natsCredentials
+	natsSystem.Schemes = []string{"nats", "tls"}
+	natsSystem.CredentialsHint = natsCredentialsHint
+
+	const libraryUsage = " behind a minimal gRPC server, called with the unary-raw client"
 	return []target.System{
-		store,
-		jetStream,
-		system("hashicorp", "hashicorp/raft behind a thin gRPC front, by raftkv's load client", library("hashicorp"), options.Default[options.Hashicorp]()),
-		system("dragonboat", "dragonboat behind a thin gRPC front, by raftkv's load client", library("dragonboat"), options.Default[options.Dragonboat]()),
+		etcdSystem,
+		natsSystem,
+		newSystem("hashicorp", "hashicorp/raft"+libraryUsage, library("hashicorp"), options.Default[options.Hashicorp]()),
+		newSystem("dragonboat", "dragonboat"+libraryUsage, library("dragonboat"), options.Default[options.Dragonboat]()),
 	}
 }

@@ -60,7 +60,7 @@ func TestNATSCredentials(t *testing.T) {
 	operatorConfig, creds := operatorMode(t)
 	credsFile := writeFile(t, creds)
 	secretFile := writeFile(t, secret+"\n")
-	server, client := certificates(t)
+	server, client := issueCertificates(t)
 	tokenConfig := fmt.Sprintf("authorization { token: %q }", secret)
 	for _, c := range []struct {
 		name, config string
@@ -92,19 +92,19 @@ func TestNATSCredentials(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			address := startNATS(t, c.config)
-			withFiles := external(settingsOf[natsSettings](t, c.settings...), address)
+			withFiles := externalConnection(newSettings[natsSettings](t, c.settings...), address)
 			createBucket(t, withFiles, jetstream.KeyValueConfig{})
-			connected(t, nats{}, withFiles)
+			mustConnect(t, nats{}, withFiles)
 
-			plain := external(settingsOf[natsSettings](t), "nats://"+address)
-			rejected(t, nats{}, plain, c.advice)
+			plain := externalConnection(newSettings[natsSettings](t), "nats://"+address)
+			assertRejected(t, nats{}, plain, c.advice)
 			for name, value := range c.variables {
 				t.Setenv(name, value)
 			}
-			connected(t, nats{}, plain)
+			mustConnect(t, nats{}, plain)
 			if c.name == "password" || c.name == "token as user" {
-				runKeepsSecret(t, true, "--set=target=nats", "--endpoints", address)
-				runKeepsSecret(t, false, "--set=target=nats", "--endpoints", secret+"@"+address)
+				assertSecretNotLeaked(t, true, "--set=target=nats", "--endpoints", address)
+				assertSecretNotLeaked(t, false, "--set=target=nats", "--endpoints", secret+"@"+address)
 			}
 		})
 	}
@@ -113,13 +113,13 @@ func TestNATSCredentials(t *testing.T) {
 func TestNATSPermissions(t *testing.T) {
 	address := startNATS(t, fmt.Sprintf(
 		`authorization { users: [{user: alice, password: %q, permissions: {publish: "$JS.API.>"}}] }`, secret))
-	at := external(settingsOf[natsSettings](t, "user=alice", "password-file="+writeFile(t, secret)), address)
-	createBucket(t, at, jetstream.KeyValueConfig{})
-	rejected(t, nats{}, at, "must be permitted to publish to $KV.bench.>")
+	connection := externalConnection(newSettings[natsSettings](t, "user=alice", "password-file="+writeFile(t, secret)), address)
+	createBucket(t, connection, jetstream.KeyValueConfig{})
+	assertRejected(t, nats{}, connection, "must be permitted to publish to $KV.bench.>")
 }
 
 func TestNATSEndpoints(t *testing.T) {
-	defaults := settingsOf[natsSettings](t)
+	defaults := newSettings[natsSettings](t)
 	servers, err := startSystem(t, nats{}, target.Cluster{Nodes: 3, Settings: defaults}, defaults)
 	require.NoError(t, err)
 	leader, err := servers.Leader(t.Context())
@@ -127,17 +127,17 @@ func TestNATSEndpoints(t *testing.T) {
 	follower := leader % 3 // an index
 
 	t.Run("the leader is preferred, and a dead endpoint is skipped", func(t *testing.T) {
-		at := external(defaults, cluster.FreeAddress(), servers.Endpoints[follower], servers.Endpoints[leader-1])
-		at.Conns = 3
-		client := connected(t, nats{}, at).(*natsClient)
-		assert.Empty(t, notesOf(client))
+		connection := externalConnection(defaults, cluster.FreeAddress(), servers.Endpoints[follower], servers.Endpoints[leader-1])
+		connection.Conns = 3
+		client := mustConnect(t, nats{}, connection).(*natsClient)
+		assert.Empty(t, joinedNotes(client))
 		require.Len(t, client.buckets, 3)
 		for _, b := range client.buckets {
 			assert.Equal(t, servers.Endpoints[leader-1], b.conn.ConnectedAddr())
 		}
 	})
 	t.Run("only direct gets bypass the leader", func(t *testing.T) {
-		client := connected(t, nats{}, external(defaults, servers.Endpoints[leader-1])).(*natsClient)
+		client := mustConnect(t, nats{}, externalConnection(defaults, servers.Endpoints[leader-1])).(*natsClient)
 		direct, err := client.buckets[0].conn.SubscribeSync("$JS.API.DIRECT.GET.>")
 		require.NoError(t, err)
 		directGets := func() int {
@@ -155,8 +155,8 @@ func TestNATSEndpoints(t *testing.T) {
 	})
 	t.Run("a follower serves, and the client knows no other server", func(t *testing.T) {
 		address := servers.Endpoints[follower]
-		client := connected(t, nats{}, external(defaults, address)).(*natsClient)
-		assert.Contains(t, notesOf(client), address+" is not the leader")
+		client := mustConnect(t, nats{}, externalConnection(defaults, address)).(*natsClient)
+		assert.Contains(t, joinedNotes(client), address+" is not the leader")
 		assert.Equal(t, []string{"nats://" + address}, client.buckets[0].conn.Servers())
 	})
 }
@@ -176,17 +176,17 @@ func TestNATSWithoutClusterInfo(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, old.Flush())
 
-	client, err := nats{}.connect(t.Context(), external(settingsOf[natsSettings](t), address))
+	client, err := nats{}.connect(t.Context(), externalConnection(newSettings[natsSettings](t), address))
 	require.NoError(t, err)
-	assert.Empty(t, notesOf(client))
+	assert.Empty(t, joinedNotes(client))
 	require.NoError(t, client.Close())
-	rejected(t, nats{}, external(settingsOf[natsSettings](t, "direct-get=true"), address), "--allow-direct")
+	assertRejected(t, nats{}, externalConnection(newSettings[natsSettings](t, "direct-get=true"), address), "--allow-direct")
 }
 
 func TestNATSDeletesOnlyItsKeys(t *testing.T) {
-	at := external(settingsOf[natsSettings](t), startNATS(t, ""))
-	createBucket(t, at, jetstream.KeyValueConfig{})
-	client := connected(t, nats{}, at).(*natsClient)
+	connection := externalConnection(newSettings[natsSettings](t), startNATS(t, ""))
+	createBucket(t, connection, jetstream.KeyValueConfig{})
+	client := mustConnect(t, nats{}, connection).(*natsClient)
 	trial := load.Config{KeyPrefix: "run-1-"}
 	keys := []string{
 		string(trial.AppendKey(nil, 0)),
@@ -220,9 +220,9 @@ func TestNATSLimits(t *testing.T) {
 	monitor := cluster.FreeAddress()
 	_, monitorPort, err := net.SplitHostPort(monitor)
 	require.NoError(t, err)
-	unmonitored := external(settingsOf[natsSettings](t, "monitor-port="+monitorPort), startNATS(t, ""))
+	unmonitored := externalConnection(newSettings[natsSettings](t, "monitor-port="+monitorPort), startNATS(t, ""))
 	createBucket(t, unmonitored, jetstream.KeyValueConfig{})
-	rejected(t, nats{}, unmonitored, "must be the servers' http_port")
+	assertRejected(t, nats{}, unmonitored, "must be the servers' http_port")
 
 	const account = "accounts { A { jetstream { max_file: 2MiB }, users: [{user: a, password: a}] } }\nno_auth_user: a"
 	for _, c := range []struct {
@@ -239,9 +239,9 @@ func TestNATSLimits(t *testing.T) {
 		{name: "payload", config: "max_payload: 64KiB", advice: "exceeds max_payload=64KiB"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			at := external(settingsOf[natsSettings](t, c.settings...), startNATS(t, c.config))
-			createBucket(t, at, c.bucket)
-			client := connected(t, nats{}, at)
+			connection := externalConnection(newSettings[natsSettings](t, c.settings...), startNATS(t, c.config))
+			createBucket(t, connection, c.bucket)
+			client := mustConnect(t, nats{}, connection)
 			space, err := client.(target.SpaceReporter).Space(t.Context())
 			require.NoError(t, err)
 			assert.Equal(t, c.quota, space.Quota)

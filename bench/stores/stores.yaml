@@ -1,5 +1,6 @@
-# One load client drives all gRPC servers; NATS has its own. `make compare` builds all and runs this.
-name: rivals
+# `make compare` builds all stores and runs this experiment. The same client calls all gRPC servers;
+# NATS is called with nats.go.
+name: stores
 question: How fast is raftlab compared with other replicated stores and Raft libraries?
 fixed: {topology: processes, nodes: 3, keys: 1000, value-size: 256B}
 include:
@@ -7,7 +8,7 @@ include:
     calls: [unary-raw, unary, batched]
     op: put
     clients: [1, 64, 256]
-  # These gets are linearizable, which those of NATS are not: see leader-reads.yaml and stale-reads.yaml.
+  # These gets are linearizable, which NATS does not offer: see leader-reads.yaml and stale-reads.yaml.
   - target: [raftkv, etcd, hashicorp, dragonboat]
     calls: [unary-raw, unary, batched]
     op: get

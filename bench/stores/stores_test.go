@@ -55,7 +55,7 @@ func TestSystems(t *testing.T) {
 				require.NoError(t, err)
 				assert.True(t, found)
 				assert.Equal(t, "new", string(value))
-				needsMajority(t, client, nodes.Nodes())
+				assertQuorumRequired(t, client, nodes.Nodes())
 				require.NoError(t, client.Close())
 
 				files, err := os.ReadDir(dir)
@@ -72,18 +72,18 @@ func TestSystems(t *testing.T) {
 }
 
 // The next leader is found while the former one is paused and responds to nothing.
-func TestLeaderAfterAPause(t *testing.T) {
-	for i, r := range []rival{etcd{}, nats{}, library("hashicorp"), library("dragonboat")} {
+func TestLeaderIsFoundWhileOldLeaderIsPaused(t *testing.T) {
+	for i, r := range []store{etcd{}, nats{}, library("hashicorp"), library("dragonboat")} {
 		s := systems()[i]
 		t.Run(s.Name, func(t *testing.T) {
 			servers, err := startSystem(t, r, target.Cluster{Nodes: 3, Settings: s.Settings}, s.Settings)
 			require.NoError(t, err)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			former, err := servers.Leader(ctx)
+			oldLeader, err := servers.Leader(ctx)
 			require.NoError(t, err)
-			require.NoError(t, cluster.Adopt(nil, servers.Processes, nil).Nodes()[former-1].Pause())
-			for leader := former; leader == former; {
+			require.NoError(t, cluster.Adopt(nil, servers.Processes, nil).Nodes()[oldLeader-1].Pause())
+			for leader := oldLeader; leader == oldLeader; {
 				leader, err = servers.Leader(ctx)
 				require.NoError(t, err)
 			}
@@ -92,7 +92,7 @@ func TestLeaderAfterAPause(t *testing.T) {
 }
 
 // Errors of a start and of a running cluster say what to change.
-func TestMistakes(t *testing.T) {
+func TestErrorsGiveAdvice(t *testing.T) {
 	bin, err := filepath.Abs("../../bin")
 	require.NoError(t, err)
 	t.Setenv("PATH", bin)
@@ -107,12 +107,12 @@ func TestMistakes(t *testing.T) {
 	empty, err := cluster.StartServer(t.Context(), addr, filepath.Join(bin, "nats-server"), "-a", "127.0.0.1", "-p", port, "-js", "-sd", t.TempDir())
 	require.NoError(t, err)
 	defer func() { assert.NoError(t, empty.Kill()) }()
-	_, err = nats{}.connect(t.Context(), external(options.Default[natsSettings](), addr))
+	_, err = nats{}.connect(t.Context(), externalConnection(options.Default[natsSettings](), addr))
 	require.ErrorContains(t, err, "nats kv add bench")
 }
 
 // The commands of docs/systems.md are accepted and measure.
-func TestDocument(t *testing.T) {
+func TestDocumentedCommands(t *testing.T) {
 	root, err := filepath.Abs("../..")
 	require.NoError(t, err)
 	text, err := os.ReadFile(filepath.Join(root, "docs", "systems.md"))
@@ -142,13 +142,13 @@ func TestDocument(t *testing.T) {
 		out, err := cmd.CombinedOutput()
 		t.Logf("$ %s\n%s", line, out)
 		var exit *exec.ExitError
-		answered := errors.As(err, &exit) && (exit.ExitCode() == 3 || exit.ExitCode() == 4) // missed, or undecided in so short a time
-		assert.True(t, err == nil || answered, "%v", err)
+		inconclusive := errors.As(err, &exit) && (exit.ExitCode() == 3 || exit.ExitCode() == 4) // missed, or undecided in so short a time
+		assert.True(t, err == nil || inconclusive, "%v", err)
 	}
 }
 
-// needsMajority stops each two of three nodes in turn, and puts a key.
-func needsMajority(t *testing.T, client target.Client, nodes []*cluster.Node) {
+// assertQuorumRequired stops each two of three nodes in turn, and puts a key.
+func assertQuorumRequired(t *testing.T, client target.Client, nodes []*cluster.Node) {
 	put := func(limit time.Duration) error {
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()

@@ -1,5 +1,6 @@
-// Command raftnode is a key-value store of a Raft library and a thin gRPC front, to compare libraries
-// with everything else equal. It serves Put and Get of raftlab's own API.
+// Command raftnode runs one node of a key-value store that consists of a Raft library and a minimal
+// gRPC server. It serves the Put and Get RPCs of raftkv's API, so that the libraries can be compared
+// with everything else being equal.
 package main
 
 import (
@@ -11,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -23,17 +25,20 @@ import (
 
 // store is a replicated map.
 type store interface {
-	// put returns when the value is applied. It fails with errNotLeader on a follower.
+	// put returns once the write has been applied. It fails with errNotLeader on a follower.
 	put(ctx context.Context, key, value []byte) error
 	// get is linearizable. It fails with errNotLeader on a follower.
 	get(ctx context.Context, key []byte) (value []byte, found bool, err error)
 }
 
+// requestTimeout limits a request to either library.
+const requestTimeout = 10 * time.Second
+
 var errNotLeader = status.Error(codes.FailedPrecondition, "not the leader")
 
 // config configures a node of either library.
 type config struct {
-	id      int      // from 1
+	id      int      // counting from 1
 	peers   []string // Raft addresses; the node's own is peers[id-1]
 	dir     string
 	durable bool
@@ -45,16 +50,16 @@ type config struct {
 func main() {
 	libraries := map[string]func(config) (store, error){"dragonboat": newDragonboat, "hashicorp": newHashicorp}
 	c := config{hashicorp: options.Default[options.Hashicorp](), dragonboat: options.Default[options.Dragonboat]()}
-	for _, k := range slices.Concat(setting.List(c.hashicorp), setting.List(c.dragonboat)) {
-		if flag.Lookup(k.Name) == nil { // both are told of GOGC by the environment
-			flag.Var(k, k.Name, k.Usage)
+	for _, s := range slices.Concat(setting.List(c.hashicorp), setting.List(c.dragonboat)) {
+		if flag.Lookup(s.Name) == nil { // both define gogc and gomaxprocs, which are applied through the environment
+			flag.Var(s, s.Name, s.Usage)
 		}
 	}
 	library := flag.String("library", "", "dragonboat or hashicorp")
-	flag.IntVar(&c.id, "id", 1, "the node's place in -peers, from 1")
+	flag.IntVar(&c.id, "id", 1, "position of this node in -peers, counting from 1")
 	peers := flag.String("peers", "", "Raft addresses of all nodes")
-	addr := flag.String("addr", "", "address of the gRPC front")
-	flag.StringVar(&c.dir, "dir", "", "folder for logs and snapshots")
+	addr := flag.String("addr", "", "address of the gRPC server")
+	flag.StringVar(&c.dir, "dir", "", "directory for the log and the snapshots")
 	flag.BoolVar(&c.durable, "durable", false, "fsync the log before a put returns")
 	flag.Parse()
 	c.peers = strings.Split(*peers, ",")
@@ -72,26 +77,27 @@ func serve(open func(config) (store, error), c config, addr string) error {
 	if err != nil {
 		return err
 	}
-	l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
+	lis, err := new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
 	if err != nil {
 		return err
 	}
-	g := grpc.NewServer()
-	kvv1.RegisterKVServer(g, &front{store: s})
-	return g.Serve(l)
+	server := grpc.NewServer()
+	kvv1.RegisterKVServer(server, &kvServer{store: s})
+	return server.Serve(lis)
 }
 
-// front has none of the checks, retries and sessions of a real server.
-type front struct {
+// kvServer exposes a store over gRPC. It has none of the validation, retries and sessions of a
+// production server.
+type kvServer struct {
 	kvv1.UnimplementedKVServer
 	store store
 }
 
-func (f *front) Put(ctx context.Context, r *kvv1.PutRequest) (*kvv1.WriteResponse, error) {
-	return &kvv1.WriteResponse{}, f.store.put(ctx, r.GetKey(), r.GetValue())
+func (s *kvServer) Put(ctx context.Context, req *kvv1.PutRequest) (*kvv1.WriteResponse, error) {
+	return &kvv1.WriteResponse{}, s.store.put(ctx, req.GetKey(), req.GetValue())
 }
 
-func (f *front) Get(ctx context.Context, r *kvv1.GetRequest) (*kvv1.GetResponse, error) {
-	value, found, err := f.store.get(ctx, r.GetKey())
+func (s *kvServer) Get(ctx context.Context, req *kvv1.GetRequest) (*kvv1.GetResponse, error) {
+	value, found, err := s.store.get(ctx, req.GetKey())
 	return &kvv1.GetResponse{Value: value, Found: found}, err
 }

@@ -1,4 +1,5 @@
-// Command mystore keeps values in memory and serves them over HTTP.
+// Command mystore is the example service of docs/targets.md: an in-memory key-value store with an
+// HTTP API.
 package main
 
 import (
@@ -17,28 +18,32 @@ type shard struct {
 }
 
 func main() {
-	addr, shards := flag.String("addr", "127.0.0.1:8080", ""), flag.Int("shards", 16, "")
+	addr := flag.String("addr", "127.0.0.1:8080", "address to listen on")
+	numShards := flag.Int("shards", 16, "number of independently locked shards")
 	flag.Parse()
-	seed, all := maphash.MakeSeed(), make([]shard, *shards)
-	for i := range all {
-		all[i].values = map[string][]byte{}
+
+	seed := maphash.MakeSeed()
+	shards := make([]shard, *numShards)
+	for i := range shards {
+		shards[i].values = map[string][]byte{}
 	}
-	of := func(r *http.Request) (*shard, string) {
+	locate := func(r *http.Request) (*shard, string) {
 		key := r.PathValue("key")
-		return &all[maphash.String(seed, key)%uint64(len(all))], key
+		return &shards[maphash.String(seed, key)%uint64(len(shards))], key
 	}
+
 	http.HandleFunc("PUT /{key}", func(_ http.ResponseWriter, r *http.Request) {
 		value, err := io.ReadAll(r.Body)
 		if err != nil {
 			return
 		}
-		s, key := of(r)
+		s, key := locate(r)
 		s.Lock()
 		defer s.Unlock()
 		s.values[key] = value
 	})
 	http.HandleFunc("GET /{key}", func(w http.ResponseWriter, r *http.Request) {
-		s, key := of(r)
+		s, key := locate(r)
 		s.Lock()
 		value, found := s.values[key]
 		s.Unlock()

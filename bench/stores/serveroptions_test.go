@@ -18,8 +18,8 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// script writes a shell script that stands in for an older version of a server.
-func script(t *testing.T, name, body string) string {
+// writeScript writes a shell script that stands in for an older version of a server.
+func writeScript(t *testing.T, name, body string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
 	require.NoError(t, os.WriteFile(path, []byte("#!/bin/sh\n"+body), 0o700))
@@ -29,7 +29,7 @@ func script(t *testing.T, name, body string) string {
 // The script has the flags of etcd 3.4, and logs those that it is started with.
 func TestOldEtcd(t *testing.T) {
 	log := filepath.Join(t.TempDir(), "flags")
-	bin := "etcd-bin=" + script(t, "etcd", fmt.Sprintf(`
+	bin := "etcd-bin=" + writeScript(t, "etcd", fmt.Sprintf(`
 for flag; do
 	case $flag in
 	--*snapshot-catchup-entries=*|--backend-bbolt-freelist-type=*|--raft-read-timeout=*)
@@ -39,10 +39,10 @@ for flag; do
 done
 echo "$@" >%s
 exec %s $(echo "$@" | sed s/--experimental-/--/)
-`, log, program(t, "etcd")))
-	defaults := settingsOf[etcdSettings](t)
+`, log, builtProgram(t, "etcd")))
+	defaults := newSettings[etcdSettings](t)
 
-	servers, err := startSystem(t, etcd{}, target.Cluster{Nodes: 1, Settings: settingsOf[etcdSettings](t, bin)}, defaults)
+	servers, err := startSystem(t, etcd{}, target.Cluster{Nodes: 1, Settings: newSettings[etcdSettings](t, bin)}, defaults)
 	require.NoError(t, err)
 	assert.Equal(t, []string{"snapshot-catchup-entries"}, servers.Unsupported)
 	flags, err := os.ReadFile(log)
@@ -51,8 +51,8 @@ exec %s $(echo "$@" | sed s/--experimental-/--/)
 	assert.Contains(t, string(flags), "--experimental-backend-bbolt-freelist-type=map ")
 
 	for _, c := range []target.Cluster{
-		{Nodes: 1, Settings: settingsOf[etcdSettings](t, bin, "snapshot-catchup-entries=100")},
-		{Nodes: 1, Settings: settingsOf[etcdSettings](t, bin), Explicit: []string{"snapshot-catchup-entries"}},
+		{Nodes: 1, Settings: newSettings[etcdSettings](t, bin, "snapshot-catchup-entries=100")},
+		{Nodes: 1, Settings: newSettings[etcdSettings](t, bin), Explicit: []string{"snapshot-catchup-entries"}},
 	} {
 		_, err = startSystem(t, etcd{}, c, defaults)
 		assertPermanent(t, err, "etcd 3.4.23 lacks --snapshot-catchup-entries")
@@ -61,34 +61,34 @@ exec %s $(echo "$@" | sed s/--experimental-/--/)
 
 // The script knows the configuration of nats-server 2.9.
 func TestOldNATS(t *testing.T) {
-	bin := "nats-bin=" + script(t, "nats-server", fmt.Sprintf(`
+	bin := "nats-bin=" + writeScript(t, "nats-server", fmt.Sprintf(`
 [ "$1" = --version ] && { echo "nats-server: v2.9.10"; exit; }
 for field in pool_size compression no_fast_producer_stall sync_interval; do
 	grep -q "$field:" "$2" && { echo "nats-server: $2:1:1: unknown field \"$field\"" >&2; exit 1; }
 done
 exec %s "$@"
-`, program(t, "nats-server")))
-	defaults := settingsOf[natsSettings](t)
+`, builtProgram(t, "nats-server")))
+	defaults := newSettings[natsSettings](t)
 
-	servers, err := startSystem(t, nats{}, target.Cluster{Nodes: 3, Settings: settingsOf[natsSettings](t, bin)}, defaults)
+	servers, err := startSystem(t, nats{}, target.Cluster{Nodes: 3, Settings: newSettings[natsSettings](t, bin)}, defaults)
 	require.NoError(t, err)
 	assert.ElementsMatch(t, []string{"route-pool", "route-compression", "no-fast-producer-stall"}, servers.Unsupported)
 
-	_, err = startSystem(t, nats{}, target.Cluster{Nodes: 3, Settings: settingsOf[natsSettings](t, bin, "route-pool=8")}, defaults)
+	_, err = startSystem(t, nats{}, target.Cluster{Nodes: 3, Settings: newSettings[natsSettings](t, bin, "route-pool=8")}, defaults)
 	assertPermanent(t, err, "nats-server v2.9.10 lacks cluster.pool_size")
-	_, err = startSystem(t, nats{}, target.Cluster{Nodes: 3, Durable: true, Settings: settingsOf[natsSettings](t, bin)}, defaults)
+	_, err = startSystem(t, nats{}, target.Cluster{Nodes: 3, Durable: true, Settings: newSettings[natsSettings](t, bin)}, defaults)
 	assertPermanent(t, err, "lacks jetstream.sync_interval")
 }
 
 // Each system starts with one node, supports all its settings, and rejects a value above its limit for good.
 func TestSingleNode(t *testing.T) {
-	for i, r := range []rival{etcd{}, nats{}, library("hashicorp"), library("dragonboat")} {
+	for i, r := range []store{etcd{}, nats{}, library("hashicorp"), library("dragonboat")} {
 		s := systems()[i]
 		t.Run(s.Name, func(t *testing.T) {
 			servers, err := startSystem(t, r, target.Cluster{Nodes: 1, Settings: s.Settings}, s.Settings)
 			require.NoError(t, err)
 			assert.Empty(t, servers.Unsupported)
-			client := connected(t, r, target.Connection{Endpoints: servers.Endpoints, Settings: s.Settings, Conns: 2})
+			client := mustConnect(t, r, target.Connection{Endpoints: servers.Endpoints, Settings: s.Settings, Conns: 2})
 			assertPermanent(t, client.Put(t.Context(), []byte("key"), make([]byte, 5<<20)), "value-size=5MiB exceeds")
 		})
 	}
@@ -114,7 +114,7 @@ func (emptyStore) Get(context.Context, *kvv1.GetRequest) (*kvv1.GetResponse, err
 	return &kvv1.GetResponse{}, nil
 }
 
-func TestConns(t *testing.T) {
+func TestConnPool(t *testing.T) {
 	server := grpc.NewServer()
 	kvv1.RegisterKVServer(server, emptyStore{})
 	defer server.Stop()
@@ -128,19 +128,19 @@ func TestConns(t *testing.T) {
 		endpoints = append(endpoints, grpcEndpoint{address: l.Addr().String()})
 		go func() { _ = server.Serve(counting) }() // until Stop
 	}
-	c := connectAll(endpoints, 4)
+	c := newConnPool(endpoints, 4)
 	defer func() { assert.NoError(t, c.Close()) }()
 	get := func(conn *h2.Client) error {
 		_, err := kvv1.NewKVClient(conn).Get(t.Context(), &kvv1.GetRequest{})
 		return err
 	}
 	for range 8 {
-		require.NoError(t, c.follow(get))
+		require.NoError(t, c.callWithFailover(get))
 	}
 	assert.EqualValues(t, 4, listeners[0].accepted.Load())
 	assert.Zero(t, listeners[1].accepted.Load())
 	for range 8 {
-		require.NoError(t, c.spread(get))
+		require.NoError(t, c.callRoundRobin(get))
 	}
 	assert.EqualValues(t, 4, listeners[1].accepted.Load())
 }

@@ -26,8 +26,8 @@ import (
 
 const secret = "correct-horse-battery"
 
-// program returns the path of a program that `make build-stores` has built.
-func program(t *testing.T, name string) string {
+// builtProgram returns the path of a program that `make build-stores` has built.
+func builtProgram(t *testing.T, name string) string {
 	t.Helper()
 	path, err := filepath.Abs(filepath.Join("../../bin", name))
 	require.NoError(t, err)
@@ -41,8 +41,8 @@ func writeFile(t *testing.T, content string) string {
 	return path
 }
 
-// settingsOf returns default settings with changes of the form name=value.
-func settingsOf[T any](t *testing.T, changes ...string) *T {
+// newSettings returns default settings with changes of the form name=value.
+func newSettings[T any](t *testing.T, changes ...string) *T {
 	t.Helper()
 	settings := options.Default[T]()
 	for _, change := range changes {
@@ -66,18 +66,18 @@ func eventually(t *testing.T, f func(context.Context) error) {
 
 func startServer(t *testing.T, address, name string, args ...string) *cluster.Process {
 	t.Helper()
-	p, err := cluster.StartServer(t.Context(), address, program(t, name), args...)
+	p, err := cluster.StartServer(t.Context(), address, builtProgram(t, name), args...)
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, p.Kill()) })
 	return p
 }
 
 // startSystem starts servers as a run does.
-func startSystem(t *testing.T, r rival, c target.Cluster, defaults any) (*target.Servers, error) {
+func startSystem(t *testing.T, r store, c target.Cluster, defaults any) (*target.Servers, error) {
 	t.Helper()
-	t.Setenv("PATH", program(t, "")+":"+os.Getenv("PATH"))
+	t.Setenv("PATH", builtProgram(t, "")+":"+os.Getenv("PATH"))
 	c.Dir = t.TempDir()
-	servers, err := start(t.Context(), r, c, defaults)
+	servers, err := startStore(t.Context(), r, c, defaults)
 	require.NotNil(t, servers, "%v", err)
 	t.Cleanup(func() {
 		assert.NoError(t, cluster.Adopt(nil, servers.Processes, nil).Close())
@@ -109,13 +109,13 @@ func startNATS(t *testing.T, config string) string {
 	return address
 }
 
-func createBucket(t *testing.T, at target.Connection, config jetstream.KeyValueConfig) {
+func createBucket(t *testing.T, connection target.Connection, config jetstream.KeyValueConfig) {
 	t.Helper()
-	access, err := natsAccess(at)
+	authOptions, err := natsAuthOptions(connection)
 	require.NoError(t, err)
 	config.Bucket = bucket
 	eventually(t, func(ctx context.Context) error {
-		conn, err := dialNATS(at.Endpoints, access)
+		conn, err := dialNATS(connection.Endpoints, authOptions)
 		if err != nil {
 			return err
 		}
@@ -125,15 +125,15 @@ func createBucket(t *testing.T, at target.Connection, config jetstream.KeyValueC
 	})
 }
 
-func external(settings any, endpoints ...string) target.Connection {
+func externalConnection(settings any, endpoints ...string) target.Connection {
 	return target.Connection{Endpoints: endpoints, Settings: settings, External: true}
 }
 
-// connected returns a client that has put and read a key.
-func connected(t *testing.T, r rival, at target.Connection) (client target.Client) {
+// mustConnect returns a client that has put and read a key.
+func mustConnect(t *testing.T, r store, connection target.Connection) (client target.Client) {
 	t.Helper()
 	eventually(t, func(ctx context.Context) (err error) {
-		client, err = r.connect(ctx, at)
+		client, err = r.connect(ctx, connection)
 		return err
 	})
 	t.Cleanup(func() { assert.NoError(t, client.Close()) })
@@ -145,10 +145,10 @@ func connected(t *testing.T, r rival, at target.Connection) (client target.Clien
 	return client
 }
 
-// rejected checks that connecting or the first put fails for good.
-func rejected(t *testing.T, r rival, at target.Connection, advice string) {
+// assertRejected checks that connecting or the first put fails for good.
+func assertRejected(t *testing.T, r store, connection target.Connection, advice string) {
 	t.Helper()
-	client, err := r.connect(t.Context(), at)
+	client, err := r.connect(t.Context(), connection)
 	if err == nil {
 		err = errors.Join(client.Put(t.Context(), []byte("key"), []byte("value")), client.Close())
 	}
@@ -162,12 +162,12 @@ func assertPermanent(t *testing.T, err error, advice string) {
 	assert.NotContains(t, err.Error(), secret)
 }
 
-func notesOf(client target.Client) string {
+func joinedNotes(client target.Client) string {
 	return strings.Join(client.(target.NoteReporter).Notes(), "\n")
 }
 
-// certificates returns those of a server on loopback and of a client.
-func certificates(t *testing.T) (server, client auth.Files) {
+// issueCertificates returns those of a server on loopback and of a client.
+func issueCertificates(t *testing.T) (server, client auth.Files) {
 	t.Helper()
 	ca, err := auth.OpenCA(t.TempDir())
 	require.NoError(t, err)
@@ -178,11 +178,11 @@ func certificates(t *testing.T) (server, client auth.Files) {
 	return server, client
 }
 
-// runKeepsSecret runs the program, and searches its output and every file that it wrote for the secret.
-func runKeepsSecret(t *testing.T, succeeds bool, args ...string) {
+// assertSecretNotLeaked runs the program, and searches its output and every file that it wrote for the secret.
+func assertSecretNotLeaked(t *testing.T, succeeds bool, args ...string) {
 	t.Helper()
 	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), program(t, "raftbench-stores"), append([]string{
+	cmd := exec.CommandContext(t.Context(), builtProgram(t, "raftbench-stores"), append([]string{
 		"run", "quick", "--repetitions=1", "--warmup=0s", "--duration=500ms", "--set=op=put", "--set=clients=2",
 	}, args...)...)
 	cmd.Dir = dir
