@@ -37,17 +37,19 @@ func TestEtcdPassword(t *testing.T) {
 	require.NoError(t, errors.Join(guestErr, roleErr, grantErr))
 	passwordFile := "password-file=" + writeFile(t, secret+"\n")
 	root := externalConnection(newSettings[etcdSettings](t, "user=root", passwordFile), address)
-	early := mustConnect(t, etcd{}, root) // like etcdctl, it does without a token while etcd needs none
+	early := mustConnect(t, etcd{}, root) // like etcdctl, it works without a token while auth is disabled
 	_, err := admin.AuthEnable(ctx, &etcdserverpb.AuthEnableRequest{})
 	require.NoError(t, err)
 	require.NoError(t, early.Put(ctx, []byte("key"), nil))
 
 	anonymous := externalConnection(newSettings[etcdSettings](t), address)
 	assertRejected(t, etcd{}, anonymous, "ETCDCTL_USER")
-	assertRejected(t, etcd{}, externalConnection(newSettings[etcdSettings](t, "user=root"), address), "need each other")
-	assertRejected(t, etcd{}, externalConnection(newSettings[etcdSettings](t, "user=guest", passwordFile), address), "grant-permission")
+	noPassword := externalConnection(newSettings[etcdSettings](t, "user=root"), address)
+	assertRejected(t, etcd{}, noPassword, "must be set together")
+	guest := externalConnection(newSettings[etcdSettings](t, "user=guest", passwordFile), address)
+	assertRejected(t, etcd{}, guest, "grant-permission")
 
-	t.Run("a rejected token is replaced once for all calls", func(t *testing.T) {
+	t.Run("concurrent calls renew a rejected token once", func(t *testing.T) {
 		client := mustConnect(t, etcd{}, root).(*etcdClient)
 		before := client.pool.Load()
 		// Setting a password revokes the user's tokens.
@@ -71,7 +73,7 @@ func TestEtcdPassword(t *testing.T) {
 		t.Setenv("ETCDCTL_PASSWORD", secret)
 		mustConnect(t, etcd{}, anonymous)
 		t.Setenv("ETCDCTL_PASSWORD", secret+"-wrong")
-		assertRejected(t, etcd{}, anonymous, "rejects the user or the password")
+		assertRejected(t, etcd{}, anonymous, "rejected the user or the password")
 		assertSecretNotLeaked(t, false, "--set=target=etcd", "--endpoints", address)
 	})
 	t.Run("on the command line", func(t *testing.T) {
@@ -136,7 +138,7 @@ func TestEtcdEndpoints(t *testing.T) {
 		_, err := observer.observe(t.Context(), connection)
 		require.NoError(t, err)
 		_, err = observer.observe(t.Context(), connection)
-		require.ErrorContains(t, err, "several members")
+		require.ErrorContains(t, err, "reaches several members")
 	})
 	t.Run("no metrics", func(t *testing.T) {
 		address := startEtcd(t, "http", "--listen-client-http-urls", "http://"+cluster.FreeAddress())
@@ -144,7 +146,8 @@ func TestEtcdEndpoints(t *testing.T) {
 		assert.Contains(t, notes, "serves no metrics")
 		assert.NotContains(t, notes, "leader")
 
-		// This port greets each connection with HTTP/2 settings. The delay lets them arrive before the request.
+		// This port sends HTTP/2 settings on each new connection. The delay lets them arrive before
+		// the request is sent.
 		var logged strings.Builder
 		defer log.SetOutput(log.Writer())
 		log.SetOutput(&logged)
@@ -188,7 +191,7 @@ func TestEtcdLimits(t *testing.T) {
 	assert.Positive(t, space.Used)
 	assert.Contains(t, space.Advice, "etcdctl compact 2`")
 
-	// Before etcd 3.6, and for a user who may not call Status, the metrics have the same numbers.
+	// Before etcd 3.6, and for a user who may not call Status, the same numbers come from the metrics.
 	withoutQuota := memberStatus{StatusResponse: &etcdserverpb.StatusResponse{}}
 	space, err = client.(*etcdClient).memberSpace(t.Context(), withoutQuota)
 	require.NoError(t, err)

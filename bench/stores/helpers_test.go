@@ -41,7 +41,7 @@ func writeFile(t *testing.T, content string) string {
 	return path
 }
 
-// newSettings returns default settings with changes of the form name=value.
+// newSettings returns the default settings with the given name=value overrides.
 func newSettings[T any](t *testing.T, changes ...string) *T {
 	t.Helper()
 	settings := options.Default[T]()
@@ -54,7 +54,7 @@ func newSettings[T any](t *testing.T, changes ...string) *T {
 	return settings
 }
 
-// eventually repeats f until it succeeds, which takes a server that has just started some time.
+// eventually retries f until it succeeds, because a server that has just started may not be ready.
 func eventually(t *testing.T, f func(context.Context) error) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -73,11 +73,11 @@ func startServer(t *testing.T, address, name string, args ...string) *cluster.Pr
 }
 
 // startSystem starts servers as a run does.
-func startSystem(t *testing.T, r store, c target.Cluster, defaults any) (*target.Servers, error) {
+func startSystem(t *testing.T, s store, c target.Cluster, defaults any) (*target.Servers, error) {
 	t.Helper()
 	t.Setenv("PATH", builtProgram(t, "")+":"+os.Getenv("PATH"))
 	c.Dir = t.TempDir()
-	servers, err := startStore(t.Context(), r, c, defaults)
+	servers, err := startStore(t.Context(), s, c, defaults)
 	require.NotNil(t, servers, "%v", err)
 	t.Cleanup(func() {
 		assert.NoError(t, cluster.Adopt(nil, servers.Processes, nil).Close())
@@ -86,7 +86,8 @@ func startSystem(t *testing.T, r store, c target.Cluster, defaults any) (*target
 	return servers, err
 }
 
-// startEtcd starts somebody's etcd of one member, and returns its host:port.
+// startEtcd starts a single-member etcd that stands in for a user's cluster, and returns its
+// host:port.
 func startEtcd(t *testing.T, scheme string, flags ...string) string {
 	t.Helper()
 	address := cluster.FreeAddress()
@@ -100,11 +101,12 @@ func startEtcd(t *testing.T, scheme string, flags ...string) string {
 	return address
 }
 
-// startNATS starts somebody's NATS server, and returns its host:port.
+// startNATS starts a NATS server that stands in for a user's cluster, and returns its host:port.
 func startNATS(t *testing.T, config string) string {
 	t.Helper()
 	address := cluster.FreeAddress()
-	config = fmt.Sprintf("listen: %q\njetstream { store_dir: %q, max_file_store: 64MiB }\n%s", address, t.TempDir(), config)
+	config = fmt.Sprintf("listen: %q\njetstream { store_dir: %q, max_file_store: 64MiB }\n%s",
+		address, t.TempDir(), config)
 	startServer(t, address, "nats-server", "-c", writeFile(t, config))
 	return address
 }
@@ -129,11 +131,11 @@ func externalConnection(settings any, endpoints ...string) target.Connection {
 	return target.Connection{Endpoints: endpoints, Settings: settings, External: true}
 }
 
-// mustConnect returns a client that has put and read a key.
-func mustConnect(t *testing.T, r store, connection target.Connection) (client target.Client) {
+// mustConnect returns a client after checking that it can write and read a key.
+func mustConnect(t *testing.T, s store, connection target.Connection) (client target.Client) {
 	t.Helper()
 	eventually(t, func(ctx context.Context) (err error) {
-		client, err = r.connect(ctx, connection)
+		client, err = s.connect(ctx, connection)
 		return err
 	})
 	t.Cleanup(func() { assert.NoError(t, client.Close()) })
@@ -145,10 +147,11 @@ func mustConnect(t *testing.T, r store, connection target.Connection) (client ta
 	return client
 }
 
-// assertRejected checks that connecting or the first put fails for good.
-func assertRejected(t *testing.T, r store, connection target.Connection, advice string) {
+// assertRejected checks that connecting or the first put fails with a permanent error that contains
+// the advice.
+func assertRejected(t *testing.T, s store, connection target.Connection, advice string) {
 	t.Helper()
-	client, err := r.connect(t.Context(), connection)
+	client, err := s.connect(t.Context(), connection)
 	if err == nil {
 		err = errors.Join(client.Put(t.Context(), []byte("key"), []byte("value")), client.Close())
 	}
@@ -166,7 +169,7 @@ func joinedNotes(client target.Client) string {
 	return strings.Join(client.(target.NoteReporter).Notes(), "\n")
 }
 
-// issueCertificates returns those of a server on loopback and of a client.
+// issueCertificates returns certificates for a server on loopback and for a client.
 func issueCertificates(t *testing.T) (server, client auth.Files) {
 	t.Helper()
 	ca, err := auth.OpenCA(t.TempDir())
@@ -178,7 +181,8 @@ func issueCertificates(t *testing.T) (server, client auth.Files) {
 	return server, client
 }
 
-// assertSecretNotLeaked runs the program, and searches its output and every file that it wrote for the secret.
+// assertSecretNotLeaked runs raftbench-stores and checks that the secret appears neither in its
+// output nor in any file that it writes.
 func assertSecretNotLeaked(t *testing.T, succeeds bool, args ...string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -197,7 +201,7 @@ func assertSecretNotLeaked(t *testing.T, succeeds bool, args ...string) {
 		}
 		files = append(files, entry.Name())
 		content, err := fs.ReadFile(os.DirFS(dir), path)
-		assert.False(t, strings.Contains(string(content), secret), "%s has the secret", path)
+		assert.False(t, strings.Contains(string(content), secret), "%s contains the secret", path)
 		return err
 	}))
 	if succeeds {

@@ -32,7 +32,8 @@ func newNKey(t *testing.T, create func() (nkeys.KeyPair, error)) (pair nkeys.Key
 	return pair, public, seed
 }
 
-// operatorMode returns a server's configuration for JWT authentication, and the content of a user's credentials file.
+// operatorMode returns a server configuration for JWT authentication, and the contents of a user's
+// credentials file.
 func operatorMode(t *testing.T) (config, creds string) {
 	t.Helper()
 	sign := func(claims jwt.Claims, by nkeys.KeyPair) string {
@@ -69,25 +70,47 @@ func TestNATSCredentials(t *testing.T) {
 		advice       string
 	}{
 		{
-			"password", fmt.Sprintf("authorization { user: alice, password: %q }", secret),
-			[]string{"user=alice", "password-file=" + secretFile},
-			map[string]string{"NATS_USER": "alice", "NATS_PASSWORD": secret},
-			"NATS_PASSWORD",
+			name:      "password",
+			config:    fmt.Sprintf("authorization { user: alice, password: %q }", secret),
+			settings:  []string{"user=alice", "password-file=" + secretFile},
+			variables: map[string]string{"NATS_USER": "alice", "NATS_PASSWORD": secret},
+			advice:    "NATS_PASSWORD",
 		},
-		{"token", tokenConfig, []string{"token-file=" + secretFile}, map[string]string{"NATS_TOKEN": secret}, "NATS_TOKEN"},
-		{"token as user", tokenConfig, []string{"token-file=" + secretFile}, map[string]string{"NATS_USER": secret}, "NATS_TOKEN"},
 		{
-			"nkey", fmt.Sprintf("authorization { users: [{nkey: %q}] }", publicKey),
-			[]string{"nkey=" + seedFile},
-			map[string]string{"NATS_NKEY": seedFile},
-			"NATS_NKEY",
+			name:      "token",
+			config:    tokenConfig,
+			settings:  []string{"token-file=" + secretFile},
+			variables: map[string]string{"NATS_TOKEN": secret},
+			advice:    "NATS_TOKEN",
 		},
-		{"creds", operatorConfig, []string{"creds=" + credsFile}, map[string]string{"NATS_CREDS": credsFile}, "NATS_CREDS"},
 		{
-			"TLS", fmt.Sprintf("tls { cert_file: %q, key_file: %q, ca_file: %q, verify: true }", server.Cert, server.Key, server.CA),
-			[]string{"tlsca=" + client.CA, "tlscert=" + client.Cert, "tlskey=" + client.Key},
-			map[string]string{"NATS_CA": client.CA, "NATS_CERT": client.Cert, "NATS_KEY": client.Key},
-			"tlsca",
+			name:      "token as user",
+			config:    tokenConfig,
+			settings:  []string{"token-file=" + secretFile},
+			variables: map[string]string{"NATS_USER": secret},
+			advice:    "NATS_TOKEN",
+		},
+		{
+			name:      "nkey",
+			config:    fmt.Sprintf("authorization { users: [{nkey: %q}] }", publicKey),
+			settings:  []string{"nkey=" + seedFile},
+			variables: map[string]string{"NATS_NKEY": seedFile},
+			advice:    "NATS_NKEY",
+		},
+		{
+			name:      "creds",
+			config:    operatorConfig,
+			settings:  []string{"creds=" + credsFile},
+			variables: map[string]string{"NATS_CREDS": credsFile},
+			advice:    "NATS_CREDS",
+		},
+		{
+			name: "TLS",
+			config: fmt.Sprintf("tls { cert_file: %q, key_file: %q, ca_file: %q, verify: true }",
+				server.Cert, server.Key, server.CA),
+			settings:  []string{"tlsca=" + client.CA, "tlscert=" + client.Cert, "tlskey=" + client.Key},
+			variables: map[string]string{"NATS_CA": client.CA, "NATS_CERT": client.Cert, "NATS_KEY": client.Key},
+			advice:    "tlsca",
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -113,7 +136,8 @@ func TestNATSCredentials(t *testing.T) {
 func TestNATSPermissions(t *testing.T) {
 	address := startNATS(t, fmt.Sprintf(
 		`authorization { users: [{user: alice, password: %q, permissions: {publish: "$JS.API.>"}}] }`, secret))
-	connection := externalConnection(newSettings[natsSettings](t, "user=alice", "password-file="+writeFile(t, secret)), address)
+	settings := newSettings[natsSettings](t, "user=alice", "password-file="+writeFile(t, secret))
+	connection := externalConnection(settings, address)
 	createBucket(t, connection, jetstream.KeyValueConfig{})
 	assertRejected(t, nats{}, connection, "must be permitted to publish to $KV.bench.>")
 }
@@ -124,10 +148,11 @@ func TestNATSEndpoints(t *testing.T) {
 	require.NoError(t, err)
 	leader, err := servers.Leader(t.Context())
 	require.NoError(t, err)
-	follower := leader % 3 // an index
+	follower := leader % 3 // an index into servers.Endpoints
 
 	t.Run("the leader is preferred, and a dead endpoint is skipped", func(t *testing.T) {
-		connection := externalConnection(defaults, cluster.FreeAddress(), servers.Endpoints[follower], servers.Endpoints[leader-1])
+		dead := cluster.FreeAddress()
+		connection := externalConnection(defaults, dead, servers.Endpoints[follower], servers.Endpoints[leader-1])
 		connection.Conns = 3
 		client := mustConnect(t, nats{}, connection).(*natsClient)
 		assert.Empty(t, joinedNotes(client))
@@ -161,7 +186,7 @@ func TestNATSEndpoints(t *testing.T) {
 	})
 }
 
-// nats-server 2.9 describes a stream without a cluster if it has none.
+// nats-server 2.9 omits the cluster information of a stream that is not replicated.
 func TestNATSWithoutClusterInfo(t *testing.T) {
 	address := cluster.FreeAddress()
 	host, port, err := net.SplitHostPort(address)
@@ -170,7 +195,8 @@ func TestNATSWithoutClusterInfo(t *testing.T) {
 	old, err := natsgo.Connect(address)
 	require.NoError(t, err)
 	defer old.Close()
-	info, err := json.Marshal(jetstream.StreamInfo{Config: jetstream.StreamConfig{Name: bucketStream, MaxMsgsPerSubject: 1}})
+	config := jetstream.StreamConfig{Name: bucketStream, MaxMsgsPerSubject: 1}
+	info, err := json.Marshal(jetstream.StreamInfo{Config: config})
 	require.NoError(t, err)
 	_, err = old.Subscribe("$JS.API.STREAM.INFO."+bucketStream, func(m *natsgo.Msg) { assert.NoError(t, m.Respond(info)) })
 	require.NoError(t, err)
@@ -180,7 +206,8 @@ func TestNATSWithoutClusterInfo(t *testing.T) {
 	require.NoError(t, err)
 	assert.Empty(t, joinedNotes(client))
 	require.NoError(t, client.Close())
-	assertRejected(t, nats{}, externalConnection(newSettings[natsSettings](t, "direct-get=true"), address), "--allow-direct")
+	directGet := externalConnection(newSettings[natsSettings](t, "direct-get=true"), address)
+	assertRejected(t, nats{}, directGet, "--allow-direct")
 }
 
 func TestNATSDeletesOnlyItsKeys(t *testing.T) {
@@ -213,7 +240,7 @@ func TestNATSDeletesOnlyItsKeys(t *testing.T) {
 	assert.Equal(t, keys[4:], left())
 	info, err := client.buckets[0].conn.bucketInfo(t.Context())
 	require.NoError(t, err)
-	assert.EqualValues(t, 2, info.State.Msgs, "no markers are left")
+	assert.EqualValues(t, 2, info.State.Msgs, "the purge must leave no delete markers")
 }
 
 func TestNATSLimits(t *testing.T) {
@@ -234,7 +261,13 @@ func TestNATSLimits(t *testing.T) {
 	}{
 		{name: "bucket", bucket: jetstream.KeyValueConfig{MaxBytes: 1 << 20}, quota: 1 << 20, advice: "the bucket is full"},
 		{name: "account", config: account, quota: 2 << 20, advice: "the account's storage is full"},
-		{name: "server", config: "http: " + monitor, settings: []string{"monitor-port=" + monitorPort}, quota: 64 << 20, advice: "max_file_store"},
+		{
+			name:     "server",
+			config:   "http: " + monitor,
+			settings: []string{"monitor-port=" + monitorPort},
+			quota:    64 << 20,
+			advice:   "max_file_store",
+		},
 		{name: "value", bucket: jetstream.KeyValueConfig{MaxValueSize: 1000}, advice: "maximum value size"},
 		{name: "payload", config: "max_payload: 64KiB", advice: "exceeds max_payload=64KiB"},
 	} {

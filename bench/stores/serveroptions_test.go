@@ -26,7 +26,7 @@ func writeScript(t *testing.T, name, body string) string {
 	return path
 }
 
-// The script has the flags of etcd 3.4, and logs those that it is started with.
+// The script accepts only the flags of etcd 3.4, and logs the flags that it is started with.
 func TestOldEtcd(t *testing.T) {
 	log := filepath.Join(t.TempDir(), "flags")
 	bin := "etcd-bin=" + writeScript(t, "etcd", fmt.Sprintf(`
@@ -59,7 +59,7 @@ exec %s $(echo "$@" | sed s/--experimental-/--/)
 	}
 }
 
-// The script knows the configuration of nats-server 2.9.
+// The script accepts only the configuration keys of nats-server 2.9.
 func TestOldNATS(t *testing.T) {
 	bin := "nats-bin=" + writeScript(t, "nats-server", fmt.Sprintf(`
 [ "$1" = --version ] && { echo "nats-server: v2.9.10"; exit; }
@@ -74,13 +74,16 @@ exec %s "$@"
 	require.NoError(t, err)
 	assert.ElementsMatch(t, []string{"route-pool", "route-compression", "no-fast-producer-stall"}, servers.Unsupported)
 
-	_, err = startSystem(t, nats{}, target.Cluster{Nodes: 3, Settings: newSettings[natsSettings](t, bin, "route-pool=8")}, defaults)
+	largePool := target.Cluster{Nodes: 3, Settings: newSettings[natsSettings](t, bin, "route-pool=8")}
+	_, err = startSystem(t, nats{}, largePool, defaults)
 	assertPermanent(t, err, "nats-server v2.9.10 lacks cluster.pool_size")
-	_, err = startSystem(t, nats{}, target.Cluster{Nodes: 3, Durable: true, Settings: newSettings[natsSettings](t, bin)}, defaults)
+	durable := target.Cluster{Nodes: 3, Durable: true, Settings: newSettings[natsSettings](t, bin)}
+	_, err = startSystem(t, nats{}, durable, defaults)
 	assertPermanent(t, err, "lacks jetstream.sync_interval")
 }
 
-// Each system starts with one node, supports all its settings, and rejects a value above its limit for good.
+// Each system starts with a single node, supports all of its settings, and rejects an oversized
+// value with a permanent error.
 func TestSingleNode(t *testing.T) {
 	for i, r := range []store{etcd{}, nats{}, library("hashicorp"), library("dragonboat")} {
 		s := systems()[i]

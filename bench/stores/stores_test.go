@@ -21,12 +21,12 @@ import (
 	"raftlab/bench/target"
 )
 
-// A put needs a majority of the nodes, and Close leaves neither processes nor files.
+// Each system stores values, needs a quorum for a put, and leaves no processes or files behind.
 func TestSystems(t *testing.T) {
 	bin, err := filepath.Abs("../../bin")
 	require.NoError(t, err)
 	t.Setenv("PATH", bin)
-	ownMemoryDirs := fmt.Sprintf("/dev/shm/raftlab-%d-*", os.Getpid()) // other runs may be making theirs
+	ownMemoryDirs := fmt.Sprintf("/dev/shm/raftlab-%d-*", os.Getpid()) // ignore those of concurrent runs
 	for _, s := range systems() {
 		for _, durable := range []bool{false, true} {
 			t.Run(s.Name+map[bool]string{true: "/durable"}[durable], func(t *testing.T) {
@@ -60,7 +60,7 @@ func TestSystems(t *testing.T) {
 
 				files, err := os.ReadDir(dir)
 				require.NoError(t, err)
-				assert.Equal(t, durable, len(files) > 0, "only a durable log is in the run's folder")
+				assert.Equal(t, durable, len(files) > 0, "the data directory must have files only with durable storage")
 				require.NoError(t, nodes.Close())
 				require.NoError(t, servers.Close())
 				left, err := filepath.Glob(ownMemoryDirs)
@@ -71,7 +71,7 @@ func TestSystems(t *testing.T) {
 	}
 }
 
-// The next leader is found while the former one is paused and responds to nothing.
+// The new leader is found even though the old one is paused and never responds.
 func TestLeaderIsFoundWhileOldLeaderIsPaused(t *testing.T) {
 	for i, r := range []store{etcd{}, nats{}, library("hashicorp"), library("dragonboat")} {
 		s := systems()[i]
@@ -91,7 +91,7 @@ func TestLeaderIsFoundWhileOldLeaderIsPaused(t *testing.T) {
 	}
 }
 
-// Errors of a start and of a running cluster say what to change.
+// Errors from starting a store and from connecting to one say what to change.
 func TestErrorsGiveAdvice(t *testing.T) {
 	bin, err := filepath.Abs("../../bin")
 	require.NoError(t, err)
@@ -104,14 +104,15 @@ func TestErrorsGiveAdvice(t *testing.T) {
 	addr := cluster.FreeAddress()
 	_, port, err := net.SplitHostPort(addr)
 	require.NoError(t, err)
-	empty, err := cluster.StartServer(t.Context(), addr, filepath.Join(bin, "nats-server"), "-a", "127.0.0.1", "-p", port, "-js", "-sd", t.TempDir())
+	empty, err := cluster.StartServer(t.Context(), addr, filepath.Join(bin, "nats-server"),
+		"-a", "127.0.0.1", "-p", port, "-js", "-sd", t.TempDir())
 	require.NoError(t, err)
 	defer func() { assert.NoError(t, empty.Kill()) }()
 	_, err = nats{}.connect(t.Context(), externalConnection(options.Default[natsSettings](), addr))
 	require.ErrorContains(t, err, "nats kv add bench")
 }
 
-// The commands of docs/systems.md are accepted and measure.
+// The commands in docs/systems.md run successfully.
 func TestDocumentedCommands(t *testing.T) {
 	root, err := filepath.Abs("../..")
 	require.NoError(t, err)
@@ -128,7 +129,8 @@ func TestDocumentedCommands(t *testing.T) {
 	commands := regexp.MustCompile("(?m)^bin/raftbench-stores run .*").FindAllString(string(text), -1)
 	require.Len(t, commands, 5)
 	shorten := strings.NewReplacer(
-		// Without --warmup, each variant would run for at least 8 s. Of two equal flags, the later one counts.
+		// Without --warmup, each variant would run for at least 8 s. If a flag is
+		// repeated, the last value wins.
 		"run ", "run --repetitions 1 --no-profiles --warmup 100ms --duration 100ms ",
 		"failover", "failover --set 'events=kill leader at 200ms' --duration 2s",
 		"--max-regression 5%", "--max-regression 5% --repetitions 4",
@@ -142,12 +144,14 @@ func TestDocumentedCommands(t *testing.T) {
 		out, err := cmd.CombinedOutput()
 		t.Logf("$ %s\n%s", line, out)
 		var exit *exec.ExitError
-		inconclusive := errors.As(err, &exit) && (exit.ExitCode() == 3 || exit.ExitCode() == 4) // missed, or undecided in so short a time
-		assert.True(t, err == nil || inconclusive, "%v", err)
+		// Such a short run may miss its limit (exit code 3) or be inconclusive (exit code 4).
+		hasVerdict := errors.As(err, &exit) && (exit.ExitCode() == 3 || exit.ExitCode() == 4)
+		assert.True(t, err == nil || hasVerdict, "%v", err)
 	}
 }
 
-// assertQuorumRequired stops each two of three nodes in turn, and puts a key.
+// assertQuorumRequired pauses each pair of the three nodes, and checks that puts fail until the
+// pair is resumed.
 func assertQuorumRequired(t *testing.T, client target.Client, nodes []*cluster.Node) {
 	put := func(limit time.Duration) error {
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
@@ -160,11 +164,13 @@ func assertQuorumRequired(t *testing.T, client target.Client, nodes []*cluster.N
 				require.NoError(t, n.Pause())
 			}
 		}
-		// A process stops only once its threads get a core.
-		assert.Eventually(t, func() bool { return put(400*time.Millisecond) != nil }, 10*time.Second, time.Millisecond, "with one node")
+		// SIGSTOP takes effect only once the threads are scheduled.
+		assert.Eventually(t, func() bool { return put(400*time.Millisecond) != nil }, 10*time.Second, time.Millisecond,
+			"a put must fail without a quorum")
 		for _, n := range nodes {
 			require.NoError(t, n.Resume())
 		}
-		require.Eventually(t, func() bool { return put(time.Second) == nil }, 30*time.Second, 10*time.Millisecond, "with all nodes again")
+		require.Eventually(t, func() bool { return put(time.Second) == nil }, 30*time.Second, 10*time.Millisecond,
+			"a put must succeed once all nodes are resumed")
 	}
 }
