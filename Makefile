@@ -83,8 +83,8 @@ conformance: ## run the gRPC and HTTP/2 conformance suites against grpc-server=i
 
 soak: build ## simulate clusters for 10 minutes; kill, pause and overload a real one
 	RAFTLAB_SIMULATE=10m $(GO) test ./kv/internal/simulation -count=1 -timeout 20m
-	RAFTLAB_KILLS=20 RAFTLAB_PAUSE=60s RAFTLAB_BULK=1GiB RAFTLAB_STRANGERS=20s $(GO) test ./bench/cluster -v -count=1 -timeout 20m \
-		-run 'TestNothingDurableIsLost|TestStoppedFollower|TestBulkDisturbsNoElection|TestStrangers'
+	RAFTLAB_KILLS=20 RAFTLAB_PAUSE=60s RAFTLAB_BULK=1GiB RAFTLAB_FLOOD=20s $(GO) test ./bench/cluster -v -count=1 -timeout 20m \
+		-run 'TestNothingDurableIsLost|TestPausedFollower|TestLargeValuesCauseNoElection|TestHandshakeFlood'
 
 bench: build ## measure throughput and latency, and how the settings affect them (about 4 minutes)
 	bin/raftbench run quick small-values large-values

@@ -31,9 +31,9 @@ func topologies() map[string]cluster.Config {
 	}
 }
 
-// write puts a key and returns its revision. It retries while the outcome is unknown, as after a
-// change of leader.
-func write(ctx context.Context, c *cluster.Cluster, key, value string) (uint64, error) {
+// putWithRetry writes a key and returns its revision. It retries while the outcome is unknown,
+// which can happen after a leader change.
+func putWithRetry(ctx context.Context, c *cluster.Cluster, key, value string) (uint64, error) {
 	for {
 		cl, err := c.Client()
 		if err != nil {
@@ -49,8 +49,8 @@ func write(ctx context.Context, c *cluster.Cluster, key, value string) (uint64, 
 	}
 }
 
-// Learners that are added at the same time get different ids.
-func TestAddLearnersAtOnce(t *testing.T) {
+// Learners that are added concurrently get distinct IDs.
+func TestAddLearnersConcurrently(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{Nodes: 1})
 	ctx := testutil.Context(t)
 	var adding sync.WaitGroup
@@ -80,7 +80,7 @@ func TestGracefulStop(t *testing.T) {
 				<-leader.Done()
 				require.ErrorContains(t, leader.ExitError(), "exit status 0")
 			}
-			_, err = write(ctx, c, "k", "v")
+			_, err = putWithRetry(ctx, c, "k", "v")
 			require.NoError(t, err)
 		})
 	}
@@ -94,23 +94,23 @@ func TestPause(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, leader.Pause())
 	// If the leader accepted the write just before the pause, its outcome stays unknown until gRPC
-	// gives up the connection.
-	_, err = write(ctx, c, "k", "v")
-	assert.NoError(t, err, "two of three did not go on")
+	// closes the connection.
+	_, err = putWithRetry(ctx, c, "k", "v")
+	assert.NoError(t, err, "the remaining quorum made no progress")
 	require.NoError(t, leader.Resume())
 	local := clustertest.Start(t, cluster.Config{Nodes: 1})
-	assert.ErrorIs(t, local.Nodes()[0].Pause(), cluster.ErrUnsupported, "pausing a node in process")
+	assert.ErrorIs(t, local.Nodes()[0].Pause(), cluster.ErrUnsupported, "pausing an in-process node")
 }
 
 func TestExternal(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.InProcess})
 	external := clustertest.Start(t, cluster.Config{Topology: cluster.External, Endpoints: c.Endpoints()[1:2]})
-	_, err := write(t.Context(), external, "k", "v")
+	_, err := putWithRetry(t.Context(), external, "k", "v")
 	require.NoError(t, err)
 	assert.Len(t, external.Nodes(), 3)
 	assert.ErrorIs(t, external.Nodes()[0].Kill(), cluster.ErrUnsupported, "killing an external node")
 	require.NoError(t, external.Close())
-	_, err = write(t.Context(), c, "k", "v")
+	_, err = putWithRetry(t.Context(), c, "k", "v")
 	assert.NoError(t, err, "closing the external view stopped the cluster")
 }
 
@@ -119,12 +119,30 @@ func TestStartFails(t *testing.T) {
 		cfg  cluster.Config
 		want string
 	}{
-		"topology":  {cluster.Config{Topology: "moon"}, "topology=moon is not one of"},
-		"tls":       {cluster.Config{TLS: "on "}, "tls=on  is not one of off, on"},
-		"endpoints": {cluster.Config{Topology: cluster.External}, "topology=external requires endpoints"},
-		"nobody":    {cluster.Config{Topology: cluster.External, Endpoints: []string{"127.0.0.1:1"}}, "endpoint 127.0.0.1:1"},
-		"no server": {cluster.Config{Topology: cluster.Processes, ServerBin: "/nonexistent/raftkv"}, "server-bin"},
-		"no raftkv": {cluster.Config{Topology: cluster.Processes, ServerBin: "/bin/false"}, "exited before it was ready"},
+		"topology": {
+			cfg:  cluster.Config{Topology: "moon"},
+			want: "topology=moon is not one of",
+		},
+		"tls": {
+			cfg:  cluster.Config{TLS: "on "},
+			want: "tls=on  is not one of off, on",
+		},
+		"endpoints": {
+			cfg:  cluster.Config{Topology: cluster.External},
+			want: "topology=external requires endpoints",
+		},
+		"unreachable": {
+			cfg:  cluster.Config{Topology: cluster.External, Endpoints: []string{"127.0.0.1:1"}},
+			want: "endpoint 127.0.0.1:1",
+		},
+		"no server": {
+			cfg:  cluster.Config{Topology: cluster.Processes, ServerBin: "/nonexistent/raftkv"},
+			want: "server-bin",
+		},
+		"no raftkv": {
+			cfg:  cluster.Config{Topology: cluster.Processes, ServerBin: "/bin/false"},
+			want: "exited before it was ready",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx := testutil.Context(t)
@@ -134,9 +152,9 @@ func TestStartFails(t *testing.T) {
 	}
 }
 
-// parent runs in the child process of TestDiesWithParent: it starts a cluster of processes, prints
-// their ids and waits to be killed.
-func parent() int {
+// runParent is the main function of the child process of TestNodesExitWithParent. It starts a
+// cluster of processes, prints their PIDs and waits to be killed.
+func runParent() int {
 	c, err := cluster.Start(context.Background(), cluster.Config{
 		Topology: cluster.Processes, ServerBin: os.Getenv("RAFTLAB_TEST_PARENT"),
 	})
@@ -151,8 +169,8 @@ func parent() int {
 	select {}
 }
 
-// The nodes end even if their parent is killed.
-func TestDiesWithParent(t *testing.T) {
+// The nodes exit even if their parent is killed.
+func TestNodesExitWithParent(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), os.Args[0])
 	cmd.Env = append(os.Environ(), "RAFTLAB_TEST_PARENT="+serverBin)
 	cmd.Stderr = os.Stderr
@@ -167,13 +185,13 @@ func TestDiesWithParent(t *testing.T) {
 		pids = append(pids, pid)
 	}
 	require.NoError(t, cmd.Process.Kill())
-	_ = cmd.Wait() // killed
-	require.Equal(t, 3, len(pids), "%d processes, want 3", len(pids))
-	testutil.Eventually(t, "end of the nodes", func() bool { return !slices.ContainsFunc(pids, alive) })
+	_ = cmd.Wait() // reports the kill
+	require.Len(t, pids, 3)
+	testutil.Eventually(t, "the nodes exit", func() bool { return !slices.ContainsFunc(pids, isRunning) })
 }
 
-// alive reports whether a process runs. A zombie does not.
-func alive(pid int) bool {
+// isRunning reports whether a process exists and is not a zombie.
+func isRunning(pid int) bool {
 	if syscall.Kill(pid, 0) != nil {
 		return false
 	}

@@ -17,34 +17,35 @@ import (
 	"raftlab/kv/setting"
 )
 
-func durable(sync string, saveAfter setting.Size) node.Config {
-	return node.Config{Storage: node.StorageWAL, Sync: sync, SnapshotThresholdSize: saveAfter}
+func durableConfig(sync string, snapshotThreshold setting.Size) node.Config {
+	return node.Config{Storage: node.StorageWAL, Sync: sync, SnapshotThresholdSize: snapshotThreshold}
 }
 
-// defaultKills is how often TestNothingDurableIsLost kills all nodes. `make soak` sets a higher
-// number with RAFTLAB_KILLS.
-const defaultKills = 3
+// defaultKillRounds is how often TestNothingDurableIsLost kills all nodes. `make soak` raises it
+// with RAFTLAB_KILLS.
+const defaultKillRounds = 3
 
-func kills(t *testing.T) int {
+func killRounds(t *testing.T) int {
 	t.Helper()
 	text := os.Getenv("RAFTLAB_KILLS")
 	if text == "" {
-		return defaultKills
+		return defaultKillRounds
 	}
 	n, err := strconv.Atoi(text)
-	require.NoError(t, err, "RAFTLAB_KILLS %q is not a number from 1", text)
-	require.GreaterOrEqual(t, n, 1, "RAFTLAB_KILLS %q is not a number from 1", text)
+	require.NoError(t, err, "RAFTLAB_KILLS %q is not a positive integer", text)
+	require.GreaterOrEqual(t, n, 1, "RAFTLAB_KILLS %q is not a positive integer", text)
 	return n
 }
 
-// All three processes are killed under load, again and again. After each restart every key has the
+// All three processes are killed repeatedly under load. After each restart, every key must have its
 // last acknowledged value or a later one.
 func TestNothingDurableIsLost(t *testing.T) {
 	testutil.SkipIfShort(t)
-	// With so small a limit, nodes save snapshots and truncate the journal all the time.
-	c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: durable("batched", 64<<10)})
+	// With such a low threshold, the nodes constantly take snapshots and truncate the WAL.
+	cfg := cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: durableConfig("batched", 64<<10)}
+	c := clustertest.Start(t, cfg)
 	ctx := testutil.ContextWithTimeout(t, 10*time.Minute)
-	for range kills(t) {
+	for range killRounds(t) {
 		w := startWriters(ctx, t, c)
 		_ = testutil.Sleep(ctx, 200*time.Millisecond)
 		nodes := c.Nodes()
@@ -53,29 +54,30 @@ func TestNothingDurableIsLost(t *testing.T) {
 			killing.Go(func() { assert.NoError(t, n.Kill()) })
 		}
 		killing.Wait()
-		w.end()
+		w.stopAndWait()
 		for _, n := range nodes {
 			_, err := c.Restart(ctx, n.ID)
 			require.NoError(t, err)
 		}
 		_, err := c.Leader(ctx)
 		require.NoError(t, err)
-		w.check(ctx, t)
+		w.verify(ctx, t)
 	}
 }
 
-// A node that lost its data folder is refused, and another takes its place.
-func TestLostFolderIsReplaced(t *testing.T) {
-	c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: durable("batched", 64<<20)})
+// A node that has lost its data directory is rejected, and a new node can take its place.
+func TestNodeWithLostDataIsReplaced(t *testing.T) {
+	cfg := cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: durableConfig("batched", 64<<20)}
+	c := clustertest.Start(t, cfg)
 	ctx := testutil.Context(t)
 	require.NoError(t, c.Node(3).Kill())
 	require.NoError(t, os.RemoveAll(c.DataDir(3)))
-	again, err := c.Restart(ctx, 3)
-	if err == nil { // it was ready before it heard of the others
+	restarted, err := c.Restart(ctx, 3)
+	if err == nil { // it became ready before its peers rejected it
 		select {
-		case <-again.Done():
+		case <-restarted.Done():
 		case <-ctx.Done():
-			t.Fatal("node 3 came back without its memory and runs")
+			t.Fatal("node 3 is still running although it lost its data")
 		}
 	} else {
 		require.ErrorContains(t, err, "node 3 restarted without its data")

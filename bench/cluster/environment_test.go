@@ -15,7 +15,7 @@ import (
 	"raftlab/bench/internal/subprocess"
 )
 
-// environmentOf returns the environment that the kernel gave to a process.
+// environmentOf returns the environment of a process as the kernel reports it.
 func environmentOf(t *testing.T, pid int) []string {
 	t.Helper()
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
@@ -50,10 +50,10 @@ func TestServersGetAMinimalEnvironment(t *testing.T) {
 		assert.Equal(t, strings.Join(minimal, "\n")+"\n", string(out))
 	})
 
-	t.Run("another store, and its restart", func(t *testing.T) {
+	t.Run("another store, also after a restart", func(t *testing.T) {
 		addr := cluster.FreeAddress()
-		own := []string{"GOGC=400", "PASSWORD=secret"}
-		p, err := cluster.StartServerWithEnv(t.Context(), addr, own, serverBin, "serve", "--id", "1", "--addr", addr)
+		extraEnv := []string{"GOGC=400", "PASSWORD=secret"}
+		p, err := cluster.StartServerWithEnv(t.Context(), addr, extraEnv, serverBin, "serve", "--id", "1", "--addr", addr)
 		require.NoError(t, err)
 		c := cluster.Adopt([]string{addr}, []*cluster.Process{p}, nil)
 		t.Cleanup(func() { assert.NoError(t, c.Close()) })

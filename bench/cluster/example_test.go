@@ -9,24 +9,24 @@ import (
 	"raftlab/kv/client"
 )
 
-// A functional test starts three nodes in its own process.
+// This example starts three nodes in the current process, as an integration test would.
 func Example() {
 	ctx := context.Background()
 	c, err := cluster.Start(ctx, cluster.Config{Nodes: 3})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer c.Close() //nolint:errcheck // an example
-	cl, err := c.Client()
+	defer c.Close() //nolint:errcheck // omitted for brevity
+	kv, err := c.Client()
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer cl.Close() //nolint:errcheck // an example
+	defer kv.Close() //nolint:errcheck // omitted for brevity
 
-	if _, err := cl.Put(ctx, []byte("greeting"), []byte("hello")); err != nil {
+	if _, err := kv.Put(ctx, []byte("message"), []byte("hello")); err != nil {
 		log.Fatal(err)
 	}
-	got, err := cl.Get(ctx, []byte("greeting"), client.ReadLinearizable)
+	got, err := kv.Get(ctx, []byte("message"), client.ReadLinearizable)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -17,15 +17,16 @@ import (
 	"raftlab/transport"
 )
 
-// quick makes nodes elect a leader within tenths of a second.
-func quick(cfg cluster.Config) cluster.Config {
+// withFastElections returns cfg with an election timeout of a few hundred milliseconds.
+func withFastElections(cfg cluster.Config) cluster.Config {
 	cfg.Node = node.DefaultConfig()
 	cfg.Node.Tick = 20 * time.Millisecond
 	return cfg
 }
 
-// sameState waits until all nodes have applied the same index and compares their state.
-func sameState(ctx context.Context, t *testing.T, c *cluster.Cluster) {
+// waitForSameState waits until all nodes have applied the same index, and checks that their state
+// hashes match.
+func waitForSameState(ctx context.Context, t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	admin, err := c.Client()
 	require.NoError(t, err)
@@ -33,29 +34,32 @@ func sameState(ctx context.Context, t *testing.T, c *cluster.Cluster) {
 		assert.NoError(t, admin.Close())
 	}()
 	for {
-		indices, hashes, said := map[uint64]bool{}, map[string]bool{}, ""
+		indices := map[uint64]bool{}
+		hashes := map[string]bool{}
+		output := ""
 		for _, n := range c.Nodes() {
 			st, err := admin.Status(ctx, n.Addr, true)
 			if err != nil {
 				t.Fatalf("node %d: %v", n.ID, err)
 			}
-			indices[st.GetAppliedIndex()], hashes[string(st.GetStateHash())] = true, true
-			said += fmt.Sprintf(" node %d: index %d, hash %x;", n.ID, st.GetAppliedIndex(), st.GetStateHash()[:4])
+			indices[st.GetAppliedIndex()] = true
+			hashes[string(st.GetStateHash())] = true
+			output += fmt.Sprintf(" node %d: index %d, hash %x;", n.ID, st.GetAppliedIndex(), st.GetStateHash()[:4])
 		}
 		switch {
 		case len(indices) == 1 && len(hashes) == 1:
 			return
 		case len(indices) == 1:
-			t.Fatalf("the nodes differ:%s", said)
+			t.Fatalf("the nodes have diverged:%s", output)
 		case ctx.Err() != nil:
-			t.Fatalf("the nodes do not catch up:%s", said)
+			t.Fatalf("the nodes did not catch up:%s", output)
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
 }
 
-// A network that delays and loses messages costs time but no acknowledged write, and all nodes end in
-// the same state.
+// A network that delays and drops messages slows the cluster down, but no acknowledged write is
+// lost and all nodes converge to the same state.
 func TestLossyNetwork(t *testing.T) {
 	testutil.SkipIfShort(t)
 	faults := transport.Faults{
@@ -63,16 +67,19 @@ func TestLossyNetwork(t *testing.T) {
 	}
 	all := map[string]cluster.Config{}
 	for name, cfg := range topologies() {
-		all[name] = quick(cfg)
+		all[name] = withFastElections(cfg)
 	}
-	unary := quick(cluster.Config{Topology: cluster.InProcess})
-	unary.Node.PeerTransport, unary.Node.Tick = transport.PeerTransportUnary, 50*time.Millisecond
+	unary := withFastElections(cluster.Config{Topology: cluster.InProcess})
+	unary.Node.PeerTransport = transport.PeerTransportUnary
+	unary.Node.Tick = 50 * time.Millisecond
 	all["unary"] = unary
 	for _, topology := range []string{cluster.InProcess, cluster.Processes} {
-		set := quick(cluster.Config{Topology: topology, ServerBin: serverBin})
-		set.Node.LinkDelay, set.Node.LinkJitter, set.Node.LinkSeed = faults.Delay, faults.Jitter, faults.Seed
-		set.Node.LinkDrop = setting.Probability(faults.Drop)
-		all[topology+" from the start"] = set
+		preset := withFastElections(cluster.Config{Topology: topology, ServerBin: serverBin})
+		preset.Node.LinkDelay = faults.Delay
+		preset.Node.LinkJitter = faults.Jitter
+		preset.Node.LinkSeed = faults.Seed
+		preset.Node.LinkDrop = setting.Probability(faults.Drop)
+		all[topology+" from the start"] = preset
 	}
 	for name, cfg := range all {
 		t.Run(name, func(t *testing.T) {
@@ -80,9 +87,10 @@ func TestLossyNetwork(t *testing.T) {
 			ctx := testutil.Context(t)
 			faults := faults
 			if cfg.Node.PeerTransport == transport.PeerTransportUnary {
-				// Each message waits a round trip for the one before it. Longer delays would only
-				// fill the queue.
-				faults.Delay, faults.Jitter = 500*time.Microsecond, 500*time.Microsecond
+				// Unary RPCs are not pipelined, so each message waits a round trip for the previous
+				// one. Longer delays would only fill the queue.
+				faults.Delay = 500 * time.Microsecond
+				faults.Jitter = 500 * time.Microsecond
 			}
 			if cfg.Node.Faults() != faults {
 				for _, n := range c.Nodes() {
@@ -90,22 +98,23 @@ func TestLossyNetwork(t *testing.T) {
 				}
 			}
 			w := startWriters(ctx, t, c)
-			sawFaults(ctx, t, c, faults)
+			waitForDroppedMessages(ctx, t, c, faults)
 			// Without faults a minute is enough, even on a slow machine.
 			ctx = testutil.Context(t)
 			for _, n := range c.Nodes() {
 				require.NoError(t, c.SetFaults(ctx, n, nil, transport.Faults{}))
 			}
-			w.check(ctx, t)
+			w.verify(ctx, t)
 		})
 	}
 }
 
-// sawFaults waits until every node has lost a message. Heartbeats suffice.
-func sawFaults(ctx context.Context, t *testing.T, c *cluster.Cluster, want transport.Faults) {
+// waitForDroppedMessages waits until every node has dropped a message. Heartbeats alone are enough
+// for that.
+func waitForDroppedMessages(ctx context.Context, t *testing.T, c *cluster.Cluster, want transport.Faults) {
 	t.Helper()
 	for _, n := range c.Nodes() {
-		testutil.Eventually(t, fmt.Sprintf("lost message of node %d", n.ID), func() bool {
+		testutil.Eventually(t, fmt.Sprintf("node %d drops a message", n.ID), func() bool {
 			st, err := c.Status(ctx, n)
 			require.NoError(t, err)
 			lost := uint64(0)
@@ -118,25 +127,26 @@ func sawFaults(ctx context.Context, t *testing.T, c *cluster.Cluster, want trans
 	}
 }
 
-func TestFaultsRefused(t *testing.T) {
+func TestInvalidFaultsAreRejected(t *testing.T) {
 	for name, cfg := range topologies() {
 		t.Run(name, func(t *testing.T) {
 			c := clustertest.Start(t, cfg)
 			n := c.Nodes()[0]
 			for _, test := range []struct {
-				peers []uint64
-				f     transport.Faults
-				want  string
+				peers  []uint64
+				faults transport.Faults
+				want   string
 			}{
-				{nil, transport.Faults{Drop: 2}, "drop 2 is not a probability from 0 to 1"},
-				{[]uint64{9}, transport.Faults{}, "node 9 is not a peer; the peers are [2 3]"},
+				{faults: transport.Faults{Drop: 2}, want: "drop 2 is not a probability from 0 to 1"},
+				{peers: []uint64{9}, want: "node 9 is not a peer; the peers are [2 3]"},
 			} {
-				err := c.SetFaults(t.Context(), n, test.peers, test.f)
-				require.ErrorContains(t, err, test.want, "%+v", test.f)
+				err := c.SetFaults(t.Context(), n, test.peers, test.faults)
+				require.ErrorContains(t, err, test.want, "%+v", test.faults)
 			}
 		})
 	}
 	c := clustertest.Start(t, cluster.Config{})
 	external := clustertest.Start(t, cluster.Config{Topology: cluster.External, Endpoints: c.Endpoints()})
-	assert.ErrorIs(t, external.SetFaults(t.Context(), external.Nodes()[0], nil, transport.Faults{}), cluster.ErrUnsupported)
+	err := external.SetFaults(t.Context(), external.Nodes()[0], nil, transport.Faults{})
+	assert.ErrorIs(t, err, cluster.ErrUnsupported)
 }

@@ -14,10 +14,10 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// If its journal cannot grow, for a reason that waiting doesn't cure, a node ends with exit code 1
-// and names the file in one line. After a restart without the limit it still has every acknowledged
-// write.
-func TestJournalCannotGrow(t *testing.T) {
+// If its WAL cannot grow for a reason that waiting does not fix, a node exits with code 1 and a
+// one-line error that names the file. After a restart without the limit, it still has every
+// acknowledged write.
+func TestWALCannotGrow(t *testing.T) {
 	testutil.SkipIfShort(t)
 	sh, err := exec.LookPath("sh")
 	if err != nil {
@@ -29,9 +29,10 @@ func TestJournalCannotGrow(t *testing.T) {
 		"serve", "--exit-with-stdin", "--id", "1", "--addr", "127.0.0.1:0", "--log-level", "error",
 		"--storage", "wal", "--sync", "batched", "--data-dir", dir,
 	}
-	// ulimit counts blocks of 512 bytes in POSIX shells and of 1024 in bash. The journal grows by
+	// ulimit counts in units of 512 bytes in POSIX shells and 1024 bytes in bash. The WAL grows by
 	// 1 MiB at a time.
-	limited, err := cluster.StartProcess(ctx, sh, append([]string{"-c", `ulimit -f 6000 && exec "$0" "$@"`, serverBin}, serve...)...)
+	args := append([]string{"-c", `ulimit -f 6000 && exec "$0" "$@"`, serverBin}, serve...)
+	limited, err := cluster.StartProcess(ctx, sh, args...)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = limited.Kill() })
 	c, err := client.New(client.Config{Endpoints: []string{limited.Addr}, RetryTimeout: -1})
@@ -47,22 +48,23 @@ func TestJournalCannotGrow(t *testing.T) {
 		}
 	}
 	if acknowledged == 0 || client.Applied(err) != kvv1.Applied_APPLIED_UNKNOWN {
-		t.Errorf("%d writes were acknowledged, then %v", acknowledged, err)
+		t.Errorf("%d writes were acknowledged before the error %v; want some, and an unknown outcome", acknowledged, err)
 	}
 	<-limited.Done()
-	ended := limited.ExitError()
-	require.ErrorContains(t, ended, "raftkv: writing the journal: write to "+filepath.Join(dir, "journal-0000000001"))
-	require.ErrorContains(t, ended, "file too large")
-	again, err := cluster.StartProcess(ctx, serverBin, serve...)
+	exitErr := limited.ExitError()
+	require.ErrorContains(t, exitErr, "raftkv: writing the journal: write to "+filepath.Join(dir, "journal-0000000001"))
+	require.ErrorContains(t, exitErr, "file too large")
+	restarted, err := cluster.StartProcess(ctx, serverBin, serve...)
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = again.Kill() })
-	c2, err := client.New(client.Config{Endpoints: []string{again.Addr}})
+	t.Cleanup(func() { _ = restarted.Kill() })
+	c2, err := client.New(client.Config{Endpoints: []string{restarted.Addr}})
 	require.NoError(t, err)
 	defer c2.Close() //nolint:errcheck // the test is over
 	for i := range acknowledged {
-		if got, err := c2.Get(ctx, fmt.Append(nil, i), client.ReadLinearizable); err != nil || len(got.GetValue()) != len(value) {
+		got, err := c2.Get(ctx, fmt.Append(nil, i), client.ReadLinearizable)
+		if err != nil || len(got.GetValue()) != len(value) {
 			t.Fatalf("write %d of %d acknowledged: %d bytes, %v", i, acknowledged, len(got.GetValue()), err)
 		}
 	}
-	t.Logf("%d writes acknowledged; %v", acknowledged, ended)
+	t.Logf("%d writes acknowledged; %v", acknowledged, exitErr)
 }

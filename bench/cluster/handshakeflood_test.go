@@ -36,164 +36,183 @@ import (
 	"raftlab/transport"
 )
 
-// Unauthenticated clients ("strangers") hold thousands of half-open handshakes on every port of the
-// leader. Without TLS, one also impersonates a follower and sends invalid messages. Meanwhile a
-// client with 50 operations a second has no errors, new clients can connect, and the leader frees
-// the memory afterwards.
-func TestStrangers(t *testing.T) {
+// Unauthenticated peers hold thousands of half-open handshakes on the leader's ports. Without TLS,
+// one of them also impersonates a follower and sends invalid messages. Meanwhile, a client at 50
+// ops/s sees no errors and new clients can connect. The leader frees the memory afterward.
+func TestHandshakeFlood(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for _, tls := range []string{cluster.TLSOff, cluster.TLSOn} {
-		t.Run("tls="+tls, func(t *testing.T) { testStrangers(t, tls) })
+		t.Run("tls="+tls, func(t *testing.T) { testHandshakeFlood(t, tls) })
 	}
 }
 
-func testStrangers(t *testing.T, tls string) {
-	last, number := duration(t, "RAFTLAB_STRANGERS", time.Second), 2000
-	strict := os.Getenv("RAFTLAB_STRANGERS") != ""
+func testHandshakeFlood(t *testing.T, tls string) {
+	period := durationFromEnv(t, "RAFTLAB_FLOOD", time.Second)
+	numAttackers := 2000
+	strict := os.Getenv("RAFTLAB_FLOOD") != ""
 	if strict {
-		number = 10_000
+		numAttackers = 10_000
 	}
 	cfg := clustertest.WithStableLeader(cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, TLS: tls})
 	cfg.Node.HTTPAddr = "127.0.0.1:0"
 	c := clustertest.Start(t, cfg)
-	ctx := testutil.ContextWithTimeout(t, 3*last+2*time.Minute)
+	ctx := testutil.ContextWithTimeout(t, 3*period+2*time.Minute)
 	leader, err := c.Leader(ctx)
 	require.NoError(t, err)
-	settled := newClient(t, c)
-	put := func() error { _, err := settled.Put(ctx, []byte("k"), []byte("v")); return err }
+	established := newClient(t, c)
+	put := func() error {
+		_, err := established.Put(ctx, []byte("k"), []byte("v"))
+		return err
+	}
 	connect := func() error {
-		newcomer, err := client.New(client.Config{Endpoints: []string{leader.Addr}, DialOptions: []grpc.DialOption{c.Certificate().DialOption(0)}})
+		fresh, err := client.New(client.Config{
+			Endpoints:   []string{leader.Addr},
+			DialOptions: []grpc.DialOption{c.Certificate().DialOption(0)},
+		})
 		if err != nil {
 			return err
 		}
-		_, err = newcomer.Put(ctx, []byte("k"), []byte("v"))
-		return errors.Join(err, newcomer.Close())
+		_, err = fresh.Put(ctx, []byte("k"), []byte("v"))
+		return errors.Join(err, fresh.Close())
 	}
-	measure := func() (settled, connecting time.Duration) {
+	measure := func() (established, connecting time.Duration) {
 		var both sync.WaitGroup
-		both.Go(func() { settled = p99(t, last, 50, put) })
-		both.Go(func() { connecting = p99(t, last, 10, connect) })
+		both.Go(func() { established = measureP99(t, period, 50, put) })
+		both.Go(func() { connecting = measureP99(t, period, 10, connect) })
 		both.Wait()
-		return settled, connecting
+		return established, connecting
 	}
 
-	_, err = settled.Put(ctx, []byte("data"), make([]byte, 8<<20))
+	_, err = established.Put(ctx, []byte("data"), make([]byte, 8<<20))
 	require.NoError(t, err)
 	if strict {
-		measure() // warms up
+		measure() // warmup
 	}
-	usual, usualConnect := measure()
-	before, filesBefore := heap(ctx, t, c, leader), openFiles(t, leader)
+	baseline, baselineConnect := measure()
+	before := liveHeap(ctx, t, c, leader)
+	filesBefore := countOpenFiles(t, leader)
 
-	hostile, leave := context.WithCancel(ctx)
-	defer leave()
+	attackCtx, stopAttack := context.WithCancel(ctx)
+	defer stopAttack()
 	ports := []string{leader.Addr, leader.PeerAddr, leader.DebugAddr, leader.HTTPAddr}
-	outcome := sendStrangers(hostile, t, tls, number, ports)
+	summary := startAttackers(attackCtx, t, tls, numAttackers, ports)
 	var impostor sync.WaitGroup
 	if tls == cluster.TLSOff {
-		impostor.Go(func() { impersonate(hostile, t, c, leader) })
+		impostor.Go(func() { impersonate(attackCtx, t, c, leader) })
 	}
-	_ = testutil.Sleep(ctx, time.Duration(number)*knockEvery) // until all have connected
+	_ = testutil.Sleep(ctx, time.Duration(numAttackers)*connectInterval) // until all have connected
 	attacked, attackedConnect := measure()
-	files, held := openFiles(t, leader), heap(ctx, t, c, leader)
-	leave()
+	files := countOpenFiles(t, leader)
+	heapDuring := liveHeap(ctx, t, c, leader)
+	stopAttack()
 	impostor.Wait()
-	t.Log(outcome())
+	t.Log(summary())
 
-	after := heap(ctx, t, c, leader)
-	for end := time.Now().Add(20 * time.Second); after > before+before/5 && time.Now().Before(end); after = heap(ctx, t, c, leader) {
+	after := liveHeap(ctx, t, c, leader)
+	deadline := time.Now().Add(20 * time.Second)
+	for after > before+before/5 && time.Now().Before(deadline) {
 		_ = testutil.Sleep(ctx, 100*time.Millisecond)
+		after = liveHeap(ctx, t, c, leader)
 	}
 	assert.LessOrEqual(t, after, before+before/5, "the live heap is %d KiB, before it was %d", after>>10, before>>10)
-	t.Logf("p99 %v, usually %v; with a new connection %v, usually %v", attacked, usual, attackedConnect, usualConnect)
-	t.Logf("live heap %d KiB, meanwhile %d, then %d; open files %d, meanwhile %d", before>>10, held>>10, after>>10, filesBefore, files)
-	most := filesBefore + number + 100 // a socket each, and those of the honest clients
-	assert.LessOrEqual(t, files, most, "%d files are open, more than %d", files, most)
-	if strict && attacked > 5*usual {
-		t.Errorf("p99 is %v, usually %v", attacked, usual)
+	t.Logf("p99 %v, baseline %v; with a new connection %v, baseline %v",
+		attacked, baseline, attackedConnect, baselineConnect)
+	t.Logf("live heap %d KiB before, %d during, %d after; open files %d before, %d during",
+		before>>10, heapDuring>>10, after>>10, filesBefore, files)
+	maxFiles := filesBefore + numAttackers + 100 // one socket per attacker, plus those of the real clients
+	assert.LessOrEqual(t, files, maxFiles, "open files of the leader")
+	if strict && attacked > 5*baseline {
+		t.Errorf("p99 is %v under attack, but %v otherwise", attacked, baseline)
 	}
 }
 
-// knockEvery is the time between the connections of strangers.
-const knockEvery = 500 * time.Microsecond
+// connectInterval is the time between the first connections of consecutive attackers.
+const connectInterval = 500 * time.Microsecond
 
-// sendStrangers starts the strangers in a child process until ctx ends. Its low priority leaves the
-// CPU to the nodes, as if the strangers were on other machines. outcome waits for the child and
-// returns its summary.
-func sendStrangers(ctx context.Context, t *testing.T, tls string, number int, ports []string) (outcome func() string) {
+// startAttackers runs the attackers in a child process until ctx is done. The child has a low
+// priority and leaves the CPU to the nodes, as if it were on another machine. The returned function
+// waits for the child and returns its summary.
+func startAttackers(
+	ctx context.Context, t *testing.T, tls string, numAttackers int, ports []string,
+) (summary func() string) {
 	t.Helper()
-	cmd := exec.CommandContext(ctx, "nice", append([]string{"-n", "19", os.Args[0], tls, strconv.Itoa(number)}, ports...)...)
-	cmd.Env = append(os.Environ(), "RAFTLAB_TEST_STRANGERS=1")
+	args := append([]string{"-n", "19", os.Args[0], tls, strconv.Itoa(numAttackers)}, ports...)
+	cmd := exec.CommandContext(ctx, "nice", args...)
+	cmd.Env = append(os.Environ(), "RAFTLAB_TEST_ATTACKERS=1")
 	cmd.SysProcAttr = subprocess.Attributes()
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	var said strings.Builder
-	cmd.Stdout, cmd.Stderr = &said, os.Stderr
+	var output strings.Builder
+	cmd.Stdout = &output
+	cmd.Stderr = os.Stderr
 	require.NoError(t, cmd.Start())
 	return func() string {
 		_ = cmd.Wait() // it was interrupted
-		return strings.TrimSpace(said.String())
+		return strings.TrimSpace(output.String())
 	}
 }
 
-// strangers runs in the child process of TestStrangers until it is interrupted. Each stranger
-// connects again when a node would have ended its last handshake.
-func strangers(withTLS, count string, ports []string) int {
+// runAttackers is the main function of the child process of TestHandshakeFlood. It runs until it is
+// interrupted. Each attacker reconnects when its previous handshake would have timed out.
+func runAttackers(withTLS, count string, ports []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	number, _ := strconv.Atoi(count)
-	greetings := []string{"", "PRI * HTTP/2.0\r\n", "GET / HTTP/1.1\r\nHost: "}
+	numAttackers, _ := strconv.Atoi(count)
+	preambles := []string{"", "PRI * HTTP/2.0\r\n", "GET / HTTP/1.1\r\nHost: "}
 	if withTLS == cluster.TLSOn {
-		greetings = []string{"", "\x16\x03\x01\x02\x00\x01", clientHello()}
+		preambles = []string{"", "\x16\x03\x01\x02\x00\x01", clientHello()}
 	}
-	const handshakeTime = 5 * time.Second
+	const handshakeTimeout = 5 * time.Second
 	var all sync.WaitGroup
-	var knocks, ended atomic.Int64
-	for i := range number {
+	var attempts, closed atomic.Int64
+	for i := range numAttackers {
 		all.Go(func() {
-			_ = testutil.Sleep(ctx, time.Duration(i)*knockEvery)
+			_ = testutil.Sleep(ctx, time.Duration(i)*connectInterval)
 			for ctx.Err() == nil {
-				next := time.Now().Add(handshakeTime)
-				knocks.Add(1)
-				if knock(ctx, ports[i%len(ports)], greetings[i/len(ports)%len(greetings)]) {
-					ended.Add(1)
+				next := time.Now().Add(handshakeTimeout)
+				attempts.Add(1)
+				if holdHandshake(ctx, ports[i%len(ports)], preambles[i/len(ports)%len(preambles)]) {
+					closed.Add(1)
 				}
 				_ = testutil.Sleep(ctx, time.Until(next))
 			}
 		})
 	}
 	all.Wait()
-	fmt.Printf("%d half-open handshakes of %d strangers, %d ended by the node\n", knocks.Load(), number, ended.Load())
+	fmt.Printf("%d half-open handshakes from %d attackers, %d closed by the node\n",
+		attempts.Load(), numAttackers, closed.Load())
 	return 0
 }
 
-// knock sends a greeting to a port and waits. It reports whether the node closed the connection.
-func knock(ctx context.Context, addr, greeting string) bool {
+// holdHandshake sends the beginning of a handshake and then waits. It reports whether the node
+// closed the connection.
+func holdHandshake(ctx context.Context, addr, preamble string) bool {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return false
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	_, _ = io.WriteString(conn, greeting)
+	_, _ = io.WriteString(conn, preamble)
 	_, _ = io.Copy(io.Discard, conn)
 	return ctx.Err() == nil
 }
 
-// clientHello returns the first message of a TLS client. Answering it is most of a server's work in
-// a handshake.
+// clientHello returns the first message of a TLS client. Responding to it is most of a server's
+// work in a handshake.
 func clientHello() string {
 	client, server := net.Pipe()
 	defer func() { _ = server.Close() }()
 	go func() {
-		_ = tls.Client(client, &tls.Config{ServerName: "node", NextProtos: []string{"h2", "http/1.1"}}).Handshake() //nolint:noctx // ends with the pipe
+		config := &tls.Config{ServerName: "node", NextProtos: []string{"h2", "http/1.1"}}
+		_ = tls.Client(client, config).Handshake() //nolint:noctx // returns when the pipe is closed
 	}()
 	message := make([]byte, 16<<10)
 	n, _ := server.Read(message)
 	return string(message[:n])
 }
 
-// impersonate sends messages as a follower: with a wrong sender, with absurd sizes, and with
-// entries that it never completes.
+// impersonate poses as a follower and sends messages with a wrong sender, with absurd sizes, and
+// with fragmented entries that it never completes.
 func impersonate(ctx context.Context, t *testing.T, c *cluster.Cluster, victim *cluster.Node) {
 	st, err := c.Status(ctx, victim)
 	if err != nil {
@@ -201,7 +220,8 @@ func impersonate(ctx context.Context, t *testing.T, c *cluster.Cluster, victim *
 		return
 	}
 	nodes := st.GetMembership().GetNodes()
-	self, other := nodes[victim.ID-1], nodes[victim.ID%3]
+	self := nodes[victim.ID-1]
+	other := nodes[victim.ID%3]
 	conn, err := grpc.NewClient(victim.PeerAddr, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Error(err)
@@ -210,16 +230,24 @@ func impersonate(ctx context.Context, t *testing.T, c *cluster.Cluster, victim *
 	defer func() { _ = conn.Close() }()
 	peer := transportv1.NewRaftTransportClient(conn)
 	const epoch = 1 << 62 // later than any real one
-	if _, err := peer.Hello(ctx, &transportv1.HelloRequest{
-		Protocol: transport.ProtocolVersion, ClusterId: st.GetMembership().GetClusterId(), ReceiveLimitBytes: 4096, Epoch: epoch,
-		From: other.GetId(), FromIncarnation: other.GetIncarnation(), To: self.GetId(), ToIncarnation: self.GetIncarnation(),
-	}); err != nil {
+	hello := &transportv1.HelloRequest{
+		Protocol:          transport.ProtocolVersion,
+		ClusterId:         st.GetMembership().GetClusterId(),
+		ReceiveLimitBytes: 4096,
+		Epoch:             epoch,
+		From:              other.GetId(),
+		FromIncarnation:   other.GetIncarnation(),
+		To:                self.GetId(),
+		ToIncarnation:     self.GetIncarnation(),
+	}
+	if _, err := peer.Hello(ctx, hello); err != nil {
 		t.Error(err)
 		return
 	}
 	send := func(from uint64, fragment *transportv1.Fragment, want codes.Code) bool {
 		header, _ := proto.Marshal(&pb.Message{Type: pb.MsgApp.Enum(), From: &from, To: &self.Id, Term: new(uint64(1000))})
-		_, err := peer.Send(ctx, &transportv1.Frame{From: other.GetId(), To: self.GetId(), Epoch: epoch, Header: header, Fragment: fragment})
+		frame := &transportv1.Frame{From: other.GetId(), To: self.GetId(), Epoch: epoch, Header: header, Fragment: fragment}
+		_, err := peer.Send(ctx, frame)
 		if status.Code(err) != want && ctx.Err() == nil {
 			t.Errorf("from node %d, of %d bytes: %v, want %v", from, fragment.GetTotal(), err, want)
 		}
@@ -233,22 +261,23 @@ func impersonate(ctx context.Context, t *testing.T, c *cluster.Cluster, victim *
 	}
 }
 
-// p99 calls do at a rate per second and returns the p99 of its time. No call may fail.
-func p99(t *testing.T, last time.Duration, rate int, do func() error) time.Duration {
+// measureP99 calls do rate times per second for the given period, and returns the p99 latency.
+// Every call must succeed.
+func measureP99(t *testing.T, period time.Duration, rate int, do func() error) time.Duration {
 	t.Helper()
-	var took []time.Duration
+	var latencies []time.Duration
 	ticks := time.NewTicker(time.Second / time.Duration(rate))
 	defer ticks.Stop()
-	for end := time.Now().Add(last); time.Now().Before(end); <-ticks.C {
-		began := time.Now()
+	for end := time.Now().Add(period); time.Now().Before(end); <-ticks.C {
+		start := time.Now()
 		assert.NoError(t, do(), "an operation failed")
-		took = append(took, time.Since(began))
+		latencies = append(latencies, time.Since(start))
 	}
-	slices.Sort(took)
-	return took[len(took)*99/100]
+	slices.Sort(latencies)
+	return latencies[len(latencies)*99/100]
 }
 
-func openFiles(t *testing.T, n *cluster.Node) int {
+func countOpenFiles(t *testing.T, n *cluster.Node) int {
 	t.Helper()
 	files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.PID))
 	require.NoError(t, err)

@@ -13,27 +13,28 @@ import (
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
 
-// claimant is a node that says it leads in a term.
-type claimant struct {
+// fakeLeader is a node that claims to be the leader in a given term.
+type fakeLeader struct {
 	clusterv1.UnimplementedClusterServer
 
 	term uint64
 }
 
-func (c claimant) Status(context.Context, *clusterv1.StatusRequest) (*clusterv1.StatusResponse, error) {
+func (c fakeLeader) Status(context.Context, *clusterv1.StatusRequest) (*clusterv1.StatusResponse, error) {
 	return &clusterv1.StatusResponse{Role: clusterv1.Role_ROLE_LEADER, Term: c.term}, nil
 }
 
-// Of two nodes that say they lead, the one with the higher term does: the other was cut off or paused.
-func TestNewerLeaderCounts(t *testing.T) {
+// If two nodes claim leadership, Leader returns the one with the higher term. The other one was
+// partitioned or paused.
+func TestLeaderHasHighestTerm(t *testing.T) {
 	for _, terms := range [][]uint64{{3, 5}, {5, 3}} {
 		c := &Cluster{}
 		for i, term := range terms {
 			l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 			require.NoError(t, err)
 			server := grpc.NewServer()
-			clusterv1.RegisterClusterServer(server, claimant{term: term})
-			go server.Serve(l) //nolint:errcheck // ends with Stop
+			clusterv1.RegisterClusterServer(server, fakeLeader{term: term})
+			go server.Serve(l) //nolint:errcheck // returns after Stop
 			defer server.Stop()
 			c.nodes = append(c.nodes, &Node{ID: uint64(i) + 1, Addr: l.Addr().String()})
 		}
@@ -42,7 +43,7 @@ func TestNewerLeaderCounts(t *testing.T) {
 		require.NoError(t, err)
 		leader, err := c.Leader(t.Context())
 		require.NoError(t, err)
-		assert.EqualValues(t, 5, terms[leader.ID-1], "node %d of terms %d", leader.ID, terms)
+		assert.EqualValues(t, 5, terms[leader.ID-1], "Leader returned node %d for terms %d", leader.ID, terms)
 		assert.NoError(t, c.admin.Close())
 	}
 }

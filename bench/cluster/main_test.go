@@ -14,16 +14,16 @@ import (
 	"raftlab/kv/client"
 )
 
-// serverBin is a raftkv built for these tests.
+// serverBin is the path of a raftkv executable that TestMain builds.
 var serverBin string
 
 func TestMain(m *testing.M) {
-	// A child of TestDiesWithParent.
+	// A child of TestNodesExitWithParent.
 	if os.Getenv("RAFTLAB_TEST_PARENT") != "" {
-		os.Exit(parent())
+		os.Exit(runParent())
 	}
-	if os.Getenv("RAFTLAB_TEST_STRANGERS") != "" { // a child of TestStrangers
-		os.Exit(strangers(os.Args[1], os.Args[2], os.Args[3:]))
+	if os.Getenv("RAFTLAB_TEST_ATTACKERS") != "" { // a child of TestHandshakeFlood
+		os.Exit(runAttackers(os.Args[1], os.Args[2], os.Args[3:]))
 	}
 	dir, err := os.MkdirTemp("", "raftlab-cluster-")
 	if err != nil {
@@ -31,13 +31,13 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	serverBin = filepath.Join(dir, "raftkv")
-	build := exec.Command("go", "build", "-o", serverBin, "raftlab/cmd/raftkv") //nolint:noctx // before any test
+	build := exec.Command("go", "build", "-o", serverBin, "raftlab/cmd/raftkv") //nolint:noctx // runs before any test
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "build raftkv: %v\n%s", err, out)
 		os.Exit(1)
 	}
 	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
-		_ = os.RemoveAll(dir) // the system removes it later
+		_ = os.RemoveAll(dir) // if this fails, the system cleans up later
 		os.Exit(code)
 	}))
 }

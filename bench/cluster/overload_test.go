@@ -26,9 +26,9 @@ import (
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
-// duration returns how long a test runs: short, or the value of an environment variable that
-// `make soak` sets.
-func duration(t *testing.T, variable string, short time.Duration) time.Duration {
+// durationFromEnv returns the duration in an environment variable, which `make soak` sets, or short
+// if the variable is empty.
+func durationFromEnv(t *testing.T, variable string, short time.Duration) time.Duration {
 	t.Helper()
 	text := os.Getenv(variable)
 	if text == "" {
@@ -40,8 +40,8 @@ func duration(t *testing.T, variable string, short time.Duration) time.Duration 
 	return d
 }
 
-// heap returns the bytes of a node's live heap after a garbage collection.
-func heap(ctx context.Context, t *testing.T, c *cluster.Cluster, n *cluster.Node) uint64 {
+// liveHeap returns the size in bytes of a node's live heap after a garbage collection.
+func liveHeap(ctx context.Context, t *testing.T, c *cluster.Cluster, n *cluster.Node) uint64 {
 	t.Helper()
 	conn, err := grpc.NewClient(n.DebugAddr, c.Certificate().DialOption(0))
 	require.NoError(t, err)
@@ -51,16 +51,20 @@ func heap(ctx context.Context, t *testing.T, c *cluster.Cluster, n *cluster.Node
 	return u.GetHeapLiveBytes()
 }
 
-// While one follower is paused, clients flood the cluster with writes of 64 KiB. The other nodes
-// continue to serve within their memory limits, and the follower catches up afterwards.
-func TestStoppedFollowerCostsNoMemory(t *testing.T) {
+// While one follower is paused, clients flood the cluster with 64 KiB writes. The other nodes keep
+// serving within their memory limits, and the follower catches up afterward.
+func TestPausedFollowerKeepsMemoryBounded(t *testing.T) {
 	testutil.SkipIfShort(t)
-	const value, keys = 64 << 10, 200
+	const value = 64 << 10
+	const keys = 200
 	cfg := clustertest.WithStableLeader(cluster.Config{Topology: cluster.Processes, ServerBin: serverBin})
 	n := &cfg.Node
-	n.LogRetention, n.AdmissionBytes, n.AppendSize, n.InflightMessages = 4<<20, 4<<20, 1<<20, 4
+	n.LogRetention = 4 << 20
+	n.AdmissionBytes = 4 << 20
+	n.AppendSize = 1 << 20
+	n.InflightMessages = 4
 	c := clustertest.Start(t, cfg)
-	pause := duration(t, "RAFTLAB_PAUSE", 3*time.Second)
+	pause := durationFromEnv(t, "RAFTLAB_PAUSE", 3*time.Second)
 	ctx := testutil.ContextWithTimeout(t, pause+2*time.Minute)
 	leader, err := c.Leader(ctx)
 	require.NoError(t, err)
@@ -81,7 +85,7 @@ func TestStoppedFollowerCostsNoMemory(t *testing.T) {
 	})
 	load, stop := context.WithCancel(ctx)
 	defer stop()
-	var written, refused atomic.Int64
+	var written, rejected atomic.Int64
 	var clients sync.WaitGroup
 	data := make([]byte, value)
 	for w := range 128 {
@@ -91,37 +95,37 @@ func TestStoppedFollowerCostsNoMemory(t *testing.T) {
 				case err == nil:
 					written.Add(1)
 				case status.Code(err) == codes.ResourceExhausted:
-					assert.Equal(t, kvv1.Applied_APPLIED_NO, client.Applied(err), "refused, and yet: %v", err)
-					refused.Add(1)
+					assert.Equal(t, kvv1.Applied_APPLIED_NO, client.Applied(err), "a rejected put must not be applied: %v", err)
+					rejected.Add(1)
 				case load.Err() != nil: // the test is over
 				default:
-					t.Errorf("a put while a follower is stopped: %v", err)
+					t.Errorf("put while a follower is paused: %v", err)
 					return
 				}
 			}
 		})
 	}
-	highest := uint64(0)
-	for began := time.Now(); time.Since(began) < pause || written.Load() == 0 || refused.Load() == 0; {
+	peakHeap := uint64(0)
+	for start := time.Now(); time.Since(start) < pause || written.Load() == 0 || rejected.Load() == 0; {
 		if ctx.Err() != nil {
-			t.Fatalf("%d puts were done, %d refused: this was no flood", written.Load(), refused.Load())
+			t.Fatalf("%d puts succeeded and %d were rejected; want some of each", written.Load(), rejected.Load())
 		}
-		highest = max(highest, heap(ctx, t, c, leader))
+		peakHeap = max(peakHeap, liveHeap(ctx, t, c, leader))
 		_ = testutil.Sleep(ctx, 200*time.Millisecond)
 	}
 	stop()
 	clients.Wait()
 	require.NoError(t, follower.Resume())
 	resumed = true
-	assert.True(t, highest <= limit, "the leader held %d MiB, at most %d are allowed", highest>>20, limit>>20)
-	t.Logf("%v: %d puts of 64 KiB done, %d refused; the leader held at most %d MiB, %d are allowed",
-		pause, written.Load(), refused.Load(), highest>>20, limit>>20)
-	sameState(ctx, t, c)
+	assert.LessOrEqual(t, peakHeap, uint64(limit), "peak heap of the leader")
+	t.Logf("%v: %d puts of 64 KiB succeeded, %d were rejected; peak heap of the leader %d MiB, limit %d MiB",
+		pause, written.Load(), rejected.Load(), peakHeap>>20, limit>>20)
+	waitForSameState(ctx, t, c)
 }
 
-// Replicating large values delays no heartbeat and so causes no election: heartbeats have their own
-// lane.
-func TestBulkDisturbsNoElection(t *testing.T) {
+// Replicating large values does not cause an election, because heartbeats have their own lane and
+// are not delayed.
+func TestLargeValuesCauseNoElection(t *testing.T) {
 	testutil.SkipIfShort(t)
 	bytes := int64(64 << 20)
 	// Outside `make soak`, a machine that stalls for a while must not fail the test.
@@ -138,7 +142,8 @@ func TestBulkDisturbsNoElection(t *testing.T) {
 	for _, lanes := range []string{"split", "shared"} {
 		t.Run("lanes="+lanes, func(t *testing.T) {
 			cfg := node.DefaultConfig()
-			cfg.Lanes, cfg.Tick = lanes, tick
+			cfg.Lanes = lanes
+			cfg.Tick = tick
 			c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: cfg})
 			ctx := testutil.ContextWithTimeout(t, 5*time.Minute)
 			leader, err := c.Leader(ctx)
@@ -146,7 +151,7 @@ func TestBulkDisturbsNoElection(t *testing.T) {
 			before, err := c.Status(ctx, leader)
 			require.NoError(t, err)
 			cl := newClient(t, c)
-			began := time.Now()
+			start := time.Now()
 			var writers sync.WaitGroup
 			for w := range 4 {
 				writers.Go(func() {
@@ -159,32 +164,33 @@ func TestBulkDisturbsNoElection(t *testing.T) {
 				})
 			}
 			writers.Wait()
-			took := time.Since(began)
+			took := time.Since(start)
 			for _, n := range c.Nodes() {
 				st, err := c.Status(ctx, n)
 				require.NoError(t, err)
 				if lanes == "split" && st.GetTerm() != before.GetTerm() {
-					t.Errorf("node %d is in term %d, was in %d: there was an election", n.ID, st.GetTerm(), before.GetTerm())
+					t.Errorf("node %d is in term %d, want %d: there was an election", n.ID, st.GetTerm(), before.GetTerm())
 				}
 			}
 			t.Logf("%d MiB of %d MiB values in %v", bytes>>20, value>>20, took.Round(time.Millisecond))
-			sameState(ctx, t, c)
+			waitForSameState(ctx, t, c)
 		})
 	}
 }
 
-// If an entry is too large for a follower, the leader's status says so. The follower catches up
-// after a restart with larger limits.
-func TestFollowerThatCannotFollowHeals(t *testing.T) {
+// If an entry exceeds a follower's size limit, the leader's status reports it. The follower catches
+// up after a restart with a higher limit.
+func TestFollowerRecoversFromOversizedEntry(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for _, chunking := range []string{"none", "raft"} {
 		t.Run("chunking="+chunking, func(t *testing.T) {
-			cfg := durable("never", 64<<20)
+			cfg := durableConfig("never", 64<<20)
 			cfg.Chunking = chunking
 			if chunking == "raft" {
 				cfg.ChunkSize = 64 << 10
 			}
-			c := clustertest.Start(t, clustertest.WithStableLeader(cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: cfg}))
+			clusterConfig := cluster.Config{Topology: cluster.Processes, ServerBin: serverBin, Node: cfg}
+			c := clustertest.Start(t, clustertest.WithStableLeader(clusterConfig))
 			ctx := testutil.Context(t)
 			leader, err := c.Leader(ctx)
 			require.NoError(t, err)
@@ -200,7 +206,7 @@ func TestFollowerThatCannotFollowHeals(t *testing.T) {
 			}
 			_, err = c.RestartWith(ctx, id, small)
 			require.NoError(t, err)
-			testutil.Eventually(t, "report of the follower that cannot follow", func() bool {
+			testutil.Eventually(t, "the leader reports the stuck follower", func() bool {
 				st, err := c.Status(ctx, leader)
 				require.NoError(t, err)
 				for _, p := range st.GetTransport() {
@@ -213,7 +219,7 @@ func TestFollowerThatCannotFollowHeals(t *testing.T) {
 			require.NoError(t, c.Node(id).Kill())
 			_, err = c.Restart(ctx, id)
 			require.NoError(t, err)
-			sameState(ctx, t, c)
+			waitForSameState(ctx, t, c)
 		})
 	}
 }

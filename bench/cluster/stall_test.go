@@ -16,88 +16,102 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// TestStall pauses the only node of a cluster, a process, for 1 s of a 10 s window. Arithmetic
-// gives the latencies that users would see. Operations are due at a constant rate R. An operation
-// due at time u of a stall of length d waits d-u. So R*(d-x) of the R*w operations in a window of
-// length w take longer than x, which is a share of (d-x)/w, and the p quantile is
+// TestStall checks that the load generator avoids coordinated omission. It pauses the only node of
+// a cluster for 1 s of a 10 s window, for which the latencies that users would see can be derived.
+//
+// Operations are scheduled at a constant rate R. One that is scheduled at time u into a stall of
+// length d waits d-u. So R*(d-x) of the R*w operations in a window of length w take longer than x.
+// That is a fraction of (d-x)/w, so the p quantile is
 //
 //	x = d - (1-p)*w
 //
-// That makes 0.5 s for p95, 0.9 s for p99 and 1 s for the maximum. The backlog after the stall adds
+// This gives 0.5 s for p95, 0.9 s for p99 and 1 s for the maximum. The backlog after the stall adds
 // a little to each.
 //
-// An open loop must show these latencies. A closed loop sends nothing while it waits: only one
-// operation per client is slow, so p99 hides the stall (coordinated omission). Service times hide
-// it too.
+// An open loop must report these latencies. A closed loop sends nothing while it waits, so only one
+// operation per client is slow, and its p99 hides the stall. Service times hide it too.
 func TestStall(t *testing.T) {
-	window, stall := 10*time.Second, time.Second
+	window := 10 * time.Second
+	stall := time.Second
 	if testing.Short() {
-		window, stall = 2*time.Second, 200*time.Millisecond
+		window = 2 * time.Second
+		stall = 200 * time.Millisecond
 	}
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.Processes, Nodes: 1, ServerBin: serverBin})
-	unary, err := driver.NewClient(results.TargetRaftkv, driver.Options{Endpoints: c.Endpoints(), Conns: 1})
+	client, err := driver.NewClient(results.TargetRaftkv, driver.Options{Endpoints: c.Endpoints(), Conns: 1})
 	require.NoError(t, err)
 	defer func() {
-		assert.NoError(t, unary.Close())
+		assert.NoError(t, client.Close())
 	}()
 	cfg := load.Config{
 		Clients: 4, Keys: 1000, KeyDistribution: load.Uniform, ValueSize: 64,
 		Seed: 1, Warmup: 500 * time.Millisecond, Duration: window,
 	}
 
-	// The machine may stall by itself and spoil a window, but hardly three in a row.
-	var wrong []string
+	// The machine itself may stall and spoil a window, but is unlikely to spoil three in a row.
+	var failures []string
 	for range 3 {
-		if wrong = measureStall(t, c, unary, cfg, stall); len(wrong) == 0 {
+		if failures = checkStallLatencies(t, c, client, cfg, stall); len(failures) == 0 {
 			return
 		}
-		t.Log(strings.Join(wrong, "\n"))
+		t.Log(strings.Join(failures, "\n"))
 	}
-	t.Error("these figures are wrong again and again")
+	t.Error("the latencies were wrong in all three attempts")
 }
 
-// measureStall measures a closed and an open loop, and returns their wrong figures.
-func measureStall(t *testing.T, c *cluster.Cluster, unary load.Target, cfg load.Config, stall time.Duration) (wrong []string) {
+// checkStallLatencies measures a closed loop and an open loop, and describes the latencies that
+// differ from the prediction.
+func checkStallLatencies(
+	t *testing.T, c *cluster.Cluster, client load.Target, cfg load.Config, stall time.Duration,
+) (failures []string) {
 	t.Helper()
-	fail := func(format string, args ...any) { wrong = append(wrong, fmt.Sprintf(format, args...)) }
+	fail := func(format string, args ...any) { failures = append(failures, fmt.Sprintf(format, args...)) }
 	window := cfg.Duration
-	// On a slow machine, the one slow operation of each client can be more than 1 % of all.
-	hidden := func(h *load.Histogram) time.Duration {
+	// On a slow machine, the one slow operation of each client can be more than 1% of all operations.
+	p99WithoutStalled := func(h *load.Histogram) time.Duration {
 		rank := min(99, 100*(1-float64(cfg.Clients+1)/float64(h.TotalCount())))
 		return time.Duration(h.ValueAtPercentile(max(0, rank)))
 	}
-	closed, least, _ := runStalled(t, c, unary, cfg, stall)
+	closed, minStall, _ := runWithStall(t, c, client, cfg, stall)
 	all := closed.ResponseAll()
-	p99, longest := hidden(all), time.Duration(all.Max())
-	t.Logf("closed loop: p99 %v, max %v of %d operations", p99, longest, closed.Operations)
-	if p99 > stall/2 || longest < least-stall/10 {
-		fail("closed loop: p99 %v and max %v: it should hide the stall but for one operation a client", p99, longest)
+	p99 := p99WithoutStalled(all)
+	maxLatency := time.Duration(all.Max())
+	t.Logf("closed loop: p99 %v, max %v of %d operations", p99, maxLatency, closed.Operations)
+	if p99 > stall/2 || maxLatency < minStall-stall/10 {
+		fail("closed loop: p99 %v and max %v: only one operation per client should see the stall", p99, maxLatency)
 	}
 
-	// So far below the machine's capacity, the backlog stays small.
+	// This rate is far below the machine's capacity, so the backlog stays small.
 	cfg.Rate = min(300, float64(closed.Operations)/(window-stall).Seconds()/10)
 	gap := time.Duration(float64(time.Second) / cfg.Rate)
-	open, least, most := runStalled(t, c, unary, cfg, stall)
+	open, minStall, maxStall := runWithStall(t, c, client, cfg, stall)
 	all = open.ResponseAll()
 	for _, p := range []float64{95, 99, 100} {
 		got := time.Duration(all.ValueAtPercentile(p))
 		before := time.Duration((1 - p/100) * float64(window))
-		// Lower bound: less three-digit rounding, the gap between operations and the time until
-		// all threads are paused. Upper bound: plus the backlog and other load on the machine.
-		low, high := least-before-stall/10-gap, most-before+500*time.Millisecond
-		t.Logf("open loop p%v: response %v, arithmetic says %v; service %v", p, got, most-before, time.Duration(open.ServiceAll().ValueAtPercentile(p)))
+		// The lower bound allows for the histogram's rounding, the gap between operations, and the
+		// time until all threads are paused. The upper bound allows for the backlog and for other
+		// load on the machine.
+		low := minStall - before - stall/10 - gap
+		high := maxStall - before + 500*time.Millisecond
+		t.Logf("open loop p%v: response time %v, predicted %v; service time %v",
+			p, got, maxStall-before, time.Duration(open.ServiceAll().ValueAtPercentile(p)))
 		if got < low || got > high {
 			fail("open loop: p%v is %v, want %v to %v", p, got, low, high)
 		}
 	}
-	if p99 := hidden(open.ServiceAll()); p99 > stall/2 {
-		fail("open loop: service p99 is %v, though %d of %d operations were under way", p99, cfg.Clients, open.Operations)
+	if p99 := p99WithoutStalled(open.ServiceAll()); p99 > stall/2 {
+		fail("open loop: service p99 is %v, although only %d of %d operations were in flight",
+			p99, cfg.Clients, open.Operations)
 	}
-	return wrong
+	return failures
 }
 
-// runStalled measures one window with a stall. The length of the stall is between least and most.
-func runStalled(t *testing.T, c *cluster.Cluster, unary load.Target, cfg load.Config, stall time.Duration) (r *load.Recording, least, most time.Duration) {
+// runWithStall measures one window with a stall, whose actual length is between minStall and
+// maxStall.
+func runWithStall(
+	t *testing.T, c *cluster.Cluster, client load.Target, cfg load.Config, stall time.Duration,
+) (r *load.Recording, minStall, maxStall time.Duration) {
 	t.Helper()
 	node := c.Nodes()[0]
 	stalled := make(chan error, 1)
@@ -109,12 +123,12 @@ func runStalled(t *testing.T, c *cluster.Cluster, unary load.Target, cfg load.Co
 		}
 		paused := time.Now()
 		time.Sleep(stall)
-		least = time.Since(paused)
+		minStall = time.Since(paused)
 		err := node.Resume()
-		most = time.Since(before)
+		maxStall = time.Since(before)
 		return err
 	}
-	r, err := load.Run(t.Context(), cfg, unary, func(iv load.Interval) {
+	r, err := load.Run(t.Context(), cfg, client, func(iv load.Interval) {
 		if iv.Warmup && iv.Offset+iv.Length == 0 { // the window begins
 			go func() { stalled <- stop() }()
 		}
@@ -124,5 +138,5 @@ func runStalled(t *testing.T, c *cluster.Cluster, unary load.Target, cfg load.Co
 	if r.Errors != 0 || r.Unfinished != 0 {
 		t.Fatalf("%d errors %v, %d unfinished", r.Errors, r.ErrorsByCode, r.Unfinished)
 	}
-	return r, least, most
+	return r, minStall, maxStall
 }

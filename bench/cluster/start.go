@@ -10,7 +10,7 @@ import (
 	"raftlab/kv/setting"
 )
 
-// maxStartAttempts limits how often a node is started if its ports turn out to be in use.
+// maxStartAttempts limits how often a node is started if its ports are already in use.
 const maxStartAttempts = 5
 
 // Restart starts a node that has exited again, with the same addresses and data directory, and

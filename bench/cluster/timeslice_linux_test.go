@@ -18,67 +18,67 @@ import (
 	"raftlab/internal/timer"
 )
 
-// ShortenTimeSlices applies to all threads of this process, including later ones, but not to its child
+// timer.ShortenTimeSlices applies to all threads of this process, including later ones, but not to its child
 // processes.
-func TestShortSlices(t *testing.T) {
-	usual := slice(t, 0)
-	if !setSlices(t, 2*usual) || slice(t, 0) != 2*usual {
-		t.Skip("skipped: this kernel sets no slices")
+func TestShortTimeSlices(t *testing.T) {
+	baseline := timeSlice(t, 0)
+	if !setTimeSlices(t, 2*baseline) || timeSlice(t, 0) != 2*baseline {
+		t.Skip("this kernel does not support custom time slices")
 	}
-	setSlices(t, usual)
-	t.Cleanup(func() { setSlices(t, usual) })
+	setTimeSlices(t, baseline)
+	t.Cleanup(func() { setTimeSlices(t, baseline) })
 	restore := timer.ShortenTimeSlices()
 	const short = 100 * time.Microsecond
-	var locked, looked sync.WaitGroup
+	var locked, checked sync.WaitGroup
 	locked.Add(20)
-	for range 20 { // LockOSThread gives each its own thread
-		looked.Go(func() {
+	for range 20 { // LockOSThread gives each goroutine its own thread
+		checked.Go(func() {
 			runtime.LockOSThread()
 			defer runtime.UnlockOSThread()
 			locked.Done()
 			locked.Wait()
-			s := slice(t, 0)
-			assert.Equal(t, short, s, "a thread with slices of %v", s)
+			s := timeSlice(t, 0)
+			assert.Equal(t, short, s, "time slice of a new thread")
 		})
 	}
-	looked.Wait()
+	checked.Wait()
 	ctx := testutil.Context(t)
 	c, err := cluster.Start(ctx, cluster.Config{Topology: cluster.Processes, Nodes: 1, ServerBin: serverBin})
 	require.NoError(t, err)
 	defer func() {
 		assert.NoError(t, c.Close())
 	}()
-	s := slice(t, c.Node(1).PID)
-	assert.Equal(t, usual, s, "a node has slices of %v, usual are %v", s, usual)
-	for _, thread := range threads(t) {
-		if s := slice(t, thread); s != short && s != 0 {
-			t.Errorf("after starting a node, thread %d has slices of %v", thread, s)
+	s := timeSlice(t, c.Node(1).PID)
+	assert.Equal(t, baseline, s, "time slice of a node")
+	for _, thread := range threadIDs(t) {
+		if s := timeSlice(t, thread); s != short && s != 0 {
+			t.Errorf("after starting a node, thread %d has a time slice of %v, want %v", thread, s, short)
 		}
 	}
 	restore()
-	for _, thread := range threads(t) {
-		if s := slice(t, thread); s != usual && s != 0 {
-			t.Errorf("restored, thread %d has slices of %v, usual are %v", thread, s, usual)
+	for _, thread := range threadIDs(t) {
+		if s := timeSlice(t, thread); s != baseline && s != 0 {
+			t.Errorf("after restoring, thread %d has a time slice of %v, want %v", thread, s, baseline)
 		}
 	}
 }
 
-// slice returns the scheduler's time slice for a thread, or 0 if the thread has ended.
-func slice(t *testing.T, thread int) time.Duration {
+// timeSlice returns the scheduler's time slice for a thread, or 0 if the thread has exited.
+func timeSlice(t *testing.T, thread int) time.Duration {
 	attr, err := unix.SchedGetAttr(thread, 0)
 	if errors.Is(err, unix.ESRCH) {
 		return 0
 	}
 	if err != nil {
-		t.Errorf("slice of thread %d: %v", thread, err)
+		t.Errorf("time slice of thread %d: %v", thread, err)
 		return 0
 	}
 	return time.Duration(attr.Runtime)
 }
 
-func setSlices(t *testing.T, s time.Duration) bool {
+func setTimeSlices(t *testing.T, s time.Duration) bool {
 	for range 2 {
-		for _, thread := range threads(t) {
+		for _, thread := range threadIDs(t) {
 			err := unix.SchedSetAttr(thread, &unix.SchedAttr{Policy: unix.SCHED_NORMAL, Runtime: uint64(s)}, 0)
 			if err != nil && !errors.Is(err, unix.ESRCH) {
 				return false
@@ -88,7 +88,7 @@ func setSlices(t *testing.T, s time.Duration) bool {
 	return true
 }
 
-func threads(t *testing.T) (ids []int) {
+func threadIDs(t *testing.T) (ids []int) {
 	entries, err := os.ReadDir("/proc/self/task")
 	assert.NoError(t, err)
 	for _, e := range entries {

@@ -14,20 +14,21 @@ import (
 	"raftlab/kv/client"
 )
 
-// writers put rising values until they are stopped, each under its own key.
+// writers is a group of goroutines that write increasing values, each to its own key, until they
+// are stopped.
 type writers struct {
 	cluster *cluster.Cluster
-	stop    context.CancelFunc
+	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	acknowledged, attempted [4]atomic.Int64 // values
+	acknowledged, attempted [4]atomic.Int64 // the latest value of each writer
 	total                   atomic.Int64
 }
 
 func startWriters(ctx context.Context, t *testing.T, c *cluster.Cluster) *writers {
 	t.Helper()
 	load, stop := context.WithCancel(ctx)
-	w := &writers{cluster: c, stop: stop}
+	w := &writers{cluster: c, cancel: stop}
 	cl := newClient(t, c)
 	for i := range w.acknowledged {
 		w.running.Go(func() {
@@ -43,41 +44,44 @@ func startWriters(ctx context.Context, t *testing.T, c *cluster.Cluster) *writer
 				if value%8 > 0 {
 					continue
 				}
-				if got, err := cl.Get(load, key, client.ReadLinearizable); err == nil && string(got.GetValue()) != fmt.Sprint(value) {
+				got, err := cl.Get(load, key, client.ReadLinearizable)
+				if err == nil && string(got.GetValue()) != fmt.Sprint(value) {
 					t.Errorf("writer %d wrote %d, then read %q", i, value, got.GetValue())
 				}
 			}
 		})
 	}
-	t.Cleanup(w.end)
-	w.more(t)
+	t.Cleanup(w.stopAndWait)
+	w.waitForProgress(t)
 	return w
 }
 
-// more waits for another 100 acknowledged writes.
-func (w *writers) more(t *testing.T) {
+// waitForProgress waits for another 100 acknowledged writes.
+func (w *writers) waitForProgress(t *testing.T) {
 	t.Helper()
 	want := w.total.Load() + 100
 	testutil.Eventually(t, "100 more writes", func() bool { return w.total.Load() >= want })
 }
 
-func (w *writers) end() {
-	w.stop()
+func (w *writers) stopAndWait() {
+	w.cancel()
 	w.running.Wait()
 }
 
-// check stops the writers. Each key must have its last acknowledged value or a later attempted one,
-// and all nodes the same state.
-func (w *writers) check(ctx context.Context, t *testing.T) {
+// verify stops the writers. It checks that each key has its last acknowledged value or a later
+// attempted one, and that all nodes have the same state.
+func (w *writers) verify(ctx context.Context, t *testing.T) {
 	t.Helper()
-	w.end()
+	w.stopAndWait()
 	cl := newClient(t, w.cluster)
 	for i := range w.acknowledged {
 		got, err := cl.Get(ctx, fmt.Append(nil, "writer", i), client.ReadLinearizable)
 		value, _ := strconv.ParseInt(string(got.GetValue()), 10, 64)
-		if least, most := w.acknowledged[i].Load(), w.attempted[i].Load(); err != nil || value < least || value > most {
-			t.Errorf("writer %d: %q is there, %d was acknowledged, %d attempted, %v", i, got.GetValue(), least, most, err)
+		acknowledged := w.acknowledged[i].Load()
+		attempted := w.attempted[i].Load()
+		if err != nil || value < acknowledged || value > attempted {
+			t.Errorf("writer %d: got %q, %v; want a value from %d to %d", i, got.GetValue(), err, acknowledged, attempted)
 		}
 	}
-	sameState(ctx, t, w.cluster)
+	waitForSameState(ctx, t, w.cluster)
 }

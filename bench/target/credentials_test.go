@@ -20,7 +20,7 @@ func TestCredentialFile(t *testing.T) {
 
 	got, err := CredentialFile(path).Secret("STORE_PASSWORD")
 	require.NoError(t, err)
-	assert.Equal(t, " from file ", got, "the file wins, and only the line break is dropped")
+	assert.Equal(t, " from file ", got, "the file takes precedence, and only the line break is trimmed")
 	got, err = CredentialFile("").Secret("STORE_PASSWORD")
 	require.NoError(t, err)
 	assert.Equal(t, secret, got)
@@ -38,16 +38,16 @@ func TestCredentialFile(t *testing.T) {
 	require.ErrorContains(t, err, "is empty")
 }
 
-func TestSecretInASettingIsNotRepeated(t *testing.T) {
+func TestErrorDoesNotQuoteSecret(t *testing.T) {
 	var settings struct {
 		User     UserName       `setting:"user"`
 		Password CredentialFile `setting:"password-file"`
 	}
 	for name, value := range map[string]string{"user": "root:" + secret, "password-file": secret} {
-		k, _ := setting.Lookup(&settings, name)
-		err := k.Set(value)
+		s, _ := setting.Lookup(&settings, name)
+		err := s.Set(value)
 		require.ErrorContains(t, err, name+" must")
 		assert.NotContains(t, err.Error(), secret)
-		assert.Empty(t, k.String())
+		assert.Empty(t, s.String())
 	}
 }

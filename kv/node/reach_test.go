@@ -44,7 +44,7 @@ func componentConfigs(t *testing.T, settings string) map[string]string {
 // Each setting reaches the part of the node that it is for.
 func TestSettingsReachTheirComponents(t *testing.T) {
 	seen := map[string]bool{}
-	// What these do is seen by TestJoin, TestNewRefuses, the tests with certificates, and TestConfigureRuntime.
+	// What these do is seen by TestJoin, TestNewClientRejectsInvalidOptions, the tests with certificates, and TestConfigureRuntime.
 	for name := range strings.FieldsSeq("join insecure tls-cert tls-key tls-ca client-auth memory-limit gomaxprocs") {
 		seen[name] = true
 	}

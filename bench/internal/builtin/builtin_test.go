@@ -26,24 +26,28 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestNewRefuses(t *testing.T) {
-	some := []string{"127.0.0.1:1"}
+func TestNewClientRejectsInvalidOptions(t *testing.T) {
+	endpoints := []string{"127.0.0.1:1"}
 	for _, tt := range []struct {
 		name    string
 		options driver.Options
 		want    string
 	}{
-		{"telnet", driver.Options{Endpoints: some}, `target "telnet" is not one of raftkv, direct, echo`},
-		{results.TargetRaftkv, driver.Options{}, "target raftkv has no endpoints"},
-		{results.TargetEcho, driver.Options{}, "target echo has no endpoints"},
+		{
+			name:    "telnet",
+			options: driver.Options{Endpoints: endpoints},
+			want:    `target "telnet" is not one of raftkv, direct, echo`,
+		},
+		{name: results.TargetRaftkv, want: "target raftkv has no endpoints"},
+		{name: results.TargetEcho, want: "target echo has no endpoints"},
 	} {
 		_, err := driver.NewClient(tt.name, tt.options)
 		require.ErrorContains(t, err, tt.want, "%s", tt.name)
 	}
 }
 
-// serve starts an echo server. It runs until stop is called, at the latest by the end of the test.
-func serve(t *testing.T, address string) (addr string, stop func()) {
+// startEcho starts an echo server that runs until stop is called or the test finishes.
+func startEcho(t *testing.T, address string) (addr string, stop func()) {
 	t.Helper()
 	lis, err := new(net.ListenConfig).Listen(t.Context(), "tcp", address)
 	require.NoError(t, err)
@@ -58,21 +62,21 @@ func serve(t *testing.T, address string) (addr string, stop func()) {
 	return lis.Addr().String(), stop
 }
 
-// echo starts an echo server and returns how to reach it.
-func echo(t *testing.T) driver.Options {
+// echoOptions starts an echo server and returns the options to connect to it.
+func echoOptions(t *testing.T) driver.Options {
 	t.Helper()
-	addr, _ := serve(t, "127.0.0.1:0")
+	addr, _ := startEcho(t, "127.0.0.1:0")
 	return driver.Options{Endpoints: []string{addr}}
 }
 
-func open(t *testing.T, name string, o driver.Options) load.Sender {
+func openSender(t *testing.T, name string, o driver.Options) load.Sender {
 	t.Helper()
-	tg, err := driver.NewClient(name, o)
+	targetClient, err := driver.NewClient(name, o)
 	require.NoError(t, err)
-	s, err := tg.Open(t.Context(), 0)
+	s, err := targetClient.Open(t.Context(), 0)
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		assert.NoError(t, tg.Close())
+		assert.NoError(t, targetClient.Close())
 	})
 	return s
 }
@@ -82,10 +86,10 @@ func put(key, value string) *load.Op {
 }
 func get(key string) *load.Op { return &load.Op{Kind: load.Get, Key: []byte(key)} }
 
-func TestWireAnswersEverything(t *testing.T) {
-	o := echo(t)
+func TestEchoServesPutsAndGets(t *testing.T) {
+	o := echoOptions(t)
 	for _, o.Calls = range []string{results.CallsUnaryRaw, results.CallsUnary} {
-		s := open(t, results.TargetEcho, o)
+		s := openSender(t, results.TargetEcho, o)
 		for i, op := range []*load.Op{put("a", "1"), get("b"), put("c", "3")} {
 			r := s(t.Context(), op)
 			require.NoError(t, r.Err, "operation %d", i)
@@ -95,41 +99,42 @@ func TestWireAnswersEverything(t *testing.T) {
 	}
 }
 
-// TestWireMendsItself: the server goes and comes back on its address.
-func TestWireMendsItself(t *testing.T) {
+// The client reconnects when the server comes back at the same address.
+func TestEchoClientReconnects(t *testing.T) {
 	testutil.SkipIfShort(t)
-	addr, stop := serve(t, "127.0.0.1:0")
-	s := open(t, results.TargetEcho, driver.Options{Endpoints: []string{addr}})
-	answered := func() bool { return s(t.Context(), put("a", "1")).Err == nil }
-	require.True(t, answered())
+	addr, stop := startEcho(t, "127.0.0.1:0")
+	s := openSender(t, results.TargetEcho, driver.Options{Endpoints: []string{addr}})
+	responds := func() bool { return s(t.Context(), put("a", "1")).Err == nil }
+	require.True(t, responds())
 	stop()
-	require.False(t, answered(), "a dead server answered")
-	serve(t, addr)
-	require.Eventually(t, answered, 20*time.Second, 10*time.Millisecond)
+	require.False(t, responds(), "a stopped server responded")
+	startEcho(t, addr)
+	require.Eventually(t, responds, 20*time.Second, 10*time.Millisecond)
 }
 
-// After leadership has moved, calls go to the new leader, not first to the former one, which still answers.
-func TestFormerLeaderIsLeft(t *testing.T) {
+// After a leader change, calls go straight to the new leader, even though the old one still
+// responds.
+func TestClientFollowsNewLeader(t *testing.T) {
 	c := clienttest.Start(t, 2)
-	s := open(t, results.TargetRaftkv, driver.Options{Endpoints: c.Addresses()})
+	s := openSender(t, results.TargetRaftkv, driver.Options{Endpoints: c.Addresses()})
 	require.NoError(t, s(t.Context(), put("a", "1")).Err)
 	c.SetLeader(2)
 	before := c.Node(1).CallCount(clienttest.Put)
 	for range 10 {
 		require.NoError(t, s(t.Context(), put("a", "1")).Err)
 	}
-	assert.LessOrEqual(t, c.Node(1).CallCount(clienttest.Put)-before, 2, "of 10 puts")
+	assert.LessOrEqual(t, c.Node(1).CallCount(clienttest.Put)-before, 2, "puts that reached the old leader, out of 10")
 }
 
-func TestDoEndsWithItsContext(t *testing.T) {
-	// A listener that takes connections and says nothing.
+func TestSendHonorsContext(t *testing.T) {
+	// This listener accepts connections but never responds.
 	lis, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer lis.Close() //nolint:errcheck // best effort
-	silent := open(t, results.TargetEcho, driver.Options{Endpoints: []string{lis.Addr().String()}})
+	silent := openSender(t, results.TargetEcho, driver.Options{Endpoints: []string{lis.Addr().String()}})
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	require.Error(t, silent(ctx, put("a", "1")).Err, "a silent server answered")
+	require.Error(t, silent(ctx, put("a", "1")).Err, "a silent server responded")
 }
 
 func loadConfig() load.Config {
@@ -139,8 +144,8 @@ func loadConfig() load.Config {
 	}
 }
 
-// TestClusterTargets drives a cluster through each target and reads every acknowledged write
-// back.
+// TestClusterTargets puts load on a cluster through each target, and reads back every acknowledged
+// write.
 func TestClusterTargets(t *testing.T) {
 	testutil.SkipIfShort(t)
 	cfg := clustertest.WithStableLeader(cluster.Config{})
@@ -152,33 +157,33 @@ func TestClusterTargets(t *testing.T) {
 	for _, tt := range []struct {
 		name, calls, read string
 	}{
-		{results.TargetRaftkv, results.CallsUnaryRaw, ""},
-		{results.TargetRaftkv, results.CallsUnaryRaw, "lease"},
-		{results.TargetRaftkv, results.CallsUnaryRaw, "follower"},
-		{results.TargetRaftkv, results.CallsUnaryRaw, "stale"},
-		{results.TargetRaftkv, results.CallsUnary, ""},
-		{results.TargetRaftkv, results.CallsUnary, "lease"},
-		{results.TargetRaftkv, results.CallsUnary, "follower"},
-		{results.TargetRaftkv, results.CallsUnary, "stale"},
-		{results.TargetRaftkv, results.CallsBatched, ""},
-		{results.TargetRaftkv, results.CallsBatched, "follower"},
-		{results.TargetDirect, "", ""},
-		{results.TargetDirect, "", "lease"},
-		{results.TargetDirect, "", "follower"},
-		{results.TargetDirect, "", "stale"},
+		{name: results.TargetRaftkv, calls: results.CallsUnaryRaw},
+		{name: results.TargetRaftkv, calls: results.CallsUnaryRaw, read: "lease"},
+		{name: results.TargetRaftkv, calls: results.CallsUnaryRaw, read: "follower"},
+		{name: results.TargetRaftkv, calls: results.CallsUnaryRaw, read: "stale"},
+		{name: results.TargetRaftkv, calls: results.CallsUnary},
+		{name: results.TargetRaftkv, calls: results.CallsUnary, read: "lease"},
+		{name: results.TargetRaftkv, calls: results.CallsUnary, read: "follower"},
+		{name: results.TargetRaftkv, calls: results.CallsUnary, read: "stale"},
+		{name: results.TargetRaftkv, calls: results.CallsBatched},
+		{name: results.TargetRaftkv, calls: results.CallsBatched, read: "follower"},
+		{name: results.TargetDirect},
+		{name: results.TargetDirect, read: "lease"},
+		{name: results.TargetDirect, read: "follower"},
+		{name: results.TargetDirect, read: "stale"},
 	} {
 		o := driver.Options{
 			Endpoints: c.Endpoints(), Conns: 2, Calls: tt.calls, Read: tt.read, LocalNodes: nodes,
 		}
-		tg, err := driver.NewClient(tt.name, o)
+		targetClient, err := driver.NewClient(tt.name, o)
 		require.NoError(t, err)
 		cfg := loadConfig()
-		_, err = load.WriteKeys(t.Context(), cfg, tg, load.Put, 0)
+		_, err = load.WriteKeys(t.Context(), cfg, targetClient, load.Put, 0)
 		require.NoError(t, err)
 		var r *load.Recording
-		// A busy machine may do nothing for a whole short window.
+		// A busy machine may complete no operation within the short window.
 		for _, cfg.Duration = range []time.Duration{200 * time.Millisecond, 5 * time.Second} {
-			if r, err = load.Run(t.Context(), cfg, tg, nil); err != nil {
+			if r, err = load.Run(t.Context(), cfg, targetClient, nil); err != nil {
 				t.Fatalf("%+v: %v", tt, err)
 			}
 			if r.Operations > 0 {
@@ -188,22 +193,24 @@ func TestClusterTargets(t *testing.T) {
 		if r.Operations == 0 || r.Errors != 0 || r.NotFound != 0 && tt.read != "stale" {
 			t.Errorf("%+v: %d operations, %v, %d missing", tt, r.Operations, r.ErrorsByCode, r.NotFound)
 		}
-		verify(t, tg, r, tt.read == "stale")
-		assert.NoError(t, tg.Close())
+		verifyReadBack(t, targetClient, r, tt.read == "stale")
+		assert.NoError(t, targetClient.Close())
 	}
 }
 
-// verify reads every key back; stale reads may come to it late.
-func verify(t *testing.T, tg driver.Client, r *load.Recording, stale bool) {
+// verifyReadBack checks the revision of every key. With stale reads, it waits for the revision to
+// appear.
+func verifyReadBack(t *testing.T, targetClient driver.Client, r *load.Recording, stale bool) {
 	t.Helper()
-	s, err := tg.Open(t.Context(), 0)
+	s, err := targetClient.Open(t.Context(), 0)
 	require.NoError(t, err)
 	for i, revision := range r.AckedRevisions {
 		read := func() load.Result {
 			return s(t.Context(), &load.Op{Kind: load.Get, Key: r.Config.AppendKey(nil, i)})
 		}
 		got := read()
-		for deadline := time.Now().Add(30 * time.Second); stale && got.ModRevision < revision && time.Now().Before(deadline); {
+		deadline := time.Now().Add(30 * time.Second)
+		for stale && got.ModRevision < revision && time.Now().Before(deadline) {
 			time.Sleep(time.Millisecond)
 			got = read()
 		}
@@ -213,32 +220,33 @@ func verify(t *testing.T, tg driver.Client, r *load.Recording, stale bool) {
 	}
 }
 
-// Which nodes hear of gets, for each way to read.
-func TestReadsAreSharedOut(t *testing.T) {
+// Each read mode sends its gets to the expected number of nodes.
+func TestReadRouting(t *testing.T) {
 	cfg := clustertest.WithStableLeader(cluster.Config{})
 	c := clustertest.Start(t, cfg)
 	var nodes []*node.Node
 	for _, n := range c.Nodes() {
 		nodes = append(nodes, n.Local())
 	}
-	count := func(name string) (of []uint64) {
+	count := func(name string) (counts []uint64) {
 		for _, n := range c.Nodes() {
 			st, err := c.Status(t.Context(), n)
 			require.NoError(t, err)
-			of = append(of, st.GetCounters()[name])
+			counts = append(counts, st.GetCounters()[name])
 		}
-		return of
+		return counts
 	}
 	const gets = 30
 	for _, calls := range []string{results.CallsUnaryRaw, results.CallsUnary, results.CallsBatched, results.TargetDirect} {
 		name := results.TargetRaftkv
 		if calls == results.TargetDirect {
-			name, calls = results.TargetDirect, ""
+			name = results.TargetDirect
+			calls = ""
 		}
 		for read, counters := range map[string][]string{
 			"linearizable": {"reads"}, "follower": {"reads"}, "lease": {"lease_reads", "lease_fallbacks"}, "stale": nil,
 		} {
-			tg, err := driver.NewClient(name, driver.Options{
+			targetClient, err := driver.NewClient(name, driver.Options{
 				Endpoints: c.Endpoints(), Calls: calls, Read: read, LocalNodes: nodes,
 			})
 			require.NoError(t, err)
@@ -247,25 +255,29 @@ func TestReadsAreSharedOut(t *testing.T) {
 				before[counter] = count(counter)
 			}
 			for client := range 3 {
-				s, err := tg.Open(t.Context(), client)
+				s, err := targetClient.Open(t.Context(), client)
 				require.NoError(t, err)
 				for range gets / 3 {
 					require.NoError(t, s(t.Context(), get("a")).Err, "%s, %s, %s", name, calls, read)
 				}
 			}
-			assert.NoError(t, tg.Close())
-			total, nodesAsked := uint64(0), 0
+			assert.NoError(t, targetClient.Close())
+			total := uint64(0)
+			servingNodes := 0
 			for _, counter := range counters {
 				for i, n := range count(counter) {
 					if n -= before[counter][i]; n > 0 {
 						total += n
-						nodesAsked++
+						servingNodes++
 					}
 				}
 			}
-			want := map[string]int{"linearizable": 1, "follower": 3, "stale": 0}
-			if nodes, known := want[read]; known && nodesAsked != nodes || total != gets && read != "stale" {
-				t.Errorf("%s %s %s: %d gets at %d nodes", name, calls, read, total, nodesAsked)
+			wantNodes := map[string]int{"linearizable": 1, "follower": 3, "stale": 0}
+			if want, ok := wantNodes[read]; ok {
+				assert.Equal(t, want, servingNodes, "nodes that served gets: %s %s %s", name, calls, read)
+			}
+			if read != "stale" {
+				assert.EqualValues(t, gets, total, "gets served: %s %s %s", name, calls, read)
 			}
 		}
 	}
@@ -275,11 +287,12 @@ func TestReadsAreSharedOut(t *testing.T) {
 	require.Equal(t, want, err.Error())
 }
 
-// The setting attempt-timeout reaches the client: a get goes on to another node.
-func TestAttemptTimeoutIsPassedOn(t *testing.T) {
+// With attempt-timeout, a get that receives no response is retried on another node.
+func TestAttemptTimeout(t *testing.T) {
 	c := clienttest.Start(t, 2)
 	c.Node(1).Script(clienttest.Get, clienttest.Step{Delay: time.Minute})
-	s := open(t, results.TargetRaftkv, driver.Options{Endpoints: c.Addresses(), AttemptTimeout: 100 * time.Millisecond})
+	options := driver.Options{Endpoints: c.Addresses(), AttemptTimeout: 100 * time.Millisecond}
+	s := openSender(t, results.TargetRaftkv, options)
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	assert.NoError(t, s(ctx, get("a")).Err)
@@ -287,12 +300,14 @@ func TestAttemptTimeoutIsPassedOn(t *testing.T) {
 
 func TestDirectWithoutALeader(t *testing.T) {
 	cfg := node.DefaultConfig()
-	cfg.ID, cfg.Addr, cfg.PeerAddr = 1, "127.0.0.1:0", "127.0.0.1:0"
+	cfg.ID = 1
+	cfg.Addr = "127.0.0.1:0"
+	cfg.PeerAddr = "127.0.0.1:0"
 	n, err := node.New(node.Options{Config: cfg})
 	require.NoError(t, err)
 	require.NoError(t, n.Start())
 	defer n.Stop(t.Context()) //nolint:errcheck // best effort
-	s := open(t, results.TargetDirect, driver.Options{LocalNodes: []*node.Node{n}})
+	s := openSender(t, results.TargetDirect, driver.Options{LocalNodes: []*node.Node{n}})
 	err = s(t.Context(), put("a", "1")).Err
 	assert.Equal(t, codes.Unavailable, status.Code(err), "got %v", err)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestEchoHasNoUniformValue(t *testing.T) {
+func TestEchoValueIsNotUniform(t *testing.T) {
 	r, err := newEchoServer(5000).Get(t.Context(), nil)
 	require.NoError(t, err)
 	require.Len(t, r.Value, 5000)

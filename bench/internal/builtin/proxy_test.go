@@ -21,8 +21,8 @@ import (
 	"raftlab/kv/node"
 )
 
-// startSteady starts three nodes, of which the first leads until it is told otherwise.
-func startSteady(t *testing.T) *cluster.Cluster {
+// startStableCluster starts three nodes. Node 1 stays the leader until leadership is transferred.
+func startStableCluster(t *testing.T) *cluster.Cluster {
 	t.Helper()
 	cfg := cluster.Config{Node: node.DefaultConfig()}
 	cfg.Node.ElectionTicks = 600
@@ -32,8 +32,8 @@ func startSteady(t *testing.T) *cluster.Cluster {
 	return c
 }
 
-// forwarded returns the number of requests that the nodes have forwarded.
-func forwarded(t *testing.T, c *cluster.Cluster) (requests uint64) {
+// forwardedRequests returns the number of requests that the nodes have forwarded.
+func forwardedRequests(t *testing.T, c *cluster.Cluster) (requests uint64) {
 	t.Helper()
 	for _, n := range c.Nodes() {
 		st, err := c.Status(t.Context(), n)
@@ -43,11 +43,13 @@ func forwarded(t *testing.T, c *cluster.Cluster) (requests uint64) {
 	return requests
 }
 
-// All operations of a load pass through a proxy, although the nodes' own addresses are within reach.
+// All operations of a load pass through a proxy, even though the nodes' own addresses are
+// reachable.
 func TestLoadStaysOnAProxy(t *testing.T) {
-	nodes := startSteady(t).Endpoints()
+	nodes := startStableCluster(t).Endpoints()
 	slices.Reverse(nodes)
-	const rounds, keySize = 6, 4 << 10
+	const rounds = 6
+	const keySize = 4 << 10
 	key := strings.Repeat("k", keySize)
 	for name, start := range map[string]func(testing.TB, ...string) *testutil.Proxy{
 		"gRPC": testutil.GRPCProxy, "TCP": testutil.TCPProxy,
@@ -56,16 +58,16 @@ func TestLoadStaysOnAProxy(t *testing.T) {
 			for _, read := range client.ReadModeNames() {
 				t.Run(fmt.Sprint(name, " ", calls, " ", read), func(t *testing.T) {
 					proxy := start(t, nodes...)
-					tg, err := driver.NewClient(results.TargetRaftkv, driver.Options{
+					targetClient, err := driver.NewClient(results.TargetRaftkv, driver.Options{
 						Endpoints: []string{proxy.Addr}, External: true, Calls: calls, Read: read,
 					})
 					require.NoError(t, err)
-					defer tg.Close() //nolint:errcheck // always nil
+					defer targetClient.Close() //nolint:errcheck // always nil
 					ctx := testutil.Context(t)
-					send, err := tg.Open(ctx, 0)
+					send, err := targetClient.Open(ctx, 0)
 					require.NoError(t, err)
 					ops := []*load.Op{put(key, "v"), get(key)}
-					if calls == results.CallsBatched { // which deletes the keys of a run
+					if calls == results.CallsBatched { // a run deletes its keys with batched calls
 						ops = append(ops, &load.Op{Kind: load.Delete, Key: []byte(key)})
 					}
 					for _, op := range slices.Repeat(ops, rounds) {
@@ -78,21 +80,23 @@ func TestLoadStaysOnAProxy(t *testing.T) {
 	}
 }
 
-// The load stays on a follower that the user named. If the leader is an endpoint too, the load follows it.
-func TestLoadAndTheLeader(t *testing.T) {
-	c := startSteady(t)
+// The load stays on a follower that the user named. If the leader is among the endpoints, the load
+// follows it.
+func TestLoadUsesLeaderOnlyIfItIsAnEndpoint(t *testing.T) {
+	c := startStableCluster(t)
 	ctx := testutil.Context(t)
 	for _, calls := range []string{results.CallsUnaryRaw, results.CallsUnary, results.CallsBatched} {
 		open := func(endpoints ...string) (putIsForwarded func() bool) {
-			tg, err := driver.NewClient(results.TargetRaftkv, driver.Options{Endpoints: endpoints, External: true, Calls: calls})
+			options := driver.Options{Endpoints: endpoints, External: true, Calls: calls}
+			targetClient, err := driver.NewClient(results.TargetRaftkv, options)
 			require.NoError(t, err)
-			t.Cleanup(func() { assert.NoError(t, tg.Close()) })
-			send, err := tg.Open(ctx, 0)
+			t.Cleanup(func() { assert.NoError(t, targetClient.Close()) })
+			send, err := targetClient.Open(ctx, 0)
 			require.NoError(t, err)
 			return func() bool {
-				before := forwarded(t, c)
+				before := forwardedRequests(t, c)
 				require.NoError(t, send(ctx, put("k", "v")).Err)
-				return forwarded(t, c) > before
+				return forwardedRequests(t, c) > before
 			}
 		}
 		atFollower := open(c.Node(3).Addr)
@@ -107,9 +111,9 @@ func TestLoadAndTheLeader(t *testing.T) {
 	}
 }
 
-// The Go client goes to the leader where it may, and works where it can't.
-func TestGoClientAndTheLeader(t *testing.T) {
-	c := startSteady(t)
+// The Go client connects to the leader if it can, and still works if it cannot.
+func TestGoClientPrefersReachableLeader(t *testing.T) {
+	c := startStableCluster(t)
 	ctx := testutil.Context(t)
 	var ports []string
 	for _, id := range []uint64{3, 2, 1} {
@@ -119,7 +123,7 @@ func TestGoClientAndTheLeader(t *testing.T) {
 	for _, test := range []struct {
 		name          string
 		endpoints     []string
-		firewall      bool // only the endpoints are within reach
+		firewall      bool // only the endpoints are reachable
 		reachesLeader bool
 	}{
 		{name: "a follower", endpoints: []string{follower}, reachesLeader: true},
@@ -163,7 +167,7 @@ func TestGoClientAndTheLeader(t *testing.T) {
 	}
 }
 
-// With TLS a follower can't forward an administrator's call, so the client takes it to the leader.
+// With TLS, a follower cannot forward an administrator's RPC, so the client sends it to the leader.
 func TestAdminCallBehindAProxy(t *testing.T) {
 	ctx := testutil.Context(t)
 	cfg := cluster.Config{Node: node.DefaultConfig(), TLS: cluster.TLSOn, DataRoot: t.TempDir()}
@@ -181,9 +185,9 @@ func TestAdminCallBehindAProxy(t *testing.T) {
 	assert.NoError(t, err)
 }
 
-// The report says when the load doesn't go straight to the leader.
+// The report has a note if the load does not go straight to the leader.
 func TestNotesOnEndpoints(t *testing.T) {
-	nodes := startSteady(t).Endpoints()
+	nodes := startStableCluster(t).Endpoints()
 	for want, endpoints := range map[string][]string{
 		"": {nodes[1], testutil.TCPProxy(t, nodes[0]).Addr},
 		"no endpoint is the leader (node 1 at " + nodes[0]: {nodes[1]},
@@ -200,7 +204,7 @@ func TestNotesOnEndpoints(t *testing.T) {
 		for _, n := range attached.Nodes() {
 			st, err := attached.Status(ctx, n)
 			require.NoError(t, err)
-			assert.Equal(t, n.ID, st.GetNodeId(), "the metrics of a node come from that node")
+			assert.Equal(t, n.ID, st.GetNodeId(), "a node's metrics must come from that node")
 		}
 		require.NoError(t, attached.Close())
 	}

@@ -45,8 +45,8 @@ type Options struct {
 	AttemptTimeout time.Duration `setting:"attempt-timeout" needs:"target=raftkv" max:"1h" usage:"how long to wait for a response before trying another node. A write that times out may have an unknown outcome (0: no limit)"`
 }
 
-// Batched returns the options with client-side batching and the default consistency. They need the
-// fewest messages, which suits unmeasured work on a target that SupportsBatching.
+// Batched returns the options with client-side batching and the default consistency. That minimizes
+// the number of messages, which suits unmeasured work on a target that supports batching.
 func (o Options) Batched() Options {
 	o.Calls = results.CallsBatched
 	o.Read = ""

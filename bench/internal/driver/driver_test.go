@@ -10,13 +10,17 @@ import (
 	"raftlab/bench/target"
 )
 
-func TestCheckEndpoints(t *testing.T) {
+func TestValidateEndpoints(t *testing.T) {
 	const secret = "hunter2"
-	system := &Driver{System: target.System{Name: "mystore", Schemes: []string{"http", "https"}, CredentialsHint: "set STORE_PASSWORD"}}
-	require.NoError(t, system.ValidateEndpoints([]string{"a:1", "http://b:2", "https://[::1]:3/"}))
-	require.ErrorContains(t, system.ValidateEndpoints([]string{"tls://a:1"}), "http://host:port or https://host:port")
-	require.ErrorContains(t, system.ValidateEndpoints([]string{"://a:1"}), "is not host:port")
-	require.ErrorContains(t, system.ValidateEndpoints([]string{"http://a"}), "is not host:port")
+	d := &Driver{System: target.System{
+		Name:            "mystore",
+		Schemes:         []string{"http", "https"},
+		CredentialsHint: "set STORE_PASSWORD",
+	}}
+	require.NoError(t, d.ValidateEndpoints([]string{"a:1", "http://b:2", "https://[::1]:3/"}))
+	require.ErrorContains(t, d.ValidateEndpoints([]string{"tls://a:1"}), "http://host:port or https://host:port")
+	require.ErrorContains(t, d.ValidateEndpoints([]string{"://a:1"}), "is not host:port")
+	require.ErrorContains(t, d.ValidateEndpoints([]string{"http://a"}), "is not host:port")
 	require.ErrorContains(t, Lookup(results.TargetRaftkv).ValidateEndpoints([]string{"http://a:1"}), "is not host:port")
 	for _, endpoints := range [][]string{
 		{secret + "@a:1"},
@@ -24,7 +28,7 @@ func TestCheckEndpoints(t *testing.T) {
 		{"root:" + secret, "rest@a:1"},
 		{"http://a:1/?token=" + secret},
 	} {
-		err := system.ValidateEndpoints(endpoints)
+		err := d.ValidateEndpoints(endpoints)
 		require.ErrorContains(t, err, "set STORE_PASSWORD")
 		assert.NotContains(t, err.Error(), secret)
 	}

@@ -16,40 +16,47 @@ import (
 	"raftlab/bench/target"
 )
 
-// store is a map that can lose the puts of a key.
-type store struct {
-	mu   sync.Mutex
-	keys map[string][]byte
-	lost string
+// fakeStore is an in-memory store that acknowledges but drops all overwrites of one key.
+type fakeStore struct {
+	mu      sync.Mutex
+	keys    map[string][]byte
+	lostKey string
 }
 
-func (s *store) Put(_ context.Context, key, value []byte) error {
+func (s *fakeStore) Put(_ context.Context, key, value []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if string(key) != s.lost || s.keys[s.lost] == nil {
+	if string(key) != s.lostKey || s.keys[s.lostKey] == nil {
 		s.keys[string(key)] = bytes.Clone(value)
 	}
 	return nil
 }
 
-func (s *store) Get(_ context.Context, key []byte) ([]byte, bool, error) {
+func (s *fakeStore) Get(_ context.Context, key []byte) ([]byte, bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	value, found := s.keys[string(key)]
 	return value, found, nil
 }
 
-func (s *store) Close() error { return nil }
+func (s *fakeStore) Close() error { return nil }
 
-// A key of a system that shows an older value than the acknowledged one is told from the others.
-func TestSystemIsReadBack(t *testing.T) {
-	cfg := load.Config{Clients: 8, Keys: 16, KeyDistribution: load.Uniform, ValueSize: 16, Duration: 100 * time.Millisecond}
-	s := &store{keys: map[string][]byte{}, lost: string(cfg.AppendKey(nil, 3))}
-	driver.Systems = []*target.System{{Name: "map", Connect: func(context.Context, target.Connection) (target.Client, error) { return s, nil }}}
+// The read-back singles out a key whose value is older than the last acknowledged put.
+func TestReadBackDetectsLostPut(t *testing.T) {
+	cfg := load.Config{
+		Clients:         8,
+		Keys:            16,
+		KeyDistribution: load.Uniform,
+		ValueSize:       16,
+		Duration:        100 * time.Millisecond,
+	}
+	s := &fakeStore{keys: map[string][]byte{}, lostKey: string(cfg.AppendKey(nil, 3))}
+	connect := func(context.Context, target.Connection) (target.Client, error) { return s, nil }
+	driver.Systems = []*target.System{{Name: "map", Connect: connect}}
 	t.Cleanup(func() { driver.Systems = nil })
-	on, err := driver.NewClient("map", driver.Options{Endpoints: []string{"here"}})
+	client, err := driver.NewClient("map", driver.Options{Endpoints: []string{"here"}})
 	require.NoError(t, err)
-	recording, err := load.Run(t.Context(), cfg, on, nil)
+	recording, err := load.Run(t.Context(), cfg, client, nil)
 	require.NoError(t, err)
 	require.Greater(t, recording.Operations, uint64(1000))
 
@@ -57,32 +64,33 @@ func TestSystemIsReadBack(t *testing.T) {
 	for i := range keys {
 		keys[i] = i
 	}
-	readings, err := load.ReadBack(t.Context(), cfg, on, keys, cfg.Keys, time.Minute, time.Now())
+	readings, err := load.ReadBack(t.Context(), cfg, client, keys, cfg.Keys, time.Minute, time.Now())
 	require.NoError(t, err)
 	require.Len(t, readings, cfg.Keys)
 	for _, r := range readings {
 		if r.Key == 3 {
-			assert.Zero(t, r.Revision, "the lost put is not told")
+			assert.Zero(t, r.Revision, "the lost put was not detected")
 		} else {
 			assert.Equal(t, recording.AckedRevisions[r.Key], r.Revision, "key %d", r.Key)
 		}
 	}
-	require.NoError(t, on.Close())
+	require.NoError(t, client.Close())
 }
 
-func TestSystemDoesNotConnect(t *testing.T) {
-	tries := 0
-	driver.Systems = []*target.System{{Name: "map", Connect: func(context.Context, target.Connection) (target.Client, error) {
-		tries++
-		return nil, errors.New("nobody there")
-	}}}
+func TestConnectIsAttemptedOnce(t *testing.T) {
+	attempts := 0
+	connect := func(context.Context, target.Connection) (target.Client, error) {
+		attempts++
+		return nil, errors.New("no such host")
+	}
+	driver.Systems = []*target.System{{Name: "map", Connect: connect}}
 	t.Cleanup(func() { driver.Systems = nil })
-	on, err := driver.NewClient("map", driver.Options{Endpoints: []string{"here"}})
+	client, err := driver.NewClient("map", driver.Options{Endpoints: []string{"here"}})
 	require.NoError(t, err)
 	for range 2 {
-		_, err = on.Open(t.Context(), 0)
-		assert.EqualError(t, err, "target map: nobody there")
+		_, err = client.Open(t.Context(), 0)
+		assert.EqualError(t, err, "target map: no such host")
 	}
-	assert.Equal(t, 1, tries)
-	require.NoError(t, on.Close())
+	assert.Equal(t, 1, attempts)
+	require.NoError(t, client.Close())
 }

@@ -16,7 +16,7 @@ import (
 	"raftlab/kv/node"
 )
 
-// object has the parts of a Kubernetes object that the tests look at.
+// object is the subset of a Kubernetes object that the tests inspect.
 type object struct {
 	Kind string
 	Spec struct {
@@ -29,7 +29,7 @@ type object struct {
 	}
 }
 
-func objects(t *testing.T, text string) (all []object) {
+func parseObjects(t *testing.T, text string) (all []object) {
 	t.Helper()
 	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
 		var o object
@@ -42,12 +42,13 @@ func objects(t *testing.T, text string) (all []object) {
 	}
 }
 
-// A changed manifest can be applied again, which Jobs don't allow, and its nodes accept the flags.
+// The manifest in docs contains no Job, which could not be applied again after a change, and raftkv
+// accepts its flags.
 func TestManifest(t *testing.T) {
 	text, err := os.ReadFile("../../../docs/kubernetes.yaml")
 	require.NoError(t, err)
 	var kinds []string
-	for _, o := range objects(t, string(text)) {
+	for _, o := range parseObjects(t, string(text)) {
 		kinds = append(kinds, o.Kind)
 		for _, container := range o.Spec.Template.Spec.Containers {
 			cfg := node.DefaultConfig()
@@ -56,45 +57,47 @@ func TestManifest(t *testing.T) {
 				name, value, _ := strings.Cut(strings.TrimPrefix(flag, "--"), "=")
 				assert.NoError(t, cfg.Set(name, value))
 			}
-			if cfg.ID = 1; cfg.Effective().Validate() != nil {
-				t.Error(cfg.Effective().Validate())
-			}
+			cfg.ID = 1
+			assert.NoError(t, cfg.Effective().Validate())
 		}
 	}
 	assert.Equal(t, "Service PodDisruptionBudget StatefulSet", strings.Join(kinds, " "))
 }
 
-// Neither a service mesh nor an autoscaler disturbs a measurement.
-func TestPodsAreLeftAlone(t *testing.T) {
+// The pods opt out of service meshes and of eviction by autoscalers, which would disturb a
+// measurement.
+func TestPodsOptOutOfMeshesAndAutoscalers(t *testing.T) {
 	for _, name := range []string{"generator", "servers"} {
 		var text bytes.Buffer
-		if err := manifests.ExecuteTemplate(&text, name, manifestValues{JobName: "r", SetName: "s", Generator: &manifestValues{JobName: "r"}}); err != nil {
-			t.Fatal(err)
-		}
-		pod := objects(t, text.String())[0].Spec.Template.Metadata
+		values := manifestValues{JobName: "r", SetName: "s", Generator: &manifestValues{JobName: "r"}}
+		require.NoError(t, manifests.ExecuteTemplate(&text, name, values))
+		pod := parseObjects(t, text.String())[0].Spec.Template.Metadata
 		for key, want := range map[string]string{
-			"sidecar.istio.io/inject": "false", "istio.io/dataplane-mode": "none", "linkerd.io/inject": "disabled",
-			"cluster-autoscaler.kubernetes.io/safe-to-evict": "false", "karpenter.sh/do-not-disrupt": "true",
+			"sidecar.istio.io/inject":                        "false",
+			"istio.io/dataplane-mode":                        "none",
+			"linkerd.io/inject":                              "disabled",
+			"cluster-autoscaler.kubernetes.io/safe-to-evict": "false",
+			"karpenter.sh/do-not-disrupt":                    "true",
 		} {
 			assert.Equal(t, want, pod.Labels[key]+pod.Annotations[key], "%s: %s is missing", name, key)
 		}
 	}
 }
 
-// What keeps pods from starting is told at once, with the reason. The kubectl here is a
-// script that answers as an API server would.
-func TestPodsThatDoNotStart(t *testing.T) {
-	const forbidden = "Error from server (Forbidden): jobs.batch is forbidden: User \"x\" cannot patch resource \"jobs\""
+// If the pods cannot start, Start fails immediately with the reason.
+func TestStartReportsWhyPodsFail(t *testing.T) {
+	const forbidden = "Error from server (Forbidden): jobs.batch is forbidden: " +
+		"User \"x\" cannot patch resource \"jobs\""
 	const waiting = `{"items": [{"metadata": {"name": "p"}, "status": {"containerStatuses": [{"state": {"waiting": ` +
 		`{"reason": "ErrImagePull", "message": "registry.example/x:1: not found"}}}]}}]}`
-	const ended = `{"items": [{"metadata": {"name": "p"}, "spec": {"restartPolicy": "Always"}, "status": ` +
+	const exited = `{"items": [{"metadata": {"name": "p"}, "spec": {"restartPolicy": "Always"}, "status": ` +
 		`{"containerStatuses": [{"state": {"terminated": {"reason": "Error", "message": "unknown flag: --x\n"}}}]}}]}`
 	const quota = `{"items": [{"involvedObject": {"name": "raftbench-1a-0"}, "message": "exceeded quota: small"}]}`
 	for name, c := range map[string]struct{ patch, pods, events, want string }{
-		"no permission":     {"echo '" + forbidden + "' >&2; exit 1", "{}", "{}", forbidden},
-		"no such image":     {"", waiting, "{}", "pod p: ErrImagePull: registry.example/x:1: not found"},
-		"ends at its start": {"", ended, "{}", "pod p: container exited: unknown flag: --x"},
-		"quota":             {"", "{}", quota, "exceeded quota: small"},
+		"no permission":    {patch: "echo '" + forbidden + "' >&2; exit 1", pods: "{}", events: "{}", want: forbidden},
+		"no such image":    {pods: waiting, events: "{}", want: "pod p: ErrImagePull: registry.example/x:1: not found"},
+		"exits on startup": {pods: exited, events: "{}", want: "pod p: container exited: unknown flag: --x"},
+		"quota":            {pods: "{}", events: quota, want: "exceeded quota: small"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			deleted := fakeKubectl(t, "patch*) "+c.patch+" ;;\n"+
@@ -107,12 +110,13 @@ func TestPodsThatDoNotStart(t *testing.T) {
 	}
 }
 
-// fakeKubectl puts a script on PATH that answers "$1 $2" by the cases of a shell. It returns what was
-// deleted.
+// fakeKubectl puts a shell script named kubectl on PATH, which matches "$1 $2" against the given
+// case clauses. The returned function reports the delete commands that the script has received.
 func fakeKubectl(t *testing.T, cases string) (deleted func() string) {
 	t.Helper()
 	dir := t.TempDir()
-	script := "#!/bin/sh\ncase \"$1 $2\" in\n" + cases + "\ndelete*) echo \"$@\" >> " + filepath.Join(dir, "deleted") + " ;;\nesac\n"
+	script := "#!/bin/sh\ncase \"$1 $2\" in\n" + cases + "\n" +
+		"delete*) echo \"$@\" >> " + filepath.Join(dir, "deleted") + " ;;\nesac\n"
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "kubectl"), []byte(script), 0o700))
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	return func() string {
@@ -122,7 +126,7 @@ func fakeKubectl(t *testing.T, cases string) (deleted func() string) {
 	}
 }
 
-// Pods that are ready are reached through forwarded ports, and removed at the end.
+// Ready pods are reached through forwarded ports, and are deleted by Close.
 func TestPodsStart(t *testing.T) {
 	const ready = `{"items": [{"metadata": {"name": "p"}, "spec": {"nodeName": "m"}, "status": {"podIP": "10.0.0.1", ` +
 		`"conditions": [{"type": "Ready", "status": "True"}]}}]}`

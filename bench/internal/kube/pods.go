@@ -44,7 +44,7 @@ type Pods struct {
 	numHosts    int      // distinct hosts of the servers and the load generator
 	createdAt   time.Time
 
-	// ctx is canceled by Close, or when the Job turns out to be gone.
+	// ctx is canceled by Close, or when the Job no longer exists.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 

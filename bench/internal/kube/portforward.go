@@ -74,7 +74,7 @@ func startPortForward(ctx context.Context, podName string, ports []int) (*portFo
 		port, _ := strconv.Atoi(match[2])
 		f.localAddrs[port] = match[1]
 		if len(f.localAddrs) == len(ports) {
-			// kubectl logs every connection, and would block if nobody drained the pipe.
+			// kubectl logs every connection, and would block if the pipe were not drained.
 			go func() { _, _ = io.Copy(io.Discard, stdout) }()
 			return f, nil
 		}

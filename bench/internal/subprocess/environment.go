@@ -20,7 +20,7 @@ var runtimeVariables = []string{"GOGC", "GOMAXPROCS", "GOMEMLIMIT", "GODEBUG"}
 func MinimalEnv() []string { return lookupEnv(inheritedVariables) }
 
 // WithheldEnv returns the Go runtime variables that are set in this process, as NAME=VALUE. Servers
-// do not inherit them, although whoever set them may expect that.
+// do not inherit them, although the user may expect that.
 func WithheldEnv() []string { return lookupEnv(runtimeVariables) }
 
 func lookupEnv(names []string) []string {
