@@ -155,8 +155,10 @@ func (c *Client) try(ctx context.Context, m method, n *node, limit time.Duration
 		reached, err = c.learnCluster(bounded, n)
 	}
 	if size, known := proto.Size(req), c.cluster.Load(); err == nil && known != nil && size > known.maxRequest {
-		return m.notSent(codes.ResourceExhausted, "request of %d bytes exceeds the nodes' max-request-size, %d bytes: "+
+		e := m.notSent(codes.ResourceExhausted, "request of %d bytes exceeds the nodes' max-request-size, %d bytes: "+
 			"send less at once, or raise it", size, known.maxRequest)
+		e.TooLarge = true
+		return e
 	}
 	if err == nil {
 		if x := c.newStreamCall(m, req, resp); x != nil {

@@ -31,6 +31,8 @@ type Error struct {
 	NotLeader *kvv1.NotLeader
 	// Unreachable reports that the call reached no node.
 	Unreachable bool
+	// TooLarge is true if the request was not sent because it exceeds the nodes' max-request-size.
+	TooLarge bool
 
 	status       *status.Status
 	outcomeTold  bool // the node reported the outcome; gRPC's own errors have none

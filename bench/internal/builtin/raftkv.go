@@ -2,12 +2,9 @@ package builtin
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"strings"
 	"sync"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/load"
@@ -102,13 +99,9 @@ func (c *goClient) send(ctx context.Context, op *load.Op) load.Result {
 	return load.Result{ModRevision: resp.GetModRevision(), Err: markTooLarge(err)}
 }
 
-// markTooLarge marks the error as permanent if the Go client rejected the request for exceeding
-// max-request-size. An overloaded node returns the same code, but attaches an outcome.
+// markTooLarge marks the error as permanent if the request exceeds max-request-size.
 func markTooLarge(err error) error {
-	if status.Code(err) != codes.ResourceExhausted {
-		return err
-	}
-	if st := status.Convert(err); len(st.Details()) == 0 && strings.Contains(st.Message(), "max-request-size") {
+	if e, ok := errors.AsType[*client.Error](err); ok && e.TooLarge {
 		return target.Permanent(err)
 	}
 	return err
