@@ -64,146 +64,102 @@ linters:
         - name: unreachable-code
         - name: unused-parameter
         - name: var-declaration
-    # The arrows of docs/architecture.md: what each package may import of ours.
+    # The layering of docs/architecture.md, as far as the compiler doesn't already enforce it
+    # through internal directories and the ban on import cycles.
     depguard:
       rules:
-        kv:
+        system-under-test:
           list-mode: lax
-          files: ["**/kv/*.go", "!$test"]
+          files:
+            - "${base-path}/kv/**"
+            - "${base-path}/transport/**"
+            - "${base-path}/internal/**"
+            - "${base-path}/cmd/raftkv/**"
+            - "!$test"
           deny:
-            - {pkg: raftlab/bench, desc: what is measured never knows the bench}
-            - {pkg: raftlab/cmd, desc: programs are on top}
-            - {pkg: raftlab/transport, desc: kv and transport meet in kv/node only}
-            - {pkg: raftlab/kv/, desc: kv is below its subfolders}
-        replica:
+            - {pkg: raftlab/bench, desc: raftkv must not contain benchmark code}
+        state-machine:
           list-mode: lax
-          files: ["**/kv/internal/replica/*.go", "!$test"]
+          files:
+            - "${base-path}/kv/*.go"
+            - "${base-path}/kv/setting/*.go"
+            - "${base-path}/kv/internal/storage/*.go"
+            - "!$test"
           deny:
-            - {pkg: raftlab/bench, desc: what is measured never knows the bench}
-            - {pkg: raftlab/cmd, desc: programs are on top}
-            - {pkg: raftlab/transport, desc: kv and transport meet in kv/node only}
-            - {pkg: raftlab/kv/internal/storage, desc: replica says what it needs as an interface}
-            - {pkg: raftlab/kv/node, desc: node is above replica}
-            - {pkg: raftlab/kv/client, desc: client is on the other side of the wire}
-            - {pkg: google.golang.org/grpc, desc: replica knows no RPC}
-          allow:
-            - raftlab/internal/metric # a leaf: counters and histograms
-        storage:
-          list-mode: lax
-          files: ["**/kv/internal/storage/*.go", "!$test"]
-          deny:
-            - {pkg: raftlab/, desc: storage knows raft's types only}
-          allow:
-            - raftlab/internal/metric # a leaf: counters and histograms
-        client:
-          list-mode: lax
-          files: ["**/kv/client/*.go", "!$test"]
-          deny:
-            - {pkg: raftlab/bench, desc: what is measured never knows the bench}
-            - {pkg: raftlab/kv$, desc: the client knows the wire only}
-            - {pkg: raftlab/kv/node, desc: the client knows the wire only}
-            - {pkg: raftlab/kv/internal/replica, desc: the client knows the wire only}
-            - {pkg: raftlab/transport, desc: the client knows the wire only}
-          allow:
-            - raftlab/internal/dial # a leaf
-        node:
-          list-mode: lax
-          files: ["**/kv/node/*.go", "!$test"]
-          deny:
-            - {pkg: raftlab/bench, desc: what is measured never knows the bench}
-            - {pkg: raftlab/cmd, desc: programs are on top}
-        setting-and-process:
-          list-mode: lax
-          files: ["**/kv/setting/*.go", "**/internal/process/*.go", "!$test"]
-          deny:
-            - {pkg: raftlab/, desc: every program can use them without a node}
+            - {pkg: raftlab/, desc: these packages depend only on protobuf types and metrics}
           allow:
             - raftlab/proto
+            - raftlab/internal/metric
+        replica:
+          list-mode: lax
+          files:
+            - "${base-path}/kv/internal/replica/*.go"
+            - "!$test"
+          deny:
+            - {pkg: raftlab/transport, desc: the replica uses the transport through an interface}
+            - {pkg: raftlab/kv/internal/storage, desc: the replica uses storage through an interface}
+            - {pkg: raftlab/kv/client, desc: the replica is independent of RPC}
+            - {pkg: google.golang.org/grpc, desc: the replica is independent of RPC}
+        client:
+          list-mode: lax
+          files:
+            - "${base-path}/kv/client/*.go"
+            - "!$test"
+          deny:
+            - {pkg: raftlab/, desc: the client depends only on the wire protocol}
+          allow:
+            - raftlab/proto
+            - raftlab/internal/dial
         transport:
           list-mode: lax
-          files: ["**/transport/*.go", "!$test"]
+          files:
+            - "${base-path}/transport/**"
+            - "!$test"
           deny:
-            - {pkg: raftlab/bench, desc: what is measured never knows the bench}
-            - {pkg: raftlab/cmd, desc: programs are on top}
-            - {pkg: raftlab/kv, desc: transport knows raftpb but nothing of kv}
-        transport-leaves:
+            - {pkg: raftlab/kv, desc: the transport is independent of the state machine}
+        leaves:
           list-mode: lax
-          files: ["**/transport/*/*.go", "!$test"]
+          files:
+            - "${base-path}/internal/dial/*.go"
+            - "${base-path}/internal/h2/*.go"
+            - "${base-path}/internal/metric/*.go"
+            - "${base-path}/internal/timer/*.go"
+            - "${base-path}/bench/internal/stats/*.go"
+            - "${base-path}/bench/internal/load/*.go"
+            - "!$test"
           deny:
-            - {pkg: raftlab/, desc: packages below transport import nothing of ours}
-        h2:
-          list-mode: lax
-          files: ["**/internal/h2/*.go", "!$test"]
-          deny:
-            - {pkg: raftlab/, desc: the HTTP/2 fast path imports nothing of ours}
-        load-and-stats:
-          list-mode: lax
-          files: ["**/bench/internal/load/*.go", "**/bench/internal/stats/*.go", "!$test"]
-          deny:
-            - {pkg: raftlab/, desc: load and stats import nothing of ours}
+            - {pkg: raftlab/, desc: leaf packages depend on nothing else in raftlab}
           allow:
-            - raftlab/internal/timer # a leaf
-        check:
-          list-mode: lax
-          files: ["**/bench/internal/history/*.go", "!$test"]
-          deny:
-            - {pkg: raftlab/, desc: a check knows histories only}
-          allow:
-            - raftlab/bench/internal/load
-        results:
-          list-mode: lax
-          files: ["**/bench/internal/results/*.go", "!$test"]
-          deny:
-            - {pkg: raftlab/, desc: a record knows what was measured only}
-          allow:
-            - raftlab/bench/internal/load
-            - raftlab/bench/internal/stats
-        experiment:
-          list-mode: lax
-          files: ["**/bench/internal/experiment/*.go", "!$test"]
-          deny:
-            - {pkg: raftlab/bench/internal/analysis, desc: what to measure comes before what it means}
-            - {pkg: raftlab/bench/internal/runner, desc: what to measure comes before measuring}
-            - {pkg: raftlab/bench/internal/report, desc: reports are on top}
-        generator:
-          list-mode: lax
-          files: ["**/bench/internal/remote/*.go", "!$test"]
-          deny:
-            - {pkg: raftlab/bench/internal/analysis, desc: a generator knows its task only}
-            - {pkg: raftlab/bench/cluster, desc: a generator knows its task only}
-            - {pkg: raftlab/bench/internal/experiment, desc: a generator knows its task only}
-            - {pkg: raftlab/bench/internal/runner, desc: a generator knows its task only}
-            - {pkg: raftlab/bench/internal/report, desc: reports are on top}
+            - raftlab/internal/timer
         analysis:
           list-mode: lax
-          files: ["**/bench/internal/analysis/*.go", "!$test"]
+          files:
+            - "${base-path}/bench/internal/analysis/*.go"
+            - "${base-path}/bench/internal/results/*.go"
+            - "${base-path}/bench/internal/history/*.go"
+            - "!$test"
           deny:
-            - {pkg: raftlab/bench/internal/experiment, desc: analysis reads records only}
-            - {pkg: raftlab/bench/internal/runner, desc: analysis reads records only}
-            - {pkg: raftlab/bench/internal/report, desc: reports are on top}
+            - {pkg: raftlab/, desc: analysis works on recorded results and must not link a node}
+          allow:
+            - raftlab/bench/internal/humanize
+            - raftlab/bench/internal/load
+            - raftlab/bench/internal/results
+            - raftlab/bench/internal/stats
+            - raftlab/kv/setting
         runner:
           list-mode: lax
-          files: ["**/bench/internal/runner/*.go", "!$test"]
+          files:
+            - "${base-path}/bench/internal/runner/*.go"
+            - "!$test"
           deny:
-            - {pkg: raftlab/bench/internal/report, desc: reports are on top}
+            - {pkg: raftlab/bench/internal/report, desc: running is independent of reporting}
         report:
           list-mode: lax
-          files: ["**/bench/internal/report/*.go", "!$test"]
+          files:
+            - "${base-path}/bench/internal/report/*.go"
+            - "!$test"
           deny:
-            - {pkg: raftlab/bench/internal/runner, desc: a report knows runs only}
-            - {pkg: raftlab/kv, desc: a report knows runs only}
-            - {pkg: raftlab/transport, desc: a report knows runs only}
-            - {pkg: raftlab/cmd, desc: programs are on top}
-        raftkv:
-          list-mode: lax
-          files: ["**/cmd/raftkv/*.go", "!$test"]
-          deny:
-            - {pkg: raftlab/bench, desc: raftkv never links the bench}
-        program:
-          list-mode: lax
-          files: ["**/internal/cli/*.go", "!$test"]
-          deny:
-            - {pkg: raftlab/bench, desc: raftkv links it and never links the bench}
+            - {pkg: raftlab/bench/internal/runner, desc: a report is built from recorded results}
   exclusions:
     generated: lax
     rules:
