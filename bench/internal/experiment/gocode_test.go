@@ -65,7 +65,7 @@ func TestGoCodeSays(t *testing.T) {
 	for _, want := range []string{
 		"// - v07 topology=processes/chunking=fragment/", "// - chunk-size 256KiB: target size of a message between nodes", "// - tick 100ms: raft.RawNode.Tick",
 		"MaxSizePerMsg: 2097152, // append-size 2MiB, compared", "PreVote: true,", "grpc.MaxRecvMsgSize(8388608), // max-message-size 8MiB",
-		"grpc.WithStaticStreamWindowSize(8388608), // grpc-window 8MiB", "// - calls batched: how clients call the target",
+		"grpc.WithStaticStreamWindowSize(8388608), // grpc-window 8MiB", "// - calls batched: RPC style of the clients",
 	} {
 		assert.Contains(t, code, want, "it lacks %q", want)
 	}
