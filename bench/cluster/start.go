@@ -61,7 +61,8 @@ func restartAdopted(ctx context.Context, previous *Node) (*Node, error) {
 	return &Node{ID: previous.ID, Addr: previous.Addr, PID: p.PID, child: p}, nil
 }
 
-// startNode starts a raftkv node on this host. If previous is not nil, the node reuses its addresses.
+// startNode starts a raftkv node on this host. If previous is not nil, the node reuses its
+// addresses.
 func (c *Cluster) startNode(ctx context.Context, id uint64, previous *Node, cfg node.Config) (*Node, error) {
 	if c.cfg.Topology == External || c.cfg.Topology == Kubernetes {
 		return nil, ErrUnsupported

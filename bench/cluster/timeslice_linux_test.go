@@ -18,8 +18,8 @@ import (
 	"raftlab/internal/timer"
 )
 
-// timer.ShortenTimeSlices applies to all threads of this process, including later ones, but not to its child
-// processes.
+// timer.ShortenTimeSlices applies to all threads of this process, including later ones, but not to
+// its child processes.
 func TestShortTimeSlices(t *testing.T) {
 	baseline := timeSlice(t, 0)
 	if !setTimeSlices(t, 2*baseline) || timeSlice(t, 0) != 2*baseline {

@@ -222,7 +222,8 @@ func (c *etcdClient) Get(ctx context.Context, key []byte) (value []byte, found b
 	return firstValue(response, err)
 }
 
-// GetStale implements target.StaleGetter with serializable reads, which each member serves from its own database.
+// GetStale implements target.StaleGetter with serializable reads, which each member serves from its
+// own database.
 func (c *etcdClient) GetStale(ctx context.Context, key []byte) (value []byte, found bool, err error) {
 	var response *etcdserverpb.RangeResponse
 	err = c.withConns(ctx, func(pool *connPool) error {

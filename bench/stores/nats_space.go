@@ -14,7 +14,8 @@ import (
 	"raftlab/bench/target"
 )
 
-// Space implements target.SpaceReporter with the tightest of the bucket's, the account's and the servers' limits.
+// Space implements target.SpaceReporter with the tightest of the bucket's, the account's and the
+// servers' limits.
 func (c *natsClient) Space(ctx context.Context) (target.Space, error) {
 	conn, err := dialNATS(c.endpoints, c.authOptions)
 	if err != nil {

@@ -39,7 +39,8 @@ func (w untrackedWriter) Open(ctx context.Context, clientIndex int) (load.Sender
 	}, err
 }
 
-// DeleteKeys deletes the keys of a load. Like load.WriteKeys, it honors cfg.StallTimeout and cfg.Completed.
+// DeleteKeys deletes the keys of a load. Like load.WriteKeys, it honors cfg.StallTimeout and
+// cfg.Completed.
 func DeleteKeys(ctx context.Context, cfg load.Config, client load.Target) error {
 	// Deleting by prefix is safe only if the load has a prefix that no other keys share.
 	if c, ok := client.(*systemClient); ok && cfg.KeyPrefix != "" {

@@ -13,7 +13,8 @@ import (
 )
 
 // Tree returns the given processes, the members of their process groups, and all descendants of
-// these. It omits processes that have exited, and ignores PID 0, which stands for an unknown process.
+// these. It omits processes that have exited, and ignores PID 0, which stands for an unknown
+// process.
 func Tree(pids ...int) []procfs.ProcStat {
 	// PID 0 would match the process group of all kernel threads.
 	pids = slices.DeleteFunc(slices.Clone(pids), func(pid int) bool { return pid == 0 })
