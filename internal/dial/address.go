@@ -6,8 +6,9 @@ import (
 	"slices"
 )
 
-// SameEndpoint reports whether two addresses, each host:port, name the same port of the same machine. It resolves the
-// hosts if they differ, and returns false if that fails.
+// SameEndpoint reports whether two host:port addresses refer to the same port on the same host. If
+// the host names differ, it resolves them and looks for a common IP address. It returns false if
+// that fails.
 func SameEndpoint(ctx context.Context, a, b string) bool {
 	if a == b {
 		return true
@@ -17,7 +18,9 @@ func SameEndpoint(ctx context.Context, a, b string) bool {
 	if errA != nil || errB != nil || portA != portB {
 		return false
 	}
-	ipsA, _ := net.DefaultResolver.LookupHost(ctx, hostA) // none after an error
+
+	// A failed lookup returns no addresses.
+	ipsA, _ := net.DefaultResolver.LookupHost(ctx, hostA)
 	ipsB, _ := net.DefaultResolver.LookupHost(ctx, hostB)
 	return slices.ContainsFunc(ipsA, func(ip string) bool { return slices.Contains(ipsB, ip) })
 }

@@ -1,4 +1,8 @@
-// Package dial connects nodes, clients and the bench to the ports of nodes.
+// Package dial creates gRPC connections to nodes, the same way for other nodes, for clients and for
+// the benchmark.
+//
+// Use [To] instead of grpc.NewClient, and [DescribeError] to show a failed call to a user. The
+// package also defines the metadata keys that both ends of such a connection share.
 package dial
 
 import (
@@ -6,12 +10,17 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// To returns a connection to address, host:port, which resolves a host name anew each
-// time it dials. It ignores the environment's proxy: one that does not know the members
-// would cut them off, any would distort measurements. The options given win over To's own.
+// To returns a client connection to address, which has the form host:port. Like grpc.NewClient, it
+// does no I/O. The connection is plaintext unless options say otherwise, and it resolves the host
+// name again each time it dials.
+//
+// The connection ignores proxies from the environment. A proxy that cannot reach the members would
+// partition the cluster, and any proxy would distort measurements.
 func To(address string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
-	return grpc.NewClient("passthrough:///"+address, append([]grpc.DialOption{ //nolint:forbidigo // the one place
+	defaults := []grpc.DialOption{
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithNoProxy(),
-	}, options...)...)
+	}
+	//nolint:forbidigo // this is the wrapper that all other code must use
+	return grpc.NewClient("passthrough:///"+address, append(defaults, options...)...)
 }

@@ -12,8 +12,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Between agrees with the sorted values if the quantiles fall on bucket bounds, as 0 and 1
-// do.
+// PartMeans matches a computation from the sorted values if the quantiles fall on bucket
+// boundaries.
 func TestBreakdownAgainstValues(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		type value struct{ a, b int64 }
@@ -21,7 +21,8 @@ func TestBreakdownAgainstValues(t *testing.T) {
 			return value{rapid.Int64Range(-1, 1<<20).Draw(t, "a"), rapid.Int64Range(0, 1<<20).Draw(t, "b")}
 		}), 1, 100).Draw(t, "values")
 		cut := rapid.IntRange(0, len(values)-1).Draw(t, "cut")
-		all, later := NewBreakdown("a", "b"), NewBreakdown("a", "b")
+		all := NewBreakdown("a", "b")
+		later := NewBreakdown("a", "b")
 		var before Snapshot
 		for i, v := range values {
 			if i == cut {
@@ -37,7 +38,7 @@ func TestBreakdownAgainstValues(t *testing.T) {
 		require.Equal(t, uint64(2*len(values)), whole.Count())
 		since := whole.Sub(before)
 		diff := gocmp.Diff(later.Snapshot(), since)
-		require.Equal(t, "", diff, "since the cut (-recorded +told):\n%s", diff)
+		require.Equal(t, "", diff, "values after the cut (-want +got):\n%s", diff)
 		require.Empty(t, gocmp.Diff(whole, before.Merge(since)))
 		slices.SortStableFunc(values, func(x, y value) int { return cmp.Compare(x.a+x.b, y.a+y.b) })
 		edges := []int{0}
@@ -56,14 +57,14 @@ func TestBreakdownAgainstValues(t *testing.T) {
 		}
 		for i := range want {
 			if math.Abs(got[i]-want[i]) > 1e-6*(1+want[i]) {
-				t.Fatalf("part %d of the sums from the %dth of %d: %g, want %g", i, from, len(values), got[i], want[i])
+				t.Fatalf("mean of part %d from rank %d of %d is %g, want %g", i, from, len(values), got[i], want[i])
 			}
 		}
 	})
 }
 
-// Between shows the part that makes slow sums slow. The percentiles of the parts don't.
-func TestBreakdownOfTheSlow(t *testing.T) {
+// PartMeans shows which part makes slow operations slow, which the quantiles of the parts cannot.
+func TestBreakdownOfTail(t *testing.T) {
 	b := NewBreakdown("a", "b")
 	b.RecordParts(98, 100, 10)
 	b.RecordParts(1, 1000, 10)
@@ -71,10 +72,10 @@ func TestBreakdownOfTheSlow(t *testing.T) {
 	s := b.Snapshot()
 	assert.Equal(t, []float64{550, 460}, s.PartMeans(0.98, 1))
 	got := s.PartMeans(0.45, 0.55)
-	require.Equal(t, 2, len(got), "the middle is %v", got)
-	require.LessOrEqual(t, math.Abs(got[0]-100), 1e-9, "the middle is %v", got)
-	require.LessOrEqual(t, math.Abs(got[1]-10), 1e-9, "the middle is %v", got)
+	require.Equal(t, 2, len(got), "means around the median: %v", got)
+	require.LessOrEqual(t, math.Abs(got[0]-100), 1e-9, "means around the median: %v", got)
+	require.LessOrEqual(t, math.Abs(got[1]-10), 1e-9, "means around the median: %v", got)
 	assert.Nil(t, new(Snapshot).PartMeans(0, 1))
 	n := testing.AllocsPerRun(1000, func() { b.RecordParts(1, 12, 34) })
-	assert.EqualValues(t, 0, n, "%.1f allocations a record", n)
+	assert.EqualValues(t, 0, n, "%.1f allocations per call", n)
 }

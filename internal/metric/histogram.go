@@ -5,94 +5,99 @@ import (
 	"sync/atomic"
 )
 
-// Each power of two is divided into 16 buckets of equal width. A quantile is therefore
-// never too small and at most 1/16 too large. Values up to 16 have their own buckets.
+// The buckets are log-linear, as in HdrHistogram: each power of two is divided into 16 sub-buckets
+// of equal width. A quantile is therefore never underestimated, and overestimated by at most 1/16.
+// Each value from 0 to 16 has its own bucket.
 const (
-	subBits    = 4
-	subBuckets = 1 << subBits
-	maxBits    = 42 // 4 TiB or 73 minutes in nanoseconds; larger values count as this one
-	// Bucket 0 holds the value 0.
-	bucketCount = 1 + (maxBits-subBits+1)*subBuckets
+	subBucketBits = 4
+	subBuckets    = 1 << subBucketBits
+	// maxValueBits limits the range to 4 TiB, or 73 minutes in nanoseconds. Larger values fall into
+	// the last bucket.
+	maxValueBits = 42
+	bucketCount  = 1 + (maxValueBits-subBucketBits+1)*subBuckets // the first bucket holds only 0
 )
 
-// bucketIndex returns the bucket of v. As in Prometheus, a bucket includes its upper bound:
-// hence v-1.
+// bucketIndex returns the index of the bucket that holds v.
 func bucketIndex(v uint64) int {
 	if v == 0 {
 		return 0
 	}
-	u := min(v, 1<<maxBits) - 1
-	if u < subBuckets {
-		return 1 + int(u)
+	// Subtracting 1 makes upper bounds inclusive, as they are in Prometheus.
+	v = min(v, 1<<maxValueBits) - 1
+	if v < subBuckets {
+		return 1 + int(v)
 	}
-	shift := bits.Len64(u) - 1 - subBits
-	return 1 + shift*subBuckets + int(u>>shift)
+	shift := bits.Len64(v) - 1 - subBucketBits
+	return 1 + shift*subBuckets + int(v>>shift)
 }
 
-// upperBound returns the largest value of a bucket.
-func upperBound(bucket int) uint64 {
-	if bucket <= subBuckets {
-		return uint64(bucket)
+// upperBound returns the largest value in the bucket with the given index.
+func upperBound(index int) uint64 {
+	if index <= subBuckets {
+		return uint64(index)
 	}
-	shift := (bucket-1)/subBuckets - 1
-	return uint64(bucket-shift*subBuckets) << shift
+	shift := (index-1)/subBuckets - 1
+	return uint64(index-shift*subBuckets) << shift
 }
 
-// Histogram counts values by size. The zero value is empty and ready to use; it must not be
-// copied. All methods are safe for concurrent use. Recording neither blocks nor allocates: it
-// takes two atomic additions.
+// Histogram records the distribution of non-negative values. The zero value is empty and ready to
+// use, and must not be copied. All methods are safe for concurrent use. Recording a value takes two
+// atomic additions, and neither blocks nor allocates.
 type Histogram struct {
-	Parts []string // see NewBreakdown
+	// Parts names the components of each value; see [NewBreakdown]. It must not be modified.
+	Parts []string
 
-	sum    atomic.Uint64
-	counts [bucketCount]atomic.Uint64
-	sums   []atomic.Uint64 // by bucket and part
+	sum      atomic.Uint64
+	counts   [bucketCount]atomic.Uint64
+	partSums []atomic.Uint64 // indexed by bucket*len(Parts) + part
 }
 
-// NewBreakdown returns a histogram of sums that also adds up their parts in each bucket. So it
-// shows which parts make slow operations slow. Separate percentiles of the parts can't, because
-// they belong to different operations.
+// NewBreakdown returns a histogram for values that are sums of the named parts, such as a latency
+// that consists of several stages. Each bucket also accumulates every part, which shows what makes
+// slow operations slow. A separate histogram for each part cannot show that, because the tails of
+// those histograms come from different operations.
 func NewBreakdown(parts ...string) *Histogram {
-	return &Histogram{Parts: parts, sums: make([]atomic.Uint64, bucketCount*len(parts))}
+	return &Histogram{Parts: parts, partSums: make([]atomic.Uint64, bucketCount*len(parts))}
 }
 
-// Record counts a value. Negative values count as 0.
+// Record records one value. A negative value counts as 0.
 func (h *Histogram) Record(value int64) { h.RecordN(value, 1) }
 
-// RecordN counts n equal values.
+// RecordN records a value n times. A negative value counts as 0.
 func (h *Histogram) RecordN(value int64, n uint64) {
 	v := uint64(max(0, value))
 	h.sum.Add(v * n)
 	h.counts[bucketIndex(v)].Add(n)
 }
 
-// RecordParts counts n equal sums, given their parts in the order of Parts. Negative parts
-// count as 0.
+// RecordParts records the sum of parts n times. The parts must be given in the order of h.Parts. A
+// negative part counts as 0.
 func (h *Histogram) RecordParts(n uint64, parts ...int64) {
 	total := int64(0)
-	for _, p := range parts {
-		total += max(0, p)
+	for _, part := range parts {
+		total += max(0, part)
 	}
-	first := bucketIndex(uint64(total)) * len(h.Parts)
-	for i, p := range parts {
-		h.sums[first+i].Add(uint64(max(0, p)) * n)
+	offset := bucketIndex(uint64(total)) * len(h.Parts)
+	for i, part := range parts {
+		h.partSums[offset+i].Add(uint64(max(0, part)) * n)
 	}
 	h.RecordN(total, n)
 }
 
-// Snapshot returns the values so far.
+// Snapshot returns a copy of the values recorded so far. It is not atomic: a value that is being
+// recorded concurrently may be included in the sum but not in the counts, or vice versa.
 func (h *Histogram) Snapshot() Snapshot {
 	s := Snapshot{Sum: h.sum.Load()}
 	for i := range h.counts {
-		n := h.counts[i].Load()
-		if n == 0 {
+		count := h.counts[i].Load()
+		if count == 0 {
 			continue
 		}
-		b := Bucket{UpperBound: upperBound(i), Count: n}
-		for j := range h.Parts {
-			b.Sums = append(b.Sums, h.sums[i*len(h.Parts)+j].Load())
+		bucket := Bucket{UpperBound: upperBound(i), Count: count}
+		for part := range h.Parts {
+			bucket.Sums = append(bucket.Sums, h.partSums[i*len(h.Parts)+part].Load())
 		}
-		s.Buckets = append(s.Buckets, b)
+		s.Buckets = append(s.Buckets, bucket)
 	}
 	return s
 }

@@ -1,15 +1,17 @@
-// Package metric declares and counts the metrics of a node. Each counter, gauge and
-// histogram is a field of a struct, with tags for its kind, name and description:
+// Package metric lets a node declare its metrics as struct fields, and provides a lock-free
+// histogram.
+//
+// The tags of a field give the metric's kind, name and help text:
 //
 //	type Counters struct {
-//		Fsyncs uint64           `counter:"wal_fsyncs" usage:"fsyncs of the journal's files"`
-//		Free   uint64           `gauge:"disk_free_bytes" usage:"free space"`
-//		Took   metric.Histogram `histogram:"fsync_duration_nanos" usage:"how long an fsync took"`
+//		Fsyncs    uint64           `counter:"wal_fsyncs" usage:"fsync calls on WAL files"`
+//		FreeBytes uint64           `gauge:"disk_free_bytes" usage:"free disk space"`
+//		FsyncTime metric.Histogram `histogram:"fsync_duration_nanos" usage:"latency of fsync"`
 //	}
 //
-// A counter only grows during the life of the process; a gauge can also fall. Names are in
-// snake case, unique in a node, and end in the unit: _bytes, _nanos or the plural of the
-// counted things. Status and the Prometheus endpoint use Each to read them.
+// The status RPC and the Prometheus endpoint read such structs with [Each], so adding a field is
+// all it takes to export a metric. Names are in snake case, are unique within a node, and end in
+// their unit: _bytes, _nanos, or the plural of what they count.
 package metric
 
 import (
@@ -19,53 +21,62 @@ import (
 	"time"
 )
 
-// Kind is the type of a metric.
+// Kind is the type of a metric. Its value is the key of the struct tag that declares the metric.
 type Kind string
 
-// Kinds. The values are the names of the tags.
 const (
-	KindCounter   Kind = "counter"
-	KindGauge     Kind = "gauge"
+	// KindCounter is a value that never decreases during the life of the process.
+	KindCounter Kind = "counter"
+	// KindGauge is a value that can go up and down.
+	KindGauge Kind = "gauge"
+	// KindHistogram is a distribution of values.
 	KindHistogram Kind = "histogram"
 )
 
-// Metric is one declared field with its value.
+// Metric is the declaration and the current value of one field.
 type Metric struct {
-	Kind  Kind
-	Name  string
-	Usage string // a sentence without a full stop
-	// Value is for counters and gauges.
-	Value     uint64
-	Histogram *Histogram // live
+	// Kind says whether Value or Histogram is set.
+	Kind Kind
+	// Name is the name from the struct tag.
+	Name string
+	// Usage is the help text, a phrase without a final period.
+	Usage string
+	// Value is the value of a counter or a gauge.
+	Value uint64
+	// Histogram points to the live histogram.
+	Histogram *Histogram
 }
 
-// Unit returns the last word of the name: bytes, nanos or the counted things.
+// Unit returns the last word of the name: "bytes", "nanos", or what the metric counts.
 func (m Metric) Unit() string { return m.Name[strings.LastIndexByte(m.Name, '_')+1:] }
 
-// IsDuration reports whether the value is a time in nanoseconds.
+// IsDuration reports whether the metric is a duration in nanoseconds.
 func (m Metric) IsDuration() bool { return m.Unit() == "nanos" }
 
-// Each calls f for each tagged field of a struct, in order. Field types are unsigned
-// integers, durations (in nanoseconds), bools (0 or 1) and *Histogram. The struct behind a
-// pointer may also have an atomic.Uint64 and a Histogram. Each panics for other types.
-func Each(of any, f func(Metric)) {
-	for field, value := range reflect.Indirect(reflect.ValueOf(of)).Fields() {
-		m, ok := declared(field)
+// Each calls f for each tagged field of a struct or a pointer to a struct, in declaration order.
+//
+// A field may be an unsigned integer, a time.Duration (reported in nanoseconds), a bool (reported
+// as 0 or 1) or a *Histogram. If metrics is a pointer, a field may also be an atomic.Uint64 or a
+// Histogram. Each panics for any other type.
+func Each(metrics any, f func(Metric)) {
+	for field, value := range reflect.Indirect(reflect.ValueOf(metrics)).Fields() {
+		m, ok := parseTags(field.Tag)
 		if !ok {
 			continue
 		}
 		if value.Kind() == reflect.Struct {
-			value = value.Addr() // it must not be copied
+			value = value.Addr() // atomics must not be copied
 		}
-		switch x := value.Interface().(type) {
+
+		switch v := value.Interface().(type) {
 		case *Histogram:
-			m.Histogram = x
+			m.Histogram = v
 		case *atomic.Uint64:
-			m.Value = x.Load()
+			m.Value = v.Load()
 		case time.Duration:
-			m.Value = uint64(max(0, x))
+			m.Value = uint64(max(0, v))
 		case bool:
-			if x {
+			if v {
 				m.Value = 1
 			}
 		default:
@@ -75,13 +86,12 @@ func Each(of any, f func(Metric)) {
 	}
 }
 
-// declared reads the tags of a field.
-func declared(field reflect.StructField) (m Metric, ok bool) {
-	m.Usage = field.Tag.Get("usage")
-	for _, m.Kind = range []Kind{KindCounter, KindGauge, KindHistogram} {
-		if m.Name, ok = field.Tag.Lookup(string(m.Kind)); ok {
-			return m, true
+// parseTags returns the metric that a field's tags declare, if any.
+func parseTags(tag reflect.StructTag) (Metric, bool) {
+	for _, kind := range []Kind{KindCounter, KindGauge, KindHistogram} {
+		if name, ok := tag.Lookup(string(kind)); ok {
+			return Metric{Kind: kind, Name: name, Usage: tag.Get("usage")}, true
 		}
 	}
-	return m, false
+	return Metric{}, false
 }

@@ -18,19 +18,20 @@ import (
 // Every value belongs to one bucket, and bucket bounds are as precise as documented.
 func TestBuckets(t *testing.T) {
 	for i := 1; i < bucketCount; i++ {
-		low, high := upperBound(i-1)+1, upperBound(i)
+		low := upperBound(i-1) + 1
+		high := upperBound(i)
 		require.Equal(t, i, bucketIndex(low))
 		require.Equal(t, i, bucketIndex(high))
 		if high > subBuckets && float64(high-low+1) > float64(high)/subBuckets {
-			t.Errorf("bucket %d is %d to %d: wider than a 16th", i, low, high)
+			t.Errorf("bucket %d is %d to %d: wider than 1/16 of its upper bound", i, low, high)
 		}
 	}
 	top := upperBound(bucketCount - 1)
-	require.EqualValues(t, 1<<maxBits, top, "the last bucket ends at %d", top)
+	require.EqualValues(t, 1<<maxValueBits, top, "the last bucket ends at %d", top)
 	require.Equal(t, bucketCount-1, bucketIndex(math.MaxUint64), "the last bucket ends at %d", top)
 }
 
-// The results of a histogram agree with the sorted values.
+// A histogram's statistics match those computed from the sorted values.
 func TestHistogramAgainstValues(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		values := rapid.SliceOfN(rapid.Int64Range(-1, 1<<40), 1, 200).Draw(t, "values")
@@ -57,13 +58,13 @@ func TestHistogramAgainstValues(t *testing.T) {
 			after.Record(v)
 		}
 		diff := cmp.Diff(after.Snapshot(), s.Sub(before))
-		require.Equal(t, "", diff, "since the cut (-recorded +told):\n%s", diff)
+		require.Equal(t, "", diff, "values after the cut (-want +got):\n%s", diff)
 		require.Empty(t, cmp.Diff(s, before.Merge(after.Snapshot())))
 		slices.Sort(values)
 		for _, q := range []float64{0, 0.5, 0.99, 1} {
 			exact := uint64(values[max(0, int(math.Ceil(q*float64(len(values))))-1)])
 			if got := s.Quantile(q); got < exact || float64(got-exact) > float64(exact)/(subBuckets-1)+1 {
-				t.Fatalf("quantile %g is %d, of the values %d", q, got, exact)
+				t.Fatalf("quantile %g is %d, but the exact value is %d", q, got, exact)
 			}
 		}
 		bound := uint64(1) << rapid.IntRange(0, 40).Draw(t, "bound")
@@ -73,11 +74,11 @@ func TestHistogramAgainstValues(t *testing.T) {
 	})
 }
 
-func TestHistogramConcurrently(t *testing.T) {
+func TestHistogramConcurrentUse(t *testing.T) {
 	h := new(Histogram)
-	var running sync.WaitGroup
+	var wg sync.WaitGroup
 	for range 4 {
-		running.Go(func() {
+		wg.Go(func() {
 			for i := range 1000 {
 				h.RecordN(int64(i), 2)
 			}
@@ -87,16 +88,16 @@ func TestHistogramConcurrently(t *testing.T) {
 		n := h.Snapshot().Count()
 		assert.True(t, n <= 8000, "%d counted", n)
 	}
-	running.Wait()
+	wg.Wait()
 	if s := h.Snapshot(); s.Count() != 8000 || s.Sum != 4*2*999*1000/2 {
 		t.Errorf("%d values, sum %d", s.Count(), s.Sum)
 	}
 }
 
-func TestNothingIsEmpty(t *testing.T) {
+func TestEmptySnapshot(t *testing.T) {
 	var s Snapshot
 	if s.Count() != 0 || s.Mean() != 0 || s.Quantile(0.5) != 0 {
-		t.Errorf("count %d, mean %g, median %d of nothing", s.Count(), s.Mean(), s.Quantile(0.5))
+		t.Errorf("empty snapshot has count %d, mean %g, median %d", s.Count(), s.Mean(), s.Quantile(0.5))
 	}
 }
 
@@ -128,18 +129,18 @@ func TestEach(t *testing.T) {
 	assert.Equal(t, "frames", want[0].Unit())
 }
 
-func TestRecordAllocatesNothing(t *testing.T) {
+func TestRecordDoesNotAllocate(t *testing.T) {
 	h := new(Histogram)
 	n := testing.AllocsPerRun(1000, func() { h.RecordN(12345, 3) })
 	assert.EqualValues(t, 0, n, "%.1f allocations", n)
 }
 
-// BenchmarkRecord compares Histogram with a Prometheus histogram of about as many buckets.
+// BenchmarkRecord compares Histogram with a Prometheus native histogram of similar resolution.
 func BenchmarkRecord(b *testing.B) {
-	theirs := prometheus.NewHistogram(prometheus.HistogramOpts{Name: "x", NativeHistogramBucketFactor: 1.07})
+	native := prometheus.NewHistogram(prometheus.HistogramOpts{Name: "x", NativeHistogramBucketFactor: 1.07})
 	for name, record := range map[string]func(int64){
-		"own":        new(Histogram).Record,
-		"prometheus": func(v int64) { theirs.Observe(float64(v)) },
+		"raftlab":    new(Histogram).Record,
+		"prometheus": func(v int64) { native.Observe(float64(v)) },
 	} {
 		b.Run("histogram="+name, func(b *testing.B) {
 			b.ReportAllocs()

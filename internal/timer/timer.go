@@ -1,4 +1,9 @@
-// Package timer waits with a precision well below a millisecond.
+// Package timer provides waits that are precise to well below a millisecond.
+//
+// Go's timers wake an idle process through epoll_wait, whose timeout is in whole milliseconds, so a
+// wait of 1.3 ms can take 2.1 ms. That is too coarse to pace an open-loop load or to simulate a
+// network delay. On Linux, a [Timer] instead waits on a timerfd, which wakes the network poller on
+// time. [ShortenTimeSlices] also reduces the scheduling latency after the wakeup.
 package timer
 
 import (
@@ -7,82 +12,87 @@ import (
 	"time"
 )
 
-// Timer waits for a duration or until its context ends. One goroutine at a time may use it.
-// Only its first wait allocates.
-//
-// Go's timers wake an idle process through epoll_wait, which counts whole milliseconds: a
-// wait of 1.3 ms can take 2.1 ms. A kernel timer with a file descriptor wakes the poller on
-// time.
+// Timer waits for durations until its context is canceled. It must be used by one goroutine at a
+// time. Only its first wait allocates.
 type Timer struct {
 	ctx     context.Context
 	precise bool
-	file    *os.File // nil without a kernel timer
-	set     func(time.Duration) error
-	unwatch func() bool
-	timer   *time.Timer
+
+	timerFD       *os.File                  // nil unless a kernel timer is in use
+	arm           func(time.Duration) error // starts the kernel timer
+	stopAfterFunc func() bool               // unregisters the callback that interrupts a read of timerFD
+
+	runtimeTimer *time.Timer // the fallback
 }
 
-// New returns a timer. If it need not be precise, it uses Go's timers, which testing/synctest can control.
+// New returns a Timer, which the caller must close. It uses Go's runtime timers, which
+// testing/synctest can control, if precise is false, if ctx comes from [WithFakeTime], or if the
+// kernel offers nothing better.
 func New(ctx context.Context, precise bool) *Timer {
-	return &Timer{ctx: ctx, precise: precise && ctx.Value(fakeTime{}) == nil}
+	return &Timer{ctx: ctx, precise: precise && ctx.Value(fakeTimeKey{}) == nil}
 }
 
-type fakeTime struct{}
+type fakeTimeKey struct{}
 
-// WithFakeTime returns a context for testing/synctest, in which no timer is precise: a kernel timer would never end there.
+// WithFakeTime returns a context whose Timers always use Go's runtime timers. Use it in a
+// testing/synctest bubble, whose fake clock does not drive kernel timers.
 func WithFakeTime(ctx context.Context) context.Context {
-	return context.WithValue(ctx, fakeTime{}, true)
+	return context.WithValue(ctx, fakeTimeKey{}, true)
 }
 
-// Wait returns after d. It returns earlier, with an error, if the context ends.
+// Wait blocks for d. If the timer's context is canceled first, Wait returns the context's error.
 func (t *Timer) Wait(d time.Duration) error {
 	if d <= 0 {
 		return t.ctx.Err()
 	}
-	if t.precise && t.file == nil {
-		t.open()
+
+	if t.precise && t.timerFD == nil {
+		t.openKernelTimer()
 	}
-	if t.file != nil && t.set(d) == nil {
-		var fired [8]byte
-		if _, err := t.file.Read(fired[:]); err == nil || t.ctx.Err() != nil {
+	if t.timerFD != nil && t.arm(d) == nil {
+		var expirations [8]byte
+		if _, err := t.timerFD.Read(expirations[:]); err == nil || t.ctx.Err() != nil {
 			return t.ctx.Err()
 		}
 	}
-	if t.timer == nil {
-		t.timer = time.NewTimer(d)
+
+	if t.runtimeTimer == nil {
+		t.runtimeTimer = time.NewTimer(d)
 	} else {
-		t.timer.Reset(d)
+		t.runtimeTimer.Reset(d)
 	}
 	select {
-	case <-t.timer.C:
+	case <-t.runtimeTimer.C:
 		return nil
 	case <-t.ctx.Done():
 		return t.ctx.Err()
 	}
 }
 
-func (t *Timer) open() {
-	if t.file, t.set = newFile(); t.file == nil {
+func (t *Timer) openKernelTimer() {
+	t.timerFD, t.arm = newTimerFD()
+	if t.timerFD == nil {
 		t.precise = false
 		return
 	}
-	t.unwatch = context.AfterFunc(t.ctx, func() {
-		t.file.SetReadDeadline(time.Unix(1, 0)) //nolint:errcheck,gosec // unblocks the read; fails only after Close
+	t.stopAfterFunc = context.AfterFunc(t.ctx, func() {
+		// A deadline in the past interrupts the read. Setting it fails only after Close.
+		_ = t.timerFD.SetReadDeadline(time.Unix(1, 0))
 	})
 }
 
-// Close frees the timer.
+// Close releases the timer's resources.
 func (t *Timer) Close() {
-	if t.timer != nil {
-		t.timer.Stop()
+	if t.runtimeTimer != nil {
+		t.runtimeTimer.Stop()
 	}
-	if t.file != nil {
-		t.unwatch()
-		t.file.Close() //nolint:errcheck,gosec // closing a timer loses nothing
+	if t.timerFD != nil {
+		t.stopAfterFunc()
+		_ = t.timerFD.Close() // a timer has no data to lose
 	}
 }
 
-// Sleep waits for d with Go's timers. It returns an error if the context ends earlier.
+// Sleep blocks for d, using Go's runtime timers. If ctx is canceled first, it returns ctx's error.
 func Sleep(ctx context.Context, d time.Duration) error {
 	t := New(ctx, false)
 	defer t.Close()

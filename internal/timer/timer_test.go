@@ -17,14 +17,14 @@ func TestTimer(t *testing.T) {
 		const d = 1300 * time.Microsecond
 		late := make([]time.Duration, 50)
 		for i := range late {
-			began := time.Now()
+			start := time.Now()
 			require.NoError(t, timer.Wait(d))
-			if late[i] = time.Since(began) - d; late[i] < 0 {
+			if late[i] = time.Since(start) - d; late[i] < 0 {
 				t.Fatalf("precise %v: woke %v early", precise, -late[i])
 			}
 		}
 		slices.Sort(late)
-		t.Logf("precise %v: late by %v (median), %v (most)", precise, late[25], late[49])
+		t.Logf("precise %v: late by %v (median), %v (max)", precise, late[25], late[49])
 		go cancel()
 		for _, d := range []time.Duration{time.Hour, time.Hour, 0} {
 			assert.ErrorIs(t, timer.Wait(d), context.Canceled, precise)

@@ -2,8 +2,8 @@
 
 package timer
 
-// ShortenTimeSlices does nothing where the kernel has no such setting.
+// ShortenTimeSlices does nothing, because only Linux lets a process choose its time slice.
 func ShortenTimeSlices() (restore func()) { return func() {} }
 
-// WithDefaultTimeSlice calls f.
+// WithDefaultTimeSlice calls f and returns its error.
 func WithDefaultTimeSlice(f func() error) error { return f() }

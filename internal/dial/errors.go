@@ -1,0 +1,49 @@
+package dial
+
+import (
+	"strconv"
+	"strings"
+
+	"google.golang.org/grpc/status"
+)
+
+// DescribeError returns the message of a gRPC error for display to a user. It strips the prefixes
+// that grpc-go adds to connection errors, and replaces common TLS errors with an explanation.
+func DescribeError(err error) string {
+	message := status.Convert(err).Message()
+	quoted, isConnectionError := strings.CutPrefix(message, "connection error: desc = ")
+	cause, unquoteErr := strconv.Unquote(quoted)
+	if !isConnectionError || unquoteErr != nil {
+		return message
+	}
+
+	for _, known := range tlsErrors {
+		if strings.Contains(cause, known.substring) {
+			return known.explanation
+		}
+	}
+	cause = strings.TrimPrefix(cause, "transport: Error while dialing: ")
+	return strings.TrimPrefix(cause, "transport: authentication handshake failed: ")
+}
+
+// tlsErrors explains errors from crypto/tls and grpc-go, which reach us only as text. The order
+// matters: a server rejects a client's certificate after the client has finished its side of the
+// handshake, so grpc-go wraps that alert in an error about the server's preface.
+var tlsErrors = []struct{ substring, explanation string }{
+	{
+		substring:   "first record does not look like a TLS handshake",
+		explanation: "the node does not use TLS",
+	},
+	{
+		substring:   "tls: certificate required",
+		explanation: "the node requires a client certificate",
+	},
+	{
+		substring:   "remote error: tls: bad certificate",
+		explanation: "the node rejected this client's certificate; see the node's log for the reason",
+	},
+	{
+		substring:   "error reading server preface: ",
+		explanation: "the node closed the connection immediately; it may require TLS",
+	},
+}
