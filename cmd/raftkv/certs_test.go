@@ -82,7 +82,7 @@ func TestCertificatesExpiringSoon(t *testing.T) {
 	node := startServe(t, "--tls-cert", f.Cert, "--tls-key", f.Key, "--tls-ca", f.CA)
 	got := raftkv(t.Context(), "", "cluster", "status", "--endpoints", node.ready.Addr, "--tls-cert", f.Cert, "--tls-key",
 		f.Key, "--tls-ca", f.CA)
-	want := "the certificate ends in 10 days: renew it"
+	want := "the certificate expires in 10 days: renew it"
 	require.Contains(t, got.stdout, want, "%+v", got)
 	require.NotContains(t, got.stdout, "the CA ends", "%+v", got)
 }
@@ -109,12 +109,12 @@ func TestTLSOfCommands(t *testing.T) {
 			exitFailure,
 			"if it uses TLS, set --tls-cert, --tls-key and --tls-ca",
 		},
-		{"TLS to plain text", "put k v", plain, as("client"), exitFailure, "the node has no TLS"},
+		{"TLS to plain text", "put k v", plain, as("client"), exitFailure, "the node does not use TLS"},
 		{
 			"no certificate", "put k v", secure,
 			[]string{"", "", file("ca.crt")},
 			exitFailure,
-			"the node wants a client certificate",
+			"the node requires a client certificate",
 		},
 		{"no CA", "put k v", secure, []string{file("client.crt"), file("client.key"), ""}, exitUsage, "tls-ca must be set"},
 		{

@@ -25,8 +25,6 @@ import (
 	"raftlab/internal/testutil"
 )
 
-const life = 24 * time.Hour
-
 func newCA(t *testing.T) *CA {
 	t.Helper()
 	ca, err := OpenCA(t.TempDir())
@@ -34,9 +32,9 @@ func newCA(t *testing.T) *CA {
 	return ca
 }
 
-func (ca *CA) issue(t *testing.T, holder Identity, life time.Duration) Files {
+func (ca *CA) issue(t *testing.T, subject Identity, validity time.Duration) Files {
 	t.Helper()
-	f, err := ca.Issue(holder, []string{"localhost"}, life)
+	f, err := ca.Issue(subject, []string{"localhost"}, validity)
 	require.NoError(t, err)
 	return f
 }
@@ -48,8 +46,8 @@ func load(t *testing.T, f Files, log io.Writer) *Certificate {
 	return c
 }
 
-// connect returns both ends of a connection. Those of net.Pipe would wait for each other
-// when both sides write.
+// connect returns both ends of a TCP connection. net.Pipe is unbuffered, and would deadlock when
+// both sides write.
 func connect(t *testing.T) (client, server net.Conn) {
 	t.Helper()
 	l := testutil.Listen(t)
@@ -59,98 +57,164 @@ func connect(t *testing.T) (client, server net.Conn) {
 	return client, server
 }
 
-// shake connects client and server, and returns what each made of the other.
-func shake(t *testing.T, client, server *tls.Config) (clientErr, serverErr error) {
+// handshake performs a TLS handshake and returns the error on each side.
+func handshake(t *testing.T, client, server *tls.Config) (clientErr, serverErr error) {
 	t.Helper()
 	a, b := connect(t)
-	ended := make(chan error)
+	result := make(chan error)
 	go func() {
 		conn := tls.Server(b, server)
-		_, err := conn.Write([]byte{1}) // shakes hands first
+		_, err := conn.Write([]byte{1}) // performs the handshake first
 		_ = b.Close()
-		ended <- err
+		result <- err
 	}()
 	conn := tls.Client(a, client)
-	_, clientErr = conn.Read(make([]byte, 1)) // of TLS 1.3 a client hears then whether it was let in
+	_, clientErr = conn.Read(make([]byte, 1)) // in TLS 1.3, a rejection arrives with the first read
 	_ = a.Close()
-	return clientErr, <-ended
+	return clientErr, <-result
+}
+
+// assertError checks that err contains want, or is nil if want is empty.
+func assertError(t *testing.T, err error, want, name string) {
+	t.Helper()
+	if want == "" {
+		assert.NoError(t, err, name)
+	} else {
+		assert.ErrorContains(t, err, want, name)
+	}
 }
 
 func TestHandshake(t *testing.T) {
-	ca, other := newCA(t), newCA(t)
-	node1, node2 := Identity{NodeID: 1, Name: "node1"}, Identity{NodeID: 2, Name: "node2"}
-	server := load(t, ca.issue(t, node1, life), io.Discard)
-	client := load(t, ca.issue(t, Identity{Name: "app"}, life), io.Discard)
-	peer := load(t, ca.issue(t, node2, life), io.Discard)
-	without := load(t, Files{CA: ca.CertFile}, io.Discard)
-	stranger := load(t, other.issue(t, node2, life), io.Discard)
-	stranger.keys.roots = server.keys.roots // it trusts, but is not trusted
-	expired := load(t, ca.issue(t, Identity{Name: "late"}, life), io.Discard)
-	ended, err := ca.Issue(Identity{Name: "ended"}, nil, -time.Minute)
+	ca := newCA(t)
+	other := newCA(t)
+	node1 := Identity{NodeID: 1, Name: "node1"}
+	node2 := Identity{NodeID: 2, Name: "node2"}
+	server := load(t, ca.issue(t, node1, day), io.Discard)
+	client := load(t, ca.issue(t, Identity{Name: "app"}, day), io.Discard)
+	peer := load(t, ca.issue(t, node2, day), io.Discard)
+	anonymous := load(t, Files{CA: ca.CertFile}, io.Discard)
+	untrusted := load(t, other.issue(t, node2, day), io.Discard)
+	untrusted.keys.roots = server.keys.roots // it trusts the server, but not vice versa
+	expired := load(t, ca.issue(t, Identity{Name: "late"}, day), io.Discard)
+	expiredFiles, err := ca.Issue(Identity{Name: "expired"}, nil, -time.Minute)
 	require.NoError(t, err)
-	if expired.keys.certificate, err = tls.LoadX509KeyPair(ended.Cert, ended.Key); err != nil {
+	if expired.keys.certificate, err = tls.LoadX509KeyPair(expiredFiles.Cert, expiredFiles.Key); err != nil {
 		t.Fatal(err)
 	}
 	nodesOnly := func(id Identity) error {
 		if id.NodeID == 0 {
-			return errors.New("no node")
+			return errors.New("not a node")
 		}
 		return nil
 	}
-	const all = "" // no error
 	for _, test := range []struct {
-		name               string
-		client, server     *tls.Config
-		atClient, atServer string
+		name                 string
+		client, server       *tls.Config
+		clientErr, serverErr string
 	}{
-		{"client", client.ClientTLSConfig(0), server.ServerTLSConfig(false, nil), all, all},
-		{"peer", peer.ClientTLSConfig(1), server.ServerTLSConfig(false, nodesOnly), all, all},
-		{"no certificate", without.ClientTLSConfig(0), server.ServerTLSConfig(false, nil), "certificate required", "client didn't provide a certificate"},
-		{"no certificate where none is needed", without.ClientTLSConfig(0), server.ServerTLSConfig(true, nil), all, all},
-		{"wrong CA of a client", stranger.ClientTLSConfig(0), server.ServerTLSConfig(false, nil), "bad certificate", "unknown authority"},
-		{"wrong CA where none is needed", stranger.ClientTLSConfig(0), server.ServerTLSConfig(true, nil), "bad certificate", "unknown authority"},
-		{"wrong CA of a server", client.ClientTLSConfig(0), stranger.ServerTLSConfig(false, nil), "unknown authority", "bad certificate"},
-		{"expired", expired.ClientTLSConfig(0), server.ServerTLSConfig(false, nil), "bad certificate", "has expired"},
-		{"client among peers", client.ClientTLSConfig(0), server.ServerTLSConfig(false, nodesOnly), "bad certificate", "no node"},
-		{"another node", client.ClientTLSConfig(3), server.ServerTLSConfig(false, nil), "the certificate is of node 1, not of node 3", "bad certificate"},
-		{"client as a server", client.ClientTLSConfig(0), client.ServerTLSConfig(false, nil), "incompatible key usage", "bad certificate"},
-		{"TLS 1.2", &tls.Config{MaxVersion: tls.VersionTLS12, InsecureSkipVerify: true}, server.ServerTLSConfig(true, nil), "protocol version", "unsupported versions"},
+		{name: "client", client: client.ClientTLSConfig(0), server: server.ServerTLSConfig(false, nil)},
+		{name: "peer", client: peer.ClientTLSConfig(1), server: server.ServerTLSConfig(false, nodesOnly)},
+		{
+			name:      "no certificate",
+			client:    anonymous.ClientTLSConfig(0),
+			server:    server.ServerTLSConfig(false, nil),
+			clientErr: "certificate required",
+			serverErr: "client didn't provide a certificate",
+		},
+		{
+			name:   "no certificate where none is needed",
+			client: anonymous.ClientTLSConfig(0),
+			server: server.ServerTLSConfig(true, nil),
+		},
+		{
+			name:      "wrong CA of a client",
+			client:    untrusted.ClientTLSConfig(0),
+			server:    server.ServerTLSConfig(false, nil),
+			clientErr: "bad certificate",
+			serverErr: "unknown authority",
+		},
+		{
+			name:      "wrong CA where none is needed",
+			client:    untrusted.ClientTLSConfig(0),
+			server:    server.ServerTLSConfig(true, nil),
+			clientErr: "bad certificate",
+			serverErr: "unknown authority",
+		},
+		{
+			name:      "wrong CA of a server",
+			client:    client.ClientTLSConfig(0),
+			server:    untrusted.ServerTLSConfig(false, nil),
+			clientErr: "unknown authority",
+			serverErr: "bad certificate",
+		},
+		{
+			name:      "expired",
+			client:    expired.ClientTLSConfig(0),
+			server:    server.ServerTLSConfig(false, nil),
+			clientErr: "bad certificate",
+			serverErr: "has expired",
+		},
+		{
+			name:      "client among peers",
+			client:    client.ClientTLSConfig(0),
+			server:    server.ServerTLSConfig(false, nodesOnly),
+			clientErr: "bad certificate",
+			serverErr: "not a node",
+		},
+		{
+			name:      "another node",
+			client:    client.ClientTLSConfig(3),
+			server:    server.ServerTLSConfig(false, nil),
+			clientErr: "the certificate belongs to node 1, not to node 3",
+			serverErr: "bad certificate",
+		},
+		{
+			name:      "client as a server",
+			client:    client.ClientTLSConfig(0),
+			server:    client.ServerTLSConfig(false, nil),
+			clientErr: "incompatible key usage",
+			serverErr: "bad certificate",
+		},
+		{
+			name:      "TLS 1.2",
+			client:    &tls.Config{MaxVersion: tls.VersionTLS12, InsecureSkipVerify: true},
+			server:    server.ServerTLSConfig(true, nil),
+			clientErr: "protocol version",
+			serverErr: "unsupported versions",
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			atClient, atServer := shake(t, test.client, test.server)
-			for _, side := range []struct {
-				name string
-				got  error
-				want string
-			}{{"client", atClient, test.atClient}, {"server", atServer, test.atServer}} {
-				if (side.got == nil) != (side.want == "") || side.got != nil && !strings.Contains(side.got.Error(), side.want) {
-					t.Errorf("%s: %v, want %q", side.name, side.got, side.want)
-				}
-			}
+			clientErr, serverErr := handshake(t, test.client, test.server)
+			assertError(t, clientErr, test.clientErr, "client")
+			assertError(t, serverErr, test.serverErr, "server")
 		})
 	}
 }
 
-// An open port verifies clients by the CAs that its file has now.
-func TestOpenPortFollowsItsCAs(t *testing.T) {
+// A running server verifies clients against the current contents of its CA file.
+func TestServerUsesReloadedCAs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		old, next := newCA(t), newCA(t)
-		node, app := next.issue(t, Identity{NodeID: 1, Name: "node1"}, life), old.issue(t, Identity{Name: "app"}, life)
-		node.CA, app.CA = bothCAs(t, old, next), bothCAs(t, old, next)
-		server, client := load(t, node, io.Discard), load(t, app, io.Discard)
-		atServer := server.ServerTLSConfig(false, nil)
-		err, err2 := shake(t, client.ClientTLSConfig(1), atServer)
+		old := newCA(t)
+		next := newCA(t)
+		node := next.issue(t, Identity{NodeID: 1, Name: "node1"}, day)
+		app := old.issue(t, Identity{Name: "app"}, day)
+		node.CA = concatCAs(t, old, next)
+		app.CA = concatCAs(t, old, next)
+		server := load(t, node, io.Discard)
+		client := load(t, app, io.Discard)
+		serverConfig := server.ServerTLSConfig(false, nil)
+		err, err2 := handshake(t, client.ClientTLSConfig(1), serverConfig)
 		require.NoError(t, err)
 		require.NoError(t, err2)
 		require.NoError(t, os.Rename(next.CertFile, node.CA))
 		time.Sleep(reloadInterval)
-		_, err = shake(t, client.ClientTLSConfig(1), atServer)
+		_, err = handshake(t, client.ClientTLSConfig(1), serverConfig)
 		require.Error(t, err, "a client of the CA that was removed")
 		require.Contains(t, err.Error(), "unknown authority", "a client of the CA that was removed")
 	})
 }
 
-// New certificates are good at once where the clock is a little behind, and none outlives its CA.
+// New certificates are valid immediately even on a host whose clock lags, and none outlives its CA.
 func TestValidityOfNewCertificates(t *testing.T) {
 	ca := newCA(t)
 	leaf := load(t, ca.issue(t, Identity{Name: "app"}, 2*caValidity), io.Discard).current().certificate.Leaf
@@ -160,59 +224,65 @@ func TestValidityOfNewCertificates(t *testing.T) {
 	}
 }
 
-// Warnings of a certificate and its CA begin 30 days before they end, and come daily. They are not
-// about another CA that is being replaced.
-func TestWarningsOfTheEnd(t *testing.T) {
+// Warnings about a certificate and its CA start 30 days before they expire, and repeat daily. A CA
+// that is being rotated out causes no warning.
+func TestExpiryWarnings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old := newCA(t)
-		time.Sleep(caValidity - 60*life)
+		time.Sleep(caValidity - 60*day)
 		ca := newCA(t)
 		for _, test := range []struct {
 			files Files
-			want  int // warnings 31, 29 and 28 days before the certificate ends
+			want  int // warnings in the three days that start 31 days before expiry
 		}{
-			{old.issue(t, Identity{Name: "old"}, 90*life), 4}, // ends with its CA
-			{ca.issue(t, Identity{Name: "new"}, 60*life), 2},
+			{files: old.issue(t, Identity{Name: "old"}, 90*day), want: 4}, // expires with its CA
+			{files: ca.issue(t, Identity{Name: "new"}, 60*day), want: 2},
 		} {
-			test.files.CA = bothCAs(t, old, ca)
+			test.files.CA = concatCAs(t, old, ca)
 			var log bytes.Buffer
 			c := load(t, test.files, &log)
-			c.keys.certificate.Leaf.NotAfter = time.Now().Add(31*life - time.Hour)
+			c.keys.certificate.Leaf.NotAfter = time.Now().Add(31*day - time.Hour)
 			if test.want == 4 {
 				c.keys.caExpiry = c.keys.certificate.Leaf.NotAfter
 			}
-			ctx, stop := context.WithTimeout(t.Context(), 3*life-time.Hour)
+			ctx, stop := context.WithTimeout(t.Context(), 3*day-time.Hour)
 			c.WatchExpiry(ctx)
 			stop()
-			if got := strings.Count(log.String(), "ends in"); got != test.want {
+			if got := strings.Count(log.String(), "expires in"); got != test.want {
 				t.Errorf("%d warnings, want %d: %s", got, test.want, &log)
 			}
 		}
 	})
 }
 
-// The end that counts is that of the CA which signed the certificate, whatever else is in the files.
-func TestEndOfTheCAThatSigned(t *testing.T) {
+// The reported expiry is that of the CA that signed the certificate, whatever else the files
+// contain.
+func TestExpiryOfSigningCA(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old := newCA(t)
 		time.Sleep(caValidity / 2)
-		root, ca := newCA(t), newCA(t)
+		root := newCA(t)
+		ca := newCA(t)
 		_, err := root.sign(ca.certificate, ca.key, ca.CertFile)
 		require.NoError(t, err)
-		replaced, intermediate := old.issue(t, Identity{Name: "app"}, life), ca.issue(t, Identity{Name: "app"}, life)
-		replaced.CA = bothCAs(t, old, ca)
-		intermediate.Cert = bothCAs(t, &CA{CertFile: intermediate.Cert}, ca) // as cert-manager writes it
+		replaced := old.issue(t, Identity{Name: "app"}, day)
+		intermediate := ca.issue(t, Identity{Name: "app"}, day)
+		replaced.CA = concatCAs(t, old, ca)
+		intermediate.Cert = concatCAs(t, &CA{CertFile: intermediate.Cert}, ca) // as cert-manager writes it
 		for _, test := range []struct {
 			files Files
 			want  time.Duration
-		}{{replaced, caValidity / 2}, {intermediate, caValidity}} {
-			assert.InDelta(t, test.want, load(t, test.files, io.Discard).Expiry().CA, float64(life))
+		}{
+			{files: replaced, want: caValidity / 2},
+			{files: intermediate, want: caValidity},
+		} {
+			assert.InDelta(t, test.want, load(t, test.files, io.Discard).Expiry().CA, float64(day))
 		}
 	})
 }
 
-// bothCAs returns a file with the certificates of two CAs.
-func bothCAs(t *testing.T, a, b *CA) string {
+// concatCAs returns the path of a new file that holds the certificates of both CAs.
+func concatCAs(t *testing.T, a, b *CA) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "ca.crt")
 	var content []byte
@@ -225,38 +295,54 @@ func bothCAs(t *testing.T, a, b *CA) string {
 	return file
 }
 
-// Good files are taken over, and bad ones logged once.
+// Valid files are reloaded. Invalid files are ignored and logged once.
 func TestReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca := newCA(t)
 		node := Identity{NodeID: 1, Name: "node1"}
 		var log bytes.Buffer
-		f := ca.issue(t, node, life)
+		f := ca.issue(t, node, day)
 		c := load(t, f, &log)
 		first := c.current()
-		ca.issue(t, node, 2*life)
-		assert.True(t, c.current() == first, "the files are read at every handshake")
+		ca.issue(t, node, 2*day)
+		assert.True(t, c.current() == first, "the files were reloaded too soon")
 		time.Sleep(reloadInterval)
 		second := c.current()
 		assert.NotEqual(t, first, second)
-		assert.Contains(t, log.String(), "read the renewed certificate")
-		wrong := ca.issue(t, Identity{NodeID: 2, Name: "node2"}, life)
+		assert.Contains(t, log.String(), "reloaded the certificate")
+		wrong := ca.issue(t, Identity{NodeID: 2, Name: "node2"}, day)
 		for _, bad := range []struct {
 			name string
 			do   func() error
 			want string
 		}{
-			{"gone", func() error { return os.Remove(f.Cert) }, "no such file"},
-			{"half", func() error { return os.WriteFile(f.Cert, second.content[0][:100], 0o600) }, "failed to find any PEM data"},
-			{"another key", func() error { return os.Rename(wrong.Cert, f.Cert) }, "private key does not match"},
-			{"another node", func() error { return os.Rename(wrong.Key, f.Key) }, "is now of node 2, not node 1"},
-			{"open", func() error { return os.Chmod(f.Key, 0o644) }, "is open to every user"},
+			{name: "missing", do: func() error { return os.Remove(f.Cert) }, want: "no such file"},
+			{
+				name: "truncated",
+				do:   func() error { return os.WriteFile(f.Cert, second.content.Cert[:100], 0o600) },
+				want: "failed to find any PEM data",
+			},
+			{
+				name: "another key",
+				do:   func() error { return os.Rename(wrong.Cert, f.Cert) },
+				want: "private key does not match",
+			},
+			{
+				name: "another node",
+				do:   func() error { return os.Rename(wrong.Key, f.Key) },
+				want: "now belongs to node 2, not to node 1",
+			},
+			{
+				name: "world-readable key",
+				do:   func() error { return os.Chmod(f.Key, 0o644) },
+				want: "is accessible to all users",
+			},
 		} {
 			log.Reset()
 			require.NoError(t, bad.do())
 			for range 3 {
 				time.Sleep(reloadInterval)
-				assert.True(t, c.current() == second, "%s: the good certificate is gone", bad.name)
+				assert.True(t, c.current() == second, "%s: the valid certificate was replaced", bad.name)
 			}
 			if n := strings.Count(log.String(), "level=ERROR"); n != 1 || !strings.Contains(log.String(), bad.want) {
 				t.Errorf("%s: logged %d errors, not one with %q: %s", bad.name, n, bad.want, &log)
@@ -265,14 +351,14 @@ func TestReload(t *testing.T) {
 	})
 }
 
-func TestLoadRefuses(t *testing.T) {
+func TestLoadErrors(t *testing.T) {
 	ca := newCA(t)
-	good := ca.issue(t, Identity{Name: "app"}, life)
-	other := newCA(t).issue(t, Identity{Name: "app"}, life)
+	good := ca.issue(t, Identity{Name: "app"}, day)
+	other := newCA(t).issue(t, Identity{Name: "app"}, day)
 	expired := ca.issue(t, Identity{Name: "late"}, -time.Minute)
-	open := ca.issue(t, Identity{Name: "open"}, life)
+	open := ca.issue(t, Identity{Name: "open"}, day)
 	require.NoError(t, os.Chmod(open.Key, 0o644))
-	group := ca.issue(t, Identity{Name: "group"}, life)
+	group := ca.issue(t, Identity{Name: "group"}, day)
 	if err := os.Chmod(group.Key, 0o640); err != nil { // as Kubernetes mounts secrets
 		t.Fatal(err)
 	}
@@ -281,39 +367,37 @@ func TestLoadRefuses(t *testing.T) {
 		f    Files
 		want string
 	}{
-		{"group", group, ""},
-		{"no CA", Files{Cert: good.Cert, Key: good.Key}, "tls-ca must be set"},
-		{"no key", Files{Cert: good.Cert, CA: good.CA}, "must be set together"},
-		{"no file", Files{CA: "nowhere"}, "tls-ca: open nowhere: no such file"},
-		{"no certificate", Files{CA: good.Key}, "has no certificate"},
-		{"wrong CA", Files{Cert: good.Cert, Key: good.Key, CA: other.CA}, "unknown authority"},
-		{"expired", expired, "has expired"},
-		{"open", open, "is open to every user of this machine (mode 0644): chmod 600 "},
+		{name: "group-readable key", f: group},
+		{name: "no CA", f: Files{Cert: good.Cert, Key: good.Key}, want: "tls-ca must be set"},
+		{name: "no key", f: Files{Cert: good.Cert, CA: good.CA}, want: "must be set together"},
+		{name: "no file", f: Files{CA: "nowhere"}, want: "tls-ca: open nowhere: no such file"},
+		{name: "no certificate", f: Files{CA: good.Key}, want: "contains no certificate"},
+		{name: "wrong CA", f: Files{Cert: good.Cert, Key: good.Key, CA: other.CA}, want: "unknown authority"},
+		{name: "expired", f: expired, want: "has expired"},
+		{name: "world-readable key", f: open, want: "is accessible to all users (mode 0644): run chmod 600 "},
 	} {
 		_, err := Load(test.f, nil)
-		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%s: %v, want %q", test.name, err, test.want)
-		}
+		assertError(t, err, test.want, test.name)
 	}
 }
 
-// A certificate has one holder, or none that is misspelt.
-func TestIdentify(t *testing.T) {
+// A certificate has at most one raftlab URI, which must be in canonical form.
+func TestParseIdentity(t *testing.T) {
 	for _, test := range []struct {
-		uris []string
-		want Identity
-		bad  string
+		uris    []string
+		want    Identity
+		wantErr string
 	}{
-		{nil, Identity{Name: "x"}, ""},
-		{[]string{"spiffe://example.org/app"}, Identity{Name: "x"}, ""},
-		{[]string{"raftlab:admin"}, Identity{Name: "x", Admin: true}, ""},
-		{[]string{"spiffe://example.org/app", "raftlab:node/7"}, Identity{Name: "x", NodeID: 7}, ""},
-		{[]string{"raftlab:node/7", "raftlab:node/8"}, Identity{}, "raftlab:node/7 and of raftlab:node/8"},
-		{[]string{"raftlab:node/7", "raftlab:admin"}, Identity{}, "raftlab:node/7 and of raftlab:admin"},
-		{[]string{"raftlab:node/0"}, Identity{}, "neither"},
-		{[]string{"raftlab:node/07"}, Identity{}, "neither"},
-		{[]string{"raftlab://node/7"}, Identity{}, "neither"},
-		{[]string{"raftlab:administrator"}, Identity{}, "neither"},
+		{uris: nil, want: Identity{Name: "x"}},
+		{uris: []string{"spiffe://example.org/app"}, want: Identity{Name: "x"}},
+		{uris: []string{"raftlab:admin"}, want: Identity{Name: "x", Admin: true}},
+		{uris: []string{"spiffe://example.org/app", "raftlab:node/7"}, want: Identity{Name: "x", NodeID: 7}},
+		{uris: []string{"raftlab:node/7", "raftlab:node/8"}, wantErr: "raftlab:node/7 and raftlab:node/8"},
+		{uris: []string{"raftlab:node/7", "raftlab:admin"}, wantErr: "raftlab:node/7 and raftlab:admin"},
+		{uris: []string{"raftlab:node/0"}, wantErr: "neither"},
+		{uris: []string{"raftlab:node/07"}, wantErr: "neither"},
+		{uris: []string{"raftlab://node/7"}, wantErr: "neither"},
+		{uris: []string{"raftlab:administrator"}, wantErr: "neither"},
 	} {
 		certificate := &x509.Certificate{Subject: pkix.Name{CommonName: "x"}}
 		for _, uri := range test.uris {
@@ -323,16 +407,12 @@ func TestIdentify(t *testing.T) {
 		}
 		got, err := parseIdentity(certificate)
 		assert.Equal(t, test.want, got, test.uris)
-		if test.bad == "" {
-			assert.NoError(t, err, test.uris)
-		} else {
-			assert.ErrorContains(t, err, test.bad, test.uris)
-		}
+		assertError(t, err, test.wantErr, strings.Join(test.uris, ", "))
 	}
 }
 
-// Refusals are logged once in a while, with an address and a reason.
-func TestRefusalsAreLoggedRarely(t *testing.T) {
+// Failed handshakes are logged at a limited rate, with an address and a reason.
+func TestHandshakeLogIsRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		r := newHandshakeLog(slog.New(slog.NewTextHandler(&log, nil)))
@@ -348,23 +428,27 @@ func TestRefusalsAreLoggedRarely(t *testing.T) {
 	})
 }
 
-// gRPC reports why a node refuses a client, and the node logs it.
-func TestRefusalOverGRPC(t *testing.T) {
-	ca, other := newCA(t), newCA(t)
-	both := bothCAs(t, ca, other)
+// When a node rejects a client, gRPC reports the reason to the client and the node logs it.
+func TestRejectionOverGRPC(t *testing.T) {
+	ca := newCA(t)
+	other := newCA(t)
+	both := concatCAs(t, ca, other)
 	var log bytes.Buffer
-	server := load(t, ca.issue(t, Identity{NodeID: 1, Name: "node1"}, life), &log)
+	server := load(t, ca.issue(t, Identity{NodeID: 1, Name: "node1"}, day), &log)
 	s := grpc.NewServer(server.ServerOptions(false, nil)...)
 	caller := make(chan Identity, 1)
 	s.RegisterService(&grpc.ServiceDesc{ServiceName: "x", Streams: []grpc.StreamDesc{{
 		StreamName: "y", ServerStreams: true,
-		Handler: func(_ any, rpc grpc.ServerStream) error { caller <- IdentityFromContext(rpc.Context()); return nil },
+		Handler: func(_ any, rpc grpc.ServerStream) error {
+			caller <- IdentityFromContext(rpc.Context())
+			return nil
+		},
 	}}}, nil)
 	l := testutil.Listen(t)
-	go s.Serve(l) //nolint:errcheck // ends with Stop
+	go s.Serve(l) //nolint:errcheck // returns when the server stops
 	defer s.Stop()
-	for holder, want := range map[*CA]string{ca: "EOF", other: "bad certificate"} {
-		files := holder.issue(t, Identity{Name: "app"}, life)
+	for issuer, want := range map[*CA]string{ca: "EOF", other: "bad certificate"} {
+		files := issuer.issue(t, Identity{Name: "app"}, day)
 		files.CA = both
 		conn, err := grpc.NewClient("passthrough:///"+l.Addr().String(), load(t, files, io.Discard).DialOption(1))
 		require.NoError(t, err)
@@ -376,6 +460,6 @@ func TestRefusalOverGRPC(t *testing.T) {
 		require.NoError(t, conn.Close())
 	}
 	require.Equal(t, Identity{Name: "app"}, <-caller)
-	s.Stop() // waits for the handshakes, which log after the client has its answer
+	s.Stop() // waits for the handshakes, which log after the client has seen the error
 	require.Contains(t, log.String(), "unknown authority")
 }

@@ -21,53 +21,67 @@ import (
 )
 
 const (
-	caValidity   = 10 * 365 * 24 * time.Hour
-	maxClockSkew = time.Hour // that clocks may differ
+	caValidity = 10 * 365 * day
+	// maxClockSkew backdates new certificates, so that they are valid on hosts whose clocks lag.
+	maxClockSkew = time.Hour
 )
 
-// CA signs the certificates of a cluster.
+// CA is a minimal certificate authority for one cluster. It keeps its own key and the certificates
+// that it issues in one directory.
 type CA struct {
-	CertFile    string // its certificate
+	// CertFile is the path of the CA's certificate, for use as [Files.CA].
+	CertFile string
+
 	dir         string
 	certificate *x509.Certificate
 	key         crypto.Signer
 }
 
-// OpenCA returns the CA of a folder, ca.crt and ca.key, which it makes if neither is there.
+// OpenCA loads the CA from the files ca.crt and ca.key in dir. If neither exists, it creates the
+// directory and a new CA that is valid for ten years. It fails if only one of the files exists, if
+// they are malformed or do not match, or if the CA has expired.
 func OpenCA(dir string) (*CA, error) {
 	ca := &CA{CertFile: filepath.Join(dir, "ca.crt"), dir: dir}
 	keyFile := filepath.Join(dir, "ca.key")
-	_, noCertificate := os.Stat(ca.CertFile)
-	_, noKey := os.Stat(keyFile)
-	if errors.Is(noCertificate, os.ErrNotExist) && errors.Is(noKey, os.ErrNotExist) {
+	_, certErr := os.Stat(ca.CertFile)
+	_, keyErr := os.Stat(keyFile)
+	if errors.Is(certErr, os.ErrNotExist) && errors.Is(keyErr, os.ErrNotExist) {
 		return ca, ca.create(keyFile)
 	}
+
 	pair, err := tls.LoadX509KeyPair(ca.CertFile, keyFile)
 	if err != nil {
 		return nil, err
 	}
-	ca.certificate, ca.key = pair.Leaf, pair.PrivateKey.(crypto.Signer)
-	if until := ca.certificate.NotAfter; time.Now().After(until) {
-		return nil, fmt.Errorf("%s expired on %s", ca.CertFile, until.Format(time.DateOnly))
+	ca.certificate = pair.Leaf
+	ca.key = pair.PrivateKey.(crypto.Signer)
+	if expiry := ca.certificate.NotAfter; time.Now().After(expiry) {
+		return nil, fmt.Errorf("%s expired on %s", ca.CertFile, expiry.Format(time.DateOnly))
 	}
 	return ca, nil
 }
 
+// create generates and stores a key and a self-signed certificate.
 func (ca *CA) create(keyFile string) error {
 	if err := os.MkdirAll(ca.dir, 0o700); err != nil {
 		return err
 	}
-	key, err := newKey(keyFile)
+	key, err := generateKey(keyFile)
 	if err != nil {
 		return err
 	}
+
 	now := time.Now()
 	template := &x509.Certificate{
-		Subject:   pkix.Name{CommonName: "raftlab CA"},
-		NotBefore: now.Add(-maxClockSkew), NotAfter: now.Add(caValidity),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+		Subject:               pkix.Name{CommonName: "raftlab CA"},
+		NotBefore:             now.Add(-maxClockSkew),
+		NotAfter:              now.Add(caValidity),
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
-	ca.certificate, ca.key = template, key
+	ca.certificate = template // the certificate is its own issuer
+	ca.key = key
 	der, err := ca.sign(template, key, ca.CertFile)
 	if err != nil {
 		return err
@@ -76,96 +90,113 @@ func (ca *CA) create(keyFile string) error {
 	return err
 }
 
-// Issue writes a certificate for a holder and its key, in place of earlier ones, as
-// NAME.crt and NAME.key. Programs that check host names know a node by hosts, names or IP
-// addresses; certificates of others have none.
-func (ca *CA) Issue(holder Identity, hosts []string, life time.Duration) (Files, error) {
-	f := Files{
-		Cert: filepath.Join(ca.dir, holder.Name+".crt"), Key: filepath.Join(ca.dir, holder.Name+".key"),
-		CA: ca.CertFile,
+// Issue generates a key and a certificate for subject, and writes them to NAME.key and NAME.crt in
+// the CA's directory, where NAME is subject.Name. It replaces each existing file atomically. The
+// certificate expires after validity, or with the CA if that is earlier.
+//
+// hosts are the DNS names and IP addresses of a node, for programs that verify host names, such as
+// curl. They are ignored for other subjects. Issue fails if it cannot encode the certificate or
+// write a file. Concurrent calls must use different names.
+func (ca *CA) Issue(subject Identity, hosts []string, validity time.Duration) (Files, error) {
+	files := Files{
+		Cert: filepath.Join(ca.dir, subject.Name+".crt"),
+		Key:  filepath.Join(ca.dir, subject.Name+".key"),
+		CA:   ca.CertFile,
 	}
+
 	now := time.Now()
 	template := &x509.Certificate{
-		Subject:   pkix.Name{CommonName: holder.Name},
-		NotBefore: now.Add(-maxClockSkew), NotAfter: now.Add(life),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		Subject:     pkix.Name{CommonName: subject.Name},
+		NotBefore:   now.Add(-maxClockSkew),
+		NotAfter:    now.Add(validity),
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
-	if holder.NodeID != 0 {
+	if subject.NodeID != 0 {
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
-		template.DNSNames, template.IPAddresses = split(hosts)
+		template.DNSNames, template.IPAddresses = splitHosts(hosts)
 	}
 	if ca.certificate.NotAfter.Before(template.NotAfter) {
 		template.NotAfter = ca.certificate.NotAfter
 	}
-	if uri := holder.uri(); uri != "" {
+	if uri := subject.uri(); uri != "" {
 		parsed, err := url.Parse(uri)
 		if err != nil {
-			return f, err
+			return files, err
 		}
 		template.URIs = []*url.URL{parsed}
 	}
-	key, err := newKey(f.Key)
+
+	key, err := generateKey(files.Key)
 	if err != nil {
-		return f, err
+		return files, err
 	}
-	_, err = ca.sign(template, key, f.Cert)
-	return f, err
+	_, err = ca.sign(template, key, files.Cert)
+	return files, err
 }
 
-// NodeHosts returns the hosts in the certificates of nodes that the folder has, by the nodes' ids.
+// NodeHosts returns the DNS names and IP addresses in the node certificates that the CA's directory
+// holds, by node ID, so that the certificates can be renewed. It considers the files node*.crt that
+// are named after their subject, and fails if one of them is unreadable or malformed.
 func (ca *CA) NodeHosts() (map[uint64][]string, error) {
-	folder := os.DirFS(ca.dir)
-	files, err := fs.Glob(folder, "node*.crt")
+	dir := os.DirFS(ca.dir)
+	names, err := fs.Glob(dir, "node*.crt")
 	if err != nil {
 		return nil, err
 	}
-	nodes := map[uint64][]string{}
-	for _, name := range files {
-		file := filepath.Join(ca.dir, name)
-		content, err := fs.ReadFile(folder, name)
+
+	hostsByNode := map[uint64][]string{}
+	for _, name := range names {
+		path := filepath.Join(ca.dir, name)
+		content, err := fs.ReadFile(dir, name)
 		if err != nil {
 			return nil, err
 		}
 		block, _ := pem.Decode(content)
 		if block == nil {
-			return nil, fmt.Errorf("%s has no certificate: remove it, or restore it", file)
+			return nil, fmt.Errorf("%s contains no certificate: remove or restore the file", path)
 		}
 		certificate, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", file, err)
+			return nil, fmt.Errorf("%s: %w", path, err)
 		}
-		if holder, err := parseIdentity(certificate); err == nil && holder.NodeID != 0 && name == holder.Name+".crt" {
-			hosts := slices.Clone(certificate.DNSNames)
-			for _, ip := range certificate.IPAddresses {
-				hosts = append(hosts, ip.String())
-			}
-			nodes[holder.NodeID] = hosts
+
+		subject, err := parseIdentity(certificate)
+		if err != nil || subject.NodeID == 0 || name != subject.Name+".crt" {
+			continue
 		}
+		hosts := slices.Clone(certificate.DNSNames)
+		for _, ip := range certificate.IPAddresses {
+			hosts = append(hosts, ip.String())
+		}
+		hostsByNode[subject.NodeID] = hosts
 	}
-	return nodes, nil
+	return hostsByNode, nil
 }
 
-// split sorts hosts into names and IP addresses.
-func split(hosts []string) (names []string, addresses []net.IP) {
+// splitHosts separates DNS names from IP addresses.
+func splitHosts(hosts []string) (names []string, ips []net.IP) {
 	for _, host := range hosts {
 		if ip := net.ParseIP(host); ip != nil {
-			addresses = append(addresses, ip)
+			ips = append(ips, ip)
 		} else {
 			names = append(names, host)
 		}
 	}
-	return names, addresses
+	return names, ips
 }
 
-func (ca *CA) sign(template *x509.Certificate, key crypto.Signer, file string) ([]byte, error) {
+// sign creates a certificate for key, writes it to path, and returns its DER encoding.
+func (ca *CA) sign(template *x509.Certificate, key crypto.Signer, path string) ([]byte, error) {
 	der, err := x509.CreateCertificate(rand.Reader, template, ca.certificate, key.Public(), ca.key)
 	if err != nil {
 		return nil, err
 	}
-	return der, writePEM(file, "CERTIFICATE", der, 0o644)
+	return der, writePEM(path, "CERTIFICATE", der, 0o644)
 }
 
-func newKey(file string) (crypto.Signer, error) {
+// generateKey generates an ECDSA P-256 key and writes it to path.
+func generateKey(path string) (crypto.Signer, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -174,14 +205,14 @@ func newKey(file string) (crypto.Signer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return key, writePEM(file, "PRIVATE KEY", der, 0o600)
+	return key, writePEM(path, "PRIVATE KEY", der, 0o600)
 }
 
-// writePEM replaces a file at once: a node may be reading it.
-func writePEM(file, kind string, der []byte, mode os.FileMode) error {
-	temporary := file + ".new"
-	if err := os.WriteFile(temporary, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), mode); err != nil {
+// writePEM replaces a file atomically, because a running node may be reloading it.
+func writePEM(path, blockType string, der []byte, mode os.FileMode) error {
+	tempPath := path + ".new"
+	if err := os.WriteFile(tempPath, pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: der}), mode); err != nil {
 		return err
 	}
-	return os.Rename(temporary, file)
+	return os.Rename(tempPath, path)
 }

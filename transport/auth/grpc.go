@@ -10,101 +10,113 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// DialOption returns the option of gRPC connections to a node; 0 is any node.
-func (c *Certificate) DialOption(node uint64) grpc.DialOption {
-	return grpc.WithTransportCredentials(c.ClientCredentials(node))
+// DialOption returns the gRPC option for connections to the node with the given ID, or to any node
+// if the ID is zero. If c is nil, the connections are plaintext.
+func (c *Certificate) DialOption(nodeID uint64) grpc.DialOption {
+	return grpc.WithTransportCredentials(c.ClientCredentials(nodeID))
 }
 
-// AnonymousDialOption is like Dial, but the connections present no certificate. They still verify the node's.
-func (c *Certificate) AnonymousDialOption(node uint64) grpc.DialOption {
+// AnonymousDialOption is like [Certificate.DialOption], but the connections present no client
+// certificate. They still verify the node's certificate.
+func (c *Certificate) AnonymousDialOption(nodeID uint64) grpc.DialOption {
 	if c == nil {
-		return c.DialOption(node)
+		return c.DialOption(nodeID)
 	}
-	config := c.ClientTLSConfig(node)
+	config := c.ClientTLSConfig(nodeID)
 	config.GetClientCertificate = nil
 	return grpc.WithTransportCredentials(clientCredentials{credentials.NewTLS(config)})
 }
 
-// ClientCredentials returns those of gRPC connections to a node.
-func (c *Certificate) ClientCredentials(node uint64) credentials.TransportCredentials {
+// ClientCredentials returns the credentials that [Certificate.DialOption] uses.
+func (c *Certificate) ClientCredentials(nodeID uint64) credentials.TransportCredentials {
 	if c == nil {
 		return insecure.NewCredentials()
 	}
-	return clientCredentials{credentials.NewTLS(c.ClientTLSConfig(node))}
+	return clientCredentials{credentials.NewTLS(c.ClientTLSConfig(nodeID))}
 }
 
+// clientCredentials are TLS credentials that preserve the reason why a server rejects the client.
 type clientCredentials struct {
 	credentials.TransportCredentials
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
 func (c clientCredentials) ClientHandshake(
-	ctx context.Context, authority string, conn net.Conn,
+	ctx context.Context, authority string, rawConn net.Conn,
 ) (net.Conn, credentials.AuthInfo, error) {
-	secure, info, err := c.TransportCredentials.ClientHandshake(ctx, authority, conn)
+	conn, info, err := c.TransportCredentials.ClientHandshake(ctx, authority, rawConn)
 	if err != nil {
 		return nil, nil, err
 	}
-	return &greeted{Conn: secure}, info, nil
-}
-
-// greeted is a connection on which gRPC waits for the server's first words. A server of TLS
-// 1.3 judges the client after the client's handshake, and the reason is in an alert. gRPC
-// would miss it if a write failed before, so writes don't fail until the server was heard.
-type greeted struct {
-	net.Conn
-
-	heard atomic.Bool
-}
-
-func (c *greeted) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
-	if n > 0 && !c.heard.Load() {
-		c.heard.Store(true)
-	}
-	return n, err
-}
-
-func (c *greeted) Write(p []byte) (int, error) {
-	n, err := c.Conn.Write(p)
-	if err != nil && !c.heard.Load() {
-		return len(p), nil
-	}
-	return n, err
+	return &alertPreservingConn{Conn: conn}, info, nil
 }
 
 // Clone implements credentials.TransportCredentials.
 func (c clientCredentials) Clone() credentials.TransportCredentials { return c }
 
-// ServerOptions returns the option of a gRPC port, which lets in whom Server's config does. It
-// returns no option for plain text.
-func (c *Certificate) ServerOptions(anonymous bool, admit func(Identity) error) []grpc.ServerOption {
+// alertPreservingConn ignores write errors until the first bytes from the server have been read.
+//
+// In TLS 1.3 the server verifies the client's certificate after the client has finished its side of
+// the handshake, and reports a rejection in an alert. If a write failed first, gRPC would report a
+// broken pipe and never read the alert.
+type alertPreservingConn struct {
+	net.Conn
+
+	hasRead atomic.Bool
+}
+
+func (c *alertPreservingConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 && !c.hasRead.Load() {
+		c.hasRead.Store(true)
+	}
+	return n, err
+}
+
+func (c *alertPreservingConn) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	if err != nil && !c.hasRead.Load() {
+		return len(p), nil
+	}
+	return n, err
+}
+
+// ServerOptions returns the options that make a gRPC server use [Certificate.ServerCredentials]. If
+// c is nil, it returns no options, and the server is plaintext.
+func (c *Certificate) ServerOptions(allowAnonymous bool, authorize func(Identity) error) []grpc.ServerOption {
 	if c == nil {
 		return nil
 	}
-	return []grpc.ServerOption{grpc.Creds(c.ServerCredentials(anonymous, admit))}
+	return []grpc.ServerOption{grpc.Creds(c.ServerCredentials(allowAnonymous, authorize))}
 }
 
-// ServerCredentials returns the credentials of a gRPC port.
-func (c *Certificate) ServerCredentials(anonymous bool, admit func(Identity) error) credentials.TransportCredentials {
+// ServerCredentials returns the credentials for a gRPC server. They accept the same clients as
+// [Certificate.ServerTLSConfig], and log at most one failed handshake every ten seconds. If c is
+// nil, they are plaintext.
+func (c *Certificate) ServerCredentials(
+	allowAnonymous bool, authorize func(Identity) error,
+) credentials.TransportCredentials {
 	if c == nil {
 		return insecure.NewCredentials()
 	}
-	return serverCredentials{credentials.NewTLS(c.ServerTLSConfig(anonymous, admit)), c.refusals}
+	return serverCredentials{
+		TransportCredentials: credentials.NewTLS(c.ServerTLSConfig(allowAnonymous, authorize)),
+		failures:             c.handshakeLog,
+	}
 }
 
-// serverCredentials log failed handshakes.
+// serverCredentials are TLS credentials that log failed handshakes.
 type serverCredentials struct {
 	credentials.TransportCredentials
 
-	refusals *refusals
+	failures *handshakeLog
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
-func (c serverCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	conn, info, err := c.TransportCredentials.ServerHandshake(raw)
+func (c serverCredentials) ServerHandshake(rawConn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	conn, info, err := c.TransportCredentials.ServerHandshake(rawConn)
 	if err != nil {
-		c.refusals.record(raw.RemoteAddr().String() + ": " + err.Error())
+		c.failures.record(rawConn.RemoteAddr().String() + ": " + err.Error())
 	}
 	return conn, info, err
 }

@@ -1,8 +1,3 @@
-// Package auth secures connections with TLS and identifies their peers. One CA signs all
-// certificates of a cluster, for nodes, administrators and other clients.
-//
-//	certificate, err := auth.Load(auth.Files{Cert: "client.crt", Key: "client.key", CA: "ca.crt"}, nil)
-//	c, err := client.New(client.Config{Endpoints: endpoints, DialOptions: []grpc.DialOption{certificate.Dial(0)}})
 package auth
 
 import (
@@ -18,38 +13,43 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
-// Identity is the holder of a certificate: a node or an administrator by its URI, or else
-// another client. The zero Identity is a client without a certificate.
+// Identity is the subject of a certificate: a node, an administrator or an ordinary client. The
+// zero Identity is a client without a certificate.
 type Identity struct {
-	NodeID uint64 // id of the node, or AnyNode; 0 for others
-	Admin  bool
-	Name   string // common name, for messages
+	// NodeID is the ID of a node, [AnyNode], or zero if the subject is not a node.
+	NodeID uint64
+	// Admin is true for an administrator.
+	Admin bool
+	// Name is the certificate's common name. It grants no permissions.
+	Name string
 }
 
-// AnyNode is the id in a certificate that several nodes share. Raft gives it to no node.
+// AnyNode is the node ID in a certificate that several nodes share. Raft reserves this ID, so no
+// real node has it.
 const AnyNode = math.MaxUint64
 
-// The URIs of certificates.
+// AdminURI is the URI that marks an administrator's certificate.
+const AdminURI = "raftlab:admin"
+
 const (
-	AdminURI   = "raftlab:admin"
-	nodePrefix = "raftlab:node/"
-	anyNodeURI = nodePrefix + "any"
+	nodeURIPrefix = "raftlab:node/"
+	anyNodeURI    = nodeURIPrefix + "any"
 )
 
-// NodeURI returns the URI of a node.
+// NodeURI returns the URI that marks the certificate of the given node, or of [AnyNode].
 func NodeURI(id uint64) string {
 	if id == AnyNode {
 		return anyNodeURI
 	}
-	return nodePrefix + strconv.FormatUint(id, 10)
+	return nodeURIPrefix + strconv.FormatUint(id, 10)
 }
 
-// CanActAs reports whether the holder may be the node with an id.
-func (i Identity) CanActAs(node uint64) bool {
-	return node != 0 && (i.NodeID == node || i.NodeID == AnyNode)
+// CanActAs reports whether the identity is valid for the node with the given ID.
+func (i Identity) CanActAs(nodeID uint64) bool {
+	return nodeID != 0 && (i.NodeID == nodeID || i.NodeID == AnyNode)
 }
 
-// String names the holder in an error.
+// String describes the identity for use in a sentence, such as "node 7".
 func (i Identity) String() string {
 	switch {
 	case i.NodeID == AnyNode:
@@ -64,7 +64,7 @@ func (i Identity) String() string {
 	return "a client without a certificate"
 }
 
-// uri is empty for other clients.
+// uri returns the URI for the identity's role, or "" for an ordinary client.
 func (i Identity) uri() string {
 	switch {
 	case i.NodeID != 0:
@@ -75,30 +75,37 @@ func (i Identity) uri() string {
 	return ""
 }
 
-// parseIdentity reads the URIs of a certificate. One certificate has one holder.
+// parseIdentity returns the subject of a certificate. It rejects a certificate that has several
+// raftlab URIs, or one that is not in canonical form.
 func parseIdentity(certificate *x509.Certificate) (Identity, error) {
 	id := Identity{Name: certificate.Subject.CommonName}
-	for _, uri := range certificate.URIs {
-		if uri.Scheme != "raftlab" {
+	for _, parsed := range certificate.URIs {
+		if parsed.Scheme != "raftlab" {
 			continue
 		}
+		uri := parsed.String()
 		if id.uri() != "" {
-			return Identity{}, fmt.Errorf("the certificate is of %s and of %s", id.uri(), uri)
+			return Identity{}, fmt.Errorf("the certificate has two identities, %s and %s", id.uri(), uri)
 		}
-		number, _ := strings.CutPrefix(uri.String(), nodePrefix)
-		id.NodeID, _ = strconv.ParseUint(number, 10, 64) // 0 of an administrator
-		if uri.String() == anyNodeURI {
+
+		switch uri {
+		case AdminURI:
+			id.Admin = true
+		case anyNodeURI:
 			id.NodeID = AnyNode
+		default:
+			id.NodeID, _ = strconv.ParseUint(strings.TrimPrefix(uri, nodeURIPrefix), 10, 64) // checked below
 		}
-		id.Admin = uri.String() == AdminURI
-		if id.uri() != uri.String() {
-			return Identity{}, fmt.Errorf("the certificate is of %s, which is neither %s nor %sID", uri, AdminURI, nodePrefix)
+		if id.uri() != uri {
+			return Identity{}, fmt.Errorf("the certificate has the URI %s, which is neither %s nor %sID",
+				uri, AdminURI, nodeURIPrefix)
 		}
 	}
 	return id, nil
 }
 
-// IdentityFromContext returns the identity of an RPC's caller.
+// IdentityFromContext returns the identity of the caller of an RPC, given the handler's context. It
+// returns the zero Identity if the caller presented no certificate.
 func IdentityFromContext(ctx context.Context) Identity {
 	if p, ok := peer.FromContext(ctx); ok {
 		return IdentityFromAuthInfo(p.AuthInfo)
@@ -106,17 +113,22 @@ func IdentityFromContext(ctx context.Context) Identity {
 	return Identity{}
 }
 
-// IdentityFromAuthInfo returns the identity of the client on a connection of gRPC.
+// IdentityFromAuthInfo returns the identity of the other side of a gRPC connection. It returns the
+// zero Identity if that side presented no certificate.
 func IdentityFromAuthInfo(info credentials.AuthInfo) Identity {
-	secure, _ := info.(credentials.TLSInfo)
-	return IdentityFromTLS(&secure.State)
+	tlsInfo, _ := info.(credentials.TLSInfo)
+	return IdentityFromTLS(&tlsInfo.State)
 }
 
-// IdentityFromTLS returns the identity of the peer of an accepted connection.
+// IdentityFromTLS returns the identity of the other side of a TLS connection. It returns the zero
+// Identity if state is nil or that side presented no certificate.
+//
+// Like the other IdentityFrom functions, it does not verify the certificate. The connection must
+// have been established with a configuration or with credentials from a [Certificate].
 func IdentityFromTLS(state *tls.ConnectionState) Identity {
 	if state == nil || len(state.PeerCertificates) == 0 {
 		return Identity{}
 	}
-	id, _ := parseIdentity(state.PeerCertificates[0]) // verified by the handshake
+	id, _ := parseIdentity(state.PeerCertificates[0]) // an error would have failed the handshake
 	return id
 }

@@ -61,9 +61,9 @@ func nodeSpec(n int, cfg node.Config, certs []auth.Files) (ServerSpec, error) {
 			return ServerSpec{}, err
 		}
 		pem := certificate.Bundle().Content
-		spec.Secret[fmt.Sprintf("node%d.crt", i+1)] = pem[0]
-		spec.Secret[fmt.Sprintf("node%d.key", i+1)] = pem[1]
-		spec.Secret["ca.crt"] = pem[2]
+		spec.Secret[fmt.Sprintf("node%d.crt", i+1)] = pem.Cert
+		spec.Secret[fmt.Sprintf("node%d.key", i+1)] = pem.Key
+		spec.Secret["ca.crt"] = pem.CA
 	}
 	return spec, nil
 }
