@@ -8,15 +8,16 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// BenchmarkLoopback sends appends of one entry over loopback TCP. Like raft, it keeps a
-// limited number of messages in flight.
+// BenchmarkLoopback measures the throughput of single-entry appends over loopback TCP. Like Raft,
+// it limits the number of messages in flight.
 func BenchmarkLoopback(b *testing.B) {
 	const window = 32
-	for _, kind := range []string{PeerTransportStream, PeerTransportUnary} {
+	for _, peerTransport := range []string{PeerTransportStream, PeerTransportUnary} {
 		for _, size := range []int{256, 64 << 10, 1 << 20} {
 			for _, chunk := range []int{64 << 10, 1 << 20} {
-				b.Run(fmt.Sprintf("peer-transport=%s/size=%d/chunk=%d", kind, size, chunk), func(b *testing.B) {
-					from, to := pair(b, Config{PeerTransport: kind, ChunkSize: chunk, GRPCWindow: 1 << 20})
+				name := fmt.Sprintf("peer-transport=%s/entry-size=%d/chunk-size=%d", peerTransport, size, chunk)
+				b.Run(name, func(b *testing.B) {
+					from, to := startPair(b, Config{PeerTransport: peerTransport, ChunkSize: chunk, GRPCWindow: 1 << 20})
 					var arrived atomic.Int64
 					slots := make(chan struct{}, window)
 					counting := &countingNode{fakeNode: to.fakeNode, step: func() {
@@ -24,7 +25,7 @@ func BenchmarkLoopback(b *testing.B) {
 						<-slots
 					}}
 					to.transport.handler = counting
-					messages := []*pb.Message{appendMessage(5, size), appendMessage(6, size)} // the queue ignores repetitions
+					messages := []*pb.Message{appendMessage(5, size), appendMessage(6, size)} // the queue ignores duplicates
 					b.SetBytes(int64(size))
 					b.ReportAllocs()
 					sent := int64(0)
@@ -37,7 +38,7 @@ func BenchmarkLoopback(b *testing.B) {
 						slots <- struct{}{}
 					}
 					if arrived.Load() != sent {
-						b.Fatalf("%d of %d arrived", arrived.Load(), sent)
+						b.Fatalf("%d of %d messages arrived", arrived.Load(), sent)
 					}
 					b.ReportMetric(float64(sent)/b.Elapsed().Seconds(), "ops/s")
 				})
@@ -46,18 +47,21 @@ func BenchmarkLoopback(b *testing.B) {
 	}
 }
 
-// countingNode counts steps and keeps nothing.
+// countingNode calls a function for each message instead of recording it.
 type countingNode struct {
 	*fakeNode
 	step func()
 }
 
-func (n *countingNode) Step(uint64, *pb.Message) error { n.step(); return nil }
+func (n *countingNode) Step(uint64, *pb.Message) error {
+	n.step()
+	return nil
+}
 
-// BenchmarkSend measures the cost of a message for the raft goroutine.
+// BenchmarkSend measures the time that Send takes on the Raft goroutine.
 func BenchmarkSend(b *testing.B) {
-	from, to := pair(b, Config{})
-	to.keep = false
+	from, to := startPair(b, Config{})
+	to.recordMessages = false
 	messages := []*pb.Message{appendMessage(5, 256), appendMessage(6, 256), heartbeat(1, 2)}
 	b.ReportAllocs()
 	for b.Loop() {

@@ -19,84 +19,91 @@ import (
 
 var codecNames = []string{CodecProto, CodecZeroCopy}
 
-// encodings encodes a frame by each codec, and by scatter with several thresholds, and
-// checks that the bytes are the same.
-func encodings(t testing.TB, f *Frame) []byte {
+// encodeWithAllCodecs encodes a frame with codec=proto, and with codec=zero-copy at several
+// thresholds. It checks that the results are identical.
+func encodeWithAllCodecs(t testing.TB, f *frame) []byte {
 	t.Helper()
 	want, err := proto.Marshal(toProtoFrame(f))
 	require.NoError(t, err)
-	require.Len(t, want, f.Size())
-	for _, least := range []int{1, 100, 1000, minZeroCopySize} {
-		out := encodeZeroCopy(f, least)
-		require.True(t, bytes.Equal(out.Materialize(), want), "zero-copy from %d bytes makes other bytes", least)
+	require.Len(t, want, f.encodedSize())
+	for _, threshold := range []int{1, 100, 1000, minZeroCopySize} {
+		out := encodeZeroCopy(f, threshold)
+		require.True(t, bytes.Equal(out.Materialize(), want), "the encoding differs with threshold %d", threshold)
 		out.Free()
 	}
 	return want
 }
 
-// No input makes the decoder panic, however it is split into buffers. A decoded frame
-// encodes to the same bytes by every codec.
+// No input makes the decoder panic, and the result does not depend on how the input is divided into
+// buffers.
 func FuzzDecode(f *testing.F) {
-	for _, m := range []*pb.Message{appendMessage(5, 10, 0, 300), appendMessage(0), {Type: pb.MsgHeartbeat.Enum(), Context: make([]byte, 8)}} {
-		frames, err := Split(ChunkingFragment, nil, m, 512)
+	for _, m := range []*pb.Message{
+		appendMessage(5, 10, 0, 300),
+		appendMessage(0),
+		{Type: pb.MsgHeartbeat.Enum(), Context: make([]byte, 8)},
+	} {
+		frames, err := split(ChunkingFragment, nil, m, 512)
 		require.NoError(f, err)
-		stamp(frames)
+		fillEnvelopes(frames)
 		for i := range frames {
 			f.Add(appendFrame(nil, &frames[i]), uint(7))
 		}
 	}
 	f.Add([]byte{0x3a, 0x00}, uint(1))
 	f.Fuzz(func(t *testing.T, b []byte, step uint) {
-		frame, _, err := receive(b, len(b)+1)
-		cut, _, cutErr := receive(b, int(step%64)+1)
+		whole, _, err := decodeInPieces(b, len(b)+1)
+		cut, _, cutErr := decodeInPieces(b, int(step%64)+1)
 		if err != nil {
 			require.ErrorIs(t, err, errMalformed)
 			require.Error(t, cutErr)
 			return
 		}
 		require.NoError(t, cutErr)
-		require.True(t, proto.Equal(toProtoFrame(&frame), toProtoFrame(&cut)), "cut up: %+v, whole %+v", cut, frame)
+		require.True(t, proto.Equal(toProtoFrame(&whole), toProtoFrame(&cut)), "in pieces: %+v, whole: %+v", cut, whole)
 	})
 }
 
-func TestDecodeRefuses(t *testing.T) {
+func TestDecodeRejectsMalformedFrames(t *testing.T) {
 	encode := func(m proto.Message) []byte {
 		b, err := proto.Marshal(m)
 		require.NoError(t, err)
 		return b
 	}
+	fragmented := encode(&transportv1.Frame{Fragment: &transportv1.Fragment{Total: 9, Data: make([]byte, 700)}})
 	for name, b := range map[string][]byte{
-		"cut off":               encode(&transportv1.Frame{Header: make([]byte, 9)})[:5],
+		"truncated":             encode(&transportv1.Frame{Header: make([]byte, 9)})[:5],
 		"wrong wire type":       {0x08, 0x01},
-		"header of junk":        encode(&transportv1.Frame{Header: []byte{0xff, 0xff}}),
+		"malformed header":      encode(&transportv1.Frame{Header: []byte{0xff, 0xff}}),
 		"entries in the header": encode(&transportv1.Frame{Header: encode(&pb.Message{Entries: []*pb.Entry{{}}})}),
 		"snapshot":              encode(&transportv1.Frame{Header: encode(&pb.Message{Snapshot: &pb.Snapshot{}})}),
 		"responses":             encode(&transportv1.Frame{Header: encode(&pb.Message{Responses: []*pb.Message{{}}})}),
-		"entry of junk":         encode(&transportv1.Frame{Entries: [][]byte{{0x1c}}}),
-		"fragment of nothing":   encode(&transportv1.Frame{Fragment: &transportv1.Fragment{}}),
-		"fragment, then epoch":  append(encode(&transportv1.Frame{Fragment: &transportv1.Fragment{Total: 9, Data: make([]byte, 700)}}), 0x11, 0, 0, 0, 0, 0, 0, 0, 1),
-		"long header":           encode(&transportv1.Frame{Header: encode(&pb.Message{Context: make([]byte, MinReceiveLimit)})}),
-		"fragment and entries":  encode(&transportv1.Frame{Fragment: &transportv1.Fragment{Total: 9}, Entries: [][]byte{{}}}),
+		"malformed entry":       encode(&transportv1.Frame{Entries: [][]byte{{0x1c}}}),
+		"empty fragment":        encode(&transportv1.Frame{Fragment: &transportv1.Fragment{}}),
+		"fragment, then epoch":  append(fragmented, 0x11, 0, 0, 0, 0, 0, 0, 0, 1),
+		"long header": encode(&transportv1.Frame{
+			Header: encode(&pb.Message{Context: make([]byte, MinReceiveLimit)}),
+		}),
+		"fragment and entries": encode(&transportv1.Frame{Fragment: &transportv1.Fragment{Total: 9}, Entries: [][]byte{{}}}),
 	} {
-		_, _, err := receive(b, len(b))
+		_, _, err := decodeInPieces(b, len(b))
 		assert.ErrorIs(t, err, errMalformed, name)
 	}
 }
 
-// The smallest entries are those of a cluster that only held elections.
+// The smallest entries are the empty ones that new leaders append.
 func TestDecodeSmallestEntries(t *testing.T) {
-	f := Frame{Sequence: 1, Epoch: 7, From: 1, To: 2}
+	f := frame{Sequence: 1, Epoch: 7, From: 1, To: 2}
 	for i := range uint64(100) {
 		f.Entries = append(f.Entries, &pb.Entry{Term: new(i + 1), Index: new(i + 1)})
 	}
-	back, _, err := receive(encodings(t, &f), 100)
+	back, _, err := decodeInPieces(encodeWithAllCodecs(t, &f), 100)
 	require.NoError(t, err)
 	require.True(t, proto.Equal(toProtoFrame(&f), toProtoFrame(&back)))
 }
 
-// Scatter passes the entries' own bytes to gRPC, with only a few allocations.
-func TestScatterShares(t *testing.T) {
-	f := &Frame{Entries: appendMessage(5, 100, minZeroCopySize, minZeroCopySize-1, 1<<20).Entries}
+// The zero-copy codec passes the memory of large entries to gRPC, and allocates only a few times.
+func TestZeroCopySharesLargeEntries(t *testing.T) {
+	f := &frame{Entries: appendMessage(5, 100, minZeroCopySize, minZeroCopySize-1, 1<<20).Entries}
 	shared := 0
 	for _, b := range encodeZeroCopy(f, minZeroCopySize) {
 		for _, e := range f.Entries {
@@ -109,69 +116,75 @@ func TestScatterShares(t *testing.T) {
 	assert.LessOrEqual(t, testing.AllocsPerRun(100, func() { encodeZeroCopy(f, minZeroCopySize) }), 3.0)
 }
 
-// Keeping a large entry doesn't keep a frame with many entries in memory.
-func TestLargeEntriesAreAlone(t *testing.T) {
+// Retaining one large entry must not pin a frame that holds many others.
+func TestLargeEntriesAreDetached(t *testing.T) {
 	for _, c := range []struct {
-		sizes []int
-		alone bool
+		sizes    []int
+		detached bool
 	}{
-		{[]int{minDetachedEntrySize}, false},
-		{[]int{minDetachedEntrySize, minDetachedEntrySize / 4}, false},
-		{[]int{minDetachedEntrySize, minDetachedEntrySize, minDetachedEntrySize}, true},
-		{[]int{minDetachedEntrySize - 1, minDetachedEntrySize, minDetachedEntrySize}, false},
+		{sizes: []int{minDetachedEntrySize}, detached: false},
+		{sizes: []int{minDetachedEntrySize, minDetachedEntrySize / 4}, detached: false},
+		{sizes: []int{minDetachedEntrySize, minDetachedEntrySize, minDetachedEntrySize}, detached: true},
+		{sizes: []int{minDetachedEntrySize - 1, minDetachedEntrySize, minDetachedEntrySize}, detached: false},
 	} {
-		src := appendFrame(nil, &Frame{Entries: appendMessage(5, c.sizes...).Entries})
-		var f Frame
+		src := appendFrame(nil, &frame{Entries: appendMessage(5, c.sizes...).Entries})
+		var f frame
 		require.NoError(t, decodeFrame(src, nil, &f))
 		before := f.Entries[0].Data[0]
 		for i := range src {
 			src[i]++
 		}
-		assert.Equal(t, c.alone, f.Entries[0].Data[0] == before, "entries of %v: the first has memory of its own", c.sizes)
+		assert.Equal(t, c.detached, f.Entries[0].Data[0] == before, "entry sizes %v", c.sizes)
 	}
 }
 
-// Decoding allocates the frame's bytes, the entries and the slice of entries.
+// Decoding allocates three times: for the frame's bytes, the entries and the slice of entries.
 func TestDecodeAllocations(t *testing.T) {
 	for _, entries := range []int{1, 100, 1000} {
-		frame := benchFrames(t, entries, 256, 1<<20)[0]
-		arrived := mem.BufferSlice{mem.SliceBuffer(appendFrame(nil, &frame))}
-		in, f := new(incomingFrame), new(Frame)
-		n := testing.AllocsPerRun(100, func() { take(t, in, arrived, f) })
+		sent := benchFrames(t, entries, 256, 1<<20)[0]
+		arrived := mem.BufferSlice{mem.SliceBuffer(appendFrame(nil, &sent))}
+		in := new(incomingFrame)
+		f := new(frame)
+		n := testing.AllocsPerRun(100, func() { mustDecode(t, in, arrived, f) })
 		assert.LessOrEqual(t, n, 3.0, "allocations for a frame of %d entries", entries)
 	}
 }
 
-// take decodes a frame from gRPC's buffers, without its header.
-func take(t testing.TB, in *incomingFrame, arrived mem.BufferSlice, f *Frame) {
-	err := grpcCodec{}.Unmarshal(arrived, in)
+// mustDecode decodes a frame from gRPC's buffers, but not the frame's header.
+func mustDecode(t testing.TB, in *incomingFrame, arrived mem.BufferSlice, f *frame) {
+	err := frameCodec{}.Unmarshal(arrived, in)
 	if err == nil {
-		err = decodeFrame(in.src, in.rest, f)
+		err = decodeFrame(in.head, in.tail, f)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-func benchFrames(b testing.TB, entries, size, limit int) []Frame {
+func benchFrames(b testing.TB, entries, size, limit int) []frame {
 	sizes := make([]int, entries)
 	for i := range sizes {
 		sizes[i] = size
 	}
-	frames, err := Split(ChunkingFragment, nil, appendMessage(1000, sizes...), limit)
+	frames, err := split(ChunkingFragment, nil, appendMessage(1000, sizes...), limit)
 	require.NoError(b, err)
-	stamp(frames)
+	fillEnvelopes(frames)
 	return frames
 }
 
 var benchShapes = []struct{ entries, size, limit int }{
-	{1, 256, 1 << 20}, {64, 256, 1 << 20}, {4000, 256, 1 << 20}, {1, 64 << 10, 1 << 20}, {1, 1 << 20, 2 << 20}, {1, 1 << 20, 1 << 20},
+	{entries: 1, size: 256, limit: 1 << 20},
+	{entries: 64, size: 256, limit: 1 << 20},
+	{entries: 4000, size: 256, limit: 1 << 20},
+	{entries: 1, size: 64 << 10, limit: 1 << 20},
+	{entries: 1, size: 1 << 20, limit: 2 << 20},
+	{entries: 1, size: 1 << 20, limit: 1 << 20},
 }
 
-func eachShape(b *testing.B, bench func(b *testing.B, frames []Frame)) {
+func forEachShape(b *testing.B, bench func(b *testing.B, frames []frame)) {
 	for _, s := range benchShapes {
 		frames := benchFrames(b, s.entries, s.size, s.limit)
-		b.Run(fmt.Sprintf("entries=%d/size=%d/frames=%d", s.entries, s.size, len(frames)), func(b *testing.B) {
+		b.Run(fmt.Sprintf("entries=%d/entry-size=%d/frames=%d", s.entries, s.size, len(frames)), func(b *testing.B) {
 			b.SetBytes(int64(s.entries * s.size))
 			b.ReportAllocs()
 			bench(b, frames)
@@ -180,7 +193,7 @@ func eachShape(b *testing.B, bench func(b *testing.B, frames []Frame)) {
 }
 
 func BenchmarkEncode(b *testing.B) {
-	eachShape(b, func(b *testing.B, frames []Frame) {
+	forEachShape(b, func(b *testing.B, frames []frame) {
 		for b.Loop() {
 			for i := range frames {
 				out := encodeZeroCopy(&frames[i], minZeroCopySize)
@@ -190,20 +203,21 @@ func BenchmarkEncode(b *testing.B) {
 	})
 }
 
-// BenchmarkDecode measures decoding from gRPC's buffers to messages that can be kept.
+// BenchmarkDecode measures the conversion of gRPC's buffers to messages that Raft can retain.
 func BenchmarkDecode(b *testing.B) {
-	eachShape(b, func(b *testing.B, frames []Frame) {
+	forEachShape(b, func(b *testing.B, frames []frame) {
 		encoded := make([]mem.BufferSlice, len(frames))
 		for i := range frames {
 			for part := range slices.Chunk(appendFrame(nil, &frames[i]), 16<<10) {
 				encoded[i] = append(encoded[i], mem.SliceBuffer(part))
 			}
 		}
-		in, r := new(incomingFrame), newReassembler()
-		var f Frame
+		in := new(incomingFrame)
+		r := newReassembler()
+		var f frame
 		for b.Loop() {
 			for _, parts := range encoded {
-				take(b, in, parts, &f)
+				mustDecode(b, in, parts, &f)
 				m, err := decodeHeader(&f)
 				if err == nil && f.Fragment.Total > 0 {
 					_, err = r.addFragment(&f, m, time.Time{})
@@ -216,21 +230,21 @@ func BenchmarkDecode(b *testing.B) {
 	})
 }
 
-// BenchmarkScatter justifies minZeroCopySize. It encodes a frame with 1 MiB of equal entries
-// with and without copies, then copies the result like gRPC into the write buffer of HTTP/2
-// frames.
-func BenchmarkScatter(b *testing.B) {
+// BenchmarkZeroCopyThreshold justifies minZeroCopySize. It encodes a frame with 1 MiB of equally
+// sized entries, with and without copying them. Like gRPC, it then copies the result into a write
+// buffer, one HTTP/2 frame at a time.
+func BenchmarkZeroCopyThreshold(b *testing.B) {
 	const http2Frame = 16 << 10
 	for size := 512; size <= 64<<10; size *= 2 {
 		frames := benchFrames(b, (1<<20)/size-1, size, 2<<20)
-		for _, least := range []int{1, math.MaxInt} {
-			b.Run(fmt.Sprintf("size=%d/copied=%t", size, least > 1), func(b *testing.B) {
-				b.SetBytes(int64(frames[0].Size()))
+		for _, threshold := range []int{1, math.MaxInt} {
+			b.Run(fmt.Sprintf("entry-size=%d/zero-copy=%t", size, threshold == 1), func(b *testing.B) {
+				b.SetBytes(int64(frames[0].encodedSize()))
 				b.ReportAllocs()
 				var parts [][]byte
 				written := make([]byte, http2Frame)
 				for b.Loop() {
-					out := encodeZeroCopy(&frames[0], least)
+					out := encodeZeroCopy(&frames[0], threshold)
 					r := out.Reader()
 					out.Free()
 					for r.Remaining() > 0 {

@@ -15,10 +15,23 @@ import (
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
 
-// zstdWindow bounds the memory that a zstd header can make the decoder allocate.
-const zstdWindow = 512 << 10
+// MaxFrameSize returns the size of the largest encoded frame that is guaranteed to pass a gRPC
+// receive limit with the given [Config.Compression]. Both sizes are in bytes. gRPC applies the
+// limit both before and after decompression, and compression makes incompressible data slightly
+// larger. A receiveLimit that is not positive is returned unchanged.
+func MaxFrameSize(compression string, receiveLimit int) int {
+	if compression == CompressionNone || compression == "" || receiveLimit <= 0 {
+		return receiveLimit
+	}
+	// Allow for the format's header and trailer, and for gzip's worst case of 5 bytes per 16 KiB.
+	return receiveLimit - 64 - receiveLimit/2048
+}
 
-// compressors are by name. gRPC's own package for gzip is not used, because importing it registers it.
+// zstdWindowSize bounds the memory that a zstd header can make the decoder allocate.
+const zstdWindowSize = 512 << 10
+
+// compressors holds the supported compressors by name. It does not use gRPC's gzip package, because
+// importing that package registers a compressor for the whole process.
 var compressors = map[string]*compressor{
 	CompressionGzip: {
 		name:      CompressionGzip,
@@ -28,12 +41,18 @@ var compressors = map[string]*compressor{
 	CompressionZstd: {
 		name: CompressionZstd,
 		newWriter: func() (resettableWriter, error) {
-			return zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-				zstd.WithWindowSize(zstdWindow), zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false))
+			return zstd.NewWriter(nil,
+				zstd.WithEncoderLevel(zstd.SpeedFastest),
+				zstd.WithEncoderConcurrency(1),
+				zstd.WithWindowSize(zstdWindowSize),
+				zstd.WithLowerEncoderMem(true),
+				zstd.WithEncoderCRC(false))
 		},
 		newReader: func() (resettableReader, error) {
-			return zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
-				zstd.WithDecoderMaxWindow(zstdWindow))
+			return zstd.NewReader(nil,
+				zstd.WithDecoderConcurrency(1),
+				zstd.WithDecoderLowmem(true),
+				zstd.WithDecoderMaxWindow(zstdWindowSize))
 		},
 	},
 }
@@ -48,43 +67,48 @@ type resettableReader interface {
 	Reset(io.Reader) error
 }
 
-// compressor is an encoding.Compressor. It reuses writers and readers, which hold large tables, and starts no
-// goroutine. gRPC stops decompressing a message one byte above the port's receive limit.
+// compressor implements encoding.Compressor. It pools its writers and readers, which hold large
+// tables, and starts no goroutines. It need not guard against decompression bombs, because gRPC
+// stops reading one byte past the receive limit.
 type compressor struct {
 	name      string
 	newWriter func() (resettableWriter, error)
 	newReader func() (resettableReader, error)
 
-	writers, readers sync.Pool
+	writers sync.Pool
+	readers sync.Pool
 }
 
+// Name implements encoding.Compressor.
 func (c *compressor) Name() string { return c.name }
 
-func (c *compressor) Compress(to io.Writer) (io.WriteCloser, error) {
+// Compress implements encoding.Compressor.
+func (c *compressor) Compress(dst io.Writer) (io.WriteCloser, error) {
 	w, ok := c.writers.Get().(*pooledWriter)
 	if !ok {
 		inner, err := c.newWriter()
 		if err != nil {
 			return nil, err
 		}
-		w = &pooledWriter{inner, &c.writers}
+		w = &pooledWriter{resettableWriter: inner, pool: &c.writers}
 	}
-	w.Reset(to)
+	w.Reset(dst)
 	return w, nil
 }
 
-func (c *compressor) Decompress(from io.Reader) (io.Reader, error) { return c.open(from) }
+// Decompress implements encoding.Compressor.
+func (c *compressor) Decompress(src io.Reader) (io.Reader, error) { return c.acquireReader(src) }
 
-func (c *compressor) open(from io.Reader) (io.ReadCloser, error) {
+func (c *compressor) acquireReader(src io.Reader) (io.ReadCloser, error) {
 	r, ok := c.readers.Get().(*pooledReader)
 	if !ok {
 		inner, err := c.newReader()
 		if err != nil {
 			return nil, err
 		}
-		r = &pooledReader{inner, &c.readers}
+		r = &pooledReader{resettableReader: inner, pool: &c.readers}
 	}
-	if err := r.Reset(from); err != nil {
+	if err := r.Reset(src); err != nil {
 		return nil, err
 	}
 	return r, nil
@@ -95,7 +119,7 @@ type pooledWriter struct {
 	pool *sync.Pool
 }
 
-// Close completes the compressed message. gRPC doesn't use the writer afterwards.
+// Close completes the compressed message and returns the writer to its pool.
 func (w *pooledWriter) Close() error {
 	err := w.resettableWriter.Close()
 	w.pool.Put(w)
@@ -107,38 +131,31 @@ type pooledReader struct {
 	pool *sync.Pool
 }
 
-// Close is called by gRPC when it has read the message.
+// Close returns the reader to its pool. gRPC calls it when it has read the message.
 func (r *pooledReader) Close() error {
 	r.pool.Put(r)
 	return nil
 }
 
-// compressOption returns the option of a connection whose messages are compressed. If the process hasn't registered
-// the compressor (see ConfigureGRPC), it uses gRPC's older interface, which is the only one that works per connection.
-func compressOption(name string) grpc.DialOption {
+// compressionOption returns the dial option that compresses a connection's messages. If the process
+// has not registered the compressor (see ConfigureGRPC), it falls back to gRPC's deprecated API,
+// which is the only one that works per connection.
+func compressionOption(name string) grpc.DialOption {
 	if encoding.GetCompressor(name) != nil {
 		return grpc.WithDefaultCallOptions(grpc.UseCompressor(name))
 	}
-	return grpc.WithCompressor(localCompressor{compressors[name]}) //nolint:staticcheck // see above
+	return grpc.WithCompressor(legacyCompressor{compressors[name]}) //nolint:staticcheck // see above
 }
 
-// ServerOptions returns the options that the server of the peer port needs.
-func (t *Transport) ServerOptions() []grpc.ServerOption {
-	options := []grpc.ServerOption{grpc.ForceServerCodecV2(ServerCodec())}
-	if c := compressors[t.cfg.Compression]; c != nil && encoding.GetCompressor(c.name) == nil {
-		local := localDecompressor{c, int64(t.cfg.MaxMessageSize)}
-		options = append(options, grpc.RPCDecompressor(local)) //nolint:staticcheck // see compressOption
-	}
-	return options
-}
+// legacyCompressor adapts a compressor to the deprecated grpc.Compressor interface.
+type legacyCompressor struct{ *compressor }
 
-// localCompressor is a grpc.Compressor.
-type localCompressor struct{ *compressor }
+// Type implements grpc.Compressor.
+func (c legacyCompressor) Type() string { return c.name }
 
-func (c localCompressor) Type() string { return c.name }
-
-func (c localCompressor) Do(to io.Writer, message []byte) error {
-	w, err := c.Compress(to)
+// Do implements grpc.Compressor.
+func (c legacyCompressor) Do(dst io.Writer, message []byte) error {
+	w, err := c.Compress(dst)
 	if err != nil {
 		return err
 	}
@@ -146,40 +163,32 @@ func (c localCompressor) Do(to io.Writer, message []byte) error {
 	return errors.Join(err, w.Close())
 }
 
-// localDecompressor is a grpc.Decompressor. It stops one byte above the receive limit, and gRPC rejects the message.
-type localDecompressor struct {
+// legacyDecompressor adapts a compressor to the deprecated grpc.Decompressor interface.
+type legacyDecompressor struct {
 	*compressor
-	limit int64
+	limit int64 // the server's receive limit
 }
 
-func (d localDecompressor) Type() string { return d.name }
+// Type implements grpc.Decompressor.
+func (d legacyDecompressor) Type() string { return d.name }
 
-func (d localDecompressor) Do(from io.Reader) ([]byte, error) {
-	r, err := d.open(from)
+// Do implements grpc.Decompressor. It stops one byte past the receive limit, which makes gRPC
+// reject the message.
+func (d legacyDecompressor) Do(src io.Reader) ([]byte, error) {
+	r, err := d.acquireReader(src)
 	if err != nil {
 		return nil, err
 	}
-	defer r.Close() //nolint:errcheck // always nil
+	defer r.Close() //nolint:errcheck // always returns nil
 	return io.ReadAll(io.LimitReader(r, d.limit+1))
 }
 
-// MaxFrameSize returns the largest encoded frame, in bytes, that always passes a gRPC receive
-// limit. gRPC applies the limit before and after decompression, and compression makes
-// incompressible bytes longer by the headers of stored blocks.
-func MaxFrameSize(compression string, receiveLimit int) int {
-	if compression == CompressionNone || compression == "" || receiveLimit <= 0 {
-		return receiveLimit
-	}
-	// Headers and trailers of a message, and gzip's worst case: 5 bytes per 16 KiB.
-	return receiveLimit - 64 - receiveLimit/2048
-}
-
-// grpcHeaderSize is the length of gRPC's header of each message, in bytes.
+// grpcHeaderSize is the size of the prefix that gRPC adds to each message.
 const grpcHeaderSize = 5
 
-// wireCounter is a stats.Handler that counts compressed bytes. Only connections with
-// compression use it, because it makes gRPC allocate.
-type wireCounter struct{ count *peerCounters }
+// wireCounter is a stats.Handler that counts the compressed size of frames. Connections without
+// compression do not use it, because a stats handler makes gRPC allocate for every message.
+type wireCounter struct{ counters *peerCounters }
 
 func (wireCounter) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context { return ctx }
 
@@ -193,7 +202,7 @@ func (w wireCounter) HandleRPC(_ context.Context, s stats.RPCStats) {
 		return
 	}
 	switch out.Payload.(type) {
-	case *Frame, *transportv1.Frame:
-		w.count.WireBytesSent.Add(uint64(out.WireLength))
+	case *frame, *transportv1.Frame:
+		w.counters.WireBytesSent.Add(uint64(out.WireLength))
 	}
 }

@@ -13,77 +13,80 @@ import (
 
 var errMalformed = errors.New("malformed frame")
 
-// decodeFrame reads an encoded frame. src is the start of the frame, and rest what follows:
-// nothing, or a fragment's data. f refers to both afterwards. Errors are errMalformed and
-// concern the encoding only; Validate checks the message.
-func decodeFrame(src []byte, rest [][]byte, f *Frame) error {
-	beyond := (&Fragment{Data: rest}).Len()
-	*f = Frame{size: len(src) + beyond}
-	r := reader{rest: src, beyond: beyond}
-	entries, fragmented := 0, false
+// decodeFrame decodes the concatenation of head and tail into f, which then refers to both. tail
+// is empty or holds the rest of a fragment's data. All errors wrap errMalformed and concern only
+// the encoding; validateMessage checks the content.
+func decodeFrame(head []byte, tail [][]byte, f *frame) error {
+	tailLen := totalLen(tail)
+	*f = frame{size: len(head) + tailLen}
+	entryCount := 0
+	hasFragment := false
+
+	r := fieldReader{buf: head, tailLen: tailLen}
 	for r.next() {
-		switch int(r.number) {
-		case 1:
-			r.fixed64(&f.Sequence)
-		case 2:
-			r.fixed64(&f.Epoch)
-		case 3:
-			r.fixed64(&f.From)
-		case 4:
-			r.fixed64(&f.To)
-		case 5:
-			if r.want(protowire.BytesType) {
+		switch r.field { //nolint:exhaustive // unknown fields are skipped
+		case frameFieldSequence:
+			r.readFixed64(&f.Sequence)
+		case frameFieldEpoch:
+			r.readFixed64(&f.Epoch)
+		case frameFieldFrom:
+			r.readFixed64(&f.From)
+		case frameFieldTo:
+			r.readFixed64(&f.To)
+		case frameFieldHeader:
+			if r.expect(protowire.BytesType) {
 				f.Header = r.bytes
 			}
-		case 6:
-			if r.want(protowire.BytesType) {
-				entries++
+		case frameFieldEntries:
+			if r.expect(protowire.BytesType) {
+				entryCount++
 			}
-		case 7:
-			if r.want(protowire.BytesType) {
-				fragmented = true
-				r.err = decodeFragment(reader{rest: r.bytes, beyond: r.cut}, &f.Fragment, rest)
+		case frameFieldFragment:
+			if r.expect(protowire.BytesType) {
+				hasFragment = true
+				r.err = decodeFragment(fieldReader{buf: r.bytes, tailLen: r.bytesInTail}, tail, &f.Fragment)
 			}
 		}
 	}
+
 	switch {
 	case r.err != nil:
 		return r.err
-	case r.beyond > 0:
-		return fmt.Errorf("%w: a field after the fragment", errMalformed)
+	case r.tailLen > 0:
+		return fmt.Errorf("%w: the fragment is not the last field", errMalformed)
 	case len(f.Header) > MinReceiveLimit:
-		return fmt.Errorf("%w: header of %d bytes, above the maximum %d", errMalformed, len(f.Header), MinReceiveLimit)
-	case entries > 0 && fragmented:
-		return fmt.Errorf("%w: both entries and a fragment", errMalformed)
-	case entries == 0:
+		return fmt.Errorf("%w: header of %d bytes exceeds the maximum of %d", errMalformed, len(f.Header), MinReceiveLimit)
+	case entryCount > 0 && hasFragment:
+		return fmt.Errorf("%w: it has both entries and a fragment", errMalformed)
+	case entryCount == 0:
 		return nil
 	}
-	return decodeEntries(src, entries, f)
+	return decodeEntries(head, entryCount, f)
 }
 
-func decodeFragment(r reader, p *Fragment, rest [][]byte) error {
-	*p = Fragment{}
+func decodeFragment(r fieldReader, tail [][]byte, f *fragment) error {
+	*f = fragment{}
 	for r.next() {
-		switch int(r.number) {
-		case 1:
-			r.fixed64(&p.Offset)
-		case 2:
-			r.fixed64(&p.Total)
-		case 3:
-			if r.want(protowire.BytesType) {
-				p.Data = append([][]byte{r.bytes}, rest...)
+		switch r.field { //nolint:exhaustive // unknown fields are skipped
+		case fragmentFieldOffset:
+			r.readFixed64(&f.Offset)
+		case fragmentFieldTotal:
+			r.readFixed64(&f.Total)
+		case fragmentFieldData:
+			if r.expect(protowire.BytesType) {
+				f.Data = append([][]byte{r.bytes}, tail...)
 			}
 		}
 	}
-	if r.err == nil && p.Total == 0 {
-		r.err = fmt.Errorf("%w: fragment of a total of 0 bytes", errMalformed)
+	if r.err == nil && f.Total == 0 {
+		return fmt.Errorf("%w: fragment has a total size of 0", errMalformed)
 	}
 	return r.err
 }
 
-// decodeHeader returns the raft message of a frame without its entries, or nil if it has
-// none.
-func decodeHeader(f *Frame) (*pb.Message, error) {
+// decodeHeader returns a frame's Raft message without its entries, or nil if the frame has no
+// header.
+func decodeHeader(f *frame) (*pb.Message, error) {
 	if f.Header == nil {
 		return nil, nil //nolint:nilnil // as documented
 	}
@@ -92,34 +95,42 @@ func decodeHeader(f *Frame) (*pb.Message, error) {
 		return nil, fmt.Errorf("%w: header: %w", errMalformed, err)
 	}
 	if m.Snapshot != nil || len(m.Entries) > 0 || len(m.Responses) > 0 {
-		return nil, fmt.Errorf("%w: header with entries, a snapshot or responses", errMalformed)
+		return nil, fmt.Errorf("%w: header contains entries, a snapshot or responses", errMalformed)
 	}
 	return m, nil
 }
 
-// entrySlab holds an entry and the numbers that its fields point to. All entries of a frame
-// share one allocation, because the log releases neighbours together.
-type entrySlab struct {
-	entry       pb.Entry
-	kind        pb.EntryType
-	term, index uint64
+// entryStorage holds an entry together with the values that its pointer fields refer to. All
+// entries of a frame share one allocation, because the log releases adjacent entries together.
+type entryStorage struct {
+	entry     pb.Entry
+	entryType pb.EntryType
+	term      uint64
+	index     uint64
 }
 
-// decodeEntries reads the n entries of a frame. It allocates twice regardless of
-// their number, plus once for each large entry that is less than half of its frame.
-func decodeEntries(src []byte, n int, f *Frame) error {
-	slab := make([]entrySlab, n)
-	f.Entries = make([]*pb.Entry, 0, n)
-	r := reader{rest: src}
+// minDetachedEntrySize is the size from which an entry's data is copied out of its frame, unless it
+// fills at least half of the frame. The state machine may retain a large value without copying it.
+// This rule keeps such a value from pinning much more memory than it needs: at most twice its
+// entry.
+const minDetachedEntrySize = 256 << 10
+
+// decodeEntries decodes the count entries of an encoded frame into f.Entries. It allocates twice,
+// however many entries there are, plus once for each entry that it detaches from the frame.
+func decodeEntries(src []byte, count int, f *frame) error {
+	storage := make([]entryStorage, count)
+	f.Entries = make([]*pb.Entry, 0, count)
+
+	r := fieldReader{buf: src}
 	for r.next() {
-		if r.number != 6 {
+		if r.field != frameFieldEntries {
 			continue
 		}
-		s := &slab[len(f.Entries)]
+		s := &storage[len(f.Entries)]
 		if err := decodeEntry(r.bytes, s); err != nil {
 			return err
 		}
-		if n := len(s.entry.Data); n >= minDetachedEntrySize && 2*n < f.size {
+		if size := len(s.entry.Data); size >= minDetachedEntrySize && 2*size < f.size {
 			s.entry.Data = slices.Clone(s.entry.Data)
 		}
 		f.Entries = append(f.Entries, &s.entry)
@@ -127,26 +138,28 @@ func decodeEntries(src []byte, n int, f *Frame) error {
 	return r.err
 }
 
-// minDetachedEntrySize is the size from which an entry's data gets memory of its own, unless it fills
-// half of its frame. The store may keep only part of an entry, such as a large value, and
-// so never holds more than twice the memory that it needs.
-const minDetachedEntrySize = 256 << 10
-
-func decodeEntry(src []byte, s *entrySlab) error {
-	r := reader{rest: src}
+// decodeEntry decodes an entry into s. The entry's data refers to src.
+func decodeEntry(src []byte, s *entryStorage) error {
+	r := fieldReader{buf: src}
 	for r.next() {
-		switch int(r.number) {
-		case 1:
-			if r.want(protowire.VarintType) {
-				s.kind = pb.EntryType(r.value) // Validate refuses unknown types
-				s.entry.Type = &s.kind
+		switch r.field { //nolint:exhaustive // unknown fields are skipped
+		case entryFieldType:
+			if r.expect(protowire.VarintType) {
+				s.entryType = pb.EntryType(r.value) // validateMessage rejects unknown types
+				s.entry.Type = &s.entryType
 			}
-		case 2:
-			r.varint(&s.entry.Term, &s.term)
-		case 3:
-			r.varint(&s.entry.Index, &s.index)
-		case 4:
-			if r.want(protowire.BytesType) {
+		case entryFieldTerm:
+			if r.expect(protowire.VarintType) {
+				s.term = r.value
+				s.entry.Term = &s.term
+			}
+		case entryFieldIndex:
+			if r.expect(protowire.VarintType) {
+				s.index = r.value
+				s.entry.Index = &s.index
+			}
+		case entryFieldData:
+			if r.expect(protowire.BytesType) {
 				s.entry.Data = slices.Clip(r.bytes)
 			}
 		}
@@ -154,91 +167,11 @@ func decodeEntry(src []byte, s *entrySlab) error {
 	return r.err
 }
 
-// hasFragment reports whether a frame that begins with these bytes carries a fragment.
-func hasFragment(start []byte) bool {
-	r := reader{rest: start, beyond: math.MaxInt}
-	for r.next() && r.number < 6 {
+// carriesFragment reports whether the frame that starts with head carries a fragment.
+func carriesFragment(head []byte) bool {
+	r := fieldReader{buf: head, tailLen: math.MaxInt}
+	for r.next() && r.field < frameFieldEntries {
+		// Skip the envelope and the header.
 	}
-	return r.number == 7
-}
-
-// reader reads the fields of a protobuf message. Its last field may extend beyond the bytes
-// at hand. next returns false at the end and after an error.
-type reader struct {
-	rest   []byte
-	beyond int // bytes of the message after rest
-
-	number protowire.Number
-	kind   protowire.Type
-	value  uint64 // value of a varint or fixed64 field
-	bytes  []byte // value of a bytes field
-	cut    int    // bytes of the value that lie beyond
-	err    error
-}
-
-func (r *reader) next() bool {
-	if len(r.rest) == 0 || r.err != nil {
-		return false
-	}
-	number, kind, n := protowire.ConsumeTag(r.rest)
-	if n >= 0 {
-		r.rest = r.rest[n:]
-		r.number, r.kind, r.value, r.bytes, r.cut = number, kind, 0, nil, 0
-		switch kind {
-		case protowire.VarintType:
-			r.value, n = protowire.ConsumeVarint(r.rest)
-		case protowire.Fixed64Type:
-			r.value, n = protowire.ConsumeFixed64(r.rest)
-		case protowire.BytesType:
-			n = r.consumeBytes()
-		default: // unknown field
-			n = -1
-		}
-	}
-	if n < 0 {
-		r.err = fmt.Errorf("%w: field %d: %w", errMalformed, number, protowire.ParseError(n))
-		return false
-	}
-	r.rest = r.rest[n:]
-	return true
-}
-
-// consumeBytes reads a length and as many bytes, and returns their number in rest.
-func (r *reader) consumeBytes() int {
-	length, n := protowire.ConsumeVarint(r.rest)
-	if n < 0 {
-		return n
-	}
-	have := len(r.rest) - n
-	if length <= uint64(have) {
-		r.bytes = r.rest[n : n+int(length)]
-		return n + int(length)
-	}
-	if length-uint64(have) > uint64(r.beyond) {
-		return -1
-	}
-	r.bytes, r.cut = r.rest[n:], int(length)-have
-	r.beyond -= r.cut
-	return len(r.rest)
-}
-
-// want reports whether the field has the wire type of the schema, and sets an error if not.
-func (r *reader) want(kind protowire.Type) bool {
-	if r.kind != kind && r.err == nil {
-		r.err = fmt.Errorf("%w: field %d has wire type %d", errMalformed, r.number, r.kind)
-	}
-	return r.kind == kind
-}
-
-func (r *reader) fixed64(v *uint64) {
-	if r.want(protowire.Fixed64Type) {
-		*v = r.value
-	}
-}
-
-// varint reads a number into v and makes field point to v.
-func (r *reader) varint(field **uint64, v *uint64) {
-	if r.want(protowire.VarintType) {
-		*field, *v = v, r.value
-	}
+	return r.field == frameFieldFragment
 }

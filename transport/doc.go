@@ -1,46 +1,130 @@
-// Package transport carries raft messages between the nodes of a cluster over gRPC. It
-// depends on raftpb only and knows nothing of keys and values.
+// Package transport carries Raft messages between the nodes of a cluster over gRPC. It works with
+// the messages of go.etcd.io/raft and knows nothing about the state machine.
 //
-// # The path of a message
+// A node implements [Handler], serves the transport on its peer port, and passes the messages of
+// each Ready to [Transport.Send]:
 //
-//	Send            peers.go            finds the peer by To; never blocks
-//	peer            peer.go             chooses the lane; loses the message, if a fault says so
-//	queue           queue.go            one per lane, bounded in bytes and messages
-//	lane            lane.go             takes all queued messages, and for each:
-//	  Split         split.go            splits the message into frames within the peer's limit
-//	  carrier       carrier.go          sends them on a long-lived stream, or in one RPC each
-//	  direct        direct.go           or sends small ones at once, without a lane's goroutine and grpc-go's
-//	  encode        encode.go           encodes them, called by gRPC (grpccodec.go)
-//	connection      connection.go       begins with Hello, and reconnects
-//	  link          link.go             delays bytes to simulate a slower network, if set
-//	                --- the network ---
-//	decode          decode.go           decodes them
-//	receive         receive.go          checks the sender
-//	  laneOrder     order.go            keeps frames on the stream from overtaking those of the fast path
-//	  Reassembler   reassemble.go       joins the fragments of an entry
-//	  Validate      validate.go         refuses messages that raft can't handle
-//	Handler.Step                        receives the message, on the stream's goroutine
+//	t := transport.New(cfg, handler)
+//	defer t.Close()
 //
-// Each part knows only those below it, and the two nodes (remote.go).
+//	options := append(t.ServerOptions(),
+//		grpc.MaxRecvMsgSize(cfg.MaxMessageSize),
+//		experimental.BufferPool(transport.BufferPool()))
+//	server := grpc.NewServer(options...)
+//	t.Register(server)
+//	go server.Serve(listener)
 //
-// A MsgSnap becomes a stream of chunks, from Handler.OpenSnapshot (snapshotsend.go) to
-// Handler.AcceptSnapshot (snapshotreceive.go). It always ends in Handler.ReportSnapshot.
+//	t.SetPeers(peers)
+//	t.Send(ready.Messages)
+//
+// Delivery is best effort, which is all that Raft requires. Raft is much faster, however, if
+// messages are rarely lost or reordered and if heartbeats are never late. The rest of this comment
+// explains how the transport achieves that, and which parts of [Config] let you measure the
+// alternatives.
+//
+// # Message size limits and chunking
+//
+// A gRPC server rejects a message that exceeds its receive limit, and fails the whole stream with
+// it. Raft knows nothing about that limit. Its MaxSizePerMsg ignores framing overhead and always
+// lets one entry through, so a naive transport retries an oversized append forever, and the
+// follower never catches up.
+//
+// Each node therefore announces its limit, [Config.MaxMessageSize], in the handshake. The sender
+// encodes a Raft message as one or more frames, where a frame is one gRPC message. The chunking
+// strategy decides what happens to an append that does not fit into one frame:
+//
+//	append     e11: 300 KiB   e12: 300 KiB   e13: 2.5 MiB
+//
+//	none       [e11 e12 e13]         one frame, dropped if it exceeds the limit
+//	raft       [e11 e12] [e13]       the same, but Raft is configured to build smaller appends
+//	reactive   [e11 e12 e13]         one frame, split between entries after a rejection
+//	fragment   [e11 e12] [e13 1/3] [e13 2/3] [e13 3/3]
+//
+// A frame of whole entries is a valid MsgApp in its own right, so the receiver passes it to Raft
+// immediately. Only the fragments of a single large entry need reassembly. With the other
+// strategies an entry must fit into one frame, so the transport reports the largest entry that
+// every peer accepts to [Handler.SetMaxEntrySize], and the node can reject larger proposals before
+// they reach the log.
+//
+// # Lanes
+//
+// Messages that share a TCP connection suffer from head-of-line blocking: a heartbeat behind
+// megabytes of entries can arrive after the election timeout. With [LanesSplit], each peer has a
+// control lane for votes, heartbeats and responses, and a log lane for appends. Each lane has its
+// own queue, goroutine and connection, and preserves the order of its messages. Snapshots use a
+// third connection.
+//
+// # Pipelining, flow control and backpressure
+//
+// With [PeerTransportStream], a lane pipelines its frames on one long-lived stream, and the
+// receiver acknowledges them cumulatively. With [PeerTransportUnary], a lane waits for the response
+// to each frame, which limits it to one frame per round trip.
+//
+// HTTP/2 flow control bounds the bytes in flight on a stream, so a lane's throughput is at most
+// [Config.GRPCWindow] per round trip. When the window is full, the lane's goroutine blocks and its
+// queue grows. This backpressure never blocks Raft, because one slow follower must not stall the
+// others. Instead, once the queue reaches [Config.MaxQueueBytes], Send drops messages and calls
+// [Handler.ReportUnreachable]. Raft then stops pipelining to that peer and probes it until it
+// responds.
+//
+// # The fast path
+//
+// For a small message, the handoffs between goroutines cost more than the network does: from Raft
+// to the lane, from the lane to grpc-go's writer, and from its reader to the stream's handler. With
+// [Config.FastPath], the goroutine that calls Send writes messages of up to 16 KiB straight to a
+// second connection of the lane, and the goroutine that reads this connection on the peer passes
+// them to Raft. On the wire they are ordinary unary gRPC calls.
+//
+// Larger messages still use the stream, so the two connections must not overtake each other. After
+// a message on the stream, the sender keeps using the stream until the peer has acknowledged that
+// message. The receiver holds a frame from the stream until the fast path has delivered its
+// predecessor.
+//
+// # Snapshots
+//
+// A MsgSnap carries no data. The transport reads the snapshot from [Handler.OpenSnapshot] and
+// streams it in checksummed chunks to the peer's [Handler.AcceptSnapshot]. An interrupted transfer
+// resumes where it stopped, even from another sender. Every transfer ends with a call to
+// [Handler.ReportSnapshot].
 //
 // # Connections
 //
-// Each lane has its own connection, and so do snapshots. Every connection begins with Hello
-// (hello.go), which names the caller, the incarnation it expects to reach and the caller's
-// receive limit. A connection carries the messages of one cluster, and ends when its node joins another.
-// When a connection breaks, the lane drops its messages and reports the peer
-// once. It reconnects with a back-off of up to a second. A connection that dies silently is
-// closed after a few seconds (liveness.go).
+// Every connection starts with a handshake, the Hello RPC, in which the nodes exchange their
+// protocol version, cluster ID, node ID, incarnation and receive limit. The incarnation changes
+// when a node loses its data. Such a node may have forgotten its vote, so both sides reject the
+// connection. A connection carries the messages of one cluster, and fails if its node joins
+// another.
 //
-// A node that returns with a new incarnation has lost its memory, and may have forgotten its
-// vote. So each side refuses the other.
+// When a connection breaks, the lane drops its queued messages, reports the peer once, and
+// reconnects with exponential backoff of up to one second. A connection that dies silently is
+// replaced after [Config.DeadConnTimeout].
 //
 // # Untrusted input
 //
-// The transport checks the sender and every declared size before it allocates memory in
-// proportion to a frame. Memory for fragments and snapshots is bounded per sender and in
-// total.
+// The receiver checks the sender and every declared size before it allocates memory in proportion
+// to that size. Memory for fragments and snapshots is bounded per sender and in total. Messages
+// that would make Raft panic or corrupt its state never reach the handler.
+//
+// # Guide to the source
+//
+// A message passes through these stages, each of which depends only on those below it and on the
+// shared state in node.go:
+//
+//	Transport.Send  peers.go             looks up the peer
+//	peer            peer.go              applies injected faults and chooses the lane
+//	sendQueue       queue.go             buffers the message, bounded in bytes and messages
+//	lane            lane.go              drains the queue, and for each message:
+//	  split         split.go             splits it into frames that fit the peer's limit
+//	  frameSender   sender.go            sends them on the stream or in unary RPCs,
+//	                fastpath_send.go     or on the fast path
+//	  encoder       encode.go, codec.go  encodes them without copying large entries
+//	connection      connection.go        dials and performs the handshake
+//	  link          link.go              simulates latency and bandwidth, if configured
+//	------------------------------------ network ------------------------------------
+//	decodeFrame     decode.go            decodes the frame
+//	receiveStream   receive.go           checks the sender (or: fastpath_receive.go)
+//	  laneOrder     order.go             keeps the stream from overtaking the fast path
+//	  reassembler   reassemble.go        joins the fragments of an entry
+//	  validation    validate.go          rejects messages that Raft cannot handle
+//	Handler.Step                         receives the message on the reading goroutine
 package transport

@@ -13,33 +13,35 @@ import (
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
 
-// toProtoFrame converts a frame to the generated message, for codec proto. This codec is the
-// baseline: a program without its own codec.
-func toProtoFrame(f *Frame) *transportv1.Frame {
-	g := &transportv1.Frame{Sequence: f.Sequence, Epoch: f.Epoch, From: f.From, To: f.To, Header: f.Header}
+// toProtoFrame converts f to the generated message type. This implements codec=proto, the baseline
+// that shows what a program without a custom codec pays.
+func toProtoFrame(f *frame) *transportv1.Frame {
+	out := &transportv1.Frame{Sequence: f.Sequence, Epoch: f.Epoch, From: f.From, To: f.To, Header: f.Header}
 	for _, e := range f.Entries {
-		b, _ := proto.Marshal(e) // fails for invalid strings only
-		g.Entries = append(g.Entries, b)
+		encoded, _ := proto.Marshal(e) // fails only for invalid strings, and there are none
+		out.Entries = append(out.Entries, encoded)
 	}
-	if p := &f.Fragment; p.Total > 0 {
-		g.Fragment = &transportv1.Fragment{Offset: p.Offset, Total: p.Total, Data: slices.Concat(p.Data...)}
+	if frag := &f.Fragment; frag.Total > 0 {
+		out.Fragment = &transportv1.Fragment{Offset: frag.Offset, Total: frag.Total, Data: slices.Concat(frag.Data...)}
 	}
-	return g
+	return out
 }
 
-// minZeroCopySize is the smallest data that a node passes to gRPC without a copy. Each piece
-// costs gRPC one buffer, plus one for the bytes that follow. In BenchmarkScatter this costs
-// as much as copying 2 KiB, and less than copying 4 KiB.
+// minZeroCopySize is the size from which data is passed to gRPC by reference. Each reference costs
+// gRPC two buffers, one for the data and one for the bytes that follow it.
+// BenchmarkZeroCopyThreshold shows that this is as expensive as copying 2 KiB, and cheaper than
+// copying 4 KiB.
 const minZeroCopySize = 4 << 10
 
-// encodeZeroCopy encodes a frame but copies only data of less than least bytes. Larger data
-// stays in the log's memory, which the frames of all followers share.
-func encodeZeroCopy(f *Frame, least int) mem.BufferSlice {
-	large, bytes := 0, 0
+// encodeZeroCopy encodes f as a list of buffers for scatter-gather I/O. It copies data shorter than
+// threshold. Longer data stays in the Raft log's memory, where the frames for all followers share
+// it.
+func encodeZeroCopy(f *frame, threshold int) mem.BufferSlice {
+	var sharedCount, sharedBytes int
 	count := func(data []byte) {
-		if len(data) >= least {
-			large++
-			bytes += len(data)
+		if len(data) >= threshold {
+			sharedCount++
+			sharedBytes += len(data)
 		}
 	}
 	for _, e := range f.Entries {
@@ -48,109 +50,137 @@ func encodeZeroCopy(f *Frame, least int) mem.BufferSlice {
 	for _, data := range f.Fragment.Data {
 		count(data)
 	}
-	if large == 0 {
-		if mem.IsBelowBufferPoolingThreshold(f.Size()) {
-			return mem.BufferSlice{mem.SliceBuffer(appendFrame(make([]byte, 0, f.Size()), f))}
-		}
-		buf := bufferPool.Get(f.Size())
-		*buf = appendFrame((*buf)[:0], f)
-		return mem.BufferSlice{mem.NewBuffer(buf, bufferPool)}
+	if sharedCount == 0 {
+		return encodeContiguous(f)
 	}
-	w := writer{buf: make([]byte, 0, f.Size()-bytes), pieces: make([]piece, 0, 2*large+1), least: least}
-	w.frame(f)
-	w.cut()
-	out := make(mem.BufferSlice, len(w.pieces))
-	for i := range w.pieces {
-		out[i] = &w.pieces[i]
+
+	enc := encoder{
+		buf:       make([]byte, 0, f.encodedSize()-sharedBytes),
+		segments:  make([]segment, 0, 2*sharedCount+1),
+		threshold: threshold,
+	}
+	enc.writeFrame(f)
+	enc.endSegment()
+
+	out := make(mem.BufferSlice, len(enc.segments))
+	for i := range enc.segments {
+		out[i] = &enc.segments[i]
 	}
 	return out
 }
 
-// piece is an unpooled buffer. As a pointer it becomes a mem.Buffer without an allocation.
-type piece struct{ mem.SliceBuffer }
-
-func appendFrame(dst []byte, f *Frame) []byte {
-	w := writer{buf: dst, least: math.MaxInt}
-	w.frame(f)
-	return w.buf
-}
-
-// writer encodes a frame into pieces. Data of at least least bytes becomes a piece without
-// a copy. buf must have room for everything else, because the other pieces refer to it.
-type writer struct {
-	buf    []byte
-	from   int // start of the current piece in buf
-	pieces []piece
-	least  int
-}
-
-// data appends bytes, without a copy if they are large.
-func (w *writer) data(p []byte) {
-	if len(p) < w.least {
-		w.buf = append(w.buf, p...)
-		return
+// encodeContiguous encodes f into a single buffer, which is pooled unless it is small.
+func encodeContiguous(f *frame) mem.BufferSlice {
+	size := f.encodedSize()
+	if mem.IsBelowBufferPoolingThreshold(size) {
+		return mem.BufferSlice{mem.SliceBuffer(appendFrame(make([]byte, 0, size), f))}
 	}
-	w.cut()
-	w.pieces = append(w.pieces, piece{p})
+	buf := bufferPool.Get(size)
+	*buf = appendFrame((*buf)[:0], f)
+	return mem.BufferSlice{mem.NewBuffer(buf, bufferPool)}
 }
 
-// cut ends the current piece of buf.
-func (w *writer) cut() {
-	if n := len(w.buf); n > w.from {
-		w.pieces = append(w.pieces, piece{w.buf[w.from:n:n]})
-		w.from = n
-	}
+// appendFrame appends the encoding of f to dst, copying all data.
+func appendFrame(dst []byte, f *frame) []byte {
+	enc := encoder{buf: dst, threshold: math.MaxInt}
+	enc.writeFrame(f)
+	return enc.buf
 }
 
-func (w *writer) frame(f *Frame) {
-	for i, v := range []uint64{f.Sequence, f.Epoch, f.From, f.To} {
-		w.buf = appendFixed64(w.buf, protowire.Number(i+1), v)
-	}
+// segment is an unpooled buffer. Unlike a slice, a pointer to a segment converts to mem.Buffer
+// without an allocation.
+type segment struct{ mem.SliceBuffer }
+
+// encoder encodes a frame as a list of segments. Data of at least threshold bytes becomes a segment
+// of its own and is not copied. Everything else is appended to buf, which should have enough
+// capacity from the start, because the other segments point into it.
+type encoder struct {
+	buf          []byte
+	segmentStart int // where the current segment starts in buf
+	segments     []segment
+	threshold    int
+}
+
+func (enc *encoder) writeFrame(f *frame) {
+	enc.buf = appendFixed64(enc.buf, frameFieldSequence, f.Sequence)
+	enc.buf = appendFixed64(enc.buf, frameFieldEpoch, f.Epoch)
+	enc.buf = appendFixed64(enc.buf, frameFieldFrom, f.From)
+	enc.buf = appendFixed64(enc.buf, frameFieldTo, f.To)
 	if f.Header != nil {
-		w.buf = append(appendVarint(w.buf, 5, protowire.BytesType, uint64(len(f.Header))), f.Header...)
+		enc.buf = appendLength(enc.buf, frameFieldHeader, len(f.Header))
+		enc.buf = append(enc.buf, f.Header...)
 	}
 	for _, e := range f.Entries {
-		w.buf = appendVarint(w.buf, 6, protowire.BytesType, uint64(entrySize(e)))
-		w.buf = appendEntryHead(w.buf, e)
-		w.data(e.Data)
+		enc.buf = appendLength(enc.buf, frameFieldEntries, entrySize(e))
+		enc.buf = appendEntryPrefix(enc.buf, e)
+		enc.writeData(e.Data)
 	}
-	p := &f.Fragment
-	if p.Total == 0 {
+	if f.Fragment.Total > 0 {
+		enc.writeFragment(&f.Fragment)
+	}
+}
+
+func (enc *encoder) writeFragment(f *fragment) {
+	enc.buf = appendLength(enc.buf, frameFieldFragment, f.encodedSize())
+	if f.Offset > 0 {
+		enc.buf = appendFixed64(enc.buf, fragmentFieldOffset, f.Offset)
+	}
+	enc.buf = appendFixed64(enc.buf, fragmentFieldTotal, f.Total)
+	enc.buf = appendLength(enc.buf, fragmentFieldData, f.dataLen())
+	for _, data := range f.Data {
+		enc.writeData(data)
+	}
+}
+
+// writeData copies small data and refers to large data.
+func (enc *encoder) writeData(data []byte) {
+	if len(data) < enc.threshold {
+		enc.buf = append(enc.buf, data...)
 		return
 	}
-	w.buf = appendVarint(w.buf, 7, protowire.BytesType, uint64(fragmentSize(p)))
-	if p.Offset > 0 {
-		w.buf = appendFixed64(w.buf, 1, p.Offset)
+	enc.endSegment()
+	enc.segments = append(enc.segments, segment{data})
+}
+
+// endSegment makes a new segment of the bytes that were appended to buf since the last one.
+func (enc *encoder) endSegment() {
+	if end := len(enc.buf); end > enc.segmentStart {
+		enc.segments = append(enc.segments, segment{enc.buf[enc.segmentStart:end:end]})
+		enc.segmentStart = end
 	}
-	w.buf = appendFixed64(w.buf, 2, p.Total)
-	w.buf = appendVarint(w.buf, 3, protowire.BytesType, uint64(p.Len()))
-	for _, b := range p.Data {
-		w.data(b)
-	}
 }
 
-func appendFixed64(dst []byte, number protowire.Number, v uint64) []byte {
-	return binary.LittleEndian.AppendUint64(append(dst, byte(number)<<3|byte(protowire.Fixed64Type)), v)
-}
-
-// appendVarint appends a field with a number, or the tag and length of a bytes field.
-func appendVarint(dst []byte, number protowire.Number, t protowire.Type, v uint64) []byte {
-	return binary.AppendUvarint(append(dst, byte(number)<<3|byte(t)), v)
-}
-
-// appendEntryHead appends the encoding of an entry up to its data.
-func appendEntryHead(dst []byte, e *pb.Entry) []byte {
+// appendEntryPrefix appends everything that precedes the data in an encoded entry.
+func appendEntryPrefix(dst []byte, e *pb.Entry) []byte {
 	if e.Type != nil {
-		dst = appendVarint(dst, 1, protowire.VarintType, uint64(*e.Type))
+		dst = appendVarint(dst, entryFieldType, uint64(*e.Type))
 	}
 	if e.Term != nil {
-		dst = appendVarint(dst, 2, protowire.VarintType, *e.Term)
+		dst = appendVarint(dst, entryFieldTerm, *e.Term)
 	}
 	if e.Index != nil {
-		dst = appendVarint(dst, 3, protowire.VarintType, *e.Index)
+		dst = appendVarint(dst, entryFieldIndex, *e.Index)
 	}
 	if e.Data != nil {
-		dst = appendVarint(dst, 4, protowire.BytesType, uint64(len(e.Data)))
+		dst = appendLength(dst, entryFieldData, len(e.Data))
 	}
 	return dst
+}
+
+// appendTag appends a one-byte tag, which suffices for field numbers below 16.
+func appendTag(dst []byte, field protowire.Number, wireType protowire.Type) []byte {
+	return append(dst, byte(field)<<3|byte(wireType))
+}
+
+func appendFixed64(dst []byte, field protowire.Number, v uint64) []byte {
+	return binary.LittleEndian.AppendUint64(appendTag(dst, field, protowire.Fixed64Type), v)
+}
+
+func appendVarint(dst []byte, field protowire.Number, v uint64) []byte {
+	return binary.AppendUvarint(appendTag(dst, field, protowire.VarintType), v)
+}
+
+// appendLength appends the tag and the length of a length-delimited field, but not its content.
+func appendLength(dst []byte, field protowire.Number, length int) []byte {
+	return binary.AppendUvarint(appendTag(dst, field, protowire.BytesType), uint64(length))
 }

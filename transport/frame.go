@@ -6,74 +6,122 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Frame is one gRPC message between nodes: a raft message, some of its entries, or a
-// fragment of one entry. Split creates frames, a lane adds sender and sequence, and a codec
-// encodes them.
-type Frame struct {
-	Sequence uint64 // counted by the lane, from 1
+// MinReceiveLimit is the smallest valid [Config.MaxMessageSize], in bytes. Every Raft message that
+// carries no log entries fits into a frame of this size.
+const MinReceiveLimit = 512
+
+// frame is one gRPC message between nodes. It carries a whole Raft message, some of the entries of
+// an append, or a fragment of one entry. split creates frames, a lane fills in their envelope, and
+// a codec encodes them.
+//
+// frame mirrors the generated transportv1.Frame, but refers to entries instead of holding encoded
+// copies of them.
+type frame struct {
+	// The envelope.
+	Sequence uint64 // starts at 1 in each epoch
 	Epoch    uint64
-	From, To uint64
+	From     uint64
+	To       uint64
 
-	// Header is the encoded raft message without its entries. Of an entry's fragments, only
-	// the first has one.
+	// Header is the encoded Raft message without its entries. Among the fragments of an entry, only
+	// the first has a header.
 	Header   []byte
-	Entries  []*pb.Entry // belong to raft and must not be modified
-	Fragment Fragment
+	Entries  []*pb.Entry // owned by Raft; must not be modified
+	Fragment fragment
 
-	size int // encoded bytes
+	size int // cached by encodedSize
 }
 
-// Fragment is a part of one encoded entry. Total is 0 if the frame carries none.
-type Fragment struct {
+// fragment is a part of one encoded entry.
+type fragment struct {
 	Offset uint64
-	Total  uint64   // size of the encoded entry in bytes
-	Data   [][]byte // in consecutive parts, which belong to raft or to gRPC
+	Total  uint64   // size of the whole encoded entry, or 0 if the frame carries no fragment
+	Data   [][]byte // consecutive slices, owned by Raft or by gRPC
 }
 
-// Len returns the number of bytes in the fragment.
-func (f *Fragment) Len() int {
+// dataLen returns the number of data bytes in the fragment.
+func (f *fragment) dataLen() int { return totalLen(f.Data) }
+
+func totalLen(parts [][]byte) int {
 	n := 0
-	for _, b := range f.Data {
-		n += len(b)
+	for _, part := range parts {
+		n += len(part)
 	}
 	return n
 }
 
-// encodeHeader encodes m without its entries, as the message that begins at entry i. That is
-// a valid MsgApp which continues the entry before. Its commit index may lie beyond its last
-// entry; raft uses the lower of the two.
-func encodeHeader(m *pb.Message, i int) []byte {
-	h := &pb.Message{
-		Type: m.Type, To: m.To, From: m.From, Term: m.Term, LogTerm: m.LogTerm, Index: m.Index, Commit: m.Commit,
-		Vote: m.Vote, Reject: m.Reject, RejectHint: m.RejectHint, Context: m.Context,
-	}
-	if i > 0 {
-		h.LogTerm, h.Index = m.Entries[i-1].Term, m.Entries[i-1].Index
-	}
-	b, _ := proto.Marshal(h) // fails for invalid strings only
-	return b
-}
-
-// Sizes of the wire format. An append's overhead is taken at its maximum, so that an entry is
-// known to fit before it has a term and an index.
+// Field numbers of transportv1.Frame.
 const (
-	stampSize = 4 * 9 // sequence, epoch, from, to
-
-	// Size of an append's frame without its entries. The header has a type and six numbers of
-	// up to ten bytes.
-	appendOverhead = stampSize + 1 + 1 + 2 + 6*11
-
-	fragmentOverhead = 9 + 9 // offset and total
-
-	// MinReceiveLimit is the smallest receive limit. Every message without entries fits it.
-	MinReceiveLimit = 512
+	frameFieldSequence protowire.Number = 1
+	frameFieldEpoch    protowire.Number = 2
+	frameFieldFrom     protowire.Number = 3
+	frameFieldTo       protowire.Number = 4
+	frameFieldHeader   protowire.Number = 5
+	frameFieldEntries  protowire.Number = 6
+	frameFieldFragment protowire.Number = 7
 )
 
-// fieldSize returns the encoded size of a bytes field of n bytes with a one-byte tag.
+// Field numbers of transportv1.Fragment.
+const (
+	fragmentFieldOffset protowire.Number = 1
+	fragmentFieldTotal  protowire.Number = 2
+	fragmentFieldData   protowire.Number = 3
+)
+
+// Field numbers of raftpb.Entry.
+const (
+	entryFieldType  protowire.Number = 1
+	entryFieldTerm  protowire.Number = 2
+	entryFieldIndex protowire.Number = 3
+	entryFieldData  protowire.Number = 4
+)
+
+// Sizes in the wire format, in bytes. Every tag takes one byte.
+const (
+	fixed64FieldSize   = 1 + 8
+	maxVarintFieldSize = 1 + 10
+
+	envelopeSize     = 4 * fixed64FieldSize // sequence, epoch, from and to
+	fragmentOverhead = 2 * fixed64FieldSize // offset and total
+
+	// appendOverhead is the maximum size of an append's frame without its entries: the envelope, the
+	// header's tag and length, the message type, and six varint fields. Assuming the maximum lets a
+	// node decide whether an entry fits before the entry has a term and an index.
+	appendOverhead = envelopeSize + 1 + 1 + 2 + 6*maxVarintFieldSize
+)
+
+// encodeHeader encodes m without its entries, as if it started at m.Entries[first]. The result is a
+// valid MsgApp that follows the preceding entry. Its commit index may lie beyond its last entry, in
+// which case Raft uses the lower of the two.
+func encodeHeader(m *pb.Message, first int) []byte {
+	header := &pb.Message{
+		Type:       m.Type,
+		To:         m.To,
+		From:       m.From,
+		Term:       m.Term,
+		LogTerm:    m.LogTerm,
+		Index:      m.Index,
+		Commit:     m.Commit,
+		Vote:       m.Vote,
+		Reject:     m.Reject,
+		RejectHint: m.RejectHint,
+		Context:    m.Context,
+	}
+	if first > 0 {
+		previous := m.Entries[first-1]
+		header.LogTerm = previous.Term
+		header.Index = previous.Index
+	}
+	encoded, _ := proto.Marshal(header) // fails only for invalid strings, and there are none
+	return encoded
+}
+
+// fieldSize returns the encoded size of a length-delimited field with n bytes of content.
 func fieldSize(n int) int { return 1 + protowire.SizeBytes(n) }
 
-// maxField returns the largest n with fieldSize(n) <= budget, or a negative number.
-func maxField(budget int) int {
+// maxFieldContent is the inverse of fieldSize: it returns the largest n for which fieldSize(n) is
+// at most budget. The result is negative if not even an empty field fits.
+func maxFieldContent(budget int) int {
 	n := budget - 2
 	for n > 0 && fieldSize(n) > budget {
 		n--
@@ -81,11 +129,11 @@ func maxField(budget int) int {
 	return n
 }
 
-// entrySize returns proto.Size(e) without reflection.
-func entrySize(e *pb.Entry) int { return entryHeadSize(e) + len(e.Data) }
+// entrySize returns proto.Size(e) without using reflection.
+func entrySize(e *pb.Entry) int { return entryPrefixSize(e) + len(e.Data) }
 
-// entryHeadSize returns the size of an encoded entry up to its data.
-func entryHeadSize(e *pb.Entry) int {
+// entryPrefixSize returns the size of everything that precedes the data in an encoded entry.
+func entryPrefixSize(e *pb.Entry) int {
 	n := 0
 	if e.Type != nil {
 		n += 1 + protowire.SizeVarint(uint64(*e.Type))
@@ -102,12 +150,12 @@ func entryHeadSize(e *pb.Entry) int {
 	return n
 }
 
-// Size returns the encoded size in bytes.
-func (f *Frame) Size() int {
+// encodedSize returns the size of the encoded frame. The payload must not change afterward.
+func (f *frame) encodedSize() int {
 	if f.size > 0 {
 		return f.size
 	}
-	f.size = stampSize
+	f.size = envelopeSize
 	if f.Header != nil {
 		f.size += fieldSize(len(f.Header))
 	}
@@ -115,25 +163,26 @@ func (f *Frame) Size() int {
 		f.size += fieldSize(entrySize(e))
 	}
 	if f.Fragment.Total > 0 {
-		f.size += fieldSize(fragmentSize(&f.Fragment))
+		f.size += fieldSize(f.Fragment.encodedSize())
 	}
 	return f.size
 }
 
-func fragmentSize(f *Fragment) int {
-	n := fragmentOverhead + fieldSize(f.Len())
-	if f.Offset == 0 { // proto3 omits zeros
-		n -= 9
+// encodedSize returns the size of the encoded fragment.
+func (f *fragment) encodedSize() int {
+	size := fragmentOverhead + fieldSize(f.dataLen())
+	if f.Offset == 0 { // proto3 omits zero values
+		size -= fixed64FieldSize
 	}
-	return n
+	return size
 }
 
-// maxFragmentData returns the size of the largest fragment in a frame of limit bytes. The first
+// maxFragmentData returns how many bytes of an entry fit into a frame of limit bytes. The first
 // fragment shares its frame with the message's header.
-func maxFragmentData(limit int, first bool) int {
-	overhead := stampSize
-	if first {
+func maxFragmentData(limit int, isFirst bool) int {
+	overhead := envelopeSize
+	if isFirst {
 		overhead = appendOverhead
 	}
-	return maxField(maxField(limit-overhead) - fragmentOverhead)
+	return maxFieldContent(maxFieldContent(limit-overhead) - fragmentOverhead)
 }

@@ -26,39 +26,44 @@ import (
 	"raftlab/internal/testutil"
 )
 
-// fakeNode is the Handler of a transport in these tests.
+// fakeNode is a Handler that records what the transport reports to it.
 type fakeNode struct {
 	mu       sync.Mutex
 	identity Identity
-	stepped  []*pb.Message
-	steps    int
-	keep     bool // stepped messages
-	down     map[uint64]int
-	reports  []bool
-	limits   []uint64
-	refused  []error
 
-	snapshot   []byte // returned by OpenSnapshot
-	openErr    error
-	taken      *bytes.Buffer // received by AcceptSnapshot
-	accepts    int
-	onTaken    func(step string, n int) // called on accept, write and commit with the number of bytes received
-	onRead     func(offset int)         // called before the sender reads at this offset
-	committed  []byte                   // of the last commit
-	commits    int
+	recordMessages  bool // whether Step appends to stepped
+	stepped         []*pb.Message
+	steps           int
+	unreachable     map[uint64]int // calls of ReportUnreachable, by peer
+	snapshotReports []bool
+	maxEntrySizes   []uint64
+	rejections      []error
+
+	// The sending side of snapshots.
+	snapshot []byte // returned by OpenSnapshot
+	openErr  error
+	onRead   func(offset int) // called before the sender reads at this offset
+
+	// The receiving side of snapshots.
+	received   *bytes.Buffer            // the data since the last AcceptSnapshot
+	onReceive  func(step string, n int) // called on "accept", "write" and "commit" with the bytes so far
+	caughtUp   bool                     // makes Needed return false
+	committed  []byte                   // the data of the last commit
 	commitTerm uint64
+	accepts    int
+	commits    int
 	aborts     int
-	needless   bool // result of !Needed
 }
 
 func newFakeNode(id uint64) *fakeNode {
 	return &fakeNode{
-		identity: Identity{ClusterID: 77, NodeID: id, Incarnation: 1000 + id}, keep: true,
-		down: map[uint64]int{},
+		identity:       Identity{ClusterID: 77, NodeID: id, Incarnation: 1000 + id},
+		recordMessages: true,
+		unreachable:    map[uint64]int{},
 	}
 }
 
-func (n *fakeNode) change(f func()) {
+func (n *fakeNode) withLock(f func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	f()
@@ -71,99 +76,105 @@ func (n *fakeNode) Identity() Identity {
 }
 
 func (n *fakeNode) Step(cluster uint64, m *pb.Message) (err error) {
-	n.change(func() {
+	n.withLock(func() {
 		if n.identity.ClusterID != 0 && cluster != n.identity.ClusterID {
 			err = errWrongCluster(n.identity, cluster)
 			return
 		}
 		n.steps++
-		if n.keep {
+		if n.recordMessages {
 			n.stepped = append(n.stepped, m)
 		}
 	})
 	return err
 }
 
-func (n *fakeNode) ReportUnreachable(id uint64) { n.change(func() { n.down[id]++ }) }
+func (n *fakeNode) ReportUnreachable(id uint64) { n.withLock(func() { n.unreachable[id]++ }) }
+
 func (n *fakeNode) ReportSnapshot(_ uint64, ok bool) {
-	n.change(func() { n.reports = append(n.reports, ok) })
+	n.withLock(func() { n.snapshotReports = append(n.snapshotReports, ok) })
 }
 
 func (n *fakeNode) SetMaxEntrySize(bytes uint64) {
-	n.change(func() { n.limits = append(n.limits, bytes) })
+	n.withLock(func() { n.maxEntrySizes = append(n.maxEntrySizes, bytes) })
 }
 
-func (n *fakeNode) ReportRejected(err error) { n.change(func() { n.refused = append(n.refused, err) }) }
+func (n *fakeNode) ReportRejected(err error) {
+	n.withLock(func() { n.rejections = append(n.rejections, err) })
+}
 
 func (n *fakeNode) OpenSnapshot(*pb.Message) (io.ReadCloser, error) {
 	if n.openErr != nil {
 		return nil, n.openErr
 	}
-	return io.NopCloser(&hookedReader{node: n, left: n.snapshot}), nil
+	return io.NopCloser(&hookedReader{node: n, remaining: n.snapshot}), nil
 }
 
 func (n *fakeNode) AcceptSnapshot(uint64, *pb.Message) (SnapshotWriter, error) {
-	n.change(func() { n.taken, n.accepts = new(bytes.Buffer), n.accepts+1 })
-	n.at("accept")
+	n.withLock(func() {
+		n.received = new(bytes.Buffer)
+		n.accepts++
+	})
+	n.notify("accept")
 	return &fakeWriter{node: n}, nil
 }
 
-// hookedReader reports the sender's offset.
+// hookedReader reads a fakeNode's snapshot and calls its onRead hook.
 type hookedReader struct {
-	node *fakeNode
-	left []byte
+	node      *fakeNode
+	remaining []byte
 }
 
 func (r *hookedReader) Read(p []byte) (int, error) {
 	if r.node.onRead != nil {
-		r.node.onRead(len(r.node.snapshot) - len(r.left))
+		r.node.onRead(len(r.node.snapshot) - len(r.remaining))
 	}
-	if len(r.left) == 0 {
+	if len(r.remaining) == 0 {
 		return 0, io.EOF
 	}
-	n := copy(p, r.left)
-	r.left = r.left[n:]
+	n := copy(p, r.remaining)
+	r.remaining = r.remaining[n:]
 	return n, nil
 }
 
-func (n *fakeNode) at(step string) {
-	if n.onTaken != nil {
-		n.onTaken(step, n.taken.Len())
+func (n *fakeNode) notify(step string) {
+	if n.onReceive != nil {
+		n.onReceive(step, n.received.Len())
 	}
 }
 
 type fakeWriter struct{ node *fakeNode }
 
 func (w *fakeWriter) Write(p []byte) (int, error) {
-	w.node.change(func() { w.node.taken.Write(p) })
-	w.node.at("write")
+	w.node.withLock(func() { w.node.received.Write(p) })
+	w.node.notify("write")
 	return len(p), nil
 }
 
 func (w *fakeWriter) Needed() bool {
 	w.node.mu.Lock()
 	defer w.node.mu.Unlock()
-	return !w.node.needless
+	return !w.node.caughtUp
 }
 
 func (w *fakeWriter) Commit(m *pb.Message) error {
 	var err error
-	w.node.change(func() {
+	w.node.withLock(func() {
 		w.node.commits++
 		w.node.commitTerm = m.GetTerm()
-		w.node.committed = bytes.Clone(w.node.taken.Bytes())
-		if bytes.HasPrefix(w.node.taken.Bytes(), []byte("bad")) {
+		w.node.committed = bytes.Clone(w.node.received.Bytes())
+		if bytes.HasPrefix(w.node.received.Bytes(), []byte("bad")) {
 			err = errors.New("verification failed")
 		}
 	})
-	w.node.at("commit")
+	w.node.notify("commit")
 	return err
 }
 
-func (w *fakeWriter) Abort() { w.node.change(func() { w.node.aborts++ }) }
+func (w *fakeWriter) Abort() { w.node.withLock(func() { w.node.aborts++ }) }
 
-// await waits until cond holds for the node.
-func (n *fakeNode) await(t testing.TB, what string, cond func() bool) {
+// waitFor waits until cond, which runs under the node's lock, returns true.
+func (n *fakeNode) waitFor(t testing.TB, what string, cond func() bool) {
 	t.Helper()
 	testutil.Eventually(t, what, func() bool {
 		n.mu.Lock()
@@ -172,7 +183,8 @@ func (n *fakeNode) await(t testing.TB, what string, cond func() bool) {
 	})
 }
 
-// wireStats counts messages that arrive at a gRPC server.
+// wireStats counts the frames that a server receives through grpc-go, and records the size of the
+// largest message.
 type wireStats struct {
 	mu      sync.Mutex
 	largest int
@@ -187,7 +199,7 @@ func (w *wireStats) HandleRPC(_ context.Context, s stats.RPCStats) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.largest = max(w.largest, in.Length)
-		if _, frame := in.Payload.(*incomingFrame); frame {
+		if _, isFrame := in.Payload.(*incomingFrame); isFrame {
 			w.frames++
 		}
 	}
@@ -199,7 +211,7 @@ func (w *wireStats) get() (frames, largest int) {
 	return w.frames, w.largest
 }
 
-// withDefaults sets the fields that a test leaves at zero.
+// withDefaults fills in the fields that a test has left zero.
 func (c Config) withDefaults() Config {
 	c.PeerTransport = cmp.Or(c.PeerTransport, PeerTransportStream)
 	c.Lanes = cmp.Or(c.Lanes, LanesSplit)
@@ -214,30 +226,30 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// testServer is a transport on a real port.
+// testServer is a transport with its own gRPC server.
 type testServer struct {
 	*fakeNode
 	transport *Transport
 	grpc      *grpc.Server
 	address   string
-	again     func() *testServer // starts it again, in memory
+	restart   func() *testServer // only for servers from startPairInMemory
 	wire      *wireStats
-	logs      *logs
+	logs      *logBuffer
 }
 
-// logs stores all log lines, including debug.
-type logs struct {
+// logBuffer collects log output. It is safe for concurrent use.
+type logBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
 }
 
-func (l *logs) Write(p []byte) (int, error) {
+func (l *logBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.Write(p)
 }
 
-func (l *logs) count(text string) int {
+func (l *logBuffer) count(text string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return bytes.Count(l.b.Bytes(), []byte(text))
@@ -257,7 +269,7 @@ func startServerAt(t testing.TB, node *fakeNode, cfg Config, address string) *te
 
 func startServerOn(t testing.TB, node *fakeNode, cfg Config, l net.Listener) *testServer {
 	t.Helper()
-	s := &testServer{fakeNode: node, address: l.Addr().String(), wire: new(wireStats), logs: new(logs)}
+	s := &testServer{fakeNode: node, address: l.Addr().String(), wire: new(wireStats), logs: new(logBuffer)}
 	cfg = cfg.withDefaults()
 	cfg.Logger = slog.New(slog.NewTextHandler(s.logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	window := int32(cmp.Or(cfg.GRPCWindow, 1<<20))
@@ -266,15 +278,20 @@ func startServerOn(t testing.TB, node *fakeNode, cfg Config, l net.Listener) *te
 	if cfg.FastPath {
 		creds = s.transport.FastPathCredentials(creds, 0, 0)
 	}
-	s.grpc = grpc.NewServer(grpc.Creds(creds), grpc.MaxRecvMsgSize(cfg.MaxMessageSize), grpc.StatsHandler(s.wire), experimental.BufferPool(bufferPool),
-		grpc.ForceServerCodecV2(ServerCodec()),
-		grpc.StaticStreamWindowSize(window), grpc.StaticConnWindowSize(window),
+	s.grpc = grpc.NewServer(
+		grpc.Creds(creds),
+		grpc.MaxRecvMsgSize(cfg.MaxMessageSize),
+		grpc.StatsHandler(s.wire),
+		experimental.BufferPool(bufferPool),
+		grpc.ForceServerCodecV2(frameCodec{}),
+		grpc.StaticStreamWindowSize(window),
+		grpc.StaticConnWindowSize(window),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}))
 	s.transport.Register(s.grpc)
 	serving := make(chan struct{})
 	go func() {
 		defer close(serving)
-		s.grpc.Serve(l) //nolint:errcheck // ends with Stop
+		s.grpc.Serve(l) //nolint:errcheck // returns when the server stops
 	}()
 	t.Cleanup(func() {
 		s.stop()
@@ -300,40 +317,48 @@ func connect(t testing.TB, a, b *testServer) {
 		pair[0].transport.SetPeers([]Peer{pair[1].peer()})
 	}
 	for _, s := range []*testServer{a, b} {
-		s.await(t, "connection", func() bool { return s.transport.PeerStats()[0].Connected })
+		s.waitFor(t, "connection", func() bool { return s.transport.PeerStats()[0].Connected })
 	}
 }
 
-func (s *testServer) stat() PeerStats { return s.transport.PeerStats()[0] }
+func (s *testServer) peerStats() PeerStats { return s.transport.PeerStats()[0] }
 
 // dropped returns the number of messages to the peer that were dropped.
 func (c *Counters) dropped() uint64 {
-	return c.DroppedQueueFull.Load() + c.DroppedDisconnected.Load() + c.DroppedConnectionLost.Load() + c.DroppedTooLarge.Load()
+	return c.DroppedQueueFull.Load() + c.DroppedDisconnected.Load() +
+		c.DroppedConnectionLost.Load() + c.DroppedTooLarge.Load()
 }
 
-// traffic has the counters of a peer that tests compare.
+// traffic holds the counters of a peer that tests compare.
 type traffic struct {
-	messages, dropped, refusals, reports uint64
+	messages, dropped, rejected, unreachable uint64
 
 	problem string
 }
 
-// traffic returns the counters of a peer, once nothing is queued for it.
-func (s *testServer) traffic(t testing.TB, id uint64) traffic {
+// drainedTraffic waits until the queues for a peer are empty, and returns its counters.
+func (s *testServer) drainedTraffic(t testing.TB, id uint64) traffic {
 	t.Helper()
-	s.await(t, "an empty queue", func() bool { return s.statOf(id).QueueBytes == 0 })
-	p := s.statOf(id)
-	return traffic{p.MessagesSent.Load(), p.dropped(), p.RejectedTooLarge.Load(), uint64(s.down[id]), p.Problem}
+	s.waitFor(t, "an empty queue", func() bool { return s.peerStatsFor(id).QueueBytes == 0 })
+	p := s.peerStatsFor(id)
+	return traffic{
+		messages:    p.MessagesSent.Load(),
+		dropped:     p.dropped(),
+		rejected:    p.RejectedTooLarge.Load(),
+		unreachable: uint64(s.unreachable[id]),
+		problem:     p.Problem,
+	}
 }
 
-// receives waits for all entries of some messages. They come in order and as they were sent, and perhaps twice.
-func (n *fakeNode) receives(t testing.TB, sent ...*pb.Message) {
+// waitForEntries waits until all entries of the messages have arrived, intact and in order. It
+// tolerates duplicates.
+func (n *fakeNode) waitForEntries(t testing.TB, sent ...*pb.Message) {
 	t.Helper()
 	var want, got []*pb.Entry
 	for _, m := range sent {
 		want = append(want, m.Entries...)
 	}
-	n.await(t, "all entries", func() bool {
+	n.waitFor(t, "all entries", func() bool {
 		got = got[:0]
 		for _, m := range n.stepped {
 			for _, e := range m.Entries {
@@ -345,26 +370,28 @@ func (n *fakeNode) receives(t testing.TB, sent ...*pb.Message) {
 		return len(got) == len(want)
 	})
 	for i := range want {
-		require.True(t, proto.Equal(want[i], got[i]), "entry %d, of %d bytes, is another", i, len(want[i].Data))
+		require.True(t, proto.Equal(want[i], got[i]), "entry %d (%d bytes) differs", i, len(want[i].Data))
 	}
 }
 
-func pair(t testing.TB, cfg Config) (a, b *testServer) {
+// startPair starts nodes 1 and 2 and connects them.
+func startPair(t testing.TB, cfg Config) (a, b *testServer) {
 	t.Helper()
-	a, b = startServer(t, 1, cfg), startServer(t, 2, cfg)
+	a = startServer(t, 1, cfg)
+	b = startServer(t, 2, cfg)
 	connect(t, a, b)
 	return a, b
 }
 
-// pairInMemory is pair without sockets, for synctest, which detects a missing report at
-// once.
-func pairInMemory(t *testing.T, cfg Config) (a, b *testServer) {
+// startPairInMemory is like startPair but uses no sockets, so it works under synctest, which
+// detects a missing report without waiting for a timeout.
+func startPairInMemory(t *testing.T, cfg Config) (a, b *testServer) {
 	t.Helper()
 	var listeners sync.Map // by address
 	dialing := make(chan struct{}, 1)
 	cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 		l, _ := listeners.Load(address)
-		dialing <- struct{}{} // two at once can crash Go 1.26's race detector, by timers that fire at once
+		dialing <- struct{}{} // concurrent dials fire timers together, which can crash Go 1.26's race detector
 		defer func() { <-dialing }()
 		return l.(*bufconn.Listener).DialContext(ctx)
 	}
@@ -372,16 +399,18 @@ func pairInMemory(t *testing.T, cfg Config) (a, b *testServer) {
 	start = func(node *fakeNode) *testServer {
 		l := bufconn.Listen(1 << 16)
 		s := startServerOn(t, node, cfg, l)
-		s.address, s.again = fmt.Sprintf("node%d:1", node.identity.NodeID), func() *testServer { return start(node) }
+		s.address = fmt.Sprintf("node%d:1", node.identity.NodeID)
+		s.restart = func() *testServer { return start(node) }
 		listeners.Store(s.address, l)
 		return s
 	}
-	a, b = start(newFakeNode(1)), start(newFakeNode(2))
+	a = start(newFakeNode(1))
+	b = start(newFakeNode(2))
 	connect(t, a, b)
 	return a, b
 }
 
-// heartbeat returns one that asks for a read, which is sent only once.
+// heartbeat returns a heartbeat with a read context, which the transport sends on one lane only.
 func heartbeat(from, to uint64) *pb.Message {
 	return &pb.Message{
 		Type: pb.MsgHeartbeat.Enum(), To: new(to), From: new(from), Term: new(uint64(3)), Commit: new(uint64(1)),

@@ -14,14 +14,14 @@ import (
 	"raftlab/internal/testutil"
 )
 
-// appendTo returns an append from node 1 with one entry of this size.
+// appendTo returns an append from node 1 with one entry of the given size.
 func appendTo(to uint64, size int) *pb.Message {
 	m := appendMessage(5, size)
 	m.To = new(to)
 	return m
 }
 
-// connectTo makes a and each of the others peers, and waits for a's connections.
+// connectTo makes a and each of the other servers peers, and waits until a is connected to all.
 func connectTo(t *testing.T, a *testServer, peers ...*testServer) {
 	t.Helper()
 	list := make([]Peer, len(peers))
@@ -30,7 +30,7 @@ func connectTo(t *testing.T, a *testServer, peers ...*testServer) {
 		p.transport.SetPeers([]Peer{a.peer()})
 	}
 	a.transport.SetPeers(list)
-	a.await(t, "connections", func() bool {
+	a.waitFor(t, "connections", func() bool {
 		for _, s := range a.transport.PeerStats() {
 			if !s.Connected {
 				return false
@@ -40,7 +40,7 @@ func connectTo(t *testing.T, a *testServer, peers ...*testServer) {
 	})
 }
 
-func (s *testServer) statOf(id uint64) PeerStats {
+func (s *testServer) peerStatsFor(id uint64) PeerStats {
 	for _, p := range s.transport.PeerStats() {
 		if p.ID == id {
 			return p
@@ -49,13 +49,12 @@ func (s *testServer) statOf(id uint64) PeerStats {
 	return PeerStats{}
 }
 
-// Each peer gets frames within its own limit, whatever the limits of others. The largest
-// entry depends on the current peers.
+// Each peer receives frames within its own limit, regardless of the limits of other peers.
 func TestLimitsDifferByPeer(t *testing.T) {
 	limits := map[uint64]int{2: 1 << 10, 3: 64 << 10, 4: 4 << 20}
-	for _, kind := range []string{PeerTransportStream, PeerTransportUnary} {
-		t.Run(kind, func(t *testing.T) {
-			cfg := Config{PeerTransport: kind, MaxMessageSize: 4 << 20}
+	for _, peerTransport := range []string{PeerTransportStream, PeerTransportUnary} {
+		t.Run(peerTransport, func(t *testing.T) {
+			cfg := Config{PeerTransport: peerTransport, MaxMessageSize: 4 << 20}
 			a := startServer(t, 1, cfg)
 			var peers []*testServer
 			for id := uint64(2); id <= 4; id++ {
@@ -69,13 +68,13 @@ func TestLimitsDifferByPeer(t *testing.T) {
 			}
 			for _, p := range peers {
 				id := p.identity.NodeID
-				p.await(t, "the entry", func() bool { return len(p.stepped) == 1 })
-				assert.True(t, proto.Equal(p.stepped[0], appendTo(id, size)), "node %d has something else", id)
+				p.waitFor(t, "the entry", func() bool { return len(p.stepped) == 1 })
+				assert.True(t, proto.Equal(p.stepped[0], appendTo(id, size)), "node %d received a different message", id)
 				want := min(limits[id], frameSize(appendTo(id, size)))
 				frames, largest := p.wire.get()
 				assert.Equal(t, want, largest)
-				assert.Equal(t, fragmentFrames(entrySize(appendTo(id, size).Entries[0]), limits[id]), frames)
-				s := a.statOf(id)
+				assert.Equal(t, fragmentCount(entrySize(appendTo(id, size).Entries[0]), limits[id]), frames)
+				s := a.peerStatsFor(id)
 				require.Equal(t, limits[id], int(s.ReceiveLimitBytes.Load()), "node %d: %+v", id, s)
 				require.Equal(t, "", s.Problem, "node %d: %+v", id, s)
 			}
@@ -83,7 +82,7 @@ func TestLimitsDifferByPeer(t *testing.T) {
 	}
 }
 
-func TestEntryLimitFollowsPeers(t *testing.T) {
+func TestMaxEntrySizeTracksPeers(t *testing.T) {
 	cfg := Config{Chunking: ChunkingNone, MaxMessageSize: 4 << 20}
 	a := startServer(t, 1, cfg)
 	servers := map[uint64]*testServer{}
@@ -91,35 +90,34 @@ func TestEntryLimitFollowsPeers(t *testing.T) {
 		servers[id] = startServer(t, id, Config{Chunking: ChunkingNone, MaxMessageSize: limit})
 	}
 	for _, step := range []struct {
-		peers []uint64
-		least int
+		peers    []uint64
+		minLimit int
 	}{
-		{nil, 4 << 20},
-		{[]uint64{5}, 4 << 20}, // its own limit counts, because other nodes may lead
-		{[]uint64{4, 5}, 4 << 20},
-		{[]uint64{3, 4, 5}, 64 << 10},
-		{[]uint64{2, 3, 4, 5}, 1 << 10},
-		{[]uint64{3, 4}, 64 << 10},
-		{[]uint64{4}, 4 << 20},
-		{[]uint64{2}, 1 << 10},
-		{nil, 4 << 20},
+		{peers: nil, minLimit: 4 << 20},
+		{peers: []uint64{5}, minLimit: 4 << 20}, // the node's own limit counts, because another node may become the leader
+		{peers: []uint64{4, 5}, minLimit: 4 << 20},
+		{peers: []uint64{3, 4, 5}, minLimit: 64 << 10},
+		{peers: []uint64{2, 3, 4, 5}, minLimit: 1 << 10},
+		{peers: []uint64{3, 4}, minLimit: 64 << 10},
+		{peers: []uint64{4}, minLimit: 4 << 20},
+		{peers: []uint64{2}, minLimit: 1 << 10},
+		{peers: nil, minLimit: 4 << 20},
 	} {
 		var peers []*testServer
 		for _, id := range step.peers {
 			peers = append(peers, servers[id])
 		}
 		connectTo(t, a, peers...)
-		want := MaxEntrySize(ChunkingNone, step.least)
-		a.await(t, fmt.Sprintf("peers %v: entries up to %d", step.peers, want), func() bool {
-			return len(a.limits) > 0 && a.limits[len(a.limits)-1] == want
+		want := MaxEntrySize(ChunkingNone, step.minLimit)
+		a.waitFor(t, fmt.Sprintf("peers %v: entries up to %d", step.peers, want), func() bool {
+			return len(a.maxEntrySizes) > 0 && a.maxEntrySizes[len(a.maxEntrySizes)-1] == want
 		})
 	}
 }
 
-// A peer that accepts less than an entry in the log is reported as unable to follow. Other
-// peers are not affected. The peer follows again when it accepts more or the sender
-// fragments entries.
-func TestCannotFollowHeals(t *testing.T) {
+// If an entry exceeds a peer's limit, the sender reports a problem for that peer only. Replication
+// recovers when the peer raises its limit or the sender switches to chunking=fragment.
+func TestRecoveryFromOversizedEntry(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const size, low = 1 << 20, 64 << 10
 	restart := func(t *testing.T, s *testServer, cfg Config) *testServer {
@@ -128,74 +126,85 @@ func TestCannotFollowHeals(t *testing.T) {
 		return startServerAt(t, s.fakeNode, cfg, s.address)
 	}
 	for _, name := range []string{ChunkingNone, ChunkingRaft, ChunkingReactive} {
-		for _, heal := range []string{"peer takes more", "sender cuts"} {
-			t.Run(name+"/"+heal, func(t *testing.T) {
+		for _, fix := range []string{"peer raises its limit", "sender fragments"} {
+			t.Run(name+"/"+fix, func(t *testing.T) {
 				cfg := Config{Chunking: name, MaxMessageSize: 4 << 20}
-				a, b, c := startServer(t, 1, cfg), startServer(t, 2, cfg), startServer(t, 3, Config{Chunking: name, MaxMessageSize: low})
+				a := startServer(t, 1, cfg)
+				b := startServer(t, 2, cfg)
+				c := startServer(t, 3, Config{Chunking: name, MaxMessageSize: low})
 				connectTo(t, a, b, c)
 				send := func() { a.transport.Send([]*pb.Message{appendTo(2, size), appendTo(3, size)}) }
 				send()
-				a.await(t, "problem", func() bool {
-					problem := a.statOf(3).Problem
-					return strings.HasPrefix(problem, "cannot follow: message 10") && strings.Contains(problem, " > limit 65536 bytes; raise")
+				a.waitFor(t, "problem", func() bool {
+					problem := a.peerStatsFor(3).Problem
+					return strings.HasPrefix(problem, "message too large: 10") &&
+						strings.Contains(problem, " bytes exceed the limit of 65536; raise")
 				})
 				for arrived := 1; arrived <= 21; arrived++ {
-					b.await(t, "entries of the other", func() bool { return len(b.stepped) == arrived })
+					b.waitFor(t, "entries at the other peer", func() bool { return len(b.stepped) == arrived })
 					if arrived < 21 {
 						send()
 					}
 				}
-				assert.Equal(t, traffic{messages: 21}, a.traffic(t, 2), "the other peer")
+				assert.Equal(t, traffic{messages: 21}, a.drainedTraffic(t, 2), "the other peer")
 				_, largest := c.wire.get()
 				assert.True(t, largest <= low, "a message of %d bytes got through", largest)
 				// Smaller messages still arrive.
 				a.transport.Send([]*pb.Message{heartbeat(1, 3)})
-				c.await(t, "a heartbeat", func() bool { return len(c.stepped) == 1 })
+				c.waitFor(t, "a heartbeat", func() bool { return len(c.stepped) == 1 })
 
-				if heal == "sender cuts" {
+				if fix == "sender fragments" {
 					cfg.Chunking = ChunkingFragment
 					a = restart(t, a, cfg)
 					connectTo(t, a, b, c)
 				} else {
 					c = restart(t, c, cfg)
 				}
-				testutil.Eventually(t, "it follows", func() (follows bool) {
-					send() // raft repeats it until it is answered
-					c.change(func() {
-						follows = slices.ContainsFunc(c.stepped, func(m *pb.Message) bool { return proto.Equal(m, appendTo(3, size)) })
+				testutil.Eventually(t, "the entry", func() (arrived bool) {
+					send() // Raft retransmits until it gets a response
+					c.withLock(func() {
+						arrived = slices.ContainsFunc(c.stepped, func(m *pb.Message) bool { return proto.Equal(m, appendTo(3, size)) })
 					})
-					return follows
+					return arrived
 				})
-				a.await(t, "the problem's end", func() bool { return a.statOf(3).Problem == "" })
+				a.waitFor(t, "the problem to clear", func() bool { return a.peerStatsFor(3).Problem == "" })
 			})
 		}
 	}
 }
 
-// While a large entry is being sent in small frames, a control message overtakes it on its
-// own lane but waits behind it on a shared one. The entry takes 15 seconds on the slow
-// link, so the heartbeat arrives first on any machine.
-func TestLanesOrder(t *testing.T) {
+// While a large entry is being sent in fragments, a heartbeat overtakes it with lanes=split, but
+// waits behind it with lanes=shared. In the first case the link is so slow that the entry takes 15
+// seconds, so the result does not depend on the machine.
+func TestHeadOfLineBlocking(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const size = 16 << 20
 	for _, chunk := range []int{1 << 10, 64 << 10} {
-		for lanes, rate := range map[string]int64{LanesSplit: 1 << 20, LanesShared: 64 << 20} {
+		for lanes, bandwidth := range map[string]int64{LanesSplit: 1 << 20, LanesShared: 64 << 20} {
 			t.Run(fmt.Sprintf("%s/%dKiB", lanes, chunk>>10), func(t *testing.T) {
-				a, b := pair(t, Config{Lanes: lanes, ChunkSize: chunk, MaxMessageSize: 64 << 10, Faults: Faults{Bandwidth: rate}})
+				a, b := startPair(t, Config{
+					Lanes:          lanes,
+					ChunkSize:      chunk,
+					MaxMessageSize: 64 << 10,
+					Faults:         Faults{Bandwidth: bandwidth},
+				})
 				a.transport.Send([]*pb.Message{appendMessage(5, size)})
-				b.await(t, "some frames", func() bool { frames, _ := b.wire.get(); return frames >= 3 })
+				b.waitFor(t, "some frames", func() bool {
+					frames, _ := b.wire.get()
+					return frames >= 3
+				})
 				a.transport.Send([]*pb.Message{heartbeat(1, 2)})
-				b.await(t, "the heartbeat", func() bool {
+				b.waitFor(t, "the heartbeat", func() bool {
 					return len(b.stepped) > 0 && b.stepped[len(b.stepped)-1].GetType() == pb.MsgHeartbeat
 				})
 				if lanes == LanesSplit {
-					assert.Len(t, b.stepped, 1, "the entry is still under way")
-					assert.Greater(t, a.stat().QueueBytes, uint64(size/2))
+					assert.Len(t, b.stepped, 1, "the entry is still in flight")
+					assert.Greater(t, a.peerStats().QueueBytes, uint64(size/2))
 					return
 				}
 				assert.Len(t, b.stepped, 2, "after the entry")
 				frames, _ := b.wire.get()
-				assert.Equal(t, fragmentFrames(entrySize(appendMessage(5, size).Entries[0]), chunk)+1, frames)
+				assert.Equal(t, fragmentCount(entrySize(appendMessage(5, size).Entries[0]), chunk)+1, frames)
 			})
 		}
 	}

@@ -9,82 +9,97 @@ import (
 )
 
 const (
-	// retransmissionBudget is the timeout as a multiple of TCP's retransmission timeout (RTO). The RTO doubles with
-	// each attempt, so this allows four retransmissions.
+	// retransmissionBudget is the minimum timeout as a multiple of TCP's retransmission timeout
+	// (RTO). The RTO doubles with each attempt, so this allows for four retransmissions.
 	retransmissionBudget = 1 + 2 + 4 + 8
-	// probeEvery is the interval of keepalive probes, and the longest between two checks.
-	probeEvery = time.Second
-	// kernelProbes is high enough that the kernel doesn't give up on a connection before liveness does.
-	kernelProbes = 60
+	// probeInterval is the interval of TCP keepalive probes, and the longest time between checks.
+	probeInterval = time.Second
+	// keepaliveProbeCount is high enough that liveness gives up on a connection before the kernel.
+	keepaliveProbeCount = 60
 )
 
-// tcpState is what the kernel knows about a connection.
+// tcpState is what the kernel reports about a connection.
 type tcpState struct {
-	silence time.Duration // since the last acknowledgment, if the kernel is waiting for one; otherwise 0
-	rto     time.Duration // retransmission timeout without backoff; 0 if the connection has been idle
+	// silence is the time since the last acknowledgment if the kernel is waiting for one, and
+	// otherwise 0.
+	silence time.Duration
+	// rto is the retransmission timeout without backoff, or 0 if the connection has been idle.
+	rto time.Duration
 }
 
-// liveness closes the connections to one peer on which the peer's kernel has stopped acknowledging packets. That
-// happens when a firewall or NAT drops its state, or when the peer's machine loses power.
+// liveness closes those connections to a peer on which the peer's kernel has stopped acknowledging
+// packets. That happens when a firewall or NAT loses its state, or when the peer's host loses
+// power.
 //
-// TCP's acknowledgments are a better sign of life than responses to pings. They keep coming while a large message
-// crosses a slow link, and while the peer's process is short of CPU. Idle connections send keepalive probes, so that
-// they are replaced before an election needs them. On a slow or congested link, recovering from a lost packet takes
-// longer, so the timeout of all connections grows with the round-trip time of the slowest. TCP_USER_TIMEOUT, which
-// grpc-go sets, is fixed and can break a connection that is slowly recovering.
+// TCP acknowledgments are a better liveness signal than responses to pings. They keep arriving
+// while a large message crosses a slow link, and while the peer's process is starved of CPU. Idle
+// connections send keepalive probes, so that dead ones are replaced before an election needs them.
 //
-// Where this doesn't work, such as behind a TCP proxy, HTTP/2 pings find a dead connection after 15 to 20 seconds.
+// On a slow or congested link it takes longer to recover from a lost packet, so the timeout for all
+// connections grows with the round-trip time of the slowest. TCP_USER_TIMEOUT, which grpc-go sets,
+// is fixed, and can break a connection that is slowly recovering.
+//
+// Where this mechanism does not work, such as behind a TCP proxy, HTTP/2 pings detect a dead
+// connection after 15 to 20 seconds.
 type liveness struct {
-	minTimeout time.Duration // 0 disables liveness
+	minTimeout time.Duration // 0 disables the checks
 	log        *slog.Logger
 
 	mu      sync.Mutex
-	sockets []*net.TCPConn // a timer calls check as long as there are any
+	sockets []*net.TCPConn // while there are any, a timer is set to call check
 }
 
-// watch checks a connection until it is closed.
+// watch monitors a connection until it is closed.
 func (l *liveness) watch(conn net.Conn) {
 	socket, isTCP := conn.(*net.TCPConn)
 	if !isTCP || l.minTimeout <= 0 {
 		return
 	}
-	keepalive := net.KeepAliveConfig{Enable: true, Idle: probeEvery, Interval: probeEvery, Count: kernelProbes}
-	if clearUserTimeout(socket) != nil || socket.SetKeepAliveConfig(keepalive) != nil {
-		return // the pings remain
+	keepalive := net.KeepAliveConfig{
+		Enable:   true,
+		Idle:     probeInterval,
+		Interval: probeInterval,
+		Count:    keepaliveProbeCount,
 	}
+	if clearUserTimeout(socket) != nil || socket.SetKeepAliveConfig(keepalive) != nil {
+		return // fall back to HTTP/2 pings
+	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.sockets = append(l.sockets, socket)
 	if len(l.sockets) == 1 {
-		time.AfterFunc(probeEvery, l.check)
+		time.AfterFunc(probeInterval, l.check)
 	}
 }
 
-// check closes dead connections and forgets closed ones.
+// check closes dead connections, stops watching closed ones, and schedules the next check.
 func (l *liveness) check() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	timeout := l.minTimeout
 	silences := make(map[*net.TCPConn]time.Duration)
 	for _, socket := range l.sockets {
-		if state, err := stateOf(socket); err == nil {
+		if state, err := readTCPState(socket); err == nil {
 			silences[socket] = state.silence
 			timeout = max(timeout, retransmissionBudget*state.rto)
 		}
 	}
-	next := probeEvery
+
+	nextCheck := probeInterval
 	l.sockets = slices.DeleteFunc(l.sockets, func(socket *net.TCPConn) bool {
-		silence, open := silences[socket]
+		silence, isOpen := silences[socket]
 		if silence < timeout {
-			next = min(next, timeout-silence)
-			return !open
+			nextCheck = min(nextCheck, timeout-silence)
+			return !isOpen
 		}
-		l.log.Warn("closing a dead connection: the peer acknowledges no packets", "silence", silence)
-		_ = socket.SetLinger(0) // nothing that it holds can be delivered
-		_ = socket.Close()      // its reader notices
+		l.log.Warn("closing a dead connection: the peer has stopped acknowledging packets", "silence", silence)
+		_ = socket.SetLinger(0) // the unsent data cannot be delivered anyway
+		_ = socket.Close()      // the connection's reader reports the failure
 		return true
 	})
 	if len(l.sockets) > 0 {
-		time.AfterFunc(next, l.check)
+		time.AfterFunc(nextCheck, l.check)
 	}
 }

@@ -8,16 +8,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// clearUserTimeout turns off TCP_USER_TIMEOUT.
+// clearUserTimeout disables TCP_USER_TIMEOUT.
 func clearUserTimeout(socket *net.TCPConn) error {
-	return control(socket, func(fd int) error {
+	return withFD(socket, func(fd int) error {
 		return unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, 0)
 	})
 }
 
-// stateOf returns an error if the connection is closed.
-func stateOf(socket *net.TCPConn) (state tcpState, err error) {
-	err = control(socket, func(fd int) error {
+// readTCPState queries TCP_INFO. It returns an error if the connection is closed.
+func readTCPState(socket *net.TCPConn) (state tcpState, err error) {
+	err = withFD(socket, func(fd int) error {
 		info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 		if err == nil {
 			state = tcpStateFromInfo(info)
@@ -27,27 +27,37 @@ func stateOf(socket *net.TCPConn) (state tcpState, err error) {
 	return state, err
 }
 
-func tcpStateFromInfo(info *unix.TCPInfo) (state tcpState) {
-	// A single probe may have just been sent: those for a closed receive window are up to minutes apart.
+func tcpStateFromInfo(info *unix.TCPInfo) tcpState {
+	const (
+		minRTTVariance = 200 * time.Millisecond
+		// After a longer idle period, the measured round-trip time says nothing about the link.
+		maxIdle = 10 * time.Second
+	)
+	var state tcpState
+
+	// One outstanding probe proves nothing. Zero-window probes are up to minutes apart, so it may
+	// have just been sent after a long, legitimate silence.
 	if info.Retransmits > 0 || info.Probes > 1 {
 		state.silence = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
 	}
-	// This is Linux's formula. info.Rto would include the backoff, which grows on a dead connection. A connection that
-	// has been idle knows nothing about the link's present state.
-	const minVariation, maxIdle = 200 * time.Millisecond, 10 * time.Second
-	if time.Duration(info.Last_data_sent)*time.Millisecond <= maxIdle {
-		roundTrip := time.Duration(info.Rtt) * time.Microsecond
-		state.rto = roundTrip + max(minVariation, 4*time.Duration(info.Rttvar)*time.Microsecond)
+
+	// This is Linux's formula for the RTO. info.Rto would include the backoff, which keeps growing
+	// on a dead connection.
+	if idle := time.Duration(info.Last_data_sent) * time.Millisecond; idle <= maxIdle {
+		rtt := time.Duration(info.Rtt) * time.Microsecond
+		rttVariance := time.Duration(info.Rttvar) * time.Microsecond
+		state.rto = rtt + max(minRTTVariance, 4*rttVariance)
 	}
 	return state
 }
 
-func control(socket *net.TCPConn, f func(fd int) error) error {
+// withFD calls f with the socket's file descriptor.
+func withFD(socket *net.TCPConn, f func(fd int) error) error {
 	raw, err := socket.SyscallConn()
 	if err != nil {
 		return err
 	}
-	var inner error
-	err = raw.Control(func(fd uintptr) { inner = f(int(fd)) })
-	return cmp.Or(err, inner)
+	var callErr error
+	err = raw.Control(func(fd uintptr) { callErr = f(int(fd)) })
+	return cmp.Or(err, callErr)
 }

@@ -9,4 +9,4 @@ import (
 
 func clearUserTimeout(*net.TCPConn) error { return errors.ErrUnsupported }
 
-func stateOf(*net.TCPConn) (tcpState, error) { return tcpState{}, errors.ErrUnsupported }
+func readTCPState(*net.TCPConn) (tcpState, error) { return tcpState{}, errors.ErrUnsupported }

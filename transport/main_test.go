@@ -14,30 +14,31 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestMain overwrites every buffer returned to the transport's or gRPC's pool, so that
-// tests fail if it is still in use. Benchmarks don't do this.
+// TestMain poisons every buffer that is returned to the transport's pool or to gRPC's, so that a
+// use after free makes tests fail. Benchmarks run without poisoning.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	ConfigureGRPC()
 	if flag.Lookup("test.bench").Value.String() == "" {
-		bufferPool = poisoned{bufferPool}
-		experimental.SetDefaultBufferPool(poisoned{mem.DefaultBufferPool()})
+		bufferPool = poisoningPool{bufferPool}
+		experimental.SetDefaultBufferPool(poisoningPool{mem.DefaultBufferPool()})
 	}
 	goleak.VerifyTestMain(m)
 }
 
-type poisoned struct{ mem.BufferPool }
+// poisoningPool overwrites the buffers that are returned to it.
+type poisoningPool struct{ mem.BufferPool }
 
-func (p poisoned) Put(b *[]byte) {
+func (p poisoningPool) Put(b *[]byte) {
 	all := (*b)[:cap(*b)]
 	all[0] = 0xdb
-	for n := 1; n < len(all); n *= 2 { // a byte at a time is slow under the race detector
+	for n := 1; n < len(all); n *= 2 { // a loop over single bytes is slow under the race detector
 		copy(all[n:], all[:n])
 	}
 	p.BufferPool.Put(b)
 }
 
-// randomBytes returns the same bytes for the same seed.
+// randomBytes returns n pseudorandom bytes that depend only on the seed.
 func randomBytes(n int, seed uint64) []byte {
 	b := make([]byte, n)
 	r := rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)})
@@ -45,8 +46,8 @@ func randomBytes(n int, seed uint64) []byte {
 	return b
 }
 
-// appendMessage returns a MsgApp from node 1 to node 2, with entries of these data sizes
-// after index.
+// appendMessage returns a MsgApp from node 1 to node 2. Its entries follow index and have data of
+// the given sizes.
 func appendMessage(index uint64, sizes ...int) *pb.Message {
 	m := &pb.Message{
 		Type: pb.MsgApp.Enum(), To: new(uint64(2)), From: new(uint64(1)), Term: new(uint64(3)),
@@ -54,40 +55,43 @@ func appendMessage(index uint64, sizes ...int) *pb.Message {
 	}
 	for i, n := range sizes {
 		m.Entries = append(m.Entries, &pb.Entry{
-			Type: pb.EntryNormal.Enum(), Term: new(uint64(3)), Index: new(index + 1 + uint64(i)), Data: randomBytes(n, uint64(i)),
+			Type:  pb.EntryNormal.Enum(),
+			Term:  new(uint64(3)),
+			Index: new(index + 1 + uint64(i)),
+			Data:  randomBytes(n, uint64(i)),
 		})
 	}
 	return m
 }
 
-// entryOf returns the largest entry with an encoding of at most this many bytes.
-func entryOf(index uint64, most int) *pb.Entry {
-	e := &pb.Entry{Type: pb.EntryNormal.Enum(), Term: new(uint64(3)), Index: new(index), Data: randomBytes(most, 1)}
-	for entrySize(e) > most {
+// largestEntryWithin returns the largest entry whose encoding is at most maxSize bytes.
+func largestEntryWithin(index uint64, maxSize int) *pb.Entry {
+	e := &pb.Entry{Type: pb.EntryNormal.Enum(), Term: new(uint64(3)), Index: new(index), Data: randomBytes(maxSize, 1)}
+	for entrySize(e) > maxSize {
 		e.Data = e.Data[1:]
 	}
 	return e
 }
 
-// frameSize returns the encoded size of a message in one frame.
+// frameSize returns the size of m when it is encoded as a single frame.
 func frameSize(m *pb.Message) int {
 	f := newFrame(m, 0, len(m.Entries))
-	return f.Size()
+	return f.encodedSize()
 }
 
-// receive decodes an encoded frame that arrives in buffers of n bytes. It returns the
-// frame's message; that of a fragment has no entry.
-func receive(b []byte, n int) (f Frame, m *pb.Message, err error) {
+// decodeInPieces decodes a frame as if gRPC had received it in buffers of n bytes. It also returns
+// the frame's message, which has no entries if the frame carries a fragment.
+func decodeInPieces(b []byte, n int) (f frame, m *pb.Message, err error) {
 	var arrived mem.BufferSlice
 	for part := range slices.Chunk(b, n) {
 		arrived = append(arrived, mem.Copy(part, bufferPool))
 	}
 	in := new(incomingFrame)
 	defer in.release()
-	err = grpcCodec{}.Unmarshal(arrived, in)
+	err = frameCodec{}.Unmarshal(arrived, in)
 	arrived.Free() // as gRPC does
 	if err == nil {
-		err = decodeFrame(in.src, in.rest, &f)
+		err = decodeFrame(in.head, in.tail, &f)
 	}
 	if err == nil {
 		m, err = decodeHeader(&f)
@@ -101,26 +105,31 @@ func receive(b []byte, n int) (f Frame, m *pb.Message, err error) {
 	return f, m, err
 }
 
-func stamp(frames []Frame) {
+// fillEnvelopes numbers the frames as if node 1 had sent them to node 2 in epoch 7.
+func fillEnvelopes(frames []frame) {
 	for i := range frames {
 		f := &frames[i]
-		f.Sequence, f.Epoch, f.From, f.To = uint64(i)+1, 7, 1, 2
+		f.Sequence = uint64(i) + 1
+		f.Epoch = 7
+		f.From = 1
+		f.To = 2
 	}
 }
 
-// messages draws messages as raft creates them.
-func messages() *rapid.Generator[*pb.Message] {
+// genMessage generates messages like those that Raft sends.
+func genMessage() *rapid.Generator[*pb.Message] {
 	return rapid.Custom(func(t *rapid.T) *pb.Message {
 		number := rapid.OneOf(rapid.Uint64Range(1, 300), rapid.Uint64Range(1, 1<<40), rapid.Uint64Range(1<<60, 1<<62))
 		term := number.Draw(t, "term")
 		m := &pb.Message{To: new(uint64(2)), From: new(uint64(1)), Term: new(term)}
-		kind := rapid.SampledFrom([]pb.MessageType{
+		msgType := rapid.SampledFrom([]pb.MessageType{
 			pb.MsgApp, pb.MsgApp, pb.MsgApp, pb.MsgAppResp, pb.MsgVote, pb.MsgHeartbeat, pb.MsgReadIndexResp,
 		}).Draw(t, "type")
-		m.Type = kind.Enum()
-		m.Index, m.Commit = new(number.Draw(t, "index")), new(number.Draw(t, "commit"))
+		m.Type = msgType.Enum()
+		m.Index = new(number.Draw(t, "index"))
+		m.Commit = new(number.Draw(t, "commit"))
 		m.LogTerm = new(rapid.Uint64Range(1, term).Draw(t, "log term"))
-		switch kind { //nolint:exhaustive // drawn above
+		switch msgType { //nolint:exhaustive // drawn above
 		case pb.MsgApp:
 			for i := range rapid.IntRange(0, 20).Draw(t, "entries") {
 				size := rapid.OneOf(rapid.IntRange(0, 64), rapid.IntRange(300, 600), rapid.IntRange(0, 9000)).Draw(t, "size")
@@ -134,7 +143,8 @@ func messages() *rapid.Generator[*pb.Message] {
 				m.Entries = append(m.Entries, e)
 			}
 		case pb.MsgAppResp:
-			m.Reject, m.RejectHint = new(rapid.Bool().Draw(t, "reject")), new(rapid.Uint64Range(0, m.GetIndex()).Draw(t, "hint"))
+			m.Reject = new(rapid.Bool().Draw(t, "reject"))
+			m.RejectHint = new(rapid.Uint64Range(0, m.GetIndex()).Draw(t, "hint"))
 		case pb.MsgVote:
 			m.Context = []byte("CampaignTransfer")
 		case pb.MsgHeartbeat:

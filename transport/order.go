@@ -8,42 +8,44 @@ import (
 	"sync"
 )
 
-// maxTrackedLanes bounds the connections whose progress a node remembers. A node isn't told when a connection ends,
-// so it forgets the one that has been unused the longest.
+// maxTrackedLanes bounds the number of lanes whose progress a node remembers. The receiver is not
+// told when an epoch ends, so it evicts the least recently used lane.
 const maxTrackedLanes = 1024
 
-// laneID identifies one connection attempt of a peer's lane.
+// laneID identifies one epoch of a peer's lane.
 type laneID struct{ node, epoch uint64 }
 
-// laneProgress is how far the fast path of a lane has come.
+// laneProgress tracks what the fast path of one lane has delivered.
 type laneProgress struct {
-	delivered uint64        // highest sequence number that was passed to Raft
-	used      uint64        // value of laneOrder.clock at the last use
-	advanced  chan struct{} // closed when delivered grows; nil unless a stream is waiting
+	delivered uint64        // the highest sequence number that has been passed to Raft
+	lastUsed  uint64        // the value of laneOrder.clock at the last use
+	advanced  chan struct{} // closed when delivered increases; nil unless a stream is waiting
 }
 
-// laneOrder keeps a frame on a lane's stream from overtaking earlier frames on the lane's fast path, which is another
-// TCP connection. Raft would reject an append that arrives early and send everything again. The sender prevents
-// overtaking in the other direction; see lane.carrierOf.
+// laneOrder keeps a frame on a lane's stream from overtaking earlier frames on the lane's fast
+// path, which is a separate TCP connection. Raft would reject an append that arrives early, and the
+// leader would retransmit everything. The sender prevents overtaking in the opposite direction; see
+// lane.senderFor.
 type laneOrder struct {
 	mu    sync.Mutex
-	clock uint64
+	clock uint64 // a logical clock for LRU eviction
 	lanes map[laneID]*laneProgress
 }
 
-// track starts to track a lane that has said Hello.
+// track starts tracking a lane that has completed its handshake.
 func (o *laneOrder) track(id laneID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.touch(id)
+	o.touchLocked(id)
 }
 
-// touch returns the progress of a lane, and marks it as the most recently used. The caller holds mu.
-func (o *laneOrder) touch(id laneID) *laneProgress {
+// touchLocked returns the progress of a lane, creating it if necessary, and marks the lane as the
+// most recently used.
+func (o *laneOrder) touchLocked(id laneID) *laneProgress {
 	p := o.lanes[id]
 	if p == nil {
 		if len(o.lanes) >= maxTrackedLanes {
-			o.evict()
+			o.evictLocked()
 		}
 		if o.lanes == nil {
 			o.lanes = make(map[laneID]*laneProgress)
@@ -52,13 +54,13 @@ func (o *laneOrder) touch(id laneID) *laneProgress {
 		o.lanes[id] = p
 	}
 	o.clock++
-	p.used = o.clock
+	p.lastUsed = o.clock
 	return p
 }
 
-func (o *laneOrder) evict() {
+func (o *laneOrder) evictLocked() {
 	oldest := slices.MinFunc(slices.Collect(maps.Keys(o.lanes)), func(a, b laneID) int {
-		return cmp.Compare(o.lanes[a].used, o.lanes[b].used)
+		return cmp.Compare(o.lanes[a].lastUsed, o.lanes[b].lastUsed)
 	})
 	o.lanes[oldest].wake()
 	delete(o.lanes, oldest)
@@ -71,18 +73,18 @@ func (p *laneProgress) wake() {
 	}
 }
 
-// markDelivered records that a frame of the fast path was passed to Raft.
-func (o *laneOrder) markDelivered(f *Frame) {
+// markDelivered records that a frame from the fast path has been passed to Raft.
+func (o *laneOrder) markDelivered(f *frame) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	p := o.touch(laneID{f.From, f.Epoch})
+	p := o.touchLocked(laneID{node: f.From, epoch: f.Epoch})
 	p.delivered = max(p.delivered, f.Sequence)
 	p.wake()
 }
 
-// waitForPredecessor blocks until the fast path has delivered the frame before f, or until ctx ends. It needs no timeout, because
-// a sender whose fast path breaks also ends its stream.
-func (o *laneOrder) waitForPredecessor(ctx context.Context, f *Frame) error {
+// waitForPredecessor blocks until the fast path has delivered the frame before f, or until ctx is
+// canceled. It needs no timeout, because a sender whose fast path breaks also cancels its stream.
+func (o *laneOrder) waitForPredecessor(ctx context.Context, f *frame) error {
 	for {
 		advanced := o.pending(f)
 		if advanced == nil {
@@ -96,11 +98,12 @@ func (o *laneOrder) waitForPredecessor(ctx context.Context, f *Frame) error {
 	}
 }
 
-// pending returns a channel that signals progress, or nil if f has nothing to wait for.
-func (o *laneOrder) pending(f *Frame) <-chan struct{} {
+// pending returns a channel that is closed when f's lane makes progress, or nil if f can be
+// delivered now.
+func (o *laneOrder) pending(f *frame) <-chan struct{} {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	p := o.lanes[laneID{f.From, f.Epoch}]
+	p := o.lanes[laneID{node: f.From, epoch: f.Epoch}]
 	if p == nil || p.delivered+1 >= f.Sequence {
 		return nil
 	}

@@ -11,14 +11,14 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// For over a minute, bursts of small and large appends arrive in order and without any wait. No periodic job may
-// divert one of them, and neither may the Hellos of other connections.
+// Bursts of small and large appends arrive in order and without stalls, for more than a minute.
+// Neither a periodic job nor the handshakes of other connections may disturb them.
 func TestFastPathKeepsOrderWithoutStalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, b := pairInMemory(t, Config{FastPath: true})
+		a, b := startPairInMemory(t, Config{FastPath: true})
 		other := &connection{remoteNode: (*a.transport.peers.Load())[2].remoteNode}
 		defer other.close()
-		began := time.Now()
+		start := time.Now()
 		sent := 0
 		send := func(sizes ...int) {
 			for _, size := range sizes {
@@ -26,12 +26,12 @@ func TestFastPathKeepsOrderWithoutStalls(t *testing.T) {
 				sent++
 			}
 			synctest.Wait() // no time passes
-			b.change(func() { require.Len(t, b.stepped, sent, "an append stalled after %v", time.Since(began)) })
+			b.withLock(func() { require.Len(t, b.stepped, sent, "an append stalled after %v", time.Since(start)) })
 		}
 		for range 330 {
 			time.Sleep(200 * time.Millisecond)
 			send(100, 100, 100)
-			_, err := other.hello(t.Context(), a.transport.lastEpoch.Add(1))
+			_, err := other.handshake(t.Context(), a.transport.lastEpoch.Add(1))
 			require.NoError(t, err)
 			send(32 << 10)
 		}
@@ -43,10 +43,11 @@ func TestFastPathKeepsOrderWithoutStalls(t *testing.T) {
 	})
 }
 
-// Messages without entries spill over to the stream when too many calls are in flight. Later ones don't overtake them.
+// Messages without entries spill over to the stream when too many calls are in flight. Later
+// messages do not overtake them.
 func TestFastPathKeepsOrderOfResponses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, b := pairInMemory(t, Config{FastPath: true})
+		a, b := startPairInMemory(t, Config{FastPath: true})
 		synctest.Wait()
 		const count = 5000
 		for i := range uint64(count) {
@@ -54,7 +55,7 @@ func TestFastPathKeepsOrderOfResponses(t *testing.T) {
 				Type: pb.MsgAppResp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(uint64(3)), Index: new(i),
 			}})
 		}
-		b.await(t, "all responses", func() bool { return len(b.stepped) == count })
+		b.waitFor(t, "all responses", func() bool { return len(b.stepped) == count })
 		for i, m := range b.stepped {
 			require.EqualValues(t, i, m.GetIndex())
 		}
@@ -62,23 +63,23 @@ func TestFastPathKeepsOrderOfResponses(t *testing.T) {
 }
 
 func TestLaneOrder(t *testing.T) {
-	frame := func(sequence uint64) *Frame { return &Frame{From: 1, Epoch: 1, Sequence: sequence} }
+	frameAt := func(sequence uint64) *frame { return &frame{From: 1, Epoch: 1, Sequence: sequence} }
 	var order laneOrder
-	order.track(laneID{1, 1})
-	assert.NotNil(t, order.pending(frame(2)), "the first frame has not arrived")
+	order.track(laneID{node: 1, epoch: 1})
+	assert.NotNil(t, order.pending(frameAt(2)), "the first frame has not arrived")
 
-	order.markDelivered(frame(5))
-	order.markDelivered(frame(4))
-	assert.Nil(t, order.pending(frame(6)), "a late frame must not lower the sequence number")
+	order.markDelivered(frameAt(5))
+	order.markDelivered(frameAt(4))
+	assert.Nil(t, order.pending(frameAt(6)), "a late frame must not lower the sequence number")
 
 	for epoch := range uint64(2 * maxTrackedLanes) {
-		order.track(laneID{2, epoch})
-		order.markDelivered(frame(5))
+		order.track(laneID{node: 2, epoch: epoch})
+		order.markDelivered(frameAt(5))
 	}
 	assert.Len(t, order.lanes, maxTrackedLanes)
-	assert.NotNil(t, order.pending(frame(7)), "a lane in use must not be forgotten")
+	assert.NotNil(t, order.pending(frameAt(7)), "a lane in use must not be evicted")
 
-	ended, cancel := context.WithCancel(t.Context())
+	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	assert.ErrorIs(t, order.waitForPredecessor(ended, frame(7)), context.Canceled)
+	assert.ErrorIs(t, order.waitForPredecessor(canceled, frameAt(7)), context.Canceled)
 }

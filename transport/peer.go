@@ -7,45 +7,59 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// peer is another node as a destination of messages. It sorts them into lanes and snapshots.
+// Lane names, as they appear in the log.
+const (
+	controlLane = "control"
+	logLane     = "log"
+	sharedLane  = "shared"
+)
+
+// peer routes the messages for one remote node to its lanes and its snapshot sender.
 type peer struct {
 	*remoteNode
-	lanes     []*lane // for control messages and for log entries, or one for both
+
+	lanes     []*lane // the control lane and the log lane, or one shared lane
 	snapshots *snapshotSender
-	cancel    context.CancelFunc // when the node is no longer a peer
+	cancel    context.CancelFunc // stops the lanes and the snapshot sender
 }
 
-// newPeer keeps the faults and counters of a peer that has moved; moved is nil for others.
-func (t *Transport) newPeer(of Peer, moved *peer) *peer {
-	r := &remoteNode{localNode: t.localNode, Peer: of, counters: new(peerCounters), link: newLink(t.self, of.ID, t.faults)}
-	r.liveness.minTimeout = t.cfg.DeadConnTimeout
-	r.liveness.log = t.log.With("peer", of.ID)
-	if moved != nil {
-		r.counters, r.link = moved.counters, moved.link
+// startPeer creates a peer and starts its lanes. If the node was already a peer, for example at
+// another address, previous is that peer, and its counters and faults carry over.
+func (t *Transport) startPeer(info Peer, previous *peer) *peer {
+	r := &remoteNode{
+		localNode: t.localNode,
+		Peer:      info,
+		counters:  new(peerCounters),
+		link:      newLink(t.selfID, info.ID, t.faults),
+		liveness:  liveness{minTimeout: t.cfg.DeadConnTimeout, log: t.log.With("peer", info.ID)},
 	}
-	r.announced = func(limit uint64) { t.updateLimit(r.counters, limit) }
+	if previous != nil {
+		r.counters = previous.counters
+		r.link = previous.link
+	}
+	r.onReceiveLimit = func(limit uint64) { t.setReceiveLimit(r.counters, limit) }
+
 	ctx, cancel := context.WithCancel(t.ctx)
 	p := &peer{remoteNode: r, cancel: cancel, snapshots: newSnapshotSender(ctx, r)}
-	names := []string{"control", "log"}
 	if t.cfg.Lanes == LanesShared {
-		names = []string{"shared"}
-	}
-	for _, name := range names {
-		p.lanes = append(p.lanes, newLane(name, r))
+		p.lanes = []*lane{newLane(sharedLane, r)}
+	} else {
+		p.lanes = []*lane{newLane(controlLane, r), newLane(logLane, r)}
 	}
 	for _, l := range p.lanes {
-		t.running.Go(func() { l.run(ctx) })
+		t.wg.Go(func() { l.run(ctx) })
 	}
 	return p
 }
 
-// send passes a message on, unless a fault loses it. Appends, the bulk of the data, have a
-// lane of their own: elections and acknowledgements depend on the other messages.
+// send routes a message, unless an injected fault drops it. Appends make up the bulk of the
+// traffic, so they have their own lane, where they cannot delay elections or acknowledgments.
 func (p *peer) send(m *pb.Message) {
 	lost := p.link.shouldDrop(m)
 	if lost {
 		p.counters.MessagesLost.Add(1)
 	}
+
 	switch {
 	case m.GetType() == pb.MsgSnap:
 		p.snapshots.start(m, lost)
@@ -54,9 +68,11 @@ func (p *peer) send(m *pb.Message) {
 		p.lanes[len(p.lanes)-1].enqueue(m)
 	default:
 		p.lanes[0].enqueue(m)
-		// After a silence TCP sends slowly again, and the next large entry takes several round trips
-		// more. So heartbeats keep the other lane awake; raft ignores the second one.
-		if m.GetType() == pb.MsgHeartbeat && len(m.GetContext()) == 0 && len(p.lanes) > 1 {
+		// TCP falls back to slow start on an idle connection, which would cost the next large entry
+		// several round trips. A copy of each periodic heartbeat keeps the log lane warm, and the
+		// duplicate is harmless to Raft. Heartbeats with a context confirm reads, and are sent once.
+		isPeriodicHeartbeat := m.GetType() == pb.MsgHeartbeat && len(m.GetContext()) == 0
+		if isPeriodicHeartbeat && len(p.lanes) > 1 {
 			p.lanes[1].enqueue(m)
 		}
 	}
@@ -64,21 +80,33 @@ func (p *peer) send(m *pb.Message) {
 
 func (p *peer) stats() PeerStats {
 	faults := p.link.faults()
-	s := PeerStats{ID: p.ID, Address: p.Address, Connected: true, LinkDelay: faults.Delay, Counters: &p.counters.Counters}
-	var problem, follow *string
+	stats := PeerStats{
+		ID:        p.ID,
+		Address:   p.Address,
+		Connected: true,
+		LinkDelay: faults.Delay,
+		Counters:  &p.counters.Counters,
+	}
+
+	var connProblem, sizeProblem *string
 	for _, l := range p.lanes {
-		s.Connected = s.Connected && l.connected.Load()
-		s.QueueBytes += uint64(max(0, l.queue.bytes.Load()))
-		follow = cmp.Or(follow, l.follow.Load())
-		why := l.problem.Load()
-		if refused := why != nil && l.denied.Load(); refused || problem == nil {
-			problem, s.Rejected = why, refused // a refusal says more than a broken connection
+		stats.Connected = stats.Connected && l.connected.Load()
+		stats.QueueBytes += uint64(max(0, l.queue.bytes.Load()))
+		sizeProblem = cmp.Or(sizeProblem, l.sizeProblem.Load())
+
+		// A rejection is more informative than a broken connection, so it takes precedence.
+		problem := l.connProblem.Load()
+		rejected := problem != nil && l.rejected.Load()
+		if rejected || connProblem == nil {
+			connProblem = problem
+			stats.Rejected = rejected
 		}
 	}
-	if problem = cmp.Or(problem, follow, p.counters.problem.Load()); problem != nil {
-		s.Problem = *problem
+
+	if problem := cmp.Or(connProblem, sizeProblem, p.counters.snapshotProblem.Load()); problem != nil {
+		stats.Problem = *problem
 	} else if faults.Partition {
-		s.Problem = "partition: a fault that was set keeps everything from this peer"
+		stats.Problem = "partitioned: an injected fault drops all messages to this peer"
 	}
-	return s
+	return stats
 }

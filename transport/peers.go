@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,51 +8,54 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// Send queues messages to the peers in their To fields and never blocks. It drops and
-// counts messages that don't fit a peer's queue or are for an unknown peer, and reports
-// the peer through Handler.ReportUnreachable. Neither side may modify the messages
-// afterwards, nor the entries that they share with the raft log. A MsgSnap becomes a
-// stream of chunks from Handler.OpenSnapshot.
+// Send sends each message to the peer in its To field. It never blocks. If the peer is unknown or
+// disconnected, or if its queue is full, Send drops the message, counts it, and reports the peer to
+// [Handler.ReportUnreachable]. A MsgSnap starts a transfer of the data from [Handler.OpenSnapshot].
+//
+// The transport keeps references to the messages and their entries, so the caller must not modify
+// them afterward. The slice itself may be reused.
 func (t *Transport) Send(messages []*pb.Message) {
 	peers := *t.peers.Load()
 	for _, m := range messages {
-		// Raft forwards requests of other nodes in their name, which the receiver would
-		// refuse as forged. The original node tries again.
-		if p := peers[m.GetTo()]; p != nil && m.GetFrom() == t.self {
+		// Raft forwards some requests with the original sender in From. The receiver would reject
+		// them as forged, so they are dropped here and the original sender retries.
+		if p := peers[m.GetTo()]; p != nil && m.GetFrom() == t.selfID {
 			p.send(m)
 		} else {
-			t.drop(m)
+			t.dropUnroutable(m)
 		}
 	}
 }
 
-// drop reports a message for an unknown peer.
-func (t *Transport) drop(m *pb.Message) {
-	t.unknownDropped.Add(1)
+// dropUnroutable counts and reports a message that cannot be sent to any peer.
+func (t *Transport) dropUnroutable(m *pb.Message) {
+	t.droppedUnknownPeer.Add(1)
 	if m.GetType() == pb.MsgSnap {
 		t.handler.ReportSnapshot(m.GetTo(), false)
 	}
 	t.handler.ReportUnreachable(m.GetTo())
 }
 
-// SetPeers replaces the set of peers, without this node. It keeps connections to remaining
-// peers and closes the others, and all of other clusters.
+// SetPeers replaces the set of peers. It keeps the connections to unchanged peers, closes all other
+// connections, and connects to new peers in the background. An entry for this node is ignored.
+// SetPeers copies the slice.
 func (t *Transport) SetPeers(peers []Peer) {
-	own := t.handler.Identity().ClusterID
-	t.setting.Lock()
-	defer t.setting.Unlock()
+	clusterID := t.handler.Identity().ClusterID
+
+	t.peersMu.Lock()
+	defer t.peersMu.Unlock()
 	t.members = slices.Clone(peers)
-	t.callers = slices.DeleteFunc(t.callers, func(c Peer) bool {
-		replaced := func(p Peer) bool { return p.ID == c.ID || p.Address == c.Address }
-		return slices.ContainsFunc(peers, replaced) || c.ClusterID != own
+	t.discovered = slices.DeleteFunc(t.discovered, func(d Peer) bool {
+		supersedes := func(p Peer) bool { return p.ID == d.ID || p.Address == d.Address }
+		return slices.ContainsFunc(peers, supersedes) || d.ClusterID != clusterID
 	})
-	t.connect()
+	t.reconcilePeersLocked()
 }
 
-// member returns the entry of a node in the membership, or an empty one.
+// member returns the membership's entry for a node, or the zero Peer if it is not a member.
 func (t *Transport) member(id uint64) Peer {
-	t.setting.Lock()
-	defer t.setting.Unlock()
+	t.peersMu.Lock()
+	defer t.peersMu.Unlock()
 	for _, p := range t.members {
 		if p.ID == id {
 			return p
@@ -62,86 +64,80 @@ func (t *Transport) member(id uint64) Peer {
 	return Peer{}
 }
 
-// learn makes a non-member that called this node a peer, so that raft can answer it.
-func (t *Transport) learn(caller Peer) {
-	t.setting.Lock()
-	defer t.setting.Unlock()
-	if caller.Address == "" || has(t.members, caller.ID) || slices.Contains(t.callers, caller) {
+// addDiscovered adds a non-member that has connected to this node as a peer, so that Raft can
+// respond to it.
+func (t *Transport) addDiscovered(caller Peer) {
+	t.peersMu.Lock()
+	defer t.peersMu.Unlock()
+	if caller.Address == "" || containsID(t.members, caller.ID) || slices.Contains(t.discovered, caller) {
 		return
 	}
-	t.callers = append(slices.DeleteFunc(t.callers, func(c Peer) bool { return c.ID == caller.ID }), caller)
-	t.connect()
+	t.discovered = slices.DeleteFunc(t.discovered, func(d Peer) bool { return d.ID == caller.ID })
+	t.discovered = append(t.discovered, caller)
+	t.reconcilePeersLocked()
 }
 
-func has(peers []Peer, id uint64) bool {
+func containsID(peers []Peer, id uint64) bool {
 	return slices.ContainsFunc(peers, func(p Peer) bool { return p.ID == id })
 }
 
-// connect updates the peers to match members and callers. The caller holds t.setting.
-func (t *Transport) connect() {
-	t.mu.Lock()
-	closed := t.closed
-	t.mu.Unlock()
-	if closed {
+// reconcilePeersLocked starts and stops peers to match t.members and t.discovered. The caller must
+// hold t.peersMu.
+func (t *Transport) reconcilePeersLocked() {
+	if t.isClosed() {
 		return
 	}
-	old, now := *t.peers.Load(), make(map[uint64]*peer)
-	wanted := slices.Concat(t.members, t.callers)
-	for id, p := range old {
+	wanted := slices.Concat(t.members, t.discovered)
+	current := *t.peers.Load()
+	next := make(map[uint64]*peer)
+
+	for id, p := range current {
 		if slices.Contains(wanted, p.Peer) {
-			now[id] = p
+			next[id] = p
 			continue
 		}
 		p.cancel()
-		if !has(wanted, id) {
+		if !containsID(wanted, id) {
 			t.handshakes.forget(id)
 			t.reassembler.forget(id)
 		}
 	}
-	for _, d := range wanted {
-		if now[d.ID] != nil || d.ID == t.self {
-			continue
+	for _, info := range wanted {
+		if next[info.ID] == nil && info.ID != t.selfID {
+			next[info.ID] = t.startPeer(info, current[info.ID])
 		}
-		now[d.ID] = t.newPeer(d, old[d.ID])
 	}
-	t.peers.Store(&now)
-	t.updateLimit(nil, 0)
+
+	t.peers.Store(&next)
+	t.updateMaxEntrySize()
 }
 
-// sorted returns the peers in order of id.
-func (t *Transport) sorted() []*peer {
-	return slices.SortedFunc(maps.Values(*t.peers.Load()), func(a, b *peer) int { return cmp.Compare(a.ID, b.ID) })
-}
-
-// SetFaults changes the faults for the given peers, or for all current and future peers if
-// there are none. What is on the link arrives at once. After an error nothing has changed.
+// SetFaults replaces the faults on the links to the given peers. If ids is empty, it applies to all
+// current and future peers. Bytes that the previous faults were delaying are delivered immediately.
+//
+// SetFaults returns a [*FaultsError] if f is invalid, and another error if an ID is not that of a
+// peer. In both cases it changes nothing.
 func (t *Transport) SetFaults(ids []uint64, f Faults) error {
 	if err := f.Validate(); err != nil {
 		return err
 	}
-	t.setting.Lock()
-	defer t.setting.Unlock()
+
+	t.peersMu.Lock()
+	defer t.peersMu.Unlock()
 	peers := *t.peers.Load()
-	known := slices.Sorted(maps.Keys(peers))
+	allIDs := slices.Sorted(maps.Keys(peers))
 	for _, id := range ids {
 		if peers[id] == nil {
-			return fmt.Errorf("node %d is not a peer; the peers are %d", id, known)
+			return fmt.Errorf("node %d is not a peer; the peers are %d", id, allIDs)
 		}
 	}
+
 	if len(ids) == 0 {
-		t.faults, ids = f, known
+		t.faults = f
+		ids = allIDs
 	}
 	for _, id := range ids {
-		peers[id].link.setFaults(t.self, id, f)
+		peers[id].link.setFaults(t.selfID, id, f)
 	}
 	return nil
-}
-
-// PeerStats returns the counters of each peer, in order of id.
-func (t *Transport) PeerStats() []PeerStats {
-	var stats []PeerStats
-	for _, p := range t.sorted() {
-		stats = append(stats, p.stats())
-	}
-	return stats
 }

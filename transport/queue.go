@@ -8,130 +8,154 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// queuedMessage is a message in a lane's queue.
+const (
+	// maxQueuedMessages bounds the length of a queue, however small the messages are.
+	maxQueuedMessages = 1 << 16
+	// maxRetainedMessages bounds the capacity that a queue keeps after a burst.
+	maxRetainedMessages = 4096
+)
+
+// queuedMessage is a message in a sendQueue.
 type queuedMessage struct {
-	message *pb.Message
-	size    int    // encoded size without splitting, at most
-	last    uint64 // sequence of its last frame, once sent
+	message      *pb.Message
+	size         int    // see maxEncodedSize
+	lastSequence uint64 // sequence number of the message's last frame, once it has been sent
 }
 
-// messageSize returns the largest encoded size of a message in one frame.
-func messageSize(m *pb.Message) int {
-	n := appendOverhead + len(m.Context)
+// maxEncodedSize returns an upper bound on the size of m when it is encoded as a single frame.
+func maxEncodedSize(m *pb.Message) int {
+	size := appendOverhead + len(m.Context)
 	for _, e := range m.Entries {
-		n += fieldSize(entrySize(e))
+		size += fieldSize(entrySize(e))
 	}
-	return n
+	return size
 }
 
-// maxQueued bounds the number of queued messages, whatever their size.
-const maxQueued = 1 << 16
-
-// sendQueue holds the messages for a lane's goroutine, which takes all of them at once. Any
-// goroutine may push.
+// sendQueue is a bounded queue with many producers and one consumer, the lane's goroutine. It drops
+// messages instead of blocking.
 type sendQueue struct {
 	maxBytes int64
-	count    *peerCounters // for dropped messages
-	wake     chan struct{} // capacity 1
+	counters *peerCounters
+	ready    chan struct{} // has capacity 1; signaled when the queue becomes non-empty
 
-	bytes atomic.Int64 // of all messages pushed but not released
+	// bytes is the size of all messages that have not been released, which includes those that the
+	// lane has dequeued and is still sending.
+	bytes atomic.Int64
 
-	mu       sync.Mutex
-	waiting  []queuedMessage
-	spare    []queuedMessage
-	closed   bool // push drops messages
-	overflow bool // since the last take
-	// Of the last append pushed: its term, the index before its entries, and the bytes behind it.
-	term, before uint64
-	behind       int64
+	mu         sync.Mutex
+	pending    []queuedMessage
+	spare      []queuedMessage // the previous batch, whose memory dequeueAll reuses
+	closed     bool
+	overflowed bool // since the last dequeueAll
+	lastAppend struct {
+		term      uint64
+		prevIndex uint64 // the index that precedes its entries
+		// bytesAfter is the size of the messages that were enqueued after the append. As long as the
+		// queue holds more than that, the append itself has not been sent.
+		bytesAfter int64
+	}
 }
 
-func newSendQueue(maxBytes int64, count *peerCounters) *sendQueue {
-	return &sendQueue{maxBytes: maxBytes, count: count, wake: make(chan struct{}, 1)}
+func newSendQueue(maxBytes int64, counters *peerCounters) *sendQueue {
+	return &sendQueue{maxBytes: maxBytes, counters: counters, ready: make(chan struct{}, 1)}
 }
 
-// enqueue never blocks. It drops the message if the queue is closed or full, and returns true
-// for the first message dropped since the last take. An empty queue accepts a message of
-// any size.
+// enqueue adds a message, or drops it if the queue is closed or full. It returns true for the first
+// overflow since the last dequeueAll. An empty queue accepts a message of any size.
 //
-// Raft repeats an append to a peer that is behind with each heartbeat, until the peer answers. Over a slow
-// network the repetitions would fill the queue, so push ignores them while the first one waits.
-func (q *sendQueue) enqueue(m queuedMessage) (overflowed bool) {
-	first := false
+// While Raft probes a lagging peer, it retransmits the same append with every heartbeat. On a slow
+// link these duplicates would fill the queue, so enqueue ignores them while the original is unsent.
+func (q *sendQueue) enqueue(m queuedMessage) (firstOverflow bool) {
+	term := m.message.GetTerm()
+	prevIndex := m.message.GetIndex()
+	hasEntries := len(m.message.GetEntries()) > 0
+	wasEmpty := false
+
 	q.mu.Lock()
 	bytes := q.bytes.Load()
-	term, before, entries := m.message.GetTerm(), m.message.GetIndex(), len(m.message.GetEntries()) > 0
+	last := &q.lastAppend
+	isDuplicate := hasEntries && term == last.term && prevIndex == last.prevIndex
+	exceedsBytes := bytes > 0 && bytes+int64(m.size) > q.maxBytes
 	switch {
 	case q.closed:
-		q.count.DroppedDisconnected.Add(1)
-	case entries && bytes > q.behind && term == q.term && before == q.before:
-	case len(q.waiting) >= maxQueued || bytes > 0 && bytes+int64(m.size) > q.maxBytes:
-		q.count.DroppedQueueFull.Add(1)
-		overflowed = !q.overflow
-		q.overflow = true
+		q.counters.DroppedDisconnected.Add(1)
+	case isDuplicate && bytes > last.bytesAfter:
+		// The original has not been sent yet.
+	case exceedsBytes || len(q.pending) >= maxQueuedMessages:
+		q.counters.DroppedQueueFull.Add(1)
+		firstOverflow = !q.overflowed
+		q.overflowed = true
 	default:
-		q.bytes.Add(int64(m.size))
-		q.waiting = append(q.waiting, m)
-		q.behind += int64(m.size)
-		if entries {
-			q.term, q.before, q.behind = term, before, 0
+		wasEmpty = len(q.pending) == 0
+		q.acquire(m.size)
+		q.pending = append(q.pending, m)
+		last.bytesAfter += int64(m.size)
+		if hasEntries {
+			last.term = term
+			last.prevIndex = prevIndex
+			last.bytesAfter = 0
 		}
-		first = len(q.waiting) == 1
 	}
 	q.mu.Unlock()
-	if first {
+
+	if wasEmpty {
 		q.signal()
 	}
-	return overflowed
+	return firstOverflow
 }
 
 func (q *sendQueue) signal() {
 	select {
-	case q.wake <- struct{}{}:
+	case q.ready <- struct{}{}:
 	default:
 	}
 }
 
-// dequeueAll returns all messages. The slice is valid until the next take; the bytes count until
-// release.
+// dequeueAll removes and returns all messages. The slice is valid until the next call. The messages
+// count against the queue's limit until the caller releases them.
 func (q *sendQueue) dequeueAll() []queuedMessage {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	messages := q.waiting
+	batch := q.pending
 	clear(q.spare)
-	q.waiting, q.spare = q.spare[:0], messages
-	if cap(q.waiting) > 4096 {
-		q.waiting = nil // free the memory of a burst
+	q.pending = q.spare[:0]
+	q.spare = batch
+	if cap(q.pending) > maxRetainedMessages {
+		q.pending = nil
 	}
-	q.overflow = false
-	return messages
+	q.overflowed = false
+	return batch
 }
 
-// requeue returns messages to the front of the queue.
+// requeue returns messages to the front of the queue. Their bytes must still be acquired.
 func (q *sendQueue) requeue(messages []queuedMessage) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.waiting = slices.Concat(messages, q.waiting)
+	q.pending = slices.Concat(messages, q.pending)
 	q.signal()
 }
 
-// release subtracts the bytes of messages that were sent or dropped.
+// acquire counts a message against the queue's limit, without enforcing the limit.
+func (q *sendQueue) acquire(bytes int) { q.bytes.Add(int64(bytes)) }
+
+// release frees the capacity of a message that has been sent or dropped.
 func (q *sendQueue) release(bytes int) { q.bytes.Add(-int64(bytes)) }
 
+// open makes a closed queue accept messages again.
 func (q *sendQueue) open() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed = false
 }
 
-// close drops all messages, including later ones until the next open.
+// close drops all pending messages, and makes enqueue drop new ones until open is called.
 func (q *sendQueue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed = true
-	q.count.DroppedDisconnected.Add(uint64(len(q.waiting)))
-	for i := range q.waiting {
-		q.release(q.waiting[i].size)
+	q.counters.DroppedDisconnected.Add(uint64(len(q.pending)))
+	for i := range q.pending {
+		q.release(q.pending[i].size)
 	}
-	q.waiting = nil
+	q.pending = nil
 }

@@ -19,11 +19,12 @@ func TestQueue(t *testing.T) {
 	count := new(peerCounters)
 	q := newSendQueue(1000, count)
 	push := func(size int) string {
-		full, before := count.DroppedQueueFull.Load(), count.dropped()
+		full := count.DroppedQueueFull.Load()
+		before := count.dropped()
 		overflowed := q.enqueue(queuedMessage{size: size})
 		switch full = count.DroppedQueueFull.Load() - full; {
 		case count.dropped() == before && !overflowed:
-			return "taken"
+			return "accepted"
 		case full > 0 && overflowed:
 			return "first drop"
 		case full > 0:
@@ -34,36 +35,41 @@ func TestQueue(t *testing.T) {
 	for i, step := range []struct {
 		size int
 		want string
-	}{{5000, "taken"}, {1, "first drop"}, {1, "drop"}} {
+	}{
+		{size: 5000, want: "accepted"},
+		{size: 1, want: "first drop"},
+		{size: 1, want: "drop"},
+	} {
 		assert.Equal(t, step.want, push(step.size), "step %d", i)
 	}
 	batch := q.dequeueAll()
-	require.Equal(t, 1, len(batch), "what was taken does not count until it is released")
-	require.Equal(t, "first drop", push(1))
+	require.Equal(t, 1, len(batch), "dequeued messages")
+	require.Equal(t, "first drop", push(1), "a dequeued message counts until it is released")
 	q.release(batch[0].size)
 	for range 10 {
-		assert.Equal(t, "taken", push(100), "dropped below the limit")
+		assert.Equal(t, "accepted", push(100), "below the limit")
 	}
-	assert.Equal(t, "drop", push(1), "taken above the limit")
+	assert.Equal(t, "drop", push(1), "above the limit")
 	q.close()
-	require.EqualValues(t, 10, count.DroppedDisconnected.Load(), "a closed queue holds messages")
+	require.EqualValues(t, 10, count.DroppedDisconnected.Load(), "messages dropped by close")
 	require.EqualValues(t, 0, q.bytes.Load())
 	require.Equal(t, "closed", push(1))
 	q.open()
-	assert.Equal(t, "taken", push(1), "an opened queue takes none")
+	assert.Equal(t, "accepted", push(1), "after reopening")
 	q.requeue([]queuedMessage{{size: 7}})
 	if batch := q.dequeueAll(); len(batch) != 2 || batch[0].size != 7 {
-		t.Error("what was put back is not first")
+		t.Error("the requeued message is not at the front")
 	}
 }
 
-// Raft repeats an append to a peer that is behind with each heartbeat. Over a slow network the repetitions must not
-// take the room of the appends that follow.
-func TestQueueIgnoresRepetitions(t *testing.T) {
+// While Raft probes a lagging peer, it retransmits the same append with every heartbeat. On a slow
+// link, these duplicates must not crowd out the appends that follow.
+func TestQueueIgnoresDuplicateAppends(t *testing.T) {
 	count := new(peerCounters)
 	q := newSendQueue(1000, count)
-	push := func(before uint64) {
-		assert.False(t, q.enqueue(queuedMessage{message: appendMessage(before, 400), size: 400}), "after index %d", before)
+	push := func(prevIndex uint64) {
+		overflowed := q.enqueue(queuedMessage{message: appendMessage(prevIndex, 400), size: 400})
+		assert.False(t, overflowed, "after index %d", prevIndex)
 	}
 	push(7)
 	sent := q.dequeueAll()
@@ -75,32 +81,33 @@ func TestQueueIgnoresRepetitions(t *testing.T) {
 	q.enqueue(queuedMessage{message: heartbeat(1, 2), size: 10})
 	q.release(400 * (len(sent) + 1))
 	push(8)
-	assert.Len(t, q.dequeueAll(), 2, "the first one may be lost, whatever is behind it")
+	assert.Len(t, q.dequeueAll(), 2, "a duplicate is accepted once the original has been sent")
 	assert.Zero(t, count.dropped())
 }
 
-// brokenCarrier fails with the first frame.
-type brokenCarrier struct{ frameSender }
+// brokenSender fails on the first frame.
+type brokenSender struct{ frameSender }
 
-func (brokenCarrier) send(*Frame) error { return io.EOF }
+func (brokenSender) send(*frame) error { return io.EOF }
 
-// Messages lost with a connection free their room in the queue. Those that had none are reported.
+// Messages that are lost with a connection release their capacity in the queue. An overflow is
+// logged once.
 func TestBrokenConnectionFreesTheQueue(t *testing.T) {
 	s := startServer(t, 1, Config{MaxQueueBytes: 2000})
 	s.transport.SetPeers([]Peer{{ID: 2, Address: "127.0.0.1:1"}})
-	l := newLane("log", (*s.transport.peers.Load())[2].remoteNode)
-	for i := range 5 { // three have room
+	l := newLane(logLane, (*s.transport.peers.Load())[2].remoteNode)
+	for i := range 5 { // three fit
 		l.enqueue(appendMessage(uint64(i), 400))
 	}
-	assert.Equal(t, 1, s.logs.count("queue to peer overflows"))
-	assert.ErrorIs(t, l.sendLoop(t.Context(), brokenCarrier{}), io.EOF)
+	assert.Equal(t, 1, s.logs.count("send queue is full"))
+	assert.ErrorIs(t, l.sendLoop(t.Context(), brokenSender{}), io.EOF)
 	assert.Zero(t, l.queue.bytes.Load())
 }
 
-// A peer is connected if all its lanes are: without the lane of heartbeats it is not.
-func TestConnectedByAllLanes(t *testing.T) {
+// A peer counts as connected only if all of its lanes are.
+func TestConnectedRequiresAllLanes(t *testing.T) {
 	to := &remoteNode{localNode: &localNode{}, counters: new(peerCounters), link: newLink(1, 2, Faults{})}
-	p := &peer{remoteNode: to, lanes: []*lane{newLane("control", to), newLane("log", to)}}
+	p := &peer{remoteNode: to, lanes: []*lane{newLane(controlLane, to), newLane(logLane, to)}}
 	for _, up := range [][2]bool{{false, false}, {true, false}, {false, true}, {true, true}} {
 		for i, l := range p.lanes {
 			l.connected.Store(up[i])
@@ -109,9 +116,9 @@ func TestConnectedByAllLanes(t *testing.T) {
 	}
 }
 
-// After a connection that lasted, a lane comes back quickly, however many connections broke
-// before.
-func TestBackoffBeginsAnew(t *testing.T) {
+// After a long-lived connection breaks, a lane reconnects quickly, however many connections broke
+// before it.
+func TestBackoffResets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := bufconn.Listen(1 << 16)
 		var last atomic.Pointer[net.Conn]
@@ -125,15 +132,15 @@ func TestBackoffBeginsAnew(t *testing.T) {
 		b.address = "node2:1"
 		a.transport.SetPeers([]Peer{b.peer()})
 		received := func() (n int) {
-			b.change(func() { n = b.steps })
+			b.withLock(func() { n = b.steps })
 			return n
 		}
 		for i := range 8 {
-			began := time.Now()
+			start := time.Now()
 			for before := received(); received() == before; time.Sleep(time.Millisecond) {
 				a.transport.Send([]*pb.Message{heartbeat(1, 2)})
 			}
-			assert.LessOrEqual(t, time.Since(began), 5*minBackoff, "after %d broken connections", i)
+			assert.LessOrEqual(t, time.Since(start), 5*minBackoff, "after %d broken connections", i)
 			time.Sleep(2 * maxBackoff)
 			(*last.Load()).Close() //nolint:errcheck // breaks the connection
 			synctest.Wait()

@@ -11,128 +11,136 @@ import (
 	"raftlab/internal/metric"
 )
 
-// maxReassembledSize is the largest entry that is reassembled.
+// maxReassembledSize is the size of the largest encoded entry that a node reassembles.
 const maxReassembledSize = 256 << 20
 
-// reassembler joins the fragments of an entry. Each peer sends one entry at a time, in
-// order. A Reassembler has no clock and no goroutine, and is safe for concurrent use.
-//
-// Errors are gRPC statuses: InvalidArgument for a fragment that doesn't continue the
-// current entry, ResourceExhausted for an exceeded bound. After an error the peer's current
-// entry is dropped.
+// reassembler joins the fragments of entries. Each peer sends the fragments of one entry at a time,
+// in order. A reassembler has no clock and no goroutine, and is safe for concurrent use.
 type reassembler struct {
 	mu        sync.Mutex
-	peers     map[uint64]*assembly
-	durations *metric.Histogram
+	peers     map[uint64]*partialEntry
+	durations *metric.Histogram // from the first fragment to the last
 }
 
-// assembly is the current entry of one peer.
-type assembly struct {
+// partialEntry is the entry that is being received from one peer.
+type partialEntry struct {
 	epoch  uint64
-	header *pb.Message // nil if there is none
-	data   []byte      // with room for the whole entry
-	begun  time.Time
+	header *pb.Message // nil between entries
+	data   []byte      // the bytes so far; the capacity is the size of the whole entry
+	start  time.Time
 }
 
-// newReassembler returns an empty Reassembler.
 func newReassembler() *reassembler {
-	return &reassembler{peers: make(map[uint64]*assembly), durations: new(metric.Histogram)}
+	return &reassembler{peers: make(map[uint64]*partialEntry), durations: new(metric.Histogram)}
 }
 
-// addFragment copies the fragment of a frame, whose header is that of the message. After the last
-// fragment it returns the message with its one entry, and nil before. The caller must have
-// checked the sender and its epoch.
-func (r *reassembler) addFragment(f *Frame, header *pb.Message, now time.Time) (*pb.Message, error) {
+// addFragment copies the fragment in f, whose decoded header (or nil) the caller passes along.
+// After an entry's last fragment it returns the message with that one entry, and until then nil.
+// The caller must have checked the frame's envelope.
+//
+// The error is InvalidArgument if the fragment does not continue the peer's partial entry, and
+// ResourceExhausted if the entry is too large. An error discards the partial entry, unless the
+// fragment belongs to an earlier epoch.
+func (r *reassembler) addFragment(f *frame, header *pb.Message, now time.Time) (*pb.Message, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	a := r.peers[f.From]
-	if a == nil {
-		a = new(assembly)
-		r.peers[f.From] = a
+	partial := r.peers[f.From]
+	if partial == nil {
+		partial = new(partialEntry)
+		r.peers[f.From] = partial
 	}
+
 	switch {
-	case f.Epoch < a.epoch:
-		return nil, invalidf("fragment of epoch %d, the current epoch is %d", f.Epoch, a.epoch)
-	case f.Epoch > a.epoch:
-		a.drop()
-		a.epoch = f.Epoch
+	case f.Epoch < partial.epoch:
+		return nil, invalidf("fragment is from epoch %d, but the current epoch is %d", f.Epoch, partial.epoch)
+	case f.Epoch > partial.epoch:
+		partial.discard()
+		partial.epoch = f.Epoch
 	}
-	m, err := r.add(a, f, header, now)
+
+	m, err := r.addLocked(partial, f, header, now)
 	if err != nil {
-		a.drop()
+		partial.discard()
 	}
 	return m, err
 }
 
-func (r *reassembler) add(a *assembly, f *Frame, header *pb.Message, now time.Time) (*pb.Message, error) {
+func (r *reassembler) addLocked(
+	partial *partialEntry, f *frame, header *pb.Message, now time.Time,
+) (*pb.Message, error) {
 	if f.Fragment.Offset == 0 {
-		a.drop()
-		if err := a.begin(f, header); err != nil {
+		if err := partial.begin(header, f.Fragment.Total, now); err != nil {
 			return nil, err
 		}
-		a.begun = now
 	}
-	if err := a.write(&f.Fragment); err != nil {
+	if err := partial.write(&f.Fragment); err != nil {
 		return nil, err
 	}
-	if len(a.data) < cap(a.data) {
-		return nil, nil //nolint:nilnil // incomplete
+	if len(partial.data) < cap(partial.data) {
+		return nil, nil //nolint:nilnil // more fragments follow
 	}
-	m, s := a.header, new(entrySlab)
-	if err := decodeEntry(a.data, s); err != nil {
+
+	storage := new(entryStorage)
+	if err := decodeEntry(partial.data, storage); err != nil {
 		return nil, invalidf("reassembled entry: %v", err)
 	}
-	a.drop()
-	r.durations.Record(int64(now.Sub(a.begun)))
-	m.Entries = []*pb.Entry{&s.entry}
+	m := partial.header
+	m.Entries = []*pb.Entry{&storage.entry}
+	partial.discard()
+	r.durations.Record(int64(now.Sub(partial.start)))
 	return m, nil
 }
 
-// begin starts an entry.
-func (a *assembly) begin(f *Frame, header *pb.Message) error {
-	total := f.Fragment.Total
-	switch {
-	case header == nil || header.GetType() != pb.MsgApp:
-		return invalidf("first fragment without a MsgApp")
-	case total > maxReassembledSize:
-		return status.Errorf(codes.ResourceExhausted, "fragmented entry of %d bytes exceeds the limit of %d", total,
-			maxReassembledSize)
-	}
-	a.header, a.data = header, make([]byte, 0, total)
-	return nil
-}
-
-// write appends a fragment.
-func (a *assembly) write(p *Fragment) error {
-	have, total, size := len(a.data), cap(a.data), p.Len()
-	switch {
-	case p.Offset != uint64(have) || p.Total != uint64(total):
-		return status.Errorf(codes.InvalidArgument,
-			"fragment at offset %d of %d does not follow %d bytes of %d", p.Offset, p.Total, have, total)
-	case size == 0 || size > total-have:
-		return invalidf("fragment of %d bytes where 1 to %d are missing", size, total-have)
-	}
-	for _, b := range p.Data {
-		a.data = append(a.data, b...)
-	}
-	return nil
-}
-
-// endEpoch drops the current entry of a peer's epoch, after its connection closed.
+// endEpoch discards a peer's partial entry if it belongs to the given epoch, whose stream has
+// ended.
 func (r *reassembler) endEpoch(from, epoch uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if a := r.peers[from]; a != nil && a.epoch == epoch {
-		a.drop()
+	if partial := r.peers[from]; partial != nil && partial.epoch == epoch {
+		partial.discard()
 	}
 }
 
-// forget drops everything about a peer.
+// forget discards a peer's partial entry and its epoch.
 func (r *reassembler) forget(from uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.peers, from)
 }
 
-// drop ends the current entry, if any.
-func (a *assembly) drop() { a.header, a.data = nil, nil }
+// begin replaces the partial entry with a new one of total bytes.
+func (p *partialEntry) begin(header *pb.Message, total uint64, now time.Time) error {
+	p.discard()
+	switch {
+	case header == nil || header.GetType() != pb.MsgApp:
+		return invalidf("first fragment has no MsgApp header")
+	case total > maxReassembledSize:
+		return status.Errorf(codes.ResourceExhausted,
+			"fragmented entry of %d bytes exceeds the limit of %d", total, maxReassembledSize)
+	}
+	p.header = header
+	p.data = make([]byte, 0, total)
+	p.start = now
+	return nil
+}
+
+// write appends the next fragment.
+func (p *partialEntry) write(f *fragment) error {
+	received := len(p.data)
+	total := cap(p.data)
+	if f.Offset != uint64(received) || f.Total != uint64(total) {
+		return invalidf("fragment has offset %d of %d, expected offset %d of %d", f.Offset, f.Total, received, total)
+	}
+	if size := f.dataLen(); size == 0 || size > total-received {
+		return invalidf("fragment has %d bytes, expected 1 to %d", size, total-received)
+	}
+	for _, data := range f.Data {
+		p.data = append(p.data, data...)
+	}
+	return nil
+}
+
+func (p *partialEntry) discard() {
+	p.header = nil
+	p.data = nil
+}

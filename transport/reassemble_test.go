@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Held returns the number of unfinished entries and the bytes they declared.
-func (r *reassembler) Held() (entries, bytes int) {
+// pending returns the number of partial entries and the sum of their declared sizes.
+func (r *reassembler) pending() (entries, bytes int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, a := range r.peers {
@@ -25,23 +25,23 @@ func (r *reassembler) Held() (entries, bytes int) {
 	return entries, bytes
 }
 
-func (r *reassembler) holds(t testing.TB, entries, bytes int) {
+func (r *reassembler) requirePending(t testing.TB, entries, bytes int) {
 	t.Helper()
-	n, declared := r.Held()
-	require.Equal(t, []int{entries, bytes}, []int{n, declared}, "unfinished entries, and their bytes")
+	n, declared := r.pending()
+	require.Equal(t, []int{entries, bytes}, []int{n, declared}, "partial entries and their bytes")
 }
 
-// pieces returns the frames of an entry of 3000 bytes in fragments of 512.
-func pieces(t testing.TB) []Frame {
+// fragmentedEntry returns an entry of 3000 bytes, split into frames of 512 bytes.
+func fragmentedEntry(t testing.TB) []frame {
 	t.Helper()
-	frames, err := Split(ChunkingFragment, nil, appendMessage(5, 3000), 512)
+	frames, err := split(ChunkingFragment, nil, appendMessage(5, 3000), 512)
 	require.NoError(t, err)
-	stamp(frames)
+	fillEnvelopes(frames)
 	return frames
 }
 
-// addFrame adds a frame with its header.
-func (r *reassembler) addFrame(f *Frame, now time.Time) (*pb.Message, error) {
+// addFrame decodes a frame's header and adds its fragment.
+func (r *reassembler) addFrame(f *frame, now time.Time) (*pb.Message, error) {
 	m, err := decodeHeader(f)
 	if err != nil {
 		return nil, err
@@ -49,51 +49,171 @@ func (r *reassembler) addFrame(f *Frame, now time.Time) (*pb.Message, error) {
 	return r.addFragment(f, m, now)
 }
 
-func TestReassemblerAbuse(t *testing.T) {
-	// change modifies the second frame or replaces the sequence.
+func TestReassemblerRejectsInvalidFragments(t *testing.T) {
+	// Each case corrupts one frame or rearranges the sequence.
 	tests := []struct {
 		name   string
-		change func(f []Frame) []Frame
+		change func(f []frame) []frame
 		code   codes.Code
 	}{
-		{"whole", func(f []Frame) []Frame { return f }, codes.OK},
-		{"each piece twice", func(f []Frame) []Frame {
-			var twice []Frame
-			for i := range f {
-				twice = append(twice, f[i], f[i])
-			}
-			return twice
-		}, codes.InvalidArgument},
-		{"begun anew", func(f []Frame) []Frame { return append(slices.Clone(f[:2]), f...) }, codes.OK},
-		{"total of 0", func(f []Frame) []Frame { f[1].Fragment.Total = 0; return f }, codes.InvalidArgument},
-		{"total of 2^31", func(f []Frame) []Frame { f[0].Fragment.Total = 1 << 31; return f }, codes.ResourceExhausted},
-		{"total of 2^64-1", func(f []Frame) []Frame { f[0].Fragment.Total = 1<<64 - 1; return f }, codes.ResourceExhausted},
-		{"total above the limit", func(f []Frame) []Frame { f[0].Fragment.Total = maxReassembledSize + 1; return f }, codes.ResourceExhausted},
-		{"total changes", func(f []Frame) []Frame { f[1].Fragment.Total++; return f }, codes.InvalidArgument},
-		{"offset past total", func(f []Frame) []Frame { f[1].Fragment.Offset = f[1].Fragment.Total; return f }, codes.InvalidArgument},
-		{"offset far past total", func(f []Frame) []Frame { f[1].Fragment.Offset = 1<<64 - 1; return f }, codes.InvalidArgument},
-		{"offset that wraps", func(f []Frame) []Frame { f[1].Fragment.Offset = 1<<64 - 300; return f }, codes.InvalidArgument},
-		{"first piece passes total", func(f []Frame) []Frame { f[0].Fragment.Total = 10; return f[:1] }, codes.InvalidArgument},
-		{"piece passes total", func(f []Frame) []Frame { f[1].Fragment.Offset = f[1].Fragment.Total - 1; return f }, codes.InvalidArgument},
-		{"gap", func(f []Frame) []Frame { return slices.Delete(f, 2, 3) }, codes.InvalidArgument},
-		{"first missing", func(f []Frame) []Frame { return f[1:] }, codes.InvalidArgument},
-		{"overlap", func(f []Frame) []Frame { f[1].Fragment.Offset--; return f }, codes.InvalidArgument},
-		{"no data", func(f []Frame) []Frame { f[1].Fragment.Data = nil; return f }, codes.InvalidArgument},
-		{"old epoch", func(f []Frame) []Frame { f[2].Epoch = 6; return f }, codes.InvalidArgument},
-		{"new epoch in between", func(f []Frame) []Frame { f[2].Epoch = 8; return f }, codes.InvalidArgument},
-		{"no header", func(f []Frame) []Frame { f[0].Header = nil; return f }, codes.InvalidArgument},
-		{"not an append", func(f []Frame) []Frame { f[0].Header = encodeHeader(heartbeat(1, 2), 0); return f }, codes.InvalidArgument},
-		{"not an entry", func(f []Frame) []Frame {
-			f[0].Fragment = Fragment{Total: 2, Data: [][]byte{{0x22, 0xff}}}
-			return f[:1]
-		}, codes.InvalidArgument},
+		{name: "whole", change: func(f []frame) []frame { return f }, code: codes.OK},
+		{
+			name: "each fragment twice",
+			change: func(f []frame) []frame {
+				var twice []frame
+				for i := range f {
+					twice = append(twice, f[i], f[i])
+				}
+				return twice
+			},
+			code: codes.InvalidArgument,
+		},
+		{name: "restarted", change: func(f []frame) []frame { return append(slices.Clone(f[:2]), f...) }, code: codes.OK},
+		{
+			name: "total of 0",
+			change: func(f []frame) []frame {
+				f[1].Fragment.Total = 0
+				return f
+			},
+			code: codes.InvalidArgument,
+		},
+		{
+			name: "total of 2^31",
+			change: func(f []frame) []frame {
+				f[0].Fragment.Total = 1 << 31
+				return f
+			},
+			code: codes.ResourceExhausted,
+		},
+		{
+			name: "total of 2^64-1",
+			change: func(f []frame) []frame {
+				f[0].Fragment.Total = 1<<64 - 1
+				return f
+			},
+			code: codes.ResourceExhausted,
+		},
+		{
+			name: "total above the limit",
+			change: func(f []frame) []frame {
+				f[0].Fragment.Total = maxReassembledSize + 1
+				return f
+			},
+			code: codes.ResourceExhausted,
+		},
+		{
+			name: "total changes",
+			change: func(f []frame) []frame {
+				f[1].Fragment.Total++
+				return f
+			},
+			code: codes.InvalidArgument,
+		},
+		{
+			name: "offset past total",
+			change: func(f []frame) []frame {
+				f[1].Fragment.Offset = f[1].Fragment.Total
+				return f
+			},
+			code: codes.InvalidArgument,
+		},
+		{
+			name: "offset far past total",
+			change: func(f []frame) []frame {
+				f[1].Fragment.Offset = 1<<64 - 1
+				return f
+			},
+			code: codes.InvalidArgument,
+		},
+		{
+			name: "offset that wraps",
+			change: func(f []frame) []frame {
+				f[1].Fragment.Offset = 1<<64 - 300
+				return f
+			},
+			code: codes.InvalidArgument,
+		},
+		{
+			name: "first fragment exceeds total",
+			change: func(f []frame) []frame {
+				f[0].Fragment.Total = 10
+				return f[:1]
+			},
+			code: codes.InvalidArgument,
+		},
+		{
+			name: "fragment exceeds total",
+			change: func(f []frame) []frame {
+				f[1].Fragment.Offset = f[1].Fragment.Total - 1
+				return f
+			},
+			code: codes.InvalidArgument,
+		},
+		{name: "gap", change: func(f []frame) []frame { return slices.Delete(f, 2, 3) }, code: codes.InvalidArgument},
+		{name: "first missing", change: func(f []frame) []frame { return f[1:] }, code: codes.InvalidArgument},
+		{
+			name: "overlap",
+			change: func(f []frame) []frame {
+				f[1].Fragment.Offset--
+				return f
+			},
+			code: codes.InvalidArgument,
+		},
+		{
+			name: "no data",
+			change: func(f []frame) []frame {
+				f[1].Fragment.Data = nil
+				return f
+			},
+			code: codes.InvalidArgument,
+		},
+		{
+			name: "old epoch",
+			change: func(f []frame) []frame {
+				f[2].Epoch = 6
+				return f
+			},
+			code: codes.InvalidArgument,
+		},
+		{
+			name: "new epoch in between",
+			change: func(f []frame) []frame {
+				f[2].Epoch = 8
+				return f
+			},
+			code: codes.InvalidArgument,
+		},
+		{
+			name: "no header",
+			change: func(f []frame) []frame {
+				f[0].Header = nil
+				return f
+			},
+			code: codes.InvalidArgument,
+		},
+		{
+			name: "not an append",
+			change: func(f []frame) []frame {
+				f[0].Header = encodeHeader(heartbeat(1, 2), 0)
+				return f
+			},
+			code: codes.InvalidArgument,
+		},
+		{
+			name: "not an entry",
+			change: func(f []frame) []frame {
+				f[0].Fragment = fragment{Total: 2, Data: [][]byte{{0x22, 0xff}}}
+				return f[:1]
+			},
+			code: codes.InvalidArgument,
+		},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			r := newReassembler()
 			messages := 0
 			var err error
-			for _, f := range test.change(pieces(t)) {
+			for _, f := range test.change(fragmentedEntry(t)) {
 				var m *pb.Message
 				if m, err = r.addFrame(&f, time.Unix(0, 0)); err != nil {
 					break
@@ -103,22 +223,20 @@ func TestReassemblerAbuse(t *testing.T) {
 				}
 			}
 			require.Equal(t, test.code, status.Code(err), "error %v", err)
-			if want := 0; test.code == codes.OK {
-				if want = 1; messages != want {
-					t.Fatalf("%d messages, want %d", messages, want)
-				}
+			if test.code == codes.OK {
+				require.Equal(t, 1, messages, "reassembled messages")
 			}
-			if test.name != "old epoch" { // the new epoch keeps its unfinished entry
-				r.holds(t, 0, 0)
+			if test.name != "old epoch" { // the current epoch keeps its partial entry
+				r.requirePending(t, 0, 0)
 			}
 		})
 	}
 }
 
 // The histogram records the time from an entry's first fragment to its last.
-func TestReassemblyTakes(t *testing.T) {
+func TestReassemblyDuration(t *testing.T) {
 	r := newReassembler()
-	f := pieces(t)
+	f := fragmentedEntry(t)
 	now := time.Unix(1000, 0)
 	for i := range f {
 		if i > 0 {
@@ -133,9 +251,9 @@ func TestReassemblyTakes(t *testing.T) {
 	}
 }
 
-func TestReassemblerLastMissing(t *testing.T) {
+func TestReassemblerEndEpoch(t *testing.T) {
 	r := newReassembler()
-	f := pieces(t)
+	f := fragmentedEntry(t)
 	now := time.Unix(1000, 0)
 	size := int(f[0].Fragment.Total)
 	for i := range f[:len(f)-1] {
@@ -143,23 +261,23 @@ func TestReassemblerLastMissing(t *testing.T) {
 		require.Nil(t, m)
 		require.NoError(t, err)
 	}
-	r.endEpoch(1, 6) // another epoch's
-	r.holds(t, 1, size)
+	r.endEpoch(1, 6) // a different epoch
+	r.requirePending(t, 1, size)
 	r.endEpoch(1, 7)
-	r.holds(t, 0, 0)
+	r.requirePending(t, 0, 0)
 }
 
-// opened returns the first fragment of a message of this total size.
-func opened(t testing.TB, from, epoch, total uint64) *Frame {
+// firstFragment returns the first fragment of an entry of total bytes.
+func firstFragment(t testing.TB, from, epoch, total uint64) *frame {
 	t.Helper()
 	body := []byte{8, 0, 16, 1}[:min(4, total)]
-	return &Frame{
+	return &frame{
 		Epoch: epoch, From: from, To: 2, Header: encodeHeader(appendMessage(5), 0),
-		Fragment: Fragment{Total: total, Data: [][]byte{body}},
+		Fragment: fragment{Total: total, Data: [][]byte{body}},
 	}
 }
 
-// Each peer has one unfinished entry, the newest of its newest epoch.
+// Each peer has at most one partial entry: the latest one of its latest epoch.
 func TestReassemblerEpochs(t *testing.T) {
 	r := newReassembler()
 	for i, step := range []struct {
@@ -167,19 +285,19 @@ func TestReassemblerEpochs(t *testing.T) {
 		held         int
 		problem      string
 	}{
-		{7, 100, 100, ""},
-		{7, 90, 90, ""},
-		{8, 70, 70, ""},
-		{7, 60, 70, "fragment of epoch 7, the current epoch is 8"},
+		{epoch: 7, total: 100, held: 100},
+		{epoch: 7, total: 90, held: 90},
+		{epoch: 8, total: 70, held: 70},
+		{epoch: 7, total: 60, held: 70, problem: "fragment is from epoch 7, but the current epoch is 8"},
 	} {
-		_, err := r.addFrame(opened(t, 1, step.epoch, step.total), time.Unix(0, 0))
+		_, err := r.addFrame(firstFragment(t, 1, step.epoch, step.total), time.Unix(0, 0))
 		assert.Equal(t, step.problem, status.Convert(err).Message(), "step %d: %v", i, err)
-		r.holds(t, 1, step.held)
+		r.requirePending(t, 1, step.held)
 	}
 }
 
-// FuzzFragment adds fragments with arbitrary fields, two of them to an unfinished entry.
-// Errors have the documented codes.
+// FuzzFragment adds a fragment with arbitrary fields, twice, to a reassembler that holds a partial
+// entry. Any error must have one of the documented codes.
 func FuzzFragment(f *testing.F) {
 	f.Add(uint64(0), uint64(100), []byte{1, 2, 3}, true, uint64(7))
 	f.Add(uint64(4), uint64(100), []byte{1, 2, 3}, false, uint64(7))
@@ -188,12 +306,12 @@ func FuzzFragment(f *testing.F) {
 	f.Add(uint64(0), uint64(4), []byte{8, 0, 16, 1}, true, uint64(6))
 	f.Fuzz(func(t *testing.T, offset, total uint64, body []byte, header bool, epoch uint64) {
 		if total == 0 || total > 1<<20 && total <= maxReassembledSize {
-			return // not a fragment, or one that takes much memory
+			return // not a fragment, or one that needs too much memory
 		}
 		r := newReassembler()
-		_, err := r.addFrame(opened(t, 1, 7, 100), time.Unix(0, 0))
+		_, err := r.addFrame(firstFragment(t, 1, 7, 100), time.Unix(0, 0))
 		require.NoError(t, err)
-		p := Frame{Epoch: epoch, From: 1, To: 2, Fragment: Fragment{Offset: offset, Total: total, Data: [][]byte{body}}}
+		p := frame{Epoch: epoch, From: 1, To: 2, Fragment: fragment{Offset: offset, Total: total, Data: [][]byte{body}}}
 		for range 2 {
 			if header {
 				p.Header = encodeHeader(appendMessage(5), 0)
@@ -203,7 +321,7 @@ func FuzzFragment(f *testing.F) {
 			case code != codes.OK && code != codes.InvalidArgument && code != codes.ResourceExhausted:
 				t.Fatal(err)
 			case m != nil && len(m.Entries) != 1:
-				t.Fatalf("came out whole: %v", m)
+				t.Fatalf("reassembled message does not have exactly one entry: %v", m)
 			}
 		}
 	})

@@ -9,255 +9,227 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/encoding"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 	"raftlab/transport/auth"
 )
 
-func (t service) Hello(ctx context.Context, r *transportv1.HelloRequest) (*transportv1.HelloResponse, error) {
-	if err := t.checkCaller(ctx, r.GetFrom()); err != nil {
-		return nil, err
-	}
-	self := t.handler.Identity()
-	known := t.member(r.GetFrom())
-	fatal, err := checkHello(self, known, r)
-	if fatal {
-		t.handler.ReportRejected(err)
-	}
-	if err != nil {
-		return nil, t.refuse(r.GetFrom(), err)
-	}
-	from := Peer{
-		ClusterID: r.GetClusterId(), ID: r.GetFrom(), Incarnation: r.GetFromIncarnation(),
-		Address: r.GetFromAddress(),
-	}
-	if t.handshakes.add(from, r.GetEpoch()) {
-		t.reassembler.forget(r.GetFrom())
-	}
-	if known.ID == 0 {
-		t.learn(from)
-	} else if p := (*t.peers.Load())[from.ID]; p != nil {
-		t.updateLimit(p.counters, r.GetReceiveLimitBytes())
-	}
-	if t.cfg.FastPath {
-		t.order.track(laneID{from.ID, r.GetEpoch()})
-		_ = grpc.SetHeader(ctx, metadata.Pairs(directHeader, "")) // without it the peer uses grpc-go
-	}
-	return &transportv1.HelloResponse{
-		Protocol: ProtocolVersion, ClusterId: self.ClusterID, Node: self.NodeID, Incarnation: self.Incarnation,
-		ReceiveLimitBytes: uint64(t.cfg.MaxMessageSize),
-	}, nil
-}
-
-// checkCaller returns an error if a node claims an id that differs from its certificate's.
-func (t *Transport) checkCaller(ctx context.Context, from uint64) error {
-	if t.cfg.Certificate == nil {
-		return nil
-	}
-	if caller := auth.IdentityFromContext(ctx); !caller.CanActAs(from) {
-		return t.refuse(from, deniedf("%s speaks for node %d", caller, from))
-	}
-	return nil
-}
-
-// sendHandler replaces the generated handler, to decode a frame without the generated
-// message.
+// sendHandler serves the Send RPC. It replaces the generated handler, which would unmarshal the
+// request into the generated message type.
 //
-//nolint:revive // gRPC requires this order
+//nolint:revive // gRPC dictates the order of the parameters
 func sendHandler(
 	srv any, ctx context.Context, decode func(any) error, interceptor grpc.UnaryServerInterceptor,
 ) (any, error) {
 	in := new(incomingFrame)
 	defer in.release()
-	disableCompression(ctx)
+	disableResponseCompression(ctx)
 	if err := decode(in); err != nil {
 		return nil, err
 	}
-	handle := func(ctx context.Context, _ any) (any, error) { return srv.(service).receiveOne(ctx, in) }
+
+	handle := func(ctx context.Context, _ any) (any, error) { return srv.(service).receiveUnary(ctx, in) }
 	if interceptor == nil {
 		return handle(ctx, in)
 	}
-	return interceptor(ctx, in, &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: transportv1.RaftTransport_Send_FullMethodName,
-	}, handle)
+	info := &grpc.UnaryServerInfo{Server: srv, FullMethod: transportv1.RaftTransport_Send_FullMethodName}
+	return interceptor(ctx, in, info, handle)
 }
 
-func (t *Transport) receiveOne(ctx context.Context, in *incomingFrame) (*transportv1.FrameAck, error) {
-	if !t.enter() {
+// receiveUnary processes the frame of one Send call, from grpc-go or from the fast path.
+func (t *Transport) receiveUnary(ctx context.Context, in *incomingFrame) (*transportv1.FrameAck, error) {
+	if !t.tryAddGoroutine() {
 		return nil, errStopping
 	}
-	defer t.running.Done()
-	var f Frame
-	if err := decodeFrame(in.src, in.rest, &f); err != nil {
-		return nil, malformed(err)
+	defer t.wg.Done()
+
+	var f frame
+	if err := decodeFrame(in.head, in.tail, &f); err != nil {
+		return nil, invalidArgument(err)
 	}
-	cluster, err := t.checkFrame(ctx, &f)
+	clusterID, err := t.checkEnvelope(ctx, &f)
 	if err != nil {
 		return nil, err
 	}
-	if err := t.accept(cluster, &f, time.Now()); err != nil {
-		return nil, t.refuse(f.From, err)
+	if err := t.deliver(clusterID, &f, time.Now()); err != nil {
+		return nil, t.reject(f.From, err)
 	}
 	t.order.markDelivered(&f)
 	return new(transportv1.FrameAck), nil
 }
 
-// disableCompression turns off compression for acknowledgements, which are too short to benefit.
-func disableCompression(ctx context.Context) {
-	grpc.SetSendCompressor(ctx, encoding.Identity) //nolint:errcheck,gosec // fails only outside an RPC, as in tests
+// Channel serves the stream of one lane.
+func (s service) Channel(stream grpc.BidiStreamingServer[transportv1.Frame, transportv1.Control]) error {
+	// The stream's context is not used, so that the RPC ends with the error that receiveStream saw
+	// even if the stream has already been canceled.
+	return s.serveStream(context.Background(), func() error { return s.receiveStream(stream) })
 }
 
-var errStopping = status.Error(codes.Unavailable, "node is stopping")
-
-// refuse logs the reason for refusing a caller and returns it.
-func (t *Transport) refuse(from uint64, err error) error {
-	t.provoked.Do(func() { t.log.Warn("refused a caller", "from", from, "error", status.Convert(err).Message()) })
-	return err
-}
-
-// serve runs handle on its own goroutine and returns when ctx or the transport ends. The
-// end of the RPC then unblocks a pending receive in handle.
-func (t *Transport) serve(ctx context.Context, handle func() error) error {
-	if !t.enter() {
-		return errStopping
-	}
-	ended := make(chan error, 1)
-	go func() {
-		defer t.running.Done()
-		ended <- handle()
-	}()
-	select {
-	case err := <-ended:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-t.ctx.Done():
-		return errStopping
-	}
-}
-
-func (t service) Channel(rpc grpc.BidiStreamingServer[transportv1.Frame, transportv1.Control]) error {
-	// The caller gets the reason for the end even if it has left.
-	return t.serve(context.Background(), func() error { return t.receive(rpc) })
-}
-
-// A Control is sent after this many frames or bytes, after this time, and before the stream
-// ends.
+// Acknowledgments are cumulative. The receiver sends one when a frame reaches any of these
+// thresholds, and before it ends a stream.
 const (
 	ackAfterFrames = 64
-	controlBytes   = 1 << 20
-	controlEvery   = 100 * time.Millisecond
+	ackAfterBytes  = 1 << 20
+	ackInterval    = 100 * time.Millisecond
 )
 
-// receive handles the frames of one stream until it ends.
-func (t *Transport) receive(rpc grpc.ServerStream) error {
-	disableCompression(rpc.Context())
-	// The caller's gRPC keeps sent messages in memory until it receives a header.
-	if err := rpc.SendHeader(nil); err != nil {
+// acker sends the acknowledgments of one stream.
+type acker struct {
+	stream grpc.ServerStream
+	ack    transportv1.Control // reused
+
+	delivered uint64 // sequence number of the last frame that was delivered
+	acked     uint64 // sequence number of the last frame that was acknowledged
+	frames    int    // delivered since the last acknowledgment
+	bytes     int    // delivered since the last acknowledgment
+	lastAck   time.Time
+}
+
+// onDelivered records the delivery of a frame, and sends an acknowledgment if one is due.
+func (a *acker) onDelivered(f *frame, receivedAt time.Time) error {
+	a.delivered = f.Sequence
+	a.frames++
+	a.bytes += f.size
+	if a.frames < ackAfterFrames && a.bytes < ackAfterBytes && receivedAt.Sub(a.lastAck) < ackInterval {
+		return nil
+	}
+	a.lastAck = receivedAt
+	return a.send(time.Since(receivedAt))
+}
+
+// send acknowledges all delivered frames. The sender subtracts delay from the round-trip time.
+func (a *acker) send(delay time.Duration) error {
+	a.ack.EchoSequence = a.delivered
+	a.ack.HoldNanos = uint64(delay)
+	a.acked = a.delivered
+	a.frames = 0
+	a.bytes = 0
+	return a.stream.SendMsg(&a.ack)
+}
+
+// receiveStream processes the frames of one stream until the stream ends.
+func (t *Transport) receiveStream(stream grpc.ServerStream) error {
+	disableResponseCompression(stream.Context())
+	// Until a gRPC client receives the response header, it buffers everything it sends for a retry.
+	if err := stream.SendHeader(nil); err != nil {
 		return err
 	}
+
+	var (
+		f frame
+		// The first frame binds the stream to one sender, epoch and cluster.
+		from, epoch, clusterID uint64
+	)
+	acks := &acker{stream: stream}
 	in := new(incomingFrame)
 	defer in.release()
-	var (
-		f               Frame
-		from, epoch     uint64
-		cluster         uint64
-		frames, bytes   int
-		answered        time.Time
-		last, lastAcked uint64
-		control         transportv1.Control
-	)
 	defer func() { t.reassembler.endEpoch(from, epoch) }()
-	answer := func(held time.Duration) error {
-		control.EchoSequence, control.HoldNanos = last, uint64(held)
-		frames, bytes, lastAcked = 0, 0, last
-		return rpc.SendMsg(&control)
-	}
+
 	for {
 		in.release()
-		err := rpc.RecvMsg(in)
+		err := stream.RecvMsg(in)
 		if err != nil {
-			if last != lastAcked {
-				answer(0) //nolint:errcheck,gosec // reports the refused frame, if the stream still works
+			if acks.delivered != acks.acked {
+				// If the stream still works, this tells the sender which frame was rejected.
+				_ = acks.send(0)
 			}
 			if errors.Is(err, io.EOF) {
 				return nil
 			}
 			return err
 		}
-		now := time.Now()
-		if err := decodeFrame(in.src, in.rest, &f); err != nil {
-			return malformed(err)
+		receivedAt := time.Now()
+		if err := decodeFrame(in.head, in.tail, &f); err != nil {
+			return invalidArgument(err)
 		}
+
 		if from == 0 {
-			if cluster, err = t.checkFrame(rpc.Context(), &f); err != nil {
+			if clusterID, err = t.checkEnvelope(stream.Context(), &f); err != nil {
 				return err
 			}
-			from, epoch = f.From, f.Epoch
+			from = f.From
+			epoch = f.Epoch
 		}
-		if f.From != from || f.Epoch != epoch || f.To != t.self {
-			return deniedf("frame from node %d, epoch %d, on a stream of node %d, epoch %d", f.From, f.Epoch, from, epoch)
+		if f.From != from || f.Epoch != epoch || f.To != t.selfID {
+			return deniedf("frame from node %d, epoch %d, arrived on the stream of node %d, epoch %d",
+				f.From, f.Epoch, from, epoch)
 		}
-		if t.cfg.FastPath && f.Sequence > last+1 { // the frames in between took the fast path
-			if err := t.order.waitForPredecessor(rpc.Context(), &f); err != nil {
+
+		if t.cfg.FastPath && f.Sequence > acks.delivered+1 { // the missing frames took the fast path
+			if err := t.order.waitForPredecessor(stream.Context(), &f); err != nil {
 				return err
 			}
 		}
-		if err := t.accept(cluster, &f, now); err != nil {
-			return t.refuse(f.From, err)
+		if err := t.deliver(clusterID, &f, receivedAt); err != nil {
+			return t.reject(f.From, err)
 		}
-		last = f.Sequence
-		frames++
-		bytes += f.size
-		if frames >= ackAfterFrames || bytes >= controlBytes || now.Sub(answered) >= controlEvery {
-			answered = now
-			if err := answer(time.Since(now)); err != nil {
-				return err
-			}
+		if err := acks.onDelivered(&f, receivedAt); err != nil {
+			return err
 		}
 	}
 }
 
-// checkFrame wants a frame for this node, from a node that said Hello. It returns the cluster of the
-// connection.
-func (t *Transport) checkFrame(ctx context.Context, f *Frame) (cluster uint64, err error) {
-	if err := t.checkCaller(ctx, f.From); err != nil {
+// authenticate returns an error if TLS is enabled and the caller's certificate is not valid for the
+// node ID that the caller claims.
+func (t *Transport) authenticate(ctx context.Context, from uint64) error {
+	if t.cfg.Certificate == nil {
+		return nil
+	}
+	if caller := auth.IdentityFromContext(ctx); !caller.CanActAs(from) {
+		return t.reject(from, deniedf("%s cannot act as node %d", caller, from))
+	}
+	return nil
+}
+
+// checkEnvelope verifies that a frame is addressed to this node, and that its sender is authentic
+// and has completed a handshake. It returns the cluster that the handshake named.
+func (t *Transport) checkEnvelope(ctx context.Context, f *frame) (clusterID uint64, err error) {
+	if err := t.authenticate(ctx, f.From); err != nil {
 		return 0, err
 	}
-	if f.To != t.self {
-		return 0, deniedf("frame for node %d at node %d", f.To, t.self)
+	if f.To != t.selfID {
+		return 0, deniedf("frame for node %d arrived at node %d", f.To, t.selfID)
 	}
-	if cluster = t.handshakes.clusterID(f.From, f.Epoch); cluster == 0 {
-		return 0, deniedf("frame from node %d, epoch %d, before its Hello", f.From, f.Epoch)
+	clusterID = t.handshakes.clusterID(f.From, f.Epoch)
+	if clusterID == 0 {
+		return 0, deniedf("frame from node %d, epoch %d, arrived without a handshake", f.From, f.Epoch)
 	}
-	if self := t.handler.Identity(); self.ClusterID != 0 && cluster != self.ClusterID { // joined since
-		return 0, errWrongCluster(self, cluster)
+	// This node may have joined another cluster since the handshake.
+	if self := t.handler.Identity(); self.ClusterID != 0 && clusterID != self.ClusterID {
+		return 0, errWrongCluster(self, clusterID)
 	}
-	return cluster, nil
+	return clusterID, nil
 }
 
-// accept handles a frame after its sender was checked. It passes on nothing that refers to
-// pooled memory.
-func (t *Transport) accept(cluster uint64, f *Frame, now time.Time) error {
+// deliver passes a frame's message to the handler, once the message is complete and has been
+// validated. The caller must have checked the envelope. The message does not refer to pooled
+// memory.
+func (t *Transport) deliver(clusterID uint64, f *frame, now time.Time) error {
 	m, err := decodeHeader(f)
 	if err != nil {
-		return malformed(err)
+		return invalidArgument(err)
 	}
 	if f.Fragment.Total > 0 {
-		if m, err = t.reassembler.addFragment(f, m, now); m == nil {
-			return err
+		m, err = t.reassembler.addFragment(f, m, now)
+		if m == nil {
+			return err // nil if more fragments follow
 		}
 	} else if m != nil {
 		m.Entries = f.Entries
 	}
-	if err := validateMessage(m, t.self, f.From); err != nil {
+
+	if err := validateMessage(m, t.selfID, f.From); err != nil {
 		return err
 	}
-	return t.handler.Step(cluster, m)
+	return t.handler.Step(clusterID, m)
 }
 
-// malformed returns the error for bytes that are not a frame.
-func malformed(err error) error { return status.Error(codes.InvalidArgument, err.Error()) }
+// disableResponseCompression stops gRPC from compressing acknowledgments, which are too short to
+// benefit.
+func disableResponseCompression(ctx context.Context) {
+	_ = grpc.SetSendCompressor(ctx, encoding.Identity) // fails only outside an RPC, as in tests
+}
+
+// invalidArgument converts a decoding error to a status error.
+func invalidArgument(err error) error { return status.Error(codes.InvalidArgument, err.Error()) }

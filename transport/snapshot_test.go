@@ -20,96 +20,106 @@ import (
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
 
-func snap() *pb.Message { return snapshotMessage(func(*pb.SnapshotMetadata) {}) }
+func defaultSnapshotMessage() *pb.Message { return snapshotMessage(func(*pb.SnapshotMetadata) {}) }
 
 func TestSnapshot(t *testing.T) {
-	eachKind(t, func(t *testing.T, cfg Config) {
-		cfg.MaxMessageSize, cfg.ChunkSize = 4096, 4096
-		a, b := pair(t, cfg)
+	forEachLayout(t, func(t *testing.T, cfg Config) {
+		cfg.MaxMessageSize = 4096
+		cfg.ChunkSize = 4096
+		a, b := startPair(t, cfg)
 		chunk := maxSnapshotChunk(4096)
 		for i, size := range []int{0, 1, chunk - 1, chunk, chunk + 1, 16 * 4096, 3 << 20} {
 			a.snapshot = randomBytes(size, uint64(i))
-			before := a.stat().SnapshotBytesSent.Load()
-			a.transport.Send([]*pb.Message{snap()})
-			a.await(t, "report", func() bool { return len(a.reports) == i+1 })
-			require.True(t, a.reports[i], "%d bytes", size)
-			require.True(t, bytes.Equal(b.taken.Bytes(), a.snapshot), "%d bytes of %d arrived", b.taken.Len(), size)
+			before := a.peerStats().SnapshotBytesSent.Load()
+			a.transport.Send([]*pb.Message{defaultSnapshotMessage()})
+			a.waitFor(t, "report", func() bool { return len(a.snapshotReports) == i+1 })
+			require.True(t, a.snapshotReports[i], "%d bytes", size)
+			require.True(t, bytes.Equal(b.received.Bytes(), a.snapshot), "%d bytes of %d arrived", b.received.Len(), size)
 			assert.Equal(t, i+1, b.commits)
-			assert.EqualValues(t, size, a.stat().SnapshotBytesSent.Load()-before)
-			assert.EqualValues(t, i+1, a.stat().SnapshotsSent.Load())
+			assert.EqualValues(t, size, a.peerStats().SnapshotBytesSent.Load()-before)
+			assert.EqualValues(t, i+1, a.peerStats().SnapshotsSent.Load())
 		}
 		_, largest := b.wire.get()
 		assert.LessOrEqual(t, largest, 4096, "a message of %d bytes arrived", largest)
-		assert.Empty(t, a.stat().Problem)
+		assert.Empty(t, a.peerStats().Problem)
 	})
 }
 
 func TestSnapshotFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, b := pairInMemory(t, Config{})
+		a, b := startPairInMemory(t, Config{})
 		a.openErr = errors.New("gone")
-		a.transport.Send([]*pb.Message{snap()})
-		a.await(t, "report", func() bool { return len(a.reports) == 1 && a.stat().Problem == "snapshot: open: gone" })
-		a.openErr, a.snapshot = nil, []byte("bad things")
-		a.transport.Send([]*pb.Message{snap()})
-		a.await(t, "report", func() bool { return len(a.reports) == 2 })
+		a.transport.Send([]*pb.Message{defaultSnapshotMessage()})
+		a.waitFor(t, "report", func() bool {
+			return len(a.snapshotReports) == 1 && a.peerStats().Problem == "snapshot: open: gone"
+		})
+		a.openErr = nil
+		a.snapshot = []byte("bad things")
+		a.transport.Send([]*pb.Message{defaultSnapshotMessage()})
+		a.waitFor(t, "report", func() bool { return len(a.snapshotReports) == 2 })
 		a.snapshot = []byte("good things")
-		lacking := snapshotMessage(func(m *pb.SnapshotMetadata) { m.ConfState.Voters = []uint64{1, 3} })
-		a.transport.Send([]*pb.Message{lacking})
-		a.await(t, "report", func() bool { return len(a.reports) == 3 })
+		withoutReceiver := snapshotMessage(func(m *pb.SnapshotMetadata) { m.ConfState.Voters = []uint64{1, 3} })
+		a.transport.Send([]*pb.Message{withoutReceiver})
+		a.waitFor(t, "report", func() bool { return len(a.snapshotReports) == 3 })
 		assert.EqualValues(t, 1, b.commits)
-		a.transport.Send([]*pb.Message{snap()})
-		a.await(t, "report", func() bool { return len(a.reports) == 4 })
-		assert.Equal(t, []bool{false, false, false, true}, a.reports)
+		a.transport.Send([]*pb.Message{defaultSnapshotMessage()})
+		a.waitFor(t, "report", func() bool { return len(a.snapshotReports) == 4 })
+		assert.Equal(t, []bool{false, false, false, true}, a.snapshotReports)
 		b.stop()
-		a.transport.Send([]*pb.Message{snap()})
-		a.await(t, "report", func() bool { return len(a.reports) == 5 && !a.reports[4] })
-		stranger := snap()
-		stranger.To = new(uint64(9))
-		a.transport.Send([]*pb.Message{stranger})
-		a.await(t, "report", func() bool { return len(a.reports) == 6 && !a.reports[5] })
+		a.transport.Send([]*pb.Message{defaultSnapshotMessage()})
+		a.waitFor(t, "report", func() bool { return len(a.snapshotReports) == 5 && !a.snapshotReports[4] })
+		toUnknownPeer := defaultSnapshotMessage()
+		toUnknownPeer.To = new(uint64(9))
+		a.transport.Send([]*pb.Message{toUnknownPeer})
+		a.waitFor(t, "report", func() bool { return len(a.snapshotReports) == 6 && !a.snapshotReports[5] })
 	})
 }
 
-// The sender retries a refused snapshot less and less often instead of with every
-// heartbeat. After success or a broken connection it retries at once.
-func TestRefusedSnapshotIsNotSentAllTheTime(t *testing.T) {
+// The sender retries a rejected snapshot with exponential backoff rather than with every heartbeat.
+// After a success or a broken connection it reports immediately.
+func TestRejectedSnapshotBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, b := pairInMemory(t, Config{})
+		a, b := startPairInMemory(t, Config{})
 		attempt := func(content string) (ok bool, took time.Duration) {
 			t.Helper()
 			a.snapshot = []byte(content)
-			n, began := len(a.reports), time.Now()
-			a.transport.Send([]*pb.Message{snap()})
-			a.await(t, "report", func() bool { return len(a.reports) == n+1 })
-			return a.reports[n], time.Since(began)
+			n := len(a.snapshotReports)
+			start := time.Now()
+			a.transport.Send([]*pb.Message{defaultSnapshotMessage()})
+			a.waitFor(t, "report", func() bool { return len(a.snapshotReports) == n+1 })
+			return a.snapshotReports[n], time.Since(start)
 		}
-		const heartbeats, polls = 100 * time.Millisecond, 10 * time.Millisecond
-		for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(heartbeats) {
+		const heartbeatInterval, pollInterval = 100 * time.Millisecond, 10 * time.Millisecond
+		for start := time.Now(); time.Since(start) < time.Minute; time.Sleep(heartbeatInterval) {
 			ok, _ := attempt("bad")
-			require.False(t, ok, "a bad snapshot was taken")
+			require.False(t, ok, "a bad snapshot was accepted")
 		}
-		n := len(a.reports)
+		n := len(a.snapshotReports)
 		require.True(t, n >= 10 && n <= 15, "offered %d times in a minute", n)
 		ok, took := attempt("good")
-		require.True(t, ok && took <= polls, "a good one: taken %v, in %v", ok, took)
-		if ok, took := attempt("bad"); ok || took < minSnapshotBackoff || took > minSnapshotBackoff+polls {
-			t.Errorf("refused anew: taken %v, reported after %v", ok, took)
+		require.True(t, ok && took <= pollInterval, "valid snapshot: accepted %v, reported after %v", ok, took)
+		if ok, took := attempt("bad"); ok || took < minSnapshotBackoff || took > minSnapshotBackoff+pollInterval {
+			t.Errorf("rejected again: accepted %v, reported after %v", ok, took)
 		}
 		b.stop()
-		if ok, took := attempt("good"); ok || took > polls {
-			t.Errorf("a broken connection: taken %v, reported after %v", ok, took)
+		if ok, took := attempt("good"); ok || took > pollInterval {
+			t.Errorf("a broken connection: accepted %v, reported after %v", ok, took)
 		}
 	})
 }
 
 func TestHostileSnapshots(t *testing.T) {
 	b := startServer(t, 2, Config{})
-	c := raw(t, b)
-	hello(t, c, 5)
-	message, err := proto.Marshal(snap())
+	c := newRawClient(t, b)
+	mustHandshake(t, c, 5)
+	message, err := proto.Marshal(defaultSnapshotMessage())
 	require.NoError(t, err)
-	vote, err := proto.Marshal(&pb.Message{Type: pb.MsgVote.Enum(), To: new(uint64(2)), From: new(uint64(1)), Term: new(uint64(1))})
+	vote, err := proto.Marshal(&pb.Message{
+		Type: pb.MsgVote.Enum(),
+		To:   new(uint64(2)),
+		From: new(uint64(1)),
+		Term: new(uint64(1)),
+	})
 	require.NoError(t, err)
 	offer := func(change func(*transportv1.SnapshotOffer)) *transportv1.SnapshotFrame {
 		o := &transportv1.SnapshotOffer{From: 1, To: 2, Epoch: 5, Message: message}
@@ -125,14 +135,29 @@ func TestHostileSnapshots(t *testing.T) {
 		frames []*transportv1.SnapshotFrame
 		code   codes.Code
 	}{
-		"no offer":   {[]*transportv1.SnapshotFrame{chunk(0, checksum(data))}, codes.InvalidArgument},
-		"no Hello":   {[]*transportv1.SnapshotFrame{offer(func(o *transportv1.SnapshotOffer) { o.Epoch = 6 })}, codes.PermissionDenied},
-		"junk":       {[]*transportv1.SnapshotFrame{offer(func(o *transportv1.SnapshotOffer) { o.Message = []byte{0xff} })}, codes.InvalidArgument},
-		"a vote":     {[]*transportv1.SnapshotFrame{offer(func(o *transportv1.SnapshotOffer) { o.Message = vote })}, codes.InvalidArgument},
-		"checksum":   {[]*transportv1.SnapshotFrame{offer(good), chunk(0, 1)}, codes.DataLoss},
-		"gap":        {[]*transportv1.SnapshotFrame{offer(good), chunk(4, checksum(data))}, codes.InvalidArgument},
-		"two offers": {[]*transportv1.SnapshotFrame{offer(good), offer(good)}, codes.InvalidArgument},
-		"no end":     {[]*transportv1.SnapshotFrame{offer(good), chunk(0, checksum(data))}, codes.InvalidArgument},
+		"no offer": {frames: []*transportv1.SnapshotFrame{chunk(0, checksum(data))}, code: codes.InvalidArgument},
+		"no Hello": {
+			frames: []*transportv1.SnapshotFrame{offer(func(o *transportv1.SnapshotOffer) { o.Epoch = 6 })},
+			code:   codes.PermissionDenied,
+		},
+		"malformed message": {
+			frames: []*transportv1.SnapshotFrame{offer(func(o *transportv1.SnapshotOffer) { o.Message = []byte{0xff} })},
+			code:   codes.InvalidArgument,
+		},
+		"a vote": {
+			frames: []*transportv1.SnapshotFrame{offer(func(o *transportv1.SnapshotOffer) { o.Message = vote })},
+			code:   codes.InvalidArgument,
+		},
+		"checksum": {frames: []*transportv1.SnapshotFrame{offer(good), chunk(0, 1)}, code: codes.DataLoss},
+		"gap": {
+			frames: []*transportv1.SnapshotFrame{offer(good), chunk(4, checksum(data))},
+			code:   codes.InvalidArgument,
+		},
+		"two offers": {frames: []*transportv1.SnapshotFrame{offer(good), offer(good)}, code: codes.InvalidArgument},
+		"no last chunk": {
+			frames: []*transportv1.SnapshotFrame{offer(good), chunk(0, checksum(data))},
+			code:   codes.InvalidArgument,
+		},
 	} {
 		stream, err := c.Snapshot(t.Context())
 		require.NoError(t, err)
@@ -161,28 +186,33 @@ func (t *Transport) activeSnapshots() (ids []uint64) {
 	return ids
 }
 
-// Every MsgSnap is reported, because raft waits for the report. This includes one for a
-// peer that is already being sent a snapshot.
-func TestSnapshotBesideAnother(t *testing.T) {
-	eachKind(t, func(t *testing.T, cfg Config) {
+// Every MsgSnap is reported, because Raft waits for the report. This includes a MsgSnap for a peer
+// that is already receiving a snapshot.
+func TestConcurrentSnapshotsAreReported(t *testing.T) {
+	forEachLayout(t, func(t *testing.T, cfg Config) {
 		synctest.Test(t, func(t *testing.T) {
-			a, b := pairInMemory(t, cfg)
-			begun, on := make(chan struct{}), make(chan struct{})
-			goOn := sync.OnceFunc(func() { close(on) })
-			defer goOn()
+			a, b := startPairInMemory(t, cfg)
+			started := make(chan struct{})
+			resume := make(chan struct{})
+			unblock := sync.OnceFunc(func() { close(resume) })
+			defer unblock()
 			a.snapshot = []byte("good things")
 			a.onRead = func(offset int) {
 				if offset == 0 {
-					close(begun)
-					<-on
+					close(started)
+					<-resume
 				}
 			}
-			a.transport.Send([]*pb.Message{snap()})
-			<-begun
-			a.transport.Send([]*pb.Message{snap(), snap()})
-			a.await(t, "reports of those that were not begun", func() bool { return slices.Equal(a.reports, []bool{false, false}) })
-			goOn()
-			a.await(t, "report of the first", func() bool { return slices.Equal(a.reports, []bool{false, false, true}) })
+			a.transport.Send([]*pb.Message{defaultSnapshotMessage()})
+			<-started
+			a.transport.Send([]*pb.Message{defaultSnapshotMessage(), defaultSnapshotMessage()})
+			a.waitFor(t, "reports of the later transfers", func() bool {
+				return slices.Equal(a.snapshotReports, []bool{false, false})
+			})
+			unblock()
+			a.waitFor(t, "report of the first transfer", func() bool {
+				return slices.Equal(a.snapshotReports, []bool{false, false, true})
+			})
 			assert.EqualValues(t, 1, b.commits)
 		})
 	})

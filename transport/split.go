@@ -6,89 +6,26 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// cannotFollow returns the error for a frame that a peer needs but can't accept.
-func cannotFollow(size, limit int) error {
-	return fmt.Errorf("cannot follow: message %d > limit %d bytes; raise the follower's max-message-size, "+
-		"or set chunking=fragment on all nodes", size, limit)
-}
-
-// MaxEntrySize returns the size of the largest encoded raftpb.Entry for a peer with a
-// receive limit of limit bytes. Most strategies send an entry in one frame. With fragment,
-// only the receiver's Reassembler bounds the size.
-func MaxEntrySize(chunking string, limit int) uint64 {
+// MaxEntrySize returns the size of the largest encoded raftpb.Entry that the given
+// [Config.Chunking] can send in frames of at most maxFrameSize bytes; see [MaxFrameSize]. With
+// [ChunkingFragment] the result is always 256 MiB, the most that a receiver reassembles. With the
+// other strategies an entry must fit into one frame.
+func MaxEntrySize(chunking string, maxFrameSize int) uint64 {
 	if chunking == ChunkingFragment {
 		return maxReassembledSize
 	}
-	return uint64(max(0, maxField(limit-appendOverhead)))
+	return uint64(max(0, maxFieldContent(maxFrameSize-appendOverhead)))
 }
 
-// Split splits a raft message into frames of at most limit encoded bytes and appends them to
-// dst in the order to send them. It doesn't modify the message; frames share its entries. It
-// returns an error if chunking can't fit an entry or the message into the limit.
-// The frames returned with the error carry the preceding entries and should be sent.
-func Split(chunking string, dst []Frame, m *pb.Message, limit int) ([]Frame, error) {
-	whole := newFrame(m, 0, len(m.Entries))
-	if whole.Size() <= limit {
-		return append(dst, whole), nil
-	}
-	if m.GetType() != pb.MsgApp || len(m.Entries) == 0 || chunking == ChunkingNone || chunking == ChunkingRaft {
-		return dst, cannotFollow(whole.Size(), limit)
-	}
-	from, size := 0, appendOverhead
-	for i, e := range m.Entries {
-		n := fieldSize(entrySize(e))
-		if size+n <= limit {
-			size += n
-			continue
-		}
-		if i > from {
-			dst = append(dst, newFrame(m, from, i))
-		}
-		from, size = i, appendOverhead+n
-		if size <= limit {
-			continue
-		}
-		if chunking != ChunkingFragment {
-			return dst, cannotFollow(size, limit)
-		}
-		dst = fragments(dst, m, i, limit)
-		from, size = i+1, appendOverhead
-	}
-	if from < len(m.Entries) {
-		dst = append(dst, newFrame(m, from, len(m.Entries)))
-	}
-	return dst, nil
-}
-
-// newFrame returns a frame with m.Entries[from:to].
-func newFrame(m *pb.Message, from, to int) Frame {
-	return Frame{Header: encodeHeader(m, from), Entries: m.Entries[from:to:to]}
-}
-
-// fragments splits the encoding of entry i.
-func fragments(dst []Frame, m *pb.Message, i, limit int) []Frame {
-	e := m.Entries[i]
-	head := appendEntryHead(make([]byte, 0, entryHeadSize(e)), e)
-	total := len(head) + len(e.Data)
-	for offset := 0; offset < total; {
-		first := offset == 0
-		end := min(offset+maxFragmentData(limit, first), total)
-		f := Frame{Fragment: Fragment{Offset: uint64(offset), Total: uint64(total), Data: [][]byte{
-			head[min(offset, len(head)):min(end, len(head))],
-			e.Data[max(0, offset-len(head)):max(0, end-len(head))],
-		}}}
-		if first {
-			f.Header = encodeHeader(m, i)
-		}
-		dst = append(dst, f)
-		offset = end
-	}
-	return dst
-}
-
-// EncodeMessage returns the gRPC messages that carry m to a peer.
+// EncodeMessage returns the uncompressed gRPC messages that carry m with the given
+// [Config.Chunking], each at most maxFrameSize bytes long. It lets you inspect the wire format and
+// the overhead of chunking without a connection. The sequence number, epoch, sender and receiver in
+// each frame are zero.
+//
+// maxFrameSize must be at least [MinReceiveLimit]. EncodeMessage returns an error if the strategy
+// cannot make m fit. The result shares no memory with m.
 func EncodeMessage(chunking string, m *pb.Message, maxFrameSize int) ([][]byte, error) {
-	frames, err := Split(chunking, nil, m, maxFrameSize)
+	frames, err := split(chunking, nil, m, maxFrameSize)
 	if err != nil {
 		return nil, err
 	}
@@ -97,4 +34,92 @@ func EncodeMessage(chunking string, m *pb.Message, maxFrameSize int) ([][]byte, 
 		encoded[i] = appendFrame(nil, &frames[i])
 	}
 	return encoded, nil
+}
+
+// errTooLarge returns the error for a frame that a peer needs but cannot accept.
+func errTooLarge(size, limit int) error {
+	return fmt.Errorf("message too large: %d bytes exceed the limit of %d; "+
+		"raise max-message-size on the follower, or set chunking=fragment on all nodes", size, limit)
+}
+
+// split divides m into frames of at most limit encoded bytes, and appends them to dst in sending
+// order. It does not modify m, and the frames share its entries.
+//
+// split returns an error if the chunking strategy cannot fit the message or one of its entries into
+// the limit. Any frames that it returns with the error carry the preceding entries, and should
+// still be sent.
+func split(chunking string, dst []frame, m *pb.Message, limit int) ([]frame, error) {
+	whole := newFrame(m, 0, len(m.Entries))
+	if whole.encodedSize() <= limit {
+		return append(dst, whole), nil
+	}
+	isSplittable := m.GetType() == pb.MsgApp && len(m.Entries) > 0
+	if !isSplittable || chunking == ChunkingNone || chunking == ChunkingRaft {
+		return dst, errTooLarge(whole.encodedSize(), limit)
+	}
+
+	// Pack entries greedily. The current frame holds m.Entries[start:i] and is at most size bytes.
+	start := 0
+	size := appendOverhead
+	for i, e := range m.Entries {
+		entryFieldSize := fieldSize(entrySize(e))
+		if size+entryFieldSize <= limit {
+			size += entryFieldSize
+			continue
+		}
+
+		// The entry starts a new frame.
+		if i > start {
+			dst = append(dst, newFrame(m, start, i))
+		}
+		start = i
+		size = appendOverhead + entryFieldSize
+		if size <= limit {
+			continue
+		}
+
+		// The entry does not even fit into a frame of its own.
+		if chunking != ChunkingFragment {
+			return dst, errTooLarge(size, limit)
+		}
+		dst = appendFragments(dst, m, i, limit)
+		start = i + 1
+		size = appendOverhead
+	}
+	if start < len(m.Entries) {
+		dst = append(dst, newFrame(m, start, len(m.Entries)))
+	}
+	return dst, nil
+}
+
+// newFrame returns a frame that carries m.Entries[start:end].
+func newFrame(m *pb.Message, start, end int) frame {
+	return frame{Header: encodeHeader(m, start), Entries: m.Entries[start:end:end]}
+}
+
+// appendFragments splits the encoding of m.Entries[i] into frames and appends them to dst. The
+// encoding is the entry's prefix followed by its data, which is not copied.
+func appendFragments(dst []frame, m *pb.Message, i, limit int) []frame {
+	e := m.Entries[i]
+	prefix := appendEntryPrefix(make([]byte, 0, entryPrefixSize(e)), e)
+	total := len(prefix) + len(e.Data)
+
+	for offset := 0; offset < total; {
+		isFirst := offset == 0
+		end := min(offset+maxFragmentData(limit, isFirst), total)
+		prefixPart := prefix[min(offset, len(prefix)):min(end, len(prefix))]
+		dataPart := e.Data[max(0, offset-len(prefix)):max(0, end-len(prefix))]
+
+		f := frame{Fragment: fragment{
+			Offset: uint64(offset),
+			Total:  uint64(total),
+			Data:   [][]byte{prefixPart, dataPart},
+		}}
+		if isFirst {
+			f.Header = encodeHeader(m, i)
+		}
+		dst = append(dst, f)
+		offset = end
+	}
+	return dst
 }

@@ -1,62 +1,115 @@
 package transport
 
 import (
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"raftlab/internal/metric"
 )
 
-// PeerStats describes the connections to one peer.
-type PeerStats struct {
-	ID      uint64
-	Address string
-	Problem string // why nothing can be sent; empty if the peer is fine
+// Histogram is a live histogram that is safe for concurrent use. Its Snapshot method returns the
+// values recorded so far, with their Count, Mean and Quantile.
+type Histogram = metric.Histogram
 
-	Connected  bool          `gauge:"connected" usage:"1 if all lanes to the peer are connected"`
-	Rejected   bool          `gauge:"rejected" usage:"1 if the peer answers, but refuses this node"`
-	LinkDelay  time.Duration `gauge:"link_delay_nanos" usage:"simulated delay of what is sent to the peer"`
-	QueueBytes uint64        `gauge:"queue_bytes" usage:"bytes of messages queued for the peer or being sent"`
+// PeerStats describes the connections to one peer. The struct tags of this and the following types
+// give each metric's name and help text in a node's status and in Prometheus.
+type PeerStats struct {
+	// ID is the peer's Raft ID.
+	ID uint64
+	// Address is the address of the peer port.
+	Address string
+	// Problem explains why messages or snapshots do not reach the peer. It is empty if the peer is
+	// healthy. It is meant for people, and its wording may change.
+	Problem string
+
+	// Connected is true if all lanes are connected.
+	Connected bool `gauge:"connected" usage:"1 if all lanes to the peer are connected"`
+	// Rejected is true if the peer is reachable but rejects this node.
+	Rejected bool `gauge:"rejected" usage:"1 if the peer is reachable but rejects this node"`
+	// LinkDelay is the current Faults.Delay.
+	LinkDelay time.Duration `gauge:"link_delay_nanos" usage:"simulated one-way delay of the link to the peer"`
+	// QueueBytes is the size of the messages that are queued or being sent, in all lanes.
+	QueueBytes uint64 `gauge:"queue_bytes" usage:"bytes of messages that are queued for the peer or being sent"`
+
+	// Counters points to the live counters, which keep changing. Callers must only read them.
 	*Counters
 }
 
-// Counters are the live totals of one peer since it was added, across connections.
+// Counters holds the totals for one peer since it was added, across reconnects.
 type Counters struct {
-	ReceiveLimitBytes atomic.Uint64 `gauge:"receive_limit_bytes" usage:"largest gRPC message that the peer accepts; 0 before its Hello"`
+	// ReceiveLimitBytes is the peer's MaxMessageSize, or zero before the first handshake.
+	ReceiveLimitBytes atomic.Uint64 `gauge:"receive_limit_bytes" usage:"largest gRPC message that the peer accepts, or 0 before the first handshake"`
+	// Dials counts connection attempts.
+	Dials atomic.Uint64 `counter:"dials" usage:"attempts to connect to the peer"`
 
-	Dials            atomic.Uint64 `counter:"dials" usage:"connections opened"`
-	MessagesSent     atomic.Uint64 `counter:"messages_sent" usage:"raft messages sent, without snapshots"`
-	WireBytesSent    atomic.Uint64 `counter:"wire_sent_bytes" usage:"bytes of frames on the network: compressed, with five bytes of gRPC header each"`
-	RejectedTooLarge atomic.Uint64 `counter:"messages_rejected_too_large" usage:"messages refused by the peer for their size"`
+	// MessagesSent counts the Raft messages sent, excluding snapshots.
+	MessagesSent atomic.Uint64 `counter:"messages_sent" usage:"Raft messages sent, excluding snapshots"`
+	// MessagesFastPath counts the subset of MessagesSent that took the fast path.
+	MessagesFastPath atomic.Uint64 `counter:"messages_sent_fast_path" usage:"Raft messages sent on the fast path, which bypasses grpc-go"`
+	// WireBytesSent is the size of all frames after compression, including gRPC's message headers.
+	WireBytesSent atomic.Uint64 `counter:"wire_sent_bytes" usage:"bytes of frames sent, after compression and including gRPC's 5-byte message header"`
+	// RejectedTooLarge counts the messages that the peer rejected for exceeding its receive limit.
+	RejectedTooLarge atomic.Uint64 `counter:"messages_rejected_too_large" usage:"messages that the peer rejected for exceeding its receive limit"`
 
-	MessagesFastPath atomic.Uint64 `counter:"messages_sent_fast_path" usage:"raft messages sent on the fast path, which bypasses grpc-go"`
+	// DroppedQueueFull counts the messages dropped because of backpressure.
+	DroppedQueueFull atomic.Uint64 `counter:"messages_dropped_queue_full" usage:"messages dropped because the peer's queue was full"`
+	// DroppedDisconnected counts the messages dropped while a lane had no connection.
+	DroppedDisconnected atomic.Uint64 `counter:"messages_dropped_disconnected" usage:"messages dropped because there was no connection to the peer"`
+	// DroppedConnectionLost counts the messages that were being sent when a connection broke.
+	DroppedConnectionLost atomic.Uint64 `counter:"messages_dropped_connection_lost" usage:"messages dropped because the connection broke while they were being sent; the first one may have arrived"`
+	// DroppedTooLarge counts the messages that chunking could not fit into the peer's limit.
+	DroppedTooLarge atomic.Uint64 `counter:"messages_dropped_too_large" usage:"messages dropped because the chunking strategy cannot fit them into the peer's receive limit"`
+	// MessagesLost counts the messages dropped by Faults.Drop or Faults.Partition.
+	MessagesLost atomic.Uint64 `counter:"messages_lost_by_fault" usage:"messages dropped by an injected fault"`
 
-	DroppedQueueFull      atomic.Uint64 `counter:"messages_dropped_queue_full" usage:"messages dropped because the peer's queue was full"`
-	DroppedDisconnected   atomic.Uint64 `counter:"messages_dropped_disconnected" usage:"messages dropped because there was no connection"`
-	DroppedConnectionLost atomic.Uint64 `counter:"messages_dropped_connection_lost" usage:"messages dropped because the connection broke; the first of them may have arrived"`
-	DroppedTooLarge       atomic.Uint64 `counter:"messages_dropped_too_large" usage:"messages dropped because the chunking strategy can't fit them into the peer's limit"`
+	// SnapshotsSent counts completed snapshot transfers.
+	SnapshotsSent atomic.Uint64 `counter:"snapshots_sent" usage:"snapshot transfers completed"`
+	// SnapshotBytesSent is the snapshot data sent, including that of failed transfers.
+	SnapshotBytesSent atomic.Uint64 `counter:"snapshot_sent_bytes" usage:"bytes of snapshot data sent"`
+	// SnapshotsResumed counts the transfers that continued an interrupted one.
+	SnapshotsResumed atomic.Uint64 `counter:"snapshots_resumed" usage:"interrupted snapshot transfers that were resumed"`
+	// SnapshotBytesResumed is the snapshot data that resumed transfers did not have to send again.
+	SnapshotBytesResumed atomic.Uint64 `counter:"snapshot_resumed_bytes" usage:"bytes of snapshot data that resumed transfers did not have to send again"`
 
-	MessagesLost atomic.Uint64 `counter:"messages_lost_by_fault" usage:"messages lost by a simulated fault"`
-
-	SnapshotsSent        atomic.Uint64 `counter:"snapshots_sent" usage:"snapshots sent completely"`
-	SnapshotBytesSent    atomic.Uint64 `counter:"snapshot_sent_bytes" usage:"bytes of snapshots sent"`
-	SnapshotsResumed     atomic.Uint64 `counter:"snapshots_resumed" usage:"interrupted transfers that were resumed"`
-	SnapshotBytesResumed atomic.Uint64 `counter:"snapshot_resumed_bytes" usage:"bytes that resuming saved"`
-
-	FrameBytes metric.Histogram `histogram:"frame_bytes" usage:"encoded size of a frame sent"`
-	RoundTrips metric.Histogram `histogram:"round_trip_nanos" usage:"time from sending a frame to its acknowledgement, without the time that the peer held the answer"`
+	// FrameBytes is the distribution of encoded frame sizes, before compression.
+	FrameBytes Histogram `histogram:"frame_bytes" usage:"encoded size of the frames sent, before compression"`
+	// RoundTrips is the distribution of round-trip times in nanoseconds, for a sample of frames.
+	RoundTrips Histogram `histogram:"round_trip_nanos" usage:"time from sending a frame to its acknowledgment, excluding the time for which the peer delayed the acknowledgment"`
 }
 
-// NodeStats has the counters that don't belong to a peer.
+// NodeStats holds the metrics that do not belong to any one peer.
 type NodeStats struct {
-	Reassembly *metric.Histogram `histogram:"reassembly_nanos" usage:"time from the first to the last fragment of an entry"` // live
-
-	DroppedUnknownPeer uint64 `counter:"messages_dropped_unknown_peer" usage:"messages dropped because this node doesn't know the receiver, or because raft forwarded them for another node"`
+	// Reassembly is the live distribution of the time between an entry's first and last fragment,
+	// in nanoseconds.
+	Reassembly *Histogram `histogram:"reassembly_nanos" usage:"time from receiving the first fragment of an entry to receiving the last"`
+	// DroppedUnknownPeer counts the messages that could not be routed to a peer.
+	DroppedUnknownPeer uint64 `counter:"messages_dropped_unknown_peer" usage:"messages dropped because the recipient is unknown, or because Raft forwarded them on behalf of another node"`
 }
 
-// peerCounters are kept when the peer moves to another address.
+// peerCounters is the part of a peer's state that survives a change of address.
 type peerCounters struct {
 	Counters
-	unreachable atomic.Bool            // reported since the last connection
-	problem     atomic.Pointer[string] // last problem of a snapshot
+
+	reportedUnreachable atomic.Bool            // since a lane last connected
+	snapshotProblem     atomic.Pointer[string] // why the last snapshot transfer failed, or nil
+}
+
+// PeerStats returns the state and the counters of each peer, sorted by ID.
+func (t *Transport) PeerStats() []PeerStats {
+	peers := *t.peers.Load()
+	var stats []PeerStats
+	for _, id := range slices.Sorted(maps.Keys(peers)) {
+		stats = append(stats, peers[id].stats())
+	}
+	return stats
+}
+
+// NodeStats returns the metrics that do not belong to any one peer.
+func (t *Transport) NodeStats() NodeStats {
+	return NodeStats{
+		Reassembly:         t.reassembler.durations,
+		DroppedUnknownPeer: t.droppedUnknownPeer.Load(),
+	}
 }

@@ -2,124 +2,108 @@ package transport
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"raftlab/internal/h2"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
 
-// Transport carries raft messages between the nodes of one cluster. All methods are safe
-// for concurrent use.
+// Transport sends and receives the Raft messages of one node. All methods are safe for concurrent
+// use.
 type Transport struct {
 	*localNode
 
-	provoked rate.Sometimes // limits log lines that a caller can cause at will
+	ctx    context.Context // canceled by Close
+	cancel context.CancelFunc
 
-	ctx  context.Context // lifetime of the transport
-	stop context.CancelFunc
+	// logLimiter rate-limits the log lines that a remote caller can trigger at will.
+	logLimiter rate.Sometimes
 
 	reassembler *reassembler
 	inbound     inboundSnapshots
-	arrivals    arrivals
+	fastPath    fastPathReceiver
 	order       laneOrder
 
-	setting sync.Mutex // serialises changes of peers and faults
-	// A joining node knows its leader only from Hello, also while it receives the log from
-	// its start. Therefore callers that are not members are peers, too.
-	members, callers []Peer
-	faults           Faults // of future peers
-	peers            atomic.Pointer[map[uint64]*peer]
+	// peersMu guards the next three fields and serializes updates of peers.
+	peersMu sync.Mutex
+	members []Peer // as passed to SetPeers
+	// discovered holds the nodes that have connected to this one but are not in members. A joining
+	// node knows its leader only from the handshake until it has replayed enough of the log, and it
+	// must be able to respond in the meantime.
+	discovered []Peer
+	faults     Faults // applied to peers that are added later
 
-	unknownDropped atomic.Uint64
+	// peers is copied on write, so that Send needs no lock.
+	peers atomic.Pointer[map[uint64]*peer]
 
-	limiting sync.Mutex
-	limit    uint64 // last value reported to the handler
+	droppedUnknownPeer atomic.Uint64
+
+	maxEntryMu   sync.Mutex
+	maxEntrySize uint64 // the last value passed to Handler.SetMaxEntrySize
 }
 
-// New returns a transport over gRPC. It asks h.Identity for the node's id, which never
-// changes.
+// New returns a transport that has no peers yet. It calls h.Identity to learn the node's ID, and
+// h.SetMaxEntrySize with the initial limit. The caller must call [Transport.Register] to receive
+// messages, and [Transport.Close] to release the transport's resources.
 func New(cfg Config, h Handler) *Transport {
 	t := &Transport{
-		localNode: newLocal(cfg, h), provoked: rate.Sometimes{Interval: 10 * time.Second}, reassembler: newReassembler(),
-		inbound: inboundSnapshots{resumeWindow: cfg.SnapshotResumeWindow, active: make(map[uint64]*activeStream)},
-		faults:  cfg.Faults,
+		localNode:   newLocalNode(cfg, h),
+		logLimiter:  rate.Sometimes{Interval: 10 * time.Second},
+		reassembler: newReassembler(),
+		inbound: inboundSnapshots{
+			resumeWindow: cfg.SnapshotResumeWindow,
+			active:       make(map[uint64]*activeStream),
+		},
+		faults: cfg.Faults,
 	}
-	t.ctx, t.stop = context.WithCancel(context.Background())
-	t.arrivals.Transport = t
-	t.arrivals.Handlers = h2.Handlers{transportv1.RaftTransport_Send_FullMethodName: nil}
+	t.ctx, t.cancel = context.WithCancel(context.Background())
+	t.fastPath.transport = t
+	t.fastPath.Handlers = h2.Handlers{transportv1.RaftTransport_Send_FullMethodName: nil}
 	t.peers.Store(&map[uint64]*peer{})
-	t.updateLimit(nil, 0)
+	t.updateMaxEntrySize()
 	return t
 }
 
-// NodeStats returns counters that don't belong to a peer.
-func (t *Transport) NodeStats() NodeStats {
-	return NodeStats{Reassembly: t.reassembler.durations, DroppedUnknownPeer: t.unknownDropped.Load()}
-}
-
-// Close stops sending and receiving and waits for all goroutines.
+// Close stops sending and receiving, discards queued messages and partial snapshots, and waits for
+// the transport's goroutines to exit. Call it before stopping the gRPC server gracefully, because
+// the server waits for the transport's RPCs.
 func (t *Transport) Close() {
-	t.setting.Lock()
-	t.mu.Lock()
-	t.closed = true
-	t.mu.Unlock()
-	t.setting.Unlock() // a goroutine that is still running may change the peers
-	t.stop()
-	t.running.Wait()
-	t.arrivals.mu.Lock()
-	t.arrivals.answer() // a server that stops waits for it
-	t.arrivals.mu.Unlock()
+	t.peersMu.Lock()
+	t.markClosed()
+	t.peersMu.Unlock() // before waiting, because a running goroutine may need it
+
+	t.cancel()
+	t.wg.Wait()
+	t.fastPath.flush()
 	t.inbound.close()
 }
 
-// updateLimit stores a peer's receive limit. It reports the largest entry that all peers
-// accept to the handler.
-func (t *Transport) updateLimit(c *peerCounters, limit uint64) {
-	t.limiting.Lock()
-	defer t.limiting.Unlock()
-	if c != nil {
-		c.ReceiveLimitBytes.Store(limit)
-	}
-	least := uint64(max(MinReceiveLimit, t.cfg.MaxMessageSize))
+// setReceiveLimit records the receive limit that a peer announced.
+func (t *Transport) setReceiveLimit(counters *peerCounters, limit uint64) {
+	counters.ReceiveLimitBytes.Store(limit)
+	t.updateMaxEntrySize()
+}
+
+// updateMaxEntrySize computes the largest entry that all nodes accept, and informs the handler if
+// it has changed. This node's own limit counts too, because another node may become the leader.
+func (t *Transport) updateMaxEntrySize() {
+	t.maxEntryMu.Lock()
+	defer t.maxEntryMu.Unlock()
+
+	minLimit := uint64(max(MinReceiveLimit, t.cfg.MaxMessageSize))
 	for _, p := range *t.peers.Load() {
-		if told := p.counters.ReceiveLimitBytes.Load(); told > 0 {
-			least = min(least, told)
+		if limit := p.counters.ReceiveLimitBytes.Load(); limit > 0 {
+			minLimit = min(minLimit, limit)
 		}
 	}
-	if entry := MaxEntrySize(t.cfg.Chunking, MaxFrameSize(t.cfg.Compression, int(least))); entry != t.limit {
-		t.limit = entry
-		t.handler.SetMaxEntrySize(entry) // under the lock, to keep the order
+
+	size := MaxEntrySize(t.cfg.Chunking, MaxFrameSize(t.cfg.Compression, int(minLimit)))
+	if size != t.maxEntrySize {
+		t.maxEntrySize = size
+		t.handler.SetMaxEntrySize(size) // under the lock, so that updates arrive in order
 	}
-}
-
-// Register adds the RaftTransport service to the server of the peer port. The server must
-// have the receive limit Config.MaxMessageSize and be forced to use ServerCodec.
-func (t *Transport) Register(r grpc.ServiceRegistrar) {
-	d := transportv1.RaftTransport_ServiceDesc
-	d.Methods = slices.Clone(d.Methods)
-	for i := range d.Methods {
-		if d.Methods[i].MethodName == "Send" {
-			d.Methods[i].Handler = sendHandler
-		}
-	}
-	r.RegisterService(&d, service{Transport: t})
-}
-
-// service has the RPCs of the peer port.
-type service struct {
-	transportv1.UnsafeRaftTransportServer
-	*Transport
-}
-
-// Send is never called: Register replaces its handler by sendHandler.
-func (s service) Send(context.Context, *transportv1.Frame) (*transportv1.FrameAck, error) {
-	return nil, status.Error(codes.Unimplemented, "Register replaces this handler")
 }

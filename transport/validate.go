@@ -7,178 +7,183 @@ import (
 	"go.etcd.io/raft/v3/confchange"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
-// reservedIDs is the first of the ids that raft reserves for its own goroutines.
-const reservedIDs = math.MaxUint64 - 1
+// isReservedID reports whether Raft reserves a node ID: 0 means "no node", and the two highest IDs
+// address its local append and apply threads.
+func isReservedID(id uint64) bool { return id == raft.None || id >= math.MaxUint64-1 }
 
-// validateMessage checks a complete message from the network, because some messages make raft
-// panic or corrupt its state. self is the receiving node, from the authenticated sender.
-// Errors are gRPC statuses: PermissionDenied for a forged sender or a message type that
-// nodes never send, InvalidArgument otherwise.
+// validateMessage checks a complete message from the network. Raft trusts its input, and some
+// messages would make it panic or corrupt its state. self is this node's ID, and from is the
+// authenticated sender.
 //
-// Validate doesn't check whether a commit index lies beyond the log; the replica does.
+// The error is PermissionDenied for a forged sender or recipient and for a message type that nodes
+// never send to each other, and InvalidArgument otherwise. validateMessage cannot tell whether a
+// commit index lies beyond the log; the handler must check that.
 func validateMessage(m *pb.Message, self, from uint64) error {
 	if m == nil || m.Type == nil {
-		return invalidf("raft message without a type")
+		return invalidf("message has no type")
 	}
-	switch kind := m.GetType(); {
+	switch msgType := m.GetType(); {
 	case m.GetTo() != self:
-		return deniedf("raft message to node %d arrived at node %d", m.GetTo(), self)
-	case m.GetFrom() == raft.None || m.GetFrom() >= reservedIDs:
-		return deniedf("raft message from reserved node id %d", m.GetFrom())
+		return deniedf("%s for node %d arrived at node %d", msgType, m.GetTo(), self)
+	case isReservedID(m.GetFrom()):
+		return deniedf("%s is from the reserved node ID %d", msgType, m.GetFrom())
 	case m.GetFrom() == self:
-		return deniedf("raft message from node %d to itself", self)
+		return deniedf("%s is from node %d to itself", msgType, self)
 	case m.GetFrom() != from:
-		return deniedf("raft message from node %d on a connection of node %d", m.GetFrom(), from)
+		return deniedf("%s from node %d arrived on a connection of node %d", msgType, m.GetFrom(), from)
 	case len(m.Responses) > 0:
-		return deniedf("%s with responses, which are local to a node", kind)
-	case m.Snapshot != nil && kind != pb.MsgSnap:
-		return invalidf("%s with a snapshot", kind)
+		return deniedf("%s carries responses, which are local to a node", msgType)
+	case m.Snapshot != nil && msgType != pb.MsgSnap:
+		return invalidf("%s carries a snapshot", msgType)
 	case m.GetTerm() == math.MaxUint64:
-		return invalidf("%s with term %d, which leaves no later term", kind, m.GetTerm())
+		return invalidf("%s has term %d, so the next term would overflow", msgType, m.GetTerm())
 	}
-	return validateType(m)
+	return validateByType(m)
 }
 
-func invalidf(format string, args ...any) error {
-	return status.Errorf(codes.InvalidArgument, format, args...)
-}
-
-func deniedf(format string, args ...any) error {
-	return status.Errorf(codes.PermissionDenied, format, args...)
-}
-
-func validateType(m *pb.Message) error {
-	kind := m.GetType()
-	switch kind {
+func validateByType(m *pb.Message) error {
+	msgType := m.GetType()
+	switch msgType {
 	case pb.MsgApp:
 		return validateAppend(m)
 	case pb.MsgSnap:
 		return validateSnapshot(m)
 	case pb.MsgReadIndex, pb.MsgReadIndexResp:
-		// Raft reads Entries[0]. A forwarded MsgReadIndex has no term.
-		if n := len(m.GetEntries()); n != 1 || m.GetEntries()[0] == nil {
-			return invalidf("%s with %d entries, wants 1", kind, n)
-		}
-		if kind == pb.MsgReadIndexResp {
-			return wantTerm(m)
-		}
-		if m.GetTerm() != 0 {
-			return invalidf("%s with term %d", kind, m.GetTerm())
-		}
-		return nil
+		return validateReadIndex(m)
 	case pb.MsgHeartbeat, pb.MsgHeartbeatResp:
-		// Raft reads eight bytes of a non-empty context.
+		// Raft reads the first eight bytes of a non-empty context.
 		if n := len(m.GetContext()); n != 0 && n < 8 {
-			return invalidf("%s with a context of %d bytes, wants 0 or at least 8", kind, n)
+			return invalidf("%s has a context of %d bytes, expected 0 or at least 8", msgType, n)
 		}
 	case pb.MsgAppResp:
-		// Raft would take a message without a term for a local one. The rejection of a
-		// stale leader also has a term.
+		// Even a response that rejects a stale leader has a term, so the check below applies.
 		if m.GetReject() && m.GetRejectHint() > m.GetIndex() {
-			return invalidf("%s rejects index %d with hint %d beyond it", kind, m.GetIndex(), m.GetRejectHint())
+			return invalidf("%s rejects index %d but hints at the later index %d", msgType, m.GetIndex(), m.GetRejectHint())
 		}
 	case pb.MsgVote, pb.MsgVoteResp, pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgTimeoutNow, pb.MsgTransferLeader:
 	case pb.MsgProp:
-		return deniedf("MsgProp from the network: proposals are not forwarded")
+		return deniedf("MsgProp arrived from the network, but proposal forwarding is disabled")
 	case pb.MsgHup, pb.MsgBeat, pb.MsgUnreachable, pb.MsgSnapStatus, pb.MsgCheckQuorum, pb.MsgForgetLeader,
 		pb.MsgStorageAppend, pb.MsgStorageAppendResp, pb.MsgStorageApply, pb.MsgStorageApplyResp:
-		return deniedf("%s from the network: it is local to a node", kind)
+		return deniedf("%s arrived from the network, but it is local to a node", msgType)
 	default:
-		return invalidf("unknown raft message type %d", kind)
+		return invalidf("unknown Raft message type %d", msgType)
 	}
+
 	if n := len(m.GetEntries()); n > 0 {
-		return invalidf("%s with %d entries", kind, n)
+		return invalidf("%s has %d entries, expected none", msgType, n)
 	}
-	return wantTerm(m)
+	return requireTerm(m)
 }
 
-// wantTerm refuses term 0, which marks raft's local messages.
-func wantTerm(m *pb.Message) error {
+// requireTerm rejects term 0, by which Raft recognizes its local messages.
+func requireTerm(m *pb.Message) error {
 	if m.GetTerm() == 0 {
-		return invalidf("%s without a term", m.GetType())
+		return invalidf("%s has no term", m.GetType())
 	}
 	return nil
 }
 
-// validateAppend checks that entries continue Index without a gap, and that their terms
-// neither decrease nor exceed the leader's.
+// validateReadIndex checks a MsgReadIndex or a MsgReadIndexResp.
+func validateReadIndex(m *pb.Message) error {
+	// Raft reads Entries[0] unconditionally.
+	if n := len(m.GetEntries()); n != 1 || m.GetEntries()[0] == nil {
+		return invalidf("%s has %d entries, expected 1", m.GetType(), n)
+	}
+	if m.GetType() == pb.MsgReadIndexResp {
+		return requireTerm(m)
+	}
+	// A follower forwards a MsgReadIndex without a term.
+	if m.GetTerm() != 0 {
+		return invalidf("%s has term %d, expected none", m.GetType(), m.GetTerm())
+	}
+	return nil
+}
+
+// validateAppend checks that the entries follow m.Index without gaps, and that their terms neither
+// decrease nor exceed the leader's term.
 func validateAppend(m *pb.Message) error {
-	if err := wantTerm(m); err != nil {
+	if err := requireTerm(m); err != nil {
 		return err
 	}
-	term, index := m.GetLogTerm(), m.GetIndex()
+	prevTerm := m.GetLogTerm()
+	prevIndex := m.GetIndex()
 	switch {
-	case term > m.GetTerm():
-		return invalidf("MsgApp of term %d after an entry of term %d", m.GetTerm(), term)
-	case index > math.MaxUint64-uint64(len(m.GetEntries()))-1:
-		return invalidf("MsgApp after index %d, which leaves no later index", index)
-	case (index == 0) != (term == 0):
-		return invalidf("MsgApp after index %d of term %d", index, term)
+	case prevTerm > m.GetTerm():
+		return invalidf("MsgApp in term %d follows an entry from the later term %d", m.GetTerm(), prevTerm)
+	case prevIndex > math.MaxUint64-uint64(len(m.GetEntries()))-1:
+		return invalidf("MsgApp follows index %d, so the next index would overflow", prevIndex)
+	case (prevIndex == 0) != (prevTerm == 0):
+		return invalidf("MsgApp follows index %d in term %d, but only index 0 has term 0", prevIndex, prevTerm)
 	}
+
 	for i, e := range m.GetEntries() {
 		switch {
 		case e == nil:
-			return invalidf("MsgApp without entry %d", i)
-		case e.GetIndex() != index+1:
-			return invalidf("MsgApp with entry %d after index %d", e.GetIndex(), index)
-		case e.GetTerm() < max(term, 1) || e.GetTerm() > m.GetTerm():
-			return invalidf("MsgApp of term %d with entry %d of term %d after term %d", m.GetTerm(), e.GetIndex(), e.GetTerm(),
-				term)
+			return invalidf("MsgApp has a nil entry at position %d", i)
+		case e.GetIndex() != prevIndex+1:
+			return invalidf("MsgApp has entry %d directly after index %d", e.GetIndex(), prevIndex)
+		case e.GetTerm() < max(prevTerm, 1) || e.GetTerm() > m.GetTerm():
+			return invalidf("MsgApp has entry %d with term %d, expected %d to %d",
+				e.GetIndex(), e.GetTerm(), max(prevTerm, 1), m.GetTerm())
 		case e.GetType() < pb.EntryNormal || e.GetType() > pb.EntryConfChangeV2:
-			return invalidf("MsgApp with entry %d of unknown type %d", e.GetIndex(), e.GetType())
+			return invalidf("MsgApp has entry %d with unknown type %d", e.GetIndex(), e.GetType())
 		}
-		term, index = e.GetTerm(), e.GetIndex()
+		prevTerm = e.GetTerm()
+		prevIndex = e.GetIndex()
 	}
 	return nil
 }
 
-// validateSnapshot checks that raft can restore the metadata. Raft panics on an invalid
-// configuration, and ignores one that lacks the receiver.
+// validateSnapshot checks that Raft can restore the snapshot's metadata.
 func validateSnapshot(m *pb.Message) error {
-	if err := wantTerm(m); err != nil {
+	if err := requireTerm(m); err != nil {
 		return err
 	}
-	if len(m.GetEntries()) > 0 {
-		return invalidf("MsgSnap with %d entries", len(m.GetEntries()))
+	if n := len(m.GetEntries()); n > 0 {
+		return invalidf("MsgSnap has %d entries, expected none", n)
 	}
 	meta := m.GetSnapshot().GetMetadata()
 	switch {
 	case meta.GetIndex() == 0 || meta.GetIndex() >= math.MaxUint64-1 || meta.GetTerm() == 0:
-		return invalidf("MsgSnap at index %d, term %d", meta.GetIndex(), meta.GetTerm())
+		return invalidf("MsgSnap has an invalid position: index %d, term %d", meta.GetIndex(), meta.GetTerm())
 	case meta.GetTerm() > m.GetTerm():
-		return invalidf("MsgSnap of term %d with a snapshot of term %d", m.GetTerm(), meta.GetTerm())
+		return invalidf("MsgSnap in term %d has a snapshot from the later term %d", m.GetTerm(), meta.GetTerm())
 	}
 	return validateConfState(meta.GetConfState(), m.GetTo(), meta.GetIndex())
 }
 
+// validateConfState checks a snapshot's configuration. Raft panics if it is invalid, and silently
+// ignores the snapshot if it does not include the receiver.
 func validateConfState(cs *pb.ConfState, self, index uint64) error {
-	member := false
-	for _, set := range [][]uint64{cs.GetVoters(), cs.GetLearners(), cs.GetVotersOutgoing(), cs.GetLearnersNext()} {
-		for _, id := range set {
-			if id == raft.None || id >= reservedIDs {
-				return invalidf("snapshot's configuration names reserved node id %d", id)
+	includesSelf := false
+	for _, ids := range [][]uint64{cs.GetVoters(), cs.GetLearners(), cs.GetVotersOutgoing(), cs.GetLearnersNext()} {
+		for _, id := range ids {
+			if isReservedID(id) {
+				return invalidf("snapshot configuration includes the reserved node ID %d", id)
 			}
-			member = member || id == self
+			includesSelf = includesSelf || id == self
 		}
 	}
 	switch {
 	case len(cs.GetVoters()) == 0:
-		return invalidf("snapshot's configuration has no voters")
-	case !member:
-		return invalidf("snapshot's configuration lacks its receiver, node %d", self)
+		return invalidf("snapshot configuration has no voters")
+	case !includesSelf:
+		return invalidf("snapshot configuration does not include the receiver, node %d", self)
 	}
-	trial := tracker.MakeProgressTracker(1, 0)
-	cfg, progress, err := confchange.Restore(confchange.Changer{Tracker: trial, LastIndex: index}, cs)
+
+	// Do a dry run of what Raft does when it restores the snapshot.
+	scratch := tracker.MakeProgressTracker(1, 0)
+	cfg, progress, err := confchange.Restore(confchange.Changer{Tracker: scratch, LastIndex: index}, cs)
 	if err != nil {
-		return invalidf("snapshot's configuration: %v", err)
+		return invalidf("snapshot configuration: %v", err)
 	}
-	trial.Config, trial.Progress = cfg, progress
-	if err := cs.Equivalent(trial.ConfState()); err != nil {
-		return invalidf("snapshot's configuration contradicts itself: %v", err)
+	scratch.Config = cfg
+	scratch.Progress = progress
+	if err := cs.Equivalent(scratch.ConfState()); err != nil {
+		return invalidf("snapshot configuration is inconsistent: %v", err)
 	}
 	return nil
 }

@@ -210,7 +210,7 @@ func TestFollowerRecoversFromOversizedEntry(t *testing.T) {
 				st, err := c.Status(ctx, leader)
 				require.NoError(t, err)
 				for _, p := range st.GetTransport() {
-					if p.GetId() == id && strings.HasPrefix(p.GetProblem(), "cannot follow: message ") {
+					if p.GetId() == id && strings.HasPrefix(p.GetProblem(), "message too large: ") {
 						return true
 					}
 				}

@@ -479,7 +479,7 @@ func TestPrintStatus(t *testing.T) {
 		},
 		Transport: []*clusterv1.PeerTransport{
 			{Id: 2, Problem: "of another build", Counters: map[string]uint64{"rejected": 1}},
-			{Id: 3, Problem: "cannot follow: message 2048 > limit 1024"},
+			{Id: 3, Problem: "message too large: 2048 bytes exceed the limit of 1024"},
 			{Id: 4, Problem: "connection refused"},
 			{Id: 5, Problem: "it was removed"},
 			{Id: 6, PeerAddress: "10.0.0.6:22001"},
@@ -505,7 +505,7 @@ func TestPrintStatus(t *testing.T) {
 			"! node 1: the disk is slow: a WAL append takes 2s. Reduce the load on the disk, or replace the node. Another " +
 			"node will be the leader as long as a quorum is faster\n" +
 			"! node 2: of another build\n" +
-			"! node 3: cannot follow: message 2048 > limit 1024\n" +
+			"! node 3: message too large: 2048 bytes exceed the limit of 1024\n" +
 			"! node 4: connection refused. Restart it, or replace it if its data is lost\n" +
 			"! node 6: no response. It is running, so check that the other nodes can reach 10.0.0.6:22001\n"},
 		{&clusterv1.StatusResponse{NodeId: 3}, "node 3 is not in a cluster yet: use raftkv cluster init or add-learner\n"},

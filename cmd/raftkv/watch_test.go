@@ -36,10 +36,10 @@ func TestWatchReportsChanges(t *testing.T) {
 		{response(1, 7, 10, ""), true, "node 1 is the leader in term 7, voters 1,2; learners none"},
 		{response(1, 7, 9, "connection refused"), false, ""},
 		{response(1, 7, 9, "connection refused"), false, "node 2 is behind, node 2 is unreachable"},
-		{response(1, 7, 9, "cannot follow: message 2 > limit 1"), true, ""},
+		{response(1, 7, 9, "message too large: 2 bytes"), true, ""},
 		{
-			response(1, 7, 9, "cannot follow: message 3 > limit 1"), true,
-			"! node 2: cannot follow: message 3 > limit 1, node 2 is reachable again",
+			response(1, 7, 9, "message too large: 3 bytes"), true,
+			"! node 2: message too large: 3 bytes, node 2 is reachable again",
 		},
 		{response(1, 7, 10, ""), true, "node 2 received a snapshot"},
 		{response(1, 7, 10, ""), true, "node 2 caught up, resolved: node 2: replication is stalled"},

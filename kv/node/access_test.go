@@ -103,7 +103,7 @@ func TestNodeCannotImpersonateAnother(t *testing.T) {
 	assert.NoError(t, hello(2), "node 2 as itself")
 	denied := func(err error) {
 		t.Helper()
-		requireStatus(t, err, codes.PermissionDenied, outcomeUnspecified, "node 2 speaks for node 3")
+		requireStatus(t, err, codes.PermissionDenied, outcomeUnspecified, "node 2 cannot act as node 3")
 	}
 	denied(hello(3))
 	header, err := proto.Marshal(&pb.Message{Type: pb.MsgVote.Enum(), From: new(uint64(3)), To: new(uint64(1)), Term: new(uint64(9))})
@@ -135,7 +135,7 @@ func TestCertificateMustMatchDialedNode(t *testing.T) {
 	members := startCluster(t, 1, secure)
 	ctx := testutil.Context(t)
 	_, err := members[0].cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: impostor.Addr()})
-	requireStatus(t, err, codes.FailedPrecondition, notApplied, "the certificate is of node 3, not of node 2")
+	requireStatus(t, err, codes.FailedPrecondition, notApplied, "the certificate belongs to node 3, not to node 2")
 	second := startNode(t, 2, func(o *Options) {
 		secure(o)
 		o.Config.AdvertisePeer = impostor.PeerAddr()
@@ -144,7 +144,7 @@ func TestCertificateMustMatchDialedNode(t *testing.T) {
 	require.NoError(t, err)
 	testutil.Eventually(t, "the leader refuses the peer port", func() bool {
 		stats := members[0].transport.PeerStats()
-		return len(stats) == 1 && strings.Contains(stats[0].Problem, "the certificate is of node 3, not of node 2")
+		return len(stats) == 1 && strings.Contains(stats[0].Problem, "the certificate belongs to node 3, not to node 2")
 	})
 }
 

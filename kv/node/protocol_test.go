@@ -91,7 +91,7 @@ func (b legacyNode) Describe(context.Context, *clusterv1.DescribeRequest) (*clus
 
 // No cluster gets a member of another build: it could replace one that works. The new node says how to go on.
 func TestProtocolMismatch(t *testing.T) {
-	const rejection = "node 9 is of another build: it speaks protocol 0, not 3. To change a cluster's build, save its data"
+	const rejection = "node 9 runs an incompatible build: its protocol version is 0, not 3. To move a cluster"
 	serve := func(cluster uint64) string {
 		l := testutil.Listen(t)
 		s := grpc.NewServer()

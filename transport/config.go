@@ -1,0 +1,121 @@
+package transport
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"time"
+
+	"raftlab/transport/auth"
+)
+
+// Config configures a [Transport]. [New] neither validates it nor applies defaults, so every field
+// is required unless its comment gives the zero value a meaning. Package kv/node has the defaults.
+type Config struct {
+	// PeerTransport is [PeerTransportStream] or [PeerTransportUnary].
+	PeerTransport string
+	// Lanes is [LanesSplit] or [LanesShared].
+	Lanes string
+	// Chunking is the strategy for appends that do not fit into one frame, such as
+	// [ChunkingFragment].
+	Chunking string
+	// Codec is [CodecZeroCopy] or [CodecProto].
+	Codec string
+	// Compression is [CompressionNone], [CompressionGzip] or [CompressionZstd].
+	Compression string
+	// FastPath sends messages of up to 16 KiB without grpc-go to peers that also enable it. It
+	// requires PeerTransportStream and CompressionNone, and the peer port's server must use
+	// [Transport.FastPathCredentials].
+	FastPath bool
+
+	// MaxMessageSize is the gRPC receive limit of this node's peer port, in bytes. It must be at
+	// least [MinReceiveLimit]. The handshake announces it to peers.
+	MaxMessageSize int
+	// ChunkSize is the maximum encoded size, in bytes, of a snapshot frame and, with
+	// ChunkingFragment, of every frame. A peer's receive limit takes precedence if it is lower.
+	ChunkSize int
+	// MaxQueueBytes bounds the total size of the messages queued in one lane. An empty queue
+	// accepts a message of any size.
+	MaxQueueBytes int64
+	// GRPCWindow is the HTTP/2 flow-control window of streams and connections, in bytes. Zero
+	// selects gRPC's dynamic window.
+	GRPCWindow int
+	// GRPCWriteBuffer is the number of bytes that gRPC buffers per connection before it writes to
+	// the socket. Zero selects gRPC's default.
+	GRPCWriteBuffer int
+
+	// SnapshotRate limits the snapshot traffic to all peers combined, in bytes per second. Zero
+	// means unlimited.
+	SnapshotRate int64
+	// SnapshotTimeout is how long a snapshot transfer may go without progress. The total duration
+	// of a transfer is not limited.
+	SnapshotTimeout time.Duration
+	// SnapshotResumeWindow is how long the receiver keeps a partial snapshot after its last
+	// progress, so that an interrupted transfer can resume. Zero disables resumption.
+	SnapshotResumeWindow time.Duration
+
+	// DeadConnTimeout is how long a peer's kernel may fail to acknowledge packets before the TCP
+	// connection is replaced. The timeout grows on links with a long round-trip time, and takes
+	// effect on Linux only. Zero leaves the detection of dead connections to HTTP/2 pings.
+	DeadConnTimeout time.Duration
+	// Faults are injected into the links to all peers until [Transport.SetFaults] changes them. The
+	// zero value injects none.
+	Faults Faults
+	// Dial connects to a peer port. If it is nil, the transport dials TCP.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Certificate enables mutual TLS: each peer must present a certificate for the node ID that it
+	// claims. If it is nil, connections are plaintext.
+	Certificate *auth.Certificate
+	// Logger receives connection failures, rejections and snapshot transfers.
+	Logger *slog.Logger
+}
+
+// Values of [Config.PeerTransport].
+const (
+	// PeerTransportUnary sends each frame in its own RPC and waits for the response.
+	PeerTransportUnary = "unary"
+	// PeerTransportStream pipelines frames on one long-lived stream per lane.
+	PeerTransportStream = "stream"
+)
+
+// Values of [Config.Lanes].
+const (
+	// LanesShared sends all messages to a peer over one lane.
+	LanesShared = "shared"
+	// LanesSplit gives appends their own lane, so that they cannot delay control messages.
+	LanesSplit = "split"
+)
+
+// Values of [Config.Chunking].
+const (
+	// ChunkingNone never splits a message, and drops those that exceed the peer's receive limit.
+	ChunkingNone = "none"
+	// ChunkingRaft behaves like ChunkingNone within the transport. The caller keeps appends small
+	// by setting Raft's MaxSizePerMsg.
+	ChunkingRaft = "raft"
+	// ChunkingReactive ignores the limit that the peer announces. It learns the limit from the
+	// first rejection, and from then on splits appends between entries.
+	ChunkingReactive = "reactive"
+	// ChunkingFragment splits appends into frames of at most ChunkSize bytes, and splits larger
+	// entries into fragments.
+	ChunkingFragment = "fragment"
+)
+
+// Values of [Config.Codec]. Both codecs produce the same bytes, so the nodes of a cluster may use
+// different ones.
+const (
+	// CodecProto uses the generated message type and the stock protobuf marshaler.
+	CodecProto = "proto"
+	// CodecZeroCopy passes the data of large entries to gRPC without copying it.
+	CodecZeroCopy = "zero-copy"
+)
+
+// Values of [Config.Compression]. Chunking works on the uncompressed size; see [MaxFrameSize].
+const (
+	// CompressionNone disables compression.
+	CompressionNone = "none"
+	// CompressionGzip uses gzip at its default level.
+	CompressionGzip = "gzip"
+	// CompressionZstd uses Zstandard at its fastest level.
+	CompressionZstd = "zstd"
+)

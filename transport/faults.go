@@ -1,0 +1,75 @@
+package transport
+
+import (
+	"fmt"
+	"time"
+)
+
+// Faults describes the faults to inject into the link from a node to one peer. They do not affect
+// the connections that the peer opens in the opposite direction. The zero value injects none.
+//
+// Delay, Jitter and Bandwidth shape the bytes of all connections that the node opens to the peer,
+// as a real network does: flow-control windows fill up, responses are delayed too, and bytes stay
+// in order.
+//
+// Drop and Partition discard whole Raft messages before they are queued, without telling Raft. They
+// do not simulate packet loss, to which TCP would react by retransmitting and slowing down.
+type Faults struct {
+	// Delay is the one-way latency, which is half of what ping shows. It must not exceed 500 ms.
+	Delay time.Duration
+	// Jitter varies the delay by a uniformly distributed amount between -Jitter and +Jitter. It must
+	// not exceed Delay. As with TCP, bytes wait for those ahead of them, so jitter raises the mean
+	// delay of a busy link.
+	Jitter time.Duration
+	// Bandwidth is the link's capacity in bytes per second. Zero means unlimited.
+	Bandwidth int64
+	// Drop is the probability, from 0 to 1, that a message is lost or that a snapshot transfer fails
+	// before it starts.
+	Drop float64
+	// Partition drops all messages to the peer and stalls snapshot transfers. Messages from the peer
+	// still arrive.
+	Partition bool
+	// Seed makes the losses of Drop reproducible. Each ordered pair of nodes has its own random
+	// sequence, which restarts whenever the faults of its link are set.
+	Seed uint64
+}
+
+// maxLinkDelay bounds Faults.Delay. With a longer delay, handshakes would time out.
+const maxLinkDelay = 500 * time.Millisecond
+
+// Validate returns a [*FaultsError] for the first field that is out of range, or nil.
+func (f Faults) Validate() error {
+	invalid := func(field string, value any, problem string) error {
+		return &FaultsError{Field: field, Value: fmt.Sprint(value), Problem: problem}
+	}
+	isProbability := f.Drop >= 0 && f.Drop <= 1 // false for NaN
+
+	switch {
+	case f.Delay < 0:
+		return invalid("delay", f.Delay, "must not be negative")
+	case f.Jitter < 0:
+		return invalid("jitter", f.Jitter, "must not be negative")
+	case f.Delay > maxLinkDelay:
+		return invalid("delay", f.Delay, fmt.Sprintf("exceeds the maximum %v", maxLinkDelay))
+	case f.Jitter > f.Delay:
+		return invalid("jitter", f.Jitter, fmt.Sprintf("exceeds the delay of %v", f.Delay))
+	case f.Bandwidth < 0:
+		return invalid("bandwidth", f.Bandwidth, "must not be negative")
+	case !isProbability:
+		return invalid("drop", f.Drop, "is not a probability from 0 to 1")
+	}
+	return nil
+}
+
+// FaultsError reports a field of [Faults] that is out of range.
+type FaultsError struct {
+	// Field is the name of the field in lowercase, such as "delay".
+	Field string
+	// Value is the field's formatted value.
+	Value string
+	// Problem completes the sentence, such as "must not be negative".
+	Problem string
+}
+
+// Error returns the field, its value and the problem as one sentence.
+func (e *FaultsError) Error() string { return e.Field + " " + e.Value + " " + e.Problem }

@@ -1,0 +1,90 @@
+package transport
+
+import (
+	"io"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// Handler is the node on whose behalf a [Transport] sends and receives. Its methods are called
+// concurrently. Only OpenSnapshot and AcceptSnapshot may block.
+type Handler interface {
+	// Identity describes the node. It is called for every handshake, because a node learns its
+	// cluster ID only when it joins.
+	Identity() Identity
+
+	// Step receives a complete, validated message that arrived on a connection of the given
+	// cluster. The handler takes ownership of m. If the node belongs to a different cluster, Step
+	// must return an error, which closes the connection.
+	Step(clusterID uint64, m *raftpb.Message) error
+
+	// ReportUnreachable reports that messages to a peer were dropped. It is called once when a
+	// connection breaks or a queue overflows, and for every message to an unknown peer.
+	ReportUnreachable(id uint64)
+
+	// ReportSnapshot reports the outcome of every MsgSnap that was passed to [Transport.Send]. Raft
+	// sends nothing else to the follower until it has this report (pitfall 16).
+	ReportSnapshot(id uint64, ok bool)
+
+	// OpenSnapshot returns the data of the snapshot that an outgoing MsgSnap describes. The
+	// transport closes the reader. To make transfers resumable, all nodes must produce the same
+	// bytes for the same index and term.
+	OpenSnapshot(m *raftpb.Message) (io.ReadCloser, error)
+
+	// AcceptSnapshot returns a writer for the snapshot that an incoming MsgSnap describes. Like
+	// Step, it must return an error if the node belongs to a different cluster.
+	AcceptSnapshot(clusterID uint64, m *raftpb.Message) (SnapshotWriter, error)
+
+	// SetMaxEntrySize receives the size, in bytes, of the largest encoded Raft entry that this node
+	// and all its peers accept. It is called from [New] and whenever the size changes.
+	SetMaxEntrySize(bytes uint64)
+
+	// ReportRejected reports that the cluster permanently rejects this node, because the node has
+	// lost its data since it became a member. The node must stop.
+	ReportRejected(err error)
+}
+
+// SnapshotWriter receives the bytes of one snapshot in order. It is used by one goroutine at a
+// time. If the connection breaks, the transport keeps the writer for the next transfer with the
+// same index and term. The transport eventually calls either Commit or Abort.
+type SnapshotWriter interface {
+	io.Writer
+
+	// Needed reports whether the snapshot is still newer than the node's state. If it is not, the
+	// transport ends the transfer early.
+	Needed() bool
+
+	// Commit verifies the snapshot and passes m to Raft, where m is the MsgSnap of the transfer
+	// that completed the snapshot. The writer is not used again, even if Commit fails.
+	Commit(m *raftpb.Message) error
+
+	// Abort discards the partial snapshot.
+	Abort()
+}
+
+// Identity is how a node describes itself in the handshake.
+type Identity struct {
+	// ClusterID is zero until the node belongs to a cluster.
+	ClusterID uint64
+	// NodeID is the node's Raft ID. It must never change.
+	NodeID uint64
+	// Incarnation is a random number that lasts as long as the node's data.
+	Incarnation uint64
+	// PeerAddress is the advertised address of the node's peer port.
+	PeerAddress string
+	// SoleMember is true if the node's cluster has no other members.
+	SoleMember bool
+}
+
+// Peer describes another node.
+type Peer struct {
+	// ClusterID identifies the only cluster whose messages the connections to the peer carry.
+	ClusterID uint64
+	// ID is the peer's Raft ID.
+	ID uint64
+	// Incarnation is the peer's incarnation according to the membership. A node that presents a
+	// different one is rejected. Zero disables the check.
+	Incarnation uint64
+	// Address is the host:port of the peer port.
+	Address string
+}

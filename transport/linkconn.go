@@ -1,0 +1,221 @@
+package transport
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"google.golang.org/grpc/credentials"
+
+	"raftlab/internal/timer"
+)
+
+// maxPacketsInFlight bounds the delayed packets of one connection in each direction.
+const maxPacketsInFlight = 4096
+
+// useRuntimeTimers is set by tests that run in virtual time, where kernel timers do not work.
+var useRuntimeTimers atomic.Bool
+
+// linkCredentials routes connections over a link and has liveness watch them. This happens in the
+// handshake rather than in the dialer, because gRPC sets TCP_USER_TIMEOUT in between, and only on
+// an unwrapped *net.TCPConn. It also lets liveness replace that timeout with its own.
+type linkCredentials struct {
+	credentials.TransportCredentials
+
+	link     *link
+	liveness *liveness
+}
+
+// ClientHandshake implements credentials.TransportCredentials.
+func (c linkCredentials) ClientHandshake(
+	ctx context.Context, authority string, conn net.Conn,
+) (net.Conn, credentials.AuthInfo, error) {
+	c.liveness.watch(conn)
+	return c.TransportCredentials.ClientHandshake(ctx, authority, newLinkConn(conn, c.link))
+}
+
+// Clone implements credentials.TransportCredentials.
+func (c linkCredentials) Clone() credentials.TransportCredentials {
+	c.TransportCredentials = c.TransportCredentials.Clone()
+	return c
+}
+
+// linkConn is a connection over a simulated link. It supports one reader and one writer at a time.
+// Until the link shapes traffic, it passes all calls through and starts no goroutines.
+type linkConn struct {
+	net.Conn
+
+	link   *link
+	ctx    context.Context // canceled by Close
+	cancel context.CancelFunc
+
+	outgoing chan packet  // nil until a write is delayed
+	inFlight atomic.Int64 // outgoing packets that have not been written to the socket
+
+	incoming     chan packet // nil until a read is delayed
+	unread       packet      // the rest of the last incoming packet
+	readingAhead atomic.Bool // whether incoming is set
+}
+
+// packet is data that is propagating over a link.
+type packet struct {
+	data    []byte
+	readErr error      // follows the data of an incoming packet
+	state   *linkState // the packet arrives immediately if this state is replaced
+	arrival time.Time
+}
+
+func newLinkConn(conn net.Conn, l *link) *linkConn {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &linkConn{Conn: conn, link: l, ctx: ctx, cancel: cancel}
+}
+
+// Close closes the connection and discards the packets in flight.
+func (c *linkConn) Close() error {
+	c.cancel()
+	return c.Conn.Close()
+}
+
+// canWriteThrough reports whether bytes can go straight to the socket without overtaking others.
+func (c *linkConn) canWriteThrough(state *linkState) bool {
+	return !state.isShaping() && c.inFlight.Load() == 0
+}
+
+// Socket implements h2.SocketProvider. linkConn must not implement syscall.Conn itself, because
+// gRPC's TLS connection would then expose the method too.
+func (c *linkConn) Socket() syscall.Conn { return (*linkSocket)(c) }
+
+// linkSocket gives access to a linkConn's socket as long as writes need not be delayed.
+type linkSocket linkConn
+
+// SyscallConn implements syscall.Conn.
+func (s *linkSocket) SyscallConn() (syscall.RawConn, error) {
+	c := (*linkConn)(s)
+	socket, isTCP := c.Conn.(*net.TCPConn)
+	if !isTCP || !c.canWriteThrough(c.link.state.Load()) {
+		return nil, errors.ErrUnsupported
+	}
+	return socket.SyscallConn()
+}
+
+// SetReadDeadline has no effect once reads are delayed, because the deadline would terminate the
+// goroutine that reads ahead.
+func (c *linkConn) SetReadDeadline(t time.Time) error {
+	if c.readingAhead.Load() {
+		return nil
+	}
+	return c.Conn.SetReadDeadline(t)
+}
+
+// Write returns when the link has accepted all of b, which may be before b reaches the socket.
+func (c *linkConn) Write(b []byte) (int, error) {
+	for written := 0; written < len(b); {
+		state := c.link.state.Load()
+		if c.canWriteThrough(state) {
+			n, err := c.Conn.Write(b[written:])
+			return written + n, err
+		}
+		if c.outgoing == nil {
+			c.startDelayingWrites()
+		}
+
+		n, arrival, err := state.transmit(c.ctx, len(b)-written)
+		if err != nil {
+			return written, net.ErrClosed
+		}
+		c.inFlight.Add(1)
+		p := packet{data: bytes.Clone(b[written : written+n]), state: state, arrival: arrival}
+		if !c.enqueue(c.outgoing, p) {
+			return written, net.ErrClosed
+		}
+		written += n
+	}
+	return len(b), nil
+}
+
+func (c *linkConn) startDelayingWrites() {
+	c.outgoing = make(chan packet, maxPacketsInFlight)
+	go c.deliverOnArrival(c.outgoing, func(p packet) {
+		_, _ = c.Conn.Write(p.data) // the reader detects a broken connection
+		c.inFlight.Add(-1)
+	})
+}
+
+// Read returns the peer's bytes once they have been delayed by the link.
+func (c *linkConn) Read(b []byte) (int, error) {
+	if c.incoming == nil {
+		if !c.link.state.Load().isShaping() {
+			return c.Conn.Read(b)
+		}
+		c.startDelayingReads()
+	}
+
+	if len(c.unread.data) == 0 && c.unread.readErr == nil {
+		select {
+		case c.unread = <-c.incoming:
+		case <-c.ctx.Done():
+			return 0, net.ErrClosed
+		}
+	}
+	n := copy(b, c.unread.data)
+	c.unread.data = c.unread.data[n:]
+	if n > 0 {
+		return n, nil
+	}
+	return 0, c.unread.readErr
+}
+
+func (c *linkConn) startDelayingReads() {
+	c.readingAhead.Store(true)
+	_ = c.Conn.SetReadDeadline(time.Time{}) // if this fails, so does the next read
+	c.incoming = make(chan packet)
+
+	propagating := make(chan packet, maxPacketsInFlight)
+	go c.readAhead(propagating)
+	go c.deliverOnArrival(propagating, func(p packet) { c.enqueue(c.incoming, p) })
+}
+
+// readAhead reads from the socket until it fails, and gives each packet its arrival time.
+func (c *linkConn) readAhead(packets chan<- packet) {
+	buf := make([]byte, 32<<10)
+	for {
+		n, err := c.Conn.Read(buf)
+		state := c.link.state.Load()
+		p := packet{data: bytes.Clone(buf[:n]), readErr: err, state: state, arrival: state.arrivalTime(time.Now())}
+		if !c.enqueue(packets, p) || err != nil {
+			return
+		}
+	}
+}
+
+// enqueue sends p on a channel. It returns false if the connection is closed first.
+func (c *linkConn) enqueue(packets chan<- packet, p packet) bool {
+	select {
+	case packets <- p:
+		return true
+	case <-c.ctx.Done():
+		return false
+	}
+}
+
+// deliverOnArrival calls deliver for each packet at its arrival time, in order, until the
+// connection is closed.
+func (c *linkConn) deliverOnArrival(packets <-chan packet, deliver func(packet)) {
+	t := timer.New(c.ctx, !useRuntimeTimers.Load())
+	defer t.Close()
+	for {
+		select {
+		case p := <-packets:
+			if p.state.sleepUntil(t, p.arrival) != nil {
+				return
+			}
+			deliver(p)
+		case <-c.ctx.Done():
+			return
+		}
+	}
+}

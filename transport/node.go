@@ -1,0 +1,82 @@
+package transport
+
+import (
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// localNode is the state of this node that all parts of the transport share.
+type localNode struct {
+	selfID  uint64
+	cfg     Config
+	handler Handler
+	log     *slog.Logger
+
+	// lastEpoch numbers this node's handshakes. Every frame carries the epoch of its connection,
+	// which lets the receiver tell a current connection from an earlier one.
+	lastEpoch       atomic.Uint64
+	handshakes      handshakeTable
+	snapshotLimiter snapshotLimiter
+
+	wg     sync.WaitGroup // the goroutines that Close waits for
+	mu     sync.Mutex     // guards closed
+	closed bool
+}
+
+func newLocalNode(cfg Config, h Handler) *localNode {
+	n := &localNode{
+		selfID:          h.Identity().NodeID,
+		cfg:             cfg,
+		handler:         h,
+		log:             cfg.Logger,
+		handshakes:      handshakeTable{byNode: make(map[uint64]handshake)},
+		snapshotLimiter: newSnapshotLimiter(cfg),
+	}
+	// Starting from the wall clock makes epochs increase across restarts, unless the clock was set
+	// back.
+	n.lastEpoch.Store(uint64(time.Now().UnixNano()))
+	return n
+}
+
+// tryAddGoroutine adds one to wg and returns true, unless the transport is closed.
+func (n *localNode) tryAddGoroutine() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.closed {
+		return false
+	}
+	n.wg.Add(1)
+	return true
+}
+
+func (n *localNode) markClosed() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.closed = true
+}
+
+func (n *localNode) isClosed() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.closed
+}
+
+// remoteNode is the state that all connections to one peer share.
+type remoteNode struct {
+	*localNode
+	Peer
+
+	counters       *peerCounters
+	link           *link
+	liveness       liveness
+	onReceiveLimit func(limit uint64) // called with the peer's limit after every handshake
+}
+
+// reportUnreachableOnce reports the peer to Raft, at most once until a lane connects again.
+func (r *remoteNode) reportUnreachableOnce() {
+	if r.counters.reportedUnreachable.CompareAndSwap(false, true) {
+		r.handler.ReportUnreachable(r.ID)
+	}
+}

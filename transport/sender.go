@@ -1,0 +1,221 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	transportv1 "raftlab/proto/raftlab/transport/v1"
+)
+
+// frameSender sends the frames of one lane and one epoch. Only done and lastAcked may be called
+// concurrently with other methods.
+type frameSender interface {
+	// send returns when gRPC has accepted the frame (stream) or the peer has acknowledged it (unary).
+	send(f *frame) error
+	// done returns a channel that is closed when the sender has failed.
+	done() <-chan struct{}
+	// err returns the cause of the failure once done is closed.
+	err() error
+	// lastAcked returns the highest sequence number that the peer has acknowledged.
+	lastAcked() uint64
+	// close stops the sender but leaves its gRPC connection open.
+	close()
+}
+
+// newFrameSender returns the sender that Config.PeerTransport selects. It stops when ctx is
+// canceled.
+func newFrameSender(ctx context.Context, c *connection) (frameSender, error) {
+	if c.cfg.PeerTransport == PeerTransportUnary {
+		return &unarySender{conn: c, ctx: ctx}, nil
+	}
+	return newStreamSender(ctx, c)
+}
+
+// grpcMessage returns the value that gRPC should marshal for f, which depends on Config.Codec.
+func (c *connection) grpcMessage(f *frame) any {
+	if c.cfg.Codec == CodecProto {
+		return toProtoFrame(f)
+	}
+	return f
+}
+
+// sendTimeSlots is the number of recent frames whose send time a streamSender remembers.
+const sendTimeSlots = 256
+
+// streamSender pipelines frames on one Channel RPC. A separate goroutine reads the peer's
+// cumulative acknowledgments.
+type streamSender struct {
+	conn   *connection
+	stream grpc.ClientStream
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+
+	fastPath *fastPathSender // nil unless both nodes have enabled the fast path
+	// barrier is the sequence number of the last frame on the stream that the fast path must not
+	// overtake.
+	barrier uint64
+
+	stopped chan struct{}
+	failure error // valid once stopped is closed
+	acked   atomic.Uint64
+
+	// These fields measure round-trip times. sendTimes is a ring buffer, indexed by sequence number,
+	// of the nanoseconds since start.
+	lastSent  atomic.Uint64
+	sendTimes [sendTimeSlots]atomic.Int64
+	start     time.Time
+}
+
+func newStreamSender(ctx context.Context, c *connection) (frameSender, error) {
+	conn, err := c.clientConn()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	stream, err := conn.NewStream(ctx, &transportv1.RaftTransport_ServiceDesc.Streams[0],
+		transportv1.RaftTransport_Channel_FullMethodName, grpc.StaticMethod())
+	if err != nil {
+		cancel(nil)
+		return nil, err
+	}
+
+	s := &streamSender{
+		conn:    c,
+		stream:  stream,
+		ctx:     ctx,
+		cancel:  cancel,
+		stopped: make(chan struct{}),
+		start:   time.Now(),
+	}
+	c.wg.Go(s.readAcks)
+	if c.fastPathEnabled {
+		if s.fastPath, err = newFastPathSender(s); err != nil {
+			s.close()
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+func (s *streamSender) send(f *frame) error {
+	s.sendTimes[f.Sequence%sendTimeSlots].Store(int64(time.Since(s.start)))
+	s.lastSent.Store(f.Sequence)
+
+	err := s.stream.SendMsg(s.conn.grpcMessage(f))
+	if err != nil && errors.Is(err, io.EOF) {
+		// The stream has failed, and gRPC reports the cause only to the receiving side.
+		<-s.stopped
+		return s.failure
+	}
+	return err
+}
+
+// readAcks processes acknowledgments until the stream fails.
+func (s *streamSender) readAcks() {
+	defer close(s.stopped)
+	var ack transportv1.Control
+	for {
+		if err := s.stream.RecvMsg(&ack); err != nil {
+			s.recordFailure(err)
+			return
+		}
+		s.markAcked(ack.GetEchoSequence())
+		s.recordRoundTrip(ack.GetEchoSequence(), time.Duration(ack.GetHoldNanos()))
+	}
+}
+
+func (s *streamSender) recordFailure(err error) {
+	if cause := context.Cause(s.ctx); cause != nil {
+		err = cause
+	}
+	if errors.Is(err, io.EOF) {
+		err = status.Error(codes.Unavailable, "the peer closed the stream")
+	}
+	s.failure = err
+	if status.Code(err) == codes.Unavailable {
+		s.conn.reset()
+	}
+}
+
+// recordRoundTrip records the round-trip time of a frame that has just been acknowledged. ackDelay
+// is the time that the peer spent between receiving and acknowledging it.
+func (s *streamSender) recordRoundTrip(sequence uint64, ackDelay time.Duration) {
+	if lastSent := s.lastSent.Load(); sequence > lastSent || lastSent-sequence >= sendTimeSlots {
+		return // a later frame has overwritten the send time
+	}
+	sentAt := time.Duration(s.sendTimes[sequence%sendTimeSlots].Load())
+	if roundTrip := time.Since(s.start) - sentAt - ackDelay; roundTrip > 0 {
+		s.conn.counters.RoundTrips.Record(int64(roundTrip))
+	}
+}
+
+// markAcked records that the peer has received all frames up to sequence. The stream and the fast
+// path call it concurrently.
+func (s *streamSender) markAcked(sequence uint64) {
+	for {
+		acked := s.acked.Load()
+		if acked >= sequence || s.acked.CompareAndSwap(acked, sequence) {
+			return
+		}
+	}
+}
+
+func (s *streamSender) done() <-chan struct{} { return s.stopped }
+
+func (s *streamSender) err() error { return s.failure }
+
+func (s *streamSender) lastAcked() uint64 { return s.acked.Load() }
+
+func (s *streamSender) close() {
+	s.cancel(nil)
+	<-s.stopped
+}
+
+// unaryTimeout bounds a Send RPC, because a peer can hang while its connection stays healthy.
+const unaryTimeout = 30 * time.Second
+
+// unarySender sends each frame in its own RPC. gRPC does not order concurrent RPCs, so it waits for
+// each response before it sends the next frame.
+type unarySender struct {
+	conn  *connection
+	ctx   context.Context // canceled at the end of the epoch
+	acked uint64
+}
+
+func (u *unarySender) send(f *frame) error {
+	conn, err := u.conn.clientConn()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(u.ctx, unaryTimeout)
+	defer cancel()
+
+	start := time.Now()
+	err = conn.Invoke(ctx, transportv1.RaftTransport_Send_FullMethodName,
+		u.conn.grpcMessage(f), new(transportv1.FrameAck), grpc.StaticMethod())
+	if err != nil {
+		if status.Code(err) == codes.Unavailable {
+			u.conn.reset()
+		}
+		return err
+	}
+	u.acked = f.Sequence
+	u.conn.counters.RoundTrips.Record(int64(time.Since(start)))
+	return nil
+}
+
+// done returns a channel that is never closed, because nothing can fail between two RPCs.
+func (u *unarySender) done() <-chan struct{} { return nil }
+
+func (u *unarySender) err() error { return nil }
+
+func (u *unarySender) lastAcked() uint64 { return u.acked }
+
+func (u *unarySender) close() {}

@@ -1,0 +1,112 @@
+package transport
+
+import (
+	"context"
+	"slices"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/status"
+
+	"raftlab/internal/h2"
+	transportv1 "raftlab/proto/raftlab/transport/v1"
+)
+
+// ServerOptions returns the codec and decompression options that the peer port's server requires.
+// The caller must also set the server's receive limit to [Config.MaxMessageSize], and should give
+// it the [BufferPool].
+func (t *Transport) ServerOptions() []grpc.ServerOption {
+	// The service decodes frames itself, so it needs its own codec whichever one a client names.
+	options := []grpc.ServerOption{grpc.ForceServerCodecV2(frameCodec{})}
+	if c := compressors[t.cfg.Compression]; c != nil && encoding.GetCompressor(c.name) == nil {
+		decompressor := legacyDecompressor{compressor: c, limit: int64(t.cfg.MaxMessageSize)}
+		options = append(options, grpc.RPCDecompressor(decompressor)) //nolint:staticcheck // see compressionOption
+	}
+	return options
+}
+
+// FastPathCredentials wraps the credentials of the peer port's server, so that calls from peers
+// with [Config.FastPath] are served without grpc-go. These calls bypass the server's interceptors
+// and stats handlers.
+//
+// maxHeaderBytes and maxStreams must repeat the server's grpc.MaxHeaderListSize and
+// grpc.MaxConcurrentStreams, or be zero if the server does not set that option. Messages are
+// limited to [Config.MaxMessageSize].
+func (t *Transport) FastPathCredentials(
+	inner credentials.TransportCredentials, maxHeaderBytes, maxStreams int,
+) credentials.TransportCredentials {
+	limits := h2.Limits{
+		MaxRecvMsgSize:       t.cfg.MaxMessageSize,
+		MaxHeaderListSize:    maxHeaderBytes,
+		MaxConcurrentStreams: maxStreams,
+	}
+	return h2.Credentials(inner, &t.fastPath, limits)
+}
+
+// Register adds the RaftTransport service to the peer port's server, which must have been created
+// with [Transport.ServerOptions].
+func (t *Transport) Register(r grpc.ServiceRegistrar) {
+	desc := transportv1.RaftTransport_ServiceDesc
+	desc.Methods = slices.Clone(desc.Methods)
+	for i := range desc.Methods {
+		if desc.Methods[i].MethodName == "Send" {
+			desc.Methods[i].Handler = sendHandler
+		}
+	}
+	r.RegisterService(&desc, service{Transport: t})
+}
+
+// service implements the RaftTransport service. It keeps the RPC methods out of Transport's API.
+type service struct {
+	transportv1.UnsafeRaftTransportServer
+	*Transport
+}
+
+// Send is never called, because Register replaces its generated handler with sendHandler.
+func (s service) Send(context.Context, *transportv1.Frame) (*transportv1.FrameAck, error) {
+	return nil, status.Error(codes.Unimplemented, "Register replaces this handler")
+}
+
+var errStopping = status.Error(codes.Unavailable, "node is stopping")
+
+// serveStream runs handle on its own goroutine, and returns when handle returns, ctx is canceled or
+// the transport is closed. Returning from the RPC then unblocks any receive that handle waits in.
+func (t *Transport) serveStream(ctx context.Context, handle func() error) error {
+	if !t.tryAddGoroutine() {
+		return errStopping
+	}
+	result := make(chan error, 1)
+	go func() {
+		defer t.wg.Done()
+		result <- handle()
+	}()
+
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-t.ctx.Done():
+		return errStopping
+	}
+}
+
+// reject logs why a request from the given node is rejected, and returns err.
+func (t *Transport) reject(from uint64, err error) error {
+	t.logLimiter.Do(func() {
+		t.log.Warn("rejected a request from a peer", "from", from, "error", status.Convert(err).Message())
+	})
+	return err
+}
+
+// invalidf returns an InvalidArgument status error.
+func invalidf(format string, args ...any) error {
+	return status.Errorf(codes.InvalidArgument, format, args...)
+}
+
+// deniedf returns a PermissionDenied status error.
+func deniedf(format string, args ...any) error {
+	return status.Errorf(codes.PermissionDenied, format, args...)
+}

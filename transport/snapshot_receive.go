@@ -1,0 +1,226 @@
+package transport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	transportv1 "raftlab/proto/raftlab/transport/v1"
+)
+
+type snapshotStream = grpc.BidiStreamingServer[transportv1.SnapshotFrame, transportv1.SnapshotAck]
+
+// streamError marks a failure of the stream, as opposed to invalid content. After such an error the
+// transfer can resume.
+type streamError struct{ error }
+
+func (e streamError) Unwrap() error { return e.error }
+
+// errSnapshotNotNeeded means that the node's state is already as new as the snapshot. Either the
+// node has caught up from the log, or the sender missed the acknowledgment of an earlier transfer.
+var errSnapshotNotNeeded = errors.New("snapshot is not needed")
+
+// snapshotReceiver is the receiving side of one Snapshot RPC, with a timeout on each receive.
+type snapshotReceiver struct {
+	snapshotStream
+
+	timeout  time.Duration
+	watchdog *time.Timer // ends the RPC when it fires
+}
+
+// next returns the next frame. The error is io.EOF if the sender has finished, and otherwise a
+// streamError.
+func (r *snapshotReceiver) next() (*transportv1.SnapshotFrame, error) {
+	r.watchdog.Reset(r.timeout)
+	defer r.watchdog.Stop()
+	f, err := r.Recv()
+	if err != nil && !errors.Is(err, io.EOF) {
+		err = streamError{err}
+	}
+	return f, err
+}
+
+// Snapshot serves one snapshot transfer.
+func (s service) Snapshot(stream snapshotStream) error {
+	ctx, cancel := context.WithCancelCause(stream.Context())
+	defer cancel(nil)
+
+	timeout := s.cfg.SnapshotTimeout
+	watchdog := time.AfterFunc(timeout, func() {
+		cancel(status.Errorf(codes.DeadlineExceeded, "no snapshot chunk received for %v", timeout))
+	})
+	r := &snapshotReceiver{snapshotStream: stream, timeout: timeout, watchdog: watchdog}
+
+	return s.serveStream(ctx, func() error {
+		from, err := s.receiveSnapshot(ctx, cancel, r)
+		if streamErr, ok := errors.AsType[streamError](err); ok {
+			err = cmp.Or(context.Cause(ctx), streamErr.error)
+		}
+		if err != nil {
+			return s.reject(from, err)
+		}
+		return nil
+	})
+}
+
+// receiveSnapshot receives the offer and then the snapshot. It returns the sender's ID for the log,
+// or 0 if the stream failed before the offer.
+func (t *Transport) receiveSnapshot(
+	ctx context.Context, cancel context.CancelCauseFunc, r *snapshotReceiver,
+) (from uint64, err error) {
+	first, err := r.next()
+	if err != nil {
+		return 0, err
+	}
+	offer := first.GetOffer()
+	from = offer.GetFrom()
+	clusterID, m, err := t.checkOffer(ctx, offer)
+	if err != nil {
+		return from, err
+	}
+
+	if err := t.inbound.register(ctx, cancel, from, offer.GetEpoch()); err != nil {
+		return from, err
+	}
+	defer t.inbound.unregister(from)
+	return from, t.receiveAndCommit(clusterID, m, r)
+}
+
+// checkOffer validates an offer and returns its cluster and its MsgSnap.
+func (t *Transport) checkOffer(
+	ctx context.Context, offer *transportv1.SnapshotOffer,
+) (clusterID uint64, m *pb.Message, err error) {
+	if offer == nil {
+		return 0, nil, invalidf("snapshot stream does not start with an offer")
+	}
+	envelope := &frame{From: offer.GetFrom(), To: offer.GetTo(), Epoch: offer.GetEpoch()}
+	if clusterID, err = t.checkEnvelope(ctx, envelope); err != nil {
+		return 0, nil, err
+	}
+
+	m = new(pb.Message)
+	if err := proto.Unmarshal(offer.GetMessage(), m); err != nil {
+		return 0, nil, invalidArgument(err)
+	}
+	if m.GetType() != pb.MsgSnap {
+		return 0, nil, invalidf("snapshot offer contains a %s, expected a MsgSnap", m.GetType())
+	}
+	if err := validateMessage(m, t.selfID, offer.GetFrom()); err != nil {
+		return 0, nil, err
+	}
+	return clusterID, m, nil
+}
+
+// resumeOrAccept returns the suspended snapshot if m describes it, and otherwise starts a new one.
+func (t *Transport) resumeOrAccept(clusterID uint64, m *pb.Message) (*inboundSnapshot, error) {
+	meta := m.GetSnapshot().GetMetadata()
+	id := snapshotID{index: meta.GetIndex(), term: meta.GetTerm()}
+	now := time.Now()
+	if snapshot := t.inbound.resume(id, now); snapshot != nil {
+		return snapshot, nil
+	}
+
+	w, err := t.handler.AcceptSnapshot(clusterID, m)
+	if err != nil {
+		return nil, snapshotError("accept", err)
+	}
+	return &inboundSnapshot{owner: &t.inbound, id: id, writer: w, lastProgress: now}, nil
+}
+
+// receiveAndCommit receives the chunks of a snapshot and commits it. If the stream breaks, it
+// suspends the partial snapshot for a later transfer. After any other error it discards it.
+func (t *Transport) receiveAndCommit(clusterID uint64, m *pb.Message, r *snapshotReceiver) error {
+	snapshot, err := t.resumeOrAccept(clusterID, m)
+	if err != nil {
+		return err
+	}
+
+	err = t.receiveChunks(snapshot, m.GetFrom(), r)
+	_, isResumable := errors.AsType[streamError](err)
+	switch {
+	case errors.Is(err, errSnapshotNotNeeded):
+		t.logLimiter.Do(func() {
+			t.log.Info("snapshot is not needed", "index", snapshot.id.index, "offset", snapshot.offset)
+		})
+		snapshot.writer.Abort()
+	case isResumable:
+		t.inbound.suspend(snapshot, time.Now())
+		return err
+	case err != nil:
+		snapshot.writer.Abort()
+		return err
+	default:
+		if err := snapshot.writer.Commit(m); err != nil {
+			return snapshotError("commit", err)
+		}
+	}
+	return r.Send(&transportv1.SnapshotAck{Done: true})
+}
+
+// receiveChunks tells the sender where to start, and writes chunks until it has written the last.
+func (t *Transport) receiveChunks(snapshot *inboundSnapshot, from uint64, r *snapshotReceiver) error {
+	if !snapshot.writer.Needed() {
+		return errSnapshotNotNeeded
+	}
+	if snapshot.offset > 0 {
+		t.logLimiter.Do(func() {
+			t.log.Info("resuming snapshot transfer", "from", from, "index", snapshot.id.index, "offset", snapshot.offset)
+		})
+	}
+	if err := r.Send(&transportv1.SnapshotAck{Offset: snapshot.offset}); err != nil {
+		return streamError{err}
+	}
+
+	for snapshot.writer.Needed() {
+		chunk, err := r.next()
+		if errors.Is(err, io.EOF) {
+			return invalidf("snapshot stream ended at offset %d, before the last chunk", snapshot.offset)
+		}
+		if err != nil {
+			return err
+		}
+		if err := validateChunk(chunk, snapshot.offset); err != nil {
+			return err
+		}
+		if err := snapshot.write(chunk.GetData(), time.Now()); err != nil {
+			return err
+		}
+		if chunk.GetLast() {
+			return nil
+		}
+	}
+	return errSnapshotNotNeeded
+}
+
+// validateChunk checks that a chunk is intact and starts at offset.
+func validateChunk(chunk *transportv1.SnapshotFrame, offset uint64) error {
+	if chunk.GetOffset() != offset || chunk.GetOffer() != nil {
+		return invalidf("snapshot chunk has offset %d, expected %d", chunk.GetOffset(), offset)
+	}
+	if len(chunk.GetData()) == 0 && !chunk.GetLast() {
+		return invalidf("snapshot chunk at offset %d is empty but is not the last", offset)
+	}
+	if crc := checksum(chunk.GetData()); crc != chunk.GetCrc32C() {
+		return status.Errorf(codes.DataLoss, "snapshot chunk at offset %d has checksum %08x, expected %08x",
+			offset, crc, chunk.GetCrc32C())
+	}
+	return nil
+}
+
+// snapshotError converts an error from the handler to a status error. It keeps the error's gRPC
+// code if there is one, and uses DataLoss otherwise.
+func snapshotError(operation string, err error) error {
+	code := status.Code(err)
+	if code == codes.Unknown {
+		code = codes.DataLoss
+	}
+	return status.Errorf(code, "%s snapshot: %s", operation, status.Convert(err).Message())
+}

@@ -1,0 +1,151 @@
+package transport
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// inboundSnapshots tracks incoming snapshots. It allows one active stream per sender, and keeps at
+// most one interrupted snapshot for resumption.
+type inboundSnapshots struct {
+	mu           sync.Mutex
+	resumeWindow time.Duration
+	active       map[uint64]*activeStream // by sender
+	suspended    *inboundSnapshot         // nil if there is none
+}
+
+// activeStream is a Snapshot RPC in flight.
+type activeStream struct {
+	epoch  uint64
+	cancel context.CancelCauseFunc
+	done   chan struct{} // closed by unregister
+}
+
+// snapshotID identifies a snapshot. All nodes have the same state at a given index and term, and
+// encode it to the same bytes, so one node can resume a transfer that another node started.
+type snapshotID struct{ index, term uint64 }
+
+// inboundSnapshot is a partially received snapshot, which may span several streams. It is used by
+// one goroutine at a time.
+type inboundSnapshot struct {
+	owner        *inboundSnapshots
+	id           snapshotID
+	writer       SnapshotWriter
+	offset       uint64 // the number of bytes that have been verified and written
+	lastProgress time.Time
+}
+
+var errSuperseded = status.Error(codes.Aborted, "the sender started a newer snapshot transfer")
+
+// register makes a stream the active one for its sender. A sender that opens a new stream has
+// abandoned its previous one, although the receiving side may not have noticed yet. register
+// cancels that stream and waits for it to finish, so that the new stream can resume its snapshot.
+func (s *inboundSnapshots) register(ctx context.Context, cancel context.CancelCauseFunc, from, epoch uint64) error {
+	for {
+		s.mu.Lock()
+		previous := s.active[from]
+		if previous == nil {
+			s.active[from] = &activeStream{epoch: epoch, cancel: cancel, done: make(chan struct{})}
+			s.mu.Unlock()
+			return nil
+		}
+		s.mu.Unlock()
+
+		if previous.epoch >= epoch {
+			return status.Error(codes.ResourceExhausted, "already receiving a snapshot on a newer connection")
+		}
+		previous.cancel(errSuperseded)
+		select {
+		case <-previous.done:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// unregister removes a sender's active stream.
+func (s *inboundSnapshots) unregister(from uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	close(s.active[from].done)
+	delete(s.active, from)
+}
+
+// resume returns the suspended snapshot if it has the given ID and is still resumable. Otherwise it
+// discards the suspended snapshot, because a different one is about to start, and returns nil.
+func (s *inboundSnapshots) resume(id snapshotID, now time.Time) *inboundSnapshot {
+	s.mu.Lock()
+	snapshot := s.suspended
+	s.suspended = nil
+	matches := snapshot != nil && snapshot.id == id && snapshot.isResumable(now)
+	s.mu.Unlock()
+
+	if matches {
+		return snapshot
+	}
+	if snapshot != nil {
+		snapshot.writer.Abort()
+	}
+	return nil
+}
+
+// suspend keeps an interrupted snapshot in place of the previously suspended one. It discards the
+// snapshot instead if it is empty or not resumable, or if another snapshot is being received.
+func (s *inboundSnapshots) suspend(snapshot *inboundSnapshot, now time.Time) {
+	s.mu.Lock()
+	discard := snapshot
+	isOnlyStream := len(s.active) <= 1 // the interrupted stream is still registered
+	if snapshot.offset > 0 && snapshot.isResumable(now) && isOnlyStream {
+		discard = s.suspended
+		s.suspended = snapshot
+		time.AfterFunc(s.resumeWindow, func() { s.expire(time.Now()) })
+	}
+	s.mu.Unlock()
+
+	if discard != nil {
+		discard.writer.Abort()
+	}
+}
+
+// expire discards the suspended snapshot if it is no longer resumable.
+func (s *inboundSnapshots) expire(now time.Time) {
+	s.mu.Lock()
+	snapshot := s.suspended
+	expired := snapshot != nil && !snapshot.isResumable(now)
+	if expired {
+		s.suspended = nil
+	}
+	s.mu.Unlock()
+
+	if expired {
+		snapshot.writer.Abort()
+	}
+}
+
+// close discards the suspended snapshot, and any that are interrupted later.
+func (s *inboundSnapshots) close() {
+	s.mu.Lock()
+	s.resumeWindow = 0
+	s.mu.Unlock()
+	s.expire(time.Now())
+}
+
+// isResumable reports whether an interrupted snapshot is still worth keeping. Transfers that make
+// no progress do not extend the resume window. The caller must hold the owner's mutex.
+func (s *inboundSnapshot) isResumable(now time.Time) bool {
+	return now.Sub(s.lastProgress) < s.owner.resumeWindow && s.writer.Needed()
+}
+
+// write appends the next chunk.
+func (s *inboundSnapshot) write(data []byte, now time.Time) error {
+	s.offset += uint64(len(data))
+	s.lastProgress = now
+	if _, err := s.writer.Write(data); err != nil {
+		return snapshotError("write", err)
+	}
+	return nil
+}

@@ -1,0 +1,322 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"math"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+	"golang.org/x/time/rate"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"raftlab/internal/timer"
+	transportv1 "raftlab/proto/raftlab/transport/v1"
+)
+
+// checksum returns the CRC-32C of a snapshot chunk.
+func checksum(data []byte) uint32 { return crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)) }
+
+// snapshotOverhead is the size of a SnapshotFrame's fields other than the data: the offset, the
+// checksum and the flag that marks the last chunk.
+const snapshotOverhead = fixed64FieldSize + 5 + 2
+
+// maxSnapshotChunk returns how many bytes of a snapshot fit into a frame of limit bytes.
+func maxSnapshotChunk(limit int) int { return max(1, maxFieldContent(limit-snapshotOverhead)) }
+
+// snapshotLimiter is the token bucket that all outgoing snapshots share.
+type snapshotLimiter struct {
+	*rate.Limiter
+
+	maxChunk int // the largest chunk that passes the limiter well within the snapshot timeout
+}
+
+func newSnapshotLimiter(cfg Config) snapshotLimiter {
+	maxChunk := maxSnapshotChunk(cfg.ChunkSize)
+	if cfg.SnapshotRate <= 0 {
+		return snapshotLimiter{Limiter: rate.NewLimiter(rate.Inf, 0), maxChunk: maxChunk}
+	}
+
+	// At a low rate, chunks must be small enough for several concurrent transfers to make progress
+	// within the timeout.
+	const minChunksPerTimeout = 32
+	bytesPerTimeout := float64(cfg.SnapshotRate) * cfg.SnapshotTimeout.Seconds()
+	maxChunk = max(1, int(min(float64(maxChunk), bytesPerTimeout/minChunksPerTimeout)))
+
+	// The bucket holds 20 ms worth of tokens, so that a goroutine that wakes up a millisecond or
+	// more late does not lower the rate.
+	burst := max(maxChunk, int(cfg.SnapshotRate/50))
+	return snapshotLimiter{Limiter: rate.NewLimiter(rate.Limit(cfg.SnapshotRate), burst), maxChunk: maxChunk}
+}
+
+// Bounds of the exponential backoff after a rejected snapshot. Raft retries with the first
+// heartbeat after a failure is reported, so the sender backs off by delaying the report.
+const (
+	minSnapshotBackoff = 100 * time.Millisecond
+	maxSnapshotBackoff = 10 * time.Second
+)
+
+// snapshotSender sends snapshots to one peer, one at a time.
+type snapshotSender struct {
+	*remoteNode
+
+	conn *connection
+	ctx  context.Context // canceled when the peer is removed
+
+	mu           sync.Mutex
+	activeTerm   uint64             // the term of the transfer in flight
+	cancelActive context.CancelFunc // cancels the transfer in flight; nil if there is none
+
+	backoff time.Duration // the previous delay; used only by the goroutine of the transfer in flight
+}
+
+func newSnapshotSender(ctx context.Context, to *remoteNode) *snapshotSender {
+	s := &snapshotSender{remoteNode: to, conn: &connection{remoteNode: to}, ctx: ctx}
+	context.AfterFunc(ctx, s.conn.close)
+	return s
+}
+
+// start sends the snapshot of a MsgSnap in the background. It fails immediately if an injected
+// fault has lost the message or another transfer is in flight. It always reports the outcome.
+func (s *snapshotSender) start(m *pb.Message, lost bool) {
+	ctx, cancel := context.WithCancel(s.ctx)
+	if lost || !s.tryAcquire(m.GetTerm(), cancel) {
+		cancel()
+		s.handler.ReportSnapshot(s.ID, false)
+		return
+	}
+
+	go func() {
+		defer s.wg.Done()
+		start := time.Now()
+		bytes, err := s.send(ctx, m)
+		switch {
+		case ctx.Err() != nil:
+			// The transfer was canceled because it is obsolete, which is not a problem.
+		case err != nil:
+			problem := "snapshot: " + status.Convert(err).Message()
+			s.counters.snapshotProblem.Store(&problem)
+			s.log.Warn("failed to send snapshot", "peer", s.ID, "error", problem)
+		default:
+			s.counters.snapshotProblem.Store(nil)
+			s.counters.SnapshotsSent.Add(1)
+			s.log.Info("sent snapshot", "peer", s.ID, "index", m.GetSnapshot().GetMetadata().GetIndex(),
+				"bytes", bytes, "took", time.Since(start))
+		}
+
+		s.backOff(ctx, err)
+		s.release()
+		s.handler.ReportSnapshot(s.ID, err == nil)
+	}()
+}
+
+// tryAcquire registers a transfer and its goroutine, unless another transfer is in flight or the
+// transport is closed. It cancels a transfer from an earlier term, which the peer's Raft would
+// ignore. Raft soon retries in the new term, and that transfer resumes the canceled one.
+func (s *snapshotSender) tryAcquire(term uint64, cancel context.CancelFunc) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.cancelActive != nil {
+		if s.activeTerm < term {
+			s.cancelActive()
+		}
+		return false
+	}
+	if !s.tryAddGoroutine() {
+		return false
+	}
+	s.activeTerm = term
+	s.cancelActive = cancel
+	return true
+}
+
+// release allows the next transfer to start.
+func (s *snapshotSender) release() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.cancelActive()
+	s.cancelActive = nil
+}
+
+// backOff sleeps if a transfer failed with an error that is likely to recur. It does not sleep
+// after a broken connection, because such a transfer can resume. A newer snapshot does not reset
+// the backoff, because it is usually just as large.
+func (s *snapshotSender) backOff(ctx context.Context, err error) {
+	switch status.Code(err) {
+	case codes.OK, codes.Unavailable, codes.Canceled, codes.DeadlineExceeded, codes.Aborted:
+		s.backoff = 0
+		return
+	default:
+		s.backoff = min(max(minSnapshotBackoff, 2*s.backoff), maxSnapshotBackoff)
+	}
+	if timer.Sleep(ctx, s.backoff) != nil {
+		s.backoff = 0
+	}
+}
+
+// send performs one transfer and returns the number of snapshot bytes that it sent.
+func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error) {
+	encoded, err := proto.Marshal(m)
+	if err != nil {
+		return 0, fmt.Errorf("encode MsgSnap: %w", err)
+	}
+	data, err := s.handler.OpenSnapshot(m)
+	if err != nil {
+		return 0, fmt.Errorf("open: %w", err)
+	}
+	defer data.Close() //nolint:errcheck // read-only
+
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	epoch := s.lastEpoch.Add(1)
+	limit, err := s.conn.handshake(ctx, epoch)
+	if err != nil {
+		return 0, err
+	}
+	conn, err := s.conn.clientConn()
+	if err != nil {
+		return 0, err
+	}
+	stream, err := transportv1.NewRaftTransportClient(conn).Snapshot(ctx)
+	if err != nil {
+		return 0, err
+	}
+
+	timeout := s.cfg.SnapshotTimeout
+	watchdog := time.AfterFunc(timeout, func() {
+		cancel(status.Errorf(codes.DeadlineExceeded, "no progress for %v", timeout))
+	})
+	defer watchdog.Stop()
+
+	offer := &transportv1.SnapshotFrame{
+		Offer: &transportv1.SnapshotOffer{From: s.selfID, To: s.ID, Epoch: epoch, Message: encoded},
+	}
+	if size := proto.Size(offer); size > limit {
+		return 0, errTooLarge(size, limit)
+	}
+
+	transfer := &snapshotTransfer{
+		remoteNode: s.remoteNode,
+		ctx:        ctx,
+		stream:     stream,
+		onProgress: func() { watchdog.Reset(timeout) },
+	}
+	chunkSize := min(maxSnapshotChunk(min(s.cfg.ChunkSize, limit)), s.snapshotLimiter.maxChunk)
+	err = transfer.run(offer, data, chunkSize)
+	if status.Code(err) == codes.Unavailable {
+		s.conn.reset()
+	}
+	if cause := context.Cause(ctx); err != nil && cause != nil {
+		err = cause
+	}
+	return transfer.bytesSent, err
+}
+
+// snapshotTransfer is the sending side of one Snapshot RPC. Chunks are not acknowledged
+// individually, because HTTP/2 flow control already bounds the bytes in flight.
+type snapshotTransfer struct {
+	*remoteNode
+
+	ctx        context.Context
+	stream     transportv1.RaftTransport_SnapshotClient
+	onProgress func() // resets the watchdog
+	bytesSent  int64
+}
+
+// run offers the snapshot and sends the part that the peer lacks. It returns nil once the peer has
+// the snapshot or a newer state, which can happen before all bytes have been sent.
+func (t *snapshotTransfer) run(offer *transportv1.SnapshotFrame, data io.Reader, chunkSize int) error {
+	if err := t.send(offer); err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	ack, err := t.receiveAck()
+	if err != nil || ack.GetDone() {
+		return err
+	}
+
+	if err := t.skip(data, ack.GetOffset()); err != nil {
+		return err
+	}
+	if err := t.sendChunks(data, ack.GetOffset(), chunkSize); err != nil {
+		return err
+	}
+
+	ack, err = t.receiveAck()
+	if err == nil && !ack.GetDone() {
+		return status.Error(codes.Internal, "the peer responded before it had the whole snapshot")
+	}
+	return err
+}
+
+// skip discards the bytes that the peer already has. All nodes produce the same bytes for a given
+// snapshot, so it does not matter which node sent them.
+func (t *snapshotTransfer) skip(data io.Reader, offset uint64) error {
+	if offset == 0 {
+		return nil
+	}
+	if n, err := io.CopyN(io.Discard, data, int64(min(offset, math.MaxInt64))); err != nil {
+		return fmt.Errorf("cannot resume at offset %d: reading stopped after %d bytes: %w", offset, n, err)
+	}
+	t.onProgress()
+	t.counters.SnapshotsResumed.Add(1)
+	t.counters.SnapshotBytesResumed.Add(offset)
+	return nil
+}
+
+// sendChunks sends the rest of data, which starts at offset, or stops when the peer ends the
+// stream.
+func (t *snapshotTransfer) sendChunks(data io.Reader, offset uint64, chunkSize int) error {
+	buf := make([]byte, chunkSize) // can be reused, because Send encodes the frame before it returns
+	for isLast := false; !isLast; {
+		n, err := io.ReadFull(data, buf)
+		isLast = errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+		if err != nil && !isLast {
+			return fmt.Errorf("read: %w", err)
+		}
+		if err := t.snapshotLimiter.WaitN(t.ctx, n); err != nil {
+			return err
+		}
+		t.onProgress()
+
+		chunk := buf[:n]
+		err = t.send(&transportv1.SnapshotFrame{Offset: offset, Data: chunk, Crc32C: checksum(chunk), Last: isLast})
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		t.counters.SnapshotBytesSent.Add(uint64(n))
+		t.bytesSent += int64(n)
+		offset += uint64(n)
+	}
+	return nil
+}
+
+// send sends one frame. It returns io.EOF if the peer has ended the stream, in which case
+// receiveAck returns the reason.
+func (t *snapshotTransfer) send(f *transportv1.SnapshotFrame) error {
+	if err := t.link.waitWhilePartitioned(t.ctx); err != nil {
+		return err
+	}
+	if err := t.stream.Send(f); err != nil {
+		return err
+	}
+	t.onProgress()
+	return nil
+}
+
+func (t *snapshotTransfer) receiveAck() (*transportv1.SnapshotAck, error) {
+	ack, err := t.stream.Recv()
+	if errors.Is(err, io.EOF) {
+		err = status.Error(codes.Unavailable, "the peer closed the stream before it had the whole snapshot")
+	}
+	t.onProgress()
+	return ack, err
+}

@@ -1,0 +1,234 @@
+package transport
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// forEachLayout runs a test with each combination of peer-transport and lanes.
+func forEachLayout(t *testing.T, test func(t *testing.T, cfg Config)) {
+	t.Helper()
+	for _, peerTransport := range []string{PeerTransportStream, PeerTransportUnary} {
+		for _, lanes := range []string{LanesSplit, LanesShared} {
+			t.Run(peerTransport+"/"+lanes, func(t *testing.T) {
+				test(t, Config{PeerTransport: peerTransport, Lanes: lanes})
+			})
+		}
+	}
+}
+
+func TestSendReceive(t *testing.T) {
+	forEachLayout(t, func(t *testing.T, cfg Config) {
+		a, b := startPair(t, cfg)
+		var sent []*pb.Message
+		for i := range 200 {
+			sent = append(sent, appendMessage(3*uint64(i), i, 2*i, 10))
+			a.transport.Send(sent[i:])
+		}
+		a.transport.Send([]*pb.Message{heartbeat(1, 2)})
+		b.waitForEntries(t, sent...)
+		a.waitFor(t, "round trips", func() bool { return a.peerStats().RoundTrips.Snapshot().Count() > 0 })
+		assert.Equal(t, traffic{messages: 201}, a.drainedTraffic(t, 2))
+		assert.EqualValues(t, 201, a.peerStats().FrameBytes.Snapshot().Count())
+		assert.EqualValues(t, map[string]int{LanesSplit: 2, LanesShared: 1}[cfg.Lanes], a.peerStats().Dials.Load())
+	})
+}
+
+// Messages that are passed to Step must not refer to pooled memory, which TestMain poisons and
+// later frames reuse. The receiver uses a different codec and compression than the sender.
+func TestDeliveredMessagesOwnTheirMemory(t *testing.T) {
+	sizes := []int{0, 1, 100, 1000, 1024, 1025, 10000, 16 << 10, 16<<10 + 1, 64 << 10, 200000, 1<<20 + 5}
+	for _, cfg := range []Config{
+		{PeerTransport: PeerTransportStream},
+		{PeerTransport: PeerTransportStream, FastPath: true},
+		{PeerTransport: PeerTransportUnary},
+	} {
+		for i, codec := range codecNames {
+			for j, compression := range compressions {
+				name := fmt.Sprintf("%s/fast-path=%v/%s/%s", cfg.PeerTransport, cfg.FastPath, codec, compression)
+				t.Run(name, func(t *testing.T) {
+					cfg.Codec = codec
+					cfg.Compression = compression
+					a := startServer(t, 1, cfg)
+					cfg.Codec = codecNames[(i+1)%len(codecNames)]
+					cfg.Compression = compressions[(j+1)%len(compressions)]
+					b := startServer(t, 2, cfg)
+					connect(t, a, b)
+					var sent []*pb.Message
+					for i, size := range sizes {
+						sent = append(sent, appendMessage(3*uint64(i), size, 100, i))
+						beat := heartbeat(1, 2)
+						beat.Context = randomBytes(8, uint64(i))
+						a.transport.Send([]*pb.Message{sent[i], beat})
+					}
+					b.waitForEntries(t, sent...)
+					var contexts, want [][]byte
+					b.waitFor(t, "heartbeats", func() bool {
+						contexts = nil
+						for _, m := range b.stepped {
+							if m.GetType() == pb.MsgHeartbeat {
+								contexts = append(contexts, m.GetContext())
+							}
+						}
+						return len(contexts) == len(sent)
+					})
+					for i := range sent {
+						want = append(want, randomBytes(8, uint64(i)))
+					}
+					assert.Equal(t, want, contexts)
+				})
+			}
+		}
+	}
+}
+
+// Each chunking strategy sends entries of several sizes to a peer with a receive limit of 1 KiB.
+func TestChunkingAgainstGRPCLimit(t *testing.T) {
+	const limit = 1024
+	largest := int(MaxEntrySize(ChunkingNone, limit))
+	for _, peerTransport := range []string{PeerTransportStream, PeerTransportUnary} {
+		for _, name := range strategies {
+			for _, test := range []struct {
+				entry  int
+				passes bool
+			}{
+				{entry: 200, passes: true},
+				{entry: largest, passes: true},
+				{entry: limit, passes: name == ChunkingFragment},
+				{entry: 64 << 10, passes: name == ChunkingFragment},
+			} {
+				t.Run(fmt.Sprintf("%s/%s/%d", peerTransport, name, test.entry), func(t *testing.T) {
+					a, b := startPair(t, Config{PeerTransport: peerTransport, Chunking: name, MaxMessageSize: limit, ChunkSize: limit})
+					m := appendMessage(5)
+					m.Entries = []*pb.Entry{largestEntryWithin(6, test.entry)}
+					a.transport.Send([]*pb.Message{m})
+					want := min(MaxEntrySize(name, limit), maxReassembledSize)
+					a.waitFor(t, "entry limit", func() bool {
+						return len(a.maxEntrySizes) > 0 && a.maxEntrySizes[len(a.maxEntrySizes)-1] == want
+					})
+					if test.passes {
+						b.waitFor(t, "the entry", func() bool { return len(b.stepped) == 1 })
+						require.True(t, proto.Equal(b.stepped[0], m))
+						require.Empty(t, a.peerStats().Problem)
+						return
+					}
+					a.waitFor(t, "problem", func() bool { return strings.HasPrefix(a.peerStats().Problem, "message too large: ") })
+					// Raft keeps probing, but none of the probes is sent. The only exception is the first message
+					// with chunking=reactive, which learns the limit from its rejection.
+					for i := range uint64(50) {
+						probe := proto.CloneOf(m)
+						probe.Index = &i // the queue ignores duplicates
+						a.transport.Send([]*pb.Message{probe})
+					}
+					a.waitFor(t, "drops", func() bool { return a.peerStats().DroppedTooLarge.Load() == 51 })
+					rejected := uint64(0)
+					if name == ChunkingReactive {
+						rejected = 1
+					}
+					assert.Equal(t, traffic{
+						messages:    rejected,
+						dropped:     51,
+						rejected:    rejected,
+						unreachable: 1,
+						problem:     a.peerStats().Problem,
+					}, a.drainedTraffic(t, 2))
+					_, wire := b.wire.get()
+					require.True(t, wire <= limit, "a message of %d bytes got through", wire)
+					a.transport.Send([]*pb.Message{heartbeat(1, 2), appendMessage(5, 10)})
+					b.waitFor(t, "messages that fit", func() bool { return len(b.stepped) == 2 })
+					a.waitFor(t, "the problem to clear", func() bool { return a.peerStats().Problem == "" })
+				})
+			}
+		}
+	}
+}
+
+// With chunking=reactive, a lane exceeds the limit exactly once. It loses no messages, preserves
+// their order and keeps its connection.
+func TestReactiveChunkingLearnsLimitOnce(t *testing.T) {
+	forEachLayout(t, func(t *testing.T, cfg Config) {
+		cfg.Chunking = ChunkingReactive
+		cfg.MaxMessageSize = 4096
+		a, b := startPair(t, cfg)
+		dials := a.peerStats().Dials.Load()
+		var sent []*pb.Message
+		for i := range uint64(300) {
+			m := appendMessage(5*i, 100, 200, 100, 200, 100)
+			if i >= 100 { // many appends in flight that exceed the limit
+				m = appendMessage(5*i, 1000, 1000, 1000, 1000, int(i))
+			}
+			sent = append(sent, m)
+			a.transport.Send([]*pb.Message{m})
+		}
+		b.waitForEntries(t, sent...)
+		assert.Equal(t, traffic{messages: a.peerStats().MessagesSent.Load(), rejected: 1}, a.drainedTraffic(t, 2))
+		assert.Equal(t, dials, a.peerStats().Dials.Load())
+	})
+}
+
+func TestSendNeverBlocks(t *testing.T) {
+	a := startServer(t, 1, Config{MaxQueueBytes: 1 << 20})
+	a.transport.SetPeers([]Peer{{ID: 2, Address: "127.0.0.1:1"}})
+	start := time.Now()
+	for i := range 20000 {
+		a.transport.Send([]*pb.Message{appendMessage(uint64(i), 1000), heartbeat(1, 2)})
+	}
+	assert.Less(t, time.Since(start), time.Minute) // allows 3 ms per call; a blocking Send takes longer
+	s := a.peerStats()
+	require.True(t, s.QueueBytes <= 2*(1<<20)+2000, "%+v", s)
+	assert.GreaterOrEqual(t, s.dropped(), uint64(30000))
+	assert.Positive(t, s.DroppedDisconnected.Load())
+	a.transport.Send([]*pb.Message{heartbeat(1, 9), heartbeat(1, 9), heartbeat(4, 2)})
+	got := a.transport.NodeStats().DroppedUnknownPeer
+	assert.EqualValues(t, 3, got, "unroutable messages")
+}
+
+// A healthy lane never redials. A broken connection is reported once, however many messages and
+// reconnection attempts fail, and the next break is reported again.
+func TestUnreachableOncePerBreak(t *testing.T) {
+	forEachLayout(t, func(t *testing.T, cfg Config) {
+		synctest.Test(t, func(t *testing.T) {
+			a, b := startPairInMemory(t, cfg)
+			send := func() { a.transport.Send([]*pb.Message{heartbeat(1, 2), appendMessage(1, 10)}) }
+			for breaks := 1; breaks <= 2; breaks++ {
+				dials := a.peerStats().Dials.Load()
+				b.withLock(func() { b.steps = 0 })
+				for range 100 {
+					send()
+					time.Sleep(10 * time.Millisecond)
+				}
+				b.waitFor(t, "all messages", func() bool { return b.steps == 200 })
+				assert.Equal(t, dials, a.peerStats().Dials.Load())
+				b.stop()
+				a.waitFor(t, "attempts to connect", func() bool {
+					send()
+					return a.peerStats().Dials.Load() >= dials+3
+				})
+				assert.Equal(t, breaks, a.unreachable[2], "reports")
+				assert.NotEmpty(t, a.peerStats().Problem)
+				b = b.restart()
+				a.waitFor(t, "connection", func() bool { return a.peerStats().Connected })
+			}
+		})
+	})
+}
+
+// Heartbeats keep every lane's TCP connection out of slow start.
+func TestHeartbeatsAreSentOnEveryLane(t *testing.T) {
+	forEachLayout(t, func(t *testing.T, cfg Config) {
+		a, b := startPair(t, cfg)
+		beat := heartbeat(1, 2)
+		beat.Context = nil
+		a.transport.Send([]*pb.Message{beat})
+		lanes := map[string]int{LanesSplit: 2, LanesShared: 1}[cfg.Lanes]
+		b.waitFor(t, "the heartbeats", func() bool { return len(b.stepped) == lanes })
+	})
+}
