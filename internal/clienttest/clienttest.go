@@ -50,7 +50,7 @@ func Start(tb testing.TB, n int) *Cluster {
 func New(n int) *Cluster {
 	c := &Cluster{worker: startWorker()}
 	c.leader.Store(1)
-	c.membership = &kvv1.Membership{ClusterId: c.worker.Replica().Membership().GetClusterId()}
+	c.membership = &kvv1.Membership{ClusterId: c.worker.Membership().GetClusterId()}
 	for id := uint64(1); id <= uint64(n); id++ {
 		node := &Node{ID: id, KVServer: c.worker.KV(), cluster: c, scripts: map[string][]Step{}, calls: map[string]int{}}
 		node.Restart()
@@ -76,7 +76,7 @@ func startWorker() *node.Node {
 	if err != nil {
 		panic(err)
 	}
-	for n.Replica().Leader() == 0 {
+	for n.Leader() == 0 {
 		time.Sleep(time.Millisecond)
 	}
 	return n

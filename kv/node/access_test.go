@@ -95,7 +95,7 @@ func TestNodeCannotImpersonateAnother(t *testing.T) {
 	peer := transportv1.NewRaftTransportClient(dialAs(t, dir, nodeIdentity(2), victim.PeerAddr()))
 	hello := func(from uint64) error {
 		_, err := peer.Hello(ctx, &transportv1.HelloRequest{
-			Protocol: transport.ProtocolVersion, ClusterId: victim.Replica().Membership().GetClusterId(), ReceiveLimitBytes: 4096, Epoch: 1,
+			Protocol: transport.ProtocolVersion, ClusterId: victim.Membership().GetClusterId(), ReceiveLimitBytes: 4096, Epoch: 1,
 			From: from, To: 1, ToIncarnation: victim.self.GetIncarnation(), FromIncarnation: members[1].self.GetIncarnation(),
 		})
 		return err

@@ -114,7 +114,7 @@ func TestNoAcknowledgmentBeforeFsync(t *testing.T) {
 			}
 			n := startNode(t, 1, func(o *Options) {
 				withWAL(nodeDir, 64<<20)(o)
-				o.FS = disk
+				o.fs = disk
 			})
 			if name != "init" {
 				require.NoError(t, initialize(ctx, n))
@@ -145,7 +145,7 @@ func TestStatusShowsRecentFsyncLatency(t *testing.T) {
 	}
 	n := startCluster(t, 1, func(o *Options) {
 		withWAL(nodeDir, 64<<20)(o)
-		o.FS = disk
+		o.fs = disk
 	})[0]
 	ctx := testutil.Context(t)
 	for i := range 53 {

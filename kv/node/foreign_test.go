@@ -189,7 +189,7 @@ func TestDataDirStaysInItsCluster(t *testing.T) {
 	n, ctx := startNode(t, 1, withWAL(dir, 64<<20)), testutil.ContextWithTimeout(t, 100*time.Millisecond)
 	r, err := n.cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.Error(t, err, "it makes a cluster: %v", r)
-	require.EqualValues(t, 0, n.Replica().Membership().GetClusterId(), "it makes a cluster: %v", r)
+	require.EqualValues(t, 0, n.Membership().GetClusterId(), "it makes a cluster: %v", r)
 	described, err := n.cluster.Describe(testutil.Context(t), &clusterv1.DescribeRequest{})
 	require.NoError(t, err)
 	assert.EqualValues(t, 7, described.GetClusterId())

@@ -20,7 +20,7 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 	const size = 64 << 20
 	disk.SetCapacity(size)
 	set := func(o *Options) {
-		o.Config.Storage, o.Config.DataDir, o.FS = StorageWAL, nodeDir, disk
+		o.Config.Storage, o.Config.DataDir, o.fs = StorageWAL, nodeDir, disk
 	}
 	m := startCluster(t, 1, set)[0]
 	ctx := testutil.Context(t)
@@ -58,7 +58,7 @@ func TestQuorumOutOfDiskSpace(t *testing.T) {
 			disks := map[uint64]*storagetest.FS{}
 			leader, others := waitForLeader(t, startCluster(t, voters, func(o *Options) {
 				disks[o.Config.ID] = storagetest.New()
-				o.Config.Storage, o.Config.DataDir, o.FS = StorageWAL, nodeDir, disks[o.Config.ID]
+				o.Config.Storage, o.Config.DataDir, o.fs = StorageWAL, nodeDir, disks[o.Config.ID]
 			}))
 			for _, m := range others[:full] {
 				disks[m.ID()].SetCapacity(12 << 20)

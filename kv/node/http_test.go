@@ -145,7 +145,7 @@ func TestStopDrainsHTTPRequests(t *testing.T) {
 		return nil
 	}
 	m := startNode(t, 1, func(o *Options) {
-		o.FS, o.Config.Storage, o.Config.DataDir, o.Config.HTTPAddr = disk, StorageWAL, nodeDir, "127.0.0.1:0"
+		o.fs, o.Config.Storage, o.Config.DataDir, o.Config.HTTPAddr = disk, StorageWAL, nodeDir, "127.0.0.1:0"
 	})
 	ctx := testutil.Context(t)
 	_, err := m.cluster.Init(ctx, &clusterv1.InitRequest{})
@@ -157,7 +157,7 @@ func TestStopDrainsHTTPRequests(t *testing.T) {
 		responded <- response
 	}()
 	testutil.Eventually(t, "the put is under way", func() bool {
-		st, err := m.Replica().Status(ctx)
+		st, err := m.replica.Status(ctx)
 		return err == nil && st.InFlightEntries > 0
 	})
 	stopped := make(chan error)

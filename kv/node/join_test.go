@@ -72,24 +72,24 @@ func TestJoin(t *testing.T) {
 				_ = m.join() // instead of waiting for the ticker
 			}
 			return !slices.ContainsFunc(members, func(m *testNode) bool {
-				is := m.Replica().Membership()
+				is := m.Membership()
 				return !slices.Equal(is.GetVoters(), ids) || len(is.GetNodes()) != len(ids) || len(is.GetVotersOutgoing()) != 0
 			})
 		})
 	}
 	vote()
-	cluster := members[0].Replica().Membership().GetClusterId()
+	cluster := members[0].Membership().GetClusterId()
 	leader, others := waitForLeader(t, members)
 	_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})
 	require.NoError(t, err)
 	moved := proto.CloneOf(others[0].self) // to the address of a member that may have moved too
 	moved.Address = others[1].Addr()
-	assert.NoError(t, leader.removeReplacedMember(ctx, leader.Replica().Membership(), moved))
+	assert.NoError(t, leader.removeReplacedMember(ctx, leader.Membership(), moved))
 	lost := members[0].ID()
 	stopNode(t, members[0].Node)
 	members[0] = begin(places[0])
 	vote()
-	m := members[0].Replica().Membership()
+	m := members[0].Membership()
 	if members[0].ID() == lost || !slices.Equal(m.GetRemovedIds(), []uint64{lost}) || m.GetClusterId() != cluster {
 		t.Errorf("node %d lost its data and is now node %d of %v", lost, members[0].ID(), m)
 	}
@@ -123,17 +123,17 @@ func TestRemovedNodeJoinsAgain(t *testing.T) {
 	}
 	members := []*testNode{begin(1), begin(2), begin(3)}
 	leader, _ := waitForLeader(t, members)
-	voters := leader.Replica().Membership().GetVoters()
+	voters := leader.Membership().GetVoters()
 	four := begin(4) // finds the cluster, though the others' join doesn't name it
 	votes := func(id uint64) func() bool {
-		return func() bool { return slices.Contains(leader.Replica().Membership().GetVoters(), id) }
+		return func() bool { return slices.Contains(leader.Membership().GetVoters(), id) }
 	}
 	testutil.Eventually(t, "the fourth votes", votes(four.ID()))
 	stopNode(t, four.Node)
 	testutil.Eventually(t, "it is a silent learner", func() bool {
 		leader, _ = waitForLeader(t, members)
 		_, err := leader.cluster.ChangeMembership(testutil.Context(t), &clusterv1.ChangeMembershipRequest{Voters: voters, Retain: true})
-		status, _ := leader.Replica().Status(t.Context())
+		status, _ := leader.replica.Status(t.Context())
 		return err == nil && !slices.ContainsFunc(status.Progress, func(p replica.Progress) bool { return p.ID == four.ID() && p.RecentActive })
 	})
 	assert.False(t, leader.hasDeparted("node4:1", learnerRemovalDelay-1), "it may return")
@@ -142,7 +142,7 @@ func TestRemovedNodeJoinsAgain(t *testing.T) {
 		for _, m := range members {
 			_ = m.reconcileVoters(func(address string, _ time.Duration) bool { return address == four.Addr() })
 		}
-		return slices.Contains(leader.Replica().Membership().GetRemovedIds(), four.ID())
+		return slices.Contains(leader.Membership().GetRemovedIds(), four.ID())
 	})
 	again := begin(4)
 	require.Equal(t, four.ID(), again.ID())
@@ -160,8 +160,8 @@ func TestBootstrapIncludesAllInitialMembers(t *testing.T) {
 			members = append(members, startNode(t, uint64(9-i), w.join(t, fmt.Sprintf("node%d:1", i+1), join)))
 		}
 		leader, others := waitForLeader(t, members)
-		assert.Len(t, leader.Replica().Membership().GetVoters(), number)
-		first, err := leader.Replica().Status(testutil.Context(t))
+		assert.Len(t, leader.Membership().GetVoters(), number)
+		first, err := leader.replica.Status(testutil.Context(t))
 		require.NoError(t, err)
 		assert.GreaterOrEqual(t, first.Commit, uint64(number), "its log begins with all members")
 		for _, m := range others {

@@ -36,7 +36,7 @@ func testLeasePromise(t *testing.T, restarts int) {
 		return func(o *Options) {
 			host := fmt.Sprintf("127.0.1.%d", o.Config.ID)
 			withWAL(nodeDir, 64<<20)(o)
-			o.FS = disks[o.Config.ID-1]
+			o.fs = disks[o.Config.ID-1]
 			o.Config.Tick = tick
 			o.Config.Advertise = host + ":1"
 			o.Config.AdvertisePeer = host + ":2"
@@ -72,7 +72,7 @@ func testLeasePromise(t *testing.T, restarts int) {
 		time.Sleep(shortTick)
 	}
 	var lastLeaseRead time.Duration
-	for others[0].Replica().Leader() == 0 {
+	for others[0].Leader() == 0 {
 		require.Less(t, time.Since(partitioned), time.Minute, "the others elect no leader")
 		if leaseRead() == nil {
 			lastLeaseRead = time.Since(partitioned)
@@ -86,5 +86,5 @@ func testLeasePromise(t *testing.T, restarts int) {
 	time.Sleep(10 * longTick)
 	restart()
 	time.Sleep(5 * longTick)
-	assert.NotZero(t, others[0].Replica().Leader())
+	assert.NotZero(t, others[0].Leader())
 }

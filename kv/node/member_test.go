@@ -111,7 +111,7 @@ func TestMemberMoves(t *testing.T) {
 	}
 	moved := startNode(t, 2, dataDir(2))
 	recorded := func(n *testNode) func() bool {
-		return func() bool { return proto.Equal(n.Replica().Membership().Member(2), moved.self) }
+		return func() bool { return proto.Equal(n.Membership().Member(2), moved.self) }
 	}
 	testutil.Eventually(t, "the other member knows the addresses", recorded(members[0]))
 	testutil.Eventually(t, "the member itself does", recorded(moved))
@@ -119,7 +119,7 @@ func TestMemberMoves(t *testing.T) {
 	require.NotEqual(t, members[1].PeerAddr(), moved.PeerAddr())
 	testutil.Eventually(t, "it leads", func() bool { // a busy node may miss an election timeout
 		_, err := members[0].cluster.TransferLeadership(ctx, &clusterv1.TransferLeadershipRequest{To: 2})
-		return err == nil || moved.Replica().Leader() == 2
+		return err == nil || moved.Leader() == 2
 	})
 
 	stopNode(t, moved.Node)

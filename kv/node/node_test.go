@@ -108,7 +108,7 @@ func waitForLeader(t *testing.T, members []*testNode) (leader *testNode, others 
 	testutil.Eventually(t, "a node leads", func() bool {
 		leader, others = nil, nil
 		for _, m := range members {
-			if m.Replica().Leader() == m.ID() {
+			if m.Leader() == m.ID() {
 				leader = m
 			} else {
 				others = append(others, m)
@@ -156,7 +156,7 @@ func TestStatus(t *testing.T) {
 	require.NoError(t, err)
 	s := m.fetchStatus(ctx, t)
 	hash, want := m.Store().View().Hash(), proto.CloneOf(s)
-	want.NodeId, want.Incarnation, want.ClusterId, want.Membership = 1, m.self.GetIncarnation(), m.Node.clusterID(), m.Replica().Membership()
+	want.NodeId, want.Incarnation, want.ClusterId, want.Membership = 1, m.self.GetIncarnation(), m.Node.clusterID(), m.Membership()
 	want.Role, want.LeaderId, want.LeaderAddress = clusterv1.Role_ROLE_LEADER, 1, m.Addr()
 	want.CommitIndex, want.AppliedIndex, want.Revision, want.Keys = s.GetLogLastIndex(), s.GetLogLastIndex(), 2, 1
 	want.StateHash, want.Version = hash[:], process.CurrentBuild().Version()

@@ -45,7 +45,7 @@ type directClient struct {
 func (c *directClient) Open(context.Context, int) (load.Sender, error) { return c.send, nil }
 
 func (c *directClient) send(ctx context.Context, op *load.Op) load.Result {
-	leader := slices.IndexFunc(c.nodes, func(n *node.Node) bool { return n.Replica().Leader() == n.ID() })
+	leader := slices.IndexFunc(c.nodes, func(n *node.Node) bool { return n.Leader() == n.ID() })
 	if leader < 0 {
 		return load.Result{Err: status.Error(codes.Unavailable, "no leader in this process")}
 	}

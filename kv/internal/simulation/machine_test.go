@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"raftlab/kv/internal/storage/storagetest"
+	"raftlab/kv/internal/testhook"
 	"raftlab/kv/node"
 )
 
@@ -106,10 +107,11 @@ func (m *machine) start() {
 	}
 	dial := m.s.net.Dialer(m.host)
 	o := node.Options{
-		Config: node.DefaultConfig(), FS: disk, ClientDial: dial, PeerDial: dial,
+		Config: node.DefaultConfig(), ClientDial: dial, PeerDial: dial,
 		ClientListener: m.s.net.Listen(m.address()), PeerListener: m.s.net.Listen(m.host + ":2"),
 		Logger: slog.New(slog.NewTextHandler(m, nil)),
 	}
+	testhook.SetNodeFS(&o, disk)
 	c := &o.Config
 	c.ID, c.Addr, c.PeerAddr, c.Advertise, c.AdvertisePeer = m.id, m.address(), m.host+":2", m.address(), m.host+":2"
 	c.Storage, c.DataDir, c.StreamWorkers = node.StorageWAL, "/data", 2

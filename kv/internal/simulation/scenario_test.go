@@ -140,10 +140,10 @@ func (s *simulation) members() (machines []*machine, voters int) {
 			continue
 		}
 		machines = append(machines, m)
-		if n := m.node(); n == nil || n.Replica().Leader() == 0 || len(n.Replica().Membership().GetVotersOutgoing()) > 0 {
+		if n := m.node(); n == nil || n.Leader() == 0 || len(n.Membership().GetVotersOutgoing()) > 0 {
 			voters = 0
 		} else {
-			voters = min(voters, len(n.Replica().Membership().GetVoters()))
+			voters = min(voters, len(n.Membership().GetVoters()))
 		}
 	}
 	return machines, voters
@@ -292,7 +292,7 @@ func (s *simulation) describeDivergence(entries uint64) string {
 		if first == nil {
 			first = n
 		}
-		is, want := n.Replica().Membership(), first.Replica().Membership()
+		is, want := n.Membership(), first.Membership()
 		a, b := n.Store().View(), first.Store().View()
 		hash, wanted := a.Hash(), b.Hash()
 		index, other := a.State().Index, b.State().Index
@@ -301,7 +301,7 @@ func (s *simulation) describeDivergence(entries uint64) string {
 			return fmt.Sprintf("nodes %d and %d are in two clusters", n.ID(), first.ID())
 		case is.Member(n.ID()) == nil || len(is.GetVotersOutgoing()) > 0:
 			return fmt.Sprintf("node %d has the members %v", n.ID(), is)
-		case n.Replica().Leader() == 0:
+		case n.Leader() == 0:
 			return fmt.Sprintf("node %d has no leader", n.ID())
 		case index == other && !bytes.Equal(hash[:], wanted[:]):
 			s.failf("nodes %d and %d have different data at index %d", n.ID(), first.ID(), index)
