@@ -1,10 +1,14 @@
-// Package stats compares the variants of an experiment.
+// Package stats computes the confidence intervals and significance tests of an experiment.
 //
-// Each block measures every variant once, so that a busy machine affects all alike. A variant's
-// values are a slice with one value per block, in order. NaN stands for a block without a valid
-// trial.
+// Experiments use a randomized complete block design: each repetition measures every variant once,
+// so that drift in the machine's speed affects all variants alike. The values of a variant are a
+// slice with one element per repetition, in order. NaN marks a repetition without a valid trial.
 //
-// [MedianInterval] returns benchstat's median and interval. [PairedRatios] compares variants with the baseline
-// within each block. A difference is proven if its interval excludes 1: [Estimate.Significant]. Below [MinRepetitions]
-// blocks there are no conclusions.
+// [MedianInterval] summarizes one variant as benchstat does. [PairedRatios] compares variants with
+// a baseline within each repetition, and a difference is significant if the confidence interval of
+// its ratio excludes 1; see [Estimate.Significant]. With fewer than [MinRepetitions] repetitions
+// there are no intervals, and therefore no conclusions.
+//
+// [InterimAnalyses] lets a run stop early without raising its false positive rate, and
+// [RateEstimator] finds the highest request rate that meets a latency SLO.
 package stats

@@ -164,7 +164,7 @@ func TestCriticalValues(t *testing.T) {
 		degrees int
 		want    float64
 	}{{3, 3.1824}, {4, 2.7764}, {9, 2.2622}, {30, 2.0423}} {
-		got := studentQuantile(tt.degrees, 0.95)
+		got := tCriticalValue(float64(tt.degrees), 0.95)
 		assert.LessOrEqual(t, math.Abs(got-tt.want), 1e-4, "t(%d): %.4f, want %.4f", tt.degrees, got, tt.want)
 	}
 }

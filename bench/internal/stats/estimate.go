@@ -1,0 +1,94 @@
+package stats
+
+import "fmt"
+
+const (
+	// Confidence is the confidence level of a run's comparisons.
+	Confidence = 0.95
+
+	// MinRepetitions is the smallest sample for which a confidence interval is computed.
+	MinRepetitions = 4
+
+	// EquivalenceMargin is the largest relative difference that counts as equivalent: 0.1 is 10%.
+	EquivalenceMargin = 0.1
+)
+
+// Estimate is a point estimate with a confidence interval.
+type Estimate struct {
+	// Center is the point estimate.
+	Center float64 `json:"center"`
+	// Lo and Hi are the bounds of the interval. Both are 0 if there is no interval.
+	Lo float64 `json:"lo"`
+	Hi float64 `json:"hi"`
+	// Confidence is the confidence level of the interval, or 0 if there is none. For a small
+	// sample it may be lower than the level that was requested.
+	Confidence float64 `json:"confidence"`
+	// N is the sample size, usually the number of valid repetitions.
+	N int `json:"n"`
+	// Censored reports that some values were right-censored, so that Center is only a lower bound.
+	// A censored estimate has no interval.
+	Censored bool `json:"censored,omitempty"`
+}
+
+// HasInterval reports whether the estimate has a confidence interval.
+func (e Estimate) HasInterval() bool { return e.Confidence > 0 }
+
+// Significant reports whether the confidence interval of a ratio excludes 1. Every comparison in
+// raftbench uses this test.
+func (e Estimate) Significant() bool { return e.HasInterval() && (e.Lo > 1 || e.Hi < 1) }
+
+// Equivalent reports whether the whole confidence interval of a ratio lies within
+// EquivalenceMargin of 1. A wider interval that includes 1 is inconclusive: it shows neither a
+// difference nor the absence of one.
+func (e Estimate) Equivalent() bool {
+	return e.HasInterval() && e.Lo >= 1-EquivalenceMargin && e.Hi <= 1+EquivalenceMargin
+}
+
+// MaxFactor returns the largest difference, in either direction, that the confidence interval of
+// a ratio allows. The result is a factor of at least 1.
+func (e Estimate) MaxFactor() float64 { return max(e.Hi, 1/e.Lo) }
+
+// Direction says whether higher or lower values of a metric are better.
+type Direction bool
+
+// The directions of a metric.
+const (
+	HigherIsBetter Direction = true
+	LowerIsBetter  Direction = false
+)
+
+// Verdict is the result of comparing a variant with its baseline.
+type Verdict string
+
+const (
+	// Better means that the variant is significantly better than the baseline.
+	Better Verdict = "better"
+	// Worse means that the variant is significantly worse than the baseline.
+	Worse Verdict = "worse"
+	// Equivalent means that the difference is not significant and is within EquivalenceMargin.
+	Equivalent Verdict = "equivalent"
+	// Inconclusive means that the confidence interval is missing or too wide for another verdict.
+	Inconclusive Verdict = "inconclusive"
+)
+
+// Verdict classifies the ratio of a variant to its baseline.
+func (e Estimate) Verdict(direction Direction) Verdict {
+	switch {
+	case !e.Significant() && e.Equivalent():
+		return Equivalent
+	case !e.Significant():
+		return Inconclusive
+	case (e.Lo > 1) == bool(direction):
+		return Better
+	}
+	return Worse
+}
+
+// SampleSizeWarning returns a warning if there are too few valid repetitions for a confidence
+// interval, and "" otherwise.
+func SampleSizeWarning(repetitions int) string {
+	if repetitions >= MinRepetitions {
+		return ""
+	}
+	return fmt.Sprintf("need at least %d valid repetitions, have %d", MinRepetitions, repetitions)
+}
