@@ -11,81 +11,104 @@ import (
 	"time"
 )
 
-// writeResults writes a run's valid measured trials in Go's benchmark format, for
-// benchstat. Baselines come first, since benchstat compares with the first value of an
-// axis. Commit, time and seed are comments: as configuration they would split its tables.
-func writeResults(w io.Writer, run *Run) error {
+// writeBenchfmt writes the valid measured trials of a run in the Go benchmark format, which
+// benchstat reads. See https://go.dev/design/14313-benchmark-format.
+func writeBenchfmt(w io.Writer, run *Run) error {
 	var b strings.Builder
-	e := &run.Environment
-	fmt.Fprintf(&b, "# raftbench run %s of experiment %s\n", run.ID, run.Experiment.Name)
-	fmt.Fprintf(&b, "# commit %s dirty %s\n", e.Commit, e.Dirty)
-	fmt.Fprintf(&b, "# started %s seed %d\n", run.Started.UTC().Format(time.RFC3339), run.Seed)
-	fmt.Fprintf(&b, "goos: %s\ngoarch: %s\npkg: raftlab/bench\n", e.OS, e.Arch)
-	if e.CPU != Unavailable {
-		fmt.Fprintf(&b, "cpu: %s\n", e.CPU)
-	}
-	b.WriteString("Unit ops/s better=higher\n")
-	mixed := slices.ContainsFunc(run.Variants, func(v Variant) bool { return v.Mixed() })
-	for _, m := range Metrics {
-		byOperation := m.Operation() != AllOperations
-		switch {
-		case byOperation && !mixed:
-		case !m.HigherIsBetter:
-			fmt.Fprintf(&b, "Unit %s better=lower\n", m.Key)
-		case byOperation:
-			fmt.Fprintf(&b, "Unit %s better=higher\n", m.Key)
-		}
-	}
-	for _, baselines := range []bool{true, false} {
+	writeBenchfmtHeader(&b, run)
+
+	// Baselines come first, because benchstat compares everything with the first value of an axis.
+	for _, baseline := range []bool{true, false} {
 		for _, v := range run.Variants {
+			if v.Baseline != baseline {
+				continue
+			}
 			for _, t := range run.TrialsOf(v.ID, TrialMeasured) {
-				if v.Baseline == baselines && t.Outcome == OutcomeOK && t.Operations > 0 {
-					writeResult(&b, run, &v, t)
+				if t.Outcome == OutcomeOK && t.Operations > 0 {
+					writeBenchfmtLine(&b, run, &v, t)
 				}
 			}
 		}
 	}
+
 	_, err := io.WriteString(w, b.String())
 	return err
 }
 
-func writeResult(b *strings.Builder, run *Run, v *Variant, t *Trial) {
-	fmt.Fprintf(b, "%s %d", benchmarkName(run, v), t.Operations)
-	value := func(x float64, unit string) {
-		fmt.Fprintf(b, " %s %s", strconv.FormatFloat(x, 'f', -1, 64), unit)
+func writeBenchfmtHeader(b *strings.Builder, run *Run) {
+	// The commit, time and seed are written as comments. As configuration lines they would make
+	// benchstat put each run into a table of its own.
+	env := &run.Environment
+	fmt.Fprintf(b, "# raftbench run %s of experiment %s\n", run.ID, run.Experiment.Name)
+	fmt.Fprintf(b, "# commit %s dirty %s\n", env.Commit, env.Dirty)
+	fmt.Fprintf(b, "# started %s seed %d\n", run.Started.UTC().Format(time.RFC3339), run.Seed)
+	fmt.Fprintf(b, "goos: %s\ngoarch: %s\npkg: raftlab/bench\n", env.OS, env.Arch)
+	if env.CPU != Unavailable {
+		fmt.Fprintf(b, "cpu: %s\n", env.CPU)
 	}
-	value(1e9/t.OpsPerS, "ns/op")
+
+	b.WriteString("Unit ops/s better=higher\n")
+	hasMixedWorkload := slices.ContainsFunc(run.Variants, func(v Variant) bool { return v.Mixed() })
 	for _, m := range Metrics {
-		x, ok := m.Value(t)
+		perOperation := m.Operation() != AllOperations
 		switch {
-		case !ok, m.Key == MetricFailedOps && t.DowntimeNs == 0, m.Key == MetricBytesPerSecond && x == 0:
-		case t.Censored(m.Key): // benchstat would compare a lower bound as if it were exact
+		case perOperation && !hasMixedWorkload:
+			// The file has no values in this unit.
+		case !m.HigherIsBetter:
+			fmt.Fprintf(b, "Unit %s better=lower\n", m.Key)
+		case perOperation:
+			fmt.Fprintf(b, "Unit %s better=higher\n", m.Key)
+		}
+	}
+}
+
+func writeBenchfmtLine(b *strings.Builder, run *Run, v *Variant, t *Trial) {
+	writeValue := func(value float64, unit string) {
+		fmt.Fprintf(b, " %s %s", strconv.FormatFloat(value, 'f', -1, 64), unit)
+	}
+
+	fmt.Fprintf(b, "%s %d", benchmarkName(run, v), t.Operations)
+	writeValue(1e9/t.OpsPerS, "ns/op")
+	for _, m := range Metrics {
+		value, known := m.Value(t)
+		switch {
+		case !known:
+		case t.Censored(m.Key):
+			// benchstat would compare the lower bound as if it were exact.
 		case m.Operation() != AllOperations && !v.Mixed():
-		case m.Key == MetricBytesPerSecond: // benchfmt itself knows that more is better
-			value(x, "B/s")
+			// This would only repeat the metric of all operations.
+		case m.Key == MetricFailedOps && t.DowntimeNs == 0:
+			// Failures are of interest only in experiments that inject faults.
+		case m.Key == MetricBytesPerSecond:
+			if value != 0 {
+				writeValue(value, "B/s") // benchstat knows that higher is better for this unit
+			}
 		default:
-			value(x, m.Key)
+			writeValue(value, m.Key)
 		}
 	}
 	b.WriteByte('\n')
 }
 
-// benchmarkName is BenchmarkPut/topology=processes/clients=16-2, with the axes in the
-// experiment's order: benchstat makes columns and filters of them.
+// nameEscaper replaces the characters at which benchstat would split a benchmark name.
+var nameEscaper = strings.NewReplacer("/s", "ps", "/", "_", " ", "_")
+
+// benchmarkName returns a name such as BenchmarkPut/topology=processes/clients=16-2. The axes
+// appear in the order of the experiment, as keys that benchstat can group and filter by.
 func benchmarkName(run *Run, v *Variant) string {
-	op := cmp.Or(v.Config["op"], "put")
-	var b strings.Builder
-	b.WriteString("Benchmark" + strings.ToUpper(op[:1]) + op[1:])
 	keys := slices.Clone(run.Experiment.Axes)
 	for _, key := range slices.Sorted(maps.Keys(v.Params)) {
 		if !slices.Contains(keys, key) {
 			keys = append(keys, key)
 		}
 	}
-	harmless := strings.NewReplacer("/s", "ps", "/", "_", " ", "_") // others would split the name
+
+	var b strings.Builder
+	op := cmp.Or(v.Config["op"], "put")
+	b.WriteString("Benchmark" + strings.ToUpper(op[:1]) + op[1:])
 	for _, key := range keys {
 		if value, ok := v.Params[key]; ok && key != "op" {
-			b.WriteString("/" + key + "=" + harmless.Replace(value))
+			b.WriteString("/" + key + "=" + nameEscaper.Replace(value))
 		}
 	}
 	if v.Role == RoleAA {

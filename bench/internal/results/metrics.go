@@ -2,46 +2,55 @@ package results
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
-
-	"raftlab/bench/internal/load"
 )
 
-// Metric is a figure of a trial and, over its blocks, of a variant. Files, tables and sentences take all that
-// they say about it from the list Metrics.
+// Metric is a quantity that is computed for each trial and summarized over the repetitions of a
+// variant. Files, tables and sentences take everything they say about a metric from [Metrics].
 type Metric struct {
-	Key      string // in run.json, results.txt and results.json
-	Name     string // in tables, and of --metric
-	Title    string // what it is
-	Quantity string // in a sentence: 30 % less throughput
-	Unit     Unit
-	// HigherIsBetter is false for latencies and costs. Decides tells that it can decide an experiment.
-	HigherIsBetter, CanBePrimary bool
-	Quantile                     float64                      // of a percentile of response times; 1 is the maximum
-	Value                        func(*Trial) (float64, bool) // false if it is unknown
+	// Key identifies the metric in run.json, results.txt and the JSON report.
+	Key string
+	// Name is the column heading in tables. --metric accepts it as well as Key.
+	Name string
+	// Title describes the metric in tooltips and on chart axes.
+	Title string
+	// Quantity is the noun to use in a sentence, as in "30% lower throughput".
+	Quantity string
+	// Unit determines how values are formatted.
+	Unit Unit
+	// HigherIsBetter is true for throughput, and false for latencies and costs.
+	HigherIsBetter bool
+	// CanBePrimary reports whether an experiment can compare its variants by this metric.
+	CanBePrimary bool
+	// Quantile is the quantile of a latency percentile, with 1 for the maximum. It is 0 for other
+	// metrics.
+	Quantile float64
+	// Value returns the value of the metric in a trial, and whether that value is known.
+	Value func(*Trial) (float64, bool)
 }
 
-// Unit is the unit of a metric, by which it is printed.
+// Unit is the unit of a metric's values.
 type Unit int
 
-// Units.
+// The units of metrics.
 const (
-	UnitCount Unit = iota // or a rate
+	UnitCount Unit = iota // a number of things, also per second or per operation
 	UnitNanoseconds
 	UnitSeconds
 	UnitBytes
 	UnitBytesPerSecond
-	UnitFraction
-	UnitRatio
+	UnitFraction // formatted as a percentage
+	UnitRatio    // formatted as a factor
 )
 
-// MetricAuto decides by p99 in an open loop, else by ops/s.
+// MetricAuto selects the primary metric by the workload: p99 latency for an open loop, and
+// throughput for a closed loop.
 const MetricAuto = "auto"
 
-// Keys of metrics.
+// The keys of the metrics that code refers to. See [Metrics] for their descriptions.
 const (
+	MetricThroughput       = "ops/s"
 	MetricBytesPerSecond   = "bytes/s"
 	MetricDowntime         = "downtime-ns"
 	MetricMemoryRatio      = "RSS/live"
@@ -49,74 +58,191 @@ const (
 	MetricLeaderless       = "leaderless-ns"
 	MetricFailedOps        = "failed-ops"
 	MetricCPUPerOp         = "cpu-ns/op"
-	MetricLeaderCPU        = "leader-cpu-ns/op" // without trials in which another node took the lead
+	MetricLeaderCPU        = "leader-cpu-ns/op"
 	MetricEchoFraction     = "echo-fraction"
 	MetricFastPathFraction = "fast-path-fraction"
 )
 
-// CounterWireBytes counts the bytes between nodes after compression.
+// latencySuffix follows the name of a latency percentile in its key.
+const latencySuffix = "-latency-ns"
+
+// CounterWireBytes is the key in Trial.Counters of the bytes sent between nodes, after compression.
 const CounterWireBytes = "wire_bytes_sent"
 
-// Metrics lists all metrics in the order of tables, those of single operation types last.
+// Metrics lists all metrics in the order of table columns. The metrics of individual operation
+// types come last.
 var Metrics = slices.Concat(overallMetrics, operationMetrics())
 
-// overallMetrics cover all operations of a trial. Costs are of all its processes.
+// overallMetrics cover all operations of a trial.
 var overallMetrics = []Metric{
-	{"ops/s", "ops/s", "operations per second", "throughput", UnitCount, true, true, 0, opsPerS},
-	// It compares values of different sizes.
-	{MetricBytesPerSecond, "MB/s", "megabytes of values per second", "throughput", UnitBytesPerSecond, true, true, 0, bytesPerS},
-	percentile("p50", "median response time", 0.5),
-	percentile("p90", "p90 of the response time", 0.9),
-	percentile("p99", "p99 of the response time", 0.99),
-	percentile("p99.9", "p99.9 of the response time", 0.999),
-	percentile("max", "slowest operation", 1),
-	{MetricCatchUp, "catch-up", "time until a node that joined had all data", "", UnitSeconds, false, false, 0, catchUp},
-	{MetricDowntime, "downtime", "longest time without a successful response", "downtime", UnitNanoseconds, false, true, 0, outage},
-	{MetricLeaderless, "leaderless", "time until another node led", "", UnitNanoseconds, false, false, 0, leaderless},
-	{MetricMemoryRatio, "memory/data", "most memory that a node took, by its live data", "memory", UnitRatio, false, true, 0, memoryRatio},
-	{MetricFailedOps, "errors", "operations that failed or had no answer, per repetition", "", UnitCount, false, false, 0, failed},
-	{MetricEchoFraction, "vs echo", "throughput over that of a grpc-go server that only returns the same messages", "", UnitFraction, true, false, 0, none},
-	{MetricLeaderCPU, "leader CPU", "CPU time of the leader per operation", "leader CPU", UnitNanoseconds, false, false, 0, leaderCPU},
-	{MetricCPUPerOp, "CPU, all processes", "CPU time per operation", "CPU", UnitNanoseconds, false, false, 0, cpuPerOp},
-	{"wire-B/op", "wire-B/op", "bytes between nodes as they travelled", "", UnitBytes, false, false, 0, counterPerOp(CounterWireBytes)},
 	{
-		Key: MetricFastPathFraction, Name: "fast path", Title: "share of Raft messages that took the peer fast path",
-		Unit: UnitFraction, HigherIsBetter: true, Value: fastPathShare,
+		Key:            MetricThroughput,
+		Name:           "ops/s",
+		Title:          "throughput in operations per second",
+		Quantity:       "throughput",
+		Unit:           UnitCount,
+		HigherIsBetter: true,
+		CanBePrimary:   true,
+		Value:          func(t *Trial) (float64, bool) { return t.OpsPerS, true },
 	},
-	{"fsyncs/op", "fsyncs/op", "fsyncs of all nodes' logs", "", UnitCount, false, false, 0, counterPerOp("wal_fsyncs")},
-	{"RSS", "memory", "most memory that a node took", "memory", UnitBytes, false, false, 0, memory},
-	{"B/op", "B/op", "bytes allocated by nodes and generator", "", UnitBytes, false, false, 0, usedPerOp(allocBytes)},
-	{"allocs/op", "allocs/op", "objects allocated by nodes and generator", "", UnitCount, false, false, 0, usedPerOp(allocCount)},
+	{
+		// Unlike ops/s, this is comparable across value sizes.
+		Key:            MetricBytesPerSecond,
+		Name:           "MB/s",
+		Title:          "throughput in megabytes of values per second",
+		Quantity:       "throughput",
+		Unit:           UnitBytesPerSecond,
+		HigherIsBetter: true,
+		CanBePrimary:   true,
+		Value:          func(t *Trial) (float64, bool) { return t.BytesPerS, true },
+	},
+	percentileMetric("p50", "median latency", 0.5),
+	percentileMetric("p90", "90th percentile latency", 0.9),
+	percentileMetric("p99", "99th percentile latency", 0.99),
+	percentileMetric("p99.9", "99.9th percentile latency", 0.999),
+	percentileMetric("max", "maximum latency", 1),
+	{
+		Key:   MetricCatchUp,
+		Name:  "catch-up",
+		Title: "time for a joining or restarted node to catch up",
+		Unit:  UnitSeconds,
+		Value: func(t *Trial) (float64, bool) { return t.CatchUpS, t.CatchUpS > 0 },
+	},
+	{
+		Key:          MetricDowntime,
+		Name:         "downtime",
+		Title:        "longest time without a successful response",
+		Quantity:     "downtime",
+		Unit:         UnitNanoseconds,
+		CanBePrimary: true,
+		Value:        func(t *Trial) (float64, bool) { return float64(t.DowntimeNs), t.DowntimeNs > 0 },
+	},
+	{
+		Key:   MetricLeaderless,
+		Name:  "leaderless",
+		Title: "time until a new leader was elected",
+		Unit:  UnitNanoseconds,
+		Value: func(t *Trial) (float64, bool) { return float64(t.LeaderlessNs), t.LeaderlessNs > 0 },
+	},
+	{
+		Key:          MetricMemoryRatio,
+		Name:         "memory/data",
+		Title:        "peak RSS of a node divided by its live heap",
+		Quantity:     "memory",
+		Unit:         UnitRatio,
+		CanBePrimary: true,
+		Value:        memoryRatio,
+	},
+	{
+		Key:   MetricFailedOps,
+		Name:  "errors",
+		Title: "operations per repetition that failed or got no response",
+		Unit:  UnitCount,
+		Value: func(t *Trial) (float64, bool) { return float64(t.Failed()), true },
+	},
+	{
+		Key:            MetricEchoFraction,
+		Name:           "vs echo",
+		Title:          "throughput relative to a grpc-go echo server with the same workload",
+		Unit:           UnitFraction,
+		HigherIsBetter: true,
+		// This relates two variants, so it cannot be computed from a single trial.
+		Value: func(*Trial) (float64, bool) { return 0, false },
+	},
+	{
+		Key:      MetricLeaderCPU,
+		Name:     "leader CPU",
+		Title:    "CPU time of the leader per operation",
+		Quantity: "leader CPU",
+		Unit:     UnitNanoseconds,
+		Value:    leaderCPUPerOp,
+	},
+	{
+		Key:      MetricCPUPerOp,
+		Name:     "CPU, all processes",
+		Title:    "CPU time per operation",
+		Quantity: "CPU",
+		Unit:     UnitNanoseconds,
+		Value:    cpuPerOp,
+	},
+	{
+		Key:   "wire-B/op",
+		Name:  "wire-B/op",
+		Title: "bytes sent between nodes per operation, after compression",
+		Unit:  UnitBytes,
+		Value: counterPerOp(CounterWireBytes),
+	},
+	{
+		Key:            MetricFastPathFraction,
+		Name:           "fast path",
+		Title:          "fraction of Raft messages that took the peer fast path",
+		Unit:           UnitFraction,
+		HigherIsBetter: true,
+		Value:          fastPathFraction,
+	},
+	{
+		Key:   "fsyncs/op",
+		Name:  "fsyncs/op",
+		Title: "WAL fsyncs per operation, summed over all nodes",
+		Unit:  UnitCount,
+		Value: counterPerOp("wal_fsyncs"),
+	},
+	{
+		Key:      "RSS",
+		Name:     "memory",
+		Title:    "peak RSS of a node",
+		Quantity: "memory",
+		Unit:     UnitBytes,
+		Value:    peakRSS,
+	},
+	{
+		Key:   "B/op",
+		Name:  "B/op",
+		Title: "bytes allocated per operation by the nodes and the load generator",
+		Unit:  UnitBytes,
+		Value: usagePerOp(func(p Process) uint64 { return p.AllocBytes }),
+	},
+	{
+		Key:   "allocs/op",
+		Name:  "allocs/op",
+		Title: "allocations per operation by the nodes and the load generator",
+		Unit:  UnitCount,
+		Value: usagePerOp(func(p Process) uint64 { return p.AllocCount }),
+	},
 }
 
-func opsPerS(t *Trial) (float64, bool)   { return t.OpsPerS, true }
-func bytesPerS(t *Trial) (float64, bool) { return t.BytesPerS, true }
-func catchUp(t *Trial) (float64, bool)   { return t.CatchUpS, t.CatchUpS > 0 }
-func outage(t *Trial) (float64, bool)    { return float64(t.DowntimeNs), t.DowntimeNs > 0 }
-func leaderless(t *Trial) (float64, bool) {
-	return float64(t.LeaderlessNs), t.LeaderlessNs > 0
-}
-func failed(t *Trial) (float64, bool) { return float64(t.Failed()), true }
-func none(*Trial) (float64, bool)     { return 0, false } // it takes another variant
-func allocBytes(p *Process) uint64    { return p.AllocBytes }
-func allocCount(p *Process) uint64    { return p.AllocCount }
-
-func percentile(name, title string, quantile float64) Metric {
-	of := func(t *Trial) (float64, bool) {
-		all := t.Response["all"]
-		return all.at(quantile), true
+// percentileMetric returns a percentile of the response time of all operations.
+func percentileMetric(name, title string, quantile float64) Metric {
+	return Metric{
+		Key:          name + latencySuffix,
+		Name:         name,
+		Title:        title,
+		Quantity:     name + " latency",
+		Unit:         UnitNanoseconds,
+		CanBePrimary: true,
+		Quantile:     quantile,
+		Value: func(t *Trial) (float64, bool) {
+			return float64(t.Response[AllOperations].atQuantile(quantile)), true
+		},
 	}
-	return Metric{name + "-latency-ns", name, title, name + " latency", UnitNanoseconds, false, true, quantile, of}
 }
 
-// MetricByKey returns the metric with a key, ops/s for an unknown one.
+// MetricByKey returns the metric with the given key. For an unknown key it returns throughput.
 func MetricByKey(key string) *Metric {
-	return &Metrics[max(0, slices.IndexFunc(Metrics, func(m Metric) bool { return m.Key == key }))]
+	i := slices.IndexFunc(Metrics, func(m Metric) bool { return m.Key == key })
+	return &Metrics[max(0, i)]
 }
 
-// ParseMetric returns the key of a metric that can decide an experiment, by its name or key.
+// IsLatency reports whether the metric with the given key is a latency percentile.
+func IsLatency(key string) bool { return MetricByKey(key).Quantile > 0 }
+
+// ParseMetric returns the key of the primary metric with the given name or key. It also accepts
+// MetricAuto. The error lists the valid names.
 func ParseMetric(name string) (key string, err error) {
-	names := []string{MetricAuto}
+	if name == MetricAuto {
+		return name, nil
+	}
+	valid := []string{MetricAuto}
 	for _, m := range Metrics {
 		if !m.CanBePrimary {
 			continue
@@ -124,145 +250,10 @@ func ParseMetric(name string) (key string, err error) {
 		if name == m.Name || name == m.Key {
 			return m.Key, nil
 		}
-		if strings.Contains(m.Name, " ") { // which takes quotes
-			m.Name = m.Key
-		}
 		if m.Operation() == AllOperations {
-			names = append(names, m.Name)
+			valid = append(valid, m.Name)
 		}
-	}
-	if name == MetricAuto {
-		return name, nil
 	}
 	return "", fmt.Errorf("metric %q is not one of %s, or a percentile of one operation type, such as put-p99",
-		name, strings.Join(names, ", "))
-}
-
-// counterPerOp divides a counter by the operations. Without nodes or a disk it is unknown.
-func counterPerOp(counter string) func(*Trial) (float64, bool) {
-	return func(t *Trial) (float64, bool) {
-		n, ok := t.Counters[counter]
-		return float64(n) / float64(max(t.Operations, 1)), ok
-	}
-}
-
-// fastPathShare is unknown if no node of raftkv sent a message.
-func fastPathShare(t *Trial) (float64, bool) {
-	sent := t.Counters["peer_messages"]
-	return min(1, float64(t.Counters["peer_messages_fast_path"])/float64(max(sent, 1))), sent > 0
-}
-
-// leaderCPU returns the leader's CPU time for an operation in nanoseconds, false if it is unknown.
-func leaderCPU(t *Trial) (float64, bool) {
-	for name, p := range t.Processes {
-		if t.IsLeader(name) {
-			return p.CPUS * 1e9 / float64(t.Operations), true
-		}
-	}
-	return 0, false
-}
-
-// asked reports whether the use of all processes of a trial is known. The generator alone
-// is not enough: then the nodes ran before the trial, and a sum would be too small.
-func (t *Trial) asked() bool {
-	others := false
-	for name, p := range t.Processes {
-		if p.Unavailable {
-			return false
-		}
-		others = others || !IsGenerator(name)
-	}
-	return others
-}
-
-// usedPerOp adds up the use of all processes, 0 being unknown.
-func usedPerOp(of func(*Process) uint64) func(*Trial) (float64, bool) {
-	return func(t *Trial) (float64, bool) {
-		var sum uint64
-		for _, p := range t.Processes {
-			used := of(&p)
-			if used == 0 {
-				return 0, false
-			}
-			sum += used
-		}
-		return float64(sum) / float64(max(t.Operations, 1)), t.asked()
-	}
-}
-
-// memory returns the peak of the node that took most.
-func memory(t *Trial) (float64, bool) {
-	most := uint64(0)
-	for name, p := range t.Processes {
-		if !IsGenerator(name) {
-			most = max(most, p.RSSBytes)
-		}
-	}
-	return float64(most), most > 0
-}
-
-// memoryRatio returns the peak memory over the live heap, for the worst node.
-func memoryRatio(t *Trial) (float64, bool) {
-	most := 0.0
-	for name, p := range t.Processes {
-		if !IsGenerator(name) && p.HeapBytes > 0 {
-			most = max(most, float64(p.RSSBytes)/float64(p.HeapBytes))
-		}
-	}
-	return most, most > 0 && t.asked()
-}
-
-// cpuPerOp returns the CPU time of an operation in nanoseconds, false if it is unknown.
-func cpuPerOp(t *Trial) (float64, bool) {
-	sum := 0.0
-	for _, name := range slices.Sorted(maps.Keys(t.Processes)) { // the order decides how sums are rounded
-		sum += t.Processes[name].CPUS
-	}
-	return sum * 1e9 / float64(max(t.Operations, 1)), sum > 0 && t.asked()
-}
-
-// Latency summarises a histogram, in nanoseconds. Count and mean are of
-// acknowledged operations.
-type Latency struct {
-	Count  uint64  `json:"count"`
-	Failed uint64  `json:"failed,omitempty"` // operations with an error or without a response
-	MeanNs float64 `json:"mean_ns"`
-	P50Ns  int64   `json:"p50_ns"`
-	P90Ns  int64   `json:"p90_ns"`
-	P99Ns  int64   `json:"p99_ns"`
-	P999Ns int64   `json:"p999_ns"`
-	MaxNs  int64   `json:"max_ns"`
-}
-
-// FailedLatencyNs is the latency of a failed operation in percentiles, longer than any answer.
-// Otherwise percentiles would improve by giving up on slow operations.
-const FailedLatencyNs = int64(load.MaxLatency)
-
-// NewLatency summarises a histogram, with failed operations in the percentiles. It adds them to the
-// histogram.
-func NewLatency(h *load.Histogram, failed uint64) Latency {
-	if h.TotalCount() == 0 {
-		return Latency{}
-	}
-	l := Latency{Count: uint64(h.TotalCount()), Failed: failed, MeanNs: h.Mean()}
-	h.Record(load.MaxLatency, failed)
-	at := func(percentile float64) int64 { return min(h.ValueAtPercentile(percentile), FailedLatencyNs) }
-	l.P50Ns, l.P90Ns, l.P99Ns, l.P999Ns, l.MaxNs = at(50), at(90), at(99), at(99.9), min(h.Max(), FailedLatencyNs)
-	return l
-}
-
-// IsLatency reports whether a metric is a percentile of latency.
-func IsLatency(metric string) bool { return MetricByKey(metric).Quantile > 0 }
-
-// at returns a percentile of the summary, 0 for others.
-func (l *Latency) at(quantile float64) float64 {
-	return float64(map[float64]int64{0.5: l.P50Ns, 0.9: l.P90Ns, 0.99: l.P99Ns, 0.999: l.P999Ns, 1: l.MaxNs}[quantile])
-}
-
-// Percentile returns the percentile of a latency metric, 0 for other metrics.
-func (l Latency) Percentile(metric string) float64 { return l.at(MetricByKey(metric).Quantile) }
-
-// ResponsePercentile returns the trial's response time by a latency metric.
-func (t *Trial) ResponsePercentile(metric string) float64 {
-	return t.Response[MetricByKey(metric).Operation()].Percentile(metric)
+		name, strings.Join(valid, ", "))
 }

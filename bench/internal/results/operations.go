@@ -7,52 +7,73 @@ import (
 	"raftlab/bench/internal/load"
 )
 
-// AllOperations stands for all operation types together, wherever a single type could be named.
+// AllOperations can be used in place of an operation type to refer to all operations together.
 const AllOperations = "all"
 
-// OperationTypes are the operations of a load.
+// OperationTypes lists the operations that a workload can contain.
 var OperationTypes = []string{load.Put.String(), load.Get.String()}
 
-const meanLatency = "mean-latency-ns"
+// meanLatencySuffix follows the operation type in the key of a mean latency.
+const meanLatencySuffix = "mean-latency-ns"
 
-// operationMetrics returns the throughput and the latencies of each operation type. Their keys and names begin with the
-// type, as in put-p99.
+// operationMetrics returns the throughput and latency metrics of each operation type. Their keys
+// and names start with the type, as in put-p99.
 func operationMetrics() []Metric {
-	var all []Metric
+	var metrics []Metric
 	for _, op := range OperationTypes {
-		throughput := func(t *Trial) (float64, bool) {
-			l, ok := t.Response[op]
-			return t.OpsPerS * float64(l.Count) / float64(max(t.Operations, 1)), ok
-		}
-		mean := func(t *Trial) (float64, bool) { return t.Response[op].MeanNs, t.Response[op].Count > 0 }
-		all = append(all,
-			Metric{
-				Key: op + "-ops/s", Name: op + "-ops/s", Title: op + "s per second", Quantity: op + " throughput",
-				Unit: UnitCount, HigherIsBetter: true, Value: throughput,
-			},
-			Metric{
-				Key: op + "-" + meanLatency, Name: op + "-mean", Title: "mean response time of " + op + "s",
-				Quantity: "mean " + op + " latency", Unit: UnitNanoseconds, Value: mean,
-			})
+		metrics = append(metrics, operationThroughput(op), operationMeanLatency(op))
 		for _, m := range overallMetrics {
-			if m.Quantile == 0 {
-				continue
+			if m.Quantile > 0 {
+				metrics = append(metrics, operationPercentile(op, m))
 			}
-			m.Key = op + "-" + m.Key
-			m.Name = op + "-" + m.Name
-			m.Title += ", of " + op + "s"
-			m.Quantity = op + " " + m.Quantity
-			m.Value = func(t *Trial) (float64, bool) {
-				l, ok := t.Response[op]
-				return l.at(m.Quantile), ok
-			}
-			all = append(all, m)
 		}
 	}
-	return all
+	return metrics
 }
 
-// Operation returns the operation type that a metric is about, or AllOperations.
+func operationThroughput(op string) Metric {
+	return Metric{
+		Key:            op + "-ops/s",
+		Name:           op + "-ops/s",
+		Title:          op + " throughput in operations per second",
+		Quantity:       op + " throughput",
+		Unit:           UnitCount,
+		HigherIsBetter: true,
+		Value: func(t *Trial) (float64, bool) {
+			l, ok := t.Response[op]
+			return t.OpsPerS * float64(l.Count) / float64(max(t.Operations, 1)), ok
+		},
+	}
+}
+
+func operationMeanLatency(op string) Metric {
+	return Metric{
+		Key:      op + "-" + meanLatencySuffix,
+		Name:     op + "-mean",
+		Title:    "mean latency of " + op + "s",
+		Quantity: "mean " + op + " latency",
+		Unit:     UnitNanoseconds,
+		Value: func(t *Trial) (float64, bool) {
+			l := t.Response[op]
+			return l.MeanNs, l.Count > 0
+		},
+	}
+}
+
+// operationPercentile restricts a latency percentile to one operation type.
+func operationPercentile(op string, m Metric) Metric {
+	m.Key = op + "-" + m.Key
+	m.Name = op + "-" + m.Name
+	m.Title += " of " + op + "s"
+	m.Quantity = op + " " + m.Quantity
+	m.Value = func(t *Trial) (float64, bool) {
+		l, ok := t.Response[op]
+		return float64(l.atQuantile(m.Quantile)), ok
+	}
+	return m
+}
+
+// Operation returns the operation type that the metric covers, or AllOperations.
 func (m *Metric) Operation() string {
 	if op, _, _ := strings.Cut(m.Key, "-"); slices.Contains(OperationTypes, op) {
 		return op
@@ -60,16 +81,16 @@ func (m *Metric) Operation() string {
 	return AllOperations
 }
 
-// PerOperationMetrics returns the keys of the metrics that show for each operation type what a metric shows for all operations
-// together; nil if there are none.
+// PerOperationMetrics returns the keys of the metrics that break the given metric down by operation
+// type, or nil if there are none.
 //
-// For throughput these are the mean latencies. The read ratio fixes each type's share of the throughput, so only its
-// latency shows whether one type got slower.
+// For throughput it returns the mean latencies. The read ratio fixes each type's share of the
+// throughput, so only latency reveals that one type has become slower.
 func PerOperationMetrics(metric string) []string {
 	m := MetricByKey(metric)
 	switch {
-	case m.Key == "ops/s", m.Key == MetricBytesPerSecond:
-		metric = meanLatency
+	case m.Key == MetricThroughput, m.Key == MetricBytesPerSecond:
+		metric = meanLatencySuffix
 	case m.Quantile == 0, m.Operation() != AllOperations:
 		return nil
 	}
@@ -80,44 +101,8 @@ func PerOperationMetrics(metric string) []string {
 	return keys
 }
 
-// SetLatencies summarizes the histograms of a recording, for all operations and for each type that occurred. With an
-// objective, which may be nil, it also counts the operations beyond the objective's limits.
-func (t *Trial) SetLatencies(rec *load.Recording, o *SLO) {
-	failed := rec.Errors + rec.Unfinished
-	t.Response = map[string]Latency{AllOperations: NewLatency(rec.ResponseAll(), failed)}
-	t.Service = map[string]Latency{AllOperations: NewLatency(rec.ServiceAll(), failed)}
-	if o != nil {
-		t.OverLimit = o.countOverLimits(rec.ResponseAll(), failed)
-		t.OverLimitByOperation = map[string][]uint64{}
-	}
-	for _, kind := range []load.Kind{load.Put, load.Get} {
-		op := kind.String()
-		failed := rec.FailedByKind[kind]
-		if rec.Response(kind).TotalCount() == 0 && failed == 0 {
-			continue
-		}
-		t.Response[op] = operationLatency(rec.Response(kind), failed)
-		t.Service[op] = operationLatency(rec.Service(kind), failed)
-		if o != nil {
-			t.OverLimitByOperation[op] = o.countOverLimits(rec.Response(kind), failed)
-		}
-	}
-}
-
-// operationLatency summarizes the histogram of one operation type without changing it. All its operations may have
-// failed while the other type works.
-func operationLatency(h *load.Histogram, failed uint64) Latency {
-	if h.TotalCount() == 0 {
-		return Latency{
-			Failed: failed, P50Ns: FailedLatencyNs, P90Ns: FailedLatencyNs, P99Ns: FailedLatencyNs, P999Ns: FailedLatencyNs, MaxNs: FailedLatencyNs,
-		}
-	}
-	clone := load.NewHistogram()
-	clone.Add(h)
-	return NewLatency(clone, failed)
-}
-
-// Counts returns how many operations of a type, or of AllOperations, were acknowledged, and how many failed.
+// Counts returns the numbers of acknowledged and failed operations of one type, or of
+// AllOperations.
 func (t *Trial) Counts(op string) (acknowledged, failed uint64) {
 	if op == AllOperations {
 		return t.Operations, t.Failed()
@@ -125,15 +110,15 @@ func (t *Trial) Counts(op string) (acknowledged, failed uint64) {
 	return t.Response[op].Count, t.Response[op].Failed
 }
 
-// CountOverLimit returns how many operations of a type, or of AllOperations, exceeded one of the objective's Limits, given
-// by its index. Failed operations exceed every limit.
+// CountOverLimit returns the number of operations of one type, or of AllOperations, that exceeded a
+// latency limit, which is given as an index into SLO.Limits. Failed operations exceed every limit.
 func (t *Trial) CountOverLimit(op string, limit int) uint64 {
-	beyond := t.OverLimit
+	counts := t.OverLimit
 	if op != AllOperations {
-		beyond = t.OverLimitByOperation[op]
+		counts = t.OverLimitByOperation[op]
 	}
-	if limit >= len(beyond) { // the trial had no such operation
+	if limit >= len(counts) { // the trial had no operations of this type
 		return 0
 	}
-	return beyond[limit]
+	return counts[limit]
 }

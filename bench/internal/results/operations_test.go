@@ -91,7 +91,7 @@ func TestResultsByOperation(t *testing.T) {
 	for op, want := range map[string]bool{"mixed": true, "put": false} {
 		run := &Run{Variants: []Variant{{ID: "v01", Config: map[string]string{"op": op}}}, Trials: []Trial{trial}}
 		var out strings.Builder
-		require.NoError(t, writeResults(&out, run))
+		require.NoError(t, writeBenchfmt(&out, run))
 		for _, unit := range []string{"put-p99-latency-ns", "get-p50-latency-ns", "put-ops/s"} {
 			assert.Equal(t, want, strings.Count(out.String(), " "+unit+" ") == 2, "op=%s: %s and its Unit line", op, unit)
 		}

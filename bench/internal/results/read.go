@@ -1,34 +1,45 @@
 package results
 
 import (
+	"bufio"
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
 )
 
-// ReadRun reads the run.json of a run folder. It returns a *UsageError if the folder has no run
-// of this build's schema.
+// maxRepetition bounds the repetition numbers that ReadRun accepts. The analysis allocates one
+// value per repetition, so a corrupt number could otherwise exhaust memory.
+const maxRepetition = 1_000_000
+
+// ReadRun reads and validates run.json in a run directory. It returns a *UsageError if the file is
+// missing or corrupt, or has a different schema version.
 func ReadRun(dir string) (*Run, error) {
 	path := filepath.Join(dir, RunFile)
-	raw, err := os.ReadFile(path) //nolint:gosec // the folder the caller names
+	data, err := os.ReadFile(path) //nolint:gosec // the caller chooses the directory
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
-		return nil, Usagef("%s is no run folder: %s: %w", dir, RunFile, fs.ErrNotExist)
+		return nil, Usagef("%s is not a run directory: %s: %w", dir, RunFile, fs.ErrNotExist)
 	case err != nil:
 		return nil, err
 	}
+
 	run := &Run{}
-	var kind *json.UnmarshalTypeError
-	if err := json.Unmarshal(raw, run); errors.As(err, &kind) {
-		return nil, Usagef("%s: %s has type %s, not %s", path, cmp.Or(kind.Field, "the record"), kind.Value, kind.Type)
-	} else if err != nil {
-		return nil, Usagef("%s is cut short or damaged: %w at byte %d", path, err, len(raw))
+	err = json.Unmarshal(data, run)
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		field := cmp.Or(typeErr.Field, "the top-level value")
+		return nil, Usagef("%s: %s has type %s, not %s", path, field, typeErr.Value, typeErr.Type)
 	}
+	if err != nil {
+		return nil, Usagef("%s is truncated or corrupt: %w at byte %d", path, err, len(data))
+	}
+
 	if run.Schema != Schema {
 		return nil, Usagef("%s has schema %d; this build reads %d", path, run.Schema, Schema)
 	}
@@ -38,53 +49,53 @@ func ReadRun(dir string) (*Run, error) {
 	return run, nil
 }
 
-// validate returns an error for a contradictory record or an unknown metric.
+// validate checks that the run has a known metric and that all its references resolve.
 func (r *Run) validate() error {
 	if _, err := ParseMetric(cmp.Or(r.Experiment.Metric, MetricAuto)); err != nil {
 		return err
 	}
+
 	known := map[string]bool{}
 	for _, v := range r.Variants {
 		if v.ID == "" || known[v.ID] {
-			return fmt.Errorf("variant ID %q is empty or there twice", v.ID)
+			return fmt.Errorf("variant ID %q is empty or duplicated", v.ID)
 		}
 		known[v.ID] = true
 	}
 	for _, v := range r.Variants {
 		if v.BaselineID != "" && !known[v.BaselineID] {
-			return fmt.Errorf("variant %s is against %s, which is not there", v.ID, v.BaselineID)
+			return fmt.Errorf("variant %s refers to unknown baseline %s", v.ID, v.BaselineID)
 		}
 	}
+
 	for i := range r.Trials {
 		t := &r.Trials[i]
 		switch {
 		case !known[t.Variant]:
-			return fmt.Errorf("trial %d is of variant %q, which is not there", i+1, t.Variant)
-		case t.Repetition < 0 || t.Repetition > 1e6: // which would take too much memory
-			return fmt.Errorf("trial %d is of block %d", i+1, t.Repetition)
+			return fmt.Errorf("trial %d refers to unknown variant %q", i+1, t.Variant)
+		case t.Repetition < 0 || t.Repetition > maxRepetition:
+			return fmt.Errorf("trial %d has repetition %d, which is not between 0 and %d", i+1, t.Repetition, maxRepetition)
 		}
 	}
 	return nil
 }
 
-// UsageError is a fault of the command line or of an experiment file, as
-// opposed to one of the machine; Where is "file:line" or empty.
-type UsageError struct {
-	Where string
-	Err   error
-}
+// readHeader decodes only the fields of run.json that precede Run.Warnings. Decoding a whole file
+// takes milliseconds, which adds up when listing many runs.
+func readHeader(dir string, run *Run) error {
+	const maxHeaderSize = 64 << 10
 
-func (e *UsageError) Error() string {
-	if e.Where == "" {
-		return e.Err.Error()
+	file, err := os.Open(filepath.Join(dir, RunFile)) //nolint:gosec // the caller chooses the directory
+	if err != nil {
+		return err
 	}
-	return e.Where + ": " + e.Err.Error()
-}
+	defer func() { _ = file.Close() }()
 
-// Unwrap returns the error without the place.
-func (e *UsageError) Unwrap() error { return e.Err }
-
-// Usagef returns a *UsageError without a place.
-func Usagef(format string, args ...any) error {
-	return &UsageError{Err: fmt.Errorf(format, args...)}
+	var header []byte
+	lines := bufio.NewScanner(io.LimitReader(file, maxHeaderSize))
+	for lines.Scan() && !bytes.HasPrefix(lines.Bytes(), []byte(` "warnings":`)) {
+		header = append(header, lines.Bytes()...)
+	}
+	header = append(bytes.TrimSuffix(header, []byte(",")), '}')
+	return json.Unmarshal(header, run)
 }

@@ -57,7 +57,7 @@ func recorded() *Run {
 // TestResultsParse reads results.txt with benchstat's own parser.
 func TestResultsParse(t *testing.T) {
 	var b bytes.Buffer
-	require.NoError(t, writeResults(&b, recorded()))
+	require.NoError(t, writeBenchfmt(&b, recorded()))
 	text := b.String()
 	reader := benchfmt.NewReader(strings.NewReader(text), "results.txt")
 	var names []string
@@ -124,7 +124,7 @@ func TestResultsBeginWithTheBaseline(t *testing.T) {
 		run.Trials[i], run.Trials[j] = run.Trials[j], run.Trials[i]
 	})
 	var b bytes.Buffer
-	require.NoError(t, writeResults(&b, run))
+	require.NoError(t, writeBenchfmt(&b, run))
 	var order []string
 	for _, m := range regexp.MustCompile(`/chunking=(\w+)`).FindAllStringSubmatch(b.String(), -1) {
 		order = append(order, m[1])

@@ -69,7 +69,7 @@ func TestEarlierRun(t *testing.T) {
 	same := func(*Run) {}
 	run := add("this", 0, same)
 	add("later", 1, same)
-	add(sampleRun, -1, same)
+	add(referenceRun, -1, same)
 	for name, change := range map[string]func(*Run){
 		"incomplete": func(r *Run) { r.Complete = false }, "newer schema": func(r *Run) { r.Schema++ },
 		"busy": func(r *Run) { r.BackgroundCPU = 0.5 }, "another experiment": func(r *Run) { r.Experiment.Name += "2" },

@@ -1,0 +1,126 @@
+package results
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// referenceRun is the name of the example run that is checked into the repository. A git pull may
+// rewrite it at any time, so it never counts as the latest or as an earlier run.
+const referenceRun = "reference"
+
+// ListRuns returns the directories under root that contain a run.json, ordered by start time with
+// the most recent run last. If a start time is unreadable or lies in the future, the modification
+// time of the file is used instead.
+func ListRuns(root string) ([]string, error) {
+	entries, err := os.ReadDir(root)
+	if err != nil {
+		return nil, err
+	}
+
+	var dirs []string
+	started := map[string]time.Time{}
+	for _, entry := range entries {
+		dir := filepath.Join(root, entry.Name())
+		info, err := os.Stat(filepath.Join(dir, RunFile))
+		if err != nil || !info.Mode().IsRegular() {
+			continue
+		}
+		var run Run
+		if readHeader(dir, &run) != nil || run.Started.IsZero() || run.Started.After(time.Now()) {
+			run.Started = info.ModTime()
+		}
+		dirs = append(dirs, dir)
+		started[dir] = run.Started
+	}
+	slices.SortStableFunc(dirs, func(a, b string) int { return started[a].Compare(started[b]) })
+	return dirs, nil
+}
+
+// FindRun returns the directory of a run. name is the path of a run directory, the directory name
+// or ID of a run under root, or "latest" for the most recent readable run under root. If there is
+// no such run, the error is a *UsageError.
+func FindRun(root, name string) (string, error) {
+	wantLatest := name == "latest"
+	if !wantLatest {
+		if _, err := os.Stat(filepath.Join(name, RunFile)); err == nil {
+			return name, nil
+		}
+	}
+
+	dirs, err := ListRuns(root)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	for _, dir := range slices.Backward(dirs) {
+		base := filepath.Base(dir)
+		matchesName := base == name || strings.HasSuffix(base, "-"+name)
+		matchesLatest := wantLatest && base != referenceRun
+		if !matchesName && !matchesLatest {
+			continue
+		}
+		if _, err := ReadRun(dir); err == nil {
+			return dir, nil
+		}
+	}
+
+	if wantLatest {
+		return "", Usagef("there are no runs in %s yet; use the run command to create one", root)
+	}
+	return "", Usagef("run %q not found: it is neither a run directory nor the name or ID of a run in %s", name, root)
+}
+
+// EarlierRun returns the most recent run among the siblings of dir that can be compared with run,
+// or nil if there is none. A comparable run started earlier, is complete, was not noisy, and ran
+// the same experiment on the same hardware.
+//
+// Runs of a different build are preferred, so that repeating a run still shows what the current
+// build has changed.
+func EarlierRun(dir string, run *Run) *Run {
+	candidates, _ := ListRuns(filepath.Join(dir, ".."))
+	found := ""
+	for _, candidate := range slices.Backward(candidates) {
+		var earlier Run
+		if filepath.Base(candidate) == referenceRun || readHeader(candidate, &earlier) != nil {
+			continue
+		}
+		trustworthy := earlier.Schema == Schema && earlier.Complete && !earlier.Noisy()
+		if !trustworthy || !earlier.Started.Before(run.Started) || earlier.conditions() != run.conditions() {
+			continue
+		}
+		if earlier.build() != run.build() {
+			found = candidate
+			break
+		}
+		if found == "" {
+			found = candidate
+		}
+	}
+
+	earlier, err := ReadRun(found)
+	if err != nil {
+		return nil
+	}
+	return earlier
+}
+
+// build returns a comparable value that identifies the binaries of a run.
+func (r *Run) build() any {
+	return [...]string{r.Environment.Commit, r.Environment.Dirty, r.Environment.ServerInfo}
+}
+
+// conditions returns a comparable value with everything that two runs must have in common to be
+// compared, apart from the settings of their variants.
+func (r *Run) conditions() any {
+	info := &r.Experiment
+	env := &r.Environment
+	return [...]any{
+		info.Name, info.DurationS, info.Interleaved,
+		env.Arch, env.CPU, env.Cores, env.Machines, env.GOMAXPROCS, env.MemoryBytes >> 30, env.Race,
+	}
+}

@@ -1,0 +1,112 @@
+package results
+
+import "raftlab/bench/internal/load"
+
+// FailedLatencyNs is the latency that a failed operation contributes to percentiles. It is longer
+// than any real response time. If failed operations were left out, a system could improve its
+// percentiles by giving up on slow operations.
+const FailedLatencyNs = int64(load.MaxLatency)
+
+// Latency summarizes a latency histogram. Count and MeanNs cover only acknowledged operations,
+// whereas the percentiles also include failed ones, as FailedLatencyNs.
+type Latency struct {
+	Count  uint64  `json:"count"`            // acknowledged operations
+	Failed uint64  `json:"failed,omitempty"` // operations that returned an error or never finished
+	MeanNs float64 `json:"mean_ns"`          // arithmetic mean
+	P50Ns  int64   `json:"p50_ns"`           // median
+	P90Ns  int64   `json:"p90_ns"`           // 90th percentile
+	P99Ns  int64   `json:"p99_ns"`           // 99th percentile
+	P999Ns int64   `json:"p999_ns"`          // 99.9th percentile
+	MaxNs  int64   `json:"max_ns"`           // maximum
+}
+
+// NewLatency summarizes a histogram of acknowledged operations and a number of failed ones. It
+// modifies h by recording the failed operations in it.
+func NewLatency(h *load.Histogram, failed uint64) Latency {
+	if h.TotalCount() == 0 {
+		return Latency{}
+	}
+	l := Latency{Count: uint64(h.TotalCount()), Failed: failed, MeanNs: h.Mean()}
+
+	h.Record(load.MaxLatency, failed)
+	percentile := func(p float64) int64 { return min(h.ValueAtPercentile(p), FailedLatencyNs) }
+	l.P50Ns = percentile(50)
+	l.P90Ns = percentile(90)
+	l.P99Ns = percentile(99)
+	l.P999Ns = percentile(99.9)
+	l.MaxNs = min(h.Max(), FailedLatencyNs)
+	return l
+}
+
+// Percentile returns the value in nanoseconds of the latency metric with the given key, or 0 if the
+// metric is not a percentile.
+func (l Latency) Percentile(metric string) float64 {
+	return float64(l.atQuantile(MetricByKey(metric).Quantile))
+}
+
+// atQuantile returns the latency at a quantile, or 0 if the summary does not have that quantile.
+func (l Latency) atQuantile(quantile float64) int64 {
+	switch quantile {
+	case 0.5:
+		return l.P50Ns
+	case 0.9:
+		return l.P90Ns
+	case 0.99:
+		return l.P99Ns
+	case 0.999:
+		return l.P999Ns
+	case 1:
+		return l.MaxNs
+	}
+	return 0
+}
+
+// ResponsePercentile returns the trial's response time in nanoseconds according to the latency
+// metric with the given key.
+func (t *Trial) ResponsePercentile(metric string) float64 {
+	return t.Response[MetricByKey(metric).Operation()].Percentile(metric)
+}
+
+// SetLatencies fills in t.Response and t.Service from a recording, both for all operations and for
+// each operation type that occurred. If slo is not nil, it also counts the operations that exceeded
+// each of its limits.
+func (t *Trial) SetLatencies(rec *load.Recording, slo *SLO) {
+	failed := rec.Errors + rec.Unfinished
+	t.Response = map[string]Latency{AllOperations: NewLatency(rec.ResponseAll(), failed)}
+	t.Service = map[string]Latency{AllOperations: NewLatency(rec.ServiceAll(), failed)}
+	if slo != nil {
+		t.OverLimit = slo.countOverLimits(rec.ResponseAll(), failed)
+		t.OverLimitByOperation = map[string][]uint64{}
+	}
+
+	for _, kind := range []load.Kind{load.Put, load.Get} {
+		op := kind.String()
+		failed := rec.FailedByKind[kind]
+		if rec.Response(kind).TotalCount() == 0 && failed == 0 {
+			continue
+		}
+		t.Response[op] = operationLatency(rec.Response(kind), failed)
+		t.Service[op] = operationLatency(rec.Service(kind), failed)
+		if slo != nil {
+			t.OverLimitByOperation[op] = slo.countOverLimits(rec.Response(kind), failed)
+		}
+	}
+}
+
+// operationLatency summarizes the histogram of one operation type without modifying it.
+func operationLatency(h *load.Histogram, failed uint64) Latency {
+	if h.TotalCount() == 0 {
+		// Every operation of this type failed, which can happen while the other type works.
+		return Latency{
+			Failed: failed,
+			P50Ns:  FailedLatencyNs,
+			P90Ns:  FailedLatencyNs,
+			P99Ns:  FailedLatencyNs,
+			P999Ns: FailedLatencyNs,
+			MaxNs:  FailedLatencyNs,
+		}
+	}
+	clone := load.NewHistogram()
+	clone.Add(h)
+	return NewLatency(clone, failed)
+}

@@ -1,0 +1,97 @@
+package results
+
+import (
+	"maps"
+	"slices"
+)
+
+// This file computes the metrics that describe resource usage. Like Metric.Value, each function
+// returns a value and whether that value is known.
+
+// counterPerOp returns a function that divides one of Trial.Counters by the number of operations.
+// The value is unknown if the trial lacks the counter, for example because it has no WAL.
+func counterPerOp(counter string) func(*Trial) (float64, bool) {
+	return func(t *Trial) (float64, bool) {
+		n, ok := t.Counters[counter]
+		return float64(n) / float64(max(t.Operations, 1)), ok
+	}
+}
+
+// fastPathFraction returns the fraction of Raft messages that took the peer fast path. It is
+// unknown if no raftkv node sent a message.
+func fastPathFraction(t *Trial) (float64, bool) {
+	sent := t.Counters["peer_messages"]
+	return min(1, float64(t.Counters["peer_messages_fast_path"])/float64(max(sent, 1))), sent > 0
+}
+
+// leaderCPUPerOp returns the leader's CPU time per operation in nanoseconds. It is unknown if the
+// leader changed during the trial.
+func leaderCPUPerOp(t *Trial) (float64, bool) {
+	for name, p := range t.Processes {
+		if t.IsLeader(name) {
+			return p.CPUS * 1e9 / float64(t.Operations), true
+		}
+	}
+	return 0, false
+}
+
+// cpuPerOp returns the CPU time of all processes per operation in nanoseconds.
+func cpuPerOp(t *Trial) (float64, bool) {
+	// Sum in a fixed order, because floating-point rounding depends on it.
+	seconds := 0.0
+	for _, name := range slices.Sorted(maps.Keys(t.Processes)) {
+		seconds += t.Processes[name].CPUS
+	}
+	return seconds * 1e9 / float64(max(t.Operations, 1)), seconds > 0 && t.hasCompleteUsage()
+}
+
+// usagePerOp returns a function that sums a resource over all processes and divides it by the
+// number of operations. The value is unknown if any process reports 0.
+func usagePerOp(usage func(Process) uint64) func(*Trial) (float64, bool) {
+	return func(t *Trial) (float64, bool) {
+		var total uint64
+		for _, p := range t.Processes {
+			used := usage(p)
+			if used == 0 {
+				return 0, false
+			}
+			total += used
+		}
+		return float64(total) / float64(max(t.Operations, 1)), t.hasCompleteUsage()
+	}
+}
+
+// peakRSS returns the highest peak RSS of any node.
+func peakRSS(t *Trial) (float64, bool) {
+	var peak uint64
+	for name, p := range t.Processes {
+		if !IsGenerator(name) {
+			peak = max(peak, p.RSSBytes)
+		}
+	}
+	return float64(peak), peak > 0
+}
+
+// memoryRatio returns the highest ratio of peak RSS to live heap of any node.
+func memoryRatio(t *Trial) (float64, bool) {
+	ratio := 0.0
+	for name, p := range t.Processes {
+		if !IsGenerator(name) && p.HeapBytes > 0 {
+			ratio = max(ratio, float64(p.RSSBytes)/float64(p.HeapBytes))
+		}
+	}
+	return ratio, ratio > 0 && t.hasCompleteUsage()
+}
+
+// hasCompleteUsage reports whether the resource usage of every process is known. A trial that lists
+// only the load generator ran against external nodes, so a sum over its processes would be too low.
+func (t *Trial) hasCompleteUsage() bool {
+	hasServer := false
+	for name, p := range t.Processes {
+		if p.Unavailable {
+			return false
+		}
+		hasServer = hasServer || !IsGenerator(name)
+	}
+	return hasServer
+}

@@ -1,0 +1,167 @@
+package results
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Schema is the version of run.json that this build writes and reads.
+const Schema = 4
+
+// Run is the content of run.json: the experiment, the environment and the results of every trial.
+type Run struct {
+	// Schema is the version of the file format.
+	Schema int `json:"schema"`
+	// ID is a short random identifier.
+	ID string `json:"id"`
+	// Experiment describes what was measured.
+	Experiment ExperimentInfo `json:"experiment"`
+	// Command is a command line that repeats the run.
+	Command []string `json:"command"`
+	// Seed determines the workload and the order of the trials.
+	Seed uint64 `json:"seed"`
+	// Started and Ended are the wall-clock times at which the run started and ended.
+	Started time.Time `json:"started"`
+	Ended   time.Time `json:"ended"`
+	// Complete is false until the last trial has been recorded.
+	Complete bool `json:"complete"`
+	// TrialsPlanned and TrialsCompleted track the progress of the run.
+	TrialsPlanned   int `json:"trials_planned"`
+	TrialsCompleted int `json:"trials_completed"`
+	// Environment describes the machine and the build.
+	Environment Environment `json:"environment"`
+	// KeyPrefix is the prefix of all keys that the run wrote to an external store (--endpoints). It
+	// is empty for other runs.
+	KeyPrefix string `json:"key_prefix,omitempty"`
+	// BackgroundCPU is the fraction of the machine's CPU time that other programs and other virtual
+	// machines used during the run, or 0 if it is unknown.
+	BackgroundCPU float64 `json:"background_cpu,omitempty"`
+
+	// Warnings apply to the run as a whole. readHeader stops at this field, so everything that it
+	// needs must be declared above.
+	Warnings []string `json:"warnings"`
+	// Variants are the configurations that were measured.
+	Variants []Variant `json:"variants"`
+	// Skipped lists the configurations that were not measured.
+	Skipped []Skipped `json:"skipped"`
+	// Trials are the completed trials of all variants.
+	Trials []Trial `json:"trials"`
+	// SLO holds the objective and the results of a rate search (--slo). It is nil for other runs.
+	SLO *SLO `json:"slo,omitempty"`
+}
+
+// ExperimentInfo describes the experiment of a run.
+type ExperimentInfo struct {
+	// Name is the name of the experiment.
+	Name string `json:"name"`
+	// Question is what the experiment is meant to find out.
+	Question string `json:"question"`
+	// Source is the YAML of the experiment, without the overrides in Run.Command.
+	Source string `json:"source"`
+	// Axes are the settings that vary, in the order in which the experiment lists them.
+	Axes []string `json:"axes"`
+	// GroupBy lists the axes, such as link-delay, whose values each get a separate result.
+	GroupBy []string `json:"group_by"`
+	// OneAtATime reports that each variant differs from its baseline in a single setting.
+	OneAtATime bool `json:"one_at_a_time,omitempty"`
+	// Interleaved reports that the clusters of a repetition were running at the same time, and that
+	// the load alternated between them.
+	Interleaved bool `json:"interleaved,omitempty"`
+	// Metric is the key of the primary metric, by which variants are compared, or MetricAuto.
+	Metric string `json:"metric"`
+	// Margin is the smallest relative difference for which a ranking makes a recommendation: 0.05
+	// is 5%.
+	Margin float64 `json:"margin"`
+	// Repetitions is the number of times that each variant is measured.
+	Repetitions int `json:"repetitions"`
+	// Confidence is the confidence level of the comparisons in a regression gate, adjusted for
+	// early stopping (see stats.InterimAnalyses). It is 0 for other runs.
+	Confidence float64 `json:"confidence,omitempty"`
+	// MaxRegression is the largest relative loss that a regression gate accepts. It is 0 for other
+	// runs.
+	MaxRegression float64 `json:"max_regression,omitempty"`
+	// DurationS is the length of each measurement window in seconds.
+	DurationS float64 `json:"duration_s"`
+}
+
+// Unavailable is the value of an Environment field that this machine does not provide.
+const Unavailable = "unavailable"
+
+// Environment describes the machine and the build of a run. Unknown strings are Unavailable.
+type Environment struct {
+	Commit      string `json:"commit"`             // commit from which raftbench was built
+	Dirty       string `json:"dirty"`              // uncommitted changes: true, false or unknown
+	ServerBin   string `json:"server_bin"`         // path or container image of raftkv
+	ServerInfo  string `json:"server_info"`        // build of ServerBin
+	Go          string `json:"go"`                 // Go version
+	OS          string `json:"os"`                 // GOOS
+	Arch        string `json:"arch"`               // GOARCH
+	CPU         string `json:"cpu"`                // processor model
+	Cores       int    `json:"cores"`              // cores that a process may use
+	Machines    int    `json:"machines,omitempty"` // number of such machines; 0 for a local run
+	GOMAXPROCS  int    `json:"gomaxprocs"`         // of the load generator
+	MemoryBytes uint64 `json:"memory_bytes"`       // memory of the machine
+	Kernel      string `json:"kernel"`             // kernel release
+	Governor    string `json:"governor"`           // CPU frequency governor
+	Race        bool   `json:"race"`               // whether the race detector was enabled
+}
+
+// Noisy reports whether other programs used enough CPU time to distort the results. Background load
+// slows a cluster down more than an echo server: on a busy machine, a single client reached 17% of
+// the echo server's throughput instead of 35%.
+func (r *Run) Noisy() bool { return r.BackgroundCPU > 0.1 }
+
+// MeasuredVariants returns the variants with RoleMeasured, which excludes echo servers and A/A
+// controls.
+func (r *Run) MeasuredVariants() []*Variant {
+	var measured []*Variant
+	for i := range r.Variants {
+		if r.Variants[i].Role == RoleMeasured {
+			measured = append(measured, &r.Variants[i])
+		}
+	}
+	return measured
+}
+
+// TrialsOf returns the trials of one kind for the variant with the given ID, or for all variants if
+// variantID is empty.
+func (r *Run) TrialsOf(variantID, kind string) []*Trial {
+	var trials []*Trial
+	for i := range r.Trials {
+		t := &r.Trials[i]
+		if t.Kind == kind && (variantID == "" || t.Variant == variantID) {
+			trials = append(trials, t)
+		}
+	}
+	return trials
+}
+
+// Violations returns the consistency violations of the variants with the given IDs, or of all
+// variants if no ID is given. Violations in invalid trials are included.
+func (r *Run) Violations(variantIDs ...string) []string {
+	var violations []string
+	for i := range r.Trials {
+		t := &r.Trials[i]
+		if len(variantIDs) > 0 && !slices.Contains(variantIDs, t.Variant) {
+			continue
+		}
+		for _, violation := range t.Violations {
+			violations = append(violations, r.TrialName(t)+": "+violation)
+		}
+	}
+	return violations
+}
+
+// TrialName identifies a trial in messages, by the name of its variant and its repetition.
+func (r *Run) TrialName(t *Trial) string {
+	name := t.Variant
+	if i := slices.IndexFunc(r.Variants, func(v Variant) bool { return v.ID == t.Variant }); i >= 0 {
+		name = cmp.Or(r.Variants[i].Name, name)
+	}
+	if t.Kind == TrialProfile {
+		return name + " with profiles"
+	}
+	return fmt.Sprintf("%s, repetition %d", name, t.Repetition)
+}

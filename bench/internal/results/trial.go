@@ -1,0 +1,226 @@
+package results
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The kinds of trials.
+const (
+	// TrialMeasured is a regular trial, whose results go into the metrics of its variant.
+	TrialMeasured = "measured"
+	// TrialProfile is an extra trial that captures pprof profiles. No metric includes it.
+	TrialProfile = "profile"
+	// TrialSearch is one step in the search for the highest rate that meets an SLO. Its metrics
+	// apply only to the rate that it tried.
+	TrialSearch = "search"
+)
+
+// Outcome says whether the results of a trial are valid.
+type Outcome string
+
+// The outcomes of a trial, from best to worst.
+const (
+	// OutcomeOK means that the results are valid.
+	OutcomeOK Outcome = "ok"
+	// OutcomeLate means that the load generator fell behind its schedule. This can only inflate
+	// the response times.
+	OutcomeLate Outcome = "late"
+	// OutcomeInvalid means that the results cannot be trusted.
+	OutcomeInvalid Outcome = "invalid"
+	// OutcomeFailed means that the variant could not handle the workload, as with chunking=none and
+	// values that exceed the maximum message size.
+	OutcomeFailed Outcome = "failed"
+)
+
+// Trial is one measurement of one variant. Unless noted otherwise, its fields cover the measurement
+// window, which excludes the warm-up before it and the drain after it.
+type Trial struct {
+	// Variant is the ID of the variant.
+	Variant string `json:"variant"`
+	// Repetition counts from 1. It is 0 for a profile trial.
+	Repetition int `json:"repetition"`
+	// Kind is TrialMeasured, TrialProfile or TrialSearch.
+	Kind string `json:"kind"`
+	// Started is the wall-clock time at which the trial started.
+	Started time.Time `json:"started"`
+	// Outcome says whether the results are valid.
+	Outcome Outcome `json:"outcome"`
+	// Problem explains an outcome other than OutcomeOK.
+	Problem string `json:"problem,omitempty"`
+	// Warning describes anomalies that do not invalidate the trial.
+	Warning string `json:"warning,omitempty"`
+
+	// Rate is the request rate of a search trial in ops/s, or 0 if it ran in a closed loop.
+	Rate float64 `json:"rate,omitempty"`
+	// Met reports whether a search trial met the SLO. It is nil if that is unknown.
+	Met *bool `json:"met,omitempty"`
+	// Clients is the number of clients in a search trial. A search adds clients as needed.
+	Clients int `json:"clients,omitempty"`
+	// OverLimit counts, for each of SLO.Limits, the operations that exceeded it or failed.
+	OverLimit []uint64 `json:"over_limit,omitempty"`
+	// OverLimitByOperation holds the same counts for each operation type.
+	OverLimitByOperation map[string][]uint64 `json:"over_limit_by_operation,omitempty"`
+
+	// UptimeS is how long the servers had been running at the end of the window, in seconds. It is
+	// 0 if the run did not start them.
+	UptimeS float64 `json:"uptime_s,omitempty"`
+
+	// WindowS is the length of the measurement window in seconds.
+	WindowS float64 `json:"window_s"`
+	// Operations is the number of acknowledged operations.
+	Operations uint64 `json:"operations"`
+	// Errors is the number of operations that returned an error.
+	Errors uint64 `json:"errors"`
+	// ErrorsByCode breaks Errors down by the name of the gRPC status code.
+	ErrorsByCode map[string]uint64 `json:"errors_by_code,omitempty"`
+	// Unfinished is the number of operations that were still in flight at the end of the drain.
+	// They are acceptable only in a trial that injects faults.
+	Unfinished uint64 `json:"unfinished,omitempty"`
+	// OpsPerS is the throughput in acknowledged operations per second.
+	OpsPerS float64 `json:"ops_per_s"`
+	// BytesPerS is the throughput in bytes of acknowledged values per second.
+	BytesPerS float64 `json:"bytes_per_s"`
+	// Response holds the response times, which are measured from the scheduled start of each
+	// operation to avoid coordinated omission. The keys are AllOperations and the OperationTypes
+	// that occurred.
+	Response map[string]Latency `json:"response"`
+	// Service holds the service times, which are measured from the actual start of each operation.
+	Service map[string]Latency `json:"service"`
+
+	// Series is the time series of the window, with one point per interval.
+	Series []Point `json:"series,omitempty"`
+
+	// Events lists the injected faults and their consequences.
+	Events []Event `json:"events,omitempty"`
+	// CatchUpS is the longest time that a joining or restarted node took to catch up, in seconds.
+	// It is 0 if there was no such node.
+	CatchUpS float64 `json:"catch_up_s,omitempty"`
+	// DowntimeNs is the longest gap between responses after the first event, or in the whole window
+	// if the trial has no events. It is recorded only in experiments that have events.
+	DowntimeNs int64 `json:"downtime_ns,omitempty"`
+	// LeaderlessNs is the longest time from the loss of a leader until another node became leader.
+	// It is 0 if no leader was lost.
+	LeaderlessNs int64 `json:"leaderless_ns,omitempty"`
+	// CensoredMetrics lists the keys of the metrics whose values are only lower bounds, such as the
+	// downtime of a service that had not recovered when the trial stopped waiting.
+	CensoredMetrics []string `json:"censored_metrics,omitempty"`
+
+	// AckedKeys is the number of keys with an acknowledged operation, including the warm-up and the
+	// drain.
+	AckedKeys int `json:"acked_keys"`
+	// VerifiedKeys is the number of keys that were read back after the window.
+	VerifiedKeys int `json:"verified_keys"`
+	// Unverified says why other keys could not be read back.
+	Unverified string `json:"unverified,omitempty"`
+	// Histories is the result of the linearizability check (--verify).
+	Histories *HistoryCheck `json:"histories,omitempty"`
+	// Violations lists the consistency violations that the read-back or the linearizability check
+	// found.
+	Violations []string `json:"violations,omitempty"`
+
+	// Processes holds the resource usage of each process. The keys are "node1", "node2" and so on;
+	// ProcessGenerator; "echo" and its followers "follower2" and so on; or ProcessShared.
+	Processes map[string]Process `json:"processes,omitempty"`
+	// Counters holds the increase of each counter, summed over all nodes.
+	Counters map[string]uint64 `json:"counters,omitempty"`
+	// Stages holds the histograms of the nodes. It is nil for echo servers and if no node responded.
+	Stages *Stages `json:"stages,omitempty"`
+	// Hlog is the name of the HdrHistogram log, relative to the run directory.
+	Hlog string `json:"hlog,omitempty"`
+	// Profiles lists the names of the pprof files, relative to the run directory.
+	Profiles []string `json:"profiles,omitempty"`
+}
+
+// Failed returns the number of operations that returned an error or never finished.
+func (t *Trial) Failed() uint64 { return t.Errors + t.Unfinished }
+
+// Censored reports whether the trial's value of a metric is only a lower bound.
+func (t *Trial) Censored(metric string) bool { return slices.Contains(t.CensoredMetrics, metric) }
+
+// Warn appends a warning to t.Warning.
+func (t *Trial) Warn(warning string) {
+	if t.Warning != "" {
+		t.Warning += "; "
+	}
+	t.Warning += warning
+}
+
+// Downgrade appends a problem to t.Problem and sets the outcome, unless it is already worse.
+func (t *Trial) Downgrade(outcome Outcome, problem string) {
+	bySeverity := []Outcome{OutcomeOK, OutcomeLate, OutcomeInvalid, OutcomeFailed}
+	if slices.Index(bySeverity, outcome) > slices.Index(bySeverity, t.Outcome) {
+		t.Outcome = outcome
+	}
+	if t.Problem != "" {
+		t.Problem += "; "
+	}
+	t.Problem += problem
+}
+
+// IsLeader reports whether a process was the leader throughout the window.
+func (t *Trial) IsLeader(process string) bool {
+	return t.Stages != nil && process == fmt.Sprint("node", t.Stages.Leader)
+}
+
+// Event is something that happened to the cluster during a trial: either a planned action, such as
+// killing a node, or a consequence, such as a node catching up.
+type Event struct {
+	// OffsetS is the time since the start of the window, in seconds.
+	OffsetS float64 `json:"offset_s"`
+	// Description says what happened.
+	Description string `json:"description"`
+	// Action is the planned action, such as "kill". It is empty for a consequence.
+	Action string `json:"action,omitempty"`
+	// Node is the ID of the node that the action applied to. It is 0 for a consequence.
+	Node uint64 `json:"node,omitempty"`
+}
+
+// Point is one interval of a trial's time series.
+type Point struct {
+	OffsetS    float64 `json:"offset_s"`   // seconds since the start of the window
+	Operations uint64  `json:"operations"` // acknowledged operations
+	Errors     uint64  `json:"errors"`     // operations that returned an error
+	P50Ns      int64   `json:"p50_ns"`     // median latency
+	P99Ns      int64   `json:"p99_ns"`     // 99th percentile latency
+	MaxNs      int64   `json:"max_ns"`     // maximum latency
+}
+
+// Keys of Trial.Processes for processes other than servers.
+const (
+	// ProcessGenerator is the load generator.
+	ProcessGenerator = "generator"
+	// ProcessShared is a process that runs both the load generator and the nodes.
+	ProcessShared = "process"
+)
+
+// IsGenerator reports whether a key of Trial.Processes names a load generator. Older runs may have
+// several, named generator1, generator2 and so on.
+func IsGenerator(process string) bool { return strings.HasPrefix(process, ProcessGenerator) }
+
+// Process is the resource usage of a process during the measurement window.
+type Process struct {
+	CPUS        float64 `json:"cpu_s"`                 // CPU time in seconds
+	RSSBytes    uint64  `json:"rss_bytes"`             // peak RSS since the process started
+	HeapBytes   uint64  `json:"heap_bytes"`            // live heap after the last GC cycle
+	AllocBytes  uint64  `json:"alloc_bytes"`           // bytes allocated
+	AllocCount  uint64  `json:"alloc_count"`           // objects allocated
+	Unavailable bool    `json:"unavailable,omitempty"` // the usage could not be read
+}
+
+// HistoryCheck is the result of checking histories for linearizability (--verify).
+type HistoryCheck struct {
+	// Keys is the number of keys whose history was recorded.
+	Keys int `json:"keys"`
+	// Operations is the number of operations in these histories.
+	Operations int `json:"operations"`
+	// Indeterminate is the number of these operations whose outcome is unknown.
+	Indeterminate int `json:"indeterminate"`
+	// Inconclusive is the number of histories for which the checker timed out.
+	Inconclusive int `json:"inconclusive,omitempty"`
+	// Files lists the files in the run directory that hold the non-linearizable histories and their
+	// visualizations.
+	Files []string `json:"files,omitempty"`
+}

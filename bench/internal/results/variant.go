@@ -1,0 +1,96 @@
+package results
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The roles of a variant.
+const (
+	// RoleMeasured is a variant that the experiment asks for.
+	RoleMeasured = "measured"
+	// RoleEcho is an echo server, whose throughput is a reference for variants with the same
+	// workload.
+	RoleEcho = "echo"
+	// RoleAA is an A/A control: a second copy of a baseline, which shows the level of noise.
+	RoleAA = "aa"
+	// RoleCombined applies all settings that a ranking would recommend, to confirm that they also
+	// help in combination.
+	RoleCombined = "combined"
+)
+
+// ServerBinKey is the name of the setting that selects the raftkv binary. Varying it compares
+// builds.
+const ServerBinKey = "server-bin"
+
+// Variant is one combination of settings in an experiment.
+type Variant struct {
+	// ID identifies the variant within its run: v01, v02 and so on.
+	ID string `json:"id"`
+	// Name lists the values of the axes, as in "topology=processes/op=put/clients=16".
+	Name string `json:"name"`
+	// Role is one of the Role constants.
+	Role string `json:"role"`
+	// Baseline reports that other variants are compared with this one.
+	Baseline bool `json:"baseline"`
+	// Params holds the values of the axes.
+	Params map[string]string `json:"params"`
+	// Config holds the effective values of all settings.
+	Config map[string]string `json:"config"`
+	// Server is the build of the raftkv binary that the variant starts, if it starts one.
+	Server string `json:"server,omitempty"`
+	// ServerEnv is the complete environment of the server processes that the run started. Each
+	// element is NAME=VALUE, or only NAME if the value may be a secret.
+	ServerEnv []string `json:"server_env,omitempty"`
+	// WarmupIncomplete reports that throughput was still rising when the warm-up hit its time limit.
+	WarmupIncomplete bool `json:"warmup_incomplete,omitempty"`
+	// EchoIDs are the IDs of the echo servers with the same workload.
+	EchoIDs []string `json:"echo_ids,omitempty"`
+	// BaselineID is the ID of the baseline with which this variant is compared. The two agree on
+	// every axis that affects both, other than the axes that define the baseline. It is empty for
+	// baselines and echo servers.
+	BaselineID string `json:"baseline_id,omitempty"`
+}
+
+// Rate returns the request rate of an open-loop workload in ops/s, or 0 for a closed loop.
+func (v *Variant) Rate() float64 {
+	rate, _ := strconv.ParseFloat(v.Config["rate"], 64) // a missing rate means a closed loop
+	return rate
+}
+
+// Mixed reports whether the variant's workload has both puts and gets.
+func (v *Variant) Mixed() bool {
+	ratio := v.Config["read-ratio"]
+	return v.Config["op"] == "mixed" && ratio != "0" && ratio != "1"
+}
+
+var workloadSettings = []string{
+	"nodes", "op", "read-ratio", "clients", "rate", "arrivals",
+	"keys", "key-distribution", "value-size", "value-compressibility",
+}
+
+// IsWorkloadSetting reports whether a setting describes the workload or the network, as opposed to
+// something that an operator would tune.
+func IsWorkloadSetting(name string) bool {
+	return strings.HasPrefix(name, "link-") || slices.Contains(workloadSettings, name)
+}
+
+// Skipped is a combination of settings that was not measured because it is infeasible or has no
+// effect.
+type Skipped struct {
+	// Params holds the settings.
+	Params map[string]string `json:"params"`
+	// Reason says why they were skipped.
+	Reason string `json:"reason"`
+}
+
+// String formats s as "a=1 b=2: reason".
+func (s Skipped) String() string {
+	var settings []string
+	for _, name := range slices.Sorted(maps.Keys(s.Params)) {
+		settings = append(settings, name+"="+s.Params[name])
+	}
+	return strings.Join(settings, " ") + ": " + s.Reason
+}
