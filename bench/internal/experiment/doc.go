@@ -1,8 +1,11 @@
-// Package experiment reads YAML experiments and expands them into variants.
+// Package experiment reads experiments from YAML and expands them into variants.
 //
-// An experiment has fixed settings, settings that vary, and a metric that decides. [Expand]
-// returns its [Matrix]. It drops settings that a variant does not read, merges equal variants,
-// and skips impossible ones with a reason. It also adds a bare gRPC ceiling for each load and a
-// second baseline that shows the noise. The result depends only on the file and the overrides
-// of the command line.
+// An experiment consists of fixed settings, settings that vary, and a primary metric by which the
+// variants are compared. [Load] reads a built-in experiment or a file, and [Experiment.Set] and
+// [Experiment.SetVary] apply the overrides from the command line.
+//
+// [Expand] then computes the [Matrix] of variants. It drops settings that have no effect on a
+// variant, merges identical variants, and skips infeasible ones with a reason. It also adds an echo
+// server for each workload as a reference, and an A/A control that shows the level of noise. The
+// matrix depends only on the experiment and its overrides.
 package experiment

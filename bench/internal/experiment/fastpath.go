@@ -8,22 +8,23 @@ import (
 
 const fastPathKey = "peer-fast-path"
 
-// holdFastPath gives peer-fast-path=auto the same meaning in all variants. If each node decided for itself, a
-// comparison of compression or transport would also compare the fast path with grpc-go. So the fast path is off
-// everywhere if one variant can't use it, unless the fast path itself is being compared.
-func (m *Matrix) holdFastPath(points []point) {
-	needsGRPC := func(p point) bool {
-		s := &p.settings
-		return s.Node.PeerFastPath == node.FastPathAuto && s.Node.AutoFastPath() == node.FastPathOff &&
-			s.uses(fastPathKey) && s.infeasibleReason() == ""
+// pinFastPath gives peer-fast-path=auto the same meaning in all variants.
+//
+// If each node decided for itself, a comparison of compression or peer-transport would be
+// confounded with a comparison of the fast path and grpc-go. The fast path is therefore off in all
+// variants if one of them cannot use it, unless the experiment compares the fast path itself.
+func (m *Matrix) pinFastPath(candidates []candidate) {
+	needsGRPCGo := func(c candidate) bool {
+		s := &c.settings
+		resolvesToOff := s.Node.PeerFastPath == node.FastPathAuto && s.Node.AutoFastPath() == node.FastPathOff
+		return resolvesToOff && s.uses(fastPathKey) && s.infeasibleReason() == ""
 	}
-	compared := slices.Contains(m.Axes, fastPathKey)
 	m.fastPath = node.FastPathOn
-	if !compared && slices.ContainsFunc(points, needsGRPC) {
+	if !slices.Contains(m.Axes, fastPathKey) && slices.ContainsFunc(candidates, needsGRPCGo) {
 		m.fastPath = node.FastPathOff
 	}
-	for i := range points {
-		m.resolveFastPath(&points[i].settings)
+	for i := range candidates {
+		m.resolveFastPath(&candidates[i].settings)
 	}
 }
 

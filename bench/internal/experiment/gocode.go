@@ -11,21 +11,23 @@ import (
 	"strings"
 	"text/template"
 
-	"raftlab/bench/cluster"
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
 
-// goSettings are the settings of variants for goFile. Lines has those without a counterpart as Own, and
-// the others as Go code by field.
-type goSettings struct {
-	Name   string
+// goVariable is one variable declaration in goFileTemplate.
+type goVariable struct {
+	// Name is the name of the variable.
+	Name string
+	// Titles identifies the variants that have these settings.
 	Titles []string
-	Lines  map[string][]string
+	// Lines holds the lines of Go code for each field of the generated Settings type. The key
+	// "Unmapped" holds the settings that correspond to no library option.
+	Lines map[string][]string
 }
 
-var goFile = template.Must(template.New("").Parse(`// Package settings has settings for raft and gRPC. Comments name the settings of raftlab.
+var goFileTemplate = template.Must(template.New("").Parse(
+	`// Package settings configures etcd's raft package and gRPC. Comments name the raftlab settings.
 package settings
 
 import (
@@ -33,14 +35,14 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Settings are those of a service on raft and gRPC.
+// Settings configures a service that is built on Raft and gRPC.
 type Settings struct {
-	// Raft lacks ID and Storage. AsyncStorageWrites is not for a loop of Ready and Advance.
+	// Raft still needs ID and Storage. Clear AsyncStorageWrites if you use a Ready/Advance loop.
 	Raft raft.Config
-	// Options of the port for the other nodes, and of connections to it.
+	// PeerServer and PeerDial configure the two ends of connections between nodes.
 	PeerServer []grpc.ServerOption
 	PeerDial   []grpc.DialOption
-	// Options of the port for clients, and of connections to it.
+	// ClientServer and ClientDial configure the two ends of connections from clients.
 	ClientServer []grpc.ServerOption
 	ClientDial   []grpc.DialOption
 }
@@ -48,13 +50,13 @@ type Settings struct {
 		{{.}}{{end}}
 	}{{end}}
 {{- range .}}
-// {{.Name}} has the settings of:
+// {{.Name}} holds the settings of:
 {{- range .Titles}}
 //   - {{.}}
 {{- end}}
 //
-// No option has these:
-{{- range .Lines.Own}}
+// These settings have no equivalent library option:
+{{- range .Lines.Unmapped}}
 //   - {{.}}
 {{- end}}
 var {{.Name}} = Settings{
@@ -66,78 +68,99 @@ var {{.Name}} = Settings{
 }
 {{end}}`))
 
-// GoCode returns the settings of variants as a Go file for raft and gRPC alone. Equal variants share
-// their code. A variant's Params are the compared settings. GoCode leaves out external clusters and
-// systems, because their settings are unknown, and is empty without any other variant.
+// GoCode translates the settings of variants into a Go file that depends only on the raft and grpc
+// packages. Variants with the same code share a variable, and the settings in a variant's Params
+// are marked as compared.
+//
+// External clusters and other systems are omitted, because their settings are unknown. If no
+// variant remains, GoCode returns "". It returns an error if a recorded value is no longer valid.
 func GoCode(variants ...*results.Variant) (string, error) {
-	var all []goSettings
+	var variables []goVariable
 	for _, v := range variants {
-		s := DefaultSettings()
-		if s.Set("target", cmp.Or(v.Config["target"], s.Target)) != nil || driver.LookupSystem(s.Target) != nil {
-			continue // a system of this program or of another
+		s, ok, err := recordedSettings(v)
+		if err != nil {
+			return "", err
 		}
-		for key, value := range v.Config {
-			// Older versions had other settings, and other forms of value-size.
-			if _, known := s.setting(key); !known || key == "value-size" {
-				continue
-			}
-			if err := s.Set(key, value); err != nil {
-				return "", fmt.Errorf("another version made this run, whose settings have changed: %w", err)
-			}
-		}
-		if s.Cluster.Topology == cluster.External {
+		if !ok {
 			continue
 		}
+
 		lines := s.effective().goLines(v.Params)
-		i := slices.IndexFunc(all, func(g goSettings) bool { return reflect.DeepEqual(g.Lines, lines) })
+		i := slices.IndexFunc(variables, func(other goVariable) bool { return reflect.DeepEqual(other.Lines, lines) })
 		if i < 0 {
-			i, all = len(all), append(all, goSettings{Name: fmt.Sprintf("Best%d", len(all)+1), Lines: lines})
+			i = len(variables)
+			variables = append(variables, goVariable{Name: fmt.Sprintf("Best%d", i+1), Lines: lines})
 		}
-		all[i].Titles = append(all[i].Titles, strings.Join(strings.Fields(v.ID+" "+v.Name), " ")) // one line
+		// The title goes into a line comment, so it must not contain a newline.
+		title := strings.Join(strings.Fields(v.ID+" "+v.Name), " ")
+		variables[i].Titles = append(variables[i].Titles, title)
 	}
-	if len(all) == 0 {
+	if len(variables) == 0 {
 		return "", nil
 	}
-	var b bytes.Buffer
-	if err := goFile.Execute(&b, all); err != nil {
+
+	var source bytes.Buffer
+	if err := goFileTemplate.Execute(&source, variables); err != nil {
 		return "", err
 	}
-	file, err := format.Source(b.Bytes())
-	return string(file), err
+	formatted, err := format.Source(source.Bytes())
+	return string(formatted), err
 }
 
-// clientSettings concern the clients of a service.
+// recordedSettings reconstructs the settings of a recorded variant. ok is false if the variant ran
+// on an external cluster or on another system, which this program may not even know.
+func recordedSettings(v *results.Variant) (s Settings, ok bool, err error) {
+	s = DefaultSettings()
+	knownTarget := s.Set("target", cmp.Or(v.Config["target"], s.Target)) == nil
+	if !knownTarget || s.isOtherSystem() {
+		return s, false, nil
+	}
+	for key, value := range v.Config {
+		// Older versions had other settings, and other formats for value-size.
+		if _, known := s.lookup(key); !known || key == "value-size" {
+			continue
+		}
+		if err := s.Set(key, value); err != nil {
+			return s, false, fmt.Errorf("the run was recorded by a version with different settings: %w", err)
+		}
+	}
+	return s, !s.isExternal(), nil
+}
+
+// clientSettings are the settings that configure the clients of a service.
 var clientSettings = []string{"calls", "read", "conns"}
 
-// goLines returns the lines of goSettings. The tags of the settings name their counterparts.
+// goLines returns the value of goVariable.Lines. The Source of each setting names the library
+// options that it corresponds to.
 func (s Settings) goLines(compared map[string]string) map[string][]string {
-	lines, raftComments := map[string][]string{}, map[string]string{}
-	for _, k := range s.All() {
-		name := k.Name + " " + k.String()
-		if _, ok := compared[k.Name]; ok {
-			name += ", compared"
+	lines := map[string][]string{}
+	raftComments := map[string]string{}
+	for _, field := range s.All() {
+		label := field.Name + "=" + field.String()
+		if _, ok := compared[field.Name]; ok {
+			label += ", compared"
 		}
-		usage := k.Usage
-		if i := strings.IndexAny(usage, ".:;("); i > 0 {
-			usage = strings.TrimSpace(usage[:i])
-		}
-		for source := range strings.SplitSeq(k.Source, ", ") {
-			field, ofRaft := strings.CutPrefix(source, "raft.Config.")
-			option, ofGRPC := strings.CutPrefix(source, "grpc.")
+
+		for source := range strings.SplitSeq(field.Source, ", ") {
+			raftField, isRaftOption := strings.CutPrefix(source, "raft.Config.")
+			grpcOption, isGRPCOption := strings.CutPrefix(source, "grpc.")
 			switch {
-			case ofRaft:
-				raftComments[field] = " // " + name
-			case ofGRPC:
-				addOption(lines, option, k.String(), " // "+name)
-			case !s.uses(k.Name), k.String() == "0": // no effect, or left to Go
-			case source != "", k.IsStrategy, slices.Contains(clientSettings, k.Name):
-				lines["Own"] = append(lines["Own"], name+": "+cmp.Or(source, usage))
+			case isRaftOption:
+				raftComments[raftField] = " // " + label
+			case isGRPCOption:
+				addGRPCOption(lines, grpcOption, field.String(), " // "+label)
+			case !s.uses(field.Name), field.String() == "0":
+				// The setting has no effect, or is left to the Go runtime.
+			case source != "", field.IsStrategy, slices.Contains(clientSettings, field.Name):
+				lines["Unmapped"] = append(lines["Unmapped"], label+": "+cmp.Or(source, firstClause(field.Usage)))
 			}
 		}
 	}
+
 	config := reflect.ValueOf(s.Node.Raft())
 	for i := range config.NumField() {
-		name, value := config.Type().Field(i).Name, config.Field(i)
+		name := config.Type().Field(i).Name
+		value := config.Field(i)
 		if name != "ID" && !value.IsZero() {
 			lines["Raft"] = append(lines["Raft"], fmt.Sprintf("%s: %v,%s", name, value, raftComments[name]))
 		}
@@ -145,61 +168,47 @@ func (s Settings) goLines(compared map[string]string) map[string][]string {
 	return lines
 }
 
-// addOption adds an option of gRPC, such as "MaxRecvMsgSize (peer port)", to both ends of the affected
-// connections.
-func addOption(lines map[string][]string, option, value, comment string) {
+// firstClause shortens a help text to the part before its first punctuation mark.
+func firstClause(usage string) string {
+	if i := strings.IndexAny(usage, ".:;("); i > 0 {
+		return strings.TrimSpace(usage[:i])
+	}
+	return usage
+}
+
+// addGRPCOption adds a gRPC option, such as "MaxRecvMsgSize (peer port)", to both ends of the
+// connections that it affects. An option that names no port affects both ports.
+func addGRPCOption(lines map[string][]string, option, value, comment string) {
 	option, port, _ := strings.Cut(option, " ")
-	if n, err := setting.ParseSize(value); err == nil {
-		value = strconv.FormatInt(int64(n), 10)
+	if size, err := setting.ParseSize(value); err == nil {
+		value = strconv.FormatInt(int64(size), 10)
 	}
 	if value == "0" || value == "none" {
-		return // gRPC's own choice
+		return // keep gRPC's default
 	}
-	server, dial := "grpc."+option+"("+value+"),"+comment, "grpc.With"+option+"("+value+"),"+comment
+
+	server := fmt.Sprintf("grpc.%s(%s),%s", option, value, comment)
+	dial := fmt.Sprintf("grpc.With%s(%s),%s", option, value, comment)
 	switch option {
 	case "MaxRecvMsgSize", "NumStreamWorkers":
 		dial = ""
 	case "UseCompressor":
-		comment += "; import it, or register it with gRPC's encoding"
-		server, dial = "", fmt.Sprintf("grpc.WithDefaultCallOptions(grpc.UseCompressor(%q)),%s", value, comment)
+		comment += "; import the compressor, or register it with encoding.RegisterCompressor"
+		server = ""
+		dial = fmt.Sprintf("grpc.WithDefaultCallOptions(grpc.UseCompressor(%q)),%s", value, comment)
 	}
-	for _, end := range []struct{ field, port, line string }{
-		{"PeerServer", "(peer port)", server},
-		{"PeerDial", "(peer port)", dial},
-		{"ClientServer", "(client port)", server},
-		{"ClientDial", "(client port)", dial},
-	} {
-		if end.line != "" && (port == "" || port == end.port) {
-			lines[end.field] = append(lines[end.field], end.line)
+
+	add := func(field, line string) {
+		if line != "" {
+			lines[field] = append(lines[field], line)
 		}
 	}
-}
-
-// habits are what a service of one's own does in place of settings, or in addition to an option.
-var habits = map[string]string{
-	"compression":    "no grpc.UseCompressor, unless the link is slow",
-	"grpc-server":    "send many operations on one stream",
-	"peer-fast-path": "none in grpc-go; raftkv has its own HTTP/2 code for this",
-	"gomaxprocs":     "runtime.GOMAXPROCS, if nodes share cores",
-	"peer-transport": "send Raft messages on one stream",
-	"batching":       "put waiting commands into one Raft proposal",
-	"packing":        "put a proposal's commands into one Raft entry",
-	"chunking":       "send large appends in pieces",
-	"codec":          "encode values without copying them",
-	"lanes":          "give heartbeats a connection of their own",
-	"chunk-size":     "size of the pieces of large appends",
-	"conns":          "connections that the clients of a process share",
-}
-
-// Counterpart returns a setting's equivalent in other services: an option of a library, or a habit.
-// It is empty if there is none.
-func Counterpart(setting string) string {
-	if habit := habits[setting]; habit != "" {
-		return habit
+	if port == "" || port == "(peer port)" {
+		add("PeerServer", server)
+		add("PeerDial", dial)
 	}
-	s := DefaultSettings()
-	k, _ := s.setting(setting)
-	option, _, _ := strings.Cut(k.Source, " (") // the port
-	option, _, _ = strings.Cut(option, ", ")    // the same for connections
-	return option
+	if port == "" || port == "(client port)" {
+		add("ClientServer", server)
+		add("ClientDial", dial)
+	}
 }

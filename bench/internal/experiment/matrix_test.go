@@ -168,7 +168,7 @@ func TestOverridesLeaveAPlan(t *testing.T) {
 		t.Skip("takes seconds: left out by -short")
 	}
 	overrides := []Field{{"target", results.TargetDirect}, {"target", results.TargetEcho}, {"conns", "0"}, {"chunk-size", "0"}}
-	topology, _ := new(Settings).setting("topology")
+	topology, _ := new(Settings).lookup("topology")
 	for _, value := range topology.Values {
 		overrides = append(overrides, Field{"topology", value})
 	}
@@ -250,7 +250,7 @@ func TestExpandProperties(t *testing.T) {
 		}
 		product := 0
 		for _, axes := range e.Alternatives {
-			product += len(cross(axes))
+			product += len(crossProduct(axes))
 		}
 
 		m, err := Expand(e)

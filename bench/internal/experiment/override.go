@@ -3,132 +3,199 @@ package experiment
 import (
 	"slices"
 
+	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
 
-// Set fixes a field everywhere: it stops being an axis, and baselines take its value.
-// Errors are *UsageError.
+// Set implements --set: it fixes a setting for all variants. The setting is no longer an axis, and
+// the baseline takes on the new value. Errors are of type *results.UsageError.
 func (e *Experiment) Set(key, value string) error {
 	value, err := canonical(key, value)
 	if err != nil {
-		return results.Usagef("--set %s: %w", key, err)
+		return results.Usagef("--set: %w", err)
 	}
+
 	e.Overridden = append(e.Overridden, key)
-	e.drop(key)
-	e.Fixed = append(e.Fixed, Field{key, value})
+	e.removeSetting(key)
+	e.Fixed = append(e.Fixed, Field{Key: key, Value: value})
 	for i, f := range e.Baseline {
 		if f.Key == key {
 			e.Baseline[i].Value = value
 		}
 	}
 	e.GroupBy = slices.DeleteFunc(e.GroupBy, func(k string) bool { return k == key })
-	if system := driver.LookupSystem(value); key == "target" && e.OneAtATime && system != nil && system.Settings != nil {
-		for _, k := range setting.List(system.Settings) {
-			if len(k.Candidates) > 0 && err == nil {
-				err = e.addEach(k.Name, k.Candidates)
-			}
-		}
-	}
-	return err
-}
 
-// SetVary makes a field an axis with these values, in the place of its old ones. The first value is the
-// baseline, and the only one unless the field is load. Several settings make one baseline, but builds have
-// their own. An experiment that changes one setting at a time gets these changes too; those of raftkv are
-// compared with the default. SetVary puts the values into canonical form. Errors are *UsageError.
-func (e *Experiment) SetVary(key string, values []string) error {
-	axis, err := newAxis(key, values)
-	if err != nil {
-		return results.Usagef("--vary %s: %w", key, err)
-	}
-	copy(values, axis.Values)
-	s, first := DefaultSettings(), Field{key, values[0]}
-	isKey := func(f Field) bool { return f.Key == key }
-	ofBuilds := func(f Field) bool { return f.Key == results.ServerBinKey }
-	old := func(f Field) bool { return !slices.Contains(e.Overridden, f.Key) }
-	i := slices.IndexFunc(e.Baseline, isKey)
-	switch {
-	case i >= 0 && e.OneAtATime:
-		e.Overridden, e.Changes = append(e.Overridden, key), slices.DeleteFunc(e.Changes, isKey)
-		return e.addEach(key, values)
-	case i >= 0:
-		e.Baseline[i] = first
-	case slices.ContainsFunc(e.Baseline, ofBuilds), results.IsWorkloadSetting(key), slices.Contains(e.GroupBy, key):
-	case e.OneAtATime && !ofBuilds(first):
-		e.Overridden = append(e.Overridden, key)
-		if len(s.owners(key)) > 0 { // its program may leave it without a default
-			e.Fixed, values = append(e.Fixed, first), values[1:]
-		}
-		return e.addEach(key, values)
-	case len(values) == 1: // nothing to compare
-	case ofBuilds(first): // they are compared with the defaults, and with what the user varies
-		e.Baseline, e.Changes = []Field{first}, slices.DeleteFunc(e.Changes, old)
-	default: // the question is now which value is better
-		e.Baseline = append(slices.DeleteFunc(e.Baseline, old), first)
-	}
-	e.Overridden = append(e.Overridden, key)
-	found := false
-	for _, axes := range e.Alternatives {
-		for i := range axes {
-			if axes[i].Key == key {
-				axes[i].Values, found = values, true
-			}
-		}
-	}
-	if found {
-		return nil
-	}
-	e.drop(key)
-	for i, axes := range e.Alternatives {
-		e.Alternatives[i] = append(axes, axis)
+	if key == "target" && e.OneAtATime {
+		return e.addSystemChanges(value)
 	}
 	return nil
 }
 
-// addEach adds the values of a setting to those that are changed one at a time. Errors are *UsageError.
-func (e *Experiment) addEach(key string, values []string) error {
+// addSystemChanges adds the candidate values that a system declares for its settings to a ranking.
+func (e *Experiment) addSystemChanges(name string) error {
+	system := driver.LookupSystem(name)
+	if system == nil || system.Settings == nil {
+		return nil
+	}
+	for _, field := range setting.List(system.Settings) {
+		if len(field.Candidates) == 0 {
+			continue
+		}
+		if err := e.addChanges(field.Name, field.Candidates); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// SetVary implements --vary: it makes a setting an axis with the given values, which replace any
+// that it had. It rewrites values in canonical form. Errors are of type *results.UsageError.
+//
+// The first value becomes the baseline, unless the setting describes the workload. If several
+// settings are varied, their first values form a single baseline. The exception is server-bin:
+// builds are compared with each other under every combination of the other settings.
+//
+// In a ranking, the values are added to the changes that are tried one at a time. For a setting of
+// raftkv, all of them are compared with its default.
+func (e *Experiment) SetVary(key string, values []string) error {
+	axis, err := newAxis(key, values)
+	if err != nil {
+		return results.Usagef("--vary: %w", err)
+	}
+	copy(values, axis.Values)
+
+	first := Field{Key: key, Value: values[0]}
+	notOverridden := func(f Field) bool { return !slices.Contains(e.Overridden, f.Key) }
+	baselineIndex := slices.IndexFunc(e.Baseline, hasKey(key))
+	switch {
+	case baselineIndex >= 0 && e.OneAtATime:
+		e.Overridden = append(e.Overridden, key)
+		e.Changes = slices.DeleteFunc(e.Changes, hasKey(key))
+		return e.addChanges(key, values)
+
+	case baselineIndex >= 0:
+		e.Baseline[baselineIndex] = first
+
+	case e.Baseline.has(results.ServerBinKey), results.IsWorkloadSetting(key), slices.Contains(e.GroupBy, key):
+		// The existing comparison is repeated for each value.
+
+	case e.OneAtATime && key != results.ServerBinKey:
+		e.Overridden = append(e.Overridden, key)
+		if defaults := DefaultSettings(); len(defaults.systemsWith(key)) > 0 {
+			// The setting of another system may have no default, so use the first value instead.
+			e.Fixed = append(e.Fixed, first)
+			values = values[1:]
+		}
+		return e.addChanges(key, values)
+
+	case len(values) == 1:
+		// There is nothing to compare.
+
+	case key == results.ServerBinKey:
+		// Compare the builds only with the default settings and with those that the user varies.
+		e.Baseline = Fields{first}
+		e.Changes = slices.DeleteFunc(e.Changes, notOverridden)
+
+	default:
+		// The experiment now asks which of these values is best.
+		e.Baseline = append(slices.DeleteFunc(e.Baseline, notOverridden), first)
+	}
+
+	e.Overridden = append(e.Overridden, key)
+	e.setAxis(axis)
+	return nil
+}
+
+// setAxis replaces the values of an axis wherever it occurs. If it occurs nowhere, setAxis adds it
+// to every alternative.
+func (e *Experiment) setAxis(axis Axis) {
+	found := false
+	for _, axes := range e.Alternatives {
+		for i := range axes {
+			if axes[i].Key == axis.Key {
+				axes[i].Values = axis.Values
+				found = true
+			}
+		}
+	}
+	if found {
+		return
+	}
+	e.removeSetting(axis.Key)
+	for i, axes := range e.Alternatives {
+		e.Alternatives[i] = append(axes, axis)
+	}
+}
+
+// addChanges adds values of a setting to the changes that a ranking tries one at a time, and makes
+// the unchanged value part of the baseline. Errors are of type *results.UsageError.
+func (e *Experiment) addChanges(key string, values []string) error {
 	for _, value := range values {
-		e.Changes = append(e.Changes, Field{key, value})
+		e.Changes = append(e.Changes, Field{Key: key, Value: value})
 	}
 	if e.Baseline.has(key) {
 		return nil
 	}
 	unchanged := DefaultSettings()
 	err := unchanged.apply(e.Fixed)
-	e.Baseline = append(e.Baseline, Field{key, unchanged.Get(key)})
+	e.Baseline = append(e.Baseline, Field{Key: key, Value: unchanged.Get(key)})
 	return err
 }
 
-// drop removes a field from all that is fixed or varies.
-func (e *Experiment) drop(key string) {
-	isKey := func(f Field) bool { return f.Key == key }
-	e.Fixed, e.Changes = slices.DeleteFunc(e.Fixed, isKey), slices.DeleteFunc(e.Changes, isKey)
+// removeSetting removes a setting from the fixed settings, the changes and the axes.
+func (e *Experiment) removeSetting(key string) {
+	e.Fixed = slices.DeleteFunc(e.Fixed, hasKey(key))
+	e.Changes = slices.DeleteFunc(e.Changes, hasKey(key))
 	for i := range e.Alternatives {
 		e.Alternatives[i] = slices.DeleteFunc(e.Alternatives[i], func(a Axis) bool { return a.Key == key })
 	}
 }
 
-// PrepareSearch leaves the rates of an experiment to the search, and drops baseline and
-// ceilings. Windows last many times the limit, unless the user set them. It refuses a rate that
-// the user chose. Errors are *UsageError.
-func PrepareSearch(e *Experiment, o *results.SLO, windowAsked, roundsAsked bool) error {
+// SetExternal implements --endpoints: it points the experiment at a cluster that is already
+// running. Settings that are now fixed or have no effect are removed from the baseline. Errors are
+// of type *results.UsageError.
+func (e *Experiment) SetExternal() error {
+	if err := e.Set("topology", cluster.External); err != nil {
+		return err
+	}
+	s := DefaultSettings()
+	if err := s.apply(e.Fixed); err != nil {
+		return err
+	}
+	e.Baseline = slices.DeleteFunc(e.Baseline, func(f Field) bool {
+		// These targets exist only if raftbench starts them.
+		isLocalTarget := f.Key == "target" && (f.Value == results.TargetDirect || f.Value == results.TargetEcho)
+		return isLocalTarget || e.Fixed.has(f.Key) || !s.uses(f.Key)
+	})
+	return nil
+}
+
+// PrepareSearch implements --slo: it leaves the choice of rates to the search, and removes the
+// baseline, the echo servers and the profile trials.
+//
+// Unless explicitWindow is set, it extends the measurement window to many times the latency limit.
+// If explicitRepetitions is set, the number of repetitions limits the trials of the search. It
+// returns a *results.UsageError if the user chose a rate.
+func PrepareSearch(e *Experiment, slo *results.SLO, explicitWindow, explicitRepetitions bool) error {
 	if e.HasRate() && e.IsExplicit("rate") {
-		return results.Usagef("rate has no effect with --slo, which searches for the rate: leave it out")
+		return results.Usagef("rate cannot be set together with --slo, which searches for the rate; remove one of them")
 	}
 	if err := e.Set("rate", "auto"); err != nil {
 		return err
 	}
-	e.Baseline, e.MeasureEcho = nil, false
-	e.Metric = o.Metric
+
+	e.Baseline = nil
+	e.MeasureEcho = false
+	e.Metric = slo.Metric
 	e.Measure.ProfileDuration = 0
-	if !windowAsked {
-		e.Measure.Extend(o.TrialDurations(e.Measure.Warmup, max(e.Measure.Duration, results.MinSearchWindow)))
+	if !explicitWindow {
+		e.Measure.Extend(slo.TrialDurations(e.Measure.Warmup, max(e.Measure.Duration, results.MinSearchWindow)))
 	}
-	if roundsAsked {
-		o.MaxTrials = e.Measure.Repetitions
+	if explicitRepetitions {
+		slo.MaxTrials = e.Measure.Repetitions
 	}
-	e.Measure.Repetitions = o.MaxTrials
+	e.Measure.Repetitions = slo.MaxTrials
 	return nil
 }

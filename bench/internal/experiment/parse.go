@@ -9,7 +9,6 @@ import (
 	"maps"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -19,100 +18,35 @@ import (
 	"raftlab/kv/setting"
 )
 
-// document is an experiment as it is written.
+// document is the YAML representation of an experiment.
 type document struct {
 	Experiment `yaml:",inline"`
-	Vary       settings
-	Include    []settings
-	Each       settings
+	Vary       axisList
+	Include    []axisList
+	Each       axisList
 	Ceiling    string
 }
 
-// list takes a single value too.
-type list []string
-
-func (l *list) UnmarshalYAML(n *yaml.Node) error {
-	if n.Kind == yaml.SequenceNode {
-		return n.Decode((*[]string)(l))
-	}
-	*l = make(list, 1)
-	return n.Decode(&(*l)[0])
+// documentKeys lists the top-level keys of a document, for error messages.
+var documentKeys = []string{
+	"name", "question", "fixed", "vary", "include", "each", "baseline", "group-by", "metric", "ceiling", "measure",
 }
 
-// settings keep the order of the file, which is that of variants and columns.
-type settings []Axis
+var experimentNamePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,63}$`)
 
-func (s *settings) UnmarshalYAML(n *yaml.Node) error {
-	return eachSetting(n, func(name string, values list) error {
-		axis, err := newAxis(name, values)
-		*s = append(*s, axis)
-		return err
-	})
-}
-
-// UnmarshalYAML reads settings with one value each.
-func (f *Fields) UnmarshalYAML(n *yaml.Node) error {
-	return eachSetting(n, func(name string, values list) error {
-		if len(values) > 1 {
-			return errors.New("takes one value under fixed and baseline; lists go under vary, include or each")
-		}
-		value, err := canonical(name, values[0])
-		*f = append(*f, Field{name, value})
-		return err
-	})
-}
-
-// UnmarshalYAML sets the named fields.
-func (m *Measure) UnmarshalYAML(n *yaml.Node) error {
-	return eachSetting(n, func(name string, values list) error {
-		k, ok := setting.Lookup(m, name)
-		if !ok || len(values) != 1 {
-			return errors.New("is not one of warmup, duration, blocks, interval and profile, with one value")
-		}
-		return cmp.Or(k.Set(values[0]), k.Validate())
-	})
-}
-
-// eachSetting calls f for the settings of a mapping until one is wrong. Errors tell its line.
-func eachSetting(n *yaml.Node, f func(name string, values list) error) error {
-	if err := n.Decode(new(map[string]yaml.Node)); err != nil { // no mapping, or a key twice
-		return err
-	}
-	for i := 0; i+1 < len(n.Content); i += 2 {
-		name, value := n.Content[i].Value, n.Content[i+1]
-		var values list
-		if err := value.Decode(&values); err != nil {
-			return err
-		}
-		err := errors.New("has no value")
-		if len(values) > 0 {
-			err = f(name, values)
-		}
-		if err == nil {
-			continue
-		}
-		_, namesSetting := errors.AsType[*setting.Error](err)
-		text := err.Error()
-		if !namesSetting && !strings.HasPrefix(text, name+" ") && !strings.Contains(text, strconv.Quote(name)) {
-			err = fmt.Errorf("%s %w", name, err)
-		}
-		return fmt.Errorf("line %d: %w", value.Line, err)
-	}
-	return nil
-}
-
-// Parse reads a user's experiment, in which each value means what the same value of a flag means. Errors name the
-// file and are *UsageError.
+// Parse parses an experiment that a user wrote. Every value in it is explicit, exactly as if it had
+// been given as a flag. Errors are of type *results.UsageError and name the file.
 func Parse(source []byte, file string) (*Experiment, error) {
 	e, err := parseBuiltIn(source, file)
 	if err != nil {
 		return nil, err
 	}
-	var named struct{ Measure map[string]yaml.Node }
-	if err := yaml.Unmarshal(source, &named); err != nil {
+
+	var raw struct{ Measure map[string]yaml.Node }
+	if err := yaml.Unmarshal(source, &raw); err != nil {
 		return nil, &results.UsageError{Where: file, Err: err}
 	}
-	e.InFile = slices.Concat(e.axisKeys(), slices.Sorted(maps.Keys(named.Measure)))
+	e.InFile = slices.Concat(e.axisKeys(), slices.Sorted(maps.Keys(raw.Measure)))
 	for _, f := range e.Fixed {
 		e.InFile = append(e.InFile, f.Key)
 	}
@@ -120,65 +54,188 @@ func Parse(source []byte, file string) (*Experiment, error) {
 	return e, nil
 }
 
-// parseBuiltIn reads an experiment whose values are defaults, which may be adapted to the load and the system.
+// parseBuiltIn parses an experiment whose values are only defaults, which may be adapted to the
+// workload and to the system under test.
 func parseBuiltIn(source []byte, file string) (*Experiment, error) {
-	decoder := yaml.NewDecoder(bytes.NewReader(source))
-	decoder.KnownFields(true)
-	d := document{Ceiling: results.TargetEcho, Experiment: Experiment{
-		Source: string(source), Metric: results.MetricAuto,
-		Measure: Measure{Warmup: 500 * time.Millisecond, Duration: 2 * time.Second, Repetitions: 5, ProfileDuration: time.Second},
-	}}
-	err := decoder.Decode(&d)
-	wrong, isWrong := errors.AsType[*yaml.TypeError](err)
-	switch {
-	case errors.Is(err, io.EOF):
-		err = errors.New("experiment is empty")
-	case isWrong:
-		err = errors.New(strings.Join(wrong.Errors, "; "))
-	case err == nil && !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF):
-		err = errors.New("a second document; an experiment is one")
+	doc := document{
+		Experiment: Experiment{
+			Source: string(source),
+			Metric: results.MetricAuto,
+			Measure: Measure{
+				Warmup:          500 * time.Millisecond,
+				Duration:        2 * time.Second,
+				Repetitions:     5,
+				ProfileDuration: time.Second,
+			},
+		},
+		Ceiling: results.TargetEcho,
 	}
+	err := doc.decode(source)
 	if err == nil {
-		err = d.complete()
+		err = doc.resolve()
 	}
 	if err != nil {
 		return nil, &results.UsageError{Where: file, Err: err}
 	}
-	return &d.Experiment, nil
+	return &doc.Experiment, nil
 }
 
-var goodName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,63}$`)
+// decode decodes source, which must hold exactly one YAML document.
+func (d *document) decode(source []byte) error {
+	decoder := yaml.NewDecoder(bytes.NewReader(source))
+	decoder.KnownFields(true)
+	err := decoder.Decode(d)
 
-// complete checks a document, and derives the other fields of its experiment.
-func (d *document) complete() (err error) {
+	typeErr, isTypeErr := errors.AsType[*yaml.TypeError](err)
+	switch {
+	case errors.Is(err, io.EOF):
+		return errors.New("the experiment is empty")
+	case isTypeErr:
+		return cmp.Or(checkKeys(source), errors.New(strings.Join(typeErr.Errors, "; ")))
+	case err != nil:
+		return err
+	case !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF):
+		return errors.New("found a second YAML document; use one file for each experiment")
+	}
+	return nil
+}
+
+// checkKeys returns an error for the first unknown top-level key, if there is one. The decoder also
+// detects unknown keys, but its error names a Go type instead of the valid keys.
+func checkKeys(source []byte) error {
+	var root yaml.Node
+	isMapping := yaml.Unmarshal(source, &root) == nil && len(root.Content) == 1 && root.Content[0].Kind == yaml.MappingNode
+	if !isMapping {
+		return nil
+	}
+	for pair := range slices.Chunk(root.Content[0].Content, 2) {
+		key := pair[0]
+		if key.Tag != "!!merge" && !slices.Contains(documentKeys, key.Value) {
+			return fmt.Errorf("line %d: unknown key %q%s; the valid keys are %s",
+				key.Line, key.Value, didYouMean(key.Value, documentKeys), strings.Join(documentKeys, ", "))
+		}
+	}
+	return nil
+}
+
+// resolve validates a decoded document and derives the remaining fields of its experiment.
+func (d *document) resolve() error {
 	e := &d.Experiment
-	if e.Metric, err = results.ParseMetric(e.Metric); err != nil {
+	var err error
+	if e.Metric, err = ParseMetric(e.Metric); err != nil {
 		return err
 	}
 	switch {
-	case !goodName.MatchString(e.Name):
-		return fmt.Errorf("name %q must be lower-case letters, digits and dashes", e.Name)
+	case !experimentNamePattern.MatchString(e.Name):
+		return fmt.Errorf("name %q must consist of 1 to 64 lowercase letters, digits and dashes", e.Name)
 	case d.Each != nil && (d.Include != nil || d.Baseline != nil):
-		return errors.New("each has a baseline of its own: leave out include and baseline")
+		return errors.New(`"each" defines its own baseline, so it cannot be combined with "include" or "baseline"`)
 	case d.Baseline != nil && d.Vary == nil && d.Include == nil:
-		return errors.New("baseline without vary or include has nothing to compare with")
+		return errors.New(`"baseline" has nothing to be compared with; add "vary" or "include"`)
 	case d.Ceiling != results.TargetEcho && d.Ceiling != "none":
-		return fmt.Errorf("ceiling %q is not echo or none", d.Ceiling)
+		return fmt.Errorf("ceiling %q is not one of echo, none", d.Ceiling)
 	}
-	e.MeasureEcho, e.OneAtATime = d.Ceiling == results.TargetEcho, d.Each != nil
+
+	e.MeasureEcho = d.Ceiling == results.TargetEcho
+	e.OneAtATime = d.Each != nil
 	if d.Include == nil {
 		e.Alternatives = [][]Axis{d.Vary}
 	}
-	for _, item := range d.Include {
-		e.Alternatives = append(e.Alternatives, slices.Concat(d.Vary, item))
+	for _, included := range d.Include {
+		e.Alternatives = append(e.Alternatives, slices.Concat(d.Vary, included))
 	}
 	for _, axis := range d.Each {
-		err = cmp.Or(err, e.addEach(axis.Key, axis.Values))
-	}
-	for _, key := range e.GroupBy {
-		if !slices.Contains(e.axisKeys(), key) {
-			err = cmp.Or(err, fmt.Errorf("group-by names %s, which does not vary", key))
+		if err := e.addChanges(axis.Key, axis.Values); err != nil {
+			return err
 		}
 	}
-	return err
+
+	axes := e.axisKeys()
+	for _, key := range e.GroupBy {
+		if !slices.Contains(axes, key) {
+			return fmt.Errorf("cannot group by %q, which does not vary%s", key, didYouMean(key, axes))
+		}
+	}
+	return nil
+}
+
+// stringList is a YAML sequence that may also be written as a single scalar.
+type stringList []string
+
+// UnmarshalYAML implements yaml.Unmarshaler.
+func (l *stringList) UnmarshalYAML(n *yaml.Node) error {
+	if n.Kind == yaml.SequenceNode {
+		return n.Decode((*[]string)(l))
+	}
+	*l = make(stringList, 1)
+	return n.Decode(&(*l)[0])
+}
+
+// axisList is a YAML mapping from settings to lists of values. Unlike a Go map it keeps the order
+// of the file, which determines the order of variants and of table columns.
+type axisList []Axis
+
+// UnmarshalYAML implements yaml.Unmarshaler.
+func (l *axisList) UnmarshalYAML(n *yaml.Node) error {
+	return forEachSetting(n, func(name string, values stringList) error {
+		axis, err := newAxis(name, values)
+		*l = append(*l, axis)
+		return err
+	})
+}
+
+// UnmarshalYAML implements yaml.Unmarshaler. Each setting must have exactly one value.
+func (f *Fields) UnmarshalYAML(n *yaml.Node) error {
+	return forEachSetting(n, func(name string, values stringList) error {
+		if len(values) > 1 {
+			return fmt.Errorf(`%s must have a single value here; lists belong under "vary", "include" or "each"`, name)
+		}
+		value, err := canonical(name, values[0])
+		*f = append(*f, Field{Key: name, Value: value})
+		return err
+	})
+}
+
+// UnmarshalYAML implements yaml.Unmarshaler. Fields that the mapping omits keep their values.
+func (m *Measure) UnmarshalYAML(n *yaml.Node) error {
+	return forEachSetting(n, func(name string, values stringList) error {
+		field, ok := setting.Lookup(m, name)
+		if !ok {
+			var known []string
+			for _, field := range setting.List(m) {
+				known = append(known, field.Name)
+			}
+			return fmt.Errorf(`unknown key %q under "measure"%s; the valid keys are %s`,
+				name, didYouMean(name, known), strings.Join(known, ", "))
+		}
+		if len(values) > 1 {
+			return fmt.Errorf("%s must have a single value", name)
+		}
+		return cmp.Or(field.Set(values[0]), field.Validate())
+	})
+}
+
+// forEachSetting calls visit with each key of a mapping and its values, of which there is at least
+// one. It stops at the first error, and adds the line number to it.
+func forEachSetting(n *yaml.Node, visit func(name string, values stringList) error) error {
+	// Let the decoder reject duplicate keys and nodes that are not mappings.
+	if err := n.Decode(new(map[string]yaml.Node)); err != nil {
+		return err
+	}
+	for i := 0; i+1 < len(n.Content); i += 2 {
+		name := n.Content[i].Value
+		value := n.Content[i+1]
+
+		var values stringList
+		if err := value.Decode(&values); err != nil {
+			return err
+		}
+		if len(values) == 0 {
+			return fmt.Errorf("line %d: %s has no value", value.Line, name)
+		}
+		if err := visit(name, values); err != nil {
+			return fmt.Errorf("line %d: %w", value.Line, err)
+		}
+	}
+	return nil
 }

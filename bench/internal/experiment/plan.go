@@ -1,52 +1,60 @@
 package experiment
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"raftlab/bench/cluster"
-	"raftlab/bench/internal/driver"
-	"raftlab/bench/internal/results"
-	"raftlab/kv/node"
 )
 
-// Plan is a list of faults and changes during a window, ordered by time. It is written as
-// sentences, or "none":
+// Plan is the schedule of faults and other events during a measurement window, ordered by time. Its
+// text form is "none" or a list of steps separated by semicolons:
 //
 //	kill leader at 1s; restart killed at 2s
 //	slow follower by 50ms at 1s for 2s
 //
-// It contains no comma, so that --vary can list plans.
+// The syntax has no commas, so that --vary can take a list of plans.
 type Plan []Step
 
-// Step is one planned event.
+// Step is one event of a Plan.
 type Step struct {
-	Action   string        // the first word of one of forms
-	Node     string        // leader, follower or an id; "" where the event has none
-	Delay    time.Duration // link delay of slow
-	At       time.Duration // from the window's beginning
-	Duration time.Duration // until it is undone; 0 where it stays
-	Text     string        // the sentence
+	// Action is one of the Action constants.
+	Action string
+	// Node is NodeLeader, NodeFollower or a node ID. It is empty if the action takes no node.
+	Node string
+	// Delay is the link delay that ActionSlow adds.
+	Delay time.Duration
+	// At is the time of the event, relative to the start of the window.
+	At time.Duration
+	// Duration is how long the fault lasts before it is undone, or 0 if it is permanent.
+	Duration time.Duration
+	// Text is the step as it was written.
+	Text string
 }
 
-// Events.
+// The actions of a Step.
 const (
-	ActionKill               = "kill"
-	ActionRestart            = "restart"
-	ActionPause              = "pause"
-	ActionPartition          = "partition"
-	ActionSlow               = "slow"
-	ActionTransferLeadership = "transfer-leadership"
-	ActionJoin               = "join"
+	ActionKill               = "kill"                // kill a node without a clean shutdown
+	ActionRestart            = "restart"             // restart the node that was killed last
+	ActionPause              = "pause"               // suspend a process; its connections stay open
+	ActionPartition          = "partition"           // cut a node's links to its peers
+	ActionSlow               = "slow"                // add a delay to a node's links
+	ActionTransferLeadership = "transfer-leadership" // make another node the leader
+	ActionJoin               = "join"                // add an empty node
 )
 
-// forms lists the sentences. NODE is leader, follower or an id.
-var forms = []string{
+// The names that a Step can use instead of a node ID.
+const (
+	NodeLeader   = "leader"   // the leader at the time of the event
+	NodeFollower = "follower" // the follower with the lowest ID
+)
+
+// stepSyntax lists the syntax of each action. NODE is NodeLeader, NodeFollower or a node ID.
+var stepSyntax = []string{
 	"kill NODE at TIME",
-	"restart killed at TIME", // the one killed last
+	"restart killed at TIME",
 	"pause NODE at TIME for TIME",
 	"partition NODE at TIME for TIME",
 	"slow NODE by TIME at TIME for TIME",
@@ -54,180 +62,182 @@ var forms = []string{
 	"join at TIME",
 }
 
-// Names for nodes in a plan, in addition to ids.
-const (
-	NodeLeader   = "leader"
-	NodeFollower = "follower" // the one with the lowest id
-)
+const emptyPlan = "none"
 
-const noPlan = "none"
-
-// ParsePlan reads a plan. Steps come in any order.
+// ParsePlan parses the text form of a plan, whose steps may be in any order. As package setting
+// requires, the text of an error continues a sentence that starts with the plan.
 func ParsePlan(text string) (Plan, error) {
-	if text == noPlan {
+	if text == emptyPlan {
 		return nil, nil
 	}
 	var plan Plan
-	for sentence := range strings.SplitSeq(text, ";") {
-		step, err := parseStep(strings.TrimSpace(sentence))
+	for stepText := range strings.SplitSeq(text, ";") {
+		step, err := parseStep(strings.TrimSpace(stepText))
 		if err != nil {
 			return nil, err
 		}
 		plan = append(plan, step)
 	}
-	slices.SortStableFunc(plan, func(a, b Step) int { return int(a.At - b.At) })
-	killed := 0
-	var last Step // that changed links
-	for _, s := range plan {
-		switch s.Action {
-		case ActionKill:
-			killed++
-		case ActionRestart:
-			if killed--; killed < 0 {
-				return nil, fmt.Errorf("restarts a node at %v, but none is killed before", s.At)
-			}
-		case ActionSlow, ActionPartition:
-			// Nodes share links, and the end of one change would undo the other.
-			if s.At < last.At+last.Duration {
-				return nil, fmt.Errorf("begins %q before %q is over, but only one %s or %s at a time is possible",
-					s, last, ActionSlow, ActionPartition)
-			}
-			last = s
-		}
+	slices.SortStableFunc(plan, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
+	if err := plan.validateOrder(); err != nil {
+		return nil, err
 	}
 	return plan, nil
 }
 
-// parseStep compares a sentence with its form, word by word.
-func parseStep(sentence string) (s Step, err error) {
-	words := strings.Fields(sentence)
-	i := -1
-	if len(words) > 0 {
-		i = slices.IndexFunc(forms, func(form string) bool { return strings.HasPrefix(form, words[0]+" ") })
+// parseStep matches a step against the syntax of its action, word by word.
+func parseStep(text string) (Step, error) {
+	words := strings.Fields(text)
+	index := slices.IndexFunc(stepSyntax, func(syntax string) bool {
+		return len(words) > 0 && strings.HasPrefix(syntax, words[0]+" ")
+	})
+	if index < 0 {
+		return Step{}, fmt.Errorf("has an unknown event %q; the valid events are: %s", text, strings.Join(stepSyntax, "; "))
 	}
-	if i < 0 {
-		return s, fmt.Errorf("has an unknown event %q; there are: %s", sentence, strings.Join(forms, "; "))
+	syntax := strings.Fields(stepSyntax[index])
+	errMalformed := fmt.Errorf("has a malformed event %q; expected %q", text, stepSyntax[index])
+	if len(words) != len(syntax) {
+		return Step{}, errMalformed
 	}
-	form := strings.Fields(forms[i])
-	wrong := fmt.Errorf("says %q, which is not of the form: %s", sentence, forms[i])
-	if len(words) != len(form) {
-		return s, wrong
-	}
-	s.Action, s.Text = words[0], strings.Join(words, " ")
+
+	step := Step{Action: words[0], Text: strings.Join(words, " ")}
 	for i, word := range words {
-		switch form[i] {
+		var err error
+		switch syntax[i] {
 		case "NODE":
-			s.Node = word
-			if id, err := strconv.Atoi(word); word != NodeLeader && word != NodeFollower && (err != nil || id < 1) {
-				return s, fmt.Errorf("cannot %s %q, which is not leader, follower or a node's number", s.Action, word)
-			}
+			err = step.setNode(word)
 		case "TIME":
-			d, err := time.ParseDuration(word)
-			if err != nil || d < 0 || d == 0 && words[i-1] != "at" {
-				return s, fmt.Errorf("says %q: %s %q is not a duration such as 500ms or 2s", sentence, words[i-1], word)
-			}
-			*map[string]*time.Duration{"by": &s.Delay, "at": &s.At, "for": &s.Duration}[words[i-1]] = d
+			err = step.setTime(words[i-1], word)
 		case word:
+			// The keyword matches.
 		default:
-			return s, wrong
+			err = errMalformed
+		}
+		if err != nil {
+			return Step{}, err
 		}
 	}
-	return s, nil
+	return step, nil
 }
 
-// String writes the plan as ParsePlan reads it.
-func (p Plan) String() string {
-	if len(p) == 0 {
-		return noPlan
+func (s *Step) setNode(word string) error {
+	id, err := strconv.Atoi(word)
+	isID := err == nil && id >= 1
+	if !isID && word != NodeLeader && word != NodeFollower {
+		return fmt.Errorf("has an invalid node %q; expected leader, follower or a node ID", word)
 	}
-	var sentences []string
-	for _, s := range p {
-		sentences = append(sentences, s.String())
+	s.Node = word
+	return nil
+}
+
+// setTime parses the duration that follows the keyword "at", "by" or "for". Only "at" allows 0.
+func (s *Step) setTime(keyword, word string) error {
+	d, err := time.ParseDuration(word)
+	inRange := d > 0 || d == 0 && keyword == "at"
+	if err != nil || !inRange {
+		return fmt.Errorf("has an invalid duration %q after %q; expected a value such as 500ms or 2s", word, keyword)
 	}
-	return strings.Join(sentences, "; ")
-}
-
-// String returns the step's sentence.
-func (s Step) String() string { return s.Text }
-
-// Type names the form of the setting's values.
-func (Plan) Type() string { return "EVENT;..." }
-
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (p *Plan) UnmarshalText(text []byte) error {
-	parsed, err := ParsePlan(string(text))
-	if err == nil {
-		*p = parsed
+	switch keyword {
+	case "at":
+		s.At = d
+	case "by":
+		s.Delay = d
+	case "for":
+		s.Duration = d
 	}
-	return err
+	return nil
 }
 
-// HasAction reports whether any step is one of these actions.
-func (p Plan) HasAction(actions ...string) bool {
-	return slices.ContainsFunc(p, func(s Step) bool { return slices.Contains(actions, s.Action) })
-}
-
-// validateWindow refuses steps beyond the end of a window.
-func (p Plan) validateWindow(window time.Duration) error {
-	for _, s := range p {
-		if s.At >= window || s.At+s.Duration > window {
-			return fmt.Errorf("events %q goes on beyond the window of %v", s, window)
+// validateOrder checks that every restart follows a kill, and that link faults do not overlap.
+func (p Plan) validateOrder() error {
+	killed := 0
+	var linkFault Step // the most recent one
+	for _, step := range p {
+		switch step.Action {
+		case ActionKill:
+			killed++
+		case ActionRestart:
+			if killed == 0 {
+				return fmt.Errorf("restarts a node at %v, when no node has been killed", step.At)
+			}
+			killed--
+		case ActionSlow, ActionPartition:
+			// Nodes share links, so undoing one fault would also undo part of the other.
+			if step.At < linkFault.At+linkFault.Duration {
+				return fmt.Errorf("starts %q before %q has ended; %s and %s events must not overlap",
+					step, linkFault, ActionSlow, ActionPartition)
+			}
+			linkFault = step
 		}
 	}
 	return nil
 }
 
-// infeasibleReason returns the reason if such a cluster can't have the plan, else "".
-func (p Plan) infeasibleReason(s *Settings) string {
-	topology, nodes := s.Cluster.Topology, s.Cluster.Nodes
+// validateWindow checks that every step starts and ends within the measurement window.
+func (p Plan) validateWindow(window time.Duration) error {
 	for _, step := range p {
-		id, _ := strconv.Atoi(step.Node) // 0 for a role
-		switch {
-		case topology == cluster.External:
-			return "events are for nodes that raftbench starts: leave out --endpoints"
-		case topology == cluster.Kubernetes && slices.Contains([]string{ActionKill, ActionPause, ActionJoin}, step.Action):
-			// It replaces killed pods by itself.
-			return fmt.Sprintf("topology kubernetes has only the events %s, %s and %s", ActionPartition, ActionSlow, ActionTransferLeadership)
-		case driver.LookupSystem(s.Target) != nil && !slices.Contains([]string{ActionKill, ActionRestart, ActionPause}, step.Action):
-			return fmt.Sprintf("target %s has only the events %s, %s and %s", s.Target, ActionKill, ActionRestart, ActionPause)
-		case step.Action == ActionPause && topology != cluster.Processes:
-			return fmt.Sprintf("events pauses a process, but topology %s has the nodes in this one", topology)
-		case step.Action == ActionKill && s.Target == results.TargetDirect:
-			return "events kills a node, but target direct holds on to the nodes it began with"
-		case step.Action == ActionRestart && s.Node.Storage != node.StorageWAL && driver.LookupSystem(s.Target) == nil:
-			return "events restarts a node, which needs storage wal: a node of storage memory comes back without its data"
-		case id > nodes:
-			return fmt.Sprintf("events %q names node %d, but nodes is %d", step, id, nodes)
-		case nodes < 2 && (step.Node == NodeFollower || step.Action == ActionTransferLeadership):
-			return fmt.Sprintf("events %q needs a follower, but nodes is %d", step, nodes)
+		if step.At >= window || step.At+step.Duration > window {
+			return fmt.Errorf("event %q does not fit into the measurement window of %v; raise --duration", step, window)
 		}
 	}
-	return ""
+	return nil
 }
 
-// HasEvents reports whether any variant has a plan.
-func (m *Matrix) HasEvents() bool {
-	return slices.ContainsFunc(m.Variants, func(v Variant) bool { return len(v.Settings.Events) > 0 })
+// String returns the plan in the form that ParsePlan accepts.
+func (p Plan) String() string {
+	if len(p) == 0 {
+		return emptyPlan
+	}
+	var steps []string
+	for _, step := range p {
+		steps = append(steps, step.String())
+	}
+	return strings.Join(steps, "; ")
 }
 
-// Transition is the begin or the end of a step.
+// String returns the step as it was written.
+func (s Step) String() string { return s.Text }
+
+// Type returns the placeholder for a plan in help texts.
+func (Plan) Type() string { return "EVENT;..." }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (p *Plan) UnmarshalText(text []byte) error {
+	plan, err := ParsePlan(string(text))
+	if err != nil {
+		return err
+	}
+	*p = plan
+	return nil
+}
+
+// HasAction reports whether any step performs one of the actions.
+func (p Plan) HasAction(actions ...string) bool {
+	return slices.ContainsFunc(p, func(s Step) bool { return slices.Contains(actions, s.Action) })
+}
+
+// Transition is the start or the end of a step.
 type Transition struct {
-	At   time.Duration
+	// At is the time of the transition, relative to the start of the window.
+	At time.Duration
+	// Step is the index of the step in its plan.
 	Step int
+	// Undo is true at the end of a step, and false at its start.
 	Undo bool
 }
 
-// Timeline lists the plan's moments in the order of time; at one time, undoing comes first.
+// Timeline returns the transitions of the plan in chronological order. If one step ends when
+// another starts, the end comes first.
 func (p Plan) Timeline() []Transition {
-	var all []Transition
-	for i, s := range p {
-		if s.Duration > 0 {
-			all = append(all, Transition{s.At + s.Duration, i, true})
+	var timeline []Transition
+	for i, step := range p {
+		if step.Duration > 0 {
+			timeline = append(timeline, Transition{At: step.At + step.Duration, Step: i, Undo: true})
 		}
 	}
-	for i, s := range p {
-		all = append(all, Transition{s.At, i, false})
+	for i, step := range p {
+		timeline = append(timeline, Transition{At: step.At, Step: i})
 	}
-	slices.SortStableFunc(all, func(a, b Transition) int { return int(a.At - b.At) })
-	return all
+	slices.SortStableFunc(timeline, func(a, b Transition) int { return cmp.Compare(a.At, b.At) })
+	return timeline
 }

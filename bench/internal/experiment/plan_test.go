@@ -46,8 +46,8 @@ func TestParsePlan(t *testing.T) {
 func TestPlanFaults(t *testing.T) {
 	const form = "which is not of the form: "
 	for text, want := range map[string]string{
-		"kil leader at 1s":                     `events="kil leader at 1s" has an unknown event "kil leader at 1s"; there are: ` + strings.Join(forms, "; "),
-		"kill leader at 1s;":                   `events="kill leader at 1s;" has an unknown event ""; there are: ` + strings.Join(forms, "; "),
+		"kil leader at 1s":                     `events="kil leader at 1s" has an unknown event "kil leader at 1s"; there are: ` + strings.Join(stepSyntax, "; "),
+		"kill leader at 1s;":                   `events="kill leader at 1s;" has an unknown event ""; there are: ` + strings.Join(stepSyntax, "; "),
 		"kill":                                 `events="kill" says "kill", ` + form + "kill NODE at TIME",
 		"kill leader":                          `events="kill leader" says "kill leader", ` + form + "kill NODE at TIME",
 		"kill leader at 1s for 1s":             `events="kill leader at 1s for 1s" says "kill leader at 1s for 1s", ` + form + "kill NODE at TIME",
@@ -122,7 +122,7 @@ vary:
 }
 
 func drawStep(t *rapid.T) string {
-	words := strings.Fields(rapid.SampledFrom(forms).Draw(t, "form"))
+	words := strings.Fields(rapid.SampledFrom(stepSyntax).Draw(t, "form"))
 	for i, word := range words {
 		switch word {
 		case "NODE":

@@ -29,8 +29,8 @@ func TestReads(t *testing.T) {
 	}
 	s := DefaultSettings()
 	for _, n := range s.requirements() {
-		for key := range strings.FieldsSeq(n.settings) {
-			_, ok := s.setting(key)
+		for _, key := range n.settings {
+			_, ok := s.lookup(key)
 			assert.True(t, ok, "there is no setting %s", key)
 		}
 	}

@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -12,51 +13,70 @@ import (
 	"raftlab/kv/setting"
 )
 
-var goodSystem = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
+var systemNamePattern = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
 
-// RegisterSystem adds a system to the targets of all experiments. Call it before any other function.
+// clusterSettings are the settings of package cluster and package node that apply to every system.
+var clusterSettings = []string{"nodes", "storage", "topology"}
+
+// RegisterSystem makes a system available as a target in all experiments. It returns an error if
+// the system is incomplete or its name or settings are invalid. It must be called before any other
+// function of this package, and is not safe for concurrent use.
 func RegisterSystem(system target.System) error {
-	s := DefaultSettings()
-	switch {
-	case !goodSystem.MatchString(system.Name):
-		return fmt.Errorf("target %q: the name must be lower-case letters, digits and dashes", system.Name)
-	case slices.Contains(driver.Names(), system.Name):
-		return fmt.Errorf("target %s: there is one already", system.Name)
-	case system.Connect == nil:
-		return fmt.Errorf("target %s: Connect is missing", system.Name)
-	}
-	if t := reflect.TypeOf(system.Settings); t != nil {
-		if t.Kind() != reflect.Pointer || t.Elem().Kind() != reflect.Struct {
-			return fmt.Errorf("target %s: Settings is a %s, not a pointer to a struct", system.Name, t)
-		}
-		for _, k := range setting.List(system.Settings) {
-			_, ofLab := setting.Lookup(&s, k.Name)
-			_, ofLoad := setting.Lookup(&s.Load, k.Name)
-			if ofLab || ofLoad || slices.Contains([]string{"nodes", "storage", "topology"}, k.Name) { // which every system has
-				return fmt.Errorf("target %s: there is a setting %s already", system.Name, k.Name)
-			}
-		}
-		if err := setting.ValidateFields(system.Settings); err != nil {
-			return fmt.Errorf("target %s: Settings: %w", system.Name, err)
-		}
+	if err := validateSystem(&system); err != nil {
+		return fmt.Errorf("target %q: %w", system.Name, err)
 	}
 	driver.Systems = append(driver.Systems, &system)
 	return nil
 }
 
-// withSystems adds driver.Systems to the setting target.
-func withSystems(k setting.Setting) setting.Setting {
-	if k.Name == "target" {
-		k.Values = driver.Names()
-		for _, system := range driver.Systems {
-			k.Usage += "; " + system.Name + ": " + system.Usage
+func validateSystem(system *target.System) error {
+	switch {
+	case !systemNamePattern.MatchString(system.Name):
+		return errors.New("the name must consist of lowercase letters, digits and dashes, and start with a letter")
+	case slices.Contains(driver.Names(), system.Name):
+		return errors.New("a target with this name already exists")
+	case system.Connect == nil:
+		return errors.New("System.Connect must not be nil")
+	case system.Settings == nil:
+		return nil
+	}
+
+	if t := reflect.TypeOf(system.Settings); t.Kind() != reflect.Pointer || t.Elem().Kind() != reflect.Struct {
+		return fmt.Errorf("System.Settings must be a pointer to a struct, not %s", t)
+	}
+	defaults := DefaultSettings()
+	for _, field := range setting.List(system.Settings) {
+		_, isGeneral := setting.Lookup(&defaults, field.Name)
+		_, isWorkload := setting.Lookup(&defaults.Load, field.Name)
+		if isGeneral || isWorkload || slices.Contains(clusterSettings, field.Name) {
+			return fmt.Errorf("the setting name %q is reserved by raftbench; choose another", field.Name)
 		}
 	}
-	return k
+	if err := setting.ValidateFields(system.Settings); err != nil {
+		return fmt.Errorf("System.Settings: %w", err)
+	}
+	return nil
 }
 
-// owners returns the names of the systems with a setting.
-func (s *Settings) owners(key string) (names []string) {
+// withRegisteredTargets adds the registered systems to the allowed values and the help text of the
+// target setting. It returns other settings unchanged.
+func withRegisteredTargets(field setting.Setting) setting.Setting {
+	if field.Name == "target" {
+		field.Values = driver.Names()
+		for _, system := range driver.Systems {
+			field.Usage += "; " + system.Name + ": " + system.Usage
+		}
+	}
+	return field
+}
+
+// SystemSettings returns a pointer to the settings struct of the target, or nil if the target is
+// built in or has no settings. The caller must not modify the struct.
+func (s *Settings) SystemSettings() any { return s.systems[s.Target] }
+
+// systemsWith returns the sorted names of the registered systems that have a setting.
+func (s *Settings) systemsWith(key string) []string {
+	var names []string
 	for _, name := range slices.Sorted(maps.Keys(s.systems)) {
 		if _, ok := setting.Lookup(s.systems[name], key); ok {
 			names = append(names, name)
@@ -65,5 +85,13 @@ func (s *Settings) owners(key string) (names []string) {
 	return names
 }
 
-// SystemSettings returns the target's own settings; nil without any.
-func (s *Settings) SystemSettings() any { return s.systems[s.Target] }
+// unshareSystem gives s a private copy of a system's settings struct, so that modifying it does not
+// affect other variants.
+func (s *Settings) unshareSystem(name string) {
+	shared := reflect.ValueOf(s.systems[name]).Elem()
+	private := reflect.New(shared.Type())
+	private.Elem().Set(shared)
+
+	s.systems = maps.Clone(s.systems)
+	s.systems[name] = private.Interface()
+}

@@ -1,7 +1,14 @@
-# Unary calls leave the batching to the leader.
+# Clients make unary RPCs, so all batching happens on the leader.
 name: batching
-question: Which batching should I use?
-fixed: {topology: processes, nodes: 3, op: put, clients: 256, conns: 4, value-size: 256, keys: 10000}
+question: Which batching strategy gives the highest throughput?
+fixed:
+  topology: processes
+  nodes: 3
+  op: put
+  clients: 256
+  conns: 4
+  value-size: 256
+  keys: 10000
 vary:
   link-delay: [0s, 5ms]
 include:

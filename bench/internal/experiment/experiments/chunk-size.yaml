@@ -1,7 +1,16 @@
-# Values as large as the message limit, so that every setting has to split them.
+# The values are as large as the maximum message size, so every variant has to split them.
 name: chunk-size
 question: Which chunk size replicates large values fastest?
-fixed: {topology: processes, nodes: 3, op: put, clients: 2, conns: 2, value-size: 16MiB, keys: 4, max-message-size: 16MiB, chunking: fragment}
+fixed:
+  topology: processes
+  nodes: 3
+  op: put
+  clients: 2
+  conns: 2
+  value-size: 16MiB
+  keys: 4
+  max-message-size: 16MiB
+  chunking: fragment
 vary:
   chunk-size: [1MiB, 16KiB, 16MiB]
 include:

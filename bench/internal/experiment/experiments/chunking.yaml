@@ -1,6 +1,6 @@
-# The values of all clients fit into one message, or chunking none could not replicate them.
+# The values of all clients fit into one message. Otherwise chunking=none could not replicate them.
 name: chunking
-question: Which chunking should I use?
+question: Which chunking strategy gives the highest throughput?
 fixed: {topology: processes, nodes: 3, op: put, clients: 12, conns: 4, value-size: 256KiB, keys: 64}
 vary:
   chunking: [fragment, none, reactive, raft]

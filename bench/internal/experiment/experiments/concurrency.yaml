@@ -1,6 +1,6 @@
-# Where throughput stops growing, more clients only wait longer.
+# Once throughput is saturated, more clients only add queueing latency.
 name: concurrency
-question: What do more clients bring?
+question: How do throughput and latency scale with the number of clients?
 fixed: {topology: processes, nodes: 3, op: put, value-size: 256, keys: 10000, conns: 4}
 vary:
   calls: [unary-raw, batched]

@@ -1,25 +1,34 @@
-# A killed node comes back with its data on disk. A paused or partitioned one loses nothing, so
-# memory is enough.
+# A killed node needs its WAL to restart. A paused or partitioned node loses no state, so in-memory
+# storage is enough for those events.
 name: failover
-question: How long does a failed leader interrupt the service?
+question: How much downtime does a leader failure cause?
 fixed:
   topology: processes
   nodes: 3
   op: mixed
   read-ratio: 0.5
   rate: 500
-  arrivals: even # a random gap would look like an outage
+  arrivals: even # a random gap between requests would look like downtime
   clients: 64
   value-size: 256
   keys: 100
   tick: 20ms
 include:
-  - {storage: wal, election-ticks: [15, 50], events: kill leader at 1s; restart killed at 3.5s}
-  # Without an election timeout. The first shows the longest gap on a healthy cluster.
-  - {storage: wal, election-ticks: 50, events: [none, kill follower at 1s; restart killed at 3.5s, transfer-leadership at 1s]}
-  - {storage: memory, election-ticks: [15, 50], events: [pause leader at 1s for 2.5s, partition leader at 1s for 2.5s]}
+  - storage: wal
+    election-ticks: [15, 50]
+    events: kill leader at 1s; restart killed at 3.5s
+  # These involve no election timeout. events=none shows the longest gap on a healthy cluster.
+  - storage: wal
+    election-ticks: 50
+    events: [none, kill follower at 1s; restart killed at 3.5s, transfer-leadership at 1s]
+  - storage: memory
+    election-ticks: [15, 50]
+    events: [pause leader at 1s for 2.5s, partition leader at 1s for 2.5s]
   # A paused node keeps its connections open, so clients need a timeout of their own.
-  - {storage: memory, election-ticks: [15, 50], events: pause leader at 1s for 2.5s, attempt-timeout: 200ms}
+  - storage: memory
+    election-ticks: [15, 50]
+    events: pause leader at 1s for 2.5s
+    attempt-timeout: 200ms
 baseline: {election-ticks: 50}
 group-by: [events]
 metric: downtime-ns

@@ -1,7 +1,7 @@
-# Heartbeats share a thin link with bulk data, under the shortest election timeout that a
-# LAN allows. A warning names each trial with an election.
+# Heartbeats share a slow link with bulk data, under the shortest election timeout that is
+# reasonable on a LAN. The report warns about every trial that had an election.
 name: lanes
-question: Do heartbeats get through while large values fill the link?
+question: Do heartbeats get through while large values saturate the link?
 fixed:
   topology: processes
   nodes: 3

@@ -1,4 +1,4 @@
-# Values as large as gRPC's usual limit, so that messages have to be split.
+# The values are as large as gRPC's default maximum message size, so messages have to be split.
 name: large-values
 question: Which settings matter for large values?
 fixed: {topology: processes, nodes: 3, op: put, value-size: 4MiB, clients: 2, conns: 2}

@@ -1,5 +1,5 @@
-# Keys are written in order, so that most of the three million exist after a few seconds.
-# Needs about 4 GiB of memory.
+# Keys are written sequentially, so most of the three million exist after a few seconds.
+# This experiment needs about 4 GiB of memory.
 name: memory
 question: How much memory does a node need for its data?
 fixed:

@@ -1,6 +1,6 @@
-# The first thing to run.
+# Start here: puts and gets on three nodes, with unary RPCs and with client-side batching.
 name: quick
-question: How many operations a second does raftkv do?
+question: What throughput and latency does raftkv achieve?
 fixed: {topology: processes, nodes: 3, value-size: 256, keys: 10000}
 include:
   - {op: put, calls: unary-raw, clients: [1, 16, 256]}

@@ -1,5 +1,5 @@
-# A linearizable read waits for a round trip between nodes. The delay makes it visible; without
-# one, CPU decides.
+# A linearizable read waits for a round trip between nodes, which the link delay makes visible.
+# Without a delay, reads are CPU-bound.
 name: reads
 question: What does a linearizable read cost?
 fixed: {topology: processes, nodes: 3, op: get, conns: 4, value-size: 256, keys: 1000}

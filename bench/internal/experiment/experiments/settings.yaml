@@ -1,7 +1,15 @@
-# Some values are what other projects use, others may be better than the default.
+# Changes one setting at a time. Some of the values are the defaults of other projects, and others
+# might beat raftkv's own defaults.
 name: settings
 question: Which settings matter?
-fixed: {topology: processes, nodes: 3, op: put, value-size: 256, clients: 64, grpc-server: grpc-go, peer-fast-path: off}
+fixed:
+  topology: processes
+  nodes: 3
+  op: put
+  value-size: 256
+  clients: 64
+  grpc-server: grpc-go
+  peer-fast-path: off
 each:
   peer-transport: unary
   batching: none

@@ -1,7 +1,14 @@
-# The settings that mattered most in the experiment settings.
+# These are the settings that had the largest effect in the "settings" experiment.
 name: small-values
 question: Which settings matter for small values?
-fixed: {topology: processes, nodes: 3, op: put, value-size: 256, clients: 64, grpc-server: grpc-go, peer-fast-path: off}
+fixed:
+  topology: processes
+  nodes: 3
+  op: put
+  value-size: 256
+  clients: 64
+  grpc-server: grpc-go
+  peer-fast-path: off
 each:
   peer-transport: unary
   batching: none

@@ -1,7 +1,7 @@
-# An empty node joins a busy cluster with 64 MB of data. The short log forces a snapshot.
-# Needs about 1 GB of memory.
+# An empty node joins a busy cluster that holds 64 MB of data. The low log retention forces the
+# leader to send a snapshot. This experiment needs about 1 GB of memory.
 name: snapshot
-question: Do clients notice a node that joins?
+question: How does a snapshot transfer to a new node affect latency?
 fixed:
   topology: processes
   nodes: 3

@@ -1,6 +1,7 @@
-# More clients share each fsync. The logs are in the run folder, so --out chooses the disk.
+# With more clients, group commit spreads each fsync over more writes. The WAL is in the run
+# directory, so --out selects the disk.
 name: storage
-question: What does a log on disk cost?
+question: What does a write-ahead log cost?
 fixed: {topology: processes, nodes: 3, op: put, value-size: 256, keys: 10000, conns: 4}
 vary:
   clients: [1, 16, 256]

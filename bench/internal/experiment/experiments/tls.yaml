@@ -1,4 +1,4 @@
-# Connections last, so they pay for encryption and not for handshakes.
+# Connections are long-lived, so this measures the cost of encryption, not of handshakes.
 name: tls
 question: What does TLS cost?
 fixed: {topology: processes, nodes: 3, op: put, value-size: 256, keys: 10000}

@@ -1,4 +1,4 @@
-# Each variant adds a layer: the replicas, gRPC to clients, processes.
+# Each variant adds a layer: replication, then gRPC from clients, then separate processes.
 name: topology
 question: What do gRPC and separate processes cost?
 fixed: {op: put, clients: 16, value-size: 256, keys: 1000}

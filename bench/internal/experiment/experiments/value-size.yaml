@@ -1,6 +1,6 @@
-# 16 MiB values need about 2 GB of memory.
+# The 16 MiB values need about 2 GB of memory.
 name: value-size
-question: From which value size on do bytes cost more than operations?
+question: At what value size does throughput become bandwidth-bound?
 fixed: {topology: processes, nodes: 3, op: put, conns: 4}
 include:
   - {value-size: 16, clients: 64, keys: 10000}

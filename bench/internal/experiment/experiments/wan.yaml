@@ -1,9 +1,17 @@
-# TCP would resend a lost packet, so the link drops Raft messages. The leader notices a lost
-# append at the next heartbeat, at most 100 ms later. Jitter also raises the average delay: bytes
-# stay in order, as with TCP, and wait for a late one.
+# TCP would retransmit a lost packet, so link-drop drops whole Raft messages instead. The leader
+# detects a lost append at the next heartbeat, at most 100ms later. Jitter also raises the mean
+# delay through head-of-line blocking, because bytes are delivered in order, as with TCP.
 name: wan
-question: What do delay, jitter and loss between nodes cost?
-fixed: {topology: processes, nodes: 3, op: put, clients: 64, value-size: 256, keys: 1000, batching: greedy, link-seed: 1}
+question: How do delay, jitter and message loss between nodes affect throughput?
+fixed:
+  topology: processes
+  nodes: 3
+  op: put
+  clients: 64
+  value-size: 256
+  keys: 1000
+  batching: greedy
+  link-seed: 1
 vary:
   inflight-messages: [1, 256]
 include:

@@ -1,0 +1,133 @@
+package experiment
+
+import (
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/results"
+)
+
+// isBaseline reports whether a variant with the effective settings s matches the experiment's
+// baseline in every setting that affects it.
+func (m *Matrix) isBaseline(s Settings) bool {
+	fields := m.experiment.Baseline
+	baseline := s
+	if len(fields) == 0 || baseline.apply(fields) != nil {
+		return false
+	}
+	m.resolveFastPath(&baseline)
+	baseline = baseline.effective()
+
+	differs := func(f Field) bool { return s.uses(f.Key) && s.Get(f.Key) != baseline.Get(f.Key) }
+	return !slices.ContainsFunc(fields, differs)
+}
+
+// linkBaselines sets the BaselineID of each variant. It returns a *results.UsageError if the
+// experiment names a baseline that no variant matches, unless an override is to blame.
+func (m *Matrix) linkBaselines() error {
+	hasBaseline := false
+	for i := range m.Variants {
+		v := &m.Variants[i]
+		if v.Baseline {
+			hasBaseline = true
+			continue
+		}
+		j := slices.IndexFunc(m.Variants, func(b Variant) bool { return b.Baseline && m.isComparable(v, &b) })
+		if j >= 0 {
+			v.BaselineID = m.Variants[j].ID
+		}
+	}
+	if hasBaseline || len(m.Variants) == 0 { // Expand reports an empty matrix
+		return nil
+	}
+
+	appliesToTarget := func(f Field) bool { return !m.Variants[0].Settings.isRaftkvOnly(f.Key) }
+	if !slices.ContainsFunc(m.experiment.Baseline, appliesToTarget) {
+		return nil
+	}
+	const reason = "no variant matches the baseline"
+	if len(m.experiment.Overridden) == 0 {
+		return results.Usagef(reason)
+	}
+	m.skip(m.experiment.Baseline.toMap(), "nothing is compared, because "+reason)
+	return nil
+}
+
+// isComparable reports whether a variant and a baseline agree on every axis that affects both,
+// other than the axes that define the baseline.
+func (m *Matrix) isComparable(v, baseline *Variant) bool {
+	return !slices.ContainsFunc(m.Axes, func(key string) bool {
+		affectsBoth := v.Settings.uses(key) && baseline.Settings.uses(key)
+		return affectsBoth && !m.experiment.Baseline.has(key) && v.Settings.Get(key) != baseline.Settings.Get(key)
+	})
+}
+
+// addEchoServers adds an echo server for each closed-loop workload of unary RPCs. Gets share the
+// echo server of puts, because they exchange the same messages in the opposite direction.
+func (m *Matrix) addEchoServers() {
+	axes := m.Axes
+	defer func() { m.Axes = axes }()
+	if !slices.Contains(axes, "target") {
+		// Make add include the target in the name of each echo server.
+		m.Axes = slices.Concat([]string{"target"}, axes)
+	}
+
+	for i := range len(m.Variants) {
+		s := m.Variants[i].Settings
+		// At a fixed rate, throughput says nothing about the capacity of a server.
+		if s.Load.Rate > 0 || !s.callsRaftkv(results.CallsUnaryRaw, results.CallsUnary) || s.isExternal() {
+			continue
+		}
+		s.Target = results.TargetEcho
+		s.Op = "put"
+		s.Client.Conns = 0
+
+		echo := candidate{settings: s, fields: Fields{{Key: "target", Value: results.TargetEcho}}}
+		for _, key := range axes {
+			if key != "target" && key != "op" && key != "conns" && s.uses(key) {
+				echo.fields = append(echo.fields, Field{Key: key, Value: s.Get(key)})
+			}
+		}
+		if j := m.add(echo, results.RoleEcho); j >= 0 {
+			m.Variants[i].EchoIDs = []string{m.Variants[j].ID}
+		}
+	}
+}
+
+// addAAControls duplicates one baseline in each group of the experiment's group-by axes. If the
+// experiment compares anything, only baselines that take part in a comparison are eligible.
+func (m *Matrix) addAAControls() {
+	isCompared := map[string]bool{}
+	for _, v := range m.Variants {
+		if v.BaselineID != "" {
+			isCompared[v.BaselineID] = true
+		}
+	}
+
+	hasControl := map[string]bool{}
+	for _, v := range slices.Clone(m.Variants) {
+		eligible := v.Baseline && (len(isCompared) == 0 || isCompared[v.ID])
+		group := m.groupOf(&v)
+		if !eligible || hasControl[group] {
+			continue
+		}
+		hasControl[group] = true
+
+		control := v
+		control.ID = variantID(len(m.Variants))
+		control.Name += "/arm=aa"
+		control.Role = results.RoleAA
+		control.Baseline = false
+		control.BaselineID = v.ID
+		m.Variants = append(m.Variants, control)
+	}
+}
+
+// groupOf returns a key that is equal for variants that agree on all group-by axes.
+func (m *Matrix) groupOf(v *Variant) string {
+	var values []string
+	for _, key := range m.experiment.GroupBy {
+		values = append(values, v.Params[key])
+	}
+	return strings.Join(values, "/")
+}

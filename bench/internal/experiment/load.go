@@ -1,0 +1,51 @@
+package experiment
+
+import (
+	"embed"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/results"
+)
+
+//go:embed experiments/*.yaml
+var builtInFiles embed.FS
+
+// Names returns the names of the built-in experiments in alphabetical order.
+func Names() []string {
+	files, err := fs.Glob(builtInFiles, "experiments/*.yaml")
+	if err != nil {
+		panic(err) // the pattern is valid
+	}
+	var names []string
+	for _, file := range files {
+		names = append(names, strings.TrimSuffix(filepath.Base(file), ".yaml"))
+	}
+	return names
+}
+
+// Load reads a built-in experiment or, if name contains a dot or a slash, a YAML file. Errors are
+// of type *results.UsageError.
+func Load(name string) (*Experiment, error) {
+	names := Names()
+	if slices.Contains(names, name) {
+		source, err := builtInFiles.ReadFile("experiments/" + name + ".yaml")
+		if err != nil {
+			return nil, err
+		}
+		return parseBuiltIn(source, name+".yaml")
+	}
+	if !strings.ContainsAny(name, "./") {
+		return nil, results.Usagef("unknown experiment %q%s; the built-in experiments are %s",
+			name, didYouMean(name, names), strings.Join(names, ", "))
+	}
+
+	source, err := os.ReadFile(name) //nolint:gosec // the user chooses the file
+	if err != nil {
+		return nil, &results.UsageError{Err: err}
+	}
+	return Parse(source, name)
+}

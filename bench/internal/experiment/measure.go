@@ -1,0 +1,52 @@
+package experiment
+
+import (
+	"math/rand/v2"
+	"time"
+)
+
+// maxSeriesPoints limits the length of a time series with the default interval, so that memory and
+// file size do not grow with the measurement window.
+const maxSeriesPoints = 600
+
+// Measure says how long and how often each variant is measured.
+type Measure struct {
+	// Warmup is how long the load runs before each measurement window. Unless FixedWarmup is set,
+	// it is extended for a service whose throughput is still rising.
+	Warmup time.Duration `setting:"warmup" max:"1h"`
+	// FixedWarmup reports that the user chose Warmup.
+	FixedWarmup bool
+	// Duration is the length of the measurement window.
+	Duration time.Duration `setting:"duration" min:"50ms" max:"1h"`
+	// Repetitions is the number of times that each variant is measured.
+	Repetitions int `setting:"repetitions" min:"1" max:"1000"`
+	// Interval is the resolution of the time series, or 0 for the default; see SeriesInterval.
+	Interval time.Duration `setting:"interval" min:"0|10ms" max:"1h"`
+	// ProfileDuration is the window of the extra trials that capture profiles, in whole seconds. If
+	// it is 0, no profiles are captured.
+	ProfileDuration time.Duration `setting:"profile-duration" min:"0|1s" max:"1h"`
+}
+
+// Extend raises the measurement window to at least duration. Unless the warm-up is fixed, it also
+// raises that to at least warmup.
+func (m *Measure) Extend(warmup, duration time.Duration) {
+	m.Duration = max(m.Duration, duration)
+	if !m.FixedWarmup {
+		m.Warmup = max(m.Warmup, warmup)
+	}
+}
+
+// SeriesInterval returns the resolution of the time series. The default is a tenth of the window,
+// clamped to between 50ms and 1s, or longer if that would give more than maxSeriesPoints points.
+func (m Measure) SeriesInterval() time.Duration {
+	if m.Interval > 0 {
+		return m.Interval
+	}
+	return max(min(m.Duration/10, time.Second), 50*time.Millisecond, m.Duration/maxSeriesPoints)
+}
+
+// ShuffledOrder returns the order in which n variants are measured in a repetition. It is a random
+// permutation that depends only on the arguments.
+func ShuffledOrder(seed uint64, repetition, n int) []int {
+	return rand.New(rand.NewPCG(seed, uint64(repetition))).Perm(n) //nolint:gosec // not security-sensitive
+}

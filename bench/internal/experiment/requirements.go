@@ -1,0 +1,141 @@
+package experiment
+
+import (
+	"slices"
+	"strings"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/results"
+	"raftlab/kv/node"
+	"raftlab/kv/setting"
+	"raftlab/transport"
+)
+
+// Requirements that several settings share. Each completes the sentence "has no effect without".
+const (
+	// needsRaftkv is also what the struct tag needs:"target=raftkv" yields.
+	needsRaftkv         = "target=raftkv"
+	needsManagedNodes   = "raftkv nodes that raftbench starts"
+	needsManagedServers = "servers that raftbench starts"
+	needsClientGRPC     = "gRPC calls from clients"
+	needsPeerGRPC       = "gRPC between nodes"
+	needsFollowers      = "followers"
+)
+
+// requirement is a condition that must be met for some settings to have an effect.
+type requirement struct {
+	settings    []string
+	met         bool
+	description string
+}
+
+// uses reports whether a setting has an effect, given the other settings as they are before unset
+// ones are derived. A setting without effect neither appears in a variant's name nor distinguishes
+// it from other variants.
+func (s *Settings) uses(key string) bool { return s.unmetRequirement(key) == "" }
+
+// isRaftkvOnly reports whether a setting has no effect because the target is not raftkv.
+func (s *Settings) isRaftkvOnly(key string) bool { return s.unmetRequirement(key) == needsRaftkv }
+
+// unmetRequirement returns what a setting would need in order to have an effect, such as
+// "storage=wal". It returns "" if the setting does have an effect.
+func (s *Settings) unmetRequirement(key string) string {
+	systems := s.systemsWith(key)
+	if slices.Contains(systems, s.Target) {
+		field, _ := setting.Lookup(s.SystemSettings(), key)
+		isServerOption := field.Source != ""
+		if isServerOption && s.isExternal() {
+			return needsManagedServers
+		}
+		return field.UnmetRequirement(s.lookup)
+	}
+
+	_, isNodeSetting := setting.Lookup(&s.Node, key)
+	_, isClientSetting := setting.Lookup(&s.Client, key)
+	if system := driver.LookupSystem(s.Target); system != nil {
+		configuresRaftkv := isNodeSetting || isClientSetting || key == "tls" || key == results.ServerBinKey
+		switch {
+		case key == "conns" && system.SupportsConns:
+			return ""
+		case configuresRaftkv && key != "storage": // every system has a storage setting
+			return needsRaftkv
+		}
+	}
+	if len(systems) > 0 && !isNodeSetting && !isClientSetting {
+		return "target=" + strings.Join(systems, " or target=")
+	}
+
+	required := requirement{met: !isNodeSetting || s.startsNodes(), description: needsManagedNodes}
+	for _, r := range s.requirements() {
+		if slices.Contains(r.settings, key) {
+			required = r
+		}
+	}
+	switch {
+	case required.met:
+		field, _ := s.lookup(key)
+		return field.UnmetRequirement(s.lookup)
+	case isNodeSetting && s.isOtherSystem():
+		return needsManagedServers
+	case isNodeSetting && s.isExternal():
+		return needsManagedNodes
+	}
+	return required.description
+}
+
+// requirements returns the conditions that cannot be expressed in a setting's struct tag. A node
+// setting that is not listed affects every raftkv node that raftbench starts, and any other setting
+// that is not listed affects every variant.
+func (s *Settings) requirements() []requirement {
+	cfg := &s.Node
+	var (
+		isEcho   = s.Target == results.TargetEcho
+		isDirect = s.Target == results.TargetDirect
+
+		startsServers = !s.isExternal()
+		startsCluster = startsServers && !isEcho
+		startsNodes   = s.startsNodes()
+		hasClientGRPC = startsServers && !isDirect
+
+		hasFollowers = startsCluster && (s.Cluster.Nodes > 1 || startsNodes && s.Events.HasAction(ActionJoin))
+		hasPeerGRPC  = startsNodes && hasFollowers
+
+		// A packed entry is limited by the message size, even if there is no follower to send it to.
+		packsEntries     = startsCluster && cfg.Packing == node.PackingPacked
+		hasMessageLimits = hasPeerGRPC || startsNodes && packsEntries
+
+		// With chunking=raft, append-size defaults to chunk-size.
+		derivesAppendSize = cfg.Chunking == transport.ChunkingRaft && cfg.AppendSize == 0
+		splitsMessages    = hasMessageLimits && (cfg.Chunking == transport.ChunkingFragment || derivesAppendSize)
+
+		// A follower needs a snapshot only if an event makes it fall behind. Snapshots are sent in
+		// chunks of chunk-size.
+		sendsSnapshots = hasPeerGRPC &&
+			s.Events.HasAction(ActionJoin, ActionRestart, ActionPause, ActionPartition, ActionSlow)
+	)
+	require := func(met bool, description string, settings ...string) requirement {
+		return requirement{settings: settings, met: met, description: description}
+	}
+	return []requirement{
+		require(startsCluster, "a cluster that raftbench starts", "nodes"),
+		require(!isDirect, needsClientGRPC, "conns"),
+		require(!isEcho, "a target that stores data", "events"),
+		require(s.Cluster.Topology == cluster.Processes && !isEcho, "raftkv nodes with topology=processes", "server-bin"),
+
+		require(startsServers, needsManagedServers, "memory-limit", "gomaxprocs"),
+		require(hasClientGRPC, needsClientGRPC, "max-request-size", "stream-workers"),
+		require(startsNodes && !isDirect, "gRPC calls from clients to raftkv", "grpc-server"),
+		require(hasPeerGRPC || hasClientGRPC, "gRPC between nodes or from clients", "grpc-window", "grpc-write-buffer"),
+		require(startsNodes, needsManagedNodes, "tls"),
+		require(hasFollowers || packsEntries, "followers or packing=packed", "append-size"),
+		require(hasFollowers, needsFollowers, "inflight-messages"),
+		require(startsNodes || startsServers && s.isOtherSystem(), needsManagedNodes, "storage"),
+		require(hasPeerGRPC, needsFollowers, "link-delay", "link-jitter", "link-bandwidth", "link-drop", "link-seed"),
+		require(hasPeerGRPC, needsPeerGRPC, "peer-transport", "lanes", "codec", "compression", "peer-fast-path"),
+		require(hasMessageLimits, needsPeerGRPC, "chunking", "max-message-size"),
+		require(splitsMessages || sendsSnapshots, "gRPC between nodes and chunking=raft or chunking=fragment", "chunk-size"),
+		require(sendsSnapshots, `an event that makes a follower fall behind, such as "join at 1s"`, "snapshot-rate"),
+		require(false, "scans, which the workload does not include", "scan-pin-time"),
+	}
+}

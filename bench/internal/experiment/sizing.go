@@ -1,0 +1,113 @@
+package experiment
+
+import (
+	"slices"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
+)
+
+// Limits on the settings that the user did not choose.
+const (
+	// maxDataSize limits the data of each node, because many clusters may share the machine.
+	maxDataSize = 16 << 20
+	// maxBytesInFlight limits the bytes of values that all clients have in flight. More would only
+	// wait in queues.
+	maxBytesInFlight = 8 << 20
+	// minLogRetention is the smallest log that a node keeps in a ranking.
+	minLogRetention = 16 << 20
+)
+
+// Limits on the clients that a rate search adds.
+const (
+	maxSearchClients       = 4096
+	maxSearchBytesInFlight = 64 << 20
+)
+
+// scaleToValueSize adapts the settings that the user did not choose to the size of the values:
+// larger values call for fewer clients and fewer keys. In a ranking, where many clusters run at the
+// same time, it also limits the log retention to what the workload needs.
+func (m *Matrix) scaleToValueSize(c *candidate) {
+	e := m.experiment
+	workload := &c.settings.Load
+	valueSize := max(1, int(c.settings.ValueSize))
+	scalesWithValues := func(key string) bool { return e.IsExplicit("value-size") && !e.IsExplicit(key) }
+	unsetInRanking := func(key string) bool {
+		return e.OneAtATime && !e.IsExplicit(key) && !c.fields.has(key) && !e.Fixed.has(key)
+	}
+
+	if scalesWithValues("clients") {
+		workload.Clients = min(workload.Clients, max(2, maxBytesInFlight/valueSize))
+	}
+	if scalesWithValues("keys") || unsetInRanking("keys") {
+		workload.Keys = min(workload.Keys, max(maxDataSize/valueSize, workload.Clients))
+	}
+	if unsetInRanking("log-retention") {
+		c.settings.Node.LogRetention = max(minLogRetention, 4*c.settings.bytesInFlight())
+	}
+}
+
+// MaxSearchClients returns the largest number of clients that a rate search may use for a variant.
+// If the experiment varies the number of clients, the search must not change it.
+func (m *Matrix) MaxSearchClients(v *Variant) int {
+	clients := v.Settings.Load.Clients
+	hasOtherClients := func(other Variant) bool { return other.Params["clients"] != v.Params["clients"] }
+	if slices.ContainsFunc(m.Variants, hasOtherClients) {
+		return clients
+	}
+	valueSize := max(1, int(v.Settings.ValueSize))
+	return max(clients, min(maxSearchClients, maxSearchBytesInFlight/valueSize))
+}
+
+// SetClients changes the number of clients of a variant, and derives the number of connections
+// again.
+func (v *Variant) SetClients(clients int) {
+	requested := v.requested.settings
+	requested.Load.Clients = clients
+	v.Settings.Load.Clients = clients
+	v.Settings.Client.Conns = requested.normalized().Client.Conns
+
+	for _, key := range []string{"clients", "conns"} {
+		if _, recorded := v.Config[key]; recorded {
+			v.Config[key] = v.Settings.Get(key)
+		}
+	}
+}
+
+// bytesInFlight returns the total size of the values when every client has one operation in flight.
+func (s *Settings) bytesInFlight() setting.Size {
+	return setting.Size(s.Load.Clients) * s.ValueSize
+}
+
+// nodeMemory estimates the memory that a node needs for the process itself, its data, its log and
+// the copies of the values in flight.
+func (s *Settings) nodeMemory() setting.Size {
+	const (
+		processOverhead = 80 << 20
+		keyOverhead     = 200
+	)
+	data := setting.Size(s.Load.Keys) * (s.ValueSize + keyOverhead)
+	return processOverhead + data + s.Node.LogRetention + 4*s.bytesInFlight()
+}
+
+// StableMemoryLimit returns the memory limit of a node at which results vary the least. With a
+// lower limit the garbage collector runs constantly, and with a much higher one the node keeps
+// faulting in new pages.
+func (s *Settings) StableMemoryLimit() setting.Size { return s.nodeMemory() + 8*s.bytesInFlight() }
+
+// LocalNodes returns the number of servers that a variant starts on this machine, and the memory
+// that each of them needs. It returns zeros for other systems, whose needs are unknown.
+func (s *Settings) LocalNodes() (nodes int, memory setting.Size) {
+	const echoOverhead = 64 << 20
+	isLocal := s.Cluster.Topology == cluster.Processes || s.InProcess()
+	switch {
+	case !isLocal || s.isOtherSystem():
+		return 0, 0
+	case s.Target == results.TargetEcho:
+		return 1, echoOverhead + 4*s.bytesInFlight()
+	case s.Node.MemoryLimit > 0:
+		return s.Cluster.Nodes, s.Node.MemoryLimit
+	}
+	return s.Cluster.Nodes, s.nodeMemory()
+}

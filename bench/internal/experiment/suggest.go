@@ -1,0 +1,67 @@
+package experiment
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/results"
+	"raftlab/internal/cli"
+)
+
+// didYouMean returns " (did you mean NAME?)" if one of the known names is close to name, and ""
+// otherwise.
+func didYouMean(name string, known []string) string {
+	if suggestion := cli.Suggest(name, known); suggestion != "" {
+		return fmt.Sprintf(" (did you mean %s?)", suggestion)
+	}
+	return ""
+}
+
+// ParseMetric is like results.ParseMetric, but its error suggests a similar name if there is one.
+func ParseMetric(name string) (key string, err error) {
+	key, err = results.ParseMetric(name)
+	if err == nil {
+		return key, nil
+	}
+	known := []string{results.MetricAuto}
+	for _, m := range results.Metrics {
+		if m.CanBePrimary {
+			known = append(known, m.Name, m.Key)
+		}
+	}
+	return "", fmt.Errorf("%w%s", err, didYouMean(name, known))
+}
+
+// unknownSettingError returns the error for a name that is not a setting. It suggests the setting
+// of which name looks like a typo, or else those that share a word with it, as log-retention does
+// with log-size. As a last resort it lists all settings.
+func (s *Settings) unknownSettingError(name string) error {
+	var known, related []string
+	words := strings.Split(name, "-")
+	isWordOfName := func(word string) bool { return slices.Contains(words, word) }
+	for _, field := range s.All() {
+		known = append(known, field.Name)
+		if slices.ContainsFunc(strings.Split(field.Name, "-"), isWordOfName) {
+			related = append(related, field.Name)
+		}
+	}
+
+	// A match of only one word, such as rate for link-rate, is no better than the other related names.
+	if typo := cli.Suggest(name, known); typo != "" && !isWordOfName(typo) {
+		related = []string{typo}
+	}
+	if len(related) == 0 {
+		return fmt.Errorf("unknown setting %q; the settings are %s", name, strings.Join(known, ", "))
+	}
+	return fmt.Errorf(`unknown setting %q (did you mean %s?); "show --fields" lists all settings`, name, joinOr(related))
+}
+
+// joinOr formats a non-empty list of alternatives as "a, b or c".
+func joinOr(names []string) string {
+	last := len(names) - 1
+	if last == 0 {
+		return names[0]
+	}
+	return strings.Join(names[:last], ", ") + " or " + names[last]
+}

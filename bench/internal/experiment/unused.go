@@ -1,0 +1,109 @@
+package experiment
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
+)
+
+// checkUnusedSettings finds the settings that have no effect on any candidate. It returns a
+// *results.UsageError if the user chose such a setting, and lists it as skipped otherwise.
+func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
+	// Infeasible candidates have already been skipped for a reason of their own.
+	isInfeasible := func(c candidate) bool { return c.settings.infeasibleReason() != "" }
+	candidates = slices.DeleteFunc(slices.Clone(candidates), isInfeasible)
+	if len(candidates) == 0 {
+		return nil
+	}
+
+	for _, f := range m.experiment.Fixed {
+		// The clients of other systems make unary calls in any case.
+		isImplied := f.Key == "calls" && f.Value == results.CallsUnary && candidates[0].settings.isOtherSystem()
+		if f.isDefault() || isImplied {
+			continue
+		}
+		if err := m.checkUsed(candidates, "--set", f.Key, f.Value); err != nil {
+			return err
+		}
+	}
+	for _, key := range m.Axes {
+		values := axisValues(candidates, key)
+		if len(values) == 0 {
+			continue
+		}
+		if err := m.checkUsed(candidates, "--vary", key, strings.Join(values, ",")); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkUsed checks one setting for checkUnusedSettings. flag is the flag to blame if the setting
+// was overridden on the command line.
+func (m *Matrix) checkUsed(candidates []candidate, flag, key, value string) error {
+	if slices.ContainsFunc(candidates, func(c candidate) bool { return c.settings.uses(key) }) {
+		return nil
+	}
+
+	e := m.experiment
+	overridden := slices.Contains(e.Overridden, key)
+	origin := "experiment " + e.Name + ":"
+	if overridden {
+		origin = flag
+	}
+	// A flag such as --endpoints can make a setting in a file ineffective, which is not a mistake in
+	// that file.
+	isMistake := overridden || e.IsExplicit(key) && len(e.Overridden) == 0
+
+	s := &candidates[0].settings
+	switch {
+	case isMistake && s.isRaftkvOnly(key):
+		return results.Usagef(`%s %s=%s applies only to raftkv; "show --fields" lists the settings of target=%s`,
+			origin, key, value, s.Target)
+	case isMistake:
+		return results.Usagef("%s %s=%s has no effect without %s", origin, key, value, s.unmetRequirement(key))
+	case s.isOtherSystem() && !e.IsExplicit(key):
+		// A built-in experiment sets this for raftkv, which is of no interest to this user.
+	default:
+		m.skip(map[string]string{key: value}, "no effect without "+s.unmetRequirement(key))
+	}
+	return nil
+}
+
+// axisValues returns the distinct values of an axis among the candidates, in order.
+func axisValues(candidates []candidate, key string) []string {
+	var values []string
+	for _, c := range candidates {
+		for _, f := range c.fields {
+			if f.Key == key && !slices.Contains(values, f.Value) {
+				values = append(values, f.Value)
+			}
+		}
+	}
+	return values
+}
+
+// noChunkingReason returns a reason to skip a candidate that changes a chunking setting although
+// its messages are too small to be split, with or without the change. Otherwise it returns "".
+func (c candidate) noChunkingReason(unchanged candidate) string {
+	if !slices.ContainsFunc([]string{"chunking", "chunk-size", "max-message-size"}, c.fields.has) {
+		return ""
+	}
+
+	splitAbove := setting.Size(math.MaxInt64)
+	for _, s := range []Settings{c.settings, unchanged.settings} {
+		cfg := s.Node.Effective()
+		splitAbove = min(splitAbove, cfg.ChunkSize, cfg.MaxMessageSize)
+	}
+	clients := c.settings.Load.Clients
+	maxMessageSize := setting.Size(clients) * (c.settings.ValueSize + entryOverhead)
+	if maxMessageSize > splitAbove {
+		return ""
+	}
+	return fmt.Sprintf("no message is split, because %d clients have less than %d KiB in flight",
+		clients, maxMessageSize>>10+1)
+}
