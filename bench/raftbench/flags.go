@@ -9,17 +9,100 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
-	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/runner"
 	"raftlab/bench/internal/stats"
 	"raftlab/internal/cli"
 	"raftlab/kv/setting"
+	"raftlab/transport/auth"
 )
 
-// expand applies the flags to an experiment and expands it.
+// maxGateRepetitions limits a regression gate, unless the user sets the number of repetitions.
+const maxGateRepetitions = 140
+
+// An open loop needs longer trials than a closed loop, because queues take seconds to build up and
+// servers do periodic work. These minimums apply unless the user sets the duration.
+const (
+	minOpenLoopWarmup = 2 * time.Second
+	minOpenLoopWindow = 25 * time.Second
+)
+
+// runFlags holds the flags of the run command.
+type runFlags struct {
+	set             []string
+	vary            []string
+	duration        time.Duration
+	warmup          time.Duration
+	repetitions     int
+	seed            uint64
+	out             string
+	endpoints       []string
+	tls             auth.Files // for connecting to the endpoints
+	quota           string
+	image           string
+	noProfiles      bool
+	profileDuration time.Duration
+	verify          bool
+	metric          string
+	sloText         string
+	maxRegression   string
+
+	// The remaining fields are derived from the flags.
+	slo             *results.SLO        // nil without --slo
+	regressionLimit float64             // 0 without --max-regression
+	space           *runner.SpaceBudget // shared by all experiments of the command
+}
+
+func (f *runFlags) register(flags *pflag.FlagSet) {
+	const fromExperiment = " (default: from the experiment)"
+
+	flags.StringArrayVar(&f.set, "set", nil,
+		"fix `SETTING=VALUE` for all variants; \"show --fields\" lists the settings")
+	flags.StringArrayVar(&f.vary, "vary", nil,
+		"compare the values `SETTING=A,B,...` with the first; "+
+			`put a value that contains a comma in double quotes: 'SETTING="A,B",C'`)
+
+	flags.DurationVar(&f.duration, "duration", 0, "length of the measurement window of each trial"+fromExperiment)
+	flags.DurationVar(&f.warmup, "warmup", 0,
+		"length of the warm-up before each trial (default: from the experiment; "+
+			"for other stores, until throughput is steady, up to 30s)")
+	flags.IntVar(&f.repetitions, "repetitions", 0,
+		"number of times to measure each variant; a confidence interval needs at least 4"+fromExperiment)
+	flags.Uint64Var(&f.seed, "seed", 0, "random seed for the workload and the order of trials (default: random)")
+	flags.StringVar(&f.out, "out", "", "record the run in `DIR` (default: "+runsRoot+"/DATE-EXPERIMENT-ID)")
+
+	flags.StringSliceVar(&f.endpoints, "endpoints", nil,
+		"measure the running cluster at these client addresses instead of starting one")
+	flags.StringVar(&f.quota, "quota", "",
+		"storage quota of the store at --endpoints, a `SIZE` such as 8GiB; a run uses at most half of the free space "+
+			"(default: what the store reports, or else 2GiB)")
+	cli.TLSFlags(flags, &f.tls)
+	flags.StringVar(&f.image, "image", "",
+		"container image `REF` for topology=kubernetes; build it with \"make image PUSH=REF\"")
+
+	flags.BoolVar(&f.verify, "verify", false,
+		"check the histories of a sample of keys for linearizability; "+
+			"exits with 1 on a violation, and with 4 if no history could be checked")
+	flags.BoolVar(&f.noProfiles, "no-profiles", false, "skip the extra trials that capture pprof profiles")
+	flags.DurationVar(&f.profileDuration, "profile-duration", 0,
+		"how long to capture pprof profiles; 10s is enough for a flame graph"+fromExperiment)
+
+	flags.StringVar(&f.metric, "metric", "",
+		"primary `METRIC` by which to compare variants: ops/s or MB/s for throughput, "+
+			"a latency percentile such as p99, or put-p99 for one operation type"+fromExperiment)
+	flags.StringVar(&f.sloText, "slo", "",
+		"find the highest throughput that meets a latency `SLO` such as p99<10ms; "+
+			"--repetitions then limits the trials per variant")
+	flags.StringVar(&f.maxRegression, "max-regression", "",
+		"fail if the second value of --vary is worse than the first by more than `LIMIT`, such as 2%; "+
+			"measures until the result is conclusive, and exits with 3 on a regression and with 4 if inconclusive")
+}
+
+// expand loads an experiment, applies the flags to it and expands it into variants.
 func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experiment, *experiment.Matrix, error) {
 	e, err := experiment.Load(name)
 	if err != nil {
@@ -28,12 +111,12 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 	if err := f.applyTo(e, cmd.Flags().Changed); err != nil {
 		return nil, nil, err
 	}
-	durationAsked := cmd.Flags().Changed("duration") || e.IsExplicit("duration")
-	if e.IsExplicit("rate") && e.HasRate() && !durationAsked {
-		// At a fixed rate queues grow for seconds, and servers have periodic work.
-		e.Measure.Extend(2*time.Second, 25*time.Second)
+	explicitDuration := cmd.Flags().Changed("duration") || e.IsExplicit("duration")
+	if e.IsExplicit("rate") && e.HasRate() && !explicitDuration {
+		e.Measure.Extend(minOpenLoopWarmup, minOpenLoopWindow)
 		e.SkipAA = true
 	}
+
 	m, err := experiment.Expand(e)
 	if err != nil {
 		return nil, nil, err
@@ -43,205 +126,171 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 			return nil, nil, err
 		}
 	}
-	if name := m.Variants[0].Settings.Target; driver.LookupSystem(name) != nil && !slices.Contains(m.Axes, "target") {
-		e.Question = strings.Replace(e.Question, "raftkv", name, 1)
+
+	// If only another system is measured, the question should be about that system.
+	targetName := m.Variants[0].Settings.Target
+	if driver.LookupSystem(targetName) != nil && !slices.Contains(m.Axes, "target") {
+		e.Question = strings.Replace(e.Question, "raftkv", targetName, 1)
 	}
-	return e, m, cmp.Or(f.checkEffect(cmd, m), f.checkPods(m), checkOperation(e.Metric, m))
+	return e, m, cmp.Or(f.checkEffect(cmd, m), f.checkKubernetes(m), checkOperation(e.Metric, m))
 }
 
-// applyTo applies the flags to an experiment.
+// applyTo applies the flags to an experiment. changed reports whether the user gave a flag.
 func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) bool) error {
-	if err := f.checkTwice(); err != nil {
+	if err := f.applySettings(e); err != nil {
 		return err
 	}
-	for _, s := range f.set {
-		key, value, ok := strings.Cut(s, "=")
-		if !ok {
-			return cli.Usagef("--set %q is not SETTING=VALUE", s)
-		}
-		if err := e.Set(key, value); err != nil {
-			return err
-		}
-	}
-	var compared []experiment.Field // the first values of --vary
-	for _, s := range f.vary {
-		key, list, ok := strings.Cut(s, "=")
-		if !ok || list == "" {
-			return cli.Usagef("--vary %q is not SETTING=A,B", s)
-		}
-		reader := csv.NewReader(strings.NewReader(list))
-		reader.LazyQuotes = true
-		values, err := reader.Read()
-		if err != nil {
-			return cli.Usagef("--vary %s: %w", s, err)
-		}
-		if err := e.SetVary(key, values); err != nil {
-			return err
-		}
-		compared = append(compared, experiment.Field{Key: key, Value: values[0]})
-	}
-	if len(compared) > 0 && f.maxRegression != "" {
-		e.Baseline = compared[:1]
-	}
-	if len(f.endpoints) > 0 {
-		if err := e.SetExternal(); err != nil {
-			return err
-		}
-	}
+
 	if changed("duration") {
 		e.Measure.Duration = f.duration
 	}
 	if changed("warmup") {
-		e.Measure.Warmup, e.Measure.FixedWarmup = f.warmup, true
+		e.Measure.Warmup = f.warmup
+		e.Measure.FixedWarmup = true
 	}
 	if changed("repetitions") {
 		e.Measure.Repetitions = f.repetitions
 	}
-	blocksAsked := changed("repetitions") || e.IsExplicit("repetitions")
-	if err := f.gate(e, blocksAsked); err != nil {
+	explicitDuration := changed("duration") || e.IsExplicit("duration")
+	explicitRepetitions := changed("repetitions") || e.IsExplicit("repetitions")
+
+	if err := f.applyMaxRegression(e, explicitRepetitions); err != nil {
 		return err
 	}
 	if changed("profile-duration") {
-		if e.Measure.ProfileDuration = f.profileDuration; f.noProfiles || f.sloText != "" {
+		if f.noProfiles || f.sloText != "" {
 			return cli.Usagef("--profile-duration %v has no effect on a run without profiles", f.profileDuration)
 		}
+		e.Measure.ProfileDuration = f.profileDuration
 	}
 	if err := setting.Validate(&e.Measure); err != nil {
 		return err
 	}
+
 	var err error
 	if f.metric != "" {
-		if e.Metric, err = results.ParseMetric(f.metric); err != nil {
-			return cli.Usagef("--%w", err)
+		if e.Metric, err = experiment.ParseMetric(f.metric); err != nil {
+			return cli.Usagef("--%w", err) // the error starts with "metric"
 		}
 	}
 	switch {
 	case f.sloText == "":
 		return nil
 	case f.metric != "":
-		return cli.Usagef("--metric %s has no effect on --slo, which names its own", f.metric)
+		return cli.Usagef("--metric %s cannot be combined with --slo, which names its own metric", f.metric)
 	}
 	if f.slo, err = results.ParseSLO(f.sloText); err != nil {
 		return err
 	}
-	return experiment.PrepareSearch(e, f.slo, changed("duration") || e.IsExplicit("duration"), blocksAsked)
+	return experiment.PrepareSearch(e, f.slo, explicitDuration, explicitRepetitions)
 }
 
-// checkEffect refuses flags without effect on the run.
-func (f *runFlags) checkEffect(cmd *cobra.Command, m *experiment.Matrix) error {
-	var external, starts, compares, raftkv bool
-	for _, v := range m.Variants {
-		external = external || v.Settings.Cluster.Topology == cluster.External
-		starts = starts || v.Settings.StartsServer()
-		compares = compares || v.Role == results.RoleMeasured && v.BaselineID != ""
-		raftkv = raftkv || v.Settings.Target == results.TargetRaftkv
+// applySettings applies --set, --vary and --endpoints.
+func (f *runFlags) applySettings(e *experiment.Experiment) error {
+	if err := f.checkDuplicates(); err != nil {
+		return err
 	}
-	switch {
-	case len(f.endpoints) == 0 && external:
-		return cli.Usagef("topology external needs --endpoints")
-	case slices.Contains(m.Axes, results.ServerBinKey) && !starts:
-		return cli.Usagef("server-bin is an axis, but no variant starts a server; topology processes does")
-	case f.maxRegression != "" && !compares:
-		return cli.Usagef("--max-regression has nothing to compare: " +
-			"give --vary SETTING=A,B with values that differ in effect")
-	}
-	for _, name := range []string{"tls-cert", "tls-key", "tls-ca"} { // from the environment they are for raftkv too
-		if flag := cmd.Flags().Lookup(name); flag.Changed && (len(f.endpoints) == 0 || !raftkv) {
-			return cli.Usagef("--%s %s has no effect without raftkv at --endpoints; "+
-				"--set tls=on gives raftbench's own nodes TLS", name, flag.Value)
+	for _, arg := range f.set {
+		key, value, ok := strings.Cut(arg, "=")
+		if !ok {
+			return cli.Usagef("--set %q is not of the form SETTING=VALUE", arg)
 		}
+		if err := e.Set(key, value); err != nil {
+			return err
+		}
+	}
+
+	var firstValues experiment.Fields
+	for _, arg := range f.vary {
+		key, values, err := parseVary(arg)
+		if err != nil {
+			return err
+		}
+		if err := e.SetVary(key, values); err != nil {
+			return err
+		}
+		firstValues = append(firstValues, experiment.Field{Key: key, Value: values[0]})
+	}
+	if len(firstValues) > 0 && f.maxRegression != "" {
+		// A regression gate compares only the values of the first --vary.
+		e.Baseline = firstValues[:1]
+	}
+
+	if len(f.endpoints) > 0 {
+		return e.SetExternal()
 	}
 	return nil
 }
 
-// checkOperation rejects a metric of an operation type, such as put-p99, if a load has no such operations.
-func checkOperation(metric string, m *experiment.Matrix) error {
-	decides := results.MetricByKey(metric)
-	op := decides.Operation()
-	if op == results.AllOperations {
-		return nil
+// parseVary parses the argument of --vary. The values are one line of CSV.
+func parseVary(arg string) (key string, values []string, err error) {
+	key, list, ok := strings.Cut(arg, "=")
+	if !ok || list == "" {
+		return "", nil, cli.Usagef("--vary %q is not of the form SETTING=A,B", arg)
 	}
-	for _, v := range m.Variants {
-		if v.Settings.Op != op && !v.Mixed() {
-			return cli.Usagef("%s needs %ss in every load, but one has op=%s: use --set op=%s, or --set op=mixed "+
-				"with a read-ratio above 0 and below 1", decides.Name, op, v.Settings.Op, op)
-		}
+	reader := csv.NewReader(strings.NewReader(list))
+	reader.LazyQuotes = true
+	if values, err = reader.Read(); err != nil {
+		return "", nil, cli.Usagef("--vary %s: %w", arg, err)
 	}
-	return nil
+	return key, values, nil
 }
 
-// checkTwice refuses a setting in two flags: only one could count.
-func (f *runFlags) checkTwice() error {
-	first := map[string]string{}
-	for i, s := range slices.Concat(f.set, f.vary) {
-		flag := "--set " + s
-		if i >= len(f.set) {
-			flag = "--vary " + s
-		}
-		key, _, _ := strings.Cut(s, "=")
-		if first[key] != "" {
-			return cli.Usagef("%s contradicts %s: name a setting once", flag, first[key])
-		}
-		first[key] = flag
-	}
-	return nil
-}
-
-// checkPods refuses contradictory flags and topologies of pods.
-func (f *runFlags) checkPods(m *experiment.Matrix) error {
-	inPods := 0
-	for i := range m.Variants {
-		if m.Variants[i].Settings.Cluster.Topology == cluster.Kubernetes {
-			inPods++
-		}
-	}
-	switch {
-	case inPods > 0 && inPods < len(m.Variants):
-		return cli.Usagef("topology kubernetes cannot be compared with others in one run: " +
-			"the load comes from another machine")
-	case inPods > 0 && f.image == "":
-		return cli.Usagef("topology kubernetes needs --image; `make image PUSH=REF` builds one")
-	case inPods == 0 && f.image != "":
-		return cli.Usagef("--image %s needs --set topology=kubernetes", f.image)
-	}
-	return nil
-}
-
-// maxGateRepetitions limits a regression gate, unless --repetitions or the user's file does.
-const maxGateRepetitions = 140
-
-// gate applies --max-regression. Such a run ends early, and measures only what it compares.
-func (f *runFlags) gate(e *experiment.Experiment, limited bool) (err error) {
+// applyMaxRegression turns the experiment into a regression gate if --max-regression is set. A gate
+// stops as soon as its result is conclusive, and measures only the variants that it compares.
+func (f *runFlags) applyMaxRegression(e *experiment.Experiment, explicitRepetitions bool) error {
 	if f.maxRegression == "" {
 		return nil
 	}
-	f.regressionLimit, err = parseFraction("max-regression", f.maxRegression)
+	var err error
+	f.regressionLimit, err = parseFraction("--max-regression", f.maxRegression)
 	switch {
 	case err != nil:
 		return err
 	case f.sloText != "":
-		return cli.Usagef("--max-regression has no effect on --slo, which stops by itself")
+		return cli.Usagef("--max-regression cannot be combined with --slo")
 	case len(f.vary) == 0:
-		return cli.Usagef("--max-regression %s needs --vary SETTING=OLD,NEW", f.maxRegression)
-	case limited && e.Measure.Repetitions < stats.MinRepetitions:
-		return cli.Usagef("--max-regression needs at least %d --repetitions, not %d", stats.MinRepetitions, e.Measure.Repetitions)
+		return cli.Usagef("--max-regression %s requires --vary SETTING=OLD,NEW", f.maxRegression)
+	case explicitRepetitions && e.Measure.Repetitions < stats.MinRepetitions:
+		return cli.Usagef("--max-regression requires at least %d repetitions, not %d",
+			stats.MinRepetitions, e.Measure.Repetitions)
 	}
-	if !limited {
+
+	if !explicitRepetitions {
 		e.Measure.Repetitions = maxGateRepetitions
 	}
-	e.MeasureEcho, e.SkipAA, f.noProfiles = false, true, true
+	e.MeasureEcho = false
+	e.SkipAA = true
+	f.noProfiles = true
 	return nil
 }
 
-// parseFraction reads 5% or 0.05.
-func parseFraction(name, value string) (float64, error) {
-	number, percent := strings.CutSuffix(value, "%")
-	x, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	if percent {
-		x /= 100
+// parseFraction parses the value of a flag as a fraction strictly between 0 and 1, written as 5% or
+// as 0.05.
+func parseFraction(flag, value string) (float64, error) {
+	number, isPercent := strings.CutSuffix(value, "%")
+	fraction, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
+	if isPercent {
+		fraction /= 100
 	}
-	if err != nil || !(x > 0 && x < 1) {
-		return 0, cli.Usagef("%s %q is not a share between 0 and 1, such as 5%% or 0.05", name, value)
+	inRange := fraction > 0 && fraction < 1 // false for NaN
+	if err != nil || !inRange {
+		return 0, cli.Usagef("%s %q is not a fraction between 0 and 1, such as 5%% or 0.05", flag, value)
 	}
-	return x, nil
+	return fraction, nil
+}
+
+// spaceBudget returns the storage budget that all experiments of the command share.
+func (f *runFlags) spaceBudget() (*runner.SpaceBudget, error) {
+	if f.quota == "" {
+		return &runner.SpaceBudget{}, nil
+	}
+	if len(f.endpoints) == 0 {
+		return nil, cli.Usagef("--quota %s has no effect without --endpoints", f.quota)
+	}
+	quota, err := setting.ParseSize(f.quota)
+	if err != nil || quota <= 0 {
+		return nil, cli.Usagef("--quota %q is not a positive size, such as 8GiB", f.quota)
+	}
+	return &runner.SpaceBudget{Quota: int64(quota)}, nil
 }

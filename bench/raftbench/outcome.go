@@ -12,61 +12,147 @@ import (
 	"raftlab/internal/cli"
 )
 
-// finish saves the report and returns the run's result; err is why it ended early.
-func finish(dir string, run *results.Run, verify bool, err error) (*report.Report, error) {
-	var data *report.Report
+// finish saves the report of a run, and returns it with the error that determines the exit code.
+// runErr is the reason why the run ended early, if it did. The report is nil if no trial completed.
+func finish(dir string, run *results.Run, verify bool, runErr error) (*report.Report, error) {
+	var r *report.Report
+	var saveErr error
 	if run.TrialsCompleted > 0 {
-		var unsaved error
-		if data, unsaved = report.Load(dir); unsaved == nil {
-			unsaved = data.Save()
+		if r, saveErr = report.Load(dir); saveErr == nil {
+			saveErr = r.Save()
 		}
-		err = errors.Join(err, unsaved)
 	}
-	if violations := run.Violations(); len(violations) > 0 { // whether or not the run was completed
-		violated := fmt.Errorf("%d consistency violations; the first: %s", len(violations), violations[0])
-		return data, errors.Join(&cli.ExitError{Code: exitFailed, Err: violated}, err)
-	}
-	if err == nil {
-		err = checkUsable(run, verify)
-	}
-	if err == nil && run.SLO == nil {
-		err = checkHasResult(run)
+	err := errors.Join(runErr, saveErr)
+
+	// A violation takes precedence over everything else, even if the run did not complete.
+	if violations := run.Violations(); len(violations) > 0 {
+		count := results.Plural(len(violations), "consistency violation")
+		return r, errors.Join(exitErrorf(exitFailed, "found %s; the first: %s", count, violations[0]), err)
 	}
 	if err != nil {
-		return data, err
+		return r, err
 	}
-	r := analysis.EvaluateGate(run)
-	if r == nil || r.Status == analysis.GatePassed {
-		return data, nil
-	}
-	code := map[analysis.GateStatus]int{analysis.GateRegression: exitMissed, analysis.GateInconclusive: exitInconclusive}[r.Status]
-	return data, &cli.ExitError{Code: cmp.Or(code, exitFailed), Err: errors.New(report.FormatGate(r))}
+	return r, checkOutcome(run, verify)
 }
 
-// checkMeasured returns an error if a recorded run, which may be incomplete, has no measurement to report.
+// checkOutcome returns an error unless a completed run has a usable result that also meets its SLO
+// or passes its regression gate.
+func checkOutcome(run *results.Run, verify bool) error {
+	if err := checkUsable(run, verify); err != nil {
+		return err
+	}
+	if run.SLO == nil {
+		if err := checkHasResult(run); err != nil {
+			return err
+		}
+	}
+	return checkGate(run)
+}
+
+// checkUsable returns an error if the trials of a completed run allow no conclusion, or if its rate
+// search did not succeed.
+func checkUsable(run *results.Run, verify bool) error {
+	if err := checkSearch(run); err != nil {
+		return err
+	}
+	totals := sumTrials(run)
+	switch {
+	case verify && totals.operations > 0 && totals.checkedHistories == 0:
+		return exitErrorf(exitInconclusive, "--verify could not check any history")
+	case run.SLO != nil:
+		return nil
+	}
+	return totals.check()
+}
+
+// checkSearch returns an error if the run searched for a rate and did not find one for every
+// variant.
+func checkSearch(run *results.Run) error {
+	switch run.SearchOutcome() {
+	case results.SearchFailed:
+		return errors.New("a variant cannot handle the workload; see the report for the reason")
+	case results.SearchMissed:
+		return exitErrorf(exitMissed, "the SLO is missed even at the lowest rate")
+	case results.SearchInconclusive:
+		return exitErrorf(exitInconclusive, "the search is inconclusive")
+	default:
+		return nil
+	}
+}
+
+// checkGate returns an error if the run is a regression gate and did not pass.
+func checkGate(run *results.Run) error {
+	gate := analysis.EvaluateGate(run)
+	if gate == nil {
+		return nil
+	}
+	switch gate.Status {
+	case analysis.GatePassed:
+		return nil
+	case analysis.GateRegression:
+		return exitErrorf(exitMissed, "%s", report.FormatGate(gate))
+	case analysis.GateInconclusive:
+		return exitErrorf(exitInconclusive, "%s", report.FormatGate(gate))
+	default:
+		return exitErrorf(exitFailed, "%s", report.FormatGate(gate))
+	}
+}
+
+// trialTotals summarizes the measured trials of a run, except those of echo servers.
+type trialTotals struct {
+	operations       uint64
+	outcomes         map[results.Outcome]int
+	checkedHistories int
+	firstProblem     string
+}
+
+func sumTrials(run *results.Run) trialTotals {
+	totals := trialTotals{outcomes: map[results.Outcome]int{}}
+	for _, t := range run.TrialsOf("", results.TrialMeasured) {
+		if isEcho(run, t.Variant) {
+			continue
+		}
+		totals.operations += t.Operations
+		totals.outcomes[t.Outcome]++
+		totals.firstProblem = cmp.Or(totals.firstProblem, t.Problem)
+		if t.Histories != nil {
+			totals.checkedHistories += t.Histories.Keys - t.Histories.Inconclusive
+		}
+	}
+	return totals
+}
+
+// check returns an error unless at least one trial is valid.
+func (t trialTotals) check() error {
+	allFailed := len(t.outcomes) == 1 && t.outcomes[results.OutcomeFailed] > 0
+	switch {
+	case t.operations == 0:
+		return fmt.Errorf("nothing was measured: %s", cmp.Or(t.firstProblem, "no operation was acknowledged"))
+	case allFailed:
+		return fmt.Errorf("every trial failed; the first: %s", t.firstProblem)
+	case t.outcomes[results.OutcomeOK] == 0:
+		return exitErrorf(exitInvalid, "no trial is valid; the first: %s", t.firstProblem)
+	}
+	return nil
+}
+
+// checkMeasured returns an error if a recorded run, which may be incomplete, has nothing to report.
 func checkMeasured(run *results.Run) error {
-	acknowledged := func(t results.Trial) bool { return t.Operations > 0 && !isEcho(run, t.Variant) }
+	hasOperations := func(t results.Trial) bool { return t.Operations > 0 && !isEcho(run, t.Variant) }
 	switch {
 	case run.Complete && run.SLO == nil:
 		return checkHasResult(run)
-	case !slices.ContainsFunc(run.Trials, acknowledged):
+	case !slices.ContainsFunc(run.Trials, hasOperations):
 		return errors.New("nothing was measured: no completed trial has an acknowledged operation")
 	}
 	return nil
 }
 
-// isEcho reports whether a variant is an echo server. That it works proves nothing about the cluster.
-func isEcho(run *results.Run, variant string) bool {
-	return slices.ContainsFunc(run.Variants, func(v results.Variant) bool {
-		return v.ID == variant && v.Role == results.RoleEcho
-	})
-}
-
-// checkHasResult returns an error if no variant has a value of the deciding metric, although some trials are valid. A
-// variant that worked at first and then failed for good has none, for example.
+// checkHasResult returns an error if no variant has a value for the primary metric. That can happen
+// despite valid trials, for example if a variant works at first and then fails permanently.
 func checkHasResult(run *results.Run) error {
-	hasFigure := func(a analysis.Result) bool { return a.Kind != analysis.NoData }
-	if slices.ContainsFunc(analysis.Summarize(run).Results, hasFigure) {
+	hasData := func(r analysis.Result) bool { return r.Kind != analysis.NoData }
+	if slices.ContainsFunc(analysis.Summarize(run).Results, hasData) {
 		return nil
 	}
 	failed := run.FailedVariants()
@@ -75,43 +161,17 @@ func checkHasResult(run *results.Run) error {
 			return fmt.Errorf("nothing was measured: %s", problem)
 		}
 	}
-	return &cli.ExitError{Code: exitInvalid, Err: errors.New("no variant has a value of the deciding metric")}
+	return exitErrorf(exitInvalid, "no variant has a value for the primary metric")
 }
 
-// checkUsable returns an error if a complete run has no usable result.
-func checkUsable(run *results.Run, verify bool) error {
-	operations, outcomes, checked, problem := uint64(0), map[results.Outcome]int{}, 0, ""
-	for _, t := range run.TrialsOf("", results.TrialMeasured) {
-		if isEcho(run, t.Variant) {
-			continue
-		}
-		operations += t.Operations
-		outcomes[t.Outcome]++
-		if h := t.Histories; h != nil {
-			checked += h.Keys - h.Inconclusive
-		}
-		if problem == "" {
-			problem = t.Problem
-		}
-	}
-	searched := run.SearchOutcome()
-	switch {
-	case searched == results.SearchFailed:
-		return errors.New("a variant cannot do the work; the report says why")
-	case searched == results.SearchMissed:
-		return &cli.ExitError{Code: exitMissed, Err: errors.New("the objective is missed at the lowest rate")}
-	case searched == results.SearchInconclusive:
-		return &cli.ExitError{Code: exitInconclusive, Err: errors.New("the search is inconclusive")}
-	case verify && operations > 0 && checked == 0:
-		return &cli.ExitError{Code: exitInconclusive, Err: errors.New("--verify could not check any history")}
-	case run.SLO != nil:
-		return nil
-	case operations == 0:
-		return fmt.Errorf("nothing was measured: %s", cmp.Or(problem, "no operation was acknowledged"))
-	case len(outcomes) == 1 && outcomes[results.OutcomeFailed] > 0:
-		return fmt.Errorf("nothing could do the work: %s", problem)
-	case outcomes[results.OutcomeOK] == 0:
-		return &cli.ExitError{Code: exitInvalid, Err: fmt.Errorf("no measurement is valid; the first: %s", problem)}
-	}
-	return nil
+// isEcho reports whether a variant is an echo server, whose success says nothing about the cluster.
+func isEcho(run *results.Run, variantID string) bool {
+	return slices.ContainsFunc(run.Variants, func(v results.Variant) bool {
+		return v.ID == variantID && v.Role == results.RoleEcho
+	})
+}
+
+// exitErrorf formats an error that makes the program exit with the given code.
+func exitErrorf(code int, format string, args ...any) error {
+	return &cli.ExitError{Code: code, Err: fmt.Errorf(format, args...)}
 }

@@ -53,7 +53,7 @@ func TestRunThatMeasuredNothingFails(t *testing.T) {
 func TestReportOfNothingFails(t *testing.T) {
 	good := runFolder(t, "aaaa", map[string][]float64{"old": {1000, 1001}, "new": {0, 0}})
 	failed := runFolder(t, "bbbb", map[string][]float64{"old": {0, 0}})
-	for format := range formats {
+	for format := range reportWriters {
 		code, stdout, stderr := commandLine(t.Context(), "report", failed, "--format", format)
 		assert.Equal(t, exitFailed, code, format)
 		if format != "go" { // it has no settings to advise

@@ -337,10 +337,10 @@ func TestRunOfSeveral(t *testing.T) {
 
 // Each run records the command that repeats it, without the experiments beside it.
 func TestCommandOfOne(t *testing.T) {
-	cmd := runCommand()
+	cmd := newRunCommand()
 	require.NoError(t, cmd.ParseFlags(strings.Fields("my.yaml --set op=get quick --verify --endpoints a:1,b:1 --repetitions=2 --set nodes=1")))
 	const want = "run quick --endpoints a:1 --endpoints b:1 --repetitions 2 --set op=get --set nodes=1 --verify"
-	assert.Equal(t, want, strings.Join(command(cmd, "quick")[1:], " "))
+	assert.Equal(t, want, strings.Join(reproduceCommand(cmd, "quick")[1:], " "))
 }
 
 // TestRunOutlivesReader: a run completes and writes its report after its output was closed.

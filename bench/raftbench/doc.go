@@ -1,0 +1,12 @@
+// Package raftbench implements the raftbench command, which measures the throughput and latency of
+// replicated key-value stores.
+//
+// To run the same experiments on another store, write a program that describes the store as a
+// [target.System] and passes it to [Main]:
+//
+//	func main() {
+//		raftbench.Main(target.System{Name: "mystore", Start: start, Connect: connect})
+//	}
+//
+// The program then accepts --set target=mystore. See docs/targets.md for a complete example.
+package raftbench

@@ -1,0 +1,99 @@
+package raftbench
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/internal/cli"
+)
+
+// checkDuplicates rejects a setting that appears in more than one --set or --vary flag.
+func (f *runFlags) checkDuplicates() error {
+	flagByKey := map[string]string{}
+	for i, arg := range slices.Concat(f.set, f.vary) {
+		flag := "--set " + arg
+		if i >= len(f.set) {
+			flag = "--vary " + arg
+		}
+		key, _, _ := strings.Cut(arg, "=")
+		if earlier, ok := flagByKey[key]; ok {
+			return cli.Usagef("%s conflicts with %s; give each setting only once", flag, earlier)
+		}
+		flagByKey[key] = flag
+	}
+	return nil
+}
+
+// checkEffect rejects flags that would have no effect on the run, or that the run needs and lacks.
+func (f *runFlags) checkEffect(cmd *cobra.Command, m *experiment.Matrix) error {
+	var hasExternal, startsServer, hasComparison, hasRaftkv bool
+	for _, v := range m.Variants {
+		hasExternal = hasExternal || v.Settings.Cluster.Topology == cluster.External
+		startsServer = startsServer || v.Settings.StartsServer()
+		hasComparison = hasComparison || v.Role == results.RoleMeasured && v.BaselineID != ""
+		hasRaftkv = hasRaftkv || v.Settings.Target == results.TargetRaftkv
+	}
+
+	switch {
+	case hasExternal && len(f.endpoints) == 0:
+		return cli.Usagef("topology=external requires --endpoints")
+	case slices.Contains(m.Axes, results.ServerBinKey) && !startsServer:
+		return cli.Usagef("server-bin varies, but no variant starts a raftkv binary; use --set topology=processes")
+	case f.maxRegression != "" && !hasComparison:
+		return cli.Usagef("--max-regression has nothing to compare; " +
+			"use --vary SETTING=A,B with values that have different effects")
+	}
+
+	// Only explicit flags are rejected. The same values in the environment may be meant for the
+	// raftkv command.
+	connectsToRaftkv := len(f.endpoints) > 0 && hasRaftkv
+	for _, name := range []string{"tls-cert", "tls-key", "tls-ca"} {
+		if flag := cmd.Flags().Lookup(name); flag.Changed && !connectsToRaftkv {
+			return cli.Usagef("--%s %s has no effect without raftkv at --endpoints; "+
+				"use --set tls=on to enable TLS for the nodes that raftbench starts", name, flag.Value)
+		}
+	}
+	return nil
+}
+
+// checkKubernetes checks that --image is set if and only if all variants run on Kubernetes.
+func (f *runFlags) checkKubernetes(m *experiment.Matrix) error {
+	onKubernetes := 0
+	for i := range m.Variants {
+		if m.Variants[i].Settings.Cluster.Topology == cluster.Kubernetes {
+			onKubernetes++
+		}
+	}
+	switch {
+	case onKubernetes > 0 && onKubernetes < len(m.Variants):
+		return cli.Usagef("topology=kubernetes cannot be compared with other topologies in one run, " +
+			"because its load comes from a different machine")
+	case onKubernetes > 0 && f.image == "":
+		return cli.Usagef(`topology=kubernetes requires --image; build one with "make image PUSH=REF"`)
+	case onKubernetes == 0 && f.image != "":
+		return cli.Usagef("--image %s requires --set topology=kubernetes", f.image)
+	}
+	return nil
+}
+
+// checkOperation rejects a metric of one operation type, such as put-p99, if some workload has no
+// operations of that type.
+func checkOperation(metricKey string, m *experiment.Matrix) error {
+	metric := results.MetricByKey(metricKey)
+	op := metric.Operation()
+	if op == results.AllOperations {
+		return nil
+	}
+	for _, v := range m.Variants {
+		if v.Settings.Op != op && !v.Mixed() {
+			return cli.Usagef("%s requires %ss in every workload, but one has op=%s; use --set op=%s, "+
+				"or --set op=mixed with a read-ratio between 0 and 1", metric.Name, op, v.Settings.Op, op)
+		}
+	}
+	return nil
+}
