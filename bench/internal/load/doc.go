@@ -1,33 +1,44 @@
-// Package load sends operations to a [Target] and measures how long they take. Each client
-// opens a [Sender] and sends one operation at a time.
+// Package load is raftbench's load generator: it sends operations to a [Target] and records their
+// throughput and latency.
 //
-// # Load
+// [Run] measures a target in one uninterrupted window. A [Session] measures it in short time
+// slices, so that several targets can be interleaved on one machine. [WriteKeys] and [ReadBack] do
+// the unmeasured work before and after a measurement.
 //
-// Each client has its own stream of operations (workload.go). It depends only on the seed and
-// the client's number, so that all targets get the same operations. Values are random and never
-// repeat.
+// # Workload
 //
-// In a closed loop, a client sends its next operation when the last one was answered. In an open
-// loop, operations are due by a schedule, whatever the target does (pacer.go). generator.go runs
-// the clients through warm-up, window and drain.
+// Each client opens a [Sender] and keeps one operation in flight. Its sequence of operations
+// depends only on the seed and on the client's number, so every target receives the same
+// operations. Values are random and never repeat.
 //
-// # Latencies
+// In a closed loop, a client sends its next operation as soon as the previous one completes. In an
+// open loop, operations are due on a fixed schedule, regardless of how fast the target responds.
+// Both go through three phases: the warm-up, the measurement window, and the drain, in which the
+// operations that are still in flight may complete.
 //
-// Response time counts from the intended start, service time from the actual one. If a target
-// stalls in an open loop, operations stay due and their response times include the wait, which
-// avoids coordinated omission. In a closed loop, response and service time are equal.
+// # Latency
 //
-// Lag is the difference for operations with a free client: the generator's own fault.
+// Response time is measured from the moment an operation was due, and service time from the moment
+// it was sent. If the target stalls in an open loop, operations keep coming due and their response
+// times include the wait for a free client, which avoids coordinated omission. In a closed loop,
+// response time and service time are equal.
 //
-// # Counting
+// Lag is the part of that wait during which a client was free to send the operation. It is caused
+// by the load generator, not by the target.
 //
-// A closed loop counts operations that end in the window. As many are under way at its start as
-// at its end, so the rate is unbiased. An open loop counts operations that are due in the
-// window, with its backlog: these waited longest. Both wait up to Config.DrainTimeout for operations
-// under way, but an open loop only up to Config.BacklogTimeout if it is behind its schedule. The rest is
-// Unfinished. With Config.RecoveryTimeout, both limits count from the moment the target serves again.
+// # Accounting
 //
-// Only acknowledged operations enter histograms (recorder.go), which merge without loss. The counts of an
-// .hlog, of the intervals and of Recording.Operations agree. Errors are counted by gRPC code.
-// A permanent error (see [IsPermanent]) ends the load instead.
+// A closed loop counts the operations that complete in the window. The same number of operations
+// is in flight at both ends of the window, so the throughput is unbiased. An open loop counts the
+// operations that are due in the window. That includes its backlog, because those operations have
+// waited the longest.
+//
+// After the window, both wait up to Config.DrainTimeout for operations in flight, but an open loop
+// that is behind its schedule waits only up to Config.BacklogTimeout. The operations that remain
+// are reported as Recording.Unfinished. If Config.RecoveryTimeout is set, both timeouts start when
+// the target serves again.
+//
+// Only acknowledged operations enter the latency histograms, which merge without loss. The counts
+// in the .hlog file, in the intervals and in Recording.Operations therefore agree. Errors are
+// counted by gRPC status code, except that a permanent error (see [IsPermanent]) stops the load.
 package load

@@ -13,27 +13,41 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// MaxLatency is the upper limit of histograms. Longer latencies count as this long.
+// MaxLatency is the largest value that a Histogram can hold. Larger values are clamped to it.
 const MaxLatency = time.Minute
 
-// Histogram counts latencies in nanoseconds to three digits, in the buckets of HdrHistogram. It takes 221 KB: too much
-// for one a client, so clients share them by GOMAXPROCS. HdrHistogram's own code takes ten times as long to add and to
-// write them, which is work beside the servers.
+const (
+	// significantDigits is the decimal precision of a histogram.
+	significantDigits = 3
+	// bucketsPerOctave is the number of buckets between two consecutive powers of two. Values below
+	// 2*bucketsPerOctave have one bucket each.
+	bucketsPerOctave = 1024
+
+	// The cookies that identify version 2 of HdrHistogram's plain and compressed encodings.
+	encodingCookie           = 0x1c849313
+	compressedEncodingCookie = 0x1c849314
+)
+
+// Histogram counts latencies in nanoseconds with three significant digits. It is not safe for
+// concurrent use.
+//
+// It has the bucket layout of HdrHistogram, but not its code: hdrhistogram-go takes ten times as
+// long to merge and encode histograms, and that work competes with the servers for CPU time. A
+// histogram occupies 221 KB, which is too much for one per client, so the clients share GOMAXPROCS
+// sets of them.
 type Histogram struct {
-	counts   []int64
-	from, to int // buckets in use
-	total    int64
+	counts    []int64
+	low, high int // all nonzero buckets are in counts[low:high]
+	total     int64
 }
 
-// bucketsPerOctave is the number of buckets from a power of two to the next. Lower values have one each.
-const bucketsPerOctave = 1024
-
+// bucketIndex returns the index of the bucket that holds a value.
 func bucketIndex(ns int64) int {
 	shift := max(0, bits.Len64(uint64(ns))-11)
 	return shift*bucketsPerOctave + int(ns>>shift)
 }
 
-// bucketUpperBound returns the highest value of a bucket.
+// bucketUpperBound returns the largest value that falls into a bucket.
 func bucketUpperBound(bucket int) int64 {
 	shift := max(0, bucket/bucketsPerOctave-1)
 	return int64(bucket-shift*bucketsPerOctave+1)<<shift - 1
@@ -42,10 +56,10 @@ func bucketUpperBound(bucket int) int64 {
 // NewHistogram returns an empty histogram.
 func NewHistogram() *Histogram {
 	size := bucketIndex(int64(MaxLatency)) + 1
-	return &Histogram{counts: make([]int64, size), from: size}
+	return &Histogram{counts: make([]int64, size), low: size}
 }
 
-// Record counts a value n times. Values beyond a minute count as a minute.
+// Record adds n occurrences of d, clamped to the range from 0 to MaxLatency.
 func (h *Histogram) Record(d time.Duration, n uint64) {
 	h.add(bucketIndex(int64(max(0, min(d, MaxLatency)))), int64(n))
 }
@@ -54,96 +68,108 @@ func (h *Histogram) add(bucket int, n int64) {
 	if n > 0 {
 		h.counts[bucket] += n
 		h.total += n
-		h.from, h.to = min(h.from, bucket), max(h.to, bucket+1)
+		h.low = min(h.low, bucket)
+		h.high = max(h.high, bucket+1)
 	}
 }
 
-// Add adds the counts of another histogram.
+// Add merges the counts of other into h.
 func (h *Histogram) Add(other *Histogram) {
-	for i := other.from; i < other.to; i++ {
+	for i := other.low; i < other.high; i++ {
 		h.add(i, other.counts[i])
 	}
 }
 
 func (h *Histogram) reset() {
-	clear(h.counts[min(h.from, h.to):h.to])
-	h.from, h.to, h.total = len(h.counts), 0, 0
+	clear(h.counts[min(h.low, h.high):h.high])
+	h.low = len(h.counts)
+	h.high = 0
+	h.total = 0
 }
 
-// TotalCount returns the number of values.
+// TotalCount returns the number of recorded values.
 func (h *Histogram) TotalCount() int64 { return h.total }
 
-// Max returns the largest value.
-func (h *Histogram) Max() int64 { return bucketUpperBound(max(1, h.to) - 1) }
+// Max returns the largest value in nanoseconds, or 0 if the histogram is empty.
+func (h *Histogram) Max() int64 { return bucketUpperBound(max(1, h.high) - 1) }
 
-// Mean returns the mean; 0 without values.
+// Mean returns the mean in nanoseconds, or 0 if the histogram is empty. Each value counts as the
+// midpoint of its bucket.
 func (h *Histogram) Mean() float64 {
 	sum := 0.0
-	for i := h.from; i < h.to; i++ {
+	for i := h.low; i < h.high; i++ {
 		sum += float64(h.counts[i]) * float64(bucketUpperBound(i)+bucketUpperBound(i-1)+1) / 2
 	}
 	return sum / float64(max(h.total, 1))
 }
 
-// CountAbove counts the values above a limit.
-func (h *Histogram) CountAbove(limit time.Duration) (n uint64) {
-	for i := max(h.from, bucketIndex(int64(limit))+1); i < h.to; i++ {
+// CountAbove returns the number of values that exceed limit.
+func (h *Histogram) CountAbove(limit time.Duration) uint64 {
+	var n uint64
+	for i := max(h.low, bucketIndex(int64(limit))+1); i < h.high; i++ {
 		n += uint64(h.counts[i])
 	}
 	return n
 }
 
-// ValueAtPercentile returns a percentile; 0 without values. Its rank is rounded up: of 60 values, p99 is the largest.
+// ValueAtPercentile returns a percentile (0 to 100) in nanoseconds, or 0 if the histogram is
+// empty. It uses the nearest-rank method, so the p99 of 60 values is the largest of them.
 func (h *Histogram) ValueAtPercentile(percentile float64) int64 {
-	// One bit less, so that 99.9 % of 1,000 is not a little more than 999.
+	// Subtract one ulp, so that a rounding error cannot push 99.9% of 1,000 above 999.
 	rank := int64(math.Ceil(math.Nextafter(percentile, 0) * float64(h.total) / 100))
-	for i := h.from; i < h.to; i++ {
-		if rank -= h.counts[i]; rank <= 0 {
+	for i := h.low; i < h.high; i++ {
+		rank -= h.counts[i]
+		if rank <= 0 {
 			return bucketUpperBound(i)
 		}
 	}
 	return 0
 }
 
-// zlibWriters are reused, since each takes 650 KB.
+// zlibWriters pools the compressors, because each one occupies 650 KB.
 var zlibWriters = sync.Pool{New: func() any {
-	w, _ := zlib.NewWriterLevel(nil, zlib.HuffmanOnly) // a valid level
+	w, _ := zlib.NewWriterLevel(nil, zlib.HuffmanOnly) // fails only for an invalid level
 	return w
 }}
 
-// encode returns the histogram in HdrHistogram's compressed format, version 2.
+// encode returns the histogram in version 2 of HdrHistogram's compressed encoding, as base64.
 func (h *Histogram) encode() string {
+	// A run of empty buckets is encoded as its negated length.
 	var counts []byte
-	for i, empty := h.from, h.from; i < h.to; i++ {
+	emptyRun := h.low
+	for i := h.low; i < h.high; i++ {
 		if h.counts[i] == 0 {
-			empty++
+			emptyRun++
 			continue
 		}
-		if empty > 0 {
-			counts = binary.AppendVarint(counts, -int64(empty))
+		if emptyRun > 0 {
+			counts = binary.AppendVarint(counts, -int64(emptyRun))
 		}
-		counts, empty = binary.AppendVarint(counts, h.counts[i]), 0
+		counts = binary.AppendVarint(counts, h.counts[i])
+		emptyRun = 0
 	}
-	var out, deflated bytes.Buffer
+
+	var out, compressed bytes.Buffer
 	w := zlibWriters.Get().(*zlib.Writer)
 	defer zlibWriters.Put(w)
-	w.Reset(&deflated)
-	// A buffer takes all that is written.
-	_ = binary.Write(w, binary.BigEndian, []int32{0x1c849313, int32(len(counts)), 0, 3})
+	w.Reset(&compressed)
+	// Writes to a bytes.Buffer cannot fail.
+	_ = binary.Write(w, binary.BigEndian, []int32{encodingCookie, int32(len(counts)), 0, significantDigits})
 	_ = binary.Write(w, binary.BigEndian, []int64{1, int64(MaxLatency), int64(math.Float64bits(1))})
 	_, _ = w.Write(counts)
 	_ = w.Close()
-	_ = binary.Write(&out, binary.BigEndian, []int32{0x1c849314, int32(deflated.Len())})
-	return base64.StdEncoding.EncodeToString(append(out.Bytes(), deflated.Bytes()...))
+	_ = binary.Write(&out, binary.BigEndian, []int32{compressedEncodingCookie, int32(compressed.Len())})
+	return base64.StdEncoding.EncodeToString(append(out.Bytes(), compressed.Bytes()...))
 }
 
-// addHDR adds the counts of a histogram of an .hlog. It reports whether that has the same buckets.
-func (h *Histogram) addHDR(from *hdrhistogram.Histogram) bool {
-	s := from.Export()
-	if s.SignificantFigures != 3 || s.LowestTrackableValue != 1 {
+// addHDR merges a histogram that was read from an .hlog file into h. It returns false if the two
+// have different bucket layouts.
+func (h *Histogram) addHDR(other *hdrhistogram.Histogram) bool {
+	snapshot := other.Export()
+	if snapshot.SignificantFigures != significantDigits || snapshot.LowestTrackableValue != 1 {
 		return false
 	}
-	for i, n := range s.Counts {
+	for i, n := range snapshot.Counts {
 		if n > 0 && i >= len(h.counts) {
 			return false
 		}

@@ -6,67 +6,83 @@ import (
 	"time"
 )
 
-// Never stands for the return of an operation with an unknown outcome.
+// Never is the time of something that did not happen, such as the return of an operation whose
+// outcome is unknown.
 const Never = time.Duration(math.MaxInt64)
 
-// NoRevision stands for a revision that the target doesn't tell.
+// NoRevision is the revision of an access to a target that does not report revisions.
 const NoRevision = math.MaxUint64
 
-// MaxAccesses limits the recorded operations on a sampled key.
+// MaxAccesses is the maximum number of operations that are recorded for one sampled key.
 const MaxAccesses = 1000
 
-// Access is one operation on a sampled key, as its client saw it. Times are from
-// the window's start, and negative in the warm-up.
+// Access is one operation on a sampled key, as its client observed it. Times are offsets from the
+// start of the window, so they are negative during the warm-up.
 type Access struct {
+	// Client is the number of the client that sent the operation.
 	Client int
-	Kind   Kind
-	Call   time.Duration
-	// Return is Never if the operation failed: a write may be applied at any
-	// later time.
+	// Kind is Put or Get.
+	Kind Kind
+	// Call is the time at which the operation was sent.
+	Call time.Duration
+	// Return is the time of the response. It is Never if the operation failed, because a failed
+	// write may still be applied at any later time.
 	Return time.Duration
-	// Revision is the mod revision in the answer, or NoRevision; 0 without an answer or the key.
+	// Revision is the mod revision in the response, or NoRevision. It is 0 if there was no response
+	// or the key did not exist.
 	Revision uint64
-	Found    bool
-	// ValueHash is HashValue of the value written or found; 0 if the target gave none.
+	// Found reports whether a get found the key.
+	Found bool
+	// ValueHash is the HashValue of the value that was written or read. It is 0 if the target
+	// returned no value.
 	ValueHash uint64
 }
 
-// History has all operations on a sampled key, ordered for each client.
+// History is the input of the linearizability check for one sampled key.
 type History struct {
-	Key      int
+	// Key is the index of the key.
+	Key int
+	// Accesses holds the operations on the key. Those of each client are in the order it sent them.
 	Accesses []Access
-	// TruncatedAt is the call of the first operation beyond MaxAccesses; Never if there
-	// is none.
+	// TruncatedAt is the call time of the earliest operation that was dropped because of
+	// MaxAccesses, or Never if the history is complete.
 	TruncatedAt time.Duration
 }
 
-// HashValue returns the FNV-1a hash of a value, never 0.
+// HashValue returns the 64-bit FNV-1a hash of a value. It never returns 0.
 func HashValue(value []byte) uint64 {
-	h := uint64(14695981039346656037)
+	const (
+		offsetBasis = 14695981039346656037
+		prime       = 1099511628211
+	)
+	h := uint64(offsetBasis)
 	for _, b := range value {
-		h = (h ^ uint64(b)) * 1099511628211
+		h = (h ^ uint64(b)) * prime
 	}
 	return max(h, 1)
 }
 
-// sampler records the operations on some keys, evenly spread over all. It is safe
-// for concurrent use.
+// sampler records the histories of a sample of keys that is evenly spaced over the key space. It
+// is safe for concurrent use. A nil sampler records nothing.
 type sampler struct {
-	stride int // from one sampled key to the next
+	stride int // distance between two sampled keys
 	keys   []sampledKey
 }
 
 type sampledKey struct {
-	accesses    []Access // each written by the client that took it
-	reserved    atomic.Int64
-	truncatedAt atomic.Int64
+	accesses    []Access     // each slot is written only by the client that reserved it
+	reserved    atomic.Int64 // number of reservations, including those beyond MaxAccesses
+	truncatedAt atomic.Int64 // see History.TruncatedAt
 }
 
-func newSampler(sample, keys int) *sampler {
-	if sample == 0 {
+func newSampler(sampledKeys, totalKeys int) *sampler {
+	if sampledKeys == 0 {
 		return nil
 	}
-	s := &sampler{stride: max(1, keys/sample), keys: make([]sampledKey, min(sample, keys))}
+	s := &sampler{
+		stride: max(1, totalKeys/sampledKeys),
+		keys:   make([]sampledKey, min(sampledKeys, totalKeys)),
+	}
 	for i := range s.keys {
 		s.keys[i].accesses = make([]Access, MaxAccesses)
 		s.keys[i].truncatedAt.Store(int64(Never))
@@ -74,38 +90,47 @@ func newSampler(sample, keys int) *sampler {
 	return s
 }
 
-// begin returns the place for an operation on a key, nil if the key is not sampled.
+// begin reserves a slot for an operation on a key. It returns nil if the key is not sampled or its
+// history is full.
 func (s *sampler) begin(key int, call time.Duration) *Access {
 	if s == nil || key%s.stride != 0 || key/s.stride >= len(s.keys) {
 		return nil
 	}
 	k := &s.keys[key/s.stride]
-	if at := k.reserved.Add(1) - 1; at < MaxAccesses {
-		place := &k.accesses[at]
-		place.Call, place.Return = call, Never
-		return place
+	if slot := k.reserved.Add(1) - 1; slot < MaxAccesses {
+		access := &k.accesses[slot]
+		access.Call = call
+		access.Return = Never
+		return access
 	}
-	for old := k.truncatedAt.Load(); int64(call) < old && !k.truncatedAt.CompareAndSwap(old, int64(call)); old = k.truncatedAt.Load() {
+	for {
+		old := k.truncatedAt.Load()
+		if int64(call) >= old || k.truncatedAt.CompareAndSwap(old, int64(call)) {
+			return nil
+		}
 	}
-	return nil
 }
 
-// complete stores the result of an operation in the place from begin.
-func (a *Access) complete(client int, op *Op, r *Result, returned time.Duration) {
-	a.Client, a.Kind = client, op.Kind
+// complete stores the result of an operation in the slot that begin reserved.
+func (a *Access) complete(client int, op *Op, result *Result, returned time.Duration) {
+	a.Client = client
+	a.Kind = op.Kind
 	value := op.Value
 	if a.Kind == Get {
-		value = r.Value
+		value = result.Value
 	}
 	if a.Kind == Put || len(value) > 0 {
 		a.ValueHash = HashValue(value)
 	}
-	if r.Err == nil {
-		a.Return, a.Revision, a.Found = returned, r.ModRevision, r.Found
+	if result.Err == nil {
+		a.Return = returned
+		a.Revision = result.ModRevision
+		a.Found = result.Found
 	}
 }
 
-// histories returns the sampled keys with operations. Call it after all clients have ended.
+// histories returns the histories of all sampled keys that were accessed. It must not be called
+// before all clients have stopped.
 func (s *sampler) histories() []History {
 	if s == nil {
 		return nil
@@ -114,7 +139,11 @@ func (s *sampler) histories() []History {
 	for i := range s.keys {
 		k := &s.keys[i]
 		if n := min(k.reserved.Load(), MaxAccesses); n > 0 {
-			all = append(all, History{Key: i * s.stride, Accesses: k.accesses[:n], TruncatedAt: time.Duration(k.truncatedAt.Load())})
+			all = append(all, History{
+				Key:         i * s.stride,
+				Accesses:    k.accesses[:n],
+				TruncatedAt: time.Duration(k.truncatedAt.Load()),
+			})
 		}
 	}
 	return all

@@ -52,7 +52,7 @@ func TestWriteKeysStallTimeout(t *testing.T) {
 		begin := time.Now()
 		cfg.Completed = nil
 		_, err := WriteKeys(t.Context(), cfg, failsBetween(1005*time.Millisecond, time.Hour, down), Put, 0)
-		require.ErrorContains(t, err, "no progress for 30s after 200 of 20000 keys; the last error: no leader")
+		require.ErrorContains(t, err, "no progress for 30s after 200 of 20000 keys; last error: no leader")
 		assert.InDelta(t, 32, time.Since(begin).Seconds(), 2)
 	})
 }

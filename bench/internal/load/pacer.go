@@ -7,31 +7,33 @@ import (
 	"time"
 )
 
-// pacer is the schedule of an open loop: each operation is due at its offset from the start, however
-// late the ones before it were. All clients take operations from one schedule, so a slow target delays
-// operations that are due, and the delay is measured.
+// pacer is the arrival schedule of an open loop. It is safe for concurrent use.
 //
-// Random arrivals are a Poisson process, as of many independent users: the times between
-// them are exponential.
+// Each operation is due at a fixed offset from the start, no matter how late its predecessors were
+// sent. All clients claim operations from the same schedule, so a slow target delays operations
+// that are already due, and that delay is part of their response time.
+//
+// Random arrivals form a Poisson process, which models many independent users: the gaps between
+// them are exponentially distributed.
 type pacer struct {
-	meanGap float64 // nanoseconds between operations, on average
+	meanGap float64 // mean time between two operations, in nanoseconds
 
 	mu      sync.Mutex
 	random  *rand.Rand // nil for even arrivals
-	nextDue float64    // when the next operation is due, in nanoseconds
+	nextDue float64    // due time of the next operation, in nanoseconds
 }
 
-// newPacer begins the schedule of a load. Equal seeds give equal arrivals.
+// newPacer returns the schedule of a load. Equal seeds produce equal schedules.
 func newPacer(c *Config) *pacer {
 	p := &pacer{meanGap: 1e9 / c.Rate}
 	if c.Arrivals == Random {
-		p.random = rand.New(rand.NewPCG(c.Seed, 0)) //nolint:gosec // a schedule, not a secret
+		p.random = rand.New(rand.NewPCG(c.Seed, 0)) //nolint:gosec // the schedule must be reproducible
 		p.nextDue = p.nextGap()
 	}
 	return p
 }
 
-// nextGap returns the time from one operation to the next.
+// nextGap draws the time between two operations, in nanoseconds.
 func (p *pacer) nextGap() float64 {
 	if p.random == nil {
 		return p.meanGap
@@ -39,27 +41,28 @@ func (p *pacer) nextGap() float64 {
 	return p.meanGap * p.random.ExpFloat64()
 }
 
-// claim gives the caller the next operation and returns its due time.
+// claim assigns the next operation to the caller and returns its due time.
 func (p *pacer) claim() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	due := time.Duration(min(math.Round(p.nextDue), 1<<62)) // at the lowest rates it may not fit
+	due := time.Duration(min(math.Round(p.nextDue), 1<<62)) // a very low rate would overflow a Duration
 	p.nextDue += p.nextGap()
 	return due
 }
 
-// isBehind reports whether operations due before an offset have not been taken.
-func (p *pacer) isBehind(at time.Duration) bool {
+// isBehind reports whether an operation that was due before the given offset is still unclaimed.
+func (p *pacer) isBehind(offset time.Duration) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.nextDue < float64(at)
+	return p.nextDue < float64(offset)
 }
 
-// countDue counts the operations due from one time to before another.
-func (c *Config) countDue(from, to time.Duration) (n uint64) {
+// countDue replays the schedule and returns the number of operations that are due in [from, to).
+func (c *Config) countDue(from, to time.Duration) uint64 {
+	var n uint64
 	p := newPacer(c)
-	for at := p.claim(); at < to; at = p.claim() {
-		if at >= from {
+	for due := p.claim(); due < to; due = p.claim() {
+		if due >= from {
 			n++
 		}
 	}

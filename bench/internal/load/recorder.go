@@ -9,42 +9,42 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// counts has the results of a shard, an interval or a whole window.
+// counts holds the histograms and counters of a shard, an interval or a whole window.
 type counts struct {
 	response [numKinds]*Histogram
-	// Of open loops; nil otherwise.
-	service [numKinds]*Histogram
-	lag     *Histogram
-	byTag   map[string]*Histogram // all of these, by their tags in an .hlog
+	service  [numKinds]*Histogram  // nil in a closed loop
+	lag      *Histogram            // nil in a closed loop
+	byTag    map[string]*Histogram // all of the above, by their tags in an .hlog file
 
-	operations       uint64 // acknowledged
-	notFound         uint64 // gets among them that found no key
-	valueBytes       uint64
-	warmupOperations uint64 // operations acknowledged before the window
-	errors           [codes.Unauthenticated + 1]uint64
-	errorsByKind     [numKinds]uint64 // the same errors, by kind of operation
+	operations   uint64 // acknowledged operations
+	notFound     uint64 // acknowledged gets that did not find their key
+	valueBytes   uint64
+	errors       [codes.Unauthenticated + 1]uint64 // by gRPC status code
+	errorsByKind [numKinds]uint64                  // the same errors, by kind of operation
+
+	warmupOperations uint64
 	warmupErrors     uint64
 }
 
-func newCounts(open bool) *counts {
+func newCounts(openLoop bool) *counts {
 	c := &counts{byTag: map[string]*Histogram{}}
-	add := func(tag string) *Histogram {
+	newTagged := func(tag string) *Histogram {
 		c.byTag[tag] = NewHistogram()
 		return c.byTag[tag]
 	}
 	for k := range numKinds {
-		c.response[k] = add(k.String())
-		if open {
-			c.service[k] = add(k.String() + tagService)
+		c.response[k] = newTagged(k.String())
+		if openLoop {
+			c.service[k] = newTagged(k.String() + serviceTagSuffix)
 		}
 	}
-	if open {
-		c.lag = add(tagLag)
+	if openLoop {
+		c.lag = newTagged(lagTag)
 	}
 	return c
 }
 
-// add adds other's counts; none is lost.
+// add merges other into c without loss of precision.
 func (c *counts) add(other *counts) {
 	for tag, h := range c.byTag {
 		h.Add(other.byTag[tag])
@@ -62,6 +62,7 @@ func (c *counts) add(other *counts) {
 	c.warmupErrors += other.warmupErrors
 }
 
+// reset zeroes all counts but keeps the memory of the histograms.
 func (c *counts) reset() {
 	for _, h := range c.byTag {
 		h.reset()
@@ -70,63 +71,75 @@ func (c *counts) reset() {
 }
 
 func (c *counts) totalErrors() uint64 {
-	var n uint64
-	for _, e := range c.errors {
-		n += e
+	var total uint64
+	for _, n := range c.errors {
+		total += n
 	}
-	return n
+	return total
 }
 
-// timing are the times of an operation.
+// timing holds the measurements of one operation. See "Latency" in the package comment.
 type timing struct {
-	response, service, lag time.Duration
-	end                    time.Duration // from the window's start
+	response time.Duration
+	service  time.Duration
+	lag      time.Duration
+	end      time.Duration // completion time, as an offset from the start of the window
 }
 
-// shard records the operations of some of the clients.
+// shard records the operations of a subset of the clients. Its counts are double-buffered, so that
+// collecting an interval hardly blocks the clients.
 type shard struct {
 	mu     sync.Mutex
 	active *counts
-	spare  *counts // empty between two swaps
-	// Of the whole window, not swapped, up to its capacity: clients would wait while a slice grows.
+	spare  *counts // empty, except during a swap
+	// completions covers the whole window and is not swapped. It never grows beyond its initial
+	// capacity, because the clients would have to wait while it is copied.
 	completions []time.Duration
-	dropped     bool // completions beyond that
-	_           [64]byte
+	dropped     bool // a completion did not fit
+
+	_ [64]byte // prevents false sharing between shards
 }
 
+// recorder collects the results of all clients. Clients may use it concurrently.
 type recorder struct {
 	shards     []shard
-	acked      []atomic.Uint64 // by key index
+	acked      []atomic.Uint64 // highest acknowledged revision, by key index
 	firstError atomic.Pointer[string]
 	sampler    *sampler
 }
 
 func newRecorder(c *Config, shards int) *recorder {
 	r := &recorder{
-		shards: make([]shard, shards), acked: make([]atomic.Uint64, c.Keys), sampler: newSampler(c.SampledKeys, c.Keys),
+		shards:  make([]shard, shards),
+		acked:   make([]atomic.Uint64, c.Keys),
+		sampler: newSampler(c.SampledKeys, c.Keys),
 	}
 	for i := range r.shards {
 		s := &r.shards[i]
-		s.active, s.spare = newCounts(c.isOpenLoop()), newCounts(c.isOpenLoop())
+		s.active = newCounts(c.isOpenLoop())
+		s.spare = newCounts(c.isOpenLoop())
 		s.completions = make([]time.Duration, 0, c.MaxCompletions/shards)
 	}
 	return r
 }
 
+// shard returns the shard in which a client records its operations.
 func (r *recorder) shard(client int) *shard { return &r.shards[client%len(r.shards)] }
 
-func (s *shard) record(op *Op, r *Result, t *timing) {
+// record counts an operation that belongs to the window.
+func (s *shard) record(op *Op, result *Result, t *timing) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.active
 	if c.lag != nil {
 		c.lag.Record(t.lag, 1)
 	}
-	if r.Err != nil {
-		c.errors[min(errorCode(r.Err), codes.Code(len(c.errors)-1))]++
+	if result.Err != nil {
+		c.errors[min(errorCode(result.Err), codes.Code(len(c.errors)-1))]++
 		c.errorsByKind[op.Kind]++
 		return
 	}
+
 	c.operations++
 	c.response[op.Kind].Record(t.response, 1)
 	if c.service[op.Kind] != nil {
@@ -135,11 +148,12 @@ func (s *shard) record(op *Op, r *Result, t *timing) {
 	switch {
 	case op.Kind == Put:
 		c.valueBytes += uint64(len(op.Value))
-	case r.Found:
-		c.valueBytes += uint64(len(r.Value))
+	case result.Found:
+		c.valueBytes += uint64(len(result.Value))
 	default:
 		c.notFound++
 	}
+
 	if len(s.completions) == cap(s.completions) {
 		s.dropped = true
 		return
@@ -147,35 +161,37 @@ func (s *shard) record(op *Op, r *Result, t *timing) {
 	s.completions = append(s.completions, t.end)
 }
 
-func (s *shard) recordWarmup(r *Result) {
+// recordWarmup counts an operation that belongs to the warm-up.
+func (s *shard) recordWarmup(result *Result) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r.Err != nil {
+	if result.Err != nil {
 		s.active.warmupErrors++
 	} else {
 		s.active.warmupOperations++
 	}
 }
 
-// swap moves the counts since the last swap into an empty counts.
-// It holds each shard's lock for the exchange of two pointers only. One caller.
-func (r *recorder) swap(into *counts) {
+// swap adds everything that was recorded since the previous swap to dst. It holds a shard's lock
+// only while it exchanges two pointers. It must not be called concurrently with itself.
+func (r *recorder) swap(dst *counts) {
 	for i := range r.shards {
 		s := &r.shards[i]
 		s.mu.Lock()
 		s.active, s.spare = s.spare, s.active
 		s.mu.Unlock()
-		into.add(s.spare)
+		dst.add(s.spare)
 		s.spare.reset()
 	}
 }
 
+// acknowledge records that a response reported the given mod revision for a key.
 func (r *recorder) acknowledge(key int, revision uint64) {
 	atomicMax(&r.acked[key], revision)
 }
 
-// completions returns the sorted completions of all shards, or nil if any was dropped. Call it after all clients have
-// ended.
+// completions returns the sorted completion times of all shards, or nil if any was dropped. It must
+// not be called before all clients have stopped.
 func (r *recorder) completions() []time.Duration {
 	var all []time.Duration
 	for i := range r.shards {

@@ -1,117 +1,109 @@
 package load
 
 import (
-	"bytes"
 	"encoding/json"
-	"fmt"
-	"io"
 	"time"
 
-	"github.com/HdrHistogram/hdrhistogram-go"
 	"google.golang.org/grpc/codes"
 )
 
-// Tags of the lines of an .hlog. Each interval has a line of response times
-// tagged with the kind of operation and, if they differ, one of service times
-// with this suffix.
-const (
-	tagService = "-service"
-	tagLag     = "lag" // the whole window in one line
-)
-
-// Recording is the result of Run.
+// Recording is the result of a measured load. "Accounting" in the package comment explains which
+// operations it counts.
 type Recording struct {
+	// Config is the configuration of the load, with defaults applied.
 	Config Config
-	// Start and End bound the measured window.
+	// Start and End delimit the measurement window.
 	Start, End time.Time
-	// DrainTime is from End to the completion of the last operation that counts; 0
-	// in a closed loop.
+	// DrainTime is the time from End to the completion of the last counted operation. It is 0 in a
+	// closed loop.
 	DrainTime time.Duration
-	// ResumedAt is the time from Start to the first acknowledgment after the window. It is 0 if none came within
-	// Config.RecoveryTimeout.
+	// ResumedAt is the time from Start to the first acknowledgment after the window. It is 0 if
+	// none arrived within Config.RecoveryTimeout.
 	ResumedAt time.Duration
-	// MaxOverrun is, for each Kind, the longest latency among the operations of a closed loop that were in flight at the
-	// end of the window and acknowledged later. The histograms lack these operations.
+	// MaxOverrun is, for each Kind, the highest latency among the operations of a closed loop that
+	// were in flight at the end of the window and acknowledged later. These operations are not in
+	// the histograms.
 	MaxOverrun [numKinds]time.Duration
 
-	// Operations is the number of acknowledged operations that count (see the
-	// package comment).
+	// Operations is the number of counted operations that were acknowledged.
 	Operations uint64
-	// NotFound are the gets among them that found no key.
+	// NotFound is the number of gets among them that did not find their key.
 	NotFound uint64
-	// ValueBytes is the size of the values that they wrote or found.
+	// ValueBytes is the total size of the values that they wrote or read.
 	ValueBytes uint64
-	// Errors is the sum of ErrorsByCode, by names of gRPC codes such as Unavailable.
-	Errors       uint64
+	// Errors is the number of counted operations that failed.
+	Errors uint64
+	// ErrorsByCode breaks Errors down by the name of the gRPC status code, such as "Unavailable".
 	ErrorsByCode map[string]uint64
-	FirstError   string // the text of the first error
-	// Unfinished operations had no answer at the end of the drain. An open loop also counts
-	// operations that were due in the window and never sent.
+	// FirstError is the message of the first error.
+	FirstError string
+	// Unfinished is the number of operations that had no response when the drain ended. In an open
+	// loop, it includes operations that were due in the window but never sent.
 	Unfinished uint64
-	// FailedByKind splits the sum of Errors and Unfinished by Kind.
+	// FailedByKind breaks the sum of Errors and Unfinished down by Kind.
 	FailedByKind [numKinds]uint64
-	// WarmupOperations counts the operations acknowledged before the window.
+	// WarmupOperations is the number of acknowledged operations that preceded the window.
 	WarmupOperations uint64
 
-	// AckedRevisions has, by key index, the highest mod revision in any answer, warm-up
-	// and drain included; 0 for none. The store must never show less.
+	// AckedRevisions holds, by key index, the highest mod revision in any response, including those
+	// of the warm-up and the drain, or 0 if there was none. A store that later returns a lower
+	// revision has lost a write.
 	AckedRevisions []uint64
 
+	// Intervals is the time series of the window and the drain.
 	Intervals []Interval
-	// HlogLines are the lines of the .hlog file: one per interval and a last one for the whole window.
+	// HlogLines holds the body of the .hlog file: one element for each interval, and a final one for
+	// the whole window.
 	HlogLines [][]byte
 
-	// Completions are the times of the answers behind Operations, from Start. It is empty if Config.MaxCompletions is too
-	// small.
+	// Completions holds the sorted completion times of the Operations, as offsets from Start. It is
+	// empty if they exceed Config.MaxCompletions.
 	Completions []time.Duration
-	// Histories has the sampled keys, with warm-up and drain.
+	// Histories holds the operations on the sampled keys, including those of the warm-up and the drain.
 	Histories []History
 
 	counts *counts
 }
 
-// UnmarshalJSON decodes a recording from another process. Lines has its histograms.
+// Interval is one point of the time series.
+type Interval struct {
+	// Offset is the start of the interval relative to the start of the window. It is negative
+	// during the warm-up.
+	Offset time.Duration
+	// Length is the duration of the interval.
+	Length time.Duration
+	// Warmup marks an interval of the warm-up. Such intervals have no percentiles, and are passed to
+	// Run's callback but not recorded.
+	Warmup bool
+	// Drain marks the interval that follows the window of an open loop.
+	Drain bool
+
+	// Operations and Errors count the operations that were acknowledged and those that failed.
+	Operations, Errors uint64
+	// P50, P99 and Max summarize the response times of all kinds. They are 0 without operations.
+	P50, P99, Max time.Duration
+}
+
+// BeginsWindow reports whether the measurement window begins at the end of this interval.
+func (iv Interval) BeginsWindow() bool { return iv.Warmup && iv.Offset+iv.Length == 0 }
+
+func (iv Interval) isEmptyDrain() bool { return iv.Drain && iv.Operations+iv.Errors == 0 }
+
+// UnmarshalJSON decodes a recording from a remote load generator, and rebuilds its histograms from
+// HlogLines.
 func (r *Recording) UnmarshalJSON(data []byte) error {
 	type plain Recording
 	if err := json.Unmarshal(data, (*plain)(r)); err != nil {
 		return err
 	}
-	r.counts = newCounts(r.Config.isOpenLoop())
-	log := hdrhistogram.NewHistogramLogReader(bytes.NewReader(bytes.Join(r.HlogLines, nil)))
-	for {
-		h, err := log.NextIntervalHistogram()
-		if err != nil || h == nil {
-			return err
-		}
-		if to := r.counts.byTag[h.Tag()]; to == nil || !to.addHDR(h) {
-			return fmt.Errorf("decode histogram %q: it is not of this recording", h.Tag())
-		}
-	}
+	return r.decodeHlogLines()
 }
 
-// BeginsWindow reports whether the measured window begins after this interval.
-func (iv Interval) BeginsWindow() bool { return iv.Warmup && iv.Offset+iv.Length == 0 }
-
-// Interval is one point of the time series.
-type Interval struct {
-	// Offset is from the window's start to the interval's; negative in the warm-up.
-	Offset time.Duration
-	Length time.Duration
-	// Warmup intervals are only passed to onInterval, without percentiles.
-	Warmup bool
-	// Drain intervals lie after the window, in open loops only.
-	Drain bool
-
-	Operations, Errors uint64
-	// Response times of all kinds; 0 without operations.
-	P50, P99, Max time.Duration
-}
-
-// Response returns the response times of one kind of operation.
+// Response returns the response times of one kind of operation. The recording owns the histogram.
 func (r *Recording) Response(k Kind) *Histogram { return r.counts.response[k] }
 
-// Service returns the service times of one kind of operation. In a closed loop
-// they are the response times.
+// Service returns the service times of one kind of operation, which in a closed loop are the
+// response times. The recording owns the histogram.
 func (r *Recording) Service(k Kind) *Histogram {
 	if h := r.counts.service[k]; h != nil {
 		return h
@@ -119,14 +111,14 @@ func (r *Recording) Service(k Kind) *Histogram {
 	return r.counts.response[k]
 }
 
-// ResponseAll merges the response times of all kinds into a new histogram.
-func (r *Recording) ResponseAll() *Histogram { return merged(r.Response) }
+// ResponseAll returns a new histogram with the response times of all kinds.
+func (r *Recording) ResponseAll() *Histogram { return mergeKinds(r.Response) }
 
-// ServiceAll merges the service times of all kinds into a new histogram.
-func (r *Recording) ServiceAll() *Histogram { return merged(r.Service) }
+// ServiceAll returns a new histogram with the service times of all kinds.
+func (r *Recording) ServiceAll() *Histogram { return mergeKinds(r.Service) }
 
-// Lag returns the delay of messages with a free client: the generator's own fault. It has one
-// value per message, and none in a closed loop.
+// Lag returns how late the load generator sent operations for which a client was free. The
+// histogram has one value per operation in an open loop, and is empty in a closed loop.
 func (r *Recording) Lag() *Histogram {
 	if r.counts.lag == nil {
 		return NewHistogram()
@@ -134,50 +126,53 @@ func (r *Recording) Lag() *Histogram {
 	return r.counts.lag
 }
 
-// Window returns the length of the measured window.
+// Window returns the length of the measurement window.
 func (r *Recording) Window() time.Duration { return r.End.Sub(r.Start) }
 
-// OpsPerSecond returns the rate of acknowledged operations over window and drain. An overloaded open
-// loop thus shows the target's rate, not its own.
+// OpsPerSecond returns the throughput of acknowledged operations over the window and the drain. An
+// overloaded open loop therefore reports the throughput of the target, not the offered load.
 func (r *Recording) OpsPerSecond() float64 {
 	return float64(r.Operations) / max(r.Window()+r.DrainTime, time.Nanosecond).Seconds()
 }
 
-func merged(of func(Kind) *Histogram) *Histogram {
+func mergeKinds(histogram func(Kind) *Histogram) *Histogram {
 	all := NewHistogram()
 	for k := range numKinds {
-		all.Add(of(k))
+		all.Add(histogram(k))
 	}
 	return all
 }
 
-// addInterval appends an interval with the percentiles and .hlog lines of c.
+// addInterval fills in the percentiles of iv from c, and appends the interval to Intervals and its
+// histograms to HlogLines.
 func (r *Recording) addInterval(iv *Interval, c *counts) {
 	if iv.Operations > 0 {
 		all := c.response[Put]
-		if c.response[Get].TotalCount() > 0 { // which is rarely beside puts, and takes new memory
-			all = merged(func(k Kind) *Histogram { return c.response[k] })
+		if c.response[Get].TotalCount() > 0 { // merging allocates, so skip it if there are only puts
+			all = mergeKinds(func(k Kind) *Histogram { return c.response[k] })
 		}
 		iv.P50 = time.Duration(all.ValueAtPercentile(50))
 		iv.P99 = time.Duration(all.ValueAtPercentile(99))
 		iv.Max = time.Duration(all.Max())
 	}
+	r.Intervals = append(r.Intervals, *iv)
+
 	var tags []string
 	for k := range numKinds {
-		tags = append(tags, k.String(), k.String()+tagService)
+		tags = append(tags, k.String(), k.String()+serviceTagSuffix)
 	}
-	r.Intervals = append(r.Intervals, *iv)
 	start := r.Start.Add(iv.Offset)
-	r.addLines(c, start, start.Add(iv.Length), tags...)
+	r.addHlogLines(c, start, start.Add(iv.Length), tags...)
 }
 
-// finish puts the totals of a run's counts in its recording.
+// finish fills in the totals after the last interval.
 func (r *Recording) finish(rec *recorder) {
 	c := r.counts
 	r.Operations = c.operations
 	r.NotFound = c.notFound
 	r.WarmupOperations = c.warmupOperations
 	r.ValueBytes = c.valueBytes
+
 	r.ErrorsByCode = map[string]uint64{}
 	for code, n := range c.errors {
 		if n > 0 {
@@ -185,44 +180,15 @@ func (r *Recording) finish(rec *recorder) {
 			r.Errors += n
 		}
 	}
-	if text := rec.firstError.Load(); text != nil {
-		r.FirstError = *text
+	if message := rec.firstError.Load(); message != nil {
+		r.FirstError = *message
 	}
+
 	r.Histories = rec.sampler.histories()
 	r.Completions = rec.completions()
 	r.AckedRevisions = make([]uint64, len(rec.acked))
 	for i := range rec.acked {
 		r.AckedRevisions[i] = rec.acked[i].Load()
 	}
-	r.addLines(c, r.Start, r.End, tagLag)
-}
-
-// addLines appends the histograms of the tags to Lines, without empty ones.
-func (r *Recording) addLines(c *counts, start, end time.Time, tags ...string) {
-	var lines []byte
-	for _, tag := range tags {
-		if h := c.byTag[tag]; h != nil && h.TotalCount() > 0 {
-			lines = fmt.Appendf(lines, "Tag=%s,%f,%f,%f,%s\n", tag, float64(start.UnixMilli())/1e3, end.Sub(start).Seconds(),
-				float64(h.Max())/1e6, h.encode())
-		}
-	}
-	r.HlogLines = append(r.HlogLines, lines)
-}
-
-// WriteHlog writes the recording in HdrHistogram's log format 1.3. The counts of
-// the lines tagged with kinds add up to Operations. Values are in nanoseconds,
-// the lines' maxima in milliseconds.
-func (r *Recording) WriteHlog(w io.Writer) error {
-	// The library's OutputStartTime cuts the start to whole seconds.
-	ms := r.Start.UnixMilli()
-	header := fmt.Appendf(nil, "#[raftlab load: clients=%d rate=%g, latencies in ns]\n"+
-		"#[Histogram log format version %s]\n"+
-		"#[StartTime: %d.%03d (seconds since epoch), %s]\n"+
-		"\"StartTimestamp\",\"Interval_Length\",\"Interval_Max\",\"Interval_Compressed_Histogram\"\n",
-		r.Config.Clients, r.Config.Rate, hdrhistogram.HISTOGRAM_LOG_FORMAT_VERSION,
-		ms/1000, ms%1000, r.Start.UTC().Format("2006-01-02T15:04:05.000Z07:00"))
-	if _, err := w.Write(append(header, bytes.Join(r.HlogLines, nil)...)); err != nil {
-		return fmt.Errorf("write hlog: %w", err)
-	}
-	return nil
+	r.addHlogLines(c, r.Start, r.End, lagTag)
 }

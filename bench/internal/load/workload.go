@@ -1,114 +1,88 @@
 package load
 
-import (
-	"encoding/binary"
-	"math/bits"
-	"math/rand/v2"
-)
+import "math/rand/v2"
 
-// workload generates the operations of one client, from the seed and the client's number only. It is for
-// one goroutine.
+// workload generates the operations of one client. They depend only on the seed and the client's
+// number. A workload is not safe for concurrent use.
 type workload struct {
 	cfg *Config
-	// Two generators, so that keys do not depend on the size of values.
-	choose     *rand.Rand
-	values     wyrand
-	position   int // of sequential keys
-	op         Op
-	keyIndex   int // of its key
-	key, value []byte
+	// Keys and values use separate generators, so that the keys do not depend on the value size.
+	keyRand   *rand.Rand
+	valueRand wyrand
+	nextKey   int // index of the next key, if the keys are sequential
+
+	// The current operation, the index of its key, and the buffers that it refers to.
+	op       Op
+	keyIndex int
+	key      []byte
+	value    []byte
 }
 
 func newWorkload(c *Config, client int) *workload {
-	choose := newWyrand(c.Seed, uint64(2*client))
-	s := &workload{
-		cfg:    c,
-		choose: rand.New(&choose), //nolint:gosec // keys, not secrets
-		values: newWyrand(c.Seed, uint64(2*client+1)),
-		// Sequential clients start at equal distances.
-		position: client * c.Keys / c.Clients,
-		key:      c.AppendKey(nil, 0),
+	keySource := newWyrand(c.Seed, uint64(2*client))
+	w := &workload{
+		cfg:       c,
+		keyRand:   rand.New(&keySource), //nolint:gosec // the workload must be reproducible
+		valueRand: newWyrand(c.Seed, uint64(2*client+1)),
+		nextKey:   client * c.Keys / c.Clients, // spread the clients evenly over the key space
+		key:       c.AppendKey(nil, 0),
 	}
 	if c.ReadRatio < 1 {
-		s.value = make([]byte, c.ValueSize)
+		w.value = make([]byte, c.ValueSize)
 	}
-	return s
+	return w
 }
 
-// next returns the client's next operation, in the memory of the last. It allocates nothing.
-func (s *workload) next() *Op {
+// next returns the client's next operation. It overwrites the previous one and does not allocate.
+func (w *workload) next() *Op {
 	kind := Put
-	if ratio := s.cfg.ReadRatio; ratio == 1 || ratio > 0 && s.choose.Float64() < ratio {
+	if ratio := w.cfg.ReadRatio; ratio == 1 || (ratio > 0 && w.keyRand.Float64() < ratio) {
 		kind = Get
 	}
-	key := s.position
-	if s.cfg.KeyDistribution == Sequential {
-		s.position = (key + 1) % s.cfg.Keys
+	key := w.nextKey
+	if w.cfg.KeyDistribution == Sequential {
+		w.nextKey = (key + 1) % w.cfg.Keys
 	} else {
-		key = s.choose.IntN(s.cfg.Keys)
+		key = w.keyRand.IntN(w.cfg.Keys)
 	}
-	return s.set(kind, key)
+	return w.set(kind, key)
 }
 
-func (s *workload) set(kind Kind, key int) *Op {
-	s.op, s.keyIndex = Op{Kind: kind, Key: s.key}, key
-	putDecimal(s.key[len(s.cfg.KeyPrefix):], key)
+// set overwrites the current operation with one of the given kind and key index, and returns it.
+func (w *workload) set(kind Kind, key int) *Op {
+	w.op = Op{Kind: kind, Key: w.key}
+	w.keyIndex = key
+	putDecimal(w.key[len(w.cfg.KeyPrefix):], key)
 	if kind == Put {
-		s.op.Value = s.value
-		s.fill(s.value)
+		w.op.Value = w.value
+		w.fillValue(w.value)
 	}
-	return &s.op
+	return &w.op
 }
 
-// fill makes a value: in each piece random bytes, then zeros, which compress away. A
-// part of a value that travels by itself thus compresses like the whole.
-func (s *workload) fill(value []byte) {
-	const piece = 1024
-	saved := s.cfg.Compressibility
-	if saved == 0 {
-		s.values.fill(value)
+// fillValue generates a value with the configured compressibility. Each 1 KiB segment consists of
+// random bytes followed by zeros, so a fragment that is sent on its own compresses as well as the
+// whole value.
+func (w *workload) fillValue(value []byte) {
+	const segmentSize = 1024
+	compressibility := w.cfg.Compressibility
+	if compressibility == 0 {
+		w.valueRand.fill(value)
 		return
 	}
 	for len(value) > 0 {
-		n := min(piece, len(value))
-		random := n - int(saved*float64(n))
-		s.values.fill(value[:random])
-		clear(value[random:n])
+		n := min(segmentSize, len(value))
+		randomBytes := n - int(compressibility*float64(n))
+		w.valueRand.fill(value[:randomBytes])
+		clear(value[randomBytes:n])
 		value = value[n:]
 	}
 }
 
-// wyrand is wyrand: one 64-bit multiplication per word, 8 GB/s on the machine it was chosen on. The
-// speed matters because each value has new content: values from one shared buffer would compress
-// and cache better than real data. PCG and ChaCha8 of math/rand/v2 generate about 1 GB/s, so a
-// value of 1 MiB would cost as much to generate as to send.
-type wyrand struct{ state uint64 }
-
-// newWyrand gives each (seed, stream) a sequence of its own.
-func newWyrand(seed, stream uint64) wyrand {
-	r := wyrand{state: seed}
-	r.state = r.Uint64() ^ stream*0x9e3779b97f4a7c15
-	r.state = r.Uint64()
-	return r
-}
-
-// Uint64 implements rand.Source.
-func (r *wyrand) Uint64() uint64 {
-	r.state += 0xa0761d6478bd642f
-	hi, lo := bits.Mul64(r.state, r.state^0xe7037ed1a0b428db)
-	return hi ^ lo
-}
-
-func (r *wyrand) fill(p []byte) {
-	s := *r // in a register, not in memory
-	for len(p) >= 8 {
-		binary.LittleEndian.PutUint64(p, s.Uint64())
-		p = p[8:]
+// putDecimal fills p with the decimal digits of n, padded with leading zeros.
+func putDecimal(p []byte, n int) {
+	for i := len(p) - 1; i >= 0; i-- {
+		p[i] = '0' + byte(n%10)
+		n /= 10
 	}
-	if len(p) > 0 {
-		var last [8]byte
-		binary.LittleEndian.PutUint64(last[:], s.Uint64())
-		copy(p, last[:])
-	}
-	*r = s
 }

@@ -1,0 +1,199 @@
+package load
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"raftlab/internal/timer"
+)
+
+// WriteKeys puts or deletes all cfg.Keys keys in ascending order, with cfg.Clients clients in a
+// closed loop. Puts have random values. If timeLimit is not 0, it starts no further keys after that
+// time. It returns the number of keys written.
+//
+// Failed operations are retried; see also Config.StallTimeout. If retrying does not help, WriteKeys
+// returns the error and the number of keys that it had started.
+func WriteKeys(ctx context.Context, cfg Config, target Target, kind Kind, timeLimit time.Duration) (int, error) {
+	cfg.Seed = ^cfg.Seed // write other values than the measured load does
+	cfg.ReadRatio = 0
+	cfg.Clients = min(cfg.Clients, cfg.Keys)
+	var workloads []*workload
+	for client := range cfg.Clients {
+		workloads = append(workloads, newWorkload(&cfg, client))
+	}
+	minKeys := 0
+	if timeLimit == 0 {
+		minKeys = cfg.Keys
+	}
+
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	write := func(ctx context.Context, client, key int, send Sender) error {
+		err := send(ctx, workloads[client].set(kind, key)).Err
+		if err != nil {
+			cancel(err) // a data set with a gap is useless, so stop the other clients too
+		}
+		return err
+	}
+	return forEachKey(ctx, cfg, target, cfg.Keys, minKeys, timeLimit, write)
+}
+
+// firstReadBackClient is the Access.Client of the first client of ReadBack. It is higher than the
+// number of any client of a measured load.
+const firstReadBackClient = 1_000_000
+
+// Reading is the result of reading one key back.
+type Reading struct {
+	// Key is the index of the key.
+	Key int
+	Access
+}
+
+// ReadBack reads the keys with the given indexes, using cfg.Clients clients. It always reads the
+// first minKeys keys (at least one), and reads the others until timeLimit has passed. The times in
+// the readings are offsets from origin.
+//
+// Failed operations are retried; see also Config.StallTimeout. If retrying does not help, ReadBack
+// returns the error together with the readings of all other keys.
+func ReadBack(
+	ctx context.Context, cfg Config, target Target, keys []int, minKeys int, timeLimit time.Duration, origin time.Time,
+) ([]Reading, error) {
+	readings := make([][]Reading, cfg.Clients)
+	read := func(ctx context.Context, client, i int, send Sender) error {
+		access := Access{Client: firstReadBackClient + client, Kind: Get, Call: time.Since(origin)}
+		result := send(ctx, &Op{Kind: Get, Key: cfg.AppendKey(nil, keys[i]), ReadBack: true})
+		if result.Err != nil {
+			return result.Err
+		}
+		access.Return = time.Since(origin)
+		access.Revision = result.ModRevision
+		access.Found = result.Found
+		if len(result.Value) > 0 {
+			access.ValueHash = HashValue(result.Value)
+		}
+		readings[client] = append(readings[client], Reading{Key: keys[i], Access: access})
+		return nil
+	}
+	_, err := forEachKey(ctx, cfg, target, len(keys), max(minKeys, 1), timeLimit, read)
+	return slices.Concat(readings...), err
+}
+
+// forEachKey calls fn for each i in [0, total), spread over cfg.Clients clients whose senders retry
+// failed operations. After timeLimit, it starts only the indexes below minKeys. It returns the
+// number of indexes that it started.
+//
+// An error stops only the client that encountered it, because the others may still discover a lost
+// write.
+func forEachKey(
+	ctx context.Context, cfg Config, target Target, total, minKeys int, timeLimit time.Duration,
+	fn func(ctx context.Context, client, i int, send Sender) error,
+) (started int, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	senders, err := connect(ctx, target, cfg.Clients)
+	if err != nil {
+		return 0, err
+	}
+	monitor := &progressMonitor{stallTimeout: cfg.StallTimeout, completed: cmp.Or(cfg.Completed, new(atomic.Int64))}
+	if monitor.stallTimeout > 0 {
+		go func() { cancel(monitor.watch(ctx, total)) }()
+	}
+
+	start := time.Now()
+	var next atomic.Int64
+	runClient := func(client int, send Sender) error {
+		for int(next.Load()) < minKeys || time.Since(start) < timeLimit {
+			if err := ctx.Err(); err != nil { // a sender that never blocks may ignore ctx
+				return err
+			}
+			i := int(next.Add(1)) - 1
+			if i >= total {
+				return nil
+			}
+			if err := fn(ctx, client, i, send); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	errs := make([]error, cfg.Clients)
+	var wg sync.WaitGroup
+	for client, sender := range senders {
+		wg.Go(func() { errs[client] = runClient(client, monitor.withRetries(sender)) })
+	}
+	wg.Wait()
+
+	err = cmp.Or(errs...)
+	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
+		err = context.Cause(ctx) // more informative than the errors of the canceled operations
+	}
+	return min(int(next.Load()), total), err
+}
+
+// progressMonitor detects that WriteKeys or ReadBack has stalled.
+type progressMonitor struct {
+	stallTimeout time.Duration // see Config.StallTimeout
+	completed    *atomic.Int64
+	lastErr      atomic.Pointer[error]
+}
+
+// watch blocks until no operation has been acknowledged for the stall timeout, or until ctx is
+// done. It always returns an error.
+func (m *progressMonitor) watch(ctx context.Context, total int) error {
+	// Count ticks instead of reading the clock, so that time during which this process was
+	// suspended is not held against the target.
+	const ticksPerTimeout = 10
+	ticker := time.NewTicker(m.stallTimeout / ticksPerTimeout)
+	defer ticker.Stop()
+	completed := m.completed.Load()
+	for idleTicks := 0; idleTicks < ticksPerTimeout; {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-ticker.C:
+		}
+		idleTicks++
+		if current := m.completed.Load(); current != completed {
+			completed = current
+			idleTicks = 0
+		}
+	}
+
+	err := fmt.Errorf("no progress for %v after %d of %d keys", m.stallTimeout, completed, total)
+	if lastErr := m.lastErr.Load(); lastErr != nil {
+		err = fmt.Errorf("%w; last error: %w", err, *lastErr)
+	}
+	return err
+}
+
+// withRetries wraps a sender so that it retries an operation unless the error is permanent. A
+// target may fail occasionally, and only the measured load has to count those failures.
+//
+// The sender gives up after one second. If there is a stall timeout and the target has acknowledged
+// at least one operation, it leaves that decision to watch, so that a long preload survives a
+// leader election.
+func (m *progressMonitor) withRetries(sender Sender) Sender {
+	const retryTimeout = time.Second
+	return func(ctx context.Context, op *Op) Result {
+		start := time.Now()
+		for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+			result := sender(ctx, op)
+			if result.Err == nil {
+				m.completed.Add(1)
+				return result
+			}
+			m.lastErr.Store(new(result.Err))
+			watched := m.stallTimeout > 0 && m.completed.Load() > 0
+			expired := !watched && time.Since(start) > retryTimeout
+			if expired || IsPermanent(result.Err) || timer.Sleep(ctx, backoff) != nil {
+				return result
+			}
+		}
+	}
+}

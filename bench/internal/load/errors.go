@@ -1,0 +1,51 @@
+package load
+
+import (
+	"errors"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+type permanentError struct{ error }
+
+func (e permanentError) Unwrap() error { return e.error }
+
+// Permanent marks err as an error that no retry can fix, without changing its message.
+// Permanent(nil) is nil.
+func Permanent(err error) error {
+	if err == nil {
+		return nil
+	}
+	return permanentError{err}
+}
+
+// IsPermanent reports whether retrying cannot fix err. That is the case if err, or an error that it
+// wraps,
+//   - was marked by [Permanent],
+//   - has a gRPC status code that blames the request: InvalidArgument, Unauthenticated,
+//     PermissionDenied or Unimplemented, or
+//   - is grpc-go's error for a message that exceeds a size limit.
+func IsPermanent(err error) bool {
+	if _, marked := errors.AsType[permanentError](err); marked {
+		return true
+	}
+	switch status.Code(err) {
+	case codes.InvalidArgument, codes.Unauthenticated, codes.PermissionDenied, codes.Unimplemented:
+		return true
+	case codes.ResourceExhausted:
+		// An overloaded server returns the same code, and grpc-go has no typed error for the size limit.
+		return strings.Contains(err.Error(), "larger than max")
+	default:
+		return false
+	}
+}
+
+// errorCode returns the gRPC status code of an error. It also maps context errors to their codes.
+func errorCode(err error) codes.Code {
+	if s, ok := status.FromError(err); ok {
+		return s.Code()
+	}
+	return status.FromContextError(err).Code()
+}

@@ -1,0 +1,308 @@
+package load
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"raftlab/internal/timer"
+)
+
+const (
+	// probeInterval is the pause between two attempts to find out whether a target serves again.
+	probeInterval = 10 * time.Millisecond
+
+	// minBackoff and maxBackoff bound the exponential backoff after a failed operation.
+	minBackoff = time.Millisecond
+	maxBackoff = 100 * time.Millisecond
+)
+
+// execution runs the clients of a session through one window: that of Run, or one time slice. All its
+// times are offsets from base.
+type execution struct {
+	*Session
+
+	base        time.Time // when the execution started
+	windowStart time.Duration
+	windowEnd   time.Duration
+	// origin is the start of the recording. It equals windowStart, except in a session's later slices.
+	origin time.Duration
+	// isSlice is set if the window is one of several time slices. A slice counts the operations
+	// that start in it.
+	isSlice bool
+	// atLeastOne makes each client send at least one counted operation, even after the window.
+	atLeastOne bool
+
+	stopped        atomic.Bool   // send no more operations: canceled, or the drain has timed out
+	unfinished     atomic.Int64  // operations that were abandoned; used only by a closed loop
+	lastCompletion atomic.Uint64 // when the last counted operation completed
+	// busyTime sums, over all clients, the time from the start of a client's first counted
+	// operation to the end of its last.
+	busyTime atomic.Int64
+
+	maxOverrun [numKinds]atomic.Uint64 // see Recording.MaxOverrun
+	probing    atomic.Bool             // one of the clients is running probe
+	resumeOnce sync.Once
+	resumed    chan struct{} // closed at the first acknowledgment after the window
+}
+
+func (e *execution) now() time.Duration { return time.Since(e.base) }
+
+// drive runs all clients until their last operations have completed or the drain has timed out.
+// It calls monitor while they run, and stops them if monitor fails.
+func (e *execution) drive(ctx context.Context, monitor func() error) error {
+	if e.pacer != nil {
+		e.due = e.cfg.countDue(e.windowStart, e.windowEnd)
+		// With the default scheduler slices, a client whose operation is due would wait for the
+		// nodes that share its cores. A closed loop has no schedule to keep, so there short slices
+		// would only preempt the nodes more often.
+		defer timer.ShortenTimeSlices()()
+	}
+	opCtx, cancel := context.WithCancel(e.ctx)
+	defer cancel()
+	stop := func() {
+		e.stopped.Store(true)
+		cancel()
+	}
+	defer context.AfterFunc(ctx, stop)()
+
+	e.base = time.Now()
+	if e.recording.Start.IsZero() {
+		e.recording.Start = e.base.Add(e.windowStart)
+		e.recording.End = e.recording.Start
+	}
+	e.origin = e.recording.Start.Sub(e.base)
+	e.resumed = make(chan struct{})
+
+	var watchdog, clients sync.WaitGroup
+	watchdog.Go(func() {
+		if e.waitForDrainTimeout(opCtx) {
+			stop()
+		}
+	})
+	for client, sender := range e.senders {
+		clients.Go(func() {
+			e.runClient(opCtx, client, sender, e.workloads[client])
+			if e.awaitsRecovery() && e.probing.CompareAndSwap(false, true) {
+				e.probe(opCtx, client, sender, e.workloads[client])
+			}
+		})
+	}
+	err := monitor()
+	if err != nil {
+		stop()
+	}
+	clients.Wait()
+	cancel()
+	watchdog.Wait()
+
+	for k := range numKinds {
+		e.recording.MaxOverrun[k] = time.Duration(e.maxOverrun[k].Load())
+	}
+	if e.pacer != nil {
+		e.recording.DrainTime += max(0, time.Duration(e.lastCompletion.Load())-e.windowEnd)
+	} else {
+		e.recording.Unfinished += uint64(e.unfinished.Load())
+	}
+	return cmp.Or(ctx.Err(), context.Cause(e.ctx), err)
+}
+
+// awaitsRecovery reports whether the execution waits for a target that is down when the window ends.
+func (e *execution) awaitsRecovery() bool { return e.cfg.RecoveryTimeout > 0 && !e.isSlice }
+
+// waitForDrainTimeout blocks until it is time to abandon the operations that are still in flight
+// after the window. It returns false if ctx is done first.
+func (e *execution) waitForDrainTimeout(ctx context.Context) bool {
+	drainStart := e.windowEnd
+	if e.awaitsRecovery() {
+		if e.sleepUntil(ctx, e.windowEnd+e.cfg.RecoveryTimeout, e.resumed) {
+			return true
+		}
+		drainStart = e.now()
+	}
+	if e.pacer != nil {
+		backlogDeadline := drainStart + min(e.cfg.BacklogTimeout, e.cfg.DrainTimeout)
+		if e.sleepUntil(ctx, backlogDeadline, nil) && e.pacer.isBehind(e.windowEnd) {
+			return true
+		}
+	}
+	return e.sleepUntil(ctx, drainStart+e.cfg.DrainTimeout, nil)
+}
+
+// sleepUntil reports whether the deadline was reached before ctx was done or interrupt was closed.
+func (e *execution) sleepUntil(ctx context.Context, deadline time.Duration, interrupt <-chan struct{}) bool {
+	expiry := time.NewTimer(deadline - e.now())
+	defer expiry.Stop()
+	select {
+	case <-expiry.C:
+		return true
+	case <-interrupt:
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// probe sends uncounted operations after the window until any client receives an acknowledgment.
+// A target that fails operations immediately leaves nothing in flight, so without a probe its
+// recovery would go unnoticed.
+func (e *execution) probe(ctx context.Context, client int, sender Sender, work *workload) {
+	for pause := e.windowEnd - e.now(); timer.Sleep(ctx, pause) == nil && ctx.Err() == nil; pause = probeInterval {
+		select {
+		case <-e.resumed:
+			return
+		default:
+		}
+		op := work.next()
+		if result, _ := e.send(ctx, client, sender, work.keyIndex, op, e.now()); result.Err == nil {
+			return
+		}
+	}
+}
+
+// send sends one operation and records what the consistency checks need to know about it. It
+// returns the result and the completion time.
+func (e *execution) send(
+	ctx context.Context, client int, sender Sender, key int, op *Op, start time.Duration,
+) (Result, time.Duration) {
+	access := e.recorder.sampler.begin(key, start-e.origin)
+	result := sender(ctx, op)
+	end := e.now()
+	if access != nil {
+		access.complete(client, op, &result, end-e.origin)
+	}
+	if result.Err != nil {
+		return result, end
+	}
+
+	e.recorder.acknowledge(key, result.ModRevision)
+	if end >= e.windowEnd && e.awaitsRecovery() {
+		e.resumeOnce.Do(func() {
+			e.recording.ResumedAt = end - e.windowStart
+			close(e.resumed)
+		})
+	}
+	return result, end
+}
+
+// runClient sends one client's operations until the window is over. A successful operation
+// allocates nothing.
+func (e *execution) runClient(ctx context.Context, client int, sender Sender, work *workload) {
+	shard := e.recorder.shard(client)
+	clock := timer.New(ctx, e.pacer != nil)
+	defer clock.Close()
+	var backoff time.Duration
+	var firstStart, lastEnd time.Duration // of this client's counted operations
+	defer func() { e.busyTime.Add(int64(lastEnd - firstStart)) }()
+
+	for !e.stopped.Load() {
+		op := work.next()
+		ready := e.now()
+		due := ready
+		if e.pacer != nil {
+			due = e.pacer.claim()
+		}
+		needsFirstSample := e.atLeastOne && lastEnd == 0
+		if due >= e.windowEnd && !needsFirstSample {
+			return
+		}
+		start := ready
+		if due > ready {
+			if clock.Wait(due-e.now()) != nil {
+				return
+			}
+			start = e.now()
+		}
+
+		result, end := e.send(ctx, client, sender, work.keyIndex, op, start)
+		if result.Err != nil {
+			if !e.handleError(ctx, op.Kind, due, result.Err) {
+				return
+			}
+			if !e.countsByDueTime() && end >= e.windowEnd && !needsFirstSample {
+				// The sender retried the operation until after the window, so the window cannot count it.
+				e.abandon(op.Kind, due)
+				return
+			}
+		}
+
+		switch {
+		case e.inWindow(due, end), needsFirstSample && due >= e.windowStart:
+			shard.record(op, &result, &timing{
+				response: end - due,
+				service:  end - start,
+				lag:      start - max(due, ready),
+				end:      end - e.windowStart,
+			})
+			if lastEnd == 0 {
+				firstStart = start
+			}
+			lastEnd = end
+			atomicMax(&e.lastCompletion, uint64(end))
+		case end < e.windowStart || e.countsByDueTime():
+			shard.recordWarmup(&result)
+		default:
+			atomicMax(&e.maxOverrun[op.Kind], uint64(end-start))
+		}
+
+		if result.Err == nil {
+			backoff = 0
+			continue
+		}
+		// Without a backoff, a closed loop would send a million operations per second to a dead target.
+		backoff = min(max(2*backoff, minBackoff), maxBackoff)
+		if e.pacer == nil && clock.Wait(end+backoff-e.now()) != nil {
+			return
+		}
+	}
+}
+
+// handleError classifies the error of an operation and reports whether the client may continue.
+func (e *execution) handleError(ctx context.Context, kind Kind, due time.Duration, err error) bool {
+	switch {
+	case ctx.Err() != nil || e.stopped.Load():
+		// The execution canceled the operation, so the error is not the target's.
+		e.abandon(kind, due)
+		return false
+	case IsPermanent(err):
+		e.stopped.Store(true)
+		e.cancel(err)
+		return false
+	case e.recorder.firstError.Load() == nil:
+		message := err.Error()
+		e.recorder.firstError.CompareAndSwap(nil, &message)
+	}
+	return true
+}
+
+// abandon counts an operation that was sent but received no response.
+func (e *execution) abandon(kind Kind, due time.Duration) {
+	e.unfinished.Add(1)
+	if e.pacer == nil || due >= e.windowStart { // an open loop ignores operations that were due in the warm-up
+		e.abandoned[kind].Add(1)
+	}
+}
+
+// countsByDueTime reports whether an operation belongs to the window by the time it was due, as
+// opposed to the time it completed. See "Accounting" in the package comment.
+func (e *execution) countsByDueTime() bool { return e.pacer != nil || e.isSlice }
+
+// inWindow reports whether an operation belongs to the window.
+func (e *execution) inWindow(due, end time.Duration) bool {
+	at := end
+	if e.countsByDueTime() {
+		at = due
+	}
+	return at >= e.windowStart && at < e.windowEnd
+}
+
+// atomicMax raises a to v if it is lower.
+func atomicMax(a *atomic.Uint64, v uint64) {
+	for {
+		old := a.Load()
+		if v <= old || a.CompareAndSwap(old, v) {
+			return
+		}
+	}
+}

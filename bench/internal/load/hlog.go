@@ -1,0 +1,63 @@
+package load
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+)
+
+// For each interval, an .hlog file has a line of response times per kind of operation, tagged with
+// the name of the kind. An open loop adds lines with the following tags.
+const (
+	serviceTagSuffix = "-service" // the service times of a kind, for each interval
+	lagTag           = "lag"      // the load generator's lag, in one line for the whole window
+)
+
+// WriteHlog writes the recording in version 1.3 of HdrHistogram's log format. The counts of the
+// lines tagged "put" and "get" add up to Operations. Values are in nanoseconds, except for each
+// line's maximum, which is in milliseconds.
+func (r *Recording) WriteHlog(w io.Writer) error {
+	// The header is written by hand, because the library's OutputStartTime truncates to seconds.
+	startMillis := r.Start.UnixMilli()
+	header := fmt.Appendf(nil, "#[raftlab load: clients=%d rate=%g, latencies in ns]\n"+
+		"#[Histogram log format version %s]\n"+
+		"#[StartTime: %d.%03d (seconds since epoch), %s]\n"+
+		"\"StartTimestamp\",\"Interval_Length\",\"Interval_Max\",\"Interval_Compressed_Histogram\"\n",
+		r.Config.Clients, r.Config.Rate, hdrhistogram.HISTOGRAM_LOG_FORMAT_VERSION,
+		startMillis/1000, startMillis%1000, r.Start.UTC().Format("2006-01-02T15:04:05.000Z07:00"))
+	if _, err := w.Write(append(header, bytes.Join(r.HlogLines, nil)...)); err != nil {
+		return fmt.Errorf("write hlog: %w", err)
+	}
+	return nil
+}
+
+// addHlogLines appends one element to HlogLines, with a line for each of the given tags whose
+// histogram is not empty.
+func (r *Recording) addHlogLines(c *counts, start, end time.Time, tags ...string) {
+	var lines []byte
+	for _, tag := range tags {
+		if h := c.byTag[tag]; h != nil && h.TotalCount() > 0 {
+			lines = fmt.Appendf(lines, "Tag=%s,%f,%f,%f,%s\n",
+				tag, float64(start.UnixMilli())/1e3, end.Sub(start).Seconds(), float64(h.Max())/1e6, h.encode())
+		}
+	}
+	r.HlogLines = append(r.HlogLines, lines)
+}
+
+// decodeHlogLines rebuilds the recording's histograms from HlogLines.
+func (r *Recording) decodeHlogLines() error {
+	r.counts = newCounts(r.Config.isOpenLoop())
+	reader := hdrhistogram.NewHistogramLogReader(bytes.NewReader(bytes.Join(r.HlogLines, nil)))
+	for {
+		h, err := reader.NextIntervalHistogram()
+		if err != nil || h == nil {
+			return err
+		}
+		if dst := r.counts.byTag[h.Tag()]; dst == nil || !dst.addHDR(h) {
+			return fmt.Errorf("decode histogram %q: unexpected tag or bucket layout", h.Tag())
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package load
+
+import (
+	"context"
+	"time"
+
+	"raftlab/internal/timer"
+)
+
+// Run drives the target through warm-up, measurement window and drain, and returns the recording.
+//
+// If onInterval is not nil, Run calls it on the caller's goroutine after each interval, so a slow
+// callback delays the next interval. The window begins when the last warm-up interval ends. Without
+// a warm-up, that interval is empty.
+//
+// Run returns an error and no recording if a client cannot connect or if ctx is done. Errors of
+// individual operations are counted in the recording, except that the first permanent error (see
+// [IsPermanent]) stops the load immediately and is returned.
+func Run(ctx context.Context, cfg Config, target Target, onInterval func(Interval)) (*Recording, error) {
+	s, err := NewSession(ctx, cfg, target)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Close()
+	if onInterval == nil {
+		onInterval = func(Interval) {}
+	}
+
+	e := &execution{Session: s, windowStart: cfg.Warmup, windowEnd: cfg.Warmup + cfg.Duration}
+	var recordedUntil time.Duration
+	err = e.drive(ctx, func() (err error) {
+		recordedUntil, err = e.recordIntervals(s.ctx, onInterval)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.recording.End = s.recording.Start.Add(cfg.Duration)
+
+	// What remains is the last interval of a closed loop, or the drain of an open loop.
+	last := Interval{Offset: recordedUntil - e.windowStart, Length: e.windowEnd - recordedUntil}
+	if recordedUntil == e.windowEnd {
+		last.Length = e.now() - recordedUntil
+		last.Drain = true
+	}
+	if last = s.endInterval(last); !last.isEmptyDrain() {
+		onInterval(last)
+	}
+	return s.Recording(), nil
+}
+
+// recordIntervals records the intervals of the warm-up and the window as they pass, and returns
+// the end of the last one that it recorded. It leaves the last interval of a closed loop to the
+// caller, because the clients may not have recorded their final operations yet.
+func (e *execution) recordIntervals(ctx context.Context, onInterval func(Interval)) (time.Duration, error) {
+	if e.windowStart == 0 {
+		onInterval(Interval{Warmup: true})
+	}
+	var start time.Duration
+	for start < e.windowEnd {
+		end := min(start+e.cfg.Interval, e.windowEnd)
+		if start < e.windowStart { // no interval spans the start of the window
+			end = min(end, e.windowStart)
+		}
+		if err := timer.Sleep(ctx, end-e.now()); err != nil {
+			return start, err
+		}
+		if end == e.windowEnd && e.pacer == nil {
+			break
+		}
+		iv := Interval{Offset: start - e.windowStart, Length: end - start, Warmup: end <= e.windowStart}
+		onInterval(e.endInterval(iv))
+		start = end
+	}
+	return start, nil
+}

@@ -1,0 +1,155 @@
+package load
+
+import (
+	"context"
+	"math"
+	"runtime"
+	"sync/atomic"
+	"time"
+)
+
+// Session is a set of connected clients whose load runs in time slices. No operation is in flight
+// between two slices, so the sessions of several targets can be interleaved on one machine while
+// each keeps its clients and connections. An open loop cannot be sliced; use [Run] for it.
+//
+// A Session is not safe for concurrent use.
+type Session struct {
+	cfg       Config
+	ctx       context.Context
+	cancel    context.CancelCauseFunc
+	senders   []Sender
+	workloads []*workload
+	recorder  *recorder
+	pacer     *pacer // nil in a closed loop
+	recording *Recording
+	interval  *counts                 // scratch space, reset after each interval
+	due       uint64                  // number of operations that are due in an open loop's window
+	abandoned [numKinds]atomic.Uint64 // operations that were sent but received no response
+
+	// OnSliceEnd, if not nil, is called after the last response of each slice, before the session
+	// spends CPU time on aggregating the results.
+	OnSliceEnd func()
+	// Stalled is set once a slice has ended with operations still in flight. Further slices would
+	// yield no useful measurements.
+	Stalled bool
+}
+
+// NewSession connects all clients, or fails if any of them cannot connect. They stay connected
+// until ctx is done or Close is called. RunSlice ignores cfg.Warmup, cfg.Duration and cfg.Interval.
+func NewSession(ctx context.Context, cfg Config, target Target) (*Session, error) {
+	cfg = cfg.withDefaults()
+	openLoop := cfg.isOpenLoop()
+	s := &Session{
+		cfg:       cfg,
+		recorder:  newRecorder(&cfg, runtime.GOMAXPROCS(0)),
+		recording: &Recording{Config: cfg, counts: newCounts(openLoop)},
+		interval:  newCounts(openLoop),
+	}
+	if openLoop {
+		s.pacer = newPacer(&cfg)
+	}
+	for client := range cfg.Clients {
+		s.workloads = append(s.workloads, newWorkload(&cfg, client))
+	}
+
+	s.ctx, s.cancel = context.WithCancelCause(ctx)
+	var err error
+	if s.senders, err = connect(s.ctx, target, cfg.Clients); err != nil {
+		s.cancel(nil)
+		return nil, err
+	}
+	return s, nil
+}
+
+// Close disconnects the clients.
+func (s *Session) Close() { s.cancel(nil) }
+
+// RunSlice sends operations for skip+length, waits for all responses, and returns the slice as an
+// interval. It records the operations that start after skip with their full latency, so a slow
+// operation is never truncated. If length is 0, the whole slice is warm-up.
+//
+// In a closed loop, the length of the interval is the mean time that the clients spent on the
+// recorded operations. With the nominal length, the throughput of slow operations would depend on
+// how many of them happen to fit into a slice.
+//
+// Operations without a response after Config.DrainTimeout are abandoned and counted as Unfinished.
+// RunSlice fails if ctx is done, or if an operation returns a permanent error, which also closes
+// the session.
+func (s *Session) RunSlice(ctx context.Context, skip, length time.Duration) (Interval, error) {
+	e := &execution{
+		Session:     s,
+		windowStart: skip,
+		windowEnd:   skip + length,
+		isSlice:     true,
+		atLeastOne:  s.pacer == nil && length > 0,
+	}
+	if err := e.drive(ctx, func() error { return nil }); err != nil {
+		return Interval{}, err
+	}
+	if s.OnSliceEnd != nil {
+		s.OnSliceEnd()
+	}
+	s.Stalled = s.Stalled || e.stopped.Load()
+
+	iv := Interval{Offset: s.recording.Window(), Length: length, Warmup: length == 0}
+	if e.atLeastOne {
+		iv.Length = time.Duration(e.busyTime.Load()) / time.Duration(len(s.senders))
+	}
+	s.recording.End = s.recording.End.Add(iv.Length)
+	return s.endInterval(iv), nil
+}
+
+// endInterval moves everything that was recorded since the previous interval into the recording,
+// and returns iv with its counts filled in.
+func (s *Session) endInterval(iv Interval) Interval {
+	c := s.interval
+	s.recorder.swap(c)
+	if iv.Warmup {
+		iv.Operations = c.warmupOperations
+		iv.Errors = c.warmupErrors
+		s.recording.counts.warmupOperations += c.warmupOperations
+		// This goroutine wakes up some microseconds after the warm-up has ended, so c may already
+		// hold operations of the window. They stay in c and become part of the first interval.
+		c.warmupOperations = 0
+		c.warmupErrors = 0
+		return iv
+	}
+
+	defer c.reset()
+	iv.Operations = c.operations
+	iv.Errors = c.totalErrors()
+	if !iv.isEmptyDrain() {
+		s.recording.addInterval(&iv, c)
+	}
+	s.recording.counts.add(c)
+	return iv
+}
+
+// Recording returns the combined result of all slices. Call it once, after the last slice. Its
+// window is the sum of the slices, and its WarmupOperations include the skipped operations.
+func (s *Session) Recording() *Recording {
+	r := s.recording
+	if s.pacer != nil {
+		finished := r.counts.operations + r.counts.totalErrors()
+		r.Unfinished = s.due - min(s.due, finished)
+	}
+	r.finish(s.recorder)
+	r.FailedByKind = s.failedByKind()
+	return r
+}
+
+// failedByKind breaks the errors and the unfinished operations down by kind. Operations that were
+// due but never sent have no kind yet, so they are split according to the read ratio.
+func (s *Session) failedByKind() [numKinds]uint64 {
+	failed := s.recording.counts.errorsByKind
+	unsent := s.recording.Unfinished
+	for k := range numKinds {
+		abandoned := min(unsent, s.abandoned[k].Load())
+		failed[k] += abandoned
+		unsent -= abandoned
+	}
+	unsentGets := uint64(math.Round(s.cfg.ReadRatio * float64(unsent)))
+	failed[Get] += unsentGets
+	failed[Put] += unsent - unsentGets
+	return failed
+}
