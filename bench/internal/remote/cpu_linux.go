@@ -2,7 +2,7 @@ package remote
 
 import "github.com/prometheus/procfs"
 
-// cpuModel returns the name of the processor, or "" if the system doesn't report it.
+// cpuModel returns the CPU model name, or "" if the system doesn't report it.
 func cpuModel() string {
 	proc, err := procfs.NewDefaultFS()
 	if err != nil {

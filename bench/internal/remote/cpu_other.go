@@ -2,5 +2,5 @@
 
 package remote
 
-// cpuModel returns "", because the name of the processor is unknown on this system.
+// cpuModel returns "", because the CPU model name is unknown on this system.
 func cpuModel() string { return "" }

@@ -1,5 +1,6 @@
-// Package remote drives a target with load, in this process or from another.
+// Package remote runs the load generator as a gRPC service, so that the load can come from another
+// machine.
 //
-// [Task.Run] runs a task in this process. [Remote] runs it in a process of `raftbench generator`, which
-// serves one TCP address ([Serve]).
+// A [Task] describes a unit of work, such as a measurement or a preload. [Task.Run] executes it in
+// this process. A [Client] sends it to a `raftbench generator` process, which runs [Serve].
 package remote

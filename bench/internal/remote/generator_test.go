@@ -108,7 +108,7 @@ func TestPrivateKeyRequiresLoopback(t *testing.T) {
 	}
 	r := &Client{addr: "192.0.2.1:21010"}
 	_, err = r.Run(t.Context(), task)
-	require.ErrorContains(t, err, "is not sent in plain text")
+	require.ErrorContains(t, err, "would cross the network in plaintext")
 }
 
 // A generator refuses tasks that it can't read or do, and those of another build.
@@ -118,7 +118,7 @@ func TestRejectedTasks(t *testing.T) {
 		code    codes.Code
 		message string
 	}{
-		`{"Kind": "run", "Build": {"commit": "abc", "dirty": "true"}}`: {codes.FailedPrecondition, "raftbench from abc dirty true"},
+		`{"Kind": "run", "Build": {"commit": "abc", "dirty": "true"}}`: {codes.FailedPrecondition, "raftbench from abc (dirty=true)"},
 		`{"Kind": 5}`: {codes.InvalidArgument, "cannot unmarshal number"},
 	} {
 		stream, err := labv1.NewGeneratorClient(r.conn).Drive(t.Context(), &labv1.DriveRequest{Task: []byte(task)})
@@ -203,7 +203,7 @@ func TestKeepaliveCancelsAbandonedTask(t *testing.T) {
 	defer cancel()
 	_, err := other.Run(ctx, newEchoTask(t, 1, 10*time.Millisecond))
 	assert.NoError(t, err, "the next task")
-	if err := <-failed; err == nil || !strings.HasPrefix(err.Error(), "generator at "+sleeper.addr) {
+	if err := <-failed; err == nil || !strings.HasPrefix(err.Error(), "load generator at "+sleeper.addr) {
 		t.Errorf("the sleeper was told %v", err)
 	}
 }

@@ -1,85 +1,85 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"math"
 	"net"
 	"net/http"
-	"os"
 	"runtime"
-	"runtime/debug"
-	"slices"
-	"strings"
 	"time"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/internal/results"
 	"raftlab/internal/process"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
-// cores are those that this process may use: Go takes the quota of a container into account.
-var cores = runtime.GOMAXPROCS(0)
-
-// A connection that is silent for so long is asked for a sign of life, and closed without
-// one after as long again: a caller whose machine sleeps must not leave its load behind.
+// keepaliveTimeout is how long a connection may be idle before the server pings the client, and
+// how long either side waits for the response to a ping. Without keepalives, a client whose machine
+// is suspended would leave its load running.
 const keepaliveTimeout = 5 * time.Second
 
-// Serve serves a generator until ctx ends: tasks, the use of resources and profiles. A task
-// ends with its caller, and leaves nothing.
+// Serve runs a load generator on lis until ctx is done. It serves tasks, resource usage and pprof
+// profiles. A task is canceled when its caller disconnects, and leaves nothing running.
 func Serve(ctx context.Context, lis net.Listener) error {
-	s := grpc.NewServer(grpc.MaxRecvMsgSize(math.MaxInt32), grpc.WaitForHandlers(true))
-	g := &server{taskLock: make(chan struct{}, 1)}
-	labv1.RegisterGeneratorServer(s, g)
-	labv1.RegisterLabServer(s, g)
-	h := process.DebugServer(s, http.NewServeMux(), nil)
-	h.HTTP2 = &http.HTTP2Config{SendPingTimeout: keepaliveTimeout, PingTimeout: keepaliveTimeout}
-	defer s.Stop()
-	defer context.AfterFunc(ctx, func() { _ = h.Close() })()
-	if err := h.Serve(lis); !errors.Is(err, http.ErrServerClosed) {
+	grpcServer := grpc.NewServer(grpc.MaxRecvMsgSize(math.MaxInt32), grpc.WaitForHandlers(true))
+	defer grpcServer.Stop()
+	s := &server{taskLock: make(chan struct{}, 1)}
+	labv1.RegisterGeneratorServer(grpcServer, s)
+	labv1.RegisterLabServer(grpcServer, s)
+
+	httpServer := process.DebugServer(grpcServer, http.NewServeMux(), nil)
+	httpServer.HTTP2 = &http.HTTP2Config{SendPingTimeout: keepaliveTimeout, PingTimeout: keepaliveTimeout}
+	defer context.AfterFunc(ctx, func() { _ = httpServer.Close() })()
+	if err := httpServer.Serve(lis); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil
 }
 
+// server implements the Generator service and the Usage RPC of the Lab service.
 type server struct {
 	labv1.UnimplementedGeneratorServer
 	labv1.UnimplementedLabServer
 
-	taskLock    chan struct{} // taken by the task under way
-	windowStart time.Time     // the window of the latest load
+	// taskLock is held by the running task. It is a channel so that waiting for it can be canceled.
+	taskLock chan struct{}
+	// windowStart is the start of the most recent measurement window. It is guarded by taskLock.
+	windowStart time.Time
 }
 
+// Usage returns the resource usage of this process.
 func (*server) Usage(_ context.Context, req *labv1.UsageRequest) (*labv1.UsageResponse, error) {
 	return process.Usage(req), nil
 }
 
-// wireResult is a Result as it travels.
+// wireResult is the JSON encoding of a task's result and error.
 type wireResult struct {
 	Result
-	Error     string // the task's error
+
+	Error     string // the error message, or "" if the task succeeded
 	Permanent bool   // see load.IsPermanent
 }
 
+// Drive runs one task, streaming its intervals and then its result. It waits while another task
+// is running.
 func (s *server) Drive(req *labv1.DriveRequest, stream grpc.ServerStreamingServer[labv1.DriveResponse]) error {
-	var t Task
-	if err := json.Unmarshal(req.GetTask(), &t); err != nil {
-		return status.Errorf(codes.InvalidArgument, "task: %v", err)
+	var task Task
+	if err := json.Unmarshal(req.GetTask(), &task); err != nil {
+		return status.Errorf(codes.InvalidArgument, "decode task: %v", err)
 	}
-	if own := process.CurrentBuild(); !own.Matches(t.Build) {
+	if own := process.CurrentBuild(); !own.Matches(task.Build) {
 		return status.Errorf(codes.FailedPrecondition,
-			"it was built from commit %s dirty %s, raftbench from %s dirty %s; build both again",
-			own.Commit, own.Dirty, t.Build.Commit, t.Build.Dirty)
+			"build mismatch: the load generator is from commit %s (dirty=%s), raftbench from %s (dirty=%s); rebuild both",
+			own.Commit, own.Dirty, task.Build.Commit, task.Build.Dirty)
 	}
+
 	ctx := stream.Context()
 	select {
 	case s.taskLock <- struct{}{}:
@@ -87,64 +87,49 @@ func (s *server) Drive(req *labv1.DriveRequest, stream grpc.ServerStreamingServe
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	t.OnInterval = func(iv load.Interval) {
+	task.OnInterval = func(iv load.Interval) {
 		data, _ := json.Marshal(iv)
-		// Without a caller ctx ends.
+		// Send fails only if the caller is gone, which also cancels ctx and with it the task.
 		_ = stream.Send(&labv1.DriveResponse{Event: &labv1.DriveResponse_Interval{Interval: data}})
 	}
-	r, err := s.run(ctx, &t)
-	a := wireResult{Result: *r}
+	result, err := s.run(ctx, &task)
+
+	wire := wireResult{Result: *result}
 	if err != nil {
-		a.Error = err.Error()
-		a.Permanent = load.IsPermanent(err)
+		wire.Error = err.Error()
+		wire.Permanent = load.IsPermanent(err)
 	}
-	data, err := json.Marshal(a)
+	data, err := json.Marshal(wire)
 	if err != nil {
 		return err
 	}
 	return stream.Send(&labv1.DriveResponse{Event: &labv1.DriveResponse_Result{Result: data}})
 }
 
-func (s *server) run(ctx context.Context, t *Task) (r *Result, err error) {
-	if t.Kind == Describe {
+// run connects to the task's target and runs the task. The result is never nil.
+func (s *server) run(ctx context.Context, task *Task) (*Result, error) {
+	if task.Kind == Describe {
 		return &Result{Environment: Environment(process.CurrentBuild())}, nil
 	}
-	if t.Options.Certificate, err = t.Certificate.Load(); err != nil {
+	var err error
+	if task.Options.Certificate, err = task.Certificate.Load(); err != nil {
 		return &Result{}, err
 	}
-	on, err := driver.NewClient(t.Target, t.Options)
+	tgt, err := driver.NewClient(task.Target, task.Options)
 	if err != nil {
 		return &Result{}, err
 	}
-	if t.Kind == Measure {
-		defer RaiseGOMAXPROCS(t.Load.Rate)()
-		runtime.GC() // the garbage of the last trial is not for this one to collect
+	if task.Kind == Measure {
+		defer RaiseGOMAXPROCS(task.Load.Rate)()
+		runtime.GC() // so that this trial does not pay for the garbage of the previous one
 	}
-	t.Since = s.windowStart // readings and histories have one clock, this one
-	if r, err = t.Run(ctx, on); r.Recording != nil {
-		s.windowStart = r.Recording.Start
-	}
-	return r, errors.Join(err, on.Close())
-}
 
-// Environment returns the machine and the build of this process.
-func Environment(build process.Build) results.Environment {
-	e := results.Environment{
-		Commit: build.Commit, Dirty: build.Dirty, Go: runtime.Version(),
-		OS: runtime.GOOS, Arch: runtime.GOARCH,
-		CPU: results.Unavailable, Kernel: results.Unavailable, Governor: results.Unavailable,
-		Cores: cores, GOMAXPROCS: runtime.GOMAXPROCS(0),
+	// A read-back extends the histories of the preceding measurement, so both must use this
+	// machine's clock.
+	task.Since = s.windowStart
+	result, err := task.Run(ctx, tgt)
+	if result.Recording != nil {
+		s.windowStart = result.Recording.Start
 	}
-	if info, ok := debug.ReadBuildInfo(); ok {
-		e.Race = slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
-	}
-	if text, err := os.ReadFile("/proc/sys/kernel/osrelease"); err == nil {
-		e.Kernel = strings.TrimSpace(string(text))
-	}
-	if text, err := os.ReadFile("/sys/devices/system/cpu/cpu0/cpufreq/scaling_governor"); err == nil {
-		e.Governor = strings.TrimSpace(string(text))
-	}
-	e.CPU = cmp.Or(cpuModel(), e.CPU)
-	e.MemoryBytes, _ = memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)() // 0 is unknown
-	return e
+	return result, errors.Join(err, tgt.Close())
 }

@@ -2,10 +2,7 @@ package remote
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,129 +15,145 @@ import (
 	"raftlab/transport/auth"
 )
 
-// Generator runs tasks, one at a time.
+// Generator is a load generator, in this process or in another.
 type Generator interface {
-	Run(ctx context.Context, t *Task) (*Result, error)
+	// Run executes a task and blocks until it is finished. Tasks run one at a time. The result is
+	// never nil; if there is an error, it may be partial.
+	Run(ctx context.Context, task *Task) (*Result, error)
 }
 
-// Kind is the kind of a task.
+// Kind selects what a task does.
 type Kind string
 
-// Kinds of tasks.
 const (
-	Measure   Kind = "measure"   // load.Run
-	Preload   Kind = "preload"   // load.WriteKeys, of puts
-	Delete    Kind = "delete"    // driver.DeleteKeys
-	ReadBack  Kind = "read-back" // load.ReadBack
-	ReadSpace Kind = "space"     // driver.ReadSpace
-	Describe  Kind = "describe"  // Environment, of generators in other processes
+	// Measure runs a measured load with load.Run.
+	Measure Kind = "measure"
+	// Preload writes the keys with load.WriteKeys.
+	Preload Kind = "preload"
+	// Delete deletes the keys with driver.DeleteKeys.
+	Delete Kind = "delete"
+	// ReadBack reads keys with load.ReadBack.
+	ReadBack Kind = "read-back"
+	// ReadSpace queries the store's size and quota with driver.ReadSpace.
+	ReadSpace Kind = "space"
+	// Describe returns the Environment of a remote load generator. Task.Run does not support it.
+	Describe Kind = "describe"
 )
 
-// Task is work on a target.
+// Task is a unit of work for a load generator. It is sent to a remote one as JSON.
 type Task struct {
-	Kind    Kind
-	Target  string
+	// Kind selects what the task does.
+	Kind Kind
+	// Target is the name of the target, as passed to driver.NewClient.
+	Target string
+	// Options describes how to connect to the target.
 	Options driver.Options
-	Load    load.Config
+	// Load describes the clients, keys and values.
+	Load load.Config
 
-	TimeLimit time.Duration // of Preload and ReadBack
-	// Of ReadBack: see load.ReadBack.
-	Keys    []int
+	// TimeLimit is the time after which Preload and ReadBack start no further keys.
+	TimeLimit time.Duration
+	// Keys holds the indexes of the keys that ReadBack reads.
+	Keys []int
+	// MinKeys is the number of keys that ReadBack reads regardless of TimeLimit.
 	MinKeys int
-	Since   time.Time `json:"-"`
+	// Since is the origin of the times in ReadBack's readings. A remote load generator uses the
+	// start of its most recent measurement window instead.
+	Since time.Time `json:"-"`
 
-	// MaxPuts, if not nil, limits the puts of Measure and Preload, whether they succeed or not. The task ends instead of
-	// sending one more.
+	// MaxPuts, if not nil, limits the number of puts that Measure and Preload send, whether or not
+	// they succeed. The task fails instead of sending one more.
 	MaxPuts *int64
 
-	// Of Measure: see load.Run. Preload and Delete report the keys that they have finished, about once a second.
+	// OnInterval, if not nil, receives the intervals of Measure; see load.Run. Preload and Delete
+	// call it about once per second with the number of keys finished since the previous call.
 	OnInterval func(load.Interval) `json:"-"`
 
-	Build       process.Build // of the process that wants it done
-	Certificate *auth.Bundle  // that of Options, for a generator in another process
+	// Build identifies the program that sent the task. Client.Run sets it.
+	Build process.Build
+	// Certificate is a serializable copy of Options.Certificate. Client.Run sets it.
+	Certificate *auth.Bundle
 }
 
-// Result is that of a task, by its kind.
+// Result is the result of a task. Which fields are set depends on the task's Kind.
 type Result struct {
-	Recording   *load.Recording
-	Readings    []load.Reading
-	KeysWritten int // keys
-	// Puts is nil unless the task has MaxPuts. It comes with errors too, unless a remote generator was lost.
+	// Recording is the result of Measure.
+	Recording *load.Recording
+	// Readings is the result of ReadBack.
+	Readings []load.Reading
+	// KeysWritten is the result of Preload.
+	KeysWritten int
+	// Puts is set if the task has MaxPuts, even if the task failed. It is missing only if the
+	// connection to a remote load generator was lost.
 	Puts *PutStats
-	// Space is nil if the store doesn't report it; SpaceError then says why.
-	Space      *target.Space
+	// Space is the result of ReadSpace. It is nil if the store does not report its size.
+	Space *target.Space
+	// SpaceError explains why Space is nil.
 	SpaceError string
-	// Environment is that of the generator, if it is another process.
+	// Environment is the result of Describe.
 	Environment results.Environment
 }
 
-// RaiseGOMAXPROCS gives the generator of an open loop more of Go's processors than cores. Idle ones look
-// after timers: else a due client waits for the work of others, though the kernel would run both.
-// It leaves a GOMAXPROCS that the user has set.
-func RaiseGOMAXPROCS(rate float64) (restore func()) {
-	const enough = 6
-	if rate == 0 || runtime.GOMAXPROCS(0) >= enough || os.Getenv("GOMAXPROCS") != "" {
-		return func() {}
-	}
-	return process.SetGOMAXPROCS(enough)
-}
-
-// Run runs the task in this process. An error may come with a partial result.
-func (t *Task) Run(ctx context.Context, on load.Target) (*Result, error) {
-	var r Result
-	var err error
+// Run executes the task against tgt in this process. The result is never nil; if there is an
+// error, it may be partial.
+func (t *Task) Run(ctx context.Context, tgt load.Target) (*Result, error) {
+	var result Result
 	if t.Kind == Preload {
-		on = driver.ForPreload(on, t.Load.Keys)
+		tgt = driver.ForPreload(tgt, t.Load.Keys)
 	}
 	if t.MaxPuts != nil {
-		limited := &putLimiter{Target: on, limit: *t.MaxPuts}
-		on = limited
-		defer func() { r.Puts = limited.stats() }()
+		limiter := &putLimiter{Target: tgt, limit: *t.MaxPuts}
+		tgt = limiter
+		defer func() { result.Puts = limiter.stats() }()
 	}
+
+	var err error
 	switch t.Kind {
 	case Measure:
-		r.Recording, err = load.Run(ctx, t.Load, on, t.OnInterval)
+		result.Recording, err = load.Run(ctx, t.Load, tgt, t.OnInterval)
 	case Preload:
 		cfg, stop := t.reportProgress()
 		defer stop()
-		if r.KeysWritten, err = load.WriteKeys(ctx, cfg, on, load.Put, t.TimeLimit); err != nil {
+		if result.KeysWritten, err = load.WriteKeys(ctx, cfg, tgt, load.Put, t.TimeLimit); err != nil {
 			err = fmt.Errorf("preload: %w", err)
 		}
 	case Delete:
 		cfg, stop := t.reportProgress()
 		defer stop()
-		err = driver.DeleteKeys(ctx, cfg, on)
+		err = driver.DeleteKeys(ctx, cfg, tgt)
 	case ReadSpace:
-		if _, err = on.Open(ctx, 0); err != nil {
+		if _, err = tgt.Open(ctx, 0); err != nil {
 			break
 		}
-		if space, problem := driver.ReadSpace(ctx, on); problem != nil {
-			r.SpaceError = problem.Error()
+		if space, spaceErr := driver.ReadSpace(ctx, tgt); spaceErr != nil {
+			result.SpaceError = spaceErr.Error()
 		} else {
-			r.Space = &space
+			result.Space = &space
 		}
 	case ReadBack:
-		r.Readings, err = load.ReadBack(ctx, t.Load, on, t.Keys, t.MinKeys, t.TimeLimit, t.Since)
+		result.Readings, err = load.ReadBack(ctx, t.Load, tgt, t.Keys, t.MinKeys, t.TimeLimit, t.Since)
 	default:
 		err = fmt.Errorf("task %q is not one of %s, %s, %s, %s, %s", t.Kind, Measure, Preload, Delete, ReadBack, ReadSpace)
 	}
-	return &r, err
+	return &result, err
 }
 
-// reportProgress returns the task's load with a counter of finished keys, which it passes to OnInterval once a second.
-// After stop has returned, there are no more calls.
+// reportProgress starts a goroutine that reports the number of finished keys to OnInterval once
+// per second. It returns the task's load configuration with the counter attached. OnInterval is not
+// called after stop has returned.
 func (t *Task) reportProgress() (cfg load.Config, stop func()) {
 	cfg = t.Load
 	if t.OnInterval == nil {
 		return cfg, func() {}
 	}
 	cfg.Completed = new(atomic.Int64)
+
 	stopped := make(chan struct{})
 	var reporter sync.WaitGroup
 	reporter.Go(func() {
 		ticker := time.NewTicker(time.Second)
 		defer ticker.Stop()
-		begin := time.Now()
+		start := time.Now()
 		var offset time.Duration
 		var reported int64
 		for {
@@ -149,7 +162,7 @@ func (t *Task) reportProgress() (cfg load.Config, stop func()) {
 				return
 			case <-ticker.C:
 			}
-			elapsed := time.Since(begin)
+			elapsed := time.Since(start)
 			completed := cfg.Completed.Load()
 			t.OnInterval(load.Interval{Offset: offset, Length: elapsed - offset, Operations: uint64(completed - reported)})
 			offset = elapsed
@@ -159,51 +172,5 @@ func (t *Task) reportProgress() (cfg load.Config, stop func()) {
 	return cfg, func() {
 		close(stopped)
 		reporter.Wait()
-	}
-}
-
-// PutStats counts the puts of a task with MaxPuts.
-type PutStats struct {
-	Sent         int64 // without those that the store rejected with a permanent error
-	Acknowledged bool  // at least one
-	LimitReached bool  // MaxPuts ended the task
-}
-
-var errPutLimit = load.Permanent(errors.New("the task has reached its limit of puts"))
-
-// putLimiter passes a limited number of puts on to a target.
-type putLimiter struct {
-	load.Target
-
-	limit               int64
-	attempted, rejected atomic.Int64
-	acknowledged        atomic.Bool
-}
-
-func (l *putLimiter) Open(ctx context.Context, client int) (load.Sender, error) {
-	send, err := l.Target.Open(ctx, client)
-	return func(ctx context.Context, op *load.Op) load.Result {
-		if op.Kind != load.Put {
-			return send(ctx, op)
-		}
-		if l.attempted.Add(1) > l.limit {
-			return load.Result{Err: errPutLimit}
-		}
-		r := send(ctx, op)
-		if r.Err == nil {
-			l.acknowledged.Store(true)
-		} else if load.IsPermanent(r.Err) {
-			l.rejected.Add(1)
-		}
-		return r
-	}, err
-}
-
-func (l *putLimiter) stats() *PutStats {
-	begun := l.attempted.Load()
-	return &PutStats{
-		Sent:         min(begun, l.limit) - l.rejected.Load(),
-		Acknowledged: l.acknowledged.Load(),
-		LimitReached: begun > l.limit,
 	}
 }

@@ -1,0 +1,63 @@
+package remote
+
+import (
+	"cmp"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"raftlab/bench/internal/results"
+	"raftlab/internal/process"
+)
+
+// availableCores is the number of cores that this process may use. Unlike runtime.NumCPU, the
+// initial GOMAXPROCS takes a container's CPU quota into account.
+var availableCores = runtime.GOMAXPROCS(0)
+
+// Environment describes the machine that this process runs on, and the given build.
+func Environment(build process.Build) results.Environment {
+	env := results.Environment{
+		Commit:     build.Commit,
+		Dirty:      build.Dirty,
+		Go:         runtime.Version(),
+		OS:         runtime.GOOS,
+		Arch:       runtime.GOARCH,
+		CPU:        cmp.Or(cpuModel(), results.Unavailable),
+		Kernel:     readKernelValue("/proc/sys/kernel/osrelease"),
+		Governor:   readKernelValue("/sys/devices/system/cpu/cpu0/cpufreq/scaling_governor"),
+		Cores:      availableCores,
+		GOMAXPROCS: runtime.GOMAXPROCS(0),
+	}
+	if info, ok := debug.ReadBuildInfo(); ok {
+		env.Race = slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+	}
+	env.MemoryBytes, _ = memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)() // 0 if unknown
+	return env
+}
+
+// readKernelValue returns the content of a file in /proc or /sys, or results.Unavailable.
+func readKernelValue(path string) string {
+	data, err := os.ReadFile(path) //nolint:gosec // all callers pass constants
+	if err != nil {
+		return results.Unavailable
+	}
+	return strings.TrimSpace(string(data))
+}
+
+// RaiseGOMAXPROCS raises GOMAXPROCS for an open loop with the given rate, even beyond the number of
+// cores, and returns a function that restores it. It does nothing for a closed loop (rate 0), or if
+// the user has set the GOMAXPROCS environment variable.
+//
+// Go's timers are serviced by idle Ps. Without spare ones, a client whose operation is due waits
+// for other goroutines, although the kernel would schedule both.
+func RaiseGOMAXPROCS(rate float64) (restore func()) {
+	const minProcs = 6
+	if rate == 0 || runtime.GOMAXPROCS(0) >= minProcs || os.Getenv("GOMAXPROCS") != "" {
+		return func() {}
+	}
+	return process.SetGOMAXPROCS(minProcs)
+}
