@@ -38,13 +38,13 @@ func TestOneAnswerIsLost(t *testing.T) {
 			return
 		}
 		lost := &run.Trials[0]
-		if lost.Outcome != results.OutcomeFailed || lost.Operations == 0 || lost.VerifiedKeys == 0 || lost.Problem != "1 operation had no answer 2s after the window" {
+		if lost.Outcome != results.OutcomeFailed || lost.Operations == 0 || lost.VerifiedKeys == 0 || lost.Problem != "1 operation still had no response 2s after the window" {
 			errorf("the block: %s, %q, %d operations, %d keys read back", lost.Outcome, lost.Problem, lost.Operations, lost.VerifiedKeys)
 		}
 		if v := analysis.Summarize(run).Variants[0]; v.Failed || v.Trials != 2 || run.Trials[1].Outcome != results.OutcomeOK || run.Trials[2].Outcome != results.OutcomeOK {
 			errorf("the others: %+v", v)
 		}
-		if !strings.Contains(oneLine(stdout), ", repetition 1: 1 operation had no answer 2s after the window") || strings.Contains(stdout, "cannot do the work") {
+		if !strings.Contains(oneLine(stdout), ", repetition 1: 1 operation still had no response 2s after the window") || strings.Contains(stdout, "cannot do the work") {
 			errorf("told\n%s", stdout)
 		}
 	})

@@ -32,7 +32,7 @@ func TestSearchKeepsVariedClients(t *testing.T) {
 
 // A rate that the service sustains, but its clients don't, is not blamed on the service.
 func TestRateBeyondTheClients(t *testing.T) {
-	const advice = "the limit may be clients=4 and not the service: try --set clients=16"
+	const advice = "the bottleneck may be clients=4 and not the target: try --set clients=16"
 	const run = "quick --set op=put --warmup 1s --duration 5s --repetitions 1 "
 	for _, rate := range []string{"33", "100"} { // operations only wait, or are never sent
 		o := runCommand(t, distantStore, 1, run+"--set clients=4 --set rate="+rate)

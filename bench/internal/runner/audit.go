@@ -10,112 +10,154 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
 
-// Thresholds of the audit. Beyond them the run warns that its figures are doubtful.
-const (
-	// maxStealFraction is the share of CPU time that the hypervisor gives to other machines.
-	maxStealFraction = 0.02
-	// maxLagFraction is the generator's lag as a share of an open loop's p99. Beyond it the trial
-	// measures the generator.
-	maxLagFraction = 0.1
-	// maxBackgroundCPUFraction is the share of CPU time that other programs use during a run.
-	maxBackgroundCPUFraction = 0.1
-)
+// maxLagFraction is the highest acceptable lag of the load generator, as a fraction of an open
+// loop's p99 latency. Above it, the trial measures the load generator instead of the target.
+const maxLagFraction = 0.1
 
-// auditStart returns warnings about the build and the number of blocks.
+// auditStart returns warnings about the build and the number of repetitions.
 func auditStart(run *results.Run) []string {
-	e, repetitions := &run.Environment, run.Experiment.Repetitions
 	var warnings []string
-	if e.Dirty == "true" {
+	if run.Environment.Dirty == "true" {
 		warnings = append(warnings, "built with uncommitted changes: the recorded commit is not the measured code")
 	}
-	if e.Race {
-		warnings = append(warnings, "built with the race detector: the figures are far too low")
+	if run.Environment.Race {
+		warnings = append(warnings, "built with the race detector: performance is far below that of a normal build")
 	}
-	if repetitions < stats.MinRepetitions && run.SLO == nil {
-		warnings = append(warnings, fmt.Sprintf("intervals need %d repetitions or more, not %d", stats.MinRepetitions, repetitions))
+	if repetitions := run.Experiment.Repetitions; repetitions < stats.MinRepetitions && run.SLO == nil {
+		warnings = append(warnings, fmt.Sprintf("confidence intervals need at least %d repetitions, but this run has %d",
+			stats.MinRepetitions, repetitions))
 	}
 	return warnings
 }
 
-// audit adds warnings to the trial, and invalidates it if gets missed written keys.
+// auditReads returns a warning for each pair of targets whose gets are compared although they have
+// different consistency levels.
+func auditReads(m *experiment.Matrix) []string {
+	var warnings []string
+	for _, v := range m.Variants {
+		i := slices.IndexFunc(m.Variants, func(other experiment.Variant) bool { return other.ID == v.BaselineID })
+		if i < 0 || v.Role != results.RoleMeasured {
+			continue
+		}
+		own := &v.Settings
+		baseline := &m.Variants[i].Settings
+		bothRead := own.Op != "put" && baseline.Op != "put"
+		comparesStores := own.Target != baseline.Target && hasKnownConsistency(own) && hasKnownConsistency(baseline)
+		if !bothRead || !comparesStores || own.Client.Read == baseline.Client.Read {
+			continue
+		}
+		warning := fmt.Sprintf("the compared targets differ in read consistency: %s uses the equivalent of read=%s, "+
+			"%s of read=%s", own.Target, own.Client.Read, baseline.Target, baseline.Client.Read)
+		if !slices.Contains(warnings, warning) {
+			warnings = append(warnings, warning)
+		}
+	}
+	return warnings
+}
+
+// hasKnownConsistency reports whether the read setting describes the gets of a variant's target.
+func hasKnownConsistency(s *experiment.Settings) bool {
+	system := driver.Lookup(s.Target)
+	return system.Consistency != nil || system.SelectsConsistency
+}
+
+// audit adds warnings about anything that makes the trial's metrics doubtful. It invalidates the
+// trial if a get did not find a key that had been written.
 func (t *trial) audit(rec *load.Recording) {
-	if t.variant.Settings.Load.Rate > 0 && t.Kind != results.TrialProfile {
+	s := &t.variant.Settings
+	if s.Load.Rate > 0 && t.Kind != results.TrialProfile {
 		t.auditLag(time.Duration(rec.Lag().ValueAtPercentile(99)))
 	}
 	if advice := t.clientLimitAdvice(); advice != "" && t.Kind == results.TrialMeasured {
 		t.Warn(advice)
 	}
 	if t.Counters["elections_won"] > 0 && len(t.Events) == 0 {
-		t.Warn("a leader was elected in the window")
+		t.Warn("a leader election occurred during the measurement window")
 	}
 	if t.Counters == nil && len(t.Events) == 0 {
-		t.Warn("a node ended in the window or did not answer, so counters are missing")
+		t.Warn("counters are missing because a node exited or did not respond")
 	}
 	if t.Errors > 0 {
-		what := strings.Join(slices.Sorted(maps.Keys(t.ErrorsByCode)), ", ")
+		summary := strings.Join(slices.Sorted(maps.Keys(t.ErrorsByCode)), ", ")
 		if t.ErrorsByCode[codes.Unknown.String()] > 0 {
-			what += ", such as " + rec.FirstError
+			summary += ", such as " + rec.FirstError
 		}
-		t.Warn("operations failed: " + what)
+		t.Warn("operations failed: " + summary)
 	}
 	if t.Unfinished > 0 {
 		t.Warn(formatUnfinished(t.Unfinished))
 	}
-	if asked := t.runner.Experiment.Measure.Duration.Seconds(); t.Kind == results.TrialMeasured && t.WindowS < asked/2 {
-		t.Warn(fmt.Sprintf("only %.2g s of %.2g s were measured, since some operations took longer than a turn on the "+
-			"machine: use a longer --duration", t.WindowS, asked))
+	planned := t.runner.Experiment.Measure.Duration.Seconds()
+	if t.Kind == results.TrialMeasured && t.WindowS < planned/2 {
+		t.Warn(fmt.Sprintf("only %.2g s of %.2g s were measured, because some operations took longer than a time slice: "+
+			"use a longer --duration", t.WindowS, planned))
 	}
-	s := &t.variant.Settings
-	stale := s.Client.Read == "stale" || t.system.StaleReads
-	if mustFind := s.Op != "put" && !stale && !t.system.Stateless && !t.mayLoseData(); mustFind && rec.NotFound > 0 {
-		missed := fmt.Sprintf("%d gets did not find a key that had been written", rec.NotFound)
-		t.Violations = append(t.Violations, missed)
-		t.Downgrade(results.OutcomeInvalid, missed)
+
+	staleReads := s.Client.Read == "stale" || t.system.StaleReads
+	mustFindKeys := s.Op != "put" && !staleReads && !t.system.Stateless && !t.mayLoseData()
+	if mustFindKeys && rec.NotFound > 0 {
+		violation := fmt.Sprintf("%d gets did not find a key that had been written", rec.NotFound)
+		t.Violations = append(t.Violations, violation)
+		t.Downgrade(results.OutcomeInvalid, violation)
 	}
 }
 
-// clientLimitAdvice returns advice if the operations of an open loop waited for a free client, and "" otherwise. Each client
-// has one operation in flight, so few clients limit the rate just as a slow service does. Only more clients tell which.
+// clientLimitAdvice returns advice if the operations of an open loop had to wait for a free client,
+// and "" otherwise. Each client has one operation in flight, so too few clients limit the throughput
+// just as a slow target does. Only a run with more clients can tell the two apart.
 func (t *trial) clientLimitAdvice() string {
 	const (
-		// busyShare of the clients' time makes it likely that all are busy at once, even without a stall.
-		busyShare = 0.25
-		// waitFactor is by how much that wait must lengthen p99 to matter.
-		waitFactor = 1.25
+		// minUtilization is the utilization of the clients from which it is likely that all of them
+		// are busy at once, even if the target never stalls.
+		minUtilization = 0.25
+		// minWaitFactor is how much waiting for a client must raise the p99 latency to matter.
+		minWaitFactor = 1.25
 	)
 	s := &t.variant.Settings
 	service := t.Service["all"]
 	inFlight := s.Load.Rate * service.MeanNs / float64(time.Second) // by Little's law
-	busy := inFlight / float64(s.Load.Clients)
-	waited := float64(t.Response["all"].P99Ns) > waitFactor*float64(service.P99Ns)
-	if len(s.Events) > 0 || busy < busyShare || busy < 1 && !waited {
+	utilization := inFlight / float64(s.Load.Clients)
+	waited := float64(t.Response["all"].P99Ns) > minWaitFactor*float64(service.P99Ns)
+	if len(s.Events) > 0 || utilization < minUtilization || (utilization < 1 && !waited) {
 		return ""
 	}
-	return fmt.Sprintf("operations waited for a free client, so the limit may be clients=%d and not the service: "+
+	return fmt.Sprintf("operations waited for a free client, so the bottleneck may be clients=%d and not the target: "+
 		"try --set clients=%d", s.Load.Clients, analysis.ClientGrowthFactor*s.Load.Clients)
 }
 
-// auditLag checks an open loop's p99 of lag. Response times include the lag and service times do not.
-// If their p99 are close, the lag hit operations outside the tail and did no harm. An experiment about
-// outages needs only the outage to be much longer than the lag.
+// auditLag marks the trial as late if the p99 lag of the load generator has distorted its result.
+//
+// Response times include the lag, and service times do not. If their p99 values are close, the lag
+// affected only operations outside the tail and did no harm. An experiment that measures downtime
+// requires only that the downtime be much longer than the lag.
 func (t *trial) auditLag(lag time.Duration) {
-	response, service := time.Duration(t.Response["all"].P99Ns), time.Duration(t.Service["all"].P99Ns)
-	limit, harm := response, min(lag, response-service)
-	what := fmt.Sprintf("response p99 %s, and service p99 is %s", humanize.Latency(response), humanize.Latency(service))
-	tooLate := func() bool { return float64(harm) > maxLagFraction*float64(limit) }
-	if tooLate() && t.runner.Experiment.Metric == results.MetricDowntime {
-		t.Warn("the generator was too late for exact latencies; the time without service is checked separately")
-		limit, harm = time.Duration(t.DowntimeNs), lag
-		what = "the time without service " + humanize.Latency(limit)
+	exceedsLimit := func(distortion, metric time.Duration) bool {
+		return float64(distortion) > maxLagFraction*float64(metric)
 	}
-	if tooLate() {
-		t.Downgrade(results.OutcomeLate, fmt.Sprintf("the generator fell behind its schedule: "+
-			"lag p99 %s is more than %.0f %% of %s", humanize.Latency(lag), 100*maxLagFraction, what))
+	response := time.Duration(t.Response["all"].P99Ns)
+	service := time.Duration(t.Service["all"].P99Ns)
+	if !exceedsLimit(min(lag, response-service), response) {
+		return
 	}
+
+	metric := fmt.Sprintf("the p99 response time of %s (p99 service time: %s)",
+		humanize.Latency(response), humanize.Latency(service))
+	if t.runner.Experiment.Metric == results.MetricDowntime {
+		t.Warn("the load generator lagged too much for accurate latencies; downtime is checked separately")
+		downtime := time.Duration(t.DowntimeNs)
+		if !exceedsLimit(lag, downtime) {
+			return
+		}
+		metric = "the downtime of " + humanize.Latency(downtime)
+	}
+	t.Downgrade(results.OutcomeLate, fmt.Sprintf("the load generator fell behind its schedule: "+
+		"its p99 lag of %s exceeds %.0f%% of %s", humanize.Latency(lag), 100*maxLagFraction, metric))
 }

@@ -30,7 +30,7 @@ func TestAuditStart(t *testing.T) {
 		"":                                  {Experiment: results.ExperimentInfo{Repetitions: 4}, Environment: results.Environment{Dirty: "unknown"}},
 		"uncommitted changes":               {Experiment: results.ExperimentInfo{Repetitions: 4}, Environment: results.Environment{Dirty: "true"}},
 		"race detector":                     {Experiment: results.ExperimentInfo{Repetitions: 4}, Environment: results.Environment{Race: true}},
-		"need 4 repetitions or more, not 3": {Experiment: results.ExperimentInfo{Repetitions: 3}},
+		"need at least 4 repetitions, but this run has 3": {Experiment: results.ExperimentInfo{Repetitions: 3}},
 	} {
 		assertWarning(t, want, "", auditStart(&run)...)
 	}
@@ -44,8 +44,8 @@ func TestAuditMachine(t *testing.T) {
 		want     string
 	}{
 		"all well":          {cpuTimes{total: 100, stolen: 1, programs: 90, own: 85}, false, ""},
-		"steal":             {cpuTimes{total: 100, stolen: 10, programs: 90, own: 85}, false, "10.0 %"},
-		"busy":              {cpuTimes{total: 100, programs: 90, own: 50}, false, "the machine was busy: other programs used 40 % of the CPU time"},
+		"steal":             {cpuTimes{total: 100, stolen: 10, programs: 90, own: 85}, false, "10.0%"},
+		"busy":              {cpuTimes{total: 100, programs: 90, own: 50}, false, "the machine was busy: other programs used 40% of the CPU time"},
 		"external":          {cpuTimes{total: 100, programs: 90, own: 50}, true, ""},
 		"unavailable":       {cpuTimes{own: 5}, false, ""},
 		"more own than all": {cpuTimes{total: 100, programs: 90, own: 100}, false, ""}, // clocks of different grain
@@ -79,10 +79,10 @@ func TestAuditTrial(t *testing.T) {
 		want, problem string
 	}{
 		"all well":   {results.Trial{Counters: map[string]uint64{}}, 0, "", ""},
-		"election":   {results.Trial{Counters: map[string]uint64{"elections_won": 1}}, 0, "a leader was elected", ""},
-		"a node":     {results.Trial{}, 0, "a node ended in the window", ""},
+		"election":   {results.Trial{Counters: map[string]uint64{"elections_won": 1}}, 0, "a leader election occurred", ""},
+		"a node":     {results.Trial{}, 0, "a node exited", ""},
 		"planned":    {results.Trial{Events: []results.Event{{Action: experiment.ActionKill}}}, 0, "", ""},
-		"unanswered": {results.Trial{Counters: map[string]uint64{}, Unfinished: 2}, 0, "2 operations had no answer 2s after", ""},
+		"unanswered": {results.Trial{Counters: map[string]uint64{}, Unfinished: 2}, 0, "2 operations still had no response 2s after", ""},
 		"lost":       {results.Trial{Counters: map[string]uint64{}}, 3, "", "3 gets did not find a key that had been written"},
 		"errors": {results.Trial{
 			Counters: map[string]uint64{}, Errors: 1, ErrorsByCode: map[string]uint64{"Unknown": 1},
@@ -106,9 +106,9 @@ func TestAuditLag(t *testing.T) {
 	}{
 		{1000, 10_000, 5000, 0, ""},
 		{1100, 10_000, 9000, 0, ""}, // at most a tenth of the tail
-		{1100, 10_000, 8900, 0, "lag p99 1.1 ms is more than 10 % of response p99 10 ms, and service p99 is 8.9 ms"},
+		{1100, 10_000, 8900, 0, "lag of 1.1 ms exceeds 10% of the p99 response time of 10 ms (p99 service time: 8.9 ms)"},
 		{500, 1000, 0, 6000, ""},
-		{1001, 1000, 0, 5999, "lag p99 1 ms is more than 10 % of the time without service 6 ms"},
+		{1001, 1000, 0, 5999, "lag of 1 ms exceeds 10% of the downtime of 6 ms"},
 	} {
 		r := &runner{Options: Options{Experiment: &experiment.Experiment{}}}
 		measured := &trial{testbed: testbed{runner: r, system: &driver.Driver{}}}
@@ -128,7 +128,7 @@ func TestAuditLag(t *testing.T) {
 func TestProgressFields(t *testing.T) {
 	p := &Progress{First: 3, Last: 3, Trials: 9, Remaining: 61 * time.Second, Variant: &results.Variant{Name: "clients=1"}, Kind: results.TrialProfile, Rate: 500}
 	p.Interval = load.Interval{Length: 500 * time.Millisecond, Operations: 1000, P50: 123456, P99: 2 * time.Millisecond}
-	assert.Equal(t, "[[measurement 3 of 9] [left 1m1s] [ops/s 2k] [p50 123 µs] [p99 2 ms] [errors 0] [profiles of clients=1 at 500 ops/s]]", fmt.Sprint(p.fields()))
+	assert.Equal(t, "[[trial 3 of 9] [ETA 1m1s] [ops/s 2k] [p50 123 µs] [p99 2 ms] [errors 0] [profiling clients=1 at 500 ops/s]]", fmt.Sprint(p.fields()))
 	p = &Progress{First: 3, Last: 5, Trials: 9, Errors: 2, Variant: p.Variant}
-	assert.Equal(t, "[[measurements 3 to 5 of 9] [left 0s] [ops/s –] [p50 –] [p99 –] [errors 2] [variant clients=1]]", fmt.Sprint(p.fields()))
+	assert.Equal(t, "[[trials 3-5 of 9] [ETA 0s] [ops/s –] [p50 –] [p99 –] [errors 2] [variant clients=1]]", fmt.Sprint(p.fields()))
 }

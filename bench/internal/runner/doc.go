@@ -1,9 +1,32 @@
-// Package runner measures the variants of an experiment and records the run.
+// Package runner executes an experiment: it measures each variant and records the results in a run
+// directory.
 //
-// [Execute] works in blocks: each block measures every variant once, in a random order that depends
-// on the run's seed. A trial starts a fresh cluster, warms up, measures a window, waits for the
-// last answers and reads acknowledged keys back. Trials of child processes take turns in slices
-// (sidebyside.go); others have the machine for themselves (trial.go). The package also injects
-// planned faults, collects CPU times, memory and profiles of all processes, and warns if a busy
-// machine or a late generator has distorted the figures.
+// [Execute] is the entry point. [Estimate] and [CheckMemory] tell in advance how long a run will
+// take and whether it fits into memory.
+//
+// # Repetitions and trials
+//
+// A run consists of repetitions. Each repetition measures every variant once, in a random order
+// that is derived from the run's seed (a randomized block design). One such measurement is a trial.
+// A trial starts a fresh cluster, preloads keys, warms up until the servers reach a steady state,
+// measures a window, drains the operations in flight, and reads acknowledged keys back.
+//
+// # Groups and interleaving
+//
+// Trials are scheduled in groups, and one group runs at a time. The speed of a shared machine
+// drifts, so variants that are compared with each other form one group where possible: all their
+// clusters are up at once, and the load is interleaved between them in short time slices. Trials
+// that need an uninterrupted window, such as those with an open loop or with injected faults, are
+// groups of one.
+//
+// # Adaptive schedules
+//
+// The schedule may change during a run. A regression gate stops as soon as an interim analysis is
+// conclusive, a ranking eliminates variants whose effect is known well enough, and an SLO search
+// chooses each rate from the results so far.
+//
+// # Validity
+//
+// The runner also collects the CPU time, memory usage and profiles of all processes, and warns if a
+// busy machine or a lagging load generator may have distorted the results.
 package runner

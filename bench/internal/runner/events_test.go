@@ -140,10 +140,10 @@ func TestCatchUpIsCensored(t *testing.T) {
 	over, end := context.WithCancel(t.Context())
 	end()
 	e := &injector{testbed: b, recovery: over}
-	e.awaitCatchUp(over, time.Now().Add(-time.Hour), behind)
+	e.timeCatchUp(over, time.Now().Add(-time.Hour), behind)
 	e.pollers.Wait()
 	e.recovery = t.Context()
-	e.awaitCatchUp(t.Context(), time.Now(), leader)
+	e.timeCatchUp(t.Context(), time.Now(), leader)
 	e.pollers.Wait()
 	var trial results.Trial
 	e.record(&trial)
@@ -160,7 +160,7 @@ func TestCatchUpIsUnknown(t *testing.T) {
 	recovery, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	e := &injector{testbed: &testbed{nodes: c, observe: observe}, recovery: recovery}
-	e.awaitCatchUp(over, time.Now(), c.Node(1))
+	e.timeCatchUp(over, time.Now(), c.Node(1))
 	e.pollers.Wait()
 	assert.Zero(t, e.catchUpTime)
 }
@@ -174,7 +174,7 @@ func TestEventsFail(t *testing.T) {
 	require.NoError(t, err)
 	e := startInjector(ctx, ctx, time.Now(), newTestbed(c), plan, transport.Faults{})
 	<-e.done
-	if err := e.err; err == nil || !strings.HasPrefix(err.Error(), `events "pause leader at 0s for 1ms": not supported in this topology`) {
+	if err := e.err; err == nil || !strings.HasPrefix(err.Error(), `event "pause leader at 0s for 1ms": not supported in this topology`) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -219,7 +219,7 @@ func TestEventsMissed(t *testing.T) {
 	require.EqualValues(t, 2, n.ID, "node 2: %v", n)
 	_, err = e.selectNode(over, "7")
 	require.Error(t, err, "node 7")
-	require.Equal(t, "there is no node 7, or it has ended", err.Error(), "node 7")
+	require.Equal(t, "node 7 does not exist or has exited", err.Error(), "node 7")
 }
 
 // A slow node has its delay on top of that of the links. While a node is cut off, neither side hears the
@@ -232,7 +232,7 @@ func TestFaultsOnTopOfTheLinks(t *testing.T) {
 	} {
 		plan, err := experiment.ParsePlan(step)
 		require.NoError(t, err)
-		e := &injector{testbed: newTestbed(c), plan: plan, baseFaults: links, begin: time.Now(), undo: map[int]func(context.Context) error{}}
+		e := &injector{testbed: newTestbed(c), plan: plan, baseFaults: links, windowStart: time.Now(), undo: map[int]func(context.Context) error{}}
 		have := func(want transport.Faults) {
 			for _, n := range c.Nodes() {
 				st, err := c.Status(t.Context(), n)

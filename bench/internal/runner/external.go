@@ -14,25 +14,26 @@ import (
 	"raftlab/bench/internal/remote"
 )
 
-// This file looks after the keys that a run writes to a store that it didn't start. Their prefix is the run's, followed
-// by a number for each data set.
+// This file manages the keys that a run writes to an external store, one that it did not start
+// itself. Each key starts with the run's prefix, followed by the number of its data set.
 
-// storedKeys describes the keys of a trial in a store at Options.Endpoints.
+// storedKeys describes the keys that a trial has written to an external store.
 type storedKeys struct {
-	count int // the keys with a lower index may exist
-	// inDoubt tells that some puts have no known outcome, so the store may still apply them.
+	// count is an upper bound: any key with a lower index may exist.
+	count int
+	// inDoubt is set if the outcome of some puts is unknown, so that the store may still apply them.
 	inDoubt bool
-	// loadRate is the speed of the preload in keys per second, if the keys are worth keeping for the next trial: the
-	// user asked for them, and all exist. Otherwise it is 0.
+	// loadRate is the throughput of the preload in keys per second. It is 0 unless the keys are
+	// worth retaining for the next trial: the user set their number, and all of them exist.
 	loadRate float64
 }
 
-// usesExternalStore reports whether the trial writes to a store that others use.
+// usesExternalStore reports whether the trial writes to a store that others may be using.
 func (t *trial) usesExternalStore() bool {
 	return t.variant.Settings.Cluster.Topology == cluster.External && !t.system.Stateless
 }
 
-// announceKeys tells the user, before the first write, how to clean up after a run that gets killed.
+// announceKeys tells the user, before the first write, how to clean up if the run gets killed.
 func (r *runner) announceKeys() {
 	r.run.KeyPrefix = r.keyPrefix
 	r.Notify("all keys of this run begin with " + r.keyPrefix + ", and the run deletes them when it ends")
@@ -41,35 +42,36 @@ func (r *runner) announceKeys() {
 	}
 }
 
-// deleteCommand returns the shell command that deletes the run's keys, or "" if the store has none.
+// deleteCommand returns the shell command that deletes the run's keys, or "" if there is none.
 func (r *runner) deleteCommand() string {
-	fill := strings.NewReplacer("PREFIX", r.keyPrefix, "ENDPOINTS", strings.Join(r.Endpoints, ","))
+	placeholders := strings.NewReplacer("PREFIX", r.keyPrefix, "ENDPOINTS", strings.Join(r.Endpoints, ","))
 	for _, v := range r.Matrix.Variants {
 		if command := driver.Lookup(v.Settings.Target).DeleteCommand; command != "" {
-			return fill.Replace(command)
+			return placeholders.Replace(command)
 		}
 	}
 	return ""
 }
 
-// claimKeys gives the trial its key prefix. It takes over the keys that the previous trial kept if it needs the same
-// ones, and deletes them otherwise: loading millions of keys takes far longer than a trial.
-func (t *trial) claimKeys(run context.Context) {
+// claimKeys assigns the trial its key prefix. Loading millions of keys takes far longer than a
+// trial, so the trial reuses the keys that the previous one retained if they match. Otherwise, those
+// keys are deleted. ctx must outlive the trial.
+func (t *trial) claimKeys(ctx context.Context) {
 	r := t.runner
 	r.lastExternal = t
-	t.closers = append(t.closers, func() error { t.releaseKeys(run); return nil })
-	if kept := r.retained; kept != nil && t.canReuseKeysOf(kept) {
+	t.onClose(func() { t.releaseKeys(ctx) })
+	if previous := r.retained; previous != nil && t.canReuseKeysOf(previous) {
 		r.retained = nil
-		t.keyPrefix = kept.keyPrefix
-		t.stored = kept.stored
+		t.keyPrefix = previous.keyPrefix
+		t.stored = previous.stored
 		return
 	}
-	r.deleteRetained(run)
+	r.deleteRetained(ctx)
 	r.dataSets++
 	t.keyPrefix = fmt.Sprintf("%s%d-", r.keyPrefix, r.dataSets)
 }
 
-// deleteRetained deletes the keys that a trial has kept, if any. If that fails, the end of the run tries again.
+// deleteRetained deletes the retained keys, if any. If that fails, cleanUp tries again.
 func (r *runner) deleteRetained(ctx context.Context) {
 	if t := r.retained; t != nil && t.withNewGenerator(ctx, t.deleteKeys) != nil {
 		r.pendingDeletes = append(r.pendingDeletes, t)
@@ -77,34 +79,41 @@ func (r *runner) deleteRetained(ctx context.Context) {
 	r.retained = nil
 }
 
+// canReuseKeysOf reports whether both trials need the same data set in the same store.
 func (t *trial) canReuseKeysOf(other *trial) bool {
-	a, b := &t.variant.Settings, &other.variant.Settings
+	a := &t.variant.Settings
+	b := &other.variant.Settings
 	sameStore := a.Target == b.Target && reflect.DeepEqual(a.SystemSettings(), b.SystemSettings())
 	sameValues := a.ValueSize == b.ValueSize && a.Load.Compressibility == b.Load.Compressibility
 	return sameStore && sameValues && a.Load.Keys == b.Load.Keys
 }
 
-// releaseKeys deletes the trial's keys, or keeps them for the next trial. If the deletion fails, the end of the run
-// tries again.
-func (t *trial) releaseKeys(run context.Context) {
-	// A late put, or a write that was lost before, would look like a lost write to the next trial.
+// releaseKeys deletes the trial's keys, or retains them for the next trial. If the deletion fails,
+// cleanUp tries again.
+func (t *trial) releaseKeys(ctx context.Context) {
+	r := t.runner
+	// The next trial would mistake a delayed put, or a write that was lost earlier, for a lost write
+	// of its own.
 	reusable := t.stored.loadRate > 0 && !t.stored.inDoubt && len(t.Violations) == 0
-	// A store that has acknowledged no put is unlikely to acknowledge a deletion,
-	// so only the end of the run waits for it.
-	unresponsive := t.stored.count > 0 && !t.runner.Space.acked
+	// A store that has not acknowledged any put is unlikely to acknowledge a deletion, so wait for it
+	// only once, at the end of the run.
+	unresponsive := t.stored.count > 0 && !r.Space.acked
 	if reusable {
-		t.runner.retained = t
-	} else if unresponsive || t.deleteKeys(context.WithoutCancel(run)) != nil {
-		t.runner.pendingDeletes = append(t.runner.pendingDeletes, t)
+		r.retained = t
+	} else if unresponsive || t.deleteKeys(context.WithoutCancel(ctx)) != nil {
+		r.pendingDeletes = append(r.pendingDeletes, t)
 	}
 }
 
-// deleteKeys deletes the trial's keys. Only a lack of progress limits its time.
+// deleteKeys deletes the trial's keys. It has no overall timeout, and fails only if it stops making
+// progress.
 func (t *trial) deleteKeys(ctx context.Context) error {
 	passes := []int{t.stored.count}
 	if t.stored.inDoubt {
-		// A late put may follow the deletion of its key. That can only happen to the keys that are deleted first.
-		passes = append(passes, min(t.stored.count, 100_000))
+		// A delayed put may be applied after its key has been deleted. That can happen only to the
+		// keys that are deleted first, so delete those a second time.
+		const maxSecondPassKeys = 100_000
+		passes = append(passes, min(t.stored.count, maxSecondPassKeys))
 	}
 	for _, keys := range passes {
 		if keys == 0 {
@@ -125,50 +134,57 @@ func (t *trial) deleteKeys(ctx context.Context) error {
 	return nil
 }
 
-// withNewGenerator calls do with a new generator for a trial that has been closed. The end of ctx doesn't stop it.
-func (t *trial) withNewGenerator(ctx context.Context, do func(context.Context) error) error {
+// withNewGenerator reconnects the load generator of a closed trial for the duration of fn. It
+// ignores the cancellation of ctx, so that an interrupted run still cleans up.
+func (t *trial) withNewGenerator(ctx context.Context, fn func(context.Context) error) error {
 	ctx = context.WithoutCancel(ctx)
-	opening, cancel := context.WithTimeout(ctx, drainTimeout)
+	openCtx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	err := t.openGenerator(opening)
+	err := t.openGenerator(openCtx)
 	if err == nil {
-		err = do(ctx)
+		err = fn(ctx)
 	}
 	return errors.Join(err, t.close())
 }
 
-// cleanUp deletes the keys that are still in the store, and says what remains.
+// cleanUp deletes the keys that are still in the external store, and tells the user about any keys
+// or space that the run leaves behind.
 func (r *runner) cleanUp(ctx context.Context) {
 	r.deleteRetained(ctx)
-	var failed error
+	var deleteErr error
 	for _, t := range r.pendingDeletes {
-		if failed = t.withNewGenerator(ctx, t.deleteKeys); failed != nil {
-			break // each further trial would make the user wait as long, for the same advice
+		if deleteErr = t.withNewGenerator(ctx, t.deleteKeys); deleteErr != nil {
+			break // each further attempt would make the user wait as long, only to get the same advice
 		}
 	}
-	var remains []string
-	// A store that has accepted no put and rejects the deletion for good, as it does without permission, has no keys.
-	neverWritten := !r.Space.acked && load.IsPermanent(failed)
-	if failed != nil && !neverWritten {
-		text := fmt.Sprintf("keys of this run are left in the store (%v): delete all that begin with %s",
-			failed, r.keyPrefix)
+
+	var warnings []string
+	// If the store never accepted a put and permanently rejects the deletion, as it does without
+	// write permission, there are no keys to delete.
+	neverWritten := !r.Space.acked && load.IsPermanent(deleteErr)
+	if deleteErr != nil && !neverWritten {
+		warning := fmt.Sprintf("keys of this run are left in the store (%v): delete all keys that begin with %s",
+			deleteErr, r.keyPrefix)
 		if command := r.deleteCommand(); command != "" {
-			text += ", by `" + command + "`"
+			warning += ", for example with `" + command + "`"
 		}
-		remains = append(remains, text)
+		warnings = append(warnings, warning)
 	}
 	if t := r.lastExternal; t != nil && r.Space.written > 0 {
-		_ = t.withNewGenerator(ctx, func(ctx context.Context) error { // without it, the previous reading has to do
+		// If this fails, the store's previous report is used.
+		_ = t.withNewGenerator(ctx, func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 			defer cancel()
 			return t.readSpace(ctx)
 		})
-		if text := r.Space.describeResidue(); text != "" {
-			remains = append(remains, text)
+		if warning := r.Space.describeResidue(); warning != "" {
+			warnings = append(warnings, warning)
 		}
 	}
-	for _, text := range remains {
-		r.Notify(text) // a run without results prints no report
+
+	for _, warning := range warnings {
+		r.Notify(warning) // a run without results prints no report, and so no warnings
 	}
-	r.run.Warnings = slices.Insert(r.run.Warnings, 0, remains...) // others need no action
+	// These warnings go first, because they are the only ones that require action.
+	r.run.Warnings = slices.Insert(r.run.Warnings, 0, warnings...)
 }

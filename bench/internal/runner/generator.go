@@ -6,157 +6,204 @@ import (
 	"time"
 
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/kube"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/dial"
 )
 
-// openGenerator connects to the generator on another machine, or makes this process the generator.
+// openGenerator sets up the trial's load generator, which is either remote or this process. For an
+// external store, it wraps the load generator to enforce the run's SpaceBudget.
 func (t *trial) openGenerator(ctx context.Context) error {
-	err := t.dialGenerator(ctx)
-	if err == nil && t.usesExternalStore() {
-		t.generator = budgetedGenerator{t.generator, t}
+	if err := t.connectGenerator(ctx); err != nil {
+		return err
 	}
-	return err
+	if t.usesExternalStore() {
+		t.generator = budgetedGenerator{Generator: t.generator, trial: t}
+	}
+	return nil
 }
 
-func (t *trial) dialGenerator(ctx context.Context) (err error) {
+func (t *trial) connectGenerator(ctx context.Context) (err error) {
 	addr := t.runner.Generator
 	if t.runner.Pods != nil {
-		forwarded, stop, err := t.runner.Pods.ForwardGenerator(ctx)
+		forwardedAddr, stop, err := t.runner.Pods.ForwardGenerator(ctx)
 		if err != nil {
 			return err
 		}
-		t.closers = append(t.closers, func() error { stop(); return nil })
-		addr = forwarded
+		t.onClose(stop)
+		addr = forwardedAddr
 	}
 	if addr == "" {
 		t.generator = t
 		t.target, err = t.openTarget(t.newTask(remote.Measure, t.loadConfig()))
 		return err
 	}
-	remoteGenerator, err := remote.Dial(ctx, addr)
+
+	client, err := remote.Dial(ctx, addr)
 	if err != nil {
 		return err
 	}
-	t.generator = remoteGenerator
+	t.generator = client
+	t.closers = append(t.closers, client.Close)
 	if !t.variant.Settings.InProcess() {
 		t.selfName = ""
 	}
-	t.closers = append(t.closers, remoteGenerator.Close)
 	t.pprof[results.ProcessGenerator] = addr
-	if t.generatorConn, err = dial.To(addr); err == nil {
-		t.closers = append(t.closers, t.generatorConn.Close)
+	if t.generatorConn, err = dial.To(addr); err != nil {
+		return err
 	}
-	return err
+	t.closers = append(t.closers, t.generatorConn.Close)
+	return nil
 }
 
-// Run implements remote.Generator: it generates the load in this process.
-func (t *trial) Run(ctx context.Context, task *remote.Task) (r *remote.Result, err error) {
-	on := t.target
-	// The client of a system remembers what was put.
+// podEnvironment returns the environment of the pod that runs the load generator.
+func podEnvironment(ctx context.Context, pods *kube.Pods) (results.Environment, error) {
+	ctx, cancel := context.WithTimeout(ctx, defaultStartTimeout)
+	defer cancel()
+	addr, stop, err := pods.ForwardGenerator(ctx)
+	if err != nil {
+		return results.Environment{}, err
+	}
+	defer stop()
+	client, err := remote.Dial(ctx, addr)
+	if err != nil {
+		return results.Environment{}, err
+	}
+	env := client.Environment
+	env.Machines = pods.NumHosts()
+	return env, client.Close()
+}
+
+// Run implements remote.Generator by running the task in this process.
+func (t *trial) Run(ctx context.Context, task *remote.Task) (result *remote.Result, err error) {
+	// Unmeasured tasks get a target of their own, with their own options. The target of another store
+	// must be reused instead, because it remembers the values that were put.
+	tgt := t.target
 	if task.Kind != remote.Measure && t.system.ReportsRevisions {
-		if on, err = t.openTarget(task); err != nil {
+		if tgt, err = t.openTarget(task); err != nil {
 			return &remote.Result{}, err
 		}
 	}
-	asGenerator(ctx, func(ctx context.Context) { r, err = task.Run(ctx, on) })
-	return r, err
+	asGenerator(ctx, func(ctx context.Context) { result, err = task.Run(ctx, tgt) })
+	return result, err
 }
 
-// openTarget opens a task's target until the trial ends.
-func (t *trial) openTarget(task *remote.Task) (on driver.Client, err error) {
-	// Profiles count the connections' goroutines as the generator.
-	asGenerator(context.Background(), func(context.Context) { on, err = driver.NewClient(task.Target, task.Options) })
+// openTarget opens the target of a task. It stays open until the trial ends.
+func (t *trial) openTarget(task *remote.Task) (tgt driver.Client, err error) {
+	// The goroutines of the connections are part of the load generator.
+	asGenerator(context.Background(), func(context.Context) { tgt, err = driver.NewClient(task.Target, task.Options) })
 	if err == nil {
 		t.closers = append(t.closers, func() error {
-			t.runner.addNotes(driver.Notes(on))
-			return on.Close()
+			t.runner.addNotes(driver.Notes(tgt))
+			return tgt.Close()
 		})
 	}
-	return on, err
+	return tgt, err
 }
 
-// asGenerator labels f and the goroutines it starts as the generator in profiles. Nodes have labels
-// too.
-func asGenerator(ctx context.Context, f func(context.Context)) {
-	pprof.Do(ctx, pprof.Labels("node", results.ProcessGenerator), f)
+// asGenerator calls fn with a pprof label that attributes it, and the goroutines that it starts, to
+// the load generator. In-process nodes use the same label key.
+func asGenerator(ctx context.Context, fn func(context.Context)) {
+	pprof.Do(ctx, pprof.Labels("node", results.ProcessGenerator), fn)
 }
 
-// configureRuntime applies the runtime settings of a turn to this process until its result is called. Limits
-// of memory and cores are for nodes that run here: the generator must not be limited.
-func (r *runner) configureRuntime(group []job) func() {
+// configureRuntime applies a group's Go runtime settings to this process, and returns a function
+// that restores them. The memory limit and GOMAXPROCS apply only if the nodes run in this process,
+// because the load generator must not be the bottleneck.
+func (r *runner) configureRuntime(group []job) (restore func()) {
 	s := &r.Matrix.Variants[group[0].variant].Settings
 	cfg := s.Node
 	if s.InProcess() {
 		return cfg.ConfigureRuntime()
 	}
-	rate := 0.0
+
+	maxRate := 0.0
 	for _, j := range group {
-		rate = max(rate, j.rate, r.Matrix.Variants[j.variant].Settings.Load.Rate)
+		maxRate = max(maxRate, j.rate, r.Matrix.Variants[j.variant].Settings.Load.Rate)
 	}
-	cfg.MemoryLimit, cfg.GOMAXPROCS = 0, 0
-	restoreProcs, restoreRest := remote.RaiseGOMAXPROCS(rate), cfg.ConfigureRuntime()
-	return func() { restoreRest(); restoreProcs() }
+	cfg.MemoryLimit = 0
+	cfg.GOMAXPROCS = 0
+	restoreProcs := remote.RaiseGOMAXPROCS(maxRate)
+	restoreSettings := cfg.ConfigureRuntime()
+	return func() {
+		restoreSettings()
+		restoreProcs()
+	}
 }
 
-// newTask returns work for the variant's own target.
+// newTask returns a task that uses the variant's target with the variant's client settings.
 func (t *trial) newTask(kind remote.Kind, cfg load.Config) *remote.Task {
-	s := &t.variant.Settings
-	return &remote.Task{Kind: kind, Target: s.Target, Options: t.targetOptions(s.Client.Read), Load: cfg}
+	return &remote.Task{Kind: kind, Target: t.variant.Settings.Target, Options: t.targetOptions(), Load: cfg}
 }
 
-// newBulkTask returns unmeasured work, such as preloading, by the fastest calls.
+// newBulkTask returns an unmeasured task, such as a preload, that uses the fastest client settings
+// that the target supports.
 func (t *trial) newBulkTask(kind remote.Kind, cfg load.Config) *remote.Task {
+	const (
+		maxClients       = 256
+		maxBytesInFlight = 16 << 20
+	)
 	s := &t.variant.Settings
-	cfg.Clients = max(1, min(256, (16<<20)/(int(s.ValueSize)+1))) // 16 MiB under way at most
+	cfg.Clients = max(1, min(maxClients, maxBytesInFlight/(int(s.ValueSize)+1)))
 	task := t.newTask(kind, cfg)
 	if t.system.SupportsBatching {
 		task.Options = task.Options.Batched()
-	} else { // it may take no more
+	} else { // the store may not accept more clients than the measured load has
 		task.Load.Clients = min(task.Load.Clients, s.Load.Clients)
 	}
 	return task
 }
 
-// bulkClients returns how many clients it takes to write or delete so many keys at the store's full speed. Small data
-// sets need none beyond those of the load, which a store is sure to accept.
+// bulkClients returns the number of clients needed to write or delete a data set at the store's
+// full throughput. For a small data set, it is lower than the number of clients of the measured
+// load, which the store is known to accept.
 func (t *trial) bulkClients(keys, valueSize int) int {
-	const keysPerClient, maxInFlight = 1000, 8 << 20
-	limit := 256
-	if t.system.SupportsBatching { // its clients share messages
-		limit = 2048
+	const (
+		keysPerClient    = 1000
+		maxBytesInFlight = 8 << 20
+	)
+	maxClients := 256
+	if t.system.SupportsBatching { // with client-side batching, clients are cheap
+		maxClients = 2048
 	}
-	return min(keys/keysPerClient, limit, maxInFlight/(valueSize+1))
+	return min(keys/keysPerClient, maxClients, maxBytesInFlight/(valueSize+1))
 }
 
+// loadConfig returns the configuration of the trial's measured load.
 func (t *trial) loadConfig() load.Config {
-	s, m := &t.variant.Settings, t.runner.Experiment.Measure
+	s := &t.variant.Settings
+	measure := t.runner.Experiment.Measure
 	cfg := s.Load
-	cfg.KeyPrefix, cfg.ValueSize = t.keyPrefix, int(s.ValueSize)
-	// Each block has its own keys and values, so that the confidence interval over
-	// blocks includes their effect.
+	cfg.KeyPrefix = t.keyPrefix
+	cfg.ValueSize = int(s.ValueSize)
+	// Each repetition has different keys and values, so that the confidence interval across
+	// repetitions includes their effect.
 	cfg.Seed = t.runner.Seed + uint64(t.job.repetition)
-	cfg.Warmup, cfg.Duration, cfg.Interval, cfg.DrainTimeout = m.Warmup+t.extraWarmup, m.Duration, m.SeriesInterval(), drainTimeout
-	if cfg.BacklogTimeout = backlogTimeout; t.runner.Matrix.HasEvents() { // which may interrupt the service for good
-		cfg.DrainTimeout = backlogTimeout
-		cfg.RecoveryTimeout = t.recoveryTimeout()
-	}
 	switch s.Op {
 	case "put":
 		cfg.ReadRatio = 0
 	case "get":
 		cfg.ReadRatio = 1
 	}
+
+	cfg.Warmup = measure.Warmup + t.extraWarmup
+	cfg.Duration = measure.Duration
+	if t.job.kind == results.TrialProfile {
+		cfg.Duration = measure.ProfileDuration.Truncate(time.Second)
+	}
+	cfg.Interval = measure.SeriesInterval()
+	cfg.DrainTimeout = drainTimeout
+	cfg.BacklogTimeout = backlogTimeout
+
+	if t.runner.Matrix.HasEvents() {
+		cfg.DrainTimeout = backlogTimeout // an event may take the cluster down permanently
+		cfg.RecoveryTimeout = t.recoveryTimeout()
+		cfg.MaxCompletions = 4 << 20 // 32 MiB
+	}
 	if t.runner.Verify && t.job.kind == results.TrialMeasured {
 		cfg.SampledKeys = historyKeys
-	}
-	if t.runner.Matrix.HasEvents() {
-		cfg.MaxCompletions = 4 << 20 // 32 MB
-	}
-	if t.job.kind == results.TrialProfile {
-		cfg.Duration = m.ProfileDuration.Truncate(time.Second)
 	}
 	return cfg
 }

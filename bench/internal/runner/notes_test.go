@@ -70,8 +70,8 @@ func TestGetsOfDifferentConsistency(t *testing.T) {
 	for fixed, want := range map[string][]string{
 		"op: put":              nil,
 		"op: get, read: stale": nil,
-		"op: get": {"gets of different consistency are compared: " +
-			"those of mystore correspond to read=stale, those of raftkv to read=linearizable"},
+		"op: get": {"the compared targets differ in read consistency: " +
+			"mystore uses the equivalent of read=stale, raftkv of read=linearizable"},
 	} {
 		source := "name: x\nfixed: {" + fixed + "}\nvary: {target: [raftkv, mystore]}\nbaseline: {target: raftkv}\n"
 		e, err := experiment.Parse([]byte(source), "x.yaml")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -20,183 +21,237 @@ import (
 	"raftlab/transport/auth"
 )
 
-// Options configure a run.
+// Options configures a run.
 type Options struct {
+	// Experiment is the experiment to run.
 	Experiment *experiment.Experiment
-	Matrix     *experiment.Matrix
-	Dir        *results.RunDir
-	ID         string
-	Command    []string
-	Seed       uint64
-	Build      process.Build
-	// ServerBin is the raftkv of topology processes, unless a variant names another. ServerInfo
-	// describes its build.
-	ServerBin, ServerInfo string
-	// SelfBin is the raftbench binary, which also serves the ceilings of topology processes.
+	// Matrix holds the variants of the experiment. The run may modify them and add to them.
+	Matrix *experiment.Matrix
+	// Dir receives the results. Execute closes it.
+	Dir *results.RunDir
+	// ID identifies the run.
+	ID string
+	// Command is the command line, which is recorded with the results.
+	Command []string
+	// Seed determines the order of the trials and the operations of the load.
+	Seed uint64
+	// Build describes the build of this program.
+	Build process.Build
+
+	// ServerBin is the path of the raftkv binary for topology=processes, unless a variant names
+	// another one.
+	ServerBin string
+	// ServerInfo describes the build of ServerBin.
+	ServerInfo string
+	// SelfBin is the path of the raftbench binary, which runs the echo server for topology=processes.
 	SelfBin string
-	// Endpoints and Certificate connect to an external cluster; a nil certificate means plain text.
-	Endpoints   []string
+	// Endpoints holds the addresses of an external cluster.
+	Endpoints []string
+	// Certificate is the client certificate for Endpoints, or nil for plaintext.
 	Certificate *auth.Certificate
-	// Space limits what the run writes to Endpoints. Runs of one command share it. With nil the run has its own.
+	// Space limits how much the run writes to Endpoints. The runs of one command share it. If it is
+	// nil, the run has a budget of its own.
 	Space *SpaceBudget
-	// Generator is the address of a `raftbench generator` that makes the load; "" for this process.
+	// Generator is the address of a `raftbench generator` process. If it is empty, this process
+	// generates the load.
 	Generator string
-	// Pods starts the nodes and the generator of topology kubernetes.
+	// Pods starts the nodes and the load generator for topology=kubernetes.
 	Pods *kube.Pods
-	// NoProfiles skips the profile block.
+
+	// NoProfiles skips the profiling trials.
 	NoProfiles bool
-	// Verify records the histories of some keys in each trial and checks them for linearizability.
+	// Verify records the histories of a sample of keys in each trial and checks them for
+	// linearizability.
 	Verify bool
-	// SLO, if not nil, makes the run search the highest rate that meets it, instead of
-	// measuring blocks.
+	// SLO, if not nil, makes the run search for the highest rate that meets it instead of measuring
+	// repetitions.
 	SLO *results.SLO
-	// MaxRegression is the largest loss that the run's gate accepts; 0 without a gate. A gate ends the run as
-	// soon as it is decided, see stats.InterimAnalyses.
+	// MaxRegression is the largest regression that the run's gate accepts, as a fraction, or 0 if
+	// there is no gate. A gate stops the run as soon as it is conclusive; see stats.InterimAnalyses.
 	MaxRegression float64
-	// Progress, if not nil, is called at the start of each trial and after each interval. Calls do not
-	// overlap; a slow one delays the run.
+
+	// Progress, if not nil, is called at the start of each trial and after each interval. Calls
+	// never overlap, and a slow call delays the run.
 	Progress func(*Progress)
-	// Notify, if not nil, receives what the user has to know even if the run never gets to a report, such as the prefix
-	// of its keys. Calls don't overlap with each other or with those of Progress.
+	// Notify, if not nil, receives messages that the user needs even if the run never produces a
+	// report, such as the prefix of its keys. Calls overlap neither each other nor those of Progress.
 	Notify func(string)
 }
 
-// Progress reports how far a run is.
-type Progress struct {
-	First, Last, Trials int // the trials under way, from 1: those side by side take turns
-	Variant             *results.Variant
-	Kind                string
-	Rate                float64       // operations a second that a search tries; 0 for a closed loop
-	Interval            load.Interval // the latest; zero at the start of a trial
-	Errors              uint64        // of the trials under way
-	Remaining           time.Duration // estimated time until the run ends
-	// Keys is not nil while a trial loads or deletes its keys. Interval then counts keys.
-	Keys *KeyProgress
-}
-
-// KeyProgress reports how far the loading or deletion of a trial's keys is.
-type KeyProgress struct {
-	Action      string // "loading" or "deleting"
-	Done, Total int
-	Elapsed     time.Duration
-}
-
-// runner is the state of Execute.
+// runner holds the state of one call to Execute.
 type runner struct {
 	Options
+
 	run *results.Run
-	// groups are the jobs of the run in order. Those of one turn are measured side by side.
+	// groups is the schedule. The trials within a group are interleaved.
 	groups [][]job
-	// groupMemory is for the nodes of a turn; 0 if each variant has the machine for itself.
+	// groupMemory is the memory available to all nodes of a group, or 0 if trials run sequentially.
 	groupMemory setting.Size
-	// nodeMemory limits each node of the turn under way, unless it has a limit.
-	nodeMemory      setting.Size
+	// plannedDuration is the estimated duration of the run, without profiling.
 	plannedDuration time.Duration
-	// retries counts the turns that were measured again.
-	retries int
-	// The turn under way began then, with so many trials, and had so many errors.
-	groupStart    time.Time
-	groupSize     int
-	groupErrors   uint64
-	idleServerCPU float64                   // CPU seconds of servers that waited for their turn
-	loweredRate   float64                   // that a slow system can serve in an experiment for raftkv; 0 if unknown
+
+	// The state of the current group.
+	groupStart  time.Time
+	groupSize   int
+	groupErrors uint64       // failed operations so far
+	nodeMemory  setting.Size // memory limit of each node that has no explicit limit
+
+	retries         int               // number of groups that were measured a second time
+	failedStarts    int               // number of consecutive trials, of any variant, that failed to start
+	permanentErrors map[string]string // errors that no retry can fix, by variant ID
+
+	idleServerCPU float64                   // CPU seconds that servers used outside their own time slices
 	warmups       map[string]warmupEstimate // by warmupKey
+	loweredRate   float64                   // replaces a default rate that is too high for the target; 0 if unknown
+	loweredValues map[string]bool           // the defaults, as name=value, that warnLowered has reported
 
-	// Keys in an external cluster begin with the run's prefix and a number for each trial.
+	// The keys that the run writes to an external cluster; see external.go.
 	keyPrefix      string
-	dataSets       int
-	pendingDeletes []*trial // whose keys could not be deleted yet
-	retained       *trial   // whose keys the next trial may use
-	lastExternal   *trial   // the latest trial in an external cluster
-
-	// permanentErrors has the errors that no retry can fix, by the ID of their variant.
-	permanentErrors map[string]string
-
-	// failedStarts counts consecutive trials, of any variants, that failed to start.
-	failedStarts int
+	dataSets       int      // number of data sets so far, each with its own prefix
+	pendingDeletes []*trial // trials whose keys could not be deleted yet
+	retained       *trial   // the trial whose keys the next one may reuse
+	lastExternal   *trial   // the most recent trial against an external cluster
 }
 
-// Execute runs all trials of an experiment and updates the run folder after each. If ctx ends, it
-// drops the trials under way and returns the incomplete run with the context's error.
-func Execute(ctx context.Context, o Options) (*results.Run, error) {
-	defer o.Dir.Close()
-	e := o.Experiment
-	environment := remote.Environment(o.Build)
-	r := &runner{Options: o, warmups: map[string]warmupEstimate{}}
-	r.permanentErrors = map[string]string{}
+// Execute runs all trials of an experiment and updates the run directory after each one.
+//
+// The failure of a single trial is recorded in that trial. Execute returns an error only if the run
+// cannot continue, for example because every variant has failed permanently, and then also returns
+// the incomplete run. If ctx is done, it discards the trials in progress and returns ctx.Err().
+func Execute(ctx context.Context, opts Options) (*results.Run, error) {
+	defer opts.Dir.Close()
+	r := newRunner(opts)
+	if err := r.begin(ctx); err != nil {
+		return r.run, err
+	}
+
+	machineUsage := startCPUMonitor()
+	err := r.runTrials(ctx)
+	r.cleanUp(ctx)
+	if r.Pods == nil {
+		r.auditMachine(machineUsage())
+	}
+
+	r.run.Ended = time.Now()
+	r.run.Complete = err == nil
+	// If the disk is full, the run has already failed with the same error.
+	return r.run, cmp.Or(err, r.Dir.WriteRun(r.run))
+}
+
+// newRunner schedules the trials and creates the record of the run.
+func newRunner(opts Options) *runner {
+	r := &runner{
+		Options:         opts,
+		permanentErrors: map[string]string{},
+		warmups:         map[string]warmupEstimate{},
+		loweredValues:   map[string]bool{},
+		// The ID makes the keys easy to find. The random part keeps two runs with the same seed
+		// apart. The separator is not a slash, because a store may use keys as path elements.
+		keyPrefix: opts.ID + rand.Text()[:6] + "-",
+	}
 	r.Space = cmp.Or(r.Space, &SpaceBudget{})
 	if r.Notify == nil {
 		r.Notify = func(string) {}
 	}
-	// Random, because two runs may share a seed. The run's ID makes the keys easy to find.
-	r.keyPrefix = o.ID + rand.Text()[:6] + "-" // keys may be a part of a path
-	_, r.plannedDuration = Estimate(o.Matrix, e.Measure, false, nil)
-	if !o.needsSequentialTrials() {
-		r.groupMemory = memoryForNodes(environment.MemoryBytes)
+
+	e := opts.Experiment
+	env := remote.Environment(opts.Build)
+	interleaved := !opts.needsSequentialTrials()
+	if interleaved {
+		r.groupMemory = memoryForNodes(env.MemoryBytes)
 	}
-	r.groups = schedule(o.Matrix, e.Measure.Repetitions, o.Seed, !o.NoProfiles && e.Measure.ProfileDuration > 0, r.groupMemory)
+	profiles := !opts.NoProfiles && e.Measure.ProfileDuration > 0
+	r.groups = schedule(opts.Matrix, e.Measure.Repetitions, opts.Seed, profiles, r.groupMemory)
+	_, r.plannedDuration = Estimate(opts.Matrix, e.Measure, false, nil)
+
 	r.run = &results.Run{
-		Schema: results.Schema, ID: o.ID, Command: o.Command, Seed: o.Seed, Started: time.Now(),
+		Schema:  results.Schema,
+		ID:      opts.ID,
+		Command: opts.Command,
+		Seed:    opts.Seed,
+		Started: time.Now(),
 		Experiment: results.ExperimentInfo{
-			Name: e.Name, Question: e.Question, Source: e.Source, Axes: o.Matrix.Axes, GroupBy: slices.Clone(e.GroupBy),
-			OneAtATime: e.OneAtATime, Interleaved: !o.needsSequentialTrials(), MaxRegression: o.MaxRegression, Metric: e.Metric, Margin: experiment.Margin,
-			Repetitions: e.Measure.Repetitions, DurationS: e.Measure.Duration.Seconds(),
+			Name:          e.Name,
+			Question:      e.Question,
+			Source:        e.Source,
+			Axes:          opts.Matrix.Axes,
+			GroupBy:       slices.Clone(e.GroupBy),
+			OneAtATime:    e.OneAtATime,
+			Interleaved:   interleaved,
+			MaxRegression: opts.MaxRegression,
+			Metric:        e.Metric,
+			Margin:        experiment.Margin,
+			Repetitions:   e.Measure.Repetitions,
+			DurationS:     e.Measure.Duration.Seconds(),
 		},
-		TrialsPlanned: len(slices.Concat(r.groups...)), Environment: environment, SLO: o.SLO,
-		Skipped: slices.Clone(o.Matrix.Skipped), Trials: []results.Trial{},
+		TrialsPlanned: countTrials(r.groups),
+		Environment:   env,
+		SLO:           opts.SLO,
+		Skipped:       slices.Clone(opts.Matrix.Skipped),
+		Trials:        []results.Trial{},
 	}
-	if o.Pods != nil {
-		var err error
-		if r.run.Environment, err = podEnvironment(ctx, o.Pods); err != nil {
-			return r.run, err
-		}
-	}
-	here, _ := os.Getwd() // records of different machines are alike without it
-	r.run.Environment.ServerBin, r.run.Environment.ServerInfo = strings.TrimPrefix(o.ServerBin, here+"/"), o.ServerInfo
-	for _, v := range o.Matrix.Variants {
-		r.run.Variants = append(r.run.Variants, v.Variant)
-	}
-	r.warn(auditReads(o.Matrix)...)
-	r.warn(auditStart(r.run)...)
-	if len(o.Endpoints) > 0 {
-		r.warn("the cluster is not fresh: measurements share its data and any other load on it")
-		r.announceKeys()
-	}
-	if o.Pods != nil && o.Pods.Colocated() {
-		r.warn(o.Pods.ColocationWarning())
-	}
-	if err := r.Dir.WriteRun(r.run); err != nil {
-		return r.run, err
-	}
-	passed := startCPUMonitor()
-	err := r.runTrials(ctx)
-	r.cleanUp(ctx)
-	if o.Pods == nil {
-		machine := passed()
-		r.warn(machine.audit(len(o.Endpoints) > 0)...)
-		r.run.BackgroundCPU = machine.backgroundFraction()
-		if share := r.idleServerCPU / machine.total; share > maxBackgroundCPUFraction {
-			r.warn(fmt.Sprintf("servers that waited for their turn used %.0f %% of the CPU time: compare fewer settings at a time", 100*share))
-		}
-	}
-	r.run.Ended = time.Now()
-	r.run.Complete = err == nil
-	if written := r.Dir.WriteRun(r.run); err == nil { // a full disk has ended the run with the same error
-		err = written
-	}
-	return r.run, err
+	return r
 }
 
+// begin completes the record of the run with its environment, its variants and the warnings that
+// are known before the first trial, and writes it.
+func (r *runner) begin(ctx context.Context) error {
+	if r.Pods != nil {
+		var err error
+		if r.run.Environment, err = podEnvironment(ctx, r.Pods); err != nil {
+			return err
+		}
+	}
+	// A relative path makes the records of different machines comparable.
+	workDir, _ := os.Getwd()
+	r.run.Environment.ServerBin = strings.TrimPrefix(r.ServerBin, workDir+"/")
+	r.run.Environment.ServerInfo = r.ServerInfo
+	for _, v := range r.Matrix.Variants {
+		r.run.Variants = append(r.run.Variants, v.Variant)
+	}
+
+	r.warn(auditReads(r.Matrix)...)
+	r.warn(auditStart(r.run)...)
+	if len(r.Endpoints) > 0 {
+		r.warn("the cluster is not restarted between trials, so its existing data and any other load affect the results")
+		r.announceKeys()
+	}
+	if r.Pods != nil && r.Pods.Colocated() {
+		r.warn(r.Pods.ColocationWarning())
+	}
+	return r.Dir.WriteRun(r.run)
+}
+
+// warn adds warnings to the run.
 func (r *runner) warn(warnings ...string) { r.run.Warnings = append(r.run.Warnings, warnings...) }
 
+// warnOnce adds a warning to the run unless it is already there.
+func (r *runner) warnOnce(warning string) {
+	if !slices.Contains(r.run.Warnings, warning) {
+		r.warn(warning)
+	}
+}
+
+// addNotes adds a client's notes about its connection to the run's warnings, without duplicates.
+// Notes go first, because they change the meaning of the results and a terminal shows only the
+// first few warnings.
+func (r *runner) addNotes(notes []string) {
+	for _, note := range slices.Backward(notes) {
+		if !slices.Contains(r.run.Warnings, note) {
+			r.run.Warnings = slices.Insert(r.run.Warnings, 0, note)
+		}
+	}
+}
+
+// runTrials works through the schedule, adapting it after each group.
 func (r *runner) runTrials(ctx context.Context) error {
 	if r.SLO != nil {
 		return r.searchRates(ctx)
 	}
 	for done := 0; done < len(r.groups); {
-		before := len(r.run.Trials)
+		firstTrial := len(r.run.Trials)
 		err := r.measure(ctx, r.groups[done])
-		if err == nil && r.discardForRetry(before) {
+		if err == nil && r.discardForRetry(firstTrial) {
 			err = r.measure(ctx, r.groups[done])
 		}
 		if err != nil {
@@ -208,52 +263,106 @@ func (r *runner) runTrials(ctx context.Context) error {
 	return nil
 }
 
-// maxRetries limits the turns that a run measures again.
+// maxRetries is the maximum number of groups that one run measures a second time.
 const maxRetries = 2
 
-// discardForRetry removes the usable trials of a turn that has to be repeated, and reports whether it has: a single stall of the
-// machine is no reason to miss an answer. A lost write is.
-func (r *runner) discardForRetry(before int) bool {
-	valid := func(t results.Trial) bool {
-		return t.Kind != results.TrialMeasured || t.Outcome != results.OutcomeInvalid && t.Outcome != results.OutcomeLate
+// discardForRetry reports whether the group whose trials start at index firstTrial should be
+// measured again because one of them is invalid. If so, it discards the group's valid trials and
+// keeps the invalid ones for the record.
+//
+// A single stall of the machine should not make a run inconclusive. A consistency violation, on the
+// other hand, is a result, and is never retried.
+func (r *runner) discardForRetry(firstTrial int) bool {
+	var invalid []results.Trial
+	for _, t := range r.run.Trials[firstTrial:] {
+		if len(t.Violations) > 0 {
+			return false
+		}
+		if t.Kind == results.TrialMeasured && (t.Outcome == results.OutcomeInvalid || t.Outcome == results.OutcomeLate) {
+			invalid = append(invalid, t)
+		}
 	}
-	trials := r.run.Trials[before:]
-	lost := slices.ContainsFunc(trials, func(t results.Trial) bool { return len(t.Violations) > 0 })
-	invalid := slices.DeleteFunc(slices.Clone(trials), valid)
-	if lost || r.retries == maxRetries || len(invalid) == 0 {
+	if len(invalid) == 0 || r.retries == maxRetries {
 		return false
 	}
 	r.retries++
-	r.run.Trials = slices.Concat(r.run.Trials[:before], invalid)
-	r.run.TrialsPlanned += len(r.run.Trials) - before
+	r.run.Trials = slices.Concat(r.run.Trials[:firstTrial], invalid)
+	r.run.TrialsPlanned += len(invalid)
 	return true
 }
 
-// keyProgressReporter returns a function that shows the progress of loading or deleting keys.
-func (t *trial) keyProgressReporter(doing string, total int) func(load.Interval) {
-	done := 0
-	return func(iv load.Interval) {
-		done += int(iv.Operations)
-		t.runner.reportProgress(t.job, iv, &KeyProgress{Action: doing, Done: done, Total: total, Elapsed: iv.Offset + iv.Length})
+// measure runs and records the trials of a group. It returns an error only if the run must stop.
+func (r *runner) measure(ctx context.Context, group []job) error {
+	if err := r.measureGroup(ctx, group); err != nil {
+		return err
 	}
+	return r.checkAllFailed()
 }
 
-func (r *runner) reportInterval(j job, iv load.Interval) { r.reportProgress(j, iv, nil) }
+func (r *runner) measureGroup(ctx context.Context, group []job) error {
+	defer r.configureRuntime(group)()
+	if nodes, _ := requiredResources(r.Matrix, group); nodes > 0 {
+		r.nodeMemory = memoryForNodes(r.run.Environment.MemoryBytes) / setting.Size(nodes)
+	}
+	r.groupStart = time.Now()
+	r.groupSize = len(group)
+	r.groupErrors = 0
+	if len(group) > 1 {
+		return r.measureInterleaved(ctx, group)
+	}
 
-func (r *runner) reportProgress(j job, iv load.Interval, keys *KeyProgress) {
-	if r.Progress == nil {
-		return
+	readBackTime := defaultReadBackTime
+	if r.SLO != nil { // a search has many trials
+		readBackTime = shortReadBackTime
 	}
-	r.groupErrors += iv.Errors
-	done := len(r.run.Trials)
-	// Trials take as long as earlier ones, and the first as estimated.
-	each := estimateTrial(&r.Matrix.Variants[j.variant], j.kind, r.Experiment.Measure)
-	if done > 0 {
-		each = r.groupStart.Sub(r.run.Started) / time.Duration(done)
+	t, err := r.openTrial(ctx, group[0], readBackTime)
+	if err != nil {
+		return err
 	}
-	r.Progress(&Progress{
-		First: done + 1, Last: done + r.groupSize, Trials: r.run.TrialsPlanned, Variant: &r.run.Variants[j.variant],
-		Kind: j.kind, Rate: j.rate, Interval: iv, Errors: r.groupErrors, Keys: keys,
-		Remaining: max(0, each*time.Duration(r.run.TrialsPlanned-done)-time.Since(r.groupStart)),
-	})
+	if t.isRunnable() {
+		err = t.measureWindow(ctx)
+	}
+	return r.record(ctx, t, err)
+}
+
+// record closes a trial, adds it to the run and writes the run directory. measureErr is the error
+// that the measurement returned, if any.
+func (r *runner) record(ctx context.Context, t *trial, measureErr error) error {
+	err := errors.Join(measureErr, t.close())
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	switch {
+	case errors.Is(err, ErrSpaceLimit): // the trial was aborted, so it has no results
+		return err
+	case errors.As(err, new(*results.UsageError)): // without a preload, an invalid --quota surfaces only now
+		return err
+	case load.IsPermanent(err):
+		t.fail(err)
+	case err != nil:
+		t.Downgrade(results.OutcomeInvalid, err.Error())
+	}
+
+	t.Rate = t.job.rate
+	if t.Rate > 0 {
+		if met, err := r.SLO.Met(&t.Trial); err == nil {
+			t.Met = &met
+		}
+	}
+	r.run.Trials = append(r.run.Trials, t.Trial)
+	r.run.TrialsCompleted = len(r.run.Trials)
+	return r.Dir.WriteRun(r.run)
+}
+
+// checkAllFailed returns an error if every measured variant has failed permanently.
+func (r *runner) checkAllFailed() error {
+	var first error
+	for _, v := range r.run.MeasuredVariants() {
+		message, failed := r.permanentErrors[v.ID]
+		if !failed {
+			return nil
+		}
+		first = cmp.Or(first, fmt.Errorf("every variant failed with a permanent error: %s", message))
+	}
+	return first
 }

@@ -51,7 +51,7 @@ func TestInterleavedGroups(t *testing.T) {
 	slices.Sort(got)
 	want := []string{
 		"0: 1m", "0: 1m", "0: 8m", "0: 8m",
-		"1: 1a 1c 1m 1m", "1: 8c 8m 8m", "2: 1a 1c 1m 1m", "2: 8c 8m 8m",
+		"1: 1a 1e 1m 1m", "1: 8e 8m 8m", "2: 1a 1e 1m 1m", "2: 8e 8m 8m",
 	}
 	assert.True(t, slices.Equal(got, want), "got  %q\nwant %q", got, want)
 }

@@ -13,39 +13,44 @@ import (
 	"raftlab/bench/target"
 )
 
-// ErrSpaceLimit ends a run at Options.Endpoints that would use more than half of the store's free space.
+// ErrSpaceLimit is wrapped by the error of a run that would have used more than half of the free
+// space of the store at Options.Endpoints.
 var ErrSpaceLimit = errors.New("stopped to protect the store")
 
-// SpaceBudget keeps the runs that share it, one after the other, within half of the space that was free in a store at
-// Options.Endpoints when the first one began. The zero value is ready to use. It is not safe for concurrent use.
+// SpaceBudget limits consecutive runs against an external store to half of the space that was free
+// when the first of them started. The zero value is ready to use. It is not safe for concurrent use.
 //
-// Stores report their size late and in steps, so the budget doesn't rely on that alone. It charges each put its largest
-// possible size before the put is sent, and takes the store's reported growth if that is more.
+// Stores report their size late and in coarse steps, so the budget does not rely on those reports
+// alone. It charges each put with its largest possible size before the put is sent, and uses the
+// store's reported growth if that is higher.
 type SpaceBudget struct {
-	// Quota, in bytes, replaces target.DefaultQuota, or lowers the quota that the store reports. 0 does neither.
+	// Quota, in bytes, replaces target.DefaultQuota or lowers the quota that the store reports. It
+	// is ignored if it is 0.
 	Quota int64
 
 	initialized  bool
-	reported     bool         // first and latest are from the store
-	quotaAssumed bool         // the store has reported no quota
-	acked        bool         // the store has acknowledged a put
+	reported     bool         // initial and latest were reported by the store
+	quotaAssumed bool         // the store did not report a quota
+	acked        bool         // the store has acknowledged at least one put
 	initial      target.Space // before the first write
 	latest       target.Space
-	written      int64            // bytes charged for all puts
-	live         map[string]int64 // the part of them in keys that still exist, by prefix, if the store overwrites in place
+	written      int64 // bytes charged for all puts
+	// live holds, by key prefix, the charged bytes that belong to keys that still exist. It matters
+	// only for a store that overwrites values in place.
+	live map[string]int64
 }
 
 func freeSpace(s target.Space) int64 { return s.Quota - s.Used }
 
 func formatBytes(n int64) string { return humanize.Bytes(float64(n)) }
 
-// limit returns the bytes that the runs may use.
+// limit returns the number of bytes that the runs may use.
 func (b *SpaceBudget) limit() int64 { return max(0, freeSpace(b.initial)) / 2 }
 
-// growth returns by how many bytes the store's free space has shrunk, whoever wrote them.
+// growth returns how much the store's free space has shrunk, including through other clients' writes.
 func (b *SpaceBudget) growth() int64 { return freeSpace(b.initial) - freeSpace(b.latest) }
 
-// spent returns the bytes that count against the limit.
+// spent returns the number of bytes that count against the limit.
 func (b *SpaceBudget) spent() int64 {
 	charged := b.written
 	if b.initial.OverwritesInPlace {
@@ -57,97 +62,101 @@ func (b *SpaceBudget) spent() int64 {
 	return max(charged, b.growth())
 }
 
-// observe takes a report of the store, or nil and the reason why there is none. It returns a notice for the user when
-// it sets the limit.
-func (b *SpaceBudget) observe(report *target.Space, problem string) (notice string, err error) {
-	var s target.Space
+// observe updates the budget with the store's report of its size. If the store gave none, report is
+// nil and reason says why. When observe sets the limit, it returns a notice for the user.
+func (b *SpaceBudget) observe(report *target.Space, reason string) (notice string, err error) {
+	var space target.Space
 	if report != nil {
-		s = *report
+		space = *report
 	} else if b.initialized {
 		return "", nil
 	}
-	known := s.Quota > 0
-	if known && b.Quota > s.Quota && !b.reported {
-		return "", results.Usagef("--quota %s is above the quota that the store reports, %s: lower it or leave it out",
-			formatBytes(b.Quota), formatBytes(s.Quota))
+	hasQuota := space.Quota > 0
+	if hasQuota && b.Quota > space.Quota && !b.reported {
+		return "", results.Usagef("--quota %s exceeds the store's own quota of %s: lower it or omit it",
+			formatBytes(b.Quota), formatBytes(space.Quota))
 	}
-	s.Quota = cmp.Or(s.Quota, b.Quota, target.DefaultQuota)
-	s.Quota = min(s.Quota, cmp.Or(b.Quota, s.Quota))
-	b.latest = s
+	space.Quota = cmp.Or(space.Quota, b.Quota, target.DefaultQuota)
+	if b.Quota != 0 {
+		space.Quota = min(space.Quota, b.Quota)
+	}
+	b.latest = space
 	if b.reported {
 		return "", nil
 	}
+
 	if !b.initialized {
 		b.live = map[string]int64{}
 	}
 	b.initialized = true
 	b.reported = report != nil
-	b.quotaAssumed = !known
-	b.initial = s
+	b.quotaAssumed = !hasQuota
+	b.initial = space
 
-	notice = fmt.Sprintf("the store uses %s of %s", formatBytes(s.Used), formatBytes(s.Quota))
+	notice = fmt.Sprintf("the store uses %s of %s", formatBytes(space.Used), formatBytes(space.Quota))
 	if report == nil {
-		notice = fmt.Sprintf("the store's size is unknown (%s), so %s count as free", problem, formatBytes(s.Quota))
+		notice = fmt.Sprintf("the store's size is unknown (%s), so %s count as free", reason, formatBytes(space.Quota))
 	}
-	if !known && b.Quota == 0 {
-		notice += " (an assumed quota; --quota SIZE sets the real one)"
+	if !hasQuota && b.Quota == 0 {
+		notice += " (an assumed quota; set the real one with --quota SIZE)"
 	}
 	return fmt.Sprintf("%s; this run uses at most %s, half of the free space", notice, formatBytes(b.limit())), nil
 }
 
-// maxPuts returns how many puts of a size fit, if they go to so many keys with a prefix.
+// maxPuts returns how many more puts of putSize bytes fit into the budget, if they are spread over
+// the given number of keys with the given prefix.
 func (b *SpaceBudget) maxPuts(prefix string, keys int, putSize int64) int64 {
-	left := max(0, b.limit()-b.spent())
+	remaining := max(0, b.limit()-b.spent())
 	if !b.initial.OverwritesInPlace {
-		return left / putSize
+		return remaining / putSize
 	}
-	// Each put adds to the keys until all exist, and to the log until it has its full size.
-	newKeys := max(0, int64(keys)*putSize-b.live[prefix])
-	newLog := max(0, b.initial.LogSize-b.written)
-	if newKeys+newLog <= left {
+	// Each put grows the data until all keys exist, and the log until it has reached its full size.
+	maxDataGrowth := max(0, int64(keys)*putSize-b.live[prefix])
+	maxLogGrowth := max(0, b.initial.LogSize-b.written)
+	if maxDataGrowth+maxLogGrowth <= remaining {
 		return math.MaxInt64
 	}
-	return max(left/2, left-min(newKeys, newLog)) / putSize
+	return max(remaining/2, remaining-min(maxDataGrowth, maxLogGrowth)) / putSize
 }
 
-// charge records puts that were sent under the conditions of maxPuts.
+// charge records that puts were sent. The other arguments are those of maxPuts.
 func (b *SpaceBudget) charge(prefix string, keys int, putSize, puts int64) {
-	const enough = 1 << 50 // more than any log, and far from an overflow
-	bytes := min(puts, enough/putSize) * putSize
-	b.written = min(b.written+bytes, enough)
+	const maxCharge = 1 << 50 // larger than any log, and small enough not to overflow
+	bytes := min(puts, maxCharge/putSize) * putSize
+	b.written = min(b.written+bytes, maxCharge)
 	b.live[prefix] = min(b.live[prefix]+bytes, int64(keys)*putSize)
 }
 
-// release records that the keys with a prefix are deleted.
+// release records that the keys with the given prefix have been deleted.
 func (b *SpaceBudget) release(prefix string) { delete(b.live, prefix) }
 
-// limitError returns the error for work that doesn't fit.
+// limitError returns an error that wraps ErrSpaceLimit. work describes what did not fit.
 func (b *SpaceBudget) limitError(work string) error {
-	advice := "use a smaller value-size, fewer keys, a lower rate, a shorter --duration or fewer --repetitions, " +
-		"or give the store more space"
+	advice := "reduce value-size, keys, rate, --duration or --repetitions, or give the store more space"
 	if b.quotaAssumed {
-		advice += "; if its quota is more than " + formatBytes(b.initial.Quota) + ", give it with --quota"
+		advice += "; if its quota is higher than " + formatBytes(b.initial.Quota) + ", set it with --quota"
 	}
-	if b.written == 0 && b.initial.Advice != "" { // otherwise leftBehind has it
+	if b.written == 0 && b.initial.Advice != "" { // otherwise describeResidue gives this advice
 		advice += ". To free space, " + b.initial.Advice
 	}
 	return fmt.Errorf("%w: %s could use more than %s, half of the %s that were free at the start: %s",
 		ErrSpaceLimit, work, formatBytes(b.limit()), formatBytes(max(0, freeSpace(b.initial))), advice)
 }
 
-// describeResidue describes the space that remains in use after the keys were deleted, or returns "".
+// describeResidue describes the space that stays in use after the keys have been deleted. It returns
+// "" if there is none.
 func (b *SpaceBudget) describeResidue() string {
 	var text string
 	switch {
 	case !b.acked && b.growth() <= 0:
 		return ""
 	case !b.reported:
-		return fmt.Sprintf("if the store keeps old versions of deleted keys, the puts so far still take up to %s: "+
-			"compact the store to free them", formatBytes(b.written))
+		return fmt.Sprintf("if the store keeps old versions of deleted keys, they still occupy up to %s: "+
+			"compact the store to free that space", formatBytes(b.written))
 	case b.initial.OverwritesInPlace && (b.latest.Advice == "" || b.growth() <= 0):
 		return ""
-	case b.growth() <= 0: // it reused free pages, or hasn't reported the growth yet
-		text = fmt.Sprintf("old versions of deleted keys still take up to %s in the store", formatBytes(b.written))
+	case b.growth() <= 0: // the store reused free pages, or has not reported the growth yet
+		text = fmt.Sprintf("old versions of deleted keys still occupy up to %s in the store", formatBytes(b.written))
 	default:
 		text = fmt.Sprintf("the store has grown by %s and now uses %s of %s; deleting keys doesn't free that space",
 			formatBytes(b.growth()), formatBytes(b.latest.Used), formatBytes(b.latest.Quota))
@@ -155,54 +164,59 @@ func (b *SpaceBudget) describeResidue() string {
 	return text + ". To free it, " + cmp.Or(b.latest.Advice, "compact the store")
 }
 
-// readSpace asks the store for its size and passes it to the run's budget.
+// readSpace queries the store's size and updates the run's budget with it.
 func (t *trial) readSpace(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, t.startTimeout())
 	defer cancel()
-	read, err := t.generator.Run(ctx, t.newBulkTask(remote.ReadSpace, t.loadConfig()))
+	result, err := t.generator.Run(ctx, t.newBulkTask(remote.ReadSpace, t.loadConfig()))
 	if err != nil {
 		return err
 	}
-	notice, err := t.runner.Space.observe(read.Space, read.SpaceError)
+	notice, err := t.runner.Space.observe(result.Space, result.SpaceError)
 	if notice != "" {
 		t.runner.Notify(notice)
 	}
 	return err
 }
 
-// budgetedGenerator runs the tasks of a trial at Options.Endpoints. Every write of the trial passes through it, so it
-// enforces the run's SpaceBudget and knows which keys have to be deleted.
+// budgetedGenerator wraps the load generator of a trial against an external store. All writes of
+// the trial pass through it, so it can enforce the run's SpaceBudget and track which keys must be
+// deleted.
 type budgetedGenerator struct {
 	remote.Generator
 
 	trial *trial
 }
 
+// Run implements remote.Generator.
 func (g budgetedGenerator) Run(ctx context.Context, task *remote.Task) (*remote.Result, error) {
-	preloads := task.Kind == remote.Preload
-	writes := preloads || task.Kind == remote.Measure && task.Load.ReadRatio < 1
+	isPreload := task.Kind == remote.Preload
+	writes := isPreload || (task.Kind == remote.Measure && task.Load.ReadRatio < 1)
 	if !writes {
 		return g.Generator.Run(ctx, task)
 	}
-	t, cfg := g.trial, &task.Load
+
+	t := g.trial
+	cfg := &task.Load
 	budget := t.runner.Space
 	if err := t.readSpace(ctx); err != nil {
 		return &remote.Result{}, err
 	}
 	putSize := budget.initial.PutSize(len(cfg.AppendKey(nil, 0)) + cfg.ValueSize)
 	maxPuts := budget.maxPuts(cfg.KeyPrefix, cfg.Keys, putSize)
-	if preloads && task.TimeLimit == 0 && int64(cfg.Keys) > maxPuts {
+	if isPreload && task.TimeLimit == 0 && int64(cfg.Keys) > maxPuts {
 		work := fmt.Sprintf("preloading keys=%d (up to %s)", cfg.Keys, formatBytes(int64(cfg.Keys)*putSize))
 		return &remote.Result{}, budget.limitError(work)
 	}
 	task.MaxPuts = &maxPuts
 	result, err := g.Generator.Run(ctx, task)
 
-	puts := remote.PutStats{Sent: maxPuts, Acknowledged: true} // the worst case, if a remote generator was lost
+	// If the connection to a remote load generator was lost, assume the worst case.
+	puts := remote.PutStats{Sent: maxPuts, Acknowledged: true}
 	keys := cfg.Keys
 	if result.Puts != nil {
 		puts = *result.Puts
-		if preloads {
+		if isPreload {
 			keys = result.KeysWritten
 		}
 	}
@@ -212,7 +226,8 @@ func (g budgetedGenerator) Run(ctx context.Context, task *remote.Task) (*remote.
 		t.stored.count = max(t.stored.count, keys)
 	}
 	rec := result.Recording
-	if err != nil || rec != nil && (rec.FirstError != "" || rec.Unfinished > 0) {
+	operationsFailed := rec != nil && (rec.FirstError != "" || rec.Unfinished > 0)
+	if err != nil || operationsFailed {
 		t.stored.inDoubt = true
 	}
 	if puts.LimitReached {

@@ -442,7 +442,7 @@ func TestValueAboveTheLimitOfRaftkv(t *testing.T) {
 			o.Endpoints = c.Endpoints()
 			o.Generator = remote
 		})
-		require.ErrorContains(t, err, "a retry can't help")
+		require.ErrorContains(t, err, "permanent error")
 		for _, trial := range run.Trials {
 			assert.Contains(t, trial.Problem, "1048576")
 		}

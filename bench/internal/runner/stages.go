@@ -11,25 +11,33 @@ import (
 	"raftlab/internal/metric"
 )
 
-// writeHistogram names the breakdown of writes into stages. It is kept among the histograms.
+// writeHistogram is the name of the histogram that breaks the latency of writes down into stages.
 const writeHistogram = "write_nanos"
 
-// nodeStages has a node's histograms and its role at one moment.
+// nodeStages is a snapshot of a node's role and histograms, or a sum of differences between such
+// snapshots.
 type nodeStages struct {
 	isLeader   bool
 	term       uint64
-	histograms map[string]metric.Snapshot // merged over all peers
-	parts      []string                   // the stages of writes
+	histograms map[string]metric.Snapshot // by name; those of individual peers are merged
+	stageNames []string                   // the stages of a write, in order
 }
 
-func nodeName(id uint64) string { return fmt.Sprintf("node%d", id) }
+func emptyNodeStages() *nodeStages {
+	return &nodeStages{histograms: map[string]metric.Snapshot{}}
+}
 
 func newNodeStages(o *target.Observation) *nodeStages {
-	s := &nodeStages{isLeader: o.IsLeader, term: o.Term, histograms: map[string]metric.Snapshot{}}
-	for _, own := range o.Stages {
-		s.parts = append(s.parts, own.Name)
-		s.histograms[own.Name] = metric.Snapshot{Sum: uint64(own.Total), Buckets: []metric.Bucket{{Count: own.Count}}}
+	s := emptyNodeStages()
+	s.isLeader = o.IsLeader
+	s.term = o.Term
+
+	// Other stores report only a count and a total duration for each stage.
+	for _, stage := range o.Stages {
+		s.stageNames = append(s.stageNames, stage.Name)
+		s.histograms[stage.Name] = metric.Snapshot{Sum: uint64(stage.Total), Buckets: []metric.Bucket{{Count: stage.Count}}}
 	}
+	// raftkv reports full histograms.
 	for _, h := range o.Histograms {
 		snapshot := metric.Snapshot{Sum: h.GetSum()}
 		for _, b := range h.GetBuckets() {
@@ -38,14 +46,14 @@ func newNodeStages(o *target.Observation) *nodeStages {
 		}
 		s.histograms[h.GetName()] = s.histograms[h.GetName()].Merge(snapshot)
 		if h.GetName() == writeHistogram {
-			s.parts = h.GetParts()
+			s.stageNames = h.GetParts()
 		}
 	}
 	return s
 }
 
-// addDelta adds the growth of a node's counts between two moments. It reports false if the node
-// restarted in between, which resets its counts.
+// addDelta adds the difference between two snapshots of a node to s. It adds nothing and returns
+// false if the counts went down, which means that the node restarted in between.
 func (s *nodeStages) addDelta(before, after *nodeStages) bool {
 	for name, h := range after.histograms {
 		if old := before.histograms[name]; h.Count() < old.Count() || h.Sum < old.Sum {
@@ -55,36 +63,40 @@ func (s *nodeStages) addDelta(before, after *nodeStages) bool {
 	for name, h := range after.histograms {
 		s.histograms[name] = s.histograms[name].Merge(h.Sub(before.histograms[name]))
 	}
-	s.parts = after.parts
+	s.stageNames = after.stageNames
 	return true
 }
 
-// stagesBetween returns the counts between two moments, given by node id, or nil if no node
-// answered. Nodes that joined in between count from their start. Restarted followers are left out, and so are
-// durations above maxDuration, unless that is 0.
+// stagesBetween summarizes what the nodes recorded between two snapshots, which are keyed by node
+// ID. It returns nil if no node responded to one of them.
+//
+// A node that joined in between counts from its start, and a follower that restarted is omitted.
+// Durations above maxDuration are discarded, unless it is 0.
 func stagesBetween(before, after map[uint64]*nodeStages, maxDuration time.Duration) *results.Stages {
 	if len(before) == 0 || len(after) == 0 {
 		return nil
 	}
-	was, wasTerm := findLeader(before)
-	leads, term := findLeader(after)
-	if leads == 0 || was != leads || wasTerm != term {
-		return &results.Stages{InvalidReason: "no reachable node led during the whole window"}
+	oldLeaderID, oldTerm := findLeader(before)
+	leaderID, term := findLeader(after)
+	if leaderID == 0 || leaderID != oldLeaderID || term != oldTerm {
+		return &results.Stages{InvalidReason: "no reachable node was the leader for the whole window"}
 	}
-	leader, followers := newNodeStages(&target.Observation{}), newNodeStages(&target.Observation{})
-	for id, s := range after {
-		old, sum := before[id], followers
-		if old == nil {
-			old = newNodeStages(&target.Observation{})
+
+	leader := emptyNodeStages()
+	followers := emptyNodeStages()
+	for id, end := range after {
+		start := before[id]
+		if start == nil {
+			start = emptyNodeStages()
 		}
-		if id == leads {
-			sum = leader
-		}
-		if !sum.addDelta(old, s) && id == leads {
-			return &results.Stages{InvalidReason: fmt.Sprintf("node %d restarted in the window", id)}
+		if id != leaderID {
+			followers.addDelta(start, end)
+		} else if !leader.addDelta(start, end) {
+			return &results.Stages{InvalidReason: fmt.Sprintf("node %d restarted during the window", id)}
 		}
 	}
-	stages := &results.Stages{Leader: leads}
+
+	stages := &results.Stages{Leader: leaderID}
 	if maxDuration > 0 {
 		stages.Discarded = leader.dropAbove(maxDuration) + followers.dropAbove(maxDuration)
 	}
@@ -94,12 +106,13 @@ func stagesBetween(before, after map[uint64]*nodeStages, maxDuration time.Durati
 	return stages
 }
 
-// dropAbove removes the durations above a limit from the histograms, and returns how many there were. The sum of a
-// histogram that loses values is estimated from its remaining buckets, to within 1/32.
+// dropAbove removes the durations above limit from the histograms, and returns how many it removed.
+// The sum of an affected histogram is estimated from its remaining buckets, to within 1/32.
 func (s *nodeStages) dropAbove(limit time.Duration) (dropped uint64) {
+	// All values in a bucket are above 15/16 of its upper bound.
+	isAboveLimit := func(b metric.Bucket) bool { return b.UpperBound-b.UpperBound/16 >= uint64(limit) }
 	for name, h := range s.histograms {
-		// All values of a bucket are above 15/16 of its upper bound.
-		first := slices.IndexFunc(h.Buckets, func(b metric.Bucket) bool { return b.UpperBound-b.UpperBound/16 >= uint64(limit) })
+		first := slices.IndexFunc(h.Buckets, isAboveLimit)
 		if first < 0 || !strings.HasSuffix(name, "_nanos") {
 			continue
 		}
@@ -113,17 +126,19 @@ func (s *nodeStages) dropAbove(limit time.Duration) (dropped uint64) {
 	return dropped
 }
 
-// findLeader returns the leader's id and term, or 0 without one. Of several claims, the highest term is
-// right.
-func findLeader(nodes map[uint64]*nodeStages) (id, term uint64) {
-	for n, s := range nodes {
+// findLeader returns the leader's ID and term, or zeros if there is none. If several nodes claim to
+// be the leader, the one with the highest term is.
+func findLeader(nodes map[uint64]*nodeStages) (leaderID, term uint64) {
+	for id, s := range nodes {
 		if s.isLeader && s.term >= term {
-			id, term = n, s.term
+			leaderID = id
+			term = s.term
 		}
 	}
-	return id, term
+	return leaderID, term
 }
 
+// distributions summarizes all histograms that have values, except for the breakdown of writes.
 func (s *nodeStages) distributions() map[string]results.Distribution {
 	all := map[string]results.Distribution{}
 	for name, h := range s.histograms {
@@ -134,21 +149,30 @@ func (s *nodeStages) distributions() map[string]results.Distribution {
 	return all
 }
 
+// breakdown returns the time that writes spent in each stage, or nil if there were no writes.
 func (s *nodeStages) breakdown() *results.Breakdown {
-	w, own := s.histograms[writeHistogram], &results.Breakdown{}
-	for _, stage := range s.parts { // a system counts each by itself
+	// Other stores time each stage separately, so only the means are known.
+	means := &results.Breakdown{}
+	for _, stage := range s.stageNames {
 		if h := s.histograms[stage]; h.Count() > 0 {
-			own.Stages, own.Mean = append(own.Stages, stage), append(own.Mean, h.Mean())
+			means.Stages = append(means.Stages, stage)
+			means.Mean = append(means.Mean, h.Mean())
 		}
 	}
-	if len(own.Stages) > 0 {
-		return own
+	if len(means.Stages) > 0 {
+		return means
 	}
-	if w.Count() == 0 {
+
+	// Percentiles of stages do not add up, so average the stages of the writes near each percentile.
+	writes := s.histograms[writeHistogram]
+	if writes.Count() == 0 {
 		return nil
 	}
 	return &results.Breakdown{
-		Count: w.Count(), Stages: s.parts, Mean: w.PartMeans(0, 1),
-		P50: w.PartMeans(0.45, 0.55), P99: w.PartMeans(0.985, 0.995),
+		Count:  writes.Count(),
+		Stages: s.stageNames,
+		Mean:   writes.PartMeans(0, 1),
+		P50:    writes.PartMeans(0.45, 0.55),
+		P99:    writes.PartMeans(0.985, 0.995),
 	}
 }

@@ -50,8 +50,8 @@ func TestSystemReturnsNothing(t *testing.T) {
 		problem string
 	}{
 		{nil, "target mystore: System.Start returned neither servers nor an error"},
-		{&target.Servers{Processes: []*cluster.Process{nil}}, "target mystore: process 1 is none, or this program"},
-		{&target.Servers{Processes: []*cluster.Process{{PID: os.Getpid()}}}, "target mystore: process 1 is none, or this program"},
+		{&target.Servers{Processes: []*cluster.Process{nil}}, "target mystore: server process 1 has no PID, or includes this program"},
+		{&target.Servers{Processes: []*cluster.Process{{PID: os.Getpid()}}}, "target mystore: server process 1 has no PID, or includes this program"},
 		{&target.Servers{Endpoints: []string{"127.0.0.1:1"}}, "target mystore: System.Connect returned neither a client nor an error"},
 	} {
 		addSystem(t, target.System{
@@ -171,7 +171,7 @@ func TestFlakySystem(t *testing.T) {
 	trial = measure(false)
 	assert.Empty(t, trial.Unverified)
 	assert.NotEmpty(t, trial.Violations)
-	assert.Contains(t, trial.Warning, "set StaleReads")
+	assert.Contains(t, trial.Warning, "set System.StaleReads")
 }
 
 // A system that tells what happens inside has counters and stages in the report, and "kill leader" finds the leader.

@@ -1,77 +1,270 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"google.golang.org/grpc"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/subprocess"
+	"raftlab/bench/target"
+	"raftlab/kv/node"
 )
 
-// startTimeout is how long a trial's cluster may take to be ready.
-const startTimeout = 30 * time.Second
+// defaultStartTimeout is how long a trial's cluster may take to become ready.
+const defaultStartTimeout = 30 * time.Second
 
-// testbed has the servers that a trial measures, and the ways to watch them. Maps are by the name of a process.
+// testbed holds the servers that a trial measures, and the means to observe them.
 type testbed struct {
 	runner  *runner
 	variant experiment.Variant
 
 	system  *driver.Driver
 	nodes   *cluster.Cluster
-	observe builtin.ObserveFunc // nil if the nodes tell nothing
+	observe builtin.ObserveFunc // nil if the nodes do not report their state
 
-	generatorConn *grpc.ClientConn  // to a generator elsewhere
-	pids          map[string]int    // processes that /proc tells about
-	pprof         map[string]string // addresses of profiles
-	selfName      string            // name of this process; "" if it takes no part in the trial
+	generatorConn *grpc.ClientConn  // connection to a remote load generator, or nil
+	pids          map[string]int    // processes whose usage is read from /proc, by name
+	pprof         map[string]string // addresses that serve pprof, by process name
+	selfName      string            // name of this process in the results; "" if it has no part in the trial
 
 	closers []func() error
 }
 
-func (b *testbed) targetOptions(read string) driver.Options {
+// start starts the variant's servers, or attaches to an external cluster.
+func (b *testbed) start(ctx context.Context) error {
 	s := &b.variant.Settings
-	o := s.Client
-	o.Read, o.Node = read, s.Node
-	o.Endpoints, o.Certificate, o.SystemSettings = b.nodes.Endpoints(), b.nodes.Certificate(), s.SystemSettings()
-	o.External = s.Cluster.Topology == cluster.External
-	for _, n := range b.nodes.Nodes() {
-		if local := n.Local(); local != nil {
-			o.LocalNodes = append(o.LocalNodes, local)
-		}
+	b.system = driver.Lookup(s.Target)
+	dataDir, err := b.createDataDir()
+	if err != nil {
+		return err
 	}
-	return o
+	cfg, err := b.clusterConfig(dataDir)
+	if err != nil {
+		return err
+	}
+
+	spec := target.Cluster{
+		Nodes:    s.Cluster.Nodes,
+		Durable:  s.Node.Storage == node.StorageWAL,
+		Dir:      dataDir,
+		Settings: s.SystemSettings(),
+		Explicit: b.explicitSettings(),
+	}
+	servers, err := b.system.Start(ctx, spec, builtin.StartConfig{
+		Cluster:    cfg,
+		Pods:       b.runner.Pods,
+		Executable: b.runner.SelfBin,
+		ValueSize:  int(s.ValueSize),
+	})
+	if servers != nil {
+		err = errors.Join(err, b.adopt(servers))
+	}
+	if err != nil {
+		if ctx.Err() != nil && !b.system.IsBuiltin() && !load.IsPermanent(err) {
+			err = fmt.Errorf("%w; %s", err, startTimeoutAdvice)
+		}
+		return fmt.Errorf("target %s: %w", b.system.Name, err)
+	}
+
+	b.recordEnvironment()
+	b.recordVersion(servers.Version)
+	return nil
 }
 
-// cancelOnServerExit returns a context that ends when a server does, with the reason as its cause. With planned events, which
-// may end servers, it ends with ctx.
-func (b *testbed) cancelOnServerExit(ctx context.Context, planned bool) (context.Context, func()) {
-	alive, end := context.WithCancelCause(ctx)
-	if !planned {
+const startTimeoutAdvice = "if it needs more time to start, raise System.StartTimeout"
+
+// createDataDir creates a directory for the servers' data, which is removed when the trial ends.
+func (b *testbed) createDataDir() (string, error) {
+	runDir, err := filepath.Abs(b.runner.Dir.Path)
+	if err != nil {
+		return "", err
+	}
+	dir, err := os.MkdirTemp(runDir, "raftlab-data-")
+	if err != nil {
+		return "", err
+	}
+	b.closers = append(b.closers, func() error { return os.RemoveAll(dir) })
+	return dir, nil
+}
+
+// clusterConfig returns the configuration of a raftkv cluster that keeps its data in dataDir.
+func (b *testbed) clusterConfig(dataDir string) (cluster.Config, error) {
+	s := &b.variant.Settings
+	cfg := s.Cluster
+	cfg.Node = s.Node
+	cfg.DataRoot = dataDir
+	cfg.Endpoints = b.runner.Endpoints
+	cfg.Certificate = b.runner.Certificate
+	if cfg.Topology == cluster.Processes {
+		limit := b.runner.nodeMemory
+		if b.runner.Experiment.OneAtATime {
+			limit = min(limit, s.StableMemoryLimit())
+		}
+		cfg.Node.MemoryLimit = cmp.Or(cfg.Node.MemoryLimit, limit)
+	}
+
+	if cfg.ServerBin == "" {
+		cfg.ServerBin = b.runner.ServerBin
+		return cfg, nil
+	}
+	var err error
+	cfg.ServerBin, err = subprocess.CopyProgram(cfg.ServerBin, dataDir)
+	return cfg, err
+}
+
+// explicitSettings returns the names of the variant's settings that the user or the experiment set.
+func (b *testbed) explicitSettings() []string {
+	var names []string
+	for name := range b.variant.Config {
+		_, varied := b.variant.Params[name]
+		fixed := slices.ContainsFunc(b.runner.Experiment.Fixed, func(f experiment.Field) bool { return f.Key == name })
+		if varied || fixed {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// adopt takes ownership of the servers that a system has started. Even if it returns an error,
+// close stops them.
+func (b *testbed) adopt(servers *driver.Servers) error {
+	if servers.Close != nil {
+		b.closers = append(b.closers, servers.Close)
+	}
+
+	var err error
+	isSelf := func(member procfs.ProcStat) bool { return member.PID == os.Getpid() }
+	for i, p := range servers.Processes {
+		// Suspending a process tree that includes this program would suspend the run itself.
+		if p == nil || p.PID <= 0 || slices.ContainsFunc(subprocess.Tree(p.PID), isSelf) {
+			err = fmt.Errorf("server process %d has no PID, or includes this program", i+1)
+			servers.Processes = servers.Processes[:i] // the valid ones must still be stopped
+			break
+		}
+		b.pids[nodeName(uint64(i)+1)] = p.PID
+	}
+	for i, addr := range servers.PprofAddrs {
+		b.pprof[nodeName(uint64(i)+1)] = addr
+	}
+
+	if n := len(servers.Processes); n > 0 { // a store without replication starts only one
+		b.variant.Config["nodes"] = strconv.Itoa(n)
+	}
+	for _, name := range servers.Unsupported {
+		delete(b.variant.Config, name)
+	}
+
+	b.nodes, b.observe = b.system.Adopt(servers, b.variant.Settings.SystemSettings())
+	b.runner.addNotes(b.nodes.Notes())
+	b.variant.Settings.Cluster.Nodes = len(b.nodes.Nodes())
+	b.closers = append(b.closers, b.nodes.Close)
+	return err
+}
+
+// recordEnvironment records the environment variables of the variant's server processes. It warns
+// if the shell has variables that the user probably intended for the servers.
+func (b *testbed) recordEnvironment() {
+	var variables []string
+	for _, n := range b.nodes.Nodes() {
+		variables = append(variables, n.Environment()...)
+	}
+	if len(variables) == 0 {
+		return
+	}
+	slices.Sort(variables)
+	run := b.runner.run
+	i := slices.IndexFunc(run.Variants, func(v results.Variant) bool { return v.ID == b.variant.ID })
+	run.Variants[i].ServerEnv = slices.Compact(variables)
+
+	if withheld := subprocess.WithheldEnv(); len(withheld) > 0 {
+		b.runner.warnOnce(fmt.Sprintf("servers don't inherit %s from the shell: use a setting such as --set gogc=400",
+			strings.Join(withheld, " ")))
+	}
+}
+
+// recordVersion adds the version of the store to the run's list of server versions.
+func (b *testbed) recordVersion(version string) {
+	env := &b.runner.run.Environment
+	entry := b.system.Name + " " + version
+	if version != "" && !strings.Contains(env.ServerInfo, entry) {
+		env.ServerInfo = strings.TrimPrefix(env.ServerInfo+", "+entry, ", ")
+	}
+}
+
+// targetOptions returns the options with which the load generator connects to the servers.
+func (b *testbed) targetOptions() driver.Options {
+	s := &b.variant.Settings
+	opts := s.Client
+	opts.Node = s.Node
+	opts.Endpoints = b.nodes.Endpoints()
+	opts.Certificate = b.nodes.Certificate()
+	opts.SystemSettings = s.SystemSettings()
+	opts.External = s.Cluster.Topology == cluster.External
+	for _, n := range b.nodes.Nodes() {
+		if local := n.Local(); local != nil {
+			opts.LocalNodes = append(opts.LocalNodes, local)
+		}
+	}
+	return opts
+}
+
+// mayLoseData reports whether the store is allowed to lose acknowledged writes in this trial: it is
+// not raftkv, its processes get killed, and it was not asked to be durable.
+func (b *testbed) mayLoseData() bool {
+	s := &b.variant.Settings
+	return !b.system.PreventsAmnesia && s.Events.HasAction(experiment.ActionKill) && s.Node.Storage != node.StorageWAL
+}
+
+// cancelOnServerExit returns a context that is canceled when a server exits, with the reason for
+// the exit as its cause. If exitsPlanned is true, exits are ignored.
+func (b *testbed) cancelOnServerExit(ctx context.Context, exitsPlanned bool) (context.Context, context.CancelFunc) {
+	alive, cancel := context.WithCancelCause(ctx)
+	if !exitsPlanned {
 		for _, n := range b.nodes.Nodes() {
 			go func() {
 				select {
 				case <-n.Done():
-					end(n.ExitError())
+					cancel(n.ExitError())
 				case <-alive.Done():
 				}
 			}()
 		}
 	}
-	return alive, func() { end(nil) }
+	return alive, func() { cancel(nil) }
 }
 
-// close stops everything in reverse order. It may be called again.
+// onClose registers a cleanup function that cannot fail.
+func (b *testbed) onClose(cleanup func()) {
+	b.closers = append(b.closers, func() error {
+		cleanup()
+		return nil
+	})
+}
+
+// close runs the closers in reverse order of registration. It is safe to call more than once.
 func (b *testbed) close() error {
 	var errs []error
-	for n := len(b.closers); n > 0; n = len(b.closers) { // some add others
-		c := b.closers[n-1]
-		b.closers = b.closers[:n-1]
-		errs = append(errs, c())
+	for len(b.closers) > 0 { // a closer may register further closers
+		last := len(b.closers) - 1
+		closer := b.closers[last]
+		b.closers = b.closers[:last]
+		errs = append(errs, closer())
 	}
 	return errors.Join(errs...)
 }

@@ -143,10 +143,10 @@ func TestDowntimeBeyondWindow(t *testing.T) {
 		t.Errorf("outage %v, at least %v are expected", d, least)
 	}
 	assert.True(t, trial.Censored(results.MetricDowntime))
-	if trial.Unfinished == 0 || trial.Failed() < trial.Unfinished || !strings.Contains(trial.Warning, "had no answer 2s after the window") {
+	if trial.Unfinished == 0 || trial.Failed() < trial.Unfinished || !strings.Contains(trial.Warning, "still had no response 2s after the window") {
 		t.Errorf("%d operations without an answer, %d failed: %q", trial.Unfinished, trial.Failed(), trial.Warning)
 	}
-	if trial.AckedKeys == 0 || trial.VerifiedKeys != 0 || trial.Unverified != "1 of 3 nodes are left, no majority" {
+	if trial.AckedKeys == 0 || trial.VerifiedKeys != 0 || trial.Unverified != "no quorum: 1 of 3 nodes are running" {
 		t.Errorf("%d of %d keys read back: %q", trial.VerifiedKeys, trial.AckedKeys, trial.Unverified)
 	}
 	v := analysis.Summarize(run).Variants[0]
@@ -174,9 +174,9 @@ func TestTrialsThatFailAreVerified(t *testing.T) {
 		fields, warmup, events, problem string
 	}{
 		// One client gets about five answers a second; a thousand operations are due.
-		"overloaded": {"rate: 1000, clients: 1, link-delay: 100ms", "0s", "none", "cannot keep up with 1000 operations per second"},
+		"overloaded": {"rate: 1000, clients: 1, link-delay: 100ms", "0s", "none", "cannot sustain 1000 ops/s"},
 		// The whole window goes by with operations of the warm-up.
-		"late": {"rate: 1000, clients: 1, link-delay: 100ms", "500ms", "none", "cannot keep up with 1000 operations per second"},
+		"late": {"rate: 1000, clients: 1, link-delay: 100ms", "500ms", "none", "cannot sustain 1000 ops/s"},
 		// Expand would refuse this plan.
 		"a failed event": {"clients: 2", "0s", "pause 3 at 0s for 1ms", "not supported in this topology"},
 	} {

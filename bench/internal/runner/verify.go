@@ -18,28 +18,40 @@ import (
 )
 
 const (
-	defaultReadBackTime = time.Second      // to read back keys without a history
-	historyKeys         = 64               // keys with a history per trial, with Options.Verify
-	historyCheckTimeout = 10 * time.Second // to check all histories of a trial
-	maxVisualizations   = 3                // per trial; the JSON of every wrong history is saved
+	// defaultReadBackTime is the time that a trial spends on reading back keys that have no history.
+	defaultReadBackTime = time.Second
+	// shortReadBackTime replaces defaultReadBackTime in interleaved trials and in an SLO search,
+	// which have many trials.
+	shortReadBackTime = 100 * time.Millisecond
+
+	// historyKeys is the number of keys per trial whose history is recorded with Options.Verify.
+	historyKeys = 64
+	// historyCheckTimeout limits the linearizability check of all histories of a trial.
+	historyCheckTimeout = 10 * time.Second
+	// maxVisualizations is the maximum number of nonlinearizable histories per trial that are saved
+	// as HTML. All of them are saved as JSON.
+	maxVisualizations = 3
 )
 
-// verify reads acknowledged keys back and checks the histories, these reads included. If the cluster
-// does not answer, the trial is unverified. Without planned events it is also invalid.
+// verify reads acknowledged keys back and checks the histories, including these reads, for
+// linearizability. If the cluster does not respond, the trial is marked as unverified, and also as
+// invalid unless it has planned events.
 func (t *trial) verify(ctx context.Context, rec *load.Recording) error {
-	if t.system.Stateless || t.mayLoseData() || t.AckedKeys == 0 && len(rec.Histories) == 0 {
-		return nil // no write was acknowledged, or none has to last
+	nothingToCheck := t.AckedKeys == 0 && len(rec.Histories) == 0
+	if t.system.Stateless || t.mayLoseData() || nothingToCheck {
+		return nil
 	}
 	if t.system.StaleReads {
 		t.Warn("reads may be stale, so acknowledged keys were not read back")
 		return nil
 	}
-	if t.variant.Settings.Client.Read == "stale" {
-		promisesNothing := func(a load.Access) bool { return a.Kind != load.Put }
+	if t.variant.Settings.Client.Read == "stale" { // stale reads need not be linearizable
+		isRead := func(a load.Access) bool { return a.Kind != load.Put }
 		for i := range rec.Histories {
-			rec.Histories[i].Accesses = slices.DeleteFunc(rec.Histories[i].Accesses, promisesNothing)
+			rec.Histories[i].Accesses = slices.DeleteFunc(rec.Histories[i].Accesses, isRead)
 		}
 	}
+
 	if err := t.readBack(ctx, rec); err != nil {
 		t.Unverified = err.Error()
 		if len(t.variant.Settings.Events) == 0 {
@@ -49,7 +61,8 @@ func (t *trial) verify(ctx context.Context, rec *load.Recording) error {
 	if rec.Config.SampledKeys == 0 {
 		return nil
 	}
-	if !t.system.ReportsRevisions { // its answers tell no revisions
+
+	if !t.system.ReportsRevisions {
 		for i := range rec.Histories {
 			for j := range rec.Histories[i].Accesses {
 				rec.Histories[i].Accesses[j].Revision = load.NoRevision
@@ -59,51 +72,59 @@ func (t *trial) verify(ctx context.Context, rec *load.Recording) error {
 	return checkHistories(&t.Trial, t.runner.Dir, rec, historyCheckTimeout)
 }
 
-// readBack reads keys back and records their number and any lost writes in the trial.
+// readBack reads acknowledged keys back, and records their number and any lost writes in the trial.
 func (t *trial) readBack(ctx context.Context, rec *load.Recording) error {
 	if err := t.restoreQuorum(ctx); err != nil {
 		return err
 	}
 	task := t.newBulkTask(remote.ReadBack, rec.Config)
 	task.Keys, task.MinKeys = keysToRead(rec)
-	task.TimeLimit, task.Since = t.readBackTime, rec.Start
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	task.TimeLimit = t.readBackTime
+	task.Since = rec.Start
+
+	ctx, cancel := context.WithTimeout(ctx, defaultStartTimeout)
 	defer cancel()
-	read, err := t.generator.Run(ctx, task)
-	checkReadings(&t.Trial, rec, read.Readings)
+	result, err := t.generator.Run(ctx, task)
+	checkReadings(&t.Trial, rec, result.Readings)
 	if len(t.Violations) > 0 && !t.system.IsBuiltin() {
-		t.Warn("if reads of this service may be stale, or it stores nothing, set StaleReads of its System")
+		t.Warn("if this target may serve stale reads or does not store values, set System.StaleReads")
 	}
 	return err
 }
 
-// checkReadings compares the keys' revisions with the acknowledged ones and appends the reads to
-// the histories.
+// checkReadings records a violation for each key that was read back at a lower revision than was
+// acknowledged. It also appends the reads to the histories of their keys.
 func checkReadings(t *results.Trial, rec *load.Recording, readings []load.Reading) {
-	histories, before := historiesByKey(rec), len(t.Violations)
-	for _, r := range readings {
-		acked := rec.AckedRevisions[r.Key]
+	histories := historiesByKey(rec)
+	var lost []string
+	for _, reading := range readings {
+		acked := rec.AckedRevisions[reading.Key]
 		if acked > 0 {
 			t.VerifiedKeys++
 		}
-		problem := fmt.Sprintf("is at revision %d, but revision %d was acknowledged", r.Revision, acked)
-		switch {
-		case r.Revision > 0:
-		case r.Found: // in a system, which tells no revisions
-			problem = "has an older value than the one that was acknowledged"
-		default:
-			problem = "is missing, but a put of it was acknowledged"
+		if reading.Revision < acked {
+			key := rec.Config.AppendKey(nil, reading.Key)
+			lost = append(lost, fmt.Sprintf("key %s %s", key, describeLostWrite(reading, acked)))
 		}
-		if r.Revision < acked {
-			t.Violations = append(t.Violations, fmt.Sprintf("key %s %s", rec.Config.AppendKey(nil, r.Key), problem))
-		}
-		if h := histories[r.Key]; h != nil {
-			h.Accesses = append(h.Accesses, r.Access)
+		if h := histories[reading.Key]; h != nil {
+			h.Accesses = append(h.Accesses, reading.Access)
 		}
 	}
-	if lost := t.Violations[before:]; len(lost) > 0 {
+	if len(lost) > 0 {
+		t.Violations = append(t.Violations, lost...)
 		t.Downgrade(results.OutcomeInvalid,
-			fmt.Sprintf("%d acknowledged writes are lost; the first: %s", len(lost), lost[0]))
+			fmt.Sprintf("%d acknowledged writes were lost; for example, %s", len(lost), lost[0]))
+	}
+}
+
+func describeLostWrite(reading load.Reading, ackedRevision uint64) string {
+	switch {
+	case reading.Revision > 0:
+		return fmt.Sprintf("is at revision %d, but revision %d was acknowledged", reading.Revision, ackedRevision)
+	case reading.Found: // the store does not report revisions
+		return "has an older value than the one that was acknowledged"
+	default:
+		return "is missing, but a put of it was acknowledged"
 	}
 }
 
@@ -115,43 +136,45 @@ func historiesByKey(rec *load.Recording) map[int]*load.History {
 	return histories
 }
 
-// restoreQuorum restarts killed nodes if the others are no majority. This needs storage wal: with
-// storage memory the killed nodes have lost their data.
+// restoreQuorum restarts the killed nodes if the remaining ones are not a quorum. That requires
+// storage=wal, because with storage=memory the killed nodes have lost their data.
 func (b *testbed) restoreQuorum(ctx context.Context) error {
 	s := &b.variant.Settings
 	if s.Cluster.Topology == cluster.External {
 		return nil
 	}
 	var down []uint64
-	for id := uint64(1); id <= uint64(s.Cluster.Nodes); id++ { // higher ids are learners
+	for id := uint64(1); id <= uint64(s.Cluster.Nodes); id++ { // nodes with higher IDs are learners
 		if b.nodes.Node(id).Exited() {
 			down = append(down, id)
 		}
 	}
-	left := s.Cluster.Nodes - len(down)
-	if 2*left > s.Cluster.Nodes {
+	running := s.Cluster.Nodes - len(down)
+	if 2*running > s.Cluster.Nodes {
 		return nil
 	}
 	if s.Node.Storage != node.StorageWAL {
-		return fmt.Errorf("%d of %d nodes are left, no majority", left, s.Cluster.Nodes)
+		return fmt.Errorf("no quorum: %d of %d nodes are running", running, s.Cluster.Nodes)
 	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+
+	ctx, cancel := context.WithTimeout(ctx, defaultStartTimeout)
 	defer cancel()
 	for _, id := range down {
 		if _, err := b.nodes.Restart(ctx, id); err != nil {
 			return err
 		}
 	}
-	if b.observe == nil { // it may be unable to tell
+	if b.observe == nil { // the store may be unable to report its leader
 		return nil
 	}
 	_, err := b.nodes.Leader(ctx)
 	return err
 }
 
-// keysToRead returns the keys to read back. The first must of them have a history and have to be
-// read; the other acknowledged keys follow in random order.
-func keysToRead(rec *load.Recording) (keys []int, must int) {
+// keysToRead returns the indexes of the keys to read back. The first minKeys of them have a history
+// and must be read. The other acknowledged keys follow in random order, so that a read-back that
+// runs out of time has checked a random sample.
+func keysToRead(rec *load.Recording) (keys []int, minKeys int) {
 	histories := historiesByKey(rec)
 	var others []int
 	for key, revision := range rec.AckedRevisions {
@@ -162,29 +185,34 @@ func keysToRead(rec *load.Recording) (keys []int, must int) {
 			others = append(others, key)
 		}
 	}
-	random := rand.New(rand.NewPCG(rec.Config.Seed, 0)) //nolint:gosec // a sample, not a secret
+	random := rand.New(rand.NewPCG(rec.Config.Seed, 0)) //nolint:gosec // the sample must be reproducible
 	random.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	return append(keys, others...), len(keys)
 }
 
-// checkHistories records in the trial whether its histories are linearizable, and saves wrong ones.
-func checkHistories(t *results.Trial, dir *results.RunDir, rec *load.Recording, limit time.Duration) error {
-	found := history.Check(rec.Histories, limit)
-	c := &results.HistoryCheck{
-		Keys: found.Keys, Operations: found.Operations, Indeterminate: found.UnknownOutcomes, Inconclusive: len(found.TimedOut),
+// checkHistories records in the trial whether its histories are linearizable, and saves those that
+// are not in the run directory.
+func checkHistories(t *results.Trial, dir *results.RunDir, rec *load.Recording, timeout time.Duration) error {
+	result := history.Check(rec.Histories, timeout)
+	check := &results.HistoryCheck{
+		Keys:          result.Keys,
+		Operations:    result.Operations,
+		Indeterminate: result.UnknownOutcomes,
+		Inconclusive:  len(result.TimedOut),
 	}
-	t.Histories = c
-	if c.Inconclusive > 0 {
-		t.Warn(fmt.Sprintf("%d of %d histories could not be checked within %v", c.Inconclusive, c.Keys, limit))
+	t.Histories = check
+	if check.Inconclusive > 0 {
+		t.Warn(fmt.Sprintf("%d of %d histories could not be checked within %v", check.Inconclusive, check.Keys, timeout))
 	}
-	for i, place := range found.Violations {
-		h := rec.Histories[place]
-		name := fmt.Sprintf("histories/%s-b%d-key%d", t.Variant, t.Repetition, h.Key)
+
+	for i, index := range result.Violations {
+		h := rec.Histories[index]
+		name := fmt.Sprintf("histories/%s-r%d-key%d", t.Variant, t.Repetition, h.Key)
 		err := dir.CreateFile(name+".json", func(w io.Writer) error { return json.NewEncoder(w).Encode(h) })
-		c.Files = append(c.Files, name+".json")
+		check.Files = append(check.Files, name+".json")
 		if err == nil && i < maxVisualizations {
 			err = dir.CreateFile(name+".html", func(w io.Writer) error { return history.Visualize(w, h) })
-			c.Files = append(c.Files, name+".html")
+			check.Files = append(check.Files, name+".html")
 		}
 		if err != nil {
 			return err

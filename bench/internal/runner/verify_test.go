@@ -142,7 +142,7 @@ func TestCheckHistories(t *testing.T) {
 	rec := &load.Recording{Histories: []load.History{fine, lost}}
 	trial := results.Trial{Variant: "v03", Repetition: 2, Outcome: results.OutcomeOK}
 	require.NoError(t, checkHistories(&trial, dir, rec, time.Minute))
-	files := []string{"histories/v03-b2-key7.json", "histories/v03-b2-key7.html"}
+	files := []string{"histories/v03-r2-key7.json", "histories/v03-r2-key7.html"}
 	assert.NotEqualValues(t, results.OutcomeOK, trial.Outcome)
 	assert.Len(t, trial.Violations, 1)
 	assert.Contains(t, trial.Problem, "key 0000000000000007: its 2 operations are not linearizable")

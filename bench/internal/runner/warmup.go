@@ -18,68 +18,81 @@ import (
 	"raftlab/internal/timer"
 )
 
-// waitUntilServing waits until a started service has answered a put: its port may be open long before.
+const (
+	// Steady-state detection observes between minWarmupIntervals and maxWarmupIntervals intervals.
+	// A JIT compiler or a cache may take several seconds to show any effect.
+	minWarmupIntervals = 16
+	maxWarmupIntervals = 60
+
+	// Latencies count as steady within a relative tolerance that scales with their noise, clamped to
+	// this range.
+	minTolerance = 0.05
+	maxTolerance = 0.25
+)
+
+// warmupInterval is the sampling interval of steady-state detection. Tests shorten it.
+var warmupInterval = 500 * time.Millisecond
+
+// waitUntilServing blocks until servers that have just started acknowledge a put. Their ports may
+// accept connections long before that.
 func (t *trial) waitUntilServing(ctx context.Context) error {
 	task := t.newTask(remote.Preload, t.loadConfig())
-	task.Load.Clients, task.Load.Keys = 1, 1
-	for last := error(nil); ; {
-		on, err := driver.NewClient(task.Target, task.Options)
+	task.Load.Clients = 1
+	task.Load.Keys = 1
+	var lastErr error
+	for {
+		tgt, err := driver.NewClient(task.Target, task.Options)
 		if err != nil {
 			return err
 		}
-		_, err = task.Run(ctx, on)
-		if err = errors.Join(err, on.Close()); err == nil {
-			return nil
-		}
-		if load.IsPermanent(err) {
+		_, err = task.Run(ctx, tgt)
+		err = errors.Join(err, tgt.Close())
+		if err == nil || load.IsPermanent(err) {
 			return err
 		}
-		if last == nil || ctx.Err() == nil { // else it only tells that time is over
-			last = err
+		if lastErr == nil || ctx.Err() == nil { // after the deadline, err says only that time is up
+			lastErr = err
 		}
-		// If it never answers, one trial is enough to find out.
+		// If the previous trial also failed to start, do not wait for the whole timeout again.
 		if t.runner.failedStarts > 1 || timer.Sleep(ctx, 100*time.Millisecond) != nil {
-			return fmt.Errorf("target %s does not answer: %w. If it needs more time, set System.StartTimeout", t.system.Name, last)
+			return fmt.Errorf("target %s is not responding: %w; %s", t.system.Name, lastErr, startTimeoutAdvice)
 		}
 	}
 }
 
-// A compiler at run time or a cache may take seconds before it shows any effect.
-const minWarmupIntervals, maxWarmupIntervals = 16, 60 // intervals
-
-var warmupInterval = 500 * time.Millisecond // tests shorten it
-
-// warmupEstimate is what a run has learned about the time that servers of one kind take to reach their full speed.
+// warmupEstimate is what a run has learned about how long one kind of server takes to reach a
+// steady state.
 type warmupEstimate struct {
-	durations []time.Duration // by each start that was watched
-	// neverSteady tells that all of these were still getting faster when the watch ended.
-	neverSteady bool
+	durations   []time.Duration // one for each start that was observed
+	neverSteady bool            // in all of these starts, latency was still falling when the observation ended
 }
 
-// isConclusive reports whether enough starts were watched. Noise can look like a slow start, so a second one has to confirm it.
+// isConclusive reports whether enough starts have been observed. Noise can look like a slow start,
+// so a second start must confirm one.
 func (w warmupEstimate) isConclusive() bool {
 	return len(w.durations) == 2 || slices.Contains(w.durations, 0)
 }
 
-// warmupKey names the variants that share what is learned about their warm-up. It is empty for those that need only
-// the experiment's warm-up: the build of raftkv that comes with raftbench has no just-in-time compiler and no cache.
+// warmupKey returns a key that is equal for variants that share a warmupEstimate. It returns "" if
+// the experiment's fixed warm-up is enough, as it is for the raftkv build that comes with raftbench,
+// which has neither a JIT compiler nor a cache.
 func warmupKey(m *experiment.Matrix, v *experiment.Variant) string {
 	s := &v.Settings
-	foreign := driver.LookupSystem(s.Target) != nil
+	isBuiltin := driver.LookupSystem(s.Target) == nil
 	switch {
-	case !foreign && s.StartsServer() && slices.Contains(m.Axes, results.ServerBinKey):
+	case isBuiltin && s.StartsServer() && slices.Contains(m.Axes, results.ServerBinKey):
 		return results.ServerBinKey + "=" + s.Cluster.ServerBin
-	case !foreign:
+	case isBuiltin:
 		return ""
-	case s.Cluster.Topology == cluster.External: // the same servers run on
+	case s.Cluster.Topology == cluster.External: // all variants use the same servers
 		return s.Target
-	case v.Role == results.RoleAA:
+	case v.Role == results.RoleAA: // an A/A control is identical to its baseline
 		return v.BaselineID
 	}
 	return v.ID
 }
 
-// minCalibrationTime returns the least time that a run spends on learning warm-ups.
+// minCalibrationTime returns the minimum time that a run spends on steady-state detection.
 func minCalibrationTime(m *experiment.Matrix, measure experiment.Measure) time.Duration {
 	keys := map[string]bool{}
 	for i := range m.Variants {
@@ -90,55 +103,59 @@ func minCalibrationTime(m *experiment.Matrix, measure experiment.Measure) time.D
 	return time.Duration(len(keys)) * minWarmupIntervals * warmupInterval
 }
 
-// ensureWarm makes sure that a trial's servers are warm when they are measured. The first servers of each variant run
-// the load until they stop getting faster, and those of later trials are warmed up for as long.
+// ensureWarm makes sure that the trial's servers are in a steady state when they are measured. The
+// first trials of a variant run the load until latency stops falling. Later trials skip the
+// detection, and extend their warm-up by the time that it took.
 func (t *trial) ensureWarm(ctx context.Context) error {
 	r := t.runner
 	key := warmupKey(r.Matrix, &t.variant)
 	if key == "" {
 		return nil
 	}
-	if m := r.Experiment.Measure; m.FixedWarmup {
-		warning := fmt.Sprintf("warmup=%v was given, so nothing checked that the servers were warm by then; "+
-			"without it, each variant runs until its speed is steady", m.Warmup)
-		if m.Warmup < minWarmupIntervals*warmupInterval && !slices.Contains(r.run.Warnings, warning) {
-			r.warn(warning)
+	if measure := r.Experiment.Measure; measure.FixedWarmup {
+		if measure.Warmup < minWarmupIntervals*warmupInterval {
+			r.warnOnce(fmt.Sprintf("warmup=%v was given, so the servers may not have reached a steady state; "+
+				"omit it to warm up each variant until its latency is steady", measure.Warmup))
 		}
 		return nil
 	}
-	w := r.warmups[key]
-	if w.isConclusive() {
+
+	estimate := r.warmups[key]
+	if estimate.isConclusive() {
 		t.extraWarmup = r.extraWarmup(key)
 	} else {
-		took, steady, err := t.detectSteadyState(ctx)
+		duration, steady, err := t.detectSteadyState(ctx)
 		if err != nil {
 			return err
 		}
-		if steady && t.keyPrefix != "" { // these servers stay warm
-			took = 0
+		if steady && t.keyPrefix != "" { // an external cluster stays warm for the following trials
+			duration = 0
 		}
-		w.neverSteady = !steady && (len(w.durations) == 0 || w.neverSteady)
-		w.durations = append(w.durations, took)
-		r.warmups[key] = w
+		estimate.neverSteady = !steady && (len(estimate.durations) == 0 || estimate.neverSteady)
+		estimate.durations = append(estimate.durations, duration)
+		r.warmups[key] = estimate
 	}
-	r.run.Variants[t.job.variant].WarmupIncomplete = w.neverSteady
+	r.run.Variants[t.job.variant].WarmupIncomplete = estimate.neverSteady
 	return nil
 }
 
-// extraWarmup returns the learned warm-up of a key. In a gate all builds get the longest, because servers of different
-// ages, with different amounts of data, may differ by more than the gate's limit.
-func (r *runner) extraWarmup(key string) (extra time.Duration) {
-	for other, w := range r.warmups {
-		if w.isConclusive() && (other == key || r.MaxRegression > 0) {
-			extra = max(extra, slices.Min(w.durations))
+// extraWarmup returns the warm-up time that the run has learned for a key. In a regression gate,
+// every build gets the longest warm-up of any, because servers with different uptimes and amounts
+// of data may differ by more than the gate's threshold.
+func (r *runner) extraWarmup(key string) time.Duration {
+	var extra time.Duration
+	for other, estimate := range r.warmups {
+		if estimate.isConclusive() && (other == key || r.MaxRegression > 0) {
+			extra = max(extra, slices.Min(estimate.durations))
 		}
 	}
 	return extra
 }
 
-// detectSteadyState runs the load until the servers have been at their full speed for as long as they took to reach it, and
-// returns the latter time. If that doesn't happen within maxWarmupIntervals, they are not steady.
-func (t *trial) detectSteadyState(ctx context.Context) (took time.Duration, steady bool, err error) {
+// detectSteadyState runs the load until the servers have been in a steady state for as long as they
+// took to reach it, and returns the time they took. If that does not happen within
+// maxWarmupIntervals, steady is false.
+func (t *trial) detectSteadyState(ctx context.Context) (duration time.Duration, steady bool, err error) {
 	cfg := t.loadConfig()
 	cfg.Warmup = 0
 	cfg.Duration = 4 * warmupInterval
@@ -146,44 +163,47 @@ func (t *trial) detectSteadyState(ctx context.Context) (took time.Duration, stea
 	cfg.SampledKeys = 0
 	cfg.MaxCompletions = 0
 	cfg.RecoveryTimeout = 0
-	var times []time.Duration // median response times
+
+	var latencies []time.Duration // the median of each interval
 	for {
-		r, err := t.generator.Run(ctx, t.newTask(remote.Measure, cfg))
+		result, err := t.generator.Run(ctx, t.newTask(remote.Measure, cfg))
 		if err != nil {
 			return 0, false, err
 		}
-		for _, iv := range r.Recording.Intervals {
+		for _, iv := range result.Recording.Intervals {
 			if !iv.Drain {
-				times = append(times, cmp.Or(iv.P50, warmupInterval))
+				latencies = append(latencies, cmp.Or(iv.P50, warmupInterval))
 			}
 		}
-		intervals := steadyStateStart(times)
-		steady = 2*intervals <= len(times)
-		if steady && len(times) >= minWarmupIntervals || len(times) >= maxWarmupIntervals {
-			return time.Duration(intervals) * warmupInterval, steady, nil
+		start := steadyStateStart(latencies)
+		steady = 2*start <= len(latencies)
+		if (steady && len(latencies) >= minWarmupIntervals) || len(latencies) >= maxWarmupIntervals {
+			return time.Duration(start) * warmupInterval, steady, nil
 		}
 	}
 }
 
-// Response times count as settled within a tolerance that follows their noise, between these shares.
-const minTolerance, maxTolerance = 0.05, 0.25
-
-// steadyStateStart returns the number of intervals before response times were near those of the last quarter.
-func steadyStateStart(times []time.Duration) int {
-	var steps []float64 // their median is the noise, even if the level changes
-	for i := range len(times) - 1 {
-		steps = append(steps, math.Abs(math.Log(float64(times[i+1])/float64(times[i]))))
+// steadyStateStart returns the number of intervals that precede the steady state. The steady level
+// is the median of the last quarter of the series, and the steady state starts where a moving
+// median of three intervals first comes within the tolerance of that level.
+func steadyStateStart(latencies []time.Duration) int {
+	// The median of the successive log ratios estimates the noise, and is robust to a level shift.
+	var steps []float64
+	for i := range len(latencies) - 1 {
+		steps = append(steps, math.Abs(math.Log(float64(latencies[i+1])/float64(latencies[i]))))
 	}
 	tolerance := min(max(3*median(steps), minTolerance), maxTolerance)
-	limit := float64(median(times[len(times)*3/4:])) * (1 + tolerance)
-	for i := range len(times) - 2 {
-		if float64(median(times[i:i+3])) <= limit {
-			return i + min(i, 1) // the first of three may be slow
+	threshold := float64(median(latencies[len(latencies)*3/4:])) * (1 + tolerance)
+
+	for i := range len(latencies) - 2 {
+		if float64(median(latencies[i:i+3])) <= threshold {
+			return i + min(i, 1) // the first of the three may still be slow
 		}
 	}
-	return len(times)
+	return len(latencies)
 }
 
+// median returns the upper median of values, which must not be empty.
 func median[T cmp.Ordered](values []T) T {
 	return slices.Sorted(slices.Values(values))[len(values)/2]
 }

@@ -1,0 +1,133 @@
+package runner
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"time"
+
+	"golang.org/x/term"
+
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+)
+
+const (
+	// keyLogInterval is the time between two log lines about loading or deleting keys.
+	keyLogInterval = 10 * time.Second
+	// eraseLine moves the cursor to the start of the line and erases the line.
+	eraseLine = "\r\x1b[K"
+)
+
+// ProgressPrinter displays the progress of a run about once per second. It keeps a status line
+// up to date if its output is a terminal, and always writes the progress to the run directory,
+// where other processes can watch it. An output that is not a terminal receives only a line every
+// ten seconds while keys are loaded or deleted.
+//
+// A ProgressPrinter is not safe for concurrent use.
+type ProgressPrinter struct {
+	out      io.Writer
+	terminal io.Writer // out if that is a terminal, and io.Discard otherwise
+	fd       int       // file descriptor of the terminal
+	dir      *results.RunDir
+
+	lastKeyLog time.Time // when the last line about keys was logged
+	lastUpdate time.Time // when the status line was last updated
+	lastTrial  int       // Progress.First at that time
+}
+
+// NewProgressPrinter returns a ProgressPrinter that writes to w and to the run directory.
+func NewProgressPrinter(w io.Writer, dir *results.RunDir) *ProgressPrinter {
+	pp := &ProgressPrinter{out: w, terminal: io.Discard, dir: dir}
+	if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+		pp.terminal = w
+		pp.fd = int(f.Fd())
+	}
+	return pp
+}
+
+// Show displays p. It skips the update if it has displayed the same trial within the last second.
+// Write errors are ignored, because a closed terminal or a missing status must not stop the run.
+func (pp *ProgressPrinter) Show(p *Progress) {
+	logsKeys := p.Keys != nil && pp.terminal == io.Discard
+	if logsKeys && min(p.Keys.Elapsed, time.Since(pp.lastKeyLog)) >= keyLogInterval {
+		pp.lastKeyLog = time.Now()
+		pp.Notify(fmt.Sprintf("%s keys: %s", p.Keys.Action, p.Keys))
+	}
+	if time.Since(pp.lastUpdate) < time.Second && p.First == pp.lastTrial && p.Keys == nil {
+		return
+	}
+	pp.lastUpdate = time.Now()
+	pp.lastTrial = p.First
+
+	fields := p.fields()
+	_ = pp.dir.WriteProgress(fields)
+
+	width, _, err := term.GetSize(pp.fd)
+	if err != nil || width <= 0 {
+		width = 80
+	}
+	var line []rune
+	for _, field := range fields {
+		line = append(line, []rune(field[0]+" "+field[1]+"  ")...)
+	}
+	_, _ = fmt.Fprint(pp.terminal, eraseLine+string(line[:min(len(line), width-1)]))
+}
+
+// Notify erases the status line and prints a permanent line in its place.
+func (pp *ProgressPrinter) Notify(line string) {
+	pp.Clear()
+	_, _ = fmt.Fprintln(pp.out, line)
+}
+
+// Clear erases the status line.
+func (pp *ProgressPrinter) Clear() {
+	_, _ = fmt.Fprint(pp.terminal, eraseLine)
+}
+
+// fields returns the progress as pairs of label and value. The important ones come first, because a
+// narrow terminal truncates the line.
+func (p *Progress) fields() [][2]string {
+	trials := [2]string{"trial", fmt.Sprintf("%d of %d", p.First, p.Trials)}
+	if p.Last > p.First {
+		trials = [2]string{"trials", fmt.Sprintf("%d-%d of %d", p.First, p.Last, p.Trials)}
+	}
+	variant := [2]string{"variant", p.Variant.Name}
+	if p.Kind == results.TrialProfile {
+		variant[0] = "profiling"
+	}
+	if p.Rate > 0 {
+		variant[1] += " at " + humanize.Count(p.Rate) + " ops/s"
+	}
+
+	const unknown = "–" // a trial that has just started has no measurements yet
+	throughput := unknown
+	p50 := unknown
+	p99 := unknown
+	if iv := &p.Interval; iv.Length > 0 {
+		throughput = humanize.Count(float64(iv.Operations) / iv.Length.Seconds())
+		if iv.P50 > 0 {
+			p50 = humanize.Latency(iv.P50)
+			p99 = humanize.Latency(iv.P99)
+		}
+	}
+
+	if p.Keys != nil {
+		return [][2]string{
+			trials,
+			{p.Keys.Action + " keys", p.Keys.String()},
+			{"keys/s", throughput},
+			variant,
+		}
+	}
+	return [][2]string{
+		trials,
+		{"ETA", p.Remaining.Round(time.Second).String()},
+		{"ops/s", throughput},
+		{"p50", p50},
+		{"p99", p99},
+		{"errors", strconv.FormatUint(p.Errors, 10)},
+		variant,
+	}
+}
