@@ -117,7 +117,7 @@ func TestCompressionAgainstGRPCLimit(t *testing.T) {
 						frames := s.FrameBytes.Snapshot()
 						assert.Equal(t, frames.Sum+grpcHeaderSize*frames.Count(), s.WireBytesSent.Load())
 					} else if wire == 0 || wire*4 > encoded {
-						t.Errorf("%d bytes took %d on the wire", encoded, wire)
+						t.Errorf("%d compressible bytes took %d bytes on the wire, want at most a quarter", encoded, wire)
 					}
 				})
 			}

@@ -127,7 +127,7 @@ func TestLinkInVirtualTime(t *testing.T) {
 						earliest += time.Duration(float64(got.Len())/float64(f.Bandwidth)*1e9) - time.Microsecond
 					}
 					if after := time.Since(start); change >= len(sizes) && after < earliest {
-						rt.Errorf("%d bytes arrived after %v, earliest %v", got.Len(), after, earliest)
+						rt.Errorf("%d bytes arrived after %v, want at least %v", got.Len(), after, earliest)
 					}
 				}
 			}()
@@ -275,12 +275,12 @@ func TestPartition(t *testing.T) {
 	require.True(t, strings.HasPrefix(s.Problem, "partition"), "%+v", s)
 	a.withLock(func() {
 		if len(a.snapshotReports) > 0 || a.unreachable[2] > 0 {
-			t.Errorf("reports %v, unreachable %v", a.snapshotReports, a.unreachable)
+			t.Errorf("got snapshot reports %v and unreachable reports %v, want none", a.snapshotReports, a.unreachable)
 		}
 	})
 	b.withLock(func() {
 		if b.steps > 0 || b.commits > 0 {
-			t.Errorf("%d messages, %d snapshots came through", b.steps, b.commits)
+			t.Errorf("%d messages and %d snapshots crossed the partition", b.steps, b.commits)
 		}
 	})
 	require.EqualError(t, a.transport.SetFaults([]uint64{2, 4}, Faults{}), "node 4 is not a peer; the peers are [2]")
@@ -313,6 +313,6 @@ func TestSnapshotTimesOutDuringPartition(t *testing.T) {
 	a.transport.Send([]*pb.Message{defaultSnapshotMessage()})
 	a.waitFor(t, "report", func() bool { return len(a.snapshotReports) == 1 && !a.snapshotReports[0] })
 	if text := a.peerStats().Problem; !strings.Contains(text, "no progress for 100ms") || b.commits > 0 {
-		t.Errorf("problem is %q, %d commits", text, b.commits)
+		t.Errorf("got problem %q and %d commits, want a timeout and no commit", text, b.commits)
 	}
 }

@@ -247,7 +247,7 @@ func TestReassemblyDuration(t *testing.T) {
 	}
 	want := uint64(len(f)-1) * uint64(time.Millisecond)
 	if s := r.durations.Snapshot(); s.Count() != 1 || s.Sum != want {
-		t.Errorf("%d entries took %d ns, want one of %d", s.Count(), s.Sum, want)
+		t.Errorf("recorded %d entries with a total of %d ns, want 1 with %d ns", s.Count(), s.Sum, want)
 	}
 }
 

@@ -57,7 +57,7 @@ func TestRejectionLogIsRateLimited(t *testing.T) {
 	mustHandshake(t, c, 5)
 	for range 10 {
 		if _, err := c.Hello(t.Context(), &transportv1.HelloRequest{Protocol: 1}); err == nil {
-			t.Error("a Hello of protocol 1 was accepted")
+			t.Error("a handshake with protocol version 1 was accepted")
 		}
 		if _, err := c.Send(t.Context(), &transportv1.Frame{From: 1, To: 2, Epoch: 5}); err == nil {
 			t.Error("an empty frame was accepted")
@@ -147,7 +147,7 @@ func TestHostileFrames(t *testing.T) {
 		assert.Equal(t, test.code, status.Code(err), "stream, %s: %v", test.name, err)
 		cancel()
 	}
-	// A stream can't carry frames of another sender.
+	// A stream cannot carry frames from another sender.
 	stream, err := c.Channel(t.Context())
 	require.NoError(t, err)
 	for _, from := range []uint64{1, 3} {
@@ -170,8 +170,8 @@ func TestHostileFrames(t *testing.T) {
 		Fragment: &transportv1.Fragment{Total: 9, Data: data},
 	})
 	assert.NoError(t, err)
-	open, bytes := b.transport.reassembler.pending()
-	require.Equal(t, 1, open, "partial entries")
+	entries, bytes := b.transport.reassembler.pending()
+	require.Equal(t, 1, entries, "partial entries")
 	require.Equal(t, 9, bytes, "bytes of partial entries")
 	_, err = c.Send(t.Context(), &transportv1.Frame{
 		From:     1,
@@ -236,8 +236,8 @@ func TestLostFragment(t *testing.T) {
 		}
 		assert.Equal(t, wantCode, status.Code(err), "fragment %d lost: %v", lost, err)
 		b.waitFor(t, "the partial entry to be freed", func() bool {
-			open, bytes := b.transport.reassembler.pending()
-			return open == 0 && bytes == 0
+			entries, bytes := b.transport.reassembler.pending()
+			return entries == 0 && bytes == 0
 		})
 	}
 	assert.EqualValues(t, 1, b.steps)

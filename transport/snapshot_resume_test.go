@@ -124,7 +124,7 @@ func TestSnapshotResumes(t *testing.T) {
 			a.onRead = func(offset int) { at("read", offset) }
 			b.onReceive = func(step string, n int) {
 				if step == "commit" {
-					b.withLock(func() { b.caughtUp = true }) // until now the node needed it
+					b.withLock(func() { b.caughtUp = true }) // the commit makes a retry unnecessary
 				}
 				at(step, n)
 			}

@@ -48,8 +48,8 @@ func roundTrip(t testing.TB, frames []frame, limit int) []*pb.Message {
 			out = append(out, m)
 		}
 	}
-	open, held := r.pending()
-	require.Zero(t, open+held, "%d partial entries of %d bytes remain", open, held)
+	partial, bytes := r.pending()
+	require.Zero(t, partial+bytes, "%d partial entries of %d bytes remain", partial, bytes)
 	return out
 }
 

@@ -345,7 +345,7 @@ func TestReload(t *testing.T) {
 				assert.True(t, c.current() == second, "%s: the valid certificate was replaced", bad.name)
 			}
 			if n := strings.Count(log.String(), "level=ERROR"); n != 1 || !strings.Contains(log.String(), bad.want) {
-				t.Errorf("%s: logged %d errors, not one with %q: %s", bad.name, n, bad.want, &log)
+				t.Errorf("%s: logged %d errors, want one with %q: %s", bad.name, n, bad.want, &log)
 			}
 		}
 	})
