@@ -11,16 +11,16 @@ import (
 	"time"
 )
 
-// Benchmarks use keys of 16 bytes and values of 256 bytes.
-const benchValue = 256
+// Benchmarks use 16-byte keys and 256-byte values.
+const benchValueSize = 256
 
 func benchKey(i int) []byte { return fmt.Appendf(nil, "key-%012d", i) }
 
-// benchStore returns a store with n keys, written in random order.
+// benchStore returns a store with n keys, inserted in the given order.
 func benchStore(b *testing.B, n int, order []int) *Store {
 	b.Helper()
 	s := NewStore()
-	value := make([]byte, benchValue)
+	value := make([]byte, benchValueSize)
 	var results []Result
 	index := uint64(0)
 	for chunk := range slices.Chunk(order[:n], 64) {
@@ -37,57 +37,62 @@ func benchStore(b *testing.B, n int, order []int) *Store {
 	return s
 }
 
-func random(n int) []int { return rand.New(rand.NewPCG(1, 2)).Perm(n) }
+func permutation(n int) []int { return rand.New(rand.NewPCG(1, 2)).Perm(n) }
 
-// latencies keeps the most recent measurements and reports their percentiles. Its cost
-// does not depend on the length of the run.
-type latencies struct {
-	last [1 << 16]time.Duration
-	n    int
+// A latencyRecorder keeps the most recent samples and reports their percentiles. Its overhead does
+// not depend on the length of the run.
+type latencyRecorder struct {
+	samples [1 << 16]time.Duration
+	n       int
 }
 
-func (l *latencies) since(start time.Time) {
-	l.last[l.n%len(l.last)] = time.Since(start)
+func (l *latencyRecorder) recordSince(start time.Time) {
+	l.samples[l.n%len(l.samples)] = time.Since(start)
 	l.n++
 }
 
-func (l *latencies) report(b *testing.B, ops int) {
+func (l *latencyRecorder) report(b *testing.B, ops int) {
 	b.Helper()
 	b.ReportMetric(float64(ops)*float64(b.N)/b.Elapsed().Seconds(), "ops/s")
-	d := l.last[:min(l.n, len(l.last))]
-	slices.Sort(d)
-	b.ReportMetric(float64(d[len(d)/2]), "p50-latency-ns")
-	b.ReportMetric(float64(d[len(d)*99/100]), "p99-latency-ns")
+	sorted := l.samples[:min(l.n, len(l.samples))]
+	slices.Sort(sorted)
+	b.ReportMetric(float64(sorted[len(sorted)/2]), "p50-latency-ns")
+	b.ReportMetric(float64(sorted[len(sorted)*99/100]), "p99-latency-ns")
 }
 
-// BenchmarkApplyPut applies entries of puts to 100,000 keys and reports the latency of an
-// entry. The variant with views takes a view before every 1,000th entry and holds it
-// until the next.
+// BenchmarkApplyPut applies entries of puts to 100,000 keys and reports the latency per entry. The
+// variant with views takes a view before every 1,000th entry and holds it until the next one, which
+// measures the cost of copy-on-write.
 func BenchmarkApplyPut(b *testing.B) {
 	const keys = 100_000
 	for _, c := range []struct {
-		name   string
-		packed int
-		views  bool
-	}{{"packed=1", 1, false}, {"packed=64", 64, false}, {"packed=64/views", 64, true}} {
+		name      string
+		commands  int
+		withViews bool
+	}{
+		{name: "packed=1", commands: 1},
+		{name: "packed=64", commands: 64},
+		{name: "packed=64/views", commands: 64, withViews: true},
+	} {
 		b.Run(c.name, func(b *testing.B) {
-			s := benchStore(b, keys, random(keys))
-			rnd := rand.New(rand.NewPCG(3, 4))
+			s := benchStore(b, keys, permutation(keys))
+			rng := rand.New(rand.NewPCG(3, 4))
 			entries := make([][]byte, 1024)
-			value := make([]byte, benchValue)
+			value := make([]byte, benchValueSize)
 			for i := range entries {
 				entries[i] = AppendHeader(nil, 0)
-				for range c.packed {
-					entries[i] = AppendCommand(entries[i], &Command{Kind: KindPut, Key: benchKey(rnd.IntN(keys)), Value: value})
+				for range c.commands {
+					key := benchKey(rng.IntN(keys))
+					entries[i] = AppendCommand(entries[i], &Command{Kind: KindPut, Key: key, Value: value})
 				}
 			}
 			index := s.State().Index
 			var results []Result
 			var view *View
-			var l latencies
+			var latencies latencyRecorder
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
-				if c.views && i%1000 == 0 {
+				if c.withViews && i%1000 == 0 {
 					view = s.View()
 				}
 				index++
@@ -96,10 +101,10 @@ func BenchmarkApplyPut(b *testing.B) {
 				if results, err = s.Apply(index, 1, entries[i%len(entries)], results[:0]); err != nil {
 					b.Fatal(err)
 				}
-				l.since(start)
+				latencies.recordSince(start)
 			}
 			runtime.KeepAlive(view)
-			l.report(b, c.packed)
+			latencies.report(b, c.commands)
 		})
 	}
 }
@@ -107,29 +112,29 @@ func BenchmarkApplyPut(b *testing.B) {
 func BenchmarkGet(b *testing.B) {
 	for _, keys := range []int{1000, 100_000} {
 		b.Run(fmt.Sprintf("keys=%d", keys), func(b *testing.B) {
-			s := benchStore(b, keys, random(keys))
-			wanted := make([][]byte, 4096)
-			rnd := rand.New(rand.NewPCG(3, 4))
-			for i := range wanted {
-				wanted[i] = benchKey(rnd.IntN(keys))
+			s := benchStore(b, keys, permutation(keys))
+			lookups := make([][]byte, 4096)
+			rng := rand.New(rand.NewPCG(3, 4))
+			for i := range lookups {
+				lookups[i] = benchKey(rng.IntN(keys))
 			}
-			var l latencies
+			var latencies latencyRecorder
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				start := time.Now()
-				if _, _, found := s.Get(wanted[i%len(wanted)]); !found {
+				if _, _, found := s.Get(lookups[i%len(lookups)]); !found {
 					b.Fatal("a key is missing")
 				}
-				l.since(start)
+				latencies.recordSince(start)
 			}
-			l.report(b, 1)
+			latencies.report(b, 1)
 		})
 	}
 }
 
 func BenchmarkWriteSnapshot(b *testing.B) {
 	const keys = 100_000
-	view := benchStore(b, keys, random(keys)).View()
+	view := benchStore(b, keys, permutation(keys)).View()
 	var buf bytes.Buffer
 	if err := WriteSnapshot(&buf, view); err != nil {
 		b.Fatal(err)
@@ -144,14 +149,14 @@ func BenchmarkWriteSnapshot(b *testing.B) {
 	b.ReportMetric(keys*float64(b.N)/b.Elapsed().Seconds(), "keys/s")
 }
 
-// BenchmarkDecodeSnapshot decodes pieces of 64 KiB, the size that a stream delivers.
+// BenchmarkDecodeSnapshot decodes 64 KiB chunks, the size in which snapshots are streamed.
 func BenchmarkDecodeSnapshot(b *testing.B) {
 	const keys = 100_000
-	data := snapshotOf(b, benchStore(b, keys, random(keys)).View())
+	data := encodeSnapshot(b, benchStore(b, keys, permutation(keys)).View())
 	b.SetBytes(int64(len(data)))
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := decode(data, 64<<10); err != nil {
+		if _, err := decodeSnapshot(data, 64<<10); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -1,44 +1,52 @@
-// Package kv implements the state machine of the cluster: an ordered, copy-on-write
-// key-value store with client sessions and snapshots. It also encodes commands for raft
-// entries. It starts no goroutine, reads no clock and does no I/O.
+// Package kv implements raftlab's replicated state machine: an ordered, copy-on-write key-value
+// store with client sessions and snapshots.
+//
+// The package also encodes commands into Raft entries. It is deterministic: it starts no
+// goroutines, reads no clock and does no I/O of its own. To talk to a running cluster, use
+// [raftlab/kv/client] instead.
 //
 // # Applying commands
 //
-// The leader builds the data of a raft entry with AppendHeader, followed by AppendCommand
-// for each command. The result is an Entry message of proto/raftlab/kv/v1/command.proto.
-// The codec is written by hand because every node runs it for every operation.
+// The leader builds the data of a Raft entry by calling [AppendHeader] once and then
+// [AppendCommand] for each command. The result is an encoded Entry message, as defined in
+// proto/raftlab/kv/v1/command.proto. The codec is written by hand because every node runs it for
+// every operation.
 //
-// Each node passes committed entries to its Store in log order: normal entries to Apply,
-// configuration changes to SetMembership. Apply returns one Result per command. Results
-// depend on the log alone, so sessions expire by the clock in the entry headers.
+// Each node passes committed entries to its [Store] in log order: normal entries to [Store.Apply],
+// and configuration changes to [Store.SetMembership]. Apply returns one [Result] per command.
+// Results depend only on the log. In particular, sessions expire according to the elapsed time
+// recorded in the entry headers, not according to a node's own clock.
 //
 // # Revisions
 //
-// An empty store has revision 1. Each command that changes the store increments it; a
-// batch counts once. A key records the revisions of its creation and of its last write.
-// Its version counts the writes since its creation.
+// An empty store is at revision 1. Each command that modifies the store increments the revision,
+// and a batch counts as one command. Every key records the revision at which it was created, the
+// revision of its last write, and its version, which is the number of writes since its creation.
 //
-// A batch runs its steps in order, and each step sees the earlier ones. If a
-// compare-and-swap fails, the store undoes the earlier steps, and the results end with
-// the failed step.
+// # Batches
+//
+// A batch is atomic. Its steps run in order, and each step sees the effects of the earlier ones. If
+// a compare-and-swap step fails, the store rolls back the earlier steps and skips the later ones,
+// so the failed step has the last result.
 //
 // # Sessions
 //
-// A client that got no answer can repeat a command in its session with the same sequence
-// number. The store then returns the first answer and does not apply the command again.
-// It keeps answers until the client acknowledges them. Sessions are part of the state,
-// its hash and its snapshots.
+// Sessions provide exactly-once semantics. A client that received no response can retry a command
+// in its session with the same sequence number. The store then returns the cached result of the
+// first attempt instead of applying the command again. It caches each result until the client
+// acknowledges it. Sessions are part of the replicated state, so hashes and snapshots include them.
 //
-// # Reading and snapshots
+// # Reads and snapshots
 //
-// Get reads the live store. View returns an immutable copy in constant time, for scans,
-// hashes and snapshots. WriteSnapshot streams a view to another node. A SnapshotDecoder
-// checks the stream and builds the view for Restore.
+// [Store.Get] reads the current state. [Store.View] returns an immutable copy of the state in
+// constant time, for scans, hashes and snapshots. [WriteSnapshot] streams a view to a file or to
+// another node, where a [SnapshotDecoder] verifies the stream and rebuilds the view for
+// [Store.Restore].
 //
-// # Memory
+// # Memory usage
 //
-// A key takes the size of its name and value, a record of 64 bytes, and 50 to 90 bytes in
-// the tree and the index. Records are allocated in groups to save work for the garbage
-// collector (group.go). A large value shares the memory of its log entry. A small value
-// is overwritten in place if its size stays the same (record.go).
+// In addition to the bytes of its key and value, each item needs a 64-byte record and 50 to 90
+// bytes in the B-tree and the hash index. Records are allocated in groups to reduce the work of the
+// garbage collector. A large value shares memory with its log entry, and a small value is
+// overwritten in place if its size does not change.
 package kv

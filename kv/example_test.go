@@ -7,12 +7,12 @@ import (
 	"raftlab/kv"
 )
 
-// A store applies an entry with two commands. Its snapshot then creates a second store.
+// This example applies an entry with two commands and then copies the store through a snapshot.
 func Example() {
 	data := kv.AppendHeader(nil, 0)
-	data = kv.AppendCommand(data, &kv.Command{Kind: kv.KindPut, Key: []byte("colour"), Value: []byte("red")})
+	data = kv.AppendCommand(data, &kv.Command{Kind: kv.KindPut, Key: []byte("color"), Value: []byte("red")})
 	data = kv.AppendCommand(data, &kv.Command{
-		Kind: kv.KindCompareAndSwap, Key: []byte("colour"), Expect: []byte("red"), Value: []byte("blue"),
+		Kind: kv.KindCompareAndSwap, Key: []byte("color"), Expect: []byte("red"), Value: []byte("blue"),
 	})
 
 	store := kv.NewStore()
@@ -34,10 +34,10 @@ func Example() {
 	}
 	other := kv.NewStore()
 	other.Restore(view)
-	item, state, _ := other.Get([]byte("colour"))
+	item, state, _ := other.Get([]byte("color"))
 	fmt.Printf("%s = %s at revision %d, index %d\n", item.Key, item.Value, state.Revision, state.Index)
 	// Output:
 	// revision 2 version 1 succeeded true
 	// revision 3 version 2 succeeded true
-	// colour = blue at revision 3, index 1
+	// color = blue at revision 3, index 1
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A few remaining keys do not pin the memory of many deleted ones. Views keep their
-// records.
-func TestGroupsAreGivenUp(t *testing.T) {
+// A few remaining keys do not pin the memory of many deleted ones, and compaction does not affect
+// views.
+func TestSparseGroupsAreCompacted(t *testing.T) {
 	const keys = 20_000
 	key := func(i int) string { return fmt.Sprintf("key-%d", i) }
 	for _, c := range []struct {
@@ -33,14 +33,14 @@ func TestGroupsAreGivenUp(t *testing.T) {
 				apply(t, s, c.write(i))
 			}
 		}
-		n, most := len(s.usage.live), 2*keys/50/(groupRecords/2)
-		assert.LessOrEqual(t, n, most, "%s: %d groups hold %d records, want at most %d", c.name, n, keys/50, most)
+		const maxGroups = 2 * keys / 50 / (groupRecords / 2)
+		assert.LessOrEqual(t, len(s.usage.live), maxGroups, "%s: groups for %d records", c.name, keys/50)
 		for i := 0; i < keys; i += 50 {
-			it, _, found := s.Get([]byte(key(i)))
+			item, _, found := s.Get([]byte(key(i)))
 			require.True(t, found, "%v", c.name)
-			require.Len(t, it.Value, i%300, "%v", c.name)
-			require.EqualValues(t, 1, it.Version, "%v", c.name)
-			require.EqualValues(t, uint64(i+2), it.ModRevision, "%v", c.name)
+			require.Len(t, item.Value, i%300, "%v", c.name)
+			require.EqualValues(t, 1, item.Version, "%v", c.name)
+			require.EqualValues(t, uint64(i+2), item.ModRevision, "%v", c.name)
 		}
 		assert.True(t, view.Hash() == want, "%s: the view changed", c.name)
 	}

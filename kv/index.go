@@ -6,11 +6,13 @@ import (
 	"math"
 )
 
-// hashIndex finds the record of a key by its hash. With 100,000 keys, almost every step of a
-// tree search is a cache miss that waits for the one before. The cache misses of hash
-// lookups overlap.
+// A hashIndex speeds up point lookups by mapping the hash of a key to its record.
 //
-// The index contains every key of the tree, except keys with a crowded hash.
+// With 100,000 keys, almost every step of a tree search is a cache miss that depends on the
+// previous one. The cache misses of several hash lookups are independent, so the CPU can overlap
+// them.
+//
+// The index covers every key in the tree, except for keys whose hashes collide.
 type hashIndex struct {
 	hasher
 	records map[uint64]*record
@@ -18,28 +20,32 @@ type hashIndex struct {
 
 type hasher struct {
 	seed maphash.Seed
-	mask uint64 // shorter in tests, to cause collisions
+	mask uint64 // tests use fewer bits to provoke collisions
 }
 
-func newHasher() hasher { return hasher{maphash.MakeSeed(), math.MaxUint64} }
+func newHasher() hasher { return hasher{seed: maphash.MakeSeed(), mask: math.MaxUint64} }
 
 func (h hasher) hash(key []byte) uint64 { return maphash.Bytes(h.seed, key) & h.mask }
 
-// collisionMarker marks a hash that several keys share. Only the tree can tell them apart.
+// collisionMarker is stored in the index for a hash that several keys share. Lookups of such keys
+// fall back to the tree.
 var collisionMarker = new(record)
 
-// newIndex builds the index of a tree and counts the records in use in each group.
-func newIndex(h hasher, t tree) (hashIndex, groupUsage) {
-	x, u := hashIndex{h, make(map[uint64]*record, t.size())}, groupUsage{live: map[*group]int{}}
+// buildIndex indexes the records of a tree. In the same pass it counts the live records of each
+// group.
+func buildIndex(h hasher, t tree) (hashIndex, groupUsage) {
+	index := hashIndex{hasher: h, records: make(map[uint64]*record, t.size())}
+	usage := groupUsage{live: map[*group]int{}}
 	t.scan(func(r *record) bool {
-		x.set(r)
-		u.add(r)
+		index.set(r)
+		usage.add(r)
 		return true
 	})
-	return x, u
+	return index, usage
 }
 
-// get returns the record of a key, nil if the key does not exist, or crowded.
+// get returns the record for key, nil if the key does not exist, or collisionMarker if the caller
+// has to search the tree.
 func (x *hashIndex) get(key []byte) *record {
 	r := x.records[x.hash(key)]
 	if r == nil || r == collisionMarker || bytes.Equal(r.inline, key) {
@@ -48,13 +54,14 @@ func (x *hashIndex) get(key []byte) *record {
 	return nil
 }
 
-// set adds a record or replaces the one with the same key.
+// set adds a record, replacing any record with the same key.
 func (x *hashIndex) set(r *record) {
-	h := x.hash(r.inline)
-	if old := x.records[h]; old == collisionMarker || old != nil && !bytes.Equal(old.inline, r.inline) {
+	hash := x.hash(r.inline)
+	old := x.records[hash]
+	if old == collisionMarker || (old != nil && !bytes.Equal(old.inline, r.inline)) {
 		r = collisionMarker
 	}
-	x.records[h] = r
+	x.records[hash] = r
 }
 
 func (x *hashIndex) remove(key []byte) {
@@ -66,9 +73,11 @@ func (x *hashIndex) remove(key []byte) {
 // prefetchWindow is the number of keys that are prefetched together.
 const prefetchWindow = 16
 
-// prefetch loads the memory that get will read for these keys, at most ahead of them.
-// The loads within each loop are independent, so their cache misses overlap; a single get
-// waits for three in a row. The sum keeps the compiler from removing the loads.
+// prefetch pulls the memory that get will read for up to prefetchWindow keys into the CPU cache.
+//
+// A single get suffers three dependent cache misses: the map entry, the record and the key. Here
+// each of the three has its own loop, in which the loads are independent and their misses overlap.
+// The caller must store the result somewhere, or the compiler may eliminate the loads.
 func (x *hashIndex) prefetch(keys [][]byte) (sum int) {
 	if len(keys) < 2 {
 		return 0

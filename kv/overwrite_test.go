@@ -10,41 +10,42 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Results of reads, failed swaps and batches stay valid when the key is overwritten, in
-// place or not. So do views.
-func TestAnswersStay(t *testing.T) {
+// Views and the results of reads, failed swaps and batches remain valid when the key is
+// overwritten, whether in place or not.
+func TestResultsSurviveOverwrites(t *testing.T) {
 	for _, size := range []int{0, 1, 256, maxOverwriteSize, maxOverwriteSize + 1, minSharedValueSize} {
-		first, second := strings.Repeat("1", size), strings.Repeat("2", size)
+		first := strings.Repeat("1", size)
+		second := strings.Repeat("2", size)
 		key := []byte("k")
-		answers := func(s *Store) [][]byte {
-			it, _, _ := s.Get(key)
+		readValues := func(s *Store) [][]byte {
+			item, _, _ := s.Get(key)
 			r := apply(t, s,
 				Command{Kind: KindCompareAndSwap, Key: key, Expect: []byte("other")},
 				Command{Kind: KindBatch, Steps: []Command{{Kind: KindGet, Key: key}}})
-			return [][]byte{it.Value, r[0].Value, r[1].Steps[0].Value}
+			return [][]byte{item.Value, r[0].Value, r[1].Steps[0].Value}
 		}
 		s := NewStore()
 		apply(t, s, put("k", first))
-		got := answers(s)
+		got := readValues(s)
 		apply(t, s, put("k", second))
 		for i, v := range got {
-			assert.Equal(t, first, string(v), "size %d, answer %d: changed by a later put", size, i)
+			assert.Equal(t, first, string(v), "size %d, value %d was changed by a later put", size, i)
 		}
-		for i, v := range answers(s) {
-			assert.Equal(t, second, string(v), "size %d, answer %d: not what was put last", size, i)
+		for i, v := range readValues(s) {
+			assert.Equal(t, second, string(v), "size %d, value %d is not the latest one", size, i)
 		}
 		v := s.View()
 		apply(t, s, put("k", first), put("k", first))
-		it := collect(v, nil, nil)[0]
-		require.Equal(t, second, string(it.Value), "size %d: the view changed", size)
-		require.EqualValues(t, 2, it.Version, "size %d: the view changed", size)
+		item := scanItems(v, nil, nil)[0]
+		require.Equal(t, second, string(item.Value), "size %d: the view changed", size)
+		require.EqualValues(t, 2, item.Version, "size %d: the view changed", size)
 	}
 }
 
-// A put that keeps the size of the value allocates nothing.
-func TestOverwritingAllocatesNothing(t *testing.T) {
+// A put that does not change the size of the value does not allocate.
+func TestOverwriteDoesNotAllocate(t *testing.T) {
 	s := NewStore()
-	data := encode(0, put("k", strings.Repeat("v", 256)))
+	data := encodeEntry(0, put("k", strings.Repeat("v", 256)))
 	results := make([]Result, 0, 1)
 	index := uint64(0)
 	n := testing.AllocsPerRun(100, func() {
@@ -53,24 +54,25 @@ func TestOverwritingAllocatesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	assert.True(t, n <= 0, "%v allocations", n)
+	assert.Zero(t, n, "allocations per put")
 }
 
 // Two keys with the same hash remain accessible after a third one joins them.
-func TestEmptyKeyInACrowd(t *testing.T) {
+func TestEmptyKeyWithHashCollisions(t *testing.T) {
 	h := newHasher()
 	h.mask = 0
 	s := newStore(h)
 	apply(t, s, put("a", "1"), put("b", "2"), put("", "3"))
 	for _, key := range []string{"a", "b", ""} {
 		_, _, found := s.Get([]byte(key))
-		assert.True(t, found, "%q is lost", key)
+		assert.True(t, found, "key %q is missing", key)
 	}
 }
 
-// Only the store that took a view may compare its revision with those of records.
-func TestViewsInOtherStoresStay(t *testing.T) {
-	a, b := NewStore(), NewStore()
+// A store never overwrites a record in place that it shares with a view from another store.
+func TestRestoredViewsAreNotOverwritten(t *testing.T) {
+	a := NewStore()
+	b := NewStore()
 	apply(t, a, put("a", "1"))
 	v := a.View()
 	want := v.Hash()
@@ -86,53 +88,54 @@ func TestViewsInOtherStoresStay(t *testing.T) {
 	require.True(t, w.Hash() == wantW)
 }
 
-// Sharing with an entry does not depend on the old value.
-func TestSharedWhenWrittenOver(t *testing.T) {
+// Whether a value shares memory with its entry does not depend on the value that it replaces.
+func TestLargeValueIsSharedWhenReplacingSmallOne(t *testing.T) {
 	s := NewStore()
 	apply(t, s, put("k", "small"))
-	data := encode(0, put("k", strings.Repeat("x", minSharedValueSize)))
+	data := encodeEntry(0, put("k", strings.Repeat("x", minSharedValueSize)))
 	_, err := s.Apply(2, 1, data, nil)
 	require.NoError(t, err)
-	it, _, _ := s.Get([]byte("k"))
+	item, _, _ := s.Get([]byte("k"))
 	data[bytes.IndexByte(data, 'x')] = 'y'
-	assert.EqualValues(t, 'y', it.Value[0], "not shared")
-	// A large value in an entry of several commands is copied.
-	data = encode(0, put("k", strings.Repeat("x", minSharedValueSize)), put("l", strings.Repeat("z", minSharedValueSize+1000)))
+	assert.EqualValues(t, 'y', item.Value[0], "the value was copied")
+	// A large value is copied if it is less than half of its entry.
+	data = encodeEntry(0,
+		put("k", strings.Repeat("x", minSharedValueSize)),
+		put("l", strings.Repeat("z", minSharedValueSize+1000)))
 	_, err = s.Apply(3, 1, data, nil)
 	require.NoError(t, err)
-	it, _, _ = s.Get([]byte("k"))
+	item, _, _ = s.Get([]byte("k"))
 	data[bytes.IndexByte(data, 'x')] = 'y'
-	assert.EqualValues(t, 'x', it.Value[0], "shared")
+	assert.EqualValues(t, 'x', item.Value[0], "the value was not copied")
 }
 
 // The garbage collector can free undo records and applied entries.
-func TestStoreLetsGo(t *testing.T) {
+func TestStoreDropsReferences(t *testing.T) {
 	s := NewStore()
-	for _, last := range []string{"1", "2"} {
-		apply(t, s, Command{Kind: KindBatch, Steps: []Command{
-			put("a", "1"), put("b", "1"), {Kind: KindCompareAndSwap, Key: []byte("a"), Expect: []byte(last), Value: []byte("x")},
-		}})
+	for _, expect := range []string{"1", "2"} {
+		swap := Command{Kind: KindCompareAndSwap, Key: []byte("a"), Expect: []byte(expect), Value: []byte("x")}
+		apply(t, s, batch(put("a", "1"), put("b", "1"), swap))
 		for _, c := range s.undo[:cap(s.undo)] {
-			require.False(t, c.modified(), "undo holds on to a record")
+			require.False(t, c.modified(), "the undo log still refers to a record")
 		}
 	}
 	apply(t, s, put("a", "1"), put("b", "1"))
 	c := s.decoder.command
-	require.Nil(t, c.Key, "decoder holds on to an entry")
+	require.Nil(t, c.Key, "the decoder still refers to an entry")
 	require.Nil(t, s.decoder.rest)
 }
 
-// The index forgets deleted keys and keys of an undone batch.
-func TestIndexHoldsTheTreeOnly(t *testing.T) {
+// The index drops deleted keys and the keys of a batch that was rolled back.
+func TestIndexMatchesTree(t *testing.T) {
 	s := NewStore()
 	apply(t, s, put("a", "1"), put("b", "1"), Command{Kind: KindDelete, Key: []byte("a")},
-		Command{Kind: KindBatch, Steps: []Command{put("c", "1"), {Kind: KindCompareAndSwap, Key: []byte("b"), Expect: []byte("2")}}})
+		batch(put("c", "1"), Command{Kind: KindCompareAndSwap, Key: []byte("b"), Expect: []byte("2")}))
 	assert.Len(t, s.index.records, s.tree.size())
 }
 
 // Concurrent readers of a key that is overwritten in place never see a torn value. The
 // test takes no view, because that would prevent puts in place.
-func TestReadersOfWhatIsOverwritten(t *testing.T) {
+func TestConcurrentReadsSeeNoTornValues(t *testing.T) {
 	s := NewStore()
 	apply(t, s, put("k", strings.Repeat("0", maxOverwriteSize)))
 	var wg sync.WaitGroup
@@ -140,9 +143,11 @@ func TestReadersOfWhatIsOverwritten(t *testing.T) {
 	for range 2 {
 		wg.Go(func() {
 			for {
-				it, state, _ := s.Get([]byte("k"))
-				if c := bytes.Count(it.Value, it.Value[:1]); c != len(it.Value) || it.ModRevision != state.Revision {
-					t.Errorf("torn: %d of %d, mod %d at %d", c, len(it.Value), it.ModRevision, state.Revision)
+				item, state, _ := s.Get([]byte("k"))
+				matching := bytes.Count(item.Value, item.Value[:1])
+				if matching != len(item.Value) || item.ModRevision != state.Revision {
+					t.Errorf("torn read: %d of %d bytes match, mod revision %d at revision %d",
+						matching, len(item.Value), item.ModRevision, state.Revision)
 					return
 				}
 				select {
@@ -160,7 +165,8 @@ func TestReadersOfWhatIsOverwritten(t *testing.T) {
 	wg.Wait()
 }
 
-// A batch that fails keeps none of its writes, even one that could have overwritten a value in place.
+// A failed batch rolls back all of its writes, even one that could have overwritten a value in
+// place.
 func TestFailedBatchRestoresAValueOfTheSameSize(t *testing.T) {
 	s := NewStore()
 	apply(t, s, put("k", "old"))

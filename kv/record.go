@@ -6,45 +6,47 @@ import (
 	"slices"
 )
 
-// A record stores a key with its value and revisions.
+// A record holds a key, its value and its revisions.
 //
-// The head slice holds the key, and the value in the capacity behind it. A large value
-// instead shares the memory of its log entry: copying a megabyte costs more than the rest
-// of the write.
+// The key and the value normally share one buffer: inline[:len] is the key and inline[len:cap] is
+// the value. A large value points into its log entry instead, because copying a megabyte would cost
+// more than the rest of the write.
 //
-// A put overwrites a small value of the same size in place, without an allocation. Only
-// the store that made the record may do so, under its lock, and only if the record is
-// newer than the last view. Readers of the live store must therefore copy small values.
-// They may keep large ones.
+// A put overwrites a small value of the same size in place, without allocating. Only the store that
+// created the record may do so, only while it holds its lock, and only if the record is newer than
+// the latest view. Readers of the live store must therefore copy small values, but they may retain
+// large ones.
 type record struct {
-	createRevision, modRevision, version uint64 // create revision, mod revision, version
-	inline                               []byte
-	shared                               *[]byte // the value, unless it is in head
-	group                                *group  // nil if allocated alone
+	createRevision uint64
+	modRevision    uint64
+	version        uint64
+	inline         []byte
+	shared         *[]byte // the value, if it is not inline
+	group          *group  // nil if the record was allocated individually
 }
 
 const (
-	// minSharedValueSize is the minimum size of a value that shares the memory of its entry. The
-	// value must also be at least half of the entry, so it never pins more than twice its
-	// size.
+	// minSharedValueSize is the size in bytes from which a value shares memory with its log entry.
+	// The value must also make up at least half of the entry, so that it never pins more than twice
+	// its own size.
 	minSharedValueSize = 256 << 10
 
-	// maxOverwriteSize is the maximum size of a value that is overwritten in place, and that
-	// readers must copy.
+	// maxOverwriteSize is the size in bytes of the largest value that is overwritten in place, and
+	// hence of the largest value that readers must copy.
 	maxOverwriteSize = 1 << 10
 )
 
-// notShared is an entry size that keeps every value from sharing it.
-const notShared = math.MaxInt
+// neverShare is an entry size for newRecord that makes it copy every value.
+const neverShare = math.MaxInt
 
-// record creates a record. The value belongs to an immutable entry of the given size in
-// bytes.
-func (a *allocator) record(key, value []byte, entry int) *record {
+// newRecord returns a record for key and value. The value must be part of an immutable log entry of
+// entrySize bytes, unless entrySize is neverShare.
+func (a *allocator) newRecord(key, value []byte, entrySize int) *record {
 	size := len(key) + len(value)
 	switch {
 	case size <= maxGroupedSize:
-		return a.grouped(key, value)
-	case len(value) >= minSharedValueSize && 2*len(value) >= entry:
+		return a.newGroupedRecord(key, value)
+	case len(value) >= minSharedValueSize && 2*len(value) >= entrySize:
 		shared := slices.Clip(value)
 		return &record{inline: append(make([]byte, 0, len(key)), key...), shared: &shared}
 	}
@@ -53,9 +55,9 @@ func (a *allocator) record(key, value []byte, entry int) *record {
 	return r
 }
 
-// overwrite replaces the value in place and reports whether it could. The caller must be
-// allowed to write to the record.
-func (r *record) overwrite(value []byte) bool {
+// tryOverwrite replaces the value in place if it is small and its size stays the same, and reports
+// whether it did. The caller must ensure that no view refers to the record.
+func (r *record) tryOverwrite(value []byte) bool {
 	old := r.value()
 	if len(old) != len(value) || len(old) > maxOverwriteSize {
 		return false
@@ -64,10 +66,10 @@ func (r *record) overwrite(value []byte) bool {
 	return true
 }
 
-// key returns the key. It is immutable, and appending to it copies it.
+// key returns the immutable key. Its capacity is clipped so that an append cannot reach the value.
 func (r *record) key() []byte { return slices.Clip(r.inline) }
 
-// value returns the value, which the next put may overwrite.
+// value returns the value without copying it. The next put may overwrite it.
 func (r *record) value() []byte {
 	if r.shared != nil {
 		return *r.shared
@@ -75,15 +77,24 @@ func (r *record) value() []byte {
 	return r.inline[len(r.inline):cap(r.inline)]
 }
 
-// item returns the record of a view. Appending to its slices copies them.
-func (r *record) item() Item {
-	return Item{Key: r.key(), Value: r.value(), Version: r.version, CreateRevision: r.createRevision, ModRevision: r.modRevision}
+// stableValue returns a value that the caller may retain. It makes a copy only if a later put could
+// overwrite the original.
+func (r *record) stableValue() []byte {
+	value := r.value()
+	if len(value) > maxOverwriteSize {
+		return value
+	}
+	return bytes.Clone(value)
 }
 
-// stableValue returns the value for a reader, copied if a later put may overwrite it.
-func (r *record) stableValue() []byte {
-	if v := r.value(); len(v) > maxOverwriteSize {
-		return v
+// item converts the record to an Item without copying, which is safe for the records of a view. The
+// slices have no spare capacity, so appending to them cannot corrupt the store.
+func (r *record) item() Item {
+	return Item{
+		Key:            r.key(),
+		Value:          r.value(),
+		Version:        r.version,
+		CreateRevision: r.createRevision,
+		ModRevision:    r.modRevision,
 	}
-	return bytes.Clone(r.value())
 }

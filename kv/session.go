@@ -10,311 +10,264 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// Rejection says why the store did not apply a command of a session.
-type Rejection uint8
-
-// RejectedSessionFull guarantees that the command was never applied. After the other refusals,
-// an earlier attempt may have been.
-const (
-	// RejectedSessionExpired means that the session has ended and its answers are gone.
-	RejectedSessionExpired Rejection = iota + 1
-	// RejectedAcknowledged means that the client has already acknowledged the answer.
-	RejectedAcknowledged
-	// RejectedSessionFull means that the unacknowledged answers are too many or too large.
-	RejectedSessionFull
-)
-
-// Session limits. They are part of the state machine, so all nodes must agree on them.
+// Session limits. They affect the results of commands, so all nodes must use the same values.
 const (
 	// maxSessions is the maximum number of open sessions.
 	maxSessions = 10000
-	// MaxSessionResponses is the maximum number of unacknowledged answers in a session.
-	MaxSessionResponses = 1024
-	// maxSessionBytes limits the unacknowledged answers of a session, measured by
-	// storedBytes. The last answer may exceed it, by up to 7 MiB for a batch of 65,536
-	// steps. A session must fit into one snapshot record.
+
+	// maxSessionResults is the maximum number of unacknowledged results in a session.
+	maxSessionResults = 1024
+
+	// maxSessionBytes limits the size of a session's unacknowledged results, as measured by
+	// accountedSize, because a session must fit into one snapshot record. The last result may exceed
+	// the limit, by up to 7 MiB for a batch of 65,536 steps.
 	maxSessionBytes = 32 << 20
-	// maxTotalSessionBytes limits the answers of all sessions together.
+
+	// maxTotalSessionBytes limits the size of the unacknowledged results of all sessions together.
 	maxTotalSessionBytes = 128 << 20
-	// resultOverhead is the memory that a result takes without its value. Its snapshot is
-	// smaller.
-	resultOverhead = 112
-	// maxCachedValueBytes limits the values in a kept answer. A larger answer is repeated
-	// without its values.
-	maxCachedValueBytes = 4 << 10
-	// maxSessionTTL, 146 years, keeps the sum of a clock and a time to live from
-	// overflowing.
+
+	// maxSessionTTL (146 years in nanoseconds) keeps the sum of the clock and a TTL from overflowing.
 	maxSessionTTL = 1 << 62
+
+	// expiryInterval is the time between two scans for expired sessions, in nanoseconds.
+	expiryInterval = 1e9
 )
 
-// sessionTable make repeated commands take effect once (Raft thesis, section 6.3). They keep
-// each answer until the client acknowledges it. Entries say how much time has passed, so a
-// session expires at the same entry on every node. Leaders measure that time while they
-// lead. So no clock that is set can end a session, and time without a leader doesn't count.
-// The zero value is ready to use.
+// A sessionTable holds the client sessions, which make retried commands take effect exactly once
+// (Ongaro, "Consensus: Bridging Theory and Practice", section 6.3). A session caches the result of
+// each command until the client acknowledges it.
+//
+// The table has a logical clock that advances by the elapsed time in each entry's header, so a
+// session expires at the same entry on every node. A leader measures the elapsed time only while it
+// leads. Hence setting a wall clock cannot expire a session, and time without a leader does not
+// count.
+//
+// The zero value is an empty table.
 type sessionTable struct {
-	byID  btree.Map[uint64, *session]
-	last  uint64 // highest id
-	clock int64  // sum of the times in entries, in nanoseconds
-	owner *byte  // marks the sessions that no copy shares
+	byID   btree.Map[uint64, *session]
+	lastID uint64 // the highest ID assigned so far
+	clock  int64  // the sum of the elapsed times of all entries, in nanoseconds
+	owner  *byte  // copy-on-write token; marks the sessions that no clone shares
 
-	resultBytes int // of all answers; copies lack it until index
+	// resultBytes is the size of the cached results of all sessions. In a clone, it is zero until
+	// countResultBytes is called.
+	resultBytes int
 }
 
-// A session is mutable only for the sessions with the same owner. Others copy it first.
+// A session may be modified only by the table that has the same owner token. Any other table has to
+// copy it first.
 type session struct {
 	owner        *byte
 	id           uint64
-	ttl, active  int64
-	acknowledged uint64
-	answers      []answer // by ascending sequence
-	resultBytes  int      // of the answers
+	ttl          int64          // in nanoseconds
+	lastActive   int64          // the table's clock at the session's last command
+	acknowledged uint64         // the client has received all results before this sequence number
+	results      []cachedResult // sorted by sequence number
+	resultBytes  int            // the sum of the sizes in results
 }
 
-type answer struct {
-	sequence uint64
-	bytes    int
-	result   *kvv1.StoredResult // immutable
-}
+func (t *sessionTable) size() int { return t.byID.Len() }
 
-func (s *sessionTable) size() int { return s.byID.Len() }
-
-// all iterates over the sessions by ascending id.
-func (s *sessionTable) all() iter.Seq[*session] {
+// all iterates over the sessions in order of ID.
+func (t *sessionTable) all() iter.Seq[*session] {
 	return func(yield func(*session) bool) {
-		s.byID.Scan(func(_ uint64, v *session) bool { return yield(v) })
+		t.byID.Scan(func(_ uint64, sess *session) bool { return yield(sess) })
 	}
 }
 
-// copy takes constant time. Afterwards the original and the copy both copy a session before
-// they change it.
-func (s *sessionTable) copy() sessionTable {
-	s.owner = new(byte)
-	return sessionTable{byID: *s.byID.Copy(), last: s.last, clock: s.clock, owner: new(byte)}
+// clone copies the table in constant time. Afterward, both tables copy a session before modifying
+// it.
+func (t *sessionTable) clone() sessionTable {
+	t.owner = new(byte)
+	return sessionTable{byID: *t.byID.Copy(), lastID: t.lastID, clock: t.clock, owner: new(byte)}
 }
 
-// index prepares a copy for changes.
-func (s *sessionTable) index() {
-	for v := range s.all() {
-		s.resultBytes += v.resultBytes
+// countResultBytes initializes resultBytes in a clone that is going to be modified.
+func (t *sessionTable) countResultBytes() {
+	for sess := range t.all() {
+		t.resultBytes += sess.resultBytes
 	}
 }
 
-// expiryInterval is the time between two searches for expired sessions, in nanoseconds.
-const expiryInterval = 1e9
-
-// advance adds the time of an entry and ends expired sessions.
-func (s *sessionTable) advance(elapsed int64) {
-	before := s.clock
-	s.clock += elapsed
-	if before/expiryInterval != s.clock/expiryInterval {
-		for _, v := range slices.Collect(s.all()) {
-			if v.active+v.ttl < s.clock {
-				s.remove(v)
-			}
+// advanceClock adds the elapsed time of an entry to the clock and removes expired sessions.
+func (t *sessionTable) advanceClock(elapsed int64) {
+	before := t.clock
+	t.clock += elapsed
+	if before/expiryInterval == t.clock/expiryInterval {
+		return
+	}
+	for _, sess := range slices.Collect(t.all()) {
+		if sess.lastActive+sess.ttl < t.clock {
+			t.remove(sess)
 		}
 	}
 }
 
-// own returns v if it is mutable, and otherwise replaces it with a mutable copy.
-func (s *sessionTable) own(v *session) *session {
-	if v.owner == s.owner {
-		return v
+// mutable returns sess if the table owns it. Otherwise it replaces sess with a copy and returns
+// that.
+func (t *sessionTable) mutable(sess *session) *session {
+	if sess.owner == t.owner {
+		return sess
 	}
-	c := *v
-	c.owner, c.answers = s.owner, slices.Clone(v.answers)
-	s.byID.Set(c.id, &c)
-	return &c
+	owned := *sess
+	owned.owner = t.owner
+	owned.results = slices.Clone(sess.results)
+	t.byID.Set(owned.id, &owned)
+	return &owned
 }
 
-// remove ends a session.
-func (s *sessionTable) remove(v *session) {
-	s.byID.Delete(v.id)
-	s.resultBytes -= v.resultBytes
+func (t *sessionTable) remove(sess *session) {
+	t.byID.Delete(sess.id)
+	t.resultBytes -= sess.resultBytes
 }
 
-// open starts a session and returns its id. If there are too many, the longest unused one makes
-// room.
-func (s *sessionTable) open(ttl int64) uint64 {
-	if s.size() >= maxSessions {
-		var unused *session
-		for v := range s.all() {
-			if unused == nil || v.active < unused.active {
-				unused = v
+// open starts a session and returns its ID. If the table is full, it evicts the least recently used
+// session.
+func (t *sessionTable) open(ttl int64) uint64 {
+	if t.size() >= maxSessions {
+		var oldest *session
+		for sess := range t.all() {
+			if oldest == nil || sess.lastActive < oldest.lastActive {
+				oldest = sess
 			}
 		}
-		s.remove(unused)
+		t.remove(oldest)
 	}
-	s.last++
-	v := &session{owner: s.owner, id: s.last, ttl: min(max(ttl, 0), maxSessionTTL), active: s.clock, acknowledged: 1}
-	s.byID.Set(v.id, v)
-	return v.id
+
+	t.lastID++
+	t.byID.Set(t.lastID, &session{
+		owner:        t.owner,
+		id:           t.lastID,
+		ttl:          min(max(ttl, 0), maxSessionTTL),
+		lastActive:   t.clock,
+		acknowledged: 1,
+	})
+	return t.lastID
 }
 
-// full reports whether there is no room for another answer in v.
-func (s *sessionTable) full(v *session) bool {
-	return len(v.answers) >= MaxSessionResponses || v.resultBytes >= maxSessionBytes || s.resultBytes >= maxTotalSessionBytes
-}
-
-// use renews a session and returns it for changes, or nil if it has ended.
-func (s *sessionTable) use(id uint64) *session {
-	v, ok := s.byID.Get(id)
+// renew marks a session as active and returns it for modification. It returns nil if the session
+// does not exist.
+func (t *sessionTable) renew(id uint64) *session {
+	sess, ok := t.byID.Get(id)
 	if !ok {
 		return nil
 	}
-	v = s.own(v)
-	v.active = s.clock
-	return v
+	sess = t.mutable(sess)
+	sess.lastActive = t.clock
+	return sess
 }
 
-// applyInSession applies a command of a session at most once.
+// isFull reports whether a limit prevents sess from caching another result.
+func (t *sessionTable) isFull(sess *session) bool {
+	sessionFull := len(sess.results) >= maxSessionResults || sess.resultBytes >= maxSessionBytes
+	return sessionFull || t.resultBytes >= maxTotalSessionBytes
+}
+
+// cacheResult inserts the result of a command into sess.results at the given position.
+func (t *sessionTable) cacheResult(sess *session, position int, sequence uint64, result *kvv1.StoredResult) {
+	cached := newCachedResult(sequence, result)
+	sess.results = slices.Insert(sess.results, position, cached)
+	t.addResultBytes(sess, cached.size)
+}
+
+// acknowledge drops the cached results whose sequence numbers are below acknowledged.
+func (t *sessionTable) acknowledge(sess *session, acknowledged uint64) {
+	if acknowledged <= sess.acknowledged {
+		return
+	}
+	sess.acknowledged = acknowledged
+
+	var count, freed int
+	for count < len(sess.results) && sess.results[count].sequence < acknowledged {
+		freed += sess.results[count].size
+		count++
+	}
+	sess.results = slices.Delete(sess.results, 0, count)
+	t.addResultBytes(sess, -freed)
+}
+
+func (t *sessionTable) addResultBytes(sess *session, delta int) {
+	sess.resultBytes += delta
+	t.resultBytes += delta
+}
+
+// applyInSession applies a command that opens a session or belongs to one.
 func (s *Store) applyInSession(c *Command, index uint64, r *Result) {
-	r.Revision, r.Index, r.Succeeded = s.revision, index, true
+	r.Revision = s.revision
+	r.Index = index
+	r.Succeeded = true
 	if c.Kind == KindOpenSession {
 		r.SessionID = s.sessions.open(c.SessionTTL)
 		return
 	}
-	v := s.sessions.use(c.SessionID)
-	if v == nil {
-		// Closing an ended session succeeds.
-		if c.Kind != KindCloseSession {
-			r.refuse(RejectedSessionExpired)
+
+	sess := s.sessions.renew(c.SessionID)
+	if sess == nil {
+		if c.Kind != KindCloseSession { // closing a session is idempotent
+			r.reject(RejectedSessionExpired)
 		}
 		return
 	}
 	switch c.Kind {
 	case KindCloseSession:
-		s.sessions.remove(v)
+		s.sessions.remove(sess)
 	case KindRenewSession:
-		s.sessions.forget(v, c.SessionAcknowledged)
+		s.sessions.acknowledge(sess, c.SessionAcknowledged)
 	case KindPut, KindDelete, KindCompareAndSwap, KindBatch, KindGet, KindOpenSession:
-		s.sessions.forget(v, c.SessionAcknowledged)
-		s.once(v, c, index, r)
+		s.sessions.acknowledge(sess, c.SessionAcknowledged)
+		s.applyOnce(sess, c, index, r)
 	}
 }
 
-// once applies a new command, or repeats the answer to a known one.
-func (s *Store) once(v *session, c *Command, index uint64, r *Result) {
-	at, known := slices.BinarySearchFunc(v.answers, c.SessionSequence, func(a answer, sequence uint64) int {
-		return cmp.Compare(a.sequence, sequence)
-	})
+// applyOnce applies a command and caches its result. If the command is a retry, it returns the
+// cached result instead.
+func (s *Store) applyOnce(sess *session, c *Command, index uint64, r *Result) {
+	bySequence := func(cached cachedResult, sequence uint64) int { return cmp.Compare(cached.sequence, sequence) }
+	position, isRetry := slices.BinarySearchFunc(sess.results, c.SessionSequence, bySequence)
 	switch {
-	case known:
-		*r = resultFromProto(v.answers[at].result)
-	case c.SessionSequence < v.acknowledged:
-		r.refuse(RejectedAcknowledged)
-	case s.sessions.full(v):
-		r.refuse(RejectedSessionFull)
+	case isRetry:
+		*r = resultFromProto(sess.results[position].result)
+	case c.SessionSequence < sess.acknowledged:
+		r.reject(RejectedAcknowledged)
+	case s.sessions.isFull(sess):
+		r.reject(RejectedSessionFull)
 	default:
 		*r = Result{}
 		s.applyCommand(c, index, r)
-		s.sessions.keep(v, at, c.SessionSequence, r.stored())
+		s.sessions.cacheResult(sess, position, c.SessionSequence, r.toStored())
 	}
 }
 
-func (r *Result) refuse(why Rejection) { r.Rejection, r.Succeeded = why, false }
-
-// keep stores the answer to a command at position at.
-func (s *sessionTable) keep(v *session, at int, sequence uint64, r *kvv1.StoredResult) {
-	n := storedBytes(r)
-	v.answers = slices.Insert(v.answers, at, answer{sequence, n, r})
-	s.count(v, n)
+func (r *Result) reject(reason Rejection) {
+	r.Rejection = reason
+	r.Succeeded = false
 }
 
-// count adds n to the bytes of the answers in v.
-func (s *sessionTable) count(v *session, n int) {
-	v.resultBytes += n
-	s.resultBytes += n
-}
-
-// forget drops the acknowledged answers.
-func (s *sessionTable) forget(v *session, acknowledged uint64) {
-	if acknowledged <= v.acknowledged {
-		return
-	}
-	v.acknowledged = acknowledged
-	n, freed := 0, 0
-	for n < len(v.answers) && v.answers[n].sequence < acknowledged {
-		freed += v.answers[n].bytes
-		n++
-	}
-	v.answers = slices.Delete(v.answers, 0, n)
-	s.count(v, -freed)
-}
-
-// stored returns a copy to keep in a session. It omits large values and shares no memory
-// with the store, which may overwrite it.
-func (r *Result) stored() *kvv1.StoredResult {
-	size := len(r.Value)
-	for i := range r.Steps {
-		size += len(r.Steps[i].Value)
-	}
-	return r.proto(size <= maxCachedValueBytes)
-}
-
-func (r *Result) proto(values bool) *kvv1.StoredResult {
-	m := &kvv1.StoredResult{
-		Revision: r.Revision, Index: r.Index,
-		Version: r.Version, CreateRevision: r.CreateRevision, ModRevision: r.ModRevision,
-		Found: r.Found, Succeeded: r.Succeeded, ValueOmitted: r.ValueOmitted,
-	}
-	if values {
-		m.Value = slices.Clone(r.Value)
-	} else if r.Value != nil {
-		m.ValueOmitted = true
-	}
-	for i := range r.Steps {
-		m.Steps = append(m.Steps, r.Steps[i].proto(values))
-	}
-	return m
-}
-
-// storedBytes returns the accounted size of an answer. It is the same on every node, even
-// after a snapshot.
-func storedBytes(m *kvv1.StoredResult) int {
-	n := resultOverhead + len(m.GetValue())
-	for _, step := range m.GetSteps() {
-		n += storedBytes(step)
-	}
-	return n
-}
-
-// toProto encodes the session for a snapshot.
-func (v *session) toProto() *kvv1.Session {
+// toProto converts the session to its representation in a snapshot.
+func (s *session) toProto() *kvv1.Session {
 	m := &kvv1.Session{
-		Id: v.id, TtlNanos: uint64(v.ttl), ActiveNanos: uint64(v.active), Acknowledged: v.acknowledged,
+		Id:           s.id,
+		TtlNanos:     uint64(s.ttl),
+		ActiveNanos:  uint64(s.lastActive),
+		Acknowledged: s.acknowledged,
 	}
-	for i := range v.answers {
-		m.Responses = append(m.Responses, &kvv1.SessionResponse{
-			Sequence: v.answers[i].sequence, Result: v.answers[i].result,
-		})
+	for _, cached := range s.results {
+		m.Responses = append(m.Responses, &kvv1.SessionResponse{Sequence: cached.sequence, Result: cached.result})
 	}
 	return m
 }
 
 func sessionFromProto(m *kvv1.Session) *session {
-	v := &session{
-		id: m.GetId(), ttl: int64(m.GetTtlNanos()), active: int64(m.GetActiveNanos()), acknowledged: m.GetAcknowledged(),
+	sess := &session{
+		id:           m.GetId(),
+		ttl:          int64(m.GetTtlNanos()),
+		lastActive:   int64(m.GetActiveNanos()),
+		acknowledged: m.GetAcknowledged(),
 	}
-	for _, a := range m.GetResponses() {
-		n := storedBytes(a.GetResult())
-		v.answers = append(v.answers, answer{a.GetSequence(), n, a.GetResult()})
-		v.resultBytes += n
+	for _, stored := range m.GetResponses() {
+		cached := newCachedResult(stored.GetSequence(), stored.GetResult())
+		sess.results = append(sess.results, cached)
+		sess.resultBytes += cached.size
 	}
-	return v
-}
-
-func resultFromProto(m *kvv1.StoredResult) Result {
-	r := Result{
-		Revision: m.GetRevision(), Index: m.GetIndex(),
-		Version: m.GetVersion(), CreateRevision: m.GetCreateRevision(), ModRevision: m.GetModRevision(),
-		Value: m.GetValue(), Found: m.GetFound(), Succeeded: m.GetSucceeded(), ValueOmitted: m.GetValueOmitted(),
-	}
-	if steps := m.GetSteps(); len(steps) > 0 {
-		r.Steps = make([]Result, len(steps))
-		for i := range steps {
-			r.Steps[i] = resultFromProto(steps[i])
-		}
-	}
-	return r
+	return sess
 }

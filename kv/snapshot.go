@@ -11,25 +11,28 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-const (
-	snapshotFormat = 1 // SnapshotHeader.format in proto/raftlab/kv/v1/command.proto
+// MaxItemSize is the maximum combined size of a key and its value, in bytes. The store does not
+// enforce this limit. The caller must reject larger writes before proposing them, because
+// [WriteSnapshot] fails for a store that contains such an item.
+const MaxItemSize = 64 << 20
 
-	// snapshotBatchSize is the target size of a record with several items, in bytes. It is
-	// large enough to amortize the cost of a record, and small enough to buffer.
+const (
+	// snapshotFormat is the value of SnapshotHeader.format in proto/raftlab/kv/v1/command.proto.
+	snapshotFormat = 1
+
+	// snapshotBatchSize is the target size of a record that holds several items, in bytes. It is large
+	// enough to amortize the per-record overhead and small enough to buffer.
 	snapshotBatchSize = 64 << 10
 
-	// MaxItemSize is the maximum size of a key with its value in a snapshot, in bytes.
-	// The caller must refuse larger writes, or the store can't be sent to another node.
-	MaxItemSize = 64 << 20
-
-	// A record has one item of any size, or several items of up to snapshotBatchSize. The
-	// rest is room for tags, lengths, revisions and the membership in the header.
+	// maxSnapshotRecordSize is the size limit for any record. A record holds either a single item of
+	// up to MaxItemSize or several items of up to snapshotBatchSize in total. The slack is for tags,
+	// lengths, revisions and the membership in the header.
 	maxSnapshotRecordSize = MaxItemSize + snapshotBatchSize
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Tags of SnapshotRecord.
+// Protobuf tags of the fields of SnapshotRecord.
 const (
 	tagRecordHeader  = 1<<3 | byte(protowire.BytesType)
 	tagRecordItems   = 2<<3 | byte(protowire.BytesType)
@@ -37,40 +40,56 @@ const (
 	tagRecordSession = 4<<3 | byte(protowire.BytesType)
 )
 
-// WriteSnapshot writes v as length-delimited SnapshotRecords: a header, the items by key
-// in records of about 64 KiB, the sessions by id, and a trailer. Equal views give equal
-// bytes. It buffers one record at a time.
+// WriteSnapshot serializes v to w. Use a [SnapshotDecoder] to read it back.
+//
+// A snapshot is a sequence of length-delimited SnapshotRecord messages: a header, the items in key
+// order in records of about 64 KiB, the sessions in order of ID, and a trailer with a CRC-32C
+// checksum. The encoding is deterministic, so equal views produce identical bytes on every node.
+//
+// WriteSnapshot buffers one record at a time and does not block writes to the store. It stops at
+// the first error from w and returns it wrapped. It also fails if an item is larger than
+// [MaxItemSize]. In both cases w has received an incomplete snapshot.
 func WriteSnapshot(w io.Writer, v *View) error {
 	s := snapshotWriter{w: w}
-	if err := s.message(&kvv1.SnapshotRecord{Record: &kvv1.SnapshotRecord_Header{Header: &kvv1.SnapshotHeader{
-		Format: snapshotFormat, Index: v.state.Index, Term: v.state.Term, Revision: v.state.Revision,
-		Keys: v.state.Keys, Membership: v.membership,
-		ClockNanos: uint64(v.sessions.clock), LastSessionId: v.sessions.last,
-	}}}); err != nil {
-		return fmt.Errorf("snapshot header: %w", err)
+
+	header := &kvv1.SnapshotHeader{
+		Format:        snapshotFormat,
+		Index:         v.state.Index,
+		Term:          v.state.Term,
+		Revision:      v.state.Revision,
+		Keys:          v.state.Keys,
+		Membership:    v.membership,
+		ClockNanos:    uint64(v.sessions.clock),
+		LastSessionId: v.sessions.lastID,
 	}
-	if err := s.content(v); err != nil {
+	if err := s.writeRecord(&kvv1.SnapshotRecord{Record: &kvv1.SnapshotRecord_Header{Header: header}}); err != nil {
+		return fmt.Errorf("write snapshot header: %w", err)
+	}
+
+	if err := s.writeContent(v); err != nil {
 		return err
 	}
-	if err := s.message(&kvv1.SnapshotRecord{Record: &kvv1.SnapshotRecord_Trailer{Trailer: &kvv1.SnapshotTrailer{
-		Crc32C: s.crc,
-	}}}); err != nil {
-		return fmt.Errorf("snapshot trailer: %w", err)
+
+	trailer := &kvv1.SnapshotTrailer{Crc32C: s.crc}
+	if err := s.writeRecord(&kvv1.SnapshotRecord{Record: &kvv1.SnapshotRecord_Trailer{Trailer: trailer}}); err != nil {
+		return fmt.Errorf("write snapshot trailer: %w", err)
 	}
 	return nil
 }
 
 type snapshotWriter struct {
 	w   io.Writer
-	crc uint32 // of all bytes written
+	crc uint32 // checksum of all bytes written so far
 }
 
-func (s *snapshotWriter) message(m *kvv1.SnapshotRecord) error {
+// writeRecord writes one record with its length prefix.
+func (s *snapshotWriter) writeRecord(m *kvv1.SnapshotRecord) error {
 	size := proto.Size(m)
 	if size > maxSnapshotRecordSize {
-		return fmt.Errorf("record of %d bytes, at most %d: too large for a snapshot", size, maxSnapshotRecordSize)
+		return tooLargeError("record", uint64(size), maxSnapshotRecordSize)
 	}
-	data, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(protowire.AppendVarint(nil, uint64(size)), m)
+	prefix := protowire.AppendVarint(nil, uint64(size))
+	data, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(prefix, m)
 	if err != nil {
 		return err
 	}
@@ -79,43 +98,61 @@ func (s *snapshotWriter) message(m *kvv1.SnapshotRecord) error {
 	return err
 }
 
-// content writes the items and sessions of a view.
-func (s *snapshotWriter) content(v *View) error {
-	var items []*kvv1.KeyValue
-	size := 0
-	flush := func() error {
-		if len(items) == 0 {
-			return nil
-		}
-		err := s.message(&kvv1.SnapshotRecord{Record: &kvv1.SnapshotRecord_Items{Items: &kvv1.SnapshotItems{Items: items}}})
-		items, size = items[:0], 0
-		return err
+// writeContent writes the items and the sessions of a view.
+func (s *snapshotWriter) writeContent(v *View) error {
+	if err := s.writeItems(v.tree); err != nil {
+		return fmt.Errorf("write snapshot items: %w", err)
 	}
-	var err error
-	v.tree.scan(func(r *record) bool {
-		item := &kvv1.KeyValue{Key: r.inline, Value: r.value(), Version: r.version, CreateRevision: r.createRevision, ModRevision: r.modRevision}
-		n := len(item.Key) + len(item.Value)
-		if n > MaxItemSize {
-			err = fmt.Errorf("item of %d bytes, at most %d: too large for a snapshot", n, MaxItemSize)
-			return false
-		}
-		if n = protowire.SizeBytes(proto.Size(item)) + 1; size+n > snapshotBatchSize {
-			err = flush()
-		}
-		items, size = append(items, item), size+n
-		return err == nil
-	})
-	if err == nil {
-		err = flush()
-	}
-	if err != nil {
-		return fmt.Errorf("snapshot items: %w", err)
-	}
-	for session := range v.sessions.all() {
-		record := &kvv1.SnapshotRecord{Record: &kvv1.SnapshotRecord_Session{Session: session.toProto()}}
-		if err := s.message(record); err != nil {
-			return fmt.Errorf("snapshot session %d: %w", session.id, err)
+	for sess := range v.sessions.all() {
+		m := &kvv1.SnapshotRecord{Record: &kvv1.SnapshotRecord_Session{Session: sess.toProto()}}
+		if err := s.writeRecord(m); err != nil {
+			return fmt.Errorf("write snapshot session %d: %w", sess.id, err)
 		}
 	}
 	return nil
+}
+
+// writeItems writes all items of a tree, in records of about snapshotBatchSize.
+func (s *snapshotWriter) writeItems(t tree) error {
+	var batch []*kvv1.KeyValue
+	var batchSize int
+	flush := func() error {
+		if len(batch) == 0 {
+			return nil
+		}
+		items := &kvv1.SnapshotItems{Items: batch}
+		batch = batch[:0]
+		batchSize = 0
+		return s.writeRecord(&kvv1.SnapshotRecord{Record: &kvv1.SnapshotRecord_Items{Items: items}})
+	}
+
+	var err error
+	t.scan(func(r *record) bool {
+		item := &kvv1.KeyValue{
+			Key:            r.inline,
+			Value:          r.value(),
+			Version:        r.version,
+			CreateRevision: r.createRevision,
+			ModRevision:    r.modRevision,
+		}
+		if size := len(item.Key) + len(item.Value); size > MaxItemSize {
+			err = tooLargeError("item", uint64(size), MaxItemSize)
+			return false
+		}
+		encodedSize := 1 + protowire.SizeBytes(proto.Size(item))
+		if batchSize+encodedSize > snapshotBatchSize {
+			err = flush()
+		}
+		batch = append(batch, item)
+		batchSize += encodedSize
+		return err == nil
+	})
+	if err != nil {
+		return err
+	}
+	return flush()
+}
+
+func tooLargeError(what string, size, limit uint64) error {
+	return fmt.Errorf("%s of %d bytes is too large for a snapshot: the limit is %d bytes", what, size, limit)
 }

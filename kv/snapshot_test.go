@@ -20,11 +20,11 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// decode passes data to a decoder in pieces of the given size.
-func decode(data []byte, piece int) (*View, error) {
+// decodeSnapshot passes data to a decoder in chunks of the given size.
+func decodeSnapshot(data []byte, chunkSize int) (*View, error) {
 	d := NewSnapshotDecoder()
 	for len(data) > 0 {
-		n := min(piece, len(data))
+		n := min(chunkSize, len(data))
 		if _, err := d.Write(data[:n]); err != nil {
 			return nil, err
 		}
@@ -33,9 +33,9 @@ func decode(data []byte, piece int) (*View, error) {
 	return d.Finish()
 }
 
-// sample returns a store with a snapshot of several records. One record has a single item
-// larger than snapshotBatchSize.
-func sample(t testing.TB) *Store {
+// sampleStore returns a store whose snapshot has several records, including one with a single item
+// that is larger than snapshotBatchSize.
+func sampleStore(t testing.TB) *Store {
 	t.Helper()
 	s := NewStore()
 	for i := range 700 {
@@ -43,22 +43,24 @@ func sample(t testing.TB) *Store {
 	}
 	apply(t, s, put("key-0300x", strings.Repeat("x", 3*snapshotBatchSize)), put("", "the empty key"), put("empty", ""))
 	s.SetMembership(s.State().Index+1, 3, &kvv1.Membership{
-		ClusterId: 1, Voters: []uint64{1, 2, 3}, Nodes: []*kvv1.Member{{Id: 1, Address: "127.0.0.1:1", PeerAddress: "127.0.0.1:2"}},
+		ClusterId: 1,
+		Voters:    []uint64{1, 2, 3},
+		Nodes:     []*kvv1.Member{{Id: 1, Address: "127.0.0.1:1", PeerAddress: "127.0.0.1:2"}},
 	})
 	return s
 }
 
-func snapshotOf(t testing.TB, v *View) []byte {
+func encodeSnapshot(t testing.TB, v *View) []byte {
 	t.Helper()
 	var buf bytes.Buffer
 	require.NoError(t, WriteSnapshot(&buf, v))
 	return buf.Bytes()
 }
 
-// The generated decoder reads the records. They are about 64 KiB each and in order.
-func TestSnapshotIsProto(t *testing.T) {
-	view := sample(t).View()
-	data := snapshotOf(t, view)
+// The generated decoder can read the records, which are in order and have about 64 KiB each.
+func TestSnapshotMatchesProtobuf(t *testing.T) {
+	view := sampleStore(t).View()
+	data := encodeSnapshot(t, view)
 	var records []*kvv1.SnapshotRecord
 	for r := bufio.NewReader(bytes.NewReader(data)); ; {
 		m := &kvv1.SnapshotRecord{}
@@ -76,7 +78,7 @@ func TestSnapshotIsProto(t *testing.T) {
 	require.EqualValues(t, 3, h.GetTerm())
 	require.EqualValues(t, view.State().Keys, h.GetKeys())
 	require.True(t, proto.Equal(h.GetMembership(), view.Membership()))
-	want := collect(view, nil, nil)
+	want := scanItems(view, nil, nil)
 	for i, r := range records[1 : len(records)-1] {
 		items := r.GetItems().GetItems()
 		if len(items) == 0 || proto.Size(r) > snapshotBatchSize+16 && len(items) > 1 {
@@ -102,39 +104,41 @@ func TestSnapshotIsProto(t *testing.T) {
 }
 
 func TestSnapshotRoundTrip(t *testing.T) {
-	for name, s := range map[string]*Store{"empty": NewStore(), "sample": sample(t)} {
+	for name, s := range map[string]*Store{"empty": NewStore(), "sample": sampleStore(t)} {
 		view := s.View()
-		data := snapshotOf(t, view)
-		for _, piece := range []int{1, 7, 4096, 1 << 20} {
-			got, err := decode(data, piece)
-			require.NoError(t, err, "%s in pieces of %d", name, piece)
-			if got.State() != view.State() || got.Hash() != view.Hash() || !proto.Equal(got.Membership(), view.Membership()) {
-				t.Fatalf("%s in pieces of %d: state %+v, want %+v, or another hash or membership", name, piece, got.State(), view.State())
-			}
-			again := snapshotOf(t, got)
-			require.True(t, bytes.Equal(again, data), "%s: a snapshot of the snapshot has other bytes", name)
+		data := encodeSnapshot(t, view)
+		for _, chunkSize := range []int{1, 7, 4096, 1 << 20} {
+			got, err := decodeSnapshot(data, chunkSize)
+			require.NoError(t, err, "%s in chunks of %d", name, chunkSize)
+			require.Equal(t, view.State(), got.State(), "%s in chunks of %d", name, chunkSize)
+			require.Equal(t, view.Hash(), got.Hash(), "%s in chunks of %d", name, chunkSize)
+			require.True(t, proto.Equal(got.Membership(), view.Membership()), "%s in chunks of %d", name, chunkSize)
+			again := encodeSnapshot(t, got)
+			require.True(t, bytes.Equal(again, data), "%s: re-encoding the decoded snapshot changed its bytes", name)
 		}
 	}
 }
 
-// A snapshot does not contain writes made while it is read.
+// A snapshot does not contain writes that are applied while it is being written.
 func TestSnapshotDuringWrites(t *testing.T) {
-	s := sample(t)
+	s := sampleStore(t)
 	view := s.View()
 	want := view.Hash()
 	d := NewSnapshotDecoder()
 	n := 0
-	if err := WriteSnapshot(writerFunc(func(p []byte) (int, error) {
+	w := writerFunc(func(p []byte) (int, error) {
 		n++
-		apply(t, s, put(fmt.Sprintf("key-%04d", n), "changed"), Command{Kind: KindDelete, Key: fmt.Appendf(nil, "key-%04d", 699-n)})
+		apply(t, s,
+			put(fmt.Sprintf("key-%04d", n), "changed"),
+			Command{Kind: KindDelete, Key: fmt.Appendf(nil, "key-%04d", 699-n)})
 		return d.Write(p)
-	}), view); err != nil {
-		t.Fatal(err)
-	}
+	})
+	require.NoError(t, WriteSnapshot(w, view))
+
 	got, err := d.Finish()
-	if err != nil || got.Hash() != want || s.View().Hash() == want {
-		t.Fatalf("err %v, snapshot unchanged %v, store changed %v", err, got.Hash() == want, s.View().Hash() != want)
-	}
+	require.NoError(t, err)
+	require.Equal(t, want, got.Hash(), "the snapshot must not change")
+	require.NotEqual(t, want, s.View().Hash(), "the store must have changed")
 }
 
 type writerFunc func(p []byte) (int, error)
@@ -142,9 +146,13 @@ type writerFunc func(p []byte) (int, error)
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
 func TestWriteSnapshotErrors(t *testing.T) {
-	view := sample(t).View()
+	view := sampleStore(t).View()
 	records := 0
-	require.NoError(t, WriteSnapshot(writerFunc(func(p []byte) (int, error) { records++; return len(p), nil }), view))
+	countRecords := writerFunc(func(p []byte) (int, error) {
+		records++
+		return len(p), nil
+	})
+	require.NoError(t, WriteSnapshot(countRecords, view))
 	for fail := range records {
 		n := 0
 		err := WriteSnapshot(writerFunc(func(p []byte) (int, error) {
@@ -158,20 +166,22 @@ func TestWriteSnapshotErrors(t *testing.T) {
 	}
 	s := NewStore()
 	apply(t, s, Command{Kind: KindPut, Key: []byte("k"), Value: make([]byte, MaxItemSize)})
-	require.ErrorContains(t, WriteSnapshot(io.Discard, s.View()), "too large for a snapshot", "item above the cap")
+	require.ErrorContains(t, WriteSnapshot(io.Discard, s.View()),
+		"too large for a snapshot", "item larger than MaxItemSize")
 }
 
 // A snapshot can contain an item of the maximum size.
 func TestSnapshotLargestItem(t *testing.T) {
 	s := NewStore()
 	apply(t, s, Command{Kind: KindPut, Key: []byte("k"), Value: make([]byte, MaxItemSize-1)})
-	got, err := decode(snapshotOf(t, s.View()), 1<<20)
+	got, err := decodeSnapshot(encodeSnapshot(t, s.View()), 1<<20)
 	require.NoError(t, err)
 	require.Equal(t, s.State(), got.State())
 }
 
-// forge builds a snapshot from arbitrary records, with a valid checksum.
-func forge(t testing.TB, records ...*kvv1.SnapshotRecord) []byte {
+// forgeSnapshot builds a snapshot from arbitrary records. A trailer without a checksum gets the
+// valid one.
+func forgeSnapshot(t testing.TB, records ...*kvv1.SnapshotRecord) []byte {
 	t.Helper()
 	var buf bytes.Buffer
 	for _, r := range records {
@@ -185,7 +195,8 @@ func forge(t testing.TB, records ...*kvv1.SnapshotRecord) []byte {
 }
 
 func headerRecord(format uint32, keys uint64) *kvv1.SnapshotRecord {
-	return &kvv1.SnapshotRecord{Record: &kvv1.SnapshotRecord_Header{Header: &kvv1.SnapshotHeader{Format: format, Index: 5, Term: 1, Revision: 9, Keys: keys}}}
+	header := &kvv1.SnapshotHeader{Format: format, Index: 5, Term: 1, Revision: 9, Keys: keys}
+	return &kvv1.SnapshotRecord{Record: &kvv1.SnapshotRecord_Header{Header: header}}
 }
 
 func itemsRecord(items ...*kvv1.KeyValue) *kvv1.SnapshotRecord {
@@ -196,50 +207,125 @@ func trailerRecord(crc uint32) *kvv1.SnapshotRecord {
 	return &kvv1.SnapshotRecord{Record: &kvv1.SnapshotRecord_Trailer{Trailer: &kvv1.SnapshotTrailer{Crc32C: crc}}}
 }
 
-func item(key string, version, create, mod uint64) *kvv1.KeyValue {
+func keyValue(key string, version, create, mod uint64) *kvv1.KeyValue {
 	return &kvv1.KeyValue{Key: []byte(key), Value: []byte("v"), Version: version, CreateRevision: create, ModRevision: mod}
 }
 
-func TestSnapshotDecoderRefuses(t *testing.T) {
-	a, b := item("a", 1, 2, 2), item("b", 1, 3, 9)
-	good := forge(t, headerRecord(1, 2), itemsRecord(a, b), trailerRecord(0))
-	_, err := decode(good, 1)
-	require.NoError(t, err, "the good one")
-	flipped := bytes.Clone(good)
+func TestSnapshotDecoderRejectsInvalidInput(t *testing.T) {
+	a := keyValue("a", 1, 2, 2)
+	b := keyValue("b", 1, 3, 9)
+	valid := forgeSnapshot(t, headerRecord(1, 2), itemsRecord(a, b), trailerRecord(0))
+	_, err := decodeSnapshot(valid, 1)
+	require.NoError(t, err, "the unmodified snapshot")
+	flipped := bytes.Clone(valid)
 	flipped[bytes.IndexByte(flipped, 'v')] ^= 1
-	both := append(headerBytes(t), 2<<3|2, 0) // header and items in one record
+	twoFields := append(headerBytes(t), 2<<3|2, 0) // header and items in one record
 	for _, c := range []struct {
-		name string
-		data []byte
-		want string
-		says string
+		name       string
+		data       []byte
+		want       string
+		wantDetail string
 	}{
-		{"nothing", nil, "snapshot is truncated", "after 0 keys"},
-		{"half", good[:len(good)/2], "snapshot is truncated", ""},
-		{"no trailer", forge(t, headerRecord(1, 2), itemsRecord(a, b)), "snapshot is truncated", "after 2 keys"},
-		{"flipped bit", flipped, "snapshot checksum mismatch", ""},
-		{"wrong checksum", forge(t, headerRecord(1, 0), trailerRecord(0xbad)), "snapshot checksum mismatch", "00000bad"},
-		{"newer format", forge(t, headerRecord(2, 0), trailerRecord(0)), "unknown format version", "2, this program knows 1"},
-		{"no format", forge(t, headerRecord(0, 0), trailerRecord(0)), "unknown format version", ""},
-		{"items first", forge(t, itemsRecord(a)), "malformed", "header"},
-		{"second header", forge(t, headerRecord(1, 0), headerRecord(1, 0)), "malformed", "header"},
-		{"after the trailer", append(bytes.Clone(good), good...), "malformed", "after the trailer"},
-		{"a byte after the trailer", append(bytes.Clone(good), 5), "malformed", "after the trailer"},
-		{"unknown record", append(forge(t, headerRecord(1, 0)), 2, 9<<3|2, 0), "malformed", "unknown kind"},
-		{"two fields in one", binary.AppendUvarint(nil, uint64(len(both))), "", ""},
-		{"empty record", []byte{0}, "malformed", "empty"},
-		{"endless length", bytes.Repeat([]byte{0xff}, 11), "malformed", "length"},
-		{"huge record", []byte{0xff, 0xff, 0xff, 0xff, 0x0f}, "too large for a snapshot", "at most"},
+		{
+			name:       "empty",
+			data:       nil,
+			want:       "snapshot is truncated",
+			wantDetail: "after 0 keys",
+		},
+		{
+			name: "half",
+			data: valid[:len(valid)/2],
+			want: "snapshot is truncated",
+		},
+		{
+			name:       "no trailer",
+			data:       forgeSnapshot(t, headerRecord(1, 2), itemsRecord(a, b)),
+			want:       "snapshot is truncated",
+			wantDetail: "after 2 keys",
+		},
+		{
+			name: "flipped bit",
+			data: flipped,
+			want: "snapshot checksum mismatch",
+		},
+		{
+			name:       "wrong checksum",
+			data:       forgeSnapshot(t, headerRecord(1, 0), trailerRecord(0xbad)),
+			want:       "snapshot checksum mismatch",
+			wantDetail: "00000bad",
+		},
+		{
+			name:       "newer format",
+			data:       forgeSnapshot(t, headerRecord(2, 0), trailerRecord(0)),
+			want:       "unknown format version",
+			wantDetail: "2; this build supports version 1",
+		},
+		{
+			name: "no format",
+			data: forgeSnapshot(t, headerRecord(0, 0), trailerRecord(0)),
+			want: "unknown format version",
+		},
+		{
+			name:       "items first",
+			data:       forgeSnapshot(t, itemsRecord(a)),
+			want:       "malformed",
+			wantDetail: "header",
+		},
+		{
+			name:       "second header",
+			data:       forgeSnapshot(t, headerRecord(1, 0), headerRecord(1, 0)),
+			want:       "malformed",
+			wantDetail: "header",
+		},
+		{
+			name:       "after the trailer",
+			data:       append(bytes.Clone(valid), valid...),
+			want:       "malformed",
+			wantDetail: "after the trailer",
+		},
+		{
+			name:       "a byte after the trailer",
+			data:       append(bytes.Clone(valid), 5),
+			want:       "malformed",
+			wantDetail: "after the trailer",
+		},
+		{
+			name:       "unknown record",
+			data:       append(forgeSnapshot(t, headerRecord(1, 0)), 2, 9<<3|2, 0),
+			want:       "malformed",
+			wantDetail: "unknown kind",
+		},
+		{
+			name:       "two fields in a record",
+			data:       protowire.AppendBytes(nil, twoFields),
+			want:       "malformed",
+			wantDetail: "more than one",
+		},
+		{
+			name:       "empty record",
+			data:       []byte{0},
+			want:       "malformed",
+			wantDetail: "empty",
+		},
+		{
+			name:       "overlong length prefix",
+			data:       bytes.Repeat([]byte{0xff}, 11),
+			want:       "malformed",
+			wantDetail: "length",
+		},
+		{
+			name:       "huge record",
+			data:       []byte{0xff, 0xff, 0xff, 0xff, 0x0f},
+			want:       "too large for a snapshot",
+			wantDetail: "the limit is",
+		},
 	} {
-		if c.name == "two fields in one" {
-			c.data, c.want, c.says = append(c.data, both...), "malformed", "more than one"
-		}
 		t.Run(c.name, func(t *testing.T) {
-			for _, piece := range []int{1, 1 << 20} {
-				v, err := decode(c.data, piece)
+			for _, chunkSize := range []int{1, 1 << 20} {
+				v, err := decodeSnapshot(c.data, chunkSize)
 				require.Nil(t, v)
-				require.ErrorContains(t, err, c.want, "in pieces of %d", piece)
-				require.ErrorContains(t, err, c.says, "in pieces of %d", piece)
+				require.ErrorContains(t, err, c.want, "in chunks of %d", chunkSize)
+				require.ErrorContains(t, err, c.wantDetail, "in chunks of %d", chunkSize)
 			}
 		})
 	}
@@ -253,67 +339,70 @@ func headerBytes(t testing.TB) []byte {
 }
 
 // After an error, the decoder returns the same error for all further calls.
-func TestSnapshotDecoderErrorStays(t *testing.T) {
+func TestSnapshotDecoderErrorIsSticky(t *testing.T) {
 	d := NewSnapshotDecoder()
 	_, err := d.Write([]byte{0})
 	require.ErrorContains(t, err, "malformed")
-	n, err := d.Write(snapshotOf(t, NewStore().View()))
+	n, err := d.Write(encodeSnapshot(t, NewStore().View()))
 	require.Equal(t, 0, n)
 	require.ErrorContains(t, err, "malformed")
 	_, err = d.Finish()
 	require.ErrorContains(t, err, "malformed")
 	d = NewSnapshotDecoder()
-	_, err = d.Write(snapshotOf(t, NewStore().View()))
+	_, err = d.Write(encodeSnapshot(t, NewStore().View()))
 	require.NoError(t, err)
 	_, err = d.Finish()
 	require.NoError(t, err)
 	_, err = d.Finish()
-	require.Error(t, err, "finished twice: two views would share a tree")
+	require.Error(t, err, "a second Finish would return a view that shares its tree with the first")
 }
 
-// Arbitrary bytes never cause a panic. An accepted snapshot can be written and read
-// again, however the bytes were split.
+// Arbitrary input never causes a panic, and the result does not depend on how it is split into
+// chunks. An accepted snapshot survives another round trip.
 func FuzzSnapshotDecoder(f *testing.F) {
 	s := NewStore()
 	apply(f, s, put("a", "1"), put("b", "2"), put("a", "3"))
 	s.SetMembership(2, 1, &kvv1.Membership{ClusterId: 1, Voters: []uint64{1}})
-	f.Add(snapshotOf(f, s.View()), 3)
-	f.Add(snapshotOf(f, NewStore().View()), 1)
-	f.Add(forge(f, headerRecord(1, 2), itemsRecord(item("a", 1, 2, 2)), itemsRecord(item("b", 1, 3, 3)), trailerRecord(0)), 100)
-	f.Fuzz(func(t *testing.T, data []byte, piece int) {
-		// Insert a valid checksum, or the decoder would refuse most changed snapshots.
+	f.Add(encodeSnapshot(f, s.View()), 3)
+	f.Add(encodeSnapshot(f, NewStore().View()), 1)
+	itemsA := itemsRecord(keyValue("a", 1, 2, 2))
+	itemsB := itemsRecord(keyValue("b", 1, 3, 3))
+	f.Add(forgeSnapshot(f, headerRecord(1, 2), itemsA, itemsB, trailerRecord(0)), 100)
+	f.Fuzz(func(t *testing.T, data []byte, chunkSize int) {
+		// Also try the input with a valid checksum, since the decoder rejects most mutations otherwise.
 		if n := len(data); n > 9 {
 			fixed := bytes.Clone(data)
 			binary.LittleEndian.PutUint32(fixed[n-4:], crc32.Checksum(fixed[:n-min(n, 10)], castagnoli))
-			fuzzDecode(t, fixed, piece)
+			fuzzDecode(t, fixed, chunkSize)
 		}
-		fuzzDecode(t, data, piece)
+		fuzzDecode(t, data, chunkSize)
 	})
 }
 
-func fuzzDecode(t *testing.T, data []byte, piece int) {
-	v, err := decode(data, max(piece, 1))
-	whole, wholeErr := decode(data, max(len(data), 1))
-	require.Equal(t, fmt.Sprint(wholeErr), fmt.Sprint(err), "in pieces: %v; whole: %v", err, wholeErr)
+func fuzzDecode(t *testing.T, data []byte, chunkSize int) {
+	v, err := decodeSnapshot(data, max(chunkSize, 1))
+	whole, wholeErr := decodeSnapshot(data, max(len(data), 1))
+	require.Equal(t, fmt.Sprint(wholeErr), fmt.Sprint(err), "the error depends on the chunk size")
 	if err != nil {
 		return
 	}
-	again, err := decode(snapshotOf(t, v), 1<<20)
+	again, err := decodeSnapshot(encodeSnapshot(t, v), 1<<20)
 	require.NoError(t, err)
 	require.EqualValues(t, v.Hash(), again.Hash())
 	require.EqualValues(t, v.State(), again.State())
 	require.EqualValues(t, v.Hash(), whole.Hash())
 }
 
-// A transfer can continue with another node's snapshot, so the bytes must depend on the
-// state alone. They must not depend on how a node reached it: by all entries, by a
-// snapshot and the rest, or by several snapshots.
-func TestSnapshotBytesAreOfTheStateOnly(t *testing.T) {
+// An interrupted transfer can resume from another node's snapshot, so the bytes must depend only on
+// the state. It must not matter whether a node reached that state by applying every entry or by
+// restoring snapshots along the way.
+func TestSnapshotIsDeterministic(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		one, other := NewStore(), NewStore()
+		one := NewStore()
+		other := NewStore()
 		var ids []uint64
 		clock := int64(1000)
-		entry := func(commands ...Command) []Result {
+		applyToBoth := func(commands ...Command) []Result {
 			applyAt(t, other, clock, commands...)
 			return applyAt(t, one, clock, commands...)
 		}
@@ -321,21 +410,24 @@ func TestSnapshotBytesAreOfTheStateOnly(t *testing.T) {
 			clock += rapid.Int64Range(0, 20).Draw(rt, "clock")
 			switch rapid.IntRange(0, 5).Draw(rt, "action") {
 			case 0:
-				other = restored(t, other)
+				other = restoreFromSnapshot(t, other)
 			case 1:
 				other.View() // makes the tree shared
 			case 2:
-				ids = append(ids, entry(Command{Kind: KindOpenSession, SessionTTL: rapid.Int64Range(0, 200).Draw(rt, "ttl")})[0].SessionID)
+				ttl := rapid.Int64Range(0, 200).Draw(rt, "ttl")
+				ids = append(ids, applyToBoth(Command{Kind: KindOpenSession, SessionTTL: ttl})[0].SessionID)
 			case 3:
 				large := bytes.Repeat([]byte{'x'}, snapshotBatchSize/3)
-				entry(Command{Kind: KindPut, Key: fewKeys.Draw(rt, "key"), Value: large})
+				applyToBoth(Command{Kind: KindPut, Key: keyGen.Draw(rt, "key"), Value: large})
 			default:
-				commands := rapid.SliceOfN(fewCommands, 1, 5).Draw(rt, "commands")
+				commands := rapid.SliceOfN(commandGen, 1, 5).Draw(rt, "commands")
 				if len(ids) > 0 {
 					sequence := uint64(rapid.IntRange(1, 20).Draw(rt, "sequence"))
-					commands[0] = inSession(commands[0], rapid.SampledFrom(ids).Draw(rt, "session"), sequence, rapid.Uint64Range(0, sequence).Draw(rt, "acknowledged"))
+					id := rapid.SampledFrom(ids).Draw(rt, "session")
+					acknowledged := rapid.Uint64Range(0, sequence).Draw(rt, "acknowledged")
+					commands[0] = inSession(commands[0], id, sequence, acknowledged)
 				}
-				entry(commands...)
+				applyToBoth(commands...)
 			}
 			if rapid.Bool().Draw(rt, "membership") {
 				m := &kvv1.Membership{ClusterId: 1, Voters: []uint64{1, rapid.Uint64Range(2, 9).Draw(rt, "voter")}}
@@ -343,7 +435,8 @@ func TestSnapshotBytesAreOfTheStateOnly(t *testing.T) {
 					s.SetMembership(s.State().Index+1, 3, m)
 				}
 			}
-			require.True(rt, bytes.Equal(snapshotOf(t, one.View()), snapshotOf(t, other.View())), "the snapshots of index %d differ", one.State().Index)
+			identical := bytes.Equal(encodeSnapshot(t, one.View()), encodeSnapshot(t, other.View()))
+			require.True(rt, identical, "the snapshots at index %d differ", one.State().Index)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -11,25 +12,31 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// SnapshotDecoder builds a View from the output of WriteSnapshot. Its checksum protects the
-// content. It accepts pieces of any size and buffers one record at most. After an error, all further calls return the
-// same error. Not safe for concurrent use.
+var errDecoderFinished = errors.New("snapshot decoder has already finished")
+
+// SnapshotDecoder rebuilds a [View] from the output of [WriteSnapshot]. Write the snapshot to it in
+// chunks of any size, and then call [SnapshotDecoder.Finish].
+//
+// The decoder buffers at most one record and verifies the snapshot's checksum. Errors are sticky:
+// after one, every call returns the same error. A SnapshotDecoder is not safe for concurrent use.
 type SnapshotDecoder struct {
-	partial []byte // start of the next record, with its length prefix
-	header  *kvv1.SnapshotHeader
-	trailer *kvv1.SnapshotTrailer
-	tree    tree
-	records allocator
-	client  sessionTable
-	crc     uint32 // of the records before the current one
-	err     error
+	partial   []byte // the beginning of the next record, including its length prefix
+	header    *kvv1.SnapshotHeader
+	trailer   *kvv1.SnapshotTrailer
+	tree      tree
+	allocator allocator
+	sessions  sessionTable
+	crc       uint32 // checksum of the records before the current one
+	err       error
 }
 
-// NewSnapshotDecoder returns a decoder for one snapshot.
+// NewSnapshotDecoder returns a decoder for a single snapshot.
 func NewSnapshotDecoder() *SnapshotDecoder { return &SnapshotDecoder{tree: newTree()} }
 
-// Write decodes the next bytes of the snapshot. It does not keep p. After an error the
-// snapshot is useless, and n is 0.
+// Write decodes the next chunk of the snapshot. It implements [io.Writer] and does not retain p.
+//
+// Write fails if the snapshot is malformed, has an unknown format version or does not match its
+// checksum. It then returns n == 0, and the snapshot must be discarded.
 func (d *SnapshotDecoder) Write(p []byte) (n int, err error) {
 	if d.err == nil {
 		d.err = d.write(p)
@@ -42,36 +49,41 @@ func (d *SnapshotDecoder) Write(p []byte) (n int, err error) {
 
 func (d *SnapshotDecoder) write(p []byte) error {
 	for len(p) > 0 {
-		// Decode complete records without copying them.
+		// Fast path: decode complete records directly from p.
 		for len(d.partial) == 0 {
-			size, err := recordSize(p)
+			size, err := peekRecordSize(p)
 			if err != nil {
 				return err
 			}
 			if size == 0 || size > len(p) {
 				break
 			}
-			if err := d.record(p[:size]); err != nil {
+			if err := d.decodeRecord(p[:size]); err != nil {
 				return err
 			}
-			if p = p[size:]; len(p) == 0 {
+			p = p[size:]
+			if len(p) == 0 {
 				return nil
 			}
 		}
-		// Buffer the rest of the record, or the next byte of its length. The buffer grows
-		// with the data that arrives, not with a length that the data claims.
-		size, err := recordSize(d.partial)
+
+		// Buffer the rest of the record or, while its size is unknown, one more byte of its length
+		// prefix. The buffer only grows as data arrives, so a forged length cannot cause a huge
+		// allocation.
+		size, err := peekRecordSize(d.partial)
 		if err != nil {
 			return err
 		}
-		take := min(max(size-len(d.partial), 1), len(p))
-		d.partial = append(d.partial, p[:take]...)
-		p = p[take:]
-		if size, err = recordSize(d.partial); err != nil {
+		n := min(max(size-len(d.partial), 1), len(p))
+		d.partial = append(d.partial, p[:n]...)
+		p = p[n:]
+
+		size, err = peekRecordSize(d.partial)
+		if err != nil {
 			return err
 		}
 		if size == len(d.partial) {
-			if err := d.record(d.partial); err != nil {
+			if err := d.decodeRecord(d.partial); err != nil {
 				return err
 			}
 			d.partial = d.partial[:0]
@@ -83,133 +95,137 @@ func (d *SnapshotDecoder) write(p []byte) error {
 	return nil
 }
 
-// recordSize returns the size of the first record in b, with its length prefix. It
-// returns 0 if b is too short to tell.
-func recordSize(b []byte) (int, error) {
+// peekRecordSize returns the size of the first record in b, including its length prefix. It returns
+// 0 if b does not yet contain the whole prefix.
+func peekRecordSize(b []byte) (int, error) {
 	length, n := protowire.ConsumeVarint(b)
 	switch {
-	case n < 0 && len(b) >= 10:
-		return 0, errors.New("malformed snapshot: a length of more than 10 bytes")
+	case n < 0 && len(b) >= binary.MaxVarintLen64:
+		return 0, errors.New("malformed snapshot: length prefix is longer than 10 bytes")
 	case n < 0:
 		return 0, nil
 	case length == 0:
-		return 0, errors.New("malformed snapshot: an empty record")
+		return 0, errors.New("malformed snapshot: empty record")
 	case length > maxSnapshotRecordSize:
-		return 0, fmt.Errorf("record of %d bytes, at most %d: too large for a snapshot", length, maxSnapshotRecordSize)
+		return 0, tooLargeError("record", length, maxSnapshotRecordSize)
 	}
 	return n + int(length), nil
 }
 
-// record decodes one complete record with its length prefix.
-func (d *SnapshotDecoder) record(framed []byte) error {
+// decodeRecord decodes one complete record, which starts with its length prefix.
+func (d *SnapshotDecoder) decodeRecord(framed []byte) error {
 	if d.trailer != nil {
-		return errors.New("malformed snapshot: a record after the trailer")
+		return errors.New("malformed snapshot: record after the trailer")
 	}
-	_, n := protowire.ConsumeVarint(framed)
-	tag := framed[n]
-	body, m := protowire.ConsumeBytes(framed[n+1:])
-	if m < 0 {
-		return fmt.Errorf("malformed snapshot record: %w", protowire.ParseError(m))
+	_, prefixSize := protowire.ConsumeVarint(framed)
+	tag := framed[prefixSize]
+	body, fieldSize := protowire.ConsumeBytes(framed[prefixSize+1:])
+	if fieldSize < 0 {
+		return fmt.Errorf("malformed snapshot record: %w", protowire.ParseError(fieldSize))
 	}
-	if n+1+m != len(framed) {
+	if prefixSize+1+fieldSize != len(framed) {
 		return errors.New("malformed snapshot record: more than one field")
 	}
-	if (d.header == nil) != (tag == tagRecordHeader) {
-		return errors.New("malformed snapshot: the first record, and no other, must be a header")
+	if isFirst := d.header == nil; isFirst != (tag == tagRecordHeader) {
+		return errors.New("malformed snapshot: it must start with a header and contain only one")
 	}
+
 	var err error
 	switch tag {
 	case tagRecordHeader:
-		err = d.takeHeader(body)
+		err = d.decodeHeader(body)
 	case tagRecordItems:
-		err = d.takeItems(body)
+		err = d.decodeItems(body)
 	case tagRecordSession:
-		err = d.takeSession(body)
+		err = d.decodeSession(body)
 	case tagRecordTrailer:
-		err = d.takeTrailer(body)
+		err = d.decodeTrailer(body)
 	default:
-		// Skipping the record could lose data. A program that adds a kind must raise the
-		// format version.
+		// Skipping the record could lose data. Adding a kind of record requires a new format version.
 		err = errors.New("malformed snapshot: unknown kind of record")
 	}
 	d.crc = crc32.Update(d.crc, castagnoli, framed)
 	return err
 }
 
-func (d *SnapshotDecoder) takeHeader(body []byte) error {
-	h := &kvv1.SnapshotHeader{}
-	if err := proto.Unmarshal(body, h); err != nil {
+func (d *SnapshotDecoder) decodeHeader(body []byte) error {
+	header := &kvv1.SnapshotHeader{}
+	if err := proto.Unmarshal(body, header); err != nil {
 		return fmt.Errorf("malformed snapshot header: %w", err)
 	}
-	if h.GetFormat() != snapshotFormat {
-		return fmt.Errorf("snapshot: unknown format version %d, this program knows %d", h.GetFormat(), snapshotFormat)
+	if format := header.GetFormat(); format != snapshotFormat {
+		return fmt.Errorf("snapshot has unknown format version %d; this build supports version %d", format, snapshotFormat)
 	}
-	if h.Membership == nil {
-		h.Membership = &kvv1.Membership{}
+	if header.Membership == nil {
+		header.Membership = &kvv1.Membership{}
 	}
-	d.header = h
-	d.client.clock, d.client.last = int64(h.GetClockNanos()), h.GetLastSessionId()
+	d.header = header
+	d.sessions.clock = int64(header.GetClockNanos())
+	d.sessions.lastID = header.GetLastSessionId()
 	return nil
 }
 
-func (d *SnapshotDecoder) takeItems(body []byte) error {
+func (d *SnapshotDecoder) decodeItems(body []byte) error {
 	m := &kvv1.SnapshotItems{}
 	if err := proto.Unmarshal(body, m); err != nil {
 		return fmt.Errorf("malformed snapshot items: %w", err)
 	}
 	for _, item := range m.GetItems() {
-		r := d.records.record(item.Key, item.Value, notShared)
-		r.createRevision, r.modRevision, r.version = item.CreateRevision, item.ModRevision, item.Version
+		r := d.allocator.newRecord(item.Key, item.Value, neverShare)
+		r.createRevision = item.CreateRevision
+		r.modRevision = item.ModRevision
+		r.version = item.Version
 		d.tree.load(r)
 	}
 	return nil
 }
 
-func (d *SnapshotDecoder) takeSession(body []byte) error {
+func (d *SnapshotDecoder) decodeSession(body []byte) error {
 	m := &kvv1.Session{}
 	if err := proto.Unmarshal(body, m); err != nil {
 		return fmt.Errorf("malformed snapshot session: %w", err)
 	}
-	d.client.byID.Load(m.GetId(), sessionFromProto(m))
+	d.sessions.byID.Load(m.GetId(), sessionFromProto(m))
 	return nil
 }
 
-func (d *SnapshotDecoder) takeTrailer(body []byte) error {
-	t := &kvv1.SnapshotTrailer{}
-	if err := proto.Unmarshal(body, t); err != nil {
+func (d *SnapshotDecoder) decodeTrailer(body []byte) error {
+	trailer := &kvv1.SnapshotTrailer{}
+	if err := proto.Unmarshal(body, trailer); err != nil {
 		return fmt.Errorf("malformed snapshot trailer: %w", err)
 	}
-	if t.GetCrc32C() != d.crc {
-		return fmt.Errorf("snapshot checksum mismatch: trailer says %08x, bytes have %08x", t.GetCrc32C(), d.crc)
+	if trailer.GetCrc32C() != d.crc {
+		return fmt.Errorf("snapshot checksum mismatch: expected %08x, computed %08x", trailer.GetCrc32C(), d.crc)
 	}
-	d.trailer = t
+	d.trailer = trailer
 	return nil
 }
 
-// Finish returns the view if the snapshot is complete and consistent. The decoder can't
-// be used again.
+// Finish returns the decoded view. It fails if an earlier Write failed, if the snapshot is
+// truncated, or if it is followed by extra bytes. The decoder cannot be used afterward.
 func (d *SnapshotDecoder) Finish() (*View, error) {
 	if d.err != nil {
 		return nil, d.err
 	}
 	if d.trailer == nil {
-		d.err = fmt.Errorf("snapshot is truncated: it ends after %d keys", d.tree.size())
+		d.err = fmt.Errorf("snapshot is truncated after %d keys", d.tree.size())
 		return nil, d.err
 	}
 	if len(d.partial) > 0 {
 		d.err = fmt.Errorf("malformed snapshot: %d bytes after the trailer", len(d.partial))
 		return nil, d.err
 	}
-	v := &View{
+
+	d.err = errDecoderFinished
+	return &View{
 		tree:       d.tree,
-		sessions:   d.client,
+		sessions:   d.sessions,
 		membership: d.header.GetMembership(),
 		state: State{
-			Revision: d.header.GetRevision(), Index: d.header.GetIndex(), Term: d.header.GetTerm(), Keys: d.header.GetKeys(),
+			Revision: d.header.GetRevision(),
+			Index:    d.header.GetIndex(),
+			Term:     d.header.GetTerm(),
+			Keys:     d.header.GetKeys(),
 		},
-	}
-	d.err = errDecoderFinished
-	return v, nil
+	}, nil
 }
-
-var errDecoderFinished = errors.New("snapshot decoder is finished")

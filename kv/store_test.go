@@ -19,8 +19,8 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// A model is the simplest correct store. Each command works on a copy of the map, which
-// replaces the map if the command succeeds.
+// A model is the simplest possible correct store. Each command works on a copy of the map, which
+// replaces the original if the command succeeds.
 type model struct {
 	items    map[string]Item
 	revision uint64
@@ -40,32 +40,48 @@ func (m *model) apply(index uint64, c *Command) Result {
 		s := &steps[i]
 		r := Result{Succeeded: true}
 		old, found := work[string(s.Key)]
-		see := func() {
-			r.Found, r.Value = found, old.Value
-			r.Version, r.CreateRevision, r.ModRevision = old.Version, old.CreateRevision, old.ModRevision
+		recordRead := func() {
+			r.Found = found
+			r.Value = old.Value
+			r.Version = old.Version
+			r.CreateRevision = old.CreateRevision
+			r.ModRevision = old.ModRevision
+		}
+		matches := found && string(old.Value) == string(s.Expect)
+		if s.ExpectAbsent {
+			matches = !found
 		}
 		switch {
 		case s.Kind == KindGet:
-			see()
+			recordRead()
 		case s.Kind == KindDelete:
 			r.Found = found
 			delete(work, string(s.Key))
 			changed = changed || found
-		case s.Kind == KindCompareAndSwap && (s.ExpectAbsent && found || !s.ExpectAbsent && (!found || string(old.Value) != string(s.Expect))):
-			see()
+		case s.Kind == KindCompareAndSwap && !matches:
+			recordRead()
 			r.Succeeded = false
 		default:
-			next := Item{Key: s.Key, Value: s.Value, Version: old.Version + 1, CreateRevision: old.CreateRevision, ModRevision: m.revision + 1}
+			next := Item{
+				Key:            s.Key,
+				Value:          s.Value,
+				Version:        old.Version + 1,
+				CreateRevision: old.CreateRevision,
+				ModRevision:    m.revision + 1,
+			}
 			if !found {
 				next.CreateRevision = m.revision + 1
 			}
 			work[string(s.Key)] = next
-			r.Version, r.CreateRevision, r.ModRevision = next.Version, next.CreateRevision, next.ModRevision
+			r.Version = next.Version
+			r.CreateRevision = next.CreateRevision
+			r.ModRevision = next.ModRevision
 			changed = true
 		}
 		result.Steps = append(result.Steps, r)
 		if !r.Succeeded {
-			result.Succeeded, changed = false, false
+			result.Succeeded = false
+			changed = false
 			for j := range result.Steps[:i] {
 				if undone := &result.Steps[j]; steps[j].Kind != KindGet {
 					*undone = Result{Found: undone.Found}
@@ -79,9 +95,11 @@ func (m *model) apply(index uint64, c *Command) Result {
 		m.revision++
 	}
 	for i := range result.Steps {
-		result.Steps[i].Revision, result.Steps[i].Index = m.revision, index
+		result.Steps[i].Revision = m.revision
+		result.Steps[i].Index = index
 	}
-	result.Revision, result.Index = m.revision, index
+	result.Revision = m.revision
+	result.Index = index
 	if c.Kind != KindBatch {
 		return result.Steps[0]
 	}
@@ -94,8 +112,8 @@ func (m *model) clone() *model {
 	return &c
 }
 
-// slice returns the items from start to end in order. A nil end means no limit.
-func (m *model) slice(start, end []byte) []Item {
+// scan returns the items in [start, end) in key order. A nil end means no upper bound.
+func (m *model) scan(start, end []byte) []Item {
 	var items []Item
 	for _, k := range slices.Sorted(maps.Keys(m.items)) {
 		if k >= string(start) && (end == nil || k < string(end)) {
@@ -105,85 +123,88 @@ func (m *model) slice(start, end []byte) []Item {
 	return items
 }
 
-func collect(v *View, start, end []byte) []Item {
+func scanItems(v *View, start, end []byte) []Item {
 	var items []Item
-	v.Scan(start, end, func(it Item) bool { items = append(items, it); return true })
+	v.Scan(start, end, func(item Item) bool { items = append(items, item); return true })
 	return items
 }
 
-// same treats nil and empty slices as equal. It compares byte slices as a whole, because
-// comparing elements would take most of the test's time.
-var same = cmp.Options{
+// equateContent treats nil and empty slices as equal. It compares byte slices as a whole, because
+// comparing them element by element would dominate the running time.
+var equateContent = cmp.Options{
 	cmp.Comparer(bytes.Equal),
 	cmp.FilterPath(func(p cmp.Path) bool { return p.Last().Type() != reflect.TypeFor[[]byte]() }, cmpopts.EquateEmpty()),
 }
 
-// equal compares all contents of a view with the model.
-func (m *model) equal(t interface{ Fatalf(string, ...any) }, v *View, what string) {
+// requireEqual fails the test unless the view has the same content as the model.
+func (m *model) requireEqual(t interface{ Fatalf(string, ...any) }, v *View, name string) {
 	want := State{Revision: m.revision, Index: m.index, Term: m.term, Keys: uint64(len(m.items))}
 	if v.State() != want || v.tree.size() != len(m.items) {
-		t.Fatalf("%s: state %+v with %d keys, want %+v", what, v.State(), v.tree.size(), want)
+		t.Fatalf("%s: state %+v with %d keys, want %+v", name, v.State(), v.tree.size(), want)
 	}
-	if diff := cmp.Diff(m.slice(nil, nil), collect(v, nil, nil), same); diff != "" {
-		t.Fatalf("%s:\n%s", what, diff)
+	if diff := cmp.Diff(m.scan(nil, nil), scanItems(v, nil, nil), equateContent); diff != "" {
+		t.Fatalf("%s:\n%s", name, diff)
 	}
 }
 
-// Few keys and values, so that commands interact. Their sizes lie on both sides of
-// maxOverwriteSize.
+// The generators draw from few keys and values so that commands interact. The value sizes lie on
+// both sides of maxOverwriteSize.
 var (
-	fewKeys   = rapid.Custom(func(t *rapid.T) []byte { return fmt.Appendf(nil, "k%d", rapid.IntRange(0, 30).Draw(t, "key")) })
-	fewValues = rapid.Custom(func(t *rapid.T) []byte {
+	keyGen = rapid.Custom(func(t *rapid.T) []byte {
+		return fmt.Appendf(nil, "k%d", rapid.IntRange(0, 30).Draw(t, "key"))
+	})
+	valueGen = rapid.Custom(func(t *rapid.T) []byte {
 		size := rapid.SampledFrom([]int{0, 250, 250, maxOverwriteSize, maxOverwriteSize + 1}).Draw(t, "size")
 		return bytes.Repeat([]byte{byte(rapid.IntRange(0, 2).Draw(t, "value"))}, size)
 	})
-	fewSteps = rapid.Custom(func(t *rapid.T) Command {
+	stepGen = rapid.Custom(func(t *rapid.T) Command {
 		c := Command{
 			Kind: rapid.SampledFrom([]Kind{KindPut, KindPut, KindDelete, KindCompareAndSwap, KindGet}).Draw(t, "kind"),
-			Key:  fewKeys.Draw(t, "key"),
+			Key:  keyGen.Draw(t, "key"),
 		}
 		switch c.Kind {
 		case KindPut:
-			c.Value = fewValues.Draw(t, "value")
+			c.Value = valueGen.Draw(t, "value")
 		case KindCompareAndSwap:
-			c.Value, c.Expect = fewValues.Draw(t, "value"), fewValues.Draw(t, "expect")
+			c.Value = valueGen.Draw(t, "value")
+			c.Expect = valueGen.Draw(t, "expect")
 			c.ExpectAbsent = rapid.Bool().Draw(t, "absent")
 		case KindDelete, KindGet, KindBatch, KindOpenSession, KindRenewSession, KindCloseSession:
 		}
 		return c
 	})
-	fewCommands = rapid.Custom(func(t *rapid.T) Command {
-		c := fewSteps.Draw(t, "command")
+	commandGen = rapid.Custom(func(t *rapid.T) Command {
+		c := stepGen.Draw(t, "command")
 		if c.Kind == KindGet {
-			c = Command{Kind: KindBatch, Steps: rapid.SliceOfN(fewSteps, 0, 6).Draw(t, "steps")}
+			c = Command{Kind: KindBatch, Steps: rapid.SliceOfN(stepGen, 0, 6).Draw(t, "steps")}
 		}
 		return c
 	})
 )
 
-// The store behaves like the model. The test applies commands separately and packed,
-// takes views that later writes must not change, and restores snapshots in other stores.
-func TestStoreIsModel(t *testing.T) {
+// The store behaves like the model. The test applies entries with varying numbers of commands,
+// takes views that later writes must not change, and restores snapshots into other stores.
+func TestStoreMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		// A short mask causes hash collisions.
 		hasher := newHasher()
-		hasher.mask = rapid.SampledFrom([]uint64{math.MaxUint64, 7, 0}).Draw(t, "mask of hashes")
+		hasher.mask = rapid.SampledFrom([]uint64{math.MaxUint64, 7, 0}).Draw(t, "hash mask")
 		store := newStore(hasher)
 		m := &model{items: map[string]Item{}, revision: 1}
-		type taken struct {
-			view *View
-			then *model
+		type savedView struct {
+			view  *View
+			model *model
 		}
-		var views []taken
+		var views []savedView
 		// Results must not change after later writes.
-		var answered, answers [][]Result
-		var read, reads []Item
+		var gotResults, wantResults [][]Result
+		var gotItems, wantItems []Item
 		t.Repeat(map[string]func(*rapid.T){
 			"apply": func(t *rapid.T) {
 				m.index++
 				m.term += rapid.Uint64Range(0, 1).Draw(t, "terms")
-				commands := rapid.SliceOfN(fewCommands, 0, 5).Draw(t, "commands")
-				data := encode(0, commands...)
+				commands := rapid.SliceOfN(commandGen, 0, 5).Draw(t, "commands")
+				data := encodeEntry(0, commands...)
 				got, err := store.Apply(m.index, m.term, data, nil)
 				require.NoError(t, err)
 				// The store must have copied the data that it keeps.
@@ -192,74 +213,79 @@ func TestStoreIsModel(t *testing.T) {
 				for i := range commands {
 					want = append(want, m.apply(m.index, &commands[i]))
 				}
-				diff := cmp.Diff(want, got, same)
+				diff := cmp.Diff(want, got, equateContent)
 				require.Equal(t, "", diff, "results (-model +store):\n%s", diff)
-				answered, answers = append(answered, got), append(answers, want)
+				gotResults = append(gotResults, got)
+				wantResults = append(wantResults, want)
 			},
 			"empty entry": func(t *rapid.T) {
 				m.index++
 				m.term++
 				got, err := store.Apply(m.index, m.term, nil, nil)
 				require.NoError(t, err)
-				require.LessOrEqual(t, len(got), 0, "%v", got)
+				require.Empty(t, got)
 			},
 			"get": func(t *rapid.T) {
-				key := fewKeys.Draw(t, "key")
+				key := keyGen.Draw(t, "key")
 				got, state, found := store.Get(key)
 				want, wantFound := m.items[string(key)]
-				diff := cmp.Diff(want, got, same)
+				diff := cmp.Diff(want, got, equateContent)
 				require.Equal(t, "", diff, "found %v, want %v\n%s", found, wantFound, diff)
 				require.Equal(t, wantFound, found, "found %v, want %v\n%s", found, wantFound, diff)
 				require.Equal(t, store.State(), state, "state %+v", state)
-				read, reads = append(read, got), append(reads, want)
+				gotItems = append(gotItems, got)
+				wantItems = append(wantItems, want)
 			},
 			"scan": func(t *rapid.T) {
-				start, end := fewKeys.Draw(t, "start"), fewKeys.Draw(t, "end")
+				start := keyGen.Draw(t, "start")
+				end := keyGen.Draw(t, "end")
 				if rapid.Bool().Draw(t, "unbounded") {
 					end = nil
 				}
 				limit := rapid.IntRange(1, 10).Draw(t, "limit")
-				want := m.slice(start, end)
+				want := m.scan(start, end)
 				var got []Item
-				store.View().Scan(start, end, func(it Item) bool { got = append(got, it); return len(got) < limit })
-				require.Equal(t, "", cmp.Diff(want[:min(limit, len(want))], got, same))
+				store.View().Scan(start, end, func(item Item) bool { got = append(got, item); return len(got) < limit })
+				require.Equal(t, "", cmp.Diff(want[:min(limit, len(want))], got, equateContent))
 			},
-			"view": func(*rapid.T) { views = append(views, taken{store.View(), m.clone()}) },
+			"view": func(*rapid.T) { views = append(views, savedView{store.View(), m.clone()}) },
 			"restore a view": func(t *rapid.T) {
 				if len(views) == 0 {
-					t.Skip("none taken")
+					t.Skip("no view has been taken")
 				}
 				from := rapid.SampledFrom(views).Draw(t, "view")
 				store.Restore(from.view)
-				m = from.then.clone()
+				m = from.model.clone()
 			},
 			"restore a snapshot": func(t *rapid.T) {
 				view := store.View()
 				var buf bytes.Buffer
 				require.NoError(t, WriteSnapshot(&buf, view))
-				other, err := decode(buf.Bytes(), rapid.IntRange(1, buf.Len()).Draw(t, "piece"))
+				other, err := decodeSnapshot(buf.Bytes(), rapid.IntRange(1, buf.Len()).Draw(t, "chunk size"))
 				require.NoError(t, err)
 				require.True(t, other.Hash() == view.Hash(), "the snapshot's hash differs from the store's")
 				store = newStore(hasher)
 				store.Restore(other)
 			},
 			"": func(t *rapid.T) {
-				// Only sometimes, because a view prevents overwriting in place.
-				if rapid.Bool().Draw(t, "look at all") {
-					m.equal(t, store.View(), "store")
+				// Do not always take a view, because that would prevent overwriting in place.
+				if rapid.Bool().Draw(t, "compare everything") {
+					m.requireEqual(t, store.View(), "store")
 				}
 				for key, want := range m.items {
-					if got := store.find([]byte(key)); got == nil || got != store.tree.get([]byte(key)) || got.modRevision != want.ModRevision {
-						t.Fatalf("%s: index and tree have %+v and %+v, want %+v", key, got, store.tree.get([]byte(key)), want)
+					got := store.find([]byte(key))
+					inTree := store.tree.get([]byte(key))
+					if got == nil || got != inTree || got.modRevision != want.ModRevision {
+						t.Fatalf("%s: index and tree have %+v and %+v, want %+v", key, got, inTree, want)
 					}
 				}
 			},
 		})
-		m.equal(t, store.View(), "store")
-		diff := cmp.Diff(answers, answered, same) + cmp.Diff(reads, read, same)
-		require.Equal(t, "", diff, "answers changed after they were given:\n%s", diff)
+		m.requireEqual(t, store.View(), "store")
+		diff := cmp.Diff(wantResults, gotResults, equateContent) + cmp.Diff(wantItems, gotItems, equateContent)
+		require.Equal(t, "", diff, "results changed after they were returned")
 		for i, v := range views {
-			v.then.equal(t, v.view, fmt.Sprintf("view %d", i))
+			v.model.requireEqual(t, v.view, fmt.Sprintf("view %d", i))
 		}
 	})
 }
@@ -267,7 +293,7 @@ func TestStoreIsModel(t *testing.T) {
 func apply(t testing.TB, s *Store, commands ...Command) []Result {
 	t.Helper()
 	index := s.State().Index + 1
-	results, err := s.Apply(index, 1, encode(0, commands...), nil)
+	results, err := s.Apply(index, 1, encodeEntry(0, commands...), nil)
 	require.NoError(t, err)
 	return results
 }
@@ -276,7 +302,9 @@ func put(key, value string) Command {
 	return Command{Kind: KindPut, Key: []byte(key), Value: []byte(value)}
 }
 
-// The semantics of each command, as a table.
+func batch(steps ...Command) Command { return Command{Kind: KindBatch, Steps: steps} }
+
+// TestCommands specifies the result of each kind of command.
 func TestCommands(t *testing.T) {
 	del := Command{Kind: KindDelete, Key: []byte("a")}
 	get := Command{Kind: KindGet, Key: []byte("a")}
@@ -284,49 +312,106 @@ func TestCommands(t *testing.T) {
 		return Command{Kind: KindCompareAndSwap, Key: []byte("a"), Expect: []byte(expect), Value: []byte(value)}
 	}
 	create := Command{Kind: KindCompareAndSwap, Key: []byte("a"), ExpectAbsent: true, Value: []byte("new")}
-	batch := func(steps ...Command) Command { return Command{Kind: KindBatch, Steps: steps} }
 	for _, c := range []struct {
 		name     string
 		commands []Command
 		want     string // result of the last command
 	}{
-		{"first put", []Command{put("a", "1")}, "rev 2, ok, version 1, created 2, modified 2"},
-		{"second put", []Command{put("a", "1"), put("a", "2")}, "rev 3, ok, version 2, created 2, modified 3"},
-		{"delete", []Command{put("a", "1"), del}, "rev 3, ok, found"},
-		{"delete of nothing", []Command{del}, "rev 1, ok"},
-		{"put after delete", []Command{put("a", "1"), put("a", "2"), del, put("a", "3")}, "rev 5, ok, version 1, created 5, modified 5"},
-		{"swap", []Command{put("a", "1"), swap("1", "2")}, "rev 3, ok, version 2, created 2, modified 3"},
-		{"swap of another value", []Command{put("a", "1"), swap("2", "3")}, "rev 2, failed, found \"1\", version 1, created 2, modified 2"},
-		{"swap of nothing", []Command{swap("", "1")}, "rev 1, failed"},
-		{"swap of an empty value", []Command{put("a", ""), swap("", "1")}, "rev 3, ok, version 2, created 2, modified 3"},
-		{"create", []Command{create}, "rev 2, ok, version 1, created 2, modified 2"},
-		{"create what is there", []Command{put("a", "1"), create}, "rev 2, failed, found \"1\", version 1, created 2, modified 2"},
-		{"empty batch", []Command{batch()}, "rev 1, ok"},
-		{"batch of reads", []Command{put("a", "1"), batch(get)}, "rev 2, ok [rev 2, ok, found \"1\", version 1, created 2, modified 2]"},
 		{
-			"batch",
-			[]Command{batch(put("a", "1"), get, put("a", "2"), del, del)},
-			"rev 2, ok [rev 2, ok, version 1, created 2, modified 2; rev 2, ok, found \"1\", version 1, created 2, modified 2; " +
+			name:     "first put",
+			commands: []Command{put("a", "1")},
+			want:     "rev 2, ok, version 1, created 2, modified 2",
+		},
+		{
+			name:     "second put",
+			commands: []Command{put("a", "1"), put("a", "2")},
+			want:     "rev 3, ok, version 2, created 2, modified 3",
+		},
+		{
+			name:     "delete",
+			commands: []Command{put("a", "1"), del},
+			want:     "rev 3, ok, found",
+		},
+		{
+			name:     "delete of a missing key",
+			commands: []Command{del},
+			want:     "rev 1, ok",
+		},
+		{
+			name:     "put after delete",
+			commands: []Command{put("a", "1"), put("a", "2"), del, put("a", "3")},
+			want:     "rev 5, ok, version 1, created 5, modified 5",
+		},
+		{
+			name:     "swap",
+			commands: []Command{put("a", "1"), swap("1", "2")},
+			want:     "rev 3, ok, version 2, created 2, modified 3",
+		},
+		{
+			name:     "swap with a mismatch",
+			commands: []Command{put("a", "1"), swap("2", "3")},
+			want:     "rev 2, failed, found \"1\", version 1, created 2, modified 2",
+		},
+		{
+			name:     "swap of a missing key",
+			commands: []Command{swap("", "1")},
+			want:     "rev 1, failed",
+		},
+		{
+			name:     "swap of an empty value",
+			commands: []Command{put("a", ""), swap("", "1")},
+			want:     "rev 3, ok, version 2, created 2, modified 3",
+		},
+		{
+			name:     "create",
+			commands: []Command{create},
+			want:     "rev 2, ok, version 1, created 2, modified 2",
+		},
+		{
+			name:     "create of an existing key",
+			commands: []Command{put("a", "1"), create},
+			want:     "rev 2, failed, found \"1\", version 1, created 2, modified 2",
+		},
+		{
+			name:     "empty batch",
+			commands: []Command{batch()},
+			want:     "rev 1, ok",
+		},
+		{
+			name:     "batch of reads",
+			commands: []Command{put("a", "1"), batch(get)},
+			want:     "rev 2, ok [rev 2, ok, found \"1\", version 1, created 2, modified 2]",
+		},
+		{
+			name:     "batch",
+			commands: []Command{batch(put("a", "1"), get, put("a", "2"), del, del)},
+			want: "rev 2, ok [rev 2, ok, version 1, created 2, modified 2; " +
+				"rev 2, ok, found \"1\", version 1, created 2, modified 2; " +
 				"rev 2, ok, version 2, created 2, modified 2; rev 2, ok, found; rev 2, ok]",
 		},
 		{
-			"aborted batch",
-			[]Command{put("a", "1"), batch(get, del, put("b", "1"), swap("1", "2"), get)},
-			"rev 2, failed [rev 2, ok, found \"1\", version 1, created 2, modified 2; rev 2, failed, found; rev 2, failed; rev 2, failed]",
+			name:     "aborted batch",
+			commands: []Command{put("a", "1"), batch(get, del, put("b", "1"), swap("1", "2"), get)},
+			want: "rev 2, failed [rev 2, ok, found \"1\", version 1, created 2, modified 2; " +
+				"rev 2, failed, found; rev 2, failed; rev 2, failed]",
 		},
-		{"after an aborted batch", []Command{put("a", "1"), batch(del, swap("1", "2")), swap("1", "2")}, "rev 3, ok, version 2, created 2, modified 3"},
+		{
+			name:     "after an aborted batch",
+			commands: []Command{put("a", "1"), batch(del, swap("1", "2")), swap("1", "2")},
+			want:     "rev 3, ok, version 2, created 2, modified 3",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			results := apply(t, NewStore(), c.commands...)
 			if len(results) != len(c.commands) {
 				t.Fatalf("%d results for %d commands", len(results), len(c.commands))
 			}
-			require.Equal(t, c.want, describe(&results[len(results)-1]))
+			require.Equal(t, c.want, formatResult(&results[len(results)-1]))
 		})
 	}
 }
 
-func describe(r *Result) string {
+func formatResult(r *Result) string {
 	s := fmt.Sprintf("rev %d, failed", r.Revision)
 	if r.Succeeded {
 		s = fmt.Sprintf("rev %d, ok", r.Revision)
@@ -341,7 +426,7 @@ func describe(r *Result) string {
 		s += fmt.Sprintf(", version %d, created %d, modified %d", r.Version, r.CreateRevision, r.ModRevision)
 	}
 	for i := range r.Steps {
-		s += []string{" [", "; "}[min(i, 1)] + describe(&r.Steps[i])
+		s += []string{" [", "; "}[min(i, 1)] + formatResult(&r.Steps[i])
 	}
 	if len(r.Steps) > 0 {
 		s += "]"
@@ -349,24 +434,29 @@ func describe(r *Result) string {
 	return s
 }
 
-func TestApplyRefusesWhatItAppliedBefore(t *testing.T) {
+func TestApplyRejectsAppliedEntry(t *testing.T) {
 	s := NewStore()
 	apply(t, s, put("a", "1"))
-	_, err := s.Apply(1, 1, encode(0, put("a", "2")), nil)
+	_, err := s.Apply(1, 1, encodeEntry(0, put("a", "2")), nil)
 	require.Error(t, err, "entry 1 was applied twice")
-	it, _, _ := s.Get([]byte("a"))
-	require.Equal(t, "1", string(it.Value), "value %q", it.Value)
+	item, _, _ := s.Get([]byte("a"))
+	require.Equal(t, "1", string(item.Value), "value %q", item.Value)
 }
 
-func TestMembershipTravels(t *testing.T) {
+func TestMembershipIsPartOfViews(t *testing.T) {
 	s := NewStore()
 	require.NotNil(t, s.Membership(), "nil membership of a new store")
 	before := s.View()
-	m := &kvv1.Membership{ClusterId: 9, Voters: []uint64{1, 2}, Nodes: []*kvv1.Member{{Id: 1, Incarnation: 5, Address: "a", PeerAddress: "b"}}, RemovedIds: []uint64{3}}
+	m := &kvv1.Membership{
+		ClusterId:  9,
+		Voters:     []uint64{1, 2},
+		Nodes:      []*kvv1.Member{{Id: 1, Incarnation: 5, Address: "a", PeerAddress: "b"}},
+		RemovedIds: []uint64{3},
+	}
 	s.SetMembership(4, 2, m)
 	got := s.State()
 	require.Equal(t, (State{Revision: 1, Index: 4, Term: 2}), got, "state %+v", got)
-	require.EqualValues(t, 0, before.Membership().GetClusterId(), "membership is not that of the index")
+	require.EqualValues(t, 0, before.Membership().GetClusterId(), "an earlier view has the new membership")
 	require.True(t, s.View().Membership() == m)
 	require.True(t, s.Membership() == m)
 	other := NewStore()
@@ -376,37 +466,39 @@ func TestMembershipTravels(t *testing.T) {
 	}
 }
 
-// Appending to a slice from the store does not damage the store.
-func TestItemsAreCapped(t *testing.T) {
+// Appending to a slice that the store returned does not corrupt the store.
+func TestAppendingToItemIsSafe(t *testing.T) {
 	s := NewStore()
 	apply(t, s, put("key", "value"))
-	it, _, _ := s.Get([]byte("key"))
-	_ = append(it.Key, 'x')
-	_ = append(it.Value, 'y')
+	item, _, _ := s.Get([]byte("key"))
+	_ = append(item.Key, 'x')
+	_ = append(item.Value, 'y')
 	got, _, _ := s.Get([]byte("key"))
 	require.Equal(t, "key", string(got.Key), "%+v", got)
 	require.Equal(t, "value", string(got.Value), "%+v", got)
 	require.EqualValues(t, 2, got.CreateRevision, "%+v", got)
 }
 
-// For the race detector: readers, views and restores run beside a writer.
+// Reads, views and restores run concurrently with a writer. This test is mainly for the race
+// detector.
 func TestConcurrentReaders(t *testing.T) {
-	s, twin := NewStore(), NewStore()
+	s := NewStore()
+	restored := NewStore()
 	var wg sync.WaitGroup
 	for range 3 {
 		wg.Go(func() {
 			for {
 				v := s.View()
 				n := 0
-				v.Scan(nil, nil, func(it Item) bool { n += int(it.Version); return true })
+				v.Scan(nil, nil, func(item Item) bool { n += int(item.Version); return true })
 				if n != int(v.State().Index) {
 					t.Errorf("view at %d shows %d writes", v.State().Index, n)
 				}
-				it, state, _ := s.Get([]byte("k1"))
-				if it.ModRevision > state.Revision {
-					t.Errorf("item of revision %d at %d", it.ModRevision, state.Revision)
+				item, state, _ := s.Get([]byte("k1"))
+				if item.ModRevision > state.Revision {
+					t.Errorf("item of revision %d at %d", item.ModRevision, state.Revision)
 				}
-				twin.Restore(v)
+				restored.Restore(v)
 				if state.Index == 300 {
 					return
 				}
@@ -419,7 +511,7 @@ func TestConcurrentReaders(t *testing.T) {
 	wg.Wait()
 }
 
-func TestHashTellsStatesApart(t *testing.T) {
+func TestHashDistinguishesStates(t *testing.T) {
 	hash := func(commands ...Command) [32]byte {
 		s := NewStore()
 		apply(t, s, commands...)
@@ -427,12 +519,12 @@ func TestHashTellsStatesApart(t *testing.T) {
 	}
 	seen := map[[32]byte]string{}
 	for name, h := range map[string][32]byte{
-		"empty":         hash(),
-		"put":           hash(put("a", "b")),
-		"other split":   hash(put("ab", "")),
-		"twice":         hash(put("a", "b"), put("a", "b")),
-		"recreated":     hash(put("a", "b"), Command{Kind: KindDelete, Key: []byte("a")}, put("a", "b")),
-		"only revision": hash(put("a", "b"), Command{Kind: KindDelete, Key: []byte("a")}),
+		"empty":                     hash(),
+		"put":                       hash(put("a", "b")),
+		"same bytes, longer key":    hash(put("ab", "")),
+		"twice":                     hash(put("a", "b"), put("a", "b")),
+		"recreated":                 hash(put("a", "b"), Command{Kind: KindDelete, Key: []byte("a")}, put("a", "b")),
+		"only the revision differs": hash(put("a", "b"), Command{Kind: KindDelete, Key: []byte("a")}),
 	} {
 		other, ok := seen[h]
 		assert.False(t, ok, "%q and %q have the same hash", name, other)
@@ -445,7 +537,7 @@ func TestHashTellsStatesApart(t *testing.T) {
 func TestLargeValuesAreShared(t *testing.T) {
 	large := bytes.Repeat([]byte("x"), minSharedValueSize)
 	for _, c := range []struct {
-		what     string
+		name     string
 		commands []Command
 		shared   bool
 	}{
@@ -453,17 +545,18 @@ func TestLargeValuesAreShared(t *testing.T) {
 		{"one of two", []Command{{Kind: KindPut, Key: []byte("k"), Value: large}, put("other", string(large))}, false},
 		{"small", []Command{{Kind: KindPut, Key: []byte("k"), Value: large[1:]}}, false},
 	} {
-		s, data := NewStore(), encode(0, c.commands...)
+		s := NewStore()
+		data := encodeEntry(0, c.commands...)
 		_, err := s.Apply(1, 1, data, nil)
 		require.NoError(t, err)
-		it, _, _ := s.Get([]byte("k"))
-		before := bytes.Clone(it.Value)
+		item, _, _ := s.Get([]byte("k"))
+		before := bytes.Clone(item.Value)
 		i := bytes.IndexByte(data, 'x')
 		data[i] = 'y'
-		shared := !bytes.Equal(it.Value, before)
-		assert.Equal(t, c.shared, shared, "%s: shared is %v", c.what, shared)
-		if cap(it.Value) != len(it.Value) {
-			t.Errorf("%s: an append to the value would reach %d bytes beyond it", c.what, cap(it.Value)-len(it.Value))
+		shared := !bytes.Equal(item.Value, before)
+		assert.Equal(t, c.shared, shared, "%s: value shares memory with its entry", c.name)
+		if cap(item.Value) != len(item.Value) {
+			t.Errorf("%s: the value has %d bytes of spare capacity", c.name, cap(item.Value)-len(item.Value))
 		}
 	}
 }

@@ -7,30 +7,32 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// tree maps keys to records in order. Each slot holds the first 16 bytes of its key, so a
-// search rarely has to read a record. Each such read is a cache miss.
+// A tree is a copy-on-write B-tree of records, ordered by key.
 type tree struct{ slots *btree.BTreeG[slot] }
 
+// A slot is an element of the tree. It caches a prefix of its key so that a search rarely has to
+// dereference the record, which would be a cache miss.
 type slot struct {
-	high, low uint64 // first 16 bytes of the key, big endian, padded with zeros
+	high, low uint64 // the first slotPrefixSize bytes of the key, big-endian and zero-padded
 	record    *record
 }
 
-func newTree() tree {
-	return tree{btree.NewBTreeGOptions(slotLess, btree.Options{NoLocks: true})}
-}
+const slotPrefixSize = 16
 
-const slotPrefix = 16
+func newTree() tree {
+	return tree{slots: btree.NewBTreeGOptions(slotLess, btree.Options{NoLocks: true})}
+}
 
 func newSlot(r *record) slot {
-	if len(r.inline) >= slotPrefix {
-		return slot{binary.BigEndian.Uint64(r.inline), binary.BigEndian.Uint64(r.inline[8:]), r}
+	if key := r.inline; len(key) >= slotPrefixSize {
+		return slot{high: binary.BigEndian.Uint64(key), low: binary.BigEndian.Uint64(key[8:]), record: r}
 	}
-	var prefix [slotPrefix]byte
+	var prefix [slotPrefixSize]byte
 	copy(prefix[:], r.inline)
-	return slot{binary.BigEndian.Uint64(prefix[:]), binary.BigEndian.Uint64(prefix[8:]), r}
+	return slot{high: binary.BigEndian.Uint64(prefix[:]), low: binary.BigEndian.Uint64(prefix[8:]), record: r}
 }
 
+// slotLess orders slots like bytes.Compare orders their keys.
 func slotLess(a, b slot) bool {
 	switch {
 	case a.high != b.high:
@@ -38,44 +40,48 @@ func slotLess(a, b slot) bool {
 	case a.low != b.low:
 		return a.low < b.low
 	}
-	if x, y := len(a.record.inline), len(b.record.inline); x <= slotPrefix && y <= slotPrefix {
-		// The keys differ only in trailing zeros.
-		return x < y
+	keyA := a.record.inline
+	keyB := b.record.inline
+	if len(keyA) <= slotPrefixSize && len(keyB) <= slotPrefixSize {
+		// The keys can differ only in their number of trailing zeros.
+		return len(keyA) < len(keyB)
 	}
-	return bytes.Compare(a.record.inline, b.record.inline) < 0
+	return bytes.Compare(keyA, keyB) < 0
 }
 
-// set stores a record and returns the one it replaces, or nil.
+// set inserts a record and returns the record that it replaces, or nil.
 func (t tree) set(r *record) *record {
-	before, _ := t.slots.Set(newSlot(r))
-	return before.record
+	replaced, _ := t.slots.Set(newSlot(r))
+	return replaced.record
 }
 
-// get returns the record of a key, or nil.
+// get returns the record for key, or nil.
 func (t tree) get(key []byte) *record {
-	s, _ := t.slots.Get(newSlot(&record{inline: key}))
-	return s.record
+	found, _ := t.slots.Get(newSlot(&record{inline: key}))
+	return found.record
 }
 
-// remove removes a key and returns its record, or nil.
+// remove deletes key and returns its record, or nil.
 func (t tree) remove(key []byte) *record {
-	before, _ := t.slots.Delete(newSlot(&record{inline: key}))
-	return before.record
+	removed, _ := t.slots.Delete(newSlot(&record{inline: key}))
+	return removed.record
 }
 
-// load appends a record. Its key must be the greatest.
+// load is a faster set for bulk loading. The record's key must be greater than all others.
 func (t tree) load(r *record) { t.slots.Load(newSlot(r)) }
 
 func (t tree) size() int { return t.slots.Len() }
 
-// copy takes constant time. Afterwards both trees copy a node before they change it.
-func (t tree) copy() tree { return tree{t.slots.Copy()} }
+// clone copies the tree in constant time. Afterward, both trees copy a node before modifying it.
+func (t tree) clone() tree { return tree{slots: t.slots.Copy()} }
 
-// ascend visits the records from a key onwards, in order, until visit returns false.
-func (t tree) ascend(from []byte, visit func(*record) bool) {
-	t.slots.Ascend(newSlot(&record{inline: from}), func(s slot) bool { return visit(s.record) })
+// ascend calls visit in key order for each record whose key is at least start, until visit returns
+// false.
+func (t tree) ascend(start []byte, visit func(*record) bool) {
+	t.slots.Ascend(newSlot(&record{inline: start}), func(s slot) bool { return visit(s.record) })
 }
 
+// scan calls visit in key order for each record, until visit returns false.
 func (t tree) scan(visit func(*record) bool) {
 	t.slots.Scan(func(s slot) bool { return visit(s.record) })
 }

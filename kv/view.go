@@ -10,30 +10,36 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// View is an immutable state of a store. It keeps overwritten records in memory. Safe for
-// concurrent use.
+// View is an immutable, point-in-time copy of a [Store]. It is safe for concurrent use.
+//
+// A view needs no closing, but as long as it is reachable it prevents the values that the store has
+// since overwritten or deleted from being garbage collected.
 type View struct {
-	copying    sync.Mutex // because copying a tree modifies it
+	cloneMu    sync.Mutex // cloning a copy-on-write tree modifies the original
 	tree       tree
 	sessions   sessionTable
 	state      State
 	membership *kvv1.Membership
 }
 
-func (v *View) copy() (tree, sessionTable) {
-	v.copying.Lock()
-	defer v.copying.Unlock()
-	return v.tree.copy(), v.sessions.copy()
+// clone returns mutable copies of the view's tree and sessions.
+func (v *View) clone() (tree, sessionTable) {
+	v.cloneMu.Lock()
+	defer v.cloneMu.Unlock()
+	return v.tree.clone(), v.sessions.clone()
 }
 
-// State returns the revision, index and size of the view.
+// State returns the log position and size of the store at the time the view was taken.
 func (v *View) State() State { return v.state }
 
-// Membership returns the view's membership. It is never nil and read-only.
+// Membership returns the cluster membership at the time the view was taken. The result is never nil
+// and must not be modified.
 func (v *View) Membership() *kvv1.Membership { return v.membership }
 
-// Scan visits the keys from start (inclusive) to end (exclusive) in order, until visit
-// returns false. A nil end means no limit.
+// Scan calls visit in key order for each item in the range [start, end), until visit returns false.
+// A nil end means that the range has no upper bound.
+//
+// The items share memory with the view. visit may retain their slices but must not modify them.
 func (v *View) Scan(start, end []byte, visit func(Item) bool) {
 	v.tree.ascend(start, func(r *record) bool {
 		if end != nil && bytes.Compare(r.inline, end) >= 0 {
@@ -43,14 +49,17 @@ func (v *View) Scan(start, end []byte, visit func(Item) bool) {
 	})
 }
 
-// Hash returns a SHA-256 hash of the revision, the items and the sessions. Nodes that
-// applied the same entries have the same hash, even after a snapshot.
+// Hash returns a SHA-256 hash of the view's revision, items and sessions. Nodes that have applied
+// the same entries get the same hash, whether or not they restored a snapshot along the way.
+//
+// Hash reads every item. It panics if one of them is larger than [MaxItemSize].
 func (v *View) Hash() [sha256.Size]byte {
-	h := sha256.New()
-	err := binary.Write(h, binary.LittleEndian, []uint64{v.state.Revision, v.sessions.last, uint64(v.sessions.clock)})
-	w := snapshotWriter{w: h}
-	if err := cmp.Or(err, w.content(v)); err != nil {
-		panic("kv: a state that no snapshot can hold: " + err.Error())
+	hash := sha256.New()
+	header := []uint64{v.state.Revision, v.sessions.lastID, uint64(v.sessions.clock)}
+	headerErr := binary.Write(hash, binary.LittleEndian, header)
+	w := snapshotWriter{w: hash}
+	if err := cmp.Or(headerErr, w.writeContent(v)); err != nil {
+		panic("kv: cannot hash a state that does not fit into a snapshot: " + err.Error())
 	}
-	return [sha256.Size]byte(h.Sum(nil))
+	return [sha256.Size]byte(hash.Sum(nil))
 }
