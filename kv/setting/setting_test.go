@@ -12,19 +12,26 @@ import (
 func TestSizeRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := Size(rapid.Int64Range(0, 1<<50).Draw(t, "size"))
-		if back, err := ParseSize(s.String()); err != nil || back != s {
-			t.Fatalf("ParseSize(%q) = %d, %v; want %d", s.String(), back, err, s)
+		if parsed, err := ParseSize(s.String()); err != nil || parsed != s {
+			t.Fatalf("ParseSize(%q) = %d, %v; want %d", s.String(), parsed, err, s)
 		}
 		r := Rate(s)
-		if back, err := parseRate(r.String()); err != nil || back != r {
-			t.Fatalf("ParseRate(%q) = %d, %v; want %d", r.String(), back, err, r)
+		if parsed, err := parseRate(r.String()); err != nil || parsed != r {
+			t.Fatalf("ParseRate(%q) = %d, %v; want %d", r.String(), parsed, err, r)
 		}
 	})
 }
 
 func TestParseSize(t *testing.T) {
 	for text, want := range map[string]Size{
-		"0": 0, "512": 512, "512B": 512, "64KiB": 64 << 10, "1.5MiB": 3 << 19, "200MB": 200e6, "1 GiB": 1 << 30, "5kB": 5000,
+		"0":      0,
+		"512":    512,
+		"512B":   512,
+		"64KiB":  64 << 10,
+		"1.5MiB": 3 << 19,
+		"200MB":  200e6,
+		"1 GiB":  1 << 30,
+		"5kB":    5000,
 	} {
 		got, err := ParseSize(text)
 		require.NoError(t, err, "ParseSize(%q) = %d", text, got)
@@ -36,8 +43,8 @@ func TestParseSize(t *testing.T) {
 	}
 }
 
-// program has a setting of each type.
-type program struct {
+// testConfig has a setting of each supported type.
+type testConfig struct {
 	Count int           `setting:"count" default:"4" min:"1" max:"64"`
 	ID    uint64        `setting:"id"`
 	Addr  string        `setting:"addr" kind:"identity"`
@@ -58,27 +65,42 @@ type program struct {
 
 type mode string
 
-func (program) Help() string {
+func (testConfig) Help() string {
 	return "count  how many\n       there are [runtime.GOMAXPROCS (all)]\nsize   bytes\n"
 }
 
 func TestSettings(t *testing.T) {
-	var p program
-	SetDefaults(&p)
-	require.Equal(t, program{Count: 4, Lanes: "split", Size: 64 << 10, Mode: "a"}, p)
+	var cfg testConfig
+	SetDefaults(&cfg)
+	require.Equal(t, testConfig{Count: 4, Lanes: "split", Size: 64 << 10, Mode: "a"}, cfg)
 	types := map[string]string{}
-	for _, s := range List(&p) {
+	for _, s := range List(&cfg) {
 		types[s.Name] = s.Type()
 	}
 	assert.Equal(t, map[string]string{
-		"count": "N", "id": "N", "addr": "HOST:PORT", "note": "TEXT", "data-dir": "DIR", "server-bin": "FILE", "lanes": "shared|split",
-		"size": "SIZE", "rate": "SIZE/s", "drop": "P", "pause": "DUR", "fast": "bool", "ratio": "N", "heap": "N", "level": "N", "mode": "a|b",
+		"count":      "N",
+		"id":         "N",
+		"addr":       "HOST:PORT",
+		"note":       "TEXT",
+		"data-dir":   "DIR",
+		"server-bin": "FILE",
+		"lanes":      "shared|split",
+		"size":       "SIZE",
+		"rate":       "SIZE/s",
+		"drop":       "P",
+		"pause":      "DUR",
+		"fast":       "bool",
+		"ratio":      "N",
+		"heap":       "N",
+		"level":      "N",
+		"mode":       "a|b",
 	}, types)
-	count, _ := Lookup(&p, "count")
-	assert.Equal(t, [2]string{"how many there are", "runtime.GOMAXPROCS (all)"}, [2]string{count.Usage, count.Source})
+	count, _ := Lookup(&cfg, "count")
+	assert.Equal(t, "how many there are", count.Usage)
+	assert.Equal(t, "runtime.GOMAXPROCS (all)", count.Source)
 	for name, want := range map[string]string{"drop": "rate", "pause": ""} {
-		s, _ := Lookup(&p, name)
-		assert.Equal(t, want, s.UnmetRequirement(func(name string) (Setting, bool) { return Lookup(&p, name) }))
+		s, _ := Lookup(&cfg, name)
+		assert.Equal(t, want, s.UnmetRequirement(func(name string) (Setting, bool) { return Lookup(&cfg, name) }))
 	}
 	for _, test := range []struct{ name, value, want string }{
 		{"count", "x", `count="x" is not an integer`},
@@ -96,7 +118,7 @@ func TestSettings(t *testing.T) {
 		{"level", "8", "level=8 exceeds the maximum 7"},
 		{"mode", "c", `mode="c" is not one of a, b`},
 	} {
-		c := p
+		c := cfg
 		s, _ := Lookup(&c, test.name)
 		err := s.Set(test.value)
 		if err == nil {
@@ -110,12 +132,12 @@ func TestSettings(t *testing.T) {
 	}
 }
 
-// A field of another type is refused before anything else reads it.
-func TestCheckFields(t *testing.T) {
-	var p program
-	assert.EqualError(t, ValidateFields(&p), "count=0 must be at least 1")
-	SetDefaults(&p)
-	assert.NoError(t, ValidateFields(&p))
+// ValidateFields rejects an unsupported field before anything tries to read it.
+func TestValidateFields(t *testing.T) {
+	var cfg testConfig
+	assert.EqualError(t, ValidateFields(&cfg), "count=0 must be at least 1")
+	SetDefaults(&cfg)
+	assert.NoError(t, ValidateFields(&cfg))
 	assert.EqualError(t, ValidateFields(&struct {
 		Names []string `setting:"names"`
 	}{}), "names has type []string: use a number, string, bool, time.Duration or encoding.TextUnmarshaler")
@@ -124,7 +146,7 @@ func TestCheckFields(t *testing.T) {
 	}{}), "names is an unexported field")
 }
 
-func TestAddresses(t *testing.T) {
+func TestValidateAddress(t *testing.T) {
 	for _, test := range []struct{ addr, want, loopback string }{
 		{"127.0.0.1:1", "", ""},
 		{"localhost:0", "a=\"localhost:0\" has a port outside 1 to 65535", ""},

@@ -1,0 +1,59 @@
+// Package setting derives a program's settings from struct tags, so that one declaration serves
+// command-line flags, experiment files, validation and reports.
+//
+//	type Config struct {
+//		Tick time.Duration `setting:"tick" default:"100ms" min:"1ms" usage:"length of a Raft tick"`
+//		Sync string        `setting:"sync" default:"batched" values:"batched,never"`
+//	}
+//
+//	var cfg Config
+//	setting.SetDefaults(&cfg)
+//	for _, s := range setting.List(&cfg) {
+//		flags.Var(s, s.Name, s.Usage) // flags is a *pflag.FlagSet
+//	}
+//	...
+//	err := setting.Validate(&cfg)
+//
+// Every function that takes a config requires a non-nil pointer to a struct and panics otherwise.
+// The functions may be called concurrently, but they do not synchronize access to the struct.
+//
+// # Tags
+//
+// A field is a setting if it has a setting tag. All other tags are optional.
+//
+//	setting  the name of the setting
+//	usage    help text
+//	default  the value that SetDefaults assigns, in the syntax of Setting.Set
+//	values   the allowed values, separated by commas
+//	min      the minimum value; with the prefix "0|", zero is allowed too
+//	max      the maximum value
+//	needs    what the setting requires to have an effect; see Setting.UnmetRequirement
+//	source   the option of Raft, gRPC or the Go runtime that the setting controls
+//	try      values worth comparing with the default, separated by commas
+//	kind     "identity" or "strategy"; see Setting.IsIdentity and Setting.IsStrategy
+//	auto     if not empty, zero means that the value is derived automatically
+//
+// A default, min or max tag that cannot be parsed is a programming error and causes a panic.
+//
+// # Field types
+//
+// A field must be exported. Its type may be any integer, floating-point, string or Boolean type,
+// [time.Duration], [Size], [Rate] or [Probability]. Negative numbers are never valid.
+//
+// A field may also have a type that implements [encoding.TextUnmarshaler]. The text of its errors
+// must complete a sentence that begins with name=value, as "is not a size" does. Such a type should
+// implement [fmt.Stringer], and it may have a method Type() string that names its syntax in help
+// output.
+//
+// # Help text
+//
+// Long help texts are hard to read in tags. Instead of usage and source tags, a struct may have a
+// method Help() string, with a value receiver, that returns a list such as this:
+//
+//	tick     length of a Raft tick; keep tick times election-ticks
+//	         above ten round trips [raft.RawNode.Tick]
+//	sync     fsync policy of the WAL
+//
+// Each entry starts with the name of a setting, continues on indented lines, and may end with the
+// source in brackets. The list must not contain empty lines.
+package setting

@@ -1,0 +1,97 @@
+package setting
+
+import (
+	"encoding"
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Set parses value and stores it in the setting's field. It checks the syntax and, for a string,
+// the allowed values, but not the limits; use [Setting.Validate] for those.
+//
+// If value is invalid, Set returns an [*Error], and the content of the field is unspecified.
+func (s Setting) Set(value string) error {
+	problem, err := s.parse(value)
+	if err == nil {
+		return nil
+	}
+	if _, isRedacted := errors.AsType[redactedError](err); isRedacted {
+		return Errorf(s.Name, "", "%s", problem)
+	}
+	return Errorf(s.Name, strconv.Quote(value), "%s", problem)
+}
+
+// parse stores value in the field. If it fails, problem explains the error in the form of
+// Error.Problem.
+func (s Setting) parse(value string) (problem string, err error) {
+	switch field := s.field.Addr().Interface().(type) {
+	case *Size:
+		*field, err = ParseSize(value)
+		return "is not a size such as 512, 64KiB or 4MiB", err
+	case *Rate:
+		*field, err = parseRate(value)
+		return "is not a rate such as 200MB/s or 1GiB/s", err
+	case *time.Duration:
+		*field, err = time.ParseDuration(value)
+		return "is not a duration such as 5ms or 1s", err
+	case *Probability:
+		p, err := parseFloatInRange(value, 0, 1)
+		*field = Probability(p)
+		return "is not a probability from 0 to 1, such as 0.05", err
+	case encoding.TextUnmarshaler:
+		if err := field.UnmarshalText([]byte(value)); err != nil {
+			return err.Error(), err
+		}
+		return "", nil
+	}
+	return s.parseBasic(value)
+}
+
+// parseBasic is parse for a field whose underlying type is a number, a bool or a string.
+func (s Setting) parseBasic(value string) (problem string, err error) {
+	field := s.field
+	switch {
+	case field.CanInt():
+		n, err := strconv.ParseInt(value, 10, field.Type().Bits())
+		field.SetInt(n)
+		if _, durationErr := time.ParseDuration(value); durationErr == nil {
+			// The user has probably taken a count, such as a number of ticks, for a duration.
+			return "must be an integer without a unit: " + s.Usage, err
+		}
+		return "is not an integer", err
+	case field.CanUint():
+		bits := field.Type().Bits()
+		n, err := strconv.ParseUint(value, 10, bits)
+		field.SetUint(n)
+		return fmt.Sprintf("is not an integer from 0 to %d", uint64(math.MaxUint64)>>(64-bits)), err
+	case field.CanFloat():
+		x, err := parseFloatInRange(value, -math.MaxFloat64, math.MaxFloat64)
+		field.SetFloat(x)
+		return "is not a number", err
+	case field.Kind() == reflect.Bool:
+		b, err := strconv.ParseBool(value)
+		field.SetBool(b)
+		return "is not true or false", err
+	}
+
+	field.SetString(value)
+	if len(s.Values) > 0 && !slices.Contains(s.Values, value) {
+		return "is not one of " + strings.Join(s.Values, ", "), strconv.ErrSyntax
+	}
+	return "", nil
+}
+
+// parseFloatInRange parses a number in the range [low, high].
+func parseFloatInRange(value string, low, high float64) (float64, error) {
+	x, err := strconv.ParseFloat(value, 64)
+	if math.IsNaN(x) || x < low || x > high {
+		return x, strconv.ErrRange
+	}
+	return x, err
+}

@@ -1,0 +1,85 @@
+package setting
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+)
+
+// Size is a number of bytes. See [ParseSize] for its syntax.
+type Size int64
+
+// Rate is a number of bytes per second, where 0 means unlimited. It is written like a [Size] with
+// an optional "/s", as in 200MB/s.
+type Rate int64
+
+// Probability is a number from 0 (never) to 1 (always).
+type Probability float64
+
+// sizeUnits is in the order in which Size.String prefers them. "B" must be last, because it is a
+// suffix of the others.
+var sizeUnits = []struct {
+	suffix string
+	bytes  int64
+}{
+	{suffix: "GiB", bytes: 1 << 30},
+	{suffix: "MiB", bytes: 1 << 20},
+	{suffix: "KiB", bytes: 1 << 10},
+	{suffix: "GB", bytes: 1e9},
+	{suffix: "MB", bytes: 1e6},
+	{suffix: "KB", bytes: 1e3},
+	{suffix: "kB", bytes: 1e3},
+	{suffix: "B", bytes: 1},
+}
+
+// ParseSize parses a decimal number with an optional unit, such as 512, 64KiB, 1.5MiB or 200MB. The
+// units are B, the binary units KiB, MiB and GiB, and the decimal units kB (or KB), MB and GB. A
+// fraction of a byte is rounded down.
+//
+// ParseSize returns an error if the size is malformed, negative or larger than 2^62 bytes.
+func ParseSize(s string) (Size, error) {
+	number := s
+	multiplier := int64(1)
+	for _, unit := range sizeUnits {
+		if rest, ok := strings.CutSuffix(s, unit.suffix); ok {
+			number = strings.TrimSpace(rest)
+			multiplier = unit.bytes
+			break
+		}
+	}
+
+	x, err := strconv.ParseFloat(number, 64)
+	bytes := x * float64(multiplier)
+	inRange := bytes >= 0 && bytes <= math.MaxInt64/2 // false for NaN
+	if err != nil || !inRange {
+		return 0, fmt.Errorf("%q is not a size such as 512, 64KiB or 4MiB", s)
+	}
+	return Size(bytes), nil
+}
+
+// String formats the size exactly, in the largest binary unit that divides it or else in the
+// largest decimal unit that does. If there is none, it returns the number of bytes without a unit.
+func (s Size) String() string {
+	n := int64(s)
+	for _, unit := range sizeUnits {
+		if n != 0 && unit.bytes > 1 && n%unit.bytes == 0 {
+			return strconv.FormatInt(n/unit.bytes, 10) + unit.suffix
+		}
+	}
+	return strconv.FormatInt(n, 10)
+}
+
+// parseRate parses a size that is optionally followed by "/s".
+func parseRate(s string) (Rate, error) {
+	size, err := ParseSize(strings.TrimSuffix(s, "/s"))
+	return Rate(size), err
+}
+
+// String formats the rate as a [Size] followed by "/s", or as "0" if it is unlimited.
+func (r Rate) String() string {
+	if r == 0 {
+		return "0"
+	}
+	return Size(r).String() + "/s"
+}
