@@ -49,7 +49,7 @@ func TestDataDirBelongsToOneNode(t *testing.T) {
 	withWAL(dir, 64<<20)(&o)
 	_, err := New(o)
 	require.Error(t, err, "node 1 on the folder of node 2")
-	require.Contains(t, err.Error(), "belongs to node 2, started as node 1", "node 1 on the folder of node 2")
+	require.Contains(t, err.Error(), "belongs to node 2, not node 1", "node 1 on the folder of node 2")
 	again := startNode(t, 2, withWAL(dir, 64<<20))
 	assert.Equal(t, first.self.GetIncarnation(), again.self.GetIncarnation())
 	assert.NotEqual(t, first.runID, again.runID)

@@ -5,337 +5,208 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"log/slog"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 
 	"go.etcd.io/raft/v3/raftpb"
-
-	"raftlab/internal/metric"
 )
 
-// Errors that a caller can act on. The returned errors add the path and advice.
-var (
-	ErrLocked  = errors.New("locked by another process")         // or by another Disk of this process
-	ErrNoSpace = errors.New("no space left for the data folder") // or the quota is reached
-	ErrCorrupt = errors.New("damaged")
-	ErrClosed  = errors.New("data folder is closed")
-)
-
-// Values of Options.Sync.
-const (
-	SyncBatched = "batched" // one fsync per Write
-	SyncNever   = "never"   // no fsync: data survives the death of the process, but not of the machine
-)
-
-// defaultSegmentSize balances two costs. New files, each with two fsyncs, should be rare,
-// and released space should be free soon.
-const defaultSegmentSize = 64 << 20
-
-// Options are the settings of a Disk.
-type Options struct {
-	Dir         string // created if missing, with its parents
-	FS          FS     // nil means the operating system's file system
-	Sync        string // SyncBatched (default) or SyncNever
-	SegmentSize int64  // size at which the journal starts a new file, in bytes; 0 means 64 MiB
-	Node        uint64 // id of the folder's owner; not 0
-	// Load restores the state machine from the newest snapshot, if there is one, and returns what the
-	// snapshot describes.
-	Load   func(data io.Reader) (*raftpb.SnapshotMetadata, error)
-	Logger *slog.Logger
-}
-
-func (o *Options) validate() error {
-	if o.FS == nil {
-		o.FS = osFS{}
-	}
-	if o.Sync == "" {
-		o.Sync = SyncBatched
-	}
-	if o.SegmentSize == 0 {
-		o.SegmentSize = defaultSegmentSize
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	switch {
-	case o.Dir == "":
-		return errors.New("data folder: no path")
-	case o.Node == 0:
-		return errors.New("data folder: node 0")
-	case o.Sync != SyncBatched && o.Sync != SyncNever:
-		return fmt.Errorf("sync %q: neither batched nor never", o.Sync)
-	case o.SegmentSize < 0:
-		return fmt.Errorf("segment size %d is negative", o.SegmentSize)
-	}
-	return nil
-}
-
-// Counters are totals since Open, unless their tag says otherwise.
-type Counters struct {
-	Bytes       uint64 `counter:"wal_written_bytes" usage:"bytes written to the journal, with headers, without padding"`
-	Fsyncs      uint64 `counter:"wal_fsyncs" usage:"fsyncs of the journal's files"`
-	Free        uint64 `gauge:"disk_free_bytes" usage:"free space of the data folder's file system, with what the journal keeps for itself and a snapshot being written"`
-	Reserve     uint64 `gauge:"disk_reserve_bytes" usage:"free space below which the leader refuses writes; it is for deletes and the next snapshot"`
-	RecentFsync uint64 `gauge:"wal_recent_fsync_nanos" usage:"median duration of the last five fsyncs of the journal's files; 0 before the first"`
-	// All copies share the live histogram.
-	FsyncDuration *metric.Histogram `histogram:"wal_fsync_duration_nanos" usage:"duration of an fsync of the journal's files"`
-}
-
-// Disk is the data folder of a node. It holds the node's identity, its journal and its
-// snapshots.
+// Disk is the open data directory of a node, with its identity, WAL and latest snapshot.
 //
-// Raft reads its log from a Memory, which Open restores from the journal. The order of
-// writes determines the state after a crash:
+// Raft reads its log from a [Memory], which [Open] restores from the WAL. The following rules
+// determine the state after a crash:
 //
-//   - A snapshot is durable when SaveSnapshot returns. Only then may the log
-//     restart at it (Write of a message with a Snapshot) or drop the entries that it
-//     covers (Release).
-//   - Each message is one record. After a crash, a prefix of the records remains, which
-//     includes all synced ones. So the log matches a prefix of the messages.
-//   - Recovery combines the newest good snapshot with the log of the journal. If the log
-//     has an entry at the snapshot's index with the same term, the log continues after
-//     it. Otherwise the crash came after Commit and before the journal recorded the
-//     restart, so the log is too short or has a different history. A snapshot contains
-//     committed state only, so recovery restarts the log there and raises the hard state
-//     to match. Raft was about to do the same, so answers sent before the crash remain
-//     valid.
+//   - A snapshot is durable when SaveSnapshot returns. Only then may the log be reset to it (by a
+//     Write of a message with a Snapshot) or drop the entries that it covers (by Release).
+//   - Each message is one WAL record. A crash leaves a prefix of the records that includes all
+//     synced ones, so the recovered log corresponds to a prefix of the messages.
+//   - Recovery reconciles the latest snapshot with the log from the WAL. If the log has an entry
+//     with the snapshot's index and term, it continues after that entry. Otherwise the crash came
+//     after SaveSnapshot but before the WAL recorded the reset, so the log is too short or has a
+//     conflicting history. A snapshot contains only committed state, so recovery resets the log to
+//     it and advances the hard state to match. Raft was about to do the same, so responses that
+//     were sent before the crash remain valid.
 //
-// A node with damaged files is refused, and replaced: the others have the data. A write of the
-// journal to a full disk waits for space. Any other failed write or fsync of the journal is
-// fatal, and so is a failed fsync or rename of a snapshot. All later calls return the same
-// error, because the content of the disk is unknown. A second fsync would prove nothing: the
-// kernel marks pages as clean even if it could not write them.
+// Open does not try to repair corrupt files. The other nodes have the data, so the operator
+// replaces the node instead.
+//
+// A WAL write that finds the disk full waits for space. Any other failure to write or sync the WAL
+// is fatal, and so is a failure to sync or rename a snapshot. After a fatal error the content of
+// the disk is unknown, and all later calls return that error. Retrying an fsync would prove
+// nothing, because the kernel marks pages as clean even if it failed to write them.
 type Disk struct {
-	o        Options
-	lock     io.Closer
-	identity identity // mu guards its cluster id and lease promise
+	opts     Options
+	dirLock  io.Closer
+	identity identity // mu guards its cluster ID and lease promise
 	log      *Memory
-	patient  context.Context // ends the wait for space
-	hurry    context.CancelFunc
 
-	free, reserve   atomic.Int64 // see Space
-	scarce, stalled atomic.Bool
-	ballast         atomic.Bool // see journalRoom
+	spaceWaitCtx    context.Context // canceled when calls must no longer wait for free space
+	cancelSpaceWait context.CancelFunc
 
-	write   turn // held by Write, Release and Close; guards the journal
-	journal *wal
+	free       atomic.Int64 // see Space
+	reserve    atomic.Int64 // see Space
+	lowSpace   atomic.Bool  // see CheckSpace
+	stalled    atomic.Bool  // see Stalled
+	hasBallast atomic.Bool  // see ballastSize
 
-	measured int64 // journal bytes at the last measurement
+	writeMu           chanMutex // serializes changes to the WAL and the identity; guards the fields below
+	wal               *wal
+	walBytesAtMeasure int64 // wal.bytesWritten when free space was last measured
 
-	mu       sync.Mutex   // guards the fields below; acquired after write
-	err      error        // fatal error, or ErrClosed
-	snapshot snapshotInfo // the newest; index 0 if there is none
-	partial  int64        // size in bytes of the snapshot being written
-	covered  int64        // journal bytes that the snapshot covers, or less
+	mu                   sync.Mutex   // acquired after writeMu; guards the fields below
+	err                  error        // the fatal error, or ErrClosed
+	snapshot             snapshotInfo // the latest snapshot; its index is 0 if there is none
+	partialSnapshotBytes int64        // size of the snapshot that is being written
+	walBytesAtSnapshot   int64        // lower bound on the wal.bytesWritten that the snapshot covers
 }
 
-// A turn is a mutex that is held for long, during disk operations. Unlike a sync.Mutex it lets the virtual time of
-// tests go on while others wait.
-type turn chan struct{}
-
-func (t turn) Lock()   { t <- struct{}{} }
-func (t turn) Unlock() { <-t }
-
-func (t turn) TryLock() bool {
-	select {
-	case t <- struct{}{}:
-		return true
-	default:
-		return false
-	}
-}
-
-// Open opens or creates a data folder and recovers its state. It does not change a folder
-// that it refuses. The error names the path, the cause and the remedy.
-func Open(o Options) (*Disk, error) {
-	if err := o.validate(); err != nil {
+// Open opens or creates a data directory and recovers its state. It fails with [ErrLocked] if the
+// directory is in use and with [ErrCorrupt] if it has lost data. The error names the path, the
+// cause and what to do. Open does not modify a directory that it rejects.
+func Open(opts Options) (*Disk, error) {
+	opts.setDefaults()
+	if err := opts.validate(); err != nil {
 		return nil, err
 	}
-	if err := makeDir(o.FS, o.Dir); err != nil {
-		return nil, fmt.Errorf("data folder %s can't be created: %w: let this user write there, or choose another folder",
-			o.Dir, noSpace(err))
-	}
-	lock, err := o.FS.Lock(filepath.Join(o.Dir, lockName))
-	if errors.Is(err, ErrLocked) {
-		return nil, fmt.Errorf("data folder %s is %w: stop the other node, or choose another folder", o.Dir, ErrLocked)
-	}
+	dirLock, err := lockDir(opts.FS, opts.Dir)
 	if err != nil {
-		return nil, fmt.Errorf("data folder %s is not writable: %w: let this user write there, or choose another folder",
-			o.Dir, noSpace(err))
+		return nil, err
 	}
-	d := &Disk{o: o, lock: lock, write: make(turn, 1)}
-	d.patient, d.hurry = context.WithCancel(context.Background())
+
+	d := &Disk{opts: opts, dirLock: dirLock, writeMu: newChanMutex()}
+	d.spaceWaitCtx, d.cancelSpaceWait = context.WithCancel(context.Background())
 	if err := d.recover(); err != nil {
-		d.hurry()
-		if d.journal != nil {
-			err = errors.Join(err, d.journal.close())
+		d.cancelSpaceWait()
+		if d.wal != nil {
+			err = errors.Join(err, d.wal.close())
 		}
-		return nil, errors.Join(noSpace(err), lock.Close())
+		return nil, errors.Join(wrapNoSpace(err), dirLock.Close())
 	}
-	for _, s := range d.journal.segments {
-		d.covered -= s.size
+
+	// wal.bytesWritten starts at zero, but the existing segments may add to the next snapshot too.
+	for _, seg := range d.wal.segments {
+		d.walBytesAtSnapshot -= seg.size
 	}
-	d.checkSpace()
-	d.journal.await = d.awaitSpace
+	d.checkSpaceLocked()
+	d.wal.waitForSpace = d.waitForSpace
 	return d, nil
 }
 
-// makeDir creates a folder and its parents durably.
-func makeDir(fsys FS, dir string) error {
-	err := fsys.Mkdir(dir)
-	parent := filepath.Dir(dir)
-	if errors.Is(err, fs.ErrNotExist) && parent != dir {
-		if err := makeDir(fsys, parent); err != nil {
-			return err
-		}
-		err = fsys.Mkdir(dir)
+// lockDir creates the data directory if necessary and locks it.
+func lockDir(fsys FS, dir string) (io.Closer, error) {
+	const advice = "give this user write access, or choose another directory"
+	if err := mkdirAll(fsys, dir); err != nil {
+		return nil, fmt.Errorf("cannot create data directory %s: %w; %s", dir, wrapNoSpace(err), advice)
 	}
-	if errors.Is(err, fs.ErrExist) {
-		// An earlier Open may have failed before the SyncDir below, so sync again. The
-		// lock file will show whether dir is a folder. If the parent can't be opened,
-		// another user created it.
-		if err := fsys.SyncDir(parent); err != nil && !errors.Is(err, fs.ErrPermission) {
-			return err
-		}
-		return nil
+	lock, err := fsys.Lock(filepath.Join(dir, lockName))
+	if errors.Is(err, ErrLocked) {
+		return nil, fmt.Errorf("data directory %s is %w; stop the other node, or choose another directory", dir, ErrLocked)
 	}
 	if err != nil {
-		return err
+		return nil, fmt.Errorf("data directory %s is not writable: %w; %s", dir, wrapNoSpace(err), advice)
 	}
-	return fsys.SyncDir(parent)
+	return lock, nil
 }
 
-// Incarnation returns the random number that the folder got when it was created.
-func (d *Disk) Incarnation() uint64 { return d.identity.Incarnation }
-
-// ClusterID returns the id of the folder's cluster, or 0 before SetClusterID.
-func (d *Disk) ClusterID() uint64 {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.identity.Cluster
-}
-
-// Log returns the recovered log, hard state and configuration. The log starts after the
-// snapshot. It belongs to the caller.
+// Log returns the log, hard state and configuration that Open recovered. The log starts after the
+// latest snapshot. The caller owns it; the Disk neither reads nor updates it after Open.
 func (d *Disk) Log() *Memory { return d.log }
 
-// Stats returns the counters. Safe for concurrent use.
-func (d *Disk) Stats() Counters {
-	return Counters{
-		Bytes: d.journal.bytes.Load(), Fsyncs: d.journal.fsyncs.Snapshot().Count(), FsyncDuration: &d.journal.fsyncs,
-		RecentFsync: uint64(d.journal.recentFsyncs.median.Load()),
-		Free:        uint64(d.free.Load()), Reserve: uint64(d.reserve.Load()),
-	}
-}
-
-// Write makes messages durable in order, as Options.Sync demands. It stores three parts
-// of a message. Entries replace the log from the index of the first one. The hard state
-// is stored if Term is set. The metadata of a committed snapshot restarts the log there,
-// before the entries are appended. A new commit index alone needs no fsync, because raft
-// can recompute it.
+// Write appends messages to the WAL in order and syncs it according to [Options.Sync]. It persists
+// three parts of each message:
 //
-// An impossible message, such as one with a gap or a lower term, is a fatal error. Calls
-// must not overlap. Write does not keep the messages.
+//   - Snapshot metadata resets the log to that snapshot, which must already have been saved. This
+//     happens before the message's entries are appended.
+//   - Entries replace the log starting at the index of the first one.
+//   - The hard state is stored if Term is set. A change of only the commit index is not synced,
+//     because Raft can recover that index from the leader.
+//
+// Write blocks while the disk is full. All its errors are fatal, including that for a message that
+// Raft cannot have produced, such as one that leaves a gap or lowers the term. Calls must not
+// overlap. Write does not retain the messages.
 func (d *Disk) Write(messages []*raftpb.Message) error {
-	d.write.Lock()
-	defer d.write.Unlock()
-	if err := d.failed(); err != nil {
+	d.writeMu.Lock()
+	defer d.writeMu.Unlock()
+	if err := d.fatalError(); err != nil {
 		return err
 	}
+
 	for _, m := range messages {
-		// A newer one may be there: the leader can send two before the log restarts at the first.
-		if index := m.GetSnapshot().GetMetadata().GetIndex(); index > d.newest().index {
-			return d.fail(fmt.Errorf("%s: log can't restart at index %d: it has no committed snapshot", d.o.Dir, index))
+		// The saved snapshot may be newer than the message's, because the leader can send a second
+		// snapshot before the log has been reset to the first.
+		if index := m.GetSnapshot().GetMetadata().GetIndex(); index > d.latestSnapshot().index {
+			return d.fail(fmt.Errorf("%s: cannot reset the log to index %d: no saved snapshot covers it", d.opts.Dir, index))
 		}
 	}
-	err := d.journal.write(messages)
-	if err != nil {
+	if err := d.wal.write(messages); err != nil {
 		return d.fail(err)
 	}
+
 	d.stalled.Store(false)
-	if int64(d.journal.bytes.Load())-d.measured >= measureAfter {
-		d.checkSpace()
+	if int64(d.wal.bytesWritten.Load())-d.walBytesAtMeasure >= measureIntervalBytes {
+		d.checkSpaceLocked()
 	}
-	return d.failed()
+	return d.fatalError()
 }
 
-// Release drops the entries up to index, which a committed snapshot must cover. It reuses
-// or removes journal files that only hold such entries. Only a failed fsync is fatal.
+// Release reclaims the WAL segments that hold no entries after index, by recycling or removing
+// them. It never releases entries beyond the latest snapshot. Of its errors, only a failed fsync is
+// fatal.
 func (d *Disk) Release(index uint64) error {
-	d.write.Lock()
-	defer d.write.Unlock()
-	if err := d.failed(); err != nil {
+	d.writeMu.Lock()
+	defer d.writeMu.Unlock()
+	if err := d.fatalError(); err != nil {
 		return err
 	}
-	return d.release(index)
+	return d.releaseLocked(index)
 }
 
-// release is Release for callers that hold d.write.
-func (d *Disk) release(index uint64) error {
-	err := d.journal.release(min(index, d.newest().index))
-	if _, fatal := errors.AsType[*syncError](err); fatal {
+// releaseLocked is Release for callers that hold d.writeMu.
+func (d *Disk) releaseLocked(index uint64) error {
+	err := d.wal.release(min(index, d.latestSnapshot().index))
+	if isSyncError(err) {
 		return d.fail(err)
 	}
-	return noSpace(err)
+	return wrapNoSpace(err)
 }
 
-// StopWaitingForSpace makes calls fail, instead of waiting, when no space is free.
-// Safe for concurrent use.
-func (d *Disk) StopWaitingForSpace() { d.hurry() }
-
-// Close syncs the journal (unless Sync is SyncNever), trims it and unlocks the folder. It
-// returns the fatal error, if any. Later calls return ErrClosed.
+// Close syncs the WAL according to [Options.Sync], trims its unused space and unlocks the
+// directory. A Write that is waiting for space fails. Close returns the fatal error if there was
+// one. All later calls return [ErrClosed].
 func (d *Disk) Close() error {
-	d.hurry()
-	d.write.Lock()
-	defer d.write.Unlock()
-	err := d.failed()
+	d.cancelSpaceWait()
+	d.writeMu.Lock()
+	defer d.writeMu.Unlock()
+
+	err := d.fatalError()
 	if errors.Is(err, ErrClosed) {
 		return err
 	}
 	if err == nil {
-		err = d.journal.finish()
+		err = d.wal.finish()
 	}
+
 	d.mu.Lock()
 	d.err = ErrClosed
 	d.mu.Unlock()
-	return errors.Join(noSpace(err), d.journal.close(), d.lock.Close())
+	return errors.Join(wrapNoSpace(err), d.wal.close(), d.dirLock.Close())
 }
 
-func (d *Disk) failed() error {
+// fatalError returns the error that has made the Disk unusable, or nil.
+func (d *Disk) fatalError() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.err
 }
 
-// fail records a fatal error, which all later calls return.
+// fail records err as the fatal error, unless there already is one, and returns the fatal error.
 func (d *Disk) fail(err error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.err == nil {
-		d.err = noSpace(err)
-		d.o.Logger.Error("data folder has failed", "dir", d.o.Dir, "error", err)
+		d.err = wrapNoSpace(err)
+		d.opts.Logger.Error("fatal storage error", "dir", d.opts.Dir, "error", err)
 	}
 	return d.err
-}
-
-// A syncError is a failed fsync. The content of the disk is unknown after it.
-type syncError struct {
-	path string
-	err  error
-}
-
-func (e *syncError) Error() string { return "fsync of " + e.path + ": " + e.err.Error() }
-func (e *syncError) Unwrap() error { return e.err }
-
-// noSpace adds ErrNoSpace to the error if the file system is full.
-func noSpace(err error) error {
-	if errors.Is(err, ErrNoSpace) || !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
-		return err
-	}
-	return fmt.Errorf("%w: %w", ErrNoSpace, err)
 }

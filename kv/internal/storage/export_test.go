@@ -5,27 +5,28 @@ import (
 	"hash/crc32"
 )
 
-// Seal corrects the checksums and lengths of a segment, so that fuzzing reaches the code
-// behind them. The result has a header and complete records.
-func Seal(b []byte, incarnation uint64) []byte {
+// SealSegment turns arbitrary bytes into a segment with a valid header and with records whose
+// lengths and checksums are correct, so that fuzzing reaches the code behind those checks.
+func SealSegment(b []byte, incarnation uint64) []byte {
 	out := appendSegmentHeader(nil, incarnation, 1, 0)
 	seed := segmentHeaderCRC(out)
 	for len(b) > recordHeaderSize {
-		head, rest := b[:recordHeaderSize], b[recordHeaderSize:]
-		n := min(int(head[4]), len(rest))
-		at := len(out)
-		out = append(out, head...)
-		out = append(out, rest[:n]...)
-		for len(out)%recordAlign != 0 {
+		header := b[:recordHeaderSize]
+		rest := b[recordHeaderSize:]
+		length := min(int(header[4]), len(rest))
+		offset := len(out)
+		out = append(out, header...)
+		out = append(out, rest[:length]...)
+		for len(out)%recordAlignment != 0 {
 			out = append(out, 0)
 		}
-		r := out[at:]
-		binary.LittleEndian.PutUint32(r[4:], uint32(n))
-		binary.LittleEndian.PutUint64(r[8:], 0)
-		binary.LittleEndian.PutUint32(r[16:], crc32.Checksum(r[recordHeaderSize:], castagnoli))
-		r[20] = kindMessage
-		binary.LittleEndian.PutUint32(r, recordCRC(seed, int64(at), r))
-		b = rest[n:]
+		record := out[offset:]
+		binary.LittleEndian.PutUint32(record[4:], uint32(length))
+		binary.LittleEndian.PutUint64(record[8:], 0)
+		binary.LittleEndian.PutUint32(record[16:], crc32.Checksum(record[recordHeaderSize:], castagnoli))
+		record[20] = kindMessage
+		binary.LittleEndian.PutUint32(record, recordHeaderCRC(seed, int64(offset), record))
+		b = rest[length:]
 	}
 	return append(out, b...)
 }

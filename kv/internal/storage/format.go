@@ -10,76 +10,84 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A journal consists of segments: the files journal-0000000001 and so on. New records go
-// to the last one. A file without a durable header and first record has the suffix .tmp.
-// This includes spares, which are released files that will be overwritten.
-//
-// A segment is a header followed by records. Numbers are little endian, and checksums are
-// CRC-32C:
-//
-//	header: magic "raftlogj" | format u32 | crc u32 | incarnation u64 | number u64 | previous u64
-//	record: crc u32 | length u32 | synced u64 | payload crc u32 | kind u8 | 0 0 0 | payload | zeros up to 8 bytes
-//
-// The crc of the header covers its other fields. The crc of a record covers the rest of
-// its head. Its seed is the crc of the segment header and the offset of the record, so a
-// record is valid only in its original place. The payload crc includes the zeros.
-//
-// synced is the durable size of the segment when the record was written. It distinguishes
-// a power cut from later damage. A power cut may damage a record and leave a later one
-// intact, if both belong to an fsync that never finished; recovery then drops both. If a
-// later record says that the damaged one was durable, the disk has lost data, and
-// recovery refuses the journal. Pebble's WAL sync format uses the same idea.
-//
-// previous is the final, durable size of the previous segment. An end record may follow
-// there; it proves that this segment existed. The space after the last record contains
-// zeros or the old content of a spare.
+// FormatVersion is the version of the on-disk format. It covers the layout of the data directory,
+// all files in it, and the encoding of the Raft entries in those files.
+const FormatVersion = 3
+
+// Constants of the WAL format, which the package comment describes.
 const (
+	segmentPrefix     = "journal-"
 	segmentMagic      = "raftlogj"
 	segmentHeaderSize = 40
 	recordHeaderSize  = 24
-	recordAlign       = 8
+	recordAlignment   = 8
 
-	kindMessage = 1 // the payload is a raftpb.Message: see appendMessage
-	kindEnd     = 2 // no payload
+	kindMessage = 1 // the payload is a raftpb.Message; see appendMessage
+	kindEnd     = 2 // there is no payload
 
-	// maxPayload is the maximum length of an aligned payload.
-	maxPayload = math.MaxUint32 &^ (recordAlign - 1)
+	// maxPayloadSize is the largest payload whose padded length fits into the length field.
+	maxPayloadSize = math.MaxUint32 &^ (recordAlignment - 1)
 )
 
-const segmentPrefix = "journal-"
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func segmentName(number uint64) string { return fmt.Sprintf("%s%010d", segmentPrefix, number) }
 
-func appendSegmentHeader(b []byte, incarnation, number uint64, previous int64) []byte {
+// A segmentHeader is the decoded header of a segment.
+type segmentHeader struct {
+	magic       string
+	version     uint32
+	crc         uint32
+	incarnation uint64
+	number      uint64
+	prevSize    int64
+}
+
+func appendSegmentHeader(b []byte, incarnation, number uint64, prevSize int64) []byte {
 	start := len(b)
 	b = append(b, segmentMagic...)
 	b = binary.LittleEndian.AppendUint32(b, FormatVersion)
-	b = binary.LittleEndian.AppendUint32(b, 0)
+	b = binary.LittleEndian.AppendUint32(b, 0) // the CRC, which is filled in below
 	b = binary.LittleEndian.AppendUint64(b, incarnation)
 	b = binary.LittleEndian.AppendUint64(b, number)
-	b = binary.LittleEndian.AppendUint64(b, uint64(previous))
+	b = binary.LittleEndian.AppendUint64(b, uint64(prevSize))
 	binary.LittleEndian.PutUint32(b[start+12:], segmentHeaderCRC(b[start:]))
 	return b
 }
 
-func segmentHeaderCRC(h []byte) uint32 {
-	return crc32.Update(crc32.Checksum(h[:12], castagnoli), castagnoli, h[16:segmentHeaderSize])
+func decodeSegmentHeader(b []byte) segmentHeader {
+	return segmentHeader{
+		magic:       string(b[:8]),
+		version:     binary.LittleEndian.Uint32(b[8:]),
+		crc:         binary.LittleEndian.Uint32(b[12:]),
+		incarnation: binary.LittleEndian.Uint64(b[16:]),
+		number:      binary.LittleEndian.Uint64(b[24:]),
+		prevSize:    int64(binary.LittleEndian.Uint64(b[32:])),
+	}
 }
 
-// recordCRC returns the checksum of a record's head. It differs for any other seed or
-// offset.
-func recordCRC(seed uint32, offset int64, head []byte) uint32 {
-	return crc32.Update(seed^uint32(offset/recordAlign), castagnoli, head[4:recordHeaderSize])
+// segmentHeaderCRC returns the checksum of an encoded segment header, skipping its CRC field.
+func segmentHeaderCRC(header []byte) uint32 {
+	return crc32.Update(crc32.Checksum(header[:12], castagnoli), castagnoli, header[16:segmentHeaderSize])
 }
 
-func align(n int) int { return (n + recordAlign - 1) &^ (recordAlign - 1) }
+// A recordHeader is the decoded header of a record.
+type recordHeader struct {
+	crc        uint32
+	length     uint32
+	syncedSize uint64
+	payloadCRC uint32
+	kind       byte
+}
 
-// appendRecord appends the record of a message at an offset. A nil message makes an end
-// record.
-func appendRecord(b []byte, seed uint32, offset, synced int64, m *raftpb.Message) ([]byte, error) {
+// appendRecord appends a record for m, or an end record if m is nil. The record must be written at
+// offset in the segment whose header has the checksum seed. syncedSize is the segment's current
+// durable size.
+func appendRecord(b []byte, seed uint32, offset, syncedSize int64, m *raftpb.Message) ([]byte, error) {
 	start := len(b)
 	var zeros [recordHeaderSize]byte
 	b = append(b, zeros[:]...)
+
 	kind := byte(kindEnd)
 	if m != nil {
 		kind = kindMessage
@@ -89,43 +97,54 @@ func appendRecord(b []byte, seed uint32, offset, synced int64, m *raftpb.Message
 		}
 	}
 	length := len(b) - start - recordHeaderSize
-	if length > maxPayload {
-		return b[:start], fmt.Errorf("message of %d bytes exceeds the %d of a journal record", length, uint32(maxPayload))
+	if length > maxPayloadSize {
+		return b[:start], fmt.Errorf("message of %d bytes exceeds the limit of %d bytes for a WAL record",
+			length, uint32(maxPayloadSize))
 	}
-	b = append(b, zeros[:align(length)-length]...)
-	head := b[start:]
-	binary.LittleEndian.PutUint32(head[4:], uint32(length))
-	binary.LittleEndian.PutUint64(head[8:], uint64(synced))
-	binary.LittleEndian.PutUint32(head[16:], crc32.Checksum(head[recordHeaderSize:], castagnoli))
-	head[20] = kind
-	binary.LittleEndian.PutUint32(head, recordCRC(seed, offset, head))
+	b = append(b, zeros[:paddedSize(length)-length]...)
+
+	record := b[start:]
+	binary.LittleEndian.PutUint32(record[4:], uint32(length))
+	binary.LittleEndian.PutUint64(record[8:], uint64(syncedSize))
+	binary.LittleEndian.PutUint32(record[16:], crc32.Checksum(record[recordHeaderSize:], castagnoli))
+	record[20] = kind
+	binary.LittleEndian.PutUint32(record, recordHeaderCRC(seed, offset, record))
 	return b, nil
 }
 
-// appendMessage encodes the durable parts of a raftpb.Message: term, vote, commit,
-// entries, and snapshot metadata. In the first record of a segment, Index and LogTerm
-// identify the last entry before it.
+func decodeRecordHeader(b []byte) recordHeader {
+	return recordHeader{
+		crc:        binary.LittleEndian.Uint32(b),
+		length:     binary.LittleEndian.Uint32(b[4:]),
+		syncedSize: binary.LittleEndian.Uint64(b[8:]),
+		payloadCRC: binary.LittleEndian.Uint32(b[16:]),
+		kind:       b[20],
+	}
+}
+
+// recordHeaderCRC returns the checksum of an encoded record header. It depends on the segment's
+// seed and the record's offset, so that a record is valid only in its original place.
+func recordHeaderCRC(seed uint32, offset int64, header []byte) uint32 {
+	return crc32.Update(seed^uint32(offset/recordAlignment), castagnoli, header[4:recordHeaderSize])
+}
+
+// paddedSize rounds a payload length up to a multiple of recordAlignment.
+func paddedSize(length int) int { return (length + recordAlignment - 1) &^ (recordAlignment - 1) }
+
+// appendMessage encodes the parts of m that must be durable: the term, vote and commit index, the
+// entries, and the snapshot metadata. In the first record of a segment, Index and LogTerm identify
+// the last entry before the segment.
 func appendMessage(b []byte, m *raftpb.Message) ([]byte, error) {
 	durable := &raftpb.Message{
-		Term: m.Term, LogTerm: m.LogTerm, Index: m.Index, Entries: m.GetEntries(), Commit: m.Commit,
-		Vote: m.Vote,
+		Term:    m.Term,
+		Vote:    m.Vote,
+		Commit:  m.Commit,
+		Index:   m.Index,
+		LogTerm: m.LogTerm,
+		Entries: m.GetEntries(),
 	}
 	if meta := m.GetSnapshot().GetMetadata(); meta.GetIndex() > 0 {
 		durable.Snapshot = &raftpb.Snapshot{Metadata: meta}
 	}
 	return proto.MarshalOptions{}.MarshalAppend(b, durable)
-}
-
-// head is the decoded head of a record.
-type head struct {
-	crc, length, payload uint32
-	synced               uint64
-	kind                 byte
-}
-
-func parseHead(b []byte) head {
-	return head{
-		crc: binary.LittleEndian.Uint32(b), length: binary.LittleEndian.Uint32(b[4:]),
-		synced: binary.LittleEndian.Uint64(b[8:]), payload: binary.LittleEndian.Uint32(b[16:]), kind: b[20],
-	}
 }

@@ -10,57 +10,57 @@ import (
 	"raftlab/kv/internal/storage"
 )
 
-// openAny opens a folder with a file of arbitrary content. Open either refuses it or
-// returns a working Disk. It never panics, and never allocates by a length that the file
-// claims.
-func openAny(t *testing.T, f *folder, size int) {
+// openArbitrary opens a directory that contains a file of the given size with arbitrary content.
+// Open must either reject it or return a working Disk. It must not panic, and a forged length must
+// not cause a huge allocation.
+func openArbitrary(t *testing.T, f *testDir, size int) {
 	t.Helper()
-	var m0, m1 runtime.MemStats
-	runtime.ReadMemStats(&m0)
-	d, err := storage.Open(f.o)
-	runtime.ReadMemStats(&m1)
-	n := m1.TotalAlloc - m0.TotalAlloc
-	require.LessOrEqual(t, n, uint64(1<<20+500*size), "%d bytes allocated for a file of %d", n, size)
+	var memBefore, memAfter runtime.MemStats
+	runtime.ReadMemStats(&memBefore)
+	d, err := storage.Open(f.opts)
+	runtime.ReadMemStats(&memAfter)
+	n := memAfter.TotalAlloc - memBefore.TotalAlloc
+	require.LessOrEqual(t, n, uint64(1<<20+500*size), "%d bytes allocated for a file of %d bytes", n, size)
 	if err != nil {
 		require.True(t, strings.HasPrefix(err.Error(), "/d"), "the error does not begin with a path: %v", err)
 		return
 	}
-	got, err := recovered(d)
+	got, err := recoveredState(d)
 	require.NoError(t, err)
 	if got.commit > got.last() {
-		t.Fatalf("commit past the end: %v", &got)
+		t.Fatalf("the commit index is beyond the log: %v", &got)
 	}
 	if got.term+1 == 0 || got.last()+1 == 0 {
 		return // the fuzzer chose impossible terms or indexes
 	}
-	m := message(got.last()+1, 1, got.term+1, got.term+1, 0, got.commit)
+	m := appendMessage(got.last()+1, 1, got.term+1, got.term+1, 0, got.commit)
 	write(t, d, m)
 	require.NoError(t, d.Close())
 	want := got.apply(m)
-	d = open(t, f.o)
-	if again, err := recovered(d); err != nil || !again.equal(&want) {
-		t.Fatalf("%v, %v; want %v", &again, err, &want)
+	d = open(t, f.opts)
+	if reopened, err := recoveredState(d); err != nil || !reopened.equal(&want) {
+		t.Fatalf("%v, %v; want %v", &reopened, err, &want)
 	}
 	require.NoError(t, d.Close())
 }
 
-// The content after the segment header is arbitrary, with or without valid checksums.
-func FuzzJournal(f *testing.F) {
-	content := one(f).content(journal1)[40:]
+// FuzzWAL puts arbitrary content after a valid segment header, with or without valid checksums.
+func FuzzWAL(f *testing.F) {
+	content := oneSegment(f).content(segment1)[40:]
 	f.Add(content, false)
 	f.Add(content, true)
 	f.Add(content[:len(content)-3], true)
 	f.Fuzz(func(t *testing.T, data []byte, seal bool) {
-		x := one(t)
-		d := open(t, x.o)
+		dir := oneSegment(t)
+		d := open(t, dir.opts)
 		incarnation := d.Incarnation()
 		require.NoError(t, d.Close())
-		header := x.content(journal1)[:40:40]
+		header := dir.content(segment1)[:40:40]
 		if seal {
-			x.put(journal1, storage.Seal(data, incarnation))
+			dir.put(segment1, storage.SealSegment(data, incarnation))
 		} else {
-			x.put(journal1, append(header, data...))
+			dir.put(segment1, append(header, data...))
 		}
-		openAny(t, x, len(data))
+		openArbitrary(t, dir, len(data))
 	})
 }

@@ -12,176 +12,190 @@ import (
 	"time"
 )
 
-const (
-	lockName     = "LOCK"
-	identityName = "IDENTITY"
-	tempSuffix   = ".tmp"
+// maxIdentitySize is larger than any valid identity file.
+const maxIdentitySize = 4 << 10
 
-	maxIdentity = 4 << 10 // exceeds the size of any identity
-)
-
-// FormatVersion is the version of the folder layout, of all its files, and of the entries in them.
-const FormatVersion = 3
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// giveUp is the advice when a folder has lost data. An older copy does not help: it lacks
-// votes and entries that other nodes rely on.
-const giveUp = "remove the node, and add it again under a new id with an empty folder"
-
-// identity is the content of the file that identifies the folder's node. It is written
-// last, so a folder without it was never used.
+// identity is the content of the IDENTITY file. That file is the last one to be created in a new
+// directory, so a directory without it has never been used.
 type identity struct {
 	Format      int    `json:"format"`
 	Node        uint64 `json:"node"`    // 0 after Abandon
-	Cluster     uint64 `json:"cluster"` // 0 until known
+	Cluster     uint64 `json:"cluster"` // 0 before SetClusterID
 	Incarnation uint64 `json:"incarnation"`
-	CRC32C      uint32 `json:"crc32c"` // of the fields above, as little endian u64
+	CRC32C      uint32 `json:"crc32c"` // checksum of the fields above, each as a little-endian uint64
 
-	// See Disk.LeasePromise. It has a checksum of its own, so that programs that don't know it can read the file.
+	// LeasePromise is described at Disk.LeasePromise. It has its own checksum so that builds that
+	// predate the field can still read the file.
 	LeasePromise       time.Duration `json:"lease_promise_nanos,omitempty"`
 	LeasePromiseCRC32C uint32        `json:"lease_promise_crc32c,omitempty"`
 }
 
-func (i identity) leasePromiseChecksum() uint32 {
-	if i.LeasePromise == 0 {
-		return 0
-	}
-	return crc32.Checksum(binary.LittleEndian.AppendUint64(nil, uint64(i.LeasePromise)), castagnoli)
-}
-
-func (i identity) checksum() uint32 {
+func (id identity) checksum() uint32 {
 	var b []byte
-	for _, v := range []uint64{uint64(i.Format), i.Node, i.Cluster, i.Incarnation} {
-		b = binary.LittleEndian.AppendUint64(b, v)
+	for _, field := range []uint64{uint64(id.Format), id.Node, id.Cluster, id.Incarnation} {
+		b = binary.LittleEndian.AppendUint64(b, field)
 	}
 	return crc32.Checksum(b, castagnoli)
 }
 
-// ReadNodeID returns the id of the node that a data folder belongs to, or 0 for a new or abandoned folder.
+func (id identity) leasePromiseChecksum() uint32 {
+	if id.LeasePromise == 0 {
+		return 0
+	}
+	return crc32.Checksum(binary.LittleEndian.AppendUint64(nil, uint64(id.LeasePromise)), castagnoli)
+}
+
+// ReadNodeID returns the ID of the node that owns a data directory, without locking it. It returns
+// 0 for a directory that is missing, new or abandoned. A nil fsys selects the file system of the
+// operating system.
 func ReadNodeID(fsys FS, dir string) (uint64, error) {
 	if fsys == nil {
 		fsys = osFS{}
 	}
-	i, err := loadIdentity(fsys, dir)
+	id, err := loadIdentity(fsys, dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
-	return i.Node, err
+	return id.Node, err
 }
 
 func loadIdentity(fsys FS, dir string) (identity, error) {
-	var i identity
+	var id identity
 	var data []byte
 	path := filepath.Join(dir, identityName)
-	err := inFile(fsys, path, func(f File, size int64) error {
-		if size > maxIdentity {
-			return fmt.Errorf("%s is %w: %d bytes, at most %d expected", path, ErrCorrupt, size, maxIdentity)
+	err := withFile(fsys, path, func(file File, size int64) error {
+		if size > maxIdentitySize {
+			return fmt.Errorf("%s is %w: it has %d bytes, expected at most %d", path, ErrCorrupt, size, maxIdentitySize)
 		}
 		data = make([]byte, size)
-		if _, err := f.ReadAt(data, 0); err != nil && !errors.Is(err, io.EOF) {
+		if _, err := file.ReadAt(data, 0); err != nil && !errors.Is(err, io.EOF) {
 			return fmt.Errorf("%s: %w", path, err)
 		}
 		return nil
 	})
 	if err != nil {
-		return i, err
+		return id, err
 	}
-	if err := json.Unmarshal(data, &i); err != nil {
-		return i, fmt.Errorf("%s is %w: %w: %s", path, ErrCorrupt, err, giveUp)
+
+	if err := json.Unmarshal(data, &id); err != nil {
+		return id, corruptf(path, "%w", err)
 	}
 	switch {
-	case i.Format > FormatVersion:
-		return i, fmt.Errorf("%s has format %d, this program knows up to %d: use a newer program", path, i.Format, FormatVersion)
-	case i.CRC32C != i.checksum() || i.LeasePromiseCRC32C != i.leasePromiseChecksum():
-		return i, fmt.Errorf("%s is %w: checksum mismatch: %s", path, ErrCorrupt, giveUp)
-	case i.Format != FormatVersion:
-		return i, fmt.Errorf("%s has format %d, this program knows only %d: "+
-			"save the data by raftkv scan of the older program, and load it into a new cluster", path, i.Format, FormatVersion)
+	case id.Format > FormatVersion:
+		return id, fmt.Errorf("%s has format version %d, but this build supports only version %d; use a newer build",
+			path, id.Format, FormatVersion)
+	case id.CRC32C != id.checksum() || id.LeasePromiseCRC32C != id.leasePromiseChecksum():
+		return id, corruptf(path, "checksum mismatch")
+	case id.Format != FormatVersion:
+		return id, fmt.Errorf("%s has format version %d, but this build supports only version %d; "+
+			"export the data with the older build's raftkv scan and load it into a new cluster",
+			path, id.Format, FormatVersion)
 	}
-	return i, nil
+	return id, nil
 }
 
-// save replaces the file atomically.
-func (i identity) save(fsys FS, dir string) error {
-	i.CRC32C = i.checksum()
-	i.LeasePromiseCRC32C = i.leasePromiseChecksum()
-	data, err := json.Marshal(i)
+// save replaces the identity file atomically and durably.
+func (id identity) save(fsys FS, dir string) error {
+	id.CRC32C = id.checksum()
+	id.LeasePromiseCRC32C = id.leasePromiseChecksum()
+	data, err := json.Marshal(id)
 	if err != nil {
 		return err
 	}
+
 	path := filepath.Join(dir, identityName)
-	f, err := fsys.Create(path + tempSuffix)
+	tempPath := path + tempSuffix
+	file, err := fsys.Create(tempPath)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(append(data, '\n'), 0)
+	_, err = file.WriteAt(append(data, '\n'), 0)
 	if err == nil {
-		err = f.Sync()
+		err = file.Sync()
 	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("%s: %w", path+tempSuffix, err)
+	if err := errors.Join(err, file.Close()); err != nil {
+		return fmt.Errorf("%s: %w", tempPath, err)
 	}
-	if err := fsys.Rename(path+tempSuffix, path); err != nil {
+
+	if err := fsys.Rename(tempPath, path); err != nil {
 		return err
 	}
 	return fsys.SyncDir(dir)
 }
 
-// Abandon leaves the folder to any node. The next Open deletes the data.
+// Incarnation returns the random, nonzero number that was chosen when the directory was created.
+// Peers use it to detect a node that has lost its data.
+func (d *Disk) Incarnation() uint64 { return d.identity.Incarnation }
+
+// Abandon durably gives up ownership of the directory, so that a node with any ID can reuse it. The
+// data stays in place until the next Open deletes it.
 func (d *Disk) Abandon() error {
-	d.write.Lock()
-	defer d.write.Unlock()
-	return identity{Format: FormatVersion}.save(d.o.FS, d.o.Dir)
+	d.writeMu.Lock()
+	defer d.writeMu.Unlock()
+	return identity{Format: FormatVersion}.save(d.opts.FS, d.opts.Dir)
 }
 
-// SetClusterID durably records the cluster of the folder. The id can't be changed later.
-func (d *Disk) SetClusterID(id uint64) error {
-	d.write.Lock()
-	defer d.write.Unlock()
-	if err := d.failed(); err != nil {
+// ClusterID returns the ID of the cluster that the directory belongs to, or 0 if SetClusterID has
+// never been called. It is safe for concurrent use.
+func (d *Disk) ClusterID() uint64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.identity.Cluster
+}
+
+// SetClusterID durably records the cluster that the directory belongs to. It fails if a different
+// ID has already been recorded. An I/O error is fatal. It is safe for concurrent use.
+func (d *Disk) SetClusterID(clusterID uint64) error {
+	d.writeMu.Lock()
+	defer d.writeMu.Unlock()
+	if err := d.fatalError(); err != nil {
 		return err
 	}
-	i := d.identity
+
+	id := d.identity
 	switch {
-	case id == 0:
-		return errors.New("cluster id 0")
-	case i.Cluster == id:
+	case clusterID == 0:
+		return errors.New("storage: the cluster ID must not be 0")
+	case id.Cluster == clusterID:
 		return nil
-	case i.Cluster != 0:
-		return fmt.Errorf("%s belongs to cluster %d, not %d: choose another folder", d.o.Dir, i.Cluster, id)
+	case id.Cluster != 0:
+		return fmt.Errorf("%s belongs to cluster %d, not %d; choose another directory", d.opts.Dir, id.Cluster, clusterID)
 	}
-	i.Cluster = id
-	if err := i.save(d.o.FS, d.o.Dir); err != nil {
-		return d.fail(fmt.Errorf("cluster id: %w", err))
+	id.Cluster = clusterID
+	if err := id.save(d.opts.FS, d.opts.Dir); err != nil {
+		return d.fail(fmt.Errorf("save cluster ID: %w", err))
 	}
+
 	d.mu.Lock()
-	d.identity.Cluster = id
+	d.identity.Cluster = clusterID
 	d.mu.Unlock()
 	return nil
 }
 
-// LeasePromise returns the duration that SetLeasePromise last recorded in this directory, or 0. It is how long the
-// node may have promised a leader not to vote for another.
+// LeasePromise returns the duration that SetLeasePromise last recorded in this directory, or 0. It
+// is how long the node may have promised a leader not to vote for another candidate. It is safe for
+// concurrent use.
 func (d *Disk) LeasePromise() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.identity.LeasePromise
 }
 
-// SetLeasePromise durably records a new promise. An error is not fatal: the directory then holds either the old
-// promise or the new one. It is safe for concurrent use.
+// SetLeasePromise durably records a new lease promise. An I/O error is not fatal: the directory
+// then holds either the old promise or the new one. It is safe for concurrent use.
 func (d *Disk) SetLeasePromise(promise time.Duration) error {
-	d.write.Lock()
-	defer d.write.Unlock()
-	if err := d.failed(); err != nil {
+	d.writeMu.Lock()
+	defer d.writeMu.Unlock()
+	if err := d.fatalError(); err != nil {
 		return err
 	}
-	i := d.identity
-	i.LeasePromise = promise
-	if err := i.save(d.o.FS, d.o.Dir); err != nil {
-		return noSpace(err)
+
+	id := d.identity
+	id.LeasePromise = promise
+	if err := id.save(d.opts.FS, d.opts.Dir); err != nil {
+		return wrapNoSpace(err)
 	}
+
 	d.mu.Lock()
 	d.identity.LeasePromise = promise
 	d.mu.Unlock()

@@ -8,84 +8,87 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Memory is a raft log and hard state in memory. It implements replica.Log. Not safe for
+// Memory holds a Raft log and hard state in memory. It implements replica.Log and is not safe for
 // concurrent use.
 //
-// Entries returns slices of the live array, so neither entries nor used slots are ever
-// overwritten. A conflicting suffix goes to a new array. Invariant: entries[i] has the
-// index base+1+i.
+// Entries returns slices of the backing array without copying them. Memory therefore never
+// overwrites an entry or a used slot of the array; to replace a conflicting suffix, it moves the
+// log to a new array.
 type Memory struct {
-	entries []*raftpb.Entry
-	base    uint64 // index before the first entry
-	term    uint64 // term of base
-	bytes   uint64 // size of the entries' data
+	entries   []*raftpb.Entry // entries[i] has the index baseIndex+1+i
+	baseIndex uint64          // the index before the first entry
+	baseTerm  uint64          // the term of baseIndex
+	bytes     uint64          // total size of the entries' data
 
-	// Compacted entries that the array still holds.
+	// The compacted entries that the backing array still refers to.
 	compactedEntries uint64
 	compactedBytes   uint64
 
-	hardState *raftpb.HardState // nil if never set
-	confState *raftpb.ConfState // of the last restored snapshot
+	hardState *raftpb.HardState // nil if it was never set
+	confState *raftpb.ConfState // from the last restored snapshot
 }
 
-// NewMemory returns an empty log. Its first index is 1.
+// NewMemory returns an empty log whose first index is 1.
 func NewMemory() *Memory { return &Memory{confState: &raftpb.ConfState{}} }
 
-// InitialState returns the hard state (nil if never set) and the configuration of the
-// last restored snapshot (empty if none).
+// InitialState returns the hard state, which is nil if it was never set, and the configuration from
+// the last restored snapshot, which is empty if there was none.
 func (m *Memory) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	return m.hardState, m.confState, nil
 }
 
-func (m *Memory) last() uint64 { return m.base + uint64(len(m.entries)) }
+func (m *Memory) lastIndex() uint64 { return m.baseIndex + uint64(len(m.entries)) }
 
-// FirstIndex returns the index after the last compacted entry.
-func (m *Memory) FirstIndex() (uint64, error) { return m.base + 1, nil }
+// FirstIndex returns the index that follows the last compacted entry.
+func (m *Memory) FirstIndex() (uint64, error) { return m.baseIndex + 1, nil }
 
 // LastIndex returns the index of the last entry, or FirstIndex-1 if the log is empty.
-func (m *Memory) LastIndex() (uint64, error) { return m.last(), nil }
+func (m *Memory) LastIndex() (uint64, error) { return m.lastIndex(), nil }
 
 // Bytes returns the total size of the entries' data in bytes.
 func (m *Memory) Bytes() uint64 { return m.bytes }
 
-// Term returns the term of index i, which may be FirstIndex-1 to LastIndex. It returns
-// raft.ErrCompacted below that range and raft.ErrUnavailable above it.
+// Term returns the term of entry i, which must be in the range [FirstIndex-1, LastIndex]. It
+// returns raft.ErrCompacted below that range and raft.ErrUnavailable above it.
 func (m *Memory) Term(i uint64) (uint64, error) {
 	switch {
-	case i < m.base:
+	case i < m.baseIndex:
 		return 0, raft.ErrCompacted
-	case i == m.base:
-		return m.term, nil
-	case i > m.last():
+	case i == m.baseIndex:
+		return m.baseTerm, nil
+	case i > m.lastIndex():
 		return 0, raft.ErrUnavailable
 	}
-	return m.entries[i-m.base-1].GetTerm(), nil
+	return m.entries[i-m.baseIndex-1].GetTerm(), nil
 }
 
-// Entries returns the entries in [lo, hi) that fit into maxSize encoded bytes, but at
-// least one. The slice is immutable, and appending to it copies it. It returns
-// raft.ErrCompacted if lo is below FirstIndex, and raft.ErrUnavailable if hi is beyond
-// the end.
+// Entries returns the entries in the range [lo, hi), limited to a total encoded size of maxSize,
+// but at least one entry if the range is not empty. It returns raft.ErrCompacted if lo is below
+// FirstIndex, and raft.ErrUnavailable if the range extends past LastIndex.
+//
+// The caller must not modify the slice or the entries. The slice has no spare capacity, so
+// appending to it is safe.
 func (m *Memory) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
-	if lo <= m.base {
+	if lo <= m.baseIndex {
 		return nil, raft.ErrCompacted
 	}
-	if lo > hi || hi > m.last()+1 {
+	if lo > hi || hi > m.lastIndex()+1 {
 		return nil, raft.ErrUnavailable
 	}
-	from, to := lo-m.base-1, hi-m.base-1
-	return limit(m.entries[from:to:to], maxSize), nil
+	start := lo - m.baseIndex - 1
+	end := hi - m.baseIndex - 1
+	return limitSize(m.entries[start:end:end], maxSize), nil
 }
 
-// Snapshot returns raft.ErrSnapshotTemporarilyUnavailable. The replica answers raft's
+// Snapshot always returns raft.ErrSnapshotTemporarilyUnavailable. The replica handles Raft's
 // requests for snapshots itself.
 func (m *Memory) Snapshot() (*raftpb.Snapshot, error) {
 	return nil, raft.ErrSnapshotTemporarilyUnavailable
 }
 
-// limit truncates entries to maxSize encoded bytes, but to no fewer than one entry, and
-// clips the capacity.
-func limit(entries []*raftpb.Entry, maxSize uint64) []*raftpb.Entry {
+// limitSize returns the longest prefix of entries whose encoded size is at most maxSize, but at
+// least one entry. It clips the capacity of a shortened slice.
+func limitSize(entries []*raftpb.Entry, maxSize uint64) []*raftpb.Entry {
 	var size uint64
 	for i, e := range entries {
 		size += encodedSize(e)
@@ -96,111 +99,132 @@ func limit(entries []*raftpb.Entry, maxSize uint64) []*raftpb.Entry {
 	return entries
 }
 
-// encodedSize returns proto.Size(e) without reflection, which would take a third of
-// raft's CPU time.
+// encodedSize returns proto.Size(e). It avoids reflection, which would account for a third of
+// Raft's CPU time.
 func encodedSize(e *raftpb.Entry) uint64 {
-	n := 0
+	size := 0
 	if e.Type != nil {
-		n += 1 + protowire.SizeVarint(uint64(e.GetType()))
+		size += 1 + protowire.SizeVarint(uint64(e.GetType()))
 	}
 	if e.Term != nil {
-		n += 1 + protowire.SizeVarint(e.GetTerm())
+		size += 1 + protowire.SizeVarint(e.GetTerm())
 	}
 	if e.Index != nil {
-		n += 1 + protowire.SizeVarint(e.GetIndex())
+		size += 1 + protowire.SizeVarint(e.GetIndex())
 	}
 	if e.Data != nil {
-		n += 1 + protowire.SizeBytes(len(e.GetData()))
+		size += 1 + protowire.SizeBytes(len(e.GetData()))
 	}
-	return uint64(n)
+	return uint64(size)
 }
 
-// Append replaces the log from the index of the first entry. It sets the hard state
-// unless hs is nil or empty. It keeps entries and hs, which must not change afterwards.
-// Entries below FirstIndex are skipped. A gap is an error and changes nothing.
-func (m *Memory) Append(entries []*raftpb.Entry, hs *raftpb.HardState) error {
-	if err := m.append(entries); err != nil {
+// Append adds entries to the log, replacing any existing entries from the index of the first one
+// onward. Entries below FirstIndex are skipped. It also sets the hard state, unless hardState is
+// nil or empty.
+//
+// Append retains the entries and hardState, so the caller must not modify them afterward. If the
+// entries would leave a gap or are not consecutive, it returns an error and changes nothing.
+func (m *Memory) Append(entries []*raftpb.Entry, hardState *raftpb.HardState) error {
+	if err := m.appendEntries(entries); err != nil {
 		return err
 	}
-	if !raft.IsEmptyHardState(hs) {
-		m.hardState = hs
+	if !raft.IsEmptyHardState(hardState) {
+		m.hardState = hardState
 	}
 	return nil
 }
 
-func (m *Memory) append(entries []*raftpb.Entry) error {
+func (m *Memory) appendEntries(entries []*raftpb.Entry) error {
 	if len(entries) == 0 {
 		return nil
 	}
 	first := entries[0].GetIndex()
-	if first > m.last()+1 {
-		return fmt.Errorf("append of entries from %d leaves a gap: the last is %d", first, m.last())
+	if first > m.lastIndex()+1 {
+		return fmt.Errorf("cannot append entry %d: it leaves a gap after the last index %d", first, m.lastIndex())
 	}
-	var size uint64
+	var addedBytes uint64
 	for i, e := range entries {
 		if want := first + uint64(i); e.GetIndex() != want {
-			return fmt.Errorf("append of entries from %d: %d where %d should be", first, e.GetIndex(), want)
+			return fmt.Errorf("cannot append entries from index %d: got index %d, expected %d", first, e.GetIndex(), want)
 		}
-		if e.GetIndex() > m.base {
-			size += uint64(len(e.GetData()))
+		if e.GetIndex() > m.baseIndex {
+			addedBytes += uint64(len(e.GetData()))
 		}
 	}
-	if first <= m.base {
-		entries = entries[min(m.base+1-first, uint64(len(entries))):]
-		first = m.base + 1
+
+	// Skip the entries that have already been compacted.
+	if first <= m.baseIndex {
+		entries = entries[min(m.baseIndex+1-first, uint64(len(entries))):]
+		first = m.baseIndex + 1
 		if len(entries) == 0 {
 			return nil
 		}
 	}
-	if keep := first - m.base - 1; keep < uint64(len(m.entries)) {
+
+	// Drop the conflicting suffix.
+	if keep := first - m.baseIndex - 1; keep < uint64(len(m.entries)) {
 		for _, e := range m.entries[keep:] {
 			m.bytes -= uint64(len(e.GetData()))
 		}
-		m.entries = m.entries[:keep:keep] // forces the append below to copy
+		m.entries = m.entries[:keep:keep] // forces the append below to allocate a new array
 	}
+
 	if len(m.entries)+len(entries) > cap(m.entries) {
-		m.compactedEntries, m.compactedBytes = 0, 0 // the new array has live entries only
+		// The new array will hold only live entries.
+		m.compactedEntries = 0
+		m.compactedBytes = 0
 	}
 	m.entries = append(m.entries, entries...)
-	m.bytes += size
+	m.bytes += addedBytes
 	return nil
 }
 
-// Restore empties the log and continues it after a snapshot. Term still knows the
-// snapshot's index.
+// Restore discards all entries and resets the log to continue after the given snapshot. Term still
+// returns the term of the snapshot's index.
 func (m *Memory) Restore(meta *raftpb.SnapshotMetadata) {
-	m.entries, m.bytes, m.compactedEntries, m.compactedBytes = nil, 0, 0, 0
-	m.base, m.term = meta.GetIndex(), meta.GetTerm()
+	m.entries = nil
+	m.bytes = 0
+	m.compactedEntries = 0
+	m.compactedBytes = 0
+	m.baseIndex = meta.GetIndex()
+	m.baseTerm = meta.GetTerm()
 	m.confState = meta.GetConfState()
 	if m.confState == nil {
 		m.confState = &raftpb.ConfState{}
 	}
 }
 
-// Compact drops the entries up to and including index. It returns raft.ErrCompacted if
-// they are already gone, and raft.ErrUnavailable if the log is shorter. Old slots are
-// shared and can't be cleared. So when the dropped entries hold more than a quarter as
-// much memory as the live ones, the live ones move to a new array.
+// Compact discards the entries up to and including index. It returns raft.ErrCompacted if they have
+// already been discarded, and raft.ErrUnavailable if index is beyond LastIndex.
+//
+// Callers of Entries may still be reading the discarded slots, so Compact cannot clear them.
+// Instead it moves the live entries to a new array once the discarded ones exceed a quarter of the
+// live ones, by count or by size.
 func (m *Memory) Compact(index uint64) error {
-	if index <= m.base {
+	if index <= m.baseIndex {
 		return raft.ErrCompacted
 	}
-	if index > m.last() {
+	if index > m.lastIndex() {
 		return raft.ErrUnavailable
 	}
-	n := index - m.base
-	m.term = m.entries[n-1].GetTerm()
-	for _, e := range m.entries[:n] {
+
+	count := index - m.baseIndex
+	for _, e := range m.entries[:count] {
 		m.compactedBytes += uint64(len(e.GetData()))
 		m.bytes -= uint64(len(e.GetData()))
 	}
-	m.compactedEntries += n
-	m.entries, m.base = m.entries[n:], index
+	m.compactedEntries += count
+	m.baseIndex = index
+	m.baseTerm = m.entries[count-1].GetTerm()
+	m.entries = m.entries[count:]
+
 	if 4*m.compactedEntries > uint64(len(m.entries)) || 4*m.compactedBytes > m.bytes {
-		// Leave room to grow, or the next append would copy the array again.
+		// Leave spare capacity, or the next append would copy the array again.
 		live := make([]*raftpb.Entry, len(m.entries), len(m.entries)+len(m.entries)/2)
 		copy(live, m.entries)
-		m.entries, m.compactedEntries, m.compactedBytes = live, 0, 0
+		m.entries = live
+		m.compactedEntries = 0
+		m.compactedBytes = 0
 	}
 	return nil
 }

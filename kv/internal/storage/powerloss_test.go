@@ -20,16 +20,16 @@ import (
 	"raftlab/kv/internal/storage/storagetest"
 )
 
-// A state is a naive copy of the log and the hard state.
-type state struct {
+// A logState is a naive model of the log and the hard state.
+type logState struct {
 	base, baseTerm     uint64
 	entries            []*raftpb.Entry // immutable
 	term, vote, commit uint64
 }
 
-func (s *state) last() uint64 { return s.base + uint64(len(s.entries)) }
+func (s *logState) last() uint64 { return s.base + uint64(len(s.entries)) }
 
-func (s *state) termAt(i uint64) uint64 {
+func (s *logState) termAt(i uint64) uint64 {
 	switch {
 	case i == s.base:
 		return s.baseTerm
@@ -39,12 +39,16 @@ func (s *state) termAt(i uint64) uint64 {
 	return s.entries[i-s.base-1].GetTerm()
 }
 
-func (s state) apply(m *raftpb.Message) state {
+func (s logState) apply(m *raftpb.Message) logState {
 	if m.Term != nil {
-		s.term, s.vote, s.commit = m.GetTerm(), m.GetVote(), m.GetCommit()
+		s.term = m.GetTerm()
+		s.vote = m.GetVote()
+		s.commit = m.GetCommit()
 	}
 	if meta := m.GetSnapshot().GetMetadata(); meta != nil {
-		s.base, s.baseTerm, s.entries = meta.GetIndex(), meta.GetTerm(), nil
+		s.base = meta.GetIndex()
+		s.baseTerm = meta.GetTerm()
+		s.entries = nil
 	}
 	if len(m.GetEntries()) > 0 {
 		keep := m.GetEntries()[0].GetIndex() - s.base - 1
@@ -53,8 +57,9 @@ func (s state) apply(m *raftpb.Message) state {
 	return s
 }
 
-// place returns the state after recovery with a snapshot, by the rules at Disk.
-func (s state) place(index, term uint64) state {
+// reconcile returns the state after recovery with a snapshot, following the rules in the comment on
+// Disk.
+func (s logState) reconcile(index, term uint64) logState {
 	if index == 0 {
 		return s
 	}
@@ -63,17 +68,19 @@ func (s state) place(index, term uint64) state {
 	} else {
 		s.entries = nil
 	}
-	s.base, s.baseTerm = index, term
+	s.base = index
+	s.baseTerm = term
 	s.commit = max(s.commit, index)
 	if term > s.term {
-		s.term, s.vote = term, 0
+		s.term = term
+		s.vote = 0
 	}
 	return s
 }
 
-// recovered returns the state of an open Disk.
-func recovered(d *storage.Disk) (state, error) {
-	var s state
+// recoveredState returns the state that Open recovered.
+func recoveredState(d *storage.Disk) (logState, error) {
+	var s logState
 	l := d.Log()
 	first, _ := l.FirstIndex()
 	last, _ := l.LastIndex()
@@ -81,7 +88,9 @@ func recovered(d *storage.Disk) (state, error) {
 	if err != nil {
 		return s, err
 	}
-	s.term, s.vote, s.commit = hs.GetTerm(), hs.GetVote(), hs.GetCommit()
+	s.term = hs.GetTerm()
+	s.vote = hs.GetVote()
+	s.commit = hs.GetCommit()
 	s.base = first - 1
 	if s.baseTerm, err = l.Term(s.base); err != nil {
 		return s, err
@@ -92,19 +101,14 @@ func recovered(d *storage.Disk) (state, error) {
 	return s, err
 }
 
-func (s *state) equal(o *state) bool {
-	if s.base != o.base || s.baseTerm != o.baseTerm || s.term != o.term || s.vote != o.vote || s.commit != o.commit || len(s.entries) != len(o.entries) {
-		return false
-	}
-	for i := range s.entries {
-		if !proto.Equal(s.entries[i], o.entries[i]) {
-			return false
-		}
-	}
-	return true
+func (s *logState) equal(other *logState) bool {
+	sameBase := s.base == other.base && s.baseTerm == other.baseTerm
+	sameHardState := s.term == other.term && s.vote == other.vote && s.commit == other.commit
+	sameEntries := slices.EqualFunc(s.entries, other.entries, func(a, b *raftpb.Entry) bool { return proto.Equal(a, b) })
+	return sameBase && sameHardState && sameEntries
 }
 
-func (s *state) String() string {
+func (s *logState) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "term %d vote %d commit %d log (%d:%d", s.term, s.vote, s.commit, s.base, s.baseTerm)
 	for _, e := range s.entries {
@@ -113,43 +117,46 @@ func (s *state) String() string {
 	return b.String() + ")"
 }
 
-type snap struct{ index, term uint64 }
+type snapshotID struct{ index, term uint64 }
 
-// content returns the data of the snapshot at an index. Some are longer than the write
-// buffer.
-func content(index uint64) string {
+// snapshotContent returns the data of the snapshot at an index. Its size varies with the index.
+func snapshotContent(index uint64) string {
 	return strings.Repeat(fmt.Sprintf("state at %d;", index), 1+int(index%7)*150)
 }
 
-// A script drives a Disk like a node, from a seed. It knows which states may and must
-// remain after a crash.
-type script struct {
+// A driver uses a Disk like a node does, making random choices from a seed. It knows which states
+// are allowed after a crash.
+type driver struct {
 	rng  *rand.Rand
 	fs   *storagetest.FS
-	o    storage.Options
+	opts storage.Options
 	disk *storage.Disk
 
-	history []state // after each message; the last one is the requested state
-	durable int     // index in history of the last acknowledged state
-	snap    snap    // newest committed snapshot
-	next    snap    // being committed; index 0 if none
-	restart bool    // the log must still restart at snap
-	opening bool    // the first Open has not returned
-	cluster uint64  // acknowledged id
+	history          []logState // the state after each message; the last one is the most recently requested
+	durable          int        // index in history of the last acknowledged state
+	snapshot         snapshotID // the latest saved snapshot
+	pendingSnapshot  snapshotID // the snapshot that is being saved; its index is 0 if there is none
+	needsReset       bool       // the log has not been reset to snapshot yet
+	firstOpenPending bool       // the first Open has not returned yet
+	cluster          uint64     // the acknowledged cluster ID
 }
 
-func newScript(seed uint64, policy string) *script {
-	s := &script{rng: rand.New(rand.NewPCG(seed, 1)), fs: storagetest.New(), history: []state{{}}, opening: true}
-	// Segments of a few messages: small ones that fit into a page, or a larger one that
-	// grows.
+func newDriver(seed uint64, syncPolicy string) *driver {
+	s := &driver{
+		rng:              rand.New(rand.NewPCG(seed, 1)),
+		fs:               storagetest.New(),
+		history:          []logState{{}},
+		firstOpenPending: true,
+	}
+	// Segments hold only a few messages. They either fit into one page or are large enough to grow.
 	size := []int64{400, 400, 6000}[seed%3]
-	s.o = storage.Options{Dir: "/data/node", FS: s.fs, Sync: policy, SegmentSize: size, Node: 7, Load: load}
+	s.opts = storage.Options{Dir: "/data/node", FS: s.fs, Sync: syncPolicy, SegmentSize: size, Node: 7, Load: loadState}
 	return s
 }
 
-func (s *script) now() *state { return &s.history[len(s.history)-1] }
+func (s *driver) current() *logState { return &s.history[len(s.history)-1] }
 
-func (s *script) entries(first, n, term uint64) []*raftpb.Entry {
+func (s *driver) entries(first, n, term uint64) []*raftpb.Entry {
 	es := make([]*raftpb.Entry, n)
 	for i := range es {
 		data := make([]byte, s.rng.IntN(1<<s.rng.IntN(10)))
@@ -164,11 +171,13 @@ func (s *script) entries(first, n, term uint64) []*raftpb.Entry {
 	return es
 }
 
-// message returns a message that raft could send next.
-func (s *script) message(from state) *raftpb.Message {
+// nextMessage returns a message that Raft could send in the given state.
+func (s *driver) nextMessage(from logState) *raftpb.Message {
 	m := &raftpb.Message{Type: raftpb.MsgStorageAppend.Enum()}
 	// Raft treats the index of a snapshot that matches its log as committed.
-	term, vote, commit := from.term, from.vote, max(from.commit, s.snap.index)
+	term := from.term
+	vote := from.vote
+	commit := max(from.commit, s.snapshot.index)
 	switch s.rng.IntN(6) {
 	case 0: // a vote, in the next term or in a known one
 		if term == 0 || vote != 0 || s.rng.IntN(2) == 0 {
@@ -177,7 +186,8 @@ func (s *script) message(from state) *raftpb.Message {
 		vote = 1 + s.rng.Uint64N(3)
 	case 1: // a conflicting suffix from a new leader
 		if from.last() > commit {
-			term, vote = term+1, 0
+			term = term + 1
+			vote = 0
 			m.Entries = s.entries(commit+1+s.rng.Uint64N(from.last()-commit), 1+s.rng.Uint64N(3), term)
 		}
 	case 2: // only the commit index
@@ -192,113 +202,122 @@ func (s *script) message(from state) *raftpb.Message {
 		}
 	}
 	if term != from.term || vote != from.vote || commit != from.commit {
-		m.Term, m.Vote, m.Commit = new(term), new(vote), new(commit)
+		m.Term = new(term)
+		m.Vote = new(vote)
+		m.Commit = new(commit)
 	}
 	return m
 }
 
-func mustSync(before *state, m *raftpb.Message) bool {
-	return len(m.Entries) > 0 || m.Snapshot != nil || m.Term != nil && (m.GetTerm() != before.term || m.GetVote() != before.vote)
+func mustSync(before *logState, m *raftpb.Message) bool {
+	changesTermOrVote := m.Term != nil && (m.GetTerm() != before.term || m.GetVote() != before.vote)
+	return len(m.Entries) > 0 || m.Snapshot != nil || changesTermOrVote
 }
 
-func (s *script) write(messages ...*raftpb.Message) error {
-	promised := s.durable
+func (s *driver) write(messages ...*raftpb.Message) error {
+	acknowledged := s.durable
 	for _, m := range messages {
-		before := *s.now()
+		before := *s.current()
 		s.history = append(s.history, before.apply(m))
 		if mustSync(&before, m) {
-			promised = len(s.history) - 1
+			acknowledged = len(s.history) - 1
 		}
 	}
 	if err := s.disk.Write(messages); err != nil {
 		return err
 	}
-	if s.o.Sync != storage.SyncNever {
-		s.durable = promised
+	if s.opts.Sync != storage.SyncNever {
+		s.durable = acknowledged
 	}
 	return nil
 }
 
-func (s *script) commitSnapshot(index, term uint64) error {
+func (s *driver) takeSnapshot(index, term uint64) error {
 	err := s.disk.SaveSnapshot(meta(index, term), func(w io.Writer) error {
-		if err := save(index, term, content(index))(w); err != nil {
+		if err := writeState(index, term, snapshotContent(index))(w); err != nil {
 			return err
 		}
 		if s.rng.IntN(8) == 0 {
 			return errors.New("aborted")
 		}
-		s.next = snap{index, term}
+		s.pendingSnapshot = snapshotID{index, term}
 		return nil
 	})
-	if err != nil && err.Error() == "aborted" { // and no more
+	if err != nil && err.Error() == "aborted" { // and no other error is joined to it
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	s.snap, s.next = s.next, snap{}
-	s.restart = s.now().termAt(index) != term
+	s.snapshot = s.pendingSnapshot
+	s.pendingSnapshot = snapshotID{}
+	s.needsReset = s.current().termAt(index) != term
 	return nil
 }
 
 // open opens the Disk and adopts the recovered state.
-func (s *script) open() error {
-	d, err := storage.Open(s.o)
+func (s *driver) open() error {
+	d, err := storage.Open(s.opts)
 	if err != nil {
 		return err
 	}
-	got, found, err := s.match(d)
+	got, found, err := s.verifyRecovered(d)
 	if err != nil {
 		return err
 	}
-	s.disk, s.opening, s.restart, s.snap, s.next = d, false, false, found, snap{}
+	s.disk = d
+	s.firstOpenPending = false
+	s.needsReset = false
+	s.snapshot = found
+	s.pendingSnapshot = snapshotID{}
 	s.history = append(s.history, got)
-	if s.o.Sync != storage.SyncNever {
+	if s.opts.Sync != storage.SyncNever {
 		s.durable = len(s.history) - 1
 	}
 	return nil
 }
 
-// match checks that the recovered state is one of the allowed ones.
-func (s *script) match(d *storage.Disk) (got state, found snap, err error) {
-	if got, err = recovered(d); err != nil {
+// verifyRecovered checks that the recovered state is one of the allowed ones.
+func (s *driver) verifyRecovered(d *storage.Disk) (got logState, found snapshotID, err error) {
+	if got, err = recoveredState(d); err != nil {
 		return got, found, err
 	}
 	if id := d.ClusterID(); id != s.cluster && id != 99 {
-		return got, found, fmt.Errorf("cluster id %d, %d was acknowledged", id, s.cluster)
+		return got, found, fmt.Errorf("got cluster ID %d, but %d was acknowledged", id, s.cluster)
 	}
-	if found = (snap{got.base, got.baseTerm}); found.index > 0 && loaded != content(found.index) {
-		return got, found, fmt.Errorf("snapshot of index %d holds %d other bytes", found.index, len(loaded))
+	if found = (snapshotID{got.base, got.baseTerm}); found.index > 0 && loadedState != snapshotContent(found.index) {
+		return got, found, fmt.Errorf("snapshot at index %d has the wrong content (%d bytes)", found.index, len(loadedState))
 	}
-	if found != s.snap && (found != s.next || s.next.index == 0) {
-		return got, found, fmt.Errorf("snapshot %v, want %v or %v", found, s.snap, s.next)
+	if found != s.snapshot && (found != s.pendingSnapshot || s.pendingSnapshot.index == 0) {
+		return got, found, fmt.Errorf("snapshot %v, want %v or %v", found, s.snapshot, s.pendingSnapshot)
 	}
-	if !slices.ContainsFunc(s.history[s.durable:], func(h state) bool {
-		placed := h.place(found.index, found.term)
-		return placed.equal(&got)
+	if !slices.ContainsFunc(s.history[s.durable:], func(h logState) bool {
+		reconciled := h.reconcile(found.index, found.term)
+		return reconciled.equal(&got)
 	}) {
-		return got, found, fmt.Errorf("found %v\nwith snapshot %v, promised %v\nlast asked for %v", &got, found, &s.history[s.durable], s.now())
+		return got, found, fmt.Errorf("recovered %v\nwith snapshot %v\nlast acknowledged %v\nlast requested %v",
+			&got, found, &s.history[s.durable], s.current())
 	}
 	return got, found, nil
 }
 
-func (s *script) step() error {
+func (s *driver) step() error {
 	if s.disk == nil {
 		return s.open()
 	}
-	now := s.now()
-	if s.restart && s.rng.IntN(2) == 0 {
-		first := s.snap
+	current := s.current()
+	if s.needsReset && s.rng.IntN(2) == 0 {
+		first := s.snapshot
 		if s.rng.IntN(4) == 0 { // the leader has sent another one meanwhile
-			if err := s.commitSnapshot(first.index+1+s.rng.Uint64N(3), first.term); err != nil {
+			if err := s.takeSnapshot(first.index+1+s.rng.Uint64N(3), first.term); err != nil {
 				return err
 			}
 		}
-		s.restart = s.snap != first
-		m := restart(first.index, max(now.term, first.term))
+		s.needsReset = s.snapshot != first
+		m := resetMessage(first.index, max(current.term, first.term))
 		m.Snapshot.Metadata = meta(first.index, first.term)
-		if m.GetTerm() == now.term {
-			m.Vote = new(now.vote)
+		if m.GetTerm() == current.term {
+			m.Vote = new(current.vote)
 		}
 		return s.write(m)
 	}
@@ -309,20 +328,20 @@ func (s *script) step() error {
 		return nil
 	case pick == 1:
 		err := s.disk.Close()
-		if err == nil && s.o.Sync != storage.SyncNever {
+		if err == nil && s.opts.Sync != storage.SyncNever {
 			s.durable = len(s.history) - 1
 		}
 		s.disk = nil
 		return err
-	case s.restart: // raft waits for its snapshot, but may vote
-		return s.write(&raftpb.Message{Term: new(now.term + 1), Vote: new(uint64(3)), Commit: new(now.commit)})
-	case pick <= 4 && now.commit > 0 && now.commit >= s.snap.index && now.commit > now.base:
-		return s.commitSnapshot(now.commit, now.termAt(now.commit))
+	case s.needsReset: // Raft is waiting for the snapshot but can still vote
+		return s.write(&raftpb.Message{Term: new(current.term + 1), Vote: new(uint64(3)), Commit: new(current.commit)})
+	case pick <= 4 && current.commit > 0 && current.commit >= s.snapshot.index && current.commit > current.base:
+		return s.takeSnapshot(current.commit, current.termAt(current.commit))
 	case pick == 5: // from a leader that is ahead or has a different history
-		index := now.commit + 1 + s.rng.Uint64N(now.last()-now.commit+5)
-		return s.commitSnapshot(index, max(1, now.term, now.termAt(now.last()))+s.rng.Uint64N(2))
+		index := current.commit + 1 + s.rng.Uint64N(current.last()-current.commit+5)
+		return s.takeSnapshot(index, max(1, current.term, current.termAt(current.last()))+s.rng.Uint64N(2))
 	case pick >= 6 && pick <= 11:
-		return s.disk.Release(s.snap.index)
+		return s.disk.Release(s.snapshot.index)
 	case pick == 12 && s.cluster == 0:
 		err := s.disk.SetClusterID(99)
 		if err == nil {
@@ -331,24 +350,25 @@ func (s *script) step() error {
 		return err
 	}
 	var messages []*raftpb.Message
-	from := *now
+	from := *current
 	for range 1 + s.rng.IntN(3) {
-		m := s.message(from)
-		messages, from = append(messages, m), from.apply(m)
+		m := s.nextMessage(from)
+		messages = append(messages, m)
+		from = from.apply(m)
 	}
 	return s.write(messages...)
 }
 
-// check opens the disk after a crash and compares its state with the allowed ones. Then
-// it writes, cuts the power again, and checks that the write has survived.
-func (s *script) check(left *storagetest.FS) error {
-	o := s.o
-	o.FS = left
-	d, err := storage.Open(o)
+// check opens the file system that a crash has left and verifies the recovered state. It then
+// writes, simulates another power loss, and checks that the write has survived.
+func (s *driver) check(crashed *storagetest.FS) error {
+	opts := s.opts
+	opts.FS = crashed
+	d, err := storage.Open(opts)
 	if err != nil {
-		return fmt.Errorf("it can't be opened: %w", err)
+		return fmt.Errorf("open: %w", err)
 	}
-	got, _, err := s.match(d)
+	got, _, err := s.verifyRecovered(d)
 	if err != nil {
 		return err
 	}
@@ -356,102 +376,112 @@ func (s *script) check(left *storagetest.FS) error {
 		{Index: new(got.last() + 1), Term: new(got.term + 1), Data: []byte("on")},
 	}}
 	if err := d.Write([]*raftpb.Message{m}); err != nil {
-		return fmt.Errorf("it can't go on: %w", err)
+		return fmt.Errorf("write after recovery: %w", err)
 	}
-	o.FS = left.Crash(0, nil)
-	if o.Sync == storage.SyncNever {
-		o.FS = left.Crash(100, nil)
+	opts.FS = crashed.Crash(0, nil)
+	if opts.Sync == storage.SyncNever {
+		opts.FS = crashed.Crash(100, nil)
 	}
-	if d, err = storage.Open(o); err != nil {
+	if d, err = storage.Open(opts); err != nil {
 		return fmt.Errorf("after another crash: %w", err)
 	}
-	again, err := recovered(d)
+	reopened, err := recoveredState(d)
 	if err != nil {
 		return err
 	}
-	if on := got.apply(m); !again.equal(&on) {
-		return fmt.Errorf("after another crash %v, want %v", &again, &on)
+	if want := got.apply(m); !reopened.equal(&want) {
+		return fmt.Errorf("after another crash %v, want %v", &reopened, &want)
 	}
 	return d.Close()
 }
 
-const scriptSteps = 50
+const driverSteps = 50
 
-var errPower = errors.New("power is gone")
+var errPowerLoss = errors.New("power loss")
 
-// The power fails at every file system operation.
+// TestPowerLoss simulates a power loss before every file system operation.
 func TestPowerLoss(t *testing.T) {
 	testutil.SkipIfShort(t)
-	operations, images, cuts, recycled := 0, 0, 0, 0
+	operations := 0
+	crashImages := 0
+	resumed := 0
+	recycled := 0
 	for seed := range uint64(3) {
-		s := newScript(seed, storage.SyncBatched)
+		s := newDriver(seed, storage.SyncBatched)
 		crashes := rand.New(rand.NewPCG(seed, 2))
-		look := func(op fmt.Stringer) {
+		checkCrashAt := func(op fmt.Stringer) {
 			operations++
 			for _, percent := range []int{0, 100, 10, 50, 50, 90} {
-				images++
+				crashImages++
 				if err := s.check(s.fs.Crash(percent, crashes)); err != nil {
-					t.Fatalf("seed %d, power cut before operation %d (%v), %d %% of what was not synced kept: %v", seed, operations, op, percent, err)
+					t.Fatalf("seed %d, power loss before operation %d (%v) with %d%% of unsynced data surviving: %v",
+						seed, operations, op, percent, err)
 				}
 			}
 		}
-		// Sometimes continue the script with the state after the power cut.
-		var left *storagetest.FS
+		// Occasionally continue from the state that the power loss has left.
+		var crashed *storagetest.FS
 		created := ""
 		before := func(op storagetest.Op) error {
-			look(op)
+			checkCrashAt(op)
+			isTempSegment := strings.Contains(op.Name, segmentPrefix) && strings.HasSuffix(op.Name, ".tmp")
 			switch {
 			case op.Kind == "create":
 				created = op.Name
-			case op.Kind == "rename" && strings.Contains(op.Name, "journal-") && strings.HasSuffix(op.Name, ".tmp") && op.Name != created:
+			case op.Kind == "rename" && isTempSegment && op.Name != created:
 				recycled++
 			}
-			if left == nil && crashes.IntN(60) == 0 {
-				left = s.fs.Crash(50, crashes)
+			if crashed == nil && crashes.IntN(60) == 0 {
+				crashed = s.fs.Crash(50, crashes)
 			}
-			if left != nil {
-				return errPower
+			if crashed != nil {
+				return errPowerLoss
 			}
 			return nil
 		}
 		s.fs.BeforeOp = before
-		for i := range scriptSteps {
+		for i := range driverSteps {
 			err := s.step()
-			if left != nil {
-				left.BeforeOp = before
-				s.fs, s.o.FS, s.disk, left = left, left, nil, nil
-				cuts++
+			if crashed != nil {
+				crashed.BeforeOp = before
+				s.fs = crashed
+				s.opts.FS = crashed
+				s.disk = nil
+				crashed = nil
+				resumed++
 			} else if err != nil {
 				t.Fatalf("seed %d, step %d: %v", seed, i, err)
 			}
 		}
-		look(storagetest.Op{Kind: "end"})
+		checkCrashAt(storagetest.Op{Kind: "end"})
 	}
-	t.Logf("%d operations, %d power cuts looked at, %d gone on from, %d segments recycled", operations, images, cuts, recycled)
+	t.Logf("%d operations, %d crash images checked, %d resumed from, %d segments recycled",
+		operations, crashImages, resumed, recycled)
 	if recycled == 0 {
-		t.Error("no segment was written over")
+		t.Error("no segment was recycled")
 	}
 }
 
-// The process dies at every file system operation. The machine survives, so no written
-// data may be lost, whatever the policy.
+// TestProcessDeath kills the process before every file system operation. The machine keeps running,
+// so no written data may be lost, even with SyncNever.
 func TestProcessDeath(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for seed := range uint64(12) {
-		s := newScript(seed, storage.SyncNever)
+		s := newDriver(seed, storage.SyncNever)
 		s.fs.BeforeOp = func(op storagetest.Op) error {
 			require.NoError(t, s.check(s.fs.Crash(100, nil)), "seed %d, process death before %v", seed, op)
 			return nil
 		}
-		for i := range scriptSteps {
+		for i := range driverSteps {
 			require.NoError(t, s.step(), "seed %d, step %d", seed, i)
 		}
 	}
 }
 
-// Every operation fails once. The caller gets the error, nothing is acknowledged
-// afterwards, and a power cut loses nothing that was acknowledged before.
-func TestFaults(t *testing.T) {
+// TestIOErrors makes each file system operation fail in turn. The caller must get the error,
+// nothing may be acknowledged afterward, and a power loss must not lose anything that was
+// acknowledged before.
+func TestIOErrors(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for _, fault := range []error{syscall.EIO, syscall.ENOSPC} {
 		for seed := range uint64(2) {
@@ -467,11 +497,11 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// failAt runs the script of a seed until operation at, which fails. It returns done if
-// the script has fewer operations.
+// failAt runs the driver for a seed and makes the operation with the number at fail. It reports
+// done if there are fewer operations than that.
 func failAt(seed uint64, at int, fault error) (done bool, err error) {
-	policy := storage.SyncBatched
-	s := newScript(seed, policy)
+	syncPolicy := storage.SyncBatched
+	s := newDriver(seed, syncPolicy)
 	count := 0
 	var failed *storagetest.Op
 	s.fs.BeforeOp = func(op storagetest.Op) error {
@@ -482,22 +512,22 @@ func failAt(seed uint64, at int, fault error) (done bool, err error) {
 		failed = &op
 		return fault
 	}
-	for i := 0; i < scriptSteps && err == nil; i++ {
+	for i := 0; i < driverSteps && err == nil; i++ {
 		err = s.step()
 	}
 	if failed == nil {
 		return true, err
 	}
 	if err == nil {
-		// A superfluous snapshot may remain, and the journal waits for space.
+		// Two failures are not reported: an obsolete snapshot may stay, and the WAL waits for space.
 		if failed.Kind == "remove" && strings.Contains(failed.Name, "snapshot-") ||
-			errors.Is(fault, syscall.ENOSPC) && strings.Contains(failed.Name, "journal-") {
+			errors.Is(fault, syscall.ENOSPC) && strings.Contains(failed.Name, segmentPrefix) {
 			return false, s.check(s.fs.Crash(0, nil))
 		}
-		return false, fmt.Errorf("%v failed and nobody heard of it", failed)
+		return false, fmt.Errorf("%v failed, but no error was returned", failed)
 	}
 	if !errors.Is(err, fault) {
-		return false, fmt.Errorf("%v failed, the error says %w", failed, err)
+		return false, fmt.Errorf("%v failed, but the error is %w", failed, err)
 	}
 	if errors.Is(fault, syscall.ENOSPC) && !errors.Is(err, storage.ErrNoSpace) && failed.Kind != "remove" {
 		return false, fmt.Errorf("%v: not ErrNoSpace: %w", failed, err)
@@ -505,67 +535,68 @@ func failAt(seed uint64, at int, fault error) (done bool, err error) {
 	if err := s.checkFatal(failed, err); err != nil {
 		return false, err
 	}
-	if s.opening {
-		s.history = []state{{}}
+	if s.firstOpenPending {
+		s.history = []logState{{}}
 	}
 	s.fs.BeforeOp = nil
 	if err := s.check(s.fs.Crash(0, nil)); err != nil {
-		return false, fmt.Errorf("power cut after %v failed: %w", failed, err)
+		return false, fmt.Errorf("power loss after %v failed: %w", failed, err)
 	}
 	if err := s.checkRestart(); err != nil {
-		return false, fmt.Errorf("power cut after %v failed and the folder was opened again: %w", failed, err)
+		return false, fmt.Errorf("power loss after %v failed and the directory was reopened: %w", failed, err)
 	}
 	crashes := rand.New(rand.NewPCG(seed, uint64(at)))
 	if err := s.check(s.fs.Crash(50, crashes)); err != nil {
-		return false, fmt.Errorf("power cut after %v failed, with half of the rest: %w", failed, err)
+		return false, fmt.Errorf("power loss after %v failed, with half of the unsynced data surviving: %w", failed, err)
 	}
 	return false, nil
 }
 
-// checkRestart checks that state recovered after a fault is durable, even if the kernel
-// has marked unwritten pages as clean.
-func (s *script) checkRestart() error {
+// checkRestart checks that the state that is recovered after an I/O error is durable, even if the
+// kernel has marked unwritten pages as clean.
+func (s *driver) checkRestart() error {
 	fsys := s.fs
 	fsys.Kill()
-	o := s.o
-	o.FS = fsys
-	disk, err := storage.Open(o)
+	opts := s.opts
+	opts.FS = fsys
+	disk, err := storage.Open(opts)
 	if err != nil {
 		return err
 	}
-	found, err := recovered(disk)
+	found, err := recoveredState(disk)
 	if err != nil {
 		return err
 	}
-	o.FS = fsys.Crash(0, nil)
-	if disk, err = storage.Open(o); err != nil {
+	opts.FS = fsys.Crash(0, nil)
+	if disk, err = storage.Open(opts); err != nil {
 		return err
 	}
-	again, err := recovered(disk)
-	if err == nil && !found.equal(&again) {
-		err = fmt.Errorf("it was %v, it is %v", &found, &again)
+	reopened, err := recoveredState(disk)
+	if err == nil && !found.equal(&reopened) {
+		err = fmt.Errorf("state was %v before the power loss and is %v after it", &found, &reopened)
 	}
 	return errors.Join(err, disk.Close())
 }
 
-// checkFatal checks that all calls fail after a failure of the journal or of an fsync.
-func (s *script) checkFatal(op *storagetest.Op, cause error) error {
+// checkFatal checks that all calls fail after a WAL operation or an fsync has failed.
+func (s *driver) checkFatal(op *storagetest.Op, cause error) error {
 	if s.disk == nil {
-		return nil // by Open or Close
+		return nil // Open or Close failed
 	}
-	release := op.Kind == "remove" || op.Kind == "rename" && !strings.HasSuffix(op.Name, ".tmp")
-	if release {
+	isRelease := op.Kind == "remove" || op.Kind == "rename" && !strings.HasSuffix(op.Name, ".tmp")
+	if isRelease {
 		return nil
 	}
-	journal := strings.Contains(op.Name, "journal-")
-	if !journal && op.Kind != "sync" && op.Kind != "syncdir" && op.Kind != "rename" {
+	isWAL := strings.Contains(op.Name, segmentPrefix)
+	if !isWAL && op.Kind != "sync" && op.Kind != "syncdir" && op.Kind != "rename" {
 		return nil
 	}
-	err := s.disk.Write([]*raftpb.Message{{Term: new(s.now().term + 1), Vote: new(uint64(1)), Commit: new(s.now().commit)}})
+	vote := &raftpb.Message{Term: new(s.current().term + 1), Vote: new(uint64(1)), Commit: new(s.current().commit)}
+	err := s.disk.Write([]*raftpb.Message{vote})
 	newErr := s.disk.SaveSnapshot(meta(1<<40, 1<<40), nil)
 	for _, err := range []error{err, newErr, s.disk.Release(1), s.disk.SetClusterID(5), s.disk.Close()} {
 		if err == nil || err.Error() != cause.Error() && !strings.HasPrefix(cause.Error(), err.Error()) {
-			return fmt.Errorf("after %v failed with %q a later call says: %w", op, cause.Error(), err)
+			return fmt.Errorf("after %v failed with %q, a later call returned: %w", op, cause.Error(), err)
 		}
 	}
 	return nil

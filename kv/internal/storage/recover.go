@@ -7,313 +7,300 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"slices"
-	"strconv"
-	"strings"
 
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// contents lists the files of a folder.
-type contents struct {
-	identity  bool
-	temps     []string
-	segments  []uint64 // numbers, ascending
-	snapshots []uint64 // indexes, ascending
-}
-
-func list(fsys FS, dir string) (contents, error) {
-	var c contents
-	names, err := fsys.List(dir)
-	if err != nil {
-		return c, fmt.Errorf("data folder %s can't be read: %w", dir, err)
-	}
-	for _, name := range names {
-		base, temp := strings.CutSuffix(name, tempSuffix)
-		segment, isSegment := number(base, segmentPrefix, segmentName)
-		snapshot, isSnapshot := number(base, snapshotPrefix, snapshotName)
-		switch {
-		case name == lockName || name == "lost+found":
-		case temp && (base == identityName || isSegment || isSnapshot):
-			c.temps = append(c.temps, name)
-		case name == identityName:
-			c.identity = true
-		case isSegment:
-			c.segments = append(c.segments, segment)
-		case isSnapshot:
-			c.snapshots = append(c.snapshots, snapshot)
-		default:
-			return c, fmt.Errorf("%s is not part of a data folder: move it away, or choose another folder",
-				filepath.Join(dir, name))
-		}
-	}
-	slices.Sort(c.segments)
-	slices.Sort(c.snapshots)
-	return c, nil
-}
-
-// number extracts the number from a file name. The name must be exactly as write formats
-// it.
-func number(name, prefix string, write func(uint64) string) (uint64, bool) {
-	n, err := strconv.ParseUint(strings.TrimPrefix(name, prefix), 10, 64)
-	return n, err == nil && n > 0 && write(n) == name
-}
-
-// recover reads the folder and, if it is sound, prepares it for writes.
+// recover reads the data directory and prepares it for writing. It modifies nothing until it has
+// verified all files.
 func (d *Disk) recover() error {
-	c, err := list(d.o.FS, d.o.Dir)
+	contents, err := listDir(d.opts.FS, d.opts.Dir)
 	if err != nil {
 		return err
 	}
-	if c.identity {
-		if d.identity, err = loadIdentity(d.o.FS, d.o.Dir); err != nil {
+	if contents.hasIdentity {
+		if d.identity, err = loadIdentity(d.opts.FS, d.opts.Dir); err != nil {
 			return err
 		}
 	}
-	if owner := d.identity.Node; owner == 0 {
-		return d.create(c)
-	} else if owner != d.o.Node {
-		return fmt.Errorf("%s belongs to node %d, started as node %d: start it as node %d, or choose another folder", d.o.Dir,
-			owner, d.o.Node, owner)
+	owner := d.identity.Node
+	if owner == 0 {
+		return d.initialize(contents)
 	}
-	d.journal = d.newJournal()
-	r := &replay{journal: d.journal, log: NewMemory()}
-	if err := r.read(c.segments); err != nil {
+	if owner != d.opts.Node {
+		return fmt.Errorf("%s belongs to node %d, not node %d; start the node with id=%d, or choose another directory",
+			d.opts.Dir, owner, d.opts.Node, owner)
+	}
+
+	d.wal = d.newWAL()
+	r := &replayer{wal: d.wal, log: NewMemory()}
+	if err := r.replay(contents.segments); err != nil {
 		return err
 	}
 	d.log = r.log
-	restart, err := d.place(c.snapshots)
+
+	catchUp, err := d.loadLatestSnapshot(contents.snapshots)
 	if err != nil {
 		return err
 	}
-	if d.journal.commit > d.log.last() {
-		return fmt.Errorf("%s is %w: the log ends at index %d, but %d is committed: %s",
-			d.o.Dir, ErrCorrupt, d.log.last(), d.journal.commit, giveUp)
+	if d.wal.commit > d.log.lastIndex() {
+		return corruptf(d.opts.Dir, "the log ends at index %d, but the commit index is %d", d.log.lastIndex(), d.wal.commit)
 	}
-	return d.repair(r, c, restart)
+	return d.repair(contents, r.tail, catchUp)
 }
 
-func (d *Disk) newJournal() *wal {
+func (d *Disk) newWAL() *wal {
 	return &wal{
-		fs: d.o.FS, dir: d.o.Dir, policy: d.o.Sync, segmentSize: d.o.SegmentSize, incarnation: d.identity.Incarnation,
+		fs:          d.opts.FS,
+		dir:         d.opts.Dir,
+		syncPolicy:  d.opts.Sync,
+		segmentSize: d.opts.SegmentSize,
+		incarnation: d.identity.Incarnation,
 	}
 }
 
-// create initializes a new or abandoned folder. It writes the journal first and the identity last.
-// Files without an identity come from an interrupted create, or belong to something else.
-func (d *Disk) create(c contents) error {
-	d.identity = identity{Format: FormatVersion, Node: d.o.Node}
+// initialize sets up a new or abandoned directory. It creates the WAL first and the identity file
+// last, so that a crash in between leaves a directory that still counts as new.
+func (d *Disk) initialize(contents dirContents) error {
+	d.identity = identity{Format: FormatVersion, Node: d.opts.Node}
 	for d.identity.Incarnation == 0 {
 		var b [8]byte
 		_, _ = rand.Read(b[:]) // never fails
 		d.identity.Incarnation = binary.LittleEndian.Uint64(b[:])
 	}
-	d.journal = d.newJournal()
-	left, err := d.leftover(c)
-	if err != nil {
-		return err
-	}
-	for _, name := range left {
-		if err := d.o.FS.Remove(filepath.Join(d.o.Dir, name)); err != nil {
+	d.wal = d.newWAL()
+
+	if !contents.hasIdentity {
+		if err := d.verifyUnused(contents); err != nil {
 			return err
 		}
 	}
-	if err := d.journal.create(1, 0); err != nil {
+
+	// Remove what an interrupted initialization or the previous owner has left behind.
+	leftovers := contents.tempFiles
+	for _, number := range contents.segments {
+		leftovers = append(leftovers, segmentName(number))
+	}
+	for _, index := range contents.snapshots {
+		leftovers = append(leftovers, snapshotName(index))
+	}
+	for _, name := range leftovers {
+		if err := d.opts.FS.Remove(filepath.Join(d.opts.Dir, name)); err != nil {
+			return err
+		}
+	}
+
+	if err := d.wal.createSegment(1, 0); err != nil {
 		return err
 	}
-	if err := d.identity.save(d.o.FS, d.o.Dir); err != nil {
-		return fmt.Errorf("identity: %w", err)
+	if err := d.identity.save(d.opts.FS, d.opts.Dir); err != nil {
+		return fmt.Errorf("save identity: %w", err)
 	}
 	d.log = NewMemory()
 	return nil
 }
 
-// leftover returns the files that an interrupted create or a removed node has left.
-func (d *Disk) leftover(c contents) ([]string, error) {
-	left := c.temps
-	for _, number := range c.segments {
-		left = append(left, segmentName(number))
+// verifyUnused checks that a directory without an identity file holds no more than an interrupted
+// initialization can leave behind, which is a first segment with only its preamble. Anything else
+// means that the identity file was lost.
+func (d *Disk) verifyUnused(contents dirContents) error {
+	errLost := corruptf(d.opts.Dir, "it contains data, but %s is missing", identityName)
+	if len(contents.snapshots) > 0 || len(contents.segments) > 1 {
+		return errLost
 	}
-	for _, index := range c.snapshots {
-		left = append(left, snapshotName(index))
+	if len(contents.segments) == 0 {
+		return nil
 	}
-	if c.identity {
-		return left, nil
-	}
-	missing := fmt.Errorf("%s is missing, but the folder is in use: %w: %s", filepath.Join(d.o.Dir, identityName),
-		ErrCorrupt, giveUp)
-	if len(c.snapshots) > 0 || len(c.segments) > 1 {
-		return nil, missing
-	}
-	if len(c.segments) == 1 {
-		created, err := d.journal.beginning(1, 0)
-		if err != nil {
-			return nil, err
-		}
-		err = inFile(d.o.FS, filepath.Join(d.o.Dir, segmentName(c.segments[0])), func(_ File, size int64) error {
-			if c.segments[0] != 1 || size > int64(len(created)) {
-				return missing
-			}
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return left, nil
-}
 
-// repair makes the recovered state durable. It removes leftovers, cuts off a torn tail
-// and syncs all files, because their content may come from the page cache. After a failed
-// fsync, the kernel treats the unwritten pages as clean and would skip them. So repair
-// first rewrites all data that no record calls durable.
-func (d *Disk) repair(r *replay, c contents, restart *raftpb.Message) error {
-	fsys, dir, j := d.o.FS, d.o.Dir, d.journal
-	for _, name := range c.temps {
-		if err := fsys.Remove(filepath.Join(dir, name)); err != nil {
-			return err
-		}
-		d.o.Logger.Info("removed a leftover file", "file", filepath.Join(dir, name))
-	}
-	for _, older := range c.snapshots[:max(0, len(c.snapshots)-1)] {
-		d.discard(filepath.Join(dir, snapshotName(older)))
-	}
-	for i := range j.segments {
-		if err := d.openSegment(r, i); err != nil {
-			return err
-		}
-	}
-	if err := j.syncDir(); err != nil {
-		return err
-	}
-	if restart != nil {
-		d.o.Logger.Info("raised the log to the newest snapshot", "dir", dir,
-			"index", restart.GetCommit(), "restart", restart.GetSnapshot() != nil)
-		return j.write([]*raftpb.Message{restart})
-	}
-	return nil
-}
-
-// openSegment trims and syncs a segment. The last one stays open.
-func (d *Disk) openSegment(r *replay, i int) error {
-	j := d.journal
-	s := &j.segments[i]
-	path := j.path(s.number)
-	f, err := d.o.FS.Open(path)
+	preamble, err := d.wal.encodePreamble(1, 0)
 	if err != nil {
 		return err
 	}
-	last := i == len(j.segments)-1
-	if last {
-		j.f, j.synced = f, 0
-	}
-	if last && s.size != s.length {
-		// Otherwise the old tail could become valid again behind a new record of the same
-		// length.
-		if err := f.Truncate(s.size); err != nil {
-			return err
+	number := contents.segments[0]
+	return withFile(d.opts.FS, d.wal.path(number), func(_ File, size int64) error {
+		if number != 1 || size > int64(len(preamble)) {
+			return errLost
 		}
-		if r.reason != zeros {
-			d.o.Logger.Warn(fmt.Sprintf("truncated %d bytes at offset %d", s.length-s.size, s.size), //nolint:sloglint // the figures are the message
-				"file", path, "reason", r.reason)
-		}
-		s.length = s.size
-	}
-	if j.policy != SyncNever {
-		if err := rewrite(f, s.known, s.size); err != nil {
-			err = fmt.Errorf("write to %s: %w", path, err)
-			if last {
-				return err // the journal closes it
-			}
-			return errors.Join(err, f.Close())
-		}
-	}
-	if last {
-		return j.sync()
-	}
-	if j.policy != SyncNever {
-		if err := f.Sync(); err != nil {
-			return errors.Join(&syncError{path, err}, f.Close())
-		}
-	}
-	return f.Close()
+		return nil
+	})
 }
 
-// rewrite writes a range of a file again.
-func rewrite(f File, from, to int64) error {
-	buf := make([]byte, min(to-from, spill))
-	for ; from < to; from += int64(len(buf)) {
-		buf = buf[:min(to-from, int64(len(buf)))]
-		if _, err := f.ReadAt(buf, from); err != nil {
-			return err
-		}
-		if _, err := f.WriteAt(buf, from); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// place continues the log from the newest snapshot. It returns the message to write for that, or
-// nil.
-func (d *Disk) place(indexes []uint64) (*raftpb.Message, error) {
+// loadLatestSnapshot passes the latest of the given snapshots to Options.Load and reconciles the
+// log with it. It returns a message that brings the WAL up to date with the snapshot, or nil if
+// none is needed.
+func (d *Disk) loadLatestSnapshot(indexes []uint64) (*raftpb.Message, error) {
 	if len(indexes) == 0 {
-		if d.log.base > 0 {
-			return nil, fmt.Errorf("%s is %w: the journal starts after index %d, and there is no snapshot: %s", d.o.Dir,
-				ErrCorrupt, d.log.base, giveUp)
+		if d.log.baseIndex > 0 {
+			return nil, corruptf(d.opts.Dir, "the WAL starts after index %d, but there is no snapshot", d.log.baseIndex)
 		}
 		return nil, nil
 	}
+
 	index := indexes[len(indexes)-1]
-	path := filepath.Join(d.o.Dir, snapshotName(index))
+	path := filepath.Join(d.opts.Dir, snapshotName(index))
 	d.snapshot = snapshotInfo{index: index, path: path}
 	var meta *raftpb.SnapshotMetadata
-	err := inFile(d.o.FS, path, func(f File, size int64) (err error) {
+	err := withFile(d.opts.FS, path, func(file File, size int64) (err error) {
 		d.snapshot.size = size
-		meta, err = d.o.Load(io.NewSectionReader(f, 0, size))
+		meta, err = d.opts.Load(io.NewSectionReader(file, 0, size))
 		return err
 	})
-	if err == nil && (meta.GetIndex() != index || index < d.log.base) {
-		err = fmt.Errorf("it has index %d, and the journal starts after %d", meta.GetIndex(), d.log.base)
+	switch {
+	case err != nil:
+		return nil, corruptf(path, "%w", err)
+	case meta.GetIndex() != index:
+		return nil, corruptf(path, "it contains a snapshot of index %d", meta.GetIndex())
+	case index < d.log.baseIndex:
+		return nil, corruptf(path, "it ends at index %d, but the WAL starts after index %d", index, d.log.baseIndex)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("%s is %w: %w: %s", path, ErrCorrupt, err, giveUp)
-	}
-	return d.goOnFrom(meta)
+	return d.reconcileLog(meta)
 }
 
-// goOnFrom continues the log from a snapshot, as described at Disk.
-func (d *Disk) goOnFrom(meta *raftpb.SnapshotMetadata) (*raftpb.Message, error) {
-	j, m := d.journal, &raftpb.Message{}
-	term, err := d.log.Term(meta.GetIndex())
+// reconcileLog makes the log continue after a snapshot, following the rules in the comment on Disk.
+// Its result is that of loadLatestSnapshot.
+func (d *Disk) reconcileLog(meta *raftpb.SnapshotMetadata) (*raftpb.Message, error) {
+	w := d.wal
+	catchUp := &raftpb.Message{}
+
+	logTerm, err := d.log.Term(meta.GetIndex())
 	switch {
-	case err == nil && term == meta.GetTerm():
-		if meta.GetIndex() > d.log.base {
+	case err == nil && logTerm == meta.GetTerm():
+		if meta.GetIndex() > d.log.baseIndex {
 			if err := d.log.Compact(meta.GetIndex()); err != nil {
 				return nil, err
 			}
 		}
 		d.log.confState = meta.GetConfState()
-	case meta.GetIndex() <= j.commit:
-		return nil, fmt.Errorf("%s is %w: it has index %d term %d, but the journal has committed term %d there: %s",
-			d.snapshot.path, ErrCorrupt, meta.GetIndex(), meta.GetTerm(), term, giveUp)
+	case meta.GetIndex() <= w.commit:
+		return nil, corruptf(d.snapshot.path, "it has term %d at index %d, but the committed entry in the WAL has term %d",
+			meta.GetTerm(), meta.GetIndex(), logTerm)
 	default:
-		m.Snapshot = &raftpb.Snapshot{Metadata: meta}
+		catchUp.Snapshot = &raftpb.Snapshot{Metadata: meta}
 		d.log.Restore(meta)
 	}
 	if d.log.confState == nil {
 		d.log.confState = &raftpb.ConfState{}
 	}
-	hard := &raftpb.HardState{Term: new(j.term), Vote: new(j.vote), Commit: new(max(j.commit, meta.GetIndex()))}
-	if meta.GetTerm() > j.term { // as if raft had received a message of that term
-		hard.Term, hard.Vote = new(meta.GetTerm()), new(uint64(0))
+
+	hardState := &raftpb.HardState{Term: new(w.term), Vote: new(w.vote), Commit: new(max(w.commit, meta.GetIndex()))}
+	if meta.GetTerm() > w.term {
+		// Do what Raft does when it receives a message from a later term.
+		hardState.Term = new(meta.GetTerm())
+		hardState.Vote = new(uint64(0))
 	}
-	if err := d.log.Append(nil, hard); err != nil {
+	if err := d.log.Append(nil, hardState); err != nil {
 		return nil, err
 	}
-	if m.Snapshot == nil && hard.GetTerm() == j.term && hard.GetCommit() == j.commit {
+
+	if catchUp.Snapshot == nil && hardState.GetTerm() == w.term && hardState.GetCommit() == w.commit {
 		return nil, nil
 	}
-	m.Term, m.Vote, m.Commit = hard.Term, hard.Vote, hard.Commit
-	return m, nil
+	catchUp.Term = hardState.Term
+	catchUp.Vote = hardState.Vote
+	catchUp.Commit = hardState.Commit
+	return catchUp, nil
+}
+
+// repair makes the recovered state durable. It removes leftover files, truncates a torn tail, syncs
+// all segments and appends catchUp if that is not nil.
+func (d *Disk) repair(contents dirContents, tail invalidRecord, catchUp *raftpb.Message) error {
+	for _, name := range contents.tempFiles {
+		path := filepath.Join(d.opts.Dir, name)
+		if err := d.opts.FS.Remove(path); err != nil {
+			return err
+		}
+		d.opts.Logger.Info("removed leftover file", "file", path)
+	}
+	for _, index := range contents.snapshots[:max(0, len(contents.snapshots)-1)] {
+		d.removeObsolete(filepath.Join(d.opts.Dir, snapshotName(index)))
+	}
+
+	for _, seg := range d.wal.segments[:len(d.wal.segments)-1] {
+		if err := d.resyncSegment(seg); err != nil {
+			return err
+		}
+	}
+	if err := d.openCurrentSegment(tail); err != nil {
+		return err
+	}
+	if err := d.wal.syncDir(); err != nil {
+		return err
+	}
+
+	if catchUp == nil {
+		return nil
+	}
+	d.opts.Logger.Info("advanced the log to the latest snapshot",
+		"dir", d.opts.Dir, "index", catchUp.GetCommit(), "reset", catchUp.GetSnapshot() != nil)
+	return d.wal.write([]*raftpb.Message{catchUp})
+}
+
+// resyncSegment ensures that a segment other than the current one is durable. This cannot be taken
+// for granted, because replay may have read it from the page cache.
+func (d *Disk) resyncSegment(seg segment) error {
+	path := d.wal.path(seg.number)
+	file, err := d.opts.FS.Open(path)
+	if err != nil {
+		return err
+	}
+	if d.wal.syncPolicy != SyncNever {
+		if err := rewriteUnproven(file, path, seg); err != nil {
+			return errors.Join(err, file.Close())
+		}
+		if err := file.Sync(); err != nil {
+			return errors.Join(&syncError{path: path, err: err}, file.Close())
+		}
+	}
+	return file.Close()
+}
+
+// openCurrentSegment opens the last segment for writing, truncates it after its last valid record
+// and makes it durable. The WAL owns the file from then on, even if there is an error.
+func (d *Disk) openCurrentSegment(tail invalidRecord) error {
+	w := d.wal
+	seg := w.current()
+	path := w.path(seg.number)
+	file, err := d.opts.FS.Open(path)
+	if err != nil {
+		return err
+	}
+	w.file = file
+	w.syncedSize = 0
+
+	if seg.size != seg.fileSize {
+		// Without truncation, a record in the old tail could become valid again once a new record of
+		// the same length has replaced the torn one before it.
+		if err := file.Truncate(seg.size); err != nil {
+			return err
+		}
+		if !tail.isZeroed {
+			d.opts.Logger.Warn("truncated the tail of the WAL",
+				"file", path, "offset", seg.size, "bytes", seg.fileSize-seg.size, "reason", tail.reason)
+		}
+		seg.fileSize = seg.size
+	}
+
+	if w.syncPolicy != SyncNever {
+		if err := rewriteUnproven(file, path, *seg); err != nil {
+			return err
+		}
+	}
+	return w.sync()
+}
+
+// rewriteUnproven reads and writes back the part of a segment that no record proves to be durable.
+// If an fsync failed before the restart, the kernel has marked the unwritten pages as clean, and
+// another fsync would skip them unless they are dirtied again.
+func rewriteUnproven(file File, path string, seg segment) error {
+	buf := make([]byte, min(seg.size-seg.provenSize, flushThreshold))
+	for offset := seg.provenSize; offset < seg.size; offset += int64(len(buf)) {
+		buf = buf[:min(seg.size-offset, int64(len(buf)))]
+		if _, err := file.ReadAt(buf, offset); err != nil {
+			return fmt.Errorf("rewrite %s: %w", path, err)
+		}
+		if _, err := file.WriteAt(buf, offset); err != nil {
+			return fmt.Errorf("rewrite %s: %w", path, err)
+		}
+	}
+	return nil
 }

@@ -21,350 +21,506 @@ import (
 	"raftlab/kv/internal/storage/storagetest"
 )
 
-const giveUp = ": remove the node, and add it again under a new id with an empty folder"
+const (
+	segmentPrefix = "journal-"
 
-// A folder is a data folder on a storagetest.FS. No Disk has it open.
-type folder struct {
-	t   testing.TB
-	fs  *storagetest.FS
-	o   storage.Options
-	log bytes.Buffer
+	replaceNodeAdvice = "; remove the node from the cluster and add it again with a new ID and an empty data directory"
+	writeAccessAdvice = "; give this user write access, or choose another directory"
+)
+
+// A testDir is a data directory on a simulated file system. No Disk has it open.
+type testDir struct {
+	t    testing.TB
+	fs   *storagetest.FS
+	opts storage.Options
+	log  bytes.Buffer
 }
 
-func newFolder(t testing.TB) *folder {
-	f := &folder{t: t, fs: storagetest.New()}
+func newTestDir(t testing.TB) *testDir {
+	f := &testDir{t: t, fs: storagetest.New()}
 	handler := slog.NewTextHandler(&f.log, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey {
 			return slog.Attr{}
 		}
 		return a
 	}})
-	f.o = storage.Options{Dir: "/d", FS: f.fs, Node: 2, Load: load, SegmentSize: 64 << 10, Logger: slog.New(handler)}
+	f.opts = storage.Options{
+		Dir:         "/d",
+		FS:          f.fs,
+		Node:        2,
+		Load:        loadState,
+		SegmentSize: 64 << 10,
+		Logger:      slog.New(handler),
+	}
 	return f
 }
 
-func (f *folder) use(fill func(d *storage.Disk)) {
+func (f *testDir) withDisk(use func(d *storage.Disk)) {
 	f.t.Helper()
-	d := open(f.t, f.o)
-	fill(d)
+	d := open(f.t, f.opts)
+	use(d)
 	require.NoError(f.t, d.Close())
 }
 
-// one returns a folder with one segment. Its first record is at 40 and has 32 bytes.
-// Three records with an entry each follow at 72, 120 and 160. The last one ends at 200.
-func one(t testing.TB) *folder {
-	f := newFolder(t)
-	f.use(func(d *storage.Disk) {
-		write(t, d, message(1, 1, 1, 1, 1, 0))
-		write(t, d, message(2, 1, 1, 0, 0, 0))
-		write(t, d, message(3, 1, 1, 0, 0, 0))
+// oneSegment returns a directory with one segment. Its first record is at offset 40 and has 32
+// bytes. Three records with one entry each follow at 72, 120 and 160, and the last one ends at 200.
+func oneSegment(t testing.TB) *testDir {
+	f := newTestDir(t)
+	f.withDisk(func(d *storage.Disk) {
+		write(t, d, appendMessage(1, 1, 1, 1, 1, 0))
+		write(t, d, appendMessage(2, 1, 1, 0, 0, 0))
+		write(t, d, appendMessage(3, 1, 1, 0, 0, 0))
 	})
 	return f
 }
 
-// three returns a folder with three segments. Each has one entry, of 48, 40 and 40 bytes.
-func three(t testing.TB) *folder {
-	f := newFolder(t)
-	f.o.SegmentSize = 100
-	f.use(func(d *storage.Disk) {
+// threeSegments returns a directory with three segments that hold one entry each, in records of 48,
+// 40 and 40 bytes.
+func threeSegments(t testing.TB) *testDir {
+	f := newTestDir(t)
+	f.opts.SegmentSize = 100
+	f.withDisk(func(d *storage.Disk) {
 		for i := range uint64(3) {
-			write(t, d, message(i+1, 1, 1, 1, 1, 0))
+			write(t, d, appendMessage(i+1, 1, 1, 1, 1, 0))
 		}
 	})
 	return f
 }
 
-// snapshots returns a folder with a snapshot at index 3, and entries up to 4.
-func snapshots(t testing.TB) *folder {
-	f := newFolder(t)
-	f.use(func(d *storage.Disk) {
-		write(t, d, message(1, 4, 1, 1, 1, 3))
-		snapshot(t, d, 3, 1, "state at 3")
+// withSnapshot returns a directory with a snapshot at index 3 and entries up to index 4.
+func withSnapshot(t testing.TB) *testDir {
+	f := newTestDir(t)
+	f.withDisk(func(d *storage.Disk) {
+		write(t, d, appendMessage(1, 4, 1, 1, 1, 3))
+		saveSnapshot(t, d, 3, 1, "state at 3")
 	})
 	return f
 }
 
-func (f *folder) path(name string) string { return filepath.Join(f.o.Dir, name) }
+func (f *testDir) path(name string) string { return filepath.Join(f.opts.Dir, name) }
 
-func (f *folder) change(name string, change func([]byte) []byte) {
+func (f *testDir) modify(name string, modify func([]byte) []byte) {
 	f.t.Helper()
-	require.NoError(f.t, f.fs.ModifyFile(f.path(name), change))
+	require.NoError(f.t, f.fs.ModifyFile(f.path(name), modify))
 }
 
-func (f *folder) put(name string, data []byte) {
+func (f *testDir) put(name string, data []byte) {
 	f.t.Helper()
 	require.NoError(f.t, f.fs.WriteFile(f.path(name), data))
 }
 
-func (f *folder) remove(name string) {
+func (f *testDir) remove(name string) {
 	f.t.Helper()
 	require.NoError(f.t, f.fs.Remove(f.path(name)))
 }
 
-func (f *folder) content(name string) []byte {
+func (f *testDir) content(name string) []byte {
 	f.t.Helper()
 	var data []byte
-	f.change(name, func(b []byte) []byte { data = b; return b })
+	f.modify(name, func(b []byte) []byte { data = b; return b })
 	return data
 }
 
 const (
-	journal1 = "journal-0000000001"
-	journal2 = "journal-0000000002"
-	journal3 = "journal-0000000003"
-	snap2    = "snapshot-00000000000000000002"
-	snap3    = "snapshot-00000000000000000003"
+	segment1  = "journal-0000000001"
+	segment2  = "journal-0000000002"
+	segment3  = "journal-0000000003"
+	snapshot2 = "snapshot-00000000000000000002"
+	snapshot3 = "snapshot-00000000000000000003"
 )
 
-func cut(to int) func([]byte) []byte {
+func truncate(to int) func([]byte) []byte {
 	return func(b []byte) []byte { return b[:to] }
 }
 
-func flip(at int) func([]byte) []byte {
+func flipBit(at int) func([]byte) []byte {
 	return func(b []byte) []byte { b[at] ^= 1; return b }
 }
 
-// flipData changes the last byte of a snapshot's data.
-func flipData(b []byte) []byte { return flip(len(b) - 5)(b) }
+// corruptSnapshotData flips a bit in the text of a snapshot.
+func corruptSnapshotData(b []byte) []byte { return flipBit(len(b) - 5)(b) }
 
-func zeros(n int) func([]byte) []byte {
+func appendZeros(n int) func([]byte) []byte {
 	return func(b []byte) []byte { return append(b, make([]byte, n)...) }
 }
 
-func newer(b []byte) []byte { b[8] = 9; return b }
+func setNewerVersion(b []byte) []byte { b[8] = 9; return b }
 
-// restarted has a log that restarted at snapshot 3.
-func restarted(t testing.TB) *folder {
-	f := newFolder(t)
-	f.use(func(d *storage.Disk) {
-		snapshot(t, d, 3, 1, "state at 3")
-		write(t, d, restart(3, 1))
+// resetToSnapshot returns a directory whose log was reset to a snapshot at index 3.
+func resetToSnapshot(t testing.TB) *testDir {
+	f := newTestDir(t)
+	f.withDisk(func(d *storage.Disk) {
+		saveSnapshot(t, d, 3, 1, "state at 3")
+		write(t, d, resetMessage(3, 1))
 	})
 	return f
 }
 
-// Kinds of damage, and the result of Open: the last index, the snapshot and the log
-// lines, or an error.
-var recoveries = []struct {
-	name           string
-	folder         func(testing.TB) *folder
-	damage         func(*folder)
-	last, snapshot uint64
-	log, err       string
+// butWasSynced ends the error for an invalid record that the last record of oneSegment shows to
+// have been synced.
+const butWasSynced = ", but the record at offset 160 shows that it was synced"
+
+// corruptAt returns the error for corruption at an offset in a file.
+func corruptAt(name string, offset int, reason string) string {
+	return fmt.Sprintf("/d/%s is corrupt at offset %d: %s%s", name, offset, reason, replaceNodeAdvice)
+}
+
+// truncationLog returns the log line for truncating the first segment.
+func truncationLog(offset, size int, reason string) string {
+	return fmt.Sprintf(`level=WARN msg="truncated the tail of the WAL" file=/d/%s offset=%d bytes=%d reason=%q`,
+		segment1, offset, size, reason)
+}
+
+// recoveryTests lists the kinds of corruption and what Open makes of each: either the last index,
+// the snapshot index and the log output, or an error.
+var recoveryTests = []struct {
+	name     string
+	setup    func(testing.TB) *testDir
+	corrupt  func(*testDir)
+	last     uint64
+	snapshot uint64
+	log      string
+	err      string
 }{
-	{name: "nothing written", folder: func(t testing.TB) *folder { f := newFolder(t); f.use(func(*storage.Disk) {}); return f }},
-	{name: "nothing wrong", folder: one, last: 3},
 	{
-		name: "torn last record", folder: one, damage: func(f *folder) { f.change(journal1, cut(195)) }, last: 2,
-		log: `level=WARN msg="truncated 35 bytes at offset 160" file=/d/journal-0000000001 reason="a record of 16 bytes, but only 11 are left"`,
-	},
-	{
-		name: "torn head", folder: one, damage: func(f *folder) { f.change(journal1, cut(170)) }, last: 2,
-		log: `level=WARN msg="truncated 10 bytes at offset 160" file=/d/journal-0000000001 reason="10 bytes, less than the head of a record"`,
-	},
-	{
-		name: "zeros ahead", folder: one, damage: func(f *folder) { f.change(journal1, zeros(4096)) }, last: 3,
-	},
-	{
-		name: "zeros ahead, fewer than a head has", folder: one, damage: func(f *folder) { f.change(journal1, zeros(10)) }, last: 3,
-	},
-	{
-		name: "what a spare held", folder: one, damage: func(f *folder) {
-			f.change(journal1, func(b []byte) []byte { return append(b, older(f)[len(b):]...) })
-		}, last: 3,
-		log: `level=WARN msg="truncated 120 bytes at offset 200" file=/d/journal-0000000001 reason="checksum mismatch of a record's head"`,
-	},
-	{
-		name: "last record damaged before what a spare held", folder: one, damage: func(f *folder) {
-			f.change(journal1, func(b []byte) []byte { return append(b[:160], older(f)[160:]...) })
-		}, last: 2,
-		log: `level=WARN msg="truncated 160 bytes at offset 160" file=/d/journal-0000000001 reason="checksum mismatch of a record's head"`,
-	},
-	{
-		name: "bit flip before what a spare held", folder: one, damage: func(f *folder) {
-			f.change(journal1, func(b []byte) []byte { return append(flip(150)(b), older(f)[len(b):]...) })
+		name: "empty log",
+		setup: func(t testing.TB) *testDir {
+			f := newTestDir(t)
+			f.withDisk(func(*storage.Disk) {})
+			return f
 		},
-		err: "/d/journal-0000000001 is damaged at offset 120: checksum mismatch of a record, but a record at 160 says it was durable" + giveUp,
 	},
 	{
-		name: "last record damaged, which nothing tells from torn", folder: one, damage: func(f *folder) { f.change(journal1, flip(190)) }, last: 2,
-		log: `level=WARN msg="truncated 40 bytes at offset 160" file=/d/journal-0000000001 reason="checksum mismatch of a record"`,
+		name:  "intact",
+		setup: oneSegment,
+		last:  3,
 	},
 	{
-		name: "segment without a header", folder: one, damage: func(f *folder) { f.put(journal2, make([]byte, 40)) },
-		err: "/d/journal-0000000002 is damaged at offset 0: its header is not a journal's" + giveUp,
+		name:    "torn last record",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.modify(segment1, truncate(195)) },
+		last:    2,
+		log:     truncationLog(160, 35, "record payload is truncated after 11 of 16 bytes"),
 	},
 	{
-		name: "bit flip in a record", folder: one, damage: func(f *folder) { f.change(journal1, flip(150)) },
-		err: "/d/journal-0000000001 is damaged at offset 120: checksum mismatch of a record, but a record at 160 says it was durable" + giveUp,
+		name:    "torn record header",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.modify(segment1, truncate(170)) },
+		last:    2,
+		log:     truncationLog(160, 10, "record header is truncated after 10 bytes"),
 	},
 	{
-		name: "bit flip in a head", folder: one, damage: func(f *folder) { f.change(journal1, flip(121)) },
-		err: "/d/journal-0000000001 is damaged at offset 120: checksum mismatch of a record's head, but a record at 160 says it was durable" + giveUp,
+		name:    "preallocated space",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.modify(segment1, appendZeros(4096)) },
+		last:    3,
 	},
 	{
-		name: "absurd length", folder: one, damage: func(f *folder) {
-			f.change(journal1, func(b []byte) []byte { binary.LittleEndian.PutUint32(b[124:], 1<<31); return b })
+		name:    "preallocated space shorter than a record header",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.modify(segment1, appendZeros(10)) },
+		last:    3,
+	},
+	{
+		name:  "stale records of a recycled segment",
+		setup: oneSegment,
+		corrupt: func(f *testDir) {
+			f.modify(segment1, func(b []byte) []byte { return append(b, staleSegment(f)[len(b):]...) })
 		},
-		err: "/d/journal-0000000001 is damaged at offset 120: checksum mismatch of a record's head, but a record at 160 says it was durable" + giveUp,
+		last: 3,
+		log:  truncationLog(200, 120, "record header checksum mismatch"),
 	},
 	{
-		name: "zeros in the middle", folder: one, damage: func(f *folder) {
-			f.change(journal1, func(b []byte) []byte { clear(b[120:160]); return b })
+		name:  "last record overwritten by stale records",
+		setup: oneSegment,
+		corrupt: func(f *testDir) {
+			f.modify(segment1, func(b []byte) []byte { return append(b[:160], staleSegment(f)[160:]...) })
 		},
-		err: "/d/journal-0000000001 is damaged at offset 120: zeros, but a record at 160 says it was durable" + giveUp,
+		last: 2,
+		log:  truncationLog(160, 160, "record header checksum mismatch"),
 	},
 	{
-		name: "bit flip in the first record", folder: one, damage: func(f *folder) { f.change(journal1, flip(50)) },
-		err: "/d/journal-0000000001 is damaged at offset 40: checksum mismatch of a record's head" + giveUp,
+		name:  "bit flip before stale records",
+		setup: oneSegment,
+		corrupt: func(f *testDir) {
+			f.modify(segment1, func(b []byte) []byte { return append(flipBit(150)(b), staleSegment(f)[len(b):]...) })
+		},
+		err: corruptAt(segment1, 120, "record payload checksum mismatch"+butWasSynced),
 	},
 	{
-		name: "bit flip in a segment's header", folder: one, damage: func(f *folder) { f.change(journal1, flip(20)) },
-		err: "/d/journal-0000000001 is damaged at offset 0: checksum mismatch of its header" + giveUp,
+		name:    "corrupt last record looks like a torn write",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.modify(segment1, flipBit(190)) },
+		last:    2,
+		log:     truncationLog(160, 40, "record payload checksum mismatch"),
 	},
 	{
-		name: "newer segment", folder: one, damage: func(f *folder) { f.change(journal1, newer) },
-		err: "/d/journal-0000000001 is damaged at offset 0: checksum mismatch of its header" + giveUp,
+		name:    "segment without a header",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.put(segment2, make([]byte, 40)) },
+		err:     corruptAt(segment2, 0, "segment header has the wrong magic number"),
 	},
 	{
-		name: "last record of a segment that is not the last", folder: three, damage: func(f *folder) { f.change(journal1, flip(110)) },
-		err: "/d/journal-0000000001 is damaged at offset 72: checksum mismatch of a record, but a segment follows" + giveUp,
+		name:    "bit flip in a record",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.modify(segment1, flipBit(150)) },
+		err:     corruptAt(segment1, 120, "record payload checksum mismatch"+butWasSynced),
 	},
 	{
-		name: "segment cut that is not the last", folder: three, damage: func(f *folder) { f.change(journal1, cut(100)) },
-		err: "/d/journal-0000000001 is damaged at offset 100: the file has 100 bytes, but the next segment says 120" + giveUp,
+		name:    "bit flip in a record header",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.modify(segment1, flipBit(121)) },
+		err:     corruptAt(segment1, 120, "record header checksum mismatch"+butWasSynced),
 	},
 	{
-		name: "segment with something behind", folder: three, damage: func(f *folder) {
-			f.change(journal1, func(b []byte) []byte { return append(b[:120], older(f)[120:]...) })
-		}, last: 3,
+		name:  "huge record length",
+		setup: oneSegment,
+		corrupt: func(f *testDir) {
+			f.modify(segment1, func(b []byte) []byte { binary.LittleEndian.PutUint32(b[124:], 1<<31); return b })
+		},
+		err: corruptAt(segment1, 120, "record header checksum mismatch"+butWasSynced),
 	},
 	{
-		name: "first segment missing", folder: three, damage: func(f *folder) { f.remove(journal1) },
-		err: "/d is damaged: the journal starts after index 1, and there is no snapshot" + giveUp,
+		name:  "zeros in the middle",
+		setup: oneSegment,
+		corrupt: func(f *testDir) {
+			f.modify(segment1, func(b []byte) []byte { clear(b[120:160]); return b })
+		},
+		err: corruptAt(segment1, 120, "record header is all zeros"+butWasSynced),
 	},
 	{
-		name: "segment missing", folder: three, damage: func(f *folder) { f.remove(journal2) },
-		err: "/d/journal-0000000002 is missing: damaged" + giveUp,
+		name:    "bit flip in the first record",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.modify(segment1, flipBit(50)) },
+		err:     corruptAt(segment1, 40, "record header checksum mismatch"),
 	},
 	{
-		name: "last segment missing", folder: three, damage: func(f *folder) { f.remove(journal3) },
-		err: "/d/journal-0000000003 is missing: damaged" + giveUp,
+		name:    "bit flip in a segment's header",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.modify(segment1, flipBit(20)) },
+		err:     corruptAt(segment1, 0, "segment header checksum mismatch"),
 	},
 	{
-		name: "last segment empty, which was in use", folder: three, damage: func(f *folder) { f.change(journal3, cut(0)) },
-		err: "/d/journal-0000000003 is damaged at offset 0: its header is cut off after 0 bytes" + giveUp,
+		name:    "modified segment version",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.modify(segment1, setNewerVersion) },
+		err:     corruptAt(segment1, 0, "segment header checksum mismatch"),
 	},
 	{
-		name: "last segment cut after its header", folder: three, damage: func(f *folder) { f.change(journal3, cut(40)) },
-		err: "/d/journal-0000000003 is damaged at offset 40: its first record is missing" + giveUp,
+		name:    "corrupt last record of an earlier segment",
+		setup:   threeSegments,
+		corrupt: func(f *testDir) { f.modify(segment1, flipBit(110)) },
+		err:     corruptAt(segment1, 72, "record payload checksum mismatch, and this is not the last segment"),
 	},
 	{
-		name: "no journal", folder: one, damage: func(f *folder) { f.remove(journal1) },
-		err: "/d is damaged: it has no journal" + giveUp,
+		name:    "earlier segment truncated",
+		setup:   threeSegments,
+		corrupt: func(f *testDir) { f.modify(segment1, truncate(100)) },
+		err:     corruptAt(segment1, 100, "file has 100 bytes, but the next segment expects 120"),
 	},
 	{
-		name: "segment under another number", folder: one, damage: func(f *folder) { f.put(journal2, f.content(journal1)) },
-		err: "/d/journal-0000000002: its header says segment 1" + giveUp,
+		name:  "stale records after an earlier segment",
+		setup: threeSegments,
+		corrupt: func(f *testDir) {
+			f.modify(segment1, func(b []byte) []byte { return append(b[:120], staleSegment(f)[120:]...) })
+		},
+		last: 3,
 	},
 	{
-		name: "segment of another folder", folder: one, damage: func(f *folder) { f.put(journal1, one(f.t).content(journal1)) },
-		err: "/d/journal-0000000001: it belongs to another data folder: give each node a folder of its own",
+		name:    "first segment missing",
+		setup:   threeSegments,
+		corrupt: func(f *testDir) { f.remove(segment1) },
+		err:     "/d is corrupt: the WAL starts after index 1, but there is no snapshot" + replaceNodeAdvice,
 	},
 	{
-		name: "foreign file", folder: one, damage: func(f *folder) { f.put("notes.txt", nil) },
-		err: "/d/notes.txt is not part of a data folder: move it away, or choose another folder",
+		name:    "segment missing",
+		setup:   threeSegments,
+		corrupt: func(f *testDir) { f.remove(segment2) },
+		err:     "/d is corrupt: WAL segment journal-0000000002 is missing" + replaceNodeAdvice,
 	},
 	{
-		name: "foreign file in a new folder", folder: newFolder, damage: func(f *folder) {
+		name:    "last segment missing",
+		setup:   threeSegments,
+		corrupt: func(f *testDir) { f.remove(segment3) },
+		err:     "/d is corrupt: WAL segment journal-0000000003 is missing" + replaceNodeAdvice,
+	},
+	{
+		name:    "last segment emptied",
+		setup:   threeSegments,
+		corrupt: func(f *testDir) { f.modify(segment3, truncate(0)) },
+		err:     corruptAt(segment3, 0, "segment header is truncated after 0 bytes"),
+	},
+	{
+		name:    "last segment truncated after its header",
+		setup:   threeSegments,
+		corrupt: func(f *testDir) { f.modify(segment3, truncate(40)) },
+		err:     corruptAt(segment3, 40, "first record is missing"),
+	},
+	{
+		name:    "no segments",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.remove(segment1) },
+		err:     "/d is corrupt: it contains no WAL segments" + replaceNodeAdvice,
+	},
+	{
+		name:    "segment with the wrong number",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.put(segment2, f.content(segment1)) },
+		err:     "/d/journal-0000000002 has the header of segment 1" + replaceNodeAdvice,
+	},
+	{
+		name:    "segment from another directory",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.put(segment1, oneSegment(f.t).content(segment1)) },
+		err:     "/d/journal-0000000001 belongs to another data directory; give each node its own directory",
+	},
+	{
+		name:    "foreign file",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.put("notes.txt", nil) },
+		err:     "/d/notes.txt does not belong in a data directory; move it, or choose another directory",
+	},
+	{
+		name:  "foreign file in a new directory",
+		setup: newTestDir,
+		corrupt: func(f *testDir) {
 			require.NoError(f.t, f.fs.Mkdir("/d"))
 			f.put("journal-1", nil)
 		},
-		err: "/d/journal-1 is not part of a data folder: move it away, or choose another folder",
+		err: "/d/journal-1 does not belong in a data directory; move it, or choose another directory",
 	},
 	{
-		name: "lost+found", folder: one, damage: func(f *folder) { f.put("lost+found", nil) }, last: 3,
+		name:    "lost+found",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.put("lost+found", nil) },
+		last:    3,
 	},
 	{
-		name: "snapshots", folder: snapshots, last: 4, snapshot: 3,
+		name:     "intact snapshot",
+		setup:    withSnapshot,
+		last:     4,
+		snapshot: 3,
 	},
 	{
-		name: "snapshot truncated", folder: snapshots, damage: func(f *folder) { f.change(snap3, cut(2)) },
-		err: "/d/snapshot-00000000000000000003 is damaged: no state" + giveUp,
+		name:    "snapshot truncated",
+		setup:   withSnapshot,
+		corrupt: func(f *testDir) { f.modify(snapshot3, truncate(2)) },
+		err:     "/d/snapshot-00000000000000000003 is corrupt: no state" + replaceNodeAdvice,
 	},
 	{
-		name: "snapshot changed", folder: snapshots, damage: func(f *folder) { f.change(snap3, flipData) },
-		err: "/d/snapshot-00000000000000000003 is damaged: checksum mismatch" + giveUp,
+		name:    "snapshot changed",
+		setup:   withSnapshot,
+		corrupt: func(f *testDir) { f.modify(snapshot3, corruptSnapshotData) },
+		err:     "/d/snapshot-00000000000000000003 is corrupt: checksum mismatch" + replaceNodeAdvice,
 	},
 	{
-		name: "snapshot under another index", folder: snapshots, damage: func(f *folder) { f.change(snap3, func([]byte) []byte { return snapshotOf(f, 2) }) },
-		err: "/d/snapshot-00000000000000000003 is damaged: it has index 2, and the journal starts after 0" + giveUp,
+		name:    "snapshot with the wrong index",
+		setup:   withSnapshot,
+		corrupt: func(f *testDir) { f.modify(snapshot3, func([]byte) []byte { return foreignSnapshot(f, 2) }) },
+		err:     "/d/snapshot-00000000000000000003 is corrupt: it contains a snapshot of index 2" + replaceNodeAdvice,
 	},
 	{
-		name: "snapshot missing", folder: restarted, damage: func(f *folder) { f.remove(snap3) },
-		err: "/d is damaged: the journal starts after index 3, and there is no snapshot" + giveUp,
+		name:    "snapshot missing",
+		setup:   resetToSnapshot,
+		corrupt: func(f *testDir) { f.remove(snapshot3) },
+		err:     "/d is corrupt: the WAL starts after index 3, but there is no snapshot" + replaceNodeAdvice,
 	},
 	{
-		name: "snapshot older than the journal", folder: restarted, damage: func(f *folder) { f.put(snap2, snapshotOf(f, 2)); f.remove(snap3) },
-		err: "/d/snapshot-00000000000000000002 is damaged: it has index 2, and the journal starts after 3" + giveUp,
+		name:  "snapshot older than the WAL",
+		setup: resetToSnapshot,
+		corrupt: func(f *testDir) {
+			f.put(snapshot2, foreignSnapshot(f, 2))
+			f.remove(snapshot3)
+		},
+		err: "/d/snapshot-00000000000000000002 is corrupt: it ends at index 2, but the WAL starts after index 3" +
+			replaceNodeAdvice,
 	},
 	{
-		name: "snapshot that a newer one replaced", folder: snapshots, damage: func(f *folder) { f.put(snap2, nil) }, last: 4, snapshot: 3,
+		name:     "obsolete snapshot",
+		setup:    withSnapshot,
+		corrupt:  func(f *testDir) { f.put(snapshot2, nil) },
+		last:     4,
+		snapshot: 3,
 	},
 	{
-		name: "crash before the log restarted at a snapshot", folder: func(t testing.TB) *folder {
-			f := one(t)
-			f.use(func(d *storage.Disk) { snapshot(t, d, 9, 4, "state at 9") })
+		name: "crash before the log was reset to a snapshot",
+		setup: func(t testing.TB) *testDir {
+			f := oneSegment(t)
+			f.withDisk(func(d *storage.Disk) { saveSnapshot(t, d, 9, 4, "state at 9") })
 			return f
-		}, last: 9, snapshot: 9,
-		log: `level=INFO msg="raised the log to the newest snapshot" dir=/d index=9 restart=true`,
+		},
+		last:     9,
+		snapshot: 9,
+		log:      `level=INFO msg="advanced the log to the latest snapshot" dir=/d index=9 reset=true`,
 	},
 	{
-		name: "leftover files", folder: one, damage: func(f *folder) {
-			f.put(snap3+".tmp", []byte("half"))
+		name:  "leftover files",
+		setup: oneSegment,
+		corrupt: func(f *testDir) {
+			f.put(snapshot3+".tmp", []byte("half"))
 			f.put("IDENTITY.tmp", nil)
-			f.put(journal2+".tmp", make([]byte, 40)) // a new segment without a name, or a spare
-		}, last: 3,
-		log: "level=INFO msg=\"removed a leftover file\" file=/d/IDENTITY.tmp\nlevel=INFO msg=\"removed a leftover file\" file=/d/" + journal2 +
-			".tmp\nlevel=INFO msg=\"removed a leftover file\" file=/d/" + snap3 + ".tmp",
-	},
-	{
-		name: "identity missing", folder: one, damage: func(f *folder) { f.remove("IDENTITY") },
-		err: "/d/IDENTITY is missing, but the folder is in use: damaged" + giveUp,
-	},
-	{
-		name: "identity damaged", folder: one, damage: func(f *folder) { f.change("IDENTITY", func([]byte) []byte { return []byte("{") }) },
-		err: "/d/IDENTITY is damaged: unexpected end of JSON input" + giveUp,
-	},
-	{
-		name: "identity changed", folder: one, damage: func(f *folder) {
-			f.change("IDENTITY", func(b []byte) []byte { return bytes.Replace(b, []byte(`"node":2`), []byte(`"node":3`), 1) })
+			f.put(segment2+".tmp", make([]byte, 40)) // an unfinished segment, or a spare
 		},
-		err: "/d/IDENTITY is damaged: checksum mismatch" + giveUp,
+		last: 3,
+		log: `level=INFO msg="removed leftover file" file=/d/IDENTITY.tmp` + "\n" +
+			`level=INFO msg="removed leftover file" file=/d/` + segment2 + ".tmp\n" +
+			`level=INFO msg="removed leftover file" file=/d/` + snapshot3 + ".tmp",
 	},
 	{
-		name: "identity huge", folder: one, damage: func(f *folder) { f.change("IDENTITY", func([]byte) []byte { return make([]byte, 1<<20) }) },
-		err: "/d/IDENTITY is damaged: 1048576 bytes, at most 4096 expected",
+		name:    "identity missing",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.remove("IDENTITY") },
+		err:     "/d is corrupt: it contains data, but IDENTITY is missing" + replaceNodeAdvice,
 	},
 	{
-		name: "newer format", folder: one, damage: func(f *folder) {
-			f.change("IDENTITY", func(b []byte) []byte { return bytes.Replace(b, []byte(`"format":3`), []byte(`"format":4`), 1) })
+		name:    "identity truncated",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.modify("IDENTITY", func([]byte) []byte { return []byte("{") }) },
+		err:     "/d/IDENTITY is corrupt: unexpected end of JSON input" + replaceNodeAdvice,
+	},
+	{
+		name:  "identity changed",
+		setup: oneSegment,
+		corrupt: func(f *testDir) {
+			f.modify("IDENTITY", func(b []byte) []byte { return bytes.Replace(b, []byte(`"node":2`), []byte(`"node":3`), 1) })
 		},
-		err: "/d/IDENTITY has format 4, this program knows up to 3: use a newer program",
+		err: "/d/IDENTITY is corrupt: checksum mismatch" + replaceNodeAdvice,
 	},
 	{
-		name: "another node's", folder: one, damage: func(f *folder) { f.o.Node = 5 },
-		err: "/d belongs to node 2, started as node 5: start it as node 2, or choose another folder",
+		name:    "identity huge",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.modify("IDENTITY", func([]byte) []byte { return make([]byte, 1<<20) }) },
+		err:     "/d/IDENTITY is corrupt: it has 1048576 bytes, expected at most 4096",
 	},
 	{
-		name: "locked", folder: one, damage: func(f *folder) {
-			d := open(f.t, f.o)
+		name:  "newer format",
+		setup: oneSegment,
+		corrupt: func(f *testDir) {
+			f.modify("IDENTITY", func(b []byte) []byte {
+				return bytes.Replace(b, []byte(`"format":3`), []byte(`"format":4`), 1)
+			})
+		},
+		err: "/d/IDENTITY has format version 4, but this build supports only version 3; use a newer build",
+	},
+	{
+		name:    "directory of another node",
+		setup:   oneSegment,
+		corrupt: func(f *testDir) { f.opts.Node = 5 },
+		err:     "/d belongs to node 2, not node 5; start the node with id=2, or choose another directory",
+	},
+	{
+		name:  "locked",
+		setup: oneSegment,
+		corrupt: func(f *testDir) {
+			d := open(f.t, f.opts)
 			f.t.Cleanup(func() { _ = d.Close() })
 		},
-		err: "data folder /d is locked by another process: stop the other node, or choose another folder",
+		err: "data directory /d is locked by another process; stop the other node, or choose another directory",
 	},
 	{
-		name: "not writable", folder: one, damage: func(f *folder) {
+		name:  "not writable",
+		setup: oneSegment,
+		corrupt: func(f *testDir) {
 			f.fs.BeforeOp = func(op storagetest.Op) error {
 				if op.Kind == "lock" {
 					return fs.ErrPermission
@@ -372,11 +528,13 @@ var recoveries = []struct {
 				return nil
 			}
 		},
-		err: "data folder /d is not writable: lock /d/LOCK: permission denied: let this user write there, or choose another folder",
+		err: "data directory /d is not writable: lock /d/LOCK: permission denied" + writeAccessAdvice,
 	},
 	{
-		name: "no such parent, and none can be made", folder: newFolder, damage: func(f *folder) {
-			f.o.Dir = "/a/b"
+		name:  "parent cannot be created",
+		setup: newTestDir,
+		corrupt: func(f *testDir) {
+			f.opts.Dir = "/a/b"
 			f.fs.BeforeOp = func(op storagetest.Op) error {
 				if op.Kind == "mkdir" && op.Name == "/a" {
 					return fs.ErrPermission
@@ -384,84 +542,85 @@ var recoveries = []struct {
 				return nil
 			}
 		},
-		err: "data folder /a/b can't be created: mkdir /a: permission denied: let this user write there, or choose another folder",
+		err: "cannot create data directory /a/b: mkdir /a: permission denied" + writeAccessAdvice,
 	},
 }
 
-// older returns a longer segment, of 320 bytes, from another folder.
-func older(f *folder) []byte {
-	other := one(f.t)
-	other.use(func(d *storage.Disk) {
+// staleSegment returns a 320-byte segment from another directory. It stands in for the old content
+// of a recycled segment.
+func staleSegment(f *testDir) []byte {
+	other := oneSegment(f.t)
+	other.withDisk(func(d *storage.Disk) {
 		for i := range uint64(3) {
-			write(f.t, d, message(i+4, 1, 1, 0, 0, 0))
+			write(f.t, d, appendMessage(i+4, 1, 1, 0, 0, 0))
 		}
 	})
-	return other.content(journal1)
+	return other.content(segment1)
 }
 
-// snapshotOf returns a snapshot at an index of another folder.
-func snapshotOf(f *folder, index uint64) []byte {
-	other := newFolder(f.t)
-	other.use(func(d *storage.Disk) { snapshot(f.t, d, index, 1, "state") })
+// foreignSnapshot returns a snapshot file for the given index from another directory.
+func foreignSnapshot(f *testDir, index uint64) []byte {
+	other := newTestDir(f.t)
+	other.withDisk(func(d *storage.Disk) { saveSnapshot(f.t, d, index, 1, "state") })
 	return other.content(fmt.Sprintf("snapshot-%020d", index))
 }
 
 func TestRecovery(t *testing.T) {
-	for _, c := range recoveries {
+	for _, c := range recoveryTests {
 		t.Run(c.name, func(t *testing.T) {
-			f := c.folder(t)
-			if c.damage != nil {
-				c.damage(f)
+			f := c.setup(t)
+			if c.corrupt != nil {
+				c.corrupt(f)
 			}
 			f.log.Reset()
 			before := f.fs.Crash(100, nil)
-			var m0, m1 runtime.MemStats
-			runtime.ReadMemStats(&m0)
-			d, err := storage.Open(f.o)
-			runtime.ReadMemStats(&m1)
-			allocated := m1.TotalAlloc - m0.TotalAlloc
+			var memBefore, memAfter runtime.MemStats
+			runtime.ReadMemStats(&memBefore)
+			d, err := storage.Open(f.opts)
+			runtime.ReadMemStats(&memAfter)
+			allocated := memAfter.TotalAlloc - memBefore.TotalAlloc
 			assert.True(t, allocated <= 1<<20, "Open allocated %d bytes", allocated)
 			if c.err != "" {
-				checkRefused(t, f, before, err, c.err)
+				checkRejected(t, f, before, err, c.err)
 				return
 			}
 			require.NoError(t, err)
 			got := strings.TrimSpace(f.log.String())
-			assert.Equal(t, c.log, got, "logged\n%s\nwant\n%s", got, c.log)
+			assert.Equal(t, c.log, got, "log output")
 			first, _ := d.Log().FirstIndex()
 			last, _ := d.Log().LastIndex()
 			assert.Equal(t, [2]uint64{c.snapshot, c.last}, [2]uint64{first - 1, last}, "snapshot, last")
-			write(t, d, message(c.last+1, 2, 9, 9, 0, c.last))
+			write(t, d, appendMessage(c.last+1, 2, 9, 9, 0, c.last))
 			require.NoError(t, d.Close())
-			// The Disk works, and the next Open does not report the torn tail again.
+			// The Disk is usable, and the next Open does not report the torn tail again.
 			f.log.Reset()
-			f.use(func(d *storage.Disk) {
+			f.withDisk(func(d *storage.Disk) {
 				last, _ := d.Log().LastIndex()
-				assert.Equal(t, c.last+2, last, "last index %d after going on from %d", last, c.last)
+				assert.Equal(t, c.last+2, last, "last index after appending two entries")
 			})
 			assert.NotContains(t, f.log.String(), `msg="truncated`)
 		})
 	}
 }
 
-// checkRefused checks the error, and that the folder is unchanged.
-func checkRefused(t *testing.T, f *folder, before *storagetest.FS, err error, want string) {
+// checkRejected checks the error from Open and that the directory is unchanged.
+func checkRejected(t *testing.T, f *testDir, before *storagetest.FS, err error, want string) {
 	t.Helper()
 	require.Error(t, err)
 	require.Equal(t, want, err.Error())
 	if f.log.Len() > 0 {
-		t.Errorf("logged %s", &f.log)
+		t.Errorf("unexpected log output: %s", &f.log)
 	}
 	f.fs.BeforeOp = nil
-	was, err := before.List(f.o.Dir)
+	namesBefore, err := before.List(f.opts.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
-	is, errIs := f.fs.List(f.o.Dir)
-	require.NoError(t, errors.Join(err, errIs))
+	namesAfter, errAfter := f.fs.List(f.opts.Dir)
+	require.NoError(t, errors.Join(err, errAfter))
 	isLock := func(name string) bool { return name == "LOCK" }
-	require.Equal(t, slices.DeleteFunc(is, isLock), slices.DeleteFunc(slices.Clone(was), isLock))
-	for _, name := range was {
+	require.Equal(t, slices.DeleteFunc(namesAfter, isLock), slices.DeleteFunc(slices.Clone(namesBefore), isLock))
+	for _, name := range namesBefore {
 		var a, b []byte
 		err := errors.Join(before.ModifyFile(f.path(name), func(data []byte) []byte { a = data; return data }),
 			f.fs.ModifyFile(f.path(name), func(data []byte) []byte { b = data; return data }))
@@ -470,63 +629,66 @@ func checkRefused(t *testing.T, f *folder, before *storagetest.FS, err error, wa
 	}
 }
 
-// A power cut keeps the second page of a write and loses the first. The record in the second page
-// does not come back behind a new record that fills the first.
-func TestLaterPageOfATornWriteIsGone(t *testing.T) {
-	f := newFolder(t)
-	f.o.Sync = storage.SyncBatched
-	fills := func(value byte) *raftpb.Message { // the rest of the first page, from 120
-		m := message(2, 1, 1, 0, 0, 0)
+// A power loss preserves the second page of a write but not the first. The record in the second
+// page must not reappear after a new record has filled the first.
+func TestSecondPageOfTornWriteIsDropped(t *testing.T) {
+	f := newTestDir(t)
+	f.opts.Sync = storage.SyncBatched
+	fillPage := func(value byte) *raftpb.Message { // fills the first page from offset 120
+		m := appendMessage(2, 1, 1, 0, 0, 0)
 		m.Entries[0].Data = bytes.Repeat([]byte{value}, 3936)
 		return m
 	}
-	f.use(func(d *storage.Disk) {
-		write(t, d, message(1, 1, 1, 1, 1, 0))
-		write(t, d, fills(1), message(3, 1, 1, 0, 0, 0))
+	f.withDisk(func(d *storage.Disk) {
+		write(t, d, appendMessage(1, 1, 1, 1, 1, 0))
+		write(t, d, fillPage(1), appendMessage(3, 1, 1, 0, 0, 0))
 	})
-	n := len(f.content(journal1))
-	require.Equal(t, 4096+40, n, "the journal has %d bytes", n)
-	f.change(journal1, func(b []byte) []byte { clear(b[120:4096]); return b })
-	d := open(t, f.o)
-	want(t, d, 1, 1, 1, 1, 0)
-	write(t, d, fills(2))
+	n := len(f.content(segment1))
+	require.Equal(t, 4096+40, n, "size of the segment")
+	f.modify(segment1, func(b []byte) []byte { clear(b[120:4096]); return b })
+	d := open(t, f.opts)
+	requireLog(t, d, 1, 1, 1, 1, 0)
+	write(t, d, fillPage(2))
 	f.fs.Kill()
-	f.use(func(d *storage.Disk) { want(t, d, 1, 2, 1, 1, 0) })
+	f.withDisk(func(d *storage.Disk) { requireLog(t, d, 1, 2, 1, 1, 0) })
 }
 
-// A restart of the log at a snapshot replaces the entries after it, so the segments that held them
-// are released with it.
+// Resetting the log to a snapshot discards the entries after it, so Release can drop the segments
+// that held them.
 func TestReplacedEntriesAreReleased(t *testing.T) {
-	f := newFolder(t)
-	f.o.SegmentSize = 100
-	f.use(func(d *storage.Disk) {
+	f := newTestDir(t)
+	f.opts.SegmentSize = 100
+	f.withDisk(func(d *storage.Disk) {
 		for i := range uint64(5) {
-			write(t, d, message(i+1, 1, 1, 1, 1, 0))
+			write(t, d, appendMessage(i+1, 1, 1, 1, 1, 0))
 		}
-		snapshot(t, d, 2, 2, "state at 2")
-		write(t, d, restart(2, 2))
-		write(t, d, message(3, 1, 2, 2, 0, 2))
+		saveSnapshot(t, d, 2, 2, "state at 2")
+		write(t, d, resetMessage(2, 2))
+		write(t, d, appendMessage(3, 1, 2, 2, 0, 2))
 		require.NoError(t, d.Release(2))
-		names, err := f.fs.List(f.o.Dir)
+		names, err := f.fs.List(f.opts.Dir)
 		require.NoError(t, err)
-		names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, "journal-") || strings.HasSuffix(name, ".tmp") })
-		assert.LessOrEqual(t, len(names), 2, "%q are left", names)
+		names = slices.DeleteFunc(names, func(name string) bool {
+			return !strings.HasPrefix(name, segmentPrefix) || strings.HasSuffix(name, ".tmp")
+		})
+		assert.LessOrEqual(t, len(names), 2, "remaining segments: %q", names)
 	})
 }
 
-// A segment that somebody has deleted is not written over when it is released.
+// Release tolerates a segment that someone else has deleted, and does not try to recycle it.
 func TestReleaseOfAMissingSegment(t *testing.T) {
-	f := newFolder(t)
-	f.o.SegmentSize, f.o.Sync = 100, storage.SyncBatched
-	f.use(func(d *storage.Disk) {
+	f := newTestDir(t)
+	f.opts.SegmentSize = 100
+	f.opts.Sync = storage.SyncBatched
+	f.withDisk(func(d *storage.Disk) {
 		for i := range uint64(9) {
-			write(t, d, message(i+1, 1, 1, 1, 1, i))
+			write(t, d, appendMessage(i+1, 1, 1, 1, 1, i))
 			if i == 3 {
-				snapshot(t, d, 2, 1, "state at 2")
-				f.remove(journal1)
+				saveSnapshot(t, d, 2, 1, "state at 2")
+				f.remove(segment1)
 				require.NoError(t, d.Release(2))
 			}
 		}
 	})
-	f.use(func(d *storage.Disk) { want(t, d, 3, 9, 1, 1, 8) })
+	f.withDisk(func(d *storage.Disk) { requireLog(t, d, 3, 9, 1, 1, 8) })
 }

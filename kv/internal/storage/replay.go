@@ -1,296 +1,225 @@
 package storage
 
 import (
-	"bufio"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"io"
-	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 )
 
-// A replay restores the log and the state of the journal from its segments.
-type replay struct {
-	journal *wal
-	log     *Memory
+// A replayer restores the log and the state of the WAL from the segments. It does not modify them.
+type replayer struct {
+	wal *wal
+	log *Memory
 
-	// The log starts after a released segment. Later entries may replace some of that
-	// segment's entries. They restart the log at a base with an unknown term, which is
-	// safe: the snapshot that allowed the release follows later in the journal.
-	released bool
+	// startsAfterRelease is true while the log begins where a released segment ended. A later record
+	// may then replace entries from that segment, which resets the log to a base whose term is
+	// unknown. That is safe, because the snapshot that allowed the release comes later in the log.
+	startsAfterRelease bool
 
-	reason string // why the last segment ends where it does
+	// tail describes what follows the last valid record of the last segment.
+	tail invalidRecord
 }
 
-// A segmentFile is an open segment during recovery.
+// A segmentFile is a segment that is open for replay.
 type segmentFile struct {
 	segment
 	File
+
 	path     string
-	seed     uint32
-	previous int64
+	seed     uint32 // checksum of the header
+	prevSize int64  // size of the previous segment, according to the header
 }
 
-func (r *replay) read(numbers []uint64) (err error) {
-	j := r.journal
+// replay reads the segments with the given numbers, which must be sorted.
+func (r *replayer) replay(numbers []uint64) (err error) {
+	w := r.wal
 	if len(numbers) == 0 {
-		return fmt.Errorf("%s is %w: it has no journal: %s", j.dir, ErrCorrupt, giveUp)
+		return corruptf(w.dir, "it contains no WAL segments")
 	}
-	for i, n := range numbers {
-		if want := numbers[0] + uint64(i); n != want {
-			return missing(j.path(want))
+	for i, number := range numbers {
+		if want := numbers[0] + uint64(i); number != want {
+			return w.missingSegmentError(want)
 		}
 	}
+
 	files := make([]*segmentFile, 0, len(numbers))
 	defer func() {
-		for _, f := range files {
-			err = errors.Join(err, f.Close())
+		for _, file := range files {
+			err = errors.Join(err, file.Close())
 		}
 	}()
-	for _, n := range numbers {
-		f, err := j.openForRead(n)
+	for _, number := range numbers {
+		file, err := w.openForReplay(number)
 		if err != nil {
 			return err
 		}
-		files = append(files, f)
+		files = append(files, file)
 	}
-	for i, f := range files {
+
+	for i, file := range files {
 		var next *segmentFile
 		if i+1 < len(files) {
 			next = files[i+1]
 		}
-		if err := r.segment(f, next, i == 0); err != nil {
+		if err := r.replaySegment(file, next, i == 0); err != nil {
 			return err
 		}
 	}
-	if j.term != 0 || j.commit != 0 {
-		return r.log.Append(nil, &raftpb.HardState{Term: new(j.term), Vote: new(j.vote), Commit: new(j.commit)})
+
+	if w.term != 0 || w.commit != 0 {
+		return r.log.Append(nil, &raftpb.HardState{Term: new(w.term), Vote: new(w.vote), Commit: new(w.commit)})
 	}
 	return nil
 }
 
-func missing(path string) error {
-	return fmt.Errorf("%s is missing: %w: %s", path, ErrCorrupt, giveUp)
+func (w *wal) missingSegmentError(number uint64) error {
+	return corruptf(w.dir, "WAL segment %s is missing", segmentName(number))
 }
 
-func damaged(path string, offset int64, reason string) error {
-	return fmt.Errorf("%s is %w at offset %d: %s: %s", path, ErrCorrupt, offset, reason, giveUp)
-}
-
-func (j *wal) openForRead(number uint64) (*segmentFile, error) {
-	path := j.path(number)
-	f, err := j.fs.Open(path)
+// openForReplay opens a segment and verifies its header.
+func (w *wal) openForReplay(number uint64) (*segmentFile, error) {
+	path := w.path(number)
+	file, err := w.fs.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	s := &segmentFile{segment: segment{number: number}, File: f, path: path}
-	if err := s.readHeader(j.incarnation); err != nil {
-		return nil, errors.Join(err, f.Close())
+	f := &segmentFile{segment: segment{number: number}, File: file, path: path}
+	if err := f.readHeader(w.incarnation); err != nil {
+		return nil, errors.Join(err, file.Close())
 	}
-	return s, nil
+	return f, nil
 }
 
-func (s *segmentFile) readHeader(incarnation uint64) error {
+func (f *segmentFile) readHeader(incarnation uint64) error {
 	var err error
-	if s.length, err = s.Size(); err != nil {
+	if f.fileSize, err = f.Size(); err != nil {
 		return err
 	}
-	if s.length < segmentHeaderSize {
-		return damaged(s.path, 0, fmt.Sprintf("its header is cut off after %d bytes", s.length))
+	if f.fileSize < segmentHeaderSize {
+		return corruptAt(f.path, 0, fmt.Sprintf("segment header is truncated after %d bytes", f.fileSize))
 	}
-	var h [segmentHeaderSize]byte
-	if _, err := s.ReadAt(h[:], 0); err != nil {
+	var encoded [segmentHeaderSize]byte
+	if _, err := f.ReadAt(encoded[:], 0); err != nil {
 		return err
 	}
-	s.seed = segmentHeaderCRC(h[:])
-	s.previous = int64(binary.LittleEndian.Uint64(h[32:]))
+
+	header := decodeSegmentHeader(encoded[:])
+	f.seed = segmentHeaderCRC(encoded[:])
+	f.prevSize = header.prevSize
 	switch {
-	case string(h[:8]) != segmentMagic:
-		return damaged(s.path, 0, "its header is not a journal's")
-	case binary.LittleEndian.Uint32(h[12:]) != s.seed:
-		return damaged(s.path, 0, "checksum mismatch of its header")
-	case binary.LittleEndian.Uint32(h[8:]) != FormatVersion:
-		return fmt.Errorf("%s: format %d, this program knows only %d: use a newer program", s.path,
-			binary.LittleEndian.Uint32(h[8:]), FormatVersion)
-	case binary.LittleEndian.Uint64(h[16:]) != incarnation:
-		return fmt.Errorf("%s: it belongs to another data folder: give each node a folder of its own", s.path)
-	case binary.LittleEndian.Uint64(h[24:]) != s.number:
-		return fmt.Errorf("%s: its header says segment %d: %s", s.path, binary.LittleEndian.Uint64(h[24:]), giveUp)
+	case header.magic != segmentMagic:
+		return corruptAt(f.path, 0, "segment header has the wrong magic number")
+	case header.crc != f.seed:
+		return corruptAt(f.path, 0, "segment header checksum mismatch")
+	case header.version != FormatVersion:
+		return fmt.Errorf("%s has format version %d, but this build supports only version %d; use a newer build",
+			f.path, header.version, FormatVersion)
+	case header.incarnation != incarnation:
+		return fmt.Errorf("%s belongs to another data directory; give each node its own directory", f.path)
+	case header.number != f.number:
+		return fmt.Errorf("%s has the header of segment %d; %s", f.path, header.number, replaceNodeAdvice)
 	}
 	return nil
 }
 
-// segment replays one file. Its content was durable before the next file was created.
-func (r *replay) segment(f, next *segmentFile, first bool) error {
-	end := f.length
+// replaySegment replays the records of f. next is the following segment, or nil if f is the last.
+//
+// A segment is synced before the next one is created, so only the last one can have a torn tail.
+func (r *replayer) replaySegment(f, next *segmentFile, isFirst bool) error {
+	end := f.fileSize
 	if next != nil {
-		end = next.previous
-		if f.length < end || end < segmentHeaderSize {
-			return damaged(f.path, f.length, fmt.Sprintf("the file has %d bytes, but the next segment says %d", f.length, end))
+		end = next.prevSize
+		if f.fileSize < end || end < segmentHeaderSize {
+			reason := fmt.Sprintf("file has %d bytes, but the next segment expects %d", f.fileSize, end)
+			return corruptAt(f.path, f.fileSize, reason)
 		}
 	}
-	r.journal.segments = append(r.journal.segments, f.segment)
-	r.journal.seed = f.seed
-	s := scan(f, f.seed, end, func(m *raftpb.Message, at int64) error { return r.apply(m, at, first) })
-	r.journal.current().size, r.journal.current().known = s.offset, s.synced
+
+	r.wal.segments = append(r.wal.segments, f.segment)
+	r.wal.seed = f.seed
+	scan, err := scanRecords(f, f.seed, end, func(m *raftpb.Message, offset int64) error {
+		return r.replayMessage(m, offset, isFirst)
+	})
+	if err != nil {
+		return fmt.Errorf("%s: %w", f.path, err)
+	}
+	r.wal.current().size = scan.validSize
+	r.wal.current().provenSize = scan.provenSize
+
+	isEmpty := scan.validSize == segmentHeaderSize
 	switch {
-	case s.err != nil:
-		return fmt.Errorf("%s: %w", f.path, s.err)
-	case s.offset == segmentHeaderSize && s.reason == "":
-		return damaged(f.path, s.offset, "its first record is missing")
-	case s.ended && next == nil:
-		return missing(r.journal.path(f.number + 1))
-	case s.ended:
-		return damaged(f.path, s.offset, fmt.Sprintf("the segment ends here, but the next one says that it has %d bytes",
-			end))
-	case s.reason == "":
-	case s.refused:
-		return damaged(f.path, s.offset, s.reason)
+	case isEmpty && scan.invalid == nil:
+		return corruptAt(f.path, scan.validSize, "first record is missing")
+	case scan.hasEndRecord && next == nil:
+		return r.wal.missingSegmentError(f.number + 1)
+	case scan.hasEndRecord:
+		reason := fmt.Sprintf("segment ends here, but the next segment expects %d bytes", end)
+		return corruptAt(f.path, scan.validSize, reason)
+	case scan.invalid == nil:
+		return nil
+	case scan.invalid.isIntact:
+		return corruptAt(f.path, scan.validSize, scan.invalid.reason)
 	case next != nil:
-		return damaged(f.path, s.offset, s.reason+", but a segment follows")
-	case s.offset == segmentHeaderSize:
-		return damaged(f.path, s.offset, s.reason)
-	default:
-		claim, err := evidence(f, f.seed, s.offset, f.length)
-		if err != nil {
-			return fmt.Errorf("%s: %w", f.path, err)
-		}
-		if claim > 0 {
-			return damaged(f.path, s.offset, fmt.Sprintf("%s, but a record at %d says it was durable", s.reason, claim))
-		}
-		r.reason = s.reason
+		return corruptAt(f.path, scan.validSize, scan.invalid.reason+", and this is not the last segment")
+	case isEmpty: // the first record is synced before the segment gets its name
+		return corruptAt(f.path, scan.validSize, scan.invalid.reason)
 	}
+
+	// The invalid record is a torn write, unless a later record proves that it had been synced.
+	proof, err := findSyncProof(f, f.seed, scan.validSize, f.fileSize)
+	if err != nil {
+		return fmt.Errorf("%s: %w", f.path, err)
+	}
+	if proof > 0 {
+		reason := fmt.Sprintf("%s, but the record at offset %d shows that it was synced", scan.invalid.reason, proof)
+		return corruptAt(f.path, scan.validSize, reason)
+	}
+	r.tail = *scan.invalid
 	return nil
 }
 
-// apply replays the record at an offset.
-func (r *replay) apply(m *raftpb.Message, at int64, first bool) error {
-	j := r.journal
-	if at == segmentHeaderSize {
-		if first {
-			j.baseIndex, j.lastIndex, j.lastTerm = m.GetIndex(), m.GetIndex(), m.GetLogTerm()
-			r.log.base, r.log.term = m.GetIndex(), m.GetLogTerm()
-			r.released = m.GetIndex() > 0
+// replayMessage applies the message of the record at offset to the log and to the state of the WAL.
+func (r *replayer) replayMessage(m *raftpb.Message, offset int64, isFirstSegment bool) error {
+	w := r.wal
+	if offset == segmentHeaderSize { // the first record says where the previous segment left off
+		if isFirstSegment {
+			r.resetLog(m.GetIndex(), m.GetLogTerm())
+			w.lastTerm = m.GetLogTerm()
+			r.startsAfterRelease = m.GetIndex() > 0
 		}
-		if m.GetIndex() != j.lastIndex || m.GetLogTerm() != j.lastTerm {
-			return fmt.Errorf("the segment continues from index %d term %d, but the log ends at index %d term %d",
-				m.GetIndex(), m.GetLogTerm(), j.lastIndex, j.lastTerm)
+		if m.GetIndex() != w.lastIndex || m.GetLogTerm() != w.lastTerm {
+			return fmt.Errorf("segment continues from index %d, term %d, but the log ends at index %d, term %d",
+				m.GetIndex(), m.GetLogTerm(), w.lastIndex, w.lastTerm)
 		}
 	}
-	if es := m.GetEntries(); r.released && m.GetSnapshot() == nil && len(es) > 0 && es[0].GetIndex() <= j.baseIndex {
-		j.baseIndex, j.lastIndex = es[0].GetIndex()-1, es[0].GetIndex()-1
-		r.log.entries, r.log.bytes, r.log.base, r.log.term = nil, 0, j.baseIndex, 0
+
+	entries := m.GetEntries()
+	startsBeforeLog := m.GetSnapshot() == nil && len(entries) > 0 && entries[0].GetIndex() <= w.baseIndex
+	if r.startsAfterRelease && startsBeforeLog {
+		r.resetLog(entries[0].GetIndex()-1, 0)
 	}
-	if err := j.validate(m); err != nil {
+
+	if err := w.validate(m); err != nil {
 		return err
 	}
 	if meta := m.GetSnapshot().GetMetadata(); meta.GetIndex() > 0 {
-		r.released = false
+		r.startsAfterRelease = false
 		r.log.Restore(meta)
 	}
-	if err := r.log.Append(m.GetEntries(), nil); err != nil {
+	if err := r.log.Append(entries, nil); err != nil {
 		return err
 	}
-	j.adopt(m)
+	w.updateState(m)
 	return nil
 }
 
-func reader(file io.ReaderAt, from, to int64) *bufio.Reader {
-	return bufio.NewReaderSize(io.NewSectionReader(file, from, to-from), int(min(to-from, 256<<10)))
-}
-
-// zeros is the usual reason: unused space after the last record.
-const zeros = "zeros"
-
-// scanned describes the valid part of a segment.
-type scanned struct {
-	offset  int64  // where it ends
-	synced  int64  // durable size according to its last record
-	ended   bool   // an end record follows
-	reason  string // why it ends early; empty if it does not
-	refused bool   // the next record is intact, but its content is invalid
-	err     error  // read error
-}
-
-// scan calls f with each message of a segment and its offset. It allocates no more memory
-// than the size of the file.
-func scan(file io.ReaderAt, seed uint32, end int64, f func(*raftpb.Message, int64) error) scanned {
-	s := scanned{offset: segmentHeaderSize}
-	in := reader(file, segmentHeaderSize, end)
-	var payload []byte
-	for left := end - s.offset; left > 0; left = end - s.offset {
-		var head [recordHeaderSize]byte
-		if _, s.err = io.ReadFull(in, head[:min(left, recordHeaderSize)]); s.err != nil {
-			return s
-		}
-		h := parseHead(head[:])
-		size := int64(align(int(h.length)))
-		switch {
-		case head == [recordHeaderSize]byte{}:
-			s.reason = zeros
-		case left < recordHeaderSize:
-			s.reason = fmt.Sprintf("%d bytes, less than the head of a record", left)
-		case h.crc != recordCRC(seed, s.offset, head[:]):
-			s.reason = "checksum mismatch of a record's head"
-		case size > left-recordHeaderSize:
-			s.reason = fmt.Sprintf("a record of %d bytes, but only %d are left", size, left-recordHeaderSize)
-		}
-		if s.reason != "" {
-			return s
-		}
-		payload = slices.Grow(payload[:0], int(size))[:size]
-		if _, s.err = io.ReadFull(in, payload); s.err != nil {
-			return s
-		}
-		if crc32.Checksum(payload, castagnoli) != h.payload {
-			s.reason = "checksum mismatch of a record"
-			return s
-		}
-		if h.kind == kindEnd {
-			s.ended = true
-			return s
-		}
-		if err := deliver(h, payload, s.offset, f); err != nil {
-			s.reason, s.refused = err.Error(), true
-			return s
-		}
-		s.offset += recordHeaderSize + size
-		s.synced = int64(h.synced)
-	}
-	return s
-}
-
-func deliver(h head, payload []byte, offset int64, f func(*raftpb.Message, int64) error) error {
-	if h.kind != kindMessage || int64(h.synced) > offset {
-		return fmt.Errorf("a record of kind %d, durable up to %d", h.kind, h.synced)
-	}
-	m := &raftpb.Message{}
-	if err := proto.Unmarshal(payload[:h.length], m); err != nil {
-		return fmt.Errorf("a record that can't be decoded: %w", err)
-	}
-	return f(m, offset)
-}
-
-// evidence returns the offset of a record that proves that the segment was durable beyond
-// offset, or 0.
-func evidence(file io.ReaderAt, seed uint32, offset, end int64) (int64, error) {
-	in := reader(file, offset, end)
-	for at := offset; at+recordHeaderSize <= end; at += recordAlign {
-		b, err := in.Peek(recordHeaderSize)
-		if err != nil {
-			return 0, err
-		}
-		h := parseHead(b)
-		if h.synced > uint64(offset) && h.synced <= uint64(at) && h.crc == recordCRC(seed, at, b) {
-			return at, nil
-		}
-		if _, err := in.Discard(recordAlign); err != nil {
-			return 0, err
-		}
-	}
-	return 0, nil
+// resetLog empties the log and makes it start after the given index.
+func (r *replayer) resetLog(baseIndex, baseTerm uint64) {
+	r.wal.baseIndex = baseIndex
+	r.wal.lastIndex = baseIndex
+	r.log.entries = nil
+	r.log.bytes = 0
+	r.log.baseIndex = baseIndex
+	r.log.baseTerm = baseTerm
 }

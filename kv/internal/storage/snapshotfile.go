@@ -6,128 +6,133 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"path/filepath"
 
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// A snapshot is a file named after its index, such as snapshot-00000000000000000123. It holds the
-// output of the state machine, which has checksums of its own.
+// A snapshot file holds exactly the bytes that the state machine wrote. This package adds no
+// framing, because the state machine's format has its own checksum.
 const (
-	snapshotPrefix = "snapshot-"
-	snapshotBuffer = 256 << 10 // bytes to collect before a write
+	snapshotPrefix     = "snapshot-"
+	snapshotBufferSize = 256 << 10
 )
 
 func snapshotName(index uint64) string { return fmt.Sprintf("%s%020d", snapshotPrefix, index) }
 
+// snapshotInfo describes a snapshot file.
 type snapshotInfo struct {
 	index uint64
 	path  string
 	size  int64
 }
 
-// SaveSnapshot stores the output of write as the state at meta, whose index must be at least that of
-// the newest snapshot. When it returns, the snapshot survives a crash, and the one before is
-// removed. An error, such as a full disk, affects this snapshot only; a failed fsync or rename is
-// fatal to the Disk. Calls must not overlap, but may overlap those of other methods.
+// SaveSnapshot stores the output of write as the snapshot that meta describes. Its index must not
+// be lower than that of the latest snapshot. When SaveSnapshot returns nil, the new snapshot is
+// durable and has replaced the previous one.
+//
+// Most errors, such as one from write or [ErrNoSpace], affect only this snapshot. A failed fsync or
+// rename is fatal. Calls must not overlap each other, but they may overlap calls of other methods.
 func (d *Disk) SaveSnapshot(meta *raftpb.SnapshotMetadata, write func(io.Writer) error) error {
-	if meta.GetIndex() == 0 {
-		return errors.New("snapshot at index 0")
+	index := meta.GetIndex()
+	if index == 0 {
+		return errors.New("cannot save a snapshot at index 0")
 	}
-	if err := d.failed(); err != nil {
+	if err := d.fatalError(); err != nil {
 		return err
 	}
-	if newest := d.newest().index; newest > meta.GetIndex() {
-		return fmt.Errorf("snapshot of index %d is older than the newest, of index %d", meta.GetIndex(), newest)
+	if latest := d.latestSnapshot().index; latest > index {
+		return fmt.Errorf("cannot save a snapshot at index %d: the latest snapshot is at index %d", index, latest)
 	}
-	before := int64(d.journal.bytes.Load())
-	path := filepath.Join(d.o.Dir, snapshotName(meta.GetIndex()))
-	f, err := d.o.FS.Create(path + tempSuffix)
+
+	walBytes := int64(d.wal.bytesWritten.Load())
+	path := filepath.Join(d.opts.Dir, snapshotName(index))
+	file, err := d.opts.FS.Create(path + tempSuffix)
 	if err != nil {
-		return fmt.Errorf("new snapshot: %w", noSpace(err))
+		return fmt.Errorf("create snapshot: %w", wrapNoSpace(err))
 	}
-	s := &snapshotWriter{d: d, f: f}
-	out := bufio.NewWriterSize(s, snapshotBuffer)
-	if err = write(out); err == nil {
-		err = cmp.Or(out.Flush(), d.failed())
+
+	w := &snapshotWriter{disk: d, file: file}
+	buffered := bufio.NewWriterSize(w, snapshotBufferSize)
+	err = write(buffered)
+	if err == nil {
+		err = cmp.Or(buffered.Flush(), d.fatalError())
 	}
 	if err == nil {
-		if err = d.publish(f, snapshotInfo{meta.GetIndex(), path, s.size}, before); err != nil {
+		err = d.publishSnapshot(file, snapshotInfo{index: index, path: path, size: w.size}, walBytes)
+		if err != nil {
 			err = d.fail(err)
 		}
 	}
 	if err != nil {
-		err = errors.Join(err, f.Close(), d.o.FS.Remove(path+tempSuffix))
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		d.partial = 0
+		err = errors.Join(err, file.Close(), d.opts.FS.Remove(path+tempSuffix))
+		d.setPartialSnapshotBytes(0)
 		return err
 	}
-	if err := f.Close(); err != nil {
-		// The data is durable. At worst a file descriptor leaks.
-		d.o.Logger.Warn("snapshot was written but not closed", "file", path, "error", err)
+
+	if err := file.Close(); err != nil {
+		// The data is already durable, so at worst a file descriptor leaks.
+		d.opts.Logger.Warn("failed to close snapshot file", "file", path, "error", err)
 	}
 	return nil
 }
 
-// snapshotWriter writes to the file of a snapshot.
+// A snapshotWriter writes a snapshot file and accounts for the disk space that it uses.
 type snapshotWriter struct {
-	d    *Disk
-	f    File
-	size int64 // bytes written
+	disk *Disk
+	file File
+	size int64 // bytes written so far
 }
 
-// Write keeps a snapshot that doesn't fit from blocking the journal.
-func (s *snapshotWriter) Write(p []byte) (int, error) {
+// Write fails with ErrNoSpace shortly before the disk is full, so that a snapshot that does not fit
+// cannot stall the WAL.
+func (w *snapshotWriter) Write(p []byte) (int, error) {
 	var n int
-	free, err := s.d.unused()
-	if err == nil && free < journalRoom*3/2 && s.size >= journalRoom {
-		err = fmt.Errorf("%w: %d bytes are left for the journal", ErrNoSpace, free)
+	free, err := w.disk.freeIncludingBallast()
+	if err == nil && free < snapshotHeadroom && w.size >= ballastSize {
+		err = fmt.Errorf("%w: the remaining %d bytes are reserved for the WAL", ErrNoSpace, free)
 	} else {
-		n, err = s.f.WriteAt(p, s.size)
+		n, err = w.file.WriteAt(p, w.size)
 	}
 	if err != nil {
-		return n, fmt.Errorf("write to a snapshot at offset %d: %w", s.size, noSpace(err))
+		return n, fmt.Errorf("write to snapshot at offset %d: %w", w.size, wrapNoSpace(err))
 	}
-	s.size += int64(n)
-	s.d.mu.Lock()
-	defer s.d.mu.Unlock()
-	s.d.partial = s.size
+	w.size += int64(n)
+	w.disk.setPartialSnapshotBytes(w.size)
 	return n, nil
 }
 
-// publish makes a complete snapshot durable and removes the one before. before is the number of
-// journal bytes that it covers.
-func (d *Disk) publish(f File, info snapshotInfo, before int64) error {
-	if err := f.Sync(); err != nil {
-		return &syncError{info.path + tempSuffix, err}
-	}
-	if err := d.o.FS.Rename(info.path+tempSuffix, info.path); err != nil {
-		return err
-	}
-	if err := d.o.FS.SyncDir(d.o.Dir); err != nil {
-		return &syncError{d.o.Dir, err}
-	}
+func (d *Disk) setPartialSnapshotBytes(size int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.partial, d.covered = 0, before
+	d.partialSnapshotBytes = size
+}
+
+// publishSnapshot makes a completely written snapshot durable and removes the previous one.
+// walBytes is the value that wal.bytesWritten had when the snapshot was started.
+func (d *Disk) publishSnapshot(file File, info snapshotInfo, walBytes int64) error {
+	if err := file.Sync(); err != nil {
+		return &syncError{path: info.path + tempSuffix, err: err}
+	}
+	if err := d.opts.FS.Rename(info.path+tempSuffix, info.path); err != nil {
+		return err
+	}
+	if err := d.opts.FS.SyncDir(d.opts.Dir); err != nil {
+		return &syncError{path: d.opts.Dir, err: err}
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.partialSnapshotBytes = 0
+	d.walBytesAtSnapshot = walBytes
 	if old := d.snapshot; old.index != 0 && old.index != info.index {
-		d.discard(old.path)
+		d.removeObsolete(old.path)
 	}
 	d.snapshot = info
 	return nil
 }
 
-// discard removes a superfluous file. It does no harm if the file survives or
-// reappears after a power cut.
-func (d *Disk) discard(path string) {
-	if err := d.o.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		d.o.Logger.Warn("superfluous file can't be removed", "file", path, "error", err)
-	}
-}
-
-func (d *Disk) newest() snapshotInfo {
+func (d *Disk) latestSnapshot() snapshotInfo {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.snapshot

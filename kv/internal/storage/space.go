@@ -7,124 +7,151 @@ import (
 )
 
 const (
-	// spaceMargin is the room for deletes, votes and other small writes, in bytes. An
-	// eighth of the last snapshot comes on top. Closer to the end of the disk, the node
-	// would save snapshots continuously.
-	spaceMargin = 16 << 20
-	// journalRoom is the room in bytes that the journal keeps while space is scarce. A file of that
-	// size keeps it from other programs. Snapshots that are larger leave it and half as much again.
-	journalRoom = 8 << 20
-	// ballastNumber gives that file the name of a spare, so that recovery removes it.
+	// minSpaceMargin is the space in bytes that is set aside for deletes, votes and other small
+	// writes. The margin also includes an eighth of the latest snapshot's size. With a smaller margin,
+	// a node on a nearly full disk would save snapshots continuously.
+	minSpaceMargin = 16 << 20
+
+	// ballastSize is the size of the ballast file. While space is low, this file keeps other programs
+	// from taking the last free bytes. It is removed when the WAL finds the disk full.
+	ballastSize = 8 << 20
+
+	// ballastNumber gives the ballast file the name of a spare segment, so that recovery removes it.
 	ballastNumber = 9_999_999_999
-	// measureAfter is the number of journal bytes between two measurements.
-	measureAfter = 1 << 20
+
+	// snapshotHeadroom is the free space that a snapshot larger than ballastSize must leave for the
+	// WAL.
+	snapshotHeadroom = ballastSize * 3 / 2
+
+	// measureIntervalBytes is how much the WAL writes between two measurements of the free space.
+	measureIntervalBytes = 1 << 20
+
+	// spacePollInterval is how often a stalled write is retried.
+	spacePollInterval = 100 * time.Millisecond
 )
 
-// CheckSpace measures the free space. While it is scarce, CheckSpace frees what the node can
-// do without: spare files, and the journal before the snapshot. It reports whether a new
-// snapshot is the only way to free more. Safe for concurrent use.
-func (d *Disk) CheckSpace() (scarce bool) {
-	if !d.write.TryLock() {
-		return d.scarce.Load() // Write measures, too
+// Space returns the free space at the last measurement and the reserve, which is the space needed
+// for deletes and for the next snapshot. Both are in bytes. The ballast file and a partially
+// written snapshot count as free space. It is safe for concurrent use.
+func (d *Disk) Space() (free, reserve int64) { return d.free.Load(), d.reserve.Load() }
+
+// Stalled reports whether a write to the WAL is waiting for free space. It is safe for concurrent
+// use.
+func (d *Disk) Stalled() bool { return d.stalled.Load() }
+
+// StopWaitingForSpace makes current and future writes fail with [ErrNoSpace] if the disk is full,
+// instead of waiting. It lets a node shut down while it is stalled. It is safe for concurrent use.
+func (d *Disk) StopWaitingForSpace() { d.cancelSpaceWait() }
+
+// CheckSpace measures the free space. If it is low, CheckSpace reclaims the spare segments and all
+// segments that the latest snapshot covers. It reports whether space is still low, in which case
+// only a new snapshot can free more. It is safe for concurrent use.
+func (d *Disk) CheckSpace() (isLow bool) {
+	if !d.writeMu.TryLock() {
+		return d.lowSpace.Load() // Write takes its own measurements
 	}
-	defer d.write.Unlock()
-	if d.failed() == nil {
-		d.checkSpace()
+	defer d.writeMu.Unlock()
+	if d.fatalError() == nil {
+		d.checkSpaceLocked()
 	}
-	return d.scarce.Load()
+	return d.lowSpace.Load()
 }
 
-// checkSpace is CheckSpace for callers that hold d.write.
-func (d *Disk) checkSpace() {
-	d.measure()
-	if !d.scarce.Load() {
-		d.dropBallast()
+// checkSpaceLocked is CheckSpace for callers that hold d.writeMu.
+func (d *Disk) checkSpaceLocked() {
+	d.measureSpaceLocked()
+	if !d.lowSpace.Load() {
+		d.removeBallast()
 		return
 	}
-	if err := errors.Join(d.release(math.MaxUint64), d.journal.dropSpares()); err != nil {
-		d.o.Logger.Warn("no space freed", "dir", d.o.Dir, "error", err)
+
+	if err := errors.Join(d.releaseLocked(math.MaxUint64), d.wal.removeSpares()); err != nil {
+		d.opts.Logger.Warn("failed to reclaim disk space", "dir", d.opts.Dir, "error", err)
 	}
-	if d.measure(); !d.ballast.Load() && !d.Stalled() && d.free.Load() >= 2*journalRoom {
-		d.takeBallast()
+	d.measureSpaceLocked()
+	if !d.hasBallast.Load() && !d.Stalled() && d.free.Load() >= 2*ballastSize {
+		d.createBallast()
 	}
 }
 
-func (d *Disk) takeBallast() {
-	f, err := d.o.FS.Create(d.journal.temp(ballastNumber))
+// measureSpaceLocked updates the free space and the reserve. The reserve is a margin plus an upper
+// bound on the size of the next snapshot, namely the size of the latest one plus everything that
+// has been written to the WAL since. The caller must hold d.writeMu.
+func (d *Disk) measureSpaceLocked() {
+	free, err := d.freeIncludingBallast()
 	if err != nil {
-		return // space is measured again soon
+		d.opts.Logger.Warn("failed to measure free disk space", "dir", d.opts.Dir, "error", err)
+		free = math.MaxInt64
 	}
-	d.ballast.Store(true)
-	for at := int64(0); at < journalRoom && err == nil; at += spill {
-		_, err = f.WriteAt(make([]byte, spill), at)
-	}
-	if errors.Join(err, f.Close()) != nil {
-		d.dropBallast()
-	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.walBytesAtMeasure = int64(d.wal.bytesWritten.Load())
+	free += min(d.partialSnapshotBytes, math.MaxInt64-free)
+	margin := minSpaceMargin + d.snapshot.size/8
+	maxNextSnapshotSize := d.snapshot.size + d.walBytesAtMeasure - d.walBytesAtSnapshot
+	reserve := maxNextSnapshotSize + margin
+	isLow := free-reserve < margin
+
+	d.free.Store(free)
+	d.reserve.Store(reserve)
+	d.lowSpace.Store(isLow)
+	d.wal.lowSpace = isLow
 }
 
-func (d *Disk) dropBallast() {
-	if d.ballast.Swap(false) {
-		d.discard(d.journal.temp(ballastNumber))
-	}
-}
-
-// unused returns the free space, with what the journal keeps.
-func (d *Disk) unused() (int64, error) {
-	free, err := d.o.FS.Free(d.o.Dir)
-	if d.ballast.Load() {
-		free += journalRoom
+// freeIncludingBallast returns the free space that there would be without the ballast file.
+func (d *Disk) freeIncludingBallast() (int64, error) {
+	free, err := d.opts.FS.Free(d.opts.Dir)
+	if d.hasBallast.Load() {
+		free += ballastSize
 	}
 	return free, err
 }
 
-// measure compares the free space with the reserve: the largest possible size of the next
-// snapshot, and a margin. The caller holds d.write.
-func (d *Disk) measure() {
-	free, err := d.unused()
+func (d *Disk) createBallast() {
+	file, err := d.opts.FS.Create(d.wal.tempPath(ballastNumber))
 	if err != nil {
-		d.o.Logger.Warn("free space is unknown", "dir", d.o.Dir, "error", err)
-		free = math.MaxInt64
+		return // the next measurement tries again
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	last := d.snapshot.size
-	margin := spaceMargin + last/8
-	d.measured = int64(d.journal.bytes.Load())
-	free += min(d.partial, math.MaxInt64-free)
-	reserve := last + d.measured - d.covered + margin
-	d.free.Store(free)
-	d.reserve.Store(reserve)
-	d.scarce.Store(free-reserve < margin)
-	d.journal.scarce = d.scarce.Load()
+	d.hasBallast.Store(true)
+
+	const chunkSize = 1 << 20
+	for offset := int64(0); offset < ballastSize && err == nil; offset += chunkSize {
+		_, err = file.WriteAt(make([]byte, chunkSize), offset)
+	}
+	if errors.Join(err, file.Close()) != nil {
+		d.removeBallast()
+	}
 }
 
-// Space returns the free bytes at the last measurement, and the reserve for deletes and the
-// next snapshot. What the journal keeps from other programs counts as free, and so does the space
-// of a snapshot that is being written. Safe for concurrent use.
-func (d *Disk) Space() (free, reserve int64) { return d.free.Load(), d.reserve.Load() }
+func (d *Disk) removeBallast() {
+	if d.hasBallast.Swap(false) {
+		d.removeObsolete(d.wal.tempPath(ballastNumber))
+	}
+}
 
-// Stalled reports whether the journal waits for free space. Safe for concurrent use.
-func (d *Disk) Stalled() bool { return d.stalled.Load() }
-
-// awaitSpace frees space, or waits for it, if err says that the disk is full. A failed write
-// has no effect, so it can be repeated. A failed fsync is fatal, whatever the cause.
-func (d *Disk) awaitSpace(err error) bool {
-	_, fatal := errors.AsType[*syncError](err)
-	if fatal || !errors.Is(noSpace(err), ErrNoSpace) || d.patient.Err() != nil {
+// waitForSpace handles an error from a WAL operation and reports whether to retry the operation. If
+// the disk is full, the first call frees what it can and later calls sleep briefly. Retrying a
+// write is safe because it overwrites the same range, but a failed fsync is fatal whatever its
+// cause. The caller must hold d.writeMu.
+func (d *Disk) waitForSpace(err error) (retry bool) {
+	isFull := errors.Is(wrapNoSpace(err), ErrNoSpace)
+	if !isFull || isSyncError(err) || d.spaceWaitCtx.Err() != nil {
 		return false
 	}
-	if !d.stalled.Swap(true) {
-		d.dropBallast()
-		d.checkSpace()
-		d.o.Logger.Warn("the disk is full: the journal waits for space", "dir", d.o.Dir, "error", err)
-		return d.failed() == nil
+
+	if wasStalled := d.stalled.Swap(true); !wasStalled {
+		d.removeBallast()
+		d.checkSpaceLocked()
+		d.opts.Logger.Warn("disk is full; the WAL is waiting for space", "dir", d.opts.Dir, "error", err)
+		return d.fatalError() == nil
 	}
+
 	select {
-	case <-d.patient.Done():
+	case <-d.spaceWaitCtx.Done():
 		return false
-	case <-time.After(100 * time.Millisecond):
+	case <-time.After(spacePollInterval):
 	}
-	d.checkSpace()
-	return d.failed() == nil
+	d.checkSpaceLocked()
+	return d.fatalError() == nil
 }

@@ -1,7 +1,6 @@
 package storage_test
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -17,20 +16,20 @@ import (
 	"raftlab/kv/internal/storage"
 )
 
-// The journal waits while the disk is full. Nothing is lost, whether space is freed or the
-// node stops.
-func TestJournalWaitsForSpace(t *testing.T) {
+// The WAL waits while the disk is full. No data is lost, whether space is freed or the node shuts
+// down.
+func TestWALWaitsForSpace(t *testing.T) {
 	for _, freed := range []bool{true, false} {
 		t.Run(fmt.Sprintf("freed=%v", freed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := newFolder(t)
-				d := open(t, f.o)
-				write(t, d, message(1, 1, 1, 1, 1, 0))
+				f := newTestDir(t)
+				d := open(t, f.opts)
+				write(t, d, appendMessage(1, 1, 1, 1, 1, 0))
 				f.fs.SetCapacity(1)
 				written := make(chan error, 1)
 				go func() {
-					for i := uint64(2); i < 5000; i++ { // more than the journal has ahead
-						if err := d.Write([]*raftpb.Message{message(i, 1, 1, 0, 0, 0)}); err != nil {
+					for i := uint64(2); i < 5000; i++ { // more than fits into the preallocated space
+						if err := d.Write([]*raftpb.Message{appendMessage(i, 1, 1, 0, 0, 0)}); err != nil {
 							written <- err
 							return
 						}
@@ -38,8 +37,8 @@ func TestJournalWaitsForSpace(t *testing.T) {
 					written <- nil
 				}()
 				time.Sleep(10 * time.Second)
-				require.True(t, d.Stalled(), "the journal does not wait")
-				require.LessOrEqual(t, len(written), 0)
+				require.True(t, d.Stalled(), "the WAL is not waiting")
+				require.Empty(t, written)
 				free, reserve := d.Space()
 				assert.Less(t, free, reserve, "%d bytes are free, the reserve is %d", free, reserve)
 				if freed {
@@ -48,16 +47,16 @@ func TestJournalWaitsForSpace(t *testing.T) {
 					d.StopWaitingForSpace()
 				}
 				err := <-written
-				if freed != (err == nil) || !freed && !errors.Is(err, storage.ErrNoSpace) {
-					t.Errorf("the write that waited: %v", err)
-				}
 				if freed {
+					assert.NoError(t, err)
 					_ = d.CheckSpace()
-					assert.False(t, d.Stalled(), "the journal still waits")
+					assert.False(t, d.Stalled(), "the WAL is still waiting")
+				} else {
+					assert.ErrorIs(t, err, storage.ErrNoSpace)
 				}
 				f.fs.SetCapacity(0)
-				_ = d.Close() // repeats the error
-				last, _ := open(t, f.o).Log().LastIndex()
+				_ = d.Close() // returns the same error
+				last, _ := open(t, f.opts).Log().LastIndex()
 				if last == 0 || freed && last != 4999 {
 					t.Errorf("the log ends at %d", last)
 				}
@@ -66,59 +65,60 @@ func TestJournalWaitsForSpace(t *testing.T) {
 	}
 }
 
-// While space is scarce, a node keeps no spare files.
-func TestScarceSpace(t *testing.T) {
-	f := newFolder(t)
-	f.o.SegmentSize = 100
-	d := open(t, f.o)
+// While space is low, a node keeps no spare segments.
+func TestLowSpaceRemovesSpares(t *testing.T) {
+	f := newTestDir(t)
+	f.opts.SegmentSize = 100
+	d := open(t, f.opts)
 	for i := uint64(1); i <= 9; i++ {
-		write(t, d, message(i, 1, 1, 1, 1, i-1))
+		write(t, d, appendMessage(i, 1, 1, 1, 1, i-1))
 		if i == 3 || i == 6 || i == 8 {
-			snapshot(t, d, i-1, 1, strings.Repeat("x", 1000))
+			saveSnapshot(t, d, i-1, 1, strings.Repeat("x", 1000))
 			require.NoError(t, d.Release(i-1))
 		}
 	}
-	spares := func() int {
-		names, err := f.fs.List(f.o.Dir)
+	countSpares := func() int {
+		names, err := f.fs.List(f.opts.Dir)
 		require.NoError(t, err)
 		return len(slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".tmp") }))
 	}
-	assert.False(t, d.CheckSpace(), "space is scarce on an empty disk")
-	require.NotZero(t, spares(), "nothing to free")
+	assert.False(t, d.CheckSpace(), "space is low on an empty disk")
+	require.NotZero(t, countSpares(), "there are no spares to remove")
 	f.fs.SetCapacity(16 << 20)
-	assert.True(t, d.CheckSpace(), "space is not scarce")
-	assert.Zero(t, spares())
+	assert.True(t, d.CheckSpace(), "space is not low")
+	assert.Zero(t, countSpares())
 	// The reserve covers the last snapshot and everything written since it began.
 	_, reserve := d.Space()
 	require.True(t, reserve >= 16<<20+1000+80, "the reserve is %d bytes", reserve)
 	require.True(t, reserve <= 17<<20, "the reserve is %d bytes", reserve)
 	f.fs.Kill()
-	d = open(t, f.o)
-	want(t, d, 8, 9, 1, 1, 8)
+	d = open(t, f.opts)
+	requireLog(t, d, 8, 9, 1, 1, 8)
 	_, after := d.Space()
-	assert.GreaterOrEqual(t, after, reserve, "the journal from before a restart counts")
+	assert.GreaterOrEqual(t, after, reserve, "the reserve must include segments from before the restart")
 }
 
-// While space is scarce, the journal keeps some from other programs. That is still free for this
-// node: otherwise the node would refuse writes although there is room for them.
-func TestKeptSpaceIsFree(t *testing.T) {
-	f := newFolder(t)
-	f.use(func(d *storage.Disk) {
-		write(t, d, message(1, 1, 1, 1, 1, 1))
+// While space is low, a ballast file reserves some of it for the WAL. That space must count as
+// free, or the node would reject writes although it has room for them.
+func TestBallastCountsAsFree(t *testing.T) {
+	f := newTestDir(t)
+	f.withDisk(func(d *storage.Disk) {
+		write(t, d, appendMessage(1, 1, 1, 1, 1, 1))
 		f.fs.SetCapacity(31 << 20)
-		left, err := f.fs.Free("")
+		freeBefore, err := f.fs.Free("")
 		require.NoError(t, err)
 		for range 3 {
-			require.True(t, d.CheckSpace(), "space is not scarce")
+			require.True(t, d.CheckSpace(), "space is not low")
 			free, reserve := d.Space()
-			assert.Equal(t, left, free)
+			assert.Equal(t, freeBefore, free)
 			assert.Greater(t, free, reserve)
 		}
-		now, err := f.fs.Free("")
+		freeAfter, err := f.fs.Free("")
 		require.NoError(t, err)
-		assert.Less(t, now, left, "nothing is kept")
+		assert.Less(t, freeAfter, freeBefore, "there is no ballast file")
 		assert.NoError(t, d.SaveSnapshot(meta(1, 1), func(w io.Writer) (err error) {
-			for range 16 { // 1 MiB more than the reserve is for: the journal may grow before it is measured
+			// This is 1 MiB more than the reserve allows for, since the WAL may grow between measurements.
+			for range 16 {
 				_, err = w.Write(make([]byte, 1<<20))
 			}
 			return err
@@ -126,11 +126,11 @@ func TestKeptSpaceIsFree(t *testing.T) {
 	})
 }
 
-// A snapshot that doesn't fit leaves room for the journal.
-func TestSnapshotLeavesRoom(t *testing.T) {
-	f := newFolder(t)
-	f.use(func(d *storage.Disk) {
-		write(t, d, message(1, 1, 1, 1, 1, 1))
+// A snapshot that does not fit fails before it has used up the space that the WAL needs.
+func TestSnapshotLeavesSpaceForWAL(t *testing.T) {
+	f := newTestDir(t)
+	f.withDisk(func(d *storage.Disk) {
+		write(t, d, appendMessage(1, 1, 1, 1, 1, 1))
 		f.fs.SetCapacity(20 << 20)
 		size := 0
 		err := d.SaveSnapshot(meta(1, 1), func(w io.Writer) (err error) {
@@ -142,7 +142,7 @@ func TestSnapshotLeavesRoom(t *testing.T) {
 		require.ErrorIs(t, err, storage.ErrNoSpace, "after %d MiB", size)
 		require.GreaterOrEqual(t, size, 8, "after %d MiB", size)
 		require.LessOrEqual(t, size, 13, "after %d MiB", size)
-		write(t, d, message(2, 1, 1, 0, 0, 0))
-		snapshot(t, d, 1, 1, "it fits")
+		write(t, d, appendMessage(2, 1, 1, 0, 0, 0))
+		saveSnapshot(t, d, 1, 1, "it fits")
 	})
 }

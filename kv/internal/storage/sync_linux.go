@@ -6,8 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Sync implements File with fdatasync, which writes the length of the file but not its
-// timestamps.
+// Sync uses fdatasync, which persists the size of the file but, unlike fsync, not its timestamps.
 func (f osFile) Sync() error {
 	for {
 		err := unix.Fdatasync(int(f.Fd()))

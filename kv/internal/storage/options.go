@@ -1,0 +1,70 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// Values of [Options.Sync].
+const (
+	// SyncBatched uses group commit: one fsync covers all messages of a Write.
+	SyncBatched = "batched"
+	// SyncNever never syncs the WAL. Data survives a crash of the process, but not of the machine.
+	SyncNever = "never"
+)
+
+// defaultSegmentSize is a trade-off. Starting a segment costs two fsyncs and should be rare, but
+// disk space can only be reclaimed a whole segment at a time.
+const defaultSegmentSize = 64 << 20
+
+// Options configures a [Disk].
+type Options struct {
+	// Dir is the data directory. Open creates it and its parents if necessary.
+	Dir string
+	// FS is the file system to use. The default is that of the operating system.
+	FS FS
+	// Sync is the fsync policy: SyncBatched, which is the default, or SyncNever.
+	Sync string
+	// SegmentSize is the size in bytes at which the WAL starts a new segment. The default is 64 MiB.
+	SegmentSize int64
+	// Node is the ID of the node that owns the directory. It must not be 0.
+	Node uint64
+	// Load restores the state machine from a snapshot and returns the snapshot's metadata. Open calls
+	// it with the latest snapshot, if there is one, and reports an error from it as ErrCorrupt.
+	Load func(data io.Reader) (*raftpb.SnapshotMetadata, error)
+	// Logger receives recovery events and warnings. By default they are discarded.
+	Logger *slog.Logger
+}
+
+func (o *Options) setDefaults() {
+	if o.FS == nil {
+		o.FS = osFS{}
+	}
+	if o.Sync == "" {
+		o.Sync = SyncBatched
+	}
+	if o.SegmentSize == 0 {
+		o.SegmentSize = defaultSegmentSize
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+}
+
+func (o *Options) validate() error {
+	switch {
+	case o.Dir == "":
+		return errors.New("storage: Options.Dir must be set")
+	case o.Node == 0:
+		return errors.New("storage: Options.Node must not be 0")
+	case o.Sync != SyncBatched && o.Sync != SyncNever:
+		return fmt.Errorf("storage: Options.Sync=%q must be %s or %s", o.Sync, SyncBatched, SyncNever)
+	case o.SegmentSize < 0:
+		return fmt.Errorf("storage: Options.SegmentSize=%d must not be negative", o.SegmentSize)
+	}
+	return nil
+}

@@ -1,0 +1,301 @@
+package storage
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"raftlab/internal/metric"
+)
+
+const (
+	// flushThreshold is the number of buffered bytes at which records are written to the file even
+	// though more will follow.
+	flushThreshold = 1 << 20
+
+	// maxRetainedBuffer is the capacity of the largest write buffer that is reused.
+	maxRetainedBuffer = 8 << 20
+
+	// An fsync after a file has grown is slower, because it also has to commit the file system's
+	// metadata. So when a write of up to maxPreallocatingWrite bytes grows a segment, it appends
+	// preallocationSize zeros for later writes to overwrite. Preallocating 4 MiB was measured to gain
+	// nothing and to delay that fsync.
+	preallocationSize     = 1 << 20
+	maxPreallocatingWrite = 256 << 10
+
+	// pageSize is the page size of the file system. Writes end on a page boundary, because writing
+	// part of a page in a recycled segment may force the kernel to read the rest of it first.
+	pageSize = 4 << 10
+)
+
+// A wal is the write-ahead log. It appends messages to its last segment. Apart from its metrics, it
+// is not safe for concurrent use.
+//
+// It maintains these invariants:
+//
+//   - The content of buf belongs at offset size of the current segment.
+//   - No message in buf has been acknowledged.
+//   - A spare cannot get its old name back after a power loss.
+type wal struct {
+	fs          FS
+	dir         string
+	syncPolicy  string
+	segmentSize int64
+	incarnation uint64
+
+	segments []segment // oldest first; the last one is the current segment
+	spares   []segment // released segments, with their old numbers; always empty with SyncNever
+
+	// lowSpace turns off spares and preallocation, and makes segments smaller so that they can be
+	// released sooner.
+	lowSpace bool
+	// waitForSpace is called when an operation fails, and reports whether to retry it. It may be nil.
+	waitForSpace func(error) bool
+
+	file       File   // the current segment
+	seed       uint32 // checksum of the current segment's header
+	syncedSize int64  // durable size of the current segment
+	buf        []byte // records that have not been written yet
+
+	// The hard state and the bounds of the log after the last message.
+	term      uint64
+	vote      uint64
+	commit    uint64
+	baseIndex uint64 // the index before the first entry
+	lastIndex uint64
+	lastTerm  uint64
+
+	bytesWritten atomic.Uint64    // since Open, not counting page padding and preallocation
+	fsyncLatency metric.Histogram // in nanoseconds
+	// The histogram covers the lifetime of the process, so it is slow to reveal a disk that has just
+	// degraded.
+	recentFsyncLatency movingMedian
+}
+
+// write appends messages. If Raft will acknowledge any of them, it makes them all durable with a
+// single fsync (group commit), unless the policy is SyncNever.
+func (w *wal) write(messages []*raftpb.Message) error {
+	needsSync := false
+	for _, m := range messages {
+		if err := w.validate(m); err != nil {
+			return fmt.Errorf("%s: %w", w.dir, err)
+		}
+		if err := w.rotateIfFull(); err != nil {
+			return err
+		}
+		needsSync = needsSync || w.mustSync(m)
+		if err := w.append(m); err != nil {
+			return err
+		}
+		w.updateState(m)
+	}
+	if needsSync {
+		return w.sync()
+	}
+	return w.flush()
+}
+
+// validate rejects a message that would corrupt the log.
+func (w *wal) validate(m *raftpb.Message) error {
+	base := w.baseIndex
+	last := w.lastIndex
+	if index := m.GetSnapshot().GetMetadata().GetIndex(); index > 0 {
+		if index < w.commit {
+			return fmt.Errorf("snapshot index %d is below the commit index %d", index, w.commit)
+		}
+		base = index
+		last = index
+	}
+
+	entries := m.GetEntries()
+	for i, e := range entries {
+		switch {
+		case e.GetIndex() <= base:
+			return fmt.Errorf("entry %d is before the log, which starts after index %d", e.GetIndex(), base)
+		case i == 0 && e.GetIndex() > last+1:
+			return fmt.Errorf("entry %d leaves a gap after the last index %d", e.GetIndex(), last)
+		case i > 0 && e.GetIndex() != entries[i-1].GetIndex()+1:
+			return fmt.Errorf("entries %d and %d are not consecutive", entries[i-1].GetIndex(), e.GetIndex())
+		}
+	}
+
+	if m.Term == nil {
+		return nil
+	}
+	switch {
+	case m.GetTerm() < w.term:
+		return fmt.Errorf("term decreases from %d to %d", w.term, m.GetTerm())
+	case m.GetTerm() == w.term && w.vote != 0 && m.GetVote() != w.vote:
+		return fmt.Errorf("vote in term %d changes from node %d to node %d", w.term, w.vote, m.GetVote())
+	case m.GetCommit() < w.commit:
+		return fmt.Errorf("commit index decreases from %d to %d", w.commit, m.GetCommit())
+	}
+	return nil
+}
+
+// mustSync reports whether m has to be durable before Raft's responses to it are sent. That is the
+// case for everything except a new commit index.
+func (w *wal) mustSync(m *raftpb.Message) bool {
+	hasSnapshot := m.GetSnapshot().GetMetadata().GetIndex() > 0
+	changesTermOrVote := m.Term != nil && (m.GetTerm() != w.term || m.GetVote() != w.vote)
+	return len(m.GetEntries()) > 0 || hasSnapshot || changesTermOrVote
+}
+
+// updateState updates the hard state and the bounds of the log to reflect m.
+func (w *wal) updateState(m *raftpb.Message) {
+	if m.Term != nil {
+		w.term = m.GetTerm()
+		w.vote = m.GetVote()
+		w.commit = m.GetCommit()
+	}
+	if meta := m.GetSnapshot().GetMetadata(); meta.GetIndex() > 0 {
+		w.baseIndex = meta.GetIndex()
+		w.lastIndex = meta.GetIndex()
+		w.lastTerm = meta.GetTerm()
+		for i := range w.segments {
+			w.segments[i].maxIndex = min(w.segments[i].maxIndex, w.lastIndex)
+		}
+	}
+	if entries := m.GetEntries(); len(entries) > 0 {
+		last := entries[len(entries)-1]
+		w.lastIndex = last.GetIndex()
+		w.lastTerm = last.GetTerm()
+		w.current().maxIndex = max(w.current().maxIndex, w.lastIndex)
+	}
+}
+
+// append encodes m into the buffer, and flushes the buffer if it has become large.
+func (w *wal) append(m *raftpb.Message) error {
+	seg := w.current()
+	buf, err := appendRecord(w.buf, w.seed, seg.size+int64(len(w.buf)), w.syncedSize, m)
+	if err != nil {
+		return fmt.Errorf("%s: %w", w.path(seg.number), err)
+	}
+	w.buf = buf
+	if len(w.buf) >= flushThreshold {
+		return w.flush()
+	}
+	return nil
+}
+
+// flush writes the buffer to the file without syncing it.
+func (w *wal) flush() error {
+	if len(w.buf) == 0 {
+		return nil
+	}
+	seg := w.current()
+	recordBytes := int64(len(w.buf))
+	err := w.retryWhileFull(func() error {
+		w.buf = w.buf[:recordBytes] // a retry may need less padding
+		if w.syncPolicy != SyncNever {
+			w.pad()
+		}
+		_, err := w.file.WriteAt(w.buf, seg.size)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("write to %s at offset %d: %w", w.path(seg.number), seg.size, err)
+	}
+
+	seg.fileSize = max(seg.fileSize, seg.size+int64(len(w.buf)))
+	seg.size += recordBytes
+	w.bytesWritten.Add(uint64(recordBytes))
+	w.buf = w.buf[:0]
+	if cap(w.buf) > maxRetainedBuffer {
+		w.buf = nil
+	}
+	return nil
+}
+
+// pad appends zeros to the buffer up to the next page boundary. If a small write is about to grow
+// the file, it also appends the zeros that preallocate space.
+func (w *wal) pad() {
+	seg := w.current()
+	end := seg.size + int64(len(w.buf))
+	paddedEnd := (end + pageSize - 1) &^ (pageSize - 1)
+	growsFile := paddedEnd > seg.fileSize
+	if growsFile && len(w.buf) <= maxPreallocatingWrite && !w.lowSpace {
+		extra := min(preallocationSize, w.segmentSize/4)
+		paddedEnd = max(paddedEnd, min(paddedEnd+extra, w.segmentSize))
+	}
+	w.buf = append(w.buf, make([]byte, paddedEnd-end)...)
+}
+
+// retryWhileFull calls op, which must be idempotent, and retries it for as long as it fails because
+// the disk is full.
+func (w *wal) retryWhileFull(op func() error) error {
+	for {
+		err := op()
+		if err == nil || w.waitForSpace == nil || !w.waitForSpace(err) {
+			return err
+		}
+	}
+}
+
+// sync flushes the buffer and makes the current segment durable. With SyncNever it only flushes.
+func (w *wal) sync() error {
+	if err := w.flush(); err != nil {
+		return err
+	}
+	seg := w.current()
+	if w.syncPolicy == SyncNever || w.syncedSize == seg.size {
+		return nil
+	}
+	if err := w.fsync(w.file, w.path(seg.number)); err != nil {
+		return err
+	}
+	w.syncedSize = seg.size
+	return nil
+}
+
+// fsync syncs a segment file and records the latency.
+func (w *wal) fsync(file File, path string) error {
+	start := time.Now()
+	if err := file.Sync(); err != nil {
+		return &syncError{path: path, err: err}
+	}
+	latency := time.Since(start)
+	w.fsyncLatency.Record(int64(latency))
+	w.recentFsyncLatency.add(latency)
+	return nil
+}
+
+// syncDir makes the names of the segments durable, unless the policy is SyncNever.
+func (w *wal) syncDir() error {
+	if w.syncPolicy == SyncNever {
+		return nil
+	}
+	if err := w.fs.SyncDir(w.dir); err != nil {
+		return &syncError{path: w.dir, err: err}
+	}
+	return nil
+}
+
+// finish prepares for a clean shutdown. It syncs the WAL, removes the spares and trims the current
+// segment, so that the next recovery has nothing to clean up.
+func (w *wal) finish() error {
+	if err := w.sync(); err != nil {
+		return err
+	}
+	if err := w.removeSpares(); err != nil {
+		return err
+	}
+	seg := w.current()
+	if seg.fileSize == seg.size {
+		return nil
+	}
+	seg.fileSize = seg.size
+	return w.file.Truncate(seg.size)
+}
+
+// close closes the current segment without flushing it.
+func (w *wal) close() error {
+	if w.file == nil {
+		return nil
+	}
+	file := w.file
+	w.file = nil
+	return file.Close()
+}
