@@ -11,7 +11,7 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// Method names for Script and Calls.
+// Method names for [Node.Script] and [Node.CallCount].
 const (
 	Put              = "Put"
 	Get              = "Get"
@@ -28,29 +28,40 @@ const (
 	Status           = "Status"
 )
 
-// Step is a fault in one call.
+// Step scripts how a node handles one call. The zero value serves the call normally.
 type Step struct {
-	// Err is returned to the caller; nil serves the call.
+	// Err, if not nil, is returned to the caller instead of the response.
 	Err error
-	// Apply serves the call and then returns Err.
+	// Apply makes the node perform the operation before it returns Err, as if the response was lost.
 	Apply bool
-	// Delay postpones the call, at most until its deadline.
+	// Delay holds the call for this long, or until its deadline if that comes first.
 	Delay time.Duration
-	// Before runs first.
+	// Before, if not nil, is called when the call arrives, before the delay.
 	Before func()
 }
 
-// Script assigns a step to each of the next calls of a method.
+// Script appends steps to the script of a method. Each call of the method consumes one step. When
+// none are left, calls are served normally. Script is safe for concurrent use.
 func (n *Node) Script(method string, steps ...Step) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.scripts[method] = append(n.scripts[method], steps...)
 }
 
-func (n *Node) next(method string) Step {
+// CallCount returns how many calls of a method the node has received, including rejected calls and
+// operations on streams. For [Stream] it returns the number of streams. It is safe for concurrent
+// use.
+func (n *Node) CallCount(method string) int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.calls[method]++
+	return n.callCounts[method]
+}
+
+// nextStep counts a call of a method and returns the step for it.
+func (n *Node) nextStep(method string) Step {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.callCounts[method]++
 	steps := n.scripts[method]
 	if len(steps) == 0 {
 		return Step{}
@@ -59,21 +70,16 @@ func (n *Node) next(method string) Step {
 	return steps[0]
 }
 
-// CallCount returns the number of requests of a method, including refused ones and operations
-// of streams. For Stream it returns the number of streams.
-func (n *Node) CallCount(method string) int {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.calls[method]
+// intercept is the server's unary interceptor.
+func (n *Node) intercept(
+	ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler,
+) (any, error) {
+	return n.serve(ctx, path.Base(info.FullMethod), req, handler)
 }
 
-func (n *Node) serve(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	method := path.Base(info.FullMethod)
-	return n.play(ctx, n.next(method), method, req, handler)
-}
-
-// play serves a request with the fault of a step.
-func (n *Node) play(ctx context.Context, step Step, method string, req any, serve grpc.UnaryHandler) (any, error) {
+// serve handles a call according to the next step in the script of its method.
+func (n *Node) serve(ctx context.Context, method string, req any, handler grpc.UnaryHandler) (any, error) {
+	step := n.nextStep(method)
 	if step.Before != nil {
 		step.Before()
 	}
@@ -87,12 +93,14 @@ func (n *Node) play(ctx context.Context, step Step, method string, req any, serv
 	if step.Err != nil && !step.Apply {
 		return nil, step.Err
 	}
-	if n.cluster.leader.Load() != n.ID && leaderOnly(method, req) {
-		return nil, n.notLeader()
+	if n.cluster.leader.Load() != n.ID && requiresLeader(method, req) {
+		return nil, notLeaderError(n.cluster.leaderHint())
 	}
-	resp, err := n.administer(req), error(nil)
+
+	var err error
+	resp := n.handleAdmin(req)
 	if resp == nil {
-		resp, err = serve(ctx, req)
+		resp, err = handler(ctx, req)
 	}
 	if step.Err != nil {
 		return nil, step.Err
@@ -100,13 +108,15 @@ func (n *Node) play(ctx context.Context, step Step, method string, req any, serv
 	return resp, err
 }
 
-// leaderOnly reports whether only the leader can answer a request.
-func leaderOnly(method string, req any) bool {
+// requiresLeader reports whether only the leader can serve a request. Unlike real followers, fake
+// ones do not forward such requests.
+func requiresLeader(method string, req any) bool {
 	switch method {
 	case Init, "Describe", Status:
 		return false
 	case Get, Scan:
-		return req.(interface{ GetConsistency() kvv1.Consistency }).GetConsistency() == kvv1.Consistency_CONSISTENCY_LEASE
+		read := req.(interface{ GetConsistency() kvv1.Consistency })
+		return read.GetConsistency() == kvv1.Consistency_CONSISTENCY_LEASE
 	}
 	return true
 }

@@ -16,11 +16,12 @@ import (
 	"raftlab/kv/client"
 )
 
-// Calls for the leader find it. Calls about one node go to that node.
+// Calls that need the leader find it, and calls about a specific node go to that node.
 func TestAdministration(t *testing.T) {
 	cluster := clienttest.Start(t, 3)
 	cluster.SetLeader(3)
-	c, ctx := open(t, cluster), testutil.Context(t)
+	c := newClient(t, cluster)
+	ctx := testutil.Context(t)
 	r, err := c.Init(ctx, false)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, r.GetNodeId())
@@ -37,21 +38,24 @@ func TestAdministration(t *testing.T) {
 
 func TestAdministrationRetries(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
-	c, node := open(t, cluster), cluster.Node(1)
-	node.Script(clienttest.RemoveNode, clienttest.Step{Err: clienttest.Rejection(codes.FailedPrecondition, "another change is under way")})
+	c := newClient(t, cluster)
+	node := cluster.Node(1)
+	node.Script(clienttest.RemoveNode, clienttest.Step{
+		Err: clienttest.Rejection(codes.FailedPrecondition, "another change is in progress"),
+	})
 	_, err := c.RemoveNode(testutil.Context(t), 2)
-	failed(t, err, codes.FailedPrecondition, no)
+	requireFailure(t, err, codes.FailedPrecondition, appliedNo)
 	node.Script(clienttest.Init, clienttest.Step{Delay: time.Minute})
-	_, err = c.Init(testutil.ContextWithTimeout(t, soon), false)
-	failed(t, err, codes.DeadlineExceeded, unknown)
+	_, err = c.Init(testutil.ContextWithTimeout(t, shortTimeout), false)
+	requireFailure(t, err, codes.DeadlineExceeded, appliedUnknown)
 	node.Script(clienttest.Status, clienttest.Step{Err: status.Error(codes.Unavailable, "stopping")})
 	_, err = c.Status(testutil.Context(t), "", false) // makes one attempt
-	failed(t, err, codes.Unavailable, no)
+	requireFailure(t, err, codes.Unavailable, appliedNo)
 }
 
-// The client repeats a membership change if the leader is lost, and while an earlier
-// attempt may still be in progress. If the outcome remains unknown, the error says so.
-func TestMembershipChangesAreRepeated(t *testing.T) {
+// The client retries a membership change after the leader is lost, and keeps retrying while an
+// earlier attempt may still be in progress. If the outcome remains unknown, the error says so.
+func TestMembershipChangesAreRetried(t *testing.T) {
 	for _, test := range []struct {
 		rpc  string
 		call func(context.Context, *client.Client) error
@@ -71,15 +75,16 @@ func TestMembershipChangesAreRepeated(t *testing.T) {
 	} {
 		t.Run(test.rpc, func(t *testing.T) {
 			cluster := clienttest.Start(t, 2)
-			c, node := open(t, cluster), cluster.Node(1)
+			c := newClient(t, cluster)
+			node := cluster.Node(1)
 			lost := clienttest.Step{Err: clienttest.UnknownOutcome(codes.Unavailable, "leadership was lost")}
-			busy := clienttest.Step{Err: clienttest.Rejection(codes.FailedPrecondition, "another change is under way")}
+			busy := clienttest.Step{Err: clienttest.Rejection(codes.FailedPrecondition, "another change is in progress")}
 			cluster.Node(2).Script(test.rpc, busy)
 			node.Script(test.rpc, lost, busy, busy)
-			assert.NoError(t, test.call(testutil.Context(t), c), "not asked again")
+			assert.NoError(t, test.call(testutil.Context(t), c), "the change was not retried")
 			node.Script(test.rpc, clienttest.Step{Err: clienttest.UnknownOutcome(codes.DeadlineExceeded, "time is up")})
 			err := test.call(testutil.Context(t), c)
-			failed(t, err, codes.DeadlineExceeded, unknown)
+			requireFailure(t, err, codes.DeadlineExceeded, appliedUnknown)
 		})
 	}
 }
@@ -87,7 +92,7 @@ func TestMembershipChangesAreRepeated(t *testing.T) {
 func TestErrorText(t *testing.T) {
 	cluster := clienttest.Start(t, 2)
 	cluster.SetLeader(2)
-	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RetryTimeout: -1, RefreshInterval: -1})
+	c := newClientWithConfig(t, client.Config{Endpoints: cluster.Addresses(), RetryTimeout: -1, RefreshInterval: -1})
 	_, err := c.Put(t.Context(), []byte("k"), nil)
 	require.EqualError(t, err, "Put: FailedPrecondition: not the leader (leader is node 2 at "+cluster.Node(2).Address+")")
 	inner := errors.Unwrap(err)
@@ -98,26 +103,32 @@ func TestErrorText(t *testing.T) {
 	require.EqualError(t, err, "Put: Internal: broken (outcome unknown: it may have been applied)")
 }
 
-func TestNoNodeAnswers(t *testing.T) {
-	c := openConfig(t, client.Config{Endpoints: []string{"127.0.0.1:1", "127.0.0.1:2"}, RefreshInterval: -1})
+func TestNoNodeResponds(t *testing.T) {
+	c := newClientWithConfig(t, client.Config{Endpoints: []string{"127.0.0.1:1", "127.0.0.1:2"}, RefreshInterval: -1})
 	_, err := c.FirstStatus(testutil.Context(t))
-	require.EqualError(t, err, "Status: Unavailable: no node answers: 127.0.0.1:1: connection refused, 127.0.0.1:2: connection refused")
+	require.EqualError(t, err,
+		"Status: Unavailable: no node responded: 127.0.0.1:1: connection refused, 127.0.0.1:2: connection refused")
 }
 
-// A client goes on to learn the members after a node has not answered.
-func TestRefreshGoesOnAfterAFailure(t *testing.T) {
+// The background refresh continues after a node has failed to respond.
+func TestRefreshContinuesAfterFailure(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	failing := clienttest.Step{Err: clienttest.Rejection(codes.Unavailable, "stopping")}
 	cluster.Node(1).Script(clienttest.Status, failing, failing, failing)
-	openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: time.Millisecond, RetryTimeout: -1})
-	assert.Eventually(t, func() bool { return cluster.Node(1).CallCount(clienttest.Status) > 5 }, time.Minute, time.Millisecond)
+	newClientWithConfig(t, client.Config{
+		Endpoints:       cluster.Addresses(),
+		RefreshInterval: time.Millisecond,
+		RetryTimeout:    -1,
+	})
+	assert.Eventually(t, func() bool { return cluster.Node(1).CallCount(clienttest.Status) > 5 },
+		time.Minute, time.Millisecond)
 }
 
-// A node that is cut off from the others doesn't hide that they have a leader.
+// A partitioned node does not hide that the other nodes have a leader.
 func TestStatusPrefersANodeWithALeader(t *testing.T) {
 	cluster := clienttest.Start(t, 2)
 	cluster.SetLeader(0)
-	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1})
+	c := newClientWithConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1})
 	st, err := c.FirstStatus(testutil.Context(t))
 	require.NoError(t, err)
 	require.EqualValues(t, 1, st.GetNodeId(), "without a leader")
@@ -127,10 +138,11 @@ func TestStatusPrefersANodeWithALeader(t *testing.T) {
 	require.EqualValues(t, 2, st.GetNodeId())
 }
 
-// A leader that answers at an endpoint is used there: its own address may not be reached from here.
+// If the leader responds at an endpoint, the client keeps using that endpoint, because the
+// advertised address may be unreachable.
 func TestRefreshKeepsTheLeadersEndpoint(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
-	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RetryTimeout: -1, RefreshInterval: -1})
+	c := newClientWithConfig(t, client.Config{Endpoints: cluster.Addresses(), RetryTimeout: -1, RefreshInterval: -1})
 	cluster.Node(1).Address = "127.0.0.1:1"
 	require.NoError(t, c.Refresh(t.Context()))
 	_, err := c.Put(t.Context(), []byte("k"), nil)

@@ -8,14 +8,17 @@ import (
 	"raftlab/kv/client"
 )
 
-// BenchmarkClient measures the cost of calls without raft, with a node of clienttest over
-// loopback. A pipeline has 64 operations in a call.
+// BenchmarkClient measures the cost of a put against a fake node on the loopback interface.
 func BenchmarkClient(b *testing.B) {
 	value := make([]byte, 256)
 	for _, mode := range []string{"unary", "batched"} {
 		for _, clients := range []int{1, 16, 128} {
 			b.Run(fmt.Sprintf("%s/clients-per-core=%d", mode, clients), func(b *testing.B) {
-				c := openConfig(b, client.Config{Endpoints: clienttest.Start(b, 1).Addresses(), RefreshInterval: -1, Unary: mode == "unary"})
+				c := newClientWithConfig(b, client.Config{
+					Endpoints:       clienttest.Start(b, 1).Addresses(),
+					RefreshInterval: -1,
+					Unary:           mode == "unary",
+				})
 				b.ReportAllocs()
 				b.SetParallelism(clients)
 				b.RunParallel(func(pb *testing.PB) {

@@ -7,59 +7,84 @@ import (
 	"time"
 )
 
-// Client is a client of one cluster: the first that it meets. Nodes of other clusters refuse
-// its calls. If the endpoints belong to several clusters, all calls fail. All methods are safe for concurrent use.
+const (
+	defaultStreamIdleTimeout = 30 * time.Second
+	defaultDiscoveryGrace    = 100 * time.Millisecond
+)
+
+// Client is a client for one cluster. Create it with [New] and release it with [Client.Close]. All
+// methods are safe for concurrent use.
+//
+// A Client binds to the first cluster that it reaches, and nodes of any other cluster reject its
+// calls. If its endpoints belong to different clusters, all calls fail.
 type Client struct {
 	writer
 
-	cfg               Config
-	router            *router
-	cluster           atomic.Pointer[cluster] // the first one met, which all later calls name
-	streamIdleTimeout time.Duration           // an unused stream ends after one to two times this duration
-	discoveryGrace    time.Duration           // for endpoints that answer the first question later than a node
+	cfg     Config
+	router  *router
+	cluster atomic.Pointer[clusterInfo] // nil until discoverCluster succeeds
 
-	ctx    context.Context // ends on Close
-	cancel context.CancelFunc
-	mu     sync.Mutex // makes start and Close exclude each other
-	tasks  sync.WaitGroup
+	// An unused stream is closed after one to two times streamIdleTimeout.
+	streamIdleTimeout time.Duration
+	// discoveryGrace is how long discoverCluster waits for the other endpoints once its node has
+	// responded.
+	discoveryGrace time.Duration
+
+	ctx        context.Context // canceled by Close
+	cancel     context.CancelFunc
+	mu         sync.Mutex // keeps spawn from racing with Close
+	goroutines sync.WaitGroup
 }
 
-// New returns a Client. It connects on the first call.
+// New returns a client for the cluster at cfg.Endpoints. It does not block or connect, so it fails
+// only if cfg is invalid. The client retains the slices in cfg, which must not be modified
+// afterward.
 func New(cfg Config) (*Client, error) {
-	cfg, err := cfg.withDefaults()
+	if err := cfg.validate(); err != nil {
+		return nil, err
+	}
+	cfg = cfg.withDefaults()
+	router, err := newRouter(cfg)
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{cfg: cfg, streamIdleTimeout: 30 * time.Second, discoveryGrace: 100 * time.Millisecond}
-	c.client = c
-	if c.router, err = newRouter(cfg); err != nil {
-		return nil, err
+
+	c := &Client{
+		cfg:               cfg,
+		router:            router,
+		streamIdleTimeout: defaultStreamIdleTimeout,
+		discoveryGrace:    defaultDiscoveryGrace,
 	}
+	c.writer = writer{client: c}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if cfg.RefreshInterval > 0 {
-		c.start(c.refreshLoop)
+		c.spawn(c.refreshLoop)
 	}
 	return c, nil
 }
 
-// start starts a goroutine that Close waits for. It returns false if the client is closed.
-func (c *Client) start(task func()) bool {
+// spawn runs f in a goroutine that Close waits for. If the client is closed, it returns false
+// without running f.
+func (c *Client) spawn(f func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ctx.Err() != nil {
 		return false
 	}
-	c.tasks.Go(task)
+	c.goroutines.Go(f)
 	return true
 }
 
-// Close closes the client. Calls in progress fail, and the outcome of their writes is
-// unknown. Close always returns nil.
+// Close closes all connections and waits for the client's background goroutines to exit. Calls in
+// flight fail, and the outcome of their writes is unknown. Open sessions are no longer renewed and
+// eventually expire.
+//
+// Close may be called more than once. It always returns nil.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	c.cancel()
 	c.mu.Unlock()
 	c.router.close()
-	c.tasks.Wait()
+	c.goroutines.Wait()
 	return nil
 }

@@ -24,8 +24,9 @@ import (
 )
 
 func TestOperations(t *testing.T) {
-	c, ctx := open(t, clienttest.Start(t, 1)), testutil.Context(t)
-	got, err := c.Get(ctx, []byte("a"), lin)
+	c := newClient(t, clienttest.Start(t, 1))
+	ctx := testutil.Context(t)
+	got, err := c.Get(ctx, []byte("a"), linearizable)
 	require.NoError(t, err)
 	require.False(t, got.GetFound())
 	for version := range uint64(2) {
@@ -37,7 +38,11 @@ func TestOperations(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []byte{1}, got.GetValue())
 	for expect, swapped := range []bool{false, true} {
-		swap, err := c.CompareAndSwap(ctx, &kvv1.CompareAndSwapRequest{Key: []byte("a"), Expect: []byte{byte(expect)}, Value: []byte("x")})
+		swap, err := c.CompareAndSwap(ctx, &kvv1.CompareAndSwapRequest{
+			Key:    []byte("a"),
+			Expect: []byte{byte(expect)},
+			Value:  []byte("x"),
+		})
 		require.NoError(t, err)
 		require.Equal(t, swapped, swap.GetSucceeded())
 	}
@@ -57,8 +62,8 @@ func get(key string) *kvv1.Operation {
 	return &kvv1.Operation{Kind: kvv1.OperationKind_OPERATION_KIND_GET, Key: []byte(key)}
 }
 
-// Each failure of the first attempt at a write or a read leads to the right retries and
-// error.
+// For each way in which the first attempt of a write or a read can fail, the client retries
+// correctly and reports the right error.
 func TestRetryRules(t *testing.T) {
 	step := func(err error) clienttest.Step { return clienttest.Step{Err: err} }
 	applied := func(err error) clienttest.Step { return clienttest.Step{Err: err, Apply: true} }
@@ -71,34 +76,113 @@ func TestRetryRules(t *testing.T) {
 		code  codes.Code
 		want  kvv1.Applied
 	}{
-		{"refused while stopping", step(clienttest.Rejection(codes.Unavailable, "stopping")), true, 2, codes.OK, 0},
-		{"refused by admission", step(clienttest.Rejection(codes.ResourceExhausted, "overloaded")), true, 2, codes.OK, 0},
-		{"invalid", step(clienttest.Rejection(codes.InvalidArgument, "empty key")), true, 1, codes.InvalidArgument, no},
-		{"deadline on arrival", step(clienttest.Rejection(codes.DeadlineExceeded, "late")), true, 1, codes.DeadlineExceeded, no},
-		{"unknown after a lost leadership", applied(clienttest.UnknownOutcome(codes.Unavailable, "leadership lost")), true, 1, codes.Unavailable, unknown},
-		{"no details, applied", applied(plain(codes.Unavailable, "gone")), true, 1, codes.Unavailable, unknown},
-		{"no details, not applied", step(plain(codes.Unavailable, "gone")), true, 1, codes.Unavailable, unknown},
-		{"no details, precondition", step(plain(codes.FailedPrecondition, "no")), true, 1, codes.FailedPrecondition, unknown},
-		{"not implemented by gRPC", step(plain(codes.Unimplemented, "unknown service")), true, 2, codes.OK, 0},
-		{"read, unavailable", step(plain(codes.Unavailable, "gone")), false, 2, codes.OK, 0},
-		{"read, unknown makes no sense but is harmless", step(clienttest.UnknownOutcome(codes.Unavailable, "x")), false, 2, codes.OK, 0},
-		{"read, invalid", step(clienttest.Rejection(codes.InvalidArgument, "empty key")), false, 1, codes.InvalidArgument, no},
-		{"read, internal", step(plain(codes.Internal, "broken")), false, 1, codes.Internal, no},
+		{
+			name:  "rejected while stopping",
+			step:  step(clienttest.Rejection(codes.Unavailable, "stopping")),
+			write: true,
+			calls: 2,
+		},
+		{
+			name:  "rejected by admission control",
+			step:  step(clienttest.Rejection(codes.ResourceExhausted, "overloaded")),
+			write: true,
+			calls: 2,
+		},
+		{
+			name:  "invalid",
+			step:  step(clienttest.Rejection(codes.InvalidArgument, "empty key")),
+			write: true,
+			calls: 1,
+			code:  codes.InvalidArgument,
+			want:  appliedNo,
+		},
+		{
+			name:  "deadline on arrival",
+			step:  step(clienttest.Rejection(codes.DeadlineExceeded, "late")),
+			write: true,
+			calls: 1,
+			code:  codes.DeadlineExceeded,
+			want:  appliedNo,
+		},
+		{
+			name:  "unknown after a lost leadership",
+			step:  applied(clienttest.UnknownOutcome(codes.Unavailable, "leadership lost")),
+			write: true,
+			calls: 1,
+			code:  codes.Unavailable,
+			want:  appliedUnknown,
+		},
+		{
+			name:  "no details, applied",
+			step:  applied(plain(codes.Unavailable, "gone")),
+			write: true,
+			calls: 1,
+			code:  codes.Unavailable,
+			want:  appliedUnknown,
+		},
+		{
+			name:  "no details, not applied",
+			step:  step(plain(codes.Unavailable, "gone")),
+			write: true,
+			calls: 1,
+			code:  codes.Unavailable,
+			want:  appliedUnknown,
+		},
+		{
+			name:  "no details, precondition",
+			step:  step(plain(codes.FailedPrecondition, "no")),
+			write: true,
+			calls: 1,
+			code:  codes.FailedPrecondition,
+			want:  appliedUnknown,
+		},
+		{
+			name:  "not implemented by gRPC",
+			step:  step(plain(codes.Unimplemented, "unknown service")),
+			write: true,
+			calls: 2,
+		},
+		{
+			name:  "read, unavailable",
+			step:  step(plain(codes.Unavailable, "gone")),
+			calls: 2,
+		},
+		{
+			name:  "read, unknown outcome is ignored",
+			step:  step(clienttest.UnknownOutcome(codes.Unavailable, "x")),
+			calls: 2,
+		},
+		{
+			name:  "read, invalid",
+			step:  step(clienttest.Rejection(codes.InvalidArgument, "empty key")),
+			calls: 1,
+			code:  codes.InvalidArgument,
+			want:  appliedNo,
+		},
+		{
+			name:  "read, internal",
+			step:  step(plain(codes.Internal, "broken")),
+			calls: 1,
+			code:  codes.Internal,
+			want:  appliedNo,
+		},
 	}
-	for i := range 2 * len(cases) {
-		tc, unary := cases[i/2], i%2 == 1
+	for i := range 2 * len(cases) { // each case batched and unary
+		tc := cases[i/2]
+		unary := i%2 == 1
 		t.Run(fmt.Sprintf("%s/unary=%v", tc.name, unary), func(t *testing.T) {
 			cluster := clienttest.Start(t, 1)
-			c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1, Unary: unary})
+			c := newClientWithConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1, Unary: unary})
 			ctx := testutil.Context(t)
-			method, err := clienttest.Get, error(nil)
+			method := clienttest.Get
+			var err error
 			if tc.write {
 				method = clienttest.Put
 				cluster.Node(1).Script(method, tc.step)
 				_, err = c.Put(ctx, []byte("k"), []byte("v"))
 			} else {
 				cluster.Node(1).Script(method, tc.step)
-				_, err = c.Get(ctx, []byte("k"), lin)
+				_, err = c.Get(ctx, []byte("k"), linearizable)
 			}
 			assert.Equal(t, tc.code, status.Code(err))
 			assert.Equal(t, tc.want, client.Applied(err))
@@ -118,7 +202,7 @@ func TestRetryRules(t *testing.T) {
 func TestFollowsTheLeader(t *testing.T) {
 	cluster := clienttest.Start(t, 3)
 	cluster.SetLeader(3)
-	c := open(t, cluster, 1)
+	c := newClient(t, cluster, 1)
 	ctx := testutil.Context(t)
 	for i := range 10 {
 		_, err := c.Put(ctx, []byte("k"), []byte("v"))
@@ -127,7 +211,7 @@ func TestFollowsTheLeader(t *testing.T) {
 			cluster.SetLeader(2)
 		}
 	}
-	// Each change of leadership causes one refusal.
+	// Each change of leadership causes one rejection.
 	for id, want := range map[uint64]int{1: 1, 2: 5, 3: 6} {
 		n := cluster.Node(id).CallCount(clienttest.Put)
 		assert.Equal(t, want, n, "node %d got %d puts", id, n)
@@ -143,7 +227,7 @@ func TestWaitsForALeader(t *testing.T) {
 	elect := clienttest.Step{Before: func() { cluster.SetLeader(2) }}
 	// The election ends after each node was asked twice.
 	cluster.Node(3).Script(clienttest.Put, clienttest.Step{}, elect)
-	c := openConfig(t, client.Config{
+	c := newClientWithConfig(t, client.Config{
 		Endpoints:       append([]string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}, cluster.Addresses()...),
 		RefreshInterval: -1, UnreachableTimeout: time.Nanosecond,
 	})
@@ -153,15 +237,15 @@ func TestWaitsForALeader(t *testing.T) {
 }
 
 // If another server listens at a node's old address, the client tries the next node.
-func TestRotatesAwayFromStrangers(t *testing.T) {
+func TestFailsOverFromUnrelatedServer(t *testing.T) {
 	lis := testutil.Listen(t)
-	stranger := grpc.NewServer()
-	t.Cleanup(stranger.Stop)
-	go func() { _ = stranger.Serve(lis) }()
+	unrelated := grpc.NewServer()
+	t.Cleanup(unrelated.Stop)
+	go func() { _ = unrelated.Serve(lis) }()
 	cfg := client.Config{Endpoints: []string{lis.Addr().String(), clienttest.Start(t, 1).Addresses()[0]}}
-	_, err := openConfig(t, cfg).Put(testutil.Context(t), []byte("k"), nil)
+	_, err := newClientWithConfig(t, cfg).Put(testutil.Context(t), []byte("k"), nil)
 	assert.NoError(t, err)
-	_, err = openConfig(t, cfg).Get(testutil.Context(t), []byte("k"), lin)
+	_, err = newClientWithConfig(t, cfg).Get(testutil.Context(t), []byte("k"), linearizable)
 	assert.NoError(t, err)
 }
 
@@ -170,30 +254,31 @@ func TestRotatesAwayFromStrangers(t *testing.T) {
 func TestStaleLeaderHint(t *testing.T) {
 	cluster := clienttest.Start(t, 3)
 	dead := &kvv1.NotLeader{LeaderId: 1, LeaderAddress: cluster.Node(1).Address}
-	st, err := status.New(codes.FailedPrecondition, "not the leader").WithDetails(&kvv1.Outcome{Applied: no}, dead)
+	st, err := status.New(codes.FailedPrecondition, "not the leader").WithDetails(&kvv1.Outcome{Applied: appliedNo}, dead)
 	require.NoError(t, err)
 	for range 1000 {
 		cluster.Node(2).Script(clienttest.Put, clienttest.Step{Err: st.Err()})
 	}
 	cluster.SetLeader(3)
 	cluster.Node(1).Stop()
-	c := open(t, cluster)
+	c := newClient(t, cluster)
 	_, err = c.Put(testutil.Context(t), []byte("k"), nil)
 	require.NoError(t, err)
 }
 
-// Two nodes that name each other as leader are not asked in turn without a pause.
-func TestNodesThatNameEachOther(t *testing.T) {
+// If two nodes name each other as the leader, the client backs off instead of bouncing between
+// them.
+func TestRedirectLoopBacksOff(t *testing.T) {
 	cluster := clienttest.Start(t, 2)
 	for id, other := range map[uint64]uint64{1: 2, 2: 1} {
 		st, err := status.New(codes.FailedPrecondition, "not the leader").WithDetails(
-			&kvv1.Outcome{Applied: no}, &kvv1.NotLeader{LeaderId: other, LeaderAddress: cluster.Node(other).Address})
+			&kvv1.Outcome{Applied: appliedNo}, &kvv1.NotLeader{LeaderId: other, LeaderAddress: cluster.Node(other).Address})
 		require.NoError(t, err)
 		for range 1000 {
 			cluster.Node(id).Script(clienttest.Put, clienttest.Step{Err: st.Err()})
 		}
 	}
-	_, err := open(t, cluster).Put(testutil.ContextWithTimeout(t, 300*time.Millisecond), []byte("k"), nil)
+	_, err := newClient(t, cluster).Put(testutil.ContextWithTimeout(t, 300*time.Millisecond), []byte("k"), nil)
 	n := cluster.Node(1).CallCount(clienttest.Put) + cluster.Node(2).CallCount(clienttest.Put)
 	require.Error(t, err, "%d puts", n)
 	require.LessOrEqual(t, n, 100, "%d puts", n)
@@ -203,58 +288,73 @@ func TestUnreachable(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	cluster.Node(1).Stop()
 	// A deadline could end an attempt, and would then be the error.
-	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1, RetryTimeout: 100 * time.Millisecond})
+	c := newClientWithConfig(t, client.Config{
+		Endpoints:       cluster.Addresses(),
+		RefreshInterval: -1,
+		RetryTimeout:    100 * time.Millisecond,
+	})
 	_, err := c.Put(t.Context(), []byte("k"), nil)
-	failed(t, err, codes.Unavailable, no)
+	requireFailure(t, err, codes.Unavailable, appliedNo)
 	require.EqualError(t, err, "Put: Unavailable: dial tcp "+cluster.Node(1).Address+": connect: connection refused")
-	_, err = c.Get(t.Context(), []byte("k"), lin)
-	assert.Equal(t, no, client.Applied(err), "get: %v", err)
+	_, err = c.Get(t.Context(), []byte("k"), linearizable)
+	assert.Equal(t, appliedNo, client.Applied(err), "get: %v", err)
 
-	// Where a node answered, its reason counts too. There is time for two attempts.
+	// If an earlier attempt reached a node, the error includes its cause too. There is time for two
+	// attempts.
 	survivor := clienttest.Start(t, 1)
 	survivor.SetLeader(0)
-	c = openConfig(t, client.Config{
-		Endpoints: append(survivor.Addresses(), cluster.Addresses()...), RefreshInterval: -1, RetryTimeout: 4 * time.Millisecond,
+	c = newClientWithConfig(t, client.Config{
+		Endpoints:       append(survivor.Addresses(), cluster.Addresses()...),
+		RefreshInterval: -1,
+		RetryTimeout:    4 * time.Millisecond,
 	})
 	_, err = c.Put(t.Context(), []byte("k"), nil)
-	failed(t, err, codes.Unavailable, no)
-	require.ErrorContains(t, err, "connection refused; before that: not the leader")
+	requireFailure(t, err, codes.Unavailable, appliedNo)
+	require.ErrorContains(t, err, "connection refused; previous attempt: not the leader")
 }
 
-// A caller's own deadline doesn't blame the leader, and doesn't lead other calls away from it.
+// A caller's own deadline is not the leader's fault and does not make other calls fail over.
 func TestDeadline(t *testing.T) {
 	testutil.SkipIfShort(t)
 	cluster := clienttest.Start(t, 2)
-	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1, AttemptTimeout: time.Minute})
+	c := newClientWithConfig(t, client.Config{
+		Endpoints:       cluster.Addresses(),
+		RefreshInterval: -1,
+		AttemptTimeout:  time.Minute,
+	})
 	_, err := c.Put(testutil.Context(t), []byte("warm"), nil)
 	require.NoError(t, err)
 	cluster.Node(1).Script(clienttest.Put, clienttest.Step{Delay: time.Minute})
-	_, err = c.Put(testutil.ContextWithTimeout(t, soon), []byte("k"), nil)
-	failed(t, err, codes.DeadlineExceeded, unknown)
-	require.NotContains(t, err.Error(), "attempt timeout")
+	_, err = c.Put(testutil.ContextWithTimeout(t, shortTimeout), []byte("k"), nil)
+	requireFailure(t, err, codes.DeadlineExceeded, appliedUnknown)
+	require.NotContains(t, err.Error(), "attempt-timeout")
 	cluster.Node(1).Script(clienttest.Get, clienttest.Step{Delay: time.Minute})
-	_, err = c.Get(testutil.ContextWithTimeout(t, soon), []byte("k"), lin)
-	failed(t, err, codes.DeadlineExceeded, no)
+	_, err = c.Get(testutil.ContextWithTimeout(t, shortTimeout), []byte("k"), linearizable)
+	requireFailure(t, err, codes.DeadlineExceeded, appliedNo)
 	cluster.Node(1).Script(clienttest.Get, clienttest.Step{Err: clienttest.Rejection(codes.Unavailable, "no leader")},
 		clienttest.Step{Err: clienttest.Rejection(codes.DeadlineExceeded, "too late")})
-	_, err = open(t, cluster, 1).Get(testutil.Context(t), []byte("k"), lin)
-	require.EqualError(t, err, "Get: DeadlineExceeded: too late; before that: no leader")
-	ended, cancel := context.WithCancel(t.Context())
+	_, err = newClient(t, cluster, 1).Get(testutil.Context(t), []byte("k"), linearizable)
+	require.EqualError(t, err, "Get: DeadlineExceeded: too late; previous attempt: no leader")
+	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	calls := cluster.Node(1).CallCount(clienttest.Put)
-	_, err = c.Put(ended, []byte("k"), nil)
-	failed(t, err, codes.Canceled, no)
+	_, err = c.Put(canceled, []byte("k"), nil)
+	requireFailure(t, err, codes.Canceled, appliedNo)
 	require.Equal(t, calls, cluster.Node(1).CallCount(clienttest.Put))
 }
 
-// The client gives up a silent node and tries another, even if the connection is alive. It
-// doesn't do this for a write that the silent node may still apply.
+// The client abandons an unresponsive node and tries another, even if the connection is alive. It
+// does not do so for a write that the unresponsive node may still apply.
 func TestAttemptTimeout(t *testing.T) {
 	testutil.SkipIfShort(t)
 	cluster := clienttest.Start(t, 3)
-	const patience = soon // other answers arrive earlier
-	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1, AttemptTimeout: patience})
-	silent := func(method string) {
+	const attemptTimeout = shortTimeout // all other responses arrive sooner
+	c := newClientWithConfig(t, client.Config{
+		Endpoints:       cluster.Addresses(),
+		RefreshInterval: -1,
+		AttemptTimeout:  attemptTimeout,
+	})
+	hangOn := func(method string) {
 		t.Helper()
 		if _, err := c.Put(t.Context(), []byte("warm"), nil); err != nil { // find the leader, node 1
 			t.Fatal(err)
@@ -262,25 +362,25 @@ func TestAttemptTimeout(t *testing.T) {
 		cluster.Node(1).Script(method, clienttest.Step{Delay: time.Minute, Before: func() { cluster.SetLeader(2) }})
 	}
 
-	silent(clienttest.Get)
-	if _, err := c.Get(t.Context(), []byte("k"), lin); err != nil {
+	hangOn(clienttest.Get)
+	if _, err := c.Get(t.Context(), []byte("k"), linearizable); err != nil {
 		t.Errorf("a read: %v", err)
 	}
 
 	cluster.SetLeader(1)
-	silent(clienttest.Put)
+	hangOn(clienttest.Put)
 	_, err := c.Put(t.Context(), []byte("k"), nil)
-	failed(t, err, codes.DeadlineExceeded, unknown)
-	require.Contains(t, err.Error(), "within attempt timeout "+patience.String())
+	requireFailure(t, err, codes.DeadlineExceeded, appliedUnknown)
+	require.Contains(t, err.Error(), "within attempt-timeout="+attemptTimeout.String())
 	_, err = c.Put(t.Context(), []byte("k"), nil)
 	assert.NoError(t, err, "the write after it")
 
-	// Calls that may rightly take long have no attempt timeout.
+	// Calls that may legitimately take long have no attempt timeout.
 	cluster.SetLeader(1)
 	_, err = c.Put(t.Context(), []byte("warm"), nil)
 	require.NoError(t, err)
 	var calls sync.WaitGroup
-	cluster.Node(1).Script(clienttest.AddLearner, clienttest.Step{Delay: 2 * patience})
+	cluster.Node(1).Script(clienttest.AddLearner, clienttest.Step{Delay: 2 * attemptTimeout})
 	calls.Go(func() {
 		_, err := c.AddLearner(t.Context(), 4, "127.0.0.1:4")
 		assert.NoError(t, err)
@@ -295,56 +395,63 @@ func TestAttemptTimeout(t *testing.T) {
 	calls.Wait()
 }
 
-// A call without a deadline is given up after Config.RetryTimeout, however many attempts it makes.
-func TestRetryTimeEndsACall(t *testing.T) {
+// A call without a deadline fails after Config.RetryTimeout, however many attempts it makes.
+func TestRetryTimeout(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	cluster.SetLeader(0)
-	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: -1, RetryTimeout: 200 * time.Millisecond})
+	c := newClientWithConfig(t, client.Config{
+		Endpoints:       cluster.Addresses(),
+		RefreshInterval: -1,
+		RetryTimeout:    200 * time.Millisecond,
+	})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer time.AfterFunc(20*time.Second, cancel).Stop()
 	_, err := c.Put(ctx, []byte("k"), nil)
-	failed(t, err, codes.FailedPrecondition, no)
+	requireFailure(t, err, codes.FailedPrecondition, appliedNo)
 }
 
 func TestSizeLimits(t *testing.T) {
-	t.Run("refused here", func(t *testing.T) {
+	t.Run("rejected by the client", func(t *testing.T) {
 		cluster := clienttest.Start(t, 1)
 		cluster.Node(1).MaxRequestSize = 1000
-		c := open(t, cluster)
+		c := newClient(t, cluster)
 		// The encoding has 2 bytes before the key and 3 before the value.
 		const fits = 1000 - 3 - 3
 		_, err := c.Put(t.Context(), []byte("k"), make([]byte, fits))
 		require.NoError(t, err)
 		_, err = c.Put(t.Context(), []byte("k"), make([]byte, fits+1))
-		failed(t, err, codes.ResourceExhausted, no)
-		require.Contains(t, err.Error(), "request of 1001 bytes exceeds the nodes' max-request-size, 1000 bytes")
+		requireFailure(t, err, codes.ResourceExhausted, appliedNo)
+		require.Contains(t, err.Error(), "request of 1001 bytes exceeds the cluster's max-request-size=1000")
 		require.Equal(t, 1, cluster.Node(1).CallCount(clienttest.Put))
 	})
-	t.Run("refused by the server", func(t *testing.T) {
+	t.Run("rejected by the server", func(t *testing.T) {
 		cluster := clienttest.Start(t, 1)
 		cluster.Node(1).Options = []grpc.ServerOption{grpc.MaxRecvMsgSize(1000)}
 		cluster.Node(1).Restart()
 		attempts := 0
-		count := func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption) error {
+		count := func(
+			ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker,
+			opts ...grpc.CallOption,
+		) error {
 			if method == kvv1.KV_Put_FullMethodName {
 				attempts++
 			}
-			return invoke(ctx, method, req, reply, conn, o...)
+			return invoke(ctx, method, req, reply, conn, opts...)
 		}
-		c := openConfig(t, client.Config{
+		c := newClientWithConfig(t, client.Config{
 			Endpoints: cluster.Addresses(), RefreshInterval: -1, RetryTimeout: time.Second,
 			Unary: true, DialOptions: []grpc.DialOption{grpc.WithUnaryInterceptor(count)},
 		})
 		_, err := c.Put(testutil.Context(t), []byte("k"), make([]byte, 100<<10))
-		failed(t, err, codes.ResourceExhausted, no)
+		requireFailure(t, err, codes.ResourceExhausted, appliedNo)
 		assert.Equal(t, 1, attempts)
 	})
-	t.Run("the answer is too large", func(t *testing.T) {
+	t.Run("response too large", func(t *testing.T) {
 		cluster := clienttest.Start(t, 1)
-		_, err := open(t, cluster).Put(t.Context(), []byte("k"), make([]byte, 3<<20))
+		_, err := newClient(t, cluster).Put(t.Context(), []byte("k"), make([]byte, 3<<20))
 		require.NoError(t, err)
 		for _, option := range []grpc.CallOption{grpc.EmptyCallOption{}, grpc.UseCompressor(gzip.Name)} {
-			c := openConfig(t, client.Config{
+			c := newClientWithConfig(t, client.Config{
 				Endpoints: cluster.Addresses(), RefreshInterval: -1,
 				DialOptions: []grpc.DialOption{grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<20), option)},
 			})
@@ -352,20 +459,21 @@ func TestSizeLimits(t *testing.T) {
 			require.NoError(t, err)
 			batch := []*kvv1.Operation{put("other", ""), get("k")}
 			_, err = c.Batch(t.Context(), batch)
-			failed(t, err, codes.ResourceExhausted, unknown)
+			requireFailure(t, err, codes.ResourceExhausted, appliedUnknown)
 			_, err = session.Batch(t.Context(), batch)
-			failed(t, err, codes.ResourceExhausted, unknown)
+			requireFailure(t, err, codes.ResourceExhausted, appliedUnknown)
 		}
 	})
 }
 
 func TestScan(t *testing.T) {
 	cluster := clienttest.Start(t, 3)
-	c, ctx := open(t, cluster), testutil.Context(t)
-	putAll(ctx, t, c, 25)
+	c := newClient(t, cluster)
+	ctx := testutil.Context(t)
+	putConcurrently(ctx, t, c, 25)
 	node := cluster.Node(1)
 	scan := func(between func()) (keys int, err error) { // between the first two keys
-		for _, err := range c.Scan(ctx, &kvv1.ScanRequest{Prefix: []byte("k"), Limit: 10}, lin) {
+		for _, err := range c.Scan(ctx, &kvv1.ScanRequest{Prefix: []byte("k"), Limit: 10}, linearizable) {
 			if err != nil {
 				return keys, err
 			}
@@ -398,38 +506,39 @@ func TestScan(t *testing.T) {
 	require.Zero(t, cluster.Node(2).CallCount(clienttest.Scan))
 	// An error ends the scan after the keys received so far.
 	keys, err := scan(func() {
-		cluster.Node(2).Script(clienttest.Scan, clienttest.Step{Err: clienttest.Rejection(codes.FailedPrecondition, "token expired")})
+		expired := clienttest.Rejection(codes.FailedPrecondition, "token expired")
+		cluster.Node(2).Script(clienttest.Scan, clienttest.Step{Err: expired})
 	})
-	failed(t, err, codes.FailedPrecondition, no)
+	requireFailure(t, err, codes.FailedPrecondition, appliedNo)
 	require.Equal(t, 10, keys)
 }
 
-func TestRefreshesByItself(t *testing.T) {
+func TestRefreshesInBackground(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
 	asked := make(chan struct{}, 10)
 	for range 3 {
 		cluster.Node(1).Script(clienttest.Status, clienttest.Step{Before: func() { asked <- struct{}{} }})
 	}
-	openConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: time.Millisecond})
+	newClientWithConfig(t, client.Config{Endpoints: cluster.Addresses(), RefreshInterval: time.Millisecond})
 	for range 3 {
 		select {
 		case <-asked:
 		case <-testutil.Context(t).Done():
-			t.Fatal("the client does not ask for the members")
+			t.Fatal("the client did not refresh the members")
 		}
 	}
 }
 
 func TestSeveralConnections(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
-	c := openConfig(t, client.Config{Endpoints: cluster.Addresses(), Conns: 3, RefreshInterval: -1})
+	c := newClientWithConfig(t, client.Config{Endpoints: cluster.Addresses(), Conns: 3, RefreshInterval: -1})
 	for range 9 {
 		_, err := c.Put(t.Context(), []byte("k"), nil)
 		require.NoError(t, err)
 	}
 }
 
-func TestConfigRefused(t *testing.T) {
+func TestInvalidConfig(t *testing.T) {
 	for _, cfg := range []client.Config{
 		{},
 		{Endpoints: []string{""}},
@@ -443,15 +552,15 @@ func TestConfigRefused(t *testing.T) {
 
 // A call that can't succeed isn't sent.
 func TestCallsThatAreNotSent(t *testing.T) {
-	c := open(t, clienttest.Start(t, 1))
+	c := newClient(t, clienttest.Start(t, 1))
 	_, err := c.OpenSession(t.Context(), -1)
-	failed(t, err, codes.InvalidArgument, no)
+	requireFailure(t, err, codes.InvalidArgument, appliedNo)
 	_, err = c.Put(t.Context(), []byte("k"), nil)
 	require.NoError(t, err)
-	over, cancel := context.WithCancel(t.Context())
+	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err = c.Put(over, []byte("k"), nil)
-	failed(t, err, codes.Canceled, no)
+	_, err = c.Put(canceled, []byte("k"), nil)
+	requireFailure(t, err, codes.Canceled, appliedNo)
 	assert.NotErrorIs(t, err, io.EOF)
 }
 
@@ -461,38 +570,40 @@ func TestAppliedOfForeignErrors(t *testing.T) {
 		want kvv1.Applied
 	}{
 		{nil, kvv1.Applied_APPLIED_UNSPECIFIED},
-		{errors.New("something"), unknown},
-		{status.Error(codes.Unavailable, ""), unknown},
-		{clienttest.Rejection(codes.Unavailable, ""), no},
-		{fmt.Errorf("put: %w", clienttest.Rejection(codes.Unavailable, "")), no},
-		{(&kvv1.OperationError{Code: uint32(codes.Internal)}).Err(), unknown},
+		{errors.New("something"), appliedUnknown},
+		{status.Error(codes.Unavailable, ""), appliedUnknown},
+		{clienttest.Rejection(codes.Unavailable, ""), appliedNo},
+		{fmt.Errorf("put: %w", clienttest.Rejection(codes.Unavailable, "")), appliedNo},
+		{(&kvv1.OperationError{Code: uint32(codes.Internal)}).Err(), appliedUnknown},
 	} {
 		got := client.Applied(tc.err)
 		assert.Equal(t, tc.want, got, "Applied(%v) = %v", tc.err, got)
 	}
 }
 
-// With endpoints of several clusters no call goes to any of them, since the next client could meet another.
+// If the endpoints belong to several clusters, no call goes to any of them, because another client
+// might pick a different one.
 func TestEndpointsOfSeveralClusters(t *testing.T) {
-	one, other := clienttest.Start(t, 2), clienttest.Start(t, 1)
+	one := clienttest.Start(t, 2)
+	other := clienttest.Start(t, 1)
 	endpoints := append(one.Addresses(), other.Addresses()...)
-	c := openConfig(t, client.Config{Endpoints: endpoints, RefreshInterval: -1})
+	c := newClientWithConfig(t, client.Config{Endpoints: endpoints, RefreshInterval: -1})
 	c.SetDiscoveryGrace(time.Minute)
 	ctx := testutil.Context(t)
 	require.Error(t, c.Refresh(ctx))
 	_, err := c.Put(ctx, []byte("k"), nil)
-	failed(t, err, codes.FailedPrecondition, no)
+	requireFailure(t, err, codes.FailedPrecondition, appliedNo)
 	require.Contains(t, err.Error(), endpoints[0]+" to ")
 	require.Contains(t, err.Error(), endpoints[2]+" to ")
-	_, err = c.Get(ctx, []byte("k"), lin)
-	failed(t, err, codes.FailedPrecondition, no)
+	_, err = c.Get(ctx, []byte("k"), linearizable)
+	requireFailure(t, err, codes.FailedPrecondition, appliedNo)
 	other.Node(1).Stop()
 	_, err = c.Put(ctx, []byte("k"), nil)
 	require.NoError(t, err, "after the mistake is corrected")
 }
 
-// A node may answer the client's first question and still report a failure.
-func TestFirstAnswerWithAFailure(t *testing.T) {
+// A node may send its response to the discovery request and then fail the RPC.
+func TestDiscoveryResponseFollowedByError(t *testing.T) {
 	lis := testutil.Listen(t)
 	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
 		require.NoError(t, s.SendMsg(&clusterv1.DescribeResponse{ClusterId: 1}))
@@ -500,7 +611,11 @@ func TestFirstAnswerWithAFailure(t *testing.T) {
 	}))
 	go server.Serve(lis) //nolint:errcheck // ends with the server
 	defer server.Stop()
-	c := openConfig(t, client.Config{Endpoints: []string{lis.Addr().String()}, RetryTimeout: -1, RefreshInterval: -1})
+	c := newClientWithConfig(t, client.Config{
+		Endpoints:       []string{lis.Addr().String()},
+		RetryTimeout:    -1,
+		RefreshInterval: -1,
+	})
 	_, err := c.Put(t.Context(), []byte("k"), nil)
-	failed(t, err, codes.Unavailable, no)
+	requireFailure(t, err, codes.Unavailable, appliedNo)
 }

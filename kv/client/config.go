@@ -13,76 +13,107 @@ import (
 	"google.golang.org/grpc/keepalive"
 )
 
-// Config configures a Client. Only Endpoints is required.
+// MaxCallsPerConn is the number of concurrent RPCs, including streams, that a node allows on one
+// connection. gRPC queues any further RPCs in the client; raise [Config.Conns] to avoid that.
+// Batched calls share a stream and do not count individually.
+const MaxCallsPerConn = 1024
+
+// Config configures a [Client]. Only Endpoints is required.
 type Config struct {
-	// Endpoints are client addresses (host:port) of some nodes of the cluster.
+	// Endpoints lists the client addresses (host:port) of one or more nodes of the cluster. The client
+	// discovers the other nodes by itself.
 	Endpoints []string
-	// EndpointsOnly keeps all calls on the endpoints, even if the client could reach the leader at the address that
-	// it advertises. Followers then forward the writes. Behind a proxy or forwarded ports, the client does this anyway.
+
+	// EndpointsOnly keeps all calls on the endpoints, even if the client could reach the leader at its
+	// advertised address. Followers then forward the writes. The client does this automatically when
+	// it detects a proxy or a forwarded port.
 	EndpointsOnly bool
-	// Conns is the number of connections to each node. Calls use them in turn. Default 1.
+
+	// Conns is the number of connections to each node, which calls use round-robin. The default is 1.
 	Conns int
-	// RetryTimeout is how long a call without a deadline is retried. A call with a deadline is
-	// retried until then. Default 10 s; negative: no retries.
+
+	// RetryTimeout is how long the client retries a call whose context has no deadline. A call with a
+	// deadline is retried until that deadline. RetryTimeout does not interrupt an attempt that is in
+	// flight. The default is 10s, and a negative value disables retries for all calls.
 	RetryTimeout time.Duration
-	// AttemptTimeout bounds one attempt of a key operation, TransferLeadership or
-	// FirstStatus. After it the client tries another node. A write that the silent node may
-	// still apply fails with an unknown outcome instead, unless it belongs to a Session.
-	// Set it well above the slowest response. Default: no timeout, but a connection without
-	// any traffic breaks after 15 s.
+
+	// AttemptTimeout limits each attempt of a key-value operation, TransferLeadership or FirstStatus.
+	// When it expires, the client tries another node. The exception is a write outside of a [Session]
+	// that the unresponsive node may still apply, which fails with an unknown outcome.
+	//
+	// Set it well above the highest latency that you expect. By default there is no limit, but gRPC
+	// keepalive closes a connection that has been unresponsive for 15s.
 	AttemptTimeout time.Duration
-	// Unary sends each call in its own RPC, like simple clients in other languages. It
-	// exists for measurements: gathered calls cost a fraction.
+
+	// Unary disables client-side batching and sends each call as a unary RPC, as a simple client in
+	// another language would. It exists for benchmarks; batched calls need a fraction of the CPU time.
 	Unary bool
-	// UnreachableTimeout limits the retries of a call that has tried all nodes and reached none.
-	// Default 0: no separate limit.
+
+	// UnreachableTimeout makes a call give up early if it has tried every node for this long without
+	// reaching any. By default there is no such limit.
 	UnreachableTimeout time.Duration
-	// RefreshInterval is how often the client updates the members' addresses. Default 5 s;
-	// negative: never.
+
+	// RefreshInterval is how often the client calls [Client.Refresh] in the background. The default is
+	// 5s, and a negative value disables it.
 	RefreshInterval time.Duration
-	// DialOptions follow the client's own and override them. Use them for a dialer, or for TLS with
-	// the credentials of package auth.
+
+	// DialOptions are applied after the client's own options and override them. Use them to set a
+	// custom dialer, or to enable TLS with credentials from [raftlab/transport/auth].
 	DialOptions []grpc.DialOption
 }
 
-// windowSize is for what is on the way from a distant node. A fixed window turns off grpc-go's
-// estimation, which sends a ping per round trip.
-const windowSize = 16 << 20
+const (
+	defaultRetryTimeout    = 10 * time.Second
+	defaultRefreshInterval = 5 * time.Second
 
-func (c Config) withDefaults() (Config, error) {
+	// windowSize is the HTTP/2 flow-control window, sized for the bandwidth-delay product of a distant
+	// node. A static window turns off grpc-go's BDP estimation, which sends a ping per round trip.
+	windowSize = 16 << 20
+)
+
+func (c Config) validate() error {
 	switch {
 	case len(c.Endpoints) == 0:
-		return c, errors.New("client: no endpoints")
+		return errors.New("client: Config.Endpoints must not be empty")
 	case slices.Contains(c.Endpoints, ""):
-		return c, errors.New("client: an endpoint is empty")
+		return errors.New("client: Config.Endpoints contains an empty address")
 	case c.Conns < 0:
-		return c, fmt.Errorf("client: conns %d is negative", c.Conns)
+		return fmt.Errorf("client: Config.Conns=%d must not be negative", c.Conns)
 	case c.AttemptTimeout < 0:
-		return c, fmt.Errorf("client: attempt timeout %v is negative", c.AttemptTimeout)
+		return fmt.Errorf("client: Config.AttemptTimeout=%v must not be negative", c.AttemptTimeout)
 	}
+	return nil
+}
+
+func (c Config) withDefaults() Config {
 	c.Conns = cmp.Or(c.Conns, 1)
-	c.RetryTimeout = cmp.Or(c.RetryTimeout, 10*time.Second)
-	c.RefreshInterval = cmp.Or(c.RefreshInterval, 5*time.Second)
-	return c, nil
+	c.RetryTimeout = cmp.Or(c.RetryTimeout, defaultRetryTimeout)
+	c.RefreshInterval = cmp.Or(c.RefreshInterval, defaultRefreshInterval)
+	return c
 }
 
 func (c Config) dialOptions() []grpc.DialOption {
-	return append([]grpc.DialOption{
+	options := []grpc.DialOption{
 		grpc.WithDisableServiceConfig(),
-		// Only the outcome in the error's details says whether a retry is safe.
+		// gRPC retries by status code, but only the outcome in an error's details shows whether a retry
+		// is safe.
 		grpc.WithDisableRetry(),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)), // the nodes limit answers
+		// The nodes already limit the size of their responses.
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
 		grpc.WithStaticStreamWindowSize(windowSize),
 		grpc.WithStaticConnWindowSize(windowSize),
-		// Reconnect soon after a node is back. grpc-go's default back-off grows to 120 s.
+		// Reconnect promptly when a node comes back. By default, grpc-go backs off for up to 120s.
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{
-				BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2,
-				MaxDelay: time.Second,
+				BaseDelay:  50 * time.Millisecond,
+				Multiplier: 1.6,
+				Jitter:     0.2,
+				MaxDelay:   time.Second,
 			},
 			MinConnectTimeout: 2 * time.Second,
 		}),
-		// 10 s is the minimum that grpc-go allows a client.
+		// 10s is the shortest keepalive time that grpc-go allows for a client.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
-	}, c.DialOptions...)
+	}
+	return append(options, c.DialOptions...)
 }

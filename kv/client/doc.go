@@ -1,40 +1,62 @@
-// Package client is the Go client of a raftlab cluster. It finds the leader, retries calls
-// when this is safe, and reports for every failed write whether it may have been applied.
+// Package client is the Go client for a raftkv cluster.
+//
+// It finds the leader, retries calls when that is safe, batches concurrent calls, and reports for
+// every failed write whether the write may have been applied.
 //
 //	c, err := client.New(client.Config{Endpoints: []string{"127.0.0.1:21001"}})
+//	if err != nil {
+//		return err
+//	}
 //	defer c.Close()
-//	w, err := c.Put(ctx, []byte("greeting"), []byte("hello"))
+//	resp, err := c.Put(ctx, []byte("greeting"), []byte("hello"))
 //
-// # Outcomes
+// # Concurrency and buffers
 //
-// A failed call returns an *Error. Its field Applied is APPLIED_NO only if the write has no
-// effect now or later: the node says so, no part of the request left this process, or the
-// server's gRPC library refused the request. Otherwise it is APPLIED_UNKNOWN. A missing key
-// and a compare-and-swap mismatch are answers, not errors.
+// A [Client] and its sessions are safe for concurrent use. Share one Client among all goroutines of
+// a program, so that their calls can be batched.
+//
+// The client never modifies the keys, values and requests passed to it and does not retain them
+// after the call returns, even if the call was canceled. The caller owns every response.
+//
+// # Errors and outcomes
+//
+// A failed call returns an [*Error], whose Applied field gives the outcome of a write. It is
+// APPLIED_NO only if the write has not taken effect and never will: the node said so, no part of
+// the request left this process, or the server's gRPC library rejected the request. In every other
+// case, such as a timeout after the request was sent, it is APPLIED_UNKNOWN.
+//
+// A missing key and a compare-and-swap mismatch are regular responses, not errors.
 //
 // # Retries
 //
-// The client retries a call that was not applied if the node doesn't lead, is stopping, is
-// overloaded or is unreachable, until the context ends or Config.RetryTimeout is over. It then
-// returns the last refusal, which explains more than "deadline exceeded". It retries writes
-// with an unknown outcome only in a [Session]: the cluster applies those once.
+// The client retries a call that was not applied because the node is not the leader, is shutting
+// down, is overloaded or is unreachable. It uses exponential backoff with jitter and continues
+// until the context's deadline or, if there is none, for [Config.RetryTimeout]. It then returns the
+// last rejection, which is more informative than "deadline exceeded".
+//
+// A write with an unknown outcome is retried only in a [Session], where the cluster deduplicates
+// it.
 //
 // # Finding the leader
 //
-// The first call goes to the first endpoint. A follower forwards writes and names the leader,
-// and later calls go there directly if the client can reach it. If a node is unreachable or
-// knows no leader, they go to the next endpoint or member. The client updates the members in
-// the background, so it still works when all its endpoints are gone.
+// The first call goes to the first endpoint. A follower forwards writes to the leader and includes
+// a leader hint in its response, and later calls go directly to the leader if the client can reach
+// it. If a node is unreachable or knows no leader, calls fail over to the next endpoint or member.
+// The client refreshes the list of members in the background, so it keeps working even after all of
+// its original endpoints have been replaced.
 //
-// If an endpoint isn't the address that its node advertises, it is a proxy or a forwarded port,
-// and the client doesn't go around it: reads and writes stay on the endpoints, at the one that
-// leads to the leader if there is one. Config.EndpointsOnly asks for this with any endpoints.
+// If an endpoint is not the address that its node advertises, the client assumes that it is a proxy
+// or a forwarded port and does not bypass it. Reads and writes then stay on the endpoints,
+// preferring the one that leads to the leader. [Config.EndpointsOnly] forces this behavior.
 //
-// # Gathering
+// # Client-side batching
 //
-// An RPC costs far more than the small operation in it. Therefore concurrent calls of Put,
-// Get, Delete and CompareAndSwap, also in sessions, share the messages of a stream to the
-// node. A call never waits for others: while few messages are in flight it is sent at once,
-// and the next message takes all calls that arrived in the meantime. Calls with 32 KiB or
-// more use their own RPCs.
+// An RPC costs far more than the small operation that it carries. Concurrent calls to Put, Get,
+// Delete and CompareAndSwap, including those in sessions, therefore share the messages of one
+// stream per connection. The client does not linger to fill a batch. While few batches are in
+// flight, a call is sent immediately; otherwise the next batch takes all calls that have arrived in
+// the meantime. An operation larger than about 32 KiB gets a unary RPC of its own.
+//
+// Batching is transparent: each call has its own result, and the calls in a batch are not atomic.
+// For atomicity, use [Client.Batch].
 package client

@@ -14,49 +14,62 @@ import (
 )
 
 const (
-	no      = kvv1.Applied_APPLIED_NO
-	unknown = kvv1.Applied_APPLIED_UNKNOWN
+	appliedNo      = kvv1.Applied_APPLIED_NO
+	appliedUnknown = kvv1.Applied_APPLIED_UNKNOWN
 )
 
-// Error is the error of a failed call. It wraps the gRPC status.
+var (
+	errClosed       = errors.New("client is closed")
+	errStatusClosed = status.Error(codes.Canceled, errClosed.Error())
+)
+
+// Error is the type of error that a failed call returns. It wraps a gRPC status, so it works with
+// [status.Code] and [status.FromError]. [errors.Is] matches it against [context.Canceled] and
+// [context.DeadlineExceeded].
 type Error struct {
-	// Method is the name of the RPC, such as Put.
+	// Method is the name of the RPC, such as "Put".
 	Method string
-	Code   codes.Code
-	// Applied is APPLIED_NO if the call changed nothing and never will, so that repeating
-	// it is safe. Otherwise it is APPLIED_UNKNOWN. It is always APPLIED_NO for a read.
+	// Code is the gRPC status code of the last attempt. It does not tell whether a write took effect;
+	// Applied does.
+	Code codes.Code
+	// Applied is APPLIED_NO if the call has had no effect and never will, so that it is safe to retry.
+	// Otherwise it is APPLIED_UNKNOWN. For a read it is always APPLIED_NO.
 	Applied kvv1.Applied
-	// NotLeader names the leader, if a node refused the call because it doesn't lead. Else
-	// it is nil.
+	// NotLeader is the leader hint from a node that rejected the call because it is not the leader. It
+	// is nil for all other errors.
 	NotLeader *kvv1.NotLeader
-	// Unreachable reports that the call reached no node.
+	// Unreachable reports that no attempt of the call reached a node.
 	Unreachable bool
-	// TooLarge is true if the request was not sent because it exceeds the nodes' max-request-size.
+	// TooLarge reports that the client did not send the request because it exceeds the cluster's
+	// max-request-size.
 	TooLarge bool
 
-	status       *status.Status
-	outcomeTold  bool // the node reported the outcome; gRPC's own errors have none
-	sessionEnded bool
-	overdue      bool // Config.AttemptTimeout ended the attempt
-	// Error of an earlier attempt, if the last one met the deadline or no node; else nil.
-	before *Error
+	status          *status.Status
+	hasOutcome      bool // the node reported the outcome; errors from gRPC itself have none
+	sessionEnded    bool // the call's session has expired or was closed
+	attemptTimedOut bool // Config.AttemptTimeout expired
+
+	// previous is the error of an earlier attempt. It is set if the last attempt says little about the
+	// cause, because it hit the deadline or reached no node.
+	previous *Error
 }
 
-// Error returns the failed call, the reason, and whether the call may have been applied.
+// Error returns a message with the method, the code, the cause and, if the write may have been
+// applied, a warning.
 func (e *Error) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s: %s", e.Method, e.Code, e.why())
-	if e.before != nil {
-		fmt.Fprintf(&b, "; before that: %s", e.before.why())
+	fmt.Fprintf(&b, "%s: %s: %s", e.Method, e.Code, e.cause())
+	if e.previous != nil {
+		fmt.Fprintf(&b, "; previous attempt: %s", e.previous.cause())
 	}
-	if e.Applied == unknown {
+	if e.Applied == appliedUnknown {
 		b.WriteString(" (outcome unknown: it may have been applied)")
 	}
 	return b.String()
 }
 
-// why returns the node's message, with the leader if the node doesn't lead.
-func (e *Error) why() string {
+// cause returns the message of the status, followed by the leader hint if there is one.
+func (e *Error) cause() string {
 	message := dial.DescribeError(e.status.Err())
 	if leader := e.NotLeader; leader.GetLeaderAddress() != "" {
 		return fmt.Sprintf("%s (leader is node %d at %s)", message, leader.GetLeaderId(), leader.GetLeaderAddress())
@@ -64,14 +77,21 @@ func (e *Error) why() string {
 	return message
 }
 
+// causeAt formats the error of a call to address as "address: cause". It strips the prefix that
+// package net adds, which would repeat the address.
+func (e *Error) causeAt(address string) string {
+	cause := strings.TrimPrefix(dial.DescribeError(e.status.Err()), "dial tcp "+address+": ")
+	return address + ": " + strings.TrimPrefix(cause, "connect: ")
+}
+
 // Unwrap returns the gRPC status as an error.
 func (e *Error) Unwrap() error { return e.status.Err() }
 
-// GRPCStatus supports status.FromError and status.Code.
+// GRPCStatus returns the gRPC status. It makes [status.FromError] and [status.Code] work.
 func (e *Error) GRPCStatus() *status.Status { return e.status }
 
-// Is matches the errors of context by their code, because client or server may notice the
-// deadline.
+// Is reports whether target is the context error that corresponds to e.Code. It goes by the code
+// because either the client or the server may be the first to notice a deadline.
 func (e *Error) Is(target error) bool {
 	switch target {
 	case context.DeadlineExceeded:
@@ -82,8 +102,11 @@ func (e *Error) Is(target error) bool {
 	return false
 }
 
-// Applied returns APPLIED_NO if a write that failed with err never takes effect, and
-// APPLIED_UNKNOWN if it may or if err doesn't say. It returns APPLIED_UNSPECIFIED for nil.
+// Applied returns the outcome of a write that failed with err, which may be an [*Error] or an error
+// from a generated gRPC client, and may be wrapped.
+//
+// The result is APPLIED_NO if the write will never take effect, and APPLIED_UNKNOWN if it may have
+// or if err does not say. For a nil error it is APPLIED_UNSPECIFIED.
 func Applied(err error) kvv1.Applied {
 	if err == nil {
 		return kvv1.Applied_APPLIED_UNSPECIFIED
@@ -94,63 +117,42 @@ func Applied(err error) kvv1.Applied {
 	return newError(method{}, err, true).Applied
 }
 
-// newError classifies the failure of one attempt. received is false only if the node certainly
-// received no request.
-func newError(m method, err error, received bool) *Error {
+// newError classifies the failure of one attempt. maybeReceived must be true unless it is certain
+// that the node did not receive the request.
+func newError(m method, err error, maybeReceived bool) *Error {
 	st := status.Convert(err)
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		st = status.FromContextError(err)
 	}
-	e := &Error{Method: m.name(), Code: st.Code(), Applied: unknown, status: st}
-	for _, d := range st.Details() {
-		switch d := d.(type) {
+
+	e := &Error{Method: m.name(), Code: st.Code(), Applied: appliedUnknown, status: st}
+	for _, detail := range st.Details() {
+		switch detail := detail.(type) {
 		case *kvv1.Outcome:
-			if d.GetApplied() != kvv1.Applied_APPLIED_UNSPECIFIED {
-				e.Applied, e.outcomeTold = d.GetApplied(), true
+			if detail.GetApplied() != kvv1.Applied_APPLIED_UNSPECIFIED {
+				e.Applied = detail.GetApplied()
+				e.hasOutcome = true
 			}
 		case *kvv1.SessionRejected:
-			e.sessionEnded = d.GetReason() == kvv1.SessionRejected_REASON_ENDED
+			e.sessionEnded = detail.GetReason() == kvv1.SessionRejected_REASON_ENDED
 		case *kvv1.NotLeader:
-			e.NotLeader = d
+			e.NotLeader = detail
 		}
 	}
-	if m.kind == read || !received && !e.outcomeTold {
-		e.Applied = no
+	if m.kind == kindRead || (!maybeReceived && !e.hasOutcome) {
+		e.Applied = appliedNo
 	}
 	return e
 }
 
-// mayRepeat reports whether another attempt at a call is safe and can help. It relies on the
-// details of the error, never on the code alone. maybe says that an earlier attempt may have been
-// applied.
-//
-//	what the node did                    applied   next attempt
-//	it doesn't lead                      no        at the leader
-//	it has no room now                   no        after a pause
-//	it was not reached                   no        at another node
-//	it gave no answer                    unknown   at another node, if the call takes effect once
-//	it refused a change after a maybe    no        the same: that change is still in progress
-//	it refused for another reason        as told   none
-func (e *Error) mayRepeat(k kind, maybe bool) bool {
-	switch {
-	case e.silent():
-		return e.Applied == no || k == exactlyOnce || k == declarative
-	case e.Applied != no:
-		return false
-	case e.NotLeader != nil:
-		return true
-	case e.Code == codes.ResourceExhausted:
-		return e.outcomeTold // gRPC's size limits, which report no outcome, are permanent
-	}
-	return e.Code == codes.FailedPrecondition && k == declarative && maybe
+// notSentError returns the error for a call that the client rejects without sending it.
+func notSentError(m method, code codes.Code, format string, args ...any) *Error {
+	return &Error{Method: m.name(), Code: code, Applied: appliedNo, status: status.Newf(code, format, args...)}
 }
 
-// silent reports that the node didn't answer. If a node has moved, another server may run
-// at its address, which doesn't know the method.
-func (e *Error) silent() bool {
-	return e.Code == codes.Unavailable || e.Code == codes.Unimplemented || e.overdue
-}
-
-func (m method) notSent(code codes.Code, format string, args ...any) *Error {
-	return &Error{Method: m.name(), Code: code, Applied: no, status: status.Newf(code, format, args...)}
+// isUnavailable reports whether the node did not respond or cannot serve calls at all. That
+// includes Unimplemented, because an unrelated gRPC server may have taken over the address of a
+// node that moved.
+func (e *Error) isUnavailable() bool {
+	return e.Code == codes.Unavailable || e.Code == codes.Unimplemented || e.attemptTimedOut
 }

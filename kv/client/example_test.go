@@ -25,7 +25,7 @@ func Example() {
 
 	if _, err := c.Put(ctx, []byte("greeting"), []byte("hello")); err != nil {
 		if client.Applied(err) == kvv1.Applied_APPLIED_UNKNOWN {
-			fmt.Println("it may have been written:", err)
+			fmt.Println("the write may have been applied:", err)
 		}
 		return
 	}

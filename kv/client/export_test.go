@@ -2,8 +2,8 @@ package client
 
 import "time"
 
-// SetStreamIdleTimeout makes streams end after this time without calls.
-func (c *Client) SetStreamIdleTimeout(after time.Duration) { c.streamIdleTimeout = after }
+// SetStreamIdleTimeout sets the time after which a stream without calls is closed.
+func (c *Client) SetStreamIdleTimeout(timeout time.Duration) { c.streamIdleTimeout = timeout }
 
-// SetDiscoveryGrace sets how long the first call waits for endpoints that answer late.
+// SetDiscoveryGrace sets how long the first call waits for slow endpoints.
 func (c *Client) SetDiscoveryGrace(grace time.Duration) { c.discoveryGrace = grace }

@@ -10,117 +10,137 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-var (
-	methodPut    = method{path: kvv1.KV_Put_FullMethodName, kind: write}
-	methodGet    = method{path: kvv1.KV_Get_FullMethodName, kind: read}
-	methodDelete = method{path: kvv1.KV_Delete_FullMethodName, kind: write}
-	methodSwap   = method{path: kvv1.KV_CompareAndSwap_FullMethodName, kind: write}
-	methodScan   = method{path: kvv1.KV_Scan_FullMethodName, kind: read}
-	methodBatch  = method{path: kvv1.KV_Batch_FullMethodName, kind: write}
-)
+// pageTokenRenewInterval is how often a scan renews its page token while the caller is processing a
+// page. A node keeps the scan's snapshot for at least a second.
+const pageTokenRenewInterval = 250 * time.Millisecond
 
-// writer has the writes of a Client, and of a Session, which applies each of them once.
+// writer implements the write methods that Client and Session have in common.
 type writer struct {
 	client  *Client
 	session *Session // nil for a Client
 }
 
-// apply makes a write call. command is the field of the request for a session's command.
-func apply[R any, P messageOf[R]](
-	ctx context.Context, w *writer, m method, command **kvv1.SessionCommand, req proto.Message,
+// invokeWrite performs a write. sessionField points to the Session field of req, which invokeWrite
+// sets if w belongs to a session.
+func invokeWrite[R any, P messagePointer[R]](
+	ctx context.Context, w *writer, m method, sessionField **kvv1.SessionCommand, req proto.Message,
 ) (P, error) {
 	if w.session != nil {
-		*command, m.kind = &kvv1.SessionCommand{}, exactlyOnce
-		if err := w.session.begin(ctx, m, *command); err != nil {
+		m.kind = kindSessionWrite
+		command := &kvv1.SessionCommand{}
+		if err := w.session.acquireSequence(ctx, m, command); err != nil {
 			return nil, err
 		}
-		defer w.session.end(*command)
+		defer w.session.releaseSequence(command.GetSequence())
+		*sessionField = command
 	}
-	return call[R, P](ctx, w.client, m, destination{}, req)
+	return invoke[R, P](ctx, w.client, m, destination{}, req)
 }
 
-// Put writes a key.
+// Put sets key to value. It returns after a quorum has committed the write and the leader has
+// applied it.
+//
+// An error does not imply that the write had no effect; check it with [Applied]. The caller may
+// reuse key and value as soon as Put returns.
 func (w *writer) Put(ctx context.Context, key, value []byte) (*kvv1.WriteResponse, error) {
 	req := &kvv1.PutRequest{Key: key, Value: value}
-	return apply[kvv1.WriteResponse](ctx, w, methodPut, &req.Session, req)
+	return invokeWrite[kvv1.WriteResponse](ctx, w, methodPut, &req.Session, req)
 }
 
-// Delete removes a key. A missing key is an answer with Deleted false, not an error.
+// Delete deletes key. If the key does not exist, Delete succeeds and the response has Deleted set
+// to false.
+//
+// An error does not imply that the key was not deleted; check it with [Applied]. The caller may
+// reuse key as soon as Delete returns.
 func (w *writer) Delete(ctx context.Context, key []byte) (*kvv1.DeleteResponse, error) {
 	req := &kvv1.DeleteRequest{Key: key}
-	return apply[kvv1.DeleteResponse](ctx, w, methodDelete, &req.Session, req)
+	return invokeWrite[kvv1.DeleteResponse](ctx, w, methodDelete, &req.Session, req)
 }
 
-// CompareAndSwap writes a key if it has the expected value. A mismatch is an answer with
-// Succeeded false and the current value. It ignores req.Session.
+// CompareAndSwap atomically sets req.Key to req.Value if the key's current value is req.Expect or,
+// with req.ExpectAbsent, if the key does not exist. A mismatch is not an error: the response then
+// has Succeeded set to false and contains the current value. req.Session is ignored.
+//
+// An error does not imply that the swap had no effect; check it with [Applied]. CompareAndSwap does
+// not modify req, and the caller may reuse it as soon as the call returns.
 func (w *writer) CompareAndSwap(
 	ctx context.Context, req *kvv1.CompareAndSwapRequest,
 ) (*kvv1.CompareAndSwapResponse, error) {
 	req = &kvv1.CompareAndSwapRequest{
-		Key: req.GetKey(), Value: req.GetValue(), Expect: req.GetExpect(), ExpectAbsent: req.GetExpectAbsent(),
+		Key:          req.GetKey(),
+		Value:        req.GetValue(),
+		Expect:       req.GetExpect(),
+		ExpectAbsent: req.GetExpectAbsent(),
 	}
-	return apply[kvv1.CompareAndSwapResponse](ctx, w, methodSwap, &req.Session, req)
+	return invokeWrite[kvv1.CompareAndSwapResponse](ctx, w, methodCompareAndSwap, &req.Session, req)
 }
 
-// Batch applies operations in order and atomically. A compare-and-swap mismatch aborts the
-// batch, and the answer has Succeeded false.
+// Batch applies operations atomically and in order, each seeing the effects of the earlier ones. If
+// a compare-and-swap among them does not match, none of the writes take effect. That is not an
+// error: the response then has Succeeded set to false.
+//
+// An error does not imply that the batch had no effect; check it with [Applied]. Batch does not
+// modify the operations, and the caller may reuse them as soon as it returns.
 func (w *writer) Batch(ctx context.Context, operations []*kvv1.Operation) (*kvv1.BatchResponse, error) {
 	req := &kvv1.BatchRequest{Operations: operations}
-	return apply[kvv1.BatchResponse](ctx, w, methodBatch, &req.Session, req)
+	return invokeWrite[kvv1.BatchResponse](ctx, w, methodBatch, &req.Session, req)
 }
 
-// Get reads a key. A missing key is an answer with Found false, not an error.
+// Get reads key with the consistency that mode selects. If the key does not exist, Get succeeds and
+// the response has Found set to false.
+//
+// A failed Get has no effect and is always safe to retry. The caller may reuse key as soon as Get
+// returns.
 func (c *Client) Get(ctx context.Context, key []byte, mode ReadMode) (*kvv1.GetResponse, error) {
 	req := &kvv1.GetRequest{Key: key, Consistency: mode.Consistency()}
-	return call[kvv1.GetResponse](ctx, c, methodGet, destination{spread: mode.IsLoadBalanced()}, req)
+	return invoke[kvv1.GetResponse](ctx, c, methodGet, destination{loadBalanced: mode.IsLoadBalanced()}, req)
 }
 
-// Scan returns the keys selected by req, in order and from one consistent snapshot.
-// req.Limit is the page size. how replaces the consistency in req. An error comes last,
-// with a nil item; the keys before it are valid.
+// Scan returns an iterator over the items that req selects, in key order and from one consistent
+// snapshot. req.Limit is the page size, not a limit on the total; break out of the loop to stop
+// early. mode overrides req.Consistency.
+//
+// The iterator fetches pages on demand and keeps the node's snapshot alive while the loop body
+// runs. If a page fails, for example because that node has gone away, it yields a nil item with the
+// error and stops. The items before the error are valid.
+//
+// Each loop over the iterator performs a new scan and reads req again, so req must not be modified
+// until the loop has started. The caller owns the items.
 func (c *Client) Scan(ctx context.Context, req *kvv1.ScanRequest, mode ReadMode) iter.Seq2[*kvv1.KeyValue, error] {
 	return func(yield func(*kvv1.KeyValue, error) bool) {
-		page := proto.CloneOf(req)
-		page.Consistency = mode.Consistency()
-		to := destination{spread: mode.IsLoadBalanced()}
+		pageReq := proto.CloneOf(req)
+		pageReq.Consistency = mode.Consistency()
+		dest := destination{loadBalanced: mode.IsLoadBalanced()}
 		for {
 			resp := &kvv1.ScanResponse{}
-			answered, err := c.callWithRetries(ctx, methodScan, to, page, resp)
+			servedBy, err := c.invokeWithRetries(ctx, methodScan, dest, pageReq, resp)
 			if err != nil {
 				yield(nil, err)
 				return
 			}
-			// Only the node that issued a page token accepts it.
-			page.PageToken, to.pinned = resp.GetNextPageToken(), answered
-			if !c.yieldPage(ctx, resp.GetItems(), to, page, yield) || len(page.GetPageToken()) == 0 {
+			pageReq.PageToken = resp.GetNextPageToken()
+			dest.pinned = servedBy // the page token refers to a snapshot on that node
+
+			wantsMore := c.yieldPage(ctx, resp.GetItems(), dest, pageReq, yield)
+			if !wantsMore || len(pageReq.GetPageToken()) == 0 {
 				return
 			}
 		}
 	}
 }
 
-// yieldPage yields items and meanwhile keeps the token of the next page valid. It returns false if
-// the caller wants no more.
+// yieldPage yields the items of a page while it keeps the token in nextReq from expiring. It
+// returns false if the caller has stopped the iteration.
 func (c *Client) yieldPage(
-	ctx context.Context, items []*kvv1.KeyValue, to destination, next *kvv1.ScanRequest,
+	ctx context.Context, items []*kvv1.KeyValue, dest destination, nextReq *kvv1.ScanRequest,
 	yield func(*kvv1.KeyValue, error) bool,
 ) bool {
-	if len(next.GetPageToken()) > 0 {
+	if len(nextReq.GetPageToken()) > 0 {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		renewal := proto.CloneOf(next)
-		renewal.Renew = true
-		go func() {
-			for {
-				select {
-				case <-ctx.Done():
-					return
-				case <-time.After(250 * time.Millisecond): // a node keeps the snapshot for at least a second
-					// If this fails, so does the next page.
-					_, _ = c.callWithRetries(ctx, methodScan, to, renewal, &kvv1.ScanResponse{})
-				}
-			}
-		}()
+		renewReq := proto.CloneOf(nextReq)
+		renewReq.Renew = true
+		go c.renewPageToken(ctx, dest, renewReq)
 	}
 	for _, item := range items {
 		if !yield(item, nil) {
@@ -128,4 +148,17 @@ func (c *Client) yieldPage(
 		}
 	}
 	return true
+}
+
+// renewPageToken sends req periodically until ctx is canceled.
+func (c *Client) renewPageToken(ctx context.Context, dest destination, req *kvv1.ScanRequest) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pageTokenRenewInterval):
+			// If the token expires, the request for the next page reports it.
+			_, _ = c.invokeWithRetries(ctx, methodScan, dest, req, &kvv1.ScanResponse{})
+		}
+	}
 }

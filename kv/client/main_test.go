@@ -21,14 +21,14 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const (
-	no      = kvv1.Applied_APPLIED_NO
-	unknown = kvv1.Applied_APPLIED_UNKNOWN
-	stale   = client.ReadStale
-	lin     = client.ReadLinearizable
+	appliedNo      = kvv1.Applied_APPLIED_NO
+	appliedUnknown = kvv1.Applied_APPLIED_UNKNOWN
+	stale          = client.ReadStale
+	linearizable   = client.ReadLinearizable
 )
 
-// open returns a client of some nodes of a cluster, by default of all.
-func open(tb testing.TB, cluster *clienttest.Cluster, ids ...uint64) *client.Client {
+// newClient returns a client whose endpoints are the given nodes, or all nodes if none are given.
+func newClient(tb testing.TB, cluster *clienttest.Cluster, ids ...uint64) *client.Client {
 	tb.Helper()
 	cfg := client.Config{RefreshInterval: -1}
 	for _, id := range ids {
@@ -37,10 +37,10 @@ func open(tb testing.TB, cluster *clienttest.Cluster, ids ...uint64) *client.Cli
 	if len(ids) == 0 {
 		cfg.Endpoints = cluster.Addresses()
 	}
-	return openConfig(tb, cfg)
+	return newClientWithConfig(tb, cfg)
 }
 
-func openConfig(tb testing.TB, cfg client.Config) *client.Client {
+func newClientWithConfig(tb testing.TB, cfg client.Config) *client.Client {
 	tb.Helper()
 	c, err := client.New(cfg)
 	require.NoError(tb, err)
@@ -50,20 +50,20 @@ func openConfig(tb testing.TB, cfg client.Config) *client.Client {
 	return c
 }
 
-// soon is the timeout for calls that must not succeed. Everything else takes less time on
-// any machine.
-const soon = time.Second
+// shortTimeout is the timeout for calls that are expected to time out. All other calls take less
+// time than this on any machine.
+const shortTimeout = time.Second
 
-// failed requires an error with this code and outcome.
-func failed(tb testing.TB, err error, code codes.Code, applied kvv1.Applied) {
+// requireFailure requires err to have the given code and outcome.
+func requireFailure(tb testing.TB, err error, code codes.Code, applied kvv1.Applied) {
 	tb.Helper()
 	require.Error(tb, err)
 	require.Equal(tb, code, status.Code(err), "%v", err)
 	require.Equal(tb, applied, client.Applied(err), "%v", err)
 }
 
-// putAll writes n keys at the same time.
-func putAll(ctx context.Context, t *testing.T, c *client.Client, n int) {
+// putConcurrently writes n keys from n goroutines.
+func putConcurrently(ctx context.Context, t *testing.T, c *client.Client, n int) {
 	t.Helper()
 	var callers sync.WaitGroup
 	for i := range n {

@@ -13,50 +13,50 @@ import (
 	"raftlab/kv/client"
 )
 
-func TestReadNames(t *testing.T) {
+func TestReadModeNames(t *testing.T) {
 	for _, name := range client.ReadModeNames() {
 		mode, err := client.ParseReadMode(name)
 		require.NoError(t, err, "%s", name)
 		require.Equal(t, name, mode.String(), "%s: %v", name, mode)
 	}
 	_, err := client.ParseReadMode("dirty")
-	want := `read "dirty" is not one of linearizable, lease, follower, stale`
+	want := `read="dirty" is not one of linearizable, lease, follower, stale`
 	require.Error(t, err)
 	require.Equal(t, want, err.Error())
 }
 
-// Each kind of read goes to the right nodes. The client starts at node 2 while node 1
-// leads, and makes nine reads of each kind. A refused read counts, too.
-func TestReadsGoWhereTheyMay(t *testing.T) {
+// Each read mode goes to the right nodes. The client starts at node 2 while node 1 is the leader,
+// and makes nine reads in each mode. Rejected attempts count too.
+func TestReadRouting(t *testing.T) {
 	for _, tt := range []struct {
-		how  client.ReadMode
+		mode client.ReadMode
 		want [3]int
 	}{
 		{client.ReadLinearizable, [3]int{0, 9, 0}}, // the client doesn't know the leader
-		{client.ReadLease, [3]int{9, 1, 0}},        // refused once
+		{client.ReadLease, [3]int{9, 1, 0}},        // rejected once
 		{client.ReadFollower, [3]int{3, 3, 3}},
 		{client.ReadStale, [3]int{3, 3, 3}},
 	} {
 		cluster := clienttest.Start(t, 3)
-		c := open(t, cluster, 2, 3, 1)
+		c := newClient(t, cluster, 2, 3, 1)
 		ctx := testutil.Context(t)
 		for range 9 {
-			_, err := c.Get(ctx, []byte("k"), tt.how)
+			_, err := c.Get(ctx, []byte("k"), tt.mode)
 			require.NoError(t, err)
 		}
 		for i, want := range tt.want {
 			got := cluster.Node(uint64(i + 1)).CallCount(clienttest.Get)
-			assert.Equal(t, want, got, "%s: node %d was asked %d times", tt.how, i+1, got)
+			assert.Equal(t, want, got, "%s: node %d was asked %d times", tt.mode, i+1, got)
 		}
 	}
 }
 
 func TestRefreshFindsTheLeaderForReads(t *testing.T) {
 	cluster := clienttest.Start(t, 3)
-	c := open(t, cluster, 2)
+	c := newClient(t, cluster, 2)
 	ctx := testutil.Context(t)
 	require.NoError(t, c.Refresh(ctx))
-	_, err := c.Get(ctx, []byte("k"), lin)
+	_, err := c.Get(ctx, []byte("k"), linearizable)
 	require.NoError(t, err)
 	n := cluster.Node(1).CallCount(clienttest.Get)
 	assert.Equal(t, 1, n, "the leader was asked %d times", n)
@@ -68,20 +68,22 @@ func TestRefreshFindsTheLeaderForReads(t *testing.T) {
 	assert.EqualValues(t, 1, cluster.Node(3).CallCount(clienttest.Get))
 }
 
-// Reads that use all nodes never leave a dead leader, so a refresh must.
-func TestRefreshLeavesADeadNode(t *testing.T) {
+// Load-balanced reads never change the target, so a refresh has to move it away from a dead leader.
+func TestRefreshFailsOverFromDeadNode(t *testing.T) {
 	cluster := clienttest.Start(t, 2)
-	c, ctx := open(t, cluster), testutil.Context(t)
+	c := newClient(t, cluster)
+	ctx := testutil.Context(t)
 	cluster.Node(1).Stop()
-	first, second := c.Refresh(ctx), c.Refresh(ctx)
-	require.Error(t, first, "the dead node: %v, the next one", first)
-	require.NoError(t, second, "the dead node: %v, the next one", first)
+	first := c.Refresh(ctx)
+	second := c.Refresh(ctx)
+	require.Error(t, first, "refresh at the dead node")
+	require.NoError(t, second, "refresh at the next node")
 }
 
-// Spread reads skip a node that is down, and use it again when it is back.
-func TestSpreadReadsSkipANodeThatIsDown(t *testing.T) {
+// Load-balanced reads skip a node that is down and use it again when it is back.
+func TestLoadBalancedReadsSkipDownNode(t *testing.T) {
 	cluster := clienttest.Start(t, 3)
-	c := open(t, cluster)
+	c := newClient(t, cluster)
 	ctx := testutil.Context(t)
 	read := func() {
 		t.Helper()
@@ -92,33 +94,34 @@ func TestSpreadReadsSkipANodeThatIsDown(t *testing.T) {
 	for range 30 {
 		read()
 	}
-	a, b := cluster.Node(1).CallCount(clienttest.Get), cluster.Node(3).CallCount(clienttest.Get)
-	require.Equal(t, 30, a+b, "30 reads went to the others %d and %d times", a, b)
-	require.GreaterOrEqual(t, a, 10, "30 reads went to the others %d and %d times", a, b)
-	require.GreaterOrEqual(t, b, 10, "30 reads went to the others %d and %d times", a, b)
+	a := cluster.Node(1).CallCount(clienttest.Get)
+	b := cluster.Node(3).CallCount(clienttest.Get)
+	require.Equal(t, 30, a+b, "reads at the other two nodes")
+	require.GreaterOrEqual(t, a, 10, "reads at the other two nodes")
+	require.GreaterOrEqual(t, b, 10, "reads at the other two nodes")
 	cluster.Node(2).Restart()
 	for cluster.Node(2).CallCount(clienttest.Get) == 0 {
 		read()
 		time.Sleep(time.Millisecond)
 	}
-	// They also skip a node that reports that it can't answer.
+	// They also skip a node that reports that it is unavailable.
 	before := cluster.Node(3).CallCount(clienttest.Get)
 	cluster.Node(3).Script(clienttest.Get, clienttest.Step{Err: clienttest.Rejection(codes.Unavailable, "no leader")})
-	began := time.Now()
+	start := time.Now()
 	for range 12 {
 		read()
 	}
 	// They skip it for a second.
-	if n := cluster.Node(3).CallCount(clienttest.Get) - before; n < 1 || n > 1+int(time.Since(began)/time.Second) {
-		t.Errorf("a node without a leader was asked %d times in %v", n, time.Since(began))
+	if n := cluster.Node(3).CallCount(clienttest.Get) - before; n < 1 || n > 1+int(time.Since(start)/time.Second) {
+		t.Errorf("a node without a leader was asked %d times in %v", n, time.Since(start))
 	}
 }
 
-// A read that any node may answer fails at the leader. Writes still go to the leader.
-func TestSpreadReadsMoveNoWrites(t *testing.T) {
+// When a load-balanced read fails at the leader, writes still go to the leader.
+func TestLoadBalancedReadsDoNotRerouteWrites(t *testing.T) {
 	cluster := clienttest.Start(t, 2)
 	cluster.Node(1).Script(clienttest.Get, clienttest.Step{Err: clienttest.Rejection(codes.Unavailable, "busy")})
-	c := open(t, cluster)
+	c := newClient(t, cluster)
 	ctx := testutil.Context(t)
 	for range 2 {
 		_, err := c.Get(ctx, []byte("k"), stale)

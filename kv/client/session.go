@@ -11,69 +11,87 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-var (
-	// A read, because opening a session writes no key, and an unused session expires.
-	methodOpenSession  = method{path: kvv1.KV_OpenSession_FullMethodName, kind: read}
-	methodRenewSession = method{path: kvv1.KV_RenewSession_FullMethodName, kind: exactlyOnce}
-	methodCloseSession = method{path: kvv1.KV_CloseSession_FullMethodName, kind: exactlyOnce}
-)
+// sessionWindow is the maximum distance between the oldest pending sequence number and the next
+// one. The cluster caches the results of all commands from the oldest pending one onward, up to a
+// limit of the same size in package kv. Beyond that it would reject every command, including a
+// retry of the oldest.
+const sessionWindow = 1024
 
-// Session applies writes exactly once. It repeats a write with an unknown outcome until it
-// gets the answer, and the cluster applies the write once. The outcome stays unknown only
-// if ctx or Config.RetryTimeout ends first or the session has expired. All methods are safe
-// for concurrent use. If a write remains unanswered, the 1,024th write after it waits for
-// its answer.
+// Session provides exactly-once writes. It has the same write methods as [Client], but it also
+// retries a write whose outcome is unknown, and the cluster deduplicates the attempts. The outcome
+// remains unknown only if the context or [Config.RetryTimeout] expires first, or if the session
+// does.
+//
+// After a session has expired or has been closed, its writes fail with FailedPrecondition, and the
+// caller must open a new one.
+//
+// All methods are safe for concurrent use. Writes are pipelined within a sliding window: while one
+// write is waiting for its response, the 1,024th write after it blocks.
 type Session struct {
 	writer
 
-	id   uint64
-	ttl  time.Duration
-	stop context.CancelFunc
+	id            uint64
+	ttl           time.Duration
+	stopKeepAlive context.CancelFunc
 
-	mu    sync.Mutex
-	room  sync.Cond           // signals that first has grown
-	next  uint64              // next sequence
-	first uint64              // lowest sequence with a waiting caller, or next
-	open  map[uint64]struct{} // sequences with waiting callers
+	mu             sync.Mutex
+	windowAdvanced sync.Cond           // broadcast when oldestPending grows
+	nextSequence   uint64              // the sequence number for the next write
+	oldestPending  uint64              // the lowest number in pending, or nextSequence if it is empty
+	pending        map[uint64]struct{} // sequence numbers of the writes whose callers are waiting
 }
 
-// sessionRoom is the number of sequences in use, counted from the first unanswered one. The
-// cluster keeps all answers after that one. With more than kv.MaxSessionResponses it would
-// refuse every command, including the first one.
-const sessionRoom = 1024
-
-// OpenSession opens a session that expires when ttl has passed since its last command. ttl
-// has a resolution of milliseconds; 0 selects the node's default. The client keeps the
-// session alive until it is closed.
+// OpenSession opens a session for exactly-once writes. The client renews the session in the
+// background until the session or the client is closed; ctx applies only to opening it.
+//
+// The cluster expires a session that has been idle for ttl, for example because its process died.
+// ttl is rounded down to milliseconds and must be between 1s and 24h, or 0 for the default of one
+// minute. OpenSession fails with InvalidArgument otherwise.
 func (c *Client) OpenSession(ctx context.Context, ttl time.Duration) (*Session, error) {
 	if ttl < 0 {
-		return nil, methodOpenSession.notSent(codes.InvalidArgument, "ttl %v is negative", ttl)
+		return nil, notSentError(methodOpenSession, codes.InvalidArgument, "ttl=%v must not be negative", ttl)
 	}
 	req := &kvv1.OpenSessionRequest{TtlMillis: uint64(ttl.Milliseconds())}
-	resp, err := call[kvv1.OpenSessionResponse](ctx, c, methodOpenSession, destination{}, req)
+	resp, err := invoke[kvv1.OpenSessionResponse](ctx, c, methodOpenSession, destination{}, req)
 	if err != nil {
 		return nil, err
 	}
+
+	keepAliveCtx, stopKeepAlive := context.WithCancel(c.ctx)
 	s := &Session{
-		id: resp.GetSessionId(), ttl: time.Duration(resp.GetTtlMillis()) * time.Millisecond,
-		next: 1, first: 1, open: map[uint64]struct{}{},
+		id:            resp.GetSessionId(),
+		ttl:           time.Duration(resp.GetTtlMillis()) * time.Millisecond,
+		stopKeepAlive: stopKeepAlive,
+		nextSequence:  1,
+		oldestPending: 1,
+		pending:       map[uint64]struct{}{},
 	}
-	s.writer, s.room.L = writer{c, s}, &s.mu
-	var life context.Context
-	life, s.stop = context.WithCancel(c.ctx)
-	if !c.start(func() { s.keep(life) }) {
-		s.stop()
-		return nil, methodOpenSession.notSent(codes.Canceled, "%v", errClosed)
+	s.writer = writer{client: c, session: s}
+	s.windowAdvanced.L = &s.mu
+	if !c.spawn(func() { s.keepAlive(keepAliveCtx) }) {
+		stopKeepAlive()
+		return nil, notSentError(methodOpenSession, codes.Canceled, "%v", errClosed)
 	}
 	return s, nil
 }
 
-// ID returns the session's id.
+// ID returns the ID that the cluster assigned to the session.
 func (s *Session) ID() uint64 { return s.id }
 
-// keep renews the session three times per ttl.
-func (s *Session) keep(ctx context.Context) {
-	ticker := time.NewTicker(s.ttl / 3)
+// Close stops renewing the session and asks the cluster to discard it. It does not wait for writes
+// in flight, which may then fail. Closing a session that has already expired or been closed
+// succeeds. If Close fails, the session expires after its TTL.
+func (s *Session) Close(ctx context.Context) error {
+	s.stopKeepAlive()
+	req := &kvv1.CloseSessionRequest{SessionId: s.id}
+	_, err := invoke[kvv1.CloseSessionResponse](ctx, s.client, methodCloseSession, destination{}, req)
+	return err
+}
+
+// keepAlive renews the session three times per TTL until ctx is canceled or the session ends.
+func (s *Session) keepAlive(ctx context.Context) {
+	interval := s.ttl / 3
+	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -81,62 +99,63 @@ func (s *Session) keep(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
-		attempt, cancel := context.WithTimeout(ctx, s.ttl/3)
+
 		s.mu.Lock()
-		acknowledged := s.first
+		req := &kvv1.RenewSessionRequest{SessionId: s.id, Acknowledged: s.oldestPending}
 		s.mu.Unlock()
-		req := &kvv1.RenewSessionRequest{SessionId: s.id, Acknowledged: acknowledged}
-		_, err := call[kvv1.RenewSessionResponse](attempt, s.client, methodRenewSession, destination{}, req)
+
+		renewCtx, cancel := context.WithTimeout(ctx, interval)
+		_, err := invoke[kvv1.RenewSessionResponse](renewCtx, s.client, methodRenewSession, destination{}, req)
 		cancel()
 		if e, ok := errors.AsType[*Error](err); ok && e.sessionEnded {
-			return // the next write reports the error
+			return // the next write will report the error
 		}
 	}
 }
 
-// Close ends the session.
-func (s *Session) Close(ctx context.Context) error {
-	s.stop()
-	_, err := call[kvv1.CloseSessionResponse](ctx, s.client, methodCloseSession, destination{},
-		&kvv1.CloseSessionRequest{SessionId: s.id})
-	return err
-}
-
-// begin assigns a sequence to a command. It waits while all sequences are in use.
-func (s *Session) begin(ctx context.Context, m method, command *kvv1.SessionCommand) error {
+// acquireSequence assigns the next sequence number to command. It blocks while the window is full,
+// and fails if ctx is done before there is room.
+func (s *Session) acquireSequence(ctx context.Context, m method, command *kvv1.SessionCommand) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.next-s.first >= sessionRoom {
-		defer context.AfterFunc(ctx, func() {
+	if s.isWindowFullLocked() {
+		// A sync.Cond cannot wait for a context, so have the context wake the waiters.
+		stop := context.AfterFunc(ctx, func() {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			s.room.Broadcast()
-		})()
+			s.windowAdvanced.Broadcast()
+		})
+		defer stop()
 	}
-	for s.next-s.first >= sessionRoom {
+	for s.isWindowFullLocked() {
 		if ctx.Err() != nil {
 			return newError(m, ctx.Err(), false)
 		}
-		s.room.Wait()
+		s.windowAdvanced.Wait()
 	}
-	command.SessionId, command.Sequence, command.Acknowledged = s.id, s.next, s.first
-	s.open[s.next] = struct{}{}
-	s.next++
+
+	command.SessionId = s.id
+	command.Sequence = s.nextSequence
+	command.Acknowledged = s.oldestPending
+	s.pending[s.nextSequence] = struct{}{}
+	s.nextSequence++
 	return nil
 }
 
-// end records that the caller has the answer to a command or has given up.
-func (s *Session) end(command *kvv1.SessionCommand) {
+func (s *Session) isWindowFullLocked() bool { return s.nextSequence-s.oldestPending >= sessionWindow }
+
+// releaseSequence records that the caller of a write has received the response or has given up.
+func (s *Session) releaseSequence(sequence uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.open, command.GetSequence())
-	if command.GetSequence() != s.first {
+	delete(s.pending, sequence)
+	if sequence != s.oldestPending {
 		return
 	}
-	for ; s.first < s.next; s.first++ {
-		if _, open := s.open[s.first]; open {
+	for ; s.oldestPending < s.nextSequence; s.oldestPending++ {
+		if _, isPending := s.pending[s.oldestPending]; isPending {
 			break
 		}
 	}
-	s.room.Broadcast()
+	s.windowAdvanced.Broadcast()
 }

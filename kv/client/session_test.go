@@ -27,10 +27,10 @@ func openSession(t *testing.T, c *client.Client) *client.Session {
 	return s
 }
 
-// Each write is applied once, whatever happens to its answer.
-func TestSessionRepeats(t *testing.T) {
+// Each write is applied exactly once, whatever happens to its response.
+func TestSessionRetries(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
-	s := openSession(t, open(t, cluster))
+	s := openSession(t, newClient(t, cluster))
 	for i, step := range []clienttest.Step{
 		{Err: status.Error(codes.Unavailable, "gone"), Apply: true},
 		{Err: status.Error(codes.Unavailable, "gone")},
@@ -47,7 +47,8 @@ func TestSessionRepeats(t *testing.T) {
 
 func TestSessionOperations(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
-	s, ctx := openSession(t, open(t, cluster)), testutil.Context(t)
+	s := openSession(t, newClient(t, cluster))
+	ctx := testutil.Context(t)
 	_, err := s.CompareAndSwap(ctx, &kvv1.CompareAndSwapRequest{Key: []byte("k"), ExpectAbsent: true})
 	require.NoError(t, err)
 	_, err = s.Batch(ctx, []*kvv1.Operation{put("k", "v")})
@@ -58,40 +59,42 @@ func TestSessionOperations(t *testing.T) {
 	require.Empty(t, cluster.Keys())
 }
 
-// The client repeats the opening of a session. An unused session does no harm, because it
-// wrote nothing.
-func TestSessionIsOpenedAgain(t *testing.T) {
+// The client retries OpenSession. A surplus session is harmless, because it has written nothing.
+func TestOpenSessionIsRetried(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
-	c := open(t, cluster)
-	cluster.Node(1).Script(clienttest.OpenSession, clienttest.Step{Err: clienttest.UnknownOutcome(codes.Unavailable, "leadership lost"), Apply: true})
+	c := newClient(t, cluster)
+	lost := clienttest.UnknownOutcome(codes.Unavailable, "leadership lost")
+	cluster.Node(1).Script(clienttest.OpenSession, clienttest.Step{Err: lost, Apply: true})
 	require.EqualValues(t, 2, openSession(t, c).ID())
 	cluster.Node(1).Script(clienttest.OpenSession, clienttest.Step{Delay: time.Minute})
-	_, err := c.OpenSession(testutil.ContextWithTimeout(t, soon), 0)
-	failed(t, err, codes.DeadlineExceeded, no)
+	_, err := c.OpenSession(testutil.ContextWithTimeout(t, shortTimeout), 0)
+	requireFailure(t, err, codes.DeadlineExceeded, appliedNo)
 }
 
-// The cluster keeps an answer until the client has it, even if later writes and the first
-// one were answered earlier.
-func TestSessionWantsTheAnswerToARepeatedWrite(t *testing.T) {
+// The cluster caches the result of a write until the client has received it, even if both earlier
+// and later writes have completed.
+func TestSessionDoesNotAcknowledgePendingWrite(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
-	s := openSession(t, open(t, cluster))
-	ctx, answered := testutil.Context(t), make(chan error)
+	s := openSession(t, newClient(t, cluster))
+	ctx := testutil.Context(t)
+	results := make(chan error)
 	// begin writes a key and returns when the last step has started.
 	begin := func(key string, steps ...clienttest.Step) (release func()) {
-		begun, on := make(chan struct{}), make(chan struct{})
+		started := make(chan struct{})
+		proceed := make(chan struct{})
 		steps = append(steps, clienttest.Step{Before: func() {
-			close(begun)
-			<-on
+			close(started)
+			<-proceed
 		}})
 		cluster.Node(1).Script(clienttest.Put, steps...)
 		go func() {
 			_, err := s.Put(ctx, []byte(key), nil)
-			answered <- err
+			results <- err
 		}()
-		<-begun
+		<-started
 		return func() {
-			close(on)
-			assert.NoError(t, <-answered)
+			close(proceed)
+			assert.NoError(t, <-results)
 		}
 	}
 	first := begin("first")
@@ -103,49 +106,53 @@ func TestSessionWantsTheAnswerToARepeatedWrite(t *testing.T) {
 	assert.Equal(t, 1, n, "applied %d times", n)
 }
 
-// The cluster keeps the answers to all writes after the first unanswered one, up to a
-// limit. The client delays writes above this limit, because the cluster would refuse them.
-func TestSessionWaitsForTheFirstAnswer(t *testing.T) {
+// The cluster caches the results of all writes after the oldest pending one, up to a limit. The
+// client blocks writes beyond that limit, because the cluster would reject them.
+func TestSessionWindowBlocksWrites(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
-	s := openSession(t, open(t, cluster))
+	s := openSession(t, newClient(t, cluster))
 	ctx := testutil.Context(t)
-	begun, release, answered := make(chan struct{}), make(chan struct{}), make(chan error)
+	started := make(chan struct{})
+	release := make(chan struct{})
+	results := make(chan error)
 	cluster.Node(1).Script(clienttest.Put, clienttest.Step{Before: func() {
-		close(begun)
+		close(started)
 		<-release
 	}})
 	go func() {
 		_, err := s.Put(ctx, []byte("first"), nil)
-		answered <- err
+		results <- err
 	}()
-	<-begun
-	const room = 1024
-	for i := range room - 1 {
+	<-started
+	const window = 1024
+	for i := range window - 1 {
 		_, err := s.Put(ctx, fmt.Append(nil, i), nil)
 		require.NoError(t, err)
 	}
-	_, err := s.Put(testutil.ContextWithTimeout(t, soon), []byte("early"), nil)
-	failed(t, err, codes.DeadlineExceeded, no)
-	require.Equal(t, room, cluster.Node(1).CallCount(clienttest.Put))
+	_, err := s.Put(testutil.ContextWithTimeout(t, shortTimeout), []byte("early"), nil)
+	requireFailure(t, err, codes.DeadlineExceeded, appliedNo)
+	require.Equal(t, window, cluster.Node(1).CallCount(clienttest.Put))
 	go func() {
 		_, err := s.Put(ctx, []byte("waits"), nil)
-		answered <- err
+		results <- err
 	}()
 	close(release)
 	for range 2 {
-		assert.NoError(t, <-answered)
+		assert.NoError(t, <-results)
 	}
 }
 
-// The client renews a session three times per TTL until it is closed, even if the cluster
-// doesn't answer. A renewal acknowledges no answer that a caller still waits for: the cluster
-// would forget it and refuse the repeated write.
-func TestKeepingASession(t *testing.T) {
+// The client renews a session three times per TTL until it is closed, even if the cluster does not
+// respond. A renewal never acknowledges a result that a caller is still waiting for, or the cluster
+// would drop it and reject the retry.
+func TestSessionKeepAlive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const ttl = 3 * time.Second
 		var acknowledged []uint64 // by each renewal
 		release := make(chan struct{})
-		serve := func(ctx context.Context, _ string, req, reply any, _ *grpc.ClientConn, _ grpc.UnaryInvoker, _ ...grpc.CallOption) error {
+		serve := func(
+			ctx context.Context, _ string, req, reply any, _ *grpc.ClientConn, _ grpc.UnaryInvoker, _ ...grpc.CallOption,
+		) error {
 			switch req := req.(type) {
 			case *clusterv1.DescribeRequest:
 				reply.(*clusterv1.DescribeResponse).ClusterId = 7
@@ -162,7 +169,7 @@ func TestKeepingASession(t *testing.T) {
 			}
 			return nil
 		}
-		c := openConfig(t, client.Config{
+		c := newClientWithConfig(t, client.Config{
 			Endpoints: []string{"127.0.0.1:1"}, RefreshInterval: -1, Unary: true,
 			DialOptions: []grpc.DialOption{grpc.WithUnaryInterceptor(serve)},
 		})
@@ -181,24 +188,25 @@ func TestKeepingASession(t *testing.T) {
 	})
 }
 
-// A refusal settles the outcome of a session's write only if there was one attempt.
+// A rejection determines the outcome of a write in a session only if there was no earlier attempt.
 func TestOutcomeInAnEndedSession(t *testing.T) {
 	cluster := clienttest.Start(t, 1)
-	c := open(t, cluster)
+	c := newClient(t, cluster)
 	lost := clienttest.Step{Err: clienttest.UnknownOutcome(codes.Unavailable, "leadership lost")}
+	invalid := clienttest.Step{Err: clienttest.Rejection(codes.InvalidArgument, "empty key")}
 	for _, tc := range []struct {
 		steps []clienttest.Step
 		code  codes.Code
 		want  kvv1.Applied
 	}{
-		{nil, codes.FailedPrecondition, no},
-		{[]clienttest.Step{lost}, codes.FailedPrecondition, unknown},
-		{[]clienttest.Step{lost, {Err: clienttest.Rejection(codes.InvalidArgument, "empty key")}}, codes.InvalidArgument, unknown},
+		{nil, codes.FailedPrecondition, appliedNo},
+		{[]clienttest.Step{lost}, codes.FailedPrecondition, appliedUnknown},
+		{[]clienttest.Step{lost, invalid}, codes.InvalidArgument, appliedUnknown},
 	} {
 		s := openSession(t, c)
 		require.NoError(t, s.Close(testutil.Context(t)))
 		cluster.Node(1).Script(clienttest.Put, tc.steps...)
 		_, err := s.Put(testutil.Context(t), []byte("k"), nil)
-		failed(t, err, tc.code, tc.want)
+		requireFailure(t, err, tc.code, tc.want)
 	}
 }

@@ -10,28 +10,32 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// A stream is in use while a call waits for its answer. It is also in use while a caller lets
-// others join its message.
+// A stream is not idle while a call is waiting for its response, nor while a caller is yielding to
+// let others join its batch.
 func TestStreamInUseIsNotIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &stream{client: &Client{streamIdleTimeout: time.Second}, slot: new(atomic.Pointer[stream]), inFlight: map[uint64]*batch{1: {}}}
+		s := &stream{
+			client:   &Client{streamIdleTimeout: time.Second},
+			slot:     new(atomic.Pointer[stream]),
+			inFlight: map[uint64]*batch{1: {}},
+		}
 		s.ctx, s.cancel = context.WithCancel(t.Context())
 		go s.sendLoop()
-		ended := func() bool {
+		isClosed := func() bool {
 			time.Sleep(3 * s.client.streamIdleTimeout)
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			return s.closed
 		}
-		assert.False(t, ended(), "ended before the answer")
+		assert.False(t, isClosed(), "closed before the response arrived")
 		s.mu.Lock()
 		clear(s.inFlight)
 		s.sending = true
 		s.mu.Unlock()
-		assert.False(t, ended(), "ended while a caller yields")
+		assert.False(t, isClosed(), "closed while a caller was yielding")
 		s.mu.Lock()
 		s.sending = false
 		s.mu.Unlock()
-		assert.True(t, ended(), "not ended without calls")
+		assert.True(t, isClosed(), "not closed although it was idle")
 	})
 }

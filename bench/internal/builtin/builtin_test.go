@@ -282,7 +282,7 @@ func TestReadRouting(t *testing.T) {
 		}
 	}
 	_, err := driver.NewClient(results.TargetRaftkv, driver.Options{Endpoints: c.Endpoints(), Read: "dirty"})
-	want := `target raftkv: read "dirty" is not one of linearizable, lease, follower, stale`
+	want := `target raftkv: read="dirty" is not one of linearizable, lease, follower, stale`
 	require.Error(t, err)
 	require.Equal(t, want, err.Error())
 }

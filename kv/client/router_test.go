@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"net"
-	"slices"
 	"testing"
 	"time"
 
@@ -16,8 +15,8 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// newThree returns the router of a client with three endpoints, where nobody listens.
-func newThree(t *testing.T) *router {
+// newTestRouter returns the router of a client with three endpoints on which nothing listens.
+func newTestRouter(t *testing.T) *router {
 	t.Helper()
 	c, err := New(Config{Endpoints: []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}, RefreshInterval: -1})
 	require.NoError(t, err)
@@ -25,34 +24,34 @@ func newThree(t *testing.T) *router {
 	return c.router
 }
 
-// Many calls may fail at a former leader. The first one moves them all, and later ones move
-// nobody away from the new leader.
-func TestLateFailuresMoveNobody(t *testing.T) {
-	r := newThree(t)
+// Many calls may fail at a former leader. The first failure changes the target, and later ones must
+// not move it away from the new leader.
+func TestLateFailuresDoNotChangeTarget(t *testing.T) {
+	r := newTestRouter(t)
 	former := r.target.Load()
 	r.followHint(former, &kvv1.NotLeader{LeaderAddress: "127.0.0.1:2"})
 	r.followHint(former, &kvv1.NotLeader{LeaderAddress: "127.0.0.1:3"})
 	r.failOver(former)
-	at := r.target.Load().address
-	assert.Equal(t, "127.0.0.1:2", at, "calls go to %s", at)
+	assert.Equal(t, "127.0.0.1:2", r.target.Load().address)
 }
 
-// Endpoints stay in use when the members are known, because clients may not reach the
-// members' own addresses.
-func TestEndpointsStayBesideMembers(t *testing.T) {
-	r := newThree(t)
+// The endpoints stay in use once the members are known, because the client may be unable to reach
+// the members' advertised addresses.
+func TestRingKeepsEndpoints(t *testing.T) {
+	r := newTestRouter(t)
 	r.updateMembers(&kvv1.Membership{Nodes: []*kvv1.Member{{Address: "127.0.0.1:2"}, {Address: "127.0.0.1:4"}}})
 	var addresses []string
 	for _, n := range *r.ring.Load() {
 		addresses = append(addresses, n.address)
 	}
 	want := []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3", "127.0.0.1:4"}
-	assert.True(t, slices.Equal(addresses, want), "calls go to %v, want %v", addresses, want)
+	assert.Equal(t, want, addresses)
 }
 
-// A forwarded local port may have the address that the leader advertises on its own machine, and lead to a follower.
+// A forwarded local port may have the same address that the leader advertises on its own machine,
+// and yet lead to a follower.
 func TestLeaderIsFoundByIDBeforeAddress(t *testing.T) {
-	r := newThree(t)
+	r := newTestRouter(t)
 	for i, id := range []uint64{3, 2, 1} {
 		r.endpoints[i].id.Store(id)
 	}
@@ -60,15 +59,22 @@ func TestLeaderIsFoundByIDBeforeAddress(t *testing.T) {
 	assert.Equal(t, "127.0.0.1:3", r.target.Load().address)
 }
 
-// A node on a machine that has vanished stays down: attempts to connect neither succeed nor fail.
+// A node whose machine has vanished stays down, although attempts to connect neither succeed nor
+// fail.
 func TestVanishedNodeIsDown(t *testing.T) {
 	hang := func(ctx context.Context, _ string) (net.Conn, error) { <-ctx.Done(); return nil, ctx.Err() }
-	c, err := New(Config{Endpoints: []string{"127.0.0.1:1"}, RefreshInterval: -1, DialOptions: []grpc.DialOption{grpc.WithContextDialer(hang)}})
+	c, err := New(Config{
+		Endpoints:       []string{"127.0.0.1:1"},
+		RefreshInterval: -1,
+		DialOptions:     []grpc.DialOption{grpc.WithContextDialer(hang)},
+	})
 	require.NoError(t, err)
 	defer c.Close() //nolint:errcheck // always nil
 	n := c.router.target.Load()
 	n.conns[0].Connect()
-	testutil.Eventually(t, "it connects", func() bool { return n.conns[0].GetState() == connectivity.Connecting })
+	testutil.Eventually(t, "the client is connecting", func() bool {
+		return n.conns[0].GetState() == connectivity.Connecting
+	})
 	n.lastFailure.Store(new(time.Now().Add(-time.Minute)))
 	assert.True(t, n.isDown())
 }
