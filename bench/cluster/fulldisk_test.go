@@ -52,7 +52,7 @@ func TestWALCannotGrow(t *testing.T) {
 	}
 	<-limited.Done()
 	exitErr := limited.ExitError()
-	require.ErrorContains(t, exitErr, "raftkv: writing the journal: write to "+filepath.Join(dir, "journal-0000000001"))
+	require.ErrorContains(t, exitErr, "raftkv: writing to the WAL: write to "+filepath.Join(dir, "journal-0000000001"))
 	require.ErrorContains(t, exitErr, "file too large")
 	restarted, err := cluster.StartProcess(ctx, serverBin, serve...)
 	require.NoError(t, err)

@@ -12,23 +12,24 @@ import (
 	"raftlab/kv"
 )
 
-// blockingWaiter is a Waiter that holds up the goroutine that calls it, until the channel is closed.
+// blockingWaiter is a Waiter that blocks its caller until the channel is closed.
 type blockingWaiter chan struct{}
 
-func (s blockingWaiter) Done(int, kv.Result, error) { <-s }
+func (w blockingWaiter) Done(int, kv.Result, error) { <-w }
 
-// A small entry is applied without the apply goroutine only if that has no earlier entries left.
+// A small entry is only applied inline if the apply goroutine has no earlier entries left.
 func TestSmallEntryWaitsForTheApplyGoroutine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, all := startReplicas(t, 2, nil)
 		formCluster(t, all)
-		stalled, other := all[0], all[1]
+		stalled := all[0]
+		other := all[1]
 		large := strings.Repeat("v", 2*maxInlineApplyBytes)
 
-		// Only a leader has waiters, and only a follower's writes always count as lone ones.
+		// Block the apply goroutine while the node is the leader, because only a leader has
+		// waiters. Then make it a follower, because a follower always counts as uncontended.
 		stall := make(blockingWaiter)
-		command := kv.Command{Kind: kv.KindPut, Key: []byte("stall"), Value: []byte(large)}
-		require.NoError(t, stalled.Submit([]Write{{Command: command, Waiter: stall}}))
+		require.NoError(t, stalled.Submit([]Write{newPut("stall", []byte(large), stall)}))
 		time.Sleep(time.Second)
 		before := stalled.store.State().Index
 		_, err := stalled.TransferLeadership(t.Context(), 2)
@@ -38,7 +39,7 @@ func TestSmallEntryWaitsForTheApplyGoroutine(t *testing.T) {
 		for _, value := range []string{large, "small"} {
 			_, err = put(other, "key", value)
 			assert.NoError(t, err)
-			time.Sleep(time.Second) // until the follower knows of the commit
+			time.Sleep(time.Second) // let the follower learn of the commit
 		}
 		assert.Equal(t, before, stalled.store.State().Index, "entries were applied ahead of the apply goroutine")
 

@@ -7,66 +7,77 @@ import (
 	"raftlab/kv"
 )
 
-// Values of the setting batching.
+// Values of the batching setting and of Batching.Strategy.
 const (
-	BatchNone   = "none"
+	// BatchNone proposes each write separately.
+	BatchNone = "none"
+	// BatchGreedy proposes all writes that arrived while the Raft goroutine was busy, without
+	// waiting for more.
 	BatchGreedy = "greedy"
+	// BatchLinger delays the oldest write by a fixed time so that others can join it. Proposals get
+	// fewer and larger, but a single client only sees higher latency.
 	BatchLinger = "linger"
 )
 
-// Values of the setting packing.
+// Values of the packing setting.
 const (
-	PackEntry  = "entry"
+	// PackEntry gives each write its own Raft entry.
+	PackEntry = "entry"
+	// PackPacked packs several writes into one Raft entry; see Config.PackSize.
 	PackPacked = "packed"
 )
 
-// Batching decides how many queued writes form the next proposal. Strategy none proposes
-// each write separately. Greedy proposes all writes that arrived while the raft goroutine
-// was busy. Linger first holds the oldest write for a fixed time, so that others can join
-// it: that makes fewer, larger proposals, but a lone client waits in vain.
+const (
+	// maxEntryOverhead is an upper bound on the bytes that encoding a Raft entry adds to its data:
+	// a tag and a varint each for the term, the index and the length of the data.
+	maxEntryOverhead = 3 + 3*10
+	// noLimit stands for the absence of a limit on a size or an index.
+	noLimit = math.MaxUint64
+)
+
+// Batching decides how many queued writes form the next proposal.
 type Batching struct {
-	Strategy           string
-	MaxCount, MaxBytes int // per proposal, unless Strategy is none; one write may exceed MaxBytes
-	Linger             time.Duration
+	// Strategy is BatchNone, BatchGreedy or BatchLinger.
+	Strategy string
+	// MaxCount limits the number of writes in a proposal. BatchNone ignores it.
+	MaxCount int
+	// MaxBytes limits the size of a proposal that has more than one write.
+	MaxBytes int
+	// Linger is how long BatchLinger waits for a batch to fill up.
+	Linger time.Duration
 }
 
-// next returns how many writes to propose now. The queue holds the given bytes, and its
-// first write has an age. If take is 0, next wants another call after wait.
-func (b *Batching) next(queue []Write, bytes int, age time.Duration) (take int, wait time.Duration) {
-	fits := len(queue) < b.MaxCount && bytes < b.MaxBytes
+// next returns how many writes from the front of queue to propose now, given the queue's size in
+// bytes and the age of its oldest write. If n is 0, next should be called again after wait.
+func (b *Batching) next(queue []Write, bytes int, age time.Duration) (n int, wait time.Duration) {
+	hasRoom := len(queue) < b.MaxCount && bytes < b.MaxBytes
 	switch {
 	case b.Strategy == BatchNone:
 		return 1, 0
-	case b.Strategy == BatchLinger && fits && age < b.Linger:
+	case b.Strategy == BatchLinger && hasRoom && age < b.Linger:
 		return 0, b.Linger - age
-	case fits:
+	case hasRoom:
 		return len(queue), 0
 	}
 	return countFitting(queue[:min(len(queue), b.MaxCount)], 0, b.MaxBytes), 0
 }
 
-// writesInNextEntry returns how many writes share the next entry.
+// writesInNextEntry returns how many of the leading writes are packed into the next entry.
 func (c *core) writesInNextEntry(writes []Write) int {
 	limit := c.cfg.PackSize
-	if c.maxEntrySize < math.MaxInt { // a peer may accept less
+	if c.maxEntrySize < math.MaxInt { // a peer may have a lower limit
 		limit = min(limit, int(c.maxEntrySize)-maxEntryOverhead)
 	}
 	return countFitting(writes, kv.HeaderSize, limit)
 }
 
-// countFitting returns how many writes fit into a limit in bytes beside size others, at least one.
-func countFitting(writes []Write, size, limit int) int {
+// countFitting returns how many of the leading writes fit into limit bytes, of which used are
+// already taken. The first write is always counted, even if it is too large.
+func countFitting(writes []Write, used, limit int) int {
 	n := 0
-	for n < len(writes) && (n == 0 || size+writes[n].size <= limit) {
-		size += writes[n].size
+	for n < len(writes) && (n == 0 || used+writes[n].size <= limit) {
+		used += writes[n].size
 		n++
 	}
 	return n
 }
-
-// maxEntryOverhead is the most that an encoded raft entry adds to its data, in bytes: a tag and
-// a number for its term, its index and the size of the data.
-const maxEntryOverhead = 3 + 3*10
-
-// noLimit disables the limit on the size of entries.
-const noLimit = math.MaxUint64

@@ -6,63 +6,63 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"raftlab/kv"
 )
 
 func TestBatching(t *testing.T) {
 	sizes := []int{10, 20, 30, 1000, 5}
 	const ms = time.Millisecond
 	for _, c := range []struct {
-		strategy           string
-		maxCount, maxBytes int
-		queue              int           // number of writes, from sizes
-		age                time.Duration // of the first write
-		take               int
-		wait               time.Duration
+		strategy string
+		maxCount int
+		maxBytes int
+		queued   int           // number of queued writes, with the first sizes
+		age      time.Duration // age of the oldest write
+		want     int
+		wantWait time.Duration
 	}{
-		{BatchNone, 100, 100, 5, 0, 1, 0},
-		{BatchGreedy, 100, 10000, 5, 0, 5, 0},
-		{BatchGreedy, 2, 10000, 5, 0, 2, 0},
-		{BatchGreedy, 100, 60, 5, 0, 3, 0},
-		{BatchGreedy, 100, 59, 5, 0, 2, 0},
-		{BatchGreedy, 100, 1, 5, 0, 1, 0}, // a single write may exceed the limit
+		{strategy: BatchNone, maxCount: 100, maxBytes: 100, queued: 5, want: 1},
 
-		{BatchLinger, 100, 10000, 5, 2 * ms, 0, 3 * ms},
-		{BatchLinger, 100, 10000, 5, 5 * ms, 5, 0},
-		{BatchLinger, 6, 10000, 5, 0, 0, 5 * ms},
-		{BatchLinger, 5, 10000, 5, 0, 5, 0}, // full by count
-		{BatchLinger, 2, 10000, 5, 0, 2, 0},
-		{BatchLinger, 100, 61, 3, 0, 0, 5 * ms},
-		{BatchLinger, 100, 60, 3, 0, 3, 0}, // full by bytes
-		{BatchLinger, 100, 59, 3, 0, 2, 0},
+		{strategy: BatchGreedy, maxCount: 100, maxBytes: 10000, queued: 5, want: 5},
+		{strategy: BatchGreedy, maxCount: 2, maxBytes: 10000, queued: 5, want: 2},
+		{strategy: BatchGreedy, maxCount: 100, maxBytes: 60, queued: 5, want: 3},
+		{strategy: BatchGreedy, maxCount: 100, maxBytes: 59, queued: 5, want: 2},
+		{strategy: BatchGreedy, maxCount: 100, maxBytes: 1, queued: 5, want: 1}, // one write may exceed the limit
+
+		{strategy: BatchLinger, maxCount: 100, maxBytes: 10000, queued: 5, age: 2 * ms, wantWait: 3 * ms},
+		{strategy: BatchLinger, maxCount: 100, maxBytes: 10000, queued: 5, age: 5 * ms, want: 5},
+		{strategy: BatchLinger, maxCount: 6, maxBytes: 10000, queued: 5, wantWait: 5 * ms},
+		{strategy: BatchLinger, maxCount: 5, maxBytes: 10000, queued: 5, want: 5}, // reaches maxCount
+		{strategy: BatchLinger, maxCount: 2, maxBytes: 10000, queued: 5, want: 2},
+		{strategy: BatchLinger, maxCount: 100, maxBytes: 61, queued: 3, wantWait: 5 * ms},
+		{strategy: BatchLinger, maxCount: 100, maxBytes: 60, queued: 3, want: 3}, // reaches maxBytes
+		{strategy: BatchLinger, maxCount: 100, maxBytes: 59, queued: 3, want: 2},
 	} {
 		b := Batching{Strategy: c.strategy, MaxCount: c.maxCount, MaxBytes: c.maxBytes, Linger: 5 * ms}
-		queue, bytes := make([]Write, c.queue), 0
+		queue := make([]Write, c.queued)
+		bytes := 0
 		for i := range queue {
 			queue[i].size = sizes[i]
 			bytes += sizes[i]
 		}
-		take, wait := b.next(queue, bytes, c.age)
-		assert.Equal(t, c.take, take, "%+v", c)
-		assert.Equal(t, c.wait, wait, "%+v", c)
+		n, wait := b.next(queue, bytes, c.age)
+		assert.Equal(t, c.want, n, "%+v", c)
+		assert.Equal(t, c.wantWait, wait, "%+v", c)
 	}
 }
 
-// A large value must not leave a large buffer behind.
+// The encoding buffer is reused, unless a large value made it grow beyond maxScratchSize.
 func TestLargeProposalLeavesNoBuffer(t *testing.T) {
 	env := bootstrappedCluster(t, 1)
 	c := env.nodes[0].core
 	for _, size := range []int{1 << 20, 2 * maxScratchSize} {
 		w := make(chanWaiter, 1)
-		p := Write{Command: kv.Command{Kind: kv.KindPut, Key: []byte("k"), Value: make([]byte, size)}, Waiter: w}
-		p.size = kv.CommandSize(&p.Command)
-		c.Enqueue([]Write{p}, env.now)
+		c.Enqueue([]Write{newPut("k", make([]byte, size), w)}, env.now)
 		env.settle()
-		o := <-w
-		require.NoError(t, o.err)
-		if n := cap(c.scratch); n > maxScratchSize || n < size && size < maxScratchSize {
-			t.Errorf("after a value of %d bytes a buffer of %d is kept", size, n)
+		require.NoError(t, (<-w).err)
+
+		assert.LessOrEqual(t, cap(c.scratch), maxScratchSize, "buffer kept after a value of %d bytes", size)
+		if size < maxScratchSize {
+			assert.GreaterOrEqual(t, cap(c.scratch), size, "buffer kept after a value of %d bytes", size)
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"raftlab/kv"
 )
 
-// BenchmarkPut measures raft, batching, packing and the store without RPCs. Three
-// replicas in one process pass messages to each other directly.
+// BenchmarkPut measures Raft, batching, packing and the store without any RPCs. Three replicas in
+// one process pass messages to each other directly.
 func BenchmarkPut(b *testing.B) {
 	for _, batching := range []string{BatchNone, BatchGreedy} {
 		for _, packing := range []string{PackEntry, PackPacked} {
@@ -29,14 +29,17 @@ func BenchmarkPut(b *testing.B) {
 }
 
 func benchmarkPut(b *testing.B, batching Batching, packing string, clients, ops int) {
-	batching.MaxCount, batching.MaxBytes = 4096, 8<<20
+	batching.MaxCount = 4096
+	batching.MaxBytes = 8 << 20
 	_, all := startReplicas(b, 3, func(c *Config) {
-		c.Batching, c.PackSize = batching, 0
+		c.Batching = batching
+		c.PackSize = 0
 		if packing == PackPacked {
 			c.PackSize = 1 << 20
 		}
 		c.Tick = 100 * time.Millisecond
-		c.LogEntries, c.LogSize = 10000, 64<<20
+		c.LogEntries = 10000
+		c.LogSize = 64 << 20
 	})
 	formCluster(b, all)
 	value := make([]byte, 256)
@@ -44,10 +47,10 @@ func benchmarkPut(b *testing.B, batching Batching, packing string, clients, ops 
 	var mu sync.Mutex
 	b.ReportAllocs()
 	b.ResetTimer()
-	var running sync.WaitGroup
+	var wg sync.WaitGroup
 	for client := range clients {
-		running.Go(func() {
-			own := make([]time.Duration, 0, b.N/clients/ops+1)
+		wg.Go(func() {
+			clientLatencies := make([]time.Duration, 0, b.N/clients/ops+1)
 			w := make(chanWaiter, ops)
 			writes := make([]Write, ops)
 			keys := make([]byte, 16*ops)
@@ -63,19 +66,19 @@ func benchmarkPut(b *testing.B, batching Batching, packing string, clients, ops 
 					return
 				}
 				for range writes {
-					if o := <-w; o.err != nil {
-						b.Error(o.err)
+					if res := <-w; res.err != nil {
+						b.Error(res.err)
 						return
 					}
 				}
-				own = append(own, time.Since(start))
+				clientLatencies = append(clientLatencies, time.Since(start))
 			}
 			mu.Lock()
-			latencies = append(latencies, own...)
+			latencies = append(latencies, clientLatencies...)
 			mu.Unlock()
 		})
 	}
-	running.Wait()
+	wg.Wait()
 	b.StopTimer()
 	reportLatencies(b, latencies)
 }

@@ -5,19 +5,23 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Followers learn of a commit only from the leader. If it dies just after a change of voters, the
-// new voters may not know of the change and still ask the former voters. A former voter with a
-// longer log refuses, but does not campaign itself because it knows that it has no vote. So no node
-// could ever lead. Therefore a refusal tells the candidate the commit index.
+// In Raft, followers learn of a commit only from the leader. If the leader fails just after a
+// change of voters, the new voters may not know of the change and keep requesting votes from the
+// former voters. A former voter with a longer log rejects them, but does not campaign itself,
+// because it knows that it is no longer a voter. No node could ever be elected.
+//
+// To break this deadlock, a vote rejection carries a commit hint: an index that the sender knows to
+// be committed, and the term of that entry.
 
-// attachCommitHint adds a committed index and the term of its entry to a refused vote. The index is
-// the applied one: beyond it, the log may still have an entry that an append under way replaces.
+// attachCommitHint adds a commit hint to m if it is a vote rejection. The hint is the applied
+// index, because beyond it the log may still hold an entry that an append in flight will overwrite.
 func (c *core) attachCommitHint(m *raftpb.Message) {
 	if !m.GetReject() || !isVoteResponse(m) || c.isLogStale() {
 		return
 	}
 	if term, err := c.log.Term(c.applied); err == nil {
-		m.Commit, m.LogTerm = new(c.applied), new(term)
+		m.Commit = new(c.applied)
+		m.LogTerm = new(term)
 	}
 }
 
@@ -25,25 +29,37 @@ func isVoteResponse(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgVoteResp || m.GetType() == raftpb.MsgPreVoteResp
 }
 
-// applyCommitHint takes over the commit index of the last refused vote, unless a node leads by the
-// next tick. An entry of the same index and term is the same on all nodes, and so is the log
-// before it. Raft takes a commit index only from a leader, so the refusing node passes for one
-// until the end of the call. That would end a candidacy, so a candidate first waits for its votes.
+// applyCommitHint adopts the commit index from the last vote rejection, unless a leader has emerged
+// since. This is safe by the Log Matching Property: if the local entry has the same index and term,
+// the logs are identical up to that entry.
+//
+// Raft only accepts a commit index from a leader, so the hint is presented as an append from its
+// sender, which Raft is then told to forget as leader. That would abort a campaign, so a candidate
+// first waits for the result of its election.
 func (c *core) applyCommitHint() {
-	m, own := c.commitHint, c.rn.BasicStatus()
-	if m == nil || own.RaftState == raft.StateCandidate {
+	hint := c.commitHint
+	status := c.rn.BasicStatus()
+	if hint == nil || status.RaftState == raft.StateCandidate {
 		return
 	}
 	c.commitHint = nil
-	term, err := c.log.Term(m.GetCommit())
-	if m.GetCommit() <= c.committed || own.Lead != raft.None || err != nil || term != m.GetLogTerm() {
+
+	term, err := c.log.Term(hint.GetCommit())
+	matchesLog := err == nil && term == hint.GetLogTerm()
+	if hint.GetCommit() <= c.committed || status.Lead != raft.None || !matchesLog {
 		return
 	}
-	// An append, unlike a heartbeat, has raft compare the terms again. It also knows the entries
-	// that are not in the log yet.
-	_ = c.rn.Step(&raftpb.Message{ // never fails for an append of the own term
-		Type: raftpb.MsgApp.Enum(), From: m.From, To: new(c.cfg.ID), Term: new(own.GetTerm()),
-		Index: m.Commit, LogTerm: m.LogTerm, Commit: m.Commit,
+
+	// Unlike a heartbeat, an append makes Raft compare the terms again, including those of unstable
+	// entries that have not reached c.log yet. Step never fails for an append of the current term.
+	_ = c.rn.Step(&raftpb.Message{
+		Type:    raftpb.MsgApp.Enum(),
+		From:    hint.From,
+		To:      new(c.cfg.ID),
+		Term:    new(status.GetTerm()),
+		Index:   hint.Commit,
+		LogTerm: hint.LogTerm,
+		Commit:  hint.Commit,
 	})
-	_ = c.rn.ForgetLeader() // fails only with raft's own leases
+	_ = c.rn.ForgetLeader() // can only fail with raft.ReadOnlyLeaseBased
 }

@@ -1,63 +1,77 @@
 package replica
 
-// hardLimitFactor is the maximum size of the log as a multiple of log-retention. Above it the
-// log is cut, even if followers then need a snapshot.
+// hardLimitFactor is the hard limit on the log's size, as a multiple of Config.LogSize. Above it,
+// the log is compacted even if that forces followers to receive a snapshot.
 const hardLimitFactor = 4
 
-// entryMemoryOverhead estimates the memory of an entry without its data, in bytes.
+// entryMemoryOverhead estimates the memory that an entry uses apart from its data, in bytes.
 const entryMemoryOverhead = 128
 
+// problemLogCompacted is the Progress.Problem of a follower that still needed entries when the log
+// reached its hard limit.
+const problemLogCompacted = "the log outgrew log-retention before the node caught up, so it needs another " +
+	"snapshot: if it never catches up, raise log-retention or snapshot-rate"
+
+// logBytes estimates the memory that the log uses.
 func (c *core) logBytes() uint64 {
 	first, _ := c.log.FirstIndex()
 	last, _ := c.log.LastIndex()
 	return c.log.Bytes() + entryMemoryOverhead*(last+1-first)
 }
 
-// maybeCompact drops applied entries when the log exceeds LogEntries or LogSize. It keeps the
-// entries that live followers need, up to hardLimitFactor times LogSize. Without that
-// exception, a follower that joins under steady small writes would need one snapshot
+// maybeCompact discards applied entries when the log exceeds Config.LogEntries or Config.LogSize.
+//
+// Up to the hard limit, it retains the entries that live followers still need. Without this
+// exception, a follower that joins under a steady stream of small writes would need one snapshot
 // after another.
 func (c *core) maybeCompact() {
 	first, err := c.log.FirstIndex()
 	if err != nil || c.applied < first || c.isLogStale() {
 		return
 	}
-	count, bytes := c.applied-first+1, c.logBytes()
-	if count <= c.cfg.LogEntries+c.cfg.LogEntries/4 && bytes <= c.cfg.LogSize {
+	count := c.applied - first + 1
+	size := c.logBytes()
+	tooManyEntries := count > c.cfg.LogEntries+c.cfg.LogEntries/4 // the slack amortizes compactions
+	tooLarge := size > c.cfg.LogSize
+	if !tooManyEntries && !tooLarge {
 		return
 	}
-	keep := min(count, c.cfg.LogEntries)
-	if bytes > c.cfg.LogSize {
-		keep = min(keep, count-count/4-1)
+
+	retain := min(count, c.cfg.LogEntries)
+	if tooLarge {
+		retain = min(retain, count-count/4-1)
 	}
-	to := c.applied - keep
-	if bytes <= hardLimitFactor*c.cfg.LogSize {
-		to = min(to, c.maxCompactIndex())
+	compactIndex := c.applied - retain
+	if size <= hardLimitFactor*c.cfg.LogSize {
+		compactIndex = min(compactIndex, c.maxCompactIndex())
 	} else {
-		c.markCompactedPast(first, to)
+		c.markCompactedPast(first, compactIndex)
 	}
-	if to < first {
+
+	if compactIndex < first {
 		return
 	}
-	_ = c.log.Compact(to) // succeeds for an index of the log
+	_ = c.log.Compact(compactIndex) // cannot fail for an index within the log
 }
 
-// maxCompactIndex returns the last index that no live follower needs.
+// maxCompactIndex returns the highest index up to which the log can be compacted without
+// discarding an entry that a live follower needs.
 func (c *core) maxCompactIndex() uint64 {
-	needed := uint64(noLimit)
-	c.visitProgress(func(p Progress) { needed = min(needed, c.maxCompactIndexFor(p)) })
-	return needed
+	index := uint64(noLimit)
+	c.visitProgress(func(p Progress) { index = min(index, c.maxCompactIndexFor(p)) })
+	return index
 }
 
-// maxCompactIndexFor returns the last index that a follower does not need: its match index, or the
-// index of a snapshot that it is receiving or may resume.
+// maxCompactIndexFor returns the last index that a follower no longer needs: the index of a
+// snapshot that it is receiving or may resume, or else its match index. It returns noLimit for the
+// leader itself and for an inactive follower.
 func (c *core) maxCompactIndexFor(p Progress) uint64 {
-	// A transfer below the match index is over, even if its report got lost.
-	transfer := c.snapshots.transfers[p.ID].index
+	transferIndex := c.snapshots.transfers[p.ID].index
 	switch {
 	case p.ID == c.cfg.ID:
-	case transfer > p.Match:
-		return transfer
+		return noLimit
+	case transferIndex > p.Match: // otherwise the transfer is over, even if it was never reported
+		return transferIndex
 	case p.PendingSnapshot > 0:
 		return p.PendingSnapshot
 	case p.RecentActive:
@@ -66,22 +80,19 @@ func (c *core) maxCompactIndexFor(p Progress) uint64 {
 	return noLimit
 }
 
-// problemLogCompacted is the Progress.Problem of a follower that was outrun.
-const problemLogCompacted = "the log outgrew log-retention before the node caught up, so it needs another snapshot: " +
-	"if it never catches up, raise log-retention or snapshot-rate"
-
-// markCompactedPast marks and logs the followers that still need entries between first and to, where
-// the log is about to be cut.
-func (c *core) markCompactedPast(first, to uint64) {
+// markCompactedPast flags and logs the followers that still need entries from first to
+// compactIndex, which are about to be discarded.
+func (c *core) markCompactedPast(first, compactIndex uint64) {
 	c.visitProgress(func(p Progress) {
-		if from := c.maxCompactIndexFor(p); from+1 >= first && from < to {
+		if index := c.maxCompactIndexFor(p); index+1 >= first && index < compactIndex {
 			c.compactedPast[p.ID] = true
-			c.cfg.Logger.Warn(problemLogCompacted, "peer", p.ID, "log-retention", c.cfg.LogSize, "kept", hardLimitFactor*c.cfg.LogSize)
+			c.cfg.Logger.Warn(problemLogCompacted,
+				"peer", p.ID, "log-retention", c.cfg.LogSize, "hard-limit", hardLimitFactor*c.cfg.LogSize)
 		}
 	})
 }
 
-// clearCompactedPast clears the marks of followers that have caught up.
+// clearCompactedPast clears the flags of followers that have caught up since.
 func (c *core) clearCompactedPast() {
 	if len(c.compactedPast) == 0 {
 		return

@@ -11,68 +11,81 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// Config configures a replica. Sizes are in bytes.
+// Config configures a replica. All sizes are in bytes.
 type Config struct {
+	// ID is the Raft ID of this node. It must not be 0.
 	ID uint64
-	// Incarnation distinguishes this run of the node from earlier runs. It is random and
-	// never 0.
+	// Incarnation distinguishes this run of the node from earlier ones. It must be random and not 0.
 	Incarnation uint64
 
-	Tick          time.Duration // also between heartbeats
+	// Tick is the interval of Raft's logical clock, and also the heartbeat interval.
+	Tick time.Duration
+	// ElectionTicks is the election timeout in ticks. It must be at least 2.
 	ElectionTicks int
-	// PreviousLeasePromise is the longest LeasePromise of an earlier run that a leader may still rely on, or 0.
+	// PreviousLeasePromise is the longest LeasePromise from before a restart that a leader may
+	// still be relying on, or 0.
 	PreviousLeasePromise time.Duration
 
-	AppendSize   uint64 // raft.Config.MaxSizePerMsg
-	InflightMsgs int    // raft.Config.MaxInflightMsgs
+	// AppendSize limits the size of the entries in one MsgApp (raft.Config.MaxSizePerMsg).
+	AppendSize uint64
+	// InflightMsgs limits the number of unacknowledged appends that are pipelined to one peer
+	// (raft.Config.MaxInflightMsgs). It must be at least 1.
+	InflightMsgs int
 
+	// Batching decides how many writes share a proposal.
 	Batching Batching
-	PackSize int // most data of an entry with several writes; 0 gives each its own entry
+	// PackSize limits the size of an entry that holds several writes. If it is 0, every write gets
+	// its own entry.
+	PackSize int
 
-	// WAL makes the log durable; nil keeps the log in memory. The node saves a
-	// snapshot and cuts the journal after SnapshotThresholdSize bytes, or after the size of the last
-	// snapshot if that is larger.
-	WAL               WAL
+	// WAL makes the log durable. If it is nil, the log is only kept in memory.
+	WAL WAL
+	// SnapshotThreshold is how much is written to the WAL before the node saves a snapshot and
+	// truncates the WAL. If the last snapshot was larger, its size is used instead.
 	SnapshotThreshold int64
 
-	// Applied entries and log memory to keep for slow followers; see Core.compact.
+	// LogEntries is the number of applied entries to retain in memory for slow followers.
 	LogEntries uint64
-	LogSize    uint64
-	// SnapshotResumeWindow is how long a failed snapshot transfer can be resumed. The log keeps
-	// the entries after the snapshot for that time.
+	// LogSize is the size above which the in-memory log is compacted. It is a soft limit; see
+	// core.maybeCompact.
+	LogSize uint64
+	// SnapshotResumeWindow is how long a failed snapshot transfer can be resumed. The log retains
+	// the entries after the snapshot for that long.
 	SnapshotResumeWindow time.Duration
 
-	// Maximum operations under way (reads included), and maximum bytes of proposals.
-	AdmissionOps   int64
+	// AdmissionOps limits the number of writes and reads in flight.
+	AdmissionOps int64
+	// AdmissionBytes limits the total size of the writes in flight.
 	AdmissionBytes int64
-	// CheckCapacity returns ErrFull while the node must refuse commands that store data, and nil
-	// otherwise. It gets the bytes of all commands under way and must be safe for
-	// concurrent use. Entries from another leader are always accepted.
+	// CheckCapacity, if not nil, is called before admitting commands that store data, with the
+	// total size of these and all other commands in flight. It returns ErrFull to reject them, and
+	// must be safe for concurrent use. Entries replicated by another leader are always accepted.
 	CheckCapacity func(bytes int64) error
 
-	// Raft stands still while these functions run, so they must not block. Send passes
-	// messages to the transport.
+	// Send passes messages to the transport, and must not retain the slice. Like the two callbacks
+	// below, it runs on the goroutine that drives Raft and must not block.
 	Send func([]*raftpb.Message)
-	// OnMembershipChange runs before raft sends messages to the new members. The
-	// membership is shared and read-only.
+	// OnMembershipChange, if not nil, is called with a new membership before Raft sends messages to
+	// its members. The membership is shared and must not be modified.
 	OnMembershipChange func(*kvv1.Membership)
-	// OnLeaderChange receives the id of the new leader, or 0.
+	// OnLeaderChange, if not nil, is called with the ID of the new leader, or 0 if there is none.
 	OnLeaderChange func(id uint64)
 
+	// Logger receives the log output of the replica and of Raft. It must not be nil.
 	Logger *slog.Logger
 }
 
 const (
-	// maxApplyBytes is how many bytes of committed entries the store receives at a time. It is
-	// independent of AppendSize (pitfall 2).
+	// maxApplyBytes limits the committed entries that are handed to the store at a time. It is
+	// deliberately independent of AppendSize (pitfall 2).
 	maxApplyBytes = 64 << 20
-	// maxInflightBytes is the limit in bytes on appends that a peer has not acknowledged. Larger
-	// appends still travel two at a time.
+	// maxInflightBytes limits the unacknowledged appends to one peer. It is raised if necessary so
+	// that two appends can always be in flight.
 	maxInflightBytes = 64 << 20
 )
 
-// Raft returns the raft configuration without storage and logger. Some values are fixed
-// (pitfalls 2 and 11).
+// Raft returns the configuration for the raft package, without Storage and Logger. Some of its
+// values are deliberately not configurable (pitfalls 2 and 11).
 func (c *Config) Raft() raft.Config {
 	return raft.Config{
 		ID:                       c.ID,
@@ -83,8 +96,8 @@ func (c *Config) Raft() raft.Config {
 		MaxCommittedSizePerReady: maxApplyBytes,
 		MaxInflightMsgs:          c.InflightMsgs,
 		MaxInflightBytes:         max(maxInflightBytes, 2*c.AppendSize),
-		// MaxUncommittedEntriesSize stays off: see Core.propose.
-		// StepDownOnRemoval stays off: see Core.leave.
+		// MaxUncommittedEntriesSize is not set; see core.proposeQueued.
+		// StepDownOnRemoval is not set; see core.transferIfRemoved.
 		CheckQuorum:               true,
 		PreVote:                   true,
 		ReadOnlyOption:            raft.ReadOnlySafe,
@@ -92,18 +105,18 @@ func (c *Config) Raft() raft.Config {
 	}
 }
 
-// electionTimeout returns the shortest silence of a leader after which a follower campaigns.
+// electionTimeout returns the minimum time without a leader after which a follower campaigns.
 func (c *Config) electionTimeout() time.Duration { return c.Tick * time.Duration(c.ElectionTicks) }
 
-// validate refuses settings with which raft would panic (pitfall 3).
+// validate rejects settings that would make Raft panic (pitfall 3).
 func (c *Config) validate() error {
 	switch {
 	case c.ElectionTicks < 2:
-		return fmt.Errorf("election-ticks %d must be at least 2", c.ElectionTicks)
+		return fmt.Errorf("election-ticks=%d must be at least 2", c.ElectionTicks)
 	case c.ID == 0 || raft.IsLocalMsgTarget(c.ID):
-		return fmt.Errorf("id %d is reserved", c.ID)
+		return fmt.Errorf("id=%d is reserved", c.ID)
 	case c.InflightMsgs < 1:
-		return fmt.Errorf("inflight-messages %d must be at least 1", c.InflightMsgs)
+		return fmt.Errorf("inflight-messages=%d must be at least 1", c.InflightMsgs)
 	}
 	return nil
 }

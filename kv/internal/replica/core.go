@@ -11,101 +11,118 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// core is a replica as a pure state machine. Events go in through Step, Tick, Enqueue,
-// Read, Appended, Applied and the admin calls. Advance returns the effects to carry out.
-// Core has no goroutine, clock or I/O, so tests can drive every interleaving. Not safe
-// for concurrent use.
+// core is the logic of a replica as a pure state machine. Its exported methods are its interface:
+// events go in through Step, Tick, Enqueue, Read, Appended, Applied and the administrative calls,
+// and Advance returns the effects to execute.
+//
+// A core has no goroutines, no clock and no I/O, so tests can drive it through any interleaving of
+// events. It is not safe for concurrent use.
 type core struct {
 	cfg       Config
 	log       Log
-	snapshots *snapshotStorage // adds snapshots on demand to log
+	snapshots *snapshotStorage // wraps log to provide snapshots on demand
 	rn        *raft.RawNode
-	now       time.Time
-	startTime time.Time // command times are relative to it
-	ticks     uint64    // since began
+	now       time.Time // as of the last call to Advance
+	startTime time.Time // the origin of all timestamps that are stored as a time.Duration
+	ticks     uint64    // number of ticks since startTime
 
 	raftState
 	electionState
-	proposalState // propose.go
+	proposalState
 	membershipState
 	reads         readIndexQueue
 	lease         lease
-	leaseReads    []ReadWaiter // lease reads that serveLeaseReads has not handled
+	leaseReads    []ReadWaiter // queued for serveLeaseReads
 	sent          sentWatermark
 	appendMonitor appendMonitor
 
-	receivedSnapshots []*kv.View // snapshots passed to raft since the last Ready
-	onDrained         func()     // set when the node stops; called once nothing is under way
+	receivedSnapshots []*kv.View // passed to Raft since the last Ready
+	onDrained         func()     // set by Drain; called once nothing is in flight
 	lastRejectionLog  time.Time
 	counters          Counters
 	histograms        *Histograms
 }
 
-// raftState is how far this node has come. Terms and indexes only grow, and applied never
-// exceeds committed.
+// raftState tracks this node's role and its position in the log. Terms and indexes never decrease,
+// and applied never exceeds committed.
 type raftState struct {
 	role            raft.StateType
 	leader          uint64 // 0 if unknown
 	term            uint64
-	committed       uint64 // at least the commit index of every message sent
-	applied         uint64 // by the store, as Applied reported
-	pendingRestores int    // snapshots from a leader that have not reached the log yet; see isLogStale
-	committedTerm   uint64 // of the last entry handed out for applying
-	divergentTerm   uint64 // term of the leader that detectDivergentLeader found
-	problem         string // why this node refuses its leader; empty if it doesn't
+	committed       uint64 // at least the commit index of every message sent so far
+	applied         uint64 // last index that the store has applied, as reported to Applied
+	pendingRestores int    // received snapshots that have not reached the log yet; see isLogStale
+	committedTerm   uint64 // term of the last entry handed to the store
+	divergentTerm   uint64 // term of the last leader that detectDivergentLeader flagged
+	problem         string // why this node is rejecting its leader, or empty
 }
 
-// electionState is what this node has promised or put off in elections. It never votes for a higher
-// term before tick noVoteBefore, unless the leader itself asked for the election.
+// electionState tracks what this node has promised or deferred with regard to elections.
 type electionState struct {
-	noVoteBefore       uint64          // tick
-	campaignIndex      uint64          // index of the last entry of Init, until it is applied; else 0
-	deferredTimeoutNow *raftpb.Message // until all committed entries are applied
-	commitHint         *raftpb.Message // last refused vote that told a new commit index
+	// noVoteBefore is the tick before which this node does not vote for a higher term, unless the
+	// election is part of a leadership transfer.
+	noVoteBefore uint64
+	// campaignIndex is the index of the last entry written by Init. The node campaigns as soon as
+	// that entry is applied, and then resets the index to 0.
+	campaignIndex uint64
+	// deferredTimeoutNow is a MsgTimeoutNow that waits for all committed entries to be applied.
+	deferredTimeoutNow *raftpb.Message
+	// commitHint is the last vote rejection that carried a higher commit index than this node's.
+	commitHint *raftpb.Message
 }
 
-// membershipState is the membership, its changes, and the leader's knowledge of each node.
-// At most one change and one transfer are under way.
+// membershipState tracks the membership, changes to it, and what the leader knows about each node.
+// At most one membership change and one leadership transfer are in progress at a time.
 type membershipState struct {
 	membership        *kvv1.Membership
-	confIndex         uint64           // of the last configuration change handed out for applying
-	change            *pendingChange   // under way, or nil
-	transfer          *pendingTransfer // under way, or nil
-	voterBarrierIndex uint64           // see proposeVoterBarrier; 0 if no entry could be proposed
+	confIndex         uint64           // index of the last configuration change handed to the store
+	change            *pendingChange   // nil if none is in progress
+	transfer          *pendingTransfer // nil if none is in progress
+	voterBarrierIndex uint64           // see proposeVoterBarrier; 0 if the proposal failed
 
-	lastContact   map[uint64]uint64 // tick of the last message, by node
-	lastSentIndex map[uint64]uint64 // last entry sent in this leadership, by node
-	compactedPast map[uint64]bool   // nodes that the log was cut without, in this leadership
+	// The following maps are keyed by node ID. The last two are cleared on becoming leader.
+	lastContact   map[uint64]uint64 // tick of the last message from the node
+	lastSentIndex map[uint64]uint64 // index of the last entry sent to the node
+	compactedPast map[uint64]bool   // whether compaction dropped entries that the node still needed
 }
 
-// newCore returns a core that owns the log. State and membership must match the store.
+// newCore returns a core that takes ownership of log. The state and membership must be the store's.
 func newCore(cfg Config, log Log, state kv.State, membership *kvv1.Membership, now time.Time) (*core, error) {
 	c := &core{
-		cfg: cfg, log: log, now: now, startTime: now,
+		cfg:           cfg,
+		log:           log,
+		now:           now,
+		startTime:     now,
 		raftState:     raftState{applied: state.Index},
 		proposalState: proposalState{maxEntrySize: noLimit},
-		histograms:    newHistograms(),
 		membershipState: membershipState{
 			membership:    membership,
 			lastContact:   make(map[uint64]uint64),
 			lastSentIndex: make(map[uint64]uint64),
 			compactedPast: make(map[uint64]bool),
 		},
+		histograms: newHistograms(),
 	}
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
 	c.snapshots = &snapshotStorage{Log: log, core: c, transfers: make(map[uint64]snapshotTransfer)}
-	rc := cfg.Raft()
-	rc.Storage, rc.Logger, rc.Applied = c.snapshots, &raftLogger{cfg.Logger}, state.Index
+
+	raftConfig := cfg.Raft()
+	raftConfig.Storage = c.snapshots
+	raftConfig.Logger = &raftLogger{log: cfg.Logger}
+	raftConfig.Applied = state.Index
 	var err error
-	if c.rn, err = raft.NewRawNode(&rc); err != nil {
+	if c.rn, err = raft.NewRawNode(&raftConfig); err != nil {
 		return nil, err
 	}
+
 	status := c.rn.BasicStatus()
-	c.term, c.committed = status.GetTerm(), status.GetCommit()
+	c.term = status.GetTerm()
+	c.committed = status.GetCommit()
 	if c.term > 0 {
-		c.noVoteBefore = uint64(cfg.ElectionTicks) // it may have heard a leader just before the restart
+		// The node may have heard from a leader just before it restarted.
+		c.noVoteBefore = uint64(cfg.ElectionTicks)
 	}
 	c.lease.init(cfg, now)
 	c.reads.init(cfg)
@@ -115,32 +132,14 @@ func newCore(cfg Config, log Log, state kv.State, membership *kvv1.Membership, n
 // Step handles a message from a peer.
 func (c *core) Step(m *raftpb.Message) {
 	c.lastContact[m.GetFrom()] = c.ticks
-	if m.GetType() == raftpb.MsgHeartbeat {
-		// A leader never sends a commit index beyond the entries that this node
-		// acknowledged. This one knows a different log, and raft would panic (pitfalls 14,
-		// 19).
-		if last, err := c.log.LastIndex(); err != nil || m.GetCommit() > last {
-			c.problem = problemLostEntries
-			c.rejectMessage(m, problemLostEntries, "commit", m.GetCommit(), "last", last)
-			return
-		}
-	}
-	if c.detectDivergentLeader(m) {
-		c.problem = problemMajorityLostWrites
-		c.rejectMessage(m, problemMajorityLostWrites, "applied", c.applied)
-		return
-	}
-	if m.GetType() == raftpb.MsgHeartbeat {
-		c.problem = ""
-	}
-	if !c.sent.covers(m) {
-		c.rejectMessage(m, "confirmation of what was not sent", "index", m.GetIndex(), "sent", c.sent.index)
+	if !c.validateMessage(m) {
 		return
 	}
 	if c.shouldRejectVote(m) {
 		c.counters.VotesRejected++
 		return
 	}
+
 	c.renewPromise(m)
 	c.lease.recordPromise(m)
 	if m.GetType() == raftpb.MsgTimeoutNow {
@@ -149,14 +148,14 @@ func (c *core) Step(m *raftpb.Message) {
 	if isVoteResponse(m) && m.GetCommit() > c.committed {
 		c.commitHint = m
 	}
+
 	if m.GetType() == raftpb.MsgReadIndex && c.isReadIndexUnsafe() {
-		return // the follower will ask again
+		return // the follower will retry
 	}
 	if m.GetType() == raftpb.MsgTimeoutNow && c.applied < max(m.GetCommit(), c.rn.BasicStatus().GetCommit()) {
-		// Raft refuses to campaign while it has a configuration change to apply, and the
-		// old leader sends MsgTimeoutNow only once. The change may also have removed the
-		// old leader. A node that does not know that would need its vote, and might not
-		// get it.
+		// Raft does not campaign while a configuration change is waiting to be applied, and the
+		// old leader sends MsgTimeoutNow only once. The change may also have removed the old
+		// leader. A node that is unaware of that would need its vote, and might not get it.
 		c.deferredTimeoutNow = m
 		return
 	}
@@ -165,21 +164,7 @@ func (c *core) Step(m *raftpb.Message) {
 	}
 }
 
-// rejectionLogInterval is the shortest time between log lines about refused messages.
-const rejectionLogInterval = 10 * time.Second
-
-// rejectMessage counts a message that no correct peer sends, and logs some of many.
-func (c *core) rejectMessage(m *raftpb.Message, reason string, details ...any) {
-	c.counters.MessagesRejected++
-	if c.now.Sub(c.lastRejectionLog) < rejectionLogInterval {
-		return
-	}
-	c.lastRejectionLog = c.now
-	c.cfg.Logger.Warn("raft message refused",
-		append([]any{"reason", reason, "from", m.GetFrom(), "type", m.GetType()}, details...)...)
-}
-
-// Tick advances the clock of raft by one tick.
+// Tick advances the logical clock by one tick.
 func (c *core) Tick() {
 	c.ticks++
 	c.applyCommitHint()
@@ -188,30 +173,34 @@ func (c *core) Tick() {
 	}
 	c.maybeForgetLeader()
 	c.reads.tick()
+
 	c.maybeLeaveJoint()
 	if c.change != nil && c.voterBarrierIndex == 0 {
 		c.proposeVoterBarrier()
 	}
 	c.advanceChange()
+
 	c.maybeFinishTransfer()
 	c.transferIfRemoved()
 	c.transferIfSlow()
+
 	c.snapshots.tick()
 	c.clearCompactedPast()
 }
 
-// maybeForgetLeader drops the leader after two election timeouts of silence. A voter campaigns
-// before that, but raft lets a learner or a removed node keep a dead leader for ever.
+// maybeForgetLeader forgets a leader that has been silent for two election timeouts. A voter would
+// have campaigned by then, but Raft lets a learner or a removed node keep a dead leader forever.
 func (c *core) maybeForgetLeader() {
-	if c.role == raft.StateFollower && c.leader != raft.None && c.ticks > c.noVoteBefore+uint64(c.cfg.ElectionTicks) {
-		_ = c.rn.ForgetLeader() // fails only with raft's own leases
+	hasLeader := c.role == raft.StateFollower && c.leader != raft.None
+	if hasLeader && c.ticks > c.noVoteBefore+uint64(c.cfg.ElectionTicks) {
+		_ = c.rn.ForgetLeader() // can only fail with raft.ReadOnlyLeaseBased
 	}
 }
 
-// ReportUnreachable tells raft that messages to a peer get lost.
+// ReportUnreachable tells Raft that messages to a peer are being dropped.
 func (c *core) ReportUnreachable(id uint64) { c.rn.ReportUnreachable(id) }
 
-// ReportSnapshot tells raft whether a snapshot transfer succeeded (pitfall 16).
+// ReportSnapshot tells Raft whether a snapshot transfer succeeded (pitfall 16).
 func (c *core) ReportSnapshot(id uint64, ok bool) {
 	status := raft.SnapshotFinish
 	if !ok {
@@ -227,20 +216,22 @@ func (c *core) Read(w ReadWaiter) {
 	c.counters.Reads++
 }
 
-// Appended reports that a MsgStorageAppend is durable. It returns the responses to send
-// to peers.
+// Appended reports that a MsgStorageAppend is durable. It returns the messages that were waiting
+// for it and can now be sent to peers.
 func (c *core) Appended(m *raftpb.Message) (messages []*raftpb.Message) {
-	c.appendMonitor.durable = c.appendMonitor.durable || c.appendMonitor.inFlight == m
+	if c.appendMonitor.inFlight == m {
+		c.appendMonitor.durable = true
+	}
 	if !raft.IsEmptySnap(m.GetSnapshot()) {
 		c.pendingRestores--
 	}
-	for _, r := range m.GetResponses() {
-		if r.GetTo() != c.cfg.ID {
-			c.attachCommitHint(r)
-			messages = append(messages, r)
+	for _, response := range m.GetResponses() {
+		if response.GetTo() != c.cfg.ID {
+			c.attachCommitHint(response)
+			messages = append(messages, response)
 			continue
 		}
-		if err := c.rn.Step(r); err != nil {
+		if err := c.rn.Step(response); err != nil {
 			c.counters.MessagesRejected++
 		}
 	}
@@ -248,16 +239,18 @@ func (c *core) Appended(m *raftpb.Message) (messages []*raftpb.Message) {
 }
 
 // Applied reports that the store has finished a task.
-func (c *core) Applied(t *applyTask) {
-	for _, r := range t.message.GetResponses() {
-		_ = c.rn.Step(r)
+func (c *core) Applied(task *applyTask) {
+	for _, response := range task.message.GetResponses() {
+		_ = c.rn.Step(response)
 	}
-	if n := len(t.entries); n > 0 {
-		c.applied = t.entries[n-1].GetIndex()
+	if n := len(task.entries); n > 0 {
+		c.applied = task.entries[n-1].GetIndex()
 	}
-	if t.restore != nil {
-		c.applied = t.restore.State().Index
+	if task.restore != nil {
+		c.applied = task.restore.State().Index
 	}
+
+	// Resume everything that was waiting for the applied index to advance.
 	c.advanceChange()
 	c.transferIfRemoved()
 	if m := c.deferredTimeoutNow; m != nil {
@@ -266,24 +259,27 @@ func (c *core) Applied(t *applyTask) {
 	}
 	if c.campaignIndex > 0 && c.applied >= c.campaignIndex {
 		c.campaignIndex = 0
-		_ = c.rn.Campaign() // if this fails, the election timeout starts the campaign
+		_ = c.rn.Campaign() // on failure, the election timeout starts the campaign instead
 	}
 	c.maybeCompact()
 }
 
-// Advance proposes queued commands and replaces the contents of eff with the next
-// effects. Call it until it returns false, which means that there are none.
+// Advance proposes queued writes and overwrites eff with the next effects to execute. It reports
+// whether there are any, and must be called repeatedly until it returns false.
 func (c *core) Advance(now time.Time, eff *effects) bool {
 	c.now = now
 	eff.reset()
+
 	c.proposeQueued(eff)
 	c.serveLeaseReads(eff)
 	c.reads.expire(c, eff)
 	c.reads.maybeStartRound(c)
+
 	if c.rn.HasReady() {
 		c.handleReady(c.rn.Ready(), eff)
 	}
 	c.receivedSnapshots = nil
+
 	c.appendMonitor.observe(c.now, c.committed)
 	c.maybeFailPending(eff)
 	c.reads.completeApplied(c, eff)
@@ -296,121 +292,18 @@ func (c *core) Advance(now time.Time, eff *effects) bool {
 	return !eff.isEmpty()
 }
 
-// handleReady converts raft's Ready into effects.
-func (c *core) handleReady(rd raft.Ready, eff *effects) {
-	before := c.term
-	if rd.HardState != nil {
-		c.term, c.committed = rd.GetTerm(), rd.GetCommit()
-	}
-	for _, rs := range rd.ReadStates {
-		c.reads.handleReadState(c, rs)
-	}
-	var voteRequests []*raftpb.Message
-	for _, m := range rd.Messages {
-		switch {
-		case m.GetTo() == raft.LocalAppendThread:
-			c.handleAppend(m, eff)
-		case m.GetTo() == raft.LocalApplyThread:
-			c.handleCommitted(m, eff)
-		case m.GetType() == raftpb.MsgVote:
-			voteRequests = append(voteRequests, m)
-		default:
-			c.sent.record(m)
-			switch m.GetType() { //nolint:exhaustive // the rest only leaves
-			case raftpb.MsgTimeoutNow:
-				c.lease.transferTerm = c.term
-				m.Commit = new(c.confIndex) // this message may overtake the append that tells of the commit
-			case raftpb.MsgHeartbeatResp:
-				c.lease.attachPromise(m)
-			case raftpb.MsgSnap:
-				c.snapshots.startTransfer(m)
-			}
-			c.recordSend(m)
-			eff.messages = append(eff.messages, m)
-		}
-	}
-	if len(voteRequests) > 0 {
-		// Raft would send these at once, and the votes of the others can elect a node whose own term is not durable.
-		// After a crash it could win the same term again and write different entries with the same term and index
-		// (pitfall 26). A campaign changes the hard state, so this Ready always has an append to wait for.
-		eff.storageAppend.Responses = append(eff.storageAppend.Responses, voteRequests...)
-	}
-	if rd.SoftState != nil {
-		c.handleSoftState(*rd.SoftState, before, eff)
-	}
-}
-
-// handleSoftState handles a change of role or leader; before is the previous term.
-func (c *core) handleSoftState(soft raft.SoftState, before uint64, eff *effects) {
-	if c.role == raft.StateLeader && soft.RaftState != raft.StateLeader {
-		c.rejectQueued(ErrNotLeader, eff)
-		c.deposedTick = c.ticks
-		c.failPendingTick = c.ticks
-		if c.term > before { // another node campaigns or leads
-			c.failPendingTick += uint64(c.cfg.ElectionTicks)
-		}
-	}
-	if soft.RaftState == raft.StateLeader && c.role != raft.StateLeader {
-		c.counters.ElectionsWon++
-		c.problem = ""
-		c.lastProposalTick = c.ticks
-		clear(c.lastSentIndex)
-		clear(c.compactedPast)
-		c.voterBarrierIndex = c.committed + 1 // the first entry of the term
-		c.cfg.Logger.Info("leading", "term", c.term)
-	}
-	c.role = soft.RaftState
-	if soft.Lead != c.leader {
-		c.leader = soft.Lead
-		eff.leader = new(soft.Lead)
-		c.cfg.Logger.Info("leader changed", "leader", c.leader, "term", c.term)
-	}
-	c.maybeFinishTransfer()
-	if c.role != raft.StateLeader && c.change != nil && c.change.term == 0 {
-		c.abandonChange(ErrNotLeader, errChangeUnknown)
-	}
-	c.advanceChange()
-}
-
-// maxOutcomeTimeouts is the number of election timeouts that a former leader waits, at most, to learn the outcome of
-// its proposals.
-const maxOutcomeTimeouts = 5
-
-// maybeFailPending fails the pending proposals of a former leader with ErrUnknownOutcome when the entries of a new leader
-// are unlikely to tell their outcome soon (see commit).
-func (c *core) maybeFailPending(eff *effects) {
-	if c.role == raft.StateLeader {
-		return
-	}
-	// No sign of another leader for an election timeout. A leader that lost its quorum has already waited that long.
-	leaderless := c.ticks >= max(c.failPendingTick, c.noVoteBefore)
-	// Heartbeats may arrive while entries don't, and raft applies no entry before it is in this node's own WAL.
-	overdue := c.ticks >= c.deposedTick+maxOutcomeTimeouts*uint64(c.cfg.ElectionTicks)
-	if leaderless || overdue || c.isWALStalled() {
-		c.failPending(math.MaxUint64, ErrUnknownOutcome, eff)
-		c.abandonChange(ErrNotLeader, errChangeUnknown)
-	}
-}
-
-// failPending fails the pending entries of terms before a term.
-func (c *core) failPending(before uint64, err error, eff *effects) {
-	for len(c.pending) > 0 && c.pending[0].term < before {
-		p := c.popPending()
-		eff.failedWrites = append(eff.failedWrites, failedWrites{refs: p.refs, bytes: p.bytes, err: err})
-	}
-}
-
-// Drain refuses new commands and calls done when all pending operations are answered,
-// perhaps repeatedly.
+// Drain makes the core reject new writes, and calls done once all operations in flight have
+// completed. It may call done more than once.
 func (c *core) Drain(done func()) { c.onDrained = done }
 
-// hasWorkInFlight reports whether an operation under way may still succeed.
+// hasWorkInFlight reports whether any operation in flight may still succeed.
 func (c *core) hasWorkInFlight() bool {
-	return len(c.pending) > 0 || c.change != nil && c.change.term > 0 || c.applied < c.confIndex ||
-		c.leader != raft.None && c.reads.hasPending()
+	changeInFlight := c.change != nil && c.change.isProposed() || c.applied < c.confIndex
+	readsInFlight := c.leader != raft.None && c.reads.hasPending()
+	return len(c.pending) > 0 || changeInFlight || readsInFlight
 }
 
-// failAll fails all operations under way.
+// failAll fails all operations that are queued or in flight, because the replica is stopping.
 func (c *core) failAll(eff *effects) {
 	c.rejectQueued(ErrStopped, eff)
 	c.abandonChange(ErrStopped, errChangeUnknown)
@@ -420,51 +313,4 @@ func (c *core) failAll(eff *effects) {
 	}
 	c.leaseReads = nil
 	c.reads.failAll(ErrStopped, eff)
-}
-
-// handleAppend passes entries, hard state and snapshots to the log.
-func (c *core) handleAppend(m *raftpb.Message, eff *effects) {
-	if snap := m.GetSnapshot(); !raft.IsEmptySnap(snap) {
-		c.handleSnapshot(snap.GetMetadata(), eff)
-	}
-	c.assignIndexes(m.GetEntries())
-	c.appendMonitor.start(m, c.now)
-	eff.storageAppend = m
-}
-
-// handleCommitted passes committed entries to the store, together with their waiters.
-func (c *core) handleCommitted(m *raftpb.Message, eff *effects) {
-	t := &applyTask{entries: m.GetEntries(), message: m, committedAt: c.now.Sub(c.startTime)}
-	if n := len(t.entries); n > 0 {
-		c.histograms.ApplyLag.Record(int64(t.entries[n-1].GetIndex() - c.applied))
-	}
-	for i, e := range t.entries {
-		if e.GetTerm() > c.committedTerm {
-			// Terms never decrease in a log. So a pending entry of an earlier term can't be
-			// committed any more.
-			c.committedTerm = e.GetTerm()
-			c.failPending(c.committedTerm, ErrNotLeader, eff)
-			if ch := c.change; ch != nil && ch.term > 0 && ch.term < c.committedTerm && !isJoint(c.membership) && !c.isChangeInEffect() {
-				c.finishChange(ErrNotLeader)
-			}
-		}
-		if e.GetType() != raftpb.EntryNormal {
-			c.applyConfChange(e, t, eff)
-			c.lease.expiry = time.Time{}
-		}
-		if len(c.pending) == 0 || c.pending[0].index != e.GetIndex() {
-			continue
-		}
-		p := c.popPending()
-		if p.term != e.GetTerm() { // replaced by an entry of an even earlier leader
-			eff.failedWrites = append(eff.failedWrites, failedWrites{refs: p.refs, bytes: p.bytes, err: ErrNotLeader})
-			continue
-		}
-		if t.pending == nil {
-			t.pending = make([]*pendingEntry, len(t.entries))
-		}
-		t.pending[i] = p
-		c.histograms.Commit.RecordN(int64(t.committedAt-p.proposedAt), uint64(len(p.refs)))
-	}
-	eff.applyTasks = append(eff.applyTasks, t)
 }

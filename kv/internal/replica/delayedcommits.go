@@ -7,39 +7,39 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// heldMessages are messages that leave later, unless something makes them superfluous.
+// heldMessages holds messages that are sent at a deadline, unless they become redundant first.
 type heldMessages struct {
-	messages []*raftpb.Message // one per receiver
-	deadline time.Time         // zero if there are none
+	messages []*raftpb.Message // at most one per recipient
+	deadline time.Time         // zero if no message is held
 }
 
-// drop removes the message to a receiver.
+// drop discards the message that is held for a recipient, if any.
 func (h *heldMessages) drop(to uint64) {
 	h.messages = slices.DeleteFunc(h.messages, func(m *raftpb.Message) bool { return m.GetTo() == to })
 }
 
-// takeDue returns the messages once they are due.
+// takeDue removes and returns the held messages if the deadline has passed.
 func (h *heldMessages) takeDue(now time.Time) []*raftpb.Message {
 	if h.deadline.IsZero() || now.Before(h.deadline) {
 		return nil
 	}
-	ms := h.messages
+	messages := h.messages
 	*h = heldMessages{}
-	return ms
+	return messages
 }
 
-// commitDelay is how long the leader delays an append that only carries a commit index.
+// commitDelay is how long the leader delays an append that carries nothing but a commit index.
 const commitDelay = 2 * time.Millisecond
 
-// delayedCommits holds back appends that only carry a new commit index. They are half of
-// all messages when writes come one by one, and the next write's append carries the same
-// index.
+// delayedCommits holds back appends that carry nothing but a new commit index, so that the index
+// can piggyback on the next write's append. With sequential writes, this halves the number of
+// messages.
 type delayedCommits struct{ heldMessages }
 
-// filter returns the messages to send now. A later append replaces the held one for the
-// same receiver.
-func (d *delayedCommits) filter(ms []*raftpb.Message, c *core) []*raftpb.Message {
-	ms = slices.DeleteFunc(ms, func(m *raftpb.Message) bool {
+// filter holds back commit-only appends and returns the messages to send now. Any append
+// supersedes the one that is held for the same recipient. It modifies the slice in place.
+func (d *delayedCommits) filter(messages []*raftpb.Message, c *core) []*raftpb.Message {
+	messages = slices.DeleteFunc(messages, func(m *raftpb.Message) bool {
 		if m.GetType() != raftpb.MsgApp {
 			return false
 		}
@@ -50,11 +50,12 @@ func (d *delayedCommits) filter(ms []*raftpb.Message, c *core) []*raftpb.Message
 		d.messages = append(d.messages, m)
 		return true
 	})
+
 	switch {
 	case len(d.messages) == 0:
 		d.deadline = time.Time{}
 	case d.deadline.IsZero():
 		d.deadline = c.now.Add(commitDelay)
 	}
-	return ms
+	return messages
 }

@@ -11,15 +11,16 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// countMessages starts a cluster with ticks of a second, and counts some of its messages.
-func countMessages(t *testing.T, these func(*raftpb.Message) bool) (*network, []*Replica, *atomic.Int64) {
+// countMessages starts a three-node cluster with a tick of one second, and counts the messages for
+// which match returns true.
+func countMessages(t *testing.T, match func(*raftpb.Message) bool) (*network, []*Replica, *atomic.Int64) {
 	count := new(atomic.Int64)
 	net, all := startReplicas(t, 3, func(c *Config) {
 		c.Tick = time.Second
 		send := c.Send
 		c.Send = func(ms []*raftpb.Message) {
 			for _, m := range ms {
-				if these(m) {
+				if match(m) {
 					count.Add(1)
 				}
 			}
@@ -30,11 +31,12 @@ func countMessages(t *testing.T, these func(*raftpb.Message) bool) (*network, []
 	return net, all, count
 }
 
-// In a series of writes, each append carries the commit of the one before. After the last
-// write, followers learn of its commit soon, without waiting for a heartbeat.
+// With sequential writes, each append carries the commit index of the previous one. Followers learn
+// of the last write's commit promptly, without waiting for a heartbeat.
 func TestCommitIndexPiggybacksOnNextAppend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, all, empty := countMessages(t, func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0 })
+		isEmptyAppend := func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0 }
+		_, all, empty := countMessages(t, isEmptyAppend)
 		time.Sleep(10 * time.Millisecond)
 		empty.Store(0)
 		var index uint64
@@ -44,19 +46,17 @@ func TestCommitIndexPiggybacksOnNextAppend(t *testing.T) {
 			index = r.Index
 			time.Sleep(commitDelay / 4)
 		}
-		n := empty.Load()
-		assert.True(t, n <= 0, "%d appends without entries between 100 writes", n)
+		assert.Zero(t, empty.Load(), "appends without entries during 100 writes")
+
 		time.Sleep(commitDelay)
 		synctest.Wait()
 		for _, r := range all {
-			if applied := r.store.State().Index; applied != index {
-				t.Errorf("node %d has applied %d, not %d", r.cfg.ID, applied, index)
-			}
+			assert.Equal(t, index, r.store.State().Index, "applied index of node %d", r.cfg.ID)
 		}
 	})
 }
 
-// An append with a commit index leaves after commitDelay, whatever else the node does meanwhile.
+// A commit-only append is sent after commitDelay, even if other messages are sent in the meantime.
 func TestDelayedCommitKeepsItsDeadline(t *testing.T) {
 	c := &core{now: time.Now(), membershipState: membershipState{lastSentIndex: map[uint64]uint64{2: 5}}}
 	due := c.now.Add(commitDelay)
@@ -64,6 +64,5 @@ func TestDelayedCommitKeepsItsDeadline(t *testing.T) {
 	d.filter([]*raftpb.Message{{Type: raftpb.MsgApp.Enum(), To: new(uint64(2)), Index: new(uint64(5))}}, c)
 	c.now = c.now.Add(commitDelay / 2)
 	d.filter([]*raftpb.Message{{Type: raftpb.MsgHeartbeat.Enum(), To: new(uint64(3))}}, c)
-	ms := d.takeDue(due)
-	assert.Equal(t, 1, len(ms), "%d messages leave when they are due", len(ms))
+	assert.Len(t, d.takeDue(due), 1, "messages sent at the deadline")
 }

@@ -1,36 +1,49 @@
 // Package replica replicates the state machine of package kv with go.etcd.io/raft.
 //
-// [Core] is the replica as a pure state machine. It accepts events ([Core.Step],
-// [Core.Tick], [Core.Enqueue], [Core.Read], [Core.Appended], [Core.Applied]), and
-// [Core.Advance] returns [Effects] to carry out. [Replica] runs a core with these
-// goroutines. Work for the core goes through the inbox (inbox.go).
+// Create a [Replica] with [New] and start it with [Replica.Start]. Pass it client writes with
+// [Replica.Submit], reads with [Replica.Read] and messages from peers with [Replica.Step].
 //
-//	raft       loop.go     runs the core, carries out its effects, appends durable
-//	                       entries to the Log
-//	callers    loop.go     do the same for a lone write, read or message: see Replica.bring
-//	apply      loop.go     applies entries to the store, calls the waiters, makes views
-//	journal    durable.go  with a Journal: writes queued appends
-//	(a while)  durable.go  saves a snapshot to disk from a view
+// # Design
 //
-// The functions that a write passes have the names of its steps:
+// The logic lives in core, a pure state machine. It accepts events (Step, Tick, Enqueue, Read,
+// Appended, Applied), and its Advance method returns the effects to execute. Replica feeds the
+// core through a work queue and executes its effects on these goroutines:
 //
-//	submit   [Replica.Submit] enforces the admission limits, on the caller's goroutine
-//	enqueue  [Core.Enqueue] queues what arrived while the raft goroutine was busy
-//	propose  Core.propose packs it into entries; [Batching] chooses how many share a proposal
-//	append   messages to peers leave, and Replica.append makes the entry durable here. Then
-//	         [Core.Appended] tells raft, which counts this node's acknowledgement
-//	commit   Core.commit finds the [Waiter] of a committed entry by the entry's index
-//	apply    Replica.applyTask applies the entry to the store
-//	respond  Replica.respondToWrites passes the results to the waiters
+//	Raft      loop.go   runs the core, executes its effects, and adds durable entries to the Log
+//	callers   loop.go   do the same inline for an uncontended write, read or message; this is the
+//	                    fast path, see Replica.runOrEnqueue
+//	apply     apply.go  applies entries to the store, notifies waiters, and takes views of the store
+//	WAL       wal.go    writes all queued appends together (group commit); only with a WAL
+//	snapshot  wal.go    saves a view to disk; started on demand
 //
-// Linearizable reads share ReadIndex rounds, one at a time (read.go). A leader with a
-// lease reads without a round; lease.go proves that such reads are linearizable. Other
-// goroutines check the lease with a few atomic loads (canServeLeaseRead in replica.go).
+// # Writes
 //
-// Comments refer to the traps of the raft library by number. docs/architecture.md lists
-// them.
+// A write passes through these steps:
 //
-// Three kinds of tests drive a core. Transcripts in testdata compare every message
-// (interaction_test.go). Random schedules check invariants (random_test.go).
+//	submit   [Replica.Submit] enforces the admission limits on the caller's goroutine.
+//	enqueue  core.Enqueue queues the writes that arrived while the Raft goroutine was busy.
+//	propose  core.propose packs them into entries. [Batching] decides how many share a proposal.
+//	append   The entry is sent to the peers while Replica.startAppend makes it durable locally.
+//	         core.Appended then tells Raft, which counts this node's acknowledgment.
+//	commit   core.handleCommitted finds the waiters of a committed entry by the entry's index.
+//	apply    Replica.applyEntries applies the entry to the store.
+//	respond  Replica.respondToWrites passes the result to each [Waiter].
+//
+// # Reads
+//
+// Linearizable reads are batched into ReadIndex rounds, of which one is in flight at a time
+// (read.go). A leader that holds a lease serves reads without a round; lease.go explains why such
+// reads are linearizable. On the fast path, a lease read only costs a few atomic loads (see
+// Replica.canServeLeaseRead).
+//
+// # Pitfalls
+//
+// Comments cite the pitfalls of the raft package by number. They are listed in
+// docs/architecture.md.
+//
+// # Tests
+//
+// Three kinds of tests exercise the core. The transcripts in testdata compare every message
+// (interaction_test.go), randomized schedules check invariants (random_test.go), and
 // replica_test.go runs complete replicas.
 package replica

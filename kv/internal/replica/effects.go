@@ -9,13 +9,16 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// effects are the actions that a core requests. Carry them out in this order: send
-// Messages; pass Applies to the store and report each to Applied; complete Failed and
-// Reads; make Append durable and report it to Appended.
+// effects are the actions that a core asks its owner to perform, in this order:
+//
+//  1. Send messages.
+//  2. Pass applyTasks to the store, and report each finished task to core.Applied.
+//  3. Notify the waiters in failedWrites and completedReads.
+//  4. Make storageAppend durable, and report it to core.Appended.
 type effects struct {
 	messages       []*raftpb.Message
-	storageAppend  *raftpb.Message // MsgStorageAppend, or nil
-	snapshot       *kv.View        // to save before Append, or nil
+	storageAppend  *raftpb.Message // a MsgStorageAppend, or nil
+	snapshot       *kv.View        // if not nil, must be saved before storageAppend
 	applyTasks     []*applyTask
 	failedWrites   []failedWrites
 	completedReads []completedReads
@@ -23,38 +26,50 @@ type effects struct {
 	leader         *uint64          // nil if unchanged
 }
 
-// failedWrites completes writes with an error.
+// failedWrites is a group of writes that failed with the same error.
 type failedWrites struct {
 	refs  []waiterRef
-	bytes int
+	bytes int // size of the commands, to be released from the admission limits
 	err   error
 }
 
-// completedReads are reads with their barrier or an error.
+// completedReads is a group of reads that either passed their barrier or failed with err.
 type completedReads struct {
 	waiters []ReadWaiter
 	err     error
 }
 
-// applyTask is a task of the apply queue: apply entries, install a snapshot, take a view
-// or save one. Tasks run in order, so a snapshot never overtakes older entries (pitfall 8).
+// applyTask is an item in the apply queue. It does one of four things: apply entries, install a
+// snapshot, take a view of the store, or save the store to disk. Tasks run in order, so a snapshot
+// never overtakes older entries (pitfall 8).
 type applyTask struct {
-	entries     []*raftpb.Entry
-	memberships map[uint64]*kvv1.Membership // by the index of the configuration change in Entries
-	restore     *kv.View                    // snapshot to install
-	takeView    bool                        // take a view of the store
+	entries      []*raftpb.Entry
+	memberships  map[uint64]*kvv1.Membership // the result of each configuration change, by index
+	restore      *kv.View                    // the snapshot to install
+	takeView     bool
+	saveSnapshot bool
 
-	pending      []*pendingEntry // of Entries; nil for an entry without waiters
-	committedAt  time.Duration   // when the core learned of the commit, relative to Core.began
-	saveSnapshot bool            // save the store to disk
-	message      *raftpb.Message // from raft; Applied delivers its responses
+	pending     []*pendingEntry // parallel to entries; nil where an entry has no waiters
+	committedAt time.Duration   // when the core learned of the commit, relative to core.startTime
+	message     *raftpb.Message // the MsgStorageApply, whose responses core.Applied delivers
 }
 
+// reset empties e, keeping the capacity of its slices.
 func (e *effects) reset() {
-	*e = effects{messages: e.messages[:0], applyTasks: e.applyTasks[:0], failedWrites: e.failedWrites[:0], completedReads: e.completedReads[:0]}
+	*e = effects{
+		messages:       e.messages[:0],
+		applyTasks:     e.applyTasks[:0],
+		failedWrites:   e.failedWrites[:0],
+		completedReads: e.completedReads[:0],
+	}
 }
 
 func (e *effects) isEmpty() bool {
-	return len(e.messages) == 0 && e.storageAppend == nil && len(e.applyTasks) == 0 &&
-		len(e.failedWrites) == 0 && len(e.completedReads) == 0 && e.membership == nil && e.leader == nil
+	return len(e.messages) == 0 &&
+		e.storageAppend == nil &&
+		len(e.applyTasks) == 0 &&
+		len(e.failedWrites) == 0 &&
+		len(e.completedReads) == 0 &&
+		e.membership == nil &&
+		e.leader == nil
 }

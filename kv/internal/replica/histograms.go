@@ -8,35 +8,37 @@ import (
 	"raftlab/internal/metric"
 )
 
-// Histograms measure a replica, including the stages of a write. On the leader they count
-// commands. The stages queue, commit, apply and respond add up to the whole; append is the
-// part of commit that this node's log takes. On a follower they count entries, in the
-// stages step and durable.
+// Histograms holds a replica's batch sizes and the latency of each stage of a write. Each field is
+// exported as a metric and documented by its usage tag.
+//
+// On the leader, the queue, commit, apply and respond stages record one sample per command and add
+// up to the total latency. The append stage is the part of commit spent on the leader's own log.
+// On a follower, the step and durable stages record one sample per entry.
 type Histograms struct {
-	CommandsPerEntry    metric.Histogram `histogram:"commands_per_entry" usage:"commands in a proposed entry"`
-	CommandsPerProposal metric.Histogram `histogram:"commands_per_proposal" usage:"commands in a MsgProp"`
-	EntriesPerMessage   metric.Histogram `histogram:"entries_per_message" usage:"entries in a MsgApp, empty ones excluded"`
-	ApplyLag            metric.Histogram `histogram:"apply_lag_entries" usage:"committed entries not yet applied, each time the store receives more"`
+	CommandsPerEntry    metric.Histogram `histogram:"commands_per_entry" usage:"number of commands in a proposed entry"`
+	CommandsPerProposal metric.Histogram `histogram:"commands_per_proposal" usage:"number of commands in a MsgProp"`
+	EntriesPerMessage   metric.Histogram `histogram:"entries_per_message" usage:"number of entries in a MsgApp, excluding messages without entries"`
+	ApplyLag            metric.Histogram `histogram:"apply_lag_entries" usage:"number of committed entries not yet applied, sampled whenever more are handed to the store"`
 
-	Queue   metric.Histogram `histogram:"stage_queue_nanos" usage:"leader: from the arrival of a command to the proposal of its entry"`
-	Append  metric.Histogram `histogram:"stage_append_nanos" usage:"leader: from the proposal of an entry until it is in this node's log, durable with storage wal"`
-	Commit  metric.Histogram `histogram:"stage_commit_nanos" usage:"leader: from the proposal of a command's entry to its commit"`
-	Apply   metric.Histogram `histogram:"stage_apply_nanos" usage:"leader: from the commit of a command's entry until the store has applied it"`
-	Respond metric.Histogram `histogram:"stage_respond_nanos" usage:"leader: from applying a command to its answer"`
-	Step    metric.Histogram `histogram:"stage_step_nanos" usage:"follower: from the arrival of an entry until raft has processed it"`
-	Durable metric.Histogram `histogram:"stage_durable_nanos" usage:"follower: from raft's processing of an entry until it is in this node's log, durable with storage wal, and acknowledged"`
+	Queue   metric.Histogram `histogram:"stage_queue_nanos" usage:"leader: time from the arrival of a command until its entry is proposed"`
+	Append  metric.Histogram `histogram:"stage_append_nanos" usage:"leader: time from proposing an entry until it is in the local log (durably, with storage=wal)"`
+	Commit  metric.Histogram `histogram:"stage_commit_nanos" usage:"leader: time from proposing a command's entry until it is committed"`
+	Apply   metric.Histogram `histogram:"stage_apply_nanos" usage:"leader: time from committing a command's entry until the store has applied it"`
+	Respond metric.Histogram `histogram:"stage_respond_nanos" usage:"leader: time from applying a command until its response"`
+	Step    metric.Histogram `histogram:"stage_step_nanos" usage:"follower: time from the arrival of an entry until Raft has processed it"`
+	Durable metric.Histogram `histogram:"stage_durable_nanos" usage:"follower: time from Raft processing an entry until it is in the local log (durably, with storage=wal) and acknowledged"`
 
-	Writes *metric.Histogram `histogram:"write_nanos" usage:"leader: from the arrival of a command to its answer, the sum of its stages"`
+	Writes *metric.Histogram `histogram:"write_nanos" usage:"leader: write latency from the arrival of a command until its response; the sum of its stages"`
 }
 
 func newHistograms() *Histograms {
 	return &Histograms{Writes: metric.NewBreakdown("queue", "commit", "apply", "respond")}
 }
 
-// Histograms returns the live histograms.
+// Histograms returns the replica's histograms, which it keeps updating.
 func (r *Replica) Histograms() *Histograms { return r.core.histograms }
 
-// recordSend records an outgoing message.
+// recordSend records the size and last index of an outgoing append. It ignores other messages.
 func (c *core) recordSend(m *raftpb.Message) {
 	n := len(m.GetEntries())
 	if m.GetType() != raftpb.MsgApp || n == 0 {
@@ -46,30 +48,35 @@ func (c *core) recordSend(m *raftpb.Message) {
 	c.lastSentIndex[m.GetTo()] = max(c.lastSentIndex[m.GetTo()], m.GetEntries()[n-1].GetIndex())
 }
 
-// appendTiming is an append on its way to this node's log. Times are relative to Core.began.
+// appendTiming holds the timestamps of an append that has not reached the local log yet. They are
+// relative to core.startTime.
 type appendTiming struct {
-	receivedAt time.Duration // when the entries arrived; 0 on the leader
-	issuedAt   time.Duration // by raft; the leader proposed the entries then
+	receivedAt time.Duration // when the entries arrived from the leader; 0 on the leader itself
+	issuedAt   time.Duration // when Raft issued the append; on the leader, the time of the proposal
 }
 
-// recordAppend records entries that have reached this node's log.
-func (h *Histograms) recordAppend(start appendTiming, end time.Duration, entries int) {
-	n, took := uint64(entries), int64(end-start.issuedAt)
-	if start.receivedAt == 0 {
-		h.Append.RecordN(took, n)
+// recordAppend records the latency of entries that reached the local log at finishedAt.
+func (h *Histograms) recordAppend(timing appendTiming, finishedAt time.Duration, entries int) {
+	n := uint64(entries)
+	latency := int64(finishedAt - timing.issuedAt)
+	if timing.receivedAt == 0 {
+		h.Append.RecordN(latency, n)
 		return
 	}
-	h.Step.RecordN(int64(start.issuedAt-start.receivedAt), n)
-	h.Durable.RecordN(took, n)
+	h.Step.RecordN(int64(timing.issuedAt-timing.receivedAt), n)
+	h.Durable.RecordN(latency, n)
 }
 
-// recordWrites records the writes of an entry after their waiters were called. Times are relative
-// to Core.began.
-func (h *Histograms) recordWrites(p *pendingEntry, committed, applied, results time.Duration) {
-	commit, apply, respond := int64(committed-p.proposedAt), int64(applied-committed), int64(results-applied)
+// recordWrites records the latency of an entry's writes after their waiters have been called. The
+// timestamps are relative to core.startTime.
+func (h *Histograms) recordWrites(p *pendingEntry, committedAt, appliedAt, respondedAt time.Duration) {
+	commit := int64(committedAt - p.proposedAt)
+	apply := int64(appliedAt - committedAt)
+	respond := int64(respondedAt - appliedAt)
+
 	h.Apply.RecordN(apply, uint64(len(p.refs)))
 	h.Respond.RecordN(respond, uint64(len(p.refs)))
-	for _, came := range p.arrivals {
-		h.Writes.RecordParts(came.writes, int64(p.proposedAt-came.at), commit, apply, respond)
+	for _, a := range p.arrivals {
+		h.Writes.RecordParts(a.writes, int64(p.proposedAt-a.at), commit, apply, respond)
 	}
 }

@@ -20,12 +20,17 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// TestTranscripts runs the scripts in testdata on cores, without goroutines or a clock,
-// and compares every message. Update the transcripts with -rewrite, and read the
-// difference.
+// TestTranscripts runs the scripts in testdata against a cluster of cores, without goroutines or a
+// real clock, and compares every message. Run it with -rewrite to update the transcripts, and
+// review the diff. The commands are documented in transcriptEnv.handle.
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		env := &transcriptEnv{t: t, nodes: make(map[uint64]*transcriptNode), partialSnapshots: make(map[uint64]uint64), now: time.Unix(1700000000, 0)}
+		env := &transcriptEnv{
+			t:                t,
+			nodes:            make(map[uint64]*transcriptNode),
+			partialSnapshots: make(map[uint64]uint64),
+			now:              time.Unix(1700000000, 0),
+		}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			env.out.Reset()
 			env.t = t
@@ -38,19 +43,19 @@ func TestTranscripts(t *testing.T) {
 	})
 }
 
-// transcriptEnv is a cluster of cores with the messages in flight.
+// transcriptEnv is a cluster of cores and the messages in flight between them.
 type transcriptEnv struct {
 	t           *testing.T
 	nodes       map[uint64]*transcriptNode
 	inFlight    []*raftpb.Message
-	partitioned []uint64    // isolated nodes
-	brokenLinks [][2]uint64 // sender and receiver of broken links
+	partitioned []uint64    // nodes that can neither send nor receive
+	brokenLinks [][2]uint64 // one-way links that drop messages, as {from, to}
 	now         time.Time
 	out         strings.Builder
 
-	holdSnapshots    bool // snapshot transfers last until the script ends them
+	holdSnapshots    bool // whether transfers stay in flight until the script finishes them
 	snapshots        []inFlightSnapshot
-	partialSnapshots map[uint64]uint64 // index of a partly received snapshot, which transports keep, by node
+	partialSnapshots map[uint64]uint64 // index of the snapshot that each node has partly received
 }
 
 type inFlightSnapshot struct {
@@ -62,10 +67,10 @@ type transcriptNode struct {
 	*manualReplica
 	env         *transcriptEnv
 	id          uint64
-	holdApplies bool // delays applying
+	holdApplies bool // whether committed entries wait for the apply command
 }
 
-// runUntilIdle completes all work of a node.
+// runUntilIdle runs the node until it has no work left.
 func (n *transcriptNode) runUntilIdle() {
 	for n.advance(); len(n.appends) > 0 || len(n.applies) > 0 && !n.holdApplies; n.advance() {
 		if len(n.appends) == 0 {
@@ -76,7 +81,33 @@ func (n *transcriptNode) runUntilIdle() {
 	}
 }
 
-// handle executes a command of a script.
+// handle executes one command of a script. The argument id selects the node that acts, and to
+// selects the node that it acts on.
+//
+//	nodes count=N [settings]       create nodes; see addNode for the settings
+//	init id                        bootstrap a single-node cluster
+//	propose id                     submit the puts in the input, one key=value per line
+//	read id, lease-read id         request a read
+//	tick id [count=N]              tick a node
+//	advance-clock [id] time=D      advance the clock of all nodes, and run one of them
+//	add-learner id to              add a learner
+//	change-voters id voters=1/2    replace the voters; with retain, former voters become learners
+//	remove id to                   remove a node
+//	transfer id to                 transfer leadership
+//	compact id                     take a snapshot and compact the log
+//	partition id                   drop all messages to and from a node
+//	break-link id to               drop all messages from one node to another
+//	heal                           undo partition and break-link
+//	deliver count=N                deliver the next messages
+//	stabilize [quiet]              deliver messages until none are in flight
+//	drop-messages                  drop all messages in flight
+//	hold-applies id, apply id      pause and resume applying
+//	hold-snapshots                 keep new snapshot transfers in flight
+//	stop-holding-snapshots         complete new snapshot transfers immediately again
+//	finish-snapshot id to          complete a held transfer
+//	fail-snapshot id to            interrupt a held transfer halfway
+//	status id, counters id         print the state of a node
+//	hashes                         compare the stores of all nodes
 func (env *transcriptEnv) handle(d *datadriven.TestData) {
 	var id, to, count uint64
 	d.MaybeScanArgs(env.t, "id", &id)
@@ -95,15 +126,10 @@ func (env *transcriptEnv) handle(d *datadriven.TestData) {
 		var writes []Write
 		for line := range strings.SplitSeq(strings.TrimSpace(d.Input), "\n") {
 			key, value, _ := strings.Cut(line, "=")
-			p := Write{
-				Command: kv.Command{Kind: kv.KindPut, Key: []byte(key), Value: []byte(value)},
-				Waiter:  printWaiter{n, key},
-			}
-			p.size = kv.CommandSize(&p.Command)
-			writes = append(writes, p)
+			writes = append(writes, newPut(key, []byte(value), printWaiter{node: n, key: key}))
 		}
 		n.core.Enqueue(writes, env.now)
-	case "pass": // advances the clock
+	case "advance-clock":
 		var text string
 		d.ScanArgs(env.t, "time", &text)
 		passed, err := time.ParseDuration(text)
@@ -112,9 +138,9 @@ func (env *transcriptEnv) handle(d *datadriven.TestData) {
 		}
 		env.now = env.now.Add(passed)
 	case "read":
-		n.core.Read(printReadWaiter{n, "read"})
+		n.core.Read(printReadWaiter{node: n, label: "read"})
 	case "lease-read":
-		n.core.ReadUnderLease(printReadWaiter{n, "lease read"})
+		n.core.ReadUnderLease(printReadWaiter{node: n, label: "lease read"})
 	case "tick":
 		count = 1
 		d.MaybeScanArgs(env.t, "count", &count)
@@ -142,11 +168,12 @@ func (env *transcriptEnv) handle(d *datadriven.TestData) {
 		n.core.TransferLeadership(to, func(err error) { env.printf("%d: transfer to %d: err=%v\n", id, to, err) })
 	case "compact":
 		n.core.compactNow()
-	case "cut":
+	case "partition":
 		env.partitioned = append(env.partitioned, id)
 		return
 	case "heal":
-		env.partitioned, env.brokenLinks = nil, nil
+		env.partitioned = nil
+		env.brokenLinks = nil
 		return
 	case "deliver":
 		d.ScanArgs(env.t, "count", &count)
@@ -170,7 +197,8 @@ func (env *transcriptEnv) handle(d *datadriven.TestData) {
 		return
 	case "counters":
 		c := n.core.Status().Counters
-		env.printf("read_rounds=%d lease_reads=%d lease_fallbacks=%d votes_rejected=%d\n", c.ReadRounds, c.LeaseReads, c.LeaseFallbacks, c.VotesRejected)
+		env.printf("read_rounds=%d lease_reads=%d lease_fallbacks=%d votes_rejected=%d\n",
+			c.ReadRounds, c.LeaseReads, c.LeaseFallbacks, c.VotesRejected)
 		return
 	case "hold-applies":
 		n.holdApplies = true
@@ -180,19 +208,19 @@ func (env *transcriptEnv) handle(d *datadriven.TestData) {
 	case "hold-snapshots":
 		env.holdSnapshots = true
 		return
-	case "pass-snapshots":
+	case "stop-holding-snapshots":
 		env.holdSnapshots = false
 		return
-	case "finish-snapshot", "break-snapshot":
+	case "finish-snapshot", "fail-snapshot":
 		env.endSnapshot(d, id, to, d.Cmd == "finish-snapshot")
 		return
 	case "hashes":
 		env.printHashes()
 		return
-	case "cut-link":
+	case "break-link":
 		env.brokenLinks = append(env.brokenLinks, [2]uint64{id, to})
 		return
-	case "lose":
+	case "drop-messages":
 		env.inFlight = nil
 		return
 	default:
@@ -204,21 +232,22 @@ func (env *transcriptEnv) handle(d *datadriven.TestData) {
 	}
 }
 
-// printQueue prints the number of queued commands.
+// printQueue prints how many commands are queued, if there are any.
 func (n *transcriptNode) printQueue() {
 	c := n.core
 	if len(c.queue) == 0 {
 		return
 	}
-	n.env.printf("%d: %d commands wait, %d entries in flight", n.id, len(c.queue), len(c.pending))
+	n.env.printf("%d: queued_commands=%d entries_in_flight=%d", n.id, len(c.queue), len(c.pending))
 	if at := c.WakeAt(); !at.IsZero() {
-		n.env.printf(", to be woken in %s", at.Sub(n.env.now))
+		n.env.printf(" wake_in=%s", at.Sub(n.env.now))
 	}
 	n.env.printf("\n")
 }
 
 func (env *transcriptEnv) printf(format string, args ...any) { fmt.Fprintf(&env.out, format, args...) }
 
+// addNode creates a node with the settings in the command's arguments.
 func (env *transcriptEnv) addNode(id uint64, d *datadriven.TestData) {
 	cfg := testConfig(id)
 	cfg.Batching.MaxCount = 100
@@ -245,17 +274,23 @@ func (env *transcriptEnv) addNode(id uint64, d *datadriven.TestData) {
 	env.nodes[id] = n
 }
 
-// testConfig returns the settings of the replicas in tests.
+// testConfig returns the default configuration of a replica in tests.
 func testConfig(id uint64) Config {
 	return Config{
-		ID: id, Incarnation: 100 + id,
-		Tick: 10 * time.Millisecond, ElectionTicks: 10,
-		AppendSize: 1 << 20, InflightMsgs: 64,
-		Batching: Batching{Strategy: BatchGreedy, MaxCount: 1000, MaxBytes: 1 << 20}, PackSize: 1 << 16,
-		LogEntries: 1000, LogSize: 64 << 20,
+		ID:                   id,
+		Incarnation:          100 + id,
+		Tick:                 10 * time.Millisecond,
+		ElectionTicks:        10,
+		AppendSize:           1 << 20,
+		InflightMsgs:         64,
+		Batching:             Batching{Strategy: BatchGreedy, MaxCount: 1000, MaxBytes: 1 << 20},
+		PackSize:             1 << 16,
+		LogEntries:           1000,
+		LogSize:              64 << 20,
 		SnapshotResumeWindow: time.Second,
-		AdmissionOps:         100000, AdmissionBytes: 256 << 20,
-		Logger: slog.New(slog.DiscardHandler),
+		AdmissionOps:         100000,
+		AdmissionBytes:       256 << 20,
+		Logger:               slog.New(slog.DiscardHandler),
 	}
 }
 
@@ -264,17 +299,21 @@ func (n *transcriptNode) member() *kvv1.Member { return memberFor(n.core) }
 // memberFor returns the membership record of a core.
 func memberFor(c *core) *kvv1.Member {
 	return &kvv1.Member{
-		Id: c.cfg.ID, Incarnation: c.cfg.Incarnation,
-		Address: fmt.Sprintf("client%d", c.cfg.ID), PeerAddress: fmt.Sprintf("peer%d", c.cfg.ID),
+		Id:          c.cfg.ID,
+		Incarnation: c.cfg.Incarnation,
+		Address:     fmt.Sprintf("client%d", c.cfg.ID),
+		PeerAddress: fmt.Sprintf("peer%d", c.cfg.ID),
 	}
 }
 
+// printChange returns a callback that prints the result of a membership change.
 func (n *transcriptNode) printChange(what string) func(*kvv1.Membership, error) {
 	return func(m *kvv1.Membership, err error) {
 		n.env.printf("%d: %s: voters=%v learners=%v err=%v\n", n.id, what, m.GetVoters(), m.GetLearners(), err)
 	}
 }
 
+// printWaiter prints the result of a put.
 type printWaiter struct {
 	node *transcriptNode
 	key  string
@@ -284,6 +323,7 @@ func (w printWaiter) Done(_ int, r kv.Result, err error) {
 	w.node.env.printf("%d: put %s: index=%d revision=%d err=%v\n", w.node.id, w.key, r.Index, r.Revision, err)
 }
 
+// printReadWaiter prints the result of a read.
 type printReadWaiter struct {
 	node  *transcriptNode
 	label string
@@ -293,11 +333,12 @@ func (w printReadWaiter) Ready(err error) {
 	w.node.env.printf("%d: %s: keys=%d err=%v\n", w.node.id, w.label, w.node.store.State().Keys, err)
 }
 
-// stabilize delivers messages in order until none are left. Nodes hold some back until the clock goes on.
+// stabilize delivers messages in order until none are in flight. Messages that a node is delaying
+// are not sent until the clock advances.
 func (env *transcriptEnv) stabilize(quiet bool) {
 	for steps := 0; len(env.inFlight) > 0; steps++ {
 		if steps > 5000 {
-			env.t.Fatal("does not come to rest")
+			env.t.Fatal("the cluster did not stabilize")
 		}
 		env.deliver(quiet)
 	}
@@ -308,23 +349,25 @@ func (env *transcriptEnv) deliver(quiet bool) {
 	m := env.inFlight[0]
 	env.inFlight = env.inFlight[1:]
 	text := raft.DescribeMessage(m, describeEntry)
-	lost := slices.Contains(env.partitioned, m.GetFrom()) || slices.Contains(env.partitioned, m.GetTo()) ||
-		slices.Contains(env.brokenLinks, [2]uint64{m.GetFrom(), m.GetTo()}) || env.nodes[m.GetTo()] == nil
+	partitioned := slices.Contains(env.partitioned, m.GetFrom()) || slices.Contains(env.partitioned, m.GetTo())
+	linkBroken := slices.Contains(env.brokenLinks, [2]uint64{m.GetFrom(), m.GetTo()})
+	lost := partitioned || linkBroken || env.nodes[m.GetTo()] == nil
 	if lost {
 		if m.GetType() == raftpb.MsgSnap {
 			env.nodes[m.GetFrom()].core.ReportSnapshot(m.GetTo(), false)
 		}
 		env.nodes[m.GetFrom()].core.ReportUnreachable(m.GetTo())
+		text += " (dropped)"
 	}
 	if !quiet {
-		env.printf("%s%s\n", text, map[bool]string{true: " (lost)"}[lost])
+		env.printf("%s\n", text)
 	}
 	if lost {
 		return
 	}
 	to := env.nodes[m.GetTo()]
 	if m.GetType() == raftpb.MsgSnap {
-		s := inFlightSnapshot{m, env.nodes[m.GetFrom()].core.snapshots.view}
+		s := inFlightSnapshot{message: m, view: env.nodes[m.GetFrom()].core.snapshots.view}
 		if env.holdSnapshots {
 			env.beginSnapshot(s)
 		} else {
@@ -337,29 +380,30 @@ func (env *transcriptEnv) deliver(quiet bool) {
 	to.printQueue()
 }
 
-// beginSnapshot starts a transfer. Like a transport, it decides where to resume.
+// beginSnapshot starts a held transfer. Like the real transport, it resumes a partial transfer of
+// the same snapshot.
 func (env *transcriptEnv) beginSnapshot(s inFlightSnapshot) {
 	env.snapshots = append(env.snapshots, s)
 	to := s.message.GetTo()
-	half, some := env.partialSnapshots[to]
+	partialIndex, hasPartial := env.partialSnapshots[to]
 	switch {
-	case !some:
-		env.printf("%d: begins to take in a snapshot\n", to)
-	case half == s.message.GetSnapshot().GetMetadata().GetIndex():
-		env.printf("%d: goes on with the snapshot it has half of\n", to)
+	case !hasPartial:
+		env.printf("%d: receiving a snapshot\n", to)
+	case partialIndex == s.message.GetSnapshot().GetMetadata().GetIndex():
+		env.printf("%d: resuming a partial snapshot\n", to)
 	default:
-		env.printf("%d: drops the half it has, another snapshot begins\n", to)
+		env.printf("%d: discarding a partial snapshot and receiving a new one\n", to)
 	}
 	delete(env.partialSnapshots, to)
 }
 
-// endSnapshot ends the oldest transfer between two nodes.
+// endSnapshot completes the oldest held transfer between two nodes, or fails it if ok is false.
 func (env *transcriptEnv) endSnapshot(d *datadriven.TestData, from, to uint64, ok bool) {
 	i := slices.IndexFunc(env.snapshots, func(s inFlightSnapshot) bool {
 		return s.message.GetFrom() == from && s.message.GetTo() == to
 	})
 	if i < 0 {
-		d.Fatalf(env.t, "no snapshot is on its way from %d to %d", from, to)
+		d.Fatalf(env.t, "no snapshot is in flight from %d to %d", from, to)
 	}
 	s := env.snapshots[i]
 	env.snapshots = slices.Delete(env.snapshots, i, i+1)
@@ -372,24 +416,29 @@ func (env *transcriptEnv) endSnapshot(d *datadriven.TestData, from, to uint64, o
 	env.nodes[from].runUntilIdle()
 }
 
+// deliverSnapshot delivers a snapshot and reports the success to its sender.
 func (env *transcriptEnv) deliverSnapshot(s inFlightSnapshot) {
-	from, to := env.nodes[s.message.GetFrom()], env.nodes[s.message.GetTo()]
+	from := env.nodes[s.message.GetFrom()]
+	to := env.nodes[s.message.GetTo()]
 	to.core.StepSnapshot(s.message, roundTripSnapshot(env.t, s.view))
 	to.runUntilIdle()
 	from.core.ReportSnapshot(s.message.GetTo(), true)
 	from.runUntilIdle()
 }
 
-// printHashes prints which nodes have equal states.
+// printHashes prints whether each node's store is equal to that of node 1.
 func (env *transcriptEnv) printHashes() {
 	for id := uint64(1); id <= uint64(len(env.nodes)); id++ {
-		view, first := env.nodes[id].store.View(), env.nodes[1].store.View()
-		same := map[bool]string{true: "the state of node 1", false: "another state"}[view.Hash() == first.Hash()]
-		env.printf("%d: index %d, %s\n", id, view.State().Index, same)
+		view := env.nodes[id].store.View()
+		comparison := "differs from node 1"
+		if view.Hash() == env.nodes[1].store.View().Hash() {
+			comparison = "same as node 1"
+		}
+		env.printf("%d: index %d, %s\n", id, view.State().Index, comparison)
 	}
 }
 
-// roundTripSnapshot encodes and decodes a view, like the transport.
+// roundTripSnapshot encodes and decodes a view, as the transport would.
 func roundTripSnapshot(t *testing.T, v *kv.View) *kv.View {
 	t.Helper()
 	d := kv.NewSnapshotDecoder()
@@ -399,7 +448,7 @@ func roundTripSnapshot(t *testing.T, v *kv.View) *kv.View {
 	return out
 }
 
-// describeEntry describes an entry without fields that differ between runs.
+// describeEntry formats an entry's data, leaving out the fields that differ between runs.
 func describeEntry(data []byte) string {
 	if len(data) == 0 {
 		return "empty"

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"io"
 	"time"
 
@@ -11,81 +10,61 @@ import (
 	"raftlab/kv"
 )
 
-// Errors that a caller can act on. Except for ErrUnknownOutcome, they guarantee that the
-// operation has no effect, now or later.
-var (
-	// ErrNotLeader means that another node must be asked. The write reached no log, or
-	// a new leader replaced it.
-	ErrNotLeader = errors.New("not the leader")
-	// ErrOverloaded means that the admission limits are reached.
-	ErrOverloaded = errors.New("overloaded")
-	// ErrFull means that memory or the disk has no room for more data. Deletes and reads still
-	// work.
-	ErrFull = errors.New("full")
-	// ErrTooLarge means that some peer can't receive an entry of this size.
-	ErrTooLarge = errors.New("entry too large")
-	// ErrStopped means that the node is stopping.
-	ErrStopped = errors.New("node is stopping")
-	// ErrUnknownOutcome means that the command may still be applied. This node stopped,
-	// or it lost leadership and did not learn the outcome from another leader in time.
-	ErrUnknownOutcome = errors.New("outcome unknown")
-	// ErrRejected means that the current membership does not allow the change.
-	ErrRejected = errors.New("refused")
-	// ErrNoLeader means that a read found no leader in time.
-	ErrNoLeader = errors.New("no leader")
-	// ErrBehind means that this node's store lagged too far behind to answer a read in
-	// time. Another node may answer it.
-	ErrBehind = errors.New("this node does not keep up")
-)
-
-// Log holds the raft log and hard state in memory, where raft reads them. With a Journal
-// it contains durable entries only. One goroutine at a time uses it.
+// Log holds the Raft log and hard state in memory, where Raft reads them. If the replica has a
+// WAL, the log only contains durable entries. It is used by one goroutine at a time.
 type Log interface {
 	raft.Storage
-	// Append replaces all entries from the index of the first new one. It sets the hard
-	// state unless hs is empty. An error is fatal to the node.
+	// Append adds entries, replacing all existing entries from the index of the first one onward.
+	// It also sets the hard state, unless hs is empty. An error is fatal to the node.
 	Append(entries []*raftpb.Entry, hs *raftpb.HardState) error
-	// Restore replaces the log by a snapshot with this metadata.
+	// Restore discards all entries and restarts the log at a snapshot.
 	Restore(meta *raftpb.SnapshotMetadata)
-	// Compact drops the entries up to and including index.
+	// Compact discards the entries up to and including index.
 	Compact(index uint64) error
-	// Bytes returns the size of the entries in bytes.
+	// Bytes returns the total size of the entries in bytes.
 	Bytes() uint64
 }
 
-// WAL makes the log durable. Every error is fatal to the node, except for ErrFull of
-// SaveSnapshot: the disk has no room for the snapshot now.
+// WAL is a write-ahead log with snapshots, which makes the Raft log durable. All errors are fatal
+// to the node, except that SaveSnapshot may return ErrFull if the snapshot does not fit on the disk
+// at the moment.
 type WAL interface {
-	// Write makes appends durable, in order. They contain entries, hard state, and
-	// restarts of the log at a snapshot. Raft acknowledges them when Write returns. Calls
-	// don't overlap.
+	// Write makes messages of type MsgStorageAppend durable, in order. Each may carry entries, hard
+	// state, and the metadata of a snapshot at which the log restarts. Raft acknowledges them when
+	// Write returns. Write is not called concurrently with itself.
 	Write(appends []*raftpb.Message) error
-	// SaveSnapshot stores the output of write as the state at meta. When it returns, the
-	// snapshot survives a crash. Calls don't overlap.
+	// SaveSnapshot stores the output of write as the snapshot described by meta. The snapshot must
+	// be durable when it returns. SaveSnapshot is not called concurrently with itself.
 	SaveSnapshot(meta *raftpb.SnapshotMetadata, write func(io.Writer) error) error
-	// Release drops the log up to the saved snapshot at index. It may overlap Write.
+	// Release discards the part of the WAL that is covered by the saved snapshot at index. It may
+	// be called concurrently with Write.
 	Release(index uint64) error
 }
 
-// Waiter receives the results of writes. Done runs exactly once for each write, with its
-// tag, perhaps before Submit returns. Raft may stand still meanwhile, so Done must not block.
+// Waiter receives the results of writes.
 type Waiter interface {
+	// Done is called exactly once for each accepted write, with the write's Tag, possibly before
+	// Submit returns. It may run on the goroutine that drives Raft, so it must not block.
 	Done(tag int, result kv.Result, err error)
 }
 
-// Write is a command for the log. Its bytes must not change before Done.
+// Write is a command to be replicated, together with the receiver of its result.
 type Write struct {
+	// Command is the command to apply. Its keys and values must not be modified until Waiter.Done
+	// is called.
 	Command kv.Command
-	Waiter  Waiter
-	Tag     int
+	// Waiter receives the result.
+	Waiter Waiter
+	// Tag is passed to Waiter.Done, so that one Waiter can serve many writes.
+	Tag int
 
-	size      int           // encoded size in bytes, set on admission
-	arrivedAt time.Duration // relative to Core.began
+	size      int           // encoded size of Command in bytes; set by Submit
+	arrivedAt time.Duration // relative to core.startTime
 }
 
-// ReadWaiter waits for a read barrier. Ready runs exactly once, perhaps before Read returns,
-// and must not block. If err is nil, the store contains every write that was
-// acknowledged before the read began.
+// ReadWaiter waits for a read barrier.
 type ReadWaiter interface {
+	// Ready is called exactly once, possibly before Read returns, and must not block. If err is nil,
+	// the store contains every write that was acknowledged before the read started.
 	Ready(err error)
 }

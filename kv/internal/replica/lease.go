@@ -9,92 +9,118 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// lease lets the leader answer reads without a ReadIndex round. For a while after a
-// quorum has answered it, no other node can become leader.
+// lease lets the leader serve linearizable reads without a ReadIndex round. It relies on the fact
+// that no other node can become leader for a while after a quorum has acknowledged this one.
 //
-// Duration. A confirmed ReadIndex round that began at time t proves that a quorum heard
-// this leader after t. For the next ElectionTicks ticks, no node of that quorum votes for
-// another candidate (promise) or campaigns (raft's election timeout is no shorter). Every
-// new leader needs a vote from that quorum. But n ticks may take little more than n-2
-// tick intervals: the first may be due at once, and the second may be late because the
-// goroutine was busy. So the lease ends at t + (ElectionTicks-2) ticks, less a tenth for
-// clock drift. Raft's own lease (ReadOnlyLeaseBased) counts the leader's ticks, which
-// stop with the process (pitfall 13).
+// # Duration
 //
-// Early end. MsgTimeoutNow makes a node campaign at once, and promises don't hold back
-// votes for it. The message may arrive at any time in the term, so a term has no lease
-// after sending it. A membership change also ends the lease. The quorum therefore belongs
-// to the current configuration or to the one before, and quorums of successive
-// configurations intersect.
+// A confirmed ReadIndex round that started at time t proves that a quorum heard from this leader
+// after t. For the next ElectionTicks ticks, no node in that quorum votes for another candidate
+// (see renewPromise) or campaigns itself (Raft's election timeout is at least that long), and any
+// new leader needs a vote from that quorum.
 //
-// Other timeouts. Nodes may have another tick or election-ticks, for example while they
-// are restarted with new ones. So each answer to a heartbeat tells how long a lease may
-// count on it, and the shortest of all counts.
+// However, n ticks can pass in little more than n-2 tick intervals: the first tick may be a late
+// one that is delivered immediately because the goroutine was busy, and the second may be due right
+// after it. The lease therefore lasts for ElectionTicks-2 intervals from t, minus 10% for clock
+// drift. Raft's own lease (ReadOnlyLeaseBased) is not used, because it counts the leader's ticks,
+// which stop while the process is suspended (pitfall 13).
 //
-// Restarts. A node that restarts may have made a promise just before, under settings that it
-// no longer has. So it records [Config.LeasePromise] on disk before it makes that promise, and
-// after a restart neither votes nor campaigns until [Config.PreviousLeasePromise] has passed.
+// # Revocation
 //
-// Assumptions. The nodes' clocks never stop, and their rates differ by less than a tenth.
-// A stopped process or a long garbage collection does no harm. A suspended virtual machine
-// does: its clock stands still while the others elect a leader.
+// MsgTimeoutNow makes a node campaign immediately, and the promise not to vote does not apply to
+// that election. The message may be delivered at any later time in the term, so a leader that has
+// sent it holds no lease for the rest of the term.
+//
+// A membership change also revokes the lease. The quorum behind a lease therefore belongs to the
+// current configuration or to the previous one, and the quorums of successive configurations
+// intersect.
+//
+// # Different timeouts
+//
+// Nodes may have different values for tick and election-ticks, for example during a rolling
+// restart that changes them. Each heartbeat response therefore states how long a lease may rely on
+// its sender, and the leader uses the minimum.
+//
+// # Restarts
+//
+// A node may have made a promise just before it restarted, under settings that it no longer has.
+// It therefore records [Config.LeasePromise] on disk before making that promise, and after a
+// restart it neither votes nor campaigns until [Config.PreviousLeasePromise] has passed.
+//
+// # Assumptions
+//
+// The nodes' monotonic clocks never stop, and their rates differ by less than 10%. A suspended
+// process or a long GC pause is harmless. A suspended virtual machine is not, because its clock
+// stands still while the other nodes elect a new leader.
 type lease struct {
-	localPromise time.Duration            // how long other leaders may count on this node; not positive with few ElectionTicks
-	peerPromises map[uint64]time.Duration // the same of other nodes, by their last answers
-	duration     time.Duration            // the shortest of the last round
-	expiry       time.Time
-	term         uint64 // to which until belongs
-	transferTerm uint64 // in which this node last sent MsgTimeoutNow
-	requested    bool   // a read has asked for the lease since the last round
+	// localPromise is how long a leader may rely on this node, after allowing for clock drift. It
+	// is not positive if ElectionTicks is too small for leases.
+	localPromise time.Duration
+	// peerPromises holds the same for each peer, as stated in its last heartbeat response.
+	peerPromises map[uint64]time.Duration
 
-	// holdUntil is when the election timeout of a restarted node starts to count. It lies after the start only if
-	// the promise before the restart was longer than this node's.
+	duration     time.Duration // the minimum of all promises as of the last round
+	expiry       time.Time
+	term         uint64 // the term to which expiry applies
+	transferTerm uint64 // the last term in which this node sent MsgTimeoutNow
+	requested    bool   // whether a read has asked for the lease since the last round started
+
+	// holdUntil is when a restarted node's election timeout starts to run. It is only later than
+	// the start time if the promise from before the restart was longer than the current one.
 	holdUntil time.Time
 }
 
-// clockDriftDivisor is the divisor of the lease that is given up for clock drift.
+// clockDriftDivisor determines the safety margin for clock drift: a promise is shortened by
+// 1/clockDriftDivisor.
 const clockDriftDivisor = 10
 
-// maxLeasePromise bounds the wait after a restart, even if a node once ran with an absurd election timeout.
+// maxLeasePromise bounds the wait after a restart, even if the node previously ran with an
+// extremely long election timeout.
 const maxLeasePromise = 10 * time.Second
 
-// LeasePromise returns how long after a leader's message this node guarantees that it helps elect no other leader.
-// Lease reads rely on it. It is 0 if ElectionTicks is too small for leases.
+// LeasePromise returns how long after hearing from a leader this node guarantees not to help elect
+// another one. Lease reads rely on this promise. It is 0 if ElectionTicks is too small for leases.
 func (c *Config) LeasePromise() time.Duration {
 	return min(time.Duration(c.ElectionTicks-2)*c.Tick, maxLeasePromise)
 }
 
 func (l *lease) init(cfg Config, now time.Time) {
-	l.localPromise = cfg.LeasePromise()
-	l.holdUntil = now.Add(cfg.PreviousLeasePromise - l.localPromise)
-	l.localPromise -= l.localPromise / clockDriftDivisor
-	l.duration, l.peerPromises = l.localPromise, make(map[uint64]time.Duration)
+	promise := cfg.LeasePromise()
+	l.holdUntil = now.Add(cfg.PreviousLeasePromise - promise)
+	l.localPromise = promise - promise/clockDriftDivisor
+	l.duration = l.localPromise
+	l.peerPromises = make(map[uint64]time.Duration)
 }
 
-// attachPromise adds this node's time to its answer to a heartbeat, in a field that raft doesn't use there.
-func (l *lease) attachPromise(m *raftpb.Message) {
-	m.RejectHint = new(uint64(max(0, l.localPromise.Microseconds())))
-}
+// localPromiseMicros returns localPromise as it is sent to peers.
+func (l *lease) localPromiseMicros() uint64 { return uint64(max(0, l.localPromise.Microseconds())) }
 
-// recordPromise reads the time of another node from its answer.
+// attachPromise adds this node's promise to a heartbeat response. It is carried in RejectHint,
+// which Raft does not use in that message type.
+func (l *lease) attachPromise(m *raftpb.Message) { m.RejectHint = new(l.localPromiseMicros()) }
+
+// recordPromise records a peer's promise if m is a heartbeat response.
 func (l *lease) recordPromise(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgHeartbeatResp {
-		l.peerPromises[m.GetFrom()] = time.Duration(min(m.GetRejectHint(), uint64(max(0, l.localPromise.Microseconds())))) * time.Microsecond
+		micros := min(m.GetRejectHint(), l.localPromiseMicros())
+		l.peerPromises[m.GetFrom()] = time.Duration(micros) * time.Microsecond
 	}
 }
 
-// renew extends the lease after a confirmed round.
-func (l *lease) renew(began time.Time, term uint64) {
+// renew extends the lease after the confirmation of a round that started at roundStart.
+func (l *lease) renew(roundStart time.Time, term uint64) {
 	l.duration = l.localPromise
-	for _, promised := range l.peerPromises {
-		l.duration = min(l.duration, promised)
+	for _, promise := range l.peerPromises {
+		l.duration = min(l.duration, promise)
 	}
-	if until := began.Add(l.duration); l.duration > 0 && (l.term != term || until.After(l.expiry)) {
-		l.expiry, l.term = until, term
+	expiry := roundStart.Add(l.duration)
+	if l.duration > 0 && (l.term != term || expiry.After(l.expiry)) {
+		l.expiry = expiry
+		l.term = term
 	}
 }
 
-// leaseExpiry returns the end of the lease, or the zero time if there is none.
+// leaseExpiry returns the time at which the lease expires, or the zero time if there is no lease.
 func (c *core) leaseExpiry() time.Time {
 	l := &c.lease
 	if c.role != raft.StateLeader || l.term != c.term || l.transferTerm == c.term {
@@ -103,35 +129,39 @@ func (c *core) leaseExpiry() time.Time {
 	return l.expiry
 }
 
-// shouldRenewLease reports whether a new round should renew the lease. It is due at half time, so
-// that a lost round can be repeated.
+// shouldRenewLease reports whether a round should be started to renew the lease. Renewal starts
+// halfway through the lease, which leaves time to retry a lost round.
 func (c *core) shouldRenewLease() bool {
 	l := &c.lease
-	return l.requested && l.duration > 0 && c.role == raft.StateLeader &&
-		l.transferTerm != c.term && !c.leaseExpiry().After(c.now.Add(l.duration/2))
+	canHoldLease := l.duration > 0 && c.role == raft.StateLeader && l.transferTerm != c.term
+	return l.requested && canHoldLease && !c.leaseExpiry().After(c.now.Add(l.duration/2))
 }
 
-// ReadUnderLease queues a linearizable read for the leader. With a lease, the leader
-// answers it from its store, and otherwise as Read does. Other nodes refuse it.
+// ReadUnderLease queues a linearizable read on the leader. A leader that holds the lease serves it
+// without a ReadIndex round, and one that does not falls back to Read. Other nodes reject it.
 func (c *core) ReadUnderLease(w ReadWaiter) { c.leaseReads = append(c.leaseReads, w) }
 
-// serveLeaseReads handles the queued lease reads. They wait until every committed entry is
-// applied, not just every acknowledged one. A follower may have applied more than the
-// leader, and shown it to a client, but never more than the leader has committed.
+// serveLeaseReads handles the queued lease reads.
+//
+// They wait until every committed entry is applied, not just every acknowledged one. A follower
+// may have applied more than the leader and exposed it to a client, but it can never have applied
+// more than the leader has committed.
 func (c *core) serveLeaseReads(eff *effects) {
 	if len(c.leaseReads) == 0 {
 		return
 	}
 	n := uint64(len(c.leaseReads))
 	c.lease.requested = true
+
 	switch {
 	case c.role != raft.StateLeader:
-		eff.completedReads = append(eff.completedReads, completedReads{waiters: slices.Clone(c.leaseReads), err: ErrNotLeader})
+		rejected := completedReads{waiters: slices.Clone(c.leaseReads), err: ErrNotLeader}
+		eff.completedReads = append(eff.completedReads, rejected)
 	case c.leaseExpiry().After(c.now):
 		c.counters.LeaseReads += n
 		reads := make([]pendingRead, n)
 		for i, w := range c.leaseReads {
-			reads[i] = pendingRead{w, c.reads.ticks}
+			reads[i] = pendingRead{waiter: w, since: c.reads.ticks}
 		}
 		c.reads.waitForIndex(c.committed, reads)
 	default:
@@ -140,18 +170,18 @@ func (c *core) serveLeaseReads(eff *effects) {
 			c.reads.add(w)
 		}
 	}
-	clear(c.leaseReads)
-	c.leaseReads = c.leaseReads[:0]
+	resetSlice(&c.leaseReads)
 }
 
-// campaignTransfer marks votes after MsgTimeoutNow. Raft does not export it.
+// campaignTransfer is the context of the vote requests that follow a MsgTimeoutNow. The raft
+// package does not export it.
 var campaignTransfer = []byte("CampaignTransfer")
 
-// renewPromise makes this node refuse its vote for one election timeout after a leader's
-// message. Raft's CheckQuorum does so only while the node remembers its leader. A restart
-// or any message of a higher term makes it forget.
+// renewPromise makes this node withhold its vote for one election timeout if m is from a leader.
+// Raft's CheckQuorum does the same, but only while the node remembers its leader, and a restart or
+// any message with a higher term makes it forget.
 func (c *core) renewPromise(m *raftpb.Message) {
-	switch m.GetType() { //nolint:exhaustive // only a leader sends these
+	switch m.GetType() { //nolint:exhaustive // these are the types that only a leader sends
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		if m.GetTerm() >= c.term {
 			c.noVoteBefore = c.ticks + uint64(c.cfg.ElectionTicks)
@@ -159,8 +189,8 @@ func (c *core) renewPromise(m *raftpb.Message) {
 	}
 }
 
-// honorPreviousPromise renews the promise not to vote while a longer one from before the restart may still count. It
-// reports whether it did, in which case this node must not campaign either.
+// honorPreviousPromise keeps withholding this node's vote while a leader may still rely on a longer
+// promise from before the restart. If it returns true, the node must not campaign either.
 func (c *core) honorPreviousPromise() bool {
 	if c.role != raft.StateFollower || !c.now.Before(c.lease.holdUntil) {
 		return false
@@ -169,9 +199,12 @@ func (c *core) honorPreviousPromise() bool {
 	return true
 }
 
-// shouldRejectVote reports whether the promise forbids the vote that a message asks for. Raft
-// itself refuses requests of earlier terms, and answers with the current term.
+// shouldRejectVote reports whether m requests a vote that would break this node's promise. Requests
+// from earlier terms are left to Raft, which rejects them and responds with the current term.
 func (c *core) shouldRejectVote(m *raftpb.Message) bool {
-	vote := m.GetType() == raftpb.MsgVote || m.GetType() == raftpb.MsgPreVote
-	return vote && m.GetTerm() > c.term && c.ticks < c.noVoteBefore && !bytes.Equal(m.GetContext(), campaignTransfer)
+	if m.GetType() != raftpb.MsgVote && m.GetType() != raftpb.MsgPreVote {
+		return false
+	}
+	isTransfer := bytes.Equal(m.GetContext(), campaignTransfer)
+	return m.GetTerm() > c.term && c.ticks < c.noVoteBefore && !isTransfer
 }

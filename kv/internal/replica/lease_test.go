@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,21 +17,20 @@ import (
 	"raftlab/kv/internal/storage"
 )
 
-// stepDuration is the duration of a step in the random walk. It is short enough that tickers
-// are often late, and long enough that nodes handle most ticks.
+// stepDuration is how far the clock advances in each step of TestRandomCluster. It is long enough
+// that ticks are often late, and short enough that nodes handle most of them.
 const stepDuration = 250 * time.Microsecond
 
-// time returns the time on the node's clock. It runs up to 9 % faster or slower than
-// that of another node.
+// time returns the time on the node's own clock, which runs up to 9% faster or slower than that of
+// another node.
 func (n *testNode) time() time.Time {
 	start := time.Unix(1700000000, 0)
 	passed := n.env.now.Sub(start)
 	return start.Add(passed * time.Duration(94+3*n.id) / 100)
 }
 
-// tickDue ticks n or the next node with a due ticker, and returns it. If no ticker is
-// due, it returns n. Like a time.Ticker, each node keeps one late tick and drops the
-// others.
+// tickDue ticks the first node, starting from n, whose ticker has fired, and returns it. It returns
+// n if there is none. Like a time.Ticker, a node keeps one late tick and drops the others.
 func (env *testCluster) tickDue(n *testNode) *testNode {
 	for i := range env.nodes {
 		due := env.nodes[(int(n.id)+i-1)%len(env.nodes)]
@@ -46,6 +44,7 @@ func (env *testCluster) tickDue(n *testNode) *testNode {
 	return n
 }
 
+// leaseReads returns the number of reads that all nodes together have served under a lease.
 func (env *testCluster) leaseReads() (n uint64) {
 	for _, node := range env.nodes {
 		n += node.core.counters.LeaseReads
@@ -53,18 +52,24 @@ func (env *testCluster) leaseReads() (n uint64) {
 	return n
 }
 
-// A restarted node keeps its promise, although it has forgotten its leader.
+// A restarted node keeps its promise not to vote, even though it has forgotten its leader.
 func TestRestartKeepsThePromise(t *testing.T) {
 	env := formedCluster(t, 3)
-	old, candidate := env.nodes[1], env.nodes[2]
-	core, err := newCore(old.core.cfg, old.log, old.store.State(), old.store.Membership(), env.now)
+	old := env.nodes[1]
+	candidate := env.nodes[2]
+	c, err := newCore(old.core.cfg, old.log, old.store.State(), old.store.Membership(), env.now)
 	require.NoError(t, err)
-	request := func() (granted bool) {
-		old.core = core
-		term, last := candidate.core.term+1, candidate.store.State()
-		core.Step(&raftpb.Message{
-			Type: raftpb.MsgPreVote.Enum(), From: new(uint64(3)), To: new(uint64(2)),
-			Term: &term, Index: &last.Index, LogTerm: &last.Term,
+	requestVote := func() (granted bool) {
+		old.core = c
+		term := candidate.core.term + 1
+		last := candidate.store.State()
+		c.Step(&raftpb.Message{
+			Type:    raftpb.MsgPreVote.Enum(),
+			From:    new(uint64(3)),
+			To:      new(uint64(2)),
+			Term:    &term,
+			Index:   &last.Index,
+			LogTerm: &last.Term,
 		})
 		old.runUntilIdle()
 		for _, m := range env.inFlight {
@@ -73,50 +78,51 @@ func TestRestartKeepsThePromise(t *testing.T) {
 		env.inFlight = nil
 		return granted
 	}
-	for tick := range core.cfg.ElectionTicks {
-		require.False(t, request(), "it votes %d ticks after its start", tick)
-		core.Tick()
+	for tick := range c.cfg.ElectionTicks {
+		require.False(t, requestVote(), "the node voted %d ticks after its restart", tick)
+		c.Tick()
 		old.runUntilIdle()
 	}
-	require.True(t, request(), "it never votes again")
+	require.True(t, requestVote(), "the node did not vote after an election timeout")
 }
 
-// When a leader is cut off, it answers lease reads until its lease ends. No other node
-// leads before that, not even with a shorter election timeout.
+// A partitioned leader serves lease reads until its lease expires. No other node becomes leader
+// before that, even if it has a shorter election timeout.
 func TestPartitionedLeaderLease(t *testing.T) {
-	for _, times := range []int{1, 5} {
-		t.Run(fmt.Sprint(times), func(t *testing.T) { testPartitionedLeaderLease(t, times) })
+	for _, factor := range []int{1, 5} {
+		t.Run(fmt.Sprint(factor), func(t *testing.T) { testPartitionedLeaderLease(t, factor) })
 	}
 }
 
-// testPartitionedLeaderLease gives the leader an election timeout that many times as long.
-func testPartitionedLeaderLease(t *testing.T, times int) {
+// testPartitionedLeaderLease multiplies the leader's election timeout by factor.
+func testPartitionedLeaderLease(t *testing.T, factor int) {
 	synctest.Test(t, func(t *testing.T) {
 		n, all := startReplicas(t, 3, func(c *Config) {
 			if c.ID == 1 {
-				c.ElectionTicks *= times
+				c.ElectionTicks *= factor
 			}
 		})
 		formCluster(t, all)
 		old := all[0]
 		_, err := put(old, "key", "old")
 		require.NoError(t, err)
-		// Under steady use, few rounds keep the lease.
+
+		// Under a steady read load, a few rounds are enough to keep the lease.
 		before := counters(t, old)
 		for range 1000 {
 			got, _, err := leaseRead(old, "key")
-			require.NoError(t, err, "a lease read gets %q", got)
-			require.Equal(t, "old", got, "a lease read gets %q", got)
+			require.NoError(t, err)
+			require.Equal(t, "old", got)
 			time.Sleep(time.Millisecond)
 		}
 		after := counters(t, old)
-		rounds, fallbacks := after.ReadRounds-before.ReadRounds, after.LeaseFallbacks-before.LeaseFallbacks
-		if reads := after.LeaseReads - before.LeaseReads; fallbacks > 2 || reads+fallbacks != 1000 || rounds > 50 {
-			t.Fatalf("1000 reads in 1 s: %d under the lease, %d not, %d rounds", reads, fallbacks, rounds)
-		}
+		fallbacks := after.LeaseFallbacks - before.LeaseFallbacks
+		require.LessOrEqual(t, fallbacks, uint64(2), "reads without a lease")
+		require.EqualValues(t, 1000, after.LeaseReads-before.LeaseReads+fallbacks, "total reads")
+		require.LessOrEqual(t, after.ReadRounds-before.ReadRounds, uint64(50), "ReadIndex rounds")
 
 		n.partition(1)
-		cut := time.Now()
+		partitionedAt := time.Now()
 		overwritten := make(chan time.Time, 1)
 		go func() {
 			for {
@@ -131,24 +137,26 @@ func testPartitionedLeaderLease(t *testing.T, times int) {
 		}()
 		var last time.Time
 		for {
-			_, now, err := leaseRead(old, "key")
+			_, fastPath, err := leaseRead(old, "key")
 			if err != nil && !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrNoLeader) {
 				t.Fatal(err)
 			}
-			if !now {
+			if !fastPath {
 				break
 			}
 			last = time.Now()
 			time.Sleep(100 * time.Microsecond)
 		}
-		over := <-overwritten
-		if last.Sub(cut) < 20*time.Millisecond || !last.Before(over) {
-			t.Fatalf("the last lease read was answered %s after the cut, the first write of another leader %s", last.Sub(cut), over.Sub(cut))
-		}
-		// It never answers lease reads again, even while it still believes that it leads.
+		overwrittenAt := <-overwritten
+		servedFor := last.Sub(partitionedAt)
+		require.GreaterOrEqual(t, servedFor, 20*time.Millisecond, "time from the partition to the last lease read")
+		require.Less(t, servedFor, overwrittenAt.Sub(partitionedAt), "lease reads must end before the new write")
+
+		// The old leader never serves a lease read again, even while it still believes that it
+		// leads.
 		for range 300 {
-			if got, now, _ := leaseRead(old, "key"); now {
-				t.Fatalf("the old leader answers %q %s after another leader's write", got, time.Since(over))
+			if got, fastPath, _ := leaseRead(old, "key"); fastPath {
+				t.Fatalf("the old leader returned %q %s after the new leader's write", got, time.Since(overwrittenAt))
 			}
 			time.Sleep(time.Millisecond)
 		}
@@ -165,64 +173,67 @@ func TestLeaseIsRenewedOnDemand(t *testing.T) {
 		time.Sleep(time.Second)
 		before := counters(t, all[0])
 		time.Sleep(time.Second)
-		if after := counters(t, all[0]); after.ReadRounds != before.ReadRounds {
-			t.Fatalf("%d rounds in a second without reads", after.ReadRounds-before.ReadRounds)
-		}
+		require.Equal(t, before.ReadRounds, counters(t, all[0]).ReadRounds, "ReadIndex rounds without any reads")
+
 		_, _, err = leaseRead(all[1], "key")
-		require.ErrorIs(t, err, ErrNotLeader, "a follower answers a lease read with %v", err)
+		require.ErrorIs(t, err, ErrNotLeader, "lease read on a follower")
 	})
 }
 
-// A lease read waits until the leader has applied everything that a follower may have
-// applied, on the fast path too.
+// On the fast path too, a lease read waits until the leader has applied everything that a follower
+// may have applied.
 func TestLeaseReadWaitsForCommittedEntries(t *testing.T) {
 	r := &Replica{core: &core{startTime: time.Now()}}
 	r.leaseExpiry.Store(int64(time.Hour))
 	r.committed.Store(7)
 	for _, tt := range []struct {
 		applied uint64
-		held    bool
-	}{{6, false}, {7, true}, {8, true}} {
+		want    bool
+	}{
+		{applied: 6, want: false},
+		{applied: 7, want: true},
+		{applied: 8, want: true},
+	} {
 		r.applied.Store(tt.applied)
-		assert.Equal(t, tt.held, r.canServeLeaseRead(), "with %d applied of 7: %v", tt.applied, !tt.held)
+		assert.Equal(t, tt.want, r.canServeLeaseRead(), "applied=%d committed=7", tt.applied)
 	}
 	r.leaseExpiry.Store(int64(time.Since(r.core.startTime)))
-	assert.False(t, r.canServeLeaseRead(), "held after its end")
+	assert.False(t, r.canServeLeaseRead(), "the lease has expired")
 }
 
-// Lease reads rely on the index that the store has applied, not on the index of a task
-// under way. The test uses an entry that fails to apply.
+// Lease reads rely on the index that the store has actually applied, not on the index of a task in
+// progress. The test tells them apart with an entry that fails to apply.
 func TestLeaseIsNotAheadOfTheStore(t *testing.T) {
 	r, err := New(testConfig(1), storage.NewMemory(), kv.NewStore())
 	require.NoError(t, err)
-	damaged := []*raftpb.Entry{{Index: new(uint64(1)), Term: new(uint64(1)), Data: []byte{0xff}}}
-	_, err = r.runApplyTask(&applyTask{entries: damaged}, nil)
-	require.Error(t, err, "a damaged entry was applied")
-	if applied := r.applied.Load(); applied != 0 {
-		t.Errorf("readers take index %d for applied, the store is at %d", applied, r.store.State().Index)
-	}
+	corrupt := []*raftpb.Entry{{Index: new(uint64(1)), Term: new(uint64(1)), Data: []byte{0xff}}}
+	_, err = r.runApplyTask(&applyTask{entries: corrupt}, nil)
+	require.Error(t, err, "a corrupt entry was applied")
+	assert.Zero(t, r.applied.Load(), "applied index that readers see")
 }
 
-// Before a message leaves, readers see the commit index that it reveals. If it hands over
-// leadership, they see that the lease has ended.
+// Before a message is sent, readers must see the commit index that it reveals. If the message
+// transfers leadership, they must also see that the lease is revoked.
 func TestLeaseIsPublishedBeforeSending(t *testing.T) {
 	var r *Replica
 	var commit uint64
-	var end int64
+	var expiry int64
 	cfg := testConfig(1)
-	cfg.Send = func([]*raftpb.Message) { commit, end = r.committed.Load(), r.leaseExpiry.Load() }
+	cfg.Send = func([]*raftpb.Message) {
+		commit = r.committed.Load()
+		expiry = r.leaseExpiry.Load()
+	}
 	r, err := New(cfg, storage.NewMemory(), kv.NewStore())
 	require.NoError(t, err)
 	r.leaseExpiry.Store(int64(time.Hour))
 	r.core.committed = 7
 	require.NoError(t, r.executeEffects(&effects{messages: make([]*raftpb.Message, 1)}))
-	if commit != 7 || end > 0 {
-		t.Errorf("when a message leaves, readers know of commit %d, not 7, and of a lease until %s", commit, time.Duration(end))
-	}
+	assert.EqualValues(t, 7, commit, "commit index at the time of sending")
+	assert.LessOrEqual(t, expiry, int64(0), "lease expiry at the time of sending")
 }
 
-// MsgTimeoutNow may arrive at any later time in its term. After sending it, the leader
-// gets no new lease in that term, even if the transfer failed.
+// MsgTimeoutNow may be delivered at any later time in its term. After sending it, the leader gets
+// no new lease in that term, even if the transfer fails.
 func TestTransferRevokesLeaseForTheTerm(t *testing.T) {
 	env := formedCluster(t, 3)
 	leader := env.nodes[0]
@@ -232,15 +243,15 @@ func TestTransferRevokesLeaseForTheTerm(t *testing.T) {
 		env.settle()
 		return env.leaseReads() > before
 	}
-	read() // the round starts a lease
-	require.True(t, read(), "no lease to begin with")
+	read() // this read's round acquires the lease
+	require.True(t, read(), "the leader has no lease before the transfer")
 	transfer := leader.core.TransferLeadership(2, func(error) {})
-	for range leader.core.cfg.ElectionTicks { // until raft gives up the transfer
+	for range leader.core.cfg.ElectionTicks { // until Raft aborts the transfer
 		env.tickDropping(raftpb.MsgTimeoutNow)
 	}
-	leader.core.CancelTransfer(transfer, errors.New("given up"))
+	leader.core.CancelTransfer(transfer, errors.New("canceled"))
 	for range 3 {
-		require.False(t, read(), "a read under the lease while another node may take over")
+		require.False(t, read(), "served a lease read although another node may still take over")
 	}
 	assert.EqualValues(t, 1, env.leader())
 }
@@ -253,137 +264,132 @@ func counters(t *testing.T, r *Replica) Counters {
 	return s.Counters
 }
 
-// leaseRead reads a key under the lease. It returns now if that needed no round, and
-// waits up to a second for a round.
-func leaseRead(r *Replica, key string) (value string, now bool, err error) {
+// leaseRead performs a lease read of a key, and reports whether it took the fast path. Otherwise it
+// waits up to one second for the read barrier.
+func leaseRead(r *Replica, key string) (value string, fastPath bool, err error) {
 	w := make(chanWaiter, 1)
-	if now, err = r.ReadUnderLease(w); err != nil {
+	if fastPath, err = r.ReadUnderLease(w); err != nil {
 		return "", false, err
 	}
-	if !now {
+	if !fastPath {
 		select {
-		case o := <-w:
-			if o.err != nil {
-				return "", false, o.err
+		case res := <-w:
+			if res.err != nil {
+				return "", false, res.err
 			}
 		case <-time.After(time.Second):
 			return "", false, nil
 		}
 	}
-	var item kv.Item
-	item, _, _ = r.store.Get([]byte(key))
-	return string(item.Value), now, nil
+	item, _, _ := r.store.Get([]byte(key))
+	return string(item.Value), fastPath, nil
 }
 
-// TestRandomLeases searches for a lease that outlives its leadership. Three cores run
-// with broken links, and their leader is often cut off or told to hand over. All nodes
-// that believe they lead answer reads. Each read must see every write acknowledged, and
-// every value read, before it began. See TestRandomCluster for the seed.
+// TestRandomLeases searches for a lease that outlives its leadership. Three cores run with broken
+// links, and the leader is frequently partitioned or told to transfer leadership. Every node that
+// believes it leads serves reads, and each read must observe everything that was acknowledged or
+// read before it started. See TestRandomCluster for how to use the seed.
 func TestRandomLeases(t *testing.T) {
 	testutil.SkipIfShort(t)
-	seeds := []uint64{*randomSeed}
-	if *randomSeed == 0 {
-		seeds = seeds[:0]
-		for range 24 {
-			seeds = append(seeds, rand.Uint64()|1)
-		}
-	}
-	var leaders, leased, refused int
+	seeds := randomSeeds()
+	var leaders, leaseReads, votesRejected int
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			w := &leaseCluster{testCluster: newTestCluster(t, 3, 5, seed), brokenLinks: make(map[[2]uint64]bool)}
-			w.form()
+			env := &leaseCluster{testCluster: newTestCluster(t, 3, 5, seed), brokenLinks: make(map[[2]uint64]bool)}
+			env.form()
 			for range 20000 {
-				w.step()
+				env.step()
 			}
-			clear(w.brokenLinks)
-			w.healAndVerify()
-			leaders += len(w.leaders)
-			leased += int(w.leaseReads())
-			for _, n := range w.nodes {
-				refused += int(n.core.counters.VotesRejected)
+			clear(env.brokenLinks)
+			env.healAndVerify()
+			leaders += len(env.leaders)
+			leaseReads += int(env.leaseReads())
+			for _, n := range env.nodes {
+				votesRejected += int(n.core.counters.VotesRejected)
 			}
 		})
 	}
-	t.Logf("%d leaders, %d reads under a lease, %d votes refused", leaders, leased, refused)
-	if *randomSeed == 0 && !t.Failed() { // else the walk tests too little
+	t.Logf("%d leaders, %d reads under a lease, %d votes rejected", leaders, leaseReads, votesRejected)
+	if *randomSeed == 0 && !t.Failed() { // check that the schedules were eventful enough
 		assert.GreaterOrEqual(t, leaders, 5*len(seeds))
-		assert.GreaterOrEqual(t, leased, 20*len(seeds))
-		assert.Positive(t, refused)
+		assert.GreaterOrEqual(t, leaseReads, 20*len(seeds))
+		assert.Positive(t, votesRejected)
 	}
 }
 
+// leaseCluster is a testCluster with one-way link failures and a schedule that stresses leases.
 type leaseCluster struct {
 	*testCluster
-	brokenLinks map[[2]uint64]bool // broken links, from sender to receiver
+	brokenLinks map[[2]uint64]bool // links that drop messages, as {from, to}
 }
 
-// presumedLeader returns a node that believes it leads, or any node.
-func (w *leaseCluster) presumedLeader() *testNode {
-	n := w.randomNode()
-	for range w.nodes {
+// presumedLeader returns a node that believes it is the leader, or a random node if there is none.
+func (env *leaseCluster) presumedLeader() *testNode {
+	n := env.randomNode()
+	for range env.nodes {
 		if n.core.role == raft.StateLeader {
 			return n
 		}
-		n = w.nodes[int(n.id)%len(w.nodes)]
+		n = env.nodes[int(n.id)%len(env.nodes)]
 	}
 	return n
 }
 
-func (w *leaseCluster) step() {
-	w.now = w.now.Add(100 * time.Microsecond)
-	n := w.randomNode()
-	switch p := w.rng.IntN(10000); {
+func (env *leaseCluster) step() {
+	env.now = env.now.Add(100 * time.Microsecond)
+	n := env.randomNode()
+	switch p := env.rng.IntN(10000); {
 	case p < 5000:
-		w.deliverOne()
+		env.deliverOne()
 		return
 	case p < 5600:
 		n.append()
 	case p < 6200:
 		n.apply()
 	case p < 7200:
-		n = w.tickDue(n)
+		n = env.tickDue(n)
 	case p < 7700:
-		n = w.presumedLeader()
+		n = env.presumedLeader()
 		n.propose(1)
 	case p < 9200:
-		n = w.presumedLeader()
-		n.core.ReadUnderLease(&checkedRead{n, w.newWaiter(), w.maxRevisionSeen})
+		n = env.presumedLeader()
+		n.core.ReadUnderLease(n.newRead(env.maxRevisionSeen))
 	case p < 9300:
-		n.core.Read(&checkedRead{n, w.newWaiter(), w.maxRevisionSeen})
+		n.core.Read(n.newRead(env.maxRevisionSeen))
 	case p < 9312:
-		w.partitioned = w.presumedLeader().id
+		env.partitioned = env.presumedLeader().id
 	case p < 9322:
-		w.partitioned = 0
+		env.partitioned = 0
 	case p < 9342:
-		w.brokenLinks[[2]uint64{n.id, w.randomNode().id}] = true
+		env.brokenLinks[[2]uint64{n.id, env.randomNode().id}] = true
 	case p < 9352:
-		clear(w.brokenLinks)
+		clear(env.brokenLinks)
 	case p < 9362:
-		n = w.presumedLeader()
-		n.core.TransferLeadership(w.randomNode().id, func(error) {})
-	default: // the log and the store rarely lag
+		n = env.presumedLeader()
+		n.core.TransferLeadership(env.randomNode().id, func(error) {})
+	default: // the log and the store usually keep up
 		n.runUntilIdle()
 	}
 	n.advance()
 }
 
-// deliverOne delivers a message, mostly in the order of its link.
-func (w *leaseCluster) deliverOne() {
-	if len(w.inFlight) == 0 {
+// deliverOne delivers one message, usually the oldest, or drops it if its link is broken.
+func (env *leaseCluster) deliverOne() {
+	if len(env.inFlight) == 0 {
 		return
 	}
 	i := 0
-	if w.rng.IntN(10) == 0 {
-		i = w.rng.IntN(len(w.inFlight))
+	if env.rng.IntN(10) == 0 {
+		i = env.rng.IntN(len(env.inFlight))
 	}
-	m := w.inFlight[i]
-	if w.brokenLinks[[2]uint64{m.GetFrom(), m.GetTo()}] {
-		cut := w.partitioned
-		w.partitioned = m.GetTo()
-		w.deliver(i)
-		w.partitioned = cut
+	m := env.inFlight[i]
+	if env.brokenLinks[[2]uint64{m.GetFrom(), m.GetTo()}] {
+		// Drop the message by partitioning its recipient for this one delivery.
+		partitioned := env.partitioned
+		env.partitioned = m.GetTo()
+		env.deliver(i)
+		env.partitioned = partitioned
 		return
 	}
-	w.deliver(i)
+	env.deliver(i)
 }

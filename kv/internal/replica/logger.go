@@ -6,8 +6,8 @@ import (
 	"log/slog"
 )
 
-// raftLogger forwards raft's log lines to slog. Raft's info lines give details of
-// elections and configuration changes, so they become debug lines.
+// raftLogger adapts slog to raft.Logger. Raft logs every step of an election or configuration
+// change at the info level, so those messages are demoted to debug.
 type raftLogger struct{ log *slog.Logger }
 
 func (l *raftLogger) print(level slog.Level, v ...any) {
@@ -31,8 +31,9 @@ func (l *raftLogger) Warningf(format string, v ...any) { l.printf(slog.LevelWarn
 func (l *raftLogger) Error(v ...any)                   { l.print(slog.LevelError, v...) }
 func (l *raftLogger) Errorf(format string, v ...any)   { l.printf(slog.LevelError, format, v...) }
 
-// Raft has found a broken invariant. The state may be wrong, so the node must not
-// continue.
+// Raft calls the following methods when an invariant is violated. Its state may be corrupt, so the
+// node must not continue.
+
 func (l *raftLogger) Fatal(v ...any)                 { panic(fmt.Sprint(v...)) }
 func (l *raftLogger) Fatalf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
 func (l *raftLogger) Panic(v ...any)                 { panic(fmt.Sprint(v...)) }

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"fmt"
 	"runtime"
 	"sync"
 	"time"
@@ -13,7 +12,7 @@ import (
 	"raftlab/kv"
 )
 
-// Start starts the goroutines. They inherit the caller's pprof labels.
+// Start starts the replica's goroutines, which inherit the caller's pprof labels.
 func (r *Replica) Start() {
 	r.started.Store(true)
 	r.wg.Go(r.runRaft)
@@ -21,14 +20,17 @@ func (r *Replica) Start() {
 	if r.cfg.WAL != nil {
 		r.wg.Go(r.runWAL)
 	}
-	go func() { r.wg.Wait(); close(r.done) }()
+	go func() {
+		r.wg.Wait()
+		close(r.done)
+	}()
 }
 
-// Done returns a channel that is closed when the replica has ended.
+// Done returns a channel that is closed when all of the replica's goroutines have exited.
 func (r *Replica) Done() <-chan struct{} { return r.done }
 
-// Err returns the error that ended the replica. It is nil before Done is closed and after
-// Stop.
+// Err returns the fatal error that stopped the replica. It returns nil until Done is closed, and
+// after a clean Stop.
 func (r *Replica) Err() error {
 	select {
 	case <-r.done:
@@ -38,17 +40,20 @@ func (r *Replica) Err() error {
 	}
 }
 
-// Stop ends the replica. Until ctx ends, a leader hands over to the voter with the
-// longest log, and pending operations complete. The remaining ones fail. Stop aborts a
-// snapshot that is being saved, but waits for its current disk call. It also waits until
-// a leader's snapshot is installed.
+// Stop shuts the replica down gracefully and returns its fatal error, if any.
+//
+// A leader first transfers leadership to the most up-to-date voter. Stop then waits for the
+// operations in flight, and fails those that remain when ctx is done. It aborts a local snapshot
+// that is being saved, but always waits for the current disk operation and for the installation of
+// a snapshot received from the leader.
 func (r *Replica) Stop(ctx context.Context) error {
 	if !r.started.Load() {
 		return nil
 	}
 	r.transferBeforeStop(ctx)
 	r.stopping.Store(true)
-	_, _ = callCore(ctx, r, func(c *core, reply func(struct{}, error)) { // a timeout is no error
+	// Draining is best effort, so a timeout is not an error.
+	_, _ = callCore(ctx, r, func(c *core, reply func(struct{}, error)) {
 		c.Drain(sync.OnceFunc(func() { reply(struct{}{}, nil) }))
 	}, nil)
 	r.signalStop()
@@ -56,9 +61,10 @@ func (r *Replica) Stop(ctx context.Context) error {
 	return r.err
 }
 
+// signalStop tells the Raft goroutine to exit. The other goroutines exit after it.
 func (r *Replica) signalStop() { r.stopOnce.Do(func() { close(r.quit) }) }
 
-// fail ends the replica with a fatal error.
+// fail stops the replica with a fatal error.
 func (r *Replica) fail(err error) {
 	r.failOnce.Do(func() {
 		r.failed.Store(true)
@@ -69,22 +75,25 @@ func (r *Replica) fail(err error) {
 	})
 }
 
-// runRaft is the raft goroutine. It does what bring leaves to it, and all that depends on time.
+// runRaft is the main loop of the Raft goroutine. It handles ticks, timers and the work that
+// runOrEnqueue did not run inline.
 func (r *Replica) runRaft() {
 	defer r.applyQueue.close()
 	defer r.walQueue.close()
 	ticker := time.NewTicker(r.cfg.Tick)
 	defer ticker.Stop()
 	defer r.wakeTimer.timer.Stop()
+
 	for {
 		tick := false
 		select {
 		case <-r.quit:
-			r.coreLock <- struct{}{} // for good
+			r.coreLock <- struct{}{} // never released, so the core is not run again
 			r.failRemaining()
 			return
 		case <-r.inbox.wake:
-			// Let runnable goroutines write or read, so that they share the next proposal or round.
+			// Let runnable goroutines submit their writes and reads first, so that they share the
+			// next proposal or ReadIndex round.
 			runtime.Gosched()
 		case <-ticker.C:
 			tick = true
@@ -96,56 +105,66 @@ func (r *Replica) runRaft() {
 	}
 }
 
-// minUncontendedStreak is how many operations in a row must have been alone before the next one counts as lone. Otherwise the
-// first of many callers would not wait for the others, and get a proposal of its own.
+// minUncontendedStreak is the number of consecutive requests that must find nothing else in flight
+// before the fast path is used. Without this hysteresis, the first of many concurrent clients
+// would get a proposal to itself instead of being batched with the others.
 const minUncontendedStreak = 16
 
-// isUncontended reports whether one client at a time writes or reads here, or none.
+// isUncontended reports whether this node is serving at most one client at a time.
 func (r *Replica) isUncontended() bool {
 	return r.admittedOps.Load() == 0 || r.uncontendedStreak.Load() >= minUncontendedStreak
 }
 
-// runOrEnqueue adds work for the core, and returns false after the end. If the core is idle and the work is for a lone
-// operation, the caller's goroutine does it: the operation then waits for no other goroutine. Otherwise the
-// raft goroutine does the work, together with all that arrives meanwhile.
-func (r *Replica) runOrEnqueue(lone bool, add func(*coreWork)) bool {
-	if !lone || !r.isUncontended() {
+// runOrEnqueue passes work to the core. It returns false if the replica has stopped.
+//
+// If allowInline is set, the node is uncontended and the core is idle, the calling goroutine runs
+// the core itself. This fast path saves the latency of waking another goroutine. Otherwise the
+// Raft goroutine handles the work in one batch with everything that arrives in the meantime.
+func (r *Replica) runOrEnqueue(allowInline bool, add func(*coreWork)) bool {
+	if !allowInline || !r.isUncontended() {
 		return r.inbox.enqueue(add)
 	}
 	select {
 	case r.coreLock <- struct{}{}:
-	default: // whoever has the turn may be done with the inbox
+	default:
+		// The lock holder may already have emptied the inbox, so wake the Raft goroutine.
 		return r.inbox.enqueue(add)
 	}
-	whole := false
+
+	completed := false
 	defer func() {
-		if !whole {
-			r.fail(errors.New("a panic left raft's work undone")) // net/http would survive it
+		if !completed {
+			// A caller such as net/http recovers from panics, which would leave the process
+			// running with a core in an inconsistent state.
+			r.fail(errors.New("a panic interrupted the Raft state machine"))
 		}
 		<-r.coreLock
 	}()
 	ok := r.inbox.enqueueWithoutSignal(add)
 	r.runCore(false)
-	whole = true
+	completed = true
 	return ok
 }
 
-// runCore does all work that has arrived. The caller has the turn.
+// runCore passes all queued work to the core and executes the resulting effects. The caller must
+// hold coreLock.
 func (r *Replica) runCore(tick bool) {
 	if r.failed.Load() {
-		return // the raft goroutine ends
+		return // the Raft goroutine is about to exit
 	}
-	arrived, _ := r.inbox.dequeueAll()
-	r.dispatch(arrived)
+	work, _ := r.inbox.dequeueAll()
+	r.dispatch(work)
 	if tick {
 		r.core.lease.requested = r.leaseRequested.Swap(false) || r.core.lease.requested
 		r.core.Tick()
 	}
+
 	for !r.failed.Load() && r.core.Advance(time.Now(), &r.effects) {
 		if err := r.executeEffects(&r.effects); err != nil {
 			r.fail(err)
 		}
 	}
+
 	r.send(r.delayedCommits.takeDue(r.core.now))
 	r.send(r.readHeartbeats.takeDue(r.core.now))
 	r.wakeTimer.schedule(r.core.WakeAt(), r.core.now)
@@ -154,59 +173,63 @@ func (r *Replica) runCore(tick bool) {
 	r.publish()
 }
 
-// wakeTimer wakes the raft goroutine for work that waits for more. In a busy process it is
-// accurate to microseconds. An idle process on Linux sleeps for whole milliseconds: there
-// a linger of 50 µs costs a lone client about 1 ms.
+// wakeTimer wakes the Raft goroutine when a lingering batch or a held message is due.
+//
+// In a busy process it is accurate to microseconds. An idle Go process on Linux sleeps in whole
+// milliseconds, so a linger of 50µs adds about 1ms to the latency of a single client.
 type wakeTimer struct {
 	timer    *time.Timer
-	deadline time.Time // it has rung if this has passed
+	deadline time.Time // the timer has fired if this is in the past
 }
 
-// schedule sets the alarm to by, unless it rings earlier or by is zero. It never cancels the
-// alarm, because resetting it for each write costs more than a few useless wake-ups.
-func (a *wakeTimer) schedule(by, now time.Time) {
-	if by.IsZero() || now.Before(a.deadline) && !by.Before(a.deadline) {
+// schedule makes the timer fire no later than deadline. It ignores a zero deadline. The timer is
+// never canceled, because resetting it for every write costs more than a few spurious wakeups.
+func (w *wakeTimer) schedule(deadline, now time.Time) {
+	if deadline.IsZero() {
 		return
 	}
-	a.deadline = by
-	a.timer.Reset(time.Until(by))
+	if isArmed := now.Before(w.deadline); isArmed && !deadline.Before(w.deadline) {
+		return
+	}
+	w.deadline = deadline
+	w.timer.Reset(time.Until(deadline))
 }
 
-// dispatch passes work to the core.
-func (r *Replica) dispatch(e *coreWork) {
-	r.receivedAt = e.receivedAt
-	for _, m := range e.messages {
+// dispatch passes a batch of work to the core.
+func (r *Replica) dispatch(work *coreWork) {
+	r.receivedAt = work.receivedAt
+	for _, m := range work.messages {
 		r.readHeartbeats.recordResponse(m, r.core)
 		r.core.Step(m)
 	}
-	for _, t := range e.applied {
-		r.core.Applied(t)
+	for _, task := range work.applied {
+		r.core.Applied(task)
 	}
-	for _, m := range e.durable {
+	for _, m := range work.durable {
 		if err := r.finishAppend(m); err != nil {
 			r.fail(err)
 		}
 	}
-	r.dispatchRequests(e)
-	for _, f := range e.calls {
+	r.dispatchRequests(work)
+	for _, f := range work.calls {
 		f(r.core)
 	}
 }
 
-// dispatchRequests passes writes and reads to the core.
-func (r *Replica) dispatchRequests(e *coreWork) {
-	if len(e.writes) > 0 {
-		r.core.Enqueue(e.writes, e.firstWriteAt)
+// dispatchRequests passes the client writes and reads in a batch of work to the core.
+func (r *Replica) dispatchRequests(work *coreWork) {
+	if len(work.writes) > 0 {
+		r.core.Enqueue(work.writes, work.firstWriteAt)
 	}
-	for _, w := range e.reads {
+	for _, w := range work.reads {
 		r.core.Read(w)
 	}
-	for _, w := range e.leaseReads {
+	for _, w := range work.leaseReads {
 		r.core.ReadUnderLease(w)
 	}
 }
 
-// executeEffects carries out the effects.
+// executeEffects performs the I/O that the core has requested. An error is fatal.
 func (r *Replica) executeEffects(eff *effects) error {
 	if eff.membership != nil {
 		r.membership.Store(eff.membership)
@@ -214,186 +237,79 @@ func (r *Replica) executeEffects(eff *effects) error {
 			r.cfg.OnMembershipChange(eff.membership)
 		}
 	}
-	r.publish() // before a MsgSnap leaves that refers to the core's view
-	r.send(r.readHeartbeats.filter(r.delayedCommits.filter(eff.messages, r.core), r.core))
-	here := r.canApplyInline(eff.applyTasks)
-	if len(eff.applyTasks) > 0 && !here {
+
+	// Publish before sending. A MsgSnap refers to the core's view, and lease reads must see a
+	// commit index before any other node does.
+	r.publish()
+	messages := r.delayedCommits.filter(eff.messages, r.core)
+	messages = r.readHeartbeats.filter(messages, r.core)
+	r.send(messages)
+
+	inline := r.canApplyInline(eff.applyTasks)
+	if len(eff.applyTasks) > 0 && !inline {
 		r.enqueueApplyTasks(eff.applyTasks...)
 	}
-	if eff.leader != nil { // before the answers that send clients to the new leader
+
+	// Publish the new leader before failing the requests that will be redirected to it.
+	if eff.leader != nil {
 		r.leader.Store(*eff.leader)
 		if r.cfg.OnLeaderChange != nil {
 			r.cfg.OnLeaderChange(*eff.leader)
 		}
 	}
 	r.notifyWaiters(eff)
+
 	if eff.storageAppend != nil {
 		if err := r.startAppend(eff.storageAppend, eff.snapshot); err != nil {
 			return err
 		}
 	}
-	if here { // after a follower's acknowledgement, for which the leader waits
+
+	// Apply last, so as not to delay a follower's acknowledgment, which the leader is waiting for.
+	if inline {
 		return r.applyInline(eff.applyTasks[0])
 	}
 	return nil
 }
 
-// maxInlineApplyBytes is how many bytes of entries the store takes in less time than another goroutine needs to wake up.
-const maxInlineApplyBytes = 4 << 10
-
-// canApplyInline reports whether tasks are a few small entries, for which the store is ready.
-func (r *Replica) canApplyInline(tasks []*applyTask) bool {
-	if !r.isUncontended() || len(tasks) != 1 || len(tasks[0].entries) == 0 || tasks[0].entries[0].GetIndex() != r.core.applied+1 {
-		return false
-	}
-	bytes := 0
-	for _, e := range tasks[0].entries {
-		bytes += maxEntryOverhead + len(e.GetData())
-	}
-	return bytes <= maxInlineApplyBytes
-}
-
-// applyInline applies entries without the apply goroutine, which has none.
-func (r *Replica) applyInline(t *applyTask) (err error) {
-	if r.inlineResults, err = r.applyEntries(t, r.inlineResults); err != nil {
-		r.failTask(t)
-		return err
-	}
-	r.core.Applied(t)
-	return nil
-}
-
-// enqueueApplyTasks passes tasks to the apply goroutine.
-func (r *Replica) enqueueApplyTasks(tasks ...*applyTask) {
-	r.applyQueue.enqueue(func(queue *[]*applyTask) { *queue = append(*queue, tasks...) })
-}
-
-// send passes messages to the transport, which does not keep the slice.
-func (r *Replica) send(ms []*raftpb.Message) {
-	if len(ms) > 0 {
-		r.cfg.Send(ms)
+// send passes messages to the transport, which does not retain the slice.
+func (r *Replica) send(messages []*raftpb.Message) {
+	if len(messages) > 0 {
+		r.cfg.Send(messages)
 	}
 }
 
-// publish copies the core's state for other goroutines.
+// publish copies the parts of the core's state that other goroutines read without coreLock.
 func (r *Replica) publish() {
 	r.committed.Store(r.core.committed)
 	r.leaseExpiry.Store(int64(r.core.leaseExpiry().Sub(r.core.startTime))) // negative without a lease
 	r.snapshotView.Store(r.core.snapshots.view)
 }
 
-// notifyWaiters completes reads and failed writes. The apply goroutine responds to applied ones.
+// notifyWaiters completes reads and failed writes. Successful writes are completed when they are
+// applied; see respondToWrites.
 func (r *Replica) notifyWaiters(eff *effects) {
-	for _, a := range eff.failedWrites {
-		r.release(int64(len(a.refs)), int64(a.bytes))
-		for _, ref := range a.refs {
-			ref.waiter.Done(ref.tag, kv.Result{}, a.err)
+	for _, failed := range eff.failedWrites {
+		r.release(int64(len(failed.refs)), int64(failed.bytes))
+		for _, ref := range failed.refs {
+			ref.waiter.Done(ref.tag, kv.Result{}, failed.err)
 		}
 	}
-	for _, a := range eff.completedReads {
-		r.release(int64(len(a.waiters)), 0)
-		for _, w := range a.waiters {
-			w.Ready(a.err)
+	for _, reads := range eff.completedReads {
+		r.release(int64(len(reads.waiters)), 0)
+		for _, w := range reads.waiters {
+			w.Ready(reads.err)
 		}
 	}
 }
 
-// failRemaining fails all remaining operations when the replica ends.
+// failRemaining fails the operations that are still queued or in flight when the replica stops.
 func (r *Replica) failRemaining() {
 	r.stopping.Store(true)
 	r.inbox.close()
-	left, _ := r.inbox.dequeueAll()
-	r.dispatchRequests(left)
+	work, _ := r.inbox.dequeueAll()
+	r.dispatchRequests(work)
 	r.effects.reset()
 	r.core.failAll(&r.effects)
 	r.notifyWaiters(&r.effects)
-}
-
-// runApply is the apply goroutine.
-func (r *Replica) runApply() {
-	var results []kv.Result
-	for open := true; open; {
-		<-r.applyQueue.wake
-		var tasks *[]*applyTask
-		tasks, open = r.applyQueue.dequeueAll()
-		for _, t := range *tasks {
-			if r.failed.Load() {
-				r.failTask(t)
-				continue
-			}
-			var err error
-			if results, err = r.runApplyTask(t, results); err != nil {
-				r.fail(err)
-				r.failTask(t)
-			}
-		}
-	}
-}
-
-// failTask fails the waiters of a task that will not run.
-func (r *Replica) failTask(t *applyTask) {
-	for _, f := range t.pending {
-		if f == nil {
-			continue
-		}
-		r.release(int64(len(f.refs)), int64(f.bytes))
-		for _, ref := range f.refs {
-			ref.waiter.Done(ref.tag, kv.Result{}, ErrUnknownOutcome)
-		}
-	}
-}
-
-func (r *Replica) runApplyTask(t *applyTask, results []kv.Result) ([]kv.Result, error) {
-	switch {
-	case t.takeView:
-		view := r.store.View()
-		r.enqueueCall(func(c *core) { c.ViewTaken(view) })
-		return results, nil
-	case t.saveSnapshot:
-		r.saveInBackground(r.store.View())
-		return results, nil
-	case t.restore != nil:
-		r.store.Restore(t.restore)
-		r.applied.Store(t.restore.State().Index)
-	}
-	results, err := r.applyEntries(t, results)
-	if err == nil {
-		r.inbox.enqueue(func(e *coreWork) { e.applied = append(e.applied, t) })
-	}
-	return results, err
-}
-
-// applyEntries applies the entries of a task and answers their waiters.
-func (r *Replica) applyEntries(t *applyTask, results []kv.Result) ([]kv.Result, error) {
-	for i, e := range t.entries {
-		if m := t.memberships[e.GetIndex()]; m != nil {
-			r.store.SetMembership(e.GetIndex(), e.GetTerm(), m)
-			r.applied.Store(e.GetIndex())
-			continue
-		}
-		var err error
-		results, err = r.store.Apply(e.GetIndex(), e.GetTerm(), e.GetData(), results[:0])
-		if err != nil {
-			return results, fmt.Errorf("entry %d cannot be applied: %w", e.GetIndex(), err)
-		}
-		r.applied.Store(e.GetIndex())
-		if t.pending != nil && t.pending[i] != nil {
-			r.respondToWrites(t, i, results)
-		}
-		clear(results) // releases the values
-	}
-	return results, nil
-}
-
-// respondToWrites calls the waiters of the i-th entry.
-func (r *Replica) respondToWrites(t *applyTask, i int, results []kv.Result) {
-	f := t.pending[i]
-	t.pending[i] = nil
-	applied := time.Since(r.core.startTime)
-	r.release(int64(len(f.refs)), int64(f.bytes))
-	for j, ref := range f.refs {
-		ref.waiter.Done(ref.tag, results[j], nil)
-	}
-	r.core.histograms.recordWrites(f, t.committedAt, applied, time.Since(r.core.startTime))
-	f.free()
 }

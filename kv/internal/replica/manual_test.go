@@ -11,16 +11,17 @@ import (
 	"raftlab/kv"
 )
 
-// manualReplica is a replica that has no goroutines. A test does their work, in any order and at any time.
+// manualReplica is a replica without goroutines. The test does their work step by step, in any
+// order and at any time.
 type manualReplica struct {
 	*Replica
 	t       *testing.T
 	clock   func() time.Time
-	appends []walWork // each has one append
-	applies []*applyTask
+	appends []walWork    // queued for the WAL, one append per element
+	applies []*applyTask // queued for the store
 }
 
-// nopWAL makes a replica leave its appends to the test.
+// nopWAL makes a replica queue its appends, which the test then completes. It is never called.
 type nopWAL struct{ WAL }
 
 func newManualReplica(t *testing.T, cfg Config, log Log, store *kv.Store, clock func() time.Time) *manualReplica {
@@ -30,43 +31,46 @@ func newManualReplica(t *testing.T, cfg Config, log Log, store *kv.Store, clock 
 	require.NoError(t, err)
 	r.core, err = newCore(cfg, log, store.State(), store.Membership(), clock())
 	require.NoError(t, err)
-	r.admittedOps.Store(1 << 40) // the apply goroutine applies everything, as under load
+	r.admittedOps.Store(1 << 40) // disables inline applying, as if the node were under load
 	return &manualReplica{Replica: r, t: t, clock: clock}
 }
 
-// advance does a round of the raft goroutine.
-func (s *manualReplica) advance() {
-	s.t.Helper()
-	done, _ := s.inbox.dequeueAll()
-	s.dispatch(done)
-	for s.core.Advance(s.clock(), &s.effects) {
-		require.NoError(s.t, s.executeEffects(&s.effects))
-		if work, _ := s.walQueue.dequeueAll(); len(work.appends) > 0 {
-			s.appends = append(s.appends, walWork{slices.Clone(work.appends), slices.Clone(work.snapshots)})
+// advance does the work of one call to runCore, using the test's clock.
+func (r *manualReplica) advance() {
+	r.t.Helper()
+	arrived, _ := r.inbox.dequeueAll()
+	r.dispatch(arrived)
+	for r.core.Advance(r.clock(), &r.effects) {
+		require.NoError(r.t, r.executeEffects(&r.effects))
+		if work, _ := r.walQueue.dequeueAll(); len(work.appends) > 0 {
+			r.appends = append(r.appends, walWork{
+				appends:   slices.Clone(work.appends),
+				snapshots: slices.Clone(work.snapshots),
+			})
 		}
-		tasks, _ := s.applyQueue.dequeueAll()
-		s.applies = append(s.applies, *tasks...)
+		tasks, _ := r.applyQueue.dequeueAll()
+		r.applies = append(r.applies, *tasks...)
 	}
-	s.send(s.delayedCommits.takeDue(s.core.now))
-	s.send(s.readHeartbeats.takeDue(s.core.now))
+	r.send(r.delayedCommits.takeDue(r.core.now))
+	r.send(r.readHeartbeats.takeDue(r.core.now))
 }
 
-// append makes the oldest append durable, and returns it with its snapshot.
-func (s *manualReplica) append() (m *raftpb.Message, snapshot *kv.View) {
-	s.t.Helper()
-	m = s.appends[0].appends[0]
-	if len(s.appends[0].snapshots) > 0 {
-		snapshot = s.appends[0].snapshots[0]
+// append makes the oldest queued append durable, and returns it with its snapshot, if any.
+func (r *manualReplica) append() (m *raftpb.Message, snapshot *kv.View) {
+	r.t.Helper()
+	m = r.appends[0].appends[0]
+	if len(r.appends[0].snapshots) > 0 {
+		snapshot = r.appends[0].snapshots[0]
 	}
-	s.appends = s.appends[1:]
-	require.NoError(s.t, s.finishAppend(m))
+	r.appends = r.appends[1:]
+	require.NoError(r.t, r.finishAppend(m))
 	return m, snapshot
 }
 
-// apply does the oldest task of the apply goroutine.
-func (s *manualReplica) apply() {
-	s.t.Helper()
-	_, err := s.runApplyTask(s.applies[0], nil)
-	require.NoError(s.t, err)
-	s.applies = s.applies[1:]
+// apply runs the oldest queued apply task.
+func (r *manualReplica) apply() {
+	r.t.Helper()
+	_, err := r.runApplyTask(r.applies[0], nil)
+	require.NoError(r.t, err)
+	r.applies = r.applies[1:]
 }

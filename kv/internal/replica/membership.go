@@ -13,26 +13,34 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// pendingChange is a membership change under way. Its steps: learners catch up, the leader
-// proposes the change, raft enters and leaves the joint configuration, and a majority
-// learns of it.
+// pendingChange is a membership change in progress. It goes through these steps:
+//
+//  1. The learners that will become voters catch up.
+//  2. The leader proposes the change.
+//  3. Raft enters and leaves the joint configuration.
+//  4. A quorum learns that the change is committed; see proposeVoterBarrier.
 type pendingChange struct {
 	next      ChangeFunc
 	done      func(*kvv1.Membership, error)
-	term      uint64 // of the proposal; 0 if not yet proposed
-	losesVote bool   // once proposed: this node loses its vote
+	term      uint64 // term in which the change was proposed, or 0 if it has not been yet
+	losesVote bool   // whether the proposed change takes this node's vote away
 }
 
-var errChangeUnknown = fmt.Errorf("%w: the membership change may still finish", ErrUnknownOutcome)
+func (p *pendingChange) isProposed() bool { return p.term > 0 }
 
-// Init makes a cluster in which the members vote: this node, and others whose logs are empty, too.
+var errChangeUnknown = fmt.Errorf("%w: the membership change may still take effect", ErrUnknownOutcome)
+
+// Init bootstraps a cluster in which all members are voters. The members must include this node,
+// and the logs of the others must be empty too. It does nothing if the node is already in a
+// cluster.
 func (c *core) Init(clusterID uint64, members ...*kvv1.Member) (created bool, err error) {
 	if c.membership.GetClusterId() != 0 {
 		return false, nil
 	}
 	if last, err := c.log.LastIndex(); err != nil || last != 0 {
-		return false, fmt.Errorf("%w: the log is not empty: this node is joining a cluster", ErrRejected)
+		return false, rejectf("the log is not empty: this node is already joining a cluster")
 	}
+
 	m := &kvv1.Membership{ClusterId: clusterID, Nodes: members}
 	var peers []raft.Peer
 	for _, member := range members {
@@ -46,15 +54,18 @@ func (c *core) Init(clusterID uint64, members ...*kvv1.Member) (created bool, er
 	if err := c.rn.Bootstrap(peers); err != nil {
 		return false, err
 	}
-	// Set the membership now, so that a repeated Init changes nothing. The entries repeat it.
+
+	// Set the membership right away, so that a second Init is a no-op. Applying the bootstrap
+	// entries will produce the same membership.
 	c.membership = m
-	// Raft refuses to campaign until these entries are applied.
+	// Raft does not campaign until these entries are applied.
 	c.campaignIndex = uint64(len(members))
 	return true, nil
 }
 
-// ChangeMembership starts a membership change on the leader, unless another is under way, and calls
-// done with its result. It returns nil if done was already called.
+// ChangeMembership starts a membership change on the leader, unless another one is in progress,
+// and calls done with the result. It returns a handle for CancelChange, or nil if the change was
+// rejected or there was nothing to do.
 func (c *core) ChangeMembership(next ChangeFunc, done func(*kvv1.Membership, error)) *pendingChange {
 	if c.role != raft.StateLeader {
 		done(nil, ErrNotLeader)
@@ -67,34 +78,41 @@ func (c *core) ChangeMembership(next ChangeFunc, done func(*kvv1.Membership, err
 	case request == nil && c.isMembershipStable():
 		done(c.membership, nil)
 	case c.change != nil:
-		done(nil, rejectf("another membership change is under way"))
+		done(nil, rejectf("another membership change is in progress"))
 	default:
-		ch := &pendingChange{next: next, done: done}
-		c.change = ch
+		change := &pendingChange{next: next, done: done}
+		c.change = change
 		c.advanceChange()
-		return ch
+		return change
 	}
 	return nil
 }
 
-// CancelChange stops waiting for a change. The change may still take effect if it was
-// proposed. CancelChange ignores nil, which Change returns for a finished change.
-func (c *core) CancelChange(ch *pendingChange, cause error) {
-	if ch == nil || c.change != ch {
+// CancelChange stops waiting for a change, which may still take effect if it was already proposed.
+// It does nothing if change is nil or has finished.
+func (c *core) CancelChange(change *pendingChange, cause error) {
+	if change == nil || c.change != change {
 		return
 	}
-	request, _ := ch.next(c.membership)
-	reason := cmp.Or(c.describeLaggingLearner(request), "raft held it back")
-	c.abandonChange(fmt.Errorf("not proposed: %s: %w", reason, cause), fmt.Errorf("%w: %w", errChangeUnknown, cause))
+	request, _ := change.next(c.membership)
+	reason := cmp.Or(c.describeLaggingLearner(request), "Raft was not ready to accept it")
+	errNotProposed := fmt.Errorf("the change was not proposed: %s: %w", reason, cause)
+	errUnknown := fmt.Errorf("%w: %w", errChangeUnknown, cause)
+	c.abandonChange(errNotProposed, errUnknown)
 }
 
-// advanceChange takes the next step of the change under way, if it is due.
+// advanceChange takes the next step of the change in progress, if it can.
 func (c *core) advanceChange() {
-	ch := c.change
-	if ch == nil || isJoint(c.membership) || c.applied < c.confIndex {
-		return // raft accepts no change before the last one has ended
+	change := c.change
+	if change == nil {
+		return
 	}
-	request, err := ch.next(c.membership)
+	if isJoint(c.membership) || c.applied < c.confIndex {
+		return // Raft does not accept a change until the previous one has finished
+	}
+
+	// A nil request means that the membership already is what the change asks for.
+	request, err := change.next(c.membership)
 	switch {
 	case err != nil:
 		c.finishChange(err)
@@ -104,8 +122,8 @@ func (c *core) advanceChange() {
 		if c.isMembershipStable() {
 			c.finishChange(nil)
 		}
-	case c.role != raft.StateLeader || ch.term > 0:
-		return // the log will tell
+	case c.role != raft.StateLeader || change.isProposed():
+		return // the committed entries will reveal the outcome
 	case c.describeLaggingLearner(request) == "":
 		if err := c.proposeChange(request); err != nil {
 			c.finishChange(err)
@@ -113,87 +131,98 @@ func (c *core) advanceChange() {
 	}
 }
 
+// finishChange completes the change in progress with err, which is nil on success.
 func (c *core) finishChange(err error) {
-	ch := c.change
+	change := c.change
 	c.change = nil
 	if err != nil {
-		ch.done(nil, err)
+		change.done(nil, err)
 		return
 	}
-	ch.done(c.membership, nil)
+	change.done(c.membership, nil)
 }
 
-// abandonChange ends the change under way, because this node no longer leads or its caller
-// gave up. A change that was not proposed fails with refused. The outcome of another is
-// unknown, unless a majority knows it.
-func (c *core) abandonChange(refused, unknown error) {
+// abandonChange completes the change in progress, if any, because this node is no longer the leader
+// or the caller has stopped waiting. The change succeeds if it is in effect and a quorum knows so.
+// Otherwise it fails with errUnknown if it is proposed or in effect, and else with errNotProposed.
+func (c *core) abandonChange(errNotProposed, errUnknown error) {
 	if c.change == nil {
 		return
 	}
-	switch reached := c.isChangeInEffect(); {
-	case reached && c.applied >= c.confIndex && c.quorumKnowsVoters():
+	inEffect := c.isChangeInEffect()
+	switch {
+	case inEffect && c.applied >= c.confIndex && c.quorumKnowsVoters():
 		c.finishChange(nil)
-	case reached || c.change.term > 0:
-		c.finishChange(unknown)
+	case inEffect || c.change.isProposed():
+		c.finishChange(errUnknown)
 	default:
-		c.finishChange(refused)
+		c.finishChange(errNotProposed)
 	}
 }
 
-// isChangeInEffect reports whether the membership is what the change under way wants.
+// isChangeInEffect reports whether the membership is what the change in progress asks for.
 func (c *core) isChangeInEffect() bool {
 	request, err := c.change.next(c.membership)
 	return request == nil && err == nil
 }
 
-// isMembershipStable reports whether the new voters can elect a leader without this node.
+// isMembershipStable reports whether this leader is a voter, and the voters could elect a new
+// leader without it.
 func (c *core) isMembershipStable() bool { return !c.hasLostVote() && c.quorumKnowsVoters() }
 
-// maxCatchUpLag is how many entries a learner may lack when it gets a vote. A few don't
-// delay the cluster.
+// maxCatchUpLag is how many entries a learner may be behind when it is promoted to a voter. A lag
+// this small does not slow down the cluster.
 const maxCatchUpLag = 256
 
-func isCaughtUp(p Progress, last uint64) bool {
-	return p.Replicating && p.RecentActive && p.Match+maxCatchUpLag >= last
+// isCaughtUp reports whether a node is alive and close enough to the leader's last index.
+func isCaughtUp(p Progress, lastIndex uint64) bool {
+	return p.Replicating && p.RecentActive && p.Match+maxCatchUpLag >= lastIndex
 }
 
-// describeLaggingLearner describes a learner that must catch up before a change gives it a vote. It
-// returns "" if there is none.
-func (c *core) describeLaggingLearner(request *raftpb.ConfChangeV2) (text string) {
+// describeLaggingLearner describes a learner that has to catch up before request can promote it.
+// It returns "" if there is none.
+func (c *core) describeLaggingLearner(request *raftpb.ConfChangeV2) (description string) {
 	last, _ := c.log.LastIndex()
 	c.visitProgress(func(p Progress) {
 		promoted := slices.ContainsFunc(request.GetChanges(), func(s *raftpb.ConfChangeSingle) bool {
 			return s.GetType() == raftpb.ConfChangeAddNode && s.GetNodeId() == p.ID
 		})
 		if promoted && !isCaughtUp(p, last) {
-			text = fmt.Sprintf("node %d has not caught up: it has index %d of %d", p.ID, p.Match, last)
+			description = fmt.Sprintf("node %d has not caught up: it is at index %d of %d", p.ID, p.Match, last)
 			if p.Problem != "" {
-				text += "; " + p.Problem
+				description += "; " + p.Problem
 			}
 		}
 	})
-	return text
+	return description
 }
 
-// proposeChange passes a change to raft. If raft takes none now, the next tick tries again.
+// newProposal returns a MsgProp from this node with a single entry.
+func (c *core) newProposal(e *raftpb.Entry) *raftpb.Message {
+	return &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(c.cfg.ID), Entries: []*raftpb.Entry{e}}
+}
+
+// proposeChange proposes the change in progress. If Raft does not accept it right now,
+// proposeChange returns nil and the next tick retries.
 func (c *core) proposeChange(request *raftpb.ConfChangeV2) error {
 	_, data, err := raftpb.MarshalConfChange(request)
 	if err != nil {
 		return err
 	}
-	m := &raftpb.Message{
-		Type: raftpb.MsgProp.Enum(), From: new(c.cfg.ID),
-		Entries: []*raftpb.Entry{{Type: raftpb.EntryConfChangeV2.Enum(), Data: data}},
-	}
+	m := c.newProposal(&raftpb.Entry{Type: raftpb.EntryConfChangeV2.Enum(), Data: data})
 	err = c.rn.Step(m)
-	if errors.Is(err, raft.ErrProposalDropped) { // leadership is being transferred
-		return nil
+	if errors.Is(err, raft.ErrProposalDropped) {
+		return nil // a leadership transfer is in progress
 	}
-	// Raft replaces the change with an empty entry (pitfall 10) while a new leader has not yet
-	// applied its log.
-	if err != nil || m.GetEntries()[0].GetType() != raftpb.EntryConfChangeV2 {
+	if err != nil {
 		return err
 	}
+	if m.GetEntries()[0].GetType() != raftpb.EntryConfChangeV2 {
+		// Until a new leader has applied its log, Raft silently replaces a change with an empty
+		// entry (pitfall 10).
+		return nil
+	}
+
 	c.change.term = c.term
 	c.change.losesVote = slices.ContainsFunc(request.GetChanges(), func(s *raftpb.ConfChangeSingle) bool {
 		return s.GetNodeId() == c.cfg.ID && s.GetType() != raftpb.ConfChangeAddNode
@@ -202,9 +231,9 @@ func (c *core) proposeChange(request *raftpb.ConfChangeV2) error {
 	return nil
 }
 
-// applyConfChange passes a committed configuration change to raft and derives the new
-// membership. It must run before raft receives the entry's MsgStorageApplyResp (pitfall 9).
-func (c *core) applyConfChange(e *raftpb.Entry, t *applyTask, eff *effects) {
+// applyConfChange passes a committed configuration change to Raft and derives the new membership.
+// It must run before Raft receives the entry's MsgStorageApplyResp (pitfall 9).
+func (c *core) applyConfChange(e *raftpb.Entry, task *applyTask, eff *effects) {
 	var cc raftpb.ConfChangeI
 	if e.GetType() == raftpb.EntryConfChange {
 		v1 := new(raftpb.ConfChange)
@@ -219,65 +248,69 @@ func (c *core) applyConfChange(e *raftpb.Entry, t *applyTask, eff *effects) {
 	mustUnmarshal(e, cc.AsV2().GetContext(), context)
 
 	if replacesVoters(c.membership, cc.AsV2()) {
-		c.proposeVoterBarrier() // must precede ApplyConfChange, because a removed leader can't propose
+		// This must precede ApplyConfChange, because a removed leader can no longer propose.
+		c.proposeVoterBarrier()
 	}
 	c.membership = nextMembership(c.membership, c.rn.ApplyConfChange(cc), context)
 	c.confIndex = e.GetIndex()
 	for _, n := range context.GetNodes() {
-		c.lastContact[n.GetId()] = c.ticks // a new node needs time to answer
+		c.lastContact[n.GetId()] = c.ticks // give a new node time to respond
 	}
-	if t.memberships == nil {
-		t.memberships = make(map[uint64]*kvv1.Membership)
+
+	if task.memberships == nil {
+		task.memberships = make(map[uint64]*kvv1.Membership)
 	}
-	t.memberships[e.GetIndex()] = c.membership
+	task.memberships[e.GetIndex()] = c.membership
 	eff.membership = c.membership
 }
 
-// proposeVoterBarrier proposes an empty entry after the commit of a change of voters. A follower
-// that does not know of the commit still needs votes from the former voters. If they are
-// gone when the leader dies, it can't win an election. voterBarrierIndex is the first index
-// that was not sent before the commit. Once an entry at voterBarrierIndex is committed, the
-// cluster survives the death of any minority:
+// proposeVoterBarrier proposes an empty entry after a change of voters has been committed.
 //
-//   - The append with that entry also carried a commit index that covers the change. So a
-//     majority of the new voters knows the change, and at least one of them survives.
-//   - A voter that does not know the change lacks the entry. Its log is shorter, so it
-//     votes for the survivor that knows.
+// A follower that does not know of the commit still needs votes from the former voters. If those
+// are gone when the leader fails, it cannot win an election. voterBarrierIndex is set to the first
+// index that had not been sent at the time of the commit. Once the entry at that index is
+// committed, the cluster survives the failure of any minority:
+//
+//   - The append that carried the entry also carried a commit index that covers the change. A
+//     majority of the new voters therefore knows of the change, and at least one of them survives.
+//   - A voter that does not know of the change does not have the entry either. Its log is shorter,
+//     so it will vote for the survivor that does.
 func (c *core) proposeVoterBarrier() {
 	c.voterBarrierIndex = 0
-	m := &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(c.cfg.ID), Entries: []*raftpb.Entry{{}}}
-	if c.role == raft.StateLeader && c.rn.Step(m) == nil { // fails during a leadership transfer; the next tick tries again
-		c.voterBarrierIndex = c.sent.forTerm(c.term).index + 1
+	if c.role != raft.StateLeader {
+		return
 	}
+	if err := c.rn.Step(c.newProposal(&raftpb.Entry{})); err != nil {
+		return // a leadership transfer is in progress; the next tick retries
+	}
+	c.sent.setTerm(c.term)
+	c.voterBarrierIndex = c.sent.index + 1
 }
 
-// quorumKnowsVoters reports whether a majority knows the last change of voters.
+// quorumKnowsVoters reports whether a quorum knows that the last change of voters is committed.
 func (c *core) quorumKnowsVoters() bool {
 	return c.voterBarrierIndex > 0 && c.applied >= c.voterBarrierIndex
 }
 
-// mustUnmarshal decodes part of a committed entry. It panics on failure, because nodes
-// would otherwise diverge.
+// mustUnmarshal decodes data, which is part of the committed entry e. It panics on failure, because
+// skipping the entry would make the nodes diverge.
 func mustUnmarshal(e *raftpb.Entry, data []byte, m proto.Message) {
 	if err := proto.Unmarshal(data, m); err != nil {
-		panic(fmt.Sprintf("entry %d of type %s cannot be decoded: %v", e.GetIndex(), e.GetType(), err))
+		panic(fmt.Sprintf("decoding entry %d of type %s: %v", e.GetIndex(), e.GetType(), err))
 	}
 }
 
-// maybeLeaveJoint leaves a joint configuration. Raft tries to do so whenever it applies an
-// entry. The attempt fails during a leadership transfer, and an idle cluster has no later
-// entry.
+// maybeLeaveJoint proposes to leave a joint configuration that Raft is stuck in. Raft tries to
+// leave it whenever it applies an entry, but that attempt fails during a leadership transfer, and
+// an idle cluster has no later entry to trigger another one.
 func (c *core) maybeLeaveJoint() {
 	if c.role != raft.StateLeader || !isJoint(c.membership) {
 		return
 	}
 	if last, err := c.log.LastIndex(); err != nil || last != c.applied {
-		return // raft will try again
+		return // Raft will retry when it applies the remaining entries
 	}
-	// An entry without data means an empty change. If raft drops it, the next tick tries
-	// again.
-	_ = c.rn.Step(&raftpb.Message{
-		Type: raftpb.MsgProp.Enum(), From: new(c.cfg.ID),
-		Entries: []*raftpb.Entry{{Type: raftpb.EntryConfChangeV2.Enum()}},
-	})
+	// An entry without data is the empty change, which leaves the joint configuration. If Raft
+	// drops it, the next tick retries.
+	_ = c.rn.Step(c.newProposal(&raftpb.Entry{Type: raftpb.EntryConfChangeV2.Enum()}))
 }

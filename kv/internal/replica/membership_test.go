@@ -11,67 +11,96 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// A change may wait until an abandoned earlier change is applied. Then it succeeds if the
-// membership is as requested, or fails with the reason why the request has become
-// impossible.
+// changeResult records the result of a membership change.
+type changeResult struct {
+	calls int
+	err   error
+}
+
+func (r *changeResult) done(_ *kvv1.Membership, err error) {
+	r.calls++
+	r.err = err
+}
+
+// A change may have to wait until an earlier, canceled change is applied. It then either succeeds
+// with the requested membership, or fails with the reason why that is no longer possible.
 func TestChangeAfterCanceledChange(t *testing.T) {
-	type change = func(*core, func(*kvv1.Membership, error)) *pendingChange
-	voters := func(ids ...uint64) change {
-		return func(c *core, done func(*kvv1.Membership, error)) *pendingChange {
-			return c.ChangeMembership(SetVoters(ids, true), done)
-		}
-	}
-	remove := func(id uint64) change {
-		return func(c *core, done func(*kvv1.Membership, error)) *pendingChange {
-			return c.ChangeMembership(RemoveNode(id), done)
-		}
-	}
+	voters := func(ids ...uint64) ChangeFunc { return SetVoters(ids, true) }
 	for _, test := range []struct {
-		name            string
-		givenUp, second change
-		voters          []uint64
-		problem         string
+		name       string
+		canceled   ChangeFunc
+		second     ChangeFunc
+		wantVoters []uint64
+		wantErr    string
 	}{
-		{"other voters", voters(1, 2, 4), voters(1, 2, 5), []uint64{1, 2, 5}, ""},
-		{"the same voters", voters(1, 2, 4), voters(1, 2, 4), []uint64{1, 2, 4}, ""},
-		{"voters of which one is removed", remove(5), voters(1, 2, 5), []uint64{1, 2, 3}, "node 5 was removed: an id is not used twice"},
-		{"removal of what became the last voter", voters(1), remove(1), []uint64{1}, "node 1 is the last voter"},
-		{"removal of what is removed", remove(5), remove(5), []uint64{1, 2, 3}, ""},
+		{
+			name:       "different voters",
+			canceled:   voters(1, 2, 4),
+			second:     voters(1, 2, 5),
+			wantVoters: []uint64{1, 2, 5},
+		},
+		{
+			name:       "same voters",
+			canceled:   voters(1, 2, 4),
+			second:     voters(1, 2, 4),
+			wantVoters: []uint64{1, 2, 4},
+		},
+		{
+			name:       "promoting a removed node",
+			canceled:   RemoveNode(5),
+			second:     voters(1, 2, 5),
+			wantVoters: []uint64{1, 2, 3},
+			wantErr:    "node 5 was removed, and IDs cannot be reused",
+		},
+		{
+			name:       "removing the last voter",
+			canceled:   voters(1),
+			second:     RemoveNode(1),
+			wantVoters: []uint64{1},
+			wantErr:    "node 1 is the last voter",
+		},
+		{
+			name:       "removing a removed node",
+			canceled:   RemoveNode(5),
+			second:     RemoveNode(5),
+			wantVoters: []uint64{1, 2, 3},
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			env := formedCluster(t, 5)
 			leader := env.nodes[0]
-			var unknown error
-			first := test.givenUp(leader.core, func(_ *kvv1.Membership, err error) { unknown = err })
-			leader.core.CancelChange(first, errors.New("given up"))
-			require.ErrorIs(t, unknown, ErrUnknownOutcome, "the change that was given up gets %v", unknown)
+			var first, second changeResult
+			change := leader.core.ChangeMembership(test.canceled, first.done)
+			leader.core.CancelChange(change, errors.New("canceled"))
+			require.ErrorIs(t, first.err, ErrUnknownOutcome, "result of the canceled change")
+
 			// Raft accepts no proposals during a leadership transfer.
 			leader.core.TransferLeadership(2, func(error) {})
-			calls, result := 0, error(nil)
-			require.NotNil(t, test.second(leader.core, func(_ *kvv1.Membership, err error) { calls, result = calls+1, err }))
+			require.NotNil(t, leader.core.ChangeMembership(test.second, second.done))
 			for range 4 * leader.core.cfg.ElectionTicks {
 				env.tickDropping(raftpb.MsgTimeoutNow)
 			}
-			assert.Equal(t, 1, calls)
-			if test.problem == "" {
-				assert.NoError(t, result)
+
+			assert.Equal(t, 1, second.calls)
+			if test.wantErr == "" {
+				assert.NoError(t, second.err)
 			} else {
-				assert.ErrorIs(t, result, ErrRejected)
-				assert.ErrorContains(t, result, test.problem)
+				assert.ErrorIs(t, second.err, ErrRejected)
+				assert.ErrorContains(t, second.err, test.wantErr)
 			}
-			assert.Equal(t, test.voters, sortedIDs(leader.core.membership.GetVoters()))
+			assert.Equal(t, test.wantVoters, sortedIDs(leader.core.membership.GetVoters()))
 		})
 	}
 }
 
-// tickDropping runs one tick and loses all messages of one type.
-func (env *testCluster) tickDropping(lost raftpb.MessageType) {
+// tickDropping ticks every node once and delivers all messages except those of one type.
+func (env *testCluster) tickDropping(dropped raftpb.MessageType) {
 	for _, n := range env.nodes {
 		n.core.Tick()
 		n.runUntilIdle()
 	}
 	for len(env.inFlight) > 0 {
-		if env.inFlight[0].GetType() == lost {
+		if env.inFlight[0].GetType() == dropped {
 			env.inFlight = env.inFlight[1:]
 			continue
 		}

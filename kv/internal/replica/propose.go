@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -13,36 +14,40 @@ import (
 	"raftlab/kv"
 )
 
-// proposalState holds the writes between Enqueue and their answer: first in queue, then in pending.
-// A node that doesn't lead refuses its queue. A former leader keeps pending until tick failPendingTick, because
-// entries of the next leader may still tell the outcome.
+// proposalState tracks writes from Enqueue until they are committed or fail. A write waits in
+// queue until it is proposed, and in pending after that.
+//
+// A node that is not the leader rejects its queue. A former leader keeps its pending entries for a
+// while, because the next leader's log may still reveal their outcome; see maybeFailPending.
 type proposalState struct {
-	queue            []Write         // not yet proposed
-	queueBytes       int             // of the commands in queue
+	queue            []Write
+	queueBytes       int             // total size of the commands in queue
 	wakeAt           time.Time       // see WakeAt
 	pending          []*pendingEntry // oldest first
-	failPendingTick  uint64          // tick
-	deposedTick      uint64          // tick at which this node last stopped leading
-	lastProposalTick uint64          // tick of the last proposal, or of the election
-	scratch          []byte          // buffer for encoding; raft copies proposals (pitfall 5)
+	failPendingTick  uint64          // tick until which a former leader waits to hear from a successor
+	deposedTick      uint64          // tick at which this node last lost leadership
+	lastProposalTick uint64          // tick of the last proposal, or of winning the election
+	scratch          []byte          // reusable encoding buffer; Raft copies proposals (pitfall 5)
 	maxEntrySize     uint64          // largest encoded entry that all peers accept
 }
 
-// pendingEntry is a proposed entry with the waiters of its writes.
+// pendingEntry is a proposed entry together with the waiters of its writes.
 type pendingEntry struct {
-	index, term uint64
-	refs        []waiterRef
-	arrivals    []arrival     // of refs, in the same order
-	bytes       int           // of the commands, as admitted
-	proposedAt  time.Duration // relative to Core.began
+	index      uint64 // 0 until assignIndexes has seen the entry
+	term       uint64
+	refs       []waiterRef   // one for each write, in order
+	arrivals   []arrival     // the arrival times of those writes, run-length encoded
+	bytes      int           // size of the commands, as counted by admission control
+	proposedAt time.Duration // relative to core.startTime
 }
 
-// arrival counts writes that arrived together.
+// arrival counts consecutive writes that arrived at the same time.
 type arrival struct {
-	at     time.Duration // relative to Core.began
+	at     time.Duration // relative to core.startTime
 	writes uint64
 }
 
+// waiterRef identifies the receiver of one write's result.
 type waiterRef struct {
 	waiter Waiter
 	tag    int
@@ -50,37 +55,40 @@ type waiterRef struct {
 
 var pendingEntryPool = sync.Pool{New: func() any { return new(pendingEntry) }}
 
+// add adds a write to the entry.
 func (p *pendingEntry) add(w *Write) {
-	p.refs = append(p.refs, waiterRef{w.Waiter, w.Tag})
+	p.refs = append(p.refs, waiterRef{waiter: w.Waiter, tag: w.Tag})
 	p.bytes += w.size
 	if last := len(p.arrivals) - 1; last >= 0 && p.arrivals[last].at == w.arrivedAt {
 		p.arrivals[last].writes++
 	} else {
-		p.arrivals = append(p.arrivals, arrival{w.arrivedAt, 1})
+		p.arrivals = append(p.arrivals, arrival{at: w.arrivedAt, writes: 1})
 	}
 }
 
+// free returns p to the pool. It must not be used afterward.
 func (p *pendingEntry) free() {
 	clear(p.refs)
 	*p = pendingEntry{refs: p.refs[:0], arrivals: p.arrivals[:0]}
 	pendingEntryPool.Put(p)
 }
 
-// Enqueue queues submitted writes, which arrived at since or later.
+// Enqueue queues admitted writes for proposal. since is when the first of them arrived.
 func (c *core) Enqueue(writes []Write, since time.Time) {
-	arrived := since.Sub(c.startTime)
+	arrivedAt := since.Sub(c.startTime)
 	for i := range writes {
-		writes[i].arrivedAt = arrived
+		writes[i].arrivedAt = arrivedAt
 		c.queueBytes += writes[i].size
 	}
 	c.queue = append(c.queue, writes...)
 	c.counters.Commands += uint64(len(writes))
 }
 
-// proposeQueued passes queued writes to raft, in proposals of the size that Batching chooses. Admission
-// limits them from their arrival to their answer, so raft needs no limit on uncommitted
-// bytes. It limits the messages in flight to each peer, and keeps further entries in the
-// log unsent.
+// proposeQueued passes queued writes to Raft, in batches of the size that Batching chooses.
+//
+// Admission control bounds the writes from their arrival to their response, so Raft needs no limit
+// of its own on uncommitted bytes. Its flow control limits the appends in flight to each peer, and
+// further entries wait in the log.
 func (c *core) proposeQueued(eff *effects) {
 	c.wakeAt = time.Time{}
 	switch {
@@ -92,45 +100,48 @@ func (c *core) proposeQueued(eff *effects) {
 	case c.onDrained != nil:
 		c.rejectQueued(ErrStopped, eff)
 		return
-	case c.transfer != nil: // raft would take none
-		return
-	case c.hasLostVote() || c.change != nil && c.change.losesVote:
-		return // without a vote, this node would not learn the outcome
+	case c.transfer != nil:
+		return // Raft drops proposals during a leadership transfer
+	case c.hasLostVote(), c.change != nil && c.change.losesVote:
+		return // once it is no longer a voter, this node might not learn the outcome
 	}
-	taken := 0
-	for taken < len(c.queue) {
-		rest := c.queue[taken:]
-		take, wait := c.cfg.Batching.next(rest, c.queueBytes, c.now.Sub(c.startTime)-rest[0].arrivedAt)
+
+	proposed := 0
+	for proposed < len(c.queue) {
+		rest := c.queue[proposed:]
+		age := c.now.Sub(c.startTime) - rest[0].arrivedAt
+		n, wait := c.cfg.Batching.next(rest, c.queueBytes, age)
 		if wait > 0 {
 			c.wakeAt = c.now.Add(wait)
 		}
-		if take == 0 || !c.propose(rest[:take]) {
+		if n == 0 || !c.propose(rest[:n]) {
 			break
 		}
-		taken += take
+		proposed += n
 	}
-	c.queue = slices.Delete(c.queue, 0, taken)
+	c.queue = slices.Delete(c.queue, 0, proposed)
 }
 
-// WakeAt returns the latest time for the next Advance, because a proposal ends its wait
-// then. It returns the zero time if only events matter. It is valid after Advance has
-// returned false.
+// WakeAt returns the time at which a lingering batch is due and Advance must be called again, or
+// the zero time if there is no such batch. It is valid after Advance has returned false.
 func (c *core) WakeAt() time.Time { return c.wakeAt }
 
-// rejectQueued fails all writes that have not reached the log.
+// rejectQueued fails all writes that have not been proposed.
 func (c *core) rejectQueued(err error, eff *effects) {
 	for _, w := range c.queue {
-		eff.failedWrites = append(eff.failedWrites, failedWrites{refs: []waiterRef{{w.Waiter, w.Tag}}, bytes: w.size, err: err})
+		refs := []waiterRef{{waiter: w.Waiter, tag: w.Tag}}
+		eff.failedWrites = append(eff.failedWrites, failedWrites{refs: refs, bytes: w.size, err: err})
 	}
 	clear(c.queue)
-	c.queue, c.queueBytes = c.queue[:0], 0
+	c.queue = c.queue[:0]
+	c.queueBytes = 0
 }
 
-// maxScratchSize is the largest scratch buffer to reuse, in bytes.
+// maxScratchSize is the capacity in bytes above which the encoding buffer is not kept for reuse.
 const maxScratchSize = 8 << 20
 
-// propose packs writes into entries and passes them to raft in one message. It
-// returns false if raft takes none now, because it is handing over leadership.
+// propose packs writes into entries and passes them to Raft in a single MsgProp. It returns false
+// if Raft drops the proposal, which it does during a leadership transfer.
 func (c *core) propose(writes []Write) bool {
 	size := 0
 	for i := range writes {
@@ -138,13 +149,17 @@ func (c *core) propose(writes []Write) bool {
 	}
 	buf := slices.Grow(c.scratch[:0], size)
 	m := &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(c.cfg.ID)}
-	// Ticks stop when the process does. Clients can't renew sessions then.
+
+	// The first entry advances the clock by which sessions expire. It counts ticks and not wall
+	// time, because ticks stop while the process is suspended and clients cannot renew sessions.
 	elapsed := int64(c.ticks-c.lastProposalTick) * int64(c.cfg.Tick)
-	before := len(c.pending)
+	firstNew := len(c.pending)
 	for rest := writes; len(rest) > 0; {
 		n := c.writesInNextEntry(rest)
 		p := pendingEntryPool.Get().(*pendingEntry)
-		p.term, p.proposedAt = c.term, c.now.Sub(c.startTime)
+		p.term = c.term
+		p.proposedAt = c.now.Sub(c.startTime)
+
 		start := len(buf)
 		buf = kv.AppendHeader(buf, elapsed)
 		elapsed = 0
@@ -153,22 +168,28 @@ func (c *core) propose(writes []Write) bool {
 			p.add(&rest[i])
 		}
 		rest = rest[n:]
+
 		m.Entries = append(m.Entries, &raftpb.Entry{Data: buf[start:len(buf):len(buf)]})
 		c.pending = append(c.pending, p)
 	}
-	if c.scratch = buf; cap(buf) > maxScratchSize {
+	c.scratch = buf
+	if cap(buf) > maxScratchSize {
 		c.scratch = nil
 	}
-	proposed := c.pending[before:]
-	if err := c.rn.Step(m); errors.Is(err, raft.ErrProposalDropped) {
+
+	proposed := c.pending[firstNew:]
+	err := c.rn.Step(m)
+	if errors.Is(err, raft.ErrProposalDropped) {
 		for _, p := range proposed {
 			p.free()
 		}
-		c.pending = slices.Delete(c.pending, before, len(c.pending))
+		c.pending = slices.Delete(c.pending, firstNew, len(c.pending))
 		return false
-	} else if err != nil {
-		panic(fmt.Sprintf("raft refused a proposal: %v", err))
 	}
+	if err != nil {
+		panic(fmt.Sprintf("unexpected error from Raft for a proposal: %v", err))
+	}
+
 	c.lastProposalTick = c.ticks
 	c.counters.Proposals++
 	c.counters.Entries += uint64(len(proposed))
@@ -176,33 +197,64 @@ func (c *core) propose(writes []Write) bool {
 	for _, p := range proposed {
 		c.queueBytes -= p.bytes
 		c.histograms.CommandsPerEntry.Record(int64(len(p.refs)))
-		for _, came := range p.arrivals {
-			c.histograms.Queue.RecordN(int64(p.proposedAt-came.at), came.writes)
+		for _, a := range p.arrivals {
+			c.histograms.Queue.RecordN(int64(p.proposedAt-a.at), a.writes)
 		}
 	}
 	return true
 }
 
-// assignIndexes sets the index of the entries proposed since the last Ready, of which raft now
-// appends all. No other entries of a leader have normal data.
+// assignIndexes records the log indexes of the entries proposed since the last Ready, all of which
+// are among the appended entries. They can be matched in order, because they are the only normal
+// entries with data that a leader appends in its own term.
 func (c *core) assignIndexes(appended []*raftpb.Entry) {
 	next := len(c.pending)
 	for next > 0 && c.pending[next-1].index == 0 {
 		next--
 	}
 	for _, e := range appended {
-		proposed := e.GetType() == raftpb.EntryNormal && len(e.GetData()) > 0
-		if proposed && next < len(c.pending) && e.GetTerm() == c.pending[next].term {
+		hasCommands := e.GetType() == raftpb.EntryNormal && len(e.GetData()) > 0
+		if hasCommands && next < len(c.pending) && e.GetTerm() == c.pending[next].term {
 			c.pending[next].index = e.GetIndex()
 			next++
 		}
 	}
 }
 
-// popPending removes the oldest pending entry and returns it.
+// popPending removes and returns the oldest pending entry.
 func (c *core) popPending() *pendingEntry {
 	p := c.pending[0]
 	c.pending[0] = nil
 	c.pending = c.pending[1:]
 	return p
+}
+
+// failPending fails the pending entries whose term is lower than beforeTerm.
+func (c *core) failPending(beforeTerm uint64, err error, eff *effects) {
+	for len(c.pending) > 0 && c.pending[0].term < beforeTerm {
+		p := c.popPending()
+		eff.failedWrites = append(eff.failedWrites, failedWrites{refs: p.refs, bytes: p.bytes, err: err})
+	}
+}
+
+// maxOutcomeTimeouts is the maximum number of election timeouts that a former leader waits to
+// learn the outcome of its proposals.
+const maxOutcomeTimeouts = 5
+
+// maybeFailPending fails a former leader's pending proposals with ErrUnknownOutcome once the new
+// leader's entries are unlikely to reveal their outcome soon (see handleCommitted).
+func (c *core) maybeFailPending(eff *effects) {
+	if c.role == raft.StateLeader {
+		return
+	}
+	// There has been no sign of another leader for an election timeout. A leader that stepped down
+	// because it lost its quorum has already waited that long.
+	leaderless := c.ticks >= max(c.failPendingTick, c.noVoteBefore)
+	// Heartbeats may get through while entries do not. Raft also does not apply an entry before it
+	// is in this node's own WAL, which may be stalled.
+	overdue := c.ticks >= c.deposedTick+maxOutcomeTimeouts*uint64(c.cfg.ElectionTicks)
+	if leaderless || overdue || c.isWALStalled() {
+		c.failPending(math.MaxUint64, ErrUnknownOutcome, eff)
+		c.abandonChange(ErrNotLeader, errChangeUnknown)
+	}
 }

@@ -20,25 +20,31 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-var randomSeed = flag.Uint64("random.seed", 0, "seed of TestRandomCluster; 0 takes fresh ones")
+var randomSeed = flag.Uint64("random.seed", 0, "seed for the randomized tests; 0 picks new ones")
 
-// TestRandomCluster runs three or four cores on a random schedule. Messages arrive in any
-// order, twice or never. Ticks, storage and applying lag. Clients write and read, voters
-// change, leadership moves, and nodes crash. The test checks invariants after every step.
-// At the end it heals the network. All nodes must then reach the same state, with every
+// randomSeeds returns the seed given by -random.seed, or a set of new ones.
+func randomSeeds() []uint64 {
+	if *randomSeed != 0 {
+		return []uint64{*randomSeed}
+	}
+	seeds := make([]uint64, 24)
+	for i := range seeds {
+		seeds[i] = rand.Uint64() | 1
+	}
+	return seeds
+}
+
+// TestRandomCluster runs a cluster of cores on a random schedule and checks invariants after every
+// step. Messages are reordered, duplicated and dropped, and ticks, appends and applies are delayed.
+// Meanwhile clients write and read, the membership changes, leadership moves, and nodes crash. At
+// the end the network is healed, and all nodes must converge on a state that contains every
 // acknowledged write.
-// A failure prints the seed. It reproduces the schedule, but not the election timeouts,
-// which raft draws from crypto/rand.
+//
+// Each subtest is named after its seed. The seed reproduces the schedule, but not the election
+// timeouts, which Raft draws from crypto/rand.
 func TestRandomCluster(t *testing.T) {
 	testutil.SkipIfShort(t)
-	seeds := []uint64{*randomSeed}
-	if *randomSeed == 0 {
-		seeds = seeds[:0]
-		for range 24 {
-			seeds = append(seeds, rand.Uint64()|1)
-		}
-	}
-	for _, seed := range seeds {
+	for _, seed := range randomSeeds() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			env := newTestCluster(t, 4, 5, seed)
 			for _, n := range env.nodes {
@@ -50,49 +56,55 @@ func TestRandomCluster(t *testing.T) {
 				env.step()
 			}
 			env.healAndVerify()
-			t.Logf("%d writes acknowledged of %d, %d unknown, %d reads, %d under a lease; %d leaders, %d snapshots, %d changes",
-				len(env.acked), env.submitted, env.unknown, env.readsDone, env.leaseReads(), len(env.leaders), env.snapshotsInstalled, env.changesDone)
+			t.Logf("%d of %d writes acknowledged, %d with unknown outcome; %d reads, %d of them under a lease",
+				len(env.acked), env.submitted, env.unknown, env.readsDone, env.leaseReads())
+			t.Logf("%d leaders, %d snapshots, %d membership changes", len(env.leaders), env.snapshotsInstalled, env.changesDone)
 		})
 	}
 }
 
-// testCluster contains the cores, the messages in flight, and the results that clients
-// have seen.
+// testCluster holds a set of cores, the messages in flight between them, and the results that
+// clients have observed.
 type testCluster struct {
 	t                   *testing.T
 	rng                 *rand.Rand
 	now                 time.Time
 	nodes               []*testNode
 	inFlight            []*raftpb.Message
-	addsAndRemovesNodes bool // the test adds and removes nodes
+	addsAndRemovesNodes bool // whether changeMembership may add and remove nodes
 	electionTicks       int
-	partitioned         uint64  // isolated node; 0 if none
-	lossRate            float64 // share of messages lost
+	partitioned         uint64  // the node that can neither send nor receive, or 0
+	lossRate            float64 // fraction of messages that are dropped
 
-	submitted, unknown, readsDone   int
-	snapshotsInstalled, changesDone int
-	acked                           map[string]uint64            // index of each acknowledged write; every key is written once
-	rejected                        map[string]bool              // writes that certainly have no effect
-	entryHashes                     map[uint64][sha256.Size]byte // hash of the entry applied at each index, on any node
-	leaders                         map[uint64]uint64            // by term
-	pendingWaiters                  map[int]bool                 // unanswered waiters
-	lastWaiterID                    int
-	maxRevisionSeen                 uint64 // highest revision that a client has seen
+	submitted          int // writes submitted
+	unknown            int // writes with an unknown outcome
+	readsDone          int
+	snapshotsInstalled int
+	changesDone        int
+
+	acked           map[string]uint64            // index of each acknowledged write, by its unique key
+	rejected        map[string]bool              // keys of the writes that must have no effect
+	entryHashes     map[uint64][sha256.Size]byte // hash of the entry applied at each index
+	leaders         map[uint64]uint64            // the leader of each term
+	pendingWaiters  map[int]bool                 // IDs of the waiters that have not been called
+	lastWaiterID    int
+	maxRevisionSeen uint64 // highest revision that any client has observed
 }
 
-// testNode is a core whose log and store work only when the test tells them to.
+// testNode is a member of a testCluster. Its log and store only make progress when the test says
+// so.
 type testNode struct {
 	*manualReplica
 
 	env           *testCluster
 	id            uint64
 	log           snapshottingLog
-	savedSnapshot *kv.View          // last saved snapshot, or nil
-	written       *raftpb.HardState // of the last durable append
-	synced        *raftpb.HardState // as of the last sync, caused by entries or a vote
-	term          uint64
-	index         uint64 // applied
-	lastTick      int64  // ticks that had fired when it last handled one
+	savedSnapshot *kv.View          // nil if none has been saved
+	written       *raftpb.HardState // as of the last completed append
+	synced        *raftpb.HardState // as of the last fsync, which entries or a vote trigger
+	term          uint64            // as of the last invariant check
+	index         uint64            // applied index as of the last invariant check
+	lastTick      int64             // number of ticks that had fired when the node last handled one
 
 	voterChangeIndex uint64 // index of the last change of voters that the node applied
 }
@@ -100,9 +112,14 @@ type testNode struct {
 func newTestCluster(t *testing.T, count, electionTicks int, seed uint64) *testCluster {
 	t.Helper()
 	env := &testCluster{
-		t: t, rng: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(1700000000, 0),
-		acked: make(map[string]uint64), rejected: make(map[string]bool), entryHashes: make(map[uint64][sha256.Size]byte),
-		leaders: make(map[uint64]uint64), pendingWaiters: make(map[int]bool),
+		t:              t,
+		rng:            rand.New(rand.NewPCG(seed, 0)),
+		now:            time.Unix(1700000000, 0),
+		acked:          make(map[string]uint64),
+		rejected:       make(map[string]bool),
+		entryHashes:    make(map[uint64][sha256.Size]byte),
+		leaders:        make(map[uint64]uint64),
+		pendingWaiters: make(map[int]bool),
 	}
 	env.electionTicks = electionTicks
 	for range count {
@@ -111,7 +128,8 @@ func newTestCluster(t *testing.T, count, electionTicks int, seed uint64) *testCl
 	return env
 }
 
-// bootstrappedCluster returns a cluster of one node, and others that may join.
+// bootstrappedCluster returns count nodes, of which the first forms a single-node cluster that the
+// others can join.
 func bootstrappedCluster(t *testing.T, count int) *testCluster {
 	t.Helper()
 	env := newTestCluster(t, count, 10, 1)
@@ -119,7 +137,7 @@ func bootstrappedCluster(t *testing.T, count int) *testCluster {
 	return env
 }
 
-// formedCluster returns a cluster of three voters, and of learners beyond them.
+// formedCluster returns a cluster of count nodes. The first three are voters and the rest learners.
 func formedCluster(t *testing.T, count int) *testCluster {
 	t.Helper()
 	env := newTestCluster(t, count, 10, 1)
@@ -128,7 +146,7 @@ func formedCluster(t *testing.T, count int) *testCluster {
 	return env
 }
 
-// stepTimeoutNow delivers the leader's MsgTimeoutNow.
+// stepTimeoutNow delivers a MsgTimeoutNow from the leader, which makes the node campaign.
 func (n *testNode) stepTimeoutNow(term uint64) {
 	n.core.Step(&raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: new(n.core.leader), To: &n.id, Term: &term})
 }
@@ -137,19 +155,24 @@ func (n *testNode) stepTimeoutNow(term uint64) {
 func (env *testCluster) randomBatching() Batching {
 	return Batching{
 		Strategy: []string{BatchNone, BatchGreedy, BatchLinger}[env.rng.IntN(3)],
-		MaxCount: 1 + env.rng.IntN(10), MaxBytes: 1 + env.rng.IntN(500),
-		Linger: time.Duration(env.rng.IntN(20)) * time.Millisecond,
+		MaxCount: 1 + env.rng.IntN(10),
+		MaxBytes: 1 + env.rng.IntN(500),
+		Linger:   time.Duration(env.rng.IntN(20)) * time.Millisecond,
 	}
 }
 
-// addNode adds an empty node with the next id.
+// addNode adds an empty node with the next ID.
 func (env *testCluster) addNode() *testNode {
 	env.t.Helper()
 	n := &testNode{env: env, id: uint64(len(env.nodes) + 1), written: &raftpb.HardState{}, synced: &raftpb.HardState{}}
-	n.log = snapshottingLog{storage.NewMemory(), n}
+	n.log = snapshottingLog{Memory: storage.NewMemory(), node: n}
 	cfg := testConfig(n.id)
-	cfg.ElectionTicks, cfg.LogEntries, cfg.LogSize = env.electionTicks, 8, 4000
-	cfg.PackSize, cfg.AppendSize, cfg.InflightMsgs = 200, 300, 4
+	cfg.ElectionTicks = env.electionTicks
+	cfg.LogEntries = 8
+	cfg.LogSize = 4000
+	cfg.PackSize = 200
+	cfg.AppendSize = 300
+	cfg.InflightMsgs = 4
 	cfg.Send = func(ms []*raftpb.Message) { env.inFlight = append(env.inFlight, ms...) }
 	n.manualReplica = newManualReplica(env.t, cfg, n.log, kv.NewStore(), n.time)
 	env.nodes = append(env.nodes, n)
@@ -158,7 +181,7 @@ func (env *testCluster) addNode() *testNode {
 
 func (n *testNode) member() *kvv1.Member { return memberFor(n.core) }
 
-// bootstrap makes the first node a cluster of one.
+// bootstrap makes the first node a single-node cluster.
 func (env *testCluster) bootstrap() {
 	env.t.Helper()
 	if _, err := env.nodes[0].core.Init(0xc1, env.nodes[0].member()); err != nil {
@@ -172,20 +195,20 @@ func (env *testCluster) form() {
 	env.t.Helper()
 	env.bootstrap()
 	first := env.nodes[0].core
-	failed := func(_ *kvv1.Membership, err error) {
+	mustSucceed := func(_ *kvv1.Membership, err error) {
 		if err != nil {
 			env.t.Fatalf("forming the cluster: %v", err)
 		}
 	}
 	for _, n := range env.nodes[1:] {
-		first.ChangeMembership(AddLearner(n.member()), failed)
+		first.ChangeMembership(AddLearner(n.member()), mustSucceed)
 		env.settle()
 	}
-	first.ChangeMembership(SetVoters([]uint64{1, 2, 3}, true), failed)
+	first.ChangeMembership(SetVoters([]uint64{1, 2, 3}, true), mustSucceed)
 	env.settle()
 }
 
-// settle runs some ticks without any loss and completes all work.
+// settle runs five ticks, and completes all work and delivers all messages after each.
 func (env *testCluster) settle() {
 	for range 5 {
 		env.now = env.now.Add(10 * time.Millisecond)
@@ -199,11 +222,13 @@ func (env *testCluster) settle() {
 	}
 }
 
+// leader returns the ID of the leader with the highest term, or 0 if there is none.
 func (env *testCluster) leader() uint64 {
 	var leader, term uint64
 	for _, n := range env.nodes {
 		if n.core.role == raft.StateLeader && n.core.term >= term && n.core.membership.Member(n.id) != nil {
-			leader, term = n.id, n.core.term
+			leader = n.id
+			term = n.core.term
 		}
 	}
 	return leader
@@ -217,7 +242,7 @@ func (env *testCluster) step() {
 	n := env.randomNode()
 	switch p := env.rng.IntN(1000); {
 	case p < 500 && len(env.inFlight) > 0:
-		// Mostly deliver in order, like a connection.
+		// Usually deliver in order, as a connection would.
 		i := 0
 		if env.rng.IntN(10) == 0 {
 			i = env.rng.IntN(len(env.inFlight))
@@ -248,7 +273,8 @@ func (env *testCluster) step() {
 	case p < 975:
 		n.core.TransferLeadership(env.randomNode().id, func(error) {})
 	case p < 985:
-		env.partitioned, env.lossRate = 0, 0
+		env.partitioned = 0
+		env.lossRate = 0
 	case p < 990:
 		env.partitioned = env.randomNode().id
 	case p < 992:
@@ -261,7 +287,7 @@ func (env *testCluster) step() {
 	n.advance()
 }
 
-// snapshottingLog saves a snapshot before each compaction, as a node with a journal does.
+// snapshottingLog saves a snapshot before each compaction, as a node with a WAL does.
 type snapshottingLog struct {
 	*storage.Memory
 	node *testNode
@@ -272,8 +298,9 @@ func (l snapshottingLog) Compact(index uint64) error {
 	return l.Memory.Compact(index)
 }
 
-// restart simulates a power cut. The node keeps its last snapshot, the durable entries after
-// it, and the hard state of the last sync. A snapshot that is being installed is completed.
+// restart simulates a power failure. The node keeps its last snapshot, the durable entries after
+// it, and the hard state as of the last fsync. A snapshot installation in progress is completed
+// first.
 func (n *testNode) restart() {
 	n.env.t.Helper()
 	for slices.ContainsFunc(n.appends, func(w walWork) bool { return len(w.snapshots) > 0 }) {
@@ -282,9 +309,9 @@ func (n *testNode) restart() {
 	var eff effects
 	n.core.failAll(&eff)
 	for _, task := range n.applies {
-		for _, f := range task.pending {
-			if f != nil {
-				eff.failedWrites = append(eff.failedWrites, failedWrites{refs: f.refs, err: ErrUnknownOutcome})
+		for _, p := range task.pending {
+			if p != nil {
+				eff.failedWrites = append(eff.failedWrites, failedWrites{refs: p.refs, err: ErrUnknownOutcome})
 			}
 		}
 	}
@@ -310,19 +337,26 @@ func (n *testNode) restart() {
 		}
 	}
 	n.log.Memory = storage.NewMemory()
-	hs := &raftpb.HardState{Term: n.synced.Term, Vote: n.synced.Vote, Commit: new(max(n.synced.GetCommit(), meta.GetIndex()))}
+	hs := &raftpb.HardState{
+		Term:   n.synced.Term,
+		Vote:   n.synced.Vote,
+		Commit: new(max(n.synced.GetCommit(), meta.GetIndex())),
+	}
 	n.log.Restore(meta)
 	if err := n.log.Append(entries, hs); err != nil {
 		n.env.t.Fatal(err)
 	}
-	n.term, n.index, n.written = 0, 0, hs
+	n.term = 0
+	n.index = 0
+	n.written = hs
 	cfg := n.core.cfg
 	cfg.Incarnation += 1000
 	n.manualReplica = newManualReplica(n.env.t, cfg, n.log, store, n.time)
 }
 
-// changeMembership asks the leader for a random set of one to three voters. In a growing cluster it
-// may also add or remove a node.
+// changeMembership asks the leader for a random set of one or three voters or, if
+// addsAndRemovesNodes is set, possibly to add or remove a node. Some changes are canceled right
+// away.
 func (env *testCluster) changeMembership() {
 	leader := env.leader()
 	if leader == 0 {
@@ -330,31 +364,32 @@ func (env *testCluster) changeMembership() {
 	}
 	c := env.nodes[leader-1].core
 	members := env.members(leader)
-	waiter, cancelled := env.newWaiter(), false
-	reached := func(*kvv1.Membership) bool { return true }
+	waiter := env.newWaiter()
+	canceled := false
+	isExpected := func(*kvv1.Membership) bool { return true }
 	done := func(m *kvv1.Membership, err error) {
 		env.completeWaiter(waiter)
 		if err != nil {
 			return
 		}
 		env.changesDone++
-		if !reached(m) {
-			env.t.Fatalf("a change that asked for something else succeeds with %v", m)
+		if !isExpected(m) {
+			env.t.Fatalf("a change succeeded with a membership that it did not ask for: %v", m)
 		}
-		if m == c.membership && !cancelled {
+		if m == c.membership && !canceled {
 			env.checkElectable(m, env.nodes[leader-1].voterChangeIndex)
 		}
 	}
-	one := members[env.rng.IntN(len(members))]
-	var ch *pendingChange
+	victim := members[env.rng.IntN(len(members))]
+	var change *pendingChange
 	switch p := env.rng.IntN(4); {
 	case env.addsAndRemovesNodes && p == 0 && len(members) < 6:
 		added := env.spareNode().member()
-		reached = func(m *kvv1.Membership) bool { return m.Member(added.GetId()) != nil }
-		ch = c.ChangeMembership(AddLearner(added), done)
+		isExpected = func(m *kvv1.Membership) bool { return m.Member(added.GetId()) != nil }
+		change = c.ChangeMembership(AddLearner(added), done)
 	case env.addsAndRemovesNodes && p == 1 && len(members) > 4:
-		reached = func(m *kvv1.Membership) bool { return m.Member(one.id) == nil }
-		ch = c.ChangeMembership(RemoveNode(one.id), done)
+		isExpected = func(m *kvv1.Membership) bool { return m.Member(victim.id) == nil }
+		change = c.ChangeMembership(RemoveNode(victim.id), done)
 	default:
 		var voters []uint64
 		count := 3
@@ -364,25 +399,25 @@ func (env *testCluster) changeMembership() {
 		for _, i := range env.rng.Perm(len(members))[:min(count, len(members))] {
 			voters = append(voters, members[i].id)
 		}
-		reached = func(m *kvv1.Membership) bool { return slices.Equal(sortedIDs(m.GetVoters()), sortedIDs(voters)) }
-		ch = c.ChangeMembership(SetVoters(voters, true), done)
+		isExpected = func(m *kvv1.Membership) bool { return slices.Equal(sortedIDs(m.GetVoters()), sortedIDs(voters)) }
+		change = c.ChangeMembership(SetVoters(voters, true), done)
 	}
-	if ch != nil && env.rng.IntN(4) == 0 {
-		cancelled = true
-		c.CancelChange(ch, errors.New("given up"))
+	if change != nil && env.rng.IntN(4) == 0 {
+		canceled = true
+		c.CancelChange(change, errors.New("canceled"))
 	}
 	env.nodes[leader-1].advance()
 }
 
-// checkElectable checks that the voters can elect a leader after the death of any minority.
-// For that, a majority must know the change of voters at the given index, and no other
-// voter may have a longer log.
-func (env *testCluster) checkElectable(m *kvv1.Membership, change uint64) {
+// checkElectable checks that the voters could elect a leader after the failure of any minority.
+// That requires a majority that knows the change at changeIndex to be committed, and whose logs are
+// at least as up to date as those of all other voters.
+func (env *testCluster) checkElectable(m *kvv1.Membership, changeIndex uint64) {
 	env.t.Helper()
-	type end struct{ term, index uint64 }
-	var knowing []end
-	var longest end // last entry of a voter that does not know the change
-	compare := func(a, b end) int { return cmp.Or(cmp.Compare(a.term, b.term), cmp.Compare(a.index, b.index)) }
+	type entryID struct{ term, index uint64 }
+	var informed []entryID // last entries of the voters that know of the change
+	var longest entryID    // the most up-to-date last entry among the other voters
+	compare := func(a, b entryID) int { return cmp.Or(cmp.Compare(a.term, b.term), cmp.Compare(a.index, b.index)) }
 	voters := m.GetVoters()
 	for _, id := range voters {
 		n := env.nodes[id-1]
@@ -391,16 +426,17 @@ func (env *testCluster) checkElectable(m *kvv1.Membership, change uint64) {
 		if err != nil {
 			env.t.Fatal(err)
 		}
-		switch log := (end{term, index}); {
-		case n.core.rn.BasicStatus().GetCommit() >= change:
-			knowing = append(knowing, log)
-		case compare(log, longest) > 0:
-			longest = log
+		last := entryID{term: term, index: index}
+		switch {
+		case n.core.rn.BasicStatus().GetCommit() >= changeIndex:
+			informed = append(informed, last)
+		case compare(last, longest) > 0:
+			longest = last
 		}
 	}
-	electable := slices.DeleteFunc(knowing, func(log end) bool { return compare(log, longest) < 0 })
+	electable := slices.DeleteFunc(informed, func(last entryID) bool { return compare(last, longest) < 0 })
 	if len(electable) <= len(voters)/2 {
-		env.t.Fatalf("a change is done, and only %d of voters %v can be elected without its leader", len(electable), voters)
+		env.t.Fatalf("a change completed, but only %d of the voters %v could win an election", len(electable), voters)
 	}
 }
 
@@ -414,18 +450,18 @@ func (env *testCluster) spareNode() *testNode {
 	return last
 }
 
-// latestMembership returns the membership of the node that has applied most.
+// latestMembership returns the membership of the node with the highest applied index.
 func (env *testCluster) latestMembership() *kvv1.Membership {
-	most := env.nodes[0]
+	latest := env.nodes[0]
 	for _, n := range env.nodes {
-		if n.core.applied > most.core.applied {
-			most = n
+		if n.core.applied > latest.core.applied {
+			latest = n
 		}
 	}
-	return most.core.membership
+	return latest.core.membership
 }
 
-// members returns the members that a node knows.
+// members returns the nodes in the membership of the node with the given ID.
 func (env *testCluster) members(id uint64) (nodes []*testNode) {
 	for _, m := range env.nodes[id-1].core.membership.GetNodes() {
 		nodes = append(nodes, env.nodes[m.GetId()-1])
@@ -435,25 +471,38 @@ func (env *testCluster) members(id uint64) (nodes []*testNode) {
 
 func copyMessage(m *raftpb.Message) *raftpb.Message {
 	return &raftpb.Message{
-		Type: m.Type, To: m.To, From: m.From, Term: m.Term, LogTerm: m.LogTerm, Index: m.Index,
-		Entries: slices.Clone(m.Entries), Commit: m.Commit, Vote: m.Vote, Snapshot: m.Snapshot,
-		Reject: m.Reject, RejectHint: m.RejectHint, Context: m.Context,
+		Type:       m.Type,
+		To:         m.To,
+		From:       m.From,
+		Term:       m.Term,
+		LogTerm:    m.LogTerm,
+		Index:      m.Index,
+		Entries:    slices.Clone(m.Entries),
+		Commit:     m.Commit,
+		Vote:       m.Vote,
+		Snapshot:   m.Snapshot,
+		Reject:     m.Reject,
+		RejectHint: m.RejectHint,
+		Context:    m.Context,
 	}
 }
 
-// deliver delivers the i-th message, or loses it.
+// deliver delivers the i-th message in flight, unless a partition or random loss drops it.
 func (env *testCluster) deliver(i int) {
 	m := env.inFlight[i]
 	env.inFlight = slices.Delete(env.inFlight, i, i+1)
-	from, to := env.nodes[m.GetFrom()-1], env.nodes[m.GetTo()-1]
+	from := env.nodes[m.GetFrom()-1]
+	to := env.nodes[m.GetTo()-1]
 	lost := from.id == env.partitioned || to.id == env.partitioned || env.rng.Float64() < env.lossRate
 	if m.GetType() == raftpb.MsgSnap {
 		index := m.GetSnapshot().GetMetadata().GetIndex()
 		view := from.core.snapshots.view
 		gone := view == nil || view.State().Index != index
 		first, _ := from.log.FirstIndex() // never fails
-		if s := from.core.snapshots; gone && s.transfers[to.id].index == index && index+1 >= first && index >= from.core.confIndex {
-			env.t.Fatalf("node %d let go of the snapshot at index %d on its way to node %d", from.id, index, to.id)
+		inTransfer := from.core.snapshots.transfers[to.id].index == index
+		usable := index+1 >= first && index >= from.core.confIndex
+		if gone && inTransfer && usable {
+			env.t.Fatalf("node %d released the snapshot at index %d while sending it to node %d", from.id, index, to.id)
 		}
 		lost = lost || gone
 		if !lost {
@@ -466,7 +515,7 @@ func (env *testCluster) deliver(i int) {
 		return
 	}
 	if to.core.role == raft.StateLeader && !to.core.sent.covers(m) {
-		env.t.Fatalf("node %d would not believe an honest %s", to.id, raft.DescribeMessage(m, describeEntry))
+		env.t.Fatalf("node %d would reject a legitimate message: %s", to.id, raft.DescribeMessage(m, describeEntry))
 	}
 	if m.GetType() != raftpb.MsgSnap {
 		to.readHeartbeats.recordResponse(m, to.core)
@@ -475,13 +524,13 @@ func (env *testCluster) deliver(i int) {
 	to.advance()
 }
 
-// advance does a round and checks the node.
+// advance runs the node's core and checks its invariants.
 func (n *testNode) advance() {
 	n.manualReplica.advance()
 	n.checkInvariants()
 }
 
-// runUntilIdle completes all work of the node.
+// runUntilIdle runs the node until it has no work left.
 func (n *testNode) runUntilIdle() {
 	n.advance()
 	for len(n.appends) > 0 || len(n.applies) > 0 {
@@ -490,7 +539,7 @@ func (n *testNode) runUntilIdle() {
 	}
 }
 
-// append makes one append durable.
+// append makes the oldest queued append durable, if there is one.
 func (n *testNode) append() {
 	if len(n.appends) == 0 {
 		return
@@ -502,13 +551,14 @@ func (n *testNode) append() {
 	if m.Term != nil {
 		n.written = &raftpb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit}
 	}
-	if len(m.GetEntries()) > 0 || n.written.GetTerm() != n.synced.GetTerm() || n.written.GetVote() != n.synced.GetVote() {
+	votedOrNewTerm := n.written.GetTerm() != n.synced.GetTerm() || n.written.GetVote() != n.synced.GetVote()
+	if len(m.GetEntries()) > 0 || votedOrNewTerm {
 		n.synced = n.written
 	}
 	n.advance()
 }
 
-// apply runs one task.
+// apply runs the oldest queued apply task, if there is one.
 func (n *testNode) apply() {
 	if len(n.applies) == 0 {
 		return
@@ -536,32 +586,36 @@ func (env *testCluster) checkSameEntry(n *testNode, e *raftpb.Entry) {
 	env.t.Helper()
 	h := sha256.Sum256(fmt.Appendf(nil, "%d %d %s", e.GetTerm(), e.GetType(), e.GetData()))
 	if other, seen := env.entryHashes[e.GetIndex()]; seen && other != h {
-		env.t.Fatalf("node %d applies another entry at index %d", n.id, e.GetIndex())
+		env.t.Fatalf("node %d applied a different entry at index %d than another node", n.id, e.GetIndex())
 	}
 	env.entryHashes[e.GetIndex()] = h
 }
 
-// checkInvariants checks the invariants of a node.
+// checkInvariants checks the invariants that must hold after every step.
 func (n *testNode) checkInvariants() {
-	t, s := n.env.t, n.store.State()
+	t := n.env.t
+	s := n.store.State()
 	t.Helper()
 	if n.core.term < n.term || s.Index < n.index {
-		t.Fatalf("node %d went back from term %d index %d to term %d index %d", n.id, n.term, n.index, n.core.term, s.Index)
+		t.Fatalf("node %d regressed from term %d, index %d to term %d, index %d",
+			n.id, n.term, n.index, n.core.term, s.Index)
 	}
 	if n.core.divergentTerm > 0 {
-		t.Fatalf("node %d refused the leader of term %d, and no write was lost", n.id, n.core.divergentTerm)
+		t.Fatalf("node %d rejected the leader of term %d although no write was lost", n.id, n.core.divergentTerm)
 	}
-	n.term, n.index = n.core.term, s.Index
+	n.term = n.core.term
+	n.index = s.Index
 	if n.core.role == raft.StateLeader {
 		if other := n.env.leaders[n.term]; other != 0 && other != n.id {
-			t.Fatalf("nodes %d and %d lead in term %d", other, n.id, n.term)
+			t.Fatalf("nodes %d and %d are both leaders of term %d", other, n.id, n.term)
 		}
 		n.env.leaders[n.term] = n.id
 	} else if len(n.core.queue) > 0 {
-		t.Fatalf("node %d does not lead and keeps %d commands that are in no log", n.id, len(n.core.queue))
+		t.Fatalf("node %d is not the leader but has %d queued commands", n.id, len(n.core.queue))
 	}
 }
 
+// newWaiter registers a waiter that must be completed exactly once, and returns its ID.
 func (env *testCluster) newWaiter() int {
 	env.lastWaiterID++
 	env.pendingWaiters[env.lastWaiterID] = true
@@ -571,12 +625,12 @@ func (env *testCluster) newWaiter() int {
 func (env *testCluster) completeWaiter(waiter int) {
 	env.t.Helper()
 	if !env.pendingWaiters[waiter] {
-		env.t.Fatalf("waiter %d heard twice", waiter)
+		env.t.Fatalf("waiter %d was called twice", waiter)
 	}
 	delete(env.pendingWaiters, waiter)
 }
 
-// checkedWrite waits for a write.
+// checkedWrite is a Waiter that records the outcome of a write for later verification.
 type checkedWrite struct {
 	env    *testCluster
 	waiter int
@@ -594,28 +648,32 @@ func (w *checkedWrite) Done(_ int, r kv.Result, err error) {
 	case errors.Is(err, ErrUnknownOutcome):
 		w.env.unknown++
 	default:
-		w.env.t.Fatalf("a write gets %v", err)
+		w.env.t.Fatalf("unexpected error from a write: %v", err)
 	}
 }
 
+// propose queues count puts, each with a unique key.
 func (n *testNode) propose(count int) {
 	var writes []Write
 	for range count {
 		n.env.submitted++
-		w := &checkedWrite{n.env, n.env.newWaiter(), fmt.Sprintf("k%d", n.env.submitted)}
-		p := Write{Command: kv.Command{Kind: kv.KindPut, Key: []byte(w.key), Value: make([]byte, n.env.rng.IntN(100))}, Waiter: w}
-		p.size = kv.CommandSize(&p.Command)
-		writes = append(writes, p)
+		w := &checkedWrite{env: n.env, waiter: n.env.newWaiter(), key: fmt.Sprintf("k%d", n.env.submitted)}
+		writes = append(writes, newPut(w.key, make([]byte, n.env.rng.IntN(100)), w))
 	}
 	n.core.Enqueue(writes, n.time())
 }
 
-// checkedRead waits for a read, which must see every revision acknowledged before it
-// began.
+// checkedRead is a ReadWaiter that checks that the read observes every revision that a client had
+// seen before it started.
 type checkedRead struct {
 	node        *testNode
 	waiter      int
 	minRevision uint64
+}
+
+// newRead returns a waiter for a read on n that must observe at least minRevision.
+func (n *testNode) newRead(minRevision uint64) *checkedRead {
+	return &checkedRead{node: n, waiter: n.env.newWaiter(), minRevision: minRevision}
 }
 
 func (r *checkedRead) Ready(err error) {
@@ -627,26 +685,27 @@ func (r *checkedRead) Ready(err error) {
 	env.readsDone++
 	s := r.node.store.State()
 	if s.Revision < r.minRevision {
-		env.t.Fatalf("node %d reads revision %d, %d was acknowledged before", r.node.id, s.Revision, r.minRevision)
+		env.t.Fatalf("stale read on node %d: got revision %d, want at least %d", r.node.id, s.Revision, r.minRevision)
 	}
 	env.maxRevisionSeen = max(env.maxRevisionSeen, s.Revision) // later reads must see this revision too
 }
 
+// read requests either a ReadIndex read or a lease read, at random.
 func (n *testNode) read() {
-	r := &checkedRead{n, n.env.newWaiter(), n.env.maxRevisionSeen}
+	r := n.newRead(n.env.maxRevisionSeen)
 	if n.env.rng.IntN(2) == 0 {
 		n.core.Read(r)
 		return
 	}
 	if leader := n.env.leader(); leader > 0 && n.env.rng.IntN(4) == 0 {
-		r.node = n.env.nodes[leader-1] // otherwise a node that may believe it leads
+		r.node = n.env.nodes[leader-1] // otherwise use n, which may wrongly believe that it leads
 	}
 	r.node.core.ReadUnderLease(r)
 	r.node.advance()
 }
 
-// joinBehindSnapshot adds a node while the leader has an older snapshot. The node would
-// ignore that snapshot, so it must get a new one.
+// joinBehindSnapshot adds a node while the leader holds a snapshot from before the change. The node
+// would ignore that snapshot, so the leader has to take a new one.
 func (env *testCluster) joinBehindSnapshot() {
 	for range 20 {
 		env.settle()
@@ -658,17 +717,20 @@ func (env *testCluster) joinBehindSnapshot() {
 		n.core.compactNow()
 		n.runUntilIdle()
 		waiter := env.newWaiter()
-		n.core.ChangeMembership(AddLearner(env.spareNode().member()), func(*kvv1.Membership, error) { env.completeWaiter(waiter) })
+		done := func(*kvv1.Membership, error) { env.completeWaiter(waiter) }
+		n.core.ChangeMembership(AddLearner(env.spareNode().member()), done)
 		n.runUntilIdle()
 		return
 	}
 }
 
-// healAndVerify repairs the network, waits until the cluster is idle, and checks its state.
+// healAndVerify heals the network and waits for the cluster to converge. It then checks that all
+// nodes have the same state, with every acknowledged write and no rejected one.
 func (env *testCluster) healAndVerify() {
 	t := env.t
 	t.Helper()
-	env.partitioned, env.lossRate = 0, 0
+	env.partitioned = 0
+	env.lossRate = 0
 	done := func() bool {
 		leader := env.leader()
 		if leader == 0 {
@@ -690,7 +752,7 @@ func (env *testCluster) healAndVerify() {
 			for _, n := range env.nodes {
 				t.Logf("node %d: %+v", n.id, n.core.Status())
 			}
-			t.Fatalf("does not come to rest: %d waiters have not heard", len(env.pendingWaiters))
+			t.Fatalf("the cluster did not converge: %d waiters were never called", len(env.pendingWaiters))
 		}
 		env.settle()
 	}
@@ -698,7 +760,7 @@ func (env *testCluster) healAndVerify() {
 	hash := env.nodes[leader-1].store.View().Hash()
 	for _, n := range env.members(leader) {
 		if n.store.View().Hash() != hash {
-			t.Fatalf("node %d has another state than the leader, node %d", n.id, leader)
+			t.Fatalf("the state of node %d differs from that of the leader, node %d", n.id, leader)
 		}
 		for key := range env.acked {
 			if _, _, found := n.store.Get([]byte(key)); !found {
@@ -707,13 +769,14 @@ func (env *testCluster) healAndVerify() {
 		}
 		for key := range env.rejected {
 			if _, _, found := n.store.Get([]byte(key)); found {
-				t.Fatalf("node %d has %s, whose write was refused", n.id, key)
+				t.Fatalf("node %d has key %s although its write was rejected", n.id, key)
 			}
 		}
 	}
 }
 
-// compactNow takes a view as for a follower, and drops every applied entry that no live follower needs.
+// compactNow requests a snapshot as if for a follower, and discards every applied entry that no
+// live follower needs.
 func (c *core) compactNow() {
 	c.snapshots.viewRequested = true
 	to := min(c.applied, c.maxCompactIndex())

@@ -8,191 +8,228 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// readIndexQueue groups linearizable reads into ReadIndex rounds (Raft thesis, section 6.4). Every
-// round broadcasts heartbeats, so only one is in flight at a time. Reads that arrive in
-// the meantime share the next one.
+// readContextSize is the size of a ReadIndex context: the round's ID followed by the node's
+// incarnation, both as little-endian uint64.
+const readContextSize = 16
+
+// readIndexQueue batches linearizable reads into ReadIndex rounds (Ongaro's Raft thesis, section
+// 6.4). Each round costs an exchange of heartbeats, so only one is in flight at a time, and the
+// reads that arrive in the meantime share the next one.
+//
+// A read moves from waiting to inFlight to confirmedBatches, and completes when the store has
+// applied its read index.
 type readIndexQueue struct {
 	incarnation     uint64
-	minRetryTicks   int // minimum of patience
-	maxRetryTicks   int
-	retryAfterTicks int // ticks after which a lost round is repeated; grows with slow rounds
-	timeoutTicks    int // ticks after which an unanswered read fails
+	retryAfterTicks int // age at which a round is presumed lost; adapts to the round-trip time
+	minRetryTicks   int // lower bound of retryAfterTicks
+	maxRetryTicks   int // upper bound of retryAfterTicks
+	timeoutTicks    int // how long a read waits for confirmation, and then for its index
 
-	sequence   uint64
-	waiting    []pendingRead
-	inFlight   []pendingRead
-	roundID    uint64 // sequence number of the round in flight; 0 if none
-	roundTerm  uint64 // of the round in flight
+	sequence   uint64        // ID of the last round started
+	waiting    []pendingRead // reads for the next round
+	inFlight   []pendingRead // reads of the round in flight
+	roundID    uint64        // ID of the round in flight, or 0 if there is none
+	roundTerm  uint64        // term in which that round started
 	roundStart time.Time
-	roundTicks int // of the round in flight, in ticks
+	roundTicks int // age of that round
 
-	confirmedBatches []confirmedBatch // confirmed, but not yet applied; by ascending index
+	confirmedBatches []confirmedBatch // sorted by index
 	ticks            int
-	lastExpiryTick   int // tick at which ready was last searched for late reads
+	lastExpiryTick   int // tick at which confirmedBatches was last checked for timeouts
 }
 
+// pendingRead is a read that has not completed.
 type pendingRead struct {
 	waiter ReadWaiter
-	since  int // tick
+	since  int // tick at which the read arrived
 }
 
+// confirmedBatch is a group of reads that wait for the store to apply their read index.
 type confirmedBatch struct {
 	index uint64
-	since int // tick
+	since int // tick at which the index was confirmed
 	reads []pendingRead
 }
 
-func (r *readIndexQueue) init(cfg Config) {
-	r.incarnation = cfg.Incarnation
-	// A lost round should delay a read little longer than a heartbeat interval.
-	r.minRetryTicks = max(2, cfg.ElectionTicks/4)
-	r.retryAfterTicks, r.maxRetryTicks = r.minRetryTicks, max(r.minRetryTicks, cfg.ElectionTicks)
-	r.timeoutTicks = 3 * cfg.ElectionTicks
+func (q *readIndexQueue) init(cfg Config) {
+	q.incarnation = cfg.Incarnation
+	// A lost round should not delay a read by much more than a heartbeat interval.
+	q.minRetryTicks = max(2, cfg.ElectionTicks/4)
+	q.maxRetryTicks = max(q.minRetryTicks, cfg.ElectionTicks)
+	q.retryAfterTicks = q.minRetryTicks
+	q.timeoutTicks = 3 * cfg.ElectionTicks
 }
 
-func (r *readIndexQueue) add(w ReadWaiter) {
-	r.waiting = append(r.waiting, pendingRead{w, r.ticks})
+// add queues a read for the next round.
+func (q *readIndexQueue) add(w ReadWaiter) {
+	q.waiting = append(q.waiting, pendingRead{waiter: w, since: q.ticks})
 }
 
-func (r *readIndexQueue) tick() {
-	r.ticks++
-	if r.roundID == 0 {
+// tick retries the round in flight, with exponential backoff, if it appears to be lost.
+func (q *readIndexQueue) tick() {
+	q.ticks++
+	if q.roundID == 0 {
 		return
 	}
-	if r.roundTicks++; r.roundTicks >= r.retryAfterTicks {
-		r.retryAfterTicks = min(2*r.retryAfterTicks, r.maxRetryTicks)
-		r.retry()
+	q.roundTicks++
+	if q.roundTicks >= q.retryAfterTicks {
+		q.retryAfterTicks = min(2*q.retryAfterTicks, q.maxRetryTicks)
+		q.retry()
 	}
 }
 
-// retry returns the reads in flight to the queue. The next round gets a new context,
-// because the old one may still be answered (pitfall 12).
-func (r *readIndexQueue) retry() {
-	r.waiting = append(r.inFlight, r.waiting...)
-	r.inFlight = nil
-	r.roundID = 0
+// retry abandons the round in flight and returns its reads to the queue. The next round gets a new
+// context, because a response to the old one may still arrive (pitfall 12).
+func (q *readIndexQueue) retry() {
+	q.waiting = append(q.inFlight, q.waiting...)
+	q.inFlight = nil
+	q.roundID = 0
 }
 
-// isReadIndexUnsafe reports whether raft would confirm a ReadIndex request without proof. With
-// a single voter, raft assumes that the leader is that voter and that its commit index is
-// current. Both may be wrong. A leader that lost its vote may not know that the voter
-// leads now. A restarted leader knows an old commit index until it commits an entry of
-// its own term.
+// isReadIndexUnsafe reports whether Raft would confirm a ReadIndex request without justification.
+//
+// With a single voter, Raft assumes that the leader is that voter and that its commit index is
+// current. Both assumptions can be wrong. A leader that lost its vote may not know that the voter
+// has taken over, and a restarted leader has a stale commit index until it commits an entry of its
+// own term.
 func (c *core) isReadIndexUnsafe() bool {
-	m := c.membership
-	return len(m.GetVoters()) == 1 && len(m.GetVotersOutgoing()) == 0 &&
-		(m.GetVoters()[0] != c.cfg.ID || c.committedTerm != c.term)
+	voters := c.membership.GetVoters()
+	if len(voters) != 1 || isJoint(c.membership) {
+		return false
+	}
+	return voters[0] != c.cfg.ID || c.committedTerm != c.term
 }
 
-// maybeStartRound begins a round if reads or the lease need one and none of this term is in flight.
-func (r *readIndexQueue) maybeStartRound(c *core) {
-	if r.roundID != 0 && r.roundTerm != c.term {
-		r.retry()
+// maybeStartRound starts a round if reads are waiting or the lease needs to be renewed, unless a
+// round of the current term is already in flight.
+func (q *readIndexQueue) maybeStartRound(c *core) {
+	if q.roundID != 0 && q.roundTerm != c.term {
+		q.retry()
 	}
-	if r.roundID != 0 || c.leader == raft.None || len(r.waiting) == 0 && !c.shouldRenewLease() {
+	if q.roundID != 0 || c.leader == raft.None {
+		return
+	}
+	if len(q.waiting) == 0 && !c.shouldRenewLease() {
 		return
 	}
 	if c.role == raft.StateLeader && c.isReadIndexUnsafe() {
 		return
 	}
-	r.sequence++
-	r.roundID, r.roundTerm, r.roundStart, r.roundTicks = r.sequence, c.term, c.now, 0
+
+	q.sequence++
+	q.roundID = q.sequence
+	q.roundTerm = c.term
+	q.roundStart = c.now
+	q.roundTicks = 0
+	q.inFlight = q.waiting
+	q.waiting = nil
 	c.lease.requested = false
-	r.inFlight, r.waiting = r.waiting, nil
-	ctx := make([]byte, 16)
-	binary.LittleEndian.PutUint64(ctx, r.roundID)
-	binary.LittleEndian.PutUint64(ctx[8:], r.incarnation)
+
+	ctx := make([]byte, readContextSize)
+	binary.LittleEndian.PutUint64(ctx, q.roundID)
+	binary.LittleEndian.PutUint64(ctx[8:], q.incarnation)
 	c.rn.ReadIndex(ctx)
 	c.counters.ReadRounds++
 }
 
-// handleReadState handles raft's answer to a round and renews the lease. It repeats a round of
-// an earlier term, because leadership may have changed since.
-func (r *readIndexQueue) handleReadState(c *core, rs raft.ReadState) {
-	if len(rs.RequestCtx) != 16 || r.roundID == 0 ||
-		binary.LittleEndian.Uint64(rs.RequestCtx) != r.roundID ||
-		binary.LittleEndian.Uint64(rs.RequestCtx[8:]) != r.incarnation {
-		return
+// isRoundInFlight reports whether a ReadIndex context belongs to the round in flight.
+func (q *readIndexQueue) isRoundInFlight(ctx []byte) bool {
+	if len(ctx) != readContextSize || q.roundID == 0 {
+		return false
 	}
-	if r.roundTerm != c.term {
-		r.retry()
-		return
-	}
-	c.lease.renew(r.roundStart, r.roundTerm)
-	r.retryAfterTicks = min(max(r.minRetryTicks, 2*(r.roundTicks+1)), r.maxRetryTicks)
-	if len(r.inFlight) > 0 {
-		r.waitForIndex(rs.Index, r.inFlight)
-	}
-	r.inFlight = nil
-	r.roundID = 0
+	return binary.LittleEndian.Uint64(ctx) == q.roundID && binary.LittleEndian.Uint64(ctx[8:]) == q.incarnation
 }
 
-// waitForIndex answers reads once index is applied.
-func (r *readIndexQueue) waitForIndex(index uint64, reads []pendingRead) {
-	at := len(r.confirmedBatches)
-	for at > 0 && r.confirmedBatches[at-1].index > index {
-		at--
+// handleReadState handles Raft's confirmation of a round and renews the lease. A round that started
+// in an earlier term is retried instead, because leadership may have changed since.
+func (q *readIndexQueue) handleReadState(c *core, rs raft.ReadState) {
+	if !q.isRoundInFlight(rs.RequestCtx) {
+		return
 	}
-	r.confirmedBatches = slices.Insert(r.confirmedBatches, at, confirmedBatch{index, r.ticks, reads})
+	if q.roundTerm != c.term {
+		q.retry()
+		return
+	}
+
+	c.lease.renew(q.roundStart, q.roundTerm)
+	q.retryAfterTicks = min(max(q.minRetryTicks, 2*(q.roundTicks+1)), q.maxRetryTicks)
+	if len(q.inFlight) > 0 {
+		q.waitForIndex(rs.Index, q.inFlight)
+	}
+	q.inFlight = nil
+	q.roundID = 0
 }
 
-// completeApplied answers the reads that have waited for an index now applied.
-func (r *readIndexQueue) completeApplied(c *core, eff *effects) {
+// waitForIndex arranges for reads to complete once index is applied.
+func (q *readIndexQueue) waitForIndex(index uint64, reads []pendingRead) {
+	i := len(q.confirmedBatches)
+	for i > 0 && q.confirmedBatches[i-1].index > index {
+		i--
+	}
+	q.confirmedBatches = slices.Insert(q.confirmedBatches, i, confirmedBatch{index: index, since: q.ticks, reads: reads})
+}
+
+// completeApplied completes the reads whose index the store has applied.
+func (q *readIndexQueue) completeApplied(c *core, eff *effects) {
 	n := 0
-	for n < len(r.confirmedBatches) && r.confirmedBatches[n].index <= c.applied {
-		eff.completedReads = append(eff.completedReads, completedReads{waiters: waitersOf(r.confirmedBatches[n].reads)})
+	for n < len(q.confirmedBatches) && q.confirmedBatches[n].index <= c.applied {
+		eff.completeReads(q.confirmedBatches[n].reads, nil)
 		n++
 	}
-	r.confirmedBatches = r.confirmedBatches[n:]
+	q.confirmedBatches = q.confirmedBatches[n:]
 }
 
-// expire fails reads that found no leader in time.
-func (r *readIndexQueue) expire(c *core, eff *effects) {
-	late := 0
-	for late < len(r.waiting) && r.ticks-r.waiting[late].since >= r.timeoutTicks {
-		late++
+// expire fails the reads that have timed out, whether they are waiting for a leader or for their
+// index.
+func (q *readIndexQueue) expire(c *core, eff *effects) {
+	expired := 0
+	for expired < len(q.waiting) && q.ticks-q.waiting[expired].since >= q.timeoutTicks {
+		expired++
 	}
-	if late > 0 {
-		eff.completedReads = append(eff.completedReads, completedReads{waiters: waitersOf(r.waiting[:late]), err: ErrNoLeader})
-		r.waiting = r.waiting[late:]
+	if expired > 0 {
+		eff.completeReads(q.waiting[:expired], ErrNoLeader)
+		q.waiting = q.waiting[expired:]
 	}
-	if r.lastExpiryTick != r.ticks && len(r.confirmedBatches) > 0 {
-		r.lastExpiryTick = r.ticks
-		r.expireConfirmed(c, eff)
+
+	if q.lastExpiryTick != q.ticks && len(q.confirmedBatches) > 0 {
+		q.lastExpiryTick = q.ticks
+		q.expireConfirmed(c, eff)
 	}
 }
 
-// expireConfirmed fails confirmed reads that have waited too long for their index. A removed
-// node never applies it.
-func (r *readIndexQueue) expireConfirmed(c *core, eff *effects) {
-	r.confirmedBatches = slices.DeleteFunc(r.confirmedBatches, func(ready confirmedBatch) bool {
-		late := ready.index > c.applied && r.ticks-ready.since >= r.timeoutTicks
-		if late {
-			eff.completedReads = append(eff.completedReads, completedReads{waiters: waitersOf(ready.reads), err: ErrBehind})
+// expireConfirmed fails the confirmed reads that have waited too long for their index. A node that
+// was removed from the cluster would never apply it.
+func (q *readIndexQueue) expireConfirmed(c *core, eff *effects) {
+	q.confirmedBatches = slices.DeleteFunc(q.confirmedBatches, func(batch confirmedBatch) bool {
+		expired := batch.index > c.applied && q.ticks-batch.since >= q.timeoutTicks
+		if expired {
+			eff.completeReads(batch.reads, ErrBehind)
 		}
-		return late
+		return expired
 	})
 }
 
-// hasPending reports whether any read is unanswered.
-func (r *readIndexQueue) hasPending() bool {
-	return len(r.waiting)+len(r.inFlight)+len(r.confirmedBatches) > 0
+// hasPending reports whether any read has not completed yet.
+func (q *readIndexQueue) hasPending() bool {
+	return len(q.waiting)+len(q.inFlight)+len(q.confirmedBatches) > 0
 }
 
-// failAll fails all reads.
-func (r *readIndexQueue) failAll(err error, eff *effects) {
-	r.retry()
-	for _, ready := range r.confirmedBatches {
-		r.waiting = append(r.waiting, ready.reads...)
+// failAll fails all pending reads.
+func (q *readIndexQueue) failAll(err error, eff *effects) {
+	q.retry()
+	for _, batch := range q.confirmedBatches {
+		q.waiting = append(q.waiting, batch.reads...)
 	}
-	eff.completedReads = append(eff.completedReads, completedReads{waiters: waitersOf(r.waiting), err: err})
-	r.waiting, r.confirmedBatches = nil, nil
+	eff.completeReads(q.waiting, err)
+	q.waiting = nil
+	q.confirmedBatches = nil
 }
 
-func waitersOf(reads []pendingRead) []ReadWaiter {
-	ws := make([]ReadWaiter, len(reads))
+// completeReads adds the effect of completing reads with err, which is nil on success.
+func (e *effects) completeReads(reads []pendingRead, err error) {
+	waiters := make([]ReadWaiter, len(reads))
 	for i := range reads {
-		ws[i] = reads[i].waiter
+		waiters[i] = reads[i].waiter
 	}
-	return ws
+	e.completedReads = append(e.completedReads, completedReads{waiters: waiters, err: err})
 }

@@ -18,23 +18,29 @@ type readResult struct {
 	err   error
 }
 
-func (r *readResult) Ready(err error) { r.calls, r.err = r.calls+1, err }
+func (r *readResult) Ready(err error) {
+	r.calls++
+	r.err = err
+}
 
-// Reads succeed even if a round trip takes longer than the initial patience.
+// Reads succeed even if a round trip takes longer than the initial retry timeout.
 func TestReadsWithHighLatency(t *testing.T) {
 	env := formedCluster(t, 3)
-	const delay = 3 // in ticks, one way
+	const delay = 3 // one-way latency in ticks
 	w := new(readResult)
 	leader := env.nodes[env.leader()-1]
 	leader.core.Read(w)
-	var way [delay][]*raftpb.Message
+	var link [delay][]*raftpb.Message // link[i] holds the messages sent i ticks ago
 	for range 4 * leader.core.cfg.ElectionTicks {
 		for _, n := range env.nodes {
 			n.core.Tick()
 			n.runUntilIdle()
 		}
-		env.inFlight, way[0], way[1], way[2] = way[2], env.inFlight, way[0], way[1]
-		for _, m := range env.inFlight {
+		arriving := link[delay-1]
+		copy(link[1:], link[:])
+		link[0] = env.inFlight
+		env.inFlight = nil
+		for _, m := range arriving {
 			env.nodes[m.GetTo()-1].core.Step(m)
 		}
 		env.inFlight = nil
@@ -46,11 +52,12 @@ func TestReadsWithHighLatency(t *testing.T) {
 	require.NoError(t, w.err)
 }
 
-// Raft lets a learner keep a dead leader for ever. Core drops the leader, so that reads
-// on the learner fail in time.
+// Raft lets a learner keep a dead leader forever. The core forgets the leader, so that reads on the
+// learner time out.
 func TestReadOnALearnerWithoutItsLeader(t *testing.T) {
 	env := newTestCluster(t, 2, 10, 1)
-	first, learner := env.nodes[0], env.nodes[1]
+	first := env.nodes[0]
+	learner := env.nodes[1]
 	env.bootstrap()
 	first.core.ChangeMembership(AddLearner(learner.member()), func(_ *kvv1.Membership, err error) {
 		assert.NoError(t, err)
@@ -71,31 +78,36 @@ func TestReadOnALearnerWithoutItsLeader(t *testing.T) {
 	assert.EqualValues(t, 1, learner.core.leader)
 }
 
-// Raft may return the answer to a read together with a new term. Such an answer proves
-// nothing, so the read is repeated (pitfall 12).
+// Raft may return a read's confirmation in the same Ready as a new term. Such a confirmation proves
+// nothing, so the read is retried (pitfall 12).
 func TestReadResponseFromEarlierTerm(t *testing.T) {
 	env := formedCluster(t, 3)
-	n, term := env.nodes[1], env.nodes[0].core.term
+	n := env.nodes[1]
+	term := env.nodes[0].core.term
 	w := new(readResult)
 	n.core.Read(w)
 	n.advance()
 	request := env.inFlight[len(env.inFlight)-1]
 	require.Equal(t, raftpb.MsgReadIndex, request.GetType())
 	env.inFlight = nil
-	response := func(term uint64, m *raftpb.Message) {
+	respond := func(term uint64, m *raftpb.Message) {
 		n.core.Step(&raftpb.Message{
-			Type: raftpb.MsgReadIndexResp.Enum(), From: new(uint64(1)), To: new(n.id), Term: &term,
-			Index: new(n.store.State().Index), Entries: m.GetEntries(),
+			Type:    raftpb.MsgReadIndexResp.Enum(),
+			From:    new(uint64(1)),
+			To:      new(n.id),
+			Term:    &term,
+			Index:   new(n.store.State().Index),
+			Entries: m.GetEntries(),
 		})
 	}
-	response(term, request)
+	respond(term, request)
 	term++
 	n.core.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(3)), To: new(n.id), Term: &term})
 	n.runUntilIdle()
-	require.Equal(t, 0, w.calls, "answered by a leader that another has followed")
+	require.Equal(t, 0, w.calls, "a deposed leader's response completed the read")
 	for _, m := range env.inFlight {
 		if m.GetType() == raftpb.MsgReadIndex && m.GetTo() == 3 {
-			response(term, m)
+			respond(term, m)
 		}
 	}
 	n.runUntilIdle()
@@ -103,24 +115,29 @@ func TestReadResponseFromEarlierTerm(t *testing.T) {
 	require.NoError(t, w.err)
 }
 
-// A confirmed read ends even if the node never receives the entries it must see. This
-// happens to a removed node, and to one that stops.
+// A confirmed read completes with an error if the node never receives the entries up to its read
+// index. This happens to a node that was removed, and to one that is stopping.
 func TestReadOnLaggingNode(t *testing.T) {
 	for _, want := range []error{ErrBehind, ErrStopped} {
-		n, w := formedCluster(t, 3).nodes[1], new(readResult)
+		n := formedCluster(t, 3).nodes[1]
+		w := new(readResult)
 		n.core.Read(w)
 		n.advance()
 		request := n.env.inFlight[len(n.env.inFlight)-1]
 		n.core.Step(&raftpb.Message{
-			Type: raftpb.MsgReadIndexResp.Enum(), From: new(uint64(1)), To: new(n.id), Term: new(n.core.term),
-			Index: new(n.store.State().Index + 1), Entries: request.GetEntries(),
+			Type:    raftpb.MsgReadIndexResp.Enum(),
+			From:    new(uint64(1)),
+			To:      new(n.id),
+			Term:    new(n.core.term),
+			Index:   new(n.store.State().Index + 1),
+			Entries: request.GetEntries(),
 		})
 		n.runUntilIdle()
 		for range n.core.reads.timeoutTicks - 1 {
 			n.core.Tick()
 			n.runUntilIdle()
 		}
-		require.Zero(t, w.calls, "given up early: %v", w.err)
+		require.Zero(t, w.calls, "the read failed before its timeout: %v", w.err)
 		if errors.Is(want, ErrStopped) {
 			n.failRemaining()
 		} else {
@@ -132,15 +149,15 @@ func TestReadOnLaggingNode(t *testing.T) {
 	}
 }
 
-// After a crash, the only voter may not know the commit index of its last write. Raft
-// would let it read as soon as it leads, before that write is committed again.
+// After a crash, the only voter may not know that its last write was committed. Raft would confirm
+// reads as soon as the node is leader, before that write is committed again.
 func TestReadAfterACrashOfTheOnlyVoter(t *testing.T) {
 	env := bootstrappedCluster(t, 1)
 	n := env.nodes[0]
 	n.propose(1)
 	n.runUntilIdle()
 	n.restart()
-	n.core.Read(&checkedRead{n, env.newWaiter(), env.maxRevisionSeen})
+	n.core.Read(n.newRead(env.maxRevisionSeen))
 	for len(env.pendingWaiters) > 0 && n.core.ticks < 100 {
 		n.core.Tick()
 		n.runUntilIdle()

@@ -9,30 +9,33 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// readHedgeDelay is how long a read round waits for its quickest voters before it asks the others.
+// readHedgeDelay is how long a ReadIndex round waits for the fastest voters before it also contacts
+// the others.
 const readHedgeDelay = 2 * time.Millisecond
 
-// readHeartbeats sends the heartbeats of a read round to just enough voters for a quorum, first to the
-// quickest of the last round. If they don't answer in time, it sends the others too. Every node
-// still gets one heartbeat per tick, or it would stand for election.
+// readHeartbeats reduces the cost of a ReadIndex round. It sends the round's heartbeats only to as
+// many voters as a quorum requires, choosing those that responded first in the previous round. The
+// other heartbeats are held, and sent only if there is no quorum after readHedgeDelay.
+//
+// Every node still receives one heartbeat per tick, because it would otherwise start an election.
 type readHeartbeats struct {
 	term         uint64
-	lastSentTick map[uint64]uint64 // tick of the last heartbeat, by node
-	ackedRound   uint64            // the newest that was answered
-	responders   []uint64          // voters, in the order of their answers to it
+	lastSentTick map[uint64]uint64 // tick of the last heartbeat to each node
+	ackedRound   uint64            // the latest round that any voter has acknowledged
+	responders   []uint64          // the voters that acknowledged it, fastest first
 
-	heldMessages // of round last
-	heldRound    uint64
-	acksNeeded   int // voters that it needs
+	heldMessages
+	heldRound  uint64 // the latest round of which a heartbeat was held
+	acksNeeded int    // the number of followers that heldRound needs for a quorum
 }
 
-// hasQuorum reports whether the last round has its quorum.
-func (r *readHeartbeats) hasQuorum() bool {
-	return r.ackedRound > r.heldRound || r.ackedRound == r.heldRound && len(r.responders) >= r.acksNeeded
+// hasQuorum reports whether the round whose heartbeats are held no longer needs them.
+func (h *readHeartbeats) hasQuorum() bool {
+	return h.ackedRound > h.heldRound || h.ackedRound == h.heldRound && len(h.responders) >= h.acksNeeded
 }
 
-// readRoundOf returns the number that raft gives a round, rising in a term; 0 for a heartbeat
-// without one.
+// readRoundOf returns the sequence number that Raft gave the ReadIndex round of a heartbeat or
+// heartbeat response, or 0 if it belongs to none. The numbers increase within a term.
 func readRoundOf(m *raftpb.Message) uint64 {
 	if len(m.GetContext()) < 8 {
 		return 0
@@ -40,56 +43,67 @@ func readRoundOf(m *raftpb.Message) uint64 {
 	return binary.LittleEndian.Uint64(m.GetContext())
 }
 
-// recordResponse records the order of the voters' answers.
-func (r *readHeartbeats) recordResponse(m *raftpb.Message, c *core) {
+// recordResponse tracks the order in which voters acknowledge a round. It ignores other messages.
+func (h *readHeartbeats) recordResponse(m *raftpb.Message, c *core) {
 	round := readRoundOf(m)
-	if m.GetType() != raftpb.MsgHeartbeatResp || round == 0 || m.GetTerm() != r.term || !c.sent.covers(m) ||
-		!slices.Contains(c.membership.GetVoters(), m.GetFrom()) {
+	if m.GetType() != raftpb.MsgHeartbeatResp || round == 0 || m.GetTerm() != h.term {
 		return
 	}
-	if round > r.ackedRound {
-		r.ackedRound, r.responders = round, r.responders[:0]
+	if !c.sent.covers(m) || !slices.Contains(c.membership.GetVoters(), m.GetFrom()) {
+		return
 	}
-	if round == r.ackedRound && !slices.Contains(r.responders, m.GetFrom()) {
-		r.responders = append(r.responders, m.GetFrom())
+
+	if round > h.ackedRound {
+		h.ackedRound = round
+		h.responders = h.responders[:0]
+	}
+	if round == h.ackedRound && !slices.Contains(h.responders, m.GetFrom()) {
+		h.responders = append(h.responders, m.GetFrom())
 	}
 }
 
-// filter returns the messages to send now.
-func (r *readHeartbeats) filter(ms []*raftpb.Message, c *core) []*raftpb.Message {
+// filter holds back the heartbeats that a quorum can do without, and returns the messages to send
+// now. It modifies the slice in place.
+func (h *readHeartbeats) filter(messages []*raftpb.Message, c *core) []*raftpb.Message {
 	voters := c.membership.GetVoters()
-	others := len(voters) / 2 // with the leader a majority
+	acksNeeded := len(voters) / 2 // together with the leader, this is a majority
 	if isJoint(c.membership) || !slices.Contains(voters, c.cfg.ID) {
-		others = math.MaxInt
+		acksNeeded = math.MaxInt // hold nothing back
 	}
-	return slices.DeleteFunc(ms, func(m *raftpb.Message) bool {
+
+	return slices.DeleteFunc(messages, func(m *raftpb.Message) bool {
 		if m.GetType() != raftpb.MsgHeartbeat {
 			return false
 		}
-		if r.term != c.term {
-			*r = readHeartbeats{term: c.term, lastSentTick: make(map[uint64]uint64)}
+		if h.term != c.term {
+			*h = readHeartbeats{term: c.term, lastSentTick: make(map[uint64]uint64)}
 		}
-		to, round := m.GetTo(), readRoundOf(m)
-		if r.lastSentTick[to] != c.ticks || round == 0 ||
-			len(r.responders) < others || slices.Contains(r.responders[:others], to) {
-			r.lastSentTick[to] = c.ticks
+
+		to := m.GetTo()
+		round := readRoundOf(m)
+		firstInTick := h.lastSentTick[to] != c.ticks
+		neededForQuorum := len(h.responders) < acksNeeded || slices.Contains(h.responders[:acksNeeded], to)
+		if firstInTick || round == 0 || neededForQuorum {
+			h.lastSentTick[to] = c.ticks
 			return false
 		}
-		if r.deadline.IsZero() || r.hasQuorum() {
-			r.heldMessages = heldMessages{deadline: c.now.Add(readHedgeDelay)}
+
+		if h.deadline.IsZero() || h.hasQuorum() {
+			h.heldMessages = heldMessages{deadline: c.now.Add(readHedgeDelay)}
 		}
-		// A later round confirms the earlier ones, too.
-		r.drop(to)
-		r.messages, r.heldRound, r.acksNeeded = append(r.messages, m), round, others
+		h.drop(to) // acknowledging a later round also confirms the earlier ones
+		h.messages = append(h.messages, m)
+		h.heldRound = round
+		h.acksNeeded = acksNeeded
 		return true
 	})
 }
 
-// takeDue returns the messages of a round that was not answered in time.
-func (r *readHeartbeats) takeDue(now time.Time) []*raftpb.Message {
-	ms := r.heldMessages.takeDue(now)
-	if r.hasQuorum() {
+// takeDue returns the held heartbeats if their round has not reached a quorum by the deadline.
+func (h *readHeartbeats) takeDue(now time.Time) []*raftpb.Message {
+	messages := h.heldMessages.takeDue(now)
+	if h.hasQuorum() {
 		return nil
 	}
-	return ms
+	return messages
 }

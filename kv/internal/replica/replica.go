@@ -15,66 +15,77 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// Replica runs a Core. One goroutine at a time has its turn with the core, and another applies
-// entries to the store. With a journal, a third makes the log durable. Safe for concurrent use.
+// Replica is one member of a Raft group. It runs the core, applies committed entries to the store
+// and, if it has a WAL, makes the log durable. It is safe for concurrent use.
 type Replica struct {
 	cfg   Config
 	store *kv.Store
 
-	inbox *workQueue[coreWork] // for the core
+	inbox *workQueue[coreWork] // consumed by the goroutine that holds coreLock
 
-	coreLock       chan struct{} // full while a goroutine uses the fields up to appending
+	// coreLock guards the fields in this group. It is a channel with a capacity of one: send to
+	// acquire it and receive to release it.
+	coreLock       chan struct{}
 	core           *core
 	log            Log
 	effects        effects
-	inlineResults  []kv.Result // of applyInline
-	wakeTimer      wakeTimer   // of the raft goroutine
+	inlineResults  []kv.Result // buffer reused by applyInline
+	wakeTimer      wakeTimer
 	delayedCommits delayedCommits
 	readHeartbeats readHeartbeats
-	receivedAt     time.Duration  // coreWork.received of the work that the core is handling
-	appendTimings  []appendTiming // in order
+	receivedAt     time.Duration  // coreWork.receivedAt of the work that the core is handling
+	appendTimings  []appendTiming // one per append with entries that is in flight, oldest first
 
-	applyQueue *workQueue[[]*applyTask] // for the apply goroutine
-	walQueue   *workQueue[walWork]      // for the journal goroutine
+	applyQueue *workQueue[[]*applyTask] // consumed by the apply goroutine
+	walQueue   *workQueue[walWork]      // consumed by the WAL goroutine
 	saved      savedSnapshots
 
-	// Copies of the core's state for other goroutines.
+	// Copies of the core's state, published for goroutines that do not hold coreLock.
 	leader       atomic.Uint64
-	committed    atomic.Uint64 // no other node has applied a higher index
-	leaseExpiry  atomic.Int64  // relative to Core.began, in nanoseconds
+	committed    atomic.Uint64 // while this node leads, no other node has applied a higher index
+	leaseExpiry  atomic.Int64  // in nanoseconds since core.startTime
 	membership   atomic.Pointer[kvv1.Membership]
-	snapshotView atomic.Pointer[kv.View] // to which a MsgSnap may refer
+	snapshotView atomic.Pointer[kv.View] // the view that an outgoing MsgSnap may refer to
 
-	applied           atomic.Uint64 // by the store
-	leaseRequested    atomic.Bool   // a read has asked for the lease since the last tick
-	leaseReads        atomic.Uint64 // answered under the lease without the core
+	applied           atomic.Uint64 // last index that the store has applied
+	leaseRequested    atomic.Bool   // whether a read has used the lease since the last tick
+	leaseReads        atomic.Uint64 // lease reads served on the fast path, without the core
 	maxEntrySize      atomic.Uint64 // largest encoded entry that all peers accept
-	admittedOps       atomic.Int64  // admitted and not yet answered
-	admittedBytes     atomic.Int64
-	uncontendedStreak atomic.Int64 // requests in a row that began while nothing was under way
+	admittedOps       atomic.Int64  // operations that were admitted and have not completed
+	admittedBytes     atomic.Int64  // size of their commands
+	uncontendedStreak atomic.Int64  // consecutive requests admitted while no other was in flight
 
 	wg       sync.WaitGroup
 	started  atomic.Bool
 	stopping atomic.Bool
 	failed   atomic.Bool
-	quit     chan struct{} // closed to stop the raft goroutine
-	done     chan struct{} // closed when all goroutines have ended
+	quit     chan struct{} // closed to stop the Raft goroutine
+	done     chan struct{} // closed when all goroutines have exited
 	stopOnce sync.Once
 	failOnce sync.Once
-	err      error // fatal error; read it after done is closed
+	err      error // the fatal error, if any; only valid after done is closed
 }
 
-// New returns a replica. The log and the store must match. Call Start to run it.
+// New returns a replica that takes ownership of log and applies it to store. The log must continue
+// from the store's applied index. New fails if cfg is invalid. Call Start to run the replica.
 func New(cfg Config, log Log, store *kv.Store) (*Replica, error) {
-	core, err := newCore(cfg, log, store.State(), store.Membership(), time.Now())
+	c, err := newCore(cfg, log, store.State(), store.Membership(), time.Now())
 	if err != nil {
 		return nil, err
 	}
 	r := &Replica{
-		cfg: cfg, core: core, log: log, store: store,
-		inbox: newWorkQueue((*coreWork).reset), applyQueue: newWorkQueue(resetSlice[*applyTask]), walQueue: newWorkQueue((*walWork).reset),
-		coreLock: make(chan struct{}, 1), saved: savedSnapshots{lock: make(chan struct{}, 1)},
-		wakeTimer: wakeTimer{timer: time.NewTimer(time.Hour)}, quit: make(chan struct{}), done: make(chan struct{}),
+		cfg:        cfg,
+		store:      store,
+		inbox:      newWorkQueue((*coreWork).reset),
+		coreLock:   make(chan struct{}, 1),
+		core:       c,
+		log:        log,
+		wakeTimer:  wakeTimer{timer: time.NewTimer(time.Hour)},
+		applyQueue: newWorkQueue(resetSlice[*applyTask]),
+		walQueue:   newWorkQueue((*walWork).reset),
+		saved:      savedSnapshots{lock: make(chan struct{}, 1)},
+		quit:       make(chan struct{}),
+		done:       make(chan struct{}),
 	}
 	r.applied.Store(store.State().Index)
 	r.saved.index.Store(store.State().Index)
@@ -84,60 +95,68 @@ func New(cfg Config, log Log, store *kv.Store) (*Replica, error) {
 	return r, nil
 }
 
-// Leader returns the id of the leader that this node knows, or 0.
+// Leader returns the ID of the current leader, or 0 if this node knows of none.
 func (r *Replica) Leader() uint64 { return r.leader.Load() }
 
-// Membership returns the newest membership that this node knows. It is shared and
-// read-only.
+// Membership returns the latest membership known to this node. The result is shared and must not
+// be modified.
 func (r *Replica) Membership() *kvv1.Membership { return r.membership.Load() }
 
-// SetMaxEntryBytes sets the largest encoded raft entry that all peers accept. Submit
-// refuses larger writes, and packing respects the limit.
+// SetMaxEntryBytes sets the size of the largest encoded Raft entry that all peers accept. Submit
+// rejects writes that would exceed it, and packed entries stay within it.
 func (r *Replica) SetMaxEntryBytes(n uint64) {
 	r.maxEntrySize.Store(n)
 	r.enqueueCall(func(c *core) { c.maxEntrySize = n })
 }
 
-// Submit accepts writes for the log, in order, on the leader. If it returns nil, each
-// Waiter is called once. Otherwise no write was accepted, and the error is ErrOverloaded,
-// ErrFull, ErrNotLeader, ErrStopped or ErrTooLarge.
+// Submit submits writes to the leader's log, in order. If it returns nil, the Waiter of each write
+// is called exactly once. Otherwise none of the writes was accepted, and the error matches
+// ErrOverloaded, ErrFull, ErrNotLeader, ErrStopped or ErrTooLarge.
+//
+// The caller may reuse the slice once Submit returns, but must not modify the keys and values of a
+// command until its Waiter is called.
 func (r *Replica) Submit(writes []Write) error {
 	if r.stopping.Load() {
 		return ErrStopped
 	}
-	limit, total, stores := r.maxEntrySize.Load(), int64(0), false
+
+	limit := r.maxEntrySize.Load()
+	var totalBytes int64
+	addsData := false
 	for i := range writes {
 		w := &writes[i]
-		stores = stores || w.Command.AddsData()
+		addsData = addsData || w.Command.AddsData()
 		w.size = kv.CommandSize(&w.Command)
 		if n := uint64(maxEntryOverhead + kv.HeaderSize + w.size); n > limit {
-			return r.rejectOrRedirect(fmt.Errorf("%w: a size of %d bytes exceeds the limit of %d bytes", ErrTooLarge, n, limit))
+			err := fmt.Errorf("%w: a size of %d bytes exceeds the limit of %d bytes", ErrTooLarge, n, limit)
+			return r.rejectOrRedirect(err)
 		}
-		total += int64(w.size)
+		totalBytes += int64(w.size)
 	}
-	if stores && r.cfg.CheckCapacity != nil {
-		if err := r.cfg.CheckCapacity(r.admittedBytes.Load() + total); err != nil {
+	if addsData && r.cfg.CheckCapacity != nil {
+		if err := r.cfg.CheckCapacity(r.admittedBytes.Load() + totalBytes); err != nil {
 			return r.rejectOrRedirect(err)
 		}
 	}
-	if err := r.admit(int64(len(writes)), total); err != nil {
+	if err := r.admit(int64(len(writes)), totalBytes); err != nil {
 		return err
 	}
-	queued := r.runOrEnqueue(true, func(e *coreWork) {
-		if len(e.writes) == 0 {
-			e.firstWriteAt = time.Now()
+
+	accepted := r.runOrEnqueue(true, func(work *coreWork) {
+		if len(work.writes) == 0 {
+			work.firstWriteAt = time.Now()
 		}
-		e.writes = append(e.writes, writes...)
+		work.writes = append(work.writes, writes...)
 	})
-	if !queued {
-		r.release(int64(len(writes)), total)
+	if !accepted {
+		r.release(int64(len(writes)), totalBytes)
 		return ErrStopped
 	}
 	return nil
 }
 
-// rejectOrRedirect returns err on the leader. Elsewhere it returns ErrNotLeader, because the leader
-// may have more room and accept larger entries.
+// rejectOrRedirect returns err if this node is the leader. Any other node returns ErrNotLeader
+// instead, because the leader may have more free space or accept larger entries.
 func (r *Replica) rejectOrRedirect(err error) error {
 	if r.Leader() != r.cfg.ID {
 		return ErrNotLeader
@@ -145,12 +164,14 @@ func (r *Replica) rejectOrRedirect(err error) error {
 	return err
 }
 
-// Read requests a linearizable read barrier on any node. The waiter is called when the
-// store contains every write that was acknowledged before the call.
+// Read requests a linearizable read barrier, and works on any node. If it returns nil, w is called
+// exactly once: when the store contains every write that was acknowledged before the call, or when
+// the read fails. Otherwise the error matches ErrOverloaded or ErrStopped.
 func (r *Replica) Read(w ReadWaiter) error {
-	return r.submitRead(func(e *coreWork) { e.reads = append(e.reads, w) })
+	return r.submitRead(func(work *coreWork) { work.reads = append(work.reads, w) })
 }
 
+// submitRead admits one read and passes it to the core.
 func (r *Replica) submitRead(add func(*coreWork)) error {
 	if r.stopping.Load() {
 		return ErrStopped
@@ -165,26 +186,27 @@ func (r *Replica) submitRead(add func(*coreWork)) error {
 	return nil
 }
 
-// canServeLeaseRead reports whether the store may be read now.
+// canServeLeaseRead reports whether the store can be read right now without consulting the core.
 //
-// Such a read is linearizable. After the read begins, canServeLeaseRead finds that the lease has
-// not ended, so no other node leads at that moment. Every write that was acknowledged
-// earlier, or shown by an earlier linearizable read, was therefore committed here. Its
-// index is at most committed, because committed is published before any message tells
-// others of it. It is at most applied, too, so the store contains it. Later events, even an
-// election, are concurrent with the read.
+// Such a read is linearizable. The check runs after the read has started and finds the lease
+// unexpired, so no other node is leader at that moment. Every write that was acknowledged earlier,
+// or observed by an earlier linearizable read, was therefore committed by this node. Its index is
+// at most r.committed, which is published before any message reveals the commit to other nodes.
+// The index is then also at most r.applied, so the store contains the write. Anything that happens
+// later, even an election, is concurrent with the read.
 func (r *Replica) canServeLeaseRead() bool {
-	end := r.leaseExpiry.Load()
-	return end > int64(time.Since(r.core.startTime)) && r.applied.Load() >= r.committed.Load()
+	expiry := r.leaseExpiry.Load()
+	return expiry > int64(time.Since(r.core.startTime)) && r.applied.Load() >= r.committed.Load()
 }
 
-// ReadUnderLease is a linearizable read on the leader. If now is true, the leader has the
-// lease: read the store at once, the waiter is not called. Otherwise the waiter is called
-// once, as with Read. Other nodes return ErrNotLeader.
-func (r *Replica) ReadUnderLease(w ReadWaiter) (now bool, err error) {
+// ReadUnderLease requests a linearizable read on the leader. If ready is true, the leader holds
+// the lease: the caller can read the store immediately, and w is not called. Otherwise it behaves
+// like Read, except that nodes other than the leader return ErrNotLeader.
+func (r *Replica) ReadUnderLease(w ReadWaiter) (ready bool, err error) {
 	if !r.stopping.Load() && r.canServeLeaseRead() {
 		r.leaseReads.Add(1)
-		if !r.leaseRequested.Load() { // writing it each time would slow down other cores
+		// An unconditional store would bounce the cache line between CPUs.
+		if !r.leaseRequested.Load() {
 			r.leaseRequested.Store(true)
 		}
 		return true, nil
@@ -192,101 +214,118 @@ func (r *Replica) ReadUnderLease(w ReadWaiter) (now bool, err error) {
 	if r.Leader() != r.cfg.ID {
 		return false, ErrNotLeader
 	}
-	return false, r.submitRead(func(e *coreWork) { e.leaseReads = append(e.leaseReads, w) })
+	return false, r.submitRead(func(work *coreWork) { work.leaseReads = append(work.leaseReads, w) })
 }
 
-// admit counts operations that begin, or refuses them. A single request may exceed
-// AdmissionBytes if nothing else is under way.
+// admit counts a request against the admission limits, or returns ErrOverloaded. A single request
+// may exceed the limits if nothing else is in flight.
 func (r *Replica) admit(ops, bytes int64) error {
-	nowOps, nowBytes := r.admittedOps.Add(ops), r.admittedBytes.Add(bytes)
-	if (nowOps > r.cfg.AdmissionOps && nowOps > ops) || (nowBytes > r.cfg.AdmissionBytes && nowBytes > bytes) {
+	totalOps := r.admittedOps.Add(ops)
+	totalBytes := r.admittedBytes.Add(bytes)
+	tooManyOps := totalOps > r.cfg.AdmissionOps && totalOps > ops
+	tooManyBytes := totalBytes > r.cfg.AdmissionBytes && totalBytes > bytes
+	if tooManyOps || tooManyBytes {
 		r.release(ops, bytes)
-		return fmt.Errorf("%w: %d operations of %d bytes under way, admission-ops %d, admission-bytes %d",
-			ErrOverloaded, nowOps-ops, nowBytes-bytes, r.cfg.AdmissionOps, r.cfg.AdmissionBytes)
+		return fmt.Errorf("%w: %d operations (%d bytes) are in flight; the limits are admission-ops=%d, admission-bytes=%d",
+			ErrOverloaded, totalOps-ops, totalBytes-bytes, r.cfg.AdmissionOps, r.cfg.AdmissionBytes)
 	}
-	if nowOps == ops {
+
+	if totalOps == ops {
 		r.uncontendedStreak.Add(1)
-	} else if r.uncontendedStreak.Load() > 0 { // writing it each time would slow down other cores
+	} else if r.uncontendedStreak.Load() > 0 {
+		// An unconditional store would bounce the cache line between CPUs.
 		r.uncontendedStreak.Store(0)
 	}
 	return nil
 }
 
+// release undoes admit for operations that have completed.
 func (r *Replica) release(ops, bytes int64) {
 	r.admittedOps.Add(-ops)
 	r.admittedBytes.Add(-bytes)
 }
 
-// Step passes a message from a peer to raft.
+// Step passes a message from a peer to Raft. It takes ownership of m.
 func (r *Replica) Step(m *raftpb.Message) {
-	// While there are other writes, an append arrives before those ahead of it are committed.
-	lone := m.GetType() != raftpb.MsgApp || m.GetCommit() >= m.GetIndex()
-	r.runOrEnqueue(lone, func(e *coreWork) {
-		if e.receivedAt == 0 && m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0 {
-			e.receivedAt = time.Since(r.core.startTime)
+	// An append that arrives before the entries ahead of it are committed shows that the leader is
+	// pipelining concurrent writes.
+	uncontended := m.GetType() != raftpb.MsgApp || m.GetCommit() >= m.GetIndex()
+	r.runOrEnqueue(uncontended, func(work *coreWork) {
+		if work.receivedAt == 0 && m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0 {
+			work.receivedAt = time.Since(r.core.startTime)
 		}
-		e.messages = append(e.messages, m)
+		work.messages = append(work.messages, m)
 	})
 }
 
-// ReportUnreachable reports that messages to a peer get lost.
+// ReportUnreachable tells Raft that messages to a peer are being dropped.
 func (r *Replica) ReportUnreachable(id uint64) {
 	r.enqueueCall(func(c *core) { c.ReportUnreachable(id) })
 }
 
-// ReportSnapshot reports whether a snapshot transfer to a peer succeeded.
+// ReportSnapshot tells Raft whether a snapshot transfer to a peer succeeded.
 func (r *Replica) ReportSnapshot(id uint64, ok bool) {
 	r.enqueueCall(func(c *core) { c.ReportSnapshot(id, ok) })
 }
 
-// enqueueCall has the raft goroutine run f, or whoever has the next turn.
+// enqueueCall schedules f to be run by the next goroutine that runs the core.
 func (r *Replica) enqueueCall(f func(*core)) {
-	r.inbox.enqueue(func(e *coreWork) { e.calls = append(e.calls, f) })
+	r.inbox.enqueue(func(work *coreWork) { work.calls = append(work.calls, f) })
 }
 
-// callCore runs f like enqueueCall and waits for its reply. If ctx ends first, it runs
-// abandon likewise and returns the reply that abandon causes. If the replica ends first, the
-// outcome of f is unknown.
+// callCore schedules f like enqueueCall and waits for it to reply.
+//
+// If ctx is done first, callCore schedules cancel and returns the reply that cancel triggers, or
+// just returns the context's error if cancel is nil. If the replica stops first, it returns
+// ErrUnknownOutcome if f has run and ErrStopped if it has not.
 func callCore[T any](
-	ctx context.Context, r *Replica, f func(c *core, reply func(T, error)), abandon func(c *core, cause error),
+	ctx context.Context, r *Replica, f func(c *core, reply func(T, error)), cancel func(c *core, cause error),
 ) (T, error) {
-	type response struct {
+	type result struct {
 		value T
 		err   error
 	}
-	var none T
-	ch := make(chan response, 2)
-	reply := func(value T, err error) { ch <- response{value, err} }
-	begun := false // read after done is closed
-	r.enqueueCall(func(c *core) { begun = true; f(c, reply) })
+	var zero T
+	results := make(chan result, 2)
+	reply := func(value T, err error) { results <- result{value: value, err: err} }
+	called := false // only read after r.done is closed
+	r.enqueueCall(func(c *core) {
+		called = true
+		f(c, reply)
+	})
+
 	select {
-	case a := <-ch:
-		return a.value, a.err
+	case res := <-results:
+		return res.value, res.err
 	case <-r.done:
 	case <-ctx.Done():
-		if abandon == nil {
-			return none, ctx.Err()
+		if cancel == nil {
+			return zero, ctx.Err()
 		}
-		r.enqueueCall(func(c *core) { abandon(c, ctx.Err()) })
+		r.enqueueCall(func(c *core) { cancel(c, ctx.Err()) })
 	}
+
 	select {
-	case a := <-ch:
-		return a.value, a.err
+	case res := <-results:
+		return res.value, res.err
 	case <-r.done:
 	}
+
+	// The replica has stopped, but f may have replied just before.
 	select {
-	case a := <-ch: // replied before the replica ended
-		return a.value, a.err
+	case res := <-results:
+		return res.value, res.err
 	default:
 	}
-	if begun {
-		return none, ErrUnknownOutcome
+	if called {
+		return zero, ErrUnknownOutcome
 	}
-	return none, ErrStopped
+	return zero, ErrStopped
 }
 
-// Init makes a cluster of its first members, this node among them, ordered by id, and returns its
-// id. On a member of a cluster it changes nothing.
+// Init bootstraps a cluster with a random ID. The members must be sorted by ID and include this
+// node. If the node already belongs to a cluster, Init returns that cluster's ID and changes
+// nothing. It fails with ErrRejected if the node is in the middle of joining one.
 func (r *Replica) Init(ctx context.Context, members ...*kvv1.Member) (clusterID uint64, created bool, err error) {
 	var id [8]byte
 	if _, err := rand.Read(id[:]); err != nil {
@@ -300,30 +339,37 @@ func (r *Replica) Init(ctx context.Context, members ...*kvv1.Member) (clusterID 
 	return r.Membership().GetClusterId(), created, err
 }
 
-// ChangeMembership changes the membership. It first waits until new voters have caught up. It
-// returns when a majority knows the new configuration, so that any minority may fail.
+// ChangeMembership makes a membership change on the leader and returns the new membership. It
+// first waits for the nodes that will become voters to catch up. It returns once a quorum knows
+// the new configuration, so that any minority may then fail.
+//
+// It fails with ErrNotLeader on other nodes, with ErrRejected if the change is not allowed, and
+// with ErrUnknownOutcome if the change may still take effect.
 func (r *Replica) ChangeMembership(ctx context.Context, next ChangeFunc) (*kvv1.Membership, error) {
-	var ch *pendingChange
-	return callCore(ctx, r, func(c *core, reply func(*kvv1.Membership, error)) {
-		ch = c.ChangeMembership(next, reply)
-	}, func(c *core, cause error) {
-		c.CancelChange(ch, cause)
-	})
+	var change *pendingChange
+	start := func(c *core, reply func(*kvv1.Membership, error)) { change = c.ChangeMembership(next, reply) }
+	cancel := func(c *core, cause error) { c.CancelChange(change, cause) }
+	return callCore(ctx, r, start, cancel)
 }
 
-// TransferLeadership hands leadership to a voter and returns when that node leads. If ctx
-// ends first, the node may still take over.
+// TransferLeadership transfers leadership to a voter and returns the term once that node is the
+// leader. It fails with ErrNotLeader on a follower, and with ErrRejected if the transfer is not
+// allowed or does not succeed. If ctx is done first, the voter may still take over.
 func (r *Replica) TransferLeadership(ctx context.Context, to uint64) (term uint64, err error) {
-	var done *pendingTransfer
-	return callCore(ctx, r, func(c *core, reply func(uint64, error)) {
-		done = c.TransferLeadership(to, func(err error) { reply(c.term, err) })
-	}, func(c *core, cause error) { c.CancelTransfer(done, cause) })
+	var transfer *pendingTransfer
+	start := func(c *core, reply func(uint64, error)) {
+		transfer = c.TransferLeadership(to, func(err error) { reply(c.term, err) })
+	}
+	cancel := func(c *core, cause error) { c.CancelTransfer(transfer, cause) }
+	return callCore(ctx, r, start, cancel)
 }
 
-// Status returns the replica's view of itself.
+// Status returns the current status of the replica. It fails if ctx is done or the replica has
+// stopped.
 func (r *Replica) Status(ctx context.Context) (Status, error) {
 	s, err := callCore(ctx, r, func(c *core, reply func(Status, error)) { reply(c.Status(), nil) }, nil)
-	s.AdmittedOps, s.AdmittedBytes = uint64(max(0, r.admittedOps.Load())), uint64(max(0, r.admittedBytes.Load()))
+	s.AdmittedOps = uint64(max(0, r.admittedOps.Load()))
+	s.AdmittedBytes = uint64(max(0, r.admittedBytes.Load()))
 	s.Counters.LeaseReads += r.leaseReads.Load()
 	s.Counters.SnapshotsSaved = r.saved.count.Load()
 	return s, err

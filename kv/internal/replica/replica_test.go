@@ -29,30 +29,32 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// network connects the replicas of a test. It passes messages by calling Step, and copies
-// snapshots.
+// network connects the replicas in a test. It delivers messages by calling Step directly, and
+// streams snapshots in the background.
 type network struct {
 	mu                sync.RWMutex
 	replicas          map[uint64]*Replica
-	partitioned       []uint64 // isolated nodes
+	partitioned       []uint64 // nodes that can neither send nor receive
 	snapshotTransfers sync.WaitGroup
 }
 
 func (n *network) send(from uint64, ms []*raftpb.Message) {
 	for _, m := range ms {
 		if to := n.route(from, m); to != nil {
-			to.Step(m) // which may send, too
+			to.Step(m) // may call send recursively
 		}
 	}
 }
 
-// route returns the receiver of a message if the message arrives now.
+// route returns the replica to which m must be delivered. It returns nil if m is dropped, or if it
+// is a MsgSnap, for which route starts a transfer.
 func (n *network) route(from uint64, m *raftpb.Message) *Replica {
 	n.mu.RLock()
 	defer n.mu.RUnlock()
 	to := n.replicas[m.GetTo()]
+	partitioned := slices.Contains(n.partitioned, from) || slices.Contains(n.partitioned, m.GetTo())
 	switch {
-	case to == nil, n.hasRemoved(from, m.GetTo()), slices.Contains(n.partitioned, from), slices.Contains(n.partitioned, m.GetTo()):
+	case to == nil, partitioned, n.hasRemoved(from, m.GetTo()):
 		if m.GetType() == raftpb.MsgSnap {
 			n.replicas[from].ReportSnapshot(m.GetTo(), false)
 		}
@@ -64,14 +66,15 @@ func (n *network) route(from uint64, m *raftpb.Message) *Replica {
 	return nil
 }
 
-// partition cuts these nodes off, and no others.
+// partition isolates exactly the given nodes, and reconnects all others.
 func (n *network) partition(ids ...uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.partitioned = ids
 }
 
-// hasRemoved reports whether a node has closed its connections to a removed one.
+// hasRemoved reports whether node by knows that node id was removed, in which case a real transport
+// would have closed the connection.
 func (n *network) hasRemoved(by, id uint64) bool {
 	return slices.Contains(n.replicas[by].Membership().GetRemovedIds(), id)
 }
@@ -95,7 +98,7 @@ func (n *network) transferSnapshot(from, to *Replica, m *raftpb.Message) {
 	from.ReportSnapshot(m.GetTo(), err == nil)
 }
 
-// startReplicas starts empty replicas.
+// startReplicas starts empty replicas. If change is not nil, it can adjust each configuration.
 func startReplicas(tb testing.TB, count int, change func(*Config)) (*network, []*Replica) {
 	tb.Helper()
 	n := &network{replicas: make(map[uint64]*Replica)}
@@ -109,7 +112,7 @@ func startReplicas(tb testing.TB, count int, change func(*Config)) (*network, []
 func (n *network) start(tb testing.TB, id uint64, change func(*Config)) *Replica {
 	tb.Helper()
 	cfg := testConfig(id)
-	cfg.Tick = 50 * time.Millisecond // prevents elections on a busy machine
+	cfg.Tick = 50 * time.Millisecond // long enough to avoid spurious elections on a busy machine
 	cfg.Send = func(ms []*raftpb.Message) { n.send(id, ms) }
 	if change != nil {
 		change(&cfg)
@@ -129,14 +132,14 @@ func (n *network) start(tb testing.TB, id uint64, change func(*Config)) *Replica
 	return r
 }
 
-// formCluster makes all replicas voters of a cluster. The first one leads.
+// formCluster forms a cluster in which all replicas are voters and the first one is the leader.
 func formCluster(tb testing.TB, all []*Replica) {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	_, created, err := all[0].Init(ctx, memberFor(all[0].core))
-	require.NoError(tb, err, "init: created=%v err=%v", created, err)
-	require.True(tb, created, "init: created=%v err=%v", created, err)
+	require.NoError(tb, err)
+	require.True(tb, created, "Init did not create a cluster")
 	testutil.Eventually(tb, "a leader", func() bool { return all[0].Leader() == 1 })
 	voters := []uint64{1}
 	for _, r := range all[1:] {
@@ -148,7 +151,7 @@ func formCluster(tb testing.TB, all []*Replica) {
 	require.NoError(tb, err)
 }
 
-// chanWaiter waits for one command or read.
+// chanWaiter is a Waiter and a ReadWaiter that sends each result to a channel.
 type chanWaiter chan waiterResult
 
 type waiterResult struct {
@@ -156,47 +159,56 @@ type waiterResult struct {
 	err    error
 }
 
-func (o chanWaiter) Done(_ int, r kv.Result, err error) { o <- waiterResult{r, err} }
-func (o chanWaiter) Ready(err error)                    { o <- waiterResult{err: err} }
+func (w chanWaiter) Done(_ int, r kv.Result, err error) { w <- waiterResult{result: r, err: err} }
+func (w chanWaiter) Ready(err error)                    { w <- waiterResult{err: err} }
 
+// newPut returns a put with its size set, so that it can also be passed directly to core.Enqueue.
+func newPut(key string, value []byte, w Waiter) Write {
+	command := kv.Command{Kind: kv.KindPut, Key: []byte(key), Value: value}
+	return Write{Command: command, Waiter: w, size: kv.CommandSize(&command)}
+}
+
+// put submits a put and waits for its result.
 func put(r *Replica, key, value string) (kv.Result, error) {
 	w := make(chanWaiter, 1)
 	err := r.Submit([]Write{{
-		Command: kv.Command{Kind: kv.KindPut, Key: []byte(key), Value: []byte(value)}, Waiter: w,
+		Command: kv.Command{Kind: kv.KindPut, Key: []byte(key), Value: []byte(value)},
+		Waiter:  w,
 	}})
 	if err != nil {
 		return kv.Result{}, err
 	}
-	o := <-w
-	return o.result, o.err
+	res := <-w
+	return res.result, res.err
 }
 
+// read performs a linearizable read of a key.
 func read(r *Replica, key string) (string, error) {
 	w := make(chanWaiter, 1)
 	if err := r.Read(w); err != nil {
 		return "", err
 	}
-	if o := <-w; o.err != nil {
-		return "", o.err
+	if res := <-w; res.err != nil {
+		return "", res.err
 	}
 	item, _, _ := r.store.Get([]byte(key))
 	return string(item.Value), nil
 }
 
-// The caller of a lone write does all that a single node has to do for it.
+// On a single node, an uncontended write completes entirely on the caller's goroutine.
 func TestUncontendedWriteRunsInline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, all := startReplicas(t, 1, nil)
 		formCluster(t, all)
-		synctest.Wait() // until the others sleep
+		synctest.Wait() // until the replica's goroutines are idle
 		all[0].uncontendedStreak.Store(minUncontendedStreak)
 		w := make(chanWaiter, 1)
-		require.NoError(t, all[0].Submit([]Write{{Command: kv.Command{Kind: kv.KindPut, Key: []byte("key")}, Waiter: w}}))
-		assert.Len(t, w, 1, "the result when Submit returns")
+		require.NoError(t, all[0].Submit([]Write{newPut("key", nil, w)}))
+		assert.Len(t, w, 1, "results available when Submit returns")
 	})
 }
 
-// A caller that survives its panic must not leave a node that does nothing.
+// If the fast path panics and the caller recovers, the replica must stop instead of hanging.
 func TestPanicOnFastPathStopsReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig(1)
@@ -205,7 +217,7 @@ func TestPanicOnFastPathStopsReplica(t *testing.T) {
 		require.NoError(t, err)
 		r.Start()
 		formCluster(t, []*Replica{r})
-		synctest.Wait() // until the others sleep
+		synctest.Wait() // until the replica's goroutines are idle
 		r.uncontendedStreak.Store(minUncontendedStreak)
 		assert.Panics(t, func() { _ = r.Read(panickingWaiter{}) })
 		<-r.Done()
@@ -217,8 +229,8 @@ type panickingWaiter struct{}
 
 func (panickingWaiter) Ready(error) { panic("broken") }
 
-// A leader without free memory refuses new data. Followers still accept the leader's
-// entries.
+// A leader that is out of memory rejects commands that add data. Followers that are out of memory
+// still accept the leader's entries.
 func TestFullMemory(t *testing.T) {
 	var leaderFull atomic.Bool
 	_, all := startReplicas(t, 3, func(c *Config) {
@@ -238,32 +250,30 @@ func TestFullMemory(t *testing.T) {
 	steps := []kv.Command{{Kind: kv.KindDelete, Key: key}, {Kind: kv.KindPut, Key: key}}
 	for _, c := range []struct {
 		command kv.Command
-		refused bool
+		wantErr error
 	}{
-		{kv.Command{Kind: kv.KindPut, Key: key}, true},
-		{kv.Command{Kind: kv.KindCompareAndSwap, Key: key, ExpectAbsent: true}, true},
-		{kv.Command{Kind: kv.KindBatch, Steps: steps}, true},
-		{kv.Command{Kind: kv.KindBatch, Steps: steps[:1]}, false},
-		{kv.Command{Kind: kv.KindDelete, Key: key}, false},
+		{command: kv.Command{Kind: kv.KindPut, Key: key}, wantErr: ErrFull},
+		{command: kv.Command{Kind: kv.KindCompareAndSwap, Key: key, ExpectAbsent: true}, wantErr: ErrFull},
+		{command: kv.Command{Kind: kv.KindBatch, Steps: steps}, wantErr: ErrFull},
+		{command: kv.Command{Kind: kv.KindBatch, Steps: steps[:1]}},
+		{command: kv.Command{Kind: kv.KindDelete, Key: key}},
 	} {
 		w := make(chanWaiter, 1)
 		err := all[0].Submit([]Write{{Command: c.command, Waiter: w}})
 		if err == nil {
 			err = (<-w).err
 		}
-		if errors.Is(err, ErrFull) != c.refused || !c.refused && err != nil {
-			t.Errorf("kind %d, %d steps: %v", c.command.Kind, len(c.command.Steps), err)
-		}
+		assert.ErrorIs(t, err, c.wantErr, "kind %d with %d steps", c.command.Kind, len(c.command.Steps))
 	}
 	for _, r := range all {
-		if got, err := read(r, "key"); err != nil || got != "" {
-			t.Errorf("node %d reads %q, %v after the delete", r.cfg.ID, got, err)
-		}
+		got, err := read(r, "key")
+		assert.NoError(t, err, "node %d", r.cfg.ID)
+		assert.Empty(t, got, "value on node %d after the delete", r.cfg.ID)
 	}
 }
 
-// A follower with less memory, or with a lower limit for entries, must send the client to
-// the leader.
+// A follower that is out of memory or has a lower entry size limit must redirect the client to the
+// leader instead of rejecting the write.
 func TestFollowerLimits(t *testing.T) {
 	var full atomic.Bool
 	_, all := startReplicas(t, 2, func(c *Config) {
@@ -279,15 +289,19 @@ func TestFollowerLimits(t *testing.T) {
 	formCluster(t, all)
 	all[1].SetMaxEntryBytes(10)
 	_, err := put(all[1], "key", "value")
-	assert.ErrorIs(t, err, ErrNotLeader, "a follower that takes only small entries answers a write with %v", err)
+	assert.ErrorIs(t, err, ErrNotLeader, "write to a follower with a low entry size limit")
 	all[1].SetMaxEntryBytes(noLimit)
 	full.Store(true)
 	_, err = put(all[1], "key", "value")
-	assert.ErrorIs(t, err, ErrNotLeader, "a full follower answers a write with %v", err)
+	assert.ErrorIs(t, err, ErrNotLeader, "write to a follower that is out of memory")
 }
 
+// Requests that exceed a limit are rejected, and leave nothing counted as admitted.
 func TestAdmissionLimits(t *testing.T) {
-	_, all := startReplicas(t, 1, func(c *Config) { c.AdmissionOps, c.AdmissionBytes = 2, 1000 })
+	_, all := startReplicas(t, 1, func(c *Config) {
+		c.AdmissionOps = 2
+		c.AdmissionBytes = 1000
+	})
 	r := all[0]
 	formCluster(t, all)
 	r.SetMaxEntryBytes(500)
@@ -295,64 +309,77 @@ func TestAdmissionLimits(t *testing.T) {
 	require.ErrorIs(t, err, ErrTooLarge)
 	assert.ErrorContains(t, err, "exceeds the limit of 500 bytes")
 	r.SetMaxEntryBytes(noLimit)
-	// A single request may exceed the limit if nothing else is under way.
+	// A single request may exceed the limit if nothing else is in flight.
 	_, err = put(r, "key", string(make([]byte, 2000)))
-	assert.NoError(t, err, "a command above admission-bytes alone gets %v", err)
+	assert.NoError(t, err, "a single command above admission-bytes")
 	r.admittedOps.Add(2)
 	_, err = put(r, "key", "v")
-	assert.ErrorIs(t, err, ErrOverloaded, "above admission-ops a write gets %v", err)
+	assert.ErrorIs(t, err, ErrOverloaded, "a write above admission-ops")
 	_, err = read(r, "key")
-	assert.ErrorIs(t, err, ErrOverloaded, "above admission-ops a read gets %v", err)
+	assert.ErrorIs(t, err, ErrOverloaded, "a read above admission-ops")
 	r.admittedOps.Add(-2)
 	assert.Zero(t, r.admittedOps.Load())
 	assert.Zero(t, r.admittedBytes.Load())
 }
 
-// A majority that lost writes elects a leader without them. A node that has applied them refuses this
-// leader and says why, and follows the next one that has them (pitfall 25).
+// If a majority loses committed writes, it can elect a leader that lacks them. A node that has
+// applied those writes rejects this leader and reports why, but follows a later leader that has
+// them (pitfall 25).
 func TestLeaderWithoutAppliedEntries(t *testing.T) {
 	env := formedCluster(t, 3)
 	env.nodes[0].propose(1)
 	env.nodes[0].advance()
 	env.settle()
 	c := env.nodes[1].core
-	applied, term := c.applied, c.term
-	own, err := c.log.Entries(applied, applied+1, noLimit)
+	applied := c.applied
+	term := c.term
+	local, err := c.log.Entries(applied, applied+1, noLimit)
 	require.NoError(t, err)
-	stepAppend := func(leads, entry uint64, data []byte) {
+	stepAppend := func(leaderTerm, entryTerm uint64, data []byte) {
 		c.Step(&raftpb.Message{
-			Type: raftpb.MsgApp.Enum(), From: new(uint64(3)), To: new(uint64(2)), Term: &leads, Index: new(applied - 1), LogTerm: &term,
-			Entries: []*raftpb.Entry{{Index: &applied, Term: &entry, Data: data}},
+			Type:    raftpb.MsgApp.Enum(),
+			From:    new(uint64(3)),
+			To:      new(uint64(2)),
+			Term:    &leaderTerm,
+			Index:   new(applied - 1),
+			LogTerm: &term,
+			Entries: []*raftpb.Entry{{Index: &applied, Term: &entryTerm, Data: data}},
 		})
-		c.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(3)), To: new(uint64(2)), Term: &leads})
+		c.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(3)), To: new(uint64(2)), Term: &leaderTerm})
 	}
-	stepAppend(term+1, term+1, own[0].GetData())
-	require.EqualValues(t, 2, c.counters.MessagesRejected, "the append and the heartbeat")
-	stepAppend(term+2, term, []byte("the votes of this term were lost, too"))
-	require.EqualValues(t, 4, c.counters.MessagesRejected, "the append and the heartbeat")
+	stepAppend(term+1, term+1, local[0].GetData())
+	require.EqualValues(t, 2, c.counters.MessagesRejected, "the append and the heartbeat must be rejected")
+	stepAppend(term+2, term, []byte("different data with the same term"))
+	require.EqualValues(t, 4, c.counters.MessagesRejected, "the append and the heartbeat must be rejected")
 	require.Equal(t, problemMajorityLostWrites, c.Status().Problem)
-	stepAppend(term+3, term, own[0].GetData())
-	require.EqualValues(t, 4, c.counters.MessagesRejected, "of a leader with the entry")
+	stepAppend(term+3, term, local[0].GetData())
+	require.EqualValues(t, 4, c.counters.MessagesRejected, "a leader that has the entry must be accepted")
 	require.Empty(t, c.Status().Problem)
 }
 
-// Raft would panic on a heartbeat with a commit index beyond the log. The node refuses it, and logs that once (pitfalls 14
-// and 19).
+// Raft would panic on a heartbeat whose commit index is beyond the log. The node rejects such
+// heartbeats and logs only the first (pitfalls 14 and 19).
 func TestHeartbeatBeyondTheLog(t *testing.T) {
-	core, logged := newTestCluster(t, 1, 10, 1).nodes[0].core, new(bytes.Buffer)
-	core.cfg.Logger = slog.New(slog.NewTextHandler(logged, nil))
+	c := newTestCluster(t, 1, 10, 1).nodes[0].core
+	var logged bytes.Buffer
+	c.cfg.Logger = slog.New(slog.NewTextHandler(&logged, nil))
 	for range 10 {
-		core.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(2)), Term: new(uint64(1)), Commit: new(uint64(99))})
+		c.Step(&raftpb.Message{
+			Type:   raftpb.MsgHeartbeat.Enum(),
+			From:   new(uint64(2)),
+			Term:   new(uint64(1)),
+			Commit: new(uint64(99)),
+		})
 	}
-	assert.EqualValues(t, 10, core.counters.MessagesRejected)
-	assert.Equal(t, problemLostEntries, core.Status().Problem)
-	assert.Equal(t, 1, strings.Count(logged.String(), "raft message refused"), "lines in the log")
+	assert.EqualValues(t, 10, c.counters.MessagesRejected)
+	assert.Equal(t, problemLostEntries, c.Status().Problem)
+	assert.Equal(t, 1, strings.Count(logged.String(), "rejected a Raft message"), "number of log lines")
 }
 
-// Raft's info is for debugging, and what it can't go on after ends the node.
+// Raft's info messages are logged at the debug level, and its fatal errors panic.
 func TestRaftLogger(t *testing.T) {
 	var out bytes.Buffer
-	l := &raftLogger{slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug}))}
+	l := &raftLogger{log: slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug}))}
 	for level, log := range map[string]func(...any){"DEBUG": l.Info, "WARN": l.Warning, "ERROR": l.Error} {
 		out.Reset()
 		log("term ", 7)
@@ -362,11 +389,12 @@ func TestRaftLogger(t *testing.T) {
 	assert.PanicsWithValue(t, "term 7", func() { l.Fatal("term ", 7) })
 }
 
-// A stopping leader hands over, and to the other follower when one has just died.
+// A leader transfers leadership when it stops, and tries the other follower if one has just failed.
 func TestStopTransfersLeadership(t *testing.T) {
 	for _, dead := range []uint64{0, 2, 3} {
 		t.Run(fmt.Sprint(dead), func(t *testing.T) {
-			// Raft limits a transfer to one election timeout. It is long enough for a busy machine.
+			// Raft aborts a transfer after one election timeout, so make that long enough for a
+			// busy machine.
 			n, all := startReplicas(t, 3, func(c *Config) { c.Tick = 500 * time.Millisecond })
 			formCluster(t, all)
 			n.partition(dead)
@@ -386,37 +414,38 @@ func TestTransferCandidates(t *testing.T) {
 		{ID: 5, Match: 100, SilentTicks: 20},
 		{ID: 6, Match: 95, RecentActive: true, SilentTicks: 1},
 	}}
-	got := transferCandidates(status)
-	assert.True(t, slices.Equal(got, []uint64{6, 2, 3}), "heirs are %v", got)
+	assert.Equal(t, []uint64{6, 2, 3}, transferCandidates(status))
 }
 
-// A call that the raft goroutine started, but did not answer before its end, has an
-// unknown outcome. A call that it never saw has no effect.
+// A call that the core started but did not reply to before the replica stopped has an unknown
+// outcome. A call that never reached the core has no effect.
 func TestCallInterruptedByStop(t *testing.T) {
 	_, all := startReplicas(t, 1, nil)
 	r := all[0]
 	_, err := callCore(t.Context(), r, func(*core, func(int, error)) { r.signalStop() }, nil)
-	assert.ErrorIs(t, err, ErrUnknownOutcome, "a call that was begun gets %v", err)
+	assert.ErrorIs(t, err, ErrUnknownOutcome, "a call that was started")
 	_, err = r.Status(t.Context())
-	assert.ErrorIs(t, err, ErrStopped, "a call after the end gets %v", err)
+	assert.ErrorIs(t, err, ErrStopped, "a call after the replica stopped")
 }
 
-// A fatal error reaches every waiter.
+// After a fatal error, committed writes that were not applied fail with an unknown outcome.
 func TestFatalErrorNotifiesWaiters(t *testing.T) {
 	r, err := New(testConfig(1), storage.NewMemory(), kv.NewStore())
 	require.NoError(t, err)
 	r.admittedOps.Add(1)
 	applying := make(chanWaiter, 1)
-	r.enqueueApplyTasks(&applyTask{entries: make([]*raftpb.Entry, 1), pending: []*pendingEntry{{refs: []waiterRef{{applying, 0}}}}})
+	r.enqueueApplyTasks(&applyTask{
+		entries: make([]*raftpb.Entry, 1),
+		pending: []*pendingEntry{{refs: []waiterRef{{waiter: applying}}}},
+	})
 	r.fail(errors.New("broken"))
 	r.applyQueue.close()
 	r.runApply()
-	if o := <-applying; !errors.Is(o.err, ErrUnknownOutcome) || r.admittedOps.Load() != 0 {
-		t.Errorf("a write that is committed gets %v; %d operations under way", o.err, r.admittedOps.Load())
-	}
+	assert.ErrorIs(t, (<-applying).err, ErrUnknownOutcome)
+	assert.Zero(t, r.admittedOps.Load(), "operations in flight")
 }
 
-// leaderRecorder records the known leader at the time of the answer.
+// leaderRecorder is a Waiter that records which leader the replica knows when it is called.
 type leaderRecorder struct {
 	replica *Replica
 	leader  uint64
@@ -424,21 +453,22 @@ type leaderRecorder struct {
 
 func (l *leaderRecorder) Done(int, kv.Result, error) { l.leader = l.replica.Leader() }
 
-// When a write is refused with ErrNotLeader, the node already knows the new leader.
+// By the time a write fails with ErrNotLeader, the replica must already report the new leader.
 func TestLeaderIsPublishedBeforeRejection(t *testing.T) {
 	r, err := New(testConfig(1), storage.NewMemory(), kv.NewStore())
 	require.NoError(t, err)
 	r.leader.Store(1)
 	w := &leaderRecorder{replica: r}
 	err = r.executeEffects(&effects{
-		leader: new(uint64(2)), failedWrites: []failedWrites{{refs: []waiterRef{{w, 0}}, err: ErrNotLeader}},
+		leader:       new(uint64(2)),
+		failedWrites: []failedWrites{{refs: []waiterRef{{waiter: w}}, err: ErrNotLeader}},
 	})
 	assert.NoError(t, err)
 	assert.EqualValues(t, 2, w.leader)
 }
 
-// Two leaders may send snapshots at the same time. Raft installs the newer one, in
-// whatever order they arrive.
+// Two leaders may send snapshots at the same time. The newer one must be installed, even if the
+// older one arrives last.
 func TestConcurrentSnapshots(t *testing.T) {
 	cfg := testConfig(1)
 	cfg.Send = func([]*raftpb.Message) {}
@@ -448,7 +478,10 @@ func TestConcurrentSnapshots(t *testing.T) {
 		source := kv.NewStore()
 		source.SetMembership(index, 2, &kvv1.Membership{ClusterId: 1, Voters: []uint64{2}, Learners: []uint64{1}})
 		m := &raftpb.Message{
-			Type: raftpb.MsgSnap.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(3)),
+			Type:     raftpb.MsgSnap.Enum(),
+			From:     new(uint64(2)),
+			To:       new(uint64(1)),
+			Term:     new(uint64(3)),
 			Snapshot: &raftpb.Snapshot{Metadata: MetadataOf(source.View())},
 		}
 		sink, err := r.AcceptSnapshot(m)
@@ -470,7 +503,7 @@ func TestConcurrentSnapshots(t *testing.T) {
 	})
 }
 
-// If a peer accepts less than the packing size, entries are packed to fit that peer.
+// If a peer's entry size limit is below PackSize, entries are packed to fit that peer.
 func TestPackedEntriesFitTheSmallestPeer(t *testing.T) {
 	env := bootstrappedCluster(t, 1)
 	n := env.nodes[0]
@@ -483,66 +516,71 @@ func TestPackedEntriesFitTheSmallestPeer(t *testing.T) {
 	n.runUntilIdle()
 	last, _ := n.log.LastIndex()
 	entries, err := n.log.Entries(3, last+1, noLimit)
-	require.NoError(t, err, "%d entries", len(entries))
-	require.GreaterOrEqual(t, len(entries), 2, "%d entries", len(entries))
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, len(entries), 2)
 	for _, e := range entries {
-		if size := proto.Size(e); size > limit {
-			t.Errorf("entry %d has %d bytes, limit %d", e.GetIndex(), size, limit)
-		}
+		assert.LessOrEqual(t, proto.Size(e), limit, "size of entry %d", e.GetIndex())
 	}
 }
 
-// Queued commands count as admitted. They are answered when they can no longer be
-// proposed.
+// Queued writes count against the admission limits, and fail once they can no longer be proposed.
 func TestQueuedWritesAreCompleted(t *testing.T) {
 	for _, c := range []struct {
-		name string
-		end  func(*network, []*Replica)
-		want error
+		name      string
+		interrupt func(*network, []*Replica)
+		want      error
 	}{
-		{"leadership lost", func(n *network, _ []*Replica) {
-			n.partition(1)
-		}, ErrNotLeader},
-		{"stopped", func(_ *network, all []*Replica) {
-			ended, cancel := context.WithCancel(context.Background())
-			cancel()
-			_ = all[0].Stop(ended)
-		}, ErrStopped},
-		{"handed over", func(_ *network, all []*Replica) {
-			_, _ = all[0].TransferLeadership(context.Background(), 2)
-		}, ErrNotLeader},
+		{
+			name:      "leadership lost",
+			interrupt: func(n *network, _ []*Replica) { n.partition(1) },
+			want:      ErrNotLeader,
+		},
+		{
+			name: "stopped",
+			interrupt: func(_ *network, all []*Replica) {
+				ctx, cancel := context.WithCancel(context.Background())
+				cancel()
+				_ = all[0].Stop(ctx)
+			},
+			want: ErrStopped,
+		},
+		{
+			name: "leadership transferred",
+			interrupt: func(_ *network, all []*Replica) {
+				_, _ = all[0].TransferLeadership(context.Background(), 2)
+			},
+			want: ErrNotLeader,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n, all := startReplicas(t, 3, func(c *Config) {
-					c.Batching.Strategy, c.Batching.Linger, c.AdmissionOps = BatchLinger, time.Hour, 3
+					c.Batching.Strategy = BatchLinger
+					c.Batching.Linger = time.Hour
+					c.AdmissionOps = 3
 				})
 				formCluster(t, all)
 				results := make(chanWaiter, 3)
 				for range 3 {
-					err := all[0].Submit([]Write{{
-						Command: kv.Command{Kind: kv.KindPut, Key: []byte("key"), Value: []byte("value")}, Waiter: results,
-					}})
-					require.NoError(t, err)
+					require.NoError(t, all[0].Submit([]Write{newPut("key", []byte("value"), results)}))
 				}
 				_, err := put(all[0], "key", "value")
-				assert.ErrorIs(t, err, ErrOverloaded, "beyond the cap")
+				assert.ErrorIs(t, err, ErrOverloaded, "a write above admission-ops")
 				time.Sleep(time.Second)
-				require.LessOrEqual(t, len(results), 0, "answered while it waits")
-				c.end(n, all)
+				require.Empty(t, results, "writes that completed while lingering")
+
+				c.interrupt(n, all)
 				for range 3 {
-					o := <-results
-					assert.ErrorIs(t, o.err, c.want, "answered %v", o.err)
+					assert.ErrorIs(t, (<-results).err, c.want)
 				}
-				ops, bytes := all[0].admittedOps.Load(), all[0].admittedBytes.Load()
-				require.EqualValues(t, 0, ops, "%d operations of %d bytes stay admitted", ops, bytes)
-				require.EqualValues(t, 0, bytes, "%d operations of %d bytes stay admitted", ops, bytes)
+				assert.Zero(t, all[0].admittedOps.Load(), "operations still admitted")
+				assert.Zero(t, all[0].admittedBytes.Load(), "bytes still admitted")
 			})
 		})
 	}
 }
 
-// snapshotBytes returns the MsgSnap and the encoded snapshot of a store at an index.
+// snapshotBytes returns a MsgSnap and the encoded snapshot of a store at the given index.
 func snapshotBytes(t *testing.T, index uint64, value string) (*raftpb.Message, []byte) {
 	t.Helper()
 	s := kv.NewStore()
@@ -553,13 +591,16 @@ func snapshotBytes(t *testing.T, index uint64, value string) (*raftpb.Message, [
 	var b bytes.Buffer
 	require.NoError(t, kv.WriteSnapshot(&b, s.View()))
 	return &raftpb.Message{
-		Type: raftpb.MsgSnap.Enum(), From: new(uint64(2)), To: new(uint64(1)), Term: new(uint64(3)),
+		Type:     raftpb.MsgSnap.Enum(),
+		From:     new(uint64(2)),
+		To:       new(uint64(1)),
+		Term:     new(uint64(3)),
 		Snapshot: &raftpb.Snapshot{Metadata: MetadataOf(s.View())},
 	}, b.Bytes()
 }
 
-// A sink passes a snapshot to raft only if it is complete and matches its announcement,
-// even after partial attempts.
+// A sink only passes a snapshot to Raft if it is complete and matches its MsgSnap, even if it was
+// assembled from several attempts.
 func TestSnapshotSinkVerifies(t *testing.T) {
 	r, err := New(testConfig(1), storage.NewMemory(), kv.NewStore())
 	require.NoError(t, err)
@@ -570,28 +611,28 @@ func TestSnapshotSinkVerifies(t *testing.T) {
 	otherConfig.Snapshot.Metadata.ConfState.Voters = []uint64{2, 3}
 	half := len(data) / 2
 	for name, test := range map[string]struct {
-		data []byte
-		as   *raftpb.Message
-		want string
+		data    []byte
+		message *raftpb.Message
+		want    string
 	}{
-		"halves of two states":  {append(data[:half:half], other[half:]...), m, "checksum"},
-		"half":                  {data[:half], m, "truncated"},
-		"another index":         {data, later, "was announced as"},
-		"another configuration": {data, otherConfig, "was announced as"},
+		"halves of two snapshots": {data: append(data[:half:half], other[half:]...), message: m, want: "checksum"},
+		"truncated":               {data: data[:half], message: m, want: "truncated"},
+		"wrong index":             {data: data, message: later, want: "was announced as"},
+		"wrong configuration":     {data: data, message: otherConfig, want: "was announced as"},
 	} {
 		sink, err := r.AcceptSnapshot(m)
 		require.NoError(t, err)
 		if _, err = sink.Write(test.data); err == nil {
-			err = sink.Commit(test.as)
+			err = sink.Commit(test.message)
 		}
-		require.Error(t, err, "%s", name)
-		require.Contains(t, err.Error(), test.want, "%s", name)
+		require.ErrorContains(t, err, test.want, name)
 	}
 	arrived, _ := r.inbox.dequeueAll()
-	assert.LessOrEqual(t, len(arrived.calls), 0, "raft was told of a snapshot that is wrong")
+	assert.Empty(t, arrived.calls, "an invalid snapshot was passed to Raft")
+
 	sink, err := r.AcceptSnapshot(m)
-	require.NoError(t, err, "not needed at the beginning")
-	require.True(t, sink.Needed(), "not needed at the beginning, %v", err)
+	require.NoError(t, err)
+	require.True(t, sink.Needed(), "an empty node needs the snapshot")
 	r.committed.Store(20)
-	assert.False(t, sink.Needed(), "needed by a node that has committed as much")
+	assert.False(t, sink.Needed(), "a node that has committed the snapshot's index does not need it")
 }

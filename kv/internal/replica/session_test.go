@@ -10,43 +10,43 @@ import (
 	"raftlab/kv"
 )
 
-// Sessions last as long as leaders work, whatever their clocks show: a clock may leap, and a
-// process may be stopped for hours.
+// Sessions age with the leader's ticks and not with its clock, which may jump. A process may also
+// be suspended for hours.
 func TestSessionsSurviveClockJumps(t *testing.T) {
 	env := formedCluster(t, 3)
 	id := env.execute(kv.Command{Kind: kv.KindOpenSession, SessionTTL: int64(time.Second)}).SessionID
-	keep := kv.Command{Kind: kv.KindRenewSession, SessionID: id}
-	for _, leap := range []time.Duration{2 * time.Hour, -2 * time.Hour, 2 * time.Hour} {
-		env.now = env.now.Add(leap)
-		r := env.execute(keep)
-		require.EqualValues(t, 0, r.Rejection, "refusal %d after a leap by %v", r.Rejection, leap)
+	renew := kv.Command{Kind: kv.KindRenewSession, SessionID: id}
+	for _, jump := range []time.Duration{2 * time.Hour, -2 * time.Hour, 2 * time.Hour} {
+		env.now = env.now.Add(jump)
+		r := env.execute(renew)
+		require.Zero(t, r.Rejection, "renewal after a clock jump of %v", jump)
 	}
-	for unused := time.Duration(0); unused <= time.Second; unused += 50 * time.Millisecond {
+	for idle := time.Duration(0); idle <= time.Second; idle += 50 * time.Millisecond {
 		env.settle()
 	}
-	r := env.execute(keep)
-	assert.Equal(t, kv.RejectedSessionExpired, r.Rejection, "refusal %d after its time", r.Rejection)
+	r := env.execute(renew)
+	assert.Equal(t, kv.RejectedSessionExpired, r.Rejection, "renewal after the TTL")
 }
 
-// A new leader counts no time from before its election.
+// A new leader does not count the time before its election against a session.
 func TestSessionsSurviveLeaderChange(t *testing.T) {
 	env := formedCluster(t, 3)
 	id := env.execute(kv.Command{Kind: kv.KindOpenSession, SessionTTL: int64(time.Second)}).SessionID
-	keep := kv.Command{Kind: kv.KindRenewSession, SessionID: id}
+	renew := kv.Command{Kind: kv.KindRenewSession, SessionID: id}
 	for range 40 { // 2 seconds
-		env.execute(keep)
+		env.execute(renew)
 	}
 	env.nodes[env.leader()-1].core.TransferLeadership(env.leader()%3+1, func(err error) { assert.NoError(t, err) })
 	env.settle()
-	assert.Zero(t, env.execute(keep).Rejection)
+	assert.Zero(t, env.execute(renew).Rejection)
 }
 
-// execute has the leader apply a command.
+// execute submits a command to the leader and returns its result.
 func (env *testCluster) execute(command kv.Command) kv.Result {
 	env.t.Helper()
 	done := make(chanWaiter, 1)
-	p := Write{Command: command, Waiter: done, size: kv.CommandSize(&command)}
-	env.nodes[env.leader()-1].core.Enqueue([]Write{p}, env.now)
+	write := Write{Command: command, Waiter: done, size: kv.CommandSize(&command)}
+	env.nodes[env.leader()-1].core.Enqueue([]Write{write}, env.now)
 	env.settle()
 	response := <-done
 	require.NoError(env.t, response.err)

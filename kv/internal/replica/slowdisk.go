@@ -8,75 +8,91 @@ import (
 )
 
 const (
-	// SlowAppendThreshold is the shortest append that counts as slow. A disk in good order never takes that
-	// long for one append after the other.
+	// SlowAppendThreshold is the minimum latency of an append that counts as slow. A healthy disk
+	// does not take this long for several appends in a row.
 	SlowAppendThreshold = 100 * time.Millisecond
-	// slowFactor is how many times longer than the others a slow node takes.
+	// slowFactor is how many times longer than the quorum a slow node takes for an append.
 	slowFactor = 4
-	// maxSlowDuration is how long writes wait for the leader's log alone before another node takes over.
+	// maxSlowDuration is how long writes may be held up by the leader's own disk, in total, before
+	// it transfers leadership.
 	maxSlowDuration = 5 * time.Second
-	// transferCooldown is the shortest time between two attempts of a slow node. A node that was handed leadership
-	// keeps it for as long, unless its WAL stalls.
+	// transferCooldown is the minimum time between two transfer attempts by a slow leader. A node
+	// that received leadership through a transfer keeps it for as long, unless its WAL stalls.
 	transferCooldown = 30 * time.Second
-	// stallTimeouts is the number of election timeouts after which a single append counts as stalled. The result is
-	// kept between minStallDuration, which a busy disk rarely needs, and maxSlowDuration.
-	stallTimeouts    = 3
+	// stallTimeouts is the number of election timeouts after which a single append counts as
+	// stalled. The duration is clamped between minStallDuration and maxSlowDuration.
+	stallTimeouts = 3
+	// minStallDuration is long enough that a disk that is merely busy rarely exceeds it.
 	minStallDuration = time.Second
 )
 
-// appendMonitor measures how long this node's log takes for an append, one append at a time. A leader
-// acknowledges a write only when the write is in its own log. So if a majority has an append long
-// before, the others are quicker. Equally slow nodes don't notice a difference.
+// appendMonitor detects a leader whose disk is much slower than its followers' disks. It samples
+// the latency of local appends, one at a time.
+//
+// A leader acknowledges a write only once the write is in its own log. If a quorum of followers
+// commits an append long before that, the leader's disk is the bottleneck. Nodes that are equally
+// slow see no such gap.
 type appendMonitor struct {
-	inFlight      *raftpb.Message // being measured, or nil
+	inFlight      *raftpb.Message // the append being measured, or nil
 	startedAt     time.Time
-	durable       bool
-	elapsed       time.Duration // so far
-	quorumLatency time.Duration // until a majority had the append without this node; 0 if it doesn't
+	durable       bool          // whether inFlight has reached the local log
+	elapsed       time.Duration // time since startedAt
+	quorumLatency time.Duration // time until the followers alone committed inFlight; 0 until then
 
-	lastLatency, recentLatency time.Duration // of the last append, and of the shorter of the last two
-	slowDuration               time.Duration // time of slow appends, less that of quick ones; at most maxSlowDuration
-	cooldownUntil              time.Time     // no handover before
+	lastLatency   time.Duration // latency of the last sampled append
+	recentLatency time.Duration // the lower latency of the last two
+	slowDuration  time.Duration // raised by slow appends, lowered by fast ones; at most maxSlowDuration
+	cooldownUntil time.Time     // see transferCooldown
 }
 
-// start measures an append, unless another is being measured.
-func (p *appendMonitor) start(m *raftpb.Message, now time.Time) {
-	if p.inFlight == nil && len(m.GetEntries()) > 0 {
-		p.inFlight, p.startedAt, p.durable, p.elapsed, p.quorumLatency = m, now, false, 0, 0
-	}
-}
-
-// observe updates the measurement.
-func (p *appendMonitor) observe(now time.Time, committed uint64) {
-	if p.inFlight == nil {
+// start starts measuring an append, unless it has no entries or another one is being measured.
+func (a *appendMonitor) start(m *raftpb.Message, now time.Time) {
+	if a.inFlight != nil || len(m.GetEntries()) == 0 {
 		return
 	}
-	p.elapsed = now.Sub(p.startedAt)
-	entries := p.inFlight.GetEntries()
+	a.inFlight = m
+	a.startedAt = now
+	a.durable = false
+	a.elapsed = 0
+	a.quorumLatency = 0
+}
+
+// observe updates the current measurement, and completes it once the append is durable.
+func (a *appendMonitor) observe(now time.Time, committed uint64) {
+	if a.inFlight == nil {
+		return
+	}
+	a.elapsed = now.Sub(a.startedAt)
+
+	entries := a.inFlight.GetEntries()
 	switch {
-	case p.durable && p.isSlow():
-		p.slowDuration = min(p.slowDuration+p.elapsed, maxSlowDuration)
-	case p.durable:
-		p.slowDuration = max(0, p.slowDuration-max(p.elapsed, SlowAppendThreshold))
-	case p.quorumLatency == 0 && committed >= entries[len(entries)-1].GetIndex():
-		p.quorumLatency = max(p.elapsed, 1)
+	case a.durable && a.isSlow():
+		a.slowDuration = min(a.slowDuration+a.elapsed, maxSlowDuration)
+	case a.durable:
+		a.slowDuration = max(0, a.slowDuration-max(a.elapsed, SlowAppendThreshold))
+	case a.quorumLatency == 0 && committed >= entries[len(entries)-1].GetIndex():
+		a.quorumLatency = max(a.elapsed, 1)
 	}
-	if p.durable {
-		p.inFlight, p.lastLatency, p.recentLatency = nil, p.elapsed, min(p.lastLatency, p.elapsed)
+
+	if a.durable {
+		a.inFlight = nil
+		a.recentLatency = min(a.lastLatency, a.elapsed)
+		a.lastLatency = a.elapsed
 	}
 }
 
-// isSlow reports whether the append takes much longer here than on the others.
-func (p *appendMonitor) isSlow() bool {
-	return p.inFlight != nil && p.quorumLatency > 0 && p.elapsed >= max(SlowAppendThreshold, slowFactor*p.quorumLatency)
+// isSlow reports whether the append in flight is taking much longer here than on the quorum.
+func (a *appendMonitor) isSlow() bool {
+	return a.inFlight != nil && a.quorumLatency > 0 && a.elapsed >= max(SlowAppendThreshold, slowFactor*a.quorumLatency)
 }
 
-// latency returns the shorter time of the last two appends, or that of the one under way if it is longer.
-func (p *appendMonitor) latency() time.Duration {
-	if p.inFlight == nil {
-		return p.recentLatency
+// latency returns the lower latency of the last two appends, which filters out a single outlier,
+// or the age of the append in flight if that is higher.
+func (a *appendMonitor) latency() time.Duration {
+	if a.inFlight == nil {
+		return a.recentLatency
 	}
-	return max(p.recentLatency, p.elapsed)
+	return max(a.recentLatency, a.elapsed)
 }
 
 // isWALStalled reports whether the append in flight has taken so long that the disk may be frozen.
@@ -85,23 +101,26 @@ func (c *core) isWALStalled() bool {
 	return c.appendMonitor.inFlight != nil && c.appendMonitor.elapsed >= limit
 }
 
-// transferIfSlow transfers leadership if a majority of the others write much faster. Without such a majority the
-// node keeps leading, because no other leader could commit any sooner.
+// transferIfSlow transfers leadership if a quorum of followers writes much faster than this node.
+// Without such a quorum the node stays leader, because no other leader could commit any sooner.
 func (c *core) transferIfSlow() {
-	p := &c.appendMonitor
-	if c.role != raft.StateLeader || c.transfer != nil || !p.isSlow() {
+	monitor := &c.appendMonitor
+	if c.role != raft.StateLeader || c.transfer != nil || !monitor.isSlow() {
 		return
 	}
-	// The pause keeps leadership from circling among slow nodes. A stalled leader acknowledges nothing at all, so
-	// it tries again as soon as an attempt has failed.
-	slowForLong := p.slowDuration+p.elapsed >= maxSlowDuration && !c.now.Before(p.cooldownUntil)
-	if !slowForLong && !c.isWALStalled() {
+
+	// The cooldown keeps leadership from bouncing between slow nodes. A stalled leader acknowledges
+	// no writes at all, so it ignores the cooldown and retries as soon as an attempt has failed.
+	slowForLong := monitor.slowDuration+monitor.elapsed >= maxSlowDuration
+	inCooldown := c.now.Before(monitor.cooldownUntil)
+	if (!slowForLong || inCooldown) && !c.isWALStalled() {
 		return
 	}
-	p.cooldownUntil = c.now.Add(transferCooldown)
-	if heirs := transferCandidates(c.Status()); len(heirs) > 0 {
-		c.cfg.Logger.Warn("this node's disk is slow: handing over leadership", "to", heirs[0], "append", p.elapsed,
-			"others", p.quorumLatency)
-		c.TransferLeadership(heirs[0], func(error) {})
+
+	monitor.cooldownUntil = c.now.Add(transferCooldown)
+	if candidates := transferCandidates(c.Status()); len(candidates) > 0 {
+		c.cfg.Logger.Warn("transferring leadership because this node's disk is slow",
+			"to", candidates[0], "append-latency", monitor.elapsed, "quorum-latency", monitor.quorumLatency)
+		c.TransferLeadership(candidates[0], func(error) {})
 	}
 }

@@ -9,12 +9,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3/raftpb"
-
-	"raftlab/kv"
 )
 
-// A leader with a much slower disk than a majority of the others hands over once. Otherwise nobody
-// hands over, however slow or noisy the disks are.
+// A leader whose disk is much slower than those of a quorum of followers transfers leadership once.
+// In all other cases leadership stays where it is, however slow or noisy the disks are.
 func TestSlowLeaderTransfersLeadership(t *testing.T) {
 	const hangs = time.Hour
 	steady := func(disks ...time.Duration) func(int) time.Duration {
@@ -25,35 +23,40 @@ func TestSlowLeaderTransfersLeadership(t *testing.T) {
 		return func(int) time.Duration { return time.Duration(rng.ExpFloat64() * float64(mean)) }
 	}
 	for _, test := range []struct {
-		name  string
-		fsync func(node int) time.Duration
-		moves int
+		name          string
+		fsync         func(node int) time.Duration
+		wantTransfers int
 	}{
-		{"the leader's is slow", steady(2*time.Second, 0, 0), 1},
-		{"the leader's is slow now and then", func(node int) time.Duration {
-			return time.Duration(1-min(node, 1)) * time.Duration(rng.IntN(2)) * time.Second
-		}, 1},
-		{"the leader's hangs", steady(hangs, 0, 0), 1},
-		{"two are slow", steady(2*time.Second, 2*time.Second, 0), 0},
-		{"all are slow", steady(2*time.Second, 2*time.Second, 2*time.Second), 0},
-		{"the leader's is slower, and good enough", steady(80*time.Millisecond, 0, 0), 0},
-		{"the leader's is twice as slow", steady(2*time.Second, time.Second, time.Second), 0},
-		{"all are noisy", noise(50 * time.Millisecond), 0},
-		{"all are very noisy", noise(500 * time.Millisecond), 0},
+		{name: "slow leader", fsync: steady(2*time.Second, 0, 0), wantTransfers: 1},
+		{
+			name: "intermittently slow leader",
+			fsync: func(node int) time.Duration {
+				return time.Duration(1-min(node, 1)) * time.Duration(rng.IntN(2)) * time.Second
+			},
+			wantTransfers: 1,
+		},
+		{name: "frozen leader", fsync: steady(hangs, 0, 0), wantTransfers: 1},
+		{name: "two slow nodes", fsync: steady(2*time.Second, 2*time.Second, 0)},
+		{name: "all nodes slow", fsync: steady(2*time.Second, 2*time.Second, 2*time.Second)},
+		{name: "slower leader below the threshold", fsync: steady(80*time.Millisecond, 0, 0)},
+		{name: "leader only twice as slow", fsync: steady(2*time.Second, time.Second, time.Second)},
+		{name: "all nodes noisy", fsync: noise(50 * time.Millisecond)},
+		{name: "all nodes very noisy", fsync: noise(500 * time.Millisecond)},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			env := newTestCluster(t, 3, 200, 1) // an election timeout of 2 s
+			env := newTestCluster(t, 3, 200, 1) // the election timeout is 2s
 			env.form()
 			terms := len(env.leaders)
 			var due [3]time.Time
-			var batch [3]int // appends that the fsync under way makes durable
+			var batch [3]int // number of appends that each node's current fsync covers
 			for range 6000 { // one minute
 				env.now = env.now.Add(10 * time.Millisecond)
 				for i, n := range env.nodes {
 					n.core.Tick()
 					n.advance()
 					if len(n.appends) > 0 && batch[i] == 0 {
-						batch[i], due[i] = len(n.appends), env.now.Add(test.fsync(i))
+						batch[i] = len(n.appends)
+						due[i] = env.now.Add(test.fsync(i))
 					}
 					for ; batch[i] > 0 && !env.now.Before(due[i]); batch[i]-- {
 						n.append()
@@ -69,13 +72,14 @@ func TestSlowLeaderTransfersLeadership(t *testing.T) {
 					env.nodes[leader-1].propose(1)
 				}
 			}
-			assert.Equal(t, test.moves, len(env.leaders)-terms, "leaders by term: %v", env.leaders)
+			assert.Equal(t, test.wantTransfers, len(env.leaders)-terms, "leaders by term: %v", env.leaders)
 		})
 	}
 }
 
-// A leader whose disk freezes steps down within a few election timeouts, even if it has only just been given
-// leadership. Its writes in flight end then too, and the other nodes accept writes.
+// A leader whose disk freezes steps down within a few election timeouts, even if it has only just
+// received leadership. Its writes in flight complete at that point, and the other nodes accept new
+// writes.
 func TestFrozenLeaderStepsDown(t *testing.T) {
 	const electionTimeout = time.Second
 	for name, leader := range map[string]uint64{"after an election": 1, "after a transfer": 2} {
@@ -98,17 +102,16 @@ func TestFrozenLeaderStepsDown(t *testing.T) {
 				disks[leader-1].stalled.Store(true)
 				t.Cleanup(func() { close(disks[leader-1].resume) })
 				inFlight := make(chanWaiter, 1)
-				command := kv.Command{Kind: kv.KindPut, Key: []byte("key"), Value: []byte("in flight")}
-				require.NoError(t, frozen.Submit([]Write{{Command: command, Waiter: inFlight}}))
+				require.NoError(t, frozen.Submit([]Write{newPut("key", []byte("in flight"), inFlight)}))
 				time.Sleep((stallTimeouts + 1) * electionTimeout)
 
 				next := frozen.Leader()
-				require.NotContains(t, []uint64{0, leader}, next, "the leader")
+				require.NotContains(t, []uint64{0, leader}, next, "another node must have become leader")
 				require.Len(t, inFlight, 1, "results of the write in flight")
 				assert.ErrorIs(t, (<-inFlight).err, ErrUnknownOutcome)
 				value, err := read(all[next-1], "key")
 				require.NoError(t, err)
-				assert.Equal(t, "in flight", value, "the others had committed it")
+				assert.Equal(t, "in flight", value, "the followers had committed the write")
 				_, err = put(all[next-1], "key", "after")
 				assert.NoError(t, err)
 			})
@@ -116,8 +119,8 @@ func TestFrozenLeaderStepsDown(t *testing.T) {
 	}
 }
 
-// A former leader that receives the heartbeats of its successor, but none of its entries, does not keep its clients
-// waiting for ever.
+// A former leader that receives its successor's heartbeats but none of its entries must not keep
+// its clients waiting forever.
 func TestFormerLeaderBoundsItsWaitForOutcomes(t *testing.T) {
 	env := formedCluster(t, 3)
 	former := env.nodes[0]
@@ -129,7 +132,7 @@ func TestFormerLeaderBoundsItsWaitForOutcomes(t *testing.T) {
 		env.tickDropping(raftpb.MsgApp)
 	}
 	require.EqualValues(t, 2, former.core.leader)
-	require.Len(t, env.pendingWaiters, 1, "writes that still wait for their true outcome")
+	require.Len(t, env.pendingWaiters, 1, "writes that are still waiting for a definite outcome")
 
 	for range (maxOutcomeTimeouts - 1) * timeout {
 		env.tickDropping(raftpb.MsgApp)

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -13,27 +14,29 @@ import (
 	"raftlab/kv"
 )
 
-// snapshotStorage adds snapshots on demand to the log. A view of the store is cheap, but only
-// the apply queue can take one. So Snapshot first answers "temporarily unavailable", and
-// raft asks again (pitfall 15). Raft gets the metadata only (pitfall 5).
+// snapshotStorage is the raft.Storage of a core. It wraps the Log and creates snapshots on demand.
+//
+// A snapshot is a view of the store. Views are cheap, but can only be taken from the apply queue.
+// Snapshot therefore first returns ErrSnapshotTemporarilyUnavailable and requests a view, which is
+// ready when Raft retries (pitfall 15). Raft only receives the snapshot's metadata (pitfall 5).
 type snapshotStorage struct {
 	Log
 	core *core
 
-	view          *kv.View
-	descriptor    *raftpb.Snapshot
-	idleTicks     int // ticks since raft last asked for the view
-	viewRequested bool
-	viewScheduled bool
+	view          *kv.View         // the current snapshot, or nil
+	descriptor    *raftpb.Snapshot // the metadata of view, without data
+	idleTicks     int              // ticks since view was last needed
+	viewRequested bool             // whether Raft is waiting for a new view
+	viewScheduled bool             // whether a task to take that view is in the apply queue
 
-	transfers map[uint64]snapshotTransfer // by peer
+	transfers map[uint64]snapshotTransfer // by peer ID
 }
 
-// snapshotTransfer is a snapshot transfer that is under way, or has failed and may be
-// resumed.
+// snapshotTransfer is an outgoing snapshot transfer that is in progress, or that has failed and may
+// still be resumed.
 type snapshotTransfer struct {
 	index    uint64
-	failedAt uint64 // tick of the failure; 0 while the transfer is under way
+	failedAt uint64 // one more than the tick of the failure, or 0 while the transfer is in progress
 }
 
 // Snapshot implements raft.Storage.
@@ -46,16 +49,20 @@ func (s *snapshotStorage) Snapshot() (*raftpb.Snapshot, error) {
 	return s.descriptor, nil
 }
 
-// isViewUsable reports whether a follower could continue from the view with the log.
+// isViewUsable reports whether a follower could install the view and then continue from the log.
 func (s *snapshotStorage) isViewUsable() bool {
 	first, err := s.FirstIndex()
-	// A snapshot older than the last configuration change may lack its receiver, which
-	// would then ignore it (pitfall 18).
-	return err == nil && s.view != nil && s.view.State().Index+1 >= first && s.view.State().Index >= s.core.confIndex
+	if err != nil || s.view == nil {
+		return false
+	}
+	// A snapshot from before the last configuration change may not list its recipient as a member,
+	// and the recipient would silently ignore it (pitfall 18).
+	index := s.view.State().Index
+	return index+1 >= first && index >= s.core.confIndex
 }
 
-// isViewInUse reports whether a transfer of the view is under way or may be resumed. Replacing
-// the view would make the receiver start again.
+// isViewInUse reports whether a transfer of the view is in progress or may be resumed. Replacing
+// the view would force the recipient to start over.
 func (s *snapshotStorage) isViewInUse() bool {
 	for _, t := range s.transfers {
 		if s.view != nil && t.index == s.view.State().Index {
@@ -65,33 +72,34 @@ func (s *snapshotStorage) isViewInUse() bool {
 	return false
 }
 
-// startTransfer records the start of a transfer.
+// startTransfer records that a MsgSnap is being sent.
 func (s *snapshotStorage) startTransfer(m *raftpb.Message) {
 	s.transfers[m.GetTo()] = snapshotTransfer{index: m.GetSnapshot().GetMetadata().GetIndex()}
 }
 
-// finishTransfer records the end of a transfer.
+// finishTransfer records the result of the transfer to a peer.
 func (s *snapshotStorage) finishTransfer(id uint64, ok bool) {
 	t, known := s.transfers[id]
 	if ok || !known {
 		delete(s.transfers, id)
 		return
 	}
-	t.failedAt = s.core.ticks + 1 // so that it is never 0
+	t.failedAt = s.core.ticks + 1
 	s.transfers[id] = t
 }
 
 // expireTransfers forgets failed transfers that were not resumed in time.
 func (s *snapshotStorage) expireTransfers() {
-	keep := uint64(s.core.cfg.SnapshotResumeWindow / max(1, s.core.cfg.Tick))
+	windowTicks := uint64(s.core.cfg.SnapshotResumeWindow / max(1, s.core.cfg.Tick))
 	for id, t := range s.transfers {
-		if t.failedAt > 0 && s.core.ticks-(t.failedAt-1) > keep {
+		if t.failedAt > 0 && s.core.ticks-(t.failedAt-1) > windowTicks {
 			delete(s.transfers, id)
 		}
 	}
 }
 
-// maybeScheduleView reports whether a new view must be taken. It returns true once per request.
+// maybeScheduleView reports whether the caller must queue a task to take a new view. It returns
+// true only once for each view that is requested.
 func (s *snapshotStorage) maybeScheduleView() bool {
 	if !s.viewRequested || s.viewScheduled {
 		return false
@@ -100,121 +108,151 @@ func (s *snapshotStorage) maybeScheduleView() bool {
 	return true
 }
 
-// tick drops an unused view, because it keeps overwritten keys in memory. A view in use
-// stays as long as the log continues from it. So the hard limit of the log also limits
-// that memory.
+// tick releases a view that has been idle for two election timeouts, because a view keeps
+// overwritten values in memory. A view that is in use is kept only as long as the log continues
+// from it, so the hard limit on the log's size also bounds that memory.
 func (s *snapshotStorage) tick() {
 	s.expireTransfers()
-	switch {
-	case s.view == nil:
+	if s.view == nil {
 		return
-	case s.isViewInUse() && s.isViewUsable():
+	}
+	if s.isViewInUse() && s.isViewUsable() {
 		s.idleTicks = 0
 		return
 	}
-	if s.idleTicks++; s.idleTicks > 2*s.core.cfg.ElectionTicks {
-		s.view, s.descriptor = nil, nil
+
+	s.idleTicks++
+	if s.idleTicks > 2*s.core.cfg.ElectionTicks {
+		s.view = nil
+		s.descriptor = nil
 	}
 }
 
-// ViewTaken receives the view that an applyTask took.
-func (c *core) ViewTaken(v *kv.View) {
+// ViewTaken delivers the view that was requested with applyTask.takeView.
+func (c *core) ViewTaken(view *kv.View) {
 	s := c.snapshots
-	s.viewScheduled, s.viewRequested = false, false
-	if keep := s.isViewInUse() && s.isViewUsable(); v.State().Index > 0 && !keep {
-		s.view, s.idleTicks = v, 0
-		s.descriptor = &raftpb.Snapshot{Metadata: MetadataOf(v)}
-		c.counters.SnapshotsTaken++
+	s.viewScheduled = false
+	s.viewRequested = false
+
+	keepCurrent := s.isViewInUse() && s.isViewUsable()
+	if view.State().Index == 0 || keepCurrent {
+		return
+	}
+	s.view = view
+	s.idleTicks = 0
+	s.descriptor = &raftpb.Snapshot{Metadata: MetadataOf(view)}
+	c.counters.SnapshotsTaken++
+}
+
+// MetadataOf returns the Raft snapshot metadata that describes a view. The result shares memory
+// with the view's membership and must not be modified.
+func MetadataOf(view *kv.View) *raftpb.SnapshotMetadata {
+	state := view.State()
+	m := view.Membership()
+	return &raftpb.SnapshotMetadata{
+		Index: &state.Index,
+		Term:  &state.Term,
+		ConfState: &raftpb.ConfState{
+			Voters:         m.GetVoters(),
+			Learners:       m.GetLearners(),
+			VotersOutgoing: m.GetVotersOutgoing(),
+			LearnersNext:   m.GetLearnersNext(),
+			AutoLeave:      new(m.GetAutoLeave()),
+		},
 	}
 }
 
-// MetadataOf returns raft's description of a view.
-func MetadataOf(v *kv.View) *raftpb.SnapshotMetadata {
-	state, m := v.State(), v.Membership()
-	return &raftpb.SnapshotMetadata{Index: &state.Index, Term: &state.Term, ConfState: &raftpb.ConfState{
-		Voters: m.GetVoters(), Learners: m.GetLearners(),
-		VotersOutgoing: m.GetVotersOutgoing(), LearnersNext: m.GetLearnersNext(),
-		AutoLeave: new(m.GetAutoLeave()),
-	}}
-}
-
-// StepSnapshot passes a received snapshot to raft. Raft installs it, unless it is too old.
+// StepSnapshot handles a MsgSnap and the snapshot that it describes. Raft installs the snapshot
+// unless it is out of date.
 func (c *core) StepSnapshot(m *raftpb.Message, view *kv.View) {
-	c.receivedSnapshots = append(c.receivedSnapshots, view) // until the next Ready: two leaders may send snapshots
+	// Two leaders may send snapshots at the same time. Keep them all until the next Ready shows
+	// which one Raft has chosen.
+	c.receivedSnapshots = append(c.receivedSnapshots, view)
 	c.Step(m)
 }
 
-// handleSnapshot requests the installation of the snapshot that raft has chosen.
+// handleSnapshot adds the effects that install the snapshot that Raft has chosen.
 func (c *core) handleSnapshot(meta *raftpb.SnapshotMetadata, eff *effects) {
 	i := slices.IndexFunc(c.receivedSnapshots, func(v *kv.View) bool { return v.State().Index == meta.GetIndex() })
 	if i < 0 {
-		panic(fmt.Sprintf("raft installs a snapshot at index %d that this node never received", meta.GetIndex()))
+		panic(fmt.Sprintf("Raft is installing a snapshot at index %d that this node never received", meta.GetIndex()))
 	}
 	view := c.receivedSnapshots[i]
+
 	c.counters.SnapshotsInstalled++
 	c.confIndex = meta.GetIndex()
 	c.pendingRestores++
 	c.membership = view.Membership()
-	eff.snapshot, eff.membership = view, c.membership
-	eff.applyTasks = append(eff.applyTasks, &applyTask{restore: view}) // after older entries
-	c.failPending(math.MaxUint64, ErrUnknownOutcome, eff)              // the snapshot may contain them
+	eff.snapshot = view
+	eff.membership = c.membership
+	eff.applyTasks = append(eff.applyTasks, &applyTask{restore: view}) // runs after older entries
+
+	// The snapshot may or may not contain this node's pending proposals.
+	c.failPending(math.MaxUint64, ErrUnknownOutcome, eff)
 	c.abandonChange(ErrNotLeader, errChangeUnknown)
 }
 
-// isLogStale reports whether the log still holds what a leader's snapshot replaces. The store may install the
-// snapshot before the WAL has it, and until then the log's entries at applied indexes may never have been committed.
+// isLogStale reports whether the log still holds entries that a received snapshot is about to
+// replace. The store may install the snapshot before the WAL has it. Until then, the log's entries
+// at applied indexes may be ones that were never committed.
 func (c *core) isLogStale() bool { return c.pendingRestores > 0 }
 
-// OpenSnapshot streams the snapshot that an outgoing MsgSnap describes. The caller must
-// close the reader. Safe for concurrent use.
+// OpenSnapshot returns the encoded contents of the snapshot that an outgoing MsgSnap describes. It
+// fails if that snapshot has been released or replaced. The caller must close the reader.
 func (r *Replica) OpenSnapshot(m *raftpb.Message) (io.ReadCloser, error) {
 	index := m.GetSnapshot().GetMetadata().GetIndex()
 	view := r.snapshotView.Load()
 	if view == nil || view.State().Index != index {
-		return nil, fmt.Errorf("snapshot at index %d no longer exists", index)
+		return nil, fmt.Errorf("the snapshot at index %d no longer exists", index)
 	}
 	pr, pw := io.Pipe()
 	go func() { pw.CloseWithError(kv.WriteSnapshot(pw, view)) }()
 	return pr, nil
 }
 
-// SnapshotSink receives the snapshot that a MsgSnap describes, in one or more attempts.
-// Only Needed is safe for concurrent use.
+// SnapshotSink receives the contents of the snapshot that a MsgSnap describes, possibly over
+// several resumed attempts. Only Needed is safe for concurrent use.
 type SnapshotSink struct {
 	replica *Replica
 	meta    *raftpb.SnapshotMetadata
 	decoder *kv.SnapshotDecoder
 }
 
-// AcceptSnapshot prepares to receive the snapshot that a MsgSnap describes.
+// AcceptSnapshot returns a sink for the snapshot that an incoming MsgSnap describes. It fails if
+// the message has no snapshot index.
 func (r *Replica) AcceptSnapshot(m *raftpb.Message) (*SnapshotSink, error) {
-	if m.GetSnapshot().GetMetadata().GetIndex() == 0 {
-		return nil, fmt.Errorf("snapshot without an index")
+	meta := m.GetSnapshot().GetMetadata()
+	if meta.GetIndex() == 0 {
+		return nil, errors.New("the snapshot has no index")
 	}
-	return &SnapshotSink{replica: r, meta: m.GetSnapshot().GetMetadata(), decoder: kv.NewSnapshotDecoder()}, nil
+	return &SnapshotSink{replica: r, meta: meta, decoder: kv.NewSnapshotDecoder()}, nil
 }
 
-// Write decodes the next bytes, in pieces of any length.
+// Write decodes the next part of the snapshot, which may be split at any byte. It fails if the data
+// is malformed.
 func (s *SnapshotSink) Write(p []byte) (int, error) { return s.decoder.Write(p) }
 
-// Needed reports whether the snapshot is ahead of this node's commit index. Raft ignores
-// older ones.
+// Needed reports whether the snapshot is still ahead of this node's commit index. If it is not,
+// Raft would ignore it.
 func (s *SnapshotSink) Needed() bool { return s.replica.committed.Load() < s.meta.GetIndex() }
 
-// Commit verifies the snapshot and passes it to raft, with the MsgSnap of the last
-// attempt.
+// Commit verifies the snapshot and passes it to Raft together with m, the MsgSnap of the last
+// attempt. It fails if the snapshot is incomplete, corrupt or not the one that m describes.
 func (s *SnapshotSink) Commit(m *raftpb.Message) error {
 	view, err := s.decoder.Finish()
 	if err != nil {
 		return err
 	}
-	// Raft uses the description in the message, the store the contents.
-	if own, announced := MetadataOf(view), m.GetSnapshot().GetMetadata(); !proto.Equal(own, announced) {
-		return fmt.Errorf("snapshot {%v} was announced as {%v}", own, announced)
+
+	// Raft goes by the metadata in the message and the store by the contents, so they must agree.
+	received := MetadataOf(view)
+	announced := m.GetSnapshot().GetMetadata()
+	if !proto.Equal(received, announced) {
+		return fmt.Errorf("snapshot {%v} was announced as {%v}", received, announced)
 	}
 	s.replica.enqueueCall(func(c *core) { c.StepSnapshot(m, view) })
 	return nil
 }
 
-// Abort discards the received data.
+// Abort discards the data received so far. Write and Commit must not be called afterward.
 func (s *SnapshotSink) Abort() { s.decoder = nil }

@@ -7,94 +7,125 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// Status describes a replica.
+// Status describes a replica at one point in time. Fields with a gauge tag are exported as metrics
+// and documented by their usage tag.
 type Status struct {
-	ID         uint64 `gauge:"node_id" usage:"id of this node"`
-	Role       raft.StateType
-	Term       uint64 `gauge:"term" usage:"raft's term"`
-	Leader     uint64 `gauge:"leader_id" usage:"id of the leader, 0 if unknown"`
-	Commit     uint64 `gauge:"commit_index" usage:"index up to which the log is committed"`
-	Applied    uint64 `gauge:"applied_index" usage:"index up to which the store has applied the log"`
+	ID         uint64 `gauge:"node_id" usage:"ID of this node"`
+	Term       uint64 `gauge:"term" usage:"current Raft term"`
+	Leader     uint64 `gauge:"leader_id" usage:"ID of the leader, or 0 if unknown"`
+	Commit     uint64 `gauge:"commit_index" usage:"index of the last committed entry"`
+	Applied    uint64 `gauge:"applied_index" usage:"index of the last entry applied to the store"`
 	FirstIndex uint64 `gauge:"log_first_index" usage:"index of the first entry in the log"`
-	LastIndex  uint64 `gauge:"log_last_index" usage:"index of the last entry of the log"`
-	LogBytes   uint64 `gauge:"log_bytes" usage:"size of the log's entries in memory"`
+	LastIndex  uint64 `gauge:"log_last_index" usage:"index of the last entry in the log"`
+	LogBytes   uint64 `gauge:"log_bytes" usage:"estimated memory used by the log's entries"`
+
+	// Role is this node's Raft state, such as leader or follower.
+	Role raft.StateType
+	// Membership is the latest known membership. It is shared and must not be modified.
 	Membership *kvv1.Membership
-	Progress   []Progress // of all nodes, this one included; only on the leader
-	Counters   Counters
-	Problem    string // why this node refuses its leader; empty if it doesn't
+	// Progress describes every node, including this one. It is only set on the leader.
+	Progress []Progress
+	// Counters counts events since the replica started.
+	Counters Counters
+	// Problem explains why this node is rejecting its leader. It is normally empty.
+	Problem string
 
-	QueuedCommands  uint64 `gauge:"commands_queued" usage:"commands queued for a proposal"`
-	InFlightEntries uint64 `gauge:"entries_in_flight" usage:"entries with commands proposed and not yet committed"`
-	AdmittedOps     uint64 `gauge:"operations_admitted" usage:"commands and reads under way"`
-	AdmittedBytes   uint64 `gauge:"admitted_bytes" usage:"bytes of the commands under way"`
-	AppendLatency   uint64 `gauge:"append_nanos" usage:"time that an append takes to reach this node's log: the shorter of the last two, or longer if one under way takes longer"`
+	QueuedCommands  uint64 `gauge:"commands_queued" usage:"commands waiting to be proposed"`
+	InFlightEntries uint64 `gauge:"entries_in_flight" usage:"entries with commands that are proposed but not yet committed"`
+	AdmittedOps     uint64 `gauge:"operations_admitted" usage:"commands and reads in flight"`
+	AdmittedBytes   uint64 `gauge:"admitted_bytes" usage:"total size of the commands in flight"`
+	AppendLatency   uint64 `gauge:"append_nanos" usage:"latency of appending to the local log: the lower of the last two samples, or the age of the append in flight if that is higher"`
 }
 
-// Progress describes the log of a node, as the leader knows it.
+// Progress is the leader's view of how far a node has replicated the log.
 type Progress struct {
-	ID              uint64
-	Learner         bool
-	Match           uint64 `gauge:"match_index" usage:"index up to which the peer has the leader's log, on the leader"`
-	Replicating     bool   // raft sends entries without waiting for answers
-	RecentActive    bool   // heard within an election timeout
-	PendingSnapshot uint64 // index of the snapshot being sent; 0 if none
-	SilentTicks     uint64 // since the node's last message; 0 for the leader
-	Problem         string // reason why the node may never catch up; empty if none
+	// ID is the node's ID.
+	ID uint64
+	// Learner reports whether the node is a learner.
+	Learner bool
+	// Match is the index up to which the node's log is known to match the leader's.
+	Match uint64 `gauge:"match_index" usage:"index up to which the peer's log matches the leader's; only reported by the leader"`
+	// Replicating reports whether the leader pipelines appends to the node, as opposed to probing
+	// its log or sending it a snapshot.
+	Replicating bool
+	// RecentActive reports whether the leader has heard from the node within an election timeout.
+	RecentActive bool
+	// PendingSnapshot is the index of the snapshot that is being sent to the node, or 0.
+	PendingSnapshot uint64
+	// SilentTicks is the number of ticks since the node's last message. It is 0 for the leader.
+	SilentTicks uint64
+	// Problem explains why the node may never catch up. It is normally empty.
+	Problem string
 }
 
-// Counters count events since the replica started.
+// Counters counts events since the replica started. Each field is exported as a metric and
+// documented by its usage tag.
 type Counters struct {
 	ElectionsWon       uint64 `counter:"elections_won" usage:"times this node became leader"`
-	Commands           uint64 `counter:"commands_proposed" usage:"commands accepted for a proposal"`
-	Proposals          uint64 `counter:"proposals" usage:"MsgProp messages passed to raft"`
+	Commands           uint64 `counter:"commands_proposed" usage:"commands accepted for proposal"`
+	Proposals          uint64 `counter:"proposals" usage:"MsgProp messages passed to Raft"`
 	Entries            uint64 `counter:"entries_proposed" usage:"log entries proposed"`
-	Reads              uint64 `counter:"reads" usage:"linearizable reads accepted; the gets of a message count as one"`
-	ReadRounds         uint64 `counter:"read_rounds" usage:"ReadIndex rounds begun, for reads or to renew the lease"`
-	LeaseReads         uint64 `counter:"lease_reads" usage:"lease reads answered under the lease, without a round"`
-	LeaseFallbacks     uint64 `counter:"lease_fallbacks" usage:"lease reads without a lease, which took a ReadIndex round"`
-	VotesRejected      uint64 `counter:"votes_rejected" usage:"votes refused within an election timeout after a message from a leader"`
-	MessagesRejected   uint64 `counter:"messages_rejected" usage:"raft messages refused"`
+	Reads              uint64 `counter:"reads" usage:"linearizable reads accepted; all gets in one batch count as one read"`
+	ReadRounds         uint64 `counter:"read_rounds" usage:"ReadIndex rounds started, either for reads or to renew the lease"`
+	LeaseReads         uint64 `counter:"lease_reads" usage:"lease reads served without a ReadIndex round"`
+	LeaseFallbacks     uint64 `counter:"lease_fallbacks" usage:"lease reads that fell back to a ReadIndex round because the leader held no lease"`
+	VotesRejected      uint64 `counter:"votes_rejected" usage:"vote requests rejected because this node had heard from a leader within an election timeout"`
+	MessagesRejected   uint64 `counter:"messages_rejected" usage:"Raft messages rejected as invalid"`
 	MembershipChanges  uint64 `counter:"membership_changes" usage:"membership changes proposed"`
-	SnapshotsTaken     uint64 `counter:"snapshots_taken" usage:"views of the store made for followers"`
-	SnapshotsInstalled uint64 `counter:"snapshots_installed" usage:"snapshots installed from a leader"`
-	SnapshotsSaved     uint64 `counter:"snapshots_saved" usage:"snapshots written to disk, after which the journal is cut"`
+	SnapshotsTaken     uint64 `counter:"snapshots_taken" usage:"snapshots of the store taken to be sent to followers"`
+	SnapshotsInstalled uint64 `counter:"snapshots_installed" usage:"snapshots received from a leader and installed"`
+	SnapshotsSaved     uint64 `counter:"snapshots_saved" usage:"snapshots saved to disk, each of which allows the WAL to be truncated"`
 }
 
-// visitProgress calls f for each node. Only a leader knows the progress.
+// visitProgress calls f with the progress of each node. It does nothing unless this node is the
+// leader.
 func (c *core) visitProgress(f func(Progress)) {
 	if c.role != raft.StateLeader {
 		return
 	}
-	c.rn.WithProgress(func(id uint64, typ raft.ProgressType, p tracker.Progress) {
-		out := Progress{
-			ID: id, Learner: typ == raft.ProgressTypeLearner, Match: p.Match,
-			Replicating: p.State == tracker.StateReplicate, RecentActive: id == c.cfg.ID,
+	c.rn.WithProgress(func(id uint64, typ raft.ProgressType, tracked tracker.Progress) {
+		p := Progress{
+			ID:           id,
+			Learner:      typ == raft.ProgressTypeLearner,
+			Match:        tracked.Match,
+			Replicating:  tracked.State == tracker.StateReplicate,
+			RecentActive: id == c.cfg.ID,
 		}
 		if id != c.cfg.ID {
-			at, calls := c.lastContact[id]
-			out.SilentTicks = c.ticks - at
-			// Raft clears its own flag once per election timeout, until the next answer.
-			out.RecentActive = calls && out.SilentTicks <= uint64(c.cfg.ElectionTicks)
+			lastContact, contacted := c.lastContact[id]
+			p.SilentTicks = c.ticks - lastContact
+			// Raft's own RecentActive flag is unsuitable: it is cleared once per election timeout,
+			// and stays so until the node's next response.
+			p.RecentActive = contacted && p.SilentTicks <= uint64(c.cfg.ElectionTicks)
 		}
-		if p.State == tracker.StateSnapshot {
-			out.PendingSnapshot = p.PendingSnapshot
+		if tracked.State == tracker.StateSnapshot {
+			p.PendingSnapshot = tracked.PendingSnapshot
 		}
 		if c.compactedPast[id] {
-			out.Problem = problemLogCompacted
+			p.Problem = problemLogCompacted
 		}
-		f(out)
+		f(p)
 	})
 }
 
-// Status returns the current status.
+// Status returns the core's part of the status. Replica.Status adds the rest.
 func (c *core) Status() Status {
-	s := Status{
-		ID: c.cfg.ID, Leader: c.leader, Applied: c.applied,
-		LogBytes: c.logBytes(), Membership: c.membership, Counters: c.counters, Problem: c.problem,
-		QueuedCommands: uint64(len(c.queue)), InFlightEntries: uint64(len(c.pending)), AppendLatency: uint64(c.appendMonitor.latency()),
-	}
 	basic := c.rn.BasicStatus()
-	s.Role, s.Term, s.Commit = basic.RaftState, basic.GetTerm(), basic.GetCommit()
+	s := Status{
+		ID:              c.cfg.ID,
+		Term:            basic.GetTerm(),
+		Leader:          c.leader,
+		Commit:          basic.GetCommit(),
+		Applied:         c.applied,
+		LogBytes:        c.logBytes(),
+		Role:            basic.RaftState,
+		Membership:      c.membership,
+		Counters:        c.counters,
+		Problem:         c.problem,
+		QueuedCommands:  uint64(len(c.queue)),
+		InFlightEntries: uint64(len(c.pending)),
+		AppendLatency:   uint64(c.appendMonitor.latency()),
+	}
 	s.FirstIndex, _ = c.log.FirstIndex()
 	s.LastIndex, _ = c.log.LastIndex()
 	c.visitProgress(func(p Progress) { s.Progress = append(s.Progress, p) })

@@ -8,14 +8,15 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// pendingTransfer is a leadership transfer under way.
+// pendingTransfer is a leadership transfer in progress.
 type pendingTransfer struct {
 	to   uint64
 	done func(error)
 }
 
-// TransferLeadership hands leadership to a voter and calls done when that node leads. The result is
-// for CancelTransfer. It is nil if done was already called.
+// TransferLeadership starts a leadership transfer to a voter, and calls done when that node is the
+// leader or the transfer has failed. It returns a handle for CancelTransfer, or nil if it has
+// already called done.
 func (c *core) TransferLeadership(to uint64, done func(error)) *pendingTransfer {
 	switch {
 	case c.role != raft.StateLeader:
@@ -25,7 +26,7 @@ func (c *core) TransferLeadership(to uint64, done func(error)) *pendingTransfer 
 	case to == c.cfg.ID:
 		done(nil)
 	case c.transfer != nil:
-		done(rejectf("a transfer to node %d is under way", c.transfer.to))
+		done(rejectf("a leadership transfer to node %d is already in progress", c.transfer.to))
 	default:
 		c.transfer = &pendingTransfer{to: to, done: done}
 		c.rn.TransferLeader(to)
@@ -34,8 +35,8 @@ func (c *core) TransferLeadership(to uint64, done func(error)) *pendingTransfer 
 	return nil
 }
 
-// CancelTransfer stops waiting for a transfer and allows another. The chosen node may
-// still take over.
+// CancelTransfer stops waiting for a transfer and completes it with cause, so that another one can
+// start. The transferee may still take over. It does nothing if t is nil or has finished.
 func (c *core) CancelTransfer(t *pendingTransfer, cause error) {
 	if t != nil && c.transfer == t {
 		c.transfer = nil
@@ -43,84 +44,90 @@ func (c *core) CancelTransfer(t *pendingTransfer, cause error) {
 	}
 }
 
-// maybeFinishTransfer ends the transfer under way if another node leads, or if raft has given up.
+// maybeFinishTransfer completes the transfer in progress if another node has become leader or Raft
+// has aborted the transfer.
 func (c *core) maybeFinishTransfer() {
-	switch t := c.transfer; {
-	case t == nil:
+	t := c.transfer
+	if t == nil {
+		return
+	}
+	switch {
 	case c.leader == t.to:
 		c.CancelTransfer(t, nil)
 	case c.leader != raft.None && c.leader != c.cfg.ID:
-		c.CancelTransfer(t, rejectf("leadership went to node %d", c.leader))
+		c.CancelTransfer(t, rejectf("node %d became leader instead", c.leader))
 	case c.role == raft.StateLeader && c.rn.BasicStatus().LeadTransferee == raft.None:
 		c.CancelTransfer(t, rejectf("node %d did not take over within an election timeout", t.to))
 	}
 }
 
-// transferIfRemoved hands over leadership when this node has lost its vote. Raft's StepDownOnRemoval
-// would end the leadership at once, and possibly leave no electable node. Nodes that
-// don't know the end of a joint configuration still need votes of the former one. A
-// removed node with the longest log refuses them. So this node leads until a majority
-// knows the change. The change is done, and the node may stop, only when another node
-// leads.
+// transferIfRemoved transfers leadership if this leader is no longer a voter.
+//
+// Raft's StepDownOnRemoval would make it step down immediately, which can leave no node that is
+// able to win an election: nodes that have not seen the end of the joint configuration still need
+// votes from the old configuration, and a removed node with the longest log rejects them. This node
+// therefore remains leader until a quorum knows of the change. Only when another node has taken
+// over is the change complete, and this node free to stop.
 func (c *core) transferIfRemoved() {
 	if c.role != raft.StateLeader || !c.hasLostVote() || c.applied < max(c.confIndex, c.voterBarrierIndex) {
 		return
 	}
 	if c.rn.BasicStatus().LeadTransferee != raft.None {
-		return // under way
+		return // a transfer is already in progress
 	}
-	if heirs := transferCandidates(c.Status()); len(heirs) > 0 {
-		c.rn.TransferLeader(heirs[0])
+	if candidates := transferCandidates(c.Status()); len(candidates) > 0 {
+		c.rn.TransferLeader(candidates[0])
 	}
 }
 
-// hasLostVote reports whether this node has lost its vote.
+// hasLostVote reports whether this node is not a voter and no joint configuration is in effect.
 func (c *core) hasLostVote() bool {
 	return !isJoint(c.membership) && !slices.Contains(c.membership.GetVoters(), c.cfg.ID)
 }
 
-// transferBeforeStop transfers leadership away from this node, if possible.
+// transferBeforeStop tries to transfer leadership away from this node, if it is the leader.
 func (r *Replica) transferBeforeStop(ctx context.Context) {
 	status, err := r.Status(ctx)
 	if err != nil || status.Role != raft.StateLeader {
 		return
 	}
-	heirs := transferCandidates(status)
-	// During a transfer raft accepts no proposals, and it gives up after an election
-	// timeout. A live heir takes over much faster. A dead one must not use up the time of
-	// the others.
-	patience := r.cfg.electionTimeout()
-	if len(heirs) > 1 {
-		patience /= 4
+	candidates := transferCandidates(status)
+
+	// Raft accepts no proposals during a transfer, and aborts it after an election timeout. A live
+	// candidate takes over much faster than that, and a dead one must not use up the others' time.
+	timeout := r.cfg.electionTimeout()
+	if len(candidates) > 1 {
+		timeout /= 4
 	}
-	for _, to := range heirs {
-		attempt, cancel := context.WithTimeout(ctx, patience)
-		_, err := r.TransferLeadership(attempt, to)
+
+	for _, to := range candidates {
+		attemptCtx, cancel := context.WithTimeout(ctx, timeout)
+		_, err := r.TransferLeadership(attemptCtx, to)
 		cancel()
 		if err == nil {
 			return
 		}
-		r.cfg.Logger.Warn("leadership not handed over", "to", to, "error", err)
+		r.cfg.Logger.Warn("leadership transfer failed", "to", to, "error", err)
 		if r.Leader() != r.cfg.ID || ctx.Err() != nil {
 			return
 		}
 	}
 }
 
-// transferCandidates returns the possible next leaders, best first: voters heard since about the last
-// heartbeat, and among them the longest log.
+// transferCandidates returns the live voters that could take over leadership, best first. It
+// prefers those that responded to the latest heartbeat, and among them those with the longest log.
 func transferCandidates(status Status) (ids []uint64) {
 	voters := slices.DeleteFunc(slices.Clone(status.Progress), func(p Progress) bool {
 		return p.ID == status.ID || p.Learner || !p.RecentActive
 	})
-	silent := func(p Progress) uint64 {
-		if p.SilentTicks <= 2 { // a tick for the heartbeat, and one for its answer
+	silence := func(p Progress) uint64 {
+		if p.SilentTicks <= 2 { // allow one tick for the heartbeat and one for its response
 			return 0
 		}
 		return p.SilentTicks
 	}
 	slices.SortStableFunc(voters, func(a, b Progress) int {
-		return cmp.Or(cmp.Compare(silent(a), silent(b)), cmp.Compare(b.Match, a.Match))
+		return cmp.Or(cmp.Compare(silence(a), silence(b)), cmp.Compare(b.Match, a.Match))
 	})
 	for _, p := range voters {
 		ids = append(ids, p.ID)

@@ -24,15 +24,15 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// testWAL is the journal of a node, on a disk in memory. Tests hold up its writes, or let them fail.
+// testWAL is a real WAL on an in-memory file system, whose writes a test can stall or fail.
 type testWAL struct {
 	*storage.Disk
 	fs              *storagetest.FS
-	stalled         atomic.Bool
-	resume          chan struct{}         // ends a write that is held up
-	writeErr        atomic.Pointer[error] // returned by writes with entries
-	onSnapshotWrite func()                // called before each write to a snapshot; may be nil
-	noSpaceCount    atomic.Int64          // number of snapshots that don't fit
+	stalled         atomic.Bool           // while set, each write waits for resume
+	resume          chan struct{}         // releases one stalled write per value, or all if closed
+	writeErr        atomic.Pointer[error] // if set, returned by writes that contain entries
+	onSnapshotWrite func()                // if not nil, called before each write to a snapshot
+	noSpaceCount    atomic.Int64          // number of upcoming snapshots that fail with ErrFull
 }
 
 func newTestWAL(tb testing.TB) *testWAL {
@@ -41,7 +41,7 @@ func newTestWAL(tb testing.TB) *testWAL {
 	return d
 }
 
-// openTestWAL returns a disk with the log and the state on it.
+// openTestWAL opens the WAL on fs, and returns it with the recovered log and store.
 func openTestWAL(tb testing.TB, fs *storagetest.FS) (*testWAL, *storage.Memory, *kv.Store) {
 	tb.Helper()
 	store := kv.NewStore()
@@ -59,7 +59,7 @@ func openTestWAL(tb testing.TB, fs *storagetest.FS) (*testWAL, *storage.Memory, 
 	return &testWAL{Disk: opened, fs: fs, resume: make(chan struct{}, 1000)}, opened.Log(), store
 }
 
-// crash returns what a node finds after a power cut.
+// crash simulates a power failure and returns what the node recovers.
 func (d *testWAL) crash(tb testing.TB) (*testWAL, *storage.Memory, *kv.Store) {
 	tb.Helper()
 	return openTestWAL(tb, d.fs.Crash(0, nil))
@@ -80,10 +80,10 @@ func (d *testWAL) SaveSnapshot(meta *raftpb.SnapshotMetadata, write func(io.Writ
 	if d.noSpaceCount.Add(-1) >= 0 {
 		return ErrFull
 	}
-	return d.Disk.SaveSnapshot(meta, func(w io.Writer) error { return write(snapshotWriter{d, w}) })
+	return d.Disk.SaveSnapshot(meta, func(w io.Writer) error { return write(snapshotWriter{wal: d, to: w}) })
 }
 
-// snapshotWriter is as slow as the test demands.
+// snapshotWriter calls the WAL's onSnapshotWrite hook before each write.
 type snapshotWriter struct {
 	wal *testWAL
 	to  io.Writer
@@ -101,7 +101,8 @@ func TestWriteIsAcknowledgedOnlyWhenDurable(t *testing.T) {
 		disks := []*testWAL{newTestWAL(t), newTestWAL(t), newTestWAL(t)}
 		next := 0
 		_, all := startReplicas(t, 3, func(c *Config) {
-			c.WAL, c.SnapshotThreshold = disks[next], 1<<30
+			c.WAL = disks[next]
+			c.SnapshotThreshold = 1 << 30
 			next++
 		})
 		t.Cleanup(func() {
@@ -113,28 +114,28 @@ func TestWriteIsAcknowledgedOnlyWhenDurable(t *testing.T) {
 		formCluster(t, all)
 		_, err := put(all[0], "k", "before")
 		require.NoError(t, err)
-		// Two of three disks are stuck, so there is no quorum, although all nodes have
-		// the write in memory.
+		// Two of the three disks are stalled, so the write has no quorum even though all nodes have
+		// it in memory.
 		disks[1].stalled.Store(true)
 		disks[2].stalled.Store(true)
 		w := make(chanWaiter, 1)
-		require.NoError(t, all[0].Submit([]Write{{Command: kv.Command{Kind: kv.KindPut, Key: []byte("k"), Value: []byte("v")}, Waiter: w}}))
-		synctest.Wait() // until all progress depends on a free disk
+		require.NoError(t, all[0].Submit([]Write{newPut("k", []byte("v"), w)}))
+		synctest.Wait() // until everything is blocked on the stalled disks
 		if len(w) > 0 {
-			t.Fatalf("acknowledged by one durable copy of three: %v", <-w)
+			t.Fatalf("the write completed while only one of three copies was durable: %v", <-w)
 		}
 		disks[1].stalled.Store(false)
 		disks[1].resume <- struct{}{}
-		o := <-w
-		require.NoError(t, o.err)
+		require.NoError(t, (<-w).err)
 	})
 }
 
-// A vote may only leave after it is durable. Otherwise the node could restart and vote
-// for a second candidate in the same term.
+// A vote must not be sent before it is durable. Otherwise the node could restart and vote for a
+// second candidate in the same term.
 func TestVoteIsSentOnlyWhenDurable(t *testing.T) {
 	env := formedCluster(t, 3)
-	voter, last := env.nodes[1], env.nodes[2].store.State()
+	voter := env.nodes[1]
+	last := env.nodes[2].store.State()
 	votes := func() (n int) {
 		for _, m := range env.inFlight {
 			if m.GetType() == raftpb.MsgVoteResp {
@@ -144,77 +145,93 @@ func TestVoteIsSentOnlyWhenDurable(t *testing.T) {
 		return n
 	}
 	voter.core.Step(&raftpb.Message{
-		Type: raftpb.MsgVote.Enum(), From: new(uint64(3)), To: new(uint64(2)), Term: new(voter.core.term + 1),
-		Index: &last.Index, LogTerm: &last.Term, Context: campaignTransfer,
+		Type:    raftpb.MsgVote.Enum(),
+		From:    new(uint64(3)),
+		To:      new(uint64(2)),
+		Term:    new(voter.core.term + 1),
+		Index:   &last.Index,
+		LogTerm: &last.Term,
+		Context: campaignTransfer,
 	})
 	voter.advance()
-	assert.LessOrEqual(t, votes(), 0, "the vote left before it was durable")
+	assert.Zero(t, votes(), "the vote was sent before it was durable")
 	voter.runUntilIdle()
 	assert.EqualValues(t, 1, votes())
 }
 
-// A leader answers its proposals before it hands over or stops, even if its own disk and
-// a follower's are slow.
+// A leader that transfers leadership or stops still completes its proposals, even if its own disk
+// and one follower's are slow.
 func TestProposalsCompleteBeforeLeaderStepsDown(t *testing.T) {
 	stop := func(ctx context.Context, r *Replica) error { return r.Stop(ctx) }
+	transfer := func(ctx context.Context, r *Replica) error {
+		_, err := r.TransferLeadership(ctx, 3)
+		return err
+	}
 	for _, test := range []struct {
-		name  string
-		nodes int
-		leave func(context.Context, *Replica) error
+		name     string
+		nodes    int
+		stepDown func(context.Context, *Replica) error
 	}{
-		{"transfer", 3, func(ctx context.Context, r *Replica) error {
-			_, err := r.TransferLeadership(ctx, 3)
-			return err
-		}},
-		{"stop", 3, stop},
-		{"stop of a single node", 1, stop},
+		{name: "transfer", nodes: 3, stepDown: transfer},
+		{name: "stop", nodes: 3, stepDown: stop},
+		{name: "stop of a single node", nodes: 1, stepDown: stop},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			var disks []*testWAL
 			_, all := startReplicas(t, test.nodes, func(c *Config) {
 				disks = append(disks, newTestWAL(t))
-				c.WAL, c.SnapshotThreshold, c.Tick = disks[len(disks)-1], 1<<30, 500*time.Millisecond
+				c.WAL = disks[len(disks)-1]
+				c.SnapshotThreshold = 1 << 30
+				c.Tick = 500 * time.Millisecond
 			})
 			slow := disks[:max(1, len(disks)-1)]
-			free := sync.OnceFunc(func() {
+			resume := sync.OnceFunc(func() {
 				for _, d := range slow {
 					d.stalled.Store(false)
 					close(d.resume)
 				}
 			})
-			t.Cleanup(free)
+			t.Cleanup(resume)
 			formCluster(t, all)
 			for _, d := range slow {
 				d.stalled.Store(true)
 			}
-			leader, written, changed, left := all[0], make(chanWaiter, 1), make(chan error, 1), make(chan error, 1)
+			leader := all[0]
+			written := make(chanWaiter, 1)
+			changed := make(chan error, 1)
+			steppedDown := make(chan error, 1)
 			before, err := leader.Status(t.Context())
 			require.NoError(t, err)
 			go func() {
-				_, err := leader.ChangeMembership(t.Context(), AddLearner(&kvv1.Member{Id: 9, Incarnation: 9, Address: "client9", PeerAddress: "peer9"}))
+				learner := &kvv1.Member{Id: 9, Incarnation: 9, Address: "client9", PeerAddress: "peer9"}
+				_, err := leader.ChangeMembership(t.Context(), AddLearner(learner))
 				changed <- err
 			}()
-			require.NoError(t, leader.Submit([]Write{{Command: kv.Command{Kind: kv.KindPut, Key: []byte("k")}, Waiter: written}}))
-			testutil.Eventually(t, "write and change in the log", func() bool {
+			require.NoError(t, leader.Submit([]Write{newPut("k", nil, written)}))
+			testutil.Eventually(t, "the write and the change to be proposed", func() bool {
 				s, err := leader.Status(t.Context())
 				return err == nil && s.InFlightEntries == 1 && s.Counters.MembershipChanges > before.Counters.MembershipChanges
 			})
-			go func() { left <- test.leave(t.Context(), leader) }()
-			testutil.Eventually(t, "end of the leadership", func() bool { return leader.Leader() != 1 || leader.stopping.Load() })
-			free()
-			o := <-written
-			assert.NoError(t, o.err, "the write gets %v", o.err)
-			err = <-changed
-			assert.NoError(t, err, "the membership change gets %v", err)
-			assert.NoError(t, <-left)
+			go func() { steppedDown <- test.stepDown(t.Context(), leader) }()
+			testutil.Eventually(t, "the leader to step down", func() bool {
+				return leader.Leader() != 1 || leader.stopping.Load()
+			})
+
+			resume()
+			assert.NoError(t, (<-written).err, "result of the write")
+			assert.NoError(t, <-changed, "result of the membership change")
+			assert.NoError(t, <-steppedDown)
 		})
 	}
 }
 
+// Appends that queue up while the disk is busy are written together and share an fsync.
 func TestGroupCommit(t *testing.T) {
 	d := newTestWAL(t)
 	_, all := startReplicas(t, 1, func(c *Config) {
-		c.WAL, c.SnapshotThreshold, c.Batching.Strategy = d, 1<<30, BatchNone
+		c.WAL = d
+		c.SnapshotThreshold = 1 << 30
+		c.Batching.Strategy = BatchNone
 	})
 	formCluster(t, all)
 	d.stalled.Store(true)
@@ -224,16 +241,14 @@ func TestGroupCommit(t *testing.T) {
 	for i := range puts {
 		err := all[0].Submit([]Write{{Command: kv.Command{Kind: kv.KindPut, Key: []byte{byte(i)}}, Waiter: w}})
 		require.NoError(t, err)
-		// Make a separate Ready for each write, so that the journal has several to
-		// combine.
+		// Force a separate Ready for each write, so that the WAL has several appends to combine.
 		_, err = all[0].Status(t.Context())
 		require.NoError(t, err)
 	}
 	d.stalled.Store(false)
 	close(d.resume)
 	for range puts {
-		o := <-w
-		require.NoError(t, o.err)
+		require.NoError(t, (<-w).err)
 	}
 	assert.LessOrEqual(t, d.Stats().Fsyncs-before, uint64(5))
 }
@@ -242,29 +257,30 @@ func TestWALErrorStopsReplica(t *testing.T) {
 	d := newTestWAL(t)
 	cfg := testConfig(1)
 	cfg.Send = func([]*raftpb.Message) {}
-	cfg.WAL, cfg.SnapshotThreshold = d, 1<<30
+	cfg.WAL = d
+	cfg.SnapshotThreshold = 1 << 30
 	r, err := New(cfg, storage.NewMemory(), kv.NewStore())
 	require.NoError(t, err)
 	r.Start()
 	_, _, err = r.Init(t.Context(), memberFor(r.core))
 	require.NoError(t, err)
 	testutil.Eventually(t, "a leader", func() bool { return r.Leader() == 1 })
-	// The new leader writes its own first entry. That write must not fail.
+	// Wait until the leader's initial entry is durable, so that it is not the write that fails.
 	_, err = put(r, "k", "before")
 	require.NoError(t, err)
 	broken := errors.New("fsync: input/output error")
 	d.writeErr.Store(&broken)
 	_, err = put(r, "k", "v")
-	assert.ErrorIs(t, err, ErrUnknownOutcome, "a write that the journal lost gets %v", err)
+	assert.ErrorIs(t, err, ErrUnknownOutcome, "result of the write that the WAL failed")
 	<-r.Done()
 	assert.ErrorIs(t, r.Err(), broken)
 }
 
-// A restarted replica has all acknowledged writes and rejoins the cluster. It does not
-// mistake entries of its former run for its own.
+// A restarted replica recovers all acknowledged writes and rejoins the cluster. It does not mistake
+// entries from before the restart for its own proposals.
 func TestRestartRecoversAcknowledgedWrites(t *testing.T) {
-	for _, saveAfter := range []int64{1, 2000, 1 << 30} {
-		t.Run(fmt.Sprint("snapshot-threshold-size=", saveAfter), func(t *testing.T) {
+	for _, threshold := range []int64{1, 2000, 1 << 30} {
+		t.Run(fmt.Sprint("snapshot-threshold-size=", threshold), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				d := newTestWAL(t)
 				want := ""
@@ -275,9 +291,10 @@ func TestRestartRecoversAcknowledgedWrites(t *testing.T) {
 					cfg := testConfig(1)
 					cfg.Incarnation = 100 + run
 					cfg.Send = func([]*raftpb.Message) {}
-					cfg.WAL, cfg.SnapshotThreshold = d, saveAfter
-					if saveAfter == 1 {
-						d.noSpaceCount.Store(1) // the next snapshot is soon
+					cfg.WAL = d
+					cfg.SnapshotThreshold = threshold
+					if threshold == 1 {
+						d.noSpaceCount.Store(1) // the first snapshot is skipped, but the next follows soon
 					}
 					r, err := New(cfg, log, store)
 					require.NoError(t, err)
@@ -289,15 +306,15 @@ func TestRestartRecoversAcknowledgedWrites(t *testing.T) {
 					testutil.Eventually(t, "a leader", func() bool { return r.Leader() == 1 })
 					if run > 0 {
 						got, err := read(r, "key")
-						require.NoError(t, err, "run %d reads %q", run, got)
-						require.Equal(t, want, got, "run %d reads %q", run, got)
+						require.NoError(t, err, "run %d", run)
+						require.Equal(t, want, got, "run %d", run)
 					}
 					for i := range 30 {
 						want = fmt.Sprintf("%d of run %d", i, run)
 						_, err := put(r, "key", want)
 						require.NoError(t, err)
 					}
-					if saveAfter < 1<<30 {
+					if threshold < 1<<30 {
 						testutil.Eventually(t, "a saved snapshot", func() bool { return r.saved.count.Load() > 0 })
 					}
 					require.NoError(t, r.Stop(testutil.ContextWithTimeout(t, 0)))
@@ -307,8 +324,8 @@ func TestRestartRecoversAcknowledgedWrites(t *testing.T) {
 	}
 }
 
-// A saved snapshot has the state at its index, even if entries are applied in the
-// meantime.
+// A saved snapshot contains the state at its index, even if more entries are applied while it is
+// being written.
 func TestSavedSnapshotMatchesItsIndex(t *testing.T) {
 	d := newTestWAL(t)
 	cfg := testConfig(1)
@@ -327,17 +344,20 @@ func TestSavedSnapshotMatchesItsIndex(t *testing.T) {
 		r.wg.Wait()
 		_, log, store := d.crash(t)
 		first, _ := log.FirstIndex()
-		require.Equal(t, [2]uint64{index, index}, [2]uint64{first - 1, store.State().Index}, "of the metadata and the state")
+		require.Equal(t, index, first-1, "index in the snapshot's metadata")
+		require.Equal(t, index, store.State().Index, "index of the snapshot's state")
 	}
 }
 
-// A follower saves an installed snapshot before its log restarts there. It waits until the
-// snapshot fits.
+// A follower saves a received snapshot before it restarts its log at that index. If the disk is
+// full, it retries.
 func TestInstalledSnapshotIsSavedFirst(t *testing.T) {
 	disks := []*testWAL{newTestWAL(t), newTestWAL(t)}
 	next := 0
 	n, all := startReplicas(t, 1, func(c *Config) {
-		c.WAL, c.SnapshotThreshold, c.LogEntries = disks[next], 1<<30, 10
+		c.WAL = disks[next]
+		c.SnapshotThreshold = 1 << 30
+		c.LogEntries = 10
 		next++
 	})
 	formCluster(t, all)
@@ -346,44 +366,53 @@ func TestInstalledSnapshotIsSavedFirst(t *testing.T) {
 		require.NoError(t, err)
 	}
 	disks[1].noSpaceCount.Store(1)
-	late := n.start(t, 2, func(c *Config) { c.WAL, c.SnapshotThreshold = disks[1], 1<<30 })
-	_, err := all[0].ChangeMembership(t.Context(), AddLearner(memberFor(late.core)))
+	joiner := n.start(t, 2, func(c *Config) {
+		c.WAL = disks[1]
+		c.SnapshotThreshold = 1 << 30
+	})
+	_, err := all[0].ChangeMembership(t.Context(), AddLearner(memberFor(joiner.core)))
 	require.NoError(t, err)
 	_, err = all[0].ChangeMembership(t.Context(), SetVoters([]uint64{1, 2}, false))
 	require.NoError(t, err)
-	require.NotEqualValues(t, 0, late.saved.count.Load(), "node 2 joined without a snapshot")
+	require.NotEqualValues(t, 0, joiner.saved.count.Load(), "node 2 joined without a snapshot")
 	_, err = put(all[0], "last", "v")
 	require.NoError(t, err)
 	_, log, store := disks[1].crash(t)
 	last, err := log.LastIndex()
-	if err != nil || last < all[0].committed.Load() {
-		t.Errorf("node 2 would come back with index %d, %v; committed %d", last, err, all[0].committed.Load())
-	}
+	assert.NoError(t, err)
+	assert.GreaterOrEqual(t, last, all[0].committed.Load(), "last index that node 2 recovers")
 	_, _, found := store.Get([]byte("0"))
-	assert.True(t, found, "node 2 would come back without the snapshot's keys")
+	assert.True(t, found, "node 2 did not recover the snapshot's keys")
 }
 
-// newStalledSnapshotWAL returns a disk that blocks the first write to a snapshot until stopping
-// returns true. begun signals that write.
-func newStalledSnapshotWAL(t *testing.T, stopping func() bool) (d *testWAL, begun chan struct{}, writes *atomic.Int64) {
-	d, begun, writes = newTestWAL(t), make(chan struct{}), new(atomic.Int64)
+// newStalledSnapshotWAL returns a WAL that blocks the first write to a snapshot until stopping
+// returns true. It closes started when that write starts, and counts the snapshot writes in writes.
+func newStalledSnapshotWAL(
+	t *testing.T, stopping func() bool,
+) (d *testWAL, started chan struct{}, writes *atomic.Int64) {
+	d = newTestWAL(t)
+	started = make(chan struct{})
+	writes = new(atomic.Int64)
 	d.onSnapshotWrite = func() {
 		if writes.Add(1) > 1 {
 			return
 		}
-		close(begun)
+		close(started)
 		for deadline := time.Now().Add(30 * time.Second); !stopping() && time.Now().Before(deadline); {
 			time.Sleep(time.Millisecond)
 		}
 	}
-	return d, begun, writes
+	return d, started, writes
 }
 
-// Stop does not wait until a large state is saved to a slow disk.
+// Stop does not wait for a large local snapshot to be written to a slow disk.
 func TestStopAbortsLocalSnapshot(t *testing.T) {
 	var r *Replica
-	d, begun, writes := newStalledSnapshotWAL(t, func() bool { return r.stopping.Load() })
-	_, all := startReplicas(t, 1, func(c *Config) { c.WAL, c.SnapshotThreshold = d, 2<<20 })
+	d, started, writes := newStalledSnapshotWAL(t, func() bool { return r.stopping.Load() })
+	_, all := startReplicas(t, 1, func(c *Config) {
+		c.WAL = d
+		c.SnapshotThreshold = 2 << 20
+	})
 	r = all[0]
 	formCluster(t, all)
 	value := string(make([]byte, 64<<10))
@@ -391,16 +420,15 @@ func TestStopAbortsLocalSnapshot(t *testing.T) {
 		_, err := put(r, fmt.Sprint(i), value)
 		require.NoError(t, err)
 	}
-	<-begun
+	<-started
 	require.NoError(t, r.Stop(testutil.ContextWithTimeout(t, 0)))
 	require.EqualValues(t, 1, writes.Load(), "writes to the snapshot")
 	_, log, store := d.crash(t)
-	assert.Zero(t, store.State().Index, "of a snapshot")
-	assert.GreaterOrEqual(t, log.Bytes(), uint64(2<<20), "in the journal")
+	assert.Zero(t, store.State().Index, "index of the recovered snapshot")
+	assert.GreaterOrEqual(t, log.Bytes(), uint64(2<<20), "bytes recovered from the WAL")
 }
 
-// Stop waits until an installed snapshot is saved, because the log is about to restart
-// there.
+// Stop waits until a received snapshot is saved, because the log is about to restart at its index.
 func TestStopWaitsForReceivedSnapshot(t *testing.T) {
 	n, all := startReplicas(t, 1, func(c *Config) { c.LogEntries = 10 })
 	formCluster(t, all)
@@ -408,50 +436,56 @@ func TestStopWaitsForReceivedSnapshot(t *testing.T) {
 		_, err := put(all[0], fmt.Sprint(i), "v")
 		require.NoError(t, err)
 	}
-	var late *Replica
-	d, begun, _ := newStalledSnapshotWAL(t, func() bool { return late.stopping.Load() })
-	late = n.start(t, 2, func(c *Config) { c.WAL, c.SnapshotThreshold = d, 1<<30 })
-	_, err := all[0].ChangeMembership(t.Context(), AddLearner(memberFor(late.core)))
+	var joiner *Replica
+	d, started, _ := newStalledSnapshotWAL(t, func() bool { return joiner.stopping.Load() })
+	joiner = n.start(t, 2, func(c *Config) {
+		c.WAL = d
+		c.SnapshotThreshold = 1 << 30
+	})
+	_, err := all[0].ChangeMembership(t.Context(), AddLearner(memberFor(joiner.core)))
 	require.NoError(t, err)
-	<-begun
-	require.NoError(t, late.Stop(testutil.ContextWithTimeout(t, 0)))
+	<-started
+	require.NoError(t, joiner.Stop(testutil.ContextWithTimeout(t, 0)))
 	_, _, store := d.crash(t)
-	assert.EqualValues(t, 100, store.State().Keys, "on disk")
+	assert.EqualValues(t, 100, store.State().Keys, "keys recovered from disk")
 }
 
-// A candidate whose WAL is stalled must not be elected by the votes of the others. If it led and then crashed, it
-// would forget the term, win the same term again, and put a second command at an index that already has one.
+// A candidate whose WAL is stalled must not be elected by the votes of the other nodes. If it
+// became leader and then crashed, it would forget the term, could win the same term again, and
+// would write a second command at an index that already has one.
 func TestCandidateRequestsVotesOnceItsTermIsDurable(t *testing.T) {
 	env := formedCluster(t, 3)
 	candidate := env.nodes[1]
 	candidate.stepTimeoutNow(candidate.core.term)
 	candidate.advance()
-	for range 3 { // a request, its response, and the first append of a new leader
+	for range 3 { // enough for a vote request, its response, and a new leader's first append
 		for len(env.inFlight) > 0 {
 			env.deliver(0)
 		}
 		env.nodes[0].runUntilIdle()
 		env.nodes[2].runUntilIdle()
 	}
-	require.Equal(t, raft.StateCandidate, candidate.core.role, "with a term that is not durable")
+	require.Equal(t, raft.StateCandidate, candidate.core.role, "role before the term is durable")
 	assert.EqualValues(t, 1, env.leader())
 
 	env.settle()
-	assert.EqualValues(t, 2, env.leader(), "once the term is durable")
+	assert.EqualValues(t, 2, env.leader(), "leader after the term is durable")
 }
 
-// The store installs a leader's snapshot before the WAL has it. Until then the log of a former leader still holds
-// uncommitted entries at the applied index, and nothing may take them for committed ones.
+// The store installs a received snapshot before the WAL has it. Until then, a former leader's log
+// still holds uncommitted entries at the applied index, and nothing may mistake them for committed
+// ones.
 func TestStaleLogIsNotTrustedWhileASnapshotIsWritten(t *testing.T) {
 	env := formedCluster(t, 3)
-	former, next := env.nodes[0], env.nodes[1]
+	former := env.nodes[0]
+	next := env.nodes[1]
 	env.partitioned = former.id
 	for range 200 {
 		former.propose(1)
 		former.runUntilIdle()
 	}
 	next.stepTimeoutNow(next.core.term)
-	for range 20 { // until the new leader has dropped the entries that the former one lacks
+	for range 20 { // until the new leader has compacted the entries that the former one lacks
 		env.settle()
 		next.propose(1)
 	}
@@ -459,7 +493,7 @@ func TestStaleLogIsNotTrustedWhileASnapshotIsWritten(t *testing.T) {
 
 	env.partitioned = 0
 	for i := 0; !former.core.isLogStale(); i++ {
-		require.Less(t, i, 100, "no snapshot is sent")
+		require.Less(t, i, 100, "no snapshot was sent")
 		former.runUntilIdle()
 		next.core.Tick()
 		next.runUntilIdle()
@@ -477,13 +511,16 @@ func TestStaleLogIsNotTrustedWhileASnapshotIsWritten(t *testing.T) {
 	require.Less(t, staleTerm, applied.Term, "the term of the uncommitted entry")
 
 	compacted, _ := former.log.FirstIndex()
-	assert.Equal(t, firstIndex, compacted, "the first index of the stale log")
+	assert.Equal(t, firstIndex, compacted, "the stale log must not be compacted")
 	assert.False(t, former.core.detectDivergentLeader(&raftpb.Message{
-		Type: raftpb.MsgApp.Enum(), Term: &applied.Term, Index: &applied.Index, LogTerm: &applied.Term,
-	}), "whether it rejects the leader")
+		Type:    raftpb.MsgApp.Enum(),
+		Term:    &applied.Term,
+		Index:   &applied.Index,
+		LogTerm: &applied.Term,
+	}), "the leader must not be rejected")
 	rejection := &raftpb.Message{Type: raftpb.MsgVoteResp.Enum(), Reject: new(true)}
 	former.core.attachCommitHint(rejection)
-	assert.Zero(t, rejection.GetCommit(), "the commit index that it tells a candidate")
+	assert.Zero(t, rejection.GetCommit(), "a vote rejection must not carry a commit hint")
 
 	env.settle()
 	assert.False(t, former.core.isLogStale())

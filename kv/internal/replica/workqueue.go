@@ -9,15 +9,16 @@ import (
 	"raftlab/kv"
 )
 
-// workQueue passes work to one goroutine, which takes all that arrived while it was busy at
-// once.
+// workQueue passes work from many producers to one consumer at a time. Producers add to a batch of
+// type T, and the consumer takes the whole batch at once. The queue is double-buffered, so it does
+// not allocate in the steady state.
 type workQueue[T any] struct {
-	wake chan struct{} // signals new work, or the end
+	wake chan struct{} // signaled when work is enqueued or the queue is closed
 
 	mu      sync.Mutex
-	pending T
-	spare   T
-	reset   func(*T) // empties a T for reuse and releases its contents
+	pending T        // the batch that producers add to
+	spare   T        // the batch that the consumer is working on
+	reset   func(*T) // empties a batch for reuse and drops its references
 	closed  bool
 }
 
@@ -25,85 +26,87 @@ func newWorkQueue[T any](reset func(*T)) *workQueue[T] {
 	return &workQueue[T]{wake: make(chan struct{}, 1), reset: reset}
 }
 
-// enqueue adds work and signals it. It returns false if the mailbox is closed.
-func (m *workQueue[T]) enqueue(add func(*T)) bool {
-	ok := m.enqueueWithoutSignal(add)
+// enqueue calls add on the pending batch and wakes the consumer. It returns false if the queue is
+// closed.
+func (q *workQueue[T]) enqueue(add func(*T)) bool {
+	ok := q.enqueueWithoutSignal(add)
 	if ok {
-		m.signal()
+		q.signal()
 	}
 	return ok
 }
 
-// enqueueWithoutSignal is put for a caller that takes the work itself.
-func (m *workQueue[T]) enqueueWithoutSignal(add func(*T)) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if !m.closed {
-		add(&m.pending)
+// enqueueWithoutSignal is like enqueue, for a caller that is about to dequeue the work itself.
+func (q *workQueue[T]) enqueueWithoutSignal(add func(*T)) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.closed {
+		add(&q.pending)
 	}
-	return !m.closed
+	return !q.closed
 }
 
-// close makes put return false. What the mailbox has can still be taken.
-func (m *workQueue[T]) close() {
-	m.mu.Lock()
-	m.closed = true
-	m.mu.Unlock()
-	m.signal()
+// close makes further calls to enqueue fail. Work that is already queued can still be dequeued.
+func (q *workQueue[T]) close() {
+	q.mu.Lock()
+	q.closed = true
+	q.mu.Unlock()
+	q.signal()
 }
 
-func (m *workQueue[T]) signal() {
+func (q *workQueue[T]) signal() {
 	select {
-	case m.wake <- struct{}{}:
+	case q.wake <- struct{}{}:
 	default:
 	}
 }
 
-// dequeueAll returns the work that arrived since the last take, valid until the next, and whether
-// more can follow.
-func (m *workQueue[T]) dequeueAll() (work *T, open bool) {
-	m.reset(&m.spare)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.pending, m.spare = m.spare, m.pending
-	return &m.spare, !m.closed
+// dequeueAll returns the work that was enqueued since the previous call, and whether the queue is
+// still open. The batch is valid until the next call.
+func (q *workQueue[T]) dequeueAll() (work *T, open bool) {
+	q.reset(&q.spare)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.pending, q.spare = q.spare, q.pending
+	return &q.spare, !q.closed
 }
 
-// resetSlice clears a slice for reuse and releases its contents.
+// resetSlice truncates a slice for reuse and drops its references.
 func resetSlice[T any](s *[]T) {
 	clear(*s)
 	*s = (*s)[:0]
 }
 
-// coreWork is the work for the core.
+// coreWork is a batch of work for the core.
 type coreWork struct {
-	messages     []*raftpb.Message
-	receivedAt   time.Duration // arrival of the first message with entries, relative to Core.began; 0 if none
+	messages []*raftpb.Message
+	// receivedAt is when the first message with entries arrived, relative to core.startTime. It is
+	// 0 if there is no such message.
+	receivedAt   time.Duration
 	writes       []Write
-	firstWriteAt time.Time // arrival of the first write
+	firstWriteAt time.Time // when the first of the writes arrived
 	reads        []ReadWaiter
-	leaseReads   []ReadWaiter // lease reads
-	applied      []*applyTask
-	durable      []*raftpb.Message // written by the journal
+	leaseReads   []ReadWaiter
+	applied      []*applyTask      // tasks that the apply goroutine has finished
+	durable      []*raftpb.Message // appends that the WAL goroutine has written
 	calls        []func(*core)
 }
 
-func (e *coreWork) reset() {
-	resetSlice(&e.messages)
-	resetSlice(&e.writes)
-	resetSlice(&e.reads)
-	resetSlice(&e.leaseReads)
-	resetSlice(&e.applied)
-	resetSlice(&e.durable)
-	resetSlice(&e.calls)
-	e.receivedAt = 0
+func (w *coreWork) reset() {
+	resetSlice(&w.messages)
+	resetSlice(&w.writes)
+	resetSlice(&w.reads)
+	resetSlice(&w.leaseReads)
+	resetSlice(&w.applied)
+	resetSlice(&w.durable)
+	resetSlice(&w.calls)
+	w.receivedAt = 0
 }
 
-// walWork is the work of the journal goroutine: appends, and the contents of the
-// snapshots among them.
+// walWork is a batch of work for the WAL goroutine.
 type walWork struct {
-	appends   []*raftpb.Message
-	snapshots []*kv.View
+	appends   []*raftpb.Message // of type MsgStorageAppend
+	snapshots []*kv.View        // the contents of the snapshots that these appends refer to
 }
 
 func (w *walWork) reset() {
