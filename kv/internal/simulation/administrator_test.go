@@ -13,7 +13,7 @@ import (
 	"raftlab/kv/client"
 )
 
-// administrator changes the members of the cluster. It finishes what it has begun.
+// administrator changes the membership of the cluster. It retries each change until it succeeds.
 type administrator struct {
 	s      *simulation
 	rng    *rand.Rand
@@ -27,9 +27,10 @@ func (s *simulation) newAdministrator() *administrator {
 	return a
 }
 
-// run changes members at random until ctx ends.
+// run makes random membership changes and leadership transfers until ctx is done.
 func (a *administrator) run(ctx context.Context) {
-	s, rng := a.s, a.rng
+	s := a.s
+	rng := a.rng
 	if s.joinCount == 0 {
 		a.bootstrap()
 	}
@@ -38,12 +39,15 @@ func (a *administrator) run(ctx context.Context) {
 		m := machines[rng.IntN(len(machines))]
 		switch p := rng.IntN(10); {
 		case p < 2:
-			s.logf("transfer-leadership to %d: %v", m.nodeID(), a.call(s.allMachines(), func(ctx context.Context, c *client.Client) error {
+			id := m.nodeID()
+			err := a.call(s.allMachines(), func(ctx context.Context, c *client.Client) error {
 				return errOnly(c.TransferLeadership(ctx, m.nodeID()))
-			}))
+			})
+			s.logf("transfer-leadership to %d: %v", id, err)
 		case p < 4 && voters >= 3:
 			a.replace(m)
 		case s.joinCount > 0:
+			// With --join, the nodes manage the remaining kinds of change themselves.
 		case p < 6 && len(machines) < 6:
 			a.addVoter(a.startNewMachine())
 		case p < 8 && len(machines) > 3:
@@ -63,19 +67,19 @@ func nodeIDs(machines []*machine) (ids []uint64) {
 	return ids
 }
 
-// errOnly returns the error of a call.
+// errOnly discards the result of a call and returns its error.
 func errOnly(_ any, err error) error { return err }
 
-// call makes a call by a new client of some machines.
-func (a *administrator) call(of []*machine, call func(context.Context, *client.Client) error) error {
-	c := a.s.newClient("127.0.3.1", a.rng, of...)
+// call runs f with a new client whose endpoints are the given machines.
+func (a *administrator) call(machines []*machine, f func(context.Context, *client.Client) error) error {
+	c := a.s.newClient("127.0.3.1", a.rng, machines...)
 	defer c.Close() //nolint:errcheck // always nil
 	ctx, cancel := context.WithTimeout(a.ctx, 15*time.Second)
 	defer cancel()
-	return call(ctx, c)
+	return f(ctx, c)
 }
 
-// retry repeats a change until it succeeds.
+// retry retries a change until it succeeds or the administrator is canceled.
 func (a *administrator) retry(what string, change func(context.Context, *client.Client) error) {
 	for a.ctx.Err() == nil {
 		err := a.call(a.s.allMachines(), change)
@@ -87,7 +91,7 @@ func (a *administrator) retry(what string, change func(context.Context, *client.
 	}
 }
 
-// bootstrap makes the cluster by two simultaneous calls, and adds all machines.
+// bootstrap creates the cluster with two racing init calls, and makes all machines voters.
 func (a *administrator) bootstrap() {
 	var calls sync.WaitGroup
 	for i := range uint64(2) {
@@ -122,10 +126,10 @@ func (a *administrator) setVoters(ids []uint64) {
 	})
 }
 
-// addVoter makes a machine a member with a vote.
+// addVoter adds a machine's node as a learner and then promotes it.
 func (a *administrator) addVoter(m *machine) {
 	a.addLearner(m)
-	a.retry(fmt.Sprint("a vote for ", m.nodeID()), func(ctx context.Context, c *client.Client) error {
+	a.retry(fmt.Sprint("promote ", m.nodeID()), func(ctx context.Context, c *client.Client) error {
 		st, err := c.FirstStatus(ctx)
 		voters := st.GetMembership().GetVoters()
 		if err == nil && !slices.Contains(voters, m.nodeID()) {
@@ -135,12 +139,12 @@ func (a *administrator) addVoter(m *machine) {
 	})
 }
 
-// remove removes the node of a machine for good.
+// remove permanently removes a machine's node from the cluster.
 func (a *administrator) remove(m *machine) {
 	m.removed.Store(true)
 	others, voters := a.s.members()
 	if voters < 3 {
-		a.setVoters(nodeIDs(others)) // it may be the only voter
+		a.setVoters(nodeIDs(others)) // the node may be the only voter
 	}
 	a.removeNode(m.nodeID())
 }
@@ -156,29 +160,31 @@ func (a *administrator) nextID() uint64 {
 	return 100 + a.s.allocatedIDs
 }
 
-// startNewMachine returns a machine with a new node. Some belong to a cluster of their own by mistake, and are refused.
+// startNewMachine starts a machine with a new node. Sometimes it first bootstraps that node as a
+// separate cluster by mistake, and checks that it cannot be added in that state.
 func (a *administrator) startNewMachine() *machine {
-	others, m := a.s.allMachines(), a.s.newMachine(a.nextID())
+	others := a.s.allMachines()
+	m := a.s.newMachine(a.nextID())
 	m.start()
 	if a.rng.IntN(3) > 0 {
 		return m
 	}
-	found := func(ctx context.Context, c *client.Client) error { return errOnly(c.Init(ctx, false)) }
+	initCluster := func(ctx context.Context, c *client.Client) error { return errOnly(c.Init(ctx, false)) }
 	add := func(ctx context.Context, c *client.Client) error {
 		return errOnly(c.AddLearner(ctx, m.nodeID(), m.address()))
 	}
-	if a.call([]*machine{m}, found) == nil && a.call(others, add) == nil {
-		a.s.failf("node %d has left its own cluster for another", m.nodeID())
+	if a.call([]*machine{m}, initCluster) == nil && a.call(others, add) == nil {
+		a.s.failf("node %d was added although it belongs to another cluster", m.nodeID())
 	}
 	m.wipe(a.nextID())
 	m.start()
 	return m
 }
 
-// replace takes all data from a machine, and replaces its node.
+// replace wipes a machine's disk and replaces its node with a new one.
 func (a *administrator) replace(m *machine) {
 	old := m.nodeID()
-	if a.rng.IntN(2) == 0 { // first it returns as if nothing had happened
+	if a.rng.IntN(2) == 0 { // first restart the node under its old ID, which the cluster must reject
 		m.lostData.Store(true)
 		defer m.lostData.Store(false)
 		m.wipe(old)
@@ -197,13 +203,14 @@ func (a *administrator) replace(m *machine) {
 	a.retry(fmt.Sprint("replace ", old), func(ctx context.Context, c *client.Client) error {
 		st, err := c.FirstStatus(ctx)
 		if id := m.nodeID(); err == nil && !slices.Contains(st.GetMembership().GetVoters(), id) {
-			err = fmt.Errorf("node %d has no vote in %v", id, st.GetMembership())
+			err = fmt.Errorf("node %d is not a voter in %v", id, st.GetMembership())
 		}
 		return err
 	})
 }
 
-// migrate replaces all machines by new ones, slowly enough for clients to learn their addresses.
+// migrate replaces all machines with new ones, slowly enough for clients to learn the new
+// addresses.
 func (a *administrator) migrate() {
 	old, _ := a.s.members()
 	for _, m := range old {

@@ -16,15 +16,17 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// newClient returns a client on a host of its own. It knows the given machines.
+// newClient returns a client that runs on host and has the given machines as endpoints.
 func (s *simulation) newClient(host string, rng *rand.Rand, machines ...*machine) *client.Client {
 	var endpoints []string
 	for _, i := range rng.Perm(len(machines)) {
 		endpoints = append(endpoints, machines[i].address())
 	}
 	c, err := client.New(client.Config{
-		Endpoints: endpoints, Unary: rng.IntN(4) == 0, AttemptTimeout: time.Duration(rng.IntN(2)) * 2 * time.Second,
-		DialOptions: []grpc.DialOption{grpc.WithContextDialer(s.net.Dialer(host))},
+		Endpoints:      endpoints,
+		Unary:          rng.IntN(4) == 0,
+		AttemptTimeout: time.Duration(rng.IntN(2)) * 2 * time.Second,
+		DialOptions:    []grpc.DialOption{grpc.WithContextDialer(s.net.Dialer(host))},
 	})
 	if err != nil {
 		panic(err)
@@ -32,28 +34,30 @@ func (s *simulation) newClient(host string, rng *rand.Rand, machines ...*machine
 	return c
 }
 
-// writer is a client or a session.
+// writer is the part of the API that a client and a session have in common.
 type writer interface {
 	Put(ctx context.Context, key, value []byte) (*kvv1.WriteResponse, error)
 	Delete(ctx context.Context, key []byte) (*kvv1.DeleteResponse, error)
 	CompareAndSwap(ctx context.Context, req *kvv1.CompareAndSwapRequest) (*kvv1.CompareAndSwapResponse, error)
 }
 
-// user makes one operation after the other.
+// user is a closed-loop client: it runs one random operation at a time and records its result.
 type user struct {
 	s           *simulation
 	name        string
 	rng         *rand.Rand
 	client      *client.Client
 	writer      writer
-	lastSeen    map[string]string // last values that it knows
-	lastSuccess time.Duration     // begin of the last operation that succeeded; simulation.mu guards it
+	lastSeen    map[string]string // the last value that the user saw for each key
+	lastSuccess time.Duration     // start of the last successful operation; guarded by simulation.mu
 }
 
-// newUser returns a user who knows only the machines that are there.
+// newUser returns a user whose endpoints are the machines that exist right now.
 func (s *simulation) newUser(number int) *user {
 	u := &user{
-		s: s, name: fmt.Sprintf("127.0.2.%d", number), rng: rand.New(rand.NewPCG(s.seed, 1000+uint64(number))),
+		s:        s,
+		name:     fmt.Sprintf("127.0.2.%d", number),
+		rng:      rand.New(rand.NewPCG(s.seed, 1000+uint64(number))),
 		lastSeen: map[string]string{},
 	}
 	u.client = s.newClient(u.name, u.rng, s.allMachines()...)
@@ -62,13 +66,15 @@ func (s *simulation) newUser(number int) *user {
 	return u
 }
 
-// run makes operations until ctx ends, and returns after the answer to the last one.
+// run runs operations until ctx is done, and waits for the last one to complete. A third of the
+// users write through a session.
 func (u *user) run(ctx context.Context) {
 	defer u.client.Close() //nolint:errcheck // always nil
-	for wants := u.rng.IntN(3) == 0; wants && ctx.Err() == nil; {
-		attempt, cancel := context.WithTimeout(ctx, 5*time.Second)
-		if session, err := u.client.OpenSession(attempt, 0); err == nil {
-			u.writer, wants = session, false
+	for needsSession := u.rng.IntN(3) == 0; needsSession && ctx.Err() == nil; {
+		attemptCtx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		if session, err := u.client.OpenSession(attemptCtx, 0); err == nil {
+			u.writer = session
+			needsSession = false
 		}
 		cancel()
 	}
@@ -77,21 +83,28 @@ func (u *user) run(ctx context.Context) {
 		if u.s.rollingRestartSince.Load() > 0 {
 			timeout = 10 * time.Second
 		}
-		attempt, cancel := context.WithTimeout(context.Background(), timeout)
-		if how := client.ReadMode(u.rng.IntN(3)); u.rng.IntN(20) == 0 {
-			_ = u.scan(attempt, how)
+		attemptCtx, cancel := context.WithTimeout(context.Background(), timeout)
+		if mode := client.ReadMode(u.rng.IntN(3)); u.rng.IntN(20) == 0 {
+			_ = u.scan(attemptCtx, mode)
 		} else {
-			u.runOperation(attempt, fmt.Sprintf("%s.%d", u.name, count), how)
+			u.runOperation(attemptCtx, fmt.Sprintf("%s.%d", u.name, count), mode)
 		}
 		cancel()
 		_ = testutil.Sleep(ctx, time.Duration(u.rng.Int64N(int64(u.s.maxThinkTime))))
 	}
 }
 
-// runOperation makes one operation, perhaps with this new value.
-func (u *user) runOperation(ctx context.Context, value string, how client.ReadMode) {
-	o := operation{client: u.name, key: fmt.Sprint("k", u.rng.IntN(u.s.keys)), value: absent, got: absent, call: u.s.now()}
-	if o.expect = u.lastSeen[o.key]; o.expect == "" {
+// runOperation runs one random operation. If that is a write, it uses the given unique value.
+func (u *user) runOperation(ctx context.Context, value string, mode client.ReadMode) {
+	o := operation{
+		client: u.name,
+		key:    fmt.Sprint("k", u.rng.IntN(u.s.keys)),
+		value:  absent,
+		got:    absent,
+		call:   u.s.now(),
+	}
+	o.expect = u.lastSeen[o.key]
+	if o.expect == "" {
 		o.expect = absent
 	}
 	if u.rng.IntN(20) == 0 {
@@ -101,10 +114,12 @@ func (u *user) runOperation(ctx context.Context, value string, how client.ReadMo
 	var r interface{ GetRevision() uint64 }
 	switch p := u.rng.IntN(100); {
 	case p < 35:
-		o.kind, o.value = put, value
+		o.kind = put
+		o.value = value
 		r, err = u.writer.Put(ctx, []byte(o.key), []byte(value))
 	case p < 60:
-		o.kind, o.value = swap, value
+		o.kind = swap
+		o.value = value
 		req := &kvv1.CompareAndSwapRequest{Key: []byte(o.key), Value: []byte(value), ExpectAbsent: o.expect == absent}
 		if !req.GetExpectAbsent() {
 			req.Expect = []byte(o.expect)
@@ -115,7 +130,7 @@ func (u *user) runOperation(ctx context.Context, value string, how client.ReadMo
 		r, err = u.writer.Delete(ctx, []byte(o.key))
 	default:
 		o.kind = get
-		r, err = u.client.Get(ctx, []byte(o.key), how)
+		r, err = u.client.Get(ctx, []byte(o.key), mode)
 	}
 	o.setResult(r)
 	u.record(o, err)
@@ -128,14 +143,19 @@ func (u *user) runOperation(ctx context.Context, value string, how client.ReadMo
 	}
 }
 
-// record adds an operation to the history, unless it certainly had no effect.
+// record adds an operation to the history, unless it definitely had no effect.
 func (u *user) record(o operation, err error) {
 	s := u.s
-	o.returned, o.unknown = s.now(), err != nil
+	o.returned = s.now()
+	o.unknown = err != nil
 	s.logf("%v %v", o, err)
-	if since := time.Duration(s.rollingRestartSince.Load()); since > 0 && o.call > since && err != nil && status.Code(err) != codes.InvalidArgument {
-		s.failf("a planned stop disturbs %s: %s %s: %v", u.name, o.kind, o.key, err)
+
+	restartSince := time.Duration(s.rollingRestartSince.Load())
+	duringRestart := restartSince > 0 && o.call > restartSince
+	if duringRestart && err != nil && status.Code(err) != codes.InvalidArgument {
+		s.failf("an operation of %s failed during a rolling restart: %s %s: %v", u.name, o.kind, o.key, err)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil {
@@ -146,19 +166,21 @@ func (u *user) record(o operation, err error) {
 	}
 }
 
-// scan reads all keys at once, and records a read of each.
-func (u *user) scan(ctx context.Context, how client.ReadMode) error {
-	began, found := u.s.now(), map[string]*kvv1.KeyValue{}
-	for item, err := range u.client.Scan(ctx, &kvv1.ScanRequest{Prefix: []byte("k"), Limit: 2}, how) {
+// scan reads all keys with one scan, and records a get for each of them.
+func (u *user) scan(ctx context.Context, mode client.ReadMode) error {
+	start := u.s.now()
+	found := map[string]*kvv1.KeyValue{}
+	for item, err := range u.client.Scan(ctx, &kvv1.ScanRequest{Prefix: []byte("k"), Limit: 2}, mode) {
 		if err != nil {
 			return err
 		}
 		found[string(item.GetKey())] = item
 	}
 	for i := range u.s.keys {
-		o := operation{client: u.name, kind: get, key: fmt.Sprint("k", i), value: absent, got: absent, call: began}
+		o := operation{client: u.name, kind: get, key: fmt.Sprint("k", i), value: absent, got: absent, call: start}
 		if item := found[o.key]; item != nil {
-			o.got, o.version = string(item.GetValue()), item.GetVersion()
+			o.got = string(item.GetValue())
+			o.version = item.GetVersion()
 		}
 		u.record(o, nil)
 	}

@@ -18,22 +18,25 @@ const (
 	del  = "delete"
 	swap = "swap"
 
-	absent  = "-" // no value
-	omitted = "?" // a large value that a repeated answer leaves out
+	absent  = "-" // stands for the value of a key that does not exist
+	omitted = "?" // stands for a large value that the response to a retry leaves out
 )
 
-// operation is a call on one key with its answer.
+// operation is a call on one key, together with its response.
 type operation struct {
-	client, kind, key string
-	value             string // to write; values are never written twice
-	expect            string // by swap
-	call, returned    time.Duration
-	unknown           bool // a write without an answer
+	client   string
+	kind     string
+	key      string
+	value    string // the value to write, which is unique
+	expect   string // the value that a swap expects
+	call     time.Duration
+	returned time.Duration
+	unknown  bool // whether this is a write with an unknown outcome
 
-	ok       bool   // the swap matched, or the deleted key was there
-	got      string // by get, or by swap without a match
-	version  uint64
-	revision uint64 // of the store; 0 is unknown
+	ok       bool   // whether the swap succeeded, or the deleted key existed
+	got      string // the value returned by a get or a failed swap
+	version  uint64 // the key's version
+	revision uint64 // the store's revision, or 0 if unknown
 }
 
 func (o operation) String() string {
@@ -42,10 +45,11 @@ func (o operation) String() string {
 		end = "unknown"
 	}
 	return fmt.Sprintf("%.4f-%s %s: %s %s value=%s expect=%s ok=%v got=%s version=%d revision=%d",
-		o.call.Seconds(), end, o.client, o.kind, o.key, truncate(o.value), truncate(o.expect), o.ok, truncate(o.got), o.version, o.revision)
+		o.call.Seconds(), end, o.client, o.kind, o.key,
+		truncate(o.value), truncate(o.expect), o.ok, truncate(o.got), o.version, o.revision)
 }
 
-// setResult takes the answer from a response.
+// setResult copies the result of the operation from its response.
 func (o *operation) setResult(response interface{ GetRevision() uint64 }) {
 	o.revision = response.GetRevision()
 	switch r := response.(type) {
@@ -54,9 +58,12 @@ func (o *operation) setResult(response interface{ GetRevision() uint64 }) {
 	case *kvv1.DeleteResponse:
 		o.ok = r.GetDeleted()
 	case *kvv1.GetResponse:
-		o.version, o.got = r.GetVersion(), valueOf(r.GetFound(), r.GetValue())
+		o.version = r.GetVersion()
+		o.got = valueOf(r.GetFound(), r.GetValue())
 	case *kvv1.CompareAndSwapResponse:
-		o.ok, o.version, o.got = r.GetSucceeded(), r.GetVersion(), valueOf(r.GetFound(), r.GetValue())
+		o.ok = r.GetSucceeded()
+		o.version = r.GetVersion()
+		o.got = valueOf(r.GetFound(), r.GetValue())
 		if r.GetValueOmitted() {
 			o.got = omitted
 		}
@@ -72,22 +79,23 @@ func valueOf(found bool, value []byte) string {
 
 func truncate(s string) string { return s[:min(len(s), 24)] }
 
-// keyState is the state of a key. Each write adds 1 to its version, so a write that is applied twice shows.
+// keyState is the model's state of one key. Each write increments the version, which exposes a
+// write that is applied twice.
 type keyState struct {
 	value   string
 	version uint64
 }
 
-// step returns whether an answer is right, and the state after the operation.
+// step reports whether an operation's response is possible in state k, and returns the next state.
 func (k keyState) step(o operation) (bool, keyState) {
-	written := keyState{o.value, k.version + 1}
+	written := keyState{value: o.value, version: k.version + 1}
 	switch o.kind {
 	case get:
 		return o.got == k.value && o.version == k.version, k
 	case put:
 		return o.unknown || o.version == written.version, written
 	case del:
-		return o.unknown || o.ok == (k.value != absent), keyState{absent, 0}
+		return o.unknown || o.ok == (k.value != absent), keyState{value: absent}
 	}
 	if k.value != o.expect {
 		return o.unknown || !o.ok && (o.got == k.value || o.got == omitted), k
@@ -96,12 +104,12 @@ func (k keyState) step(o operation) (bool, keyState) {
 }
 
 var model = porcupine.Model{
-	Init: func() any { return keyState{absent, 0} },
-	Step: func(s, in, _ any) (bool, any) { ok, k := s.(keyState).step(in.(operation)); return ok, k },
+	Init: func() any { return keyState{value: absent} },
+	Step: func(s, in, _ any) (bool, any) { return s.(keyState).step(in.(operation)) },
 }
 
-// checkHistory returns what is wrong with the answers of all clients.
-func checkHistory(all []operation) (faults []string) {
+// checkHistory checks the history of all users for linearizability and describes each violation.
+func checkHistory(all []operation) (violations []string) {
 	byKey := map[string][]porcupine.Operation{}
 	for i, o := range all {
 		end := int64(o.returned)
@@ -116,26 +124,30 @@ func checkHistory(all []operation) (faults []string) {
 			for _, o := range operations {
 				fmt.Fprintln(&lines, o.Input)
 			}
-			faults = append(faults, fmt.Sprintf("linearizability of %s: %s\n%s", name, result, &lines))
+			violations = append(violations, fmt.Sprintf("linearizability of %s: %s\n%s", name, result, &lines))
 		}
 	}
-	return append(faults, checkRevisions(all)...)
+	return append(violations, checkRevisions(all)...)
 }
 
-// checkRevisions checks that revisions follow real time, whatever the keys.
+// checkRevisions checks that the store's revision never goes backward in real time, across all
+// keys.
 func checkRevisions(all []operation) []string {
-	answered := slices.DeleteFunc(slices.Clone(all), func(o operation) bool { return o.unknown || o.revision == 0 })
-	byEnd := slices.SortedFunc(slices.Values(answered), func(a, b operation) int { return cmp.Compare(a.returned, b.returned) })
-	slices.SortStableFunc(answered, func(a, b operation) int { return cmp.Compare(a.call, b.call) })
-	var newest operation
-	for _, o := range answered {
+	completed := slices.DeleteFunc(slices.Clone(all), func(o operation) bool { return o.unknown || o.revision == 0 })
+	byEnd := slices.SortedFunc(slices.Values(completed), func(a, b operation) int {
+		return cmp.Compare(a.returned, b.returned)
+	})
+	slices.SortStableFunc(completed, func(a, b operation) int { return cmp.Compare(a.call, b.call) })
+
+	var newest operation // has the highest revision of all operations that returned before o was called
+	for _, o := range completed {
 		for ; len(byEnd) > 0 && byEnd[0].returned < o.call; byEnd = byEnd[1:] {
 			if byEnd[0].revision > newest.revision {
 				newest = byEnd[0]
 			}
 		}
 		if o.revision < newest.revision {
-			return []string{fmt.Sprintf("an answer is older than an earlier one:\n%v\n%v", newest, o)}
+			return []string{fmt.Sprintf("an operation saw a lower revision than an earlier one:\n%v\n%v", newest, o)}
 		}
 	}
 	return nil

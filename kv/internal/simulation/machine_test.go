@@ -18,29 +18,29 @@ import (
 
 var errPowerOff = errors.New("the power is off")
 
-// machine runs one node at a time.
+// machine is a simulated host with a disk. It runs one node at a time.
 type machine struct {
 	s                 *simulation
 	host              string
 	rng               *rand.Rand
-	syncDelay         atomic.Int64 // extra duration of an fsync
-	opsUntilPowerLoss atomic.Int64 // disk operations until the power fails; 0 is never
-	failSync          atomic.Bool  // each fsync fails, which ends the node
+	syncDelay         atomic.Int64 // extra latency of each fsync, in nanoseconds
+	opsUntilPowerLoss atomic.Int64 // disk operations until the power fails; 0 means never
+	failSync          atomic.Bool  // whether each fsync fails, which is fatal to the node
 
-	lifecycleLock chan struct{} // full while the node starts or stops; guards the fields below
-	id            uint64        // of the node; 0 lets it choose
+	lifecycleLock chan struct{} // held while the node starts or stops; guards this group
+	id            uint64        // the node's ID, or 0 to let the node choose one
 	disk          *storagetest.FS
 	process       *process // nil while the node is down
 
-	removed  atomic.Bool // its node is removed from the cluster
-	lostData atomic.Bool // its node has lost its data, and must end
+	removed  atomic.Bool // whether the node is being or has been removed from the cluster
+	lostData atomic.Bool // whether the node has lost its data and is expected to exit
 }
 
-// process is the life of a process.
+// process is one run of a node, from its start to its exit.
 type process struct {
 	node       *node.Node
-	dead       atomic.Bool
-	crashImage *storagetest.FS // after a power cut
+	dead       atomic.Bool     // whether the process was killed or lost power
+	crashImage *storagetest.FS // the contents of the disk after a power failure
 }
 
 // newMachine returns a machine with an empty disk.
@@ -49,8 +49,12 @@ func (s *simulation) newMachine(id uint64) *machine {
 	defer s.mu.Unlock()
 	number := len(s.machines) + 1
 	m := &machine{
-		s: s, host: fmt.Sprintf("127.0.1.%d", number), id: id, disk: storagetest.New(),
-		rng: rand.New(rand.NewPCG(s.seed, uint64(number))), lifecycleLock: make(chan struct{}, 1),
+		s:             s,
+		host:          fmt.Sprintf("127.0.1.%d", number),
+		id:            id,
+		disk:          storagetest.New(),
+		rng:           rand.New(rand.NewPCG(s.seed, uint64(number))),
+		lifecycleLock: make(chan struct{}, 1),
 	}
 	s.machines = append(s.machines, m)
 	return m
@@ -58,7 +62,7 @@ func (s *simulation) newMachine(id uint64) *machine {
 
 func (m *machine) address() string { return m.host + ":1" }
 
-// withLock runs f while the node neither starts nor stops.
+// withLock runs f while the node can neither start nor stop.
 func (m *machine) withLock(f func()) {
 	m.lifecycleLock <- struct{}{}
 	defer func() { <-m.lifecycleLock }()
@@ -75,13 +79,13 @@ func (m *machine) node() (n *node.Node) {
 	return n
 }
 
-// nodeID returns the id of the machine's node.
+// nodeID returns the ID of the machine's node.
 func (m *machine) nodeID() (id uint64) {
 	m.withLock(func() { id = m.id })
 	return id
 }
 
-// start starts a node, unless one runs.
+// start starts the machine's node, unless it is already running.
 func (m *machine) start() {
 	m.lifecycleLock <- struct{}{}
 	defer func() { <-m.lifecycleLock }()
@@ -89,16 +93,17 @@ func (m *machine) start() {
 		return
 	}
 	m.s.net.Disconnect(m.host, false)
-	r, disk := new(process), m.disk
+	p := new(process)
+	disk := m.disk
 	disk.BeforeOp = func(o storagetest.Op) error {
 		if o.Kind == "sync" || o.Kind == "syncdir" {
 			time.Sleep(rand.N(3*time.Millisecond) + time.Duration(m.syncDelay.Load()))
 		}
 		if m.opsUntilPowerLoss.Load() > 0 && m.opsUntilPowerLoss.Add(-1) == 0 {
-			m.cutPower(r, disk)
+			m.cutPower(p, disk)
 		}
 		switch {
-		case r.dead.Load():
+		case p.dead.Load():
 			return errPowerOff
 		case o.Kind == "sync" && m.failSync.Load():
 			return syscall.EIO
@@ -107,77 +112,91 @@ func (m *machine) start() {
 	}
 	dial := m.s.net.Dialer(m.host)
 	o := node.Options{
-		Config: node.DefaultConfig(), ClientDial: dial, PeerDial: dial,
-		ClientListener: m.s.net.Listen(m.address()), PeerListener: m.s.net.Listen(m.host + ":2"),
-		Logger: slog.New(slog.NewTextHandler(m, nil)),
+		Config:         node.DefaultConfig(),
+		ClientDial:     dial,
+		PeerDial:       dial,
+		ClientListener: m.s.net.Listen(m.address()),
+		PeerListener:   m.s.net.Listen(m.host + ":2"),
+		Logger:         slog.New(slog.NewTextHandler(m, nil)),
 	}
 	testhook.SetNodeFS(&o, disk)
 	c := &o.Config
-	c.ID, c.Addr, c.PeerAddr, c.Advertise, c.AdvertisePeer = m.id, m.address(), m.host+":2", m.address(), m.host+":2"
-	c.Storage, c.DataDir, c.StreamWorkers = node.StorageWAL, "/data", 2
+	c.ID = m.id
+	c.Addr = m.address()
+	c.PeerAddr = m.host + ":2"
+	c.Advertise = m.address()
+	c.AdvertisePeer = m.host + ":2"
+	c.Storage = node.StorageWAL
+	c.DataDir = "/data"
+	c.StreamWorkers = 2
 	m.s.configure(m, c)
 	n, err := node.New(o)
 	if err == nil {
-		r.node, m.process, m.id = n, r, n.ID()
+		p.node = n
+		m.process = p
+		m.id = n.ID()
 		err = n.Start()
 	}
 	if err == nil {
-		m.s.logf("%s runs node %d", m.host, m.id)
-		go m.watch(r)
+		m.s.logf("%s is running node %d", m.host, m.id)
+		go m.watch(p)
 		return
 	}
-	if !r.dead.Load() && !m.failSync.Load() {
-		m.s.failf("%s does not start: %v", m.host, err)
+	if !p.dead.Load() && !m.failSync.Load() {
+		m.s.failf("%s failed to start: %v", m.host, err)
 	}
-	m.s.net.Disconnect(m.host, r.dead.Load())
-	m.clearProcess(r)
+	m.s.net.Disconnect(m.host, p.dead.Load())
+	m.clearProcess(p)
 }
 
-// watch finds nodes that end by themselves.
-func (m *machine) watch(r *process) {
-	<-r.node.Done()
-	err := r.node.Err()
-	if r.dead.Load() || err == nil {
+// watch waits for a node to exit, and records a failure unless an injected fault explains the exit.
+func (m *machine) watch(p *process) {
+	<-p.node.Done()
+	err := p.node.Err()
+	if p.dead.Load() || err == nil {
 		return
 	}
-	m.s.logf("node %d ended: %v", r.node.ID(), err)
-	if errors.Is(err, node.ErrRemoved) && m.removed.Load() || errors.Is(err, syscall.EIO) && m.failSync.Load() ||
-		strings.Contains(err.Error(), "restarted without its data") && m.lostData.Load() {
-		return
+	m.s.logf("node %d exited: %v", p.node.ID(), err)
+
+	wasRemoved := errors.Is(err, node.ErrRemoved) && m.removed.Load()
+	diskFailed := errors.Is(err, syscall.EIO) && m.failSync.Load()
+	lostData := strings.Contains(err.Error(), "restarted without its data") && m.lostData.Load()
+	if !wasRemoved && !diskFailed && !lostData {
+		m.s.failf("node %d exited unexpectedly: %v", p.node.ID(), err)
 	}
-	m.s.failf("node %d ended: %v", r.node.ID(), err)
 }
 
-// cutPower takes the power from a machine. Its disk keeps what was synced, and perhaps more.
-func (m *machine) cutPower(r *process, disk *storagetest.FS) {
-	if r.dead.Swap(true) {
+// cutPower simulates a power failure. The disk keeps everything that was synced, and a random part
+// of the rest.
+func (m *machine) cutPower(p *process, disk *storagetest.FS) {
+	if p.dead.Swap(true) {
 		return
 	}
 	m.opsUntilPowerLoss.Store(0)
 	m.s.mu.Lock()
 	percent := []int{0, 0, 50, 100}[m.rng.IntN(4)]
-	if m.s.settings["sync"] == "never" { // which does not survive power cuts
+	if m.s.settings["sync"] == "never" { // this setting is not meant to survive a power failure
 		percent = 100
 	}
-	r.crashImage = disk.Crash(percent, m.rng)
+	p.crashImage = disk.Crash(percent, m.rng)
 	m.s.mu.Unlock()
 	m.s.net.Disconnect(m.host, true)
-	m.s.logf("%s loses its power", m.host)
+	m.s.logf("%s loses power", m.host)
 }
 
-// Ways to end a node.
+// The ways to stop a node, worded for the event log.
 const (
-	stopped  = "is stopped"      // by SIGTERM
-	killed   = "is killed"       // by SIGKILL
-	powerOff = "is switched off" // with its machine
+	stopped  = "is stopped"     // gracefully, as by SIGTERM
+	killed   = "is killed"      // as by SIGKILL
+	powerOff = "is powered off" // together with its machine
 )
 
-// stop ends the node.
+// stop stops the node in one of the ways above, if it is running.
 func (m *machine) stop(how string) {
 	m.lifecycleLock <- struct{}{}
 	defer func() { <-m.lifecycleLock }()
-	r := m.process
-	if r == nil {
+	p := m.process
+	if p == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -185,43 +204,46 @@ func (m *machine) stop(how string) {
 	switch how {
 	case killed:
 		cancel()
-		if !r.dead.Swap(true) {
+		if !p.dead.Swap(true) {
 			m.disk.Kill()
 		}
 	case powerOff:
 		cancel()
-		m.cutPower(r, m.disk)
+		m.cutPower(p, m.disk)
 	}
 	if how != stopped {
 		m.s.net.Disconnect(m.host, how == powerOff)
 	}
-	_ = r.node.Stop(ctx) // watch reports its error
+	_ = p.node.Stop(ctx) // watch reports its error
 	m.s.net.Disconnect(m.host, how == powerOff)
-	m.clearProcess(r)
+	m.clearProcess(p)
 }
 
-// clearProcess ends a run. After a power cut the machine has another disk content.
-func (m *machine) clearProcess(r *process) {
+// clearProcess forgets a process that has exited. After a power failure, it replaces the disk with
+// what has survived.
+func (m *machine) clearProcess(p *process) {
 	m.process = nil
-	if r.crashImage != nil {
-		m.disk = r.crashImage
+	if p.crashImage != nil {
+		m.disk = p.crashImage
 	}
 }
 
-// wipe takes all data from the machine, which gets another node.
+// wipe powers the machine off and gives it an empty disk and a new node ID.
 func (m *machine) wipe(id uint64) {
 	m.s.logf("%s gets an empty disk", m.host)
 	for empty := false; !empty; {
 		m.stop(powerOff)
 		m.withLock(func() {
-			if empty = m.process == nil; empty { // else it was started meanwhile
-				m.disk, m.id = storagetest.New(), id
+			empty = m.process == nil // otherwise the node was restarted in the meantime
+			if empty {
+				m.disk = storagetest.New()
+				m.id = id
 			}
 		})
 	}
 }
 
-// Write adds a line that the node logs to the events.
+// Write adds a line from the node's log to the simulation's events.
 func (m *machine) Write(line []byte) (int, error) {
 	m.s.logf("  %s: %s", m.host, strings.TrimSpace(string(line)))
 	return len(line), nil

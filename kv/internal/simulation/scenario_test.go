@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -15,16 +14,26 @@ import (
 	"raftlab/kv/node"
 )
 
-// settingChoices are values of settings that a simulation may have instead of the defaults.
+// settingChoices lists the non-default values that a simulation may choose for each setting.
 var settingChoices = map[string][]string{
-	"peer-transport": {"unary"}, "lanes": {"shared"}, "chunking": {"raft", "reactive"}, "codec": {"proto"},
-	"compression": {"gzip"}, "batching": {"none", "linger"}, "packing": {"entry"}, "grpc-server": {"inline"},
-	"peer-fast-path":   {"off"},
-	"max-message-size": {"16KiB", "64KiB"}, "snapshot-rate": {"20KiB/s", "1MiB/s"},
-	"snapshot-threshold-size": {"4KiB", "64KiB"}, "log-retention": {"4KiB", "64KiB"}, "election-ticks": {"5"}, "sync": {"never"},
+	"peer-transport":          {"unary"},
+	"lanes":                   {"shared"},
+	"chunking":                {"raft", "reactive"},
+	"codec":                   {"proto"},
+	"compression":             {"gzip"},
+	"batching":                {"none", "linger"},
+	"packing":                 {"entry"},
+	"grpc-server":             {"inline"},
+	"peer-fast-path":          {"off"},
+	"max-message-size":        {"16KiB", "64KiB"},
+	"snapshot-rate":           {"20KiB/s", "1MiB/s"},
+	"snapshot-threshold-size": {"4KiB", "64KiB"},
+	"log-retention":           {"4KiB", "64KiB"},
+	"election-ticks":          {"5"},
+	"sync":                    {"never"},
 }
 
-// configure sets what is the same on all nodes.
+// configure applies the simulation's settings to the configuration of a node.
 func (s *simulation) configure(m *machine, c *node.Config) {
 	for name, value := range s.settings {
 		if err := c.Set(name, value); err != nil {
@@ -34,17 +43,18 @@ func (s *simulation) configure(m *machine, c *node.Config) {
 	if s.settings["log-retention"] != "" {
 		c.LogRetentionEntries = 20
 	}
-	var first []string
+	var addresses []string
 	for _, i := range m.rng.Perm(s.joinCount) {
-		first = append(first, fmt.Sprintf("127.0.1.%d:1", i+1))
+		addresses = append(addresses, fmt.Sprintf("127.0.1.%d:1", i+1))
 	}
-	c.Join = strings.Join(first, ",")
+	c.Join = strings.Join(addresses, ",")
 }
 
-// run is the whole simulation.
-func (s *simulation) run() {
-	s.net = testutil.NewNetwork()
-	s.keys, s.maxValueSize, s.maxThinkTime = 1+s.rng.IntN(8), 100, time.Duration(50+s.rng.IntN(300))*time.Millisecond
+// chooseParameters chooses the workload and the settings, and returns the number of nodes.
+func (s *simulation) chooseParameters() (nodes int) {
+	s.keys = 1 + s.rng.IntN(8)
+	s.maxValueSize = 100
+	s.maxThinkTime = time.Duration(50+s.rng.IntN(300)) * time.Millisecond
 	s.settings = map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(settingChoices)) {
 		if values := settingChoices[name]; s.rng.IntN(3) == 0 {
@@ -54,85 +64,114 @@ func (s *simulation) run() {
 	if s.rng.IntN(4) == 0 {
 		s.maxValueSize = 200 << 10
 	}
-	count := 2 + s.rng.IntN(4)
+	nodes = 2 + s.rng.IntN(4)
 	if s.rng.IntN(3) == 0 {
-		s.joinCount = count
+		s.joinCount = nodes
 	}
-	s.logf("%d nodes, join %d, keys %d, values of %d bytes, settings %v", count, s.joinCount, s.keys, s.maxValueSize, s.settings)
-	var starts, work sync.WaitGroup
-	for i := range count {
+	s.logf("nodes=%d join=%d keys=%d max-value-size=%d settings=%v",
+		nodes, s.joinCount, s.keys, s.maxValueSize, s.settings)
+	return nodes
+}
+
+// run runs the whole scenario.
+func (s *simulation) run() {
+	s.net = testutil.NewNetwork()
+
+	// Start the nodes at random times, along with the users and the administrator.
+	var machines, users sync.WaitGroup
+	for i := range s.chooseParameters() {
 		id := uint64(i + 1)
 		if s.joinCount > 0 && s.rng.IntN(2) == 0 {
 			id = 0
 		}
-		m, delay := s.newMachine(id), time.Duration(s.rng.Int64N(int64(2*time.Second)))
-		starts.Go(func() { time.Sleep(delay); m.start() })
+		m := s.newMachine(id)
+		delay := time.Duration(s.rng.Int64N(int64(2 * time.Second)))
+		machines.Go(func() {
+			time.Sleep(delay)
+			m.start()
+		})
 	}
-	working, rest := context.WithCancel(context.Background())
+	usersCtx, stopUsers := context.WithCancel(context.Background())
 	for i := range 2 + s.rng.IntN(4) {
 		u := s.newUser(i + 1)
-		work.Go(func() { u.run(working) })
+		users.Go(func() { u.run(usersCtx) })
 	}
 	a := s.newAdministrator()
-	faults, calm := context.WithTimeout(context.Background(), time.Duration(10+s.rng.IntN(20))*time.Second)
-	defer calm()
+	faultsCtx, stopFaults := context.WithTimeout(context.Background(), time.Duration(10+s.rng.IntN(20))*time.Second)
+	defer stopFaults()
 	done := make(chan struct{})
-	go func() { a.run(faults); close(done) }()
-	starts.Wait()
-	s.injectFaults(faults)
+	go func() {
+		a.run(faultsCtx)
+		close(done)
+	}()
+	machines.Wait()
+
+	// Inject faults for a while, and then expect the cluster to recover.
+	s.injectFaults(faultsCtx)
 	s.heal()
 	select {
 	case <-done:
 	case <-time.After(2 * time.Minute):
-		s.failf("2 minutes after the last fault, a change of members has not ended")
+		s.failf("a membership change was still in progress 2 minutes after the last fault")
 		a.cancel()
 		<-done
 	}
 	s.waitAvailable("after the last fault")
+
 	s.tolerateOneFault()
 	s.rollingRestart()
 	if s.joinCount == 0 && s.rng.IntN(4) == 0 {
 		a.migrate()
-		s.waitAvailable("on new machines")
+		s.waitAvailable("after migrating to new machines")
 	}
+
+	// Stop the load, and read the final state so that a lost write shows up in the history.
 	a.cancel()
-	rest()
-	work.Wait()
+	stopUsers()
+	users.Wait()
 	s.waitConverged(0)
-	last := s.newUser(100)
-	for _, how := range []client.ReadMode{client.ReadLinearizable, client.ReadFollower, client.ReadFollower, client.ReadFollower} {
+	s.readFinalState()
+
+	for _, m := range s.allMachines() {
+		machines.Go(func() { m.stop(stopped) })
+	}
+	machines.Wait()
+	time.Sleep(10 * time.Second) // until nothing is in flight
+}
+
+// readFinalState scans all keys on the leader, and then several times with follower reads.
+func (s *simulation) readFinalState() {
+	u := s.newUser(100)
+	modes := []client.ReadMode{client.ReadLinearizable, client.ReadFollower, client.ReadFollower, client.ReadFollower}
+	for _, mode := range modes {
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-		if err := last.scan(ctx, how); err != nil {
-			s.failf("the last scan: %v", err)
+		if err := u.scan(ctx, mode); err != nil {
+			s.failf("the final scan failed: %v", err)
 		}
 		cancel()
 	}
-	_ = last.client.Close()
-	for _, m := range s.allMachines() {
-		starts.Go(func() { m.stop(stopped) })
-	}
-	starts.Wait()
-	time.Sleep(10 * time.Second) // until nothing is on its way
+	_ = u.client.Close()
 }
 
-// waitAvailable waits until each user had an answer to an operation that began after this moment.
+// waitAvailable isWaiting until every user has completed an operation that started after this call.
 func (s *simulation) waitAvailable(when string) {
 	from := s.now()
-	waits := func(u *user) bool { return u.lastSuccess < from }
+	isWaiting := func(u *user) bool { return u.lastSuccess < from }
 	for range 60 {
 		time.Sleep(time.Second)
 		s.mu.Lock()
-		waiting := slices.ContainsFunc(s.users, waits)
+		waiting := slices.ContainsFunc(s.users, isWaiting)
 		s.mu.Unlock()
 		if !waiting {
 			return
 		}
 	}
-	s.failf("some user had no answer for a minute %s", when)
+	s.failf("a user could not complete an operation for a minute %s", when)
 }
 
-// members returns the machines that are not being removed, and the smallest number of voters that any of their nodes
-// knows; 0 if one is down or has no leader.
+// members returns the machines that are not being removed, and the smallest number of voters in any
+// of their memberships. That number is 0 if a node is down, has no leader or is in a joint
+// configuration.
 func (s *simulation) members() (machines []*machine, voters int) {
 	voters = 100
 	for _, m := range s.allMachines() {
@@ -149,20 +188,22 @@ func (s *simulation) members() (machines []*machine, voters int) {
 	return machines, voters
 }
 
-// tolerateOneFault lets one machine stay broken for a while: the others must go on without it.
+// tolerateOneFault leaves one machine broken for a while, and checks that the cluster stays
+// available without it.
 func (s *simulation) tolerateOneFault() {
 	machines, voters := s.members()
 	if voters < 3 {
 		return
 	}
-	how := s.injectFault(machines[s.rng.IntN(len(machines))])
+	fault := s.injectFault(machines[s.rng.IntN(len(machines))])
 	time.Sleep(5 * time.Second)
-	s.waitAvailable("while " + how)
+	s.waitAvailable("during this fault: " + fault)
 	s.heal()
-	s.waitAvailable("after " + how)
+	s.waitAvailable("after this fault: " + fault)
 }
 
-// rollingRestart stops and starts each node in turn. No user notices who waits ten seconds for an answer.
+// rollingRestart gracefully restarts one node after another. With a timeout of ten seconds, no user
+// may see an error.
 func (s *simulation) rollingRestart() {
 	s.waitConverged(100)
 	machines, voters := s.members()
@@ -178,15 +219,16 @@ func (s *simulation) rollingRestart() {
 	}
 }
 
-// injectFaults makes faults until ctx ends.
+// injectFaults injects and heals random faults until ctx is done.
 func (s *simulation) injectFaults(ctx context.Context) {
-	for pause := int64(100 + s.rng.IntN(3000)); testutil.Sleep(ctx, time.Duration(s.rng.Int64N(pause))*time.Millisecond) == nil; {
+	maxPauseMillis := int64(100 + s.rng.IntN(3000))
+	for testutil.Sleep(ctx, time.Duration(s.rng.Int64N(maxPauseMillis))*time.Millisecond) == nil {
 		machines := s.allMachines()
 		switch s.rng.IntN(12) {
 		case 0, 1, 2, 3:
 			s.heal()
 		case 4:
-			s.logf("all will lose their power, each at a disk operation")
+			s.logf("all machines will lose power, each during one of its next disk operations")
 			for _, m := range machines {
 				m.opsUntilPowerLoss.Store(1 + s.rng.Int64N(30))
 			}
@@ -196,8 +238,9 @@ func (s *simulation) injectFaults(ctx context.Context) {
 	}
 }
 
-// injectFault breaks something of a machine until heal, and says what.
-func (s *simulation) injectFault(m *machine) (how string) {
+// injectFault injects a random fault into a machine and returns its description. The fault lasts
+// until heal is called.
+func (s *simulation) injectFault(m *machine) (fault string) {
 	var in, out []testutil.Route
 	for _, other := range s.allMachines() {
 		if other != m {
@@ -205,52 +248,55 @@ func (s *simulation) injectFault(m *machine) (how string) {
 			out = append(out, testutil.Route{From: m.host, To: other.host})
 		}
 	}
-	one := s.rng.IntN(len(in))
+	oneInbound := in[s.rng.IntN(len(in))]
 	switch s.rng.IntN(12) {
 	case 0:
-		how = "is alone"
+		fault = "is partitioned"
 		s.net.SetLinks(testutil.Link{Partitioned: true}, append(in, out...)...)
 	case 1:
-		how = "hears no other"
+		fault = "cannot receive from any peer"
 		s.net.SetLinks(testutil.Link{Partitioned: true}, in...)
 	case 2:
-		how = "reaches no other"
+		fault = "cannot send to any peer"
 		s.net.SetLinks(testutil.Link{Partitioned: true}, out...)
 	case 3, 4:
-		how = "does not hear " + in[one].From
-		s.net.SetLinks(testutil.Link{Partitioned: true}, in[one])
+		fault = "cannot receive from " + oneInbound.From
+		s.net.SetLinks(testutil.Link{Partitioned: true}, oneInbound)
 	case 5:
-		how = "loses its connections with " + in[one].From
-		s.net.Reset(in[one])
+		fault = "loses its connections to " + oneInbound.From
+		s.net.Reset(oneInbound)
 	case 6:
-		slow := testutil.Link{Delay: time.Duration(s.rng.Int64N(int64(200 * time.Millisecond))), Bandwidth: int64(10_000 + s.rng.IntN(1_000_000))}
-		if s.settings["peer-transport"] != "" { // unary: each message waits for the answer to the one before
+		slow := testutil.Link{
+			Delay:     time.Duration(s.rng.Int64N(int64(200 * time.Millisecond))),
+			Bandwidth: int64(10_000 + s.rng.IntN(1_000_000)),
+		}
+		if s.settings["peer-transport"] != "" { // with unary RPCs, each message isWaiting for the previous response
 			slow.Delay /= 20
 		}
-		how = fmt.Sprintf("has slow links: %+v", slow)
+		fault = fmt.Sprintf("has slow links: %+v", slow)
 		s.net.SetLinks(slow, append(in, out...)...)
 	case 7:
 		m.syncDelay.Store(s.rng.Int64N(int64(2 * time.Second)))
-		how = fmt.Sprintf("has a slow disk: %v", time.Duration(m.syncDelay.Load()))
+		fault = fmt.Sprintf("has a slow disk: %v", time.Duration(m.syncDelay.Load()))
 	case 8:
 		size := s.rng.Int64N(40 << 20)
-		how = fmt.Sprintf("has a disk of %d bytes", size)
+		fault = fmt.Sprintf("has a disk capacity of %d bytes", size)
 		m.withLock(func() { m.disk.SetCapacity(size) })
 	case 9:
-		how = "can't make anything durable"
+		fault = "fails every fsync"
 		m.failSync.Store(true)
 	default:
-		how = []string{stopped, killed, powerOff}[s.rng.IntN(3)]
-		m.stop(how)
+		fault = []string{stopped, killed, powerOff}[s.rng.IntN(3)]
+		m.stop(fault)
 	}
-	how = m.host + " " + how
-	s.logf("%s", how)
-	return how
+	fault = m.host + " " + fault
+	s.logf("%s", fault)
+	return fault
 }
 
-// heal repairs everything.
+// heal removes all faults and restarts the nodes that are down.
 func (s *simulation) heal() {
-	s.logf("all is repaired")
+	s.logf("healing all faults")
 	s.net.Heal()
 	for _, m := range s.allMachines() {
 		m.syncDelay.Store(0)
@@ -264,20 +310,21 @@ func (s *simulation) heal() {
 	}
 }
 
-// waitConverged waits until all nodes are members of one cluster, and differ by no more than some entries.
-func (s *simulation) waitConverged(entries uint64) {
+// waitConverged isWaiting until all nodes are members of the same cluster, and their applied
+// indexes differ by at most maxLag.
+func (s *simulation) waitConverged(maxLag uint64) {
 	problem := ""
 	for range 600 {
-		if problem = s.describeDivergence(entries); problem == "" {
+		if problem = s.describeDivergence(maxLag); problem == "" {
 			return
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
-	s.failf("for a minute without faults: %s", problem)
+	s.failf("the cluster did not converge within a minute without faults: %s", problem)
 }
 
-// describeDivergence returns what is not so yet.
-func (s *simulation) describeDivergence(entries uint64) string {
+// describeDivergence describes why the cluster has not converged, or returns "" if it has.
+func (s *simulation) describeDivergence(maxLag uint64) string {
 	var first *node.Node
 	for _, m := range s.allMachines() {
 		n := m.node()
@@ -285,28 +332,30 @@ func (s *simulation) describeDivergence(entries uint64) string {
 		case m.removed.Load() && (n == nil || n.Err() != nil):
 			continue
 		case m.removed.Load():
-			return fmt.Sprintf("node %d was removed, and goes on", n.ID())
+			return fmt.Sprintf("node %d was removed but is still running", n.ID())
 		case n == nil:
 			return m.host + " is down"
 		}
 		if first == nil {
 			first = n
 		}
-		is, want := n.Membership(), first.Membership()
-		a, b := n.Store().View(), first.Store().View()
-		hash, wanted := a.Hash(), b.Hash()
-		index, other := a.State().Index, b.State().Index
+		membership := n.Membership()
+		firstMembership := first.Membership()
+		view := n.Store().View()
+		firstView := first.Store().View()
+		index := view.State().Index
+		firstIndex := firstView.State().Index
 		switch {
-		case is.GetClusterId() != want.GetClusterId():
-			return fmt.Sprintf("nodes %d and %d are in two clusters", n.ID(), first.ID())
-		case is.Member(n.ID()) == nil || len(is.GetVotersOutgoing()) > 0:
-			return fmt.Sprintf("node %d has the members %v", n.ID(), is)
+		case membership.GetClusterId() != firstMembership.GetClusterId():
+			return fmt.Sprintf("nodes %d and %d are in different clusters", n.ID(), first.ID())
+		case membership.Member(n.ID()) == nil || len(membership.GetVotersOutgoing()) > 0:
+			return fmt.Sprintf("node %d has the membership %v", n.ID(), membership)
 		case n.Leader() == 0:
 			return fmt.Sprintf("node %d has no leader", n.ID())
-		case index == other && !bytes.Equal(hash[:], wanted[:]):
+		case index == firstIndex && view.Hash() != firstView.Hash():
 			s.failf("nodes %d and %d have different data at index %d", n.ID(), first.ID(), index)
-		case max(index, other)-min(index, other) > entries:
-			return fmt.Sprintf("node %d has index %d, node %d %d", n.ID(), index, first.ID(), other)
+		case max(index, firstIndex)-min(index, firstIndex) > maxLag:
+			return fmt.Sprintf("node %d is at index %d, but node %d at index %d", n.ID(), index, first.ID(), firstIndex)
 		}
 	}
 	return ""

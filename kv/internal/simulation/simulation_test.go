@@ -1,10 +1,12 @@
-// Package simulation runs whole clusters in one process and in virtual time: complete nodes with their disks, the
-// network between them, users and an administrator. A seed decides about all faults.
+// Package simulation tests whole clusters under random faults, in one process and in virtual time.
+// A simulation consists of complete nodes with their disks, the network between them, users who
+// read and write, and an administrator who changes the membership. A seed determines all faults.
 //
-//	RAFTLAB_SEED=7 go test -count=1 -v ./kv/internal/simulation     # one simulation, with all events
-//	RAFTLAB_SIMULATE=10m go test -timeout 0 ./kv/internal/simulation # new ones for ten minutes
+//	RAFTLAB_SEED=7 go test -count=1 -v ./kv/internal/simulation      # run one seed and log all events
+//	RAFTLAB_SIMULATE=10m go test -timeout 0 ./kv/internal/simulation # run new seeds for ten minutes
 //
-// It does not decide when goroutines run. So a rare failure may take several attempts.
+// The seed does not control goroutine scheduling, so a rare failure may take several attempts to
+// reproduce.
 package simulation
 
 import (
@@ -37,16 +39,18 @@ func TestSimulation(t *testing.T) {
 	for seed := range uint64(5) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed) })
 	}
-	length, _ := time.ParseDuration(os.Getenv("RAFTLAB_SIMULATE"))
-	for began := time.Now(); time.Since(began) < length; {
+	duration, _ := time.ParseDuration(os.Getenv("RAFTLAB_SIMULATE"))
+	for start := time.Now(); time.Since(start) < duration; {
 		seed := uint64(rand.Uint32())
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed) })
 	}
 }
 
+// simulate runs one simulation and checks the history of its users for linearizability.
 func simulate(t *testing.T, seed uint64) {
 	cryptotest.SetGlobalRandom(t, seed)
-	// A channel of one bubble can't be used in another. Two collections empty all pools.
+	// A channel from one synctest bubble cannot be used in another. Two garbage collections empty
+	// every sync.Pool that might still hold one.
 	runtime.GC()
 	runtime.GC()
 	s := &simulation{seed: seed, rng: rand.New(rand.NewPCG(seed, 0))}
@@ -59,25 +63,27 @@ func simulate(t *testing.T, seed uint64) {
 		t.Log(strings.Join(s.events, "\n"))
 	}
 	for _, f := range s.failures {
-		t.Errorf("%s\nrepeat it: RAFTLAB_SEED=%d go test -count=1 -v ./kv/internal/simulation", f, seed)
+		t.Errorf("%s\nto reproduce: RAFTLAB_SEED=%d go test -count=1 -v ./kv/internal/simulation", f, seed)
 	}
 }
 
 // simulation is a cluster with its machines, network and users.
 type simulation struct {
 	seed      uint64
-	rng       *rand.Rand // for the goroutine that decides
+	rng       *rand.Rand // only used by the goroutine that calls run
 	startTime time.Time
 	net       *testutil.Network
 	users     []*user
 
-	settings     map[string]string // of all nodes
-	joinCount    int               // number of first members that make a cluster by themselves; 0 is none
-	keys         int               // that the users share
-	maxValueSize int               // value, in bytes
-	maxThinkTime time.Duration     // the longest between two operations of a user
+	settings     map[string]string // shared by all nodes
+	joinCount    int               // number of nodes that bootstrap with --join; 0 if init is used instead
+	keys         int               // number of keys that the users share
+	maxValueSize int               // in bytes
+	maxThinkTime time.Duration     // maximum pause between two operations of a user
 
-	rollingRestartSince atomic.Int64 // since when only planned stops happen, as in now; 0 is never
+	// rollingRestartSince is the value of now at which the rolling restart began, or 0 if none is
+	// in progress. During a rolling restart, no operation may fail.
+	rollingRestartSince atomic.Int64
 
 	mu           sync.Mutex
 	machines     []*machine
@@ -87,6 +93,7 @@ type simulation struct {
 	failures     []string
 }
 
+// now returns the virtual time since the start of the simulation.
 func (s *simulation) now() time.Duration { return time.Since(s.startTime) }
 
 func (s *simulation) allMachines() []*machine {
@@ -102,9 +109,9 @@ func (s *simulation) logf(format string, args ...any) {
 	s.events = append(s.events, fmt.Sprintf("%9.4f ", s.now().Seconds())+fmt.Sprintf(format, args...))
 }
 
-// failf records a fault of the cluster. The run goes on.
+// failf records a failure of the cluster. The simulation continues.
 func (s *simulation) failf(format string, args ...any) {
-	s.logf("FAULT: "+format, args...)
+	s.logf("FAILURE: "+format, args...)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.failures = append(s.failures, fmt.Sprintf(format, args...))
