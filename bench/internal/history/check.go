@@ -11,21 +11,29 @@ import (
 	"raftlab/bench/internal/load"
 )
 
-// Result is the result of Histories.
+// visualizeTimeout bounds the search for the linearizable prefixes that Visualize shows.
+const visualizeTimeout = 5 * time.Second
+
+// Result is the result of Check.
 type Result struct {
-	Keys            int // with two operations or more: a single one proves nothing
-	Operations      int // that were recorded
-	UnknownOutcomes int // among them
-	// Violations are the indices of histories that are not linearizable. Undecided are the ones
-	// that took too long to check.
-	Violations, TimedOut []int
+	// Keys is the number of histories with at least two operations. Shorter ones are skipped,
+	// because they are trivially linearizable.
+	Keys int
+	// Operations is the total number of operations in those histories.
+	Operations int
+	// UnknownOutcomes is how many of those operations received no response.
+	UnknownOutcomes int
+	// Violations holds the indexes of the histories that are not linearizable.
+	Violations []int
+	// TimedOut holds the indexes of the histories that could not be checked in time.
+	TimedOut []int
 }
 
-// Check checks histories one by one, within limit in all.
-func Check(all []load.History, limit time.Duration) Result {
+// Check checks each history for linearizability. The timeout applies to all of them together.
+func Check(histories []load.History, timeout time.Duration) Result {
 	var r Result
-	deadline := time.Now().Add(limit)
-	for i, h := range all {
+	deadline := time.Now().Add(timeout)
+	for i, h := range histories {
 		if len(h.Accesses) < 2 {
 			continue
 		}
@@ -36,12 +44,13 @@ func Check(all []load.History, limit time.Duration) Result {
 				r.UnknownOutcomes++
 			}
 		}
-		left := time.Until(deadline)
-		if left <= 0 { // 0 would mean no limit
+
+		remaining := time.Until(deadline)
+		if remaining <= 0 { // Porcupine would take 0 to mean no timeout
 			r.TimedOut = append(r.TimedOut, i)
 			continue
 		}
-		switch porcupine.CheckOperationsTimeout(model, toOperations(h), left) {
+		switch porcupine.CheckOperationsTimeout(model, toOperations(h), remaining) {
 		case porcupine.Illegal:
 			r.Violations = append(r.Violations, i)
 		case porcupine.Unknown:
@@ -52,54 +61,62 @@ func Check(all []load.History, limit time.Duration) Result {
 	return r
 }
 
-// Visualize writes porcupine's picture of a history: an HTML page with its longest linearizable parts.
-// The search for them ends after five seconds.
+// Visualize writes Porcupine's visualization of a history to w: an HTML page that shows the longest
+// linearizable prefixes found within five seconds. It returns any error from writing the page.
 func Visualize(w io.Writer, h load.History) error {
-	_, info := porcupine.CheckOperationsVerbose(model, toOperations(h), 5*time.Second)
+	_, info := porcupine.CheckOperationsVerbose(model, toOperations(h), visualizeTimeout)
 	return porcupine.Visualize(model, info, w)
 }
 
-// keyState is the state of one key. Its zero value is unknown, as before the first operation.
+// keyState is the model's state of one key. The zero value means that nothing is known, as before
+// the first operation.
 type keyState struct {
-	// revision is the key's revision, or 0 if the key does not exist. It is a lower bound unless
-	// exact.
+	// revision is the key's modification revision, or 0 if the key does not exist. Unless exact is
+	// set, it is only a lower bound.
 	revision uint64
 	exact    bool
-	value    uint64 // load.HashValue; 0 if unknown
+	value    uint64 // hash of the value (see load.HashValue), or 0 if unknown
 }
 
-// step applies an operation to a state. It returns false if the answer is impossible there.
+// step reports whether an operation's response is possible in state s, and returns the next state.
 func (s keyState) step(a load.Access) (bool, keyState) {
-	answered := a.Return != load.Never
+	hasRevision := a.Return != load.Never
 	if a.Revision == load.NoRevision {
-		answered, a.Revision = false, max(s.revision, 1)
+		// The store does not report revisions, so assume one that is consistent with the state.
+		hasRevision = false
+		a.Revision = max(s.revision, 1)
 	}
+
 	switch {
-	case a.Kind == load.Put && answered:
-		return a.Revision > s.revision, keyState{a.Revision, true, a.ValueHash}
+	case a.Kind == load.Put && hasRevision:
+		return a.Revision > s.revision, keyState{revision: a.Revision, exact: true, value: a.ValueHash}
 	case a.Kind == load.Put:
-		return true, keyState{s.revision + 1, false, a.ValueHash}
+		return true, keyState{revision: s.revision + 1, value: a.ValueHash}
 	case !a.Found:
 		return s.revision == 0, keyState{exact: true}
 	}
-	sameRevision := a.Revision == s.revision || !s.exact && a.Revision > s.revision
-	sameValue := s.value == 0 || a.ValueHash == 0 || a.ValueHash == s.value
-	return a.Revision > 0 && sameRevision && sameValue, keyState{a.Revision, true, cmp.Or(s.value, a.ValueHash)}
+
+	revisionMatches := a.Revision == s.revision || !s.exact && a.Revision > s.revision
+	valueMatches := s.value == 0 || a.ValueHash == 0 || a.ValueHash == s.value
+	next := keyState{revision: a.Revision, exact: true, value: cmp.Or(s.value, a.ValueHash)}
+	return a.Revision > 0 && revisionMatches && valueMatches, next
 }
 
+// model is the sequential specification of one key. A load.Access serves as both the input and the
+// output of an operation. Values are described by the first 16 bits of their hash.
 var model = porcupine.Model{
 	Init: func() any { return keyState{} },
 	Step: func(s, a, _ any) (bool, any) { return s.(keyState).step(a.(load.Access)) },
 	DescribeOperation: func(in, _ any) string {
 		switch a := in.(load.Access); {
 		case a.Kind == load.Put && a.Return == load.Never:
-			return fmt.Sprintf("put %04x: no answer", a.ValueHash>>48)
+			return fmt.Sprintf("put %04x: no response", a.ValueHash>>48)
 		case a.Kind == load.Put:
 			return fmt.Sprintf("put %04x: revision %d", a.ValueHash>>48, a.Revision)
 		case !a.Found:
 			return "get: no such key"
 		default:
-			return fmt.Sprintf("get: %04x of revision %d", a.ValueHash>>48, a.Revision)
+			return fmt.Sprintf("get: %04x at revision %d", a.ValueHash>>48, a.Revision)
 		}
 	},
 	DescribeState: func(s any) string {
@@ -110,14 +127,17 @@ var model = porcupine.Model{
 		case st.exact && st.revision == 0:
 			return "no such key"
 		case !st.exact:
-			return fmt.Sprintf("%04x of revision %d or later", st.value>>48, st.revision)
+			return fmt.Sprintf("%04x at revision %d or later", st.value>>48, st.revision)
 		}
-		return fmt.Sprintf("%04x of revision %d", st.value>>48, st.revision)
+		return fmt.Sprintf("%04x at revision %d", st.value>>48, st.revision)
 	},
 }
 
-// toOperations converts a history for porcupine. After its cut, operations are missing: later writes
-// count as unanswered, and later gets are left out.
+// toOperations converts a history to Porcupine's format.
+//
+// A truncated history lacks operations after TruncatedAt, which could explain any response from
+// then on. Writes that return after that point are therefore treated as having no response, and
+// such gets are dropped.
 func toOperations(h load.History) []porcupine.Operation {
 	var last time.Duration
 	for _, a := range h.Accesses {
@@ -126,16 +146,23 @@ func toOperations(h load.History) []porcupine.Operation {
 			last = max(last, a.Return)
 		}
 	}
-	var all []porcupine.Operation
+
+	var operations []porcupine.Operation
 	for _, a := range h.Accesses {
 		end := a.Return
-		if a.Return >= h.TruncatedAt { // Never too
+		if a.Return >= h.TruncatedAt { // also true if the operation never returned
 			if a.Kind == load.Get {
 				continue
 			}
-			a.Return, end = load.Never, last+1
+			a.Return = load.Never
+			end = last + 1
 		}
-		all = append(all, porcupine.Operation{ClientId: a.Client, Input: a, Call: int64(a.Call), Return: int64(end)})
+		operations = append(operations, porcupine.Operation{
+			ClientId: a.Client,
+			Input:    a,
+			Call:     int64(a.Call),
+			Return:   int64(end),
+		})
 	}
-	return all
+	return operations
 }

@@ -20,191 +20,266 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// register is one key as a store has it.
+// register is the state of one key in a faultyStore.
 type register struct {
 	revision uint64
 	value    []byte
 }
 
-// store is a target that is linearizable but for its fault, which befalls
-// operations by chance.
-type store struct {
+// faultyStore is a store that is linearizable except for one kind of fault, which affects a random
+// 5% of operations.
+type faultyStore struct {
 	fault string
 
 	mu       sync.Mutex
 	random   *rand.Rand
 	revision uint64
 	keys     map[string]register
-	before   map[string]register // each key as it was before its last write
+	previous map[string]register // the state of each key before its last write
 }
 
-// Faults of a store.
+// The faults that a faultyStore can have.
 const (
-	sound      = ""
-	staleRead  = "stale read"
-	lostWrite  = "lost write"
-	twice      = "applied twice"
-	otherValue = "another value"
-	lostAnswer = "lost answer" // no fault: the client knows that it knows nothing
+	noFault      = "no fault"
+	staleRead    = "stale read"
+	lostWrite    = "lost write"
+	appliedTwice = "applied twice"
+	wrongValue   = "wrong value"
+	lostResponse = "lost response" // not a violation, because the client knows that the outcome is unknown
 )
 
-func (s *store) Open(context.Context, int) (load.Sender, error) { return (*sender)(s).Do, nil }
+func (s *faultyStore) Open(context.Context, int) (load.Sender, error) { return s.do, nil }
 
-type sender store
-
-func (s *sender) Do(_ context.Context, op *load.Op) load.Result {
-	defer time.Sleep(50 * time.Microsecond) // others go on before this one returns
+func (s *faultyStore) do(_ context.Context, op *load.Op) load.Result {
+	defer time.Sleep(50 * time.Microsecond) // lets other operations overlap with this one
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key := string(op.Key)
-	now, chosen := s.keys[key], s.random.IntN(20) == 0
-	befalls := func(fault string) bool { return chosen && s.fault == fault }
+	current := s.keys[key]
+	affected := s.random.IntN(20) == 0
+	inject := func(fault string) bool { return affected && s.fault == fault }
+
 	if op.Kind == load.Get {
-		if befalls(staleRead) {
-			now = s.before[key]
+		if inject(staleRead) {
+			current = s.previous[key]
 		}
-		if befalls(otherValue) && now.revision > 0 {
-			now.value = []byte("never written")
+		if inject(wrongValue) && current.revision > 0 {
+			current.value = []byte("never written")
 		}
-		return load.Result{ModRevision: now.revision, Found: now.revision > 0, Value: now.value}
+		return load.Result{ModRevision: current.revision, Found: current.revision > 0, Value: current.value}
 	}
-	written := register{s.revision + 1, bytes.Clone(op.Value)}
+
 	s.revision++
-	if befalls(lostAnswer) && s.random.IntN(2) == 0 {
-		return load.Result{Err: errors.New("not applied, as far as only the store knows")}
+	written := register{revision: s.revision, value: bytes.Clone(op.Value)}
+	if inject(lostResponse) && s.random.IntN(2) == 0 {
+		return load.Result{Err: errors.New("response lost; the write was not applied")}
 	}
-	if !befalls(lostWrite) {
-		s.before[key], s.keys[key] = now, written
+	if !inject(lostWrite) {
+		s.previous[key] = current
+		s.keys[key] = written
 	}
-	if befalls(twice) {
+	if inject(appliedTwice) {
 		s.revision++
-		s.keys[key] = register{s.revision, written.value}
+		s.keys[key] = register{revision: s.revision, value: written.value}
 	}
-	if befalls(lostAnswer) {
-		return load.Result{Err: errors.New("applied, as far as only the store knows")}
+	if inject(lostResponse) {
+		return load.Result{Err: errors.New("response lost; the write was applied")}
 	}
 	return load.Result{ModRevision: written.revision}
 }
 
-// record drives a store that has this fault.
+// record runs a load against a store with the given fault and returns the histories.
 func record(t testing.TB, fault string, seed uint64) []load.History {
-	s := &store{fault: fault, random: rand.New(rand.NewPCG(seed, 1)), keys: map[string]register{}, before: map[string]register{}}
+	s := &faultyStore{
+		fault:    fault,
+		random:   rand.New(rand.NewPCG(seed, 1)),
+		keys:     map[string]register{},
+		previous: map[string]register{},
+	}
 	cfg := load.Config{
-		Clients: 8, ReadRatio: 0.5, Keys: 16, ValueSize: 8,
-		KeyDistribution: load.Uniform, Seed: seed, Duration: 300 * time.Millisecond, SampledKeys: 8,
+		Clients:         8,
+		ReadRatio:       0.5,
+		Keys:            16,
+		ValueSize:       8,
+		KeyDistribution: load.Uniform,
+		Seed:            seed,
+		Duration:        300 * time.Millisecond,
+		SampledKeys:     8,
 	}
 	r, err := load.Run(context.Background(), cfg, s, nil)
 	require.NoError(t, err)
 	return r.Histories
 }
 
-const enough = time.Minute
+// checkTimeout is long enough that no check in these tests times out.
+const checkTimeout = time.Minute
 
-// Each way to break the promise is found; keeping it is not held against a store,
-// whatever answers are lost.
-func TestPower(t *testing.T) {
+// Check detects every kind of violation, and reports none for a correct store, even if responses
+// are lost.
+func TestCheckDetectsFaults(t *testing.T) {
 	testutil.SkipIfShort(t)
-	for _, fault := range []string{sound, lostAnswer, staleRead, lostWrite, twice, otherValue} {
+	for _, fault := range []string{noFault, lostResponse, staleRead, lostWrite, appliedTwice, wrongValue} {
 		t.Run(fault, func(t *testing.T) {
 			histories := record(t, fault, 7)
-			r := Check(histories, enough)
-			require.Equal(t, 8, r.Keys, "checked %+v", r)
-			require.GreaterOrEqual(t, r.Operations, 50, "checked %+v", r)
-			require.LessOrEqual(t, len(r.TimedOut), 0, "checked %+v", r)
-			if broken := fault != sound && fault != lostAnswer; broken != (len(r.Violations) > 0) {
-				t.Errorf("%d of %d histories are violated", len(r.Violations), r.Keys)
-			}
-			assert.Equal(t, (r.UnknownOutcomes > 0), (fault == lostAnswer), "%d without an answer", r.UnknownOutcomes)
+			r := Check(histories, checkTimeout)
+			require.Equal(t, 8, r.Keys, "result: %+v", r)
+			require.GreaterOrEqual(t, r.Operations, 50, "result: %+v", r)
+			require.Empty(t, r.TimedOut)
+
+			wantViolations := fault != noFault && fault != lostResponse
+			assert.Equal(t, wantViolations, len(r.Violations) > 0, "%d of %d keys have violations", len(r.Violations), r.Keys)
+			assert.Equal(t, fault == lostResponse, r.UnknownOutcomes > 0, "%d unknown outcomes", r.UnknownOutcomes)
 		})
 	}
 }
 
-// TestModel tells which single answers are possible after which operations.
+// TestModel checks which short histories the model accepts.
 func TestModel(t *testing.T) {
 	put := func(call, ret time.Duration, revision, value uint64) load.Access {
 		return load.Access{Kind: load.Put, Call: call, Return: ret, Revision: revision, ValueHash: value}
 	}
 	get := func(call, ret time.Duration, revision, value uint64) load.Access {
-		return load.Access{Kind: load.Get, Call: call, Return: ret, Revision: revision, Found: revision > 0, ValueHash: value}
+		return load.Access{
+			Kind:      load.Get,
+			Call:      call,
+			Return:    ret,
+			Revision:  revision,
+			Found:     revision > 0,
+			ValueHash: value,
+		}
 	}
 	const none = load.NoRevision
 	for name, c := range map[string]struct {
-		accesses []load.Access
-		cut      time.Duration // 0: none
-		bad      bool
+		accesses      []load.Access
+		truncatedAt   time.Duration // 0 if the history is complete
+		wantViolation bool
 	}{
-		"anything may have been there":    {accesses: []load.Access{get(1, 2, 9, 5), get(3, 4, 9, 5)}},
-		"but one thing":                   {accesses: []load.Access{get(1, 2, 9, 5), get(3, 4, 8, 5)}, bad: true},
-		"nothing was there":               {accesses: []load.Access{get(1, 2, 0, 0), put(3, 4, 1, 5), get(5, 6, 1, 5)}},
-		"what was written is gone":        {accesses: []load.Access{put(1, 2, 1, 5), get(3, 4, 0, 0)}, bad: true},
-		"revisions grow":                  {accesses: []load.Access{put(1, 2, 5, 1), put(3, 4, 4, 2)}, bad: true},
-		"concurrent writes change places": {accesses: []load.Access{put(1, 9, 5, 1), put(3, 8, 4, 2), get(10, 11, 5, 1)}},
-		"a revision has one write":        {accesses: []load.Access{put(1, 9, 5, 1), put(3, 8, 5, 2)}, bad: true},
-		"unanswered, applied late":        {accesses: []load.Access{put(1, load.Never, 0, 1), put(2, 3, 4, 2), get(5, 6, 4, 2), get(7, 8, 9, 1)}},
-		"unanswered, never applied":       {accesses: []load.Access{put(1, load.Never, 0, 1), put(2, 3, 4, 2), get(5, 6, 4, 2)}},
-		"unanswered, then applied twice":  {accesses: []load.Access{get(-2, -1, 2, 3), put(1, load.Never, 0, 1), get(2, 3, 4, 1), put(4, 5, 6, 2), get(7, 8, 9, 1)}, bad: true},
-		"the target tells no values":      {accesses: []load.Access{put(1, 2, 5, 1), get(3, 4, 5, 0)}},
-		"a read from the future":          {accesses: []load.Access{get(1, 2, 5, 1), put(3, 4, 5, 1)}, bad: true},
-		"after the cut others wrote":      {accesses: []load.Access{put(1, 2, 5, 1), get(3, 8, 7, 9)}, cut: 6},
-		"not before it":                   {accesses: []load.Access{put(1, 2, 5, 1), get(3, 5, 7, 9)}, cut: 6, bad: true},
-		"without revisions":               {accesses: []load.Access{get(-2, -1, none, 3), put(1, 9, none, 1), put(3, 8, none, 2), get(10, 11, none, 1), put(12, 13, none, 1), get(14, 15, none, 1)}},
-		"an older value":                  {accesses: []load.Access{put(1, 2, none, 1), put(3, 4, none, 2), get(5, 6, none, 1)}, bad: true},
-		"a value from nowhere":            {accesses: []load.Access{get(1, 2, 0, 0), get(3, 4, none, 1)}, bad: true},
+		"any initial state is allowed": {
+			accesses: []load.Access{get(1, 2, 9, 5), get(3, 4, 9, 5)},
+		},
+		"there is only one initial state": {
+			accesses:      []load.Access{get(1, 2, 9, 5), get(3, 4, 8, 5)},
+			wantViolation: true,
+		},
+		"key is initially absent": {
+			accesses: []load.Access{get(1, 2, 0, 0), put(3, 4, 1, 5), get(5, 6, 1, 5)},
+		},
+		"lost write": {
+			accesses:      []load.Access{put(1, 2, 1, 5), get(3, 4, 0, 0)},
+			wantViolation: true,
+		},
+		"decreasing revision": {
+			accesses:      []load.Access{put(1, 2, 5, 1), put(3, 4, 4, 2)},
+			wantViolation: true,
+		},
+		"concurrent writes are reordered": {
+			accesses: []load.Access{put(1, 9, 5, 1), put(3, 8, 4, 2), get(10, 11, 5, 1)},
+		},
+		"two writes with the same revision": {
+			accesses:      []load.Access{put(1, 9, 5, 1), put(3, 8, 5, 2)},
+			wantViolation: true,
+		},
+		"unknown outcome, applied late": {
+			accesses: []load.Access{put(1, load.Never, 0, 1), put(2, 3, 4, 2), get(5, 6, 4, 2), get(7, 8, 9, 1)},
+		},
+		"unknown outcome, never applied": {
+			accesses: []load.Access{put(1, load.Never, 0, 1), put(2, 3, 4, 2), get(5, 6, 4, 2)},
+		},
+		"unknown outcome, applied twice": {
+			accesses: []load.Access{
+				get(-2, -1, 2, 3), put(1, load.Never, 0, 1), get(2, 3, 4, 1), put(4, 5, 6, 2), get(7, 8, 9, 1),
+			},
+			wantViolation: true,
+		},
+		"store reports no values": {
+			accesses: []load.Access{put(1, 2, 5, 1), get(3, 4, 5, 0)},
+		},
+		"read from the future": {
+			accesses:      []load.Access{get(1, 2, 5, 1), put(3, 4, 5, 1)},
+			wantViolation: true,
+		},
+		"unrecorded write after truncation": {
+			accesses:    []load.Access{put(1, 2, 5, 1), get(3, 8, 7, 9)},
+			truncatedAt: 6,
+		},
+		"unrecorded write before truncation": {
+			accesses:      []load.Access{put(1, 2, 5, 1), get(3, 5, 7, 9)},
+			truncatedAt:   6,
+			wantViolation: true,
+		},
+		"store reports no revisions": {
+			accesses: []load.Access{
+				get(-2, -1, none, 3), put(1, 9, none, 1), put(3, 8, none, 2),
+				get(10, 11, none, 1), put(12, 13, none, 1), get(14, 15, none, 1),
+			},
+		},
+		"stale read without revisions": {
+			accesses:      []load.Access{put(1, 2, none, 1), put(3, 4, none, 2), get(5, 6, none, 1)},
+			wantViolation: true,
+		},
+		"value that was never written": {
+			accesses:      []load.Access{get(1, 2, 0, 0), get(3, 4, none, 1)},
+			wantViolation: true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := load.History{Accesses: c.accesses, TruncatedAt: load.Never}
-			if c.cut > 0 {
-				h.TruncatedAt = c.cut
+			if c.truncatedAt > 0 {
+				h.TruncatedAt = c.truncatedAt
 			}
-			r := Check([]load.History{h}, enough)
-			require.Equal(t, c.bad, (len(r.Violations) > 0), "found %+v", r)
-			require.LessOrEqual(t, len(r.TimedOut), 0, "found %+v", r)
+			r := Check([]load.History{h}, checkTimeout)
+			require.Equal(t, c.wantViolation, len(r.Violations) > 0, "result: %+v", r)
+			require.Empty(t, r.TimedOut)
 		})
 	}
 }
 
-// Whatever a history of a sound store is cut to, it stays explained.
-func TestCutIsSound(t *testing.T) {
-	histories := record(t, lostAnswer, 3)
+// Truncating the history of a correct store at any point never causes a violation.
+func TestTruncationIsSound(t *testing.T) {
+	histories := record(t, lostResponse, 3)
 	rapid.Check(t, func(t *rapid.T) {
 		h := histories[rapid.IntRange(0, len(histories)-1).Draw(t, "history")]
 		n := rapid.IntRange(1, len(h.Accesses)-1).Draw(t, "kept")
-		cut := h.Accesses[n].Call
+		truncatedAt := h.Accesses[n].Call
 		for _, a := range h.Accesses[n:] {
-			cut = min(cut, a.Call)
+			truncatedAt = min(truncatedAt, a.Call)
 		}
-		h.Accesses, h.TruncatedAt = h.Accesses[:n], cut
-		r := Check([]load.History{h}, enough)
-		require.LessOrEqual(t, len(r.Violations), 0, "violated when cut to %d", n)
+		h.Accesses = h.Accesses[:n]
+		h.TruncatedAt = truncatedAt
+		r := Check([]load.History{h}, checkTimeout)
+		require.Empty(t, r.Violations, "history truncated to %d operations", n)
 	})
 }
 
-// A history of one operation proves nothing, so it doesn't count.
+// Histories with fewer than two operations prove nothing, so they are not counted.
 func TestSingleOperation(t *testing.T) {
-	all := []load.History{{TruncatedAt: load.Never}, {TruncatedAt: load.Never, Accesses: []load.Access{{Kind: load.Put, Call: 1, Return: 2, Revision: 1}}}}
-	r := Check(all, enough)
-	require.Equal(t, 0, r.Keys, "found %+v", r)
-	require.Equal(t, 0, r.Operations, "found %+v", r)
+	histories := []load.History{
+		{TruncatedAt: load.Never},
+		{TruncatedAt: load.Never, Accesses: []load.Access{{Kind: load.Put, Call: 1, Return: 2, Revision: 1}}},
+	}
+	r := Check(histories, checkTimeout)
+	require.Zero(t, r.Keys)
+	require.Zero(t, r.Operations)
 }
 
-// Without time nothing is said to be right.
-func TestUndecided(t *testing.T) {
-	histories := record(t, sound, 1)
+// Histories that there is no time to check are reported as timed out, not as linearizable.
+func TestCheckTimeout(t *testing.T) {
+	histories := record(t, noFault, 1)
 	r := Check(histories, 0)
-	require.Equal(t, len(histories), len(r.TimedOut), "found %+v", r)
-	require.LessOrEqual(t, len(r.Violations), 0, "found %+v", r)
+	require.Len(t, r.TimedOut, len(histories))
+	require.Empty(t, r.Violations)
 }
 
-// The picture of a history that is wrong has all of it.
-func TestPicture(t *testing.T) {
+// The visualization of a violation shows every operation.
+func TestVisualize(t *testing.T) {
 	h := load.History{Key: 3, TruncatedAt: load.Never, Accesses: []load.Access{
 		{Client: 1, Kind: load.Put, Call: -5, Return: 10, Revision: 7, ValueHash: 0xabcd << 48},
 		{Client: 2, Kind: load.Put, Call: 3, Return: load.Never, ValueHash: 1},
 		{Client: 9, Kind: load.Get, Call: 20, Return: 30},
 	}}
-	var picture bytes.Buffer
-	require.NoError(t, Visualize(&picture, h))
-	for _, want := range []string{"<html", "put abcd: revision 7", "get: no such key", "put 0000: no answer"} {
-		assert.Contains(t, picture.String(), want, "the picture lacks %q", want)
+	var page bytes.Buffer
+	require.NoError(t, Visualize(&page, h))
+	for _, want := range []string{"<html", "put abcd: revision 7", "get: no such key", "put 0000: no response"} {
+		assert.Contains(t, page.String(), want)
 	}
 }

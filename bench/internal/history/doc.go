@@ -1,12 +1,14 @@
-// Package history checks recorded histories for linearizability with porcupine. Keys are
-// independent, so a store is linearizable if each key is.
+// Package history checks recorded operation histories for linearizability, using Porcupine.
 //
-// load.Run records the histories of sampled keys (load.Config.SampledKeys). Histories checks them,
-// and Picture draws a violation.
+// load.Run records the histories of a sample of keys (see load.Config.SampledKeys). [Check] checks
+// them, and [Visualize] renders a violation as HTML. Each key is checked separately, because
+// linearizability is a local property: a store is linearizable if and only if each of its keys is
+// (Herlihy and Wing, 1990).
 //
-// Answers hold the key's mod revision and a hash of its value. Revisions only grow, so the
-// check also finds a write that was applied twice without a read in between.
+// Each response carries the key's modification revision and a hash of its value. Revisions only
+// increase, so the check also detects a write that was applied twice, even with no read in between.
 //
-// Unknown outcomes never cause a violation. An unanswered write may happen at any time after
-// its call, or never. An unanswered get is ignored. The first state of a key is free.
+// An unknown outcome never causes a violation. A write without a response may take effect at any
+// time after its call, or not at all, and a get without a response is ignored. The initial state of
+// a key is unconstrained.
 package history
