@@ -13,8 +13,8 @@ import (
 	"raftlab/internal/timer"
 )
 
-// TestCompletions: completions add up to the operations of the window. The backlog of a stall
-// is due in the window and answered after it.
+// TestCompletions checks that there is one completion time for each operation of the window, and
+// that a stall shows as a gap between them.
 func TestCompletions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stall := [2]time.Duration{3 * time.Second, 4 * time.Second}
@@ -26,30 +26,35 @@ func TestCompletions(t *testing.T) {
 		}
 		f := newFakeTarget(func(ctx context.Context, since time.Duration, _ *Op) Result { return sleep(ctx, serve(since)) })
 		c := testConfig()
-		c.Clients, c.Rate, c.Warmup, c.Duration, c.MaxCompletions = 4, 100, 2*time.Second, 3*time.Second, 1<<20
+		c.Clients = 4
+		c.Rate = 100
+		c.Warmup = 2 * time.Second
+		c.Duration = 3 * time.Second
+		c.MaxCompletions = 1 << 20
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		var gap, last time.Duration
 		for _, done := range r.Completions {
-			gap, last = max(gap, done-last), done
+			gap = max(gap, done-last)
+			last = done
 		}
 		sorted := slices.IsSorted(r.Completions)
 		if len(r.Completions) != 300 || r.Operations != 300 || !sorted {
 			t.Errorf("%d completions of %d operations; sorted %v", len(r.Completions), r.Operations, sorted)
 		}
-		// The window begins 2 s after the fake does, so the stall is 1 s into it.
+		// The window begins 2 s after the target starts, so the stall begins 1 s into it.
 		want := time.Second
 		require.GreaterOrEqual(t, gap, want, "the longest gap is %v", gap)
 		require.LessOrEqual(t, gap, want+10*time.Millisecond, "the longest gap is %v", gap)
-		// Too few to keep is none: half of them would show gaps that were not.
+		// If the completions exceed the capacity, none are kept, because a subset would show false gaps.
 		c.MaxCompletions = 100
-		if r, err = Run(timer.WithFakeTime(t.Context()), c, newFakeTarget(fixedLatency(time.Millisecond)), nil); err != nil || len(r.Completions) > 0 {
-			t.Errorf("%d of %d completions kept, %v", len(r.Completions), r.Operations, err)
-		}
+		r, err = Run(timer.WithFakeTime(t.Context()), c, newFakeTarget(fixedLatency(time.Millisecond)), nil)
+		require.NoError(t, err)
+		assert.Empty(t, r.Completions)
 	})
 }
 
-// Completions are incomplete if any shard dropped some.
+// If any shard has dropped a completion, the recorder returns none.
 func TestDroppedCompletions(t *testing.T) {
 	for full := range 2 {
 		r := newRecorder(&Config{Keys: 1, MaxCompletions: 2}, 2)

@@ -14,7 +14,8 @@ import (
 	"raftlab/internal/timer"
 )
 
-// TestHistories: a history has each operation on its key, with start, end and answer.
+// TestHistories checks that a history contains every operation on its key, with its call time,
+// return time and result.
 func TestHistories(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		broken := errors.New("broken")
@@ -25,34 +26,39 @@ func TestHistories(t *testing.T) {
 			mu.Lock()
 			defer mu.Unlock()
 			sent[parseKeyIndex(op.Key)]++
-			r.Found, r.Value = op.Kind == Get, []byte("v")
+			r.Found = op.Kind == Get
+			r.Value = []byte("v")
 			if since > time.Second && since < 1100*time.Millisecond {
 				r.Err = broken
 			}
 			return r
 		})
 		c := testConfig()
-		c.Clients, c.Keys, c.ReadRatio, c.SampledKeys = 2, 20, 0.5, 4
-		c.Warmup, c.Duration = 500*time.Millisecond, 2*time.Second
+		c.Clients = 2
+		c.Keys = 20
+		c.ReadRatio = 0.5
+		c.SampledKeys = 4
+		c.Warmup = 500 * time.Millisecond
+		c.Duration = 2 * time.Second
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		if len(r.Histories) != 4 {
 			t.Fatalf("%d histories", len(r.Histories))
 		}
-		unanswered := 0
+		unknownOutcomes := 0
 		for i, h := range r.Histories {
 			if h.Key != 5*i || len(h.Accesses) != sent[h.Key] || h.TruncatedAt != Never {
-				t.Errorf("key %d has %d of %d operations, cut %v", h.Key, len(h.Accesses), sent[h.Key], h.TruncatedAt)
+				t.Errorf("key %d has %d of %d operations, truncated at %v", h.Key, len(h.Accesses), sent[h.Key], h.TruncatedAt)
 			}
 			last := map[int]time.Duration{0: -time.Second, 1: -time.Second}
 			for _, a := range h.Accesses {
-				require.GreaterOrEqual(t, a.Call, last[a.Client], "key %d: %+v comes at the wrong time", h.Key, a)
-				require.GreaterOrEqual(t, a.Call, -c.Warmup, "key %d: %+v comes at the wrong time", h.Key, a)
-				require.NotEqualValues(t, 0, a.ValueHash, "key %d: %+v comes at the wrong time", h.Key, a)
+				require.GreaterOrEqual(t, a.Call, last[a.Client], "key %d: %+v is out of order or has no value", h.Key, a)
+				require.GreaterOrEqual(t, a.Call, -c.Warmup, "key %d: %+v is out of order or has no value", h.Key, a)
+				require.NotEqualValues(t, 0, a.ValueHash, "key %d: %+v is out of order or has no value", h.Key, a)
 				last[a.Client] = a.Call
 				switch {
 				case a.Return == Never:
-					unanswered++
+					unknownOutcomes++
 				case a.Return != a.Call+time.Millisecond || a.Revision == 0 || a.Found != (a.Kind == Get):
 					t.Errorf("key %d: %+v", h.Key, a)
 				case a.Kind == Get && a.ValueHash != HashValue([]byte("v")):
@@ -60,11 +66,11 @@ func TestHistories(t *testing.T) {
 				}
 			}
 		}
-		assert.NotEqual(t, 0, unanswered, "what failed is not told")
+		assert.NotEqual(t, 0, unknownOutcomes, "no failed operation is in a history")
 	})
 }
 
-// parseKeyIndex reads a key's number.
+// parseKeyIndex returns the index that is encoded in a key.
 func parseKeyIndex(key []byte) int {
 	n := 0
 	for _, c := range key {
@@ -75,24 +81,24 @@ func parseKeyIndex(key []byte) int {
 	return n
 }
 
-// A history that is full tells since when it is not whole.
+// A full history records the time from which it is incomplete.
 func TestHistoryIsTruncated(t *testing.T) {
 	s := newSampler(1, 1)
 	for i := range MaxAccesses + 3 {
-		// The first that finds no room was not called first.
+		// The first operation that is dropped is not the dropped one with the earliest call time.
 		call := time.Duration(i)
 		if i == MaxAccesses {
 			call += 2
 		}
-		place := s.begin(0, call)
-		require.Equal(t, i < MaxAccesses, place != nil, "operation %d has a place", i)
-		if place != nil {
-			place.complete(0, &Op{Kind: Put}, &Result{ModRevision: 1}, call+1)
+		slot := s.begin(0, call)
+		require.Equal(t, i < MaxAccesses, slot != nil, "operation %d has a slot", i)
+		if slot != nil {
+			slot.complete(0, &Op{Kind: Put}, &Result{ModRevision: 1}, call+1)
 		}
 	}
 	h := s.histories()
 	if len(h) != 1 || len(h[0].Accesses) != MaxAccesses || h[0].TruncatedAt != MaxAccesses+1 {
-		t.Errorf("%d histories, %d operations, cut %d", len(h), len(h[0].Accesses), h[0].TruncatedAt)
+		t.Errorf("%d histories, %d operations, truncated at %d", len(h), len(h[0].Accesses), h[0].TruncatedAt)
 	}
 	if s := newSampler(64, 10); len(s.keys) != 10 || s.stride != 1 {
 		t.Errorf("of 10 keys %d are sampled", len(s.keys))

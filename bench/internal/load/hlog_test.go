@@ -18,10 +18,13 @@ import (
 // TestHlogRoundTrip reads the output of WriteHlog with the library's own reader.
 func TestHlogRoundTrip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(123 * time.Millisecond) // a start between two seconds
+		time.Sleep(123 * time.Millisecond) // start at a fractional second
 		f := newFakeTarget(fixedLatency(2 * time.Millisecond))
 		c := testConfig()
-		c.Rate, c.ReadRatio, c.Warmup, c.Duration = 200, 0.5, 250*time.Millisecond, 2500*time.Millisecond
+		c.Rate = 200
+		c.ReadRatio = 0.5
+		c.Warmup = 250 * time.Millisecond
+		c.Duration = 2500 * time.Millisecond
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		var b bytes.Buffer
@@ -35,7 +38,8 @@ func TestHlogRoundTrip(t *testing.T) {
 			assert.Contains(t, text, want, "no %q in\n%.400s", want, text)
 		}
 		log := hdrhistogram.NewHistogramLogReader(strings.NewReader(text))
-		count, starts := map[string]uint64{}, map[int64]int{}
+		count := map[string]uint64{}
+		starts := map[int64]int{}
 		for {
 			h, err := log.NextIntervalHistogram()
 			require.NoError(t, err)
@@ -45,7 +49,7 @@ func TestHlogRoundTrip(t *testing.T) {
 			count[h.Tag()] += uint64(h.TotalCount())
 			if h.Tag() == "put" {
 				starts[h.StartTimeMs()-r.Start.UnixMilli()]++
-				if n := h.EndTimeMs() - h.StartTimeMs(); n > 1000 || n < 499 { // the reader cuts to the millisecond
+				if n := h.EndTimeMs() - h.StartTimeMs(); n > 1000 || n < 499 { // the reader truncates to milliseconds
 					t.Errorf("an interval of %d ms", n)
 				}
 			}
@@ -62,7 +66,7 @@ func TestHlogRoundTrip(t *testing.T) {
 	})
 }
 
-// readHlog adds up the histograms of each tag.
+// readHlog parses an .hlog file and merges the histograms of each tag.
 func readHlog(t *testing.T, r io.Reader) map[string]*Histogram {
 	t.Helper()
 	byTag := map[string]*Histogram{}

@@ -10,7 +10,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// testConfig is a valid closed loop that tests vary.
+// testConfig returns a valid closed-loop configuration for tests to modify.
 func testConfig() Config {
 	return Config{
 		Clients: 4, Keys: 1000, KeyPrefix: "k/", KeyDistribution: Uniform,

@@ -12,7 +12,7 @@ import (
 
 func newEvenPacer(rate float64) *pacer { return newPacer(&Config{Rate: rate}) }
 
-// claimAll is when the first n operations of a schedule are due.
+// claimAll returns the due times of the next n operations of a schedule.
 func claimAll(p *pacer, n int) []time.Duration {
 	due := make([]time.Duration, n)
 	for i := range due {
@@ -30,8 +30,12 @@ func TestScheduleIsNeverRebased(t *testing.T) {
 
 func TestCountDue(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := &Config{Rate: rapid.Float64Range(0.5, 1e5).Draw(t, "rate"), Arrivals: rapid.SampledFrom([]string{Random, Even}).Draw(t, "arrivals")}
-		p, want := newPacer(c), uint64(0)
+		c := &Config{
+			Rate:     rapid.Float64Range(0.5, 1e5).Draw(t, "rate"),
+			Arrivals: rapid.SampledFrom([]string{Random, Even}).Draw(t, "arrivals"),
+		}
+		p := newPacer(c)
+		want := uint64(0)
 		from := time.Duration(rapid.Int64Range(0, int64(20*time.Millisecond)).Draw(t, "from"))
 		to := from + time.Duration(rapid.Int64Range(0, int64(20*time.Millisecond)).Draw(t, "length"))
 		for at := p.claim(); at < to; at = p.claim() {
@@ -43,13 +47,14 @@ func TestCountDue(t *testing.T) {
 	})
 }
 
-// TestRandomArrivals: as many as the rate says, with as much variance as mean.
+// TestRandomArrivals checks that the number of arrivals per interval has the mean that the rate
+// prescribes and, as in a Poisson distribution, a variance equal to that mean.
 func TestRandomArrivals(t *testing.T) {
-	due := make([]float64, 2000) // in each 10 ms
+	due := make([]float64, 2000) // arrivals per 10 ms
 	for _, at := range claimAll(newPacer(&Config{Rate: 1000, Arrivals: Random, Seed: 1}), 20_000) {
 		due[min(int(at/(10*time.Millisecond)), len(due)-1)]++
 	}
 	mean, variance := stat.MeanVariance(due[:1900], nil)
 	assert.InDelta(t, 10, mean, 0.3)
-	assert.InDelta(t, 1, variance/mean, 0.15, "variance by mean")
+	assert.InDelta(t, 1, variance/mean, 0.15, "variance divided by mean")
 }

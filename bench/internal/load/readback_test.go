@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// sparseTarget is a target that has two keys of three.
+// sparseTarget is a target in which every third key is missing.
 type sparseTarget struct{}
 
 func (s sparseTarget) Open(context.Context, int) (Sender, error) { return s.Do, nil }
@@ -22,7 +22,7 @@ func (s sparseTarget) Do(_ context.Context, op *Op) Result {
 	return Result{ModRevision: 7, Found: true}
 }
 
-// The answer for one key never hides that another is lost.
+// A successful read of one key never hides that another key is missing.
 func TestReadBackOfMissingKeys(t *testing.T) {
 	cfg := testConfig()
 	keys := make([]int, cfg.Keys)
@@ -39,19 +39,20 @@ func TestReadBackOfMissingKeys(t *testing.T) {
 	}
 }
 
-// Nor does an error for one key.
+// An error on one key does not prevent the other keys from being read.
 func TestReadBackContinuesAfterError(t *testing.T) {
 	broken := errors.New("broken")
-	cfg, keys := testConfig(), []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}
+	cfg := testConfig()
+	keys := []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}
 	cfg.Clients = 2
 	synctest.Test(t, func(t *testing.T) {
-		on := newFakeTarget(func(ctx context.Context, _ time.Duration, op *Op) Result {
+		target := newFakeTarget(func(ctx context.Context, _ time.Duration, op *Op) Result {
 			if op.Key[len(op.Key)-1] == '0' {
 				return Result{Err: broken}
 			}
-			return sleep(ctx, 300*time.Millisecond) // longer in all than the error is repeated
+			return sleep(ctx, 300*time.Millisecond) // in total, longer than the failing key is retried
 		})
-		readings, err := ReadBack(t.Context(), cfg, on, keys, len(keys), time.Minute, time.Now())
+		readings, err := ReadBack(t.Context(), cfg, target, keys, len(keys), time.Minute, time.Now())
 		require.ErrorIs(t, err, broken)
 		require.Len(t, readings, len(keys)-1)
 	})

@@ -12,15 +12,19 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestShardsMergeWithoutLoss: neither shards nor intervals change the total counts.
+// TestShardsMergeWithoutLoss checks that the totals do not depend on the number of shards or
+// intervals.
 func TestShardsMergeWithoutLoss(t *testing.T) {
 	const keys = 3
 	rapid.Check(t, func(t *rapid.T) {
 		r := newRecorder(&Config{Keys: keys, Rate: 1}, rapid.IntRange(1, 2).Draw(t, "shards"))
-		naive, total, interval := newCounts(true), newCounts(true), newCounts(true)
+		naive := newCounts(true)
+		total := newCounts(true)
+		interval := newCounts(true)
 		for range rapid.IntRange(0, 20).Draw(t, "operations") {
 			op := Op{Kind: rapid.SampledFrom([]Kind{Put, Get}).Draw(t, "kind")}
-			result := Result{Err: rapid.SampledFrom([]error{nil, errors.New("unknown"), status.Error(99, "new")}).Draw(t, "error")}
+			errs := []error{nil, errors.New("unknown"), status.Error(99, "new")}
+			result := Result{Err: rapid.SampledFrom(errs).Draw(t, "error")}
 			took := timing{
 				response: time.Duration(rapid.Int64Range(-5, 2*int64(MaxLatency)).Draw(t, "response")),
 				service:  time.Duration(rapid.Int64Range(0, int64(MaxLatency)).Draw(t, "service")),
@@ -45,8 +49,8 @@ func TestShardsMergeWithoutLoss(t *testing.T) {
 	})
 }
 
-// TestPercentileRank: of the values 1 to n, each percentile equals its rank. The expected ranks
-// come from org.hdrhistogram:HdrHistogram 2.2.2 for Java and hdr-histogram-js 3.0.1.
+// TestPercentileRank records the values 1 to n, so that each percentile equals its rank. The
+// expected ranks come from org.hdrhistogram:HdrHistogram 2.2.2 for Java and hdr-histogram-js 3.0.1.
 func TestPercentileRank(t *testing.T) {
 	percentiles := []float64{50, 90, 99, 99.9, 100}
 	for _, want := range [][]int64{
@@ -84,12 +88,14 @@ func TestHistogramClampsValues(t *testing.T) {
 }
 
 func TestRecorderConcurrently(t *testing.T) {
-	r, total := newRecorder(&Config{Keys: 1}, 2), newCounts(false)
+	r := newRecorder(&Config{Keys: 1}, 2)
+	total := newCounts(false)
 	const clients, operations = 8, 2000
 	var wg sync.WaitGroup
 	for i := range clients {
 		wg.Go(func() {
-			op, took := Op{Kind: Put}, timing{response: time.Duration(i)}
+			op := Op{Kind: Put}
+			took := timing{response: time.Duration(i)}
 			for n := range operations {
 				r.shard(i).record(&op, &Result{}, &took)
 				r.acknowledge(0, uint64(n*clients+i))

@@ -14,13 +14,18 @@ import (
 	"raftlab/internal/timer"
 )
 
-// A recording that comes from another process is the same, to the last bucket of its histograms.
+// A recording survives the JSON encoding between processes, including every histogram bucket.
 func TestRecordingJSONRoundTrip(t *testing.T) {
 	for _, rate := range []float64{0, 500} {
 		synctest.Test(t, func(t *testing.T) {
 			c := testConfig()
-			c.Rate, c.ReadRatio, c.SampledKeys, c.MaxCompletions = rate, 0.5, 10, 1<<20
-			c.Warmup, c.Duration, c.Interval = 50*time.Millisecond, 200*time.Millisecond, 100*time.Millisecond
+			c.Rate = rate
+			c.ReadRatio = 0.5
+			c.SampledKeys = 10
+			c.MaxCompletions = 1 << 20
+			c.Warmup = 50 * time.Millisecond
+			c.Duration = 200 * time.Millisecond
+			c.Interval = 100 * time.Millisecond
 			want, err := Run(timer.WithFakeTime(t.Context()), c, newFakeTarget(fixedLatency(3*time.Millisecond)), nil)
 			require.NoError(t, err)
 			data, err := json.Marshal(want)

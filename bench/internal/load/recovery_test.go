@@ -14,7 +14,8 @@ import (
 	"raftlab/internal/timer"
 )
 
-// downUntil is a target that is down from 1 s until a time. Meanwhile its operations block, or fail at once.
+// downUntil returns a target that is down from 1 s until back. During that time, its operations
+// either block or fail immediately.
 func downUntil(back time.Duration, blocks bool) *fakeTarget {
 	return newFakeTarget(func(ctx context.Context, since time.Duration, _ *Op) Result {
 		switch {
@@ -41,7 +42,7 @@ func TestRecovery(t *testing.T) {
 					require.NoError(t, err)
 					assert.InDelta(t, back, r.ResumedAt, float64(2*probeInterval))
 					if blocks {
-						assert.Zero(t, r.Unfinished, "the drain begins when the target is back")
+						assert.Zero(t, r.Unfinished, "the drain must start when the target has recovered")
 					}
 					if rate > 0 {
 						assert.EqualValues(t, 400, r.Operations+r.Errors, "probes don't count")

@@ -17,7 +17,7 @@ import (
 
 var allDistributions = []string{Uniform, Sequential}
 
-// trace writes down the first operations of one client's stream.
+// trace formats the first operations of one client, one per line.
 func trace(c Config, client, operations int, withValues bool) string {
 	var b bytes.Buffer
 	s := newWorkload(&c, client)
@@ -35,15 +35,16 @@ func trace(c Config, client, operations int, withValues bool) string {
 func TestStreamDependsOnSeedAndClientOnly(t *testing.T) {
 	for _, distribution := range allDistributions {
 		c := testConfig()
-		c.KeyDistribution, c.ReadRatio = distribution, 0.3
+		c.KeyDistribution = distribution
+		c.ReadRatio = 0.3
 		one := trace(c, 2, 100, true)
-		assert.Equal(t, trace(c, 2, 100, true), one, "%s: the same seed and client gave another stream", distribution)
-		assert.NotEqual(t, one, trace(c, 3, 100, true), "%s: two clients have one stream", distribution)
+		assert.Equal(t, trace(c, 2, 100, true), one, "%s: the workload is not deterministic", distribution)
+		assert.NotEqual(t, one, trace(c, 3, 100, true), "%s: two clients have the same operations", distribution)
 		if d := c; true {
 			d.Seed++
-			assert.NotEqual(t, one, trace(d, 2, 100, true), "%s: two seeds give one stream", distribution)
+			assert.NotEqual(t, one, trace(d, 2, 100, true), "%s: two seeds produce the same operations", distribution)
 		}
-		// Variants with other values are driven with the same keys.
+		// Variants that differ in value size receive the same keys.
 		d := c
 		d.ValueSize = 1000
 		if trace(d, 2, 100, false) != trace(c, 2, 100, false) {
@@ -63,7 +64,8 @@ func TestKeysMatchTheirIndex(t *testing.T) {
 		}
 		s := newWorkload(&c, rapid.IntRange(0, c.Clients-1).Draw(t, "client"))
 		for range 20 {
-			op, k := s.next(), s.keyIndex
+			op := s.next()
+			k := s.keyIndex
 			require.GreaterOrEqual(t, k, 0, "key %q has index %d", op.Key, k)
 			require.Less(t, k, c.Keys, "key %q has index %d", op.Key, k)
 			require.Equal(t, string(op.Key), string(c.AppendKey(nil, k)), "key %q has index %d", op.Key, k)
@@ -78,14 +80,15 @@ func TestReadRatio(t *testing.T) {
 	for _, ratio := range []float64{0, 0.25, 1} {
 		c := testConfig()
 		c.ReadRatio = ratio
-		s, gets := newWorkload(&c, 0), 0
+		s := newWorkload(&c, 0)
+		gets := 0
 		const n = 20000
 		for range n {
 			if s.next().Kind == Get {
 				gets++
 			}
 		}
-		// Five standard deviations; exact at the ends.
+		// The tolerance is five standard deviations, which is zero for ratios of 0 and 1.
 		d := math.Abs(float64(gets)/n - ratio)
 		assert.LessOrEqual(t, d, 5*math.Sqrt(ratio*(1-ratio)/n), "ratio %v: %d of %d were gets", ratio, gets, n)
 	}
@@ -93,26 +96,28 @@ func TestReadRatio(t *testing.T) {
 
 func TestSequentialCoversAllKeys(t *testing.T) {
 	c := testConfig()
-	c.KeyDistribution, c.Keys, c.Clients = Sequential, 10, 4
-	if got := trace(c, 1, 3, false); got != "put k/0000000000000002 2\nput k/0000000000000003 3\nput k/0000000000000004 4\n" {
-		t.Errorf("client 1 of 4: %s", got)
-	}
-	s, seen := newWorkload(&c, 3), map[int]int{}
+	c.KeyDistribution = Sequential
+	c.Keys = 10
+	c.Clients = 4
+	const want = "put k/0000000000000002 2\nput k/0000000000000003 3\nput k/0000000000000004 4\n"
+	assert.Equal(t, want, trace(c, 1, 3, false), "client 1 of 4")
+	s := newWorkload(&c, 3)
+	seen := map[int]int{}
 	for range 2 * c.Keys {
 		s.next()
 		seen[s.keyIndex]++
 	}
 	for k := range c.Keys {
 		if seen[k] != 2 {
-			t.Errorf("key %d came %d times in two rounds", k, seen[k])
+			t.Errorf("key %d occurred %d times in two cycles", k, seen[k])
 		}
 	}
 }
 
-// TestValuesDoNotCompress: values don't compress alone, in sequence, or across clients.
+// Values are incompressible individually, in sequence and across clients.
 func TestValuesDoNotCompress(t *testing.T) {
 	c := testConfig()
-	c.ValueSize = 1003 // not a multiple of a word
+	c.ValueSize = 1003 // not a multiple of the word size
 	var all bytes.Buffer
 	z, err := flate.NewWriter(&all, flate.BestCompression)
 	require.NoError(t, err)
@@ -138,11 +143,13 @@ func TestValueCompressibility(t *testing.T) {
 		for _, size := range []int{256, 1000, 4 << 10, 64 << 10, 1 << 20} {
 			for _, want := range []float64{0, 0.1, 0.3, 0.5, 0.9, 1} {
 				c := testConfig()
-				c.ValueSize, c.Compressibility = size, want
+				c.ValueSize = size
+				c.Compressibility = want
 				var message bytes.Buffer
 				w, err := encoding.GetCompressor(name).Compress(&message)
 				require.NoError(t, err)
-				written, work := 0, newWorkload(&c, 0)
+				written := 0
+				work := newWorkload(&c, 0)
 				for range max(1, 256<<10/size) {
 					n, err := w.Write(work.next().Value)
 					require.NoError(t, err)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
-	_ "net/http/pprof" // as raftbench does
+	_ "net/http/pprof" // registers the pprof handlers, as raftbench does
 	"os"
 	"testing"
 
@@ -16,7 +16,7 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// generatorEnv is the environment variable that makes this test program a generator.
+// generatorEnv is the environment variable that makes this test binary act as a load generator.
 const generatorEnv = "RAFTLAB_TEST_GENERATOR"
 
 func TestMain(m *testing.M) {
@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// startGenerator starts a generator in its own process.
+// startGenerator starts a load generator in a separate process.
 func startGenerator(t *testing.T, addr string) *cluster.Process {
 	t.Helper()
 	p, err := cluster.StartProcess(t.Context(), "env", generatorEnv+"="+addr, os.Args[0])
@@ -40,13 +40,13 @@ func startGenerator(t *testing.T, addr string) *cluster.Process {
 	return p
 }
 
-// succeeded reports whether a trial succeeded or suffered only from a busy machine.
+// succeeded reports whether a trial succeeded, tolerating lag that a busy machine causes.
 func succeeded(t *results.Trial) bool {
 	return t.Outcome == results.OutcomeOK || t.Outcome == results.OutcomeLate
 }
 
-// A trial with a generator in another process has the same figures and checks as one with a local one, also
-// if the cluster has TLS.
+// A trial with a remote load generator has the same metrics and checks as one with a local load
+// generator, even if the cluster uses TLS.
 func TestRemoteGenerator(t *testing.T) {
 	addr := startGenerator(t, "127.0.0.1:0").Addr
 	run := execute(t, `
@@ -58,10 +58,11 @@ measure: {warmup: 100ms, duration: 300ms, repetitions: 1}
 	for i := range run.Trials {
 		trial := &run.Trials[i]
 		if run.Variants[0].ID != trial.Variant {
-			continue // its ceiling
+			continue // the echo server
 		}
 		if !succeeded(trial) || trial.Operations == 0 || trial.VerifiedKeys != trial.AckedKeys {
-			t.Errorf("%s: %s; %d operations, %d of %d keys", trial.Outcome, trial.Problem, trial.Operations, trial.VerifiedKeys, trial.AckedKeys)
+			t.Errorf("%s: %s; %d operations, %d of %d keys verified",
+				trial.Outcome, trial.Problem, trial.Operations, trial.VerifiedKeys, trial.AckedKeys)
 		}
 		require.NotZero(t, trial.Processes["generator"].CPUS)
 		if trial.Kind == results.TrialMeasured && (trial.Histories == nil || trial.Histories.Keys == 0) {
@@ -70,8 +71,9 @@ measure: {warmup: 100ms, duration: 300ms, repetitions: 1}
 	}
 }
 
-// If the generator dies in a window, that trial is invalid and names it. It is repeated when another
-// generator takes over the address, as after the restart of a pod.
+// If the load generator dies during a window, the trial is invalid and its problem names the load
+// generator. The trial is retried once another load generator listens on the same address, as
+// happens when a pod restarts.
 func TestGeneratorKilled(t *testing.T) {
 	process := startGenerator(t, "127.0.0.1:0")
 	victim := process.Addr
@@ -83,7 +85,8 @@ fixed: {topology: in-process, clients: 4}
 ceiling: none
 measure: {warmup: 0s, duration: 1s, repetitions: 1}
 `, func(o *Options) {
-		o.Generator, o.NoProfiles = victim, true
+		o.Generator = victim
+		o.NoProfiles = true
 		o.Progress = func(p *Progress) {
 			if !p.Interval.BeginsWindow() || killed {
 				return
@@ -94,9 +97,10 @@ measure: {warmup: 0s, duration: 1s, repetitions: 1}
 		}
 	})
 	require.Len(t, run.Trials, 2)
-	first, second := run.Trials[0], run.Trials[1]
-	require.Equal(t, results.OutcomeInvalid, first.Outcome, "the trial with the death")
+	first := run.Trials[0]
+	second := run.Trials[1]
+	require.Equal(t, results.OutcomeInvalid, first.Outcome, "the trial whose load generator was killed")
 	require.Contains(t, first.Problem, "generator at "+victim)
 	require.Equal(t, 1, second.Repetition)
-	require.True(t, succeeded(&second), "the next one is %s: %s", second.Outcome, second.Problem)
+	require.True(t, succeeded(&second), "the retry is %s: %s", second.Outcome, second.Problem)
 }

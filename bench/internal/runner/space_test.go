@@ -24,7 +24,7 @@ import (
 	"raftlab/kv/node"
 )
 
-// tryExecute runs an experiment that may end early.
+// tryExecute runs an experiment that may fail, and returns the notices that it printed.
 func tryExecute(t *testing.T, source string, change func(*Options)) (run *results.Run, notices []string, err error) {
 	t.Helper()
 	e, err := experiment.Parse([]byte("name: x\nceiling: none\n"+source), "test.yaml")
@@ -47,7 +47,7 @@ func tryExecute(t *testing.T, source string, change func(*Options)) (run *result
 	return run, notices, err
 }
 
-// meteredStore counts the space that a store would use, with an overhead of 50%.
+// meteredStore is an in-memory store that tracks its space usage, assuming an overhead of 50%.
 type meteredStore struct {
 	inPlace bool
 	quota   int64
@@ -104,7 +104,7 @@ func (s *meteredStore) DeletePrefix(_ context.Context, prefix []byte) error {
 
 func (s *meteredStore) Close() error { return nil }
 
-// reportingStore also tells its space.
+// reportingStore is a meteredStore that also reports its space usage.
 type reportingStore struct{ *meteredStore }
 
 func (s reportingStore) Space(context.Context) (target.Space, error) {
@@ -113,7 +113,7 @@ func (s reportingStore) Space(context.Context) (target.Space, error) {
 	return target.Space{Used: s.used, Quota: s.quota, OverwritesInPlace: s.inPlace, Advice: "run `defrag`"}, nil
 }
 
-// addStore makes the store the target mystore. It reports its space if it has a quota.
+// addStore registers s as target=mystore. The store reports its space usage if it has a quota.
 func addStore(t *testing.T, s *meteredStore) {
 	t.Helper()
 	s.values = map[string][]byte{}
@@ -130,7 +130,8 @@ func addStore(t *testing.T, s *meteredStore) {
 
 const atEndpoints = "target: mystore, topology: external, value-size: 4KiB"
 
-// However a run writes, it stops within half of the free space, deletes its keys, and says what is left.
+// In whichever phase a run writes, it stops before it uses half of the free space, deletes its
+// keys, and reports what it leaves behind.
 func TestRunUsesHalfOfTheFreeSpace(t *testing.T) {
 	const quota, others = 12 << 20, 4 << 20
 	slo, err := results.ParseSLO("p99<1s")
@@ -158,7 +159,7 @@ func TestRunUsesHalfOfTheFreeSpace(t *testing.T) {
 			assert.ErrorContains(t, err, "more than 4 MiB, half of the 8 MiB that were free")
 			assert.False(t, run.Complete)
 			assert.LessOrEqual(t, store.peak, int64(others+(quota-others)/2))
-			assert.Greater(t, store.peak, int64(others+(quota-others)/4), "it stopped far too early")
+			assert.Greater(t, store.peak, int64(others+(quota-others)/4), "the run stopped far too early")
 			assert.Empty(t, store.values)
 			assert.Regexp(t, "the store has grown by .* To free it, run `defrag`", notices[len(notices)-1])
 			assert.Contains(t, run.Warnings, notices[len(notices)-1])
@@ -179,7 +180,7 @@ func TestRunsShareASpaceBudget(t *testing.T) {
 	assert.Equal(t, 300, store.puts, "a preload that can't fit must not begin")
 }
 
-// What others write during the run counts too.
+// The writes of other clients during the run also count against the budget.
 func TestGrowthOfTheStoreCounts(t *testing.T) {
 	store := &meteredStore{quota: 100 << 20}
 	store.onPut = func(puts int) error {
@@ -195,7 +196,7 @@ func TestGrowthOfTheStoreCounts(t *testing.T) {
 }
 
 func TestOverwritesInPlaceAreFree(t *testing.T) {
-	store := &meteredStore{quota: 40 << 10, inPlace: true} // half of it holds two values
+	store := &meteredStore{quota: 40 << 10, inPlace: true} // half of the quota holds two values
 	addStore(t, store)
 	source := "fixed: {" + atEndpoints + ", op: put, clients: 4}\nvary: {keys: [1, 2]}\n" +
 		"measure: {warmup: 0s, duration: 50ms, repetitions: 2}"
@@ -238,14 +239,14 @@ func TestQuota(t *testing.T) {
 	assert.Zero(t, full.puts+full.deleteCalls)
 }
 
-// raftkv reports its space, and a generator in another process keeps to the budget.
+// raftkv reports its space usage, and a remote load generator stays within the budget.
 func TestSpaceOfRaftkvWithARemoteGenerator(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{Nodes: 1})
 	store := c.Node(1).Local().Store()
 	before := store.State().Revision
 	st, err := c.Status(t.Context(), c.Node(1))
 	require.NoError(t, err)
-	// This leaves less than the node's log would take, even if the heap of this process shrinks.
+	// The budget is smaller than the node's full log, even if the heap of this process shrinks.
 	budget := &SpaceBudget{Quota: int64(st.GetCounters()["memory_live_bytes"]) + 100<<20}
 	const valueSize = 256 << 10
 	_, notices, err := tryExecute(t,
@@ -279,8 +280,8 @@ func TestPrefixIsAnnouncedBeforeTheFirstWrite(t *testing.T) {
 	assert.Contains(t, announced, "if the run is killed, delete them with: del "+run.KeyPrefix+" at here")
 }
 
-// The keys that the user asks for are all written, however long that takes, once for all trials, and with more clients
-// than the load has.
+// An explicit number of keys is preloaded completely, however long that takes. The preload runs
+// once for all trials, and uses more clients than the measured load.
 func TestLargeDataSet(t *testing.T) {
 	const keys = 25_000
 	store := &meteredStore{}
@@ -298,7 +299,7 @@ func TestLargeDataSet(t *testing.T) {
 				if p.Keys == nil || p.Keys.Action != "loading" {
 					return
 				}
-				if shown = append(shown, *p.Keys); len(shown) == 3 { // later than StartTime
+				if shown = append(shown, *p.Keys); len(shown) == 3 { // this takes longer than StartTimeout
 					close(gated.open)
 				}
 			}
@@ -340,7 +341,7 @@ func (s *gatedStore) Put(ctx context.Context, key, value []byte) error {
 	return s.meteredStore.Put(ctx, key, value)
 }
 
-// A permanent error ends the run at once, in any phase, with the store's message.
+// A permanent error stops the run immediately, in any phase, with the store's message.
 func TestPermanentErrorEndsTheRun(t *testing.T) {
 	for name, c := range map[string]struct {
 		source   string
@@ -376,7 +377,7 @@ func TestPermanentErrorEndsTheRun(t *testing.T) {
 	}
 }
 
-// forbiddingStore denies the second put while the first is in flight, and all deletions.
+// forbiddingStore rejects the second put while the first is in flight, and rejects all deletions.
 type forbiddingStore struct {
 	meteredStore
 
@@ -406,7 +407,7 @@ func TestNoKeysAreLeftWithoutPermission(t *testing.T) {
 	assert.NotContains(t, strings.Join(notices, "\n"), "left in the store")
 }
 
-// Variants that fail permanently are tried once and don't keep the others from being measured.
+// A variant that fails permanently is tried only once, and the others are still measured.
 func TestPermanentErrorEndsOnlyItsVariant(t *testing.T) {
 	type settings struct {
 		User int `setting:"user" usage:"who logs in"`
@@ -431,7 +432,8 @@ func TestPermanentErrorEndsOnlyItsVariant(t *testing.T) {
 	}
 }
 
-// raftkv's limits are permanent too, with every kind of call, and for a generator in another process.
+// Exceeding raftkv's size limit is a permanent error with every value of calls, and with a remote
+// load generator.
 func TestValueAboveTheLimitOfRaftkv(t *testing.T) {
 	cfg := cluster.Config{Nodes: 1, Node: node.DefaultConfig()}
 	cfg.Node.MaxRequestSize = 1 << 20

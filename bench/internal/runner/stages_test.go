@@ -22,7 +22,8 @@ import (
 // fakeNode returns the stages of a node after the given numbers of writes and received entries.
 func fakeNode(leads bool, term uint64, writes, received int) *nodeStages {
 	var queue, step, frames metric.Histogram
-	w, r := metric.NewBreakdown("queue", "commit"), metric.NewBreakdown("step", "durable")
+	w := metric.NewBreakdown("queue", "commit")
+	r := metric.NewBreakdown("step", "durable")
 	for i := range writes {
 		queue.Record(int64(i + 1))
 		w.RecordParts(1, int64(i+1), 100)
@@ -54,10 +55,12 @@ func fakeNode(leads bool, term uint64, writes, received int) *nodeStages {
 	return newNodeStages(&target.Observation{IsLeader: leads, Term: term, Histograms: resp.GetHistograms()})
 }
 
-// The difference between two moments is merged by role: all followers together, and a node that has
-// joined from its start.
+// The differences between two snapshots are merged by role. All followers are summed, and a node
+// that joined in between counts from its start.
 func TestStagesBetween(t *testing.T) {
-	before := map[uint64]*nodeStages{1: fakeNode(false, 3, 0, 10), 2: fakeNode(true, 3, 100, 0), 3: fakeNode(false, 3, 0, 10)}
+	before := map[uint64]*nodeStages{
+		1: fakeNode(false, 3, 0, 10), 2: fakeNode(true, 3, 100, 0), 3: fakeNode(false, 3, 0, 10),
+	}
 	after := map[uint64]*nodeStages{
 		1: fakeNode(false, 3, 0, 30), 2: fakeNode(true, 3, 200, 0), 3: fakeNode(false, 3, 0, 40), 4: fakeNode(false, 3, 0, 1),
 	}
@@ -85,32 +88,38 @@ func TestStagesBetween(t *testing.T) {
 }
 
 func TestStagesRequireStableLeader(t *testing.T) {
-	leader, follower := fakeNode(true, 3, 10, 0), fakeNode(false, 3, 0, 10)
+	leader := fakeNode(true, 3, 10, 0)
+	follower := fakeNode(false, 3, 0, 10)
 	type nodes = map[uint64]*nodeStages
 	for name, c := range map[string]struct {
 		before, after nodes
 	}{
-		"another leads":        {nodes{1: leader, 2: follower}, nodes{1: fakeNode(false, 4, 10, 0), 2: fakeNode(true, 4, 1, 10)}},
-		"the same, elected":    {nodes{1: leader, 2: follower}, nodes{1: fakeNode(true, 5, 20, 0), 2: follower}},
-		"none leads":           {nodes{2: follower}, nodes{2: follower}},
-		"none leads any more":  {nodes{1: leader, 2: follower}, nodes{2: follower}},
-		"the leader restarted": {nodes{1: leader}, nodes{1: fakeNode(true, 3, 5, 0)}},
+		"different leader": {
+			before: nodes{1: leader, 2: follower},
+			after:  nodes{1: fakeNode(false, 4, 10, 0), 2: fakeNode(true, 4, 1, 10)},
+		},
+		"leader reelected": {before: nodes{1: leader, 2: follower}, after: nodes{1: fakeNode(true, 5, 20, 0), 2: follower}},
+		"no leader":        {before: nodes{2: follower}, after: nodes{2: follower}},
+		"leader lost":      {before: nodes{1: leader, 2: follower}, after: nodes{2: follower}},
+		"leader restarted": {before: nodes{1: leader}, after: nodes{1: fakeNode(true, 3, 5, 0)}},
 	} {
 		s := stagesBetween(c.before, c.after, 0)
 		require.NotNil(t, s, name)
 		assert.NotEmpty(t, s.InvalidReason, name)
 		assert.Nil(t, s.OnLeader, name)
 	}
-	// An old leader may not know the new one yet. The higher term decides.
-	if s := stagesBetween(nodes{1: leader, 2: fakeNode(true, 4, 1, 0)}, nodes{1: leader, 2: fakeNode(true, 4, 2, 0)}, 0); s.InvalidReason != "" {
-		t.Errorf("%+v", s)
-	}
-	// A restarted follower is left out.
-	s := stagesBetween(nodes{1: leader, 2: follower, 3: follower}, nodes{1: leader, 2: fakeNode(false, 3, 0, 2), 3: fakeNode(false, 3, 0, 14)}, 0)
+
+	// A deposed leader may not know about its successor yet. The higher term wins.
+	s := stagesBetween(nodes{1: leader, 2: fakeNode(true, 4, 1, 0)}, nodes{1: leader, 2: fakeNode(true, 4, 2, 0)}, 0)
+	assert.Empty(t, s.InvalidReason)
+
+	// A follower that restarted is omitted.
+	after := nodes{1: leader, 2: fakeNode(false, 3, 0, 2), 3: fakeNode(false, 3, 0, 14)}
+	s = stagesBetween(nodes{1: leader, 2: follower, 3: follower}, after, 0)
 	require.Equal(t, "", s.InvalidReason, "%+v", s)
 	require.EqualValues(t, 4, s.OnFollowers["stage_step_nanos"].Count, "%+v", s)
 	if s := stagesBetween(nil, nodes{1: leader}, 0); s != nil {
-		t.Errorf("nothing was asked at the begin, and %+v told", s)
+		t.Errorf("got %+v without an initial snapshot, want nil", s)
 	}
 }
 
@@ -124,7 +133,8 @@ func (d fixedLatencyTarget) Open(context.Context, int) (load.Sender, error) {
 	}, nil
 }
 
-// A follower that is suspended in the middle of an entry records the suspension as a part of its work.
+// A follower that is suspended while it receives an entry records the suspension as part of a
+// stage. Such durations are discarded.
 func TestStagesExcludeSuspensions(t *testing.T) {
 	var rec *load.Recording
 	synctest.Test(t, func(t *testing.T) {
@@ -141,7 +151,10 @@ func TestStagesExcludeSuspensions(t *testing.T) {
 		"reassembly_nanos": reassembly.Snapshot(),
 		"frame_bytes":      frames.Snapshot(),
 	}}
-	for suspended, want := range map[bool]struct{ mean, p99, leftOut float64 }{true: {200e6, 200e6, 1}, false: {319e6, 3890e6, 0}} {
+	for suspended, want := range map[bool]struct{ mean, p99, discarded float64 }{
+		true:  {mean: 200e6, p99: 200e6, discarded: 1},
+		false: {mean: 319e6, p99: 3890e6},
+	} {
 		trial := &trial{testbed: testbed{runner: &runner{}, system: &driver.Driver{}}, suspended: suspended}
 		trial.before.stages = map[uint64]*nodeStages{1: fakeNode(true, 3, 0, 0)}
 		trial.after.stages = map[uint64]*nodeStages{1: fakeNode(true, 3, 10, 0), 2: follower}
@@ -149,7 +162,7 @@ func TestStagesExcludeSuspensions(t *testing.T) {
 		got := trial.Stages.OnFollowers["reassembly_nanos"]
 		assert.InEpsilon(t, want.mean, got.Mean, 1.0/32)
 		assert.InEpsilon(t, want.p99, got.P99, 1.0/15)
-		assert.EqualValues(t, want.leftOut, trial.Stages.Discarded)
-		assert.EqualValues(t, 1, trial.Stages.OnFollowers["frame_bytes"].Count, "only durations are left out")
+		assert.EqualValues(t, want.discarded, trial.Stages.Discarded)
+		assert.EqualValues(t, 1, trial.Stages.OnFollowers["frame_bytes"].Count, "only durations are discarded")
 	}
 }

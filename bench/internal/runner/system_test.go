@@ -24,8 +24,8 @@ import (
 	"raftlab/bench/target"
 )
 
-// addSystem makes a system the target mystore until the test ends. It starts nothing and has a slow store, unless the
-// test says otherwise.
+// addSystem registers s as target=mystore for the duration of the test. By default, the system
+// starts no servers and connects to a slowStore.
 func addSystem(t *testing.T, s target.System) {
 	t.Helper()
 	s.Name = "mystore"
@@ -43,16 +43,20 @@ func addSystem(t *testing.T, s target.System) {
 	t.Cleanup(func() { driver.Systems = nil })
 }
 
-// A program's own functions may return nothing. Then the trial says so.
+// If the functions of a user-defined system return nil or invalid values, the trial reports it.
 func TestSystemReturnsNothing(t *testing.T) {
+	const invalidProcess = "target mystore: server process 1 has no PID, or includes this program"
 	for _, c := range []struct {
 		servers *target.Servers
 		problem string
 	}{
 		{nil, "target mystore: System.Start returned neither servers nor an error"},
-		{&target.Servers{Processes: []*cluster.Process{nil}}, "target mystore: server process 1 has no PID, or includes this program"},
-		{&target.Servers{Processes: []*cluster.Process{{PID: os.Getpid()}}}, "target mystore: server process 1 has no PID, or includes this program"},
-		{&target.Servers{Endpoints: []string{"127.0.0.1:1"}}, "target mystore: System.Connect returned neither a client nor an error"},
+		{&target.Servers{Processes: []*cluster.Process{nil}}, invalidProcess},
+		{&target.Servers{Processes: []*cluster.Process{{PID: os.Getpid()}}}, invalidProcess},
+		{
+			&target.Servers{Endpoints: []string{"127.0.0.1:1"}},
+			"target mystore: System.Connect returned neither a client nor an error",
+		},
 	} {
 		addSystem(t, target.System{
 			StartTimeout: 100 * time.Millisecond,
@@ -65,7 +69,7 @@ func TestSystemReturnsNothing(t *testing.T) {
 	}
 }
 
-// slowStore does one operation in 5 ms.
+// slowStore is an in-memory store that serves one operation every 5 ms.
 type slowStore struct {
 	sync.Mutex
 	values map[string][]byte
@@ -89,30 +93,30 @@ func (s *slowStore) Get(_ context.Context, key []byte) ([]byte, bool, error) {
 
 func (s *slowStore) Close() error { return nil }
 
-// A built-in experiment suits a service of 200 ops/s: it gets fewer keys and a rate that it can serve, and the run
-// says so.
+// A built-in experiment adapts to a store with a throughput of 200 ops/s: it lowers the number of
+// keys and the rate, and warns about both.
 func TestSlowSystem(t *testing.T) {
 	addSystem(t, target.System{})
 	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, rate: 2000, keys: 100000}\n"+
 		"measure: {warmup: 0s, duration: 500ms, repetitions: 1, profile-duration: 0s}\n", asBuiltIn)
 	assert.NotEqual(t, results.OutcomeFailed, run.Trials[0].Outcome, run.Trials[0].Problem)
-	for setting, most := range map[string]float64{"keys": 1000, "rate": 50} {
+	for setting, limit := range map[string]float64{"keys": 1000, "rate": 50} {
 		value, err := strconv.ParseFloat(run.Variants[0].Config[setting], 64)
 		require.NoError(t, err)
-		assert.LessOrEqual(t, value, most, setting)
+		assert.LessOrEqual(t, value, limit, setting)
 	}
 	warnings := strings.Join(run.Warnings, "\n")
 	assert.Contains(t, warnings, "rate=2000 was lowered to "+run.Variants[0].Config["rate"])
 	assert.Contains(t, warnings, "keys=100000 was lowered to ")
 }
 
-// asBuiltIn makes the values of an experiment defaults that the user did not choose.
+// asBuiltIn makes the values of an experiment count as defaults that the user did not set.
 func asBuiltIn(o *Options) {
 	o.Experiment.InFile = nil
 	o.Experiment.Measure.FixedWarmup = false
 }
 
-// The rate in a user's file is kept, even if the service can't sustain it.
+// A rate from the user's experiment file is kept, even if the store cannot sustain it.
 func TestRateOfAFileIsKept(t *testing.T) {
 	addSystem(t, target.System{})
 	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, rate: 600, keys: 10}\n"+
@@ -120,8 +124,8 @@ func TestRateOfAFileIsKept(t *testing.T) {
 	assert.Equal(t, "600", run.Variants[0].Config["rate"])
 }
 
-// flakyStore is a store with the habits of many services: each hundredth call fails, it takes few calls at a time, and gets
-// find what was there before the last put.
+// flakyStore has the shortcomings of many real services: every hundredth call fails, it limits the
+// number of calls in flight, and gets return the value from before the last put.
 type flakyStore struct {
 	slowStore
 	calls, inFlight atomic.Int64
@@ -130,7 +134,7 @@ type flakyStore struct {
 func (s *flakyStore) call() (func(), error) {
 	left := func() { s.inFlight.Add(-1) }
 	if s.inFlight.Add(1) > 4 || s.calls.Add(1)%100 == 0 {
-		return left, errors.New("not now")
+		return left, errors.New("try again later")
 	}
 	time.Sleep(100 * time.Microsecond)
 	return left, nil
@@ -155,7 +159,8 @@ func (s *flakyStore) Get(_ context.Context, key []byte) ([]byte, bool, error) {
 	return s.values[string(key)], s.values[string(key)] != nil, err
 }
 
-// Errors, a limit of calls under way and old reads spoil no trial.
+// Occasional errors, a concurrency limit and declared stale reads do not invalidate a trial.
+// Undeclared stale reads are violations.
 func TestFlakySystem(t *testing.T) {
 	store := &flakyStore{slowStore: slowStore{values: map[string][]byte{}}}
 	measure := func(stale bool) *results.Trial {
@@ -174,7 +179,8 @@ func TestFlakySystem(t *testing.T) {
 	assert.Contains(t, trial.Warning, "set System.StaleReads")
 }
 
-// A system that tells what happens inside has counters and stages in the report, and "kill leader" finds the leader.
+// If a system implements Observe, the results include its counters and stages, and "kill leader"
+// finds its leader.
 func TestObservedSystem(t *testing.T) {
 	var seen atomic.Uint64
 	servers := &target.Servers{Endpoints: []string{"one", "two"}}
@@ -192,23 +198,25 @@ func TestObservedSystem(t *testing.T) {
 	leader, err := nodes.Leader(t.Context())
 	require.NoError(t, err)
 	assert.EqualValues(t, 2, leader.ID)
-	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, keys: 10}\nmeasure: {warmup: 0s, duration: 100ms, repetitions: 1, profile-duration: 0s}\n", nil)
+	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, keys: 10}\n"+
+		"measure: {warmup: 0s, duration: 100ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	trial := &run.Trials[0]
 	assert.Positive(t, trial.Counters["wal_fsyncs"], "%+v", trial)
 	means, _ := analysis.Stages(run)
 	assert.Equal(t, "validate", means[0].Name)
-	figures := analysis.Summarize(run).Variants[0].Metrics
-	assert.InDelta(t, 500, figures[means[0].Key].Center, 0)
-	assert.Contains(t, figures, "write/unaccounted/mean")
+	metrics := analysis.Summarize(run).Variants[0].Metrics
+	assert.InDelta(t, 500, metrics[means[0].Key].Center, 0)
+	assert.Contains(t, metrics, "write/unaccounted/mean")
 }
 
-// Two failures in a row don't end the trials of a regression gate: they may be chance. The settings of each variant
-// reach the user's own servers and clients.
+// A regression gate keeps trying a variant after two consecutive failures, because they may be
+// transient. Each variant's settings are passed to the user-defined Start and Connect.
 func TestGateContinuesAfterFailures(t *testing.T) {
 	type settings struct {
 		Shards int `setting:"shards" max:"100" usage:"parts"`
 	}
-	started, connected := map[int]int{}, map[int]int{}
+	started := map[int]int{}
+	connected := map[int]int{}
 	addSystem(t, target.System{
 		Settings: &settings{Shards: 4},
 		Start: func(_ context.Context, c target.Cluster) (*target.Servers, error) {
@@ -224,12 +232,14 @@ func TestGateContinuesAfterFailures(t *testing.T) {
 		},
 	})
 	execute(t, "name: x\nceiling: none\nfixed: {target: mystore, keys: 10}\nvary: {shards: [5, 7]}\n"+
-		"measure: {warmup: 0s, duration: 50ms, repetitions: 4, profile-duration: 0s}\n", func(o *Options) { o.MaxRegression = 0.05 })
+		"measure: {warmup: 0s, duration: 50ms, repetitions: 4, profile-duration: 0s}\n",
+		func(o *Options) { o.MaxRegression = 0.05 })
 	assert.Equal(t, map[int]int{5: 4, 7: 4}, started)
 	assert.ElementsMatch(t, []int{5, 7}, slices.Collect(maps.Keys(connected)))
 }
 
-// A run records the environment of its servers without secrets, and says that they don't get the shell's GOGC.
+// A run records the environment of its servers without secrets, and warns that they do not inherit
+// GOGC from the shell.
 func TestServerEnvironmentIsRecorded(t *testing.T) {
 	t.Setenv("GOGC", "77")
 	addSystem(t, target.System{Start: func(ctx context.Context, _ target.Cluster) (*target.Servers, error) {

@@ -13,7 +13,8 @@ import (
 	"raftlab/bench/internal/load"
 )
 
-// All variants of a block do the same operations. The next block has others.
+// All variants of a repetition receive the same operations, and the next repetition has different
+// ones.
 func TestSeedPerRepetition(t *testing.T) {
 	e, err := experiment.Parse([]byte("name: x\nceiling: none\nvary: {clients: [1, 2]}\n"), "x.yaml")
 	require.NoError(t, err)
@@ -24,12 +25,14 @@ func TestSeedPerRepetition(t *testing.T) {
 		measured := trial{testbed: testbed{runner: r, variant: m.Variants[variant]}, job: job{repetition: repetition}}
 		return measured.loadConfig()
 	}
-	one, two, later := config(0, 1), config(1, 1), config(1, 2)
+	one := config(0, 1)
+	two := config(1, 1)
+	later := config(1, 2)
 	require.Equal(t, two.Seed, one.Seed, "%+v\n%+v\n%+v", one, two, later)
 	require.NotEqual(t, two.Seed, later.Seed, "%+v\n%+v\n%+v", one, two, later)
 }
 
-// TestCancelOnServerExit: a node that ends by itself ends the trial, and is named.
+// A node that exits unexpectedly cancels the trial, and the cause names the node.
 func TestCancelOnServerExit(t *testing.T) {
 	b := testbed{nodes: clustertest.Start(t, cluster.Config{})}
 	alive, end := b.cancelOnServerExit(t.Context(), false)

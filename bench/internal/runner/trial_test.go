@@ -47,13 +47,14 @@ func execute(t *testing.T, source string, change func(*Options)) *results.Run {
 	return run
 }
 
-// A run on a cluster in use, interrupted or not, leaves the keys that it found there, and no others.
+// A run against an external cluster deletes its own keys and leaves existing keys untouched, even
+// if it is interrupted.
 func TestKeysAreDeleted(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{Nodes: 1})
 	owner, err := c.Client()
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = owner.Close() })
-	for i := range 100 { // as a load without a prefix would name them
+	for i := range 100 { // the keys that a load without a prefix would overwrite
 		_, err := owner.Put(t.Context(), load.Config{}.AppendKey(nil, i), []byte("precious"))
 		require.NoError(t, err)
 	}
@@ -68,11 +69,17 @@ func TestKeysAreDeleted(t *testing.T) {
 		dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
 		require.NoError(t, err)
 		ctx, interrupt := context.WithCancel(t.Context())
-		run, err := Execute(ctx, Options{Experiment: e, Matrix: m, Dir: dir, Endpoints: c.Endpoints(), Progress: func(p *Progress) {
-			if interrupted && p.Interval.Operations > 0 {
-				interrupt()
-			}
-		}})
+		run, err := Execute(ctx, Options{
+			Experiment: e,
+			Matrix:     m,
+			Dir:        dir,
+			Endpoints:  c.Endpoints(),
+			Progress: func(p *Progress) {
+				if interrupted && p.Interval.Operations > 0 {
+					interrupt()
+				}
+			},
+		})
 		interrupt()
 		assert.Equal(t, interrupted, err != nil, "%v", err)
 		assert.NotContains(t, strings.Join(run.Warnings, "\n"), "left in the store")
@@ -82,7 +89,7 @@ func TestKeysAreDeleted(t *testing.T) {
 	store.View().Scan(nil, nil, func(i kv.Item) bool { return assert.Equal(t, "precious", string(i.Value)) })
 }
 
-// rejectingStore deletes only after some refusals, as a slow store does.
+// rejectingStore fails a number of deletions before it accepts one, as an overloaded store does.
 type rejectingStore struct {
 	slowStore
 	rejections int
@@ -99,7 +106,8 @@ func (s *rejectingStore) DeletePrefix(_ context.Context, prefix []byte) error {
 	return nil
 }
 
-// Keys that a trial can't delete are deleted at the end of the run. If that fails too, one warning says how to.
+// Keys that a trial cannot delete are deleted at the end of the run. If that fails too, a single
+// warning explains how to delete them.
 func TestKeysAreDeletedLater(t *testing.T) {
 	for rejections, left := range map[int]bool{1: false, 2: true} {
 		store := &rejectingStore{slowStore{values: map[string][]byte{"foreign": nil}}, rejections}
@@ -108,7 +116,8 @@ func TestKeysAreDeletedLater(t *testing.T) {
 			Connect:       func(context.Context, target.Connection) (target.Client, error) { return store, nil },
 		})
 		run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, topology: external, keys: 10}\n"+
-			"measure: {warmup: 0s, duration: 50ms, repetitions: 2, profile-duration: 0s}\n", func(o *Options) { o.Endpoints = []string{"here"} })
+			"measure: {warmup: 0s, duration: 50ms, repetitions: 2, profile-duration: 0s}\n",
+			func(o *Options) { o.Endpoints = []string{"here"} })
 		require.Len(t, run.Trials, 2)
 		assert.Contains(t, store.values, "foreign")
 		assert.Equal(t, left, len(store.values) > 1, "%v", store.values)
@@ -126,33 +135,34 @@ func TestKeysAreDeletedLater(t *testing.T) {
 	}
 }
 
-// A planned outage may last beyond the end of the window. The trial then still has figures, counts
-// unanswered operations as failed, and cannot read keys back. The window is longer than any stall
+// Planned downtime may outlast the window. The trial then still has metrics, counts the unfinished
+// operations as failed, and cannot read keys back. The window is long enough to outlast any stall
 // of a busy machine.
 func TestDowntimeBeyondWindow(t *testing.T) {
 	testutil.SkipIfShort(t)
 	run := execute(t, "name: x\nceiling: none\nmetric: downtime-ns\n"+
-		"fixed: {keys: 10, clients: 8, rate: 200, events: kill 1 at 2520ms; kill 2 at 2520ms}\nmeasure: {warmup: 0s, duration: 5s, repetitions: 1, profile-duration: 0s}\n", nil)
+		"fixed: {keys: 10, clients: 8, rate: 200, events: kill 1 at 2520ms; kill 2 at 2520ms}\n"+
+		"measure: {warmup: 0s, duration: 5s, repetitions: 1, profile-duration: 0s}\n", nil)
 	trial := &run.Trials[0]
 	require.Equal(t, results.OutcomeOK, trial.Outcome)
 	require.Equal(t, "", trial.Problem)
 	require.Len(t, trial.Events, 2)
-	// Without a majority nobody is served until the window ends.
-	least := time.Duration((trial.WindowS - trial.Events[1].OffsetS - 0.25) * float64(time.Second))
-	if d := time.Duration(trial.DowntimeNs); d < least || d > 5*time.Second+backlogTimeout {
-		t.Errorf("outage %v, at least %v are expected", d, least)
+	// Without a quorum, no operation completes for the rest of the window.
+	minDowntime := time.Duration((trial.WindowS - trial.Events[1].OffsetS - 0.25) * float64(time.Second))
+	if d := time.Duration(trial.DowntimeNs); d < minDowntime || d > 5*time.Second+backlogTimeout {
+		t.Errorf("downtime is %v, want at least %v", d, minDowntime)
 	}
 	assert.True(t, trial.Censored(results.MetricDowntime))
-	if trial.Unfinished == 0 || trial.Failed() < trial.Unfinished || !strings.Contains(trial.Warning, "still had no response 2s after the window") {
-		t.Errorf("%d operations without an answer, %d failed: %q", trial.Unfinished, trial.Failed(), trial.Warning)
-	}
+	assert.NotZero(t, trial.Unfinished)
+	assert.GreaterOrEqual(t, trial.Failed(), trial.Unfinished)
+	assert.Contains(t, trial.Warning, "still had no response 2s after the window")
 	if trial.AckedKeys == 0 || trial.VerifiedKeys != 0 || trial.Unverified != "no quorum: 1 of 3 nodes are running" {
 		t.Errorf("%d of %d keys read back: %q", trial.VerifiedKeys, trial.AckedKeys, trial.Unverified)
 	}
 	v := analysis.Summarize(run).Variants[0]
-	if v.Failed || v.Metrics[results.MetricDowntime].N != 1 || v.Metrics[results.MetricFailedOps].Center != float64(trial.Failed()) {
-		t.Errorf("%+v", v)
-	}
+	assert.False(t, v.Failed)
+	assert.EqualValues(t, 1, v.Metrics[results.MetricDowntime].N)
+	assert.InDelta(t, float64(trial.Failed()), v.Metrics[results.MetricFailedOps].Center, 0)
 }
 
 // Downtime that outlasts both the window and the drain is measured to its end.
@@ -173,18 +183,22 @@ func TestTrialsThatFailAreVerified(t *testing.T) {
 	for name, c := range map[string]struct {
 		fields, warmup, events, problem string
 	}{
-		// One client gets about five answers a second; a thousand operations are due.
+		// One client completes about 5 ops/s, but 1,000 ops/s are due.
 		"overloaded": {"rate: 1000, clients: 1, link-delay: 100ms", "0s", "none", "cannot sustain 1000 ops/s"},
-		// The whole window goes by with operations of the warm-up.
+		// The backlog of the warm-up takes up the whole window.
 		"late": {"rate: 1000, clients: 1, link-delay: 100ms", "500ms", "none", "cannot sustain 1000 ops/s"},
-		// Expand would refuse this plan.
+		// Expand would reject this plan.
 		"a failed event": {"clients: 2", "0s", "pause 3 at 0s for 1ms", "not supported in this topology"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			plan, err := experiment.ParsePlan(c.events)
 			require.NoError(t, err)
-			run := execute(t, "name: x\nceiling: none\nfixed: {keys: 10, "+c.fields+"}\nmeasure: {warmup: "+c.warmup+", duration: 1s, repetitions: 1, profile-duration: 0s}\n",
-				func(o *Options) { o.Verify, o.Matrix.Variants[0].Settings.Events = true, plan })
+			source := "name: x\nceiling: none\nfixed: {keys: 10, " + c.fields + "}\n" +
+				"measure: {warmup: " + c.warmup + ", duration: 1s, repetitions: 1, profile-duration: 0s}\n"
+			run := execute(t, source, func(o *Options) {
+				o.Verify = true
+				o.Matrix.Variants[0].Settings.Events = plan
+			})
 			trial := &run.Trials[0]
 			require.NotEqual(t, results.OutcomeOK, trial.Outcome)
 			require.Contains(t, trial.Problem, c.problem)
@@ -199,7 +213,7 @@ func TestTrialsThatFailAreVerified(t *testing.T) {
 	}
 }
 
-// hangingTarget answers the first operation only.
+// hangingTarget responds to the first operation and blocks all others.
 type hangingTarget struct{ calls atomic.Int64 }
 
 func (s *hangingTarget) Open(context.Context, int) (load.Sender, error) { return s.Do, nil }
@@ -212,7 +226,7 @@ func (s *hangingTarget) Do(ctx context.Context, _ *load.Op) load.Result {
 	return load.Result{Err: ctx.Err()}
 }
 
-// In percentiles, operations without an answer take longer than all others.
+// In the percentiles, unfinished operations count as slower than all others.
 func TestUnfinishedOperationsCountInPercentiles(t *testing.T) {
 	rec, err := load.Run(t.Context(), load.Config{
 		Clients: 2, Keys: 10, ValueSize: 8,
@@ -221,8 +235,8 @@ func TestUnfinishedOperationsCountInPercentiles(t *testing.T) {
 	require.NoError(t, err)
 	trial := &trial{testbed: testbed{runner: &runner{}, system: &driver.Driver{}}}
 	trial.evaluate(rec)
-	if all := trial.Response["all"]; trial.Operations != 1 || trial.Unfinished != 2 || all.P50Ns != results.FailedLatencyNs {
-		t.Errorf("%d answered, %d not: %+v", trial.Operations, trial.Unfinished, all)
-	}
+	assert.EqualValues(t, 1, trial.Operations)
+	assert.EqualValues(t, 2, trial.Unfinished)
+	assert.Equal(t, results.FailedLatencyNs, trial.Response["all"].P50Ns)
 	assert.Equal(t, trial.Response["all"], trial.Response["put"], "all operations were puts")
 }

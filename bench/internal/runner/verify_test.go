@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -18,7 +17,7 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// revisionTarget is a target that stores a revision by key, some of them wrong.
+// revisionTarget is a target that returns a configurable revision for each key.
 type revisionTarget struct {
 	revisions map[string]uint64
 	delay     time.Duration
@@ -60,8 +59,8 @@ func newAckedRecording(keys int) (*load.Recording, *revisionTarget) {
 // readBack reads a recording's keys back and checks their revisions.
 func readBack(t *testing.T, rec *load.Recording, from load.Target, limit time.Duration) *results.Trial {
 	t.Helper()
-	keys, must := keysToRead(rec)
-	read, err := load.ReadBack(t.Context(), rec.Config, from, keys, must, limit, rec.Start)
+	keys, minKeys := keysToRead(rec)
+	read, err := load.ReadBack(t.Context(), rec.Config, from, keys, minKeys, limit, rec.Start)
 	require.NoError(t, err)
 	trial := &results.Trial{}
 	checkReadings(trial, rec, read)
@@ -74,7 +73,7 @@ func TestReadBack(t *testing.T) {
 	r, k := newAckedRecording(1000)
 	k.revisions["0000000000000100"]-- // a write was lost
 	delete(k.revisions, "0000000000000200")
-	k.revisions["0000000000000300"]++ // somebody wrote later
+	k.revisions["0000000000000300"]++ // another client wrote later
 	trial := readBack(t, r, k, time.Minute)
 	slices.Sort(k.requested)
 	if trial.VerifiedKeys != 999 || len(slices.Compact(k.requested)) != 999 {
@@ -86,12 +85,12 @@ func TestReadBack(t *testing.T) {
 		"key 0000000000000200 is missing, but a put of it was acknowledged",
 	}
 	if !slices.Equal(trial.Violations, want) {
-		t.Errorf("told %q", trial.Violations)
+		t.Errorf("violations: %q", trial.Violations)
 	}
 }
 
-// If no time is left, all keys with a history are still read, and only keys that were read count as
-// verified.
+// Even without any time for the read-back, all keys with a history are read. Only keys that were
+// actually read count as verified.
 func TestReadBackWithoutTime(t *testing.T) {
 	r, k := newAckedRecording(1000)
 	k.delay = time.Millisecond
@@ -106,9 +105,11 @@ func TestReadBackWithoutTime(t *testing.T) {
 	for _, h := range r.Histories {
 		require.Equal(t, 1, len(h.Accesses), "key %d was read %d times", h.Key, len(h.Accesses))
 		a := h.Accesses[0]
-		if a.Kind != load.Get || a.Client < 2 || a.Return <= a.Call || a.Found != (h.Key > 0) || a.Revision != r.AckedRevisions[h.Key] {
-			t.Errorf("key %d: %+v", h.Key, a)
-		}
+		assert.Equal(t, load.Get, a.Kind, "key %d", h.Key)
+		assert.GreaterOrEqual(t, a.Client, 2, "key %d: the read-back must not reuse a client of the load", h.Key)
+		assert.Greater(t, a.Return, a.Call, "key %d", h.Key)
+		assert.Equal(t, h.Key > 0, a.Found, "key %d", h.Key)
+		assert.Equal(t, r.AckedRevisions[h.Key], a.Revision, "key %d", h.Key)
 	}
 }
 
@@ -121,24 +122,26 @@ func (f unreachableTarget) Open(context.Context, int) (load.Sender, error) {
 func TestReadBackFails(t *testing.T) {
 	r, k := newAckedRecording(10)
 	_, err := load.ReadBack(t.Context(), r.Config, unreachableTarget{k}, []int{1}, 0, time.Minute, r.Start)
-	assert.Error(t, err, "nothing could be read, and that is no error")
+	assert.Error(t, err, "ReadBack must fail if no client can connect")
 }
 
-// Some keys are read back even if the time is over before the first.
+// At least one key is read back, even if the time limit has already passed.
 func TestReadBackReadsSomething(t *testing.T) {
 	r, k := newAckedRecording(1000)
 	trial := readBack(t, r, k, -time.Second)
-	assert.NotEqual(t, 0, trial.VerifiedKeys, "no key was read, and that is no error")
+	assert.NotEqual(t, 0, trial.VerifiedKeys, "no key was read")
 }
 
-// A history that is not linearizable makes its trial invalid and is saved with a picture.
+// A history that is not linearizable invalidates its trial, and is saved with a visualization.
 func TestCheckHistories(t *testing.T) {
 	dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
 	require.NoError(t, err)
 	lost := load.History{Key: 7, TruncatedAt: load.Never, Accesses: []load.Access{
 		{Kind: load.Put, Call: 1, Return: 2, Revision: 5, ValueHash: 1}, {Kind: load.Get, Call: 3, Return: 4},
 	}}
-	fine := load.History{Key: 8, TruncatedAt: load.Never, Accesses: []load.Access{lost.Accesses[0], {Kind: load.Get, Call: 3, Return: 4, Revision: 5, Found: true, ValueHash: 1}}}
+	fine := load.History{Key: 8, TruncatedAt: load.Never, Accesses: []load.Access{
+		lost.Accesses[0], {Kind: load.Get, Call: 3, Return: 4, Revision: 5, Found: true, ValueHash: 1},
+	}}
 	rec := &load.Recording{Histories: []load.History{fine, lost}}
 	trial := results.Trial{Variant: "v03", Repetition: 2, Outcome: results.OutcomeOK}
 	require.NoError(t, checkHistories(&trial, dir, rec, time.Minute))
@@ -152,10 +155,10 @@ func TestCheckHistories(t *testing.T) {
 		require.NoError(t, err, "%s", name)
 		require.NotEqualValues(t, 0, info.Size(), "%s", name)
 	}
-	// Without time to check, the trial gets a warning but no violation.
+	// If the check times out, the trial gets a warning but no violation.
 	trial = results.Trial{Outcome: results.OutcomeOK}
 	require.NoError(t, checkHistories(&trial, dir, rec, 0))
-	if trial.Outcome != results.OutcomeOK || trial.Histories.Inconclusive != 2 || !strings.HasPrefix(trial.Warning, "2 of 2 histories could not be checked") {
-		t.Errorf("got %+v, %+v", trial, trial.Histories)
-	}
+	assert.Equal(t, results.OutcomeOK, trial.Outcome)
+	assert.Equal(t, 2, trial.Histories.Inconclusive)
+	assert.Regexp(t, "^2 of 2 histories could not be checked", trial.Warning)
 }

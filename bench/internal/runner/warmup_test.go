@@ -16,26 +16,30 @@ import (
 	"raftlab/internal/testutil"
 )
 
-// The time until a service is fast is found in spite of noise, and no time is lost on one that is fast at once.
+// The start of the steady state is found despite noise, and is 0 for servers that are steady from
+// the beginning.
 func TestSteadyStateStart(t *testing.T) {
 	repeat := func(ms time.Duration, n int) []time.Duration { return slices.Repeat([]time.Duration{ms}, n) }
 	for name, c := range map[string]struct {
 		times []time.Duration
 		want  int
 	}{
-		"fast at once":   {repeat(100, 16), 0},
-		"noise":          {[]time.Duration{120, 90, 180, 100, 95, 110, 85, 130, 100, 90, 105, 115, 95, 240, 100, 90}, 0},
-		"a step":         {slices.Concat(repeat(300, 10), repeat(100, 10)), 10},
-		"a slope":        {[]time.Duration{900, 700, 500, 400, 300, 220, 160, 120, 115, 110, 105, 100, 100, 100, 100, 100}, 9},
-		"a small step":   {slices.Concat(repeat(115, 10), repeat(100, 10)), 10},
-		"a step so late": {slices.Concat(repeat(300, 12), repeat(100, 4)), 12},
-		"slower":         {slices.Concat(repeat(100, 8), repeat(200, 8)), 0},
+		"steady": {repeat(100, 16), 0},
+		"noise":  {[]time.Duration{120, 90, 180, 100, 95, 110, 85, 130, 100, 90, 105, 115, 95, 240, 100, 90}, 0},
+		"a step": {slices.Concat(repeat(300, 10), repeat(100, 10)), 10},
+		"a slope": {
+			[]time.Duration{900, 700, 500, 400, 300, 220, 160, 120, 115, 110, 105, 100, 100, 100, 100, 100}, 9,
+		},
+		"a small step": {slices.Concat(repeat(115, 10), repeat(100, 10)), 10},
+		"a late step":  {slices.Concat(repeat(300, 12), repeat(100, 4)), 12},
+		"slower":       {slices.Concat(repeat(100, 8), repeat(200, 8)), 0},
 	} {
 		assert.Equal(t, c.want, steadyStateStart(c.times), name)
 	}
 }
 
-// coldStore needs a moment until it answers, and is slow in its first second.
+// coldStore fails all puts for 200 ms after its start, and is slow for the rest of its first
+// second.
 type coldStore struct {
 	slowStore
 	began time.Time
@@ -51,7 +55,8 @@ func (s *coldStore) Put(ctx context.Context, key, value []byte) error {
 	return s.slowStore.Put(ctx, key, value)
 }
 
-// Each repetition starts a service anew, and measures it once it answers and is as fast as it gets.
+// Each repetition restarts the store, and measures it only once it is serving and has reached a
+// steady state.
 func TestColdSystem(t *testing.T) {
 	testutil.SkipIfShort(t)
 	usual := warmupInterval
@@ -69,7 +74,7 @@ func TestColdSystem(t *testing.T) {
 		},
 		Connect: func(context.Context, target.Connection) (target.Client, error) {
 			if time.Since(store.began) < 100*time.Millisecond {
-				return nil, errors.New("nobody there")
+				return nil, errors.New("connection refused")
 			}
 			return store, nil
 		},
@@ -79,10 +84,11 @@ func TestColdSystem(t *testing.T) {
 	for _, trial := range run.Trials {
 		assert.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
 	}
-	assert.Greater(t, ages[2], time.Second, "measured while it was slow")
+	assert.Greater(t, ages[2], time.Second, "the store was measured before its steady state")
 }
 
-// Each build of raftkv in a comparison learns its own warm-up. The usual build costs no such time.
+// When builds of raftkv are compared, each gets its own steady-state detection. The default build
+// needs none.
 func TestBuildsLearnTheirWarmup(t *testing.T) {
 	e, err := experiment.Load("quick")
 	require.NoError(t, err)

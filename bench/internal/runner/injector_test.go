@@ -23,21 +23,23 @@ func newTestbed(c *cluster.Cluster) *testbed {
 	return &testbed{nodes: c, observe: builtin.Monitor(c).Observe}
 }
 
-// All steps of a plan happen in order. When the window ends during a step, it is undone.
+// The steps of a plan are executed in order. A fault that is active when the window ends is undone.
 func TestEvents(t *testing.T) {
 	cfg := node.DefaultConfig()
-	cfg.Storage, cfg.LinkDelay = node.StorageWAL, time.Millisecond
+	cfg.Storage = node.StorageWAL
+	cfg.LinkDelay = time.Millisecond
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	c := clustertest.Start(t, cluster.Config{Topology: cluster.InProcess, Node: cfg, DataRoot: t.TempDir()})
 	first, err := c.Leader(ctx)
 	require.NoError(t, err)
-	plan, err := experiment.ParsePlan("transfer-leadership at 1ms; kill leader at 300ms; restart killed at 400ms; slow 3 by 1ms at 1s for 100ms; partition follower at 1200ms for 1h")
+	plan, err := experiment.ParsePlan("transfer-leadership at 1ms; kill leader at 300ms; restart killed at 400ms; " +
+		"slow 3 by 1ms at 1s for 100ms; partition follower at 1200ms for 1h")
 	require.NoError(t, err)
 	window, end := context.WithCancel(ctx)
 	e := startInjector(window, window, time.Now(), newTestbed(c), plan, cfg.Faults())
-	// A slow machine only delays the steps.
-	cut := func() bool {
+	// Poll for the last step, so that a slow machine only delays the test.
+	partitioned := func() bool {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		for _, h := range e.events {
@@ -47,10 +49,10 @@ func TestEvents(t *testing.T) {
 		}
 		return false
 	}
-	for !cut() {
+	for !partitioned() {
 		select {
 		case <-e.done:
-			t.Fatalf("the last step was not done: %v", e.err)
+			t.Fatalf("the last step was not executed: %v", e.err)
 		case <-time.After(5 * time.Millisecond):
 		}
 	}
@@ -59,17 +61,17 @@ func TestEvents(t *testing.T) {
 	require.NoError(t, e.err)
 	var trial results.Trial
 	e.record(&trial)
-	var did []string
+	var actions []string
 	for _, event := range trial.Events {
 		if event.Action != "" {
-			did = append(did, event.Action)
+			actions = append(actions, event.Action)
 		}
 		if event.Action == experiment.ActionTransferLeadership && event.Node != first.ID {
-			t.Errorf("node %d handed over, node %d led", event.Node, first.ID)
+			t.Errorf("node %d transferred leadership, but node %d was the leader", event.Node, first.ID)
 		}
 	}
-	got := strings.Join(did, " ")
-	assert.Equal(t, "transfer-leadership kill restart slow partition", got, "done were %s: %+v", got, trial.Events)
+	got := strings.Join(actions, " ")
+	assert.Equal(t, "transfer-leadership kill restart slow partition", got, "executed %s: %+v", got, trial.Events)
 	n := len(c.Nodes())
 	assert.Equal(t, 3, n, "%d nodes, want 3", n)
 	for _, n := range c.Nodes() {
@@ -83,7 +85,7 @@ func TestEvents(t *testing.T) {
 	assert.NoError(t, err)
 }
 
-// The trial has the time until another node led.
+// The trial records the time until another node became the leader.
 func TestElectionIsTimed(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	plan, err := experiment.ParsePlan("kill leader at 0s")
@@ -98,7 +100,8 @@ func TestElectionIsTimed(t *testing.T) {
 	assert.Positive(t, trial.LeaderlessNs)
 }
 
-// An election that outlasts the window is awaited. If the wait ends first, its time is a lower bound.
+// The injector waits for an election that outlasts the window. If the wait times out, the election
+// time is a lower bound.
 func TestElectionAfterTheWindow(t *testing.T) {
 	for _, awaited := range []bool{true, false} {
 		c := clustertest.Start(t, cluster.Config{})
@@ -125,7 +128,8 @@ func TestElectionAfterTheWindow(t *testing.T) {
 	}
 }
 
-// A node that never catches up has a lower bound, which a later and faster node doesn't replace.
+// If a node never catches up, the catch-up time is a lower bound, even if a later node catches up
+// quickly.
 func TestCatchUpIsCensored(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	leader, err := c.Leader(t.Context())
@@ -137,10 +141,10 @@ func TestCatchUpIsCensored(t *testing.T) {
 		}
 		return &target.Observation{Applied: 10}, nil
 	}}
-	over, end := context.WithCancel(t.Context())
+	canceled, end := context.WithCancel(t.Context())
 	end()
-	e := &injector{testbed: b, recovery: over}
-	e.timeCatchUp(over, time.Now().Add(-time.Hour), behind)
+	e := &injector{testbed: b, recovery: canceled}
+	e.timeCatchUp(canceled, time.Now().Add(-time.Hour), behind)
 	e.pollers.Wait()
 	e.recovery = t.Context()
 	e.timeCatchUp(t.Context(), time.Now(), leader)
@@ -151,16 +155,16 @@ func TestCatchUpIsCensored(t *testing.T) {
 	assert.True(t, trial.Censored(results.MetricCatchUp))
 }
 
-// A system that doesn't report its applied writes has no catch-up time, not even a lower bound.
+// A store that does not report its applied writes has no catch-up time, not even a lower bound.
 func TestCatchUpIsUnknown(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	observe := func(context.Context, *cluster.Node) (*target.Observation, error) { return &target.Observation{}, nil }
-	over, end := context.WithCancel(t.Context())
+	canceled, end := context.WithCancel(t.Context())
 	end()
 	recovery, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	e := &injector{testbed: &testbed{nodes: c, observe: observe}, recovery: recovery}
-	e.timeCatchUp(over, time.Now(), c.Node(1))
+	e.timeCatchUp(canceled, time.Now(), c.Node(1))
 	e.pollers.Wait()
 	assert.Zero(t, e.catchUpTime)
 }
@@ -174,12 +178,10 @@ func TestEventsFail(t *testing.T) {
 	require.NoError(t, err)
 	e := startInjector(ctx, ctx, time.Now(), newTestbed(c), plan, transport.Faults{})
 	<-e.done
-	if err := e.err; err == nil || !strings.HasPrefix(err.Error(), `event "pause leader at 0s for 1ms": not supported in this topology`) {
-		t.Errorf("got %v", err)
-	}
+	assert.Regexp(t, `^event "pause leader at 0s for 1ms": not supported in this topology`, e.err)
 }
 
-// A fault that begins late, on a busy machine, lasts as long as planned.
+// A fault that starts late, as it may on a busy machine, still lasts as long as planned.
 func TestLateFaultKeepsItsDuration(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	plan, err := experiment.ParsePlan("partition leader at 0s for 100ms")
@@ -191,15 +193,15 @@ func TestLateFaultKeepsItsDuration(t *testing.T) {
 	assert.GreaterOrEqual(t, e.events[1].OffsetS-e.events[0].OffsetS, 0.1)
 }
 
-// Steps that come too late for the window are skipped, and a measured trial is then invalid. A step
-// for a node id does not wait for a leader.
+// Steps that would start after the window are skipped, which invalidates a measured trial. A step
+// that selects a node by ID does not wait for a leader.
 func TestEventsMissed(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	plan, err := experiment.ParsePlan("kill 1 at 0s; transfer-leadership at 1ms")
 	require.NoError(t, err)
-	over, end := context.WithCancel(t.Context())
+	canceled, end := context.WithCancel(t.Context())
 	end()
-	e := startInjector(over, over, time.Now(), newTestbed(c), plan, transport.Faults{})
+	e := startInjector(canceled, canceled, time.Now(), newTestbed(c), plan, transport.Faults{})
 	<-e.done
 	if err := e.err; err != nil || len(c.Nodes()) != 3 {
 		t.Errorf("%d nodes, %v", len(c.Nodes()), err)
@@ -211,29 +213,36 @@ func TestEventsMissed(t *testing.T) {
 	require.Equal(t, want, trial.Problem)
 	profile := results.Trial{Kind: results.TrialProfile, Outcome: results.OutcomeOK}
 	e.record(&profile)
-	assert.Equal(t, results.OutcomeOK, profile.Outcome, "the profile block's: %q", profile.Problem)
-	_, err = e.selectNode(over, experiment.NodeLeader)
-	assert.Error(t, err, "found a leader without time to ask")
-	n, err := e.selectNode(over, "2")
+	assert.Equal(t, results.OutcomeOK, profile.Outcome, "profiling trial: %q", profile.Problem)
+	_, err = e.selectNode(canceled, experiment.NodeLeader)
+	assert.Error(t, err, "selected the leader although the context is done")
+	n, err := e.selectNode(canceled, "2")
 	require.NoError(t, err, "node 2")
 	require.EqualValues(t, 2, n.ID, "node 2: %v", n)
-	_, err = e.selectNode(over, "7")
+	_, err = e.selectNode(canceled, "7")
 	require.Error(t, err, "node 7")
 	require.Equal(t, "node 7 does not exist or has exited", err.Error(), "node 7")
 }
 
-// A slow node has its delay on top of that of the links. While a node is cut off, neither side hears the
-// other. Both end with the step.
+// The delay of a slow node is added to the base delay of its links. A partition blocks both
+// directions. Undoing either step restores the base configuration.
 func TestFaultsOnTopOfTheLinks(t *testing.T) {
-	c, links := clustertest.Start(t, cluster.Config{}), transport.Faults{Delay: 20 * time.Millisecond}
+	c := clustertest.Start(t, cluster.Config{})
+	baseFaults := transport.Faults{Delay: 20 * time.Millisecond}
 	for step, want := range map[string]transport.Faults{
 		"slow 3 by 5ms at 0s for 1h": {Delay: 25 * time.Millisecond},
 		"partition 3 at 0s for 1h":   {Delay: 20 * time.Millisecond, Partition: true},
 	} {
 		plan, err := experiment.ParsePlan(step)
 		require.NoError(t, err)
-		e := &injector{testbed: newTestbed(c), plan: plan, baseFaults: links, windowStart: time.Now(), undo: map[int]func(context.Context) error{}}
-		have := func(want transport.Faults) {
+		e := &injector{
+			testbed:     newTestbed(c),
+			plan:        plan,
+			baseFaults:  baseFaults,
+			windowStart: time.Now(),
+			undo:        map[int]func(context.Context) error{},
+		}
+		assertFaults := func(want transport.Faults) {
 			for _, n := range c.Nodes() {
 				st, err := c.Status(t.Context(), n)
 				require.NoError(t, err)
@@ -246,8 +255,8 @@ func TestFaultsOnTopOfTheLinks(t *testing.T) {
 			}
 		}
 		require.NoError(t, e.startStep(t.Context(), 0))
-		have(want)
+		assertFaults(want)
 		require.NoError(t, e.undoStep(t.Context(), 0))
-		have(links)
+		assertFaults(baseFaults)
 	}
 }

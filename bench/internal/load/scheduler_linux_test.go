@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// timeSliceTarget is a target that notes the time slice of the thread that calls it.
+// timeSliceTarget is a target that records the scheduler time slice of the calling thread.
 type timeSliceTarget struct{ slice time.Duration }
 
 func (s *timeSliceTarget) Open(context.Context, int) (Sender, error) { return s.Do, nil }
@@ -20,12 +20,15 @@ func (s *timeSliceTarget) Do(context.Context, *Op) Result {
 	return Result{Err: err}
 }
 
-// Short slices serve clients that have a time to keep. In a closed loop they would only interrupt
-// the nodes, which then do fewer operations.
+// Short scheduler slices help an open loop to keep its schedule. In a closed loop, they would only
+// preempt the nodes and lower their throughput.
 func TestOnlyOpenLoopShortensSchedulerSlices(t *testing.T) {
 	slice := func(rate float64) time.Duration {
 		c := testConfig()
-		c.Clients, c.Rate, c.Warmup, c.Duration = 1, rate, 0, 20*time.Millisecond
+		c.Clients = 1
+		c.Rate = rate
+		c.Warmup = 0
+		c.Duration = 20 * time.Millisecond
 		var s timeSliceTarget
 		r, err := Run(t.Context(), c, &s, nil)
 		require.NoError(t, err, "rate %v", rate)
@@ -34,10 +37,10 @@ func TestOnlyOpenLoopShortensSchedulerSlices(t *testing.T) {
 	}
 	usual := slice(0)
 	if usual == 0 {
-		t.Skip("skipped: this kernel has no slices")
+		t.Skip("this kernel does not report scheduler slices")
 	}
 	short := slice(1000)
-	assert.Less(t, short, usual, "an open loop has slices of %v, usual are %v", short, usual)
+	assert.Less(t, short, usual, "an open loop has slices of %v, the default is %v", short, usual)
 	again := slice(0)
-	assert.Equal(t, usual, again, "after an open loop, a closed loop has slices of %v, usual are %v", again, usual)
+	assert.Equal(t, usual, again, "after an open loop, a closed loop has slices of %v, the default is %v", again, usual)
 }

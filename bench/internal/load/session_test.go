@@ -2,19 +2,19 @@ package load
 
 import (
 	"context"
-	"errors"
 	"math"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftlab/internal/timer"
 )
 
-// runFiveSlices runs slices with a pause after each, as if other targets had their turns.
+// runFiveSlices runs five slices with a pause after each, as if other targets were interleaved.
 func runFiveSlices(t *testing.T, s *Session, skip, length time.Duration, before func()) *Recording {
 	t.Helper()
 	for range 5 {
@@ -29,15 +29,15 @@ func runFiveSlices(t *testing.T, s *Session, skip, length time.Duration, before 
 	return rec
 }
 
-// TestSessionRecordsSlowOperations: four clients with operations of 7 ms begin 15 each in the 100 ms after the
-// first 20 ms. The last operation of each slice takes 500 ms: all of them are recorded, with their
-// time.
+// Four clients with a latency of 7 ms each start 15 operations in the 100 ms that follow the
+// skipped 20 ms. Each client's last operation of a slice takes 500 ms, and must be recorded with
+// its full latency.
 func TestSessionRecordsSlowOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var slow atomic.Int64
-		begun := time.Now()
+		start := time.Now()
 		f := newFakeTarget(func(ctx context.Context, _ time.Duration, _ *Op) Result {
-			if at := time.Since(begun); at >= 115*time.Millisecond {
+			if at := time.Since(start); at >= 115*time.Millisecond {
 				slow.Add(1)
 				return sleep(ctx, 500*time.Millisecond)
 			}
@@ -45,24 +45,26 @@ func TestSessionRecordsSlowOperations(t *testing.T) {
 		})
 		s, err := NewSession(timer.WithFakeTime(t.Context()), testConfig(), f)
 		require.NoError(t, err)
-		rec := runFiveSlices(t, s, 20*time.Millisecond, 100*time.Millisecond, func() { begun = time.Now() })
+		rec := runFiveSlices(t, s, 20*time.Millisecond, 100*time.Millisecond, func() { start = time.Now() })
 		checkRecording(t, rec, f)
-		// Begun at 21, 28, ..., 112, 119: fifteen for each client.
-		if want := uint64(5 * 4 * 15); rec.Operations != want || rec.WarmupOperations != 5*4*3 || rec.Window() != 5*(14*7+500)*time.Millisecond {
-			t.Errorf("%d operations in %v after %d, want %d after %d", rec.Operations, rec.Window(), rec.WarmupOperations, want, 5*4*3)
-		}
+		// Each client starts 15 recorded operations per slice, at 21, 28, ..., 112 and 119 ms.
+		assert.EqualValues(t, 5*4*15, rec.Operations)
+		assert.EqualValues(t, 5*4*3, rec.WarmupOperations)
+		assert.Equal(t, 5*(14*7+500)*time.Millisecond, rec.Window())
 		if got := rec.ResponseAll().Max(); slow.Load() != 20 || !isNear(got, 500*time.Millisecond) {
 			t.Errorf("the slowest of %d slow operations took %v", slow.Load(), time.Duration(got))
 		}
 	})
 }
 
-// The history of a load in slices has one clock. Else operations of different slices would seem to overlap, and a
-// correct store would have violations.
+// All slices of a history use the same clock. Otherwise, operations of different slices would
+// appear to overlap, and a correct store would fail the linearizability check.
 func TestSessionHistoryUsesOneClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig()
-		cfg.Clients, cfg.Keys, cfg.SampledKeys = 1, 1, 1
+		cfg.Clients = 1
+		cfg.Keys = 1
+		cfg.SampledKeys = 1
 		s, err := NewSession(t.Context(), cfg, newFakeTarget(fixedLatency(7*time.Millisecond)))
 		require.NoError(t, err)
 		all := runFiveSlices(t, s, 20*time.Millisecond, 100*time.Millisecond, func() {}).Histories[0].Accesses
@@ -73,7 +75,7 @@ func TestSessionHistoryUsesOneClock(t *testing.T) {
 	})
 }
 
-// TestSessionThroughputIsIndependentOfSliceLength: with two clients and operations of 70 ms, the rate is 2/70ms in slices of any length.
+// Two clients with a latency of 70 ms have a throughput of 2/70ms, whatever the slice length.
 func TestSessionThroughputIsIndependentOfSliceLength(t *testing.T) {
 	for _, length := range []time.Duration{10, 71, 100, 139, 400} {
 		synctest.Test(t, func(t *testing.T) {
@@ -83,13 +85,13 @@ func TestSessionThroughputIsIndependentOfSliceLength(t *testing.T) {
 			require.NoError(t, err)
 			rec := runFiveSlices(t, s, 15*time.Millisecond, length*time.Millisecond, func() {})
 			if rate := rec.OpsPerSecond(); math.Abs(rate-2/0.07) > 1e-6 {
-				t.Errorf("slices of %d ms have %.2f operations a second", length, rate)
+				t.Errorf("slices of %d ms have %.2f ops/s", length, rate)
 			}
 		})
 	}
 }
 
-// TestSessionDrainTimeout: operations without an answer are counted when the drain ends.
+// Operations without a response are counted as unfinished when the drain times out.
 func TestSessionDrainTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig()
@@ -104,9 +106,9 @@ func TestSessionDrainTimeout(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(50*time.Millisecond, cancel)
-		begun := time.Now()
-		if _, err := s.RunSlice(ctx, 0, time.Second); !errors.Is(err, context.Canceled) || time.Since(begun) > 60*time.Millisecond {
-			t.Errorf("an interrupted slice ended after %v with %v", time.Since(begun), err)
-		}
+		start := time.Now()
+		_, err = s.RunSlice(ctx, 0, time.Second)
+		require.ErrorIs(t, err, context.Canceled)
+		assert.LessOrEqual(t, time.Since(start), 60*time.Millisecond, "a canceled slice must end promptly")
 	})
 }

@@ -43,7 +43,7 @@ func (s *replicatedStore) Close() error { return nil }
 
 func staleConsistency(any) string { return "stale" }
 
-// Stale gets violate nothing, and acknowledged keys are still read back, with consistent gets.
+// Stale gets are not violations, and acknowledged keys are still read back with consistent gets.
 func TestStaleGets(t *testing.T) {
 	store := &replicatedStore{}
 	var conns int
@@ -82,7 +82,8 @@ func TestGetsOfDifferentConsistency(t *testing.T) {
 	}
 }
 
-// The report names no setting that the servers lack, and Start learns which settings were chosen.
+// The results omit settings that the servers do not support, and Start learns which settings were
+// set explicitly.
 func TestUnsupportedSettings(t *testing.T) {
 	type settings struct {
 		Shards int `setting:"shards"`

@@ -30,13 +30,14 @@ func TestEstimateOfSearch(t *testing.T) {
 		m.Variants[i].Settings.Cluster.Topology = cluster.Kubernetes
 	}
 	if _, d := Estimate(m, e.Measure, true, o); d < 66*podOverhead {
-		t.Errorf("with new pods for each trial %v", d)
+		t.Errorf("the estimate of %v does not include new pods for each trial", d)
 	}
 }
 
 // Each built-in experiment stays within the time that its documentation gives for two cores.
 func TestEstimatesOfBuiltinExperiments(t *testing.T) {
-	for name, limit := range map[string]float64{"quick": 150, "chunk-size": 120, "reads": 100, "wan": 90, "failover": 300} {
+	maxSeconds := map[string]float64{"quick": 150, "chunk-size": 120, "reads": 100, "wan": 90, "failover": 300}
+	for name, limit := range maxSeconds {
 		e, err := experiment.Load(name)
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)
@@ -45,17 +46,18 @@ func TestEstimatesOfBuiltinExperiments(t *testing.T) {
 		t.Logf("%s: %d trials, %v", name, trials, d)
 		assert.LessOrEqual(t, d.Seconds(), limit, "%s takes %v, more than %v s", name, d, limit)
 		if e.Measure.Repetitions < stats.MinRepetitions {
-			t.Errorf("%s has %d blocks, too few for verdicts", name, e.Measure.Repetitions)
+			t.Errorf("%s has %d repetitions, too few for confidence intervals", name, e.Measure.Repetitions)
 		}
 	}
 }
 
-// TestScheduleFitsMemory: clusters are up together as far as the memory goes, and a load that no cluster can carry is refused.
+// Groups are as large as the memory allows, and a load that is too large for even one cluster is
+// rejected.
 func TestScheduleFitsMemory(t *testing.T) {
 	for _, tt := range []struct {
 		experiment, size string
 		gib              float64
-		want             string // turns of a block, or the refusal
+		want             string // the number of groups per repetition, or a part of the error
 	}{
 		{"small-values", "256", 16, "1"},
 		{"small-values", "256", 2, "3"},

@@ -15,12 +15,22 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// simulateRanking runs the experiment of TestRanking with simulated speeds, and returns the number of blocks of each variant. spent
-// is the part of the planned time that has passed whenever the run looks.
+// simulateRanking runs a ranking with simulated throughputs, and returns the number of repetitions
+// of each variant. spent is the fraction of the planned duration that has elapsed whenever the
+// schedule is adapted.
 func simulateRanking(t *testing.T, spent float64) (*runner, map[string]int) {
-	r := newTestRunner(t, "name: x\nfixed: {topology: processes}\neach: {peer-transport: unary, codec: proto, lanes: shared, gomaxprocs: 1, tick: 10ms, packing: entry, compression: gzip}\n"+
+	r := newTestRunner(t, "name: x\nfixed: {topology: processes}\n"+
+		"each: {peer-transport: unary, codec: proto, lanes: shared, gomaxprocs: 1, tick: 10ms, packing: entry, "+
+		"compression: gzip}\n"+
 		"ceiling: none\nmeasure: {repetitions: 8, profile-duration: 0s}\n")
-	speed := map[string]float64{"peer-transport=unary": 0.2, "codec=proto": 1.25, "lanes=shared": 1.25, "lanes=shared/codec=proto": 0.7, "codec=proto/lanes=shared": 0.7, "packing=entry": 0.3}
+	speed := map[string]float64{
+		"peer-transport=unary":     0.2,
+		"codec=proto":              1.25,
+		"lanes=shared":             1.25,
+		"lanes=shared/codec=proto": 0.7,
+		"codec=proto/lanes=shared": 0.7,
+		"packing=entry":            0.3,
+	}
 	r.plannedDuration = time.Hour
 	r.run = &results.Run{
 		Started: time.Now().Add(-time.Duration(spent * float64(r.plannedDuration))), TrialsPlanned: 72,
@@ -34,7 +44,9 @@ func simulateRanking(t *testing.T, spent float64) (*runner, map[string]int) {
 	for done := 0; done < len(r.groups); {
 		for _, j := range r.groups[done] {
 			v := r.Matrix.Variants[j.variant]
-			factor, noise, outcome := cmp.Or(speed[v.Name], 1), 0.02, results.OutcomeOK
+			factor := cmp.Or(speed[v.Name], 1)
+			noise := 0.02
+			outcome := results.OutcomeOK
 			switch v.Name {
 			case "packing=entry":
 				noise = 1
@@ -53,10 +65,18 @@ func simulateRanking(t *testing.T, spent float64) (*runner, map[string]int) {
 	return r, repetitions
 }
 
-// TestEliminateVariants: settings that are clearly worse, fail or hardly matter leave after four blocks. Those that gain are then measured together, beside the defaults: here the two together lose.
+// Variants that are clearly worse, that fail or that have only a minor effect are eliminated after
+// four repetitions. The settings that help are then measured in combination against the defaults;
+// here, the combination is worse.
 func TestEliminateVariants(t *testing.T) {
 	r, repetitions := simulateRanking(t, 0.001)
-	for name, want := range map[string]int{"peer-transport=unary": 4, "compression=gzip": 4, "tick=10ms": 4, "packing=entry": 8, "codec=proto": 8} {
+	for name, want := range map[string]int{
+		"peer-transport=unary": 4,
+		"compression=gzip":     4,
+		"tick=10ms":            4,
+		"packing=entry":        8,
+		"codec=proto":          8,
+	} {
 		assert.GreaterOrEqual(t, repetitions[name], want, name)
 		assert.Less(t, repetitions[name], want+3, name)
 	}
@@ -68,10 +88,11 @@ func TestEliminateVariants(t *testing.T) {
 		measured[trial.Repetition] = measured[trial.Repetition] || trial.Variant == last.ID
 	}
 	maps.DeleteFunc(measured, func(_ int, together bool) bool { return !together })
-	assert.Len(t, measured, confirmationRepetitions, "blocks of the two together")
+	assert.Len(t, measured, confirmationRepetitions, "repetitions of the combination")
 	assert.Equal(t, len(r.run.Trials), r.run.TrialsPlanned)
 	assert.Empty(t, analysis.UnconfirmedCombinations(r.run))
 
-	_, repetitions = simulateRanking(t, 0.75) // operations are slow: a third of what was done fits into the time
+	// With slow trials, the remaining time suffices for only a third as many as have been run.
+	_, repetitions = simulateRanking(t, 0.75)
 	assert.Less(t, repetitions["codec=proto"], 8)
 }

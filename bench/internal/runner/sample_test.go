@@ -14,21 +14,29 @@ import (
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
-// Gauges are no counters: what is under way now and then says nothing about the time between.
+// Gauges are excluded from the counters, because the difference between two readings of a gauge
+// says nothing about the time in between.
 func TestCountersExcludeGauges(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	seen, err := builtin.Monitor(c).Observe(t.Context(), c.Node(1))
 	require.NoError(t, err)
 	counters := seen.Counters
-	for name, counts := range map[string]bool{"proposals": true, results.CounterWireBytes: true, "admitted_bytes": false, "commit_index": false} {
+	for name, counts := range map[string]bool{
+		"proposals":              true,
+		results.CounterWireBytes: true,
+		"admitted_bytes":         false,
+		"commit_index":           false,
+	} {
 		_, has := counters[name]
 		assert.Equal(t, counts, has, name)
 	}
 }
 
-// If a node ended or restarted, its usage and the sums of all counters are unknown.
+// If a node exited or restarted, its usage and the sums of all counters are unknown.
 func TestSampleSince(t *testing.T) {
-	node1, node2, again := &cluster.Node{ID: 1}, &cluster.Node{ID: 2}, &cluster.Node{ID: 2}
+	node1 := &cluster.Node{ID: 1}
+	node2 := &cluster.Node{ID: 2}
+	again := &cluster.Node{ID: 2}
 	used := func(bytes uint64) *labv1.UsageResponse { return &labv1.UsageResponse{AllocatedBytes: bytes} }
 	count := func(n uint64) map[string]uint64 { return map[string]uint64{"wal_fsyncs": n} }
 	before := sample{
@@ -41,25 +49,29 @@ func TestSampleSince(t *testing.T) {
 		node2    results.Process
 		counters map[string]uint64
 	}{
-		{"both lasted", sample{
+		{"both kept running", sample{
 			usage:    map[string]*labv1.UsageResponse{"node1": used(15), "node2": used(26), results.ProcessGenerator: used(37)},
 			counters: map[*cluster.Node]map[string]uint64{node1: count(4), node2: count(6)},
 		}, results.Process{AllocBytes: 6}, count(7)},
-		{"a worker of one ended", sample{
+		{"a worker process exited", sample{
 			usage:    map[string]*labv1.UsageResponse{"node1": used(15), "node2": used(19), results.ProcessGenerator: used(37)},
 			counters: map[*cluster.Node]map[string]uint64{node1: count(4), node2: count(6)},
 		}, results.Process{}, count(7)},
-		{"one ended", sample{
+		{"one node exited", sample{
 			usage:    map[string]*labv1.UsageResponse{"node1": used(15), results.ProcessGenerator: used(37)},
 			counters: map[*cluster.Node]map[string]uint64{node1: count(4)},
 		}, results.Process{Unavailable: true}, nil},
-		{"one began anew", sample{
+		{"one node restarted", sample{
 			usage:    map[string]*labv1.UsageResponse{"node1": used(15), "node2": used(5), results.ProcessGenerator: used(37)},
 			counters: map[*cluster.Node]map[string]uint64{node1: count(4), again: count(1)},
 		}, results.Process{Unavailable: true}, nil},
 	} {
 		processes, counters := c.after.since(before)
-		want := map[string]results.Process{"node1": {AllocBytes: 5}, "node2": c.node2, results.ProcessGenerator: {AllocBytes: 7}}
+		want := map[string]results.Process{
+			"node1":                  {AllocBytes: 5},
+			"node2":                  c.node2,
+			results.ProcessGenerator: {AllocBytes: 7},
+		}
 		diff := cmp.Diff(want, processes)
 		assert.Equal(t, "", diff, "%s: processes (-want +got):\n%s", c.name, diff)
 		if diff := cmp.Diff(c.counters, counters); diff != "" {

@@ -12,8 +12,8 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// openLoopCompletions returns the completions of a server that answers at once, except in stalls. Operations
-// due in a stall are answered at its end.
+// openLoopCompletions returns the completion times of an open loop against a server that responds
+// immediately, except during stalls. Operations that are due in a stall complete when it ends.
 func openLoopCompletions(window time.Duration, stalls ...[2]time.Duration) []time.Duration {
 	var all []time.Duration
 	for due := time.Duration(0); due < window; due += time.Millisecond {
@@ -38,30 +38,49 @@ func newRecording(completions []time.Duration) *load.Recording {
 const ms = time.Millisecond
 
 func TestMeasureDowntime(t *testing.T) {
-	event := func(at time.Duration, do string) results.Event {
-		return results.Event{OffsetS: at.Seconds(), Action: do}
-	}
+	kill := results.Event{OffsetS: 1, Action: experiment.ActionKill}
+	restart := results.Event{OffsetS: 3, Action: experiment.ActionRestart}
 	for name, c := range map[string]struct {
-		stalls [][2]time.Duration
-		events []results.Event
-		outage time.Duration
+		stalls   [][2]time.Duration
+		events   []results.Event
+		downtime time.Duration
 	}{
-		"one outage":        {[][2]time.Duration{{1000 * ms, 1500 * ms}}, []results.Event{event(1000*ms, experiment.ActionKill)}, 500 * ms},
-		"some on their way": {[][2]time.Duration{{996 * ms, 1500 * ms}}, []results.Event{event(1000*ms, experiment.ActionKill)}, 504 * ms},
-		"nothing to notice": {nil, []results.Event{event(1000*ms, experiment.ActionKill)}, ms},
-		"the worst of two": {
-			[][2]time.Duration{{1000 * ms, 1100 * ms}, {3000 * ms, 3700 * ms}},
-			[]results.Event{event(1000*ms, experiment.ActionKill), event(3000*ms, experiment.ActionRestart)},
-			700 * ms,
+		"one stall": {
+			stalls:   [][2]time.Duration{{1000 * ms, 1500 * ms}},
+			events:   []results.Event{kill},
+			downtime: 500 * ms,
 		},
-		"over before the restart": {
-			[][2]time.Duration{{1000 * ms, 1700 * ms}},
-			[]results.Event{event(1000*ms, experiment.ActionKill), event(3000*ms, experiment.ActionRestart)},
-			700 * ms,
+		"operations in flight at the event": {
+			stalls:   [][2]time.Duration{{996 * ms, 1500 * ms}},
+			events:   []results.Event{kill},
+			downtime: 504 * ms,
 		},
-		"not back in the window": {[][2]time.Duration{{1000 * ms, 6000 * ms}}, []results.Event{event(1000*ms, experiment.ActionKill)}, 5000 * ms},
-		"before the event":       {[][2]time.Duration{{200 * ms, 800 * ms}}, []results.Event{event(1000*ms, experiment.ActionKill)}, ms},
-		"without events":         {[][2]time.Duration{{200 * ms, 800 * ms}}, []results.Event{event(900*ms, "")}, 600 * ms},
+		"no stall": {events: []results.Event{kill}, downtime: ms},
+		"longer of two stalls": {
+			stalls:   [][2]time.Duration{{1000 * ms, 1100 * ms}, {3000 * ms, 3700 * ms}},
+			events:   []results.Event{kill, restart},
+			downtime: 700 * ms,
+		},
+		"recovery before the restart": {
+			stalls:   [][2]time.Duration{{1000 * ms, 1700 * ms}},
+			events:   []results.Event{kill, restart},
+			downtime: 700 * ms,
+		},
+		"recovery after the window": {
+			stalls:   [][2]time.Duration{{1000 * ms, 6000 * ms}},
+			events:   []results.Event{kill},
+			downtime: 5000 * ms,
+		},
+		"stall before the event": {
+			stalls:   [][2]time.Duration{{200 * ms, 800 * ms}},
+			events:   []results.Event{kill},
+			downtime: ms,
+		},
+		"no planned event": {
+			stalls:   [][2]time.Duration{{200 * ms, 800 * ms}},
+			events:   []results.Event{{OffsetS: 0.9}},
+			downtime: 600 * ms,
+		},
 	} {
 		trial := results.Trial{WindowS: 5, Events: c.events}
 		rec := newRecording(openLoopCompletions(5*time.Second+ms, c.stalls...))
@@ -72,15 +91,17 @@ func TestMeasureDowntime(t *testing.T) {
 		}
 		measureDowntime(&trial, rec)
 		assert.Empty(t, trial.CensoredMetrics, name)
-		assert.InDelta(t, c.outage+ms, trial.DowntimeNs, float64(ms), name)
+		assert.InDelta(t, c.downtime+ms, trial.DowntimeNs, float64(ms), name)
 	}
 }
 
-// If the service never returns, its downtime is at least as long as the trial waited.
+// If the cluster never recovers, the time that the trial waited is a lower bound of its downtime.
 func TestDowntimeIsCensored(t *testing.T) {
 	completions := openLoopCompletions(1200 * ms)
 	for _, events := range [][]results.Event{
-		nil, {{Action: experiment.ActionKill, OffsetS: 1}}, {{Action: experiment.ActionKill, OffsetS: 1}, {Action: experiment.ActionPause, OffsetS: 1.5}},
+		nil,
+		{{Action: experiment.ActionKill, OffsetS: 1}},
+		{{Action: experiment.ActionKill, OffsetS: 1}, {Action: experiment.ActionPause, OffsetS: 1.5}},
 	} {
 		trial := results.Trial{WindowS: 2, Events: events}
 		measureDowntime(&trial, newRecording(completions))
@@ -89,7 +110,7 @@ func TestDowntimeIsCensored(t *testing.T) {
 	}
 }
 
-// A stall that outlasts the window of a closed loop is its maximum latency.
+// A stall that outlasts the window of a closed loop is reported as the maximum latency.
 func TestOverrunIsTheMaximum(t *testing.T) {
 	var tr trial
 	tr.Response = map[string]results.Latency{"put": {MaxNs: 5}, "get": {MaxNs: 7}, "all": {MaxNs: 7}}

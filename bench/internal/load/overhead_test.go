@@ -17,16 +17,18 @@ func TestRecordDoesNotAllocate(t *testing.T) {
 	for _, rate := range []float64{0, 1000} {
 		c := testConfig()
 		c.Rate = rate
-		shard, latency := newRecorder(&c, 2).shard(0), time.Microsecond
+		shard := newRecorder(&c, 2).shard(0)
+		latency := time.Microsecond
 		n := testing.AllocsPerRun(1000, func() {
-			shard.record(&Op{Kind: Get}, &Result{ModRevision: 1, Found: true}, &timing{response: latency, service: latency / 2, lag: latency / 100})
+			took := timing{response: latency, service: latency / 2, lag: latency / 100}
+			shard.record(&Op{Kind: Get}, &Result{ModRevision: 1, Found: true}, &took)
 			latency = latency * 11 / 10 % time.Minute
 		})
-		assert.EqualValues(t, 0, n, "rate %v: %v allocations an operation", rate, n)
+		assert.EqualValues(t, 0, n, "rate %v: %v allocations per operation", rate, n)
 	}
 }
 
-// sleepingTarget is a target that answers when its time has come, and keeps nothing.
+// sleepingTarget is a target that responds after a fixed latency and retains no memory.
 type sleepingTarget time.Duration
 
 func (p sleepingTarget) Open(context.Context, int) (Sender, error) { return p.Do, nil }
@@ -42,18 +44,22 @@ func collectGarbage() {
 	}
 }
 
-// TestMemoryIsBounded: with 256 clients the heap holds histograms, keys and clients, and ten
-// times the operations need no more. Only the time series grows, by at most 8 KB per interval.
+// TestMemoryIsBounded checks that the heap of a load with 256 clients holds only histograms, keys
+// and clients, and does not grow with ten times as many operations. Only the time series grows, by
+// at most 8 KB per interval.
 func TestMemoryIsBounded(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes seconds: left out by -short")
+		t.Skip("skipping a slow test in short mode")
 	}
 	const clients = 256
 	for _, rate := range []float64{0, 1000} {
 		heap := func(operations, intervals int) (inUse uint64, done uint64) {
 			synctest.Test(t, func(t *testing.T) {
 				c := testConfig()
-				c.Clients, c.Rate, c.ReadRatio, c.ValueSize = clients, rate, 0.5, 1024
+				c.Clients = clients
+				c.Rate = rate
+				c.ReadRatio = 0.5
+				c.ValueSize = 1024
 				perSecond := float64(clients) / 0.1
 				if rate > 0 {
 					perSecond = rate
@@ -65,23 +71,25 @@ func TestMemoryIsBounded(t *testing.T) {
 				runtime.ReadMemStats(&before)
 				n := 0
 				r, err := Run(timer.WithFakeTime(t.Context()), c, sleepingTarget(100*time.Millisecond), func(Interval) {
-					if n++; n == intervals-1 { // the last comes when the clients are gone
+					if n++; n == intervals-1 { // at the last interval, the clients have already stopped
 						collectGarbage()
 						runtime.ReadMemStats(&now)
 					}
 				})
 				require.NoError(t, err)
-				inUse, done = now.HeapAlloc-min(before.HeapAlloc, now.HeapAlloc), r.Operations
+				inUse = now.HeapAlloc - min(before.HeapAlloc, now.HeapAlloc)
+				done = r.Operations
 			})
 			return inUse, done
 		}
 		short, few := heap(5_000, 10)
 		long, many := heap(50_000, 10)
 		fine, _ := heap(5_000, 50)
-		t.Logf("rate %v: %d KB after %d operations, %d KB after %d, %d KB with 50 intervals", rate, short>>10, few, long>>10, many, fine>>10)
+		t.Logf("rate %v: %d KB after %d operations, %d KB after %d, %d KB with 50 intervals",
+			rate, short>>10, few, long>>10, many, fine>>10)
 		require.GreaterOrEqual(t, many, 9*few, "%d operations are not ten times %d", many, few)
-		// A count has six histograms of 221 KB; each shard has two counts, and beside
-		// there are an interval's and the window's. A client has less than 16 KB.
+		// A set of counts has six histograms of 221 KB. There are two sets per shard, one for the
+		// interval and one for the window. A client needs less than 16 KB.
 		bound := uint64(2*runtime.GOMAXPROCS(0)+2)*6*230<<10 + clients*16<<10
 		assert.LessOrEqual(t, long, bound, "rate %v: %d KB in use, the bound is %d KB", rate, long>>10, bound>>10)
 		growth := int64(long) - int64(short)
@@ -92,10 +100,16 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 }
 
-// BenchmarkInterval: the work beside the servers after each slice.
+// BenchmarkInterval measures the aggregation after each slice, which competes with the servers for
+// CPU time.
 func BenchmarkInterval(b *testing.B) {
 	cfg := Config{Clients: 4, Keys: 10}.withDefaults()
-	s := &Session{cfg: cfg, recorder: newRecorder(&cfg, 2), interval: newCounts(false), recording: &Recording{Config: cfg, counts: newCounts(false)}}
+	s := &Session{
+		cfg:       cfg,
+		recorder:  newRecorder(&cfg, 2),
+		interval:  newCounts(false),
+		recording: &Recording{Config: cfg, counts: newCounts(false)},
+	}
 	for b.Loop() {
 		for i := range 1000 {
 			s.recorder.shard(i).record(&Op{}, &Result{}, &timing{response: time.Duration(1+i) * 3 * time.Microsecond})

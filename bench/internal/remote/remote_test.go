@@ -43,7 +43,7 @@ func serve(t *testing.T, server func(context.Context, net.Listener) error) (addr
 	return lis.Addr().String()
 }
 
-// connect returns the generator at an address.
+// connect returns a client for the load generator at addr.
 func connect(t *testing.T, addr string) *Client {
 	t.Helper()
 	r, err := Dial(t.Context(), addr)
@@ -54,23 +54,29 @@ func connect(t *testing.T, addr string) *Client {
 	return r
 }
 
-// newEchoTask is load on an echo server.
+// newEchoTask starts an echo server and returns a task that measures it.
 func newEchoTask(t *testing.T, clients int, length time.Duration) *Task {
 	echo := serve(t, func(ctx context.Context, lis net.Listener) error {
 		return builtin.ServeEcho(ctx, lis, node.DefaultConfig(), 8)
 	})
-	return &Task{Kind: Measure, Target: results.TargetEcho, Options: driver.Options{Endpoints: []string{echo}, Node: node.DefaultConfig()}, Load: load.Config{
-		Clients: clients, Keys: 10, ValueSize: 8, Duration: length,
-	}}
+	return &Task{
+		Kind:    Measure,
+		Target:  results.TargetEcho,
+		Options: driver.Options{Endpoints: []string{echo}, Node: node.DefaultConfig()},
+		Load:    load.Config{Clients: clients, Keys: 10, ValueSize: 8, Duration: length},
+	}
 }
 
-// A generator elsewhere sends what is due and tells of it meanwhile. Keys are read back by its clock, after
-// the load.
+// A remote load generator sends all operations that are due and streams its intervals. A subsequent
+// read-back uses the same clock as the measurement.
 func TestClientRunsTasks(t *testing.T) {
 	r := connect(t, serve(t, Serve))
 	task := newEchoTask(t, 5, 200*time.Millisecond)
-	task.Load.Rate, task.Load.Warmup, task.Load.SampledKeys = 1000, 50*time.Millisecond, 1
-	began, seen := 0, uint64(0)
+	task.Load.Rate = 1000
+	task.Load.Warmup = 50 * time.Millisecond
+	task.Load.SampledKeys = 1
+	began := 0
+	seen := uint64(0)
 	task.OnInterval = func(iv load.Interval) {
 		if iv.BeginsWindow() {
 			began++
@@ -82,8 +88,8 @@ func TestClientRunsTasks(t *testing.T) {
 	rec := got.Recording
 	require.EqualValues(t, 200, rec.Operations+rec.Unfinished, "operations that were due")
 	require.EqualValues(t, rec.Operations, rec.Response(load.Put).TotalCount())
-	require.Equal(t, 1, began, "beginnings of the window")
-	require.NotZero(t, seen, "no figures came while it ran")
+	require.Equal(t, 1, began, "intervals that begin the window")
+	require.NotZero(t, seen, "no intervals were streamed")
 	accesses := rec.Histories[0].Accesses
 	got, err = r.Run(t.Context(), &Task{
 		Kind: ReadBack, Target: results.TargetEcho, Options: task.Options, Load: rec.Config, Keys: []int{0}, MinKeys: 1,
@@ -93,10 +99,10 @@ func TestClientRunsTasks(t *testing.T) {
 
 	task.Target = "telnet"
 	_, err = r.Run(t.Context(), task)
-	require.ErrorContains(t, err, `: target "telnet" is not one of`, "an impossible task")
+	require.ErrorContains(t, err, `: target "telnet" is not one of`, "unknown target")
 }
 
-// A private key is sent to generators only if nobody can read it on the way.
+// A private key is sent to a load generator only over loopback.
 func TestPrivateKeyRequiresLoopback(t *testing.T) {
 	ca, err := auth.OpenCA(t.TempDir())
 	require.NoError(t, err)
@@ -111,14 +117,16 @@ func TestPrivateKeyRequiresLoopback(t *testing.T) {
 	require.ErrorContains(t, err, "would cross the network in plaintext")
 }
 
-// A generator refuses tasks that it can't read or do, and those of another build.
+// A load generator rejects malformed tasks, unknown tasks, and tasks from a different build.
 func TestRejectedTasks(t *testing.T) {
 	r := connect(t, serve(t, Serve))
 	for task, want := range map[string]struct {
 		code    codes.Code
 		message string
 	}{
-		`{"Kind": "run", "Build": {"commit": "abc", "dirty": "true"}}`: {codes.FailedPrecondition, "raftbench from abc (dirty=true)"},
+		`{"Kind": "run", "Build": {"commit": "abc", "dirty": "true"}}`: {
+			codes.FailedPrecondition, "raftbench from abc (dirty=true)",
+		},
 		`{"Kind": 5}`: {codes.InvalidArgument, "cannot unmarshal number"},
 	} {
 		stream, err := labv1.NewGeneratorClient(r.conn).Drive(t.Context(), &labv1.DriveRequest{Task: []byte(task)})
@@ -133,7 +141,7 @@ func TestRejectedTasks(t *testing.T) {
 	assert.ErrorContains(t, err, `task "sleep" is not one of`)
 }
 
-// The generator tells how much CPU time its process has taken.
+// A load generator reports the CPU time of its process.
 func TestUsage(t *testing.T) {
 	r := connect(t, serve(t, Serve))
 	used, err := labv1.NewLabClient(r.conn).Usage(t.Context(), &labv1.UsageRequest{})
@@ -141,8 +149,8 @@ func TestUsage(t *testing.T) {
 	assert.Positive(t, used.GetCpuUserNanos()+used.GetCpuSystemNanos())
 }
 
-// freezableProxy passes bytes on until it is frozen: then its connections stay open and silent, as
-// those of a machine that sleeps.
+// freezableProxy is a TCP proxy that can be frozen. Its connections then stay open but carry no
+// data, like those of a suspended machine.
 type freezableProxy struct {
 	to string
 	mu sync.RWMutex // held for writing while frozen
@@ -155,7 +163,7 @@ func (f *freezableProxy) serve(ctx context.Context, lis net.Listener) error {
 	for {
 		in, err := lis.Accept()
 		if err != nil {
-			return nil // closed
+			return nil // the listener was closed
 		}
 		out, err := (&net.Dialer{}).DialContext(ctx, "tcp", f.to)
 		if err != nil {
@@ -176,13 +184,14 @@ func (f *freezableProxy) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// A caller whose machine sleeps leaves no load behind: another one gets its turn. The caller
-// is told that the generator is silent.
+// If the caller's machine is suspended, the load generator cancels its task and accepts the next
+// one. The suspended caller gets an error that names the load generator.
 func TestKeepaliveCancelsAbandonedTask(t *testing.T) {
 	testutil.SkipIfShort(t)
 	addr := serve(t, Serve)
 	f := &freezableProxy{to: addr}
-	sleeper, other := connect(t, serve(t, f.serve)), connect(t, addr)
+	suspended := connect(t, serve(t, f.serve))
+	other := connect(t, addr)
 	t.Cleanup(f.mu.Unlock)
 	long := newEchoTask(t, 1, time.Hour)
 	long.OnInterval = func(iv load.Interval) {
@@ -192,7 +201,7 @@ func TestKeepaliveCancelsAbandonedTask(t *testing.T) {
 	}
 	failed := make(chan error)
 	go func() {
-		_, err := sleeper.Run(t.Context(), long)
+		_, err := suspended.Run(t.Context(), long)
 		failed <- err
 	}()
 	for f.mu.TryLock() { // until the window has begun
@@ -203,12 +212,12 @@ func TestKeepaliveCancelsAbandonedTask(t *testing.T) {
 	defer cancel()
 	_, err := other.Run(ctx, newEchoTask(t, 1, 10*time.Millisecond))
 	assert.NoError(t, err, "the next task")
-	if err := <-failed; err == nil || !strings.HasPrefix(err.Error(), "load generator at "+sleeper.addr) {
-		t.Errorf("the sleeper was told %v", err)
+	if err := <-failed; err == nil || !strings.HasPrefix(err.Error(), "load generator at "+suspended.addr) {
+		t.Errorf("the suspended caller got %v", err)
 	}
 }
 
-// After an open loop GOMAXPROCS follows the CPU limit again. A closed loop needs no spare ones.
+// After an open loop, GOMAXPROCS follows the CPU limit again. A closed loop does not raise it.
 func TestRaiseGOMAXPROCS(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "")
 	runtime.GOMAXPROCS(1)

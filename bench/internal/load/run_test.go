@@ -22,11 +22,12 @@ import (
 	"raftlab/internal/timer"
 )
 
-// handler answers an operation that begins at a time.
+// handler returns the response to an operation that starts at the given time since the target was
+// created.
 type handler func(ctx context.Context, since time.Duration, op *Op) Result
 
-// fakeTarget is a target that takes the time returned by serve, and counts the operations it
-// acknowledged.
+// fakeTarget is a target that delegates to a handler and keeps its own record of the operations
+// that it acknowledged.
 type fakeTarget struct {
 	handle handler
 	base   time.Time
@@ -35,10 +36,10 @@ type fakeTarget struct {
 	revision       uint64
 	acked          map[string]uint64 // key -> highest revision
 	acknowledged   []timeSpan
-	senderContexts []context.Context // of its senders
+	senderContexts []context.Context // one for each opened sender
 }
 
-// timeSpan is one operation that the fake acknowledged.
+// timeSpan is the start and end of an acknowledged operation.
 type timeSpan struct{ start, end time.Duration }
 
 func newFakeTarget(s handler) *fakeTarget {
@@ -52,7 +53,7 @@ func (f *fakeTarget) Open(ctx context.Context, _ int) (Sender, error) {
 	return (*fakeSession)(f).Do, nil
 }
 
-// openSenders counts the senders that have not ended.
+// openSenders returns the number of senders whose context is not done.
 func (f *fakeTarget) openSenders() (n int) {
 	for _, life := range f.senderContexts {
 		if life.Err() == nil {
@@ -79,7 +80,7 @@ func (s *fakeSession) Do(ctx context.Context, op *Op) Result {
 	return r
 }
 
-// fixedLatency answers every operation after d.
+// fixedLatency returns a handler that acknowledges every operation after d.
 func fixedLatency(d time.Duration) handler {
 	return func(ctx context.Context, _ time.Duration, _ *Op) Result { return sleep(ctx, d) }
 }
@@ -93,14 +94,14 @@ func sleep(ctx context.Context, d time.Duration) Result {
 	}
 }
 
-// isNear tells whether a histogram's value is the wanted one to three digits.
+// isNear reports whether a histogram value equals want to three significant digits.
 func isNear(got int64, want time.Duration) bool {
 	d := time.Duration(got) - want
 	return d.Abs() <= want/1000+1
 }
 
-// checkRecording asserts that all counts of a recording agree, and that the highest revisions are the
-// target's.
+// checkRecording asserts that all counts of a recording are consistent, and that its acknowledged
+// revisions match those of the target.
 func checkRecording(t *testing.T, r *Recording, f *fakeTarget) {
 	t.Helper()
 	var hlog bytes.Buffer
@@ -110,7 +111,7 @@ func checkRecording(t *testing.T, r *Recording, f *fakeTarget) {
 	for k := range numKinds {
 		if h := tags[k.String()]; h != nil {
 			logged += uint64(h.TotalCount())
-			assert.Equal(t, r.Response(k), h, "%v: the hlog holds another histogram", k)
+			assert.Equal(t, r.Response(k), h, "%v: the histogram in the .hlog file differs", k)
 		}
 	}
 	for i, iv := range r.Intervals {
@@ -137,15 +138,15 @@ func checkRecording(t *testing.T, r *Recording, f *fakeTarget) {
 		}
 	}
 	if !maps.Equal(acked, f.acked) {
-		t.Errorf("%d keys acknowledged, the target says %d, or with other revisions", len(acked), len(f.acked))
+		t.Errorf("%d keys acknowledged, the target says %d, or their revisions differ", len(acked), len(f.acked))
 	}
 	if f.openSenders() != 0 {
 		t.Errorf("%d clients are still open", f.openSenders())
 	}
 }
 
-// countAcknowledged is how many operations the fake acknowledged in [from, to), by start
-// or by end.
+// countAcknowledged returns the number of acknowledged operations that started in [from, to), or
+// that ended in it if byEnd is true.
 func (f *fakeTarget) countAcknowledged(from, to time.Duration, byEnd bool) uint64 {
 	var n uint64
 	for _, a := range f.acknowledged {
@@ -160,9 +161,9 @@ func (f *fakeTarget) countAcknowledged(from, to time.Duration, byEnd bool) uint6
 	return n
 }
 
-// TestOpenLoopAvoidsCoordinatedOmission: one client sends 100 operations a second of 1 ms each, and the
-// target stalls for a second. By arithmetic, the operation due 10k ms into the stall takes
-// 1001-9k ms, and about 111 of 1,000 are late. Service time shows a single slow operation.
+// In this test, one client sends 100 ops/s with a latency of 1 ms, and the target stalls for one
+// second. The operation that is due 10k ms into the stall then has a response time of 1001-9k ms,
+// so about 111 of 1,000 operations are delayed. The service times show only one slow operation.
 func TestOpenLoopAvoidsCoordinatedOmission(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeTarget(func(ctx context.Context, since time.Duration, _ *Op) Result {
@@ -173,7 +174,10 @@ func TestOpenLoopAvoidsCoordinatedOmission(t *testing.T) {
 			return sleep(ctx, d)
 		})
 		c := testConfig()
-		c.Clients, c.Rate, c.Warmup, c.Duration = 1, 100, 2*time.Second, 10*time.Second
+		c.Clients = 1
+		c.Rate = 100
+		c.Warmup = 2 * time.Second
+		c.Duration = 10 * time.Second
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		checkRecording(t, r, f)
@@ -185,21 +189,29 @@ func TestOpenLoopAvoidsCoordinatedOmission(t *testing.T) {
 		for _, want := range []struct {
 			percentile float64
 			value      time.Duration
-		}{{50, ms}, {88, ms}, {90, (1001 - 9*100) * ms}, {95, (1001 - 9*50) * ms}, {99, (1001 - 9*10) * ms}, {100, 1001 * ms}} {
+		}{
+			{percentile: 50, value: ms},
+			{percentile: 88, value: ms},
+			{percentile: 90, value: (1001 - 9*100) * ms},
+			{percentile: 95, value: (1001 - 9*50) * ms},
+			{percentile: 99, value: (1001 - 9*10) * ms},
+			{percentile: 100, value: 1001 * ms},
+		} {
 			if got := r.Response(Put).ValueAtPercentile(want.percentile); !isNear(got, want.value) {
 				t.Errorf("response p%v is %v, want %v", want.percentile, time.Duration(got), want.value)
 			}
 		}
 		if got := r.Service(Put).ValueAtPercentile(99.9); !isNear(got, ms) {
-			t.Errorf("service p99.9 is %v: only one operation was slow by itself", time.Duration(got))
+			t.Errorf("service p99.9 is %v: only one operation should have a long service time", time.Duration(got))
 		}
 		if got := r.Lag().Max(); got != 0 {
-			t.Errorf("lag %v: the target's fault was booked on the generator", time.Duration(got))
+			t.Errorf("lag %v: the target's stall was attributed to the load generator", time.Duration(got))
 		}
 	})
 }
 
-// TestClosedLoopHidesStall is the other half: why the open loop exists.
+// TestClosedLoopHidesStall demonstrates coordinated omission: a closed loop records a stall of one
+// second as a single slow operation.
 func TestClosedLoopHidesStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeTarget(func(ctx context.Context, since time.Duration, _ *Op) Result {
@@ -210,12 +222,13 @@ func TestClosedLoopHidesStall(t *testing.T) {
 			return sleep(ctx, d)
 		})
 		c := testConfig()
-		c.Clients, c.Duration = 1, 10*time.Second
+		c.Clients = 1
+		c.Duration = 10 * time.Second
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		checkRecording(t, r, f)
-		// 500 before the stall, one in it, 399 after it. An operation that ends at 10 s sharp
-		// is outside of the window.
+		// There are 500 operations before the stall, one during it and 399 after it. The operation that
+		// ends at exactly 10 s is outside the window.
 		if r.Operations != 900 || r.Unfinished != 0 {
 			t.Errorf("%d operations, %d unfinished", r.Operations, r.Unfinished)
 		}
@@ -225,7 +238,7 @@ func TestClosedLoopHidesStall(t *testing.T) {
 	})
 }
 
-// TestWindowAccounting compares with the target's own books.
+// TestWindowAccounting compares the counts of a recording with the target's own record.
 func TestWindowAccounting(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -240,14 +253,15 @@ func TestWindowAccounting(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFakeTarget(fixedLatency(3 * time.Millisecond))
 				c := testConfig()
-				c.ReadRatio, c.Warmup, c.Duration = 0.5, 1500*time.Millisecond, 2500*time.Millisecond
+				c.ReadRatio = 0.5
+				c.Warmup = 1500 * time.Millisecond
+				c.Duration = 2500 * time.Millisecond
 				tt.change(&c)
-				var told []Interval
-				r, err := Run(timer.WithFakeTime(t.Context()), c, f, func(iv Interval) { told = append(told, iv) })
+				var reported []Interval
+				r, err := Run(timer.WithFakeTime(t.Context()), c, f, func(iv Interval) { reported = append(reported, iv) })
 				require.NoError(t, err)
 				checkRecording(t, r, f)
-				// The fake target starts an operation when it is due, never later, since
-				// it is not overloaded here.
+				// The target is not overloaded, so each operation starts exactly when it is due.
 				if want := f.countAcknowledged(c.Warmup, c.Warmup+c.Duration, !c.isOpenLoop()); r.Operations != want || want == 0 {
 					t.Errorf("%d operations, the target counted %d", r.Operations, want)
 				}
@@ -255,7 +269,7 @@ func TestWindowAccounting(t *testing.T) {
 					t.Errorf("%d operations before the window, the target counted %d", r.WarmupOperations, want)
 				}
 				if c.isOpenLoop() && r.Operations != uint64(c.Rate*c.Duration.Seconds()) {
-					t.Errorf("%d operations at %v a second", r.Operations, c.Rate)
+					t.Errorf("%d operations at %v ops/s", r.Operations, c.Rate)
 				}
 				if r.Window() != c.Duration {
 					t.Errorf("window of %v", r.Window())
@@ -264,20 +278,20 @@ func TestWindowAccounting(t *testing.T) {
 				if r.NotFound != gets || r.ValueBytes != (r.Operations-gets)*uint64(c.ValueSize) {
 					t.Errorf("%d of %d gets found nothing, %d bytes", r.NotFound, gets, r.ValueBytes)
 				}
-				measured := slices.DeleteFunc(slices.Clone(told), func(iv Interval) bool { return iv.Warmup })
+				measured := slices.DeleteFunc(slices.Clone(reported), func(iv Interval) bool { return iv.Warmup })
 				if !slices.Equal(measured, r.Intervals) || measured[0].Offset != 0 {
-					t.Errorf("told %+v, recorded %+v", measured, r.Intervals)
+					t.Errorf("reported %+v, recorded %+v", measured, r.Intervals)
 				}
-				if c.Warmup > 0 && (told[0].Offset != -c.Warmup || told[0].Operations == 0) {
-					t.Errorf("first interval told: %+v", told[0])
+				if c.Warmup > 0 && (reported[0].Offset != -c.Warmup || reported[0].Operations == 0) {
+					t.Errorf("first reported interval: %+v", reported[0])
 				}
 			})
 		})
 	}
 }
 
-// TestIntervalPercentilesCoverAllKinds: where gets take 1 ms and one operation in ten is a
-// put of 20 ms, the median of an interval is a get's and its p99 a put's.
+// If gets take 1 ms and every tenth operation is a put of 20 ms, an interval has the p50 of the
+// gets and the p99 of the puts.
 func TestIntervalPercentilesCoverAllKinds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeTarget(func(ctx context.Context, _ time.Duration, op *Op) Result {
@@ -287,7 +301,8 @@ func TestIntervalPercentilesCoverAllKinds(t *testing.T) {
 			return sleep(ctx, time.Millisecond)
 		})
 		c := testConfig()
-		c.ReadRatio, c.Interval = 0.9, c.Duration
+		c.ReadRatio = 0.9
+		c.Interval = c.Duration
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		if len(r.Intervals) != 1 {
@@ -299,13 +314,15 @@ func TestIntervalPercentilesCoverAllKinds(t *testing.T) {
 	})
 }
 
-// TestOverloadIsDrained: at twice the target's capacity, an open loop counts its backlog and
-// reports the target's rate.
+// At twice the target's capacity, an open loop drains its backlog and reports the target's
+// throughput.
 func TestOverloadIsDrained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeTarget(fixedLatency(2 * time.Millisecond))
 		c := testConfig()
-		c.Clients, c.Rate, c.Duration = 1, 1000, 2*time.Second
+		c.Clients = 1
+		c.Rate = 1000
+		c.Duration = 2 * time.Second
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		checkRecording(t, r, f)
@@ -313,7 +330,7 @@ func TestOverloadIsDrained(t *testing.T) {
 			t.Errorf("%d operations, %d unfinished, drained for %v", r.Operations, r.Unfinished, r.DrainTime)
 		}
 		rate := r.OpsPerSecond()
-		assert.EqualValues(t, 500, rate, "%v operations a second", rate)
+		assert.EqualValues(t, 500, rate, "%v ops/s", rate)
 		last := r.Response(Put).Max()
 		assert.True(t, isNear(last, 4*time.Second-1999*time.Millisecond), "the last took %v", time.Duration(last))
 		if last := r.Intervals[len(r.Intervals)-1]; !last.Drain || last.Operations == 0 {
@@ -322,12 +339,16 @@ func TestOverloadIsDrained(t *testing.T) {
 	})
 }
 
-// An open loop waits long for single late answers, but not if it can't send all that was due.
+// An open loop waits for individual late responses until the drain timeout, but only until the
+// backlog timeout if it is behind its schedule.
 func TestBacklogTimeout(t *testing.T) {
 	for clients, want := range map[int]time.Duration{100: 5 * time.Second, 1: time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			c := testConfig()
-			c.Rate, c.Clients, c.BacklogTimeout, c.DrainTimeout = 10, clients, time.Second, 10*time.Second
+			c.Rate = 10
+			c.Clients = clients
+			c.BacklogTimeout = time.Second
+			c.DrainTimeout = 10 * time.Second
 			began := time.Now()
 			r, err := Run(timer.WithFakeTime(t.Context()), c, newFakeTarget(fixedLatency(5*time.Second)), nil)
 			require.NoError(t, err)
@@ -370,7 +391,9 @@ func TestRunStopsOnCancellation(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), at)
 				defer cancel()
 				c := testConfig()
-				c.Warmup, c.Duration, c.Rate = time.Second, 10*time.Second, rate
+				c.Warmup = time.Second
+				c.Duration = 10 * time.Second
+				c.Rate = rate
 				began := time.Now()
 				_, err := Run(timer.WithFakeTime(ctx), c, newFakeTarget(fixedLatency(10*time.Millisecond)), nil)
 				require.ErrorIs(t, err, context.DeadlineExceeded)
@@ -384,7 +407,7 @@ func TestErrorsAreCountedByCode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		errs := []error{
 			status.Error(codes.Unavailable, "no"), fmt.Errorf("wrapped: %w", status.Error(codes.ResourceExhausted, "full")),
-			errors.New("what is this?"), context.DeadlineExceeded, nil,
+			errors.New("no status code"), context.DeadlineExceeded, nil,
 		}
 		f := newFakeTarget(func(ctx context.Context, since time.Duration, _ *Op) Result {
 			r := sleep(ctx, time.Millisecond)
@@ -395,7 +418,7 @@ func TestErrorsAreCountedByCode(t *testing.T) {
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		checkRecording(t, r, f)
-		// 100 operations in each tenth of a second.
+		// Each error lasts for 100 ms, or 100 operations, and occurs twice.
 		want := map[string]uint64{"Unavailable": 200, "ResourceExhausted": 200, "Unknown": 200, "DeadlineExceeded": 200}
 		if !maps.Equal(r.ErrorsByCode, want) || r.Operations != 200 {
 			t.Errorf("%v, %d operations", r.ErrorsByCode, r.Operations)
@@ -403,14 +426,15 @@ func TestErrorsAreCountedByCode(t *testing.T) {
 	})
 }
 
-// TestClosedLoopBacksOff: a closed loop backs off from a target that fails at once.
+// A closed loop backs off from a target that fails every operation immediately.
 func TestClosedLoopBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeTarget(func(context.Context, time.Duration, *Op) Result {
 			return Result{Err: status.Error(codes.Unavailable, "dead")}
 		})
 		c := testConfig()
-		c.Clients, c.Duration = 1, 10*time.Second
+		c.Clients = 1
+		c.Duration = 10 * time.Second
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		checkRecording(t, r, f)
@@ -429,9 +453,9 @@ func TestOpenFails(t *testing.T) {
 	}
 }
 
-var errTooManyClients = errors.New("no more")
+var errTooManyClients = errors.New("too many clients")
 
-// limitedTarget opens only so many senders.
+// limitedTarget is a target that accepts a limited number of clients.
 type limitedTarget struct {
 	*fakeTarget
 	maxSenders int64
@@ -456,7 +480,10 @@ func TestPreloadWritesEveryKeyOnce(t *testing.T) {
 			return Result{}
 		})
 		c := testConfig()
-		c.Clients, c.Keys, c.ReadRatio, c.KeyDistribution = clients, 50, 1, Uniform
+		c.Clients = clients
+		c.Keys = 50
+		c.ReadRatio = 1
+		c.KeyDistribution = Uniform
 		_, err := WriteKeys(t.Context(), c, f, Put, 0)
 		require.NoError(t, err)
 		for i := range c.Keys {
@@ -469,11 +496,14 @@ func TestPreloadWritesEveryKeyOnce(t *testing.T) {
 	}
 }
 
-// A slow target has as many keys as it took in time, without gaps.
+// With a time limit, WriteKeys writes as many keys as the target accepts in that time, without
+// gaps.
 func TestWriteKeysTimeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, c := newFakeTarget(fixedLatency(10*time.Millisecond)), testConfig()
-		c.Clients, c.Keys = 4, 1000
+		f := newFakeTarget(fixedLatency(10 * time.Millisecond))
+		c := testConfig()
+		c.Clients = 4
+		c.Keys = 1000
 		written, err := WriteKeys(t.Context(), c, f, Put, 100*time.Millisecond)
 		require.NoError(t, err)
 		assert.Equal(t, 40, written)
@@ -483,12 +513,13 @@ func TestWriteKeysTimeLimit(t *testing.T) {
 	})
 }
 
-// An operation that fails now and then is repeated by Write and ReadBack, and no key is left out. One that
-// always fails ends them.
+// WriteKeys and ReadBack retry intermittent failures, so no key is skipped. They give up on an
+// operation that always fails.
 func TestWriteKeysAndReadBackRetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		full := status.Error(codes.ResourceExhausted, "full")
-		calls, every := 0, 3 // calls that fail
+		calls := 0
+		every := 3 // every third call fails
 		var f *fakeTarget
 		f = newFakeTarget(func(context.Context, time.Duration, *Op) Result {
 			f.mu.Lock()
@@ -515,18 +546,20 @@ func TestWriteKeysAndReadBackRetry(t *testing.T) {
 	})
 }
 
-// noopTarget answers at once.
+// noopTarget is a target that responds immediately.
 type noopTarget struct{}
 
 func (noopTarget) Open(context.Context, int) (Sender, error) { return noopTarget{}.Do, nil }
 func (noopTarget) Do(context.Context, *Op) Result            { return Result{} }
 
-// BenchmarkGenerator measures the generator's own cost per operation.
+// BenchmarkGenerator measures the load generator's own cost per operation.
 func BenchmarkGenerator(b *testing.B) {
 	for _, clients := range []int{1, 256} {
 		b.Run(fmt.Sprintf("clients=%d", clients), func(b *testing.B) {
 			c := testConfig()
-			c.Clients, c.ValueSize, c.Duration = clients, 256, 100*time.Millisecond
+			c.Clients = clients
+			c.ValueSize = 256
+			c.Duration = 100 * time.Millisecond
 			var ops uint64
 			var took time.Duration
 			for b.Loop() {
@@ -543,12 +576,16 @@ func BenchmarkGenerator(b *testing.B) {
 	}
 }
 
-// TestClientDoesNotAllocate per operation.
+// TestClientDoesNotAllocate checks that the number of allocations does not grow with the number of
+// operations.
 func TestClientDoesNotAllocate(t *testing.T) {
 	c := testConfig()
-	c.Clients, c.Duration = 1, 200*time.Millisecond
-	c.ReadRatio, c.ValueSize = 0.5, 64
-	c.SampledKeys, c.MaxCompletions = 2, 1<<22 // sampling allocates once
+	c.Clients = 1
+	c.Duration = 200 * time.Millisecond
+	c.ReadRatio = 0.5
+	c.ValueSize = 64
+	c.SampledKeys = 2
+	c.MaxCompletions = 1 << 22 // allocated once, up front
 	var ops uint64
 	allocs := testing.AllocsPerRun(1, func() {
 		r, err := Run(t.Context(), c, noopTarget{}, nil)
@@ -558,25 +595,28 @@ func TestClientDoesNotAllocate(t *testing.T) {
 		}
 		ops = r.Operations
 	})
-	// Beginning, intervals and end allocate, however many operations there are.
+	// Setup, intervals and teardown allocate a fixed amount.
 	const once = 2000
 	if allocs > once+0.01*float64(ops) {
-		t.Errorf("%v allocations for %d operations, want %d at most beside those of an operation", allocs, ops, once)
+		t.Errorf("%v allocations for %d operations, want about %d", allocs, ops, once)
 	}
 }
 
-// TestOpenLoopIsOnTime uses real timers: a target that answers at once is asked on schedule.
-// The bound is wide, and one of five windows has to meet it, because the machine may be busy.
+// TestOpenLoopIsOnTime checks with real timers that operations are sent on schedule. Because the
+// machine may be busy, the bound is generous and only one of five attempts must meet it.
 func TestOpenLoopIsOnTime(t *testing.T) {
 	c := testConfig()
-	c.Rate, c.Duration, c.Clients = 500, 400*time.Millisecond, 2
+	c.Rate = 500
+	c.Duration = 400 * time.Millisecond
+	c.Clients = 2
 	for try := 1; ; try++ {
 		r, err := Run(t.Context(), c, noopTarget{}, nil)
 		require.NoError(t, err)
 		if r.Operations != 200 || r.Lag().TotalCount() != 200 {
 			t.Errorf("%d operations, %d lags", r.Operations, r.Lag().TotalCount())
 		}
-		t.Logf("lag p50 %v, p99 %v", time.Duration(r.Lag().ValueAtPercentile(50)), time.Duration(r.Lag().ValueAtPercentile(99)))
+		t.Logf("lag p50 %v, p99 %v",
+			time.Duration(r.Lag().ValueAtPercentile(50)), time.Duration(r.Lag().ValueAtPercentile(99)))
 		lag := time.Duration(r.Lag().ValueAtPercentile(50))
 		if lag <= 100*time.Millisecond {
 			break
@@ -586,7 +626,8 @@ func TestOpenLoopIsOnTime(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	c.Rate, c.Duration = 0.01, time.Hour // the second operation is due in 100 s
+	c.Rate = 0.01
+	c.Duration = time.Hour // the second operation is due in 100 s
 	began := time.Now()
 	_, err := Run(ctx, c, noopTarget{}, nil)
 	assert.ErrorIs(t, err, context.DeadlineExceeded)

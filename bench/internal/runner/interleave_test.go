@@ -17,7 +17,7 @@ import (
 	"raftlab/bench/target"
 )
 
-// newTestRunner returns a runner that has planned an experiment.
+// newTestRunner returns a runner that has scheduled an experiment.
 func newTestRunner(t *testing.T, source string) *runner {
 	t.Helper()
 	e, err := experiment.Parse([]byte(source), "x.yaml")
@@ -33,8 +33,8 @@ func newTestRunner(t *testing.T, source string) *runner {
 	return r
 }
 
-// TestInterleavedGroups: variants that are compared share a block's machine: a baseline, its A/A arm,
-// its alternatives and their ceilings. Profiles follow, one at a time.
+// Variants that are compared share a group: a baseline, its A/A control, its alternatives and their
+// echo servers. Each profiling trial is a group of its own.
 func TestInterleavedGroups(t *testing.T) {
 	r := newTestRunner(t, "name: x\nfixed: {topology: processes}\nvary: {clients: [1, 8], calls: [unary, batched]}\n"+
 		"baseline: {calls: unary}\nmeasure: {repetitions: 2}\n")
@@ -56,10 +56,11 @@ func TestInterleavedGroups(t *testing.T) {
 	assert.True(t, slices.Equal(got, want), "got  %q\nwant %q", got, want)
 }
 
-// TestInterimAnalysis: a regression gate stops as soon as it is decided.
+// A regression gate stops as soon as its result is conclusive.
 func TestInterimAnalysis(t *testing.T) {
 	for slower, want := range map[float64]int{1.5: 8, 1: 20} {
-		r := newTestRunner(t, "name: x\nvary: {clients: [1, 8]}\nbaseline: {clients: 1}\nmeasure: {repetitions: 20, profile-duration: 0s}\n")
+		r := newTestRunner(t, "name: x\nvary: {clients: [1, 8]}\nbaseline: {clients: 1}\n"+
+			"measure: {repetitions: 20, profile-duration: 0s}\n")
 		r.MaxRegression = 0.02
 		r.run = &results.Run{Experiment: results.ExperimentInfo{Repetitions: 20, MaxRegression: 0.02, Axes: r.Matrix.Axes}}
 		for _, v := range r.Matrix.Variants {
@@ -72,7 +73,12 @@ func TestInterimAnalysis(t *testing.T) {
 					ops = 1100 * slower
 				}
 				r.run.Trials = append(r.run.Trials, results.Trial{
-					Variant: r.run.Variants[j.variant].ID, Repetition: j.repetition, Kind: j.kind, Outcome: results.OutcomeOK, Operations: 1, OpsPerS: ops,
+					Variant:    r.run.Variants[j.variant].ID,
+					Repetition: j.repetition,
+					Kind:       j.kind,
+					Outcome:    results.OutcomeOK,
+					Operations: 1,
+					OpsPerS:    ops,
 				})
 			}
 			r.interimAnalysis(done)
@@ -81,7 +87,7 @@ func TestInterimAnalysis(t *testing.T) {
 	}
 }
 
-// TestNeedsSequentialTrials: what can't be stopped between slices, or needs the whole machine, runs alone.
+// Trials run sequentially if their nodes cannot be suspended or if they need the whole machine.
 func TestNeedsSequentialTrials(t *testing.T) {
 	for source, want := range map[string]bool{
 		"fixed: {topology: processes}":                                                           false,
@@ -90,11 +96,11 @@ func TestNeedsSequentialTrials(t *testing.T) {
 		"fixed: {topology: processes}\nmetric: " + results.MetricMemoryRatio + "\nceiling: none": true,
 	} {
 		got := newTestRunner(t, "name: x\n"+source+"\n").needsSequentialTrials()
-		assert.Equal(t, want, got, "%q: alone %v", source, got)
+		assert.Equal(t, want, got, "%q: sequential=%v", source, got)
 	}
 }
 
-// TestKeepsIdleServersRunning: beside a system that is not stopped between its turns, all keep running.
+// If one target keeps running between its time slices, all targets do.
 func TestKeepsIdleServersRunning(t *testing.T) {
 	t.Cleanup(func() { driver.Systems = nil })
 	driver.Systems = []*target.System{{Name: "busy", SuspendWhenIdle: true}, {Name: "store"}}
@@ -109,31 +115,34 @@ func TestKeepsIdleServersRunning(t *testing.T) {
 func TestPlanSlices(t *testing.T) {
 	r := &runner{Options: Options{Experiment: &experiment.Experiment{}}}
 	for _, tt := range []struct {
-		whole, response time.Duration
-		want            string
+		window, response time.Duration
+		want             string
 	}{
 		{time.Second, time.Millisecond, "15ms 100ms x10"},
 		{time.Second, 10 * time.Millisecond, "30ms 200ms x5"},
-		{2 * time.Second, 100 * time.Millisecond, "125ms 500ms x4"}, // twenty of them would take all the time
+		{2 * time.Second, 100 * time.Millisecond, "125ms 500ms x4"}, // limited by minSlices
 		{50 * time.Millisecond, time.Millisecond, "15ms 50ms x1"},
-		{time.Second, 0, "15ms 100ms x10"}, // unknown
+		{time.Second, 0, "15ms 100ms x10"}, // the latency is unknown
 	} {
-		r.Experiment.Measure.Duration = tt.whole
+		r.Experiment.Measure.Duration = tt.window
 		settings := experiment.Settings{Load: load.Config{Clients: 4}}
 		measured := &trial{testbed: testbed{variant: experiment.Variant{Settings: settings}}}
 		skip, length, rounds := r.planSlices([]*interleavedTrial{{trial: measured, meanLatency: tt.response}})
 		if got := fmt.Sprintf("%v %v x%d", skip, length, rounds); got != tt.want {
-			t.Errorf("%v with answers after %v: %s, want %s", tt.whole, tt.response, got, tt.want)
+			t.Errorf("%v with a latency of %v: %s, want %s", tt.window, tt.response, got, tt.want)
 		}
 	}
 }
 
-// TestAttributeUsage: this process generates the load of all variants in turn. A trial has its usage in the trial's own
-// slices only, less the share of the operations that don't count. So has a server that goes on in between.
+// This process generates the load of all interleaved variants. A trial is charged only with the
+// usage during its own slices, minus the proportion of skipped operations. The same applies to a
+// server that keeps running between slices.
 func TestAttributeUsage(t *testing.T) {
 	s := &interleavedTrial{
-		trial: &trial{testbed: testbed{selfName: results.ProcessGenerator, runner: &runner{}}}, warmupOperations: 50, serverCPU: map[string]float64{"node2": 8},
-		generatorUsage: results.Process{CPUS: 2, AllocBytes: 2000, AllocCount: 20},
+		trial:            &trial{testbed: testbed{selfName: results.ProcessGenerator, runner: &runner{}}},
+		warmupOperations: 50,
+		serverCPU:        map[string]float64{"node2": 8},
+		generatorUsage:   results.Process{CPUS: 2, AllocBytes: 2000, AllocCount: 20},
 	}
 	s.Processes = map[string]results.Process{
 		results.ProcessGenerator: {CPUS: 30, AllocBytes: 30_000, AllocCount: 300},
@@ -143,8 +152,9 @@ func TestAttributeUsage(t *testing.T) {
 	s.Counters = map[string]uint64{"writes": 200}
 	s.attributeUsage(&load.Recording{Operations: 100, WarmupOperations: 150}) // 50 before the first slice, 100 skipped
 	assert.Equal(t, map[string]results.Process{
-		results.ProcessGenerator: {CPUS: 1, AllocBytes: 1000, AllocCount: 10}, "node1": {CPUS: 2, AllocBytes: 2000, AllocCount: 20},
-		"node2": {CPUS: 4},
+		results.ProcessGenerator: {CPUS: 1, AllocBytes: 1000, AllocCount: 10},
+		"node1":                  {CPUS: 2, AllocBytes: 2000, AllocCount: 20},
+		"node2":                  {CPUS: 4},
 	}, s.Processes)
 	assert.InDelta(t, 3, s.runner.idleServerCPU, 0)
 	assert.Equal(t, map[string]uint64{"writes": 100}, s.Counters)

@@ -22,7 +22,8 @@ type senderTarget Sender
 
 func (s senderTarget) Open(context.Context, int) (Sender, error) { return Sender(s), nil }
 
-// failsBetween returns a target that takes 10 ms for an operation, and fails those that end in a span of time from now.
+// failsBetween returns a target with a latency of 10 ms that fails the operations that complete
+// between from and to, measured from now.
 func failsBetween(from, to time.Duration, failure error) Target {
 	begin := time.Now()
 	return senderTarget(func(ctx context.Context, _ *Op) Result {
@@ -62,21 +63,21 @@ func TestPermanentErrorStopsImmediately(t *testing.T) {
 	cfg := Config{Clients: 4, Keys: 10_000, Warmup: time.Second, Duration: time.Minute, StallTimeout: time.Minute}
 	open := cfg
 	open.Rate = 200
-	works := map[string]func(context.Context, Target) (any, error){
-		"closed loop": func(ctx context.Context, on Target) (any, error) { return Run(ctx, cfg, on, nil) },
-		"open loop":   func(ctx context.Context, on Target) (any, error) { return Run(ctx, open, on, nil) },
-		"preload":     func(ctx context.Context, on Target) (any, error) { return WriteKeys(ctx, cfg, on, Put, 0) },
-		"read-back": func(ctx context.Context, on Target) (any, error) {
-			return ReadBack(ctx, cfg, on, make([]int, cfg.Keys), cfg.Keys, 0, time.Now())
+	phases := map[string]func(context.Context, Target) (any, error){
+		"closed loop": func(ctx context.Context, target Target) (any, error) { return Run(ctx, cfg, target, nil) },
+		"open loop":   func(ctx context.Context, target Target) (any, error) { return Run(ctx, open, target, nil) },
+		"preload":     func(ctx context.Context, target Target) (any, error) { return WriteKeys(ctx, cfg, target, Put, 0) },
+		"read-back": func(ctx context.Context, target Target) (any, error) {
+			return ReadBack(ctx, cfg, target, make([]int, cfg.Keys), cfg.Keys, 0, time.Now())
 		},
-		"slice": func(ctx context.Context, on Target) (any, error) {
-			s, err := NewSession(ctx, cfg, on)
+		"slice": func(ctx context.Context, target Target) (any, error) {
+			s, err := NewSession(ctx, cfg, target)
 			require.NoError(t, err)
 			defer s.Close()
 			return s.RunSlice(ctx, cfg.Warmup, cfg.Duration)
 		},
 	}
-	for name, work := range works {
+	for name, work := range phases {
 		for _, from := range []time.Duration{0, 5 * time.Second} {
 			t.Run(fmt.Sprint(name, " from ", from), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
