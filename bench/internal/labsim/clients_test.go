@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// report returns the report without its line breaks.
+// report returns the standard output with all whitespace collapsed.
 func (o outcome) report() string { return strings.Join(strings.Fields(o.stdout), " ") }
 
 // distantStore serves 200 ops/s at a round trip of 100 ms, so four clients reach only 38 ops/s.
@@ -30,11 +30,12 @@ func TestSearchKeepsVariedClients(t *testing.T) {
 	assert.Contains(t, o.report(), "The limit may be that of clients=4,")
 }
 
-// A rate that the service sustains, but its clients don't, is not blamed on the service.
+// If the store can sustain a rate but there are too few clients for it, the report blames the
+// clients.
 func TestRateBeyondTheClients(t *testing.T) {
 	const advice = "the bottleneck may be clients=4 and not the target: try --set clients=16"
 	const run = "quick --set op=put --warmup 1s --duration 5s --repetitions 1 "
-	for _, rate := range []string{"33", "100"} { // operations only wait, or are never sent
+	for _, rate := range []string{"33", "100"} { // at 33, operations wait for a client; at 100, some are never sent
 		o := runCommand(t, distantStore, 1, run+"--set clients=4 --set rate="+rate)
 		assert.Contains(t, o.report()+o.stderr, advice)
 	}
@@ -56,7 +57,7 @@ func TestCoordinatedOmissionAndUptime(t *testing.T) {
 		} else {
 			assert.NotContains(t, o.report(), "coordinated omission")
 		}
-		if strings.Contains(flags, "rate") { // each variant runs alone
+		if strings.Contains(flags, "rate") { // the variants run sequentially
 			assert.Regexp(t, `Server uptime was 2(\.\d+)? s`, o.report())
 		}
 	}

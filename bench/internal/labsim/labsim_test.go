@@ -1,5 +1,5 @@
-// Package labsim runs raftbench's whole command line on simulated stores in fake time, and compares what it says with
-// the truth about them.
+// Package labsim tests raftbench end to end. It runs the whole command line against simulated
+// stores in fake time, and compares the reported results with the ground truth.
 package labsim
 
 import (
@@ -23,11 +23,11 @@ import (
 	"raftlab/internal/timer"
 )
 
-// outcome is all that a command leaves to people and programs.
+// outcome holds the output of a command, both for people and for programs.
 type outcome struct {
 	code           int
 	stdout, stderr string
-	results        []experimentResult // of each experiment
+	results        []experimentResult // one for each experiment
 	elapsed        time.Duration
 }
 
@@ -37,7 +37,7 @@ type experimentResult struct {
 	analysis.Summary
 }
 
-// runCommand runs raftbench on stores that behave as told.
+// runCommand runs raftbench against simulated stores that behave according to truth.
 func runCommand(t *testing.T, truth groundTruth, seed uint64, args string) (o outcome) {
 	t.Helper()
 	t.Chdir(t.TempDir())
@@ -47,7 +47,9 @@ func runCommand(t *testing.T, truth groundTruth, seed uint64, args string) (o ou
 		var stdout, stderr bytes.Buffer
 		line := append(strings.Fields("raftbench run --no-profiles --set target=sim --seed 1"), strings.Fields(args)...)
 		o.code = raftbench.Run(timer.WithFakeTime(t.Context()), line, &stdout, &stderr)
-		o.stdout, o.stderr, o.elapsed = stdout.String(), stderr.String(), time.Since(begin)
+		o.stdout = stdout.String()
+		o.stderr = stderr.String()
+		o.elapsed = time.Since(begin)
 	})
 	files, _ := filepath.Glob("profiles/*/results.json")
 	for _, f := range files {
@@ -61,11 +63,12 @@ func runCommand(t *testing.T, truth groundTruth, seed uint64, args string) (o ou
 }
 
 func TestMain(m *testing.M) {
-	cli.IgnoreSIGPIPE() // starts the runtime's goroutine for signals, which no bubble may have
+	// This starts the runtime's signal goroutine, which must not be started inside a synctest bubble.
+	cli.IgnoreSIGPIPE()
 	os.Exit(m.Run())
 }
 
-// TestLab: stores with known behaviour get the right exit status, answers for programs, and advice.
+// TestLab checks the exit code, the JSON results and the advice for stores with known behavior.
 func TestLab(t *testing.T) {
 	large := map[string]float64{"cache=large": math.Log(1.3)}
 	for _, c := range []struct {
@@ -74,24 +77,118 @@ func TestLab(t *testing.T) {
 		args   string
 		code   int
 		kind   analysis.ResultKind
-		advice string // a part of the report
+		advice string // a regular expression that the report must match
 	}{
-		{"a faster value", groundTruth{Effects: large, Spread: 0.01}, "quick --set op=put --set clients=4 --vary cache=off,large", 0, analysis.UseBest, "Use cache large: .* more than cache off"},
-		{"a ranking", groundTruth{Effects: map[string]float64{"cache=large": 0.5, "shards=4": -0.6}, Spread: 0.01}, "settings --set clients=4 --vary cache=off,small,large --vary shards=1,4", 0, analysis.Ranking, "Avoid shards 4. Try cache large: |Try cache large: .* Avoid shards 4."},
-		{"a gate above its limit", groundTruth{Effects: map[string]float64{"build=new": -0.4}}, "quick --set op=put --set clients=4 --vary build=old,new --max-regression 5%", 3, analysis.KeepBaseline, "=> REGRESSION: "},
-		{"a gate below its limit", groundTruth{}, "quick --set op=put --set clients=4 --vary build=old,new --max-regression 20%", 0, "", "=> PASSED: a loss of more than 20 % is ruled out"},
-		{"lost writes", groundTruth{LosesWrites: "cache=large"}, "quick --set op=put --set clients=4 --vary cache=off,large", 1, "", "!! VIOLATION: cache=large.* but a put of it was acknowledged"},
-		{"failing operations", groundTruth{ErrorRate: 0.01}, "quick --set op=put --set clients=4", 0, analysis.SingleVariant, "it failed"},
-		{"a value that does not start", groundTruth{FailsToStart: "cache=large"}, "quick --set op=put --set clients=4 --vary cache=off,large", 0, analysis.KeepBaseline, "Keep cache off: target sim: it broke with cache large"},
-		{"an objective", groundTruth{}, "quick --set op=put --set clients=64 --slo p99<200ms", 0, analysis.MaxRate, " [789][0-9]? operations a second keep p99"},
-		{"an objective on a disk that stalls", groundTruth{Throughput: 500, PeriodicStall: 250 * time.Millisecond}, "quick --set op=put --set clients=16 --slo p99<50ms", 3, analysis.MaxRate, "No rate is low enough: .* % of the operations took longer, up to 2.. ms, as when a disk or the machine stalls. [0-9]+ operations a second keep p99 below [1-3][0-9]+ms"},
-		{"an objective beyond the reach of its clients", groundTruth{RoundTrip: 50 * time.Millisecond}, "quick --set op=put --set clients=4 --slo p99<400ms", 0, analysis.MaxRate, " [89][0-9] operations a second keep .*The search raised clients from 4 to (16|64), "},
-		{"an objective that is missed", groundTruth{}, "quick --set op=put --set clients=64 --slo p50<1ns", 3, analysis.MaxRate, "p50 below 1ns: No rate is low enough: "},
-		{"a queue near its limit", groundTruth{}, "quick --set op=put --set clients=64 --set rate=95", 0, analysis.Inconclusive, "=> Too short to tell: up to now, p99 "},
-		{"a job on a timer", groundTruth{Throughput: 500, PeriodicStall: 300 * time.Millisecond}, "quick --set op=put --set clients=64 --set rate=50", 0, analysis.SingleVariant, "=> p99 2[2-7]. ms"},
-		{"puts that get slower with the keys", groundTruth{Throughput: 500, DoublingKeys: 1000}, "quick --set op=put --set clients=4 --set keys=2000", 0, analysis.SingleVariant, "=> 1[67]. puts a second"},
-		{"keys that take long to write", groundTruth{}, "quick --set op=get --set clients=4 --set keys=1500", 0, analysis.SingleVariant, "Server uptime was 1[5-9].* => [0-9]+ gets a second"},
-		{"two experiments, the first is bad", groundTruth{LosesWrites: "cache=large", HealsAfter: 25 * time.Second}, "quick quick --set op=put --set clients=4 --vary cache=off,large", 1, "", "Question 1: VIOLATION: .* ok Question 2: "},
+		{
+			name:   "a faster value",
+			truth:  groundTruth{Effects: large, Spread: 0.01},
+			args:   "quick --set op=put --set clients=4 --vary cache=off,large",
+			kind:   analysis.UseBest,
+			advice: "Use cache large: .* more than cache off",
+		},
+		{
+			name:   "a ranking",
+			truth:  groundTruth{Effects: map[string]float64{"cache=large": 0.5, "shards=4": -0.6}, Spread: 0.01},
+			args:   "settings --set clients=4 --vary cache=off,small,large --vary shards=1,4",
+			kind:   analysis.Ranking,
+			advice: "Avoid shards 4. Try cache large: |Try cache large: .* Avoid shards 4.",
+		},
+		{
+			name:   "a gate above its limit",
+			truth:  groundTruth{Effects: map[string]float64{"build=new": -0.4}},
+			args:   "quick --set op=put --set clients=4 --vary build=old,new --max-regression 5%",
+			code:   3,
+			kind:   analysis.KeepBaseline,
+			advice: "=> REGRESSION: ",
+		},
+		{
+			name:   "a gate below its limit",
+			args:   "quick --set op=put --set clients=4 --vary build=old,new --max-regression 20%",
+			advice: "=> PASSED: a loss of more than 20 % is ruled out",
+		},
+		{
+			name:   "lost writes",
+			truth:  groundTruth{LosesWrites: "cache=large"},
+			args:   "quick --set op=put --set clients=4 --vary cache=off,large",
+			code:   1,
+			advice: "!! VIOLATION: cache=large.* but a put of it was acknowledged",
+		},
+		{
+			name:   "failing operations",
+			truth:  groundTruth{ErrorRate: 0.01},
+			args:   "quick --set op=put --set clients=4",
+			kind:   analysis.SingleVariant,
+			advice: "it failed",
+		},
+		{
+			name:   "a value that does not start",
+			truth:  groundTruth{FailsToStart: "cache=large"},
+			args:   "quick --set op=put --set clients=4 --vary cache=off,large",
+			kind:   analysis.KeepBaseline,
+			advice: "Keep cache off: target sim: it broke with cache large",
+		},
+		{
+			name:   "an SLO",
+			args:   "quick --set op=put --set clients=64 --slo p99<200ms",
+			kind:   analysis.MaxRate,
+			advice: " [789][0-9]? operations a second keep p99",
+		},
+		{
+			name:  "an SLO on a disk that stalls",
+			truth: groundTruth{Throughput: 500, PeriodicStall: 250 * time.Millisecond},
+			args:  "quick --set op=put --set clients=16 --slo p99<50ms",
+			code:  3,
+			kind:  analysis.MaxRate,
+			advice: "No rate is low enough: .* % of the operations took longer, up to 2.. ms, as " +
+				"when a disk or the machine stalls. [0-9]+ operations a second keep p99 below [1-3][0-9]+ms",
+		},
+		{
+			name:   "an SLO beyond the reach of its clients",
+			truth:  groundTruth{RoundTrip: 50 * time.Millisecond},
+			args:   "quick --set op=put --set clients=4 --slo p99<400ms",
+			kind:   analysis.MaxRate,
+			advice: " [89][0-9] operations a second keep .*The search raised clients from 4 to (16|64), ",
+		},
+		{
+			name:   "an SLO that is missed",
+			args:   "quick --set op=put --set clients=64 --slo p50<1ns",
+			code:   3,
+			kind:   analysis.MaxRate,
+			advice: "p50 below 1ns: No rate is low enough: ",
+		},
+		{
+			name:   "a queue near its limit",
+			args:   "quick --set op=put --set clients=64 --set rate=95",
+			kind:   analysis.Inconclusive,
+			advice: "=> Too short to tell: up to now, p99 ",
+		},
+		{
+			name:   "a job on a timer",
+			truth:  groundTruth{Throughput: 500, PeriodicStall: 300 * time.Millisecond},
+			args:   "quick --set op=put --set clients=64 --set rate=50",
+			kind:   analysis.SingleVariant,
+			advice: "=> p99 2[2-7]. ms",
+		},
+		{
+			name:   "puts that get slower with the keys",
+			truth:  groundTruth{Throughput: 500, DoublingKeys: 1000},
+			args:   "quick --set op=put --set clients=4 --set keys=2000",
+			kind:   analysis.SingleVariant,
+			advice: "=> 1[67]. puts a second",
+		},
+		{
+			name:   "keys that take long to write",
+			args:   "quick --set op=get --set clients=4 --set keys=1500",
+			kind:   analysis.SingleVariant,
+			advice: "Server uptime was 1[5-9].* => [0-9]+ gets a second",
+		},
+		{
+			name:   "two experiments, the first is bad",
+			truth:  groundTruth{LosesWrites: "cache=large", HealsAfter: 25 * time.Second},
+			args:   "quick quick --set op=put --set clients=4 --vary cache=off,large",
+			code:   1,
+			advice: "Question 1: VIOLATION: .* ok Question 2: ",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if c.truth.Throughput == 0 {
@@ -101,7 +198,7 @@ func TestLab(t *testing.T) {
 			t.Logf("exit %d after %v\n%s\n%s", o.code, o.elapsed, o.stderr, o.stdout)
 			assert.Equal(t, c.code, o.code)
 			assert.Contains(t, string(o.results[0].Results[0].Kind), string(c.kind))
-			assert.Regexp(t, c.advice, strings.Join(strings.Fields(o.stdout), " "))
+			assert.Regexp(t, c.advice, o.report())
 		})
 	}
 }

@@ -1,15 +1,14 @@
 package labsim
 
 import (
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 )
 
-// TestMixedLoad: puts that are too rare to show in the p99 of all operations can't hide from a report, a comparison, an
-// objective or a gate.
+// TestMixedLoad checks that slow puts are detected by a report, a comparison, an SLO search and a
+// gate, even if they are too rare to affect the p99 of all operations.
 func TestMixedLoad(t *testing.T) {
 	const mixed = "quick --set op=mixed --set keys=32 --set clients=16 --set read-ratio="
 	const rare = mixed + "0.995 --duration 4s "
@@ -24,62 +23,83 @@ func TestMixedLoad(t *testing.T) {
 		want  string
 	}{
 		{
-			"the report has each type",
-			groundTruth{PutDelay: always},
-			rare, 0,
-			`By operation type: op ops/s errors p50 p99 max put [\d.]+ 0 2\d\d ms\? 2\d\d ms\? 2\d\d ms get \d+ 0 \d\d(\.\d)? ms`,
-		},
-		{"a fixed rate", groundTruth{PutDelay: always}, rare + "--set rate=250", 0, `=> put-p99 2\d\d ms`},
-		{
-			"a percentile is that of the slowest type",
-			groundTruth{PutDelay: newBuild},
-			rare + builds + "--metric p99", 0, `=> Keep build old: [\d.]+ times the put p99 latency with build new`,
+			name:  "the report has each type",
+			truth: groundTruth{PutDelay: always},
+			args:  rare,
+			want: `By operation type: op ops/s errors p50 p99 max put [\d.]+ 0 2\d\d ms\? 2\d\d ` +
+				`ms\? 2\d\d ms get \d+ 0 \d\d(\.\d)? ms`,
 		},
 		{
-			"a metric may name a type",
-			groundTruth{PutDelay: newBuild, GetDelay: map[string]time.Duration{"build=old": 50 * time.Millisecond}},
-			rare + builds + "--metric get-p50", 0, `=> Use build new: get-p50 `,
+			name:  "a fixed rate",
+			truth: groundTruth{PutDelay: always},
+			args:  rare + "--set rate=250",
+			want:  `=> put-p99 2\d\d ms`,
 		},
 		{
-			"more throughput with slower puts is a trade-off",
-			groundTruth{PutDelay: newBuild, Effects: map[string]float64{"build=new": 0.3}},
-			rare + builds, 0, `=> \d+ ops/s with build old; .* By operation type: [\d.]+ times the mean put latency with build new`,
+			name:  "a percentile is that of the slowest type",
+			truth: groundTruth{PutDelay: newBuild},
+			args:  rare + builds + "--metric p99",
+			want:  `=> Keep build old: [\d.]+ times the put p99 latency with build new`,
 		},
 		{
-			"a variant whose puts all fail is not advised",
-			groundTruth{PutsFail: "build=new", Effects: map[string]float64{"build=new": 0.3}},
-			rare + builds, 0, `=> Keep build old: 100 % of the puts fail with build new`,
+			name:  "a metric may name a type",
+			truth: groundTruth{PutDelay: newBuild, GetDelay: map[string]time.Duration{"build=old": 50 * time.Millisecond}},
+			args:  rare + builds + "--metric get-p50",
+			want:  `=> Use build new: get-p50 `,
 		},
 		{
-			"a gate on throughput",
-			groundTruth{PutDelay: newBuild},
-			rare + builds + "--max-regression 10%", 3, `=> REGRESSION: .*times the mean put latency with build new`,
+			name:  "more throughput with slower puts is a trade-off",
+			truth: groundTruth{PutDelay: newBuild, Effects: map[string]float64{"build=new": 0.3}},
+			args:  rare + builds,
+			want:  `=> \d+ ops/s with build old; .* By operation type: [\d.]+ times the mean put latency with build new`,
 		},
 		{
-			"a gate on latency",
-			groundTruth{PutDelay: newBuild},
-			rare + builds + "--metric p99 --max-regression 50%", 3, `=> REGRESSION: .*times the put p99 latency with build new`,
-		},
-		{"a gate of identical builds", groundTruth{}, mixed + "0.5 " + builds + "--max-regression 20%", 0, `=> PASSED: .* put-mean .* get-mean`},
-		{
-			"an objective that the puts miss",
-			groundTruth{PutDelay: always},
-			mixed + "0.995 --slo p99<100ms", 3, `No rate is low enough: .* 100 % of the puts took longer`,
+			name:  "a variant whose puts all fail is not advised",
+			truth: groundTruth{PutsFail: "build=new", Effects: map[string]float64{"build=new": 0.3}},
+			args:  rare + builds,
+			want:  `=> Keep build old: 100 % of the puts fail with build new`,
 		},
 		{
-			"an objective that rare puts meet",
-			groundTruth{},
-			mixed + "0.99 --slo p99<100ms", 0, `=> \d+ operations a second keep p99 below 100ms`,
+			name:  "a gate on throughput",
+			truth: groundTruth{PutDelay: newBuild},
+			args:  rare + builds + "--max-regression 10%",
+			code:  3,
+			want:  `=> REGRESSION: .*times the mean put latency with build new`,
 		},
 		{
-			"an objective for gets only",
-			groundTruth{PutDelay: always},
-			mixed + "0.995 --slo get-p99<100ms", 0, `=> [34]\d\d operations a second keep get-p99 below 100ms`,
+			name:  "a gate on latency",
+			truth: groundTruth{PutDelay: newBuild},
+			args:  rare + builds + "--metric p99 --max-regression 50%",
+			code:  3,
+			want:  `=> REGRESSION: .*times the put p99 latency with build new`,
 		},
 		{
-			"an objective that both types meet", // the truth is 500 - ln(100)/0.1 = 454
-			groundTruth{},
-			mixed + "0.5 --slo p99<100ms", 0, `=> 4\d\d operations a second keep p99 .* for puts and for gets separately`,
+			name: "a gate of identical builds",
+			args: mixed + "0.5 " + builds + "--max-regression 20%",
+			want: `=> PASSED: .* put-mean .* get-mean`,
+		},
+		{
+			name:  "an SLO that the puts miss",
+			truth: groundTruth{PutDelay: always},
+			args:  mixed + "0.995 --slo p99<100ms",
+			code:  3,
+			want:  `No rate is low enough: .* 100 % of the puts took longer`,
+		},
+		{
+			name: "an SLO that rare puts meet",
+			args: mixed + "0.99 --slo p99<100ms",
+			want: `=> \d+ operations a second keep p99 below 100ms`,
+		},
+		{
+			name:  "an SLO for gets only",
+			truth: groundTruth{PutDelay: always},
+			args:  mixed + "0.995 --slo get-p99<100ms",
+			want:  `=> [34]\d\d operations a second keep get-p99 below 100ms`,
+		},
+		{
+			name: "an SLO that both types meet", // the true limit is 500 - ln(100)/0.1 = 454 ops/s
+			args: mixed + "0.5 --slo p99<100ms",
+			want: `=> 4\d\d operations a second keep p99 .* for puts and for gets separately`,
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -87,7 +107,7 @@ func TestMixedLoad(t *testing.T) {
 			o := runCommand(t, c.truth, 1, c.args)
 			t.Logf("exit %d after %v\n%s\n%s", o.code, o.elapsed, o.stderr, o.stdout)
 			assert.Equal(t, c.code, o.code)
-			assert.Regexp(t, c.want, strings.Join(strings.Fields(o.stdout), " "))
+			assert.Regexp(t, c.want, o.report())
 		})
 	}
 }

@@ -14,15 +14,19 @@ import (
 	"raftlab/bench/internal/analysis"
 )
 
-// TestRandomLab runs RAFTLAB_LAB random commands on random stores, for a night or a release. Intervals may miss the
-// truth in 5 %, and so may gates; the rest is always right.
+// TestRandomLab runs RAFTLAB_LAB random commands against random stores. It is meant for nightly and
+// release testing. Up to 5% of the confidence intervals may miss the true value, and up to 5% of
+// the gates may be wrong. Everything else must always be right.
 func TestRandomLab(t *testing.T) {
 	commands, err := strconv.Atoi(os.Getenv("RAFTLAB_LAB"))
 	if err != nil {
 		t.Skip("set RAFTLAB_LAB to a number of random commands")
 	}
 	first, _ := strconv.ParseUint(os.Getenv("RAFTLAB_LAB_SEED"), 10, 64)
-	intervals, missed, gates, wrong := 0, 0, 0, 0
+	intervals := 0
+	missed := 0
+	gates := 0
+	wrong := 0
 	for seed := first; seed < first+uint64(commands); seed++ {
 		r := rand.New(rand.NewPCG(seed, 1))
 		pick := func(values ...string) string { return values[r.IntN(len(values))] }
@@ -33,7 +37,8 @@ func TestRandomLab(t *testing.T) {
 		if r.IntN(8) == 0 {
 			s.LosesWrites = pick("build=new", "cache=large")
 		}
-		args := pick("quick --set op=put", "quick --set op=mixed", "settings") + " --set clients=" + pick("1", "4", "16") + " --vary build=old,new"
+		args := pick("quick --set op=put", "quick --set op=mixed", "settings") +
+			" --set clients=" + pick("1", "4", "16") + " --vary build=old,new"
 		gate := r.IntN(4) == 0
 		if gate {
 			args += " --max-regression 10%"
@@ -45,7 +50,8 @@ func TestRandomLab(t *testing.T) {
 		if !assert.Len(t, o.results, 1, name) {
 			continue
 		}
-		speed, a := map[string]float64{}, o.results[0]
+		speed := map[string]float64{}
+		a := o.results[0]
 		for _, v := range a.Variants {
 			sum := 0.0
 			for value, effect := range s.Effects {
@@ -67,14 +73,15 @@ func TestRandomLab(t *testing.T) {
 				wrong++
 				t.Log(name)
 			}
-			assert.Equal(t, map[analysis.GateStatus]int{analysis.GateRegression: 3, analysis.GateInconclusive: 4}[a.Gate], o.code, name)
+			exitCodes := map[analysis.GateStatus]int{analysis.GateRegression: 3, analysis.GateInconclusive: 4}
+			assert.Equal(t, exitCodes[a.Gate], o.code, name)
 			continue
 		}
 		assert.Zero(t, o.code, name)
-		for _, answer := range a.Results {
+		for _, result := range a.Results {
 			held := true
-			for _, e := range answer.Comparisons {
-				ratio := speed[e.Variant] / speed[answer.Baseline]
+			for _, e := range result.Comparisons {
+				ratio := speed[e.Variant] / speed[result.Baseline]
 				held = held && (!e.Ratio.HasInterval() || e.Ratio.Lo <= ratio && ratio <= e.Ratio.Hi)
 			}
 			if intervals++; !held {
@@ -83,7 +90,8 @@ func TestRandomLab(t *testing.T) {
 			}
 		}
 	}
-	t.Logf("%d of %d answers have an interval without the truth, %d of %d gates are wrong", missed, intervals, wrong, gates)
+	t.Logf("%d of %d results have a confidence interval that misses the true value; %d of %d gates are wrong",
+		missed, intervals, wrong, gates)
 	for _, n := range [][2]int{{missed, intervals}, {wrong, gates}} {
 		assert.LessOrEqual(t, float64(n[0]), 0.05*float64(n[1])+3*math.Sqrt(0.05*float64(n[1]))+1)
 	}

@@ -24,53 +24,56 @@ type storeSettings struct {
 	Shards int    `setting:"shards" min:"1" max:"64" usage:"parts of the store"`
 }
 
-// groundTruth is what the lab has to find out. Operations are served one after the other, each in an exponential time
-// (M/M/1), so throughput and latencies are known exactly.
+// groundTruth describes the behavior that the lab has to discover. A store serves one operation at
+// a time with exponentially distributed service times (an M/M/1 queue), so its throughput and
+// latency are known exactly.
+//
+// The strings are conditions on the settings, such as "cache=large" or "cache=large build=new".
 type groundTruth struct {
-	Throughput        float64            // operations a second with the default values
-	Deterministic     bool               // all operations take the same time (M/D/1)
-	Effects           map[string]float64 // logarithms of what values do to the speed, by "cache=large" or "cache=large build=new"
-	Spread            float64            // standard deviation of the speed's logarithm from start to start
-	SlowStartFraction float64            // share of the starts that are half as fast
-	RoundTrip         time.Duration      // round trip
-	PeriodicStall     time.Duration      // it stops the store every 5 s
-	DoublingKeys      float64            // of this number, an operation takes twice as long
-	ErrorRate         float64            // share of operations that fail
-	LosesWrites       string             // the value with which acknowledged writes get lost, such as "build=new"
-	FailsToStart      string             // the value with which the store doesn't start
-	HealsAfter        time.Duration      // from then on nothing gets lost; 0 for never
+	Throughput        float64            // ops/s with the default settings
+	Deterministic     bool               // all operations have the same service time (M/D/1)
+	Effects           map[string]float64 // natural logarithm of the factor on the throughput, by condition
+	Spread            float64            // standard deviation of the log throughput between starts
+	SlowStartFraction float64            // fraction of the starts that have half the throughput
+	RoundTrip         time.Duration      // network round-trip time
+	PeriodicStall     time.Duration      // the store stalls for this long every 5 s
+	DoublingKeys      float64            // number of stored keys at which the service time doubles
+	ErrorRate         float64            // fraction of the operations that fail
+	LosesWrites       string             // condition under which acknowledged writes are lost
+	FailsToStart      string             // condition under which the store does not start
+	HealsAfter        time.Duration      // time after which no more writes are lost; 0 for never
 
-	PutDelay map[string]time.Duration // extra time of a put that holds up no other operation, by values
-	GetDelay map[string]time.Duration // likewise
-	PutsFail string                   // the value with which every put of the load fails
-	Cold     string                   // the value with which the store is slow after each start
-	// ColdSlowdown returns how many times as long an operation takes at an age of such a store.
+	PutDelay map[string]time.Duration // extra latency of a put that delays no other operation, by condition
+	GetDelay map[string]time.Duration // the same for a get
+	PutsFail string                   // condition under which every put of the measured load fails
+	Cold     string                   // condition under which the store is slow after each start
+	// ColdSlowdown returns the factor on the service time of such a store at a given uptime.
 	ColdSlowdown func(age time.Duration) float64
 }
 
-// matches reports whether settings have these values.
-func (k *storeSettings) matches(values string) bool {
-	for v := range strings.FieldsSeq(values) {
+// matches reports whether the settings meet a condition. No settings meet the empty condition.
+func (settings *storeSettings) matches(condition string) bool {
+	for v := range strings.FieldsSeq(condition) {
 		name, value, _ := strings.Cut(v, "=")
-		if s, _ := setting.Lookup(k, name); s.String() != value {
+		if s, _ := setting.Lookup(settings, name); s.String() != value {
 			return false
 		}
 	}
-	return values != ""
+	return condition != ""
 }
 
 // throughputOf returns the true throughput.
-func (t *groundTruth) throughputOf(k *storeSettings) float64 {
-	speed := t.Throughput
-	for values, effect := range t.Effects {
-		if k.matches(values) {
-			speed *= math.Exp(effect)
+func (t *groundTruth) throughputOf(settings *storeSettings) float64 {
+	throughput := t.Throughput
+	for condition, effect := range t.Effects {
+		if settings.matches(condition) {
+			throughput *= math.Exp(effect)
 		}
 	}
-	return speed
+	return throughput
 }
 
-// simulation has the stores of one command.
+// simulation holds the stores of one command.
 type simulation struct {
 	groundTruth
 	random *rand.Rand
@@ -79,7 +82,7 @@ type simulation struct {
 	stores []*store
 }
 
-var current *simulation // of target sim
+var current *simulation // the simulation behind target=sim
 
 func init() {
 	err := experiment.RegisterSystem(target.System{
@@ -97,39 +100,43 @@ func init() {
 	}
 }
 
-func (w *simulation) start(c target.Cluster) (*target.Servers, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	k := c.Settings.(*storeSettings)
-	if k.matches(w.FailsToStart) {
+func (sim *simulation) start(c target.Cluster) (*target.Servers, error) {
+	sim.mu.Lock()
+	defer sim.mu.Unlock()
+	settings := c.Settings.(*storeSettings)
+	if settings.matches(sim.FailsToStart) {
 		return nil, errors.New("it broke")
 	}
 	s := &store{
-		simulation: w, name: fmt.Sprint("sim-", len(w.stores)), losesWrites: k.matches(w.LosesWrites), values: map[string][]byte{}, started: time.Now(),
-		throughput: w.throughputOf(k) * math.Exp(w.Spread*w.random.NormFloat64()),
+		simulation:  sim,
+		name:        fmt.Sprint("sim-", len(sim.stores)),
+		losesWrites: settings.matches(sim.LosesWrites),
+		values:      map[string][]byte{},
+		started:     time.Now(),
+		throughput:  sim.throughputOf(settings) * math.Exp(sim.Spread*sim.random.NormFloat64()),
 	}
-	s.cold = k.matches(w.Cold)
-	if w.random.Float64() < w.SlowStartFraction {
+	s.cold = settings.matches(sim.Cold)
+	if sim.random.Float64() < sim.SlowStartFraction {
 		s.throughput /= 2
 	}
-	s.putDelay = delayOf(w.PutDelay, k)
-	s.getDelay = delayOf(w.GetDelay, k)
-	s.putsFail = k.matches(w.PutsFail)
-	w.stores = append(w.stores, s)
+	s.putDelay = delayOf(sim.PutDelay, settings)
+	s.getDelay = delayOf(sim.GetDelay, settings)
+	s.putsFail = settings.matches(sim.PutsFail)
+	sim.stores = append(sim.stores, s)
 	return &target.Servers{Endpoints: []string{s.name}}, nil
 }
 
-// delayOf adds up the delays that apply to some settings.
-func delayOf(delays map[string]time.Duration, k *storeSettings) (sum time.Duration) {
-	for values, delay := range delays {
-		if k.matches(values) {
+// delayOf returns the sum of the delays whose conditions the settings meet.
+func delayOf(delays map[string]time.Duration, settings *storeSettings) (sum time.Duration) {
+	for condition, delay := range delays {
+		if settings.matches(condition) {
 			sum += delay
 		}
 	}
 	return sum
 }
 
-// store is a running store, and its client.
+// store is a running simulated store. It is also its own client.
 type store struct {
 	*simulation
 	name        string
@@ -145,7 +152,7 @@ type store struct {
 	gets               int
 }
 
-// serve waits until an operation has been served, and applies it then.
+// serve queues an operation, waits until it has been served, and then calls apply.
 func (s *store) serve(ctx context.Context, apply func()) error {
 	s.mu.Lock()
 	const every = 5 * time.Second
@@ -187,7 +194,7 @@ func (s *store) serve(ctx context.Context, apply func()) error {
 
 func (s *store) Put(ctx context.Context, key, value []byte) error {
 	s.mu.Lock()
-	readOnly := s.putsFail && s.gets > 10 // so that the preload works
+	readOnly := s.putsFail && s.gets > 10 // let the preload succeed
 	s.mu.Unlock()
 	if readOnly {
 		return errors.New("it is read-only")

@@ -2,7 +2,6 @@ package labsim
 
 import (
 	"math"
-	"strings"
 	"testing"
 	"time"
 
@@ -12,11 +11,12 @@ import (
 	"raftlab/bench/internal/analysis"
 )
 
-// slowFor is the Coldness of a store that is several times slower for a while.
-func slowFor(d time.Duration, times float64) func(time.Duration) float64 {
+// slowFor returns a ColdSlowdown for a store that is slower by a constant factor for d after its
+// start.
+func slowFor(d time.Duration, factor float64) func(time.Duration) float64 {
 	return func(age time.Duration) float64 {
 		if age < d {
-			return times
+			return factor
 		}
 		return 1
 	}
@@ -24,7 +24,8 @@ func slowFor(d time.Duration, times float64) func(time.Duration) float64 {
 
 const twoBuilds = "quick --set op=put --set clients=4 --vary build=old,new"
 
-// A variant that is slow for 5 s and then 25% faster than the other is measured warm, whichever starts first.
+// A variant that is slow for 5 s and then 25% faster than the other is measured in its steady
+// state, whichever variant starts first.
 func TestEachVariantIsWarm(t *testing.T) {
 	for cold, want := range map[string]float64{"build=new": 1.25, "build=old": 0.8} {
 		o := runCommand(t, groundTruth{
@@ -37,18 +38,18 @@ func TestEachVariantIsWarm(t *testing.T) {
 	}
 }
 
-// A build that is only 15% slower in its first seconds is no regression.
+// A build that is 15% slower only in its first seconds is not a regression.
 func TestEachBuildOfAGateIsWarm(t *testing.T) {
 	s := groundTruth{Throughput: 100, Deterministic: true, Cold: "build=new", ColdSlowdown: slowFor(5*time.Second, 1.15)}
 	o := runCommand(t, s, 1, twoBuilds+" --max-regression 5% --repetitions 8")
 	assert.Equal(t, analysis.GatePassed, o.results[0].Gate, o.stdout)
 }
 
-// A variant that is not warm gets no ratio, and the report says why.
+// A variant that never reaches a steady state is not compared, and the report says why.
 func TestColdVariantIsNotCompared(t *testing.T) {
 	neverSteady := func(age time.Duration) float64 { return 4 / (1 + age.Seconds()/10) }
 	for _, c := range []struct {
-		coldness    func(time.Duration) float64
+		slowdown    func(time.Duration) float64
 		flags, says string
 		code        int
 	}{
@@ -56,8 +57,9 @@ func TestColdVariantIsNotCompared(t *testing.T) {
 		{neverSteady, " --max-regression 5%", "UNDECIDED: no exact comparison: build new was still getting faster", 4},
 		{neverSteady, " --warmup 100ms --duration 4s", "build new was not warm.*warmup=100ms was given", 0},
 	} {
-		o := runCommand(t, groundTruth{Throughput: 100, Deterministic: true, Cold: "build=new", ColdSlowdown: c.coldness}, 1, twoBuilds+c.flags)
-		require.Regexp(t, c.says, strings.Join(strings.Fields(o.stdout), " "))
+		truth := groundTruth{Throughput: 100, Deterministic: true, Cold: "build=new", ColdSlowdown: c.slowdown}
+		o := runCommand(t, truth, 1, twoBuilds+c.flags)
+		require.Regexp(t, c.says, o.report())
 		assert.Equal(t, c.code, o.code, o.stdout)
 		assert.NotContains(t, o.stdout, "--repetitions", "more repetitions would not help")
 		assert.False(t, o.results[0].Results[0].Comparisons[0].Ratio.HasInterval(), o.stdout)
