@@ -19,8 +19,8 @@ const (
 	maxBackoff = 100 * time.Millisecond
 )
 
-// execution runs the clients of a session through one window: that of Run, or one time slice. All its
-// times are offsets from base.
+// execution runs the clients of a session through one window: that of Run, or one time slice. All
+// its times are offsets from base.
 type execution struct {
 	*Session
 
@@ -109,7 +109,8 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 	return cmp.Or(ctx.Err(), context.Cause(e.ctx), err)
 }
 
-// awaitsRecovery reports whether the execution waits for a target that is down when the window ends.
+// awaitsRecovery reports whether the execution waits for a target that is down when the window
+// ends.
 func (e *execution) awaitsRecovery() bool { return e.cfg.RecoveryTimeout > 0 && !e.isSlice }
 
 // waitForDrainTimeout blocks until it is time to abandon the operations that are still in flight

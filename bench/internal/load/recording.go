@@ -59,7 +59,8 @@ type Recording struct {
 	// Completions holds the sorted completion times of the Operations, as offsets from Start. It is
 	// empty if they exceed Config.MaxCompletions.
 	Completions []time.Duration
-	// Histories holds the operations on the sampled keys, including those of the warm-up and the drain.
+	// Histories holds the operations on the sampled keys, including those of the warm-up and the
+	// drain.
 	Histories []History
 
 	counts *counts

@@ -111,8 +111,8 @@ func (t *trial) audit(rec *load.Recording) {
 }
 
 // clientLimitAdvice returns advice if the operations of an open loop had to wait for a free client,
-// and "" otherwise. Each client has one operation in flight, so too few clients limit the throughput
-// just as a slow target does. Only a run with more clients can tell the two apart.
+// and "" otherwise. Each client has one operation in flight, so too few clients limit the
+// throughput just as a slow target does. Only a run with more clients can tell the two apart.
 func (t *trial) clientLimitAdvice() string {
 	const (
 		// minUtilization is the utilization of the clients from which it is likely that all of them

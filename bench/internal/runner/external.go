@@ -54,8 +54,8 @@ func (r *runner) deleteCommand() string {
 }
 
 // claimKeys assigns the trial its key prefix. Loading millions of keys takes far longer than a
-// trial, so the trial reuses the keys that the previous one retained if they match. Otherwise, those
-// keys are deleted. ctx must outlive the trial.
+// trial, so the trial reuses the keys that the previous one retained if they match. Otherwise,
+// those keys are deleted. ctx must outlive the trial.
 func (t *trial) claimKeys(ctx context.Context) {
 	r := t.runner
 	r.lastExternal = t

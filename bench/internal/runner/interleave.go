@@ -22,7 +22,8 @@ import (
 // The speed of a shared machine drifts between two consecutive trials by more than the effect of a
 // typical setting. The clusters of a group are therefore up at the same time, and the load moves
 // between them in short time slices, in random order, so that the drift affects all of them alike.
-// Idle clusters are suspended, because their heartbeats would take CPU time from the one under load.
+// Idle clusters are suspended, because their heartbeats would take CPU time from the one under
+// load.
 
 const (
 	// minSliceLength is the minimum length of a time slice, unless the whole window is shorter.
@@ -162,8 +163,8 @@ func (t *interleavedTrial) signal(sig syscall.Signal) error {
 	return t.nodes.Signal(sig)
 }
 
-// runSlices gives each trial one time slice per round, in random order, until each has been measured
-// for the experiment's duration.
+// runSlices gives each trial one time slice per round, in random order, until each has been
+// measured for the experiment's duration.
 func (r *runner) runSlices(ctx context.Context, trials []*interleavedTrial) error {
 	skip, length, rounds := r.planSlices(trials)
 	random := rand.New(rand.NewPCG(r.Seed, uint64(len(r.run.Trials)))) //nolint:gosec // the order must be reproducible

@@ -26,7 +26,8 @@ var windowProfiles = map[string]string{
 	"block":  "block?rate=10000&", // sample one event per 10 µs spent blocked
 }
 
-// profiler collects pprof profiles from all processes of a trial and saves them in the run directory.
+// profiler collects pprof profiles from all processes of a trial and saves them in the run
+// directory.
 type profiler struct {
 	dir      *results.RunDir
 	prefix   string            // subdirectory for the profiles, such as pprof/v01

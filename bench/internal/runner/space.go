@@ -18,7 +18,8 @@ import (
 var ErrSpaceLimit = errors.New("stopped to protect the store")
 
 // SpaceBudget limits consecutive runs against an external store to half of the space that was free
-// when the first of them started. The zero value is ready to use. It is not safe for concurrent use.
+// when the first of them started. The zero value is ready to use. It is not safe for concurrent
+// use.
 //
 // Stores report their size late and in coarse steps, so the budget does not rely on those reports
 // alone. It charges each put with its largest possible size before the put is sent, and uses the
@@ -47,7 +48,8 @@ func formatBytes(n int64) string { return humanize.Bytes(float64(n)) }
 // limit returns the number of bytes that the runs may use.
 func (b *SpaceBudget) limit() int64 { return max(0, freeSpace(b.initial)) / 2 }
 
-// growth returns how much the store's free space has shrunk, including through other clients' writes.
+// growth returns how much the store's free space has shrunk, including through other clients'
+// writes.
 func (b *SpaceBudget) growth() int64 { return freeSpace(b.initial) - freeSpace(b.latest) }
 
 // spent returns the number of bytes that count against the limit.
@@ -143,8 +145,8 @@ func (b *SpaceBudget) limitError(work string) error {
 		ErrSpaceLimit, work, formatBytes(b.limit()), formatBytes(max(0, freeSpace(b.initial))), advice)
 }
 
-// describeResidue describes the space that stays in use after the keys have been deleted. It returns
-// "" if there is none.
+// describeResidue describes the space that stays in use after the keys have been deleted. It
+// returns "" if there is none.
 func (b *SpaceBudget) describeResidue() string {
 	var text string
 	switch {

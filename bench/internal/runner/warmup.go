@@ -74,8 +74,8 @@ func (w warmupEstimate) isConclusive() bool {
 }
 
 // warmupKey returns a key that is equal for variants that share a warmupEstimate. It returns "" if
-// the experiment's fixed warm-up is enough, as it is for the raftkv build that comes with raftbench,
-// which has neither a JIT compiler nor a cache.
+// the experiment's fixed warm-up is enough, as it is for the raftkv build that comes with
+// raftbench, which has neither a JIT compiler nor a cache.
 func warmupKey(m *experiment.Matrix, v *experiment.Variant) string {
 	s := &v.Settings
 	isBuiltin := driver.LookupSystem(s.Target) == nil
