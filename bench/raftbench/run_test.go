@@ -369,7 +369,7 @@ func TestEndpoints(t *testing.T) {
 		if run == nil {
 			return
 		}
-		if len(run.Trials) != 4 || !strings.Contains(strings.Join(run.Warnings, "\n"), "not fresh") {
+		if len(run.Trials) != 4 || !strings.Contains(strings.Join(run.Warnings, "\n"), "not restarted") {
 			t.Errorf("%d trials, warnings %q", len(run.Trials), run.Warnings)
 		}
 		for i := range run.Trials {
