@@ -1,0 +1,39 @@
+package httpapi
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+
+	"connectrpc.com/connect"
+	"google.golang.org/grpc/status"
+
+	kvv1 "raftlab/proto/raftlab/kv/v1"
+)
+
+// WriteError writes a gRPC status error, including its details, as a Connect error response. err
+// must not be nil.
+func WriteError(w http.ResponseWriter, r *http.Request, err error) {
+	_ = connect.NewErrorWriter().Write(w, r, toConnectError(err)) // fails if the client has disconnected
+}
+
+func toConnectError(err error) *connect.Error {
+	st := status.Convert(err)
+	code := connect.Code(st.Code())
+	if slices.ContainsFunc(st.Details(), isNotLeaderDetail) {
+		// FAILED_PRECONDITION maps to HTTP 400 like a bad request, but the client should retry.
+		code = connect.CodeUnavailable
+	}
+	connectErr := connect.NewError(code, errors.New(st.Message()))
+	for _, packed := range st.Proto().GetDetails() {
+		if detail, err := connect.NewErrorDetail(packed); err == nil { // never fails for an Any
+			connectErr.AddDetail(detail)
+		}
+	}
+	return connectErr
+}
+
+func isNotLeaderDetail(detail any) bool {
+	_, ok := detail.(*kvv1.NotLeader)
+	return ok
+}

@@ -1,0 +1,38 @@
+// Package httpapi serves a node's gRPC services over plain HTTP, for clients such as curl.
+//
+// [RegisterService] exposes each unary method as JSON under its gRPC name, and [HandleKeys] adds a
+// REST-style API whose bodies are raw values:
+//
+//	POST /raftlab.kv.v1.KV/Get   {"key": "aw=="}
+//	GET, PUT or DELETE /v1/keys/KEY
+//
+// Errors use the JSON format and HTTP status codes of the Connect protocol. The package only
+// translates between HTTP and protobuf; authorization and request limits are up to the caller.
+package httpapi
+
+import (
+	"google.golang.org/protobuf/proto"
+)
+
+// ChunkSize is the number of bytes of a response that are written to the client at a time.
+const ChunkSize = 48 << 10
+
+// InvalidFunc returns the gRPC status error for a malformed request, given a message in the style
+// of fmt.Sprintf.
+type InvalidFunc func(format string, args ...any) error
+
+// Reservation accounts for the memory that a response holds while it is being sent.
+type Reservation interface {
+	// Progress is called each time the client has accepted a chunk of the response.
+	Progress()
+	// Release is called when the response has been sent or the client has disconnected.
+	Release()
+}
+
+// ReservedMessage is a response message together with its reservation. The handlers of a service
+// may return one in place of the bare message.
+type ReservedMessage interface {
+	Reservation
+	// Message returns the response.
+	Message() proto.Message
+}

@@ -1,0 +1,177 @@
+package listener
+
+import (
+	"container/list"
+	"errors"
+	"net"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// maxHandshakeInput is the number of bytes after the preface within which a client must complete
+// its handshake.
+const maxHandshakeInput = 64 << 10
+
+var errHandshakeTooLong = errors.New("the client sent more than 64 KiB without completing its handshake")
+
+// handshakingConn is a connection whose handshake may still be in progress. It replays the preface
+// that the listener has read, and holds a slot in the CPULimiter while the server computes. The
+// handshake is over once the server clears the connection's deadline.
+type handshakingConn struct {
+	net.Conn
+
+	listener *limitListener
+	sequence uint64 // position in the order of arrival
+	state    any    // from Config.NewConnState
+
+	// These fields are guarded by listener.mu.
+	stage      *list.List // nil once the connection is established or closed
+	element    *list.Element
+	stageStart time.Time
+
+	// These fields are owned by the goroutine that reads.
+	unreadPreface []byte // the part of the preface that the server hasn't read yet
+	bytesRead     int    // bytes that the handshake has read after the preface
+
+	prefaceReplayed atomic.Bool // the server has read the whole preface
+	handshakeDone   atomic.Bool // the handshake has succeeded or failed
+	waitingForCPU   atomic.Bool
+	holdsCPU        atomic.Bool
+
+	limitUnsentOnce sync.Once
+}
+
+// moveToLocked moves the connection to the back of a stage, or out of all stages if stage is nil.
+// The caller must hold listener.mu.
+func (c *handshakingConn) moveToLocked(stage *list.List) {
+	if c.stage != nil {
+		c.stage.Remove(c.element)
+	}
+	c.stage = stage
+	if stage != nil {
+		c.element = stage.PushBack(c)
+		c.stageStart = time.Now()
+	}
+}
+
+// finishHandshake releases what the handshake holds. Only the first call has an effect.
+func (c *handshakingConn) finishHandshake(succeeded bool) {
+	if c.handshakeDone.Swap(true) {
+		return
+	}
+	c.releaseCPU()
+
+	l := c.listener
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if succeeded && c.stage != nil {
+		l.lastSuccess = time.Now()
+		if c.stageStart.After(l.newestSuccessStart) {
+			l.newestSuccessStart = c.stageStart
+		}
+	}
+	c.moveToLocked(nil)
+	l.wake()
+}
+
+// Read implements net.Conn. A handshake does its computation between two reads, so Read releases
+// the CPU slot while it waits for the client and acquires it again before it returns.
+func (c *handshakingConn) Read(p []byte) (int, error) {
+	if len(c.unreadPreface) > 0 {
+		n := copy(p, c.unreadPreface)
+		c.unreadPreface = c.unreadPreface[n:]
+		if len(c.unreadPreface) == 0 {
+			c.unreadPreface = nil
+			c.prefaceReplayed.Store(true)
+		}
+		return n, nil
+	}
+	if c.handshakeDone.Load() {
+		return c.Conn.Read(p)
+	}
+
+	c.releaseCPU()
+	if c.bytesRead > maxHandshakeInput {
+		return 0, errHandshakeTooLong
+	}
+	n, err := c.Conn.Read(p)
+	c.bytesRead += n
+	if err == nil {
+		c.acquireCPU()
+	}
+	return n, err
+}
+
+func (c *handshakingConn) acquireCPU() {
+	c.waitingForCPU.Store(true)
+	c.listener.cfg.CPULimiter <- struct{}{}
+	c.holdsCPU.Store(true)
+	c.waitingForCPU.Store(false)
+	if c.handshakeDone.Load() { // the connection was closed in the meantime
+		c.releaseCPU()
+	}
+}
+
+func (c *handshakingConn) releaseCPU() {
+	if c.holdsCPU.Swap(false) {
+		<-c.listener.cfg.CPULimiter
+	}
+}
+
+// SetDeadline implements net.Conn. Clearing the deadline marks the handshake as successful.
+func (c *handshakingConn) SetDeadline(t time.Time) error {
+	if t.IsZero() {
+		c.finishHandshake(true)
+	}
+	return c.Conn.SetDeadline(t)
+}
+
+// SetReadDeadline implements net.Conn. Clearing the deadline marks the handshake as successful.
+func (c *handshakingConn) SetReadDeadline(t time.Time) error {
+	if t.IsZero() {
+		c.finishHandshake(true)
+	}
+	return c.Conn.SetReadDeadline(t)
+}
+
+// Close implements net.Conn.
+func (c *handshakingConn) Close() error {
+	c.finishHandshake(false)
+	return c.Conn.Close()
+}
+
+// SyscallConn implements syscall.Conn. It fails until the handshake is done and the server has read
+// the whole preface, because the raw connection bypasses Read.
+func (c *handshakingConn) SyscallConn() (syscall.RawConn, error) {
+	if conn, ok := c.Conn.(syscall.Conn); ok && c.handshakeDone.Load() && c.prefaceReplayed.Load() {
+		return conn.SyscallConn()
+	}
+	return nil, errors.ErrUnsupported
+}
+
+// RemoteAddr implements net.Conn. The result is an Addr.
+func (c *handshakingConn) RemoteAddr() net.Addr { return Addr{Addr: c.Conn.RemoteAddr(), conn: c} }
+
+// Addr is the remote address of an accepted connection. It also controls that connection, because
+// the address is all that gRPC exposes about a connection to its handlers. Its methods are safe for
+// concurrent use.
+type Addr struct {
+	net.Addr
+
+	conn *handshakingConn
+}
+
+// ConnState returns the value that [Config.NewConnState] created for the connection.
+func (a Addr) ConnState() any { return a.conn.state }
+
+// Disconnect closes the connection and logs the reason, subject to rate limiting.
+func (a Addr) Disconnect(reason string) { a.conn.listener.reject(a.conn, reason) }
+
+// LimitUnsentBytes limits the data that the kernel buffers for the connection but hasn't sent yet,
+// so that the progress of writes reflects the client's progress. With megabytes in the socket
+// buffer, a slow client would appear to read nothing for seconds. It has an effect only on Linux.
+func (a Addr) LimitUnsentBytes() {
+	a.conn.limitUnsentOnce.Do(func() { setNotSentLowWatermark(a.conn.Conn, 128<<10) })
+}

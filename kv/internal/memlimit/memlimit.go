@@ -1,0 +1,97 @@
+// Package memlimit keeps a process within its memory limit by tuning the garbage collector and by
+// reporting when the live heap is too large to accept more data.
+//
+//	restore := memlimit.Apply(limit)
+//	defer restore()
+//	...
+//	if err := memlimit.Check(); err != nil {
+//		return err // reject the write
+//	}
+//
+// The Go runtime's memory limit is global, so this package's state is shared by all nodes in a
+// process.
+package memlimit
+
+import (
+	"math"
+	"os"
+	"runtime/debug"
+	"runtime/metrics"
+
+	automemlimit "github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+const (
+	// defaultLimitFraction is the default limit as a fraction of the memory of the container or
+	// machine. The rest is left for the operating system and for memory that the Go runtime uses
+	// beyond its soft limit.
+	defaultLimitFraction = 0.9
+	// maxLiveFraction is the fraction of the limit above which the live heap counts as full. Any
+	// closer to the limit, the garbage collector would run continuously.
+	maxLiveFraction = 0.8
+)
+
+// Apply sets the runtime's soft memory limit to limit bytes and starts tuning the garbage
+// collector. If limit is 0, it keeps a limit that is already set, for example by GOMEMLIMIT, and
+// otherwise derives one from the memory of the container or machine. If GOGC is set, it is left
+// unchanged.
+//
+// Calling restore undoes the changes. Apply is not safe for concurrent use.
+func Apply(limit int64) (restore func()) {
+	previousLimit := Current()
+	switch {
+	case limit > 0:
+		debug.SetMemoryLimit(limit)
+	case previousLimit == math.MaxInt64 && os.Getenv("GOMEMLIMIT") == "": // GOMEMLIMIT may be "off"
+		debug.SetMemoryLimit(defaultLimit())
+	}
+
+	previousGCPercent := currentGCPercent()
+	t := startTuner()
+	return func() {
+		t.stop()
+		debug.SetGCPercent(previousGCPercent)
+		debug.SetMemoryLimit(previousLimit)
+	}
+}
+
+// Current returns the runtime's memory limit in bytes, or math.MaxInt64 if there is none.
+func Current() int64 {
+	return debug.SetMemoryLimit(-1) // a negative argument leaves the limit unchanged
+}
+
+// defaultLimit returns the limit in bytes for a process without GOMEMLIMIT.
+func defaultLimit() int64 {
+	available := automemlimit.ApplyFallback(automemlimit.FromCgroup, automemlimit.FromSystem)
+	limit, err := automemlimit.ApplyRatio(available, defaultLimitFraction)()
+	if err != nil || limit > math.MaxInt64 {
+		return math.MaxInt64
+	}
+	return int64(limit)
+}
+
+// Stats reports how close the process is to rejecting writes for lack of memory.
+type Stats struct {
+	// Live is the size of the live heap in bytes, as of the last garbage collection.
+	Live uint64 `gauge:"memory_live_bytes" usage:"size of the process's live heap after the last garbage collection"`
+	// MaxLive is the value of Live above which [Check] fails.
+	MaxLive uint64 `gauge:"memory_max_live_bytes" usage:"live heap size above which the node rejects writes, derived from memory-limit"`
+}
+
+// ReadStats returns the current statistics.
+func ReadStats() Stats {
+	return Stats{Live: uint64(liveHeapBytes()), MaxLive: uint64(maxLiveHeapBytes())}
+}
+
+func liveHeapBytes() int64 { return readRuntimeMetric("/gc/heap/live:bytes") }
+
+func maxLiveHeapBytes() int64 { return int64(maxLiveFraction * float64(Current())) }
+
+// currentGCPercent returns the runtime's GOGC, or -1 for "off".
+func currentGCPercent() int { return int(readRuntimeMetric("/gc/gogc:percent")) }
+
+func readRuntimeMetric(name string) int64 {
+	samples := []metrics.Sample{{Name: name}}
+	metrics.Read(samples)
+	return int64(samples[0].Value.Uint64())
+}
