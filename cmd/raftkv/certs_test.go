@@ -125,7 +125,7 @@ func TestTLSOfCommands(t *testing.T) {
 		},
 		{
 			"client", "cluster init", secure, as("client"), exitFailure,
-			`client "client" may not call /raftlab.cluster.v1.Cluster/Init: it needs the certificate of an administrator ` +
+			`client "client" may not call /raftlab.cluster.v1.Cluster/Init: it requires an administrator certificate ` +
 				`(raftlab:admin)`,
 		},
 		{"administrator", "cluster init", secure, as("admin"), exitOK, ""},

@@ -500,8 +500,9 @@ func TestPrintStatus(t *testing.T) {
 			"  node 2  voter    10.0.0.2:21001  0 entries behind  fsync 0.41 ms\n" +
 			"  node 3  voter    10.0.0.3:21001  1 entry behind    fsync 80.30 ms\n" +
 			"  node 4  learner  10.0.0.4:21001  120023 entries behind\n" +
-			"! the disk is full: node 1 has 5 MiB free, and writes stop at 64 MiB, the room for deletes and a snapshot: " +
-			"delete keys, or free space there\n" +
+			"! the disk is full: node 1 has 5 MiB free, and writes are rejected below 64 MiB, " +
+			"which is reserved for deletes and a snapshot: " +
+			"delete keys or free up disk space\n" +
 			"! node 1: the disk is slow: a WAL append takes 2s. Reduce the load on the disk, or replace the node. Another " +
 			"node will be the leader as long as a quorum is faster\n" +
 			"! node 2: of another build\n" +

@@ -198,7 +198,7 @@ func TestIdleClientsLeaveDescriptors(t *testing.T) {
 	}
 	assert.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
 	assert.NoError(t, cmd.Wait())
-	assert.Contains(t, stderr.String(), "refused connections")
+	assert.Contains(t, stderr.String(), "rejected connections")
 }
 
 func TestServeNeedsNoReaderOfReadyLine(t *testing.T) {
@@ -218,7 +218,7 @@ func TestServeRejectsInvalidFlags(t *testing.T) {
 		code int
 		want string
 	}{
-		{"serve", 2, "id=0 must be at least 1, unless join names the first nodes"},
+		{"serve", 2, "id=0 must be at least 1 unless join is set"},
 		{"serve --id x", 2, `id="x" is not an integer from 0 to 18446744073709551615`},
 		{
 			"serve --id 1 --addr 127.0.0.1:65000", 2,
@@ -232,8 +232,8 @@ func TestServeRejectsInvalidFlags(t *testing.T) {
 		},
 		{
 			"serve --id 1 --addr 127.0.0.1:0 --debug-addr 0.0.0.0:1", 2,
-			`debug-addr=0.0.0.0:1 can be reached by other machines and has no TLS: set tls-cert, tls-key and tls-ca ` +
-				`(raftkv certs makes them)`,
+			`debug-addr=0.0.0.0:1 is reachable from other machines but has no TLS: set tls-cert, tls-key and tls-ca ` +
+				`('raftkv certs' creates them)`,
 		},
 		{"serve --id 1 --zebra red", 2, "unknown flag: --zebra; see raftkv serve --help"},
 		{"serve --id 1 more", 2, `unknown command "more" for "raftkv serve"; usage: raftkv serve --id N [flags]`},
@@ -284,7 +284,7 @@ func TestReady(t *testing.T) {
 		time.Sleep(10 * time.Millisecond) // until it has asked the other node
 	}
 	got := command(waiting, "1m", "status")
-	assert.Contains(t, got.stdout, "127.0.0.1:1 may have a cluster, and does not answer", "%+v", got)
+	assert.Contains(t, got.stdout, "127.0.0.1:1 may have a cluster but is not responding", "%+v", got)
 	assert.Equal(t, exitFailure, command(plain, "50ms", "ready").code)
 	require.Equal(t, exitOK, command(plain, "1m", "init").code)
 	assert.Equal(t, exitOK, command(plain, "1m", "ready").code)

@@ -16,144 +16,157 @@ import (
 	"google.golang.org/grpc/reflection/grpc_reflection_v1"
 	"google.golang.org/grpc/reflection/grpc_reflection_v1alpha"
 
+	"raftlab/kv/internal/httpapi"
 	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport/auth"
 )
 
-// openToClients lists the paths that need no administrator's certificate; a path with a slash at
-// the end includes all below it. New methods of the Cluster service need an administrator until
-// they are listed here. Without TLS everybody may call everything.
-var openToClients = []string{
+// publicPaths lists the gRPC methods and HTTP paths that don't require an administrator's
+// certificate. An entry that ends in a slash is a prefix. A new method of the Cluster service is
+// restricted to administrators until it is listed here. Without TLS there is no authorization.
+var publicPaths = []string{
 	"/" + kvv1.KV_ServiceDesc.ServiceName + "/",
 	"/" + grpc_health_v1.Health_ServiceDesc.ServiceName + "/",
 	"/" + grpc_reflection_v1.ServerReflection_ServiceDesc.ServiceName + "/",
 	"/" + grpc_reflection_v1alpha.ServerReflection_ServiceDesc.ServiceName + "/",
 	clusterv1.Cluster_Describe_FullMethodName,
 	clusterv1.Cluster_Status_FullMethodName,
-	keysPath,
+	httpapi.KeysPath,
 	metricsPath,
 }
 
-// permitted reports whether a caller may use a path. A node may also add itself, which is how it announces new
-// addresses. req is nil if it is not known yet.
-func permitted(caller auth.Identity, path string, req any) bool {
-	for _, open := range openToClients {
-		if path == open || strings.HasSuffix(open, "/") && strings.HasPrefix(path, open) {
+// isAuthorized reports whether caller may use path. Besides the public paths, a node may call
+// AddLearner for itself, which is how it announces new addresses. req is nil if the request has not
+// been decoded yet.
+func isAuthorized(caller auth.Identity, path string, req any) bool {
+	for _, public := range publicPaths {
+		matchesPrefix := strings.HasSuffix(public, "/") && strings.HasPrefix(path, public)
+		if path == public || matchesPrefix {
 			return true
 		}
 	}
-	added, _ := req.(*clusterv1.AddLearnerRequest)
-	return caller.Admin || caller.NodeID == auth.AnyNode || caller.CanActAs(added.GetId())
+	addLearner, _ := req.(*clusterv1.AddLearnerRequest)
+	return caller.Admin || caller.NodeID == auth.AnyNode || caller.CanActAs(addLearner.GetId())
 }
 
-// authorize returns an error if the caller needs to be an administrator for a path.
+// authorize returns a PermissionDenied status unless caller may use path.
 func authorize(caller auth.Identity, path string, req any) error {
-	if permitted(caller, path, req) {
+	if isAuthorized(caller, path, req) {
 		return nil
 	}
 	return errorTranslator{}.toStatus(&clientError{
-		code: codes.PermissionDenied, applied: kvv1.Applied_APPLIED_NO,
-		text: fmt.Sprintf("%s may not call %s: it needs the certificate of an administrator (%s)", caller, path,
-			auth.AdminURI),
+		code:    codes.PermissionDenied,
+		applied: kvv1.Applied_APPLIED_NO,
+		message: fmt.Sprintf("%s may not call %s: it requires an administrator certificate (%s)",
+			caller, path, auth.AdminURI),
 	})
 }
 
-// clientAccess returns the options that secure the client port.
-func clientAccess(cfg Config, certificate *auth.Certificate) []grpc.ServerOption {
+// clientAuthOptions returns the server options that enable TLS and authorization on the client
+// port, or nil without a certificate.
+func clientAuthOptions(cfg Config, certificate *auth.Certificate) []grpc.ServerOption {
 	if certificate == nil {
 		return nil
 	}
 	return append(certificate.ServerOptions(cfg.ClientAuth == clientAuthOff, nil),
-		grpc.ChainUnaryInterceptor(func(
-			ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler,
-		) (any, error) {
-			if err := authorize(auth.IdentityFromContext(ctx), info.FullMethod, req); err != nil {
-				return nil, err
-			}
-			return handler(ctx, req)
-		}),
-		grpc.ChainStreamInterceptor(func(
-			srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler,
-		) error {
-			if err := authorize(auth.IdentityFromContext(ss.Context()), info.FullMethod, nil); err != nil {
-				return err
-			}
-			return handler(srv, ss)
-		}))
+		grpc.ChainUnaryInterceptor(authorizeUnary),
+		grpc.ChainStreamInterceptor(authorizeStream),
+	)
 }
 
-// secureHTTP gives a server TLS and the same rules, if there is a certificate.
-func secureHTTP(certificate *auth.Certificate, anonymous bool, s *http.Server) *http.Server {
-	if certificate == nil {
-		return s
+func authorizeUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+	if err := authorize(auth.IdentityFromContext(ctx), info.FullMethod, req); err != nil {
+		return nil, err
 	}
-	s.TLSConfig = certificate.ServerTLSConfig(anonymous, nil)
-	next := s.Handler
-	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return handler(ctx, req)
+}
+
+func authorizeStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+	if err := authorize(auth.IdentityFromContext(stream.Context()), info.FullMethod, nil); err != nil {
+		return err
+	}
+	return handler(srv, stream)
+}
+
+// secureHTTP enables TLS and authorization on server if there is a certificate, and returns server.
+func secureHTTP(certificate *auth.Certificate, allowAnonymous bool, server *http.Server) *http.Server {
+	if certificate == nil {
+		return server
+	}
+	server.TLSConfig = certificate.ServerTLSConfig(allowAnonymous, nil)
+	next := server.Handler
+	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := authorize(auth.IdentityFromTLS(r.TLS), r.URL.Path, nil); err != nil {
-			writeError(w, r, err)
+			httpapi.WriteError(w, r, err)
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
-	return s
+	return server
 }
 
-// knownHosts returns whether a host name in requests to l can be this node's: names in its settings
-// and, unless l is on loopback, names of private networks, as those of Kubernetes services. With
-// TLS all are known, because the certificate doesn't fit the name of a website.
-func (n *Node) knownHosts(l net.Listener) func(host string) bool {
-	own := map[string]bool{}
-	c := n.cfg
-	for _, address := range []string{c.Addr, c.PeerAddr, c.Advertise, c.AdvertisePeer, c.DebugAddr, c.HTTPAddr} {
-		own[strings.ToLower((&url.URL{Host: address}).Hostname())] = true
+// hostFilter returns a function that reports whether the Host header of a request on l can refer to
+// this node, as a defense against DNS rebinding. It accepts the names in the node's settings and,
+// unless l is on loopback, names on private networks, such as those of Kubernetes services. With
+// TLS it accepts any name, because the node's certificate won't match the name of an attacker's
+// site.
+func (n *Node) hostFilter(l net.Listener) func(host string) bool {
+	cfg := n.cfg
+	configured := map[string]bool{}
+	for _, addr := range []string{cfg.Addr, cfg.PeerAddr, cfg.Advertise, cfg.AdvertisePeer, cfg.DebugAddr, cfg.HTTPAddr} {
+		configured[strings.ToLower((&url.URL{Host: addr}).Hostname())] = true
 	}
-	bound, ok := l.Addr().(*net.TCPAddr)
-	local := ok && bound.IP.IsLoopback()
+	bound, isTCP := l.Addr().(*net.TCPAddr)
+	onLoopback := isTCP && bound.IP.IsLoopback()
+
 	return func(host string) bool {
+		if n.certificate != nil || configured[host] {
+			return true
+		}
 		dot := strings.LastIndex(host, ".")
-		private := dot < 0 || slices.Contains([]string{".svc", ".local", ".internal"}, host[dot:])
-		return n.certificate != nil || own[host] || private && !local
+		isPrivate := dot < 0 || slices.Contains([]string{".svc", ".local", ".internal"}, host[dot:])
+		return isPrivate && !onLoopback
 	}
 }
 
-// nodesOnly admits callers to the peer port.
-func nodesOnly(caller auth.Identity) error {
+// requireNode restricts the peer port to callers with a node certificate.
+func requireNode(caller auth.Identity) error {
 	if caller.NodeID == 0 {
-		return fmt.Errorf("%s is no node: the peer port is for nodes", caller)
+		return fmt.Errorf("%s is not a node: only nodes may connect to the peer port", caller)
 	}
 	return nil
 }
 
-// loadCertificate reads the certificate of the node; nil without TLS.
+// loadCertificate loads the node's certificate and checks that it was issued for this node. It
+// returns nil if TLS is not configured.
 func loadCertificate(cfg Config, log *slog.Logger) (*auth.Certificate, error) {
 	certificate, err := auth.Load(cfg.tlsFiles(), log)
 	if err != nil || certificate == nil {
 		return nil, err
 	}
 	if identity := certificate.Identity(); !identity.CanActAs(cfg.ID) {
-		return nil, setting.Errorf("tls-cert", cfg.TLSCert, "is of %s, not of node %d (%s)", identity, cfg.ID,
-			auth.NodeURI(cfg.ID))
+		return nil, setting.Errorf("tls-cert", cfg.TLSCert, "was issued for %s, not for node %d (%s)",
+			identity, cfg.ID, auth.NodeURI(cfg.ID))
 	}
 	return certificate, nil
 }
 
-// checkExposed refuses a port that other machines reach without TLS.
-func (c Config) checkExposed(field, addr string, l net.Listener) error {
-	bound, ok := l.Addr().(*net.TCPAddr)
-	if !ok || bound.IP.IsLoopback() || c.tlsFiles() != (auth.Files{}) {
+// checkExposure rejects a listener that other machines can reach without TLS. The insecure setting
+// overrides this check for all ports except the debug port.
+func (c Config) checkExposure(settingName, addr string, l net.Listener) error {
+	bound, isTCP := l.Addr().(*net.TCPAddr)
+	if !isTCP || bound.IP.IsLoopback() || c.hasTLS() {
 		return nil
 	}
-	problem := "can be reached by other machines and has no TLS: " +
-		"set tls-cert, tls-key and tls-ca (raftkv certs makes them)"
-	switch {
-	case field == "debug-addr":
-	case c.Insecure:
-		return nil
-	default:
-		problem += ", or insecure"
+	problem := "is reachable from other machines but has no TLS: " +
+		"set tls-cert, tls-key and tls-ca ('raftkv certs' creates them)"
+	if settingName != "debug-addr" {
+		if c.Insecure {
+			return nil
+		}
+		problem += ", or set insecure"
 	}
-	return setting.Errorf(field, addr, "%s", problem)
+	return setting.Errorf(settingName, addr, "%s", problem)
 }

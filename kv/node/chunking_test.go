@@ -1,6 +1,8 @@
 package node
 
 import (
+	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -9,6 +11,8 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"raftlab/internal/testutil"
+	"raftlab/kv/client"
+	"raftlab/kv/internal/httpapi"
 	"raftlab/kv/setting"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -28,12 +32,17 @@ func (m *testNode) peer(t *testing.T, id uint64) *clusterv1.PeerTransport {
 	return nil
 }
 
-// A node with a lower limit joins when the log has a larger entry. It is reported as unable to follow, the voters
-// continue, and entries above its limit are refused until it is removed.
+// A node with a lower max-message-size joins after the log already has a larger entry. It is
+// reported as unable to follow, the voters continue, and entries above its limit are rejected until
+// it is removed.
 func TestLateJoinerWithLowerLimit(t *testing.T) {
 	limit := setting.Size(4 << 20)
-	set := func(o *Options) { o.Config.Chunking, o.Config.MaxMessageSize = transport.ChunkingRaft, limit }
-	leader, ctx := startCluster(t, 2, set)[0], testutil.Context(t)
+	set := func(o *Options) {
+		o.Config.Chunking = transport.ChunkingRaft
+		o.Config.MaxMessageSize = limit
+	}
+	leader := startCluster(t, 2, set)[0]
+	ctx := testutil.Context(t)
 	put := func(size int) error {
 		_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, size)})
 		return err
@@ -46,10 +55,51 @@ func TestLateJoinerWithLowerLimit(t *testing.T) {
 	testutil.Eventually(t, "the learner is shown as unable to follow", func() bool {
 		return strings.Contains(leader.peer(t, 3).GetProblem(), "message too large: 1048")
 	})
-	assert.Empty(t, leader.peer(t, 2).GetProblem(), "of the voter")
+	assert.Empty(t, leader.peer(t, 2).GetProblem(), "the voter's problem")
 	require.NoError(t, put(100))
 	requireStatus(t, put(1<<20), codes.InvalidArgument, notApplied, "exceeds the limit of")
 	_, err = leader.cluster.RemoveNode(ctx, &clusterv1.RemoveNodeRequest{Id: 3})
 	require.NoError(t, err)
-	testutil.Eventually(t, "larger entries are taken again", func() bool { return put(1<<20) == nil })
+	testutil.Eventually(t, "larger entries are accepted again", func() bool { return put(1<<20) == nil })
+}
+
+// A write that is too large to replicate gets an error that names its size, the node with the
+// lowest limit, both settings and the remedy, through every API.
+func TestEntryTooLargeError(t *testing.T) {
+	for _, chunking := range []string{transport.ChunkingNone, transport.ChunkingRaft, transport.ChunkingReactive} {
+		t.Run(chunking, func(t *testing.T) {
+			t.Parallel()
+			members := startCluster(t, 2, func(o *Options) {
+				o.Config.Chunking = chunking
+				o.Config.HTTPAddr = "127.0.0.1:0"
+				if o.Config.ID == 2 {
+					o.Config.MaxMessageSize = 2 << 10
+				}
+			})
+			leader := members[0]
+			ctx := testutil.Context(t)
+			key := []byte("k")
+			value := make([]byte, 3000)
+			goClient, err := client.New(client.Config{Endpoints: []string{leader.Addr()}})
+			require.NoError(t, err)
+			defer goClient.Close() //nolint:errcheck // the test is over
+
+			texts := map[string]string{}
+			_, err = leader.kv.Put(ctx, &kvv1.PutRequest{Key: key, Value: value})
+			texts["gRPC"] = fmt.Sprint(err)
+			_, err = goClient.Put(ctx, key, value)
+			texts["Go client"] = fmt.Sprint(err)
+			for _, m := range members { // the follower forwards the write
+				code, body := curl(ctx, t, m, http.MethodPut, httpapi.KeysPath+"k", string(value))
+				assert.Equal(t, http.StatusBadRequest, code)
+				texts[fmt.Sprint("HTTP at node ", m.ID())] = body
+			}
+			for surface, text := range texts {
+				assert.Regexp(t, `entry too large: a size of 30\d\d bytes exceeds the limit of 19\d\d bytes`, text, surface)
+				for _, want := range []string{"chunking=" + chunking, "node 2 has max-message-size=2KiB", "Set chunking=fragment"} {
+					assert.Contains(t, text, want, surface)
+				}
+			}
+		})
+	}
 }

@@ -5,11 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -22,7 +20,7 @@ import (
 	"raftlab/transport"
 )
 
-// clusterService serves raftlab.cluster.v1.Cluster.
+// clusterService implements raftlab.cluster.v1.Cluster.
 type clusterService struct {
 	clusterv1.UnimplementedClusterServer
 
@@ -31,41 +29,42 @@ type clusterService struct {
 	leaderWait time.Duration // how long a change waits for a leader that it can be forwarded to
 }
 
-// Init implements Cluster. It returns when the cluster's first entry is durable and a new
-// cluster has a leader, so that the next call finds one.
+// Init implements clusterv1.ClusterServer. It returns once the cluster's first entry is durable
+// and, for a new cluster, once there is a leader, so that the client's next call finds one.
 func (s *clusterService) Init(ctx context.Context, _ *clusterv1.InitRequest) (*clusterv1.InitResponse, error) {
-	ctx, cancel := answerInTime(ctx)
+	ctx, cancel := withEarlierDeadline(ctx)
 	defer cancel()
-	var id uint64
-	created, err := false, error(nil)
+
+	resp := &clusterv1.InitResponse{NodeId: s.n.ID()}
 	if s.n.clusterID() == 0 && s.n.cfg.Join != "" {
-		err = fmt.Errorf("%w: a node with the setting join makes a cluster with the others: see raftkv cluster status",
-			replica.ErrRejected)
-	} else {
-		id, created, err = s.n.makeCluster(ctx, s.n.self)
+		return resp, s.errors.toStatus(rejectedf(
+			"a node with join set bootstraps a cluster with the other initial members: see raftkv cluster status"))
 	}
+	var err error
+	resp.ClusterId, resp.Created, err = s.n.createCluster(ctx, s.n.self)
 	if err == nil {
-		err = s.awaitCluster(ctx, created)
+		err = s.waitUntilInitialized(ctx, resp.GetCreated())
 	}
-	return &clusterv1.InitResponse{ClusterId: id, NodeId: s.n.ID(), Created: created}, s.errors.toStatus(changing(err))
+	return resp, s.errors.toStatus(markChangeInterrupted(err))
 }
 
-// makeCluster makes a cluster of this node and others, unless it is in a cluster.
-func (n *Node) makeCluster(ctx context.Context, members ...*kvv1.Member) (id uint64, created bool, err error) {
-	n.joining <- struct{}{}
-	defer func() { <-n.joining }()
+// createCluster creates a cluster with the given members and returns its ID. If this node already
+// belongs to a cluster, it returns the ID of that one.
+func (n *Node) createCluster(ctx context.Context, members ...*kvv1.Member) (id uint64, created bool, err error) {
+	n.joinLock <- struct{}{}
+	defer func() { <-n.joinLock }()
 	if id = n.clusterID(); id != 0 {
 		return id, false, nil
 	}
 	return n.replica.Init(ctx, members...)
 }
 
-// awaitCluster waits until the store has the first entry, which is then durable. It also
-// waits for the leader of a new cluster.
-func (s *clusterService) awaitCluster(ctx context.Context, created bool) error {
+// waitUntilInitialized waits until the store has applied the first entry, which implies that the
+// entry is durable. If needLeader is set, it also waits for a leader.
+func (s *clusterService) waitUntilInitialized(ctx context.Context, needLeader bool) error {
 	poll := time.NewTicker(time.Millisecond)
 	defer poll.Stop()
-	for s.n.store.State().Index == 0 || created && s.n.replica.Leader() == 0 {
+	for s.n.store.State().Index == 0 || (needLeader && s.n.replica.Leader() == 0) {
 		select {
 		case <-poll.C:
 		case <-ctx.Done():
@@ -77,129 +76,112 @@ func (s *clusterService) awaitCluster(ctx context.Context, created bool) error {
 	return nil
 }
 
-// Describe implements Cluster.
+// Describe implements clusterv1.ClusterServer.
 func (s *clusterService) Describe(context.Context, *clusterv1.DescribeRequest) (*clusterv1.DescribeResponse, error) {
 	return &clusterv1.DescribeResponse{
-		Node: s.n.self, ClusterId: s.n.clusterID(), Join: s.n.cfg.initialMembers(), Protocol: transport.ProtocolVersion,
+		Node:           s.n.self,
+		ClusterId:      s.n.clusterID(),
+		Join:           s.n.cfg.initialMembers(),
+		Protocol:       transport.ProtocolVersion,
 		MaxRequestSize: uint64(s.n.cfg.MaxRequestSize),
 	}, nil
 }
 
-// lead runs a change of the cluster if the request is valid and this node is the leader. Other nodes forward the
-// request. change fills in resp. Errors are gRPC statuses.
-func (s *clusterService) lead(
-	ctx context.Context, method string, req, resp proto.Message, invalid error, change func(context.Context) error,
+// runOnLeader serves a request that changes the cluster. On the leader it calls change, which fills
+// in resp; other nodes forward the request. If validationErr isn't nil, the request fails with it.
+// The returned error is a gRPC status.
+func (s *clusterService) runOnLeader(
+	ctx context.Context, method string, req, resp proto.Message, validationErr error, change func(context.Context) error,
 ) error {
-	ctx, cancel := answerInTime(ctx)
+	ctx, cancel := withEarlierDeadline(ctx)
 	defer cancel()
-	local := func() error {
-		if s.n.replica.Leader() != s.n.ID() {
+	serveLocally := func() error {
+		if !s.n.isLeader() {
 			return replica.ErrNotLeader
 		}
 		return change(ctx)
 	}
-	err := cmp.Or(invalid, s.errors.checkCluster(ctx), ctx.Err())
+
+	err := cmp.Or(validationErr, s.errors.checkCluster(ctx), ctx.Err())
 	if err == nil {
-		err = local()
+		err = serveLocally()
 	}
-	if s.n.forwarder.takesOver(ctx, err) && s.mayForward(method, req) {
-		r := forwarded{method: method, req: req, resp: resp, local: local, changesLeader: true}
-		err = s.n.forwarder.toLeader(ctx, r, s.leaderWait)
+	if s.n.forwarder.shouldForward(ctx, err) && s.mayForward(method, req) {
+		err = s.n.forwarder.forwardToLeader(ctx, forwardedCall{
+			method:          method,
+			req:             req,
+			resp:            resp,
+			serveLocally:    serveLocally,
+			mayChangeLeader: true,
+		}, s.leaderWait)
 	}
 	return s.errors.toStatus(err)
 }
 
-// mayForward reports whether the leader would accept a change from this node. The leader sees this node's
-// certificate, not the client's. If it took a node's word for an administrator, each node would be one.
+// mayForward reports whether the leader would authorize the request if this node sent it. The
+// leader sees this node's certificate rather than the client's, and it can't let a node vouch for
+// an administrator, because that would make every node an administrator.
 func (s *clusterService) mayForward(method string, req proto.Message) bool {
-	return s.n.certificate == nil || permitted(s.n.certificate.Identity(), method, req)
+	return s.n.certificate == nil || isAuthorized(s.n.certificate.Identity(), method, req)
 }
 
-// AddLearner implements Cluster.
+// AddLearner implements clusterv1.ClusterServer.
 func (s *clusterService) AddLearner(
 	ctx context.Context, req *clusterv1.AddLearnerRequest,
 ) (*clusterv1.AddLearnerResponse, error) {
-	invalid := checkNodeID("id", req.GetId())
-	if err := setting.ValidateAddress("address", req.GetAddress(), 0); err != nil && invalid == nil {
-		invalid = invalidf("%v", err)
+	validationErr := validateNodeID("id", req.GetId())
+	if err := setting.ValidateAddress("address", req.GetAddress(), 0); err != nil && validationErr == nil {
+		validationErr = invalidf("%v", err)
 	}
 	resp := &clusterv1.AddLearnerResponse{}
 	add := func(ctx context.Context) (err error) {
-		resp.Membership, err = s.addLearner(ctx, req)
+		resp.Membership, err = s.addLearner(ctx, req.GetId(), req.GetAddress())
 		return err
 	}
-	return resp, s.lead(ctx, clusterv1.Cluster_AddLearner_FullMethodName, req, resp, invalid, add)
+	return resp, s.runOnLeader(ctx, clusterv1.Cluster_AddLearner_FullMethodName, req, resp, validationErr, add)
 }
 
-func (s *clusterService) addLearner(ctx context.Context, req *clusterv1.AddLearnerRequest) (*kvv1.Membership, error) {
+// addLearner verifies the identity of the node at address, and then adds it to the cluster or
+// updates its addresses.
+func (s *clusterService) addLearner(ctx context.Context, id uint64, address string) (*kvv1.Membership, error) {
 	membership := s.n.replica.Membership()
-	if slices.Contains(membership.GetRemovedIds(), req.GetId()) {
-		return nil, fmt.Errorf("%w: node %d was removed: an id is not used twice, add it again under a new id",
-			replica.ErrRejected, req.GetId())
+	if slices.Contains(membership.GetRemovedIds(), id) {
+		return nil, rejectedf("node %d was removed, and IDs can't be reused: add it again under a new ID", id)
 	}
-	there, err := askNode(ctx, s.n, req.GetId(), req.GetAddress(), clusterv1.ClusterClient.Describe,
-		&clusterv1.DescribeRequest{})
+
+	remote, err := s.n.describeNode(ctx, id, address)
 	if err != nil {
-		known := membership.Member(req.GetId())
+		member := membership.Member(id)
 		switch {
-		case known == nil:
-			return nil, fmt.Errorf("%w: the node at %s does not answer: %s", replica.ErrRejected, req.GetAddress(),
-				dial.DescribeError(err))
-		case known.GetAddress() != req.GetAddress():
-			return nil, fmt.Errorf("%w: node %d is a member at %s, not %s, which does not answer: %s",
-				replica.ErrRejected, req.GetId(), known.GetAddress(), req.GetAddress(), dial.DescribeError(err))
+		case member == nil:
+			return nil, rejectedf("the node at %s is not responding: %s", address, dial.DescribeError(err))
+		case member.GetAddress() != address:
+			return nil, rejectedf("node %d is a member at %s, not %s, which is not responding: %s",
+				id, member.GetAddress(), address, dial.DescribeError(err))
 		}
-		return membership, nil // the member is down, but already has this address
+		return membership, nil // the member is down, but it already has this address
 	}
-	another := transport.CheckProtocolVersion(req.GetId(), there.GetProtocol())
-	switch {
-	case another != nil:
-		return nil, fmt.Errorf("%w: %s", replica.ErrRejected, status.Convert(another).Message())
-	case there.GetNode().GetId() != req.GetId():
-		return nil, fmt.Errorf("%w: the node at %s is node %d, not %d", replica.ErrRejected, req.GetAddress(),
-			there.GetNode().GetId(), req.GetId())
-	case there.GetClusterId() != 0 && there.GetClusterId() != membership.GetClusterId():
-		return nil, fmt.Errorf("%w: node %d belongs to another cluster (%x, not %x)",
-			replica.ErrRejected, req.GetId(), there.GetClusterId(), membership.GetClusterId())
+
+	if err := transport.CheckProtocolVersion(id, remote.GetProtocol()); err != nil {
+		return nil, rejectedf("%s", status.Convert(err).Message())
 	}
-	added := withHostName(there.GetNode(), req.GetAddress())
+	if remoteID := remote.GetNode().GetId(); remoteID != id {
+		return nil, rejectedf("the node at %s is node %d, not %d", address, remoteID, id)
+	}
+	if cluster := remote.GetClusterId(); cluster != 0 && cluster != membership.GetClusterId() {
+		return nil, rejectedf("node %d belongs to another cluster (%x, not %x)", id, cluster, membership.GetClusterId())
+	}
+
+	learner := withHostName(remote.GetNode(), address)
 	if s.n.cfg.Join != "" {
-		if err := s.n.removeReplacedMember(ctx, membership, added); err != nil {
+		if err := s.n.removeReplacedMember(ctx, membership, learner); err != nil {
 			return nil, err
 		}
 	}
-	return s.n.replica.ChangeMembership(ctx, replica.AddLearner(added))
+	return s.n.replica.ChangeMembership(ctx, replica.AddLearner(learner))
 }
 
-// askNode calls a method of a node at its client address.
-func askNode[Request, Response any](ctx context.Context, n *Node, id uint64, address string,
-	method func(clusterv1.ClusterClient, context.Context, *Request, ...grpc.CallOption) (*Response, error), r *Request,
-) (*Response, error) {
-	conn, err := dial.To(address, n.dialOptions(id)...)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close() //nolint:errcheck // closing a connection that has done its work
-	return method(clusterv1.NewClusterClient(conn), ctx, r)
-}
-
-// dialOptions are for connections to the client port of another node; 0 is any node.
-func (n *Node) dialOptions(id uint64) []grpc.DialOption {
-	return []grpc.DialOption{n.certificate.DialOption(id), grpc.WithContextDialer(n.dialClientPort)}
-}
-
-// dialClientPort opens a connection to a client port. Machines behind a router often can't reach their own public
-// address, so a node reaches itself where it listens.
-func (n *Node) dialClientPort(ctx context.Context, address string) (net.Conn, error) {
-	if bound, tcp := n.clientListener.Addr().(*net.TCPAddr); tcp && address == n.Addr() {
-		address = bound.String()
-	} else if n.dial != nil {
-		return n.dial(ctx, address)
-	}
-	return new(net.Dialer).DialContext(ctx, "tcp", address)
-}
-
-// ChangeMembership implements Cluster.
+// ChangeMembership implements clusterv1.ClusterServer.
 func (s *clusterService) ChangeMembership(
 	ctx context.Context, req *clusterv1.ChangeMembershipRequest,
 ) (*clusterv1.ChangeMembershipResponse, error) {
@@ -208,11 +190,11 @@ func (s *clusterService) ChangeMembership(
 		resp.Membership, err = s.n.replica.ChangeMembership(ctx, replica.SetVoters(req.GetVoters(), req.GetRetain()))
 		return err
 	}
-	invalid := checkVoters(req.GetVoters())
-	return resp, s.lead(ctx, clusterv1.Cluster_ChangeMembership_FullMethodName, req, resp, invalid, change)
+	validationErr := validateVoters(req.GetVoters())
+	return resp, s.runOnLeader(ctx, clusterv1.Cluster_ChangeMembership_FullMethodName, req, resp, validationErr, change)
 }
 
-// RemoveNode implements Cluster.
+// RemoveNode implements clusterv1.ClusterServer.
 func (s *clusterService) RemoveNode(
 	ctx context.Context, req *clusterv1.RemoveNodeRequest,
 ) (*clusterv1.RemoveNodeResponse, error) {
@@ -221,36 +203,42 @@ func (s *clusterService) RemoveNode(
 		resp.Membership, err = s.n.replica.ChangeMembership(ctx, replica.RemoveNode(req.GetId()))
 		return err
 	}
-	invalid := checkNodeID("id", req.GetId())
-	return resp, s.lead(ctx, clusterv1.Cluster_RemoveNode_FullMethodName, req, resp, invalid, remove)
+	validationErr := validateNodeID("id", req.GetId())
+	return resp, s.runOnLeader(ctx, clusterv1.Cluster_RemoveNode_FullMethodName, req, resp, validationErr, remove)
 }
 
-// TransferLeadership implements Cluster.
+// TransferLeadership implements clusterv1.ClusterServer.
 func (s *clusterService) TransferLeadership(
 	ctx context.Context, req *clusterv1.TransferLeadershipRequest,
 ) (*clusterv1.TransferLeadershipResponse, error) {
+	const method = clusterv1.Cluster_TransferLeadership_FullMethodName
 	resp := &clusterv1.TransferLeadershipResponse{}
 	transfer := func(ctx context.Context) (err error) {
 		resp.LeaderId = req.GetTo()
 		resp.Term, err = s.n.replica.TransferLeadership(ctx, req.GetTo())
-		return changing(err)
+		return markChangeInterrupted(err)
 	}
-	invalid := checkNodeID("to", req.GetTo())
-	return resp, s.lead(ctx, clusterv1.Cluster_TransferLeadership_FullMethodName, req, resp, invalid, transfer)
+	validationErr := validateNodeID("to", req.GetTo())
+	return resp, s.runOnLeader(ctx, method, req, resp, validationErr, transfer)
 }
 
-// changing adds that the change may still complete, for a caller that gave up.
-// ErrUnknownOutcome, as returned by ChangeVoters, already says so.
-func changing(err error) error {
+// rejectedf returns the error for a cluster change that is not allowed in the current state.
+func rejectedf(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", replica.ErrRejected, fmt.Sprintf(format, args...))
+}
+
+// markChangeInterrupted adds to a context error that the change may still complete. Other errors
+// are returned unchanged, including replica.ErrUnknownOutcome, which already says so.
+func markChangeInterrupted(err error) error {
 	if contextCode(err) != codes.OK && !errors.Is(err, replica.ErrUnknownOutcome) {
-		return interruptedError(err, noteChange)
+		return interruptedError(err, changeMayComplete)
 	}
 	return err
 }
 
-// answerInTime returns a context that ends shortly before the caller's, so that the caller
-// receives the reason for a timeout.
-func answerInTime(ctx context.Context) (context.Context, context.CancelFunc) {
+// withEarlierDeadline returns a context that expires shortly before ctx, so that a client whose
+// request times out still receives the reason.
+func withEarlierDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return context.WithCancel(ctx)

@@ -43,24 +43,54 @@ func TestMembershipIsIdempotent(t *testing.T) {
 		code codes.Code
 		text string
 	}{
-		{"the same again", add(2, members[1].Addr()), codes.OK, ""},
-		{"the same by another name", add(2, localhost), codes.OK, ""},
-		{"an id at another's address", add(2, outsider.Addr()), rejected, "is node 9, not 2"},
-		{"a member elsewhere", add(2, "127.0.0.1:1"), rejected, "node 2 is a member at " + localhost + ", not 127.0.0.1:1"},
-		{"a member's address for a new id", add(3, members[1].Addr()), rejected, "is node 2, not 3"},
-		{"nobody there", add(3, "127.0.0.1:1"), rejected, "the node at 127.0.0.1:1 does not answer: dial tcp 127.0.0.1:1: connect: connection refused"},
-		{"of another cluster", add(8, foreign.Addr()), rejected, "node 8 belongs to another cluster"},
-		{"no address", add(3, ""), invalid, `address="" is not host:port`},
-		{"no id", add(0, outsider.Addr()), invalid, "id 0 is outside 1 to 18446744073709551613"},
-		{"the same voters", change(1, 2), codes.OK, ""},
-		{"no voters", change(), rejected, "at least one voter"},
-		{"unknown voter", change(1, 2, 7), rejected, "node 7 is not a member"},
-		{"a reserved voter", change(1, 1<<64-1), invalid, "voters 18446744073709551615 is outside"},
-		{"removal of an unknown node", remove(7), rejected, "node 7 is not a member"},
-		{"a new node", add(9, outsider.Addr()), codes.OK, ""},
-		{"its removal", remove(9), codes.OK, ""},
-		{"its removal again", remove(9), codes.OK, ""},
-		{"its id again", add(9, outsider.Addr()), rejected, "node 9 was removed"},
+		{name: "the same learner again", err: add(2, members[1].Addr()), code: codes.OK},
+		{name: "the same learner by host name", err: add(2, localhost), code: codes.OK},
+		{name: "an ID at another node's address", err: add(2, outsider.Addr()), code: rejected, text: "is node 9, not 2"},
+		{
+			name: "a member at another address",
+			err:  add(2, "127.0.0.1:1"),
+			code: rejected,
+			text: "node 2 is a member at " + localhost + ", not 127.0.0.1:1",
+		},
+		{
+			name: "a member's address for a new ID",
+			err:  add(3, members[1].Addr()),
+			code: rejected,
+			text: "is node 2, not 3",
+		},
+		{
+			name: "an unreachable address",
+			err:  add(3, "127.0.0.1:1"),
+			code: rejected,
+			text: "the node at 127.0.0.1:1 is not responding: dial tcp 127.0.0.1:1: connect: connection refused",
+		},
+		{
+			name: "a node of another cluster",
+			err:  add(8, foreign.Addr()),
+			code: rejected,
+			text: "node 8 belongs to another cluster",
+		},
+		{name: "no address", err: add(3, ""), code: invalid, text: `address="" is not host:port`},
+		{
+			name: "no ID",
+			err:  add(0, outsider.Addr()),
+			code: invalid,
+			text: "id 0 is outside the range 1 to 18446744073709551613",
+		},
+		{name: "the same voters", err: change(1, 2), code: codes.OK},
+		{name: "no voters", err: change(), code: rejected, text: "at least one voter"},
+		{name: "unknown voter", err: change(1, 2, 7), code: rejected, text: "node 7 is not a member"},
+		{
+			name: "a reserved voter",
+			err:  change(1, 1<<64-1),
+			code: invalid,
+			text: "voters 18446744073709551615 is outside",
+		},
+		{name: "removal of an unknown node", err: remove(7), code: rejected, text: "node 7 is not a member"},
+		{name: "a new node", err: add(9, outsider.Addr()), code: codes.OK},
+		{name: "its removal", err: remove(9), code: codes.OK},
+		{name: "its removal again", err: remove(9), code: codes.OK},
+		{name: "its ID again", err: add(9, outsider.Addr()), code: rejected, text: "node 9 was removed"},
 	} {
 		if test.code == codes.OK {
 			require.NoError(t, test.err, test.name)
@@ -73,7 +103,7 @@ func TestMembershipIsIdempotent(t *testing.T) {
 	assert.Equal(t, leader.Addr(), to.GetLeaderAddress(), "a change that a follower must not forward: %v", err)
 }
 
-// If a change times out, the caller receives the reason before its context ends.
+// If a change times out, the client receives the reason before its own deadline.
 func TestMembershipChangeTimeout(t *testing.T) {
 	testutil.SkipIfShort(t)
 	members := startCluster(t, 1, nil)
@@ -87,17 +117,20 @@ func TestMembershipChangeTimeout(t *testing.T) {
 		return err == nil && len(s.GetProgress()) == 1 && !s.GetProgress()[0].GetRecentActive()
 	})
 	shortCtx := testutil.ContextWithTimeout(t, 3*time.Second)
-	_, err = (&clusterService{n: members[0].Node, errors: testTranslator}).ChangeMembership(shortCtx, &clusterv1.ChangeMembershipRequest{Voters: []uint64{1, 2}})
+	_, err = (&clusterService{n: members[0].Node, errors: testTranslator}).ChangeMembership(shortCtx,
+		&clusterv1.ChangeMembershipRequest{Voters: []uint64{1, 2}})
 	require.NoError(t, shortCtx.Err())
 	requireStatus(t, err, codes.DeadlineExceeded, notApplied, "node 2 has not caught up")
-	// No change is in progress any more.
+	// The failed change doesn't block the next one.
 	_, err = members[0].cluster.RemoveNode(ctx, &clusterv1.RemoveNodeRequest{Id: 2})
 	assert.NoError(t, err, "the next change")
 }
 
-// A learner gets a snapshot of what the log has no more. It can't lead.
+// A learner receives a snapshot of the entries that have been compacted. It can't become the
+// leader.
 func TestLearnerCatchesUpFromSnapshot(t *testing.T) {
-	leader, ctx := startCluster(t, 1, func(o *Options) { o.Config.LogRetentionEntries = 10 })[0], testutil.Context(t)
+	leader := startCluster(t, 1, func(o *Options) { o.Config.LogRetentionEntries = 10 })[0]
+	ctx := testutil.Context(t)
 	for i := range 30 {
 		_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: fmt.Append(nil, i)})
 		require.NoError(t, err)
@@ -105,7 +138,9 @@ func TestLearnerCatchesUpFromSnapshot(t *testing.T) {
 	learner := startNode(t, 2, nil)
 	_, err := leader.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: learner.Addr()})
 	require.NoError(t, err)
-	testutil.Eventually(t, "equal state", func() bool { return learner.Store().View().Hash() == leader.Store().View().Hash() })
+	testutil.Eventually(t, "equal state", func() bool {
+		return learner.Store().View().Hash() == leader.Store().View().Hash()
+	})
 	s := learner.fetchStatus(ctx, t)
 	assert.Equal(t, clusterv1.Role_ROLE_LEARNER, s.GetRole())
 	assert.EqualValues(t, 1, s.GetCounters()["snapshots_installed"])

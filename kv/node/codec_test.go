@@ -2,7 +2,6 @@ package node
 
 import (
 	"bytes"
-	"runtime"
 	"slices"
 	"testing"
 
@@ -16,7 +15,7 @@ import (
 )
 
 // checkMatchesStockCodec checks that the client port's codec accepts the same requests as the stock
-// codec, with the same result.
+// codec, and decodes them identically.
 func checkMatchesStockCodec(t interface{ Fatalf(string, ...any) }, data []byte) {
 	codec := newClientCodec()
 	for _, m := range []func() proto.Message{
@@ -35,13 +34,13 @@ func checkMatchesStockCodec(t interface{ Fatalf(string, ...any) }, data []byte) 
 			}
 			err := codec.Unmarshal(arrived, got)
 			if (err == nil) != (wantErr == nil) {
-				t.Fatalf("%T of %x: %v, the stock codec says %v", got, data, err, wantErr)
+				t.Fatalf("%T of %x: %v, but the stock codec returns %v", got, data, err, wantErr)
 			}
 			for _, b := range arrived { // the pool reuses the memory
 				clear(b.(mem.SliceBuffer))
 			}
 			if err == nil && !proto.Equal(got, want) {
-				t.Fatalf("%T of %x in %d buffers:\n%v\nthe stock codec reads\n%v", got, data, buffers, got, want)
+				t.Fatalf("%T of %x in %d buffers:\n%v\nbut the stock codec decodes\n%v", got, data, buffers, got, want)
 			}
 		}
 	}
@@ -67,20 +66,11 @@ func TestClientCodecMatchesStockCodec(t *testing.T) {
 			data, err := proto.Marshal(m)
 			require.NoError(rt, err)
 			checkMatchesStockCodec(rt, data)
-			checkMatchesStockCodec(rt, append(data, data...)) // merges
+			checkMatchesStockCodec(rt, append(data, data...)) // exercises the merging of repeated fields
 			checkMatchesStockCodec(rt, append(data, some.Draw(rt, "more")...))
 			checkMatchesStockCodec(rt, data[:rapid.IntRange(0, len(data)).Draw(rt, "cut")])
 		}
 	})
-}
-
-// bytesAllocated returns the bytes that a call allocates, including those it releases.
-func bytesAllocated(call func()) uint64 {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	call()
-	runtime.ReadMemStats(&after)
-	return after.TotalAlloc - before.TotalAlloc
 }
 
 func FuzzClientCodec(f *testing.F) {
@@ -93,10 +83,13 @@ func FuzzClientCodec(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) { checkMatchesStockCodec(t, data) })
 }
 
-// The answer to a read refers to large values instead of copying them, and copies the rest together.
+// An encoded response references large values instead of copying them, and coalesces everything
+// else into few buffers.
 func TestLargeValuesAreNotCopied(t *testing.T) {
 	large := bytes.Repeat([]byte("v"), maxCopiedValueSize+1)
-	results := []*kvv1.Result{{}, {Id: 1, Value: []byte("small")}, {Id: 2, Value: large}, {Id: 3}, {Id: 4, Value: large}, {Id: 5}}
+	results := []*kvv1.Result{
+		{}, {Id: 1, Value: []byte("small")}, {Id: 2, Value: large}, {Id: 3}, {Id: 4, Value: large}, {Id: 5},
+	}
 	for want, got := range map[proto.Message]proto.Message{
 		&kvv1.GetResponse{Revision: 1, ModRevision: 2, Found: true, Value: large}: &kvv1.GetResponse{},
 		&kvv1.StreamResponse{Results: results}:                                    &kvv1.StreamResponse{},
@@ -107,7 +100,8 @@ func TestLargeValuesAreNotCopied(t *testing.T) {
 	} {
 		data, err := newClientCodec().Marshal(want)
 		require.NoError(t, err)
-		if err := proto.Unmarshal(data.Materialize(), got); err != nil || !proto.Equal(got, want) || data.Len() != proto.Size(want) {
+		if err := proto.Unmarshal(data.Materialize(), got); err != nil || !proto.Equal(got, want) ||
+			data.Len() != proto.Size(want) {
 			t.Errorf("%T of %d bytes in %d, %v", got, proto.Size(want), data.Len(), err)
 		}
 		assert.True(t, &data[1].ReadOnlyData()[0] == &large[0], "%T copies the value", got)

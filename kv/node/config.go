@@ -2,12 +2,9 @@ package node
 
 import (
 	"cmp"
-	_ "embed" // for help
-	"errors"
-	"math"
+	_ "embed" // for settings.txt
 	"net"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,155 +16,198 @@ import (
 	"raftlab/transport/auth"
 )
 
-// Config holds the settings of one node; settings.txt explains them. The tag setting is the name of a
-// flag of `raftkv serve`, an experiment's field and a report's column. kind strategy marks a setting
-// that the node implements itself. min and max are inclusive; "0|" also allows 0.
+// Config holds the settings of one node. Start from [DefaultConfig], or call [Config.WithDefaults]
+// on a literal. `raftkv serve --help` describes each setting in more detail.
 //
-// needs names the conditions for a setting's effect; see setting.Lacks.
+// The struct tags are read by package setting. The "setting" tag is the name of the command-line
+// flag, the experiment field and the report column. kind:"strategy" marks a setting that the node
+// implements itself, as opposed to one that it passes to a library. "min" and "max" are inclusive,
+// and a "0|" prefix also allows 0. "needs" lists the conditions under which a setting has an
+// effect.
 //
-// If settings.txt says "default: ...", Effective derives the value of a zero field. Only values
-// set by hand can conflict.
+// Some zero fields get a default that depends on other settings; see [Config.Effective]. Derived
+// defaults never conflict with each other, only explicit values can.
 type Config struct {
-	ID            uint64 `setting:"id" kind:"identity"`
-	Addr          string `setting:"addr" default:"127.0.0.1:21001" kind:"identity"`
-	PeerAddr      string `setting:"peer-addr" kind:"identity"`
-	Advertise     string `setting:"advertise" kind:"identity"`
+	// ID identifies the node and must never be reused within a cluster. It may be 0 if Join is set.
+	ID uint64 `setting:"id" kind:"identity"`
+	// Addr is the listen address for clients.
+	Addr string `setting:"addr" default:"127.0.0.1:21001" kind:"identity"`
+	// PeerAddr is the listen address for peers. It defaults to the client port + 1000.
+	PeerAddr string `setting:"peer-addr" kind:"identity"`
+	// Advertise is the client address to advertise. It defaults to the listen address.
+	Advertise string `setting:"advertise" kind:"identity"`
+	// AdvertisePeer is the peer address to advertise. It defaults to the listen address.
 	AdvertisePeer string `setting:"advertise-peer" kind:"identity"`
-	Join          string `setting:"join" kind:"identity"`
-	DebugAddr     string `setting:"debug-addr" kind:"identity"`
-	HTTPAddr      string `setting:"http-addr" kind:"identity"`
+	// Join lists the client addresses of the initial members, separated by commas. An address may
+	// contain a range, as in node-{1..3}:21001.
+	Join string `setting:"join" kind:"identity"`
+	// DebugAddr is the listen address for pprof, metrics and the Lab service. Empty disables them.
+	DebugAddr string `setting:"debug-addr" kind:"identity"`
+	// HTTPAddr is the listen address for the HTTP/JSON API. Empty disables it.
+	HTTPAddr string `setting:"http-addr" kind:"identity"`
 
+	// MaxMessageSize is the maximum size of a gRPC message from a peer.
 	MaxMessageSize setting.Size `setting:"max-message-size" default:"4MiB" min:"512" max:"2147483647"`
+	// MaxRequestSize is the maximum size of a gRPC message from a client.
 	MaxRequestSize setting.Size `setting:"max-request-size" default:"64MiB" min:"512" max:"64MiB"`
 
-	TLSCert    string `setting:"tls-cert" kind:"identity"`
-	TLSKey     string `setting:"tls-key" kind:"identity"`
-	TLSCA      string `setting:"tls-ca" kind:"identity"`
+	// TLSCert is the path to the node's certificate. Setting it enables TLS on all ports.
+	TLSCert string `setting:"tls-cert" kind:"identity"`
+	// TLSKey is the path to the private key of TLSCert.
+	TLSKey string `setting:"tls-key" kind:"identity"`
+	// TLSCA is the path to the certificate of the CA that signed node and client certificates.
+	TLSCA string `setting:"tls-ca" kind:"identity"`
+	// ClientAuth determines whether clients must present a certificate.
 	ClientAuth string `setting:"client-auth" needs:"tls-cert" default:"required" kind:"identity" values:"required,off"`
-	Insecure   bool   `setting:"insecure" kind:"identity"`
+	// Insecure allows listening without TLS on addresses other than loopback.
+	Insecure bool `setting:"insecure" kind:"identity"`
 
-	Chunking   string       `setting:"chunking" default:"fragment" kind:"strategy" values:"none,raft,reactive,fragment"`
-	ChunkSize  setting.Size `setting:"chunk-size" min:"512" kind:"strategy" auto:"0"`
+	// Chunking is the strategy for splitting large appends into messages.
+	Chunking string `setting:"chunking" default:"fragment" kind:"strategy" values:"none,raft,reactive,fragment"`
+	// ChunkSize is the target size of a message between nodes. 0 selects a derived default.
+	ChunkSize setting.Size `setting:"chunk-size" min:"512" kind:"strategy" auto:"0"`
+	// AppendSize is the maximum total size of the entries in one append. 0 selects a derived default.
 	AppendSize setting.Size `setting:"append-size" auto:"0"`
 
+	// PeerTransport is the type of RPC that carries Raft messages.
 	PeerTransport string `setting:"peer-transport" default:"stream" kind:"strategy" values:"unary,stream"`
-	Codec         string `setting:"codec" default:"zero-copy" kind:"strategy" values:"proto,zero-copy"`
-	Compression   string `setting:"compression" default:"none" values:"none,gzip,zstd"`
-	Lanes         string `setting:"lanes" default:"split" kind:"strategy" values:"shared,split"`
-
+	// Codec is the encoder for messages to peers.
+	Codec string `setting:"codec" default:"zero-copy" kind:"strategy" values:"proto,zero-copy"`
+	// Compression is the compression algorithm for messages to peers.
+	Compression string `setting:"compression" default:"none" values:"none,gzip,zstd"`
+	// Lanes determines whether votes and heartbeats get their own connection to each peer.
+	Lanes string `setting:"lanes" default:"split" kind:"strategy" values:"shared,split"`
+	// PeerFastPath determines whether small Raft messages bypass grpc-go.
 	PeerFastPath string `setting:"peer-fast-path" default:"auto" kind:"strategy" values:"auto,on,off"`
 
-	LinkDelay     time.Duration       `setting:"link-delay"`
-	LinkJitter    time.Duration       `setting:"link-jitter"`
-	LinkBandwidth setting.Rate        `setting:"link-bandwidth"`
-	LinkDrop      setting.Probability `setting:"link-drop"`
-	LinkSeed      uint64              `setting:"link-seed" needs:"link-drop"`
+	// LinkDelay is the simulated one-way network latency to each peer.
+	LinkDelay time.Duration `setting:"link-delay"`
+	// LinkJitter is the maximum random deviation from LinkDelay.
+	LinkJitter time.Duration `setting:"link-jitter"`
+	// LinkBandwidth is the simulated network bandwidth to each peer. 0 means unlimited.
+	LinkBandwidth setting.Rate `setting:"link-bandwidth"`
+	// LinkDrop is the probability of dropping a Raft message.
+	LinkDrop setting.Probability `setting:"link-drop"`
+	// LinkSeed is the random seed for LinkDrop.
+	LinkSeed uint64 `setting:"link-seed" needs:"link-drop"`
 
+	// SnapshotRate is the maximum bandwidth for snapshots, shared by all peers. 0 means unlimited.
 	SnapshotRate setting.Rate `setting:"snapshot-rate" min:"0|1KiB/s"`
 
-	Batching   string        `setting:"batching" default:"greedy" kind:"strategy" values:"none,greedy,linger"`
-	Linger     time.Duration `setting:"linger" needs:"batching=linger" default:"1ms" kind:"strategy"`
-	BatchCount int           `setting:"batch-count" needs:"batching=greedy,linger" default:"4096" min:"1" kind:"strategy"`
-	BatchSize  setting.Size  `setting:"batch-size" needs:"batching=greedy,linger" default:"8MiB" min:"1" kind:"strategy"`
-	Packing    string        `setting:"packing" default:"packed" kind:"strategy" values:"entry,packed"`
+	// Batching is the strategy for batching queued commands into proposals.
+	Batching string `setting:"batching" default:"greedy" kind:"strategy" values:"none,greedy,linger"`
+	// Linger is how long the first command of a batch waits for more commands.
+	Linger time.Duration `setting:"linger" needs:"batching=linger" default:"1ms" kind:"strategy"`
+	// BatchCount is the maximum number of commands in one proposal.
+	BatchCount int `setting:"batch-count" needs:"batching=greedy,linger" default:"4096" min:"1" kind:"strategy"`
+	// BatchSize is the maximum total size of the commands in one proposal.
+	BatchSize setting.Size `setting:"batch-size" needs:"batching=greedy,linger" default:"8MiB" min:"1" kind:"strategy"`
+	// Packing determines whether the commands of a proposal share one Raft entry.
+	Packing string `setting:"packing" default:"packed" kind:"strategy" values:"entry,packed"`
 
-	Tick             time.Duration `setting:"tick" default:"100ms" min:"1ms"`
-	ElectionTicks    int           `setting:"election-ticks" default:"10" min:"2"`
-	InflightMessages int           `setting:"inflight-messages" default:"256" min:"1"`
+	// Tick is the interval of Raft's logical clock.
+	Tick time.Duration `setting:"tick" default:"100ms" min:"1ms"`
+	// ElectionTicks is the election timeout in ticks.
+	ElectionTicks int `setting:"election-ticks" default:"10" min:"2"`
+	// InflightMessages is the maximum number of unacknowledged appends to a peer.
+	InflightMessages int `setting:"inflight-messages" default:"256" min:"1"`
 
-	Storage               string       `setting:"storage" default:"memory" kind:"strategy" values:"memory,wal"`
-	Sync                  string       `setting:"sync" needs:"storage=wal" default:"batched" kind:"strategy" values:"batched,never"`
-	DataDir               string       `setting:"data-dir" kind:"identity"`
+	// Storage determines whether the Raft log is kept in memory or in a write-ahead log (WAL).
+	Storage string `setting:"storage" default:"memory" kind:"strategy" values:"memory,wal"`
+	// Sync determines when the WAL is synced to disk.
+	Sync string `setting:"sync" needs:"storage=wal" default:"batched" kind:"strategy" values:"batched,never"`
+	// DataDir is the directory for the WAL and snapshots.
+	DataDir string `setting:"data-dir" kind:"identity"`
+	// SnapshotThresholdSize is the amount of WAL data that triggers a snapshot.
 	SnapshotThresholdSize setting.Size `setting:"snapshot-threshold-size" needs:"storage=wal" default:"64MiB" min:"1"`
 
-	LogRetention   setting.Size `setting:"log-retention" default:"64MiB" min:"1"`
+	// LogRetention is the amount of applied log entries kept in memory for lagging followers.
+	LogRetention setting.Size `setting:"log-retention" default:"64MiB" min:"1"`
+	// AdmissionBytes is the maximum total size of the operations in flight.
 	AdmissionBytes setting.Size `setting:"admission-bytes" default:"256MiB" min:"1"`
 
-	// gRPC silently ignores windows below 64 KiB.
-	GRPCWindow      setting.Size `setting:"grpc-window" default:"8MiB" min:"0|64KiB" max:"2147483647"`
+	// GRPCWindow is the HTTP/2 flow-control window. 0 lets gRPC estimate it. The minimum exists
+	// because gRPC silently ignores windows below 64 KiB.
+	GRPCWindow setting.Size `setting:"grpc-window" default:"8MiB" min:"0|64KiB" max:"2147483647"`
+	// GRPCWriteBuffer is the size of gRPC's write buffer per connection. 0 selects gRPC's default.
 	GRPCWriteBuffer setting.Size `setting:"grpc-write-buffer" min:"0|4KiB" max:"64MiB"`
-	GRPCServer      string       `setting:"grpc-server" default:"inline" kind:"strategy" values:"grpc-go,inline"`
-	StreamWorkers   int          `setting:"stream-workers" default:"256" max:"65536"`
-	MemoryLimit     setting.Size `setting:"memory-limit" min:"0|32MiB"`
-	GOMAXPROCS      int          `setting:"gomaxprocs" max:"1024"`
+	// GRPCServer selects the server for unary RPCs that carry a single operation.
+	GRPCServer string `setting:"grpc-server" default:"inline" kind:"strategy" values:"grpc-go,inline"`
+	// StreamWorkers is the number of goroutines that grpc-go reuses for client RPCs.
+	StreamWorkers int `setting:"stream-workers" default:"256" max:"65536"`
+	// MemoryLimit is the soft memory limit of the process; see [Config.ConfigureRuntime].
+	MemoryLimit setting.Size `setting:"memory-limit" min:"0|32MiB"`
+	// GOMAXPROCS overrides runtime.GOMAXPROCS unless it is 0; see [Config.ConfigureRuntime].
+	GOMAXPROCS int `setting:"gomaxprocs" max:"1024"`
 
+	// ScanPinTime is how long a scan's page token remains valid after each page.
 	ScanPinTime time.Duration `setting:"scan-pin-time" default:"30s" min:"1ns"`
 
-	// Nobody needs other values of these, but tests use smaller ones. 0 is the default.
+	// The remaining fields have no flags because only tests need other values. 0 selects the default.
 
-	LogRetentionEntries int // applied entries to keep for followers that lag; log-retention limits their memory
-	AdmissionOps        int // most operations in progress; admission-bytes limits all but tiny ones
+	// LogRetentionEntries is the number of applied entries to keep for lagging followers.
+	// LogRetention limits their total size.
+	LogRetentionEntries int
+	// AdmissionOps is the maximum number of operations in flight. It matters only for tiny
+	// operations, because larger ones reach AdmissionBytes first.
+	AdmissionOps int
 }
 
-// help explains each setting, and names in brackets the option of raft, gRPC or the runtime that gets it.
+// Values of [Config.Storage].
+const (
+	StorageMemory = "memory" // keeps the Raft log in memory only
+	StorageWAL    = "wal"    // persists the Raft log in Config.DataDir
+)
+
+// Values of [Config.PeerFastPath].
+const (
+	FastPathAuto = "auto" // resolved by Config.Effective to one of the other two
+	FastPathOn   = "on"   // small Raft messages bypass grpc-go
+	FastPathOff  = "off"  // all Raft messages go through grpc-go
+)
+
+// PackingPacked is the value of [Config.Packing] that puts all commands of a proposal into one Raft
+// entry.
+const PackingPacked = replica.PackPacked
+
+const (
+	grpcServerInline = "inline" // the value of grpc-server that enables the client fast path
+	clientAuthOff    = "off"    // the value of client-auth that admits clients without a certificate
+)
+
+// settingsHelp contains the help text of each setting. A text may end in brackets that name the
+// option of Raft, gRPC or the Go runtime to which the setting is passed. Reports use the text up to
+// the first period, colon, semicolon or parenthesis as a summary.
 //
 //go:embed settings.txt
-var help string
+var settingsHelp string
 
-// Help returns the texts for package setting.
-func (Config) Help() string { return help }
+// Help returns the help texts of all settings, in the format that package setting reads.
+func (Config) Help() string { return settingsHelp }
 
-// Values of the setting storage.
-const (
-	StorageMemory = "memory"
-	StorageWAL    = "wal"
-)
-
-// grpcServerInline is a value of the setting grpc-server.
-const grpcServerInline = "inline"
-
-// Values of the setting peer-fast-path. Effective replaces FastPathAuto with one of the others.
-const (
-	FastPathAuto = "auto"
-	FastPathOn   = "on"
-	FastPathOff  = "off"
-)
-
-// clientAuthOff is the value of the setting client-auth that lets in clients without a
-// certificate.
-const clientAuthOff = "off"
-
-// Limits of what is on its way to a peer.
-const (
-	peerQueue       = 128 << 20        // bytes; twice what raft sends ahead, so that only a stopped peer fills it
-	snapshotTimeout = 10 * time.Second // without progress
-	snapshotKeep    = 30 * time.Second // to resume an interrupted snapshot; the log is kept for it
-)
-
-// deadPeerTimeout is how long a peer's machine may acknowledge no packet before a connection to it is replaced. It
-// allows four retransmissions on a fast network, and the transport extends it on a slow one.
-const deadPeerTimeout = 4 * time.Second
-
-// maxNodeID leaves out the two ids that raft keeps for itself.
-const maxNodeID = math.MaxUint64 - 2
-
-var defaults = sync.OnceValue(func() (c Config) {
+var defaultConfig = sync.OnceValue(func() (c Config) {
 	setting.SetDefaults(&c)
 	return c
 })
 
-// DefaultConfig returns the defaults of `raftkv serve`.
-func DefaultConfig() Config { return defaults() }
+// DefaultConfig returns the default settings of `raftkv serve`.
+func DefaultConfig() Config { return defaultConfig() }
 
-// WithDefaults returns c with defaults for what a literal leaves out. A complete Config keeps its zeros, which
-// can be values: stream-workers 0 is none.
+// WithDefaults returns c with defaults for the fields that a literal omitted. A Config that is
+// already complete is returned unchanged, because its zeros may be deliberate, as in
+// stream-workers=0.
 func (c Config) WithDefaults() Config {
-	if all := c.Effective(); setting.Validate(&all) != nil {
+	if effective := c.Effective(); setting.Validate(&effective) != nil {
 		setting.SetDefaults(&c)
 	}
 	return c
 }
 
-// Effective returns c with a value for each setting that has a derived default.
+// Effective returns c with all derived defaults filled in, such as the peer address and the chunk
+// size, and with peer-fast-path=auto resolved.
 func (c Config) Effective() Config {
 	if c.PeerAddr == "" {
-		if host, port, err := net.SplitHostPort(c.Addr); err == nil {
-			n, err := strconv.Atoi(port)
-			if err == nil && n != 0 {
-				n += 1000
-			}
-			c.PeerAddr = net.JoinHostPort(host, strconv.Itoa(n))
-		}
+		c.PeerAddr = defaultPeerAddr(c.Addr)
 	}
 	if c.ChunkSize == 0 {
 		c.ChunkSize = min(1<<20, c.MaxMessageSize)
@@ -175,7 +215,7 @@ func (c Config) Effective() Config {
 	if c.AppendSize == 0 {
 		c.AppendSize = 16 << 20
 		if c.Chunking == transport.ChunkingRaft {
-			// Raft counts entries without the overhead of frames (pitfall 1).
+			// Leave a margin, because Raft's size limit ignores framing overhead (pitfall 1).
 			c.AppendSize = c.ChunkSize - c.ChunkSize/8 - packOverhead
 		}
 	}
@@ -187,8 +227,22 @@ func (c Config) Effective() Config {
 	return c
 }
 
-// AutoFastPath returns what peer-fast-path=auto means with the other settings of c: FastPathOn, unless one of them
-// needs grpc-go for every message.
+// defaultPeerAddr returns the client address with 1000 added to its port, or "" if the address is
+// malformed. Port 0, which lets the kernel choose, stays 0.
+func defaultPeerAddr(clientAddr string) string {
+	host, portText, err := net.SplitHostPort(clientAddr)
+	if err != nil {
+		return ""
+	}
+	port, err := strconv.Atoi(portText)
+	if err == nil && port != 0 {
+		port += 1000
+	}
+	return net.JoinHostPort(host, strconv.Itoa(port))
+}
+
+// AutoFastPath returns the value that peer-fast-path=auto resolves to: [FastPathOn], unless another
+// setting of c requires grpc-go for every message.
 func (c Config) AutoFastPath() string {
 	if c.fastPathConflict() != "" {
 		return FastPathOff
@@ -196,7 +250,8 @@ func (c Config) AutoFastPath() string {
 	return FastPathOn
 }
 
-// fastPathConflict returns the setting that the peer fast path can't honor as name=value, or "" if there is none.
+// fastPathConflict returns the setting that rules out the peer fast path as name=value, or "" if
+// there is none.
 func (c Config) fastPathConflict() string {
 	switch {
 	case c.PeerTransport == transport.PeerTransportUnary:
@@ -207,128 +262,75 @@ func (c Config) fastPathConflict() string {
 	return ""
 }
 
-// tlsFiles returns the files that secure the ports, none for plain text.
-func (c Config) tlsFiles() auth.Files { return auth.Files{Cert: c.TLSCert, Key: c.TLSKey, CA: c.TLSCA} }
-
-func (c Config) replicaConfig() replica.Config {
-	return replica.Config{
-		ID:   c.ID,
-		Tick: c.Tick, ElectionTicks: c.ElectionTicks,
-		AppendSize: uint64(c.AppendSize), InflightMsgs: c.InflightMessages, SnapshotThreshold: int64(c.SnapshotThresholdSize),
-		LogEntries: uint64(c.LogRetentionEntries), LogSize: uint64(c.LogRetention), SnapshotResumeWindow: snapshotKeep,
-		AdmissionOps: int64(c.AdmissionOps), AdmissionBytes: int64(c.AdmissionBytes),
-	}
-}
-
-// Raft returns the raft.Config for c, without storage and logger. Call Effective first.
-func (c Config) Raft() raft.Config {
-	rc := c.replicaConfig()
-	return rc.Raft()
-}
-
-// Set parses a value and stores it in c. Errors are *setting.Error.
+// Set parses value and stores it in the setting with the given name. It returns a *setting.Error if
+// the name is unknown or the value is malformed.
 func (c *Config) Set(name, value string) error {
-	if k, ok := setting.Lookup(c, name); ok {
-		return k.Set(value)
+	if s, ok := setting.Lookup(c, name); ok {
+		return s.Set(value)
 	}
-	return setting.Errorf(name, value, "is not a setting of a node")
+	return setting.Errorf(name, value, "is not a node setting")
 }
 
-// Values returns all settings by name, formatted for Set.
+// Values returns all settings by name, in the format that [Config.Set] accepts. The caller owns the
+// map.
 func (c Config) Values() map[string]string {
 	settings := setting.List(&c)
 	values := make(map[string]string, len(settings))
-	for _, k := range settings {
-		values[k.Name] = k.String()
+	for _, s := range settings {
+		values[s.Name] = s.String()
 	}
 	return values
 }
 
-// Validate checks all settings. Call Effective first. Errors are *setting.Error.
-func (c Config) Validate() error {
-	switch {
-	case c.ID == 0:
-		return setting.Errorf("id", c.ID, "must be at least 1, unless join names the first nodes")
-	case c.ID > maxNodeID:
-		return setting.Errorf("id", c.ID, "is reserved by raft; the largest is %d", uint64(maxNodeID))
-	}
-	for _, a := range []struct{ field, addr string }{
-		{"addr", c.Addr},
-		{"peer-addr", c.PeerAddr},
-		{"advertise", c.Advertise},
-		{"advertise-peer", c.AdvertisePeer},
-		{"http-addr", c.HTTPAddr},
-		{"debug-addr", c.DebugAddr},
-	} {
-		if a.addr == "" && a.field != "addr" && a.field != "peer-addr" {
-			continue
-		}
-		err := setting.ValidateAddress(a.field, a.addr, 0)
-		if bad, ok := errors.AsType[*setting.Error](err); ok && a.field == "peer-addr" {
-			bad.Problem += " (it defaults to the client port + 1000)"
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if c.Join != "" {
-		for address := range strings.SplitSeq(c.Join, ",") {
-			address = strings.TrimSpace(address)
-			if err := setting.ValidateAddress("join", address, 1); err != nil {
-				return err
-			}
-			if strings.Contains(expand(address)[0], "{") {
-				return setting.Errorf("join", strconv.Quote(address), "has a range unlike {1..3}, or of more than 101 nodes")
-			}
-		}
-	}
-	if err := setting.Validate(&c); err != nil {
-		return err
-	}
-	for _, file := range []struct{ field, path string }{
-		{"tls-cert", c.TLSCert}, {"tls-key", c.TLSKey}, {"tls-ca", c.TLSCA},
-	} {
-		if file.path == "" && c.tlsFiles() != (auth.Files{}) {
-			return setting.Errorf(file.field, "", "must be set: TLS needs tls-cert, tls-key and tls-ca")
-		}
-	}
-	switch {
-	case c.ChunkSize > c.MaxMessageSize && c.Chunking != transport.ChunkingNone && c.Chunking != transport.ChunkingReactive:
-		return setting.Errorf("chunk-size", c.ChunkSize, "exceeds max-message-size %s", c.MaxMessageSize)
-	case c.PeerFastPath == FastPathOn && c.fastPathConflict() != "":
-		return setting.Errorf("peer-fast-path", c.PeerFastPath,
-			"can't be combined with %s, which sends every message through grpc-go: set peer-fast-path=off",
-			c.fastPathConflict())
-	case c.Batching == replica.BatchLinger && c.Linger >= c.Tick*time.Duration(c.ElectionTicks):
-		return setting.Errorf("linger", c.Linger,
-			"must be less than an election timeout, tick %s times election-ticks %d", c.Tick, c.ElectionTicks)
-	case c.Storage == StorageWAL && c.DataDir == "":
-		return setting.Errorf("data-dir", "", "must be set with storage wal")
-	case c.Storage != StorageWAL && c.DataDir != "":
-		return setting.Errorf("data-dir", strconv.Quote(c.DataDir),
-			"needs storage wal: storage %s keeps nothing there", c.Storage)
-	}
-	if e, bad := errors.AsType[*transport.FaultsError](c.Faults().Validate()); bad {
-		return setting.Errorf("link-"+e.Field, e.Value, "%s", e.Problem)
-	}
-	return nil
+// Raft returns the raft.Config that a node with these settings uses, without its storage and
+// logger. c must be the result of [Config.Effective].
+func (c Config) Raft() raft.Config {
+	replicaConfig := c.replicaConfig()
+	return replicaConfig.Raft()
 }
 
-// ValidateExplicit refuses a setting that a user chose, even its default, if it has no effect beside the
-// others: sync batched promises what storage memory doesn't keep. Errors are *setting.Error.
-func (c Config) ValidateExplicit(chosen func(name string) bool) error {
-	for _, k := range setting.List(&c) {
-		what := k.UnmetRequirement(func(name string) (setting.Setting, bool) { return setting.Lookup(&c, name) })
-		if k.Name == "insecure" && c.Insecure && c.tlsFiles() != (auth.Files{}) {
-			what = "a port in plain text, and tls-cert secures all"
-		}
-		if what != "" && chosen(k.Name) {
-			return setting.Errorf(k.Name, k, "has no effect without %s", what)
-		}
+// replicaConfig returns the part of the replica's configuration that Raft and admission control
+// use.
+func (c Config) replicaConfig() replica.Config {
+	return replica.Config{
+		ID:                   c.ID,
+		Tick:                 c.Tick,
+		ElectionTicks:        c.ElectionTicks,
+		AppendSize:           uint64(c.AppendSize),
+		InflightMsgs:         c.InflightMessages,
+		SnapshotThreshold:    int64(c.SnapshotThresholdSize),
+		LogEntries:           uint64(c.LogRetentionEntries),
+		LogSize:              uint64(c.LogRetention),
+		SnapshotResumeWindow: snapshotResumeWindow,
+		AdmissionOps:         int64(c.AdmissionOps),
+		AdmissionBytes:       int64(c.AdmissionBytes),
 	}
-	return nil
 }
 
-// PackingPacked is the value of [Config.Packing] that puts all commands of a proposal into one Raft
-// entry.
-const PackingPacked = replica.PackPacked
+func (c Config) electionTimeout() time.Duration { return c.Tick * time.Duration(c.ElectionTicks) }
+
+func (c Config) tlsFiles() auth.Files {
+	return auth.Files{Cert: c.TLSCert, Key: c.TLSKey, CA: c.TLSCA}
+}
+
+// hasTLS reports whether any of the TLS files is set.
+func (c Config) hasTLS() bool { return c.tlsFiles() != auth.Files{} }
+
+const (
+	// packOverhead is the number of bytes that a message reserves for the headers, tags and lengths
+	// around the commands of one entry.
+	packOverhead = 256
+	// maxPackSize is the maximum total size of the commands that share an entry. Larger entries don't
+	// improve throughput.
+	maxPackSize = 1<<20 - packOverhead
+)
+
+// packSize returns the maximum total size in bytes of the commands in one entry. An entry has to
+// fit into one Raft append and, unless it can be fragmented, into one message.
+func packSize(cfg Config) int {
+	size := min(maxPackSize, cfg.AppendSize, cfg.BatchSize)
+	if cfg.Chunking != transport.ChunkingFragment {
+		size = min(size, cfg.MaxMessageSize-packOverhead)
+	}
+	return int(max(size, packOverhead))
+}

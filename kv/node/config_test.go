@@ -2,12 +2,14 @@ package node
 
 import (
 	"errors"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/raft/v3"
 
 	"raftlab/kv/setting"
 )
@@ -18,8 +20,8 @@ func validConfig() Config {
 	return c
 }
 
-// parseConfig returns the defaults with some settings, such as "tick=1s batching=linger". After an
-// error it has those before.
+// parseConfig returns a valid Config with settings such as "tick=1s batching=linger" applied. It
+// stops at the first error.
 func parseConfig(settings string) (c Config, err error) {
 	c = validConfig()
 	for field := range strings.FieldsSeq(settings) {
@@ -35,17 +37,18 @@ func TestDefaultsAreValid(t *testing.T) {
 	require.NoError(t, validConfig().Effective().Validate())
 }
 
-// What a literal leaves out has its default. In a complete Config 0 can be a value.
+// The fields that a literal omits get their defaults, but the zeros in a complete Config are kept.
 func TestWithDefaults(t *testing.T) {
 	want := DefaultConfig()
 	want.Storage = StorageWAL
 	assert.Equal(t, want, Config{Storage: StorageWAL}.WithDefaults())
-	want.StreamWorkers, want.GRPCWindow = 0, 0
+	want.StreamWorkers = 0
+	want.GRPCWindow = 0
 	assert.Equal(t, want, want.WithDefaults())
 }
 
-// Every setting can be printed and parsed again, so that a run record can reproduce the
-// node.
+// Every setting can be formatted and parsed again, so that a node can be reproduced from the record
+// of a run.
 func TestSettingsRoundTrip(t *testing.T) {
 	c := validConfig().Effective()
 	values := c.Values()
@@ -85,22 +88,22 @@ func TestEffective(t *testing.T) {
 	}
 }
 
-// Invalid settings are refused, and the error names the field, the value and the limit.
+// Invalid settings are rejected, and the error names the field, the value and the limit.
 func TestBadSettings(t *testing.T) {
 	for _, test := range []struct{ set, want string }{
-		{"id=0", "id=0 must be at least 1, unless join names the first nodes"},
-		{"id=18446744073709551615", "id=18446744073709551615 is reserved by raft; the largest is 18446744073709551613"},
-		{"id=18446744073709551614", "id=18446744073709551614 is reserved by raft; the largest is 18446744073709551613"},
+		{"id=0", "id=0 must be at least 1 unless join is set"},
+		{"id=18446744073709551615", "id=18446744073709551615 is reserved by Raft; the maximum is 18446744073709551613"},
+		{"id=18446744073709551614", "id=18446744073709551614 is reserved by Raft; the maximum is 18446744073709551613"},
 		{"id=-1", `id="-1" is not an integer from 0 to 18446744073709551615`},
 		{"addr=localhost", `addr="localhost" is not host:port`},
 		{"addr=localhost:70000", `addr="localhost:70000" has a port outside 0 to 65535`},
 		{"peer-addr=:x", `peer-addr=":x" has a port outside 0 to 65535 (it defaults to the client port + 1000)`},
 		{"debug-addr=localhost", `debug-addr="localhost" is not host:port`},
-		{"tls-key=node.key", "tls-cert must be set: TLS needs tls-cert, tls-key and tls-ca"},
+		{"tls-key=node.key", "tls-cert must be set: TLS requires tls-cert, tls-key and tls-ca"},
 		{"client-auth=on", `client-auth="on" is not one of required, off`},
 		{"insecure=maybe", `insecure="maybe" is not true or false`},
 		{"http-addr=localhost", `http-addr="localhost" is not host:port`},
-		{"join=node-{3..1}:1", `join="node-{3..1}:1" has a range unlike {1..3}, or of more than 101 nodes`},
+		{"join=node-{3..1}:1", `join="node-{3..1}:1" has an invalid range: use the form {1..3}, with at most 101 nodes`},
 		{"election-ticks=1", "election-ticks=1 must be at least 2"},
 		{"link-delay=-1ms", "link-delay=-1ms must not be negative"},
 		{"link-delay=soon", `link-delay="soon" is not a duration such as 5ms or 1s`},
@@ -121,7 +124,7 @@ func TestBadSettings(t *testing.T) {
 		{"chunking=zip", `chunking="zip" is not one of none, raft, reactive, fragment`},
 		{"codec=json", `codec="json" is not one of proto, zero-copy`},
 		{"compression=lzma", `compression="lzma" is not one of none, gzip, zstd`},
-		{"chunk-size=8MiB", "chunk-size=8MiB exceeds max-message-size 4MiB"},
+		{"chunk-size=8MiB", "chunk-size=8MiB exceeds max-message-size=4MiB"},
 		{"chunk-size=511", "chunk-size=511 must be at least 512"},
 		{"chunk-size=10XB", `chunk-size="10XB" is not a size such as 512, 64KiB or 4MiB`},
 		{"chunk-size=-1", `chunk-size="-1" is not a size such as 512, 64KiB or 4MiB`},
@@ -138,11 +141,13 @@ func TestBadSettings(t *testing.T) {
 		{"gomaxprocs=-1", "gomaxprocs=-1 must not be negative"},
 		{"gomaxprocs=2000", "gomaxprocs=2000 exceeds the maximum 1024"},
 		{"gomaxprocs=x", `gomaxprocs="x" is not an integer`},
-		{"colour=red", "colour=red is not a setting of a node"},
-		{"chunk-size=8MiB chunking=raft", "chunk-size=8MiB exceeds max-message-size 4MiB"},
-		{"chunk-size=8MiB chunking=none", ""}, // which ignores it
+		{"color=red", "color=red is not a node setting"},
+		{"chunk-size=8MiB chunking=raft", "chunk-size=8MiB exceeds max-message-size=4MiB"},
+		{"chunk-size=8MiB chunking=none", ""}, // chunking=none ignores chunk-size
 		{"chunk-size=8MiB chunking=reactive", ""},
-		{"linger=1s batching=linger", "linger=1s must be less than an election timeout, tick 100ms times election-ticks 10"},
+		{
+			"linger=1s batching=linger", "linger=1s must be less than the election timeout (tick=100ms times election-ticks=10)",
+		},
 		{"linger=1s", ""},
 	} {
 		t.Run(test.set, func(t *testing.T) {
@@ -161,7 +166,7 @@ func TestBadSettings(t *testing.T) {
 	}
 }
 
-// A setting without effect is refused, even if it has its default.
+// An explicit setting that has no effect is rejected, even if its value is the default.
 func TestValidateExplicit(t *testing.T) {
 	for _, test := range []struct{ set, want string }{
 		{"", ""},
@@ -172,27 +177,33 @@ func TestValidateExplicit(t *testing.T) {
 		{"linger=5ms", "linger=5ms has no effect without batching=linger"},
 		{"linger=5ms batching=linger", ""},
 		{"batch-count=2 batching=none", "batch-count=2 has no effect without batching=greedy or batching=linger"},
-		{"chunk-size=64KiB chunking=none", ""}, // snapshots have chunks too
+		{"chunk-size=64KiB chunking=none", ""}, // snapshots are still sent in chunks
 		{"client-auth=off", "client-auth=off has no effect without tls-cert"},
 		{"client-auth=off tls-cert=a tls-key=b tls-ca=c", ""},
 		{"insecure=true", ""},
 		{"insecure=false tls-cert=a tls-key=b tls-ca=c", ""},
-		{"insecure=true tls-cert=a tls-key=b tls-ca=c", "insecure=true has no effect without a port in plain text, and tls-cert secures all"},
+		{
+			"insecure=true tls-cert=a tls-key=b tls-ca=c",
+			"insecure=true has no effect without a plaintext port, and tls-cert enables TLS on all ports",
+		},
 		{"link-seed=7", "link-seed=7 has no effect without link-drop"},
 		{"link-seed=7 link-drop=0.1", ""},
 	} {
 		c, err := parseConfig(test.set)
 		require.NoError(t, err)
 		got := ""
-		if err := c.ValidateExplicit(func(name string) bool { return strings.Contains(" "+test.set, " "+name+"=") }); err != nil {
+		if err := c.ValidateExplicit(func(name string) bool {
+			return strings.Contains(" "+test.set, " "+name+"=")
+		}); err != nil {
 			got = err.Error()
 		}
 		assert.Equal(t, test.want, got, "%q", test.set)
 	}
 }
 
-// Commands share an entry as long as it fits into one append and, unless it can be split, one message.
-// The size of chunks has no say: it would compare packing instead.
+// Commands share an entry as long as it fits into one append and, unless it can be fragmented, into
+// one message. chunk-size must have no influence, or an experiment that varies it would also vary
+// packing.
 func TestPackSize(t *testing.T) {
 	for _, test := range []struct {
 		set  string // setting=value, separated by spaces
@@ -212,5 +223,33 @@ func TestPackSize(t *testing.T) {
 		require.NoError(t, err)
 		got := packSize(c.Effective())
 		assert.Equal(t, int(test.want), got, "%q: %d, want %d", test.set, got, test.want)
+	}
+}
+
+// A setting whose help names a field of raft.Config changes that field and no other, and a setting
+// that changes such a field names it.
+func TestHelpNamesRaftConfigFields(t *testing.T) {
+	base := DefaultConfig().Effective()
+	before := reflect.ValueOf(base.Raft())
+	for tagged, field := range reflect.ValueOf(&base).Elem().Fields() {
+		k, ok := setting.Lookup(&base, tagged.Tag.Get("setting"))
+		if !ok || k.IsIdentity || !field.CanInt() {
+			continue
+		}
+		old := field.Int()
+		field.SetInt(old + 3)
+		after := reflect.ValueOf(base.Raft())
+		field.SetInt(old)
+		var moved []string
+		for i := range after.NumField() {
+			if !reflect.DeepEqual(before.Field(i).Interface(), after.Field(i).Interface()) {
+				moved = append(moved, "raft.Config."+reflect.TypeFor[raft.Config]().Field(i).Name)
+			}
+		}
+		var named []string
+		if strings.HasPrefix(k.Source, "raft.Config.") {
+			named = []string{k.Source}
+		}
+		assert.True(t, reflect.DeepEqual(moved, named), "the help of %s names %q, but it changes %q", k.Name, named, moved)
 	}
 }

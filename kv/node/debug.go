@@ -8,30 +8,34 @@ import (
 	"google.golang.org/grpc"
 
 	"raftlab/internal/process"
+	"raftlab/kv/internal/httpapi"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
 const metricsPath = "/metrics"
 
-// newDebugServer serves pprof and metrics by HTTP/1.1, and the Lab service by gRPC and as JSON. With
-// TLS all but the metrics are for administrators.
+// newDebugServer returns the server for the debug port. It serves pprof and Prometheus metrics over
+// HTTP/1.1, and the Lab service over both gRPC and HTTP/JSON. With TLS, everything except the
+// metrics requires an administrator certificate.
 func newDebugServer(n *Node) *http.Server {
-	lab := grpc.NewServer(serverOptions(n.cfg, process.MaxDebugRequestSize)...)
-	labv1.RegisterLabServer(lab, labService{n: n})
+	lab := labService{n: n}
+	grpcServer := grpc.NewServer(serverOptions(n.cfg, process.MaxDebugRequestSize)...)
+	labv1.RegisterLabServer(grpcServer, lab)
+
 	mux := http.NewServeMux()
-	serveJSON(mux, &labv1.Lab_ServiceDesc, labService{n: n})
+	httpapi.RegisterService(mux, &labv1.Lab_ServiceDesc, lab, invalidStatusf)
 	mux.Handle(metricsPath, promhttp.HandlerFor(newRegistry(n), promhttp.HandlerOpts{}))
-	return secureHTTP(n.certificate, false, process.DebugServer(lab, mux, n.knownHosts(n.debugListener)))
+	return secureHTTP(n.certificate, false, process.DebugServer(grpcServer, mux, n.hostFilter(n.debugListener)))
 }
 
-// labService serves raftlab.lab.v1.Lab.
+// labService implements raftlab.lab.v1.Lab.
 type labService struct {
 	labv1.UnimplementedLabServer
 
 	n *Node
 }
 
-// Usage implements Lab.
+// Usage implements labv1.LabServer.
 func (labService) Usage(_ context.Context, req *labv1.UsageRequest) (*labv1.UsageResponse, error) {
 	return process.Usage(req), nil
 }

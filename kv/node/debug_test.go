@@ -1,15 +1,19 @@
 package node
 
 import (
+	"bytes"
 	"io"
+	"log/slog"
 	"net/http"
 	_ "net/http/pprof"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/net/http2"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/encoding/gzip"
@@ -23,7 +27,7 @@ import (
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
-// Health knows all services that reflection lists.
+// The health service knows every service that reflection lists.
 func TestHealthAndReflection(t *testing.T) {
 	m := startNode(t, 1, nil)
 	ctx := testutil.Context(t)
@@ -66,7 +70,7 @@ func TestHealthAndReflection(t *testing.T) {
 	require.NoError(t, err)
 	expect(kvv1.KV_ServiceDesc.ServiceName, grpc_health_v1.HealthCheckResponse_SERVING)
 
-	// Watches receive the end and don't delay it.
+	// Open watches are notified of the shutdown and don't delay it.
 	startTime := time.Now()
 	stopNode(t, m.Node)
 	elapsed := time.Since(startTime)
@@ -95,9 +99,12 @@ func TestRequestLimits(t *testing.T) {
 	stream, err := m.kv.Stream(ctx)
 	require.NoError(t, err)
 	exchangeOps(t, stream, op(1, opPut, "k", "v"))
-	require.NoError(t, stream.Send(&kvv1.StreamRequest{Operations: []*kvv1.Operation{{Kind: opPut, Key: []byte("k"), Value: beyond.GetValue()}}}))
+	require.NoError(t,
+		stream.Send(&kvv1.StreamRequest{
+			Operations: []*kvv1.Operation{{Kind: opPut, Key: []byte("k"), Value: beyond.GetValue()}},
+		}))
 	_, err = stream.Recv()
-	requireStatus(t, err, codes.ResourceExhausted, outcomeUnspecified, "") // others of the message may be applied
+	requireStatus(t, err, codes.ResourceExhausted, outcomeUnspecified, "") // other writes may have been applied
 }
 
 // debugPage returns a page of the node's debug port.
@@ -108,7 +115,7 @@ func (m *testNode) debugPage(t *testing.T, path string) string {
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := client.Do(req)
 	require.NoError(t, err)
-	defer resp.Body.Close() //nolint:errcheck // read to its end
+	defer resp.Body.Close() //nolint:errcheck // the body has been read
 	body, err := io.ReadAll(resp.Body)
 	require.NoError(t, err, "%v %v", path, body)
 	require.Equal(t, http.StatusOK, resp.StatusCode)
@@ -121,7 +128,8 @@ func TestDebugPort(t *testing.T) {
 	index := m.debugPage(t, "/debug/pprof/")
 	assert.Contains(t, index, "goroutine", "the index is %q", index)
 	// The node's goroutines have a label, so that a profile can separate nodes.
-	assert.Contains(t, m.debugPage(t, "/debug/pprof/goroutine?debug=1"), `"node":"node42"`, "no goroutine is labelled node=42")
+	assert.Contains(t, m.debugPage(t, "/debug/pprof/goroutine?debug=1"), `"node":"node42"`,
+		"no goroutine is labeled node=42")
 	profile := m.debugPage(t, "/debug/pprof/profile?seconds=1")
 	assert.NotEqual(t, 0, len(profile), "the CPU profile is empty")
 
@@ -135,4 +143,38 @@ func TestDebugPort(t *testing.T) {
 	later, err := lab.Usage(ctx, &labv1.UsageRequest{CollectGarbage: true})
 	require.NoError(t, err, "later usage is %v", later)
 	require.Greater(t, later.GetAllocatedObjects(), u.GetAllocatedObjects(), "later usage is %v", later)
+}
+
+// rejectionCounter counts the log lines about rejected connections.
+type rejectionCounter struct{ atomic.Int64 }
+
+func (r *rejectionCounter) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("rejected connections")) {
+		r.Add(1)
+	}
+	return len(line), nil
+}
+
+// A hostile client of the debug port can't flood the log.
+func TestBrokenHTTP2IsLoggedOnce(t *testing.T) {
+	var logged rejectionCounter
+	m := startNode(t, 1, func(o *Options) {
+		o.Config.DebugAddr = "127.0.0.1:0"
+		o.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+	})
+	var clients []*http2.Framer
+	for range 3 {
+		framer := dialHTTP2(t, m.DebugAddr())
+		clients = append(clients, framer)
+		if err := framer.WriteRawFrame(http2.FrameData, 0, 0, nil); err != nil { // DATA on stream 0 is a protocol error
+			t.Fatal(err)
+		}
+	}
+	for _, framer := range clients { // wait until each is disconnected
+		for err := error(nil); err == nil; {
+			_, err = framer.ReadFrame()
+		}
+	}
+	n := logged.Load()
+	assert.EqualValues(t, 1, n, "%d lines in the log, want 1", n)
 }

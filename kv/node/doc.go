@@ -1,36 +1,46 @@
-// Package node runs one node of a raftlab cluster: its ports, their services, the replica
-// and the transport.
+// Package node runs one node of a raftkv cluster: its listeners, gRPC services, Raft replica and
+// peer transport.
 //
+//	config := node.DefaultConfig()
+//	config.ID = 1
 //	n, err := node.New(node.Options{Config: config})
-//	err = n.Start()
-//	err = n.Stop(ctx)
+//	if err != nil {
+//		return err
+//	}
+//	defer n.Stop(ctx)
+//	if err := n.Start(); err != nil {
+//		return err
+//	}
 //
-// Config (config.go) holds the settings, which settings.txt explains. New and
-// Start (node.go) assemble the parts. Stop (stop.go) stops them without losing an
-// acknowledgement. With storage wal, durable.go first restores the store and the log.
+// [New] validates the [Config], binds the ports and, with storage=wal, recovers the store and the
+// Raft log from the data directory. [Node.Stop] transfers leadership and drains the requests in
+// flight, so that no acknowledgment is lost.
 //
-//	client port (server.go)   KV       kv.go, session.go: one operation per RPC
-//	                                   stream.go: many operations per message
-//	                                   scan.go: pages of a consistent snapshot
-//	                                   codec.go: decodes Put and Stream by hand
-//	                                   hot.go: one operation without a goroutine; see package h2
-//	                          Cluster  cluster.go: membership; status.go
-//	                          health, reflection
-//	HTTP port (http.go)       the same services as JSON
-//	peer port                 RaftTransport from package transport; peers.go connects
-//	                          it to the replica
-//	debug port (debug.go)     pprof; metrics.go: Prometheus
-//	                          Lab      faults.go: links; stages.go: latency by stage
+// # Ports
 //
-// On a follower, forward.go sends writes to the leader; relay.go does so for streams.
+// A node listens on up to four ports:
 //
-// receive.go lets in large requests as there is memory for them. memory.go and space.go refuse writes
-// before memory or the disk is full. member.go and join.go correct the membership.
+//	client   the KV and Cluster services, gRPC health checking and reflection
+//	peer     the RaftTransport service of package transport
+//	HTTP     the unary methods of the client port as JSON (optional)
+//	debug    pprof, Prometheus metrics and the Lab service (optional)
 //
-// Each operation is validated (validate.go) and becomes a job (job.go), wherever it came in.
-// The node answers it when the replica has applied or refused it. errors.go converts errors
-// to gRPC statuses, which also say whether the write may have been applied.
+// # Request path
 //
-// All goroutines of a node have the pprof label "node", to separate nodes of one process in
-// a CPU profile.
+// An operation arrives as a unary RPC through grpc-go (kv.go), as a unary RPC on the fast path,
+// which needs no goroutine per call (fastpath.go), or in a message on a stream (stream.go). In each
+// case it is validated (validate.go) and becomes a job (job.go), which completes when the replica
+// has applied or rejected it. A follower forwards writes to the leader (forward.go, relay.go).
+// Errors become gRPC statuses that also report whether the write may have been applied (errors.go).
+//
+// # Resource limits
+//
+// A node bounds the memory held by large requests (requestlimit.go) and by responses that clients
+// have not read yet (budget.go). It rejects writes before it runs out of memory or disk space
+// (process.go, diskspace.go).
+//
+// # Profiling
+//
+// All goroutines of a node carry the pprof label "node", so a CPU profile can distinguish several
+// nodes in one process.
 package node

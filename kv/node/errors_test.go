@@ -15,6 +15,7 @@ import (
 
 	"raftlab/internal/testutil"
 	"raftlab/kv"
+	"raftlab/kv/internal/httpapi"
 	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -23,7 +24,7 @@ var testTranslator = errorTranslator{leader: func() *kvv1.NotLeader {
 	return &kvv1.NotLeader{LeaderId: 2, LeaderAddress: "127.0.0.1:2"}
 }}
 
-// errorDetails returns the details of an error. Missing details are zero.
+// errorDetails returns the code and details of a gRPC status. Missing details are zero.
 func errorDetails(err error) (code codes.Code, applied kvv1.Applied, leader *kvv1.NotLeader) {
 	st := status.Convert(err)
 	for _, d := range st.Details() {
@@ -47,7 +48,8 @@ const (
 	lease        = kvv1.Consistency_CONSISTENCY_LEASE
 )
 
-// requireStatus requires an error of a call with this code and outcome. Its message has the text.
+// requireStatus requires err to be a gRPC status with the given code and outcome, whose message
+// contains text.
 func requireStatus(t *testing.T, err error, code codes.Code, applied kvv1.Applied, text string) {
 	t.Helper()
 	require.ErrorContains(t, err, text)
@@ -60,32 +62,122 @@ func TestErrorTranslation(t *testing.T) {
 		err     error
 		code    codes.Code
 		applied kvv1.Applied
-		http    int // whether a client should try again: 429, 503 or 504
+		http    int // 429, 503 and 504 tell the client to retry
 		text    string
 	}{
-		{replica.ErrNotLeader, codes.FailedPrecondition, notApplied, 503, "not the leader"},
-		{replica.ErrOverloaded, codes.ResourceExhausted, notApplied, 429, "overloaded"},
-		{replica.ErrTooLarge, codes.InvalidArgument, notApplied, 400, "entry too large"},
-		{replica.ErrUnknownOutcome, codes.Unavailable, outcomeUnknown, 503, "this node lost leadership or stopped before it learned whether the write was committed"},
-		{replica.ErrStopped, codes.Unavailable, notApplied, 503, "node is stopping"},
-		{replica.ErrNoLeader, codes.Unavailable, notApplied, 503, "no leader"},
-		{replica.ErrBehind, codes.Unavailable, notApplied, 503, "this node is too far behind the leader"},
-		{fmt.Errorf("%w: node 9 is not a member", replica.ErrRejected), codes.FailedPrecondition, notApplied, 400, "rejected: node 9 is not a member"},
-		{fmt.Errorf("%w: may still finish: %w", replica.ErrUnknownOutcome, context.DeadlineExceeded), codes.DeadlineExceeded, outcomeUnknown, 504, "outcome unknown: may still finish: context deadline exceeded"},
-		{context.DeadlineExceeded, codes.DeadlineExceeded, notApplied, 504, "context deadline exceeded"},
-		{context.Canceled, codes.Canceled, notApplied, 499, "context canceled"},
-		{interruptedError(context.DeadlineExceeded, writeMayApply), codes.DeadlineExceeded, outcomeUnknown, 504, "context deadline exceeded: the write was proposed and may still be applied"},
-		{interruptedError(context.Canceled, writeMayApply), codes.Canceled, outcomeUnknown, 499, "context canceled: the write was proposed and may still be applied"},
-		{errPageTokenExpired, codes.FailedPrecondition, notApplied, 400, "page token expired, or belongs to another node"},
-		{errPageTokenInvalid, codes.InvalidArgument, notApplied, 400, "page_token is not one that Scan gave out"},
-		{errPageTokenMismatch, codes.InvalidArgument, notApplied, 400, "page_token was given out for another range"},
-		{invalidf("key is empty"), codes.InvalidArgument, notApplied, 400, "key is empty"},
-		{replica.ErrFull, codes.ResourceExhausted, notApplied, 429, "full"},
-		{sessionErrors[kv.RejectedSessionFull], codes.ResourceExhausted, notApplied, 429, "too many or too large answers that are not acknowledged"},
-		{sessionErrors[kv.RejectedSessionExpired], codes.FailedPrecondition, outcomeUnknown, 400, "the session has ended: it was unused for too long, was closed, or made room for newer ones"},
-		{errNoSession, codes.InvalidArgument, notApplied, 400, "session.session_id is 0, which is no session"},
+		{
+			err:     replica.ErrNotLeader,
+			code:    codes.FailedPrecondition,
+			applied: notApplied,
+			http:    503,
+			text:    "not the leader",
+		},
+		{err: replica.ErrOverloaded, code: codes.ResourceExhausted, applied: notApplied, http: 429, text: "overloaded"},
+		{err: replica.ErrTooLarge, code: codes.InvalidArgument, applied: notApplied, http: 400, text: "entry too large"},
+		{
+			err:     replica.ErrUnknownOutcome,
+			code:    codes.Unavailable,
+			applied: outcomeUnknown,
+			http:    503,
+			text:    "this node lost leadership or stopped before it learned whether the write was committed",
+		},
+		{err: replica.ErrStopped, code: codes.Unavailable, applied: notApplied, http: 503, text: "node is stopping"},
+		{err: replica.ErrNoLeader, code: codes.Unavailable, applied: notApplied, http: 503, text: "no leader"},
+		{
+			err:     replica.ErrBehind,
+			code:    codes.Unavailable,
+			applied: notApplied,
+			http:    503,
+			text:    "this node is too far behind the leader",
+		},
+		{
+			err:     fmt.Errorf("%w: node 9 is not a member", replica.ErrRejected),
+			code:    codes.FailedPrecondition,
+			applied: notApplied,
+			http:    400,
+			text:    "rejected: node 9 is not a member",
+		},
+		{
+			err:     fmt.Errorf("%w: may still finish: %w", replica.ErrUnknownOutcome, context.DeadlineExceeded),
+			code:    codes.DeadlineExceeded,
+			applied: outcomeUnknown,
+			http:    504,
+			text:    "outcome unknown: may still finish: context deadline exceeded",
+		},
+		{
+			err:     context.DeadlineExceeded,
+			code:    codes.DeadlineExceeded,
+			applied: notApplied,
+			http:    504,
+			text:    "context deadline exceeded",
+		},
+		{err: context.Canceled, code: codes.Canceled, applied: notApplied, http: 499, text: "context canceled"},
+		{
+			err:     interruptedError(context.DeadlineExceeded, writeMayApply),
+			code:    codes.DeadlineExceeded,
+			applied: outcomeUnknown,
+			http:    504,
+			text:    "context deadline exceeded: the write was proposed and may still be applied",
+		},
+		{
+			err:     interruptedError(context.Canceled, writeMayApply),
+			code:    codes.Canceled,
+			applied: outcomeUnknown,
+			http:    499,
+			text:    "context canceled: the write was proposed and may still be applied",
+		},
+		{
+			err:     errPageTokenExpired,
+			code:    codes.FailedPrecondition,
+			applied: notApplied,
+			http:    400,
+			text:    "page token expired, or belongs to another node",
+		},
+		{
+			err:     errPageTokenInvalid,
+			code:    codes.InvalidArgument,
+			applied: notApplied,
+			http:    400,
+			text:    "page_token was not issued by Scan",
+		},
+		{
+			err:     errPageTokenMismatch,
+			code:    codes.InvalidArgument,
+			applied: notApplied,
+			http:    400,
+			text:    "page_token was issued for a different range",
+		},
+		{
+			err:     invalidf("key is empty"),
+			code:    codes.InvalidArgument,
+			applied: notApplied,
+			http:    400,
+			text:    "key is empty",
+		},
+		{err: replica.ErrFull, code: codes.ResourceExhausted, applied: notApplied, http: 429, text: "full"},
+		{
+			err:     sessionErrors[kv.RejectedSessionFull],
+			code:    codes.ResourceExhausted,
+			applied: notApplied,
+			http:    429,
+			text:    "the session's unacknowledged responses are too many or too large",
+		},
+		{
+			err:     sessionErrors[kv.RejectedSessionExpired],
+			code:    codes.FailedPrecondition,
+			applied: outcomeUnknown,
+			http:    400,
+			text:    "the session has ended: it expired, was closed, or was evicted by newer sessions",
+		},
+		{
+			err:     errNoSession,
+			code:    codes.InvalidArgument,
+			applied: notApplied,
+			http:    400,
+			text:    "session.session_id is 0, which is not a valid session",
+		},
 		// After an unexpected error, the write may have been applied.
-		{errors.New("surprise"), codes.Internal, outcomeUnknown, 500, "surprise"},
+		{err: errors.New("surprise"), code: codes.Internal, applied: outcomeUnknown, http: 500, text: "surprise"},
 	} {
 		t.Run(test.text, func(t *testing.T) {
 			want := &kvv1.OperationError{Code: uint32(test.code), Message: test.text, Applied: test.applied}
@@ -101,14 +193,16 @@ func TestErrorTranslation(t *testing.T) {
 			_, _, leader := errorDetails(err)
 			testutil.Equal(t, want.GetNotLeader(), leader)
 			w := httptest.NewRecorder()
-			writeError(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", nil), err)
+			httpapi.WriteError(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", nil), err)
 			assert.Equal(t, test.http, w.Code)
 			assert.Contains(t, w.Body.String(), test.applied.String())
 		})
 	}
-	assert.NoError(t, testTranslator.toStatus(nil), "nil does not stay nil")
+	assert.NoError(t, testTranslator.toStatus(nil), "the status for a nil error")
 	leaderless := errorTranslator{leader: func() *kvv1.NotLeader { return &kvv1.NotLeader{} }}
 	for _, err := range []error{replica.ErrNotLeader, replica.ErrNoLeader} {
-		assert.Equal(t, "no leader: a majority of the nodes must run and reach each other, see raftkv cluster status", status.Convert(leaderless.toStatus(err)).Message())
+		assert.Equal(t,
+			"no leader: a quorum of nodes must be running and able to reach each other; see raftkv cluster status",
+			status.Convert(leaderless.toStatus(err)).Message())
 	}
 }

@@ -1,137 +1,194 @@
 package node
 
 import (
-	"bytes"
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"golang.org/x/net/http2"
-	"golang.org/x/net/http2/hpack"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/dial"
+	"raftlab/internal/h2"
+	"raftlab/internal/testutil"
+	"raftlab/kv"
+	"raftlab/kv/internal/listener"
+	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
-	transportv1 "raftlab/proto/raftlab/transport/v1"
+	"raftlab/transport/auth"
 )
 
-// rawClient makes calls frame by frame, so that it can exceed limits that gRPC's clients respect.
-type rawClient struct {
-	*http2.Framer
+// countingService counts the calls that take the fast path.
+type countingService struct {
+	fastPathService
 
-	t  *testing.T
-	id uint32 // of the last stream
+	calls atomic.Int64
 }
 
-func dialRaw(t *testing.T, address string) *rawClient {
+func (c *countingService) Begin(calls []*h2.Call) {
+	c.calls.Add(int64(len(calls)))
+	c.fastPathService.Begin(calls)
+}
+
+// The fast path returns the same responses as grpc-go, to both the grpc-go client and the h2
+// client.
+func TestFastPathMatchesGRPCGo(t *testing.T) {
+	key := []byte("k")
+	large := make([]byte, 192<<10)
+	for name, test := range map[string]struct {
+		req      proto.Message
+		set      func(*fakeReplica)
+		slowPath bool // the call is delegated to grpc-go
+	}{
+		"put":                   {req: &kvv1.PutRequest{Key: key, Value: []byte("v")}},
+		"large put":             {req: &kvv1.PutRequest{Key: key, Value: large}, slowPath: true},
+		"put without key":       {req: &kvv1.PutRequest{}},
+		"put with session ID 0": {req: &kvv1.PutRequest{Key: key, Session: &kvv1.SessionCommand{}}},
+		"put in an unknown session": {
+			req: &kvv1.PutRequest{Key: key, Session: &kvv1.SessionCommand{SessionId: 9, Sequence: 1}},
+		},
+		"get":                  {req: &kvv1.GetRequest{Key: key}},
+		"get of a missing key": {req: &kvv1.GetRequest{Key: []byte("none")}},
+		"large get":            {req: &kvv1.GetRequest{Key: []byte("large")}},
+		"stale get":            {req: &kvv1.GetRequest{Key: key, Consistency: stale}},
+		"lease get":            {req: &kvv1.GetRequest{Key: key, Consistency: lease}},
+		"delete":               {req: &kvv1.DeleteRequest{Key: key}},
+		"swap":                 {req: &kvv1.CompareAndSwapRequest{Key: key, Expect: []byte("old"), Value: []byte("v")}},
+		"mismatch":             {req: &kvv1.CompareAndSwapRequest{Key: []byte("large"), Value: []byte("v")}},
+		"not the leader": {
+			req: &kvv1.PutRequest{Key: key},
+			set: func(f *fakeReplica) {
+				f.failCommand = func(*kv.Command) error { return replica.ErrNotLeader }
+			},
+		},
+		"overloaded": {
+			req: &kvv1.DeleteRequest{Key: key},
+			set: func(f *fakeReplica) {
+				f.admit = func([]replica.Write) error { return fmt.Errorf("%w: 100%%\nfull", replica.ErrOverloaded) }
+			},
+		},
+		"no leader": {
+			req: &kvv1.GetRequest{Key: key},
+			set: func(f *fakeReplica) {
+				f.read = func(replica.ReadWaiter) error { return replica.ErrNoLeader }
+			},
+		},
+		"scan": {req: &kvv1.ScanRequest{}, slowPath: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var responses []string
+			for _, server := range []string{"grpc-go", grpcServerInline} {
+				for _, raw := range []bool{false, true} {
+					s, f := newTestService(t)
+					put(t, s, "k", "old")
+					put(t, s, "large", string(large))
+					if test.set != nil {
+						test.set(f)
+					}
+					service := &countingService{fastPathService: fastPathService{s}}
+					address := serveKV(t, server, service)
+					var client grpc.ClientConnInterface = dialPort(t, address)
+					if raw {
+						c := h2.NewClient(address, nil)
+						defer c.Close() //nolint:errcheck // always nil
+						client = c
+					}
+					method, resp := methodOf(test.req)
+					err := client.Invoke(testutil.Context(t), method, test.req, resp)
+					responses = append(responses, fmt.Sprint(prototext.Format(resp), prototext.Format(status.Convert(err).Proto())))
+					assert.Equal(t, server == grpcServerInline && !test.slowPath, service.calls.Load() == 1, server)
+				}
+			}
+			for _, response := range responses[1:] {
+				assert.Equal(t, strings.ReplaceAll(responses[0], "  ", " "), strings.ReplaceAll(response, "  ", " "))
+			}
+		})
+	}
+}
+
+// methodOf returns the method that takes req, and an empty response of that method.
+func methodOf(req proto.Message) (method string, resp proto.Message) {
+	for method, m := range fastPathMethods {
+		if m.request.ProtoReflect().Descriptor() == req.ProtoReflect().Descriptor() {
+			return method, m.response.ProtoReflect().New().Interface()
+		}
+	}
+	return kvv1.KV_Scan_FullMethodName, &kvv1.ScanResponse{}
+}
+
+func serveKV(t *testing.T, server string, service *countingService) (address string) {
 	t.Helper()
-	c := &rawClient{Framer: dialHTTP2(t, address), t: t, id: 1}
-	c.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
-	return c
+	cfg := validConfig().Effective()
+	cfg.GRPCServer = server
+	lis, err := listener.ListenTCP(t.Context(), "127.0.0.1:0")
+	require.NoError(t, err)
+	g := newClientServer(service.ctx, cfg, nil, service)
+	kvv1.RegisterKVServer(g, service.kvService)
+	go g.Serve(lis) //nolint:errcheck // ends with the server
+	t.Cleanup(g.Stop)
+	return lis.Addr().String()
 }
 
-// callHeaders returns the header fields of a call as names and values.
-func callHeaders(method string, more ...string) []string {
-	return append([]string{
-		":method", "POST", ":scheme", "http", ":path", method, ":authority", "x", "content-type", "application/grpc",
-	}, more...)
-}
-
-// open opens a stream.
-func (c *rawClient) open(headers []string) {
-	var block bytes.Buffer
-	fields := hpack.NewEncoder(&block)
-	for pair := range slices.Chunk(headers, 2) {
-		require.NoError(c.t, fields.WriteField(hpack.HeaderField{Name: pair[0], Value: pair[1], Sensitive: true}))
+// Calls that arrive together are submitted together, but the rejection of one doesn't fail the
+// others.
+func TestRejectedWriteDoesNotFailItsBatch(t *testing.T) {
+	s, f := newTestService(t)
+	var together atomic.Bool
+	f.admit = func(writes []replica.Write) error {
+		if !slices.ContainsFunc(writes, func(w replica.Write) bool { return string(w.Command.Key) == "bad" }) {
+			return nil
+		}
+		together.Store(together.Load() || len(writes) > 1)
+		return replica.ErrFull
 	}
-	c.id += 2
-	require.NoError(c.t, c.WriteHeaders(http2.HeadersFrameParam{
-		StreamID: c.id, BlockFragment: block.Bytes(), EndHeaders: true,
-	}))
-}
-
-// send sends a small message on the last stream.
-func (c *rawClient) send(message []byte, last bool) {
-	prefix := binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message)))
-	require.NoError(c.t, c.WriteData(c.id, last, append(prefix, message...)))
-}
-
-// call makes a call and returns how it ended: by the name of a gRPC code, or of the code of a reset.
-func (c *rawClient) call(headers []string, message []byte) string {
-	c.open(headers)
-	c.send(message, true)
-	for {
-		f, err := c.ReadFrame()
-		require.NoError(c.t, err)
-		if f.Header().StreamID != c.id {
-			continue
-		}
-		if reset, ok := f.(*http2.RSTStreamFrame); ok {
-			return reset.ErrCode.String()
-		}
-		if h, ok := f.(*http2.MetaHeadersFrame); ok && h.StreamEnded() {
-			i := slices.IndexFunc(h.Fields, func(f hpack.HeaderField) bool { return f.Name == "grpc-status" })
-			var code codes.Code
-			require.NoError(c.t, code.UnmarshalJSON([]byte(h.Fields[i].Value)))
-			return code.String()
-		}
+	client := h2.NewClient(serveKV(t, grpcServerInline, &countingService{fastPathService: fastPathService{s}}), nil)
+	defer client.Close() //nolint:errcheck // always nil
+	var clients sync.WaitGroup
+	for i := range 32 {
+		key := []string{"bad", "good"}[min(i, 1)]
+		clients.Go(func() {
+			for last := false; !last; {
+				last = together.Load()
+				_, err := kvv1.NewKVClient(client).Put(t.Context(), &kvv1.PutRequest{Key: []byte(key)})
+				assert.Equal(t, key == "good", err == nil, "%s: %v", key, err)
+			}
+		})
 	}
+	clients.Wait()
 }
 
-// Both ports have the same limits with and without the fast path.
-func TestFastPathEnforcesLimits(t *testing.T) {
-	const maxRequest, maxMessage = 2000, 1000
-	for server, peerFastPath := range map[string]string{"grpc-go": FastPathOff, grpcServerInline: FastPathOn} {
-		m := startCluster(t, 1, func(o *Options) {
-			o.Config.GRPCServer = server
-			o.Config.PeerFastPath = peerFastPath
-			o.Config.MaxRequestSize = maxRequest
-			o.Config.MaxMessageSize = maxMessage
-		})[0]
-		for name, port := range map[string]struct {
-			address, method string
-			limit           int
-		}{
-			"client": {m.Addr(), kvv1.KV_Put_FullMethodName, maxRequest},
-			"peer":   {m.PeerAddr(), transportv1.RaftTransport_Send_FullMethodName, maxMessage},
-		} {
-			t.Run(fmt.Sprintf("server=%s/port=%s", server, name), func(t *testing.T) {
-				c := dialRaw(t, port.address)
-				headers := callHeaders(port.method)
-				served := c.call(headers, nil) // the service rejects an empty request
-				require.NotContains(t, []string{"ResourceExhausted", "FRAME_SIZE_ERROR", "REFUSED_STREAM"}, served)
-
-				unknownFields := bytes.Repeat([]byte{15 << 3, 0}, port.limit/2)
-				assert.Equal(t, served, c.call(headers, unknownFields), "a message at the limit")
-				assert.Equal(t, "ResourceExhausted", c.call(headers, append(unknownFields, 0)))
-
-				padded := callHeaders(port.method, "padding", "")
-				free := maxHeaderBytes - len(strings.Join(padded, "")) - 32*len(padded)/2
-				padded[len(padded)-1] = strings.Repeat("a", free)
-				assert.Equal(t, served, c.call(padded, nil), "headers at the limit")
-				padded[len(padded)-1] += "a"
-				assert.Equal(t, "FRAME_SIZE_ERROR", c.call(padded, nil))
-
-				if name == "client" {
-					put := []byte{1<<3 | 2, 1, 'k'}
-					assert.Equal(t, "Unavailable", c.call(callHeaders(port.method, dial.ClusterHeader, "1"), put))
-					assert.Equal(t, "DeadlineExceeded", c.call(callHeaders(port.method, "grpc-timeout", "0n"), put))
-					_, _, found := m.Store().Get([]byte("k"))
-					assert.False(t, found, "a rejected put was applied")
-				}
-
-				c = dialRaw(t, port.address)
-				for range maxStreams - 1 {
-					c.open(headers)
-				}
-				assert.Equal(t, served, c.call(headers, nil), "the last stream within the limit")
-				c.open(headers)
-				assert.Equal(t, "REFUSED_STREAM", c.call(headers, nil))
-			})
-		}
+// The state of a get whose client has disconnected can be reused for a put.
+func TestAbandonedGet(t *testing.T) {
+	s, f := newTestService(t)
+	var b batch
+	c := newCall(func() {})
+	for _, kind := range []kv.Kind{kv.KindGet, kv.KindPut} {
+		b.add(&c.job, kv.Command{Kind: kind, Key: []byte("k")}, 0)
+		b.submit(f)
 	}
+	r, err := c.takeResult(s)
+	assert.NoError(t, err)
+	assert.False(t, r.Found, "the key existed before the put")
+}
+
+// With TLS, the fast path serves only authenticated clients, and checks the cluster ID.
+func TestFastPathWithTLS(t *testing.T) {
+	dir := t.TempDir()
+	m := startCluster(t, 1, func(o *Options) { withTLS(t, dir)(o); o.Config.GRPCServer = grpcServerInline })[0]
+	client := kvv1.NewKVClient(dialAs(t, dir, auth.Identity{Name: "app"}, m.Addr()))
+	ctx := testutil.Context(t)
+	_, err := client.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
+	assert.NoError(t, err)
+	_, err = client.Put(dial.WithCluster(ctx, "1"), &kvv1.PutRequest{Key: []byte("k")})
+	requireStatus(t, err, codes.Unavailable, notApplied, "is in cluster")
+	_, err = kvv1.NewKVClient(dialPort(t, m.Addr())).Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
+	assert.Error(t, err, "plain text")
 }

@@ -11,25 +11,29 @@ import (
 	"raftlab/transport"
 )
 
-// Faults returns the faults that the settings define for all links.
+// Faults returns the simulated network faults that the link-* settings apply to all peers.
 func (c Config) Faults() transport.Faults {
 	return transport.Faults{
-		Delay: c.LinkDelay, Jitter: c.LinkJitter, Bandwidth: int64(c.LinkBandwidth),
-		Drop: float64(c.LinkDrop), Seed: c.LinkSeed,
+		Delay:     c.LinkDelay,
+		Jitter:    c.LinkJitter,
+		Bandwidth: int64(c.LinkBandwidth),
+		Drop:      float64(c.LinkDrop),
+		Seed:      c.LinkSeed,
 	}
 }
 
-// SetFaults changes the faults of the links from this node to some peers. Without peers, it
-// changes them for all current and future peers.
-func (n *Node) SetFaults(peers []uint64, f transport.Faults) error {
-	if err := n.transport.SetFaults(peers, f); err != nil {
+// SetFaults replaces the simulated faults on the links from this node to the given peers. If peers
+// is empty, it applies to all current and future peers. It fails if the faults are invalid or an ID
+// is not that of a peer.
+func (n *Node) SetFaults(peers []uint64, faults transport.Faults) error {
+	if err := n.transport.SetFaults(peers, faults); err != nil {
 		return err
 	}
-	n.log.Info("faults set", "peers", peers, "faults", f)
+	n.log.Info("set link faults", "peers", peers, "faults", faults)
 	return nil
 }
 
-// SetFaults implements Lab.
+// SetFaults implements labv1.LabServer.
 func (s labService) SetFaults(_ context.Context, req *labv1.SetFaultsRequest) (*labv1.SetFaultsResponse, error) {
 	if err := s.n.SetFaults(req.GetPeerIds(), faultsFromProto(req.GetFaults())); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
@@ -37,18 +41,26 @@ func (s labService) SetFaults(_ context.Context, req *labv1.SetFaultsRequest) (*
 	return &labv1.SetFaultsResponse{}, nil
 }
 
-// FaultsToProto converts faults to a message of the Lab service.
-func FaultsToProto(f transport.Faults) *labv1.Faults {
+// FaultsToProto converts faults to the message that the Lab service's SetFaults method takes.
+func FaultsToProto(faults transport.Faults) *labv1.Faults {
 	return &labv1.Faults{
-		DelayNanos: int64(f.Delay), JitterNanos: int64(f.Jitter), BandwidthBytesPerSecond: f.Bandwidth,
-		Drop: f.Drop, Partition: f.Partition, Seed: f.Seed,
+		DelayNanos:              int64(faults.Delay),
+		JitterNanos:             int64(faults.Jitter),
+		BandwidthBytesPerSecond: faults.Bandwidth,
+		Drop:                    faults.Drop,
+		Partition:               faults.Partition,
+		Seed:                    faults.Seed,
 	}
 }
 
-// faultsFromProto converts a message of the Lab service to faults, which may be invalid.
+// faultsFromProto is the inverse of FaultsToProto. It doesn't validate the result.
 func faultsFromProto(m *labv1.Faults) transport.Faults {
 	return transport.Faults{
-		Delay: time.Duration(m.GetDelayNanos()), Jitter: time.Duration(m.GetJitterNanos()), Bandwidth: m.GetBandwidthBytesPerSecond(),
-		Drop: m.GetDrop(), Partition: m.GetPartition(), Seed: m.GetSeed(),
+		Delay:     time.Duration(m.GetDelayNanos()),
+		Jitter:    time.Duration(m.GetJitterNanos()),
+		Bandwidth: m.GetBandwidthBytesPerSecond(),
+		Drop:      m.GetDrop(),
+		Partition: m.GetPartition(),
+		Seed:      m.GetSeed(),
 	}
 }

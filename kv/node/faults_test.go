@@ -21,7 +21,8 @@ import (
 func TestFaultsProtoRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := transport.Faults{
-			Delay: time.Duration(rapid.Int64Range(0, math.MaxInt64).Draw(t, "delay")), Jitter: time.Duration(rapid.Int64Range(0, math.MaxInt64).Draw(t, "jitter")),
+			Delay:     time.Duration(rapid.Int64Range(0, math.MaxInt64).Draw(t, "delay")),
+			Jitter:    time.Duration(rapid.Int64Range(0, math.MaxInt64).Draw(t, "jitter")),
 			Bandwidth: rapid.Int64Range(0, math.MaxInt64).Draw(t, "rate"), Drop: rapid.Float64Range(0, 1).Draw(t, "drop"),
 			Partition: rapid.Bool().Draw(t, "partition"), Seed: rapid.Uint64().Draw(t, "seed"),
 		}
@@ -29,10 +30,13 @@ func TestFaultsProtoRoundTrip(t *testing.T) {
 	})
 }
 
-// The Lab service changes the faults of a running node. A new peer gets the faults for all
-// peers.
+// The Lab service changes the faults of a running node. Faults that were set for all peers also
+// apply to a peer that is added later.
 func TestLabFaults(t *testing.T) {
-	members := startCluster(t, 2, func(o *Options) { o.Config.DebugAddr, o.Config.LinkSeed = "127.0.0.1:0", 3 })
+	members := startCluster(t, 2, func(o *Options) {
+		o.Config.DebugAddr = "127.0.0.1:0"
+		o.Config.LinkSeed = 3
+	})
 	ctx := testutil.Context(t)
 	lab := dialLab(t, members[0])
 	delays := func(want ...uint64) {
@@ -46,7 +50,8 @@ func TestLabFaults(t *testing.T) {
 		require.Equal(t, want, got)
 	}
 	delays(0)
-	_, err := lab.SetFaults(ctx, &labv1.SetFaultsRequest{Faults: &labv1.Faults{DelayNanos: 2e6, JitterNanos: 1e6, Seed: 9}})
+	_, err := lab.SetFaults(ctx,
+		&labv1.SetFaultsRequest{Faults: &labv1.Faults{DelayNanos: 2e6, JitterNanos: 1e6, Seed: 9}})
 	require.NoError(t, err)
 	delays(2e6)
 	_, err = members[0].kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})

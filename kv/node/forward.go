@@ -21,90 +21,101 @@ import (
 )
 
 const (
-	// leaderWait is how long a request on the client port waits for a leader that it can be forwarded to. This
-	// covers a leadership transfer. During an election, a client does better to try another node.
-	leaderWait = 100 * time.Millisecond
-	// httpLeaderWait is the same for the HTTP port, whose clients rarely retry. It covers an election.
+	// grpcLeaderWait is how long a request on the client port waits for a leader that it can be
+	// forwarded to. It is long enough for a leadership transfer. During an election, the client is
+	// better off trying another node.
+	grpcLeaderWait = 100 * time.Millisecond
+	// httpLeaderWait is the equivalent for the HTTP port. It is long enough for an election, because
+	// HTTP clients rarely retry.
 	httpLeaderWait = 5 * time.Second
-	// forwardPause is the pause between two attempts to forward a request.
-	forwardPause = 5 * time.Millisecond
+	// forwardRetryInterval is the delay between attempts to forward a request.
+	forwardRetryInterval = 5 * time.Millisecond
 
-	// forwardOverhead approximates the bytes that a forwarded RPC needs besides its request.
+	// forwardOverhead is the approximate memory in bytes of a forwarded RPC, excluding its request.
 	forwardOverhead = 32 << 10
 )
 
-// forwardCounters count the requests that a node passes on to another.
+// forwardCounters holds the forwarder's metrics.
 type forwardCounters struct {
-	Forwarded uint64 `counter:"forwarded_requests" usage:"RPCs and stream messages that this node forwarded to another"`
+	Forwarded uint64 `counter:"forwarded_requests" usage:"number of RPCs and stream messages forwarded to another node"`
 }
 
-// forwarder sends requests that this node can't serve to the node that can, usually the leader. It guarantees:
+// forwarder sends requests that this node can't serve to a node that can, usually the leader. It
+// guarantees the following:
 //
-//   - A request makes one hop at most, because a node never forwards a request with dial.NoForwardHeader.
-//   - A request is sent again only if it certainly wasn't applied. Otherwise its outcome is unknown.
-//   - The client's deadline and cancellation reach the other node.
-//   - The other node grants the request no right that the client lacks.
-//   - Unary requests in flight are limited by admission-bytes, and the messages of a stream by flow control.
-//   - A client that doesn't read its responses holds up no other client.
+//   - A request makes at most one hop, because forwarded requests carry dial.NoForwardHeader.
+//   - A request is retried only if it certainly wasn't applied. Otherwise its outcome is unknown.
+//   - The client's deadline and cancellation propagate to the other node.
+//   - Forwarding gives a request no privileges that its client lacks.
+//   - Unary requests in flight are limited by admission-bytes, and stream messages by flow control.
+//   - A client that doesn't read its responses blocks no other client.
 //
-// It is safe for concurrent use. A nil forwarder forwards nothing.
+// A forwarder is safe for concurrent use. A nil forwarder forwards nothing.
 type forwarder struct {
 	n *Node
-	// receiving is a semaphore for reading responses, whose size gRPC reveals only afterward.
-	receiving chan struct{}
+	// receiveSlots is a semaphore that limits how many potentially large responses are read at once.
+	// gRPC reveals the size of a response only after reading all of it.
+	receiveSlots chan struct{}
 
 	mu            sync.Mutex
-	conns         map[route][]*forwardConn // nil after close
-	inFlightBytes int64                    // of the unary RPCs in flight
+	conns         map[connKey][]*forwardConn // nil after close
+	inFlightBytes int64                      // memory of the unary RPCs in flight
 	counters      forwardCounters
-	// reign is canceled shortly after the current leader has lost its leadership, as far as this node knows.
-	reign       context.Context
-	endReign    context.CancelFunc
-	gracePeriod time.Duration // between a change of the leader and the end of reign
+	// leaderCtx is canceled gracePeriod after this node learns that the current leader has lost its
+	// leadership.
+	leaderCtx       context.Context
+	cancelLeaderCtx context.CancelFunc
+	gracePeriod     time.Duration
 }
 
 func newForwarder(n *Node) *forwarder {
-	f := &forwarder{n: n, conns: map[route][]*forwardConn{}}
-	f.gracePeriod = n.cfg.Tick * time.Duration(n.cfg.ElectionTicks)
-	f.receiving = make(chan struct{}, max(1, n.cfg.memoryLimit()/16/int64(n.cfg.MaxRequestSize)))
-	f.beginReign()
+	f := &forwarder{
+		n:            n,
+		receiveSlots: make(chan struct{}, max(1, n.cfg.memoryLimit()/16/int64(n.cfg.MaxRequestSize))),
+		conns:        map[connKey][]*forwardConn{},
+		gracePeriod:  n.cfg.electionTimeout(),
+	}
+	f.resetLeaderCtx()
 	return f
 }
 
-func (f *forwarder) beginReign() {
-	f.reign, f.endReign = context.WithCancel(context.Background()) //nolint:gosec // leaderChanged cancels it
+func (f *forwarder) resetLeaderCtx() {
+	f.leaderCtx, f.cancelLeaderCtx = context.WithCancel(context.Background()) //nolint:gosec // see onLeaderChange
 }
 
-// leaderChanged gives the former leader one election timeout to report the outcomes of the writes that were
-// forwarded to it. A leader that is frozen or partitioned would otherwise hold them until their deadlines.
-func (f *forwarder) leaderChanged() {
+// onLeaderChange gives the previous leader one election timeout to report the outcome of the writes
+// that were forwarded to it, and then cancels them. A leader that is frozen or partitioned would
+// otherwise hold them until their deadlines.
+func (f *forwarder) onLeaderChange() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	time.AfterFunc(f.gracePeriod, f.endReign)
-	f.beginReign()
+	time.AfterFunc(f.gracePeriod, f.cancelLeaderCtx)
+	f.resetLeaderCtx()
 }
 
-// duringReign returns a context that also ends shortly after the next change of the leader.
-func (f *forwarder) duringReign(ctx context.Context) (context.Context, context.CancelFunc) {
+// withLeaderCancel returns a copy of ctx that is also canceled shortly after the next leader
+// change.
+func (f *forwarder) withLeaderCancel(ctx context.Context) (context.Context, context.CancelFunc) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
-	stop := context.AfterFunc(f.reign, cancel)
+	stop := context.AfterFunc(f.leaderCtx, cancel)
 	return ctx, func() {
 		stop()
 		cancel()
 	}
 }
 
-// close closes all connections, which ends the RPCs in flight.
+// close closes all connections, which aborts the RPCs in flight.
 func (f *forwarder) close() {
 	f.mu.Lock()
 	all := f.conns
 	f.conns = nil
 	f.mu.Unlock()
-	for _, links := range all {
-		for _, l := range links {
-			_ = l.conn.Close() // fails only if it is already closed
+
+	for _, conns := range all {
+		for _, conn := range conns {
+			_ = conn.Close() // fails only if it is already closed
 		}
 	}
 }
@@ -115,103 +126,111 @@ func (f *forwarder) stats() forwardCounters {
 	return f.counters
 }
 
-func (f *forwarder) count() {
+func (f *forwarder) countRequest() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.counters.Forwarded++
 }
 
-// otherLeader returns the leader if one is known and it isn't this node, and otherwise nil.
+// otherLeader returns the leader, or nil if the leader is unknown or is this node.
 func (f *forwarder) otherLeader() *kvv1.NotLeader {
-	if f == nil || f.n.replica.Leader() == f.n.ID() {
+	if f == nil || f.n.isLeader() {
 		return nil
 	}
-	leader := f.n.notLeader()
+	leader := f.n.leaderHint()
 	if leader.GetLeaderId() == f.n.ID() || leader.GetLeaderAddress() == "" {
 		return nil
 	}
 	return leader
 }
 
-// permits reports whether the request of a context may be forwarded.
-func (f *forwarder) permits(ctx context.Context) bool {
-	return f != nil && f.n.clusterID() != 0 && len(metadata.ValueFromIncomingContext(ctx, dial.NoForwardHeader)) == 0
+// canForward reports whether the request that ctx belongs to may be forwarded.
+func (f *forwarder) canForward(ctx context.Context) bool {
+	if f == nil || f.n.clusterID() == 0 {
+		return false
+	}
+	return len(metadata.ValueFromIncomingContext(ctx, dial.NoForwardHeader)) == 0
 }
 
-// takesOver reports whether a request that failed on this node with err should be forwarded to the leader.
-func (f *forwarder) takesOver(ctx context.Context, err error) bool {
-	return rejectedByFollower(err) && f.permits(ctx)
+// shouldForward reports whether a request that failed locally with err should go to the leader.
+func (f *forwarder) shouldForward(ctx context.Context, err error) bool {
+	return isNotLeaderRejection(err) && f.canForward(ctx)
 }
 
-// rejectedByFollower reports whether a request certainly wasn't applied, and only because the node doesn't lead.
-func rejectedByFollower(err error) bool {
+// isNotLeaderRejection reports whether err means that a request certainly wasn't applied, and only
+// because the node isn't the leader.
+func isNotLeaderRejection(err error) bool {
 	return errors.Is(err, replica.ErrNotLeader) && !errors.Is(err, replica.ErrUnknownOutcome)
 }
 
-// forwarded is a unary request on its way to another node.
-type forwarded struct {
+// forwardedCall is a unary RPC to be forwarded to another node.
+type forwardedCall struct {
 	method    string
 	req, resp proto.Message
-	// local serves the request on this node and fills in resp. It is called if this node becomes the leader.
-	local func() error
-	// changesLeader is set for requests that may outlast the leader's reign because they end it.
-	changesLeader bool
+	// serveLocally serves the request on this node and fills in resp. It is called if this node
+	// becomes the leader in the meantime.
+	serveLocally func() error
+	// mayChangeLeader marks a request that can itself cause a leader change, and therefore must not be
+	// canceled by one.
+	mayChangeLeader bool
 }
 
-// toLeader forwards a request to the leader, fills in the response and names the leader in it. It waits for up to
-// patience for a leader that accepts the request.
-func (f *forwarder) toLeader(ctx context.Context, r forwarded, patience time.Duration) error {
-	giveUp := time.Now().Add(patience)
+// forwardToLeader forwards a call to the leader, fills in the response and sets its leader field.
+// It retries for up to maxWait until a leader accepts the request.
+func (f *forwarder) forwardToLeader(ctx context.Context, call forwardedCall, maxWait time.Duration) error {
+	retryUntil := time.Now().Add(maxWait)
 	for {
-		err := f.tryLeader(ctx, r)
-		if !rejectedByFollower(err) || time.Now().After(giveUp) {
+		err := f.tryLeader(ctx, call)
+		if !isNotLeaderRejection(err) || time.Now().After(retryUntil) {
 			return err
 		}
-		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < 2*forwardPause {
-			return err // it explains more than a timeout would
+		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < 2*forwardRetryInterval {
+			return err // more informative than the timeout that would follow
 		}
-		if timer.Sleep(ctx, forwardPause) != nil || f.n.life.Err() != nil {
+		if timer.Sleep(ctx, forwardRetryInterval) != nil || f.n.ctx.Err() != nil {
 			return err
 		}
 	}
 }
 
-// tryLeader makes one attempt. It returns replica.ErrNotLeader if another attempt is safe and may help.
-func (f *forwarder) tryLeader(ctx context.Context, r forwarded) error {
-	if f.n.replica.Leader() == f.n.ID() {
-		return r.local()
+// tryLeader makes one attempt to forward a call. The error matches replica.ErrNotLeader if a retry
+// is safe and may succeed.
+func (f *forwarder) tryLeader(ctx context.Context, call forwardedCall) error {
+	if f.n.isLeader() {
+		return call.serveLocally()
 	}
-	attempt := ctx
-	if !r.changesLeader {
+	attemptCtx := ctx
+	if !call.mayChangeLeader {
 		var cancel context.CancelFunc
-		attempt, cancel = f.duringReign(ctx)
+		attemptCtx, cancel = f.withLeaderCancel(ctx)
 		defer cancel()
 	}
 	leader := f.otherLeader()
 	if leader == nil {
 		return replica.ErrNotLeader
 	}
-	sent, err := f.invoke(attempt, leader.GetLeaderId(), leader.GetLeaderAddress(), r)
+
+	sent, err := f.invoke(attemptCtx, leader.GetLeaderId(), leader.GetLeaderAddress(), call)
 	switch {
 	case err == nil:
-		resp := r.resp.ProtoReflect()
+		resp := call.resp.ProtoReflect()
 		resp.Set(resp.Descriptor().Fields().ByName("leader"), protoreflect.ValueOfMessage(leader.ProtoReflect()))
 		return nil
 	case sent:
-		return forwardingError(ctx, leader.GetLeaderId(), err)
+		return translateForwardError(ctx, leader.GetLeaderId(), err)
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.Is(err, replica.ErrOverloaded):
 		return err
 	}
-	return fmt.Errorf("%w, and can't forward to it: %s", replica.ErrNotLeader, dial.DescribeError(err))
+	return fmt.Errorf("%w, and forwarding to the leader failed: %s", replica.ErrNotLeader, dial.DescribeError(err))
 }
 
-// forwardingError converts the error of an RPC that may have reached a node. Only that node can tell that the
-// request wasn't applied.
-func forwardingError(ctx context.Context, node uint64, err error) error {
+// translateForwardError converts the error of a forwarded RPC that may have reached the other node.
+// The outcome is unknown unless that node itself reported one.
+func translateForwardError(ctx context.Context, nodeID uint64, err error) error {
 	st := status.Convert(err)
-	e := &clientError{code: st.Code(), text: st.Message()}
+	e := &clientError{code: st.Code(), message: st.Message()}
 	notLeader := false
 	for _, detail := range st.Details() {
 		switch detail := detail.(type) {
@@ -223,53 +242,59 @@ func forwardingError(ctx context.Context, node uint64, err error) error {
 			notLeader = true
 		}
 	}
+
+	retryable := e.applied == kvv1.Applied_APPLIED_NO && (notLeader || e.code == codes.Unavailable)
 	switch {
-	case e.applied == kvv1.Applied_APPLIED_NO && (notLeader || e.code == codes.Unavailable):
-		return fmt.Errorf("%w, and node %d rejected the forwarded request: %s", replica.ErrNotLeader, node, e.text)
+	case retryable:
+		return fmt.Errorf("%w, and node %d rejected the forwarded request: %s", replica.ErrNotLeader, nodeID, e.message)
 	case e.applied != kvv1.Applied_APPLIED_UNSPECIFIED:
 		return e
 	case ctx.Err() != nil:
-		note := fmt.Sprintf("the request was forwarded to node %d and may still be applied", node)
-		return interruptedError(ctx.Err(), note)
-	case e.code == codes.Canceled: // by duringReign or close
+		explanation := fmt.Sprintf("the request was forwarded to node %d and may still be applied", nodeID)
+		return interruptedError(ctx.Err(), explanation)
+	case e.code == codes.Canceled: // by withLeaderCancel or close
 		e.code = codes.Unavailable
-		e.text = "the leader changed, or this node stopped"
+		e.message = "the leader changed, or this node stopped"
 	}
 	e.applied = kvv1.Applied_APPLIED_UNKNOWN
-	e.text = fmt.Sprintf("the request was forwarded to node %d, which didn't respond: %s", node, e.text)
+	e.message = fmt.Sprintf("the request was forwarded to node %d, which didn't respond: %s", nodeID, e.message)
 	return e
 }
 
-// invoke makes a unary RPC. If sent is false, no part of the request has left this node.
-func (f *forwarder) invoke(ctx context.Context, node uint64, address string, r forwarded) (sent bool, err error) {
-	release, err := f.admit(proto.Size(r.req))
+// invoke makes a unary RPC to another node. If sent is false, no part of the request has left this
+// node.
+func (f *forwarder) invoke(
+	ctx context.Context, nodeID uint64, address string, call forwardedCall,
+) (sent bool, err error) {
+	release, err := f.admit(proto.Size(call.req))
 	if err != nil {
 		return false, err
 	}
 	defer release()
-	rpc, err := f.open(ctx, node, address, &grpc.StreamDesc{}, r.method)
+	rpc, err := f.startRPC(ctx, nodeID, address, &grpc.StreamDesc{}, call.method)
 	if err != nil {
 		return false, err
 	}
 	defer rpc.release()
-	f.count()
-	if err := rpc.SendMsg(r.req); err != nil {
+
+	f.countRequest()
+	if err := rpc.SendMsg(call.req); err != nil {
 		return true, err
 	}
-	if mayReturnValues(r.req) {
-		_, _ = rpc.Header() // waits until the response begins; RecvMsg reports any error
+	if mayHaveLargeResponse(call.req) {
+		// Don't occupy a slot until the response begins. RecvMsg reports any error.
+		_, _ = rpc.Header()
 		select {
-		case f.receiving <- struct{}{}:
-			defer func() { <-f.receiving }()
+		case f.receiveSlots <- struct{}{}:
+			defer func() { <-f.receiveSlots }()
 		case <-ctx.Done():
 			return true, status.FromContextError(ctx.Err()).Err()
 		}
 	}
-	return true, rpc.RecvMsg(r.resp)
+	return true, rpc.RecvMsg(call.resp)
 }
 
-// mayReturnValues reports whether the response to a request can be large.
-func mayReturnValues(req proto.Message) bool {
+func mayHaveLargeResponse(req proto.Message) bool {
 	switch req.(type) {
 	case *kvv1.CompareAndSwapRequest, *kvv1.BatchRequest, *kvv1.ScanRequest:
 		return true
@@ -277,13 +302,14 @@ func mayReturnValues(req proto.Message) bool {
 	return false
 }
 
-// admit counts a unary request of this many bytes against admission-bytes, until the caller calls release.
+// admit counts a unary request of size bytes against admission-bytes until the caller calls
+// release. The only request in flight is always admitted.
 func (f *forwarder) admit(size int) (release func(), err error) {
 	cost := int64(forwardOverhead + size)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if limit := int64(f.n.cfg.AdmissionBytes); f.inFlightBytes > 0 && f.inFlightBytes+cost > limit {
-		return nil, fmt.Errorf("%w: forwarded requests of %d bytes are in flight, and admission-bytes is %d: "+
+		return nil, fmt.Errorf("%w: %d bytes of forwarded requests are in flight, and the limit is admission-bytes=%d: "+
 			"send fewer at a time, or send them to the leader", replica.ErrOverloaded, f.inFlightBytes, limit)
 	}
 	f.inFlightBytes += cost
@@ -294,9 +320,10 @@ func (f *forwarder) admit(size int) (release func(), err error) {
 	}, nil
 }
 
-// forwardedValues returns the maximum number of bytes of values that a response brings from another node.
-func (n *Node) forwardedValues() int64 {
-	if n.leadsSince.Load() != nil {
+// maxForwardedBytes returns the maximum total size of the values that a response may bring from
+// another node. It is 0 on the leader, which forwards no writes.
+func (n *Node) maxForwardedBytes() int64 {
+	if n.leaderSince.Load() != nil {
 		return 0
 	}
 	return int64(n.cfg.MaxRequestSize)

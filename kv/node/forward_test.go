@@ -34,7 +34,8 @@ func forBothServers(t *testing.T, test func(t *testing.T, server string)) {
 	}
 }
 
-// startWithLearner starts a single voter, which stays the leader on any machine, and a learner that knows it.
+// startWithLearner starts a single voter, which stays the leader even on a slow machine, and a
+// learner that knows it.
 func startWithLearner(t *testing.T, set func(*Options)) (leader, learner *testNode) {
 	t.Helper()
 	leader = startCluster(t, 1, set)[0]
@@ -44,7 +45,7 @@ func startWithLearner(t *testing.T, set func(*Options)) (leader, learner *testNo
 func addLearner(t *testing.T, leader *testNode, id uint64, set func(*Options)) *testNode {
 	t.Helper()
 	learner := startNode(t, id, func(o *Options) {
-		o.Config.ElectionTicks = 1200 // it forgets a silent leader only after minutes
+		o.Config.ElectionTicks = 1200 // so that it remembers a silent leader for minutes
 		set(o)
 	})
 	_, err := leader.cluster.AddLearner(testutil.Context(t), &clusterv1.AddLearnerRequest{Id: id, Address: learner.Addr()})
@@ -53,12 +54,13 @@ func addLearner(t *testing.T, leader *testNode, id uint64, set func(*Options)) *
 	return learner
 }
 
-// crashAll stops nodes at once. Otherwise the last one would try to transfer its leadership for an election timeout.
+// crashAll stops nodes immediately. In a graceful stop, the last one would spend an election
+// timeout trying to transfer its leadership.
 func crashAll(members ...*testNode) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	for _, m := range members {
-		_ = m.Stop(ctx) // the cleanup of start checks the error
+		_ = m.Stop(ctx) // the cleanup of startNode checks the error
 	}
 }
 
@@ -74,7 +76,8 @@ func TestEveryMethodIsForwarded(t *testing.T) {
 			o.Config.ElectionTicks = 1200 // the transfer must not time out on a slow machine
 		})
 		defer crashAll(leader, m)
-		ctx, key := testutil.Context(t), []byte("k")
+		ctx := testutil.Context(t)
+		key := []byte("k")
 		want := &kvv1.NotLeader{LeaderId: leader.ID(), LeaderAddress: leader.Addr()}
 		namesLeader := func(resp interface{ GetLeader() *kvv1.NotLeader }, err error) {
 			t.Helper()
@@ -131,7 +134,8 @@ func TestEveryMethodIsForwarded(t *testing.T) {
 	})
 }
 
-// A stock client behind a round-robin balancer writes, and reads all pages of a scan.
+// A stock gRPC client behind a round-robin load balancer can write, and can read all pages of a
+// scan.
 func TestBehindLoadBalancer(t *testing.T) {
 	set := func(*Options) {}
 	leader, second := startWithLearner(t, set)
@@ -154,7 +158,7 @@ func TestBehindLoadBalancer(t *testing.T) {
 	}
 }
 
-// The writes of a stream keep their order on their way through another node, and all get a response.
+// The writes on a stream stay in order when they are forwarded, and each gets a response.
 func TestForwardedStreamKeepsItsOrder(t *testing.T) {
 	leader, m := startWithLearner(t, func(*Options) {})
 	stream, err := m.kv.Stream(testutil.Context(t))
@@ -175,14 +179,14 @@ func TestForwardedStreamKeepsItsOrder(t *testing.T) {
 	}
 	_, err = stream.Recv()
 	assert.ErrorIs(t, err, io.EOF)
-	testutil.Eventually(t, "the client's link is closed", func() bool {
+	testutil.Eventually(t, "the client's dedicated connection is closed", func() bool {
 		m.forwarder.mu.Lock()
 		defer m.forwarder.mu.Unlock()
 		return len(m.forwarder.conns) == 0
 	})
 }
 
-// One stream works on while its node becomes the leader and then a follower again.
+// A stream keeps working while its node becomes the leader and then a follower again.
 func TestForwardedStreamFollowsTheLeader(t *testing.T) {
 	members := startCluster(t, 2, func(o *Options) { o.Config.ElectionTicks = 1200 })
 	defer crashAll(members...)
@@ -213,9 +217,9 @@ func requireNothingInFlight(t *testing.T, m *testNode) {
 	})
 }
 
-// fakeLeader takes the place of the leader's client port for a learner.
+// fakeLeader replaces the leader's client port for the requests that a learner forwards.
 type fakeLeader struct {
-	received chan context.Context // of each RPC, once its first message has arrived
+	received chan context.Context // the context of each RPC, once its first message has arrived
 	outcome  chan error           // ends an RPC
 	down     atomic.Bool          // rejects connections
 }
@@ -250,7 +254,8 @@ func startWithFakeLeader(t *testing.T, set func(*Config)) (*fakeLeader, *testNod
 	return fake, m
 }
 
-// putAsync makes a put by a unary RPC or on a stream, and returns the channel of its error.
+// putAsync starts a put, as a unary RPC or on a stream, and returns a channel that receives its
+// error.
 func putAsync(ctx context.Context, m *testNode, onStream bool) <-chan error {
 	put := func() error {
 		if !onStream {
@@ -273,8 +278,8 @@ func putAsync(ctx context.Context, m *testNode, onStream bool) <-chan error {
 	return result
 }
 
-// A forwarded write carries the client's deadline and cancellation, and can't be forwarded again. If its fate is
-// unknown, the client is told so, and the write isn't sent twice.
+// A forwarded write carries the client's deadline and cancellation, and can't be forwarded again.
+// If its outcome is unknown, the client is told so, and the write isn't retried.
 func TestForwardedWriteWithoutResponse(t *testing.T) {
 	forBothServers(t, func(t *testing.T, server string) {
 		fake, m := startWithFakeLeader(t, func(c *Config) { c.GRPCServer = server })
@@ -296,7 +301,7 @@ func TestForwardedWriteWithoutResponse(t *testing.T) {
 
 			result = putAsync(ctx, m, onStream)
 			<-fake.received
-			m.onLeaderChange(0) // the former leader stays silent
+			m.onLeaderChange(0) // the previous leader never responds
 			requireStatus(t, <-result, codes.Unavailable, outcomeUnknown, "forwarded to node 1")
 
 			abandoned, cancel := context.WithCancel(context.Background())
@@ -312,7 +317,7 @@ func TestForwardedWriteWithoutResponse(t *testing.T) {
 	})
 }
 
-// A write that hasn't left the node is rejected as not applied, with the leader's address.
+// A write that hasn't left the node is rejected as not applied, and the error names the leader.
 func TestWritesThatAreNotForwarded(t *testing.T) {
 	forBothServers(t, func(t *testing.T, server string) {
 		fake, m := startWithFakeLeader(t, func(c *Config) { c.GRPCServer = server })
@@ -334,10 +339,10 @@ func TestWritesThatAreNotForwarded(t *testing.T) {
 
 // Forwarded writes in flight are limited by admission-bytes.
 func TestForwardingIsBounded(t *testing.T) {
-	const room = 3
-	fake, m := startWithFakeLeader(t, func(c *Config) { c.AdmissionBytes = room*forwardOverhead + 100 })
+	const capacity = 3
+	fake, m := startWithFakeLeader(t, func(c *Config) { c.AdmissionBytes = capacity*forwardOverhead + 100 })
 	ctx := testutil.Context(t)
-	for range room {
+	for range capacity {
 		putAsync(ctx, m, false)
 		<-fake.received
 	}
@@ -354,8 +359,8 @@ func TestIdleStreamsDoNotCountAgainstAdmission(t *testing.T) {
 	assert.NoError(t, <-putAsync(ctx, m, false))
 }
 
-// requestWithoutReading opens streams on one connection, and on each sends swaps that return the value of "k".
-// The version of "count" tells how many were applied.
+// requestWithoutReading opens streams on one connection and sends compare-and-swaps on each that
+// return the value of "k". The version of the key "count" shows how many were applied.
 func requestWithoutReading(t *testing.T, m *testNode, streams, swaps int) {
 	t.Helper()
 	operations := []*kvv1.Operation{op(1, opSwap, "k", ""), op(2, opPut, "count", "")}
@@ -370,7 +375,7 @@ func requestWithoutReading(t *testing.T, m *testNode, streams, swaps int) {
 	}
 }
 
-// watchedConn reports the end of a connection.
+// watchedConn records that it has been closed.
 type watchedConn struct {
 	net.Conn
 
@@ -382,8 +387,8 @@ func (c watchedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// The leader closes the connection that carries the stream of a client that doesn't read. The forwarded writes of other
-// clients must not be on it.
+// The leader closes the connection that carries the stream of a client that doesn't read. The
+// forwarded writes of other clients must not share that connection.
 func TestStalledStreamHarmsNoOtherClient(t *testing.T) {
 	var stalled, othersClosed, stalledClosed atomic.Bool
 	leader := startCluster(t, 1, func(o *Options) { o.Config.MemoryLimit = 64 << 20 })[0]
@@ -411,7 +416,8 @@ func TestStalledStreamHarmsNoOtherClient(t *testing.T) {
 	assert.False(t, othersClosed.Load())
 }
 
-// A follower stops fetching responses for a client that doesn't read them, however many streams that client has.
+// A follower stops fetching responses for a client that doesn't read them, however many streams
+// that client has.
 func TestUnreadForwardedResponses(t *testing.T) {
 	const valueSize, streams = 3 << 20, 40
 	leader, m := startWithLearner(t, func(o *Options) { o.Config.MemoryLimit = 64 << 20 })
@@ -432,10 +438,12 @@ func TestUnreadForwardedResponses(t *testing.T) {
 		got, _ := leader.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k")})
 		return len(got.GetValue()) == valueSize
 	})
-	testutil.Eventually(t, "little of 120 MiB is in memory", func() bool { return testutil.LiveHeap()-before < 60<<20 })
+	testutil.Eventually(t, "less than half of the 120 MiB is in memory", func() bool {
+		return testutil.LiveHeap()-before < 60<<20
+	})
 }
 
-// Forwarding gives a client no right that the leader would deny it, and a node none either.
+// Forwarding gives neither a client nor a node any privilege that the leader would deny it.
 func TestForwardingGrantsNoRights(t *testing.T) {
 	forBothServers(t, func(t *testing.T, server string) {
 		dir := t.TempDir()
@@ -453,7 +461,8 @@ func TestForwardingGrantsNoRights(t *testing.T) {
 		}
 		for _, onStream := range []bool{false, true} {
 			require.NoError(t, <-putAsync(ctx, as(clientIdentity), onStream))
-			requireStatus(t, <-putAsync(ctx, as(anonymousIdentity), onStream), codes.FailedPrecondition, notApplied, "not the leader")
+			requireStatus(t, <-putAsync(ctx, as(anonymousIdentity), onStream), codes.FailedPrecondition, notApplied,
+				"not the leader")
 		}
 		remove := &clusterv1.RemoveNodeRequest{Id: 2}
 		_, err := as(clientIdentity).cluster.RemoveNode(ctx, remove)

@@ -11,122 +11,25 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// consensus is the part of a replica that the services use.
+// consensus is the part of the replica that the KV service uses.
 type consensus interface {
 	Submit([]replica.Write) error
 	Read(replica.ReadWaiter) error
-	ReadUnderLease(replica.ReadWaiter) (now bool, err error)
+	ReadUnderLease(replica.ReadWaiter) (ready bool, err error)
 }
 
-// job is an operation on its way through the replica.
+// job tracks one operation while the replica processes it. A write is done when it has been applied
+// or rejected. A read is done when it has passed its read barrier, which means that the store is
+// recent enough for the requested consistency; the caller then reads the key itself.
 type job struct {
-	done  func(kv.Result, error) // runs once, on any goroutine, and must not block
-	key   []byte                 // of a get: see kvService.get
-	next  *job                   // another read that waits for the same barrier
-	lease bool                   // it is a lease read
+	done func(kv.Result, error) // called once, on any goroutine; must not block
 
-	swapKey []byte     // of a compare-and-swap, until holdValue
-	held    *swapValue // see holdValue
-}
+	readKey     []byte // the key of a get, which is read once the job is done
+	isLeaseRead bool
+	nextRead    *job // the next read that waits for the same barrier
 
-// batch has jobs that came together. All operations of clients take this way.
-type batch struct {
-	writes               []replica.Write // share a proposal
-	linearizable, leased *job            // reads, which share a barrier
-}
-
-// operation adds an operation. If it is not valid, it is done.
-func (b *batch) operation(j *job, op *kvv1.Operation) {
-	command, err := sessionCommand(op)
-	if err != nil {
-		j.done(kv.Result{}, err)
-		return
-	}
-	b.add(j, command, op.GetConsistency())
-}
-
-// add adds a command. A get without a key stands for other reads.
-func (b *batch) add(j *job, command kv.Command, c kvv1.Consistency) {
-	if command.Kind != kv.KindGet {
-		j.key = nil
-		j.lease = false
-		if command.Kind == kv.KindCompareAndSwap {
-			j.swapKey = command.Key
-		}
-		b.writes = append(b.writes, replica.Write{Command: command, Waiter: j})
-		return
-	}
-	j.key = command.Key
-	j.lease = c == kvv1.Consistency_CONSISTENCY_LEASE
-	switch c {
-	case kvv1.Consistency_CONSISTENCY_STALE:
-		j.done(kv.Result{}, nil)
-	case kvv1.Consistency_CONSISTENCY_LEASE:
-		j.next, b.leased = b.leased, j
-	case kvv1.Consistency_CONSISTENCY_UNSPECIFIED, kvv1.Consistency_CONSISTENCY_LINEARIZABLE:
-		j.next, b.linearizable = b.linearizable, j
-	}
-}
-
-// submit passes all jobs to the replica, and empties the batch.
-func (b *batch) submit(r consensus) {
-	if len(b.writes) > 0 {
-		submit(r, b.writes)
-		clear(b.writes)
-	}
-	if j := b.linearizable; j != nil {
-		if err := r.Read(j); err != nil {
-			j.Ready(err)
-		}
-	}
-	if j := b.leased; j != nil {
-		now, err := r.ReadUnderLease(j)
-		if errors.Is(err, replica.ErrNotLeader) { // ReadIndex gives the same guarantee on any node
-			err = r.Read(j)
-		}
-		if now || err != nil {
-			j.Ready(err)
-		}
-	}
-	*b = batch{writes: b.writes[:0]}
-}
-
-// submit submits writes together. If they are refused, each is submitted alone, in order: one may be too large,
-// and a full node still takes deletes. Other reasons hold for all that follow.
-func submit(r consensus, writes []replica.Write) {
-	err := r.Submit(writes)
-	if err == nil {
-		return
-	}
-	for i, alone := 0, len(writes) > 1; i < len(writes); i++ {
-		if alone {
-			err = r.Submit(writes[i : i+1])
-			alone = err == nil || errors.Is(err, replica.ErrTooLarge) || errors.Is(err, replica.ErrFull)
-		}
-		if err != nil {
-			writes[i].Waiter.Done(0, kv.Result{}, err)
-		}
-	}
-}
-
-// holdValue moves a large value from the result of a compare-and-swap into swaps. That is for results that have no room
-// yet. life returns a context that ends when nobody wants the response any more.
-func (j *job) holdValue(swaps *swapValueCache, r *kv.Result, life interface{ Context() context.Context }) {
-	if len(r.Value) > maxCopiedValueSize && j.swapKey != nil {
-		j.held = swaps.hold(life.Context(), j.swapKey, r)
-	}
-	j.swapKey = nil
-}
-
-// valueSize returns the size in bytes of the value that is still to be added to the result of a finished job.
-func (j *job) valueSize(store *kv.Store) int64 {
-	switch {
-	case j.held != nil:
-		return j.held.size
-	case j.key != nil:
-		return int64(store.ValueSize(j.key))
-	}
-	return 0
+	swapKey   []byte     // the key of a compare-and-swap, until holdValue is called
+	heldValue *swapValue // set by holdValue
 }
 
 // Done implements replica.Waiter.
@@ -137,27 +40,128 @@ func (j *job) Done(_ int, result kv.Result, err error) {
 	j.done(result, err)
 }
 
-// Ready implements replica.ReadWaiter, for all reads with the same barrier.
+// Ready implements replica.ReadWaiter. It completes all reads that share j's barrier.
 func (j *job) Ready(err error) {
 	for j != nil {
-		next := j.next // done may lead to another use of j
-		j.next = nil
+		next := j.nextRead // j may be reused as soon as done is called
+		j.nextRead = nil
 		j.done(kv.Result{}, err)
 		j = next
 	}
 }
 
-// get reads a key from the store, once its job is done: not there, to keep the replica's goroutines free. The
-// value belongs to the store.
-func (s *kvService) get(key []byte) kv.Result {
-	item, state, found := s.store.Get(key)
-	return kv.Result{
-		Revision: state.Revision, Index: state.Index, Found: found, Succeeded: true,
-		Version: item.Version, CreateRevision: item.CreateRevision, ModRevision: item.ModRevision, Value: item.Value,
+// holdValue moves a large value from the result of a compare-and-swap into the cache, which bounds
+// the memory of results that have no reservation yet. The value is dropped when the context of rpc
+// ends.
+func (j *job) holdValue(cache *swapValueCache, result *kv.Result, rpc interface{ Context() context.Context }) {
+	if len(result.Value) > maxCopiedValueSize && j.swapKey != nil {
+		j.heldValue = cache.hold(rpc.Context(), j.swapKey, result)
+	}
+	j.swapKey = nil
+}
+
+// pendingValueSize returns the size in bytes of the value that has yet to be added to the result of
+// a completed job.
+func (j *job) pendingValueSize(store *kv.Store) int64 {
+	switch {
+	case j.heldValue != nil:
+		return j.heldValue.size
+	case j.readKey != nil:
+		return int64(store.ValueSize(j.readKey))
+	}
+	return 0
+}
+
+// batch collects jobs that arrived together, so that the writes share one proposal and the reads
+// share one barrier per consistency level. Every client operation passes through a batch.
+type batch struct {
+	writes            []replica.Write
+	linearizableReads *job // linked through nextRead
+	leaseReads        *job // linked through nextRead
+}
+
+// addOperation adds a job for op. If op is invalid, the job completes immediately with the error.
+func (b *batch) addOperation(j *job, op *kvv1.Operation) {
+	command, err := toSessionCommand(op)
+	if err != nil {
+		j.done(kv.Result{}, err)
+		return
+	}
+	b.add(j, command, op.GetConsistency())
+}
+
+// add adds a job for command. A get without a key only waits for the read barrier, which is how a
+// scan starts.
+func (b *batch) add(j *job, command kv.Command, consistency kvv1.Consistency) {
+	if command.Kind != kv.KindGet {
+		j.readKey = nil
+		j.isLeaseRead = false
+		if command.Kind == kv.KindCompareAndSwap {
+			j.swapKey = command.Key
+		}
+		b.writes = append(b.writes, replica.Write{Command: command, Waiter: j})
+		return
+	}
+
+	j.readKey = command.Key
+	j.isLeaseRead = consistency == kvv1.Consistency_CONSISTENCY_LEASE
+	switch consistency {
+	case kvv1.Consistency_CONSISTENCY_STALE:
+		j.done(kv.Result{}, nil)
+	case kvv1.Consistency_CONSISTENCY_LEASE:
+		j.nextRead = b.leaseReads
+		b.leaseReads = j
+	case kvv1.Consistency_CONSISTENCY_UNSPECIFIED, kvv1.Consistency_CONSISTENCY_LINEARIZABLE:
+		j.nextRead = b.linearizableReads
+		b.linearizableReads = j
 	}
 }
 
-// call is a job with its result, which waits for the caller.
+// submit passes all jobs to the replica and resets the batch.
+func (b *batch) submit(r consensus) {
+	if len(b.writes) > 0 {
+		submitWrites(r, b.writes)
+		clear(b.writes)
+	}
+	if reads := b.linearizableReads; reads != nil {
+		if err := r.Read(reads); err != nil {
+			reads.Ready(err)
+		}
+	}
+	if reads := b.leaseReads; reads != nil {
+		ready, err := r.ReadUnderLease(reads)
+		if errors.Is(err, replica.ErrNotLeader) {
+			err = r.Read(reads) // ReadIndex gives the same guarantee on any node
+		}
+		if ready || err != nil {
+			reads.Ready(err)
+		}
+	}
+	*b = batch{writes: b.writes[:0]}
+}
+
+// submitWrites submits writes as one proposal. If the replica rejects it, the writes are retried
+// individually and in order, because the rejection may apply to only some of them: one may be too
+// large, and a full node still accepts deletes. Any other error also fails all later writes, so
+// that they can't overtake the rejected one.
+func submitWrites(r consensus, writes []replica.Write) {
+	err := r.Submit(writes)
+	if err == nil {
+		return
+	}
+	retry := len(writes) > 1
+	for i := range writes {
+		if retry {
+			err = r.Submit(writes[i : i+1])
+			retry = err == nil || errors.Is(err, replica.ErrTooLarge) || errors.Is(err, replica.ErrFull)
+		}
+		if err != nil {
+			writes[i].Waiter.Done(0, kv.Result{}, err)
+		}
+	}
+}
+
+// call is a job that stores its result until the caller collects it.
 type call struct {
 	job
 
@@ -166,43 +170,66 @@ type call struct {
 	err     error
 }
 
-func newCall(done func()) *call {
+// newCall returns a call that runs onDone after storing its result. onDone must not block.
+func newCall(onDone func()) *call {
 	c := &call{arrived: time.Now()}
-	c.done = func(r kv.Result, err error) {
-		c.result, c.err = r, err
-		done()
+	c.done = func(result kv.Result, err error) {
+		c.result = result
+		c.err = err
+		onDone()
 	}
 	return c
 }
 
-// takeResult returns the result, once the job is done, and forgets it.
+// takeResult returns the result of a completed call and clears it. For a get, it reads the key.
 func (c *call) takeResult(s *kvService) (kv.Result, error) {
-	result, key := c.result, c.key
-	c.result, c.key = kv.Result{}, nil
+	result := c.result
+	key := c.readKey
+	c.result = kv.Result{}
+	c.readKey = nil
+
 	if c.err == nil && key != nil {
 		result = s.get(key)
 		s.getLatency.Record(int64(time.Since(c.arrived)))
 	}
-	if c.held != nil {
-		result.Value, result.ValueOmitted = c.held.reclaim(s.store)
-		c.held = nil
+	if c.heldValue != nil {
+		result.Value, result.ValueOmitted = c.heldValue.reclaim(s.store)
+		c.heldValue = nil
 	}
 	return result, c.err
 }
 
-// do does a command and returns its result. ctx may name a cluster and a deadline.
-func (s *kvService) do(ctx context.Context, command kv.Command, c kvv1.Consistency) (kv.Result, error) {
+// get reads a key from the store. It is called by the goroutine that sends the response rather than
+// by job.done, to keep the replica's goroutines free. The value belongs to the store.
+func (s *kvService) get(key []byte) kv.Result {
+	item, state, found := s.store.Get(key)
+	return kv.Result{
+		Revision:       state.Revision,
+		Index:          state.Index,
+		Found:          found,
+		Succeeded:      true,
+		Version:        item.Version,
+		CreateRevision: item.CreateRevision,
+		ModRevision:    item.ModRevision,
+		Value:          item.Value,
+	}
+}
+
+// execute runs one command and waits for its result, or until ctx is done. It rejects the command
+// if the metadata in ctx names another cluster.
+func (s *kvService) execute(ctx context.Context, command kv.Command, consistency kvv1.Consistency) (kv.Result, error) {
 	if err := cmp.Or(s.errors.checkCluster(ctx), ctx.Err()); err != nil {
 		return kv.Result{}, err
 	}
-	var b batch
 	done := make(chan struct{})
-	x := newCall(func() { close(done) })
-	b.add(&x.job, command, c)
+	c := newCall(func() { close(done) })
+	var b batch
+	b.add(&c.job, command, consistency)
 	b.submit(s.replica)
+
 	select {
 	case <-done:
-		return x.takeResult(s)
+		return c.takeResult(s)
 	case <-ctx.Done():
 		if command.Kind == kv.KindGet {
 			return kv.Result{}, ctx.Err()

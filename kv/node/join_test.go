@@ -21,63 +21,66 @@ import (
 	"raftlab/transport"
 )
 
-// fakeNetwork has the listeners of nodes by the addresses that they announce.
+// fakeNetwork maps the addresses that nodes advertise to their actual listeners.
 type fakeNetwork struct{ listeners sync.Map }
 
-// join sets up a node that announces an address and joins others. As behind many routers, it can't reach
-// its own address.
+// join returns an option that makes a node advertise address and use the given join setting. As
+// behind many NAT routers, the node can't reach its own address.
 func (w *fakeNetwork) join(t *testing.T, address, join string) func(*Options) {
 	return func(o *Options) {
 		l := testutil.Listen(t)
 		w.listeners.Store(address, l.Addr().String())
-		o.ClientListener, o.Config.Advertise, o.Config.Join = l, address, join
+		o.ClientListener = l
+		o.Config.Advertise = address
+		o.Config.Join = join
 		o.ClientDial = func(ctx context.Context, to string) (net.Conn, error) {
 			there, ok := w.listeners.Load(to)
 			if !ok || to == address {
-				return nil, &net.AddrError{Err: "nobody is there", Addr: to}
+				return nil, &net.AddrError{Err: "no such node", Addr: to}
 			}
 			return new(net.Dialer).DialContext(ctx, "tcp", there.(string))
 		}
 	}
 }
 
-// Nodes with the same first members, in any order, become one cluster, where all vote. One that lost its
-// data returns under a new id in place of the old one, also the one that made the cluster.
+// Nodes with the same initial members, in any order, form one cluster in which all of them vote. A
+// node that loses its data returns under a new ID and readdresses its old self, even if it
+// bootstrapped the cluster.
 func TestJoin(t *testing.T) {
-	places := []string{"127.0.0.11:1", "127.0.0.12:1", "127.0.0.13:1"}
+	addresses := []string{"127.0.0.11:1", "127.0.0.12:1", "127.0.0.13:1"}
 	orders := map[string]string{
-		places[0]: "127.0.0.12:1,127.0.0.13:1, 127.0.0.11:1", places[1]: "127.0.0.12:1,127.0.0.11:1,127.0.0.13:1",
-		places[2]: "127.0.0.13:1 ,127.0.0.11:1,127.0.0.12:1",
+		addresses[0]: "127.0.0.12:1,127.0.0.13:1, 127.0.0.11:1", addresses[1]: "127.0.0.12:1,127.0.0.11:1,127.0.0.13:1",
+		addresses[2]: "127.0.0.13:1 ,127.0.0.11:1,127.0.0.12:1",
 	}
 	w := new(fakeNetwork)
-	begin := func(place string) *testNode { return startNode(t, 0, w.join(t, place, orders[place])) }
+	launch := func(address string) *testNode { return startNode(t, 0, w.join(t, address, orders[address])) }
 	ctx := testutil.Context(t)
-	members := []*testNode{begin(places[0]), begin(places[1])}
+	members := []*testNode{launch(addresses[0]), launch(addresses[1])}
 	for _, m := range members {
-		require.ErrorContains(t, m.join(), places[2]+" may have a cluster")
+		require.ErrorContains(t, m.join(), addresses[2]+" may have a cluster")
 		_, err := m.cluster.Init(ctx, &clusterv1.InitRequest{})
-		require.ErrorContains(t, err, "makes a cluster with the others")
+		require.ErrorContains(t, err, "bootstraps a cluster with the other initial members")
 		require.Zero(t, m.Node.clusterID())
 	}
-	members = append(members, begin(places[2]))
-	vote := func() {
+	members = append(members, launch(addresses[2]))
+	waitForVoters := func() {
 		t.Helper()
 		var ids []uint64
 		for _, m := range members {
 			ids = append(ids, m.ID())
 		}
 		slices.Sort(ids)
-		testutil.Eventually(t, "all vote", func() bool {
+		testutil.Eventually(t, "all nodes are voters", func() bool {
 			for _, m := range members {
 				_ = m.join() // instead of waiting for the ticker
 			}
 			return !slices.ContainsFunc(members, func(m *testNode) bool {
-				is := m.Membership()
-				return !slices.Equal(is.GetVoters(), ids) || len(is.GetNodes()) != len(ids) || len(is.GetVotersOutgoing()) != 0
+				got := m.Membership()
+				return !slices.Equal(got.GetVoters(), ids) || len(got.GetNodes()) != len(ids) || len(got.GetVotersOutgoing()) != 0
 			})
 		})
 	}
-	vote()
+	waitForVoters()
 	cluster := members[0].Membership().GetClusterId()
 	leader, others := waitForLeader(t, members)
 	_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})
@@ -87,8 +90,8 @@ func TestJoin(t *testing.T) {
 	assert.NoError(t, leader.removeReplacedMember(ctx, leader.Membership(), moved))
 	lost := members[0].ID()
 	stopNode(t, members[0].Node)
-	members[0] = begin(places[0])
-	vote()
+	members[0] = launch(addresses[0])
+	waitForVoters()
 	m := members[0].Membership()
 	if members[0].ID() == lost || !slices.Equal(m.GetRemovedIds(), []uint64{lost}) || m.GetClusterId() != cluster {
 		t.Errorf("node %d lost its data and is now node %d of %v", lost, members[0].ID(), m)
@@ -98,12 +101,13 @@ func TestJoin(t *testing.T) {
 		return err == nil && string(got.GetValue()) == "v"
 	})
 
-	// With a majority lost, the last member has the only data: no empty cluster may hide it.
+	// With the quorum lost, the last member has the only copy of the data. The others must not
+	// bootstrap an empty cluster that hides it.
 	for i := range 2 {
 		stopNode(t, members[i].Node)
 	}
 	for i := range 2 {
-		members[i] = begin(places[i])
+		members[i] = launch(addresses[i])
 	}
 	for _, m := range members[:2] {
 		assert.Error(t, m.join(), m.ID())
@@ -111,51 +115,59 @@ func TestJoin(t *testing.T) {
 	}
 }
 
-// A node that departed is removed, as after the cluster was made smaller. When it returns with its old data,
-// it leaves that behind and joins under a new id.
+// A node that has departed, as after scaling down, is removed. When it returns with its old data,
+// it discards that data and joins under a new ID.
 func TestRemovedNodeJoinsAgain(t *testing.T) {
-	w, dir, join := new(fakeNetwork), t.TempDir(), "node{1..3}:1"
-	begin := func(i int) *testNode {
+	w := new(fakeNetwork)
+	dir := t.TempDir()
+	join := "node{1..3}:1"
+	launch := func(i int) *testNode {
 		return startNode(t, 0, func(o *Options) {
 			w.join(t, fmt.Sprintf("node%d:1", i), join)(o)
 			withWAL(filepath.Join(dir, fmt.Sprint(i)), 64<<20)(o)
 		})
 	}
-	members := []*testNode{begin(1), begin(2), begin(3)}
+	members := []*testNode{launch(1), launch(2), launch(3)}
 	leader, _ := waitForLeader(t, members)
 	voters := leader.Membership().GetVoters()
-	four := begin(4) // finds the cluster, though the others' join doesn't name it
+	four := launch(4) // finds the cluster although it isn't an initial member
 	votes := func(id uint64) func() bool {
 		return func() bool { return slices.Contains(leader.Membership().GetVoters(), id) }
 	}
-	testutil.Eventually(t, "the fourth votes", votes(four.ID()))
+	testutil.Eventually(t, "the fourth node is a voter", votes(four.ID()))
 	stopNode(t, four.Node)
-	testutil.Eventually(t, "it is a silent learner", func() bool {
+	testutil.Eventually(t, "the stopped node is an inactive learner", func() bool {
 		leader, _ = waitForLeader(t, members)
-		_, err := leader.cluster.ChangeMembership(testutil.Context(t), &clusterv1.ChangeMembershipRequest{Voters: voters, Retain: true})
+		_, err := leader.cluster.ChangeMembership(testutil.Context(t),
+			&clusterv1.ChangeMembershipRequest{Voters: voters, Retain: true})
 		status, _ := leader.replica.Status(t.Context())
-		return err == nil && !slices.ContainsFunc(status.Progress, func(p replica.Progress) bool { return p.ID == four.ID() && p.RecentActive })
+		return err == nil && !slices.ContainsFunc(status.Progress, func(p replica.Progress) bool {
+			return p.ID == four.ID() && p.RecentActive
+		})
 	})
 	assert.False(t, leader.hasDeparted("node4:1", learnerRemovalDelay-1), "it may return")
-	assert.False(t, leader.hasDeparted(four.PeerAddr(), learnerRemovalDelay), "an IP address has no name that could end")
-	testutil.Eventually(t, "it is removed", func() bool {
+	assert.False(t, leader.hasDeparted(four.PeerAddr(), learnerRemovalDelay), "an IP address can't stop resolving")
+	testutil.Eventually(t, "the departed node is removed", func() bool {
 		for _, m := range members {
 			_ = m.reconcileVoters(func(address string, _ time.Duration) bool { return address == four.Addr() })
 		}
 		return slices.Contains(leader.Membership().GetRemovedIds(), four.ID())
 	})
-	again := begin(4)
+	again := launch(4)
 	require.Equal(t, four.ID(), again.ID())
 	require.ErrorIs(t, waitForExit(t, again.Node), ErrRemoved)
-	again = begin(4)
+	again = launch(4)
 	require.NotEqual(t, four.ID(), again.ID())
-	testutil.Eventually(t, "it votes again", votes(again.ID()))
+	testutil.Eventually(t, "the node is a voter again", votes(again.ID()))
 }
 
-// Whatever their number, no member leads without a majority of all.
+// For any number of initial members, all are voters from the start, so none can lead without a
+// quorum.
 func TestBootstrapIncludesAllInitialMembers(t *testing.T) {
 	for _, number := range []int{1, 2, 4, 5} {
-		w, members, join := new(fakeNetwork), []*testNode{}, fmt.Sprintf("NODE{1..%d}:1", number)
+		w := new(fakeNetwork)
+		members := []*testNode{}
+		join := fmt.Sprintf("NODE{1..%d}:1", number)
 		for i := range number {
 			members = append(members, startNode(t, uint64(9-i), w.join(t, fmt.Sprintf("node%d:1", i+1), join)))
 		}
@@ -165,19 +177,21 @@ func TestBootstrapIncludesAllInitialMembers(t *testing.T) {
 		require.NoError(t, err)
 		assert.GreaterOrEqual(t, first.Commit, uint64(number), "its log begins with all members")
 		for _, m := range others {
-			testutil.Eventually(t, "all are in one cluster", func() bool { return m.Node.clusterID() == leader.Node.clusterID() })
+			testutil.Eventually(t, "all are in one cluster", func() bool {
+				return m.Node.clusterID() == leader.Node.clusterID()
+			})
 		}
 	}
 }
 
-// Mistakes in the setting join are told, and no cluster forms.
+// Mistakes in the join setting are reported, and no cluster forms.
 func TestMismatchedJoinSettings(t *testing.T) {
 	w := new(fakeNetwork)
 	first := startNode(t, 1, w.join(t, "a:1", "a:1,b:1"))
 	for join, want := range map[string]string{
-		"b:1,c:1": `b:1 has join "b:1,c:1", and this node "a:1,b:1": give all the same`,
-		"":        `b:1 has join "", and this node "a:1,b:1"`,
-		"b:1,a:1": "b:1 is node 1, like another address in join",
+		"b:1,c:1": `b:1 has join="b:1,c:1", but this node has join="a:1,b:1": use the same list on all nodes`,
+		"":        `b:1 has join="", but this node has join="a:1,b:1"`,
+		"b:1,a:1": "b:1 is node 1, and so is another address in join",
 	} {
 		id := uint64(2)
 		if join == "b:1,a:1" {
@@ -193,18 +207,45 @@ func TestMismatchedJoinSettings(t *testing.T) {
 	}
 }
 
-// Votes of nodes that are gone are taken if fewer failures could then stop the cluster.
+// Unreachable voters are demoted only if the cluster then tolerates more failures.
 func TestVotersToDemote(t *testing.T) {
-	for _, test := range []struct{ voters, gone, needless int }{{3, 0, 0}, {3, 1, 0}, {4, 1, 1}, {5, 1, 0}, {5, 2, 2}, {6, 2, 1}, {7, 3, 2}} {
-		assert.Len(t, votersToDemote(test.voters, make([]uint64, test.gone)), test.needless, test)
+	for _, test := range []struct{ voters, unreachable, demoted int }{{voters: 3, unreachable: 0, demoted: 0}, {
+		voters:      3,
+		unreachable: 1,
+		demoted:     0,
+	}, {
+		voters:      4,
+		unreachable: 1,
+		demoted:     1,
+	}, {
+		voters:      5,
+		unreachable: 1,
+		demoted:     0,
+	}, {
+		voters:      5,
+		unreachable: 2,
+		demoted:     2,
+	}, {
+		voters:      6,
+		unreachable: 2,
+		demoted:     1,
+	}, {
+		voters:      7,
+		unreachable: 3,
+		demoted:     2,
+	}} {
+		assert.Len(t, votersToDemote(test.voters, make([]uint64, test.unreachable)), test.demoted, test)
 	}
 }
 
-// Two clusters add the same new node at once. It joins one, and its log has nothing of the other.
+// If two clusters add the same new node at once, it joins one of them, and its log contains nothing
+// from the other.
 func TestConcurrentAddByTwoClusters(t *testing.T) {
 	for range 10 {
 		ctx := testutil.Context(t)
-		a, b, fresh := startCluster(t, 1, nil)[0], startCluster(t, 1, nil)[0], startNode(t, 2, nil)
+		a := startCluster(t, 1, nil)[0]
+		b := startCluster(t, 1, nil)[0]
+		fresh := startNode(t, 2, nil)
 		var added sync.WaitGroup
 		for _, m := range []*testNode{a, b} {
 			_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte(m.Addr())})
@@ -212,31 +253,37 @@ func TestConcurrentAddByTwoClusters(t *testing.T) {
 			added.Go(func() { _, _ = m.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: fresh.Addr()}) })
 		}
 		added.Wait()
-		testutil.Eventually(t, "it has a key", func() bool { return fresh.Store().State().Keys > 0 })
-		own, other := a, b
+		testutil.Eventually(t, "the new node has a key", func() bool { return fresh.Store().State().Keys > 0 })
+		own := a
+		other := b
 		if fresh.Node.clusterID() == b.Node.clusterID() {
-			own, other = b, a
+			own = b
+			other = a
 		}
 		for _, m := range []*testNode{own, other} {
 			_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("after")})
 			require.NoError(t, err)
 		}
-		testutil.Eventually(t, "it follows", func() bool { return fresh.Store().State() == own.Store().State() })
+		testutil.Eventually(t, "the new node has caught up", func() bool {
+			return fresh.Store().State() == own.Store().State()
+		})
 		_, err := fresh.kv.Get(ctx, &kvv1.GetRequest{Key: []byte(own.Addr()), Consistency: stale})
 		require.NoError(t, err)
 	}
 }
 
-// A node is of the cluster whose log begins in it, even if its folder has no more than that when it is killed.
+// A node belongs to the cluster whose first entry it receives. The cluster ID is persisted first,
+// so this survives a crash.
 func TestFirstEntryBindsNodeToCluster(t *testing.T) {
 	for _, set := range []func(*Options){nil, withWAL(t.TempDir(), 64<<20)} {
 		n := startNode(t, 2, set).Node
 		require.NoError(t, n.runInCluster(7, true, func() { assert.True(t, n.disk == nil || n.disk.ClusterID() == 7) }))
-		assert.ErrorContains(t, n.runInCluster(8, true, func() { t.Error("it took the log of another") }), "has joined cluster 0000000000000007")
+		assert.ErrorContains(t, n.runInCluster(8, true, func() { t.Error("the node accepted the log of another cluster") }),
+			"has joined cluster 0000000000000007")
 	}
 }
 
-// While a new node catches up, others can be added: it gets its vote later.
+// While a new node is catching up, other nodes can be added. It is promoted later.
 func TestSlowLearnerDoesNotBlockChanges(t *testing.T) {
 	testutil.SkipIfShort(t)
 	w := new(fakeNetwork)
@@ -246,38 +293,42 @@ func TestSlowLearnerDoesNotBlockChanges(t *testing.T) {
 		_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: fmt.Append(nil, i), Value: make([]byte, 1000)})
 		require.NoError(t, err)
 	}
-	require.NoError(t, leader.SetFaults(nil, transport.Faults{Bandwidth: 10_000})) // it takes 100 s
+	require.NoError(t, leader.SetFaults(nil, transport.Faults{Bandwidth: 10_000})) // catching up takes 100 s
 	for id := uint64(2); id <= 3; id++ {
 		address := fmt.Sprintf("node%d:1", id)
 		startNode(t, id, w.join(t, address, ""))
-		testutil.Eventually(t, "it is added", func() bool {
+		testutil.Eventually(t, "the node is added", func() bool {
 			_, err := leader.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: id, Address: address})
 			return err == nil
 		})
-		time.Sleep(2 * membershipCheckInterval) // the leader tries to give it a vote
+		time.Sleep(2 * membershipCheckInterval) // the leader tries to promote it
 	}
-	require.NoError(t, leader.SetFaults(nil, transport.Faults{})) // or connections would take seconds to close
+	require.NoError(t, leader.SetFaults(nil, transport.Faults{})) // otherwise connections take seconds to close
 }
 
-// A node without an id has that of its data folder.
+// A node that is started without an ID uses the one in its data directory.
 func TestIDComesFromDataDir(t *testing.T) {
 	dir := t.TempDir()
-	begin := func() *testNode {
+	launch := func() *testNode {
 		return startNode(t, 0, func(o *Options) {
 			withWAL(dir, 64<<20)(o)
-			o.Config.Advertise, o.Config.Join = "127.0.0.1:1", "127.0.0.1:1"
+			o.Config.Advertise = "127.0.0.1:1"
+			o.Config.Join = "127.0.0.1:1"
 		})
 	}
-	first := begin()
+	first := launch()
 	stopNode(t, first.Node)
-	if again := begin(); again.ID() != first.ID() || first.ID() == 0 {
+	if again := launch(); again.ID() != first.ID() || first.ID() == 0 {
 		t.Errorf("node %d returns as node %d", first.ID(), again.ID())
 	}
 }
 
-// The address of a pod needs brackets only with IPv6. A manifest writes them always.
+// A Kubernetes manifest always puts the pod's IP address in brackets, although only IPv6 needs
+// them.
 func TestAdvertisedWithoutNeedlessBrackets(t *testing.T) {
-	for value, want := range map[string]string{"[10.0.0.1]:21001": "10.0.0.1:21001", "[fd00::1]:21001": "[fd00::1]:21001"} {
+	for value, want := range map[string]string{
+		"[10.0.0.1]:21001": "10.0.0.1:21001", "[fd00::1]:21001": "[fd00::1]:21001",
+	} {
 		got, err := advertisedAddress("addr", "", "advertise", value, nil)
 		require.Equal(t, want, got, "%s becomes %s", value, got)
 		require.NoError(t, err, "%s becomes %s", value, got)

@@ -21,24 +21,24 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// fakeReplica applies commands at once. Hooks can refuse commands or delay answers.
+// fakeReplica applies commands immediately. Its hooks can reject commands or delay their results.
 type fakeReplica struct {
 	store *kv.Store
 
 	mu       sync.Mutex
 	index    uint64
-	calls    int // calls of Propose
+	calls    int // number of calls to Submit
 	proposed [][]byte
 
-	admit       func([]replica.Write) error // may refuse a call of Propose
+	admit       func([]replica.Write) error // may reject a call to Submit
 	failCommand func(*kv.Command) error     // may fail one command
 	read        func(replica.ReadWaiter) error
 	lease       func(replica.ReadWaiter) (bool, error)
-	hold        bool // delay answers to writes
+	hold        bool // delay the results of writes
 	held        []replica.Write
 }
 
-// releaseHeld fails the delayed writes and stops delaying.
+// releaseHeld fails the delayed writes and stops delaying new ones.
 func (f *fakeReplica) releaseHeld() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -49,7 +49,7 @@ func (f *fakeReplica) releaseHeld() {
 	f.held = nil
 }
 
-// submitted returns the number of calls of Submit.
+// submitted returns the number of calls to Submit.
 func (f *fakeReplica) submitted() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -110,7 +110,12 @@ func newTestService(t *testing.T) (*kvService, *fakeReplica) {
 	f := &fakeReplica{store: kv.NewStore()}
 	s := &kvService{
 		store: f.store, replica: f, errors: testTranslator,
-		pins: newPinnedViews(1, 7, time.Minute), budget: newResponseBudget(0), getLatency: new(metric.Histogram), maxPageKeys: 10, maxResponseSize: 100, ctx: life,
+		pins:            newPinnedViews(1, 7, time.Minute),
+		budget:          newResponseBudget(0),
+		getLatency:      new(metric.Histogram),
+		maxPageKeys:     10,
+		maxResponseSize: 100,
+		ctx:             life,
 	}
 	t.Cleanup(s.pins.close)
 	return s, f
@@ -121,7 +126,7 @@ func put(t *testing.T, s *kvService, key, value string) {
 	require.NoError(t, s.call(t.Context(), &kvv1.PutRequest{Key: []byte(key), Value: []byte(value)}))
 }
 
-// call returns the error of the method for a request.
+// call calls the method that takes req, and returns its error.
 func (s *kvService) call(ctx context.Context, req proto.Message) (err error) {
 	switch req := req.(type) {
 	case *kvv1.PutRequest:
@@ -142,9 +147,10 @@ func (s *kvService) call(ctx context.Context, req proto.Message) (err error) {
 
 func TestBadRequests(t *testing.T) {
 	s, f := newTestService(t)
-	key, long := []byte("a"), make([]byte, maxKeyBytes+1)
+	key := []byte("a")
+	long := make([]byte, maxKeyBytes+1)
 	const (
-		emptyKey    = "key is empty; it needs at least 1 byte"
+		emptyKey    = "key is empty; it must have at least 1 byte"
 		longKey     = "key of 65537 bytes exceeds the limit of 65536 bytes"
 		consistency = " is not one of linearizable (1), stale (2), lease (3)"
 	)
@@ -159,25 +165,30 @@ func TestBadRequests(t *testing.T) {
 		{&kvv1.GetRequest{Key: key, Consistency: 9}, "consistency 9" + consistency},
 		{&kvv1.DeleteRequest{}, emptyKey},
 		{&kvv1.CompareAndSwapRequest{Key: long}, longKey},
-		{&kvv1.PutRequest{Key: key, Value: make([]byte, kv.MaxItemSize)}, "key and value of 67108865 bytes exceed the limit of 67108864 bytes"},
+		{
+			&kvv1.PutRequest{Key: key, Value: make([]byte, kv.MaxItemSize)},
+			"key and value of 67108865 bytes exceed the limit of 67108864 bytes",
+		},
 		{batch(make([]*kvv1.Operation, maxOperations+1)...), "operations has 65537 elements, more than the limit of 65536"},
-		{batch(), "operations is empty; a batch needs at least 1"},
-		{batch(op(1, opPut, "a", ""), op(2, 9, "a", "")), "operations[1]: kind 9 is not one of put (1), get (2), delete (3), compare-and-swap (4)"},
+		{batch(), "operations is empty; a batch must have at least 1"},
+		{
+			batch(op(1, opPut, "a", ""), op(2, 9, "a", "")),
+			"operations[1]: kind 9 is not one of put (1), get (2), delete (3), compare-and-swap (4)",
+		},
 		{batch(op(1, opGet, "", "")), "operations[0]: " + emptyKey},
-		{&kvv1.ScanRequest{Renew: true}, "renew needs a page_token"},
+		{&kvv1.ScanRequest{Renew: true}, "renew requires a page_token"},
 		{&kvv1.ScanRequest{Prefix: key, Start: key}, `prefix "a" cannot be combined with start or end`},
 		{&kvv1.ScanRequest{End: long}, "end of 65537 bytes exceeds the limit of 65536 bytes"},
 		{&kvv1.ScanRequest{Consistency: -1}, "consistency -1" + consistency},
-		{&kvv1.ScanRequest{PageToken: key}, "page_token is not one that Scan gave out"},
+		{&kvv1.ScanRequest{PageToken: key}, "page_token was not issued by Scan"},
 	} {
 		requireStatus(t, s.call(t.Context(), test.req), codes.InvalidArgument, notApplied, test.want)
 	}
 	assert.Zero(t, f.calls, "proposals")
 }
 
-// If a write's deadline has passed on arrival, the write is not proposed, and the error
-// says so. If the deadline passes later, the error says that the write may have been
-// applied.
+// If a write's deadline has already passed on arrival, the write isn't proposed, and the error says
+// so. If the deadline passes later, the error says that the write may have been applied.
 func TestDeadlines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, f := newTestService(t)
@@ -200,12 +211,14 @@ func TestDeadlines(t *testing.T) {
 			before := f.calls
 			requireStatus(t, s.call(passed, test.req), codes.DeadlineExceeded, notApplied, "")
 			assert.Equal(t, before, f.calls, "proposals after the deadline")
-			requireStatus(t, s.call(testutil.ContextWithTimeout(t, 20*time.Millisecond), test.req), codes.DeadlineExceeded, test.waited, "")
+			requireStatus(t, s.call(testutil.ContextWithTimeout(t, 20*time.Millisecond), test.req), codes.DeadlineExceeded,
+				test.waited, "")
 		}
 	})
 }
 
-// Reads see the store as it is after their barrier: a node may learn of acknowledged writes only then.
+// A read must access the store after its barrier, because the node may not have applied all
+// acknowledged writes before then.
 func TestReadsFollowTheirBarrier(t *testing.T) {
 	for name, found := range map[string]func(*kvService, kvv1.Consistency) (bool, error){
 		"get": func(s *kvService, c kvv1.Consistency) (bool, error) {
@@ -217,7 +230,8 @@ func TestReadsFollowTheirBarrier(t *testing.T) {
 			return len(r.GetItems()) == 1, err
 		},
 		"stream": func(s *kvService, c kvv1.Consistency) (bool, error) {
-			return exchangeOps(t, openStream(t, s), &kvv1.Operation{Kind: opGet, Key: []byte("k"), Consistency: c})[0].GetFound(), nil
+			get := &kvv1.Operation{Kind: opGet, Key: []byte("k"), Consistency: c}
+			return exchangeOps(t, openStream(t, s), get)[0].GetFound(), nil
 		},
 	} {
 		for _, consistency := range []kvv1.Consistency{linearizable, lease} {
@@ -236,12 +250,12 @@ func TestReadsFollowTheirBarrier(t *testing.T) {
 	}
 }
 
-// A stale read asks nobody. A lease read returns at once while the leader holds a lease, and otherwise waits. Other
-// nodes refuse it and name the leader.
+// A stale read has no barrier. A lease read returns immediately while the leader holds a lease, and
+// otherwise waits for one. A follower serves it as a linearizable read.
 func TestLeaseRead(t *testing.T) {
 	s, f := newTestService(t)
 	put(t, s, "k", "v")
-	f.read = func(replica.ReadWaiter) error { return errors.New("asked for a round") }
+	f.read = func(replica.ReadWaiter) error { return errors.New("unexpected ReadIndex") }
 	assert.NoError(t, s.call(t.Context(), &kvv1.GetRequest{Key: []byte("k"), Consistency: stale}))
 	assert.Error(t, s.call(t.Context(), &kvv1.GetRequest{Key: []byte("k")}), "by default")
 	held := make(chan replica.ReadWaiter, 1)
@@ -259,18 +273,20 @@ func TestLeaseRead(t *testing.T) {
 	}
 	f.lease = func(replica.ReadWaiter) (bool, error) { return false, replica.ErrNotLeader }
 	barriers := 0
-	f.read = func(w replica.ReadWaiter) error { // which a follower uses instead
+	f.read = func(w replica.ReadWaiter) error { // a follower falls back to ReadIndex
 		barriers++
 		w.Ready(nil)
 		return nil
 	}
-	for _, req := range []proto.Message{&kvv1.GetRequest{Key: []byte("k"), Consistency: lease}, &kvv1.ScanRequest{Consistency: lease}} {
+	for _, req := range []proto.Message{
+		&kvv1.GetRequest{Key: []byte("k"), Consistency: lease}, &kvv1.ScanRequest{Consistency: lease},
+	} {
 		require.NoError(t, s.call(t.Context(), req))
 	}
 	assert.Equal(t, 2, barriers)
 }
 
-// A reused call must not return the previous operation's answer.
+// A call must not return the result of the previous operation.
 func TestCallsAreReusable(t *testing.T) {
 	s, f := newTestService(t)
 	boom := errors.New("boom")

@@ -14,8 +14,9 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// A leader holds a lease that rests on the long election timeout of its followers. It is partitioned, and they
-// restart with a short timeout. They must not elect a leader while the lease lasts, however often they restart.
+// A leader holds a lease that relies on the long election timeout of its followers. It is
+// partitioned, and they restart with a short timeout. They must not elect a leader while the lease
+// lasts, however often they restart.
 func TestLeasePromiseSurvivesRestarts(t *testing.T) {
 	for _, restarts := range []int{1, 2} {
 		t.Run(fmt.Sprint(restarts), func(t *testing.T) {
@@ -47,7 +48,8 @@ func testLeasePromise(t *testing.T, restarts int) {
 		}
 	}
 	members := startCluster(t, 3, withTick(longTick))
-	old, others := members[0], members[1:]
+	old := members[0]
+	others := members[1:]
 	restart := func() {
 		for i, m := range others {
 			require.NoError(t, m.Stop(testutil.ContextWithTimeout(t, 0)))
@@ -63,7 +65,8 @@ func testLeasePromise(t *testing.T, restarts int) {
 
 	const leaderHost = "127.0.1.1"
 	for _, host := range []string{"127.0.1.2", "127.0.1.3"} {
-		network.SetLinks(testutil.Link{Partitioned: true}, testutil.Route{From: leaderHost, To: host}, testutil.Route{From: host, To: leaderHost})
+		network.SetLinks(testutil.Link{Partitioned: true}, testutil.Route{From: leaderHost, To: host},
+			testutil.Route{From: host, To: leaderHost})
 	}
 	defer network.Heal()
 	partitioned := time.Now()
@@ -73,7 +76,7 @@ func testLeasePromise(t *testing.T, restarts int) {
 	}
 	var lastLeaseRead time.Duration
 	for others[0].Leader() == 0 {
-		require.Less(t, time.Since(partitioned), time.Minute, "the others elect no leader")
+		require.Less(t, time.Since(partitioned), time.Minute, "the other nodes elected no leader")
 		if leaseRead() == nil {
 			lastLeaseRead = time.Since(partitioned)
 		}

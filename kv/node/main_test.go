@@ -16,7 +16,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// dialPort returns a connection to a node's port. It ends with the test.
+// dialPort returns a connection to a node's port, which is closed when the test ends.
 func dialPort(t *testing.T, address string) *grpc.ClientConn {
 	t.Helper()
 	conn, err := dial.To(address)

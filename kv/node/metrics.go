@@ -2,58 +2,53 @@ package node
 
 import (
 	"context"
-	"regexp"
-	"strconv"
 	"strings"
-	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"raftlab/internal/metric"
+	"raftlab/kv/internal/memlimit"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/storage"
+	labv1 "raftlab/proto/raftlab/lab/v1"
 	"raftlab/transport"
 	"raftlab/transport/auth"
 )
 
-// serviceHistograms measure the KV service.
+// serviceHistograms holds the metrics of the KV service.
 type serviceHistograms struct {
-	Gets metric.Histogram `histogram:"get_nanos" usage:"from the arrival of a get at this node to its answer"`
+	Gets metric.Histogram `histogram:"get_nanos" usage:"latency of a get, from its arrival at this node until its response"`
 }
 
-// SlowAppend is the value of the append_nanos metric from which replication counts as slow.
+// SlowAppend is the value of the append_nanos metric at or above which a node's disk counts as
+// slow.
 const SlowAppend = replica.SlowAppendThreshold
 
-// scrapeTimeout is how long a scrape waits for the raft goroutine.
-const scrapeTimeout = 5 * time.Second
-
-// eachMetric calls f for each metric of the node, given the replica's status. peer is 0 for
-// metrics that don't belong to a peer.
-func (n *Node) eachMetric(rs replica.Status, f func(peer uint64, m metric.Metric)) {
-	own := func(m metric.Metric) { f(0, m) }
-	metric.Each(rs, own)
-	metric.Each(rs.Counters, own)
-	metric.Each(n.replica.Histograms(), own)
+// forEachMetric calls visit for each of the node's metrics, given the replica's status. peer is 0
+// for metrics that aren't about a particular peer.
+func (n *Node) forEachMetric(status replica.Status, visit func(peer uint64, m metric.Metric)) {
+	visitOwn := func(m metric.Metric) { visit(0, m) }
+	metric.Each(status, visitOwn)
+	metric.Each(status.Counters, visitOwn)
+	metric.Each(n.replica.Histograms(), visitOwn)
 	if n.disk != nil {
-		metric.Each(n.disk.Stats(), own)
+		metric.Each(n.disk.Stats(), visitOwn)
 	}
-	metric.Each(memoryStats(), own)
-	metric.Each(n.transport.NodeStats(), own)
+	metric.Each(memlimit.ReadStats(), visitOwn)
+	metric.Each(n.transport.NodeStats(), visitOwn)
 	if n.certificate != nil {
-		metric.Each(n.certificate.Expiry(), own)
+		metric.Each(n.certificate.Expiry(), visitOwn)
 	}
-	metric.Each(&n.histograms, own)
-	metric.Each(n.forwarder.stats(), own)
-	for _, p := range rs.Progress {
-		if p.ID != n.ID() {
-			metric.Each(p, func(m metric.Metric) { f(p.ID, m) })
+	metric.Each(&n.histograms, visitOwn)
+	metric.Each(n.forwarder.stats(), visitOwn)
+
+	for _, peer := range status.Progress {
+		if peer.ID != n.ID() {
+			metric.Each(peer, func(m metric.Metric) { visit(peer.ID, m) })
 		}
 	}
-	for _, p := range n.transport.PeerStats() {
-		ofPeer := func(m metric.Metric) { f(p.ID, m) }
-		metric.Each(p, ofPeer)
-		metric.Each(p.Counters, ofPeer)
+	for _, peer := range n.transport.PeerStats() {
+		visitPeer := func(m metric.Metric) { visit(peer.ID, m) }
+		metric.Each(peer, visitPeer)
+		metric.Each(peer.Counters, visitPeer)
 	}
 }
 
@@ -65,91 +60,36 @@ func MetricNames() map[string]bool {
 	for _, declared := range []any{
 		&replica.Status{}, &replica.Counters{}, &replica.Histograms{}, &storage.Counters{},
 		&transport.NodeStats{}, &transport.PeerStats{}, &auth.Expiry{},
-		&forwardCounters{}, &MemoryStats{}, &serviceHistograms{},
+		&forwardCounters{}, &memlimit.Stats{}, &serviceHistograms{},
 	} {
 		metric.Each(declared, func(m metric.Metric) { isGauge[m.Name] = m.Kind == metric.KindGauge })
 	}
 	return isGauge
 }
 
-// collector exports a node's metrics to Prometheus.
-type collector struct{ *Node }
-
-func newRegistry(n *Node) *prometheus.Registry {
-	r := prometheus.NewRegistry()
-	live := collectors.GoRuntimeMetricsRule{Matcher: regexp.MustCompile("^/gc/heap/live:bytes$")} // see tuner
-	r.MustRegister(collector{n}, errorsTotal, collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(live)))
-	return r
-}
-
-// prometheusName returns the metric's name in Prometheus's conventions: times are in
-// seconds, and the names of counters end in total.
-func prometheusName(m metric.Metric) string {
-	name := "raftlab_" + m.Name
-	if m.IsDuration() {
-		name = strings.TrimSuffix(name, "nanos") + "seconds"
-	}
-	if m.Kind == metric.KindCounter {
-		name += "_total"
-	}
-	return name
-}
-
-// formatHelp converts a usage text to a sentence.
+// formatHelp turns the usage text of a metric into a sentence.
 func formatHelp(usage string) string { return strings.ToUpper(usage[:1]) + usage[1:] + "." }
 
-// Describe implements prometheus.Collector. Without descriptions, Collect may return any metrics.
-func (collector) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (c collector) Collect(to chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(c.life, scrapeTimeout)
-	defer cancel()
-	rs, err := c.replica.Status(ctx)
-	if err != nil {
-		to <- prometheus.NewInvalidMetric(prometheus.NewInvalidDesc(err), err)
-		return
-	}
-	c.eachMetric(rs, func(peer uint64, m metric.Metric) { to <- prometheusMetric(peer, m) })
-}
-
-func prometheusMetric(peer uint64, m metric.Metric) prometheus.Metric {
-	var names, labels []string
-	if peer != 0 {
-		names, labels = []string{"peer"}, []string{strconv.FormatUint(peer, 10)}
-	}
-	desc := prometheus.NewDesc(prometheusName(m), formatHelp(m.Usage), names, nil)
-	scale := 1.0
-	if m.IsDuration() {
-		scale = float64(time.Second)
-	}
-	switch m.Kind {
-	case metric.KindHistogram:
-		s := m.Histogram.Snapshot()
-		first, last := bounds(m)
-		buckets := make(map[float64]uint64)
-		for b := first; b <= last; b++ {
-			buckets[float64(uint64(1)<<b)/scale] = s.CountUpTo(1 << b)
+// Stages returns all of the node's histograms, including the latency of each stage of a write. They
+// are cumulative since the node started. Stages doesn't block, and the caller owns the result.
+func (n *Node) Stages() *labv1.StagesResponse {
+	resp := &labv1.StagesResponse{}
+	// The replica's status has no histograms, so there is no need to wait for it.
+	n.forEachMetric(replica.Status{}, func(_ uint64, m metric.Metric) {
+		if m.Kind != metric.KindHistogram {
+			return
 		}
-		return prometheus.MustNewConstHistogram(desc, s.Count(), float64(s.Sum)/scale, buckets, labels...)
-	case metric.KindGauge:
-		return prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(m.Value)/scale, labels...)
-	default:
-		return prometheus.MustNewConstMetric(desc, prometheus.CounterValue, float64(m.Value)/scale, labels...)
-	}
+		snapshot := m.Histogram.Snapshot()
+		histogram := &labv1.Histogram{Name: m.Name, Sum: snapshot.Sum, Parts: m.Histogram.Parts}
+		for _, b := range snapshot.Buckets {
+			histogram.Buckets = append(histogram.Buckets, &labv1.Bucket{UpperBound: b.UpperBound, Count: b.Count, Sums: b.Sums})
+		}
+		resp.Histograms = append(resp.Histograms, histogram)
+	})
+	return resp
 }
 
-// bounds returns the range of powers of two that become buckets in Prometheus: 1 µs to 17
-// s, 64 B to 64 MiB, or 1 to 65536. The histogram itself has sixteen buckets per power of
-// two.
-func bounds(m metric.Metric) (first, last int) {
-	switch m.Unit() {
-	case "nanos":
-		return 10, 34
-	case "bytes":
-		return 6, 26
-	default:
-		return 0, 16
-	}
+// Stages implements labv1.LabServer.
+func (s labService) Stages(context.Context, *labv1.StagesRequest) (*labv1.StagesResponse, error) {
+	return s.n.Stages(), nil
 }

@@ -20,6 +20,7 @@ import (
 
 	"raftlab/internal/metric"
 	"raftlab/internal/testutil"
+	"raftlab/kv/internal/memlimit"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/storage"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -39,7 +40,16 @@ func scrape(t *testing.T, m *testNode) (families map[string]*dto.MetricFamily, t
 
 // eachDeclared calls f for each metric that a node can have.
 func eachDeclared(f func(ofPeer bool, m metric.Metric)) {
-	for _, of := range []any{replica.Status{}, replica.Counters{}, &replica.Histograms{}, &serviceHistograms{}, forwardCounters{}, MemoryStats{}, storage.Counters{}, transport.NodeStats{}, auth.Expiry{}} {
+	for _, of := range []any{
+		replica.Status{},
+		replica.Counters{},
+		&replica.Histograms{}, &serviceHistograms{},
+		forwardCounters{},
+		memlimit.Stats{},
+		storage.Counters{},
+		transport.NodeStats{},
+		auth.Expiry{},
+	} {
 		metric.Each(of, func(m metric.Metric) { f(false, m) })
 	}
 	for _, of := range []any{transport.PeerStats{}, &transport.Counters{}, replica.Progress{}} {
@@ -52,7 +62,8 @@ func eachDeclared(f func(ofPeer bool, m metric.Metric)) {
 func TestPrometheus(t *testing.T) {
 	members := startCluster(t, 3, func(o *Options) {
 		o.Config.DebugAddr = "127.0.0.1:0"
-		o.Config.Storage, o.Config.DataDir = StorageWAL, t.TempDir()
+		o.Config.Storage = StorageWAL
+		o.Config.DataDir = t.TempDir()
 	})
 	ctx := testutil.Context(t)
 	for range 10 {
@@ -69,15 +80,18 @@ func TestPrometheus(t *testing.T) {
 		require.NoError(t, errorsTotal.WithLabelValues(code.String()).Write(&m))
 		return m.GetCounter().GetValue()
 	}
-	rejected, canceled := counted(codes.FailedPrecondition), counted(codes.Canceled)
+	rejected := counted(codes.FailedPrecondition)
+	canceled := counted(codes.Canceled)
 	_, err = members[1].kv.Put(noForward(ctx), &kvv1.PutRequest{Key: []byte("k")})
 	require.Error(t, err)
 	assert.Greater(t, counted(codes.FailedPrecondition), rejected)
 	require.Error(t, testTranslator.toStatus(context.Canceled))
-	assert.InDelta(t, canceled, counted(codes.Canceled), 0, "a client that leaves is no error")
+	assert.InDelta(t, canceled, counted(codes.Canceled), 0, "a canceled RPC must not count as an error")
 	families, text := scrape(t, members[0])
 	types := map[metric.Kind]dto.MetricType{
-		metric.KindCounter: dto.MetricType_COUNTER, metric.KindGauge: dto.MetricType_GAUGE, metric.KindHistogram: dto.MetricType_HISTOGRAM,
+		metric.KindCounter:   dto.MetricType_COUNTER,
+		metric.KindGauge:     dto.MetricType_GAUGE,
+		metric.KindHistogram: dto.MetricType_HISTOGRAM,
 	}
 	left := maps.Clone(families)
 	declared := map[string]bool{}
@@ -86,7 +100,7 @@ func TestPrometheus(t *testing.T) {
 		declared[m.Name] = true
 		name := prometheusName(m)
 		f := families[name]
-		if f == nil && strings.HasSuffix(m.Name, "_expires_in_nanos") { // of certificates
+		if f == nil && strings.HasSuffix(m.Name, "_expires_in_nanos") { // exported only with TLS
 			return
 		}
 		if f == nil {
@@ -112,7 +126,7 @@ func TestPrometheus(t *testing.T) {
 		}
 		assert.Equal(t, want, peers, "labels of %s", name)
 	})
-	delete(left, "raftlab_errors_total") // labelled by code, which no field can be
+	delete(left, "raftlab_errors_total") // not declared by a struct tag, because it has a code label
 	for name := range left {
 		assert.False(t, strings.HasPrefix(name, "raftlab_"), "%s is not declared", name)
 	}
@@ -136,7 +150,7 @@ func TestPrometheus(t *testing.T) {
 	assert.InDelta(t, 30, fsyncs.GetSampleSum(), 30, "seconds of all fsyncs")
 	assert.EqualValues(t, value("raftlab_wal_fsyncs_total"), fsyncs.GetSampleCount())
 	writes := families["raftlab_write_seconds"].GetMetric()[0].GetHistogram().GetSampleCount()
-	assert.InDelta(t, 10, writes, 1, "a write is counted after its answer")
+	assert.InDelta(t, 10, writes, 1, "the last write may be recorded after its response")
 	assert.EqualValues(t, 3, families["raftlab_get_seconds"].GetMetric()[0].GetHistogram().GetSampleCount())
 	frames := families["raftlab_frame_bytes"].GetMetric()[0].GetHistogram()
 	var below uint64
@@ -149,7 +163,8 @@ func TestPrometheus(t *testing.T) {
 	require.LessOrEqual(t, below+10, frames.GetSampleCount(), "10 frames are longer")
 }
 
-// The Grafana dashboard asks only for metrics that a leader with a log on disk serves.
+// checkDashboard checks that the Grafana dashboard queries only metrics that a leader with a WAL
+// exports.
 func checkDashboard(t *testing.T, families map[string]*dto.MetricFamily) {
 	t.Helper()
 	dashboard, err := os.ReadFile("../../docs/grafana.json")
@@ -162,7 +177,7 @@ func checkDashboard(t *testing.T, families map[string]*dto.MetricFamily) {
 	for _, name := range names {
 		f := families[string(name[1])]
 		if f == nil && known[string(name[1])] && bytes.HasSuffix(name[0], []byte("_expires_in_seconds")) {
-			continue // of certificates, which this leader has none of
+			continue // exported only with TLS
 		}
 		if assert.NotNil(t, f, "the dashboard has %s", name[0]) {
 			assert.Equal(t, f.GetType() == dto.MetricType_HISTOGRAM, len(name[2]) > 0, "%s is a %s", name[0], f.GetType())
@@ -176,5 +191,5 @@ func TestPrometheusWithoutReplica(t *testing.T) {
 	registry := newRegistry(m.Node)
 	stopNode(t, m.Node)
 	_, err := registry.Gather()
-	assert.Error(t, err, "metrics of a node that has ended")
+	assert.Error(t, err, "scraping a stopped node")
 }

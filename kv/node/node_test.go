@@ -33,11 +33,13 @@ type testNode struct {
 
 func testConfig(id uint64) Config {
 	c := DefaultConfig()
-	c.ID, c.Addr, c.Tick = id, "127.0.0.1:0", 50*time.Millisecond
+	c.ID = id
+	c.Addr = "127.0.0.1:0"
+	c.Tick = 50 * time.Millisecond
 	return c
 }
 
-// startNode runs a node until the test ends. set may change its options.
+// startNode runs a node until the test ends. set may change its options, and may be nil.
 func startNode(t *testing.T, id uint64, set func(*Options)) *testNode {
 	t.Helper()
 	o := Options{Config: testConfig(id)}
@@ -51,13 +53,14 @@ func startNode(t *testing.T, id uint64, set func(*Options)) *testNode {
 	require.NoError(t, err)
 	require.NoError(t, n.Start())
 	t.Cleanup(func() { stopNode(t, n) })
-	conn, err := grpc.NewClient("passthrough:///"+n.Addr(), adminCertificate(t, o.Config).DialOption(id), grpc.WithContextDialer(n.dialClientPort))
+	conn, err := grpc.NewClient("passthrough:///"+n.Addr(), adminCertificate(t, o.Config).DialOption(id),
+		grpc.WithContextDialer(n.dialClientPort))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	return &testNode{Node: n, conn: conn, kv: kvv1.NewKVClient(conn), cluster: clusterv1.NewClusterClient(conn)}
 }
 
-// nodeDir is the data folder of nodes on a disk in memory.
+// nodeDir is the data directory of nodes on an in-memory file system.
 const nodeDir = "/data/node"
 
 // stopTimeout limits how long a stopping node waits for others.
@@ -72,7 +75,7 @@ func stopNode(t *testing.T, n *Node) {
 	}
 }
 
-// startCluster starts n voters. The first one leads.
+// startCluster starts n voters, of which the first is the leader.
 func startCluster(t *testing.T, n int, set func(*Options)) []*testNode {
 	t.Helper()
 	ctx := testutil.Context(t)
@@ -83,7 +86,8 @@ func startCluster(t *testing.T, n int, set func(*Options)) []*testNode {
 	for i := range n - 1 {
 		id := uint64(i + 2)
 		m := startNode(t, id, set)
-		members, voters = append(members, m), append(voters, id)
+		members = append(members, m)
+		voters = append(voters, id)
 		_, err := members[0].cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: id, Address: m.Addr()})
 		require.NoError(t, err)
 	}
@@ -105,8 +109,9 @@ func (m *testNode) fetchStatus(ctx context.Context, t *testing.T) *clusterv1.Sta
 // waitForLeader waits for a leader and returns it and the other members.
 func waitForLeader(t *testing.T, members []*testNode) (leader *testNode, others []*testNode) {
 	t.Helper()
-	testutil.Eventually(t, "a node leads", func() bool {
-		leader, others = nil, nil
+	testutil.Eventually(t, "a leader is elected", func() bool {
+		leader = nil
+		others = nil
 		for _, m := range members {
 			if m.Leader() == m.ID() {
 				leader = m
@@ -119,17 +124,21 @@ func waitForLeader(t *testing.T, members []*testNode) (leader *testNode, others 
 	return leader, others
 }
 
-// The first command of a new user may come before init, and init may come twice.
+// A new user's first request may come before Init, and Init may be called twice.
 func TestOneNode(t *testing.T) {
-	m, ctx := startNode(t, 1, nil), testutil.Context(t)
+	m := startNode(t, 1, nil)
+	ctx := testutil.Context(t)
 	described, err := m.cluster.Describe(ctx, &clusterv1.DescribeRequest{})
 	require.NoError(t, err)
-	testutil.Equal(t, &clusterv1.DescribeResponse{Node: m.self, Protocol: transport.ProtocolVersion, MaxRequestSize: uint64(m.cfg.MaxRequestSize)}, described)
+	testutil.Equal(t,
+		&clusterv1.DescribeResponse{
+			Node: m.self, Protocol: transport.ProtocolVersion, MaxRequestSize: uint64(m.cfg.MaxRequestSize),
+		}, described)
 	_, written := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	_, added := m.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 2, Address: "127.0.0.1:1"})
 	_, read := m.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k")})
 	for _, err := range []error{written, added, read} {
-		assert.ErrorContains(t, err, "the node is in no cluster yet")
+		assert.ErrorContains(t, err, "the node is not part of a cluster yet")
 	}
 
 	first, err := m.cluster.Init(ctx, &clusterv1.InitRequest{})
@@ -141,7 +150,8 @@ func TestOneNode(t *testing.T) {
 
 	rejected := op(2, opSwap, "a", "3")
 	rejected.Expect = []byte("2")
-	b, err := m.kv.Batch(ctx, &kvv1.BatchRequest{Operations: []*kvv1.Operation{op(1, opPut, "b", "1"), rejected, op(3, opPut, "c", "1")}})
+	b, err := m.kv.Batch(ctx,
+		&kvv1.BatchRequest{Operations: []*kvv1.Operation{op(1, opPut, "b", "1"), rejected, op(3, opPut, "c", "1")}})
 	require.NoError(t, err)
 	testutil.Equal(t, &kvv1.BatchResponse{Revision: 1, AppliedIndex: b.GetAppliedIndex(), Results: []*kvv1.Result{
 		{Id: 1, Kind: opPut, Revision: 1, AppliedIndex: b.GetAppliedIndex()},
@@ -155,12 +165,24 @@ func TestStatus(t *testing.T) {
 	_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})
 	require.NoError(t, err)
 	s := m.fetchStatus(ctx, t)
-	hash, want := m.Store().View().Hash(), proto.CloneOf(s)
-	want.NodeId, want.Incarnation, want.ClusterId, want.Membership = 1, m.self.GetIncarnation(), m.Node.clusterID(), m.Membership()
-	want.Role, want.LeaderId, want.LeaderAddress = clusterv1.Role_ROLE_LEADER, 1, m.Addr()
-	want.CommitIndex, want.AppliedIndex, want.Revision, want.Keys = s.GetLogLastIndex(), s.GetLogLastIndex(), 2, 1
-	want.StateHash, want.Version = hash[:], process.CurrentBuild().Version()
-	want.Counters["elections_won"], want.Counters["commands_proposed"], want.Config["max-message-size"] = 1, 1, "64KiB"
+	hash := m.Store().View().Hash()
+	want := proto.CloneOf(s)
+	want.NodeId = 1
+	want.Incarnation = m.self.GetIncarnation()
+	want.ClusterId = m.Node.clusterID()
+	want.Membership = m.Membership()
+	want.Role = clusterv1.Role_ROLE_LEADER
+	want.LeaderId = 1
+	want.LeaderAddress = m.Addr()
+	want.CommitIndex = s.GetLogLastIndex()
+	want.AppliedIndex = s.GetLogLastIndex()
+	want.Revision = 2
+	want.Keys = 1
+	want.StateHash = hash[:]
+	want.Version = process.CurrentBuild().Version()
+	want.Counters["elections_won"] = 1
+	want.Counters["commands_proposed"] = 1
+	want.Config["max-message-size"] = "64KiB"
 	testutil.Equal(t, want, s)
 	assert.NotZero(t, s.GetTerm())
 	assert.NotZero(t, s.GetLogFirstIndex())
@@ -168,11 +190,11 @@ func TestStatus(t *testing.T) {
 	assert.Len(t, s.GetConfig(), len(setting.List(&Config{})))
 	s, err = m.cluster.Status(ctx, &clusterv1.StatusRequest{})
 	require.NoError(t, err)
-	assert.Empty(t, s.GetStateHash(), "a hash that was not asked for")
+	assert.Empty(t, s.GetStateHash(), "the hash was not requested")
 }
 
-// A follower that must not forward sends writers to the leader, on a stream too, and answers reads. All nodes tell
-// the state of the cluster.
+// A follower that must not forward redirects writes to the leader, also on a stream, and serves
+// reads itself. All nodes report the state of the cluster.
 func TestThreeNodes(t *testing.T) {
 	members := startCluster(t, 3, func(o *Options) { o.Config.PeerTransport = transport.PeerTransportUnary })
 	leader, followers := waitForLeader(t, members)
@@ -197,7 +219,7 @@ func TestThreeNodes(t *testing.T) {
 		s := m.fetchStatus(ctx, t)
 		hashes = append(hashes, s.GetStateHash())
 		assert.Len(t, s.GetTransport(), 2, "peers of node %d", m.ID())
-		assert.Equal(t, m == leader, len(s.GetProgress()) == 2, "progress told by node %d", m.ID())
+		assert.Equal(t, m == leader, len(s.GetProgress()) == 2, "progress reported by node %d", m.ID())
 	}
 	assert.Equal(t, [][]byte{hashes[0], hashes[0], hashes[0]}, hashes)
 }
@@ -206,11 +228,11 @@ func TestThreeNodes(t *testing.T) {
 func TestFatalError(t *testing.T) {
 	m := startCluster(t, 1, nil)[0]
 	require.NoError(t, m.Err())
-	why := fmt.Errorf("remove node 1, add it again under a new id")
-	peerHandler{m.replica, m.Node}.ReportRejected(why)
+	reason := fmt.Errorf("remove node 1, add it again under a new id")
+	peerHandler{m.replica, m.Node}.ReportRejected(reason)
 	peerHandler{m.replica, m.Node}.ReportRejected(fmt.Errorf("a second reason"))
-	assert.Equal(t, why, waitForExit(t, m.Node))
-	assert.Equal(t, why, m.Stop(t.Context()))
+	assert.Equal(t, reason, waitForExit(t, m.Node))
+	assert.Equal(t, reason, m.Stop(t.Context()))
 	m.err = nil // for the cleanup
 }
 
@@ -220,14 +242,50 @@ func TestNewErrors(t *testing.T) {
 		set  func(*Config)
 		want string
 	}{
-		{func(c *Config) { c.ID = 0 }, "id=0 must be at least 1, unless join names the first nodes"},
-		{func(c *Config) { c.Addr = running.Addr() }, "addr " + running.Addr() + ": listen tcp " + running.Addr() + ": bind: address already in use"},
-		{func(c *Config) { c.PeerAddr = running.PeerAddr() }, "peer-addr " + running.PeerAddr() + ": listen tcp " + running.PeerAddr() + ": bind: address already in use"},
-		{func(c *Config) { c.Addr = "0.0.0.0:0" }, "addr=0.0.0.0:0 can be reached by other machines and has no TLS: set tls-cert, tls-key and tls-ca (raftkv certs makes them), or insecure"},
-		{func(c *Config) { c.HTTPAddr = ":0" }, "http-addr=:0 can be reached by other machines and has no TLS: set tls-cert, tls-key and tls-ca (raftkv certs makes them), or insecure"},
-		{func(c *Config) { c.DebugAddr, c.Insecure = ":0", true }, "debug-addr=:0 can be reached by other machines and has no TLS: set tls-cert, tls-key and tls-ca (raftkv certs makes them)"},
-		{func(c *Config) { c.Addr, c.PeerAddr, c.Insecure = "0.0.0.0:0", "127.0.0.1:0", true }, "advertise must be set: addr 0.0.0.0:0 is every interface, which is no address to tell others"},
-		{func(c *Config) { c.PeerAddr, c.Insecure = "0.0.0.0:0", true }, "advertise-peer must be set: peer-addr 0.0.0.0:0 is every interface, which is no address to tell others"},
+		{func(c *Config) { c.ID = 0 }, "id=0 must be at least 1 unless join is set"},
+		{
+			func(c *Config) { c.Addr = running.Addr() },
+			"addr=" + running.Addr() + ": listen tcp " + running.Addr() + ": bind: address already in use",
+		},
+		{
+			func(c *Config) { c.PeerAddr = running.PeerAddr() },
+			"peer-addr=" + running.PeerAddr() + ": listen tcp " + running.PeerAddr() + ": bind: address already in use",
+		},
+		{
+			func(c *Config) { c.Addr = "0.0.0.0:0" },
+			"addr=0.0.0.0:0 is reachable from other machines but has no TLS: set tls-cert, tls-key and tls-ca ('raftkv " +
+				"certs' creates them), or set insecure",
+		},
+		{
+			func(c *Config) { c.HTTPAddr = ":0" },
+			"http-addr=:0 is reachable from other machines but has no TLS: set tls-cert, tls-key and tls-ca ('raftkv " +
+				"certs' creates them), or set insecure",
+		},
+		{
+			func(c *Config) {
+				c.DebugAddr = ":0"
+				c.Insecure = true
+			},
+			"debug-addr=:0 is reachable from other machines but has no TLS: set tls-cert, tls-key and tls-ca ('raftkv " +
+				"certs' creates them)",
+		},
+		{
+			func(c *Config) {
+				c.Addr = "0.0.0.0:0"
+				c.PeerAddr = "127.0.0.1:0"
+				c.Insecure = true
+			},
+			"advertise must be set: addr=0.0.0.0:0 listens on all interfaces, so it is not an address that others " +
+				"can connect to",
+		},
+		{
+			func(c *Config) {
+				c.PeerAddr = "0.0.0.0:0"
+				c.Insecure = true
+			},
+			"advertise-peer must be set: peer-addr=0.0.0.0:0 listens on all interfaces, so it is not an address that " +
+				"others can connect to",
+		},
 	} {
 		c := testConfig(2)
 		test.set(&c)
@@ -247,8 +305,9 @@ func TestStopWithoutStart(t *testing.T) {
 	stopNode(t, n)
 	assert.Error(t, n.Start(), "a stopped node started")
 	c := testConfig(1)
-	c.Addr, c.PeerAddr = n.Addr(), n.PeerAddr()
+	c.Addr = n.Addr()
+	c.PeerAddr = n.PeerAddr()
 	again, err := New(Options{Config: c})
-	require.NoError(t, err, "the ports were not given back")
+	require.NoError(t, err, "the ports were not released")
 	stopNode(t, again)
 }

@@ -22,8 +22,9 @@ import (
 	"raftlab/transport"
 )
 
-// What nodes exchange and replicate doesn't change without a new protocol number. Otherwise nodes of two builds
-// join each other, and an entry of one ends the other at each start.
+// The messages that nodes exchange and the entries that they replicate must not change without a
+// new protocol version. Otherwise nodes of two builds could form a cluster, and an entry from one
+// would crash the other at every start.
 func TestProtocol(t *testing.T) {
 	const file = "testdata/protocol.txt"
 	var now strings.Builder
@@ -36,21 +37,37 @@ func TestProtocol(t *testing.T) {
 		describeFields(&now, m.ProtoReflect().Descriptor())
 	}
 
-	// One command of each kind, and the state that they leave.
-	key, value, store := []byte("key"), []byte("value"), kv.NewStore()
+	// Encode one command of each kind, and the resulting state.
+	key := []byte("key")
+	value := []byte("value")
+	store := kv.NewStore()
 	var entries []*raftpb.Entry
 	for i, c := range []kv.Command{
 		{Kind: kv.KindOpenSession, SessionTTL: 1e9},
 		{Kind: kv.KindPut, Key: key, Value: value, SessionID: 1, SessionSequence: 1},
-		{Kind: kv.KindCompareAndSwap, Key: key, Value: []byte("new"), Expect: value, SessionID: 1, SessionSequence: 2, SessionAcknowledged: 1},
-		{Kind: kv.KindCompareAndSwap, Key: []byte("absent"), ExpectAbsent: true, Value: make([]byte, transport.MinReceiveLimit)},
+		{
+			Kind:                kv.KindCompareAndSwap,
+			Key:                 key,
+			Value:               []byte("new"),
+			Expect:              value,
+			SessionID:           1,
+			SessionSequence:     2,
+			SessionAcknowledged: 1,
+		},
+		{
+			Kind:         kv.KindCompareAndSwap,
+			Key:          []byte("absent"),
+			ExpectAbsent: true,
+			Value:        make([]byte, transport.MinReceiveLimit),
+		},
 		{Kind: kv.KindBatch, Steps: []kv.Command{{Kind: kv.KindPut, Key: value, Value: value}, {Kind: kv.KindGet, Key: key}}},
 		{Kind: kv.KindDelete, Key: []byte("absent")},
 		{Kind: kv.KindOpenSession, SessionTTL: 2e9},
 		{Kind: kv.KindRenewSession, SessionID: 1, SessionAcknowledged: 2},
 		{Kind: kv.KindCloseSession, SessionID: 2},
 	} {
-		data, index := kv.AppendCommand(kv.AppendHeader(nil, 5), &c), uint64(i+1)
+		data := kv.AppendCommand(kv.AppendHeader(nil, 5), &c)
+		index := uint64(i + 1)
 		entries = append(entries, &raftpb.Entry{Term: new(uint64(1)), Index: &index, Data: data})
 		_, err := store.Apply(index, 1, data, nil)
 		require.NoError(t, err)
@@ -66,19 +83,21 @@ func TestProtocol(t *testing.T) {
 	require.NoError(t, kv.WriteSnapshot(&snapshot, store.View()))
 	fmt.Fprintf(&now, "snapshot %x\n", snapshot.Bytes())
 
-	require.EqualValues(t, transport.ProtocolVersion, storage.FormatVersion, "a data folder has entries: storage.Format must be transport.Protocol")
+	require.EqualValues(t, transport.ProtocolVersion, storage.FormatVersion,
+		"data directories contain entries, so storage.Format must be transport.Protocol")
 	old, err := os.ReadFile(file)
 	require.NoError(t, err)
 	number, _, _ := strings.Cut(now.String(), "\n")
 	if strings.HasPrefix(string(old), number+"\n") {
-		require.Equal(t, string(old), now.String(), "the protocol has changed: add 1 to transport.Protocol and storage.Format")
+		require.Equal(t, string(old), now.String(),
+			"the protocol has changed: add 1 to transport.Protocol and storage.Format")
 		return
 	}
 	require.NoError(t, os.WriteFile(file, []byte(now.String()), 0o600))
 	t.Fatalf("%s now has the bytes of %s: commit it", file, number)
 }
 
-// legacyNode is a node of a build before nodes named their protocol to those that join.
+// legacyNode is a node from a build that predates the protocol version in DescribeResponse.
 type legacyNode struct {
 	clusterv1.UnimplementedClusterServer
 
@@ -89,7 +108,8 @@ func (b legacyNode) Describe(context.Context, *clusterv1.DescribeRequest) (*clus
 	return &clusterv1.DescribeResponse{Node: &kvv1.Member{Id: 9}, ClusterId: b.cluster}, nil
 }
 
-// No cluster gets a member of another build: it could replace one that works. The new node says how to go on.
+// A cluster never admits a node with another protocol version, because it could replace a working
+// member. The error says how to proceed.
 func TestProtocolMismatch(t *testing.T) {
 	const rejection = "node 9 runs an incompatible build: its protocol version is 0, not 3. To move a cluster"
 	serve := func(cluster uint64) string {
@@ -100,7 +120,9 @@ func TestProtocolMismatch(t *testing.T) {
 		t.Cleanup(s.Stop)
 		return l.Addr().String()
 	}
-	ctx, single, cluster := testutil.Context(t), serve(0), serve(7)
+	ctx := testutil.Context(t)
+	single := serve(0)
+	cluster := serve(7)
 	_, err := startCluster(t, 1, nil)[0].cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: 9, Address: single})
 	require.ErrorContains(t, err, rejection)
 	require.ErrorContains(t, startNode(t, 1, func(o *Options) { o.Config.Join = single }).join(), rejection)
@@ -113,7 +135,8 @@ func TestProtocolMismatch(t *testing.T) {
 	require.ErrorContains(t, fresh.Err(), rejection)
 }
 
-// describeFields writes the number and type of each field of a message, and of the messages in it.
+// describeFields writes the number and type of each field of a message, and recursively of the
+// messages that it contains.
 func describeFields(to *strings.Builder, m protoreflect.MessageDescriptor) {
 	if strings.Contains(to.String(), "\n"+string(m.FullName())+":") {
 		return

@@ -19,7 +19,9 @@ import (
 )
 
 func TestPrefixEnd(t *testing.T) {
-	for prefix, want := range map[string]string{"a": "b", "ab": "ac", "a\xff": "b", "\xff": "", "\xff\xff": "", "a\xff\xff": "b", "\x00": "\x01"} {
+	for prefix, want := range map[string]string{
+		"a": "b", "ab": "ac", "a\xff": "b", "\xff": "", "\xff\xff": "", "a\xff\xff": "b", "\x00": "\x01",
+	} {
 		got := prefixEnd([]byte(prefix))
 		require.Equal(t, want, string(got), "prefixEnd(%q) = %q", prefix, got)
 		require.Equal(t, (want == ""), (got == nil), "prefixEnd(%q) = %q", prefix, got)
@@ -34,7 +36,10 @@ func TestPrefixEnd(t *testing.T) {
 }
 
 // scanAll reads all pages and calls disturb between them.
-func scanAll(t interface{ Fatal(...any) }, req *kvv1.ScanRequest, call func(*kvv1.ScanRequest) (*kvv1.ScanResponse, error), disturb func()) (keys []string, revisions []uint64) {
+func scanAll(
+	t interface{ Fatal(...any) }, req *kvv1.ScanRequest, call func(*kvv1.ScanRequest) (*kvv1.ScanResponse, error),
+	disturb func(),
+) (keys []string, revisions []uint64) {
 	for {
 		resp, err := call(req)
 		if err != nil {
@@ -48,15 +53,15 @@ func scanAll(t interface{ Fatal(...any) }, req *kvv1.ScanRequest, call func(*kvv
 			return keys, revisions
 		}
 		if len(resp.GetItems()) == 0 {
-			t.Fatal("a page without an item has a next one")
+			t.Fatal("an empty page has a next page token")
 		}
 		req.PageToken = resp.GetNextPageToken()
 		disturb()
 	}
 }
 
-// A scan in pages returns the same result as a single read of the store, even with writes
-// between the pages.
+// A paginated scan returns the same result as a single read of the store, even with writes between
+// the pages.
 func TestPagesAreOneSnapshot(t *testing.T) {
 	s, _ := newTestService(t)
 	ctx := t.Context()
@@ -68,7 +73,7 @@ func TestPagesAreOneSnapshot(t *testing.T) {
 	for _, k := range all {
 		put(t, s, k, "old")
 	}
-	// Every round sees the keys that exist at its first page. Keys written between pages
+	// Every iteration sees the keys that exist at its first page. Keys written between pages
 	// are deleted at the end.
 	rapid.Check(t, func(rt *rapid.T) {
 		req := &kvv1.ScanRequest{Limit: rapid.Uint32Range(0, 15).Draw(rt, "limit")}
@@ -86,10 +91,11 @@ func TestPagesAreOneSnapshot(t *testing.T) {
 			}
 		}
 		written := 0
-		keys, revisions := scanAll(rt, req, func(req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) { return s.Scan(ctx, req) }, func() {
-			written++
-			put(t, s, fmt.Sprintf("a%02d-new", written), "new")
-		})
+		keys, revisions := scanAll(rt, req,
+			func(req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) { return s.Scan(ctx, req) }, func() {
+				written++
+				put(t, s, fmt.Sprintf("a%02d-new", written), "new")
+			})
 		require.True(rt, slices.Equal(keys, want), "scan gave %q, want %q", keys, want)
 		require.Equal(rt, slices.Max(revisions), slices.Min(revisions), "pages of revisions %v", revisions)
 		limit := s.maxPageKeys
@@ -150,14 +156,15 @@ func TestPageTokens(t *testing.T) {
 			return err
 		}
 		token := first()
-		// A client that lost the answer can request a page again.
+		// A client that lost a response can request a page again.
 		for range 2 {
 			require.NoError(t, next(token))
 		}
 		_, err := s.Scan(t.Context(), &kvv1.ScanRequest{Prefix: []byte("j"), PageToken: token})
-		requireCodeAndMessage(t, err, codes.InvalidArgument, "page_token was given out for another range")
-		requireCodeAndMessage(t, next(append(token[:pageTokenHeaderSize:pageTokenHeaderSize], "zzz"...)), codes.InvalidArgument, "page_token is not one that Scan gave out")
-		requireCodeAndMessage(t, next(token[:5]), codes.InvalidArgument, "page_token is not one that Scan gave out")
+		requireCodeAndMessage(t, err, codes.InvalidArgument, "page_token was issued for a different range")
+		requireCodeAndMessage(t, next(append(token[:pageTokenHeaderSize:pageTokenHeaderSize], "zzz"...)),
+			codes.InvalidArgument, "page_token was not issued by Scan")
+		requireCodeAndMessage(t, next(token[:5]), codes.InvalidArgument, "page_token was not issued by Scan")
 		other := newPinnedViews(2, 8, time.Minute)
 		requireCodeAndMessage(t, next(other.token(1, []byte("k05"))), codes.FailedPrecondition, expired)
 
@@ -172,7 +179,8 @@ func TestPageTokens(t *testing.T) {
 		n := len(s.pins.byID)
 		assert.Equal(t, 0, n, "%d views are still pinned", n)
 
-		// Others' first pages end neither a scan that goes on, however slowly, nor one that just began.
+		// The first pages of other scans evict neither a scan that is in progress, however slow, nor one
+		// that has just started.
 		slow := first()
 		require.NoError(t, next(slow))
 		for range 3 {

@@ -21,9 +21,9 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// A connection carries as many RPCs as the limit allows. The next one waits.
+// A connection carries up to maxStreams concurrent RPCs. The next one waits.
 func TestStreamsAreLimited(t *testing.T) {
-	assert.EqualValues(t, maxStreams, client.MaxCallsPerConn, "clients count on %d", client.MaxCallsPerConn)
+	assert.EqualValues(t, maxStreams, client.MaxCallsPerConn, "clients assume a limit of %d", client.MaxCallsPerConn)
 	m := startNode(t, 1, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -36,7 +36,8 @@ func TestStreamsAreLimited(t *testing.T) {
 			require.NoError(t, err)
 		}
 	}
-	_, err := m.kv.Get(testutil.ContextWithTimeout(t, 100*time.Millisecond), &kvv1.GetRequest{Key: []byte("k"), Consistency: stale})
+	_, err := m.kv.Get(testutil.ContextWithTimeout(t, 100*time.Millisecond),
+		&kvv1.GetRequest{Key: []byte("k"), Consistency: stale})
 	assert.Equal(t, codes.DeadlineExceeded, status.Code(err), "one more RPC: %v", err)
 	cancel()
 	_, err = m.kv.Get(testutil.Context(t), &kvv1.GetRequest{Key: []byte("k"), Consistency: stale})
@@ -51,7 +52,7 @@ func TestHeadersAreLimited(t *testing.T) {
 	require.Contains(t, err.Error(), "16384", "headers over the limit")
 }
 
-// A connection that begins to greet, and then says nothing, is closed.
+// A connection that stalls within its preface is closed.
 func TestSilentConnection(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()

@@ -11,109 +11,129 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// Bounds of the time after which an unused session expires.
+// A session's TTL is how long it may go unused before it expires.
 const (
 	defaultSessionTTL = time.Minute
 	minSessionTTL     = time.Second
 	maxSessionTTL     = 24 * time.Hour
 )
 
-// sessionErrors are the errors for session commands that the store refused. Except with
-// RejectedSessionFull, an earlier attempt at the command may have been applied.
+// sessionErrors maps the store's reasons for rejecting a session command to errors for the client.
+// For all reasons except the last, an earlier attempt at the same command may have been applied.
 var sessionErrors = map[kv.Rejection]error{
 	kv.RejectedSessionExpired: &clientError{
-		codes.FailedPrecondition, kvv1.Applied_APPLIED_UNKNOWN,
-		"the session has ended: it was unused for too long, was closed, or made room for newer ones",
-		&kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_ENDED},
+		code:    codes.FailedPrecondition,
+		applied: kvv1.Applied_APPLIED_UNKNOWN,
+		message: "the session has ended: it expired, was closed, or was evicted by newer sessions",
+		session: &kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_ENDED},
 	},
 	kv.RejectedAcknowledged: &clientError{
-		codes.FailedPrecondition, kvv1.Applied_APPLIED_UNKNOWN, "the answer was acknowledged",
-		&kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_ACKNOWLEDGED},
+		code:    codes.FailedPrecondition,
+		applied: kvv1.Applied_APPLIED_UNKNOWN,
+		message: "the response to this command has already been acknowledged",
+		session: &kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_ACKNOWLEDGED},
 	},
 	kv.RejectedSessionFull: &clientError{
-		codes.ResourceExhausted, kvv1.Applied_APPLIED_NO, "too many or too large answers that are not acknowledged",
-		&kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_TOO_MANY},
+		code:    codes.ResourceExhausted,
+		applied: kvv1.Applied_APPLIED_NO,
+		message: "the session's unacknowledged responses are too many or too large",
+		session: &kvv1.SessionRejected{Reason: kvv1.SessionRejected_REASON_TOO_MANY},
 	},
 }
 
-// setSession adds the session fields to cmd, if the request has any.
-func setSession(cmd *kv.Command, in *kvv1.SessionCommand) error {
+var errNoSession = invalidf("session.session_id is 0, which is not a valid session")
+
+// setSession validates the session fields of a request and copies them to command. session may be
+// nil.
+func setSession(command *kv.Command, session *kvv1.SessionCommand) error {
 	switch {
-	case in == nil:
+	case session == nil:
 		return nil
-	case in.GetSessionId() == 0:
+	case session.GetSessionId() == 0:
 		return errNoSession
-	case in.GetSequence() == 0:
-		return invalidf("session.sequence is 0; it counts from 1")
-	case in.GetAcknowledged() > in.GetSequence():
-		return invalidf("session.acknowledged %d is beyond sequence %d", in.GetAcknowledged(), in.GetSequence())
+	case session.GetSequence() == 0:
+		return invalidf("session.sequence is 0; sequence numbers start at 1")
+	case session.GetAcknowledged() > session.GetSequence():
+		return invalidf("session.acknowledged %d is greater than sequence %d",
+			session.GetAcknowledged(), session.GetSequence())
 	}
-	cmd.SessionID, cmd.SessionSequence, cmd.SessionAcknowledged = in.GetSessionId(), in.GetSequence(), in.GetAcknowledged()
+	command.SessionID = session.GetSessionId()
+	command.SessionSequence = session.GetSequence()
+	command.SessionAcknowledged = session.GetAcknowledged()
 	return nil
 }
 
-// sessionCommand is command for a write that may belong to a session.
-func sessionCommand(op *kvv1.Operation) (kv.Command, error) {
-	cmd, err := command(op)
+// toSessionCommand is like toCommand, but includes the operation's session, if it has one.
+func toSessionCommand(op *kvv1.Operation) (kv.Command, error) {
+	command, err := toCommand(op)
 	if err == nil {
-		err = setSession(&cmd, op.GetSession())
+		err = setSession(&command, op.GetSession())
 	}
-	return cmd, err
+	return command, err
 }
 
-var errNoSession = invalidf("session.session_id is 0, which is no session")
-
-// OpenSession implements KV.
+// OpenSession implements kvv1.KVServer.
 func (s *kvService) OpenSession(ctx context.Context, req *kvv1.OpenSessionRequest) (*kvv1.OpenSessionResponse, error) {
 	resp := &kvv1.OpenSessionResponse{}
-	err := s.serve(ctx, kvv1.KV_OpenSession_FullMethodName, req, resp, (*kvService).openSession)
+	err := s.serve(ctx, kvv1.KV_OpenSession_FullMethodName, req, resp, (*kvService).handleOpenSession)
 	return resp, s.errors.toStatus(err)
 }
 
-// openSession is the localMethod of OpenSession.
-func (s *kvService) openSession(ctx context.Context, request, response proto.Message) error {
-	req, resp := request.(*kvv1.OpenSessionRequest), response.(*kvv1.OpenSessionResponse)
+// handleOpenSession is the localHandler for OpenSession.
+func (s *kvService) handleOpenSession(ctx context.Context, request, response proto.Message) error {
+	req := request.(*kvv1.OpenSessionRequest)
+	resp := response.(*kvv1.OpenSessionResponse)
 	ttl := defaultSessionTTL
 	if millis := req.GetTtlMillis(); millis != 0 {
-		ttl = time.Duration(min(millis, uint64(2*maxSessionTTL/time.Millisecond))) * time.Millisecond
-		if ttl < minSessionTTL || ttl > maxSessionTTL {
-			return invalidf("ttl_millis %d is outside %d to %d",
-				millis, minSessionTTL.Milliseconds(), maxSessionTTL.Milliseconds())
+		// Compare in milliseconds, because a huge value would overflow a time.Duration.
+		minMillis := uint64(minSessionTTL.Milliseconds())
+		maxMillis := uint64(maxSessionTTL.Milliseconds())
+		if millis < minMillis || millis > maxMillis {
+			return invalidf("ttl_millis %d is outside the range %d to %d", millis, minMillis, maxMillis)
 		}
+		ttl = time.Duration(millis) * time.Millisecond
 	}
-	r, err := s.do(ctx, kv.Command{Kind: kv.KindOpenSession, SessionTTL: int64(ttl)}, 0)
-	resp.SessionId = r.SessionID
+
+	command := kv.Command{Kind: kv.KindOpenSession, SessionTTL: int64(ttl)}
+	result, err := s.execute(ctx, command, kvv1.Consistency_CONSISTENCY_UNSPECIFIED)
+	resp.SessionId = result.SessionID
 	resp.TtlMillis = uint64(ttl.Milliseconds())
 	return err
 }
 
-// RenewSession implements KV.
-func (s *kvService) RenewSession(ctx context.Context, req *kvv1.RenewSessionRequest) (*kvv1.RenewSessionResponse, error) {
+// RenewSession implements kvv1.KVServer.
+func (s *kvService) RenewSession(
+	ctx context.Context, req *kvv1.RenewSessionRequest,
+) (*kvv1.RenewSessionResponse, error) {
 	resp := &kvv1.RenewSessionResponse{}
-	return resp, s.submitForSession(ctx, kvv1.KV_RenewSession_FullMethodName, req, resp, kv.Command{
-		Kind: kv.KindRenewSession, SessionID: req.GetSessionId(), SessionAcknowledged: req.GetAcknowledged(),
-	})
+	command := kv.Command{
+		Kind:                kv.KindRenewSession,
+		SessionID:           req.GetSessionId(),
+		SessionAcknowledged: req.GetAcknowledged(),
+	}
+	return resp, s.serveSessionCommand(ctx, kvv1.KV_RenewSession_FullMethodName, req, resp, command)
 }
 
-// CloseSession implements KV.
+// CloseSession implements kvv1.KVServer.
 func (s *kvService) CloseSession(
 	ctx context.Context, req *kvv1.CloseSessionRequest,
 ) (*kvv1.CloseSessionResponse, error) {
 	resp := &kvv1.CloseSessionResponse{}
-	return resp, s.submitForSession(ctx, kvv1.KV_CloseSession_FullMethodName, req, resp,
-		kv.Command{Kind: kv.KindCloseSession, SessionID: req.GetSessionId()})
+	command := kv.Command{Kind: kv.KindCloseSession, SessionID: req.GetSessionId()}
+	return resp, s.serveSessionCommand(ctx, kvv1.KV_CloseSession_FullMethodName, req, resp, command)
 }
 
-// submitForSession serves a request with the command that keeps or closes a session.
-func (s *kvService) submitForSession(
-	ctx context.Context, method string, req, resp proto.Message, cmd kv.Command,
+// serveSessionCommand serves a request by executing a command that renews or closes a session. The
+// returned error is a gRPC status.
+func (s *kvService) serveSessionCommand(
+	ctx context.Context, method string, req, resp proto.Message, command kv.Command,
 ) error {
-	if cmd.SessionID == 0 {
+	if command.SessionID == 0 {
 		return s.errors.toStatus(errNoSession)
 	}
-	submit := func(s *kvService, ctx context.Context, _, _ proto.Message) error {
-		_, err := s.do(ctx, cmd, 0)
+	handle := func(s *kvService, ctx context.Context, _, _ proto.Message) error {
+		_, err := s.execute(ctx, command, kvv1.Consistency_CONSISTENCY_UNSPECIFIED)
 		return err
 	}
-	return s.errors.toStatus(s.serve(ctx, method, req, resp, submit))
+	return s.errors.toStatus(s.serve(ctx, method, req, resp, handle))
 }

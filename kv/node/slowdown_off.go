@@ -4,5 +4,5 @@ package node
 
 import "google.golang.org/grpc"
 
-// slowdown has no effect, except in the build that tests the lab; see slowdown_on.go.
-func slowdown() []grpc.ServerOption { return nil }
+// slowdownOptions returns nothing in a regular build; see slowdown_on.go.
+func slowdownOptions() []grpc.ServerOption { return nil }

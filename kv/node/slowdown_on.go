@@ -11,31 +11,35 @@ import (
 	"google.golang.org/grpc"
 )
 
-// slowdownShare is how much longer operations of this build take. `make detect-slowdown` checks that
-// the lab detects it. -ldflags "-X raftlab/kv/node.slowdownShare=0.1" sets another share.
-var slowdownShare = "0.03"
+// slowdownFraction is the relative latency that this build adds to each operation, as a known
+// regression for `make detect-slowdown` to find. To change it, build with
+// -ldflags "-X raftlab/kv/node.slowdownFraction=0.1".
+var slowdownFraction = "0.03"
 
-// slowdownMost limits a delay; more means that the client paused.
-const slowdownMost = 5 * time.Millisecond
+// maxSlowdownDelay caps each delay. A longer one would only mean that the client has paused.
+const maxSlowdownDelay = 5 * time.Millisecond
 
-// slowdown delays answers of unary calls. A client in a closed loop sends its next call after the
-// answer, so an operation takes the time between two answers. The delay is a busy loop, because
-// timers are not precise enough. With several clients the slowdown is smaller.
-func slowdown() []grpc.ServerOption {
-	share, err := strconv.ParseFloat(slowdownShare, 64)
+// slowdownOptions returns an interceptor that delays the responses to unary RPCs. A closed-loop
+// client sends its next request when it gets a response, so its latency is the time between two
+// responses. With several clients the slowdown is smaller than slowdownFraction.
+func slowdownOptions() []grpc.ServerOption {
+	fraction, err := strconv.ParseFloat(slowdownFraction, 64)
 	if err != nil {
-		panic("slowdownShare: " + err.Error())
+		panic("slowdownFraction: " + err.Error())
 	}
-	startTime := time.Now()
-	var responded atomic.Int64 // when the last answer left, since began
-	return []grpc.ServerOption{grpc.UnaryInterceptor(
-		func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-			resp, err := handler(ctx, req)
-			now := time.Since(startTime)
-			delay := min(time.Duration(share*float64(now-time.Duration(responded.Load()))), slowdownMost)
-			for time.Since(startTime) < now+delay {
-			}
-			responded.Store(int64(now + delay))
-			return resp, err
-		})}
+	start := time.Now()
+	var lastResponse atomic.Int64 // in nanoseconds since start
+
+	interceptor := func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+		resp, err := handler(ctx, req)
+		now := time.Since(start)
+		latency := now - time.Duration(lastResponse.Load())
+		delay := min(time.Duration(fraction*float64(latency)), maxSlowdownDelay)
+		for time.Since(start) < now+delay {
+			// Busy-wait, because timers aren't precise enough.
+		}
+		lastResponse.Store(int64(now + delay))
+		return resp, err
+	}
+	return []grpc.ServerOption{grpc.UnaryInterceptor(interceptor)}
 }

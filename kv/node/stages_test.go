@@ -19,7 +19,8 @@ func dialLab(t *testing.T, m *testNode) labv1.LabClient {
 	return labv1.NewLabClient(dialPort(t, m.DebugAddr()))
 }
 
-// histogramsByName returns the histograms of a response by name; of those of several peers, one.
+// histogramsByName indexes the histograms of a response. Of a histogram that exists for each peer,
+// it keeps one.
 func histogramsByName(r *labv1.StagesResponse) map[string]*labv1.Histogram {
 	all := map[string]*labv1.Histogram{}
 	for _, h := range r.GetHistograms() {
@@ -35,15 +36,18 @@ func sampleCount(h *labv1.Histogram) (n uint64) {
 	return n
 }
 
-// The difference between two answers has the stages of the writes in between.
+// The difference between two responses describes the stages of the writes in between.
 func TestStages(t *testing.T) {
 	for _, packing := range []string{replica.PackPacked, replica.PackEntry} {
 		t.Run("packing="+packing, func(t *testing.T) {
 			members := startCluster(t, 3, func(o *Options) {
 				o.Config.DebugAddr = "127.0.0.1:0"
-				o.Config.Storage, o.Config.DataDir, o.Config.Packing = StorageWAL, t.TempDir(), packing
+				o.Config.Storage = StorageWAL
+				o.Config.DataDir = t.TempDir()
+				o.Config.Packing = packing
 			})
-			ctx, lab := testutil.Context(t), dialLab(t, members[0])
+			ctx := testutil.Context(t)
+			lab := dialLab(t, members[0])
 			receive := func() map[string]*labv1.Histogram {
 				t.Helper()
 				resp, err := lab.Stages(ctx, &labv1.StagesRequest{})
@@ -63,16 +67,18 @@ func TestStages(t *testing.T) {
 				exchangeOps(t, requests, ops...)
 			}
 			elapsed := time.Since(startTime)
-			// An answer may arrive before it is counted.
+			// A response may arrive before its latency is recorded.
 			var after map[string]*labv1.Histogram
 			committed := members[0].fetchStatus(ctx, t).GetCounters()["entries_proposed"]
 			const commands = messages * operations
-			for after == nil || sampleCount(after["stage_commit_nanos"]) < commands || sampleCount(after["stage_respond_nanos"]) < commands {
+			for after == nil || sampleCount(after["stage_commit_nanos"]) < commands ||
+				sampleCount(after["stage_respond_nanos"]) < commands {
 				after = receive()
 			}
 			for _, stage := range []string{"queue", "append", "commit", "apply", "respond"} {
 				h := after["stage_"+stage+"_nanos"]
-				n, sum := sampleCount(h)-sampleCount(before[h.GetName()]), h.GetSum()-before[h.GetName()].GetSum()
+				n := sampleCount(h) - sampleCount(before[h.GetName()])
+				sum := h.GetSum() - before[h.GetName()].GetSum()
 				if stage == "append" { // includes entries for new terms and configuration changes
 					assert.InDelta(t, committed+10, n, 10, stage)
 				} else {
@@ -103,7 +109,7 @@ func TestStages(t *testing.T) {
 			assert.Equal(t, committed, reported["commands_per_entry"])
 			assert.Zero(t, reported["stage_step_nanos"])
 			for _, m := range members[1:] {
-				testutil.Eventually(t, "a follower has counted all entries", func() bool {
+				testutil.Eventually(t, "the follower has recorded all entries", func() bool {
 					return sampleCount(histogramsByName(m.Stages())["stage_durable_nanos"]) >= committed
 				})
 			}
@@ -111,8 +117,8 @@ func TestStages(t *testing.T) {
 	}
 }
 
-// checkBreakdown checks that whole operations consist of these stages. The histograms of
-// the stages must agree if all were measured together.
+// checkBreakdown checks that the named histogram is broken down into the given stages, and that it
+// agrees with the histogram of the last stage, which is recorded at the same time.
 func checkBreakdown(ctx context.Context, t *testing.T, m *testNode, name string, parts ...string) {
 	t.Helper()
 	all := histogramsByName(m.Stages())

@@ -9,84 +9,127 @@ import (
 
 	"raftlab/internal/metric"
 	"raftlab/internal/process"
+	"raftlab/kv/internal/replica"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
 
-// Status implements Cluster. It doesn't need the leader and waits for nothing except this
-// node.
+// Status implements clusterv1.ClusterServer. It reports only what this node knows, so it works
+// without a leader and never waits for another node.
 func (s *clusterService) Status(ctx context.Context, req *clusterv1.StatusRequest) (*clusterv1.StatusResponse, error) {
 	resp, err := s.n.status(ctx)
 	if err != nil {
 		return nil, s.errors.toStatus(err)
 	}
 	if req.GetWithStateHash() {
-		// Use one view, so that hash, revision and index match.
+		// Take all of these from one view, so that they describe the same state.
 		view := s.n.store.View()
-		hash, state := view.Hash(), view.State()
+		hash := view.Hash()
+		state := view.State()
 		resp.StateHash = hash[:]
-		resp.AppliedIndex, resp.Revision, resp.Keys = state.Index, state.Revision, state.Keys
+		resp.AppliedIndex = state.Index
+		resp.Revision = state.Revision
+		resp.Keys = state.Keys
 	}
 	return resp, nil
 }
 
-// status combines the status of the node's parts.
+// status collects the status of the node's components.
 func (n *Node) status(ctx context.Context) (*clusterv1.StatusResponse, error) {
-	rs, err := n.replica.Status(ctx)
+	status, err := n.replica.Status(ctx)
 	if err != nil {
 		return nil, err
 	}
 	state := n.store.State()
 	resp := &clusterv1.StatusResponse{
-		NodeId: n.self.GetId(), Incarnation: n.self.GetIncarnation(), ClusterId: n.clusterID(),
-		Role: roles[rs.Role], Term: rs.Term,
-		LeaderId: rs.Leader, LeaderAddress: rs.Membership.Member(rs.Leader).GetAddress(),
-		CommitIndex: rs.Commit, AppliedIndex: state.Index,
-		LogFirstIndex: rs.FirstIndex, LogLastIndex: rs.LastIndex, LogBytes: rs.LogBytes,
-		Membership: rs.Membership, Revision: state.Revision, Keys: state.Keys,
-		Counters: map[string]uint64{},
-		Problem:  rs.Problem,
-		Version:  process.CurrentBuild().Version(),
-		Config:   n.cfg.Values(),
+		NodeId:        n.self.GetId(),
+		Incarnation:   n.self.GetIncarnation(),
+		ClusterId:     n.clusterID(),
+		Role:          roles[status.Role],
+		Term:          status.Term,
+		LeaderId:      status.Leader,
+		LeaderAddress: status.Membership.Member(status.Leader).GetAddress(),
+		CommitIndex:   status.Commit,
+		AppliedIndex:  state.Index,
+		LogFirstIndex: status.FirstIndex,
+		LogLastIndex:  status.LastIndex,
+		LogBytes:      status.LogBytes,
+		Membership:    status.Membership,
+		Revision:      state.Revision,
+		Keys:          state.Keys,
+		Counters:      map[string]uint64{},
+		Problem:       status.Problem,
+		Version:       process.CurrentBuild().Version(),
+		Config:        n.cfg.Values(),
 	}
-	if rs.Role == raft.StateFollower && slices.Contains(rs.Membership.GetLearners(), n.ID()) {
+	if status.Role == raft.StateFollower && slices.Contains(status.Membership.GetLearners(), n.ID()) {
 		resp.Role = clusterv1.Role_ROLE_LEARNER
 	}
 	if resp.GetClusterId() == 0 {
-		resp.JoinWaitReason = *n.awaited.Load()
+		resp.JoinWaitReason = *n.joinWaitReason.Load()
 	}
-	problems := make(map[uint64]string)
-	for _, p := range rs.Progress {
-		if p.ID != n.self.GetId() {
-			resp.Progress = append(resp.Progress, &clusterv1.PeerProgress{
-				Id: p.ID, Learner: p.Learner, MatchIndex: p.Match, RecentActive: p.RecentActive,
-				PendingSnapshotIndex: p.PendingSnapshot,
-			})
-			problems[p.ID] = p.Problem
-		}
-	}
-	counters := map[uint64]map[string]uint64{0: resp.GetCounters()} // by peer
-	for _, p := range n.transport.PeerStats() {
-		counters[p.ID] = map[string]uint64{}
-		resp.Transport = append(resp.Transport, &clusterv1.PeerTransport{
-			Id: p.ID, PeerAddress: p.Address, Problem: cmp.Or(p.Problem, problems[p.ID]), Counters: counters[p.ID],
-		})
-	}
-	n.eachMetric(rs, func(peer uint64, m metric.Metric) {
-		if m.Kind == metric.KindHistogram {
-			if s := m.Histogram.Snapshot(); len(s.Buckets) > 0 {
-				resp.Distributions = append(resp.Distributions, &clusterv1.Distribution{
-					Name: m.Name, Description: formatHelp(m.Usage), PeerId: peer, Count: s.Count(),
-					Mean: s.Mean(), P50: s.Quantile(0.5), P99: s.Quantile(0.99), Max: s.Quantile(1),
-				})
-			}
-		} else if to := counters[peer]; to != nil { // nil of a new peer
-			to[m.Name] = m.Value
-		}
-	})
+	n.addPeersToStatus(resp, status)
+	n.addMetricsToStatus(resp, status)
 	return resp, nil
 }
 
+// addPeersToStatus adds each peer's replication progress and the state of its connections to resp.
+func (n *Node) addPeersToStatus(resp *clusterv1.StatusResponse, status replica.Status) {
+	replicationProblems := make(map[uint64]string)
+	for _, peer := range status.Progress {
+		if peer.ID == n.ID() {
+			continue
+		}
+		replicationProblems[peer.ID] = peer.Problem
+		resp.Progress = append(resp.Progress, &clusterv1.PeerProgress{
+			Id:                   peer.ID,
+			Learner:              peer.Learner,
+			MatchIndex:           peer.Match,
+			RecentActive:         peer.RecentActive,
+			PendingSnapshotIndex: peer.PendingSnapshot,
+		})
+	}
+	for _, peer := range n.transport.PeerStats() {
+		resp.Transport = append(resp.Transport, &clusterv1.PeerTransport{
+			Id:          peer.ID,
+			PeerAddress: peer.Address,
+			Problem:     cmp.Or(peer.Problem, replicationProblems[peer.ID]),
+			Counters:    map[string]uint64{},
+		})
+	}
+}
+
+// addMetricsToStatus adds the metrics of the node and of the peers that resp already lists.
+func (n *Node) addMetricsToStatus(resp *clusterv1.StatusResponse, status replica.Status) {
+	countersByPeer := map[uint64]map[string]uint64{0: resp.GetCounters()}
+	for _, peer := range resp.GetTransport() {
+		countersByPeer[peer.GetId()] = peer.GetCounters()
+	}
+
+	n.forEachMetric(status, func(peer uint64, m metric.Metric) {
+		if m.Kind != metric.KindHistogram {
+			if counters := countersByPeer[peer]; counters != nil { // nil for a peer that was just added
+				counters[m.Name] = m.Value
+			}
+			return
+		}
+		if snapshot := m.Histogram.Snapshot(); len(snapshot.Buckets) > 0 {
+			resp.Distributions = append(resp.Distributions, &clusterv1.Distribution{
+				Name:        m.Name,
+				Description: formatHelp(m.Usage),
+				PeerId:      peer,
+				Count:       snapshot.Count(),
+				Mean:        snapshot.Mean(),
+				P50:         snapshot.Quantile(0.5),
+				P99:         snapshot.Quantile(0.99),
+				Max:         snapshot.Quantile(1),
+			})
+		}
+	})
+}
+
 var roles = map[raft.StateType]clusterv1.Role{
-	raft.StateFollower: clusterv1.Role_ROLE_FOLLOWER, raft.StatePreCandidate: clusterv1.Role_ROLE_PRE_CANDIDATE,
-	raft.StateCandidate: clusterv1.Role_ROLE_CANDIDATE, raft.StateLeader: clusterv1.Role_ROLE_LEADER,
+	raft.StateFollower:     clusterv1.Role_ROLE_FOLLOWER,
+	raft.StatePreCandidate: clusterv1.Role_ROLE_PRE_CANDIDATE,
+	raft.StateCandidate:    clusterv1.Role_ROLE_CANDIDATE,
+	raft.StateLeader:       clusterv1.Role_ROLE_LEADER,
 }

@@ -6,32 +6,34 @@ import (
 	"time"
 )
 
-// failureGrace is how long a node may take to stop after a fatal error.
-const failureGrace = 5 * time.Second
+// fatalShutdownTimeout limits the graceful shutdown that follows a fatal error.
+const fatalShutdownTimeout = 5 * time.Second
 
-// Stop stops the node without losing an acknowledgement. Health reports NOT_SERVING, the
-// node transfers leadership and answers requests in progress, and then it closes the ports.
-// If ctx ends first, Stop skips the remaining steps. It returns the node's fatal error, if
-// any. Later calls wait for the same end.
+// Stop shuts the node down gracefully, so that no acknowledgment is lost: it reports NOT_SERVING to
+// health checks, transfers leadership, completes the requests in flight and then closes the ports.
+// If ctx is done first, Stop stops waiting and closes the ports immediately.
+//
+// Stop returns the node's fatal error, if there was one. It may be called more than once; later
+// calls wait for the first to finish.
 func (n *Node) Stop(ctx context.Context) error {
 	n.stopOnce.Do(func() {
-		if n.started.CompareAndSwap(false, true) {
+		if neverStarted := n.started.CompareAndSwap(false, true); neverStarted {
 			n.shutdown(ctx, false)
 			close(n.done)
 			return
 		}
-		n.stopping <- ctx
+		n.stopCtx <- ctx
 	})
 	<-n.done
 	return n.err
 }
 
-// Done returns a channel that is closed when the node has stopped, by Stop or after a fatal
-// error.
+// Done returns a channel that is closed when the node has stopped, either through [Node.Stop] or
+// because of a fatal error.
 func (n *Node) Done() <-chan struct{} { return n.done }
 
-// Err returns the fatal error that stopped the node. It returns nil before Done, and after
-// a normal Stop.
+// Err returns the fatal error that stopped the node. It returns nil while the node is running and
+// after a normal stop.
 func (n *Node) Err() error {
 	select {
 	case <-n.done:
@@ -41,56 +43,86 @@ func (n *Node) Err() error {
 	}
 }
 
-// fail stops the node after a fatal error. Only the first error counts.
+// fail reports a fatal error, which stops the node. Only the first error is kept.
 func (n *Node) fail(err error) {
 	select {
-	case n.failed <- err:
+	case n.fatal <- err:
 	default:
 	}
 }
 
-// watch runs from Start until the node has stopped.
-func (n *Node) watch() {
+// supervise waits for a call to Stop or a fatal error, and then shuts the node down.
+func (n *Node) supervise() {
 	defer close(n.done)
 	select {
-	case ctx := <-n.stopping:
+	case ctx := <-n.stopCtx:
 		n.shutdown(ctx, true)
 		return
-	case err := <-n.failed:
+	case err := <-n.fatal:
 		n.err = err
 	case <-n.replica.Done():
 		n.err = n.replica.Err()
 	}
-	n.log.Error("ending", "error", n.err)
-	ctx, cancel := context.WithTimeout(context.Background(), failureGrace)
+
+	n.log.Error("shutting down after a fatal error", "error", n.err)
+	ctx, cancel := context.WithTimeout(context.Background(), fatalShutdownTimeout)
 	defer cancel()
 	n.shutdown(ctx, true)
 }
 
-// shutdown stops accepting requests first, then completes those in progress, then closes
-// the parts.
-func (n *Node) shutdown(ctx context.Context, running bool) {
+// shutdown stops accepting requests, completes those in flight and then closes all components.
+func (n *Node) shutdown(ctx context.Context, wasStarted bool) {
 	n.log.Info("stopping")
 	n.health.Shutdown()
 	if n.disk != nil {
-		defer context.AfterFunc(ctx, n.disk.StopWaitingForSpace)()
+		stop := context.AfterFunc(ctx, n.disk.StopWaitingForSpace)
+		defer stop()
 	}
-	if running {
-		// Transfers leadership, answers proposed commands and refuses the others.
+	if wasStarted {
+		// The replica transfers leadership, completes the commands that it has proposed and rejects
+		// all others.
 		if err := n.replica.Stop(ctx); err != nil {
-			n.log.Warn("replica stopped early", "error", err)
+			n.log.Warn("the replica did not stop gracefully", "error", err)
 		}
 	}
-	n.endLife()
-	n.forwarder.leaderChanged() // this node won't hear of the next change
+	n.cancel()
+	n.forwarder.onLeaderChange() // the stopped replica won't report the next change
 	n.pins.close()
 
+	n.drainClients(ctx)
+	n.transport.Close()
+	n.peerServer.Stop()
+	if n.debugServer != nil {
+		if err := n.debugServer.Close(); err != nil {
+			n.log.Warn("failed to close the debug port", "error", err)
+		}
+	}
+	n.closeListeners()
+	n.wg.Wait()
+	n.forwarder.close()
+
+	// With join set, a removed node rejoins under a new ID at its next start, without its old data.
+	if n.disk != nil && n.cfg.Join != "" && errors.Is(n.err, ErrRemoved) {
+		if err := n.disk.Abandon(); err != nil {
+			n.log.Error("failed to discard the data of this removed node; delete it before restarting", "error", err)
+		}
+	}
+	if err := n.closeDisk(); err != nil {
+		n.log.Error("failed to close the data directory", "error", err)
+	}
+	n.log.Info("stopped")
+}
+
+// drainClients stops the client and HTTP servers, letting requests in flight finish until ctx is
+// done. It waits for the client server; n.wg tracks the HTTP server.
+func (n *Node) drainClients(ctx context.Context) {
 	if n.httpServer != nil {
-		n.serving.Go(func() {
-			_ = n.httpServer.Shutdown(ctx) // ends with ctx; the connections are closed below
+		n.wg.Go(func() {
+			_ = n.httpServer.Shutdown(ctx) // if ctx is done first, Close ends the remaining connections
 			_ = n.httpServer.Close()
 		})
 	}
+
 	drained := make(chan struct{})
 	go func() {
 		n.clientServer.GracefulStop()
@@ -102,23 +134,4 @@ func (n *Node) shutdown(ctx context.Context, running bool) {
 		n.clientServer.Stop()
 		<-drained
 	}
-	n.transport.Close()
-	n.peerServer.Stop()
-	if n.debugServer != nil {
-		if err := n.debugServer.Close(); err != nil {
-			n.log.Warn("debug port", "error", err)
-		}
-	}
-	n.closeListeners()
-	n.serving.Wait()
-	n.forwarder.close()
-	if n.disk != nil && n.cfg.Join != "" && errors.Is(n.err, ErrRemoved) {
-		if err := n.disk.Abandon(); err != nil {
-			n.log.Error("delete this node's data before you start it again", "error", err)
-		}
-	}
-	if err := n.closeDisk(); err != nil {
-		n.log.Error("data folder", "error", err)
-	}
-	n.log.Info("stopped")
 }

@@ -23,7 +23,7 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// dialService serves s over a connection in memory.
+// dialService serves s over an in-memory connection and returns a client.
 func dialService(t *testing.T, s *kvService) kvv1.KVClient {
 	t.Helper()
 	server := newClientServer(s.ctx, validConfig().Effective(), nil, fastPathService{s})
@@ -38,7 +38,9 @@ func dialService(t *testing.T, s *kvService) kvv1.KVClient {
 	return kvv1.NewKVClient(conn)
 }
 
-func openStream(t *testing.T, s *kvService) grpc.BidiStreamingClient[kvv1.StreamRequest, kvv1.StreamResponse] {
+type clientStream = grpc.BidiStreamingClient[kvv1.StreamRequest, kvv1.StreamResponse]
+
+func openStream(t *testing.T, s *kvService) clientStream {
 	t.Helper()
 	stream, err := dialService(t, s).Stream(t.Context())
 	require.NoError(t, err)
@@ -56,7 +58,7 @@ func op(id uint64, kind kvv1.OperationKind, key, value string) *kvv1.Operation {
 	return &kvv1.Operation{Id: id, Kind: kind, Key: []byte(key), Value: []byte(value)}
 }
 
-func exchangeOps(t *testing.T, stream grpc.BidiStreamingClient[kvv1.StreamRequest, kvv1.StreamResponse], ops ...*kvv1.Operation) []*kvv1.Result {
+func exchangeOps(t *testing.T, stream clientStream, ops ...*kvv1.Operation) []*kvv1.Result {
 	t.Helper()
 	require.NoError(t, stream.Send(&kvv1.StreamRequest{Operations: ops}))
 	resp, err := stream.Recv()
@@ -64,8 +66,8 @@ func exchangeOps(t *testing.T, stream grpc.BidiStreamingClient[kvv1.StreamReques
 	return resp.GetResults()
 }
 
-// The reads in a message share one barrier per consistency, and the result of one barrier
-// doesn't affect another.
+// The reads in a message share one barrier per consistency level, and the failure of one barrier
+// doesn't affect the others.
 func TestStreamConsistencies(t *testing.T) {
 	s, f := newTestService(t)
 	put(t, s, "a", "1")
@@ -95,8 +97,8 @@ func TestStreamConsistencies(t *testing.T) {
 	}
 }
 
-// A message can contain all kinds of operations. A refused operation doesn't affect the
-// others or the stream.
+// A message can contain all kinds of operations. A rejected operation affects neither the others
+// nor the stream.
 func TestStreamOperations(t *testing.T) {
 	s, f := newTestService(t)
 	f.failCommand = func(c *kv.Command) error {
@@ -115,27 +117,41 @@ func TestStreamOperations(t *testing.T) {
 		op(14, opPut, "lost", "x"), op(15, 9, "a", ""), swap, staleGet, op(18, opDel, "none", ""))
 	assert.Equal(t, 1, f.calls, "proposals for the writes of one message")
 	absent := op(19, opGet, "missing", "")
-	for range 3 { // reused exchanges must not show the error before
+	for range 3 { // a reused exchange must not return an earlier error
 		results = append(results, exchangeOps(t, stream, absent, absent, absent, absent)[3])
 	}
 	read := func(id, index uint64) *kvv1.Result {
 		return &kvv1.Result{
-			Id: id, Kind: opGet, Found: true, Succeeded: true, Value: []byte("2"), Version: 2, CreateRevision: 2, ModRevision: 3, Revision: 3, AppliedIndex: index,
+			Id:             id,
+			Kind:           opGet,
+			Found:          true,
+			Succeeded:      true,
+			Value:          []byte("2"),
+			Version:        2,
+			CreateRevision: 2,
+			ModRevision:    3,
+			Revision:       3,
+			AppliedIndex:   index,
 		}
 	}
 	swapped := read(16, 3)
-	swapped.Kind, swapped.Succeeded = opSwap, false
+	swapped.Kind = opSwap
+	swapped.Succeeded = false
 	failure := func(id uint64, kind kvv1.OperationKind, code codes.Code, applied kvv1.Applied, text string) *kvv1.Result {
-		return &kvv1.Result{Id: id, Kind: kind, Error: &kvv1.OperationError{Code: uint32(code), Applied: applied, Message: text}}
+		return &kvv1.Result{
+			Id: id, Kind: kind, Error: &kvv1.OperationError{Code: uint32(code), Applied: applied, Message: text},
+		}
 	}
 	missing := &kvv1.Result{Id: 19, Kind: opGet, Succeeded: true, Revision: 3, AppliedIndex: 4}
 	testutil.Equal(t, []*kvv1.Result{
 		{Id: 10, Kind: opPut, Succeeded: true, Version: 1, CreateRevision: 2, ModRevision: 2, Revision: 2, AppliedIndex: 1},
 		{Id: 11, Kind: opPut, Succeeded: true, Version: 2, CreateRevision: 2, ModRevision: 3, Revision: 3, AppliedIndex: 2},
 		read(12, 4),
-		failure(13, opPut, codes.InvalidArgument, notApplied, "key is empty; it needs at least 1 byte"),
-		failure(14, opPut, codes.Unavailable, outcomeUnknown, "this node lost leadership or stopped before it learned whether the write was committed"),
-		failure(15, 9, codes.InvalidArgument, notApplied, "kind 9 is not one of put (1), get (2), delete (3), compare-and-swap (4)"),
+		failure(13, opPut, codes.InvalidArgument, notApplied, "key is empty; it must have at least 1 byte"),
+		failure(14, opPut, codes.Unavailable, outcomeUnknown,
+			"this node lost leadership or stopped before it learned whether the write was committed"),
+		failure(15, 9, codes.InvalidArgument, notApplied,
+			"kind 9 is not one of put (1), get (2), delete (3), compare-and-swap (4)"),
 		swapped,
 		read(17, 4),
 		{Id: 18, Kind: opDel, Succeeded: true, Revision: 3, AppliedIndex: 4},
@@ -146,13 +162,14 @@ func TestStreamOperations(t *testing.T) {
 	assert.ErrorIs(t, err, io.EOF, "the stream ended with %v", err)
 }
 
-// If many reads of one value exceed the maximum size of an answer, the first ones are
-// answered and the others are refused individually.
+// If many reads of one value exceed the maximum size of a response, the first ones succeed and the
+// others are rejected individually.
 func TestResponseSizeIsBounded(t *testing.T) {
-	s, _ := newTestService(t) // limits the values of an answer to 100 bytes
+	s, _ := newTestService(t) // limits the values in a response to 100 bytes
 	put(t, s, "k", strings.Repeat("v", 40))
 	put(t, s, "large", strings.Repeat("v", 140))
-	get, swap := op(1, opGet, "k", ""), op(2, opSwap, "k", "x")
+	get := op(1, opGet, "k", "")
+	swap := op(2, opSwap, "k", "x")
 	check := func(want string, results []*kvv1.Result) {
 		t.Helper()
 		var got strings.Builder
@@ -163,7 +180,7 @@ func TestResponseSizeIsBounded(t *testing.T) {
 			case e == nil:
 				fmt.Fprint(&got, len(r.GetValue()), " ")
 			default:
-				assert.Contains(t, e.GetMessage(), "exceed max-request-size, 100 bytes")
+				assert.Contains(t, e.GetMessage(), "exceed max-request-size (100 bytes)")
 				got.WriteString(codes.Code(e.GetCode()).String() + " ")
 			}
 		}
@@ -173,7 +190,8 @@ func TestResponseSizeIsBounded(t *testing.T) {
 	check("40 40 ResourceExhausted omitted ", exchangeOps(t, stream, get, get, get, swap))
 	check("140 ResourceExhausted ", exchangeOps(t, stream, op(1, opGet, "large", ""), get))
 	check("40 ", exchangeOps(t, stream, get))
-	resp, err := s.Batch(t.Context(), &kvv1.BatchRequest{Operations: []*kvv1.Operation{get, get, get, op(4, opPut, "other", "v")}})
+	resp, err := s.Batch(t.Context(),
+		&kvv1.BatchRequest{Operations: []*kvv1.Operation{get, get, get, op(4, opPut, "other", "v")}})
 	require.NoError(t, err)
 	check("40 40 ResourceExhausted 0 ", resp.GetResults())
 }
@@ -197,8 +215,11 @@ func TestStreamRejections(t *testing.T) {
 		}
 		return all
 	}
-	put, large, get := op(1, opPut, "a", "1"), op(2, opPut, "b", string(make([]byte, 11))), op(3, opGet, "a", "")
-	assert.Equal(t, []codes.Code{codes.OK, codes.InvalidArgument, codes.OK, codes.Unavailable}, codesOf(put, large, put, get))
+	put := op(1, opPut, "a", "1")
+	large := op(2, opPut, "b", string(make([]byte, 11)))
+	get := op(3, opGet, "a", "")
+	assert.Equal(t, []codes.Code{codes.OK, codes.InvalidArgument, codes.OK, codes.Unavailable},
+		codesOf(put, large, put, get))
 	f.mu.Lock()
 	f.admit = func([]replica.Write) error { return replica.ErrOverloaded }
 	f.mu.Unlock()
@@ -206,7 +227,8 @@ func TestStreamRejections(t *testing.T) {
 	assert.Empty(t, codesOf(), "an empty request")
 }
 
-// An overloaded node takes the first writes of a message: a later one must not overtake a refused one.
+// An overloaded node accepts only a prefix of the writes in a message, because a later write must
+// not overtake a rejected one.
 func TestStreamOnOverloadedNode(t *testing.T) {
 	s, f := newTestService(t)
 	asked := 0
@@ -217,14 +239,15 @@ func TestStreamOnOverloadedNode(t *testing.T) {
 		return nil
 	}
 	var rejected []bool
-	for _, r := range exchangeOps(t, openStream(t, s), op(1, opPut, "a", ""), op(2, opPut, "b", ""), op(3, opPut, "c", "")) {
+	for _, r := range exchangeOps(t, openStream(t, s), op(1, opPut, "a", ""), op(2, opPut, "b", ""),
+		op(3, opPut, "c", "")) {
 		rejected = append(rejected, r.GetError() != nil)
 	}
 	assert.Equal(t, []bool{false, true, true}, rejected)
-	assert.Equal(t, 3, asked, "all together, a and b")
+	assert.Equal(t, 3, asked, "calls to Submit: the whole batch, then a, then b")
 }
 
-// Writes reach the replica in the order in which they were sent, over many messages.
+// Writes reach the replica in the order in which they were sent, across messages.
 func TestStreamKeepsOrder(t *testing.T) {
 	s, f := newTestService(t)
 	stream := openStream(t, s)
@@ -251,12 +274,11 @@ func TestStreamKeepsOrder(t *testing.T) {
 		require.NoError(t, err)
 		responded += len(resp.GetResults())
 	}
-	assert.Equal(t, 1000, responded, "answers")
+	assert.Equal(t, 1000, responded, "number of results")
 	assert.Equal(t, want, f.proposed)
 }
 
-// A stream accepts only a limited number of requests in flight, however many the client
-// sends.
+// A stream has a limited number of requests in flight, no matter how many the client sends.
 func TestStreamBackpressure(t *testing.T) {
 	s, f := newTestService(t)
 	f.hold = true
@@ -265,15 +287,16 @@ func TestStreamBackpressure(t *testing.T) {
 	for i := range 2 * maxInFlightPerStream {
 		require.NoError(t, stream.Send(&kvv1.StreamRequest{Operations: []*kvv1.Operation{op(uint64(i), opPut, "k", "v")}}))
 	}
-	testutil.Eventually(t, "the first are under way", func() bool { return f.submitted() == maxInFlightPerStream })
+	testutil.Eventually(t, "the first requests are in flight", func() bool {
+		return f.submitted() == maxInFlightPerStream
+	})
 	for range 20 { // gives an excess request time to appear
 		time.Sleep(time.Millisecond)
 		require.Equal(t, maxInFlightPerStream, f.submitted(), "requests in flight")
 	}
 }
 
-// When the node stops, a stream sends the outstanding answers and then the reason for its
-// end.
+// When the node stops, a stream sends the outstanding responses and then its final status.
 func TestStreamDrainsOnShutdown(t *testing.T) {
 	s, f := newTestService(t)
 	life, end := context.WithCancel(t.Context())
@@ -287,13 +310,13 @@ func TestStreamDrainsOnShutdown(t *testing.T) {
 	end()
 	w.Ready(nil)
 	resp, err := stream.Recv()
-	require.NoError(t, err, "the answer that was owed")
-	require.Equal(t, "v", string(resp.GetResults()[0].GetValue()), "the answer that was owed: %v", resp)
+	require.NoError(t, err, "the outstanding response")
+	require.Equal(t, "v", string(resp.GetResults()[0].GetValue()), "the outstanding response: %v", resp)
 	_, err = stream.Recv()
 	requireStatus(t, err, codes.Unavailable, notApplied, "")
 }
 
-// A session's write on a stream is also validated and applied once.
+// A session's write on a stream is validated and applied exactly once, like a unary one.
 func TestStreamSessions(t *testing.T) {
 	s, _ := newTestService(t)
 	session, err := s.OpenSession(t.Context(), &kvv1.OpenSessionRequest{})
@@ -306,12 +329,13 @@ func TestStreamSessions(t *testing.T) {
 	}
 	for range 2 {
 		r := put(&kvv1.SessionCommand{SessionId: session.GetSessionId(), Sequence: 1})
-		require.Nil(t, r.GetError(), "a write that comes twice: %v", r)
-		require.EqualValues(t, 1, r.GetVersion(), "a write that comes twice: %v", r)
+		require.Nil(t, r.GetError(), "a duplicate write: %v", r)
+		require.EqualValues(t, 1, r.GetVersion(), "a duplicate write: %v", r)
 	}
 	e := put(&kvv1.SessionCommand{SessionId: session.GetSessionId()}).GetError()
 	assert.Equal(t, codes.InvalidArgument, codes.Code(e.GetCode()), "without a sequence: %v", e)
 	e = put(&kvv1.SessionCommand{SessionId: 999, Sequence: 1}).GetError()
-	require.Equal(t, kvv1.SessionRejected_REASON_ENDED, e.GetSessionRejected().GetReason(), "of no session: %v", e)
-	require.Equal(t, outcomeUnknown, e.GetApplied(), "of no session: %v", e)
+	require.Equal(t, kvv1.SessionRejected_REASON_ENDED, e.GetSessionRejected().GetReason(), "with an unknown session: %v",
+		e)
+	require.Equal(t, outcomeUnknown, e.GetApplied(), "with an unknown session: %v", e)
 }

@@ -5,67 +5,91 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// Limits of requests. Decoded operations and voters take many times their encoded size.
 const (
-	maxKeyBytes   = 64 << 10
-	maxOperations = 1 << 16 // per Batch or message of a Stream
+	maxKeyBytes = 64 << 10
+	// maxOperations limits the operations in a batch or stream message. A limit on bytes isn't enough,
+	// because a decoded operation takes many times its encoded size.
+	maxOperations = 1 << 16
 )
 
-// checkItem refuses items that are too large for the store or a snapshot.
-func checkItem(key, value []byte) error {
-	if err := checkKey(key); err != nil {
+// validateItem rejects a key and value that are too large for the store or a snapshot.
+func validateItem(key, value []byte) error {
+	if err := validateKey(key); err != nil {
 		return err
 	}
-	if n := len(key) + len(value); n > kv.MaxItemSize {
-		return invalidf("key and value of %d bytes exceed the limit of %d bytes", n, kv.MaxItemSize)
+	if size := len(key) + len(value); size > kv.MaxItemSize {
+		return invalidf("key and value of %d bytes exceed the limit of %d bytes", size, kv.MaxItemSize)
 	}
 	return nil
 }
 
-func checkOperations(n int) error {
-	if n > maxOperations {
-		return invalidf("operations has %d elements, more than the limit of %d", n, maxOperations)
-	}
-	return nil
-}
-
-func checkKey(key []byte) error {
+func validateKey(key []byte) error {
 	switch {
 	case len(key) == 0:
-		return invalidf("key is empty; it needs at least 1 byte")
+		return invalidf("key is empty; it must have at least 1 byte")
 	case len(key) > maxKeyBytes:
 		return invalidf("key of %d bytes exceeds the limit of %d bytes", len(key), maxKeyBytes)
 	}
 	return nil
 }
 
-func checkConsistency(c kvv1.Consistency) error {
-	if _, known := kvv1.Consistency_name[int32(c)]; !known {
-		return invalidf("consistency %d is not one of linearizable (1), stale (2), lease (3)", c)
+func validateOperationCount(count int) error {
+	if count > maxOperations {
+		return invalidf("operations has %d elements, more than the limit of %d", count, maxOperations)
 	}
 	return nil
 }
 
-func checkScan(req *kvv1.ScanRequest) error {
-	if len(req.GetPrefix()) > 0 && (len(req.GetStart()) > 0 || len(req.GetEnd()) > 0) {
+func validateConsistency(consistency kvv1.Consistency) error {
+	if _, known := kvv1.Consistency_name[int32(consistency)]; !known {
+		return invalidf("consistency %d is not one of linearizable (1), stale (2), lease (3)", consistency)
+	}
+	return nil
+}
+
+func validateScan(req *kvv1.ScanRequest) error {
+	hasRange := len(req.GetStart()) > 0 || len(req.GetEnd()) > 0
+	if len(req.GetPrefix()) > 0 && hasRange {
 		return invalidf("prefix %q cannot be combined with start or end", req.GetPrefix())
 	}
-	for _, bound := range []struct {
+	bounds := []struct {
 		name string
 		key  []byte
-	}{{"prefix", req.GetPrefix()}, {"start", req.GetStart()}, {"end", req.GetEnd()}} {
+	}{
+		{name: "prefix", key: req.GetPrefix()},
+		{name: "start", key: req.GetStart()},
+		{name: "end", key: req.GetEnd()},
+	}
+	for _, bound := range bounds {
 		if len(bound.key) > maxKeyBytes {
 			return invalidf("%s of %d bytes exceeds the limit of %d bytes", bound.name, len(bound.key), maxKeyBytes)
 		}
 	}
 	if req.GetRenew() && len(req.GetPageToken()) == 0 {
-		return invalidf("renew needs a page_token")
+		return invalidf("renew requires a page_token")
 	}
-	return checkConsistency(req.GetConsistency())
+	return validateConsistency(req.GetConsistency())
 }
 
-// command converts an operation to a command that refers to its bytes.
-func command(op *kvv1.Operation) (kv.Command, error) {
+func validateVoters(ids []uint64) error {
+	for _, id := range ids {
+		if err := validateNodeID("voters", id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func validateNodeID(field string, id uint64) error {
+	if id == 0 || id > maxNodeID {
+		return invalidf("%s %d is outside the range 1 to %d", field, id, uint64(maxNodeID))
+	}
+	return nil
+}
+
+// toCommand validates an operation and converts it to a command, which shares its key and values.
+// It ignores the operation's session; see toSessionCommand.
+func toCommand(op *kvv1.Operation) (kv.Command, error) {
 	var kind kv.Kind
 	switch op.GetKind() {
 	case kvv1.OperationKind_OPERATION_KIND_PUT:
@@ -80,48 +104,36 @@ func command(op *kvv1.Operation) (kv.Command, error) {
 		return kv.Command{}, invalidf("kind %d is not one of put (1), get (2), delete (3), compare-and-swap (4)",
 			op.GetKind())
 	}
-	if err := checkItem(op.GetKey(), op.GetValue()); err != nil {
+	if err := validateItem(op.GetKey(), op.GetValue()); err != nil {
 		return kv.Command{}, err
 	}
-	if err := checkConsistency(op.GetConsistency()); err != nil {
+	if err := validateConsistency(op.GetConsistency()); err != nil {
 		return kv.Command{}, err
 	}
 	return kv.Command{
-		Kind: kind, Key: op.GetKey(), Value: op.GetValue(), Expect: op.GetExpect(), ExpectAbsent: op.GetExpectAbsent(),
+		Kind:         kind,
+		Key:          op.GetKey(),
+		Value:        op.GetValue(),
+		Expect:       op.GetExpect(),
+		ExpectAbsent: op.GetExpectAbsent(),
 	}, nil
 }
 
-// batchCommand converts the operations of a Batch to one command.
-func batchCommand(ops []*kvv1.Operation) (kv.Command, error) {
+// toBatchCommand validates the operations of a Batch request and converts them to a single command.
+func toBatchCommand(ops []*kvv1.Operation) (kv.Command, error) {
 	if len(ops) == 0 {
-		return kv.Command{}, invalidf("operations is empty; a batch needs at least 1")
+		return kv.Command{}, invalidf("operations is empty; a batch must have at least 1")
 	}
-	if err := checkOperations(len(ops)); err != nil {
+	if err := validateOperationCount(len(ops)); err != nil {
 		return kv.Command{}, err
 	}
 	steps := make([]kv.Command, len(ops))
 	for i, op := range ops {
-		step, err := command(op)
+		step, err := toCommand(op)
 		if err != nil {
 			return kv.Command{}, invalidf("operations[%d]: %v", i, err)
 		}
 		steps[i] = step
 	}
 	return kv.Command{Kind: kv.KindBatch, Steps: steps}, nil
-}
-
-func checkVoters(ids []uint64) error {
-	for _, id := range ids {
-		if err := checkNodeID("voters", id); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func checkNodeID(field string, id uint64) error {
-	if id == 0 || id > maxNodeID {
-		return invalidf("%s %d is outside 1 to %d", field, id, uint64(maxNodeID))
-	}
-	return nil
 }

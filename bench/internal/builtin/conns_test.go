@@ -145,7 +145,7 @@ func TestObservationReportsProblem(t *testing.T) {
 		want    string
 	}{
 		{free: 64 << 20},
-		{free: 5 << 20, want: "the disk is full: node 1 has 5 MiB free, and writes stop at 64 MiB"},
+		{free: 5 << 20, want: "the disk is full: node 1 has 5 MiB free, and writes are rejected below 64 MiB"},
 		{free: 64 << 20, problem: "this node lost entries", want: "node 1: this node lost entries"},
 	} {
 		c.Node(1).Problem = tt.problem

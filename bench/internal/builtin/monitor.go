@@ -116,6 +116,6 @@ func checkMemory(st *clusterv1.StatusResponse) error {
 	if live <= limit {
 		return nil
 	}
-	return fmt.Errorf("memory is full: node %d has %d MiB in use, and writes stop at %d MiB: "+
+	return fmt.Errorf("memory is full: node %d has %d MiB in use, and writes are rejected above %d MiB: "+
 		"use fewer keys or smaller values, or raise memory-limit", st.GetNodeId(), live>>20, limit>>20)
 }

@@ -126,7 +126,7 @@ func TestExpandGolden(t *testing.T) {
 
 func TestExpandFaults(t *testing.T) {
 	for source, want := range map[string]string{
-		"name: x\nfixed: {chunk-size: 8MiB}\n":                                                "no variant is possible: chunk-size=8MiB exceeds max-message-size 4MiB",
+		"name: x\nfixed: {chunk-size: 8MiB}\n":                                                "no variant is possible: chunk-size=8MiB exceeds max-message-size=4MiB",
 		"name: x\nfixed: {election-ticks: 1}\n":                                               "no variant is possible: election-ticks=1 must be at least 2",
 		"name: x\nvary: {clients: [1, 2]}\nbaseline: {topology: processes, target: direct}\n": "no variant has the baseline's settings",
 		"name: x\nfixed: {topology: processes, target: direct}\n":                             "no variant is possible: target direct drives nodes in this process, not topology processes",

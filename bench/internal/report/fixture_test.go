@@ -191,7 +191,7 @@ func chunkLike() *Report {
 			t.Errors, t.ErrorsByCode = 16, map[string]uint64{"RESOURCE_EXHAUSTED": 16}
 		}
 	}
-	m.run.Skipped = []results.Skipped{{Params: map[string]string{"chunking": "bounded", "chunk-size": "8MiB"}, Reason: "chunk-size 8MiB exceeds max-message-size 4MiB"}}
+	m.run.Skipped = []results.Skipped{{Params: map[string]string{"chunking": "bounded", "chunk-size": "8MiB"}, Reason: "chunk-size 8MiB exceeds max-message-size=4MiB"}}
 	d := m.data()
 	for i := range d.Summary.Variants {
 		if v := &d.Summary.Variants[i]; !v.Failed {

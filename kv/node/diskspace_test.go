@@ -13,14 +13,16 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// A node refuses writes before its disk is full. It restarts even if other programs take the
-// rest, and deletes make room again.
+// A node rejects writes before its disk is full. It can restart even if other programs use up the
+// remaining space, and deletes free space again.
 func TestFullDiskCanBeEmptied(t *testing.T) {
 	disk := storagetest.New()
 	const size = 64 << 20
 	disk.SetCapacity(size)
 	set := func(o *Options) {
-		o.Config.Storage, o.Config.DataDir, o.fs = StorageWAL, nodeDir, disk
+		o.Config.Storage = StorageWAL
+		o.Config.DataDir = nodeDir
+		o.fs = disk
 	}
 	m := startCluster(t, 1, set)[0]
 	ctx := testutil.Context(t)
@@ -28,7 +30,8 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 		_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte{byte(i)}, Value: make([]byte, 1<<20)})
 		return err
 	}
-	n, err := 0, error(nil)
+	n := 0
+	err := error(nil)
 	for ; err == nil && n < size>>20; n++ {
 		err = put(n)
 	}
@@ -39,7 +42,7 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 	if free, err := disk.Free(""); err != nil || free == 0 {
 		t.Errorf("%d bytes are free: %v", free, err)
 	} else {
-		disk.SetCapacity(size - free) // other programs took it
+		disk.SetCapacity(size - free) // other programs use up the rest
 	}
 	m = startNode(t, 1, set)
 	waitForLeader(t, []*testNode{m})
@@ -51,14 +54,17 @@ func TestFullDiskCanBeEmptied(t *testing.T) {
 	testutil.Eventually(t, "writes after the deletes", func() bool { return put(0) == nil })
 }
 
-// The leader has space, but so many of the voters have only enough for deletes that the cluster would stop.
+// The leader rejects writes if too few voters have disk space to form a quorum, even though it has
+// space itself.
 func TestQuorumOutOfDiskSpace(t *testing.T) {
 	for voters, full := range map[int]int{3: 2, 4: 2} {
 		t.Run(fmt.Sprint(full, " of ", voters), func(t *testing.T) {
 			disks := map[uint64]*storagetest.FS{}
 			leader, others := waitForLeader(t, startCluster(t, voters, func(o *Options) {
 				disks[o.Config.ID] = storagetest.New()
-				o.Config.Storage, o.Config.DataDir, o.fs = StorageWAL, nodeDir, disks[o.Config.ID]
+				o.Config.Storage = StorageWAL
+				o.Config.DataDir = nodeDir
+				o.fs = disks[o.Config.ID]
 			}))
 			for _, m := range others[:full] {
 				disks[m.ID()].SetCapacity(12 << 20)
@@ -68,7 +74,7 @@ func TestQuorumOutOfDiskSpace(t *testing.T) {
 				return err
 			}
 			var err error
-			testutil.Eventually(t, "the leader refuses writes", func() bool { err = put(); return err != nil })
+			testutil.Eventually(t, "the leader rejects writes", func() bool { err = put(); return err != nil })
 			requireStatus(t, err, codes.ResourceExhausted, notApplied, "the disk is full: node ")
 			_, err = leader.kv.Delete(testutil.Context(t), &kvv1.DeleteRequest{Key: []byte("k")})
 			assert.NoError(t, err, "a delete while full")

@@ -25,17 +25,25 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// A node refuses every call that names another cluster, except those about the node itself.
+// A node rejects every RPC that names another cluster, except for those that concern only the node
+// itself.
 func TestCallsForAnotherCluster(t *testing.T) {
 	m := startCluster(t, 1, func(o *Options) { o.Config.HTTPAddr = "127.0.0.1:0" })[0]
-	ctx, key := testutil.Context(t), []byte("k")
+	ctx := testutil.Context(t)
+	key := []byte("k")
 	calls := map[string]proto.Message{
 		"Put": &kvv1.PutRequest{Key: key}, "Get": &kvv1.GetRequest{Key: key, Consistency: stale},
-		"Delete": &kvv1.DeleteRequest{Key: key}, "CompareAndSwap": &kvv1.CompareAndSwapRequest{Key: key}, "Scan": &kvv1.ScanRequest{},
-		"Batch":       &kvv1.BatchRequest{Operations: []*kvv1.Operation{op(1, opPut, "k", "")}},
-		"OpenSession": &kvv1.OpenSessionRequest{}, "RenewSession": &kvv1.RenewSessionRequest{SessionId: 1}, "CloseSession": &kvv1.CloseSessionRequest{SessionId: 1},
-		"AddLearner": &clusterv1.AddLearnerRequest{Id: 2, Address: "127.0.0.1:1"}, "ChangeMembership": &clusterv1.ChangeMembershipRequest{Voters: []uint64{1}},
-		"RemoveNode": &clusterv1.RemoveNodeRequest{Id: 2}, "TransferLeadership": &clusterv1.TransferLeadershipRequest{To: 1},
+		"Delete":             &kvv1.DeleteRequest{Key: key},
+		"CompareAndSwap":     &kvv1.CompareAndSwapRequest{Key: key},
+		"Scan":               &kvv1.ScanRequest{},
+		"Batch":              &kvv1.BatchRequest{Operations: []*kvv1.Operation{op(1, opPut, "k", "")}},
+		"OpenSession":        &kvv1.OpenSessionRequest{},
+		"RenewSession":       &kvv1.RenewSessionRequest{SessionId: 1},
+		"CloseSession":       &kvv1.CloseSessionRequest{SessionId: 1},
+		"AddLearner":         &clusterv1.AddLearnerRequest{Id: 2, Address: "127.0.0.1:1"},
+		"ChangeMembership":   &clusterv1.ChangeMembershipRequest{Voters: []uint64{1}},
+		"RemoveNode":         &clusterv1.RemoveNodeRequest{Id: 2},
+		"TransferLeadership": &clusterv1.TransferLeadershipRequest{To: 1},
 	}
 	before := m.Store().State()
 	rejected := func(err error) {
@@ -48,7 +56,8 @@ func TestCallsForAnotherCluster(t *testing.T) {
 			if req == nil {
 				req = &emptypb.Empty{} // Init, Describe and Status
 			}
-			err := m.conn.Invoke(dial.WithCluster(ctx, "1"), "/"+service.ServiceName+"/"+method.MethodName, req, &emptypb.Empty{})
+			err := m.conn.Invoke(dial.WithCluster(ctx, "1"), "/"+service.ServiceName+"/"+method.MethodName, req,
+				&emptypb.Empty{})
 			if calls[method.MethodName] != nil {
 				rejected(err)
 			} else {
@@ -56,7 +65,7 @@ func TestCallsForAnotherCluster(t *testing.T) {
 			}
 		}
 	}
-	stream, err := m.kv.Stream(dial.WithCluster(ctx, "no id"))
+	stream, err := m.kv.Stream(dial.WithCluster(ctx, "no ID"))
 	if err == nil {
 		_, err = stream.Recv()
 	}
@@ -68,7 +77,7 @@ func TestCallsForAnotherCluster(t *testing.T) {
 	assert.NoError(t, err, "its own cluster")
 }
 
-// newClient returns a client that makes one attempt for each call.
+// newClient returns a client that doesn't retry.
 func newClient(t *testing.T, unary bool, endpoints ...string) *client.Client {
 	t.Helper()
 	c, err := client.New(client.Config{Endpoints: endpoints, Unary: unary, RetryTimeout: -1, RefreshInterval: -1})
@@ -77,10 +86,13 @@ func newClient(t *testing.T, unary bool, endpoints ...string) *client.Client {
 	return c
 }
 
-// A client doesn't follow to another cluster when its own is gone, and says why.
+// When a client's cluster is gone, the client doesn't switch to another one, and its errors say
+// why.
 func TestClientStaysInItsCluster(t *testing.T) {
-	ctx, key := testutil.Context(t), []byte("k")
-	own, other := startCluster(t, 1, nil)[0], startNode(t, 1, nil)
+	ctx := testutil.Context(t)
+	key := []byte("k")
+	own := startCluster(t, 1, nil)[0]
+	other := startNode(t, 1, nil)
 	calls := map[string]func() error{}
 	for _, unary := range []bool{true, false} {
 		c := newClient(t, unary, own.Addr(), other.Addr())
@@ -105,7 +117,7 @@ func TestClientStaysInItsCluster(t *testing.T) {
 	for name, call := range calls {
 		testutil.Eventually(t, name+": the error names the other cluster", func() bool {
 			err := call()
-			require.Error(t, err, "%s is answered by another cluster", name)
+			require.Error(t, err, "%s was served by another cluster", name)
 			return strings.Contains(err.Error(), fmt.Sprintf("cluster %016x", other.Node.clusterID()))
 		})
 	}
@@ -113,21 +125,33 @@ func TestClientStaysInItsCluster(t *testing.T) {
 	assert.EqualValues(t, 0, keys, "the other cluster has %d keys", keys)
 }
 
-// Init makes no second cluster beside that of another endpoint, nor while one can't be asked.
+// Init doesn't create a cluster if another endpoint already has one or is unreachable.
 func TestInitFindsOtherClusters(t *testing.T) {
 	ctx := testutil.Context(t)
-	first, lost, late := startCluster(t, 1, nil)[0], startNode(t, 2, nil), startNode(t, 3, nil)
+	first := startCluster(t, 1, nil)[0]
+	lost := startNode(t, 2, nil)
+	late := startNode(t, 3, nil)
 	stopNode(t, late.Node)
-	const rejected, silent = codes.FailedPrecondition, codes.Unavailable
+	const rejected, unreachable = codes.FailedPrecondition, codes.Unavailable
 	for _, test := range []struct {
 		name      string
 		endpoints []*testNode
 		code      codes.Code
 		text      string
 	}{
-		{"another has one", []*testNode{lost, late, first}, rejected, first.Addr() + " belongs to cluster "},
-		{"another is silent", []*testNode{lost, late}, silent, late.Addr() + ": connection refused; it may belong to a cluster"},
-		{"a member", []*testNode{first, late, lost}, codes.OK, ""},
+		{
+			name:      "another endpoint has a cluster",
+			endpoints: []*testNode{lost, late, first},
+			code:      rejected,
+			text:      first.Addr() + " belongs to cluster ",
+		},
+		{
+			name:      "another endpoint is unreachable",
+			endpoints: []*testNode{lost, late},
+			code:      unreachable,
+			text:      late.Addr() + ": connection refused; it may belong to a cluster",
+		},
+		{name: "a member", endpoints: []*testNode{first, late, lost}, code: codes.OK},
 	} {
 		var endpoints []string
 		for _, m := range test.endpoints {
@@ -139,7 +163,7 @@ func TestInitFindsOtherClusters(t *testing.T) {
 		assert.False(t, r.GetCreated(), test.name)
 	}
 
-	// It asks again until the other node has started.
+	// Init retries until the other node has started.
 	c, err := client.New(client.Config{Endpoints: []string{lost.Addr(), late.Addr()}})
 	require.NoError(t, err)
 	defer c.Close() //nolint:errcheck // always nil
@@ -158,9 +182,12 @@ func TestInitFindsOtherClusters(t *testing.T) {
 	}
 }
 
-// Callers that find no cluster make one together, whatever order and names they use.
+// Concurrent calls to Init create a single cluster, regardless of the order and spelling of their
+// endpoints.
 func TestSimultaneousInits(t *testing.T) {
-	ctx, second, first := testutil.Context(t), startNode(t, 2, nil), startNode(t, 1, nil)
+	ctx := testutil.Context(t)
+	second := startNode(t, 2, nil)
+	first := startNode(t, 1, nil)
 	var calls sync.WaitGroup
 	for range 4 {
 		for _, endpoints := range [][]string{
@@ -178,7 +205,7 @@ func TestSimultaneousInits(t *testing.T) {
 	assert.Zero(t, second.Node.clusterID())
 }
 
-// A data folder that lost its log in a power failure still belongs to its cluster.
+// A data directory that lost its log in a power failure still belongs to its cluster.
 func TestDataDirStaysInItsCluster(t *testing.T) {
 	dir := t.TempDir()
 	disk, err := storage.Open(storage.Options{Dir: dir, Node: 1, Sync: DefaultConfig().Sync})
@@ -186,10 +213,11 @@ func TestDataDirStaysInItsCluster(t *testing.T) {
 		err = errors.Join(disk.SetClusterID(7), disk.Close())
 	}
 	require.NoError(t, err)
-	n, ctx := startNode(t, 1, withWAL(dir, 64<<20)), testutil.ContextWithTimeout(t, 100*time.Millisecond)
+	n := startNode(t, 1, withWAL(dir, 64<<20))
+	ctx := testutil.ContextWithTimeout(t, 100*time.Millisecond)
 	r, err := n.cluster.Init(ctx, &clusterv1.InitRequest{})
-	require.Error(t, err, "it makes a cluster: %v", r)
-	require.EqualValues(t, 0, n.Membership().GetClusterId(), "it makes a cluster: %v", r)
+	require.Error(t, err, "Init created a cluster: %v", r)
+	require.EqualValues(t, 0, n.Membership().GetClusterId(), "Init created a cluster: %v", r)
 	described, err := n.cluster.Describe(testutil.Context(t), &clusterv1.DescribeRequest{})
 	require.NoError(t, err)
 	assert.EqualValues(t, 7, described.GetClusterId())

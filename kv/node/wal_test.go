@@ -19,10 +19,12 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// withWAL makes a node store its log in a folder.
+// withWAL returns an option that makes a node persist its log in dir.
 func withWAL(dir string, saveAfter setting.Size) func(*Options) {
 	return func(o *Options) {
-		o.Config.Storage, o.Config.DataDir, o.Config.SnapshotThresholdSize = StorageWAL, dir, saveAfter
+		o.Config.Storage = StorageWAL
+		o.Config.DataDir = dir
+		o.Config.SnapshotThresholdSize = saveAfter
 	}
 }
 
@@ -36,7 +38,7 @@ func TestDataDirBelongsToOneNode(t *testing.T) {
 	}{
 		{2, dir, "locked"},
 		{1, dir, "locked"},
-		{2, os.DevNull + "/x", "can't be created"},
+		{2, os.DevNull + "/x", "cannot create data directory"},
 	} {
 		o := Options{Config: testConfig(c.id)}
 		withWAL(c.dir, 64<<20)(&o)
@@ -48,8 +50,8 @@ func TestDataDirBelongsToOneNode(t *testing.T) {
 	o := Options{Config: testConfig(1)}
 	withWAL(dir, 64<<20)(&o)
 	_, err := New(o)
-	require.Error(t, err, "node 1 on the folder of node 2")
-	require.Contains(t, err.Error(), "belongs to node 2, not node 1", "node 1 on the folder of node 2")
+	require.Error(t, err, "node 1 with the data directory of node 2")
+	require.Contains(t, err.Error(), "belongs to node 2, not node 1", "node 1 with the data directory of node 2")
 	again := startNode(t, 2, withWAL(dir, 64<<20))
 	assert.Equal(t, first.self.GetIncarnation(), again.self.GetIncarnation())
 	assert.NotEqual(t, first.runID, again.runID)
@@ -60,10 +62,18 @@ func TestWALSettings(t *testing.T) {
 		set  func(*Config)
 		want string
 	}{
-		{func(c *Config) { c.Storage = StorageWAL }, "data-dir must be set with storage wal"},
-		{func(c *Config) { c.DataDir = "d" }, `data-dir="d" needs storage wal: storage memory keeps nothing there`},
-		{func(c *Config) { c.Storage, c.DataDir, c.Sync = StorageWAL, "d", "often" }, "sync=often is not one of batched, never"},
-		{func(c *Config) { c.Storage, c.DataDir, c.SnapshotThresholdSize = StorageWAL, "d", 0 }, "snapshot-threshold-size=0 must be at least 1"},
+		{func(c *Config) { c.Storage = StorageWAL }, "data-dir must be set with storage=wal"},
+		{func(c *Config) { c.DataDir = "d" }, `data-dir="d" requires storage=wal: storage=memory writes nothing to disk`},
+		{func(c *Config) {
+			c.Storage = StorageWAL
+			c.DataDir = "d"
+			c.Sync = "often"
+		}, "sync=often is not one of batched, never"},
+		{func(c *Config) {
+			c.Storage = StorageWAL
+			c.DataDir = "d"
+			c.SnapshotThresholdSize = 0
+		}, "snapshot-threshold-size=0 must be at least 1"},
 	} {
 		cfg := validConfig()
 		c.set(&cfg)
@@ -72,14 +82,14 @@ func TestWALSettings(t *testing.T) {
 		require.True(t, errors.As(err, &f), "got %v, want %s", err, c.want)
 		require.Equal(t, c.want, err.Error())
 	}
-	assert.EqualValues(t, storage.SyncBatched, DefaultConfig().Sync, "what is acknowledged is not synced by default")
+	assert.EqualValues(t, storage.SyncBatched, DefaultConfig().Sync, "acknowledged writes must be synced by default")
 }
 
-// errDisk is the error of a failing disk, which stops the node.
+// errDisk is the error of a failing disk. It stops the node.
 var errDisk = errors.New("the disk fails")
 
-// Init succeeds only after the disk has the entry, and never if the disk fails. The same
-// holds for a second caller that finds the first call in progress.
+// A request succeeds only after its entry has been synced, and never if the sync fails. The same
+// holds for a second request that arrives while the first is in flight.
 func TestNoAcknowledgmentBeforeFsync(t *testing.T) {
 	learner := startNode(t, 2, nil)
 	initialize := func(ctx context.Context, n *testNode) error {
@@ -103,7 +113,8 @@ func TestNoAcknowledgmentBeforeFsync(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx := testutil.Context(t)
-			disk, fails := storagetest.New(), make(chan struct{})
+			disk := storagetest.New()
+			fails := make(chan struct{})
 			var broken atomic.Bool
 			disk.BeforeOp = func(o storagetest.Op) error {
 				if o.Kind != "sync" || !broken.Load() {
@@ -124,15 +135,15 @@ func TestNoAcknowledgmentBeforeFsync(t *testing.T) {
 			go func() { first <- do(ctx, n) }()
 			short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 			defer cancel()
-			assert.Error(t, do(short, n), "done before the disk had it")
+			assert.Error(t, do(short, n), "acknowledged before the fsync")
 			close(fails)
-			assert.Error(t, <-first, "done though the disk failed")
+			assert.Error(t, <-first, "acknowledged although the fsync failed")
 			<-n.Done()
 		})
 	}
 }
 
-// Status shows a disk that has just become slow, however many fast fsyncs came before.
+// The status reveals a disk that has just become slow, no matter how many fast fsyncs came before.
 func TestStatusShowsRecentFsyncLatency(t *testing.T) {
 	const delay = 80 * time.Millisecond
 	var slow atomic.Bool

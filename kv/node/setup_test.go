@@ -12,7 +12,8 @@ import (
 	"raftlab/kv/setting"
 )
 
-// componentConfigs prints what the parts of a new node were given, by their names.
+// componentConfigs creates a node with the given settings, and returns the formatted configuration
+// of each component by name.
 func componentConfigs(t *testing.T, settings string) map[string]string {
 	c, err := parseConfig("addr=127.0.0.1:0 " + settings)
 	require.NoError(t, err)
@@ -22,36 +23,36 @@ func componentConfigs(t *testing.T, settings string) map[string]string {
 	n, err := New(Options{Config: c})
 	require.NoError(t, err, settings)
 	defer stopNode(t, n)
-	given := map[string]string{"node": fmt.Sprintf("id %d, at %s and %s, debug %q, http %q, pins %v",
+	configs := map[string]string{"node": fmt.Sprintf("id %d, at %s and %s, debug %q, http %q, pins %v",
 		n.ID(), n.self.GetAddress(), n.self.GetPeerAddress(), n.DebugAddr(), n.HTTPAddr(), n.pins.ttl)}
-	show := func(name string, of any, path ...string) {
-		v := reflect.ValueOf(of).Elem()
+	show := func(name string, component any, path ...string) {
+		v := reflect.ValueOf(component).Elem()
 		for _, field := range path {
 			v = reflect.Indirect(v.FieldByName(field))
 		}
-		given[name] = fmt.Sprintf("%+v", v)
+		configs[name] = fmt.Sprintf("%+v", v)
 	}
 	show("raft", n.replica, "cfg")
-	show("transport", n.transport, "local", "cfg")
+	show("transport", n.transport, "localNode", "cfg")
 	show("clients", n.clientServer, "opts")
 	show("peers", n.peerServer, "opts")
 	if n.disk != nil {
-		show("disk", n.disk, "o")
+		show("disk", n.disk, "opts")
 	}
-	return given
+	return configs
 }
 
-// Each setting reaches the part of the node that it is for.
+// Each setting is passed to the component that it configures.
 func TestSettingsReachTheirComponents(t *testing.T) {
 	seen := map[string]bool{}
-	// What these do is seen by TestJoin, TestNewClientRejectsInvalidOptions, the tests with certificates, and TestConfigureRuntime.
+	// These settings are covered by TestJoin, TestNewErrors, the TLS tests and TestConfigureRuntime.
 	for name := range strings.FieldsSeq("join insecure tls-cert tls-key tls-ca client-auth memory-limit gomaxprocs") {
 		seen[name] = true
 	}
-	standard := componentConfigs(t, "storage=wal")
-	assert.Contains(t, standard["transport"], fmt.Sprintf("DeadTimeout:%d", deadPeerTimeout))
+	defaults := componentConfigs(t, "storage=wal")
+	assert.Contains(t, defaults["transport"], fmt.Sprintf("DeadConnTimeout:%d", deadPeerTimeout))
 	dir := t.TempDir()
-	for _, test := range []struct{ set, part, want string }{
+	for _, test := range []struct{ set, component, want string }{
 		{"id=7", "node", "id 7,"},
 		{"addr=127.0.0.2:0", "node", "at 127.0.0.2:"},
 		{"peer-addr=127.0.0.2:0", "node", "and 127.0.0.2:"},
@@ -60,21 +61,21 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"debug-addr=127.0.0.1:0", "node", `debug "127`},
 		{"http-addr=127.0.0.1:0", "node", `http "127`},
 		{"scan-pin-time=7s", "node", "pins 7s"},
-		{"max-message-size=3MiB", "transport", "MaxMessage:3145728"},
+		{"max-message-size=3MiB", "transport", "MaxMessageSize:3145728"},
 		{"max-message-size=3MiB", "peers", "maxReceiveMessageSize:3145728"},
 		{"max-request-size=3MiB", "clients", "maxReceiveMessageSize:3145728"},
 		{"chunking=none", "transport", "Chunking:none"},
 		{"chunk-size=7KiB", "transport", "ChunkSize:7168"},
 		{"append-size=7KiB", "raft", "AppendSize:7168"},
-		{"peer-transport=unary", "transport", "Kind:unary"},
+		{"peer-transport=unary", "transport", "PeerTransport:unary"},
 		{"codec=proto", "transport", "Codec:proto"},
 		{"compression=zstd", "transport", "Compression:zstd"},
 		{"lanes=shared", "transport", "Lanes:shared"},
-		{"peer-fast-path=off", "transport", "Direct:false"},
+		{"peer-fast-path=off", "transport", "FastPath:false"},
 		{"peer-fast-path=off", "peers", "creds:<nil>"},
 		{"link-delay=7ms", "transport", "Delay:7000000"},
 		{"link-jitter=7ms link-delay=7ms", "transport", "Jitter:7000000"},
-		{"link-bandwidth=7KiB/s", "transport", "{Delay:0 Jitter:0 Rate:7168"},
+		{"link-bandwidth=7KiB/s", "transport", "{Delay:0 Jitter:0 Bandwidth:7168"},
 		{"link-drop=0.7", "transport", "Drop:0.7"},
 		{"link-seed=7", "transport", "Seed:7"},
 		{"snapshot-rate=7KiB/s", "transport", "SnapshotRate:7168"},
@@ -86,10 +87,10 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		{"tick=7ms", "raft", "Tick:7000000"},
 		{"election-ticks=7", "raft", "ElectionTicks:7 "},
 		{"inflight-messages=7", "raft", "InflightMsgs:7 "},
-		{"storage=memory", "raft", "Journal:<nil>"},
+		{"storage=memory", "raft", "WAL:<nil>"},
 		{"sync=never storage=wal", "disk", "Sync:never"},
 		{"data-dir=" + dir + " storage=wal", "disk", "Dir:" + dir},
-		{"snapshot-threshold-size=7KiB", "raft", "SaveAfter:7168"},
+		{"snapshot-threshold-size=7KiB", "raft", "SnapshotThreshold:7168"},
 		{"log-retention=7KiB", "raft", "LogSize:7168"},
 		{"admission-bytes=7KiB", "raft", "AdmissionBytes:7168"},
 		{"grpc-window=70KiB", "transport", "GRPCWindow:71680"},
@@ -103,10 +104,10 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 	} {
 		name, _, _ := strings.Cut(test.set, "=")
 		seen[name] = true
-		assert.Contains(t, componentConfigs(t, test.set)[test.part], test.want, test.set)
-		assert.NotContains(t, standard[test.part], test.want, "the default of %s", test.set)
+		assert.Contains(t, componentConfigs(t, test.set)[test.component], test.want, test.set)
+		assert.NotContains(t, defaults[test.component], test.want, "the default of %s", test.set)
 	}
-	for _, k := range setting.List(new(Config)) {
-		assert.True(t, seen[k.Name], "%s has no row", k.Name)
+	for _, s := range setting.List(new(Config)) {
+		assert.True(t, seen[s.Name], "%s has no row", s.Name)
 	}
 }

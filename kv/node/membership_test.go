@@ -22,7 +22,7 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// waitForExit waits until a node stops by itself and returns the reason.
+// waitForExit waits until a node stops on its own and returns the reason.
 func waitForExit(t *testing.T, n *Node) error {
 	t.Helper()
 	select {
@@ -33,7 +33,7 @@ func waitForExit(t *testing.T, n *Node) error {
 	return n.Err()
 }
 
-// fakeMember answers with the identity of a member.
+// fakeMember is a server that responds to Status with whatever the test sets.
 type fakeMember struct {
 	clusterv1.UnimplementedClusterServer
 
@@ -44,7 +44,8 @@ type fakeMember struct {
 func startFakeMember(t *testing.T) *fakeMember {
 	t.Helper()
 	l := testutil.Listen(t)
-	f, server := &fakeMember{address: l.Addr().String()}, grpc.NewServer()
+	f := &fakeMember{address: l.Addr().String()}
+	server := grpc.NewServer()
 	clusterv1.RegisterClusterServer(server, f)
 	go server.Serve(l) //nolint:errcheck // ends with the test
 	t.Cleanup(server.Stop)
@@ -55,24 +56,27 @@ func (f *fakeMember) Status(context.Context, *clusterv1.StatusRequest) (*cluster
 	return f.status, nil
 }
 
-// Only a known member can tell a node that it was removed. Another node at that member's
-// address can't. The node's own log is not enough, because a member that hasn't received
-// the removal may need the node's vote.
+// Only a known member can tell a node that it was removed; another node at that member's address
+// can't. The node's own log isn't enough either, because a member that hasn't received the removal
+// may need the node's vote.
 func TestOnlyMembersCanReportRemoval(t *testing.T) {
-	f, n := startFakeMember(t), startNode(t, 2, nil)
+	f := startFakeMember(t)
+	n := startNode(t, 2, nil)
 	m := &kvv1.Membership{ClusterId: 7, Nodes: []*kvv1.Member{{Id: 1, Incarnation: 11, Address: f.address}, n.self}}
 	informed := &kvv1.Membership{ClusterId: 7, Nodes: m.GetNodes()[:1], RemovedIds: []uint64{2}}
-	known := &clusterv1.StatusResponse{ClusterId: 7, NodeId: 1, Incarnation: 11, Membership: &kvv1.Membership{RemovedIds: []uint64{2}}}
+	known := &clusterv1.StatusResponse{
+		ClusterId: 7, NodeId: 1, Incarnation: 11, Membership: &kvv1.Membership{RemovedIds: []uint64{2}},
+	}
 	for _, test := range []struct {
 		name    string
 		change  func(*clusterv1.StatusResponse)
 		removed bool
 	}{
-		{"the member", func(*clusterv1.StatusResponse) {}, true},
-		{"the member before it has heard", func(r *clusterv1.StatusResponse) { r.Membership.RemovedIds = nil }, false},
-		{"of another cluster", func(r *clusterv1.StatusResponse) { r.ClusterId = 8 }, false},
-		{"another node", func(r *clusterv1.StatusResponse) { r.NodeId = 3 }, false},
-		{"without its memory", func(r *clusterv1.StatusResponse) { r.Incarnation = 12 }, false},
+		{name: "the member", change: func(*clusterv1.StatusResponse) {}, removed: true},
+		{name: "the member before it knows", change: func(r *clusterv1.StatusResponse) { r.Membership.RemovedIds = nil }},
+		{name: "a node of another cluster", change: func(r *clusterv1.StatusResponse) { r.ClusterId = 8 }},
+		{name: "another node", change: func(r *clusterv1.StatusResponse) { r.NodeId = 3 }},
+		{name: "another incarnation", change: func(r *clusterv1.StatusResponse) { r.Incarnation = 12 }},
 	} {
 		f.status = proto.Clone(known).(*clusterv1.StatusResponse)
 		test.change(f.status)
@@ -90,7 +94,8 @@ func TestRemovalCheckQueriesEachMember(t *testing.T) {
 	n := startNode(t, 2, nil)
 	own := &kvv1.Membership{ClusterId: 7, RemovedIds: []uint64{2}}
 	for i, known := range []*kvv1.Membership{{Nodes: []*kvv1.Member{n.self}}, {RemovedIds: []uint64{2}}} {
-		f, id := startFakeMember(t), uint64(3+i)
+		f := startFakeMember(t)
+		id := uint64(3 + i)
 		f.status = &clusterv1.StatusResponse{ClusterId: 7, NodeId: id, Membership: known}
 		own.Nodes = append(own.Nodes, &kvv1.Member{Id: id, Address: f.address})
 	}
@@ -99,8 +104,8 @@ func TestRemovalCheckQueriesEachMember(t *testing.T) {
 	require.True(t, slices.Contains(got.GetRemovedIds(), 2), "the membership is %v", got)
 }
 
-// A member that restarts at new addresses remains a member, even if there is no majority
-// without its vote. A copy of it is refused.
+// A member that restarts at new addresses remains a member, even if there is no quorum without its
+// vote. A copy of its data directory is rejected.
 func TestMemberMoves(t *testing.T) {
 	dir := t.TempDir()
 	dataDir := func(id uint64) func(*Options) { return withWAL(filepath.Join(dir, string('0'+rune(id))), 1) }
@@ -114,10 +119,10 @@ func TestMemberMoves(t *testing.T) {
 		return func() bool { return proto.Equal(n.Membership().Member(2), moved.self) }
 	}
 	testutil.Eventually(t, "the other member knows the addresses", recorded(members[0]))
-	testutil.Eventually(t, "the member itself does", recorded(moved))
+	testutil.Eventually(t, "the moved member knows its addresses", recorded(moved))
 	require.NotEqual(t, members[1].Addr(), moved.Addr(), "it did not move")
 	require.NotEqual(t, members[1].PeerAddr(), moved.PeerAddr())
-	testutil.Eventually(t, "it leads", func() bool { // a busy node may miss an election timeout
+	testutil.Eventually(t, "the moved member is the leader", func() bool { // a busy node may miss an election timeout
 		_, err := members[0].cluster.TransferLeadership(ctx, &clusterv1.TransferLeadershipRequest{To: 2})
 		return err == nil || moved.Leader() == 2
 	})
@@ -125,23 +130,25 @@ func TestMemberMoves(t *testing.T) {
 	stopNode(t, moved.Node)
 	require.NoError(t, os.CopyFS(filepath.Join(dir, "c"), os.DirFS(filepath.Join(dir, "2"))))
 	moved = startNode(t, 2, dataDir(2))
-	testutil.Eventually(t, "it moves again", recorded(members[0]))
+	testutil.Eventually(t, "the member moves again", recorded(members[0]))
 	o := Options{Config: testConfig(2)}
 	withWAL(filepath.Join(dir, "c"), 64<<20)(&o)
 	copied, err := New(o)
 	require.NoError(t, err)
 	require.NoError(t, copied.Start())
 	err = waitForExit(t, copied)
-	require.Error(t, err, "the copy ends with %v", err)
-	require.Contains(t, err.Error(), "node 2 runs at "+moved.Addr()+" already", "the copy ends with %v", err)
-	assert.True(t, recorded(members[0])(), "the copy has taken its place")
+	require.Error(t, err, "the copy exited with %v", err)
+	require.Contains(t, err.Error(), "node 2 is already running at "+moved.Addr(), "the copy exited with %v", err)
+	assert.True(t, recorded(members[0])(), "the copy replaced the original")
 }
 
-// Members on host names find each other when all addresses behind the names change at once.
+// Members that use host names find each other again after all their IP addresses have changed at
+// once.
 func TestAllMembersMove(t *testing.T) {
 	testutil.SkipIfShort(t)
-	dir, ip := t.TempDir(), "127.0.0.1"
-	ports := map[string]string{} // of each node's client and peer port
+	dir := t.TempDir()
+	ip := "127.0.0.1"
+	ports := map[string]string{} // the client and peer port of each node
 	listener := func(port string) net.Listener {
 		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", net.JoinHostPort(ip, cmp.Or(ports[port], "0")))
 		require.NoError(t, err)
@@ -151,8 +158,10 @@ func TestAllMembersMove(t *testing.T) {
 	onNames := func(o *Options) {
 		dataDir := fmt.Sprint(o.Config.ID)
 		withWAL(filepath.Join(dir, dataDir), 64<<20)(o)
-		o.Config.Addr, o.Config.PeerAddr = "localhost:0", "localhost:0"
-		o.ClientListener, o.PeerListener = listener("client"+dataDir), listener("peer"+dataDir)
+		o.Config.Addr = "localhost:0"
+		o.Config.PeerAddr = "localhost:0"
+		o.ClientListener = listener("client" + dataDir)
+		o.PeerListener = listener("peer" + dataDir)
 		now := ip
 		o.ClientDial = func(ctx context.Context, address string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", strings.Replace(address, "localhost", now, 1))
@@ -172,19 +181,25 @@ func TestAllMembersMove(t *testing.T) {
 	assert.NoError(t, err)
 }
 
-// A host name given to add-learner replaces the IP address that the node announces, on both
-// ports, as long as it leads there.
+// A host name that is given to AddLearner replaces the node's advertised IP address on both ports,
+// as long as it resolves to that address.
 func TestLearnerKeepsItsName(t *testing.T) {
-	leader, ctx := startCluster(t, 1, nil)[0], testutil.Context(t)
+	leader := startCluster(t, 1, nil)[0]
+	ctx := testutil.Context(t)
 	for id, ip := range map[uint64]string{2: "127.0.0.1", 3: "127.0.0.2"} {
-		n := startNode(t, id, func(o *Options) { o.Config.Addr, o.Config.PeerAddr = ip+":0", ip+":0" })
+		n := startNode(t, id, func(o *Options) {
+			o.Config.Addr = ip + ":0"
+			o.Config.PeerAddr = ip + ":0"
+		})
 		named := func(address string) string { return strings.Replace(address, ip, "localhost", 1) }
-		want := &kvv1.Member{Id: id, Incarnation: n.self.GetIncarnation(), Address: named(n.Addr()), PeerAddress: named(n.PeerAddr())}
+		want := &kvv1.Member{
+			Id: id, Incarnation: n.self.GetIncarnation(), Address: named(n.Addr()), PeerAddress: named(n.PeerAddr()),
+		}
 		got := withHostName(n.self, want.GetAddress())
 		assert.True(t, proto.Equal(got, want), "node %d becomes %v, want %v", id, got, want)
-		if leads := id == 2; n.hasCurrentAddresses(want) != leads {
-			t.Errorf("the name leads to node %d: %v, want %v", id, !leads, leads)
-		} else if !leads {
+		if resolves := id == 2; n.hasCurrentAddresses(want) != resolves {
+			t.Errorf("the name resolves to node %d: %v, want %v", id, !resolves, resolves)
+		} else if !resolves {
 			continue
 		}
 		r, err := leader.cluster.AddLearner(ctx, &clusterv1.AddLearnerRequest{Id: id, Address: want.GetAddress()})

@@ -1,0 +1,153 @@
+package node
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"raftlab/internal/dial"
+	"raftlab/internal/h2"
+	"raftlab/kv"
+	"raftlab/kv/internal/replica"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
+	"raftlab/transport/auth"
+)
+
+// fastPathService serves the unary RPCs that carry a single operation without grpc-go, and without
+// a goroutine per call. It implements h2.Service.
+//
+// The fast path bypasses grpc-go's interceptors and the wrappers around the service's methods, so
+// it repeats their work: authorization, the cluster check and the response budget.
+type fastPathService struct{ *kvService }
+
+// fastPathMethod describes an RPC method that the fast path serves.
+type fastPathMethod struct {
+	request, response proto.Message    // empty messages of the method's types
+	valueField        protowire.Number // the field of the value in the response, or 0 if it has none
+}
+
+var fastPathMethods = map[string]fastPathMethod{
+	kvv1.KV_Put_FullMethodName: {
+		request:  &kvv1.PutRequest{},
+		response: &kvv1.WriteResponse{},
+	},
+	kvv1.KV_Get_FullMethodName: {
+		request:    &kvv1.GetRequest{},
+		response:   &kvv1.GetResponse{},
+		valueField: getResponseValueField,
+	},
+	kvv1.KV_Delete_FullMethodName: {
+		request:  &kvv1.DeleteRequest{},
+		response: &kvv1.DeleteResponse{},
+	},
+	kvv1.KV_CompareAndSwap_FullMethodName: {
+		request:    &kvv1.CompareAndSwapRequest{},
+		response:   &kvv1.CompareAndSwapResponse{},
+		valueField: swapResponseValueField,
+	},
+}
+
+func (m fastPathMethod) newRequest() proto.Message { return m.request.ProtoReflect().New().Interface() }
+
+func (m fastPathMethod) newResponse() proto.Message {
+	return m.response.ProtoReflect().New().Interface()
+}
+
+// Methods implements h2.Service. It returns the methods that the client is authorized to call.
+func (s fastPathService) Methods(client credentials.AuthInfo) []string {
+	return slices.DeleteFunc(slices.Collect(maps.Keys(fastPathMethods)), func(method string) bool {
+		return authorize(auth.IdentityFromAuthInfo(client), method, nil) != nil
+	})
+}
+
+// Begin implements h2.Service. It submits all calls to the replica as one batch.
+func (s fastPathService) Begin(rpcs []*h2.Call) {
+	b := batch{writes: make([]replica.Write, 0, len(rpcs))}
+	now := time.Now()
+	for _, rpc := range rpcs {
+		c, _ := rpc.State.(*fastPathCall)
+		if c == nil {
+			c = newFastPathCall(rpc)
+			rpc.State = c
+		}
+		rpc.Observer = c
+		c.service = s.kvService
+		c.arrived = now
+
+		var op kvv1.Operation
+		if err := s.decode(rpc, &op); err != nil {
+			c.done(kv.Result{}, err)
+		} else {
+			b.addOperation(&c.job, &op)
+		}
+	}
+	b.submit(s.replica)
+}
+
+// decode checks that an RPC is meant for this node's cluster, and decodes its request into op.
+func (s fastPathService) decode(rpc *h2.Call, op *kvv1.Operation) error {
+	for _, header := range rpc.Metadata {
+		if header.Name != dial.ClusterHeader {
+			continue
+		}
+		if err := s.errors.checkClusterHeader(header.Value); err != nil {
+			return err
+		}
+		break // only the first value counts, as in checkCluster
+	}
+	req := fastPathMethods[rpc.Method].newRequest()
+	if err := decodeRequest(rpc.Request, req); err != nil {
+		return invalidf("invalid request: %v", err)
+	}
+	op.FromRequest(req)
+	return nil
+}
+
+// Respond implements h2.Service. It appends the encoded response to head, except for a large value,
+// which it returns as tail without copying it.
+func (s fastPathService) Respond(rpc *h2.Call, head []byte) (message, tail []byte, err error) {
+	c := rpc.State.(*fastPathCall)
+	if c.reservation == nil && c.err == nil && s.budget.mayBlock() {
+		if size := c.pendingValueSize(s.store); size > s.budget.exemptSize {
+			go c.waitForBudget(size) // this method must not block
+			return head, nil, h2.ErrDeferred
+		}
+	}
+
+	result, err := c.takeResult(s.kvService)
+	if err != nil {
+		return head, nil, s.errors.toStatus(err)
+	}
+	method := fastPathMethods[rpc.Method]
+	resp := c.forwardedResponse
+	if resp == nil {
+		resp = method.newResponse()
+		fillResponse(resp, &result, s.leaderHintFor(c.isLeaseRead))
+	}
+
+	value := new([]byte)
+	switch resp := resp.(type) {
+	case *kvv1.GetResponse:
+		value = &resp.Value
+	case *kvv1.CompareAndSwapResponse:
+		value = &resp.Value
+	}
+	size := int64(len(*value))
+	if c.reservation == nil && size > s.budget.exemptSize {
+		c.reservation = s.budget.newReservation(rpc.RemoteAddr())
+	}
+	if c.reservation != nil {
+		c.reservation.startSending(size)
+	}
+
+	e := zeroCopyEncoder{pending: head}
+	err = e.appendMessage(resp, method.valueField, value)
+	if len(e.buffers) == 0 {
+		return e.pending, nil, err
+	}
+	return e.buffers[0].ReadOnlyData(), e.buffers[1].ReadOnlyData(), err
+}

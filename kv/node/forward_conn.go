@@ -1,0 +1,232 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/metadata"
+
+	"raftlab/internal/dial"
+	"raftlab/kv/client"
+	"raftlab/kv/internal/replica"
+	"raftlab/transport/auth"
+)
+
+const (
+	// forwardWindow is the flow-control window of a forwarded RPC: the number of response bytes that
+	// can arrive before this node starts reading them.
+	forwardWindow = 64 << 10
+	// dedicatedConnLinger is how long a connection that is dedicated to one client stays open for that
+	// client's next stream.
+	dedicatedConnLinger = time.Second
+)
+
+// connKey identifies the pool of connections that a forwarded request may use.
+type connKey struct {
+	nodeID  uint64
+	address string
+	// anonymous is set if the client presented no certificate. The connection then presents none
+	// either.
+	anonymous bool
+	// clientAddr is the client's remote address for a stream, and empty for a unary RPC. Streams get
+	// dedicated connections because this node reads their responses only as fast as the client does,
+	// whereas it reads a unary response immediately. The leader closes a connection on which responses
+	// stay unread, and that must not affect other clients.
+	clientAddr string
+}
+
+// forwardConn is a connection to the client port of another node.
+type forwardConn struct {
+	*grpc.ClientConn
+
+	backlog *backlog
+	rpcs    int // number of RPCs in flight; guarded by forwarder.mu
+}
+
+// forwardRPC is an RPC on a forwardConn.
+type forwardRPC struct {
+	grpc.ClientStream
+
+	backlog *backlog // shared by all RPCs on the connection
+	release func()   // ends the RPC; must be called exactly once
+}
+
+// startRPC starts an RPC to another node on behalf of the client that ctx belongs to.
+func (f *forwarder) startRPC(
+	ctx context.Context, nodeID uint64, address string, desc *grpc.StreamDesc, method string,
+) (*forwardRPC, error) {
+	key := connKey{
+		nodeID:    nodeID,
+		address:   address,
+		anonymous: f.n.cfg.ClientAuth == clientAuthOff && auth.IdentityFromContext(ctx) == auth.Identity{},
+	}
+	if addr := remoteAddr(ctx); desc.ServerStreams && addr != nil {
+		key.clientAddr = addr.String()
+	}
+	conn, err := f.acquireConn(key)
+	if err != nil {
+		return nil, err
+	}
+
+	ctx, cancel := context.WithCancel(metadata.NewOutgoingContext(ctx, metadata.Pairs(
+		dial.ClusterHeader, fmt.Sprintf("%016x", f.n.clusterID()),
+		dial.NoForwardHeader, "1",
+	)))
+	rpc := &forwardRPC{
+		backlog: conn.backlog,
+		release: func() {
+			cancel()
+			f.releaseConn(key, conn)
+		},
+	}
+	if rpc.ClientStream, err = conn.NewStream(ctx, desc, method); err != nil {
+		rpc.release()
+		return nil, err
+	}
+	return rpc, nil
+}
+
+// acquireConn returns a connection that can carry another RPC, and creates one if necessary.
+func (f *forwarder) acquireConn(key connKey) (*forwardConn, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.conns == nil {
+		return nil, replica.ErrStopped
+	}
+	for _, conn := range f.conns[key] {
+		if conn.rpcs < client.MaxCallsPerConn {
+			conn.rpcs++
+			return conn, nil
+		}
+	}
+
+	conn, err := f.newConn(key)
+	if err != nil {
+		return nil, err
+	}
+	conn.rpcs++
+	f.conns[key] = append(f.conns[key], conn)
+	return conn, nil
+}
+
+// releaseConn undoes acquireConn. A dedicated connection is closed if it stays idle.
+func (f *forwarder) releaseConn(key connKey, conn *forwardConn) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	conn.rpcs--
+	if conn.rpcs == 0 && key.clientAddr != "" {
+		time.AfterFunc(dedicatedConnLinger, func() {
+			if f.removeIfIdle(key, conn) {
+				_ = conn.Close() // fails only if it is already closed
+			}
+		})
+	}
+}
+
+func (f *forwarder) removeIfIdle(key connKey, conn *forwardConn) (removed bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	i := slices.Index(f.conns[key], conn)
+	if i < 0 || conn.rpcs > 0 {
+		return false
+	}
+	f.conns[key] = slices.Delete(f.conns[key], i, i+1)
+	if len(f.conns[key]) == 0 {
+		delete(f.conns, key)
+	}
+	return true
+}
+
+func (f *forwarder) newConn(key connKey) (*forwardConn, error) {
+	options := append(f.n.dialOptions(key.nodeID),
+		grpc.WithDisableServiceConfig(),
+		grpc.WithDisableRetry(),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)), // the other node limits its responses
+		grpc.WithStaticStreamWindowSize(forwardWindow),
+		grpc.WithStaticConnWindowSize(client.MaxCallsPerConn*forwardWindow),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, MaxDelay: time.Second},
+			MinConnectTimeout: 2 * time.Second,
+		}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
+		// Close an idle connection before the other node does, which could race with a new request.
+		grpc.WithIdleTimeout(clientIdleTimeout/2),
+	)
+	if key.anonymous {
+		options = append(options, f.n.certificate.AnonymousDialOption(key.nodeID))
+	}
+
+	responses := newBacklog(f.n.kv.budget.limit)
+	if key.clientAddr != "" {
+		options = append(options, grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+			conn, err := f.n.dialClientPort(ctx, address)
+			if err != nil {
+				return nil, err
+			}
+			return backpressureConn{Conn: conn, backlog: responses}, nil
+		}))
+	}
+	conn, err := dial.To(key.address, options...)
+	if err != nil {
+		return nil, err
+	}
+	return &forwardConn{ClientConn: conn, backlog: responses}, nil
+}
+
+// backlog counts the bytes of the responses that have arrived on a forwardConn and are waiting to
+// be sent to the client. HTTP/2 flow control isn't enough to bound them, because it lets each of a
+// client's streams hold one whole response of any size.
+type backlog struct {
+	limit int64
+
+	mu      sync.Mutex
+	drained sync.Cond // signaled when bytes is within the limit
+	bytes   int64
+}
+
+func newBacklog(limit int64) *backlog {
+	b := &backlog{limit: limit}
+	b.drained.L = &b.mu
+	return b
+}
+
+// add adds delta bytes to the backlog. delta may be negative.
+func (b *backlog) add(delta int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.bytes += delta
+	if b.bytes <= b.limit {
+		b.drained.Broadcast()
+	}
+}
+
+// wait blocks until the backlog is within its limit, which happens at the latest when the client's
+// streams end.
+func (b *backlog) wait() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for b.bytes > b.limit {
+		b.drained.Wait()
+	}
+}
+
+// backpressureConn is a connection that stops reading while its backlog exceeds the limit.
+type backpressureConn struct {
+	net.Conn
+
+	backlog *backlog
+}
+
+// Read implements net.Conn.
+func (c backpressureConn) Read(p []byte) (int, error) {
+	c.backlog.wait()
+	return c.Conn.Read(p)
+}

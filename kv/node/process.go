@@ -1,0 +1,29 @@
+package node
+
+import (
+	"cmp"
+
+	"raftlab/internal/process"
+	"raftlab/kv/internal/memlimit"
+)
+
+// ConfigureRuntime applies the memory-limit and gomaxprocs settings to the process, and starts
+// tuning the garbage collector to the size of the live heap. From then on, all nodes in the process
+// reject writes when the live heap approaches the limit. The environment variables GOGC, GOMEMLIMIT
+// and GOMAXPROCS are honored unless one of these settings overrides them.
+//
+// Calling restore undoes the changes. ConfigureRuntime is not safe for concurrent use.
+func (c *Config) ConfigureRuntime() (restore func()) {
+	restoreMemory := memlimit.Apply(int64(c.MemoryLimit))
+	restoreProcs := func() {}
+	if c.GOMAXPROCS > 0 {
+		restoreProcs = process.SetGOMAXPROCS(c.GOMAXPROCS)
+	}
+	return func() {
+		restoreMemory()
+		restoreProcs()
+	}
+}
+
+// memoryLimit returns the limit in bytes from which the node derives the sizes of its buffers.
+func (c Config) memoryLimit() int64 { return cmp.Or(int64(c.MemoryLimit), memlimit.Current()) }

@@ -1,0 +1,125 @@
+package node
+
+import (
+	"encoding/binary"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"raftlab/kv"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
+)
+
+// Many scans never ask for their second page, and each pinned view keeps overwritten values in
+// memory. So once maxPins newer scans have started, a scan that is still on its first page expires
+// after excessPinTTL.
+const (
+	maxPins      = 64
+	excessPinTTL = time.Second
+)
+
+// A page token consists of the node's ID and the pin's ID, as 8 big-endian bytes each, followed by
+// the first key of the next page.
+const pageTokenHeaderSize = 16
+
+var (
+	errPageTokenExpired = &clientError{
+		code:    codes.FailedPrecondition,
+		applied: kvv1.Applied_APPLIED_NO,
+		message: "page token expired, or belongs to another node",
+	}
+	errPageTokenInvalid  = invalidf("page_token was not issued by Scan")
+	errPageTokenMismatch = invalidf("page_token was issued for a different range")
+)
+
+// pinnedViews keeps the views of the scans in progress, so that all pages of a scan come from the
+// same revision. It is safe for concurrent use.
+type pinnedViews struct {
+	nodeID uint64
+	ttl    time.Duration // how long a view stays pinned after each page
+
+	mu     sync.Mutex
+	lastID uint64
+	byID   map[uint64]*pinnedView
+	closed bool
+}
+
+type pinnedView struct {
+	view    *kv.View
+	keys    keyRange
+	resumed bool // the client has asked for a second page
+	expiry  *time.Timer
+}
+
+// newPinnedViews returns an empty set whose IDs start after firstID. That should be random, so that
+// tokens from before a restart match no pin.
+func newPinnedViews(nodeID, firstID uint64, ttl time.Duration) *pinnedViews {
+	return &pinnedViews{nodeID: nodeID, ttl: ttl, lastID: firstID, byID: map[uint64]*pinnedView{}}
+}
+
+// pin stores the view of a scan over keys and returns its ID.
+func (p *pinnedViews) pin(view *kv.View, keys keyRange) uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.lastID++
+	id := p.lastID
+	if p.closed {
+		return id // its token will be reported as expired
+	}
+
+	unpin := func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.byID, id)
+	}
+	p.byID[id] = &pinnedView{view: view, keys: keys, expiry: time.AfterFunc(p.ttl, unpin)}
+	if old := p.byID[id-maxPins]; old != nil && !old.resumed && old.expiry.Stop() {
+		old.expiry.Reset(min(p.ttl, excessPinTTL))
+	}
+	return id
+}
+
+// token returns the page token that resumes the scan with the given pin at nextKey.
+func (p *pinnedViews) token(id uint64, nextKey []byte) []byte {
+	token := binary.BigEndian.AppendUint64(nil, p.nodeID)
+	token = binary.BigEndian.AppendUint64(token, id)
+	return append(token, nextKey...)
+}
+
+// resume validates a page token for a scan over keys, renews its pin and returns where to continue.
+func (p *pinnedViews) resume(token []byte, keys keyRange) (id uint64, nextKey []byte, view *kv.View, err error) {
+	if len(token) < pageTokenHeaderSize {
+		return 0, nil, nil, errPageTokenInvalid
+	}
+	id = binary.BigEndian.Uint64(token[8:])
+	nextKey = token[pageTokenHeaderSize:]
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	pinned := p.byID[id]
+	switch {
+	case pinned == nil:
+		return 0, nil, nil, errPageTokenExpired
+	case !pinned.keys.equal(keys):
+		return 0, nil, nil, errPageTokenMismatch
+	case !keys.contains(nextKey):
+		return 0, nil, nil, errPageTokenInvalid
+	case !pinned.expiry.Stop():
+		return 0, nil, nil, errPageTokenExpired
+	}
+	pinned.resumed = true
+	pinned.expiry.Reset(p.ttl)
+	return id, nextKey, pinned.view, nil
+}
+
+// close unpins all views. Views that are pinned afterward expire immediately.
+func (p *pinnedViews) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.closed = true
+	for _, pinned := range p.byID {
+		pinned.expiry.Stop()
+	}
+	clear(p.byID)
+}

@@ -1,0 +1,172 @@
+package node
+
+import (
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/grpc/health"
+	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/reflection"
+
+	"raftlab/kv"
+	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/storage"
+	clusterv1 "raftlab/proto/raftlab/cluster/v1"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
+	"raftlab/transport"
+)
+
+// Limits of the peer transport.
+const (
+	// peerQueueSize is the capacity in bytes of the send queue for each peer. It is twice what Raft
+	// keeps in flight, so only a peer that has stopped responding fills it.
+	peerQueueSize = 128 << 20
+	// snapshotStallTimeout is how long a snapshot transfer may make no progress.
+	snapshotStallTimeout = 10 * time.Second
+	// snapshotResumeWindow is how long an interrupted snapshot transfer can be resumed. The log
+	// entries that follow the snapshot are retained for as long.
+	snapshotResumeWindow = 30 * time.Second
+	// deadPeerTimeout is how long a peer's host may leave packets unacknowledged before the connection
+	// is replaced. It allows for four retransmissions on a fast network, and the transport extends it
+	// on a slow one.
+	deadPeerTimeout = 4 * time.Second
+)
+
+// setUp creates the node's components and connects them. The ports must already be bound.
+func (n *Node) setUp(opts Options) error {
+	n.store = kv.NewStore()
+	raftLog, err := n.recoverState(opts.fs)
+	if err != nil {
+		return err
+	}
+
+	// The incarnation identifies the node's state, so it changes whenever that state is lost: with
+	// each restart if it is in memory, and otherwise with each new data directory.
+	n.runID = randomID()
+	incarnation := n.runID
+	if n.disk != nil {
+		incarnation = n.disk.Incarnation()
+		n.joinedClusterID.Store(n.disk.ClusterID())
+	}
+	if n.self, err = n.describeSelf(incarnation); err != nil {
+		return err
+	}
+
+	if err := n.setUpReplica(raftLog); err != nil {
+		return err
+	}
+	n.setUpServices()
+	n.setUpTransport(opts)
+
+	// The replica doesn't report a membership that was restored from a snapshot.
+	if membership := n.store.Membership(); membership.GetClusterId() != 0 {
+		n.onMembershipChange(membership)
+	}
+	return nil
+}
+
+func (n *Node) setUpReplica(raftLog *storage.Memory) error {
+	cfg := n.cfg.replicaConfig()
+	cfg.Incarnation = n.runID
+	if n.disk != nil {
+		cfg.WAL = walAdapter{n.disk}
+		cfg.PreviousLeasePromise = n.disk.LeasePromise()
+		if err := n.raiseLeasePromise(cfg.LeasePromise()); err != nil {
+			return err
+		}
+	}
+	cfg.Batching = replica.Batching{
+		Strategy: n.cfg.Batching,
+		MaxCount: n.cfg.BatchCount,
+		MaxBytes: int(n.cfg.BatchSize),
+		Linger:   n.cfg.Linger,
+	}
+	if n.cfg.Packing == replica.PackPacked {
+		cfg.PackSize = packSize(n.cfg)
+	}
+	cfg.Send = func(messages []*raftpb.Message) { n.transport.Send(messages) }
+	cfg.CheckCapacity = n.checkCapacity
+	cfg.OnMembershipChange = n.onMembershipChange
+	cfg.OnLeaderChange = n.onLeaderChange
+	cfg.Logger = n.log
+
+	var err error
+	n.replica, err = replica.New(cfg, raftLog, n.store)
+	return err
+}
+
+func (n *Node) setUpServices() {
+	translator := errorTranslator{
+		nodeID:         n.ID(),
+		leader:         n.leaderHint,
+		clusterID:      n.clusterID,
+		tooLargeAdvice: n.tooLargeAdvice,
+	}
+	n.pins = newPinnedViews(n.ID(), n.runID, n.cfg.ScanPinTime)
+	n.health = health.NewServer()
+	n.kv = &kvService{
+		ctx:             n.ctx,
+		store:           n.store,
+		replica:         n.replica,
+		errors:          translator,
+		pins:            n.pins,
+		budget:          newResponseBudget(n.cfg.memoryLimit() / 16),
+		forwarder:       n.forwarder,
+		getLatency:      &n.histograms.Gets,
+		maxPageKeys:     maxPageKeys,
+		maxResponseSize: int(n.cfg.MaxRequestSize),
+		leaderWait:      grpcLeaderWait,
+	}
+	cluster := &clusterService{n: n, errors: translator, leaderWait: grpcLeaderWait}
+
+	// Even for a forwarded batch, the local store is a good enough estimate of the value sizes.
+	noForwardedBytes := func() int64 { return 0 }
+	kvDesc := n.kv.budget.wrapService(kvv1.KV_ServiceDesc, n.store, noForwardedBytes)
+	kvDesc = newRequestLimiter(n.cfg).wrapService(*kvDesc)
+
+	n.clientServer = newClientServer(n.ctx, n.cfg, n.certificate, fastPathService{n.kv})
+	n.clientServer.RegisterService(kvDesc, n.kv)
+	clusterv1.RegisterClusterServer(n.clientServer, cluster)
+	grpc_health_v1.RegisterHealthServer(n.clientServer, n.health)
+	reflection.Register(n.clientServer)
+
+	// All services are healthy from the start except KV, which needs a leader.
+	for service := range n.clientServer.GetServiceInfo() {
+		n.health.SetServingStatus(service, grpc_health_v1.HealthCheckResponse_SERVING)
+	}
+	n.onLeaderChange(0)
+
+	if n.debugListener != nil {
+		n.debugServer = newDebugServer(n)
+	}
+	if n.httpListener != nil {
+		n.httpServer = newHTTPServer(n, *n.kv, *cluster)
+	}
+}
+
+func (n *Node) setUpTransport(opts Options) {
+	cfg := transport.Config{
+		PeerTransport:        n.cfg.PeerTransport,
+		Codec:                n.cfg.Codec,
+		Compression:          n.cfg.Compression,
+		Lanes:                n.cfg.Lanes,
+		Chunking:             n.cfg.Chunking,
+		MaxMessageSize:       int(n.cfg.MaxMessageSize),
+		ChunkSize:            int(n.cfg.ChunkSize),
+		FastPath:             n.cfg.PeerFastPath == FastPathOn,
+		MaxQueueBytes:        peerQueueSize,
+		Faults:               n.cfg.Faults(),
+		SnapshotRate:         int64(n.cfg.SnapshotRate),
+		SnapshotTimeout:      snapshotStallTimeout,
+		SnapshotResumeWindow: snapshotResumeWindow,
+		DeadConnTimeout:      deadPeerTimeout,
+		GRPCWindow:           int(n.cfg.GRPCWindow),
+		GRPCWriteBuffer:      int(n.cfg.GRPCWriteBuffer),
+		Dial:                 opts.PeerDial,
+		Certificate:          n.certificate,
+		Logger:               n.log,
+	}
+	n.transport = transport.New(cfg, peerHandler{Replica: n.replica, n: n})
+	n.peerServer = newPeerServer(n.transport, n.cfg, n.certificate)
+	n.transport.Register(n.peerServer)
+}

@@ -1,0 +1,301 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"raftlab/internal/testutil"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
+	"raftlab/transport"
+)
+
+// When clients send requests on streams but read no responses, the node keeps only the responses in
+// memory and continues to serve others. It frees that memory when the streams end.
+func TestStalledStreamsReleaseRequests(t *testing.T) {
+	testutil.SkipIfShort(t)
+	const streams, messages = 8, 40
+	m := startCluster(t, 1, nil)[0]
+	ctx := testutil.Context(t)
+	invalid := &kvv1.StreamRequest{}
+	for range 1024 { // the error responses soon fill the flow-control windows
+		invalid.Operations = append(invalid.Operations, op(1, opPut, "", string(make([]byte, 2000))))
+	}
+	before := testutil.LiveHeap()
+	stalledCtx, disconnect := context.WithCancel(ctx)
+	defer disconnect()
+	var sending sync.WaitGroup
+	for range streams {
+		stream, err := m.kv.Stream(stalledCtx)
+		require.NoError(t, err)
+		sending.Go(func() {
+			for range messages {
+				assert.NoError(t, stream.Send(invalid))
+			}
+		})
+	}
+	sending.Wait()
+	testutil.Eventually(t, "the 640 MB of requests are freed", func() bool { return testutil.LiveHeap()-before < 320<<20 })
+	_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, 1<<20)})
+	require.NoError(t, err, "another client")
+	disconnect()
+	testutil.Eventually(t, "the memory is freed", func() bool { return testutil.LiveHeap()-before < 16<<20 })
+}
+
+// Clients that don't read their responses use little memory, whichever method they call, and other
+// clients are still served.
+func TestUnreadResponses(t *testing.T) {
+	testutil.SkipIfShort(t)
+	const keys, clients = 8_000, 6
+	m := startCluster(t, 1, func(o *Options) {
+		o.Config.MemoryLimit = 64 << 20
+		o.Config.HTTPAddr = "127.0.0.1:0"
+	})[0]
+	m.Node.kv.budget.mu.Lock()
+	m.Node.kv.budget.stallTimeout = 200 * time.Millisecond
+	m.Node.kv.budget.mu.Unlock()
+	ctx := testutil.Context(t)
+	value := make([]byte, 60_000)
+	rand.NewChaCha8([32]byte{}).Read(value) //nolint:errcheck // never fails
+	var small, large []*kvv1.Operation
+	for i := range keys {
+		put := op(0, opPut, fmt.Sprint(i), string(value[:1000]))
+		small = append(small, put)
+		if i%(len(value)/1000) == 0 {
+			large = append(large, op(0, opPut, fmt.Sprint("large", i), string(value)))
+		}
+	}
+	for _, operations := range [][]*kvv1.Operation{small, large} { // write the keys, then turn the puts into gets
+		_, err := m.kv.Batch(ctx, &kvv1.BatchRequest{Operations: operations})
+		require.NoError(t, err)
+		for _, op := range operations {
+			op.Kind = opGet
+			op.Value = nil
+		}
+	}
+	unary := func(method string, req proto.Message, options ...grpc.CallOption) func(*testing.T) {
+		return func(t *testing.T) {
+			stream, err := dialPort(t, m.Addr()).NewStream(testutil.Context(t), &grpc.StreamDesc{ServerStreams: true}, method,
+				options...)
+			require.NoError(t, err)
+			require.NoError(t, stream.SendMsg(req))
+			_, err = stream.Header()
+			require.NoError(t, err)
+		}
+	}
+	all := &kvv1.BatchRequest{Operations: small}
+	before := testutil.LiveHeap()
+	for name, call := range map[string]func(*testing.T){
+		"batch":            unary(kvv1.KV_Batch_FullMethodName, all),
+		"compressed batch": unary(kvv1.KV_Batch_FullMethodName, all, grpc.UseCompressor(transport.CompressionGzip)),
+		"large values": unary(kvv1.KV_Batch_FullMethodName, &kvv1.BatchRequest{Operations: large},
+			grpc.UseCompressor(transport.CompressionGzip)),
+		"stream": unary(kvv1.KV_Stream_FullMethodName, &kvv1.StreamRequest{Operations: small},
+			grpc.UseCompressor(transport.CompressionGzip)),
+		"scan": func(t *testing.T) {
+			for range keys / 1000 {
+				unary(kvv1.KV_Scan_FullMethodName, &kvv1.ScanRequest{})(t)
+			}
+		},
+		"JSON": func(t *testing.T) {
+			body, err := protojson.Marshal(all)
+			require.NoError(t, err)
+			conn := testutil.Connect(t, m.HTTPAddr())
+			_, err = fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s",
+				kvv1.KV_Batch_FullMethodName, len(body), body)
+			require.NoError(t, err)
+			_, err = conn.Read(make([]byte, 1))
+			require.NoError(t, err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for range clients {
+				call(t)
+			}
+			testutil.Eventually(t, "less than half of the 64 MB is in memory", func() bool {
+				return testutil.LiveHeap()-before < 28<<20
+			})
+			got, err := m.kv.Batch(testutil.Context(t), all, grpc.MaxCallRecvMsgSize(math.MaxInt32))
+			require.NoError(t, err, "another client")
+			assert.Len(t, got.GetResults()[keys-1].GetValue(), 1000)
+		})
+	}
+}
+
+// A client repeatedly requests a large value that keeps changing, and reads nothing. The old values
+// don't stay in memory, small requests are still served, and the client is disconnected when
+// another one needs the budget.
+func TestUnreadValues(t *testing.T) {
+	key := []byte("k")
+	// A requester connects and returns a function that sends one request.
+	type requester func(t *testing.T, m *testNode) (request func())
+	overGRPC := func(method string, req proto.Message, window uint32) requester {
+		return func(t *testing.T, m *testNode) func() {
+			t.Helper()
+			c := dialRaw(t, m.Addr())
+			require.NoError(t, c.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: window}))
+			require.NoError(t, c.WriteWindowUpdate(0, window))
+			message, err := proto.Marshal(req)
+			require.NoError(t, err)
+			unary := method != kvv1.KV_Stream_FullMethodName
+			return func() {
+				if unary || c.id == 1 {
+					c.open(callHeaders(method))
+				}
+				c.send(message, unary)
+			}
+		}
+	}
+	overHTTP := func(request string) requester {
+		return func(t *testing.T, m *testNode) func() {
+			t.Helper()
+			return func() {
+				_, err := testutil.Connect(t, m.HTTPAddr()).Write([]byte(request))
+				require.NoError(t, err)
+			}
+		}
+	}
+	post := func(path string) string {
+		return "POST " + path + " HTTP/1.1\r\nHost: localhost\r\nContent-Length: 14\r\n\r\n" + `{"key":"aw=="}`
+	}
+	const closed, open = 1, 1 << 30 // with an open window, the socket is what stalls
+	get := &kvv1.GetRequest{Key: key}
+	swap := &kvv1.CompareAndSwapRequest{Key: key}
+	gets := []*kvv1.Operation{op(1, opGet, "k", "")}
+	swaps := []*kvv1.Operation{op(1, opSwap, "k", "")}
+	for name, test := range map[string]struct {
+		server  string
+		connect requester
+		slow    bool
+	}{
+		"get": {server: grpcServerInline, connect: overGRPC(kvv1.KV_Get_FullMethodName, get, closed)},
+		"get, open window": {
+			server:  grpcServerInline,
+			connect: overGRPC(kvv1.KV_Get_FullMethodName, get, open),
+			slow:    true,
+		},
+		"swap": {
+			server:  grpcServerInline,
+			connect: overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, closed),
+			slow:    true,
+		},
+		"swap, open window": {
+			server:  grpcServerInline,
+			connect: overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, open),
+			slow:    true,
+		},
+		"get through grpc-go": {server: "grpc-go", connect: overGRPC(kvv1.KV_Get_FullMethodName, get, closed)},
+		"swap through grpc-go": {
+			server:  "grpc-go",
+			connect: overGRPC(kvv1.KV_CompareAndSwap_FullMethodName, swap, closed),
+			slow:    true,
+		},
+		"batch": {
+			server:  "grpc-go",
+			connect: overGRPC(kvv1.KV_Batch_FullMethodName, &kvv1.BatchRequest{Operations: gets}, closed),
+			slow:    true,
+		},
+		"swaps on a stream": {
+			server:  "grpc-go",
+			connect: overGRPC(kvv1.KV_Stream_FullMethodName, &kvv1.StreamRequest{Operations: swaps}, closed),
+		},
+		"gets on many streams": {
+			server: "grpc-go",
+			connect: func(t *testing.T, m *testNode) func() {
+				t.Helper()
+				connect := overGRPC(kvv1.KV_Stream_FullMethodName, &kvv1.StreamRequest{Operations: gets}, closed)
+				return func() { connect(t, m)() }
+			},
+			slow: true,
+		},
+		"HTTP value": {
+			server:  "grpc-go",
+			connect: overHTTP("GET /v1/keys/k HTTP/1.1\r\nHost: localhost\r\n\r\n"),
+			slow:    true,
+		},
+		"JSON get": {server: "grpc-go", connect: overHTTP(post(kvv1.KV_Get_FullMethodName)), slow: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if test.slow {
+				testutil.SkipIfShort(t)
+			}
+			const valueSize, versions = 3 << 20, 20
+			m := startCluster(t, 1, func(o *Options) {
+				o.Config.GRPCServer = test.server
+				o.Config.MemoryLimit = 64 << 20
+				o.Config.LogRetention = 1 << 20
+				o.Config.HTTPAddr = "127.0.0.1:0"
+			})[0]
+			budget := m.Node.kv.budget
+			budget.setStallTimeout(time.Hour)
+			ctx := testutil.Context(t)
+			request := test.connect(t, m)
+			before := testutil.LiveHeap()
+			for range versions {
+				require.NoError(t, putValue(ctx, m.kv, make([]byte, valueSize)))
+				request()
+				_, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("small")})
+				require.NoError(t, err)
+			}
+			testutil.Eventually(t, "the responses count against the budget", func() bool { return budget.used() >= valueSize })
+			testutil.Eventually(t, "less than half of the 60 MiB is in memory", func() bool {
+				return testutil.LiveHeap()-before < 30<<20
+			})
+
+			budget.setStallTimeout(100 * time.Millisecond)
+			testutil.Eventually(t, "another client gets the value", func() bool { // it may lose its connection, too
+				got, _ := m.kv.Get(ctx, get)
+				return len(got.GetValue()) == valueSize
+			})
+		})
+	}
+}
+
+// A client that opens its flow-control window and then reads nothing must not block the Raft
+// goroutine, which writes the responses to uncontended calls itself.
+func TestStalledClientDoesNotBlockRaft(t *testing.T) {
+	for _, server := range []string{"grpc-go", grpcServerInline} {
+		t.Run(server, func(t *testing.T) {
+			m := startCluster(t, 1, func(o *Options) { o.Config.GRPCServer = server })[0]
+			ctx := testutil.Context(t)
+			key := []byte("k")
+			_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: key, Value: make([]byte, 1<<20)})
+			require.NoError(t, err)
+
+			stalled := dialHTTP2(t, m.Addr())
+			require.NoError(t, stalled.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1 << 30}))
+			require.NoError(t, stalled.WriteWindowUpdate(0, 1<<30))
+			message, err := proto.Marshal(&kvv1.CompareAndSwapRequest{Key: key}) // fails, so the response includes the value
+			require.NoError(t, err)
+			for id := uint32(1); id < 64; id += 2 {
+				var block bytes.Buffer
+				fields := hpack.NewEncoder(&block)
+				for name, value := range map[string]string{
+					":method": "POST", ":scheme": "http", ":path": kvv1.KV_CompareAndSwap_FullMethodName, ":authority": "x",
+				} {
+					require.NoError(t, fields.WriteField(hpack.HeaderField{Name: name, Value: value}))
+				}
+				require.NoError(t, fields.WriteField(hpack.HeaderField{Name: "content-type", Value: "application/grpc"}))
+				require.NoError(t, stalled.WriteHeaders(http2.HeadersFrameParam{
+					StreamID: id, BlockFragment: block.Bytes(), EndHeaders: true,
+				}))
+				require.NoError(t, stalled.WriteData(id, true, append([]byte{0, 0, 0, 0, byte(len(message))}, message...)))
+				_, err := m.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("other")})
+				require.NoError(t, err)
+			}
+		})
+	}
+}

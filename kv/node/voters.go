@@ -1,0 +1,89 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"time"
+
+	"raftlab/kv/internal/replica"
+)
+
+const (
+	// voterDemotionDelay is how long a voter must be unreachable before it can be demoted to a
+	// learner.
+	voterDemotionDelay = 10 * time.Second
+	// learnerRemovalDelay is how long a learner must be unreachable before it can be removed. By then
+	// its log is out of date, so little is lost.
+	learnerRemovalDelay = 10 * time.Minute
+)
+
+// reconcileVoters runs on the leader if join is set. It promotes learners that have caught up,
+// demotes voters that are unreachable, and removes the learners for which hasDeparted returns true.
+func (n *Node) reconcileVoters(hasDeparted func(address string, silence time.Duration) bool) error {
+	// A promotion waits for the learner to catch up, which must not block other changes for long.
+	ctx, cancel := context.WithTimeout(n.ctx, membershipCheckInterval/4)
+	defer cancel()
+	status, err := n.replica.Status(ctx)
+	leaderSince := n.leaderSince.Load()
+	membership := n.replica.Membership()
+
+	var unreachable []uint64
+	for _, peer := range status.Progress {
+		if peer.Learner && peer.RecentActive {
+			_, promoteErr := n.replica.ChangeMembership(ctx, replica.Promote(peer.ID))
+			err = cmp.Or(promoteErr, err)
+			continue
+		}
+		if leaderSince == nil {
+			continue
+		}
+
+		// Only the leader hears from all peers, so silence before this node's leadership doesn't count.
+		silence := min(time.Duration(peer.SilentTicks)*n.cfg.Tick, time.Since(*leaderSince))
+		switch {
+		case peer.Learner && hasDeparted(membership.Member(peer.ID).GetAddress(), silence):
+			n.log.Warn("removing a learner whose host no longer exists", "removed", peer.ID, "unreachable_for", silence)
+			_, removeErr := n.replica.ChangeMembership(ctx, replica.RemoveNode(peer.ID))
+			err = cmp.Or(removeErr, err)
+		case !peer.Learner && silence > voterDemotionDelay:
+			unreachable = append(unreachable, peer.ID)
+		}
+	}
+
+	voters := membership.GetVoters()
+	demoted := votersToDemote(len(voters), unreachable)
+	if err != nil || len(demoted) == 0 {
+		return err
+	}
+	n.log.Warn("demoting unreachable voters to learners until they return", "nodes", demoted)
+	remaining := slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool { return slices.Contains(demoted, id) })
+	_, err = n.replica.ChangeMembership(ctx, replica.SetVoters(remaining, true))
+	return err
+}
+
+// votersToDemote returns the unreachable voters whose demotion lets the cluster tolerate more
+// failures, leaving an odd number of voters. For example, five voters of which two are unreachable
+// can't tolerate another failure, but the remaining three on their own can.
+func votersToDemote(voterCount int, unreachable []uint64) []uint64 {
+	if len(unreachable) > 0 && (voterCount-len(unreachable))%2 == 0 {
+		return unreachable[1:]
+	}
+	return unreachable
+}
+
+// hasDeparted reports whether an unreachable learner is gone permanently, which is assumed if its
+// host name no longer resolves. That happens to a pod after its StatefulSet has been scaled down.
+func (n *Node) hasDeparted(address string, silence time.Duration) bool {
+	if silence < learnerRemovalDelay {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(n.ctx, membershipCheckInterval/4)
+	defer cancel()
+	host, _, _ := net.SplitHostPort(address)
+	_, err := net.DefaultResolver.LookupHost(ctx, host)
+	dnsErr, ok := errors.AsType[*net.DNSError](err)
+	return ok && dnsErr.IsNotFound
+}

@@ -1,0 +1,114 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"raftlab/internal/timer"
+	"raftlab/kv"
+	"raftlab/kv/internal/replica"
+	"raftlab/kv/internal/storage"
+)
+
+// recoverState opens the data directory, restores the store from the latest snapshot and returns
+// the Raft log that follows it. With storage=memory it returns an empty log.
+func (n *Node) recoverState(fs storage.FS) (*storage.Memory, error) {
+	if n.cfg.Storage != StorageWAL {
+		return storage.NewMemory(), nil
+	}
+
+	var snapshotIndex uint64
+	loadSnapshot := func(data io.Reader) (*raftpb.SnapshotMetadata, error) {
+		decoder := kv.NewSnapshotDecoder()
+		if _, err := io.Copy(decoder, data); err != nil {
+			return nil, err
+		}
+		view, err := decoder.Finish()
+		if err != nil {
+			return nil, err
+		}
+		n.store.Restore(view)
+		snapshotIndex = view.State().Index
+		return replica.MetadataOf(view), nil
+	}
+	var err error
+	n.disk, err = storage.Open(storage.Options{
+		Dir:    n.cfg.DataDir,
+		FS:     fs,
+		Sync:   n.cfg.Sync,
+		Node:   n.cfg.ID,
+		Logger: n.log,
+		Load:   loadSnapshot,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("data-dir: %w", err)
+	}
+
+	raftLog := n.disk.Log()
+	firstIndex, _ := raftLog.FirstIndex()
+	lastIndex, _ := raftLog.LastIndex()
+	n.log.Info("recovered", "data_dir", n.cfg.DataDir, "snapshot_index", snapshotIndex,
+		"first_index", firstIndex, "last_index", lastIndex, "log_bytes", raftLog.Bytes())
+	if lastIndex == 0 && n.disk.ClusterID() != 0 {
+		n.log.Warn("the data directory has lost its log; if no node still has the data, delete all data directories",
+			"data_dir", n.cfg.DataDir, "cluster", fmt.Sprintf("%016x", n.disk.ClusterID()))
+	}
+	return raftLog, nil
+}
+
+// raiseLeasePromise persists the lease promise if it is longer than that of the previous run. The
+// lease promise is how long the node refuses to vote after hearing from a leader. It has to be on
+// disk before the replica makes it, so that it is still honored after a restart.
+func (n *Node) raiseLeasePromise(promise time.Duration) error {
+	if promise <= n.disk.LeasePromise() {
+		return nil
+	}
+	if err := n.disk.SetLeasePromise(promise); err != nil {
+		return fmt.Errorf("data-dir: recording the election timeout (tick=%s, election-ticks=%d): %w",
+			n.cfg.Tick, n.cfg.ElectionTicks, err)
+	}
+	return nil
+}
+
+// lowerLeasePromise persists a lease promise that is shorter than that of the previous run, but
+// only after the previous promise has expired. A restart before then has to honor the longer one
+// again.
+func (n *Node) lowerLeasePromise() {
+	cfg := n.cfg.replicaConfig()
+	previous := n.disk.LeasePromise()
+	if previous <= cfg.LeasePromise() {
+		return
+	}
+	n.log.Info("the election timeout was longer before the restart; delaying elections until any lease has expired",
+		"delay", previous)
+	if timer.Sleep(n.ctx, previous) != nil {
+		return
+	}
+	if err := n.disk.SetLeasePromise(cfg.LeasePromise()); err != nil {
+		n.log.Warn("failed to record the shorter election timeout; the next start will delay elections again",
+			"error", err)
+	}
+}
+
+// walAdapter adapts storage.Disk to replica.WAL.
+type walAdapter struct{ *storage.Disk }
+
+// SaveSnapshot implements replica.WAL. It translates a full disk to replica.ErrFull.
+func (w walAdapter) SaveSnapshot(meta *raftpb.SnapshotMetadata, write func(io.Writer) error) error {
+	err := w.Disk.SaveSnapshot(meta, write)
+	if errors.Is(err, storage.ErrNoSpace) {
+		return fmt.Errorf("the disk is %w: %w", replica.ErrFull, err)
+	}
+	return err
+}
+
+func (n *Node) closeDisk() error {
+	if n.disk == nil {
+		return nil
+	}
+	return n.disk.Close()
+}
