@@ -20,13 +20,10 @@ func fastPaths(m *Matrix) (values []string) {
 	return values
 }
 
-// In the built-in experiments, a variant's path differs from its baseline's only if its name says so.
-func TestExperimentsHoldTheFastPath(t *testing.T) {
+// In a built-in experiment, variants differ in their use of the fast path only if their names say so.
+func TestBuiltInExperimentsPinFastPath(t *testing.T) {
 	for _, name := range Names() {
-		e, err := Load(name)
-		require.NoError(t, err)
-		m, err := Expand(e)
-		require.NoError(t, err)
+		m := mustExpand(t, mustLoad(t, name))
 		paths := map[string]bool{}
 		for _, v := range m.Variants {
 			if v.Settings.uses(fastPathKey) && !strings.Contains(v.Name, fastPathKey) {
@@ -37,12 +34,12 @@ func TestExperimentsHoldTheFastPath(t *testing.T) {
 	}
 }
 
-func TestVaryHoldsTheFastPath(t *testing.T) {
+func TestVaryPinsFastPath(t *testing.T) {
 	const (
 		plain   = "{name: plain, ceiling: none}"
 		ranking = "{name: ranking, ceiling: none, each: {codec: proto, peer-transport: unary}}"
 	)
-	for _, test := range []struct{ source, set, vary, want, skipped string }{
+	for _, tt := range []struct{ source, set, vary, want, skipped string }{
 		{source: plain, vary: "chunking=fragment,none,raft,reactive", want: "on on on on"},
 		{source: plain, vary: "codec=zero-copy,proto", want: "on on"},
 		{source: plain, vary: "grpc-server=inline,grpc-go", want: "on on"},
@@ -59,26 +56,23 @@ func TestVaryHoldsTheFastPath(t *testing.T) {
 			skipped: "peer-fast-path=on can't be combined with peer-transport=unary",
 		},
 	} {
-		e := parse(t, test.source)
+		e := parse(t, tt.source)
 		e.SkipAA = true
-		if test.set != "" {
-			require.NoError(t, e.Set(fastPathKey, test.set))
+		if tt.set != "" {
+			require.NoError(t, e.Set(fastPathKey, tt.set))
 		}
-		key, values, _ := strings.Cut(test.vary, "=")
-		require.NoError(t, e.SetVary(key, strings.Split(values, ",")))
-		m, err := Expand(e)
-		require.NoError(t, err, test.vary)
-		assert.Equal(t, test.want, strings.Join(fastPaths(m), " "), test.vary)
-		assert.True(t, m.Variants[0].Baseline, test.vary)
-		assert.Contains(t, matrixText(m), test.skipped, test.vary)
+		require.NoError(t, vary(e, tt.vary))
+		m := mustExpand(t, e)
+		assert.Equal(t, tt.want, strings.Join(fastPaths(m), " "), tt.vary)
+		assert.True(t, m.Variants[0].Baseline, tt.vary)
+		assert.Contains(t, formatMatrix(m), tt.skipped, tt.vary)
 	}
 }
 
-// A build without the flag can be measured as long as the setting means what its default does.
+// The flag is omitted if it equals the default, so that builds that predate it can still be measured.
 func TestFastPathFlagIsPassedOnlyIfNeeded(t *testing.T) {
 	e := parse(t, "{name: plain, ceiling: none, vary: {compression: [none, gzip]}}")
-	m, err := Expand(e)
-	require.NoError(t, err)
+	m := mustExpand(t, e)
 	flags := func(s Settings) string { return strings.Join(cluster.ServerFlags(s.Node), " ") }
 	assert.Contains(t, flags(m.Variants[0].Settings), "--peer-fast-path=off")
 	assert.NotContains(t, flags(m.Variants[1].Settings), fastPathKey)

@@ -18,12 +18,13 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/testutil"
 )
 
-var update = flag.Bool("update", false, "rewrite the goldens in testdata")
+var update = flag.Bool("update", false, "rewrite the golden files in testdata")
 
-// matrixText shows a matrix as the goldens have it.
-func matrixText(m *Matrix) string {
+// formatMatrix formats a matrix as in the golden files.
+func formatMatrix(m *Matrix) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "axes %s\n", strings.Join(m.Axes, " "))
 	for _, v := range m.Variants {
@@ -38,172 +39,176 @@ func matrixText(m *Matrix) string {
 			b.WriteString(" against " + v.BaselineID)
 		}
 		if len(v.EchoIDs) > 0 {
-			b.WriteString(" below " + strings.Join(v.EchoIDs, ", "))
+			b.WriteString(" echo " + strings.Join(v.EchoIDs, ", "))
 		}
 		b.WriteByte('\n')
 	}
 	for _, s := range m.Skipped {
-		fmt.Fprintf(&b, "skipped %s: %s\n", describeParams(s.Params), s.Reason)
+		fmt.Fprintf(&b, "skipped %s\n", s)
 	}
 	return b.String()
 }
 
-func describeParams(params map[string]string) string {
-	var parts []string
-	for _, k := range slices.Sorted(maps.Keys(params)) {
-		parts = append(parts, k+"="+params[k])
-	}
-	return strings.Join(parts, " ")
-}
-
-func parse(t testing.TB, source string) *Experiment {
-	t.Helper()
-	e, err := parseBuiltIn([]byte(source), "test.yaml")
-	require.NoError(t, err)
-	return e
-}
-
 func TestExpandGolden(t *testing.T) {
-	cases := map[string]func(t *testing.T) *Experiment{
-		"sample": func(t *testing.T) *Experiment { return parse(t, sampleYAML) },
-		"sample-vary": func(t *testing.T) *Experiment {
-			// The first value is the baseline.
-			e := parse(t, sampleYAML)
-			require.NoError(t, e.SetVary("chunking", []string{"none", "fragment"}))
-			return e
-		},
-		"sample-set": func(t *testing.T) *Experiment {
-			e := parse(t, sampleYAML)
-			require.NoError(t, e.Set("chunk-size", "64KiB"))
-			return e
-		},
-		"inert": func(t *testing.T) *Experiment {
-			// A setting that is not read makes no variant.
-			return parse(t, "name: x\nceiling: none\nvary: {chunking: [none, raft, fragment, reactive], chunk-size: [64KiB, 1MiB]}\n")
-		},
-		"impossible": func(t *testing.T) *Experiment {
-			return parse(t, "name: x\nvary: {value-size: [1MiB, 8MiB], chunking: [none, fragment], chunk-size: [1MiB, 8MiB]}\n")
-		},
-		"targets": func(t *testing.T) *Experiment {
-			return parse(t, "name: x\nvary: {topology: [in-process, processes], target: [raftkv, direct, echo], calls: [unary, batched], rate: [auto, 1000]}\n")
-		},
-		"baseline-alone": func(t *testing.T) *Experiment {
-			// With no comparison, the experiment says how many A/A arms there are.
-			return parse(t, "name: x\nceiling: none\nvary: {clients: [1, 16]}\nbaseline: {nodes: 3}\ngroup-by: [clients]\n")
-		},
-		"each": func(t *testing.T) *Experiment {
-			// One baseline for each value-size. What --set gives a setting is no change any more.
-			e := parse(t, "name: x\nceiling: none\nfixed: {topology: processes, clients: 4}\nvary: {value-size: [256, 4MiB]}\ngroup-by: [value-size]\n"+
-				"each: {codec: proto, chunk-size: [16KiB, 4MiB], lanes: shared}\n")
-			require.NoError(t, e.Set("lanes", "shared"))
-			return e
-		},
-		"one": func(t *testing.T) *Experiment { return parse(t, "name: x\n") },
+	type testCase struct{ source, set, vary string }
+	cases := map[string]testCase{
+		"one":         {source: "name: x"},
+		"sample":      {source: sampleYAML},
+		"sample-set":  {source: sampleYAML, set: "chunk-size=64KiB"},
+		"sample-vary": {source: sampleYAML, vary: "chunking=none,fragment"}, // the first value is the baseline
+
+		// A setting without effect does not multiply the variants.
+		"unused": {source: `
+name: x
+ceiling: none
+vary: {chunking: [none, raft, fragment, reactive], chunk-size: [64KiB, 1MiB]}`},
+
+		"infeasible": {source: `
+name: x
+vary: {value-size: [1MiB, 8MiB], chunking: [none, fragment], chunk-size: [1MiB, 8MiB]}`},
+
+		"targets": {source: `
+name: x
+vary:
+  topology: [in-process, processes]
+  target: [raftkv, direct, echo]
+  calls: [unary, batched]
+  rate: [auto, 1000]`},
+
+		// If nothing is compared, each group gets an A/A control.
+		"baseline-alone": {source: `
+name: x
+ceiling: none
+vary: {clients: [1, 16]}
+baseline: {nodes: 3}
+group-by: [clients]`},
+
+		// Each value size has its own baseline. A setting that --set fixes is no longer a change.
+		"each": {set: "lanes=shared", source: `
+name: x
+ceiling: none
+fixed: {topology: processes, clients: 4}
+vary: {value-size: [256, 4MiB]}
+group-by: [value-size]
+each: {codec: proto, chunk-size: [16KiB, 4MiB], lanes: shared}`},
 	}
 	for _, name := range Names() {
-		cases[name] = func(t *testing.T) *Experiment {
-			e, err := Load(name)
-			require.NoError(t, err)
-			return e
-		}
+		cases[name] = testCase{source: mustLoad(t, name).Source}
 	}
-	for name, make := range cases {
+
+	for name, tt := range cases {
 		t.Run(name, func(t *testing.T) {
-			m, err := Expand(make(t))
-			require.NoError(t, err)
-			got := matrixText(m)
+			e := parse(t, tt.source)
+			if tt.set != "" {
+				require.NoError(t, set(e, tt.set))
+			}
+			if tt.vary != "" {
+				require.NoError(t, vary(e, tt.vary))
+			}
+			got := formatMatrix(mustExpand(t, e))
+
 			golden := filepath.Join("testdata", "matrix-"+name+".txt")
 			if *update {
 				require.NoError(t, os.WriteFile(golden, []byte(got), 0o600))
 			}
 			want, err := os.ReadFile(golden)
 			require.NoError(t, err)
-			diff := cmp.Diff(string(want), got)
-			assert.Equal(t, "", diff, "matrix (-want +got):\n%s", diff)
+			assert.Empty(t, cmp.Diff(string(want), got), "(-want +got)")
 		})
 	}
 }
 
-func TestExpandFaults(t *testing.T) {
-	for source, want := range map[string]string{
-		"name: x\nfixed: {chunk-size: 8MiB}\n":                                                "no variant is possible: chunk-size=8MiB exceeds max-message-size=4MiB",
-		"name: x\nfixed: {election-ticks: 1}\n":                                               "no variant is possible: election-ticks=1 must be at least 2",
-		"name: x\nvary: {clients: [1, 2]}\nbaseline: {topology: processes, target: direct}\n": "no variant has the baseline's settings",
-		"name: x\nfixed: {topology: processes, target: direct}\n":                             "no variant is possible: target direct drives nodes in this process, not topology processes",
+func TestExpandErrors(t *testing.T) {
+	for _, tt := range []struct{ source, want string }{
+		{source: "fixed: {chunk-size: 8MiB}", want: "no variant is feasible: chunk-size=8MiB exceeds max-message-size"},
+		{source: "fixed: {election-ticks: 1}", want: "no variant is feasible: election-ticks=1 must be at least 2"},
+		{
+			source: "vary: {clients: [1, 2]}\nbaseline: {topology: processes, target: direct}",
+			want:   "no variant matches the baseline",
+		},
+		{
+			source: "fixed: {topology: processes, target: direct}",
+			want:   "no variant is feasible: target=direct requires topology=in-process, not topology=processes",
+		},
 	} {
-		_, err := Expand(parse(t, source))
-		require.Error(t, err, "%q", source)
-		require.Equal(t, want, err.Error(), "%q", source)
+		_, err := Expand(parse(t, "name: x\n"+tt.source))
+		assert.ErrorContains(t, err, tt.want)
 	}
 }
 
-// TestConnsFollowClients: a node serves 1,024 calls per connection. More clients would wait for
-// each other and measure that queue.
-func TestConnsFollowClients(t *testing.T) {
-	const left = " conns=1 2500 clients need 3 connections"
-	for source, want := range map[string]string{
-		"vary: {clients: [1024, 1025, 100000]}\n":                   "1 2 98",
-		"fixed: {clients: 2500}\nvary: {conns: [1, 3, 4]}\n":        "3 4" + left,
-		"fixed: {clients: 2500}\nvary: {calls: [unary, batched]}\n": "3 1",
-		"fixed: {clients: 2500, conns: 1}\n":                        "3" + left,
-		"fixed: {clients: 2500, conns: 1, target: direct}\n":        "1 conns=1 no effect without gRPC calls from clients",
+// A node serves 1,024 concurrent calls per connection. With too few connections, clients would wait
+// for each other and the experiment would measure that queue.
+func TestConnsScaleWithClients(t *testing.T) {
+	const tooFew = "conns=1: 2500 clients need 3 connections"
+	for _, tt := range []struct{ source, conns, skipped string }{
+		{source: "vary: {clients: [1024, 1025, 100000]}", conns: "1 2 98"},
+		{source: "fixed: {clients: 2500}\nvary: {conns: [1, 3, 4]}", conns: "3 4", skipped: tooFew},
+		{source: "fixed: {clients: 2500}\nvary: {calls: [unary, batched]}", conns: "3 1"},
+		{source: "fixed: {clients: 2500, conns: 1}", conns: "3", skipped: tooFew},
+		{
+			source:  "fixed: {clients: 2500, conns: 1, target: direct}",
+			conns:   "1",
+			skipped: "conns=1: no effect without gRPC calls from clients",
+		},
 	} {
-		m, err := Expand(parse(t, "name: x\nceiling: none\n"+source))
-		require.NoError(t, err)
-		var got []string
+		m := mustExpand(t, parse(t, "name: x\nceiling: none\n"+tt.source))
+		var conns []string
 		for _, v := range m.Variants {
-			got = append(got, v.Config["conns"])
+			conns = append(conns, v.Config["conns"])
 		}
-		for _, s := range m.Skipped {
-			got = append(got, describeParams(s.Params), s.Reason)
-		}
-		assert.Equal(t, want, strings.Join(got, " "), "%sgot %q", source, got)
+		assert.Equal(t, tt.conns, strings.Join(conns, " "), tt.source)
+		assert.Equal(t, "["+tt.skipped+"]", fmt.Sprint(m.Skipped), tt.source)
 	}
 }
 
-// TestOverridesLeaveAPlan: whatever --set makes of an experiment, all that is possible is
-// run, if need be without a baseline or a setting to judge, and the rest is told.
-func TestOverridesLeaveAPlan(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds: left out by -short")
-	}
-	overrides := []Field{{"target", results.TargetDirect}, {"target", results.TargetEcho}, {"conns", "0"}, {"chunk-size", "0"}}
+// Whatever --set does to a built-in experiment, the feasible variants still run, if necessary without
+// a baseline or without the setting that the experiment compares.
+func TestBuiltInExperimentsSurviveOverrides(t *testing.T) {
+	testutil.SkipIfShort(t)
+	overrides := []string{"target=direct", "target=echo", "conns=0", "chunk-size=0"}
 	topology, _ := new(Settings).lookup("topology")
 	for _, value := range topology.Values {
-		overrides = append(overrides, Field{"topology", value})
+		overrides = append(overrides, "topology="+value)
 	}
+
 	for _, name := range Names() {
-		for _, o := range overrides {
-			e, err := Load(name)
-			if err == nil {
-				err = e.Set(o.Key, o.Value)
+		for _, override := range overrides {
+			e := mustLoad(t, name)
+			require.NoError(t, set(e, override))
+			isExternal := override == "topology="+cluster.External
+			if isExternal {
+				require.NoError(t, e.SetExternal())
 			}
-			if err == nil && o.Value == cluster.External {
-				err = e.SetExternal()
-			}
-			require.NoError(t, err)
+
 			m, err := Expand(e)
-			if err != nil {
-				assert.Regexp(t, "^no (variant|event) is possible: ", err.Error(), "%s with %s=%s", name, o.Key, o.Value)
-				continue
-			}
-			if storage := m.Variants[0].Config["storage"]; o.Value == cluster.External && storage != "" {
-				t.Errorf("%s claims that the nodes of others have storage %s", name, storage)
+			switch {
+			case err != nil:
+				assert.Regexp(t, "^no (variant|event) is feasible: ", err.Error(), "%s with %s", name, override)
+			case isExternal:
+				assert.Empty(t, m.Variants[0].Config["storage"], "%s records the storage of external nodes", name)
 			}
 		}
 	}
-	e := parse(t, "name: x\nceiling: none\ninclude:\n  - {topology: in-process, target: direct}\n  - {topology: in-process, target: raftkv}\nbaseline: {topology: in-process, target: direct}\n")
-	require.NoError(t, e.Set("topology", cluster.Processes))
-	m, err := Expand(e)
-	require.NoError(t, err)
-	const left = "skipped target=direct topology=processes: there are no verdicts, since no variant has the baseline's settings\n"
-	text := matrixText(m)
-	require.Contains(t, text, "v01 target=raftkv", "a baseline that is not possible:\n%s", text)
-	require.True(t, strings.HasSuffix(text, left), "a baseline that is not possible:\n%s", text)
 }
 
-// Axes that a drawn experiment picks from.
-var drawnAxes = map[string][]string{
+func TestOverrideMakesBaselineInfeasible(t *testing.T) {
+	e := parse(t, `
+name: x
+ceiling: none
+include:
+  - {topology: in-process, target: direct}
+  - {topology: in-process, target: raftkv}
+baseline: {topology: in-process, target: direct}
+`)
+	require.NoError(t, e.Set("topology", cluster.Processes))
+	got := formatMatrix(mustExpand(t, e))
+	assert.Contains(t, got, "v01 target=raftkv")
+	assert.Contains(t, got,
+		"skipped target=direct topology=processes: nothing is compared, because no variant matches the baseline\n")
+}
+
+// randomAxes holds the values from which drawExperiment chooses.
+var randomAxes = map[string][]string{
 	"topology":   {"in-process", "processes"},
 	"target":     {"raftkv", "direct"},
 	"calls":      {"unary", "batched"},
@@ -217,95 +222,110 @@ var drawnAxes = map[string][]string{
 	"link-delay": {"0s", "1ms"},
 }
 
-func drawExperiment(rt *rapid.T) *Experiment {
-	e := &Experiment{Name: "drawn", Metric: "ops/s", Measure: Measure{Duration: time.Second}, SkipAA: true}
-	e.MeasureEcho = rapid.Bool().Draw(rt, "ceiling")
-	keys := slices.Sorted(maps.Keys(drawnAxes))
-	values := func(key string) []string {
-		return rapid.SliceOfNDistinct(rapid.SampledFrom(drawnAxes[key]), 1, 3, rapid.ID[string]).Draw(rt, key)
+var randomKey = rapid.SampledFrom(slices.Sorted(maps.Keys(randomAxes)))
+
+func drawExperiment(t *rapid.T) *Experiment {
+	drawKeys := func(label string) []string {
+		return rapid.SliceOfNDistinct(randomKey, 0, 3, rapid.ID[string]).Draw(t, label)
 	}
-	for range rapid.IntRange(1, 3).Draw(rt, "alternatives") {
+	drawValues := func(key string) []string {
+		return rapid.SliceOfNDistinct(rapid.SampledFrom(randomAxes[key]), 1, 3, rapid.ID[string]).Draw(t, key)
+	}
+
+	e := &Experiment{
+		Name:        "random",
+		Metric:      results.MetricThroughput,
+		Measure:     Measure{Duration: time.Second},
+		MeasureEcho: rapid.Bool().Draw(t, "echo"),
+		SkipAA:      true,
+	}
+	for range rapid.IntRange(1, 3).Draw(t, "alternatives") {
 		var axes []Axis
-		for _, key := range rapid.SliceOfNDistinct(rapid.SampledFrom(keys), 0, 3, rapid.ID[string]).Draw(rt, "axes") {
-			axes = append(axes, Axis{key, values(key)})
+		for _, key := range drawKeys("axes") {
+			axes = append(axes, Axis{Key: key, Values: drawValues(key)})
 		}
 		e.Alternatives = append(e.Alternatives, axes)
 	}
-	for _, key := range rapid.SliceOfNDistinct(rapid.SampledFrom(keys), 0, 3, rapid.ID[string]).Draw(rt, "vary") {
-		require.NoError(rt, e.SetVary(key, values(key)))
+	for _, key := range drawKeys("vary") {
+		require.NoError(t, e.SetVary(key, drawValues(key)))
 	}
 	return e
 }
 
 func TestExpandProperties(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
-		e := drawExperiment(rt)
-		setKey := rapid.SampledFrom(slices.Sorted(maps.Keys(drawnAxes))).Draw(rt, "set")
-		setValue, err := canonical(setKey, drawnAxes[setKey][0])
-		require.NoError(rt, err)
-		if rapid.Bool().Draw(rt, "apply set") {
-			require.NoError(rt, e.Set(setKey, setValue))
-		} else {
-			setKey = ""
+	rapid.Check(t, func(t *rapid.T) {
+		e := drawExperiment(t)
+		var override Field
+		if rapid.Bool().Draw(t, "use --set") {
+			override.Key = randomKey.Draw(t, "set")
+			override.Value = randomAxes[override.Key][0]
+			require.NoError(t, e.Set(override.Key, override.Value))
 		}
-		product := 0
+		combinations := 0
 		for _, axes := range e.Alternatives {
-			product += len(crossProduct(axes))
+			combinations += len(crossProduct(axes))
 		}
 
 		m, err := Expand(e)
 		if err != nil {
-			if !strings.HasPrefix(err.Error(), "no variant is possible") && !strings.Contains(err.Error(), " has no effect without ") {
-				rt.Fatal(err)
-			}
+			require.Regexp(t, "^no variant is feasible| has no effect without ", err.Error())
 			return
 		}
 		again, err := Expand(e)
-		require.NoError(rt, err, "expanding twice differs")
-		require.Equal(rt, matrixText(again), matrixText(m), "expanding twice differs")
+		require.NoError(t, err)
+		require.Equal(t, formatMatrix(m), formatMatrix(again), "Expand is not deterministic")
+
 		measured := 0
-		identities, names := map[string]string{}, map[string]bool{}
+		names := map[string]bool{}
+		nameBySettings := map[string]string{}
 		for i, v := range m.Variants {
-			require.Equal(rt, fmt.Sprintf("v%02d", i+1), v.ID, "variant %d is %s", i, v.ID)
-			require.False(rt, names[v.Name], "two variants are %s", v.Name)
+			require.Equal(t, fmt.Sprintf("v%02d", i+1), v.ID)
+			require.False(t, names[v.Name], "two variants are named %s", v.Name)
 			names[v.Name] = true
-			id := fmt.Sprint(v.Settings.Map())
-			require.Empty(rt, identities[id], "%s is the same", v.Name)
-			identities[id] = v.Name
+			settings := fmt.Sprint(v.Settings.Map())
+			require.Empty(t, nameBySettings[settings], "%s is identical to another variant", v.Name)
+			nameBySettings[settings] = v.Name
+
 			if v.Role == results.RoleMeasured {
 				measured++
-			} else if v.Role == results.RoleEcho && (v.Settings.Target != results.TargetEcho || v.Settings.Load.Rate != 0) {
-				rt.Fatalf("ceiling %s is no echo in a closed loop", v.Name)
 			}
-			if v.Role == results.RoleMeasured && setKey != "" && v.Settings.Get(setKey) != setValue {
-				// Only an inert field may have another value.
-				if _, named := v.Params[setKey]; named {
-					rt.Fatalf("%s has %s, set was %s", v.Name, v.Settings.Get(setKey), setValue)
-				}
-			}
-			c := v.Settings.Node
-			c.ID = 1
-			require.NoError(rt, c.Validate(), "%s", v.Name)
-			for key, value := range v.Params {
-				if v.Config[key] != value {
-					rt.Fatalf("%s: %s is %s in params and %s in config", v.Name, key, value, v.Config[key])
-				}
-			}
+			requireConsistent(t, &v, override)
 		}
-		require.LessOrEqual(rt, measured, product, "%d variants of a product of %d", measured, product)
+		require.LessOrEqual(t, measured, combinations)
 	})
 }
 
-func TestOrder(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
-		seed, repetition := rapid.Uint64().Draw(rt, "seed"), rapid.IntRange(1, 9).Draw(rt, "block")
-		n := rapid.IntRange(0, 50).Draw(rt, "n")
+// requireConsistent checks that a variant is valid and agrees with its role, its Params and --set.
+func requireConsistent(t *rapid.T, v *Variant, override Field) {
+	cfg := v.Settings.Node
+	cfg.ID = 1
+	require.NoError(t, cfg.Validate(), v.Name)
+
+	for key, value := range v.Params {
+		require.Equal(t, value, v.Config[key], "%s of %s", key, v.Name)
+	}
+	if v.Role == results.RoleEcho {
+		require.Equal(t, results.TargetEcho, v.Settings.Target, v.Name)
+		require.Zero(t, v.Settings.Load.Rate, "%s does not run a closed loop", v.Name)
+	}
+	// A setting may differ from --set only if it has no effect, and then it is not among the Params.
+	if _, isParam := v.Params[override.Key]; isParam && v.Role == results.RoleMeasured {
+		require.Equal(t, override.Value, v.Settings.Get(override.Key), "%s of %s", override.Key, v.Name)
+	}
+}
+
+func TestShuffledOrder(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		seed := rapid.Uint64().Draw(t, "seed")
+		repetition := rapid.IntRange(1, 9).Draw(t, "repetition")
+		n := rapid.IntRange(0, 50).Draw(t, "n")
 		order := ShuffledOrder(seed, repetition, n)
-		require.True(rt, slices.Equal(order, ShuffledOrder(seed, repetition, n)), "the same seed gives another order")
+		require.Equal(t, order, ShuffledOrder(seed, repetition, n), "the order is not deterministic")
+
 		slices.Sort(order)
-		for i, v := range order {
-			require.Equal(rt, v, i, "not a permutation: %v", order)
+		for want, got := range order {
+			require.Equal(t, want, got, "%v is not a permutation", order)
 		}
 	})
-	assert.False(t, slices.Equal(ShuffledOrder(1, 1, 30), ShuffledOrder(1, 2, 30)), "two blocks have the same order")
+	assert.NotEqual(t, ShuffledOrder(1, 1, 30), ShuffledOrder(1, 2, 30), "two repetitions have the same order")
 }

@@ -1,7 +1,6 @@
 package experiment
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -21,7 +20,7 @@ func TestParsePlan(t *testing.T) {
 		"none":               nil,
 		"kill leader at 1s":  {{Action: ActionKill, Node: NodeLeader, At: time.Second}},
 		"  join   at 500ms ": {{Action: ActionJoin, At: 500 * time.Millisecond}},
-		"partition 1 at 0s for 1s; slow 2 by 1ms at 1s for 1s": { // one ends as the other begins
+		"partition 1 at 0s for 1s; slow 2 by 1ms at 1s for 1s": { // one ends as the other starts
 			{Action: ActionPartition, Node: "1", Duration: time.Second},
 			{Action: ActionSlow, Node: "2", Delay: time.Millisecond, At: time.Second, Duration: time.Second},
 		},
@@ -36,89 +35,131 @@ func TestParsePlan(t *testing.T) {
 		},
 	} {
 		got, err := ParsePlan(text)
-		assert.NoError(t, err, "%s", text)
-		diff := cmp.Diff(want, got, cmpopts.IgnoreFields(Step{}, "Text"))
-		assert.Equal(t, "", diff, "%s (-want +got):\n%s", text, diff)
+		assert.NoError(t, err, text)
+		assert.Empty(t, cmp.Diff(want, got, cmpopts.IgnoreFields(Step{}, "Text")), "%s (-want +got)", text)
 	}
 }
 
-// Each fault in a plan is told, and is a usage error.
-func TestPlanFaults(t *testing.T) {
-	const form = "which is not of the form: "
+func TestParsePlanErrors(t *testing.T) {
+	unknown := func(event string) string {
+		return fmt.Sprintf("has an unknown event %q; the valid events are: %s", event, strings.Join(stepSyntax, "; "))
+	}
+	malformed := func(event, syntax string) string {
+		return fmt.Sprintf("has a malformed event %q; expected %q", event, syntax)
+	}
+	const (
+		expectedNode     = "; expected leader, follower or a node ID"
+		expectedDuration = "; expected a value such as 500ms or 2s"
+	)
 	for text, want := range map[string]string{
-		"kil leader at 1s":                     `events="kil leader at 1s" has an unknown event "kil leader at 1s"; there are: ` + strings.Join(stepSyntax, "; "),
-		"kill leader at 1s;":                   `events="kill leader at 1s;" has an unknown event ""; there are: ` + strings.Join(stepSyntax, "; "),
-		"kill":                                 `events="kill" says "kill", ` + form + "kill NODE at TIME",
-		"kill leader":                          `events="kill leader" says "kill leader", ` + form + "kill NODE at TIME",
-		"kill leader at 1s for 1s":             `events="kill leader at 1s for 1s" says "kill leader at 1s for 1s", ` + form + "kill NODE at TIME",
-		"pause leader at 1s at 1s":             `events="pause leader at 1s at 1s" says "pause leader at 1s at 1s", ` + form + "pause NODE at TIME for TIME",
-		"kill king at 1s":                      `events="kill king at 1s" cannot kill "king", which is not leader, follower or a node's number`,
-		"kill 0 at 1s":                         `events="kill 0 at 1s" cannot kill "0", which is not leader, follower or a node's number`,
-		"kill leader at 1s; restart 1 at 2s":   `events="kill leader at 1s; restart 1 at 2s" says "restart 1 at 2s", ` + form + "restart killed at TIME",
-		"kill leader at soon":                  `events="kill leader at soon" says "kill leader at soon": at "soon" is not a duration such as 500ms or 2s`,
-		"kill leader at -1s":                   `events="kill leader at -1s" says "kill leader at -1s": at "-1s" is not a duration such as 500ms or 2s`,
-		"pause leader at 1s for 0s":            `events="pause leader at 1s for 0s" says "pause leader at 1s for 0s": for "0s" is not a duration such as 500ms or 2s`,
-		"restart killed at 1s":                 `events="restart killed at 1s" restarts a node at 1s, but none is killed before`,
-		"restart killed at 1s; kill 1 at 1.5s": `events="restart killed at 1s; kill 1 at 1.5s" restarts a node at 1s, but none is killed before`,
-		"kill leader at 2s":                    `events "kill leader at 2s" goes on beyond the window of 2s`,
-		"pause leader at 1s for 1001ms":        `events "pause leader at 1s for 1001ms" goes on beyond the window of 2s`,
-		"slow 1 by 5ms at 0s for 2s; partition 2 at 1s for 1s": `events="slow 1 by 5ms at 0s for 2s; partition 2 at 1s for 1s" begins "partition 2 at 1s for 1s" before "slow 1 by 5ms at 0s for 2s" is over, but only one slow or partition at a time is possible`,
-		"kill 4 at 1s": `no variant is possible: events "kill 4 at 1s" names node 4, but nodes is 3`,
-		"kill leader at 1s; restart killed at 1500ms": "no variant is possible: events restarts a node, which needs storage wal: a node of storage memory comes back without its data",
+		"kil leader at 1s":                     unknown("kil leader at 1s"),
+		"kill leader at 1s;":                   unknown(""),
+		"kill":                                 malformed("kill", "kill NODE at TIME"),
+		"kill leader":                          malformed("kill leader", "kill NODE at TIME"),
+		"kill leader at 1s for 1s":             malformed("kill leader at 1s for 1s", "kill NODE at TIME"),
+		"pause leader at 1s at 1s":             malformed("pause leader at 1s at 1s", "pause NODE at TIME for TIME"),
+		"kill leader at 1s; restart 1 at 2s":   malformed("restart 1 at 2s", "restart killed at TIME"),
+		"kill king at 1s":                      `has an invalid node "king"` + expectedNode,
+		"kill 0 at 1s":                         `has an invalid node "0"` + expectedNode,
+		"kill leader at soon":                  `has an invalid duration "soon" after "at"` + expectedDuration,
+		"kill leader at -1s":                   `has an invalid duration "-1s" after "at"` + expectedDuration,
+		"pause leader at 1s for 0s":            `has an invalid duration "0s" after "for"` + expectedDuration,
+		"restart killed at 1s":                 "restarts a node at 1s, when no node has been killed",
+		"restart killed at 1s; kill 1 at 1.5s": "restarts a node at 1s, when no node has been killed",
+		"slow 1 by 5ms at 0s for 2s; partition 2 at 1s for 1s": `starts "partition 2 at 1s for 1s" ` +
+			`before "slow 1 by 5ms at 0s for 2s" has ended; slow and partition events must not overlap`,
 	} {
-		e, err := Parse([]byte("name: x\nfixed:\n  nodes: 3\n  events: "+text+"\n"), "x.yaml")
-		if err == nil {
-			_, err = Expand(e)
-		}
-		_, ok := errors.AsType[*results.UsageError](err)
-		require.True(t, ok, "%s\ngot  %v\nwant %s", text, err, want)
-		require.Equal(t, want, strings.TrimPrefix(err.Error(), "x.yaml: line 4: "), "%s\ngot  %v\nwant %s", text, err, want)
+		_, err := Parse([]byte("name: x\nfixed:\n  events: "+text+"\n"), "x.yaml")
+		assert.ErrorAs(t, err, new(*results.UsageError), text)
+		assert.EqualError(t, err, fmt.Sprintf("x.yaml: line 3: events=%q %s", text, want))
 	}
 }
 
-// TestPlanAfterOverrides: plans are checked after --set and --duration, and variants that can't
-// have one are skipped.
-func TestPlanAfterOverrides(t *testing.T) {
+func TestInfeasiblePlans(t *testing.T) {
+	const (
+		beyondWindow = " does not fit into the measurement window of 2s; raise --duration"
+		noVariant    = "no variant is feasible: "
+		external     = "events require nodes that raftbench starts; remove --endpoints"
+	)
+	for _, tt := range []struct{ source, want string }{
+		{source: "fixed: {events: kill leader at 2s}", want: `event "kill leader at 2s"` + beyondWindow},
+		{
+			source: "fixed: {events: pause leader at 1s for 1001ms}",
+			want:   `event "pause leader at 1s for 1001ms"` + beyondWindow,
+		},
+		{
+			source: "fixed: {nodes: 3, events: kill 4 at 1s}",
+			want:   noVariant + `event "kill 4 at 1s" refers to node 4, but nodes=3`,
+		},
+		{
+			source: "fixed: {events: kill leader at 1s; restart killed at 1500ms}",
+			want: noVariant + "restarting a node requires storage=wal; " +
+				"with storage=memory it would come back without its data",
+		},
+		{source: "fixed: {topology: external, events: kill leader at 1s}", want: noVariant + external},
+		{
+			source: "fixed: {topology: external}\nvary: {events: [none, kill 1 at 1s]}",
+			want:   "no event is feasible: " + external,
+		},
+		{
+			source: "fixed: {topology: in-process, target: direct, events: kill leader at 1s}",
+			want: noVariant + "killing a node is not possible with target=direct, " +
+				"which keeps calling the nodes that it started with",
+		},
+		{
+			source: "fixed: {topology: kubernetes, events: kill leader at 1s}",
+			want:   noVariant + "topology=kubernetes supports only the events partition, slow and transfer-leadership",
+		},
+		{
+			source: "fixed: {nodes: 1, events: transfer-leadership at 1s}",
+			want:   noVariant + `event "transfer-leadership at 1s" requires a follower, but nodes=1`,
+		},
+		// These have at least one feasible variant.
+		{source: "fixed: {topology: kubernetes, events: partition leader at 1s for 1s}"},
+		{source: "vary: {nodes: [1, 3], events: [kill 3 at 1s]}"},
+	} {
+		e, err := Parse([]byte("name: x\n"+tt.source), "x.yaml")
+		require.NoError(t, err, tt.source)
+		_, err = Expand(e)
+		if tt.want == "" {
+			assert.NoError(t, err, tt.source)
+			continue
+		}
+		assert.ErrorAs(t, err, new(*results.UsageError), tt.source)
+		assert.EqualError(t, err, tt.want)
+	}
+}
+
+// A plan is checked against the window after --duration has been applied.
+func TestPlanMustFitOverriddenWindow(t *testing.T) {
 	e := parse(t, "name: x\nfixed: {events: kill leader at 1s}\n")
 	e.Measure.Duration = time.Second
-	if _, err := Expand(e); err == nil || err.Error() != `events "kill leader at 1s" goes on beyond the window of 1s` {
-		t.Errorf("shorter window: %v", err)
-	}
-	m, err := Expand(parse(t, `
+	_, err := Expand(e)
+	assert.ErrorContains(t, err, `event "kill leader at 1s" does not fit into the measurement window of 1s`)
+}
+
+func TestVariantsWithInfeasiblePlansAreSkipped(t *testing.T) {
+	m := mustExpand(t, parse(t, `
 name: x
 ceiling: none
 fixed: {op: put}
 vary:
   topology: [in-process, processes]
   storage: [memory, wal]
-  events: [none, kill leader at 1s; restart killed at 1500ms, pause leader at 1s for 500ms, partition follower at 0s for 1s]
+  events:
+    - none
+    - kill leader at 1s; restart killed at 1500ms
+    - pause leader at 1s for 500ms
+    - partition follower at 0s for 1s
 `))
-	require.NoError(t, err)
-	reasons := map[string]int{}
+	// Restarting needs storage=wal in either topology. Pausing needs topology=processes with either
+	// storage.
+	skipped := map[string]int{}
 	for _, s := range m.Skipped {
-		reasons[strings.Fields(s.Reason)[1]]++
+		skipped[strings.Fields(s.Reason)[0]]++
 	}
-	// Restarts need wal, in either topology; pauses processes, with either storage.
-	if want := map[string]int{"restarts": 2, "pauses": 2}; !cmp.Equal(want, reasons) || len(m.Variants) != 12 {
-		t.Errorf("skipped %v of %d variants", reasons, len(m.Variants))
-	}
-	for source, want := range map[string]string{
-		"fixed: {topology: external, events: kill leader at 1s}":                   "no variant is possible: events are for nodes that raftbench starts: leave out --endpoints",
-		"fixed: {topology: external}\nvary: {events: [none, kill 1 at 1s]}":        "no event is possible: events are for nodes that raftbench starts: leave out --endpoints",
-		"fixed: {topology: in-process, target: direct, events: kill leader at 1s}": "no variant is possible: events kills a node, but target direct",
-		"fixed: {topology: kubernetes, events: kill leader at 1s}":                 "no variant is possible: topology kubernetes has only the events partition, slow",
-		"fixed: {topology: kubernetes, events: partition leader at 1s for 1s}":     "",
-		"vary: {nodes: [1, 3], events: [kill 3 at 1s]}":                            "",
-		"fixed: {nodes: 1, events: transfer-leadership at 1s}":                     `no variant is possible: events "transfer-leadership at 1s" needs a follower, but nodes is 1`,
-	} {
-		e, err := Parse([]byte("name: x\n"+source+"\n"), "test.yaml")
-		if err == nil {
-			_, err = Expand(e)
-		}
-		if want == "" && err != nil || want != "" && (err == nil || !strings.HasPrefix(err.Error(), want)) {
-			t.Errorf("%s: %v, want %q", source, err, want)
-		}
-	}
+	assert.Equal(t, map[string]int{"restarting": 2, "pausing": 2}, skipped)
+	assert.Len(t, m.Variants, 12)
 }
 
 func drawStep(t *rapid.T) string {
@@ -134,35 +175,38 @@ func drawStep(t *rapid.T) string {
 	return strings.Join(words, " ")
 }
 
-// TestPlanProperties: a plan reads back its own text, steps are ordered, and each step with a
-// duration is undone once.
+// A plan survives formatting and parsing, its timeline is in order, and each step that has a duration
+// is undone exactly once.
 func TestPlanProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		plan := strings.Join(rapid.SliceOfN(rapid.Custom(drawStep), 1, 6).Draw(t, "plan"), "; ")
-		read, err := ParsePlan(plan)
+		text := strings.Join(rapid.SliceOfN(rapid.Custom(drawStep), 1, 6).Draw(t, "plan"), "; ")
+		plan, err := ParsePlan(text)
 		if err != nil {
-			require.Regexp(t, "restart|slow|partition", plan, err) // before any kill; two at a time
+			// Only a restart before a kill and overlapping link faults can be invalid.
+			require.Regexp(t, "restart|slow|partition", text, err)
 			return
 		}
-		again, err := ParsePlan(read.String())
-		require.NoError(t, err, "%s was read as %s", plan, again)
-		require.True(t, cmp.Equal(read, again), "%s was read as %s, %v", plan, again, err)
-		begun, undone, last := map[int]bool{}, map[int]bool{}, time.Duration(0)
-		for _, m := range read.Timeline() {
-			if m.At < last || m.Undo && !begun[m.Step] || m.Undo && undone[m.Step] {
-				t.Fatalf("%s: %+v comes at the wrong time", read, m)
+		reparsed, err := ParsePlan(plan.String())
+		require.NoError(t, err)
+		require.Equal(t, plan, reparsed)
+
+		started := map[int]bool{}
+		undone := map[int]bool{}
+		var previous time.Duration
+		for _, transition := range plan.Timeline() {
+			require.GreaterOrEqual(t, transition.At, previous)
+			previous = transition.At
+			if !transition.Undo {
+				started[transition.Step] = true
+				continue
 			}
-			last = m.At
-			if m.Undo {
-				undone[m.Step] = true
-			} else {
-				begun[m.Step] = true
-			}
+			require.True(t, started[transition.Step], "step %d is undone before it starts", transition.Step)
+			require.False(t, undone[transition.Step], "step %d is undone twice", transition.Step)
+			undone[transition.Step] = true
 		}
-		for i, s := range read {
-			if !begun[i] || undone[i] != (s.Duration > 0) {
-				t.Fatalf("%s: step %d begun %v, undone %v", read, i, begun[i], undone[i])
-			}
+		for i, step := range plan {
+			require.True(t, started[i], "step %d never starts", i)
+			require.Equal(t, step.Duration > 0, undone[i], "whether step %d is undone", i)
 		}
 	})
 }

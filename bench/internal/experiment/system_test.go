@@ -3,7 +3,6 @@ package experiment
 import (
 	"context"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -15,186 +14,238 @@ import (
 	"raftlab/bench/target"
 )
 
-// ownSettings are those of a system.
-type ownSettings struct {
-	Shards int    `setting:"shards" min:"1" usage:"locks of the map"`
-	Colour string `setting:"colour" usage:"of the box"`
+// storeSettings are the settings of the system mystore.
+type storeSettings struct {
+	Shards int    `setting:"shards" min:"1" usage:"number of locks"`
+	Color  string `setting:"color" usage:"color of the box"`
 }
 
-// addSystems adds mystore and remote until the test ends.
-func addSystems(t *testing.T) {
+func stubConnect(context.Context, target.Connection) (target.Client, error) { return nil, nil }
+func stubStart(context.Context, target.Cluster) (*target.Servers, error)    { return nil, nil }
+
+// registerSystems registers two systems for the duration of the test: mystore, which raftbench can
+// start, and remote, which it cannot. It then registers any additional ones.
+func registerSystems(t *testing.T, additional ...target.System) {
 	t.Helper()
-	connect := func(context.Context, target.Connection) (target.Client, error) { return nil, nil }
-	start := func(context.Context, target.Cluster) (*target.Servers, error) { return nil, nil }
 	t.Cleanup(func() { driver.Systems = nil })
-	require.NoError(t, RegisterSystem(target.System{Name: "mystore", Usage: "a map", Start: start, Connect: connect, Settings: &ownSettings{Shards: 4}}))
-	require.NoError(t, RegisterSystem(target.System{Name: "remote", Connect: connect}))
-}
-
-// Experiments know the settings of a system, and say which of raftlab's it does not have.
-func TestSystems(t *testing.T) {
-	addSystems(t)
-	const head = "name: x\nfixed: {topology: processes, op: get}\n"
-	for _, c := range []struct{ source, set, want string }{
-		{head + "vary: {shards: [4, 16]}\n", "target=mystore", "axes shards\nv01 shards=4\nv02 shards=16\n"},
-		{
-			head + "vary: {calls: [unary, batched], target: [raftkv, mystore]}\nceiling: none\n", "shards=8",
-			"axes calls target\nv01 calls=unary/target=raftkv\nv02 target=mystore\nv03 calls=batched/target=raftkv\n",
-		},
-		{head + "vary: {calls: [unary, batched]}\n", "target=mystore", "axes calls\nv01 default\n"},
-		{head, "shards=8", "--set shards=8 has no effect without target mystore"},
-		{head, "shards=0", "--set shards: shards=0 must be at least 1"},
-		{head + "vary: {target: [mystore]}\n", "read=stale", "--set read=stale is for raftkv: leave it out. The command show --fields lists the settings of target mystore"},
-		{head + "vary: {target: [mystore]}\n", "calls=unary", "axes target\nv01 target=mystore\n"}, // it makes them anyway
-		{head + "vary: {target: [mystore]}\n", "events=partition 1 at 0s for 1ms", "no variant is possible: target mystore has only the events kill, restart and pause"},
-		{head + "vary: {target: [mystore]}\n", "events=kill 1 at 0s; restart killed at 1ms", "axes target\nv01 target=mystore\n"},
-		{head, "target=other", "--set target: target=\"other\" is not one of raftkv, direct, echo, mystore, remote; docs/targets.md says how to add a service"},
-		{head + "each:\n  codec: [proto]\n", "target=mystore", "experiment x compares settings of raftkv, which target mystore lacks: add --vary with its own"},
-		{head, "target=remote", "no variant is possible: target remote is not started by this program: start it, and name it with --endpoints"},
-		{"name: x\nvary: {shards: [4, 16]}\n", "target=mystore", "axes shards\nv01 shards=4\nv02 shards=16\n"}, // in processes of its own
-		{"name: x\nfixed: {topology: in-process}\n", "target=mystore", "no variant is possible: target mystore has processes of its own, or runs at --endpoints: not topology in-process"},
-	} {
-		e := parse(t, c.source)
-		key, value, _ := strings.Cut(c.set, "=")
-		err := e.Set(key, value)
-		got := ""
-		if err == nil {
-			var m *Matrix
-			if m, err = Expand(e); err == nil {
-				got = matrixText(m)
-			}
-		}
-		if err != nil {
-			got = err.Error()
-		}
-		assert.Equal(t, c.want, got, "%s%s", c.source, c.set)
+	systems := []target.System{
+		{Name: "mystore", Usage: "a map", Start: stubStart, Connect: stubConnect, Settings: &storeSettings{Shards: 4}},
+		{Name: "remote", Connect: stubConnect},
+	}
+	for _, system := range append(systems, additional...) {
+		require.NoError(t, RegisterSystem(system))
 	}
 }
 
-// The failover of a system doesn't tell of raftkv's settings, which its operator does not know.
-func TestSystemFails(t *testing.T) {
-	addSystems(t)
-	e, err := Load("failover")
-	require.NoError(t, err)
+// Experiments can use the settings of a system, and say which of raftkv's settings it lacks.
+func TestExpandWithSystems(t *testing.T) {
+	registerSystems(t)
+	const (
+		base      = "fixed: {topology: processes, op: get}\n"
+		mystore   = base + "vary: {target: [mystore]}"
+		twoShards = "axes shards\nv01 shards=4\nv02 shards=16\n"
+	)
+	for _, tt := range []struct{ source, set, want, wantErr string }{
+		{source: base + "vary: {shards: [4, 16]}", set: "target=mystore", want: twoShards},
+		// A system defaults to topology=processes.
+		{source: "vary: {shards: [4, 16]}", set: "target=mystore", want: twoShards},
+		{
+			source: base + "vary: {calls: [unary, batched], target: [raftkv, mystore]}\nceiling: none",
+			set:    "shards=8",
+			want: "axes calls target\n" +
+				"v01 calls=unary/target=raftkv\nv02 target=mystore\nv03 calls=batched/target=raftkv\n",
+		},
+		{source: base + "vary: {calls: [unary, batched]}", set: "target=mystore", want: "axes calls\nv01 default\n"},
+		// Its client makes unary calls in any case.
+		{source: mystore, set: "calls=unary", want: "axes target\nv01 target=mystore\n"},
+		{source: mystore, set: "events=kill 1 at 0s; restart killed at 1ms", want: "axes target\nv01 target=mystore\n"},
+
+		{source: base, set: "shards=8", wantErr: "--set shards=8 has no effect without target=mystore"},
+		{source: base, set: "shards=0", wantErr: "--set: shards=0 must be at least 1"},
+		{
+			source:  mystore,
+			set:     "read=stale",
+			wantErr: `--set read=stale applies only to raftkv; "show --fields" lists the settings of target=mystore`,
+		},
+		{
+			source:  mystore,
+			set:     "events=partition 1 at 0s for 1ms",
+			wantErr: "no variant is feasible: target=mystore supports only the events kill, restart and pause",
+		},
+		{
+			source: base,
+			set:    "target=other",
+			wantErr: `--set: target="other" is not one of raftkv, direct, echo, mystore, remote; ` +
+				"docs/targets.md explains how to add a system",
+		},
+		{
+			source: base + "each: {codec: [proto]}",
+			set:    "target=mystore",
+			wantErr: "experiment x compares settings of raftkv, which target=mystore does not have; " +
+				"use --vary to compare its own settings",
+		},
+		{
+			source: base,
+			set:    "target=remote",
+			wantErr: "no variant is feasible: this program cannot start target=remote; " +
+				"start it yourself and pass --endpoints",
+		},
+		{
+			source: "fixed: {topology: in-process}",
+			set:    "target=mystore",
+			wantErr: "no variant is feasible: target=mystore requires topology=processes or --endpoints, " +
+				"not topology=in-process",
+		},
+	} {
+		t.Run(tt.set, func(t *testing.T) {
+			e := parse(t, "name: x\n"+tt.source)
+			var m *Matrix
+			err := set(e, tt.set)
+			if err == nil {
+				m, err = Expand(e)
+			}
+			if tt.wantErr != "" {
+				assert.EqualError(t, err, tt.wantErr)
+				return
+			}
+			require.NoError(t, err)
+			assert.Equal(t, tt.want, formatMatrix(m))
+		})
+	}
+}
+
+// The operator of another system does not know raftkv's settings, so they are not listed as skipped.
+func TestSkippedOmitsRaftkvSettings(t *testing.T) {
+	registerSystems(t)
+	e := mustLoad(t, "failover")
 	require.NoError(t, e.Set("target", "mystore"))
-	m, err := Expand(e)
-	require.NoError(t, err)
+	m := mustExpand(t, e)
 	assert.NotEmpty(t, m.Skipped)
 	assert.NotRegexp(t, "election-ticks|attempt-timeout", fmt.Sprint(m.Skipped))
 }
 
-// A ranking changes the settings of a system one at a time. The first values are the baseline, whatever the
-// defaults, and raftkv's settings are left out.
-func TestSystemIsRanked(t *testing.T) {
-	addSystems(t)
-	e, err := Load("settings")
-	require.NoError(t, err)
+// A ranking changes the settings of a system one at a time, and leaves out those of raftkv. The first
+// values of --vary are the baseline, regardless of the defaults.
+func TestRankingOfSystem(t *testing.T) {
+	registerSystems(t)
+	e := mustLoad(t, "settings")
 	require.NoError(t, e.Set("target", "mystore"))
-	require.NoError(t, e.SetVary("shards", []string{"8", "2", "1"}))
-	require.NoError(t, e.SetVary("colour", []string{"red", "blue"}))
-	m, err := Expand(e)
-	require.NoError(t, err)
+	require.NoError(t, vary(e, "shards=8,2,1"))
+	require.NoError(t, vary(e, "color=red,blue"))
+	m := mustExpand(t, e)
+
 	var got []string
 	for _, v := range m.Variants {
-		got = append(got, fmt.Sprint(v.Role, v.Settings.SystemSettings(), " against ", v.BaselineID))
+		got = append(got, fmt.Sprintf("%s %v baseline=%s", v.Role, v.Settings.SystemSettings(), v.BaselineID))
 	}
 	assert.Equal(t, []string{
-		"measured&{8 red} against ", "measured&{2 red} against v01", "measured&{1 red} against v01",
-		"measured&{8 blue} against v01", "aa&{8 red} against v01",
+		"measured &{8 red} baseline=",
+		"measured &{2 red} baseline=v01",
+		"measured &{1 red} baseline=v01",
+		"measured &{8 blue} baseline=v01",
+		"aa &{8 red} baseline=v01",
 	}, got)
 	assert.Empty(t, m.Skipped)
 }
 
-// A system whose settings name values to try is ranked without --vary, which replaces them.
-func TestSystemRanksItself(t *testing.T) {
-	type ranked struct {
-		Threads int    `setting:"threads" try:"2,8" usage:"of the server"`
-		Sync    string `setting:"fsync" values:"none,each" try:"each" usage:"of the log"`
-		Port    int    `setting:"port" usage:"has no values to try"`
+// A ranking tries the candidate values that a system declares, unless --vary replaces them.
+func TestRankingUsesCandidateValues(t *testing.T) {
+	type settings struct {
+		Threads int    `setting:"threads" try:"2,8" usage:"number of server threads"`
+		Sync    string `setting:"fsync" values:"none,each" try:"each" usage:"when to sync the log"`
+		Port    int    `setting:"port" usage:"has no candidate values"`
 	}
-	for _, c := range []struct{ vary, want string }{
-		{"", "v02 threads=2 against v01\nv03 threads=8 against v01\nv04 fsync=each against v01\n"},
-		{"5", "v02 fsync=each against v01\nv03 threads=5 against v01\n"},
+	registerSystems(t, target.System{
+		Name: "tunable", Start: stubStart, Connect: stubConnect, Settings: &settings{Threads: 4, Sync: "none"},
+	})
+
+	for arg, want := range map[string]string{
+		"":          "v02 threads=2 against v01\nv03 threads=8 against v01\nv04 fsync=each against v01\n",
+		"threads=5": "v02 fsync=each against v01\nv03 threads=5 against v01\n",
 	} {
-		addSystems(t)
-		own := target.System{Name: "own", Start: driver.Systems[0].Start, Connect: driver.Systems[0].Connect, Settings: &ranked{Threads: 4, Sync: "none"}}
-		require.NoError(t, RegisterSystem(own))
-		e, err := Load("settings")
-		require.NoError(t, err)
-		require.NoError(t, e.Set("target", "own"))
-		if c.vary != "" {
-			require.NoError(t, e.SetVary("threads", []string{c.vary}))
+		e := mustLoad(t, "settings")
+		require.NoError(t, e.Set("target", "tunable"))
+		if arg != "" {
+			require.NoError(t, vary(e, arg))
 		}
-		m, err := Expand(e)
-		require.NoError(t, err)
-		assert.Contains(t, matrixText(m), "v01 default baseline\n"+c.want+"v0")
-		driver.Systems = nil
+		assert.Contains(t, formatMatrix(mustExpand(t, e)), "v01 default baseline\n"+want+"v0")
 	}
 }
 
-// Each variant has its own copy of a system's settings. Its record leaves out raftlab's.
+// Each variant has its own copy of the system's settings, and does not record those of raftkv.
 func TestSystemSettings(t *testing.T) {
-	addSystems(t)
-	m, err := Expand(parse(t, "name: x\nfixed: {topology: processes, target: mystore}\nvary: {shards: [8, 16]}\n"))
-	require.NoError(t, err)
+	registerSystems(t)
+	m := mustExpand(t, parse(t, "name: x\nfixed: {topology: processes, target: mystore}\nvary: {shards: [8, 16]}\n"))
 	require.Len(t, m.Variants, 2)
-	for i, want := range []int{8, 16} {
-		assert.Equal(t, &ownSettings{Shards: want}, m.Variants[i].Settings.SystemSettings())
+	for i, shards := range []int{8, 16} {
+		assert.Equal(t, &storeSettings{Shards: shards}, m.Variants[i].Settings.SystemSettings())
 		assert.NotContains(t, m.Variants[i].Config, "batching")
 		assert.Contains(t, m.Variants[i].Config, "nodes")
 	}
+
 	code, err := GoCode(&m.Variants[0].Variant)
 	assert.NoError(t, err)
 	assert.Empty(t, code)
 }
 
-// A comparison of servers doesn't start with the path of one that isn't there.
-func TestSystemWithoutItsProgram(t *testing.T) {
+// A comparison of binaries is rejected before it starts if one of them does not exist.
+func TestVaryRejectsMissingProgram(t *testing.T) {
 	type settings struct {
-		Bin cluster.Program `setting:"mystore-bin" usage:"the server"`
+		Bin cluster.Program `setting:"other-bin" usage:"path of the server"`
 	}
-	addSystems(t)
-	require.NoError(t, RegisterSystem(target.System{Name: "own", Connect: driver.Systems[0].Connect, Settings: &settings{}}))
+	registerSystems(t, target.System{Name: "other", Connect: stubConnect, Settings: &settings{}})
 	e := parse(t, "name: x\n")
-	require.NoError(t, e.Set("target", "own"))
-	require.NoError(t, e.SetVary("mystore-bin", []string{"/bin/sh"}))
-	assert.EqualError(t, e.SetVary("mystore-bin", []string{"/bin/sh", "/typo"}),
-		`--vary mystore-bin: mystore-bin="/typo" is not an executable file: stat /typo: no such file or directory`)
+	require.NoError(t, e.Set("target", "other"))
+	require.NoError(t, vary(e, "other-bin=/bin/sh"))
+	assert.EqualError(t, vary(e, "other-bin=/bin/sh,/typo"),
+		`--vary: other-bin="/typo" is not an executable file: stat /typo: no such file or directory`)
 }
 
-// Systems may share the name of a setting, also with raftkv. Each has its own values to try.
-func TestSystemsShareNames(t *testing.T) {
-	addSystems(t)
-	type runtime struct {
-		Shards     int `setting:"shards" min:"1" usage:"of the store"`
-		GOMAXPROCS int `setting:"gomaxprocs" try:"3" usage:"of the servers"`
+// Systems may share the name of a setting with each other and with raftkv.
+func TestSystemsShareSettingNames(t *testing.T) {
+	type settings struct {
+		Shards     int `setting:"shards" min:"1" usage:"number of shards"`
+		GOMAXPROCS int `setting:"gomaxprocs" try:"3" usage:"GOMAXPROCS of the servers"`
 	}
-	other := target.System{Name: "other", Start: driver.Systems[0].Start, Connect: driver.Systems[0].Connect, Settings: &runtime{Shards: 2}}
-	require.NoError(t, RegisterSystem(other))
-	for system, want := range map[string]string{"mystore": "&{5 }", "other": "&{5 7}"} {
+	defaults := &settings{Shards: 2}
+	registerSystems(t, target.System{Name: "other", Start: stubStart, Connect: stubConnect, Settings: defaults})
+
+	for system, want := range map[string]any{
+		"mystore": &storeSettings{Shards: 5},
+		"other":   &settings{Shards: 5, GOMAXPROCS: 7},
+	} {
 		e := parse(t, "name: x\nfixed: {shards: 5, gomaxprocs: 7}\n")
 		require.NoError(t, e.Set("target", system))
-		m, err := Expand(e)
-		require.NoError(t, err)
-		assert.Equal(t, want, fmt.Sprint(m.Variants[0].Settings.SystemSettings()))
+		assert.Equal(t, want, mustExpand(t, e).Variants[0].Settings.SystemSettings())
 	}
-	assert.Equal(t, &runtime{Shards: 2}, other.Settings)
+	assert.Equal(t, &settings{Shards: 2}, defaults, "the registered defaults were modified")
 }
 
-func TestAddSystemRefuses(t *testing.T) {
-	addSystems(t)
-	connect := driver.Systems[0].Connect
-	for _, c := range []struct {
+func TestRegisterSystemErrors(t *testing.T) {
+	registerSystems(t)
+	for _, tt := range []struct {
 		system target.System
 		want   string
 	}{
-		{target.System{Name: "My Store"}, `target "My Store": the name must be lower-case letters, digits and dashes`},
-		{target.System{Name: "mystore"}, "target mystore: there is one already"},
-		{target.System{Name: "other"}, "target other: Connect is missing"},
-		{target.System{Name: "other", Connect: connect, Settings: ownSettings{}}, "target other: Settings is a experiment.ownSettings, not a pointer to a struct"},
-		{target.System{Name: "other", Connect: connect, Settings: &load.Config{}}, "target other: there is a setting clients already"},
-		{target.System{Name: "other", Connect: connect, Settings: &ownSettings{}}, "target other: Settings: shards=0 must be at least 1"},
+		{
+			system: target.System{Name: "My Store"},
+			want:   "the name must consist of lowercase letters, digits and dashes, and start with a letter",
+		},
+		{system: target.System{Name: "mystore"}, want: "a target with this name already exists"},
+		{system: target.System{Name: "other"}, want: "System.Connect must not be nil"},
+		{
+			system: target.System{Name: "other", Connect: stubConnect, Settings: storeSettings{}},
+			want:   "System.Settings must be a pointer to a struct, not experiment.storeSettings",
+		},
+		{
+			system: target.System{Name: "other", Connect: stubConnect, Settings: &load.Config{}},
+			want:   `the setting name "clients" is reserved by raftbench; choose another`,
+		},
+		{
+			system: target.System{Name: "other", Connect: stubConnect, Settings: &storeSettings{}},
+			want:   "System.Settings: shards=0 must be at least 1",
+		},
 	} {
-		assert.EqualError(t, RegisterSystem(c.system), c.want)
+		assert.EqualError(t, RegisterSystem(tt.system), fmt.Sprintf("target %q: %s", tt.system.Name, tt.want))
 	}
 }

@@ -1,5 +1,6 @@
-// Package importtest tests that raftlab's packages leave the process of their user alone. The test needs a binary of its
-// own, because other tests configure their process as raftlab's programs do.
+// Package importtest checks that importing and using raftlab's packages changes no global state of
+// the process. It needs its own test binary, because other tests configure their process in the
+// same way as raftlab's programs.
 package importtest
 
 import (
@@ -28,7 +29,7 @@ import (
 	"raftlab/transport"
 )
 
-// runtimeSettings returns GOGC, GOMEMLIMIT and GOMAXPROCS as they are in effect.
+// runtimeSettings returns the effective values of GOGC, GOMEMLIMIT and GOMAXPROCS.
 func runtimeSettings() map[string]uint64 {
 	samples := []metrics.Sample{
 		{Name: "/gc/gogc:percent"}, {Name: "/gc/gomemlimit:bytes"}, {Name: "/sched/gomaxprocs:threads"},
@@ -41,6 +42,7 @@ func runtimeSettings() map[string]uint64 {
 	return settings
 }
 
+// assertNothingRegistered checks the global registries of gRPC, net/http and Prometheus.
 func assertNothingRegistered(t *testing.T) {
 	t.Helper()
 	assert.NotSame(t, transport.BufferPool(), mem.DefaultBufferPool(), "gRPC's default buffer pool")
@@ -59,7 +61,7 @@ func assertNothingRegistered(t *testing.T) {
 	}
 }
 
-func TestImportsChangeNothing(t *testing.T) {
+func TestImportsHaveNoSideEffects(t *testing.T) {
 	assertNothingRegistered(t)
 	if os.Getenv("GOGC") == "" {
 		assert.EqualValues(t, 100, runtimeSettings()["/gc/gogc:percent"])
@@ -69,8 +71,8 @@ func TestImportsChangeNothing(t *testing.T) {
 	}
 }
 
-// Nodes in the user's process change no setting of it, and compress their messages nonetheless.
-func TestClustersChangeNothing(t *testing.T) {
+// In-process nodes leave the global state alone, and can still compress their messages.
+func TestClustersHaveNoSideEffects(t *testing.T) {
 	before := runtimeSettings()
 	for _, compression := range []string{transport.CompressionGzip, transport.CompressionZstd} {
 		ctx := testutil.Context(t)

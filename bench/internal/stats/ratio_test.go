@@ -7,66 +7,165 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
 )
 
-func TestInverseTrigamma(t *testing.T) {
-	got := trigamma(1)
-	assert.LessOrEqual(t, math.Abs(got-math.Pi*math.Pi/6), 1e-12, "trigamma(1) = %v", got)
-	for _, y := range []float64{0.2, 1, 3.5, 40, 1000} {
-		got := inverseTrigamma(trigamma(y))
-		assert.LessOrEqual(t, math.Abs(got/y-1), 1e-6, "inverse of trigamma(%v) is %v", y, got)
-	}
+func TestPairedRatio(t *testing.T) {
+	const e = math.E
+	got := PairedRatio([]float64{e, 2 * e * e, 3 * e * e * e, e * e * e * e}, []float64{1, 2, 3, 1}, 0.95)
+
+	// The log ratios 1, 2, 3 and 4 have a mean of 2.5 and a standard deviation of 1.291. The critical
+	// value of t with 3 degrees of freedom is 3.182.
+	const halfWidth = 3.182446 * 1.290994 / 2
+	assert.InEpsilon(t, math.Exp(2.5), got.Center, 1e-9)
+	assert.InEpsilon(t, math.Exp(2.5-halfWidth), got.Lo, 1e-5)
+	assert.InEpsilon(t, math.Exp(2.5+halfWidth), got.Hi, 1e-5)
+	assert.Equal(t, 4, got.N)
+	assert.Equal(t, 0.95, got.Confidence)
 }
 
-// TestPairedRatiosHoldTogether simulates runs of sixteen variants without any difference. At most 5 % of
-// them may have an interval without 1, whether all have the same noise or some have five times as much.
-func TestPairedRatiosHoldTogether(t *testing.T) {
-	const runs, variants, repetitions = 2000, 16, 8
-	for name, noise := range map[string]func(i int) float64{
-		"equal noise": func(int) float64 { return 0.05 },
-		"two noisy":   func(i int) float64 { return map[bool]float64{true: 0.25, false: 0.05}[i < 2] },
-		"all differ":  func(i int) float64 { return 0.01 * float64(1+i) },
+func TestPairedRatioIgnoresIncompletePairs(t *testing.T) {
+	got := PairedRatio([]float64{2, math.NaN(), 2, 0, 2, 9}, []float64{1, 1, 1, 1, 1, math.Inf(1), 5}, 0.95)
+	assert.Equal(t, Estimate{Center: 2, N: 3}, got)
+	assert.Zero(t, PairedRatio(nil, []float64{1}, 0.95))
+}
+
+// Swapping the arguments inverts the ratio, and a factor that applies to both values of a repetition
+// cancels out.
+func TestPairedRatioProperties(t *testing.T) {
+	value := rapid.Float64Range(1e-3, 1e9)
+	rapid.Check(t, func(t *rapid.T) {
+		requireSameLog := func(want, got, tolerance float64) {
+			require.InDelta(t, math.Log(want), math.Log(got), tolerance*max(1, math.Abs(math.Log(want))))
+		}
+		n := rapid.IntRange(4, 12).Draw(t, "n")
+		a := rapid.SliceOfN(value, n, n).Draw(t, "a")
+		b := rapid.SliceOfN(value, n, n).Draw(t, "b")
+		ratio := PairedRatio(a, b, 0.95)
+		require.IsNonDecreasing(t, []float64{ratio.Lo, ratio.Center, ratio.Hi})
+
+		inverse := PairedRatio(b, a, 0.95)
+		requireSameLog(ratio.Center, 1/inverse.Center, 1e-9)
+		requireSameLog(ratio.Lo, 1/inverse.Hi, 1e-9)
+
+		for i := range n {
+			machineSpeed := rapid.Float64Range(0.01, 100).Draw(t, "machine speed")
+			a[i] *= machineSpeed
+			b[i] *= machineSpeed
+		}
+		scaled := PairedRatio(a, b, 0.95)
+		requireSameLog(ratio.Center, scaled.Center, 1e-9)
+		requireSameLog(ratio.Hi, scaled.Hi, 1e-6)
+	})
+}
+
+// In simulated runs of 16 identical variants, at most 5% of the runs have any significant difference,
+// whether or not the variants are equally noisy.
+func TestPairedRatiosFamilywiseErrorRate(t *testing.T) {
+	const (
+		runs        = 2000
+		variants    = 16
+		repetitions = 8
+	)
+	for _, tt := range []struct {
+		name  string
+		noise func(variant int) float64
+		// maxRelativeWidth limits the width of the intervals relative to plain t-intervals.
+		maxRelativeWidth float64
+	}{
+		{name: "equal noise", noise: func(int) float64 { return 0.05 }, maxRelativeWidth: 0.8},
+		{name: "two noisy variants", noise: func(variant int) float64 {
+			if variant < 2 {
+				return 0.25
+			}
+			return 0.05
+		}},
+		{name: "all different", noise: func(variant int) float64 { return 0.01 * float64(1+variant) }},
 	} {
-		r := rand.New(rand.NewPCG(9, 2))
-		wrong, width, alone := 0, 0.0, 0.0
-		for range runs {
-			var baseline []float64
-			values := make([][]float64, variants)
-			for range repetitions {
-				machine := math.Exp(0.2 * r.NormFloat64())
-				baseline = append(baseline, machine*math.Exp(0.03*r.NormFloat64()))
-				for i := range values {
-					values[i] = append(values[i], machine*math.Exp(noise(i)*r.NormFloat64()))
+		t.Run(tt.name, func(t *testing.T) {
+			r := rand.New(rand.NewPCG(9, 2))
+			falsePositives := 0
+			var moderatedWidth, plainWidth float64
+			for range runs {
+				var baseline []float64
+				values := make([][]float64, variants)
+				for range repetitions {
+					machineSpeed := math.Exp(0.2 * r.NormFloat64())
+					baseline = append(baseline, machineSpeed*math.Exp(0.03*r.NormFloat64()))
+					for i := range values {
+						values[i] = append(values[i], machineSpeed*math.Exp(tt.noise(i)*r.NormFloat64()))
+					}
+				}
+
+				significant := false
+				for i, moderated := range PairedRatios(values, baseline, Confidence) {
+					significant = significant || moderated.Significant()
+					plain := PairedRatio(values[i], baseline, PerComparisonConfidence(Confidence, variants))
+					moderatedWidth += math.Log(moderated.Hi / moderated.Lo)
+					plainWidth += math.Log(plain.Hi / plain.Lo)
+				}
+				if significant {
+					falsePositives++
 				}
 			}
-			outside := false
-			for i, e := range PairedRatios(values, baseline, Confidence) {
-				outside = outside || e.Lo > 1 || e.Hi < 1
-				single := PairedRatio(values[i], baseline, PerComparisonConfidence(Confidence, variants))
-				width, alone = width+math.Log(e.Hi/e.Lo), alone+math.Log(single.Hi/single.Lo)
+
+			errorRate := float64(falsePositives) / runs
+			relativeWidth := moderatedWidth / plainWidth
+			t.Logf("false positives in %.1f%% of runs; intervals are %.2fx as wide", 100*errorRate, relativeWidth)
+			assert.LessOrEqual(t, errorRate, 0.06) // 0.05 plus two standard errors
+			if tt.maxRelativeWidth > 0 {
+				assert.LessOrEqual(t, relativeWidth, tt.maxRelativeWidth)
 			}
-			if outside {
-				wrong++
-			}
-		}
-		share := float64(wrong) / runs
-		t.Logf("%s: %.1f %% of runs name a false difference; intervals are %.2f times as wide as alone", name, 100*share, width/alone)
-		if share > 0.06 { // 0.05 and two standard errors
-			t.Errorf("%s: %.1f %% of runs name a false difference", name, 100*share)
-		}
-		if name == "equal noise" && width > 0.8*alone {
-			t.Errorf("%s: intervals are %.2f times as wide as alone", name, width/alone)
-		}
+		})
 	}
 }
 
-// TestPairedRatiosOfFew: what has too few blocks has no interval, and two variants are judged alone.
-func TestPairedRatiosOfFew(t *testing.T) {
-	base := []float64{1, 1, 1, 1, 1}
-	one, other := []float64{2, 2.1, 1.9, 2, 2.05}, []float64{1, 2, 1}
-	got := PairedRatios([][]float64{one, other}, base, Confidence)
-	want := PairedRatio(one, base, PerComparisonConfidence(Confidence, 2))
-	require.True(t, near(got[0].Lo, want.Lo, 1e-9), "%+v, want %+v and none", got, want)
-	require.True(t, near(got[0].Hi, want.Hi, 1e-9), "%+v, want %+v and none", got, want)
-	require.False(t, got[1].HasInterval(), "%+v, want %+v and none", got, want)
+// Two variants are too few for a prior, so each gets a plain t-interval if it has enough repetitions.
+func TestPairedRatiosOfFewVariants(t *testing.T) {
+	baseline := []float64{1, 1, 1, 1, 1}
+	complete := []float64{2, 2.1, 1.9, 2, 2.05}
+	tooShort := []float64{1, 2, 1}
+
+	got := PairedRatios([][]float64{complete, tooShort}, baseline, Confidence)
+	want := PairedRatio(complete, baseline, PerComparisonConfidence(Confidence, 2))
+	assert.InEpsilon(t, want.Lo, got[0].Lo, 1e-9)
+	assert.InEpsilon(t, want.Hi, got[0].Hi, 1e-9)
+	assert.False(t, got[1].HasInterval())
+}
+
+// The expected interval agrees with R's wilcox.test(x, conf.int=TRUE, exact=FALSE), and with the exact
+// table, which excludes 13 Walsh averages at each end for 12 values at 95%.
+func TestHodgesLehmann(t *testing.T) {
+	var values []float64
+	for i := range 12 {
+		values = append(values, float64(i))
+	}
+	e := hodgesLehmann(values, 0.95)
+	assert.Equal(t, Estimate{Center: 5.5, Lo: 3, Hi: 8, Confidence: 0.95, N: 12}, e)
+
+	values[11] = 1e9
+	withOutlier := hodgesLehmann(values, 0.95)
+	assert.InDelta(t, e.Center, withOutlier.Center, 1, "an outlier moved the center")
+	assert.InDelta(t, e.Hi, withOutlier.Hi, 2, "an outlier moved the upper bound")
+}
+
+// The interval contains the true center at least as often as its confidence level says, also at the
+// high level that many simultaneous comparisons need.
+func TestHodgesLehmannCoverage(t *testing.T) {
+	const runs = 10000
+	for _, confidence := range []float64{0.95, 0.997} {
+		r := rand.New(rand.NewPCG(8, 1))
+		missed := 0
+		for range runs {
+			values := make([]float64, minSignedRankRepetitions)
+			for i := range values {
+				values[i] = r.NormFloat64()
+			}
+			if e := hodgesLehmann(values, confidence); e.Lo > 0 || e.Hi < 0 {
+				missed++
+			}
+		}
+		assert.LessOrEqual(t, float64(missed)/runs, 1-confidence, "confidence %v", confidence)
+		assert.Positive(t, missed, "the intervals for confidence %v are far too wide", confidence)
+	}
 }

@@ -1,0 +1,159 @@
+package experiment
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/results"
+)
+
+// set applies the argument of a --set flag.
+func set(e *Experiment, arg string) error {
+	key, value, _ := strings.Cut(arg, "=")
+	return e.Set(key, value)
+}
+
+// vary applies the argument of a --vary flag.
+func vary(e *Experiment, arg string) error {
+	key, values, _ := strings.Cut(arg, "=")
+	return e.SetVary(key, strings.Split(values, ","))
+}
+
+func TestSet(t *testing.T) {
+	e, err := Parse([]byte(sampleYAML), "sample.yaml")
+	require.NoError(t, err)
+	for _, arg := range []string{"chunking=none", "link-delay=3ms", "clients=4"} {
+		require.NoError(t, set(e, arg))
+	}
+	assert.Equal(t, []string{"append-size", "chunk-size"}, e.axisKeys())
+	assert.Equal(t, Field{Key: "chunking", Value: "none"}, e.Baseline[0])
+	assert.Empty(t, e.GroupBy)
+}
+
+func TestOverrideErrors(t *testing.T) {
+	for _, tt := range []struct{ set, vary, want string }{
+		{set: "color=red", want: `--set: unknown setting "color"; the settings are target, op, value-size, `},
+		{set: "clints=3", want: `--set: unknown setting "clints" (did you mean clients?)`},
+		{set: "transport=unary", want: `--set: unknown setting "transport" (did you mean peer-transport?)`},
+		{set: "max-message=1MiB", want: `--set: unknown setting "max-message" (did you mean max-message-size?)`},
+		{set: "link-rate=1MB/s", want: "link-bandwidth"},
+		{set: "log-size=1MiB", want: "log-retention"},
+		{set: "clients=x", want: `--set: clients="x" is not an integer`},
+		{vary: "value-size=1,1B", want: "--vary: value-size=1 is listed twice"},
+		{vary: "tick=fast", want: `--vary: tick="fast" is not a duration such as 5ms or 1s`},
+		{vary: "server-bin=a,./a", want: "--vary: server-bin=a is listed twice"},
+		{vary: "server-bin=a,", want: "--vary: server-bin must not be empty"},
+	} {
+		t.Run(tt.set+tt.vary, func(t *testing.T) {
+			e, err := Parse([]byte(sampleYAML), "sample.yaml")
+			require.NoError(t, err)
+			if tt.set != "" {
+				err = set(e, tt.set)
+			} else {
+				err = vary(e, tt.vary)
+			}
+			assert.ErrorAs(t, err, new(*results.UsageError))
+			assert.ErrorContains(t, err, tt.want)
+		})
+	}
+}
+
+func TestVaryServerBin(t *testing.T) {
+	e := parse(t, "name: x\nceiling: none\nfixed: {topology: processes}\n"+
+		"vary: {clients: [1, 2]}\nbaseline: {clients: 1}\n")
+	values := []string{"old/raftkv", "./new//raftkv"}
+	require.NoError(t, e.SetVary("server-bin", values))
+	assert.Equal(t, "new/raftkv", values[1], "a regression gate relies on SetVary to canonicalize the values")
+
+	m := mustExpand(t, e)
+	const want = `axes clients server-bin
+v01 clients=1/server-bin=old/raftkv baseline
+v02 clients=1/server-bin=new/raftkv against v01
+v03 clients=2/server-bin=old/raftkv baseline
+v04 clients=2/server-bin=new/raftkv against v03
+v05 clients=1/server-bin=old/raftkv/arm=aa aa against v01
+`
+	assert.Equal(t, want, formatMatrix(m))
+	assert.Equal(t, "new/raftkv", m.Variants[1].Settings.Cluster.ServerBin)
+	assert.True(t, m.Variants[1].Settings.StartsServer())
+}
+
+// --vary makes its first value the baseline, except for workload settings and in a ranking.
+func TestVarySetsBaseline(t *testing.T) {
+	for _, tt := range []struct {
+		experiment, vary    string
+		baselines, variants int
+		baseline            string
+	}{
+		{experiment: "quick", vary: "batching=greedy,none", baselines: 7, variants: 14, baseline: "[{batching greedy}]"},
+		{
+			experiment: "quick", vary: "batching=greedy,none calls=unary,batched",
+			baselines: 4, variants: 16, baseline: "[{batching greedy} {calls unary}]",
+		},
+		{
+			experiment: "quick", vary: "server-bin=a,b codec=zero-copy,proto",
+			baselines: 14, variants: 28, baseline: "[{server-bin a}]",
+		},
+		{experiment: "quick", vary: "clients=2,4", baselines: 4, variants: 10, baseline: "[{calls unary-raw}]"},
+		{experiment: "quick", vary: "codec=proto", baselines: 4, variants: 7, baseline: "[{calls unary-raw}]"},
+		{
+			experiment: "chunk-size", vary: "chunk-size=1KiB,2KiB",
+			baselines: 2, variants: 4, baseline: "[{chunk-size 1KiB}]",
+		},
+		{
+			experiment: "large-values", vary: "grpc-window=8MiB,2MiB server-bin=old,new",
+			baselines: 2, variants: 4, baseline: "[{server-bin old}]",
+		},
+		{
+			experiment: "large-values", vary: "lanes=split,shared",
+			baselines: 1, variants: 8,
+			baseline: "[{grpc-window 8MiB} {grpc-write-buffer 0} {chunk-size 0} " +
+				"{codec zero-copy} {peer-transport stream} {lanes split}]",
+		},
+	} {
+		t.Run(tt.experiment+" "+tt.vary, func(t *testing.T) {
+			e := mustLoad(t, tt.experiment)
+			for arg := range strings.FieldsSeq(tt.vary) {
+				require.NoError(t, vary(e, arg))
+			}
+			var baselines, variants int
+			for _, v := range mustExpand(t, e).Variants {
+				if v.Role == results.RoleMeasured {
+					variants++
+				}
+				if v.Baseline {
+					baselines++
+				}
+			}
+			assert.Equal(t, tt.baselines, baselines)
+			assert.Equal(t, tt.variants, variants)
+			assert.Equal(t, tt.baseline, fmt.Sprint(e.Baseline))
+		})
+	}
+}
+
+func TestPrepareSearch(t *testing.T) {
+	e := parse(t, "name: x\nvary: {clients: [1, 2], rate: [100, 200]}\nbaseline: {clients: 1}\n"+
+		"measure: {duration: 500ms, repetitions: 5}\n")
+	slo, err := results.ParseSLO("p99<10ms")
+	require.NoError(t, err)
+
+	// The search has no fixed rates, no A/A control and no echo servers.
+	require.NoError(t, PrepareSearch(e, slo, false, false))
+	assert.Equal(t, "axes clients\nv01 clients=1\nv02 clients=2\n", formatMatrix(mustExpand(t, e)))
+	assert.Equal(t, 6*time.Second, e.Measure.Duration)
+	assert.Equal(t, 32, slo.MaxTrials)
+
+	// An explicit window and number of repetitions are kept.
+	e.Measure.Duration = 500 * time.Millisecond
+	e.Measure.Repetitions = 7
+	slo.Metric = "max-latency-ns"
+	require.NoError(t, PrepareSearch(e, slo, true, true))
+	assert.Equal(t, 500*time.Millisecond, e.Measure.Duration)
+	assert.Equal(t, 7, slo.MaxTrials)
+}

@@ -1,0 +1,116 @@
+package results
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/perf/benchfmt"
+)
+
+func benchfmtText(t *testing.T, run *Run) string {
+	t.Helper()
+	var b strings.Builder
+	require.NoError(t, writeBenchfmt(&b, run))
+	return b.String()
+}
+
+// benchstat's own parser can read results.txt.
+func TestBenchfmtParses(t *testing.T) {
+	text := benchfmtText(t, sampleRun())
+	reader := benchfmt.NewReader(strings.NewReader(text), ResultsFile)
+	var lines []*benchfmt.Result
+	better := map[string]string{}
+	for reader.Scan() {
+		switch record := reader.Result().(type) {
+		case *benchfmt.Result:
+			lines = append(lines, record.Clone())
+		case *benchfmt.UnitMetadata:
+			better[record.Unit] = record.Value
+		case *benchfmt.SyntaxError:
+			t.Errorf("%v in\n%s", record, text)
+		}
+	}
+	require.NoError(t, reader.Err())
+	assert.Equal(t, "higher", better["ops/s"])
+	assert.Equal(t, "lower", better["wire-B/op"])
+
+	require.Len(t, lines, 2)
+	assert.Equal(t, "Put/topology=processes/link-bandwidth=200MBps-2", lines[0].Name.String())
+	assert.Equal(t, "Get/topology=processes/arm=aa-2", lines[1].Name.String())
+	for _, line := range lines {
+		for _, config := range line.Config {
+			if config.File {
+				assert.Contains(t, []string{"goos", "goarch", "pkg"}, config.Key, "it would split benchstat's tables")
+			}
+		}
+	}
+
+	// The parser converts nanoseconds to seconds.
+	assert.Equal(t, 1000, lines[0].Iters)
+	for unit, want := range map[string]float64{
+		"sec/op":            500e-6,
+		"ops/s":             2000,
+		"B/s":               512_000,
+		"p50-latency-sec":   100e-6,
+		"p90-latency-sec":   150e-6,
+		"p99-latency-sec":   250e-6,
+		"p99.9-latency-sec": 400e-6,
+		"max-latency-sec":   500e-6,
+		"wire-B/op":         600,
+	} {
+		got, _ := lines[0].Value(unit)
+		assert.InEpsilon(t, want, got, 1e-9, unit)
+	}
+}
+
+// benchstat compares with the first value of an axis that it sees. That must be the baseline's,
+// regardless of the order of the trials.
+func TestBenchfmtStartsWithBaseline(t *testing.T) {
+	run := &Run{Experiment: ExperimentInfo{Axes: []string{"chunking"}}}
+	for i, chunking := range []string{"none", "raft", "count"} {
+		id := fmt.Sprintf("v%02d", i+1)
+		run.Variants = append(run.Variants, Variant{
+			ID:       id,
+			Name:     "chunking=" + chunking,
+			Role:     RoleMeasured,
+			Baseline: chunking == "raft",
+			Params:   map[string]string{"chunking": chunking},
+		})
+		for repetition := 1; repetition <= 5; repetition++ {
+			run.Trials = append(run.Trials, Trial{
+				Variant: id, Repetition: repetition, Kind: TrialMeasured, Outcome: OutcomeOK, Operations: 1, OpsPerS: 1,
+			})
+		}
+	}
+	rand.New(rand.NewPCG(15, 16)).Shuffle(len(run.Trials), func(i, j int) {
+		run.Trials[i], run.Trials[j] = run.Trials[j], run.Trials[i]
+	})
+
+	var order []string
+	for _, match := range regexp.MustCompile(`/chunking=(\w+)`).FindAllStringSubmatch(benchfmtText(t, run), -1) {
+		order = append(order, match[1])
+	}
+	assert.Equal(t, []string{"raft", "none", "count"}, slices.Compact(order))
+}
+
+// The metrics of individual operation types are written only for mixed workloads.
+func TestBenchfmtPerOperationMetrics(t *testing.T) {
+	trial := mixedTrial(t, func(context.Context) error { return nil })
+	// A unit occurs once in its Unit line and once in the line of the trial.
+	for op, wantCount := range map[string]int{"mixed": 2, "put": 0} {
+		text := benchfmtText(t, &Run{
+			Variants: []Variant{{ID: "v01", Config: map[string]string{"op": op}}},
+			Trials:   []Trial{trial},
+		})
+		for _, unit := range []string{"put-p99-latency-ns", "get-p50-latency-ns", "put-ops/s"} {
+			assert.Equal(t, wantCount, strings.Count(text, " "+unit+" "), "%s with op=%s", unit, op)
+		}
+	}
+}

@@ -1,0 +1,133 @@
+package results
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/load"
+	"raftlab/internal/timer"
+)
+
+// Each latency metric reads its own percentile from the summary.
+func TestLatencyPercentiles(t *testing.T) {
+	h := load.NewHistogram()
+	h.Record(1*time.Millisecond, 6000) // p50
+	h.Record(2*time.Millisecond, 3500) // p90
+	h.Record(3*time.Millisecond, 450)  // p99
+	h.Record(4*time.Millisecond, 45)   // p99.9
+	h.Record(5*time.Millisecond, 5)    // max
+	trial := &Trial{Response: map[string]Latency{AllOperations: NewLatency(h, 0)}}
+
+	want := 0.0
+	for _, m := range overallMetrics {
+		if m.Quantile == 0 {
+			continue
+		}
+		want += 1e6
+		got, _ := m.Value(trial)
+		assert.InEpsilon(t, want, got, 0.01, m.Name)
+		assert.InEpsilon(t, want, trial.ResponsePercentile(m.Key), 0.01, m.Name)
+	}
+	assert.Equal(t, 5e6, want, "there should be five percentiles")
+}
+
+// putFunc is a target whose operations take 1ms, after which a put also calls the function.
+type putFunc func(ctx context.Context) error
+
+func (put putFunc) Open(context.Context, int) (load.Sender, error) {
+	return func(ctx context.Context, op *load.Op) load.Result {
+		time.Sleep(time.Millisecond)
+		if op.Kind == load.Put {
+			return load.Result{Err: put(ctx)}
+		}
+		return load.Result{Found: true}
+	}, nil
+}
+
+// mixedTrial measures 2,000 ops/s of which 0.5% are puts. The recording passes through JSON, as that
+// of a remote load generator does.
+func mixedTrial(t *testing.T, put putFunc) Trial {
+	t.Helper()
+	var encoded []byte
+	synctest.Test(t, func(t *testing.T) {
+		cfg := load.Config{
+			Clients: 64, Rate: 2000, Keys: 10, ValueSize: 8, ReadRatio: 0.995, Duration: 2 * time.Second, Seed: 1,
+		}
+		rec, err := load.Run(timer.WithFakeTime(t.Context()), cfg, put, nil)
+		require.NoError(t, err)
+		encoded, err = json.Marshal(rec)
+		require.NoError(t, err)
+	})
+
+	var rec load.Recording
+	require.NoError(t, json.Unmarshal(encoded, &rec))
+	trial := Trial{
+		Variant: "v01", Kind: TrialMeasured, Outcome: OutcomeOK, WindowS: 2,
+		Operations: rec.Operations, OpsPerS: rec.OpsPerSecond(), Errors: rec.Errors, Unfinished: rec.Unfinished,
+	}
+	trial.SetLatencies(&rec, &SLO{LimitNs: 100e6})
+	return trial
+}
+
+// Rare puts that are slow, fail or hang are invisible in the p99 of all operations. They must still
+// show in the latency of puts, and violate the SLO.
+func TestLatenciesByOperation(t *testing.T) {
+	for _, tt := range []struct {
+		name       string
+		put        putFunc
+		wantP99    int64
+		wantFailed bool
+	}{
+		{
+			name: "slow",
+			put: func(context.Context) error {
+				time.Sleep(199 * time.Millisecond)
+				return nil
+			},
+			wantP99: 200e6,
+		},
+		{
+			name:       "failing",
+			put:        func(context.Context) error { return errors.New("read-only") },
+			wantP99:    FailedLatencyNs,
+			wantFailed: true,
+		},
+		{
+			name: "hanging",
+			put: func(ctx context.Context) error {
+				<-ctx.Done()
+				return ctx.Err()
+			},
+			wantP99:    FailedLatencyNs,
+			wantFailed: true,
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			trial := mixedTrial(t, tt.put)
+			assert.InEpsilon(t, 1e6, trial.ResponsePercentile("p99-latency-ns"), 0.01)
+			assert.InEpsilon(t, 1e6, trial.ResponsePercentile("get-max-latency-ns"), 0.01)
+			assert.InEpsilon(t, tt.wantP99, trial.ResponsePercentile("put-p99-latency-ns"), 0.01)
+
+			puts, failedPuts := trial.Counts("put")
+			assert.Equal(t, tt.wantFailed, failedPuts > 0)
+			assert.Equal(t, trial.Failed(), failedPuts)
+			assert.Equal(t, puts+failedPuts, trial.CountOverLimit("put", 0))
+			assert.Zero(t, trial.CountOverLimit("get", 0))
+
+			for text, want := range map[string]bool{"p99<100ms": false, "put-p99<100ms": false, "get-p99<100ms": true} {
+				slo, err := ParseSLO(text)
+				require.NoError(t, err)
+				met, err := slo.Met(&trial)
+				require.NoError(t, err)
+				assert.Equal(t, want, met, text)
+			}
+		})
+	}
+}
