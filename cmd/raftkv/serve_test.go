@@ -242,7 +242,7 @@ func TestServeRejectsInvalidFlags(t *testing.T) {
 		{"serve --id 1 --timeout 0s", 2, "timeout 0s must be greater than 0"},
 		{
 			"serve --id 1 --addr " + taken.Addr().String(), 1,
-			"addr " + taken.Addr().String() + ": listen tcp " + taken.Addr().String() + ": bind: address already in use",
+			"addr=" + taken.Addr().String() + ": listen tcp " + taken.Addr().String() + ": bind: address already in use",
 		},
 		{"version -o yaml", 2, `output "yaml" is not one of text, json`},
 		{"sing", 2, `unknown command "sing"; raftkv --help lists the commands`},

@@ -32,7 +32,8 @@ func TestCallsForAnotherCluster(t *testing.T) {
 	ctx := testutil.Context(t)
 	key := []byte("k")
 	calls := map[string]proto.Message{
-		"Put": &kvv1.PutRequest{Key: key}, "Get": &kvv1.GetRequest{Key: key, Consistency: stale},
+		"Put":                &kvv1.PutRequest{Key: key},
+		"Get":                &kvv1.GetRequest{Key: key, Consistency: stale},
 		"Delete":             &kvv1.DeleteRequest{Key: key},
 		"CompareAndSwap":     &kvv1.CompareAndSwapRequest{Key: key},
 		"Scan":               &kvv1.ScanRequest{},

@@ -67,7 +67,7 @@ func MetricNames() map[string]bool {
 	return isGauge
 }
 
-// formatHelp turns the usage text of a metric into a sentence.
+// formatHelp formats the usage text of a metric as a sentence.
 func formatHelp(usage string) string { return strings.ToUpper(usage[:1]) + usage[1:] + "." }
 
 // Stages returns all of the node's histograms, including the latency of each stage of a write. They

@@ -10,7 +10,7 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-// exchange turns one StreamRequest into its StreamResponse without a goroutine of its own. The
+// exchange computes the StreamResponse for a StreamRequest without a goroutine of its own. The
 // stream's receiving goroutine starts it, the replica's goroutines complete its jobs, and the last
 // job to complete passes it to the stream's sending goroutine.
 type exchange struct {
