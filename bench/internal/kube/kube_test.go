@@ -128,9 +128,7 @@ func fakeKubectl(t *testing.T, cases string) (deleted func() string) {
 
 // Ready pods are reached through forwarded ports, and are deleted by Close.
 func TestPodsStart(t *testing.T) {
-	const ready = `{"items": [{"metadata": {"name": "p"}, "spec": {"nodeName": "m"}, "status": {"podIP": "10.0.0.1", ` +
-		`"conditions": [{"type": "Ready", "status": "True"}]}}]}`
-	deleted := fakeKubectl(t, "'get pods') echo '"+ready+"' ;;\n"+
+	deleted := fakeKubectl(t, readyPodClause+
 		"port-forward*) echo 'Forwarding from 127.0.0.1:9 -> 21010'; exec sleep 60 ;;")
 	p, err := Start(t.Context(), "1a", "registry.example/x:1", 1)
 	require.NoError(t, err)
