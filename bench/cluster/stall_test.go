@@ -129,7 +129,7 @@ func runWithStall(
 		return err
 	}
 	r, err := load.Run(t.Context(), cfg, client, func(iv load.Interval) {
-		if iv.Warmup && iv.Offset+iv.Length == 0 { // the window begins
+		if iv.BeginsWindow() {
 			go func() { stalled <- stop() }()
 		}
 	})

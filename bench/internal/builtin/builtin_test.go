@@ -42,7 +42,7 @@ func TestNewClientRejectsInvalidOptions(t *testing.T) {
 		{name: results.TargetEcho, want: "target echo has no endpoints"},
 	} {
 		_, err := driver.NewClient(tt.name, tt.options)
-		require.ErrorContains(t, err, tt.want, "%s", tt.name)
+		require.ErrorContains(t, err, tt.want, tt.name)
 	}
 }
 
@@ -283,8 +283,7 @@ func TestReadRouting(t *testing.T) {
 	}
 	_, err := driver.NewClient(results.TargetRaftkv, driver.Options{Endpoints: c.Endpoints(), Read: "dirty"})
 	want := `target raftkv: read="dirty" is not one of linearizable, lease, follower, stale`
-	require.Error(t, err)
-	require.Equal(t, want, err.Error())
+	require.EqualError(t, err, want)
 }
 
 // With attempt-timeout, a get that receives no response is retried on another node.

@@ -52,9 +52,9 @@ func TestHistories(t *testing.T) {
 			}
 			last := map[int]time.Duration{0: -time.Second, 1: -time.Second}
 			for _, a := range h.Accesses {
-				require.GreaterOrEqual(t, a.Call, last[a.Client], "key %d: %+v is out of order or has no value", h.Key, a)
-				require.GreaterOrEqual(t, a.Call, -c.Warmup, "key %d: %+v is out of order or has no value", h.Key, a)
-				require.NotEqualValues(t, 0, a.ValueHash, "key %d: %+v is out of order or has no value", h.Key, a)
+				require.GreaterOrEqual(t, a.Call, last[a.Client], "key %d: %+v is out of order", h.Key, a)
+				require.GreaterOrEqual(t, a.Call, -c.Warmup, "key %d: %+v precedes the warm-up", h.Key, a)
+				require.NotZero(t, a.ValueHash, "key %d: %+v has no value", h.Key, a)
 				last[a.Client] = a.Call
 				switch {
 				case a.Return == Never:
@@ -66,7 +66,7 @@ func TestHistories(t *testing.T) {
 				}
 			}
 		}
-		assert.NotEqual(t, 0, unknownOutcomes, "no failed operation is in a history")
+		assert.NotZero(t, unknownOutcomes, "no failed operation is in a history")
 	})
 }
 
@@ -101,6 +101,6 @@ func TestHistoryIsTruncated(t *testing.T) {
 		t.Errorf("%d histories, %d operations, truncated at %d", len(h), len(h[0].Accesses), h[0].TruncatedAt)
 	}
 	if s := newSampler(64, 10); len(s.keys) != 10 || s.stride != 1 {
-		t.Errorf("of 10 keys %d are sampled", len(s.keys))
+		t.Errorf("%d of 10 keys are sampled", len(s.keys))
 	}
 }

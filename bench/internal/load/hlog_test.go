@@ -62,7 +62,7 @@ func TestHlogRoundTrip(t *testing.T) {
 		assert.EqualValues(t, count["get"], count["get-service"])
 		assert.EqualValues(t, r.Operations, count["lag"])
 		assert.Len(t, count, 5)
-		assert.Equal(t, 3, len(starts), "puts in intervals that start at %v ms", starts)
+		assert.Len(t, starts, 3, "puts in intervals that start at %v ms", starts)
 	})
 }
 

@@ -24,7 +24,7 @@ func TestRecordDoesNotAllocate(t *testing.T) {
 			shard.record(&Op{Kind: Get}, &Result{ModRevision: 1, Found: true}, &took)
 			latency = latency * 11 / 10 % time.Minute
 		})
-		assert.EqualValues(t, 0, n, "rate %v: %v allocations per operation", rate, n)
+		assert.Zero(t, n, "rate %v: %v allocations per operation", rate, n)
 	}
 }
 

@@ -31,11 +31,11 @@ func TestReadBackOfMissingKeys(t *testing.T) {
 	}
 	readings, err := ReadBack(t.Context(), cfg, sparseTarget{}, keys, len(keys), time.Minute, time.Now())
 	require.NoError(t, err, "%d keys read", len(readings))
-	require.Equal(t, len(keys), len(readings), "%d keys read", len(readings))
+	require.Len(t, readings, len(keys))
 	for _, r := range readings {
-		there := r.Key%10%3 > 0
-		require.Equal(t, there, r.Found, "key %d: found %v at revision %d", r.Key, r.Found, r.Revision)
-		require.Equal(t, there, (r.Revision > 0), "key %d: found %v at revision %d", r.Key, r.Found, r.Revision)
+		exists := r.Key%10%3 > 0
+		require.Equal(t, exists, r.Found, "key %d: found %v at revision %d", r.Key, r.Found, r.Revision)
+		require.Equal(t, exists, r.Revision > 0, "key %d: found %v at revision %d", r.Key, r.Found, r.Revision)
 	}
 }
 

@@ -74,7 +74,7 @@ func TestPercentileRank(t *testing.T) {
 		}
 	}
 	got := NewHistogram().ValueAtPercentile(99)
-	assert.EqualValues(t, 0, got, "p99 of no values is %d", got)
+	assert.Zero(t, got, "p99 of no values is %d", got)
 }
 
 func TestHistogramClampsValues(t *testing.T) {

@@ -55,8 +55,8 @@ func (f *fakeTarget) Open(ctx context.Context, _ int) (Sender, error) {
 
 // openSenders returns the number of senders whose context is not done.
 func (f *fakeTarget) openSenders() (n int) {
-	for _, life := range f.senderContexts {
-		if life.Err() == nil {
+	for _, ctx := range f.senderContexts {
+		if ctx.Err() == nil {
 			n++
 		}
 	}
@@ -349,10 +349,10 @@ func TestBacklogTimeout(t *testing.T) {
 			c.Clients = clients
 			c.BacklogTimeout = time.Second
 			c.DrainTimeout = 10 * time.Second
-			began := time.Now()
+			start := time.Now()
 			r, err := Run(timer.WithFakeTime(t.Context()), c, newFakeTarget(fixedLatency(5*time.Second)), nil)
 			require.NoError(t, err)
-			assert.InDelta(t, (c.Duration + want).Seconds(), time.Since(began).Seconds(), 0.2, "%d clients", clients)
+			assert.InDelta(t, (c.Duration + want).Seconds(), time.Since(start).Seconds(), 0.2, "%d clients", clients)
 			assert.Equal(t, clients == 1, r.Unfinished > 0, "%d clients: %d unfinished", clients, r.Unfinished)
 		})
 	}
@@ -363,11 +363,11 @@ func TestDrainTimeout(t *testing.T) {
 		f := newFakeTarget(fixedLatency(time.Hour))
 		c := testConfig()
 		c.DrainTimeout = 3 * time.Second
-		began := time.Now()
+		start := time.Now()
 		r, err := Run(timer.WithFakeTime(t.Context()), c, f, nil)
 		require.NoError(t, err)
 		checkRecording(t, r, f)
-		took := time.Since(began)
+		took := time.Since(start)
 		assert.Equal(t, c.Duration+c.DrainTimeout, took, "took %v", took)
 		if r.Operations != 0 || r.Errors != 0 || r.Unfinished != uint64(c.Clients) {
 			t.Errorf("%d operations, %d errors, %d unfinished", r.Operations, r.Errors, r.Unfinished)
@@ -394,10 +394,10 @@ func TestRunStopsOnCancellation(t *testing.T) {
 				c.Warmup = time.Second
 				c.Duration = 10 * time.Second
 				c.Rate = rate
-				began := time.Now()
+				start := time.Now()
 				_, err := Run(timer.WithFakeTime(ctx), c, newFakeTarget(fixedLatency(10*time.Millisecond)), nil)
 				require.ErrorIs(t, err, context.DeadlineExceeded)
-				assert.Equal(t, at, time.Since(began), "rate %v", rate)
+				assert.Equal(t, at, time.Since(start), "rate %v", rate)
 			})
 		}
 	}
@@ -628,9 +628,9 @@ func TestOpenLoopIsOnTime(t *testing.T) {
 	defer cancel()
 	c.Rate = 0.01
 	c.Duration = time.Hour // the second operation is due in 100 s
-	began := time.Now()
+	start := time.Now()
 	_, err := Run(ctx, c, noopTarget{}, nil)
 	assert.ErrorIs(t, err, context.DeadlineExceeded)
-	took := time.Since(began)
+	took := time.Since(start)
 	assert.LessOrEqual(t, took, 10*time.Second, "stopping took %v", took)
 }

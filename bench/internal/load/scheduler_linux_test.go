@@ -32,7 +32,7 @@ func TestOnlyOpenLoopShortensSchedulerSlices(t *testing.T) {
 		var s timeSliceTarget
 		r, err := Run(t.Context(), c, &s, nil)
 		require.NoError(t, err, "rate %v", rate)
-		require.NotEqualValues(t, 0, r.Operations, "rate %v: %+v", rate, r)
+		require.NotZero(t, r.Operations, "rate %v: %+v", rate, r)
 		return s.slice
 	}
 	usual := slice(0)

@@ -40,10 +40,9 @@ func TestStreamDependsOnSeedAndClientOnly(t *testing.T) {
 		one := trace(c, 2, 100, true)
 		assert.Equal(t, trace(c, 2, 100, true), one, "%s: the workload is not deterministic", distribution)
 		assert.NotEqual(t, one, trace(c, 3, 100, true), "%s: two clients have the same operations", distribution)
-		if d := c; true {
-			d.Seed++
-			assert.NotEqual(t, one, trace(d, 2, 100, true), "%s: two seeds produce the same operations", distribution)
-		}
+		reseeded := c
+		reseeded.Seed++
+		assert.NotEqual(t, one, trace(reseeded, 2, 100, true), "%s: two seeds produce the same operations", distribution)
 		// Variants that differ in value size receive the same keys.
 		d := c
 		d.ValueSize = 1000

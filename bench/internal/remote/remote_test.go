@@ -31,7 +31,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // serve runs a server on a free port until the test ends.
 func serve(t *testing.T, server func(context.Context, net.Listener) error) (addr string) {
 	t.Helper()
-	lis, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	lis, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
@@ -165,7 +165,7 @@ func (f *freezableProxy) serve(ctx context.Context, lis net.Listener) error {
 		if err != nil {
 			return nil // the listener was closed
 		}
-		out, err := (&net.Dialer{}).DialContext(ctx, "tcp", f.to)
+		out, err := new(net.Dialer).DialContext(ctx, "tcp", f.to)
 		if err != nil {
 			return err
 		}

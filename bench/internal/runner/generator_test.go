@@ -21,7 +21,7 @@ const generatorEnv = "RAFTLAB_TEST_GENERATOR"
 
 func TestMain(m *testing.M) {
 	if addr := os.Getenv(generatorEnv); addr != "" {
-		lis, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", addr)
+		lis, err := new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
 		if err == nil {
 			fmt.Printf("{\"event\": \"ready\", \"addr\": %q}\n", lis.Addr())
 			err = remote.Serve(context.Background(), lis)
@@ -54,7 +54,10 @@ name: x
 question: q
 fixed: {topology: in-process, tls: on, op: mixed, clients: 5, keys: 200}
 measure: {warmup: 100ms, duration: 300ms, repetitions: 1}
-`, func(o *Options) { o.Generator, o.Verify = addr, true })
+`, func(o *Options) {
+		o.Generator = addr
+		o.Verify = true
+	})
 	for i := range run.Trials {
 		trial := &run.Trials[i]
 		if run.Variants[0].ID != trial.Variant {

@@ -37,13 +37,13 @@ func TestEvents(t *testing.T) {
 		"slow 3 by 1ms at 1s for 100ms; partition follower at 1200ms for 1h")
 	require.NoError(t, err)
 	window, end := context.WithCancel(ctx)
-	e := startInjector(window, window, time.Now(), newTestbed(c), plan, cfg.Faults())
+	inj := startInjector(window, window, time.Now(), newTestbed(c), plan, cfg.Faults())
 	// Poll for the last step, so that a slow machine only delays the test.
 	partitioned := func() bool {
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		for _, h := range e.events {
-			if h.Action == experiment.ActionPartition {
+		inj.mu.Lock()
+		defer inj.mu.Unlock()
+		for _, event := range inj.events {
+			if event.Action == experiment.ActionPartition {
 				return true
 			}
 		}
@@ -51,16 +51,16 @@ func TestEvents(t *testing.T) {
 	}
 	for !partitioned() {
 		select {
-		case <-e.done:
-			t.Fatalf("the last step was not executed: %v", e.err)
+		case <-inj.done:
+			t.Fatalf("the last step was not executed: %v", inj.err)
 		case <-time.After(5 * time.Millisecond):
 		}
 	}
 	end()
-	<-e.done
-	require.NoError(t, e.err)
+	<-inj.done
+	require.NoError(t, inj.err)
 	var trial results.Trial
-	e.record(&trial)
+	inj.record(&trial)
 	var actions []string
 	for _, event := range trial.Events {
 		if event.Action != "" {
@@ -72,8 +72,7 @@ func TestEvents(t *testing.T) {
 	}
 	got := strings.Join(actions, " ")
 	assert.Equal(t, "transfer-leadership kill restart slow partition", got, "executed %s: %+v", got, trial.Events)
-	n := len(c.Nodes())
-	assert.Equal(t, 3, n, "%d nodes, want 3", n)
+	assert.Len(t, c.Nodes(), 3)
 	for _, n := range c.Nodes() {
 		st, err := c.Status(ctx, n)
 		require.NoError(t, err)
@@ -90,10 +89,10 @@ func TestElectionIsTimed(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	plan, err := experiment.ParsePlan("kill leader at 0s")
 	require.NoError(t, err)
-	e := startInjector(t.Context(), t.Context(), time.Now(), newTestbed(c), plan, transport.Faults{})
-	<-e.done
+	inj := startInjector(t.Context(), t.Context(), time.Now(), newTestbed(c), plan, transport.Faults{})
+	<-inj.done
 	var trial results.Trial
-	e.record(&trial)
+	inj.record(&trial)
 	require.Len(t, trial.Events, 2, "%+v", trial)
 	assert.Regexp(t, "^node . became the leader$", trial.Events[1].Description)
 	assert.NotEqual(t, trial.Events[0].Node, trial.Events[1].Node)
@@ -113,16 +112,16 @@ func TestElectionAfterTheWindow(t *testing.T) {
 		require.NoError(t, err)
 		window, endWindow := context.WithCancel(t.Context())
 		recovery, endRecovery := context.WithCancel(t.Context())
-		e := startInjector(window, recovery, time.Now(), newTestbed(c), plan, transport.Faults{})
+		inj := startInjector(window, recovery, time.Now(), newTestbed(c), plan, transport.Faults{})
 		require.Eventually(t, func() bool { return len(c.Nodes()) == 3-len(plan) }, time.Minute, time.Millisecond)
 		endWindow()
 		if !awaited {
 			endRecovery()
 		}
-		<-e.done
+		<-inj.done
 		endRecovery()
 		var trial results.Trial
-		e.record(&trial)
+		inj.record(&trial)
 		assert.Positive(t, trial.LeaderlessNs)
 		assert.Equal(t, !awaited, trial.Censored(results.MetricLeaderless))
 	}
@@ -143,14 +142,14 @@ func TestCatchUpIsCensored(t *testing.T) {
 	}}
 	canceled, end := context.WithCancel(t.Context())
 	end()
-	e := &injector{testbed: b, recovery: canceled}
-	e.timeCatchUp(canceled, time.Now().Add(-time.Hour), behind)
-	e.pollers.Wait()
-	e.recovery = t.Context()
-	e.timeCatchUp(t.Context(), time.Now(), leader)
-	e.pollers.Wait()
+	inj := &injector{testbed: b, recovery: canceled}
+	inj.timeCatchUp(canceled, time.Now().Add(-time.Hour), behind)
+	inj.pollers.Wait()
+	inj.recovery = t.Context()
+	inj.timeCatchUp(t.Context(), time.Now(), leader)
+	inj.pollers.Wait()
 	var trial results.Trial
-	e.record(&trial)
+	inj.record(&trial)
 	assert.GreaterOrEqual(t, trial.CatchUpS, 3600.0)
 	assert.True(t, trial.Censored(results.MetricCatchUp))
 }
@@ -163,10 +162,10 @@ func TestCatchUpIsUnknown(t *testing.T) {
 	end()
 	recovery, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	e := &injector{testbed: &testbed{nodes: c, observe: observe}, recovery: recovery}
-	e.timeCatchUp(canceled, time.Now(), c.Node(1))
-	e.pollers.Wait()
-	assert.Zero(t, e.catchUpTime)
+	inj := &injector{testbed: &testbed{nodes: c, observe: observe}, recovery: recovery}
+	inj.timeCatchUp(canceled, time.Now(), c.Node(1))
+	inj.pollers.Wait()
+	assert.Zero(t, inj.catchUpTime)
 }
 
 // The error of a failed step names the step.
@@ -176,9 +175,9 @@ func TestEventsFail(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	plan, err := experiment.ParsePlan("pause leader at 0s for 1ms")
 	require.NoError(t, err)
-	e := startInjector(ctx, ctx, time.Now(), newTestbed(c), plan, transport.Faults{})
-	<-e.done
-	assert.Regexp(t, `^event "pause leader at 0s for 1ms": not supported in this topology`, e.err)
+	inj := startInjector(ctx, ctx, time.Now(), newTestbed(c), plan, transport.Faults{})
+	<-inj.done
+	assert.Regexp(t, `^event "pause leader at 0s for 1ms": not supported in this topology`, inj.err)
 }
 
 // A fault that starts late, as it may on a busy machine, still lasts as long as planned.
@@ -186,11 +185,11 @@ func TestLateFaultKeepsItsDuration(t *testing.T) {
 	c := clustertest.Start(t, cluster.Config{})
 	plan, err := experiment.ParsePlan("partition leader at 0s for 100ms")
 	require.NoError(t, err)
-	e := startInjector(t.Context(), t.Context(), time.Now().Add(-time.Second), newTestbed(c), plan, transport.Faults{})
-	<-e.done
-	require.NoError(t, e.err)
-	require.Len(t, e.events, 2)
-	assert.GreaterOrEqual(t, e.events[1].OffsetS-e.events[0].OffsetS, 0.1)
+	inj := startInjector(t.Context(), t.Context(), time.Now().Add(-time.Second), newTestbed(c), plan, transport.Faults{})
+	<-inj.done
+	require.NoError(t, inj.err)
+	require.Len(t, inj.events, 2)
+	assert.GreaterOrEqual(t, inj.events[1].OffsetS-inj.events[0].OffsetS, 0.1)
 }
 
 // Steps that would start after the window are skipped, which invalidates a measured trial. A step
@@ -201,27 +200,25 @@ func TestEventsMissed(t *testing.T) {
 	require.NoError(t, err)
 	canceled, end := context.WithCancel(t.Context())
 	end()
-	e := startInjector(canceled, canceled, time.Now(), newTestbed(c), plan, transport.Faults{})
-	<-e.done
-	if err := e.err; err != nil || len(c.Nodes()) != 3 {
-		t.Errorf("%d nodes, %v", len(c.Nodes()), err)
-	}
+	inj := startInjector(canceled, canceled, time.Now(), newTestbed(c), plan, transport.Faults{})
+	<-inj.done
+	assert.NoError(t, inj.err)
+	assert.Len(t, c.Nodes(), 3)
 	trial := results.Trial{Kind: results.TrialMeasured, Outcome: results.OutcomeOK}
-	e.record(&trial)
+	inj.record(&trial)
 	want := `the window ended before events "kill 1 at 0s" and "transfer-leadership at 1ms"`
 	require.NotEqual(t, results.OutcomeOK, trial.Outcome)
 	require.Equal(t, want, trial.Problem)
 	profile := results.Trial{Kind: results.TrialProfile, Outcome: results.OutcomeOK}
-	e.record(&profile)
+	inj.record(&profile)
 	assert.Equal(t, results.OutcomeOK, profile.Outcome, "profiling trial: %q", profile.Problem)
-	_, err = e.selectNode(canceled, experiment.NodeLeader)
+	_, err = inj.selectNode(canceled, experiment.NodeLeader)
 	assert.Error(t, err, "selected the leader although the context is done")
-	n, err := e.selectNode(canceled, "2")
+	n, err := inj.selectNode(canceled, "2")
 	require.NoError(t, err, "node 2")
-	require.EqualValues(t, 2, n.ID, "node 2: %v", n)
-	_, err = e.selectNode(canceled, "7")
-	require.Error(t, err, "node 7")
-	require.Equal(t, "node 7 does not exist or has exited", err.Error(), "node 7")
+	require.EqualValues(t, 2, n.ID)
+	_, err = inj.selectNode(canceled, "7")
+	require.EqualError(t, err, "node 7 does not exist or has exited")
 }
 
 // The delay of a slow node is added to the base delay of its links. A partition blocks both
@@ -235,7 +232,7 @@ func TestFaultsOnTopOfTheLinks(t *testing.T) {
 	} {
 		plan, err := experiment.ParsePlan(step)
 		require.NoError(t, err)
-		e := &injector{
+		inj := &injector{
 			testbed:     newTestbed(c),
 			plan:        plan,
 			baseFaults:  baseFaults,
@@ -254,9 +251,9 @@ func TestFaultsOnTopOfTheLinks(t *testing.T) {
 				}
 			}
 		}
-		require.NoError(t, e.startStep(t.Context(), 0))
+		require.NoError(t, inj.startStep(t.Context(), 0))
 		assertFaults(want)
-		require.NoError(t, e.undoStep(t.Context(), 0))
+		require.NoError(t, inj.undoStep(t.Context(), 0))
 		assertFaults(baseFaults)
 	}
 }

@@ -53,12 +53,12 @@ func TestInterleavedGroups(t *testing.T) {
 		"0: 1m", "0: 1m", "0: 8m", "0: 8m",
 		"1: 1a 1e 1m 1m", "1: 8e 8m 8m", "2: 1a 1e 1m 1m", "2: 8e 8m 8m",
 	}
-	assert.True(t, slices.Equal(got, want), "got  %q\nwant %q", got, want)
+	assert.Equal(t, want, got)
 }
 
 // A regression gate stops as soon as its result is conclusive.
 func TestInterimAnalysis(t *testing.T) {
-	for slower, want := range map[float64]int{1.5: 8, 1: 20} {
+	for baselineSpeedup, want := range map[float64]int{1.5: 8, 1: 20} {
 		r := newTestRunner(t, "name: x\nvary: {clients: [1, 8]}\nbaseline: {clients: 1}\n"+
 			"measure: {repetitions: 20, profile-duration: 0s}\n")
 		r.MaxRegression = 0.02
@@ -70,7 +70,7 @@ func TestInterimAnalysis(t *testing.T) {
 			for _, j := range r.groups[done-1] {
 				ops := 1000 + 100*float64(j.repetition%3)
 				if r.run.Variants[j.variant].Baseline {
-					ops = 1100 * slower
+					ops = 1100 * baselineSpeedup
 				}
 				r.run.Trials = append(r.run.Trials, results.Trial{
 					Variant:    r.run.Variants[j.variant].ID,
@@ -83,7 +83,7 @@ func TestInterimAnalysis(t *testing.T) {
 			}
 			r.interimAnalysis(done)
 		}
-		assert.Equal(t, want, r.run.Experiment.Repetitions, "%v times faster", slower)
+		assert.Equal(t, want, r.run.Experiment.Repetitions, "the baseline is %vx as fast", baselineSpeedup)
 	}
 }
 
@@ -115,8 +115,8 @@ func TestKeepsIdleServersRunning(t *testing.T) {
 func TestPlanSlices(t *testing.T) {
 	r := &runner{Options: Options{Experiment: &experiment.Experiment{}}}
 	for _, tt := range []struct {
-		window, response time.Duration
-		want             string
+		window, latency time.Duration
+		want            string
 	}{
 		{time.Second, time.Millisecond, "15ms 100ms x10"},
 		{time.Second, 10 * time.Millisecond, "30ms 200ms x5"},
@@ -127,9 +127,9 @@ func TestPlanSlices(t *testing.T) {
 		r.Experiment.Measure.Duration = tt.window
 		settings := experiment.Settings{Load: load.Config{Clients: 4}}
 		measured := &trial{testbed: testbed{variant: experiment.Variant{Settings: settings}}}
-		skip, length, rounds := r.planSlices([]*interleavedTrial{{trial: measured, meanLatency: tt.response}})
+		skip, length, rounds := r.planSlices([]*interleavedTrial{{trial: measured, meanLatency: tt.latency}})
 		if got := fmt.Sprintf("%v %v x%d", skip, length, rounds); got != tt.want {
-			t.Errorf("%v with a latency of %v: %s, want %s", tt.window, tt.response, got, tt.want)
+			t.Errorf("%v with a latency of %v: %s, want %s", tt.window, tt.latency, got, tt.want)
 		}
 	}
 }

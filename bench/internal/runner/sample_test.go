@@ -21,14 +21,14 @@ func TestCountersExcludeGauges(t *testing.T) {
 	seen, err := builtin.Monitor(c).Observe(t.Context(), c.Node(1))
 	require.NoError(t, err)
 	counters := seen.Counters
-	for name, counts := range map[string]bool{
+	for name, isCounter := range map[string]bool{
 		"proposals":              true,
 		results.CounterWireBytes: true,
 		"admitted_bytes":         false,
 		"commit_index":           false,
 	} {
 		_, has := counters[name]
-		assert.Equal(t, counts, has, name)
+		assert.Equal(t, isCounter, has, name)
 	}
 }
 
@@ -36,7 +36,7 @@ func TestCountersExcludeGauges(t *testing.T) {
 func TestSampleSince(t *testing.T) {
 	node1 := &cluster.Node{ID: 1}
 	node2 := &cluster.Node{ID: 2}
-	again := &cluster.Node{ID: 2}
+	restartedNode2 := &cluster.Node{ID: 2}
 	used := func(bytes uint64) *labv1.UsageResponse { return &labv1.UsageResponse{AllocatedBytes: bytes} }
 	count := func(n uint64) map[string]uint64 { return map[string]uint64{"wal_fsyncs": n} }
 	before := sample{
@@ -63,7 +63,7 @@ func TestSampleSince(t *testing.T) {
 		}, results.Process{Unavailable: true}, nil},
 		{"one node restarted", sample{
 			usage:    map[string]*labv1.UsageResponse{"node1": used(15), "node2": used(5), results.ProcessGenerator: used(37)},
-			counters: map[*cluster.Node]map[string]uint64{node1: count(4), again: count(1)},
+			counters: map[*cluster.Node]map[string]uint64{node1: count(4), restartedNode2: count(1)},
 		}, results.Process{Unavailable: true}, nil},
 	} {
 		processes, counters := c.after.since(before)
@@ -72,8 +72,9 @@ func TestSampleSince(t *testing.T) {
 			"node2":                  c.node2,
 			results.ProcessGenerator: {AllocBytes: 7},
 		}
-		diff := cmp.Diff(want, processes)
-		assert.Equal(t, "", diff, "%s: processes (-want +got):\n%s", c.name, diff)
+		if diff := cmp.Diff(want, processes); diff != "" {
+			t.Errorf("%s: processes (-want +got):\n%s", c.name, diff)
+		}
 		if diff := cmp.Diff(c.counters, counters); diff != "" {
 			t.Errorf("%s: counters (-want +got):\n%s", c.name, diff)
 		}

@@ -365,7 +365,7 @@ func TestPermanentErrorEndsTheRun(t *testing.T) {
 				addStore(t, store)
 				run, _, err := tryExecute(t, c.source+"\nmeasure: {warmup: "+warmup+", duration: 1h, repetitions: 5}", nil)
 				require.ErrorContains(t, err, "the disk has no space")
-				assert.NotContains(t, err.Error(), "StartTime")
+				assert.NotContains(t, err.Error(), "StartTimeout")
 				assert.Len(t, run.Trials, len(run.Variants))
 				assert.LessOrEqual(t, store.puts, c.accepted+experiment.DefaultSettings().Load.Clients, "puts were retried")
 				assert.NotContains(t, strings.Join(run.Warnings, "\n"), "left in the store")

@@ -20,7 +20,7 @@ import (
 )
 
 // fakeNode returns the stages of a node after the given numbers of writes and received entries.
-func fakeNode(leads bool, term uint64, writes, received int) *nodeStages {
+func fakeNode(isLeader bool, term uint64, writes, received int) *nodeStages {
 	var queue, step, frames metric.Histogram
 	w := metric.NewBreakdown("queue", "commit")
 	r := metric.NewBreakdown("step", "durable")
@@ -36,7 +36,7 @@ func fakeNode(leads bool, term uint64, writes, received int) *nodeStages {
 	resp := &labv1.StagesResponse{}
 	for _, named := range []struct {
 		name string
-		of   *metric.Histogram
+		hist *metric.Histogram
 	}{
 		{"stage_queue_nanos", &queue},
 		{"stage_step_nanos", &step},
@@ -45,14 +45,14 @@ func fakeNode(leads bool, term uint64, writes, received int) *nodeStages {
 		{"write_nanos", w},
 		{"received_entry_nanos", r},
 	} {
-		s := named.of.Snapshot()
-		m := &labv1.Histogram{Name: named.name, Sum: s.Sum, Parts: named.of.Parts}
+		s := named.hist.Snapshot()
+		m := &labv1.Histogram{Name: named.name, Sum: s.Sum, Parts: named.hist.Parts}
 		for _, b := range s.Buckets {
 			m.Buckets = append(m.Buckets, &labv1.Bucket{UpperBound: b.UpperBound, Count: b.Count, Sums: b.Sums})
 		}
 		resp.Histograms = append(resp.Histograms, m)
 	}
-	return newNodeStages(&target.Observation{IsLeader: leads, Term: term, Histograms: resp.GetHistograms()})
+	return newNodeStages(&target.Observation{IsLeader: isLeader, Term: term, Histograms: resp.GetHistograms()})
 }
 
 // The differences between two snapshots are merged by role. All followers are summed, and a node
@@ -66,7 +66,7 @@ func TestStagesBetween(t *testing.T) {
 	}
 	s := stagesBetween(before, after, 0)
 	require.NotNil(t, s)
-	require.Equal(t, "", s.InvalidReason)
+	require.Empty(t, s.InvalidReason)
 	require.EqualValues(t, 2, s.Leader)
 	// Queue times are 101 to 200 ns. The mean is exact; a percentile is at most 1/15 too high.
 	q := s.OnLeader["stage_queue_nanos"]
@@ -116,7 +116,7 @@ func TestStagesRequireStableLeader(t *testing.T) {
 	// A follower that restarted is omitted.
 	after := nodes{1: leader, 2: fakeNode(false, 3, 0, 2), 3: fakeNode(false, 3, 0, 14)}
 	s = stagesBetween(nodes{1: leader, 2: follower, 3: follower}, after, 0)
-	require.Equal(t, "", s.InvalidReason, "%+v", s)
+	require.Empty(t, s.InvalidReason, "%+v", s)
 	require.EqualValues(t, 4, s.OnFollowers["stage_step_nanos"].Count, "%+v", s)
 	if s := stagesBetween(nil, nodes{1: leader}, 0); s != nil {
 		t.Errorf("got %+v without an initial snapshot, want nil", s)

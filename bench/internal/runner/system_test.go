@@ -117,7 +117,7 @@ func asBuiltIn(o *Options) {
 }
 
 // A rate from the user's experiment file is kept, even if the store cannot sustain it.
-func TestRateOfAFileIsKept(t *testing.T) {
+func TestExplicitRateIsKept(t *testing.T) {
 	addSystem(t, target.System{})
 	run := execute(t, "name: x\nceiling: none\nfixed: {target: mystore, op: mixed, rate: 600, keys: 10}\n"+
 		"measure: {warmup: 0s, duration: 100ms, repetitions: 1, profile-duration: 0s}\n", nil)
@@ -132,28 +132,30 @@ type flakyStore struct {
 }
 
 func (s *flakyStore) call() (func(), error) {
-	left := func() { s.inFlight.Add(-1) }
+	release := func() { s.inFlight.Add(-1) }
 	if s.inFlight.Add(1) > 4 || s.calls.Add(1)%100 == 0 {
-		return left, errors.New("try again later")
+		return release, errors.New("try again later")
 	}
 	time.Sleep(100 * time.Microsecond)
-	return left, nil
+	return release, nil
 }
 
 func (s *flakyStore) Put(_ context.Context, key, value []byte) error {
-	left, err := s.call()
-	defer left()
+	release, err := s.call()
+	defer release()
 	if err == nil {
 		s.Lock()
 		defer s.Unlock()
-		s.values["new "+string(key)], s.values[string(key)] = bytes.Clone(value), s.values["new "+string(key)]
+		latest := "new " + string(key)
+		s.values[string(key)] = s.values[latest]
+		s.values[latest] = bytes.Clone(value)
 	}
 	return err
 }
 
 func (s *flakyStore) Get(_ context.Context, key []byte) ([]byte, bool, error) {
-	left, err := s.call()
-	defer left()
+	release, err := s.call()
+	defer release()
 	s.Lock()
 	defer s.Unlock()
 	return s.values[string(key)], s.values[string(key)] != nil, err

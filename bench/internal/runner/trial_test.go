@@ -145,7 +145,7 @@ func TestDowntimeBeyondWindow(t *testing.T) {
 		"measure: {warmup: 0s, duration: 5s, repetitions: 1, profile-duration: 0s}\n", nil)
 	trial := &run.Trials[0]
 	require.Equal(t, results.OutcomeOK, trial.Outcome)
-	require.Equal(t, "", trial.Problem)
+	require.Empty(t, trial.Problem)
 	require.Len(t, trial.Events, 2)
 	// Without a quorum, no operation completes for the rest of the window.
 	minDowntime := time.Duration((trial.WindowS - trial.Events[1].OffsetS - 0.25) * float64(time.Second))
@@ -202,10 +202,10 @@ func TestTrialsThatFailAreVerified(t *testing.T) {
 			trial := &run.Trials[0]
 			require.NotEqual(t, results.OutcomeOK, trial.Outcome)
 			require.Contains(t, trial.Problem, c.problem)
-			assert.NotZero(t, trial.AckedKeys, "%v", trial.VerifiedKeys)
-			assert.EqualValues(t, trial.AckedKeys, trial.VerifiedKeys, "%v", trial.VerifiedKeys)
-			assert.Zero(t, trial.Unverified, "%v", trial.VerifiedKeys)
-			assert.Empty(t, trial.Violations, "%v", trial.VerifiedKeys)
+			assert.NotZero(t, trial.AckedKeys)
+			assert.EqualValues(t, trial.AckedKeys, trial.VerifiedKeys)
+			assert.Empty(t, trial.Unverified)
+			assert.Empty(t, trial.Violations)
 			if trial.Histories == nil || trial.Histories.Operations < trial.Histories.Keys || trial.Histories.Keys == 0 {
 				t.Errorf("histories %+v", trial.Histories)
 			}

@@ -84,9 +84,7 @@ func TestReadBack(t *testing.T) {
 		"key 0000000000000100 is at revision 100, but revision 101 was acknowledged",
 		"key 0000000000000200 is missing, but a put of it was acknowledged",
 	}
-	if !slices.Equal(trial.Violations, want) {
-		t.Errorf("violations: %q", trial.Violations)
-	}
+	assert.Equal(t, want, trial.Violations)
 }
 
 // Even without any time for the read-back, all keys with a history are read. Only keys that were
@@ -98,12 +96,12 @@ func TestReadBackWithoutTime(t *testing.T) {
 		r.Histories = append(r.Histories, load.History{Key: key})
 	}
 	trial := readBack(t, r, k, 0)
-	// Nine of the ten keys with a history were acknowledged. Eight senders read four keys each.
+	// Nine of the ten keys with a history were acknowledged. The clients may read a few more.
 	if trial.VerifiedKeys < 9 || trial.VerifiedKeys > 9+8*4 {
 		t.Errorf("%d keys read", trial.VerifiedKeys)
 	}
 	for _, h := range r.Histories {
-		require.Equal(t, 1, len(h.Accesses), "key %d was read %d times", h.Key, len(h.Accesses))
+		require.Len(t, h.Accesses, 1, "reads of key %d", h.Key)
 		a := h.Accesses[0]
 		assert.Equal(t, load.Get, a.Kind, "key %d", h.Key)
 		assert.GreaterOrEqual(t, a.Client, 2, "key %d: the read-back must not reuse a client of the load", h.Key)
@@ -129,7 +127,7 @@ func TestReadBackFails(t *testing.T) {
 func TestReadBackReadsSomething(t *testing.T) {
 	r, k := newAckedRecording(1000)
 	trial := readBack(t, r, k, -time.Second)
-	assert.NotEqual(t, 0, trial.VerifiedKeys, "no key was read")
+	assert.NotZero(t, trial.VerifiedKeys, "no key was read")
 }
 
 // A history that is not linearizable invalidates its trial, and is saved with a visualization.
@@ -146,14 +144,14 @@ func TestCheckHistories(t *testing.T) {
 	trial := results.Trial{Variant: "v03", Repetition: 2, Outcome: results.OutcomeOK}
 	require.NoError(t, checkHistories(&trial, dir, rec, time.Minute))
 	files := []string{"histories/v03-r2-key7.json", "histories/v03-r2-key7.html"}
-	assert.NotEqualValues(t, results.OutcomeOK, trial.Outcome)
+	assert.NotEqual(t, results.OutcomeOK, trial.Outcome)
 	assert.Len(t, trial.Violations, 1)
 	assert.Contains(t, trial.Problem, "key 0000000000000007: its 2 operations are not linearizable")
 	assert.Equal(t, files, trial.Histories.Files)
 	for _, name := range files {
 		info, err := os.Stat(filepath.Join(dir.Path, name))
-		require.NoError(t, err, "%s", name)
-		require.NotEqualValues(t, 0, info.Size(), "%s", name)
+		require.NoError(t, err, name)
+		require.NotZero(t, info.Size(), name)
 	}
 	// If the check times out, the trial gets a warning but no violation.
 	trial = results.Trial{Outcome: results.OutcomeOK}

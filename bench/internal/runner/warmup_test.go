@@ -59,8 +59,8 @@ func (s *coldStore) Put(ctx context.Context, key, value []byte) error {
 // steady state.
 func TestColdSystem(t *testing.T) {
 	testutil.SkipIfShort(t)
-	usual := warmupInterval
-	t.Cleanup(func() { warmupInterval = usual })
+	original := warmupInterval
+	t.Cleanup(func() { warmupInterval = original })
 	warmupInterval = 150 * time.Millisecond
 	var store *coldStore
 	var ages []time.Duration
