@@ -13,9 +13,8 @@ import (
 // maxStartAttempts limits how often a node is started if its ports are already in use.
 const maxStartAttempts = 5
 
-// Restart starts a node that has exited again, with the same addresses and data directory, and
-// returns the new Node. It does not wait for the node to catch up. The context bounds only the
-// startup.
+// Restart restarts a node that has exited, with the same addresses and data directory, and returns
+// the new Node. It does not wait for the node to catch up. The context bounds only the startup.
 //
 // Restart fails if the node is still running or cannot start. It returns [ErrUnsupported] for an
 // unknown ID and in the [Kubernetes] and [External] topologies.

@@ -66,7 +66,7 @@ type Capabilities struct {
 
 // StartConfig describes the servers of a built-in target.
 type StartConfig struct {
-	// Cluster has the topology and the settings of the nodes. Its Launcher is ignored.
+	// Cluster has the topology and the settings of the nodes. Pods replaces its Launcher.
 	Cluster cluster.Config
 	// Pods runs the servers in the kubernetes topology, and is nil in the others.
 	Pods *kube.Pods

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 	"raftlab/internal/dial"
 	"raftlab/kv/node"
@@ -99,7 +100,7 @@ func nodeCounters(st *clusterv1.StatusResponse) map[string]uint64 {
 		}
 	}
 	for _, peer := range st.GetTransport() {
-		counters["wire_bytes_sent"] += peer.GetCounters()["wire_sent_bytes"]
+		counters[results.CounterWireBytes] += peer.GetCounters()["wire_sent_bytes"]
 		// Older builds lack this counter.
 		if fastPath, ok := peer.GetCounters()["messages_sent_fast_path"]; ok {
 			counters["peer_messages_fast_path"] += fastPath

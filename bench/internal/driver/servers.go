@@ -14,7 +14,8 @@ import (
 // Start starts the servers of the target or, in the external topology, attaches to those at
 // cfg.Cluster.Endpoints. An added system receives spec, and a built-in target receives cfg.
 //
-// If the servers are not nil, the caller must [Driver.Adopt] and close them, even after an error.
+// If the servers are not nil, the caller must pass them to [Driver.Adopt] and close them, even
+// after an error.
 func (d *Driver) Start(ctx context.Context, spec target.Cluster, cfg builtin.StartConfig) (*Servers, error) {
 	if d.IsBuiltin() {
 		started, err := d.builtin.Start(ctx, cfg)

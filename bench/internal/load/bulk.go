@@ -20,7 +20,7 @@ import (
 // Failed operations are retried; see also Config.StallTimeout. If retrying does not help, WriteKeys
 // returns the error and the number of keys that it had started.
 func WriteKeys(ctx context.Context, cfg Config, target Target, kind Kind, timeLimit time.Duration) (int, error) {
-	cfg.Seed = ^cfg.Seed // write other values than the measured load does
+	cfg.Seed = ^cfg.Seed // so that the values differ from those of the measured load
 	cfg.ReadRatio = 0
 	cfg.Clients = min(cfg.Clients, cfg.Keys)
 	var workloads []*workload

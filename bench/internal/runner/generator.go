@@ -78,8 +78,8 @@ func podEnvironment(ctx context.Context, pods *kube.Pods) (results.Environment, 
 
 // Run implements remote.Generator by running the task in this process.
 func (t *trial) Run(ctx context.Context, task *remote.Task) (result *remote.Result, err error) {
-	// Unmeasured tasks get a target of their own, with their own options. The target of another store
-	// must be reused instead, because it remembers the values that were put.
+	// Unmeasured tasks get a client of their own, with their own options. A client that infers
+	// revisions must be reused instead, because only it remembers the values that were put.
 	tgt := t.target
 	if task.Kind != remote.Measure && t.system.ReportsRevisions {
 		if tgt, err = t.openTarget(task); err != nil {

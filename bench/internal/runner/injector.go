@@ -38,7 +38,7 @@ type injector struct {
 	// Until done is closed, only the goroutine that executes the plan may use these fields.
 	undo    map[int]func(ctx context.Context) error // by step index
 	killed  []uint64                                // IDs of the nodes that can be restarted
-	missed  []string                                // steps that the window ended too early for
+	missed  []string                                // steps that were skipped because the window had ended
 	err     error                                   // once a step has failed, no further step starts
 	pollers sync.WaitGroup                          // goroutines that wait for elections and catch-ups
 

@@ -127,7 +127,7 @@ func (s *nodeStages) dropAbove(limit time.Duration) (dropped uint64) {
 }
 
 // findLeader returns the leader's ID and term, or zeros if there is none. If several nodes claim to
-// be the leader, the one with the highest term is.
+// be the leader, it picks the highest term.
 func findLeader(nodes map[uint64]*nodeStages) (leaderID, term uint64) {
 	for id, s := range nodes {
 		if s.isLeader && s.term >= term {
