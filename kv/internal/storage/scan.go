@@ -43,16 +43,17 @@ type messageFunc func(m *raftpb.Message, offset int64) error
 func scanRecords(file io.ReaderAt, seed uint32, end int64, visit messageFunc) (scanResult, error) {
 	result := scanResult{validSize: segmentHeaderSize}
 	in := newRangeReader(file, segmentHeaderSize, end)
+	var encoded [recordHeaderSize]byte // escapes to the heap, so all records share it
 	var payload []byte
 	for result.validSize < end {
 		offset := result.validSize
 		remaining := end - offset
 
-		var encoded [recordHeaderSize]byte
+		clear(encoded[:]) // the last header may be truncated
 		if _, err := io.ReadFull(in, encoded[:min(remaining, recordHeaderSize)]); err != nil {
 			return result, err
 		}
-		result.invalid = verifyRecordHeader(encoded, seed, offset, remaining)
+		result.invalid = verifyRecordHeader(&encoded, seed, offset, remaining)
 		if result.invalid != nil {
 			break
 		}
@@ -84,12 +85,12 @@ func scanRecords(file io.ReaderAt, seed uint32, end int64, visit messageFunc) (s
 
 // verifyRecordHeader returns nil if the record header at offset is valid and the whole record fits
 // into the remaining bytes of the segment.
-func verifyRecordHeader(encoded [recordHeaderSize]byte, seed uint32, offset, remaining int64) *invalidRecord {
+func verifyRecordHeader(encoded *[recordHeaderSize]byte, seed uint32, offset, remaining int64) *invalidRecord {
 	header := decodeRecordHeader(encoded[:])
 	size := int64(paddedSize(int(header.length)))
 	available := remaining - recordHeaderSize
 	switch {
-	case encoded == [recordHeaderSize]byte{}:
+	case *encoded == [recordHeaderSize]byte{}:
 		return &invalidRecord{reason: "record header is all zeros", isZeroed: true}
 	case available < 0:
 		return &invalidRecord{reason: fmt.Sprintf("record header is truncated after %d bytes", remaining)}
