@@ -5,7 +5,7 @@ lint:
   use:
     - STANDARD
   except:
-    # Put and Delete answer alike on purpose; the transport carries one Frame on two RPCs.
+    # The transport deliberately uses Frame in two RPCs, and names messages after their content.
     - RPC_REQUEST_RESPONSE_UNIQUE
     - RPC_REQUEST_STANDARD_NAME
     - RPC_RESPONSE_STANDARD_NAME

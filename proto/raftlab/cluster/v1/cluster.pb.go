@@ -774,14 +774,14 @@ type StatusResponse struct {
 	// State of the store.
 	Revision uint64 `protobuf:"varint,14,opt,name=revision,proto3" json:"revision,omitempty"`
 	Keys     uint64 `protobuf:"varint,15,opt,name=keys,proto3" json:"keys,omitempty"`
-	// SHA-256 of keys, values and their revisions; only if requested.
+	// SHA-256 of the keys, values, revisions and sessions. It is set only if requested.
 	StateHash []byte `protobuf:"bytes,16,opt,name=state_hash,json=stateHash,proto3" json:"state_hash,omitempty"`
 	// Progress of the other nodes. Only the leader knows it.
 	Progress []*PeerProgress `protobuf:"bytes,17,rep,name=progress,proto3" json:"progress,omitempty"`
 	// Messages exchanged with each peer.
 	Transport []*PeerTransport `protobuf:"bytes,18,rep,name=transport,proto3" json:"transport,omitempty"`
-	// Counters and gauges of this node by name, such as elected, proposals and
-	// reads. Times are in nanoseconds.
+	// Counters and gauges of this node by name, such as elections_won, proposals
+	// and reads. Times are in nanoseconds.
 	Counters map[string]uint64 `protobuf:"bytes,20,rep,name=counters,proto3" json:"counters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	Version  string            `protobuf:"bytes,21,opt,name=version,proto3" json:"version,omitempty"`
 	// Effective settings by name.

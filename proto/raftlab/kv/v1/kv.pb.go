@@ -50,7 +50,8 @@ const (
 	// A lease relies on bounded clock drift: all clock rates must be within 10% of each
 	// other. It is unsafe if the leader's clock stops, as in a suspended
 	// virtual machine. A stopped process or a long garbage collection does no
-	// harm. All nodes need the same tick and election-ticks.
+	// harm. If nodes differ in tick or election-ticks, the shortest election timeout
+	// determines the duration of the lease.
 	Consistency_CONSISTENCY_LEASE Consistency = 3
 )
 
@@ -370,9 +371,10 @@ func (x *OpenSessionResponse) GetLeader() *NotLeader {
 }
 
 type RenewSessionRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	SessionId     uint64                 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	Acknowledged  uint64                 `protobuf:"varint,2,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	SessionId uint64                 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
+	// The client no longer needs the responses to writes before this sequence number.
+	Acknowledged  uint64 `protobuf:"varint,2,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -869,6 +871,8 @@ func (x *GetRequest) GetConsistency() Consistency {
 	return Consistency_CONSISTENCY_UNSPECIFIED
 }
 
+// GetResponse is the response to a read. See WriteResponse for the revisions and the
+// version; those of the key are zero if it does not exist.
 type GetResponse struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Revision       uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
@@ -878,7 +882,7 @@ type GetResponse struct {
 	ModRevision    uint64                 `protobuf:"varint,5,opt,name=mod_revision,json=modRevision,proto3" json:"mod_revision,omitempty"`
 	Found          bool                   `protobuf:"varint,6,opt,name=found,proto3" json:"found,omitempty"`
 	Value          []byte                 `protobuf:"bytes,7,opt,name=value,proto3" json:"value,omitempty"`
-	// Set if another node is the leader; see the comment of the KV service.
+	// Set for a lease read if another node is the leader; see the comment of the KV service.
 	Leader        *NotLeader `protobuf:"bytes,8,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
