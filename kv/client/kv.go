@@ -104,8 +104,8 @@ func (c *Client) Get(ctx context.Context, key []byte, mode ReadMode) (*kvv1.GetR
 // runs. If a page fails, for example because that node has gone away, it yields a nil item with the
 // error and stops. The items before the error are valid.
 //
-// Each loop over the iterator performs a new scan and reads req again, so req must not be modified
-// until the loop has started. The caller owns the items.
+// Each loop over the iterator performs a new scan. Unlike other methods, Scan thus retains req:
+// the iterator copies it at the start of each loop. The caller owns the items.
 func (c *Client) Scan(ctx context.Context, req *kvv1.ScanRequest, mode ReadMode) iter.Seq2[*kvv1.KeyValue, error] {
 	return func(yield func(*kvv1.KeyValue, error) bool) {
 		pageReq := proto.CloneOf(req)

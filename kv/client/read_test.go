@@ -16,13 +16,11 @@ import (
 func TestReadModeNames(t *testing.T) {
 	for _, name := range client.ReadModeNames() {
 		mode, err := client.ParseReadMode(name)
-		require.NoError(t, err, "%s", name)
-		require.Equal(t, name, mode.String(), "%s: %v", name, mode)
+		require.NoError(t, err, name)
+		require.Equal(t, name, mode.String())
 	}
 	_, err := client.ParseReadMode("dirty")
-	want := `read="dirty" is not one of linearizable, lease, follower, stale`
-	require.Error(t, err)
-	require.Equal(t, want, err.Error())
+	require.EqualError(t, err, `read="dirty" is not one of linearizable, lease, follower, stale`)
 }
 
 // Each read mode goes to the right nodes. The client starts at node 2 while node 1 is the leader,
@@ -46,7 +44,7 @@ func TestReadRouting(t *testing.T) {
 		}
 		for i, want := range tt.want {
 			got := cluster.Node(uint64(i + 1)).CallCount(clienttest.Get)
-			assert.Equal(t, want, got, "%s: node %d was asked %d times", tt.mode, i+1, got)
+			assert.Equal(t, want, got, "read=%s: reads at node %d", tt.mode, i+1)
 		}
 	}
 }
@@ -58,8 +56,8 @@ func TestRefreshFindsTheLeaderForReads(t *testing.T) {
 	require.NoError(t, c.Refresh(ctx))
 	_, err := c.Get(ctx, []byte("k"), linearizable)
 	require.NoError(t, err)
-	n := cluster.Node(1).CallCount(clienttest.Get)
-	assert.Equal(t, 1, n, "the leader was asked %d times", n)
+	assert.Equal(t, 1, cluster.Node(1).CallCount(clienttest.Get), "reads at the leader")
+
 	// A member learned by a refresh also gets its share of reads.
 	for range 3 {
 		_, err := c.Get(ctx, []byte("k"), stale)
@@ -127,7 +125,7 @@ func TestLoadBalancedReadsDoNotRerouteWrites(t *testing.T) {
 		_, err := c.Get(ctx, []byte("k"), stale)
 		require.NoError(t, err)
 	}
-	if _, err := c.Put(ctx, []byte("k"), nil); err != nil || cluster.Node(2).CallCount(clienttest.Put) != 0 {
-		t.Errorf("%v, node 2 got %d puts", err, cluster.Node(2).CallCount(clienttest.Put))
-	}
+	_, err := c.Put(ctx, []byte("k"), nil)
+	assert.NoError(t, err)
+	assert.Zero(t, cluster.Node(2).CallCount(clienttest.Put), "puts at the follower")
 }

@@ -155,7 +155,7 @@ func replacesVoters(m *kvv1.Membership, change *raftpb.ConfChangeV2) bool {
 	removesNode := slices.ContainsFunc(change.GetChanges(), func(s *raftpb.ConfChangeSingle) bool {
 		return s.GetType() == raftpb.ConfChangeRemoveNode
 	})
-	return isJoint(m) || !entersJoint && removesNode
+	return isJoint(m) || (!entersJoint && removesNode)
 }
 
 // nextMembership returns the membership that follows old. It takes the roles from Raft's new

@@ -298,7 +298,7 @@ func (c *core) Drain(done func()) { c.onDrained = done }
 
 // hasWorkInFlight reports whether any operation in flight may still succeed.
 func (c *core) hasWorkInFlight() bool {
-	changeInFlight := c.change != nil && c.change.isProposed() || c.applied < c.confIndex
+	changeInFlight := (c.change != nil && c.change.isProposed()) || c.applied < c.confIndex
 	readsInFlight := c.leader != raft.None && c.reads.hasPending()
 	return len(c.pending) > 0 || changeInFlight || readsInFlight
 }

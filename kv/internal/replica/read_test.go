@@ -39,7 +39,6 @@ func TestReadsWithHighLatency(t *testing.T) {
 		arriving := link[delay-1]
 		copy(link[1:], link[:])
 		link[0] = env.inFlight
-		env.inFlight = nil
 		for _, m := range arriving {
 			env.nodes[m.GetTo()-1].core.Step(m)
 		}

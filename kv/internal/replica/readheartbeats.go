@@ -31,7 +31,7 @@ type readHeartbeats struct {
 
 // hasQuorum reports whether the round whose heartbeats are held no longer needs them.
 func (h *readHeartbeats) hasQuorum() bool {
-	return h.ackedRound > h.heldRound || h.ackedRound == h.heldRound && len(h.responders) >= h.acksNeeded
+	return h.ackedRound > h.heldRound || (h.ackedRound == h.heldRound && len(h.responders) >= h.acksNeeded)
 }
 
 // readRoundOf returns the sequence number that Raft gave the ReadIndex round of a heartbeat or

@@ -136,7 +136,7 @@ func (u *user) runOperation(ctx context.Context, value string, mode client.ReadM
 	u.record(o, err)
 	switch {
 	case err != nil:
-	case o.kind == put || o.kind == swap && o.ok:
+	case o.kind == put || (o.kind == swap && o.ok):
 		u.lastSeen[o.key] = o.value
 	case o.kind != del && o.got != omitted:
 		u.lastSeen[o.key] = o.got
@@ -161,7 +161,7 @@ func (u *user) record(o operation, err error) {
 	if err == nil {
 		u.lastSuccess = max(u.lastSuccess, o.call)
 	}
-	if err == nil || o.kind != get && client.Applied(err) != kvv1.Applied_APPLIED_NO {
+	if err == nil || (o.kind != get && client.Applied(err) != kvv1.Applied_APPLIED_NO) {
 		s.history = append(s.history, o)
 	}
 }

@@ -153,7 +153,7 @@ func (s *simulation) readFinalState() {
 	_ = u.client.Close()
 }
 
-// waitAvailable isWaiting until every user has completed an operation that started after this call.
+// waitAvailable waits until every user has completed an operation that started after this call.
 func (s *simulation) waitAvailable(when string) {
 	from := s.now()
 	isWaiting := func(u *user) bool { return u.lastSuccess < from }
@@ -270,7 +270,7 @@ func (s *simulation) injectFault(m *machine) (fault string) {
 			Delay:     time.Duration(s.rng.Int64N(int64(200 * time.Millisecond))),
 			Bandwidth: int64(10_000 + s.rng.IntN(1_000_000)),
 		}
-		if s.settings["peer-transport"] != "" { // with unary RPCs, each message isWaiting for the previous response
+		if s.settings["peer-transport"] != "" { // with unary RPCs, each message waits for the previous response
 			slow.Delay /= 20
 		}
 		fault = fmt.Sprintf("has slow links: %+v", slow)
@@ -310,7 +310,7 @@ func (s *simulation) heal() {
 	}
 }
 
-// waitConverged isWaiting until all nodes are members of the same cluster, and their applied
+// waitConverged waits until all nodes are members of the same cluster, and their applied
 // indexes differ by at most maxLag.
 func (s *simulation) waitConverged(maxLag uint64) {
 	problem := ""

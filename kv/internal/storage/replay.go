@@ -14,7 +14,7 @@ type replayer struct {
 
 	// startsAfterRelease is true while the log begins where a released segment ended. A later record
 	// may then replace entries from that segment, which resets the log to a base whose term is
-	// unknown. That is safe, because the snapshot that allowed the release comes later in the log.
+	// unknown. That is safe, because the snapshot that allowed the release comes later in the WAL.
 	startsAfterRelease bool
 
 	// tail describes what follows the last valid record of the last segment.

@@ -57,8 +57,9 @@ func TestWALWaitsForSpace(t *testing.T) {
 				f.fs.SetCapacity(0)
 				_ = d.Close() // returns the same error
 				last, _ := open(t, f.opts).Log().LastIndex()
-				if last == 0 || freed && last != 4999 {
-					t.Errorf("the log ends at %d", last)
+				assert.NotZero(t, last, "last index after reopening")
+				if freed {
+					assert.EqualValues(t, 4999, last, "last index after reopening")
 				}
 			})
 		})
@@ -89,8 +90,8 @@ func TestLowSpaceRemovesSpares(t *testing.T) {
 	assert.Zero(t, countSpares())
 	// The reserve covers the last snapshot and everything written since it began.
 	_, reserve := d.Space()
-	require.True(t, reserve >= 16<<20+1000+80, "the reserve is %d bytes", reserve)
-	require.True(t, reserve <= 17<<20, "the reserve is %d bytes", reserve)
+	require.GreaterOrEqual(t, reserve, int64(16<<20+1000+80))
+	require.LessOrEqual(t, reserve, int64(17<<20))
 	f.fs.Kill()
 	d = open(t, f.opts)
 	requireLog(t, d, 8, 9, 1, 1, 8)
