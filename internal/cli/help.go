@@ -16,8 +16,9 @@ import (
 
 // Widths of help texts, in columns.
 const (
-	defaultHelpWidth = 100 // if the output is not a terminal
-	minHelpWidth     = 40
+	defaultHelpWidth  = 100 // if the output is not a terminal
+	minHelpWidth      = 40
+	minTwoColumnWidth = 72 // below it, descriptions go under their flags
 )
 
 // commonAnnotation is the key of the flag annotation that MarkCommonFlags sets.
@@ -77,12 +78,12 @@ func formatHelp(cmd *cobra.Command, width int) string {
 		}
 	})
 	if common.HasFlags() {
-		section("Common flags", common.FlagUsagesWrapped(width))
-		section("Other flags", others.FlagUsagesWrapped(width))
+		section("Common flags", formatFlags(&common, width))
+		section("Other flags", formatFlags(&others, width))
 	} else {
-		section("Flags", others.FlagUsagesWrapped(width))
+		section("Flags", formatFlags(&others, width))
 	}
-	section("Global flags", cmd.InheritedFlags().FlagUsagesWrapped(width))
+	section("Global flags", formatFlags(cmd.InheritedFlags(), width))
 
 	if cmd.HasAvailableSubCommands() {
 		hint := fmt.Sprintf(`Use "%s COMMAND --help" for more information about a command.`, cmd.CommandPath())
@@ -103,6 +104,48 @@ func formatCommands(cmd *cobra.Command, width int) string {
 	var b strings.Builder
 	for _, sub := range commands {
 		b.WriteString(wrapLine(fmt.Sprintf("  %-*s  ", nameWidth, sub.Name()), sub.Short, width))
+	}
+	return b.String()
+}
+
+// formatFlags lists flags with their descriptions. It doesn't use pflag's wrapping, where a single
+// long flag squeezes all descriptions into a narrow column. Instead, a flag that would take too
+// much of the width gets a line of its own.
+func formatFlags(flags *pflag.FlagSet, width int) string {
+	const (
+		gap       = "   " // what pflag puts between a lone flag and its description
+		minColumn = 10
+	)
+	type row struct{ name, description string }
+
+	var rows []row
+	column := minColumn
+	flags.VisitAll(func(flag *pflag.Flag) {
+		if flag.Hidden {
+			return
+		}
+		// Let pflag format the placeholder and the default value.
+		var single pflag.FlagSet
+		single.AddFlag(flag)
+		usage := single.FlagUsages()
+		indent := len(usage) - len(strings.TrimLeft(usage, " "))
+		name, description, _ := strings.Cut(usage[indent:], gap)
+		name = usage[:indent] + name
+
+		rows = append(rows, row{name: name, description: description})
+		if needed := len(name) + len(gap); needed <= width*2/5 && width >= minTwoColumnWidth {
+			column = max(column, needed)
+		}
+	})
+
+	var b strings.Builder
+	for _, r := range rows {
+		prefix := r.name
+		if len(prefix)+len(gap) > column {
+			b.WriteString(prefix + "\n")
+			prefix = ""
+		}
+		b.WriteString(wrapLine(fmt.Sprintf("%-*s", column, prefix), r.description, width))
 	}
 	return b.String()
 }
