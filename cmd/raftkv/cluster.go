@@ -16,8 +16,9 @@ import (
 
 func clusterCommand(opts *globalOptions) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "cluster",
-		Short: "Create, change and inspect a cluster",
+		Use:        "cluster",
+		SuggestFor: []string{"status", "init", "member"},
+		Short:      "Create, change and inspect a cluster",
 		Long: "Create, change and inspect a cluster. All of these commands are idempotent: repeating one succeeds " +
 			"and changes nothing.",
 		Example: `  raftkv cluster init
@@ -112,7 +113,7 @@ func parseIDs(flag string, list []string) ([]uint64, error) {
 	for _, s := range list {
 		id, err := strconv.ParseUint(strings.TrimSpace(s), 10, 64)
 		if err != nil || id == 0 {
-			return nil, cli.Usagef("%s %q: an ID must be a positive integer", flag, s)
+			return nil, cli.Usagef("%s=%q: an ID must be a positive integer", flag, s)
 		}
 		if slices.Contains(ids, id) {
 			return nil, cli.Usagef("%s: ID %d occurs twice", flag, id)

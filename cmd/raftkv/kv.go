@@ -76,11 +76,12 @@ func getCommand(opts *globalOptions) *cobra.Command {
 
 func delCommand(opts *globalOptions) *cobra.Command {
 	return &cobra.Command{
-		Use:     "del KEY",
-		Short:   "Delete a key",
-		Long:    "Delete a key. Deleting a key that does not exist succeeds.",
-		Example: `  raftkv del greeting`,
-		Args:    cobra.ExactArgs(1),
+		Use:        "del KEY",
+		SuggestFor: []string{"delete", "rm"},
+		Short:      "Delete a key",
+		Long:       "Delete a key. Deleting a key that does not exist succeeds.",
+		Example:    `  raftkv del greeting`,
+		Args:       cobra.ExactArgs(1),
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, args []string) error {
 			r, err := s.writer.Delete(ctx, []byte(args[0]))
 			if err != nil {

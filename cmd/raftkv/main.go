@@ -58,14 +58,14 @@ func (o *globalOptions) json() bool { return o.output == "json" }
 func (o *globalOptions) validate() error {
 	switch {
 	case o.timeout <= 0:
-		return cli.Usagef("timeout %s must be greater than 0", o.timeout)
+		return cli.Usagef("timeout=%s must be greater than 0", o.timeout)
 	case o.attemptTimeout < 0:
-		return cli.Usagef("attempt-timeout %s must not be negative", o.attemptTimeout)
+		return cli.Usagef("attempt-timeout=%s must not be negative", o.attemptTimeout)
 	case o.attemptTimeout >= o.timeout:
-		return cli.Usagef("attempt-timeout %s must be less than timeout %s", o.attemptTimeout, o.timeout)
+		return cli.Usagef("attempt-timeout=%s must be less than timeout=%s", o.attemptTimeout, o.timeout)
 	}
 	if o.level.UnmarshalText([]byte(o.logLevel)) != nil {
-		return cli.Usagef("log-level %q is not one of debug, info, warn, error", o.logLevel)
+		return cli.Usagef("log-level=%q is not one of debug, info, warn, error", o.logLevel)
 	}
 	return nil
 }

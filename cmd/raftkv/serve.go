@@ -57,7 +57,7 @@ func serveCommand(opts *globalOptions) *cobra.Command {
 func serve(cmd *cobra.Command, opts *globalOptions, config node.Config, exitWithStdin bool) error {
 	cli.IgnoreSIGPIPE()
 	if cmd.Flags().Changed("endpoints") {
-		return cli.Usagef("endpoints %s has no effect on serve: use --join to name the nodes of a cluster",
+		return cli.Usagef("endpoints=%s has no effect on serve: use --join to name the nodes of a cluster",
 			strings.Join(opts.endpoints, ","))
 	}
 	if err := config.ValidateExplicit(cmd.Flags().Changed); err != nil {

@@ -128,15 +128,7 @@ func runGroup(cmd *cobra.Command, args []string) error {
 // what was expected.
 func flagError(cmd *cobra.Command, err error) error {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
-		var names []string
-		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
-			if !flag.Hidden {
-				names = append(names, flag.Name)
-			}
-		})
-		if similar := Suggest(unknown.GetSpecifiedName(), names); similar != "" {
-			return Usagef("unknown flag --%s (did you mean --%s?)", unknown.GetSpecifiedName(), similar)
-		}
+		return unknownFlagError(cmd, unknown)
 	}
 	value, ok := errors.AsType[*pflag.InvalidValueError](err)
 	if !ok {
@@ -146,9 +138,31 @@ func flagError(cmd *cobra.Command, err error) error {
 		if strings.Contains(value.GetValue(), "@") { // don't echo the password in user:password@host
 			return Usagef("%s is not %s", value.GetFlag().Name, kind)
 		}
-		return Usagef("%s %q is not %s", value.GetFlag().Name, value.GetValue(), kind)
+		return Usagef("%s=%q is not %s", value.GetFlag().Name, value.GetValue(), kind)
 	}
 	return Usagef("%w", value.Unwrap()) // our own flag types already name the flag
+}
+
+// unknownFlagError suggests a similar flag, if cmd has one.
+func unknownFlagError(cmd *cobra.Command, unknown *pflag.NotExistError) error {
+	name := unknown.GetSpecifiedName()
+	typed := "--" + name
+	if shorthands := unknown.GetSpecifiedShortnames(); shorthands != "" {
+		// This is often a long flag with one dash, as Go's flag package accepts.
+		name, _, _ = strings.Cut(shorthands, "=")
+		typed = "-" + name
+	}
+
+	var names []string
+	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+		if !flag.Hidden {
+			names = append(names, flag.Name)
+		}
+	})
+	if similar := Suggest(name, names); similar != "" {
+		return Usagef("unknown flag %s (did you mean --%s?)", typed, similar)
+	}
+	return Usagef("unknown flag %s; see %s --help", typed, cmd.CommandPath())
 }
 
 // flagKinds describes the valid values of pflag's built-in types.
@@ -187,7 +201,7 @@ func FormatFlag(flags *pflag.FlagSet, format *string, name, short, usage string)
 	*format = "text"
 	flags.FuncP(name, short, usage+` (default "text")`, func(s string) error {
 		if s != "text" && s != "json" {
-			return fmt.Errorf("%s %q is not one of text, json", name, s)
+			return fmt.Errorf("%s=%q is not one of text, json", name, s)
 		}
 		*format = s
 		return nil

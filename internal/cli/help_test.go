@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/assert"
 )
 
@@ -50,6 +51,17 @@ func TestHelpWraps(t *testing.T) {
 	}
 }
 
+// A long flag doesn't narrow the descriptions of the others.
+func TestHelpWithLongFlag(t *testing.T) {
+	var flags pflag.FlagSet
+	flags.String("chunking", "", "one of `none|raft|reactive|fragment`")
+	flags.IntP("count", "n", 3, "number of trials")
+	assert.Equal(t, `      --chunking none|raft|reactive|fragment
+                    one of none|raft|reactive|fragment
+  -n, --count int   number of trials (default 3)
+`, formatFlags(&flags, 80))
+}
+
 func TestHelpSections(t *testing.T) {
 	code, stdout, _ := runTestRoot(t, "run", "--help")
 	assert.Equal(t, ExitOK, code)
@@ -64,7 +76,9 @@ func TestUnknownFlag(t *testing.T) {
 		"--repetitons=3": "lab: unknown flag --repetitons (did you mean --repetitions?)\n",
 		"--max-message":  "lab: unknown flag --max-message (did you mean --max-message-size?)\n",
 		"--ouptut":       "lab: unknown flag --ouptut (did you mean --output?)\n",
-		"--zebra":        "lab: unknown flag: --zebra; see lab run --help\n",
+		"--zebra":        "lab: unknown flag --zebra; see lab run --help\n",
+		"-repetitions=3": "lab: unknown flag -repetitions (did you mean --repetitions?)\n",
+		"-x":             "lab: unknown flag -x; see lab run --help\n",
 	} {
 		code, _, stderr := runTestRoot(t, "run", flag)
 		assert.Equal(t, ExitUsage, code, flag)
