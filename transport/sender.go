@@ -109,7 +109,7 @@ func (s *streamSender) send(f *frame) error {
 	s.lastSent.Store(f.Sequence)
 
 	err := s.stream.SendMsg(s.conn.grpcMessage(f))
-	if err != nil && errors.Is(err, io.EOF) {
+	if errors.Is(err, io.EOF) {
 		// The stream has failed, and gRPC reports the cause only to the receiving side.
 		<-s.stopped
 		return s.failure

@@ -60,13 +60,14 @@ func TestCertificates(t *testing.T) {
 	}
 	usual := "[localhost] [127.0.0.1 ::1]"
 	want := map[string]string{
-		"node1.crt": "[db.example.org localhost] [127.0.0.1 ::1]", "node2.crt": "[db.example.org localhost] [127.0.0.1 ::1]",
+		"node1.crt": "[db.example.org localhost] [127.0.0.1 ::1]",
+		"node2.crt": "[db.example.org localhost] [127.0.0.1 ::1]",
 		"nodes.crt": "[db.example.org localhost] [10.0.0.4 127.0.0.1 ::1]",
 		"node3.crt": usual,
 		"node4.crt": "[localhost] [10.0.0.4 127.0.0.1 ::1]",
 	}
-	assert.True(t, maps.Equal(hosts, want), "renewed certificates are of %v, want %v", hosts, want)
-	assert.Equal(t, len(hosts), len(ends), "%d certificates end at %d times", len(hosts), len(ends))
+	assert.True(t, maps.Equal(hosts, want), "renewed certificates have the hosts %v, want %v", hosts, want)
+	assert.Equal(t, len(hosts), len(ends), "each certificate must have a different expiry time")
 	require.NoError(t, os.Remove(filepath.Join(dir, "ca.key")))
 	got := raftkv(t.Context(), "", "certs", dir)
 	require.EqualValues(t, exitFailure, got.code, "without the CA's key: %+v", got)
@@ -88,7 +89,7 @@ func TestCertificatesExpiringSoon(t *testing.T) {
 }
 
 // Commands explain the failure when only one side uses TLS or a certificate is missing.
-func TestTLSOfCommands(t *testing.T) {
+func TestTLSErrors(t *testing.T) {
 	dir := t.TempDir()
 	got := raftkv(t.Context(), "", "certs", dir, "--nodes", "1")
 	require.EqualValues(t, exitOK, got.code, got.stderr)
@@ -104,12 +105,12 @@ func TestTLSOfCommands(t *testing.T) {
 		want                    string
 	}{
 		{
-			"plain text to TLS", "put k v", secure,
+			"plaintext to TLS", "put k v", secure,
 			[]string{"", "", ""},
 			exitFailure,
 			"if it uses TLS, set --tls-cert, --tls-key and --tls-ca",
 		},
-		{"TLS to plain text", "put k v", plain, as("client"), exitFailure, "the node does not use TLS"},
+		{"TLS to plaintext", "put k v", plain, as("client"), exitFailure, "the node does not use TLS"},
 		{
 			"no certificate", "put k v", secure,
 			[]string{"", "", file("ca.crt")},

@@ -91,7 +91,7 @@ func TestClientCommands(t *testing.T) {
 		got := raftkv(t.Context(), step.stdin, step.args...)
 		got.stdout = regexp.MustCompile(`index \d+\n`).ReplaceAllString(got.stdout, "index N\n")
 		got.stdout = regexp.MustCompile(`cluster [0-9a-f]{16}`).ReplaceAllString(got.stdout, "cluster ID")
-		assert.Equal(t, step.want, got, "raftkv %q\n got %#v\nwant %#v", step.args, got, step.want)
+		assert.Equal(t, step.want, got, "raftkv %q", step.args)
 	}
 }
 
@@ -123,7 +123,7 @@ func TestClientCommandsJSON(t *testing.T) {
 
 // Invalid usage is reported on one line that names the cause.
 func TestClientUsage(t *testing.T) {
-	for command, says := range map[string]string{
+	for command, wantErr := range map[string]string{
 		"put k":                       "accepts 2 arg(s), received 1; usage: raftkv put KEY VALUE",
 		"get k --attempt-timeout -1s": "attempt-timeout=-1s must not be negative",
 		"get k --attempt-timeout 10s": "attempt-timeout=10s must be less than timeout=10s",
@@ -148,7 +148,7 @@ func TestClientUsage(t *testing.T) {
 	} {
 		got := raftkv(t.Context(), "", strings.Fields(command)...)
 		assert.EqualValues(t, exitUsage, got.code, command)
-		assert.Contains(t, got.stderr, says, command)
+		assert.Contains(t, got.stderr, wantErr, command)
 		assert.Equal(t, 1, strings.Count(got.stderr, "\n"), got.stderr)
 		assert.Empty(t, got.stdout, command)
 	}
@@ -162,11 +162,11 @@ func TestClientExitCodes(t *testing.T) {
 	}
 	hang := clienttest.Step{Delay: time.Minute}
 	for name, tc := range map[string]struct {
-		method string
-		step   clienttest.Step
-		args   string
-		code   int
-		says   string
+		method  string
+		step    clienttest.Step
+		args    string
+		code    int
+		wantErr string
 	}{
 		"invalid": {
 			clienttest.Put, reject(codes.InvalidArgument, "key is empty"), "put '' v", exitUsage, "key is empty",
@@ -216,7 +216,7 @@ func TestClientExitCodes(t *testing.T) {
 		"nothing to load": {
 			"", clienttest.Step{}, "load " + os.DevNull, exitFailure, "trailer with the number of keys is missing",
 		},
-		"once timed out": {clienttest.Put, hang, "put k v --exactly-once --timeout 3s", exitUnknown, "outcome unknown"},
+		"retries timed out": {clienttest.Put, hang, "put k v --exactly-once --timeout 3s", exitUnknown, "outcome unknown"},
 		"no session": {
 			clienttest.OpenSession, hang, "put k v --exactly-once --timeout 100ms", exitFailure, "OpenSession: DeadlineExceeded",
 		},
@@ -229,8 +229,8 @@ func TestClientExitCodes(t *testing.T) {
 			}
 			args := strings.Split(strings.ReplaceAll(tc.args, "''", ""), " ") // '' is an empty argument
 			got := raftkv(t.Context(), "", args...)
-			assert.Equal(t, tc.code, got.code, "exit %d, want %d; stderr %q", got.code, tc.code, got.stderr)
-			assert.Contains(t, got.stderr, tc.says, "stderr %q does not say %q", got.stderr, tc.says)
+			assert.Equal(t, tc.code, got.code, "stderr: %q", got.stderr)
+			assert.Contains(t, got.stderr, tc.wantErr)
 			if lines := strings.Count(got.stderr, "\n"); tc.code != exitOK && lines != 1 {
 				t.Errorf("%d lines on stderr: %q", lines, got.stderr)
 			}
@@ -292,7 +292,7 @@ func TestExactlyOnceOutlastsARestart(t *testing.T) {
 func TestAttemptTimeout(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for _, c := range []struct {
-		silent string // silent method
+		method string // the RPC that hangs
 		args   []string
 	}{
 		{clienttest.Get, []string{"get", "k"}},
@@ -303,7 +303,7 @@ func TestAttemptTimeout(t *testing.T) {
 	} {
 		cluster := clienttest.Start(t, 2)
 		require.Equal(t, exitOK, raftkv(t.Context(), "", "put", "k", "v", "--endpoints", cluster.Node(1).Address).code)
-		cluster.Node(1).Script(c.silent, clienttest.Step{Delay: time.Minute, Before: func() { cluster.SetLeader(2) }})
+		cluster.Node(1).Script(c.method, clienttest.Step{Delay: time.Minute, Before: func() { cluster.SetLeader(2) }})
 		got := raftkv(t.Context(), "",
 			append(c.args, "--attempt-timeout", "500ms", "--endpoints", strings.Join(cluster.Addresses(), ","))...)
 		assert.EqualValues(t, exitOK, got.code, "%q: %+v", c.args, got)
@@ -319,14 +319,14 @@ func TestInterrupted(t *testing.T) {
 }
 
 // A command can be interrupted while it is blocked on a terminal or pipe.
-func TestInputEndsWithTheCommand(t *testing.T) {
+func TestTimeoutWhileReadingStdin(t *testing.T) {
 	endpoint := clienttest.Start(t, 1).Node(1).Address
 	for _, command := range []string{"put k -", "cas k --expect-absent -", "load -"} {
-		silent, typist := io.Pipe()
+		stdin, stdinWriter := io.Pipe()
 		code := make(chan int, 1)
 		go func() {
 			args := append(strings.Fields(command), "--endpoints", endpoint, "--timeout", "100ms")
-			code <- run(t.Context(), args, silent, io.Discard, io.Discard)
+			code <- run(t.Context(), args, stdin, io.Discard, io.Discard)
 		}()
 		select {
 		case got := <-code:
@@ -334,7 +334,7 @@ func TestInputEndsWithTheCommand(t *testing.T) {
 		case <-time.After(time.Minute):
 			t.Fatalf("%s goes on", command)
 		}
-		_ = typist.Close()
+		_ = stdinWriter.Close()
 	}
 }
 
@@ -383,12 +383,12 @@ func TestScanAndLoad(t *testing.T) {
 	assert.Equal(t, outcome{exitOK, "keys loaded: 9\n", ""}, raftkv(t.Context(), saved, "load", "-", "--endpoints", fresh))
 	for key, value := range items {
 		got := raftkv(t.Context(), "", "get", key, "--endpoints", fresh)
-		assert.Equal(t, (outcome{exitOK, value, ""}), got, "%q has %+v", key, got)
+		assert.Equal(t, outcome{exitOK, value, ""}, got, "key %q", key)
 	}
 	loadParts(t, strings.SplitAfter(strings.TrimSuffix(saved, "\n"), "\n"))
 }
 
-// A load that takes too long names the setting to raise.
+// When load times out, the error names the flag to raise.
 func TestLoadTimeout(t *testing.T) {
 	in, held := io.Pipe()
 	defer held.Close() //nolint:errcheck // nothing was written
@@ -406,7 +406,7 @@ func loadParts(t *testing.T, lines []string) {
 	last := len(lines) - 1
 	for _, c := range []struct {
 		name, text string
-		keys       int // in the part, or all if nothing is wrong
+		keys       int // the number of complete keys in text
 		problem    string
 	}{
 		{"whole", whole, 9, ""},
@@ -445,7 +445,7 @@ func loadParts(t *testing.T, lines []string) {
 			}
 			left := raftkv(t.Context(), "", "scan", "", "--endpoints", fresh).stdout
 			if source == "file" && problem != "" && left != scanTrailer(0, crc32.NewIEEE()) {
-				t.Errorf("%s: a file that is not whole left %.200s", c.name, left)
+				t.Errorf("%s: an incomplete file must load nothing, but the cluster has %.200s", c.name, left)
 			}
 		}
 	}
@@ -459,9 +459,9 @@ func FuzzQuoting(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string) {
 		word := quoteIfNeeded([]byte(s))
 		got, err := unquoteIfNeeded(word)
-		require.NoError(t, err, "%q printed %s, which became %q", s, word, got)
-		require.Equal(t, s, string(got), "%q printed %s, which became %q", s, word, got)
-		require.False(t, strings.ContainsAny(word, "\t\n"), "%q printed %s, which became %q, %v", s, word, got, err)
+		require.NoError(t, err, "%q was printed as %s", s, word)
+		require.Equal(t, s, string(got), "printed as %s", word)
+		require.False(t, strings.ContainsAny(word, "\t\n"), "%q contains a separator", word)
 	})
 }
 
@@ -538,7 +538,7 @@ func TestStatusTriesEachEndpoint(t *testing.T) {
 	require.Equal(t, 1, cluster.Node(2).CallCount(clienttest.Status), "%+v", got)
 }
 
-// status names the problems of all members, whichever it asks first.
+// status reports the problems of all members, whichever one it queries first.
 func TestStatusAsksAllMembers(t *testing.T) {
 	cluster := clienttest.Start(t, 3)
 	cluster.Node(2).Problem = "its disk is gone"
@@ -546,7 +546,8 @@ func TestStatusAsksAllMembers(t *testing.T) {
 	require.Contains(t, got.stdout, "! node 2: its disk is gone\n", "%+v", got)
 }
 
-// Behind forwarded ports, commands work although the addresses that the nodes advertise are out of reach.
+// Commands work through forwarded ports, even though the nodes' advertised addresses are
+// unreachable.
 func TestForwardedPorts(t *testing.T) {
 	cluster := clienttest.Start(t, 3)
 	ports := cluster.Addresses()

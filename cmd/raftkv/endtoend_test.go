@@ -25,48 +25,50 @@ func TestEndToEnd(t *testing.T) {
 		require.Equal(t, code, got.code, "%q: %+v", args, got)
 		return got.stdout
 	}
-	says := func(got, want string) {
+	assertContains := func(got, want string) {
 		t.Helper()
-		assert.Contains(t, got, want, "printed %q, want %q in it", got, want)
+		assert.Contains(t, got, want)
 	}
 
 	// Before init there is no leader, so a write is rejected and certainly not applied.
 	do(exitFailure, addr[1], "put", "greeting", "early", "--timeout", "300ms")
-	says(do(exitOK, addr[1], "cluster", "init"), "created")
-	says(do(exitOK, addr[1], "cluster", "init"), "nothing changed")
+	assertContains(do(exitOK, addr[1], "cluster", "init"), "created")
+	assertContains(do(exitOK, addr[1], "cluster", "init"), "nothing changed")
 	do(exitFailure, addr[2]+","+addr[1], "cluster", "init") // a second cluster
 	for id := 2; id <= 3; id++ {
 		for range 2 { // the second call changes nothing
-			says(do(exitOK, addr[1], "cluster", "add-learner", "--id", fmt.Sprint(id), "--addr", addr[id]), "learners ")
+			members := do(exitOK, addr[1], "cluster", "add-learner", "--id", fmt.Sprint(id), "--addr", addr[id])
+			assertContains(members, "learners ")
 		}
 	}
 	for range 2 {
-		says(do(exitOK, addr[1], "cluster", "change-membership", "--voters", "1,2,3"), "voters 1,2,3; learners none")
+		members := do(exitOK, addr[1], "cluster", "change-membership", "--voters", "1,2,3")
+		assertContains(members, "voters 1,2,3; learners none")
 	}
 
 	// The client finds the leader through a follower.
-	says(do(exitOK, addr[2], "put", "greeting", "hello"), "version 1,")
+	assertContains(do(exitOK, addr[2], "put", "greeting", "hello"), "version 1,")
 	for id := 1; id <= 3; id++ {
 		assert.Equal(t, "hello", do(exitOK, addr[id], "get", "greeting"), "node %d", id)
 	}
 	do(exitNoKey, addr[3], "get", "nothing")
 	do(exitUsage, addr[3], "put", "", "an empty key")
 	got := do(exitMismatch, all, "cas", "greeting", "--expect", "bye", "x")
-	assert.Equal(t, "hello", got, "cas printed %q", got)
+	assert.Equal(t, "hello", got, "output of cas")
 	do(exitOK, all, "cas", "greeting", "--expect", "hello", "hello again")
 	do(exitOK, all, "put", "from-stdin", "-")
-	says(do(exitOK, addr[2], "scan", ""), "from-stdin\t1\ngreeting\thello again\n# keys: 2")
-	says(do(exitOK, all, "del", "from-stdin"), "deleted")
+	assertContains(do(exitOK, addr[2], "scan", ""), "from-stdin\t1\ngreeting\thello again\n# keys: 2")
+	assertContains(do(exitOK, all, "del", "from-stdin"), "deleted")
 
-	says(do(exitOK, all, "cluster", "transfer-leadership", "--to", "2"), "node 2 is the leader in term ")
-	says(do(exitOK, addr[1], "put", "after", "1"), "version 1,")
+	assertContains(do(exitOK, all, "cluster", "transfer-leadership", "--to", "2"), "node 2 is the leader in term ")
+	assertContains(do(exitOK, addr[1], "put", "after", "1"), "version 1,")
 	for _, a := range addr[1:] {
-		says(do(exitOK, a, "cluster", "status"), "  0 entries behind")
+		assertContains(do(exitOK, a, "cluster", "status"), "  0 entries behind")
 	}
 
-	says(do(exitOK, all, "cluster", "remove-node", "--id", "3"), "node 3 removed: voters 1,2;")
+	assertContains(do(exitOK, all, "cluster", "remove-node", "--id", "3"), "node 3 removed: voters 1,2;")
 	assert.Equal(t, exitRemoved, last.wait(t))
 	assert.Contains(t, last.stderr.String(), "node 3 was removed from the cluster")
-	says(do(exitOK, addr[1], "put", "after", "2"), "version 2,")
+	assertContains(do(exitOK, addr[1], "put", "after", "2"), "version 2,")
 	do(exitFailure, all, "cluster", "change-membership", "--voters", "9")
 }

@@ -19,7 +19,7 @@ import (
 func TestServeHelp(t *testing.T) {
 	var out strings.Builder
 	code := run(t.Context(), []string{"serve", "--help"}, os.Stdin, &out, io.Discard)
-	require.EqualValues(t, exitOK, code, "exit %d", code)
+	require.EqualValues(t, exitOK, code)
 	c := node.DefaultConfig()
 	for _, k := range setting.List(&c) {
 		n := strings.Count(out.String(), "\n      --"+k.Name+" ")
@@ -28,7 +28,7 @@ func TestServeHelp(t *testing.T) {
 	first, _, _ := strings.Cut(out.String(), "\nOther flags:")
 	n := strings.Count(first, "\n      --")
 	require.Equal(t, 10, n, "the first group has %d flags:\n%s", n, first)
-	require.Contains(t, first, "--data-dir", "the first group has %d flags:\n%s", n, first)
+	require.Contains(t, first, "--data-dir")
 }
 
 // Every command has an example, and every example is a valid command line.

@@ -23,7 +23,7 @@ import (
 	"raftlab/kv/client"
 )
 
-// serving is a `raftkv serve` in this process.
+// serving is a "raftkv serve" command that runs in this process.
 type serving struct {
 	ready  process.Ready
 	stdin  *io.PipeWriter
@@ -65,7 +65,7 @@ func (s *serving) wait(t *testing.T) int {
 		s.code <- code
 		return code
 	case <-time.After(20 * time.Second):
-		t.Fatal("serve does not end")
+		t.Fatal("serve did not exit")
 		return 0
 	}
 }
@@ -102,15 +102,15 @@ func TestServeExitsWithStdin(t *testing.T) {
 }
 
 // A node keeps running, and shuts down gracefully, even if its log is not being read.
-func TestServeOutlivesReaderOfLog(t *testing.T) {
+func TestServeWithUnreadLog(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		lose func(t *testing.T, reader, writer *os.File)
 	}{
-		{"gone", func(t *testing.T, reader, _ *os.File) {
+		{"closed", func(t *testing.T, reader, _ *os.File) {
 			require.NoError(t, reader.Close())
 		}},
-		{"stands still", func(t *testing.T, _, writer *os.File) {
+		{"blocked", func(t *testing.T, _, writer *os.File) {
 			fd := int(writer.Fd())
 			require.NoError(t, syscall.SetNonblock(fd, true))
 			for err := error(nil); err == nil; { // fill the pipe
@@ -142,21 +142,21 @@ func TestServeOutlivesReaderOfLog(t *testing.T) {
 			}
 			assert.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
 			err = cmd.Wait()
-			assert.NoError(t, err, "the node ended with %v", err)
+			assert.NoError(t, err, "exit status of the node")
 		})
 	}
 }
 
-// Idle connections use up the file descriptors for clients. The node can still save
-// snapshots. It accepts new clients when the idle connections have timed out.
+// When idle connections exhaust the file descriptors for clients, the node can still save
+// snapshots. It accepts new clients again once the idle connections have timed out.
 func TestIdleClientsLeaveDescriptors(t *testing.T) {
 	testutil.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel() // kills the process
 	dir := t.TempDir()
 	cmd := exec.CommandContext(ctx, "sh", "-c", `ulimit -n 256; exec "$0" "$@"`, os.Args[0],
-		"serve", "--id", "1", "--addr", "127.0.0.1:0", "--storage", "wal", "--data-dir", dir, "--snapshot-threshold-size",
-		"1")
+		"serve", "--id", "1", "--addr", "127.0.0.1:0", "--storage", "wal", "--data-dir", dir,
+		"--snapshot-threshold-size", "1")
 	cmd.Env = append(os.Environ(), asProgram+"=1")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -201,16 +201,17 @@ func TestIdleClientsLeaveDescriptors(t *testing.T) {
 	assert.Contains(t, stderr.String(), "rejected connections")
 }
 
-func TestServeNeedsNoReaderOfReadyLine(t *testing.T) {
+func TestServeWithClosedStdout(t *testing.T) {
 	reader, stdout := io.Pipe()
 	_ = reader.Close() // never fails
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
 	code := run(ctx, []string{"serve", "--id", "1", "--addr", "127.0.0.1:0"}, os.Stdin, stdout, io.Discard)
-	assert.EqualValues(t, exitOK, code, "exit code %d", code)
+	assert.EqualValues(t, exitOK, code)
 }
 
-// Invalid starts (kv/node tests all settings) have the right exit code and one line with the reason.
+// An invalid command line produces the right exit code and a one-line error. Package kv/node tests
+// the validation of each setting.
 func TestServeRejectsInvalidFlags(t *testing.T) {
 	taken := testutil.Listen(t)
 	for _, test := range []struct {
@@ -276,9 +277,9 @@ func TestVersion(t *testing.T) {
 func TestReady(t *testing.T) {
 	waiting := startServe(t, "--join", "127.0.0.1:1")
 	plain := startServe(t)
-	command := func(of *serving, timeout string, words ...string) outcome {
+	command := func(s *serving, timeout string, words ...string) outcome {
 		return raftkv(t.Context(), "",
-			append([]string{"cluster", "--endpoints", of.ready.Addr, "--timeout", timeout}, words...)...)
+			append([]string{"cluster", "--endpoints", s.ready.Addr, "--timeout", timeout}, words...)...)
 	}
 	for command(waiting, "1m", "ready").code != exitOK {
 		time.Sleep(10 * time.Millisecond) // until it has asked the other node

@@ -69,7 +69,7 @@ func TestWatchSurvivesOutages(t *testing.T) {
 		_ = stdout.Close()
 	}()
 	lines := bufio.NewScanner(out)
-	says := func(want string) {
+	expectLine := func(want string) {
 		t.Helper()
 		for lines.Scan() {
 			if strings.Contains(lines.Text(), want) {
@@ -78,14 +78,14 @@ func TestWatchSurvivesOutages(t *testing.T) {
 		}
 		t.Fatalf("the watch ended without printing %q", want)
 	}
-	says("node 1 is the leader")
+	expectLine("node 1 is the leader")
 	cluster.SetLeader(2)
 	cluster.Node(1).Stop()
-	says("node 2 is the leader")
+	expectLine("node 2 is the leader")
 	cluster.Node(2).Stop()
-	says("no node responds")
+	expectLine("no node responds")
 	cluster.Node(2).Restart()
-	says("node 2 is the leader")
+	expectLine("node 2 is the leader")
 	interrupt()
 	_, _ = io.Copy(io.Discard, out)
 	require.Equal(t, exitOK, <-code)

@@ -113,7 +113,7 @@ func formatCommands(cmd *cobra.Command, width int) string {
 // much of the width gets a line of its own.
 func formatFlags(flags *pflag.FlagSet, width int) string {
 	const (
-		gap       = "   " // what pflag puts between a lone flag and its description
+		gap       = "   " // what pflag puts between the longest flag and its description
 		minColumn = 10
 	)
 	type row struct{ name, description string }

@@ -56,7 +56,7 @@ func startChild(t *testing.T, before string) *child {
 
 func (c *child) expect(t *testing.T, line string) {
 	t.Helper()
-	require.True(t, c.lines.Scan(), "the program ended before it printed %q", line)
+	require.True(t, c.lines.Scan(), "the program exited before it printed %q", line)
 	require.Equal(t, line, c.lines.Text())
 }
 
@@ -93,13 +93,13 @@ func TestSecondSignal(t *testing.T) {
 	c := startChild(t, "true")
 	require.NoError(t, c.Process.Signal(syscall.SIGHUP))
 	c.expect(t, "cleaning up")
-	ended := make(chan error)
-	go func() { ended <- c.Wait() }()
+	exited := make(chan error)
+	go func() { exited <- c.Wait() }()
 	for {
 		_ = c.Process.Signal(syscall.SIGHUP)
 		_ = c.Process.Signal(syscall.SIGTERM)
 		select {
-		case err := <-ended:
+		case err := <-exited:
 			assert.EqualError(t, err, "signal: terminated")
 			return
 		case <-time.After(100 * time.Millisecond):
@@ -113,5 +113,5 @@ func TestNohup(t *testing.T) {
 	require.NoError(t, c.Process.Signal(syscall.SIGQUIT))
 	c.expect(t, "cleaning up")
 	assert.Equal(t, ExitInterrupted, c.exitCode())
-	assert.Contains(t, c.stderr.String(), "goroutine 1 [", "SIGQUIT was not the first signal that counted")
+	assert.Contains(t, c.stderr.String(), "goroutine 1 [", "SIGQUIT must count as the first signal")
 }

@@ -102,13 +102,8 @@ func TestServers(t *testing.T) {
 						}
 						read, err := kv.Get(t.Context(), &kvv1.GetRequest{Key: value})
 						assert.NoError(t, err)
-						assert.True(
-							t,
-							bytes.Equal(value, read.GetValue()),
-							"a response of %d bytes, not %d",
-							len(read.GetValue()),
-							len(value),
-						)
+						assert.True(t, bytes.Equal(value, read.GetValue()),
+							"the response has %d bytes and differs from the %d bytes sent", len(read.GetValue()), len(value))
 						_, err = kv.Put(t.Context(), &kvv1.PutRequest{Key: []byte("fields"), Value: fmt.Append(nil, caller, "-", i)})
 						assert.NoError(t, err)
 					}
@@ -123,11 +118,8 @@ func TestServers(t *testing.T) {
 			if assert.Len(t, st.Details(), 1) {
 				assert.Equal(t, "there", st.Details()[0].(*kvv1.NotLeader).GetLeaderAddress())
 			}
-			assert.Equal(
-				t,
-				codes.Unimplemented,
-				status.Code(client.Invoke(t.Context(), "/other.Service/Method", &kvv1.PutRequest{}, &kvv1.WriteResponse{})),
-			)
+			unknownErr := client.Invoke(t.Context(), "/other.Service/Method", &kvv1.PutRequest{}, &kvv1.WriteResponse{})
+			assert.Equal(t, codes.Unimplemented, status.Code(unknownErr))
 
 			short, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 			defer cancel()
@@ -141,7 +133,7 @@ func TestServers(t *testing.T) {
 	}
 }
 
-// script is a server's side of one connection, frame by frame.
+// script is the server side of a connection, which a test drives frame by frame.
 type script struct {
 	*http2.Framer
 	conn   net.Conn
@@ -158,7 +150,7 @@ func (s *script) headers(pairs ...string) []byte {
 	return bytes.Clone(s.block.Bytes())
 }
 
-// next returns the id of the next complete request.
+// next returns the stream ID of the next complete request.
 func (s *script) next() uint32 {
 	for {
 		f, err := s.ReadFrame()
@@ -198,9 +190,8 @@ func serveScript(lis net.Listener, response func(s *script, id uint32)) *sync.Wa
 
 // trailers ends a response.
 func (s *script) trailers(id uint32, pairs ...string) {
-	_ = s.WriteHeaders(
-		http2.HeadersFrameParam{StreamID: id, EndHeaders: true, EndStream: true, BlockFragment: s.headers(pairs...)},
-	)
+	block := s.headers(pairs...)
+	_ = s.WriteHeaders(http2.HeadersFrameParam{StreamID: id, EndHeaders: true, EndStream: true, BlockFragment: block})
 }
 
 // The client handles frames that Go's servers never send. It makes one call, and a second one if
@@ -297,7 +288,7 @@ func TestFrames(t *testing.T) {
 }
 
 // A caller that is waiting for a stream or a response returns when its context is done.
-func TestWaitingEnds(t *testing.T) {
+func TestWaitingCallerHonorsContext(t *testing.T) {
 	lis := testutil.Listen(t)
 	var served sync.WaitGroup
 	served.Go(func() {
@@ -359,18 +350,15 @@ func TestRepeatedError(t *testing.T) {
 // power.
 func TestSilentServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		near, far := net.Pipe()
-		c := NewConn(near, "")
-		go io.Copy(io.Discard, far) //nolint:errcheck // ends with the connection
-		require.NoError(t, http2.NewFramer(far, far).WriteSettings())
+		clientEnd, serverEnd := net.Pipe()
+		c := NewConn(clientEnd, "")
+		go io.Copy(io.Discard, serverEnd) //nolint:errcheck // ends with the connection
+		require.NoError(t, http2.NewFramer(serverEnd, serverEnd).WriteSettings())
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		began := time.Now()
-		_, err := c.roundTrip(
-			ctx,
-			"/a/b",
-			&clientCall{message: make([]byte, messageHeaderSize), done: make(chan struct{}, 1)},
-		)
+		call := &clientCall{message: make([]byte, messageHeaderSize), done: make(chan struct{}, 1)}
+		_, err := c.roundTrip(ctx, "/a/b", call)
 		assert.Equal(t, codes.Unavailable, status.Code(err), "%v", err)
 		assert.LessOrEqual(t, time.Since(began), 3*keepaliveTime)
 		_ = c.Close()
@@ -379,35 +367,29 @@ func TestSilentServer(t *testing.T) {
 
 // When one caller waits for a stream and another for flow-control window, each resumes once its own
 // condition is met.
-func TestWaitingForDifferentThings(t *testing.T) {
+func TestWaitingForStreamAndWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		near, far := net.Pipe()
-		c := NewConn(near, "")
-		s := &script{Framer: http2.NewFramer(far, far)}
+		clientEnd, serverEnd := net.Pipe()
+		c := NewConn(clientEnd, "")
+		s := &script{Framer: http2.NewFramer(serverEnd, serverEnd)}
 		arrived := make(chan uint32, 9)
 		s.fields = hpack.NewEncoder(&s.block)
 		go func() {
-			_, _ = io.ReadFull(far, make([]byte, len(http2.ClientPreface)))
+			_, _ = io.ReadFull(serverEnd, make([]byte, len(http2.ClientPreface)))
 			for id := s.next(); id != 0; id = s.next() {
 				arrived <- id
 			}
 		}()
-		require.NoError(
-			t,
-			s.WriteSettings(
-				http2.Setting{ID: http2.SettingMaxConcurrentStreams, Val: 2},
-				http2.Setting{ID: http2.SettingInitialWindowSize, Val: 100},
-			),
-		)
+		require.NoError(t, s.WriteSettings(
+			http2.Setting{ID: http2.SettingMaxConcurrentStreams, Val: 2},
+			http2.Setting{ID: http2.SettingInitialWindowSize, Val: 100},
+		))
 		begin := func(size int) chan error {
 			synctest.Wait()
 			ended := make(chan error, 1)
 			go func() {
-				_, err := c.roundTrip(
-					t.Context(),
-					"/a/b",
-					&clientCall{message: make([]byte, messageHeaderSize+size), done: make(chan struct{}, 1)},
-				)
+				call := &clientCall{message: make([]byte, messageHeaderSize+size), done: make(chan struct{}, 1)}
+				_, err := c.roundTrip(t.Context(), "/a/b", call)
 				ended <- err
 			}()
 			return ended
@@ -421,7 +403,7 @@ func TestWaitingForDifferentThings(t *testing.T) {
 			s.ok(<-arrived)
 			require.NoError(t, <-ended)
 		}
-		assert.Zero(t, time.Since(began), "a ping to a silent server wakes all")
+		assert.Zero(t, time.Since(began), "callers must not wait for the keepalive ping to wake them")
 		require.NoError(t, c.Close())
 		require.Error(t, <-large)
 	})

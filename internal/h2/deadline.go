@@ -9,8 +9,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Nearly every call has a deadline, and nearly none reaches it. So a connection has a single timer, which is set for
-// the earliest deadline and is not stopped when that call ends. Under steady load it fires once per timeout.
+// Nearly every call has a deadline, and nearly none reaches it. So a connection has a single timer,
+// which is set for the earliest deadline and is not stopped when that call ends. Under steady load
+// it fires once per timeout.
 
 // expiryInterval is the minimum time between two scans for expired calls.
 const expiryInterval = time.Millisecond

@@ -23,7 +23,7 @@ import (
 func TestDeadlineBeforeTheCallBegins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &echo{}
-		p, c := alone(t, e)
+		p, c := connectWithoutGRPC(t, e)
 		p.ReadMetaHeaders = hpack.NewDecoder(maxTableSize, nil)
 		synctest.Wait()
 		addLoad := func(cost int) {
@@ -39,7 +39,7 @@ func TestDeadlineBeforeTheCallBegins(t *testing.T) {
 		assert.Equal(t, 200*time.Millisecond, time.Since(start))
 		addLoad(-maxInFlightBytes)
 		synctest.Wait()
-		assert.Zero(t, e.own.Load())
+		assert.Zero(t, e.fastPathCalls.Load())
 		require.NoError(t, p.Close())
 	})
 }
@@ -48,61 +48,61 @@ func TestDeadlineBeforeTheCallBegins(t *testing.T) {
 func TestCanceledBeforeTheCallBegins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &echo{}
-		p, _ := alone(t, e)
+		p, _ := connectWithoutGRPC(t, e)
 		frames := appendHeaders(nil, 1, false, p.header())
 		frames = appendFrameHeader(frames, http2.FrameData, http2.FlagDataEndStream, 1, messageHeaderSize)
 		frames = append(frames, make([]byte, messageHeaderSize)...)
 		_, err := p.Write(appendUint32Frame(frames, http2.FrameRSTStream, 1, uint32(http2.ErrCodeCancel)))
 		require.NoError(t, err)
 		synctest.Wait()
-		assert.Zero(t, e.own.Load())
+		assert.Zero(t, e.fastPathCalls.Load())
 		require.NoError(t, p.Close())
 	})
 }
 
 // Calls with an incomplete request message may use only a limited amount of memory.
-func TestIncompleteCallsHaveABudget(t *testing.T) {
+func TestIncompleteCallsMemoryLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, c := alone(t, &echo{})
+		p, c := connectWithoutGRPC(t, &echo{})
 		go io.Copy(io.Discard, p.Conn) //nolint:errcheck // ends with the connection
 		const size = 16_000
 		part := append([]byte{0, 0, 0, size >> 8, size & 0xff}, make([]byte, size-1)...)
-		mask := 0
+		peakBytes := 0
 		for id := uint32(1); id < 4*maxWaitingBytes/size; id += 2 {
 			_, err := p.Write(appendHeaders(nil, id, false, p.header()))
 			require.NoError(t, err)
 			require.NoError(t, p.WriteData(id, false, part))
 			synctest.Wait()
-			mask = max(mask, len(c.waiting)*size)
+			peakBytes = max(peakBytes, len(c.waiting)*size)
 		}
-		assert.InEpsilon(t, maxWaitingBytes*0.95, mask, 0.05, "bytes")
+		assert.InEpsilon(t, maxWaitingBytes*0.95, peakBytes, 0.05, "bytes")
 		require.NoError(t, p.Close())
 	})
 }
 
-// hidden hides the socket of a connection, as TLS does.
-type hidden struct{ net.Conn }
+// opaqueConn hides the socket of a connection, as TLS does.
+type opaqueConn struct{ net.Conn }
 
 // If the server stops reading, like a paused process, callers return at their deadline rather than
 // when the connection fails.
 func TestDeadlineWhileWriting(t *testing.T) {
 	for name, wrap := range map[string]func(net.Conn) net.Conn{
 		"socket":    func(c net.Conn) net.Conn { return c },
-		"no socket": func(c net.Conn) net.Conn { return hidden{c} },
+		"no socket": func(c net.Conn) net.Conn { return opaqueConn{c} },
 	} {
 		for _, size := range []int{maxFrameSize / 2, 4 << 20} {
 			t.Run(name, func(t *testing.T) {
 				lis := testutil.Listen(t)
-				near := testutil.Connect(t, lis.Addr().String())
-				require.NoError(t, near.(*net.TCPConn).SetWriteBuffer(4096))
-				far, err := lis.Accept()
+				clientEnd := testutil.Connect(t, lis.Addr().String())
+				require.NoError(t, clientEnd.(*net.TCPConn).SetWriteBuffer(4096))
+				serverEnd, err := lis.Accept()
 				require.NoError(t, err)
-				defer far.Close() //nolint:errcheck // the test is over
-				require.NoError(t, far.(*net.TCPConn).SetReadBuffer(4096))
-				server := http2.NewFramer(far, nil)
+				defer serverEnd.Close() //nolint:errcheck // the test is over
+				require.NoError(t, serverEnd.(*net.TCPConn).SetReadBuffer(4096))
+				server := http2.NewFramer(serverEnd, nil)
 				require.NoError(t, server.WriteWindowUpdate(0, 1<<30))
 				require.NoError(t, server.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 8 << 20}))
-				client := &Client{conn: NewConn(wrap(near), "x")}
+				client := &Client{conn: NewConn(wrap(clientEnd), "x")}
 				defer client.Close() //nolint:errcheck // always nil
 				testutil.Eventually(t, "the settings have arrived", func() bool { return client.conn.Available() > 0 })
 				request := wrapperspb.Bytes(make([]byte, size))
@@ -116,16 +116,17 @@ func TestDeadlineWhileWriting(t *testing.T) {
 	}
 }
 
-// A TLS handshake hangs. Another caller returns at its own deadline, and Close doesn't wait for the handshake.
+// While one caller's TLS handshake hangs, another caller returns at its own deadline, and Close
+// doesn't wait for the handshake.
 func TestDeadlineWhileDialing(t *testing.T) {
 	lis := testutil.Listen(t)
 	client := NewClient(lis.Addr().String(), &tls.Config{ServerName: "x"})
 	client.dialTimeout = time.Hour
 	first := make(chan error, 1)
 	go func() { first <- client.Connect(testutil.Context(t)) }()
-	far, err := lis.Accept()
+	serverEnd, err := lis.Accept()
 	require.NoError(t, err)
-	defer far.Close() //nolint:errcheck // the test is over
+	defer serverEnd.Close() //nolint:errcheck // the test is over
 	err = client.Connect(testutil.ContextWithTimeout(t, 10*time.Millisecond))
 	assert.Equal(t, codes.DeadlineExceeded, status.Code(err))
 	assert.True(t, IsUnprocessed(err))
@@ -136,13 +137,13 @@ func TestDeadlineWhileDialing(t *testing.T) {
 // Send fails a call for which no stream is available, instead of waiting.
 func TestSendNeverBlocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		near, _ := net.Pipe()
-		c := NewConn(near, "x")
+		clientEnd, _ := net.Pipe()
+		c := NewConn(clientEnd, "x")
 		var got []error
-		note := func(err error) { got = append(got, err) }
-		c.Send(method, nil, note)
+		record := func(err error) { got = append(got, err) }
+		c.Send(method, nil, record)
 		require.NoError(t, c.Close())
-		c.Send(method, nil, note)
+		c.Send(method, nil, record)
 		require.Len(t, got, 2)
 		assert.ErrorContains(t, got[0], "no more concurrent streams")
 		assert.ErrorContains(t, got[1], "the connection failed")
@@ -150,7 +151,7 @@ func TestSendNeverBlocks(t *testing.T) {
 }
 
 // The context of a call, which raftkv uses to forward it, is canceled when the stream closes.
-func TestContextOfACall(t *testing.T) {
+func TestCallContext(t *testing.T) {
 	for name, end := range map[string]func(*peer) error{
 		"deadline": func(*peer) error {
 			time.Sleep(time.Second)
@@ -162,7 +163,7 @@ func TestContextOfACall(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				e := &echo{}
-				p, _ := alone(t, e)
+				p, _ := connectWithoutGRPC(t, e)
 				defer p.Close() //nolint:errcheck // the test is over
 				require.NoError(t, p.call(1, 4, "hold", "1", "grpc-timeout", "1S"))
 				synctest.Wait()

@@ -31,7 +31,7 @@ func serveSizes(t *testing.T) *peer {
 			encoded, _ := proto.Marshal(request) // it was decoded
 			return stream.SendMsg(responseTo(encoded))
 		}))
-	listener := newPipes()
+	listener := newPipeListener()
 	go server.Serve(listener) //nolint:errcheck // ends with the server
 	t.Cleanup(server.Stop)
 	p := handshake(t, listener.dial(t))
@@ -43,8 +43,8 @@ func responseTo(request []byte) proto.Message {
 	return wrapperspb.Bytes(make([]byte, len(request)<<10))
 }
 
-// ask asks for a response of about this many KiB.
-func (p *peer) ask(id uint32, kib int, path []string) {
+// requestKiB sends a request for a response of about kib KiB.
+func (p *peer) requestKiB(id uint32, kib int, path []string) {
 	request, err := proto.Marshal(wrapperspb.Bytes(make([]byte, kib)))
 	require.NoError(p.t, err)
 	_, err = p.Write(appendHeaders(nil, id, false, p.header(path...)))
@@ -54,12 +54,12 @@ func (p *peer) ask(id uint32, kib int, path []string) {
 	synctest.Wait()
 }
 
-// paths are the header fields that send a call one way or the other.
+// paths holds the extra header fields that route a call to the fast path or to grpc-go.
 var paths = map[string][]string{"fast-path": nil, "grpc-go": {"host", "x"}}
 
-// A small response doesn't wait for large ones, whichever path each takes, and whether the window or the socket is
-// what limits the connection.
-func TestSmallResponseBesideLargeOnes(t *testing.T) {
+// Large responses don't cause head-of-line blocking for a small one, whichever path each takes, and
+// whether flow control or the socket is the bottleneck.
+func TestSmallResponseIsNotBlocked(t *testing.T) {
 	for largeName, largePath := range paths {
 		for smallName, smallPath := range paths {
 			for _, limit := range []string{"window", "socket"} {
@@ -71,9 +71,9 @@ func TestSmallResponseBesideLargeOnes(t *testing.T) {
 						}
 						const small = 9
 						for id := uint32(1); id < small; id += 2 {
-							p.ask(id, 2<<10, largePath)
+							p.requestKiB(id, 2<<10, largePath)
 						}
-						p.ask(small, 0, smallPath)
+						p.requestKiB(small, 0, smallPath)
 						total := 0
 						for ended := 0; ended < 5; {
 							f, err := p.ReadFrame()
@@ -101,44 +101,45 @@ func TestSmallResponseBesideLargeOnes(t *testing.T) {
 	}
 }
 
-// grpc-go and the service together stay within the connection's window, whichever uses it first.
+// grpc-go and the fast path together stay within the connection's window, whichever uses it first.
 func TestSharedWindow(t *testing.T) {
 	for _, order := range [][]string{{"grpc-go", "fast-path"}, {"fast-path", "grpc-go"}} {
 		synctest.Test(t, func(t *testing.T) {
-			o := &observed{peer: serveSizes(t), endings: make(chan string, 2)}
+			o := &recordingPeer{peer: serveSizes(t), outcomes: make(chan string, 2)}
 			o.ReadMetaHeaders = hpack.NewDecoder(maxTableSize, nil)
-			go o.observe()
-			o.ask(1, 50, paths[order[0]])
-			assert.Equal(t, "status 0", o.ending())
-			o.ask(3, 50, paths[order[1]])
+			go o.readLoop()
+			o.requestKiB(1, 50, paths[order[0]])
+			assert.Equal(t, "status 0", o.nextOutcome())
+			o.requestKiB(3, 50, paths[order[1]])
 			assert.EqualValues(t, initialWindowSize, o.received.Load(), "%v", order)
 			require.NoError(t, o.WriteWindowUpdate(0, initialWindowSize))
-			assert.Equal(t, "status 0", o.ending())
+			assert.Equal(t, "status 0", o.nextOutcome())
 		})
 	}
 }
 
-// The client's small request doesn't wait for its large ones.
-func TestSmallRequestBesideLargeOnes(t *testing.T) {
+// A client's large requests don't cause head-of-line blocking for a small one.
+func TestSmallRequestIsNotBlocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		near, far := net.Pipe()
-		c := NewConn(near, "x")
-		server := http2.NewFramer(far, far)
+		clientEnd, serverEnd := net.Pipe()
+		c := NewConn(clientEnd, "x")
+		server := http2.NewFramer(serverEnd, serverEnd)
 		require.NoError(t, server.WriteWindowUpdate(0, 1<<30))
 		require.NoError(t, server.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1 << 30}))
 		for _, size := range []int{4 << 20, 4 << 20, 0} {
-			x := &clientCall{message: make([]byte, messageHeaderSize+size), done: make(chan struct{}, 1)}
-			go c.roundTrip(t.Context(), method, x) //nolint:errcheck // ends with the connection
+			call := &clientCall{message: make([]byte, messageHeaderSize+size), done: make(chan struct{}, 1)}
+			go c.roundTrip(t.Context(), method, call) //nolint:errcheck // ends with the connection
 			synctest.Wait()
 		}
-		_, err := io.ReadFull(far, make([]byte, len(http2.ClientPreface)))
+		_, err := io.ReadFull(serverEnd, make([]byte, len(http2.ClientPreface)))
 		require.NoError(t, err)
 		var totals []int // at the end of each request
 		for total := 0; len(totals) < 3; {
 			f, err := server.ReadFrame()
 			require.NoError(t, err)
 			if data, ok := f.(*http2.DataFrame); ok {
-				if total += int(data.Length); data.StreamEnded() {
+				total += int(data.Length)
+				if data.StreamEnded() {
 					totals = append(totals, total)
 				}
 			}

@@ -47,10 +47,10 @@ func TestFloods(t *testing.T) {
 			p := connect(t, address, http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1 << 30})
 			require.NoError(t, p.WriteWindowUpdate(0, 1<<30))
 			require.NoError(t, p.SetWriteDeadline(time.Now().Add(300*time.Millisecond)))
-			for id := uint32(1); flood(p, id) == nil; id += 2 { // the server doesn't read on, or closes the connection
+			for id := uint32(1); flood(p, id) == nil; id += 2 { // until the server stops reading or disconnects
 			}
 			assert.Less(t, testutil.LiveHeap()-before, int64(24<<20), "bytes")
-			assert.NoError(t, exchange(t.Context(), client, 100), "another client")
+			assert.NoError(t, callEcho(t.Context(), client, 100), "another client")
 		})
 	}
 }
@@ -95,13 +95,13 @@ func FuzzFrames(f *testing.F) {
 	)
 	f.Fuzz(func(t *testing.T, frames []byte) {
 		conn := testutil.Connect(t, address)
-		require.NoError(t, conn.(*net.TCPConn).SetLinger(0)) // ports are few
+		require.NoError(t, conn.(*net.TCPConn).SetLinger(0)) // avoid running out of ports
 		_, _ = conn.Write(append([]byte(http2.ClientPreface), frames...))
 		_ = conn.(*net.TCPConn).CloseWrite()
 		require.NoError(t, conn.SetReadDeadline(time.Now().Add(time.Minute)))
 		_, err := io.Copy(io.Discard, conn)
-		if timeout, ok := err.(net.Error); ok { //nolint:errorlint // of a connection
-			assert.False(t, timeout.Timeout(), "the connection stays open")
+		if timeout, ok := err.(net.Error); ok { //nolint:errorlint // net doesn't wrap it
+			assert.False(t, timeout.Timeout(), "the server did not close the connection")
 		}
 	})
 }

@@ -61,7 +61,7 @@ func replay(t *testing.T, recorded []byte) {
 	synctest.Wait()
 
 	assert.Positive(t, calls)
-	assert.Equal(t, calls, e.own.Load(), "calls of the service")
+	assert.Equal(t, calls, e.fastPathCalls.Load(), "calls on the fast path")
 	for f, rest, _ := nextFrame(passed.Bytes()[len(http2.ClientPreface):]); f != nil; f, rest, _ = nextFrame(rest) {
 		assert.NotEqual(t, http2.FrameHeaders, f.kind(), "a call for grpc-go")
 	}
@@ -77,18 +77,16 @@ func replay(t *testing.T, recorded []byte) {
 	assert.Equal(t, calls, responded)
 }
 
-// A client that sends its messages in parts gets window for the rest, and no more than it has used if grpc-go
-// takes over.
+// A client that sends its messages in parts gets enough flow-control window to finish them. If the
+// calls are delegated to grpc-go, the window is not returned twice.
 func TestWindowForPartialMessages(t *testing.T) {
 	address, _ := serve(t, &echo{})
 	p := connect(t, address)
 	require.NoError(t, p.SetReadDeadline(time.Now().Add(time.Minute)))
 	const calls, part = 30, 2000
 	open := func(id uint32, fields ...string) {
-		require.NoError(
-			t,
-			p.WriteHeaders(http2.HeadersFrameParam{StreamID: id, EndHeaders: true, BlockFragment: p.header(fields...)}),
-		)
+		headers := http2.HeadersFrameParam{StreamID: id, EndHeaders: true, BlockFragment: p.header(fields...)}
+		require.NoError(t, p.WriteHeaders(headers))
 	}
 	message := append([]byte{0, 0, 0, 2 * part >> 8, 2 * part & 0xff}, make([]byte, 2*part)...)
 	for i := range uint32(calls) {
@@ -96,7 +94,7 @@ func TestWindowForPartialMessages(t *testing.T) {
 		require.NoError(t, p.WriteData(2*i+1, false, message[:part]))
 	}
 	given := int(p.next(http2.FrameWindowUpdate).(*http2.WindowUpdateFrame).Increment)
-	open(2*calls+1, "grpc-encoding", "gzip") // not for the service, so that the others leave it
+	open(2*calls+1, "grpc-encoding", "gzip") // is delegated, and the incomplete calls with it
 	for i := range uint32(calls) {
 		require.NoError(t, p.WriteData(2*i+1, true, message[part:]))
 	}

@@ -37,15 +37,15 @@ const method = "/test.Echo/Call"
 
 // echo responds to calls with their request, on either path, and counts the calls on the fast path.
 type echo struct {
-	own  atomic.Int64
-	mu   sync.Mutex
-	held []*Call // calls with the metadata "hold"
+	fastPathCalls atomic.Int64
+	mu            sync.Mutex
+	held          []*Call // calls with the metadata "hold"
 }
 
 func (e *echo) Methods(credentials.AuthInfo) []string { return []string{method} }
 
 func (e *echo) Begin(calls []*Call) {
-	e.own.Add(int64(len(calls)))
+	e.fastPathCalls.Add(int64(len(calls)))
 	for _, c := range calls {
 		if len(c.Metadata) == 0 || c.Metadata[0].Name != "hold" {
 			c.Finish()
@@ -64,15 +64,16 @@ func (e *echo) Respond(c *Call, head []byte) (message, tail []byte, err error) {
 	return append(head, c.Request[:len(c.Request)/2]...), c.Request[len(c.Request)/2:], nil
 }
 
-// finish finishes the held calls, once there are n.
+// finish waits until n calls are being held, and then finishes them.
 func (e *echo) finish(t testing.TB, n int) {
 	t.Helper()
-	require.Eventually(
-		t,
-		func() bool { e.mu.Lock(); defer e.mu.Unlock(); return len(e.held) >= n },
-		time.Minute,
-		time.Millisecond,
-	)
+	allHeld := func() bool {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		return len(e.held) >= n
+	}
+	require.Eventually(t, allHeld, time.Minute, time.Millisecond)
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, c := range e.held {
@@ -81,15 +82,15 @@ func (e *echo) finish(t testing.TB, n int) {
 	e.held = nil
 }
 
-// serve starts a server that the end of the test stops.
+// serve starts a server that runs until the test ends.
 func serve(t testing.TB, e *echo) (address string, server *grpc.Server) {
 	t.Helper()
 	lis := testutil.Listen(t)
 	server = grpc.NewServer(grpc.Creds(Credentials(insecure.NewCredentials(), e, Limits{MaxConcurrentStreams: 100})),
 		grpc.MaxConcurrentStreams(100),
 		grpc.MaxRecvMsgSize(64<<20), grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
-			if why := metadata.ValueFromIncomingContext(s.Context(), "fail"); why != nil {
-				return status.Error(codes.Aborted, why[0])
+			if reason := metadata.ValueFromIncomingContext(s.Context(), "fail"); reason != nil {
+				return status.Error(codes.Aborted, reason[0])
 			}
 			for {
 				m := new(wrapperspb.BytesValue)
@@ -117,12 +118,12 @@ func dial(t testing.TB, address string) *grpc.ClientConn {
 	return c
 }
 
-func exchange(ctx context.Context, c grpc.ClientConnInterface, size int, options ...grpc.CallOption) error {
+func callEcho(ctx context.Context, c grpc.ClientConnInterface, size int, options ...grpc.CallOption) error {
 	value := bytes.Repeat([]byte{1, 2, 3, byte(size)}, size/4)
 	got := new(wrapperspb.BytesValue)
 	err := c.Invoke(ctx, method, wrapperspb.Bytes(value), got, options...)
 	if err == nil && !bytes.Equal(value, got.GetValue()) {
-		err = fmt.Errorf("%d bytes came back as %d others", len(value), len(got.GetValue()))
+		err = fmt.Errorf("sent %d bytes, but got a different response of %d bytes", len(value), len(got.GetValue()))
 	}
 	return err
 }
@@ -142,22 +143,23 @@ func TestSharedConnection(t *testing.T) {
 			stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/test.Echo/Stream")
 			require.NoError(t, err)
 			for i := range 10 {
-				assert.NoError(t, exchange(ctx, conn, 4*i))
-				assert.NoError(t, exchange(ctx, rawClient, 4*i))
-				assert.NoError(t, exchange(ctx, conn, []int{16 << 10, 70_000, 1 << 20}[(caller+i)%3]), "leaves the service")
-				assert.NoError(t, exchange(ctx, conn, 100, grpc.UseCompressor("gzip")))
+				assert.NoError(t, callEcho(ctx, conn, 4*i))
+				assert.NoError(t, callEcho(ctx, rawClient, 4*i))
+				assert.NoError(t, callEcho(ctx, conn, []int{16 << 10, 70_000, 1 << 20}[(caller+i)%3]), "a large call")
+				assert.NoError(t, callEcho(ctx, conn, 100, grpc.UseCompressor("gzip")))
 				message := wrapperspb.Bytes(make([]byte, 10_000*i))
 				assert.NoError(t, stream.SendMsg(message))
 				assert.NoError(t, stream.RecvMsg(message))
 				failing := metadata.AppendToOutgoingContext(ctx, "fail", fmt.Sprint("100 % of ", caller, i))
-				assert.ErrorContains(t, exchange(failing, conn, 4), fmt.Sprint("code = Aborted desc = 100 % of ", caller, i))
+				assert.ErrorContains(t, callEcho(failing, conn, 4), fmt.Sprint("code = Aborted desc = 100 % of ", caller, i))
 			}
 			assert.NoError(t, stream.CloseSend())
 			assert.ErrorIs(t, stream.RecvMsg(new(wrapperspb.BytesValue)), io.EOF)
 		})
 	}
 	all.Wait()
-	assert.Greater(t, e.own.Load(), int64(300), "of 600 small calls; incomplete ones are delegated along with large ones")
+	assert.Greater(t, e.fastPathCalls.Load(), int64(300),
+		"of 600 small calls; incomplete ones are delegated along with large ones")
 }
 
 // A canceled call gets no response, because some clients would close the connection.
@@ -174,32 +176,35 @@ func TestCanceledCall(t *testing.T) {
 		}
 	}
 	require.NoError(t, p.call(1, 4, "hold", "1"))
-	testutil.Eventually(t, "the call has begun", func() bool { return e.own.Load() == 1 })
+	testutil.Eventually(t, "the call has begun", func() bool { return e.fastPathCalls.Load() == 1 })
 	require.NoError(t, p.WriteRSTStream(1, http2.ErrCodeCancel))
 	responded(3) // so the server has read both
 	e.finish(t, 1)
 	responded(5)
 }
 
-// A graceful stop waits for calls of the service, and none begins after it.
+// A graceful stop waits for the calls in flight on the fast path, and rejects new ones.
 func TestGracefulStop(t *testing.T) {
 	e := &echo{}
 	address, server := serve(t, e)
 	conn := dial(t, address)
 	responded := make(chan error)
 	for range 5 {
-		go func() { responded <- exchange(metadata.AppendToOutgoingContext(t.Context(), "hold", "1"), conn, 40) }()
+		go func() { responded <- callEcho(metadata.AppendToOutgoingContext(t.Context(), "hold", "1"), conn, 40) }()
 	}
-	require.Eventually(t, func() bool { return e.own.Load() == 5 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return e.fastPathCalls.Load() == 5 }, time.Minute, time.Millisecond)
 	stopped := make(chan struct{})
-	go func() { server.GracefulStop(); close(stopped) }()
+	go func() {
+		server.GracefulStop()
+		close(stopped)
+	}()
 	require.Eventually(t, func() bool { return conn.GetState().String() != "READY" }, time.Minute, time.Millisecond)
 	e.finish(t, 5)
 	for range 5 {
 		assert.NoError(t, <-responded)
 	}
 	<-stopped
-	assert.Equal(t, codes.Unavailable, status.Code(exchange(t.Context(), conn, 4)))
+	assert.Equal(t, codes.Unavailable, status.Code(callEcho(t.Context(), conn, 4)))
 }
 
 // A client retries the calls above the last stream ID in GOAWAY. That ID must cover every call that
@@ -209,17 +214,15 @@ func TestGoAwayLastStreamID(t *testing.T) {
 	address, server := serve(t, e)
 	p := connect(t, address)
 	for id := uint32(1); id <= 5; id += 2 {
-		require.NoError(
-			t,
-			p.WriteHeaders(http2.HeadersFrameParam{StreamID: id, EndHeaders: true, BlockFragment: p.header("hold", "1")}),
-		)
+		headers := http2.HeadersFrameParam{StreamID: id, EndHeaders: true, BlockFragment: p.header("hold", "1")}
+		require.NoError(t, p.WriteHeaders(headers))
 	}
 	for _, id := range []uint32{3, 5, 1} {
 		require.NoError(t, p.WriteData(id, true, make([]byte, messageHeaderSize)))
 	}
-	require.Eventually(t, func() bool { return e.own.Load() == 3 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return e.fastPathCalls.Load() == 3 }, time.Minute, time.Millisecond)
 	go server.GracefulStop()
-	p.next(http2.FrameGoAway) // a warning
+	p.next(http2.FrameGoAway) // the first GOAWAY only announces the shutdown
 	require.NoError(t, p.WritePing(true, p.next(http2.FramePing).(*http2.PingFrame).Data))
 	assert.EqualValues(t, 5, p.next(http2.FrameGoAway).(*http2.GoAwayFrame).LastStreamID)
 	e.finish(t, 3)
@@ -248,9 +251,8 @@ func TestSettingsApplyOnceAcknowledged(t *testing.T) {
 	client, server := net.Pipe()
 	go io.Copy(io.Discard, client) //nolint:errcheck // ends with the connection
 	c := newServerConn(server, &echo{}, nil, Limits{})
-	c.onControlFrame(
-		append(appendFrameHeader(nil, http2.FrameSettings, 0, 0, 6), 0, byte(http2.SettingInitialWindowSize), 0, 1, 2, 3),
-	)
+	header := appendFrameHeader(nil, http2.FrameSettings, 0, 0, settingSize)
+	c.onControlFrame(appendSetting(header, http2.SettingInitialWindowSize, 0x10203))
 	assert.Equal(t, initialWindowSize, c.initialStreamWindow)
 	_, err := c.Write(appendFrameHeader(nil, http2.FrameSettings, http2.FlagSettingsAck, 0, 0))
 	require.NoError(t, err)
@@ -276,7 +278,7 @@ func TestSendWindowDebt(t *testing.T) {
 func TestCloseWaitsForTheService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &echo{}
-		p, c := alone(t, e)
+		p, c := connectWithoutGRPC(t, e)
 		require.NoError(t, p.call(1, 4, "hold", "1"))
 		synctest.Wait()
 		require.NoError(t, c.Close())
@@ -289,10 +291,10 @@ func TestCloseWaitsForTheService(t *testing.T) {
 
 // Canceled calls count against the in-flight limit until the service finishes them. Only then do
 // further calls begin.
-func TestAbandonedCallsMakeRoom(t *testing.T) {
+func TestCanceledCallsCountAsInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &echo{}
-		p, c := alone(t, e)
+		p, c := connectWithoutGRPC(t, e)
 		go io.Copy(io.Discard, p.Conn) //nolint:errcheck // ends with the connection
 		const size = 16_000
 		fields, err := hpack.NewDecoder(maxTableSize, nil).DecodeFull(newPeer(t, nil).header("hold", "1"))
@@ -304,26 +306,26 @@ func TestAbandonedCallsMakeRoom(t *testing.T) {
 		}
 		require.NoError(t, p.call(uint32(2*calls+1), size))
 		synctest.Wait()
-		assert.EqualValues(t, calls, e.own.Load())
+		assert.EqualValues(t, calls, e.fastPathCalls.Load())
 		e.finish(t, calls)
 		synctest.Wait()
-		assert.EqualValues(t, calls+1, e.own.Load())
+		assert.EqualValues(t, calls+1, e.fastPathCalls.Load())
 		c.shutdown(nil)
 		_ = p.Close()
 	})
 }
 
-// However old a connection is, grpc-go gets one call in keepaliveCallInterval, and the service all others.
+// However old a connection is, only one call per keepaliveCallInterval is delegated to grpc-go.
 func TestOldConnectionsStayOnTheFastPath(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &echo{}
-		p, c := alone(t, e)
+		p, c := connectWithoutGRPC(t, e)
 		go io.Copy(io.Discard, p.Conn) //nolint:errcheck // ends with the connection
 		for id := uint32(1); id < 240; id += 2 {
 			require.NoError(t, p.call(id, 4))
 			time.Sleep(time.Second)
 		}
-		assert.InDelta(t, 115, e.own.Load(), 3, "of 120 calls in two minutes")
+		assert.InDelta(t, 115, e.fastPathCalls.Load(), 3, "of 120 calls in two minutes")
 		c.shutdown(nil)
 		_ = p.Close()
 	})
@@ -335,12 +337,12 @@ func TestHPACKIndexReuse(t *testing.T) {
 	p := connect(t, address)
 	p.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
 	for id := uint32(1); id < 13; id += 2 {
-		why := fmt.Sprint(id / 7) // for three calls each
-		require.NoError(t, p.call(id, 4, "fail", why))
+		reason := fmt.Sprint(id / 7) // for three calls each
+		require.NoError(t, p.call(id, 4, "fail", reason))
 		response := p.next(http2.FrameHeaders).(*http2.MetaHeadersFrame)
-		assert.Contains(t, response.Fields, hpack.HeaderField{Name: "grpc-message", Value: why, Sensitive: true})
+		assert.Contains(t, response.Fields, hpack.HeaderField{Name: "grpc-message", Value: reason, Sensitive: true})
 		if id == 5 {
-			p.fields.SetMaxDynamicTableSize(0) // forgets them
+			p.fields.SetMaxDynamicTableSize(0) // evicts all entries
 			p.fields.SetMaxDynamicTableSize(4096)
 		}
 	}
@@ -375,7 +377,7 @@ func TestEncodeGRPCMessage(t *testing.T) {
 	assert.Equal(t, "a; b/c: 100 %25 %E2%98%83%0A", encodeGRPCMessage("a; b/c: 100 % \u2603\n"))
 }
 
-// peer is a client that sends any frames.
+// peer is a client that can send arbitrary frames.
 type peer struct {
 	*http2.Framer
 	net.Conn
@@ -408,8 +410,9 @@ func handshake(t testing.TB, conn net.Conn) *peer {
 	return p
 }
 
-// alone returns a connection on which grpc-go never responds.
-func alone(t testing.TB, e *echo) (*peer, *serverConn) {
+// connectWithoutGRPC returns both ends of a connection that has a fast path but no grpc-go server
+// behind it.
+func connectWithoutGRPC(t testing.TB, e *echo) (*peer, *serverConn) {
 	t.Helper()
 	client, server := net.Pipe()
 	c := newServerConn(server, e, []string{method}, Limits{})
@@ -419,40 +422,26 @@ func alone(t testing.TB, e *echo) (*peer, *serverConn) {
 	return p, c
 }
 
-// header returns the header block of a call, with more fields as names and values.
+// header returns the header block of a call. more holds extra fields, as pairs of name and value.
 func (p *peer) header(more ...string) []byte {
 	p.block.Reset()
-	fields := append(
-		[]string{
-			":method",
-			"POST",
-			":scheme",
-			"http",
-			":path",
-			method,
-			":authority",
-			"x",
-			"content-type",
-			"application/grpc",
-		},
-		more...)
+	fields := requestFields(more...)
 	for i := 0; i < len(fields); i += 2 {
 		_ = p.fields.WriteField(hpack.HeaderField{Name: fields[i], Value: fields[i+1]})
 	}
 	return bytes.Clone(p.block.Bytes())
 }
 
-// call sends a call with a message of some size.
+// call sends a complete request with a message of size bytes.
 func (p *peer) call(id uint32, size int, fields ...string) error {
 	message := append([]byte{0, 0, 0, byte(size >> 8), byte(size)}, make([]byte, size)...)
 	frames := appendHeaders(nil, id, false, p.header(fields...))
-	_, err := p.Write(
-		append(appendFrameHeader(frames, http2.FrameData, http2.FlagDataEndStream, id, len(message)), message...),
-	)
+	frames = appendFrameHeader(frames, http2.FrameData, http2.FlagDataEndStream, id, len(message))
+	_, err := p.Write(append(frames, message...))
 	return err
 }
 
-// next returns the next frame of a kind.
+// next returns the next frame of the given type, skipping acknowledgments.
 func (p *peer) next(kind http2.FrameType) http2.Frame {
 	for {
 		f, err := p.ReadFrame()
@@ -481,7 +470,7 @@ func TestServerPreface(t *testing.T) {
 func TestWindows(t *testing.T) {
 	address, _ := serve(t, &echo{})
 	p := connect(t, address, http2.Setting{ID: http2.SettingInitialWindowSize, Val: 0})
-	for confirmed := false; !confirmed; { // until then, the window is the usual one
+	for confirmed := false; !confirmed; { // until then, the default window applies
 		f, err := p.ReadFrame()
 		require.NoError(t, err)
 		confirmed = f.Header().Type == http2.FrameSettings && f.Header().Flags.Has(http2.FlagSettingsAck)
@@ -516,22 +505,22 @@ func TestWindows(t *testing.T) {
 	receive(1055 + 30*10_005)
 }
 
-// A client gets back all of the window that its calls have used. If a few bytes of each were missing, the
-// connection would stop after millions of calls.
+// The server returns all of the flow-control window that calls have used. If it leaked a few bytes
+// per call, the connection would stall after millions of calls.
 func TestServerReplenishesWindow(t *testing.T) {
 	address, _ := serve(t, &echo{})
 	p := connect(t, address)
 	require.NoError(t, p.WriteWindowUpdate(0, 1<<30))
-	const together = 100
+	const batchSize = 100
 	left := initialWindowSize
 	id := uint32(1)
-	for range initialWindowSize/messageHeaderSize/together + 10 {
-		for range together {
+	for range initialWindowSize/messageHeaderSize/batchSize + 10 {
+		for range batchSize {
 			require.NoError(t, p.call(id, 0))
-			left = left - messageHeaderSize
-			id = id + 2
+			left -= messageHeaderSize
+			id += 2
 		}
-		for ended := 0; ended < together; {
+		for ended := 0; ended < batchSize; {
 			f, err := p.ReadFrame()
 			require.NoError(t, err)
 			switch f := f.(type) {
@@ -543,6 +532,6 @@ func TestServerReplenishesWindow(t *testing.T) {
 				}
 			}
 		}
-		require.Greater(t, left, together*messageHeaderSize, "bytes that the client may still send")
+		require.Greater(t, left, batchSize*messageHeaderSize, "bytes that the client may still send")
 	}
 }

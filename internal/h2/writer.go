@@ -41,88 +41,89 @@ type frameWriter struct {
 	headerEncoder       *hpackEncoder
 }
 
-func (l *frameWriter) init(c net.Conn, maxOut int, fill func()) {
-	l.netConn = c
-	l.maxOut = maxOut
-	l.fill = fill
-	l.headerEncoder = newHPACKEncoder()
-	l.connWindow = initialWindowSize
-	l.initialStreamWindow = initialWindowSize
-	l.changed.L = &l.mu
-	l.rawRead.run = func(fd uintptr) bool {
-		l.rawRead.n = rawSyscall(syscall.SYS_READ, fd, l.rawRead.buf)
-		return l.rawRead.n >= 0
+func (w *frameWriter) init(c net.Conn, maxOut int, fill func()) {
+	w.netConn = c
+	w.maxOut = maxOut
+	w.fill = fill
+	w.headerEncoder = newHPACKEncoder()
+	w.connWindow = initialWindowSize
+	w.initialStreamWindow = initialWindowSize
+	w.changed.L = &w.mu
+	w.rawRead.run = func(fd uintptr) bool {
+		w.rawRead.n = rawSyscall(syscall.SYS_READ, fd, w.rawRead.buf)
+		return w.rawRead.n >= 0
 	}
-	l.rawWrite.run = func(fd uintptr) bool {
-		l.rawWrite.n = rawSyscall(syscall.SYS_WRITE, fd, l.rawWrite.buf)
+	w.rawWrite.run = func(fd uintptr) bool {
+		w.rawWrite.n = rawSyscall(syscall.SYS_WRITE, fd, w.rawWrite.buf)
 		return true
 	}
 }
 
 // flushAsync starts a goroutine that flushes the output buffer, unless a flush is already running.
-func (l *frameWriter) flushAsync() {
-	if l.writing || l.err != nil {
+func (w *frameWriter) flushAsync() {
+	if w.writing || w.err != nil {
 		return
 	}
-	l.writing = true
+	w.writing = true
 	go func() {
 		runtime.Gosched() // let runnable goroutines add their frames to this write
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.flush(func() bool { return false })
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.flush(func() bool { return false })
 	}()
 }
 
 // flush writes until the output buffer is empty. If shouldStop returns true first, another
-// goroutine takes over. The caller must have set l.writing. flush releases mu during each write.
-func (l *frameWriter) flush(shouldStop func() bool) {
-	for l.fill(); len(l.out) > 0 && l.err == nil && !shouldStop(); l.fill() {
-		batch := l.out
-		l.out = l.spare[:0]
-		l.spare = nil
-		l.mu.Unlock()
-		_, err := l.netConn.Write(batch)
-		l.mu.Lock()
-		l.recycle(batch)
+// goroutine takes over. The caller must have set w.writing. flush releases mu during each write.
+func (w *frameWriter) flush(shouldStop func() bool) {
+	for w.fill(); len(w.out) > 0 && w.err == nil && !shouldStop(); w.fill() {
+		batch := w.out
+		w.out = w.spare[:0]
+		w.spare = nil
+		w.mu.Unlock()
+		_, err := w.netConn.Write(batch)
+		w.mu.Lock()
+		w.recycle(batch)
 		if err != nil {
-			l.fail(err)
+			w.fail(err)
 		}
-		l.changed.Broadcast()
+		w.changed.Broadcast()
 	}
-	l.writing = false
-	if len(l.out) > 0 {
-		l.flushAsync()
+	w.writing = false
+	if len(w.out) > 0 {
+		w.flushAsync()
 	}
-	l.changed.Broadcast()
+	w.changed.Broadcast()
 }
 
 // flushWithoutBlocking is like flush, for a goroutine that must not wait for the peer. It writes
 // until the socket buffer is full or shouldStop returns true, and leaves the rest to another
 // goroutine.
-func (l *frameWriter) flushWithoutBlocking(socket syscall.RawConn, shouldStop func() bool) {
-	for full := false; len(l.out) > 0 && l.err == nil && !full && !shouldStop(); {
-		batch := l.out
-		l.out = l.spare[:0]
-		l.spare = nil
-		l.mu.Unlock()
-		n := l.writeNonblocking(socket, batch)
-		l.mu.Lock()
-		if full = n < len(batch); full {
-			l.out = slices.Insert(l.out, 0, batch[n:]...)
+func (w *frameWriter) flushWithoutBlocking(socket syscall.RawConn, shouldStop func() bool) {
+	for full := false; len(w.out) > 0 && w.err == nil && !full && !shouldStop(); {
+		batch := w.out
+		w.out = w.spare[:0]
+		w.spare = nil
+		w.mu.Unlock()
+		n := w.writeNonblocking(socket, batch)
+		w.mu.Lock()
+		full = n < len(batch)
+		if full {
+			w.out = slices.Insert(w.out, 0, batch[n:]...)
 		}
-		l.recycle(batch)
-		l.fill()
+		w.recycle(batch)
+		w.fill()
 	}
-	l.writing = false
-	if len(l.out) > 0 {
-		l.flushAsync()
+	w.writing = false
+	if len(w.out) > 0 {
+		w.flushAsync()
 	}
 }
 
 // recycle keeps a written buffer for the next frames, unless it is unusually large.
-func (l *frameWriter) recycle(batch []byte) {
-	if cap(batch)/2 <= l.maxOut {
-		l.spare = batch
+func (w *frameWriter) recycle(batch []byte) {
+	if cap(batch)/2 <= w.maxOut {
+		w.spare = batch
 	}
 }
 
@@ -136,38 +137,40 @@ type rawIO struct {
 
 // writeNonblocking writes as much of b as the socket accepts without blocking, and returns the
 // number of bytes written. It ignores errors, which the next blocking write reports.
-func (l *frameWriter) writeNonblocking(socket syscall.RawConn, b []byte) int {
-	w := &l.rawWrite
-	w.buf = b
-	w.n = 0
-	_ = socket.Write(w.run)
-	w.buf = nil
-	return max(0, w.n)
+func (w *frameWriter) writeNonblocking(socket syscall.RawConn, b []byte) int {
+	raw := &w.rawWrite
+	raw.buf = b
+	raw.n = 0
+	_ = socket.Write(raw.run)
+	raw.buf = nil
+	return max(0, raw.n)
 }
 
 // tryFlush writes as much of the output buffer as the socket accepts, and leaves the rest to
 // another goroutine. It never blocks.
-func (l *frameWriter) tryFlush() {
-	if l.writing || l.err != nil {
+func (w *frameWriter) tryFlush() {
+	if w.writing || w.err != nil {
 		return
 	}
-	l.fill()
-	if socket := l.socket(); socket != nil && len(l.out) > 0 {
-		l.out = l.out[:copy(l.out, l.out[l.writeNonblocking(socket, l.out):])]
+	w.fill()
+	if socket := w.socket(); socket != nil && len(w.out) > 0 {
+		written := w.writeNonblocking(socket, w.out)
+		w.out = w.out[:copy(w.out, w.out[written:])]
 	}
-	if l.fill(); len(l.out) > 0 { // the write may have made room for more frames
-		l.flushAsync()
+	w.fill() // the write may have made room for more frames
+	if len(w.out) > 0 {
+		w.flushAsync()
 	}
-	l.changed.Broadcast()
+	w.changed.Broadcast()
 }
 
 // read is equivalent to netConn.Read, but cheaper on an unencrypted socket. It does not require mu.
-func (l *frameWriter) read(b []byte) (n int, err error) {
-	socket := l.socket()
+func (w *frameWriter) read(b []byte) (n int, err error) {
+	socket := w.socket()
 	if socket == nil {
-		return l.netConn.Read(b)
+		return w.netConn.Read(b)
 	}
-	r := &l.rawRead
+	r := &w.rawRead
 	r.buf = b
 	r.n = 0
 	err = socket.Read(r.run)
@@ -179,9 +182,9 @@ func (l *frameWriter) read(b []byte) (n int, err error) {
 }
 
 // socket returns the raw socket, or nil if the connection is encrypted or still in its handshake.
-func (l *frameWriter) socket() syscall.RawConn {
-	if l.rawConn != nil {
-		if socket, err := l.rawConn.SyscallConn(); err == nil {
+func (w *frameWriter) socket() syscall.RawConn {
+	if w.rawConn != nil {
+		if socket, err := w.rawConn.SyscallConn(); err == nil {
 			return socket
 		}
 	}
@@ -203,9 +206,9 @@ func rawSyscall(call, fd uintptr, b []byte) int {
 }
 
 // fail records a write error and closes the connection, so that the reader fails too.
-func (l *frameWriter) fail(err error) {
-	l.err = err
-	_ = l.netConn.Close()
+func (w *frameWriter) fail(err error) {
+	w.err = err
+	_ = w.netConn.Close()
 }
 
 // outgoingMessage is a gRPC message that is being sent.
@@ -220,21 +223,21 @@ func (o *outgoingMessage) unsent() int { return len(o.head) + len(o.tail) }
 // appendData adds one DATA frame of a message to the output buffer, as large as flow control
 // allows, and returns its payload size. It returns 0 if a window is exhausted or the buffer is
 // full. The message's last frame gets the flags in last.
-func (l *frameWriter) appendData(o *outgoingMessage, last http2.Flags) int {
-	n := min(o.unsent(), maxFrameSize, l.connWindow, l.initialStreamWindow+o.window)
-	if n <= 0 || len(l.out) > l.maxOut {
+func (w *frameWriter) appendData(o *outgoingMessage, last http2.Flags) int {
+	n := min(o.unsent(), maxFrameSize, w.connWindow, w.initialStreamWindow+o.window)
+	if n <= 0 || len(w.out) > w.maxOut {
 		return 0
 	}
 	var flags http2.Flags
 	if n == o.unsent() {
 		flags = last
 	}
-	l.out = appendFrameHeader(l.out, http2.FrameData, flags, o.id, n)
+	w.out = appendFrameHeader(w.out, http2.FrameData, flags, o.id, n)
 	fromHead := min(n, len(o.head))
-	l.out = append(append(l.out, o.head[:fromHead]...), o.tail[:n-fromHead]...)
+	w.out = append(append(w.out, o.head[:fromHead]...), o.tail[:n-fromHead]...)
 	o.head = o.head[fromHead:]
 	o.tail = o.tail[n-fromHead:]
-	l.connWindow -= n
+	w.connWindow -= n
 	o.window -= n
 	return n
 }
@@ -243,16 +246,14 @@ func (l *frameWriter) appendData(o *outgoingMessage, last http2.Flags) int {
 // queue whose stream window is open, and returns that call and the payload size, which is 0 if no
 // call can send. The call moves to the end of the queue, or leaves it after its last frame.
 func appendNextData[T interface{ pending() *outgoingMessage }](
-	l *frameWriter,
-	queue *[]T,
-	last http2.Flags,
+	w *frameWriter, queue *[]T, last http2.Flags,
 ) (call T, sent int) {
-	if l.connWindow <= 0 || len(l.out) > l.maxOut {
+	if w.connWindow <= 0 || len(w.out) > w.maxOut {
 		return call, 0
 	}
 	for range len(*queue) {
 		call = (*queue)[0]
-		sent = l.appendData(call.pending(), last)
+		sent = w.appendData(call.pending(), last)
 		if call.pending().unsent() == 0 {
 			*queue = (*queue)[1:]
 		} else if len(*queue) > 1 {
@@ -266,25 +267,25 @@ func appendNextData[T interface{ pending() *outgoingMessage }](
 }
 
 // appendPingAck acknowledges a PING frame.
-func (l *frameWriter) appendPingAck(f frame) {
-	l.out = append(appendFrameHeader(l.out, http2.FramePing, http2.FlagPingAck, 0, len(f.payload())), f.payload()...)
+func (w *frameWriter) appendPingAck(f frame) {
+	w.out = append(appendFrameHeader(w.out, http2.FramePing, http2.FlagPingAck, 0, len(f.payload())), f.payload()...)
 }
 
 // applySettings applies a SETTINGS frame from the peer.
-func (l *frameWriter) applySettings(f frame) {
-	if l.maxStreams == 0 {
-		l.maxStreams = math.MaxInt32 // unlimited, unless the frame sets a limit
+func (w *frameWriter) applySettings(f frame) {
+	if w.maxStreams == 0 {
+		w.maxStreams = math.MaxInt32 // unlimited, unless the frame sets a limit
 	}
 	for data := f.payload(); len(data) >= settingSize; data = data[settingSize:] {
 		switch value := binary.BigEndian.Uint32(data[2:]); http2.SettingID(binary.BigEndian.Uint16(data)) {
 		case http2.SettingMaxConcurrentStreams:
-			l.maxStreams = int(value)
+			w.maxStreams = int(value)
 		case http2.SettingInitialWindowSize:
-			l.initialStreamWindow = int(value)
+			w.initialStreamWindow = int(value)
 		case http2.SettingHeaderTableSize:
-			l.headerEncoder.resize(value)
+			w.headerEncoder.resize(value)
 		default: // the other settings don't affect sending
 		}
 	}
-	l.changed.Broadcast()
+	w.changed.Broadcast()
 }

@@ -16,8 +16,8 @@ import (
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
-// TestGOMAXPROCSFollowsTheLimit: restore doesn't bring back the limit from before. GOMAXPROCS in the
-// environment stays.
+// The function that SetGOMAXPROCS returns restores the runtime's default, which follows the CPU
+// limit. It restores the previous value only if the environment sets GOMAXPROCS.
 func TestGOMAXPROCSFollowsTheLimit(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	runtime.SetDefaultGOMAXPROCS()
@@ -31,7 +31,7 @@ func TestGOMAXPROCSFollowsTheLimit(t *testing.T) {
 	}
 }
 
-func TestBuildOf(t *testing.T) {
+func TestResolveBuild(t *testing.T) {
 	vcs := []debug.BuildSetting{{Key: "vcs.revision", Value: "abc"}, {Key: "vcs.modified", Value: "true"}}
 	built := &debug.BuildInfo{Main: debug.Module{Path: "raftlab"}, Settings: vcs}
 	for _, test := range []struct {

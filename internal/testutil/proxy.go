@@ -20,7 +20,7 @@ import (
 
 // Proxy is a round-robin load balancer that runs until its test ends.
 type Proxy struct {
-	Addr string
+	Addr string // the host:port to connect to
 
 	picks atomic.Int64
 	bytes atomic.Int64
@@ -37,7 +37,8 @@ func (p *Proxy) Write(data []byte) (int, error) {
 
 func (p *Proxy) next(backends int) int { return int(p.picks.Add(1)-1) % backends }
 
-// TCPProxy starts a proxy that chooses a backend for each connection. With one backend, it is a forwarded port.
+// TCPProxy starts a proxy that chooses a backend for each connection. With one backend, it acts
+// as a forwarded port.
 func TCPProxy(t testing.TB, backends ...string) *Proxy {
 	t.Helper()
 	listener := Listen(t)
