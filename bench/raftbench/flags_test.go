@@ -11,7 +11,7 @@ import (
 	"raftlab/bench/internal/experiment"
 )
 
-// expandWith expands an experiment file with the given body under the given flags.
+// expandWith expands an experiment file with the given body and flags.
 func expandWith(t *testing.T, body, flags string) (*experiment.Experiment, *experiment.Matrix, error) {
 	t.Helper()
 	f := &runFlags{}
@@ -20,9 +20,10 @@ func expandWith(t *testing.T, body, flags string) (*experiment.Experiment, *expe
 	return f.expand(cmd, experimentFile(t, "name: x\nceiling: none\n"+body+"\n"))
 }
 
-func TestFileMeansWhatFlagsMean(t *testing.T) {
+// A value in a user's file has exactly the same effect as the corresponding flag.
+func TestFileIsEquivalentToFlags(t *testing.T) {
 	const gate = "--vary batching=greedy,none --max-regression 2%"
-	for _, c := range []struct{ file, flags, both, rejected string }{
+	for _, tt := range []struct{ file, flags, both, rejected string }{
 		{file: "fixed: {rate: 600}", flags: "--set rate=600"},
 		{file: "vary: {rate: [100, 600]}", flags: "--vary rate=100,600"},
 		{file: "fixed: {keys: 77}", flags: "--set keys=77"},
@@ -33,15 +34,15 @@ func TestFileMeansWhatFlagsMean(t *testing.T) {
 		{file: "measure: {duration: 1s, repetitions: 7}", flags: "--duration 1s --repetitions 7", both: "--slo p99<1s"},
 		{file: "measure: {repetitions: 8}", flags: "--repetitions 8", both: gate},
 		{file: "measure: {repetitions: 2}", flags: "--repetitions 2", both: gate, rejected: "at least 4"},
-		{file: "fixed: {rate: 600}", flags: "--set rate=600", both: "--slo p99<1s", rejected: "rate has no effect"},
+		{file: "fixed: {rate: 600}", flags: "--set rate=600", both: "--slo p99<1s", rejected: "rate cannot be set"},
 		{file: "fixed: {read-ratio: 0.1}", flags: "--set read-ratio=0.1", rejected: "read-ratio=0.1 has no effect"},
 	} {
-		t.Run(c.flags+" "+c.both, func(t *testing.T) {
-			got, gotMatrix, fileErr := expandWith(t, c.file, c.both)
-			want, wantMatrix, flagErr := expandWith(t, "", c.flags+" "+c.both)
-			if c.rejected != "" {
-				require.ErrorContains(t, fileErr, c.rejected)
-				require.ErrorContains(t, flagErr, c.rejected)
+		t.Run(tt.flags+" "+tt.both, func(t *testing.T) {
+			got, gotMatrix, fileErr := expandWith(t, tt.file, tt.both)
+			want, wantMatrix, flagErr := expandWith(t, "", tt.flags+" "+tt.both)
+			if tt.rejected != "" {
+				require.ErrorContains(t, fileErr, tt.rejected)
+				require.ErrorContains(t, flagErr, tt.rejected)
 				return
 			}
 			require.NoError(t, fileErr)
@@ -59,11 +60,30 @@ func TestFileMeansWhatFlagsMean(t *testing.T) {
 	}
 }
 
-// A rate or an objective lengthens only a warm-up that the user did not choose.
-func TestChosenWarmupIsKept(t *testing.T) {
+// A fixed rate or an SLO extends the warm-up only if the user did not choose it.
+func TestExplicitWarmupIsKept(t *testing.T) {
 	for _, flags := range []string{"--set rate=600", "--slo p99<1s"} {
 		e, _, err := expandWith(t, "", flags+" --warmup 10ms")
 		require.NoError(t, err)
 		assert.Equal(t, 10*time.Millisecond, e.Measure.Warmup, flags)
 	}
+}
+
+func TestFlagsAreAppliedToExperiment(t *testing.T) {
+	f := runFlags{
+		vary:            []string{`server-bin="a,b",c`},
+		metric:          "p99",
+		duration:        3 * time.Second,
+		repetitions:     9,
+		profileDuration: 7 * time.Second,
+	}
+	e, err := experiment.Load("quick")
+	require.NoError(t, err)
+	require.NoError(t, f.applyTo(e, func(string) bool { return true }))
+
+	assert.Equal(t, "p99-latency-ns", e.Metric)
+	assert.Equal(t, 3*time.Second, e.Measure.Duration)
+	assert.Equal(t, 9, e.Measure.Repetitions)
+	assert.Equal(t, 7*time.Second, e.Measure.ProfileDuration)
+	assert.Contains(t, e.Alternatives[0], experiment.Axis{Key: "server-bin", Values: []string{"a,b", "c"}})
 }

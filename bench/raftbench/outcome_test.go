@@ -8,64 +8,125 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 )
 
-// forgetful stores nothing. Its quota is 64 MiB.
-type forgetful struct{}
-
-func (forgetful) Put(context.Context, []byte, []byte) error         { return nil }
-func (forgetful) Get(context.Context, []byte) ([]byte, bool, error) { return nil, false, nil }
-func (forgetful) DeletePrefix(context.Context, []byte) error        { return nil }
-func (forgetful) Close() error                                      { return nil }
-func (forgetful) Space(context.Context) (target.Space, error) {
-	return target.Space{Quota: 64 << 20}, nil
-}
-
-func addForgetful(t *testing.T, start func(context.Context, target.Cluster) (*target.Servers, error)) {
+// assertExitCode checks the exit code that an error, which may be nil, would result in.
+func assertExitCode(t *testing.T, want int, err error, name any) {
 	t.Helper()
-	t.Chdir(t.TempDir())
-	t.Cleanup(func() { driver.Systems = nil })
-	driver.Systems = []*target.System{{
-		Name: "forgetful", StaleReads: true, Start: start,
-		Connect: func(context.Context, target.Connection) (target.Client, error) { return forgetful{}, nil },
-	}}
-}
-
-// A variant that works at first and then fails for good has no result, so the run must not exit with 0.
-func TestRunThatMeasuredNothingFails(t *testing.T) {
-	starts := 0
-	addForgetful(t, func(context.Context, target.Cluster) (*target.Servers, error) {
-		if starts++; starts > 2 {
-			return nil, errors.New("out of order")
-		}
-		return &target.Servers{Endpoints: []string{"here"}}, nil
-	})
-	code, _, stderr := commandLine(t.Context(), "run", experimentFile(t, "name: x\nceiling: none\n"+
-		"fixed: {target: forgetful, op: put, clients: 1}\nmeasure: {warmup: 0s, duration: 50ms, repetitions: 4, profile-duration: 0s}\n"))
-	assert.Equal(t, exitFailed, code)
-	assert.Contains(t, stderr, "nothing was measured: target forgetful: out of order")
-}
-
-// The report of a run that measured nothing is printed, but the command fails, as the run did.
-func TestReportOfNothingFails(t *testing.T) {
-	good := runFolder(t, "aaaa", map[string][]float64{"old": {1000, 1001}, "new": {0, 0}})
-	failed := runFolder(t, "bbbb", map[string][]float64{"old": {0, 0}})
-	for format := range reportWriters {
-		code, stdout, stderr := commandLine(t.Context(), "report", failed, "--format", format)
-		assert.Equal(t, exitFailed, code, format)
-		if format != "go" { // it has no settings to advise
-			assert.NotEmpty(t, stdout, format)
-			assert.Contains(t, stderr, failed+": nothing was measured: all refused", format)
-		}
+	got := exitDone
+	if err != nil {
+		got = exitCode(t.Context(), err)
 	}
-	code, _, _ := commandLine(t.Context(), "report", failed, good)
-	assert.Equal(t, exitFailed, code)
-	code, _, stderr := commandLine(t.Context(), "report", good)
-	assert.Equal(t, exitDone, code, stderr)
+	assert.Equal(t, want, got, "%v: %v", name, err)
+}
 
+func TestExitCodeOfTrials(t *testing.T) {
+	trial := func(variantID string, outcome results.Outcome, operations uint64) results.Trial {
+		return results.Trial{Variant: variantID, Kind: results.TrialMeasured, Outcome: outcome, Operations: operations}
+	}
+	var (
+		valid    = trial("v01", results.OutcomeOK, 5)
+		invalid  = trial("v01", results.OutcomeInvalid, 5)
+		wentDown = trial("v01", results.OutcomeFailed, 5)
+		failed   = trial("v02", results.OutcomeFailed, 0)
+		echo     = trial("v03", results.OutcomeOK, 5)
+	)
+	for name, tt := range map[string]struct {
+		trials []results.Trial
+		want   int
+	}{
+		"one is valid":        {trials: []results.Trial{valid, invalid, failed, wentDown}, want: exitDone},
+		"all are invalid":     {trials: []results.Trial{invalid, invalid}, want: exitInvalid},
+		"all failed":          {trials: []results.Trial{wentDown, failed}, want: exitFailed},
+		"no operations":       {trials: []results.Trial{failed}, want: exitFailed},
+		"only an echo server": {trials: []results.Trial{failed, echo}, want: exitFailed},
+	} {
+		run := &results.Run{Trials: tt.trials, Variants: []results.Variant{{ID: "v03", Role: results.RoleEcho}}}
+		assertExitCode(t, tt.want, checkUsable(run, false), name)
+	}
+}
+
+// With --verify, at least one history must have been checked.
+func TestExitCodeOfVerify(t *testing.T) {
+	for inconclusive, want := range map[int]int{1: exitDone, 2: exitInconclusive} {
+		trial := fakeTrial("v01", 1, 5)
+		trial.Histories = &results.HistoryCheck{Keys: 2, Inconclusive: inconclusive}
+		assertExitCode(t, want, checkUsable(&results.Run{Trials: []results.Trial{trial}}, true), trial.Histories)
+	}
+}
+
+func TestExitCodeOfSearch(t *testing.T) {
+	for outcome, want := range map[results.SearchOutcome]int{
+		results.SearchFound:        exitDone,
+		results.SearchMissed:       exitMissed,
+		results.SearchInconclusive: exitInconclusive,
+		results.SearchFailed:       exitFailed,
+	} {
+		run := &results.Run{SLO: &results.SLO{Rates: []results.SearchResult{{Outcome: outcome}}}}
+		assertExitCode(t, want, checkUsable(run, false), outcome)
+	}
+}
+
+func TestExitCodeOfGate(t *testing.T) {
+	const repetitions = 8
+	for name, tt := range map[string]struct {
+		before, after, noise float64
+		want                 int
+	}{
+		"as fast":            {before: 1000, after: 1000, noise: 0.001, want: exitDone},
+		"half as fast":       {before: 1000, after: 500, noise: 0.001, want: exitMissed},
+		"too noisy":          {before: 1000, after: 1000, noise: 0.3, want: exitInconclusive},
+		"the baseline fails": {before: 0, after: 1000, noise: 0.001, want: exitFailed},
+	} {
+		run := &results.Run{
+			Experiment: results.ExperimentInfo{
+				Axes: []string{"codec"}, Metric: "ops/s", Margin: 0.02, Repetitions: repetitions, MaxRegression: 0.05,
+			},
+			Variants: []results.Variant{
+				{ID: "v01", Role: results.RoleMeasured, Baseline: true, Params: map[string]string{"codec": "old"}},
+				{ID: "v02", Role: results.RoleMeasured, BaselineID: "v01", Params: map[string]string{"codec": "new"}},
+			},
+		}
+		for i := 1; i <= repetitions; i++ {
+			after := tt.after * (1 + tt.noise*float64(i%4-1))
+			run.Trials = append(run.Trials, fakeTrial("v01", i, tt.before), fakeTrial("v02", i, after))
+		}
+		_, err := finish("", run, false, nil)
+		assertExitCode(t, tt.want, err, name)
+	}
+}
+
+// A consistency violation in any kind of trial fails the run, even if the run was interrupted.
+func TestViolationFailsTheRun(t *testing.T) {
+	const violation = "key 7 is at revision 1, but revision 2 was acknowledged"
+	for name, tt := range map[string]struct {
+		trial       results.Trial
+		interrupted bool
+	}{
+		"measured":    {trial: results.Trial{Kind: results.TrialMeasured}},
+		"profile":     {trial: results.Trial{Kind: results.TrialProfile, Outcome: results.OutcomeInvalid, Operations: 5}},
+		"search":      {trial: results.Trial{Kind: results.TrialSearch}},
+		"interrupted": {trial: results.Trial{Kind: results.TrialMeasured}, interrupted: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			if tt.interrupted {
+				cancel()
+			}
+			tt.trial.Violations = []string{violation}
+			run := &results.Run{Trials: []results.Trial{fakeTrial("v01", 1, 5), tt.trial}}
+
+			_, err := finish("", run, false, ctx.Err())
+			assert.ErrorContains(t, err, violation)
+			assert.Equal(t, exitFailed, exitCode(ctx, err))
+		})
+	}
+}
+
+func TestEchoServerAloneIsNoMeasurement(t *testing.T) {
 	interrupted := &results.Run{
 		Variants: []results.Variant{{ID: "v01", Role: results.RoleMeasured}, {ID: "v02", Role: results.RoleEcho}},
 		Trials:   []results.Trial{{Variant: "v02", Operations: 1}},
@@ -75,22 +136,61 @@ func TestReportOfNothingFails(t *testing.T) {
 	assert.NoError(t, checkMeasured(interrupted))
 }
 
-// The space limit ends the command, not only one experiment.
-func TestSpaceLimitEndsTheCommand(t *testing.T) {
-	addForgetful(t, nil)
-	const source = "name: x\nceiling: none\nfixed: {target: forgetful, op: get, value-size: 4KiB, keys: 3000}\n" +
-		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n"
-	file := experimentFile(t, source) // one run of it fits, and two don't
-	code, _, stderr := commandLine(t.Context(), "run", file, file, file, "--endpoints", "127.0.0.1:1")
+// nullStore is a client of a store that discards all writes and has a quota of 64 MiB.
+type nullStore struct{}
+
+func (nullStore) Put(context.Context, []byte, []byte) error         { return nil }
+func (nullStore) Get(context.Context, []byte) ([]byte, bool, error) { return nil, false, nil }
+func (nullStore) DeletePrefix(context.Context, []byte) error        { return nil }
+func (nullStore) Close() error                                      { return nil }
+func (nullStore) Space(context.Context) (target.Space, error) {
+	return target.Space{Quota: 64 << 20}, nil
+}
+
+func registerNullStore(t *testing.T, start func(context.Context, target.Cluster) (*target.Servers, error)) {
+	t.Helper()
+	registerSystem(t, &target.System{
+		Name:       "discard",
+		StaleReads: true,
+		Start:      start,
+		Connect:    func(context.Context, target.Connection) (target.Client, error) { return nullStore{}, nil },
+	})
+}
+
+// A variant that works at first and then fails permanently has no result, so the run must fail.
+func TestRunThatMeasuredNothingFails(t *testing.T) {
+	starts := 0
+	registerNullStore(t, func(context.Context, target.Cluster) (*target.Servers, error) {
+		if starts++; starts > 2 {
+			return nil, errors.New("out of order")
+		}
+		return &target.Servers{Endpoints: []string{"here"}}, nil
+	})
+	code, _, stderr := raftbench(t.Context(), "run", experimentFile(t, `
+name: x
+ceiling: none
+fixed: {target: discard, op: put, clients: 1}
+measure: {warmup: 0s, duration: 50ms, repetitions: 4, profile-duration: 0s}
+`))
+	assert.Equal(t, exitFailed, code)
+	assert.Regexp(t, "nothing was measured: target.discard: out of order", stderr)
+}
+
+// Reaching the space limit stops all remaining experiments, not only the current one.
+func TestSpaceLimitStopsTheCommand(t *testing.T) {
+	registerNullStore(t, nil)
+	// One run of this experiment fits into the quota, but two do not.
+	file := experimentFile(t, `
+name: x
+ceiling: none
+fixed: {target: discard, op: get, value-size: 4KiB, keys: 3000}
+measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}
+`)
+	code, _, stderr := raftbench(t.Context(), "run", file, file, file, "--endpoints", "127.0.0.1:1")
 	assert.Equal(t, exitFailed, code)
 	assert.Equal(t, 1, strings.Count(stderr, "stopped to protect the store"), stderr)
-	folders, err := results.ListRuns(runsRoot)
-	assert.NoError(t, err)
-	assert.Len(t, folders, 2)
 
-	for _, args := range []string{"--quota 8GiB", "--quota much --endpoints 127.0.0.1:1"} {
-		code, _, stderr = commandLine(t.Context(), strings.Fields("run quick "+args)...)
-		assert.Equal(t, exitUsage, code)
-		assert.Contains(t, stderr, "--quota")
-	}
+	dirs, err := results.ListRuns(runsRoot)
+	assert.NoError(t, err)
+	assert.Len(t, dirs, 2)
 }

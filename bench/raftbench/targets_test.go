@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,78 +19,111 @@ import (
 	"raftlab/internal/testutil"
 )
 
-// TestTargets follows docs/targets.md in a module of its own: first with a service that runs already,
-// then with one over gRPC, and one that the program starts.
+// TestTargets follows docs/targets.md in a module of its own. It measures a service that is already
+// running, then a gRPC service, and finally a service that the program starts itself.
 func TestTargets(t *testing.T) {
 	testutil.SkipIfShort(t)
 	text := readDocument(t, "docs/targets.md")
-	files := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(text, -1)
-	commands := shellBlock.FindAllStringSubmatch(text, -1)
-	added := regexp.MustCompile("Add `(.*?)` to the `System`").FindStringSubmatch(text)
-	require.Len(t, files, 3)
-	require.Len(t, commands, 4)
-	require.Len(t, added, 2)
-	here, err := os.Getwd()
+	sources := findAll(regexp.MustCompile("(?s)```go\n(.*?)```"), text)
+	blocks := shellBlocks(text)
+	addedFields := findAll(regexp.MustCompile("Add `(.*?)` to the `System`"), text)
+	require.Len(t, sources, 3)
+	require.Len(t, blocks, 4)
+	require.Len(t, addedFields, 1)
+
+	m := newUserModule(t)
+	m.startService()
+
+	// A service that is already running.
+	m.write("main.go", sources[0])
+	assert.Regexp(t, `ok .* acknowledged keys.* read back`, m.run(blocks[0].commands))
+	assert.Contains(t, m.run("./mybench show --fields"), "|mystore ")
+
+	// A gRPC service. raftkv has the same API as the example.
+	raftkv := clustertest.Start(t, cluster.Config{Nodes: 1})
+	m.write("main.go", strings.Replace(sources[1], `"mybench/pb"`, `pb "raftlab/proto/raftlab/kv/v1"`, 1))
+	m.run("go build")
+	out := m.run("./mybench run quick --set target=mystore --endpoints " + raftkv.Endpoints()[0])
+	assert.Regexp(t, "target.mystore", out)
+
+	// A service that the program starts.
+	m.write("main.go", strings.Replace(sources[0], "Connect: connect}", "Connect: connect, "+addedFields[0]+"}", 1))
+	m.write("start.go", sources[2])
+	assert.Regexp(t, `shards.1\b`, m.run(blocks[2].commands))
+
+	latest, err := results.FindRun(filepath.Join(m.dir, runsRoot), "latest")
 	require.NoError(t, err)
-	dir, addr := t.TempDir(), cluster.FreeAddress()
-	write := func(name, source string) {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(source), 0o600))
+	var profiles []string
+	for _, trial := range readRun(t, latest).Trials {
+		assert.Empty(t, trial.Violations)
+		assert.Positive(t, trial.Processes["node1"].RSSBytes)
+		profiles = append(profiles, trial.Profiles...)
 	}
-	run := func(line string) string {
-		line = strings.NewReplacer("/path/to/raftlab", filepath.Join(here, "..", ".."), "127.0.0.1:8080", addr).Replace(line)
+	assert.Contains(t, strings.Join(profiles, " "), "/node1/cpu.pb.gz")
+
+	// Failover of that service.
+	assert.Regexp(t, `(?s)target.mystore\b.* nodes.1\b.* downtime `, m.run(blocks[3].commands))
+}
+
+// userModule is the directory of a Go module that imports raftlab.
+type userModule struct {
+	t           *testing.T
+	dir         string
+	repository  string // root of raftlab
+	serviceAddr string
+}
+
+func newUserModule(t *testing.T) *userModule {
+	repository, err := filepath.Abs("../..")
+	require.NoError(t, err)
+	return &userModule{t: t, dir: t.TempDir(), repository: repository, serviceAddr: cluster.FreeAddress()}
+}
+
+func (m *userModule) write(name, content string) {
+	m.t.Helper()
+	require.NoError(m.t, os.WriteFile(filepath.Join(m.dir, name), []byte(content), 0o600))
+}
+
+// run runs documented commands line by line, with experiments shortened, and returns the output of
+// the last line.
+func (m *userModule) run(commands string) string {
+	m.t.Helper()
+	commands = strings.NewReplacer("/path/to/raftlab", m.repository, "127.0.0.1:8080", m.serviceAddr).Replace(commands)
+	var out []byte
+	for line := range strings.SplitSeq(commands, "\n") {
 		switch {
 		case strings.HasPrefix(line, "./mybench run failover"):
-			line += " --warmup 100ms --repetitions 1 --duration 4s --vary 'events=kill leader at 100ms; restart killed at 2s'" // long beside a busy machine's delays
+			// The downtime must be long compared with the delays on a busy machine.
+			line += " --warmup 100ms --repetitions 1 --duration 4s --vary 'events=kill leader at 100ms; restart killed at 2s'"
 		case strings.HasPrefix(line, "./mybench run"):
 			line += " --warmup 100ms --repetitions 1 --duration 200ms --set op=put --set clients=4"
 		}
-		cmd := exec.CommandContext(t.Context(), "sh", "-c", line)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOFLAGS=-buildvcs=false")
-		out, err := cmd.CombinedOutput()
-		require.NoError(t, err, "$ %s\n%s", line, out)
-		t.Logf("$ %s\n%s", line, out)
-		return string(out)
+		cmd := exec.CommandContext(m.t.Context(), "sh", "-c", line)
+		cmd.Dir = m.dir
+		cmd.Env = append(os.Environ(), "GOFLAGS=-buildvcs=false")
+
+		var err error
+		out, err = cmd.CombinedOutput()
+		require.NoError(m.t, err, "$ %s\n%s", line, out)
+		m.t.Logf("$ %s\n%s", line, out)
 	}
-	run("go build -o " + filepath.Join(dir, "mystore") + " " + filepath.Join(here, "testdata", "mystore", "main.go"))
-	service := exec.CommandContext(t.Context(), filepath.Join(dir, "mystore"), "-addr", addr)
-	require.NoError(t, service.Start())
-	t.Cleanup(func() { _, _ = service.Process.Kill(), service.Wait() })
-	require.Eventually(t, func() bool {
-		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", addr)
+	return string(out)
+}
+
+// startService builds the example service and runs it until the test ends.
+func (m *userModule) startService() {
+	m.t.Helper()
+	binary := filepath.Join(m.dir, "mystore")
+	m.run("go build -o " + binary + " " + filepath.Join(m.repository, "bench/raftbench/testdata/mystore/main.go"))
+
+	service := exec.CommandContext(m.t.Context(), binary, "-addr", m.serviceAddr)
+	require.NoError(m.t, service.Start())
+	m.t.Cleanup(func() {
+		_ = service.Process.Kill()
+		_ = service.Wait()
+	})
+	require.Eventually(m.t, func() bool {
+		conn, err := new(net.Dialer).DialContext(m.t.Context(), "tcp", m.serviceAddr)
 		return err == nil && conn.Close() == nil
 	}, 10*time.Second, 10*time.Millisecond)
-
-	write("main.go", files[0][1])
-	out := ""
-	for line := range strings.SplitSeq(commands[0][2], "\n") {
-		out = run(line)
-	}
-	assert.Regexp(t, `ok .* acknowledged keys.* read back`, out) // all of them, if the machine is quick
-	assert.Contains(t, run("./mybench show --fields"), "|mystore ")
-
-	// raftkv has the same service as the example.
-	raftkv := clustertest.Start(t, cluster.Config{Nodes: 1})
-	write("main.go", strings.Replace(files[1][1], `"mybench/pb"`, `pb "raftlab/proto/raftlab/kv/v1"`, 1))
-	run("go build")
-	assert.Contains(t, run("./mybench run quick --set target=mystore --endpoints "+raftkv.Endpoints()[0]), "target mystore")
-
-	write("main.go", strings.Replace(files[0][1], "Connect: connect}", "Connect: connect, "+added[1]+"}", 1))
-	write("start.go", files[2][1])
-	for line := range strings.SplitSeq(commands[2][2], "\n") {
-		out = run(line)
-	}
-	assert.Contains(t, out, "shards 1 ")
-	found, err := results.FindRun(filepath.Join(dir, runsRoot), "latest")
-	require.NoError(t, err)
-	measured, err := results.ReadRun(found)
-	require.NoError(t, err)
-	assert.True(t, slices.ContainsFunc(measured.Trials, func(trial results.Trial) bool {
-		return slices.ContainsFunc(trial.Profiles, func(file string) bool { return strings.HasSuffix(file, "/node1/cpu.pb.gz") })
-	}), "no profile of the service")
-	for _, trial := range measured.Trials {
-		assert.Empty(t, trial.Violations)
-		assert.Positive(t, trial.Processes["node1"].RSSBytes)
-	}
-
-	assert.Regexp(t, `(?s)target mystore, .* nodes 1, .* downtime `, run(commands[3][2]))
 }

@@ -2,12 +2,10 @@ package raftbench
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -19,69 +17,56 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// runsHere changes to a folder with two small runs in profiles/, and one that is
-// broken.
-func runsHere(t *testing.T) {
+// chdirToRuns changes to a temporary directory whose runsRoot holds two small runs and a corrupt one.
+func chdirToRuns(t *testing.T) {
 	t.Helper()
-	file := experimentFile(t, "name: x\nceiling: none\nquestion: What?\nfixed: {topology: in-process, target: direct, keys: 10}\nmeasure: {warmup: 0s, duration: 300ms, repetitions: 1, profile-duration: 0s}\n")
+	file := experimentFile(t, `
+name: x
+question: What?
+ceiling: none
+fixed: {topology: in-process, target: direct, keys: 10}
+measure: {warmup: 0s, duration: 300ms, repetitions: 1, profile-duration: 0s}
+`)
 	t.Chdir(t.TempDir())
 	for _, name := range []string{"first", "second"} {
-		patiently(t, func(errorf errorf) {
-			dir := filepath.Join(runsRoot, name)
-			if err := os.RemoveAll(dir); err != nil { // of the try before
-				t.Fatal(err)
-			}
-			if code, _, stderr := commandLine(t.Context(), "run", file, "--out", dir); code != exitDone {
-				errorf("exit %d: %s", code, stderr)
-			}
+		dir := filepath.Join(runsRoot, name)
+		retry(t, func(try *attempt) {
+			require.NoError(t, os.RemoveAll(dir)) // left by the previous attempt
+			code, _, stderr := raftbench(t.Context(), "run", file, "--out", dir)
+			assert.Equal(try, exitDone, code, stderr)
 		})
 	}
-	broken := filepath.Join(runsRoot, "broken")
-	if err := errors.Join(os.Mkdir(broken, 0o700), os.WriteFile(filepath.Join(broken, results.RunFile), []byte("{"), 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	corrupt := filepath.Join(runsRoot, "corrupt")
+	require.NoError(t, os.Mkdir(corrupt, 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(corrupt, results.RunFile), []byte("{"), 0o600))
 }
 
-func TestViewRefuses(t *testing.T) {
-	for _, c := range []struct{ args, want string }{
-		{"view --addr :0", `addr=":0" must be a loopback address`},
-		{"view --addr 0.0.0.0:0", "must be a loopback address"},
-		{"view --addr 192.0.2.1:80", "must be a loopback address"},
-		{"view --addr localhost", "is not host:port"},
-		{"view --addr 127.0.0.1:99999", "has a port outside 0 to 65535"},
-	} {
-		code, _, stderr := commandLine(t.Context(), strings.Fields(c.args)...)
-		require.Equal(t, 2, code, "%s: exit %d", c.args, code)
-		require.Contains(t, stderr, c.want, "%s: exit %d", c.args, code)
-	}
-}
-
-// It serves until Ctrl-C, and ends with 0 then.
+// The command serves reports until it is interrupted, and then exits with code 0.
 func TestView(t *testing.T) {
-	runsHere(t)
-	cmd := exec.CommandContext(t.Context(), filepath.Join(bin, "raftbench"), "view")
+	chdirToRuns(t)
+	cmd := raftbenchProcess(t, "view")
 	stdout, err := cmd.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())
 	line, err := bufio.NewReader(stdout).ReadString('\n')
 	require.NoError(t, err)
 	_, url, ok := strings.Cut(strings.TrimSpace(line), ": ")
-	require.True(t, ok, "it says %q", line)
-	for path, want := range map[string]string{"": "What?", "runs/first/report.html": "What?"} {
-		body := get(t.Context(), t, url+path)
-		assert.Contains(t, body, want, "%s lacks %q:\n%.300s", path, want, body)
-	}
-	body := get(t.Context(), t, url, "other.example")
-	assert.Contains(t, body, `host "other.example" is unknown`, "a page with another host name reads %.300s", body)
+	require.True(t, ok, "no URL in %q", line)
+
+	assert.Contains(t, httpGet(t, url, ""), "What?")
+	assert.Contains(t, httpGet(t, url+"runs/first/report.html", ""), "What?")
+	assert.Contains(t, httpGet(t, url, "other.example"), `host "other.example" is not allowed`)
+
 	require.NoError(t, cmd.Process.Signal(syscall.SIGINT))
-	assert.NoError(t, cmd.Wait(), "after Ctrl-C")
+	assert.NoError(t, cmd.Wait())
 }
 
-func get(ctx context.Context, t *testing.T, url string, host ...string) string {
+// httpGet returns the body of a page. If host is not empty, it overrides the Host header.
+func httpGet(t *testing.T, url, host string) string {
 	t.Helper()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 	require.NoError(t, err)
-	req.Host = strings.Join(host, "")
+	req.Host = host
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := client.Do(req)
 	require.NoError(t, err)

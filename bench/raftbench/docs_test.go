@@ -1,0 +1,271 @@
+package raftbench
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/internal/testutil"
+	"raftlab/kv/node"
+	"raftlab/kv/setting"
+)
+
+// documents returns the paths of all Markdown documents, relative to the root of the repository.
+func documents(t *testing.T) []string {
+	t.Helper()
+	paths := []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md"}
+	found, err := filepath.Glob("../../docs/*.md")
+	require.NoError(t, err)
+	for _, path := range found {
+		paths = append(paths, strings.TrimPrefix(filepath.ToSlash(path), "../../"))
+	}
+	return paths
+}
+
+var (
+	shellBlockPattern      = regexp.MustCompile("(?s)(?:<!-- not run: ([^\n]*) -->\n)?```sh\n(.*?)\n```")
+	inlineCommandPattern   = regexp.MustCompile("`((?:bin/)?raft(?:kv|bench) [^`|>]*)")
+	indentedCommandPattern = regexp.MustCompile(`(?m)^    (?:bin/|raftkv |raftbench |make |go |benchstat ).*`)
+)
+
+// shellBlock is a fenced code block of shell commands.
+type shellBlock struct {
+	commands   string
+	skipReason string // from a preceding comment <!-- not run: REASON -->
+}
+
+func shellBlocks(text string) []shellBlock {
+	var blocks []shellBlock
+	for _, match := range shellBlockPattern.FindAllStringSubmatch(text, -1) {
+		blocks = append(blocks, shellBlock{skipReason: match[1], commands: match[2]})
+	}
+	return blocks
+}
+
+// findAll returns the first submatch of every match of a pattern.
+func findAll(pattern *regexp.Regexp, text string) []string {
+	var found []string
+	for _, match := range pattern.FindAllStringSubmatch(text, -1) {
+		found = append(found, match[1])
+	}
+	return found
+}
+
+// TestReadme runs the shell blocks of all documents line by line, as a newcomer would, but on free
+// ports. Every command must succeed and print something. For blocks that are marked "not run", and
+// for commands in the prose, it checks only that the flags exist.
+func TestReadme(t *testing.T) {
+	testutil.SkipIfShort(t)
+	for _, path := range documents(t) {
+		if path == "docs/watch.md" {
+			continue // see TestWatchPage
+		}
+		t.Run(filepath.Base(path), func(t *testing.T) {
+			text := readDocument(t, path)
+			sh := newSandbox(t)
+			executed := 0
+			for _, block := range shellBlocks(text) {
+				for line := range strings.SplitSeq(block.commands, "\n") {
+					if block.skipReason != "" {
+						t.Logf("not run, %s: %s", block.skipReason, line)
+						sh.checkFlags(line)
+						continue
+					}
+					sh.execute(line)
+					executed++
+				}
+			}
+
+			if path != "CHANGELOG.md" { // it mentions flags that have been removed
+				for _, line := range findAll(inlineCommandPattern, text) {
+					sh.checkFlags(line)
+				}
+			}
+			assert.Empty(t, indentedCommandPattern.FindAllString(text, -1), "commands belong in fenced sh blocks")
+			if path == "README.md" {
+				assert.GreaterOrEqual(t, executed, 15, "number of commands that were run")
+			}
+		})
+	}
+}
+
+// The Go test in the README passes.
+func TestReadmeGoTest(t *testing.T) {
+	_, source, _ := strings.Cut(readDocument(t, "README.md"), "\n```go\n")
+	source, _, _ = strings.Cut(source, "```")
+	file := filepath.Join(t.TempDir(), "readme_test.go")
+	require.NoError(t, os.WriteFile(file, []byte(source), 0o600))
+
+	out, err := exec.CommandContext(t.Context(), "go", "test", "-v", file).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	require.Contains(t, string(out), "--- PASS")
+}
+
+// TestWatchPage types the commands of docs/watch.md into a shell. Each comment in a shell block is a
+// line that "cluster status --watch" must then print.
+func TestWatchPage(t *testing.T) {
+	testutil.SkipIfShort(t)
+	// A leader that is starved of CPU for one second is deposed, which changes the output.
+	retry(t, func(try *attempt) {
+		// On a random loopback address, no other process uses the ports of the page.
+		host := fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(250), rand.IntN(250), 1+rand.IntN(250))
+		dir := t.TempDir()
+		typeLine, stop := startInteractiveShell(t, dir, "RAFTKV_ENDPOINTS="+host+":21001")
+		defer stop()
+
+		var watched []byte
+		for _, block := range shellBlocks(readDocument(t, "docs/watch.md")) {
+			commands := strings.ReplaceAll(block.commands, "127.0.0.1", host)
+			if strings.HasSuffix(commands, "--watch") {
+				// The reader runs this in another terminal, once a node is up.
+				commands = "until bin/raftkv cluster status; do sleep 0.1; done\n" + commands + " > watched &"
+			}
+			typeLine(commands)
+
+			offset := len(watched)
+			for _, want := range findAll(regexp.MustCompile("(?m)^# (.*)$"), commands) {
+				pattern := watchLinePattern(want)
+				appeared := func() bool {
+					watched, _ = os.ReadFile(filepath.Join(dir, "watched")) // it does not exist at first
+					return pattern.Match(watched[offset:])
+				}
+				for deadline := time.Now().Add(30 * time.Second); !appeared(); time.Sleep(100 * time.Millisecond) {
+					if time.Now().After(deadline) {
+						try.Errorf("%s\ndid not print %q, but:\n%s", commands, want, watched[offset:])
+						return
+					}
+				}
+			}
+		}
+		t.Logf("%s", watched)
+	})
+}
+
+// watchLinePattern matches a documented line of output. Any node may win an election, in any term.
+func watchLinePattern(line string) *regexp.Regexp {
+	const anyLeader = `node \d is the leader in term \d+`
+	pattern := regexp.MustCompile(anyLeader).ReplaceAllString(regexp.QuoteMeta(line), anyLeader)
+	return regexp.MustCompile("  " + pattern + "\n")
+}
+
+// startInteractiveShell starts bash in dir, where bin refers to binDir. stop ends the shell, which
+// then kills its background jobs.
+func startInteractiveShell(t *testing.T, dir string, env ...string) (typeLine func(string), stop func()) {
+	t.Helper()
+	require.NoError(t, os.Symlink(binDir, filepath.Join(dir, "bin")))
+	var output bytes.Buffer
+	shell := exec.Command("bash") //nolint:noctx // killing it would skip its EXIT trap
+	shell.Dir = dir
+	shell.Env = append(os.Environ(), env...)
+	shell.Stdout = &output
+	shell.Stderr = &output
+	stdin, err := shell.StdinPipe()
+	require.NoError(t, err)
+	require.NoError(t, shell.Start())
+
+	// If a write fails, the test notices that the expected output is missing.
+	typeLine = func(line string) { _, _ = io.WriteString(stdin, line+"\n") }
+	typeLine("trap 'kill -KILL $(jobs -p)' EXIT")
+	return typeLine, func() {
+		_ = stdin.Close()
+		_ = shell.Wait() // its last command may have failed
+		t.Logf("%s", &output)
+	}
+}
+
+func TestDocumentedExperimentsExist(t *testing.T) {
+	_, text, _ := strings.Cut(readDocument(t, "docs/experiments.md"), "\n| experiment | |\n|---|---|\n")
+	text, _, _ = strings.Cut(text, "\n\n")
+	for row := range strings.SplitSeq(text, "\n") {
+		assert.Contains(t, experiment.Names(), strings.Split(row, "`")[1])
+	}
+}
+
+func readDocument(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("..", "..", path))
+	require.NoError(t, err)
+	return string(text)
+}
+
+// Every experiment, setting and metric that the documents name exists, and every setting of a node is
+// documented.
+func TestDocumentedNamesExist(t *testing.T) {
+	var (
+		experimentPattern  = regexp.MustCompile("`raftbench run ([a-z-]+)[ `]")
+		settingListPattern = regexp.MustCompile(`(?s)\nSettings: (.*?)(?:\.|\n\n)`)
+		settingPattern     = regexp.MustCompile("`([a-z-]+)`")
+		metricPattern      = regexp.MustCompile("`([a-z]+(?:_[a-z]+)+)`")
+	)
+	var settings experiment.Settings
+	nodeSettings := setting.List(&settings.Node)
+	isSetting := make(map[string]bool)
+	for _, s := range slices.Concat(settings.All(), nodeSettings) {
+		isSetting[s.Name] = true
+	}
+	isMetric := make(map[string]bool)
+	for name := range node.MetricNames() {
+		isMetric[strings.Replace(name, "_nanos", "_seconds", 1)] = true
+	}
+	notMetrics := []string{"applied_index", "value_omitted", "grpc_health_probe"}
+
+	var allText strings.Builder
+	for _, path := range []string{"README.md", "docs/operating.md", "docs/settings.md"} {
+		text := readDocument(t, path)
+		allText.WriteString(text)
+		assert.Subset(t, experiment.Names(), findAll(experimentPattern, text), "experiments in %s", path)
+		for _, list := range findAll(settingListPattern, text) {
+			for _, name := range findAll(settingPattern, list) {
+				assert.True(t, isSetting[name], "%s: there is no setting %s", path, name)
+			}
+		}
+		for _, name := range findAll(metricPattern, text) {
+			baseName := strings.TrimSuffix(strings.TrimPrefix(name, "raftlab_"), "_total")
+			assert.True(t, isMetric[baseName] || slices.Contains(notMetrics, name), "%s: there is no metric %s", path, name)
+		}
+	}
+
+	for _, s := range nodeSettings {
+		isDocumented := regexp.MustCompile("(`|--)" + s.Name + "[`= ]").MatchString(allText.String())
+		assert.True(t, isDocumented || s.Name == "id", "no document explains the setting %s", s.Name)
+	}
+}
+
+// The relative links in all documents point to files that exist.
+func TestDocumentLinks(t *testing.T) {
+	linkPattern := regexp.MustCompile(`\]\(([^):#]+)\)`)
+	links := 0
+	for _, path := range documents(t) {
+		for _, link := range findAll(linkPattern, readDocument(t, path)) {
+			links++
+			_, err := os.Stat(filepath.Join("..", "..", filepath.Dir(path), link))
+			assert.NoError(t, err, "link in %s", path)
+		}
+	}
+	assert.GreaterOrEqual(t, links, 10, "the pattern finds too few links")
+}
+
+// Git ignores the files that the documented commands create, so they do not make builds dirty.
+func TestDocumentedFilesAreIgnored(t *testing.T) {
+	if err := exec.CommandContext(t.Context(), "git", "rev-parse", "--git-dir").Run(); err != nil {
+		t.Skip("not in a git repository")
+	}
+	for _, file := range []string{"data/1", "certs/ca.key", "raftkv.yaml", "saved.txt"} {
+		cmd := exec.CommandContext(t.Context(), "git", "check-ignore", file)
+		cmd.Dir = "../.."
+		assert.NoError(t, cmd.Run(), file)
+	}
+}

@@ -1,0 +1,62 @@
+package raftbench
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// exampleCommands returns the command lines in a command's examples, split into arguments.
+func exampleCommands(cmd *cobra.Command) [][]string {
+	var commands [][]string
+	for line := range strings.Lines(cmd.Example) {
+		// No example has a quoted argument that contains a space.
+		args := strings.Fields(strings.ReplaceAll(line, "'", ""))
+		if len(args) > 0 && args[0] != "#" {
+			commands = append(commands, args)
+		}
+	}
+	return commands
+}
+
+func TestEveryCommandHasHelp(t *testing.T) {
+	root := newRootCommand("mybench")
+	for _, cmd := range slices.Concat(root.Commands(), []*cobra.Command{root}) {
+		t.Run(cmd.Name(), func(t *testing.T) {
+			assert.NotEmpty(t, cmd.Short)
+			assert.NotEmpty(t, cmd.Long)
+			examples := exampleCommands(cmd)
+			assert.NotEmpty(t, examples)
+			for _, args := range examples {
+				assert.Equal(t, "mybench", args[0], "examples must use the name of the program")
+				requireValid(t, args[1:])
+			}
+		})
+	}
+}
+
+// requireValid checks a command line without running it.
+func requireValid(t *testing.T, args []string) {
+	t.Helper()
+	cmd, rest, err := newRootCommand("raftbench").Find(args)
+	require.NoError(t, err, "%q", args)
+	require.True(t, cmd.HasParent(), "%q names no command", args)
+
+	var flags runFlags
+	isRun := cmd.Name() == "run"
+	if isRun {
+		cmd = flags.command()
+	}
+	require.NoError(t, cmd.ParseFlags(rest), "%q", args)
+	require.NoError(t, cmd.ValidateArgs(cmd.Flags().Args()), "%q", args)
+	if isRun {
+		for _, name := range cmd.Flags().Args() {
+			_, _, err := flags.expand(cmd, name)
+			require.NoError(t, err, "%q", args)
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package raftbench
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/results"
+)
+
+// recordRun writes a run directory with one variant for each of the builds "old" and "new" that has
+// throughputs. A throughput of 0 stands for a failed trial.
+func recordRun(t *testing.T, id string, throughputs map[string][]float64) string {
+	t.Helper()
+	run := &results.Run{
+		Schema:     results.Schema,
+		ID:         id,
+		Complete:   true,
+		Experiment: results.ExperimentInfo{Name: "fake", Metric: "ops/s", Axes: []string{"server-bin"}, Repetitions: 6},
+	}
+	for _, build := range []string{"old", "new"} {
+		if throughputs[build] == nil {
+			continue
+		}
+		v := results.Variant{
+			ID:     "v" + build,
+			Name:   "server-bin=" + build,
+			Role:   results.RoleMeasured,
+			Params: map[string]string{"server-bin": build},
+		}
+		run.Variants = append(run.Variants, v)
+		for i, throughput := range throughputs[build] {
+			run.Trials = append(run.Trials, fakeTrial(v.ID, i+1, throughput))
+		}
+	}
+
+	data, err := json.Marshal(run)
+	require.NoError(t, err)
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, results.RunFile), data, 0o600))
+	return dir
+}
+
+// fakeTrial returns a trial of one second with the given throughput, or a failed trial if that is 0.
+func fakeTrial(variantID string, repetition int, throughput float64) results.Trial {
+	trial := results.Trial{Variant: variantID, Repetition: repetition, Kind: results.TrialMeasured, WindowS: 1}
+	if throughput == 0 {
+		trial.Outcome = results.OutcomeFailed
+		trial.Problem = "all rejected"
+		return trial
+	}
+	trial.Outcome = results.OutcomeOK
+	trial.Operations = uint64(throughput)
+	trial.OpsPerS = throughput
+	trial.Response = map[string]results.Latency{results.AllOperations: {P99Ns: int64(1e9 / throughput)}}
+	return trial
+}
+
+func TestReportOfSeveralRuns(t *testing.T) {
+	a := recordRun(t, "aaaa", map[string][]float64{"old": {1000, 1001}})
+	b := recordRun(t, "bbbb", map[string][]float64{"old": {2000, 2001}, "new": {500, 501}})
+
+	code, stdout, stderr := raftbench(t.Context(), "report", a, b)
+	require.Equal(t, exitDone, code, stderr)
+	assert.Contains(t, stdout, "1. fake")
+	assert.Contains(t, stdout, "2. fake")
+
+	code, _, stderr = raftbench(t.Context(), "report", a, b, "--format", "html")
+	assert.Equal(t, exitUsage, code)
+	assert.Contains(t, stderr, "html takes one run, not 2")
+}
+
+// An invalid run directory results in a one-line error and no output, even next to a valid one.
+func TestReportOfInvalidRun(t *testing.T) {
+	valid := recordRun(t, "aaaa", map[string][]float64{"old": {1000, 1001}})
+	newer := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(newer, results.RunFile), []byte(`{"schema": 99}`), 0o600))
+	unreadable := t.TempDir()
+	require.NoError(t, os.Mkdir(filepath.Join(unreadable, results.RunFile), 0o700))
+	t.Chdir(t.TempDir())
+
+	for name, tt := range map[string]struct {
+		dir  string
+		code int
+		want string
+	}{
+		"missing":      {dir: "/nonexistent/run", code: exitUsage, want: `run "/nonexistent/run" not found`},
+		"empty":        {dir: t.TempDir(), code: exitUsage, want: "neither a run directory nor the name or ID of a run"},
+		"newer schema": {dir: newer, code: exitUsage, want: "schema 99; this build reads 4"},
+		"unreadable":   {dir: unreadable, code: exitFailed, want: "is a directory"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, args := range [][]string{{"report", tt.dir}, {"report", valid, tt.dir}} {
+				code, stdout, stderr := raftbench(t.Context(), args...)
+				assert.Equal(t, tt.code, code)
+				assert.Empty(t, stdout)
+				assert.Contains(t, stderr, tt.want)
+				assert.Equal(t, 1, strings.Count(stderr, "\n"), "more than one line: %s", stderr)
+			}
+		})
+	}
+}
+
+// The report of a run that measured nothing is printed, but the command fails just as the run did.
+func TestReportOfEmptyRunFails(t *testing.T) {
+	partlyFailed := recordRun(t, "aaaa", map[string][]float64{"old": {1000, 1001}, "new": {0, 0}})
+	failed := recordRun(t, "bbbb", map[string][]float64{"old": {0, 0}})
+	for format := range reportWriters {
+		code, stdout, stderr := raftbench(t.Context(), "report", failed, "--format", format)
+		assert.Equal(t, exitFailed, code, format)
+		if format != "go" { // there are no settings to recommend
+			assert.NotEmpty(t, stdout, format)
+			assert.Contains(t, stderr, failed+": nothing was measured: all rejected", format)
+		}
+	}
+
+	code, _, _ := raftbench(t.Context(), "report", failed, partlyFailed)
+	assert.Equal(t, exitFailed, code)
+	code, _, stderr := raftbench(t.Context(), "report", partlyFailed)
+	assert.Equal(t, exitDone, code, stderr)
+}

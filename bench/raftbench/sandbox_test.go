@@ -1,0 +1,125 @@
+package raftbench
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/cluster"
+)
+
+// sandbox runs the commands of a document in a temporary directory.
+type sandbox struct {
+	t     *testing.T
+	dir   string
+	env   []string
+	ports *strings.Replacer           // from documented addresses to free ones
+	nodes map[string]*cluster.Process // by the value of --addr
+}
+
+func newSandbox(t *testing.T) *sandbox {
+	var replacements []string
+	for id := 1; id <= 4; id++ {
+		// These are the client, debug and HTTP ports.
+		for _, format := range []string{"127.0.0.1:2100%d", "127.0.0.1:2300%d", "127.0.0.1:2400%d"} {
+			replacements = append(replacements, fmt.Sprintf(format, id), cluster.FreeAddress())
+		}
+	}
+	s := &sandbox{
+		t:     t,
+		dir:   t.TempDir(),
+		env:   append(os.Environ(), "PATH="+binDir+":"+os.Getenv("PATH")),
+		ports: strings.NewReplacer(replacements...),
+		nodes: make(map[string]*cluster.Process),
+	}
+	require.NoError(t, os.Symlink(binDir, filepath.Join(s.dir, "bin")))
+	return s
+}
+
+// command returns a command that runs a shell script in the sandbox, with additional environment
+// variables.
+func (s *sandbox) command(ctx context.Context, script string, env ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "sh", "-c", script)
+	cmd.Dir = s.dir
+	cmd.Env = slices.Concat(s.env, env)
+	return cmd
+}
+
+// execute runs one line of a document, which must succeed and print something.
+func (s *sandbox) execute(line string) {
+	s.t.Helper()
+	line = s.ports.Replace(line)
+	if variable, ok := strings.CutPrefix(line, "export "); ok {
+		s.env = append(s.env, variable)
+		return
+	}
+	if strings.HasPrefix(line, "bin/raftkv serve ") {
+		s.serve(line)
+		return
+	}
+
+	// If the leader is starved of CPU for one second, it is deposed and the outcome of a write may be
+	// unknown.
+	retry(s.t, func(try *attempt) {
+		ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
+		defer cancel()
+		out, err := s.command(ctx, line).CombinedOutput()
+		if _, file, redirected := strings.Cut(line, " > "); redirected && err == nil {
+			out, err = os.ReadFile(filepath.Join(s.dir, file))
+		}
+		// pprof and curl exit with code 0 even if they fail.
+		printedError := bytes.Contains(out, []byte("matched no samples")) || bytes.Contains(out, []byte(`"code":"`))
+		if err != nil || len(out) == 0 || printedError {
+			try.Errorf("$ %s\n%s%v", line, out, err)
+			return
+		}
+		s.t.Logf("$ %s\n%s", line, out)
+	})
+}
+
+// checkFlags checks that the flags of a raftkv or raftbench command exist. It runs the command with
+// --help, which still rejects unknown flags. Other commands are ignored.
+func (s *sandbox) checkFlags(line string) {
+	s.t.Helper()
+	if !strings.Contains(line, "raftkv ") && !strings.Contains(line, "raftbench ") {
+		return
+	}
+	if _, inPod, ok := strings.Cut(line, " -- /raftkv "); ok {
+		inPod, _, _ = strings.Cut(inPod, " | ")
+		line = "raftkv " + inPod
+	}
+	// Some lines use $ID, which an earlier line sets.
+	out, err := s.command(s.t.Context(), strings.ReplaceAll(line, "\n", " ")+" --help", "ID=1").CombinedOutput()
+	assert.NoError(s.t, err, "$ %s\n%s", line, out)
+}
+
+// serve starts a node that runs until the test ends. If its address is already in use, the document
+// is starting a new cluster, so all nodes of the previous one are killed first.
+func (s *sandbox) serve(line string) {
+	s.t.Helper()
+	args := append(strings.Fields(line)[1:], "--exit-with-stdin")
+	addr := args[slices.Index(args, "--addr")+1]
+	if s.nodes[addr] != nil {
+		for _, node := range s.nodes {
+			require.NoError(s.t, node.Kill())
+		}
+		clear(s.nodes)
+	}
+
+	inSandbox := []string{"-c", `cd "$0" && exec bin/raftkv "$@"`, s.dir}
+	node, err := cluster.StartProcess(s.t.Context(), "sh", append(inSandbox, args...)...)
+	require.NoError(s.t, err, "$ %s", line)
+	s.t.Cleanup(func() { _ = node.Kill() })
+	s.nodes[addr] = node
+	s.t.Logf("$ %s", line)
+}

@@ -1,0 +1,175 @@
+package raftbench
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/internal/testutil"
+)
+
+// Every mistake on the command line results in exit code 2 and an error that fits on one line.
+func TestUsageErrors(t *testing.T) {
+	nonEmptyDir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(nonEmptyDir, "file"), nil, 0o600))
+	placeholders := map[string]string{
+		"FILE":     experimentFile(t, "name: x\nfixed: {topology: in-process, target: direct}\n"),
+		"INVALID":  experimentFile(t, "name: x\nfixed:\n  clients: many\n"),
+		"NONEMPTY": nonEmptyDir,
+	}
+	t.Chdir(t.TempDir()) // a directory without runs
+
+	const (
+		gate        = "run quick --max-regression 2%"
+		withServers = "run FILE --set topology=processes --set target=raftkv"
+		needsBinary = " has no effect without raftkv nodes with topology=processes"
+	)
+	for _, tt := range []struct{ args, want string }{
+		// Commands and flags.
+		{args: "rum", want: `unknown command "rum" (did you mean run?)`},
+		{args: "xyzzy", want: `unknown command "xyzzy"; raftbench --help lists the commands`},
+		{args: "run --xyzzy 3", want: "unknown flag --xyzzy; see raftbench run --help"},
+		{args: "run --repetition 3", want: "did you mean --repetitions?"},
+		{args: "run FILE --repetitions x", want: `repetitions="x" is not`},
+		{args: "run FILE --duration 5", want: `duration="5" is not a duration such as 500ms or 2s`},
+		{args: "run FILE --duration 0", want: "duration=0s must be at least 50ms"},
+
+		// Experiments.
+		{args: "run quikc", want: `unknown experiment "quikc" (did you mean quick?)`},
+		{args: "run ./nothing.yaml", want: "no such file"},
+		{args: "run INVALID", want: `x.yaml: line 3: clients="many" is not an integer`},
+		{args: "run FILE clients=4", want: "clients=4"}, // reported before FILE is measured
+
+		// --set and --vary.
+		{args: "run FILE --set clients", want: `--set "clients" is not of the form SETTING=VALUE`},
+		{args: "run FILE --set clints=3", want: `unknown setting "clints" (did you mean clients?)`},
+		{args: "run FILE --set clients=0", want: "clients=0 must be at least 1"},
+		{args: "run FILE --set rate=0", want: "rate=0 would send nothing"},
+		{args: "run FILE --set key-distribution=gauss", want: `key-distribution="gauss" is not one of uniform, sequential`},
+		{args: "run FILE --set topology=processes", want: "target=direct requires topology=in-process"},
+		{args: "run FILE --vary clients=", want: `--vary "clients=" is not of the form SETTING=A,B`},
+		{args: "run FILE --vary clients=1,1", want: "clients=1 is listed twice"},
+		{args: "run FILE --set clients=4 --vary clients=1,2", want: "--vary clients=1,2 conflicts with --set clients=4"},
+		{args: "run FILE --vary clients=1 --vary clients=2", want: "--vary clients=2 conflicts with --vary clients=1"},
+		{args: "run FILE --set op=get --set op=put", want: "--set op=put conflicts with --set op=get"},
+		{args: "run quick --set sync=never", want: "--set sync=never has no effect without storage=wal"},
+		{args: "run quick --vary sync=never,batched", want: "--vary sync=never,batched has no effect without storage=wal"},
+
+		// Server binaries.
+		{args: "run FILE --set server-bin=x", want: "--set server-bin=x" + needsBinary},
+		{args: "run FILE --vary server-bin=a,b", want: "--vary server-bin=a,b" + needsBinary},
+		{args: withServers + " --set server-bin=/nonexistent/raftkv", want: "server-bin"},
+		{args: withServers + " --set server-bin=/bin/false", want: "is not a raftkv binary"},
+
+		// External clusters.
+		{args: "run quick --endpoints foo", want: `endpoint="foo" is not host:port`},
+		{args: "run quick --endpoints 127.0.0.1:99999", want: `"127.0.0.1:99999" has a port outside 1 to 65535`},
+		{args: "run FILE --tls-ca x", want: "--tls-ca x has no effect without raftkv at --endpoints"},
+		{args: "run quick --quota 8GiB", want: "--quota 8GiB has no effect without --endpoints"},
+		{args: "run quick --quota much --endpoints 127.0.0.1:1", want: `--quota "much" is not a positive size`},
+
+		// The run directory.
+		{args: "run quick reads --out x", want: "--out x can hold only one experiment, not 2"},
+		{args: "run FILE --out NONEMPTY", want: "is not empty"},
+		{args: "run FILE --out /proc/nothing/here", want: "create run directory"},
+
+		// Metrics, SLOs and regression gates.
+		{args: "run quick --metric speed", want: `--metric "speed" is not one of auto, ops/s`},
+		{args: "run quick --metric op/s", want: "(did you mean ops/s?)"},
+		{args: "run quick --metric put-p99", want: "put-p99 requires puts in every workload, but one has op=get"},
+		{args: "run quick --set op=put --slo get-p99<1s", want: "get-p99 requires gets in every workload"},
+		{args: "run FILE --slo ops/s>100", want: "throughput is what the search finds"},
+		{args: "run FILE --slo p99<fast", want: "the limit must be a duration"},
+		{args: "run quick --metric p99 --slo p99<1s", want: "--metric p99 cannot be combined with --slo"},
+		{args: "run quick --slo p99<1s --set rate=500", want: "rate cannot be set together with --slo"},
+		{args: gate, want: "--max-regression 2% requires --vary SETTING=OLD,NEW"},
+		{args: gate + " --vary codec=proto", want: "nothing to compare; use --vary SETTING=A,B"},
+		{args: gate + " --vary codec=proto,zero-copy --repetitions 3", want: "requires at least 4 repetitions, not 3"},
+
+		// Other commands.
+		{args: "show", want: "show requires an experiment or --fields"},
+		{args: "show nothing", want: `unknown experiment "nothing"`},
+		{args: "report", want: "usage: raftbench report RUN|latest..."},
+		{args: "report latest", want: "there are no runs in profiles yet"},
+		{args: "report latest --format pdf", want: `format "pdf" is not one of`},
+		{args: "view --addr :0", want: `addr=":0" must be a loopback address`},
+		{args: "view --addr 0.0.0.0:0", want: "must be a loopback address"},
+		{args: "view --addr 192.0.2.1:80", want: "must be a loopback address"},
+		{args: "view --addr localhost", want: "is not host:port"},
+		{args: "view --addr 127.0.0.1:99999", want: "has a port outside 0 to 65535"},
+	} {
+		t.Run(tt.args, func(t *testing.T) {
+			args := strings.Fields(tt.args)
+			for i, arg := range args {
+				if path, ok := placeholders[arg]; ok {
+					args[i] = path
+				}
+			}
+			code, _, stderr := raftbench(t.Context(), args...)
+			assert.Equal(t, exitUsage, code)
+			assert.Contains(t, stderr, tt.want)
+			assert.Equal(t, 1, strings.Count(stderr, "\n"), "more than one line: %s", stderr)
+		})
+	}
+}
+
+func TestCommandIsRequired(t *testing.T) {
+	code, _, stderr := raftbench(t.Context())
+	assert.Equal(t, exitUsage, code)
+	assert.Contains(t, stderr, "a command is required")
+}
+
+// A secret in --endpoints is rejected before anything is recorded, and no message repeats it.
+func TestSecretInEndpoints(t *testing.T) {
+	const secret = "hunter2"
+	for _, endpoints := range []string{
+		secret + "@127.0.0.1:1",
+		"nats://user:" + secret + "@127.0.0.1:1",
+		"user:" + secret + ",rest@127.0.0.1:1",
+		"user:" + secret + `"rest@127.0.0.1:1`, // not even a valid list
+	} {
+		dir := newRunPath(t)
+		code, stdout, stderr := raftbench(t.Context(), "run", "quick", "--endpoints", endpoints, "--out", dir)
+		assert.Equal(t, exitUsage, code)
+		assert.Contains(t, stderr, "endpoints")
+		assert.NotContains(t, stdout+stderr, secret)
+		assert.NoDirExists(t, dir)
+	}
+}
+
+// A raftkv binary from a different commit is rejected, unless server-bin names it.
+func TestBuildMismatch(t *testing.T) {
+	testutil.SkipIfShort(t)
+	dir := t.TempDir()
+	program := filepath.Join(dir, "raftbench")
+	const ldflags = "-X raftlab/internal/process.commit=0123abcd -X raftlab/internal/process.dirty=false"
+	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags", ldflags, "-o", program, "raftlab/cmd/raftbench")
+	out, err := build.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	require.NoError(t, os.Symlink(filepath.Join(binDir, "raftkv"), filepath.Join(dir, "raftkv")))
+
+	file := experimentFile(t, `
+name: x
+ceiling: none
+fixed: {topology: processes, keys: 10}
+measure: {warmup: 0s, duration: 500ms, repetitions: 1}
+`)
+	run := func(flags ...string) ([]byte, error) {
+		args := append([]string{"run", file, "--no-profiles", "--out", newRunPath(t)}, flags...)
+		return exec.CommandContext(t.Context(), program, args...).CombinedOutput()
+	}
+
+	out, err = run()
+	require.Error(t, err)
+	require.Contains(t, string(out), "raftbench from commit 0123abcd (dirty=false)")
+
+	retry(t, func(try *attempt) {
+		out, err := run(useBuiltServer())
+		assert.NoError(try, err, "%s", out)
+	})
+}
