@@ -21,8 +21,8 @@ import (
 // The tests in this file check the statistics against real measurements whose true result is known.
 // They take minutes and need an idle machine, so each runs only if an environment variable is set.
 
-// runsFromEnv returns the number of runs that an environment variable asks for. It skips the test if
-// the variable is not set.
+// runsFromEnv returns the number of runs that an environment variable asks for. It skips the test
+// if the variable is not set.
 func runsFromEnv(t *testing.T, name string) int {
 	t.Helper()
 	value := os.Getenv(name)

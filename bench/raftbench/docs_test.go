@@ -114,8 +114,8 @@ func TestReadmeGoTest(t *testing.T) {
 	require.Contains(t, string(out), "--- PASS")
 }
 
-// TestWatchPage types the commands of docs/watch.md into a shell. Each comment in a shell block is a
-// line that "cluster status --watch" must then print.
+// TestWatchPage types the commands of docs/watch.md into a shell. Each comment in a shell block is
+// a line that "cluster status --watch" must then print.
 func TestWatchPage(t *testing.T) {
 	testutil.SkipIfShort(t)
 	// A leader that is starved of CPU for one second is deposed, which changes the output.
@@ -201,8 +201,8 @@ func readDocument(t *testing.T, path string) string {
 	return string(text)
 }
 
-// Every experiment, setting and metric that the documents name exists, and every setting of a node is
-// documented.
+// Every experiment, setting and metric that the documents name exists, and every setting of a node
+// is documented.
 func TestDocumentedNamesExist(t *testing.T) {
 	var (
 		experimentPattern  = regexp.MustCompile("`raftbench run ([a-z-]+)[ `]")

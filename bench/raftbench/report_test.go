@@ -46,7 +46,8 @@ func recordRun(t *testing.T, id string, throughputs map[string][]float64) string
 	return dir
 }
 
-// fakeTrial returns a trial of one second with the given throughput, or a failed trial if that is 0.
+// fakeTrial returns a trial of one second with the given throughput, or a failed trial if that is
+// 0.
 func fakeTrial(variantID string, repetition int, throughput float64) results.Trial {
 	trial := results.Trial{Variant: variantID, Repetition: repetition, Kind: results.TrialMeasured, WindowS: 1}
 	if throughput == 0 {

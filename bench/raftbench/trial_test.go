@@ -82,7 +82,8 @@ func checkJoinEvents(try *attempt, name string, trial *results.Trial, v *results
 	}
 }
 
-// checkStages checks that a trial breaks down the latency of writes, if raftbench started its nodes.
+// checkStages checks that a trial breaks down the latency of writes, if raftbench started its
+// nodes.
 func checkStages(try *attempt, name string, trial *results.Trial, v *results.Variant) {
 	stages := trial.Stages
 	// The debug ports of an external cluster are unknown.

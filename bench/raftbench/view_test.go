@@ -17,7 +17,8 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// chdirToRuns changes to a temporary directory whose runsRoot holds two small runs and a corrupt one.
+// chdirToRuns changes to a temporary directory whose runsRoot holds two small runs and a corrupt
+// one.
 func chdirToRuns(t *testing.T) {
 	t.Helper()
 	file := experimentFile(t, `

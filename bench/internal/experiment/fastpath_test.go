@@ -20,7 +20,8 @@ func fastPaths(m *Matrix) (values []string) {
 	return values
 }
 
-// In a built-in experiment, variants differ in their use of the fast path only if their names say so.
+// In a built-in experiment, variants differ in their use of the fast path only if their names say
+// so.
 func TestBuiltInExperimentsPinFastPath(t *testing.T) {
 	for _, name := range Names() {
 		m := mustExpand(t, mustLoad(t, name))
@@ -69,7 +70,8 @@ func TestVaryPinsFastPath(t *testing.T) {
 	}
 }
 
-// The flag is omitted if it equals the default, so that builds that predate it can still be measured.
+// The flag is omitted if it equals the default, so that builds that predate it can still be
+// measured.
 func TestFastPathFlagIsPassedOnlyIfNeeded(t *testing.T) {
 	e := parse(t, "{name: plain, ceiling: none, vary: {compression: [none, gzip]}}")
 	m := mustExpand(t, e)

@@ -16,7 +16,8 @@ import (
 	"raftlab/kv/setting"
 )
 
-// recordedVariant returns a variant as a run would record it, with assignments of the form key=value.
+// recordedVariant returns a variant as a run would record it, with assignments of the form
+// key=value.
 func recordedVariant(t *testing.T, assignments ...string) *results.Variant {
 	t.Helper()
 	s := settingsWith(t, assignments...).normalized()

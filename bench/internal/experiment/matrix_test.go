@@ -161,8 +161,8 @@ func TestConnsScaleWithClients(t *testing.T) {
 	}
 }
 
-// Whatever --set does to a built-in experiment, the feasible variants still run, if necessary without
-// a baseline or without the setting that the experiment compares.
+// Whatever --set does to a built-in experiment, the feasible variants still run, if necessary
+// without a baseline or without the setting that the experiment compares.
 func TestBuiltInExperimentsSurviveOverrides(t *testing.T) {
 	testutil.SkipIfShort(t)
 	overrides := []string{"target=direct", "target=echo", "conns=0", "chunk-size=0"}

@@ -175,8 +175,8 @@ func drawStep(t *rapid.T) string {
 	return strings.Join(words, " ")
 }
 
-// A plan survives formatting and parsing, its timeline is in order, and each step that has a duration
-// is undone exactly once.
+// A plan survives formatting and parsing, its timeline is in order, and each step that has a
+// duration is undone exactly once.
 func TestPlanProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := strings.Join(rapid.SliceOfN(rapid.Custom(drawStep), 1, 6).Draw(t, "plan"), "; ")

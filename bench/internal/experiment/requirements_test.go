@@ -21,8 +21,8 @@ func settingsWith(t *testing.T, assignments ...string) *Settings {
 	return &s
 }
 
-// usedSettings filters a space-separated list of settings down to those that have an effect, given a
-// comma-separated list of assignments.
+// usedSettings filters a space-separated list of settings down to those that have an effect, given
+// a comma-separated list of assignments.
 func usedSettings(t *testing.T, assignments, keys string) string {
 	t.Helper()
 	s := settingsWith(t, strings.Split(assignments, ",")...)

@@ -114,7 +114,8 @@ func TestExpandWithSystems(t *testing.T) {
 	}
 }
 
-// The operator of another system does not know raftkv's settings, so they are not listed as skipped.
+// The operator of another system does not know raftkv's settings, so they are not listed as
+// skipped.
 func TestSkippedOmitsRaftkvSettings(t *testing.T) {
 	registerSystems(t)
 	e := mustLoad(t, "failover")
@@ -124,8 +125,8 @@ func TestSkippedOmitsRaftkvSettings(t *testing.T) {
 	assert.NotRegexp(t, "election-ticks|attempt-timeout", fmt.Sprint(m.Skipped))
 }
 
-// A ranking changes the settings of a system one at a time, and leaves out those of raftkv. The first
-// values of --vary are the baseline, regardless of the defaults.
+// A ranking changes the settings of a system one at a time, and leaves out those of raftkv. The
+// first values of --vary are the baseline, regardless of the defaults.
 func TestRankingOfSystem(t *testing.T) {
 	registerSystems(t)
 	e := mustLoad(t, "settings")

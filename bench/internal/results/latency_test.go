@@ -51,8 +51,8 @@ func (put putFunc) Open(context.Context, int) (load.Sender, error) {
 	}, nil
 }
 
-// mixedTrial measures 2,000 ops/s of which 0.5% are puts. The recording passes through JSON, as that
-// of a remote load generator does.
+// mixedTrial measures 2,000 ops/s of which 0.5% are puts. The recording passes through JSON, as
+// that of a remote load generator does.
 func mixedTrial(t *testing.T, put putFunc) Trial {
 	t.Helper()
 	var encoded []byte

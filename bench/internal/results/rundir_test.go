@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// sampleRun returns a small run. Its first variant has a valid trial, an invalid trial and a profile
-// trial, and its A/A control has one valid trial.
+// sampleRun returns a small run. Its first variant has a valid trial, an invalid trial and a
+// profile trial, and its A/A control has one valid trial.
 func sampleRun() *Run {
 	latency := Latency{Count: 1000, P50Ns: 100_000, P90Ns: 150_000, P99Ns: 250_000, P999Ns: 400_000, MaxNs: 500_000}
 	trial := func(variant, kind string, repetition int, outcome Outcome) Trial {

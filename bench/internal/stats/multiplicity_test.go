@@ -22,8 +22,8 @@ func TestInterimAnalyses(t *testing.T) {
 	assert.Equal(t, onlyFinal, InterimAnalyses(4))
 }
 
-// At most 5% of A/A comparisons are significant, even though each run stops at its first significant
-// result. Without the correction, about 15% would be.
+// At most 5% of A/A comparisons are significant, even though each run stops at its first
+// significant result. Without the correction, about 15% would be.
 func TestEarlyStoppingFalsePositiveRate(t *testing.T) {
 	const runs = 2000
 	r := rand.New(rand.NewPCG(3, 1))

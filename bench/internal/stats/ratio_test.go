@@ -30,8 +30,8 @@ func TestPairedRatioIgnoresIncompletePairs(t *testing.T) {
 	assert.Zero(t, PairedRatio(nil, []float64{1}, 0.95))
 }
 
-// Swapping the arguments inverts the ratio, and a factor that applies to both values of a repetition
-// cancels out.
+// Swapping the arguments inverts the ratio, and a factor that applies to both values of a
+// repetition cancels out.
 func TestPairedRatioProperties(t *testing.T) {
 	value := rapid.Float64Range(1e-3, 1e9)
 	rapid.Check(t, func(t *rapid.T) {
@@ -59,8 +59,8 @@ func TestPairedRatioProperties(t *testing.T) {
 	})
 }
 
-// In simulated runs of 16 identical variants, at most 5% of the runs have any significant difference,
-// whether or not the variants are equally noisy.
+// In simulated runs of 16 identical variants, at most 5% of the runs have any significant
+// difference, whether or not the variants are equally noisy.
 func TestPairedRatiosFamilywiseErrorRate(t *testing.T) {
 	const (
 		runs        = 2000
@@ -120,7 +120,8 @@ func TestPairedRatiosFamilywiseErrorRate(t *testing.T) {
 	}
 }
 
-// Two variants are too few for a prior, so each gets a plain t-interval if it has enough repetitions.
+// Two variants are too few for a prior, so each gets a plain t-interval if it has enough
+// repetitions.
 func TestPairedRatiosOfFewVariants(t *testing.T) {
 	baseline := []float64{1, 1, 1, 1, 1}
 	complete := []float64{2, 2.1, 1.9, 2, 2.05}
@@ -133,8 +134,8 @@ func TestPairedRatiosOfFewVariants(t *testing.T) {
 	assert.False(t, got[1].HasInterval())
 }
 
-// The expected interval agrees with R's wilcox.test(x, conf.int=TRUE, exact=FALSE), and with the exact
-// table, which excludes 13 Walsh averages at each end for 12 values at 95%.
+// The expected interval agrees with R's wilcox.test(x, conf.int=TRUE, exact=FALSE), and with the
+// exact table, which excludes 13 Walsh averages at each end for 12 values at 95%.
 func TestHodgesLehmann(t *testing.T) {
 	var values []float64
 	for i := range 12 {
