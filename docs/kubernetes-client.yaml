@@ -9,4 +9,4 @@ spec:
       image: IMAGE
       command: [/raftkv, put, greeting, hello, --endpoints=raftkv-1.raftkv:21001, --tls-cert=/certs/tls.crt, --tls-key=/certs/tls.key, --tls-ca=/certs/ca.crt]
       volumeMounts: [{name: certs, mountPath: /certs, readOnly: true}]
-  volumes: [{name: certs, secret: {secretName: raftkv-client, defaultMode: 0440}}] # programs refuse a key that everybody may read
+  volumes: [{name: certs, secret: {secretName: raftkv-client, defaultMode: 0440}}] # programs reject a key that everybody may read

@@ -1,4 +1,4 @@
-# Fails a pull request that makes the cluster more than 2 % slower. Copy it to .github/workflows/.
+# Fails a pull request that makes the cluster more than 2% slower. Copy it to .github/workflows/.
 name: regression-gate
 on: pull_request
 permissions:

@@ -1,5 +1,5 @@
-# Fails a pull request that makes your own service more than 5 % slower. The program of targets.md is in the
-# folder bench, and has the setting mystore-bin. Copy this file to .github/workflows/ of the service.
+# Fails a pull request that makes your own service more than 5% slower. The program of targets.md is in the
+# directory bench, and has the setting mystore-bin. Copy this file to .github/workflows/ of the service.
 name: regression-gate
 on: pull_request
 permissions:
