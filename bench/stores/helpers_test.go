@@ -18,7 +18,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/load"
-	"raftlab/bench/stores/options"
+	"raftlab/bench/stores/internal/options"
 	"raftlab/bench/target"
 	"raftlab/kv/setting"
 	"raftlab/transport/auth"

@@ -8,7 +8,7 @@ package main
 
 import (
 	"raftlab/bench/raftbench"
-	"raftlab/bench/stores/options"
+	"raftlab/bench/stores/internal/options"
 	"raftlab/bench/target"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
-	"raftlab/bench/stores/options"
+	"raftlab/bench/stores/internal/options"
 	"raftlab/bench/target"
 )
 

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"raftlab/bench/stores/options"
+	"raftlab/bench/stores/internal/options"
 	"raftlab/kv/setting"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
