@@ -40,6 +40,8 @@ func TestOverrideErrors(t *testing.T) {
 		{set: "color=red", want: `--set: unknown setting "color"; the settings are target, op, value-size, `},
 		{set: "clints=3", want: `--set: unknown setting "clints" (did you mean clients?)`},
 		{set: "transport=unary", want: `--set: unknown setting "transport" (did you mean peer-transport?)`},
+		{set: "save-after=1MiB", want: `(did you mean snapshot-threshold-size?)`},
+		{set: "calls=gathered", want: `(did you mean batched?)`},
 		{set: "max-message=1MiB", want: `--set: unknown setting "max-message" (did you mean max-message-size?)`},
 		{set: "link-rate=1MB/s", want: "link-bandwidth"},
 		{set: "log-size=1MiB", want: "log-retention"},

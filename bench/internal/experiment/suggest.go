@@ -35,7 +35,7 @@ func ParseMetric(name string) (key string, err error) {
 
 // unknownSettingError returns the error for a name that is not a setting. It suggests the setting
 // of which name looks like a typo, or else those that share a word with it, as log-retention does
-// with log-size. As a last resort it lists all settings.
+// with log-limit. As a last resort it lists all settings.
 func (s *Settings) unknownSettingError(name string) error {
 	var known, related []string
 	words := strings.Split(name, "-")
@@ -47,7 +47,7 @@ func (s *Settings) unknownSettingError(name string) error {
 		}
 	}
 
-	// A match of only one word, such as rate for link-rate, is no better than the other related names.
+	// A match of only one word, such as rate for send-rate, is no better than the other related names.
 	if typo := cli.Suggest(name, known); typo != "" && !isWordOfName(typo) {
 		related = []string{typo}
 	}
