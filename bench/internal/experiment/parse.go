@@ -218,7 +218,10 @@ func (m *Measure) UnmarshalYAML(n *yaml.Node) error {
 // forEachSetting calls visit with each key of a mapping and its values, of which there is at least
 // one. It stops at the first error, and adds the line number to it.
 func forEachSetting(n *yaml.Node, visit func(name string, values stringList) error) error {
-	// Let the decoder reject duplicate keys and nodes that are not mappings.
+	if n.Kind != yaml.MappingNode {
+		return fmt.Errorf("line %d: expected a mapping of the form {NAME: VALUE, ...}", n.Line)
+	}
+	// Let the decoder reject duplicate keys.
 	if err := n.Decode(new(map[string]yaml.Node)); err != nil {
 		return err
 	}
