@@ -196,8 +196,8 @@ const (
 	ProcessShared = "process"
 )
 
-// IsGenerator reports whether a key of Trial.Processes names a load generator. Older runs may have
-// several, named generator1, generator2 and so on.
+// IsGenerator reports whether a key of Trial.Processes names a load generator. A numbered key such as
+// generator2 also counts.
 func IsGenerator(process string) bool { return strings.HasPrefix(process, ProcessGenerator) }
 
 // Process is the resource usage of a process during the measurement window.
