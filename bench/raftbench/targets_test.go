@@ -36,7 +36,7 @@ func TestTargets(t *testing.T) {
 
 	// A service that is already running.
 	m.write("main.go", sources[0])
-	assert.Regexp(t, `ok .* acknowledged keys.* read back`, m.run(blocks[0].commands))
+	assert.Regexp(t, `✓ +Read-back: .* 0 lost`, m.run(blocks[0].commands))
 	assert.Contains(t, m.run("./mybench show --fields"), "|mystore ")
 
 	// A gRPC service. raftkv has the same API as the example.

@@ -1,6 +1,7 @@
-package analysis
+package analysis_test
 
 import (
+	"bytes"
 	"encoding/csv"
 	"fmt"
 	"math"
@@ -14,82 +15,104 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
 
-// TestBenchstatAgrees runs the benchstat of go.mod over two results.txt. Its medians and
-// intervals must equal ours.
-func TestBenchstatAgrees(t *testing.T) {
+// runBenchstat compares the results.txt of some runs with the benchstat version in go.mod, and
+// returns its CSV records.
+func runBenchstat(t *testing.T, runs []*results.Run) [][]string {
+	t.Helper()
 	benchstat := filepath.Join(t.TempDir(), "benchstat")
 	build := exec.CommandContext(t.Context(), "go", "build", "-o", benchstat, "golang.org/x/perf/cmd/benchstat")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	out, err := build.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+
+	args := []string{"-format", "csv"}
+	for _, run := range runs {
+		dir, err := results.CreateRunDir(filepath.Join(t.TempDir(), "run"))
+		require.NoError(t, err)
+		require.NoError(t, dir.WriteRun(run))
+		dir.Close()
+		args = append(args, filepath.Join(dir.Path, results.ResultsFile))
 	}
+	out, err = exec.CommandContext(t.Context(), benchstat, args...).Output()
+	require.NoError(t, err)
+	t.Logf("%s", out)
+
+	reader := csv.NewReader(bytes.NewReader(out))
+	reader.FieldsPerRecord = -1
+	records, err := reader.ReadAll()
+	require.NoError(t, err)
+	return records
+}
+
+// benchstat computes the same medians and confidence intervals from results.txt as we do.
+func TestBenchstatAgrees(t *testing.T) {
 	random := rand.New(rand.NewPCG(13, 14))
 	draw := func(repetitions int, level, noise float64) []float64 {
-		var v []float64
+		var values []float64
 		for range repetitions {
-			v = append(v, math.Round(level*math.Exp(noise*random.NormFloat64())))
+			values = append(values, math.Round(level*math.Exp(noise*random.NormFloat64())))
 		}
-		return v
+		return values
 	}
-	folder := func(run *results.Run) string {
-		dir := filepath.Join(t.TempDir(), run.ID)
-		f, err := results.CreateRunDir(dir)
-		require.NoError(t, err)
-		require.NoError(t, f.WriteRun(run))
-		return filepath.Join(dir, results.ResultsFile)
-	}
-	a := arms("a", map[string][]float64{"clients=1": draw(8, 5000, 0.03), "clients=2": draw(8, 9000, 0.1), "clients=4": draw(8, 20000, 0.01)})
-	b := arms("b", map[string][]float64{"clients=1": draw(9, 4800, 0.03), "clients=2": draw(9, 9000, 0.1), "clients=4": draw(9, 22000, 0.01)})
-	for _, run := range []*results.Run{a, b} {
-		for i := range run.Trials {
-			run.Trials[i].BytesPerS = 256 * run.Trials[i].OpsPerS
+	drawRun := func(repetitions int, low, high float64) *results.Run {
+		run := runOf(throughputs{
+			"clients=1": draw(repetitions, low, 0.03),
+			"clients=2": draw(repetitions, 9000, 0.1),
+			"clients=4": draw(repetitions, high, 0.01),
+		})
+		for _, trial := range trialsOf(run, "") {
+			trial.BytesPerS = 256 * trial.OpsPerS
 		}
+		return run
 	}
-	out, err := exec.CommandContext(t.Context(), benchstat, "-format", "csv", folder(a), folder(b)).Output()
-	require.NoError(t, err)
-	metrics := []string{"ops/s", results.MetricBytesPerSecond, "p50-latency-ns", "p99-latency-ns"}
-	rows := map[string][]stats.Estimate{} // of both runs
-	for _, run := range []*results.Run{a, b} {
-		for _, repetitions := range newSummarizer(run).samples {
-			for _, metric := range metrics {
-				name := strings.Replace(strings.TrimSuffix(metric, "-ns"), results.MetricBytesPerSecond, "B/s", 1) + " " + repetitions.variant.Name
-				rows[name] = append(rows[name], repetitions.estimate(metric))
+	runs := []*results.Run{drawRun(8, 5000, 20000), drawRun(9, 4800, 22000)}
+
+	metricOfUnit := map[string]string{
+		"ops/s":       "ops/s",
+		"B/s":         results.MetricBytesPerSecond,
+		"p50-latency": "p50-latency-ns",
+		"p99-latency": "p99-latency-ns",
+	}
+	estimates := map[string][]stats.Estimate{} // one per run, by unit and variant name
+	for _, run := range runs {
+		for _, v := range analysis.Summarize(run).Variants {
+			for unit, metric := range metricOfUnit {
+				key := unit + " " + v.Variant.Name
+				estimates[key] = append(estimates[key], v.Metrics[metric])
 			}
 		}
 	}
-	reader := csv.NewReader(strings.NewReader(string(out)))
-	reader.FieldsPerRecord = -1
-	lines, err := reader.ReadAll()
-	require.NoError(t, err)
-	unit, compared := "", 0
-	for _, line := range lines {
-		if len(line) == 7 && line[0] == "" && line[2] == "CI" {
-			unit = strings.TrimSuffix(line[1], "-sec")
+
+	var unit string
+	compared := 0
+	for _, record := range runBenchstat(t, runs) {
+		if len(record) != 7 {
+			continue
 		}
-		_, name, ok := strings.Cut(line[0], "/")
-		r, known := rows[unit+" "+strings.TrimSuffix(name, "-0")]
-		if !ok || !known || len(line) != 7 {
+		if record[0] == "" && record[2] == "CI" {
+			unit = strings.TrimSuffix(record[1], "-sec")
+		}
+		_, name, _ := strings.Cut(record[0], "/")
+		key := unit + " " + strings.TrimSuffix(name, "-0")
+		if estimates[key] == nil {
 			continue
 		}
 		compared++
 		scale := 1.0
 		if strings.HasSuffix(unit, "-latency") {
-			scale = 1e-9 // benchstat states latencies in seconds
+			scale = 1e-9 // benchstat reports latencies in seconds
 		}
-		for i, e := range r {
-			center, err := strconv.ParseFloat(line[1+2*i], 64)
+		for i, e := range estimates[key] {
+			median, err := strconv.ParseFloat(record[1+2*i], 64)
 			require.NoError(t, err)
-			if want := e.Center * scale; math.Abs(center-want) > 1e-9*want {
-				t.Errorf("%s %s: benchstat's median is %v, this one %v", unit, name, center, want)
-			}
-			half := 100 * max(e.Hi/e.Center-1, 1-e.Lo/e.Center)
-			if want := fmt.Sprintf("%.0f%%", half); line[2+2*i] != want {
-				t.Errorf("%s %s: benchstat's interval is ± %s, this one %s", unit, name, line[2+2*i], want)
-			}
+			assert.InEpsilon(t, e.Center*scale, median, 1e-9, "median of %s", key)
+			halfWidth := 100 * max(e.Hi/e.Center-1, 1-e.Lo/e.Center)
+			assert.Equal(t, fmt.Sprintf("%.0f%%", halfWidth), record[2+2*i], "interval of %s", key)
 		}
 	}
-	assert.Equal(t, 3*len(metrics), compared, "%d figures were compared, of %d\n%s", compared, 3*len(metrics), out)
+	assert.Equal(t, len(estimates), compared)
 }

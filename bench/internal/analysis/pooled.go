@@ -11,67 +11,81 @@ import (
 )
 
 const (
-	// maxIntervalRatio is the widest interval of a percentile, as its upper end over its lower one, that tells something.
+	// maxIntervalRatio is the largest ratio of a percentile's upper to its lower confidence bound at
+	// which the estimate is still informative.
 	maxIntervalRatio = 2
-	// maxQueuePersistence is beyond what lasting finds for a queue that the trials saw often enough.
+	// maxQueuePersistence is the largest queuePersistence at which trials see enough queueing
+	// episodes to estimate a percentile.
 	maxQueuePersistence = 0.05
 )
 
-// trialLatency has the response times of a trial, with its failed operations.
+// trialLatency is the latency distribution of one trial, including its failed operations.
 type trialLatency struct {
 	results.Latency
 	failed uint64
 }
 
-// tailOf returns the response times of one operation type, or of results.AllOperations.
-func tailOf(t *results.Trial, op string) trialLatency {
+// newTrialLatency returns the distribution for one operation type, or for results.AllOperations.
+func newTrialLatency(t *results.Trial, op string) trialLatency {
 	_, failed := t.Counts(op)
-	return trialLatency{t.Response[op], failed}
+	return trialLatency{Latency: t.Response[op], failed: failed}
 }
 
-func (t *trialLatency) operations() float64 { return float64(t.Count + t.failed) }
+func (l *trialLatency) operations() float64 { return float64(l.Count + l.failed) }
 
-// tooShort reports whether trials at a fixed rate were too short for a percentile.
-func (b *blockFigures) tooShort(metric string) bool {
-	e := b.estimate(metric)
-	return b.variant.Rate() > 0 && results.IsLatency(metric) && (e.Hi > maxIntervalRatio*e.Lo || queuePersistence(b.series) > maxQueuePersistence)
-}
-
-// pooledPercentile returns a percentile of the operations of all trials together. Slow operations come in clusters, so that the
-// median of the trials' percentiles would leave out the rare ones. The interval is by trials, each with whole clusters.
-func pooledPercentile(trials []trialLatency, quantile float64) stats.Estimate {
-	var without []float64
-	for i := range trials {
-		without = append(without, percentileOf(slices.Delete(slices.Clone(trials), i, i+1), quantile))
+// countSlowerThan estimates how many operations took longer than ns. Between two recorded
+// percentiles it interpolates exponentially, which is how the tail of a queue decays.
+func (l *trialLatency) countSlowerThan(ns float64) float64 {
+	n := l.operations()
+	percentiles := []struct {
+		ns     int64
+		slower float64 // fraction of the operations
+	}{
+		{ns: l.P50Ns, slower: 0.5},
+		{ns: l.P90Ns, slower: 0.1},
+		{ns: l.P99Ns, slower: 0.01},
+		{ns: l.P999Ns, slower: 0.001},
+		{ns: l.MaxNs, slower: 1 / n},
 	}
-	return stats.Jackknife(percentileOf(trials, quantile), without, confidence)
-}
-
-// queuePersistence returns the covariance of the logarithms of successive median latencies. It is large if queues last for
-// seconds: then a trial has seen few of them, and began without any.
-func queuePersistence(trials [][]results.Point) float64 {
-	var now, next []float64
-	for _, series := range trials {
-		for i := range series[:max(1, len(series))-1] {
-			if series[i].P50Ns > 0 && series[i+1].P50Ns > 0 {
-				now, next = append(now, math.Log(float64(series[i].P50Ns))), append(next, math.Log(float64(series[i+1].P50Ns)))
-			}
+	from := 0.0
+	slower := 1.0
+	for _, p := range percentiles {
+		to := float64(p.ns)
+		if ns < to {
+			decay := math.Pow(min(p.slower/slower, 1), (ns-from)/(to-from))
+			return max(float64(l.failed), n*slower*decay)
 		}
+		from = to
+		slower = min(slower, p.slower)
 	}
-	return stat.Covariance(now, next, nil)
+	return 0
 }
 
-// percentileOf finds the latency that the allowed number of operations exceeds.
+// pooledPercentile estimates a percentile over the operations of all trials together. Slow
+// operations come in bursts, so the median of the trials' percentiles would miss rare bursts. The
+// confidence interval is a jackknife over trials, because each trial contains whole bursts.
+func pooledPercentile(trials []trialLatency, quantile float64) stats.Estimate {
+	var leaveOneOut []float64
+	for i := range trials {
+		others := slices.Delete(slices.Clone(trials), i, i+1)
+		leaveOneOut = append(leaveOneOut, percentileOf(others, quantile))
+	}
+	return stats.Jackknife(percentileOf(trials, quantile), leaveOneOut, confidence)
+}
+
+// percentileOf finds a quantile of the trials' combined latencies by bisection on a log scale.
 func percentileOf(trials []trialLatency, quantile float64) float64 {
-	allowed := 0.0
+	allowed := 0.0 // the number of operations that may be slower
 	for _, l := range trials {
 		allowed += (1 - quantile) * l.operations()
 	}
-	lo, hi := 1.0, float64(results.FailedLatencyNs)
+	lo := 1.0
+	hi := float64(results.FailedLatencyNs)
 	for range 50 {
-		slower, middle := 0.0, math.Sqrt(lo*hi)
+		middle := math.Sqrt(lo * hi)
+		slower := 0.0
 		for i := range trials {
-			slower += slowerThan(&trials[i], middle)
+			slower += trials[i].countSlowerThan(middle)
 		}
 		if slower > allowed {
 			lo = middle
@@ -82,18 +96,27 @@ func percentileOf(trials []trialLatency, quantile float64) float64 {
 	return hi
 }
 
-// slowerThan estimates how many operations exceed a latency: from one known percentile to the next, the tail of a queue
-// falls exponentially.
-func slowerThan(l *trialLatency, ns float64) float64 {
-	n, from, share := l.operations(), 0.0, 1.0
-	for _, p := range []struct {
-		ns    int64
-		share float64
-	}{{l.P50Ns, 0.5}, {l.P90Ns, 0.1}, {l.P99Ns, 0.01}, {l.P999Ns, 0.001}, {l.MaxNs, 1 / n}} {
-		if to := float64(p.ns); ns < to {
-			return max(float64(l.failed), n*share*math.Pow(min(p.share/share, 1), (ns-from)/(to-from)))
-		}
-		from, share = float64(p.ns), min(share, p.share)
+// tooShort reports whether open-loop trials were too short to estimate a latency percentile.
+func (s *variantSamples) tooShort(metric string) bool {
+	if s.variant.Rate() <= 0 || !results.IsLatency(metric) {
+		return false
 	}
-	return 0
+	e := s.estimate(metric)
+	return e.Hi > maxIntervalRatio*e.Lo || queuePersistence(s.timeSeries) > maxQueuePersistence
+}
+
+// queuePersistence returns the lag-1 autocovariance of the logarithm of the median latency. It is
+// large if queues persist for seconds. A trial then sees few queueing episodes, and is biased by
+// having started with an empty queue.
+func queuePersistence(trials [][]results.Point) float64 {
+	var current, next []float64
+	for _, points := range trials {
+		for i := 1; i < len(points); i++ {
+			if points[i-1].P50Ns > 0 && points[i].P50Ns > 0 {
+				current = append(current, math.Log(float64(points[i-1].P50Ns)))
+				next = append(next, math.Log(float64(points[i].P50Ns)))
+			}
+		}
+	}
+	return stat.Covariance(current, next, nil)
 }

@@ -2,7 +2,6 @@ package analysis
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -13,318 +12,297 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
+// ClientGrowthFactor multiplies the number of clients whenever they may be what limits a search.
+const ClientGrowthFactor = 4
+
 const (
-	wide              = 0.25 // interval, to either side, of which the middle says little
-	maxUnusableTrials = 3    // trials without a result before a variant is given up
-	// ClientGrowthFactor multiplies the clients of a search whenever they may be the limit.
-	ClientGrowthFactor = 4
-	// minGain is the change of throughput that counts as an effect of more clients.
-	minGain = 0.1
+	// wideInterval is the relative half-width above which an interval's center says little.
+	wideInterval = 0.25
+	// maxUnusableTrials is the number of trials without a result after which a search gives up.
+	maxUnusableTrials = 3
+	// minClientEffect is the smallest change in throughput that counts as an effect of more clients.
+	minClientEffect = 0.1
 )
 
-// RateSearch is the state of a variant's search for the highest rate that meets the
-// objective.
+// RateSearch searches for the highest rate at which one variant meets an SLO.
+//
+// The caller alternates between [RateSearch.Next], which chooses the rate of a trial, and
+// [RateSearch.Observe], which takes its result. The search first measures the closed-loop
+// throughput, which bounds the rate, and then runs open-loop trials until its estimate is precise
+// enough. A RateSearch is not safe for concurrent use.
 type RateSearch struct {
-	objective  *results.SLO
-	closed     *results.Trial   // the closed loop, nil before it was measured
-	tried      []*results.Trial // at rates
-	operations []string         // the types that must each meet the objective
-	// thresholds are those of the objective's limit and of the higher ones, as far as they were needed. Each limit has
-	// one for each of the operations.
-	thresholds map[int][]*stats.RateEstimator
-	result     results.SearchResult // so far, without its outcome
-	void       int
+	slo        *results.SLO
+	operations []string             // the operation types that must each meet the SLO
+	result     results.SearchResult // what is known so far, without the outcome
+
+	closedLoop     *results.Trial // nil until it has been measured
+	openLoop       []*results.Trial
+	unusableTrials int
+
+	// estimators has one estimator per operation type for each latency limit that has been needed so
+	// far. Here and in all methods, a limit is an index into slo.Limits(); 0 is the SLO's own limit.
+	estimators map[int][]*stats.RateEstimator
 
 	maxClients int
-	// fewerClients is the number before the last increase, while that has yet to be measured in a closed loop; else 0.
-	fewerClients int
+	// previousClients is the number of clients before the last increase, as long as that increase has
+	// not been measured in a closed loop. Otherwise it is 0.
+	previousClients int
 }
 
-// NewRateSearch begins a search.
-func NewRateSearch(o *results.SLO, v *results.Variant) *RateSearch {
+// NewRateSearch starts a search for a variant.
+func NewRateSearch(slo *results.SLO, v *results.Variant) *RateSearch {
 	return &RateSearch{
-		objective:  o,
-		operations: o.Operations(v),
-		thresholds: map[int][]*stats.RateEstimator{},
+		slo:        slo,
+		operations: slo.Operations(v),
+		estimators: map[int][]*stats.RateEstimator{},
 		result:     results.SearchResult{Variant: v.ID},
 	}
 }
 
-// AllowClients lets the search raise the number of clients from first to at most limit. Call it before the first trial.
-func (p *RateSearch) AllowClients(first, limit int) {
-	p.result.InitialClients = first
-	p.result.Clients = first
-	p.maxClients = limit
+// AllowClients lets the search raise the number of clients from initial up to limit. It must be
+// called before the first trial.
+func (s *RateSearch) AllowClients(initial, limit int) {
+	s.result.InitialClients = initial
+	s.result.Clients = initial
+	s.maxClients = limit
 }
 
-// Clients returns the number of clients for the next trial; 0 without AllowClients.
-func (p *RateSearch) Clients() int { return p.result.Clients }
+// Clients returns the number of clients for the next trial, or 0 if AllowClients was not called.
+func (s *RateSearch) Clients() int { return s.result.Clients }
 
-// addClients raises the number of clients if they may have limited the throughput of the closed loop. They can't have if
-// their mean latency already exceeds the objective's limit: by Little's law, a rate that meets it needs fewer.
-func (p *RateSearch) addClients() {
-	f := &p.result
-	meanLatency := float64(f.Clients) / f.ClosedLoopOpsPerS * float64(time.Second)
+// Next returns the rate of the next trial in ops/s, where 0 means a closed loop. ok is false once
+// the search is over. If no rate meets the SLO, the search continues with a higher latency limit
+// that seems attainable.
+func (s *RateSearch) Next() (rate float64, ok bool) {
 	switch {
-	case f.Clients == 0, meanLatency >= float64(p.objective.LimitNs):
-	case f.Clients >= p.maxClients:
-		f.ClientBound = true
-	default:
-		p.fewerClients = f.Clients
-		f.Clients = min(ClientGrowthFactor*f.Clients, p.maxClients)
-	}
-}
-
-// observeMoreClients adds the closed loop that followed an increase of clients, and takes back one that did harm.
-func (p *RateSearch) observeMoreClients(t *results.Trial, usable bool) {
-	failedPart := func(t *results.Trial) float64 { return float64(t.Failed()) / float64(t.Failed()+t.Operations) }
-	fewer := p.fewerClients
-	p.fewerClients = 0
-	gain := t.OpsPerS/p.result.ClosedLoopOpsPerS - 1
-	if !usable || gain < -minGain || failedPart(t) > failedPart(p.closed)+mostFailed {
-		p.result.Clients = fewer
-		p.result.ClientBound = !usable // nothing has shown that the service is the limit
-		return
-	}
-	if gain > 0 {
-		p.result.ClosedLoopOpsPerS = t.OpsPerS
-		p.closed = t
-	}
-	if gain > minGain {
-		p.addClients()
-	}
-}
-
-// Observe adds a trial.
-func (p *RateSearch) Observe(t *results.Trial) {
-	_, err := p.objective.Met(t)
-	switch {
-	case p.fewerClients > 0:
-		p.observeMoreClients(t, err == nil && t.Outcome != results.OutcomeFailed && t.Operations > 0)
-	case err != nil, t.Rate == 0 && (t.Outcome == results.OutcomeFailed || t.Operations == 0):
-		p.void++
-		p.result.Problem = t.Problem
-	case t.Rate == 0:
-		p.result.ClosedLoopOpsPerS, p.closed = t.OpsPerS, t
-		p.addClients()
-	case p.closed != nil:
-		p.tried = append(p.tried, t)
-	}
-}
-
-// thresholdsOf returns the threshold of each operation type for a limit, by all trials.
-func (p *RateSearch) thresholdsOf(limit int) []*stats.RateEstimator {
-	for i, op := range p.operations {
-		if len(p.thresholds[limit]) == i {
-			threshold := stats.NewRateEstimator(p.objective.ErrorBudget(), p.closed.OpsPerS, p.closed.Operations)
-			acknowledged, _ := p.closed.Counts(op)
-			threshold.LoadFraction = float64(acknowledged) / float64(p.closed.Operations)
-			p.thresholds[limit] = append(p.thresholds[limit], threshold)
-		}
-		threshold := p.thresholds[limit][i]
-		for _, t := range p.tried[threshold.Trials:] {
-			acknowledged, failed := t.Counts(op)
-			threshold.Observe(t.Rate, float64(t.CountOverLimit(op, limit)), float64(acknowledged+failed))
-		}
-	}
-	return p.thresholds[limit]
-}
-
-// bottleneck returns the index of the operation type that exceeds a limit at the lowest rate.
-func (p *RateSearch) bottleneck(limit int) int {
-	var rates []float64
-	for _, threshold := range p.thresholdsOf(limit) {
-		rates = append(rates, threshold.Estimate(confidence).Center)
-	}
-	return floats.MinIdx(rates)
-}
-
-// estimate returns the highest rate at which every operation type keeps a limit.
-func (p *RateSearch) estimate(limit int, confidence float64) stats.Estimate {
-	thresholds := p.thresholdsOf(limit)
-	all := thresholds[0].Estimate(confidence)
-	for _, threshold := range thresholds[1:] {
-		e := threshold.Estimate(confidence)
-		all.Center = min(all.Center, e.Center)
-		all.Lo = min(all.Lo, e.Lo)
-		all.Hi = min(all.Hi, e.Hi)
-	}
-	return all
-}
-
-// Next returns the rate to try, 0 for a closed loop; false if the search is over. If no rate meets the objective, it
-// goes on with a higher limit that some rate seems to keep.
-func (p *RateSearch) Next() (rate float64, more bool) {
-	switch {
-	case p.void >= maxUnusableTrials, len(p.tried) >= p.objective.MaxTrials:
+	case s.unusableTrials >= maxUnusableTrials, len(s.openLoop) >= s.slo.MaxTrials:
 		return 0, false
-	case p.closed == nil, p.fewerClients > 0:
+	case s.closedLoop == nil, s.previousClients > 0:
 		return 0, true
 	}
+
 	limit := 0
-	if p.outcome(0) == results.SearchMissed {
-		limit = p.higher(func(limit int) bool {
-			oftenSlow := func(op string) bool {
-				return slow(lowest(p.tried), op, limit) > p.objective.ErrorBudget()/2
-			}
-			return !slices.ContainsFunc(p.operations, oftenSlow) && p.outcome(limit) != results.SearchMissed
-		})
+	if s.outcome(0) == results.SearchMissed {
+		limit = s.findRelaxedLimit(s.seemsAttainable)
 		if limit == 0 {
 			return 0, false
 		}
 	}
-	enough := p.objective.Precision
-	if 2*len(p.tried) >= p.objective.MaxTrials {
-		enough = wide
+
+	precision := s.slo.Precision
+	if 2*len(s.openLoop) >= s.slo.MaxTrials {
+		precision = wideInterval
 	}
-	if p.outcome(limit) == results.SearchFound && halfWidth(p.estimate(limit, confidence)) <= enough {
+	if s.outcome(limit) == results.SearchFound && relativeHalfWidth(s.estimate(limit, confidence)) <= precision {
 		return 0, false
 	}
-	return results.RoundRate(p.thresholdsOf(limit)[p.bottleneck(limit)].NextRate()), true
+	return results.RoundRate(s.estimatorsFor(limit)[s.bottleneck(limit)].NextRate()), true
 }
 
-// outcome tells whether any rate that can be tried keeps a limit.
-func (p *RateSearch) outcome(limit int) results.SearchOutcome {
-	lowest := stats.MinRateFraction * p.result.ClosedLoopOpsPerS
+// Observe records the result of a trial. The search retains t.
+func (s *RateSearch) Observe(t *results.Trial) {
+	_, err := s.slo.Met(t)
+	worked := t.Outcome != results.OutcomeFailed && t.Operations > 0
 	switch {
-	case len(p.tried) == 0:
-	case p.estimate(limit, 2*confidence-1).Hi < lowest: // one side of the interval
+	case s.previousClients > 0:
+		s.observeMoreClients(t, err == nil && worked)
+	case err != nil, t.Rate == 0 && !worked:
+		s.unusableTrials++
+		s.result.Problem = t.Problem
+	case t.Rate == 0:
+		s.setClosedLoop(t)
+		s.maybeAddClients()
+	case s.closedLoop != nil:
+		s.openLoop = append(s.openLoop, t)
+	}
+}
+
+// Result returns the result of the search so far.
+func (s *RateSearch) Result() results.SearchResult {
+	r := s.result
+	r.Outcome = results.SearchInconclusive
+	if len(s.openLoop) == 0 {
+		if s.unusableTrials >= maxUnusableTrials {
+			r.Outcome = results.SearchFailed
+		}
+		return r
+	}
+
+	r.Rate = s.estimate(0, confidence)
+	if op := s.operations[s.bottleneck(0)]; op != results.AllOperations {
+		r.Operation = op
+	}
+	misses, late := countMisses(s.slo, s.openLoop)
+	r.LateTrials = late
+	if 2*late > misses { // the rate reflects how busy the machine was, not the store
+		return r
+	}
+
+	r.Outcome = s.outcome(0)
+	if r.Outcome == results.SearchFound {
+		return r
+	}
+	isMet := func(limit int) bool { return s.outcome(limit) == results.SearchFound }
+	if limit := s.findRelaxedLimit(isMet); limit > 0 {
+		r.Relaxed = &results.RelaxedSLO{LimitNs: int64(s.slo.Limits()[limit]), Rate: s.estimate(limit, confidence)}
+	}
+	return r
+}
+
+func (s *RateSearch) setClosedLoop(t *results.Trial) {
+	s.closedLoop = t
+	s.result.ClosedLoopOpsPerS = t.OpsPerS
+}
+
+// maybeAddClients raises the number of clients if they may have limited the closed-loop throughput.
+// They cannot have if their mean latency already exceeds the SLO's limit: by Little's law, a rate
+// that meets the SLO then needs fewer clients.
+func (s *RateSearch) maybeAddClients() {
+	r := &s.result
+	meanLatency := float64(r.Clients) / r.ClosedLoopOpsPerS * float64(time.Second)
+	switch {
+	case r.Clients == 0, meanLatency >= float64(s.slo.LimitNs):
+	case r.Clients >= s.maxClients:
+		r.ClientBound = true
+	default:
+		s.previousClients = r.Clients
+		r.Clients = min(ClientGrowthFactor*r.Clients, s.maxClients)
+	}
+}
+
+// observeMoreClients records the closed-loop trial that follows an increase in clients. It reverts
+// the increase if it lowered throughput or caused errors.
+func (s *RateSearch) observeMoreClients(t *results.Trial, usable bool) {
+	errorRate := func(t *results.Trial) float64 { return float64(t.Failed()) / float64(t.Failed()+t.Operations) }
+	previous := s.previousClients
+	s.previousClients = 0
+
+	gain := t.OpsPerS/s.result.ClosedLoopOpsPerS - 1
+	moreErrors := errorRate(t) > errorRate(s.closedLoop)+maxExtraErrorRate
+	if !usable || gain < -minClientEffect || moreErrors {
+		s.result.Clients = previous
+		s.result.ClientBound = !usable // nothing has shown that the store is the limit
+		return
+	}
+	if gain > 0 {
+		s.setClosedLoop(t)
+	}
+	if gain > minClientEffect {
+		s.maybeAddClients()
+	}
+}
+
+// estimatorsFor returns the estimator of each operation type for a limit, updated with all trials.
+func (s *RateSearch) estimatorsFor(limit int) []*stats.RateEstimator {
+	for i, op := range s.operations {
+		if len(s.estimators[limit]) == i {
+			estimator := stats.NewRateEstimator(s.slo.ErrorBudget(), s.closedLoop.OpsPerS, s.closedLoop.Operations)
+			acknowledged, _ := s.closedLoop.Counts(op)
+			estimator.LoadFraction = float64(acknowledged) / float64(s.closedLoop.Operations)
+			s.estimators[limit] = append(s.estimators[limit], estimator)
+		}
+		estimator := s.estimators[limit][i]
+		for _, t := range s.openLoop[estimator.Trials:] {
+			acknowledged, failed := t.Counts(op)
+			estimator.Observe(t.Rate, float64(t.CountOverLimit(op, limit)), float64(acknowledged+failed))
+		}
+	}
+	return s.estimators[limit]
+}
+
+// bottleneck returns the index of the operation type that exceeds a limit at the lowest rate.
+func (s *RateSearch) bottleneck(limit int) int {
+	var rates []float64
+	for _, estimator := range s.estimatorsFor(limit) {
+		rates = append(rates, estimator.Estimate(confidence).Center)
+	}
+	return floats.MinIdx(rates)
+}
+
+// estimate returns the highest rate at which every operation type meets a limit.
+func (s *RateSearch) estimate(limit int, level float64) stats.Estimate {
+	estimators := s.estimatorsFor(limit)
+	rate := estimators[0].Estimate(level)
+	for _, estimator := range estimators[1:] {
+		e := estimator.Estimate(level)
+		rate.Center = min(rate.Center, e.Center)
+		rate.Lo = min(rate.Lo, e.Lo)
+		rate.Hi = min(rate.Hi, e.Hi)
+	}
+	return rate
+}
+
+// outcome reports whether any rate that the search can try meets a limit.
+func (s *RateSearch) outcome(limit int) results.SearchOutcome {
+	minRate := stats.MinRateFraction * s.result.ClosedLoopOpsPerS
+	switch {
+	case len(s.openLoop) == 0:
+	case s.estimate(limit, 2*confidence-1).Hi < minRate: // a one-sided bound
 		return results.SearchMissed
-	case p.estimate(limit, confidence).Lo >= lowest: // even if it is wide
+	case s.estimate(limit, confidence).Lo >= minRate: // however wide the interval is
 		return results.SearchFound
 	}
 	return results.SearchInconclusive
 }
 
-// lowest returns the trials at the lowest rates, by rate.
-func lowest(tried []*results.Trial) []*results.Trial {
-	byRate := slices.SortedFunc(slices.Values(tried), func(a, b *results.Trial) int { return cmp.Compare(a.Rate, b.Rate) })
-	return slices.DeleteFunc(byRate, func(t *results.Trial) bool { return t.Rate > 4*byRate[0].Rate })
-}
-
-// slow returns the share of the trials' operations of a type beyond one of the objective's limits, given by its index.
-func slow(trials []*results.Trial, op string, limit int) float64 {
-	var beyond, operations uint64
-	for _, t := range trials {
-		acknowledged, failed := t.Counts(op)
-		beyond += t.CountOverLimit(op, limit)
-		operations += acknowledged + failed
-	}
-	return float64(beyond) / float64(max(1, operations))
-}
-
-// missed returns the number of trials that missed an objective, and of those that did so since the generator was late.
-func missed(o *results.SLO, tried []*results.Trial) (missed, late int) {
-	for _, t := range tried {
-		if met, _ := o.Met(t); met {
-			continue
-		}
-		if missed++; o.MissedDueToLag(t) {
-			late++
+// seemsAttainable reports whether a limit is worth searching for: it is not known to be missed, and
+// at the lowest rates every operation type stays within half of the error budget.
+func (s *RateSearch) seemsAttainable(limit int) bool {
+	trials := atLowestRates(s.openLoop)
+	for _, op := range s.operations {
+		if fractionOverLimit(trials, op, limit) > s.slo.ErrorBudget()/2 {
+			return false
 		}
 	}
-	return missed, late
+	return s.outcome(limit) != results.SearchMissed
 }
 
-// higher returns the first good one of the higher limits, 0 without any.
-func (p *RateSearch) higher(good func(limit int) bool) int {
-	for limit := 1; limit < len(p.objective.Limits()); limit++ {
-		if good(limit) {
+// findRelaxedLimit returns the lowest limit above the SLO's own that satisfies ok, or 0.
+func (s *RateSearch) findRelaxedLimit(ok func(limit int) bool) int {
+	for limit := 1; limit < len(s.slo.Limits()); limit++ {
+		if ok(limit) {
 			return limit
 		}
 	}
 	return 0
 }
 
-// halfWidth of an interval, relative to its middle.
-func halfWidth(e stats.Estimate) float64 { return math.Sqrt(e.Hi/e.Lo) - 1 }
-
-// Result returns the result of the search so far.
-func (p *RateSearch) Result() results.SearchResult {
-	f := p.result
-	f.Outcome = results.SearchInconclusive
-	if len(p.tried) == 0 {
-		if p.void >= maxUnusableTrials {
-			f.Outcome = results.SearchFailed
-		}
-		return f
-	}
-	f.Rate = p.estimate(0, confidence)
-	if op := p.operations[p.bottleneck(0)]; op != results.AllOperations {
-		f.Operation = op
-	}
-	var all int
-	if all, f.LateTrials = missed(p.objective, p.tried); 2*f.LateTrials > all { // the figure says how busy the machine was
-		return f
-	}
-	if f.Outcome = p.outcome(0); f.Outcome == results.SearchFound {
-		return f
-	}
-	if i := p.higher(func(limit int) bool { return p.outcome(limit) == results.SearchFound }); i > 0 {
-		f.Relaxed = &results.RelaxedSLO{LimitNs: int64(p.objective.Limits()[i]), Rate: p.estimate(i, confidence)}
-	}
-	return f
+// atLowestRates returns the trials within a factor of four of the lowest rate, sorted by rate.
+func atLowestRates(trials []*results.Trial) []*results.Trial {
+	byRate := func(a, b *results.Trial) int { return cmp.Compare(a.Rate, b.Rate) }
+	sorted := slices.SortedFunc(slices.Values(trials), byRate)
+	return slices.DeleteFunc(sorted, func(t *results.Trial) bool { return t.Rate > 4*sorted[0].Rate })
 }
 
-// representativeTrial returns a variant's trial at the highest successful rate or, without success, at the
-// lowest. It is nil if no trial at a rate had an answer.
-func representativeTrial(run *results.Run, variant string) *results.Trial {
-	var best *results.Trial
-	for _, t := range run.TrialsOf(variant, results.TrialSearch) {
-		if t.Met == nil || t.Operations == 0 {
+// fractionOverLimit returns the fraction of the trials' operations of one type that exceeded a limit.
+func fractionOverLimit(trials []*results.Trial, op string, limit int) float64 {
+	var overLimit, total uint64
+	for _, t := range trials {
+		acknowledged, failed := t.Counts(op)
+		overLimit += t.CountOverLimit(op, limit)
+		total += acknowledged + failed
+	}
+	return float64(overLimit) / float64(max(1, total))
+}
+
+// countMisses returns how many trials missed the SLO, and how many of those missed it only because
+// the load generator fell behind its schedule.
+func countMisses(slo *results.SLO, trials []*results.Trial) (misses, late int) {
+	for _, t := range trials {
+		if met, _ := slo.Met(t); met {
 			continue
 		}
-		if best == nil || *t.Met && !*best.Met || *t.Met == *best.Met && (t.Rate > best.Rate) == *t.Met {
-			best = t
+		misses++
+		if slo.MissedDueToLag(t) {
+			late++
 		}
 	}
-	return best
+	return misses, late
 }
 
-// slowestStage names the stage that makes the slowest writes of a trial slow; empty if that is unknown.
-func slowestStage(t *results.Trial) string {
-	if t.Stages == nil || t.Stages.Writes == nil || len(t.Stages.Writes.P99) == 0 {
-		return ""
-	}
-	p99 := t.Stages.Writes.P99
-	whole := floats.Sum(p99)
-	if fsync := float64(t.Stages.OnLeader["wal_fsync_duration_nanos"].P99); fsync > whole/2 {
-		return fmt.Sprintf(" An fsync takes %s at p99 on this disk.", Latency(time.Duration(fsync)))
-	}
-	i := floats.MaxIdx(p99)
-	for _, stage := range writeStages {
-		if stage.name == t.Stages.Writes.Stages[i] {
-			return fmt.Sprintf(" At p99 the cluster takes %s for a write, %s of it for %s.",
-				Latency(whole), Latency(p99[i]), stage.words)
-		}
-	}
-	return ""
-}
+// relativeHalfWidth returns half the width of an interval, relative to its geometric center.
+func relativeHalfWidth(e stats.Estimate) float64 { return math.Sqrt(e.Hi/e.Lo) - 1 }
 
-// addRates gives each variant of a search its rate, its latencies at this rate, and an answer.
-func (s *Summary) addRates(run *results.Run) {
-	o := run.SLO
-	for _, f := range o.Rates {
-		v := &s.Variants[slices.IndexFunc(s.Variants, func(v VariantSummary) bool { return v.Variant.ID == f.Variant })]
-		s.Results = append(s.Results, Result{
-			Kind: MaxRate, Conditions: v.Variant.Params, Metric: o.Metric, Variants: []string{f.Variant},
-			Confidence: f.Rate.Confidence, Sentence: rateWords(run, &f), LimitNs: o.LimitNs, Search: &f,
-		})
-		v.Name = "" // its conditions say all
-		t := representativeTrial(run, f.Variant)
-		if t == nil {
-			continue
-		}
-		s.Results[len(s.Results)-1].Sentence += slowestStage(t)
-		v.Trials, v.Samples, v.Errors = f.Rate.N, t.Operations, t.Failed()
-		v.countOperations(&v.Variant, t)
-		for _, m := range results.Metrics {
-			if x, ok := m.Value(t); ok && m.Quantile > 0 && reported(run, &v.Variant, &m) {
-				v.Metrics[m.Key] = stats.Estimate{Center: x, N: 1}
-			}
-		}
-		if f.Outcome == results.SearchFound {
-			v.Metrics["ops/s"] = f.Rate
-		}
-	}
-}
+// IsWide reports whether the interval of a rate is so wide that its bounds should be reported
+// instead of its center.
+func IsWide(rate stats.Estimate) bool { return relativeHalfWidth(rate) > wideInterval }

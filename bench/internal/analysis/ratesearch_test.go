@@ -1,263 +1,326 @@
-package analysis
+package analysis_test
 
 import (
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sort"
-	"strconv"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 )
 
-// stalling is a server of 500 operations a second, in random times (M/M/1). So many times a second it stalls, for a
-// shortest time and 80 ms more on average.
-type stalling struct {
-	stalls   float64
-	shortest time.Duration
+const (
+	serviceRate = 500  // of a queueServer, in ops/s
+	meanStallS  = 0.08 // by how much a stall exceeds queueServer.minStall on average
+)
+
+// queueServer simulates an M/M/1 queue whose server stalls at random times.
+type queueServer struct {
+	stallsPerS float64
+	minStall   time.Duration
 }
 
-// times returns the response times in seconds. The window follows a warm-up, which begins without a queue. Rate 0 is a
-// closed loop.
-func (s *stalling) times(random *rand.Rand, rate float64, warmup, window time.Duration) (times []float64) {
-	stall := -warmup.Seconds() + random.ExpFloat64()/s.stalls
-	for due, free := -warmup.Seconds(), -warmup.Seconds(); due < window.Seconds(); {
-		for free = max(free, due); free > stall; stall = free + random.ExpFloat64()/s.stalls {
-			free = max(free, stall+s.shortest.Seconds()+0.08*random.ExpFloat64())
+// simulate returns the latencies in a measurement window, in seconds. The warm-up before the window
+// starts with an empty queue. A rate of 0 means a closed loop.
+func (s *queueServer) simulate(random *rand.Rand, rate float64, warmup, window time.Duration) []float64 {
+	var latencies []float64
+	arrival := -warmup.Seconds()
+	idleAt := arrival
+	nextStall := arrival + random.ExpFloat64()/s.stallsPerS
+	for arrival < window.Seconds() {
+		idleAt = max(idleAt, arrival)
+		for idleAt > nextStall {
+			idleAt = max(idleAt, nextStall+s.minStall.Seconds()+meanStallS*random.ExpFloat64())
+			nextStall = idleAt + random.ExpFloat64()/s.stallsPerS
 		}
-		if free += random.ExpFloat64() / 500; due >= 0 {
-			times = append(times, free-due)
+		idleAt += random.ExpFloat64() / serviceRate
+		if arrival >= 0 {
+			latencies = append(latencies, idleAt-arrival)
 		}
 		if rate == 0 {
-			due = free
+			arrival = idleAt
 		} else {
-			due += random.ExpFloat64() / rate
+			arrival += random.ExpFloat64() / rate
 		}
 	}
-	return times
+	return latencies
 }
 
-// search searches the highest rate of a server. With late, the generator spoils all trials.
-func (s *stalling) search(t *testing.T, limit time.Duration, seed uint64, late bool) *results.Run {
+// summarizeLatencies returns the percentiles of sorted latencies, which are in seconds.
+func summarizeLatencies(sorted []float64) results.Latency {
+	at := func(quantile float64) int64 {
+		return int64(1e9 * sorted[min(int(quantile*float64(len(sorted))), len(sorted)-1)])
+	}
+	return results.Latency{
+		Count: uint64(len(sorted)), P50Ns: at(0.5), P90Ns: at(0.9), P99Ns: at(0.99), P999Ns: at(0.999), MaxNs: at(1),
+	}
+}
+
+// search runs a whole rate search against the server. If generatorLags is set, every open-loop trial
+// misses the SLO because the load generator falls behind.
+func (s *queueServer) search(t *testing.T, limit time.Duration, seed uint64, generatorLags bool) *results.Run {
 	t.Helper()
-	run := arms("a", map[string][]float64{"clients=1": nil})
-	var err error
-	run.SLO, err = results.ParseSLO("p99<" + limit.String())
+	slo, err := results.ParseSLO("p99<" + limit.String())
 	require.NoError(t, err)
-	warmup, window := run.SLO.TrialDurations(300*time.Millisecond, results.MinSearchWindow)
+	warmup, window := slo.TrialDurations(300*time.Millisecond, results.MinSearchWindow)
+	run := oneLoad(nil)
+	run.SLO = slo
 	run.Experiment.DurationS = window.Seconds()
-	random, search := rand.New(rand.NewPCG(seed, 1)), NewRateSearch(run.SLO, &run.Variants[0])
-	for rate, more := search.Next(); more; rate, more = search.Next() {
-		times := s.times(random, rate, warmup, window)
-		slices.Sort(times)
-		at := func(part float64) int64 { return int64(1e9 * times[min(int(part*float64(len(times))), len(times)-1)]) }
+
+	random := rand.New(rand.NewPCG(seed, 1))
+	search := analysis.NewRateSearch(slo, &run.Variants[0])
+	for rate, ok := search.Next(); ok; rate, ok = search.Next() {
+		latencies := s.simulate(random, rate, warmup, window)
+		slices.Sort(latencies)
 		trial := results.Trial{
-			Variant: "v01", Kind: results.TrialSearch, Rate: rate, WindowS: window.Seconds(), Outcome: results.OutcomeOK,
-			Operations: uint64(len(times)), OpsPerS: float64(len(times)) / window.Seconds(),
-			Response: map[string]results.Latency{"all": {
-				Count: uint64(len(times)), P50Ns: at(0.5), P90Ns: at(0.9), P99Ns: at(0.99), P999Ns: at(0.999), MaxNs: at(1),
-			}},
+			Variant:    "v01",
+			Kind:       results.TrialSearch,
+			Outcome:    results.OutcomeOK,
+			Rate:       rate,
+			WindowS:    window.Seconds(),
+			Operations: uint64(len(latencies)),
+			OpsPerS:    float64(len(latencies)) / window.Seconds(),
+			Response:   overall(summarizeLatencies(latencies)),
 		}
-		for _, limit := range run.SLO.Limits() {
-			if late {
-				limit = 0
+		for _, limit := range slo.Limits() {
+			overLimit := len(latencies)
+			if !generatorLags {
+				overLimit -= sort.SearchFloat64s(latencies, limit.Seconds())
 			}
-			trial.OverLimit = append(trial.OverLimit, uint64(len(times)-sort.SearchFloat64s(times, limit.Seconds())))
+			trial.OverLimit = append(trial.OverLimit, uint64(overLimit))
 		}
-		if late && rate > 0 {
-			trial.Outcome, trial.Service, trial.Response = results.OutcomeLate, trial.Response, map[string]results.Latency{"all": {P99Ns: results.FailedLatencyNs}}
+		if generatorLags && rate > 0 {
+			trial.Outcome = results.OutcomeLate
+			trial.Service = trial.Response
+			trial.Response = overall(results.Latency{P99Ns: results.FailedLatencyNs})
 		}
 		if rate > 0 {
-			met, err := run.SLO.Met(&trial)
+			met, err := slo.Met(&trial)
 			require.NoError(t, err)
 			trial.Met = &met
 		}
 		search.Observe(&trial)
 		run.Trials = append(run.Trials, trial)
 	}
-	run.SLO.Rates, run.Complete = []results.SearchResult{search.Result()}, true
+	slo.Rates = []results.SearchResult{search.Result()}
 	return run
 }
 
-// TestRateSearch: the interval holds the true rate, or says that no rate is low enough. The truth follows from the laws of
-// a queue or, with stalls, from simulated days. RAFTLAB_SEARCHES=200 shows how often.
-func TestRateSearch(t *testing.T) {
-	searches, err := strconv.Atoi(os.Getenv("RAFTLAB_SEARCHES"))
-	if err != nil {
-		searches = 2
-	}
+// The interval covers the true rate, or the search finds no rate if there is none. The true rates
+// follow from queueing theory or, with stalls, from simulating several days. Set
+// RAFTLAB_SEARCHES=200 to log the coverage.
+func TestRateSearchCoverage(t *testing.T) {
+	searches := simulations("RAFTLAB_SEARCHES", 2)
 	for _, tt := range []struct {
-		limit time.Duration
-		slow  float64 // share of the operations, by stalls at a low rate
-		truth float64 // 0 if no rate is low enough
-		least float64 // share of the searches that hold it
+		limit       time.Duration
+		stalled     float64 // the fraction of operations that stalls delay at a low rate
+		truth       float64 // 0 if no rate meets the SLO
+		minCoverage float64
 	}{
-		{20, 0, 270, 0.9},
-		{200, 0, 477, 0.9},
-		{1000, 0, 495, 0.9},
-		{50, 0.003, 323, 0.75}, // one search in ten meets no stall
-		{200, 0.003, 322, 0.75},
-		{50, 0.05, 0, 0.9},
+		{limit: 20 * time.Millisecond, truth: 270, minCoverage: 0.9},
+		{limit: 200 * time.Millisecond, truth: 477, minCoverage: 0.9},
+		{limit: time.Second, truth: 495, minCoverage: 0.9},
+		// One search in ten encounters no stall at all.
+		{limit: 50 * time.Millisecond, stalled: 0.003, truth: 323, minCoverage: 0.75},
+		{limit: 200 * time.Millisecond, stalled: 0.003, truth: 322, minCoverage: 0.75},
+		{limit: 50 * time.Millisecond, stalled: 0.05, truth: 0, minCoverage: 0.9},
 	} {
-		limit := tt.limit * time.Millisecond
-		held, outcomes, trials := 0, map[results.SearchOutcome]int{}, 0
+		var covered, trials int
 		var widths []float64
+		outcomes := map[results.SearchOutcome]int{}
 		for seed := range searches {
-			server := stalling{tt.slow / 0.08, limit}
-			run := server.search(t, limit, uint64(seed), false)
-			f := run.SLO.Rates[0]
-			if f.Rate.Lo <= tt.truth && tt.truth <= f.Rate.Hi || tt.truth == 0 && f.Outcome != results.SearchFound {
-				held++
+			server := queueServer{stallsPerS: tt.stalled / meanStallS, minStall: tt.limit}
+			run := server.search(t, tt.limit, uint64(seed), false)
+			found := run.SLO.Rates[0]
+			inInterval := found.Rate.Lo <= tt.truth && tt.truth <= found.Rate.Hi
+			if inInterval || tt.truth == 0 && found.Outcome != results.SearchFound {
+				covered++
 			}
-			outcomes[f.Outcome]++
+			outcomes[found.Outcome]++
 			trials += len(run.Trials)
-			widths = append(widths, f.Rate.Hi/f.Rate.Lo-1)
-			assert.LessOrEqual(t, f.Rate.Center, 500.0)
+			widths = append(widths, found.Rate.Hi/found.Rate.Lo-1)
+			assert.LessOrEqual(t, found.Rate.Center, float64(serviceRate))
 		}
 		slices.Sort(widths)
-		t.Logf("p99 below %v, %v slow by stalls: in %d of %d searches the interval holds %.0f; its width is %.0f %%, in one of ten %.0f %%; %v; %d trials",
-			limit, tt.slow, held, searches, tt.truth, 100*widths[searches/2], 100*widths[searches*9/10], outcomes, trials/searches)
-		assert.GreaterOrEqual(t, float64(held), tt.least*float64(searches)-1, "p99 below %v, %v slow by stalls", limit, tt.slow)
+		t.Logf("p99<%v, %v stalled: %d of %d intervals cover %.0f; width %.0f%% (median), %.0f%% (p90); %v; %d trials",
+			tt.limit, tt.stalled, covered, searches, tt.truth,
+			100*widths[searches/2], 100*widths[searches*9/10], outcomes, trials/searches)
+		assert.GreaterOrEqual(t, float64(covered), tt.minCoverage*float64(searches)-1,
+			"p99<%v, %v stalled", tt.limit, tt.stalled)
 	}
 }
 
-// TestRateSearchWords: each outcome of a search has an answer with the evidence.
-func TestRateSearchWords(t *testing.T) {
+// Each outcome of a search has a conclusion that gives the evidence.
+func TestRateSearchConclusions(t *testing.T) {
 	for _, tt := range []struct {
-		server   stalling
-		limit    time.Duration
-		late     bool
-		outcome  results.SearchOutcome
-		sentence string
+		server        queueServer
+		limit         time.Duration
+		generatorLags bool
+		outcome       results.SearchOutcome
+		want          string
 	}{
-		{stalling{}, time.Millisecond, false, results.SearchMissed, "^p99 below 1ms: No rate is low enough: at .* ops/s, [6-8]. % of the operations took longer, up to "},
-		{stalling{1, 20 * time.Millisecond}, 20 * time.Millisecond, false, results.SearchMissed, "took longer, up to .* ms, as when a disk or the machine stalls. .* keep p99 below [1-9]00ms"},
-		{stalling{0.11, 50 * time.Millisecond}, 50 * time.Millisecond, false, results.SearchInconclusive, "Not decided: .* Longer measurements tell more: --duration 24s.$"},
-		{stalling{}, time.Minute, false, results.SearchFound, "^4.. operations a second keep .*Without a limit, the same clients reached"},
-		{stalling{}, 50 * time.Millisecond, true, results.SearchInconclusive, "Not decided: the generator was late in "},
+		{
+			limit:   time.Millisecond,
+			outcome: results.SearchMissed,
+			want:    `^No rate meets the SLO p99<1ms: even at .* ops/s, [6-8].% of operations exceeded the limit \(max `,
+		},
+		{
+			server:  queueServer{stallsPerS: 1, minStall: 20 * time.Millisecond},
+			limit:   20 * time.Millisecond,
+			outcome: results.SearchMissed,
+			want:    `\(max .* ms\), which suggests that the disk or the machine stalls\. Throughput at the SLO p99<[1-9]00ms`,
+		},
+		{
+			server:  queueServer{stallsPerS: 0.11, minStall: 50 * time.Millisecond},
+			limit:   50 * time.Millisecond,
+			outcome: results.SearchInconclusive,
+			want:    `^Inconclusive for the SLO p99<50ms: .* Run longer trials with --duration 24s\.$`,
+		},
+		{
+			limit:   time.Minute,
+			outcome: results.SearchFound,
+			want:    `^Throughput at the SLO p99<1m0s: 4.. ops/s .* Closed-loop throughput: `,
+		},
+		{
+			limit:         50 * time.Millisecond,
+			generatorLags: true,
+			outcome:       results.SearchInconclusive,
+			want:          `^Inconclusive for the SLO p99<50ms: the load generator fell behind in `,
+		},
 	} {
-		run := tt.server.search(t, tt.limit, 1, tt.late)
-		assert.Equal(t, tt.outcome, run.SearchOutcome(), "%v: %+v", tt.limit, run.SLO.Rates)
-		assert.Regexp(t, tt.sentence, Summarize(run).Results[0].Sentence)
-		if tt.outcome == results.SearchInconclusive && !tt.late {
+		run := tt.server.search(t, tt.limit, 1, tt.generatorLags)
+		assert.Equal(t, tt.outcome, run.SearchOutcome(), "p99<%v: %+v", tt.limit, run.SLO.Rates)
+		assert.Regexp(t, tt.want, describe(t, run).Conclusion)
+		if tt.outcome == results.SearchInconclusive && !tt.generatorLags {
 			run.Complete = false
-			assert.Regexp(t, "Not decided: .* Let the search finish.$", Summarize(run).Results[0].Sentence)
+			assert.Regexp(t, `^Inconclusive .* Let the search finish\.$`, describe(t, run).Conclusion)
 		}
 	}
 }
 
-// TestRateSearchGivesUp on a variant that does not start, or does nothing.
+// A search gives up on a variant that does not start or completes no operations.
 func TestRateSearchGivesUp(t *testing.T) {
-	run := arms("a", map[string][]float64{"clients=1": nil})
+	run := oneLoad(nil)
 	run.SLO = &results.SLO{Metric: "p99-latency-ns", LimitNs: 10e6, MaxTrials: 20, Precision: 0.05}
-	tries, search := 0, NewRateSearch(run.SLO, &run.Variants[0])
-	for ; ; tries++ {
-		rate, more := search.Next()
-		if !more {
-			break
-		}
-		require.EqualValues(t, 0, rate, "tries %v after %d", rate, tries)
-		require.LessOrEqual(t, tries, 10, "tries %v after %d", rate, tries)
+	search := analysis.NewRateSearch(run.SLO, &run.Variants[0])
+	for range analysis.MaxUnusableTrials {
+		rate, ok := search.Next()
+		require.True(t, ok)
+		require.Zero(t, rate, "the closed loop comes first")
 		search.Observe(&results.Trial{Variant: "v01", Kind: results.TrialSearch, Problem: "message too large"})
 	}
-	f := search.Result()
-	if tries != maxUnusableTrials || f.Outcome != results.SearchFailed || rateWords(run, &f) != "p99 below 10ms: It cannot do the work: message too large." {
-		t.Errorf("%d tries, %+v", tries, f)
-	}
-	run.SLO.Rates = []results.SearchResult{{Outcome: results.SearchMissed}, f}
+	_, ok := search.Next()
+	assert.False(t, ok)
+
+	run.SLO.Rates = []results.SearchResult{search.Result()}
+	assert.Equal(t, "No rate could be tested against the SLO p99<10ms: message too large.", describe(t, run).Conclusion)
+	run.SLO.Rates = []results.SearchResult{{Outcome: results.SearchMissed}, search.Result()}
 	assert.Equal(t, results.SearchFailed, run.SearchOutcome())
 }
 
-func TestObjectiveMet(t *testing.T) {
-	o := &results.SLO{Metric: "p99-latency-ns", LimitNs: 10e6}
-	good := func(change func(*results.Trial)) *results.Trial {
-		trial := &results.Trial{
-			WindowS: 2, Outcome: results.OutcomeOK, Operations: 10000,
-			Response: map[string]results.Latency{"all": {P99Ns: 9e6}}, Service: map[string]results.Latency{"all": {P99Ns: 8e6}},
+func TestSLOMet(t *testing.T) {
+	slo := &results.SLO{Metric: "p99-latency-ns", LimitNs: 10e6}
+	trial := func(outcome results.Outcome, problem string, responseP99, serviceP99 int64) *results.Trial {
+		return &results.Trial{
+			WindowS:    2,
+			Outcome:    outcome,
+			Problem:    problem,
+			Operations: 10000,
+			Response:   overall(results.Latency{P99Ns: responseP99}),
+			Service:    overall(results.Latency{P99Ns: serviceP99}),
 		}
-		change(trial)
-		return trial
 	}
-	for _, tt := range []struct {
-		name  string
+	withErrors := func(outcome results.Outcome, failed int) *results.Trial {
+		t := trial(outcome, "", 0, 0)
+		setErrors(t, 10000-failed, failed)
+		return t
+	}
+	lostWrite := trial(results.OutcomeOK, "", 9e6, 8e6)
+	lostWrite.Violations = []string{"key 1"}
+
+	for name, tt := range map[string]struct {
 		trial *results.Trial
 		want  string
 	}{
-		{"below", good(func(*results.Trial) {}), "met"},
-		{"at the limit", good(func(t *results.Trial) { t.Response["all"] = results.Latency{P99Ns: 10e6} }), "missed"},
-		{"backlog", good(func(t *results.Trial) { t.Outcome, t.Problem = results.OutcomeFailed, "cannot follow" }), "missed"},
-		{"half a percent failed", good(func(t *results.Trial) { failing(t, 9950, 50) }), "met"},
-		{"two percent failed", good(func(t *results.Trial) { failing(t, 9800, 200) }), "missed"},
-		{"two percent failed, and late", good(func(t *results.Trial) {
-			failing(t, 9800, 200)
-			t.Outcome = results.OutcomeLate
-		}), "missed"},
-		{"late, yet below", good(func(t *results.Trial) { t.Outcome = results.OutcomeLate }), "met"},
-		{"events failed", good(func(t *results.Trial) { t.Outcome, t.Problem = results.OutcomeInvalid, "no leader to kill" }), "nothing: no leader to kill"},
-		{"above, by lateness", good(func(t *results.Trial) {
-			t.Outcome, t.Response["all"] = results.OutcomeLate, results.Latency{P99Ns: 20e6}
-		}), "missed late"},
-		{"above, and late", good(func(t *results.Trial) {
-			t.Outcome, t.Response["all"], t.Service["all"] = results.OutcomeLate, results.Latency{P99Ns: 20e6}, results.Latency{P99Ns: 11e6}
-		}), "missed"},
-		{"did not start", &results.Trial{Outcome: results.OutcomeFailed, Problem: "no port"}, "nothing: no port"},
-		{"lost writes", good(func(t *results.Trial) { t.Violations = []string{"key 1"} }), "nothing: acknowledged writes were lost"},
+		"below the limit":           {trial: trial(results.OutcomeOK, "", 9e6, 8e6), want: "met"},
+		"at the limit":              {trial: trial(results.OutcomeOK, "", 10e6, 8e6), want: "missed"},
+		"backlog":                   {trial: trial(results.OutcomeFailed, "overloaded", 9e6, 8e6), want: "missed"},
+		"0.5% errors":               {trial: withErrors(results.OutcomeOK, 50), want: "met"},
+		"2% errors":                 {trial: withErrors(results.OutcomeOK, 200), want: "missed"},
+		"2% errors and lag":         {trial: withErrors(results.OutcomeLate, 200), want: "missed"},
+		"below the limit, with lag": {trial: trial(results.OutcomeLate, "", 9e6, 8e6), want: "met"},
+		"above only due to lag":     {trial: trial(results.OutcomeLate, "", 20e6, 8e6), want: "missed due to lag"},
+		"above even without lag":    {trial: trial(results.OutcomeLate, "", 20e6, 11e6), want: "missed"},
+		"an event failed":           {trial: trial(results.OutcomeInvalid, "no leader", 9e6, 8e6), want: "no leader"},
+		"did not start": {
+			trial: &results.Trial{Outcome: results.OutcomeFailed, Problem: "no port"},
+			want:  "no port",
+		},
+		"lost writes": {trial: lostWrite, want: "acknowledged writes were lost"},
 	} {
-		met, err := o.Met(tt.trial)
-		got := map[bool]string{true: "met", false: "missed"}[met]
-		switch {
+		got := "missed"
+		switch met, err := slo.Met(tt.trial); {
 		case err != nil:
-			got = "nothing: " + err.Error()
-		case !met && o.MissedDueToLag(tt.trial):
-			got += " late"
+			got = err.Error()
+		case met:
+			got = "met"
+		case slo.MissedDueToLag(tt.trial):
+			got = "missed due to lag"
 		}
-		assert.Equal(t, tt.want, got, "%s", tt.name)
+		assert.Equal(t, tt.want, got, name)
 	}
 }
 
-// A search reports the latencies at the highest rate that met the objective or, if none did, at the lowest.
-func TestMeasuredAt(t *testing.T) {
+// A search reports the latencies at the highest rate that met the SLO or, if none did, at the lowest.
+func TestRepresentativeTrial(t *testing.T) {
 	for _, tt := range []struct {
-		met  [3]bool // at 100, 200 and 300 operations a second
+		met  []float64 // the rates that met the SLO
 		want float64
-	}{{[3]bool{}, 100}, {[3]bool{true, true, false}, 200}, {[3]bool{true, false, true}, 300}} {
+	}{
+		{met: nil, want: 100},
+		{met: []float64{100, 200}, want: 200},
+		{met: []float64{100, 300}, want: 300},
+	} {
 		run := &results.Run{}
-		for _, i := range []int{1, 0, 2} {
+		for _, rate := range []float64{200, 100, 300} {
 			run.Trials = append(run.Trials, results.Trial{
-				Variant: "v01", Kind: results.TrialSearch, Rate: float64(100 * (i + 1)), Met: new(tt.met[i]), Operations: 1000,
+				Variant: "v01", Kind: results.TrialSearch, Rate: rate, Met: new(slices.Contains(tt.met, rate)), Operations: 1000,
 			})
 		}
-		assert.InDelta(t, tt.want, representativeTrial(run, "v01").Rate, 0, "met: %v", tt.met)
+		assert.Equal(t, tt.want, analysis.RepresentativeTrial(run, "v01").Rate, "met at %v", tt.met)
 	}
 }
 
-// A search adds clients while they raise throughput, and takes back those that do harm.
-func TestSearchChoosesClients(t *testing.T) {
-	for name, c := range map[string]struct {
-		throughput func(clients int) float64
-		clients    int
-		bound      bool
+// A search adds clients as long as they raise throughput, and reverts an increase that does harm.
+func TestRateSearchChoosesClients(t *testing.T) {
+	for name, tt := range map[string]struct {
+		throughput  map[int]float64 // by number of clients
+		clients     int
+		clientBound bool
 	}{
-		"saturated at 64":         {func(n int) float64 { return 1000 * float64(min(n, 64)) }, 256, false},
-		"never saturated":         {func(n int) float64 { return 1000 * float64(n) }, 1024, true},
-		"collapses beyond 64":     {func(n int) float64 { return map[int]float64{16: 16e3, 64: 64e3, 256: 9e3}[n] }, 64, false},
-		"fails beyond 16":         {func(n int) float64 { return map[int]float64{16: 16e3}[n] }, 16, true},
-		"already above its limit": {func(int) float64 { return 100 }, 16, false},
+		"saturates at 64": {throughput: map[int]float64{16: 16e3, 64: 64e3, 256: 64e3}, clients: 256},
+		"never saturates": {
+			throughput: map[int]float64{16: 16e3, 64: 64e3, 256: 256e3, 1024: 1024e3}, clients: 1024, clientBound: true,
+		},
+		"collapses above 64":      {throughput: map[int]float64{16: 16e3, 64: 64e3, 256: 9e3}, clients: 64},
+		"fails above 16":          {throughput: map[int]float64{16: 16e3}, clients: 16, clientBound: true},
+		"already above the limit": {throughput: map[int]float64{16: 100}, clients: 16},
 	} {
-		objective, err := results.ParseSLO("p99<100ms")
+		slo, err := results.ParseSLO("p99<100ms")
 		require.NoError(t, err)
-		search := NewRateSearch(objective, &results.Variant{ID: "v01"})
+		search := analysis.NewRateSearch(slo, &results.Variant{ID: "v01"})
 		search.AllowClients(16, 1024)
-		for rate, more := search.Next(); more && rate == 0; rate, more = search.Next() {
-			ops := c.throughput(search.Clients())
-			search.Observe(&results.Trial{Outcome: results.OutcomeOK, WindowS: 1, OpsPerS: ops, Operations: uint64(ops)})
+		for rate, ok := search.Next(); ok && rate == 0; rate, ok = search.Next() {
+			trial := newTrial("v01", 1, tt.throughput[search.Clients()])
+			trial.WindowS = 1
+			search.Observe(&trial)
 		}
-		assert.Equal(t, c.clients, search.Clients(), name)
-		assert.Equal(t, c.bound, search.Result().ClientBound, name)
+		assert.Equal(t, tt.clients, search.Clients(), name)
+		assert.Equal(t, tt.clientBound, search.Result().ClientBound, name)
 	}
 }

@@ -1,146 +1,130 @@
-package analysis
+package analysis_test
 
 import (
 	"fmt"
-	"maps"
-	"math"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
 
-// synthetic makes a run from the throughput of each variant in each block.
-func synthetic(answerBy []string, variants []results.Variant, ops map[string][]float64) *results.Run {
-	run := &results.Run{
-		Schema: results.Schema, Variants: variants,
-		Experiment: results.ExperimentInfo{Name: "synthetic", Metric: "ops/s", Margin: 0.02, GroupBy: answerBy, Repetitions: 5},
-	}
-	for _, v := range variants {
-		for _, key := range slices.Sorted(maps.Keys(v.Params)) {
-			if !slices.Contains(run.Experiment.Axes, key) {
-				run.Experiment.Axes = append(run.Experiment.Axes, key)
-			}
-		}
-	}
-	for _, v := range variants {
-		for i, x := range ops[v.ID] {
-			t := results.Trial{Variant: v.ID, Repetition: i + 1, Kind: results.TrialMeasured, Outcome: results.OutcomeOK}
-			if math.IsNaN(x) {
-				t.Outcome, t.Problem = results.OutcomeInvalid, "broken"
-			} else {
-				t.Operations, t.OpsPerS = uint64(x), x
-				t.Response = map[string]results.Latency{"all": {P50Ns: int64(1e9 / x), P99Ns: int64(2e9 / x)}}
-			}
-			run.Trials = append(run.Trials, t)
-		}
-	}
-	return run
-}
-
-func variant(id, name, role, against, ceiling string) results.Variant {
-	v := results.Variant{ID: id, Name: name, Role: role, BaselineID: against, Params: map[string]string{}}
-	if ceiling != "" {
-		v.EchoIDs = strings.Split(ceiling, ",")
-	}
-	for part := range strings.SplitSeq(name, "/") {
-		if key, value, ok := strings.Cut(part, "="); ok {
-			v.Params[key] = value
-		}
-	}
-	return v
-}
-
 func TestSummarize(t *testing.T) {
-	variants := []results.Variant{
-		variant("v01", "chunking=raft", results.RoleMeasured, "", "v05"),
-		variant("v02", "chunking=fragment", results.RoleMeasured, "v01", "v05"),
-		variant("v03", "chunking=bounded", results.RoleMeasured, "v01", "v05"),
-		variant("v04", "chunking=none", results.RoleMeasured, "v01", "v05"),
-		variant("v05", "target=echo", results.RoleEcho, "", ""),
-		variant("v06", "chunking=raft/arm=aa", results.RoleAA, "v01", "v05"),
-	}
-	variants[0].Baseline = true
-	run := synthetic(nil, variants, map[string][]float64{
+	run := newRun([]results.Variant{
+		newBaseline("v01", "chunking=raft", "v05"),
+		newVariant("v02", "chunking=fragment", "v01", "v05"),
+		newVariant("v03", "chunking=bounded", "v01", "v05"),
+		newVariant("v04", "chunking=none", "v01", "v05"),
+		withRole(results.RoleEcho, newVariant("v05", "target=echo", "")),
+		withRole(results.RoleAA, newVariant("v06", "chunking=raft/arm=aa", "v01", "v05")),
+	}, throughputs{
 		"v01": {100, 101, 99, 100, 100},
 		"v02": {200, 203, 198, 200, 201},
 		"v03": {201, 202, 199, 201, 200},
+		"v04": {100},
 		"v05": {400, 404, 396, 400, 400},
 		"v06": {101, 100, 100, 99, 100},
 	})
-	run.Trials = append(run.Trials,
-		results.Trial{Variant: "v04", Repetition: 1, Kind: results.TrialMeasured, Outcome: results.OutcomeFailed, Problem: "message too large"},
-		// Profile trials count for nothing.
-		results.Trial{Variant: "v01", Repetition: 0, Kind: results.TrialProfile, Outcome: results.OutcomeOK, Operations: 1, OpsPerS: 1},
-	)
-	s := Summarize(run)
-	by := map[string]VariantSummary{}
-	for _, v := range s.Variants {
-		by[v.Variant.ID] = v
-	}
-	if v := by["v01"]; v.Metrics["ops/s"].Center != 100 || v.Trials != 5 || v.Metrics["ops/s"].Lo != 99 || v.Metrics["ops/s"].Hi != 101 || v.Verdict != "" {
-		t.Errorf("baseline: %+v", v)
-	}
-	if v := by["v02"]; v.Verdict != "better" || math.Abs(v.Ratio.Center-2) > 0.02 ||
-		math.Abs(v.Metrics["echo-fraction"].Center-0.5) > 0.005 {
-		t.Errorf("twice as fast: %+v", v)
-	}
-	v := by["v06"]
-	assert.Equal(t, stats.Equivalent, v.Verdict, "A/A: %+v", v)
-	if v := by["v04"]; !v.Failed || v.Error != "message too large" || v.Trials != 0 || v.Verdict != "" {
-		t.Errorf("failed: %+v", v)
-	}
-	require.Equal(t, 1, len(s.Results), "%d answers", len(s.Results))
-	a := s.Results[0]
-	require.Equal(t, "v03", a.Best)
-	require.Equal(t, 0.95, a.Confidence, "best are %v with %v", a.Best, a.Confidence)
-	const want = "Use chunking bounded: 201 ops/s, 2.0 times chunking raft (2.0 to 2.0). Also better: chunking fragment (2.0 times)." +
-		" But chunking bounded is not significantly better than chunking fragment."
-	assert.EqualValues(t, want, a.Sentence, "sentence %q", a.Sentence)
+	failVariant(run, "v04", "message too large")
+	profile := newTrial("v01", 0, 1)
+	profile.Kind = results.TrialProfile // must not affect any metric
+	run.Trials = append(run.Trials, profile)
+
+	variants := analysis.Summarize(run).Variants
+	baseline := variants[0]
+	throughput := baseline.Metrics["ops/s"]
+	assert.Equal(t, []float64{99, 100, 101}, []float64{throughput.Lo, throughput.Center, throughput.Hi})
+	assert.Equal(t, 5, baseline.Trials)
+	assert.Empty(t, baseline.Verdict)
+
+	twiceAsFast := variants[1]
+	assert.Equal(t, stats.Better, twiceAsFast.Verdict)
+	assert.InDelta(t, 2, twiceAsFast.Ratio.Center, 0.02)
+	assert.InDelta(t, 0.5, twiceAsFast.Metrics[results.MetricEchoFraction].Center, 0.005)
+
+	failed := variants[3]
+	assert.True(t, failed.Failed)
+	assert.Equal(t, "message too large", failed.Error)
+	assert.Zero(t, failed.Trials)
+	assert.Empty(t, failed.Verdict)
+
+	assert.Equal(t, stats.Equivalent, variants[5].Verdict, "the A/A control")
+
+	doc := describe(t, run)
+	require.Len(t, doc.Results, 1)
+	assert.Equal(t, "v03", doc.Results[0].Best)
+	assert.Equal(t, 0.95, doc.Results[0].Confidence)
+	assert.Equal(t, "Use chunking=bounded: 201 ops/s, 2.0x vs. chunking=raft (95% CI [2.0x, 2.0x]), "+
+		"but not significantly better than chunking=fragment. Also better than the baseline: chunking=fragment (2.0x).",
+		doc.Conclusion)
+	assert.Equal(t, []string{"chunking=none failed: message too large"}, doc.Failures)
 }
 
-// TestSummarizeOpenLoop: where operations are sent by a clock p99 decides, unless
-// the experiment says otherwise.
+// In an open loop the primary metric is p99 latency, unless the experiment names another.
 func TestSummarizeOpenLoop(t *testing.T) {
 	for _, tt := range []struct {
-		metric, rates string
-		by            []string
-		want          []string // metric and best by answer
+		metric string
+		rates  string
+		want   []string // the metric and the best variant of each result
 	}{
-		{results.MetricAuto, "500 0", []string{"rate"}, []string{"p99-latency-ns v02", "ops/s v03"}},
-		{results.MetricAuto, "500 500", []string{"rate"}, []string{"p99-latency-ns v02"}},
-		{"ops/s", "500 0", []string{"rate"}, []string{"ops/s v01", "ops/s v03"}},
+		{metric: results.MetricAuto, rates: "500 0", want: []string{"p99-latency-ns v02", "ops/s v03"}},
+		{metric: results.MetricAuto, rates: "500 500", want: []string{"p99-latency-ns v02"}},
+		{metric: "ops/s", rates: "500 0", want: []string{"ops/s v01", "ops/s v03"}},
 	} {
 		var variants []results.Variant
 		for i, rate := range strings.Fields(tt.rates) {
 			for _, arm := range []string{"a", "b"} {
-				v := variant(fmt.Sprintf("v%02d", len(variants)+1), fmt.Sprintf("rate=%s/arm=%s%d", rate, arm, i), results.RoleMeasured, "", "")
+				id := fmt.Sprintf("v%02d", len(variants)+1)
+				v := newVariant(id, fmt.Sprintf("rate=%s/arm=%s%d", rate, arm, i), "")
 				v.Config = map[string]string{"rate": rate}
 				variants = append(variants, v)
 			}
 		}
-		run := synthetic(tt.by, variants, map[string][]float64{
-			"v01": {500, 500, 500, 500}, "v02": {490, 490, 490, 490}, "v03": {450, 451, 449, 450}, "v04": {200, 201, 199, 200},
+		run := newRun(variants, throughputs{
+			"v01": {500, 500, 500, 500},
+			"v02": {490, 490, 490, 490},
+			"v03": {450, 451, 449, 450},
+			"v04": {200, 201, 199, 200},
 		})
+		run.Experiment.GroupBy = []string{"rate"}
 		run.Experiment.Metric = tt.metric
-		for i := range run.Trials {
-			// The second of each pair is the quicker one.
-			tr := &run.Trials[i]
-			l := tr.Response["all"]
-			l.P99Ns = map[string]int64{"v01": 8e6, "v02": 4e6, "v03": 8e6, "v04": 5e6}[tr.Variant] + int64(tr.Repetition)
-			tr.Response["all"] = l
+		// The second variant of each pair has the lower latency.
+		p99 := map[string]int64{"v01": 8e6, "v02": 4e6, "v03": 8e6, "v04": 5e6}
+		for _, trial := range trialsOf(run, "") {
+			l := trial.Response[results.AllOperations]
+			l.P99Ns = p99[trial.Variant] + int64(trial.Repetition)
+			trial.Response = overall(l)
 		}
+
 		var got []string
-		for _, a := range Summarize(run).Results {
-			got = append(got, a.Metric+" "+a.Best)
+		for _, result := range analysis.Summarize(run).Results {
+			got = append(got, result.Metric+" "+result.Best)
 		}
-		diff := cmp.Diff(tt.want, got)
-		assert.Equal(t, "", diff, "%+v (-want +got):\n%s", tt, diff)
+		assert.Equal(t, tt.want, got, "metric=%s, rates %s", tt.metric, tt.rates)
 	}
+}
+
+// CPU time is attributed to the leader although a different node leads in each trial.
+func TestCPUMetrics(t *testing.T) {
+	run := runOf(throughputs{"n=1": {1e6, 1e6, 1e6}})
+	run.Environment = results.Environment{Cores: 8}
+	run.BackgroundCPU = 0.25
+	for i, trial := range trialsOf(run, "") {
+		trial.WindowS = 1
+		trial.Stages = &results.Stages{Leader: uint64(i + 1)}
+		trial.Processes = map[string]results.Process{
+			"node1": {CPUS: 1}, "node2": {CPUS: 1}, "node3": {CPUS: 1}, results.ProcessGenerator: {CPUS: 1},
+		}
+		trial.Processes[fmt.Sprint("node", i+1)] = results.Process{CPUS: 2}
+	}
+	run.Trials[2].Stages = &results.Stages{InvalidReason: "the leader changed"}
+
+	metrics := analysis.Summarize(run).Variants[0].Metrics
+	assert.InDelta(t, 2000, metrics[results.MetricLeaderCPU].Center, 1e-9)
+	assert.InDelta(t, 0.125, metrics[analysis.MetricGeneratorCPU].Center, 1e-9)
+	assert.InDelta(t, 0.875, metrics[analysis.MetricTotalCPU].Center, 1e-9)
 }

@@ -20,14 +20,14 @@ func TestSearchAddsClients(t *testing.T) {
 	assert.InDelta(t, 200, found.ClosedLoopOpsPerS, 5, o.stdout)
 	assert.Greater(t, found.Rate.Center, 150.0, o.stdout)
 	assert.False(t, found.ClientBound)
-	assert.Contains(t, o.report(), "The search raised clients from 4 to 64")
+	assert.Contains(t, o.report(), "the search raised clients from 4 to 64")
 	assert.Equal(t, "64", o.results[0].Variants[0].Variant.Config["clients"])
 }
 
 func TestSearchKeepsVariedClients(t *testing.T) {
 	o := runCommand(t, distantStore, 1, "quick --set op=put --vary clients=2,4 --slo p99<300ms --repetitions 2")
-	assert.Contains(t, o.report(), "The limit may be that of clients=2,")
-	assert.Contains(t, o.report(), "The limit may be that of clients=4,")
+	assert.Contains(t, o.report(), "could not go beyond clients=2,")
+	assert.Contains(t, o.report(), "could not go beyond clients=4,")
 }
 
 // If the store can sustain a rate but there are too few clients for it, the report blames the

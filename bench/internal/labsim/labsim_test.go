@@ -84,14 +84,14 @@ func TestLab(t *testing.T) {
 			truth:  groundTruth{Effects: large, Spread: 0.01},
 			args:   "quick --set op=put --set clients=4 --vary cache=off,large",
 			kind:   analysis.UseBest,
-			advice: "Use cache large: .* more than cache off",
+			advice: `Use cache=large: .* \+\d+% vs. cache=off`,
 		},
 		{
 			name:   "a ranking",
 			truth:  groundTruth{Effects: map[string]float64{"cache=large": 0.5, "shards=4": -0.6}, Spread: 0.01},
 			args:   "settings --set clients=4 --vary cache=off,small,large --vary shards=1,4",
 			kind:   analysis.Ranking,
-			advice: "Avoid shards 4. Try cache large: |Try cache large: .* Avoid shards 4.",
+			advice: "Largest slowdown: shards=4 .* Try cache=large: |Try cache=large: .* Largest slowdown: shards=4 ",
 		},
 		{
 			name:   "a gate above its limit",
@@ -104,7 +104,7 @@ func TestLab(t *testing.T) {
 		{
 			name:   "a gate below its limit",
 			args:   "quick --set op=put --set clients=4 --vary build=old,new --max-regression 20%",
-			advice: "=> PASSED: a loss of more than 20 % is ruled out",
+			advice: "=> PASSED: a loss of more than 20% is ruled out",
 		},
 		{
 			name:   "lost writes",
@@ -125,13 +125,13 @@ func TestLab(t *testing.T) {
 			truth:  groundTruth{FailsToStart: "cache=large"},
 			args:   "quick --set op=put --set clients=4 --vary cache=off,large",
 			kind:   analysis.KeepBaseline,
-			advice: "Keep cache off: target sim: it broke with cache large",
+			advice: "Keep cache=off: every other variant failed. ! cache=large failed: target.sim: it broke",
 		},
 		{
 			name:   "an SLO",
 			args:   "quick --set op=put --set clients=64 --slo p99<200ms",
 			kind:   analysis.MaxRate,
-			advice: " [789][0-9]? operations a second keep p99",
+			advice: "Throughput at the SLO p99<200ms: (between )?[789][0-9]",
 		},
 		{
 			name:  "an SLO on a disk that stalls",
@@ -139,55 +139,55 @@ func TestLab(t *testing.T) {
 			args:  "quick --set op=put --set clients=16 --slo p99<50ms",
 			code:  3,
 			kind:  analysis.MaxRate,
-			advice: "No rate is low enough: .* % of the operations took longer, up to 2.. ms, as " +
-				"when a disk or the machine stalls. [0-9]+ operations a second keep p99 below [1-3][0-9]+ms",
+			advice: `No rate meets the SLO p99<50ms: .*% of operations exceeded the limit \(max 2.. ms\), which ` +
+				"suggests that the disk or the machine stalls. Throughput at the SLO p99<[1-3][0-9]+ms: ",
 		},
 		{
 			name:   "an SLO beyond the reach of its clients",
 			truth:  groundTruth{RoundTrip: 50 * time.Millisecond},
 			args:   "quick --set op=put --set clients=4 --slo p99<400ms",
 			kind:   analysis.MaxRate,
-			advice: " [89][0-9] operations a second keep .*The search raised clients from 4 to (16|64), ",
+			advice: "SLO p99<400ms: (between )?[89][0-9].* after the search raised clients from 4 to (16|64)",
 		},
 		{
 			name:   "an SLO that is missed",
 			args:   "quick --set op=put --set clients=64 --slo p50<1ns",
 			code:   3,
 			kind:   analysis.MaxRate,
-			advice: "p50 below 1ns: No rate is low enough: ",
+			advice: "No rate meets the SLO p50<1ns: ",
 		},
 		{
 			name:   "a queue near its limit",
 			args:   "quick --set op=put --set clients=64 --set rate=95",
 			kind:   analysis.Inconclusive,
-			advice: "=> Too short to tell: up to now, p99 ",
+			advice: `=> Inconclusive: the trials were too short \(p99 `,
 		},
 		{
 			name:   "a job on a timer",
 			truth:  groundTruth{Throughput: 500, PeriodicStall: 300 * time.Millisecond},
 			args:   "quick --set op=put --set clients=64 --set rate=50",
 			kind:   analysis.SingleVariant,
-			advice: "=> p99 2[2-7]. ms",
+			advice: "=> Measured p99 latency: 2[2-7]. ms",
 		},
 		{
 			name:   "puts that get slower with the keys",
 			truth:  groundTruth{Throughput: 500, DoublingKeys: 1000},
 			args:   "quick --set op=put --set clients=4 --set keys=2000",
 			kind:   analysis.SingleVariant,
-			advice: "=> 1[67]. puts a second",
+			advice: "=> Peak throughput: 1[67]. put ops/s",
 		},
 		{
 			name:   "keys that take long to write",
 			args:   "quick --set op=get --set clients=4 --set keys=1500",
 			kind:   analysis.SingleVariant,
-			advice: "Server uptime was 1[5-9].* => [0-9]+ gets a second",
+			advice: "Server uptime was 1[5-9].* => Peak throughput: [0-9.]+ get ops/s",
 		},
 		{
 			name:   "two experiments, the first is bad",
 			truth:  groundTruth{LosesWrites: "cache=large", HealsAfter: 25 * time.Second},
 			args:   "quick quick --set op=put --set clients=4 --vary cache=off,large",
 			code:   1,
-			advice: "Question 1: VIOLATION: .* ok Question 2: ",
+			advice: "Experiment 1: VIOLATION: .* ✓ Experiment 2: ",
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -26,52 +26,52 @@ func TestMixedLoad(t *testing.T) {
 			name:  "the report has each type",
 			truth: groundTruth{PutDelay: always},
 			args:  rare,
-			want: `By operation type: op ops/s errors p50 p99 max put [\d.]+ 0 2\d\d ms\? 2\d\d ` +
+			want: `By operation type op ops/s errors p50 p99 max put [\d.]+ 0 2\d\d ms\? 2\d\d ` +
 				`ms\? 2\d\d ms get \d+ 0 \d\d(\.\d)? ms`,
 		},
 		{
 			name:  "a fixed rate",
 			truth: groundTruth{PutDelay: always},
 			args:  rare + "--set rate=250",
-			want:  `=> put-p99 2\d\d ms`,
+			want:  `=> Measured put p99 latency: 2\d\d ms`,
 		},
 		{
 			name:  "a percentile is that of the slowest type",
 			truth: groundTruth{PutDelay: newBuild},
 			args:  rare + builds + "--metric p99",
-			want:  `=> Keep build old: [\d.]+ times the put p99 latency with build new`,
+			want:  `=> Keep build=old: build=new raises put p99 latency \([\d.]+x`,
 		},
 		{
 			name:  "a metric may name a type",
 			truth: groundTruth{PutDelay: newBuild, GetDelay: map[string]time.Duration{"build=old": 50 * time.Millisecond}},
 			args:  rare + builds + "--metric get-p50",
-			want:  `=> Use build new: get-p50 `,
+			want:  `=> Use build=new: get-p50 `,
 		},
 		{
 			name:  "more throughput with slower puts is a trade-off",
 			truth: groundTruth{PutDelay: newBuild, Effects: map[string]float64{"build=new": 0.3}},
 			args:  rare + builds,
-			want:  `=> \d+ ops/s with build old; .* By operation type: [\d.]+ times the mean put latency with build new`,
+			want:  `=> Trade-off: \d+ ops/s with build=old; .* By operation type: .* raises mean put latency \([\d.]+x`,
 		},
 		{
 			name:  "a variant whose puts all fail is not advised",
 			truth: groundTruth{PutsFail: "build=new", Effects: map[string]float64{"build=new": 0.3}},
 			args:  rare + builds,
-			want:  `=> Keep build old: 100 % of the puts fail with build new`,
+			want:  `=> Keep build=old: .* ! build=new is excluded: 100% of puts failed`,
 		},
 		{
 			name:  "a gate on throughput",
 			truth: groundTruth{PutDelay: newBuild},
 			args:  rare + builds + "--max-regression 10%",
 			code:  3,
-			want:  `=> REGRESSION: .*times the mean put latency with build new`,
+			want:  `=> REGRESSION: .*build=new raises mean put latency \([\d.]+x`,
 		},
 		{
 			name:  "a gate on latency",
 			truth: groundTruth{PutDelay: newBuild},
 			args:  rare + builds + "--metric p99 --max-regression 50%",
 			code:  3,
-			want:  `=> REGRESSION: .*times the put p99 latency with build new`,
+			want:  `=> REGRESSION: .*build=new raises put p99 latency \([\d.]+x`,
 		},
 		{
 			name: "a gate of identical builds",
@@ -83,23 +83,23 @@ func TestMixedLoad(t *testing.T) {
 			truth: groundTruth{PutDelay: always},
 			args:  mixed + "0.995 --slo p99<100ms",
 			code:  3,
-			want:  `No rate is low enough: .* 100 % of the puts took longer`,
+			want:  `No rate meets the SLO .* 100% of puts exceeded the limit`,
 		},
 		{
 			name: "an SLO that rare puts meet",
 			args: mixed + "0.99 --slo p99<100ms",
-			want: `=> \d+ operations a second keep p99 below 100ms`,
+			want: `=> Throughput at the SLO p99<100ms: `,
 		},
 		{
 			name:  "an SLO for gets only",
 			truth: groundTruth{PutDelay: always},
 			args:  mixed + "0.995 --slo get-p99<100ms",
-			want:  `=> [34]\d\d operations a second keep get-p99 below 100ms`,
+			want:  `=> Throughput at the SLO get-p99<100ms: (between )?[34]\d\d `,
 		},
 		{
 			name: "an SLO that both types meet", // the true limit is 500 - ln(100)/0.1 = 454 ops/s
 			args: mixed + "0.5 --slo p99<100ms",
-			want: `=> 4\d\d operations a second keep p99 .* for puts and for gets separately`,
+			want: `=> Throughput at the SLO p99<\S+ (between )?4\d\d .* Puts and gets each meet the SLO`,
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -53,9 +53,9 @@ func TestColdVariantIsNotCompared(t *testing.T) {
 		flags, says string
 		code        int
 	}{
-		{neverSteady, "", "Inconclusive: build new was still getting faster", 0},
-		{neverSteady, " --max-regression 5%", "UNDECIDED: no exact comparison: build new was still getting faster", 4},
-		{neverSteady, " --warmup 100ms --duration 4s", "build new was not warm.*warmup=100ms was given", 0},
+		{neverSteady, "", "Inconclusive: build=new was still speeding up", 0},
+		{neverSteady, " --max-regression 5%", "INCONCLUSIVE: not comparable: build=new was still speeding up", 4},
+		{neverSteady, " --warmup 100ms --duration 4s", "build=new was not warmed up.*warmup=100ms was given", 0},
 	} {
 		truth := groundTruth{Throughput: 100, Deterministic: true, Cold: "build=new", ColdSlowdown: c.slowdown}
 		o := runCommand(t, truth, 1, twoBuilds+c.flags)

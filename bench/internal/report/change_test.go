@@ -1,10 +1,8 @@
 package report
 
 import (
-	"net/http"
-	"net/http/httptest"
+	"html"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -14,65 +12,66 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// recordQuick writes a run of quickLike and reads it back.
-func recordQuick(t *testing.T, dir string, change func(*results.Run)) *Report {
-	t.Helper()
-	folder, err := results.CreateRunDir(dir)
-	require.NoError(t, err)
-	run := quickLike().Run
-	change(run)
-	require.NoError(t, folder.WriteRun(run))
-	d, err := Load(dir)
-	require.NoError(t, err)
-	return d
-}
-
-// A run says what changed since the last one of another build, on the same machine. If bare gRPC changed too,
-// nothing has but the machine.
-func TestSinceLast(t *testing.T) {
+// A report says how throughput changed since the last run of another build on the same machine. If
+// the echo server changed just as much, only the machine did.
+func TestChangeSinceLastRun(t *testing.T) {
+	speedUp := func(run *results.Run, variant string, factor float64) {
+		for _, trial := range run.TrialsOf(variant, results.TrialMeasured) {
+			trial.OpsPerS *= factor
+		}
+	}
 	for name, tt := range map[string]struct {
-		earlier func(*results.Run)
-		want    string
+		changeEarlier func(*results.Run)
+		want          string // empty if the runs are not comparable
 	}{
-		"slower": {func(r *results.Run) {
-			for i := range r.Trials {
-				if slices.ContainsFunc(r.MeasuredVariants(), func(v *results.Variant) bool { return v.ID == r.Trials[i].Variant }) {
-					r.Trials[i].OpsPerS *= 1.25
+		"slower": {
+			changeEarlier: func(run *results.Run) {
+				for _, v := range run.MeasuredVariants() {
+					speedUp(run, v.ID, 1.25)
 				}
-			}
-		}, "commit 2f6c1a9be0d1: 20 % less throughput, relative to a bare gRPC exchange."},
-		"another machine": {func(r *results.Run) {
-			for i := range r.Trials {
-				r.Trials[i].OpsPerS *= 1.25
-			}
-		}, "no clear change of throughput (0 % more)"},
-		"one variant slower": {func(r *results.Run) {
-			for _, trial := range r.TrialsOf("v12", results.TrialMeasured) {
-				trial.OpsPerS *= 2
-			}
-		}, "That is the average; one variant measured 50 % less."},
-		"busy": {func(r *results.Run) { r.BackgroundCPU = 0.5 }, ""},
-		"other settings": {func(r *results.Run) {
-			for i := range r.Variants {
-				r.Variants[i].Config["value-size"] = "64KiB"
-			}
-		}, ""},
+			},
+			want: "(commit 2f6c1a9be0d1): -20% throughput relative to the echo server.",
+		},
+		"slower machine": {
+			changeEarlier: func(run *results.Run) { speedUp(run, "", 1.25) },
+			want:          "0% throughput relative to the echo server, which is within run-to-run noise.",
+		},
+		"one variant slower": {
+			changeEarlier: func(run *results.Run) { speedUp(run, "v12", 2) },
+			want:          "That is the average; the worst variant changed by -50%.",
+		},
+		"noisy machine": {changeEarlier: func(run *results.Run) { run.BackgroundCPU = 0.5 }},
+		"other settings": {
+			changeEarlier: func(run *results.Run) {
+				for _, v := range run.Variants {
+					v.Config["value-size"] = "64KiB"
+				}
+			},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			root := t.TempDir()
-			recordQuick(t, filepath.Join(root, "first"), func(r *results.Run) { r.Started = r.Started.Add(-24 * time.Hour); tt.earlier(r) })
-			d := recordQuick(t, filepath.Join(root, "second"), func(r *results.Run) { r.Environment.ServerInfo = "0123456789ab go1.26.8" })
-			w := httptest.NewRecorder()
-			NewHandler(root).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/", nil))
+			earlier := topologyReport().Run
+			earlier.Started = earlier.Started.Add(-24 * time.Hour)
+			tt.changeEarlier(earlier)
+			saveRun(t, filepath.Join(root, "first"), earlier)
+			later := topologyReport().Run
+			later.Environment.ServerInfo = "0123456789ab go1.26.8"
+			saveRun(t, filepath.Join(root, "second"), later)
+
+			r, err := Load(filepath.Join(root, "second"))
+			require.NoError(t, err)
 			if tt.want == "" {
-				assert.Empty(t, d.sinceLast())
+				assert.Empty(t, r.changeSinceLastRun())
 				return
 			}
-			assert.Contains(t, d.sinceLast(), tt.want)
-			assert.Contains(t, render(t, d.WriteHTML), tt.want, "the page")
-			assert.Contains(t, w.Body.String(), tt.want, "the list of runs")
-			d.Run.Experiment.Axes = append(d.Run.Experiment.Axes, results.ServerBinKey)
-			assert.Empty(t, d.sinceLast(), "compares builds itself")
+			for format, output := range renderBoth(t, r) {
+				assert.Contains(t, output, tt.want, format)
+			}
+			assert.Contains(t, html.UnescapeString(serve(t, root, "/").Body.String()), tt.want, "the index")
+
+			r.Run.Experiment.Axes = append(r.Run.Experiment.Axes, results.ServerBinKey)
+			assert.Empty(t, r.changeSinceLastRun(), "the run compares builds itself")
 		})
 	}
 }

@@ -3,133 +3,144 @@ package report
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 )
 
-// column shows a figure of each variant, in the terminal and on the page.
+// column shows one metric of each variant, both in the terminal and on the page.
 type column struct {
 	results.Metric
-	group    string // of the details; empty in the table of variants
-	interval bool   // shown with the figure
+	section   string // of a variant's details; empty for a column of the main table
+	showRange bool   // whether the value is followed by its interval
 }
 
-func (c *column) format(x float64) string { return analysis.Show(&c.Metric, x) }
-
-// failed reports whether a value is a percentile that falls on a failed operation.
-func (c *column) failed(x float64) bool {
-	return c.Quantile > 0 && x >= float64(results.FailedLatencyNs)
-}
-
-// Groups of figures in the details of a variant.
+// Sections of a variant's details on the page.
 const (
-	moreFigures = "More figures, medians of the repetitions"
-	stageMeans  = "Inside the cluster, mean"
-	stageTails  = "Inside the cluster, around p99"
-	otherCosts  = "Other costs"
-	byOperation = "By operation type"
+	sectionOperations = "By operation type"
+	sectionStageMeans = "Server-side breakdown, mean"
+	sectionStageTails = "Server-side breakdown, around p99"
+	sectionMore       = "More metrics, median over repetitions"
+	sectionResources  = "Resource usage"
 )
 
-// groups has the figures that are in the details, unless they decide. The table has the others.
-var groups = map[string]string{
-	results.MetricBytesPerSecond: moreFigures, "p90-latency-ns": moreFigures, "p99.9-latency-ns": moreFigures, "max-latency-ns": moreFigures,
-	results.MetricFailedOps: moreFigures, results.MetricMemoryRatio: otherCosts, results.MetricCPUPerOp: otherCosts, "wire-B/op": otherCosts,
-	"fsyncs/op": otherCosts, "RSS": otherCosts, "B/op": otherCosts, "allocs/op": otherCosts,
-	results.MetricFastPathFraction: moreFigures,
+// detailSections assigns the less important metrics to a section of the details. The main table
+// has all others, and the primary metric.
+var detailSections = map[string]string{
+	results.MetricBytesPerSecond:   sectionMore,
+	"p90-latency-ns":               sectionMore,
+	"p99.9-latency-ns":             sectionMore,
+	"max-latency-ns":               sectionMore,
+	results.MetricFailedOps:        sectionMore,
+	results.MetricFastPathFraction: sectionMore,
+	results.MetricMemoryRatio:      sectionResources,
+	results.MetricCPUPerOp:         sectionResources,
+	"wire-B/op":                    sectionResources,
+	"fsyncs/op":                    sectionResources,
+	"RSS":                          sectionResources,
+	"B/op":                         sectionResources,
+	"allocs/op":                    sectionResources,
 }
 
-// verdict is the key of the column "vs baseline", which has no figure of its own.
-const verdict = "verdict"
+// deltaKey is the key of the "vs baseline" column, which shows a comparison and not a metric.
+const deltaKey = "delta"
 
-var columns = makeColumns()
+// metricColumns has a column for each of results.Metrics, and the delta column after the first.
+var metricColumns = newMetricColumns()
 
-func makeColumns() []column {
-	var all []column
+func newMetricColumns() []column {
+	withoutRange := []string{metricP50, results.MetricLeaderCPU, results.MetricEchoFraction}
+	var columns []column
 	for _, m := range results.Metrics {
-		short := slices.Contains([]string{"p50-latency-ns", results.MetricLeaderCPU, results.MetricEchoFraction}, m.Key)
-		c := column{Metric: m, group: groups[m.Key], interval: !short}
+		c := column{Metric: m, section: detailSections[m.Key], showRange: !slices.Contains(withoutRange, m.Key)}
 		if m.Operation() != results.AllOperations {
-			c.group = byOperation
+			c.section = sectionOperations
 		}
-		all = append(all, c)
+		columns = append(columns, c)
 	}
-	all = slices.Insert(all, 1, column{Metric: results.Metric{
-		Key: verdict, Name: "vs baseline", Title: "the figure that decides over the baseline's, paired by repetition",
-	}})
-	return all
+	delta := results.Metric{
+		Key:   deltaKey,
+		Name:  "vs baseline",
+		Title: "change in the primary metric, paired by repetition, with its 95% confidence interval",
+	}
+	return slices.Insert(columns, 1, column{Metric: delta})
 }
 
-// columnOf returns the column of a metric, ops/s by default.
+// columnOf returns the column of a metric, or that of throughput if the metric is unknown.
 func columnOf(metric string) *column {
-	return &columns[max(0, slices.IndexFunc(columns, func(c column) bool { return c.Key == metric }))]
+	i := slices.IndexFunc(metricColumns, func(c column) bool { return c.Key == metric })
+	return &metricColumns[max(0, i)]
 }
 
-// columns returns the known columns of a run: first its deciding figure and the comparison by it.
-func (d *Report) columns() []column {
-	metric := "ops/s"
-	if len(d.Summary.Results) > 0 && d.Run.SLO == nil {
-		metric = d.Summary.Results[0].Metric
+// columns returns the columns for which some variant has a value. The primary metric comes first,
+// followed by its delta.
+func (r *Report) columns() []column {
+	primary := metricThroughput
+	if len(r.Summary.Results) > 0 && r.Run.SLO == nil {
+		primary = r.Summary.Results[0].Metric
 	}
-	known, all := []column{*columnOf(metric)}, slices.Clone(columns)
-	known[0].group = ""
-	means, tails := analysis.Stages(d.Run)
-	for i := range means {
-		all = append(all, column{Metric: means[i], group: stageMeans, interval: true}, column{Metric: tails[i], group: stageTails, interval: true})
-	}
-	for _, c := range all {
-		has := func(v analysis.VariantSummary) bool { return d.cell(&c, &v).Text != "" }
-		if c.Key == metric || !slices.ContainsFunc(d.Summary.Variants, has) {
+	columns := []column{*columnOf(primary)}
+	columns[0].section = ""
+
+	for _, c := range slices.Concat(metricColumns, r.stageColumns()) {
+		hasValue := func(v analysis.VariantSummary) bool { return c.cell(&v).Text != "" }
+		if c.Key == primary || !slices.ContainsFunc(r.Summary.Variants, hasValue) {
 			continue
 		}
-		if metric == results.MetricDowntime && c.Key != verdict { // its rate is fixed
-			c.group = cmp.Or(c.group, moreFigures)
-			if c.Key == results.MetricFailedOps || c.Key == results.MetricLeaderless {
-				c.group = ""
+		// Downtime is measured at a fixed rate, so errors say more about it than throughput does.
+		if primary == results.MetricDowntime {
+			switch c.Key {
+			case deltaKey, results.MetricFailedOps, results.MetricLeaderless:
+				c.section = ""
+			default:
+				c.section = cmp.Or(c.section, sectionMore)
 			}
 		}
-		known = append(known, c)
+		columns = append(columns, c)
 	}
-	return known
+	return columns
 }
 
-// cell is a variant's value of a column.
+func (c *column) format(value float64) string { return formatValue(&c.Metric, value) }
+
+// fewSamplesMark follows a percentile that rests on too few samples. fewSamplesNote explains it.
+const (
+	fewSamplesMark = "?"
+	fewSamplesNote = fewSamplesMark + " marks a percentile with too few samples to be reliable."
+)
+
+// cell is the formatted value of one variant in one column.
 type cell struct {
-	Text  string
-	Range string // the interval by its ends, or a note
-	Thin  bool   // fewer samples than the figure needs
-	Class string
+	Text       string // empty if the variant has no value
+	Range      string // the bounds of the interval, if the column shows them
+	FewSamples bool   // whether the value is a percentile that rests on too few samples
+	Class      string // CSS class
 }
 
-func (d *Report) cell(c *column, v *analysis.VariantSummary) cell {
-	e := v.Metrics[c.Key]
+// plainText returns the cell for a table without styles.
+func (c cell) plainText() string {
+	if c.FewSamples {
+		return c.Text + fewSamplesMark
+	}
+	return cmp.Or(c.Text, missing)
+}
+
+// cell formats a variant's value for the column.
+func (c *column) cell(v *analysis.VariantSummary) cell {
+	if c.Key == deltaKey {
+		return deltaCell(v)
+	}
 	var out cell
-	if e.N > 0 || e.Center != 0 {
-		out = cell{Text: analysis.ShowEstimate(&c.Metric, e)}
-		samples := v.Samples
-		if counts, ok := v.Operations[c.Operation()]; ok {
-			samples = counts.Samples
-		}
-		// Ten operations have to be slower than a percentile.
-		out.Thin = c.Quantile > 0 && c.Quantile < 1 && float64(samples)/float64(max(v.Trials, 1)) < 10/(1-c.Quantile)
-		if c.interval {
-			out.Range = span(e, c.format)
+	if e := v.Metrics[c.Key]; e.N > 0 || e.Center != 0 {
+		out.Text = formatEstimate(&c.Metric, e)
+		out.FewSamples = c.hasFewSamples(v)
+		if c.showRange {
+			out.Range = formatRange(e, c.format)
 		}
 	}
-	switch c.Key {
-	case verdict:
-		if v.Verdict == "" || v.Failed {
-			return cell{}
-		}
-		text := string(v.Verdict)
-		if v.Ratio.Significant() {
-			text = analysis.Ratio(v.Ratio)
-		}
-		return cell{Text: text, Range: analysis.RatioRange(v.Ratio), Class: string(v.Verdict)}
-	case results.MetricFailedOps:
-		if out.Text = count(float64(v.Errors)); v.Errors > 0 {
+	if c.Key == results.MetricFailedOps { // the total is more useful than the median
+		out.Text = formatCount(v.Errors)
+		if v.Errors > 0 {
 			out.Class = "bad"
 		}
 		if out.Range != "" {
@@ -139,14 +150,28 @@ func (d *Report) cell(c *column, v *analysis.VariantSummary) cell {
 	return out
 }
 
-// span returns an interval by its ends, with their unit once; empty when there is none.
-func span(e stats.Estimate, format func(float64) string) string {
-	if e.Hi <= e.Lo {
-		return ""
+// hasFewSamples reports whether the column is a percentile that fewer than ten operations of an
+// average trial exceed.
+func (c *column) hasFewSamples(v *analysis.VariantSummary) bool {
+	if c.Quantile == 0 || c.Quantile == 1 {
+		return false
 	}
-	lo, hi := format(e.Lo), format(e.Hi)
-	if number, unit, _ := strings.Cut(lo, " "); unit != "" && strings.HasSuffix(hi, " "+unit) {
-		lo = number
+	samples := v.Samples
+	if counts, ok := v.Operations[c.Operation()]; ok {
+		samples = counts.Samples
 	}
-	return lo + "–" + hi
+	const minSlowerSamples = 10
+	return float64(samples)/float64(max(v.Trials, 1)) < minSlowerSamples/(1-c.Quantile)
+}
+
+// deltaCell shows a significant change by its size, and any other by its verdict.
+func deltaCell(v *analysis.VariantSummary) cell {
+	if v.Verdict == "" || v.Failed {
+		return cell{}
+	}
+	text := string(v.Verdict)
+	if v.Ratio.Significant() {
+		text = formatDelta(v.Ratio)
+	}
+	return cell{Text: text, Range: formatDeltaBounds(v.Ratio), Class: string(v.Verdict)}
 }

@@ -9,10 +9,11 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// fastPath returns a sentence about the share of Raft messages that took the peer fast path, or "" if it is unknown.
-// If the variants differ, it names the two extremes. The page and the JSON have the share of each variant.
-func (d *Report) fastPath() string {
-	variants := slices.DeleteFunc(slices.Clone(d.Summary.Variants), func(v analysis.VariantSummary) bool {
+// fastPathNote gives the share of Raft messages that took the peer fast path, or "" if it is
+// unknown. If the variants differ, it names the two extremes. The page and the JSON have the share
+// of each variant.
+func (r *Report) fastPathNote() string {
+	variants := slices.DeleteFunc(slices.Clone(r.Summary.Variants), func(v analysis.VariantSummary) bool {
 		return v.Variant.Role != results.RoleMeasured || v.Metrics[results.MetricFastPathFraction].N == 0
 	})
 	if len(variants) == 0 {
@@ -20,13 +21,15 @@ func (d *Report) fastPath() string {
 	}
 	share := func(v analysis.VariantSummary) float64 { return v.Metrics[results.MetricFastPathFraction].Center }
 	byShare := func(a, b analysis.VariantSummary) int { return cmp.Compare(share(a), share(b)) }
-	lowest, highest := slices.MinFunc(variants, byShare), slices.MaxFunc(variants, byShare)
-	low, high := fmt.Sprintf("%.0f%%", 100*share(lowest)), fmt.Sprintf("%.0f%%", 100*share(highest))
+	lowest := slices.MinFunc(variants, byShare)
+	highest := slices.MaxFunc(variants, byShare)
+	low := fmt.Sprintf("%.0f%%", 100*share(lowest))
+	high := fmt.Sprintf("%.0f%%", 100*share(highest))
 
 	const subject = "Raft messages on the peer fast path: "
-	notOff := func(v analysis.VariantSummary) bool { return v.Variant.Config["peer-fast-path"] != "off" }
+	enabled := func(v analysis.VariantSummary) bool { return v.Variant.Config["peer-fast-path"] != "off" }
 	switch {
-	case !slices.ContainsFunc(variants, notOff):
+	case !slices.ContainsFunc(variants, enabled):
 		return subject + high + " (peer-fast-path=off)."
 	case low == high:
 		return subject + high + "."

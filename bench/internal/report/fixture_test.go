@@ -1,315 +1,556 @@
 package report
 
 import (
+	"bytes"
 	"fmt"
+	"html"
+	"io"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
 
-// maker builds runs that look like real ones: the same seed makes the same run.
-type maker struct {
-	r   *rand.Rand
-	run *results.Run
-	// rate and p50 of each variant: the made figures scatter around them.
-	rate, p50 map[string]float64
+// referenceRun is a real run that is part of the repository.
+const referenceRun = "../../../profiles/reference"
+
+func newReport(run *results.Run) *Report { return &Report{Run: run, Summary: analysis.Summarize(run)} }
+
+// reanalyze updates the summary after a test has changed the run.
+func (r *Report) reanalyze() { r.Summary = analysis.Summarize(r.Run) }
+
+func render(t *testing.T, write func(io.Writer) error) string {
+	t.Helper()
+	var b bytes.Buffer
+	require.NoError(t, write(&b))
+	return b.String()
 }
 
-func newMaker(seed uint64, info results.ExperimentInfo) *maker {
+func renderText(t *testing.T, reports ...*Report) string {
+	t.Helper()
+	return render(t, func(w io.Writer) error { return WriteText(w, reports...) })
+}
+
+func renderHTML(t *testing.T, r *Report) string {
+	t.Helper()
+	return render(t, r.WriteHTML)
+}
+
+func renderJSON(t *testing.T, r *Report) string {
+	t.Helper()
+	return render(t, func(w io.Writer) error { return WriteJSON(w, []*Report{r}) })
+}
+
+// unwrap replaces all whitespace with single spaces, which undoes line wrapping and alignment.
+func unwrap(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+// renderBoth returns the unwrapped text and the unescaped page, by the name of the format.
+func renderBoth(t *testing.T, r *Report) map[string]string {
+	t.Helper()
+	return map[string]string{"text": unwrap(renderText(t, r)), "HTML": html.UnescapeString(renderHTML(t, r))}
+}
+
+// saveRun writes a run to a new run directory.
+func saveRun(t *testing.T, path string, run *results.Run) {
+	t.Helper()
+	dir, err := results.CreateRunDir(path)
+	require.NoError(t, err)
+	defer dir.Close()
+	require.NoError(t, dir.WriteRun(run))
+}
+
+// runBuilder builds realistic runs. The same seed always yields the same run.
+type runBuilder struct {
+	random *rand.Rand
+	run    *results.Run
+	// The values of each variant's trials scatter around these. Both are indexed by variant ID.
+	opsPerS map[string]float64
+	p50Ns   map[string]float64
+}
+
+func newRunBuilder(seed uint64, info results.ExperimentInfo) *runBuilder {
 	start := time.Date(2026, 11, 23, 10, 30, 0, 0, time.UTC)
-	return &maker{
-		r: rand.New(rand.NewPCG(seed, 1)), rate: map[string]float64{}, p50: map[string]float64{},
+	return &runBuilder{
+		random:  rand.New(rand.NewPCG(seed, 1)),
+		opsPerS: map[string]float64{},
+		p50Ns:   map[string]float64{},
 		run: &results.Run{
-			Schema: results.Schema, ID: "2026-11-23-" + info.Name + "-1f0c", Experiment: info, Seed: seed,
-			Command: []string{"raftbench", "run", info.Name}, Started: start, Ended: start.Add(131 * time.Second), Complete: true,
+			Schema:     results.Schema,
+			ID:         "2026-11-23-" + info.Name + "-1f0c",
+			Experiment: info,
+			Seed:       seed,
+			Command:    []string{"raftbench", "run", info.Name},
+			Started:    start,
+			Ended:      start.Add(131 * time.Second),
+			Complete:   true,
 			Environment: results.Environment{
-				Commit: "2f6c1a9be0d14b7f9f00aa3c5ddee0a1b2c3d4e5", Dirty: "false", ServerBin: "bin/raftkv", ServerInfo: "2f6c1a9be0d1",
-				Go: "go1.26.8", OS: "linux", Arch: "amd64", CPU: "Example CPU @ 2.80GHz", Cores: 2, GOMAXPROCS: 2,
-				MemoryBytes: 8 << 30, Kernel: "6.1.0", Governor: "unavailable",
+				Commit:      "2f6c1a9be0d14b7f9f00aa3c5ddee0a1b2c3d4e5",
+				Dirty:       "false",
+				ServerBin:   "bin/raftkv",
+				ServerInfo:  "2f6c1a9be0d1",
+				Go:          "go1.26.8",
+				OS:          "linux",
+				Arch:        "amd64",
+				CPU:         "Example CPU @ 2.80GHz",
+				Cores:       2,
+				GOMAXPROCS:  2,
+				MemoryBytes: 8 << 30,
+				Kernel:      "6.1.0",
+				Governor:    "unavailable",
 			},
 		},
 	}
 }
 
-// variant adds one; params are key=value, ...
-func (m *maker) variant(role string, rate, p50ns float64, params ...string) *results.Variant {
+// addVariant adds a variant with settings of the form name=value. The returned pointer is valid
+// until the next call.
+func (b *runBuilder) addVariant(role string, opsPerS, p50Ns float64, settings ...string) *results.Variant {
 	v := results.Variant{
-		ID: fmt.Sprintf("v%02d", len(m.run.Variants)+1), Name: strings.Join(params, "/"), Role: role, Params: map[string]string{},
+		ID:     fmt.Sprintf("v%02d", len(b.run.Variants)+1),
+		Name:   strings.Join(settings, "/"),
+		Role:   role,
+		Params: map[string]string{},
 		Config: map[string]string{"value-size": "256", "rate": "0", "max-message-size": "4MiB", "storage": "memory"},
 	}
-	for _, p := range params {
-		key, value, _ := strings.Cut(p, "=")
-		v.Params[key], v.Config[key] = value, value
+	for _, setting := range settings {
+		name, value, _ := strings.Cut(setting, "=")
+		v.Params[name] = value
+		v.Config[name] = value
 	}
-	m.run.Variants = append(m.run.Variants, v)
-	m.rate[v.ID], m.p50[v.ID] = rate, p50ns
-	return &m.run.Variants[len(m.run.Variants)-1]
+	b.opsPerS[v.ID] = opsPerS
+	b.p50Ns[v.ID] = p50Ns
+	b.run.Variants = append(b.run.Variants, v)
+	return &b.run.Variants[len(b.run.Variants)-1]
 }
 
-// trials measures every variant once a block, then once more for its profiles.
-func (m *maker) trials() {
-	for b := range m.run.Experiment.Repetitions + 1 {
-		for _, v := range m.run.Variants {
-			t := m.trial(v, b+1)
-			if b == m.run.Experiment.Repetitions {
-				t.Kind, t.Repetition, t.Series = results.TrialProfile, 0, nil
-				for _, name := range sortedKeys(t.Processes) {
-					t.Profiles = append(t.Profiles, "pprof/"+v.ID+"/"+name+"/cpu.pb.gz")
+func (b *runBuilder) addMeasured(opsPerS, p50Ns float64, settings ...string) *results.Variant {
+	return b.addVariant(results.RoleMeasured, opsPerS, p50Ns, settings...)
+}
+
+// addTrials measures every variant once per repetition, and once more for its profiles.
+func (b *runBuilder) addTrials() {
+	repetitions := b.run.Experiment.Repetitions
+	for repetition := 1; repetition <= repetitions+1; repetition++ {
+		for _, v := range b.run.Variants {
+			t := b.newTrial(v, repetition)
+			if repetition > repetitions {
+				t.Kind = results.TrialProfile
+				t.Repetition = 0
+				t.Series = nil
+				for _, process := range slices.Sorted(maps.Keys(t.Processes)) {
+					t.Profiles = append(t.Profiles, "pprof/"+v.ID+"/"+process+"/cpu.pb.gz")
 				}
 			}
-			m.run.Trials = append(m.run.Trials, t)
+			b.run.Trials = append(b.run.Trials, t)
 		}
 	}
-	m.run.TrialsPlanned, m.run.TrialsCompleted = len(m.run.Trials), len(m.run.Trials)
+	b.run.TrialsPlanned = len(b.run.Trials)
+	b.run.TrialsCompleted = len(b.run.Trials)
 }
 
-func (m *maker) trial(v results.Variant, repetition int) results.Trial {
-	scatter := func(x, by float64) float64 { return x * math.Exp(m.r.NormFloat64()*by) }
-	rate, window, p50 := scatter(m.rate[v.ID], 0.03), m.run.Experiment.DurationS, m.p50[v.ID]
-	size := analysis.Number(v.Config["value-size"])
-	l := results.Latency{
-		Count: uint64(rate * window), P50Ns: int64(scatter(p50, 0.01)), P90Ns: int64(scatter(1.6*p50, 0.02)),
-		P99Ns: int64(scatter(3.5*p50, 0.1)), P999Ns: int64(scatter(8*p50, 0.1)), MaxNs: int64(scatter(14*p50, 0.1)),
+func (b *runBuilder) newTrial(v results.Variant, repetition int) results.Trial {
+	scatter := func(x, noise float64) float64 { return x * math.Exp(b.random.NormFloat64()*noise) }
+	opsPerS := scatter(b.opsPerS[v.ID], 0.03)
+	window := b.run.Experiment.DurationS
+	p50 := b.p50Ns[v.ID]
+	latency := results.Latency{
+		Count:  uint64(opsPerS * window),
+		P50Ns:  int64(scatter(p50, 0.01)),
+		P90Ns:  int64(scatter(1.6*p50, 0.02)),
+		P99Ns:  int64(scatter(3.5*p50, 0.1)),
+		P999Ns: int64(scatter(8*p50, 0.1)),
+		MaxNs:  int64(scatter(14*p50, 0.1)),
 	}
 	t := results.Trial{
-		Variant: v.ID, Repetition: repetition, Kind: results.TrialMeasured, Outcome: results.OutcomeOK, WindowS: window,
-		Operations: l.Count, OpsPerS: rate, BytesPerS: rate * size, Response: map[string]results.Latency{"all": l}, Processes: map[string]results.Process{},
+		Variant:    v.ID,
+		Repetition: repetition,
+		Kind:       results.TrialMeasured,
+		Outcome:    results.OutcomeOK,
+		WindowS:    window,
+		Operations: latency.Count,
+		OpsPerS:    opsPerS,
+		BytesPerS:  opsPerS * analysis.LoadValue(v.Config["value-size"]),
+		Response:   map[string]results.Latency{results.AllOperations: latency},
+		Processes:  map[string]results.Process{},
 	}
-	const points = 10
-	for i := range points {
+
+	const intervals = 10
+	for i := range intervals {
 		t.Series = append(t.Series, results.Point{
-			OffsetS: window * float64(i) / points, Operations: uint64(scatter(rate, 0.1) * window / points), P50Ns: l.P50Ns, P99Ns: int64(scatter(float64(l.P99Ns), 0.1)),
+			OffsetS:    window * float64(i) / intervals,
+			Operations: uint64(scatter(opsPerS, 0.1) * window / intervals),
+			P50Ns:      latency.P50Ns,
+			P99Ns:      int64(scatter(float64(latency.P99Ns), 0.1)),
 		})
 	}
-	names := []string{"generator", "node1", "node2", "node3"}
+
+	processes := []string{"generator", "node1", "node2", "node3"}
 	if v.Role == results.RoleEcho {
-		names = []string{"generator", v.Params["target"]}
+		processes = []string{"generator", v.Params["target"]}
 	} else {
 		t.Stages = &results.Stages{Leader: 1}
 	}
-	for i, name := range names {
-		t.Processes[name] = results.Process{CPUS: window * (1.1 - 0.2*float64(i)) / 2, RSSBytes: uint64(40+10*i) << 20, AllocCount: l.Count * uint64(90-20*i)}
+	for i, name := range processes {
+		t.Processes[name] = results.Process{
+			CPUS:       window * (1.1 - 0.2*float64(i)) / 2,
+			RSSBytes:   uint64(40+10*i) << 20,
+			AllocCount: latency.Count * uint64(90-20*i),
+		}
 	}
 	return t
 }
 
-func (m *maker) data() *Report { return &Report{Run: m.run, Summary: analysis.Summarize(m.run)} }
-
-// quickLike has the axes of the experiment quick: topologies over clients, with ceilings.
-func quickLike() *Report {
-	m := newMaker(1, results.ExperimentInfo{
-		Name: "quick", Question: "How many operations a second does a three-node cluster commit, by topology and concurrency, and what share of the bare gRPC ceiling is that?",
-		Axes: []string{"topology", "target", "calls", "op", "clients"}, Metric: "ops/s",
-		Repetitions: 4, DurationS: 0.4, Source: "name: quick\nfixed: {nodes: 3, value-size: 256, keys: 1000}\n",
+// topologyReport compares topologies at several numbers of clients. It has echo servers, an A/A
+// control, warnings and an invalid trial.
+func topologyReport() *Report {
+	b := newRunBuilder(1, results.ExperimentInfo{
+		Name: "quick",
+		Question: "What is the throughput of a three-node cluster, by topology and concurrency, " +
+			"and how does it compare with a bare gRPC echo server?",
+		Axes:        []string{"topology", "target", "calls", "op", "clients"},
+		Metric:      "ops/s",
+		Repetitions: 4,
+		DurationS:   0.4,
+		Source:      "name: quick\nfixed: {nodes: 3, value-size: 256, keys: 1000}\n",
 	})
-	clients := []struct{ n, direct, grpc float64 }{{1, 61000, 1900}, {16, 420000, 14500}, {256, 730000, 21800}}
-	ceilings, baselines := map[float64][]string{}, map[string]string{}
-	for _, c := range clients {
-		wire := m.variant(results.RoleEcho, c.grpc*1.6, c.n/c.grpc*6e8, "target=echo", "calls=unary", fmt.Sprint("clients=", c.n)).ID
-		ceilings[c.n] = []string{wire}
+	loads := []struct{ clients, direct, grpc float64 }{
+		{clients: 1, direct: 61000, grpc: 1900},
+		{clients: 16, direct: 420000, grpc: 14500},
+		{clients: 256, direct: 730000, grpc: 21800},
 	}
+	echoIDs := map[float64]string{}
+	for _, load := range loads {
+		echo := b.addVariant(results.RoleEcho, load.grpc*1.6, load.clients/load.grpc*6e8,
+			"target=echo", "calls=unary", fmt.Sprint("clients=", load.clients))
+		echoIDs[load.clients] = echo.ID
+	}
+	baselineIDs := map[string]string{}
 	for i, topology := range []string{"in-process", "in-process-grpc", "processes"} {
+		isBaseline := i == 0
 		for _, op := range []string{"put", "get"} {
-			for _, c := range clients {
-				rate, by := c.grpc*(1-0.15*float64(i)), "calls=unary"
-				if i == 0 {
-					rate, by = c.direct, "target=direct"
+			for _, load := range loads {
+				opsPerS := load.grpc * (1 - 0.15*float64(i))
+				client := "calls=unary"
+				if isBaseline {
+					opsPerS = load.direct
+					client = "target=direct"
 				}
 				if op == "get" {
-					rate *= 1.35
+					opsPerS *= 1.35
 				}
-				v := m.variant(results.RoleMeasured, rate, c.n/rate*1e9, "topology="+topology, by, "op="+op, fmt.Sprint("clients=", c.n))
-				if v.Baseline = i == 0; i > 0 {
-					v.EchoIDs, v.BaselineID = ceilings[c.n], baselines[op+fmt.Sprint(c.n)]
+				clients := fmt.Sprint("clients=", load.clients)
+				v := b.addMeasured(opsPerS, load.clients/opsPerS*1e9, "topology="+topology, client, "op="+op, clients)
+				if isBaseline {
+					v.Baseline = true
+					baselineIDs[op+clients] = v.ID
 				} else {
-					baselines[op+fmt.Sprint(c.n)] = v.ID
+					v.EchoIDs = []string{echoIDs[load.clients]}
+					v.BaselineID = baselineIDs[op+clients]
 				}
 			}
 		}
 	}
-	m.variant(results.RoleMeasured, 267e3, 3.2e6, "topology=processes", "calls=batched", "op=put", "clients=16").BaselineID = "v05"
-	m.variant(results.RoleAA, 10000, 1.6e6, "topology=processes", "calls=unary", "op=put", "clients=16").BaselineID = "v17"
-	m.trials()
-	m.run.Warnings = []string{"the machine's 1-minute load was 0.31 before the first trial", "2 cores run the generator and three nodes: they take CPU from each other"}
-	for i := range m.run.Trials {
-		if t := &m.run.Trials[i]; t.Variant == "v15" && t.Repetition == 2 {
-			t.Outcome, t.Problem = results.OutcomeInvalid, "the generator used 61 % of the CPU it could have"
-		}
+	batched := b.addMeasured(267e3, 3.2e6, "topology=processes", "calls=batched", "op=put", "clients=16")
+	batched.BaselineID = "v05"
+	control := b.addVariant(results.RoleAA, 10000, 1.6e6, "topology=processes", "calls=unary", "op=put", "clients=16")
+	control.BaselineID = "v17"
+
+	b.addTrials()
+	b.run.Warnings = []string{
+		"the 1-minute load average was 0.31 before the first trial",
+		"the load generator and three nodes compete for 2 cores",
 	}
-	return m.data()
+	b.run.TrialsOf("v15", results.TrialMeasured)[1].Downgrade(results.OutcomeInvalid, "the load generator was CPU-bound")
+	return newReport(b.run)
 }
 
-// chunkLike has the axes of the experiment chunk-size: settings of their own for each
-// strategy, two links with an answer each, and one variant that cannot do the work.
-func chunkLike() *Report {
-	m := newMaker(2, results.ExperimentInfo{
-		Name: "chunk-size", Question: "Which chunking strategy and size replicates 1 MiB values fastest under a 4 MiB message limit, on loopback and on a slower link?",
-		Axes: []string{"link-delay", "link-bandwidth", "chunking", "chunk-size", "chunk-count"}, Metric: "ops/s",
-		Repetitions: 4, DurationS: 2, Source: "name: chunk-size\ngroup-by: [link-delay, link-bandwidth]\n",
+// chunkSizeReport resembles the chunk-size experiment: each strategy has its own settings, two links
+// have one result each, and one variant fails.
+func chunkSizeReport() *Report {
+	b := newRunBuilder(2, results.ExperimentInfo{
+		Name:        "chunk-size",
+		Question:    "Which chunking strategy and size replicates 1 MiB values fastest, on loopback and on a slow link?",
+		Axes:        []string{"link-delay", "link-bandwidth", "chunking", "chunk-size", "chunk-count"},
+		Metric:      "ops/s",
+		Repetitions: 4,
+		DurationS:   2,
+		Source:      "name: chunk-size\ngroup-by: [link-delay, link-bandwidth]\n",
 	})
 	for _, link := range []struct {
-		params    []string
-		rate, p50 float64
-	}{{[]string{"link-delay=0s", "link-bandwidth=0"}, 310, 48e6}, {[]string{"link-delay=1ms", "link-bandwidth=200MB/s"}, 88, 170e6}} {
-		baseline := ""
-		for _, c := range []struct {
-			speed  float64
-			params string
-		}{
-			{1, "chunking=raft chunk-size=1MiB"},
-			{0.97, "chunking=none"},
-			{0.9, "chunking=count chunk-size=1MiB chunk-count=2"},
-			{0.93, "chunking=reactive"},
-			{1.02, "chunking=bounded chunk-size=1MiB"},
-			{1.1, "chunking=bounded chunk-size=4MiB"},
-			{0.82, "chunking=fragment chunk-size=64KiB"},
-			{1.04, "chunking=fragment chunk-size=256KiB"},
-			{1.12, "chunking=fragment chunk-size=1MiB"},
-			{1, "chunking=raft chunk-size=1MiB"},
-		} {
-			v := m.variant(results.RoleMeasured, link.rate*c.speed, link.p50/c.speed, slices.Concat([]string{"value-size=1MiB"}, link.params, strings.Fields(c.params))...)
-			switch {
-			case baseline == "":
-				baseline, v.Baseline = v.ID, true
-				continue
-			case c.speed == 1:
-				v.Role = results.RoleAA
-			}
-			v.BaselineID = baseline
+		settings       string
+		opsPerS, p50Ns float64
+	}{
+		{settings: "link-delay=0s link-bandwidth=0", opsPerS: 310, p50Ns: 48e6},
+		{settings: "link-delay=1ms link-bandwidth=200MB/s", opsPerS: 88, p50Ns: 170e6},
+	} {
+		add := func(speed float64, chunking string) *results.Variant {
+			settings := strings.Fields("value-size=1MiB " + link.settings + " " + chunking)
+			return b.addMeasured(link.opsPerS*speed, link.p50Ns/speed, settings...)
+		}
+		baseline := add(1, "chunking=raft chunk-size=1MiB")
+		baseline.Baseline = true
+		id := baseline.ID
+		add(0.97, "chunking=none").BaselineID = id
+		add(0.9, "chunking=count chunk-size=1MiB chunk-count=2").BaselineID = id
+		add(0.93, "chunking=reactive").BaselineID = id
+		add(1.02, "chunking=bounded chunk-size=1MiB").BaselineID = id
+		add(1.1, "chunking=bounded chunk-size=4MiB").BaselineID = id
+		add(0.82, "chunking=fragment chunk-size=64KiB").BaselineID = id
+		add(1.04, "chunking=fragment chunk-size=256KiB").BaselineID = id
+		add(1.12, "chunking=fragment chunk-size=1MiB").BaselineID = id
+		control := add(1, "chunking=raft chunk-size=1MiB")
+		control.Role = results.RoleAA
+		control.BaselineID = id
+	}
+
+	b.addTrials()
+	for i := range b.run.Trials {
+		if t := &b.run.Trials[i]; t.Variant == "v12" {
+			t.Downgrade(results.OutcomeFailed, "no operation was acknowledged (RESOURCE_EXHAUSTED 16)")
+			t.Errors = 16
+			t.ErrorsByCode = map[string]uint64{"RESOURCE_EXHAUSTED": 16}
 		}
 	}
-	m.trials()
-	for i := range m.run.Trials {
-		if t := &m.run.Trials[i]; t.Variant == "v12" {
-			t.Outcome, t.Problem = results.OutcomeFailed, "no operation was acknowledged (RESOURCE_EXHAUSTED 16)"
-			t.Errors, t.ErrorsByCode = 16, map[string]uint64{"RESOURCE_EXHAUSTED": 16}
+	b.run.Skipped = []results.Skipped{{
+		Params: map[string]string{"chunking": "bounded", "chunk-size": "8MiB"},
+		Reason: "chunk-size=8MiB exceeds max-message-size=4MiB",
+	}}
+
+	r := newReport(b.run)
+	for i := range r.Summary.Variants {
+		if v := &r.Summary.Variants[i]; !v.Failed {
+			addStages(v.Metrics)
 		}
 	}
-	m.run.Skipped = []results.Skipped{{Params: map[string]string{"chunking": "bounded", "chunk-size": "8MiB"}, Reason: "chunk-size 8MiB exceeds max-message-size=4MiB"}}
-	d := m.data()
-	for i := range d.Summary.Variants {
-		if v := &d.Summary.Variants[i]; !v.Failed {
-			stagesLike(v.Metrics)
-		}
-	}
-	return d
+	return r
 }
 
-// stagesLike divides latencies among the stages of a write.
-func stagesLike(figures map[string]stats.Estimate) {
-	for stage, share := range map[string]float64{"queue": 0.1, "commit": 0.6, "apply": 0.05, "respond": 0.01, "client": 0.24} {
-		figures["write/"+stage+"/mean"] = stats.Estimate{Center: share * figures["p50-latency-ns"].Center, N: 4}
-		figures["write/"+stage+"/p99"] = stats.Estimate{Center: share * figures["p99-latency-ns"].Center, N: 4}
+// addStages divides a variant's latency among the stages of a write.
+func addStages(metrics map[string]stats.Estimate) {
+	for stage, fraction := range map[analysis.Stage]float64{
+		analysis.StageQueue:       0.1,
+		analysis.StageCommit:      0.6,
+		analysis.StageApply:       0.05,
+		analysis.StageRespond:     0.01,
+		analysis.StageOutsideRaft: 0.24,
+	} {
+		metrics[stage.MeanKey()] = stats.Estimate{Center: fraction * metrics[metricP50].Center, N: 4}
+		metrics[stage.P99Key()] = stats.Estimate{Center: fraction * metrics[metricP99].Center, N: 4}
 	}
 }
 
-// systemsLike has the axes of the experiment rivals: stores under three loads, and two ways to call the first.
-func systemsLike() *Report {
-	m := newMaker(3, results.ExperimentInfo{
-		Name: "rivals", Question: "How fast is raftlab compared with other stores?", Metric: "ops/s", Repetitions: 4, DurationS: 0.8,
-		Axes: []string{"target", "calls", "op", "clients"}, GroupBy: []string{"op", "clients"},
+// storesReport compares four stores under three loads, with two call modes for raftkv.
+func storesReport() *Report {
+	b := newRunBuilder(3, results.ExperimentInfo{
+		Name:        "stores",
+		Question:    "How does raftkv's throughput compare with that of other stores?",
+		Axes:        []string{"target", "calls", "op", "clients"},
+		GroupBy:     []string{"op", "clients"},
+		Metric:      "ops/s",
+		Repetitions: 4,
+		DurationS:   0.8,
 	})
 	for _, load := range []struct {
-		op, clients string
-		rate        float64
-	}{{"put", "1", 1700}, {"put", "64", 24000}, {"get", "256", 47000}} {
-		baseline := ""
-		for _, v := range []struct {
-			system, calls string
-			speed         float64
-		}{
-			{"raftkv", "unary-raw", 1}, {"raftkv", "batched", 2.3}, {"nats", "", 0.76}, {"hashicorp", "", 0.98}, {"etcd", "", 0.34},
-		} {
-			params := []string{"target=" + v.system, "op=" + load.op, "clients=" + load.clients}
-			if v.calls != "" {
-				params = append(params, "calls="+v.calls)
-			}
-			variant := m.variant(results.RoleMeasured, load.rate*v.speed, 1e9/load.rate, params...)
-			if variant.BaselineID = baseline; baseline == "" {
-				baseline, variant.Baseline = variant.ID, true
-			}
+		settings string
+		opsPerS  float64
+	}{
+		{settings: "op=put clients=1", opsPerS: 1700},
+		{settings: "op=put clients=64", opsPerS: 24000},
+		{settings: "op=get clients=256", opsPerS: 47000},
+	} {
+		add := func(speed float64, store string) *results.Variant {
+			return b.addMeasured(load.opsPerS*speed, 1e9/load.opsPerS, strings.Fields(store+" "+load.settings)...)
 		}
+		baseline := add(1, "target=raftkv calls=unary-raw")
+		baseline.Baseline = true
+		id := baseline.ID
+		add(2.3, "target=raftkv calls=batched").BaselineID = id
+		add(0.76, "target=nats").BaselineID = id
+		add(0.98, "target=hashicorp").BaselineID = id
+		add(0.34, "target=etcd").BaselineID = id
 	}
-	m.trials()
-	return m.data()
+	b.addTrials()
+	return newReport(b.run)
 }
 
-// failedOver has the axes of the experiment failover.
-func failedOver() *Report {
-	m := newMaker(4, results.ExperimentInfo{
-		Name: "failover", Question: "How long is there no service?", Axes: []string{"events", "storage", "election-ticks"}, GroupBy: []string{"events"},
-		Metric: results.MetricDowntime, Margin: 0.05, Repetitions: 4, DurationS: 2,
+// failoverReport resembles the failover experiment.
+func failoverReport() *Report {
+	b := newRunBuilder(4, results.ExperimentInfo{
+		Name:        "failover",
+		Question:    "How long is the downtime when the leader fails?",
+		Axes:        []string{"events", "storage", "election-ticks"},
+		GroupBy:     []string{"events"},
+		Metric:      results.MetricDowntime,
+		Margin:      0.05,
+		Repetitions: 4,
+		DurationS:   2,
 	})
 	const kill = "events=kill leader at 500ms; restart killed at 1500ms"
-	m.variant(results.RoleMeasured, 500, 4e5, "events=none", "storage=wal", "election-ticks=50")
-	m.variant(results.RoleMeasured, 500, 4e5, kill, "storage=wal", "election-ticks=50").Baseline = true
-	m.variant(results.RoleMeasured, 500, 4e5, kill, "storage=wal", "election-ticks=15").BaselineID = "v02"
-	for i := range m.run.Variants {
-		m.run.Variants[i].Config["tick"] = "20ms"
+	b.addMeasured(500, 4e5, "events=none", "storage=wal", "election-ticks=50")
+	b.addMeasured(500, 4e5, kill, "storage=wal", "election-ticks=50").Baseline = true
+	b.addMeasured(500, 4e5, kill, "storage=wal", "election-ticks=15").BaselineID = "v02"
+	for _, v := range b.run.Variants {
+		v.Config["tick"] = "20ms"
 	}
-	m.trials()
-	for i := range m.run.Trials {
-		trial := &m.run.Trials[i]
-		trial.DowntimeNs = map[string]int64{"v01": 5e6, "v02": 1100e6, "v03": 400e6}[trial.Variant] + int64(trial.Repetition)*1e6
-		trial.LeaderlessNs = map[string]int64{"v02": 1060e6, "v03": 370e6}[trial.Variant]
+
+	b.addTrials()
+	downtimeNs := map[string]int64{"v01": 5e6, "v02": 1100e6, "v03": 400e6}
+	leaderlessNs := map[string]int64{"v02": 1060e6, "v03": 370e6}
+	for i := range b.run.Trials {
+		t := &b.run.Trials[i]
+		t.DowntimeNs = downtimeNs[t.Variant] + int64(t.Repetition)*1e6
+		t.LeaderlessNs = leaderlessNs[t.Variant]
 	}
-	return m.data()
+	return newReport(b.run)
 }
 
-// loaded has the axes of the experiment quick: loads, and two ways to call.
-func loaded() *Report {
-	m := newMaker(5, results.ExperimentInfo{
-		Name: "quick", Question: "How many operations a second does raftkv do?", Axes: []string{"op", "calls", "clients"},
-		Metric: "ops/s", Repetitions: 4, DurationS: 1,
+// leaderKillReport compares a run without events with one that kills the leader in each trial.
+func leaderKillReport() *Report {
+	b := newRunBuilder(3, results.ExperimentInfo{
+		Name:        "leader-kill",
+		Question:    "How long is the downtime when the leader fails?",
+		Axes:        []string{"events"},
+		Metric:      results.MetricDowntime,
+		Margin:      0.05,
+		Repetitions: 4,
+		DurationS:   2,
 	})
-	ceiling := m.variant(results.RoleEcho, 92e3, 2.7e6, "target=echo", "calls=unary-raw", "clients=256").ID
-	m.variant(results.RoleMeasured, 2300, 4e5, "op=put", "calls=unary-raw", "clients=1")
-	for _, op := range []struct {
-		name string
-		rate float64
-	}{{"put", 50e3}, {"get", 63e3}} {
-		one := m.variant(results.RoleMeasured, op.rate, 256e9/op.rate, "op="+op.name, "calls=unary-raw", "clients=256")
-		one.Baseline, one.EchoIDs = true, []string{ceiling}
-		against := one.ID
-		m.variant(results.RoleMeasured, 2.55*op.rate, 1e11/op.rate, "op="+op.name, "calls=batched", "clients=256").BaselineID = against
+	b.addMeasured(500, 4e5, "events=none")
+	b.addMeasured(490, 5e5, "events=kill leader at 500ms")
+	b.addTrials()
+	for _, t := range b.run.TrialsOf("v01", results.TrialMeasured) {
+		t.DowntimeNs = 5e6
 	}
-	m.trials()
-	return m.data()
+	for _, t := range b.run.TrialsOf("v02", results.TrialMeasured) {
+		t.DowntimeNs = int64(t.Repetition) * 100e6
+		t.Errors = uint64(t.Repetition)
+		for i := range t.Series { // there were no responses
+			t.Series[i].P50Ns = 0
+		}
+		t.Events = []results.Event{
+			{OffsetS: 0.51, Description: "node 2, the leader, was killed", Action: experiment.ActionKill, Node: 2},
+		}
+	}
+	return newReport(b.run)
 }
 
-// searched is a search for the highest rate.
-func searched() *Report {
-	m := newMaker(6, results.ExperimentInfo{Name: "quick", Question: "How many operations a second does raftkv do?", Repetitions: 1, DurationS: 1})
-	v := m.variant(results.RoleMeasured, 12e3, 8e5, "op=put", "clients=16")
+// throughputReport resembles the quick experiment: several loads and two call modes.
+func throughputReport() *Report {
+	b := newRunBuilder(5, results.ExperimentInfo{
+		Name:        "quick",
+		Question:    "What are raftkv's throughput and latency?",
+		Axes:        []string{"op", "calls", "clients"},
+		Metric:      "ops/s",
+		Repetitions: 4,
+		DurationS:   1,
+	})
+	echoID := b.addVariant(results.RoleEcho, 92e3, 2.7e6, "target=echo", "calls=unary-raw", "clients=256").ID
+	b.addMeasured(2300, 4e5, "op=put", "calls=unary-raw", "clients=1")
+	addLoad := func(op string, opsPerS float64) {
+		unary := b.addMeasured(opsPerS, 256e9/opsPerS, "op="+op, "calls=unary-raw", "clients=256")
+		unary.Baseline = true
+		unary.EchoIDs = []string{echoID}
+		id := unary.ID
+		b.addMeasured(2.55*opsPerS, 1e11/opsPerS, "op="+op, "calls=batched", "clients=256").BaselineID = id
+	}
+	addLoad("put", 50e3)
+	addLoad("get", 63e3)
+	b.addTrials()
+	return newReport(b.run)
+}
+
+// rankingReport changes three settings, one at a time, over eight repetitions.
+func rankingReport() *Report {
+	run := &results.Run{Schema: results.Schema, Complete: true, Experiment: results.ExperimentInfo{
+		Name:        "settings",
+		Question:    "Which settings matter?",
+		Axes:        []string{"batching", "grpc-window", "codec"},
+		OneAtATime:  true,
+		Interleaved: true,
+		Metric:      "ops/s",
+		Margin:      0.05,
+		Repetitions: 8,
+	}}
+	for i, change := range []struct {
+		params  map[string]string
+		opsPerS float64
+	}{
+		{params: nil, opsPerS: 1000},
+		{params: map[string]string{"batching": "none"}, opsPerS: 700},
+		{params: map[string]string{"grpc-window": "64KiB"}, opsPerS: 900},
+		{params: map[string]string{"codec": "proto"}, opsPerS: 1000},
+	} {
+		v := results.Variant{
+			ID:       fmt.Sprintf("v%02d", i+1),
+			Role:     results.RoleMeasured,
+			Baseline: i == 0,
+			Params:   change.params,
+			Config:   map[string]string{"value-size": "256", "clients": "64", "batching": "greedy"},
+		}
+		if i > 0 {
+			v.BaselineID = "v01"
+		}
+		run.Variants = append(run.Variants, v)
+		for repetition := range run.Experiment.Repetitions {
+			opsPerS := change.opsPerS * (1 + 0.01*math.Sin(float64(7*i+repetition)))
+			run.Trials = append(run.Trials, results.Trial{
+				Variant:    v.ID,
+				Repetition: repetition + 1,
+				Kind:       results.TrialMeasured,
+				Outcome:    results.OutcomeOK,
+				Operations: uint64(opsPerS),
+				OpsPerS:    opsPerS,
+				WindowS:    1,
+			})
+		}
+	}
+	return newReport(run)
+}
+
+var foundRate = stats.Estimate{Center: 12345, Lo: 11900, Hi: 12700, Confidence: 0.95, N: 6}
+
+// sloReport is a search that finds the highest rate for p99<10ms.
+func sloReport() *Report {
+	b := newRunBuilder(6, results.ExperimentInfo{
+		Name: "quick", Question: "What are raftkv's throughput and latency?", Repetitions: 1, DurationS: 1,
+	})
+	v := b.addMeasured(12e3, 8e5, "op=put", "clients=16")
 	for _, rate := range []float64{4000, 8000, 11000, 12000, 12500, 13000} {
-		t, met := m.trial(*v, 1), rate < 12400
-		t.Kind, t.Rate, t.Met = results.TrialSearch, rate, &met
-		m.run.Trials = append(m.run.Trials, t)
+		t := b.newTrial(*v, 1)
+		t.Kind = results.TrialSearch
+		t.Rate = rate
+		t.Met = new(rate < 12400)
+		b.run.Trials = append(b.run.Trials, t)
 	}
-	m.run.SLO = &results.SLO{Metric: "p99-latency-ns", LimitNs: 10e6, Rates: []results.SearchResult{{
-		Variant: v.ID, Outcome: results.SearchFound, ClosedLoopOpsPerS: 15600, Rate: stats.Estimate{Center: 12345, Lo: 11900, Hi: 12700, Confidence: 0.95, N: 6},
-	}}}
-	return m.data()
+	b.run.SLO = &results.SLO{Metric: metricP99, LimitNs: 10e6, Rates: []results.SearchResult{
+		{Variant: v.ID, Outcome: results.SearchFound, ClosedLoopOpsPerS: 15600, Rate: foundRate},
+	}}
+	return newReport(b.run)
 }
 
-// stalled is a search that finds no rate low enough for a p99 below 2ms.
-func stalled() *Report {
-	d := searched()
-	for i := range d.Run.Trials {
-		*d.Run.Trials[i].Met = false
-		d.Run.Trials[i].OverLimit = []uint64{d.Run.Trials[i].Operations / 25}
+// missedSLOReport is a search in which no rate meets p99<2ms.
+func missedSLOReport() *Report {
+	run := sloReport().Run
+	for i := range run.Trials {
+		t := &run.Trials[i]
+		t.Met = new(false)
+		t.OverLimit = []uint64{t.Operations / 25}
 	}
-	d.Run.Variants[0].Config["storage"] = "wal"
-	d.Run.SLO.LimitNs = 2e6
-	f := &d.Run.SLO.Rates[0]
-	f.Outcome, f.Rate = results.SearchMissed, stats.Estimate{Center: 300, Lo: 200, Hi: 500, Confidence: 0.95, N: 6}
-	f.Relaxed = &results.RelaxedSLO{LimitNs: 10e6, Rate: stats.Estimate{Center: 12345, Lo: 11900, Hi: 12700, Confidence: 0.95, N: 6}}
-	d.Summary = analysis.Summarize(d.Run)
-	return d
+	run.Variants[0].Config["storage"] = "wal"
+	run.SLO.LimitNs = 2e6
+	search := &run.SLO.Rates[0]
+	search.Outcome = results.SearchMissed
+	search.Rate = stats.Estimate{Center: 300, Lo: 200, Hi: 500, Confidence: 0.95, N: 6}
+	search.Relaxed = &results.RelaxedSLO{LimitNs: 10e6, Rate: foundRate}
+	return newReport(run)
 }

@@ -4,66 +4,74 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 )
 
-// operationsTable has a line for each operation type of each variant with a mixed load; nil if there is none. With more
-// than maxVariants such variants, it lists those with the slowest operation type.
-func (d *Report) operationsTable(maxVariants int) *table {
+// operationsTable has a row for each operation type of each variant with a mixed load. If there are
+// more than maxVariants such variants, it shows those with the highest p99. It returns nil if there
+// are none.
+func (r *Report) operationsTable(maxVariants int) *table {
+	measured := r.Run.MeasuredVariants()
 	var mixed []*analysis.VariantSummary
-	for _, v := range d.Run.MeasuredVariants() {
-		if summary := d.variant(v.ID); len(summary.Operations) > 0 && !summary.Failed {
-			mixed = append(mixed, summary)
+	for _, variant := range measured {
+		if v := r.variant(variant.ID); len(v.Operations) > 0 && !v.Failed {
+			mixed = append(mixed, v)
 		}
 	}
 	if len(mixed) == 0 {
 		return nil
 	}
-	heading := []string{"variant", "op", "ops/s", "errors", "p50", "p99", "max"}
-	t := &table{Title: byOperation, left: 2, Lines: [][]string{heading}}
+
+	percentiles := []string{"p50", "p99", "max"}
+	t := &table{
+		Title: sectionOperations,
+		columns: slices.Concat(
+			textColumns("variant", "op"),
+			numberColumns("ops/s", "errors"),
+			numberColumns(percentiles...),
+		),
+	}
 	if len(mixed) > maxVariants {
-		t.Note = fmt.Sprintf("These have the highest p99. The HTML report has all %d variants.", len(mixed))
+		t.Notes = append(t.Notes,
+			fmt.Sprintf("Only the variants with the highest p99 are shown; the HTML report has all %d.", len(mixed)))
 		slices.SortStableFunc(mixed, func(a, b *analysis.VariantSummary) int {
-			return cmp.Compare(slowestP99(b), slowestP99(a))
+			return cmp.Compare(highestP99(b), highestP99(a))
 		})
 		mixed = mixed[:maxVariants]
 	}
-	thin := false
+
+	fewSamples := false
 	for _, v := range mixed {
 		name := ""
-		if len(d.Run.MeasuredVariants()) > 1 {
-			name = cmp.Or(d.name(v), "baseline")
+		if len(measured) > 1 {
+			name = cmp.Or(r.fullName(v), "baseline")
 		}
 		for _, op := range results.OperationTypes {
-			throughput := d.cell(columnOf(op+"-ops/s"), v).Text
-			line := []string{name, op, cmp.Or(throughput, absent), count(float64(v.Operations[op].Errors))}
-			for _, percentile := range []string{"p50", "p99", "max"} {
-				x := d.cell(columnOf(op+"-"+percentile+"-latency-ns"), v)
-				if x.Thin {
-					x.Text += thinMark
-					thin = true
-				}
-				line = append(line, cmp.Or(x.Text, absent))
+			throughput := columnOf(op + "-" + metricThroughput).cell(v)
+			row := []string{name, op, throughput.plainText(), formatCount(v.Operations[op].Errors)}
+			for _, percentile := range percentiles {
+				latency := columnOf(op + "-" + percentile + "-latency-ns").cell(v)
+				fewSamples = fewSamples || latency.FewSamples
+				row = append(row, latency.plainText())
 			}
-			t.Lines = append(t.Lines, line)
-			name = ""
+			t.addRow(row...)
+			name = "" // only the first row of a variant names it
 		}
 	}
-	if thin {
-		t.Note = strings.TrimSpace(t.Note + " " + thinNote)
+	if fewSamples {
+		t.Notes = append(t.Notes, fewSamplesNote)
 	}
-	t.tidy(len(heading))
+	t.dropColumns(len(t.columns))
 	return t
 }
 
-// slowestP99 returns the highest p99 of a variant's operation types, in nanoseconds.
-func slowestP99(v *analysis.VariantSummary) float64 {
-	slowest := 0.0
-	for _, metric := range results.PerOperationMetrics("p99-latency-ns") {
-		slowest = max(slowest, v.Metrics[metric].Center)
+// highestP99 returns the highest p99 of a variant's operation types, in nanoseconds.
+func highestP99(v *analysis.VariantSummary) float64 {
+	highest := 0.0
+	for _, metric := range results.PerOperationMetrics(metricP99) {
+		highest = max(highest, v.Metrics[metric].Center)
 	}
-	return slowest
+	return highest
 }

@@ -1,16 +1,20 @@
-// Package report writes the report of a recorded run as text for the terminal, Markdown, Go code, or
-// one HTML page that loads nothing.
+// Package report presents a recorded run as terminal text, Markdown, JSON, Go code, or a
+// self-contained HTML page.
 //
-//	d, err := report.Load("profiles/2026-01-31-quick-1f0c")
-//	err = report.WriteText(os.Stdout, d) // or d.HTML
-//	err = d.Save()                  // report.html in the run folder
+//	r, err := report.Load("profiles/2026-01-31-quick-1f0c")
+//	...
+//	err = report.WriteText(os.Stdout, r)
+//	...
+//	err = r.Save() // writes report.html and results.json to the run directory
 //
-// [View] serves all runs of a folder, with their profiles in pprof.
+// [NewHandler] serves the reports of all runs in a directory over HTTP.
 //
-// All formats share the figures of columns.go, the tables of tables.go, and the sentences of
-// bench/internal/analysis. page.gohtml lays out the HTML page: answers, tables, charts (chart.go) and
-// warnings. A row of the table of variants opens to its details (variants.go). html/template escapes
-// all names, so a run from elsewhere can't inject code.
+// Package analysis computes the results, and this package words and formats them. All formats share
+// the same sentences and tables. Settings are written as name=value, and changes as benchstat
+// writes them: -86%, 2.3x, [-88%, -85%].
+//
+// A run may come from an untrusted source. The text formats replace control characters and
+// html/template escapes all values, so a run can neither control a terminal nor inject code.
 package report
 
 import (
@@ -23,56 +27,58 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// HTMLFile is the report in a run folder.
+// HTMLFile is the name of the HTML report in a run directory.
 const HTMLFile = "report.html"
 
-// absent stands where there is no figure.
-const absent = "–"
-
-// Numbers and rates, times in nanoseconds and in seconds, fractions, and bytes.
-var (
-	count   = analysis.Count
-	latency = analysis.Latency[float64]
-	seconds = analysis.Seconds
-	percent = analysis.Percent
-	memory  = analysis.Memory
-)
-
-// Report is a run with its summary. Its methods only read it, so one Data may be
-// rendered by several goroutines.
+// Report is a run together with its analysis. Rendering does not modify it, so several goroutines
+// may render one Report concurrently.
 type Report struct {
-	Dir     string // the run folder; empty for a run that is only in memory
-	Run     *results.Run
+	// Dir is the run directory. It is empty for a run that exists only in memory.
+	Dir string
+	// Run is the recorded run.
+	Run *results.Run
+	// Summary is the analysis of Run.
 	Summary analysis.Summary
-
-	Progress [][2]string // the progress of a run that goes on; nil for others
+	// Progress holds name-value pairs that describe a run in progress. It is nil for other runs.
+	Progress [][2]string
 }
 
-// Load reads run.json of a run folder, also of an unfinished run.
+// Load reads and analyzes the run in dir, which may be incomplete or still in progress. It returns
+// the errors of [results.ReadRun].
 func Load(dir string) (*Report, error) {
-	now := results.ReadProgress(dir) // first, so that a run that ends now is read whole
+	// Read the progress first, so that a run that finishes in between is read in full.
+	progress := results.ReadProgress(dir)
 	run, err := results.ReadRun(dir)
 	if err != nil {
 		return nil, err
 	}
 	if run.Complete {
-		now = nil
+		progress = nil
 	}
-	return &Report{Dir: dir, Run: run, Summary: analysis.Summarize(run), Progress: now}, nil
+	return &Report{Dir: dir, Run: run, Summary: analysis.Summarize(run), Progress: progress}, nil
 }
 
-// Save writes report.html and results.json into the run folder.
-func (d *Report) Save() error {
-	err := results.WriteFile(filepath.Join(d.Dir, HTMLFile), d.WriteHTML)
-	answers := func(w io.Writer) error { return WriteJSON(w, []*Report{d}) }
-	return errors.Join(err, results.WriteFile(filepath.Join(d.Dir, jsonFile), answers))
+// Save writes report.html and results.json to the run directory, replacing each file atomically.
+// It attempts both files even if one fails.
+func (r *Report) Save() error {
+	writeJSON := func(w io.Writer) error { return WriteJSON(w, []*Report{r}) }
+	return errors.Join(
+		results.WriteFile(filepath.Join(r.Dir, HTMLFile), r.WriteHTML),
+		results.WriteFile(filepath.Join(r.Dir, jsonFile), writeJSON),
+	)
 }
 
-// variant finds a variant by its ID.
-func (d *Report) variant(id string) *analysis.VariantSummary {
-	i := slices.IndexFunc(d.Summary.Variants, func(v analysis.VariantSummary) bool { return v.Variant.ID == id })
+// variant returns the summary of the variant with the given ID, or an empty one if there is none.
+func (r *Report) variant(id string) *analysis.VariantSummary {
+	i := slices.IndexFunc(r.Summary.Variants, func(v analysis.VariantSummary) bool { return v.Variant.ID == id })
 	if i < 0 {
 		return &analysis.VariantSummary{Variant: results.Variant{ID: id}}
 	}
-	return &d.Summary.Variants[i]
+	return &r.Summary.Variants[i]
+}
+
+// property is a labeled value, such as an entry in a description list.
+type property struct {
+	Name  string
+	Value string
 }

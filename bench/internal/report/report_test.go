@@ -1,19 +1,16 @@
 package report
 
 import (
-	"bytes"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"html"
 	"io"
-	"maps"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -23,273 +20,271 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 )
 
-var update = flag.Bool("update", false, "rewrite the golden files")
-
-func render(t *testing.T, f func(io.Writer) error) string {
-	t.Helper()
-	var b bytes.Buffer
-	require.NoError(t, f(&b))
-	return b.String()
-}
-
-func (d *Report) text(w io.Writer) error { return WriteText(w, d) }
+var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
 var (
-	hidden = regexp.MustCompile(`(?s)<(style|svg|details|head)\b.*?</(style|svg|details|head)>`)
-	tags   = regexp.MustCompile(`<[^>]*>`)
-	ends   = regexp.MustCompile(`</(p|tr|h[1-3]|li|div)>`)
+	hiddenElement = regexp.MustCompile(`(?s)<(style|svg|details|head)\b.*?</(style|svg|details|head)>`)
+	anyTag        = regexp.MustCompile(`<[^>]*>`)
+	blockEnd      = regexp.MustCompile(`</(p|tr|h[1-3]|li|div)>`)
 )
 
-// readable returns the words of a page above its table of variants.
-func readable(page string) string {
+// visibleText returns the text that a page shows above its table of variants, one block per line.
+func visibleText(page string) string {
 	page, _, _ = strings.Cut(page, `<h2 id="variants"`)
-	lines := strings.Split(ends.ReplaceAllString(hidden.ReplaceAllString(page, " "), "\n"), "\n")
-	for i, line := range lines {
-		lines[i] = strings.Join(strings.Fields(html.UnescapeString(tags.ReplaceAllString(line, " "))), " ")
+	var text strings.Builder
+	for _, block := range blockEnd.Split(hiddenElement.ReplaceAllString(page, " "), -1) {
+		if line := unwrap(html.UnescapeString(anyTag.ReplaceAllString(block, " "))); line != "" {
+			text.WriteString(line + "\n")
+		}
 	}
-	return strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == "" }), "\n") + "\n"
+	return text.String()
 }
 
-// A ratio that isn't that of the medians beside it is explained.
-func TestPairing(t *testing.T) {
-	d, err := Load("../../../profiles/reference") // 12.2k, 6.18k and 52 % less
-	require.NoError(t, err)
-	assert.Contains(t, render(t, d.text), "Differences are measured within each repetition")
-	assert.Empty(t, chunkLike().pairing(), "its medians have the same ratios")
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("skipping a test that takes seconds in short mode")
+	}
 }
 
-// TestGolden: the answer of each kind of question reads the same in the terminal, on the page and in JSON.
+// Each kind of experiment has the same conclusion in the terminal, on the page and in JSON, and no
+// line is too wide for the terminal.
 func TestGolden(t *testing.T) {
-	asked := map[analysis.ExperimentKind]*Report{}
-	for _, d := range []*Report{loaded(), chunkLike(), ranked(), systemsLike(), searched(), failedOver()} {
-		asked[d.Summary.Kind] = d
-	}
-	require.Len(t, asked, 6, "each kind of question has a run")
-	asked["how high without a rate"] = stalled()
-	for question, d := range asked {
-		answer := d.answers()[0].Sentence
-		text, page, code := render(t, d.text), readable(render(t, d.WriteHTML)), render(t, func(w io.Writer) error { return WriteJSON(w, []*Report{d}) })
-		for form, s := range map[string]string{"text": text, "page": page, "JSON": code} {
-			assert.Contains(t, strings.Join(strings.Fields(s), " "), answer, "the %s of %s", form, question)
-		}
-		for line := range strings.Lines(text) {
-			if strings.HasPrefix(line, "    ") { // of a table or below an answer
-				assert.LessOrEqual(t, utf8.RuneCountInString(line), textWidth+1, line)
-			}
-		}
-		code, _, _ = strings.Cut(code, `"variants": [`) // whose figures are in the page
-		got := text + "\n--- page\n" + page + "\n--- JSON\n" + code
-		path := filepath.Join("testdata", strings.ReplaceAll(string(question), " ", "-")+".txt")
-		if *update {
-			require.NoError(t, os.WriteFile(path, []byte(got), 0o600))
-		}
-		want, err := os.ReadFile(path)
-		require.NoError(t, err)
-		if diff := cmp.Diff(string(want), got); diff != "" {
-			t.Errorf("differs from %s; read the diff, then run with -update (-want +got):\n%s", path, diff)
-		}
-	}
-}
-
-// A run that was cut short is a report that says so. Its folder is a word of a shell.
-func TestIncomplete(t *testing.T) {
-	d := chunkLike()
-	planned := d.Run.TrialsPlanned
-	d.Run.Complete, d.Run.Trials, d.Run.TrialsCompleted = false, d.Run.Trials[:30], 30
-	short := chunkLike()
-	short.Run.Complete, short.Run.Trials = false, short.Run.Trials[:8] // one block says nothing about noise
-	short.Summary = analysis.Summarize(short.Run)
-	assert.Regexp(t, fmt.Sprintf("the whole answer .* --repetitions %d\n", short.Run.Experiment.Repetitions), render(t, short.text))
-	raw, err := json.Marshal(d.Run)
-	require.NoError(t, err)
-	dir := filepath.Join(t.TempDir(), "run #1")
-	if err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(filepath.Join(dir, results.RunFile), raw, 0o600)); err != nil {
-		t.Fatal(err)
-	}
-	if d, err = Load(dir); err != nil {
-		t.Fatal(err)
-	}
-	page := "view, or '" + filepath.Join(dir, HTMLFile) + "'\n"
-	text := render(t, d.text)
-	assert.NotContains(t, text, page, "the text names a page that is missing:\n%s", text)
-	require.NoError(t, d.Save())
-	if text := render(t, d.text); !strings.Contains(text, page) {
-		t.Errorf("the text doesn't name the page:\n%s", text)
-	}
-	if b, err := os.ReadFile(filepath.Join(dir, HTMLFile)); err != nil || !strings.Contains(string(b), fmt.Sprintf("30 of %d", planned)) {
-		t.Errorf("the page does not say that the run is incomplete, %v", err)
-	}
-}
-
-// A run that ended before its first trial, or that has no axes, is still a report.
-func TestEmptyRuns(t *testing.T) {
-	one := results.Variant{ID: "v01", Name: "default", Role: results.RoleMeasured}
-	for name, d := range map[string]*Report{
-		"nothing":     {Run: &results.Run{}},
-		"one variant": {Run: &results.Run{Variants: []results.Variant{one}}, Summary: analysis.Summary{Variants: []analysis.VariantSummary{{Variant: one}}}},
-		"one that fails": {
-			Run:     &results.Run{Variants: []results.Variant{one}},
-			Summary: analysis.Summary{Variants: []analysis.VariantSummary{{Variant: one}}, Results: []analysis.Result{{Best: "gone"}}},
-		},
+	reports := map[string]*Report{}
+	for _, r := range []*Report{
+		throughputReport(), chunkSizeReport(), rankingReport(), storesReport(), sloReport(), failoverReport(),
 	} {
+		reports[string(r.Summary.Kind)] = r
+	}
+	require.Len(t, reports, 6, "each kind of experiment needs a fixture")
+	reports["slo-missed"] = missedSLOReport()
+
+	for name, r := range reports {
 		t.Run(name, func(t *testing.T) {
-			for _, f := range []func(io.Writer) error{d.text, d.WriteHTML} {
-				out := render(t, f)
-				require.NotContains(t, out, "NaN", "a figure that is none:\n%s", out)
-				require.NotContains(t, out, "Inf", "a figure that is none:\n%s", out)
+			text := renderText(t, r)
+			page := visibleText(renderHTML(t, r))
+			encoded := renderJSON(t, r)
+			for format, output := range map[string]string{"text": text, "HTML": page, "JSON": encoded} {
+				assert.Contains(t, unwrap(output), r.conclusions()[0].Text, format)
+			}
+			for line := range strings.SplitSeq(text, "\n") {
+				assert.LessOrEqual(t, utf8.RuneCountInString(line), textWidth, line)
+			}
+
+			encoded, _, _ = strings.Cut(encoded, ` "variants": [`) // the text already shows their metrics
+			got := text + "\n--- page\n" + page + "\n--- JSON\n" + encoded
+			path := filepath.Join("testdata", name+".txt")
+			if *rewrite {
+				require.NoError(t, os.WriteFile(path, []byte(got), 0o600))
+			}
+			want, err := os.ReadFile(path)
+			require.NoError(t, err)
+			if diff := cmp.Diff(string(want), got); diff != "" {
+				t.Errorf("the output differs from %s; if that is intended, run with -rewrite (-want +got):\n%s", path, diff)
 			}
 		})
 	}
 }
 
-// Warnings name settings rather than IDs, and ? is explained only below one.
-func TestTextExplainsItself(t *testing.T) {
-	d := chunkLike()
-	for i := range d.Run.Trials {
-		d.Run.Trials[i].Operations = 1e6
-	}
-	d.Summary = analysis.Summarize(d.Run)
-	out := render(t, d.text)
-	require.NotContains(t, out, "too few operations", "explains what it lacks:\n%s", out)
-	d.Run.Trials[0].Warn("a leader was elected in the window")
-	d.Summary = analysis.Summarize(d.Run)
-	out = render(t, d.text)
-	assert.Contains(t, strings.Join(strings.Fields(out), " "), "chunking=raft/chunk-size=1MiB, repetition 1: a leader was elected")
-	assert.NotContains(t, out, "v01")
+// An interrupted run still gets a report, which says that it is incomplete.
+func TestIncompleteRun(t *testing.T) {
+	r := chunkSizeReport()
+	r.Run.Complete = false
+	r.Run.Trials = r.Run.Trials[:8] // less than one repetition, which says nothing about the noise
+	r.reanalyze()
+	assert.Regexp(t, "Repeat the full run .* --repetitions 4\n", renderText(t, r))
+
+	run := chunkSizeReport().Run
+	run.Complete = false
+	run.Trials = run.Trials[:30]
+	run.TrialsCompleted = 30
+	dir := filepath.Join(t.TempDir(), "run #1") // needs quoting in a shell
+	saveRun(t, dir, run)
+	r, err := Load(dir)
+	require.NoError(t, err)
+
+	pagePath := filepath.Join(dir, HTMLFile)
+	hint := "view  # or open '" + pagePath + "'\n"
+	assert.NotContains(t, renderText(t, r), hint, "the page does not exist yet")
+	require.NoError(t, r.Save())
+	assert.Contains(t, renderText(t, r), hint)
+
+	page, err := os.ReadFile(pagePath)
+	require.NoError(t, err)
+	assert.Contains(t, string(page), fmt.Sprintf("30 of %d planned trials", run.TrialsPlanned))
 }
 
-func TestTextIsSafeToPrint(t *testing.T) {
-	d := chunkLike()
-	d.Run.Experiment.Question = "clear \x1b[2J and \u009b31m \r\n lines"
-	d.Run.Variants[0].Params["chunking"] = "a|b\x07`*<script>"
-	out := render(t, d.text)
-	assert.False(t, strings.ContainsAny(out, "\x1b\x07\u009b\r"), "control characters reach the terminal")
-}
-
-func TestCommand(t *testing.T) {
-	for _, c := range []struct {
-		args []string
-		want string
-	}{
-		{[]string{"raftbench", "run", "quick"}, "raftbench run quick --seed 9"},
-		{[]string{"raftbench", "run", "--seed", "8"}, "raftbench run --seed 9"},
-		{[]string{"raftbench", "run", "quick", "--target", "http"}, "raftbench run quick --target http --seed 9"},
-		{[]string{"raftbench", "run", "--out", "dir", "--out=dir", "quick"}, "raftbench run quick --seed 9"},
-		{[]string{"raftbench", "run", "my file.yaml", "--set=a='b'"}, `raftbench run 'my file.yaml' '--set=a='\''b'\''' --seed 9`},
+// A run that ended before its first trial, or that has no axes, still gets a report.
+func TestEmptyRuns(t *testing.T) {
+	v := results.Variant{ID: "v01", Name: "default", Role: results.RoleMeasured}
+	run := &results.Run{Variants: []results.Variant{v}}
+	variants := []analysis.VariantSummary{{Variant: v}}
+	for name, r := range map[string]*Report{
+		"no variants":     {Run: &results.Run{}},
+		"one variant":     {Run: run, Summary: analysis.Summary{Variants: variants}},
+		"unknown variant": {Run: run, Summary: analysis.Summary{Variants: variants, Results: []analysis.Result{{Best: "x"}}}},
 	} {
-		d := &Report{Run: &results.Run{Command: c.args, Experiment: results.ExperimentInfo{Name: "quick"}}}
-		assert.Equal(t, c.want, d.command("--seed", "9"))
+		for format, output := range renderBoth(t, r) {
+			assert.NotRegexp(t, `NaN|Inf\b`, output, "%s, %s", name, format)
+		}
 	}
 }
 
-// The best settings of several runs are one file that compiles. It says of each whether it was
-// compared.
+// A result without conditions of its own gets a label if other results have conditions.
+func TestDefaultConditions(t *testing.T) {
+	r := &Report{Run: &results.Run{Experiment: results.ExperimentInfo{Axes: []string{"attempt-timeout"}}}}
+	r.Summary.Results = []analysis.Result{
+		{Kind: analysis.NoData},
+		{Kind: analysis.NoData, Measured: 1, Conditions: map[string]string{"attempt-timeout": "200ms"}},
+	}
+	conclusions := r.conclusions()
+	require.Len(t, conclusions, 2)
+	assert.Equal(t, []string{"default settings"}, conclusions[0].Conditions)
+	assert.Equal(t, []string{"attempt-timeout=200ms"}, conclusions[1].Conditions)
+}
+
+// A significant effect comes with its counterpart in other services, and any other with its interval.
+func TestRanking(t *testing.T) {
+	r := rankingReport()
+	text := unwrap(renderText(t, r))
+	for _, want := range []string{
+		"Largest slowdowns: batching=none (-30%), grpc-window=64KiB (-10%). Keep the defaults.",
+		"Baseline (defaults): 1k ops/s",
+		"batching=none greedy -30% [-30%, -29%] " + experiment.Counterpart("batching"),
+		"grpc-window=64KiB -10% [-11%, -9%] grpc.StaticStreamWindowSize",
+		"Equivalent within 10%: codec=proto [-1%, +1%]",
+	} {
+		assert.Contains(t, text, want)
+	}
+
+	page := html.UnescapeString(renderHTML(t, r))
+	assert.Contains(t, page, "<small>baseline: greedy; in your own service: "+experiment.Counterpart("batching"))
+	assert.Equal(t, 2, strings.Count(page, "in your own service"), "only significant effects have a counterpart")
+
+	r.Run.Variants[0].Config["grpc-server"] = "grpc-go"
+	assert.Contains(t, renderText(t, r), "Baseline (stock grpc-go server): 1k ops/s")
+}
+
+func TestRankingWithoutEffectsHasNoTable(t *testing.T) {
+	r := rankingReport()
+	for i := range r.Run.Trials {
+		r.Run.Trials[i].OpsPerS = 1000 * (1 + 0.01*math.Sin(float64(7*i)))
+	}
+	r.reanalyze()
+	text := renderText(t, r)
+	assert.Contains(t, text, "Equivalent within 10%: batching=none [")
+	assert.NotContains(t, text, ciLabel)
+	assert.NotContains(t, renderHTML(t, r), "in your own service")
+}
+
+// The JSON has the same metrics and wording as the other formats, and every lost write.
+func TestJSON(t *testing.T) {
+	r := rankingReport()
+	r.Run.Trials[0].Violations = []string{"key 1 is missing"}
+	for _, trial := range r.Run.TrialsOf("v04", results.TrialMeasured) {
+		trial.Downgrade(results.OutcomeFailed, "too large")
+	}
+	r.reanalyze()
+	encoded := renderJSON(t, r)
+	assert.Equal(t, 4, strings.Count(encoded, `"ratio":`), "two working variants, each also in the result")
+
+	var got jsonDocument
+	require.NoError(t, json.Unmarshal([]byte(encoded), &got))
+	require.Len(t, got.Results, 1)
+	assert.Equal(t, r.Summary.Results[0], got.Results[0].Result)
+	assert.Equal(t, r.conclusions()[0].Text, got.Results[0].Conclusion)
+	assert.Equal(t, r.Summary.Variants[1].Metrics, got.Variants[1].Metrics)
+	assert.Equal(t, []string{"v01, repetition 1: key 1 is missing"}, got.Violations)
+	assert.Equal(t, []string{"codec=proto failed: too large"}, got.Failures)
+}
+
+// Analyzing the same run again yields the same numbers, to the last digit.
+func TestJSONIsReproducible(t *testing.T) {
+	r := topologyReport()
+	first := renderJSON(t, r)
+	for range 5 {
+		r.reanalyze()
+		require.Equal(t, first, renderJSON(t, r))
+	}
+}
+
+// The best settings of several runs form one file that compiles. It says which were compared.
 func TestGoOfSeveralRuns(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds: left out by -short")
+	skipIfShort(t)
+	chunkSize := chunkSizeReport()
+	for _, v := range chunkSize.Run.Variants { // so that the code of the two runs differs
+		v.Config["tick"] = "20ms"
 	}
-	quick, chunk := quickLike(), chunkLike()
-	for i := range chunk.Run.Variants { // so that the runs differ in code, too
-		chunk.Run.Variants[i].Config["tick"] = "20ms"
-	}
-	chunk.Summary.Results[0].Kind = analysis.Inconclusive
-	code := render(t, func(w io.Writer) error { return WriteGo(w, []*Report{quick, chunk}) })
+	chunkSize.Summary.Results[0].Kind = analysis.Inconclusive
+	code := render(t, func(w io.Writer) error { return WriteGo(w, []*Report{topologyReport(), chunkSize}) })
+
 	path := filepath.Join(t.TempDir(), "settings.go")
 	require.NoError(t, os.WriteFile(path, []byte(code), 0o600))
 	out, err := exec.CommandContext(t.Context(), "go", "vet", path).CombinedOutput()
-	assert.NoError(t, err, "%v: %s", err, out)
-	for _, want := range []string{"\npackage settings\n", "- tick 100ms: ", "- tick 20ms: ", "var Best2 = ", ", compared: ", ", not decided\n"} {
-		assert.Contains(t, code, want, "it lacks %q", want)
-	}
-	if t.Failed() {
-		t.Log(code)
-	}
-}
-
-// With several runs, as make bench prints them, each doubt names its question, and the same warning comes once.
-func TestTextOfSeveralRuns(t *testing.T) {
-	quick, chunk := quickLike(), chunkLike()
-	quick.Summary.Warnings = []analysis.Warning{{Text: "the machine was busy"}, {Text: "v02 was not steady"}}
-	chunk.Summary.Warnings = quick.Summary.Warnings[:1]
-	out := render(t, func(w io.Writer) error { return WriteText(w, quick, chunk) })
-	for _, want := range []string{"\n  !  Question 1: the machine was busy\n", "\n  !  Question 1: v02 was not steady\n", "\n  ok Question 2: "} {
-		assert.Equal(t, 1, strings.Count(out, want), "not once %q:\n%s", want, out)
-	}
-}
-
-// The commit is that of raftkv or, on another system, of raftbench.
-func TestShortCommit(t *testing.T) {
-	for servers, want := range map[string]string{
-		"": "0123456", "etcd 3.6.5": "0123456", "89abcdef-dirty go1.26, etcd 3.6.5": "89abcdef, changed", "unknown go1.26": "unknown",
+	assert.NoError(t, err, "%s", out)
+	for _, want := range []string{
+		"\npackage settings\n", "- tick[ =]100ms", "- tick[ =]20ms", "var Best2 = ", "compared", ", inconclusive\n",
 	} {
-		assert.Equal(t, want, shortCommit(results.Environment{Commit: "0123456", ServerInfo: servers}), servers)
+		assert.Regexp(t, want, code)
 	}
 }
 
-// An answer without conditions of its own, beside others, has a name.
-func TestOtherwise(t *testing.T) {
-	d := &Report{Run: &results.Run{Experiment: results.ExperimentInfo{Axes: []string{"attempt-timeout"}}}}
-	d.Summary.Results = []analysis.Result{{Sentence: "a"}, {Sentence: "b", Conditions: map[string]string{"attempt-timeout": "200ms"}}}
-	assert.Equal(t, []answer{{Conditions: []string{"otherwise"}, Sentence: "a"}, {Conditions: []string{"attempt-timeout 200ms"}, Sentence: "b"}}, d.answers())
-}
-
-// TestCaveats: the first lines tell whether the load generator was a limit.
-func TestCaveats(t *testing.T) {
-	d := quickLike()
-	assert.Equal(t, "No disk takes part. The load generator takes up to 28 % of the CPU.", caveats(d))
-	d.Run.BackgroundCPU = 0.15
-	d.Summary = analysis.Summarize(d.Run)
-	d.Run.Variants[0].Config["storage"] = "wal" // a ceiling, which has none
-	assert.Equal(t, "No disk takes part. All cores were busy, and the load generator took up to 28 % of that: on machines of their own, nodes do more.", caveats(d))
-	d.Run.BackgroundCPU = 0.9
-	assert.Contains(t, caveats(d), "All cores were busy, and other programs took 90 % of that: on a quiet machine, nodes do more.")
-	for _, v := range d.Run.MeasuredVariants() {
-		v.Config["rate"] = "500"
-	}
-	assert.Contains(t, caveats(d), "The load generator takes up to", "a clock sets the rates")
-	maps.Copy(d.Run.MeasuredVariants()[0].Config, map[string]string{"storage": "wal", "sync": "never"})
-	assert.NotContains(t, caveats(d), "disk", "true of some variants only")
-}
-
-// No passed check of consistency may stand below a violation and deny it.
-func TestViolationIsNotDenied(t *testing.T) {
-	for _, verified := range []int{100, 40} {
-		d := ranked()
-		trial := &d.Run.Trials[0]
-		trial.AckedKeys = 100
-		trial.VerifiedKeys = verified
-		trial.Histories = &results.HistoryCheck{Keys: 4, Operations: 50}
-		for _, format := range []func(io.Writer) error{d.text, d.WriteHTML} {
-			trial.Violations = nil
-			assert.Regexp(t, `(?s)read back.*linearizable`, render(t, format))
-			trial.Violations = []string{"key 1 is missing"}
-			out := render(t, format)
-			assert.Contains(t, out, "key 1 is missing")
-			assert.NotRegexp(t, `read back|linearizable`, out)
+// Every format shows the downtime and the operations that failed.
+func TestDowntime(t *testing.T) {
+	outputs := renderBoth(t, leaderKillReport())
+	for format, output := range outputs {
+		for _, want := range []string{"downtime", "errors", "250 ms"} {
+			assert.Contains(t, output, want, format)
 		}
 	}
+	assert.Contains(t, outputs["text"], `events="kill leader at 500ms" 250 ms`)
+	assert.Contains(t, outputs["HTML"], "repetition 3: node 2, the leader, was killed at 0.51 s")
+	assert.Contains(t, outputs["HTML"], `class="rule"`)
+	assert.Contains(t, outputs["HTML"], "1–4 per repetition")
 }
 
-// An A/A control with a wide interval has checked nothing, even beside a narrow one. Wide comparisons are no ties.
-func TestWideIntervalsAreInconclusive(t *testing.T) {
-	const passed = "same settings: no difference was found"
-	words := func(d *Report) string { return strings.Join(strings.Fields(render(t, d.text)), " ") }
-	shake := func(d *Report, variant string) *Report {
-		for i, trial := range d.Run.TrialsOf(variant, results.TrialMeasured) {
-			trial.OpsPerS *= []float64{0.6, 1.1, 0.7, 1.2}[i%4]
-		}
-		d.Summary = analysis.Summarize(d.Run)
-		return d
+// Election timeouts are shown as durations, and the dot plot shows the primary metric.
+func TestFailover(t *testing.T) {
+	outputs := renderBoth(t, failoverReport())
+	for format, output := range outputs {
+		assert.Contains(t, output, "election-ticks=15 (election timeout 300 ms)", format)
 	}
-	assert.Contains(t, words(chunkLike()), passed)
-	text := words(shake(chunkLike(), "v10"))
-	assert.NotContains(t, text, passed)
-	assert.Contains(t, text, "! the A/A control is inconclusive")
+	assert.Contains(t, outputs["HTML"], `class="dots">`+results.MetricByKey(results.MetricDowntime).Title+"</th>")
+}
 
-	assert.Contains(t, words(shake(ranked(), "v04")), "Inconclusive: ")
-	assert.Regexp(t, `hashicorp [\d.k]+ \(\?\)`, words(shake(systemsLike(), "v04")))
-	assert.Contains(t, render(t, shake(chunkLike(), "v02").WriteHTML), "</span>inconclusive <small>")
+// A downtime that is only a lower bound is marked as one in every format.
+func TestCensoredDowntime(t *testing.T) {
+	r := leaderKillReport()
+	for _, trial := range r.Run.TrialsOf("v02", results.TrialMeasured) {
+		trial.CensoredMetrics = []string{results.MetricDowntime}
+	}
+	r.reanalyze()
+	for format, output := range renderBoth(t, r) {
+		assert.Contains(t, output, "at least 250 ms", format)
+		assert.NotContains(t, strings.ReplaceAll(output, "at least 250 ms", ""), "250 ms", format)
+	}
+	assert.Contains(t, renderJSON(t, r), `"censored": true`)
+}
+
+// The terminal and the page give the share of Raft messages that took the fast path.
+func TestFastPathShare(t *testing.T) {
+	r := rankingReport()
+	assert.NotContains(t, renderText(t, r), "fast path", "no node counted its messages")
+
+	r.Run.Variants[0].Name = "default"
+	r.Run.Variants[1].Name = "batching=none"
+	for id, fast := range map[string]uint64{"v01": 990, "v02": 0} {
+		for _, trial := range r.Run.TrialsOf(id, results.TrialMeasured) {
+			trial.Counters = map[string]uint64{"peer_messages": 1000, "peer_messages_fast_path": fast}
+		}
+	}
+	r.reanalyze()
+	assert.InDelta(t, 0.99, r.variant("v01").Metrics[results.MetricFastPathFraction].Center, 1e-9)
+	outputs := renderBoth(t, r)
+	assert.Contains(t, outputs["text"], "Raft messages on the peer fast path: from 0% (batching=none) to 99% (default).")
+	assert.Contains(t, outputs["HTML"], results.MetricByKey(results.MetricFastPathFraction).Title)
 }

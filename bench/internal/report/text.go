@@ -5,280 +5,234 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"time"
+	"unicode"
 	"unicode/utf8"
 
-	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 )
 
-// Limits of the terminal's report. The page has the rest.
+// Limits of the terminal report. The HTML report has everything.
 const (
-	textWidth = 100
-	mostRows  = 30 // of the tables of all runs together
-	mostNotes = 4  // warnings of all runs together, and violations
-	thinMark  = "?"
-	thinNote  = thinMark + " marks a percentile of too few operations to trust."
+	textWidth    = 100
+	maxTableRows = 30 // over all runs
+	maxNotes     = 4  // failures per run; warnings, and violations, over all runs
 )
 
-// WriteText writes the answers of runs for a terminal, then warnings and commands to run next. It
-// replaces control characters, so that a run from elsewhere can't control the terminal.
-func WriteText(w io.Writer, runs ...*Report) error {
+// indent precedes every line below a heading.
+const indent = "  "
+
+// Marks at the start of a paragraph.
+const (
+	markConclusion = "=>"
+	markViolation  = "!!"
+	markWarning    = "!"
+	markPassed     = "✓"
+)
+
+// WriteText writes the reports of one or more runs for a terminal: the results of each run, then
+// the checks and warnings, and finally the commands to run next. It replaces control characters, and
+// fails only if w does.
+func WriteText(w io.Writer, reports ...*Report) error {
 	var b strings.Builder
-	b.WriteString(headline(runs...) + "\n")
-	paragraph(&b, "", caveats(runs...))
-	for i, d := range runs {
-		number := ""
-		if len(runs) > 1 {
-			number = fmt.Sprintf("%d. ", i+1)
+	b.WriteString(formatHeader(reports...) + "\n")
+	for _, note := range environmentNotes(reports...) {
+		writeParagraph(&b, "", note)
+	}
+	for i, r := range reports {
+		title := sanitize(cmp.Or(r.Run.Experiment.Question, r.Run.Experiment.Name))
+		if len(reports) > 1 {
+			title = fmt.Sprintf("%d. %s", i+1, title)
 		}
-		fmt.Fprintf(&b, "\n%s%s\n", number, plain(cmp.Or(d.Run.Experiment.Question, d.Run.Experiment.Name)))
-		d.writeAnswers(&b, mostRows/len(runs), len(runs) == 1)
+		b.WriteString("\n" + title + "\n")
+		r.writeResults(&b, maxTableRows/len(reports), len(reports) == 1)
 	}
-	b.WriteString("\nHOW FAR TO TRUST THIS\n")
-	writeTrust(&b, runs)
-	b.WriteString("\nNEXT\n")
-	for _, f := range nextSteps(runs...) {
-		fmt.Fprintf(&b, "  %-34s%s\n", f.Name, plain(f.Value))
-	}
+	writeChecks(&b, reports)
+	writeNextSteps(&b, reports)
 	_, err := io.WriteString(w, b.String())
 	return err
 }
 
-// headline returns the machine and the total duration of runs.
-func headline(runs ...*Report) string {
-	run := runs[0].Run
-	took, lasted := time.Duration(0), "unknown"
-	for _, d := range runs {
-		took += d.Run.Ended.Sub(d.Run.Started)
+// WriteMarkdown writes the output of [WriteText] as an indented code block, for example for the
+// summary of a pull request. Unlike a fenced block, no text from an untrusted branch can end it.
+func WriteMarkdown(w io.Writer, reports []*Report) error {
+	var text strings.Builder
+	if err := WriteText(&text, reports...); err != nil {
+		return err
 	}
-	if took > 0 {
-		lasted = seconds(took.Round(time.Second).Seconds())
-	}
-	what := "nodes and load"
-	if len(run.Variants) > 0 && run.Variants[0].Config["topology"] == cluster.External { // then all are
-		what = "load"
-	}
-	hardware, commit := results.Plural(run.Environment.Cores, "core"), ""
-	if run.Environment.Machines > 1 {
-		hardware = fmt.Sprintf("%d machines of %s", run.Environment.Machines, hardware)
-	}
-	if run.Environment.Commit != "unknown" { // as in a program of the user's own
-		commit = ", commit " + plain(shortCommit(run.Environment))
-	}
-	return fmt.Sprintf("raftlab: %s on %s%s, took %s", what, hardware, commit, lasted)
+	const newline = "\n    "
+	_, err := io.WriteString(w, newline+strings.ReplaceAll(strings.TrimSpace(text.String()), "\n", newline)+"\n")
+	return err
 }
 
-// writeAnswers writes the answers of a run, then its tables, then the reason for the first.
-func (d *Report) writeAnswers(b *strings.Builder, most int, reason bool) {
-	answers := d.answers()
-	for i, a := range answers {
+// writeResults writes a run's conclusions, failures and tables. If withAttribution is set, it also
+// explains the first conclusion.
+func (r *Report) writeResults(b *strings.Builder, maxVariants int, withAttribution bool) {
+	conclusions := r.conclusions()
+	for i, c := range conclusions {
 		if i == analysis.MaxDetailedResults {
-			paragraph(b, "", "More answers are in the HTML report.")
+			writeParagraph(b, "", "The HTML report has "+results.Plural(len(conclusions)-i, "more result")+".")
 			break
 		}
-		paragraph(b, "=>", a.String())
+		writeParagraph(b, markConclusion, c.String())
 	}
-	if s := d.incomplete(); s != "" {
-		paragraph(b, "!", "INCOMPLETE: "+s)
+	failures := r.failures()
+	for i, failure := range failures {
+		if i == maxNotes {
+			writeParagraph(b, markWarning, "The HTML report has "+results.Plural(len(failures)-i, "more failure")+".")
+			break
+		}
+		writeParagraph(b, markWarning, failure)
 	}
-	paragraph(b, "", joinFacts(d.fixed()))
-	for _, t := range d.tables(most) {
-		paragraph(b, "", t.Title)
-		t.text(b)
-		paragraph(b, "", t.Note)
+	if note := r.incompleteNote(); note != "" {
+		writeParagraph(b, markWarning, "INCOMPLETE: "+note)
 	}
-	if t := d.operationsTable(most); t != nil {
-		paragraph(b, "", t.Title+":")
-		t.text(b)
-		paragraph(b, "", t.Note)
+
+	b.WriteString("\n")
+	writeParagraph(b, "", formatProperties(r.fixedSettings()))
+	for _, t := range r.resultTables(maxVariants) {
+		t.writeText(b)
 	}
-	paragraph(b, "", d.fastPath())
-	paragraph(b, "", d.pairing())
-	if reason && len(answers) > 0 && len(answers[0].Why) > 0 {
-		paragraph(b, "", answers[0].Why[0])
+	if t := r.operationsTable(maxVariants); t != nil {
+		t.writeText(b)
 	}
-	paragraph(b, "", d.sinceLast())
+
+	writeParagraph(b, "", r.fastPathNote())
+	writeParagraph(b, "", r.pairingNote())
+	if withAttribution && len(conclusions) > 0 && len(conclusions[0].Attributions) > 0 {
+		writeParagraph(b, "", conclusions[0].Attributions[0])
+	}
+	writeParagraph(b, "", r.changeSinceLastRun())
 }
 
-// pairing explains ratios that differ from those of the medians beside them.
-func (d *Report) pairing() string {
-	const visible = 0.02
-	question, few := d.Summary.Kind, len(d.Summary.Results) <= analysis.MaxDetailedResults
-	if question == analysis.RankingExperiment || few && (question == analysis.ThroughputExperiment || question == analysis.DowntimeExperiment) {
-		return "" // there are no medians, or no ratios
-	}
-	differs := func(v analysis.VariantSummary) bool {
-		medians := v.Metrics[v.Metric].Center / d.variant(v.Variant.BaselineID).Metrics[v.Metric].Center
-		return v.Variant.Role == results.RoleMeasured && v.Ratio.HasInterval() && math.Abs(v.Ratio.Center/medians-1) > visible
-	}
-	if !slices.ContainsFunc(d.Summary.Variants, differs) {
+// pairingNote explains why a change differs visibly from the ratio of the medians next to it. It
+// returns "" if none does.
+func (r *Report) pairingNote() string {
+	kind := r.Summary.Kind
+	showsNoMedians := kind == analysis.RankingExperiment
+	showsNoChanges := len(r.Summary.Results) <= analysis.MaxDetailedResults &&
+		(kind == analysis.ThroughputExperiment || kind == analysis.DowntimeExperiment)
+	if showsNoMedians || showsNoChanges {
 		return ""
 	}
-	return "Differences are measured within each repetition, so they can differ from those of the medians."
+	differs := func(v analysis.VariantSummary) bool {
+		if v.Variant.Role != results.RoleMeasured || !v.Ratio.HasInterval() {
+			return false
+		}
+		const visible = 0.02
+		ratioOfMedians := v.Metrics[v.Metric].Center / r.variant(v.Variant.BaselineID).Metrics[v.Metric].Center
+		return math.Abs(v.Ratio.Center/ratioOfMedians-1) > visible
+	}
+	if !slices.ContainsFunc(r.Summary.Variants, differs) {
+		return ""
+	}
+	return "Changes are paired by repetition, so they can differ from the ratio of the medians."
 }
 
-// answer is a sentence with the conditions under which it holds.
-type answer struct {
-	Conditions []string // empty if it holds under all
-	Sentence   string
-	Why        []string
-}
-
-func (a answer) String() string {
-	if len(a.Conditions) == 0 {
-		return a.Sentence
-	}
-	return analysis.SomeOf(a.Conditions, 2) + ": " + a.Sentence
-}
-
-// answers merges equal sentences. Beside comparisons it leaves out single variants: the table has their
-// figures. A regression gate has its result for an answer.
-func (d *Report) answers() []answer {
-	if r := d.Summary.Gate; r != nil {
-		return []answer{{Sentence: FormatGate(r)}}
-	}
-	if d.Summary.Headline != "" {
-		return []answer{{Sentence: d.Summary.Headline}}
-	}
-	compared := slices.ContainsFunc(d.Summary.Results, compares)
-	var out []answer
-	for _, a := range d.Summary.Results {
-		if compared && a.Kind == analysis.SingleVariant {
-			continue
+// writeChecks writes the violations, warnings and passed checks of all runs. A warning that several
+// runs share appears once.
+func writeChecks(out *strings.Builder, reports []*Report) {
+	var b strings.Builder
+	written := map[string]bool{}
+	limit := max(1, maxNotes/len(reports))
+	for i, r := range reports {
+		prefix := ""
+		if len(reports) > 1 {
+			prefix = fmt.Sprintf("Experiment %d: ", i+1)
 		}
-		i := slices.IndexFunc(out, func(o answer) bool { return o.Sentence == a.Sentence })
-		if i < 0 {
-			i, out = len(out), append(out, answer{Sentence: a.Sentence})
-		}
-		conditions := d.conditions(a.Conditions)
-		if len(d.Summary.Results) > 1 {
-			out[i].Conditions = append(out[i].Conditions, conditions)
-		}
-		if a.Attribution != nil {
-			why := a.Attribution.String()
-			if len(out[i].Conditions) > 1 { // the figures are of one of them
-				why = conditions + ": " + why
-			}
-			out[i].Why = append(out[i].Why, why)
-		}
-	}
-	if len(out) == 1 && len(out[0].Conditions) == len(d.Summary.Results) {
-		out[0].Conditions = nil
-	}
-	return out
-}
-
-func compares(a analysis.Result) bool {
-	return a.Kind != analysis.SingleVariant && a.Kind != analysis.NoData
-}
-
-// paragraph writes a text below a mark, broken into lines. It writes nothing for an empty text.
-func paragraph(b *strings.Builder, mark, s string) {
-	if s == "" {
-		return
-	}
-	line := fmt.Sprintf("  %-2s", mark)
-	for word := range strings.FieldsSeq(plain(s)) {
-		if utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) > textWidth {
-			b.WriteString(line + "\n")
-			line = "    "
-		}
-		line += " " + word
-	}
-	b.WriteString(line + "\n")
-}
-
-// writeTrust writes the violations, warnings and passed checks of runs, the same warning once.
-func writeTrust(b *strings.Builder, runs []*Report) {
-	told := map[string]bool{}
-	for i, d := range runs {
-		question, most := "", mostNotes
-		if len(runs) > 1 {
-			question, most = fmt.Sprintf("Question %d: ", i+1), max(1, mostNotes/len(runs))
-		}
-		write := func(mark, kind string, texts []string) {
-			texts = slices.DeleteFunc(texts, func(text string) bool { return told[text] })
-			for n, text := range texts {
-				if n == most {
-					paragraph(b, mark, fmt.Sprintf("%sThe HTML report has %d more.", question, len(texts)-n))
+		writeNotes := func(mark, label string, notes []string) {
+			notes = slices.DeleteFunc(notes, func(note string) bool { return written[note] })
+			for n, note := range notes {
+				if n == limit {
+					writeParagraph(&b, mark, fmt.Sprintf("%sThe HTML report has %d more.", prefix, len(notes)-n))
 					break
 				}
-				told[text] = true
-				paragraph(b, mark, question+kind+text)
+				written[note] = true
+				writeParagraph(&b, mark, prefix+label+note)
 			}
 		}
-		write("!!", "VIOLATION: ", d.Run.Violations())
-		write("!", "", d.warnings())
-		if checked := d.checked(); len(checked) > 0 {
-			paragraph(b, "ok", question+strings.Join(checked, " "))
+		writeNotes(markViolation, "VIOLATION: ", r.Run.Violations())
+		writeNotes(markWarning, "", r.warnings())
+		if checks := r.passedChecks(); len(checks) > 0 {
+			writeParagraph(&b, markPassed, prefix+strings.Join(checks, " "))
 		}
+	}
+	if b.Len() > 0 {
+		out.WriteString("\nChecks\n" + b.String())
 	}
 }
 
-// nextSteps lists commands to go on with, first to see charts.
-func nextSteps(runs ...*Report) []fact {
-	if len(runs[0].Run.Command) == 0 {
-		return nil
+func writeNextSteps(b *strings.Builder, reports []*Report) {
+	steps := nextSteps(reports...)
+	if len(steps) == 0 {
+		return
 	}
-	program := shellQuote(runs[0].Run.Command[0])
-	steps := []fact{{"charts, details of every variant", program + " view"}}
-	page := filepath.Join(runs[0].Dir, HTMLFile)
-	if _, err := os.Stat(page); err == nil { // a run that was killed has none
-		if steps[0].Value += ", or " + shellQuote(page); len(runs) > 1 {
-			steps[0].Value = program + " view, or report.html in the run folders"
-		}
+	width := 0
+	for _, step := range steps {
+		width = max(width, len(step.Name))
 	}
-	for i, d := range runs {
-		unsure := func(a analysis.Result) bool {
-			if a.Caveat() != "" && a.Kind == analysis.Inconclusive { // more repetitions don't help
-				return false
-			}
-			return a.Kind != analysis.UseBest && a.MaxPossibleGain() > d.Run.Experiment.Margin || !a.Conclusive()
-		}
-		if !slices.ContainsFunc(d.Summary.Results, unsure) {
-			continue
-		}
-		name, repetitions := "a surer answer", 3*max(d.Run.Experiment.Repetitions, stats.MinRepetitions)
-		if !d.Run.Complete { // nothing is known about its noise
-			name, repetitions = "the whole answer", d.Run.Experiment.Repetitions
-		}
-		if len(runs) > 1 {
-			name += fmt.Sprintf(" to question %d", i+1)
-		}
-		steps = append(steps, fact{name, d.command("--repetitions", fmt.Sprint(repetitions))})
+	b.WriteString("\nNext steps\n")
+	for _, step := range steps {
+		fmt.Fprintf(b, "%s%-*s  %s\n", indent, width, step.Name, sanitize(step.Value))
 	}
-	if code, _ := experiment.GoCode(runs[0].goVariants()...); len(runs) == 1 && runs[0].Dir != "" && code != "" {
-		steps = append(steps, fact{"these settings as Go code", program + " report " + shellQuote(runs[0].Dir) + " --format go"})
-	}
-	return append(steps, fact{"other questions", program + " list"})
 }
 
-// plain makes a string safe to print: one line, no control characters.
-func plain(s string) string {
+// writeParagraph writes text after a mark of up to two characters, and wraps it at textWidth. It
+// writes nothing if the text is empty. Unmarked text lines up with the tables.
+func writeParagraph(b *strings.Builder, mark, text string) {
+	if text == "" {
+		return
+	}
+	prefix := indent + indent
+	if mark != "" {
+		prefix = fmt.Sprintf("%s%-2s ", indent, mark)
+	}
+	writeWrapped(b, prefix, sanitize(text))
+}
+
+// writeWrapped writes text after a prefix, and wraps it at textWidth. Continuation lines are
+// indented by the width of the prefix.
+func writeWrapped(b *strings.Builder, prefix, text string) {
+	line := prefix
+	for i, word := range splitWords(text) {
+		switch {
+		case i == 0:
+			line += word
+		case utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) <= textWidth:
+			line += " " + word
+		default:
+			b.WriteString(line + "\n")
+			line = strings.Repeat(" ", utf8.RuneCountInString(prefix)) + word
+		}
+	}
+	b.WriteString(strings.TrimRight(line, " ") + "\n")
+}
+
+// splitWords splits text where a line may break: at spaces, except between the bounds of an
+// interval such as [-88%, -85%].
+func splitWords(text string) []string {
+	var words []string
+	for word := range strings.FieldsSeq(text) {
+		if n := len(words); n > 0 && strings.HasPrefix(words[n-1], "[") && !strings.ContainsAny(words[n-1], " ]") {
+			words[n-1] += " " + word
+		} else {
+			words = append(words, word)
+		}
+	}
+	return words
+}
+
+// sanitize makes a string safe to print as one line, by replacing all control characters.
+func sanitize(s string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
 		case r == '\n' || r == '\t' || r == '\r':
 			return ' '
-		case r < 0x20 || r >= 0x7f && r < 0xa0 || r == utf8.RuneError:
+		case unicode.IsControl(r) || r == utf8.RuneError:
 			return '?'
 		}
 		return r
 	}, s)
-}
-
-// WriteMarkdown writes the same as an indented block, for the summary of a pull request. No text from a stranger's
-// branch can leave the block.
-func WriteMarkdown(w io.Writer, runs []*Report) error {
-	var b strings.Builder
-	err := WriteText(&b, runs...)
-	_, unwritten := io.WriteString(w, "\n    "+strings.ReplaceAll(strings.TrimSpace(b.String()), "\n", "\n    ")+"\n")
-	return cmp.Or(err, unwritten)
 }

@@ -3,266 +3,211 @@ package report
 import (
 	"cmp"
 	"fmt"
-	"math"
-	"path"
 	"slices"
-	"strings"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
 
-// variantTable has variants with their figures, for the terminal and the page.
-type variantTable struct {
-	Data    *Report
-	Columns []column
-	hidden  []column // of the details
-	Groups  []variantGroup
-	Dots    string // the figure of the dots; empty without them
+// variantList holds variants with their columns. The page renders it directly, and variantsTable
+// converts it for the terminal.
+type variantList struct {
+	Report    *Report
+	Columns   []column // of the main table
+	Groups    []variantGroup
+	PlotTitle string // the metric of the dot plot; empty if there is none
+
+	detailColumns []column
 }
 
-// variantGroup has the variants of an answer.
+// variantGroup holds the variants of one result.
 type variantGroup struct {
-	Title string // its conditions
-	Ticks []tick // of the dots' axis
+	Title string // the conditions of the result
+	Ticks []tick // of the dot plot's axis
 	Rows  []variantRow
 }
 
 type variantRow struct {
 	*analysis.VariantSummary
-	Name       string            // without the title of its group
-	Conditions map[string]string // of its answer
-	Advised    bool              // significantly better than the baseline, and the best estimate
-	Best       bool              // significantly better than every other variant
-	Dot        *dot
+	Name        string            // omits the conditions
+	Conditions  map[string]string // of its result
+	Recommended bool              // significantly better than the baseline, with the best estimate
+	Best        bool              // significantly better than every other variant
+	Dot         *dot
 }
 
-// dot is a variant's deciding figure with its interval, on the axis of its group.
-type dot struct{ At, Lo, Hi, Baseline string }
-
-// variants returns the table of measured variants. With dots, those of each answer are sorted by the deciding figure,
-// the best first.
-func (d *Report) variants(dots bool) variantTable {
-	t := d.newTable()
-	var alone variantGroup // variants that are compared with none
-	for _, a := range d.Summary.Results {
-		g := variantGroup{Title: d.conditions(a.Conditions)}
-		compared := slices.DeleteFunc(d.axes(), func(axis string) bool { _, given := a.Conditions[axis]; return given })
-		for _, id := range a.Variants {
-			v := d.variant(id)
-			name := cmp.Or(v.Name, settings(&v.Variant, compared))
-			if len(a.Variants) > 1 && v.Variant.Baseline {
-				name = cmp.Or(name, "baseline")
-			}
-			g.Rows = append(g.Rows, variantRow{
-				VariantSummary: v,
-				Name:           name,
-				Conditions:     a.Conditions,
-				Advised:        a.Best == id && a.Kind == analysis.UseBest,
-				Best:           a.Best == id && a.SignificantlyBest(),
-			})
-		}
-		if len(g.Rows) == 1 {
-			alone.Rows = append(alone.Rows, g.Rows...)
-			continue
-		}
-		if dots {
-			g.addDots(&t.Columns[0])
-			t.Dots = t.Columns[0].Title
-		}
-		t.Groups = append(t.Groups, g)
-	}
-	if len(alone.Rows) > 0 {
-		t.Groups = slices.Insert(t.Groups, 0, alone)
-	}
-	return t
-}
-
-func (d *Report) newTable() variantTable {
-	t := variantTable{Data: d}
-	for _, c := range d.columns() {
-		if c.group == "" {
-			t.Columns = append(t.Columns, c)
+func (r *Report) newVariantList() variantList {
+	list := variantList{Report: r}
+	for _, c := range r.columns() {
+		if c.section == "" {
+			list.Columns = append(list.Columns, c)
 		} else {
-			t.hidden = append(t.hidden, c)
+			list.detailColumns = append(list.detailColumns, c)
 		}
 	}
-	return t
+	return list
 }
 
-// references returns the table of ceilings and A/A arms.
-func (d *Report) references() variantTable {
-	t, g := d.newTable(), variantGroup{}
-	for i := range d.Summary.Variants {
-		if v := &d.Summary.Variants[i]; v.Variant.Role != results.RoleMeasured {
-			g.Rows = append(g.Rows, variantRow{VariantSummary: v})
-		}
-	}
-	if len(g.Rows) > 0 {
-		t.Groups = []variantGroup{g}
-	}
-	return t
-}
-
-// dotsWidth is that of the dots' column, with room for labels on both sides, in pixels.
-const dotsWidth, dotsMargin = 220.0, 16.0
-
-// addDots sorts the rows by a figure, the best first, and draws it on an axis of their own.
-func (g *variantGroup) addDots(c *column) {
-	value := func(r *variantRow) (e stats.Estimate) {
-		e = r.Metrics[c.Key]
-		if r.Failed || c.failed(e.Center) { // a failure has no place on the axis
-			return stats.Estimate{}
-		}
-		return e
-	}
-	lo, hi, baseline := math.Inf(1), 0.0, 0.0
-	for i := range g.Rows {
-		e := value(&g.Rows[i])
-		if e.Center > 0 {
-			from, to := extent(e)
-			lo = min(lo, from)
-			hi = max(hi, to)
-		}
-		if g.Rows[i].Variant.Baseline {
-			baseline = e.Center
-		}
-	}
-	slices.SortStableFunc(g.Rows, func(a, b variantRow) int {
-		x, y := value(&a).Center, value(&b).Center
-		switch {
-		case a.Advised != b.Advised: // ratios within blocks may order two close medians differently
-			return map[bool]int{true: -1, false: 1}[a.Advised]
-		case c.HigherIsBetter, x == 0, y == 0:
-			return cmp.Compare(y, x)
-		}
-		return cmp.Compare(x, y)
-	})
-	x := newAxis(lo, hi, dotsMargin, dotsWidth-dotsMargin)
-	g.Ticks = x.labels(c.format)
-	for i := range g.Rows {
-		e := value(&g.Rows[i])
-		if e.Center == 0 {
+// measuredVariants lists the measured variants, grouped by result. Variants that are compared with
+// nothing share the first group. With a dot plot, each group is sorted from best to worst.
+func (r *Report) measuredVariants(withPlot bool) variantList {
+	list := r.newVariantList()
+	var ungrouped variantGroup
+	for i := range r.Summary.Results {
+		group := r.newVariantGroup(&r.Summary.Results[i])
+		if len(group.Rows) == 1 {
+			ungrouped.Rows = append(ungrouped.Rows, group.Rows...)
 			continue
 		}
-		g.Rows[i].Dot = &dot{At: px(x.at(e.Center))}
-		if e.Hi > e.Lo {
-			g.Rows[i].Dot.Lo, g.Rows[i].Dot.Hi = px(x.at(e.Lo)), px(x.at(e.Hi))
+		if withPlot {
+			group.addDotPlot(&list.Columns[0])
+			list.PlotTitle = list.Columns[0].Title
 		}
-		if baseline > 0 {
-			g.Rows[i].Dot.Baseline = px(x.at(baseline))
-		}
+		list.Groups = append(list.Groups, group)
 	}
+	if len(ungrouped.Rows) > 0 {
+		list.Groups = slices.Insert(list.Groups, 0, ungrouped)
+	}
+	return list
 }
 
-// lines returns the table for a terminal: all variants, or only baselines and the best if there are more than most. It
-// has as many columns as fit.
-func (d *Report) lines(most int) table {
-	v := d.variants(false)
-	axes := slices.DeleteFunc(d.differing(), func(axis string) bool { return axis == "keys" }) // they follow the size of values
-	long := slices.ContainsFunc(axes, func(axis string) bool {                                 // such as events
-		return slices.ContainsFunc(d.Summary.Results, func(a analysis.Result) bool { return len(a.Conditions[axis]) > textWidth/4 })
+func (r *Report) newVariantGroup(result *analysis.Result) variantGroup {
+	group := variantGroup{Title: r.formatConditions(result.Conditions)}
+	comparedAxes := slices.DeleteFunc(r.varyingAxes(), func(axis string) bool {
+		_, isCondition := result.Conditions[axis]
+		return isCondition
 	})
-	if long { // they have lines of their own
+	for _, id := range result.Variants {
+		v := r.variant(id)
+		name := withElectionTimeout(cmp.Or(v.Name, formatSettings(v.Variant.Params, comparedAxes)), &v.Variant)
+		if name == "" && len(result.Variants) > 1 && v.Variant.Baseline {
+			name = "baseline"
+		}
+		group.Rows = append(group.Rows, variantRow{
+			VariantSummary: v,
+			Name:           name,
+			Conditions:     result.Conditions,
+			Recommended:    result.Best == id && result.Kind == analysis.UseBest,
+			Best:           result.Best == id && result.SignificantlyBest(),
+		})
+	}
+	return group
+}
+
+// referenceVariants lists the variants that are measured only for reference, such as the echo
+// server and the A/A controls.
+func (r *Report) referenceVariants() variantList {
+	var group variantGroup
+	for i := range r.Summary.Variants {
+		if v := &r.Summary.Variants[i]; v.Variant.Role != results.RoleMeasured {
+			group.Rows = append(group.Rows, variantRow{VariantSummary: v})
+		}
+	}
+	list := r.newVariantList()
+	if len(group.Rows) > 0 {
+		list.Groups = []variantGroup{group}
+	}
+	return list
+}
+
+// variantsTable returns the measured variants as a table for the terminal, with as many columns as
+// fit. If there are more than maxVariants, it shows only baselines and recommended variants.
+func (r *Report) variantsTable(maxVariants int) table {
+	list := r.measuredVariants(false)
+	// The number of keys merely follows from the value size.
+	axes := slices.DeleteFunc(r.conditionAxes(), func(axis string) bool { return axis == "keys" })
+	useSubheadings := slices.ContainsFunc(axes, r.hasLongValues)
+	if useSubheadings {
 		axes = nil
 	}
-	columns := slices.DeleteFunc(v.Columns, func(c column) bool { // the answers have the ratios, if they are few
-		return c.Key == verdict && len(d.Summary.Results) <= analysis.MaxDetailedResults
-	})
-	t := table{left: len(axes) + 1, Lines: [][]string{append(slices.Clone(axes), "")}}
-	thin, all := false, len(d.Run.MeasuredVariants())
-	for i, c := range columns {
-		if t.Lines[0] = append(t.Lines[0], c.Name); i == 0 {
-			t.Lines[0] = append(t.Lines[0], "interval")
-		}
+	columns := list.Columns
+	if len(r.Summary.Results) <= analysis.MaxDetailedResults { // the conclusions state the deltas
+		columns = slices.DeleteFunc(columns, func(c column) bool { return c.Key == deltaKey })
 	}
-	var failed []string
-	for _, g := range v.Groups {
-		for i, r := range g.Rows {
-			if long && (i == 0 || g.Title == "") {
-				t.Lines = append(t.Lines, []string{d.conditions(r.Conditions)})
+
+	headings := []string{columns[0].Name, r.rangeHeading(columns[0].Key)}
+	for _, c := range columns[1:] {
+		headings = append(headings, c.Name)
+	}
+	t := table{columns: slices.Concat(textColumns(axes...), textColumns("variant"), numberColumns(headings...))}
+
+	total := len(r.Run.MeasuredVariants())
+	omitted := false
+	fewSamples := map[string]bool{} // by column heading
+	for _, group := range list.Groups {
+		for i, row := range group.Rows {
+			if useSubheadings && (i == 0 || group.Title == "") {
+				t.addRow(r.formatConditions(row.Conditions))
 			}
-			if all > most && i > 0 && !r.Advised {
-				t.Note = fmt.Sprintf("Only baselines and advised variants are listed. The HTML report has all %d variants.", all)
+			if total > maxVariants && i > 0 && !row.Recommended {
+				omitted = true
 				continue
 			}
-			var line []string
-			for _, axis := range axes {
-				line = append(line, analysis.SettingValue(axis, r.Conditions[axis]))
-			}
-			line = append(line, r.Name)
-			if r.Failed && r.Error != "" {
-				failed = append(failed, strings.TrimSpace(strings.Join(line, " "))+" failed: "+r.Error)
-			}
-			for i, c := range columns {
-				x := d.cell(&c, r.VariantSummary)
-				if r.Failed {
-					x = cell{}
-				}
-				if x.Thin {
-					x.Text, thin = x.Text+thinMark, true
-				}
-				if line = append(line, cmp.Or(x.Text, absent)); i == 0 {
-					line = append(line, cmp.Or(x.Range, absent))
-				}
-			}
-			t.Lines = append(t.Lines, line)
+			t.addRow(row.plainCells(axes, columns, fewSamples)...)
 		}
 	}
-	t.tidy(len(axes) + 2)
-	columns = slices.DeleteFunc(columns, func(c column) bool { return !slices.Contains(t.Lines[0], c.Name) })
-	if len(failed) > 0 {
-		t.Note += " " + analysis.SomeOf(failed, 2) + "."
+	t.dropColumns(len(axes) + 2) // the conditions, the name and the primary metric
+
+	if omitted {
+		t.Notes = append(t.Notes,
+			fmt.Sprintf("Only baselines and recommended variants are shown; the HTML report has all %d.", total))
 	}
-	if thin {
-		t.Note += " " + thinNote
+	if slices.ContainsFunc(t.Headings(), func(heading string) bool { return fewSamples[heading] }) {
+		t.Notes = append(t.Notes, fewSamplesNote)
 	}
-	t.Note = strings.TrimSpace(t.Note + d.legend(columns))
 	return t
 }
 
-// details are hidden until a row of the page's table is unfolded.
-type details struct {
-	Groups []entryGroup
-	Time   []*panel
-	Pprof  string // a command
-}
-
-// entryGroup is a titled list of figures.
-type entryGroup struct {
-	Title   string
-	Entries []entry
-}
-
-// entry is a figure with its name.
-type entry struct {
-	Name, Title string
-	cell
-}
-
-func (t variantTable) details(r variantRow) details {
-	id, d := r.Variant.ID, t.Data
-	groups := map[string][]entry{}
-	for _, c := range t.hidden {
-		if x := d.cell(&c, r.VariantSummary); x.Text != "" {
-			groups[c.group] = append(groups[c.group], entry{c.Name, c.Title, x})
+// plainCells returns the row's conditions, name and values. The first value is followed by its
+// range. It adds the name of each column whose value carries the fewSamplesMark to fewSamples.
+func (row *variantRow) plainCells(axes []string, columns []column, fewSamples map[string]bool) []string {
+	var cells []string
+	for _, axis := range axes {
+		cells = append(cells, formatSettingValue(axis, row.Conditions[axis]))
+	}
+	cells = append(cells, row.Name)
+	for i := range columns {
+		var value cell
+		if !row.Failed {
+			value = columns[i].cell(row.VariantSummary)
+		}
+		if value.FewSamples {
+			fewSamples[columns[i].Name] = true
+		}
+		cells = append(cells, value.plainText())
+		if i == 0 {
+			cells = append(cells, cmp.Or(value.Range, missing))
 		}
 	}
-	out := details{Time: d.timeline(id), Pprof: d.pprofCommand(id)}
-	for _, title := range []string{byOperation, stageMeans, stageTails, moreFigures, otherCosts} {
-		if len(groups[title]) > 0 {
-			out.Groups = append(out.Groups, entryGroup{title, groups[title]})
-		}
-	}
-	return out
+	return cells
 }
 
-// pprofCommand opens the CPU profiles of a variant's processes together; "" without any.
-func (d *Report) pprofCommand(variant string) string {
-	profiled := func(t *results.Trial) bool { return len(t.Profiles) > 0 }
-	if d.Dir == "" || !slices.ContainsFunc(d.Run.TrialsOf(variant, results.TrialProfile), profiled) {
-		return ""
+// hasLongValues reports whether a condition, such as events, is too wide for a column of its own.
+func (r *Report) hasLongValues(axis string) bool {
+	return slices.ContainsFunc(r.Summary.Results, func(result analysis.Result) bool {
+		return len(result.Conditions[axis]) > textWidth/4
+	})
+}
+
+// rangeHeading labels the intervals of a metric as what they are. A median of fewer than six
+// repetitions has no 95% confidence interval, so its interval is the range of the observed values.
+func (r *Report) rangeHeading(metric string) string {
+	var hasCI, hasMinMax bool
+	for _, variant := range r.Run.MeasuredVariants() {
+		switch e := r.variant(variant.ID).Metrics[metric]; {
+		case !e.HasInterval():
+		case e.Confidence < stats.Confidence:
+			hasMinMax = true
+		default:
+			hasCI = true
+		}
 	}
-	return "go tool pprof -http=: " + shellQuote(path.Join(d.Dir, "pprof", variant)) + "/*/cpu.pb.gz"
+	switch {
+	case hasCI && hasMinMax:
+		return "CI or min–max"
+	case hasMinMax:
+		return "min–max"
+	}
+	return ciLabel
 }

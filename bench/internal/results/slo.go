@@ -78,11 +78,6 @@ func (s *SLO) String() string {
 	return fmt.Sprintf("%s<%v", strings.TrimSuffix(s.Metric, latencySuffix), time.Duration(s.LimitNs))
 }
 
-// DescribeLimit formats the SLO for use in a sentence, as in "p99 below 10ms".
-func (s *SLO) DescribeLimit() string {
-	return fmt.Sprintf("%s below %v", strings.TrimSuffix(s.Metric, latencySuffix), time.Duration(s.LimitNs))
-}
-
 // Limits returns the latency limit of the SLO, followed by the higher limits that a search falls
 // back to if no rate meets the SLO.
 func (s *SLO) Limits() []time.Duration {

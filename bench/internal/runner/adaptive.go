@@ -124,7 +124,7 @@ func classifyVariants(run *results.Run) (eliminated, minor map[string]bool, anyR
 			largeLoss := c.Verdict == stats.Worse && max(c.Ratio.Lo, 1/c.Ratio.Hi) >= 1+minClearLoss
 			clearlyWorse := largeLoss && halfWidth <= maxLossHalfWidth
 			minor[c.Variant] = c.Ratio.HasInterval() && c.Ratio.MaxFactor() <= 1+maxMinorEffect
-			eliminated[c.Variant] = c.Problem != "" || clearlyWorse || minor[c.Variant]
+			eliminated[c.Variant] = c.Problem != nil || clearlyWorse || minor[c.Variant]
 			anyRemain = anyRemain || !eliminated[c.Variant]
 		}
 	}

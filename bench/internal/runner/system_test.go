@@ -204,10 +204,10 @@ func TestObservedSystem(t *testing.T) {
 		"measure: {warmup: 0s, duration: 100ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	trial := &run.Trials[0]
 	assert.Positive(t, trial.Counters["wal_fsyncs"], "%+v", trial)
-	means, _ := analysis.Stages(run)
-	assert.Equal(t, "validate", means[0].Name)
+	stages := analysis.CustomStages(run)
+	assert.Equal(t, "validate", stages[0].Name())
 	metrics := analysis.Summarize(run).Variants[0].Metrics
-	assert.InDelta(t, 500, metrics[means[0].Key].Center, 0)
+	assert.InDelta(t, 500, metrics[stages[0].MeanKey()].Center, 0)
 	assert.Contains(t, metrics, "write/unaccounted/mean")
 }
 

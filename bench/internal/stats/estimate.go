@@ -1,7 +1,5 @@
 package stats
 
-import "fmt"
-
 const (
 	// Confidence is the confidence level of a run's comparisons.
 	Confidence = 0.95
@@ -82,13 +80,4 @@ func (e Estimate) Verdict(direction Direction) Verdict {
 		return Better
 	}
 	return Worse
-}
-
-// SampleSizeWarning returns a warning if there are too few valid repetitions for a confidence
-// interval, and "" otherwise.
-func SampleSizeWarning(repetitions int) string {
-	if repetitions >= MinRepetitions {
-		return ""
-	}
-	return fmt.Sprintf("need at least %d valid repetitions, have %d", MinRepetitions, repetitions)
 }

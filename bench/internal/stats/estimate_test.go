@@ -31,8 +31,3 @@ func TestVerdict(t *testing.T) {
 		assert.Equal(t, tt.maxFactor, tt.ratio.MaxFactor(), "%+v", tt.ratio)
 	}
 }
-
-func TestSampleSizeWarning(t *testing.T) {
-	assert.Equal(t, "need at least 4 valid repetitions, have 3", SampleSizeWarning(3))
-	assert.Empty(t, SampleSizeWarning(4))
-}

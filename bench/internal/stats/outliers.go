@@ -1,7 +1,6 @@
 package stats
 
 import (
-	"fmt"
 	"math"
 	"slices"
 )
@@ -17,11 +16,11 @@ const (
 // a build that runs at half speed after one start in ten.
 type OutlierCounts struct {
 	// Variant is the number of repetitions in which the variant was unusually slow.
-	Variant int
+	Variant int `json:"variant"`
 	// Baseline is the number of repetitions in which the baseline was unusually slow.
-	Baseline int
+	Baseline int `json:"baseline"`
 	// Repetitions is the number of repetitions that were compared.
-	Repetitions int
+	Repetitions int `json:"repetitions"`
 }
 
 // CountOutliers compares the throughput of a variant and its baseline in each repetition. It
@@ -54,11 +53,6 @@ func CountOutliers(variant, baseline []float64) OutlierCounts {
 
 func upperMedian(values []float64) float64 {
 	return slices.Sorted(slices.Values(values))[len(values)/2]
-}
-
-// String describes the counts in a clause.
-func (c *OutlierCounts) String() string {
-	return fmt.Sprintf("it was much slower in %d of %d starts, the baseline in %d", c.Variant, c.Repetitions, c.Baseline)
 }
 
 // Add adds the counts of another comparison, such as that of another workload.

@@ -1,0 +1,221 @@
+package analysis
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// Comparison relates a variant's metric to that of its baseline. Conclusions, regression gates,
+// tables and results.json all show the same comparisons.
+type Comparison struct {
+	// Variant is the ID of the variant. It is empty in a [Geomean] row.
+	Variant string `json:"variant"`
+	// Baseline is the ID of the baseline. It is empty in a [Geomean] row.
+	Baseline string `json:"baseline"`
+	// Name lists the settings that distinguish the variant, such as "batching=none". It is empty if
+	// there are none.
+	Name string `json:"name"`
+	// Load lists the settings that the variant and the baseline share, or is [Geomean].
+	Load string `json:"load,omitempty"`
+	// Metric is the key of the compared metric.
+	Metric string `json:"metric"`
+	// Ratio is the variant's value divided by the baseline's, paired by repetition.
+	Ratio stats.Estimate `json:"ratio,omitzero"`
+	// Verdict classifies Ratio. It is empty for a variant that fails.
+	Verdict stats.Verdict `json:"verdict"`
+	// Problem says why the variant has no value to compare. In a row of a regression gate, it says
+	// what other than Ratio determined the row's status.
+	Problem *Problem `json:"problem,omitempty"`
+	// Warning says why there is no Ratio although both sides have values, for example because one
+	// of them is only a lower bound.
+	Warning *Warning `json:"warning,omitempty"`
+	// ByOperation compares each operation type of a mixed load, except the one that Metric covers.
+	ByOperation []Comparison `json:"by_operation,omitempty"`
+
+	// Gate is the status of this row of a regression gate. It is empty in other comparisons.
+	Gate GateStatus `json:"gate,omitempty"`
+	// MaxLoss is the one-sided confidence bound that a gate compares with its limit: 0.02 is 2%. It
+	// is nil outside a gate, and if there are too few repetitions.
+	MaxLoss *float64 `json:"max_loss,omitempty"`
+}
+
+// Geomean is the Load of the comparison that is the geometric mean over all loads.
+const Geomean = "geomean"
+
+// Fails reports whether the variant cannot handle the load. A variant that merely has no valid
+// trial has a Problem too, but does not fail: nothing is known about its settings.
+func (c *Comparison) Fails() bool { return c.Problem != nil && c.Verdict != stats.Inconclusive }
+
+// Exceeds reports whether the difference is significant and at least as large as the margin.
+func (c *Comparison) Exceeds(margin float64) bool {
+	return c.Ratio.Significant() && c.factor() >= 1+margin
+}
+
+// Improves reports whether the variant is significantly better than its baseline, and no operation
+// type is worse by the margin or more.
+func (c *Comparison) Improves(margin float64) bool {
+	return c.Verdict == stats.Better && !c.anyOperationIs(stats.Worse, margin)
+}
+
+// Speedup returns Ratio oriented so that higher is better. It is 0 for a variant that fails.
+func (c *Comparison) Speedup() float64 {
+	if direction(c.Metric) == stats.HigherIsBetter || c.Problem != nil {
+		return c.Ratio.Center
+	}
+	return 1 / c.Ratio.Center
+}
+
+// ClearlyWorseThan reports whether c's whole confidence interval is worse than the other's.
+func (c *Comparison) ClearlyWorseThan(other *Comparison) bool {
+	if direction(c.Metric) == stats.HigherIsBetter {
+		return c.Ratio.Hi < other.Ratio.Lo
+	}
+	return c.Ratio.Lo > other.Ratio.Hi
+}
+
+// factor returns the size of the difference regardless of its direction. It is at least 1.
+func (c *Comparison) factor() float64 { return max(c.Ratio.Center, 1/c.Ratio.Center) }
+
+// isValid reports whether both sides have values that can be compared.
+func (c *Comparison) isValid() bool { return c.Problem == nil && c.Warning == nil }
+
+// orderComparisons sorts problems first, then significant differences from large to small, then
+// the other intervals from narrow to wide, and finally comparisons without an interval.
+func orderComparisons(a, b Comparison) int {
+	sortKey := func(c *Comparison) (class int, size float64) {
+		switch {
+		case c.Problem != nil:
+			return 0, 0
+		case c.Ratio.Significant():
+			return 1, -c.factor()
+		case c.Ratio.HasInterval():
+			return 2, c.Ratio.MaxFactor()
+		}
+		return 3, 0
+	}
+	classA, sizeA := sortKey(&a)
+	classB, sizeB := sortKey(&b)
+	return cmp.Or(cmp.Compare(classA, classB), cmp.Compare(sizeA, sizeB))
+}
+
+// compare compares variants with a baseline by a metric and, under a mixed load, by each operation
+// type. All intervals hold simultaneously. If ids includes the baseline, it is skipped.
+func (s *summarizer) compare(metric string, baseline *variantSamples, ids ...string) []Comparison {
+	secondary := slices.DeleteFunc(s.operationMetrics(baseline.variant), func(m string) bool { return m == metric })
+	level := stats.PerComparisonConfidence(s.confidence, 1+len(secondary))
+	comparisons := s.compareBy(metric, level, baseline, ids)
+	for _, m := range secondary {
+		for i, c := range s.compareBy(m, level, baseline, ids) {
+			if c.Problem == nil && c.Ratio.N > 0 {
+				comparisons[i].ByOperation = append(comparisons[i].ByOperation, c)
+			}
+		}
+	}
+	return comparisons
+}
+
+// compareBy compares variants with a baseline by one metric. The intervals hold simultaneously at
+// the given confidence level.
+func (s *summarizer) compareBy(metric string, level float64, baseline *variantSamples, ids []string) []Comparison {
+	var comparisons []Comparison
+	var values [][]float64 // one entry per valid comparison
+	for _, id := range ids {
+		v := s.samples[id]
+		if v == baseline {
+			continue
+		}
+		c := Comparison{Variant: id, Baseline: baseline.variant.ID, Name: s.nameOf(v.variant), Metric: metric}
+		c.Load, _ = s.splitSettings(v.variant, baseline.variant)
+		c.Problem = v.findProblem(metric, baseline)
+		if c.Problem == nil {
+			c.Warning = s.checkComparable(metric, v, baseline)
+		}
+		switch {
+		case c.isValid():
+			values = append(values, v.values[metric])
+		case c.Warning != nil, c.Problem.Kind == ProblemUnmeasured:
+			c.Verdict = stats.Inconclusive
+		}
+		comparisons = append(comparisons, c)
+	}
+
+	reference := baseline.values[metric]
+	control := s.companion(baseline.variant.ID, results.RoleAA)
+	if control != nil && !slices.Contains(ids, control.variant.ID) && !control.isCensored(metric) {
+		reference = averageWithControl(reference, control.values[metric])
+	}
+
+	ratios := stats.PairedRatios(values, reference, level)
+	for i := range comparisons {
+		if c := &comparisons[i]; c.isValid() {
+			c.Ratio = ratios[0]
+			c.Verdict = c.Ratio.Verdict(direction(metric))
+			ratios = ratios[1:]
+		}
+	}
+	return comparisons
+}
+
+// averageWithControl returns the geometric mean of a baseline and its A/A control for each
+// repetition. Every comparison inherits the baseline's noise, and the mean of two has less of it.
+func averageWithControl(baseline, control []float64) []float64 {
+	means := slices.Clone(baseline)
+	for i := range min(len(means), len(control)) {
+		if control[i] > 0 {
+			means[i] = math.Sqrt(means[i] * control[i])
+		}
+	}
+	return means
+}
+
+// compareAcrossLoads returns the comparisons of one change, such as a new build, under each load,
+// followed by their geometric mean. It returns nil unless there are more than MaxDetailedResults.
+func (s *summarizer) compareAcrossLoads(groups []Result) []Comparison {
+	var rows []Comparison
+	for _, r := range groups {
+		if r.Kind != SingleVariant {
+			rows = append(rows, r.Comparisons...)
+		}
+	}
+	mean := s.geomean(rows)
+	if len(rows) <= MaxDetailedResults || mean == nil {
+		return nil
+	}
+	return append(rows, *mean)
+}
+
+// geomean combines the comparisons of one change under several loads. It takes the geometric mean
+// of their ratios within each repetition, which is more precise than any single load. It returns
+// nil unless there are at least two rows, all valid and all of the same change and metric.
+func (s *summarizer) geomean(rows []Comparison) *Comparison {
+	incompatible := func(c Comparison) bool {
+		return c.Metric != rows[0].Metric || c.Name != rows[0].Name || !c.isValid()
+	}
+	if len(rows) < 2 || slices.ContainsFunc(rows, incompatible) {
+		return nil
+	}
+
+	means := slices.Repeat([]float64{1}, s.run.Experiment.Repetitions)
+	for _, row := range rows {
+		ratios := divide(s.samples[row.Variant].values[row.Metric], s.samples[row.Baseline].values[row.Metric])
+		means = means[:min(len(means), len(ratios))]
+		for i := range means {
+			means[i] *= math.Pow(ratios[i], 1/float64(len(rows)))
+		}
+	}
+	if len(means) == 0 {
+		return nil
+	}
+
+	mean := Comparison{Load: Geomean, Name: rows[0].Name, Metric: rows[0].Metric}
+	s.applyGate(&mean, means, slices.Repeat([]float64{1}, len(means)))
+	if s.run.Experiment.MaxRegression == 0 {
+		mean.Gate = ""
+		mean.MaxLoss = nil
+	}
+	return &mean
+}

@@ -1,0 +1,151 @@
+package analysis
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"gonum.org/v1/gonum/stat"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// steadyMargin is the largest change between the halves of a trial that counts as a steady state.
+const steadyMargin = 0.1
+
+// Keys of variantSamples.halves.
+const (
+	firstHalf  = "first"
+	secondHalf = "second"
+)
+
+// Drift returns the speed in the second half of the measurement windows relative to the first,
+// over all trials of a run. Speed is throughput in a closed loop, and the inverse of the median
+// latency in an open loop. A ratio near 1 means that a longer warm-up would not change the results.
+//
+// A single trial cannot show this, because the noise in adjacent intervals is correlated and looks
+// like a trend.
+func Drift(run *results.Run) stats.Estimate { return variantDrift(run, "", confidence) }
+
+// IsSteady reports whether the whole confidence interval of a [Drift] is close to 1.
+func IsSteady(drift stats.Estimate) bool {
+	return drift.HasInterval() && drift.MaxFactor() <= 1+steadyMargin
+}
+
+// variantDrift returns the Drift of one variant, or of all variants if id is empty.
+func variantDrift(run *results.Run, id string, level float64) stats.Estimate {
+	openLoop := map[string]bool{} // by variant ID
+	for i := range run.Variants {
+		openLoop[run.Variants[i].ID] = run.Variants[i].Rate() > 0
+	}
+	var first, second []float64
+	var repetitions []int
+	for _, t := range run.TrialsOf(id, results.TrialMeasured) {
+		if t.Outcome != results.OutcomeOK || len(t.Events) > 0 {
+			continue
+		}
+		early, late := speedByHalf(t, openLoop[t.Variant])
+		repetitions = append(repetitions, t.Repetition)
+		first = append(first, early)
+		second = append(second, late)
+	}
+	// Interleaved trials share the machine's drift, so each repetition counts as one sample.
+	if run.Experiment.Interleaved {
+		first = meanByRepetition(repetitions, first)
+		second = meanByRepetition(repetitions, second)
+	}
+	return stats.PairedRatio(second, first, level)
+}
+
+// checkDrift returns one warning if the run as a whole was not steady. Otherwise it returns one
+// for each variant that was not, since opposite drifts cancel out in the average.
+func checkDrift(run *results.Run) []Warning {
+	isLarge := func(drift stats.Estimate) bool {
+		return drift.Significant() && max(drift.Center, 1/drift.Center) > 1+steadyMargin
+	}
+	if drift := Drift(run); isLarge(drift) {
+		return []Warning{{Kind: WarnDrift, Estimate: drift}}
+	}
+	var warnings []Warning
+	variants := run.MeasuredVariants()
+	level := stats.PerComparisonConfidence(confidence, len(variants))
+	for _, v := range variants {
+		if drift := variantDrift(run, v.ID, level); isLarge(drift) {
+			warnings = append(warnings, Warning{Kind: WarnDrift, Variants: []string{v.ID}, Name: v.Name, Estimate: drift})
+		}
+	}
+	return warnings
+}
+
+// addHalves records the speed in each half of a trial, unless events were meant to change it.
+func (s *variantSamples) addHalves(t *results.Trial) {
+	if len(t.Events) == 0 {
+		first, second := speedByHalf(t, s.variant.Rate() > 0)
+		s.halves.set(firstHalf, t.Repetition, first)
+		s.halves.set(secondHalf, t.Repetition, second)
+	}
+}
+
+// speedups returns the speed in the second half of each trial relative to the first.
+func (s *variantSamples) speedups() []float64 {
+	return divide(s.halves[secondHalf], s.halves[firstHalf])
+}
+
+// Window returns the part of a trial's time series that lies within the measurement window. It
+// leaves out the drain and a truncated last interval. The result aliases t.Series.
+func Window(t *results.Trial) []results.Point {
+	points := t.Series
+	for len(points) > 1 {
+		interval := points[1].OffsetS
+		if points[len(points)-1].OffsetS+0.9*interval <= t.WindowS {
+			break
+		}
+		points = points[:len(points)-1]
+	}
+	return points
+}
+
+// speedByHalf returns the speed in each half of a trial's measurement window.
+func speedByHalf(t *results.Trial, openLoop bool) (first, second float64) {
+	points := Window(t)
+	half := len(points) / 2
+	return speed(points[:half], openLoop), speed(points[len(points)-half:], openLoop)
+}
+
+// speed returns the number of operations in some intervals or, in an open loop, the inverse of the
+// mean of their median latencies. It returns NaN if there are too few operations to tell.
+func speed(points []results.Point, openLoop bool) float64 {
+	const minOperations = 10
+	var operations, latencySum, activeIntervals float64
+	for _, p := range points {
+		if p.Operations > 0 {
+			operations += float64(p.Operations)
+			latencySum += float64(p.P50Ns)
+			activeIntervals++
+		}
+	}
+	switch {
+	case operations < minOperations:
+		return math.NaN()
+	case openLoop:
+		return activeIntervals / latencySum
+	}
+	return operations
+}
+
+// meanByRepetition returns the geometric mean of the values of each repetition. values[i] belongs
+// to repetitions[i].
+func meanByRepetition(repetitions []int, values []float64) []float64 {
+	grouped := map[int][]float64{}
+	for i, value := range values {
+		if !math.IsNaN(value) {
+			grouped[repetitions[i]] = append(grouped[repetitions[i]], value)
+		}
+	}
+	var means []float64
+	for _, repetition := range slices.Sorted(maps.Keys(grouped)) {
+		means = append(means, stat.GeometricMean(grouped[repetition], nil))
+	}
+	return means
+}

@@ -1,0 +1,37 @@
+package analysis
+
+import (
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// The tests are in package analysis_test, because they read conclusions as package report words
+// them, and report imports this package. This file gives them access to a few internals.
+
+const MaxUnusableTrials = maxUnusableTrials
+
+var RepresentativeTrial = representativeTrial
+
+// PooledP99 estimates the p99 over some trials, and reports whether they were too short for it.
+func PooledP99(latencies []results.Latency, timeSeries [][]results.Point) (p99 stats.Estimate, tooShort bool) {
+	s := &variantSamples{
+		variant:    &results.Variant{Config: map[string]string{"rate": "1"}},
+		latencies:  map[string][]trialLatency{},
+		timeSeries: timeSeries,
+	}
+	for _, l := range latencies {
+		s.latencies[results.AllOperations] = append(s.latencies[results.AllOperations], trialLatency{Latency: l})
+	}
+	return s.estimate(metricP99), s.tooShort(metricP99)
+}
+
+// EvaluateThroughputs evaluates a gate with one load from its throughputs alone. That is much
+// faster than building a whole run.
+func EvaluateThroughputs(info results.ExperimentInfo, values, baseline []float64) *GateResult {
+	g := &GateResult{MaxRegression: info.MaxRegression}
+	row := Comparison{Metric: metricThroughput}
+	newSummarizer(&results.Run{Experiment: info}).applyGate(&row, values, baseline)
+	g.checkSlowStarts(&row, stats.CountOutliers(values, baseline))
+	g.Status = row.Gate
+	return g
+}

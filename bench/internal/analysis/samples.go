@@ -1,0 +1,181 @@
+package analysis
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// sampleTable holds one value per repetition for each key. A missing value is NaN, so that two
+// slices can be paired by index.
+type sampleTable map[string][]float64
+
+// set stores the value of a repetition. Repetitions are numbered from 1.
+func (t sampleTable) set(key string, repetition int, value float64) {
+	for len(t[key]) < repetition {
+		t[key] = append(t[key], math.NaN())
+	}
+	if repetition >= 1 {
+		t[key][repetition-1] = value
+	}
+}
+
+// divide returns the quotient for each repetition. It is NaN where either value is missing.
+func divide(numerators, denominators []float64) []float64 {
+	var quotients []float64
+	for i := range min(len(numerators), len(denominators)) {
+		quotients = append(quotients, numerators[i]/denominators[i])
+	}
+	return quotients
+}
+
+// variantSamples holds the measurements of one variant, from which its estimates are computed.
+type variantSamples struct {
+	VariantSummary // only the counts and the failure are set
+
+	variant         *results.Variant
+	values          sampleTable               // by metric
+	halves          sampleTable               // speed in the firstHalf and secondHalf of trials without events
+	latencies       map[string][]trialLatency // of each valid trial, by operation type and results.AllOperations
+	timeSeries      [][]results.Point         // of each valid trial
+	censoredMetrics []string                  // metrics for which some trial has only a lower bound
+	unusableTrials  int                       // trials that failed or are invalid
+
+	slowestWriteNs   float64 // over the trials that recorded stages
+	impossibleStages []Stage // stages that took longer than the slowest write of some trial
+}
+
+// newVariantSamples collects a variant's measured trials. failed is run.FailedVariants().
+func newVariantSamples(run *results.Run, v *results.Variant, failed map[string]string) *variantSamples {
+	s := &variantSamples{
+		variant:   v,
+		values:    sampleTable{},
+		halves:    sampleTable{},
+		latencies: map[string][]trialLatency{},
+	}
+	s.Error, s.Failed = failed[v.ID]
+
+	var metrics []*results.Metric
+	for i := range results.Metrics {
+		if m := &results.Metrics[i]; isReported(run, v, m) {
+			metrics = append(metrics, m)
+		}
+	}
+
+	for _, t := range run.TrialsOf(v.ID, results.TrialMeasured) {
+		if s.Error == "" {
+			s.Error = t.Problem
+		}
+		s.Errors += t.Failed()
+		if t.Outcome == results.OutcomeFailed || t.Outcome == results.OutcomeInvalid {
+			s.unusableTrials++
+		}
+		if t.Outcome == results.OutcomeOK && t.Operations > 0 {
+			s.addTrial(run, t, metrics)
+		}
+	}
+	s.dropImpossibleStages()
+	return s
+}
+
+// addTrial records a valid trial.
+func (s *variantSamples) addTrial(run *results.Run, t *results.Trial, metrics []*results.Metric) {
+	s.Trials++
+	s.Samples += t.Operations
+	s.countOperations(s.variant, t)
+	s.censoredMetrics = append(s.censoredMetrics, t.CensoredMetrics...)
+	s.timeSeries = append(s.timeSeries, t.Series)
+	for op := range t.Response {
+		s.latencies[op] = append(s.latencies[op], newTrialLatency(t, op))
+	}
+	for _, m := range metrics {
+		if value, ok := m.Value(t); ok {
+			s.values.set(m.Key, t.Repetition, value)
+		}
+	}
+	s.addHalves(t)
+	s.addCPU(run, t)
+	s.addStages(t)
+}
+
+// addCPU records the CPU utilization of the load generator and of the whole machine.
+func (s *variantSamples) addCPU(run *results.Run, t *results.Trial) {
+	cores := float64(run.Environment.Cores)
+	total := run.BackgroundCPU * cores * t.WindowS
+	generator := 0.0
+	// A fixed order keeps the rounding of the sums, and so the output, reproducible.
+	for _, name := range slices.Sorted(maps.Keys(t.Processes)) {
+		cpu := t.Processes[name].CPUS
+		total += cpu
+		if results.IsGenerator(name) {
+			generator += cpu
+		}
+	}
+	if run.Environment.Machines > 0 { // the generator has a machine to itself
+		total = generator
+	}
+	s.values.set(MetricGeneratorCPU, t.Repetition, generator/t.WindowS/cores)
+	s.values.set(MetricTotalCPU, t.Repetition, total/t.WindowS/cores)
+}
+
+// estimate returns a metric's median over the repetitions, with its confidence interval. There are
+// two exceptions: open-loop percentiles are pooled over all operations, and stages use the mean.
+func (s *variantSamples) estimate(metric string) stats.Estimate {
+	m := results.MetricByKey(metric)
+	if trials := s.latencies[m.Operation()]; m.Quantile > 0 && s.variant.Rate() > 0 && len(trials) > 0 {
+		return pooledPercentile(trials, m.Quantile)
+	}
+	if strings.HasPrefix(metric, writePrefix) { // means add up to the whole write; medians do not
+		return s.stageMean(metric)
+	}
+
+	e := stats.MedianInterval(s.values[metric], confidence)
+	if s.isCensored(metric) {
+		return stats.Estimate{Center: e.Center, N: e.N, Censored: true}
+	}
+	known := slices.DeleteFunc(slices.Clone(s.values[metric]), math.IsNaN)
+	slices.Sort(known)
+	if n := len(known); n > 0 && IsFailedLatency(metric, known[n/2]) {
+		e.Center = known[n/2] // the midpoint between a latency and a failure would be meaningless
+	}
+	return e
+}
+
+// isCensored reports whether any repetition has only a lower bound for a metric.
+func (s *variantSamples) isCensored(metric string) bool {
+	return slices.Contains(s.censoredMetrics, metric)
+}
+
+// neverWorked reports whether the variant was tried and no trial was valid.
+func (s *variantSamples) neverWorked() bool { return s.Trials == 0 && s.unusableTrials > 0 }
+
+// IsFailedLatency reports whether a metric is a latency percentile and the value means that the
+// percentile falls on a failed operation.
+func IsFailedLatency(metric string, value float64) bool {
+	return results.IsLatency(metric) && value >= float64(results.FailedLatencyNs)
+}
+
+// percentileFailed reports whether so many operations failed that the metric falls on one of them.
+func (s *variantSamples) percentileFailed(metric string) bool {
+	return IsFailedLatency(metric, s.estimate(metric).Center)
+}
+
+// errorRate returns the fraction of the operations in valid trials that failed. op is an operation
+// type or results.AllOperations.
+func (s *variantSamples) errorRate(op string) float64 {
+	if op != results.AllOperations {
+		counts := s.Operations[op]
+		return float64(counts.Errors) / max(1, float64(counts.Errors+counts.Samples))
+	}
+	failed := 0.0
+	for _, n := range s.values[results.MetricFailedOps] {
+		if !math.IsNaN(n) {
+			failed += n
+		}
+	}
+	return failed / max(1, failed+float64(s.Samples))
+}

@@ -1,0 +1,262 @@
+package analysis
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// Warning is a reason to doubt the metrics of a run. Kind determines which other fields are set.
+type Warning struct {
+	// Kind is the type of the warning.
+	Kind WarningKind `json:"kind"`
+	// Variants are the IDs of the affected variants. It is empty if the whole run is affected.
+	Variants []string `json:"variants"`
+	// Name identifies the affected variant by its settings, if there is exactly one.
+	Name string `json:"name,omitempty"`
+	// Trials are the names of the affected trials.
+	Trials []string `json:"trials,omitempty"`
+	// Metric is the key of the affected metric.
+	Metric string `json:"metric,omitempty"`
+	// Estimate is the evidence for the warning. Each kind documents its meaning.
+	Estimate stats.Estimate `json:"estimate,omitzero"`
+	// Message is the text that the runner recorded.
+	Message string `json:"message,omitempty"`
+}
+
+// WarningKind is the type of a [Warning].
+type WarningKind string
+
+// Kinds of warnings.
+const (
+	// WarnWarmupIncomplete means that a variant was still speeding up when its warm-up ended.
+	WarnWarmupIncomplete WarningKind = "warmup-incomplete"
+	// WarnSpeedup means that a variant sped up by the factor Estimate within its trials, and more
+	// than the variant it is compared with.
+	WarnSpeedup WarningKind = "speedup"
+	// WarnCensored means that Estimate is only a lower bound for a variant's Metric.
+	WarnCensored WarningKind = "censored"
+	// WarnCoordinatedOmission means that the primary Metric is a latency percentile from a closed
+	// loop. Estimate is the lowest throughput of any trial.
+	WarnCoordinatedOmission WarningKind = "coordinated-omission"
+	// WarnInvalidTrials means that Trials were excluded. Message is the problem of the first.
+	WarnInvalidTrials WarningKind = "invalid-trials"
+	// WarnReadBackFailed means that acknowledged keys could not be read back after Trials, so writes
+	// may have been lost. Message says why.
+	WarnReadBackFailed WarningKind = "read-back-failed"
+	// WarnTrial means that the runner recorded Message for Trials.
+	WarnTrial WarningKind = "trial"
+	// WarnControlDiffers means that an A/A control differs significantly from its baseline, by the
+	// ratio Estimate.
+	WarnControlDiffers WarningKind = "control-differs"
+	// WarnControlInconclusive means that Estimate, the ratio of an A/A control to its baseline, is
+	// too imprecise to show that they are equivalent.
+	WarnControlInconclusive WarningKind = "control-inconclusive"
+	// WarnFasterThanEcho means that a variant outperformed the echo server, which suggests that the
+	// echo server's trials were disturbed.
+	WarnFasterThanEcho WarningKind = "faster-than-echo"
+	// WarnDrift means that the speed changed within the trials. Estimate is the [Drift].
+	WarnDrift WarningKind = "drift"
+	// WarnRun means that the runner recorded Message for the whole run.
+	WarnRun WarningKind = "run"
+)
+
+// collectWarnings returns the warnings of a run, the most serious first.
+func collectWarnings(run *results.Run, variants []VariantSummary) []Warning {
+	warnings := slices.Concat(
+		checkWarmups(run),
+		checkCoordinatedOmission(run),
+		checkInvalidTrials(run),
+		checkTrials(run),
+		checkReferences(variants),
+		checkDrift(run),
+	)
+	for _, message := range run.Warnings {
+		warnings = append(warnings, Warning{Kind: WarnRun, Message: message})
+	}
+	return warnings
+}
+
+// checkWarmups warns about each variant that was measured before it reached a steady state.
+func checkWarmups(run *results.Run) []Warning {
+	var warnings []Warning
+	for _, v := range run.MeasuredVariants() {
+		if v.WarmupIncomplete {
+			warnings = append(warnings, Warning{Kind: WarnWarmupIncomplete, Variants: []string{v.ID}, Name: v.Name})
+		}
+	}
+	return warnings
+}
+
+// checkCoordinatedOmission warns if the primary metric is a latency percentile and some variant has
+// no fixed rate. The maximum is exempt, because it shows a stall even if that delays only one
+// operation per client.
+func checkCoordinatedOmission(run *results.Run) []Warning {
+	m := results.MetricByKey(run.Experiment.Metric)
+	if run.SLO != nil || m.Quantile == 0 || m.Quantile == 1 {
+		return nil
+	}
+	var closedLoop []string
+	minThroughput := math.Inf(1)
+	for _, v := range run.MeasuredVariants() {
+		if v.Rate() > 0 {
+			continue
+		}
+		closedLoop = append(closedLoop, v.ID)
+		for _, t := range run.TrialsOf(v.ID, results.TrialMeasured) {
+			if t.Outcome == results.OutcomeOK && t.OpsPerS > 0 {
+				minThroughput = min(minThroughput, t.OpsPerS)
+			}
+		}
+	}
+	if math.IsInf(minThroughput, 1) {
+		return nil
+	}
+	return []Warning{{
+		Kind:     WarnCoordinatedOmission,
+		Variants: closedLoop,
+		Metric:   m.Key,
+		Estimate: stats.Estimate{Center: minThroughput},
+	}}
+}
+
+// checkInvalidTrials returns one warning for all measured trials that were excluded.
+func checkInvalidTrials(run *results.Run) []Warning {
+	invalid := slices.DeleteFunc(run.InvalidTrials(), func(t *results.Trial) bool {
+		return t.Kind != results.TrialMeasured
+	})
+	if len(invalid) == 0 {
+		return nil
+	}
+	warning := Warning{Kind: WarnInvalidTrials, Message: invalid[0].Problem}
+	for _, t := range invalid {
+		warning.addTrial(run, t)
+	}
+	return []Warning{warning}
+}
+
+// checkTrials returns the messages that the runner recorded for single trials. Trials with the
+// same message share one warning.
+func checkTrials(run *results.Run) []Warning {
+	var readBack, others []Warning
+	add := func(warnings []Warning, kind WarningKind, message string, t *results.Trial) []Warning {
+		i := slices.IndexFunc(warnings, func(w Warning) bool { return w.Message == message })
+		if i < 0 {
+			i = len(warnings)
+			warnings = append(warnings, Warning{Kind: kind, Message: message})
+		}
+		warnings[i].addTrial(run, t)
+		return warnings
+	}
+	for i := range run.Trials {
+		t := &run.Trials[i]
+		if t.Unverified != "" {
+			readBack = add(readBack, WarnReadBackFailed, t.Unverified, t)
+		}
+		isEcho := func(v results.Variant) bool { return v.ID == t.Variant && v.Role == results.RoleEcho }
+		if t.Warning != "" && t.Kind != results.TrialProfile && !slices.ContainsFunc(run.Variants, isEcho) {
+			others = add(others, WarnTrial, t.Warning, t)
+		}
+	}
+	return append(readBack, others...)
+}
+
+func (w *Warning) addTrial(run *results.Run, t *results.Trial) {
+	w.Trials = append(w.Trials, run.TrialName(t))
+	if !slices.Contains(w.Variants, t.Variant) {
+		w.Variants = append(w.Variants, t.Variant)
+	}
+}
+
+// checkReferences warns if an A/A control or the echo server did not behave as it should.
+func checkReferences(variants []VariantSummary) []Warning {
+	controlWarning := func(kind WarningKind, control *VariantSummary) Warning {
+		return Warning{
+			Kind:     kind,
+			Variants: []string{control.Variant.ID, control.Variant.BaselineID},
+			Estimate: control.Ratio,
+		}
+	}
+	var warnings []Warning
+	for i := range variants {
+		v := &variants[i]
+		if v.Variant.Role == results.RoleAA && v.Ratio.Significant() {
+			warnings = append(warnings, controlWarning(WarnControlDiffers, v))
+		}
+		// The echo server uses grpc-go, so the cheaper inline server may legitimately beat it.
+		if v.Metrics[results.MetricEchoFraction].Center > 1 && v.Variant.Config["grpc-server"] != "inline" {
+			warning := Warning{Kind: WarnFasterThanEcho, Variants: []string{v.Variant.ID}, Name: v.Variant.Name}
+			warnings = append(warnings, warning)
+		}
+	}
+	control := WorstControl(variants)
+	if control != nil && !control.Ratio.Significant() && !control.Ratio.Equivalent() {
+		warnings = append(warnings, controlWarning(WarnControlInconclusive, control))
+	}
+	return warnings
+}
+
+// WorstControl returns the A/A control that agrees worst with its baseline: one that differs
+// significantly, or else the one whose interval extends farthest from 1. It returns nil if no
+// control has an interval.
+func WorstControl(variants []VariantSummary) *VariantSummary {
+	deviation := func(e stats.Estimate) float64 { return max(e.Hi-1, 1-e.Lo) }
+	var worst *VariantSummary
+	for i := range variants {
+		v := &variants[i]
+		switch {
+		case v.Variant.Role != results.RoleAA || !v.Ratio.HasInterval():
+		case v.Ratio.Significant():
+			return v
+		case worst == nil || deviation(v.Ratio) > deviation(worst.Ratio):
+			worst = v
+		}
+	}
+	return worst
+}
+
+// checkComparable returns the reason why a variant's metric cannot be compared with its
+// baseline's, or nil if it can.
+func (s *summarizer) checkComparable(metric string, v, baseline *variantSamples) *Warning {
+	return cmp.Or(
+		s.checkCensored(metric, v),
+		s.checkCensored(metric, baseline),
+		s.checkWarm(v, baseline),
+		s.checkWarm(baseline, v),
+	)
+}
+
+// checkCensored warns if a variant's metric is only a lower bound.
+func (s *summarizer) checkCensored(metric string, v *variantSamples) *Warning {
+	e := v.estimate(metric)
+	if !e.Censored {
+		return nil
+	}
+	return &Warning{
+		Kind:     WarnCensored,
+		Variants: []string{v.variant.ID},
+		Name:     s.nameOf(v.variant),
+		Metric:   metric,
+		Estimate: e,
+	}
+}
+
+// checkWarm warns if a variant was not warm when it was measured: either its warm-up timed out, or
+// it sped up significantly within its trials, and more than the other variant did.
+func (s *summarizer) checkWarm(v, other *variantSamples) *Warning {
+	ids := []string{v.variant.ID}
+	if v.variant.WarmupIncomplete {
+		return &Warning{Kind: WarnWarmupIncomplete, Variants: ids, Name: s.nameOf(v.variant)}
+	}
+	speedup := stats.PairedRatio(v.halves[secondHalf], v.halves[firstHalf], confidence)
+	if speedup.Lo <= 1+steadyMargin {
+		return nil
+	}
+	if stats.PairedRatio(v.speedups(), other.speedups(), confidence).Lo <= 1 {
+		return nil
+	}
+	return &Warning{Kind: WarnSpeedup, Variants: ids, Name: s.nameOf(v.variant), Estimate: speedup}
+}

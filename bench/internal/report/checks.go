@@ -1,0 +1,78 @@
+package report
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+)
+
+// passedChecks returns a short sentence for each check that the run passed, with its coverage. It
+// omits checks that covered nothing. A check that did not pass is a warning or a violation instead.
+func (r *Report) passedChecks() []string {
+	var checks []string
+	if len(r.Run.Violations()) == 0 { // nothing may seem to contradict a violation
+		checks = append(checks, r.readBackCheck(), r.linearizabilityCheck())
+	}
+	checks = append(checks, r.controlCheck(), r.steadyStateCheck())
+	return slices.DeleteFunc(checks, func(check string) bool { return check == "" })
+}
+
+func (r *Report) readBackCheck() string {
+	var acknowledged, verified int
+	for _, t := range r.Run.Trials {
+		acknowledged += t.AckedKeys
+		if t.Unverified == "" {
+			verified += t.VerifiedKeys
+		}
+	}
+	switch verified {
+	case 0:
+		return ""
+	case acknowledged:
+		return fmt.Sprintf("Read-back: all %s keys checked, 0 lost.", formatCount(verified))
+	}
+	return fmt.Sprintf("Read-back: %s of %s keys sampled, 0 lost.", formatCount(verified), formatCount(acknowledged))
+}
+
+func (r *Report) linearizabilityCheck() string {
+	var histories, operations, indeterminate, timedOut int
+	for _, t := range r.Run.Trials {
+		if h := t.Histories; h != nil {
+			histories += h.Keys
+			operations += h.Operations
+			indeterminate += h.Indeterminate
+			timedOut += h.Inconclusive
+		}
+	}
+	if histories <= timedOut {
+		return ""
+	}
+	text := fmt.Sprintf("Linearizability: %s per-key histories are linearizable (%s operations, %s indeterminate)",
+		formatCount(histories-timedOut), formatCount(operations), formatCount(indeterminate))
+	if timedOut > 0 {
+		text += fmt.Sprintf("; checking %d more timed out", timedOut)
+	}
+	return text + "."
+}
+
+func (r *Report) controlCheck() string {
+	control := analysis.WorstControl(r.Summary.Variants)
+	if control == nil || !control.Ratio.Equivalent() || control.Ratio.Significant() {
+		return ""
+	}
+	return fmt.Sprintf("A/A control: %s (%s).", equivalentWithin, formatCI(control.Ratio))
+}
+
+func (r *Report) steadyStateCheck() string {
+	drift := analysis.Drift(r.Run)
+	if !analysis.IsSteady(drift) {
+		return ""
+	}
+	percent := math.Ceil(100 * max(drift.MaxFactor()-1, 0.01))
+	return fmt.Sprintf("Steady state: average drift within %.0f%%.", percent)
+}
+
+func formatCount[T int | uint64](n T) string { return humanize.Count(float64(n)) }

@@ -1,0 +1,92 @@
+package report
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/results"
+)
+
+func TestPassedChecks(t *testing.T) {
+	r := leaderKillReport()
+	assert.Empty(t, r.passedChecks(), "nothing was checked")
+
+	for i := range r.Run.Trials {
+		trial := &r.Run.Trials[i]
+		trial.AckedKeys = 1000
+		trial.VerifiedKeys = 1000
+		trial.Histories = &results.HistoryCheck{Keys: 64, Operations: 500, Indeterminate: 3}
+	}
+	r.Run.Trials[0].VerifiedKeys = 600
+	r.Run.Trials[0].Histories.Inconclusive = 2
+	last := &r.Run.Trials[len(r.Run.Trials)-1]
+	last.VerifiedKeys = 0
+	last.Unverified = "no node responds"
+	r.reanalyze()
+	for format, output := range renderBoth(t, r) {
+		for _, want := range []string{
+			"Read-back: 8.6k of 10k keys sampled, 0 lost.",
+			r.Run.TrialName(last) + ": acknowledged keys could not be read back: no node responds",
+			"638 per-key histories are linearizable (5k operations, 30 indeterminate); checking 2 more timed out.",
+		} {
+			assert.Contains(t, output, want, format)
+		}
+	}
+
+	for i := range r.Run.Trials {
+		trial := &r.Run.Trials[i]
+		trial.VerifiedKeys = 0
+		trial.Unverified = "no node responds"
+		trial.Histories.Inconclusive = trial.Histories.Keys
+	}
+	r.reanalyze()
+	assert.Empty(t, r.passedChecks(), "no key was read back, and every history timed out")
+	assert.Equal(t, "events=none, repetition 1 and 9 more: acknowledged keys could not be read back: no node responds",
+		r.warnings()[0])
+
+	last.VerifiedKeys = 1
+	last.Violations = []string{"key x was lost"}
+	assert.Empty(t, r.passedChecks(), "a write was lost")
+}
+
+// No passed consistency check may appear next to a violation and contradict it.
+func TestViolationSuppressesPassedChecks(t *testing.T) {
+	for _, verified := range []int{100, 40} {
+		r := rankingReport()
+		trial := &r.Run.Trials[0]
+		trial.AckedKeys = 100
+		trial.VerifiedKeys = verified
+		trial.Histories = &results.HistoryCheck{Keys: 4, Operations: 50}
+		for format, output := range renderBoth(t, r) {
+			assert.Regexp(t, `(?s)Read-back.*linearizable`, output, format)
+		}
+
+		trial.Violations = []string{"key 1 is missing"}
+		for format, output := range renderBoth(t, r) {
+			assert.Contains(t, output, "key 1 is missing", format)
+			assert.NotRegexp(t, `Read-back|linearizable`, output, format)
+		}
+	}
+}
+
+// A wide interval is inconclusive, not equivalent. An A/A control with one has checked nothing, even
+// if another control has a narrow interval.
+func TestWideIntervalsAreInconclusive(t *testing.T) {
+	withNoise := func(r *Report, variant string) *Report {
+		for i, trial := range r.Run.TrialsOf(variant, results.TrialMeasured) {
+			trial.OpsPerS *= []float64{0.6, 1.1, 0.7, 1.2}[i%4]
+		}
+		r.reanalyze()
+		return r
+	}
+	const passed = "A/A control: equivalent within 10%"
+	assert.Contains(t, renderText(t, chunkSizeReport()), passed)
+	text := unwrap(renderText(t, withNoise(chunkSizeReport(), "v10")))
+	assert.NotContains(t, text, passed)
+	assert.Contains(t, text, "! A/A control is inconclusive")
+
+	assert.Contains(t, renderText(t, withNoise(rankingReport(), "v04")), "Inconclusive: codec=proto")
+	assert.Regexp(t, `hashicorp +[\d.k]+ \(\?\)`, renderText(t, withNoise(storesReport(), "v04")))
+	assert.Contains(t, renderHTML(t, withNoise(chunkSizeReport(), "v02")), "</span>inconclusive <small>")
+}

@@ -1,0 +1,285 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// maxNamed is the number of variants that one sentence names. It only counts the others.
+const maxNamed = 3
+
+// conclusion is a statement at the top of a report, with the conditions under which it holds.
+type conclusion struct {
+	Conditions   []string // empty if it holds under all conditions of the run
+	Text         string
+	Attributions []string // which stage of a write explains the difference
+}
+
+// String returns the conclusion as a single line.
+func (c conclusion) String() string {
+	return joinNonEmpty(": ", humanize.ShortList(c.Conditions, 2), c.Text)
+}
+
+// conclusions returns what a report leads with: the outcome of a regression gate, a headline for
+// the whole run, or else the conclusion of each result. Identical conclusions are merged.
+func (r *Report) conclusions() []conclusion {
+	if gate := r.Summary.Gate; gate != nil {
+		return []conclusion{{Text: FormatGate(gate)}}
+	}
+	if headline := r.headline(); headline != "" {
+		return []conclusion{{Text: headline}}
+	}
+
+	all := r.Summary.Results
+	anyComparison := slices.ContainsFunc(all, isComparison)
+	var merged []conclusion
+	for _, result := range all {
+		if anyComparison && result.Kind == analysis.SingleVariant { // the table has its value
+			continue
+		}
+		text := r.conclude(&result)
+		i := slices.IndexFunc(merged, func(c conclusion) bool { return c.Text == text })
+		if i < 0 {
+			i = len(merged)
+			merged = append(merged, conclusion{Text: text})
+		}
+		c := &merged[i]
+
+		conditions := r.formatConditions(result.Conditions)
+		if len(all) > 1 {
+			c.Conditions = append(c.Conditions, conditions)
+		}
+		if result.Attribution != nil {
+			attribution := r.formatAttribution(result.Attribution)
+			if len(c.Conditions) > 1 { // its numbers hold under only one of them
+				attribution = conditions + ": " + attribution
+			}
+			c.Attributions = append(c.Attributions, attribution)
+		}
+	}
+	if len(merged) == 1 && len(merged[0].Conditions) == len(all) {
+		merged[0].Conditions = nil
+	}
+	return merged
+}
+
+// isComparison reports whether a result says more than the value of a single variant.
+func isComparison(result analysis.Result) bool {
+	return result.Kind != analysis.SingleVariant && result.Kind != analysis.NoData
+}
+
+// conclude states a result: first what to do, then the evidence. It does not name the variants that
+// failed, which failures reports separately.
+func (r *Report) conclude(result *analysis.Result) string {
+	var text string
+	switch result.Kind {
+	case analysis.NoData:
+		text = concludeNoData(result)
+	case analysis.Inconclusive:
+		text = r.concludeInconclusive(result)
+	case analysis.SingleVariant:
+		text = r.concludeSingleVariant(result)
+	case analysis.UseBest:
+		text = r.concludeUseBest(result)
+	case analysis.KeepBaseline:
+		text = r.concludeKeepBaseline(result)
+	case analysis.TradeOff:
+		text = r.concludeTradeOff(result)
+	case analysis.LoadSweep:
+		text = r.concludeLoadSweep(result)
+	case analysis.Ranking:
+		text = r.concludeRanking(result)
+	case analysis.MaxRate:
+		text = r.concludeSearch(result)
+	}
+	if differences := result.OperationDifferences(r.Run.Experiment.Margin); len(differences) > 0 {
+		text += " By operation type: " + formatComparisons(differences) + "."
+	}
+	return text
+}
+
+func concludeNoData(result *analysis.Result) string {
+	quantity := results.MetricByKey(result.Metric).Quantity
+	switch {
+	case result.Measured == 0:
+		return "Nothing was measured: there are no valid trials."
+	case results.IsLatency(result.Metric):
+		return fmt.Sprintf("No variant has a value for %s: too many operations failed.", quantity)
+	}
+	return fmt.Sprintf("No variant has a value for %s.", quantity)
+}
+
+func (r *Report) concludeInconclusive(result *analysis.Result) string {
+	switch {
+	case result.Warning() != nil:
+		return "Inconclusive: " + formatIncomparable(result.Warning()) + "."
+	case len(result.Variants) == 1:
+		return fmt.Sprintf("Inconclusive: the trials were too short (%s so far). Use a longer --duration.",
+			r.primaryValue(result, result.Best))
+	case result.Repetitions < stats.MinRepetitions:
+		return "Inconclusive: " + formatTooFewRepetitions(result.Repetitions) + "."
+	}
+
+	text := "Inconclusive: "
+	unmeasured := len(result.Unmeasured())
+	if unmeasured == 0 {
+		text += "the confidence intervals are too wide to rank the variants; "
+	}
+	text += formatUncertainty(result, r.nameOf(result.Baseline)) + "."
+
+	// A ranking lists its comparisons in a table.
+	measured := slices.DeleteFunc(slices.Clone(result.Comparisons), func(c analysis.Comparison) bool {
+		return c.Problem != nil
+	})
+	if !r.Run.Experiment.OneAtATime && len(measured) > 0 {
+		text += " So far, " + formatComparisons(measured) + "."
+	}
+	return text
+}
+
+// formatUncertainty says why a result cannot recommend its baseline.
+func formatUncertainty(result *analysis.Result, baseline string) string {
+	var unmeasured []string
+	for _, c := range result.Unmeasured() {
+		unmeasured = append(unmeasured, orBaseline(c.Name))
+	}
+	switch {
+	case len(unmeasured) > 0:
+		return "there are no valid trials of " + humanize.ShortList(unmeasured, maxNamed)
+	case result.Warning() != nil:
+		return formatIncomparable(result.Warning())
+	}
+	gain := humanize.Percent(result.MaxPossibleGain())
+	return fmt.Sprintf("a gain of up to %s over %s is not ruled out", gain, baseline)
+}
+
+func (r *Report) concludeSingleVariant(result *analysis.Result) string {
+	m := results.MetricByKey(result.Metric)
+	value := formatEstimate(m, r.variant(result.Best).Metrics[result.Metric])
+	if isRate(m) {
+		value += " " + m.Name
+	}
+	return fmt.Sprintf("Measured %s: %s.", m.Quantity, value)
+}
+
+func (r *Report) concludeUseBest(result *analysis.Result) string {
+	best := r.nameOf(result.Best)
+	if result.Best == result.Baseline {
+		return fmt.Sprintf("Use %s: every other variant failed.", best)
+	}
+
+	var lead stats.Estimate
+	var alsoBetter, contenders []string
+	for _, c := range result.Comparisons {
+		switch {
+		case c.Variant == result.Best:
+			lead = c.Ratio
+		case c.Improves(r.Run.Experiment.Margin):
+			alsoBetter = append(alsoBetter, formatNamedDelta(&c))
+		}
+	}
+	for _, id := range result.Contenders {
+		contenders = append(contenders, r.nameOf(id))
+	}
+
+	text := fmt.Sprintf("Use %s: %s, %s vs. %s (%s)",
+		best, r.primaryValue(result, result.Best), formatDelta(lead), r.nameOf(result.Baseline), formatCI(lead))
+	if len(contenders) > 0 {
+		text += ", but not significantly better than " + humanize.ShortList(contenders, maxNamed)
+	}
+	if len(alsoBetter) > 0 {
+		text += ". Also better than the baseline: " + humanize.ShortList(alsoBetter, maxNamed)
+	}
+	return text + "."
+}
+
+func (r *Report) concludeKeepBaseline(result *analysis.Result) string {
+	verb := "Keep"
+	if !r.variant(result.Baseline).Variant.Baseline { // it is only the first variant that works
+		verb = "Use"
+	}
+	evidence := "every other variant failed"
+	if working := withoutFailures(result.Comparisons); len(working) > 0 {
+		evidence = formatComparisons(working)
+	}
+	return fmt.Sprintf("%s %s: %s.", verb, r.nameOf(result.Baseline), evidence)
+}
+
+// concludeTradeOff gives the value of each variant and leaves the choice to the reader.
+func (r *Report) concludeTradeOff(result *analysis.Result) string {
+	clauses := []string{r.primaryValue(result, result.Baseline) + " with " + r.nameOf(result.Baseline)}
+	for _, c := range withoutFailures(result.Comparisons) {
+		clause := formatComparison(&c)
+		if c.Ratio.Significant() {
+			clause = fmt.Sprintf("%s with %s (%s, %s)",
+				r.primaryValue(result, c.Variant), orBaseline(c.Name), formatDelta(c.Ratio), formatCI(c.Ratio))
+		}
+		clauses = append(clauses, clause)
+	}
+	return "Trade-off: " + strings.Join(clauses, "; ") + "."
+}
+
+func (r *Report) concludeLoadSweep(result *analysis.Result) string {
+	axis := analysis.LoadAxis(r.Run)
+	load := formatSetting(axis, r.variant(result.Best).Variant.Params[axis])
+	switch m := results.MetricByKey(result.Metric); {
+	case !isRate(m):
+		return fmt.Sprintf("No load has a significantly lower %s than %s.", m.Quantity, load)
+	case result.Best == result.Variants[len(result.Variants)-1]:
+		return fmt.Sprintf("Throughput is still rising at %s, the highest load measured.", load)
+	}
+	return fmt.Sprintf("Throughput saturates at %s.", load)
+}
+
+// primaryValue formats a variant's value for the metric of a result, such as "12.3k ops/s".
+func (r *Report) primaryValue(result *analysis.Result, id string) string {
+	return formatMetric(result.Metric, r.variant(id).Metrics[result.Metric])
+}
+
+func withoutFailures(comparisons []analysis.Comparison) []analysis.Comparison {
+	return slices.DeleteFunc(slices.Clone(comparisons), func(c analysis.Comparison) bool { return c.Fails() })
+}
+
+// formatComparison states the verdict of a comparison as a clause, such as
+// "batching=none lowers throughput (-41%, 95% CI [-47%, -34%])".
+func formatComparison(c *analysis.Comparison) string {
+	name := orBaseline(c.Name)
+	switch {
+	case c.Problem != nil:
+		return name + " has no result (" + formatProblem(c) + ")"
+	case c.Warning != nil:
+		return formatIncomparable(c.Warning)
+	case !c.Ratio.HasInterval():
+		return name + " has too few repetitions"
+	case c.Ratio.Significant():
+		verb := "raises"
+		if c.Ratio.Center < 1 {
+			verb = "lowers"
+		}
+		quantity := results.MetricByKey(c.Metric).Quantity
+		return fmt.Sprintf("%s %s %s (%s, %s)", name, verb, quantity, formatDelta(c.Ratio), formatCI(c.Ratio))
+	case c.Ratio.Equivalent():
+		return fmt.Sprintf("%s is %s (%s)", name, equivalentWithin, formatCI(c.Ratio))
+	}
+	return fmt.Sprintf("%s is inconclusive (%s)", name, formatCI(c.Ratio))
+}
+
+// formatComparisons states the first few comparisons and counts the rest.
+func formatComparisons(comparisons []analysis.Comparison) string {
+	var clauses []string
+	for i := range comparisons {
+		clauses = append(clauses, formatComparison(&comparisons[i]))
+	}
+	return humanize.ShortList(clauses, maxNamed)
+}
+
+// formatNamedDelta formats a variant with its change: "batching=none (-41%)".
+func formatNamedDelta(c *analysis.Comparison) string {
+	return fmt.Sprintf("%s (%s)", orBaseline(c.Name), formatDelta(c.Ratio))
+}

@@ -1,0 +1,182 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+)
+
+// formatHeader returns the first line of a report: the commit, the hardware and the total duration.
+func formatHeader(reports ...*Report) string {
+	run := reports[0].Run
+	env := run.Environment
+	build := "raftlab"
+	if env.Commit != "unknown" { // a user's own program doesn't know raftlab's commit
+		build += " " + sanitize(shortCommit(env))
+	}
+
+	processes := "nodes and load generator"
+	if len(run.Variants) > 0 && isExternal(&run.Variants[0]) { // if one variant is, all are
+		processes = "load generator"
+	}
+	hardware := results.Plural(env.Cores, "core")
+	if env.Machines > 1 {
+		hardware = fmt.Sprintf("%d machines with %s each", env.Machines, hardware)
+	}
+
+	var total time.Duration
+	for _, r := range reports {
+		total += r.Run.Ended.Sub(r.Run.Started)
+	}
+	duration := ""
+	if total > 0 {
+		duration = humanize.Seconds(total.Round(time.Second).Seconds())
+	}
+	return joinNonEmpty(" · ", build, processes+" on "+hardware, duration)
+}
+
+func isExternal(v *results.Variant) bool { return v.Config["topology"] == cluster.External }
+
+// raftkvVersion matches the start of the version string that raftkv reports.
+var raftkvVersion = regexp.MustCompile(`^([0-9a-f]{7,}|unknown)(-dirty)?( |$)`)
+
+// shortCommit returns the abbreviated commit of the raftkv servers or, if the run started none, of
+// raftbench.
+func shortCommit(env results.Environment) string {
+	commit := cmp.Or(env.Commit, "unknown")
+	dirty := env.Dirty == "true"
+	if match := raftkvVersion.FindStringSubmatch(env.ServerInfo); match != nil {
+		commit = match[1]
+		dirty = match[2] != ""
+	}
+	commit = commit[:min(len(commit), 12)]
+	if dirty {
+		commit += "-dirty"
+	}
+	return commit
+}
+
+// environment describes the machine and the build in full.
+func (r *Report) environment() []property {
+	env := r.Run.Environment
+	race := "off"
+	if env.Race {
+		race = "on, so the results are not representative"
+	}
+	return []property{
+		{Name: "run", Value: r.Run.ID},
+		{Name: "reproduce with", Value: r.rerunCommand("--seed", strconv.FormatUint(r.Run.Seed, 10))},
+		{Name: "commit", Value: env.Commit},
+		{Name: "uncommitted changes", Value: env.Dirty},
+		{Name: "servers", Value: joinNonEmpty(" ", env.ServerBin, env.ServerInfo)},
+		{Name: "Go", Value: env.Go},
+		{Name: "system", Value: joinNonEmpty(" ", env.OS+"/"+env.Arch, env.Kernel)},
+		{Name: "CPU", Value: env.CPU},
+		{Name: "cores", Value: fmt.Sprintf("%d (GOMAXPROCS=%d)", env.Cores, env.GOMAXPROCS)},
+		{Name: "memory", Value: humanize.Bytes(float64(env.MemoryBytes))},
+		{Name: "CPU frequency governor", Value: env.Governor},
+		{Name: "race detector", Value: race},
+	}
+}
+
+// environmentNotes returns a sentence for each condition that a reader must know to interpret the
+// absolute numbers: durability, CPU contention, and server uptime.
+func environmentNotes(reports ...*Report) []string {
+	notes := []string{storageNote(reports), cpuNote(reports), uptimeNote(reports)}
+	return slices.DeleteFunc(notes, func(note string) bool { return note == "" })
+}
+
+// storageNote says whether writes wait for the disk. It returns "" if that differs between the
+// variants, whose names then show it.
+func storageNote(reports []*Report) string {
+	var notes []string
+	for _, r := range reports {
+		for _, v := range r.Run.MeasuredVariants() {
+			notes = append(notes, describeStorage(v))
+		}
+	}
+	if notes = slices.Compact(notes); len(notes) != 1 {
+		return ""
+	}
+	return notes[0]
+}
+
+func describeStorage(v *results.Variant) string {
+	isRaftkv := slices.Contains([]string{"", results.TargetRaftkv, results.TargetDirect}, v.Config["target"])
+	switch {
+	case !isRaftkv || isExternal(v): // its storage settings are unknown
+		return ""
+	case v.Config["storage"] == "memory":
+		return "Storage is in memory (no fsync)."
+	case v.Config["sync"] == "never":
+		return "The WAL is on disk, but writes don't wait for fsync."
+	}
+	return "The WAL is on disk, and writes wait for fsync."
+}
+
+// cpuNote gives the load generator's largest share of the CPU, and says if the runs were CPU-bound.
+// It returns "" if the share is unknown, as when the generator shares a process with the nodes.
+func cpuNote(reports []*Report) string {
+	const saturation = 0.9
+	var generator, generatorWhenSaturated, background float64 // fractions of all cores
+	for _, r := range reports {
+		for _, v := range r.Summary.Variants {
+			if !isExternal(&v.Variant) { // external nodes would count as background load
+				background = max(background, r.Run.BackgroundCPU)
+			}
+			if v.Variant.Role != results.RoleMeasured {
+				continue
+			}
+			share := v.Metrics[analysis.MetricGeneratorCPU].Center
+			generator = max(generator, share)
+			if v.Metrics[analysis.MetricTotalCPU].Center > saturation && v.Variant.Rate() == 0 {
+				generatorWhenSaturated = max(generatorWhenSaturated, share)
+			}
+		}
+	}
+
+	saturated := generatorWhenSaturated > 0
+	share := cmp.Or(generatorWhenSaturated, generator)
+	switch {
+	case share == 0:
+		return ""
+	case share > saturation: // it has a machine to itself
+		return "The load generator was CPU-bound, which limited throughput."
+	case saturated && background > share:
+		return fmt.Sprintf("CPU-bound: other programs used %s of the CPU; expect higher throughput on an idle host.",
+			humanize.Percent(background))
+	case saturated:
+		return fmt.Sprintf("CPU-bound: the load generator used up to %s; expect higher throughput on dedicated hosts.",
+			humanize.Percent(share))
+	}
+	return fmt.Sprintf("The load generator used up to %s of the CPU.", humanize.Percent(share))
+}
+
+// uptimeNote says how long the servers had been running when their trials ended. It returns "" if
+// that is unknown.
+func uptimeNote(reports []*Report) string {
+	var uptimes []float64
+	for _, r := range reports {
+		for i := range r.Run.Trials {
+			if t := &r.Run.Trials[i]; t.UptimeS > 0 && t.Kind != results.TrialProfile {
+				uptimes = append(uptimes, t.UptimeS)
+			}
+		}
+	}
+	if len(uptimes) == 0 {
+		return ""
+	}
+	uptime := humanize.Seconds(slices.Max(uptimes))
+	if shortest := humanize.Seconds(slices.Min(uptimes)); shortest != uptime {
+		uptime = shortest + " to " + uptime
+	}
+	return "Server uptime was " + uptime + " when trials ended, so rarer periodic work is not captured."
+}

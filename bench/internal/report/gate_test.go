@@ -1,0 +1,65 @@
+package report
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+)
+
+// The error behind a row's problem is shown once, and never in a table cell.
+func TestGateProblems(t *testing.T) {
+	const cause = "old exited before it was ready: raftkv: unknown flag: --log-retention (exit status 2)"
+	failed := &analysis.Problem{Kind: analysis.ProblemFailed, Error: cause}
+	baselineFailed := &analysis.Problem{Kind: analysis.ProblemBaselineFailed, Error: cause}
+	errorRate := &analysis.Problem{Kind: analysis.ProblemErrorRate, Operation: results.AllOperations, ErrorRate: 0.02}
+
+	for _, tt := range []struct {
+		status     analysis.GateStatus
+		get, put   *analysis.Problem
+		conclusion string
+		notes      []string
+		getVerdict string
+	}{
+		{
+			status: analysis.GateNotCompared, get: baselineFailed, put: baselineFailed,
+			conclusion: "NOT COMPARED: op=put: baseline failed: " + cause + ".",
+			getVerdict: "baseline failed",
+		},
+		{
+			status: analysis.GateRegression, get: failed, put: failed,
+			conclusion: "REGRESSION: op=put: failed: " + cause + ".",
+			getVerdict: "failed",
+		},
+		{
+			status: analysis.GateRegression, get: failed, put: errorRate,
+			conclusion: "REGRESSION: op=put: 2% of operations failed.",
+			notes:      []string{"op=get: failed: " + cause + "."},
+			getVerdict: "failed",
+		},
+		{
+			status:     analysis.GateInconclusive,
+			conclusion: "INCONCLUSIVE: a loss of more than 5% is neither confirmed nor ruled out. Let the run finish.",
+			getVerdict: "inconclusive",
+		},
+		{
+			status: analysis.GatePassed, get: baselineFailed,
+			conclusion: "PASSED: a loss of more than 5% is ruled out.",
+			notes:      []string{"op=get: baseline failed: " + cause + "."},
+			getVerdict: "baseline failed",
+		},
+	} {
+		g := &analysis.GateResult{Status: tt.status, MaxRegression: 0.05, Incomplete: true, Rows: []analysis.Comparison{
+			{Load: "op=get", Name: "build=new", Metric: metricThroughput, Gate: tt.status, Problem: tt.get},
+			{Load: "op=put", Name: "build=new", Metric: metricThroughput, Gate: tt.status, Problem: tt.put},
+		}}
+		assert.Equal(t, tt.conclusion, FormatGate(g))
+
+		r := &Report{Summary: analysis.Summary{Gate: g, Loads: g.Rows}}
+		table := r.loadsTable()
+		assert.Equal(t, tt.notes, table.Notes, tt.conclusion)
+		assert.Equal(t, tt.getVerdict, table.Rows[0][5], tt.conclusion)
+	}
+}

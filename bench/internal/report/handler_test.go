@@ -1,0 +1,199 @@
+package report
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"html"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/results"
+)
+
+// serve requests a path from a handler for root.
+func serve(t *testing.T, root, path string) *httptest.ResponseRecorder {
+	t.Helper()
+	w := httptest.NewRecorder()
+	NewHandler(root).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost"+path, nil))
+	return w
+}
+
+func writeFile(t *testing.T, path, content string) {
+	t.Helper()
+	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
+	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+}
+
+const secret = "not for the web"
+
+// startServer serves a directory with a good run, a killed run without a report, and a broken run.
+// A secret lies next to that directory. It returns a function that requests a path verbatim.
+func startServer(t *testing.T, run *results.Run) (get func(path string) (*http.Response, string)) {
+	t.Helper()
+	parent := t.TempDir()
+	root := filepath.Join(parent, "profiles")
+	encoded, err := json.Marshal(run)
+	require.NoError(t, err)
+	for name, content := range map[string]string{
+		"secret":                          secret,
+		"profiles/good/run.json":          string(encoded),
+		"profiles/good/report.html":       "<p>stale page",
+		"profiles/killed #1?%41/run.json": string(encoded), // the name needs escaping in a URL
+		"profiles/broken/run.json":        `{"schema":`,
+		"profiles/notes/todo.txt":         "not a run",
+	} {
+		writeFile(t, filepath.Join(parent, filepath.FromSlash(name)), content)
+	}
+	require.NoError(t, os.Symlink(filepath.Join(parent, "secret"), filepath.Join(root, "good", "link.txt")))
+
+	server := httptest.NewServer(NewHandler(root))
+	t.Cleanup(server.Close)
+	return func(path string) (*http.Response, string) {
+		t.Helper()
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL, nil)
+		require.NoError(t, err)
+		req.URL.Opaque = path // keeps the client from cleaning the path
+		resp, err := server.Client().Transport.RoundTrip(req)
+		require.NoError(t, err)
+		body, err := io.ReadAll(resp.Body)
+		require.NoError(t, errors.Join(err, resp.Body.Close()))
+		return resp, string(body)
+	}
+}
+
+func TestHandler(t *testing.T) {
+	skipIfShort(t)
+	r := chunkSizeReport()
+	get := startServer(t, r.Run)
+	const killed = "/runs/killed%20%231%3F%2541/report.html"
+	for _, tt := range []struct {
+		path     string
+		want     []string
+		unwanted string
+	}{
+		{
+			path: "/",
+			want: []string{
+				r.Run.Experiment.Name, r.Run.Environment.Commit[:7], r.conclusions()[0].Text,
+				"./runs/good/report.html", `".` + killed + `"`, "This run cannot be read.", "broken",
+			},
+			unwanted: "notes",
+		},
+		{
+			path:     "/runs/good/report.html",
+			want:     []string{r.Run.Experiment.Question, "go tool pprof -http=: "},
+			unwanted: "stale page",
+		},
+		{path: killed, want: []string{"<!doctype html>", r.Run.Experiment.Question}, unwanted: "stale page"},
+	} {
+		resp, body := get(tt.path)
+		assert.Equal(t, http.StatusOK, resp.StatusCode, tt.path)
+		assert.Contains(t, resp.Header.Get("Content-Type"), "text/html", tt.path)
+		for _, want := range tt.want {
+			assert.Contains(t, html.UnescapeString(body), want, tt.path)
+		}
+		assert.NotContains(t, body, tt.unwanted, tt.path)
+
+		policy := resp.Header.Get("Content-Security-Policy")
+		assert.Contains(t, policy, "default-src 'none'", tt.path)
+		assert.NotContains(t, policy, "script", tt.path)
+	}
+}
+
+// The index says what each run measured, and lists the runs that match all words of a search.
+func TestIndexSearch(t *testing.T) {
+	root := t.TempDir()
+	for _, r := range []*Report{throughputReport(), chunkSizeReport()} {
+		saveRun(t, filepath.Join(root, r.Run.Experiment.Name), r.Run)
+	}
+	heading := regexp.MustCompile(`<h2><a href="[^"]*">([^<]*)</a>\s+<small class="soft">raftkv, value-size=`)
+	for query, want := range map[string][]string{
+		"":                    {"chunk-size", "quick"},
+		"raftkv 256 fragment": {"chunk-size"},
+		"SINGLE-client put":   {"quick"},
+		"etcd":                nil,
+	} {
+		var got []string
+		index := serve(t, root, "/?find="+url.QueryEscape(query)).Body.String()
+		for _, match := range heading.FindAllStringSubmatch(index, -1) {
+			got = append(got, match[1])
+		}
+		assert.ElementsMatch(t, want, got, query)
+	}
+}
+
+// The index summarizes the newest runs, and only links to the others.
+func TestIndexOfManyRuns(t *testing.T) {
+	root := t.TempDir()
+	for minute := range 51 {
+		truncated := fmt.Sprintf(`{"experiment": {"name": "x"}, "started": "2026-01-01T00:%02d:00Z", "trials": [`, minute)
+		writeFile(t, filepath.Join(root, fmt.Sprintf("run%02d", minute), results.RunFile), truncated)
+	}
+	index := serve(t, root, "/").Body.String()
+	assert.Equal(t, maxDetailedRuns, strings.Count(index, "This run cannot be read."))
+	newest, older, _ := strings.Cut(index, "Older runs")
+	assert.Contains(t, newest, "run50")
+	assert.Contains(t, older, `"./runs/run00/report.html"`)
+	assert.Contains(t, older, `"./runs/run30/report.html"`)
+}
+
+// The pages show the progress of a run until it ends. Only the run's own page refreshes itself,
+// because rendering the index would take CPU time from the run.
+func TestRunInProgress(t *testing.T) {
+	root := t.TempDir()
+	dir, err := results.CreateRunDir(filepath.Join(root, "now"))
+	require.NoError(t, err)
+	run := chunkSizeReport().Run
+	run.Complete = false
+	run.Ended = time.Time{}
+	run.Trials = run.Trials[:30]
+	require.NoError(t, dir.WriteRun(run))
+	require.NoError(t, dir.WriteProgress([][2]string{{"trials", "31 to 40 of 90"}}))
+
+	const page = "/runs/now/report.html"
+	for _, path := range []string{"/", page} {
+		w := serve(t, root, path)
+		assert.Contains(t, w.Body.String(), "31 to 40 of 90", path)
+		assert.Contains(t, w.Body.String(), "</html>", path)
+		assert.Equal(t, path == page, w.Header().Get("Refresh") != "", path)
+	}
+
+	dir.Close()
+	for _, path := range []string{"/", page} {
+		w := serve(t, root, path)
+		assert.Contains(t, w.Body.String(), "Incomplete run", path)
+		assert.Empty(t, w.Header().Get("Refresh"), path)
+	}
+}
+
+// No path gives access to anything but the reports.
+func TestPathTraversal(t *testing.T) {
+	skipIfShort(t)
+	get := startServer(t, chunkSizeReport().Run)
+	for _, path := range []string{
+		"/runs/good/../../secret", "/runs/good/..%2f..%2fsecret", "/runs/good/%2e%2e/%2e%2e/secret",
+		"/runs/good/link.txt", "/runs/..%2f/secret", "/runs/../secret", "/runs/%2e%2e/secret",
+		"/runs/good/..%5c..%5csecret", "/runs/good//etc/passwd", "/runs/good/%2fetc%2fpasswd",
+		"/runs/notes/", "/runs/notes/todo.txt", "/runs/./todo.txt", "/runs/good/pprof", "/runs/good/pprof/",
+		"/runs/good/nothing", "/runs/nothing/", "/runs/", "/secret", "/runs/good/run.json/",
+		"/runs/broken/report.html", "/runs/good/a%00b",
+	} {
+		resp, body := get(path)
+		assert.NotEqual(t, http.StatusOK, resp.StatusCode, path)
+		assert.Less(t, resp.StatusCode, http.StatusInternalServerError, path)
+		assert.NotContains(t, body, secret, path)
+		assert.NotContains(t, body, "root:", path)
+	}
+}

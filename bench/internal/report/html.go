@@ -1,0 +1,148 @@
+package report
+
+import (
+	"embed"
+	"fmt"
+	"html/template"
+	"io"
+	"net/url"
+	"slices"
+	"time"
+
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+)
+
+// timeLayout is the format of all timestamps.
+const timeLayout = "2006-01-02 15:04 UTC"
+
+//go:embed *.gohtml
+var templateFiles embed.FS
+
+//go:embed style.css
+var stylesheet string
+
+// templates can call only exported methods, so they get the unexported ones as functions.
+var templates = template.Must(template.New("").Funcs(template.FuncMap{
+	"annotation":         (*Report).annotation,
+	"cell":               (*column).cell,
+	"changeSinceLastRun": (*Report).changeSinceLastRun,
+	"checkLists":         (*Report).checkLists,
+	"conclusions":        (*Report).conclusions,
+	"details":            variantList.details,
+	"environment":        (*Report).environment,
+	"environmentNotes":   environmentNotes,
+	"escapePath":         escapePath,
+	"failures":           (*Report).failures,
+	"formatHeader":       formatHeader,
+	"formatTime":         func(t time.Time) string { return t.UTC().Format(timeLayout) },
+	"fullName":           (*Report).fullName,
+	"goCode":             goCode,
+	"incompleteNote":     (*Report).incompleteNote,
+	"legend":             (*Report).legend,
+	"loadsTable":         (*Report).loadsTable,
+	"mainChart":          (*Report).mainChart,
+	"measuredVariants":   (*Report).measuredVariants,
+	"nextSteps":          nextSteps,
+	"operationsTable":    (*Report).operationsTable,
+	"referenceVariants":  (*Report).referenceVariants,
+	"resultTables":       (*Report).resultTables,
+	"setup":              (*Report).setup,
+	"shortCommit":        shortCommit,
+	"stylesheet":         func() template.CSS { return template.CSS(stylesheet) }, //nolint:gosec // embedded
+	"workload":           (*Report).workload,
+}).ParseFS(templateFiles, "*.gohtml"))
+
+// WriteHTML writes the report as one self-contained page without scripts. If it fails, part of the
+// page may have been written.
+func (r *Report) WriteHTML(w io.Writer) error { return templates.ExecuteTemplate(w, "page.gohtml", r) }
+
+// escapePath escapes a path for use in a link, where # or ? would end it.
+func escapePath(path string) string { return (&url.URL{Path: path}).EscapedPath() }
+
+// setup describes the load, the cluster and the schedule of the run.
+func (r *Report) setup() []property {
+	properties := r.fixedSettings()
+	for i, p := range properties {
+		properties[i].Value = formatSettingValue(p.Name, p.Value)
+	}
+
+	info := &r.Run.Experiment
+	numVariants := len(r.Run.MeasuredVariants())
+	variants := results.Plural(numVariants, "variant")
+	switch {
+	case numVariants == 1:
+	case info.Interleaved:
+		variants += " (interleaved)"
+	default:
+		variants += " (sequential)"
+	}
+	trials := fmt.Sprintf("%s × %s × %s",
+		variants, results.Plural(info.Repetitions, "repetition"), humanize.Seconds(info.DurationS))
+	return append(properties,
+		property{Name: "trials", Value: trials},
+		property{Name: "started", Value: r.Run.Started.UTC().Format(timeLayout)},
+	)
+}
+
+// callDescriptions and storageDescriptions explain values whose names are not self-explanatory.
+var (
+	callDescriptions = map[string]string{
+		results.CallsUnary:    "unary RPCs from a stock grpc-go client, which uses more CPU than the raw one",
+		results.CallsUnaryRaw: "unary RPCs from the load generator's own HTTP/2 client",
+		results.CallsBatched: "client-side batching, as in raftlab's Go client; " +
+			"your own service needs a streaming or batch RPC for it",
+	}
+	storageDescriptions = map[string]string{
+		"wal":    "the Raft log is in a write-ahead log on disk",
+		"memory": "the Raft log is in memory",
+	}
+)
+
+// legend explains the values of target, calls and storage, for those that the run varies.
+func (r *Report) legend() []property {
+	var legend []property
+	add := func(axis string, describe func(value string) string) {
+		values := r.valuesOf(axis)
+		for _, value := range values {
+			if description := describe(value); description != "" && len(values) > 1 {
+				legend = append(legend, property{Name: formatSetting(axis, value), Value: description})
+			}
+		}
+	}
+	add("target", func(value string) string {
+		if system := driver.LookupSystem(value); system != nil {
+			return system.Usage
+		}
+		return ""
+	})
+	add("calls", func(value string) string { return callDescriptions[value] })
+	add("storage", func(value string) string { return storageDescriptions[value] })
+	return legend
+}
+
+// checkList is a collapsible list in the page's section on checks.
+type checkList struct {
+	Title     string
+	Items     []string
+	IsWarning bool // highlighted and expanded
+}
+
+// checkLists returns the run's warnings, invalid trials, skipped variants and passed checks.
+func (r *Report) checkLists() []checkList {
+	var invalid, skipped []string
+	for _, t := range r.Run.InvalidTrials() {
+		invalid = append(invalid, r.Run.TrialName(t)+": "+t.Problem)
+	}
+	for _, s := range r.Run.Skipped {
+		skipped = append(skipped, s.String())
+	}
+	lists := []checkList{
+		{Title: "Warnings", Items: r.warnings(), IsWarning: true},
+		{Title: "Invalid trials, excluded from the results", Items: invalid},
+		{Title: "Skipped variants", Items: skipped},
+		{Title: "Passed checks", Items: r.passedChecks()},
+	}
+	return slices.DeleteFunc(lists, func(l checkList) bool { return len(l.Items) == 0 })
+}

@@ -1,0 +1,91 @@
+package report
+
+import (
+	"encoding/json"
+	"io"
+	"strings"
+
+	"raftlab/bench/internal/analysis"
+)
+
+// jsonFile is the name of the file in a run directory that holds the output of [WriteJSON].
+const jsonFile = "results.json"
+
+// jsonSchema is the version of jsonDocument. Adding a field does not change it.
+const jsonSchema = 3
+
+// jsonDocument is the summary of a run together with the report's wording of it. Its Results and
+// Warnings take the place of the Summary's. Lists are never null.
+type jsonDocument struct {
+	Schema     int                 `json:"schema"`
+	Run        string              `json:"run"`
+	Experiment string              `json:"experiment"`
+	Question   string              `json:"question"`
+	Conclusion string              `json:"conclusion"` // as in the report, one line per set of conditions
+	Complete   bool                `json:"complete"`
+	Gate       analysis.GateStatus `json:"gate,omitempty"`
+	Violations []string            `json:"violations"`
+	Failures   []string            `json:"failures"` // one line per variant that failed
+	analysis.Summary
+	Results  []jsonResult  `json:"results"`
+	Warnings []jsonWarning `json:"warnings"`
+}
+
+type jsonResult struct {
+	analysis.Result
+	Conclusion  string `json:"conclusion"`
+	Explanation string `json:"explanation,omitempty"` // the Attribution in words
+}
+
+type jsonWarning struct {
+	analysis.Warning
+	Text string `json:"text"`
+}
+
+// WriteJSON writes one JSON object per run, with its metrics, its typed results, and the same
+// conclusions as the other formats. It stops at the first error.
+func WriteJSON(w io.Writer, reports []*Report) error {
+	encoder := json.NewEncoder(w)
+	encoder.SetIndent("", " ")
+	encoder.SetEscapeHTML(false)
+	for _, r := range reports {
+		if err := encoder.Encode(r.jsonDocument()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Report) jsonDocument() jsonDocument {
+	var conclusions []string
+	for _, c := range r.conclusions() {
+		conclusions = append(conclusions, c.String())
+	}
+	doc := jsonDocument{
+		Schema:     jsonSchema,
+		Run:        r.Run.ID,
+		Experiment: r.Run.Experiment.Name,
+		Question:   r.Run.Experiment.Question,
+		Conclusion: strings.Join(conclusions, "\n"),
+		Complete:   r.Run.Complete,
+		Violations: append([]string{}, r.Run.Violations()...),
+		Failures:   append([]string{}, r.failures()...),
+		Summary:    r.Summary,
+		Results:    []jsonResult{},
+		Warnings:   []jsonWarning{},
+	}
+	if gate := r.Summary.Gate; gate != nil {
+		doc.Gate = gate.Status
+	}
+	for _, result := range r.Summary.Results {
+		entry := jsonResult{Result: result, Conclusion: r.conclude(&result)}
+		if result.Attribution != nil {
+			entry.Explanation = r.formatAttribution(result.Attribution)
+		}
+		doc.Results = append(doc.Results, entry)
+	}
+	for _, w := range r.Summary.Warnings {
+		doc.Warnings = append(doc.Warnings, jsonWarning{Warning: w, Text: r.formatWarning(&w)})
+	}
+	return doc
+}

@@ -1,0 +1,91 @@
+package report
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/stats"
+)
+
+// nextSteps suggests commands to run next. The first one opens the HTML report. It returns nil if
+// the run did not record its command line.
+func nextSteps(reports ...*Report) []property {
+	first := reports[0]
+	if len(first.Run.Command) == 0 {
+		return nil
+	}
+	program := shellQuote(first.Run.Command[0])
+	steps := []property{{Name: "Browse charts and details", Value: program + " view"}}
+	page := filepath.Join(first.Dir, HTMLFile)
+	if _, err := os.Stat(page); err == nil { // a run that was killed has no page
+		location := shellQuote(page)
+		if len(reports) > 1 {
+			location = HTMLFile + " in each run directory"
+		}
+		steps[0].Value += "  # or open " + location
+	}
+
+	for i, r := range reports {
+		if !slices.ContainsFunc(r.Summary.Results, r.needsMoreRepetitions) {
+			continue
+		}
+		name := "Narrow the intervals"
+		repetitions := 3 * max(r.Run.Experiment.Repetitions, stats.MinRepetitions)
+		if !r.Run.Complete { // nothing suggests that the planned repetitions are too few
+			name = "Repeat the full run"
+			repetitions = r.Run.Experiment.Repetitions
+		}
+		if len(reports) > 1 {
+			name += fmt.Sprintf(" of experiment %d", i+1)
+		}
+		steps = append(steps, property{Name: name, Value: r.rerunCommand("--repetitions", strconv.Itoa(repetitions))})
+	}
+
+	if len(reports) == 1 && first.Dir != "" {
+		if code, _ := experiment.GoCode(first.bestVariants()...); code != "" {
+			command := program + " report " + shellQuote(first.Dir) + " --format go"
+			steps = append(steps, property{Name: "Print the settings as Go code", Value: command})
+		}
+	}
+	return append(steps, property{Name: "List other experiments", Value: program + " list"})
+}
+
+// needsMoreRepetitions reports whether narrower intervals could change a result.
+func (r *Report) needsMoreRepetitions(result analysis.Result) bool {
+	if !result.Conclusive() {
+		return result.Warning() == nil // more repetitions don't resolve a warning
+	}
+	return result.Kind != analysis.UseBest && result.MaxPossibleGain() > r.Run.Experiment.Margin
+}
+
+// rerunCommand returns the run's command line with the given value for a flag. It drops --out, so
+// that the command writes to a new directory.
+func (r *Report) rerunCommand(flag, value string) string {
+	dropped := []string{"--out", flag}
+	var words []string
+	for i, arg := range r.Run.Command {
+		name, _, _ := strings.Cut(arg, "=")
+		isDroppedValue := i > 0 && slices.Contains(dropped, r.Run.Command[i-1])
+		if !isDroppedValue && !slices.Contains(dropped, name) {
+			words = append(words, shellQuote(arg))
+		}
+	}
+	return strings.Join(append(words, flag, value), " ")
+}
+
+var shellSafe = regexp.MustCompile(`^[\w./=:,@%+-]+$`)
+
+// shellQuote quotes s, if necessary, so that a POSIX shell reads it as one word.
+func shellQuote(s string) string {
+	if shellSafe.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}

@@ -1,0 +1,210 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// concludeRanking names the settings that hurt and those that help, the larger effect first.
+func (r *Report) concludeRanking(result *analysis.Result) string {
+	margin := r.Run.Experiment.Margin
+	var worse []string
+	var better []analysis.Comparison
+	gainIsLargest := false
+	for _, c := range result.Comparisons { // the largest effect comes first
+		switch {
+		case !c.Exceeds(margin):
+		case c.Verdict == stats.Worse:
+			worse = append(worse, formatNamedDelta(&c))
+		case c.Improves(margin):
+			better = append(better, c)
+			gainIsLargest = gainIsLargest || len(worse) == 0
+		}
+	}
+
+	mayMatter := func(c analysis.Comparison) bool { return !c.Ratio.Equivalent() || c.Exceeds(margin) }
+	if !slices.ContainsFunc(result.Comparisons, mayMatter) {
+		return "Keep the defaults: every setting is " + equivalentWithin + "."
+	}
+	advice := r.recommendSettings(result, better)
+	slowdowns := formatSlowdowns(result.Metric, worse)
+	if gainIsLargest {
+		return joinNonEmpty(" ", advice, slowdowns)
+	}
+	return joinNonEmpty(" ", slowdowns, advice)
+}
+
+// formatSlowdowns lists the first few settings that make a metric worse, or returns "" for none.
+func formatSlowdowns(metric string, worse []string) string {
+	if len(worse) == 0 {
+		return ""
+	}
+	noun := "regression"
+	if isRate(results.MetricByKey(metric)) || results.IsLatency(metric) {
+		noun = "slowdown"
+	}
+	if len(worse) > 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("Largest %s: %s.", noun, strings.Join(worse[:min(len(worse), maxNamed)], ", "))
+}
+
+// recommendSettings recommends the combination of all better settings if it was measured to gain
+// more than the best of them alone. Otherwise it recommends that one.
+func (r *Report) recommendSettings(result *analysis.Result, better []analysis.Comparison) string {
+	switch {
+	case len(better) == 0 && result.MayHideGain():
+		return "No improvement is significant, but " + formatUncertainty(result, "the defaults") + "."
+	case len(better) == 0:
+		return "Keep the defaults."
+	}
+
+	best := &better[0]
+	advice := fmt.Sprintf("Try %s: %s.", best.Name, formatEffect(best))
+	if r.changedSetting(best) == "gomaxprocs" { // a node with dedicated cores should use them all
+		advice = fmt.Sprintf("If nodes share cores, try %s: %s.", best.Name, formatEffect(best))
+	}
+
+	switch combined := result.Combined; {
+	case len(better) == 1:
+		return advice
+	case combined == nil:
+		return fmt.Sprintf("%s %s also helped, but the combination was not measured.",
+			advice, results.Plural(len(better)-1, "other setting"))
+	case result.Best == combined.Variant:
+		return fmt.Sprintf("Try the combination %s: %s.", combined.Name, formatEffect(combined))
+	case combined.Fails():
+		return fmt.Sprintf("%s Avoid the combination %s.", advice, combined.Name)
+	case !combined.Ratio.HasInterval():
+		return fmt.Sprintf("%s The combination %s has no result.", advice, combined.Name)
+	case combined.ClearlyWorseThan(best):
+		return fmt.Sprintf("%s The combination %s is worse than that: %s.", advice, combined.Name, formatEffect(combined))
+	default:
+		return fmt.Sprintf("%s The combination %s is not clearly better: %s.", advice, combined.Name, formatEffect(combined))
+	}
+}
+
+// rankingTable has a row for each setting with a significant effect. Its notes list the others.
+func (r *Report) rankingTable(result *analysis.Result) table {
+	t := table{
+		Title: joinNonEmpty("; ", r.formatConditions(result.Conditions), r.describeBaseline(result)),
+		columns: slices.Concat(
+			textColumns("setting", "baseline"),
+			numberColumns(results.MetricByKey(result.Metric).Quantity, ciLabel),
+			textColumns("in your own service"),
+		),
+	}
+	var warnings, equivalent, inconclusive, tooFew []string
+	for i := range result.Comparisons {
+		c := &result.Comparisons[i]
+		before, counterpart := r.describeChange(c)
+		switch {
+		case c.Fails():
+			t.addRow(c.Name, before, "failed", "", "")
+		case c.Warning != nil:
+			t.addRow(c.Name, before, "inconclusive", "", "")
+			warnings = append(warnings, c.Name+" is inconclusive: "+formatIncomparable(c.Warning)+".")
+		case c.Ratio.Significant():
+			t.addRow(c.Name, before, formatDelta(c.Ratio), formatDeltaBounds(c.Ratio), counterpart)
+		case c.Ratio.Equivalent():
+			equivalent = append(equivalent, c.Name+" "+formatDeltaBounds(c.Ratio))
+		case c.Ratio.HasInterval():
+			inconclusive = append(inconclusive, c.Name+" "+formatDeltaBounds(c.Ratio))
+		default:
+			tooFew = append(tooFew, c.Name)
+		}
+	}
+	if c := result.Combined; c != nil && c.Ratio.N > 0 {
+		t.addRow("all improvements combined", "", formatDelta(c.Ratio), formatDeltaBounds(c.Ratio), "")
+	}
+	t.dropColumns(len(t.columns))
+
+	t.Notes = warnings
+	addList := func(label string, settings []string) {
+		if len(settings) > 0 {
+			t.Notes = append(t.Notes, label+": "+strings.Join(settings, ", "))
+		}
+	}
+	addList(strings.ToUpper(equivalentWithin[:1])+equivalentWithin[1:], equivalent)
+	addList("Inconclusive", inconclusive)
+	addList("Too few repetitions", tooFew)
+	return t
+}
+
+// describeBaseline gives the absolute throughput and latency that a ranking's changes refer to.
+func (r *Report) describeBaseline(result *analysis.Result) string {
+	v := r.variant(result.Baseline)
+	metrics := []string{metricThroughput, metricP50, metricP99}
+	const largeValueBytes = 4096
+	if v.Metrics[results.MetricBytesPerSecond].Center >= largeValueBytes*v.Metrics[metricThroughput].Center {
+		metrics = slices.Insert(metrics, 1, results.MetricBytesPerSecond)
+	}
+	if !slices.Contains(metrics, result.Metric) {
+		metrics = append(metrics, result.Metric)
+	}
+
+	var values []string
+	for _, metric := range metrics {
+		if e := v.Metrics[metric]; e.Center > 0 {
+			value := formatMetric(metric, e)
+			if columnOf(metric).cell(v).FewSamples {
+				value += " (few samples)"
+			}
+			values = append(values, value)
+		}
+	}
+	name := "Baseline (defaults)"
+	if v.Variant.Config["grpc-server"] == "grpc-go" {
+		name = "Baseline (stock grpc-go server)"
+	}
+	return name + ": " + strings.Join(values, ", ")
+}
+
+// changedSetting returns the name of the first setting in which a variant differs from its baseline.
+func (r *Report) changedSetting(c *analysis.Comparison) string {
+	v := &r.variant(c.Variant).Variant
+	baseline := &r.variant(v.BaselineID).Variant
+	for _, axis := range r.Run.Experiment.Axes {
+		if value, ok := v.Params[axis]; ok && baseline.Params[axis] != value {
+			return axis
+		}
+	}
+	return ""
+}
+
+// describeChange returns the baseline's value for the setting that a variant changes, and what the
+// setting corresponds to in other gRPC services.
+func (r *Report) describeChange(c *analysis.Comparison) (before, counterpart string) {
+	name := r.changedSetting(c)
+	if name == "" {
+		return "", ""
+	}
+	baseline := r.variant(r.variant(c.Variant).Variant.BaselineID)
+	before = baseline.Variant.Config[name]
+	if before == "0" && slices.Contains([]string{"gomaxprocs", "grpc-window", "grpc-write-buffer"}, name) {
+		before = "auto"
+	}
+	return before, experiment.Counterpart(name)
+}
+
+// annotation returns the small print below a variant's name on the HTML page. For a setting with a
+// significant effect, it has the same information as the ranking's table in the terminal.
+func (r *Report) annotation(v *analysis.VariantSummary) string {
+	switch {
+	case v.Failed:
+		return "failed"
+	case !r.Run.Experiment.OneAtATime || !v.Ratio.Significant():
+		return ""
+	}
+	before, counterpart := r.describeChange(&v.Comparison)
+	if counterpart == "" {
+		return "baseline: " + before
+	}
+	return "baseline: " + before + "; in your own service: " + counterpart
+}

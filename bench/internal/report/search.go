@@ -1,0 +1,141 @@
+package report
+
+import (
+	"fmt"
+	"time"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// concludeSearch states the outcome of the search for the highest rate that meets an SLO.
+func (r *Report) concludeSearch(result *analysis.Result) string {
+	slo := r.Run.SLO
+	search := result.Search
+	diagnosis := result.Diagnosis
+	tail := formatTailStage(diagnosis.Tail)
+
+	var text string
+	switch search.Outcome {
+	case results.SearchFound:
+		text = joinNonEmpty(" ", concludeRateFound(slo, search), formatClosedLoop(search))
+	case results.SearchMissed:
+		missed := fmt.Sprintf("No rate meets the SLO %s: %s.", slo, formatLowRates(search, diagnosis))
+		text = joinNonEmpty(" ", missed, formatRelaxedSLO(slo, search), formatClosedLoop(search))
+	case results.SearchFailed:
+		text = fmt.Sprintf("No rate could be tested against the SLO %s: %s.", slo, search.Problem)
+	case results.SearchInconclusive:
+		if search.Rate.N > 0 && diagnosis.GeneratorLimited {
+			text = fmt.Sprintf("Inconclusive for the SLO %s: the load generator fell behind in %s. "+
+				"Use a quieter or larger machine.", slo, results.Plural(search.LateTrials, "trial"))
+			return joinNonEmpty(" ", text, tail)
+		}
+		text = fmt.Sprintf("Inconclusive for the SLO %s: %s", slo, r.explainOpenSearch(search, diagnosis))
+		if search.Clients > search.InitialClients {
+			text += " " + formatClosedLoop(search)
+		}
+	}
+
+	if search.ClientBound {
+		text += fmt.Sprintf(" The search could not go beyond clients=%d, so the store may sustain more.", search.Clients)
+	}
+	if search.LateTrials > 0 {
+		text += fmt.Sprintf(" The load generator fell behind in %d of the trials that missed the SLO, "+
+			"so the servers alone may sustain more.", search.LateTrials)
+	}
+	return joinNonEmpty(" ", text, tail)
+}
+
+func concludeRateFound(slo *results.SLO, search *results.SearchResult) string {
+	text := formatSLORate(slo, search.Rate)
+	if analysis.IsWide(search.Rate) {
+		text += " Trials in between disagree; raise --repetitions to narrow the interval."
+	}
+	if search.Operation != "" && results.MetricByKey(slo.Metric).Operation() == results.AllOperations {
+		text += " Puts and gets each meet the SLO."
+	}
+	return text
+}
+
+// explainOpenSearch says why a search is inconclusive, and what to do about it.
+func (r *Report) explainOpenSearch(search *results.SearchResult, diagnosis *analysis.SearchDiagnosis) string {
+	switch {
+	case search.Rate.N == 0:
+		return "no rate was tested."
+	case !r.Run.Complete:
+		return fmt.Sprintf("the estimate so far is %s. Let the search finish.", formatRateWithCI(search.Rate))
+	}
+	missed := fmt.Sprintf("it is missed above %s ops/s, and possibly at every rate; %s.",
+		formatRate(search.Rate.Hi), formatLowRates(search, diagnosis))
+	longer := time.Duration(4 * r.Run.Experiment.DurationS * float64(time.Second))
+	remedy := fmt.Sprintf("Run longer trials with --duration %v.", longer)
+	return joinNonEmpty(" ", missed, formatRelaxedSLO(r.Run.SLO, search), remedy)
+}
+
+// formatSLORate states the highest rate that meets an SLO. For a wide interval it gives only the
+// bounds, because the center would suggest more precision than there is.
+func formatSLORate(slo *results.SLO, rate stats.Estimate) string {
+	if analysis.IsWide(rate) {
+		return fmt.Sprintf("Throughput at the SLO %s: between %s and %s ops/s (%s).",
+			slo, formatRate(rate.Lo), formatRate(rate.Hi), ciLabel)
+	}
+	return fmt.Sprintf("Throughput at the SLO %s: %s.", slo, formatRateWithCI(rate))
+}
+
+// formatRelaxedSLO states the rate for a higher latency limit, if the search found one.
+func formatRelaxedSLO(slo *results.SLO, search *results.SearchResult) string {
+	if search.Relaxed == nil {
+		return ""
+	}
+	relaxed := *slo
+	relaxed.LimitNs = search.Relaxed.LimitNs
+	return formatSLORate(&relaxed, search.Relaxed.Rate)
+}
+
+func formatClosedLoop(search *results.SearchResult) string {
+	text := "Closed-loop throughput: " + formatRate(search.ClosedLoopOpsPerS) + " ops/s"
+	if search.Clients > search.InitialClients {
+		text += fmt.Sprintf(", after the search raised clients from %d to %d", search.InitialClients, search.Clients)
+	}
+	return text + "."
+}
+
+// formatLowRates says how many operations exceeded the limit even at the lowest rates.
+func formatLowRates(search *results.SearchResult, diagnosis *analysis.SearchDiagnosis) string {
+	low := diagnosis.LowRates
+	rates := formatRate(low.MaxRate)
+	if low.MinRate < low.MaxRate {
+		rates = formatRate(low.MinRate) + " to " + rates
+	}
+	text := fmt.Sprintf("even at %s ops/s, %s of %s exceeded the limit",
+		rates, humanize.Percent(low.OverLimit), pluralOperation(search.Operation))
+	if low.MaxLatencyNs < results.FailedLatencyNs {
+		text += " (max " + humanize.Latency(low.MaxLatencyNs) + ")"
+	}
+	// If only a minority is slow, the store is fast enough in principle.
+	const maxStallFraction = 0.2
+	if low.OverLimit < maxStallFraction {
+		text += ", which suggests that the disk or the machine stalls"
+	}
+	return text
+}
+
+// formatTailStage names the stage that dominates the slowest writes, or returns "" if tail is nil.
+func formatTailStage(tail *analysis.TailStage) string {
+	switch {
+	case tail == nil:
+		return ""
+	case tail.Stage == analysis.StageFsync:
+		return fmt.Sprintf("The p99 fsync latency of this disk is %s.", humanize.Latency(tail.StageNs))
+	}
+	return fmt.Sprintf("At p99, a write takes %s in the cluster, of which %s is spent %s.",
+		humanize.Latency(tail.WriteNs), humanize.Latency(tail.StageNs), describeStage(tail.Stage).spent)
+}
+
+func formatRate(opsPerS float64) string { return humanize.Count(results.RoundRate(opsPerS)) }
+
+func formatRateWithCI(e stats.Estimate) string {
+	return fmt.Sprintf("%s ops/s (%s [%s, %s])", formatRate(e.Center), ciLabel, formatRate(e.Lo), formatRate(e.Hi))
+}

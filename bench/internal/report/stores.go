@@ -1,0 +1,55 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/stats"
+)
+
+// storesTable has a row for each store and a column for each load. A cell holds the primary metric
+// and its ratio to the baseline.
+func (r *Report) storesTable() table {
+	all := r.Summary.Results
+	metric := columnOf(all[0].Metric)
+	axes := r.conditionAxes()
+	t := table{
+		columns: textColumns(joinNonEmpty(" by ", metric.Name, strings.Join(axes, ", "))),
+		Notes:   []string{"In parentheses: ratio to the first row; ~ is " + equivalentWithin + ", ? is inconclusive."},
+	}
+	rowOf := map[string][]string{} // by variant name
+	for i, result := range all {
+		var load []string
+		for _, axis := range axes {
+			load = append(load, result.Conditions[axis])
+		}
+		t.columns = append(t.columns, numberColumns(joinNonEmpty(" ", load...))...)
+
+		for _, id := range result.Variants {
+			v := r.variant(id)
+			if rowOf[v.Name] == nil {
+				rowOf[v.Name] = append([]string{v.Name}, slices.Repeat([]string{missing}, len(all))...)
+				t.addRow(rowOf[v.Name]...)
+			}
+			rowOf[v.Name][1+i] = formatStoreCell(metric.cell(v).Text, v, id == result.Baseline)
+		}
+	}
+	return t
+}
+
+func formatStoreCell(value string, v *analysis.VariantSummary, isBaseline bool) string {
+	switch {
+	case v.Failed:
+		return "failed"
+	case isBaseline || value == "":
+		return cmp.Or(value, missing)
+	case v.Verdict == stats.Equivalent:
+		return value + " (~)"
+	case v.Verdict == stats.Inconclusive || v.Ratio.N == 0:
+		return value + " (?)"
+	}
+	return fmt.Sprintf("%s (%.2fx)", value, v.Ratio.Center)
+}

@@ -1,0 +1,163 @@
+package report
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"raftlab/bench/internal/analysis"
+)
+
+// columnGap is the number of spaces before each column of a table in the terminal.
+const columnGap = 2
+
+// table is a table of plain strings, which is rendered both in the terminal and on the page.
+type table struct {
+	Title   string
+	Rows    [][]string // a row with a single cell is a subheading for the rows below it
+	Notes   []string   // each is shown on its own line below the table
+	columns []tableColumn
+}
+
+type tableColumn struct {
+	heading    string
+	alignRight bool
+}
+
+// textColumns returns left-aligned columns.
+func textColumns(headings ...string) []tableColumn {
+	var columns []tableColumn
+	for _, heading := range headings {
+		columns = append(columns, tableColumn{heading: heading})
+	}
+	return columns
+}
+
+// numberColumns returns right-aligned columns.
+func numberColumns(headings ...string) []tableColumn {
+	columns := textColumns(headings...)
+	for i := range columns {
+		columns[i].alignRight = true
+	}
+	return columns
+}
+
+// resultTables returns the tables that suit the experiment: one change under several loads, a
+// ranking of settings, or a comparison of stores. For any other experiment, and for rankings and
+// stores while the run is in progress, it returns a table of up to maxVariants variants.
+func (r *Report) resultTables(maxVariants int) []table {
+	if r.Summary.Loads != nil {
+		return []table{r.loadsTable()}
+	}
+	inProgress := r.Progress != nil
+	var tables []table
+	for i := range r.Summary.Results {
+		result := &r.Summary.Results[i]
+		canRank := result.Kind == analysis.Ranking || result.Kind == analysis.Inconclusive
+		if canRank && r.Run.Experiment.OneAtATime && !inProgress {
+			tables = append(tables, r.rankingTable(result))
+		}
+	}
+	if r.Summary.Kind == analysis.StoresExperiment && !inProgress {
+		tables = append(tables, r.storesTable())
+	}
+	if len(tables) == 0 && len(r.Summary.Results) > 0 {
+		tables = append(tables, r.variantsTable(maxVariants))
+	}
+	return tables
+}
+
+// Headings returns the heading of each column.
+func (t table) Headings() []string {
+	var headings []string
+	for _, c := range t.columns {
+		headings = append(headings, c.heading)
+	}
+	return headings
+}
+
+func (t *table) addRow(cells ...string) { t.Rows = append(t.Rows, cells) }
+
+func isSubheading(row []string) bool { return len(row) == 1 }
+
+// widths returns the width of each column in characters. A subheading may span several columns.
+func (t *table) widths() []int {
+	widths := make([]int, len(t.columns))
+	for _, row := range append([][]string{t.Headings()}, t.Rows...) {
+		if isSubheading(row) {
+			continue
+		}
+		for i, cell := range row {
+			widths[i] = max(widths[i], utf8.RuneCountInString(sanitize(cell)))
+		}
+	}
+	return widths
+}
+
+// dropColumns removes the columns that have no values, and those that don't fit into the terminal.
+// The first few, as many as required says, stay regardless of their width.
+func (t *table) dropColumns(required int) {
+	var keep []int
+	total := len(indent)
+	for i, width := range t.widths() {
+		hasValue := func(row []string) bool { return len(row) > i && row[i] != "" && row[i] != missing }
+		fits := i < required || total+columnGap+width <= textWidth
+		if fits && slices.ContainsFunc(t.Rows, hasValue) {
+			keep = append(keep, i)
+			total += columnGap + width
+		}
+	}
+	t.columns = pick(t.columns, keep)
+	for i, row := range t.Rows {
+		if !isSubheading(row) {
+			t.Rows[i] = pick(row, keep)
+		}
+	}
+}
+
+// pick returns the elements at the given indexes.
+func pick[T any](elements []T, indexes []int) []T {
+	var picked []T
+	for _, i := range indexes {
+		picked = append(picked, elements[i])
+	}
+	return picked
+}
+
+// writeText writes the table with its title and notes for the terminal.
+func (t *table) writeText(b *strings.Builder) {
+	writeParagraph(b, "", t.Title)
+	if len(t.Rows) > 0 {
+		widths := t.widths()
+		for _, row := range append([][]string{t.Headings()}, t.Rows...) {
+			t.writeRow(b, row, widths)
+		}
+	}
+	for _, note := range t.Notes {
+		writeParagraph(b, "", note)
+	}
+}
+
+// writeRow writes one aligned row. If the last column holds text, it wraps within that column.
+func (t *table) writeRow(b *strings.Builder, row []string, widths []int) {
+	gap := strings.Repeat(" ", columnGap)
+	if isSubheading(row) {
+		b.WriteString(indent + gap + sanitize(row[0]) + "\n")
+		return
+	}
+	line := indent
+	for i, cell := range row {
+		cell = sanitize(cell)
+		padding := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell))
+		switch {
+		case t.columns[i].alignRight:
+			line += gap + padding + cell
+		case i < len(row)-1:
+			line += gap + cell + padding
+		default:
+			writeWrapped(b, line+gap, cell)
+			return
+		}
+	}
+	b.WriteString(strings.TrimRight(line, " ") + "\n")
+}

@@ -1,0 +1,87 @@
+package report
+
+import (
+	"fmt"
+	"time"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+)
+
+// warnings returns one line for each warning of the run, the most serious first.
+func (r *Report) warnings() []string {
+	var lines []string
+	for i := range r.Summary.Warnings {
+		lines = append(lines, r.formatWarning(&r.Summary.Warnings[i]))
+	}
+	return lines
+}
+
+// formatWarning says what is wrong and, where there is one, names the remedy.
+func (r *Report) formatWarning(w *analysis.Warning) string {
+	switch w.Kind {
+	case analysis.WarnWarmupIncomplete, analysis.WarnSpeedup, analysis.WarnCensored:
+		return formatIncomparable(w)
+	case analysis.WarnCoordinatedOmission:
+		rate := max(1, results.RoundRate(w.Estimate.Center/2))
+		return fmt.Sprintf("%s was measured in a closed loop, which hides stalls (coordinated omission); "+
+			"measure latency at a fixed rate, such as --set rate=%.0f", results.MetricByKey(w.Metric).Name, rate)
+	case analysis.WarnInvalidTrials:
+		total := len(r.Run.TrialsOf("", results.TrialMeasured))
+		return fmt.Sprintf("excluded %d of %s as invalid; the first is %s: %s",
+			len(w.Trials), results.Plural(total, "trial"), w.Trials[0], w.Message)
+	case analysis.WarnReadBackFailed:
+		return humanize.ShortList(w.Trials, 1) + ": acknowledged keys could not be read back: " + w.Message
+	case analysis.WarnTrial:
+		return humanize.ShortList(w.Trials, 1) + ": " + w.Message
+	case analysis.WarnControlDiffers:
+		baseline := r.variant(r.variant(w.Variants[0]).Variant.BaselineID).Variant.Name
+		return fmt.Sprintf("A/A control differs from its baseline %s by %s (%s), "+
+			"which happens by chance in 1 of %.0f runs; raise --repetitions",
+			baseline, formatDelta(w.Estimate), formatCI(w.Estimate), 1/(1-w.Estimate.Confidence))
+	case analysis.WarnControlInconclusive:
+		return fmt.Sprintf("A/A control is inconclusive (%s); raise --repetitions or use a quieter machine",
+			formatCI(w.Estimate))
+	case analysis.WarnFasterThanEcho:
+		return fmt.Sprintf("%s outperformed the echo server, which was probably disturbed; ignore the %s column",
+			w.Name, results.MetricByKey(results.MetricEchoFraction).Name)
+	case analysis.WarnDrift:
+		return joinNonEmpty(": ", w.Name, r.formatDrift(w))
+	case analysis.WarnRun:
+	}
+	return w.Message
+}
+
+// formatIncomparable words the warnings that invalidate a comparison.
+func formatIncomparable(w *analysis.Warning) string {
+	name := orBaseline(w.Name)
+	switch w.Kind { //nolint:exhaustive // a comparison has no other warnings
+	case analysis.WarnCensored:
+		m := results.MetricByKey(w.Metric)
+		return fmt.Sprintf("%s with %s is %s, which is only a lower bound", m.Quantity, name, formatEstimate(m, w.Estimate))
+	case analysis.WarnSpeedup:
+		return fmt.Sprintf("%s was not warmed up and sped up %.1fx during its trials; use a longer --warmup",
+			name, w.Estimate.Center)
+	}
+	return name + " was still speeding up when its warm-up ended; use a longer --warmup"
+}
+
+// formatDrift suggests a longer warm-up for trials that sped up, and longer trials otherwise.
+func (r *Report) formatDrift(w *analysis.Warning) string {
+	flag := "--duration"
+	if w.Estimate.Center > 1 {
+		flag = "--warmup"
+	}
+	longer := 2 * time.Duration(r.Run.Experiment.DurationS*float64(time.Second))
+	return fmt.Sprintf("no steady state: speed changed by %s (%s) in the second half of the trials; try %s %v",
+		formatDelta(w.Estimate), formatCI(w.Estimate), flag, longer)
+}
+
+// incompleteNote says how far an interrupted run got. It returns "" for a complete run.
+func (r *Report) incompleteNote() string {
+	if r.Run.Complete {
+		return ""
+	}
+	return fmt.Sprintf("The results cover %d of %d planned trials.", r.Run.TrialsCompleted, r.Run.TrialsPlanned)
+}
