@@ -74,7 +74,7 @@ func TestCallsForAnotherCluster(t *testing.T) {
 	code, response := curl(ctx, t, m, "PUT", "/v1/keys/k", "v", dial.ClusterHeader, "1")
 	assert.EqualValues(t, http.StatusServiceUnavailable, code, "HTTP: %d, %s", code, response)
 	assert.Equal(t, before, m.Store().State(), "the state was %v", before)
-	_, err = m.kv.Put(dial.WithCluster(ctx, fmt.Sprintf("%016x", m.Node.clusterID())), &kvv1.PutRequest{Key: key})
+	_, err = m.kv.Put(dial.WithCluster(ctx, fmt.Sprintf("%016x", m.clusterID())), &kvv1.PutRequest{Key: key})
 	assert.NoError(t, err, "its own cluster")
 }
 
@@ -119,7 +119,7 @@ func TestClientStaysInItsCluster(t *testing.T) {
 		testutil.Eventually(t, name+": the error names the other cluster", func() bool {
 			err := call()
 			require.Error(t, err, "%s was served by another cluster", name)
-			return strings.Contains(err.Error(), fmt.Sprintf("cluster %016x", other.Node.clusterID()))
+			return strings.Contains(err.Error(), fmt.Sprintf("cluster %016x", other.clusterID()))
 		})
 	}
 	keys := other.Store().State().Keys
@@ -202,8 +202,8 @@ func TestSimultaneousInits(t *testing.T) {
 		}
 	}
 	calls.Wait()
-	assert.NotZero(t, first.Node.clusterID())
-	assert.Zero(t, second.Node.clusterID())
+	assert.NotZero(t, first.clusterID())
+	assert.Zero(t, second.clusterID())
 }
 
 // A data directory that lost its log in a power failure still belongs to its cluster.

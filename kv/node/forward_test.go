@@ -291,7 +291,7 @@ func TestForwardedWriteWithoutResponse(t *testing.T) {
 			result := putAsync(ctx, m, onStream)
 			forwarded := <-fake.received
 			assert.NotEmpty(t, metadata.ValueFromIncomingContext(forwarded, dial.NoForwardHeader))
-			assert.Equal(t, []string{fmt.Sprintf("%016x", m.Node.clusterID())},
+			assert.Equal(t, []string{fmt.Sprintf("%016x", m.clusterID())},
 				metadata.ValueFromIncomingContext(forwarded, dial.ClusterHeader))
 			want, _ := ctx.Deadline()
 			got, _ := forwarded.Deadline()

@@ -60,7 +60,7 @@ func TestJoin(t *testing.T) {
 		require.ErrorContains(t, m.join(), addresses[2]+" may have a cluster")
 		_, err := m.cluster.Init(ctx, &clusterv1.InitRequest{})
 		require.ErrorContains(t, err, "bootstraps a cluster with the other initial members")
-		require.Zero(t, m.Node.clusterID())
+		require.Zero(t, m.clusterID())
 	}
 	members = append(members, launch(addresses[2]))
 	waitForVoters := func() {
@@ -111,7 +111,7 @@ func TestJoin(t *testing.T) {
 	}
 	for _, m := range members[:2] {
 		assert.Error(t, m.join(), m.ID())
-		assert.Zero(t, m.Node.clusterID())
+		assert.Zero(t, m.clusterID())
 	}
 }
 
@@ -178,7 +178,7 @@ func TestBootstrapIncludesAllInitialMembers(t *testing.T) {
 		assert.GreaterOrEqual(t, first.Commit, uint64(number), "its log begins with all members")
 		for _, m := range others {
 			testutil.Eventually(t, "all are in one cluster", func() bool {
-				return m.Node.clusterID() == leader.Node.clusterID()
+				return m.clusterID() == leader.clusterID()
 			})
 		}
 	}
@@ -202,7 +202,7 @@ func TestMismatchedJoinSettings(t *testing.T) {
 		status, err := first.cluster.Status(testutil.Context(t), &clusterv1.StatusRequest{})
 		require.NoError(t, err)
 		require.Contains(t, status.GetJoinWaitReason(), want)
-		require.Zero(t, first.Node.clusterID())
+		require.Zero(t, first.clusterID())
 		stopNode(t, other.Node)
 	}
 }
@@ -256,7 +256,7 @@ func TestConcurrentAddByTwoClusters(t *testing.T) {
 		testutil.Eventually(t, "the new node has a key", func() bool { return fresh.Store().State().Keys > 0 })
 		own := a
 		other := b
-		if fresh.Node.clusterID() == b.Node.clusterID() {
+		if fresh.clusterID() == b.clusterID() {
 			own = b
 			other = a
 		}

@@ -143,7 +143,7 @@ func TestOneNode(t *testing.T) {
 
 	first, err := m.cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.NoError(t, err)
-	testutil.Equal(t, &clusterv1.InitResponse{ClusterId: m.Node.clusterID(), NodeId: 1, Created: true}, first)
+	testutil.Equal(t, &clusterv1.InitResponse{ClusterId: m.clusterID(), NodeId: 1, Created: true}, first)
 	again, err := m.cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.NoError(t, err)
 	testutil.Equal(t, &clusterv1.InitResponse{ClusterId: first.GetClusterId(), NodeId: 1}, again)
@@ -169,7 +169,7 @@ func TestStatus(t *testing.T) {
 	want := proto.CloneOf(s)
 	want.NodeId = 1
 	want.Incarnation = m.self.GetIncarnation()
-	want.ClusterId = m.Node.clusterID()
+	want.ClusterId = m.clusterID()
 	want.Membership = m.Membership()
 	want.Role = clusterv1.Role_ROLE_LEADER
 	want.LeaderId = 1
