@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"raftlab/kv/internal/httpapi"
+	"raftlab/kv/internal/listener"
 )
 
 const (
@@ -75,6 +76,9 @@ type clientConn interface {
 	// Disconnect closes the connection and logs the reason.
 	Disconnect(reason string)
 }
+
+// newReservation finds the connection with a type assertion, which would otherwise fail silently.
+var _ clientConn = listener.Addr{}
 
 // connAccount tracks how much of the budget one connection holds.
 type connAccount struct {

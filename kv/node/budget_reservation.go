@@ -7,6 +7,8 @@ import (
 
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
+
+	"raftlab/kv/internal/httpapi"
 )
 
 // reservation is the part of the responseBudget that one response holds. A nil reservation stands
@@ -28,6 +30,9 @@ type reservation struct {
 	unsentChunks int
 	lastProgress time.Time
 }
+
+// Package httpapi recognizes a reservation with a type assertion.
+var _ httpapi.ReservedMessage = (*reservation)(nil)
 
 // attach binds a response of the given size to the reservation and starts sending. It returns the
 // value to pass to the gRPC codec or to package httpapi: r, or the bare message if r is nil.

@@ -22,7 +22,6 @@ import (
 	"raftlab/internal/testutil"
 	"raftlab/kv"
 	"raftlab/kv/internal/httpapi"
-	"raftlab/kv/internal/listener"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -145,9 +144,6 @@ type fakeClientConn struct {
 func (c fakeClientConn) ConnState() any    { return c.account }
 func (c fakeClientConn) LimitUnsentBytes() {}
 func (c fakeClientConn) Disconnect(string) { _ = c.conn.Close() }
-
-// listener.Addr has to implement clientConn, or the budget would ignore connections.
-var _ clientConn = listener.Addr{}
 
 // newClientContext returns the context of an RPC on a new connection, and the client's end of that
 // connection.
