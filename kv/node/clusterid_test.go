@@ -73,7 +73,7 @@ func TestCallsForAnotherCluster(t *testing.T) {
 	rejected(err)
 	code, response := curl(ctx, t, m, "PUT", "/v1/keys/k", "v", dial.ClusterHeader, "1")
 	assert.EqualValues(t, http.StatusServiceUnavailable, code, "HTTP: %d, %s", code, response)
-	assert.Equal(t, before, m.Store().State(), "the state was %v", before)
+	assert.Equal(t, before, m.Store().State(), "a rejected RPC changed the state")
 	_, err = m.kv.Put(dial.WithCluster(ctx, fmt.Sprintf("%016x", m.clusterID())), &kvv1.PutRequest{Key: key})
 	assert.NoError(t, err, "its own cluster")
 }
@@ -123,7 +123,7 @@ func TestClientStaysInItsCluster(t *testing.T) {
 		})
 	}
 	keys := other.Store().State().Keys
-	assert.EqualValues(t, 0, keys, "the other cluster has %d keys", keys)
+	assert.Zero(t, keys, "keys in the other cluster")
 }
 
 // Init doesn't create a cluster if another endpoint already has one or is unreachable.
@@ -218,7 +218,7 @@ func TestDataDirStaysInItsCluster(t *testing.T) {
 	ctx := testutil.ContextWithTimeout(t, 100*time.Millisecond)
 	r, err := n.cluster.Init(ctx, &clusterv1.InitRequest{})
 	require.Error(t, err, "Init created a cluster: %v", r)
-	require.EqualValues(t, 0, n.Membership().GetClusterId(), "Init created a cluster: %v", r)
+	require.Zero(t, n.Membership().GetClusterId(), "Init created a cluster: %v", r)
 	described, err := n.cluster.Describe(testutil.Context(t), &clusterv1.DescribeRequest{})
 	require.NoError(t, err)
 	assert.EqualValues(t, 7, described.GetClusterId())

@@ -250,6 +250,6 @@ func TestHelpNamesRaftConfigFields(t *testing.T) {
 		if strings.HasPrefix(k.Source, "raft.Config.") {
 			named = []string{k.Source}
 		}
-		assert.True(t, reflect.DeepEqual(moved, named), "the help of %s names %q, but it changes %q", k.Name, named, moved)
+		assert.Equal(t, named, moved, "the help of %s must name the fields that it changes", k.Name)
 	}
 }

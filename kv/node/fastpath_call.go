@@ -58,7 +58,8 @@ func (c *fastPathCall) forward() {
 	}
 }
 
-// waitForBudget reserves size bytes for the response and then finishes the RPC a second time.
+// waitForBudget reserves size bytes for the response and then finishes the RPC again, which
+// makes the server retry Respond.
 func (c *fastPathCall) waitForBudget(size int64) {
 	defer c.rpc.Finish()
 	c.reservation, c.err = c.service.budget.acquire(c.rpc.Context(), size)

@@ -44,7 +44,7 @@ func (w *fakeNetwork) join(t *testing.T, address, join string) func(*Options) {
 }
 
 // Nodes with the same initial members, in any order, form one cluster in which all of them vote. A
-// node that loses its data returns under a new ID and readdresses its old self, even if it
+// node that loses its data returns under a new ID and replaces its former self, even if it
 // bootstrapped the cluster.
 func TestJoin(t *testing.T) {
 	addresses := []string{"127.0.0.11:1", "127.0.0.12:1", "127.0.0.13:1"}
@@ -145,7 +145,7 @@ func TestRemovedNodeJoinsAgain(t *testing.T) {
 			return p.ID == four.ID() && p.RecentActive
 		})
 	})
-	assert.False(t, leader.hasDeparted("node4:1", learnerRemovalDelay-1), "it may return")
+	assert.False(t, leader.hasDeparted("node4:1", learnerRemovalDelay-1), "a learner that may still return")
 	assert.False(t, leader.hasDeparted(four.PeerAddr(), learnerRemovalDelay), "an IP address can't stop resolving")
 	testutil.Eventually(t, "the departed node is removed", func() bool {
 		for _, m := range members {
@@ -175,7 +175,7 @@ func TestBootstrapIncludesAllInitialMembers(t *testing.T) {
 		assert.Len(t, leader.Membership().GetVoters(), number)
 		first, err := leader.replica.Status(testutil.Context(t))
 		require.NoError(t, err)
-		assert.GreaterOrEqual(t, first.Commit, uint64(number), "its log begins with all members")
+		assert.GreaterOrEqual(t, first.Commit, uint64(number), "the log must begin with all members")
 		for _, m := range others {
 			testutil.Eventually(t, "all are in one cluster", func() bool {
 				return m.clusterID() == leader.clusterID()

@@ -100,8 +100,8 @@ func TestRemovalCheckQueriesEachMember(t *testing.T) {
 		own.Nodes = append(own.Nodes, &kvv1.Member{Id: id, Address: f.address})
 	}
 	got, _ := n.fetchMembership(own)
-	require.True(t, got != own, "the membership is %v", got)
-	require.True(t, slices.Contains(got.GetRemovedIds(), 2), "the membership is %v", got)
+	require.NotSame(t, own, got)
+	require.Contains(t, got.GetRemovedIds(), uint64(2))
 }
 
 // A member that restarts at new addresses remains a member, even if there is no quorum without its
@@ -120,7 +120,7 @@ func TestMemberMoves(t *testing.T) {
 	}
 	testutil.Eventually(t, "the other member knows the addresses", recorded(members[0]))
 	testutil.Eventually(t, "the moved member knows its addresses", recorded(moved))
-	require.NotEqual(t, members[1].Addr(), moved.Addr(), "it did not move")
+	require.NotEqual(t, members[1].Addr(), moved.Addr(), "the member did not move")
 	require.NotEqual(t, members[1].PeerAddr(), moved.PeerAddr())
 	testutil.Eventually(t, "the moved member is the leader", func() bool { // a busy node may miss an election timeout
 		_, err := members[0].cluster.TransferLeadership(ctx, &clusterv1.TransferLeadershipRequest{To: 2})
@@ -137,8 +137,7 @@ func TestMemberMoves(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, copied.Start())
 	err = waitForExit(t, copied)
-	require.Error(t, err, "the copy exited with %v", err)
-	require.Contains(t, err.Error(), "node 2 is already running at "+moved.Addr(), "the copy exited with %v", err)
+	require.ErrorContains(t, err, "node 2 is already running at "+moved.Addr())
 	assert.True(t, recorded(members[0])(), "the copy replaced the original")
 }
 

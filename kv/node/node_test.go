@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"testing"
 	"time"
 
@@ -94,8 +93,8 @@ func startCluster(t *testing.T, n int, set func(*Options)) []*testNode {
 	resp, err := members[0].cluster.ChangeMembership(ctx, &clusterv1.ChangeMembershipRequest{Voters: voters})
 	require.NoError(t, err)
 	m := resp.GetMembership()
-	require.True(t, slices.Equal(m.GetVoters(), voters), "membership is %v", m)
-	require.LessOrEqual(t, len(m.GetVotersOutgoing()), 0, "membership is %v", m)
+	require.Equal(t, voters, m.GetVoters())
+	require.Empty(t, m.GetVotersOutgoing())
 	return members
 }
 

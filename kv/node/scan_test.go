@@ -128,7 +128,7 @@ func TestPageSizeLimit(t *testing.T) {
 			break
 		}
 	}
-	assert.True(t, slices.Equal(sizes, []int{2, 2, 1, 1}), "pages of %v items, want 2, 2, 1, 1", sizes)
+	assert.Equal(t, []int{2, 2, 1, 1}, sizes, "items per page")
 }
 
 func requireCodeAndMessage(t *testing.T, err error, code codes.Code, text string) {
@@ -200,7 +200,7 @@ func TestPageTokens(t *testing.T) {
 		}
 		renewed, err := s.Scan(t.Context(), &kvv1.ScanRequest{Prefix: []byte("k"), PageToken: slow, Renew: true})
 		require.NoError(t, err, "renewed")
-		require.LessOrEqual(t, len(renewed.GetItems()), 0, "renewed: %v", renewed)
+		require.Empty(t, renewed.GetItems(), "a renewal returns no items")
 		require.True(t, bytes.Equal(renewed.GetNextPageToken(), slow), "renewed: %v", renewed)
 		s.pins.close()
 		requireCodeAndMessage(t, next(slow), codes.FailedPrecondition, expired)
