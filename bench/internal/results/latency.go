@@ -38,9 +38,9 @@ func NewLatency(h *load.Histogram, failed uint64) Latency {
 	return l
 }
 
-// Percentile returns the value in nanoseconds of the latency metric with the given key, or 0 if the
+// percentile returns the value in nanoseconds of the latency metric with the given key, or 0 if the
 // metric is not a percentile.
-func (l Latency) Percentile(metric string) float64 {
+func (l Latency) percentile(metric string) float64 {
 	return float64(l.atQuantile(MetricByKey(metric).Quantile))
 }
 
@@ -64,7 +64,7 @@ func (l Latency) atQuantile(quantile float64) int64 {
 // ResponsePercentile returns the trial's response time in nanoseconds according to the latency
 // metric with the given key.
 func (t *Trial) ResponsePercentile(metric string) float64 {
-	return t.Response[MetricByKey(metric).Operation()].Percentile(metric)
+	return t.Response[MetricByKey(metric).Operation()].percentile(metric)
 }
 
 // SetLatencies fills in t.Response and t.Service from a recording, both for all operations and for

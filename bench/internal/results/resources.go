@@ -28,7 +28,7 @@ func fastPathFraction(t *Trial) (float64, bool) {
 // leader changed during the trial.
 func leaderCPUPerOp(t *Trial) (float64, bool) {
 	for name, p := range t.Processes {
-		if t.IsLeader(name) {
+		if t.isLeader(name) {
 			return p.CPUS * 1e9 / float64(t.Operations), true
 		}
 	}

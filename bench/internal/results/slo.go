@@ -88,12 +88,12 @@ func (s *SLO) Limits() []time.Duration {
 	return limits
 }
 
-// Quantile returns the quantile that the SLO limits, with 1 for the maximum.
-func (s *SLO) Quantile() float64 { return MetricByKey(s.Metric).Quantile }
+// quantile returns the quantile that the SLO limits, with 1 for the maximum.
+func (s *SLO) quantile() float64 { return MetricByKey(s.Metric).Quantile }
 
 // ErrorBudget returns the fraction of operations that may exceed the limit. An SLO on the maximum
 // is treated as allowing one operation in 10,000.
-func (s *SLO) ErrorBudget() float64 { return max(1-s.Quantile(), 1e-4) }
+func (s *SLO) ErrorBudget() float64 { return max(1-s.quantile(), 1e-4) }
 
 // TrialDurations takes the usual warm-up and measurement window, and returns them extended to suit
 // the latency limit.
@@ -131,11 +131,11 @@ func (s *SLO) MissedDueToLag(t *Trial) bool {
 // names one type.
 func (s *SLO) Latency(latencies map[string]Latency) float64 {
 	if op := MetricByKey(s.Metric).Operation(); op != AllOperations {
-		return latencies[op].Percentile(s.Metric)
+		return latencies[op].percentile(s.Metric)
 	}
 	slowest := 0.0
 	for _, l := range latencies {
-		slowest = max(slowest, l.Percentile(s.Metric))
+		slowest = max(slowest, l.percentile(s.Metric))
 	}
 	return slowest
 }

@@ -160,8 +160,8 @@ func (t *Trial) Downgrade(outcome Outcome, problem string) {
 	t.Problem += problem
 }
 
-// IsLeader reports whether a process was the leader throughout the window.
-func (t *Trial) IsLeader(process string) bool {
+// isLeader reports whether a process was the leader throughout the window.
+func (t *Trial) isLeader(process string) bool {
 	return t.Stages != nil && process == fmt.Sprint("node", t.Stages.Leader)
 }
 
