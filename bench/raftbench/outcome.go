@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/cli"
@@ -26,7 +27,7 @@ func finish(dir string, run *results.Run, verify bool, runErr error) (*report.Re
 
 	// A violation takes precedence over everything else, even if the run did not complete.
 	if violations := run.Violations(); len(violations) > 0 {
-		count := results.Plural(len(violations), "consistency violation")
+		count := humanize.Plural(len(violations), "consistency violation")
 		return r, errors.Join(exitErrorf(exitFailed, "found %s; the first: %s", count, violations[0]), err)
 	}
 	if err != nil {

@@ -9,6 +9,8 @@ import (
 
 func TestFormats(t *testing.T) {
 	for _, tt := range []struct{ got, want string }{
+		{got: Plural(1, "core"), want: "1 core"},
+		{got: Plural(0, "core"), want: "0 cores"},
 		{got: Count(0), want: "0"},
 		{got: Count(3.14159), want: "3.14"},
 		{got: Count(100), want: "100"},

@@ -27,7 +27,7 @@ func formatHeader(reports ...*Report) string {
 	if len(run.Variants) > 0 && isExternal(&run.Variants[0]) { // if one variant is, all are
 		processes = "load generator"
 	}
-	hardware := results.Plural(env.Cores, "core")
+	hardware := humanize.Plural(env.Cores, "core")
 	if env.Machines > 1 {
 		hardware = fmt.Sprintf("%d machines with %s each", env.Machines, hardware)
 	}

@@ -19,7 +19,7 @@ func FormatGate(g *analysis.GateResult) string {
 	row := decisiveRow(g)
 	switch {
 	case len(g.Violations) > 0:
-		violations := results.Plural(len(g.Violations), "consistency violation")
+		violations := humanize.Plural(len(g.Violations), "consistency violation")
 		return fmt.Sprintf("REGRESSION: %s; the first: %s.", violations, g.Violations[0])
 	case g.Status == analysis.GateRegression && row == nil:
 		return "REGRESSION: " + formatSlowStarts(g.SlowStarts) + "."

@@ -70,7 +70,7 @@ func (r *Report) setup() []property {
 
 	info := &r.Run.Experiment
 	numVariants := len(r.Run.MeasuredVariants())
-	variants := results.Plural(numVariants, "variant")
+	variants := humanize.Plural(numVariants, "variant")
 	switch {
 	case numVariants == 1:
 	case info.Interleaved:
@@ -79,7 +79,7 @@ func (r *Report) setup() []property {
 		variants += " (sequential)"
 	}
 	trials := fmt.Sprintf("%s × %s × %s",
-		variants, results.Plural(info.Repetitions, "repetition"), humanize.Seconds(info.DurationS))
+		variants, humanize.Plural(info.Repetitions, "repetition"), humanize.Seconds(info.DurationS))
 	return append(properties,
 		property{Name: "trials", Value: trials},
 		property{Name: "started", Value: r.Run.Started.UTC().Format(timeLayout)},

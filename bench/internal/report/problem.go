@@ -76,7 +76,7 @@ func describeProblem(c *analysis.Comparison) (summary, detail string) {
 	case analysis.ProblemBaselinePercentileFailed:
 		return "too many baseline errors to measure " + quantity, ""
 	case analysis.ProblemFailedTrials:
-		return fmt.Sprintf("failed in %d of %s", p.FailedTrials, results.Plural(p.Trials, "trial")), p.Error
+		return fmt.Sprintf("failed in %d of %s", p.FailedTrials, humanize.Plural(p.Trials, "trial")), p.Error
 	case analysis.ProblemSlowStarts:
 		return "slow starts", formatSlowStarts(p.SlowStarts)
 	case analysis.ProblemNotComparable:

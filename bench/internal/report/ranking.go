@@ -7,6 +7,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -76,7 +77,7 @@ func (r *Report) recommendSettings(result *analysis.Result, better []analysis.Co
 		return advice
 	case combined == nil:
 		return fmt.Sprintf("%s %s also helped, but the combination was not measured.",
-			advice, results.Plural(len(better)-1, "other setting"))
+			advice, humanize.Plural(len(better)-1, "other setting"))
 	case result.Best == combined.Variant:
 		return fmt.Sprintf("Try the combination %s: %s.", combined.Name, formatEffect(combined))
 	case combined.Fails():

@@ -29,7 +29,7 @@ func (r *Report) concludeSearch(result *analysis.Result) string {
 	case results.SearchInconclusive:
 		if search.Rate.N > 0 && diagnosis.GeneratorLimited {
 			text = fmt.Sprintf("Inconclusive for the SLO %s: the load generator fell behind in %s. "+
-				"Use a quieter or larger machine.", slo, results.Plural(search.LateTrials, "trial"))
+				"Use a quieter or larger machine.", slo, humanize.Plural(search.LateTrials, "trial"))
 			return joinNonEmpty(" ", text, tail)
 		}
 		text = fmt.Sprintf("Inconclusive for the SLO %s: %s", slo, r.explainOpenSearch(search, diagnosis))

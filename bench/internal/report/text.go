@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 )
 
@@ -73,7 +74,7 @@ func (r *Report) writeResults(b *strings.Builder, maxVariants int, withAttributi
 	conclusions := r.conclusions()
 	for i, c := range conclusions {
 		if i == analysis.MaxDetailedResults {
-			writeParagraph(b, "", "The HTML report has "+results.Plural(len(conclusions)-i, "more result")+".")
+			writeParagraph(b, "", "The HTML report has "+humanize.Plural(len(conclusions)-i, "more result")+".")
 			break
 		}
 		writeParagraph(b, markConclusion, c.String())
@@ -81,7 +82,7 @@ func (r *Report) writeResults(b *strings.Builder, maxVariants int, withAttributi
 	failures := r.failures()
 	for i, failure := range failures {
 		if i == maxNotes {
-			writeParagraph(b, markWarning, "The HTML report has "+results.Plural(len(failures)-i, "more failure")+".")
+			writeParagraph(b, markWarning, "The HTML report has "+humanize.Plural(len(failures)-i, "more failure")+".")
 			break
 		}
 		writeParagraph(b, markWarning, failure)

@@ -30,7 +30,7 @@ func (r *Report) formatWarning(w *analysis.Warning) string {
 	case analysis.WarnInvalidTrials:
 		total := len(r.Run.TrialsOf("", results.TrialMeasured))
 		return fmt.Sprintf("excluded %d of %s as invalid; the first is %s: %s",
-			len(w.Trials), results.Plural(total, "trial"), w.Trials[0], w.Message)
+			len(w.Trials), humanize.Plural(total, "trial"), w.Trials[0], w.Message)
 	case analysis.WarnReadBackFailed:
 		return humanize.ShortList(w.Trials, 1) + ": acknowledged keys could not be read back: " + w.Message
 	case analysis.WarnTrial:

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 )
@@ -117,7 +118,7 @@ func (t *trial) isStalled() bool {
 
 func formatUnfinished(operations uint64) string {
 	return fmt.Sprintf("%s still had no response %v after the window",
-		results.Plural(int(operations), "operation"), backlogTimeout)
+		humanize.Plural(int(operations), "operation"), backlogTimeout)
 }
 
 // describeFailure explains, as far as it is known, why the trial's window failed.
@@ -129,7 +130,7 @@ func (t *trial) describeFailure(ctx context.Context, rec *load.Recording) string
 		problem = "no operation was acknowledged"
 	case cfg.Rate > 0: // an open loop may have spent the whole window on the backlog of its warm-up
 		problem = fmt.Sprintf("cannot sustain %s ops/s with %s: %s",
-			experiment.FormatNumber(cfg.Rate), results.Plural(cfg.Clients, "client"), problem)
+			experiment.FormatNumber(cfg.Rate), humanize.Plural(cfg.Clients, "client"), problem)
 		if advice := t.clientLimitAdvice(); advice != "" {
 			problem += "; " + advice
 		}

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
@@ -18,7 +19,7 @@ func CheckMemory(m *experiment.Matrix, totalBytes uint64) error {
 			return results.Usagef(
 				"%s: %s need about %d MiB of memory, but only %d MiB are available on this machine or container; "+
 					"reduce value-size, clients or keys",
-				v.Name, results.Plural(nodes, "node"), required>>20, available>>20)
+				v.Name, humanize.Plural(nodes, "node"), required>>20, available>>20)
 		}
 	}
 	return nil
