@@ -27,7 +27,8 @@ type Attribution struct {
 // attribute explains the best variant's lead over the baseline. If the baseline is the best, it
 // explains the baseline's lead over the worst variant. It returns nil if there is no explanation.
 func (s *summarizer) attribute(r *Result) *Attribution {
-	// Averages over a window cannot explain a single event, and with bytes/s the writes differ in size.
+	// Averages over a window cannot explain a single event, and with bytes/s the writes differ in
+	// size.
 	if r.Metric != metricThroughput && !results.IsLatency(r.Metric) {
 		return nil
 	}

@@ -191,7 +191,8 @@ func TestErrorRateExcludesVariant(t *testing.T) {
 	assert.Equal(t, []string{"a=2 is excluded: 3.21% of operations failed"}, doc.Failures)
 }
 
-// Two variants whose p99 falls on failed operations are not equivalent, although the values are equal.
+// Two variants whose p99 falls on failed operations are not equivalent, although the values are
+// equal.
 func TestBothPercentilesFail(t *testing.T) {
 	run := timeoutRun([]float64{0.05, 0.05, 0.05, 0.05})
 	for _, trial := range trialsOf(run, "v01") {

@@ -64,7 +64,7 @@ const (
 // maxExtraErrorRate is how far a recommended variant's error rate may exceed its baseline's.
 const maxExtraErrorRate = 0.01
 
-// findProblem returns the reason why the variant is out of the running, or nil if it is not.
+// findProblem returns the reason why the variant is excluded from a comparison, or nil.
 func (s *variantSamples) findProblem(metric string, baseline *variantSamples) *Problem {
 	switch {
 	case s.Failed:

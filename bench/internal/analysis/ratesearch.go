@@ -274,7 +274,8 @@ func atLowestRates(trials []*results.Trial) []*results.Trial {
 	return slices.DeleteFunc(sorted, func(t *results.Trial) bool { return t.Rate > 4*sorted[0].Rate })
 }
 
-// fractionOverLimit returns the fraction of the trials' operations of one type that exceeded a limit.
+// fractionOverLimit returns the fraction of the trials' operations of one type that exceeded a
+// limit.
 func fractionOverLimit(trials []*results.Trial, op string, limit int) float64 {
 	var overLimit, total uint64
 	for _, t := range trials {

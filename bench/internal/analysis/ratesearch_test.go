@@ -61,8 +61,8 @@ func summarizeLatencies(sorted []float64) results.Latency {
 	}
 }
 
-// search runs a whole rate search against the server. If generatorLags is set, every open-loop trial
-// misses the SLO because the load generator falls behind.
+// search runs a whole rate search against the server. If generatorLags is set, every open-loop
+// trial misses the SLO because the load generator falls behind.
 func (s *queueServer) search(t *testing.T, limit time.Duration, seed uint64, generatorLags bool) *results.Run {
 	t.Helper()
 	slo, err := results.ParseSLO("p99<" + limit.String())
@@ -276,7 +276,8 @@ func TestSLOMet(t *testing.T) {
 	}
 }
 
-// A search reports the latencies at the highest rate that met the SLO or, if none did, at the lowest.
+// A search reports the latencies at the highest rate that met the SLO or, if none did, at the
+// lowest.
 func TestRepresentativeTrial(t *testing.T) {
 	for _, tt := range []struct {
 		met  []float64 // the rates that met the SLO

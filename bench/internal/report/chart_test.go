@@ -162,7 +162,8 @@ func TestAxis(t *testing.T) {
 	})
 }
 
-// A search over six variants shows each rate, the latency measured at it, and a chart with the limit.
+// A search over six variants shows each rate, the latency measured at it, and a chart with the
+// limit.
 func TestSearchOfSixVariants(t *testing.T) {
 	b := newRunBuilder(5, results.ExperimentInfo{
 		Name: "search", Question: "Which rate?", Axes: []string{"clients"}, Metric: metricP99, Repetitions: 3, DurationS: 1,

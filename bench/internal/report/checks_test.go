@@ -70,8 +70,8 @@ func TestViolationSuppressesPassedChecks(t *testing.T) {
 	}
 }
 
-// A wide interval is inconclusive, not equivalent. An A/A control with one has checked nothing, even
-// if another control has a narrow interval.
+// A wide interval is inconclusive, not equivalent. An A/A control with one has checked nothing,
+// even if another control has a narrow interval.
 func TestWideIntervalsAreInconclusive(t *testing.T) {
 	withNoise := func(r *Report, variant string) *Report {
 		for i, trial := range r.Run.TrialsOf(variant, results.TrialMeasured) {

@@ -18,8 +18,8 @@ type column struct {
 // Sections of a variant's details on the page.
 const (
 	sectionOperations = "By operation type"
-	sectionStageMeans = "Server-side breakdown, mean"
-	sectionStageTails = "Server-side breakdown, around p99"
+	sectionStageMeans = "Write path, mean"
+	sectionStageTails = "Write path, around p99"
 	sectionMore       = "More metrics, median over repetitions"
 	sectionResources  = "Resource usage"
 )

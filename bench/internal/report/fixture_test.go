@@ -274,8 +274,8 @@ func topologyReport() *Report {
 	return newReport(b.run)
 }
 
-// chunkSizeReport resembles the chunk-size experiment: each strategy has its own settings, two links
-// have one result each, and one variant fails.
+// chunkSizeReport resembles the chunk-size experiment: each strategy has its own settings, two
+// links have one result each, and one variant fails.
 func chunkSizeReport() *Report {
 	b := newRunBuilder(2, results.ExperimentInfo{
 		Name:        "chunk-size",

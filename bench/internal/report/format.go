@@ -32,7 +32,8 @@ const (
 // equivalentWithin is the verdict for an interval that lies within the equivalence margin.
 var equivalentWithin = "equivalent within " + humanize.Percent(stats.EquivalenceMargin)
 
-// formatValue formats a value of a metric. Rates get no unit, because the metric's name is the unit.
+// formatValue formats a value of a metric. Rates get no unit, because the metric's name is the
+// unit.
 func formatValue(m *results.Metric, value float64) string {
 	switch m.Unit {
 	case results.UnitNanoseconds:
@@ -132,7 +133,8 @@ func formatDeltaBounds(ratio stats.Estimate) string {
 // formatCI formats the interval of a ratio with its label: "95% CI [-88%, -85%]".
 func formatCI(ratio stats.Estimate) string { return ciLabel + " " + formatDeltaBounds(ratio) }
 
-// formatEffect formats the change in a comparison's metric: "-86% throughput (95% CI [-88%, -85%])".
+// formatEffect formats the change in a comparison's metric: "-86% throughput (95% CI [-88%,
+// -85%])".
 func formatEffect(c *analysis.Comparison) string {
 	return fmt.Sprintf("%s %s (%s)", formatDelta(c.Ratio), results.MetricByKey(c.Metric).Quantity, formatCI(c.Ratio))
 }

@@ -100,7 +100,8 @@ func (r *Report) loadsTable() table {
 	}
 	t := table{columns: slices.Concat(textColumns("load"), numberColumns(headings...), textColumns("verdict"))}
 
-	// The detail of a problem is too long for a cell. It gets a note, unless it has been shown already.
+	// The detail of a problem is too long for a cell. It gets a note, unless it has been shown
+	// already.
 	shown := map[string]bool{"": true}
 	if gate != nil {
 		if row := decisiveRow(gate); row != nil && row.Problem != nil {

@@ -14,24 +14,35 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-// nextSteps suggests commands to run next. The first one opens the HTML report. It returns nil if
-// the run did not record its command line.
-func nextSteps(reports ...*Report) []property {
+// viewSteps says how to get from the terminal to the HTML report. It returns nil if the run did not
+// record its command line.
+func viewSteps(reports []*Report) []property {
 	first := reports[0]
 	if len(first.Run.Command) == 0 {
 		return nil
 	}
-	program := shellQuote(first.Run.Command[0])
-	steps := []property{{Name: "Browse charts and details", Value: program + " view"}}
+	var steps []property
 	page := filepath.Join(first.Dir, HTMLFile)
 	if _, err := os.Stat(page); err == nil { // a run that was killed has no page
 		location := shellQuote(page)
 		if len(reports) > 1 {
 			location = HTMLFile + " in each run directory"
 		}
-		steps[0].Value += "  # or open " + location
+		steps = append(steps, property{Name: "Open the HTML report", Value: location})
 	}
+	return append(steps, property{Name: "Browse all runs", Value: shellQuote(first.Run.Command[0]) + " view"})
+}
 
+// nextSteps suggests commands to run next. It returns nil if the run did not record its command
+// line.
+func nextSteps(reports ...*Report) []property {
+	first := reports[0]
+	if len(first.Run.Command) == 0 {
+		return nil
+	}
+	program := shellQuote(first.Run.Command[0])
+
+	var steps []property
 	for i, r := range reports {
 		if !slices.ContainsFunc(r.Summary.Results, r.needsMoreRepetitions) {
 			continue

@@ -167,7 +167,8 @@ func (r *Report) describeBaseline(result *analysis.Result) string {
 	return name + ": " + strings.Join(values, ", ")
 }
 
-// changedSetting returns the name of the first setting in which a variant differs from its baseline.
+// changedSetting returns the name of the first setting in which a variant differs from its
+// baseline.
 func (r *Report) changedSetting(c *analysis.Comparison) string {
 	v := &r.variant(c.Variant).Variant
 	baseline := &r.variant(v.BaselineID).Variant

@@ -108,7 +108,7 @@ func TestIncompleteRun(t *testing.T) {
 	require.NoError(t, err)
 
 	pagePath := filepath.Join(dir, HTMLFile)
-	hint := "view  # or open '" + pagePath + "'\n"
+	hint := " '" + pagePath + "'\n"
 	assert.NotContains(t, renderText(t, r), hint, "the page does not exist yet")
 	require.NoError(t, r.Save())
 	assert.Contains(t, renderText(t, r), hint)
@@ -147,7 +147,8 @@ func TestDefaultConditions(t *testing.T) {
 	assert.Equal(t, []string{"attempt-timeout=200ms"}, conclusions[1].Conditions)
 }
 
-// A significant effect comes with its counterpart in other services, and any other with its interval.
+// A significant effect comes with its counterpart in other services, and any other with its
+// interval.
 func TestRanking(t *testing.T) {
 	r := rankingReport()
 	text := unwrap(renderText(t, r))

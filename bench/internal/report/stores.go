@@ -20,7 +20,7 @@ func (r *Report) storesTable() table {
 		columns: textColumns(joinNonEmpty(" by ", metric.Name, strings.Join(axes, ", "))),
 		Notes:   []string{"In parentheses: ratio to the first row; ~ is " + equivalentWithin + ", ? is inconclusive."},
 	}
-	rowOf := map[string][]string{} // by variant name
+	rowOf := map[string]int{} // by variant name
 	for i, result := range all {
 		var load []string
 		for _, axis := range axes {
@@ -30,11 +30,11 @@ func (r *Report) storesTable() table {
 
 		for _, id := range result.Variants {
 			v := r.variant(id)
-			if rowOf[v.Name] == nil {
-				rowOf[v.Name] = append([]string{v.Name}, slices.Repeat([]string{missing}, len(all))...)
-				t.addRow(rowOf[v.Name]...)
+			if _, ok := rowOf[v.Name]; !ok {
+				rowOf[v.Name] = len(t.Rows)
+				t.addRow(append([]string{v.Name}, slices.Repeat([]string{missing}, len(all))...)...)
 			}
-			rowOf[v.Name][1+i] = formatStoreCell(metric.cell(v).Text, v, id == result.Baseline)
+			t.Rows[rowOf[v.Name]][1+i] = formatStoreCell(metric.cell(v).Text, v, id == result.Baseline)
 		}
 	}
 	return t

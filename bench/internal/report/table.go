@@ -95,7 +95,7 @@ func (t *table) widths() []int {
 }
 
 // dropColumns removes the columns that have no values, and those that don't fit into the terminal.
-// The first few, as many as required says, stay regardless of their width.
+// The columns with an index below required are never dropped for their width.
 func (t *table) dropColumns(required int) {
 	var keep []int
 	total := len(indent)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -34,8 +35,8 @@ const (
 )
 
 // WriteText writes the reports of one or more runs for a terminal: the results of each run, then
-// the checks and warnings, and finally the commands to run next. It replaces control characters, and
-// fails only if w does.
+// the checks and warnings, and finally the commands to run next. It replaces control characters,
+// and fails only if w does.
 func WriteText(w io.Writer, reports ...*Report) error {
 	var b strings.Builder
 	b.WriteString(formatHeader(reports...) + "\n")
@@ -166,7 +167,7 @@ func writeChecks(out *strings.Builder, reports []*Report) {
 }
 
 func writeNextSteps(b *strings.Builder, reports []*Report) {
-	steps := nextSteps(reports...)
+	steps := append(viewSteps(reports), nextSteps(reports...)...)
 	if len(steps) == 0 {
 		return
 	}
@@ -197,7 +198,7 @@ func writeParagraph(b *strings.Builder, mark, text string) {
 // indented by the width of the prefix.
 func writeWrapped(b *strings.Builder, prefix, text string) {
 	line := prefix
-	for i, word := range splitWords(text) {
+	for i, word := range unbreakable.FindAllString(text, -1) {
 		switch {
 		case i == 0:
 			line += word
@@ -211,19 +212,9 @@ func writeWrapped(b *strings.Builder, prefix, text string) {
 	b.WriteString(strings.TrimRight(line, " ") + "\n")
 }
 
-// splitWords splits text where a line may break: at spaces, except between the bounds of an
-// interval such as [-88%, -85%].
-func splitWords(text string) []string {
-	var words []string
-	for word := range strings.FieldsSeq(text) {
-		if n := len(words); n > 0 && strings.HasPrefix(words[n-1], "[") && !strings.ContainsAny(words[n-1], " ]") {
-			words[n-1] += " " + word
-		} else {
-			words = append(words, word)
-		}
-	}
-	return words
-}
+// unbreakable matches the units that line wrapping keeps together: an interval such as
+// [-88%, -85%], a number with its unit, or else a word.
+var unbreakable = regexp.MustCompile(`\[[^\[\]]{1,24}\]\S*|\S*\d (?:[nµm]?s|ops/s|MB/s)\b\S*|\S+`)
 
 // sanitize makes a string safe to print as one line, by replacing all control characters.
 func sanitize(s string) string {

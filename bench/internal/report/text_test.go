@@ -36,12 +36,16 @@ func TestFormatValues(t *testing.T) {
 	assert.Equal(t, "rate=0 (closed loop)", formatSetting("rate", "0"))
 }
 
-// A line never breaks inside an interval, or right after the mark.
+// A line never breaks inside an interval, between a number and its unit, or right after the mark.
 func TestWriteParagraph(t *testing.T) {
 	var b strings.Builder
 	long := strings.Repeat("x", textWidth-12)
 	writeParagraph(&b, markWarning, long+" [-88%, -85%]")
 	assert.Equal(t, "  !  "+long+"\n     [-88%, -85%]\n", b.String())
+
+	b.Reset()
+	writeParagraph(&b, markWarning, long+" 1.25 ms.")
+	assert.Equal(t, "  !  "+long+"\n     1.25 ms.\n", b.String())
 
 	b.Reset()
 	writeParagraph(&b, markWarning, long+long)

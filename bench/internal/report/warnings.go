@@ -56,15 +56,16 @@ func (r *Report) formatWarning(w *analysis.Warning) string {
 // formatIncomparable words the warnings that invalidate a comparison.
 func formatIncomparable(w *analysis.Warning) string {
 	name := orBaseline(w.Name)
-	switch w.Kind { //nolint:exhaustive // a comparison has no other warnings
+	switch w.Kind {
 	case analysis.WarnCensored:
 		m := results.MetricByKey(w.Metric)
 		return fmt.Sprintf("%s with %s is %s, which is only a lower bound", m.Quantity, name, formatEstimate(m, w.Estimate))
 	case analysis.WarnSpeedup:
 		return fmt.Sprintf("%s was not warmed up and sped up %.1fx during its trials; use a longer --warmup",
 			name, w.Estimate.Center)
+	default: // WarnWarmupIncomplete
+		return name + " was still speeding up when its warm-up ended; use a longer --warmup"
 	}
-	return name + " was still speeding up when its warm-up ended; use a longer --warmup"
 }
 
 // formatDrift suggests a longer warm-up for trials that sped up, and longer trials otherwise.
