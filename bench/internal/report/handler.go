@@ -60,8 +60,8 @@ type indexEntry struct {
 	*Report
 }
 
-// matches reports whether every word of the query occurs in the run's name, question, workload or
-// conclusions, ignoring case.
+// matches reports whether every word of the query occurs in the run's name, question, workload,
+// conclusions or failures, ignoring case.
 func (e *indexEntry) matches(query string) bool {
 	fields := []string{e.Name, e.Error}
 	if e.Report != nil {
@@ -69,6 +69,7 @@ func (e *indexEntry) matches(query string) bool {
 		for _, c := range e.conclusions() {
 			fields = append(fields, c.String())
 		}
+		fields = append(fields, e.failures()...)
 	}
 	text := strings.ToLower(strings.Join(fields, " "))
 	for word := range strings.FieldsSeq(strings.ToLower(query)) {

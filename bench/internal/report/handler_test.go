@@ -134,6 +134,13 @@ func TestIndexSearch(t *testing.T) {
 	}
 }
 
+func TestIndexShowsFailures(t *testing.T) {
+	root := t.TempDir()
+	saveRun(t, filepath.Join(root, "run"), chunkSizeReport().Run)
+	page := serve(t, root, "/?find=RESOURCE_EXHAUSTED").Body.String()
+	assert.Contains(t, page, "chunking=none failed: no operation was acknowledged")
+}
+
 // The index summarizes the newest runs, and only links to the others.
 func TestIndexOfManyRuns(t *testing.T) {
 	root := t.TempDir()
