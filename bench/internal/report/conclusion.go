@@ -162,10 +162,14 @@ func formatUncertainty(result *analysis.Result, baseline string) string {
 func (r *Report) concludeSingleVariant(result *analysis.Result) string {
 	m := results.MetricByKey(result.Metric)
 	value := formatEstimate(m, r.variant(result.Best).Metrics[result.Metric])
-	if isRate(m) {
+	name := m.Quantity
+	switch {
+	case isRate(m):
 		value += " " + m.Name
+	case m.Unit == results.UnitRatio: // the value has no unit, so the name must say what is divided
+		name = m.Name
 	}
-	return fmt.Sprintf("Measured %s: %s.", m.Quantity, value)
+	return fmt.Sprintf("Measured %s: %s.", name, value)
 }
 
 func (r *Report) concludeUseBest(result *analysis.Result) string {

@@ -14,7 +14,7 @@ import (
 
 // Keys of the metrics that reports refer to directly.
 const (
-	metricThroughput = "ops/s"
+	metricThroughput = results.MetricThroughput
 	metricP50        = "p50-latency-ns"
 	metricP99        = "p99-latency-ns"
 )

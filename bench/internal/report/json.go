@@ -15,7 +15,7 @@ const jsonFile = "results.json"
 const jsonSchema = 3
 
 // jsonDocument is the summary of a run together with the report's wording of it. Its Results and
-// Warnings take the place of the Summary's. Lists are never null.
+// Warnings take the place of the Summary's. Its own lists are never null.
 type jsonDocument struct {
 	Schema     int                 `json:"schema"`
 	Run        string              `json:"run"`

@@ -52,6 +52,14 @@ func TestWriteParagraph(t *testing.T) {
 	assert.Equal(t, "  !  "+long+long+"\n", b.String())
 }
 
+func TestSingleRatioNamesItsMetric(t *testing.T) {
+	r := throughputReport()
+	v := &r.Summary.Variants[0]
+	v.Metrics[results.MetricMemoryRatio] = stats.Estimate{Center: 1.4, N: 4}
+	result := analysis.Result{Kind: analysis.SingleVariant, Metric: results.MetricMemoryRatio, Best: v.Variant.ID}
+	assert.Equal(t, "Measured memory/data: 1.4.", r.conclude(&result))
+}
+
 // A change that differs from the ratio of the medians next to it is explained.
 func TestPairingNote(t *testing.T) {
 	r := chunkSizeReport()
