@@ -37,8 +37,8 @@ func (s *summarizer) experimentKind() ExperimentKind {
 	return ComparisonExperiment
 }
 
-// measuresThroughput reports whether throughput decides, and the variants differ only in the
-// operations that clients send and in how they send them.
+// measuresThroughput reports whether the primary metric is throughput, and the variants differ only
+// in the operations that clients send and in how they send them.
 func (s *summarizer) measuresThroughput() bool {
 	variants := s.run.MeasuredVariants()
 	if len(variants) == 0 || s.loadAxis != "" {

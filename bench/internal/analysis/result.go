@@ -69,8 +69,8 @@ const (
 // one change under more loads than that, [Summary.Loads] summarizes them.
 const MaxDetailedResults = 4
 
-// guaranteeAxes are the settings that change what the store guarantees or endures. Users don't
-// choose them by speed alone, so comparing them yields a TradeOff and not a recommendation.
+// guaranteeAxes are the settings that change the store's guarantees or the faults it faces. Users
+// don't choose them by speed alone, so comparing them yields a TradeOff and not a recommendation.
 var guaranteeAxes = []string{"storage", "sync", "read", "tls", "topology", "events"}
 
 // Conclusive reports whether the measurements were sufficient for a conclusion.

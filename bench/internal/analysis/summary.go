@@ -12,9 +12,9 @@ import (
 // uses a higher level at each interim analysis, so that this one holds for the run as a whole.
 const confidence = stats.Confidence
 
-// Keys of the metrics that decide an experiment by default.
+// Keys of the metrics by which variants are compared by default.
 const (
-	metricThroughput = "ops/s"
+	metricThroughput = results.MetricThroughput
 	metricP99        = "p99-latency-ns"
 )
 
