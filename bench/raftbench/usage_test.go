@@ -82,6 +82,11 @@ func TestUsageErrors(t *testing.T) {
 		{args: "run quick --metric speed", want: `--metric "speed" is not one of auto, ops/s`},
 		{args: "run quick --metric op/s", want: "(did you mean ops/s?)"},
 		{args: "run quick --metric put-p99", want: "put-p99 requires puts in every workload, but one has op=get"},
+		{args: "run quick --metric small-p99", want: "small-p99 requires large-value-size in every workload"},
+		{
+			args: "run quick --metric large-p99 --set large-value-size=1MiB --set large-value-ratio=0",
+			want: "large-p99 requires large requests in every workload, but one has large-value-ratio=0",
+		},
 		{args: "run quick --set op=put --slo get-p99<1s", want: "get-p99 requires gets in every workload"},
 		{args: "run FILE --slo ops/s>100", want: "throughput is what the search finds"},
 		{args: "run FILE --slo p99<fast", want: "the limit must be a duration"},

@@ -86,13 +86,20 @@ func (f *runFlags) checkKubernetes(m *experiment.Matrix) error {
 func checkOperation(metricKey string, m *experiment.Matrix) error {
 	metric := results.MetricByKey(metricKey)
 	op := metric.Operation()
-	if op == results.AllOperations {
-		return nil
-	}
 	for _, v := range m.Variants {
-		if v.Settings.Op != op && !v.Mixed() {
+		kind := strings.TrimPrefix(strings.TrimPrefix(op, "small-"), "large-")
+		s := &v.Settings
+		switch {
+		case v.HasOperation(op):
+		case results.IsSizeClass(op) && s.LargeValueSize == 0:
+			return cli.Usagef("%s requires large-value-size in every workload, such as --set large-value-size=4MiB; "+
+				"for a reference without large values, add --vary large-value-ratio=0,0.01", metric.Name)
+		case !results.IsSizeClass(kind) && !v.HasOperation(kind):
 			return cli.Usagef("%s requires %ss in every workload, but one has op=%s; use --set op=%s, "+
-				"or --set op=mixed with a read-ratio between 0 and 1", metric.Name, op, v.Settings.Op, op)
+				"or --set op=mixed with a read-ratio between 0 and 1", metric.Name, kind, s.Op, kind)
+		default:
+			return cli.Usagef("%s requires %s in every workload, but one has large-value-ratio=%s; "+
+				"use a ratio between 0 and 1", metric.Name, results.PluralOperation(op), s.Get("large-value-ratio"))
 		}
 	}
 	return nil

@@ -205,11 +205,11 @@ func (c *etcdClient) Put(ctx context.Context, key, value []byte) error {
 	}
 	size := setting.Size(len(value))
 	if c.connection.External {
-		return target.Permanent(fmt.Errorf("a put with value-size=%s exceeds this cluster's --max-request-bytes "+
-			"(1536KiB by default): lower value-size, or raise that flag on the servers (%w)", size, err))
+		return target.Permanent(fmt.Errorf("a value of %s exceeds this cluster's --max-request-bytes "+
+			"(1536KiB by default): use smaller values, or raise that flag on the servers (%w)", size, err))
 	}
 	limit := c.connection.Settings.(*etcdSettings).MaxRequestBytes
-	return target.Permanent(fmt.Errorf("a put with value-size=%s exceeds max-request-bytes=%s: lower value-size, "+
+	return target.Permanent(fmt.Errorf("a value of %s exceeds max-request-bytes=%s: use smaller values, "+
 		"or add --set max-request-bytes=%s (%w)", size, limit, suggestedSizeLimit(size), err))
 }
 

@@ -75,8 +75,8 @@ func (c *libraryClient) Put(ctx context.Context, key, value []byte) error {
 		return err
 	})
 	if exceedsMessageLimit(err) {
-		return target.Permanent(fmt.Errorf("a put with value-size=%s exceeds the 4MiB that raftnode accepts: "+
-			"lower value-size (%w)", setting.Size(len(value)), err))
+		return target.Permanent(fmt.Errorf("a value of %s exceeds the 4MiB that raftnode accepts: "+
+			"use smaller values (%w)", setting.Size(len(value)), err))
 	}
 	return err
 }

@@ -178,7 +178,7 @@ func (c *natsClient) Put(ctx context.Context, key, value []byte) error {
 	if c.connection.External {
 		advice = "raise max_payload on the servers"
 	}
-	return target.Permanent(fmt.Errorf("a put with value-size=%s exceeds max_payload=%s: lower value-size, or %s (%w)",
+	return target.Permanent(fmt.Errorf("a value of %s exceeds max_payload=%s: use smaller values, or %s (%w)",
 		size, setting.Size(b.conn.MaxPayload()), advice, err))
 }
 

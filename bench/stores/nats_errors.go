@@ -43,7 +43,7 @@ func (c *natsClient) classifyError(err error) error {
 	case errors.Is(err, jetstream.ErrStreamNotFound):
 		advice = fmt.Sprintf("there is no bucket %s: create it with `nats kv add %s --replicas 3`", bucket, bucket)
 	case code == natsMessageTooLarge:
-		advice = "value-size exceeds the bucket's maximum value size: lower value-size, or raise that limit"
+		advice = "a value exceeds the bucket's maximum value size: use smaller values, or raise that limit"
 	case code == natsStoreFailed && strings.Contains(err.Error(), "maximum bytes"):
 		advice = "the bucket is full: lower keys or value-size, or raise the bucket's maximum size"
 	case code == natsAccountFull:

@@ -92,7 +92,7 @@ func TestSingleNode(t *testing.T) {
 			require.NoError(t, err)
 			assert.Empty(t, servers.Unsupported)
 			client := mustConnect(t, r, target.Connection{Endpoints: servers.Endpoints, Settings: s.Settings, Conns: 2})
-			assertPermanent(t, client.Put(t.Context(), []byte("key"), make([]byte, 5<<20)), "value-size=5MiB exceeds")
+			assertPermanent(t, client.Put(t.Context(), []byte("key"), make([]byte, 5<<20)), "a value of 5MiB exceeds")
 		})
 	}
 }

@@ -125,13 +125,18 @@ func (s *summarizer) variantsWithBaseline() []*results.Variant {
 }
 
 // gateMetrics returns the metrics on which a variant must pass: the requested one and, under a
-// mixed load, one for each operation type.
+// mixed load, one for each operation type that its baseline also has.
 func (s *summarizer) gateMetrics(v *results.Variant) []string {
 	metrics := []string{s.requestedMetric(v)}
 	if s.samples[v.ID].neverWorked() || s.samples[v.BaselineID].neverWorked() {
 		return metrics
 	}
-	return append(metrics, s.operationMetrics(v)...)
+	for _, metric := range s.operationMetrics(v) {
+		if s.samples[v.BaselineID].variant.Reports(results.MetricByKey(metric)) {
+			metrics = append(metrics, metric)
+		}
+	}
+	return metrics
 }
 
 // countGateRows returns the number of comparisons that can fail a build.

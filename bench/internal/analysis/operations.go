@@ -21,7 +21,7 @@ func (v *VariantSummary) countOperations(variant *results.Variant, t *results.Tr
 	if v.Operations == nil {
 		v.Operations = map[string]OperationCounts{}
 	}
-	for _, op := range results.OperationTypes {
+	for _, op := range variant.ReportedOperations() {
 		acknowledged, failed := t.Counts(op)
 		counts := v.Operations[op]
 		counts.Samples += acknowledged
@@ -33,21 +33,18 @@ func (v *VariantSummary) countOperations(variant *results.Variant, t *results.Tr
 // isReported reports whether a metric belongs in a variant's summary. If the load has only one
 // operation type, the per-type metrics would just repeat the overall ones.
 func isReported(run *results.Run, v *results.Variant, m *results.Metric) bool {
-	return m.Operation() == results.AllOperations || v.Mixed() || m.Key == run.Experiment.Metric
+	return v.Reports(m) || m.Key == run.Experiment.Metric
 }
 
 // operationMetrics returns the requested metric for each operation type of a mixed load. It
 // returns nil for other loads.
 func (s *summarizer) operationMetrics(v *results.Variant) []string {
-	if !v.Mixed() {
-		return nil
-	}
-	return results.PerOperationMetrics(s.requestedMetric(v))
+	return v.PerOperationMetrics(s.requestedMetric(v))
 }
 
 // primaryMetric returns the metric by which a variant is judged. For a percentile under a mixed
 // load, it picks the slowest operation type: a p99 over all operations would miss a type that
-// makes up less than 1% of them.
+// makes up less than 1% of them. It considers only the types that the whole group has.
 func (s *summarizer) primaryMetric(v *results.Variant) string {
 	metric := s.requestedMetric(v)
 	if !results.IsLatency(metric) {
@@ -55,6 +52,10 @@ func (s *summarizer) primaryMetric(v *results.Variant) string {
 	}
 	slowest := 0.0
 	for _, candidate := range s.operationMetrics(v) {
+		lacksType := func(other *results.Variant) bool { return !other.Reports(results.MetricByKey(candidate)) }
+		if slices.ContainsFunc(s.groupOf(v), lacksType) {
+			continue
+		}
 		for _, other := range s.groupOf(v) {
 			median := stats.MedianInterval(s.samples[other.ID].values[candidate], confidence).Center
 			if median > slowest {

@@ -76,7 +76,7 @@ func (s *variantSamples) findProblem(metric string, baseline *variantSamples) *P
 	case metric == results.MetricDowntime: // operations are expected to fail during the downtime
 		return nil
 	}
-	for _, op := range slices.Concat([]string{results.AllOperations}, results.OperationTypes) {
+	for _, op := range slices.Concat([]string{results.AllOperations}, s.variant.OperationTypes()) {
 		if s.errorRate(op) > baseline.errorRate(op)+maxExtraErrorRate {
 			return s.errorRateProblem(op)
 		}

@@ -74,6 +74,8 @@ type StartConfig struct {
 	Executable string
 	// ValueSize is the size in bytes of the values that the echo server returns.
 	ValueSize int
+	// LargeValues says for which keys the echo server returns a larger value.
+	LargeValues load.LargeValues
 }
 
 // ObserveFunc samples the state and metrics of a node. It may return a partial observation together

@@ -53,7 +53,7 @@ func startEcho(t *testing.T, address string) (addr string, stop func()) {
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- builtin.ServeEcho(ctx, lis, node.DefaultConfig(), 100) }()
+	go func() { done <- builtin.ServeEcho(ctx, lis, node.DefaultConfig(), 100, load.LargeValues{}) }()
 	stop = sync.OnceFunc(func() {
 		cancel()
 		assert.NoError(t, <-done)

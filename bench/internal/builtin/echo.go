@@ -33,7 +33,12 @@ func (echoTarget) Capabilities() Capabilities {
 // Start runs the echo server where the topology would run a node: in a pod, in a child process or
 // in this process.
 func (echoTarget) Start(ctx context.Context, cfg StartConfig) (*Servers, error) {
-	args := []string{EchoCommand, "--value-size", strconv.Itoa(cfg.ValueSize)}
+	args := []string{
+		EchoCommand,
+		"--value-size", strconv.Itoa(cfg.ValueSize),
+		"--large-value-size", strconv.Itoa(cfg.LargeValues.Size),
+		"--large-value-ratio", fmt.Sprint(cfg.LargeValues.Ratio),
+	}
 	args = append(args, cluster.ServerFlags(cfg.Cluster.Node)...)
 	switch cfg.Cluster.Topology {
 	case cluster.Kubernetes:
@@ -71,7 +76,7 @@ func startEchoInProcess(ctx context.Context, cfg StartConfig) (*Servers, error) 
 	}
 	serveCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	done := make(chan error, 1)
-	go func() { done <- ServeEcho(serveCtx, lis, cfg.Cluster.Node, cfg.ValueSize) }()
+	go func() { done <- ServeEcho(serveCtx, lis, cfg.Cluster.Node, cfg.ValueSize, cfg.LargeValues) }()
 	stop := func() error {
 		cancel()
 		return <-done

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"raftlab/bench/internal/load"
 	"raftlab/kv/node"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -16,10 +17,11 @@ const EchoCommand = "echo-server"
 
 // ServeEcho runs the echo server on lis until ctx is done, and then closes lis and returns nil. The
 // server has the gRPC options of a node's client port under cfg, and its gets return valueSize
-// bytes. Process-wide settings such as GOGC are left to the caller.
-func ServeEcho(ctx context.Context, lis net.Listener, cfg node.Config, valueSize int) error {
+// bytes, or a large value for the keys that have one. Process-wide settings such as GOGC are left to
+// the caller.
+func ServeEcho(ctx context.Context, lis net.Listener, cfg node.Config, valueSize int, large load.LargeValues) error {
 	server := grpc.NewServer(node.ClientServerOptions(cfg)...)
-	kvv1.RegisterKVServer(server, newEchoServer(valueSize))
+	kvv1.RegisterKVServer(server, newEchoServer(valueSize, large))
 	defer context.AfterFunc(ctx, server.Stop)()
 	if err := server.Serve(lis); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("echo server: %w", err)
@@ -34,10 +36,13 @@ type echoServer struct {
 
 	putResp *kvv1.WriteResponse
 	getResp *kvv1.GetResponse
+
+	large        load.LargeValues
+	largeGetResp *kvv1.GetResponse
 }
 
-func newEchoServer(valueSize int) *echoServer {
-	value := make([]byte, valueSize)
+func newEchoServer(valueSize int, large load.LargeValues) *echoServer {
+	value := make([]byte, max(valueSize, large.Size))
 	for i := range value {
 		value[i] = byte(i*31 + i>>8)
 	}
@@ -47,6 +52,17 @@ func newEchoServer(valueSize int) *echoServer {
 		appliedIndex = 100_000
 		version      = 10
 	)
+	newGetResponse := func(size int) *kvv1.GetResponse {
+		return &kvv1.GetResponse{
+			Revision:       revision,
+			AppliedIndex:   appliedIndex,
+			Version:        version,
+			CreateRevision: revision,
+			ModRevision:    revision,
+			Found:          true,
+			Value:          value[:size],
+		}
+	}
 	return &echoServer{
 		putResp: &kvv1.WriteResponse{
 			Revision:       revision,
@@ -55,15 +71,9 @@ func newEchoServer(valueSize int) *echoServer {
 			CreateRevision: revision,
 			ModRevision:    revision,
 		},
-		getResp: &kvv1.GetResponse{
-			Revision:       revision,
-			AppliedIndex:   appliedIndex,
-			Version:        version,
-			CreateRevision: revision,
-			ModRevision:    revision,
-			Found:          true,
-			Value:          value,
-		},
+		getResp:      newGetResponse(valueSize),
+		large:        large,
+		largeGetResp: newGetResponse(large.Size),
 	}
 }
 
@@ -71,6 +81,9 @@ func (s *echoServer) Put(context.Context, *kvv1.PutRequest) (*kvv1.WriteResponse
 	return s.putResp, nil
 }
 
-func (s *echoServer) Get(context.Context, *kvv1.GetRequest) (*kvv1.GetResponse, error) {
+func (s *echoServer) Get(_ context.Context, req *kvv1.GetRequest) (*kvv1.GetResponse, error) {
+	if s.large.HasKey(req.GetKey()) {
+		return s.largeGetResp, nil
+	}
 	return s.getResp, nil
 }

@@ -22,6 +22,9 @@ func (s *Settings) infeasibleReason() string {
 	if reason := s.infeasibleTargetReason(); reason != "" {
 		return reason
 	}
+	if reason := s.infeasibleValuesReason(); reason != "" {
+		return reason
+	}
 	if reason := s.Events.infeasibleReason(s); reason != "" && s.Target != results.TargetEcho {
 		return reason
 	}
@@ -64,10 +67,11 @@ func (s *Settings) infeasibleNodeReason() string {
 
 	maxFrameSize := transport.MaxFrameSize(s.Node.Compression, int(s.Node.MaxMessageSize))
 	maxEntrySize := transport.MaxEntrySize(s.Node.Chunking, maxFrameSize)
-	entrySize := uint64(s.ValueSize) + entryOverhead
+	sizeKey, valueSize := s.largestValue()
+	entrySize := uint64(valueSize) + entryOverhead
 	if s.uses("chunking") && s.Op != "get" && entrySize > maxEntrySize {
-		return fmt.Sprintf("an entry with value-size=%s does not fit into max-message-size=%s with chunking=%s",
-			s.ValueSize, s.Node.MaxMessageSize, s.Node.Chunking)
+		return fmt.Sprintf("an entry with %s=%s does not fit into max-message-size=%s with chunking=%s",
+			sizeKey, valueSize, s.Node.MaxMessageSize, s.Node.Chunking)
 	}
 	return ""
 }

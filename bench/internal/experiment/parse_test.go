@@ -49,7 +49,7 @@ func TestParseErrors(t *testing.T) {
 			"ceiling, measure"
 		validMeasureKeys = "; the valid keys are warmup, duration, repetitions, interval, profile-duration"
 		validMetrics     = " is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, downtime, memory/data, " +
-			"or a percentile of one operation type, such as put-p99"
+			"or a percentile of one operation type, such as put-p99 or small-p99"
 	)
 	for name, tt := range map[string]struct{ source, want string }{
 		"empty":          {source: "", want: "the experiment is empty"},

@@ -25,7 +25,11 @@ type Settings struct {
 	// Op is the type of operation that clients perform.
 	Op string `setting:"op" values:"put,get,mixed" usage:"operation that clients perform; read-ratio sets the mix for op=mixed"`
 	// ValueSize is the size of each value.
-	ValueSize setting.Size `setting:"value-size" max:"1GiB" usage:"size of each value"`
+	ValueSize setting.Size `setting:"value-size" max:"1GiB" usage:"size of each value; with large-value-size, of each small value"`
+	// LargeValueSize is the size of the large values in a mix of sizes, or 0 if there is no mix.
+	LargeValueSize setting.Size `setting:"large-value-size" max:"1GiB" usage:"size of the large values in a mix of two sizes, whose latencies are reported separately; 0 means that all values have value-size"`
+	// LargeValueRatio is the fraction of operations that write or read a large value.
+	LargeValueRatio float64 `setting:"large-value-ratio" needs:"large-value-size" max:"1" usage:"fraction of operations that write or read a large value, from 0 to 1"`
 	// Events lists the faults to inject during each trial.
 	Events Plan `setting:"events" usage:"faults to inject during each trial, such as \"kill leader at 1s; restart killed at 2s\""`
 
@@ -46,9 +50,10 @@ type Settings struct {
 // DefaultSettings returns the settings of an experiment that sets nothing.
 func DefaultSettings() Settings {
 	s := Settings{
-		Target:    results.TargetRaftkv,
-		Op:        "put",
-		ValueSize: 256,
+		Target:          results.TargetRaftkv,
+		Op:              "put",
+		ValueSize:       256,
+		LargeValueRatio: 0.01,
 		Load: load.Config{
 			Clients:         16,
 			Arrivals:        load.Random,

@@ -31,8 +31,9 @@ const (
 func (m *Matrix) scaleToValueSize(c *candidate) {
 	e := m.experiment
 	workload := &c.settings.Load
-	valueSize := max(1, int(c.settings.ValueSize))
-	scalesWithValues := func(key string) bool { return e.IsExplicit("value-size") && !e.IsExplicit(key) }
+	valueSize := max(1, c.settings.MeanValueSize())
+	explicitSize := slices.ContainsFunc([]string{"value-size", "large-value-size", "large-value-ratio"}, e.IsExplicit)
+	scalesWithValues := func(key string) bool { return explicitSize && !e.IsExplicit(key) }
 	unsetInRanking := func(key string) bool {
 		return e.OneAtATime && !e.IsExplicit(key) && !c.fields.has(key) && !e.Fixed.has(key)
 	}
@@ -41,7 +42,11 @@ func (m *Matrix) scaleToValueSize(c *candidate) {
 		workload.Clients = min(workload.Clients, max(2, maxBytesInFlight/valueSize))
 	}
 	if scalesWithValues("keys") || unsetInRanking("keys") {
-		workload.Keys = min(workload.Keys, max(maxDataSize/valueSize, workload.Clients))
+		minKeys := workload.Clients
+		if c.settings.LargeValueSize > 0 {
+			minKeys = max(minKeys, 2) // one for each size
+		}
+		workload.Keys = min(workload.Keys, max(maxDataSize/valueSize, minKeys))
 	}
 	if unsetInRanking("log-retention") {
 		c.settings.Node.LogRetention = max(minLogRetention, 4*c.settings.bytesInFlight())
@@ -56,7 +61,7 @@ func (m *Matrix) MaxSearchClients(v *Variant) int {
 	if slices.ContainsFunc(m.Variants, hasOtherClients) {
 		return clients
 	}
-	valueSize := max(1, int(v.Settings.ValueSize))
+	valueSize := max(1, v.Settings.MeanValueSize())
 	return max(clients, min(maxSearchClients, maxSearchBytesInFlight/valueSize))
 }
 
@@ -75,11 +80,6 @@ func (v *Variant) SetClients(clients int) {
 	}
 }
 
-// bytesInFlight returns the total size of the values when every client has one operation in flight.
-func (s *Settings) bytesInFlight() setting.Size {
-	return setting.Size(s.Load.Clients) * s.ValueSize
-}
-
 // nodeMemory estimates the memory that a node needs for the process itself, its data, its log and
 // the copies of the values in flight.
 func (s *Settings) nodeMemory() setting.Size {
@@ -87,7 +87,7 @@ func (s *Settings) nodeMemory() setting.Size {
 		processOverhead = 80 << 20
 		keyOverhead     = 200
 	)
-	data := setting.Size(s.Load.Keys) * (s.ValueSize + keyOverhead)
+	data := s.dataSize() + setting.Size(s.Load.Keys)*keyOverhead
 	return processOverhead + data + s.Node.LogRetention + 4*s.bytesInFlight()
 }
 

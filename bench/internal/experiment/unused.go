@@ -100,7 +100,8 @@ func (c candidate) noChunkingReason(unchanged candidate) string {
 		splitAbove = min(splitAbove, cfg.ChunkSize, cfg.MaxMessageSize)
 	}
 	clients := c.settings.Load.Clients
-	maxMessageSize := setting.Size(clients) * (c.settings.ValueSize + entryOverhead)
+	_, valueSize := c.settings.largestValue()
+	maxMessageSize := setting.Size(clients) * (valueSize + entryOverhead)
 	if maxMessageSize > splitAbove {
 		return ""
 	}

@@ -23,10 +23,7 @@ func WriteKeys(ctx context.Context, cfg Config, target Target, kind Kind, timeLi
 	cfg.Seed = ^cfg.Seed // so that the values differ from those of the measured load
 	cfg.ReadRatio = 0
 	cfg.Clients = min(cfg.Clients, cfg.Keys)
-	var workloads []*workload
-	for client := range cfg.Clients {
-		workloads = append(workloads, newWorkload(&cfg, client))
-	}
+	workloads := newWorkloads(&cfg)
 	minKeys := 0
 	if timeLimit == 0 {
 		minKeys = cfg.Keys

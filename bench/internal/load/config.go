@@ -43,6 +43,8 @@ type Config struct {
 	KeyDistribution string `setting:"key-distribution" values:"uniform,sequential" usage:"key access pattern: uniformly random, or in ascending order"`
 	// ValueSize is the size of a value in bytes.
 	ValueSize int
+	// Large gives some of the keys larger values.
+	Large LargeValues
 	// Compressibility is the fraction of each value that consists of zeros.
 	Compressibility float64 `setting:"value-compressibility" max:"1" usage:"fraction of each value that compression can remove; the rest is random"`
 	// Seed determines the operations of every client.

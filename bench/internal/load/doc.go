@@ -16,6 +16,16 @@
 // Both go through three phases: the warm-up, the measurement window, and the drain, in which the
 // operations that are still in flight may complete.
 //
+// # Value sizes
+//
+// With Config.Large, a fraction of the operations write or read large values. The size belongs to
+// the key, so that the size of the data set is bounded and a get has a [Class] before it is sent.
+// With a ratio of 1%, every hundredth key is large, starting with the first. An operation draws its
+// size first and then a key of that size, so the ratio holds for any number of keys from two on.
+//
+// In an open loop, the schedule determines the size, so that every target receives its large
+// operations at the same times.
+//
 // # Latency
 //
 // Response time is measured from the moment an operation was due, and service time from the moment

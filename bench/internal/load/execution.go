@@ -42,8 +42,8 @@ type execution struct {
 	// operation to the end of its last.
 	busyTime atomic.Int64
 
-	maxOverrun [numKinds]atomic.Uint64 // see Recording.MaxOverrun
-	probing    atomic.Bool             // one of the clients is running probe
+	maxOverrun [numClasses]atomic.Uint64 // see Recording.MaxOverrun
+	probing    atomic.Bool               // one of the clients is running probe
 	resumeOnce sync.Once
 	resumed    chan struct{} // closed at the first acknowledgment after the window
 }
@@ -98,8 +98,8 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 	cancel()
 	watchdog.Wait()
 
-	for k := range numKinds {
-		e.recording.MaxOverrun[k] = time.Duration(e.maxOverrun[k].Load())
+	for class := range numClasses {
+		e.recording.MaxOverrun[class] = time.Duration(e.maxOverrun[class].Load())
 	}
 	if e.pacer != nil {
 		e.recording.DrainTime += max(0, time.Duration(e.lastCompletion.Load())-e.windowEnd)
@@ -198,12 +198,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 	defer func() { e.busyTime.Add(int64(lastEnd - firstStart)) }()
 
 	for !e.stopped.Load() {
-		op := work.next()
-		ready := e.now()
-		due := ready
-		if e.pacer != nil {
-			due = e.pacer.claim()
-		}
+		op, ready, due := e.nextOperation(work)
 		needsFirstSample := e.atLeastOne && lastEnd == 0
 		if due >= e.windowEnd && !needsFirstSample {
 			return
@@ -218,12 +213,12 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 
 		result, end := e.send(ctx, client, sender, work.keyIndex, op, start)
 		if result.Err != nil {
-			if !e.handleError(ctx, op.Kind, due, result.Err) {
+			if !e.handleError(ctx, op.class(), due, result.Err) {
 				return
 			}
 			if !e.countsByDueTime() && end >= e.windowEnd && !needsFirstSample {
 				// The sender retried the operation until after the window, so the window cannot count it.
-				e.abandon(op.Kind, due)
+				e.abandon(op.class(), due)
 				return
 			}
 		}
@@ -244,7 +239,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		case end < e.windowStart || e.countsByDueTime():
 			shard.recordWarmup(&result)
 		default:
-			atomicMax(&e.maxOverrun[op.Kind], uint64(end-start))
+			atomicMax(&e.maxOverrun[op.class()], uint64(end-start))
 		}
 
 		if result.Err == nil {
@@ -259,12 +254,25 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 	}
 }
 
+// nextOperation generates a client's next operation. It also returns when the client was ready to
+// send it, and when it is due.
+func (e *execution) nextOperation(work *workload) (op *Op, ready, due time.Duration) {
+	if e.pacer == nil {
+		op = work.next()
+		ready = e.now()
+		return op, ready, ready
+	}
+	due, large := e.pacer.claim()
+	op = work.nextOfSize(large)
+	return op, e.now(), due
+}
+
 // handleError classifies the error of an operation and reports whether the client may continue.
-func (e *execution) handleError(ctx context.Context, kind Kind, due time.Duration, err error) bool {
+func (e *execution) handleError(ctx context.Context, class Class, due time.Duration, err error) bool {
 	switch {
 	case ctx.Err() != nil || e.stopped.Load():
 		// The execution canceled the operation, so the error is not the target's.
-		e.abandon(kind, due)
+		e.abandon(class, due)
 		return false
 	case IsPermanent(err):
 		e.stopped.Store(true)
@@ -278,10 +286,10 @@ func (e *execution) handleError(ctx context.Context, kind Kind, due time.Duratio
 }
 
 // abandon counts an operation that was sent but received no response.
-func (e *execution) abandon(kind Kind, due time.Duration) {
+func (e *execution) abandon(class Class, due time.Duration) {
 	e.unfinished.Add(1)
 	if e.pacer == nil || due >= e.windowStart { // an open loop ignores operations that were due in the warm-up
-		e.abandoned[kind].Add(1)
+		e.abandoned[class].Add(1)
 	}
 }
 

@@ -75,13 +75,16 @@ type sampledKey struct {
 	truncatedAt atomic.Int64 // see History.TruncatedAt
 }
 
-func newSampler(sampledKeys, totalKeys int) *sampler {
-	if sampledKeys == 0 {
+func newSampler(c *Config) *sampler {
+	if c.SampledKeys == 0 {
 		return nil
 	}
 	s := &sampler{
-		stride: max(1, totalKeys/sampledKeys),
-		keys:   make([]sampledKey, min(sampledKeys, totalKeys)),
+		stride: max(1, c.Keys/c.SampledKeys),
+		keys:   make([]sampledKey, min(c.SampledKeys, c.Keys)),
+	}
+	if period := c.Large.period(); period > 0 && s.stride%period == 0 {
+		s.stride-- // otherwise all sampled keys would be large
 	}
 	for i := range s.keys {
 		s.keys[i].accesses = make([]Access, MaxAccesses)

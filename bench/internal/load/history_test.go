@@ -83,7 +83,7 @@ func parseKeyIndex(key []byte) int {
 
 // A full history records the time from which it is incomplete.
 func TestHistoryIsTruncated(t *testing.T) {
-	s := newSampler(1, 1)
+	s := newSampler(&Config{SampledKeys: 1, Keys: 1})
 	for i := range MaxAccesses + 3 {
 		// The first operation that is dropped is not the dropped one with the earliest call time.
 		call := time.Duration(i)
@@ -100,7 +100,7 @@ func TestHistoryIsTruncated(t *testing.T) {
 	if len(h) != 1 || len(h[0].Accesses) != MaxAccesses || h[0].TruncatedAt != MaxAccesses+1 {
 		t.Errorf("%d histories, %d operations, truncated at %d", len(h), len(h[0].Accesses), h[0].TruncatedAt)
 	}
-	if s := newSampler(64, 10); len(s.keys) != 10 || s.stride != 1 {
+	if s := newSampler(&Config{SampledKeys: 64, Keys: 10}); len(s.keys) != 10 || s.stride != 1 {
 		t.Errorf("%d of 10 keys are sampled", len(s.keys))
 	}
 }

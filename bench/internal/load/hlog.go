@@ -9,16 +9,17 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// For each interval, an .hlog file has a line of response times per kind of operation, tagged with
-// the name of the kind. An open loop adds lines with the following tags.
+// For each interval, an .hlog file has a line of response times per class of operation, tagged as in
+// Config.classTags. An open loop adds lines with the following tags.
 const (
-	serviceTagSuffix = "-service" // the service times of a kind, for each interval
+	serviceTagSuffix = "-service" // the service times of a class, for each interval
 	lagTag           = "lag"      // the load generator's lag, in one line for the whole window
 )
 
 // WriteHlog writes the recording in version 1.3 of HdrHistogram's log format. The counts of the
-// lines tagged "put" and "get" add up to Operations. Values are in nanoseconds, except for each
-// line's maximum, which is in milliseconds.
+// lines tagged "put" and "get" add up to Operations. In a load with large values, these tags start
+// with "small-" or "large-". Values are in nanoseconds, except for each line's maximum, which is in
+// milliseconds.
 func (r *Recording) WriteHlog(w io.Writer) error {
 	// The header is written by hand, because the library's OutputStartTime truncates to seconds.
 	startMillis := r.Start.UnixMilli()
@@ -49,7 +50,7 @@ func (r *Recording) addHlogLines(c *counts, start, end time.Time, tags ...string
 
 // decodeHlogLines rebuilds the recording's histograms from HlogLines.
 func (r *Recording) decodeHlogLines() error {
-	r.counts = newCounts(r.Config.isOpenLoop())
+	r.counts = newCounts(&r.Config)
 	reader := hdrhistogram.NewHistogramLogReader(bytes.NewReader(bytes.Join(r.HlogLines, nil)))
 	for {
 		h, err := reader.NextIntervalHistogram()

@@ -107,8 +107,8 @@ func BenchmarkInterval(b *testing.B) {
 	s := &Session{
 		cfg:       cfg,
 		recorder:  newRecorder(&cfg, 2),
-		interval:  newCounts(false),
-		recording: &Recording{Config: cfg, counts: newCounts(false)},
+		interval:  newCounts(&cfg),
+		recording: &Recording{Config: cfg, counts: newCounts(&cfg)},
 	}
 	for b.Loop() {
 		for i := range 1000 {

@@ -14,20 +14,26 @@ import (
 // that are already due, and that delay is part of their response time.
 //
 // Random arrivals form a Poisson process, which models many independent users: the gaps between
-// them are exponentially distributed.
+// them are exponentially distributed. Large operations follow the same process: they are either
+// drawn independently or evenly spaced.
 type pacer struct {
-	meanGap float64 // mean time between two operations, in nanoseconds
+	meanGap    float64 // mean time between two operations, in nanoseconds
+	largeRatio float64
 
 	mu      sync.Mutex
 	random  *rand.Rand // nil for even arrivals
 	nextDue float64    // due time of the next operation, in nanoseconds
+	claimed float64    // number of operations that have been claimed
+	// sizeRandom is separate from random, so that the due times do not depend on the sizes.
+	sizeRandom *rand.Rand
 }
 
 // newPacer returns the schedule of a load. Equal seeds produce equal schedules.
 func newPacer(c *Config) *pacer {
-	p := &pacer{meanGap: 1e9 / c.Rate}
+	p := &pacer{meanGap: 1e9 / c.Rate, largeRatio: c.Large.ratio()}
 	if c.Arrivals == Random {
-		p.random = rand.New(rand.NewPCG(c.Seed, 0)) //nolint:gosec // the schedule must be reproducible
+		p.random = rand.New(rand.NewPCG(c.Seed, 0))     //nolint:gosec // the schedule must be reproducible
+		p.sizeRandom = rand.New(rand.NewPCG(c.Seed, 1)) //nolint:gosec // the same
 		p.nextDue = p.nextGap()
 	}
 	return p
@@ -41,13 +47,26 @@ func (p *pacer) nextGap() float64 {
 	return p.meanGap * p.random.ExpFloat64()
 }
 
-// claim assigns the next operation to the caller and returns its due time.
-func (p *pacer) claim() time.Duration {
+// nextIsLarge draws the size of an operation.
+func (p *pacer) nextIsLarge() bool {
+	switch {
+	case p.largeRatio == 0:
+		return false
+	case p.sizeRandom != nil:
+		return p.sizeRandom.Float64() < p.largeRatio
+	}
+	return math.Ceil((p.claimed+1)*p.largeRatio) > math.Ceil(p.claimed*p.largeRatio)
+}
+
+// claim assigns the next operation to the caller, and returns its due time and its size.
+func (p *pacer) claim() (due time.Duration, large bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	due := time.Duration(min(math.Round(p.nextDue), 1<<62)) // a very low rate would overflow a Duration
+	due = time.Duration(min(math.Round(p.nextDue), 1<<62)) // a very low rate would overflow a Duration
+	large = p.nextIsLarge()
 	p.nextDue += p.nextGap()
-	return due
+	p.claimed++
+	return due, large
 }
 
 // isBehind reports whether an operation that was due before the given offset is still unclaimed.
@@ -61,7 +80,7 @@ func (p *pacer) isBehind(offset time.Duration) bool {
 func (c *Config) countDue(from, to time.Duration) uint64 {
 	var n uint64
 	p := newPacer(c)
-	for due := p.claim(); due < to; due = p.claim() {
+	for due, _ := p.claim(); due < to; due, _ = p.claim() {
 		if due >= from {
 			n++
 		}

@@ -16,7 +16,7 @@ func newEvenPacer(rate float64) *pacer { return newPacer(&Config{Rate: rate}) }
 func claimAll(p *pacer, n int) []time.Duration {
 	due := make([]time.Duration, n)
 	for i := range due {
-		due[i] = p.claim()
+		due[i], _ = p.claim()
 	}
 	return due
 }
@@ -38,7 +38,7 @@ func TestCountDue(t *testing.T) {
 		want := uint64(0)
 		from := time.Duration(rapid.Int64Range(0, int64(20*time.Millisecond)).Draw(t, "from"))
 		to := from + time.Duration(rapid.Int64Range(0, int64(20*time.Millisecond)).Draw(t, "length"))
-		for at := p.claim(); at < to; at = p.claim() {
+		for at, _ := p.claim(); at < to; at, _ = p.claim() {
 			if at >= from {
 				want++
 			}

@@ -11,31 +11,32 @@ import (
 
 // counts holds the histograms and counters of a shard, an interval or a whole window.
 type counts struct {
-	response [numKinds]*Histogram
-	service  [numKinds]*Histogram  // nil in a closed loop
-	lag      *Histogram            // nil in a closed loop
-	byTag    map[string]*Histogram // all of the above, by their tags in an .hlog file
+	response [numClasses]*Histogram // nil for the large classes if the load has no large values
+	service  [numClasses]*Histogram // nil in a closed loop
+	lag      *Histogram             // nil in a closed loop
+	byTag    map[string]*Histogram  // all of the above, by their tags in an .hlog file
 
-	operations   uint64 // acknowledged operations
-	notFound     uint64 // acknowledged gets that did not find their key
-	valueBytes   uint64
-	errors       [codes.Unauthenticated + 1]uint64 // by gRPC status code
-	errorsByKind [numKinds]uint64                  // the same errors, by kind of operation
+	operations    uint64 // acknowledged operations
+	notFound      uint64 // acknowledged gets that did not find their key
+	valueBytes    uint64
+	errors        [codes.Unauthenticated + 1]uint64 // by gRPC status code
+	errorsByClass [numClasses]uint64                // the same errors, by class of operation
 
 	warmupOperations uint64
 	warmupErrors     uint64
 }
 
-func newCounts(openLoop bool) *counts {
+func newCounts(cfg *Config) *counts {
+	openLoop := cfg.isOpenLoop()
 	c := &counts{byTag: map[string]*Histogram{}}
 	newTagged := func(tag string) *Histogram {
 		c.byTag[tag] = NewHistogram()
 		return c.byTag[tag]
 	}
-	for k := range numKinds {
-		c.response[k] = newTagged(k.String())
+	for class, tag := range cfg.classTags() {
+		c.response[class] = newTagged(tag)
 		if openLoop {
-			c.service[k] = newTagged(k.String() + serviceTagSuffix)
+			c.service[class] = newTagged(tag + serviceTagSuffix)
 		}
 	}
 	if openLoop {
@@ -52,8 +53,8 @@ func (c *counts) add(other *counts) {
 	for i := range c.errors {
 		c.errors[i] += other.errors[i]
 	}
-	for k := range numKinds {
-		c.errorsByKind[k] += other.errorsByKind[k]
+	for class := range numClasses {
+		c.errorsByClass[class] += other.errorsByClass[class]
 	}
 	c.operations += other.operations
 	c.notFound += other.notFound
@@ -112,12 +113,12 @@ func newRecorder(c *Config, shards int) *recorder {
 	r := &recorder{
 		shards:  make([]shard, shards),
 		acked:   make([]atomic.Uint64, c.Keys),
-		sampler: newSampler(c.SampledKeys, c.Keys),
+		sampler: newSampler(c),
 	}
 	for i := range r.shards {
 		s := &r.shards[i]
-		s.active = newCounts(c.isOpenLoop())
-		s.spare = newCounts(c.isOpenLoop())
+		s.active = newCounts(c)
+		s.spare = newCounts(c)
 		s.completions = make([]time.Duration, 0, c.MaxCompletions/shards)
 	}
 	return r
@@ -131,19 +132,20 @@ func (s *shard) record(op *Op, result *Result, t *timing) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.active
+	class := op.class()
 	if c.lag != nil {
 		c.lag.Record(t.lag, 1)
 	}
 	if result.Err != nil {
 		c.errors[min(errorCode(result.Err), codes.Code(len(c.errors)-1))]++
-		c.errorsByKind[op.Kind]++
+		c.errorsByClass[class]++
 		return
 	}
 
 	c.operations++
-	c.response[op.Kind].Record(t.response, 1)
-	if c.service[op.Kind] != nil {
-		c.service[op.Kind].Record(t.service, 1)
+	c.response[class].Record(t.response, 1)
+	if c.service[class] != nil {
+		c.service[class].Record(t.service, 1)
 	}
 	switch {
 	case op.Kind == Put:

@@ -18,9 +18,9 @@ func TestShardsMergeWithoutLoss(t *testing.T) {
 	const keys = 3
 	rapid.Check(t, func(t *rapid.T) {
 		r := newRecorder(&Config{Keys: keys, Rate: 1}, rapid.IntRange(1, 2).Draw(t, "shards"))
-		naive := newCounts(true)
-		total := newCounts(true)
-		interval := newCounts(true)
+		naive := newCounts(&Config{Rate: 1})
+		total := newCounts(&Config{Rate: 1})
+		interval := newCounts(&Config{Rate: 1})
 		for range rapid.IntRange(0, 20).Draw(t, "operations") {
 			op := Op{Kind: rapid.SampledFrom([]Kind{Put, Get}).Draw(t, "kind")}
 			errs := []error{nil, errors.New("unknown"), status.Error(99, "new")}
@@ -89,7 +89,7 @@ func TestHistogramClampsValues(t *testing.T) {
 
 func TestRecorderConcurrently(t *testing.T) {
 	r := newRecorder(&Config{Keys: 1}, 2)
-	total := newCounts(false)
+	total := newCounts(&Config{})
 	const clients, operations = 8, 2000
 	var wg sync.WaitGroup
 	for i := range clients {

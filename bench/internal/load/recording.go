@@ -20,10 +20,10 @@ type Recording struct {
 	// ResumedAt is the time from Start to the first acknowledgment after the window. It is 0 if
 	// none arrived within Config.RecoveryTimeout.
 	ResumedAt time.Duration
-	// MaxOverrun is, for each Kind, the highest latency among the operations of a closed loop that
+	// MaxOverrun is, for each Class, the highest latency among the operations of a closed loop that
 	// were in flight at the end of the window and acknowledged later. These operations are not in
 	// the histograms.
-	MaxOverrun [numKinds]time.Duration
+	MaxOverrun [numClasses]time.Duration
 
 	// Operations is the number of counted operations that were acknowledged.
 	Operations uint64
@@ -40,8 +40,8 @@ type Recording struct {
 	// Unfinished is the number of operations that had no response when the drain ended. In an open
 	// loop, it includes operations that were due in the window but never sent.
 	Unfinished uint64
-	// FailedByKind breaks the sum of Errors and Unfinished down by Kind.
-	FailedByKind [numKinds]uint64
+	// FailedByClass breaks the sum of Errors and Unfinished down by Class.
+	FailedByClass [numClasses]uint64
 	// WarmupOperations is the number of acknowledged operations that preceded the window.
 	WarmupOperations uint64
 
@@ -81,7 +81,7 @@ type Interval struct {
 
 	// Operations and Errors count the operations that were acknowledged and those that failed.
 	Operations, Errors uint64
-	// P50, P99 and Max summarize the response times of all kinds. They are 0 without operations.
+	// P50, P99 and Max summarize the response times of all classes. They are 0 without operations.
 	P50, P99, Max time.Duration
 }
 
@@ -100,23 +100,23 @@ func (r *Recording) UnmarshalJSON(data []byte) error {
 	return r.decodeHlogLines()
 }
 
-// Response returns the response times of one kind of operation. The recording owns the histogram.
-func (r *Recording) Response(k Kind) *Histogram { return r.counts.response[k] }
+// Response returns a new histogram with the response times of the given classes.
+func (r *Recording) Response(classes ...Class) *Histogram { return merge(&r.counts.response, classes) }
 
-// Service returns the service times of one kind of operation, which in a closed loop are the
-// response times. The recording owns the histogram.
-func (r *Recording) Service(k Kind) *Histogram {
-	if h := r.counts.service[k]; h != nil {
-		return h
+// Service returns a new histogram with the service times of the given classes. In a closed loop,
+// they are the response times.
+func (r *Recording) Service(classes ...Class) *Histogram {
+	if !r.Config.isOpenLoop() {
+		return r.Response(classes...)
 	}
-	return r.counts.response[k]
+	return merge(&r.counts.service, classes)
 }
 
-// ResponseAll returns a new histogram with the response times of all kinds.
-func (r *Recording) ResponseAll() *Histogram { return mergeKinds(r.Response) }
+// ResponseAll returns a new histogram with the response times of all classes.
+func (r *Recording) ResponseAll() *Histogram { return r.Response(allClasses...) }
 
-// ServiceAll returns a new histogram with the service times of all kinds.
-func (r *Recording) ServiceAll() *Histogram { return mergeKinds(r.Service) }
+// ServiceAll returns a new histogram with the service times of all classes.
+func (r *Recording) ServiceAll() *Histogram { return r.Service(allClasses...) }
 
 // Lag returns how late the load generator sent operations for which a client was free. The
 // histogram has one value per operation in an open loop, and is empty in a closed loop.
@@ -136,21 +136,24 @@ func (r *Recording) OpsPerSecond() float64 {
 	return float64(r.Operations) / max(r.Window()+r.DrainTime, time.Nanosecond).Seconds()
 }
 
-func mergeKinds(histogram func(Kind) *Histogram) *Histogram {
-	all := NewHistogram()
-	for k := range numKinds {
-		all.Add(histogram(k))
+// merge returns a new histogram with the sum of the given classes.
+func merge(histograms *[numClasses]*Histogram, classes []Class) *Histogram {
+	sum := NewHistogram()
+	for _, class := range classes {
+		if h := histograms[class]; h != nil {
+			sum.Add(h)
+		}
 	}
-	return all
+	return sum
 }
 
 // addInterval fills in the percentiles of iv from c, and appends the interval to Intervals and its
 // histograms to HlogLines.
 func (r *Recording) addInterval(iv *Interval, c *counts) {
 	if iv.Operations > 0 {
-		all := c.response[Put]
-		if c.response[Get].TotalCount() > 0 { // merging allocates, so skip it if there are only puts
-			all = mergeKinds(func(k Kind) *Histogram { return c.response[k] })
+		all := c.response[SmallPut]
+		if uint64(all.TotalCount()) < iv.Operations { // merging allocates, so skip it if possible
+			all = merge(&c.response, allClasses)
 		}
 		iv.P50 = time.Duration(all.ValueAtPercentile(50))
 		iv.P99 = time.Duration(all.ValueAtPercentile(99))
@@ -159,8 +162,8 @@ func (r *Recording) addInterval(iv *Interval, c *counts) {
 	r.Intervals = append(r.Intervals, *iv)
 
 	var tags []string
-	for k := range numKinds {
-		tags = append(tags, k.String(), k.String()+serviceTagSuffix)
+	for _, tag := range r.Config.classTags() {
+		tags = append(tags, tag, tag+serviceTagSuffix)
 	}
 	start := r.Start.Add(iv.Offset)
 	r.addHlogLines(c, start, start.Add(iv.Length), tags...)

@@ -47,7 +47,7 @@ func TestRecovery(t *testing.T) {
 					if rate > 0 {
 						assert.EqualValues(t, 400, r.Operations+r.Errors, "probes don't count")
 					} else if blocks {
-						assert.Equal(t, back-time.Second, r.MaxOverrun[Put])
+						assert.Equal(t, back-time.Second, r.MaxOverrun[SmallPut])
 					}
 
 					begin := time.Now()

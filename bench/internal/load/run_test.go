@@ -111,7 +111,7 @@ func checkRecording(t *testing.T, r *Recording, f *fakeTarget) {
 	for k := range numKinds {
 		if h := tags[k.String()]; h != nil {
 			logged += uint64(h.TotalCount())
-			assert.Equal(t, r.Response(k), h, "%v: the histogram in the .hlog file differs", k)
+			assert.Equal(t, r.Response(classOf(k, false)), h, "%v: the histogram in the .hlog file differs", k)
 		}
 	}
 	for i, iv := range r.Intervals {
@@ -197,11 +197,11 @@ func TestOpenLoopAvoidsCoordinatedOmission(t *testing.T) {
 			{percentile: 99, value: (1001 - 9*10) * ms},
 			{percentile: 100, value: 1001 * ms},
 		} {
-			if got := r.Response(Put).ValueAtPercentile(want.percentile); !isNear(got, want.value) {
+			if got := r.Response(SmallPut).ValueAtPercentile(want.percentile); !isNear(got, want.value) {
 				t.Errorf("response p%v is %v, want %v", want.percentile, time.Duration(got), want.value)
 			}
 		}
-		if got := r.Service(Put).ValueAtPercentile(99.9); !isNear(got, ms) {
+		if got := r.Service(SmallPut).ValueAtPercentile(99.9); !isNear(got, ms) {
 			t.Errorf("service p99.9 is %v: only one operation should have a long service time", time.Duration(got))
 		}
 		if got := r.Lag().Max(); got != 0 {
@@ -232,7 +232,7 @@ func TestClosedLoopHidesStall(t *testing.T) {
 		if r.Operations != 900 || r.Unfinished != 0 {
 			t.Errorf("%d operations, %d unfinished", r.Operations, r.Unfinished)
 		}
-		p99 := r.Response(Put).ValueAtPercentile(99.8)
+		p99 := r.Response(SmallPut).ValueAtPercentile(99.8)
 		assert.True(t, isNear(p99, 10*time.Millisecond), "p99.8 %v", time.Duration(p99))
 		assert.Zero(t, r.DrainTime)
 	})
@@ -274,7 +274,7 @@ func TestWindowAccounting(t *testing.T) {
 				if r.Window() != c.Duration {
 					t.Errorf("window of %v", r.Window())
 				}
-				gets := uint64(r.Response(Get).TotalCount())
+				gets := uint64(r.Response(SmallGet).TotalCount())
 				if r.NotFound != gets || r.ValueBytes != (r.Operations-gets)*uint64(c.ValueSize) {
 					t.Errorf("%d of %d gets found nothing, %d bytes", r.NotFound, gets, r.ValueBytes)
 				}
@@ -331,7 +331,7 @@ func TestOverloadIsDrained(t *testing.T) {
 		}
 		rate := r.OpsPerSecond()
 		assert.EqualValues(t, 500, rate, "%v ops/s", rate)
-		last := r.Response(Put).Max()
+		last := r.Response(SmallPut).Max()
 		assert.True(t, isNear(last, 4*time.Second-1999*time.Millisecond), "the last took %v", time.Duration(last))
 		if last := r.Intervals[len(r.Intervals)-1]; !last.Drain || last.Operations == 0 {
 			t.Errorf("last interval %+v", last)

@@ -22,9 +22,9 @@ type Session struct {
 	recorder  *recorder
 	pacer     *pacer // nil in a closed loop
 	recording *Recording
-	interval  *counts                 // scratch space, reset after each interval
-	due       uint64                  // number of operations that are due in an open loop's window
-	abandoned [numKinds]atomic.Uint64 // operations that were sent but received no response
+	interval  *counts                   // scratch space, reset after each interval
+	due       uint64                    // number of operations that are due in an open loop's window
+	abandoned [numClasses]atomic.Uint64 // operations that were sent but received no response
 
 	// OnSliceEnd, if not nil, is called after the last response of each slice, before the session
 	// spends CPU time on aggregating the results.
@@ -38,18 +38,15 @@ type Session struct {
 // until ctx is done or Close is called. RunSlice ignores cfg.Warmup, cfg.Duration and cfg.Interval.
 func NewSession(ctx context.Context, cfg Config, target Target) (*Session, error) {
 	cfg = cfg.withDefaults()
-	openLoop := cfg.isOpenLoop()
 	s := &Session{
 		cfg:       cfg,
+		workloads: newWorkloads(&cfg),
 		recorder:  newRecorder(&cfg, runtime.GOMAXPROCS(0)),
-		recording: &Recording{Config: cfg, counts: newCounts(openLoop)},
-		interval:  newCounts(openLoop),
+		recording: &Recording{Config: cfg, counts: newCounts(&cfg)},
+		interval:  newCounts(&cfg),
 	}
-	if openLoop {
+	if cfg.isOpenLoop() {
 		s.pacer = newPacer(&cfg)
-	}
-	for client := range cfg.Clients {
-		s.workloads = append(s.workloads, newWorkload(&cfg, client))
 	}
 
 	s.ctx, s.cancel = context.WithCancelCause(ctx)
@@ -134,22 +131,29 @@ func (s *Session) Recording() *Recording {
 		r.Unfinished = s.due - min(s.due, finished)
 	}
 	r.finish(s.recorder)
-	r.FailedByKind = s.failedByKind()
+	r.FailedByClass = s.failedByClass()
 	return r
 }
 
-// failedByKind breaks the errors and the unfinished operations down by kind. Operations that were
-// due but never sent have no kind yet, so they are split according to the read ratio.
-func (s *Session) failedByKind() [numKinds]uint64 {
-	failed := s.recording.counts.errorsByKind
+// failedByClass breaks the errors and the unfinished operations down by class. Operations that were
+// due but never sent have no class yet, so they are split according to the configured ratios.
+func (s *Session) failedByClass() [numClasses]uint64 {
+	failed := s.recording.counts.errorsByClass
 	unsent := s.recording.Unfinished
-	for k := range numKinds {
-		abandoned := min(unsent, s.abandoned[k].Load())
-		failed[k] += abandoned
+	for class := range numClasses {
+		abandoned := min(unsent, s.abandoned[class].Load())
+		failed[class] += abandoned
 		unsent -= abandoned
 	}
-	unsentGets := uint64(math.Round(s.cfg.ReadRatio * float64(unsent)))
-	failed[Get] += unsentGets
-	failed[Put] += unsent - unsentGets
+
+	share := func(ratio float64, n uint64) uint64 { return uint64(math.Round(ratio * float64(n))) }
+	addUnsent := func(large bool, n uint64) {
+		gets := share(s.cfg.ReadRatio, n)
+		failed[classOf(Get, large)] += gets
+		failed[classOf(Put, large)] += n - gets
+	}
+	unsentLarge := share(s.cfg.Large.ratio(), unsent)
+	addUnsent(true, unsentLarge)
+	addUnsent(false, unsent-unsentLarge)
 	return failed
 }

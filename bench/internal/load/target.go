@@ -20,7 +20,7 @@ const (
 	Delete = numKinds
 )
 
-// String returns "put" or "get", the name of the kind in reports and in the tags of an .hlog file.
+// String returns "put" or "get", the name of the kind in reports.
 func (k Kind) String() string { return [numKinds]string{"put", "get"}[k] }
 
 // MarshalText implements encoding.TextMarshaler.
@@ -44,6 +44,8 @@ type Op struct {
 	Key []byte
 	// Value is the value of a put.
 	Value []byte
+	// Large marks an operation of a load or a preload on a key with a large value.
+	Large bool
 	// ReadBack marks a get that verifies an acknowledged write. It must not be served as a stale
 	// read, even if the gets of the measured load are.
 	ReadBack bool

@@ -9,23 +9,49 @@ type workload struct {
 	// Keys and values use separate generators, so that the keys do not depend on the value size.
 	keyRand   *rand.Rand
 	valueRand wyrand
-	nextKey   int // index of the next key, if the keys are sequential
+	// nextKey and nextLargeKey are the positions of the next key among those of its size, if the keys
+	// are sequential.
+	nextKey      int
+	nextLargeKey int
+
+	smallKeys    int
+	largeKeys    int
+	largePeriod  int // see LargeValues.period
+	largeBuffers *bufferPool
 
 	// The current operation, the index of its key, and the buffers that it refers to.
-	op       Op
-	keyIndex int
-	key      []byte
-	value    []byte
+	op         Op
+	keyIndex   int
+	key        []byte
+	value      []byte
+	largeValue []byte // borrowed from largeBuffers; nil unless the operation is a large put
 }
 
-func newWorkload(c *Config, client int) *workload {
+// newWorkloads returns the workloads of all clients.
+func newWorkloads(c *Config) []*workload {
+	largeBuffers := new(bufferPool)
+	workloads := make([]*workload, c.Clients)
+	for client := range workloads {
+		workloads[client] = newWorkload(c, client, largeBuffers)
+	}
+	return workloads
+}
+
+func newWorkload(c *Config, client int, largeBuffers *bufferPool) *workload {
 	keySource := newWyrand(c.Seed, uint64(2*client))
+	largeKeys := c.Large.Keys(c.Keys)
+	smallKeys := c.Keys - largeKeys
 	w := &workload{
-		cfg:       c,
-		keyRand:   rand.New(&keySource), //nolint:gosec // the workload must be reproducible
-		valueRand: newWyrand(c.Seed, uint64(2*client+1)),
-		nextKey:   client * c.Keys / c.Clients, // spread the clients evenly over the key space
-		key:       c.AppendKey(nil, 0),
+		cfg:          c,
+		keyRand:      rand.New(&keySource), //nolint:gosec // the workload must be reproducible
+		valueRand:    newWyrand(c.Seed, uint64(2*client+1)),
+		nextKey:      client * smallKeys / c.Clients, // spread the clients evenly over the key space
+		nextLargeKey: client * largeKeys / c.Clients,
+		smallKeys:    smallKeys,
+		largeKeys:    largeKeys,
+		largePeriod:  c.Large.period(),
+		largeBuffers: largeBuffers,
+		key:          c.AppendKey(nil, 0),
 	}
 	if c.ReadRatio < 1 {
 		w.value = make([]byte, c.ValueSize)
@@ -33,30 +59,59 @@ func newWorkload(c *Config, client int) *workload {
 	return w
 }
 
-// next returns the client's next operation. It overwrites the previous one and does not allocate.
+// next returns the client's next operation. It overwrites the previous one. It allocates only if
+// the clients have never had as many large puts at once.
 func (w *workload) next() *Op {
+	return w.nextOfSize(w.largeKeys > 0 && w.keyRand.Float64() < w.cfg.Large.Ratio)
+}
+
+// nextOfSize is like next, but the caller decides whether the operation is large.
+func (w *workload) nextOfSize(large bool) *Op {
 	kind := Put
 	if ratio := w.cfg.ReadRatio; ratio == 1 || (ratio > 0 && w.keyRand.Float64() < ratio) {
 		kind = Get
 	}
-	key := w.nextKey
-	if w.cfg.KeyDistribution == Sequential {
-		w.nextKey = (key + 1) % w.cfg.Keys
-	} else {
-		key = w.keyRand.IntN(w.cfg.Keys)
+	switch {
+	case w.largeKeys == 0:
+		return w.set(kind, w.pick(&w.nextKey, w.smallKeys))
+	case large || w.smallKeys == 0:
+		return w.set(kind, w.pick(&w.nextLargeKey, w.largeKeys)*w.largePeriod)
 	}
-	return w.set(kind, key)
+	position := w.pick(&w.nextKey, w.smallKeys)
+	largeKeysBefore := position/(w.largePeriod-1) + 1
+	return w.set(kind, position+largeKeysBefore)
+}
+
+// pick returns one of n positions according to the key distribution. If the keys are sequential, it
+// advances the cursor.
+func (w *workload) pick(cursor *int, n int) int {
+	if w.cfg.KeyDistribution != Sequential {
+		return w.keyRand.IntN(n)
+	}
+	position := *cursor
+	*cursor = (position + 1) % n
+	return position
 }
 
 // set overwrites the current operation with one of the given kind and key index, and returns it.
 func (w *workload) set(kind Kind, key int) *Op {
-	w.op = Op{Kind: kind, Key: w.key}
+	if w.largeValue != nil {
+		w.largeBuffers.put(w.largeValue)
+		w.largeValue = nil
+	}
+	w.op = Op{Kind: kind, Key: w.key, Large: w.largePeriod > 0 && key%w.largePeriod == 0}
 	w.keyIndex = key
 	putDecimal(w.key[len(w.cfg.KeyPrefix):], key)
-	if kind == Put {
-		w.op.Value = w.value
-		w.fillValue(w.value)
+	if kind != Put {
+		return &w.op
 	}
+
+	w.op.Value = w.value
+	if w.op.Large {
+		w.largeValue = w.largeBuffers.get(w.cfg.Large.Size)
+		w.op.Value = w.largeValue
+	}
+	w.fillValue(w.op.Value)
 	return &w.op
 }
 

@@ -27,6 +27,7 @@ type putLimiter struct {
 	load.Target
 
 	limit        int64
+	largeWeight  int64        // see Task.LargePutWeight
 	attempted    atomic.Int64 // includes the puts beyond the limit
 	rejected     atomic.Int64
 	acknowledged atomic.Bool
@@ -39,14 +40,18 @@ func (l *putLimiter) Open(ctx context.Context, client int) (load.Sender, error) 
 		if op.Kind != load.Put {
 			return send(ctx, op)
 		}
-		if l.attempted.Add(1) > l.limit {
+		weight := int64(1)
+		if op.Large {
+			weight = l.largeWeight
+		}
+		if l.attempted.Add(weight) > l.limit {
 			return load.Result{Err: errPutLimit}
 		}
 		result := send(ctx, op)
 		if result.Err == nil {
 			l.acknowledged.Store(true)
 		} else if load.IsPermanent(result.Err) {
-			l.rejected.Add(1)
+			l.rejected.Add(weight)
 		}
 		return result
 	}, err

@@ -57,7 +57,7 @@ func connect(t *testing.T, addr string) *Client {
 // newEchoTask starts an echo server and returns a task that measures it.
 func newEchoTask(t *testing.T, clients int, length time.Duration) *Task {
 	echo := serve(t, func(ctx context.Context, lis net.Listener) error {
-		return builtin.ServeEcho(ctx, lis, node.DefaultConfig(), 8)
+		return builtin.ServeEcho(ctx, lis, node.DefaultConfig(), 8, load.LargeValues{})
 	})
 	return &Task{
 		Kind:    Measure,
@@ -87,7 +87,7 @@ func TestClientRunsTasks(t *testing.T) {
 	require.NoError(t, err)
 	rec := got.Recording
 	require.EqualValues(t, 200, rec.Operations+rec.Unfinished, "operations that were due")
-	require.EqualValues(t, rec.Operations, rec.Response(load.Put).TotalCount())
+	require.EqualValues(t, rec.Operations, rec.Response(load.SmallPut).TotalCount())
 	require.Equal(t, 1, began, "intervals that begin the window")
 	require.NotZero(t, seen, "no intervals were streamed")
 	accesses := rec.Histories[0].Accesses

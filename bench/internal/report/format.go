@@ -139,14 +139,6 @@ func formatEffect(c *analysis.Comparison) string {
 	return fmt.Sprintf("%s %s (%s)", formatDelta(c.Ratio), results.MetricByKey(c.Metric).Quantity, formatCI(c.Ratio))
 }
 
-// pluralOperation returns "puts", "gets" or, for anything else, "operations".
-func pluralOperation(op string) string {
-	if slices.Contains(results.OperationTypes, op) {
-		return op + "s"
-	}
-	return "operations"
-}
-
 // joinNonEmpty joins the parts that are not empty.
 func joinNonEmpty(separator string, parts ...string) string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(parts), func(s string) bool { return s == "" }), separator)

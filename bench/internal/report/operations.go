@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/results"
 )
 
 // operationsTable has a row for each operation type of each variant with a mixed load. If there are
@@ -48,7 +47,7 @@ func (r *Report) operationsTable(maxVariants int) *table {
 		if len(measured) > 1 {
 			name = cmp.Or(r.fullName(v), "baseline")
 		}
-		for _, op := range results.OperationTypes {
+		for _, op := range v.Variant.OperationTypes() {
 			throughput := columnOf(op + "-" + metricThroughput).cell(v)
 			row := []string{name, op, throughput.plainText(), formatCount(v.Operations[op].Errors)}
 			for _, percentile := range percentiles {
@@ -70,7 +69,7 @@ func (r *Report) operationsTable(maxVariants int) *table {
 // highestP99 returns the highest p99 of a variant's operation types, in nanoseconds.
 func highestP99(v *analysis.VariantSummary) float64 {
 	highest := 0.0
-	for _, metric := range results.PerOperationMetrics(metricP99) {
+	for _, metric := range v.Variant.PerOperationMetrics(metricP99) {
 		highest = max(highest, v.Metrics[metric].Center)
 	}
 	return highest

@@ -66,7 +66,7 @@ func describeProblem(c *analysis.Comparison) (summary, detail string) {
 	case analysis.ProblemUnmeasured:
 		return "no valid trials", p.Error
 	case analysis.ProblemErrorRate:
-		return fmt.Sprintf("%s%% of %s failed", humanize.Number(100*p.ErrorRate), pluralOperation(p.Operation)), ""
+		return fmt.Sprintf("%s%% of %s failed", humanize.Number(100*p.ErrorRate), results.PluralOperation(p.Operation)), ""
 	case analysis.ProblemPercentileFailed:
 		return "too many errors to measure " + quantity, ""
 	case analysis.ProblemBothFailed:

@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"raftlab/bench/internal/analysis"
@@ -20,7 +21,8 @@ func (r *Report) concludeSearch(result *analysis.Result) string {
 	var text string
 	switch search.Outcome {
 	case results.SearchFound:
-		text = joinNonEmpty(" ", concludeRateFound(slo, search), formatClosedLoop(search))
+		found := concludeRateFound(slo, search, &r.variant(search.Variant).Variant)
+		text = joinNonEmpty(" ", found, formatClosedLoop(search))
 	case results.SearchMissed:
 		missed := fmt.Sprintf("No rate meets the SLO %s: %s.", slo, formatLowRates(search, diagnosis))
 		text = joinNonEmpty(" ", missed, formatRelaxedSLO(slo, search), formatClosedLoop(search))
@@ -48,13 +50,18 @@ func (r *Report) concludeSearch(result *analysis.Result) string {
 	return joinNonEmpty(" ", text, tail)
 }
 
-func concludeRateFound(slo *results.SLO, search *results.SearchResult) string {
+func concludeRateFound(slo *results.SLO, search *results.SearchResult, v *results.Variant) string {
 	text := formatSLORate(slo, search.Rate)
 	if analysis.IsWide(search.Rate) {
 		text += " Trials in between disagree; raise --repetitions to narrow the interval."
 	}
-	if search.Operation != "" && results.MetricByKey(slo.Metric).Operation() == results.AllOperations {
-		text += " Puts and gets each meet the SLO."
+	if types := slo.Operations(v); search.Operation != "" && len(types) > 1 {
+		var plurals []string
+		for _, op := range types {
+			plurals = append(plurals, results.PluralOperation(op))
+		}
+		list := humanize.List(plurals)
+		text += " " + strings.ToUpper(list[:1]) + list[1:] + " each meet the SLO."
 	}
 	return text
 }
@@ -110,7 +117,7 @@ func formatLowRates(search *results.SearchResult, diagnosis *analysis.SearchDiag
 		rates = formatRate(low.MinRate) + " to " + rates
 	}
 	text := fmt.Sprintf("even at %s ops/s, %s of %s exceeded the limit",
-		rates, humanize.Percent(low.OverLimit), pluralOperation(search.Operation))
+		rates, humanize.Percent(low.OverLimit), results.PluralOperation(search.Operation))
 	if low.MaxLatencyNs < results.FailedLatencyNs {
 		text += " (max " + humanize.Latency(low.MaxLatencyNs) + ")"
 	}

@@ -16,8 +16,8 @@ import (
 // contextSettings are the settings that a report states even if no variant changes them, because
 // the numbers mean little without them.
 var contextSettings = []string{
-	"target", "topology", "nodes", "op", "value-size", "clients", "rate", "storage",
-	"link-delay", "link-bandwidth", "value-compressibility",
+	"target", "topology", "nodes", "op", "value-size", "large-value-size", "large-value-ratio",
+	"clients", "rate", "storage", "link-delay", "link-bandwidth", "value-compressibility",
 }
 
 // isByteCount reports whether a setting is a size that is given without a unit.
@@ -150,6 +150,9 @@ func (r *Report) valuesOf(name string) []string {
 func (r *Report) fixedSettings() []property {
 	var fixed []property
 	for _, name := range contextSettings {
+		if name == "large-value-ratio" && slices.Equal(r.valuesOf("large-value-size"), []string{"0"}) {
+			continue
+		}
 		values := r.valuesOf(name)
 		if len(values) == 1 && !slices.Contains([]string{"", "0", "0s", results.TargetRaftkv}, values[0]) {
 			fixed = append(fixed, property{Name: name, Value: values[0]})

@@ -48,11 +48,10 @@ func writeBenchfmtHeader(b *strings.Builder, run *Run) {
 	}
 
 	b.WriteString("Unit ops/s better=higher\n")
-	hasMixedWorkload := slices.ContainsFunc(run.Variants, func(v Variant) bool { return v.Mixed() })
 	for _, m := range Metrics {
 		perOperation := m.Operation() != AllOperations
 		switch {
-		case perOperation && !hasMixedWorkload:
+		case perOperation && !slices.ContainsFunc(run.Variants, func(v Variant) bool { return v.Reports(&m) }):
 			// The file has no values in this unit.
 		case !m.HigherIsBetter:
 			fmt.Fprintf(b, "Unit %s better=lower\n", m.Key)
@@ -75,8 +74,8 @@ func writeBenchfmtLine(b *strings.Builder, run *Run, v *Variant, t *Trial) {
 		case !known:
 		case t.Censored(m.Key):
 			// benchstat would compare the lower bound as if it were exact.
-		case m.Operation() != AllOperations && !v.Mixed():
-			// This would only repeat the metric of all operations.
+		case !v.Reports(&m):
+			// This would only repeat another metric.
 		case m.Key == MetricFailedOps && t.DowntimeNs == 0:
 			// Failures are of interest only in experiments that inject faults.
 		case m.Key == MetricBytesPerSecond:

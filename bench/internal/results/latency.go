@@ -79,24 +79,45 @@ func (t *Trial) SetLatencies(rec *load.Recording, slo *SLO) {
 		t.OverLimitByOperation = map[string][]uint64{}
 	}
 
-	for _, kind := range []load.Kind{load.Put, load.Get} {
-		op := kind.String()
-		failed := rec.FailedByKind[kind]
-		if rec.Response(kind).TotalCount() == 0 && failed == 0 {
+	for _, op := range operationTypes {
+		if rec.Config.Large.Size == 0 && IsSizeClass(op.name) {
 			continue
 		}
-		t.Response[op] = operationLatency(rec.Response(kind), failed)
-		t.Service[op] = operationLatency(rec.Service(kind), failed)
+		var failed uint64
+		for _, class := range op.classes {
+			failed += rec.FailedByClass[class]
+		}
+		response := rec.Response(op.classes...)
+		if response.TotalCount() == 0 && failed == 0 {
+			continue
+		}
 		if slo != nil {
-			t.OverLimitByOperation[op] = slo.countOverLimits(rec.Response(kind), failed)
+			t.OverLimitByOperation[op.name] = slo.countOverLimits(response, failed)
+		}
+		t.Response[op.name] = operationLatency(response, failed)
+		t.Service[op.name] = operationLatency(rec.Service(op.classes...), failed)
+	}
+}
+
+// IncludeOverrun raises the maximum latencies to cover the operations that a closed loop had in
+// flight at the end of its window. Otherwise, a stall that outlasts the window would not appear in
+// any latency.
+func (t *Trial) IncludeOverrun(rec *load.Recording) {
+	for op, latency := range t.Response {
+		for _, class := range lookupOperation(op).classes {
+			if overrun := int64(rec.MaxOverrun[class]); overrun > latency.MaxNs {
+				latency.MaxNs = overrun
+				t.Response[op] = latency
+				t.Service[op] = latency
+			}
 		}
 	}
 }
 
-// operationLatency summarizes the histogram of one operation type without modifying it.
+// operationLatency is like NewLatency, for the histogram of one operation type.
 func operationLatency(h *load.Histogram, failed uint64) Latency {
 	if h.TotalCount() == 0 {
-		// Every operation of this type failed, which can happen while the other type works.
+		// Every operation of this type failed, which can happen while another type works.
 		return Latency{
 			Failed: failed,
 			P50Ns:  FailedLatencyNs,
@@ -106,7 +127,5 @@ func operationLatency(h *load.Histogram, failed uint64) Latency {
 			MaxNs:  FailedLatencyNs,
 		}
 	}
-	clone := load.NewHistogram()
-	clone.Add(h)
-	return NewLatency(clone, failed)
+	return NewLatency(h, failed)
 }

@@ -28,6 +28,8 @@ type Metric struct {
 	Quantile float64
 	// Value returns the value of the metric in a trial, and whether that value is known.
 	Value func(*Trial) (float64, bool)
+
+	operation string // see Operation
 }
 
 // Unit is the unit of a metric's values.
@@ -254,6 +256,7 @@ func ParseMetric(name string) (key string, err error) {
 			valid = append(valid, m.Name)
 		}
 	}
-	return "", fmt.Errorf("metric %q is not one of %s, or a percentile of one operation type, such as put-p99",
+	return "", fmt.Errorf("metric %q is not one of %s, or a percentile of one operation type, "+
+		"such as put-p99 or small-p99",
 		name, strings.Join(valid, ", "))
 }

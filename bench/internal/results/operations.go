@@ -1,6 +1,7 @@
 package results
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -10,8 +11,139 @@ import (
 // AllOperations can be used in place of an operation type to refer to all operations together.
 const AllOperations = "all"
 
-// OperationTypes lists the operations that a workload can contain.
-var OperationTypes = []string{load.Put.String(), load.Get.String()}
+// An operationType is a part of a workload that has metrics of its own: a kind of operation, a size
+// class, or one kind within one size class.
+type operationType struct {
+	name    string
+	plural  string // as in "1% of small puts failed"
+	classes []load.Class
+}
+
+// operationTypes lists the narrow types after the wide ones that include them.
+var operationTypes = []operationType{
+	{name: "put", plural: "puts", classes: []load.Class{load.SmallPut, load.LargePut}},
+	{name: "get", plural: "gets", classes: []load.Class{load.SmallGet, load.LargeGet}},
+	{name: "small", plural: "small requests", classes: []load.Class{load.SmallPut, load.SmallGet}},
+	{name: "large", plural: "large requests", classes: []load.Class{load.LargePut, load.LargeGet}},
+	{name: "small-put", plural: "small puts", classes: []load.Class{load.SmallPut}},
+	{name: "small-get", plural: "small gets", classes: []load.Class{load.SmallGet}},
+	{name: "large-put", plural: "large puts", classes: []load.Class{load.LargePut}},
+	{name: "large-get", plural: "large gets", classes: []load.Class{load.LargeGet}},
+}
+
+// lookupOperation returns the operation type with the given name. Any other name yields the type of
+// AllOperations.
+func lookupOperation(name string) operationType {
+	if i := slices.IndexFunc(operationTypes, func(op operationType) bool { return op.name == name }); i >= 0 {
+		return operationTypes[i]
+	}
+	return operationType{
+		name:    AllOperations,
+		plural:  "operations",
+		classes: []load.Class{load.SmallPut, load.SmallGet, load.LargePut, load.LargeGet},
+	}
+}
+
+// PluralOperation names the operations of a type in a sentence, such as "small puts". For anything
+// other than a type, it returns "operations".
+func PluralOperation(op string) string { return lookupOperation(op).plural }
+
+// IsSizeClass reports whether an operation type is restricted to small or to large values.
+func IsSizeClass(op string) bool { return includes("small", op) || includes("large", op) }
+
+// includes reports whether every operation of the type part is also of the type whole.
+func includes(whole, part string) bool {
+	classes := lookupOperation(whole).classes
+	isOutside := func(class load.Class) bool { return !slices.Contains(classes, class) }
+	return !slices.ContainsFunc(lookupOperation(part).classes, isOutside)
+}
+
+// OperationTypes returns the narrowest types into which the variant's workload divides: put and get,
+// small and large, or their combinations, such as small-put. It returns nil for a workload with one
+// kind of operation and without large-value-size.
+func (v *Variant) OperationTypes() []string {
+	kinds := v.operationKinds()
+	sizes := v.sizeClasses()
+	if len(kinds) == 1 {
+		return sizes
+	}
+	if len(sizes) == 0 {
+		return kinds
+	}
+	var types []string
+	for _, size := range sizes {
+		for _, kind := range kinds {
+			types = append(types, size+"-"+kind)
+		}
+	}
+	return types
+}
+
+// operationKinds returns "put", "get" or both.
+func (v *Variant) operationKinds() []string {
+	switch op, ratio := v.Config["op"], v.Config["read-ratio"]; {
+	case op == "get", op == "mixed" && ratio == "1":
+		return []string{"get"}
+	case op == "mixed" && ratio != "0":
+		return []string{"put", "get"}
+	}
+	return []string{"put"}
+}
+
+// sizeClasses returns "small", "large" or both, or nil if large-value-size is not set.
+func (v *Variant) sizeClasses() []string {
+	switch size, ratio := v.Config["large-value-size"], v.Config["large-value-ratio"]; {
+	case size == "", size == "0":
+		return nil
+	case ratio == "0":
+		return []string{"small"}
+	case ratio == "1":
+		return []string{"large"}
+	}
+	return []string{"small", "large"}
+}
+
+// Mixed reports whether the variant's workload divides into operation types.
+func (v *Variant) Mixed() bool { return len(v.OperationTypes()) > 0 }
+
+// HasOperation reports whether the variant's trials measure operations of the given type.
+func (v *Variant) HasOperation(op string) bool {
+	for _, kind := range v.operationKinds() {
+		if op == kind {
+			return true
+		}
+		for _, size := range v.sizeClasses() {
+			if op == size || op == size+"-"+kind {
+				return true
+			}
+		}
+	}
+	return op == AllOperations
+}
+
+// ReportedOperations returns the variant's OperationTypes and the wider types that consist of them.
+// It leaves out those that would only repeat another, such as small-put with op=put.
+func (v *Variant) ReportedOperations() []string {
+	var reported []string
+	for _, op := range operationTypes {
+		if v.reportsOperation(op.name) {
+			reported = append(reported, op.name)
+		}
+	}
+	return reported
+}
+
+func (v *Variant) reportsOperation(op string) bool { return len(v.operationTypesIn(op)) > 0 }
+
+// operationTypesIn returns those of the variant's OperationTypes that the type op includes.
+func (v *Variant) operationTypesIn(op string) []string {
+	return slices.DeleteFunc(v.OperationTypes(), func(part string) bool { return !includes(op, part) })
+}
+
+// Reports reports whether a metric says something about the variant that no other metric does.
+func (v *Variant) Reports(m *Metric) bool {
+	return m.Operation() == AllOperations || v.reportsOperation(m.Operation())
+}
 
 // meanLatencySuffix follows the operation type in the key of a mean latency.
 const meanLatencySuffix = "mean-latency-ns"
@@ -20,7 +152,7 @@ const meanLatencySuffix = "mean-latency-ns"
 // and names start with the type, as in put-p99.
 func operationMetrics() []Metric {
 	var metrics []Metric
-	for _, op := range OperationTypes {
+	for _, op := range operationTypes {
 		metrics = append(metrics, operationThroughput(op), operationMeanLatency(op))
 		for _, m := range overallMetrics {
 			if m.Quantile > 0 {
@@ -31,72 +163,74 @@ func operationMetrics() []Metric {
 	return metrics
 }
 
-func operationThroughput(op string) Metric {
+func operationThroughput(op operationType) Metric {
 	return Metric{
-		Key:            op + "-ops/s",
-		Name:           op + "-ops/s",
-		Title:          op + " throughput in operations per second",
-		Quantity:       op + " throughput",
+		operation:      op.name,
+		Key:            op.name + "-ops/s",
+		Name:           op.name + "-ops/s",
+		Title:          op.name + " throughput in operations per second",
+		Quantity:       op.name + " throughput",
 		Unit:           UnitCount,
 		HigherIsBetter: true,
 		Value: func(t *Trial) (float64, bool) {
-			l, ok := t.Response[op]
+			l, ok := t.Response[op.name]
 			return t.OpsPerS * float64(l.Count) / float64(max(t.Operations, 1)), ok
 		},
 	}
 }
 
-func operationMeanLatency(op string) Metric {
+func operationMeanLatency(op operationType) Metric {
 	return Metric{
-		Key:      op + "-" + meanLatencySuffix,
-		Name:     op + "-mean",
-		Title:    "mean latency of " + op + "s",
-		Quantity: "mean " + op + " latency",
-		Unit:     UnitNanoseconds,
+		operation: op.name,
+		Key:       op.name + "-" + meanLatencySuffix,
+		Name:      op.name + "-mean",
+		Title:     "mean latency of " + op.plural,
+		Quantity:  "mean " + op.name + " latency",
+		Unit:      UnitNanoseconds,
 		Value: func(t *Trial) (float64, bool) {
-			l := t.Response[op]
+			l := t.Response[op.name]
 			return l.MeanNs, l.Count > 0
 		},
 	}
 }
 
 // operationPercentile restricts a latency percentile to one operation type.
-func operationPercentile(op string, m Metric) Metric {
-	m.Key = op + "-" + m.Key
-	m.Name = op + "-" + m.Name
-	m.Title += " of " + op + "s"
-	m.Quantity = op + " " + m.Quantity
+func operationPercentile(op operationType, m Metric) Metric {
+	m.operation = op.name
+	m.Key = op.name + "-" + m.Key
+	m.Name = op.name + "-" + m.Name
+	m.Title += " of " + op.plural
+	m.Quantity = op.name + " " + m.Quantity
 	m.Value = func(t *Trial) (float64, bool) {
-		l, ok := t.Response[op]
+		l, ok := t.Response[op.name]
 		return float64(l.atQuantile(m.Quantile)), ok
 	}
 	return m
 }
 
 // Operation returns the operation type that the metric covers, or AllOperations.
-func (m *Metric) Operation() string {
-	if op, _, _ := strings.Cut(m.Key, "-"); slices.Contains(OperationTypes, op) {
-		return op
-	}
-	return AllOperations
-}
+func (m *Metric) Operation() string { return cmp.Or(m.operation, AllOperations) }
 
-// PerOperationMetrics returns the keys of the metrics that break the given metric down by operation
-// type, or nil if there are none.
+// PerOperationMetrics returns the keys of the metrics that break the given metric down by the
+// variant's OperationTypes, or nil if there are none. With op=mixed, small-p99 breaks down into
+// small-put-p99 and small-get-p99.
 //
-// For throughput it returns the mean latencies. The read ratio fixes each type's share of the
+// For throughput it returns the mean latencies. The workload fixes each type's share of the
 // throughput, so only latency reveals that one type has become slower.
-func PerOperationMetrics(metric string) []string {
+func (v *Variant) PerOperationMetrics(metric string) []string {
 	m := MetricByKey(metric)
+	suffix := strings.TrimPrefix(m.Key, m.Operation()+"-")
 	switch {
 	case m.Key == MetricThroughput, m.Key == MetricBytesPerSecond:
-		metric = meanLatencySuffix
-	case m.Quantile == 0, m.Operation() != AllOperations:
+		suffix = meanLatencySuffix
+	case m.Quantile == 0:
 		return nil
 	}
 	var keys []string
-	for _, op := range OperationTypes {
-		keys = append(keys, op+"-"+metric)
+	for _, op := range v.operationTypesIn(m.Operation()) {
+		if op != m.Operation() {
+			keys = append(keys, op+"-"+suffix)
+		}
 	}
 	return keys
 }

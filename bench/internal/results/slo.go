@@ -3,6 +3,7 @@ package results
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,7 +27,7 @@ const (
 
 // SLO is a service level objective on latency, such as p99<10ms. A run with an SLO searches for the
 // highest request rate at which each variant meets it. In a mixed workload every operation type
-// must meet it, unless the metric names one type.
+// must meet it. A metric such as small-p99 restricts that to the types that it includes.
 type SLO struct {
 	// Metric is the key of a latency percentile.
 	Metric string `json:"metric"`
@@ -57,7 +58,7 @@ func ParseSLO(text string) (*SLO, error) {
 	metric, err := ParseMetric(strings.TrimSpace(name))
 	if err != nil || !IsLatency(metric) {
 		return nil, invalid("the metric must be p50, p90, p99, p99.9 or max, " +
-			"optionally for one operation type, such as put-p99")
+			"optionally for one operation type, such as put-p99 or small-p99")
 	}
 	limit, err := time.ParseDuration(strings.TrimSpace(strings.TrimPrefix(limitText, "=")))
 	if err != nil || limit <= 0 || limit > time.Minute {
@@ -127,29 +128,32 @@ func (s *SLO) MissedDueToLag(t *Trial) bool {
 }
 
 // Latency returns the percentile in nanoseconds that must stay below the limit, given
-// Trial.Response or Trial.Service. It is that of the slowest operation type, unless the metric
-// names one type.
+// Trial.Response or Trial.Service. It is that of the slowest operation type that the metric
+// includes.
 func (s *SLO) Latency(latencies map[string]Latency) float64 {
-	if op := MetricByKey(s.Metric).Operation(); op != AllOperations {
-		return latencies[op].percentile(s.Metric)
-	}
+	limited := MetricByKey(s.Metric).Operation()
 	slowest := 0.0
-	for _, l := range latencies {
-		slowest = max(slowest, l.percentile(s.Metric))
+	for op, l := range latencies {
+		if includes(limited, op) {
+			slowest = max(slowest, l.percentile(s.Metric))
+		}
 	}
 	return slowest
 }
 
 // Operations returns the operation types that must each meet the SLO in a variant's workload.
 func (s *SLO) Operations(v *Variant) []string {
-	op := MetricByKey(s.Metric).Operation()
-	switch {
-	case !v.Mixed():
+	limited := MetricByKey(s.Metric).Operation()
+	if !v.Mixed() {
 		return []string{AllOperations}
-	case op != AllOperations:
-		return []string{op}
 	}
-	return OperationTypes
+	if types := v.operationTypesIn(limited); len(types) > 0 {
+		return types
+	}
+	// The metric names the only kind of operation, as put-p99 does with op=put.
+	return slices.DeleteFunc(v.OperationTypes(), func(size string) bool {
+		return IsSizeClass(limited) && !includes(size, limited)
+	})
 }
 
 // countOverLimits returns, for each of s.Limits, the number of operations that exceeded it or

@@ -23,8 +23,9 @@ func TestParseSLO(t *testing.T) {
 
 func TestParseSLOErrors(t *testing.T) {
 	const (
-		badSyntax  = "expected PERCENTILE<DURATION, such as p99<10ms"
-		badMetric  = "the metric must be p50, p90, p99, p99.9 or max, optionally for one operation type, such as put-p99"
+		badSyntax = "expected PERCENTILE<DURATION, such as p99<10ms"
+		badMetric = "the metric must be p50, p90, p99, p99.9 or max, " +
+			"optionally for one operation type, such as put-p99 or small-p99"
 		badLimit   = "the limit must be a duration between 1ns and 1m, such as 10ms"
 		throughput = "throughput is what the search finds; limit a latency instead, such as p99<10ms"
 	)

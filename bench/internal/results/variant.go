@@ -60,15 +60,9 @@ func (v *Variant) Rate() float64 {
 	return rate
 }
 
-// Mixed reports whether the variant's workload has both puts and gets.
-func (v *Variant) Mixed() bool {
-	ratio := v.Config["read-ratio"]
-	return v.Config["op"] == "mixed" && ratio != "0" && ratio != "1"
-}
-
 var workloadSettings = []string{
 	"nodes", "op", "read-ratio", "clients", "rate", "arrivals",
-	"keys", "key-distribution", "value-size", "value-compressibility",
+	"keys", "key-distribution", "value-size", "large-value-size", "large-value-ratio", "value-compressibility",
 }
 
 // IsWorkloadSetting reports whether a setting describes the workload or the network, as opposed to

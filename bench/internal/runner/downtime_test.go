@@ -116,7 +116,7 @@ func TestOverrunIsTheMaximum(t *testing.T) {
 	tr.Response = map[string]results.Latency{"put": {MaxNs: 5}, "get": {MaxNs: 7}, "all": {MaxNs: 7}}
 	tr.Service = map[string]results.Latency{}
 	var rec load.Recording
-	rec.MaxOverrun[load.Put] = 900
-	tr.includeOverrun(&rec)
+	rec.MaxOverrun[load.SmallPut] = 900
+	tr.IncludeOverrun(&rec)
 	assert.Equal(t, map[string]results.Latency{"put": {MaxNs: 900}, "get": {MaxNs: 7}, "all": {MaxNs: 900}}, tr.Response)
 }

@@ -54,22 +54,7 @@ func (t *trial) evaluate(rec *load.Recording) {
 		t.injector.record(&t.Trial)
 	}
 	measureDowntime(&t.Trial, rec)
-	t.includeOverrun(rec)
-}
-
-// includeOverrun raises the maximum latencies to cover the operations that a closed loop had in
-// flight at the end of its window. Otherwise, a stall that outlasts the window would not appear in
-// any latency.
-func (t *trial) includeOverrun(rec *load.Recording) {
-	for kind, overrun := range rec.MaxOverrun {
-		for _, name := range []string{load.Kind(kind).String(), "all"} {
-			if latency, ok := t.Response[name]; ok && int64(overrun) > latency.MaxNs {
-				latency.MaxNs = int64(overrun)
-				t.Response[name] = latency
-				t.Service[name] = latency
-			}
-		}
-	}
+	t.IncludeOverrun(rec)
 }
 
 // maxStageDuration returns the longest plausible duration in the nodes' histograms, or 0 if there

@@ -84,7 +84,8 @@ func (t *trial) canReuseKeysOf(other *trial) bool {
 	a := &t.variant.Settings
 	b := &other.variant.Settings
 	sameStore := a.Target == b.Target && reflect.DeepEqual(a.SystemSettings(), b.SystemSettings())
-	sameValues := a.ValueSize == b.ValueSize && a.Load.Compressibility == b.Load.Compressibility
+	sameSizes := a.ValueSize == b.ValueSize && a.LargeValues() == b.LargeValues()
+	sameValues := sameSizes && a.Load.Compressibility == b.Load.Compressibility
 	return sameStore && sameValues && a.Load.Keys == b.Load.Keys
 }
 

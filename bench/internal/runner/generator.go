@@ -146,7 +146,7 @@ func (t *trial) newBulkTask(kind remote.Kind, cfg load.Config) *remote.Task {
 		maxBytesInFlight = 16 << 20
 	)
 	s := &t.variant.Settings
-	cfg.Clients = max(1, min(maxClients, maxBytesInFlight/(int(s.ValueSize)+1)))
+	cfg.Clients = max(1, min(maxClients, maxBytesInFlight/(s.MeanValueSize()+1)))
 	task := t.newTask(kind, cfg)
 	if t.system.SupportsBatching {
 		task.Options = task.Options.Batched()
@@ -178,6 +178,7 @@ func (t *trial) loadConfig() load.Config {
 	cfg := s.Load
 	cfg.KeyPrefix = t.keyPrefix
 	cfg.ValueSize = int(s.ValueSize)
+	cfg.Large = s.LargeValues()
 	// Each repetition has different keys and values, so that the confidence interval across
 	// repetitions includes their effect.
 	cfg.Seed = t.runner.Seed + uint64(t.job.repetition)

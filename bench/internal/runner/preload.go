@@ -37,7 +37,7 @@ func (t *trial) preload(ctx context.Context) error {
 	mayBeSlow := !t.system.SupportsBatching
 	switch {
 	case explicitKeys:
-		task.Load.Clients = max(task.Load.Clients, t.bulkClients(cfg.Keys, task.Load.ValueSize))
+		task.Load.Clients = max(task.Load.Clients, t.bulkClients(cfg.Keys, t.variant.Settings.MeanValueSize()))
 	case mayBeSlow:
 		task.TimeLimit = preloadTimeLimit
 	}

@@ -204,10 +204,14 @@ func (g budgetedGenerator) Run(ctx context.Context, task *remote.Task) (*remote.
 	if err := t.readSpace(ctx); err != nil {
 		return &remote.Result{}, err
 	}
-	putSize := budget.initial.PutSize(len(cfg.AppendKey(nil, 0)) + cfg.ValueSize)
-	maxPuts := budget.maxPuts(cfg.KeyPrefix, cfg.Keys, putSize)
-	if isPreload && task.TimeLimit == 0 && int64(cfg.Keys) > maxPuts {
-		work := fmt.Sprintf("preloading keys=%d (up to %s)", cfg.Keys, formatBytes(int64(cfg.Keys)*putSize))
+	// The budget counts in small puts and small keys. A large one counts as several.
+	keySize := len(cfg.AppendKey(nil, 0))
+	putSize := budget.initial.PutSize(keySize + cfg.ValueSize)
+	task.LargePutWeight = (budget.initial.PutSize(keySize+cfg.Large.Size) + putSize - 1) / putSize
+	weightedKeys := cfg.Keys + cfg.Large.Keys(cfg.Keys)*int(task.LargePutWeight-1)
+	maxPuts := budget.maxPuts(cfg.KeyPrefix, weightedKeys, putSize)
+	if isPreload && task.TimeLimit == 0 && int64(weightedKeys) > maxPuts {
+		work := fmt.Sprintf("preloading keys=%d (up to %s)", cfg.Keys, formatBytes(int64(weightedKeys)*putSize))
 		return &remote.Result{}, budget.limitError(work)
 	}
 	task.MaxPuts = &maxPuts
@@ -224,7 +228,7 @@ func (g budgetedGenerator) Run(ctx context.Context, task *remote.Task) (*remote.
 	}
 	budget.acked = budget.acked || puts.Acknowledged
 	if puts.Sent > 0 {
-		budget.charge(cfg.KeyPrefix, cfg.Keys, putSize, puts.Sent)
+		budget.charge(cfg.KeyPrefix, weightedKeys, putSize, puts.Sent)
 		t.stored.count = max(t.stored.count, keys)
 	}
 	rec := result.Recording

@@ -143,6 +143,10 @@ func TestRunUsesHalfOfTheFreeSpace(t *testing.T) {
 		"window":  {source: "fixed: {%s, op: put, keys: 10}\nmeasure: {warmup: 0s, duration: 1h}"},
 		"warm-up": {source: "fixed: {%s, op: mixed, keys: 10}\nmeasure: {warmup: 1h, duration: 1s}"},
 		"preload": {source: "fixed: {%s, op: get}\nmeasure: {warmup: 0s, duration: 1s}"},
+		"large values": {
+			source: "fixed: {%s, op: put, keys: 10, large-value-size: 256KiB, large-value-ratio: 0.1}\n" +
+				"measure: {warmup: 0s, duration: 1h}",
+		},
 		"variants that fit one by one": {
 			source: "fixed: {%s, op: get}\nvary: {keys: [200, 201, 202, 203]}\nmeasure: {warmup: 0s, duration: 50ms}",
 		},
@@ -207,6 +211,21 @@ func TestOverwritesInPlaceAreFree(t *testing.T) {
 
 	_, _, err = tryExecute(t, strings.Replace(source, "[1, 2]", "[3, 4]", 1), nil)
 	assert.ErrorIs(t, err, ErrSpaceLimit)
+}
+
+func TestPreloadOfLargeValuesMustFit(t *testing.T) {
+	store := &meteredStore{quota: 8 << 20, inPlace: true}
+	addStore(t, store)
+	source := "fixed: {" + atEndpoints + ", op: mixed, large-value-size: 1MiB, keys: %d}\n" +
+		"measure: {warmup: 0s, duration: 50ms, repetitions: 1}"
+	_, _, err := tryExecute(t, fmt.Sprintf(source, 101), nil) // two large keys
+	require.ErrorIs(t, err, ErrSpaceLimit)
+	assert.Zero(t, store.puts)
+
+	run, _, err := tryExecute(t, fmt.Sprintf(source, 100), func(o *Options) { o.Verify = true })
+	require.NoError(t, err)
+	assert.Empty(t, run.Trials[0].Violations)
+	assert.Contains(t, run.Trials[0].Response, "small")
 }
 
 func TestQuota(t *testing.T) {

@@ -67,10 +67,11 @@ func (b *testbed) start(ctx context.Context) error {
 		Explicit: b.explicitSettings(),
 	}
 	servers, err := b.system.Start(ctx, spec, builtin.StartConfig{
-		Cluster:    cfg,
-		Pods:       b.runner.Pods,
-		Executable: b.runner.SelfBin,
-		ValueSize:  int(s.ValueSize),
+		Cluster:     cfg,
+		Pods:        b.runner.Pods,
+		Executable:  b.runner.SelfBin,
+		ValueSize:   int(s.ValueSize),
+		LargeValues: s.LargeValues(),
 	})
 	if servers != nil {
 		err = errors.Join(err, b.adopt(servers))

@@ -1,0 +1,67 @@
+package experiment
+
+import (
+	"fmt"
+	"math"
+
+	"raftlab/bench/internal/load"
+	"raftlab/kv/setting"
+)
+
+// LargeValues describes the large values of the workload. It is zero without large-value-size.
+func (s *Settings) LargeValues() load.LargeValues {
+	if s.LargeValueSize == 0 {
+		return load.LargeValues{}
+	}
+	return load.LargeValues{Size: int(s.LargeValueSize), Ratio: s.LargeValueRatio}
+}
+
+// MeanValueSize returns the mean size in bytes of the values of all operations.
+func (s *Settings) MeanValueSize() int {
+	large := s.LargeValues()
+	return int(math.Round((1-large.Ratio)*float64(s.ValueSize) + large.Ratio*float64(large.Size)))
+}
+
+// largestValue returns the size of the workload's largest values, and the setting that determines it.
+func (s *Settings) largestValue() (key string, size setting.Size) {
+	if s.LargeValues().Ratio > 0 {
+		return "large-value-size", s.LargeValueSize
+	}
+	return "value-size", s.ValueSize
+}
+
+// dataSize returns the total size of the values when all keys exist.
+func (s *Settings) dataSize() setting.Size {
+	return s.totalSize(s.Load.Keys, s.LargeValues().Keys(s.Load.Keys))
+}
+
+// bytesInFlight returns the total size of the values when every client has one operation in flight.
+//
+// The number of large ones among them is random, and they take longer than small ones. The estimate
+// allows for twice their share, and for two more so that it holds with few clients as well.
+func (s *Settings) bytesInFlight() setting.Size {
+	clients := s.Load.Clients
+	large := 0
+	if ratio := s.LargeValues().Ratio; ratio > 0 {
+		large = min(clients, int(2*ratio*float64(clients))+2)
+	}
+	return s.totalSize(clients, large)
+}
+
+// totalSize returns the size of a number of values, of which some are large.
+func (s *Settings) totalSize(values, large int) setting.Size {
+	return setting.Size(values-large)*s.ValueSize + setting.Size(large)*s.LargeValueSize
+}
+
+// infeasibleValuesReason checks that the workload can have two sizes of values, if it asks for them.
+func (s *Settings) infeasibleValuesReason() string {
+	switch {
+	case s.LargeValueSize == 0:
+	case s.LargeValueSize <= s.ValueSize:
+		return fmt.Sprintf("large-value-size=%s must be larger than value-size=%s", s.LargeValueSize, s.ValueSize)
+	case s.Load.Keys < 2:
+		return fmt.Sprintf("large-value-size=%s requires at least keys=2, one for each size, not keys=%d",
+			s.LargeValueSize, s.Load.Keys)
+	}
+	return ""
+}

@@ -1,0 +1,47 @@
+package experiment
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/kv/setting"
+)
+
+func expandFixed(t *testing.T, fixed string) (*Matrix, error) {
+	t.Helper()
+	e, err := Parse([]byte("name: x\nceiling: none\nfixed: {"+fixed+"}"), "test.yaml")
+	require.NoError(t, err)
+	return Expand(e)
+}
+
+func TestInvalidMixOfSizes(t *testing.T) {
+	for fixed, want := range map[string]string{
+		"large-value-ratio: 0.1":                   "large-value-ratio=0.1 has no effect without large-value-size",
+		"large-value-size: 1KiB, value-size: 1MiB": "large-value-size=1KiB must be larger than value-size=1MiB",
+		"large-value-size: 1MiB, keys: 1":          "requires at least keys=2, one for each size, not keys=1",
+		"large-value-size: 8MiB, chunking: none":   "an entry with large-value-size=8MiB does not fit into max-message-size",
+	} {
+		_, err := expandFixed(t, fixed)
+		assert.ErrorContains(t, err, want)
+	}
+}
+
+func TestSizingWithLargeValues(t *testing.T) {
+	settingsOf := func(fixed string) *Settings {
+		m, err := expandFixed(t, fixed)
+		require.NoError(t, err)
+		return &m.Variants[0].Settings
+	}
+	// By default, the data set shrinks to about maxDataSize, but the clients remain.
+	scaled := settingsOf("large-value-size: 4MiB")
+	assert.InEpsilon(t, maxDataSize, float64(scaled.dataSize()), 0.1)
+	assert.Equal(t, DefaultSettings().Load.Clients, scaled.Load.Clients)
+
+	// 100 of 10,000 keys are large, but few of the 1,000 clients have a large value at any time.
+	_, without := settingsOf("keys: 10000, clients: 1000").LocalNodes()
+	_, with := settingsOf("keys: 10000, clients: 1000, large-value-size: 4MiB").LocalNodes()
+	assert.Greater(t, with-without, setting.Size(400<<20))
+	assert.Less(t, with-without, setting.Size(1<<30))
+}

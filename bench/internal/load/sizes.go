@@ -1,0 +1,116 @@
+package load
+
+import (
+	"math"
+	"sync"
+)
+
+// LargeValues describes the large values that a load has in addition to those of Config.ValueSize.
+// The zero value means that there are none. See "Value sizes" in the package comment.
+type LargeValues struct {
+	// Size is the size of a large value in bytes. If it is not 0, the load reports its small and its
+	// large operations separately, even if Ratio is 0.
+	Size int
+	// Ratio is the fraction of operations that write or read a large value.
+	Ratio float64
+}
+
+// ratio returns Ratio, or 0 if there are no large values.
+func (l LargeValues) ratio() float64 {
+	if l.Size == 0 {
+		return 0
+	}
+	return l.Ratio
+}
+
+// period returns the distance between two keys with large values, or 0 if there are none. It does
+// not depend on the number of keys, so a key keeps its size if a preload stops early.
+func (l LargeValues) period() int {
+	if l.ratio() == 0 {
+		return 0
+	}
+	return int(min(max(2, math.Round(1/l.Ratio)), math.MaxInt32))
+}
+
+// Keys returns how many of the first total keys have large values.
+func (l LargeValues) Keys(total int) int {
+	period := l.period()
+	if period == 0 {
+		return 0
+	}
+	return (total + period - 1) / period
+}
+
+// HasKey reports whether a key that Config.AppendKey returned has a large value.
+func (l LargeValues) HasKey(key []byte) bool {
+	period := l.period()
+	if period == 0 || len(key) < keyDigits {
+		return false
+	}
+	index := 0
+	for _, digit := range key[len(key)-keyDigits:] {
+		index = 10*index + int(digit-'0')
+	}
+	return index%period == 0
+}
+
+// Class is a kind of operation on values of one size. It is the unit in which a load is recorded.
+// In a load without large values, all operations are small.
+type Class uint8
+
+// The classes of operations.
+const (
+	SmallPut Class = iota
+	SmallGet
+	LargePut
+	LargeGet
+	numClasses
+)
+
+var allClasses = []Class{SmallPut, SmallGet, LargePut, LargeGet}
+
+// classOf returns the class of a put or a get.
+func classOf(kind Kind, large bool) Class {
+	if large {
+		return LargePut + Class(kind)
+	}
+	return SmallPut + Class(kind)
+}
+
+func (op *Op) class() Class { return classOf(op.Kind, op.Large) }
+
+// classTags returns the .hlog tags of the classes that the load records, indexed by Class.
+func (c *Config) classTags() []string {
+	if c.Large.Size == 0 {
+		return []string{"put", "get"}
+	}
+	return []string{"small-put", "small-get", "large-put", "large-get"}
+}
+
+// bufferPool holds the buffers for large values that are not in use. The clients share them,
+// because thousands of clients may have only a few large puts in flight. Unlike a sync.Pool, it
+// keeps its buffers through garbage collections. It is safe for concurrent use.
+type bufferPool struct {
+	mu   sync.Mutex
+	free [][]byte
+}
+
+// get returns a buffer of the given size, which must be the same in all calls.
+func (p *bufferPool) get(size int) []byte {
+	p.mu.Lock()
+	last := len(p.free) - 1
+	if last < 0 {
+		p.mu.Unlock()
+		return make([]byte, size)
+	}
+	buffer := p.free[last]
+	p.free = p.free[:last]
+	p.mu.Unlock()
+	return buffer
+}
+
+func (p *bufferPool) put(buffer []byte) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.free = append(p.free, buffer)
+}

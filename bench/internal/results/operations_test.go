@@ -1,0 +1,118 @@
+package results
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/load"
+	"raftlab/internal/timer"
+)
+
+func variantWithSizes(op, size, ratio string) *Variant {
+	return &Variant{Config: map[string]string{
+		"op": op, "read-ratio": "0.5", "large-value-size": size, "large-value-ratio": ratio,
+	}}
+}
+
+func TestOperationTypes(t *testing.T) {
+	for _, tt := range []struct {
+		variant *Variant
+		want    []string
+	}{
+		{variant: variantWithSizes("put", "0", "0.01")},
+		{variant: variantWithSizes("mixed", "0", "0.01"), want: []string{"put", "get"}},
+		{variant: variantWithSizes("get", "4MiB", "0.01"), want: []string{"small", "large"}},
+		{variant: variantWithSizes("put", "4MiB", "1"), want: []string{"large"}},
+		{variant: variantWithSizes("mixed", "4MiB", "0"), want: []string{"small-put", "small-get"}},
+		{
+			variant: variantWithSizes("mixed", "4MiB", "0.01"),
+			want:    []string{"small-put", "small-get", "large-put", "large-get"},
+		},
+	} {
+		assert.Equal(t, tt.want, tt.variant.OperationTypes(), tt.variant.Config)
+	}
+}
+
+// A metric or an SLO that names a type applies to each of the narrower types that it includes.
+func TestMetricsOfSizeClasses(t *testing.T) {
+	mixed := variantWithSizes("mixed", "4MiB", "0.01")
+	puts := variantWithSizes("put", "4MiB", "0.01")
+	assert.Equal(t, []string{"small-put-p99-latency-ns", "small-get-p99-latency-ns"},
+		mixed.PerOperationMetrics("small-p99-latency-ns"))
+	assert.Equal(t, []string{"small-mean-latency-ns", "large-mean-latency-ns"}, puts.PerOperationMetrics(MetricThroughput))
+	assert.Empty(t, puts.PerOperationMetrics("small-p99-latency-ns"))
+
+	for _, tt := range []struct {
+		variant *Variant
+		slo     string
+		want    []string
+	}{
+		{variant: mixed, slo: "get-p99<1s", want: []string{"small-get", "large-get"}},
+		{variant: puts, slo: "p99<1s", want: []string{"small", "large"}},
+		{variant: puts, slo: "put-p99<1s", want: []string{"small", "large"}},
+		{variant: puts, slo: "small-p99<1s", want: []string{"small"}},
+		{variant: puts, slo: "small-put-p99<1s", want: []string{"small"}},
+	} {
+		slo, err := ParseSLO(tt.slo)
+		require.NoError(t, err)
+		assert.Equal(t, tt.want, slo.Operations(tt.variant), tt.slo)
+	}
+}
+
+// rejectsLargePuts is a target that takes 1ms for small operations and 200ms for large gets.
+type rejectsLargePuts struct{}
+
+func (rejectsLargePuts) Open(context.Context, int) (load.Sender, error) {
+	return func(_ context.Context, op *load.Op) load.Result {
+		switch {
+		case !op.Large:
+			time.Sleep(time.Millisecond)
+		case op.Kind == load.Get:
+			time.Sleep(200 * time.Millisecond)
+		default:
+			return load.Result{Err: errors.New("too large")}
+		}
+		return load.Result{Found: true}
+	}, nil
+}
+
+// The recording passes through JSON, as that of a remote load generator does.
+func TestLatenciesBySize(t *testing.T) {
+	var rec load.Recording
+	synctest.Test(t, func(t *testing.T) {
+		cfg := load.Config{
+			Clients: 64, Rate: 2000, Keys: 10, ValueSize: 8, ReadRatio: 0.5, Duration: 2 * time.Second, Seed: 1,
+			Large: load.LargeValues{Size: 100, Ratio: 0.005},
+		}
+		local, err := load.Run(timer.WithFakeTime(t.Context()), cfg, rejectsLargePuts{}, nil)
+		require.NoError(t, err)
+		encoded, err := json.Marshal(local)
+		require.NoError(t, err)
+		require.NoError(t, json.Unmarshal(encoded, &rec))
+	})
+	trial := Trial{Outcome: OutcomeOK, WindowS: 2, Operations: rec.Operations, Errors: rec.Errors}
+	trial.SetLatencies(&rec, &SLO{LimitNs: 100e6})
+
+	assert.InEpsilon(t, 1e6, trial.ResponsePercentile("p99-latency-ns"), 0.01)
+	assert.InEpsilon(t, 1e6, trial.ResponsePercentile("small-max-latency-ns"), 0.01)
+	assert.InEpsilon(t, 200e6, trial.ResponsePercentile("large-get-p50-latency-ns"), 0.01)
+	assert.EqualValues(t, 3980, trial.Response["small"].Count)
+	assert.Equal(t, rec.Errors, trial.Response["large-put"].Failed)
+	assert.EqualValues(t, 20, trial.CountOverLimit("large", 0))
+	assert.Zero(t, trial.CountOverLimit("small", 0))
+
+	for text, want := range map[string]bool{"p99<100ms": false, "get-p99<100ms": false, "small-p99<100ms": true} {
+		slo, err := ParseSLO(text)
+		require.NoError(t, err)
+		met, err := slo.Met(&trial)
+		require.NoError(t, err)
+		assert.Equal(t, want, met, text)
+	}
+}
