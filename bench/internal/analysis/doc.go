@@ -4,6 +4,7 @@
 // interval. It then groups the variants that ran under the same conditions, compares them with
 // their baseline, and returns one [Result] per group, along with a [Warning] for each reason to
 // doubt the numbers. Comparisons are paired by repetition, which cancels the drift of the machine.
+// An ordered setting with three or more values also gets a [Curve], with its plateau and slopes.
 //
 // The runner also consults this package while a run is in progress: [EvaluateGate] decides a
 // regression gate, [RateSearch] chooses the rates of an SLO search, and [UnconfirmedCombinations]

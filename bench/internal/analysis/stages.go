@@ -117,6 +117,7 @@ func (s *variantSamples) addStages(t *results.Trial) {
 	if t.Stages == nil || t.Stages.InvalidReason != "" {
 		return
 	}
+	s.addMessages(t)
 	service := t.Service["put"]
 	s.slowestWriteNs = max(s.slowestWriteNs, float64(service.MaxNs))
 	for name, d := range t.Stages.OnLeader {

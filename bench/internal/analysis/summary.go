@@ -29,6 +29,8 @@ type Summary struct {
 	// Loads is set if the run measures one change under many loads, or is a regression gate. It has
 	// one comparison per load, followed by their [Geomean] if there is one.
 	Loads []Comparison `json:"loads,omitempty"`
+	// Curves has the curves of the ordered settings. Regression gates and rate searches have none.
+	Curves []Curve `json:"curves,omitempty"`
 	// Gate is nil unless the run is a regression gate.
 	Gate *GateResult `json:"-"`
 	// Warnings are the reasons to doubt the metrics, the most serious first.
@@ -86,6 +88,8 @@ func Summarize(run *results.Run) Summary {
 		summary.addSearchResults(run)
 	} else if summary.Gate != nil {
 		summary.Loads = summary.Gate.Rows
+	} else {
+		summary.Curves = s.findCurves()
 	}
 	summary.Warnings = collectWarnings(run, summary.Variants)
 	return summary

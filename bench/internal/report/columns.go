@@ -35,9 +35,10 @@ var detailSections = map[string]string{
 	results.MetricFastPathFraction: sectionMore,
 	results.MetricMemoryRatio:      sectionResources,
 	results.MetricCPUPerOp:         sectionResources,
-	"wire-B/op":                    sectionResources,
+	results.MetricLeaderCPUPerMB:   sectionResources,
+	results.MetricWireBytes:        sectionResources,
 	"fsyncs/op":                    sectionResources,
-	"RSS":                          sectionResources,
+	results.MetricPeakMemory:       sectionResources,
 	"B/op":                         sectionResources,
 	"allocs/op":                    sectionResources,
 }

@@ -55,7 +55,7 @@ func (r *Report) conclusions() []conclusion {
 		if len(all) > 1 {
 			c.Conditions = append(c.Conditions, conditions)
 		}
-		if result.Attribution != nil {
+		if result.Attribution != nil && r.curveOf(&result) == nil { // a curve explains its own slopes
 			attribution := r.formatAttribution(result.Attribution)
 			if len(c.Conditions) > 1 { // its numbers hold under only one of them
 				attribution = conditions + ": " + attribution
@@ -97,6 +97,9 @@ func (r *Report) conclude(result *analysis.Result) string {
 		text = r.concludeRanking(result)
 	case analysis.MaxRate:
 		text = r.concludeSearch(result)
+	}
+	if curve := r.curveOf(result); curve != nil {
+		text = concludeCurve(curve)
 	}
 	if differences := result.OperationDifferences(r.Run.Experiment.Margin); len(differences) > 0 {
 		text += " By operation type: " + formatComparisons(differences) + "."

@@ -30,6 +30,7 @@ var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"changeSinceLastRun": (*Report).changeSinceLastRun,
 	"checkLists":         (*Report).checkLists,
 	"conclusions":        (*Report).conclusions,
+	"curveSections":      (*Report).curveSections,
 	"details":            variantList.details,
 	"environment":        (*Report).environment,
 	"environmentNotes":   environmentNotes,

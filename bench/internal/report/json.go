@@ -14,8 +14,8 @@ const jsonFile = "results.json"
 // jsonSchema is the version of jsonDocument. Adding a field does not change it.
 const jsonSchema = 3
 
-// jsonDocument is the summary of a run together with the report's wording of it. Its Results and
-// Warnings take the place of the Summary's. Its own lists are never null.
+// jsonDocument is the summary of a run together with the report's wording of it. Its Results, Curves
+// and Warnings take the place of the Summary's. Its own lists are never null.
 type jsonDocument struct {
 	Schema     int                 `json:"schema"`
 	Run        string              `json:"run"`
@@ -28,6 +28,7 @@ type jsonDocument struct {
 	Failures   []string            `json:"failures"` // one line per variant that failed
 	analysis.Summary
 	Results  []jsonResult  `json:"results"`
+	Curves   []jsonCurve   `json:"curves,omitempty"`
 	Warnings []jsonWarning `json:"warnings"`
 }
 
@@ -35,6 +36,12 @@ type jsonResult struct {
 	analysis.Result
 	Conclusion  string `json:"conclusion"`
 	Explanation string `json:"explanation,omitempty"` // the Attribution in words
+}
+
+type jsonCurve struct {
+	analysis.Curve
+	Conclusion   string   `json:"conclusion,omitempty"`
+	Explanations []string `json:"explanations,omitempty"` // the Slopes and LinkUtilization in words
 }
 
 type jsonWarning struct {
@@ -83,6 +90,9 @@ func (r *Report) jsonDocument() jsonDocument {
 			entry.Explanation = r.formatAttribution(result.Attribution)
 		}
 		doc.Results = append(doc.Results, entry)
+	}
+	for _, c := range r.Summary.Curves {
+		doc.Curves = append(doc.Curves, jsonCurve{Curve: c, Conclusion: concludeCurve(&c), Explanations: r.explainCurve(&c)})
 	}
 	for _, w := range r.Summary.Warnings {
 		doc.Warnings = append(doc.Warnings, jsonWarning{Warning: w, Text: r.formatWarning(&w)})

@@ -70,6 +70,9 @@ func nextSteps(reports ...*Report) []property {
 
 // needsMoreRepetitions reports whether narrower intervals could change a result.
 func (r *Report) needsMoreRepetitions(result analysis.Result) bool {
+	if curve := r.curveOf(&result); curve != nil {
+		return curve.Plateau == nil
+	}
 	if !result.Conclusive() {
 		return result.Warning() == nil // more repetitions don't resolve a warning
 	}

@@ -21,8 +21,10 @@ type chart struct {
 	Title          string
 	Description    string // for screen readers
 	Caption        string
+	Left           int // negative to make room for YTitle
 	Width, Height  int
-	XLabel, YLabel string
+	XLabel, YLabel string // for the heading of the chart
+	XTitle, YTitle string // drawn along the axes
 	XTicks, YTicks []tick
 	Paths          []svgPath
 	Markers        []marker
@@ -156,13 +158,17 @@ func newChart(x axis, all []series, formatY func(float64) string) *chart {
 		labelY = max(y.pixel(s.last().y.Center), labelY+labelSpacing)
 		c.addLabel(&s, color, x, y, labelY)
 	}
+	c.describeMarkers()
+	return c
+}
 
+// describeMarkers sets the description to the tooltips of all markers.
+func (c *chart) describeMarkers() {
 	var tooltips []string
 	for _, m := range c.Markers {
 		tooltips = append(tooltips, m.Title)
 	}
 	c.Description = strings.Join(tooltips, "; ")
-	return c
 }
 
 // fitYAxis returns an axis that covers all points and their error bars. It starts at zero, or else

@@ -94,12 +94,14 @@ func (r *Report) writeResults(b *strings.Builder, maxVariants int, withAttributi
 
 	b.WriteString("\n")
 	writeParagraph(b, "", formatProperties(r.fixedSettings()))
-	for _, t := range r.resultTables(maxVariants) {
+	tables := r.resultTables(maxVariants)
+	for _, t := range tables {
 		t.writeText(b)
 	}
 	if t := r.operationsTable(maxVariants); t != nil {
 		t.writeText(b)
 	}
+	r.writeCurves(b, tables)
 
 	writeParagraph(b, "", r.fastPathNote())
 	writeParagraph(b, "", r.pairingNote())
@@ -120,7 +122,7 @@ func (r *Report) pairingNote() string {
 		return ""
 	}
 	differs := func(v analysis.VariantSummary) bool {
-		if v.Variant.Role != results.RoleMeasured || !v.Ratio.HasInterval() {
+		if v.Variant.Role != results.RoleMeasured || !v.Ratio.HasInterval() || r.isLeftToCurves(v.Variant.ID) {
 			return false
 		}
 		const visible = 0.02

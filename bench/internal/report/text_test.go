@@ -70,8 +70,9 @@ func TestPairingNote(t *testing.T) {
 
 // Warnings name variants by their settings, and the mark for few samples is explained only if used.
 func TestTextIsSelfExplanatory(t *testing.T) {
-	assert.NotContains(t, renderText(t, chunkSizeReport()), fewSamplesNote, "there is no room for the p99 column")
 	r := chunkSizeReport()
+	r.Summary.Curves = nil
+	assert.NotContains(t, renderText(t, r), fewSamplesNote, "there is no room for the p99 column")
 	r.Run.Experiment.Axes = slices.DeleteFunc(r.Run.Experiment.Axes, func(axis string) bool {
 		return axis == "link-bandwidth"
 	})

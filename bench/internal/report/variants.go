@@ -112,7 +112,8 @@ func (r *Report) referenceVariants() variantList {
 }
 
 // variantsTable returns the measured variants as a table for the terminal, with as many columns as
-// fit. If there are more than maxVariants, it shows only baselines and recommended variants.
+// fit. It omits those that curves show. If there are more than maxVariants others, it shows only
+// baselines and recommended variants.
 func (r *Report) variantsTable(maxVariants int) table {
 	list := r.measuredVariants(false)
 	// The number of keys merely follows from the value size.
@@ -132,7 +133,12 @@ func (r *Report) variantsTable(maxVariants int) table {
 	}
 	t := table{columns: slices.Concat(textColumns(axes...), textColumns("variant"), numberColumns(headings...))}
 
-	total := len(r.Run.MeasuredVariants())
+	total := 0
+	for i := range list.Groups {
+		group := &list.Groups[i]
+		group.Rows = slices.DeleteFunc(group.Rows, func(row variantRow) bool { return r.isLeftToCurves(row.Variant.ID) })
+		total += len(group.Rows)
+	}
 	omitted := false
 	fewSamples := map[string]bool{} // by column heading
 	for _, group := range list.Groups {
@@ -151,7 +157,8 @@ func (r *Report) variantsTable(maxVariants int) table {
 
 	if omitted {
 		t.Notes = append(t.Notes,
-			fmt.Sprintf("Only baselines and recommended variants are shown; the HTML report has all %d.", total))
+			fmt.Sprintf("Only baselines and recommended variants are shown; the HTML report has all %d.",
+				len(r.Run.MeasuredVariants())))
 	}
 	if slices.ContainsFunc(t.Headings(), func(heading string) bool { return fewSamples[heading] }) {
 		t.Notes = append(t.Notes, fewSamplesNote)
@@ -190,12 +197,21 @@ func (r *Report) hasLongValues(axis string) bool {
 	})
 }
 
-// rangeHeading labels the intervals of a metric as what they are. A median of fewer than six
-// repetitions has no 95% confidence interval, so its interval is the range of the observed values.
+// rangeHeading labels the intervals that the measured variants have for a metric.
 func (r *Report) rangeHeading(metric string) string {
-	var hasCI, hasMinMax bool
+	var estimates []stats.Estimate
 	for _, variant := range r.Run.MeasuredVariants() {
-		switch e := r.variant(variant.ID).Metrics[metric]; {
+		estimates = append(estimates, r.variant(variant.ID).Metrics[metric])
+	}
+	return intervalHeading(estimates)
+}
+
+// intervalHeading labels intervals as what they are. A median of fewer than six repetitions has no
+// 95% confidence interval, so its interval is the range of the observed values.
+func intervalHeading(estimates []stats.Estimate) string {
+	var hasCI, hasMinMax bool
+	for _, e := range estimates {
+		switch {
 		case !e.HasInterval():
 		case e.Confidence < stats.Confidence:
 			hasMinMax = true

@@ -61,6 +61,9 @@ const (
 	MetricFailedOps        = "failed-ops"
 	MetricCPUPerOp         = "cpu-ns/op"
 	MetricLeaderCPU        = "leader-cpu-ns/op"
+	MetricLeaderCPUPerMB   = "leader-cpu-ns/MB"
+	MetricWireBytes        = "wire-B/op"
+	MetricPeakMemory       = "RSS"
 	MetricEchoFraction     = "echo-fraction"
 	MetricFastPathFraction = "fast-path-fraction"
 )
@@ -160,6 +163,14 @@ var overallMetrics = []Metric{
 		Value:    leaderCPUPerOp,
 	},
 	{
+		Key:      MetricLeaderCPUPerMB,
+		Name:     "leader CPU/MB",
+		Title:    "CPU time of the leader per megabyte of values",
+		Quantity: "leader CPU",
+		Unit:     UnitNanoseconds,
+		Value:    leaderCPUPerMB,
+	},
+	{
 		Key:      MetricCPUPerOp,
 		Name:     "CPU, all processes",
 		Title:    "CPU time per operation",
@@ -168,7 +179,7 @@ var overallMetrics = []Metric{
 		Value:    cpuPerOp,
 	},
 	{
-		Key:   "wire-B/op",
+		Key:   MetricWireBytes,
 		Name:  "wire-B/op",
 		Title: "bytes sent between nodes per operation, after compression",
 		Unit:  UnitBytes,
@@ -190,7 +201,7 @@ var overallMetrics = []Metric{
 		Value: counterPerOp("wal_fsyncs"),
 	},
 	{
-		Key:      "RSS",
+		Key:      MetricPeakMemory,
 		Name:     "memory",
 		Title:    "peak RSS of a node",
 		Quantity: "memory",

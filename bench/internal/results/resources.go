@@ -35,6 +35,15 @@ func leaderCPUPerOp(t *Trial) (float64, bool) {
 	return 0, false
 }
 
+// leaderCPUPerMB returns the leader's CPU time per megabyte of values in nanoseconds.
+func leaderCPUPerMB(t *Trial) (float64, bool) {
+	perOp, ok := leaderCPUPerOp(t)
+	if !ok || t.BytesPerS == 0 {
+		return 0, false
+	}
+	return perOp * t.OpsPerS / (t.BytesPerS / 1e6), true
+}
+
 // cpuPerOp returns the CPU time of all processes per operation in nanoseconds.
 func cpuPerOp(t *Trial) (float64, bool) {
 	// Sum in a fixed order, because floating-point rounding depends on it.

@@ -1,0 +1,285 @@
+package analysis
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+	"raftlab/kv/setting"
+)
+
+const (
+	// minCurvePoints is the number of values that an experiment must give a setting for a curve.
+	minCurvePoints = 3
+	// minLargeValue is the mean size of a value, in bytes, from which a curve shows throughput and
+	// CPU time per MB and not per operation.
+	minLargeValue = 32 << 10
+)
+
+// Curve shows how the metrics depend on one ordered setting, such as a size, a count, a duration or
+// a rate, while all other settings stay the same.
+type Curve struct {
+	// Setting is the name of the setting.
+	Setting string `json:"setting"`
+	// Conditions are the values of the experiment's other axes.
+	Conditions map[string]string `json:"conditions"`
+	// Metrics are the keys of the metrics that the points have. The primary metric comes first.
+	Metrics []string `json:"metrics"`
+	// Points are in ascending order of the setting.
+	Points []CurvePoint `json:"points"`
+	// Best is the ID of the variant with the best estimate of the primary metric. It and the fields
+	// below are empty if the setting is a condition, such as the load, that users do not tune.
+	Best string `json:"best,omitempty"`
+	// Plateau holds the values that are nearly as good as the best. It is nil if the intervals are
+	// too wide to name any.
+	Plateau *Plateau `json:"plateau,omitempty"`
+	// Slopes describe the sides of Best on which the primary metric gets significantly worse.
+	Slopes []Slope `json:"slopes,omitempty"`
+	// LinkUtilization is the fraction of link-bandwidth that Best uses, if it saturates the link.
+	LinkUtilization float64 `json:"link_utilization,omitempty"`
+}
+
+// CurvePoint is one variant on a [Curve].
+type CurvePoint struct {
+	// Variant is the ID of the variant.
+	Variant string `json:"variant"`
+	// Value is the value of the setting, such as "64KiB".
+	Value string `json:"value"`
+	// X is Value as a number, with sizes in bytes and durations in seconds.
+	X float64 `json:"x"`
+	// Metrics holds the estimates by key. Most come from [stats.Band], so they can differ from the
+	// medians in [VariantSummary.Metrics]. It is empty for a variant that did not work.
+	Metrics map[string]stats.Estimate `json:"metrics"`
+	// MaxLoss is the one-sided 95% confidence bound on how much worse the primary metric is than at
+	// the truly best value: 0.05 is 5%. It is nil if it is unknown.
+	MaxLoss *float64 `json:"max_loss,omitempty"`
+}
+
+// Plateau is the set of values whose [CurvePoint.MaxLoss] is within [stats.EquivalenceMargin].
+type Plateau struct {
+	// Values are values of the setting, in ascending order.
+	Values []string `json:"values"`
+	// MaxLoss is the largest MaxLoss of these values.
+	MaxLoss float64 `json:"max_loss"`
+}
+
+// Point returns the point of the variant with the given ID, or nil if it is not on the curve.
+func (c *Curve) Point(id string) *CurvePoint {
+	i := slices.IndexFunc(c.Points, func(p CurvePoint) bool { return p.Variant == id })
+	if i < 0 {
+		return nil
+	}
+	return &c.Points[i]
+}
+
+// Covers reports whether all variants of a result lie on the curve.
+func (c *Curve) Covers(r *Result) bool {
+	return !slices.ContainsFunc(r.Variants, func(id string) bool { return c.Point(id) == nil })
+}
+
+func (c *Curve) variantIDs() []string {
+	var ids []string
+	for _, p := range c.Points {
+		ids = append(ids, p.Variant)
+	}
+	return ids
+}
+
+// findCurves returns a curve for each ordered setting and each combination of the other axes under
+// which the experiment gives that setting enough values.
+func (s *summarizer) findCurves() []Curve {
+	var curves []Curve
+	for _, axis := range s.run.Experiment.Axes {
+		remaining := s.run.MeasuredVariants()
+		for len(remaining) > 0 {
+			first := remaining[0]
+			isAligned := func(v *results.Variant) bool { return s.differOnlyIn(axis, v, first) }
+			aligned := slices.DeleteFunc(slices.Clone(remaining), func(v *results.Variant) bool { return !isAligned(v) })
+			remaining = slices.DeleteFunc(remaining, isAligned)
+			if points := orderedPoints(axis, aligned); points != nil {
+				curves = append(curves, s.newCurve(axis, points))
+			}
+		}
+	}
+	return curves
+}
+
+// settingOf returns a variant's value of an axis, even if the variant leaves it at its default.
+func settingOf(v *results.Variant, axis string) string { return cmp.Or(v.Params[axis], v.Config[axis]) }
+
+// differOnlyIn reports whether two variants agree on all axes but one.
+func (s *summarizer) differOnlyIn(axis string, a, b *results.Variant) bool {
+	return !slices.ContainsFunc(s.run.Experiment.Axes, func(other string) bool {
+		// A setting that neither variant chooses may be derived from the axis.
+		isChosen := a.Params[other] != "" || b.Params[other] != ""
+		return other != axis && isChosen && settingOf(a, other) != settingOf(b, other)
+	})
+}
+
+// orderedPoints sorts variants by their value of an axis. It returns nil if the setting has no
+// order, or if the experiment gives it too few values.
+func orderedPoints(axis string, variants []*results.Variant) []CurvePoint {
+	if strings.HasSuffix(axis, "-seed") {
+		return nil
+	}
+	var points []CurvePoint
+	chosen := map[string]bool{}
+	for _, v := range variants {
+		value := settingOf(v, axis)
+		if x, ok := parseOrdered(value); ok {
+			points = append(points, CurvePoint{Variant: v.ID, Value: value, X: x, Metrics: map[string]stats.Estimate{}})
+			chosen[v.Params[axis]] = true
+		}
+	}
+	slices.SortStableFunc(points, func(a, b CurvePoint) int { return cmp.Compare(a.X, b.X) })
+
+	// A size, count or rate of 0 stands for "unlimited" or "automatic". Only a fraction can be 0.
+	if len(points) > 0 && points[0].Value == "0" && points[len(points)-1].X > 1 {
+		points = points[1:]
+		delete(chosen, "0")
+	}
+	delete(chosen, "")
+	if len(chosen) < minCurvePoints {
+		return nil
+	}
+	return points
+}
+
+// parseOrdered converts a number, a duration, a size or a bandwidth to a number.
+func parseOrdered(value string) (x float64, ok bool) {
+	if d, err := time.ParseDuration(value); err == nil {
+		return d.Seconds(), d >= 0
+	}
+	size, err := setting.ParseSize(strings.TrimSuffix(value, "/s"))
+	if err != nil {
+		return 0, false
+	}
+	if x, err := strconv.ParseFloat(value, 64); err == nil { // a size has no fractions
+		return x, true
+	}
+	return float64(size), true
+}
+
+// newCurve estimates the metrics of the points and, if users tune the setting, compares them.
+func (s *summarizer) newCurve(axis string, points []CurvePoint) Curve {
+	c := Curve{Setting: axis, Conditions: map[string]string{}, Points: points}
+	var working []*variantSamples
+	for _, p := range points {
+		v := s.samples[p.Variant]
+		maps.Copy(c.Conditions, v.variant.Params)
+		if v.Worked() {
+			working = append(working, v)
+		}
+	}
+	delete(c.Conditions, axis)
+
+	primary := s.primaryMetric(s.samples[points[0].Variant].variant)
+	c.Metrics = curveMetrics(primary, working)
+	for _, metric := range c.Metrics {
+		c.estimate(metric, working)
+	}
+	if !s.isCondition(axis) && !results.IsWorkloadSetting(axis) {
+		s.findPlateau(&c, primary)
+		s.findSlopes(&c, primary)
+	}
+	return c
+}
+
+// curveMetrics returns the primary metric, followed by throughput, p99 latency, the leader's CPU
+// time and peak memory.
+func curveMetrics(primary string, variants []*variantSamples) []string {
+	throughput := metricThroughput
+	cpu := results.MetricLeaderCPU
+	hasLargeValues := func(v *variantSamples) bool {
+		return v.estimate(results.MetricBytesPerSecond).Center >= minLargeValue*v.estimate(metricThroughput).Center
+	}
+	if primary == results.MetricBytesPerSecond || slices.ContainsFunc(variants, hasLargeValues) {
+		throughput = results.MetricBytesPerSecond
+		cpu = results.MetricLeaderCPUPerMB
+	}
+	if primary == metricThroughput {
+		primary = throughput
+	}
+	others := []string{throughput, metricP99, cpu, results.MetricPeakMemory}
+	return append([]string{primary}, slices.DeleteFunc(others, func(m string) bool { return m == primary })...)
+}
+
+// estimate sets one metric of the points of the given variants.
+func (c *Curve) estimate(metric string, variants []*variantSamples) {
+	var banded []*variantSamples
+	var values [][]float64
+	for _, v := range variants {
+		e := v.estimate(metric)
+		if e.N == 0 {
+			continue
+		}
+		c.Point(v.variant.ID).Metrics[metric] = e
+
+		// A pooled percentile has an interval of its own, and failures and bounds have no mean.
+		isOpenLoopLatency := results.IsLatency(metric) && v.variant.Rate() > 0
+		hasFailure := slices.ContainsFunc(v.values[metric], func(x float64) bool { return IsFailedLatency(metric, x) })
+		if !isOpenLoopLatency && !hasFailure && !e.Censored {
+			banded = append(banded, v)
+			values = append(values, v.values[metric])
+		}
+	}
+	for i, e := range stats.Band(values, confidence) {
+		c.Point(banded[i].variant.ID).Metrics[metric] = e
+	}
+}
+
+// findPlateau sets the best point of a curve, the MaxLoss of each point, and the plateau.
+func (s *summarizer) findPlateau(c *Curve, metric string) {
+	var plateau Plateau
+	var best float64
+	for i := range c.Points {
+		p := &c.Points[i]
+		v := s.samples[p.Variant]
+		e, ok := p.Metrics[c.Metrics[0]]
+		failsAgainst := func(other CurvePoint) bool {
+			return s.samples[other.Variant].Worked() && v.findProblem(metric, s.samples[other.Variant]) != nil
+		}
+		if !ok || slices.ContainsFunc(c.Points, failsAgainst) {
+			continue
+		}
+		if c.Best == "" || (e.Center > best) == bool(direction(metric)) {
+			c.Best = p.Variant
+			best = e.Center
+		}
+		p.MaxLoss = s.maxLoss(metric, v, c.variantIDs())
+		if p.MaxLoss != nil && *p.MaxLoss <= stats.EquivalenceMargin {
+			plateau.Values = append(plateau.Values, p.Value)
+			plateau.MaxLoss = max(plateau.MaxLoss, *p.MaxLoss)
+		}
+	}
+	if plateau.Values != nil {
+		c.Plateau = &plateau
+	}
+}
+
+// maxLoss returns the largest possible loss of a variant to any of the others that handle the load,
+// or nil if one of the comparisons has no interval.
+//
+// These are the bounds of Hsu's multiple comparisons with the best (1984). They hold for all
+// variants together, because only the one-sided comparisons with the true best can make one wrong.
+func (s *summarizer) maxLoss(metric string, v *variantSamples, ids []string) *float64 {
+	const twoSided = 1 - 2*(1-confidence)
+	loss := 0.0
+	for _, c := range s.compareBy(metric, twoSided, v, ids) {
+		switch {
+		case c.Fails():
+		case !c.Ratio.HasInterval():
+			return nil
+		case direction(metric) == stats.HigherIsBetter:
+			loss = max(loss, 1-1/c.Ratio.Hi)
+		default:
+			loss = max(loss, 1/c.Ratio.Lo-1)
+		}
+	}
+	return &loss
+}

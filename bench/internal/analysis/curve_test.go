@@ -1,0 +1,218 @@
+package analysis_test
+
+import (
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+)
+
+// curveRun returns a comparison of variants with the given mean throughputs. The machine drifts
+// between its six repetitions, and each trial has the given relative noise.
+func curveRun(seed uint64, noise float64, opsPerS map[string]float64) *results.Run {
+	random := rand.New(rand.NewPCG(seed, 1))
+	byName := throughputs{}
+	for _, name := range slices.Sorted(maps.Keys(opsPerS)) {
+		for _, speed := range noisy {
+			byName[name] = append(byName[name], opsPerS[name]*speed/1000*math.Exp(noise*random.NormFloat64()))
+		}
+	}
+	return comparisonOf(byName)
+}
+
+func onlyCurve(t *testing.T, run *results.Run) analysis.Curve {
+	t.Helper()
+	curves := analysis.Summarize(run).Curves
+	require.Len(t, curves, 1)
+	return curves[0]
+}
+
+func valuesOf(c analysis.Curve) []string {
+	var values []string
+	for _, p := range c.Points {
+		values = append(values, p.Value)
+	}
+	return values
+}
+
+func TestCurvesFollowTheOrderOfTheSetting(t *testing.T) {
+	for _, tt := range []struct {
+		setting string
+		values  []string
+		want    []string // nil if there is no curve
+	}{
+		{setting: "chunk-size", values: []string{"1MiB", "512", "64KiB"}, want: []string{"512", "64KiB", "1MiB"}},
+		{setting: "linger", values: []string{"1ms", "0s", "200µs"}, want: []string{"0s", "200µs", "1ms"}},
+		{setting: "link-drop", values: []string{"0.1", "0", "0.02"}, want: []string{"0", "0.02", "0.1"}},
+		{
+			setting: "link-bandwidth",
+			values:  []string{"0", "1GB", "20MB", "5MB"},
+			want:    []string{"5MB", "20MB", "1GB"},
+		},
+		{setting: "grpc-window", values: []string{"0", "64KiB", "1MiB"}},
+		{setting: "chunk-size", values: []string{"1MiB", "64KiB"}},
+		{setting: "link-seed", values: []string{"1", "2", "3"}},
+		{setting: "compression", values: []string{"none", "gzip", "zstd"}},
+	} {
+		byName := throughputs{}
+		for _, value := range tt.values {
+			byName[tt.setting+"="+value] = quiet
+		}
+		var got []string
+		for _, c := range analysis.Summarize(comparisonOf(byName)).Curves {
+			got = append(got, valuesOf(c)...)
+		}
+		assert.Equal(t, tt.want, got, "%s=%v", tt.setting, tt.values)
+	}
+}
+
+func TestEachCombinationOfOtherSettingsHasItsCurve(t *testing.T) {
+	byName := throughputs{"batching=none": quiet}
+	for _, lanes := range []string{"shared", "split"} {
+		for _, linger := range []string{"1ms", "2ms", "4ms"} {
+			byName["batching=linger/lanes="+lanes+"/linger="+linger] = quiet
+		}
+	}
+	run := comparisonOf(byName)
+	curves := analysis.Summarize(run).Curves
+	require.Len(t, curves, 2)
+	assert.Equal(t, map[string]string{"batching": "linger", "lanes": "split"}, curves[1].Conditions)
+	assert.Equal(t, []string{"1ms", "2ms", "4ms"}, valuesOf(curves[1]))
+
+	run.Experiment.MaxRegression = 0.02
+	assert.Empty(t, analysis.Summarize(run).Curves, "a gate has no curves")
+}
+
+// The default value counts as a point of a ranking's curve, but not toward the three that it takes.
+func TestCurveOfRanking(t *testing.T) {
+	curvesOf := func(names ...string) []analysis.Curve {
+		byID := throughputs{"v00": quiet}
+		for _, name := range names {
+			byID[name] = quiet
+		}
+		run := rankingOf(byID, names...)
+		for i := range run.Variants {
+			run.Variants[i].Config = map[string]string{"tick": "100ms", "codec": "zero-copy"}
+		}
+		return analysis.Summarize(run).Curves
+	}
+	assert.Empty(t, curvesOf("tick=1ms", "tick=1s", "codec=proto"))
+	curves := curvesOf("tick=1ms", "tick=1s", "tick=10ms", "codec=proto")
+	require.Len(t, curves, 1)
+	assert.Equal(t, []string{"1ms", "10ms", "100ms", "1s"}, valuesOf(curves[0]))
+}
+
+func TestPlateau(t *testing.T) {
+	speeds := map[string]float64{
+		"chunk-size=4KiB": 700, "chunk-size=64KiB": 970, "chunk-size=1MiB": 1000, "chunk-size=4MiB": 800,
+	}
+	for _, metric := range []string{"ops/s", "p99-latency-ns"} {
+		run := curveRun(1, 0.01, speeds)
+		run.Experiment.Metric = metric
+		c := onlyCurve(t, run)
+		require.NotNil(t, c.Plateau, metric)
+		assert.Equal(t, []string{"64KiB", "1MiB"}, c.Plateau.Values, metric)
+		assert.InDelta(t, 0.045, c.Plateau.MaxLoss, 0.015, metric)
+		assert.Equal(t, "1MiB", c.Point(c.Best).Value, metric)
+		require.Len(t, c.Slopes, 2, metric)
+		assert.Equal(t, "4KiB", c.Point(c.Slopes[0].Comparison.Variant).Value, metric)
+		assert.Equal(t, "4MiB", c.Point(c.Slopes[1].Comparison.Variant).Value, metric)
+	}
+
+	run := curveRun(1, 0.01, speeds)
+	failVariant(run, "v01", "out of memory") // chunk-size=1MiB
+	assert.Contains(t, firstResult(t, run).Conclusion, "chunk-size=64KiB has the best throughput")
+
+	wide := curveRun(1, 0.3, map[string]float64{"tick=1ms": 1000, "tick=2ms": 1000, "tick=4ms": 1000})
+	assert.Nil(t, onlyCurve(t, wide).Plateau)
+	assert.Regexp(t, `^Inconclusive: tick=\dms measured best`, firstResult(t, wide).Conclusion)
+
+	load := onlyCurve(t, curveRun(1, 0.01, map[string]float64{"clients=1": 10, "clients=4": 40, "clients=16": 41}))
+	assert.Empty(t, load.Best, "the load is not tuned")
+}
+
+// The bounds of all values hold together in 95% of the runs.
+func TestMaxLossCoverage(t *testing.T) {
+	const runs = 300
+	speeds := map[string]float64{"tick=1ms": 900, "tick=2ms": 920, "tick=4ms": 940, "tick=8ms": 1000}
+	missed := 0
+	for seed := range uint64(runs) {
+		isTooLow := func(p analysis.CurvePoint) bool { return *p.MaxLoss < 1-speeds["tick="+p.Value]/1000 }
+		if slices.ContainsFunc(onlyCurve(t, curveRun(seed, 0.03, speeds)).Points, isTooLow) {
+			missed++
+		}
+	}
+	assert.InDelta(t, 0.045, float64(missed)/runs, 0.035)
+}
+
+// writes describes the writes of a variant. Durations are in nanoseconds.
+type writes struct{ messages, batchCount, queue, leaderCPU float64 }
+
+func (w writes) record(t *results.Trial) {
+	const count = 1000
+	latency := 1e9 / t.OpsPerS
+	t.Service = map[string]results.Latency{"put": {MeanNs: latency}}
+	t.Processes = map[string]results.Process{"node1": {CPUS: w.leaderCPU * float64(t.Operations) / 1e9}}
+	t.Counters = map[string]uint64{results.CounterWireBytes: 2 * 1000 * t.Operations}
+	t.Stages = &results.Stages{
+		Leader: 1,
+		OnLeader: map[string]results.Distribution{
+			"frame_bytes":       {Count: uint64(2 * count * w.messages)},
+			"proposal_commands": {Mean: w.batchCount},
+		},
+		Writes: &results.Breakdown{Count: count, Stages: []string{"queue"}, Mean: []float64{w.queue}},
+	}
+}
+
+// A slope gets a cause only if both the settings and the measurements support it.
+func TestCausesOfSlopes(t *testing.T) {
+	// The best variant takes 1 ms per write, and the worst 4 ms.
+	best := writes{messages: 2, batchCount: 8, queue: 1e5, leaderCPU: 5e5}
+	unary := map[string]string{"peer-transport": "unary"}
+	linger := map[string]string{"batching": "linger"}
+	for name, tt := range map[string]struct {
+		config map[string]string
+		worst  writes
+		want   analysis.Cause
+	}{
+		"unary":                  {config: unary, worst: writes{messages: 8}, want: analysis.CauseRoundTrips},
+		"unary, slower messages": {config: unary, worst: writes{messages: 3}, want: analysis.CauseStage},
+		"streamed, no more CPU":  {worst: writes{messages: 8, leaderCPU: 6e5}, want: analysis.CauseStage},
+		"messages":               {worst: writes{messages: 8, leaderCPU: 2e6}, want: analysis.CauseMessages},
+		"batches":                {worst: writes{messages: 8, batchCount: 2, leaderCPU: 2e6}, want: analysis.CauseBatches},
+		"CPU":                    {worst: writes{messages: 2, leaderCPU: 2e6}, want: analysis.CauseCPU},
+		"linger":                 {config: linger, worst: writes{queue: 2.8e6}, want: analysis.CauseLinger},
+		"linger, short wait":     {config: linger, worst: writes{queue: 2e5}, want: analysis.CauseStage},
+	} {
+		run := curveRun(1, 0.01, map[string]float64{"linger=1ms": 1000, "linger=2ms": 500, "linger=4ms": 250})
+		for i := range run.Variants {
+			v := &run.Variants[i]
+			v.Config["nodes"] = "3"
+			maps.Copy(v.Config, v.Params)
+			maps.Copy(v.Config, tt.config)
+		}
+		for _, trial := range trialsOf(run, "v01") {
+			best.record(trial)
+		}
+		for _, trial := range trialsOf(run, "v03") {
+			tt.worst.record(trial)
+		}
+		c := onlyCurve(t, run)
+		require.Len(t, c.Slopes, 1, name)
+		assert.Equal(t, tt.want, c.Slopes[0].Cause, name)
+		assert.InDelta(t, best.messages, c.Slopes[0].Best.Messages, 1e-9, name)
+
+		// Each follower receives 1 MB/s.
+		run.Variants[0].Config["link-bandwidth"] = "1100KB/s"
+		assert.InDelta(t, 0.93, onlyCurve(t, run).LinkUtilization, 0.03, name)
+		run.Variants[0].Config["link-bandwidth"] = "2MB/s"
+		assert.Zero(t, onlyCurve(t, run).LinkUtilization, name)
+	}
+}

@@ -1,0 +1,174 @@
+package analysis
+
+import (
+	"slices"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// Slope is one side of a [Curve] on which the primary metric gets significantly worse.
+type Slope struct {
+	// Comparison compares the worst variant of that side with the best of the curve.
+	Comparison Comparison `json:"comparison"`
+	// Cause is the explanation that the measurements support. It is empty if they support none.
+	Cause Cause `json:"cause,omitempty"`
+	// Best and Worst describe the writes of the two variants.
+	Best  WriteProfile `json:"best"`
+	Worst WriteProfile `json:"worst"`
+	// Attribution is set if Cause is CauseStage.
+	Attribution *Attribution `json:"attribution,omitempty"`
+}
+
+// Cause explains a [Slope].
+type Cause string
+
+// Causes of slopes.
+const (
+	CauseRoundTrips Cause = "round-trips" // there are more messages, and each waits for a response
+	CauseLinger     Cause = "linger"      // writes wait longer for their batch to be proposed
+	CauseBatches    Cause = "batches"     // smaller batches cost the leader more CPU time per write
+	CauseMessages   Cause = "messages"    // more messages cost the leader more CPU time per write
+	CauseCPU        Cause = "cpu"         // the leader needs more CPU time per write for another reason
+	CauseStage      Cause = "stage"       // it is only known in which stage a write loses the time
+)
+
+// WriteProfile holds the measurements by which a [Slope] is explained. Unknown values are 0.
+type WriteProfile struct {
+	// Messages is the number of gRPC messages per write from the leader to each follower.
+	Messages float64 `json:"messages"`
+	// MessageIntervalNs is the mean time between two of these messages.
+	MessageIntervalNs float64 `json:"message_interval_ns"`
+	// BatchCount is the mean number of writes in a proposal.
+	BatchCount float64 `json:"batch_count"`
+	// QueueNs is the mean duration of [StageQueue].
+	QueueNs float64 `json:"queue_ns"`
+
+	latencyNs   float64 // mean latency of a write
+	intervalNs  float64 // mean time between two operations
+	leaderCPUNs float64 // per operation
+}
+
+const (
+	// minCauseFactor is the factor by which a quantity must change to count as a cause.
+	minCauseFactor = 1.5
+	// minCPUShare is the part of the additional time per operation that the leader must spend on the
+	// CPU for that to count as a cause. The followers' share of the same work comes on top.
+	minCPUShare = 0.25
+	// minSaturation is the utilization from which a link counts as saturated.
+	minSaturation = 0.85
+)
+
+// Names of the leader's histograms that describe messages and batches.
+const (
+	histogramFrames    = "frame_bytes"
+	histogramProposals = "proposal_commands"
+)
+
+// metricMessages is the key of the number of messages per write from the leader to all followers.
+const metricMessages = "leader-messages/write"
+
+// addMessages records the number of messages per write of a trial that has valid stages.
+func (s *variantSamples) addMessages(t *results.Trial) {
+	frames, ok := t.Stages.OnLeader[histogramFrames]
+	if writes := t.Stages.Writes; ok && writes != nil && writes.Count > 0 {
+		s.values.set(metricMessages, t.Repetition, float64(frames.Count)/float64(writes.Count))
+	}
+}
+
+// findSlopes compares the points on each side of a curve's best point with it, and explains the
+// largest significant loss of each side.
+func (s *summarizer) findSlopes(c *Curve, metric string) {
+	if c.Best == "" {
+		return
+	}
+	best := s.samples[c.Best]
+	if utilization := best.linkUtilization(); utilization >= minSaturation {
+		c.LinkUtilization = utilization
+	}
+
+	ids := c.variantIDs()
+	comparisons := s.compareBy(metric, s.confidence, best, ids)
+	split := slices.Index(ids, c.Best)
+	for _, side := range [][]Comparison{comparisons[:split], comparisons[split:]} {
+		losses := slices.DeleteFunc(slices.Clone(side), func(c Comparison) bool {
+			return c.Verdict != stats.Worse || !c.Exceeds(s.run.Experiment.Margin)
+		})
+		if len(losses) > 0 {
+			c.Slopes = append(c.Slopes, s.explainSlope(slices.MinFunc(losses, orderComparisons)))
+		}
+	}
+}
+
+// explainSlope finds the cause of a loss. It names one only if the settings make it possible and
+// the measurements show that it is large enough.
+func (s *summarizer) explainSlope(loss Comparison) Slope {
+	faster := s.samples[loss.Baseline]
+	slower := s.samples[loss.Variant]
+	best := faster.writeProfile()
+	worst := slower.writeProfile()
+	slope := Slope{Comparison: loss, Best: best, Worst: worst}
+
+	config := slower.variant.Config
+	grows := func(from, to float64) bool { return from > 0 && to >= minCauseFactor*from }
+	moreMessages := grows(best.Messages, worst.Messages)
+	// If messages were sent less often than before, something else would be holding them back.
+	waitsForResponses := config["peer-transport"] == "unary" &&
+		worst.MessageIntervalNs < minCauseFactor*best.MessageIntervalNs
+	lingersLonger := config["batching"] == "linger" &&
+		slower.setting("linger") > faster.setting("linger") &&
+		worst.QueueNs-best.QueueNs > max(0, worst.latencyNs-best.latencyNs)/2
+	// In an open loop, the time between operations is given.
+	costsCPU := slower.variant.Rate() == 0 && best.leaderCPUNs > 0 && worst.intervalNs > best.intervalNs &&
+		worst.leaderCPUNs-best.leaderCPUNs >= minCPUShare*(worst.intervalNs-best.intervalNs)
+
+	switch {
+	case moreMessages && waitsForResponses:
+		slope.Cause = CauseRoundTrips
+	case lingersLonger:
+		slope.Cause = CauseLinger
+	case costsCPU && grows(worst.BatchCount, best.BatchCount):
+		slope.Cause = CauseBatches
+	case costsCPU && moreMessages:
+		slope.Cause = CauseMessages
+	case costsCPU:
+		slope.Cause = CauseCPU
+	default:
+		if slope.Attribution = s.attributeDifference(faster, slower); slope.Attribution != nil {
+			slope.Cause = CauseStage
+		}
+	}
+	return slope
+}
+
+// setting returns the value of an ordered setting as a number, or 0 if the variant has none.
+func (s *variantSamples) setting(name string) float64 {
+	x, _ := parseOrdered(s.variant.Config[name])
+	return x
+}
+
+func (s *variantSamples) writeProfile() WriteProfile {
+	center := func(metric string) float64 { return s.estimate(metric).Center }
+	p := WriteProfile{
+		BatchCount:  center(LeaderHistogram(histogramProposals).MeanKey()),
+		QueueNs:     center(StageQueue.MeanKey()),
+		latencyNs:   center(metricWriteLatency),
+		intervalNs:  1e9 / center(metricThroughput),
+		leaderCPUNs: center(results.MetricLeaderCPU),
+	}
+	if followers := s.setting("nodes") - 1; followers > 0 && center(metricMessages) > 0 {
+		p.Messages = center(metricMessages) / followers
+		p.MessageIntervalNs = p.intervalNs / p.Messages
+	}
+	return p
+}
+
+// linkUtilization returns the fraction of link-bandwidth that the leader sends to each follower, or
+// 0 if the bandwidth is unlimited. What the followers send is negligible.
+func (s *variantSamples) linkUtilization() float64 {
+	capacity := s.setting("link-bandwidth") * (s.setting("nodes") - 1)
+	if capacity <= 0 {
+		return 0
+	}
+	return s.estimate(results.MetricWireBytes).Center * s.estimate(metricThroughput).Center / capacity
+}

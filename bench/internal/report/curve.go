@@ -1,0 +1,288 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// barWidth is the length of the longest bar of a curve in the terminal, in characters.
+const barWidth = 12
+
+// curveOf returns the curve that compares exactly the variants of a result, or nil.
+func (r *Report) curveOf(result *analysis.Result) *analysis.Curve {
+	// These results say more than which variant is the fastest.
+	if result.Kind == analysis.Ranking || result.Kind == analysis.TradeOff {
+		return nil
+	}
+	for i := range r.Summary.Curves {
+		if c := &r.Summary.Curves[i]; c.Covers(result) && concludeCurve(c) != "" {
+			return c
+		}
+	}
+	return nil
+}
+
+// curveTitle names a curve by its setting and conditions.
+func (r *Report) curveTitle(c *analysis.Curve) string {
+	return joinNonEmpty(" with ", "By "+c.Setting, formatSettings(c.Conditions, r.Run.Experiment.Axes))
+}
+
+// concludeCurve states the plateau of a curve. It returns "" if users do not tune the setting, or if
+// no value has a bound.
+func concludeCurve(c *analysis.Curve) string {
+	best := c.Point(c.Best)
+	if best == nil || best.MaxLoss == nil {
+		return ""
+	}
+	quantity := results.MetricByKey(c.Metrics[0]).Quantity
+	value := formatMetric(c.Metrics[0], best.Metrics[c.Metrics[0]])
+	name := formatSetting(c.Setting, best.Value)
+	switch {
+	case c.Plateau == nil:
+		return fmt.Sprintf("Inconclusive: %s measured best (%s), but could be up to %s worse than another value.",
+			name, value, formatBound(*best.MaxLoss))
+	case c.Plateau.MaxLoss == 0:
+		return fmt.Sprintf("%s has the best %s (%s).", formatPlateau(c), quantity, value)
+	}
+	verb := "are"
+	if len(c.Plateau.Values) == 1 {
+		verb = "is"
+	}
+	return fmt.Sprintf("%s %s within %s of the best %s (%s).",
+		formatPlateau(c), verb, formatBound(c.Plateau.MaxLoss), quantity, value)
+}
+
+// formatBound formats an upper bound as a whole percentage, rounded up.
+func formatBound(fraction float64) string { return fmt.Sprintf("%.0f%%", math.Ceil(100*fraction)) }
+
+// formatPlateau names the values of a plateau: "chunk-size=64KiB to 1MiB" if they are neighbors,
+// and as a list otherwise.
+func formatPlateau(c *analysis.Curve) string {
+	values := c.Plateau.Values
+	indexOf := func(value string) int {
+		return slices.IndexFunc(c.Points, func(p analysis.CurvePoint) bool { return p.Value == value })
+	}
+	last := len(values) - 1
+	if last > 0 && indexOf(values[last])-indexOf(values[0]) == last {
+		return formatSetting(c.Setting, values[0]) + " to " + values[last]
+	}
+	return humanize.List(append([]string{formatSetting(c.Setting, values[0])}, values[1:]...))
+}
+
+// explainCurve returns one sentence for each slope of a curve, and one for a saturated link.
+func (r *Report) explainCurve(c *analysis.Curve) []string {
+	var sentences []string
+	for i := range c.Slopes {
+		slope := &c.Slopes[i]
+		loss := &slope.Comparison
+		sentences = append(sentences, fmt.Sprintf("%s (%s vs. %s): %s",
+			formatSetting(c.Setting, c.Point(loss.Variant).Value), formatDelta(loss.Ratio), c.Point(c.Best).Value,
+			r.formatCause(c, slope)))
+	}
+	if c.LinkUtilization > 0 {
+		sentences = append(sentences, fmt.Sprintf("The link is saturated: %s uses %s of its bandwidth.",
+			formatSetting(c.Setting, c.Point(c.Best).Value), humanize.Percent(min(1, c.LinkUtilization))))
+	}
+	return sentences
+}
+
+// formatCause gives the cause of a slope together with the measurements that show it.
+func (r *Report) formatCause(c *analysis.Curve, slope *analysis.Slope) string {
+	change := func(format func(float64) string, from, to float64) string {
+		return "from " + format(from) + " to " + format(to)
+	}
+	cpuMetric := results.MetricLeaderCPU
+	unit := "operation"
+	if slices.Contains(c.Metrics, results.MetricLeaderCPUPerMB) {
+		cpuMetric = results.MetricLeaderCPUPerMB
+		unit = "MB"
+	}
+	cpuOf := func(id string) float64 { return c.Point(id).Metrics[cpuMetric].Center }
+	cpu := fmt.Sprintf("leader CPU per %s rises %s",
+		unit, change(humanize.Latency[float64], cpuOf(c.Best), cpuOf(slope.Comparison.Variant)))
+	best := &slope.Best
+	worst := &slope.Worst
+
+	switch slope.Cause {
+	case analysis.CauseRoundTrips:
+		return fmt.Sprintf("each message waits for a round trip (one every %s), and messages per write rise %s.",
+			humanize.Latency(worst.MessageIntervalNs), change(humanize.Count, best.Messages, worst.Messages))
+	case analysis.CauseLinger:
+		return fmt.Sprintf("lingering adds latency; the wait in the proposal queue rises %s.",
+			change(humanize.Latency[float64], best.QueueNs, worst.QueueNs))
+	case analysis.CauseBatches:
+		return fmt.Sprintf("%s as writes per batch fall %s.", cpu, change(humanize.Count, best.BatchCount, worst.BatchCount))
+	case analysis.CauseMessages:
+		return fmt.Sprintf("%s as messages per write rise %s.", cpu, change(humanize.Count, best.Messages, worst.Messages))
+	case analysis.CauseCPU:
+		return cpu + "."
+	case analysis.CauseStage:
+		return r.formatAttribution(slope.Attribution)
+	}
+	return "the metrics of this run do not show the cause."
+}
+
+// curveNotes returns the conclusion of a curve, unless the report leads with it, and its causes.
+func (r *Report) curveNotes(c *analysis.Curve) []string {
+	text := concludeCurve(c)
+	leads := slices.ContainsFunc(r.conclusions(), func(other conclusion) bool { return other.Text == text })
+	if text == "" || leads {
+		return r.explainCurve(c)
+	}
+	return append([]string{text}, r.explainCurve(c)...)
+}
+
+// terminalCurves returns the curves that the terminal shows: all of them, or none if they are too
+// many.
+func (r *Report) terminalCurves() []analysis.Curve {
+	if len(r.Summary.Curves) > analysis.MaxDetailedResults {
+		return nil
+	}
+	return r.Summary.Curves
+}
+
+// writeCurves writes the table of each curve for the terminal. shown are the tables before them.
+func (r *Report) writeCurves(b *strings.Builder, shown []table) {
+	curves := r.terminalCurves()
+	if omitted := len(r.Summary.Curves) - len(curves); omitted > 0 {
+		writeParagraph(b, "", "The HTML report has "+humanize.Plural(omitted, "curve")+".")
+	}
+	fewSamples := false
+	for i := range curves {
+		b.WriteString("\n")
+		t := r.curveTable(&curves[i])
+		t.writeText(b)
+		fewSamples = fewSamples || r.hasFewSamples(&curves[i])
+	}
+	explainsMark := func(t table) bool { return slices.Contains(t.Notes, fewSamplesNote) }
+	if fewSamples && !slices.ContainsFunc(shown, explainsMark) {
+		writeParagraph(b, "", fewSamplesNote)
+	}
+}
+
+// hasFewSamples reports whether a percentile of a curve rests on too few samples.
+func (r *Report) hasFewSamples(c *analysis.Curve) bool {
+	for _, p := range c.Points {
+		for metric := range p.Metrics {
+			if columnOf(metric).hasFewSamples(r.variant(p.Variant)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isLeftToCurves reports whether the terminal's table of variants can omit a variant, because a
+// curve shows it. If its result also has variants that no curve shows, the table keeps the baseline
+// and the best of each curve to compare them with.
+func (r *Report) isLeftToCurves(id string) bool {
+	curves := r.terminalCurves()
+	isOffCurves := func(id string) bool {
+		return !slices.ContainsFunc(curves, func(c analysis.Curve) bool { return c.Point(id) != nil })
+	}
+	isBest := slices.ContainsFunc(curves, func(c analysis.Curve) bool { return c.Best == id })
+	isNeeded := func(result analysis.Result) bool {
+		isReference := result.Baseline == id || isBest && slices.Contains(result.Variants, id)
+		return isReference && slices.ContainsFunc(result.Variants, isOffCurves)
+	}
+	return !isOffCurves(id) && !slices.ContainsFunc(r.Summary.Results, isNeeded)
+}
+
+// curveTable returns a curve as a table for the terminal, with a bar for the primary metric.
+func (r *Report) curveTable(c *analysis.Curve) table {
+	primary := columnOf(c.Metrics[0])
+	// A curve whose points are compared with a baseline shows these intervals instead of its band.
+	baseline := r.curveBaseline(c)
+	heading := bandHeading(c, primary.Key)
+	if baseline != "" {
+		heading = "vs baseline [" + ciLabel + "]"
+	}
+	t := table{
+		Title:   r.curveTitle(c),
+		Notes:   r.curveNotes(c),
+		columns: slices.Concat(numberColumns(c.Setting, primary.Name), textColumns(""), numberColumns(heading)),
+	}
+	for _, metric := range c.Metrics[1:] {
+		t.columns = append(t.columns, numberColumns(columnOf(metric).Name)...)
+	}
+	echo := columnOf(results.MetricEchoFraction)
+	t.columns = append(t.columns, numberColumns(echo.Name)...)
+
+	longest := 0.0
+	for _, p := range c.Points {
+		longest = max(longest, plottedValue(&p, primary.Key))
+	}
+	for _, p := range c.Points {
+		// The cells show the curve's estimates, and are marked like those of the variant.
+		v := *r.variant(p.Variant)
+		v.Metrics = maps.Clone(p.Metrics)
+		v.Metrics[echo.Key] = r.variant(p.Variant).Metrics[echo.Key]
+
+		value := primary.cell(&v)
+		interval := value.Range
+		switch delta := deltaCell(&v); {
+		case p.Variant == baseline:
+			interval = "baseline"
+		case baseline != "":
+			interval = joinNonEmpty(" ", delta.Text, delta.Range)
+		}
+		bar := formatBar(plottedValue(&p, primary.Key), longest)
+		row := []string{formatSettingValue(c.Setting, p.Value), value.plainText(), bar, cmp.Or(interval, missing)}
+		for _, metric := range c.Metrics[1:] {
+			row = append(row, columnOf(metric).cell(&v).plainText())
+		}
+		t.addRow(append(row, echo.cell(&v).plainText())...)
+	}
+	t.dropColumns(2)
+	return t
+}
+
+// curveBaseline returns the ID of the variant with which all other points of a curve are compared,
+// or "" if there is none.
+func (r *Report) curveBaseline(c *analysis.Curve) string {
+	baseline := ""
+	for _, p := range c.Points {
+		id := cmp.Or(r.variant(p.Variant).Baseline, p.Variant)
+		if baseline != "" && id != baseline {
+			return ""
+		}
+		baseline = id
+	}
+	return baseline
+}
+
+// bandHeading labels the intervals of one metric of a curve as what they are.
+func bandHeading(c *analysis.Curve, metric string) string {
+	var estimates []stats.Estimate
+	for _, p := range c.Points {
+		estimates = append(estimates, p.Metrics[metric])
+	}
+	return intervalHeading(estimates)
+}
+
+// plottedValue returns a point's value of a metric, or 0 if it has none that could be drawn.
+func plottedValue(p *analysis.CurvePoint, metric string) float64 {
+	if value := p.Metrics[metric].Center; !analysis.IsFailedLatency(metric, value) {
+		return value
+	}
+	return 0
+}
+
+// formatBar draws a bar that is barWidth long for the longest value, in eighths of a character.
+func formatBar(value, longest float64) string {
+	if value <= 0 {
+		return ""
+	}
+	partial := []string{"", "▏", "▎", "▍", "▌", "▋", "▊", "▉"}
+	eighths := max(1, int(math.Round(8*barWidth*value/longest)))
+	return strings.Repeat("█", eighths/8) + partial[eighths%8]
+}

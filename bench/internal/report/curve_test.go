@@ -1,0 +1,111 @@
+package report
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+)
+
+// curveReport compares chunk sizes, which are not in order, and the given other variants.
+func curveReport(others ...string) *Report {
+	b := newRunBuilder(3, results.ExperimentInfo{
+		Name:        "curve",
+		Axes:        []string{"chunking", "chunk-size"},
+		Metric:      "ops/s",
+		Margin:      0.05,
+		Repetitions: 8,
+		DurationS:   2,
+	})
+	b.addMeasured(60, 30e6, "chunk-size=1MiB").Baseline = true
+	b.addMeasured(15, 120e6, "chunk-size=4KiB").BaselineID = "v01"
+	b.addMeasured(60, 30e6, "chunk-size=256KiB").BaselineID = "v01"
+	b.addMeasured(45, 40e6, "chunk-size=16KiB").BaselineID = "v01"
+	for _, setting := range others {
+		b.addMeasured(30, 60e6, setting).BaselineID = "v01"
+	}
+	for _, v := range b.run.Variants {
+		v.Config["value-size"] = "4MiB"
+	}
+	b.addTrials()
+	return newReport(b.run)
+}
+
+const plateauOfCurveReport = `chunk-size=256KiB to 1MiB are within \d% of the best throughput \(2\d\d MB/s\)\.`
+
+func TestCurveInAllFormats(t *testing.T) {
+	r := curveReport()
+	outputs := renderBoth(t, r)
+	outputs["JSON"] = renderJSON(t, r)
+	for format, output := range outputs {
+		assert.Regexp(t, plateauOfCurveReport, output, format)
+		assert.Regexp(t, `=4KiB \(-7\d% vs\. \w+\): leader CPU per MB rises from 1\S+ ms to 7\S+ ms`, output, format)
+	}
+	assert.Regexp(t, "=> "+plateauOfCurveReport, outputs["text"])
+	assert.Regexp(t, `MB/s vs baseline \[95% CI\] p99 leader CPU/MB memory `+
+		`4KiB 6\S+ (██▉|███▏?) -7\d% .* 16KiB .* 256KiB .* equivalent .* 1MiB .* baseline`, outputs["text"])
+	assert.Contains(t, outputs["text"], fewSamplesNote)
+	assert.NotContains(t, outputs["text"], "variant", "the curve replaces the table of variants")
+	for line := range strings.Lines(renderText(t, r)) {
+		assert.LessOrEqual(t, utf8.RuneCountInString(line), textWidth+1, line)
+	}
+
+	var doc struct{ Curves []analysis.Curve }
+	require.NoError(t, json.Unmarshal([]byte(outputs["JSON"]), &doc))
+	require.Len(t, doc.Curves, 1)
+	assert.Equal(t, r.Summary.Curves[0].Points, doc.Curves[0].Points)
+}
+
+// Variants that lie on no curve are still compared with the baseline.
+func TestCurveBesideOtherVariants(t *testing.T) {
+	text := unwrap(renderText(t, curveReport("chunking=none")))
+	assert.Contains(t, text, "=> Keep chunk-size=1MiB")
+	assert.Regexp(t, `variant ops/s .* chunk-size=1MiB .* chunking=none .* By chunk-size .*`+plateauOfCurveReport, text)
+	assert.NotRegexp(t, `chunk-size=16KiB \d`, text)
+}
+
+func TestFormatPlateau(t *testing.T) {
+	c := curveReport().Summary.Curves[0]
+	c.Plateau.Values = []string{"16KiB", "1MiB"}
+	assert.Equal(t, "chunk-size=16KiB and 1MiB", formatPlateau(&c))
+	assert.Equal(t, "5%", formatBound(0.041), "a bound is rounded up")
+}
+
+// The y axis starts at zero and covers the whole band, and the x axis suits the values.
+func TestCurveChart(t *testing.T) {
+	r := curveReport()
+	sections := r.curveSections()
+	require.Len(t, sections, 1)
+	assert.Len(t, sections[0].Charts, 4)
+	assert.Contains(t, renderHTML(t, r), ">chunk-size (logarithmic)</text>")
+
+	curve := &r.Summary.Curves[0]
+	metric := columnOf(results.MetricBytesPerSecond)
+	wide := curve.Points[1].Metrics[metric.Key]
+	wide.Hi = 900e6
+	curve.Points[1].Metrics[metric.Key] = wide
+	c := curveChart(curve, metric)
+	assert.Equal(t, "0", c.YTicks[0].Label)
+	band := pixels(t, c.Paths[0].D) // the lower bounds from right to left, then the upper bounds
+	for i, p := range curve.Points {
+		e := p.Metrics[metric.Key]
+		n := len(curve.Points)
+		assert.InDelta(t, expectedPixel(t, c.YTicks, e.Center/1e6), pixels(t, c.Markers[i].Y)[0], 0.1)
+		assert.InDelta(t, expectedPixel(t, c.YTicks, e.Lo/1e6), band[2*(n-1-i)+1], 0.1)
+		assert.InDelta(t, expectedPixel(t, c.YTicks, e.Hi/1e6), band[2*(n+i)+1], 0.1)
+		assert.GreaterOrEqual(t, band[2*(n+i)+1], plotTop)
+	}
+	x := func(i int) float64 { return pixels(t, c.Markers[i].X)[0] }
+	assert.InDelta(t, x(1)-x(0), x(3)-x(2), 0.1, "both steps are a factor of four")
+
+	for i := range curve.Points {
+		curve.Points[i].X = float64(i + 1)
+	}
+	assert.Equal(t, "chunk-size", curveChart(curve, metric).XTitle)
+}
