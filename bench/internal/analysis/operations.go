@@ -56,15 +56,33 @@ func (s *summarizer) primaryMetric(v *results.Variant) string {
 		if slices.ContainsFunc(s.groupOf(v), lacksType) {
 			continue
 		}
+		// With the maximum, noise would decide between two types that are equally slow in one variant.
+		total := 0.0
 		for _, other := range s.groupOf(v) {
-			median := stats.MedianInterval(s.samples[other.ID].values[candidate], confidence).Center
-			if median > slowest {
-				slowest = median
-				metric = candidate
+			if median := stats.MedianInterval(s.samples[other.ID].values[candidate], confidence).Center; median > 0 {
+				total += median
 			}
+		}
+		if total > slowest {
+			slowest = total
+			metric = candidate
 		}
 	}
 	return metric
+}
+
+// ComparisonOf returns the comparison that covers exactly one operation type: c itself, or one of
+// ByOperation. It returns nil if there is none.
+func (c *Comparison) ComparisonOf(op string) *Comparison {
+	if results.MetricByKey(c.Metric).Operation() == op {
+		return c
+	}
+	for i := range c.ByOperation {
+		if found := c.ByOperation[i].ComparisonOf(op); found != nil {
+			return found
+		}
+	}
+	return nil
 }
 
 // anyOperationIs reports whether some operation type has the verdict, by at least the margin.

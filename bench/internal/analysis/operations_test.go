@@ -1,12 +1,14 @@
 package analysis_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 )
 
@@ -50,4 +52,12 @@ func TestPrimaryMetricOfSizeClasses(t *testing.T) {
 	assert.Equal(t, "small-p99-latency-ns", result.Metric)
 	require.Len(t, result.Comparisons, 1)
 	assert.InEpsilon(t, 2, result.Comparisons[0].Ratio.Center, 0.01)
+}
+
+func TestReportComparesEachSizeClass(t *testing.T) {
+	run := runWithSizes("p99-latency-ns")
+	var text strings.Builder
+	require.NoError(t, report.WriteText(&text, &report.Report{Run: run, Summary: analysis.Summarize(run)}))
+	assert.Contains(t, text.String(), "p99 vs baseline")
+	assert.Regexp(t, `lanes=b\n +small .* 2 ms.* (2\.0x|\+100%) +\[.*\n +large .* 100 ms.* equivalent`, text.String())
 }

@@ -53,6 +53,9 @@ func simulate(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run 
 			trial.Response = overall(results.Latency{
 				MeanNs: float64(ns), P50Ns: ns, P90Ns: 2 * ns, P99Ns: 3 * ns, P999Ns: 4 * ns, MaxNs: 5 * ns,
 			})
+			for _, op := range v.ReportedOperations() {
+				trial.Response[op] = trial.Response[results.AllOperations]
+			}
 			run.Trials = append(run.Trials, trial)
 		}
 	}

@@ -78,7 +78,9 @@ func columnOf(metric string) *column {
 func (r *Report) columns() []column {
 	primary := metricThroughput
 	if len(r.Summary.Results) > 0 && r.Run.SLO == nil {
-		primary = r.Summary.Results[0].Metric
+		// Under a mixed load, each result has its own slowest operation type. The deltas come from
+		// those that compare something.
+		primary = r.Summary.Results[max(0, slices.IndexFunc(r.Summary.Results, isComparison))].Metric
 	}
 	columns := []column{*columnOf(primary)}
 	columns[0].section = ""

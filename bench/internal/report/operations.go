@@ -4,13 +4,15 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
 )
 
-// operationsTable has a row for each operation type of each variant with a mixed load. If there are
-// more than maxVariants such variants, it shows those with the highest p99. It returns nil if there
-// are none.
+// operationsTable has a row for each operation type of each variant with a mixed load, under the
+// name of the variant. If there are more than maxVariants such variants, it shows those with the
+// highest p99. It returns nil if there are none.
 func (r *Report) operationsTable(maxVariants int) *table {
 	measured := r.Run.MeasuredVariants()
 	var mixed []*analysis.VariantSummary
@@ -27,9 +29,10 @@ func (r *Report) operationsTable(maxVariants int) *table {
 	t := &table{
 		Title: sectionOperations,
 		columns: slices.Concat(
-			textColumns("variant", "op"),
+			textColumns("op"),
 			numberColumns("ops/s", "errors"),
 			numberColumns(percentiles...),
+			numberColumns(operationDeltaHeading(mixed), ciLabel),
 		),
 	}
 	if len(mixed) > maxVariants {
@@ -43,20 +46,22 @@ func (r *Report) operationsTable(maxVariants int) *table {
 
 	fewSamples := false
 	for _, v := range mixed {
-		name := ""
 		if len(measured) > 1 {
-			name = cmp.Or(r.fullName(v), "baseline")
+			t.addRow(cmp.Or(r.fullName(v), "baseline"))
 		}
 		for _, op := range v.Variant.OperationTypes() {
 			throughput := columnOf(op + "-" + metricThroughput).cell(v)
-			row := []string{name, op, throughput.plainText(), formatCount(v.Operations[op].Errors)}
+			row := []string{op, throughput.plainText(), formatCount(v.Operations[op].Errors)}
 			for _, percentile := range percentiles {
 				latency := columnOf(op + "-" + percentile + "-latency-ns").cell(v)
 				fewSamples = fewSamples || latency.FewSamples
 				row = append(row, latency.plainText())
 			}
-			t.addRow(row...)
-			name = "" // only the first row of a variant names it
+			var delta cell
+			if c := v.ComparisonOf(op); c != nil && c.Ratio.HasInterval() {
+				delta = deltaCell(&analysis.VariantSummary{Comparison: *c})
+			}
+			t.addRow(append(row, delta.Text, delta.Range)...)
 		}
 	}
 	if fewSamples {
@@ -64,6 +69,21 @@ func (r *Report) operationsTable(maxVariants int) *table {
 	}
 	t.dropColumns(len(t.columns))
 	return t
+}
+
+// operationDeltaHeading names the latency by which operation types are compared with the baseline,
+// as in "p99 vs baseline".
+func operationDeltaHeading(variants []*analysis.VariantSummary) string {
+	var latencies []string
+	for _, v := range variants {
+		for _, op := range v.Variant.OperationTypes() {
+			if c := v.ComparisonOf(op); c != nil {
+				latencies = append(latencies, strings.TrimPrefix(results.MetricByKey(c.Metric).Name, op+"-"))
+			}
+		}
+	}
+	slices.Sort(latencies)
+	return joinNonEmpty(" ", strings.Join(slices.Compact(latencies), " or "), "vs baseline")
 }
 
 // highestP99 returns the highest p99 of a variant's operation types, in nanoseconds.
