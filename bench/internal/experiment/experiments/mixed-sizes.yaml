@@ -1,0 +1,31 @@
+# A large put occupies the link to each follower for 84 ms. The load is an open loop, because a closed
+# loop stops sending small requests while they are blocked (coordinated omission). With even
+# arrivals, a large value is due every 167 ms, so large puts never wait for each other. Each client
+# has its own connection, so that requests meet only in the nodes and on the links between them.
+name: mixed-sizes
+question: Do small requests wait behind large values on a slow link?
+fixed:
+  topology: processes
+  nodes: 3
+  op: mixed
+  value-size: 256
+  large-value-size: 4MiB
+  rate: 600
+  arrivals: even
+  clients: 128
+  conns: 128
+  keys: 200
+  link-delay: 2ms
+  link-bandwidth: 50MB/s
+include:
+  - {large-value-ratio: 0, lanes: split, chunk-size: 1MiB}
+  - {large-value-ratio: 0.01, lanes: split, chunk-size: 16KiB}
+  - {large-value-ratio: 0.01, lanes: split, chunk-size: 128KiB}
+  - {large-value-ratio: 0.01, lanes: split, chunk-size: 1MiB}
+  - {large-value-ratio: 0.01, lanes: shared, chunk-size: 16KiB}
+  - {large-value-ratio: 0.01, lanes: shared, chunk-size: 128KiB}
+  - {large-value-ratio: 0.01, lanes: shared, chunk-size: 1MiB}
+baseline: {lanes: split, chunk-size: 1MiB}
+metric: small-p99
+ceiling: none
+measure: {warmup: 500ms, duration: 4s, repetitions: 4, profile-duration: 0s}
