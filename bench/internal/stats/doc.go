@@ -7,7 +7,8 @@
 // [MedianInterval] summarizes one variant as benchstat does. [PairedRatios] compares variants with
 // a baseline within each repetition, and a difference is significant if the confidence interval of
 // its ratio excludes 1; see [Estimate.Significant]. With fewer than [MinRepetitions] repetitions
-// there are no intervals, and therefore no conclusions.
+// there are no intervals, and therefore no conclusions. The exception is [PooledRatios], which
+// compares trials that were measured in many short slices, and needs only two.
 //
 // [InterimAnalyses] lets a run stop early without raising its false positive rate, and
 // [RateEstimator] finds the highest request rate that meets a latency SLO.

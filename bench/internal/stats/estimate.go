@@ -42,6 +42,10 @@ func (e Estimate) Equivalent() bool {
 	return e.HasInterval() && e.Lo >= 1-EquivalenceMargin && e.Hi <= 1+EquivalenceMargin
 }
 
+// MaxDeviation returns the smallest d for which the confidence interval of a ratio lies within
+// 1-d and 1+d. It is the bound in "equivalent within 5%".
+func (e Estimate) MaxDeviation() float64 { return max(e.Hi-1, 1-e.Lo) }
+
 // MaxFactor returns the largest difference, in either direction, that the confidence interval of
 // a ratio allows. The result is a factor of at least 1.
 func (e Estimate) MaxFactor() float64 { return max(e.Hi, 1/e.Lo) }
