@@ -46,6 +46,7 @@ type runFlags struct {
 	image           string
 	noProfiles      bool
 	profileDuration time.Duration
+	slices          string
 	verify          bool
 	metric          string
 	sloText         string
@@ -87,6 +88,9 @@ func (f *runFlags) register(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.verify, "verify", false,
 		"check the histories of a sample of keys for linearizability; "+
 			"exits with 1 on a violation, and with 4 if no history could be checked")
+	flags.StringVar(&f.slices, "slices", "",
+		"time slices in which variants are interleaved, `auto|long`: auto uses short slices, which give "+
+			"narrower confidence intervals, wherever they are known to give the same ratios"+fromExperiment)
 	flags.BoolVar(&f.noProfiles, "no-profiles", false, "skip the extra trials that capture pprof profiles")
 	flags.DurationVar(&f.profileDuration, "profile-duration", 0,
 		"how long to capture pprof profiles; 10s is enough for a flame graph"+fromExperiment)
@@ -153,9 +157,14 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 	}
 	explicitDuration := changed("duration") || e.IsExplicit("duration")
 	explicitRepetitions := changed("repetitions") || e.IsExplicit("repetitions")
+	e.Measure.FixedDuration = explicitDuration
+	e.Measure.FixedRepetitions = explicitRepetitions
 
 	if err := f.applyMaxRegression(e, explicitRepetitions); err != nil {
 		return err
+	}
+	if changed("slices") {
+		e.Measure.Slices = f.slices
 	}
 	if changed("profile-duration") {
 		if f.noProfiles || f.sloText != "" {

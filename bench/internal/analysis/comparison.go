@@ -122,7 +122,7 @@ func (s *summarizer) compare(metric string, baseline *variantSamples, ids ...str
 // the given confidence level.
 func (s *summarizer) compareBy(metric string, level float64, baseline *variantSamples, ids []string) []Comparison {
 	var comparisons []Comparison
-	var values [][]float64 // one entry per valid comparison
+	var valid []*variantSamples // one entry per valid comparison
 	for _, id := range ids {
 		v := s.samples[id]
 		if v == baseline {
@@ -136,20 +136,18 @@ func (s *summarizer) compareBy(metric string, level float64, baseline *variantSa
 		}
 		switch {
 		case c.isValid():
-			values = append(values, v.values[metric])
+			valid = append(valid, v)
 		case c.Warning != nil, c.Problem.Kind == ProblemUnmeasured:
 			c.Verdict = stats.Inconclusive
 		}
 		comparisons = append(comparisons, c)
 	}
 
-	reference := baseline.values[metric]
-	control := s.companion(baseline.variant.ID, results.RoleAA)
-	if control != nil && !slices.Contains(ids, control.variant.ID) && !control.isCensored(metric) {
-		reference = averageWithControl(reference, control.values[metric])
+	estimateRatios := s.pairedRatios
+	if isPooled(metric, baseline) {
+		estimateRatios = s.pooledRatios
 	}
-
-	ratios := stats.PairedRatios(values, reference, level)
+	ratios := estimateRatios(metric, level, baseline, valid)
 	for i := range comparisons {
 		if c := &comparisons[i]; c.isValid() {
 			c.Ratio = ratios[0]
@@ -158,6 +156,23 @@ func (s *summarizer) compareBy(metric string, level float64, baseline *variantSa
 		}
 	}
 	return comparisons
+}
+
+// pairedRatios compares variants with a baseline within each repetition. The intervals hold
+// simultaneously at the given confidence level.
+func (s *summarizer) pairedRatios(
+	metric string, level float64, baseline *variantSamples, variants []*variantSamples,
+) []stats.Estimate {
+	var values [][]float64
+	for _, v := range variants {
+		values = append(values, v.values[metric])
+	}
+	reference := baseline.values[metric]
+	control := s.companion(baseline.variant.ID, results.RoleAA)
+	if control != nil && !slices.Contains(variants, control) && !control.isCensored(metric) {
+		reference = averageWithControl(reference, control.values[metric])
+	}
+	return stats.PairedRatios(values, reference, level)
 }
 
 // averageWithControl returns the geometric mean of a baseline and its A/A control for each

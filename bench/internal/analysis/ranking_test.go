@@ -53,7 +53,7 @@ func TestRankingIgnoresEffectsBelowMargin(t *testing.T) {
 	run.Experiment.Margin = 0.05
 	result := firstResult(t, run)
 	assert.True(t, result.Comparisons[0].Ratio.Significant())
-	assert.Equal(t, "Keep the defaults: every setting is equivalent within 10%.", result.Conclusion)
+	assert.Equal(t, "Keep the defaults: every setting is equivalent within 3%.", result.Conclusion)
 }
 
 func TestNoisyRankingIsInconclusive(t *testing.T) {
@@ -120,7 +120,7 @@ func TestNoRankingWithoutWorkingBaseline(t *testing.T) {
 	run := rankingOf(throughputs{"v00": quiet, "a=1": quiet, "a=2": quiet}, "a=1", "a=2")
 	failVariant(run, "v00", "too large")
 	doc := describe(t, run)
-	assert.Equal(t, "Use a=1: a=2 is equivalent within 10% (95% CI [0%, 0%]).", doc.Conclusion)
+	assert.Equal(t, "Use a=1: a=2 is equivalent within 1% (95% CI [0%, 0%]).", doc.Conclusion)
 	assert.Equal(t, []string{"The baseline failed: too large"}, doc.Failures)
 }
 

@@ -21,6 +21,8 @@ type Result struct {
 	Measured int `json:"measured"`
 	// Repetitions is the smallest number of repetitions behind any of the comparisons.
 	Repetitions int `json:"repetitions"`
+	// MinRepetitions is the number of repetitions that a confidence interval needs.
+	MinRepetitions int `json:"min_repetitions"`
 	// Best is the ID of the recommended variant. That is the baseline, unless another variant is
 	// significantly better. It is empty if no variant has a value for the metric.
 	Best string `json:"best"`
@@ -205,7 +207,7 @@ func (s *summarizer) classify(r *Result, group []*results.Variant, working []*va
 	switch {
 	case len(group) == 1 && !baseline.tooShort(r.Metric):
 		return SingleVariant
-	case len(group) == 1, r.Repetitions < stats.MinRepetitions, r.Warning() != nil && !experiment.OneAtATime:
+	case len(group) == 1, r.Repetitions < r.MinRepetitions, r.Warning() != nil && !experiment.OneAtATime:
 		return Inconclusive
 	case hasTrueBaseline && experiment.OneAtATime && !variesInGroup(results.ServerBinKey):
 		return Ranking
@@ -234,7 +236,8 @@ func (s *summarizer) setBaseline(r *Result, baseline *variantSamples) {
 		}
 	}
 	r.Confidence = 0
-	if r.Repetitions >= stats.MinRepetitions {
+	r.MinRepetitions = minRepetitions(r.Metric, baseline)
+	if r.Repetitions >= r.MinRepetitions {
 		r.Confidence = s.confidence
 	}
 }
@@ -264,13 +267,17 @@ func (s *summarizer) selectBest(r *Result) {
 // to beat every one of them, so the tests need no correction for multiple comparisons (an
 // intersection-union test).
 func (s *summarizer) contenders(r *Result) []string {
-	best := s.samples[r.Best].values[r.Metric]
+	best := s.samples[r.Best]
 	var ids []string
 	for _, c := range r.Comparisons {
 		if c.Variant == r.Best || c.Fails() {
 			continue
 		}
-		lead := stats.PairedRatio(best, s.samples[c.Variant].values[r.Metric], s.confidence)
+		other := s.samples[c.Variant]
+		lead := stats.PairedRatio(best.values[r.Metric], other.values[r.Metric], s.confidence)
+		if isPooled(r.Metric, other) {
+			lead = s.pooledRatios(r.Metric, s.confidence, other, []*variantSamples{best})[0]
+		}
 		if lead.Verdict(direction(r.Metric)) != stats.Better {
 			ids = append(ids, c.Variant)
 		}

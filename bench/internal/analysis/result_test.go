@@ -56,6 +56,9 @@ func simulate(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run 
 			for _, op := range v.ReportedOperations() {
 				trial.Response[op] = trial.Response[results.AllOperations]
 			}
+			if e.Measure.Repetitions < stats.MinRepetitions { // the experiment relies on short slices
+				trial.ShortSlices = &results.ShortSlices{Group: repetition, Count: 20, LogVariance: 1e-4}
+			}
 			run.Trials = append(run.Trials, trial)
 		}
 	}

@@ -37,13 +37,14 @@ func divide(numerators, denominators []float64) []float64 {
 type variantSamples struct {
 	VariantSummary // only the counts and the failure are set
 
-	variant         *results.Variant
-	values          sampleTable               // by metric
-	halves          sampleTable               // speed in the firstHalf and secondHalf of trials without events
-	latencies       map[string][]trialLatency // of each valid trial, by operation type and results.AllOperations
-	timeSeries      [][]results.Point         // of each valid trial
-	censoredMetrics []string                  // metrics for which some trial has only a lower bound
-	unusableTrials  int                       // trials that failed or are invalid
+	variant          *results.Variant
+	values           sampleTable               // by metric
+	halves           sampleTable               // speed in the firstHalf and secondHalf of trials without events
+	latencies        map[string][]trialLatency // of each valid trial, by operation type and results.AllOperations
+	timeSeries       [][]results.Point         // of each valid trial
+	shortSliceTrials []*results.Trial          // the valid trials that were measured in short slices
+	censoredMetrics  []string                  // metrics for which some trial has only a lower bound
+	unusableTrials   int                       // trials that failed or are invalid
 
 	slowestWriteNs   float64 // over the trials that recorded stages
 	impossibleStages []Stage // stages that took longer than the slowest write of some trial
@@ -89,6 +90,9 @@ func (s *variantSamples) addTrial(run *results.Run, t *results.Trial, metrics []
 	s.countOperations(s.variant, t)
 	s.censoredMetrics = append(s.censoredMetrics, t.CensoredMetrics...)
 	s.timeSeries = append(s.timeSeries, t.Series)
+	if t.ShortSlices != nil {
+		s.shortSliceTrials = append(s.shortSliceTrials, t)
+	}
 	for op := range t.Response {
 		s.latencies[op] = append(s.latencies[op], newTrialLatency(t, op))
 	}

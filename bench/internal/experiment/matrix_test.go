@@ -21,7 +21,7 @@ import (
 	"raftlab/internal/testutil"
 )
 
-var update = flag.Bool("update", false, "rewrite the golden files in testdata")
+var update = flag.Bool("rewrite", false, "rewrite the golden files in testdata")
 
 // formatMatrix formats a matrix as in the golden files.
 func formatMatrix(m *Matrix) string {

@@ -9,6 +9,12 @@ import (
 // file size do not grow with the measurement window.
 const maxSeriesPoints = 600
 
+// Values of [Measure.Slices].
+const (
+	AutoSlices = "auto"
+	LongSlices = "long"
+)
+
 // Measure says how long and how often each variant is measured.
 type Measure struct {
 	// Warmup is how long the load runs before each measurement window. Unless FixedWarmup is set,
@@ -20,6 +26,11 @@ type Measure struct {
 	Duration time.Duration `setting:"duration" min:"50ms" max:"1h"`
 	// Repetitions is the number of times that each variant is measured.
 	Repetitions int `setting:"repetitions" min:"1" max:"1000"`
+	// FixedDuration and FixedRepetitions report that the user chose Duration and Repetitions.
+	FixedDuration, FixedRepetitions bool
+	// Slices is LongSlices to interleave all variants in long time slices. Otherwise the runner uses
+	// short slices wherever they are known to give the same ratios.
+	Slices string `setting:"slices" values:"auto,long"`
 	// Interval is the resolution of the time series, or 0 for the default; see SeriesInterval.
 	Interval time.Duration `setting:"interval" min:"0|10ms" max:"1h"`
 	// ProfileDuration is the window of the extra trials that capture profiles, in whole seconds. If

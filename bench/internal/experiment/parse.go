@@ -65,6 +65,7 @@ func parseBuiltIn(source []byte, file string) (*Experiment, error) {
 				Warmup:          500 * time.Millisecond,
 				Duration:        2 * time.Second,
 				Repetitions:     5,
+				Slices:          AutoSlices,
 				ProfileDuration: time.Second,
 			},
 		},

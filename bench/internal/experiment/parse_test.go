@@ -38,7 +38,10 @@ func TestParse(t *testing.T) {
 		GroupBy:     []string{"link-delay"},
 		Metric:      "p99-latency-ns",
 		MeasureEcho: true,
-		Measure:     Measure{Warmup: time.Second, Duration: 2 * time.Second, Repetitions: 7, ProfileDuration: time.Second},
+		Measure: Measure{
+			Warmup: time.Second, Duration: 2 * time.Second, Repetitions: 7, Slices: AutoSlices,
+			ProfileDuration: time.Second,
+		},
 	}
 	assert.Empty(t, cmp.Diff(want, parse(t, sampleYAML)), "(-want +got)")
 }
@@ -47,7 +50,7 @@ func TestParseErrors(t *testing.T) {
 	const (
 		validKeys = "; the valid keys are name, question, fixed, vary, include, each, baseline, group-by, metric, " +
 			"ceiling, measure"
-		validMeasureKeys = "; the valid keys are warmup, duration, repetitions, interval, profile-duration"
+		validMeasureKeys = "; the valid keys are warmup, duration, repetitions, slices, interval, profile-duration"
 		validMetrics     = " is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, downtime, memory/data, " +
 			"or a percentile of one operation type, such as put-p99 or small-p99"
 	)

@@ -34,7 +34,11 @@ type execution struct {
 	isSlice bool
 	// atLeastOne makes each client send at least one counted operation, even after the window.
 	atLeastOne bool
+	// countsOnly keeps the successful operations of the window out of the recording. They are counted
+	// in acknowledged, and otherwise treated as warm-up.
+	countsOnly bool
 
+	acknowledged   atomic.Uint64 // see countsOnly
 	stopped        atomic.Bool   // send no more operations: canceled, or the drain has timed out
 	unfinished     atomic.Int64  // operations that were abandoned; used only by a closed loop
 	lastCompletion atomic.Uint64 // when the last counted operation completed
@@ -225,12 +229,17 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 
 		switch {
 		case e.inWindow(due, end), needsFirstSample && due >= e.windowStart:
-			shard.record(op, &result, &timing{
-				response: end - due,
-				service:  end - start,
-				lag:      start - max(due, ready),
-				end:      end - e.windowStart,
-			})
+			if e.countsOnly && result.Err == nil {
+				e.acknowledged.Add(1)
+				shard.recordWarmup(&result)
+			} else {
+				shard.record(op, &result, &timing{
+					response: end - due,
+					service:  end - start,
+					lag:      start - max(due, ready),
+					end:      end - e.windowStart,
+				})
+			}
 			if lastEnd == 0 {
 				firstStart = start
 			}

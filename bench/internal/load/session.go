@@ -73,13 +73,39 @@ func (s *Session) Close() { s.cancel(nil) }
 // RunSlice fails if ctx is done, or if an operation returns a permanent error, which also closes
 // the session.
 func (s *Session) RunSlice(ctx context.Context, skip, length time.Duration) (Interval, error) {
-	e := &execution{
+	e := s.newSlice(skip, length)
+	iv, err := s.runSlice(ctx, e)
+	if err != nil {
+		return Interval{}, err
+	}
+	s.recording.End = s.recording.End.Add(iv.Length)
+	return s.endInterval(iv), nil
+}
+
+// CountSlice is like RunSlice, but only counts the acknowledged operations, which makes it cheap
+// enough for slices of a few milliseconds. The interval it returns has no latencies. In the
+// recording, these operations appear as warm-up and take up no time, but errors are recorded as
+// usual. length must be positive.
+func (s *Session) CountSlice(ctx context.Context, skip, length time.Duration) (Interval, error) {
+	e := s.newSlice(skip, length)
+	e.countsOnly = true
+	iv, err := s.runSlice(ctx, e)
+	iv.Operations = e.acknowledged.Load()
+	return iv, err
+}
+
+func (s *Session) newSlice(skip, length time.Duration) *execution {
+	return &execution{
 		Session:     s,
 		windowStart: skip,
 		windowEnd:   skip + length,
 		isSlice:     true,
 		atLeastOne:  s.pacer == nil && length > 0,
 	}
+}
+
+// runSlice runs the clients through a slice, and returns its interval without any counts.
+func (s *Session) runSlice(ctx context.Context, e *execution) (Interval, error) {
 	if err := e.drive(ctx, func() error { return nil }); err != nil {
 		return Interval{}, err
 	}
@@ -88,12 +114,12 @@ func (s *Session) RunSlice(ctx context.Context, skip, length time.Duration) (Int
 	}
 	s.Stalled = s.Stalled || e.stopped.Load()
 
+	length := e.windowEnd - e.windowStart
 	iv := Interval{Offset: s.recording.Window(), Length: length, Warmup: length == 0}
 	if e.atLeastOne {
 		iv.Length = time.Duration(e.busyTime.Load()) / time.Duration(len(s.senders))
 	}
-	s.recording.End = s.recording.End.Add(iv.Length)
-	return s.endInterval(iv), nil
+	return iv, nil
 }
 
 // endInterval moves everything that was recorded since the previous interval into the recording,
@@ -126,6 +152,7 @@ func (s *Session) endInterval(iv Interval) Interval {
 // window is the sum of the slices, and its WarmupOperations include the skipped operations.
 func (s *Session) Recording() *Recording {
 	r := s.recording
+	s.recorder.swap(r.counts) // CountSlice leaves its counts in the recorder
 	if s.pacer != nil {
 		finished := r.counts.operations + r.counts.totalErrors()
 		r.Unfinished = s.due - min(s.due, finished)

@@ -112,3 +112,27 @@ func TestSessionDrainTimeout(t *testing.T) {
 		assert.LessOrEqual(t, time.Since(start), 60*time.Millisecond, "a canceled slice must end promptly")
 	})
 }
+
+// Counted slices have the same throughput as recorded ones, but leave no trace in the window.
+func TestSessionCountSlice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		cfg.Clients = 2
+		ctx := timer.WithFakeTime(t.Context())
+		s, err := NewSession(ctx, cfg, newFakeTarget(fixedLatency(10*time.Millisecond)))
+		require.NoError(t, err)
+		defer s.Close()
+
+		recorded, err := s.RunSlice(ctx, 0, 100*time.Millisecond)
+		require.NoError(t, err)
+		counted, err := s.CountSlice(ctx, 15*time.Millisecond, 30*time.Millisecond)
+		require.NoError(t, err)
+		assert.EqualValues(t, 6, counted.Operations)
+		assert.Equal(t, 30*time.Millisecond, counted.Length)
+
+		rec := s.Recording()
+		assert.Equal(t, recorded.Operations, rec.Operations)
+		assert.Equal(t, recorded.Length, rec.Window())
+		assert.EqualValues(t, 4+6, rec.WarmupOperations, "the skipped and the counted operations")
+	})
+}

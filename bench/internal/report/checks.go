@@ -63,7 +63,7 @@ func (r *Report) controlCheck() string {
 	if control == nil || !control.Ratio.Equivalent() || control.Ratio.Significant() {
 		return ""
 	}
-	return fmt.Sprintf("A/A control: %s (%s).", equivalentWithin, formatCI(control.Ratio))
+	return fmt.Sprintf("A/A control: %s (%s).", formatEquivalence(control.Ratio), formatCI(control.Ratio))
 }
 
 func (r *Report) steadyStateCheck() string {

@@ -80,7 +80,7 @@ func TestWideIntervalsAreInconclusive(t *testing.T) {
 		r.reanalyze()
 		return r
 	}
-	const passed = "A/A control: equivalent within 10%"
+	const passed = "A/A control: equivalent within "
 	assert.Contains(t, renderText(t, chunkSizeReport()), passed)
 	text := unwrap(renderText(t, withNoise(chunkSizeReport(), "v10")))
 	assert.NotContains(t, text, passed)

@@ -125,8 +125,8 @@ func (r *Report) concludeInconclusive(result *analysis.Result) string {
 	case len(result.Variants) == 1:
 		return fmt.Sprintf("Inconclusive: the trials were too short (%s so far). Use a longer --duration.",
 			r.primaryValue(result, result.Best))
-	case result.Repetitions < stats.MinRepetitions:
-		return "Inconclusive: " + formatTooFewRepetitions(result.Repetitions) + "."
+	case result.Repetitions < result.MinRepetitions:
+		return "Inconclusive: " + formatTooFewRepetitions(result.Repetitions, result.MinRepetitions) + "."
 	}
 
 	text := "Inconclusive: "
@@ -272,7 +272,7 @@ func formatComparison(c *analysis.Comparison) string {
 		quantity := results.MetricByKey(c.Metric).Quantity
 		return fmt.Sprintf("%s %s %s (%s, %s)", name, verb, quantity, formatDelta(c.Ratio), formatCI(c.Ratio))
 	case c.Ratio.Equivalent():
-		return fmt.Sprintf("%s is %s (%s)", name, equivalentWithin, formatCI(c.Ratio))
+		return fmt.Sprintf("%s is %s (%s)", name, formatEquivalence(c.Ratio), formatCI(c.Ratio))
 	}
 	return fmt.Sprintf("%s is inconclusive (%s)", name, formatCI(c.Ratio))
 }

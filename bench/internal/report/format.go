@@ -29,8 +29,17 @@ const (
 	minFactor = 2
 )
 
-// equivalentWithin is the verdict for an interval that lies within the equivalence margin.
-var equivalentWithin = "equivalent within " + humanize.Percent(stats.EquivalenceMargin)
+// formatEquivalence returns the verdict for ratios whose intervals lie within the equivalence
+// margin, such as "equivalent within 5%". The bound is the smallest whole percentage that contains
+// all of the intervals.
+func formatEquivalence(ratios ...stats.Estimate) string {
+	const tolerance = 1e-9 // so that a rounding error doesn't turn 5% into 6%
+	percent := 1.0
+	for _, ratio := range ratios {
+		percent = max(percent, math.Ceil(100*ratio.MaxDeviation()-tolerance))
+	}
+	return fmt.Sprintf("equivalent within %.0f%%", percent)
+}
 
 // formatValue formats a value of a metric. Rates get no unit, because the metric's name is the
 // unit.

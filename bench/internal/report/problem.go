@@ -82,7 +82,7 @@ func describeProblem(c *analysis.Comparison) (summary, detail string) {
 	case analysis.ProblemNotComparable:
 		return "not comparable", formatIncomparable(c.Warning)
 	case analysis.ProblemTooFewRepetitions:
-		return "too few repetitions", formatTooFewRepetitions(c.Ratio.N)
+		return "too few repetitions", formatTooFewRepetitions(c.Ratio.N, stats.MinRepetitions)
 	}
 	return string(p.Kind), p.Error
 }
@@ -92,7 +92,7 @@ func formatSlowStarts(starts stats.OutlierCounts) string {
 		starts.Variant, starts.Repetitions, starts.Baseline)
 }
 
-func formatTooFewRepetitions(n int) string {
+func formatTooFewRepetitions(n, needed int) string {
 	return fmt.Sprintf("a confidence interval needs at least %d valid repetitions, and this run has %d",
-		stats.MinRepetitions, n)
+		needed, n)
 }

@@ -31,7 +31,11 @@ func (r *Report) concludeRanking(result *analysis.Result) string {
 
 	mayMatter := func(c analysis.Comparison) bool { return !c.Ratio.Equivalent() || c.Exceeds(margin) }
 	if !slices.ContainsFunc(result.Comparisons, mayMatter) {
-		return "Keep the defaults: every setting is " + equivalentWithin + "."
+		var ratios []stats.Estimate
+		for _, c := range result.Comparisons {
+			ratios = append(ratios, c.Ratio)
+		}
+		return "Keep the defaults: every setting is " + formatEquivalence(ratios...) + "."
 	}
 	advice := r.recommendSettings(result, better)
 	slowdowns := formatSlowdowns(result.Metric, worse)
@@ -102,6 +106,7 @@ func (r *Report) rankingTable(result *analysis.Result) table {
 		),
 	}
 	var warnings, equivalent, inconclusive, tooFew []string
+	var equivalentRatios []stats.Estimate
 	for i := range result.Comparisons {
 		c := &result.Comparisons[i]
 		before, counterpart := r.describeChange(c)
@@ -114,6 +119,7 @@ func (r *Report) rankingTable(result *analysis.Result) table {
 		case c.Ratio.Significant():
 			t.addRow(c.Name, before, formatDelta(c.Ratio), formatDeltaBounds(c.Ratio), counterpart)
 		case c.Ratio.Equivalent():
+			equivalentRatios = append(equivalentRatios, c.Ratio)
 			equivalent = append(equivalent, c.Name+" "+formatDeltaBounds(c.Ratio))
 		case c.Ratio.HasInterval():
 			inconclusive = append(inconclusive, c.Name+" "+formatDeltaBounds(c.Ratio))
@@ -132,7 +138,8 @@ func (r *Report) rankingTable(result *analysis.Result) table {
 			t.Notes = append(t.Notes, label+": "+strings.Join(settings, ", "))
 		}
 	}
-	addList(strings.ToUpper(equivalentWithin[:1])+equivalentWithin[1:], equivalent)
+	verdict := formatEquivalence(equivalentRatios...)
+	addList(strings.ToUpper(verdict[:1])+verdict[1:], equivalent)
 	addList("Inconclusive", inconclusive)
 	addList("Too few repetitions", tooFew)
 	return t

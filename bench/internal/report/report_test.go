@@ -157,7 +157,7 @@ func TestRanking(t *testing.T) {
 		"Baseline (defaults): 1k ops/s",
 		"batching=none greedy -30% [-30%, -29%] " + experiment.Counterpart("batching"),
 		"grpc-window=64KiB -10% [-11%, -9%] grpc.StaticStreamWindowSize",
-		"Equivalent within 10%: codec=proto [-1%, +1%]",
+		"Equivalent within 2%: codec=proto [-1%, +1%]",
 	} {
 		assert.Contains(t, text, want)
 	}
@@ -177,7 +177,7 @@ func TestRankingWithoutEffectsHasNoTable(t *testing.T) {
 	}
 	r.reanalyze()
 	text := renderText(t, r)
-	assert.Contains(t, text, "Equivalent within 10%: batching=none [")
+	assert.Contains(t, text, "Equivalent within 2%: batching=none [")
 	assert.NotContains(t, text, ciLabel)
 	assert.NotContains(t, renderHTML(t, r), "in your own service")
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/stats"
 )
 
@@ -18,7 +19,10 @@ func (r *Report) storesTable() table {
 	axes := r.conditionAxes()
 	t := table{
 		columns: textColumns(joinNonEmpty(" by ", metric.Name, strings.Join(axes, ", "))),
-		Notes:   []string{"In parentheses: ratio to the first row; ~ is " + equivalentWithin + ", ? is inconclusive."},
+		Notes: []string{
+			"In parentheses: ratio to the first row; ~ is equivalent within " + humanize.Percent(stats.EquivalenceMargin) +
+				", ? is inconclusive.",
+		},
 	}
 	rowOf := map[string]int{} // by variant name
 	for i, result := range all {

@@ -79,7 +79,8 @@ type Trial struct {
 	// Unfinished is the number of operations that were still in flight at the end of the drain.
 	// They are acceptable only in a trial that injects faults.
 	Unfinished uint64 `json:"unfinished,omitempty"`
-	// OpsPerS is the throughput in acknowledged operations per second.
+	// OpsPerS is the throughput in acknowledged operations per second. It equals Operations divided
+	// by WindowS, unless the trial has ShortSlices.
 	OpsPerS float64 `json:"ops_per_s"`
 	// BytesPerS is the throughput in bytes of acknowledged values per second.
 	BytesPerS float64 `json:"bytes_per_s"`
@@ -89,6 +90,10 @@ type Trial struct {
 	Response map[string]Latency `json:"response"`
 	// Service holds the service times, which are measured from the actual start of each operation.
 	Service map[string]Latency `json:"service"`
+
+	// ShortSlices is set if the trial was measured mostly in short time slices. Its window then
+	// consists of its long slices only.
+	ShortSlices *ShortSlices `json:"short_slices,omitempty"`
 
 	// Series is the time series of the window, with one point per interval.
 	Series []Point `json:"series,omitempty"`
@@ -163,6 +168,17 @@ func (t *Trial) Downgrade(outcome Outcome, problem string) {
 // isLeader reports whether a process was the leader throughout the window.
 func (t *Trial) isLeader(process string) bool {
 	return t.Stages != nil && process == fmt.Sprint("node", t.Stages.Leader)
+}
+
+// ShortSlices describes the short time slices of a trial. They determine the ratios between the
+// OpsPerS of the trials in a group, whereas the group's long slices determine their geometric mean.
+type ShortSlices struct {
+	// Group identifies the trials that were interleaved with each other.
+	Group int `json:"group"`
+	// Count is the number of short slices.
+	Count int `json:"count"`
+	// LogVariance is the variance of the natural logarithm of OpsPerS, estimated from the slices.
+	LogVariance float64 `json:"log_variance"`
 }
 
 // Event is something that happened to the cluster during a trial: either a planned action, such as

@@ -144,7 +144,11 @@ func (r *runner) scheduleConfirmation() {
 		r.run.Variants = append(r.run.Variants, v.Variant)
 		combined := len(r.Matrix.Variants) - 1
 
-		for n := range confirmationRepetitions {
+		repetitions := confirmationRepetitions
+		if r.isShortSliceJob(job{variant: baseline}) { // these trials are longer and more precise
+			repetitions = stats.MinRepetitions
+		}
+		for n := range repetitions {
 			repetition := r.run.Experiment.Repetitions + 1 + n
 			pair := []job{
 				{variant: baseline, repetition: repetition, kind: results.TrialMeasured},

@@ -15,7 +15,6 @@ import (
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 )
 
 // maxLagFraction is the highest acceptable lag of the load generator, as a fraction of an open
@@ -23,7 +22,7 @@ import (
 const maxLagFraction = 0.1
 
 // auditStart returns warnings about the build and the number of repetitions.
-func auditStart(run *results.Run) []string {
+func auditStart(run *results.Run, minRepetitions int) []string {
 	var warnings []string
 	if run.Environment.Dirty == "true" {
 		warnings = append(warnings, "built with uncommitted changes: the recorded commit is not the measured code")
@@ -31,9 +30,9 @@ func auditStart(run *results.Run) []string {
 	if run.Environment.Race {
 		warnings = append(warnings, "built with the race detector: performance is far below that of a normal build")
 	}
-	if repetitions := run.Experiment.Repetitions; repetitions < stats.MinRepetitions && run.SLO == nil {
+	if repetitions := run.Experiment.Repetitions; repetitions < minRepetitions && run.SLO == nil {
 		warnings = append(warnings, fmt.Sprintf("confidence intervals need at least %d repetitions, but this run has %d",
-			stats.MinRepetitions, repetitions))
+			minRepetitions, repetitions))
 	}
 	return warnings
 }
@@ -96,7 +95,7 @@ func (t *trial) audit(rec *load.Recording) {
 		t.Warn(formatUnfinished(t.Unfinished))
 	}
 	planned := t.runner.Experiment.Measure.Duration.Seconds()
-	if t.Kind == results.TrialMeasured && t.WindowS < planned/2 {
+	if t.Kind == results.TrialMeasured && t.WindowS < planned/2 && !t.runner.groupUsesShortSlices {
 		t.Warn(fmt.Sprintf("only %.2g s of %.2g s were measured, because some operations took longer than a time slice: "+
 			"use a longer --duration", t.WindowS, planned))
 	}

@@ -35,9 +35,9 @@ func TestAuditStart(t *testing.T) {
 		"race detector":       newRun(4, results.Environment{Race: true}),
 		"need at least 4 repetitions, but this run has 3": newRun(3, results.Environment{}),
 	} {
-		assertWarning(t, want, "", auditStart(&run)...)
+		assertWarning(t, want, "", auditStart(&run, 4)...)
 	}
-	assertWarning(t, "", "a search", auditStart(&results.Run{SLO: &results.SLO{}})...)
+	assertWarning(t, "", "a search", auditStart(&results.Run{SLO: &results.SLO{}}, 4)...)
 }
 
 func TestAuditMachine(t *testing.T) {

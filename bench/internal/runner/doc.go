@@ -19,6 +19,9 @@
 // that need an uninterrupted window, such as those with an open loop or with injected faults, are
 // groups of one.
 //
+// Where it is known not to change the ratios, the slices are only a few response times long, which
+// makes the comparisons more precise; see shortslices.go.
+//
 // # Adaptive schedules
 //
 // The schedule may change during a run. A regression gate stops as soon as an interim analysis is

@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/transport"
 )
 
 // The typical time that a trial spends outside its warm-up and window, on starting the servers,
@@ -19,11 +20,25 @@ const (
 	podOverhead     = 4 * time.Second         // new pods on machines that have already pulled the image
 )
 
+// The typical speed of three raftkv processes and their load on two cores.
+const (
+	typicalOpsPerSecond   = 50e3
+	typicalBytesPerSecond = 200e6
+	typicalRoundTrip      = 200 * time.Microsecond // between two nodes, without a simulated delay
+	coldSlowdownPercent   = 150                    // time that the same work takes while the heap grows
+)
+
 // Estimate returns the expected number of trials of a run and its duration, rounded to seconds. For
-// an SLO search (slo is not nil), both are upper bounds.
-func Estimate(
-	m *experiment.Matrix, measure experiment.Measure, profiles bool, slo *results.SLO,
-) (trials int, duration time.Duration) {
+// an SLO search, both are upper bounds. It needs only the experiment, the matrix and the options that
+// affect the schedule.
+func Estimate(opts Options) (trials int, duration time.Duration) {
+	return estimate(&opts, !opts.NoProfiles)
+}
+
+func estimate(opts *Options, profiles bool) (trials int, duration time.Duration) {
+	m := opts.Matrix
+	measure := opts.Experiment.Measure
+	slo := opts.SLO
 	repetitions := measure.Repetitions
 	if slo != nil {
 		repetitions = slo.MaxTrials + 1
@@ -41,13 +56,20 @@ func Estimate(
 	}
 
 	duration = minCalibrationTime(m, measure)
+	interleaved := !opts.needsSequentialTrials()
+	short := opts.shortSliceVariants()
 	for _, j := range jobs {
-		duration += estimateTrial(&m.Variants[j.variant], j.kind, measure)
+		v := &m.Variants[j.variant]
+		duration += estimateTrial(v, j.kind, measure)
+		if interleaved && j.kind == results.TrialMeasured {
+			duration += estimateInterleaving(&v.Settings, measure, short[j.variant])
+		}
 	}
 	return len(jobs), duration.Round(time.Second)
 }
 
-// estimateTrial returns the expected duration of one trial of the given kind.
+// estimateTrial returns the expected duration of one trial of the given kind, if it is measured in
+// one uninterrupted window.
 func estimateTrial(v *experiment.Variant, kind string, measure experiment.Measure) time.Duration {
 	window := measure.Duration
 	if kind == results.TrialProfile {
@@ -61,4 +83,41 @@ func estimateTrial(v *experiment.Variant, kind string, measure experiment.Measur
 		overhead = storeOverhead
 	}
 	return measure.Warmup + window + overhead
+}
+
+// estimateInterleaving returns the time that an interleaved trial takes in addition to estimateTrial.
+func estimateInterleaving(s *experiment.Settings, measure experiment.Measure, short bool) time.Duration {
+	latency := estimateLatency(s)
+	// Each warm-up and each slice ends by waiting for the operations in flight.
+	extra := latency
+
+	heapWarmup := time.Duration(heapWarmupOperations(s)) * latency / time.Duration(s.Load.Clients)
+	if heapWarmup = heapWarmup * coldSlowdownPercent / 100; heapWarmup <= maxHeapWarmup && !measure.FixedWarmup {
+		extra += max(0, heapWarmup-measure.Warmup)
+	}
+
+	skip, length, rounds := planSlices(measure.Duration, latency)
+	if short { // the short slices keep to their budget
+		rounds = longSlicesPerTrial
+	}
+	// A slice waits for an operation that starts after its skipped part, however long that takes.
+	slice := max(skip+length+latency/2, 2*latency)
+	return extra + time.Duration(rounds)*(slice-length)
+}
+
+// estimateLatency returns a rough estimate of a variant's mean latency in a closed loop, on two cores.
+func estimateLatency(s *experiment.Settings) time.Duration {
+	clients := float64(s.Load.Clients)
+	bytesInFlight := clients * float64(s.MeanValueSize())
+	seconds := max(clients/typicalOpsPerSecond, bytesInFlight/typicalBytesPerSecond)
+	if bandwidth := float64(s.Node.LinkBandwidth); bandwidth > 0 {
+		seconds = max(seconds, bytesInFlight/bandwidth)
+	}
+
+	roundTrips := 1.0
+	if s.Node.PeerTransport == transport.PeerTransportUnary && s.Node.ChunkSize > 0 { // each chunk waits for its response
+		roundTrips = max(1, bytesInFlight/float64(s.Node.ChunkSize))
+	}
+	roundTrip := 2*s.Node.LinkDelay + typicalRoundTrip
+	return time.Duration(seconds*float64(time.Second) + roundTrips*float64(roundTrip))
 }

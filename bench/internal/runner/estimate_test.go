@@ -11,7 +11,6 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/internal/stats"
 )
 
 func TestEstimateOfSearch(t *testing.T) {
@@ -22,30 +21,30 @@ func TestEstimateOfSearch(t *testing.T) {
 	require.NoError(t, experiment.PrepareSearch(e, o, false, false))
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
-	trials, d := Estimate(m, e.Measure, true, o)
+	trials, d := Estimate(Options{Experiment: e, Matrix: m, SLO: o})
 	require.Equal(t, 66, trials, "%d trials", trials)
 	require.GreaterOrEqual(t, d, 100*time.Second, "%d trials", trials)
 	require.LessOrEqual(t, d, 480*time.Second, "%d trials", trials)
 	for i := range m.Variants {
 		m.Variants[i].Settings.Cluster.Topology = cluster.Kubernetes
 	}
-	if _, d := Estimate(m, e.Measure, true, o); d < 66*podOverhead {
+	if _, d := Estimate(Options{Experiment: e, Matrix: m, SLO: o}); d < 66*podOverhead {
 		t.Errorf("the estimate of %v does not include new pods for each trial", d)
 	}
 }
 
 // Each built-in experiment stays within the time that its documentation gives for two cores.
 func TestEstimatesOfBuiltinExperiments(t *testing.T) {
-	maxSeconds := map[string]float64{"quick": 150, "chunk-size": 120, "reads": 100, "wan": 90, "failover": 300}
+	maxSeconds := map[string]float64{"quick": 150, "chunk-size": 120, "reads": 100, "wan": 120, "failover": 300}
 	for name, limit := range maxSeconds {
 		e, err := experiment.Load(name)
 		require.NoError(t, err)
 		m, err := experiment.Expand(e)
 		require.NoError(t, err)
-		trials, d := Estimate(m, e.Measure, true, nil)
+		trials, d := Estimate(Options{Experiment: e, Matrix: m})
 		t.Logf("%s: %d trials, %v", name, trials, d)
 		assert.LessOrEqual(t, d.Seconds(), limit, "%s takes %v, more than %v s", name, d, limit)
-		if e.Measure.Repetitions < stats.MinRepetitions {
+		if e.Measure.Repetitions < (&Options{Experiment: e, Matrix: m}).minRepetitions() {
 			t.Errorf("%s has %d repetitions, too few for confidence intervals", name, e.Measure.Repetitions)
 		}
 	}

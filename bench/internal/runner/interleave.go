@@ -8,6 +8,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 	"raftlab/internal/process"
 )
 
@@ -75,8 +77,13 @@ type interleavedTrial struct {
 	serverCPU map[string]float64
 	// warmupOperations is the number of operations before the first slice.
 	warmupOperations uint64
-	// meanLatency is the mean latency during the warm-up, or 0 if it is unknown.
+	// meanLatency is the mean latency during the warm-up or, later, the short slices. It is 0 if it
+	// is unknown.
 	meanLatency time.Duration
+	// shortSlices holds the short slices so far, and sliceCredit the fraction of another one that
+	// the trial is entitled to; see scheduleShortRound.
+	shortSlices []stats.Slice
+	sliceCredit float64
 }
 
 // measureInterleaved starts and warms up the clusters of a group, interleaves the load between
@@ -89,27 +96,81 @@ func (r *runner) measureInterleaved(ctx context.Context, group []job) (err error
 		}
 	}()
 	for _, j := range group {
-		opened, err := r.openTrial(ctx, j, shortReadBackTime)
-		if err != nil {
+		trials = append(trials, &interleavedTrial{trial: r.newTrial(j, shortReadBackTime), serverCPU: map[string]float64{}})
+	}
+	if r.groupUsesShortSlices {
+		r.launchTogether(ctx, trials)
+	}
+	for _, t := range trials {
+		if err := r.open(ctx, t.trial); err != nil {
 			return err
 		}
-		t := &interleavedTrial{trial: opened, serverCPU: map[string]float64{}}
-		trials = append(trials, t)
-		if t.isRunnable() {
-			if err := t.warmUp(ctx); err != nil {
-				t.fail(errors.Join(err, t.close()))
-			}
-		}
+		t.failIfError(ctx, t.warmUp)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}
-
-	runnable := slices.DeleteFunc(slices.Clone(trials), func(t *interleavedTrial) bool { return !t.isRunnable() })
-	if err := r.runSlices(ctx, runnable); err != nil {
-		return err
+	if r.needsHeapWarmup(runnableTrials(trials)) {
+		for _, t := range trials {
+			t.failIfError(ctx, t.warmUpHeap)
+		}
 	}
 
+	run := r.runSlices
+	if r.groupUsesShortSlices {
+		run = r.runShortSlices
+	}
+	if err := run(ctx, runnableTrials(trials)); err != nil {
+		return err
+	}
+	return r.recordInterleaved(ctx, trials)
+}
+
+func runnableTrials(trials []*interleavedTrial) []*interleavedTrial {
+	return slices.DeleteFunc(slices.Clone(trials), func(t *interleavedTrial) bool { return !t.isRunnable() })
+}
+
+// failIfError runs a step of a trial that is still runnable. If the step fails, so does the trial.
+func (t *interleavedTrial) failIfError(ctx context.Context, step func(context.Context) error) {
+	if !t.isRunnable() {
+		return
+	}
+	if err := step(ctx); err != nil {
+		t.fail(errors.Join(err, t.close()))
+	}
+}
+
+// launchTogether starts the servers of several trials concurrently, because a cluster spends most
+// of its startup waiting. Each trial learns the outcome when it is opened.
+func (r *runner) launchTogether(ctx context.Context, trials []*interleavedTrial) {
+	const maxConcurrentStarts = 8
+	semaphore := make(chan struct{}, maxConcurrentStarts)
+	var launches sync.WaitGroup
+	for _, t := range trials {
+		if _, skip := r.earlierFailure(t.trial); skip {
+			continue
+		}
+		launches.Go(func() {
+			semaphore <- struct{}{}
+			defer func() { <-semaphore }()
+			ctx, cancel := context.WithTimeout(ctx, t.startTimeout())
+			defer cancel()
+			t.launched = t.launch(ctx)
+		})
+	}
+	launches.Wait()
+	// Adopt all servers now, so that they are stopped even if an earlier trial ends the run.
+	for _, t := range trials {
+		if t.launched != nil {
+			t.adoptLaunched()
+		}
+	}
+}
+
+// recordInterleaved evaluates, verifies and records the trials of a group after their last slice.
+func (r *runner) recordInterleaved(ctx context.Context, trials []*interleavedTrial) error {
+	first := len(r.run.Trials)
+	shortSlices := map[string][]stats.Slice{} // by variant ID
 	for _, t := range trials {
 		var err error
 		if t.isRunnable() {
@@ -121,8 +182,14 @@ func (r *runner) measureInterleaved(ctx context.Context, group []job) (err error
 		if err := r.record(ctx, t.trial, err); err != nil {
 			return err
 		}
+		shortSlices[t.Variant] = t.shortSlices
 	}
-	return nil
+	if !r.groupUsesShortSlices {
+		return nil
+	}
+	r.shortSliceGroups++
+	applyShortSlices(r.shortSliceGroups, r.run.Trials[first:], shortSlices)
+	return r.Dir.WriteRun(r.run)
 }
 
 // warmUp connects the clients, runs the warm-up, and suspends the cluster.
@@ -134,20 +201,25 @@ func (t *interleavedTrial) warmUp(ctx context.Context) (err error) {
 	}
 	t.onClose(t.session.Close)
 
+	return t.runWarmup(ctx, cfg.Warmup)
+}
+
+// runWarmup runs the load for a time without measuring it, and then suspends the cluster.
+func (t *interleavedTrial) runWarmup(ctx context.Context, duration time.Duration) error {
 	alive, cancel := t.cancelOnServerExit(ctx, false)
 	defer cancel()
 	start := time.Now()
-	warmup, err := t.session.RunSlice(alive, cfg.Warmup, 0)
+	warmup, err := t.session.RunSlice(alive, duration, 0)
 	switch {
 	case err != nil:
 		return cmp.Or(context.Cause(alive), err)
 	case t.session.Stalled:
-		return errors.New(t.appendNodeProblem(ctx, fmt.Sprintf("an operation got no response within %v", cfg.DrainTimeout)))
+		return errors.New(t.appendNodeProblem(ctx, fmt.Sprintf("an operation got no response within %v", drainTimeout)))
 	}
 
-	t.warmupOperations = warmup.Operations
-	if t.warmupOperations > 0 { // by Little's law
-		t.meanLatency = time.Since(start) * time.Duration(cfg.Clients) / time.Duration(t.warmupOperations)
+	t.warmupOperations += warmup.Operations
+	if warmup.Operations > 0 { // by Little's law
+		t.meanLatency = time.Since(start) * time.Duration(t.variant.Settings.Load.Clients) / time.Duration(warmup.Operations)
 	}
 	t.before = t.sample(ctx)
 	return t.signal(syscall.SIGSTOP)
@@ -166,15 +238,15 @@ func (t *interleavedTrial) signal(sig syscall.Signal) error {
 // runSlices gives each trial one time slice per round, in random order, until each has been
 // measured for the experiment's duration.
 func (r *runner) runSlices(ctx context.Context, trials []*interleavedTrial) error {
-	skip, length, rounds := r.planSlices(trials)
-	random := rand.New(rand.NewPCG(r.Seed, uint64(len(r.run.Trials)))) //nolint:gosec // the order must be reproducible
+	skip, length, rounds := planSlices(r.Experiment.Measure.Duration, medianLatency(trials))
+	random := r.newSliceOrder()
 	for range rounds {
 		random.Shuffle(len(trials), func(i, j int) { trials[i], trials[j] = trials[j], trials[i] })
 		for _, t := range trials {
-			if t.session.Stalled || !t.isRunnable() || r.checkAllFailed() != nil {
+			if !t.canRunSlice() {
 				continue
 			}
-			if err := t.runSlice(ctx, skip, length); err != nil {
+			if _, err := t.runSlice(ctx, t.session.RunSlice, skip, length); err != nil {
 				return err
 			}
 		}
@@ -182,21 +254,34 @@ func (r *runner) runSlices(ctx context.Context, trials []*interleavedTrial) erro
 	return nil
 }
 
-// planSlices returns the unmeasured and the measured time of each slice, and the number of slices
-// per trial. All trials get the same slices, scaled to the median of their mean latencies.
-func (r *runner) planSlices(trials []*interleavedTrial) (skip, length time.Duration, rounds int) {
+// newSliceOrder returns the source of randomness for the order of the current group's slices.
+func (r *runner) newSliceOrder() *rand.Rand {
+	return rand.New(rand.NewPCG(r.Seed, uint64(len(r.run.Trials)))) //nolint:gosec // the order must be reproducible
+}
+
+// canRunSlice reports whether another slice of the trial would measure anything.
+func (t *interleavedTrial) canRunSlice() bool {
+	return t.isRunnable() && !t.session.Stalled && t.runner.checkAllFailed() == nil
+}
+
+// medianLatency returns the median of the trials' mean latencies, or 0 if none is known.
+func medianLatency(trials []*interleavedTrial) time.Duration {
 	var latencies []time.Duration
 	for _, t := range trials {
 		if t.meanLatency > 0 {
 			latencies = append(latencies, t.meanLatency)
 		}
 	}
-	var latency time.Duration
-	if len(latencies) > 0 {
-		latency = median(latencies)
+	if len(latencies) == 0 {
+		return 0
 	}
+	return median(latencies)
+}
 
-	window := r.Experiment.Measure.Duration
+// planSlices returns the unmeasured and the measured time of each long slice, and the number of
+// slices that make up a window. All trials of a group get the same slices, scaled to their typical
+// latency.
+func planSlices(window, latency time.Duration) (skip, length time.Duration, rounds int) {
 	length = min(sliceLatencies*latency, window/minSlices)
 	length = min(max(length, minSliceLength), window)
 	rounds = max(1, int(math.Round(float64(window)/float64(length))))
@@ -205,11 +290,16 @@ func (r *runner) planSlices(trials []*interleavedTrial) (skip, length time.Durat
 	return skip, length, rounds
 }
 
+// sliceFunc is the RunSlice or the CountSlice method of a load.Session.
+type sliceFunc func(ctx context.Context, skip, length time.Duration) (load.Interval, error)
+
 // runSlice resumes the trial's servers, runs its load for one slice, and suspends them again. It
 // returns an error only if the run must stop.
-func (t *interleavedTrial) runSlice(ctx context.Context, skip, length time.Duration) error {
+func (t *interleavedTrial) runSlice(
+	ctx context.Context, run sliceFunc, skip, length time.Duration,
+) (load.Interval, error) {
 	if err := t.signal(syscall.SIGCONT); err != nil {
-		return err
+		return load.Interval{}, err
 	}
 	alive, cancel := t.cancelOnServerExit(ctx, false)
 	defer cancel()
@@ -225,20 +315,20 @@ func (t *interleavedTrial) runSlice(ctx context.Context, skip, length time.Durat
 		t.accumulateServerCPU(1)
 		suspendErr = t.signal(syscall.SIGSTOP)
 	}
-	iv, err := t.session.RunSlice(alive, skip, length)
+	iv, err := run(alive, skip, length)
 
 	switch {
 	case ctx.Err() == nil && alive.Err() != nil: // a server has exited
 		t.Downgrade(results.OutcomeFailed, context.Cause(alive).Error())
-		return nil
+		return load.Interval{}, nil
 	case load.IsPermanent(err):
 		t.fail(errors.Join(err, t.close()))
-		return nil
+		return load.Interval{}, nil
 	case err != nil:
-		return err
+		return load.Interval{}, err
 	}
 	t.runner.reportInterval(t.job, iv)
-	return suspendErr
+	return iv, suspendErr
 }
 
 // accumulateServerCPU adds each server's total CPU time, multiplied by sign, to serverCPU. Calling

@@ -113,7 +113,6 @@ func TestKeepsIdleServersRunning(t *testing.T) {
 }
 
 func TestPlanSlices(t *testing.T) {
-	r := &runner{Options: Options{Experiment: &experiment.Experiment{}}}
 	for _, tt := range []struct {
 		window, latency time.Duration
 		want            string
@@ -124,10 +123,7 @@ func TestPlanSlices(t *testing.T) {
 		{50 * time.Millisecond, time.Millisecond, "15ms 50ms x1"},
 		{time.Second, 0, "15ms 100ms x10"}, // the latency is unknown
 	} {
-		r.Experiment.Measure.Duration = tt.window
-		settings := experiment.Settings{Load: load.Config{Clients: 4}}
-		measured := &trial{testbed: testbed{variant: experiment.Variant{Settings: settings}}}
-		skip, length, rounds := r.planSlices([]*interleavedTrial{{trial: measured, meanLatency: tt.latency}})
+		skip, length, rounds := planSlices(tt.window, tt.latency)
 		if got := fmt.Sprintf("%v %v x%d", skip, length, rounds); got != tt.want {
 			t.Errorf("%v with a latency of %v: %s, want %s", tt.window, tt.latency, got, tt.want)
 		}

@@ -87,18 +87,23 @@ type runner struct {
 	groups [][]job
 	// groupMemory is the memory available to all nodes of a group, or 0 if trials run sequentially.
 	groupMemory setting.Size
+	// usesShortSlices says, for each variant of the original matrix, whether it is measured in short
+	// slices.
+	usesShortSlices []bool
 	// plannedDuration is the estimated duration of the run, without profiling.
 	plannedDuration time.Duration
 
 	// The state of the current group.
-	groupStart  time.Time
-	groupSize   int
-	groupErrors uint64       // failed operations so far
-	nodeMemory  setting.Size // memory limit of each node that has no explicit limit
+	groupStart           time.Time
+	groupSize            int
+	groupUsesShortSlices bool
+	groupErrors          uint64       // failed operations so far
+	nodeMemory           setting.Size // memory limit of each node that has no explicit limit
 
-	retries         int               // number of groups that were measured a second time
-	failedStarts    int               // number of consecutive trials, of any variant, that failed to start
-	permanentErrors map[string]string // errors that no retry can fix, by variant ID
+	shortSliceGroups int               // number of groups that were measured in short slices
+	retries          int               // number of groups that were measured a second time
+	failedStarts     int               // number of consecutive trials, of any variant, that failed to start
+	permanentErrors  map[string]string // errors that no retry can fix, by variant ID
 
 	idleServerCPU float64                   // CPU seconds that servers used outside their own time slices
 	warmups       map[string]warmupEstimate // by warmupKey
@@ -160,9 +165,10 @@ func newRunner(opts Options) *runner {
 	if interleaved {
 		r.groupMemory = memoryForNodes(env.MemoryBytes)
 	}
+	r.usesShortSlices = opts.shortSliceVariants()
 	profiles := !opts.NoProfiles && e.Measure.ProfileDuration > 0
 	r.groups = schedule(opts.Matrix, e.Measure.Repetitions, opts.Seed, profiles, r.groupMemory)
-	_, r.plannedDuration = Estimate(opts.Matrix, e.Measure, false, nil)
+	_, r.plannedDuration = estimate(&opts, false)
 
 	r.run = &results.Run{
 		Schema:  results.Schema,
@@ -211,7 +217,7 @@ func (r *runner) begin(ctx context.Context) error {
 	}
 
 	r.warn(auditReads(r.Matrix)...)
-	r.warn(auditStart(r.run)...)
+	r.warn(auditStart(r.run, r.minRepetitions())...)
 	if len(r.Endpoints) > 0 {
 		r.warn("the cluster is not restarted between trials, so its existing data and any other load affect the results")
 		r.announceKeys()
@@ -307,6 +313,7 @@ func (r *runner) measureGroup(ctx context.Context, group []job) error {
 	r.groupStart = time.Now()
 	r.groupSize = len(group)
 	r.groupErrors = 0
+	r.groupUsesShortSlices = len(group) > 1 && slices.ContainsFunc(group, r.isShortSliceJob)
 	if len(group) > 1 {
 		return r.measureInterleaved(ctx, group)
 	}

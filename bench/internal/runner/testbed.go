@@ -34,9 +34,10 @@ type testbed struct {
 	runner  *runner
 	variant experiment.Variant
 
-	system  *driver.Driver
-	nodes   *cluster.Cluster
-	observe builtin.ObserveFunc // nil if the nodes do not report their state
+	system   *driver.Driver
+	launched *launch // nil until the servers have been started
+	nodes    *cluster.Cluster
+	observe  builtin.ObserveFunc // nil if the nodes do not report their state
 
 	generatorConn *grpc.ClientConn  // connection to a remote load generator, or nil
 	pids          map[string]int    // processes whose usage is read from /proc, by name
@@ -46,17 +47,43 @@ type testbed struct {
 	closers []func() error
 }
 
-// start starts the variant's servers, or attaches to an external cluster.
+// launch is the outcome of starting a variant's servers.
+type launch struct {
+	servers *driver.Servers // may be set in spite of err, and must then be stopped too
+	err     error
+}
+
+// start starts the variant's servers, or attaches to an external cluster, unless launchTogether has
+// already done so.
 func (b *testbed) start(ctx context.Context) error {
+	if b.launched == nil {
+		b.launched = b.launch(ctx)
+		b.adoptLaunched()
+	}
+	if err := b.launched.err; err != nil {
+		if ctx.Err() != nil && !b.system.IsBuiltin() && !load.IsPermanent(err) {
+			err = fmt.Errorf("%w; %s", err, startTimeoutAdvice)
+		}
+		return fmt.Errorf("target %s: %w", b.system.Name, err)
+	}
+
+	b.recordEnvironment()
+	b.recordVersion(b.launched.servers.Version)
+	return nil
+}
+
+// launch starts the servers. It changes nothing outside the testbed, so several testbeds may launch
+// concurrently. The caller must store the result in b.launched and call adoptLaunched.
+func (b *testbed) launch(ctx context.Context) *launch {
 	s := &b.variant.Settings
 	b.system = driver.Lookup(s.Target)
 	dataDir, err := b.createDataDir()
 	if err != nil {
-		return err
+		return &launch{err: err}
 	}
 	cfg, err := b.clusterConfig(dataDir)
 	if err != nil {
-		return err
+		return &launch{err: err}
 	}
 
 	spec := target.Cluster{
@@ -73,19 +100,14 @@ func (b *testbed) start(ctx context.Context) error {
 		ValueSize:   int(s.ValueSize),
 		LargeValues: s.LargeValues(),
 	})
-	if servers != nil {
-		err = errors.Join(err, b.adopt(servers))
-	}
-	if err != nil {
-		if ctx.Err() != nil && !b.system.IsBuiltin() && !load.IsPermanent(err) {
-			err = fmt.Errorf("%w; %s", err, startTimeoutAdvice)
-		}
-		return fmt.Errorf("target %s: %w", b.system.Name, err)
-	}
+	return &launch{servers: servers, err: err}
+}
 
-	b.recordEnvironment()
-	b.recordVersion(servers.Version)
-	return nil
+// adoptLaunched takes ownership of the servers in b.launched, if there are any.
+func (b *testbed) adoptLaunched() {
+	if b.launched.servers != nil {
+		b.launched.err = errors.Join(b.launched.err, b.adopt(b.launched.servers))
+	}
 }
 
 const startTimeoutAdvice = "if it needs more time to start, raise System.StartTimeout"
@@ -114,7 +136,7 @@ func (b *testbed) clusterConfig(dataDir string) (cluster.Config, error) {
 	cfg.Certificate = b.runner.Certificate
 	if cfg.Topology == cluster.Processes {
 		limit := b.runner.nodeMemory
-		if b.runner.Experiment.OneAtATime {
+		if b.runner.Experiment.OneAtATime || b.runner.groupUsesShortSlices {
 			limit = min(limit, s.StableMemoryLimit())
 		}
 		cfg.Node.MemoryLimit = cmp.Or(cfg.Node.MemoryLimit, limit)

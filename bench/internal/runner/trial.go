@@ -51,33 +51,41 @@ type trial struct {
 // a steady state. If that fails, it returns a trial that is marked as failed. It returns an error
 // only if the run must stop.
 func (r *runner) openTrial(ctx context.Context, j job, readBackTime time.Duration) (*trial, error) {
-	r.reportInterval(j, load.Interval{})
 	t := r.newTrial(j, readBackTime)
+	if err := r.open(ctx, t); err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+// open is like openTrial for a trial that newTrial has returned.
+func (r *runner) open(ctx context.Context, t *trial) error {
+	r.reportInterval(t.job, load.Interval{})
 	if problem, skip := r.earlierFailure(t); skip {
 		t.Downgrade(results.OutcomeFailed, problem)
-		return t, nil
+		return nil
 	}
 
 	r.failedStarts++
 	err := t.prepare(ctx)
 	if err == nil {
 		r.failedStarts = 0
-		return t, nil
+		return nil
 	}
 	err = errors.Join(err, t.close())
 	switch {
 	case errors.As(err, new(*results.UsageError)):
-		return nil, fmt.Errorf("%s: %w", t.variant.Name, err)
+		return fmt.Errorf("%s: %w", t.variant.Name, err)
 	case errors.Is(err, ErrSpaceLimit):
-		return nil, err
+		return err
 	case load.IsPermanent(err): // specific to this variant, so the others may still start
 		r.failedStarts = 0
 	case r.failedStarts == maxFailedStarts:
-		return nil, fmt.Errorf("%d consecutive trials failed to start; last error: %s: %w",
+		return fmt.Errorf("%d consecutive trials failed to start; last error: %s: %w",
 			maxFailedStarts, t.variant.Name, err)
 	}
 	t.fail(err)
-	return t, nil
+	return nil
 }
 
 func (r *runner) newTrial(j job, readBackTime time.Duration) *trial {

@@ -3,6 +3,7 @@ package subprocess
 import (
 	"os"
 	"path/filepath"
+	"syscall"
 )
 
 // CopyProgram copies an executable into dir and returns the path of the copy.
@@ -15,5 +16,9 @@ func CopyProgram(bin, dir string) (path string, err error) {
 		return "", err
 	}
 	path = filepath.Join(dir, filepath.Base(bin))
+	// A process that another goroutine forks meanwhile would inherit the open file, and executing the
+	// copy would then fail with ETXTBSY.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	return path, os.WriteFile(path, program, 0o700) //nolint:gosec // the copy must be executable
 }

@@ -1,0 +1,70 @@
+package analysis
+
+import (
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// isPooled reports whether comparisons with a baseline use the pooled regression, which requires
+// throughput that was measured in short slices.
+func isPooled(metric string, baseline *variantSamples) bool {
+	isThroughput := metric == results.MetricThroughput || metric == results.MetricBytesPerSecond
+	return isThroughput && len(baseline.shortSliceTrials) > 0
+}
+
+// minRepetitions returns the number of repetitions from which comparisons with a baseline can have a
+// confidence interval.
+func minRepetitions(metric string, baseline *variantSamples) int {
+	if isPooled(metric, baseline) {
+		return stats.MinPooledRepetitions
+	}
+	return stats.MinRepetitions
+}
+
+// pooledRatios compares variants with a baseline by one regression over all trials that were
+// interleaved with them. The intervals hold simultaneously at the given confidence level.
+func (s *summarizer) pooledRatios(
+	metric string, level float64, baseline *variantSamples, variants []*variantSamples,
+) []stats.Estimate {
+	// The regression knows variants by number. 0 is the baseline.
+	numbers := map[*variantSamples]int{baseline: 0}
+	var compared []int
+	for i, v := range variants {
+		numbers[v] = i + 1
+		compared = append(compared, i+1)
+	}
+	number := func(v *variantSamples) int {
+		if _, ok := numbers[v]; !ok {
+			numbers[v] = len(numbers)
+		}
+		return numbers[v]
+	}
+
+	groups := map[int]bool{}
+	for v := range numbers {
+		for _, t := range v.shortSliceTrials {
+			groups[t.ShortSlices.Group] = true
+		}
+	}
+
+	var observations []stats.Observation
+	for i := range s.run.Variants {
+		v := s.samples[s.run.Variants[i].ID]
+		// Unless it is being compared itself, an A/A control is one more cluster of its baseline.
+		countsAs := v
+		if _, isCompared := numbers[v]; !isCompared && v.variant.Role == results.RoleAA {
+			countsAs = s.samples[v.variant.BaselineID]
+		}
+		for _, t := range v.shortSliceTrials {
+			if value, ok := results.MetricByKey(metric).Value(t); ok && value > 0 && groups[t.ShortSlices.Group] {
+				observations = append(observations, stats.Observation{
+					Variant:     number(countsAs),
+					Block:       t.ShortSlices.Group,
+					Value:       value,
+					LogVariance: t.ShortSlices.LogVariance,
+				})
+			}
+		}
+	}
+	return stats.PooledRatios(observations, compared, level)
+}

@@ -1,0 +1,56 @@
+package analysis_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// Two repetitions in short slices are enough for all three verdicts, although the machine's speed
+// doubles between them. In long slices they give no interval.
+func TestVerdictsFromShortSlices(t *testing.T) {
+	variants := []results.Variant{
+		newBaseline("base", "chunk-size=1MiB"),
+		withRole(results.RoleAA, newVariant("aa", "chunk-size=1MiB", "base")),
+		newVariant("slow", "chunk-size=4KiB", "base"),
+		newVariant("same", "chunk-size=256KiB", "base"),
+		newVariant("noisy", "chunk-size=4MiB", "base"),
+	}
+	run := newRun(variants, throughputs{
+		"base":  {1005, 1990},
+		"aa":    {995, 2010},
+		"slow":  {800, 1610},
+		"same":  {1000, 1980},
+		"noisy": {1100, 1800},
+	})
+	run.Experiment.Repetitions = 2
+	for _, c := range analysis.Summarize(run).Results[0].Comparisons {
+		assert.False(t, c.Ratio.HasInterval(), c.Variant)
+	}
+
+	for i := range run.Trials {
+		trial := &run.Trials[i]
+		trial.ShortSlices = &results.ShortSlices{Group: trial.Repetition, Count: 20, LogVariance: 1e-4}
+		if trial.Variant == "noisy" {
+			trial.ShortSlices.LogVariance = 1e-2
+		}
+	}
+	summary := analysis.Summarize(run)
+	require.Equal(t, stats.Confidence, summary.Results[0].Confidence)
+	verdicts := map[string]stats.Verdict{}
+	for _, v := range summary.Variants[1:] {
+		verdicts[v.Variant.ID] = v.Verdict
+	}
+	assert.Equal(t, map[string]stats.Verdict{
+		"aa":    stats.Equivalent,
+		"slow":  stats.Worse,
+		"same":  stats.Equivalent,
+		"noisy": stats.Inconclusive,
+	}, verdicts)
+	assert.InEpsilon(t, 0.8, summary.Variants[2].Ratio.Center, 0.01)
+}
