@@ -48,6 +48,14 @@ type Counters struct {
 	MessagesSent atomic.Uint64 `counter:"messages_sent" usage:"Raft messages sent, excluding snapshots"`
 	// MessagesFastPath counts the subset of MessagesSent that took the fast path.
 	MessagesFastPath atomic.Uint64 `counter:"messages_sent_fast_path" usage:"Raft messages sent on the fast path, which bypasses grpc-go"`
+	// AppendsSent counts the subset of MessagesSent that carried log entries.
+	AppendsSent atomic.Uint64 `counter:"appends_sent" usage:"Raft messages with log entries sent"`
+	// AppendChunksSent counts the frames that carried AppendsSent.
+	AppendChunksSent atomic.Uint64 `counter:"append_chunks_sent" usage:"gRPC messages that carried log entries; exceeds appends_sent if appends are split"`
+	// EntryBytesResent is the data of the entries that had been sent before in the same term. An
+	// entry counts as sent once the lane starts to pass its append to gRPC, even if the stream fails
+	// before all of it has crossed the network.
+	EntryBytesResent atomic.Uint64 `counter:"entry_resent_bytes" usage:"bytes of log entries that were sent again in the same term, by Raft or after a rejection"`
 	// WireBytesSent is the size of all frames after compression, including gRPC's message headers.
 	WireBytesSent atomic.Uint64 `counter:"wire_sent_bytes" usage:"bytes of frames sent, after compression and including gRPC's 5-byte message header"`
 	// RejectedTooLarge counts the messages that the peer rejected for exceeding its receive limit.
