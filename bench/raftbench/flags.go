@@ -136,7 +136,8 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 	if driver.LookupSystem(targetName) != nil && !slices.Contains(m.Axes, "target") {
 		e.Question = strings.Replace(e.Question, "raftkv", targetName, 1)
 	}
-	return e, m, cmp.Or(f.checkEffect(cmd, m), f.checkKubernetes(m), checkOperation(e.Metric, m))
+	return e, m, cmp.Or(f.checkEffect(cmd, m), f.checkKubernetes(m),
+		checkOperation(e.Metric, m), checkCatchUp(e.Metric, m))
 }
 
 // applyTo applies the flags to an experiment. changed reports whether the user gave a flag.

@@ -82,8 +82,8 @@ include:
   - topology: in-process
     op: put
     value-size: 600KiB
-    chunking: [none, fragment]
-    chunk-size: 64KiB
+    chunking: fragment
+    chunk-size: [64KiB, 1MiB]
     max-message-size: 512KiB
 baseline: {chunking: fragment}
 ceiling: echo
@@ -105,7 +105,7 @@ func TestSmoke(t *testing.T) {
 			"smoke: Does everything work together?",
 			" trials, about ",
 			"seed 5; run directory " + dir,
-			"skipped chunk-size=64KiB chunking=none",
+			"skipped chunk-size=1MiB chunking=fragment",
 		} {
 			assert.Contains(t, stderr.String(), want)
 		}

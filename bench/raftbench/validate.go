@@ -104,3 +104,17 @@ func checkOperation(metricKey string, m *experiment.Matrix) error {
 	}
 	return nil
 }
+
+// checkCatchUp rejects the metric catch-up if no variant has a node that has to catch up.
+func checkCatchUp(metricKey string, m *experiment.Matrix) error {
+	if metricKey != results.MetricCatchUp {
+		return nil
+	}
+	for _, v := range m.Variants {
+		events := v.Settings.Events
+		if events.HasAction(experiment.ActionJoin) || events.HasAction(experiment.ActionRestart) {
+			return nil
+		}
+	}
+	return cli.Usagef(`metric catch-up requires a node that joins or restarts; use --set events="join at 100ms"`)
+}

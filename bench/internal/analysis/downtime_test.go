@@ -37,7 +37,7 @@ func TestOnlyOneVariantHasValidTrials(t *testing.T) {
 		assert.Equal(t, want, firstResult(t, run).Conclusion)
 	}
 	failVariant(run, "v02", "broken")
-	assert.Equal(t, "Use tick=1: every other variant failed.", firstResult(t, run).Conclusion)
+	assert.Equal(t, "Use tick=1: no other variant handles this load.", firstResult(t, run).Conclusion)
 }
 
 // The election counts as part of the downtime only if it fits into it, and a new leader is claimed

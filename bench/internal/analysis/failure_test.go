@@ -128,7 +128,7 @@ func timeoutRun(errorRates []float64) *results.Run {
 
 // Failing the slow operations improves the percentiles of the rest. That must not win a comparison.
 func TestTimeoutsDoNotWin(t *testing.T) {
-	const keep = "Keep attempt-timeout=0s: every other variant failed."
+	const keep = "Keep attempt-timeout=0s: no other variant handles this load."
 	excluded := []string{"attempt-timeout=5ms is excluded: too many errors to measure p99 latency"}
 	for _, tt := range []struct {
 		name       string
@@ -187,7 +187,7 @@ func TestErrorRateExcludesVariant(t *testing.T) {
 		trial.Errors = trial.Operations / 30
 	}
 	doc := describe(t, run)
-	assert.Equal(t, "Keep a=1: every other variant failed.", doc.Conclusion)
+	assert.Equal(t, "Keep a=1: no other variant handles this load.", doc.Conclusion)
 	assert.Equal(t, []string{"a=2 is excluded: 3.21% of operations failed"}, doc.Failures)
 }
 

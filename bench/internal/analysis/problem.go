@@ -15,6 +15,8 @@ type Problem struct {
 	Kind ProblemKind `json:"kind"`
 	// Error is the first line of the error that a trial recorded.
 	Error string `json:"error,omitempty"`
+	// Limit says how the variant broke down at the message-size limit.
+	Limit *results.Limit `json:"limit,omitempty"`
 	// Operation is the operation type that ErrorRate refers to, or [results.AllOperations].
 	Operation string `json:"operation,omitempty"`
 	// ErrorRate is the fraction of the operations that failed.
@@ -34,6 +36,8 @@ type ProblemKind string
 const (
 	// ProblemFailed means that the variant cannot handle the load. Error says why.
 	ProblemFailed ProblemKind = "failed"
+	// ProblemLimit means that the variant stalls or rejects the values. Limit says which.
+	ProblemLimit ProblemKind = "limit"
 	// ProblemUnmeasured means that the variant has no valid trial, because the run was interrupted
 	// or the load generator fell behind. Error may say why.
 	ProblemUnmeasured ProblemKind = "unmeasured"
@@ -67,6 +71,8 @@ const maxExtraErrorRate = 0.01
 // findProblem returns the reason why the variant is excluded from a comparison, or nil.
 func (s *variantSamples) findProblem(metric string, baseline *variantSamples) *Problem {
 	switch {
+	case s.Limit != nil:
+		return &Problem{Kind: ProblemLimit, Limit: s.Limit}
 	case s.Failed:
 		return s.errorProblem(ProblemFailed)
 	case s.Trials == 0:

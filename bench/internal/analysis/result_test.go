@@ -50,6 +50,7 @@ func simulate(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run 
 			trial := newTrial(v.ID, repetition, opsPerS)
 			trial.BytesPerS = opsPerS * float64(planned.Settings.ValueSize)
 			trial.DowntimeNs = ns
+			trial.CatchUpS = float64(ns) / 1e9
 			trial.Response = overall(results.Latency{
 				MeanNs: float64(ns), P50Ns: ns, P90Ns: 2 * ns, P99Ns: 3 * ns, P999Ns: 4 * ns, MaxNs: 5 * ns,
 			})

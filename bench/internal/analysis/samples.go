@@ -59,6 +59,7 @@ func newVariantSamples(run *results.Run, v *results.Variant, failed map[string]s
 		latencies: map[string][]trialLatency{},
 	}
 	s.Error, s.Failed = failed[v.ID]
+	s.Limit = run.LimitOf(v.ID)
 
 	var metrics []*results.Metric
 	for i := range results.Metrics {

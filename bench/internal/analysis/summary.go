@@ -48,6 +48,8 @@ type VariantSummary struct {
 	Trials int `json:"trials"`
 	// Failed reports whether the run gave up on the variant; see [results.Run.FailedVariants].
 	Failed bool `json:"failed"`
+	// Limit is set if the variant failed because the load exceeds its message-size limit.
+	Limit *results.Limit `json:"limit,omitempty"`
 	// Error is the reason for the failure, or else the first problem that any trial recorded.
 	Error string `json:"error,omitempty"`
 	// Metrics holds the estimates, most of which are medians over the repetitions. The keys are those

@@ -90,6 +90,14 @@ func observeNode(
 	return o, nil
 }
 
+// chunkingTotals maps the names of a peer's counters to those of their totals over all peers.
+var chunkingTotals = map[string]string{
+	"appends_sent":                results.CounterAppends,
+	"append_chunks_sent":          results.CounterAppendChunks,
+	"messages_rejected_too_large": results.CounterRejectedTooLarge,
+	"messages_dropped_too_large":  results.CounterDroppedTooLarge,
+}
+
 // nodeCounters returns a node's counters, plus the bytes and messages that it has sent to all
 // peers. It omits gauges, because the difference between two samples of a gauge is meaningless.
 func nodeCounters(st *clusterv1.StatusResponse) map[string]uint64 {
@@ -105,6 +113,11 @@ func nodeCounters(st *clusterv1.StatusResponse) map[string]uint64 {
 		if fastPath, ok := peer.GetCounters()["messages_sent_fast_path"]; ok {
 			counters["peer_messages_fast_path"] += fastPath
 			counters["peer_messages"] += peer.GetCounters()["messages_sent"]
+		}
+		for name, total := range chunkingTotals {
+			if n, ok := peer.GetCounters()[name]; ok {
+				counters[total] += n
+			}
 		}
 	}
 	return counters

@@ -16,8 +16,8 @@ import (
 // the index and term of the Raft entry, and the header, tags and key of the command.
 const entryOverhead = 116
 
-// infeasibleReason says why a cluster with these settings cannot exist or cannot handle the
-// workload. It returns "" if the settings are feasible.
+// infeasibleReason says why a cluster with these settings cannot exist or cannot carry out the
+// events. It returns "" if the settings are feasible.
 func (s *Settings) infeasibleReason() string {
 	if reason := s.infeasibleTargetReason(); reason != "" {
 		return reason
@@ -53,7 +53,7 @@ func (s *Settings) infeasibleTargetReason() string {
 	return ""
 }
 
-// infeasibleNodeReason checks that a node would accept the settings and could replicate the values.
+// infeasibleNodeReason checks that a node would accept the settings.
 func (s *Settings) infeasibleNodeReason() string {
 	// The ID and the data directory are placeholders. Each node gets its own when it starts.
 	cfg := s.Node.Effective()
@@ -64,14 +64,40 @@ func (s *Settings) infeasibleNodeReason() string {
 	if err := cfg.Validate(); err != nil {
 		return err.Error()
 	}
+	return ""
+}
 
+// MaxValueSize returns the size, in bytes, up to which the values of puts are certain to fit into
+// the messages between nodes.
+func (s *Settings) MaxValueSize() uint64 {
 	maxFrameSize := transport.MaxFrameSize(s.Node.Compression, int(s.Node.MaxMessageSize))
-	maxEntrySize := transport.MaxEntrySize(s.Node.Chunking, maxFrameSize)
-	sizeKey, valueSize := s.largestValue()
-	entrySize := uint64(valueSize) + entryOverhead
-	if s.uses("chunking") && s.Op != "get" && entrySize > maxEntrySize {
-		return fmt.Sprintf("an entry with %s=%s does not fit into max-message-size=%s with chunking=%s",
-			sizeKey, valueSize, s.Node.MaxMessageSize, s.Node.Chunking)
+	return max(transport.MaxEntrySize(s.Node.Chunking, maxFrameSize), entryOverhead) - entryOverhead
+}
+
+// HasOversizedValues reports whether the workload puts values above MaxValueSize into nodes that
+// are started with these settings.
+func (s *Settings) HasOversizedValues() bool {
+	_, size := s.largestValue()
+	return s.startsNodes() && s.uses("chunking") && s.Op != "get" && uint64(size) > s.MaxValueSize()
+}
+
+// oversizedValuesReason describes the settings of a variant that HasOversizedValues.
+func (s *Settings) oversizedValuesReason() string {
+	key, size := s.largestValue()
+	return fmt.Sprintf("an entry with %s=%s does not fit into max-message-size=%s with chunking=%s",
+		key, size, s.Node.MaxMessageSize, s.Node.Chunking)
+}
+
+// infeasibleReason says why a candidate is skipped, or returns "". Values that are too large are a
+// reason, unless the experiment compares settings that decide whether they fit: then their
+// rejection is one of its results.
+func (m *Matrix) infeasibleReason(c candidate) string {
+	if reason := c.settings.infeasibleReason(); reason != "" {
+		return reason
+	}
+	comparesLimits := !m.experiment.OneAtATime && (c.fields.has("chunking") || c.fields.has("max-message-size"))
+	if c.settings.HasOversizedValues() && !comparesLimits {
+		return c.settings.oversizedValuesReason()
 	}
 	return ""
 }

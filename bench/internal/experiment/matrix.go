@@ -126,6 +126,8 @@ func (m *Matrix) validate(candidates []candidate) error {
 		return results.Usagef("no variant is feasible: %s", m.Skipped[0].Reason)
 	case len(m.Variants) == 0:
 		return results.Usagef("the experiment has no variants")
+	case !slices.ContainsFunc(m.Variants, func(v Variant) bool { return !v.Settings.HasOversizedValues() }):
+		return results.Usagef("no variant is feasible: %s", m.Variants[0].Settings.oversizedValuesReason())
 	}
 
 	if !m.HasEvents() {
@@ -152,7 +154,7 @@ func (m *Matrix) validate(candidates []candidate) error {
 // add turns a candidate into a variant and returns its index. If an identical variant exists, it
 // returns the index of that one. If the candidate is infeasible, it is skipped and add returns -1.
 func (m *Matrix) add(c candidate, role string) int {
-	if reason := c.settings.infeasibleReason(); reason != "" {
+	if reason := m.infeasibleReason(c); reason != "" {
 		// Users of another system should not be told about raftkv's settings.
 		relevant := slices.DeleteFunc(slices.Clone(c.fields), func(f Field) bool { return c.settings.isRaftkvOnly(f.Key) })
 		m.skip(relevant.toMap(), reason)

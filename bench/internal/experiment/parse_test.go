@@ -51,7 +51,7 @@ func TestParseErrors(t *testing.T) {
 		validKeys = "; the valid keys are name, question, fixed, vary, include, each, baseline, group-by, metric, " +
 			"ceiling, measure"
 		validMeasureKeys = "; the valid keys are warmup, duration, repetitions, slices, interval, profile-duration"
-		validMetrics     = " is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, downtime, memory/data, " +
+		validMetrics     = " is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, catch-up, downtime, memory/data, " +
 			"or a percentile of one operation type, such as put-p99 or small-p99"
 	)
 	for name, tt := range map[string]struct{ source, want string }{

@@ -125,7 +125,7 @@ func TestLab(t *testing.T) {
 			truth:  groundTruth{FailsToStart: "cache=large"},
 			args:   "quick --set op=put --set clients=4 --vary cache=off,large",
 			kind:   analysis.KeepBaseline,
-			advice: "Keep cache=off: every other variant failed. ! cache=large failed: target.sim: it broke",
+			advice: "Keep cache=off: no other variant handles this load. ! cache=large failed: target.sim: it broke",
 		},
 		{
 			name:   "an SLO",

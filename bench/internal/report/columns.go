@@ -33,6 +33,11 @@ var detailSections = map[string]string{
 	"max-latency-ns":               sectionMore,
 	results.MetricFailedOps:        sectionMore,
 	results.MetricFastPathFraction: sectionMore,
+	results.MetricChunksPerAppend:  sectionMore,
+	results.MetricRetriedAppends:   sectionMore,
+	results.MetricDroppedAppends:   sectionMore,
+	results.MetricCatchUpMessages:  sectionMore,
+	results.MetricCatchUpResent:    sectionMore,
 	results.MetricMemoryRatio:      sectionResources,
 	results.MetricCPUPerOp:         sectionResources,
 	results.MetricLeaderCPUPerMB:   sectionResources,
@@ -85,7 +90,8 @@ func (r *Report) columns() []column {
 	columns := []column{*columnOf(primary)}
 	columns[0].section = ""
 
-	for _, c := range slices.Concat(metricColumns, r.stageColumns()) {
+	chunking := r.chunkingColumns(primary)
+	for _, c := range slices.Concat(metricColumns, r.stageColumns(), []column{limitColumn}) {
 		hasValue := func(v analysis.VariantSummary) bool { return c.cell(&v).Text != "" }
 		if c.Key == primary || !slices.ContainsFunc(r.Summary.Variants, hasValue) {
 			continue
@@ -99,9 +105,19 @@ func (r *Report) columns() []column {
 				c.section = cmp.Or(c.section, sectionMore)
 			}
 		}
+		// The load is only the background of a catch-up.
+		if primary == results.MetricCatchUp && c.Key != deltaKey && c.Key != limitKey {
+			c.section = cmp.Or(c.section, sectionMore)
+		}
+		if slices.Contains(chunking, c.Key) {
+			c.section = ""
+		}
 		columns = append(columns, c)
 	}
-	return columns
+	// The terminal drops the columns on the right if it runs out of space.
+	isLeading := func(c column) bool { return c.Key == primary || c.Key == deltaKey || slices.Contains(chunking, c.Key) }
+	isTrailing := func(c column) bool { return !isLeading(c) }
+	return slices.Concat(slices.DeleteFunc(slices.Clone(columns), isTrailing), slices.DeleteFunc(columns, isLeading))
 }
 
 func (c *column) format(value float64) string { return formatValue(&c.Metric, value) }
@@ -130,8 +146,11 @@ func (c cell) plainText() string {
 
 // cell formats a variant's value for the column.
 func (c *column) cell(v *analysis.VariantSummary) cell {
-	if c.Key == deltaKey {
+	switch c.Key {
+	case deltaKey:
 		return deltaCell(v)
+	case limitKey:
+		return limitCell(v)
 	}
 	var out cell
 	if e := v.Metrics[c.Key]; e.N > 0 || e.Center != 0 {

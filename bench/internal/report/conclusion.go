@@ -14,6 +14,9 @@ import (
 // maxNamed is the number of variants that one sentence names. It only counts the others.
 const maxNamed = 3
 
+// noAlternative is the evidence for a variant that is the only one that works.
+const noAlternative = "no other variant handles this load"
+
 // conclusion is a statement at the top of a report, with the conditions under which it holds.
 type conclusion struct {
 	Conditions   []string // empty if it holds under all conditions of the run
@@ -74,8 +77,8 @@ func isComparison(result analysis.Result) bool {
 	return result.Kind != analysis.SingleVariant && result.Kind != analysis.NoData
 }
 
-// conclude states a result: first what to do, then the evidence. It does not name the variants that
-// failed, which failures reports separately.
+// conclude states a result: first what to do, then the evidence. It names the variants that stall
+// or reject the values, but not other failures, which failures reports separately.
 func (r *Report) conclude(result *analysis.Result) string {
 	var text string
 	switch result.Kind {
@@ -104,7 +107,7 @@ func (r *Report) conclude(result *analysis.Result) string {
 	if differences := result.OperationDifferences(r.Run.Experiment.Margin); len(differences) > 0 {
 		text += " By operation type: " + formatComparisons(differences) + "."
 	}
-	return text
+	return joinNonEmpty(" ", text, r.concludeLimits(result))
 }
 
 func concludeNoData(result *analysis.Result) string {
@@ -178,7 +181,7 @@ func (r *Report) concludeSingleVariant(result *analysis.Result) string {
 func (r *Report) concludeUseBest(result *analysis.Result) string {
 	best := r.nameOf(result.Best)
 	if result.Best == result.Baseline {
-		return fmt.Sprintf("Use %s: every other variant failed.", best)
+		return fmt.Sprintf("Use %s: %s.", best, noAlternative)
 	}
 
 	var lead stats.Estimate
@@ -211,7 +214,7 @@ func (r *Report) concludeKeepBaseline(result *analysis.Result) string {
 	if !r.variant(result.Baseline).Variant.Baseline { // it is only the first variant that works
 		verb = "Use"
 	}
-	evidence := "every other variant failed"
+	evidence := noAlternative
 	if working := withoutFailures(result.Comparisons); len(working) > 0 {
 		evidence = formatComparisons(working)
 	}

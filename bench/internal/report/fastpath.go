@@ -16,7 +16,8 @@ func (r *Report) fastPathNote() string {
 	variants := slices.DeleteFunc(slices.Clone(r.Summary.Variants), func(v analysis.VariantSummary) bool {
 		return v.Variant.Role != results.RoleMeasured || v.Metrics[results.MetricFastPathFraction].N == 0
 	})
-	if len(variants) == 0 {
+	// A backlog never takes the fast path.
+	if len(variants) == 0 || r.Run.Experiment.Metric == results.MetricCatchUp {
 		return ""
 	}
 	share := func(v analysis.VariantSummary) float64 { return v.Metrics[results.MetricFastPathFraction].Center }

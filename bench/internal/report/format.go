@@ -51,6 +51,9 @@ func formatValue(m *results.Metric, value float64) string {
 		}
 		return humanize.Latency(value)
 	case results.UnitSeconds:
+		if value < 1 {
+			return humanize.Latency(value * 1e9)
+		}
 		return humanize.Seconds(value)
 	case results.UnitBytes:
 		return humanize.Bytes(value)

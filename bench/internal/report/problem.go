@@ -39,6 +39,7 @@ func (r *Report) failures() []string {
 			name := cmp.Or(joinNonEmpty(" ", conditions, v.Name), unnamed)
 			i := slices.IndexFunc(comparisons, func(c analysis.Comparison) bool { return c.Variant == id })
 			switch {
+			case v.Limit != nil: // a result, which the conclusion and the table state
 			case v.Failed:
 				lines = append(lines, joinNonEmpty(": ", name+" failed", v.Error))
 			case i >= 0 && comparisons[i].Fails():
@@ -63,6 +64,8 @@ func describeProblem(c *analysis.Comparison) (summary, detail string) {
 	switch p.Kind {
 	case analysis.ProblemFailed:
 		return "failed", p.Error
+	case analysis.ProblemLimit:
+		return formatLimit(p.Limit, 1), ""
 	case analysis.ProblemUnmeasured:
 		return "no valid trials", p.Error
 	case analysis.ProblemErrorRate:

@@ -206,6 +206,8 @@ func (r *Report) describeChange(c *analysis.Comparison) (before, counterpart str
 // significant effect, it has the same information as the ranking's table in the terminal.
 func (r *Report) annotation(v *analysis.VariantSummary) string {
 	switch {
+	case v.Limit != nil: // it has a column of its own
+		return ""
 	case v.Failed:
 		return "failed"
 	case !r.Run.Experiment.OneAtATime || !v.Ratio.Significant():

@@ -11,6 +11,9 @@ import (
 // columnGap is the number of spaces before each column of a table in the terminal.
 const columnGap = 2
 
+// maxReservedWidth is the most that a last column of text takes from the columns before it.
+const maxReservedWidth = 42
+
 // table is a table of plain strings, which is rendered both in the terminal and on the page.
 type table struct {
 	Title   string
@@ -95,13 +98,20 @@ func (t *table) widths() []int {
 }
 
 // dropColumns removes the columns that have no values, and those that don't fit into the terminal.
-// The columns with an index below required are never dropped for their width.
+// The columns with an index below required are never dropped for their width. Nor is a last column
+// of text, which can wrap.
 func (t *table) dropColumns(required int) {
 	var keep []int
 	total := len(indent)
-	for i, width := range t.widths() {
+	widths := t.widths()
+	last := len(widths) - 1
+	endsWithText := last >= required && !t.columns[last].alignRight
+	if endsWithText {
+		total += columnGap + min(widths[last], maxReservedWidth)
+	}
+	for i, width := range widths {
 		hasValue := func(row []string) bool { return len(row) > i && row[i] != "" && row[i] != missing }
-		fits := i < required || total+columnGap+width <= textWidth
+		fits := i < required || i == last && endsWithText || total+columnGap+width <= textWidth
 		if fits && slices.ContainsFunc(t.Rows, hasValue) {
 			keep = append(keep, i)
 			total += columnGap + width
@@ -112,6 +122,26 @@ func (t *table) dropColumns(required int) {
 		if !isSubheading(row) {
 			t.Rows[i] = pick(row, keep)
 		}
+	}
+}
+
+// moveSettingToHeading shortens a column whose cells all give a value of the same setting, such as
+// "chunking=none": the setting becomes the heading, and the cells keep the values.
+func (t *table) moveSettingToHeading(column int) {
+	rows := slices.DeleteFunc(slices.Clone(t.Rows), isSubheading)
+	if len(rows) == 0 {
+		return
+	}
+	name, _, _ := strings.Cut(rows[0][column], "=")
+	isOther := func(row []string) bool {
+		return !strings.HasPrefix(row[column], name+"=") || strings.Count(row[column], "=") > 1
+	}
+	if slices.ContainsFunc(rows, isOther) {
+		return
+	}
+	t.columns[column].heading = name
+	for _, row := range rows {
+		row[column] = strings.TrimPrefix(row[column], name+"=")
 	}
 }
 

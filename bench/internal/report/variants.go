@@ -118,7 +118,8 @@ func (r *Report) variantsTable(maxVariants int) table {
 	list := r.measuredVariants(false)
 	// The number of keys merely follows from the value size.
 	axes := slices.DeleteFunc(r.conditionAxes(), func(axis string) bool { return axis == "keys" })
-	useSubheadings := slices.ContainsFunc(axes, r.hasLongValues)
+	hasLimits := list.Columns[len(list.Columns)-1].Key == limitKey
+	useSubheadings := slices.ContainsFunc(axes, r.hasLongValues) || hasLimits && len(axes) > 0
 	if useSubheadings {
 		axes = nil
 	}
@@ -132,6 +133,9 @@ func (r *Report) variantsTable(maxVariants int) table {
 		headings = append(headings, c.Name)
 	}
 	t := table{columns: slices.Concat(textColumns(axes...), textColumns("variant"), numberColumns(headings...))}
+	if hasLimits {
+		t.columns[len(t.columns)-1].alignRight = false
+	}
 
 	total := 0
 	for i := range list.Groups {
@@ -152,6 +156,9 @@ func (r *Report) variantsTable(maxVariants int) table {
 			}
 			t.addRow(row.plainCells(axes, columns, fewSamples)...)
 		}
+	}
+	if hasLimits { // make room for its text
+		t.moveSettingToHeading(len(axes))
 	}
 	t.dropColumns(len(axes) + 2) // the conditions, the name and the primary metric
 
@@ -176,6 +183,10 @@ func (row *variantRow) plainCells(axes []string, columns []column, fewSamples ma
 	cells = append(cells, row.Name)
 	for i := range columns {
 		var value cell
+		if columns[i].Key == limitKey {
+			cells = append(cells, limitCell(row.VariantSummary).Text)
+			continue
+		}
 		if !row.Failed {
 			value = columns[i].cell(row.VariantSummary)
 		}

@@ -4,8 +4,8 @@ package results
 // again. A single failure may be bad luck, such as a port that is already in use.
 const MaxConsecutiveFailures = 2
 
-// FailedVariants returns the variants that failed in every trial, or whose last
-// MaxConsecutiveFailures trials failed. It maps the ID of each to its most recent problem.
+// FailedVariants returns the variants that failed in every trial, that ran into a [Limit], or whose
+// last MaxConsecutiveFailures trials failed. It maps the ID of each to its most recent problem.
 func (r *Run) FailedVariants() map[string]string {
 	failed := map[string]string{}
 	hasWorked := map[string]bool{}
@@ -19,7 +19,7 @@ func (r *Run) FailedVariants() map[string]string {
 			continue
 		}
 		consecutiveFailures[t.Variant]++
-		if !hasWorked[t.Variant] || consecutiveFailures[t.Variant] >= MaxConsecutiveFailures {
+		if !hasWorked[t.Variant] || t.Limit != nil || consecutiveFailures[t.Variant] >= MaxConsecutiveFailures {
 			failed[t.Variant] = t.Problem
 		}
 	}

@@ -76,7 +76,7 @@ const CounterWireBytes = "wire_bytes_sent"
 
 // Metrics lists all metrics in the order of table columns. The metrics of individual operation
 // types come last.
-var Metrics = slices.Concat(overallMetrics, operationMetrics())
+var Metrics = slices.Concat(overallMetrics, chunkingMetrics, operationMetrics())
 
 // overallMetrics cover all operations of a trial.
 var overallMetrics = []Metric{
@@ -107,11 +107,13 @@ var overallMetrics = []Metric{
 	percentileMetric("p99.9", "99.9th percentile latency", 0.999),
 	percentileMetric("max", "maximum latency", 1),
 	{
-		Key:   MetricCatchUp,
-		Name:  "catch-up",
-		Title: "time for a joining or restarted node to catch up",
-		Unit:  UnitSeconds,
-		Value: func(t *Trial) (float64, bool) { return t.CatchUpS, t.CatchUpS > 0 },
+		Key:          MetricCatchUp,
+		Name:         "catch-up",
+		Title:        "time for a joining or restarted node to catch up",
+		Quantity:     "catch-up time",
+		Unit:         UnitSeconds,
+		CanBePrimary: true,
+		Value:        func(t *Trial) (float64, bool) { return t.CatchUpS, t.CatchUpS > 0 },
 	},
 	{
 		Key:          MetricDowntime,

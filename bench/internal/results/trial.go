@@ -50,6 +50,8 @@ type Trial struct {
 	Outcome Outcome `json:"outcome"`
 	// Problem explains an outcome other than OutcomeOK.
 	Problem string `json:"problem,omitempty"`
+	// Limit is set if the trial failed because the load exceeded the message-size limit.
+	Limit *Limit `json:"limit,omitempty"`
 	// Warning describes anomalies that do not invalidate the trial.
 	Warning string `json:"warning,omitempty"`
 
@@ -101,8 +103,10 @@ type Trial struct {
 	// Events lists the injected faults and their consequences.
 	Events []Event `json:"events,omitempty"`
 	// CatchUpS is the longest time that a joining or restarted node took to catch up, in seconds.
-	// It is 0 if there was no such node.
+	// For a joining node it counts from the request to add it. It is 0 if there was no such node.
 	CatchUpS float64 `json:"catch_up_s,omitempty"`
+	// CatchUpTraffic is nil unless all these nodes caught up and the leader counted their traffic.
+	CatchUpTraffic *CatchUpTraffic `json:"catch_up_traffic,omitempty"`
 	// DowntimeNs is the longest gap between responses after the first event, or in the whole window
 	// if the trial has no events. It is recorded only in experiments that have events.
 	DowntimeNs int64 `json:"downtime_ns,omitempty"`
@@ -131,6 +135,9 @@ type Trial struct {
 	Processes map[string]Process `json:"processes,omitempty"`
 	// Counters holds the increase of each counter, summed over all nodes.
 	Counters map[string]uint64 `json:"counters,omitempty"`
+	// Oversized is nil with chunking=fragment, which splits appends in advance, and for servers that
+	// the run did not start.
+	Oversized *OversizedAppends `json:"oversized_appends,omitempty"`
 	// Stages holds the histograms of the nodes. It is nil for echo servers and if no node responded.
 	Stages *Stages `json:"stages,omitempty"`
 	// Hlog is the name of the HdrHistogram log, relative to the run directory.

@@ -149,7 +149,10 @@ func (t *trial) auditLag(lag time.Duration) {
 
 	metric := fmt.Sprintf("the p99 response time of %s (p99 service time: %s)",
 		humanize.Latency(response), humanize.Latency(service))
-	if t.runner.Experiment.Metric == results.MetricDowntime {
+	switch t.runner.Experiment.Metric {
+	case results.MetricCatchUp: // it is timed independently of the load
+		return
+	case results.MetricDowntime:
 		t.Warn("the load generator lagged too much for accurate latencies; downtime is checked separately")
 		downtime := time.Duration(t.DowntimeNs)
 		if !exceedsLimit(lag, downtime) {

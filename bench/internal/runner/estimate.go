@@ -60,6 +60,12 @@ func estimate(opts *Options, profiles bool) (trials int, duration time.Duration)
 	short := opts.shortSliceVariants()
 	for _, j := range jobs {
 		v := &m.Variants[j.variant]
+		if isExpectedToBreak(&v.Settings) { // it is tried once, and ends early
+			if j.repetition == 1 {
+				duration += processOverhead + 2*stallPollInterval
+			}
+			continue
+		}
 		duration += estimateTrial(v, j.kind, measure)
 		if interleaved && j.kind == results.TrialMeasured {
 			duration += estimateInterleaving(&v.Settings, measure, short[j.variant])

@@ -48,6 +48,7 @@ func (t *trial) evaluate(rec *load.Recording) {
 		t.UptimeS = t.after.at.Sub(t.Started).Seconds()
 	}
 	t.Processes, t.Counters = t.after.since(t.before)
+	t.Oversized = t.oversizedAppends()
 	t.Stages = stagesBetween(t.before.stages, t.after.stages, t.maxStageDuration(rec))
 
 	if t.injector != nil {

@@ -12,13 +12,12 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
-	"raftlab/bench/target"
 	"raftlab/internal/timer"
 	"raftlab/transport"
 )
 
 const (
-	// pollInterval is how often the injector checks whether an election or a catch-up has finished.
+	// pollInterval is how often the injector checks whether an election has finished.
 	pollInterval = 10 * time.Millisecond
 	// undoTimeout limits the time for undoing a fault.
 	undoTimeout = 5 * time.Second
@@ -46,6 +45,8 @@ type injector struct {
 	events       []results.Event
 	catchUpTime  maxWait // until a new or restarted node had caught up
 	electionTime maxWait // until another node became the leader
+	// catchUpTraffic has an element for each node that had to catch up. It is nil if it is unknown.
+	catchUpTraffic []*results.CatchUpTraffic
 
 	done chan struct{} // closed when all steps have been executed and undone
 }
@@ -133,6 +134,7 @@ func (inj *injector) logEvent(action string, node uint64, format string, args ..
 func (inj *injector) record(t *results.Trial) {
 	t.Events = inj.events
 	t.CatchUpS = inj.catchUpTime.duration.Seconds()
+	t.CatchUpTraffic = totalTraffic(inj.catchUpTraffic)
 	t.LeaderlessNs = int64(inj.electionTime.duration)
 	if inj.catchUpTime.censored {
 		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricCatchUp)
@@ -298,6 +300,7 @@ func (inj *injector) restart(ctx context.Context) error {
 	id := inj.killed[len(inj.killed)-1]
 	inj.killed = inj.killed[:len(inj.killed)-1]
 
+	before := inj.trafficTo(ctx, id)
 	start := time.Now()
 	inj.logEvent(experiment.ActionRestart, id, "node %d was restarted", id)
 	n, err := inj.nodes.Restart(ctx, id)
@@ -305,63 +308,9 @@ func (inj *injector) restart(ctx context.Context) error {
 		return err
 	}
 	if inj.observe != nil && len(inj.nodes.Nodes()) > 1 {
-		inj.timeCatchUp(ctx, start, n)
+		inj.timeCatchUp(ctx, start, n, before)
 	} else {
 		inj.logEvent("", id, "node %d accepted connections again", id)
 	}
 	return nil
-}
-
-// join adds an empty node to the cluster as a learner.
-func (inj *injector) join(ctx context.Context) error {
-	start := time.Now()
-	inj.logEvent(experiment.ActionJoin, 0, "an empty node joined")
-	n, err := inj.nodes.AddLearner(ctx)
-	if err != nil {
-		return err
-	}
-	inj.timeCatchUp(ctx, start, n)
-	return nil
-}
-
-// timeCatchUp measures, in the background, the time from start until n has applied everything that
-// the leader has applied by now. The time is a lower bound if the node never catches up, or does so
-// only after the window, because catching up is easier without load.
-func (inj *injector) timeCatchUp(window context.Context, start time.Time, n *cluster.Node) {
-	inj.pollers.Go(func() {
-		ctx := inj.recovery
-		var leaderApplied uint64
-		unreported := false // the store does not report how much it has applied
-		for {
-			if leaderApplied == 0 {
-				if status, err := inj.observeLeader(ctx); err == nil {
-					leaderApplied = status.Applied
-					unreported = leaderApplied == 0
-				}
-			} else if status, err := inj.observe(ctx, n); err == nil && status.Applied >= leaderApplied {
-				inj.logEvent("", n.ID, "node %d caught up", n.ID)
-				inj.recordWait(&inj.catchUpTime, start, window.Err() != nil)
-				return
-			}
-
-			if unreported && window.Err() != nil {
-				inj.logEvent("", n.ID, "it is unknown whether node %d caught up: the leader reports no applied writes", n.ID)
-				return
-			}
-			if n.Exited() || timer.Sleep(ctx, pollInterval) != nil {
-				inj.logEvent("", n.ID, "node %d still had not caught up", n.ID)
-				inj.recordWait(&inj.catchUpTime, start, true)
-				return
-			}
-		}
-	})
-}
-
-// observeLeader waits until the cluster has a leader and returns its state.
-func (inj *injector) observeLeader(ctx context.Context) (*target.Observation, error) {
-	leader, err := inj.nodes.Leader(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return inj.observe(ctx, leader)
 }

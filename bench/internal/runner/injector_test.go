@@ -143,10 +143,10 @@ func TestCatchUpIsCensored(t *testing.T) {
 	canceled, end := context.WithCancel(t.Context())
 	end()
 	inj := &injector{testbed: b, recovery: canceled}
-	inj.timeCatchUp(canceled, time.Now().Add(-time.Hour), behind)
+	inj.timeCatchUp(canceled, time.Now().Add(-time.Hour), behind, nil)
 	inj.pollers.Wait()
 	inj.recovery = t.Context()
-	inj.timeCatchUp(t.Context(), time.Now(), leader)
+	inj.timeCatchUp(t.Context(), time.Now(), leader, nil)
 	inj.pollers.Wait()
 	var trial results.Trial
 	inj.record(&trial)
@@ -163,7 +163,7 @@ func TestCatchUpIsUnknown(t *testing.T) {
 	recovery, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	inj := &injector{testbed: &testbed{nodes: c, observe: observe}, recovery: recovery}
-	inj.timeCatchUp(canceled, time.Now(), c.Node(1))
+	inj.timeCatchUp(canceled, time.Now(), c.Node(1), nil)
 	inj.pollers.Wait()
 	assert.Zero(t, inj.catchUpTime)
 }

@@ -318,8 +318,8 @@ func (t *interleavedTrial) runSlice(
 	iv, err := run(alive, skip, length)
 
 	switch {
-	case ctx.Err() == nil && alive.Err() != nil: // a server has exited
-		t.Downgrade(results.OutcomeFailed, context.Cause(alive).Error())
+	case ctx.Err() == nil && alive.Err() != nil: // a server has exited, or replication has stalled
+		t.fail(errors.Join(context.Cause(alive), t.close()))
 		return load.Interval{}, nil
 	case load.IsPermanent(err):
 		t.fail(errors.Join(err, t.close()))

@@ -255,9 +255,11 @@ func (b *testbed) mayLoseData() bool {
 }
 
 // cancelOnServerExit returns a context that is canceled when a server exits, with the reason for
-// the exit as its cause. If exitsPlanned is true, exits are ignored.
+// the exit as its cause. If exitsPlanned is true, exits are ignored. The context is also canceled if
+// replication stalls; see cancelOnStall.
 func (b *testbed) cancelOnServerExit(ctx context.Context, exitsPlanned bool) (context.Context, context.CancelFunc) {
 	alive, cancel := context.WithCancelCause(ctx)
+	b.cancelOnStall(alive, cancel)
 	if !exitsPlanned {
 		for _, n := range b.nodes.Nodes() {
 			go func() {

@@ -131,6 +131,7 @@ func (r *runner) earlierFailure(t *trial) (problem string, skip bool) {
 func (t *trial) fail(err error) {
 	t.Downgrade(results.OutcomeFailed, err.Error())
 	if load.IsPermanent(err) {
+		t.Limit = t.limitOf(err)
 		t.runner.permanentErrors[t.Variant] = err.Error()
 	}
 }
@@ -227,8 +228,8 @@ func (t *trial) measureWindow(ctx context.Context) error {
 		stopMonitor()
 	}
 	monitor.Wait()
-	if ctx.Err() == nil && alive.Err() != nil { // a server has exited
-		t.Downgrade(results.OutcomeFailed, context.Cause(alive).Error())
+	if ctx.Err() == nil && alive.Err() != nil { // a server has exited, or replication has stalled
+		t.fail(context.Cause(alive))
 		return nil
 	}
 	if err != nil {

@@ -1,13 +1,15 @@
-# The values of all clients fit into one message. Otherwise chunking=none could not replicate them.
+# Every load exceeds its limit. Where the values are smaller than the limit, the writes of many
+# clients add up to appends above it.
 name: chunking
-question: Which chunking strategy gives the highest throughput?
-fixed: {topology: processes, nodes: 3, op: put, clients: 12, conns: 4, value-size: 256KiB, keys: 64}
+question: What does each chunking strategy do when the load exceeds the message-size limit?
+fixed: {topology: processes, nodes: 3, op: put, conns: 4, keys: 64}
 vary:
   chunking: [fragment, none, reactive, raft]
 include:
-  - {link-delay: 0s, link-bandwidth: 0}
-  - {link-delay: 1ms, link-bandwidth: 200MB/s}
+  - {max-message-size: 64KiB, value-size: 16KiB, clients: 64}
+  - {max-message-size: 1MiB, value-size: 64KiB, clients: 64}
+  - {max-message-size: 64KiB, value-size: 256KiB, clients: 16}
 baseline: {chunking: fragment}
-group-by: [link-delay, link-bandwidth]
+group-by: [max-message-size, value-size, clients]
 ceiling: none
-measure: {warmup: 300ms, duration: 1500ms, repetitions: 4, profile-duration: 0s}
+measure: {warmup: 300ms, duration: 3s, repetitions: 3, profile-duration: 0s}

@@ -1,0 +1,123 @@
+package results
+
+// This file describes what happens when the load exceeds the limit on messages between nodes.
+
+// Limit says how a variant broke down at the message-size limit. Unlike other failures, that is a
+// property of its settings, and therefore a result of the experiment.
+type Limit struct {
+	// Kind is what happened.
+	Kind LimitKind `json:"kind"`
+	// Bytes is the size that was exceeded. Each kind documents its meaning.
+	Bytes uint64 `json:"bytes"`
+}
+
+// LimitKind is the type of a [Limit].
+type LimitKind string
+
+// Kinds of limits.
+const (
+	// LimitStalls means that replication stopped, because the leader keeps building an append that
+	// exceeds the follower's receive limit of Bytes.
+	LimitStalls LimitKind = "stalls"
+	// LimitRejectsValues means that the leader rejected the puts, because values of more than about
+	// Bytes do not fit into one message.
+	LimitRejectsValues LimitKind = "rejects-values"
+)
+
+// LimitOf returns the Limit that a measured trial of a variant ran into, or nil.
+func (r *Run) LimitOf(variantID string) *Limit {
+	for _, t := range r.TrialsOf(variantID, TrialMeasured) {
+		if t.Limit != nil {
+			return t.Limit
+		}
+	}
+	return nil
+}
+
+// OversizedAppends counts the appends that exceeded a follower's receive limit. It covers the whole
+// life of a cluster, because chunking=reactive learns the limit once, usually during the warm-up.
+type OversizedAppends struct {
+	// Retried is the number that a follower rejected, and that the leader then sent in chunks.
+	Retried uint64 `json:"retried"`
+	// Dropped is the number that the leader did not send.
+	Dropped uint64 `json:"dropped"`
+}
+
+// CatchUpTraffic is what the leader sent to joining or restarted nodes until they had caught up.
+type CatchUpTraffic struct {
+	// Messages is the number of gRPC messages with log entries. It does not include snapshots.
+	Messages uint64 `json:"messages"`
+	// ResentBytes is the size of the entries that had been sent to the same node before.
+	ResentBytes uint64 `json:"resent_bytes"`
+}
+
+// Keys in Trial.Counters. Older builds of raftkv lack some of them.
+const (
+	CounterAppends          = "peer_appends"                     // Raft messages with log entries
+	CounterAppendChunks     = "peer_append_chunks"               // gRPC messages that carried them
+	CounterRejectedTooLarge = "peer_messages_rejected_too_large" // by the receiver
+	CounterDroppedTooLarge  = "peer_messages_dropped_too_large"  // by the sender
+)
+
+// The keys of the metrics that describe chunking.
+const (
+	MetricChunksPerAppend = "chunks/append"
+	MetricRetriedAppends  = "retried-appends"
+	MetricDroppedAppends  = "dropped-appends"
+	MetricCatchUpMessages = "catch-up-messages"
+	MetricCatchUpResent   = "catch-up-resent-B"
+)
+
+// chunkingMetrics describe how the log entries were carried to the followers.
+var chunkingMetrics = []Metric{
+	{
+		Key:   MetricChunksPerAppend,
+		Name:  "chunks/append",
+		Title: "gRPC messages per Raft append",
+		Unit:  UnitRatio,
+		Value: func(t *Trial) (float64, bool) {
+			appends := t.Counters[CounterAppends]
+			return float64(t.Counters[CounterAppendChunks]) / float64(max(appends, 1)), appends > 0
+		},
+	},
+	{
+		Key:   MetricRetriedAppends,
+		Name:  "appends retried",
+		Title: "appends per cluster that were rejected as too large and retried in chunks",
+		Unit:  UnitCount,
+		Value: func(t *Trial) (float64, bool) { return float64(orZero(t.Oversized).Retried), t.Oversized != nil },
+	},
+	{
+		Key:   MetricDroppedAppends,
+		Name:  "appends dropped",
+		Title: "appends per cluster that were too large to be sent",
+		Unit:  UnitCount,
+		Value: func(t *Trial) (float64, bool) { return float64(orZero(t.Oversized).Dropped), t.Oversized != nil },
+	},
+	{
+		Key:   MetricCatchUpMessages,
+		Name:  "messages",
+		Title: "gRPC messages with log entries that a node was sent until it had caught up",
+		Unit:  UnitCount,
+		Value: func(t *Trial) (float64, bool) {
+			return float64(orZero(t.CatchUpTraffic).Messages), t.CatchUpTraffic != nil
+		},
+	},
+	{
+		Key:   MetricCatchUpResent,
+		Name:  "sent twice",
+		Title: "bytes of log entries that a node was sent again until it had caught up",
+		Unit:  UnitBytes,
+		Value: func(t *Trial) (float64, bool) {
+			return float64(orZero(t.CatchUpTraffic).ResentBytes), t.CatchUpTraffic != nil
+		},
+	},
+}
+
+// orZero returns the value that p points to, or the zero value if p is nil.
+func orZero[T any](p *T) (value T) {
+	if p != nil {
+		value = *p
+	}
+	return value
+}

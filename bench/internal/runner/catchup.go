@@ -1,0 +1,147 @@
+package runner
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/target"
+	"raftlab/internal/timer"
+)
+
+// A node that is catching up is polled at intervals of a fraction of the time that it has taken so
+// far. That bounds the relative error, and keeps the polls from taking much of its CPU time.
+const (
+	catchUpResolution      = 0.02
+	minCatchUpPollInterval = 2 * time.Millisecond
+)
+
+// trafficTimeout limits the wait for the leader's counters, so that a cluster without a leader does
+// not hold up the plan.
+const trafficTimeout = 100 * time.Millisecond
+
+// join adds an empty node to the cluster as a learner. The time that its process takes to start is
+// not part of the catch-up time.
+func (inj *injector) join(ctx context.Context) error {
+	inj.logEvent(experiment.ActionJoin, 0, "an empty node joined")
+	n, err := inj.nodes.StartEmptyNode(ctx)
+	if err != nil {
+		return err
+	}
+	before := inj.trafficTo(ctx, n.ID)
+	start := time.Now()
+	if err := inj.nodes.Join(ctx, n); err != nil {
+		return err
+	}
+	inj.timeCatchUp(ctx, start, n, before)
+	return nil
+}
+
+// timeCatchUp measures, in the background, the time from start until n has applied everything that
+// the leader has applied by now. The time is a lower bound if the node never catches up, or does so
+// only after the window, because catching up is easier without load.
+//
+// before is the traffic to n at start, or nil if that is unknown.
+func (inj *injector) timeCatchUp(window context.Context, start time.Time, n *cluster.Node, before *sentTraffic) {
+	inj.pollers.Go(func() {
+		ctx := inj.recovery
+		var leaderApplied uint64
+		unreported := false // the store does not report how much it has applied
+		for {
+			if leaderApplied == 0 {
+				if status, err := inj.observeLeader(ctx); err == nil {
+					leaderApplied = status.Applied
+					unreported = leaderApplied == 0
+				}
+			} else if status, err := inj.observe(ctx, n); err == nil && status.Applied >= leaderApplied {
+				inj.logEvent("", n.ID, "node %d caught up", n.ID)
+				inj.recordWait(&inj.catchUpTime, start, window.Err() != nil)
+				inj.recordTraffic(before, inj.trafficTo(ctx, n.ID))
+				return
+			}
+
+			if unreported && window.Err() != nil {
+				inj.logEvent("", n.ID, "it is unknown whether node %d caught up: the leader reports no applied writes", n.ID)
+				return
+			}
+			interval := max(minCatchUpPollInterval, time.Duration(catchUpResolution*float64(time.Since(start))))
+			if n.Exited() || timer.Sleep(ctx, interval) != nil {
+				inj.logEvent("", n.ID, "node %d still had not caught up", n.ID)
+				inj.recordWait(&inj.catchUpTime, start, true)
+				inj.recordTraffic(before, nil)
+				return
+			}
+		}
+	})
+}
+
+// observeLeader waits until the cluster has a leader and returns its state.
+func (inj *injector) observeLeader(ctx context.Context) (*target.Observation, error) {
+	leader, err := inj.nodes.Leader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return inj.observe(ctx, leader)
+}
+
+// sentTraffic is what one leader has sent to a node so far.
+type sentTraffic struct {
+	results.CatchUpTraffic
+
+	term uint64
+}
+
+// trafficTo returns what the leader has sent to a node. It returns nil if no leader responds right
+// away, or if the leader does not count that traffic, like other stores and older builds of raftkv.
+func (inj *injector) trafficTo(ctx context.Context, id uint64) *sentTraffic {
+	if !inj.startsRaftkv() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, trafficTimeout)
+	defer cancel()
+	leader, err := inj.nodes.Leader(ctx)
+	if err != nil {
+		return nil
+	}
+	st, err := inj.nodes.Status(ctx, leader)
+	counters := peerCounters(st, id) // nil for a node that is not a member yet
+	messages, isCounted := counters["append_chunks_sent"]
+	if err != nil || counters != nil && !isCounted {
+		return nil
+	}
+	return &sentTraffic{
+		CatchUpTraffic: results.CatchUpTraffic{Messages: messages, ResentBytes: counters["entry_resent_bytes"]},
+		term:           st.GetTerm(),
+	}
+}
+
+// recordTraffic records what a node was sent between two samples. That is unknown if either is nil
+// or if the leader has changed.
+func (inj *injector) recordTraffic(before, after *sentTraffic) {
+	var traffic *results.CatchUpTraffic
+	if before != nil && after != nil && before.term == after.term {
+		traffic = &results.CatchUpTraffic{
+			Messages:    counterDelta(after.Messages, before.Messages),
+			ResentBytes: counterDelta(after.ResentBytes, before.ResentBytes),
+		}
+	}
+	inj.mu.Lock()
+	defer inj.mu.Unlock()
+	inj.catchUpTraffic = append(inj.catchUpTraffic, traffic)
+}
+
+// totalTraffic returns the sum over all nodes, or nil if there are none or any of them is nil.
+func totalTraffic(byNode []*results.CatchUpTraffic) *results.CatchUpTraffic {
+	if len(byNode) == 0 || slices.Contains(byNode, nil) {
+		return nil
+	}
+	var total results.CatchUpTraffic
+	for _, traffic := range byNode {
+		total.Messages += traffic.Messages
+		total.ResentBytes += traffic.ResentBytes
+	}
+	return &total
+}
