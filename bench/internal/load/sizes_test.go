@@ -54,7 +54,7 @@ func TestLargeValueRatio(t *testing.T) {
 	}
 }
 
-// Clients that take turns share one buffer for their large values.
+// Clients whose large puts do not overlap share one buffer.
 func TestLargeValuesDoNotAllocate(t *testing.T) {
 	c := configWithLargeValues(0.5)
 	c.Clients = 100
