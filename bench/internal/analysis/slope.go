@@ -62,7 +62,7 @@ const (
 // Names of the leader's histograms that describe messages and batches.
 const (
 	histogramFrames    = "frame_bytes"
-	histogramProposals = "proposal_commands"
+	histogramProposals = "commands_per_proposal"
 )
 
 // metricMessages is the key of the number of messages per write from the leader to all followers.
