@@ -99,7 +99,7 @@ func (m *Matrix) addEchoServers() {
 func (m *Matrix) addAAControls() {
 	isCompared := map[string]bool{}
 	for _, v := range m.Variants {
-		if v.BaselineID != "" {
+		if v.BaselineID != "" && !v.Settings.HasOversizedValues() { // a rejection needs no control
 			isCompared[v.BaselineID] = true
 		}
 	}

@@ -91,6 +91,9 @@ func (r *Report) columns() []column {
 	columns[0].section = ""
 
 	chunking := r.chunkingColumns(primary)
+	hasLimits := slices.ContainsFunc(r.Summary.Variants, func(v analysis.VariantSummary) bool {
+		return limitCell(&v).Text != ""
+	})
 	for _, c := range slices.Concat(metricColumns, r.stageColumns(), []column{limitColumn}) {
 		hasValue := func(v analysis.VariantSummary) bool { return c.cell(&v).Text != "" }
 		if c.Key == primary || !slices.ContainsFunc(r.Summary.Variants, hasValue) {
@@ -108,6 +111,9 @@ func (r *Report) columns() []column {
 		// The load is only the background of a catch-up.
 		if primary == results.MetricCatchUp && c.Key != deltaKey && c.Key != limitKey {
 			c.section = cmp.Or(c.section, sectionMore)
+		}
+		if hasLimits && (c.Key == metricP50 || c.Key == results.MetricLeaderCPU) { // limitColumn needs the room
+			c.section = sectionMore
 		}
 		if slices.Contains(chunking, c.Key) {
 			c.section = ""

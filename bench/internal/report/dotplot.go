@@ -61,6 +61,9 @@ func (g *variantGroup) addDotPlot(c *column) {
 		return cmp.Compare(valueA, valueB)
 	})
 
+	if len(g.Rows) < 2 || estimateOf(&g.Rows[1]).Center == 0 { // a single dot has nothing to be compared with
+		return
+	}
 	x := newAxis(lo, hi, dotPlotMargin, dotPlotWidth-dotPlotMargin)
 	g.Ticks = x.ticks(c.format)
 	for i := range g.Rows {

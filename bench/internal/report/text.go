@@ -216,7 +216,7 @@ func writeWrapped(b *strings.Builder, prefix, text string) {
 
 // unbreakable matches the units that line wrapping keeps together: an interval such as
 // [-88%, -85%], a number with its unit, or else a word.
-var unbreakable = regexp.MustCompile(`\[[^\[\]]{1,24}\]\S*|\S*\d (?:[nµm]?s|ops/s|MB/s)\b\S*|\S+`)
+var unbreakable = regexp.MustCompile(`\[[^\[\]]{1,24}\]\S*|\S*\d (?:[nµm]?s|ops/s|MB/s|[KMG]iB)\b\S*|\S+`)
 
 // sanitize makes a string safe to print as one line, by replacing all control characters.
 func sanitize(s string) string {
