@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 	"raftlab/internal/timer"
+	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
 
 // A node that is catching up is polled at intervals of a fraction of the time that it has taken so
@@ -19,9 +20,8 @@ const (
 	minCatchUpPollInterval = 2 * time.Millisecond
 )
 
-// trafficTimeout limits the wait for the leader's counters, so that a cluster without a leader does
-// not hold up the plan.
-const trafficTimeout = 100 * time.Millisecond
+// trafficTimeout limits the wait for the leader's counters.
+const trafficTimeout = 5 * time.Second
 
 // join adds an empty node to the cluster as a learner. The time that its process takes to start is
 // not part of the catch-up time.
@@ -94,22 +94,31 @@ type sentTraffic struct {
 	term uint64
 }
 
-// trafficTo returns what the leader has sent to a node. It returns nil if no leader responds right
-// away, or if the leader does not count that traffic, like other stores and older builds of raftkv.
+// trafficTo returns what the leader has sent to a node, or nil if that is unknown. It does not wait
+// for an election, which would hold up the plan.
 func (inj *injector) trafficTo(ctx context.Context, id uint64) *sentTraffic {
 	if !inj.startsRaftkv() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, trafficTimeout)
 	defer cancel()
-	leader, err := inj.nodes.Leader(ctx)
-	if err != nil {
-		return nil
+	for _, n := range inj.nodes.Nodes() {
+		if n.Exited() || n.Paused() {
+			continue
+		}
+		if st, err := inj.nodes.Status(ctx, n); err == nil && st.GetRole() == clusterv1.Role_ROLE_LEADER {
+			return trafficInStatus(st, id)
+		}
 	}
-	st, err := inj.nodes.Status(ctx, leader)
+	return nil
+}
+
+// trafficInStatus returns what a leader has sent to a node. It returns nil for an older build of
+// raftkv, which does not count that.
+func trafficInStatus(st *clusterv1.StatusResponse, id uint64) *sentTraffic {
 	counters := peerCounters(st, id) // nil for a node that is not a member yet
 	messages, isCounted := counters["append_chunks_sent"]
-	if err != nil || counters != nil && !isCounted {
+	if counters != nil && !isCounted {
 		return nil
 	}
 	return &sentTraffic{

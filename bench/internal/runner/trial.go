@@ -223,6 +223,7 @@ func (t *trial) measureWindow(ctx context.Context) error {
 
 	alive, cancel := t.cancelOnServerExit(ctx, t.variant.Settings.Events != nil)
 	defer cancel()
+	defer context.AfterFunc(alive, stopMonitor)() // after the window, it may still await a catch-up
 	result, err := t.generator.Run(alive, task)
 	if err != nil {
 		stopMonitor()
