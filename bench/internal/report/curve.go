@@ -141,13 +141,21 @@ func (r *Report) curveNotes(c *analysis.Curve) []string {
 	return append([]string{text}, r.explainCurve(c)...)
 }
 
-// terminalCurves returns the curves that the terminal shows: all of them, or none if they are too
-// many.
+// terminalCurves returns the curves that the terminal shows, or none if they are too many. Curves
+// over a condition, such as the load, are left to the page if they would tear apart a table that
+// compares something else.
 func (r *Report) terminalCurves() []analysis.Curve {
-	if len(r.Summary.Curves) > analysis.MaxDetailedResults {
+	curves := slices.Clone(r.Summary.Curves)
+	isUncovered := func(result analysis.Result) bool {
+		return !slices.ContainsFunc(curves, func(c analysis.Curve) bool { return c.Covers(&result) })
+	}
+	if slices.ContainsFunc(r.Summary.Results, isUncovered) {
+		curves = slices.DeleteFunc(curves, func(c analysis.Curve) bool { return c.Best == "" })
+	}
+	if len(curves) > analysis.MaxDetailedResults {
 		return nil
 	}
-	return r.Summary.Curves
+	return curves
 }
 
 // writeCurves writes the table of each curve for the terminal. shown are the tables before them.

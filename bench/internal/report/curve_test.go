@@ -70,6 +70,22 @@ func TestCurveBesideOtherVariants(t *testing.T) {
 	assert.NotRegexp(t, `chunk-size=16KiB \d`, text)
 }
 
+// A curve over the load takes the place of the table only if the run compares nothing else.
+func TestCurveOverTheLoad(t *testing.T) {
+	loadReport := func(settings ...string) string {
+		b := newRunBuilder(4, results.ExperimentInfo{Axes: []string{"op", "clients"}, Repetitions: 4, DurationS: 1})
+		for _, s := range settings {
+			b.addMeasured(1000, 1e6, strings.Fields(s)...)
+		}
+		b.addTrials()
+		return unwrap(renderText(t, newReport(b.run)))
+	}
+	sweep := []string{"op=put clients=1", "op=put clients=4", "op=put clients=16"}
+	assert.Contains(t, loadReport(sweep...), "By clients with op=put clients ops/s 95% CI p99 leader CPU memory 1 ")
+	assert.Regexp(t, `put 1 .* put 4 .* get 1 .* The HTML report has 1 curve\.`,
+		loadReport(append(sweep, "op=get clients=1")...))
+}
+
 func TestFormatPlateau(t *testing.T) {
 	c := curveReport().Summary.Curves[0]
 	c.Plateau.Values = []string{"16KiB", "1MiB"}
