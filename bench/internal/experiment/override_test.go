@@ -105,7 +105,7 @@ func TestVarySetsBaseline(t *testing.T) {
 		{experiment: "quick", vary: "codec=proto", baselines: 4, variants: 7, baseline: "[{calls unary-raw}]"},
 		{
 			experiment: "chunk-size", vary: "chunk-size=1KiB,2KiB",
-			baselines: 2, variants: 4, baseline: "[{chunk-size 1KiB}]",
+			baselines: 4, variants: 8, baseline: "[{chunk-size 1KiB}]",
 		},
 		{
 			experiment: "large-values", vary: "grpc-window=8MiB,2MiB server-bin=old,new",

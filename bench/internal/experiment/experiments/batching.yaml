@@ -1,6 +1,6 @@
 # Clients make unary RPCs, so all batching happens on the leader.
 name: batching
-question: Which batching strategy gives the highest throughput?
+question: How do the batching strategy, linger and batch-count affect throughput and latency?
 fixed:
   topology: processes
   nodes: 3
@@ -12,9 +12,10 @@ fixed:
 vary:
   link-delay: [0s, 5ms]
 include:
-  - {batching: [greedy, none]}
-  - {batching: linger, linger: 5ms}
-baseline: {batching: greedy}
+  - {batching: greedy, batch-count: [1, 8, 64, 4096]}
+  - {batching: none}
+  - {batching: linger, linger: [200us, 1ms, 5ms, 25ms]}
+baseline: {batching: greedy, batch-count: 4096}
 group-by: [link-delay]
 ceiling: none
-measure: {warmup: 300ms, duration: 1500ms, repetitions: 4, profile-duration: 1s}
+measure: {warmup: 300ms, duration: 1s, repetitions: 4, profile-duration: 0s}

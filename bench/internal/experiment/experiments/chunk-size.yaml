@@ -1,22 +1,21 @@
-# The values are as large as the maximum message size, so every variant has to split them.
+# Streamed chunks are pipelined, so their size shows only with values that need many of them. With
+# peer-transport=unary each chunk waits for a round trip, which calls for smaller values. Those fit
+# into one chunk of 256KiB, so chunks above 1MiB would repeat the same measurement. The link is a
+# gigabit network with a round-trip time of 2 ms.
 name: chunk-size
 question: Which chunk size replicates large values fastest?
-fixed:
-  topology: processes
-  nodes: 3
-  op: put
-  clients: 2
-  conns: 2
-  value-size: 16MiB
-  keys: 4
-  max-message-size: 16MiB
-  chunking: fragment
-vary:
-  chunk-size: [1MiB, 16KiB, 16MiB]
+fixed: {topology: processes, nodes: 3, op: put, keys: 4, log-retention: 32MiB}
 include:
-  - {link-delay: 0s, link-bandwidth: 0}
-  - {link-delay: 1ms, link-bandwidth: 200MB/s}
+  - {peer-transport: stream, value-size: 4MiB, clients: 2, link-delay: 0s,
+     chunk-size: [1KiB, 4KiB, 16KiB, 64KiB, 256KiB, 1MiB, 4MiB]}
+  - {peer-transport: stream, value-size: 4MiB, clients: 2, link-delay: 1ms, link-bandwidth: 125MB/s,
+     chunk-size: [1KiB, 4KiB, 16KiB, 64KiB, 256KiB, 1MiB, 4MiB]}
+  - {peer-transport: unary, value-size: 250KiB, clients: 1, link-delay: 0s,
+     chunk-size: [1KiB, 4KiB, 16KiB, 64KiB, 256KiB, 1MiB]}
+  - {peer-transport: unary, value-size: 250KiB, clients: 1, link-delay: 1ms, link-bandwidth: 125MB/s,
+     chunk-size: [1KiB, 4KiB, 16KiB, 64KiB, 256KiB, 1MiB]}
 baseline: {chunk-size: 1MiB}
-group-by: [link-delay, link-bandwidth]
+group-by: [peer-transport, link-delay]
+metric: MB/s
 ceiling: none
-measure: {warmup: 500ms, duration: 2s, repetitions: 4, profile-duration: 0s}
+measure: {warmup: 200ms, duration: 1s, repetitions: 4, profile-duration: 0s}
