@@ -58,6 +58,7 @@ func estimate(opts *Options, profiles bool) (trials int, duration time.Duration)
 	duration = minCalibrationTime(m, measure)
 	interleaved := !opts.needsSequentialTrials()
 	short := opts.shortSliceVariants()
+	heapWarmups := estimateHeapWarmups(m, measure)
 	for _, j := range jobs {
 		v := &m.Variants[j.variant]
 		if isExpectedToBreak(&v.Settings) { // it is tried once, and ends early
@@ -68,7 +69,7 @@ func estimate(opts *Options, profiles bool) (trials int, duration time.Duration)
 		}
 		duration += estimateTrial(v, j.kind, measure)
 		if interleaved && j.kind == results.TrialMeasured {
-			duration += estimateInterleaving(&v.Settings, measure, short[j.variant])
+			duration += estimateInterleaving(&v.Settings, measure, short[j.variant]) + heapWarmups[j.variant]
 		}
 	}
 	return len(jobs), duration.Round(time.Second)
@@ -94,21 +95,39 @@ func estimateTrial(v *experiment.Variant, kind string, measure experiment.Measur
 // estimateInterleaving returns the time that an interleaved trial takes in addition to estimateTrial.
 func estimateInterleaving(s *experiment.Settings, measure experiment.Measure, short bool) time.Duration {
 	latency := estimateLatency(s)
-	// Each warm-up and each slice ends by waiting for the operations in flight.
-	extra := latency
-
-	heapWarmup := time.Duration(heapWarmupOperations(s)) * latency / time.Duration(s.Load.Clients)
-	if heapWarmup = heapWarmup * coldSlowdownPercent / 100; heapWarmup <= maxHeapWarmup && !measure.FixedWarmup {
-		extra += max(0, heapWarmup-measure.Warmup)
-	}
-
 	skip, length, rounds := planSlices(measure.Duration, latency)
 	if short { // the short slices keep to their budget
 		rounds = longSlicesPerTrial
 	}
 	// A slice waits for an operation that starts after its skipped part, however long that takes.
 	slice := max(skip+length+latency/2, 2*latency)
-	return extra + time.Duration(rounds)*(slice-length)
+	// The warm-up also ends by waiting for the operations in flight.
+	return latency + time.Duration(rounds)*(slice-length)
+}
+
+// estimateHeapWarmups returns the time by which filling its heaps extends the warm-up of each
+// variant. As in needsHeapWarmup, the typical variant decides for all that are interleaved with it.
+func estimateHeapWarmups(m *experiment.Matrix, measure experiment.Measure) []time.Duration {
+	setOf := comparisonSets(m, true)
+	warmups := make([]time.Duration, len(m.Variants))
+	bySet := map[int][]time.Duration{}
+	for i := range m.Variants {
+		s := &m.Variants[i].Settings
+		work := time.Duration(heapWarmupOperations(s)) * estimateLatency(s) / time.Duration(s.Load.Clients)
+		if s.Node.LinkBandwidth == 0 { // otherwise the nodes have time to spare for page faults
+			work = work * coldSlowdownPercent / 100
+		}
+		if remaining := work - measure.Warmup; remaining > 0 && !measure.FixedWarmup {
+			warmups[i] = min(remaining, maxHeapWarmup)
+			bySet[setOf[i]] = append(bySet[setOf[i]], remaining)
+		}
+	}
+	for i := range warmups {
+		if warmups[i] > 0 && median(bySet[setOf[i]]) > maxHeapWarmup {
+			warmups[i] = 0
+		}
+	}
+	return warmups
 }
 
 // estimateLatency returns a rough estimate of a variant's mean latency in a closed loop, on two cores.

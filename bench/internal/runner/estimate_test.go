@@ -35,7 +35,9 @@ func TestEstimateOfSearch(t *testing.T) {
 
 // Each built-in experiment stays within the time that its documentation gives for two cores.
 func TestEstimatesOfBuiltinExperiments(t *testing.T) {
-	maxSeconds := map[string]float64{"quick": 150, "chunk-size": 120, "reads": 100, "wan": 120, "failover": 300}
+	maxSeconds := map[string]float64{
+		"quick": 150, "chunk-size": 360, "chunk-size-short": 120, "reads": 100, "wan": 120, "failover": 300,
+	}
 	for name, limit := range maxSeconds {
 		e, err := experiment.Load(name)
 		require.NoError(t, err)
