@@ -1,18 +1,18 @@
 # Streamed chunks are pipelined, so their size shows only with values that need many of them. With
 # peer-transport=unary each chunk waits for a round trip, which calls for smaller values. Those fit
-# into one chunk of 256KiB, so chunks above 1MiB would repeat the same measurement. The link is a
-# gigabit network with a round-trip time of 2 ms.
+# into one chunk of 256KiB, so chunks above 1MiB would repeat the same measurement. On loopback the
+# CPU is the bottleneck. The link has a round-trip time of 2 ms, and is slower than two cores.
 name: chunk-size
 question: Which chunk size replicates large values fastest?
 fixed: {topology: processes, nodes: 3, op: put, keys: 4, log-retention: 32MiB}
 include:
   - {peer-transport: stream, value-size: 4MiB, clients: 2, link-delay: 0s,
      chunk-size: [1KiB, 4KiB, 16KiB, 64KiB, 256KiB, 1MiB, 4MiB]}
-  - {peer-transport: stream, value-size: 4MiB, clients: 2, link-delay: 1ms, link-bandwidth: 125MB/s,
+  - {peer-transport: stream, value-size: 4MiB, clients: 2, link-delay: 1ms, link-bandwidth: 50MB/s,
      chunk-size: [1KiB, 4KiB, 16KiB, 64KiB, 256KiB, 1MiB, 4MiB]}
   - {peer-transport: unary, value-size: 250KiB, clients: 1, link-delay: 0s,
      chunk-size: [1KiB, 4KiB, 16KiB, 64KiB, 256KiB, 1MiB]}
-  - {peer-transport: unary, value-size: 250KiB, clients: 1, link-delay: 1ms, link-bandwidth: 125MB/s,
+  - {peer-transport: unary, value-size: 250KiB, clients: 1, link-delay: 1ms, link-bandwidth: 50MB/s,
      chunk-size: [1KiB, 4KiB, 16KiB, 64KiB, 256KiB, 1MiB]}
 baseline: {chunk-size: 1MiB}
 group-by: [peer-transport, link-delay]

@@ -5,7 +5,7 @@ question: What does a lower gRPC message size limit cost?
 fixed: {topology: processes, nodes: 3, op: put, value-size: 4MiB, clients: 2, keys: 4, log-retention: 32MiB}
 include:
   - {peer-transport: stream, link-delay: 0s}
-  - {peer-transport: unary, link-delay: 1ms, link-bandwidth: 125MB/s}
+  - {peer-transport: unary, link-delay: 1ms, link-bandwidth: 50MB/s}
 vary:
   max-message-size: [64KiB, 1MiB, 4MiB, 16MiB]
 baseline: {max-message-size: 4MiB}
