@@ -58,8 +58,8 @@ func (n *Node) forEachMetric(status replica.Status, visit func(peer uint64, m me
 func MetricNames() map[string]bool {
 	isGauge := make(map[string]bool)
 	for _, declared := range []any{
-		&replica.Status{}, &replica.Counters{}, &replica.Histograms{}, &storage.Counters{},
-		&transport.NodeStats{}, &transport.PeerStats{}, &auth.Expiry{},
+		&replica.Status{}, &replica.Progress{}, &replica.Counters{}, &replica.Histograms{}, &storage.Counters{},
+		&transport.NodeStats{}, &transport.PeerStats{}, &transport.Counters{}, &auth.Expiry{},
 		&forwardCounters{}, &memlimit.Stats{}, &serviceHistograms{},
 	} {
 		metric.Each(declared, func(m metric.Metric) { isGauge[m.Name] = m.Kind == metric.KindGauge })
