@@ -61,3 +61,12 @@ func TestReportComparesEachSizeClass(t *testing.T) {
 	assert.Contains(t, text.String(), "p99 vs baseline")
 	assert.Regexp(t, `lanes=b\n +small .* 2 ms.* (2\.0x|\+100%) +\[.*\n +large .* 100 ms.* equivalent`, text.String())
 }
+
+func TestConclusionLeadsWithTheSignificantSizeClass(t *testing.T) {
+	run := runWithSizes("p99-latency-ns")
+	for i, trial := range trialsOf(run, "v02") {
+		trial.Response["large"] = results.Latency{Count: 10, P99Ns: int64(1e5 * noisy[i])}
+	}
+	assert.Regexp(t, `^lanes=b raises small p99 latency .*\. Inconclusive for large p99 latency: `,
+		firstResult(t, run).Conclusion)
+}

@@ -85,7 +85,7 @@ func (r *Report) columns() []column {
 	if len(r.Summary.Results) > 0 && r.Run.SLO == nil {
 		// Under a mixed load, each result has its own slowest operation type. The deltas come from
 		// those that compare something.
-		primary = r.Summary.Results[max(0, slices.IndexFunc(r.Summary.Results, isComparison))].Metric
+		primary = r.Summary.Results[max(0, slices.IndexFunc(r.Summary.Results, hasComparisons))].Metric
 	}
 	columns := []column{*columnOf(primary)}
 	columns[0].section = ""

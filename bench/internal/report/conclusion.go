@@ -46,6 +46,10 @@ func (r *Report) conclusions() []conclusion {
 		if anyComparison && result.Kind == analysis.SingleVariant { // the table has its value
 			continue
 		}
+		isImpreciseReference := result.Kind == analysis.Inconclusive && len(result.Variants) == 1 && result.Warning() == nil
+		if isImpreciseReference && slices.ContainsFunc(all, hasComparisons) { // the table has its interval
+			continue
+		}
 		text := r.conclude(&result)
 		i := slices.IndexFunc(merged, func(c conclusion) bool { return c.Text == text })
 		if i < 0 {
@@ -77,6 +81,8 @@ func isComparison(result analysis.Result) bool {
 	return result.Kind != analysis.SingleVariant && result.Kind != analysis.NoData
 }
 
+func hasComparisons(result analysis.Result) bool { return len(result.Comparisons) > 0 }
+
 // conclude states a result: first what to do, then the evidence. It names the variants that stall
 // or reject the values, but not other failures, which failures reports separately.
 func (r *Report) conclude(result *analysis.Result) string {
@@ -104,7 +110,12 @@ func (r *Report) conclude(result *analysis.Result) string {
 	if curve := r.curveOf(result); curve != nil {
 		text = concludeCurve(curve)
 	}
-	if differences := result.OperationDifferences(r.Run.Experiment.Margin); len(differences) > 0 {
+	switch differences := result.OperationDifferences(r.Run.Experiment.Margin); {
+	case len(differences) == 0:
+	case result.Kind == analysis.Inconclusive && result.Warning() == nil: // lead with what is significant
+		text = fmt.Sprintf("%s. Inconclusive for %s: %s.", formatComparisons(differences),
+			results.MetricByKey(result.Metric).Quantity, formatUncertainty(result, r.nameOf(result.Baseline)))
+	default:
 		text += " By operation type: " + formatComparisons(differences) + "."
 	}
 	return joinNonEmpty(" ", text, r.concludeLimits(result))

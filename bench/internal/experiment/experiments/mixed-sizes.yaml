@@ -1,6 +1,6 @@
 # A large put occupies the link to each follower for 84 ms. The load is an open loop, because a closed
 # loop stops sending small requests while they are blocked (coordinated omission). With even
-# arrivals, a large value is due every 167 ms, so large puts never wait for each other. Each client
+# arrivals, a large value is due every 167 ms, longer than its transfer should take. Each client
 # has its own connection, so that requests meet only in the nodes and on the links between them.
 name: mixed-sizes
 question: Do small requests wait behind large values on a slow link?
