@@ -153,18 +153,18 @@ func TestMaxLossCoverage(t *testing.T) {
 }
 
 // writes describes the writes of a variant. Durations are in nanoseconds.
-type writes struct{ messages, batchCount, queue, leaderCPU float64 }
+type writes struct{ messages, batchCount, queue, leaderCPU, extraBytes float64 }
 
 func (w writes) record(t *results.Trial) {
 	const count = 1000
 	latency := 1e9 / t.OpsPerS
 	t.Service = map[string]results.Latency{"put": {MeanNs: latency}}
 	t.Processes = map[string]results.Process{"node1": {CPUS: w.leaderCPU * float64(t.Operations) / 1e9}}
-	t.Counters = map[string]uint64{results.CounterWireBytes: 2 * 1000 * t.Operations}
+	t.Counters = map[string]uint64{results.CounterWireBytes: 2 * uint64(1000+w.extraBytes) * t.Operations}
 	t.Stages = &results.Stages{
 		Leader: 1,
 		OnLeader: map[string]results.Distribution{
-			"frame_bytes":       {Count: uint64(2 * count * w.messages)},
+			"frame_bytes":           {Count: uint64(2 * count * w.messages)},
 			"commands_per_proposal": {Mean: w.batchCount},
 		},
 		Writes: &results.Breakdown{Count: count, Stages: []string{"queue"}, Mean: []float64{w.queue}},
@@ -182,6 +182,11 @@ func TestCausesOfSlopes(t *testing.T) {
 		worst  writes
 		want   analysis.Cause
 	}{
+		"saturated link": {
+			config: map[string]string{"link-bandwidth": "1MB/s"},
+			worst:  writes{messages: 8, leaderCPU: 2e6, extraBytes: 3000},
+			want:   analysis.CauseWireBytes,
+		},
 		"unary":                  {config: unary, worst: writes{messages: 8}, want: analysis.CauseRoundTrips},
 		"unary, slower messages": {config: unary, worst: writes{messages: 3}, want: analysis.CauseStage},
 		"streamed, no more CPU":  {worst: writes{messages: 8, leaderCPU: 6e5}, want: analysis.CauseStage},

@@ -26,6 +26,7 @@ type Cause string
 // Causes of slopes.
 const (
 	CauseRoundTrips Cause = "round-trips" // there are more messages, and each waits for a response
+	CauseWireBytes  Cause = "wire-bytes"  // a write puts more bytes on a saturated link
 	CauseLinger     Cause = "linger"      // writes wait longer for their batch to be proposed
 	CauseBatches    Cause = "batches"     // smaller batches cost the leader more CPU time per write
 	CauseMessages   Cause = "messages"    // more messages cost the leader more CPU time per write
@@ -39,6 +40,8 @@ type WriteProfile struct {
 	Messages float64 `json:"messages"`
 	// MessageIntervalNs is the mean time between two of these messages.
 	MessageIntervalNs float64 `json:"message_interval_ns"`
+	// WireBytes is the number of bytes per operation that the nodes send to each other.
+	WireBytes float64 `json:"wire_bytes"`
 	// BatchCount is the mean number of writes in a proposal.
 	BatchCount float64 `json:"batch_count"`
 	// QueueNs is the mean duration of [StageQueue].
@@ -118,11 +121,16 @@ func (s *summarizer) explainSlope(loss Comparison) Slope {
 	lingersLonger := config["batching"] == "linger" &&
 		slower.setting("linger") > faster.setting("linger") &&
 		worst.QueueNs-best.QueueNs > max(0, worst.latencyNs-best.latencyNs)/2
-	// In an open loop, the time between operations is given.
-	costsCPU := slower.variant.Rate() == 0 && best.leaderCPUNs > 0 && worst.intervalNs > best.intervalNs &&
+	// A saturated link sets the pace whatever the CPU time is, and so does an open loop.
+	isLinkBound := slower.linkUtilization() >= minSaturation
+	fillsLink := isLinkBound && best.WireBytes > 0 &&
+		worst.WireBytes/best.WireBytes-1 > max(0, worst.intervalNs/best.intervalNs-1)/2
+	costsCPU := !isLinkBound && slower.variant.Rate() == 0 && best.leaderCPUNs > 0 && worst.intervalNs > best.intervalNs &&
 		worst.leaderCPUNs-best.leaderCPUNs >= minCPUShare*(worst.intervalNs-best.intervalNs)
 
 	switch {
+	case fillsLink:
+		slope.Cause = CauseWireBytes
 	case moreMessages && waitsForResponses:
 		slope.Cause = CauseRoundTrips
 	case lingersLonger:
@@ -151,6 +159,7 @@ func (s *variantSamples) writeProfile() WriteProfile {
 	center := func(metric string) float64 { return s.estimate(metric).Center }
 	p := WriteProfile{
 		BatchCount:  center(LeaderHistogram(histogramProposals).MeanKey()),
+		WireBytes:   center(results.MetricWireBytes),
 		QueueNs:     center(StageQueue.MeanKey()),
 		latencyNs:   center(metricWriteLatency),
 		intervalNs:  1e9 / center(metricThroughput),

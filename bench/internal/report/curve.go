@@ -116,6 +116,9 @@ func (r *Report) formatCause(c *analysis.Curve, slope *analysis.Slope) string {
 	case analysis.CauseRoundTrips:
 		return fmt.Sprintf("each message waits for a round trip (one every %s), and messages per write rise %s.",
 			humanize.Latency(worst.MessageIntervalNs), change(humanize.Count, best.Messages, worst.Messages))
+	case analysis.CauseWireBytes:
+		return fmt.Sprintf("each write puts %s more bytes on the saturated link.",
+			humanize.Percent(worst.WireBytes/best.WireBytes-1))
 	case analysis.CauseLinger:
 		return fmt.Sprintf("lingering adds latency; the wait in the proposal queue rises %s.",
 			change(humanize.Latency[float64], best.QueueNs, worst.QueueNs))
