@@ -181,6 +181,9 @@ func (s *summarizer) evaluateRow(v, baseline *variantSamples, metric string) Com
 	case v.neverWorked(), mayFailTooOften && row.Gate != GateRegression:
 		row.Gate = GateInconclusive
 		row.Problem = v.failureProblem(op, failsRepeatedly)
+	case v.Limit != nil && baseline.Limit == nil && row.Gate != GateRegression: // even one stall must not pass
+		row.Gate = GateInconclusive
+		row.Problem = &Problem{Kind: ProblemLimit, Limit: v.Limit}
 	case percentileFailed:
 		row.Problem = &Problem{Kind: ProblemPercentileFailed}
 	case baselinePercentileFailed:

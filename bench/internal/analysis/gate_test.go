@@ -41,6 +41,8 @@ func TestEvaluateGate(t *testing.T) {
 	good := oneLoad(quiet)
 	broken := withOutcome(results.OutcomeFailed, 1, 2, 3, 4, 5, 6)
 	failsTwice := withOutcome(results.OutcomeFailed, 5, 6)
+	stallsOnce := withOutcome(results.OutcomeFailed, 6)
+	stallsOnce.Trials[5].Limit = &results.Limit{Kind: results.LimitStalls, Bytes: 1024}
 	halfBroken := twoLoads(quiet, quiet)
 	failVariant(halfBroken, "v01", "")
 	withErrors := withTrials(func(_ int, t *results.Trial) { t.Errors = t.Operations / 10 })
@@ -85,6 +87,8 @@ func TestEvaluateGate(t *testing.T) {
 			want: inconclusive,
 		},
 		{name: "one failed trial", before: good, after: withOutcome(results.OutcomeFailed, 6), want: passed},
+		{name: "a stall in the last trial", before: good, after: stallsOnce, want: inconclusive},
+		{name: "a stall in the baseline", before: stallsOnce, after: good, want: passed},
 		{name: "two failed trials", before: good, after: failsTwice, want: inconclusive},
 		{name: "slower, with two failed trials", before: oneLoad(scaled(2, quiet)), after: failsTwice, want: regression},
 		{
