@@ -77,10 +77,14 @@ func (b *testbed) mayExceedLimit() bool {
 	return b.startsRaftkv() && b.variant.Settings.Node.Chunking != transport.ChunkingFragment
 }
 
+// endsAtStall reports whether a stall ends the variant. In a search for the highest rate it does not:
+// there it only shows that one load is too high, and a lower one may work.
+func (b *testbed) endsAtStall() bool { return b.mayExceedLimit() && b.runner.SLO == nil }
+
 // cancelOnStall calls cancel with a permanent *stallError if replication stalls before ctx is done.
-// It returns at once and watches in the background, but only clusters that can stall.
+// It returns at once and watches in the background, but only if endsAtStall.
 func (b *testbed) cancelOnStall(ctx context.Context, cancel context.CancelCauseFunc) {
-	if !b.mayExceedLimit() {
+	if !b.endsAtStall() {
 		return
 	}
 	detector := stallDetector{needsAllPeers: b.runner.Experiment.Metric == results.MetricCatchUp}

@@ -6,10 +6,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/testutil"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
+	"raftlab/transport"
 )
 
 // peerState is what a leader reports about one peer.
@@ -62,6 +64,14 @@ func TestStallDetector(t *testing.T) {
 			assert.Equal(t, tt.stalls, d.observe(leaderStatus(term, tt.peers)) != nil)
 		})
 	}
+}
+
+func TestStallDoesNotEndSearch(t *testing.T) {
+	b := testbed{runner: new(runner), system: driver.Lookup(results.TargetRaftkv)}
+	b.variant.Settings.Node.Chunking = transport.ChunkingNone
+	assert.True(t, b.endsAtStall())
+	b.runner.SLO = new(results.SLO)
+	assert.False(t, b.endsAtStall())
 }
 
 // A stall and a rejection end their variant long before its window would, and it is not tried again.
