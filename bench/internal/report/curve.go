@@ -144,17 +144,18 @@ func (r *Report) curveNotes(c *analysis.Curve) []string {
 	return append([]string{text}, r.explainCurve(c)...)
 }
 
-// terminalCurves returns the curves that the terminal shows, or none if they are too many. Curves
-// over a condition, such as the load, are left to the page if they would tear apart a table that
-// compares something else.
-func (r *Report) terminalCurves() []analysis.Curve {
-	curves := slices.Clone(r.Summary.Curves)
+// isSideCurve reports whether a curve runs over a condition, such as the load, in a run that
+// compares something else. The terminal omits such a curve, and the page collapses it.
+func (r *Report) isSideCurve(c *analysis.Curve) bool {
 	isUncovered := func(result analysis.Result) bool {
-		return !slices.ContainsFunc(curves, func(c analysis.Curve) bool { return c.Covers(&result) })
+		return !slices.ContainsFunc(r.Summary.Curves, func(other analysis.Curve) bool { return other.Covers(&result) })
 	}
-	if slices.ContainsFunc(r.Summary.Results, isUncovered) {
-		curves = slices.DeleteFunc(curves, func(c analysis.Curve) bool { return c.Best == "" })
-	}
+	return c.Best == "" && slices.ContainsFunc(r.Summary.Results, isUncovered)
+}
+
+// terminalCurves returns the curves that the terminal shows, or none if they are too many.
+func (r *Report) terminalCurves() []analysis.Curve {
+	curves := slices.DeleteFunc(slices.Clone(r.Summary.Curves), func(c analysis.Curve) bool { return r.isSideCurve(&c) })
 	if len(curves) > analysis.MaxDetailedResults {
 		return nil
 	}

@@ -96,7 +96,7 @@ func TestFormatPlateau(t *testing.T) {
 // The y axis starts at zero and covers the whole band, and the x axis suits the values.
 func TestCurveChart(t *testing.T) {
 	r := curveReport()
-	sections := r.curveSections()
+	sections := r.curveSections(false)
 	require.Len(t, sections, 1)
 	assert.Len(t, sections[0].Charts, 4)
 	assert.Contains(t, renderHTML(t, r), ">chunk-size (logarithmic)</text>")
@@ -124,4 +124,11 @@ func TestCurveChart(t *testing.T) {
 		curve.Points[i].X = float64(i + 1)
 	}
 	assert.Equal(t, "chunk-size", curveChart(curve, metric).XTitle)
+}
+
+// Curves over the load must not push the comparison of topologies off the top of the page.
+func TestPageCollapsesSideCurves(t *testing.T) {
+	page := renderHTML(t, topologyReport())
+	assert.Regexp(t, `(?s)id="variants".*<summary>Curves \(\d\)</summary>\s*<section aria-labelledby="curve-1">`, page)
+	assert.NotContains(t, renderHTML(t, curveReport()), "<summary>Curves")
 }

@@ -21,11 +21,14 @@ type curveSection struct {
 	Charts []*chart
 }
 
-// curveSections returns the curves of the run that have something to draw.
-func (r *Report) curveSections() []curveSection {
+// curveSections returns the curves that have something to draw, and that are side curves or not.
+func (r *Report) curveSections(side bool) []curveSection {
 	var sections []curveSection
 	for i := range r.Summary.Curves {
 		c := &r.Summary.Curves[i]
+		if r.isSideCurve(c) != side {
+			continue
+		}
 		section := curveSection{ID: fmt.Sprint("curve-", i+1), Title: r.curveTitle(c), Notes: r.explainCurve(c)}
 		if text := concludeCurve(c); text != "" {
 			section.Notes = slices.Insert(section.Notes, 0, text)
