@@ -52,6 +52,9 @@ func concludeCurve(c *analysis.Curve) string {
 			name, value, formatBound(*best.MaxLoss))
 	case c.Plateau.MaxLoss == 0:
 		return fmt.Sprintf("%s has the best %s (%s).", formatPlateau(c), quantity, value)
+	case slices.Equal(c.Plateau.Values, []string{best.Value}):
+		return fmt.Sprintf("%s measured best (%s), and is at most %s worse than any other value.",
+			name, value, formatBound(c.Plateau.MaxLoss))
 	}
 	verb := "are"
 	if len(c.Plateau.Values) == 1 {
@@ -183,14 +186,15 @@ func (r *Report) writeCurves(b *strings.Builder, shown []table) {
 
 // hasFewSamples reports whether a percentile of a curve rests on too few samples.
 func (r *Report) hasFewSamples(c *analysis.Curve) bool {
-	for _, p := range c.Points {
-		for metric := range p.Metrics {
-			if columnOf(metric).hasFewSamples(r.variant(p.Variant)) {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(c.Metrics, func(metric string) bool { return r.hasFewSamplesOf(c, metric) })
+}
+
+// hasFewSamplesOf is like hasFewSamples for one metric.
+func (r *Report) hasFewSamplesOf(c *analysis.Curve, metric string) bool {
+	return slices.ContainsFunc(c.Points, func(p analysis.CurvePoint) bool {
+		_, ok := p.Metrics[metric]
+		return ok && columnOf(metric).hasFewSamples(r.variant(p.Variant))
+	})
 }
 
 // isLeftToCurves reports whether the terminal's table of variants can omit a variant, because a

@@ -91,6 +91,9 @@ func TestFormatPlateau(t *testing.T) {
 	c.Plateau.Values = []string{"16KiB", "1MiB"}
 	assert.Equal(t, "chunk-size=16KiB and 1MiB", formatPlateau(&c))
 	assert.Equal(t, "5%", formatBound(0.041), "a bound is rounded up")
+
+	c.Plateau = &analysis.Plateau{Values: []string{c.Point(c.Best).Value}, MaxLoss: 0.065}
+	assert.Regexp(t, `measured best \(.*\), and is at most 7% worse than any other value`, concludeCurve(&c))
 }
 
 // The y axis starts at zero and covers the whole band, and the x axis suits the values.
@@ -98,7 +101,9 @@ func TestCurveChart(t *testing.T) {
 	r := curveReport()
 	sections := r.curveSections(false)
 	require.Len(t, sections, 1)
-	assert.Len(t, sections[0].Charts, 4)
+	require.Len(t, sections[0].Charts, 4)
+	assert.NotContains(t, sections[0].Charts[0].Caption, "Too few samples")
+	assert.Contains(t, sections[0].Charts[1].Caption, "Too few samples", "p99 of about 100 operations")
 	assert.Contains(t, renderHTML(t, r), ">chunk-size (logarithmic)</text>")
 
 	curve := &r.Summary.Curves[0]

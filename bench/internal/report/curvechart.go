@@ -36,6 +36,9 @@ func (r *Report) curveSections(side bool) []curveSection {
 		for j, metric := range c.Metrics {
 			if chart := curveChart(c, columnOf(metric)); chart != nil {
 				chart.ID = fmt.Sprintf("%s-%d", section.ID, j+1)
+				if r.hasFewSamplesOf(c, metric) {
+					chart.addCaption("Too few samples for a reliable percentile.")
+				}
 				section.Charts = append(section.Charts, chart)
 			}
 		}
