@@ -66,5 +66,14 @@ func (s *summarizer) pooledRatios(
 			}
 		}
 	}
-	return stats.PooledRatios(observations, compared, level)
+	estimates := stats.PooledRatios(observations, compared, level)
+
+	// If memory splits a repetition into several groups, the regression may be unable to link a variant
+	// to its baseline. The two can still be paired by repetition.
+	for i, paired := range s.pairedRatios(metric, level, baseline, variants) {
+		if !estimates[i].HasInterval() && paired.N > estimates[i].N {
+			estimates[i] = paired
+		}
+	}
+	return estimates
 }

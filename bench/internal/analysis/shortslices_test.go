@@ -54,3 +54,19 @@ func TestVerdictsFromShortSlices(t *testing.T) {
 	}, verdicts)
 	assert.InEpsilon(t, 0.8, summary.Variants[2].Ratio.Center, 0.01)
 }
+
+// A variant that never shared a group with its baseline is still compared with it.
+func TestShortSlicesInSplitGroups(t *testing.T) {
+	variants := []results.Variant{
+		newBaseline("base", "codec=proto"),
+		newVariant("apart", "codec=zero-copy", "base"),
+	}
+	run := newRun(variants, throughputs{"base": {1000, 1010, 990, 1005}, "apart": {500, 510, 490, 500}})
+	run.Experiment.Repetitions = 4
+	for i := range run.Trials {
+		run.Trials[i].ShortSlices = &results.ShortSlices{Group: i + 1, Count: 20, LogVariance: 1e-4}
+	}
+	apart := analysis.Summarize(run).Variants[1]
+	require.Equal(t, stats.Worse, apart.Verdict)
+	assert.InEpsilon(t, 0.5, apart.Ratio.Center, 0.01)
+}
