@@ -97,7 +97,7 @@ func estimateInterleaving(s *experiment.Settings, measure experiment.Measure, sh
 	latency := estimateLatency(s)
 	skip, length, rounds := planSlices(measure.Duration, latency)
 	if short { // the short slices keep to their budget
-		rounds = longSlicesPerTrial
+		_, rounds = planLongSlices(measure.Duration, latency)
 	}
 	// A slice waits for an operation that starts after its skipped part, however long that takes.
 	slice := max(skip+length+latency/2, 2*latency)

@@ -24,10 +24,11 @@ const (
 	// minShortSlicesDuration is the shortest duration of a trial that has room for both kinds of
 	// slices.
 	minShortSlicesDuration = time.Second
-	// longSlicesPerTrial and longSlicesFraction are the number of a trial's long slices, and the
-	// fraction of its duration that they take together.
-	longSlicesPerTrial = 2
+	// longSlicesFraction is the fraction of a trial's duration that its long slices take together.
 	longSlicesFraction = 0.2
+	minLongSlices      = 2
+	// maxLongSliceLength limits how long the other clusters stay suspended; see maxGroupSize.
+	maxLongSliceLength = 400 * time.Millisecond
 
 	// A short slice is measured in multiples of its own cluster's mean latency. If it held fewer
 	// response times of a slow cluster than of a fast one, the slow one would look faster than it is.
@@ -147,7 +148,7 @@ func (o *Options) AdaptRepetitions() {
 // the experiment's duration for each trial.
 func (r *runner) runShortSlices(ctx context.Context, trials []*interleavedTrial) error {
 	duration := r.Experiment.Measure.Duration
-	longLength := time.Duration(longSlicesFraction * float64(duration) / longSlicesPerTrial)
+	longLength, longSlices := planLongSlices(duration, medianLatency(trials))
 	budget := time.Duration((1 - longSlicesFraction) * float64(duration) * float64(len(trials)))
 	isSparse := len(trials) > 0 && trials[0].variant.Settings.Load.Clients <= maxSparseClients &&
 		medianLatency(trials) >= minSparseLatency
@@ -157,7 +158,7 @@ func (r *runner) runShortSlices(ctx context.Context, trials []*interleavedTrial)
 	longRounds := 0
 	for round := 0; round < minShortRounds || spent < budget; round++ {
 		// The long rounds are spread evenly over the group's time.
-		if longRounds < longSlicesPerTrial && spent*2*longSlicesPerTrial >= budget*time.Duration(2*longRounds+1) {
+		if longRounds < longSlices && spent*time.Duration(2*longSlices) >= budget*time.Duration(2*longRounds+1) {
 			longRounds++
 			if err := r.runLongRound(ctx, trials, random, longLength); err != nil {
 				return err
@@ -176,12 +177,21 @@ func (r *runner) runShortSlices(ctx context.Context, trials []*interleavedTrial)
 		}
 		spent += time.Since(start)
 	}
-	for ; longRounds < longSlicesPerTrial; longRounds++ { // a few slow rounds may have used up the budget
+	for ; longRounds < longSlices; longRounds++ { // a few slow rounds may have used up the budget
 		if err := r.runLongRound(ctx, trials, random, longLength); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// planLongSlices returns the length and the number of the long slices of a trial that is otherwise
+// measured in short ones. Only slow operations make a slice exceed maxLongSliceLength.
+func planLongSlices(duration, latency time.Duration) (length time.Duration, count int) {
+	total := time.Duration(longSlicesFraction * float64(duration))
+	limit := max(maxLongSliceLength, sliceLatencies*latency)
+	count = max(minLongSlices, int(math.Ceil(float64(total)/float64(limit))))
+	return total / time.Duration(count), count
 }
 
 // runLongRound gives each trial one long slice, in random order.

@@ -67,6 +67,23 @@ func TestShortSliceTimes(t *testing.T) {
 	}
 }
 
+// A longer duration adds long slices, so that no cluster is suspended until gRPC gives up on it.
+func TestPlanLongSlices(t *testing.T) {
+	const ms = time.Millisecond
+	for _, tt := range []struct {
+		duration, latency, length time.Duration
+		count                     int
+	}{
+		{duration: time.Second, latency: ms, length: 100 * ms, count: 2},
+		{duration: time.Minute, latency: ms, length: 400 * ms, count: 30},
+		{duration: time.Minute, latency: 50 * ms, length: time.Second, count: 12},
+	} {
+		length, count := planLongSlices(tt.duration, tt.latency)
+		assert.Equal(t, tt.length, length, "%+v", tt)
+		assert.Equal(t, tt.count, count, "%+v", tt)
+	}
+}
+
 func TestSliceShares(t *testing.T) {
 	const third = largeEffectShare
 	nine := slices.Repeat([]float64{95}, 9)
