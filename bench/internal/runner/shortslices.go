@@ -120,8 +120,11 @@ func (o *Options) minRepetitions() int {
 // chose. Call it before [Estimate] and [Execute].
 func (o *Options) AdaptRepetitions() {
 	measure := &o.Experiment.Measure
-	isFixed := measure.FixedRepetitions || o.SLO != nil || o.MaxRegression > 0
-	if isFixed || measure.Repetitions < stats.MinPooledRepetitions {
+	if o.SLO != nil || o.MaxRegression > 0 || measure.Repetitions < stats.MinPooledRepetitions {
+		return
+	}
+	if measure.FixedRepetitions {
+		o.makeRoomForShortSlices()
 		return
 	}
 
@@ -141,6 +144,20 @@ func (o *Options) AdaptRepetitions() {
 	tooMany := planned.Repetitions > stats.MinRepetitions && adaptedIsShort && !measure.FixedDuration
 	if tooFew || tooMany {
 		*measure = adapted
+	}
+}
+
+// makeRoomForShortSlices lengthens trials whose duration is all that rules out short slices.
+// Otherwise, asking for more repetitions would switch to long slices and widen the intervals.
+func (o *Options) makeRoomForShortSlices() {
+	measure := &o.Experiment.Measure
+	planned := measure.Duration
+	if measure.FixedDuration || planned >= minShortSlicesDuration {
+		return
+	}
+	measure.Duration = minShortSlicesDuration
+	if slices.Contains(o.shortSliceVariants(), false) {
+		measure.Duration = planned
 	}
 }
 

@@ -192,7 +192,8 @@ func TestAdaptRepetitions(t *testing.T) {
 	}{
 		{experiment: "small-values", want: "4 x 1.13s"},
 		{experiment: "small-values", set: "storage=wal", want: "8 x 400ms"},
-		{experiment: "small-values", explicit: "repetitions", want: "8 x 400ms"},
+		{experiment: "small-values", explicit: "repetitions", want: "8 x 1s"},
+		{experiment: "small-values", set: "storage=wal", explicit: "repetitions", want: "8 x 400ms"},
 		{experiment: "small-values", explicit: "duration", want: "8 x 400ms"},
 		{experiment: "large-values", want: "2 x 2s"},
 		{experiment: "large-values", set: "link-delay=1ms", want: "4 x 1s"},
