@@ -68,7 +68,7 @@ func newSendQueue(maxBytes int64, counters *peerCounters) *sendQueue {
 func (q *sendQueue) enqueue(m queuedMessage) (firstOverflow bool) {
 	term := m.message.GetTerm()
 	prevIndex := m.message.GetIndex()
-	hasEntries := len(m.message.GetEntries()) > 0
+	hasEntries := hasLogEntries(m.message)
 	wasEmpty := false
 
 	q.mu.Lock()

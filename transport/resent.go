@@ -2,6 +2,10 @@ package transport
 
 import pb "go.etcd.io/raft/v3/raftpb"
 
+// hasLogEntries reports whether m is an append that is not empty. The messages of a follower's read
+// have an entry too, but it only holds the ID of the request.
+func hasLogEntries(m *pb.Message) bool { return m.GetType() == pb.MsgApp && len(m.Entries) > 0 }
+
 // sentRange is the latest run of consecutive entries that a lane has sent, from which it recognizes
 // retransmissions. The highest index alone would not do, because Raft first probes a new follower
 // with the end of the log and then goes back to entries that it has never sent.
@@ -10,7 +14,7 @@ type sentRange struct {
 	first, last uint64
 }
 
-// add records a message that has entries, and returns the size of the data of those that were in
+// add records a message that has log entries, and returns the size of the data of those that were in
 // the range already. It takes constant time unless there are any.
 func (r *sentRange) add(m *pb.Message) (resentBytes uint64) {
 	first := m.Entries[0].GetIndex()

@@ -49,3 +49,19 @@ func TestAppendCounters(t *testing.T) {
 		})
 	}
 }
+
+// Two responses to reads may have the same term and index, but neither is a retransmission.
+func TestReadsAreNotAppends(t *testing.T) {
+	a, b := startPair(t, Config{})
+	read := &pb.Message{
+		Type: pb.MsgReadIndexResp.Enum(), To: new(uint64(2)), From: new(uint64(1)), Term: new(uint64(3)),
+		Entries: []*pb.Entry{{Data: []byte("request ID")}},
+	}
+	a.transport.Send([]*pb.Message{read, read})
+	b.waitFor(t, "the responses", func() bool { return len(b.stepped) == 2 })
+
+	stats := a.peerStats()
+	assert.Zero(t, stats.AppendsSent.Load())
+	assert.Zero(t, stats.AppendChunksSent.Load())
+	assert.Zero(t, stats.EntryBytesResent.Load())
+}
