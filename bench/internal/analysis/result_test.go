@@ -130,6 +130,7 @@ func TestBuildsAreComparedWithEachOther(t *testing.T) {
 		for _, v := range run.Variants {
 			for _, trial := range trialsOf(run, v.ID) {
 				trial.OpsPerS = 1000 * speedOfCalls[v.Config["calls"]] * speedOfBuild[v.Config["server-bin"]]
+				trial.BytesPerS = 256 * trial.OpsPerS
 			}
 		}
 		for _, result := range describe(t, run).Results {
