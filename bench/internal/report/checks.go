@@ -7,6 +7,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
 )
 
 // passedChecks returns a short sentence for each check that the run passed, with its coverage. It
@@ -22,7 +23,11 @@ func (r *Report) passedChecks() []string {
 
 func (r *Report) readBackCheck() string {
 	var acknowledged, verified int
+	exception := ""
 	for _, t := range r.Run.Trials {
+		if t.Limit != nil && t.Limit.Kind == results.LimitStalls && t.VerifiedKeys == 0 {
+			exception = " Stalled clusters were not read back."
+		}
 		acknowledged += t.AckedKeys
 		if t.Unverified == "" {
 			verified += t.VerifiedKeys
@@ -32,9 +37,10 @@ func (r *Report) readBackCheck() string {
 	case 0:
 		return ""
 	case acknowledged:
-		return fmt.Sprintf("Read-back: all %s keys checked, 0 lost.", formatCount(verified))
+		return fmt.Sprintf("Read-back: all %s keys checked, 0 lost.", formatCount(verified)) + exception
 	}
-	return fmt.Sprintf("Read-back: %s of %s keys sampled, 0 lost.", formatCount(verified), formatCount(acknowledged))
+	return fmt.Sprintf("Read-back: %s of %s keys sampled, 0 lost.", formatCount(verified), formatCount(acknowledged)) +
+		exception
 }
 
 func (r *Report) linearizabilityCheck() string {

@@ -90,3 +90,12 @@ func TestWideIntervalsAreInconclusive(t *testing.T) {
 	assert.Regexp(t, `hashicorp +[\d.k]+ \(\?\)`, renderText(t, withNoise(storesReport(), "v04")))
 	assert.Contains(t, renderHTML(t, withNoise(chunkSizeReport(), "v02")), "</span>inconclusive <small>")
 }
+
+// A cluster that has stalled can't be read back, so the check must not claim all keys.
+func TestReadBackNamesStalledClusters(t *testing.T) {
+	r := &Report{Run: &results.Run{Trials: []results.Trial{{AckedKeys: 5, VerifiedKeys: 5}}}}
+	assert.Equal(t, "Read-back: all 5 keys checked, 0 lost.", r.readBackCheck())
+
+	r.Run.Trials = append(r.Run.Trials, results.Trial{Limit: &results.Limit{Kind: results.LimitStalls}})
+	assert.Equal(t, "Read-back: all 5 keys checked, 0 lost. Stalled clusters were not read back.", r.readBackCheck())
+}
