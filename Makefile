@@ -86,8 +86,8 @@ soak: build ## simulate clusters for 10 minutes; kill, pause and overload a real
 	RAFTLAB_KILLS=20 RAFTLAB_PAUSE=60s RAFTLAB_BULK=1GiB RAFTLAB_FLOOD=20s $(GO) test ./bench/cluster -v -count=1 -timeout 20m \
 		-run 'TestNothingDurableIsLost|TestPausedFollower|TestLargeValuesCauseNoElection|TestHandshakeFlood'
 
-bench: build ## measure throughput and latency, and how the settings affect them (about 4 minutes)
-	bin/raftbench run quick small-values large-values
+bench: build ## measure throughput and latency, and how the settings affect them (about 6 minutes)
+	bin/raftbench run quick small-values large-values chunk-size-short
 
 compare: build build-stores ## compare raftlab with etcd, NATS, hashicorp/raft and dragonboat (about 10 minutes)
 	bin/raftbench-stores run bench/stores/stores.yaml bench/stores/leader-reads.yaml bench/stores/stale-reads.yaml
