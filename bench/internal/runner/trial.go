@@ -60,6 +60,9 @@ func (r *runner) openTrial(ctx context.Context, j job, readBackTime time.Duratio
 
 // open is like openTrial for a trial that newTrial has returned.
 func (r *runner) open(ctx context.Context, t *trial) error {
+	if t.launched == nil { // the trial may have waited for the others in its group
+		t.Started = time.Now()
+	}
 	r.reportInterval(t.job, load.Interval{})
 	if problem, skip := r.earlierFailure(t); skip {
 		t.Downgrade(results.OutcomeFailed, problem)
