@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -36,7 +37,7 @@ func waitForSameState(ctx context.Context, t *testing.T, c *cluster.Cluster) {
 	for {
 		indices := map[uint64]bool{}
 		hashes := map[string]bool{}
-		output := ""
+		var output strings.Builder
 		for _, n := range c.Nodes() {
 			st, err := admin.Status(ctx, n.Addr, true)
 			if err != nil {
@@ -44,15 +45,15 @@ func waitForSameState(ctx context.Context, t *testing.T, c *cluster.Cluster) {
 			}
 			indices[st.GetAppliedIndex()] = true
 			hashes[string(st.GetStateHash())] = true
-			output += fmt.Sprintf(" node %d: index %d, hash %x;", n.ID, st.GetAppliedIndex(), st.GetStateHash()[:4])
+			fmt.Fprintf(&output, " node %d: index %d, hash %x;", n.ID, st.GetAppliedIndex(), st.GetStateHash()[:4])
 		}
 		switch {
 		case len(indices) == 1 && len(hashes) == 1:
 			return
 		case len(indices) == 1:
-			t.Fatalf("the nodes have diverged:%s", output)
+			t.Fatalf("the nodes have diverged:%s", output.String())
 		case ctx.Err() != nil:
-			t.Fatalf("the nodes did not catch up:%s", output)
+			t.Fatalf("the nodes did not catch up:%s", output.String())
 		}
 		time.Sleep(10 * time.Millisecond)
 	}

@@ -76,6 +76,7 @@ func TestFlagsAreAppliedToExperiment(t *testing.T) {
 		duration:        3 * time.Second,
 		repetitions:     9,
 		profileDuration: 7 * time.Second,
+		slices:          experiment.LongSlices,
 	}
 	e, err := experiment.Load("quick")
 	require.NoError(t, err)
@@ -84,6 +85,8 @@ func TestFlagsAreAppliedToExperiment(t *testing.T) {
 	assert.Equal(t, "p99-latency-ns", e.Metric)
 	assert.Equal(t, 3*time.Second, e.Measure.Duration)
 	assert.Equal(t, 9, e.Measure.Repetitions)
+	assert.Equal(t, experiment.LongSlices, e.Measure.Slices)
+	assert.True(t, e.Measure.FixedRepetitions)
 	assert.Equal(t, 7*time.Second, e.Measure.ProfileDuration)
 	assert.Contains(t, e.Alternatives[0], experiment.Axis{Key: "server-bin", Values: []string{"a,b", "c"}})
 }

@@ -175,19 +175,20 @@ func (t *table) writeRow(b *strings.Builder, row []string, widths []int) {
 		b.WriteString(indent + gap + sanitize(row[0]) + "\n")
 		return
 	}
-	line := indent
+	var line strings.Builder
+	line.WriteString(indent)
 	for i, cell := range row {
 		cell = sanitize(cell)
 		padding := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell))
 		switch {
 		case t.columns[i].alignRight:
-			line += gap + padding + cell
+			line.WriteString(gap + padding + cell)
 		case i < len(row)-1:
-			line += gap + cell + padding
+			line.WriteString(gap + cell + padding)
 		default:
-			writeWrapped(b, line+gap, cell)
+			writeWrapped(b, line.String()+gap, cell)
 			return
 		}
 	}
-	b.WriteString(strings.TrimRight(line, " ") + "\n")
+	b.WriteString(strings.TrimRight(line.String(), " ") + "\n")
 }

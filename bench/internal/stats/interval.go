@@ -87,7 +87,7 @@ func Jackknife(statistic float64, leaveOneOut []float64, confidence float64) Est
 func PairedDifference(a, b []float64, confidence float64) Estimate {
 	var differences []float64
 	for i := range min(len(a), len(b)) {
-		differences = append(differences, a[i]-b[i])
+		differences = append(differences, a[i]-b[i]) //nolint:gosec // i is within both slices
 	}
 	return Mean(differences, confidence)
 }
