@@ -91,7 +91,8 @@ func archive(file, name string, image v1.Image) (err error) {
 		return err
 	}
 	// containerd takes the name from this annotation.
-	if err := path.AppendImage(image, layout.WithAnnotations(map[string]string{"io.containerd.image.name": name})); err != nil {
+	annotations := map[string]string{"io.containerd.image.name": name}
+	if err := path.AppendImage(image, layout.WithAnnotations(annotations)); err != nil {
 		return err
 	}
 	f, err := os.Create(file)
