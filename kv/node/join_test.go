@@ -6,6 +6,7 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -199,9 +200,12 @@ func TestMismatchedJoinSettings(t *testing.T) {
 		}
 		other := startNode(t, id, w.join(t, "b:1", join))
 		require.ErrorContains(t, first.join(), want)
-		status, err := first.cluster.Status(testutil.Context(t), &clusterv1.StatusRequest{})
-		require.NoError(t, err)
-		require.Contains(t, status.GetJoinWaitReason(), want)
+		// The node's own periodic attempt may have begun before the other node started, and then
+		// overwrites the reason until the next attempt.
+		testutil.Eventually(t, "the status gives the reason", func() bool {
+			status, err := first.cluster.Status(testutil.Context(t), &clusterv1.StatusRequest{})
+			return err == nil && strings.Contains(status.GetJoinWaitReason(), want)
+		})
 		require.Zero(t, first.clusterID())
 		stopNode(t, other.Node)
 	}
