@@ -38,13 +38,14 @@ type variantSamples struct {
 	VariantSummary // only the counts and the failure are set
 
 	variant          *results.Variant
-	values           sampleTable               // by metric
-	halves           sampleTable               // speed in the firstHalf and secondHalf of trials without events
-	latencies        map[string][]trialLatency // of each valid trial, by operation type and results.AllOperations
-	timeSeries       [][]results.Point         // of each valid trial
-	shortSliceTrials []*results.Trial          // the valid trials that were measured in short slices
-	censoredMetrics  []string                  // metrics for which some trial has only a lower bound
-	unusableTrials   int                       // trials that failed or are invalid
+	values           sampleTable                     // by metric
+	halves           sampleTable                     // speed in the firstHalf and secondHalf of trials without events
+	latencies        map[string][]trialLatency       // of each valid trial, by operation type
+	histograms       map[string][]*results.Histogram // likewise
+	timeSeries       [][]results.Point               // of each valid trial
+	shortSliceTrials []*results.Trial                // the valid trials that were measured in short slices
+	censoredMetrics  []string                        // metrics for which some trial has only a lower bound
+	unusableTrials   int                             // trials that failed or are invalid
 
 	slowestWriteNs   float64 // over the trials that recorded stages
 	impossibleStages []Stage // stages that took longer than the slowest write of some trial
@@ -53,10 +54,11 @@ type variantSamples struct {
 // newVariantSamples collects a variant's measured trials. failed is run.FailedVariants().
 func newVariantSamples(run *results.Run, v *results.Variant, failed map[string]string) *variantSamples {
 	s := &variantSamples{
-		variant:   v,
-		values:    sampleTable{},
-		halves:    sampleTable{},
-		latencies: map[string][]trialLatency{},
+		variant:    v,
+		values:     sampleTable{},
+		halves:     sampleTable{},
+		latencies:  map[string][]trialLatency{},
+		histograms: map[string][]*results.Histogram{},
 	}
 	s.Error, s.Failed = failed[v.ID]
 	s.Limit = run.LimitOf(v.ID)
@@ -81,7 +83,25 @@ func newVariantSamples(run *results.Run, v *results.Variant, failed map[string]s
 		}
 	}
 	s.dropImpossibleStages()
+	s.mergeHistograms()
 	return s
+}
+
+// mergeHistograms sets Latency and OperationLatency. It leaves out a histogram that some trial
+// lacks, because that would not describe the same operations as the other metrics.
+func (s *variantSamples) mergeHistograms() {
+	for op, parts := range s.histograms {
+		switch {
+		case len(parts) < len(s.latencies[op]):
+		case op == results.AllOperations:
+			s.Latency = results.MergeHistograms(parts...)
+		case slices.Contains(s.variant.ReportedOperations(), op):
+			if s.OperationLatency == nil {
+				s.OperationLatency = map[string]*results.Histogram{}
+			}
+			s.OperationLatency[op] = results.MergeHistograms(parts...)
+		}
+	}
 }
 
 // addTrial records a valid trial.
@@ -96,6 +116,9 @@ func (s *variantSamples) addTrial(run *results.Run, t *results.Trial, metrics []
 	}
 	for op := range t.Response {
 		s.latencies[op] = append(s.latencies[op], newTrialLatency(t, op))
+		if d := t.Histograms[op]; d != nil {
+			s.histograms[op] = append(s.histograms[op], d)
+		}
 	}
 	for _, m := range metrics {
 		if value, ok := m.Value(t); ok {

@@ -62,6 +62,12 @@ type VariantSummary struct {
 	// Operations splits Samples and Errors by operation type. It is set only for a mixed load, whose
 	// Metrics also has entries for each type, such as put-p99-latency-ns.
 	Operations map[string]OperationCounts `json:"operations,omitempty"`
+	// Latency is the histogram of the response times of all valid trials together. It is nil if any
+	// of them has none. Its percentiles can differ from those in Metrics, which in a closed loop are
+	// medians over the repetitions.
+	Latency *results.Histogram `json:"latency,omitempty"`
+	// OperationLatency splits Latency by operation type. It is set only for a mixed load.
+	OperationLatency map[string]*results.Histogram `json:"operation_latency,omitempty"`
 	// Comparison compares the variant with its baseline. It is zero if there is no baseline.
 	Comparison
 }

@@ -5,6 +5,7 @@ import (
 	"compress/zlib"
 	"encoding/base64"
 	"encoding/binary"
+	"iter"
 	"math"
 	"math/bits"
 	"sync"
@@ -101,6 +102,18 @@ func (h *Histogram) Mean() float64 {
 		sum += float64(h.counts[i]) * float64(bucketUpperBound(i)+bucketUpperBound(i-1)+1) / 2
 	}
 	return sum / float64(max(h.total, 1))
+}
+
+// Buckets yields the upper bound in nanoseconds and the count of each bucket that is not empty, in
+// ascending order.
+func (h *Histogram) Buckets() iter.Seq2[int64, uint64] {
+	return func(yield func(int64, uint64) bool) {
+		for i := h.low; i < h.high; i++ {
+			if h.counts[i] > 0 && !yield(bucketUpperBound(i), uint64(h.counts[i])) {
+				return
+			}
+		}
+	}
 }
 
 // CountAbove returns the number of values that exceed limit.

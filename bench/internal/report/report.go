@@ -52,6 +52,7 @@ func Load(dir string) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+	run.RestoreHistograms(dir)
 	if run.Complete {
 		progress = nil
 	}

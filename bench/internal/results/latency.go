@@ -74,6 +74,8 @@ func (t *Trial) SetLatencies(rec *load.Recording, slo *SLO) {
 	failed := rec.Errors + rec.Unfinished
 	t.Response = map[string]Latency{AllOperations: NewLatency(rec.ResponseAll(), failed)}
 	t.Service = map[string]Latency{AllOperations: NewLatency(rec.ServiceAll(), failed)}
+	t.Histograms = nil
+	t.setHistogram(AllOperations, rec.ResponseAll(), failed)
 	if slo != nil {
 		t.OverLimit = slo.countOverLimits(rec.ResponseAll(), failed)
 		t.OverLimitByOperation = map[string][]uint64{}
@@ -94,9 +96,23 @@ func (t *Trial) SetLatencies(rec *load.Recording, slo *SLO) {
 		if slo != nil {
 			t.OverLimitByOperation[op.name] = slo.countOverLimits(response, failed)
 		}
+		if uint64(response.TotalCount()) < t.Response[AllOperations].Count {
+			t.setHistogram(op.name, response, failed)
+		}
 		t.Response[op.name] = operationLatency(response, failed)
 		t.Service[op.name] = operationLatency(rec.Service(op.classes...), failed)
 	}
+}
+
+// setHistogram records the histogram of an operation type if the trial is a measured one.
+func (t *Trial) setHistogram(op string, h *load.Histogram, failed uint64) {
+	if t.Kind != TrialMeasured {
+		return
+	}
+	if t.Histograms == nil {
+		t.Histograms = map[string]*Histogram{}
+	}
+	t.Histograms[op] = NewHistogram(h, failed)
 }
 
 // IncludeOverrun raises the maximum latencies to cover the operations that a closed loop had in

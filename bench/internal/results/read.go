@@ -12,6 +12,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"raftlab/bench/internal/load"
 )
 
 // maxRepetition bounds the repetition numbers that ReadRun accepts. The analysis allocates one
@@ -47,6 +49,26 @@ func ReadRun(dir string) (*Run, error) {
 		return nil, Usagef("%s: %w", path, err)
 	}
 	return run, nil
+}
+
+// RestoreHistograms fills in the histogram of all operations from the HdrHistogram logs in
+// dir, for the trials that an earlier build recorded without one. A trial whose log is missing or
+// corrupt is left as it is.
+func (r *Run) RestoreHistograms(dir string) {
+	for i := range r.Trials {
+		t := &r.Trials[i]
+		if t.Histograms != nil || t.Hlog == "" {
+			continue
+		}
+		file, err := os.OpenInRoot(dir, t.Hlog)
+		if err != nil {
+			continue
+		}
+		if h, err := load.ReadHlog(file); err == nil {
+			t.setHistogram(AllOperations, h, t.Failed())
+		}
+		_ = file.Close()
+	}
 }
 
 // validate checks that the run has a known metric and that all its references resolve.

@@ -92,6 +92,9 @@ type Trial struct {
 	Response map[string]Latency `json:"response"`
 	// Service holds the service times, which are measured from the actual start of each operation.
 	Service map[string]Latency `json:"service"`
+	// Histograms holds the histograms of the response times, for AllOperations and, if the load has
+	// several, for each operation type. Only measured trials have them.
+	Histograms map[string]*Histogram `json:"histograms,omitempty"`
 
 	// ShortSlices is set if the trial was measured mostly in short time slices. Its window then
 	// consists of its long slices only.
