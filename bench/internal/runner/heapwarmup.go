@@ -19,13 +19,21 @@ import (
 // longer, as with small values or a slow link, the page faults are spread too thinly to matter.
 const maxHeapWarmup = 3 * time.Second
 
+// maxGarbage is about how much garbage a node accumulates between two collections, however high
+// its memory limit is.
+const maxGarbage = 256 << 20
+
 // heapWarmupOperations returns the number of operations after which a variant's nodes have touched
 // their whole heap. It returns 0 if that is unknown, or if the load doesn't grow the heap.
 func heapWarmupOperations(s *experiment.Settings) uint64 {
 	if s.Target != results.TargetRaftkv || s.Op != "put" {
 		return 0
 	}
-	return uint64(s.StableMemoryLimit()) / uint64(max(1, s.MeanValueSize()))
+	heapSize := s.StableMemoryLimit()
+	if s.Node.MemoryLimit > 0 {
+		heapSize = min(s.Node.MemoryLimit, heapSize+maxGarbage)
+	}
+	return uint64(heapSize) / uint64(max(1, s.MeanValueSize()))
 }
 
 // remainingHeapWarmup returns how long the trial still has to run, at its current speed, until its
