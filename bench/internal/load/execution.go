@@ -34,11 +34,12 @@ type execution struct {
 	isSlice bool
 	// atLeastOne makes each client send at least one counted operation, even after the window.
 	atLeastOne bool
-	// countsOnly keeps the successful operations of the window out of the recording. They are counted
-	// in acknowledged, and otherwise treated as warm-up.
+	// countsOnly keeps the operations of the window out of the recording. They are counted in
+	// acknowledged or failed, and otherwise treated as warm-up.
 	countsOnly bool
 
 	acknowledged   atomic.Uint64 // see countsOnly
+	failed         atomic.Uint64 // see countsOnly
 	stopped        atomic.Bool   // send no more operations: canceled, or the drain has timed out
 	unfinished     atomic.Int64  // operations that were abandoned; used only by a closed loop
 	lastCompletion atomic.Uint64 // when the last counted operation completed
@@ -229,8 +230,8 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 
 		switch {
 		case e.inWindow(due, end), needsFirstSample && due >= e.windowStart:
-			if e.countsOnly && result.Err == nil {
-				e.acknowledged.Add(1)
+			if e.countsOnly {
+				e.count(&result)
 				shard.recordWarmup(&result)
 			} else {
 				shard.record(op, &result, &timing{
@@ -260,6 +261,15 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		if e.pacer == nil && clock.Wait(end+backoff-e.now()) != nil {
 			return
 		}
+	}
+}
+
+// count counts an operation of the window that is kept out of the recording.
+func (e *execution) count(result *Result) {
+	if result.Err != nil {
+		e.failed.Add(1)
+	} else {
+		e.acknowledged.Add(1)
 	}
 }
 

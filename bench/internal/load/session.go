@@ -82,15 +82,17 @@ func (s *Session) RunSlice(ctx context.Context, skip, length time.Duration) (Int
 	return s.endInterval(iv), nil
 }
 
-// CountSlice is like RunSlice, but only counts the acknowledged operations, which makes it cheap
-// enough for slices of a few milliseconds. The interval it returns has no latencies. In the
-// recording, these operations appear as warm-up and take up no time, but errors are recorded as
-// usual. length must be positive.
+// CountSlice is like RunSlice, but only counts the operations, which makes it cheap enough for
+// slices of a few milliseconds. The interval it returns has no latencies. In the recording, these
+// operations appear as warm-up and take up no time. Those that fail are in CountSliceErrors rather
+// than in Errors, which would overstate the error rate. length must be positive.
 func (s *Session) CountSlice(ctx context.Context, skip, length time.Duration) (Interval, error) {
 	e := s.newSlice(skip, length)
 	e.countsOnly = true
 	iv, err := s.runSlice(ctx, e)
 	iv.Operations = e.acknowledged.Load()
+	iv.Errors = e.failed.Load()
+	s.recording.CountSliceErrors += iv.Errors
 	return iv, err
 }
 

@@ -2,6 +2,7 @@ package load
 
 import (
 	"context"
+	"errors"
 	"math"
 	"sync/atomic"
 	"testing"
@@ -134,5 +135,40 @@ func TestSessionCountSlice(t *testing.T) {
 		assert.Equal(t, recorded.Operations, rec.Operations)
 		assert.Equal(t, recorded.Length, rec.Window())
 		assert.EqualValues(t, 4+6, rec.WarmupOperations, "the skipped and the counted operations")
+	})
+}
+
+// The errors of a recording come from the same slices as its operations, so their ratio is the
+// error rate of the target.
+func TestCountSliceKeepsErrorRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		cfg.Clients = 1
+		sent := 0
+		failEveryOther := func(ctx context.Context, _ time.Duration, _ *Op) Result {
+			if sent++; sent%2 == 0 {
+				return Result{Err: errors.New("busy")}
+			}
+			return sleep(ctx, 10*time.Millisecond-minBackoff)
+		}
+		ctx := timer.WithFakeTime(t.Context())
+		s, err := NewSession(ctx, cfg, newFakeTarget(failEveryOther))
+		require.NoError(t, err)
+		defer s.Close()
+
+		for range 2 {
+			_, err = s.RunSlice(ctx, 0, 100*time.Millisecond)
+			require.NoError(t, err)
+			counted, err := s.CountSlice(ctx, 0, 400*time.Millisecond)
+			require.NoError(t, err)
+			assert.EqualValues(t, 40, counted.Operations)
+			assert.EqualValues(t, 40, counted.Errors)
+		}
+
+		rec := s.Recording()
+		assert.EqualValues(t, 20, rec.Operations)
+		assert.EqualValues(t, 20, rec.Errors)
+		assert.EqualValues(t, 80, rec.CountSliceErrors)
+		assert.EqualValues(t, 10, rec.Intervals[1].Errors, "the errors of the second long slice")
 	})
 }

@@ -91,6 +91,9 @@ func (t *trial) audit(rec *load.Recording) {
 		}
 		t.Warn("operations failed: " + summary)
 	}
+	if t.Errors == 0 && rec.CountSliceErrors > 0 {
+		t.Warn("operations failed in short slices, which the error count does not cover: " + rec.FirstError)
+	}
 	if t.Unfinished > 0 {
 		t.Warn(formatUnfinished(t.Unfinished))
 	}

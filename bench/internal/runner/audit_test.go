@@ -85,6 +85,7 @@ func TestAuditTrial(t *testing.T) {
 	for name, c := range map[string]struct {
 		seen          results.Trial
 		missing       uint64
+		shortErrors   uint64
 		want, problem string
 	}{
 		"clean": {seen: results.Trial{Counters: map[string]uint64{}}},
@@ -107,10 +108,15 @@ func TestAuditTrial(t *testing.T) {
 			seen: results.Trial{Counters: map[string]uint64{}, Errors: 1, ErrorsByCode: map[string]uint64{"Unknown": 1}},
 			want: "operations failed: Unknown, such as a bug",
 		},
+		"errors in short slices": {
+			seen:        results.Trial{Counters: map[string]uint64{}},
+			shortErrors: 1,
+			want:        "operations failed in short slices, which the error count does not cover: a bug",
+		},
 	} {
 		r := &runner{Options: Options{Experiment: &experiment.Experiment{}}}
 		measured := &trial{Trial: c.seen, testbed: testbed{runner: r, system: &driver.Driver{}}}
-		measured.audit(&load.Recording{NotFound: c.missing, FirstError: "a bug"})
+		measured.audit(&load.Recording{NotFound: c.missing, CountSliceErrors: c.shortErrors, FirstError: "a bug"})
 		assertWarning(t, c.want, name, measured.Warning)
 		assertWarning(t, c.problem, name, measured.Problem)
 		assert.Equal(t, c.missing > 0, len(measured.Violations) > 0, "%s: a missing key is a violation", name)
