@@ -57,12 +57,12 @@ func (n *Node) join() error {
 func (n *Node) discoverCluster() error {
 	addresses := n.cfg.initialMembers()
 	responses, errs := n.describeAll(addresses)
-	n.joinWaitReason.Store(new(string))
 
 	for i, remote := range responses {
 		if remote.GetClusterId() == 0 {
 			continue
 		}
+		n.joinWaitReason.Store(new(string))
 		if err := transport.CheckProtocolVersion(remote.GetNode().GetId(), remote.GetProtocol()); err != nil {
 			n.failWithStatus(err)
 			return err
@@ -92,6 +92,7 @@ func (n *Node) discoverCluster() error {
 		}
 		members[id] = remote.GetNode()
 	}
+	n.joinWaitReason.Store(new(string))
 
 	if responses[0].GetNode().GetId() != n.ID() {
 		return nil // the first member bootstraps the cluster
