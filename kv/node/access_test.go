@@ -91,7 +91,7 @@ func dialAs(t *testing.T, dir string, identity auth.Identity, addr string) *grpc
 // A valid node certificate authenticates only the node that it was issued for.
 func TestNodeCannotImpersonateAnother(t *testing.T) {
 	dir := t.TempDir()
-	members := startCluster(t, 2, withTLS(t, dir))
+	members := startStableCluster(t, 2, withTLS(t, dir))
 	ctx := testutil.Context(t)
 	_, err := members[0].kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k")})
 	require.NoError(t, err)
@@ -298,7 +298,7 @@ func TestCertificateOfAnotherNode(t *testing.T) {
 func TestRenewalUnderLoad(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	members := startCluster(t, 2, withTLS(t, dir))
+	members := startStableCluster(t, 2, withTLS(t, dir))
 	leader, _ := waitForLeader(t, members)
 	ctx := testutil.Context(t)
 	var stop atomic.Bool

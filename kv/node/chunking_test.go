@@ -41,7 +41,7 @@ func TestLateJoinerWithLowerLimit(t *testing.T) {
 		o.Config.Chunking = transport.ChunkingRaft
 		o.Config.MaxMessageSize = limit
 	}
-	leader := startCluster(t, 2, set)[0]
+	leader := startStableCluster(t, 2, set)[0]
 	ctx := testutil.Context(t)
 	put := func(size int) error {
 		_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, size)})
@@ -69,7 +69,7 @@ func TestEntryTooLargeError(t *testing.T) {
 	for _, chunking := range []string{transport.ChunkingNone, transport.ChunkingRaft, transport.ChunkingReactive} {
 		t.Run(chunking, func(t *testing.T) {
 			t.Parallel()
-			members := startCluster(t, 2, func(o *Options) {
+			members := startStableCluster(t, 2, func(o *Options) {
 				o.Config.Chunking = chunking
 				o.Config.HTTPAddr = "127.0.0.1:0"
 				if o.Config.ID == 2 {

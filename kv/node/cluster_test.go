@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -16,7 +17,7 @@ import (
 )
 
 func TestMembershipIsIdempotent(t *testing.T) {
-	members := startCluster(t, 2, nil)
+	members := startStableCluster(t, 2, nil)
 	leader, _ := waitForLeader(t, members)
 	ctx := testutil.Context(t)
 	outsider := startNode(t, 9, nil)
@@ -103,6 +104,14 @@ func TestMembershipIsIdempotent(t *testing.T) {
 	assert.Equal(t, leader.Addr(), to.GetLeaderAddress(), "a change that a follower must not forward: %v", err)
 }
 
+// announcedDeadline is a context that reports a deadline but doesn't expire at it.
+type announcedDeadline struct {
+	context.Context
+	deadline time.Time
+}
+
+func (c announcedDeadline) Deadline() (time.Time, bool) { return c.deadline, true }
+
 // If a change times out, the client receives the reason before its own deadline.
 func TestMembershipChangeTimeout(t *testing.T) {
 	testutil.SkipIfShort(t)
@@ -116,7 +125,12 @@ func TestMembershipChangeTimeout(t *testing.T) {
 		s, err := members[0].cluster.Status(ctx, &clusterv1.StatusRequest{})
 		return err == nil && len(s.GetProgress()) == 1 && !s.GetProgress()[0].GetRecentActive()
 	})
-	shortCtx := testutil.ContextWithTimeout(t, 3*time.Second)
+	// The client's deadline never fires, so only the service's earlier one can end the call.
+	shortCtx := announcedDeadline{Context: ctx, deadline: time.Now().Add(3 * time.Second)}
+	serviceCtx, cancel := withEarlierDeadline(shortCtx)
+	defer cancel()
+	serviceDeadline, _ := serviceCtx.Deadline()
+	require.Less(t, serviceDeadline, shortCtx.deadline)
 	_, err = (&clusterService{n: members[0].Node, errors: testTranslator}).ChangeMembership(shortCtx,
 		&clusterv1.ChangeMembershipRequest{Voters: []uint64{1, 2}})
 	require.NoError(t, shortCtx.Err())
@@ -141,8 +155,11 @@ func TestLearnerCatchesUpFromSnapshot(t *testing.T) {
 	testutil.Eventually(t, "equal state", func() bool {
 		return learner.Store().View().Hash() == leader.Store().View().Hash()
 	})
-	s := learner.fetchStatus(ctx, t)
-	assert.Equal(t, clusterv1.Role_ROLE_LEARNER, s.GetRole())
+	var s *clusterv1.StatusResponse
+	testutil.Eventually(t, "the status shows the snapshot, which the store has first", func() bool {
+		s = learner.fetchStatus(ctx, t)
+		return s.GetRole() == clusterv1.Role_ROLE_LEARNER && s.GetCounters()["snapshots_installed"] > 0
+	})
 	assert.EqualValues(t, 1, s.GetCounters()["snapshots_installed"])
 	_, err = leader.cluster.TransferLeadership(ctx, &clusterv1.TransferLeadershipRequest{To: 2})
 	requireStatus(t, err, codes.FailedPrecondition, notApplied, "node 2")

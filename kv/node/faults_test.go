@@ -33,7 +33,7 @@ func TestFaultsProtoRoundTrip(t *testing.T) {
 // The Lab service changes the faults of a running node. Faults that were set for all peers also
 // apply to a peer that is added later.
 func TestLabFaults(t *testing.T) {
-	members := startCluster(t, 2, func(o *Options) {
+	members := startStableCluster(t, 2, func(o *Options) {
 		o.Config.DebugAddr = "127.0.0.1:0"
 		o.Config.LinkSeed = 3
 	})

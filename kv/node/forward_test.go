@@ -188,8 +188,7 @@ func TestForwardedStreamKeepsItsOrder(t *testing.T) {
 
 // A stream keeps working while its node becomes the leader and then a follower again.
 func TestForwardedStreamFollowsTheLeader(t *testing.T) {
-	members := startCluster(t, 2, func(o *Options) { o.Config.ElectionTicks = 1200 })
-	defer crashAll(members...)
+	members := startStableCluster(t, 2, nil)
 	ctx := testutil.Context(t)
 	stream, err := members[1].kv.Stream(ctx)
 	require.NoError(t, err)

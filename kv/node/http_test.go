@@ -53,7 +53,7 @@ func curlAddr(ctx context.Context, t *testing.T, addr, method, path, body string
 }
 
 func TestHTTP(t *testing.T) {
-	members := startCluster(t, 2, func(o *Options) {
+	members := startStableCluster(t, 2, func(o *Options) {
 		o.Config.HTTPAddr = "127.0.0.1:0"
 		o.Config.MaxRequestSize = 4096
 	})

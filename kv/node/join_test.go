@@ -84,8 +84,10 @@ func TestJoin(t *testing.T) {
 	waitForVoters()
 	cluster := members[0].Membership().GetClusterId()
 	leader, others := waitForLeader(t, members)
-	_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})
-	require.NoError(t, err)
+	testutil.Eventually(t, "a write succeeds", func() bool { // the first election may be contested
+		_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})
+		return err == nil
+	})
 	moved := proto.CloneOf(others[0].self) // to the address of a member that may have moved too
 	moved.Address = others[1].Addr()
 	assert.NoError(t, leader.removeReplacedMember(ctx, leader.Membership(), moved))
@@ -110,10 +112,14 @@ func TestJoin(t *testing.T) {
 	for i := range 2 {
 		members[i] = launch(addresses[i])
 	}
+	var attempts sync.WaitGroup // each one may last until it times out
 	for _, m := range members[:2] {
-		assert.Error(t, m.join(), m.ID())
-		assert.Zero(t, m.clusterID())
+		attempts.Go(func() {
+			assert.Error(t, m.join(), m.ID())
+			assert.Zero(t, m.clusterID())
+		})
 	}
+	attempts.Wait()
 }
 
 // A node that has departed, as after scaling down, is removed. When it returns with its old data,

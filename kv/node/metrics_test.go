@@ -60,7 +60,7 @@ func eachDeclared(f func(ofPeer bool, m metric.Metric)) {
 // Every declared metric is exported with its description and type, and Prometheus's linter
 // accepts its name.
 func TestPrometheus(t *testing.T) {
-	members := startCluster(t, 3, func(o *Options) {
+	members := startStableCluster(t, 3, func(o *Options) {
 		o.Config.DebugAddr = "127.0.0.1:0"
 		o.Config.Storage = StorageWAL
 		o.Config.DataDir = t.TempDir()
@@ -69,6 +69,11 @@ func TestPrometheus(t *testing.T) {
 	for range 10 {
 		_, err := members[0].kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: make([]byte, 1000)})
 		require.NoError(t, err)
+		// A write needs only a quorum, but the counts below need every node to have it.
+		testutil.Eventually(t, "all nodes have the write", func() bool {
+			want := members[0].Store().State()
+			return members[1].Store().State() == want && members[2].Store().State() == want
+		})
 	}
 	_, err := members[0].kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k")})
 	require.NoError(t, err)

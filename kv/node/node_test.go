@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -95,6 +96,27 @@ func startCluster(t *testing.T, n int, set func(*Options)) []*testNode {
 	m := resp.GetMembership()
 	require.Equal(t, voters, m.GetVoters())
 	require.Empty(t, m.GetVotersOutgoing())
+	// The response shows only that a quorum has the change, and that the leader has applied it.
+	for _, member := range members {
+		testutil.Eventually(t, "every member knows the voters and the leader", func() bool {
+			known := member.Membership()
+			return slices.Equal(known.GetVoters(), voters) && len(known.GetVotersOutgoing()) == 0 && member.Leader() != 0
+		})
+	}
+	return members
+}
+
+// startStableCluster is like startCluster, but the first voter stays the leader even on a slow
+// machine, because the election timeout is a minute.
+func startStableCluster(t *testing.T, n int, set func(*Options)) []*testNode {
+	t.Helper()
+	members := startCluster(t, n, func(o *Options) {
+		o.Config.ElectionTicks = 1200
+		if set != nil {
+			set(o)
+		}
+	})
+	t.Cleanup(func() { crashAll(members...) })
 	return members
 }
 
@@ -195,7 +217,7 @@ func TestStatus(t *testing.T) {
 // A follower that must not forward redirects writes to the leader, also on a stream, and serves
 // reads itself. All nodes report the state of the cluster.
 func TestThreeNodes(t *testing.T) {
-	members := startCluster(t, 3, func(o *Options) { o.Config.PeerTransport = transport.PeerTransportUnary })
+	members := startStableCluster(t, 3, func(o *Options) { o.Config.PeerTransport = transport.PeerTransportUnary })
 	leader, followers := waitForLeader(t, members)
 	ctx := testutil.Context(t)
 	_, err := leader.kv.Put(ctx, &kvv1.PutRequest{Key: []byte("k"), Value: []byte("v")})

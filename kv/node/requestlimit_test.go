@@ -57,8 +57,10 @@ func TestLargeWritesAreLimited(t *testing.T) {
 			client := dialService(t, s)
 			go test.call(t.Context(), client, test.value) //nolint:errcheck // it ends with the test
 			testutil.Eventually(t, "the first write is in flight", func() bool { return f.submitted() == 1 })
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			defer cancel()
+			ctx := t.Context()
+			if test.waits {
+				ctx = testutil.ContextWithTimeout(t, time.Second)
+			}
 			second := make(chan error, 1)
 			go func() { second <- putValue(ctx, client, make([]byte, 2*h2.MaxRequestSize)) }() // too large for the fast path
 			if !test.waits {

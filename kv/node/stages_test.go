@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -40,7 +41,7 @@ func sampleCount(h *labv1.Histogram) (n uint64) {
 func TestStages(t *testing.T) {
 	for _, packing := range []string{replica.PackPacked, replica.PackEntry} {
 		t.Run("packing="+packing, func(t *testing.T) {
-			members := startCluster(t, 3, func(o *Options) {
+			members := startStableCluster(t, 3, func(o *Options) {
 				o.Config.DebugAddr = "127.0.0.1:0"
 				o.Config.Storage = StorageWAL
 				o.Config.DataDir = t.TempDir()
@@ -67,14 +68,23 @@ func TestStages(t *testing.T) {
 				exchangeOps(t, requests, ops...)
 			}
 			elapsed := time.Since(startTime)
-			// A response may arrive before its latency is recorded.
-			var after map[string]*labv1.Histogram
+			// A response needs only a quorum, and may arrive before its latency is recorded.
 			committed := members[0].fetchStatus(ctx, t).GetCounters()["entries_proposed"]
-			const commands = messages * operations
-			for after == nil || sampleCount(after["stage_commit_nanos"]) < commands ||
-				sampleCount(after["stage_respond_nanos"]) < commands {
-				after = receive()
+			for _, m := range members[1:] {
+				testutil.Eventually(t, "the follower has recorded all entries", func() bool {
+					return sampleCount(histogramsByName(m.Stages())["stage_durable_nanos"]) >= committed
+				})
 			}
+			const commands = messages * operations
+			var after map[string]*labv1.Histogram
+			testutil.Eventually(t, "the leader has recorded all writes, and their messages to two peers", func() bool {
+				after = receive()
+				added := func(name string) uint64 { return sampleCount(after[name]) - sampleCount(before[name]) }
+				isMissing := func(stage string) bool { return added("stage_"+stage+"_nanos") < commands }
+				return !slices.ContainsFunc([]string{"queue", "commit", "apply", "respond"}, isMissing) &&
+					added("stage_append_nanos") >= committed && after["entries_per_message"].GetSum() >= 2*committed &&
+					sampleCount(after["round_trip_nanos"]) > 0
+			})
 			for _, stage := range []string{"queue", "append", "commit", "apply", "respond"} {
 				h := after["stage_"+stage+"_nanos"]
 				n := sampleCount(h) - sampleCount(before[h.GetName()])
@@ -89,8 +99,7 @@ func TestStages(t *testing.T) {
 			}
 			assert.EqualValues(t, commands, after["commands_per_entry"].GetSum())
 			assert.EqualValues(t, commands, after["commands_per_proposal"].GetSum())
-			assert.GreaterOrEqual(t, after["entries_per_message"].GetSum(), 2*committed, "to two peers")
-			for _, name := range []string{"apply_lag_entries", "wal_fsync_duration_nanos", "frame_bytes", "round_trip_nanos"} {
+			for _, name := range []string{"apply_lag_entries", "wal_fsync_duration_nanos", "frame_bytes"} {
 				assert.Positive(t, sampleCount(after[name]), name)
 			}
 			assert.Zero(t, sampleCount(after["stage_step_nanos"]), "entries that the leader received")
@@ -108,11 +117,6 @@ func TestStages(t *testing.T) {
 			assert.EqualValues(t, commands, reported["stage_commit_nanos"])
 			assert.Equal(t, committed, reported["commands_per_entry"])
 			assert.Zero(t, reported["stage_step_nanos"])
-			for _, m := range members[1:] {
-				testutil.Eventually(t, "the follower has recorded all entries", func() bool {
-					return sampleCount(histogramsByName(m.Stages())["stage_durable_nanos"]) >= committed
-				})
-			}
 		})
 	}
 }
