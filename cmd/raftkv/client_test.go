@@ -10,7 +10,9 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -161,6 +163,9 @@ func TestClientExitCodes(t *testing.T) {
 		return clienttest.Step{Err: clienttest.Rejection(code, message)}
 	}
 	hang := clienttest.Step{Delay: time.Minute}
+	// The cases mostly wait, so they all run concurrently, regardless of the number of cores.
+	var cases sync.WaitGroup
+	defer cases.Wait()
 	for name, tc := range map[string]struct {
 		method  string
 		step    clienttest.Step
@@ -221,13 +226,15 @@ func TestClientExitCodes(t *testing.T) {
 			clienttest.OpenSession, hang, "put k v --exactly-once --timeout 100ms", exitFailure, "OpenSession: DeadlineExceeded",
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		test := func(t *testing.T) {
 			cluster := clienttest.Start(t, 1)
-			t.Setenv("RAFTKV_ENDPOINTS", cluster.Node(1).Address)
 			if tc.method != "" {
 				cluster.Node(1).Script(tc.method, tc.step)
 			}
 			args := strings.Split(strings.ReplaceAll(tc.args, "''", ""), " ") // '' is an empty argument
+			if !slices.Contains(args, "--endpoints") {
+				args = append(args, "--endpoints", cluster.Node(1).Address)
+			}
 			got := raftkv(t.Context(), "", args...)
 			assert.Equal(t, tc.code, got.code, "stderr: %q", got.stderr)
 			assert.Contains(t, got.stderr, tc.wantErr)
@@ -237,7 +244,8 @@ func TestClientExitCodes(t *testing.T) {
 			if tc.code != exitOK && got.stdout != "" {
 				t.Errorf("stdout %q", got.stdout)
 			}
-		})
+		}
+		cases.Go(func() { t.Run(name, test) })
 	}
 }
 
