@@ -306,7 +306,8 @@ func TestWaitingCallerHonorsContext(t *testing.T) {
 	})
 	defer served.Wait()
 	client := NewClient(lis.Addr().String(), nil)
-	defer client.Close() //nolint:errcheck // never fails
+	defer client.Close()                                    //nolint:errcheck // never fails
+	require.NoError(t, client.Connect(testutil.Context(t))) // on a busy machine, this may outlast the deadline
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	var callers sync.WaitGroup

@@ -48,7 +48,8 @@ func TestReadBackDetectsLostPut(t *testing.T) {
 		Keys:            16,
 		KeyDistribution: load.Uniform,
 		ValueSize:       16,
-		Duration:        100 * time.Millisecond,
+		Rate:            1e6, // an open loop sends its operations however slow the machine is
+		Duration:        2 * time.Millisecond,
 	}
 	s := &fakeStore{keys: map[string][]byte{}, lostKey: string(cfg.AppendKey(nil, 3))}
 	connect := func(context.Context, target.Connection) (target.Client, error) { return s, nil }

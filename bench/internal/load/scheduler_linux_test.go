@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"raftlab/internal/testutil"
 )
 
 // timeSliceTarget is a target that records the scheduler time slice of the calling thread.
@@ -30,9 +32,11 @@ func TestOnlyOpenLoopShortensSchedulerSlices(t *testing.T) {
 		c.Warmup = 0
 		c.Duration = 20 * time.Millisecond
 		var s timeSliceTarget
-		r, err := Run(t.Context(), c, &s, nil)
-		require.NoError(t, err, "rate %v", rate)
-		require.NotZero(t, r.Operations, "rate %v: %+v", rate, r)
+		testutil.Eventually(t, "a window has an operation", func() bool { // a busy machine may stall for 20 ms
+			r, err := Run(t.Context(), c, &s, nil)
+			require.NoError(t, err, "rate %v", rate)
+			return r.Operations > 0
+		})
 		return s.slice
 	}
 	usual := slice(0)

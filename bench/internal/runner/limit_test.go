@@ -1,7 +1,9 @@
 package runner
 
 import (
+	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -96,24 +98,36 @@ measure: {warmup: 0s, duration: 1h, repetitions: 3, profile-duration: 0s}`, nil)
 func TestCatchUpAboveLimit(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const backlog = 256 << 10
-	run := execute(t, `
-name: x
-ceiling: none
+	const source = `
 metric: catch-up
 fixed: {op: get, read: stale, rate: 200, clients: 4, keys: 64, value-size: 4KiB, max-message-size: 64KiB,
-  events: join at 1ms}
-vary: {chunking: [none, reactive, raft]}
-measure: {warmup: 0s, duration: 2s, repetitions: 1, profile-duration: 0s}`, nil)
+  election-ticks: 100, events: join at 1ms}
+vary: {chunking: [%s]}
+measure: {warmup: 0s, duration: %v, repetitions: 1, profile-duration: 0s}`
 
+	// The stall ends the trial, however long it takes to appear.
+	run, _, err := tryExecute(t, fmt.Sprintf(source, transport.ChunkingNone, time.Hour), nil)
+	require.ErrorContains(t, err, "replication stalls")
 	assert.Equal(t, &results.Limit{Kind: results.LimitStalls, Bytes: 64 << 10}, run.LimitOf("v01"))
 
-	reactive := run.TrialsOf("v02", results.TrialMeasured)[0]
-	require.NotNil(t, reactive.CatchUpTraffic, reactive.Problem)
+	// The node has to join within the window, so a slow machine gets a longer one.
+	catchUp := func(chunking string) *results.Trial {
+		for window := 500 * time.Millisecond; ; window *= 4 {
+			run, _, err := tryExecute(t, fmt.Sprintf(source, chunking, window), nil)
+			require.NotNil(t, run, err)
+			require.NotEmpty(t, run.Trials, err)
+			trial := &run.Trials[len(run.Trials)-1]
+			if trial.CatchUpTraffic != nil && trial.Oversized != nil {
+				return trial
+			}
+			require.Less(t, window, 30*time.Second, "chunking=%s: %s", chunking, trial.Problem)
+		}
+	}
+	reactive := catchUp(transport.ChunkingReactive)
 	assert.Positive(t, reactive.CatchUpS)
 	assert.GreaterOrEqual(t, reactive.CatchUpTraffic.ResentBytes, uint64(backlog))
 
-	raft := run.TrialsOf("v03", results.TrialMeasured)[0]
-	require.NotNil(t, raft.CatchUpTraffic, raft.Problem)
+	raft := catchUp(transport.ChunkingRaft)
 	assert.Greater(t, raft.CatchUpTraffic.Messages, uint64(4))
 	assert.Equal(t, &results.OversizedAppends{}, raft.Oversized)
 }
