@@ -8,7 +8,6 @@ import (
 	"runtime"
 	"slices"
 	"testing"
-	"time"
 )
 
 // Benchmarks use 16-byte keys and 256-byte values.
@@ -39,42 +38,20 @@ func benchStore(b *testing.B, n int, order []int) *Store {
 
 func permutation(n int) []int { return rand.New(rand.NewPCG(1, 2)).Perm(n) }
 
-// A latencyRecorder keeps the most recent samples and reports their percentiles. Its overhead does
-// not depend on the length of the run.
-type latencyRecorder struct {
-	samples [1 << 16]time.Duration
-	n       int
-}
-
-func (l *latencyRecorder) recordSince(start time.Time) {
-	l.samples[l.n%len(l.samples)] = time.Since(start)
-	l.n++
-}
-
-func (l *latencyRecorder) report(b *testing.B, ops int) {
-	b.Helper()
-	b.ReportMetric(float64(ops)*float64(b.N)/b.Elapsed().Seconds(), "ops/s")
-	sorted := l.samples[:min(l.n, len(l.samples))]
-	slices.Sort(sorted)
-	b.ReportMetric(float64(sorted[len(sorted)/2]), "p50-latency-ns")
-	b.ReportMetric(float64(sorted[len(sorted)*99/100]), "p99-latency-ns")
-}
-
-// BenchmarkApplyPut applies entries of puts to 100,000 keys and reports the latency per entry. The
-// variant with views takes a view before every 1,000th entry and holds it until the next one, which
-// measures the cost of copy-on-write.
+// BenchmarkApplyPut applies entries of puts to 100,000 keys. An operation is one entry. The variant
+// with views takes a view before every 1,000th entry and holds it until the next one, which measures
+// the cost of copy-on-write.
 func BenchmarkApplyPut(b *testing.B) {
 	const keys = 100_000
 	for _, c := range []struct {
-		name      string
 		commands  int
 		withViews bool
 	}{
-		{name: "packed=1", commands: 1},
-		{name: "packed=64", commands: 64},
-		{name: "packed=64/views", commands: 64, withViews: true},
+		{commands: 1},
+		{commands: 64},
+		{commands: 64, withViews: true},
 	} {
-		b.Run(c.name, func(b *testing.B) {
+		b.Run(fmt.Sprintf("puts-per-entry=%d/views=%t", c.commands, c.withViews), func(b *testing.B) {
 			s := benchStore(b, keys, permutation(keys))
 			rng := rand.New(rand.NewPCG(3, 4))
 			entries := make([][]byte, 1024)
@@ -89,26 +66,24 @@ func BenchmarkApplyPut(b *testing.B) {
 			index := s.State().Index
 			var results []Result
 			var view *View
-			var latencies latencyRecorder
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				if c.withViews && i%1000 == 0 {
 					view = s.View()
 				}
 				index++
-				start := time.Now()
 				var err error
 				if results, err = s.Apply(index, 1, entries[i%len(entries)], results[:0]); err != nil {
 					b.Fatal(err)
 				}
-				latencies.recordSince(start)
 			}
 			runtime.KeepAlive(view)
-			latencies.report(b, c.commands)
+			b.ReportMetric(float64(c.commands*b.N)/b.Elapsed().Seconds(), "puts/s")
 		})
 	}
 }
 
+// BenchmarkGet reports no percentiles, because reading the clock takes about as long as a lookup.
 func BenchmarkGet(b *testing.B) {
 	for _, keys := range []int{1000, 100_000} {
 		b.Run(fmt.Sprintf("keys=%d", keys), func(b *testing.B) {
@@ -118,16 +93,12 @@ func BenchmarkGet(b *testing.B) {
 			for i := range lookups {
 				lookups[i] = benchKey(rng.IntN(keys))
 			}
-			var latencies latencyRecorder
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
-				start := time.Now()
 				if _, _, found := s.Get(lookups[i%len(lookups)]); !found {
 					b.Fatal("a key is missing")
 				}
-				latencies.recordSince(start)
 			}
-			latencies.report(b, 1)
 		})
 	}
 }

@@ -2,8 +2,8 @@ package transport
 
 import (
 	"fmt"
-	"sync/atomic"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 )
@@ -12,39 +12,37 @@ import (
 // it limits the number of messages in flight.
 func BenchmarkLoopback(b *testing.B) {
 	const window = 32
+	shapes := []struct{ entrySize, chunkSize int }{
+		{entrySize: 256, chunkSize: 1 << 20},
+		{entrySize: 1 << 20, chunkSize: 64 << 10},
+		{entrySize: 1 << 20, chunkSize: 1 << 20},
+	}
 	for _, peerTransport := range []string{PeerTransportStream, PeerTransportUnary} {
-		for _, size := range []int{256, 64 << 10, 1 << 20} {
-			for _, chunk := range []int{64 << 10, 1 << 20} {
-				name := fmt.Sprintf("peer-transport=%s/entry-size=%d/chunk-size=%d", peerTransport, size, chunk)
-				b.Run(name, func(b *testing.B) {
-					from, to := startPair(b, Config{PeerTransport: peerTransport, ChunkSize: chunk, GRPCWindow: 1 << 20})
-					var arrived atomic.Int64
-					slots := make(chan struct{}, window)
-					counting := &countingNode{fakeNode: to.fakeNode, step: func() {
-						arrived.Add(1)
-						<-slots
-					}}
-					to.transport.handler = counting
-					messages := []*pb.Message{appendMessage(5, size), appendMessage(6, size)} // the queue ignores duplicates
-					b.SetBytes(int64(size))
-					b.ReportAllocs()
-					sent := int64(0)
-					for b.Loop() {
-						slots <- struct{}{}
-						from.transport.Send(messages[sent%2:][:1])
-						sent++
-					}
-					for range window {
-						slots <- struct{}{}
-					}
-					if arrived.Load() != sent {
-						b.Fatalf("%d of %d messages arrived", arrived.Load(), sent)
-					}
-					b.ReportMetric(float64(sent)/b.Elapsed().Seconds(), "ops/s")
-				})
-			}
+		for _, s := range shapes {
+			name := fmt.Sprintf("peer-transport=%s/entry-size=%d/chunk-size=%d", peerTransport, s.entrySize, s.chunkSize)
+			b.Run(name, func(b *testing.B) {
+				from, to := startPair(b, Config{PeerTransport: peerTransport, ChunkSize: s.chunkSize, GRPCWindow: 1 << 20})
+				slots := make(chan struct{}, window)
+				to.transport.handler = &countingNode{fakeNode: to.fakeNode, step: func() { <-slots }}
+				messages := alternatingAppends(s.entrySize)
+				b.SetBytes(int64(s.entrySize))
+				b.ReportAllocs()
+				b.ResetTimer() // b.Loop would stop the timer with messages in flight
+				for i := range b.N {
+					slots <- struct{}{}
+					from.transport.Send(messages[i%2:][:1])
+				}
+				for range window {
+					slots <- struct{}{}
+				}
+			})
 		}
 	}
+}
+
+// alternatingAppends returns two appends to send in turn, because the queue ignores duplicates.
+func alternatingAppends(entrySize int) []*pb.Message {
+	return []*pb.Message{appendMessage(5, entrySize), appendMessage(6, entrySize)}
 }
 
 // countingNode calls a function for each message instead of recording it.
@@ -58,13 +56,24 @@ func (n *countingNode) Step(uint64, *pb.Message) error {
 	return nil
 }
 
-// BenchmarkSend measures the time that Send takes on the Raft goroutine.
+// BenchmarkSend measures the time that Send takes on the Raft goroutine, per message. Between bursts
+// it waits for the receiver, because Send drops messages once the queue is full.
 func BenchmarkSend(b *testing.B) {
+	const burst = 256
 	from, to := startPair(b, Config{})
-	to.recordMessages = false
-	messages := []*pb.Message{appendMessage(5, 256), appendMessage(6, 256), heartbeat(1, 2)}
-	b.ReportAllocs()
+	arrived := make(chan struct{}, burst)
+	to.transport.handler = &countingNode{fakeNode: to.fakeNode, step: func() { arrived <- struct{}{} }}
+	messages := alternatingAppends(256)
+	var inSend time.Duration
 	for b.Loop() {
-		from.transport.Send(messages)
+		start := time.Now()
+		for i := range burst {
+			from.transport.Send(messages[i%2:][:1])
+		}
+		inSend += time.Since(start)
+		for range burst {
+			<-arrived
+		}
 	}
+	b.ReportMetric(float64(inSend.Nanoseconds())/float64(b.N*burst), "ns/op")
 }

@@ -174,26 +174,24 @@ func benchFrames(b testing.TB, entries, size, limit int) []frame {
 
 var benchShapes = []struct{ entries, size, limit int }{
 	{entries: 1, size: 256, limit: 1 << 20},
-	{entries: 64, size: 256, limit: 1 << 20},
 	{entries: 4000, size: 256, limit: 1 << 20},
-	{entries: 1, size: 64 << 10, limit: 1 << 20},
 	{entries: 1, size: 1 << 20, limit: 2 << 20},
 	{entries: 1, size: 1 << 20, limit: 1 << 20},
 }
 
-func forEachShape(b *testing.B, bench func(b *testing.B, frames []frame)) {
+func forEachShape(b *testing.B, bench func(b *testing.B, frames []frame, dataSize int)) {
 	for _, s := range benchShapes {
 		frames := benchFrames(b, s.entries, s.size, s.limit)
 		b.Run(fmt.Sprintf("entries=%d/entry-size=%d/frames=%d", s.entries, s.size, len(frames)), func(b *testing.B) {
-			b.SetBytes(int64(s.entries * s.size))
 			b.ReportAllocs()
-			bench(b, frames)
+			bench(b, frames, s.entries*s.size)
 		})
 	}
 }
 
+// BenchmarkEncode reports no MB/s, because large entries are passed by reference and never read.
 func BenchmarkEncode(b *testing.B) {
-	forEachShape(b, func(b *testing.B, frames []frame) {
+	forEachShape(b, func(b *testing.B, frames []frame, _ int) {
 		for b.Loop() {
 			for i := range frames {
 				out := encodeZeroCopy(&frames[i], minZeroCopySize)
@@ -205,7 +203,8 @@ func BenchmarkEncode(b *testing.B) {
 
 // BenchmarkDecode measures the conversion of gRPC's buffers to messages that Raft can retain.
 func BenchmarkDecode(b *testing.B) {
-	forEachShape(b, func(b *testing.B, frames []frame) {
+	forEachShape(b, func(b *testing.B, frames []frame, dataSize int) {
+		b.SetBytes(int64(dataSize))
 		encoded := make([]mem.BufferSlice, len(frames))
 		for i := range frames {
 			for part := range slices.Chunk(appendFrame(nil, &frames[i]), 16<<10) {
@@ -222,7 +221,9 @@ func BenchmarkDecode(b *testing.B) {
 				if err == nil && f.Fragment.Total > 0 {
 					_, err = r.addFragment(&f, m, time.Time{})
 				}
-				require.NoError(b, err)
+				if err != nil {
+					b.Fatal(err)
+				}
 				in.release()
 			}
 			r.forget(1)
@@ -235,7 +236,7 @@ func BenchmarkDecode(b *testing.B) {
 // buffer, one HTTP/2 frame at a time.
 func BenchmarkZeroCopyThreshold(b *testing.B) {
 	const http2Frame = 16 << 10
-	for size := 512; size <= 64<<10; size *= 2 {
+	for _, size := range []int{minZeroCopySize / 4, minZeroCopySize / 2, minZeroCopySize} {
 		frames := benchFrames(b, (1<<20)/size-1, size, 2<<20)
 		for _, threshold := range []int{1, math.MaxInt} {
 			b.Run(fmt.Sprintf("entry-size=%d/zero-copy=%t", size, threshold == 1), func(b *testing.B) {

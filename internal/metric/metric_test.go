@@ -138,14 +138,17 @@ func TestRecordDoesNotAllocate(t *testing.T) {
 // BenchmarkRecord compares Histogram with a Prometheus native histogram of similar resolution.
 func BenchmarkRecord(b *testing.B) {
 	native := prometheus.NewHistogram(prometheus.HistogramOpts{Name: "x", NativeHistogramBucketFactor: 1.07})
-	for name, record := range map[string]func(int64){
-		"raftlab":    new(Histogram).Record,
-		"prometheus": func(v int64) { native.Observe(float64(v)) },
+	for _, h := range []struct {
+		name   string
+		record func(int64)
+	}{
+		{name: "raftlab", record: new(Histogram).Record},
+		{name: "prometheus", record: func(v int64) { native.Observe(float64(v)) }},
 	} {
-		b.Run("histogram="+name, func(b *testing.B) {
+		b.Run("histogram="+h.name, func(b *testing.B) {
 			b.ReportAllocs()
 			for i := int64(0); b.Loop(); i += 1021 {
-				record(i & (1<<20 - 1))
+				h.record(i & (1<<20 - 1))
 			}
 		})
 	}

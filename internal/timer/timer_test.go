@@ -33,6 +33,7 @@ func TestTimer(t *testing.T) {
 	}
 }
 
+// BenchmarkWait measures how long a precise wait of 1 µs really takes.
 func BenchmarkWait(b *testing.B) {
 	timer := New(b.Context(), true)
 	defer timer.Close()

@@ -12,8 +12,8 @@ import (
 func BenchmarkClient(b *testing.B) {
 	value := make([]byte, 256)
 	for _, mode := range []string{"unary", "batched"} {
-		for _, clients := range []int{1, 16, 128} {
-			b.Run(fmt.Sprintf("%s/clients-per-core=%d", mode, clients), func(b *testing.B) {
+		for _, clients := range []int{1, 128} {
+			b.Run(fmt.Sprintf("calls=%s/clients-per-core=%d", mode, clients), func(b *testing.B) {
 				c := newClientWithConfig(b, client.Config{
 					Endpoints:       clienttest.Start(b, 1).Addresses(),
 					RefreshInterval: -1,
@@ -21,6 +21,7 @@ func BenchmarkClient(b *testing.B) {
 				})
 				b.ReportAllocs()
 				b.SetParallelism(clients)
+				b.ResetTimer()
 				b.RunParallel(func(pb *testing.PB) {
 					for pb.Next() {
 						if _, err := c.Put(b.Context(), []byte("key"), value); err != nil {

@@ -14,17 +14,22 @@ import (
 // BenchmarkPut measures Raft, batching, packing and the store without any RPCs. Three replicas in
 // one process pass messages to each other directly.
 func BenchmarkPut(b *testing.B) {
-	for _, batching := range []string{BatchNone, BatchGreedy} {
-		for _, packing := range []string{PackEntry, PackPacked} {
-			for _, clients := range []int{1, 64} {
-				for _, ops := range []int{1, 64} {
-					name := fmt.Sprintf("batching=%s/packing=%s/clients=%d/ops-per-message=%d", batching, packing, clients, ops)
-					b.Run(name, func(b *testing.B) {
-						benchmarkPut(b, Batching{Strategy: batching}, packing, clients, ops)
-					})
-				}
-			}
-		}
+	// Batching needs concurrent clients, and packing needs batches.
+	for _, c := range []struct {
+		batching, packing string
+		clients, ops      int
+	}{
+		{batching: BatchGreedy, packing: PackPacked, clients: 1, ops: 1},
+		{batching: BatchNone, packing: PackPacked, clients: 64, ops: 1},
+		{batching: BatchGreedy, packing: PackEntry, clients: 64, ops: 1},
+		{batching: BatchGreedy, packing: PackPacked, clients: 64, ops: 1},
+		{batching: BatchGreedy, packing: PackEntry, clients: 64, ops: 64},
+		{batching: BatchGreedy, packing: PackPacked, clients: 64, ops: 64},
+	} {
+		name := fmt.Sprintf("batching=%s/packing=%s/clients=%d/ops-per-message=%d", c.batching, c.packing, c.clients, c.ops)
+		b.Run(name, func(b *testing.B) {
+			benchmarkPut(b, Batching{Strategy: c.batching}, c.packing, c.clients, c.ops)
+		})
 	}
 }
 

@@ -421,11 +421,12 @@ func TestAbandonedDirectory(t *testing.T) {
 	}
 }
 
-// BenchmarkWrite writes one message with one entry at a time.
+// BenchmarkWrite writes one message with one entry at a time, into the temporary directory. With
+// sync=never, its MB/s is that of the page cache, not of the disk.
 func BenchmarkWrite(b *testing.B) {
 	for _, policy := range []string{storage.SyncBatched, storage.SyncNever} {
-		for _, size := range []int{256, 4 << 10, 64 << 10, 1 << 20} {
-			b.Run(fmt.Sprintf("sync=%s/bytes=%d", policy, size), func(b *testing.B) {
+		for _, size := range []int{256, 1 << 20} {
+			b.Run(fmt.Sprintf("sync=%s/entry-size=%d", policy, size), func(b *testing.B) {
 				d := open(b, storage.Options{Dir: b.TempDir(), Node: 1, Sync: policy})
 				m := appendMessage(1, 1, 1, 0, 0, 0)
 				m.Entries[0].Data = make([]byte, size)
