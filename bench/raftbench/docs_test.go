@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/stats"
 	"raftlab/internal/testutil"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
@@ -267,5 +269,22 @@ func TestDocumentedFilesAreIgnored(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), "git", "check-ignore", file)
 		cmd.Dir = "../.."
 		assert.NoError(t, cmd.Run(), file)
+	}
+}
+
+// TestReadme runs each experiment once and in a shortened form, so it would not notice the flags that
+// keep a documented run from giving a result.
+func TestDocumentedRunsGiveResults(t *testing.T) {
+	runPattern := regexp.MustCompile(`(?m)^(bin/raftbench run .*)`)
+	repetitionsPattern := regexp.MustCompile(`--repetitions[ =](\d+)`)
+	for _, path := range documents(t) {
+		for _, line := range findAll(runPattern, readDocument(t, path)) {
+			assert.NotContains(t, line, "--out", "%s: the command would fail the second time", path)
+			for _, text := range findAll(repetitionsPattern, line) {
+				repetitions, err := strconv.Atoi(text)
+				require.NoError(t, err)
+				assert.GreaterOrEqual(t, repetitions, stats.MinRepetitions, "%s: %s would be inconclusive", path, line)
+			}
+		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"raftlab/bench/target"
 )
 
-// binDir holds the raftkv, raftbench and benchstat binaries that TestMain builds.
+// binDir holds the raftkv and raftbench binaries that TestMain builds.
 var binDir string
 
 func TestMain(m *testing.M) {
@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	build := exec.CommandContext(context.Background(), "go", "build", "-o", binDir,
-		"raftlab/cmd/raftkv", "raftlab/cmd/raftbench", "golang.org/x/perf/cmd/benchstat")
+		"raftlab/cmd/raftkv", "raftlab/cmd/raftbench")
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "build: %v\n%s", err, out)
 		os.Exit(1)

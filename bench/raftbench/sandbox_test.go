@@ -43,7 +43,40 @@ func newSandbox(t *testing.T) *sandbox {
 		nodes: make(map[string]*cluster.Process),
 	}
 	require.NoError(t, os.Symlink(binDir, filepath.Join(s.dir, "bin")))
+
+	root, err := filepath.Abs("../..")
+	require.NoError(t, err)
+	s.env = append(s.env, "REPOSITORY="+root)
+	reference := filepath.Join("profiles", "reference")
+	require.NoError(t, os.CopyFS(filepath.Join(s.dir, reference), os.DirFS(filepath.Join(root, reference))))
 	return s
+}
+
+// inRepository makes a go command that needs the module run in the repository, while its files stay
+// in the sandbox.
+var inRepository = strings.NewReplacer(
+	"go test ", `go test -C "$REPOSITORY" -o "$PWD/" `,
+	"go tool benchstat ", `go tool -C "$REPOSITORY" benchstat `,
+	" profiles/", ` "$PWD"/profiles/`,
+)
+
+// shorten returns a form of a documented command that measures only briefly.
+func shorten(line string) string {
+	switch {
+	case strings.HasPrefix(line, "bin/raftbench run "):
+		return line + " --duration 500ms --repetitions 1"
+	case strings.HasPrefix(line, "go test "):
+		return strings.Replace(line, " -bench ", " -short -benchtime 1x -bench ", 1)
+	}
+	return line
+}
+
+// failureSigns are printed by commands that exit with code 0 although they have no result.
+var failureSigns = []string{
+	"matched no samples", // pprof
+	`"code":"`,           // curl
+	"± ∞",                // benchstat
+	"\nFAIL",             // go test in a pipeline
 }
 
 // command returns a command that runs a shell script in the sandbox, with additional environment
@@ -55,10 +88,13 @@ func (s *sandbox) command(ctx context.Context, script string, env ...string) *ex
 	return cmd
 }
 
-// execute runs one line of a document, which must succeed and print something.
+// execute runs one line of a document in its shortened form, which must succeed and print something.
 func (s *sandbox) execute(line string) {
 	s.t.Helper()
-	line = s.ports.Replace(line)
+	line = shorten(s.ports.Replace(line))
+	if strings.HasPrefix(line, "go ") {
+		line = inRepository.Replace(line)
+	}
 	if variable, ok := strings.CutPrefix(line, "export "); ok {
 		s.env = append(s.env, variable)
 		return
@@ -77,8 +113,7 @@ func (s *sandbox) execute(line string) {
 		if _, file, redirected := strings.Cut(line, " > "); redirected && err == nil {
 			out, err = os.ReadFile(filepath.Join(s.dir, file))
 		}
-		// pprof and curl exit with code 0 even if they fail.
-		printedError := bytes.Contains(out, []byte("matched no samples")) || bytes.Contains(out, []byte(`"code":"`))
+		printedError := slices.ContainsFunc(failureSigns, func(sign string) bool { return bytes.Contains(out, []byte(sign)) })
 		if err != nil || len(out) == 0 || printedError {
 			try.Errorf("$ %s\n%s%v", line, out, err)
 			return
