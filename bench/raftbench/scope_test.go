@@ -1,0 +1,97 @@
+package raftbench
+
+import (
+	"bytes"
+	"encoding/json"
+	"go/parser"
+	"go/token"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// The tests in this file guard what the project was commissioned to be: its libraries, its layout
+// and its four uses. Don't relax them to make a cleanup pass.
+
+// The two programs use each required library in their own code, not just in tests or through a
+// dependency.
+func TestRequiredLibrariesAreUsed(t *testing.T) {
+	imports := programImports(t)
+	for _, library := range []string{
+		"go.etcd.io/raft/v3",
+		"google.golang.org/grpc",
+		"google.golang.org/protobuf/proto",
+		"github.com/HdrHistogram/hdrhistogram-go",
+	} {
+		assert.True(t, imports[library], "neither raftkv nor raftbench imports %s", library)
+	}
+}
+
+// programImports returns the paths that are imported by this module's files in raftkv and raftbench.
+// Blank imports don't count, so the compiler guarantees that each package is used.
+func programImports(t *testing.T) map[string]bool {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-json=ImportPath,Dir,GoFiles",
+		"raftlab/cmd/raftkv", "raftlab/cmd/raftbench").Output()
+	require.NoError(t, err)
+
+	imports := map[string]bool{}
+	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
+		var pkg struct {
+			ImportPath string
+			Dir        string
+			GoFiles    []string
+		}
+		require.NoError(t, decoder.Decode(&pkg))
+		if !strings.HasPrefix(pkg.ImportPath, "raftlab/") {
+			continue
+		}
+		for _, name := range pkg.GoFiles {
+			file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(pkg.Dir, name), nil, parser.ImportsOnly)
+			require.NoError(t, err)
+			for _, spec := range file.Imports {
+				path, err := strconv.Unquote(spec.Path.Value)
+				require.NoError(t, err)
+				if spec.Name == nil || spec.Name.Name != "_" {
+					imports[path] = true
+				}
+			}
+		}
+	}
+	return imports
+}
+
+func TestRequiredDirectoriesExist(t *testing.T) {
+	for _, dir := range []string{"kv", "transport", "bench", "proto", "cmd", "profiles", "docs"} {
+		assert.DirExists(t, filepath.Join("..", "..", dir))
+	}
+}
+
+// The README shows each use in a block that TestReadme runs.
+func TestReadmeShowsRequiredUses(t *testing.T) {
+	var executed []string
+	for _, block := range shellBlocks(readDocument(t, "README.md")) {
+		if block.skipReason == "" {
+			executed = append(executed, strings.Split(block.commands, "\n")...)
+		}
+	}
+	for use, patterns := range map[string][]string{
+		"compare chunk sizes": {`^bin/raftbench run .*--vary chunk-size=\w+,\w+`},
+		"run a cluster for functional tests": {
+			`^bin/raftkv serve --id 3 `, `^bin/raftkv cluster init`, `^bin/raftkv put `, `^bin/raftkv get `,
+		},
+		"run Go benchmarks": {`^go test .*-bench Cluster`, `^go tool benchstat `, `^go test .*-cpuprofile `},
+	} {
+		for _, pattern := range patterns {
+			found := slices.ContainsFunc(executed, regexp.MustCompile(pattern).MatchString)
+			assert.True(t, found, "%s: the README has no tested command that matches %s", use, pattern)
+		}
+	}
+}
