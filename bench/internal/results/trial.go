@@ -113,6 +113,8 @@ type Trial struct {
 	// DowntimeNs is the longest gap between responses after the first event, or in the whole window
 	// if the trial has no events. It is recorded only in experiments that have events.
 	DowntimeNs int64 `json:"downtime_ns,omitempty"`
+	// DowntimeStartS is when that gap began, in seconds since the start of the window.
+	DowntimeStartS float64 `json:"downtime_start_s,omitempty"`
 	// LeaderlessNs is the longest time from the loss of a leader until another node became leader.
 	// It is 0 if no leader was lost.
 	LeaderlessNs int64 `json:"leaderless_ns,omitempty"`

@@ -56,13 +56,14 @@ func measureDowntime(t *results.Trial, rec *load.Recording) {
 		firstEvent = time.Duration(t.Events[i].OffsetS * float64(time.Second))
 	}
 	windowEnd := time.Duration(t.WindowS * float64(time.Second))
-	var previous, downtime time.Duration
+	var previous, start, downtime time.Duration
 	for _, completion := range rec.Completions {
 		if completion >= windowEnd {
 			break
 		}
-		if completion > firstEvent {
-			downtime = max(downtime, completion-previous)
+		if completion > firstEvent && completion-previous > downtime {
+			start = previous
+			downtime = completion - previous
 		}
 		previous = completion
 	}
@@ -74,5 +75,10 @@ func measureDowntime(t *results.Trial, rec *load.Recording) {
 		t.Warn(fmt.Sprintf("the cluster had not recovered %v after the window, so the downtime is a lower bound",
 			rec.Config.RecoveryTimeout))
 	}
-	t.DowntimeNs = int64(max(downtime, resumed-previous))
+	if resumed-previous > downtime {
+		start = previous
+		downtime = resumed - previous
+	}
+	t.DowntimeNs = int64(downtime)
+	t.DowntimeStartS = start.Seconds()
 }
