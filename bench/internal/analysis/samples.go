@@ -157,7 +157,8 @@ func (s *variantSamples) estimate(metric string) stats.Estimate {
 	if trials := s.latencies[m.Operation()]; m.Quantile > 0 && s.variant.Rate() > 0 && len(trials) > 0 {
 		return pooledPercentile(trials, m.Quantile)
 	}
-	if strings.HasPrefix(metric, writePrefix) { // means add up to the whole write; medians do not
+	// Means add up to the whole write; medians do not.
+	if strings.HasPrefix(metric, writePrefix) || metric == metricWriteLatency {
 		return s.stageMean(metric)
 	}
 

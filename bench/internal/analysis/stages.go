@@ -112,6 +112,36 @@ func CustomStages(run *results.Run) []Stage {
 	return custom
 }
 
+// WriteStages returns the stages into which the writes of a run can divide, in their order. What no
+// stage covers comes last.
+func WriteStages(run *results.Run) []Stage {
+	return slices.Insert(slices.Clone(writeStages), slices.Index(writeStages, StageOutsideRaft), CustomStages(run)...)
+}
+
+// StageTime is the mean time that a write spends in a stage.
+type StageTime struct {
+	Stage  Stage
+	MeanNs float64
+}
+
+// WriteBreakdown divides the variant's mean write latency among the given [WriteStages]. It returns
+// nil if the stages do not add up to that latency, because they overlap or one of them is unknown.
+func (v *VariantSummary) WriteBreakdown(stages []Stage) []StageTime {
+	const tolerance = 0.05
+	var parts []StageTime
+	sum := 0.0
+	for _, stage := range stages {
+		if mean := v.Metrics[stage.MeanKey()].Center; mean > 0 {
+			parts = append(parts, StageTime{Stage: stage, MeanNs: mean})
+			sum += mean
+		}
+	}
+	if whole := v.Metrics[metricWriteLatency].Center; whole <= 0 || math.Abs(sum/whole-1) > tolerance {
+		return nil
+	}
+	return parts
+}
+
 // addStages records the stages of a trial.
 func (s *variantSamples) addStages(t *results.Trial) {
 	if t.Stages == nil || t.Stages.InvalidReason != "" {

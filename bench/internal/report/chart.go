@@ -1,8 +1,11 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
+	"unicode"
 
 	"github.com/aclements/go-moremath/scale"
 
@@ -15,6 +18,19 @@ import (
 // minChartPoints is the number of points below which a chart says no more than a table.
 const minChartPoints = 5
 
+// markerInset keeps the markers at the ends of an x axis off the edges of the plot, in pixels.
+const markerInset = 12
+
+// leadingCharts returns the line charts and the histogram of a run in the order of the page. A chart
+// that answers the experiment's question comes first.
+func (r *Report) leadingCharts() []*chart {
+	charts := []*chart{r.percentileChart(), r.histogramChart(), r.saturationChart()}
+	if main := r.mainChart(); main != nil {
+		charts = []*chart{main, charts[2], charts[0], charts[1]}
+	}
+	return slices.DeleteFunc(charts, func(c *chart) bool { return c == nil })
+}
+
 // mainChart plots latency against the rate for an SLO search, and the primary metric against the
 // load for a load sweep. It returns nil for other runs, whose table has a dot plot instead.
 func (r *Report) mainChart() *chart {
@@ -24,7 +40,7 @@ func (r *Report) mainChart() *chart {
 	} else {
 		c = r.loadChart()
 	}
-	if c == nil || len(c.Markers) < minChartPoints || len(c.Labels) > numColors {
+	if c == nil || len(c.Markers) < minChartPoints || len(c.Legend) > maxSeries {
 		return nil
 	}
 	return c
@@ -59,21 +75,86 @@ func (r *Report) loadChart() *chart {
 	}
 
 	logScale := &scale.Log{Min: slices.Min(loads), Max: slices.Max(loads), Base: 2}
-	x := axis{Quantitative: logScale, from: plotLeft, to: plotRight}
-	c := newChart(x, all, metric.format)
-	c.XLabel = loadAxis
-	c.YLabel = metric.Title
-	for _, value := range r.valuesOf(loadAxis) {
-		c.XTicks = append(c.XTicks, tick{At: x.coordinate(analysis.LoadValue(value)), Label: value})
+	x := axis{Quantitative: logScale, from: plotLeft + markerInset, to: plotRight - markerInset}
+	c := newChart(x, all, axisTitle(metric), metric.format)
+	c.Title = capitalize(metric.Quantity) + " by " + loadAxis
+	c.XTitle = x.title(loadAxis)
+
+	values := r.valuesOf(loadAxis)
+	slices.SortFunc(values, func(a, b string) int { return cmp.Compare(analysis.LoadValue(a), analysis.LoadValue(b)) })
+	loads = nil
+	for _, value := range values {
+		loads = append(loads, analysis.LoadValue(value))
 	}
-	c.addCaption("The x axis is logarithmic.")
+	c.XTicks = x.labeledTicks(loads, values)
+
+	first := all[0].points[0]
+	last := all[0].last()
+	describe := func(p point) string {
+		return formatWithUnit(metric, p.y) + " at " + formatSetting(loadAxis, values[slices.Index(loads, p.x)])
+	}
+	c.Takeaway = withCondition(all[0].name, fmt.Sprintf("%s goes from %s to %s.",
+		metric.Quantity, describe(first), describe(last)))
+	c.addCaption(errorBarCaption(all))
 	return c
+}
+
+// axisTitle names a metric on an axis. A rate gets its unit, which the labels of its ticks lack.
+func axisTitle(metric *column) string {
+	if isRate(&metric.Metric) && metric.Quantity != metric.Name {
+		return metric.Quantity + " (" + metric.Name + ")"
+	}
+	if metric.Quantile > 0 {
+		return metric.Quantity
+	}
+	return metric.Name
+}
+
+// formatWithUnit formats the center of an estimate for a sentence that already names its metric.
+func formatWithUnit(metric *column, e stats.Estimate) string {
+	if isRate(&metric.Metric) {
+		return formatEstimate(&metric.Metric, e) + " " + metric.Name
+	}
+	return formatEstimate(&metric.Metric, e)
+}
+
+// withCondition starts a sentence with the settings under which it holds, if there are any.
+func withCondition(settings, sentence string) string {
+	if settings == "" {
+		return capitalize(sentence)
+	}
+	return "With " + settings + ", " + sentence
+}
+
+// capitalize starts a text with a capital letter, unless it starts with a percentile such as p99.
+func capitalize(text string) string {
+	if len(text) < 2 || text[0] == 'p' && unicode.IsDigit(rune(text[1])) {
+		return text
+	}
+	return strings.ToUpper(text[:1]) + text[1:]
+}
+
+// errorBarCaption says what the error bars of a chart are. It returns "" if there are none.
+func errorBarCaption(all []series) string {
+	var estimates []stats.Estimate
+	for _, s := range all {
+		for _, p := range s.points {
+			if p.y.Hi > p.y.Lo {
+				estimates = append(estimates, p.y)
+			}
+		}
+	}
+	if len(estimates) == 0 {
+		return ""
+	}
+	return "Error bars: " + intervalHeading(estimates) + "."
 }
 
 // searchChart has a marker for each trial of a rate search, and a line at the SLO's limit.
 func (r *Report) searchChart(slo *results.SLO) *chart {
 	var all []series
 	maxRate := 0.0
+	var best *results.Trial // the fastest that met the SLO
 	for _, t := range r.Run.TrialsOf("", results.TrialSearch) {
 		latency := slo.Latency(t.Response)
 		if t.Met == nil || latency <= 0 {
@@ -86,81 +167,23 @@ func (r *Report) searchChart(slo *results.SLO) *chart {
 			hollow:  !*t.Met,
 		})
 		maxRate = max(maxRate, t.Rate)
+		if *t.Met && (best == nil || t.Rate > best.Rate) {
+			best = t
+		}
 	}
 	limit := stats.Estimate{Center: float64(slo.LimitNs)}
 	all = append(all, series{class: "rule", points: []point{{x: 0, y: limit}, {x: maxRate, y: limit}}})
 
 	x := newAxis(0, maxRate, plotLeft, plotRight)
-	c := newChart(x, all, humanize.Latency[float64])
-	c.XTicks = x.ticks(humanize.Count)
-	c.XLabel = "offered load (ops/s)"
-	c.YLabel = "latency"
+	c := newChart(x, all, "latency", humanize.Latency[float64])
+	c.Title = "Latency by offered load"
+	c.setXAxis(x, "offered load (ops/s)", humanize.Count)
+	c.Takeaway = "No trial met the SLO."
+	if best != nil {
+		c.Takeaway = fmt.Sprintf("The highest load at which a single trial met the SLO was %s ops/s.",
+			humanize.Count(best.Rate))
+	}
 	c.addCaption(fmt.Sprintf("Each marker is one open-loop trial. It is filled if the trial met the SLO %s, "+
 		"which the dashed line shows.", slo))
 	return c
-}
-
-// timeSeriesCharts plots a variant's throughput and latency over the measurement window, with one
-// line per repetition. It returns nil if the trials have no time series.
-func (r *Report) timeSeriesCharts(variant string) []*chart {
-	x := newAxis(0, r.Run.Experiment.DurationS, plotLeft, plotRight)
-	var throughputs, latencies []series
-	var events []svgPath
-	for _, t := range r.Run.TrialsOf(variant, results.TrialMeasured) {
-		if len(analysis.Window(t)) < minChartPoints {
-			continue
-		}
-		throughput, p50, p99 := trialSeries(t)
-		throughputs = append(throughputs, throughput)
-		latencies = append(latencies, p50, p99)
-		for _, e := range t.Events {
-			events = append(events, svgPath{
-				Class: "rule",
-				D:     fmt.Sprintf("M%s %vV%v", x.coordinate(e.OffsetS), plotTop, plotBottom),
-				Title: fmt.Sprintf("repetition %d: %s at %.2f s", t.Repetition, e.Description, e.OffsetS),
-			})
-		}
-	}
-	if len(throughputs) == 0 {
-		return nil
-	}
-
-	throughput := newChart(x, throughputs, humanize.Count)
-	throughput.Title = "Throughput over time (ops/s)"
-	throughput.addCaption("Each line is one repetition. Sloping or scattered lines mean that there was no steady state.")
-	latency := newChart(x, latencies, humanize.Latency[float64])
-	latency.Title = "Latency over time (p50 solid, p99 dashed)"
-
-	charts := []*chart{throughput, latency}
-	for i, c := range charts {
-		c.ID = fmt.Sprintf("time-%s-%d", variant, i)
-		c.XTicks = x.ticks(humanize.Seconds)
-		c.Paths = append(c.Paths, events...)
-	}
-	return charts
-}
-
-// trialSeries converts the time series of a trial, which must have at least two intervals.
-func trialSeries(t *results.Trial) (throughput, p50, p99 series) {
-	class := "c1"
-	if t.Outcome != results.OutcomeOK {
-		class += " faint"
-	}
-	throughput.class = class
-	p50.class = class
-	p99.class = "dash c2"
-
-	window := analysis.Window(t)
-	interval := window[1].OffsetS
-	for _, p := range window {
-		add := func(s *series, y float64) {
-			s.points = append(s.points, point{x: p.OffsetS + interval/2, y: stats.Estimate{Center: y}})
-		}
-		add(&throughput, float64(p.Operations)/interval)
-		if p.P50Ns > 0 {
-			add(&p50, float64(p.P50Ns))
-			add(&p99, float64(p.P99Ns))
-		}
-	}
-	return throughput, p50, p99
 }

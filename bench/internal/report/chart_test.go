@@ -46,7 +46,7 @@ func expectedPixel(t *testing.T, ticks []tick, value float64) float64 {
 	lo := parseCount(t, first.Label)
 	hi := parseCount(t, last.Label)
 	fraction := (value - lo) / (hi - lo)
-	if isLog := lo > 0 && parseCount(t, ticks[1].Label)/lo >= 10; isLog {
+	if isLog := lo > 0 && parseCount(t, ticks[1].Label)/lo >= 2 && hi > 10*lo; isLog {
 		fraction = math.Log(value/lo) / math.Log(hi/lo)
 	}
 	from := pixels(t, first.At)[0]
@@ -60,16 +60,16 @@ func TestLoadChart(t *testing.T) {
 	r.reanalyze()
 	c := r.mainChart()
 	require.NotNil(t, c)
-	assert.Equal(t, "clients", c.XLabel)
-	assert.Len(t, c.Labels, 6)
+	assert.Equal(t, "clients, log scale", c.XTitle)
+	assert.Len(t, c.Legend, 6)
 	assert.Len(t, c.Markers, 18)
-	assert.Contains(t, c.Caption, "The y axis is logarithmic.")
+	assert.Contains(t, c.YTitle, "log scale")
 	for _, m := range c.Markers {
 		_, values, _ := strings.Cut(m.Title, ": ")
 		want := expectedPixel(t, c.YTicks, parseCount(t, strings.Fields(values)[0]))
 		assert.InDelta(t, want, pixels(t, m.Y)[0], 2, m.Title)
 	}
-	assert.Contains(t, renderHTML(t, r), `<h2 id="main-chart">`)
+	assert.Contains(t, renderHTML(t, r), "<h3>Throughput by clients</h3>")
 
 	for i := range r.Run.Variants {
 		r.Run.Variants[i].Baseline = i%2 > 0
@@ -86,8 +86,8 @@ func TestLoadChart(t *testing.T) {
 	}
 	c = r.mainChart()
 	require.NotNil(t, c)
-	assert.Equal(t, "value-size", c.XLabel)
-	assert.Len(t, c.Labels, 6)
+	assert.Equal(t, "value-size, log scale", c.XTitle)
+	assert.Len(t, c.Legend, 6)
 
 	assert.Nil(t, chunkSizeReport().mainChart(), "a comparison of settings has no x axis")
 }
@@ -192,7 +192,7 @@ func TestSearchOfSixVariants(t *testing.T) {
 	c := r.mainChart()
 	require.NotNil(t, c)
 	assert.Len(t, c.Markers, 18)
-	assert.Len(t, c.Labels, 6)
+	assert.Len(t, c.Legend, 6)
 	assert.True(t, slices.ContainsFunc(c.Paths, func(p svgPath) bool { return p.Class == "line rule" }), "no limit")
 	assert.Contains(t, renderText(t, r), "1         2.5k  2.4k–2.6k  0 ns  8 ms?\n")
 }
@@ -214,7 +214,7 @@ func TestErrorBarsAreNotClipped(t *testing.T) {
 		group.addDotPlot(columnOf(metricThroughput))
 		assert.InDelta(t, expectedPixel(t, group.Ticks, 20), pixels(t, group.Rows[1].Dot.Lo)[0], 1, "dots to %v", highest)
 
-		c := newChart(newAxis(0, 1, plotLeft, plotRight), []series{line}, humanize.Count)
+		c := newChart(newAxis(0, 1, plotLeft, plotRight), []series{line}, "y", humanize.Count)
 		assert.InDelta(t, expectedPixel(t, c.YTicks, 20), pixels(t, c.Paths[0].D)[2], 1, "chart to %v", highest)
 	}
 }

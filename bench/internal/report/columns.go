@@ -178,6 +178,9 @@ func (c *column) cell(v *analysis.VariantSummary) cell {
 	return out
 }
 
+// minSlowerSamples is the number of samples that must exceed a percentile for it to be reliable.
+const minSlowerSamples = 10
+
 // hasFewSamples reports whether the column is a percentile that fewer than ten operations of an
 // average trial exceed.
 func (c *column) hasFewSamples(v *analysis.VariantSummary) bool {
@@ -188,7 +191,6 @@ func (c *column) hasFewSamples(v *analysis.VariantSummary) bool {
 	if counts, ok := v.Operations[c.Operation()]; ok {
 		samples = counts.Samples
 	}
-	const minSlowerSamples = 10
 	return float64(samples)/float64(max(v.Trials, 1)) < minSlowerSamples/(1-c.Quantile)
 }
 

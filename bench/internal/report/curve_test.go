@@ -104,7 +104,7 @@ func TestCurveChart(t *testing.T) {
 	require.Len(t, sections[0].Charts, 4)
 	assert.NotContains(t, sections[0].Charts[0].Caption, "Too few samples")
 	assert.Contains(t, sections[0].Charts[1].Caption, "Too few samples", "p99 of about 100 operations")
-	assert.Contains(t, renderHTML(t, r), ">chunk-size (logarithmic)</text>")
+	assert.Contains(t, renderHTML(t, r), ">chunk-size, log scale</text>")
 
 	curve := &r.Summary.Curves[0]
 	metric := columnOf(results.MetricBytesPerSecond)
@@ -134,6 +134,6 @@ func TestCurveChart(t *testing.T) {
 // Curves over the load must not push the comparison of topologies off the top of the page.
 func TestPageCollapsesSideCurves(t *testing.T) {
 	page := renderHTML(t, topologyReport())
-	assert.Regexp(t, `(?s)id="variants".*<summary>Curves \(\d\)</summary>\s*<section aria-labelledby="curve-1">`, page)
+	assert.Regexp(t, `(?s)id="variants".*<summary>Curves \(\d\)</summary>\s*<section aria-labelledby="[^"]+-curve-1">`, page)
 	assert.NotContains(t, renderHTML(t, curveReport()), "<summary>Curves")
 }

@@ -1,11 +1,11 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/aclements/go-moremath/scale"
 
@@ -21,21 +21,31 @@ type curveSection struct {
 	Charts []*chart
 }
 
+// numMainCharts is the number of a curve's charts that are visible at first.
+const numMainCharts = 2
+
+// MainCharts returns the charts of the most important metrics.
+func (s curveSection) MainCharts() []*chart { return s.Charts[:min(len(s.Charts), numMainCharts)] }
+
+// MoreCharts returns the other charts.
+func (s curveSection) MoreCharts() []*chart { return s.Charts[len(s.MainCharts()):] }
+
 // curveSections returns the curves that have something to draw, and that are side curves or not.
 func (r *Report) curveSections(side bool) []curveSection {
 	var sections []curveSection
+	hasLoadChart := r.mainChart() != nil
 	for i := range r.Summary.Curves {
 		c := &r.Summary.Curves[i]
-		if r.isSideCurve(c) != side {
+		isInLoadChart := hasLoadChart && c.Setting == analysis.LoadAxis(r.Run)
+		if isSide := r.isSideCurve(c) || isInLoadChart; isSide != side {
 			continue
 		}
-		section := curveSection{ID: fmt.Sprint("curve-", i+1), Title: r.curveTitle(c), Notes: r.explainCurve(c)}
+		section := curveSection{ID: r.elementID(fmt.Sprint("curve-", i+1)), Title: r.curveTitle(c), Notes: r.explainCurve(c)}
 		if text := concludeCurve(c); text != "" {
 			section.Notes = slices.Insert(section.Notes, 0, text)
 		}
-		for j, metric := range c.Metrics {
+		for _, metric := range c.Metrics {
 			if chart := curveChart(c, columnOf(metric)); chart != nil {
-				chart.ID = fmt.Sprintf("%s-%d", section.ID, j+1)
 				if r.hasFewSamplesOf(c, metric) {
 					chart.addCaption("Too few samples for a reliable percentile.")
 				}
@@ -77,55 +87,74 @@ func curveChart(c *analysis.Curve, metric *column) *chart {
 		return nil
 	}
 
-	x, xTitle := curveAxis(c)
+	x := curveAxis(c)
 	y := zeroBasedAxis(top, metric.Unit)
 	out := &chart{
-		Title:  strings.ToUpper(metric.Title[:1]) + metric.Title[1:],
-		Left:   -labelSpacing,
-		Width:  plotRight + 3*labelSpacing,
-		Height: plotBottom + xAxisHeight + labelSpacing,
-		XTitle: xTitle,
-		YTitle: metric.Name,
-		XTicks: curveTicks(c, x),
-		YTicks: y.ticks(metric.format),
+		Title:    capitalize(metric.Title),
+		Takeaway: describeExtremes(c, metric),
+		XTitle:   x.title(c.Setting),
+		XTicks:   curveTicks(c, x),
 	}
-	out.addBand(&line, "c1", x, y)
-	out.addLine(&line, "c1", x, y)
-	out.describeMarkers()
-	if heading := bandHeading(c, metric.Key); heading != ciLabel {
-		out.addCaption("Band: " + heading + ".")
+	out.setYAxis(y, axisTitle(metric), metric.format)
+	look := seriesStyle(0)
+	out.addBand(&line, look.class, x, y)
+	out.addLine(&line, look, x, y)
+
+	if c.Plateau != nil {
+		quantity := results.MetricByKey(c.Metrics[0]).Quantity
+		outside := look.legendEntry("other values")
+		outside.Marker.Class += " hollow"
+		out.Legend = append(out.Legend, look.legendEntry("best or near-best "+quantity), outside)
+	}
+	if errorBarCaption([]series{line}) != "" {
+		out.Legend = append(out.Legend, legendEntry{Text: bandHeading(c, metric.Key), Class: "band " + look.class})
 	}
 	return out
 }
 
-// curveAxis returns the x axis of a curve with its title. It is logarithmic if the values grow by
+// describeExtremes says where one metric of a curve is lowest and highest.
+func describeExtremes(c *analysis.Curve, metric *column) string {
+	points := slices.DeleteFunc(slices.Clone(c.Points), func(p analysis.CurvePoint) bool {
+		return plottedValue(&p, metric.Key) <= 0
+	})
+	slices.SortStableFunc(points, func(a, b analysis.CurvePoint) int {
+		return cmp.Compare(a.Metrics[metric.Key].Center, b.Metrics[metric.Key].Center)
+	})
+	lowest := points[0]
+	highest := points[len(points)-1]
+	describe := func(p analysis.CurvePoint) string {
+		return formatWithUnit(metric, p.Metrics[metric.Key]) + " at " + formatSetting(c.Setting, p.Value)
+	}
+	text := fmt.Sprintf("%s ranges from %s to %s", capitalize(metric.Quantity), describe(lowest), describe(highest))
+	if low := lowest.Metrics[metric.Key]; low.Hi > low.Lo && low.Hi >= highest.Metrics[metric.Key].Lo {
+		text += ", but their intervals overlap"
+	}
+	return text + "."
+}
+
+// curveAxis returns the x axis of a curve. It is logarithmic if the values grow by
 // factors, that is, if the middle one is closer to the geometric mean of the ends than to their
 // arithmetic mean.
-func curveAxis(c *analysis.Curve) (x axis, title string) {
+func curveAxis(c *analysis.Curve) axis {
 	lo := c.Points[0].X
 	hi := c.Points[len(c.Points)-1].X
 	middle := (c.Points[(len(c.Points)-1)/2].X + c.Points[len(c.Points)/2].X) / 2
-	const inset = 12 // keeps the first marker off the labels of the y axis
-	x = axis{Quantitative: &scale.Linear{Min: lo, Max: hi}, from: plotLeft + inset, to: plotRight - inset}
+	x := axis{Quantitative: &scale.Linear{Min: lo, Max: hi}, from: plotLeft + markerInset, to: plotRight - markerInset}
 	if lo > 0 && middle-math.Sqrt(lo*hi) < (lo+hi)/2-middle {
 		x.Quantitative = &scale.Log{Min: lo, Max: hi, Base: 2}
-		return x, c.Setting + " (logarithmic)"
 	}
-	return x, c.Setting
+	return x
 }
 
-// curveTicks labels the values of a curve, except for those that would overlap their predecessor.
+// curveTicks labels the values of a curve.
 func curveTicks(c *analysis.Curve, x axis) []tick {
-	var ticks []tick
-	free := 0.0
+	var values []float64
+	var labels []string
 	for _, p := range c.Points {
-		halfWidth := float64(charWidth*utf8.RuneCountInString(p.Value)) / 2
-		if x.pixel(p.X)-halfWidth >= free {
-			ticks = append(ticks, tick{At: x.coordinate(p.X), Label: p.Value})
-			free = x.pixel(p.X) + halfWidth
-		}
+		values = append(values, p.X)
+		labels = append(labels, p.Value)
 	}
-	return ticks
+	return x.labeledTicks(values, labels)
 }
 
 // zeroBasedAxis returns a y axis from zero to at least top, whose ticks are round in the unit in

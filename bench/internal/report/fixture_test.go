@@ -184,6 +184,8 @@ func (b *runBuilder) newTrial(v results.Variant, repetition int) results.Trial {
 		Processes:  map[string]results.Process{},
 	}
 
+	t.Histograms = map[string]*results.Histogram{results.AllOperations: histogramOf(latency)}
+
 	const intervals = 10
 	for i := range intervals {
 		t.Series = append(t.Series, results.Point{
@@ -208,6 +210,16 @@ func (b *runBuilder) newTrial(v results.Variant, repetition int) results.Trial {
 		}
 	}
 	return t
+}
+
+// histogramOf returns a histogram that has roughly the given percentiles.
+func histogramOf(l results.Latency) *results.Histogram {
+	return results.MergeHistograms(&results.Histogram{MaxNs: l.MaxNs, Buckets: slices.DeleteFunc(results.Buckets{
+		{UpperNs: l.P50Ns, Count: l.Count - l.Count/2},
+		{UpperNs: l.P90Ns, Count: l.Count/2 - l.Count/10},
+		{UpperNs: l.P99Ns, Count: l.Count/10 - l.Count/100},
+		{UpperNs: l.MaxNs, Count: l.Count / 100},
+	}, func(b results.Bucket) bool { return b.Count == 0 })})
 }
 
 // topologyReport compares topologies at several numbers of clients. It has echo servers, an A/A
@@ -433,6 +445,7 @@ func leaderKillReport() *Report {
 	}
 	for _, t := range b.run.TrialsOf("v02", results.TrialMeasured) {
 		t.DowntimeNs = int64(t.Repetition) * 100e6
+		t.DowntimeStartS = 0.5
 		t.Errors = uint64(t.Repetition)
 		for i := range t.Series { // there were no responses
 			t.Series[i].P50Ns = 0

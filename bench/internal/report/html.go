@@ -40,18 +40,24 @@ var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"formatTime":         func(t time.Time) string { return t.UTC().Format(timeLayout) },
 	"fullName":           (*Report).fullName,
 	"goCode":             goCode,
+	"histogramChart":     (*Report).histogramChart,
 	"incompleteNote":     (*Report).incompleteNote,
+	"leadingCharts":      (*Report).leadingCharts,
 	"legend":             (*Report).legend,
 	"loadsTable":         (*Report).loadsTable,
 	"mainChart":          (*Report).mainChart,
 	"measuredVariants":   (*Report).measuredVariants,
 	"nextSteps":          nextSteps,
 	"operationsTable":    (*Report).operationsTable,
+	"percentileChart":    (*Report).percentileChart,
 	"referenceVariants":  (*Report).referenceVariants,
 	"resultTables":       (*Report).resultTables,
+	"saturationChart":    (*Report).saturationChart,
 	"setup":              (*Report).setup,
 	"shortCommit":        shortCommit,
+	"stageChart":         (*Report).stageChart,
 	"stylesheet":         func() template.CSS { return template.CSS(stylesheet) }, //nolint:gosec // embedded
+	"timelineCharts":     (*Report).timelineCharts,
 	"workload":           (*Report).workload,
 }).ParseFS(templateFiles, "*.gohtml"))
 
@@ -61,6 +67,9 @@ func (r *Report) WriteHTML(w io.Writer) error { return templates.ExecuteTemplate
 
 // escapePath escapes a path for use in a link, where # or ? would end it.
 func escapePath(path string) string { return (&url.URL{Path: path}).EscapedPath() }
+
+// elementID returns an ID for an element that is unique even if several runs share a page.
+func (r *Report) elementID(name string) string { return url.PathEscape(r.Run.ID) + "-" + name }
 
 // setup describes the load, the cluster and the schedule of the run.
 func (r *Report) setup() []property {

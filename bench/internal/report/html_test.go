@@ -45,9 +45,9 @@ func attribute(n *html.Node, name string) string {
 var (
 	inertElements = strings.Fields(`html head meta title style body header main section figure figcaption
 		details summary h1 h2 h3 p b em small span code pre ul li dl dt dd div
-		table caption thead tbody tr th td svg desc g path text circle`)
+		table caption thead tbody tr th td svg desc g path text circle rect line`)
 	inertAttributes = strings.Fields(`lang charset name content class id role tabindex title scope colspan open
-		width height viewbox viewBox d x y dy cx cy r text-anchor`)
+		width height viewbox viewBox d x y x1 x2 y1 y2 dy cx cy r text-anchor`)
 )
 
 // activeContent lists everything in a page that could make a browser fetch or run something.
@@ -90,7 +90,7 @@ func TestInjection(t *testing.T) {
 		trial.Violations = []string{attack}
 		trial.ErrorsByCode = map[string]uint64{attack: 1}
 		trial.Processes[attack] = results.Process{CPUS: 1}
-		trial.Events = []results.Event{{Description: attack}}
+		trial.Events = []results.Event{{Description: attack, Action: attack}}
 		trial.Profiles = []string{"javascript:alert(4)", "//example.com/x", attack, attack + "/cpu.pb.gz"}
 	}
 	r.Summary.Warnings = []analysis.Warning{{Kind: analysis.WarnRun, Message: attack}}

@@ -14,6 +14,7 @@ type stageInfo struct {
 	stage       analysis.Stage
 	name        string
 	description string
+	brief       string // explains a stage of a write in a legend
 	spent       string // completes "the time is spent ..."
 	unit        results.Unit
 }
@@ -24,16 +25,19 @@ var knownStages = []stageInfo{
 	{
 		stage: analysis.StageQueue, name: "queue", unit: results.UnitNanoseconds,
 		description: "from arrival at the leader until proposed",
+		brief:       "waiting to be proposed",
 		spent:       "in the proposal queue",
 	},
 	{
 		stage: analysis.StageCommit, name: "commit", unit: results.UnitNanoseconds,
 		description: "from proposed until the leader knows that the entry is committed",
+		brief:       "replication",
 		spent:       "in replication",
 	},
 	{
 		stage: analysis.StageApply, name: "apply", unit: results.UnitNanoseconds,
 		description: "from committed until applied to the leader's state machine",
+		brief:       "state machine",
 		spent:       "applying the entry",
 	},
 	{
@@ -44,6 +48,7 @@ var knownStages = []stageInfo{
 	{
 		stage: analysis.StageOutsideRaft, name: "outside Raft", unit: results.UnitNanoseconds,
 		description: "client latency minus the stages: client, network, gRPC and handler",
+		brief:       "client, network, gRPC",
 		spent:       "outside Raft (client, network, gRPC and handler)",
 	},
 	{

@@ -5,98 +5,83 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
-
-	"github.com/aclements/go-moremath/scale"
 
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
 
-// chart is the geometry of an SVG line chart, in the pixels of its view box. The template only
-// draws it.
+// chart is the geometry of an SVG chart, in the pixels of its view box, with its wording. The
+// template "chart" only draws it. It has no element IDs, so a page can hold the charts of many runs.
 type chart struct {
-	ID             string
 	Title          string
-	Description    string // for screen readers
-	Caption        string
-	Left           int // negative to make room for YTitle
-	Width, Height  int
-	XLabel, YLabel string // for the heading of the chart
-	XTitle, YTitle string // drawn along the axes
+	Takeaway       string // one sentence that says what to see
+	Caption        string // says what was measured
+	XTitle, YTitle string
 	XTicks, YTicks []tick
 	Paths          []svgPath
 	Markers        []marker
-	Labels         []seriesLabel
+	Labels         []label
+	Legend         []legendEntry
 }
-
-// tick is a labeled position on an axis.
-type tick struct{ At, Label string }
 
 // svgPath is a path element. Title is its tooltip.
 type svgPath struct{ Class, D, Title string }
 
-// marker is a circle at a data point. Title is its tooltip.
-type marker struct{ Class, X, Y, Title string }
+// marker is a symbol at a data point. Shape is one of markerShapes, and Title is its tooltip.
+type marker struct{ Class, Shape, X, Y, Title string }
 
-// seriesLabel names a series, to the right of the plot area.
-type seriesLabel struct{ X, Y, Text string }
+// label is a text within the plot area, centered on its position.
+type label struct{ Class, X, Y, Text string }
 
-// The layout of a chart, in pixels. page.gohtml uses the same plot area.
+// legendEntry explains a style. Its sample is the Symbol, if any, or else a path of the given Class
+// with a Marker on it.
+type legendEntry struct {
+	Text   string
+	Symbol string
+	Class  string
+	Marker *marker
+}
+
+// IsArea reports whether the sample is a filled area and not a line.
+func (e legendEntry) IsArea() bool { return strings.HasPrefix(e.Class, "band") }
+
+// The layout of a chart, in pixels. charts.gohtml uses the same plot area.
 const (
-	plotLeft     = 66.0
-	plotRight    = 400.0
-	plotTop      = 12.0
-	plotBottom   = 250.0
-	xAxisHeight  = 26
-	labelSpacing = 17.0
-	charWidth    = 8
+	plotLeft   = 84.0
+	plotRight  = 446.0
+	plotTop    = 22.0
+	plotBottom = 240.0
+	lineHeight = 16.0
+	charWidth  = 8.5
 )
 
-// numColors is the number of series colors that style.css defines.
-const numColors = 6
+// maxSeries is the number of series styles that style.css defines.
+const maxSeries = 6
 
-// axis maps values to pixels.
-type axis struct {
-	scale.Quantitative
-	from, to float64 // pixels
+// markerShapes are paths relative to a data point: a circle, a square, a triangle, a diamond, an
+// inverted triangle and a plus sign.
+var markerShapes = [maxSeries]string{
+	"m-3.5 0a3.5 3.5 0 1 0 7 0a3.5 3.5 0 1 0-7 0z",
+	"m-3-3h6v6h-6z",
+	"m0-4l4 7h-8z",
+	"m0-4.5l4.5 4.5-4.5 4.5-4.5-4.5z",
+	"m0 4l4-7h-8z",
+	"m-1-4h2v3h3v2h-3v3h-2v-3h-3v-2h3z",
 }
 
-var tickOptions = scale.TickOptions{Max: 6}
+// style is the look of a series.
+type style struct{ class, shape string }
 
-// needsLogScale reports whether values from lo to hi span more than a factor of ten.
-func needsLogScale(lo, hi float64) bool { return lo > 0 && hi > 10*lo }
-
-// newAxis returns an axis that covers the values from lo to hi, extended to round numbers.
-func newAxis(lo, hi, from, to float64) axis {
-	lo = min(lo, hi) // lo is +Inf if there are no values
-	var s scale.Quantitative = &scale.Linear{Min: lo, Max: hi, Clamp: true}
-	if needsLogScale(lo, hi) {
-		s = &scale.Log{Min: lo, Max: hi, Base: 10, Clamp: true}
-	}
-	s.Nice(tickOptions)
-	return axis{Quantitative: s, from: from, to: to}
+// seriesStyle returns the style of the series with the given index. Styles differ in their dashes
+// and markers too, so that readers need not tell their colors apart.
+func seriesStyle(i int) style {
+	return style{class: fmt.Sprint("c", i%maxSeries+1), shape: markerShapes[i%maxSeries]}
 }
 
-func (a axis) pixel(value float64) float64 { return a.from + a.Map(value)*(a.to-a.from) }
-
-// coordinate returns the position of a value, formatted for an SVG attribute.
-func (a axis) coordinate(value float64) string { return formatPixel(a.pixel(value)) }
-
-// ticks returns round values with their positions.
-func (a axis) ticks(format func(float64) string) []tick {
-	var ticks []tick
-	values, _ := a.Ticks(tickOptions)
-	for _, value := range values {
-		ticks = append(ticks, tick{At: a.coordinate(value), Label: format(value)})
-	}
-	return ticks
-}
-
-// formatPixel formats a coordinate with at most two decimals, to keep the page small.
-func formatPixel(pixel float64) string {
-	return strconv.FormatFloat(math.Round(100*pixel)/100, 'f', -1, 64)
+// legendEntry returns the entry for a line with markers.
+func (s style) legendEntry(text string) legendEntry {
+	return legendEntry{Text: text, Class: "line " + s.class, Marker: &marker{Class: s.class, Shape: s.shape}}
 }
 
 // extent returns the range that an axis must cover to show an estimate with its whole error bar.
@@ -108,7 +93,7 @@ func extent(e stats.Estimate) (lo, hi float64) {
 }
 
 // series is one line of a chart. A series with a CSS class is drawn in that style and gets no
-// label. The others get the next color.
+// legend entry. The others get the next style.
 type series struct {
 	name   string
 	class  string
@@ -136,43 +121,30 @@ func addPoint(all []series, name string, p point) []series {
 }
 
 // newChart plots the series that have points, on a y axis that it fits to them.
-func newChart(x axis, all []series, formatY func(float64) string) *chart {
-	c := &chart{ID: "chart", Width: plotRight + labelSpacing, Height: plotBottom + xAxisHeight}
+func newChart(x axis, all []series, yTitle string, formatY func(float64) string) *chart {
+	c := &chart{}
 	all = slices.DeleteFunc(all, func(s series) bool { return len(s.points) == 0 })
 	for _, s := range all {
 		slices.SortStableFunc(s.points, func(a, b point) int { return cmp.Compare(a.x, b.x) })
 	}
 	y := c.fitYAxis(all)
-	c.YTicks = y.ticks(formatY)
-
-	// Go from the highest line to the lowest, so that each label only has to avoid the previous one.
-	slices.SortStableFunc(all, func(a, b series) int { return cmp.Compare(b.last().y.Center, a.last().y.Center) })
-	labelY := 0.0
-	for _, s := range all {
-		if s.class != "" {
-			c.addLine(&s, s.class, x, y)
-			continue
-		}
-		color := fmt.Sprintf("c%d", len(c.Labels)%numColors+1)
-		c.addLine(&s, color, x, y)
-		labelY = max(y.pixel(s.last().y.Center), labelY+labelSpacing)
-		c.addLabel(&s, color, x, y, labelY)
-	}
-	c.describeMarkers()
+	c.setYAxis(y, yTitle, formatY)
+	c.addSeries(all, x, y)
 	return c
 }
 
-// describeMarkers sets the description to the tooltips of all markers.
-func (c *chart) describeMarkers() {
-	var tooltips []string
-	for _, m := range c.Markers {
-		tooltips = append(tooltips, m.Title)
-	}
-	c.Description = strings.Join(tooltips, "; ")
+func (c *chart) setXAxis(x axis, title string, format func(float64) string) {
+	c.XTitle = x.title(title)
+	c.XTicks = x.ticks(format)
+}
+
+func (c *chart) setYAxis(y axis, title string, format func(float64) string) {
+	c.YTitle = y.title(title)
+	c.YTicks = y.ticks(format)
 }
 
 // fitYAxis returns an axis that covers all points and their error bars. It starts at zero, or else
-// is logarithmic, which the caption then says.
+// is logarithmic.
 func (c *chart) fitYAxis(all []series) axis {
 	lo := math.Inf(1)
 	hi := 0.0
@@ -187,17 +159,29 @@ func (c *chart) fitYAxis(all []series) axis {
 			hi = max(hi, to)
 		}
 	}
-	if !needsLogScale(lo, hi) {
-		return newAxis(0, hi, plotBottom, plotTop)
+	if needsLogScale(lo, hi) {
+		return newLogAxis(lo, hi, plotBottom, plotTop, lineHeight)
 	}
-	c.addCaption("The y axis is logarithmic.")
-	return newAxis(lo, hi, plotBottom, plotTop)
+	return newAxis(0, hi, plotBottom, plotTop)
 }
 
 func (c *chart) addCaption(sentence string) { c.Caption = joinNonEmpty(" ", c.Caption, sentence) }
 
+// addSeries draws lines, and adds those that have a name and no class to the legend.
+func (c *chart) addSeries(all []series, x, y axis) {
+	for i, s := range all {
+		look := seriesStyle(i)
+		if s.class != "" {
+			look.class = s.class
+		} else if s.name != "" {
+			c.Legend = append(c.Legend, look.legendEntry(s.name))
+		}
+		c.addLine(&s, look, x, y)
+	}
+}
+
 // addLine draws a series with its error bars and markers.
-func (c *chart) addLine(s *series, class string, x, y axis) {
+func (c *chart) addLine(s *series, look style, x, y axis) {
 	var vertices []string
 	for _, p := range s.points {
 		px := x.coordinate(p.x)
@@ -205,30 +189,56 @@ func (c *chart) addLine(s *series, class string, x, y axis) {
 		vertices = append(vertices, px+" "+py)
 		if p.y.Hi > p.y.Lo {
 			errorBar := fmt.Sprintf("M%s %sV%s", px, y.coordinate(p.y.Hi), y.coordinate(p.y.Lo))
-			c.Paths = append(c.Paths, svgPath{Class: "whisker " + class, D: errorBar})
+			c.Paths = append(c.Paths, svgPath{Class: "whisker " + look.class, D: errorBar})
 		}
 		if p.tooltip != "" {
-			m := marker{Class: class, X: px, Y: py, Title: p.tooltip}
+			m := marker{Class: look.class, Shape: look.shape, X: px, Y: py, Title: p.tooltip}
 			if p.hollow {
 				m.Class += " hollow"
 			}
 			c.Markers = append(c.Markers, m)
 		}
 	}
-	c.Paths = append(c.Paths, svgPath{Class: "line " + class, D: "M" + strings.Join(vertices, "L"), Title: s.name})
+	c.Paths = append(c.Paths, svgPath{Class: "line " + look.class, D: "M" + strings.Join(vertices, "L"), Title: s.name})
 }
 
-// addLabel names a series at the height labelY, and connects the name to the end of the line.
-func (c *chart) addLabel(s *series, class string, x, y axis, labelY float64) {
-	const (
-		connectorEnd = plotRight + 14
-		labelX       = plotRight + 17
-	)
-	end := s.last()
-	connector := fmt.Sprintf("M%s %sL%v %s",
-		x.coordinate(end.x), y.coordinate(end.y.Center), connectorEnd, formatPixel(labelY))
-	c.Paths = append(c.Paths, svgPath{Class: "whisker dash " + class, D: connector})
-	c.Labels = append(c.Labels, seriesLabel{X: formatPixel(labelX), Y: formatPixel(labelY), Text: s.name})
-	c.Width = max(c.Width, labelX+charWidth*(len(s.name)+1))
-	c.Height = max(c.Height, int(labelY+labelSpacing))
+// addColumn fills a rectangle that stands on the x axis. All arguments are in pixels.
+func (c *chart) addColumn(class string, left, right, top float64, tooltip string) {
+	outline := fmt.Sprintf("M%s %vV%sH%sV%vZ",
+		formatPixel(left), plotBottom, formatPixel(top), formatPixel(right), plotBottom)
+	c.Paths = append(c.Paths, svgPath{Class: class, D: outline, Title: tooltip})
+}
+
+// callout is a vertical line with a short text above the plot area. x is in pixels.
+type callout struct {
+	x             float64
+	text, tooltip string
+}
+
+// addCallouts draws callouts, which must be in ascending order. It moves their texts apart if necessary.
+func (c *chart) addCallouts(callouts []callout) {
+	const gap = 4
+	centers := make([]float64, len(callouts))
+	free := 0.0
+	for i, f := range callouts {
+		centers[i] = max(f.x, free+labelWidth(f.text)/2)
+		free = centers[i] + labelWidth(f.text)/2 + gap
+	}
+	free = plotRight + 2*lineHeight
+	for i, f := range slices.Backward(callouts) {
+		center := min(centers[i], free-labelWidth(f.text)/2)
+		free = center - labelWidth(f.text)/2 - gap
+		line := fmt.Sprintf("M%s %vV%vL%s %v", formatPixel(f.x), plotBottom, plotTop, formatPixel(center), plotTop-gap)
+		c.Paths = append(c.Paths, svgPath{Class: "rule", D: line, Title: f.tooltip})
+		c.Labels = append(c.Labels, label{X: formatPixel(center), Y: formatPixel(plotTop - 3*gap), Text: f.text})
+	}
+}
+
+// Description lists the values of the markers for screen readers.
+func (c *chart) Description() string {
+	var tooltips []string
+	for _, m := range c.Markers {
+		tooltips = append(tooltips, m.Title)
+	}
+	return strings.Join(tooltips, "; ")
 }

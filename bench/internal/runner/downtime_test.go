@@ -92,6 +92,11 @@ func TestMeasureDowntime(t *testing.T) {
 		measureDowntime(&trial, rec)
 		assert.Empty(t, trial.CensoredMetrics, name)
 		assert.InDelta(t, c.downtime+ms, trial.DowntimeNs, float64(ms), name)
+		if c.downtime > ms {
+			start := time.Duration(trial.DowntimeStartS * float64(time.Second))
+			startsNear := func(stall [2]time.Duration) bool { return (stall[0] - start).Abs() <= 2*ms }
+			assert.True(t, slices.ContainsFunc(c.stalls, startsNear), "%s: starts at %v", name, start)
+		}
 	}
 }
 

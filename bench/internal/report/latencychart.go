@@ -1,0 +1,242 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/aclements/go-moremath/scale"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+const (
+	// maxNines limits the percentile chart to 99.999%.
+	maxNines = 5
+	// stepsPerNine is the number of points from one tick of the percentile chart to the next.
+	stepsPerNine = 24
+	// maxLinearTail is the largest ratio of the tail to the median for which a latency axis is linear.
+	// Beyond it, most requests would be squeezed against zero.
+	maxLinearTail = 25
+	// maxBins is the largest number of bins in a histogram, and minBinCount their smallest mean count.
+	maxBins     = 48
+	minBinCount = 10
+)
+
+// latencies holds the histograms of the variants that the latency charts compare.
+type latencies struct {
+	*selection
+	histograms []*results.Histogram
+	requests   string // what they count, such as "requests" or "small puts"
+}
+
+// selectLatencies returns the histograms of the operation type that the primary metric is about, or
+// else of all operations. It returns nil if no variant has a histogram.
+func (r *Report) selectLatencies() *latencies {
+	s := r.selectVariants(func(v *analysis.VariantSummary) bool { return v.Latency != nil && v.Latency.Count() > 0 })
+	if s == nil {
+		return nil
+	}
+	op := results.MetricByKey(r.Run.Experiment.Metric).Operation()
+	all := &latencies{selection: s, requests: "requests"}
+	ofType := &latencies{selection: s, requests: results.PluralOperation(op)}
+	for _, v := range s.variants {
+		all.histograms = append(all.histograms, v.Latency)
+		if h := v.OperationLatency[op]; h != nil && h.Count() > 0 {
+			ofType.histograms = append(ofType.histograms, h)
+		} else if !v.Variant.Mixed() && v.Variant.HasOperation(op) { // it has no other operations
+			ofType.histograms = append(ofType.histograms, v.Latency)
+		}
+	}
+	if op != results.AllOperations && len(ofType.histograms) == len(s.variants) {
+		return ofType
+	}
+	return all
+}
+
+// percentileChart plots latency by percentile as HdrHistogram's plotter does, with 1/(1-p) on a
+// logarithmic x axis and a line for each selected variant. It returns nil if there are no histograms.
+func (r *Report) percentileChart() *chart {
+	l := r.selectLatencies()
+	if l == nil {
+		return nil
+	}
+	var all []series
+	var hi, nines float64
+	lo := math.Inf(1)
+	minMedian := math.Inf(1)
+	hasFailures := false
+	for i, h := range l.histograms {
+		line := percentileSeries(h, l.label(i))
+		all = append(all, line)
+		lo = min(lo, line.points[0].y.Center)
+		hi = max(hi, line.last().y.Center)
+		nines = max(nines, math.Ceil(line.last().x))
+		minMedian = min(minMedian, float64(h.Quantile(0.5)))
+		hasFailures = hasFailures || h.Failed > 0
+	}
+
+	x := axis{Quantitative: &scale.Linear{Max: max(1, nines)}, from: plotLeft, to: plotRight}
+	for n := 0.0; n <= max(1, nines); n++ {
+		x.marks = append(x.marks, n)
+	}
+	y := newAxis(0, hi, plotBottom, plotTop)
+	if hi > maxLinearTail*minMedian {
+		y = newLogAxis(max(1, lo), max(1, hi), plotBottom, plotTop, lineHeight)
+	}
+	c := &chart{Title: l.title("Latency by percentile"), Takeaway: l.describeTails()}
+	c.setXAxis(x, "percentile of "+l.requests+", 1/(1-p) log scale", formatNines)
+	c.XTicks[0].Label = formatNines(0)
+	c.setYAxis(y, "latency", humanize.Latency[float64])
+	c.addSeries(all, x, y)
+	if len(all) == 1 && l.names[0] == "" {
+		c.Legend = nil
+	}
+
+	c.addCaption(capitalize(describeLoop(l.variants...)) + ", all repetitions merged.")
+	if hasFailures {
+		c.addCaption("A line ends where its samples run out or its failed requests begin.")
+	} else {
+		c.addCaption("A line ends where its samples run out.")
+	}
+	c.addCaption(l.note)
+	return c
+}
+
+// percentileSeries returns the line of a histogram. Its x values count nines: 2 is the 99th
+// percentile. It has a marker at each whole nine and at its end.
+func percentileSeries(h *results.Histogram, name string) series {
+	// The slowest acknowledged request is at the quantile 1-(Failed+1)/total, rounded up.
+	total := float64(h.Count() + h.Failed)
+	end := min(maxNines, math.Log10(total/(float64(h.Failed)+1)))
+	line := series{name: name}
+	for step := 0.0; ; step++ {
+		nines := min(end, step/stepsPerNine)
+		latency := h.Quantile(1 - math.Pow(10, -nines))
+		percentile := formatNines(nines)
+		if nines == end && end < maxNines {
+			latency = time.Duration(h.MaxNs)
+			percentile = "slowest"
+		}
+		p := point{x: nines, y: stats.Estimate{Center: float64(latency)}}
+		if nines == end || nines > 0 && nines == math.Trunc(nines) {
+			p.tooltip = joinNonEmpty(", ", name, percentile+": "+humanize.Latency(latency))
+		}
+		line.points = append(line.points, p)
+		if nines == end {
+			return line
+		}
+	}
+}
+
+// formatNines formats the percentile that has a whole number of nines: "99.9%" for 3.
+func formatNines(nines float64) string {
+	return strconv.FormatFloat(100-100*math.Pow(10, -nines), 'f', max(0, int(nines)-2), 64) + "%"
+}
+
+// hasSamplesFor reports whether a histogram has enough samples for a reliable percentile.
+func hasSamplesFor(h *results.Histogram, metric *results.Metric) bool {
+	return math.Round(float64(h.Count()+h.Failed)*(1-metric.Quantile)) >= minSlowerSamples
+}
+
+// describeTails compares the variants at p99, or at a lower percentile if some variant has too few
+// samples for that.
+func (l *latencies) describeTails() string {
+	var metric *results.Metric
+	for _, key := range []string{metricP99, "p90-latency-ns", metricP50} {
+		metric = results.MetricByKey(key)
+		hasTooFew := func(h *results.Histogram) bool { return !hasSamplesFor(h, metric) }
+		if !slices.ContainsFunc(l.histograms, hasTooFew) {
+			break
+		}
+	}
+	byTail := func(a, b *results.Histogram) int {
+		return cmp.Compare(a.Quantile(metric.Quantile), b.Quantile(metric.Quantile))
+	}
+	lowest := slices.MinFunc(l.histograms, byTail)
+	highest := slices.MaxFunc(l.histograms, byTail)
+	nameOf := func(h *results.Histogram) string { return l.names[slices.Index(l.histograms, h)] }
+	tailOf := func(h *results.Histogram) float64 { return float64(h.Quantile(metric.Quantile)) }
+
+	switch {
+	case analysis.IsFailedLatency(metric.Key, tailOf(highest)):
+		failed := float64(highest.Failed) / float64(highest.Count()+highest.Failed)
+		return withCondition(nameOf(highest), fmt.Sprintf("%s of the %s failed, so there is no %s.",
+			humanize.Percent(failed), l.requests, metric.Name))
+	case lowest == highest:
+		return fmt.Sprintf("%s is %s, and the slowest of the %s took %s.",
+			metric.Name, humanize.Latency(tailOf(highest)), l.requests, humanize.Latency(highest.MaxNs))
+	}
+	return fmt.Sprintf("%s ranges from %s with %s to %s with %s.", metric.Name,
+		humanize.Latency(tailOf(lowest)), nameOf(lowest), humanize.Latency(tailOf(highest)), nameOf(highest))
+}
+
+// histogramChart returns the latency histogram of the baseline, or nil if no variant has a histogram.
+func (r *Report) histogramChart() *chart {
+	l := r.selectLatencies()
+	if l == nil {
+		return nil
+	}
+	return r.histogramChartOf(l.variants[l.reference], l.histograms[l.reference], l.requests)
+}
+
+// histogramChartOf plots a variant's histogram up to at least its p99. requests names what it counts.
+func (r *Report) histogramChartOf(v *analysis.VariantSummary, all *results.Histogram, requests string) *chart {
+	h := &results.Histogram{MaxNs: all.MaxNs, Buckets: all.Buckets} // failed requests have no latency
+	quantile := func(q float64) float64 { return max(1, float64(h.Quantile(q))) }
+	x := newAxis(0, quantile(0.99), plotLeft, plotRight)
+	numBins := int(min(maxBins, max(maxBins/4, h.Count()/minBinCount)))
+	if quantile(0.99) > maxLinearTail*quantile(0.5) {
+		x = newLogAxis(quantile(0), quantile(1)+1, plotLeft, plotRight, labelWidth("500 ms"))
+	} else { // let the ticks fall on the edges of bins
+		numBins -= numBins % max(1, len(x.tickValues())-1)
+	}
+
+	edge := func(i int) float64 { return x.Unmap(float64(i) / float64(numBins)) }
+	var shares []float64
+	for i := range numBins {
+		shares = append(shares, h.Share(time.Duration(edge(i)), time.Duration(edge(i+1))))
+	}
+	y := newAxis(0, slices.Max(shares), plotBottom, plotTop)
+
+	name := r.fullName(v)
+	if isOnlyBaseline := v.Variant.Baseline && len(r.Summary.Results) == 1; isOnlyBaseline {
+		name = r.nameOf(v.Variant.ID)
+	}
+	c := &chart{Title: joinNonEmpty(" of ", "Latency histogram", name)}
+	c.setXAxis(x, "latency", humanize.Latency[float64])
+	c.setYAxis(y, "share of "+requests, humanize.Percent)
+	for i, share := range shares {
+		if share > 0 {
+			tooltip := fmt.Sprintf("%s to %s: %s",
+				humanize.Latency(edge(i)), humanize.Latency(edge(i+1)), humanize.Percent(share))
+			c.addColumn("solid c1", x.pixel(edge(i))+0.5, x.pixel(edge(i+1))-0.5, y.pixel(share), tooltip)
+		}
+	}
+	var callouts []callout
+	for _, metric := range []*results.Metric{results.MetricByKey(metricP50), results.MetricByKey(metricP99)} {
+		if latency := quantile(metric.Quantile); hasSamplesFor(h, metric) {
+			callouts = append(callouts, callout{x: x.pixel(latency), text: metric.Name + " " + humanize.Latency(latency)})
+		}
+	}
+	c.addCallouts(callouts)
+
+	c.Takeaway = fmt.Sprintf("The middle 80%% of %s %s took %s to %s, and the slowest took %s.",
+		humanize.Count(float64(h.Count())), requests,
+		humanize.Latency(quantile(0.1)), humanize.Latency(quantile(0.9)), humanize.Latency(h.MaxNs))
+	c.addCaption(capitalize(describeLoop(v)) + ", all repetitions merged.")
+	if beyond := h.Share(time.Duration(edge(numBins)), math.MaxInt64); beyond > 0 {
+		c.addCaption(fmt.Sprintf("The slowest %s, over %s, are not shown.",
+			humanize.Count(math.Ceil(beyond*float64(h.Count()))), humanize.Latency(edge(numBins))))
+	}
+	if all.Failed > 0 {
+		c.addCaption(fmt.Sprintf("It excludes %s that failed.", humanize.Count(float64(all.Failed))))
+	}
+	return c
+}

@@ -1,0 +1,252 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// uniformHistogram has n latencies that are spread evenly up to longest.
+func uniformHistogram(n int, longest time.Duration, failed uint64) *results.Histogram {
+	h := load.NewHistogram()
+	for i := range n {
+		h.Record(longest*time.Duration(i+1)/time.Duration(n), 1)
+	}
+	return results.NewHistogram(h, failed)
+}
+
+// uniformReport has one variant for each of the given latencies, of which the first is the baseline.
+// Each of its four trials has 2,500 latencies that are spread evenly up to that one.
+func uniformReport(longest ...time.Duration) *Report {
+	b := newRunBuilder(1, results.ExperimentInfo{Name: "uniform", Axes: []string{"codec"}, Repetitions: 4, DurationS: 1})
+	for i, latency := range longest {
+		v := b.addMeasured(1e9/latency.Seconds()/1e8, float64(latency)/2, fmt.Sprint("codec=c", i))
+		v.Baseline = i == 0
+		if i > 0 {
+			v.BaselineID = "v01"
+		}
+	}
+	b.addTrials()
+	for i, v := range b.run.Variants {
+		h := uniformHistogram(2500, longest[i], 0)
+		for _, t := range b.run.TrialsOf(v.ID, results.TrialMeasured) {
+			t.Histograms[results.AllOperations] = h
+		}
+	}
+	return newReport(b.run)
+}
+
+// position interpolates the position of a fraction of an axis between its first and last tick.
+func position(t *testing.T, ticks []tick, fraction float64) float64 {
+	t.Helper()
+	from := pixels(t, ticks[0].At)[0]
+	return from + fraction*(pixels(t, ticks[len(ticks)-1].At)[0]-from)
+}
+
+func tickLabels(ticks []tick) string {
+	var labels []string
+	for _, tick := range ticks {
+		labels = append(labels, tick.Label)
+	}
+	return strings.Join(labels, ", ")
+}
+
+func legendTexts(legend []legendEntry) []string {
+	var texts []string
+	for _, entry := range legend {
+		texts = append(texts, entry.Text)
+	}
+	return texts
+}
+
+func TestPercentileChart(t *testing.T) {
+	r := uniformReport(4*time.Millisecond, 9*time.Millisecond)
+	c := r.percentileChart()
+	require.NotNil(t, c)
+	assert.Equal(t, "0%, 90%, 99%, 99.9%, 99.99%", tickLabels(c.XTicks), "four trials have 10,000 samples")
+	assert.Equal(t, "0, 2 ms, 4 ms, 6 ms, 8 ms, 10 ms", tickLabels(c.YTicks))
+	assert.Equal(t, []string{"codec=c0 (baseline)", "codec=c1"}, legendTexts(c.Legend))
+	assert.NotEqual(t, c.Legend[0].Marker.Shape, c.Legend[1].Marker.Shape, "color must not be the only difference")
+	assert.Equal(t, "p99 ranges from 3.96 ms with codec=c0 to 8.91 ms with codec=c1.", c.Takeaway)
+	assert.Contains(t, c.Caption, "Closed loop")
+
+	p90 := c.Markers[0]
+	assert.Equal(t, c.XTicks[1].At, p90.X)
+	assert.InDelta(t, position(t, c.YTicks, 0.36), pixels(t, p90.Y)[0], 0.5)
+
+	for i := range r.Run.Variants {
+		r.Run.Variants[i].Config["rate"] = "500"
+	}
+	r.reanalyze()
+	assert.Contains(t, r.percentileChart().Caption, "Open loop at 500 ops/s")
+}
+
+// Failed requests are the slowest of all, so a line must not pass off the others as the whole tail.
+func TestPercentileChartEndsAtFailures(t *testing.T) {
+	r := uniformReport(4*time.Millisecond, 9*time.Millisecond)
+	r.variant("v02").Latency = uniformHistogram(9000, 9*time.Millisecond, 1000)
+	c := r.percentileChart()
+	end := c.Markers[len(c.Markers)-1]
+	assert.Equal(t, "codec=c1, slowest: 9 ms", end.Title)
+	assert.InDelta(t, pixels(t, c.XTicks[1].At)[0], pixels(t, end.X)[0], 0.5, "it ends at 90%")
+	assert.Equal(t, "With codec=c1, 10% of the requests failed, so there is no p99.", c.Takeaway)
+}
+
+func TestLatencyChartsFollowTheMetricsOperationType(t *testing.T) {
+	r := uniformReport(9 * time.Millisecond)
+	r.Run.Experiment.Metric = "get-p99-latency-ns"
+	r.Run.Variants[0].Config["op"] = "mixed"
+	for _, trial := range r.Run.TrialsOf("v01", results.TrialMeasured) {
+		trial.Response["get"] = trial.Response[results.AllOperations]
+		trial.Histograms["get"] = uniformHistogram(1000, time.Millisecond, 0)
+	}
+	r.reanalyze()
+	assert.Equal(t, "p99 is 990 µs, and the slowest of the gets took 1 ms.", r.percentileChart().Takeaway)
+}
+
+func TestSelectionKeepsBaselineAndOutliers(t *testing.T) {
+	const ms = time.Millisecond
+	c := uniformReport(5*ms, 5*ms, 5*ms, 5*ms, 5*ms, 5*ms, 5*ms, 40*ms, ms).percentileChart()
+	assert.Len(t, c.Legend, maxSeries)
+	assert.Subset(t, legendTexts(c.Legend), []string{"codec=c0 (baseline)", "codec=c7", "codec=c8"})
+	assert.Contains(t, c.Caption, "Of 9 variants")
+}
+
+func TestHistogramChart(t *testing.T) {
+	c := uniformReport(4*time.Millisecond, 9*time.Millisecond).histogramChart()
+	require.NotNil(t, c)
+	assert.Equal(t, "Latency histogram of codec=c0", c.Title)
+	assert.Equal(t, "0, 1 ms, 2 ms, 3 ms, 4 ms", tickLabels(c.XTicks))
+	assert.Regexp(t, `^The middle 80% of 10k requests took 40\d µs to 3.6 ms, and the slowest took 4 ms`, c.Takeaway)
+
+	bins := slices.DeleteFunc(slices.Clone(c.Paths), func(p svgPath) bool { return p.Class == "rule" })
+	require.Len(t, bins, maxBins)
+	require.Equal(t, "2.5%", c.YTicks[len(c.YTicks)-1].Label)
+	for _, bin := range bins {
+		assert.InDelta(t, position(t, c.YTicks, 1.0/maxBins/0.025), pixels(t, bin.D)[2], 5, bin.Title)
+	}
+}
+
+// Runs that were recorded without histograms in run.json get them from their HdrHistogram logs.
+func TestHistogramsOfOlderRuns(t *testing.T) {
+	run, err := results.ReadRun(referenceRun)
+	require.NoError(t, err)
+	for i := range run.Trials {
+		run.Trials[i].Histograms = nil
+	}
+	r := newReport(run)
+	assert.Nil(t, r.percentileChart())
+	assert.Nil(t, r.histogramChart())
+
+	run.RestoreHistograms(referenceRun)
+	r.reanalyze()
+	for _, v := range r.workingVariants() {
+		require.NotNil(t, v.Latency)
+		assert.Equal(t, v.Samples, v.Latency.Count())
+	}
+	assert.Contains(t, renderJSON(t, r), `"buckets": "`)
+}
+
+func TestSaturationChart(t *testing.T) {
+	b := newRunBuilder(1, results.ExperimentInfo{Name: "load", Axes: []string{"clients"}, Repetitions: 4, DurationS: 1})
+	b.addMeasured(41e3, 3e6, "clients=256")
+	b.addMeasured(4e3, 2e5, "clients=1")
+	b.addMeasured(40e3, 1e6, "clients=16")
+	b.addTrials()
+	r := newReport(b.run)
+	r.variant("v01").Metrics[metricThroughput] = stats.Estimate{Center: 41e3, Lo: 30e3, Hi: 75e3, N: 4}
+
+	c := r.saturationChart()
+	require.NotNil(t, c)
+	assert.Regexp(t, `^Going from clients=16 to 256 takes throughput from \S+ ops/s to 41k ops/s and p99`, c.Takeaway)
+	require.Len(t, c.Labels, 3)
+	for i, clients := range []string{"1", "16", "256"} {
+		assert.Equal(t, clients, c.Labels[i].Text)
+		assert.InDelta(t, pixels(t, c.Markers[i].X)[0], pixels(t, c.Labels[i].X)[0], 20)
+	}
+	assert.InDelta(t, expectedPixel(t, c.XTicks, 41e3), pixels(t, c.Markers[2].X)[0], 0.1)
+	errorBar := pixels(t, c.Paths[len(c.Paths)-1].D)
+	assert.InDelta(t, expectedPixel(t, c.XTicks, 75e3), errorBar[2], 0.1)
+	assert.Contains(t, r.histogramChart().Title, "clients=16", "the histogram is that of the saturated cluster")
+
+	assert.Nil(t, chunkSizeReport().saturationChart(), "the load does not vary")
+}
+
+func TestStageChart(t *testing.T) {
+	r := uniformReport(4 * time.Millisecond)
+	assert.Nil(t, r.stageChart())
+	setStages := func(means ...float64) {
+		for _, trial := range r.Run.TrialsOf("v01", results.TrialMeasured) {
+			trial.Service = map[string]results.Latency{"put": {MeanNs: 4e6, MaxNs: 9e6}}
+			trial.Stages.Writes = &results.Breakdown{Count: 1, Stages: []string{"queue", "commit"}, Mean: means}
+		}
+		r.reanalyze()
+	}
+
+	setStages(0.5e6, 2.5e6)
+	c := r.stageChart()
+	require.NotNil(t, c)
+	assert.Contains(t, c.Takeaway, "a write takes 4 ms on average, and 62% of that is spent in replication.")
+	assert.Equal(t, "0, 1 ms, 2 ms, 3 ms, 4 ms", tickLabels(c.Ticks))
+	var segments []string
+	for _, s := range c.Bars[0].Segments {
+		segments = append(segments, s.Left+"+"+s.Width+" "+s.Label)
+	}
+	assert.Equal(t, []string{"0+12.5 queue", "12.5+62.5 commit", "75+25 outside Raft"}, segments)
+	assert.Empty(t, activeContent(t, renderHTML(t, r)))
+
+	setStages(3e6, 3e6)
+	assert.Nil(t, r.stageChart(), "stages that overlap cannot be stacked")
+}
+
+func TestTimelineChart(t *testing.T) {
+	assert.Nil(t, chunkSizeReport().timelineCharts())
+
+	r := leaderKillReport()
+	r.Run.TrialsOf("v02", results.TrialMeasured)[2].Series[4].Operations = 2000 // the backlog
+	charts := r.timelineCharts()
+	require.Len(t, charts, 1, "the variant without events has no timeline")
+	c := charts[0]
+	assert.Equal(t, "After node 2, the leader, was killed, the longest gap between responses was 300 ms, "+
+		"and 3 requests failed.", c.Takeaway)
+	assert.Equal(t, []string{"downtime: 300 ms", "0.51 s: node 2, the leader, was killed"}, legendTexts(c.Legend))
+	assert.Contains(t, c.Caption, "peaks at 10k ops/s, off the scale")
+
+	require.Equal(t, "2 s", c.XTicks[len(c.XTicks)-1].Label)
+	shade := pixels(t, c.Paths[0].D)
+	assert.InDelta(t, position(t, c.XTicks, 0.5/2), shade[0], 0.1)
+	assert.InDelta(t, position(t, c.XTicks, 0.8/2), shade[3], 0.1)
+	assert.InDelta(t, position(t, c.XTicks, 0.51/2), pixels(t, c.Paths[1].D)[0], 0.1)
+}
+
+// Every chart has a title, a sentence and labeled axes, and the page has them before any table.
+func TestChartsFollowTheRules(t *testing.T) {
+	for _, r := range []*Report{
+		topologyReport(), chunkSizeReport(), curveReport(), storesReport(), leaderKillReport(), rankingReport(),
+	} {
+		charts := slices.Concat(r.timelineCharts(), r.leadingCharts(), r.timeSeriesCharts("v01"))
+		for _, section := range slices.Concat(r.curveSections(false), r.curveSections(true)) {
+			charts = append(charts, section.Charts...)
+			assert.Contains(t, section.ID, r.Run.ID, "several runs can share a page")
+		}
+		for _, c := range charts {
+			name := r.Run.Experiment.Name + ": " + c.Title
+			assert.NotContains(t, []string{c.Title, c.XTitle, c.YTitle}, "", name)
+			assert.Regexp(t, `\d.*\.$`, c.Takeaway, name)
+			assert.NotContains(t, c.Takeaway, ". ", "%s: one sentence", name)
+			assert.True(t, c.YTicks[0].Label == "0" || strings.HasSuffix(c.YTitle, "log scale"), name)
+		}
+		beforeTables, _, _ := strings.Cut(renderHTML(t, r), "<table")
+		assert.Contains(t, beforeTables, "<h3>Latency by percentile", r.Run.Experiment.Name)
+		assert.Contains(t, beforeTables, "<h3>Latency histogram", r.Run.Experiment.Name)
+	}
+}

@@ -1,0 +1,214 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// saturationMargin is the fraction of its highest throughput from which a line counts as saturated.
+const saturationMargin = 0.9
+
+// loadLine holds variants that differ only in one setting of the load, in its ascending order.
+type loadLine struct {
+	name     string
+	variants []*analysis.VariantSummary
+}
+
+// saturationPoint returns the first variant that comes close to the line's highest throughput.
+func (l loadLine) saturationPoint() *analysis.VariantSummary {
+	peak := 0.0
+	for _, v := range l.variants {
+		peak = max(peak, v.Metrics[metricThroughput].Center)
+	}
+	isSaturated := func(v *analysis.VariantSummary) bool {
+		return v.Metrics[metricThroughput].Center >= saturationMargin*peak
+	}
+	return l.variants[max(0, slices.IndexFunc(l.variants, isSaturated))]
+}
+
+// loadLines groups the variants by all settings but one, and returns the longest lines first.
+func (r *Report) loadLines(setting string) []loadLine {
+	others := slices.DeleteFunc(r.varyingAxes(), func(axis string) bool { return axis == setting })
+	load := func(v *analysis.VariantSummary) float64 { return analysis.LoadValue(v.Variant.Config[setting]) }
+	var lines []loadLine
+	for _, v := range r.workingVariants() {
+		if p99 := v.Metrics[metricP99].Center; load(v) <= 0 || p99 <= 0 || analysis.IsFailedLatency(metricP99, p99) {
+			continue
+		}
+		name := formatSettings(v.Variant.Params, others)
+		i := slices.IndexFunc(lines, func(l loadLine) bool { return l.name == name })
+		if i < 0 {
+			i = len(lines)
+			lines = append(lines, loadLine{name: name})
+		}
+		lines[i].variants = append(lines[i].variants, v)
+	}
+	for _, l := range lines {
+		slices.SortStableFunc(l.variants, func(a, b *analysis.VariantSummary) int { return cmp.Compare(load(a), load(b)) })
+	}
+	slices.SortStableFunc(lines, func(a, b loadLine) int { return cmp.Compare(len(b.variants), len(a.variants)) })
+	return lines
+}
+
+// saturationChart plots p99 latency against throughput as the offered rate or the number of clients
+// increases. It returns nil unless some variants differ only in one of these.
+func (r *Report) saturationChart() *chart {
+	for _, setting := range []string{"rate", "clients"} {
+		if !slices.Contains(r.varyingAxes(), setting) {
+			continue
+		}
+		if lines := r.loadLines(setting); len(lines) > 0 && len(lines[0].variants) > 1 {
+			return r.plotSaturation(setting, lines)
+		}
+	}
+	return nil
+}
+
+func (r *Report) plotSaturation(setting string, allLines []loadLine) *chart {
+	lines := allLines[:min(len(allLines), maxSeries)]
+	throughput := columnOf(metricThroughput)
+	if r.Run.Experiment.Metric == results.MetricBytesPerSecond {
+		throughput = columnOf(results.MetricBytesPerSecond)
+	}
+	var all []series
+	var variants []*analysis.VariantSummary
+	for _, l := range lines {
+		s := series{name: l.name}
+		for _, v := range l.variants {
+			e := v.Metrics[throughput.Key]
+			p99 := plottedEstimate(v, metricP99)
+			tooltip := r.fullName(v) + ": " + formatMetric(throughput.Key, e) + ", " + formatMetric(metricP99, p99)
+			s.points = append(s.points, point{x: e.Center, y: p99, tooltip: tooltip})
+		}
+		all = append(all, s)
+		variants = append(variants, l.variants...)
+	}
+
+	c := &chart{
+		Title:    "Throughput and p99 latency by " + setting,
+		Takeaway: describeSaturation(lines[0], setting, throughput),
+	}
+	x := saturationAxis(lines, throughput.Key, plotLeft, plotRight, labelWidth("500k "))
+	y := saturationAxis(lines, metricP99, plotBottom, plotTop, lineHeight)
+	c.setXAxis(x, axisTitle(throughput), throughput.format)
+	c.setYAxis(y, axisTitle(columnOf(metricP99)), columnOf(metricP99).format)
+	c.addSeries(all, x, y)
+
+	var labels []pointLabel
+	for i, l := range lines {
+		class := seriesStyle(i).class
+		for j, v := range l.variants {
+			p := all[i].points[j]
+			if e := v.Metrics[throughput.Key]; e.Hi > e.Lo {
+				errorBar := fmt.Sprintf("M%s %sH%s", x.coordinate(e.Lo), y.coordinate(p.y.Center), x.coordinate(e.Hi))
+				c.Paths = append(c.Paths, svgPath{Class: "whisker " + class, D: errorBar})
+			}
+			text := v.Variant.Config[setting]
+			labels = append(labels, pointLabel{x: x.pixel(p.x), y: y.pixel(p.y.Center), text: text, class: class})
+		}
+	}
+	c.addPointLabels(labels)
+
+	meaning := map[string]string{"clients": "the number of clients", "rate": "the offered rate in ops/s"}[setting]
+	c.addCaption(fmt.Sprintf("%s. Labels give %s.", capitalize(describeLoop(variants...)), meaning))
+	c.addCaption(errorBarCaption(all))
+	if omitted := len(allLines) - len(lines); omitted > 0 {
+		c.addCaption(fmt.Sprintf("The chart has %d of %d lines.", len(lines), len(allLines)))
+	}
+	return c
+}
+
+// plottedEstimate returns a variant's metric, without an error bar that would reach up to a failure.
+func plottedEstimate(v *analysis.VariantSummary, metric string) stats.Estimate {
+	e := v.Metrics[metric]
+	if analysis.IsFailedLatency(metric, e.Hi) {
+		return stats.Estimate{Center: e.Center}
+	}
+	return e
+}
+
+// saturationAxis returns an axis that covers all error bars of a metric. It starts at zero, which
+// shows the knee best, unless that would squeeze a whole line or most points against the other axis.
+func saturationAxis(lines []loadLine, metric string, from, to, minGap float64) axis {
+	lo := math.Inf(1)
+	var peaks, centers []float64
+	for _, l := range lines {
+		peak := 0.0
+		for _, v := range l.variants {
+			e := plottedEstimate(v, metric)
+			lower, upper := extent(e)
+			lo = min(lo, lower)
+			peak = max(peak, upper)
+			centers = append(centers, e.Center)
+		}
+		peaks = append(peaks, peak)
+	}
+	slices.Sort(centers)
+	hi := slices.Max(peaks)
+	if isSqueezed := hi > maxLinearTail*min(slices.Min(peaks), centers[len(centers)/2]); isSqueezed && lo > 0 {
+		return newLogAxis(lo, hi, from, to, minGap)
+	}
+	return newAxis(0, hi, from, to)
+}
+
+// describeSaturation says what more load does to a line: from the point at which it saturates, if it
+// does, and otherwise from its first point.
+func describeSaturation(l loadLine, setting string, throughput *column) string {
+	from := l.saturationPoint()
+	last := l.variants[len(l.variants)-1]
+	if from == last {
+		from = l.variants[0]
+	}
+	change := func(metric *column) string {
+		return "from " + formatWithUnit(metric, from.Metrics[metric.Key]) + " to " +
+			formatWithUnit(metric, last.Metrics[metric.Key])
+	}
+	return withCondition(l.name, fmt.Sprintf("going from %s to %s takes throughput %s and p99 %s.",
+		formatSetting(setting, from.Variant.Config[setting]), last.Variant.Config[setting],
+		change(throughput), change(columnOf(metricP99))))
+}
+
+// pointLabel is a text for a marker, whose position is given in pixels.
+type pointLabel struct {
+	x, y        float64
+	text, class string
+}
+
+// addPointLabels puts each label at the corner of its marker where it covers the least of the other
+// markers and labels.
+func (c *chart) addPointLabels(labels []pointLabel) {
+	const markerRadius = 5
+	type box struct{ x, y, halfWidth, halfHeight float64 }
+	var taken []box
+	for _, l := range labels {
+		taken = append(taken, box{x: l.x, y: l.y, halfWidth: markerRadius, halfHeight: markerRadius})
+	}
+	covered := func(b box) float64 {
+		area := lineHeight * max(0, plotLeft-(b.x-b.halfWidth))       // the labels of the y axis
+		area += 2 * b.halfWidth * max(0, b.y+b.halfHeight-plotBottom) // the x axis
+		for _, other := range taken {
+			area += max(0, b.halfWidth+other.halfWidth-math.Abs(b.x-other.x)) *
+				max(0, b.halfHeight+other.halfHeight-math.Abs(b.y-other.y))
+		}
+		return area
+	}
+
+	for _, l := range labels {
+		var corners []box
+		for _, direction := range [][2]float64{{-1, -1}, {1, 1}, {1, -1}, {-1, 1}} {
+			b := box{halfWidth: labelWidth(l.text) / 2, halfHeight: lineHeight/2 - 1}
+			b.x = l.x + direction[0]*(b.halfWidth+markerRadius/2)
+			b.y = l.y + direction[1]*(b.halfHeight+markerRadius-1)
+			corners = append(corners, b)
+		}
+		best := slices.MinFunc(corners, func(a, b box) int { return cmp.Compare(math.Round(covered(a)), math.Round(covered(b))) })
+		taken = append(taken, best)
+		c.Labels = append(c.Labels, label{Class: l.class, X: formatPixel(best.x), Y: formatPixel(best.y), Text: l.text})
+	}
+}

@@ -1,0 +1,165 @@
+package report
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+)
+
+// minGroupVariants is the number of variants from which one result is enough to fill a chart.
+const minGroupVariants = 2
+
+// selection holds the variants that one chart compares.
+type selection struct {
+	variants   []*analysis.VariantSummary // in the order of the run
+	names      []string                   // of the variants
+	reference  int                        // index of the baseline, or of the variant that stands in for it
+	conditions string                     // the settings that the variants share and others don't
+	note       string                     // says how the variants were chosen, unless they are all
+}
+
+// workingVariants returns the measured variants that have valid trials.
+func (r *Report) workingVariants() []*analysis.VariantSummary {
+	var variants []*analysis.VariantSummary
+	for _, v := range r.Run.MeasuredVariants() {
+		if summary := r.variant(v.ID); summary.Worked() {
+			variants = append(variants, summary)
+		}
+	}
+	return variants
+}
+
+// resultOf returns the result that a variant belongs to, or an empty one.
+func (r *Report) resultOf(v *analysis.VariantSummary) *analysis.Result {
+	for i := range r.Summary.Results {
+		if result := &r.Summary.Results[i]; slices.Contains(result.Variants, v.Variant.ID) {
+			return result
+		}
+	}
+	return &analysis.Result{}
+}
+
+// selectVariants chooses at most maxSeries of the variants that have the data for a chart. If there
+// are more, it prefers those that ran under the conditions of the baseline, and among these the
+// baseline, the best, and then those whose latency differs most. It returns nil if there are none.
+func (r *Report) selectVariants(hasData func(*analysis.VariantSummary) bool) *selection {
+	all := slices.DeleteFunc(r.workingVariants(), func(v *analysis.VariantSummary) bool { return !hasData(v) })
+	if len(all) == 0 {
+		return nil
+	}
+	reference := r.referenceVariant(all)
+	result := r.resultOf(reference)
+	best := r.variant(result.Best)
+
+	isOutside := func(v *analysis.VariantSummary) bool { return r.resultOf(v) != result }
+	candidates := all
+	if group := slices.DeleteFunc(slices.Clone(all), isOutside); len(all) > maxSeries && len(group) >= minGroupVariants {
+		candidates = group
+	}
+	chosen := []*analysis.VariantSummary{reference}
+	if best != reference && slices.Contains(candidates, best) {
+		chosen = append(chosen, best)
+	}
+	for len(chosen) < min(len(candidates), maxSeries) {
+		chosen = append(chosen, mostDifferent(candidates, chosen))
+	}
+
+	s := &selection{}
+	isOneGroup := len(chosen) > 1 && !slices.ContainsFunc(chosen, isOutside)
+	if isOneGroup {
+		s.conditions = r.formatConditions(result.Conditions)
+	}
+	for _, v := range candidates {
+		if !slices.Contains(chosen, v) {
+			continue
+		}
+		if v == reference {
+			s.reference = len(s.variants)
+		}
+		name := r.fullName(v)
+		if isOneGroup {
+			name = r.nameOf(v.Variant.ID)
+		}
+		s.variants = append(s.variants, v)
+		s.names = append(s.names, name)
+	}
+	if len(chosen) < len(candidates) {
+		s.note = fmt.Sprintf("Of %d variants, these %d differ most in latency or are the baseline or the best.",
+			len(candidates), len(chosen))
+	}
+	return s
+}
+
+// referenceVariant returns the first baseline among the candidates, or else the first of them. If
+// that ran with several numbers of clients, it returns the one that saturates the cluster.
+func (r *Report) referenceVariant(candidates []*analysis.VariantSummary) *analysis.VariantSummary {
+	isBaseline := func(v *analysis.VariantSummary) bool { return v.Variant.Baseline }
+	first := candidates[max(0, slices.IndexFunc(candidates, isBaseline))]
+	for _, line := range r.loadLines("clients") {
+		saturated := line.saturationPoint()
+		isEligible := slices.Contains(candidates, saturated) && isBaseline(saturated) == isBaseline(first)
+		if isEligible && slices.Contains(line.variants, first) {
+			return saturated
+		}
+	}
+	return first
+}
+
+// mostDifferent returns the candidate whose latency is farthest from that of the nearest chosen
+// variant. This is farthest-first traversal (Gonzalez, 1985) over the logarithms of p50 and p99.
+func mostDifferent(candidates, chosen []*analysis.VariantSummary) *analysis.VariantSummary {
+	var farthest *analysis.VariantSummary
+	maxDistance := 0.0
+	for _, v := range candidates {
+		distance := math.Inf(1)
+		for _, other := range chosen {
+			logRatio := func(metric string) float64 {
+				return math.Log1p(v.Metrics[metric].Center) - math.Log1p(other.Metrics[metric].Center)
+			}
+			distance = min(distance, math.Hypot(logRatio(metricP50), logRatio(metricP99)))
+		}
+		if !slices.Contains(chosen, v) && (farthest == nil || distance > maxDistance) {
+			farthest = v
+			maxDistance = distance
+		}
+	}
+	return farthest
+}
+
+// label names the variant with the given index in a legend.
+func (s *selection) label(i int) string {
+	v := s.variants[i]
+	if s.names[i] == orBaseline("") {
+		return "baseline"
+	}
+	isOtherBaseline := func(other *analysis.VariantSummary) bool { return other != v && other.Variant.Baseline }
+	if v.Variant.Baseline && !slices.ContainsFunc(s.variants, isOtherBaseline) {
+		return joinNonEmpty(" ", s.names[i], "(baseline)")
+	}
+	return s.names[i]
+}
+
+// title appends the shared conditions to the title of a chart.
+func (s *selection) title(title string) string { return joinNonEmpty(" with ", title, s.conditions) }
+
+// describeLoop says whether variants ran in a closed or an open loop.
+func describeLoop(variants ...*analysis.VariantSummary) string {
+	var rates []float64
+	for _, v := range variants {
+		rates = append(rates, v.Variant.Rate())
+	}
+	lo := slices.Min(rates)
+	hi := slices.Max(rates)
+	switch {
+	case hi == 0:
+		return "closed loop"
+	case lo == 0:
+		return "open loop where a rate is set, and otherwise closed loop"
+	case lo == hi:
+		return "open loop at " + humanize.Count(hi) + " ops/s"
+	}
+	return "open loop"
+}

@@ -1,0 +1,229 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+const (
+	timeAxisTitle = "time since the measurement began"
+	// p99Class is the style of p99 in a chart of latency over time.
+	p99Class = "c2"
+	// maxTimelines is the number of timelines that a page starts with.
+	maxTimelines = 6
+	// maxBurst is the multiple of the usual throughput up to which a timeline's y axis reaches. After
+	// an outage, an open loop sends its whole backlog at once, which would flatten everything else.
+	maxBurst = 3
+)
+
+// timelineCharts returns a timeline for each schedule of events, or nil if the run has no events. Of
+// the variants with the same schedule it shows the baseline, or else the first. Variants that share
+// a single schedule each get their own timeline.
+func (r *Report) timelineCharts() []*chart {
+	variants := slices.DeleteFunc(r.workingVariants(), func(v *analysis.VariantSummary) bool {
+		return r.typicalTrial(v) == nil
+	})
+	var perSchedule []*analysis.VariantSummary
+	for _, v := range variants {
+		i := slices.IndexFunc(perSchedule, func(other *analysis.VariantSummary) bool {
+			return other.Variant.Params["events"] == v.Variant.Params["events"]
+		})
+		switch {
+		case i < 0:
+			perSchedule = append(perSchedule, v)
+		case v.Variant.Baseline && !perSchedule[i].Variant.Baseline:
+			perSchedule[i] = v
+		}
+	}
+	if len(perSchedule) > 1 {
+		variants = perSchedule
+	}
+
+	var charts []*chart
+	for _, v := range variants[:min(len(variants), maxTimelines)] {
+		charts = append(charts, r.timelineChart(v))
+	}
+	return charts
+}
+
+// typicalTrial returns the trial with the median downtime among a variant's valid trials with planned
+// events, or nil if there are none. An average over trials would blur the edges of the downtime.
+func (r *Report) typicalTrial(v *analysis.VariantSummary) *results.Trial {
+	trials := slices.DeleteFunc(r.Run.TrialsOf(v.Variant.ID, results.TrialMeasured), func(t *results.Trial) bool {
+		hasTimeSeries := len(analysis.Window(t)) >= minChartPoints && t.Series[1].OffsetS > 0
+		return t.Outcome != results.OutcomeOK || !hasTimeSeries || !slices.ContainsFunc(t.Events, isPlanned)
+	})
+	if len(trials) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(trials, func(a, b *results.Trial) int { return cmp.Compare(a.DowntimeNs, b.DowntimeNs) })
+	return trials[len(trials)/2]
+}
+
+func isPlanned(e results.Event) bool { return e.Action != "" }
+
+// timelineChart plots the throughput of a variant's typical trial, with its events and its downtime.
+func (r *Report) timelineChart(v *analysis.VariantSummary) *chart {
+	t := r.typicalTrial(v)
+	throughput, _, _ := trialSeries(t)
+	var rates []float64
+	for _, p := range throughput.points {
+		if p.y.Center > 0 {
+			rates = append(rates, p.y.Center)
+		}
+	}
+	slices.Sort(rates)
+	var peak, top float64
+	if len(rates) > 0 {
+		peak = rates[len(rates)-1]
+		top = min(peak, maxBurst*rates[len(rates)/2])
+	}
+
+	events := slices.Clone(t.Events)
+	slices.SortStableFunc(events, func(a, b results.Event) int { return cmp.Compare(a.OffsetS, b.OffsetS) })
+	x := newAxis(0, t.WindowS, plotLeft, plotRight)
+	y := newAxis(0, max(1, top), plotBottom, plotTop)
+	c := &chart{Title: cmp.Or(r.fullName(v), "Throughput over time"), Takeaway: describeOutage(t)}
+	c.setXAxis(x, timeAxisTitle, humanize.Seconds)
+	c.setYAxis(y, "throughput (ops/s)", humanize.Count)
+
+	if t.DowntimeStartS > 0 { // older runs do not record it
+		text := "downtime: " + formatDowntime(t)
+		left := x.pixel(t.DowntimeStartS)
+		right := x.pixel(t.DowntimeStartS + float64(t.DowntimeNs)/1e9)
+		c.addColumn("band outage", left, max(right, left+1), plotTop, text)
+		c.Legend = append(c.Legend, legendEntry{Text: text, Class: "band outage"})
+	}
+	var callouts []callout
+	for i, e := range events {
+		number := strconv.Itoa(i + 1)
+		text := fmt.Sprintf("%.2f s: %s", e.OffsetS, e.Description)
+		c.Legend = append(c.Legend, legendEntry{Symbol: number, Text: text})
+		if e.OffsetS <= x.Unmap(1) {
+			callouts = append(callouts, callout{x: x.pixel(e.OffsetS), text: number, tooltip: text})
+		}
+	}
+	c.addCallouts(callouts)
+	c.addLine(&throughput, seriesStyle(0), x, y)
+
+	c.addCaption(capitalize(describeLoop(v)) + ".")
+	if v.Trials > 1 {
+		c.addCaption(fmt.Sprintf("Repetition %d is the middle one of %d by downtime.", t.Repetition, v.Trials))
+	}
+	if peak > y.Unmap(1) {
+		c.addCaption(fmt.Sprintf("Throughput peaks at %s ops/s, off the scale.", humanize.Count(peak)))
+	}
+	return c
+}
+
+func formatDowntime(t *results.Trial) string {
+	downtime := stats.Estimate{Center: float64(t.DowntimeNs), Censored: t.Censored(results.MetricDowntime)}
+	return formatEstimate(results.MetricByKey(results.MetricDowntime), downtime)
+}
+
+// describeOutage says what the first planned event of a trial meant for its clients.
+func describeOutage(t *results.Trial) string {
+	effect := fmt.Sprintf("the slowest request took %s", formatValue(
+		results.MetricByKey("max-latency-ns"), float64(t.Response[results.AllOperations].MaxNs)))
+	if t.DowntimeNs > 0 {
+		effect = "the longest gap between responses was " + formatDowntime(t)
+	}
+	if failed := t.Failed(); failed > 0 {
+		effect += ", and " + humanize.Plural(int(failed), "request") + " failed"
+	}
+	return fmt.Sprintf("After %s, %s.", t.Events[slices.IndexFunc(t.Events, isPlanned)].Description, effect)
+}
+
+// timeSeriesCharts plots a variant's throughput and latency over the measurement window, with one
+// line per repetition. It returns nil if the trials have no time series.
+func (r *Report) timeSeriesCharts(variant string) []*chart {
+	x := newAxis(0, r.Run.Experiment.DurationS, plotLeft, plotRight)
+	var throughputs, latencies []series
+	var events []svgPath
+	for _, t := range r.Run.TrialsOf(variant, results.TrialMeasured) {
+		if len(analysis.Window(t)) < minChartPoints {
+			continue
+		}
+		throughput, p50, p99 := trialSeries(t)
+		throughputs = append(throughputs, throughput)
+		latencies = append(latencies, p50, p99)
+		for _, e := range t.Events {
+			events = append(events, svgPath{
+				Class: "rule",
+				D:     fmt.Sprintf("M%s %vV%v", x.coordinate(e.OffsetS), plotTop, plotBottom),
+				Title: fmt.Sprintf("repetition %d: %s at %.2f s", t.Repetition, e.Description, e.OffsetS),
+			})
+		}
+	}
+	if len(throughputs) == 0 {
+		return nil
+	}
+
+	throughput := newChart(x, throughputs, "throughput (ops/s)", humanize.Count)
+	throughput.Title = "Throughput over time"
+	throughput.Takeaway = describeSpread("Throughput", throughputs, func(y float64) string {
+		return humanize.Count(y) + " ops/s"
+	})
+	throughput.addCaption("Each line is one repetition. Sloping or scattered lines mean that there was no steady state.")
+
+	isMedian := func(s series) bool { return s.class != p99Class }
+	tails := slices.DeleteFunc(slices.Clone(latencies), isMedian)
+	latency := newChart(x, latencies, "latency", humanize.Latency[float64])
+	latency.Title = "Latency over time"
+	latency.Takeaway = describeSpread("p99", tails, humanize.Latency[float64])
+	latency.Legend = []legendEntry{{Text: "p50", Class: "line c1"}, {Text: "p99", Class: "line " + p99Class}}
+
+	charts := []*chart{throughput, latency}
+	for _, c := range charts {
+		c.setXAxis(x, timeAxisTitle, humanize.Seconds)
+		c.Paths = append(c.Paths, events...)
+	}
+	return charts
+}
+
+// describeSpread states the lowest and the highest value of time series.
+func describeSpread(quantity string, all []series, format func(float64) string) string {
+	var values []float64
+	for _, s := range all {
+		for _, p := range s.points {
+			values = append(values, p.y.Center)
+		}
+	}
+	if len(values) == 0 {
+		return "No request got a response."
+	}
+	return fmt.Sprintf("%s varied between %s and %s from one interval to another.",
+		quantity, format(slices.Min(values)), format(slices.Max(values)))
+}
+
+// trialSeries converts the time series of a trial, which must have at least two intervals.
+func trialSeries(t *results.Trial) (throughput, p50, p99 series) {
+	class := "c1"
+	if t.Outcome != results.OutcomeOK {
+		class += " faint"
+	}
+	throughput.class = class
+	p50.class = class
+	p99.class = p99Class
+
+	window := analysis.Window(t)
+	interval := window[1].OffsetS
+	for _, p := range window {
+		add := func(s *series, y float64) {
+			s.points = append(s.points, point{x: p.OffsetS + interval/2, y: stats.Estimate{Center: y}})
+		}
+		add(&throughput, float64(p.Operations)/interval)
+		if p.P50Ns > 0 {
+			add(&p50, float64(p.P50Ns))
+			add(&p99, float64(p.P99Ns))
+		}
+	}
+	return throughput, p50, p99
+}
