@@ -122,6 +122,10 @@ func describeExtremes(c *analysis.Curve, metric *column) string {
 	})
 	lowest := points[0]
 	highest := points[len(points)-1]
+	value := formatWithUnit(metric, lowest.Metrics[metric.Key])
+	if value == formatWithUnit(metric, highest.Metrics[metric.Key]) {
+		return fmt.Sprintf("%s is %s at every value of %s.", capitalize(metric.Quantity), value, c.Setting)
+	}
 	describe := func(p analysis.CurvePoint) string {
 		return formatWithUnit(metric, p.Metrics[metric.Key]) + " at " + formatSetting(c.Setting, p.Value)
 	}

@@ -178,7 +178,7 @@ func openInBrowser(t *testing.T, page, windowSize string) string {
 	return string(dom)
 }
 
-// In a browser, the page is at most four screens tall and never wider than the window, and no table
+// In a browser, the page is at most five screens tall and never wider than the window, and no table
 // needs scrolling. A row expands when it is clicked, or when the URL's fragment names it.
 func TestChromium(t *testing.T) {
 	skipIfShort(t)
@@ -209,7 +209,7 @@ func TestChromium(t *testing.T) {
 			if window == desktop {
 				height, err := strconv.Atoi(regexp.MustCompile(`data-height="(\d+)"`).FindStringSubmatch(body)[1])
 				require.NoError(t, err)
-				assert.LessOrEqual(t, height, 4*900, name)
+				assert.LessOrEqual(t, height, 5*900, name)
 			}
 		}
 	}

@@ -231,7 +231,7 @@ func TestTimelineChart(t *testing.T) {
 // Every chart has a title, a sentence and labeled axes, and the page has them before any table.
 func TestChartsFollowTheRules(t *testing.T) {
 	for _, r := range []*Report{
-		topologyReport(), chunkSizeReport(), curveReport(), storesReport(), leaderKillReport(), rankingReport(),
+		topologyReport(), chunkSizeReport(), curveReport(), storesReport(), leaderKillReport(), throughputReport(),
 	} {
 		charts := slices.Concat(r.timelineCharts(), r.leadingCharts(), r.timeSeriesCharts("v01"))
 		for _, section := range slices.Concat(r.curveSections(false), r.curveSections(true)) {
