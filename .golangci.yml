@@ -78,6 +78,16 @@ linters:
             - "!$test"
           deny:
             - {pkg: raftlab/bench, desc: raftkv must not contain benchmark code}
+        libraries:
+          list-mode: lax
+          files:
+            - "!${base-path}/cmd/**"
+            - "!${base-path}/bench/raftbench/*.go"
+            - "!${base-path}/internal/selfprofile/*.go"
+            - "!$test"
+          deny:
+            - {pkg: github.com/pkg/profile, desc: only commands profile their process}
+            - {pkg: raftlab/internal/selfprofile, desc: only commands profile their process}
         state-machine:
           list-mode: lax
           files:

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"log/slog"
 	"os"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 
 	"raftlab/internal/cli"
 	"raftlab/internal/process"
+	"raftlab/internal/selfprofile"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
 )
@@ -19,6 +21,7 @@ import (
 func serveCommand(opts *globalOptions) *cobra.Command {
 	config := node.DefaultConfig()
 	exitWithStdin := false
+	var profile selfprofile.Flags
 	cmd := &cobra.Command{
 		Use:   "serve --id N",
 		Short: "Run a node until it is interrupted",
@@ -30,9 +33,10 @@ func serveCommand(opts *globalOptions) *cobra.Command {
 			"cluster add-learner). With --join, the nodes form a cluster on their own.\n\n" +
 			"Exit codes: 0 stopped, 1 failure, 2 invalid setting, 6 removed from the cluster.",
 		Example: `  raftkv serve --id 1 --addr 127.0.0.1:21001
-  raftkv serve --id 2 --addr 127.0.0.1:21002 --storage wal --data-dir data/2`,
+  raftkv serve --id 2 --addr 127.0.0.1:21002 --storage wal --data-dir data/2
+  raftkv serve --id 3 --addr 127.0.0.1:21003 --profile cpu --profile-dir profiles/node3`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return serve(cmd, opts, config, exitWithStdin)
+			return serve(cmd, opts, config, profile, exitWithStdin)
 		},
 	}
 	flags := cmd.Flags()
@@ -49,12 +53,15 @@ func serveCommand(opts *globalOptions) *cobra.Command {
 	}
 	flags.BoolVar(&exitWithStdin, "exit-with-stdin", false,
 		"shut down when stdin is closed, so that the node exits with the program that started it")
+	profile.Register(flags, "the node")
 	cli.MarkCommonFlags(cmd, "id", "addr", "storage", "data-dir", "advertise", "debug-addr", "http-addr",
-		"max-message-size", "memory-limit", "tick")
+		"max-message-size", "memory-limit", "tick", "profile", "profile-dir")
 	return cmd
 }
 
-func serve(cmd *cobra.Command, opts *globalOptions, config node.Config, exitWithStdin bool) error {
+func serve(
+	cmd *cobra.Command, opts *globalOptions, config node.Config, profile selfprofile.Flags, exitWithStdin bool,
+) error {
 	cli.IgnoreSIGPIPE()
 	if cmd.Flags().Changed("endpoints") {
 		return cli.Usagef("endpoints=%s has no effect on serve: use --join to name the nodes of a cluster",
@@ -63,9 +70,20 @@ func serve(cmd *cobra.Command, opts *globalOptions, config node.Config, exitWith
 	if err := config.ValidateExplicit(cmd.Flags().Changed); err != nil {
 		return err
 	}
+	if err := profile.Validate(cmd.Flags()); err != nil {
+		return err
+	}
 	defer config.ConfigureRuntime()()
 
 	log := opts.logger(cmd.ErrOrStderr())
+	recording, err := profile.Start()
+	if err != nil {
+		return err
+	}
+	if recording != nil {
+		log.Info("profiling until exit", "file", recording.Path)
+		defer stopProfile(recording, log)
+	}
 	n, err := node.New(node.Options{Config: config, Logger: log})
 	if err != nil {
 		return err
@@ -105,6 +123,15 @@ func serve(cmd *cobra.Command, opts *globalOptions, config node.Config, exitWith
 		}
 		return n.Err()
 	}
+}
+
+// stopProfile completes a profile. A profile that cannot be written does not change the exit code.
+func stopProfile(recording *selfprofile.Recording, log *slog.Logger) {
+	if err := recording.Stop(); err != nil {
+		log.Error("failed to write the profile", "error", err)
+		return
+	}
+	log.Info("wrote the profile", "view", recording.ViewCommand())
 }
 
 func stop(n *node.Node, opts *globalOptions) error {

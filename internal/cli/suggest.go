@@ -19,7 +19,7 @@ var formerNames = map[string]string{
 	"loop":       "inline",
 	"objective":  "slo",
 	"prepared":   "unary-raw",
-	"profile":    "profile-duration",
+	"profile":    "profile-duration", // in experiment files; the flag --profile now names a kind of profile
 	"save-after": "snapshot-threshold-size",
 	"scatter":    "zero-copy",
 }

@@ -29,8 +29,10 @@ const (
 // it, because that would add the handlers to the default mux of every importing program.
 func DebugServer(lab *grpc.Server, mux *http.ServeMux, known func(host string) bool) *http.Server {
 	mux.HandleFunc("/debug/pprof/", serveProfile)
-	mux.HandleFunc("/debug/pprof/mutex", withSamplingRate(func(n int) { runtime.SetMutexProfileFraction(n) }))
-	mux.HandleFunc("/debug/pprof/block", withSamplingRate(runtime.SetBlockProfileRate))
+	mux.HandleFunc("/debug/pprof/profile", exclusive("cpu"))
+	mux.HandleFunc("/debug/pprof/trace", exclusive("trace"))
+	mux.HandleFunc("/debug/pprof/mutex", withSamplingRate("mutex", func(n int) { runtime.SetMutexProfileFraction(n) }))
+	mux.HandleFunc("/debug/pprof/block", withSamplingRate("block", runtime.SetBlockProfileRate))
 
 	pages := RejectCrossOrigin(known, http.MaxBytesHandler(mux, MaxDebugRequestSize))
 	var protocols http.Protocols
@@ -64,9 +66,23 @@ func serveProfile(w http.ResponseWriter, r *http.Request) {
 	handler.ServeHTTP(w, r)
 }
 
+// exclusive serves a kind of profile of which a process can record only one at a time.
+func exclusive(kind string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if Profiling() != kind {
+			serveProfile(w, r)
+			return
+		}
+		w.Header().Set("X-Go-Pprof", "1") // makes go tool pprof print the message
+		http.Error(w, "this process runs with --profile "+kind+" and can record only one such profile at a time; "+
+			"the file in --profile-dir is complete when it exits", http.StatusConflict)
+	}
+}
+
 // withSamplingRate serves a profile that the runtime records only after a sampling rate has been
-// set. The query parameter "rate" sets it; 0 stops sampling.
-func withSamplingRate(setRate func(int)) http.HandlerFunc {
+// set. The query parameter "rate" sets it; 0 stops sampling. The parameter is ignored while the
+// process records this kind of profile from start to exit.
+func withSamplingRate(kind string, setRate func(int)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if text := r.FormValue("rate"); text != "" {
 			rate, err := strconv.Atoi(text)
@@ -74,7 +90,9 @@ func withSamplingRate(setRate func(int)) http.HandlerFunc {
 				http.Error(w, "rate "+strconv.Quote(text)+" is not a non-negative integer", http.StatusBadRequest)
 				return
 			}
-			setRate(rate)
+			if Profiling() != kind {
+				setRate(rate)
+			}
 		}
 		serveProfile(w, r)
 	}
