@@ -17,6 +17,7 @@ import (
 	"raftlab/bench/internal/runner"
 	"raftlab/bench/internal/stats"
 	"raftlab/internal/cli"
+	"raftlab/internal/selfprofile"
 	"raftlab/kv/setting"
 	"raftlab/transport/auth"
 )
@@ -46,6 +47,8 @@ type runFlags struct {
 	image           string
 	noProfiles      bool
 	profileDuration time.Duration
+	profileVariants string
+	profile         selfprofile.Flags
 	slices          string
 	verify          bool
 	metric          string
@@ -93,7 +96,11 @@ func (f *runFlags) register(flags *pflag.FlagSet) {
 			"narrower confidence intervals, wherever they are known to give the same ratios"+fromExperiment)
 	flags.BoolVar(&f.noProfiles, "no-profiles", false, "skip the extra trials that capture pprof profiles")
 	flags.DurationVar(&f.profileDuration, "profile-duration", 0,
-		"how long to capture pprof profiles; 10s is enough for a flame graph"+fromExperiment)
+		"length of the trials that capture pprof profiles, in whole seconds "+
+			"(default: long enough for 300 CPU samples of the leader, up to 15s)")
+	flags.StringVar(&f.profileVariants, "profile-variants", "",
+		"variants to profile, `pair|all`: pair is a baseline and the variant that differs most from it (default: pair)")
+	f.profile.Register(flags, "this process, which runs the load generator and the nodes of topology=in-process,")
 
 	flags.StringVar(&f.metric, "metric", "",
 		"primary `METRIC` by which to compare variants: ops/s or MB/s for throughput, "+
@@ -167,11 +174,8 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 	if changed("slices") {
 		e.Measure.Slices = f.slices
 	}
-	if changed("profile-duration") {
-		if f.noProfiles || f.sloText != "" {
-			return cli.Usagef("--profile-duration %v has no effect on a run without profiles", f.profileDuration)
-		}
-		e.Measure.ProfileDuration = f.profileDuration
+	if err := f.applyProfileTrials(&e.Measure, changed); err != nil {
+		return err
 	}
 	if err := setting.Validate(&e.Measure); err != nil {
 		return err
@@ -193,6 +197,25 @@ func (f *runFlags) applyTo(e *experiment.Experiment, changed func(flag string) b
 		return err
 	}
 	return experiment.PrepareSearch(e, f.slo, explicitDuration, explicitRepetitions)
+}
+
+// applyProfileTrials applies --profile-duration and --profile-variants.
+func (f *runFlags) applyProfileTrials(m *experiment.Measure, changed func(flag string) bool) error {
+	hasProfiles := !f.noProfiles && f.sloText == ""
+	if changed("profile-duration") {
+		if !hasProfiles {
+			return cli.Usagef("--profile-duration %v has no effect on a run without profiles", f.profileDuration)
+		}
+		m.ProfileDuration = f.profileDuration
+		m.FixedProfileDuration = true
+	}
+	if changed("profile-variants") {
+		if !hasProfiles || m.ProfileDuration == 0 {
+			return cli.Usagef("--profile-variants %s has no effect on a run without profiles", f.profileVariants)
+		}
+		m.ProfileVariants = f.profileVariants
+	}
+	return nil
 }
 
 // applySettings applies --set, --vary and --endpoints.

@@ -76,6 +76,7 @@ func TestFlagsAreAppliedToExperiment(t *testing.T) {
 		duration:        3 * time.Second,
 		repetitions:     9,
 		profileDuration: 7 * time.Second,
+		profileVariants: experiment.ProfileAll,
 		slices:          experiment.LongSlices,
 	}
 	e, err := experiment.Load("quick")
@@ -88,5 +89,7 @@ func TestFlagsAreAppliedToExperiment(t *testing.T) {
 	assert.Equal(t, experiment.LongSlices, e.Measure.Slices)
 	assert.True(t, e.Measure.FixedRepetitions)
 	assert.Equal(t, 7*time.Second, e.Measure.ProfileDuration)
+	assert.True(t, e.Measure.FixedProfileDuration)
+	assert.Equal(t, experiment.ProfileAll, e.Measure.ProfileVariants)
 	assert.Contains(t, e.Alternatives[0], experiment.Axis{Key: "server-bin", Values: []string{"a,b", "c"}})
 }

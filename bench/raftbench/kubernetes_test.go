@@ -66,7 +66,8 @@ func testConcurrentPodRuns(t *testing.T, image string) {
 			if trial.Kind == results.TrialProfile {
 				assert.NotNil(t, trial.Stages, "%s: %s", name, trial.Warning)
 				assert.Positive(t, trial.Processes["node3"].CPUS, "%s: %s", name, trial.Warning)
-				assert.Contains(t, strings.Join(trial.Profiles, " "), "node3/cpu.pb.gz", "%s: %s", name, trial.Warning)
+				assert.Regexp(t, "(follower-2|node3)/cpu.pb.gz", strings.Join(trial.Profiles, " "),
+					"%s: %s", name, trial.Warning)
 			}
 		}
 		waitForCleanup(t, run.ID, 30*time.Second)

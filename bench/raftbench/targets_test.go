@@ -59,7 +59,7 @@ func TestTargets(t *testing.T) {
 		assert.Positive(t, trial.Processes["node1"].RSSBytes)
 		profiles = append(profiles, trial.Profiles...)
 	}
-	assert.Contains(t, strings.Join(profiles, " "), "/node1/cpu.pb.gz")
+	assert.Contains(t, strings.Join(profiles, " "), "/leader/cpu.pb.gz")
 
 	// Failover of that service.
 	assert.Regexp(t, `(?s)target.mystore\b.* nodes.1\b.* downtime `, m.run(blocks[3].commands))

@@ -117,12 +117,25 @@ func checkProfiles(try *attempt, dir string, trial *results.Trial, v *results.Va
 	kinds := []string{"cpu", "heap", "allocs", "mutex", "block", "goroutine"}
 	processes := []string{results.ProcessShared}
 	if v.Config["topology"] == cluster.Processes {
-		processes = []string{results.ProcessGenerator, "node1", "node2", "node3"}
+		processes = []string{results.LeaderDir, "follower-1", "follower-2", results.ProcessGenerator}
 	}
-	assert.Len(try, trial.Profiles, len(kinds)*len(processes), v.Name)
+	cpu := trial.LeaderProfile
+	if !assert.NotNil(try, cpu, "%s: %s", v.Name, trial.NoLeaderProfile) {
+		return
+	}
+	assert.Positive(try, cpu.Samples, v.Name)
+	assert.NotEmpty(try, cpu.Functions, v.Name)
+	assert.Equal(try, len(processes) == 1, cpu.Shared, v.Name)
+	assert.Regexp(try, "^pprof/"+v.ID+"-[^/]+/"+processes[0]+"$", cpu.Dir)
+
+	units := []results.WorkUnit{results.PerOperation, results.PerMB}
+	assert.Len(try, trial.Profiles, len(kinds)*len(processes)+len(units), v.Name)
+	for _, unit := range units {
+		assertNonEmptyFile(try, filepath.Join(dir, cpu.Dir, unit.ProfileFile()))
+	}
 	for _, process := range processes {
 		for _, kind := range kinds {
-			assertNonEmptyFile(try, filepath.Join(dir, "pprof", v.ID, process, kind+".pb.gz"))
+			assertNonEmptyFile(try, filepath.Join(dir, filepath.Dir(cpu.Dir), process, kind+".pb.gz"))
 		}
 	}
 }

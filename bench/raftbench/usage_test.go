@@ -96,6 +96,13 @@ func TestUsageErrors(t *testing.T) {
 		{args: gate + " --vary codec=proto", want: "nothing to compare; use --vary SETTING=A,B"},
 		{args: gate + " --vary codec=proto,zero-copy --repetitions 3", want: "requires at least 4 repetitions, not 3"},
 
+		// Profiles.
+		{args: "run --profile 10s", want: "(did you mean --profile-duration?)"},
+		{args: "run --profile-dir x", want: "profile-dir=x has no effect without --profile"},
+		{args: "run --profile cpu --profile-dir x/y --out x", want: "--profile-dir x/y must be outside --out x"},
+		{args: "run --profile-variants some", want: "pair, all"},
+		{args: "run --profile-variants all --no-profiles", want: "has no effect on a run without profiles"},
+
 		// Other commands.
 		{args: "show", want: "show requires an experiment or --fields"},
 		{args: "show nothing", want: `unknown experiment "nothing"`},

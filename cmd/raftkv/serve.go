@@ -55,7 +55,7 @@ func serveCommand(opts *globalOptions) *cobra.Command {
 		"shut down when stdin is closed, so that the node exits with the program that started it")
 	profile.Register(flags, "the node")
 	cli.MarkCommonFlags(cmd, "id", "addr", "storage", "data-dir", "advertise", "debug-addr", "http-addr",
-		"max-message-size", "memory-limit", "tick", "profile", "profile-dir")
+		"max-message-size", "memory-limit", "tick")
 	return cmd
 }
 

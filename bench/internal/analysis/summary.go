@@ -31,6 +31,8 @@ type Summary struct {
 	Loads []Comparison `json:"loads,omitempty"`
 	// Curves has the curves of the ordered settings. Regression gates and rate searches have none.
 	Curves []Curve `json:"curves,omitempty"`
+	// Profiles is nil unless the run has profile trials.
+	Profiles *Profiles `json:"profiles,omitempty"`
 	// Gate is nil unless the run is a regression gate.
 	Gate *GateResult `json:"-"`
 	// Warnings are the reasons to doubt the metrics, the most serious first.
@@ -99,6 +101,7 @@ func Summarize(run *results.Run) Summary {
 	} else {
 		summary.Curves = s.findCurves()
 	}
+	summary.Profiles = s.summarizeProfiles(summary.Results)
 	summary.Warnings = collectWarnings(run, summary.Variants)
 	return summary
 }

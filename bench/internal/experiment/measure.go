@@ -15,6 +15,15 @@ const (
 	LongSlices = "long"
 )
 
+// Values of [Measure.ProfileVariants].
+const (
+	ProfilePair = "pair"
+	ProfileAll  = "all"
+)
+
+// maxProfileDuration limits the window of a profile trial, unless the user chooses it.
+const maxProfileDuration = 15 * time.Second
+
 // Measure says how long and how often each variant is measured.
 type Measure struct {
 	// Warmup is how long the load runs before each measurement window. Unless FixedWarmup is set,
@@ -34,8 +43,14 @@ type Measure struct {
 	// Interval is the resolution of the time series, or 0 for the default; see SeriesInterval.
 	Interval time.Duration `setting:"interval" min:"0|10ms" max:"1h"`
 	// ProfileDuration is the window of the extra trials that capture profiles, in whole seconds. If
-	// it is 0, no profiles are captured.
+	// it is 0, no profiles are captured. Unless FixedProfileDuration is set, it is only the limit of a
+	// window that depends on the leader's CPU usage.
 	ProfileDuration time.Duration `setting:"profile-duration" min:"0|1s" max:"1h"`
+	// FixedProfileDuration reports that the user chose ProfileDuration.
+	FixedProfileDuration bool
+	// ProfileVariants is ProfilePair to profile a baseline and its most different variant, or
+	// ProfileAll.
+	ProfileVariants string `setting:"profile-variants" values:"pair,all"`
 }
 
 // Extend raises the measurement window to at least duration. Unless the warm-up is fixed, it also

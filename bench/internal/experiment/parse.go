@@ -51,6 +51,7 @@ func Parse(source []byte, file string) (*Experiment, error) {
 		e.InFile = append(e.InFile, f.Key)
 	}
 	e.Measure.FixedWarmup = e.IsExplicit("warmup")
+	e.Measure.FixedProfileDuration = e.IsExplicit("profile-duration")
 	return e, nil
 }
 
@@ -66,7 +67,8 @@ func parseBuiltIn(source []byte, file string) (*Experiment, error) {
 				Duration:        2 * time.Second,
 				Repetitions:     5,
 				Slices:          AutoSlices,
-				ProfileDuration: time.Second,
+				ProfileDuration: maxProfileDuration,
+				ProfileVariants: ProfilePair,
 			},
 		},
 		Ceiling: results.TargetEcho,

@@ -40,7 +40,8 @@ func TestParse(t *testing.T) {
 		MeasureEcho: true,
 		Measure: Measure{
 			Warmup: time.Second, Duration: 2 * time.Second, Repetitions: 7, Slices: AutoSlices,
-			ProfileDuration: time.Second,
+			ProfileDuration: 15 * time.Second,
+			ProfileVariants: ProfilePair,
 		},
 	}
 	assert.Empty(t, cmp.Diff(want, parse(t, sampleYAML)), "(-want +got)")
@@ -50,8 +51,9 @@ func TestParseErrors(t *testing.T) {
 	const (
 		validKeys = "; the valid keys are name, question, fixed, vary, include, each, baseline, group-by, metric, " +
 			"ceiling, measure"
-		validMeasureKeys = "; the valid keys are warmup, duration, repetitions, slices, interval, profile-duration"
-		validMetrics     = " is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, catch-up, downtime, memory/data, " +
+		validMeasureKeys = "; the valid keys are warmup, duration, repetitions, slices, interval, " +
+			"profile-duration, profile-variants"
+		validMetrics = " is not one of auto, ops/s, MB/s, p50, p90, p99, p99.9, max, catch-up, downtime, memory/data, " +
 			"or a percentile of one operation type, such as put-p99 or small-p99"
 	)
 	for name, tt := range map[string]struct{ source, want string }{

@@ -1,12 +1,5 @@
 package report
 
-import (
-	"path"
-	"slices"
-
-	"raftlab/bench/internal/results"
-)
-
 // details is what the page shows when a variant's row is expanded.
 type details struct {
 	Sections     []detailSection
@@ -43,14 +36,4 @@ func (l variantList) details(row variantRow) details {
 		}
 	}
 	return d
-}
-
-// pprofCommand returns a command that opens the merged CPU profiles of all of a variant's
-// processes. It returns "" if the variant was not profiled.
-func (r *Report) pprofCommand(variant string) string {
-	hasProfiles := func(t *results.Trial) bool { return len(t.Profiles) > 0 }
-	if r.Dir == "" || !slices.ContainsFunc(r.Run.TrialsOf(variant, results.TrialProfile), hasProfiles) {
-		return ""
-	}
-	return "go tool pprof -http=: " + shellQuote(path.Join(r.Dir, "pprof", variant)) + "/*/cpu.pb.gz"
 }

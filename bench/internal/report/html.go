@@ -50,6 +50,7 @@ var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"nextSteps":          nextSteps,
 	"operationsTable":    (*Report).operationsTable,
 	"percentileChart":    (*Report).percentileChart,
+	"profileSection":     (*Report).profileSection,
 	"referenceVariants":  (*Report).referenceVariants,
 	"resultTables":       (*Report).resultTables,
 	"saturationChart":    (*Report).saturationChart,

@@ -169,7 +169,7 @@ func writeChecks(out *strings.Builder, reports []*Report) {
 }
 
 func writeNextSteps(b *strings.Builder, reports []*Report) {
-	steps := append(viewSteps(reports), nextSteps(reports...)...)
+	steps := slices.Concat(viewSteps(reports), profileSteps(reports), nextSteps(reports...))
 	if len(steps) == 0 {
 		return
 	}
@@ -179,7 +179,11 @@ func writeNextSteps(b *strings.Builder, reports []*Report) {
 	}
 	b.WriteString("\nNext steps\n")
 	for _, step := range steps {
-		fmt.Fprintf(b, "%s%-*s  %s\n", indent, width, step.Name, sanitize(step.Value))
+		line := fmt.Sprintf("%s%-*s  %s", indent, width, step.Name, sanitize(step.Value))
+		if utf8.RuneCountInString(line) > textWidth { // the path of a profile gets a line of its own
+			line = strings.Replace(line, pprofViewer+" ", pprofViewer+" \\\n"+indent+indent, 1)
+		}
+		b.WriteString(line + "\n")
 	}
 }
 

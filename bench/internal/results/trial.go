@@ -149,6 +149,10 @@ type Trial struct {
 	Hlog string `json:"hlog,omitempty"`
 	// Profiles lists the names of the pprof files, relative to the run directory.
 	Profiles []string `json:"profiles,omitempty"`
+	// LeaderProfile summarizes the leader's CPU profile. It is set only in a profile trial.
+	LeaderProfile *CPUProfile `json:"leader_profile,omitempty"`
+	// NoLeaderProfile says why a profile trial has no LeaderProfile.
+	NoLeaderProfile string `json:"no_leader_profile,omitempty"`
 }
 
 // Failed returns the number of operations that returned an error or never finished.

@@ -65,7 +65,7 @@ func (r *runner) interimAnalysis(done int) {
 		return
 	}
 	r.groups = slices.DeleteFunc(r.groups, func(group []job) bool { return group[0].repetition > repetition })
-	r.run.TrialsPlanned = countTrials(r.groups)
+	r.run.TrialsPlanned = countTrials(r.groups) + len(r.pendingProfiles)
 }
 
 // eliminateVariants removes variants from a ranking once they are clearly worse than their baseline
@@ -82,12 +82,7 @@ func (r *runner) eliminateVariants(done int) {
 
 	// The budget consists of the trials still planned, except those of variants with a minor effect.
 	budget := 0
-	var profileGroups [][]job
 	for _, group := range r.groups[done:] {
-		if group[0].repetition == 0 {
-			profileGroups = append(profileGroups, group)
-			continue
-		}
 		for _, j := range group {
 			if anyRemain && !minor[r.run.Variants[j.variant].ID] {
 				budget++
@@ -108,9 +103,8 @@ func (r *runner) eliminateVariants(done int) {
 		repetition++
 		r.groups = append(r.groups, next...)
 	}
-	r.groups = append(r.groups, profileGroups...)
 	r.run.Experiment.Repetitions = repetition
-	r.run.TrialsPlanned = len(r.run.Trials) + countTrials(r.groups[done:])
+	r.run.TrialsPlanned = len(r.run.Trials) + countTrials(r.groups[done:]) + len(r.pendingProfiles)
 }
 
 // classifyVariants returns the IDs of the variants that a ranking need not measure any further, the

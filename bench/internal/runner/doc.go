@@ -28,8 +28,13 @@
 // conclusive, a ranking eliminates variants whose effect is known well enough, and an SLO search
 // chooses each rate from the results so far.
 //
+// # Profiles
+//
+// After the last repetition, extra trials capture the pprof profiles of all processes, for a baseline
+// and the variant that turned out to differ most from it; see profileplan.go.
+//
 // # Validity
 //
-// The runner also collects the CPU time, memory usage and profiles of all processes, and warns if a
+// The runner also collects the CPU time and memory usage of all processes, and warns if a
 // busy machine or a lagging load generator may have distorted the results.
 package runner

@@ -32,19 +32,24 @@ const (
 // an SLO search, both are upper bounds. It needs only the experiment, the matrix and the options that
 // affect the schedule.
 func Estimate(opts Options) (trials int, duration time.Duration) {
-	return estimate(&opts, !opts.NoProfiles)
+	trials, duration = estimate(&opts)
+	for _, d := range opts.estimateProfiles() {
+		trials++
+		duration += d
+	}
+	return trials, duration.Round(time.Second)
 }
 
-func estimate(opts *Options, profiles bool) (trials int, duration time.Duration) {
+// estimate is like Estimate, without the profiling trials.
+func estimate(opts *Options) (trials int, duration time.Duration) {
 	m := opts.Matrix
 	measure := opts.Experiment.Measure
 	slo := opts.SLO
 	repetitions := measure.Repetitions
 	if slo != nil {
 		repetitions = slo.MaxTrials + 1
-		profiles = false
 	}
-	jobs := slices.Concat(schedule(m, repetitions, 0, profiles && measure.ProfileDuration > 0, 0)...)
+	jobs := slices.Concat(schedule(m, repetitions, 0, 0)...)
 	if slo != nil {
 		// Each time a search adds clients, it runs another closed-loop trial.
 		for i := range m.Variants {
@@ -67,7 +72,7 @@ func estimate(opts *Options, profiles bool) (trials int, duration time.Duration)
 			}
 			continue
 		}
-		duration += estimateTrial(v, j.kind, measure)
+		duration += estimateTrial(v, measure.Duration, measure)
 		if interleaved && j.kind == results.TrialMeasured {
 			duration += estimateInterleaving(&v.Settings, measure, short[j.variant]) + heapWarmups[j.variant]
 		}
@@ -75,13 +80,8 @@ func estimate(opts *Options, profiles bool) (trials int, duration time.Duration)
 	return len(jobs), duration.Round(time.Second)
 }
 
-// estimateTrial returns the expected duration of one trial of the given kind, if it is measured in
-// one uninterrupted window.
-func estimateTrial(v *experiment.Variant, kind string, measure experiment.Measure) time.Duration {
-	window := measure.Duration
-	if kind == results.TrialProfile {
-		window = measure.ProfileDuration
-	}
+// estimateTrial returns the expected duration of one trial that is measured in one uninterrupted window.
+func estimateTrial(v *experiment.Variant, window time.Duration, measure experiment.Measure) time.Duration {
 	overhead := processOverhead
 	switch {
 	case v.Settings.Cluster.Topology == cluster.Kubernetes:

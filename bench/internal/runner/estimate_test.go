@@ -36,7 +36,7 @@ func TestEstimateOfSearch(t *testing.T) {
 // Each built-in experiment stays within the time that its documentation gives for two cores.
 func TestEstimatesOfBuiltinExperiments(t *testing.T) {
 	maxSeconds := map[string]float64{
-		"quick": 150, "chunk-size": 360, "chunk-size-short": 120, "reads": 100, "wan": 120, "failover": 300,
+		"quick": 150, "chunk-size": 360, "chunk-size-short": 150, "reads": 100, "wan": 130, "failover": 300,
 	}
 	for name, limit := range maxSeconds {
 		e, err := experiment.Load(name)
@@ -78,7 +78,7 @@ func TestScheduleFitsMemory(t *testing.T) {
 		if err := CheckMemory(m, memory); err != nil {
 			got = err.Error()
 		} else {
-			got = fmt.Sprint(len(schedule(m, 1, 1, false, memoryForNodes(memory))))
+			got = fmt.Sprint(len(schedule(m, 1, 1, memoryForNodes(memory))))
 		}
 		assert.Contains(t, got, tt.want, "%s with %s in %v GiB", tt.experiment, tt.size, tt.gib)
 	}

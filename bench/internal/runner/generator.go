@@ -3,7 +3,6 @@ package runner
 import (
 	"context"
 	"runtime/pprof"
-	"time"
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/kube"
@@ -191,8 +190,9 @@ func (t *trial) loadConfig() load.Config {
 
 	cfg.Warmup = measure.Warmup + t.extraWarmup
 	cfg.Duration = measure.Duration
-	if t.job.kind == results.TrialProfile {
-		cfg.Duration = measure.ProfileDuration.Truncate(time.Second)
+	if plan := t.job.profile; plan != nil {
+		cfg.Warmup += plan.heapWarmup
+		cfg.Duration = plan.window
 	}
 	cfg.Interval = measure.SeriesInterval()
 	cfg.DrainTimeout = drainTimeout

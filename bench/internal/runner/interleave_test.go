@@ -29,12 +29,12 @@ func newTestRunner(t *testing.T, source string) *runner {
 	if !o.needsSequentialTrials() {
 		r.groupMemory = 64 << 30
 	}
-	r.groups = schedule(m, e.Measure.Repetitions, 1, true, r.groupMemory)
+	r.groups = schedule(m, e.Measure.Repetitions, 1, r.groupMemory)
 	return r
 }
 
 // Variants that are compared share a group: a baseline, its A/A control, its alternatives and their
-// echo servers. Each profiling trial is a group of its own.
+// echo servers.
 func TestInterleavedGroups(t *testing.T) {
 	r := newTestRunner(t, "name: x\nfixed: {topology: processes}\nvary: {clients: [1, 8], calls: [unary, batched]}\n"+
 		"baseline: {calls: unary}\nmeasure: {repetitions: 2}\n")
@@ -50,7 +50,6 @@ func TestInterleavedGroups(t *testing.T) {
 	}
 	slices.Sort(got)
 	want := []string{
-		"0: 1m", "0: 1m", "0: 8m", "0: 8m",
 		"1: 1a 1e 1m 1m", "1: 8e 8m 8m", "2: 1a 1e 1m 1m", "2: 8e 8m 8m",
 	}
 	assert.Equal(t, want, got)

@@ -6,61 +6,82 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
-	"runtime"
+	"path"
 	"slices"
 	"sync"
 	"time"
 
+	"raftlab/bench/internal/cpuprofile"
 	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/process"
 )
 
 // windowProfiles maps the profiles that cover a whole window to their paths below /debug/pprof/.
 // Each path is ready for another query parameter.
 var windowProfiles = map[string]string{
-	"cpu":    "profile?",
+	cpuKind:  "profile?",
 	"allocs": "allocs?",
 	"mutex":  "mutex?rate=100&",   // sample one in 100 contention events
 	"block":  "block?rate=10000&", // sample one event per 10 µs spent blocked
 }
 
+const (
+	cpuKind = "cpu"
+	// leaderTimeout limits the search for the leader of a store whose nodes don't report their state.
+	leaderTimeout = 2 * time.Second
+)
+
+// errOwnCPUProfile takes the place of the CPU profile of this process, which can run only one.
+var errOwnCPUProfile = errors.New("--profile cpu is profiling the same process; see --profile-dir")
+
 // profiler collects pprof profiles from all processes of a trial and saves them in the run
 // directory.
 type profiler struct {
-	dir      *results.RunDir
-	prefix   string            // subdirectory for the profiles, such as pprof/v01
-	baseURLs map[string]string // URLs of the debug ports, by process name
-	client   http.Client
-	window   time.Duration // a whole number of seconds
+	bed         *testbed
+	plan        *profilePlan
+	baseURLs    map[string]string // URLs of the debug ports, by process name
+	client      http.Client
+	firstLeader string // the leader before the window; set only if the nodes don't report their state
 
-	wg    sync.WaitGroup
-	mu    sync.Mutex // guards files and errs
-	files []string
-	errs  []error
+	wg       sync.WaitGroup
+	mu       sync.Mutex                    // guards captures
+	captures map[string]map[string]capture // by process name and kind of profile
+}
+
+// capture is the outcome of fetching a profile. It stays in memory until the roles of the nodes during
+// the window are known.
+type capture struct {
+	data []byte
+	err  error
 }
 
 // newProfiler prepares to profile all processes of the trial. So that this process can be profiled
 // in the same way as the nodes, it serves pprof over HTTP until the trial ends.
-func (b *testbed) newProfiler(ctx context.Context, window time.Duration) (*profiler, error) {
+func (b *testbed) newProfiler(ctx context.Context, plan *profilePlan) (*profiler, error) {
 	p := &profiler{
-		dir:      b.runner.Dir,
-		prefix:   "pprof/" + b.variant.ID,
+		bed:      b,
+		plan:     plan,
 		baseURLs: map[string]string{},
-		window:   window,
+		captures: map[string]map[string]capture{},
+	}
+	if b.observe == nil && len(b.pprof) > 0 {
+		p.firstLeader = p.currentLeader(ctx)
 	}
 	// Keep connections alive. A TLS connection that is closed after each response is often reset,
 	// and a single reset makes kubectl stop forwarding all ports.
 	p.client.Transport = &http.Transport{TLSClientConfig: b.nodes.Certificate().ClientTLSConfig(0)}
 	b.onClose(p.client.CloseIdleConnections)
 
-	for process, addr := range b.pprof {
+	for name, addr := range b.pprof {
 		scheme := "http://"
-		if b.nodes.Certificate() != nil && !results.IsGenerator(process) {
+		if b.nodes.Certificate() != nil && isServer(name) {
 			scheme = "https://"
 		}
-		p.baseURLs[process] = scheme + addr
+		p.baseURLs[name] = scheme + addr
 	}
 	if b.selfName == "" {
 		return p, nil
@@ -83,31 +104,28 @@ func (b *testbed) newProfiler(ctx context.Context, window time.Duration) (*profi
 
 // start begins to collect the profiles that cover the window, in the background.
 func (p *profiler) start(ctx context.Context) {
-	for process := range p.baseURLs {
-		for kind, path := range windowProfiles {
-			p.wg.Go(func() { p.save(ctx, process, kind, fmt.Sprintf("%sseconds=%.0f", path, p.window.Seconds())) })
+	for name := range p.baseURLs {
+		for kind, query := range windowProfiles {
+			p.wg.Go(func() { p.fetch(ctx, name, kind, fmt.Sprintf("%sseconds=%.0f", query, p.plan.window.Seconds())) })
 		}
 	}
 }
 
-// save fetches one profile and writes it to the run directory. Errors are collected for finish.
-func (p *profiler) save(ctx context.Context, process, kind, path string) {
-	file := p.prefix + "/" + process + "/" + kind + ".pb.gz"
-	data, err := p.get(ctx, p.baseURLs[process]+"/debug/pprof/"+path)
-	if err == nil {
-		err = p.dir.CreateFile(file, func(w io.Writer) error {
-			_, err := w.Write(data)
-			return err
-		})
+// fetch fetches one profile of a process and keeps the outcome for finish.
+func (p *profiler) fetch(ctx context.Context, name, kind, query string) {
+	var c capture
+	if kind == cpuKind && name == p.bed.selfName && process.Profiling() == cpuKind {
+		c.err = errOwnCPUProfile
+	} else {
+		c.data, c.err = p.get(ctx, p.baseURLs[name]+"/debug/pprof/"+query)
 	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err != nil {
-		p.errs = append(p.errs, fmt.Errorf("%s profile of %s: %w", kind, process, err))
-		return
+	if p.captures[name] == nil {
+		p.captures[name] = map[string]capture{}
 	}
-	p.files = append(p.files, file)
+	p.captures[name][kind] = c
 }
 
 func (p *profiler) get(ctx context.Context, url string) ([]byte, error) {
@@ -127,17 +145,138 @@ func (p *profiler) get(ctx context.Context, url string) ([]byte, error) {
 	return body, err
 }
 
-// finish waits for the profiles of the window, adds heap and goroutine snapshots, and lists the
-// files in the trial. It returns the errors of all profiles that could not be saved.
-func (p *profiler) finish(ctx context.Context, t *results.Trial) error {
+// finish waits for the profiles of the window and adds heap and goroutine snapshots. It saves all of
+// them, and records them in the trial, which must have been evaluated. A profile that is missing
+// only causes a warning.
+func (p *profiler) finish(ctx context.Context, t *results.Trial) {
 	p.wg.Wait()
-	runtime.SetMutexProfileFraction(0)
-	runtime.SetBlockProfileRate(0)
-	for process := range p.baseURLs {
+	for name, baseURL := range p.baseURLs {
+		for _, kind := range []string{"mutex", "block"} {
+			_, _ = p.get(ctx, baseURL+"/debug/pprof/"+kind+"?rate=0") // the process may have been killed
+		}
 		for _, kind := range []string{"heap", "goroutine"} {
-			p.save(ctx, process, kind, kind)
+			p.fetch(ctx, name, kind, kind)
 		}
 	}
-	t.Profiles = slices.Sorted(slices.Values(p.files))
-	return errors.Join(p.errs...)
+
+	leader := p.steadyLeader(ctx, t)
+	names := slices.Sorted(maps.Keys(p.captures))
+	dirs := roleDirs(names, leader)
+	for _, name := range names {
+		for _, kind := range slices.Sorted(maps.Keys(p.captures[name])) {
+			c := p.captures[name][kind]
+			if c.err == nil {
+				c.err = p.save(t, dirs[name], kind+".pb.gz", func(w io.Writer) error {
+					_, err := w.Write(c.data)
+					return err
+				})
+			}
+			if c.err != nil && !errors.Is(c.err, errOwnCPUProfile) {
+				t.Warn(fmt.Sprintf("%s profile of %s: %v", kind, name, c.err))
+			}
+		}
+	}
+
+	subject := leader
+	if p.captures[results.ProcessShared] != nil {
+		subject = results.ProcessShared
+	}
+	if err := p.summarize(t, subject, dirs[subject]); err != nil {
+		t.NoLeaderProfile = err.Error()
+	}
+	slices.Sort(t.Profiles)
+}
+
+// save writes a file to the directory of a process and lists it in the trial.
+func (p *profiler) save(t *results.Trial, dir, file string, write func(io.Writer) error) error {
+	name := path.Join(p.plan.dir, dir, file)
+	if err := p.bed.runner.Dir.CreateFile(name, write); err != nil {
+		return err
+	}
+	t.Profiles = append(t.Profiles, name)
+	return nil
+}
+
+// summarize records the summary of the CPU profile of the leader's process, whose name is empty if it
+// is unknown. It also saves that profile scaled to each unit of work.
+func (p *profiler) summarize(t *results.Trial, name, dir string) error {
+	c, ok := p.captures[name][cpuKind]
+	switch {
+	case !slices.ContainsFunc(slices.Collect(maps.Keys(p.captures)), isServer):
+		return errors.New("raftbench knows no pprof address of the servers, so it profiled only the load generator")
+	case name == "":
+		return errors.New("no node is known to have been the leader for the whole window, " +
+			"so the directories are named after the nodes")
+	case !ok:
+		return fmt.Errorf("the leader, %s, has no pprof address or joined during the trial", name)
+	case c.err != nil:
+		return c.err
+	}
+	cpu, err := cpuprofile.Parse(c.data)
+	if err != nil {
+		return err
+	}
+	summary := cpu.Summarize()
+	if summary.Samples == 0 {
+		return errors.New("the leader was idle, so its profile has no samples")
+	}
+	for _, unit := range []results.WorkUnit{results.PerOperation, results.PerMB} {
+		if rate := unit.Rate(t); rate > 0 {
+			write := func(w io.Writer) error { return cpu.WritePerUnit(w, rate) }
+			if err := p.save(t, dir, unit.ProfileFile(), write); err != nil {
+				return err
+			}
+		}
+	}
+	summary.Dir = path.Join(p.plan.dir, dir)
+	summary.Shared = name == results.ProcessShared
+	t.LeaderProfile = summary
+	return nil
+}
+
+func isServer(name string) bool { return !results.IsGenerator(name) }
+
+// currentLeader returns the process name of the leader, or "" if it is unknown.
+func (p *profiler) currentLeader(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
+	defer cancel()
+	leader, err := p.bed.nodes.Leader(ctx)
+	if err != nil {
+		return ""
+	}
+	return nodeName(leader.ID)
+}
+
+// steadyLeader returns the process name of the node that was the leader at both ends of the window, or
+// "" if there is none. If the nodes report their terms, these must be the same too.
+func (p *profiler) steadyLeader(ctx context.Context, t *results.Trial) string {
+	switch {
+	case t.Stages != nil && t.Stages.Leader != 0:
+		return nodeName(t.Stages.Leader)
+	case p.firstLeader != "" && p.firstLeader == p.currentLeader(ctx):
+		return p.firstLeader
+	}
+	return ""
+}
+
+// roleDirs returns the directory of each process: leader, and follower or follower-1, follower-2 and so
+// on. Processes other than nodes keep their names, and so do the nodes if leader is empty.
+func roleDirs(names []string, leader string) map[string]string {
+	dirs := map[string]string{}
+	var followers []string
+	for _, name := range names {
+		switch {
+		case leader == "" || !isServer(name) || name == results.ProcessShared:
+			dirs[name] = name
+		case name == leader:
+			dirs[name] = results.LeaderDir
+		default:
+			followers = append(followers, name)
+			dirs[name] = fmt.Sprintf("follower-%d", len(followers))
+		}
+	}
+	if len(followers) == 1 {
+		dirs[followers[0]] = "follower"
+	}
+	return dirs
 }

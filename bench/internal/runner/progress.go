@@ -68,9 +68,13 @@ func (r *runner) reportProgress(j job, iv load.Interval, keys *KeyProgress) {
 
 	// Extrapolate from the completed trials. Until there are any, use the static estimate.
 	done := len(r.run.Trials)
-	perTrial := estimateTrial(&r.Matrix.Variants[j.variant], j.kind, r.Experiment.Measure)
+	perTrial := estimateTrial(&r.Matrix.Variants[j.variant], r.Experiment.Measure.Duration, r.Experiment.Measure)
 	if done > 0 {
 		perTrial = r.groupStart.Sub(r.run.Started) / time.Duration(done)
+	}
+	remaining := perTrial * time.Duration(r.run.TrialsPlanned-done-len(r.pendingProfiles))
+	for _, d := range r.pendingProfiles {
+		remaining += d
 	}
 	r.Progress(&Progress{
 		First:     done + 1,
@@ -81,7 +85,7 @@ func (r *runner) reportProgress(j job, iv load.Interval, keys *KeyProgress) {
 		Rate:      j.rate,
 		Interval:  iv,
 		Errors:    r.groupErrors,
-		Remaining: max(0, perTrial*time.Duration(r.run.TrialsPlanned-done)-time.Since(r.groupStart)),
+		Remaining: max(0, remaining-time.Since(r.groupStart)),
 		Keys:      keys,
 	})
 }

@@ -92,11 +92,15 @@ type runner struct {
 	usesShortSlices []bool
 	// plannedDuration is the estimated duration of the run, without profiling.
 	plannedDuration time.Duration
+	// pendingProfiles holds the estimated duration of each profiling trial that has not ended yet.
+	// These trials are not part of groups.
+	pendingProfiles []time.Duration
 
 	// The state of the current group.
 	groupStart           time.Time
 	groupSize            int
 	groupUsesShortSlices bool
+	groupHasStableMemory bool         // see Settings.StableMemoryLimit
 	groupErrors          uint64       // failed operations so far
 	nodeMemory           setting.Size // memory limit of each node that has no explicit limit
 
@@ -166,9 +170,9 @@ func newRunner(opts Options) *runner {
 		r.groupMemory = memoryForNodes(env.MemoryBytes)
 	}
 	r.usesShortSlices = opts.shortSliceVariants()
-	profiles := !opts.NoProfiles && e.Measure.ProfileDuration > 0
-	r.groups = schedule(opts.Matrix, e.Measure.Repetitions, opts.Seed, profiles, r.groupMemory)
-	_, r.plannedDuration = estimate(&opts, false)
+	r.groups = schedule(opts.Matrix, e.Measure.Repetitions, opts.Seed, r.groupMemory)
+	r.pendingProfiles = opts.estimateProfiles()
+	_, r.plannedDuration = estimate(&opts)
 
 	r.run = &results.Run{
 		Schema:  results.Schema,
@@ -190,7 +194,7 @@ func newRunner(opts Options) *runner {
 			Repetitions:   e.Measure.Repetitions,
 			DurationS:     e.Measure.Duration.Seconds(),
 		},
-		TrialsPlanned: countTrials(r.groups),
+		TrialsPlanned: countTrials(r.groups) + len(r.pendingProfiles),
 		Environment:   env,
 		SLO:           opts.SLO,
 		Skipped:       slices.Clone(opts.Matrix.Skipped),
@@ -221,6 +225,9 @@ func (r *runner) begin(ctx context.Context) error {
 	if len(r.Endpoints) > 0 {
 		r.warn("the cluster is not restarted between trials, so its existing data and any other load affect the results")
 		r.announceKeys()
+	}
+	if kind := process.Profiling(); kind != "" {
+		r.warn("--profile " + kind + " slows this process down in every trial; omit it for results that you compare")
 	}
 	if r.Pods != nil && r.Pods.Colocated() {
 		r.warn(r.Pods.ColocationWarning())
@@ -266,7 +273,7 @@ func (r *runner) runTrials(ctx context.Context) error {
 		done++
 		r.adaptSchedule(done)
 	}
-	return nil
+	return r.runProfiles(ctx)
 }
 
 // maxRetries is the maximum number of groups that one run measures a second time.
@@ -314,6 +321,9 @@ func (r *runner) measureGroup(ctx context.Context, group []job) error {
 	r.groupSize = len(group)
 	r.groupErrors = 0
 	r.groupUsesShortSlices = len(group) > 1 && slices.ContainsFunc(group, r.isShortSliceJob)
+	// A profile should show as much garbage collection as the measured trials had.
+	profilesShortSlices := group[0].profile != nil && r.isShortSliceJob(group[0])
+	r.groupHasStableMemory = r.Experiment.OneAtATime || r.groupUsesShortSlices || profilesShortSlices
 	if len(group) > 1 {
 		return r.measureInterleaved(ctx, group)
 	}

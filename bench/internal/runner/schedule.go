@@ -15,10 +15,11 @@ const maxGroupSize = 24
 
 // job is a trial that has been scheduled.
 type job struct {
-	variant    int     // index in Matrix.Variants
-	repetition int     // 0 for a profiling trial; in an SLO search, the round
-	kind       string  // such as results.TrialMeasured
-	rate       float64 // offered load that an SLO search tries, in operations per second, or 0
+	variant    int          // index in Matrix.Variants
+	repetition int          // 0 for a profiling trial; in an SLO search, the round
+	kind       string       // such as results.TrialMeasured
+	rate       float64      // offered load that an SLO search tries, in operations per second, or 0
+	profile    *profilePlan // nil unless this is a profiling trial
 }
 
 // countTrials returns the number of trials in the groups.
@@ -30,17 +31,11 @@ func countTrials(groups [][]job) int {
 	return n
 }
 
-// schedule returns the groups of a run in order. The profiling trials come after all repetitions,
-// because they may heat up the machine, and cover only the measured variants.
-func schedule(m *experiment.Matrix, repetitions int, seed uint64, profiles bool, memory setting.Size) [][]job {
+// schedule returns the groups of all repetitions in order.
+func schedule(m *experiment.Matrix, repetitions int, seed uint64, memory setting.Size) [][]job {
 	var groups [][]job
 	for repetition := 1; repetition <= repetitions; repetition++ {
 		groups = append(groups, scheduleRepetition(m, repetition, seed, memory, nil)...)
-	}
-	for i := range m.Variants {
-		if profiles && m.Variants[i].Role == results.RoleMeasured {
-			groups = append(groups, []job{{variant: i, kind: results.TrialProfile}})
-		}
 	}
 	return groups
 }

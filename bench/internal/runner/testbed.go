@@ -136,7 +136,7 @@ func (b *testbed) clusterConfig(dataDir string) (cluster.Config, error) {
 	cfg.Certificate = b.runner.Certificate
 	if cfg.Topology == cluster.Processes {
 		limit := b.runner.nodeMemory
-		if b.runner.Experiment.OneAtATime || b.runner.groupUsesShortSlices {
+		if b.runner.groupHasStableMemory {
 			limit = min(limit, s.StableMemoryLimit())
 		}
 		cfg.Node.MemoryLimit = cmp.Or(cfg.Node.MemoryLimit, limit)

@@ -203,9 +203,9 @@ func (t *trial) connect(ctx context.Context) error {
 func (t *trial) measureWindow(ctx context.Context) error {
 	task := t.newTask(remote.Measure, t.loadConfig())
 	var prof *profiler
-	if t.job.kind == results.TrialProfile {
+	if t.job.profile != nil {
 		var err error
-		if prof, err = t.newProfiler(ctx, task.Load.Duration); err != nil {
+		if prof, err = t.newProfiler(ctx, t.job.profile); err != nil {
 			return err
 		}
 	}
@@ -242,9 +242,7 @@ func (t *trial) measureWindow(ctx context.Context) error {
 
 	t.evaluate(result.Recording)
 	if prof != nil {
-		if err := prof.finish(ctx, &t.Trial); err != nil {
-			t.Warn(err.Error())
-		}
+		prof.finish(ctx, &t.Trial)
 	}
 	return t.decideOutcome(ctx, result.Recording)
 }

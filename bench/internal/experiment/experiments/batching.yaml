@@ -18,4 +18,4 @@ include:
 baseline: {batching: greedy, batch-count: 4096}
 group-by: [link-delay]
 ceiling: none
-measure: {warmup: 300ms, duration: 1s, repetitions: 4, profile-duration: 0s}
+measure: {warmup: 300ms, duration: 1s, repetitions: 4}

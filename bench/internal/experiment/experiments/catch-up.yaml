@@ -23,4 +23,4 @@ baseline: {chunking: fragment}
 group-by: [link-delay, link-bandwidth]
 metric: catch-up
 ceiling: none
-measure: {warmup: 0s, duration: 1s, repetitions: 8, profile-duration: 0s}
+measure: {warmup: 0s, duration: 1s, repetitions: 8}

@@ -11,4 +11,4 @@ baseline: {chunk-size: 1MiB}
 group-by: [peer-transport, link-delay]
 metric: MB/s
 ceiling: none
-measure: {warmup: 200ms, duration: 1s, repetitions: 4, profile-duration: 0s}
+measure: {warmup: 200ms, duration: 1s, repetitions: 4}

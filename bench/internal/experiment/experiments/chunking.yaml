@@ -12,4 +12,4 @@ include:
 baseline: {chunking: fragment}
 group-by: [max-message-size, value-size, clients]
 ceiling: none
-measure: {warmup: 300ms, duration: 3s, repetitions: 3, profile-duration: 0s}
+measure: {warmup: 300ms, duration: 3s, repetitions: 3}

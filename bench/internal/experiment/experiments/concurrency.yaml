@@ -7,4 +7,4 @@ vary:
   clients: [1, 16, 256, 1024]
 baseline: {calls: unary-raw}
 group-by: [calls]
-measure: {warmup: 300ms, duration: 1s, repetitions: 4, profile-duration: 1s}
+measure: {warmup: 300ms, duration: 1s, repetitions: 4}

@@ -33,4 +33,4 @@ baseline: {election-ticks: 50}
 group-by: [events]
 metric: downtime-ns
 ceiling: none
-measure: {warmup: 300ms, duration: 4500ms, repetitions: 4, interval: 50ms, profile-duration: 0s}
+measure: {warmup: 300ms, duration: 4500ms, repetitions: 4, interval: 50ms}

@@ -23,4 +23,4 @@ include:
 baseline: {lanes: shared}
 group-by: [chunking]
 ceiling: none
-measure: {warmup: 500ms, duration: 3s, repetitions: 4, profile-duration: 1s}
+measure: {warmup: 500ms, duration: 3s, repetitions: 4}

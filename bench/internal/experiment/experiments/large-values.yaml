@@ -9,4 +9,4 @@ each:
   codec: proto
   peer-transport: unary
 ceiling: none
-measure: {warmup: 400ms, duration: 2s, repetitions: 2, profile-duration: 0s}
+measure: {warmup: 400ms, duration: 2s, repetitions: 2}

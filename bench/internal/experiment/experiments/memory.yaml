@@ -15,4 +15,4 @@ vary:
   keys: [3000000]
 metric: RSS/live
 ceiling: none
-measure: {warmup: 10s, duration: 4s, repetitions: 4, profile-duration: 0s}
+measure: {warmup: 10s, duration: 4s, repetitions: 4}

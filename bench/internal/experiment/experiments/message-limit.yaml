@@ -12,4 +12,4 @@ baseline: {max-message-size: 4MiB}
 group-by: [peer-transport, link-delay]
 metric: MB/s
 ceiling: none
-measure: {warmup: 200ms, duration: 1500ms, repetitions: 4, profile-duration: 0s}
+measure: {warmup: 200ms, duration: 1500ms, repetitions: 4}

@@ -28,4 +28,4 @@ include:
 baseline: {lanes: split, chunk-size: 1MiB}
 metric: small-p99
 ceiling: none
-measure: {warmup: 500ms, duration: 4s, repetitions: 4, profile-duration: 0s}
+measure: {warmup: 500ms, duration: 4s, repetitions: 4}

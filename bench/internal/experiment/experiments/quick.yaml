@@ -7,4 +7,4 @@ include:
   - {op: put, calls: [unary, batched], clients: 256}
   - {op: get, calls: [unary-raw, batched], clients: 256}
 baseline: {calls: unary-raw}
-measure: {warmup: 300ms, duration: 1s, repetitions: 4, profile-duration: 1s}
+measure: {warmup: 300ms, duration: 1s, repetitions: 4}

@@ -30,4 +30,4 @@ each:
   inflight-messages: 1
   tick: 10ms
 ceiling: none
-measure: {warmup: 150ms, duration: 600ms, repetitions: 6, profile-duration: 0s}
+measure: {warmup: 150ms, duration: 600ms, repetitions: 6}

@@ -22,4 +22,4 @@ each:
   inflight-messages: 1
   gomaxprocs: 1
 ceiling: none
-measure: {warmup: 150ms, duration: 400ms, repetitions: 8, profile-duration: 0s}
+measure: {warmup: 150ms, duration: 400ms, repetitions: 8}

@@ -18,4 +18,4 @@ include:
   - {events: join at 500ms, snapshot-rate: [0, 100MB/s, 20MB/s]}
 baseline: {events: none, snapshot-rate: 0}
 ceiling: none
-measure: {warmup: 300ms, duration: 5s, repetitions: 4, profile-duration: 0s}
+measure: {warmup: 300ms, duration: 5s, repetitions: 4}

@@ -11,4 +11,4 @@ include:
 baseline: {storage: memory}
 group-by: [clients]
 ceiling: none
-measure: {warmup: 300ms, duration: 1s, repetitions: 4, profile-duration: 1s}
+measure: {warmup: 300ms, duration: 1s, repetitions: 4}

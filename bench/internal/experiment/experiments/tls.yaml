@@ -8,4 +8,4 @@ include:
 baseline: {tls: off}
 group-by: [calls, clients]
 ceiling: none
-measure: {warmup: 300ms, duration: 800ms, repetitions: 4, profile-duration: 1s}
+measure: {warmup: 300ms, duration: 800ms, repetitions: 4}

@@ -10,4 +10,4 @@ include:
 baseline: {topology: processes, target: raftkv}
 group-by: [nodes]
 ceiling: none
-measure: {warmup: 300ms, duration: 1s, repetitions: 4, profile-duration: 1s}
+measure: {warmup: 300ms, duration: 1s, repetitions: 4}

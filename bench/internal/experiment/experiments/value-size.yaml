@@ -12,4 +12,4 @@ include:
 baseline: {value-size: 1MiB, clients: 4, keys: 32}
 metric: bytes/s
 ceiling: none
-measure: {warmup: 300ms, duration: 1500ms, repetitions: 4, profile-duration: 1s}
+measure: {warmup: 300ms, duration: 1500ms, repetitions: 4}

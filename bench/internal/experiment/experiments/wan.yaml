@@ -23,4 +23,4 @@ include:
 baseline: {inflight-messages: 256}
 group-by: [link-delay, link-jitter, link-drop]
 ceiling: none
-measure: {warmup: 300ms, duration: 1s, repetitions: 4, profile-duration: 0s}
+measure: {warmup: 300ms, duration: 1s, repetitions: 4}

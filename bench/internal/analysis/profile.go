@@ -1,0 +1,230 @@
+package analysis
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+
+	"raftlab/bench/internal/results"
+)
+
+const (
+	// maxTopFunctions limits each list of functions.
+	maxTopFunctions = 10
+	// minChangeZ is the number of standard errors from which a change exceeds the sampling noise. It is
+	// higher than the usual 2, because a profile has hundreds of functions.
+	minChangeZ = 3
+)
+
+// Profiles says where the CPU time of the leader goes.
+type Profiles struct {
+	// Unit is the unit of work to which all CPU times refer.
+	Unit results.WorkUnit `json:"unit"`
+	// Leaders has the profile of each variant that has one. A baseline and its most different variant
+	// come first.
+	Leaders []LeaderProfile `json:"leaders"`
+	// Change compares the first two Leaders. It is nil unless they are comparable.
+	Change *ProfileChange `json:"change,omitempty"`
+	// Missing lists the profile trials that yielded no CPU profile of a leader.
+	Missing []MissingProfile `json:"missing,omitempty"`
+}
+
+// LeaderProfile is the CPU profile of one variant's leader.
+type LeaderProfile struct {
+	// Variant is the ID of the variant.
+	Variant string `json:"variant"`
+	// Dir is the directory of the profile, relative to the run directory.
+	Dir string `json:"dir"`
+	// Shared reports that the profile also covers the followers and the load generator.
+	Shared bool `json:"shared,omitempty"`
+	// Samples is the number of samples.
+	Samples int64 `json:"samples"`
+	// FewSamples reports that Samples is below [results.MinProfileSamples].
+	FewSamples bool `json:"few_samples,omitempty"`
+	// DurationS is the time that the profile covers, in seconds.
+	DurationS float64 `json:"duration_s"`
+	// Cores is the number of cores that the leader kept busy.
+	Cores float64 `json:"cores"`
+	// CPUNs is the CPU time per unit of work, in nanoseconds.
+	CPUNs float64 `json:"cpu_ns"`
+	// Layers splits the CPU time by [results.Layer]. This and the other lists are in descending order.
+	Layers []CPUShare `json:"layers"`
+	// Flat has the top functions by their own CPU time.
+	Flat []CPUShare `json:"flat"`
+	// Cumulative has the top functions by their CPU time including callees. It omits wrappers, which
+	// would only repeat the time of their callee.
+	Cumulative []CPUShare `json:"cumulative"`
+}
+
+// CPUShare is the CPU time of a function or of a layer.
+type CPUShare struct {
+	Name  string  `json:"name"`   // of the function or the layer
+	Share float64 `json:"share"`  // fraction of all samples
+	CPUNs float64 `json:"cpu_ns"` // per unit of work
+}
+
+// ProfileChange says how the CPU time per unit of work differs between a baseline and a variant.
+type ProfileChange struct {
+	// Layers has every layer of either profile. This and Functions start with the largest change.
+	Layers []CPUChange `json:"layers"`
+	// Functions has the functions whose cumulative time changed most, if it changed by more than the
+	// sampling noise. It omits wrappers.
+	Functions []CPUChange `json:"functions"`
+}
+
+// CPUChange is the CPU time per unit of work that a function or a layer takes in two variants.
+type CPUChange struct {
+	Name         string  `json:"name"`          // of the function or the layer
+	BaselineNs   float64 `json:"baseline_ns"`   // 0 if the baseline's summary does not list it
+	VariantNs    float64 `json:"variant_ns"`    // 0 if the variant's summary does not list it
+	ExceedsNoise bool    `json:"exceeds_noise"` // sampling alone does not explain the change
+}
+
+// DeltaNs returns the time that the variant takes more than the baseline.
+func (c CPUChange) DeltaNs() float64 { return c.VariantNs - c.BaselineNs }
+
+// MissingProfile is a profile trial without a CPU profile of the leader.
+type MissingProfile struct {
+	Variant string `json:"variant"` // the ID of the variant
+	Reason  string `json:"reason"`  // as the trial recorded it
+}
+
+// summarizeProfiles returns nil if the run has not tried to profile a leader.
+func (s *summarizer) summarizeProfiles(groups []Result) *Profiles {
+	p := &Profiles{Unit: results.PerMB, Leaders: []LeaderProfile{}}
+	trials := map[string]*results.Trial{}
+	var ids []string
+	for _, t := range s.run.TrialsOf("", results.TrialProfile) {
+		cpu := t.LeaderProfile
+		switch {
+		case cpu != nil && cpu.Samples > 0 && cpu.DurationS > 0 && t.OpsPerS > 0:
+			trials[t.Variant] = t
+			ids = append(ids, t.Variant)
+		case t.NoLeaderProfile != "" || t.Outcome != results.OutcomeOK:
+			p.Missing = append(p.Missing, MissingProfile{Variant: t.Variant, Reason: cmp.Or(t.NoLeaderProfile, t.Problem)})
+		}
+	}
+	if len(ids)+len(p.Missing) == 0 {
+		return nil
+	}
+
+	pair := s.mostDifferent(groups, func(id string) bool { return trials[id] != nil })
+	ids = slices.Concat(pair, slices.DeleteFunc(ids, func(id string) bool { return slices.Contains(pair, id) }))
+	hasSmallValues := func(id string) bool { return trials[id].BytesPerS < minLargeValue*trials[id].OpsPerS }
+	hasNoValues := func(id string) bool { return trials[id].BytesPerS <= 0 }
+	if len(ids) == 0 || hasSmallValues(ids[0]) || slices.ContainsFunc(ids, hasNoValues) {
+		p.Unit = results.PerOperation
+	}
+	for _, id := range ids {
+		p.Leaders = append(p.Leaders, newLeaderProfile(trials[id], p.Unit))
+	}
+	if len(pair) == 2 && p.Leaders[0].Shared == p.Leaders[1].Shared {
+		p.Change = compareProfiles(trials[pair[0]], trials[pair[1]], p.Unit)
+	}
+	return p
+}
+
+// sampleNs returns the CPU time per unit of work that one sample of a trial's profile stands for.
+func sampleNs(t *results.Trial, unit results.WorkUnit) float64 {
+	cpu := t.LeaderProfile
+	return 1e9 * cpu.CPUS / float64(cpu.Samples) / (unit.Rate(t) * cpu.DurationS)
+}
+
+// sampleCounts holds numbers of samples by the name of a function or a layer.
+type sampleCounts map[string]int64
+
+func layerCounts(cpu *results.CPUProfile) sampleCounts {
+	counts := sampleCounts{}
+	for layer, count := range cpu.Layers {
+		counts[string(layer)] = count
+	}
+	return counts
+}
+
+func newLeaderProfile(t *results.Trial, unit results.WorkUnit) LeaderProfile {
+	cpu := t.LeaderProfile
+	weight := sampleNs(t, unit)
+	top := func(counts sampleCounts, limit int) []CPUShare {
+		shares := []CPUShare{}
+		for _, name := range slices.Sorted(maps.Keys(counts)) {
+			if n := float64(counts[name]); n > 0 {
+				shares = append(shares, CPUShare{Name: name, Share: n / float64(cpu.Samples), CPUNs: n * weight})
+			}
+		}
+		slices.SortStableFunc(shares, func(a, b CPUShare) int { return cmp.Compare(b.Share, a.Share) })
+		return shares[:min(len(shares), limit)]
+	}
+
+	flat := sampleCounts{}
+	cumulative := sampleCounts{}
+	for _, f := range cpu.Functions {
+		flat[f.Name] = f.Flat
+		if !f.Wrapper {
+			cumulative[f.Name] = f.Cumulative
+		}
+	}
+	return LeaderProfile{
+		Variant:    t.Variant,
+		Dir:        cpu.Dir,
+		Shared:     cpu.Shared,
+		Samples:    cpu.Samples,
+		FewSamples: cpu.Samples < results.MinProfileSamples,
+		DurationS:  cpu.DurationS,
+		Cores:      cpu.CPUS / cpu.DurationS,
+		CPUNs:      float64(cpu.Samples) * weight,
+		Layers:     top(layerCounts(cpu), len(cpu.Layers)),
+		Flat:       top(flat, maxTopFunctions),
+		Cumulative: top(cumulative, maxTopFunctions),
+	}
+}
+
+func compareProfiles(baseline, variant *results.Trial, unit results.WorkUnit) *ProfileChange {
+	baselineWeight := sampleNs(baseline, unit)
+	variantWeight := sampleNs(variant, unit)
+	compare := func(before, after sampleCounts) []CPUChange {
+		names := slices.Concat(slices.Collect(maps.Keys(before)), slices.Collect(maps.Keys(after)))
+		slices.Sort(names)
+		changes := []CPUChange{}
+		for _, name := range slices.Compact(names) {
+			c := CPUChange{
+				Name:       name,
+				BaselineNs: float64(before[name]) * baselineWeight,
+				VariantNs:  float64(after[name]) * variantWeight,
+			}
+			// The score test for two Poisson rates (Ng and Tang, Statistics in Medicine, 2005): if the
+			// cost is the same, each sample falls into either profile with a known probability.
+			variance := float64(before[name]+after[name]) * baselineWeight * variantWeight
+			c.ExceedsNoise = math.Abs(c.DeltaNs()) > minChangeZ*math.Sqrt(variance)
+			changes = append(changes, c)
+		}
+		slices.SortStableFunc(changes, func(a, b CPUChange) int {
+			return cmp.Compare(math.Abs(b.DeltaNs()), math.Abs(a.DeltaNs()))
+		})
+		return changes
+	}
+
+	// A function is left out if it is a wrapper in the profile in which it takes longer.
+	cumulative := func(t *results.Trial) (counts sampleCounts, wrappers map[string]bool) {
+		counts = sampleCounts{}
+		wrappers = map[string]bool{}
+		for _, f := range t.LeaderProfile.Functions {
+			counts[f.Name] = f.Cumulative
+			wrappers[f.Name] = f.Wrapper
+		}
+		return counts, wrappers
+	}
+	before, wrappersBefore := cumulative(baseline)
+	after, wrappersAfter := cumulative(variant)
+	functions := slices.DeleteFunc(compare(before, after), func(c CPUChange) bool {
+		isWrapper := wrappersBefore[c.Name]
+		if c.DeltaNs() > 0 {
+			isWrapper = wrappersAfter[c.Name]
+		}
+		return isWrapper || !c.ExceedsNoise
+	})
+	return &ProfileChange{
+		Layers:    compare(layerCounts(baseline.LeaderProfile), layerCounts(variant.LeaderProfile)),
+		Functions: functions[:min(len(functions), maxTopFunctions)],
+	}
+}

@@ -1,0 +1,95 @@
+package cpuprofile
+
+import (
+	"bytes"
+	"runtime/pprof"
+	"strings"
+	"testing"
+
+	"github.com/google/pprof/profile"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/results"
+)
+
+// newProfile returns a profile of two seconds with one sample for each stack. A stack lists its
+// functions from the innermost, separated by spaces.
+func newProfile(t *testing.T, stacks ...string) *Profile {
+	t.Helper()
+	p := &profile.Profile{
+		SampleType:    []*profile.ValueType{{Type: "samples", Unit: "count"}, {Type: "cpu", Unit: "nanoseconds"}},
+		DurationNanos: 2e9,
+	}
+	for _, stack := range stacks {
+		location := &profile.Location{ID: uint64(len(p.Location) + 1)}
+		for name := range strings.FieldsSeq(stack) {
+			function := &profile.Function{ID: uint64(len(p.Function) + 1), Name: name}
+			p.Function = append(p.Function, function)
+			location.Line = append(location.Line, profile.Line{Function: function})
+		}
+		p.Location = append(p.Location, location)
+		p.Sample = append(p.Sample, &profile.Sample{Location: []*profile.Location{location}, Value: []int64{1, 10e6}})
+	}
+	var data bytes.Buffer
+	require.NoError(t, p.Write(&data))
+	parsed, err := Parse(data.Bytes())
+	require.NoError(t, err)
+	return parsed
+}
+
+func TestSummarize(t *testing.T) {
+	got := newProfile(t, "walk walk handle serve", "syscall.write handle serve", "handle serve").Summarize()
+	assert.EqualValues(t, 3, got.Samples)
+	assert.InDelta(t, 0.03, got.CPUS, 1e-9)
+	assert.InDelta(t, 2, got.DurationS, 1e-9)
+	assert.Equal(t, map[results.Layer]int64{results.LayerSyscalls: 1, results.LayerOther: 2}, got.Layers)
+	assert.Equal(t, []results.ProfileFunction{
+		{Name: "handle", Flat: 1, Cumulative: 3},
+		{Name: "serve", Cumulative: 3, Wrapper: true},
+		{Name: "syscall.write", Flat: 1, Cumulative: 1, Wrapper: true},
+		{Name: "walk", Flat: 1, Cumulative: 1},
+	}, got.Functions)
+}
+
+func TestLayers(t *testing.T) {
+	const handler = " raftlab/kv/node.(*service).Put google.golang.org/grpc.(*Server).handleStream"
+	for stack, want := range map[string]results.Layer{
+		"runtime.memmove" + handler:                               results.LayerStore,
+		"runtime.futex runtime.mallocgc" + handler:                results.LayerMemory,
+		"runtime.futex runtime.chansend" + handler:                results.LayerScheduler,
+		"runtime.mallocgc runtime.blockevent" + handler:           results.LayerProfiler,
+		"go.etcd.io/raft/v3.(*raft).Step" + handler:               results.LayerRaft,
+		"raftlab/kv/internal/replica.(*Replica).run" + handler:    results.LayerRaft,
+		"syscall.write crypto/tls.(*Conn).Write" + handler:        results.LayerSyscalls,
+		"crypto/aes.encrypt crypto/tls.(*Conn).Write" + handler:   results.LayerTLS,
+		"golang.org/x/net/http2/hpack.(*Decoder).Write" + handler: results.LayerGRPC,
+	} {
+		assert.Equal(t, want, layerOf(strings.Fields(stack)), stack)
+	}
+}
+
+// The scaled profile has the right total even if each sample shrinks to less than a nanosecond.
+func TestWritePerUnit(t *testing.T) {
+	p := newProfile(t, strings.Split("a,b,c,d,e,f,g,h", ",")...)
+	for rate, want := range map[float64]int64{1000: 40_000, 20e6: 2} {
+		var data bytes.Buffer
+		require.NoError(t, p.WritePerUnit(&data, rate))
+		scaled, err := profile.Parse(&data)
+		require.NoError(t, err)
+		var total int64
+		for _, sample := range scaled.Sample {
+			total += sample.Value[0]
+		}
+		assert.Equal(t, want, total, "%v units per second", rate)
+	}
+}
+
+func TestParseRejectsOtherData(t *testing.T) {
+	var heap bytes.Buffer
+	require.NoError(t, pprof.Lookup("heap").WriteTo(&heap, 0))
+	_, err := Parse(heap.Bytes())
+	require.ErrorContains(t, err, "not a CPU profile")
+	_, err = Parse([]byte("<html>"))
+	require.Error(t, err)
+}

@@ -1,0 +1,74 @@
+package cpuprofile
+
+import (
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/results"
+)
+
+// layerRule assigns the functions whose names start with one of the prefixes to a layer.
+type layerRule struct {
+	layer    results.Layer
+	prefixes []string
+}
+
+// enclosingRules claim a sample if they match any function on its stack, because the functions that
+// these call, such as those of the scheduler, work on their behalf.
+var enclosingRules = []layerRule{
+	{layer: results.LayerProfiler, prefixes: []string{
+		"runtime/pprof.(*profileBuilder)", "runtime/pprof.profileWriter", "net/http/pprof.",
+		"runtime.blockevent", "runtime.mutexevent", "runtime.saveblockevent", "runtime.(*mLockProfile)",
+	}},
+	{layer: results.LayerMemory, prefixes: []string{
+		"runtime.mallocgc", "runtime.newobject", "runtime.gc", "runtime.bgsweep", "runtime.bgscavenge",
+		"runtime.wbBufFlush", "runtime._GC", "gcWriteBarrier",
+	}},
+}
+
+// innermostRules claim a sample by the innermost function that any of them matches. Helpers that none
+// matches, such as memmove and maps, thereby count toward their callers. The first match wins.
+var innermostRules = []layerRule{
+	{layer: results.LayerSyscalls, prefixes: []string{"syscall.", "golang.org/x/sys/unix.", "internal/poll."}},
+	{layer: results.LayerScheduler, prefixes: []string{
+		"runtime.mcall", "runtime.mstart", "runtime.schedule", "runtime.ready", "runtime.goready", "runtime.wakep",
+		"runtime.newproc", "runtime.morestack", "runtime.newstack", "runtime.futex", "runtime.netpoll",
+		"runtime.sysmon", "runtime._System",
+	}},
+	{layer: results.LayerTLS, prefixes: []string{"crypto/tls."}},
+	{layer: results.LayerCompression, prefixes: []string{"compress/", "github.com/klauspost/compress"}},
+	{layer: results.LayerGRPC, prefixes: []string{
+		"google.golang.org/grpc", "google.golang.org/protobuf", "golang.org/x/net/http2", "raftlab/internal/h2.",
+		"raftlab/proto/",
+	}},
+	{layer: results.LayerTransport, prefixes: []string{"raftlab/transport"}},
+	{layer: results.LayerRaft, prefixes: []string{
+		"go.etcd.io/raft", "github.com/hashicorp/raft", "github.com/lni/dragonboat",
+		"raftlab/kv/internal/replica.", "raftlab/kv/internal/storage.",
+	}},
+	{layer: results.LayerGenerator, prefixes: []string{"raftlab/bench/internal/", "raftlab/kv/client."}},
+	{layer: results.LayerStore, prefixes: []string{"raftlab/kv", "go.etcd.io/", "github.com/nats-io/"}},
+}
+
+func (r layerRule) matches(function string) bool { return hasAnyPrefix(function, r.prefixes) }
+
+func hasAnyPrefix(function string, prefixes []string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(function, prefix) })
+}
+
+// layerOf returns the layer of a stack, whose innermost function comes first.
+func layerOf(stack []string) results.Layer {
+	for _, rule := range enclosingRules {
+		if slices.ContainsFunc(stack, rule.matches) {
+			return rule.layer
+		}
+	}
+	for _, function := range stack {
+		for _, rule := range innermostRules {
+			if rule.matches(function) {
+				return rule.layer
+			}
+		}
+	}
+	return results.LayerOther
+}

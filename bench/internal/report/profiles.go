@@ -1,0 +1,362 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// pprofViewer is the command that opens profiles in a browser.
+const pprofViewer = "go tool pprof -http=:"
+
+var layerNames = map[results.Layer]string{
+	results.LayerSyscalls:    "system calls",
+	results.LayerScheduler:   "goroutine scheduling",
+	results.LayerMemory:      "allocation and GC",
+	results.LayerGRPC:        "gRPC, HTTP/2 and protobuf",
+	results.LayerTLS:         "TLS",
+	results.LayerCompression: "compression",
+	results.LayerTransport:   "peer transport",
+	results.LayerRaft:        "Raft and its log",
+	results.LayerStore:       "request handlers and store",
+	results.LayerGenerator:   "load generator",
+	results.LayerProfiler:    "profiling overhead",
+	results.LayerOther:       "other code",
+}
+
+func layerName(layer string) string { return cmp.Or(layerNames[results.Layer(layer)], layer) }
+
+// profileSection is the part of a page that says where the leader's CPU time goes. The template
+// "profiles" renders it.
+type profileSection struct {
+	ID          string // unique among the runs of a page
+	Title       string
+	Conclusions []string
+	Warnings    []string
+	Tables      []table // the CPU time by layer, and the functions that changed
+	Leaders     []topFunctions
+	Commands    []property
+}
+
+// topFunctions lists the top functions of one variant's leader.
+type topFunctions struct {
+	Title  string
+	Tables []table
+}
+
+// profileSection returns nil if the run has no profile trials.
+func (r *Report) profileSection() *profileSection {
+	p := r.Summary.Profiles
+	if p == nil {
+		return nil
+	}
+	section := &profileSection{
+		ID:       "run-" + r.Run.ID + "-profiles",
+		Title:    "Where the leader's CPU time goes",
+		Warnings: r.profileWarnings(),
+	}
+	if len(p.Leaders) == 0 {
+		return section
+	}
+	section.Conclusions = r.concludeProfiles()
+	section.Tables = []table{r.layersTable()}
+	if p.Change != nil && len(p.Change.Functions) > 0 {
+		section.Tables = append(section.Tables, r.changedFunctionsTable())
+	}
+	for _, leader := range p.Leaders {
+		name := r.profileName(leader.Variant)
+		section.Leaders = append(section.Leaders, topFunctions{
+			Title: fmt.Sprintf("Top functions of %s (%d samples in %s)",
+				name, leader.Samples, humanize.Seconds(math.Round(leader.DurationS))),
+			Tables: []table{
+				functionsTable("Flat: in the function itself", leader.Flat, p.Unit),
+				functionsTable("Cumulative: including callees, without wrappers", leader.Cumulative, p.Unit),
+			},
+		})
+		if command := r.pprofCommand(leader.Variant); command != "" {
+			section.Commands = append(section.Commands, property{Name: name, Value: command})
+		}
+	}
+	if command := r.diffCommand(); command != "" {
+		section.Commands = append(section.Commands, property{Name: "difference per " + string(p.Unit), Value: command})
+	}
+	return section
+}
+
+// profileName names a profiled variant by what distinguishes it from those it is compared with.
+func (r *Report) profileName(id string) string {
+	v := r.variant(id)
+	leaders := r.Summary.Profiles.Leaders
+	switch {
+	case len(leaders) > 2 && len(r.Summary.Results) > 1:
+	case v.Name != "":
+		return v.Name
+	case v.Variant.Baseline:
+		return "the baseline"
+	}
+	return cmp.Or(r.fullName(v), id)
+}
+
+// profileConditions lists the conditions under which the first variant was profiled, if the run has
+// several sets of them.
+func (r *Report) profileConditions() string {
+	for _, result := range r.Summary.Results {
+		if len(r.Summary.Results) > 1 && slices.Contains(result.Variants, r.Summary.Profiles.Leaders[0].Variant) {
+			return r.formatConditions(result.Conditions)
+		}
+	}
+	return ""
+}
+
+// concludeProfiles says where the first leader's CPU time goes, and what differs in the second.
+func (r *Report) concludeProfiles() []string {
+	const maxLayers = 3
+	p := r.Summary.Profiles
+	first := &p.Leaders[0]
+	subject := "the leader"
+	if first.Shared {
+		subject = "the process"
+	}
+	var layers []string
+	for _, layer := range first.Layers[:min(len(first.Layers), maxLayers)] {
+		layers = append(layers, humanize.Percent(layer.Share)+" in "+layerName(layer.Name))
+	}
+	name := r.profileName(first.Variant)
+	if conditions := r.profileConditions(); conditions != "" {
+		name += " (" + conditions + ")"
+	}
+	conclusions := []string{fmt.Sprintf("With %s, %s uses %s of a core, or %s of CPU time per %s: %s.", name, subject,
+		humanize.Percent(first.Cores), humanize.Latency(first.CPUNs), p.Unit, strings.Join(layers, "; "))}
+	if p.Change == nil {
+		return conclusions
+	}
+
+	second := &p.Leaders[1]
+	text := fmt.Sprintf("With %s, it uses %s per %s (%s).", r.profileName(second.Variant),
+		humanize.Latency(second.CPUNs), p.Unit, formatDelta(stats.Estimate{Center: second.CPUNs / first.CPUNs}))
+	if i := slices.IndexFunc(p.Change.Layers, func(c analysis.CPUChange) bool { return c.ExceedsNoise }); i >= 0 {
+		c := p.Change.Layers[i]
+		text += fmt.Sprintf(" The largest change is %s in %s.", formatCPUChange(c.DeltaNs(), first.CPUNs), layerName(c.Name))
+	} else {
+		text += " No layer changed by more than the sampling noise."
+	}
+	return append(conclusions, text)
+}
+
+// profileWarnings lists the profiles that are missing, too short, or cover more than the leader.
+func (r *Report) profileWarnings() []string {
+	p := r.Summary.Profiles
+	if p == nil {
+		return nil
+	}
+	var warnings []string
+	for _, missing := range p.Missing {
+		warnings = append(warnings,
+			fmt.Sprintf("There is no CPU profile of the leader for %s: %s.", r.profileName(missing.Variant), missing.Reason))
+	}
+	for _, leader := range p.Leaders {
+		name := r.profileName(leader.Variant)
+		if leader.FewSamples {
+			const margin = 1.2
+			needed := math.Ceil(margin * leader.DurationS * results.MinProfileSamples / float64(leader.Samples))
+			warnings = append(warnings, fmt.Sprintf(
+				"The profile of %s has only %d of the %d samples that a flame graph needs; use --profile-duration %.0fs.",
+				name, leader.Samples, results.MinProfileSamples, needed))
+		}
+		if leader.Shared {
+			warnings = append(warnings, fmt.Sprintf(
+				"The profile of %s covers one process with all nodes and the load generator, not only the leader.", name))
+		}
+	}
+	return warnings
+}
+
+// layersTable splits the CPU time of the first two leaders by layer.
+func (r *Report) layersTable() table {
+	p := r.Summary.Profiles
+	leaders := p.Leaders[:min(len(p.Leaders), 2)]
+	t := table{Title: "CPU time per " + string(p.Unit) + " by layer", columns: textColumns("layer")}
+	total := []string{"total"}
+	var layers []string
+	for _, leader := range leaders {
+		t.columns = append(t.columns, numberColumns(r.profileName(leader.Variant), "share")...)
+		total = append(total, formatCPUTime(leader.CPUNs, leaders[0].CPUNs), "100%")
+		for _, layer := range leader.Layers {
+			if !slices.Contains(layers, layer.Name) {
+				layers = append(layers, layer.Name)
+			}
+		}
+	}
+
+	for _, layer := range layers {
+		row := []string{layerName(layer)}
+		for _, leader := range leaders {
+			var share analysis.CPUShare
+			if i := slices.IndexFunc(leader.Layers, func(s analysis.CPUShare) bool { return s.Name == layer }); i >= 0 {
+				share = leader.Layers[i]
+			}
+			row = append(row, formatCPUTime(share.CPUNs, leaders[0].CPUNs), humanize.Percent(share.Share))
+		}
+		if p.Change != nil {
+			change := "within noise"
+			i := slices.IndexFunc(p.Change.Layers, func(c analysis.CPUChange) bool { return c.Name == layer })
+			if c := p.Change.Layers[i]; c.ExceedsNoise {
+				change = formatCPUChange(c.DeltaNs(), leaders[0].CPUNs)
+			}
+			row = append(row, change)
+		}
+		t.addRow(row...)
+	}
+	if p.Change != nil {
+		t.columns = append(t.columns, numberColumns("change")...)
+		total = append(total, formatCPUChange(leaders[1].CPUNs-leaders[0].CPUNs, leaders[0].CPUNs))
+	}
+	t.addRow(total...)
+	return t
+}
+
+func (r *Report) changedFunctionsTable() table {
+	p := r.Summary.Profiles
+	t := table{
+		Title: "Functions that changed most: CPU time per " + string(p.Unit) + ", including callees",
+		columns: append(textColumns("function"),
+			numberColumns(r.profileName(p.Leaders[0].Variant), r.profileName(p.Leaders[1].Variant), "change")...),
+	}
+	scale := p.Leaders[0].CPUNs
+	for _, c := range p.Change.Functions {
+		t.addRow(shortFunctionName(c.Name),
+			formatCPUTime(c.BaselineNs, scale), formatCPUTime(c.VariantNs, scale), formatCPUChange(c.DeltaNs(), scale))
+	}
+	return t
+}
+
+func functionsTable(title string, functions []analysis.CPUShare, unit results.WorkUnit) table {
+	t := table{Title: title, columns: append(textColumns("function"), numberColumns("share", "per "+string(unit))...)}
+	for _, f := range functions {
+		t.addRow(shortFunctionName(f.Name), humanize.Percent(f.Share), formatCPUTime(f.CPUNs, functions[0].CPUNs))
+	}
+	return t
+}
+
+// hostInImportPath matches the host at the start of an import path.
+var hostInImportPath = regexp.MustCompile(`^(?:github\.com|google\.golang\.org|golang\.org/x|go\.etcd\.io)/`)
+
+// shortFunctionName drops the host from a function's import path, and the type arguments from its name.
+// It keeps the rest of the path, because gRPC and raftlab both have a package named transport.
+func shortFunctionName(name string) string {
+	if first, last := strings.Index(name, "["), strings.LastIndex(name, "]"); 0 <= first && first < last {
+		name = name[:first] + "[…]" + name[last+1:]
+	}
+	return hostInImportPath.ReplaceAllString(name, "")
+}
+
+// formatCPUTime formats nanoseconds in the unit that suits scaleNs, so that a table has only one. It
+// returns a dash for a function or a layer without samples.
+func formatCPUTime(ns, scaleNs float64) string {
+	switch {
+	case ns == 0:
+		return "–"
+	case scaleNs >= 1e6:
+		return humanize.Number(ns/1e6) + " ms"
+	}
+	return humanize.Number(ns/1e3) + " µs"
+}
+
+// formatCPUChange is like formatCPUTime, with a sign.
+func formatCPUChange(ns, scaleNs float64) string {
+	if ns > 0 {
+		return "+" + formatCPUTime(ns, scaleNs)
+	}
+	return formatCPUTime(ns, scaleNs)
+}
+
+// profileFilePattern matches the names that the runner gives to profiles. pprof would fetch other
+// names from the network if there is no such file.
+var profileFilePattern = regexp.MustCompile(`^pprof/\w[\w=.,-]*/\w[\w-]*/[\w-]+\.pb\.gz$`)
+
+// profilePath returns the path of a file in a profile's directory. It returns "" if the run has no
+// directory, or if it recorded a name that the runner would not have chosen.
+func (r *Report) profilePath(dir, file string) string {
+	if r.Dir == "" || !profileFilePattern.MatchString(dir+"/"+file) {
+		return ""
+	}
+	return filepath.Join(r.Dir, dir, file)
+}
+
+// LeaderProfileDir returns the path of the directory with the profiles of the baseline's leader, which
+// include [results.CPUProfileFile]. It returns "" if the run has no such profile.
+func (r *Report) LeaderProfileDir() string {
+	p := r.Summary.Profiles
+	if p == nil || len(p.Leaders) == 0 {
+		return ""
+	}
+	if file := r.profilePath(p.Leaders[0].Dir, results.CPUProfileFile); file != "" {
+		return filepath.Dir(file)
+	}
+	return ""
+}
+
+// pprofCommand returns a command that opens the CPU profile of a variant's leader. If the leader is
+// unknown, the command merges the profiles of all processes. It returns "" if there are none.
+func (r *Report) pprofCommand(variant string) string {
+	var paths []string
+	for _, t := range r.Run.TrialsOf(variant, results.TrialProfile) {
+		for _, name := range t.Profiles {
+			dir, file := path.Dir(name), path.Base(name)
+			isWanted := file == results.CPUProfileFile && (t.LeaderProfile == nil || t.LeaderProfile.Dir == dir)
+			if p := r.profilePath(dir, file); isWanted && p != "" {
+				paths = append(paths, shellQuote(p))
+			}
+		}
+	}
+	if len(paths) == 0 {
+		return ""
+	}
+	return pprofViewer + " " + strings.Join(paths, " ")
+}
+
+// diffCommand returns a command that shows the difference in CPU time per unit of work between the
+// first two leaders, or "" if they are not comparable.
+func (r *Report) diffCommand() string {
+	p := r.Summary.Profiles
+	if p.Change == nil {
+		return ""
+	}
+	baseline := r.profilePath(p.Leaders[0].Dir, p.Unit.ProfileFile())
+	variant := r.profilePath(p.Leaders[1].Dir, p.Unit.ProfileFile())
+	if baseline == "" || variant == "" {
+		return ""
+	}
+	return pprofViewer + " -diff_base " + shellQuote(baseline) + " " + shellQuote(variant)
+}
+
+// profileSteps returns, for each run, the command that opens the CPU profile of its baseline's leader.
+func profileSteps(reports []*Report) []property {
+	var steps []property
+	for i, r := range reports {
+		dir := r.LeaderProfileDir()
+		if dir == "" {
+			continue
+		}
+		name := "Profile"
+		if len(reports) > 1 {
+			name += fmt.Sprintf(" of experiment %d", i+1)
+		}
+		if leader := r.Summary.Profiles.Leaders[0]; leader.FewSamples {
+			name += fmt.Sprintf(" (only %d samples)", leader.Samples)
+		}
+		file := filepath.Join(dir, results.CPUProfileFile)
+		steps = append(steps, property{Name: name, Value: pprofViewer + " " + shellQuote(file)})
+	}
+	return steps
+}

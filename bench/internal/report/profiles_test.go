@@ -1,0 +1,118 @@
+package report
+
+import (
+	"html"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/results"
+)
+
+// profiledReport returns a report whose leaders take 10 µs and 40 µs per operation. The difference is
+// in system calls, although the slower variant has fewer samples in every layer.
+func profiledReport(change func(baseline, variant *results.Trial)) *Report {
+	b := newRunBuilder(1, results.ExperimentInfo{Name: "x", Axes: []string{"batching"}, Repetitions: 4, DurationS: 1})
+	b.addMeasured(100e3, 1e6, "batching=greedy").Baseline = true
+	b.addMeasured(10e3, 1e6, "batching=none").BaselineID = "v01"
+	b.addTrials()
+
+	setProfile := func(t *results.Trial, dir string, opsPerS float64, syscalls, raft int64) {
+		t.OpsPerS = opsPerS
+		t.BytesPerS = 256 * opsPerS
+		t.Profiles = []string{dir + "/follower/cpu.pb.gz", dir + "/leader/cpu.pb.gz"}
+		t.LeaderProfile = &results.CPUProfile{
+			Dir:       dir + "/leader",
+			DurationS: 10,
+			CPUS:      float64(syscalls+raft) / 100,
+			Samples:   syscalls + raft,
+			Layers:    map[results.Layer]int64{results.LayerSyscalls: syscalls, results.LayerRaft: raft},
+			Functions: []results.ProfileFunction{
+				{Name: "go.etcd.io/raft/v3.step", Flat: raft, Cumulative: raft},
+				{Name: "net.wrapper", Cumulative: syscalls, Wrapper: true},
+				{Name: "syscall.write", Flat: syscalls, Cumulative: syscalls},
+			},
+		}
+	}
+	trials := b.run.TrialsOf("", results.TrialProfile)
+	setProfile(trials[0], "pprof/v01-batching=greedy", 100e3, 600, 400)
+	setProfile(trials[1], "pprof/v02-batching=none", 10e3, 359, 41)
+	if change != nil {
+		change(trials[0], trials[1])
+	}
+	r := newReport(b.run)
+	r.Dir = "my run"
+	return r
+}
+
+func TestProfileSection(t *testing.T) {
+	r := profiledReport(nil)
+	section := r.profileSection()
+	require.NotNil(t, section)
+	assert.Contains(t, section.ID, r.Run.ID)
+	assert.Empty(t, section.Warnings)
+	assert.Equal(t, []string{
+		"With batching=greedy, the leader uses 100% of a core, or 10 µs of CPU time per op: " +
+			"60% in system calls; 40% in Raft and its log.",
+		"With batching=none, it uses 40 µs per op (4.0x). The largest change is +29.9 µs in system calls.",
+	}, section.Conclusions)
+	assert.Equal(t, [][]string{
+		{"system calls", "6 µs", "60%", "35.9 µs", "90%", "+29.9 µs"},
+		{"Raft and its log", "4 µs", "40%", "4.1 µs", "10%", "within noise"},
+		{"total", "10 µs", "100%", "40 µs", "100%", "+30 µs"},
+	}, section.Tables[0].Rows)
+	assert.Equal(t, [][]string{{"syscall.write", "6 µs", "35.9 µs", "+29.9 µs"}}, section.Tables[1].Rows)
+	assert.Equal(t, [][]string{{"syscall.write", "60%", "6 µs"}, {"raft/v3.step", "40%", "4 µs"}},
+		section.Leaders[0].Tables[1].Rows)
+
+	const leader = "my run/pprof/v01-batching=greedy/leader"
+	assert.Equal(t, leader, r.LeaderProfileDir())
+	assert.Contains(t, html.UnescapeString(renderHTML(t, r)), "go tool pprof -http=: -diff_base '"+leader+
+		"/cpu-per-op.pb.gz' 'my run/pprof/v02-batching=none/leader/cpu-per-op.pb.gz'")
+	assert.Regexp(t, `Profile +go tool pprof -http=: (\\\n +)?'`+leader+`/cpu.pb.gz'\n`, renderText(t, r))
+	assert.Contains(t, renderJSON(t, r), `"name": "syscall.write"`)
+}
+
+func TestProfilesOfLargeValuesArePerMB(t *testing.T) {
+	section := profiledReport(func(baseline, variant *results.Trial) {
+		baseline.BytesPerS = 1e5 * baseline.OpsPerS
+		variant.BytesPerS = 1e5 * variant.OpsPerS
+	}).profileSection()
+	assert.Contains(t, section.Conclusions[0], "100 µs of CPU time per MB")
+	assert.Contains(t, section.Commands[2].Value, "cpu-per-MB.pb.gz")
+}
+
+func TestProfileWarnings(t *testing.T) {
+	for want, change := range map[string]func(_, variant *results.Trial){
+		"only 100 of the 300 samples that a flame graph needs; use --profile-duration 36s": func(_, v *results.Trial) {
+			v.LeaderProfile.Samples = 100
+		},
+		"covers one process with all nodes": func(_, v *results.Trial) { v.LeaderProfile.Shared = true },
+		"no CPU profile of the leader for batching=none: it changed": func(_, v *results.Trial) {
+			v.LeaderProfile = nil
+			v.NoLeaderProfile = "it changed"
+		},
+	} {
+		r := profiledReport(change)
+		assert.Contains(t, renderHTML(t, r), want)
+		assert.Equal(t, r.Summary.Profiles.Leaders[len(r.Summary.Profiles.Leaders)-1].FewSamples,
+			r.diffCommand() != "", "only two leaders are compared: %s", want)
+	}
+}
+
+// A run cannot make a command open anything but a file in its own directory, or inject markup.
+func TestUntrustedProfiles(t *testing.T) {
+	for _, dir := range []string{"../../etc", "pprof/../..", "example.com/x/leader", "pprof/$(id)/leader"} {
+		r := profiledReport(func(baseline, _ *results.Trial) {
+			baseline.Profiles = []string{dir + "/cpu.pb.gz"}
+			baseline.LeaderProfile.Dir = dir
+			baseline.LeaderProfile.Functions[0].Name = "<script>"
+			baseline.LeaderProfile.Layers["<script>"] = 5
+			baseline.LeaderProfile.Layers["negative"] = -5
+		})
+		assert.Empty(t, r.LeaderProfileDir(), dir)
+		assert.Len(t, r.profileSection().Commands, 1, dir)
+		assert.NotContains(t, renderHTML(t, r), "<script>")
+	}
+}
