@@ -70,6 +70,9 @@ func checkTrial(t *testing.T, try *attempt, dir string, trial *results.Trial, v 
 	assert.Equal(t, trial.Operations, inSeries, "%s: time series", name)
 	assert.Equal(t, trial.Operations, trial.Response[results.AllOperations].Count, "%s: response times", name)
 	assert.Equal(t, trial.Operations, countInHlog(t, filepath.Join(dir, trial.Hlog)), "%s: histogram log", name)
+	if histogram := trial.Histograms[results.AllOperations]; assert.NotNil(t, histogram, "%s: histogram", name) {
+		assert.Equal(t, trial.Operations, histogram.Count(), "%s: histogram", name)
+	}
 }
 
 // checkJoinEvents checks that a trial records a join and the catch-up if and only if it plans one.

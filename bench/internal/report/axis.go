@@ -60,6 +60,7 @@ func newZeroAxis(hi, from, to float64) axis {
 // newLogAxis returns a logarithmic axis that covers the positive values from lo to hi. It ends at 1,
 // 2 or 5 times a power of ten, and has ticks at these values if they are at least minGap pixels apart.
 func newLogAxis(lo, hi, from, to, minGap float64) axis {
+	hi = min(hi, math.MaxInt64) // the upper bound of an interval can be infinite
 	var round, powers []float64
 	for exponent := int(math.Floor(math.Log10(lo))) - 1; exponent <= int(math.Log10(hi))+1; exponent++ {
 		power := math.Pow10(exponent)

@@ -22,7 +22,7 @@ const minChartPoints = 5
 const markerInset = 12
 
 // leadingCharts returns the line charts and the histogram of a run in the order of the page. A chart
-// that answers the experiment's question comes first.
+// of the primary metric comes first.
 func (r *Report) leadingCharts() []*chart {
 	charts := []*chart{r.percentileChart(), r.histogramChart(), r.saturationChart()}
 	if main := r.mainChart(); main != nil {

@@ -146,14 +146,18 @@ func TestAxis(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		lo := rapid.Float64Range(1e-3, 1e9).Draw(t, "lo")
 		hi := lo * rapid.Float64Range(1, 1e7).Draw(t, "factor")
-		for _, a := range []axis{newAxis(0, hi, bottom, top), newAxis(lo, hi, bottom, top)} {
+		for _, a := range []axis{
+			newAxis(0, hi, bottom, top), newAxis(lo, hi, bottom, top), newLogAxis(lo, hi, bottom, top, minYTickGap),
+		} {
+			require.LessOrEqual(t, a.Unmap(0), lo*(1+epsilon))
+			require.GreaterOrEqual(t, a.Unmap(1), hi*(1-epsilon))
 			require.LessOrEqual(t, a.pixel(lo), bottom+epsilon)
 			require.LessOrEqual(t, a.pixel(hi), a.pixel(lo)+epsilon)
 			require.GreaterOrEqual(t, a.pixel(hi), top-epsilon)
 
 			ticks := a.ticks(humanize.Count)
 			require.NotEmpty(t, ticks)
-			require.LessOrEqual(t, len(ticks), 8)
+			require.LessOrEqual(t, len(ticks), 12)
 			for i := 1; i < len(ticks); i++ {
 				gap := pixels(t, ticks[i-1].At)[0] - pixels(t, ticks[i].At)[0]
 				require.GreaterOrEqual(t, gap, 11.0, "the labels of %v and %v overlap", ticks[i-1], ticks[i])

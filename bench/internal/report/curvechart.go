@@ -40,7 +40,8 @@ func (r *Report) curveSections(side bool) []curveSection {
 		if isSide := r.isSideCurve(c) || isInLoadChart; isSide != side {
 			continue
 		}
-		section := curveSection{ID: r.elementID(fmt.Sprint("curve-", i+1)), Title: r.curveTitle(c), Notes: r.explainCurve(c)}
+		id := r.elementID(fmt.Sprint("curve-", i+1))
+		section := curveSection{ID: id, Title: r.curveTitle(c), Notes: r.explainCurve(c)}
 		if text := concludeCurve(c); text != "" {
 			section.Notes = slices.Insert(section.Notes, 0, text)
 		}

@@ -88,7 +88,7 @@ func (r *Report) percentileChart() *chart {
 	}
 	y := newAxis(0, hi, plotBottom, plotTop)
 	if hi > maxLinearTail*minMedian {
-		y = newLogAxis(max(1, lo), max(1, hi), plotBottom, plotTop, lineHeight)
+		y = newLogAxis(max(1, lo), max(1, hi), plotBottom, plotTop, minYTickGap)
 	}
 	c := &chart{Title: l.title("Latency by percentile"), Takeaway: l.describeTails()}
 	c.setXAxis(x, "percentile of "+l.requests+", 1/(1-p) log scale", formatNines)

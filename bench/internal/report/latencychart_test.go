@@ -226,6 +226,12 @@ func TestTimelineChart(t *testing.T) {
 	assert.InDelta(t, position(t, c.XTicks, 0.5/2), shade[0], 0.1)
 	assert.InDelta(t, position(t, c.XTicks, 0.8/2), shade[3], 0.1)
 	assert.InDelta(t, position(t, c.XTicks, 0.51/2), pixels(t, c.Paths[1].D)[0], 0.1)
+
+	r.Run.Experiment.Metric = results.MetricCatchUp
+	for _, trial := range r.Run.TrialsOf("v02", results.TrialMeasured) {
+		trial.CatchUpS = float64(5 - trial.Repetition)
+	}
+	assert.Contains(t, r.timelineCharts()[0].Takeaway, "the catch-up time was 3 s")
 }
 
 // Every chart has a title, a sentence and labeled axes, and the page has them before any table.

@@ -95,7 +95,7 @@ func (r *Report) plotSaturation(setting string, allLines []loadLine) *chart {
 		Takeaway: describeSaturation(lines[0], setting, throughput),
 	}
 	x := saturationAxis(lines, throughput.Key, plotLeft, plotRight, labelWidth("500k "))
-	y := saturationAxis(lines, metricP99, plotBottom, plotTop, lineHeight)
+	y := saturationAxis(lines, metricP99, plotBottom, plotTop, minYTickGap)
 	c.setXAxis(x, axisTitle(throughput), throughput.format)
 	c.setYAxis(y, axisTitle(columnOf(metricP99)), columnOf(metricP99).format)
 	c.addSeries(all, x, y)
@@ -207,7 +207,7 @@ func (c *chart) addPointLabels(labels []pointLabel) {
 			b.y = l.y + direction[1]*(b.halfHeight+markerRadius-1)
 			corners = append(corners, b)
 		}
-		best := slices.MinFunc(corners, func(a, b box) int { return cmp.Compare(math.Round(covered(a)), math.Round(covered(b))) })
+		best := slices.MinFunc(corners, func(a, b box) int { return cmp.Compare(covered(a), covered(b)) })
 		taken = append(taken, best)
 		c.Labels = append(c.Labels, label{Class: l.class, X: formatPixel(best.x), Y: formatPixel(best.y), Text: l.text})
 	}

@@ -86,12 +86,13 @@ func (r *Report) stageChart() *stackedBars {
 		for _, part := range v.WriteBreakdown(stages) {
 			name := describeStage(part.Stage).name
 			width := x.pixel(part.MeanNs)
+			share := humanize.Percent(part.MeanNs / totals[i])
 			seg := segment{
 				Class:  classes[part.Stage],
 				Left:   formatPixel(left),
 				Center: formatPixel(left + width/2),
 				Width:  formatPixel(width),
-				Title:  fmt.Sprintf("%s: %s (%s)", name, humanize.Latency(part.MeanNs), humanize.Percent(part.MeanNs/totals[i])),
+				Title:  fmt.Sprintf("%s: %s (%s)", name, humanize.Latency(part.MeanNs), share),
 			}
 			if length := float64(len(name)); width >= wideCharPercent*length {
 				seg.Label = name
@@ -106,8 +107,9 @@ func (r *Report) stageChart() *stackedBars {
 	longest := slices.MaxFunc(s.variants[s.reference].WriteBreakdown(stages), func(a, b analysis.StageTime) int {
 		return cmp.Compare(a.MeanNs, b.MeanNs)
 	})
-	c.Takeaway = withCondition(s.names[s.reference], fmt.Sprintf("a write takes %s on average, and %s of that is spent %s.",
-		humanize.Latency(totals[s.reference]), humanize.Percent(longest.MeanNs/totals[s.reference]),
-		describeStage(longest.Stage).spent))
+	total := totals[s.reference]
+	sentence := fmt.Sprintf("a write takes %s on average, and %s of that is spent %s.",
+		humanize.Latency(total), humanize.Percent(longest.MeanNs/total), describeStage(longest.Stage).spent)
+	c.Takeaway = withCondition(s.names[s.reference], sentence)
 	return c
 }

@@ -48,12 +48,13 @@ func (e legendEntry) IsArea() bool { return strings.HasPrefix(e.Class, "band") }
 
 // The layout of a chart, in pixels. charts.gohtml uses the same plot area.
 const (
-	plotLeft   = 84.0
-	plotRight  = 446.0
-	plotTop    = 22.0
-	plotBottom = 240.0
-	lineHeight = 16.0
-	charWidth  = 8.5
+	plotLeft    = 84.0
+	plotRight   = 446.0
+	plotTop     = 22.0
+	plotBottom  = 240.0
+	lineHeight  = 16.0
+	charWidth   = 8.5
+	minYTickGap = 20.0
 )
 
 // maxSeries is the number of series styles that style.css defines.
@@ -160,7 +161,7 @@ func (c *chart) fitYAxis(all []series) axis {
 		}
 	}
 	if needsLogScale(lo, hi) {
-		return newLogAxis(lo, hi, plotBottom, plotTop, lineHeight)
+		return newLogAxis(lo, hi, plotBottom, plotTop, minYTickGap)
 	}
 	return newAxis(0, hi, plotBottom, plotTop)
 }
@@ -217,7 +218,10 @@ type callout struct {
 
 // addCallouts draws callouts, which must be in ascending order. It moves their texts apart if necessary.
 func (c *chart) addCallouts(callouts []callout) {
-	const gap = 4
+	const (
+		gap  = 8 // between two texts
+		rise = 4 // of a line above the plot area
+	)
 	centers := make([]float64, len(callouts))
 	free := 0.0
 	for i, f := range callouts {
@@ -228,9 +232,9 @@ func (c *chart) addCallouts(callouts []callout) {
 	for i, f := range slices.Backward(callouts) {
 		center := min(centers[i], free-labelWidth(f.text)/2)
 		free = center - labelWidth(f.text)/2 - gap
-		line := fmt.Sprintf("M%s %vV%vL%s %v", formatPixel(f.x), plotBottom, plotTop, formatPixel(center), plotTop-gap)
+		line := fmt.Sprintf("M%s %vV%vL%s %v", formatPixel(f.x), plotBottom, plotTop, formatPixel(center), plotTop-rise)
 		c.Paths = append(c.Paths, svgPath{Class: "rule", D: line, Title: f.tooltip})
-		c.Labels = append(c.Labels, label{X: formatPixel(center), Y: formatPixel(plotTop - 3*gap), Text: f.text})
+		c.Labels = append(c.Labels, label{X: formatPixel(center), Y: formatPixel(plotTop - 3*rise), Text: f.text})
 	}
 }
 

@@ -24,8 +24,8 @@ const (
 )
 
 // timelineCharts returns a timeline for each schedule of events, or nil if the run has no events. Of
-// the variants with the same schedule it shows the baseline, or else the first. Variants that share
-// a single schedule each get their own timeline.
+// the variants with the same schedule it shows the baseline, or else the first. If the run compares
+// the downtime of several variants under a single schedule, each of them gets a timeline.
 func (r *Report) timelineCharts() []*chart {
 	variants := slices.DeleteFunc(r.workingVariants(), func(v *analysis.VariantSummary) bool {
 		return r.typicalTrial(v) == nil
@@ -42,7 +42,7 @@ func (r *Report) timelineCharts() []*chart {
 			perSchedule[i] = v
 		}
 	}
-	if len(perSchedule) > 1 {
+	if len(perSchedule) > 1 || r.Summary.Kind != analysis.DowntimeExperiment {
 		variants = perSchedule
 	}
 
@@ -53,8 +53,17 @@ func (r *Report) timelineCharts() []*chart {
 	return charts
 }
 
-// typicalTrial returns the trial with the median downtime among a variant's valid trials with planned
-// events, or nil if there are none. An average over trials would blur the edges of the downtime.
+// timelineMetric returns what a timeline is about: the catch-up time if the experiment compares that,
+// and otherwise the downtime.
+func (r *Report) timelineMetric() *results.Metric {
+	if r.Run.Experiment.Metric == results.MetricCatchUp {
+		return results.MetricByKey(results.MetricCatchUp)
+	}
+	return results.MetricByKey(results.MetricDowntime)
+}
+
+// typicalTrial returns the median by timelineMetric of a variant's valid trials with planned events,
+// or nil if there are none. An average over trials would blur the edges of the downtime.
 func (r *Report) typicalTrial(v *analysis.VariantSummary) *results.Trial {
 	trials := slices.DeleteFunc(r.Run.TrialsOf(v.Variant.ID, results.TrialMeasured), func(t *results.Trial) bool {
 		hasTimeSeries := len(analysis.Window(t)) >= minChartPoints && t.Series[1].OffsetS > 0
@@ -63,7 +72,10 @@ func (r *Report) typicalTrial(v *analysis.VariantSummary) *results.Trial {
 	if len(trials) == 0 {
 		return nil
 	}
-	slices.SortStableFunc(trials, func(a, b *results.Trial) int { return cmp.Compare(a.DowntimeNs, b.DowntimeNs) })
+	metric := r.timelineMetric()
+	slices.SortStableFunc(trials, func(a, b *results.Trial) int {
+		return cmp.Compare(trialEstimate(a, metric).Center, trialEstimate(b, metric).Center)
+	})
 	return trials[len(trials)/2]
 }
 
@@ -90,12 +102,12 @@ func (r *Report) timelineChart(v *analysis.VariantSummary) *chart {
 	slices.SortStableFunc(events, func(a, b results.Event) int { return cmp.Compare(a.OffsetS, b.OffsetS) })
 	x := newAxis(0, t.WindowS, plotLeft, plotRight)
 	y := newAxis(0, max(1, top), plotBottom, plotTop)
-	c := &chart{Title: cmp.Or(r.fullName(v), "Throughput over time"), Takeaway: describeOutage(t)}
+	c := &chart{Title: cmp.Or(r.fullName(v), "Throughput over time"), Takeaway: describeEffect(t, r.timelineMetric())}
 	c.setXAxis(x, timeAxisTitle, humanize.Seconds)
 	c.setYAxis(y, "throughput (ops/s)", humanize.Count)
 
 	if t.DowntimeStartS > 0 { // older runs do not record it
-		text := "downtime: " + formatDowntime(t)
+		text := "downtime: " + formatTrialValue(t, results.MetricByKey(results.MetricDowntime))
 		left := x.pixel(t.DowntimeStartS)
 		right := x.pixel(t.DowntimeStartS + float64(t.DowntimeNs)/1e9)
 		c.addColumn("band outage", left, max(right, left+1), plotTop, text)
@@ -115,7 +127,8 @@ func (r *Report) timelineChart(v *analysis.VariantSummary) *chart {
 
 	c.addCaption(capitalize(describeLoop(v)) + ".")
 	if v.Trials > 1 {
-		c.addCaption(fmt.Sprintf("Repetition %d is the middle one of %d by downtime.", t.Repetition, v.Trials))
+		c.addCaption(fmt.Sprintf("This is repetition %d, the nearest to the median %s of %d trials.",
+			t.Repetition, r.timelineMetric().Quantity, v.Trials))
 	}
 	if peak > y.Unmap(1) {
 		c.addCaption(fmt.Sprintf("Throughput peaks at %s ops/s, off the scale.", humanize.Count(peak)))
@@ -123,17 +136,26 @@ func (r *Report) timelineChart(v *analysis.VariantSummary) *chart {
 	return c
 }
 
-func formatDowntime(t *results.Trial) string {
-	downtime := stats.Estimate{Center: float64(t.DowntimeNs), Censored: t.Censored(results.MetricDowntime)}
-	return formatEstimate(results.MetricByKey(results.MetricDowntime), downtime)
+// trialEstimate returns the value of a metric in one trial, which is 0 if the trial has none.
+func trialEstimate(t *results.Trial, metric *results.Metric) stats.Estimate {
+	value, _ := metric.Value(t)
+	return stats.Estimate{Center: value, Censored: t.Censored(metric.Key)}
 }
 
-// describeOutage says what the first planned event of a trial meant for its clients.
-func describeOutage(t *results.Trial) string {
-	effect := fmt.Sprintf("the slowest request took %s", formatValue(
-		results.MetricByKey("max-latency-ns"), float64(t.Response[results.AllOperations].MaxNs)))
-	if t.DowntimeNs > 0 {
-		effect = "the longest gap between responses was " + formatDowntime(t)
+func formatTrialValue(t *results.Trial, metric *results.Metric) string {
+	return formatEstimate(metric, trialEstimate(t, metric))
+}
+
+// describeEffect says what followed the first planned event of a trial. metric is the timelineMetric.
+func describeEffect(t *results.Trial, metric *results.Metric) string {
+	var effect string
+	switch {
+	case trialEstimate(t, metric).Center <= 0:
+		effect = "throughput averaged " + humanize.Count(t.OpsPerS) + " ops/s over the whole trial"
+	case metric.Key == results.MetricDowntime:
+		effect = "the longest gap between responses was " + formatTrialValue(t, metric)
+	default:
+		effect = "the " + metric.Quantity + " was " + formatTrialValue(t, metric)
 	}
 	if failed := t.Failed(); failed > 0 {
 		effect += ", and " + humanize.Plural(int(failed), "request") + " failed"
