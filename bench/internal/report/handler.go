@@ -103,7 +103,7 @@ func serveIndex(w http.ResponseWriter, root, query string) {
 			page.Older = append(page.Older, entry.Name)
 			continue
 		}
-		if entry.Report, err = Load(dir); err != nil {
+		if entry.Report, err = loadRun(dir, false); err != nil {
 			entry.Error = err.Error()
 		}
 		if entry.matches(query) {

@@ -45,14 +45,20 @@ type Report struct {
 
 // Load reads and analyzes the run in dir, which may be incomplete or still in progress. It returns
 // the errors of [results.ReadRun].
-func Load(dir string) (*Report, error) {
+func Load(dir string) (*Report, error) { return loadRun(dir, true) }
+
+// loadRun implements Load. Restoring the histograms of an older run takes seconds, so a caller that
+// shows no charts can skip it.
+func loadRun(dir string, restoreHistograms bool) (*Report, error) {
 	// Read the progress first, so that a run that finishes in between is read in full.
 	progress := results.ReadProgress(dir)
 	run, err := results.ReadRun(dir)
 	if err != nil {
 		return nil, err
 	}
-	run.RestoreHistograms(dir)
+	if restoreHistograms {
+		run.RestoreHistograms(dir)
+	}
 	if run.Complete {
 		progress = nil
 	}
