@@ -29,6 +29,7 @@ func TestRequiredLibrariesAreUsed(t *testing.T) {
 		"google.golang.org/grpc",
 		"google.golang.org/protobuf/proto",
 		"github.com/HdrHistogram/hdrhistogram-go",
+		"github.com/pkg/profile",
 	} {
 		assert.True(t, imports[library], "neither raftkv nor raftbench imports %s", library)
 	}
