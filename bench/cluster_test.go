@@ -48,7 +48,7 @@ var (
 )
 
 // variants pairs each setting with a workload on which it has an effect. The values of a setting are
-// ordered from the most messages per put to the fewest.
+// in descending order of messages per put.
 var variants = []struct {
 	settings string // as in the name of the sub-benchmark
 	workload workload
