@@ -22,6 +22,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	"raftlab/kv/node"
 	"raftlab/kv/setting"
@@ -114,6 +115,7 @@ func BenchmarkCluster(b *testing.B) {
 // The sub-benchmarks of a setting do different work: each value clearly changes the number of
 // messages between the nodes.
 func TestVariantsHaveAnEffect(t *testing.T) {
+	testutil.SkipIfShort(t)
 	previousChunks := map[string]float64{} // by the name of the setting
 	for _, v := range variants {
 		t.Run(v.settings, func(t *testing.T) {

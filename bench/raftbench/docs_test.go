@@ -280,6 +280,9 @@ func TestDocumentedRunsGiveResults(t *testing.T) {
 	for _, path := range documents(t) {
 		for _, line := range findAll(runPattern, readDocument(t, path)) {
 			assert.NotContains(t, line, "--out", "%s: the command would fail the second time", path)
+			if strings.Contains(line, " --profile ") {
+				continue // its result is the profile, not a verdict
+			}
 			for _, text := range findAll(repetitionsPattern, line) {
 				repetitions, err := strconv.Atoi(text)
 				require.NoError(t, err)
