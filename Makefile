@@ -11,7 +11,7 @@ COMMIT := $(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
 DIRTY  := $(shell if git rev-parse HEAD >/dev/null 2>&1; then test -z "$$(git status --porcelain 2>/dev/null)" && echo false || echo true; else echo unknown; fi)
 RAFTKV_FLAGS    := -X raftlab/internal/process.commit=$(COMMIT) -X raftlab/internal/process.dirty=$(DIRTY)
 
-# For `make cluster`.
+# For `make cluster`. FLAGS also applies to `make bench`.
 BASE_PORT ?= 21001
 FLAGS     ?=
 
@@ -28,7 +28,8 @@ help: ## list the targets
 
 build: ## build raftkv and raftbench into bin/
 	@mkdir -p $(BIN)
-	$(GO) build -trimpath -ldflags '$(RAFTKV_FLAGS)' -o $(BIN)/ ./cmd/raftkv ./cmd/raftbench
+	@echo "Building bin/raftkv and bin/raftbench"
+	@$(GO) build -trimpath -ldflags '$(RAFTKV_FLAGS)' -o $(BIN)/ ./cmd/raftkv ./cmd/raftbench
 
 image: ## build the container image as bin/image.tar; PUSH=REF also pushes it to a registry
 	@mkdir -p $(BIN)/linux-$(ARCH)
@@ -86,8 +87,8 @@ soak: build ## simulate clusters for 10 minutes; kill, pause and overload a real
 	RAFTLAB_KILLS=20 RAFTLAB_PAUSE=60s RAFTLAB_BULK=1GiB RAFTLAB_FLOOD=20s $(GO) test ./bench/cluster -v -count=1 -timeout 20m \
 		-run 'TestNothingDurableIsLost|TestPausedFollower|TestLargeValuesCauseNoElection|TestHandshakeFlood'
 
-bench: build ## measure throughput and latency, and how the settings affect them (about 6 minutes)
-	bin/raftbench run quick small-values large-values chunk-size-short
+bench: build ## measure throughput and latency, and how the settings affect them (4 minutes; FLAGS=...)
+	@bin/raftbench overview $(FLAGS)
 
 compare: build build-stores ## compare raftlab with etcd, NATS, hashicorp/raft and dragonboat (about 10 minutes)
 	bin/raftbench-stores run bench/stores/stores.yaml bench/stores/leader-reads.yaml bench/stores/stale-reads.yaml

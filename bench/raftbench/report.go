@@ -22,14 +22,21 @@ var reportWriters = map[string]func(io.Writer, []*report.Report) error{
 	"go":       report.WriteGo,
 }
 
+// overviewWriters has the formats in which an overview is more than the sequence of its runs.
+var overviewWriters = map[string]func(*report.Overview, io.Writer) error{
+	"text":     (*report.Overview).WriteText,
+	"html":     (*report.Overview).WriteHTML,
+	"markdown": (*report.Overview).WriteMarkdown,
+}
+
 func newReportCommand() *cobra.Command {
 	var format string
 	cmd := &cobra.Command{
 		Use:   "report RUN|latest...",
 		Short: "Print the reports of recorded runs",
 		Long: "Print the reports of recorded runs.\n\n" +
-			"RUN is the path of a run directory, or the name or ID of a run in ./" + runsRoot + ". " +
-			`"latest" is the most recent run there. The command fails if a run measured nothing.`,
+			"RUN is the directory of a run or an overview, or its name or ID in ./" + runsRoot + ". " +
+			`"latest" is the most recent one there. The command fails if a run measured nothing.`,
 		Example: `  # Print the report of the most recent run.
   raftbench report latest
 
@@ -58,20 +65,45 @@ func printReports(out io.Writer, format string, names []string) error {
 	}
 
 	var reports []*report.Report
-	var emptyErr error
+	var overview *report.Overview
 	for _, name := range names {
-		dir, err := results.FindRun(runsRoot, name)
+		found, foundOverview, err := loadReports(name)
 		if err != nil {
 			return err
 		}
-		r, err := report.Load(dir)
-		if err != nil {
-			return err
-		}
-		reports = append(reports, r)
+		reports = append(reports, found...)
+		overview = foundOverview
+	}
+
+	var emptyErr error
+	for _, r := range reports {
 		if err := checkMeasured(r.Run); err != nil {
-			emptyErr = errors.Join(emptyErr, fmt.Errorf("run %s: %w", dir, err))
+			emptyErr = errors.Join(emptyErr, fmt.Errorf("run %s: %w", r.Dir, err))
 		}
 	}
+	if writeOverview, ok := overviewWriters[format]; ok && overview != nil && len(names) == 1 {
+		return cmp.Or(writeOverview(overview, out), emptyErr)
+	}
 	return cmp.Or(write(out, reports), emptyErr)
+}
+
+// loadReports loads the named run or, if the name is that of an overview, the overview and its runs.
+func loadReports(name string) ([]*report.Report, *report.Overview, error) {
+	dir, err := results.FindRun(runsRoot, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !results.IsOverview(dir) {
+		r, err := report.Load(dir)
+		return []*report.Report{r}, nil, err
+	}
+
+	overview, err := report.LoadOverview(dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(overview.Reports()) == 0 {
+		return nil, nil, fmt.Errorf("overview %s: nothing was measured", dir)
+	}
+	return overview.Reports(), overview, nil
 }

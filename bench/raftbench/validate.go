@@ -53,9 +53,9 @@ func (f *runFlags) checkEffect(cmd *cobra.Command, m *experiment.Matrix) error {
 	// raftkv command.
 	connectsToRaftkv := len(f.endpoints) > 0 && hasRaftkv
 	for _, name := range []string{"tls-cert", "tls-key", "tls-ca"} {
-		if flag := cmd.Flags().Lookup(name); flag.Changed && !connectsToRaftkv {
+		if cmd.Flags().Changed(name) && !connectsToRaftkv {
 			return cli.Usagef("--%s %s has no effect without raftkv at --endpoints; "+
-				"use --set tls=on to enable TLS for the nodes that raftbench starts", name, flag.Value)
+				"use --set tls=on to enable TLS for the nodes that raftbench starts", name, cmd.Flag(name).Value)
 		}
 	}
 	return nil

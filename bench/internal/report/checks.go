@@ -15,16 +15,16 @@ import (
 func (r *Report) passedChecks() []string {
 	var checks []string
 	if len(r.Run.Violations()) == 0 { // nothing may seem to contradict a violation
-		checks = append(checks, r.readBackCheck(), r.linearizabilityCheck())
+		checks = append(checks, readBackCheck(r.Run.Trials), r.linearizabilityCheck())
 	}
 	checks = append(checks, r.controlCheck(), r.steadyStateCheck())
 	return slices.DeleteFunc(checks, func(check string) bool { return check == "" })
 }
 
-func (r *Report) readBackCheck() string {
+func readBackCheck(trials []results.Trial) string {
 	var acknowledged, verified int
 	exception := ""
-	for _, t := range r.Run.Trials {
+	for _, t := range trials {
 		if t.Limit != nil && t.Limit.Kind == results.LimitStalls && t.VerifiedKeys == 0 {
 			exception = " Stalled clusters were not read back."
 		}

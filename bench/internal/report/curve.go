@@ -251,7 +251,7 @@ func (r *Report) curveTable(c *analysis.Curve) table {
 		case baseline != "":
 			interval = joinNonEmpty(" ", delta.Text, delta.Range)
 		}
-		bar := formatBar(plottedValue(&p, primary.Key), longest)
+		bar := formatBar(plottedValue(&p, primary.Key), longest, barWidth)
 		row := []string{formatSettingValue(c.Setting, p.Value), value.plainText(), bar, cmp.Or(interval, missing)}
 		for _, metric := range c.Metrics[1:] {
 			row = append(row, columnOf(metric).cell(&v).plainText())
@@ -293,12 +293,12 @@ func plottedValue(p *analysis.CurvePoint, metric string) float64 {
 	return 0
 }
 
-// formatBar draws a bar that is barWidth long for the longest value, in eighths of a character.
-func formatBar(value, longest float64) string {
+// formatBar draws a bar that is width characters long for the longest value, in eighths of one.
+func formatBar(value, longest float64, width int) string {
 	if value <= 0 {
 		return ""
 	}
 	partial := []string{"", "▏", "▎", "▍", "▌", "▋", "▊", "▉"}
-	eighths := max(1, int(math.Round(8*barWidth*value/longest)))
+	eighths := max(1, int(math.Round(8*float64(width)*value/longest)))
 	return strings.Repeat("█", eighths/8) + partial[eighths%8]
 }

@@ -17,6 +17,7 @@ const (
 	metricThroughput = results.MetricThroughput
 	metricP50        = "p50-latency-ns"
 	metricP99        = "p99-latency-ns"
+	metricP999       = "p99.9-latency-ns"
 )
 
 const (

@@ -23,8 +23,9 @@ const maxDetailedRuns = 20
 
 // NewHandler returns a handler that serves the runs in the directory root:
 //
-//	/?find=WORDS              the runs that match all words, newest first
-//	/runs/NAME/report.html    the report of a run, or its progress while it is running
+//	/?find=WORDS                   the runs that match all words, newest first
+//	/runs/NAME/report.html         the report of a run or an overview, or the progress of a run
+//	/runs/NAME/PART/report.html    the same for one of the runs of an overview
 //
 // It reads the runs anew for each request. They may be untrusted, so the pages load no other
 // resources, and no path can escape root.
@@ -35,6 +36,14 @@ func NewHandler(root string) http.Handler {
 	})
 	mux.HandleFunc("GET /runs/{run}/"+HTMLFile, func(w http.ResponseWriter, req *http.Request) {
 		serveReport(w, root, req.PathValue("run"))
+	})
+	mux.HandleFunc("GET /runs/{overview}/{run}/"+HTMLFile, func(w http.ResponseWriter, req *http.Request) {
+		name := req.PathValue("overview")
+		if !isPathElement(name) || !results.IsOverview(filepath.Join(root, name)) {
+			http.Error(w, http.StatusText(http.StatusNotFound), http.StatusNotFound)
+			return
+		}
+		serveReport(w, filepath.Join(root, name), req.PathValue("run"))
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		header := w.Header()
@@ -55,8 +64,9 @@ type indexPage struct {
 
 // indexEntry is one run in the index. Either Report or Error is set.
 type indexEntry struct {
-	Name  string
-	Error string
+	Name     string // the slash-separated path below the root
+	Overview string // the name of the overview that the run belongs to, if any
+	Error    string
 	*Report
 }
 
@@ -99,6 +109,10 @@ func serveIndex(w http.ResponseWriter, root, query string) {
 	page := indexPage{Root: root, Query: query}
 	for _, dir := range slices.Backward(dirs) {
 		entry := indexEntry{Name: filepath.Base(dir)}
+		if parent := filepath.Dir(dir); parent != filepath.Clean(root) {
+			entry.Overview = filepath.Base(parent)
+			entry.Name = entry.Overview + "/" + entry.Name
+		}
 		if len(page.Runs) == maxDetailedRuns {
 			page.Older = append(page.Older, entry.Name)
 			continue
@@ -113,11 +127,33 @@ func serveIndex(w http.ResponseWriter, root, query string) {
 	serveTemplate(w, "index.gohtml", page)
 }
 
-// serveReport serves the report of a run or, while it is running, a page that refreshes itself.
+// isPathElement reports whether name denotes an entry of a directory, and so cannot lead out of it.
+func isPathElement(name string) bool {
+	return name != "." && name != ".." && name == filepath.Base(name)
+}
+
+// serveOverview serves the report of an overview, with the runs that have results so far.
+func serveOverview(w http.ResponseWriter, dir string) {
+	overview, err := LoadOverview(dir)
+	if err == nil && len(overview.Reports()) == 0 {
+		err = errors.New("the overview has no results yet")
+	}
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusNotFound)
+		return
+	}
+	serveTemplate(w, "overview.gohtml", overview)
+}
+
+// serveReport serves the report of a run or an overview. For a run that is in progress, it serves a
+// page that refreshes itself.
 func serveReport(w http.ResponseWriter, root, name string) {
-	isSingleElement := name != "." && name != ".." && name == filepath.Base(name)
 	dir := filepath.Join(root, name)
-	if !isSingleElement || !isRegularFile(filepath.Join(dir, results.RunFile)) {
+	if isPathElement(name) && results.IsOverview(dir) {
+		serveOverview(w, dir)
+		return
+	}
+	if !isPathElement(name) || !isRegularFile(filepath.Join(dir, results.RunFile)) {
 		http.Error(w, http.StatusText(http.StatusNotFound), http.StatusNotFound)
 		return
 	}

@@ -139,7 +139,7 @@ func (r *Report) rankingTable(result *analysis.Result) table {
 		}
 	}
 	verdict := formatEquivalence(equivalentRatios...)
-	addList(strings.ToUpper(verdict[:1])+verdict[1:], equivalent)
+	addList(capitalize(verdict), equivalent)
 	addList("Inconclusive", inconclusive)
 	addList("Too few repetitions", tooFew)
 	return t

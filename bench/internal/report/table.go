@@ -20,6 +20,13 @@ type table struct {
 	Rows    [][]string // a row with a single cell is a subheading for the rows below it
 	Notes   []string   // each is shown on its own line below the table
 	columns []tableColumn
+	groups  []columnGroup // shown only in the terminal
+}
+
+// columnGroup is a heading above several columns. It extends to the next group.
+type columnGroup struct {
+	first   int // index of its first column
+	heading string
 }
 
 type tableColumn struct {
@@ -158,25 +165,41 @@ func pick[T any](elements []T, indexes []int) []T {
 func (t *table) writeText(b *strings.Builder) {
 	writeParagraph(b, "", t.Title)
 	if len(t.Rows) > 0 {
-		widths := t.widths()
-		for _, row := range append([][]string{t.Headings()}, t.Rows...) {
-			t.writeRow(b, row, widths)
-		}
+		t.writeRows(b, indent)
 	}
 	for _, note := range t.Notes {
 		writeParagraph(b, "", note)
 	}
 }
 
+// writeRows writes the headings and the rows. Each line starts with margin and a column gap.
+func (t *table) writeRows(b *strings.Builder, margin string) {
+	widths := t.widths()
+	if len(t.groups) > 0 {
+		line := margin
+		for _, group := range t.groups {
+			start := len(margin) + columnGap
+			for _, width := range widths[:group.first] {
+				start += width + columnGap
+			}
+			line += strings.Repeat(" ", max(columnGap, start-utf8.RuneCountInString(line))) + sanitize(group.heading)
+		}
+		b.WriteString(line + "\n")
+	}
+	for _, row := range append([][]string{t.Headings()}, t.Rows...) {
+		t.writeRow(b, margin, row, widths)
+	}
+}
+
 // writeRow writes one aligned row. If the last column holds text, it wraps within that column.
-func (t *table) writeRow(b *strings.Builder, row []string, widths []int) {
+func (t *table) writeRow(b *strings.Builder, margin string, row []string, widths []int) {
 	gap := strings.Repeat(" ", columnGap)
 	if isSubheading(row) {
-		b.WriteString(indent + gap + sanitize(row[0]) + "\n")
+		b.WriteString(margin + gap + sanitize(row[0]) + "\n")
 		return
 	}
 	var line strings.Builder
-	line.WriteString(indent)
+	line.WriteString(margin)
 	for i, cell := range row {
 		cell = sanitize(cell)
 		padding := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell))

@@ -64,8 +64,13 @@ func WriteMarkdown(w io.Writer, reports []*Report) error {
 	if err := WriteText(&text, reports...); err != nil {
 		return err
 	}
+	return writeCodeBlock(w, text.String())
+}
+
+// writeCodeBlock writes text as an indented Markdown code block.
+func writeCodeBlock(w io.Writer, text string) error {
 	const newline = "\n    "
-	_, err := io.WriteString(w, newline+strings.ReplaceAll(strings.TrimSpace(text.String()), "\n", newline)+"\n")
+	_, err := io.WriteString(w, newline+strings.ReplaceAll(strings.TrimSpace(text), "\n", newline)+"\n")
 	return err
 }
 

@@ -14,19 +14,18 @@ import (
 // rewrite it at any time, so it never counts as the latest or as an earlier run.
 const referenceRun = "reference"
 
-// ListRuns returns the directories under root that contain a run.json, ordered by start time with
-// the most recent run last. If a start time is unreadable or lies in the future, the modification
-// time of the file is used instead.
+// ListRuns returns the directories under root that contain a run.json, including those inside
+// overviews, ordered by start time with the most recent run last. If a start time is unreadable or
+// lies in the future, the modification time of the file is used instead.
 func ListRuns(root string) ([]string, error) {
-	entries, err := os.ReadDir(root)
+	candidates, err := listCandidates(root)
 	if err != nil {
 		return nil, err
 	}
 
 	var dirs []string
 	started := map[string]time.Time{}
-	for _, entry := range entries {
-		dir := filepath.Join(root, entry.Name())
+	for _, dir := range candidates {
 		info, err := os.Stat(filepath.Join(dir, RunFile))
 		if err != nil || !info.Mode().IsRegular() {
 			continue
@@ -42,13 +41,32 @@ func ListRuns(root string) ([]string, error) {
 	return dirs, nil
 }
 
-// FindRun returns the directory of a run. name is the path of a run directory, the directory name
-// or ID of a run under root, or "latest" for the most recent readable run under root. If there is
-// no such run, the error is a *UsageError.
+// listCandidates returns the paths under root that may be run directories.
+func listCandidates(root string) ([]string, error) {
+	entries, err := os.ReadDir(root)
+	var paths []string
+	for _, entry := range entries {
+		path := filepath.Join(root, entry.Name())
+		switch {
+		case entry.Name() == LatestLink && entry.Type() == fs.ModeSymlink: // its target is listed too
+		case IsOverview(path):
+			for _, part := range []string{OverviewThroughput, OverviewChunkSize, OverviewSettings} {
+				paths = append(paths, filepath.Join(path, part))
+			}
+		default:
+			paths = append(paths, path)
+		}
+	}
+	return paths, err
+}
+
+// FindRun returns the directory of a run or an overview. name is its path, its directory name or ID
+// under root, or "latest" for the most recent readable one under root. If there is none, the error
+// is a *UsageError.
 func FindRun(root, name string) (string, error) {
-	wantLatest := name == "latest"
+	wantLatest := name == LatestLink
 	if !wantLatest {
-		if _, err := os.Stat(filepath.Join(name, RunFile)); err == nil {
+		if _, err := os.Stat(filepath.Join(name, RunFile)); err == nil || IsOverview(name) {
 			return name, nil
 		}
 	}
@@ -58,14 +76,18 @@ func FindRun(root, name string) (string, error) {
 		return "", err
 	}
 	for _, dir := range slices.Backward(dirs) {
-		base := filepath.Base(dir)
+		top := dir
+		if IsOverview(filepath.Dir(dir)) {
+			top = filepath.Dir(dir)
+		}
+		base := filepath.Base(top)
 		matchesName := base == name || strings.HasSuffix(base, "-"+name)
 		matchesLatest := wantLatest && base != referenceRun
 		if !matchesName && !matchesLatest {
 			continue
 		}
 		if _, err := ReadRun(dir); err == nil {
-			return dir, nil
+			return top, nil
 		}
 	}
 

@@ -33,7 +33,8 @@ func removeOrphanedMemoryDirs() {
 // directories under root.
 func removeOrphanedDataDirs(root string) {
 	paths, _ := filepath.Glob(filepath.Join(root, "*", "raftlab-*-*"))
-	for _, path := range paths {
+	inOverviews, _ := filepath.Glob(filepath.Join(root, "*", OverviewThroughput, "raftlab-*-*"))
+	for _, path := range append(paths, inOverviews...) {
 		runDir, err := os.Open(filepath.Dir(path))
 		if err != nil {
 			continue

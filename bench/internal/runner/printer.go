@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"time"
 
@@ -32,6 +33,9 @@ type ProgressPrinter struct {
 	fd       int       // file descriptor of the terminal
 	dir      *results.RunDir
 
+	part  string        // see BeginPart
+	later time.Duration // estimated duration of the parts after this one
+
 	lastKeyLog time.Time // when the last line about keys was logged
 	lastUpdate time.Time // when the status line was last updated
 	lastTrial  int       // Progress.First at that time
@@ -45,6 +49,17 @@ func NewProgressPrinter(w io.Writer, dir *results.RunDir) *ProgressPrinter {
 		pp.fd = int(f.Fd())
 	}
 	return pp
+}
+
+// BeginPart declares that the run is one part of a longer job. duration is its estimated duration,
+// and later that of the parts after it, which the time left then includes. An output that is not a
+// terminal receives a line with the name and the time left.
+func (pp *ProgressPrinter) BeginPart(name string, duration, later time.Duration) {
+	pp.part = name
+	pp.later = later
+	if pp.terminal == io.Discard {
+		pp.Notify(fmt.Sprintf("experiment %s, %v left", name, duration+later))
+	}
 }
 
 // Show displays p. It skips the update if it has displayed the same trial within the last second.
@@ -61,7 +76,12 @@ func (pp *ProgressPrinter) Show(p *Progress) {
 	pp.lastUpdate = time.Now()
 	pp.lastTrial = p.First
 
-	fields := p.fields()
+	whole := *p
+	whole.Remaining += pp.later
+	fields := whole.fields()
+	if pp.part != "" {
+		fields = slices.Insert(fields, 0, [2]string{"experiment", pp.part})
+	}
 	_ = pp.dir.WriteProgress(fields)
 
 	width, _, err := term.GetSize(pp.fd)

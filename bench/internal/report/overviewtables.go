@@ -1,0 +1,247 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+)
+
+// The tables of an overview are terser than those of a single run, because all of them have to fit
+// on one screen. The terminal and the page share them.
+
+// clientNames are short names for the values of the calls setting.
+var clientNames = map[string]string{
+	results.CallsUnary:    "unary, grpc-go",
+	results.CallsUnaryRaw: "unary, raw HTTP/2",
+	results.CallsBatched:  "batched stream",
+}
+
+// throughputTable has a row for each variant that worked, with its throughput and latency.
+func (r *Report) throughputTable() table {
+	latencies := []string{metricP50, metricP99, metricP999}
+	var variants []*analysis.VariantSummary
+	var rates []stats.Estimate
+	for _, measured := range r.Run.MeasuredVariants() {
+		if v := r.variant(measured.ID); v.Worked() {
+			variants = append(variants, v)
+			rates = append(rates, v.Metrics[metricThroughput])
+		}
+	}
+	if len(variants) == 0 {
+		return table{}
+	}
+
+	t := table{
+		Title: formatValueSize(&variants[0].Variant) + ", closed loop",
+		columns: slices.Concat(
+			textColumns("op", "client", "cluster"),
+			numberColumns("clients", "ops/s", intervalHeading(rates), "p50 ms", "p99 ms", "p99.9 ms"),
+		),
+	}
+	for i, v := range variants {
+		config := v.Variant.Config
+		row := []string{
+			config["op"], cmp.Or(clientNames[config["calls"]], config["calls"]), describeCluster(&v.Variant),
+			config["clients"], formatThousands(rates[i].Center), cmp.Or(formatRange(rates[i], formatThousands), missing),
+		}
+		for _, metric := range latencies {
+			row = append(row, formatMilliseconds(v, metric))
+		}
+		t.addRow(row...)
+	}
+	return t
+}
+
+// describeCluster says how a variant's cluster differs from the one that the header describes.
+func describeCluster(v *results.Variant) string {
+	var differences []string
+	if v.Config["topology"] == cluster.InProcess {
+		differences = append(differences, "in-process")
+	}
+	if v.Config["storage"] == "wal" {
+		differences = append(differences, "WAL, fsync")
+	}
+	return cmp.Or(strings.Join(differences, ", "), "in memory")
+}
+
+func formatValueSize(v *results.Variant) string {
+	return formatSettingValue("value-size", v.Config["value-size"]) + " values"
+}
+
+// formatThousands formats a rate in the same unit whatever its size, so that a column lines up.
+func formatThousands(x float64) string { return fmt.Sprintf("%.1fk", x/1000) }
+
+// formatMilliseconds formats a latency percentile without its unit. It omits one that all trials
+// together have fewer than ten slower operations for.
+func formatMilliseconds(v *analysis.VariantSummary, metric string) string {
+	const minSlowerSamples = 10
+	ns := v.Metrics[metric].Center
+	switch {
+	case analysis.IsFailedLatency(metric, ns):
+		return "failed"
+	case ns == 0, float64(v.Samples)*(1-results.MetricByKey(metric).Quantile) < minSlowerSamples:
+		return missing
+	}
+	return fmt.Sprintf("%.2f", ns/float64(time.Millisecond))
+}
+
+// featuredVariant returns the variant that an overview leads with: the baseline with the most clients
+// among those of the first operation. It returns nil if no such variant worked.
+func (r *Report) featuredVariant() *analysis.VariantSummary {
+	var featured *analysis.VariantSummary
+	for _, measured := range r.Run.MeasuredVariants() {
+		v := r.variant(measured.ID)
+		switch {
+		case !v.Worked() || !measured.Baseline:
+		case featured == nil:
+			featured = v
+		case operationOf(measured) == operationOf(&featured.Variant) && clientsOf(v) > clientsOf(featured):
+			featured = v
+		}
+	}
+	return featured
+}
+
+func clientsOf(v *analysis.VariantSummary) int {
+	clients, _ := strconv.Atoi(v.Variant.Config["clients"])
+	return clients
+}
+
+// curvesTable puts the run's curves side by side, with one row for each value of their setting.
+// Its notes are their conclusions.
+func (r *Report) curvesTable() table {
+	curves := r.Summary.Curves
+	if len(curves) == 0 {
+		return table{}
+	}
+	first := &curves[0]
+	t := table{columns: numberColumns(first.Setting)}
+	for _, p := range first.Points {
+		t.addRow(p.Value)
+	}
+
+	for i := range curves {
+		c := &curves[i]
+		name, conditions := describeTransfer(&r.variant(c.Points[0].Variant).Variant)
+		primary := columnOf(c.Metrics[0])
+		baseline := r.curveBaseline(c)
+		t.groups = append(t.groups, columnGroup{first: len(t.columns), heading: name + ", " + conditions})
+		t.columns = slices.Concat(t.columns, numberColumns(primary.Name), textColumns(""), numberColumns("change", ciLabel))
+
+		longest := 0.0
+		for _, p := range c.Points {
+			longest = max(longest, plottedValue(&p, primary.Key))
+		}
+		for j, row := range t.Rows {
+			cells := []string{missing, "", "", ""}
+			if k := slices.IndexFunc(c.Points, func(p analysis.CurvePoint) bool { return p.Value == row[0] }); k >= 0 {
+				cells = r.curveCells(&c.Points[k], primary, baseline, longest)
+			}
+			t.Rows[j] = append(row, cells...)
+		}
+		if conclusion := concludeCurveBriefly(c); conclusion != "" {
+			t.Notes = append(t.Notes, capitalize(name)+": "+conclusion)
+		}
+	}
+	return t
+}
+
+// concludeCurveBriefly is like concludeCurve, but leaves room for a prefix on the same line.
+func concludeCurveBriefly(c *analysis.Curve) string {
+	best := c.Point(c.Best)
+	if best == nil || best.MaxLoss == nil {
+		return ""
+	}
+	switch {
+	case c.Plateau == nil:
+		return fmt.Sprintf("inconclusive; %s measured best, but another size could be %s better.",
+			best.Value, formatBound(1/(1-*best.MaxLoss)-1))
+	case c.Plateau.MaxLoss == 0:
+		return fmt.Sprintf("use %s, the fastest.", formatPlateau(c))
+	}
+	return fmt.Sprintf("use %s (within %s of the best throughput).", formatPlateau(c), formatBound(c.Plateau.MaxLoss))
+}
+
+// curveCells returns the value of a point, its bar, and its change and interval against a baseline.
+func (r *Report) curveCells(p *analysis.CurvePoint, primary *column, baseline string, longest float64) []string {
+	value := plottedValue(p, primary.Key)
+	if value == 0 {
+		return []string{missing, "", "", ""}
+	}
+	cells := []string{primary.format(value), formatBar(value, longest, barWidth)}
+	switch ratio := r.variant(p.Variant).Ratio; {
+	case p.Variant == baseline:
+		return append(cells, "", "baseline")
+	case ratio.N == 0:
+		return append(cells, "", "")
+	default:
+		return append(cells, formatDelta(ratio), formatDeltaBounds(ratio))
+	}
+}
+
+// describeTransfer says how a variant sends its chunks, and under which conditions.
+func describeTransfer(v *results.Variant) (name, conditions string) {
+	name = "streamed"
+	if v.Config["peer-transport"] == "unary" {
+		name = "one RPC per chunk"
+	}
+	link := "loopback"
+	if delay, err := time.ParseDuration(v.Config["link-delay"]); err == nil && delay > 0 {
+		link = humanize.Latency(2*delay) + " RTT"
+	}
+	return name, formatValueSize(v) + ", " + link
+}
+
+// settingsTable has a row for each change of a setting, with its effect and its verdict.
+func (r *Report) settingsTable() table {
+	if len(r.Summary.Results) == 0 || r.Summary.Results[0].Baseline == "" {
+		return table{}
+	}
+	result := &r.Summary.Results[0]
+	baseline := r.variant(result.Baseline)
+	config := baseline.Variant.Config
+	t := table{
+		Title: fmt.Sprintf("%s of %s, %s clients (%s); the defaults reach %s",
+			config["op"], formatValueSize(&baseline.Variant), config["clients"], clientNames[config["calls"]],
+			r.primaryValue(result, result.Baseline)),
+		columns: slices.Concat(
+			textColumns("setting", "default → tried"),
+			numberColumns(results.MetricByKey(result.Metric).Quantity, ciLabel),
+			textColumns("verdict"),
+		),
+	}
+	for _, c := range withoutFailures(result.Comparisons) {
+		name := r.changedSetting(&c)
+		before, _ := r.describeChange(&c)
+		change := before + " → " + r.variant(c.Variant).Variant.Params[name]
+		delta := missing
+		if c.Ratio.N > 0 {
+			delta = formatDelta(c.Ratio)
+		}
+		t.addRow(name, change, delta, cmp.Or(formatDeltaBounds(c.Ratio), missing), formatVerdict(c.Ratio))
+	}
+	return t
+}
+
+// formatVerdict returns one of the three verdicts on a ratio.
+func formatVerdict(ratio stats.Estimate) string {
+	switch {
+	case ratio.Significant():
+		return "significant"
+	case ratio.Equivalent():
+		return formatEquivalence(ratio)
+	}
+	return "inconclusive"
+}
+
+// capitalize makes the first letter of an ASCII phrase upper case.
+func capitalize(phrase string) string { return strings.ToUpper(phrase[:1]) + phrase[1:] }

@@ -1,0 +1,199 @@
+package report
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+)
+
+// maxOverviewLines leaves five lines of a 60-line screen for the progress of `make bench`.
+const maxOverviewLines = 55
+
+// WriteText writes the overview for a terminal. Unless something failed, it takes at most 55 lines,
+// and leaves the warnings that don't fit to the page. It replaces control characters, and fails only
+// if w does.
+func (o *Overview) WriteText(w io.Writer) error {
+	var b strings.Builder
+	b.WriteString(o.header() + "\n")
+	if r := o.Throughput; r != nil {
+		writeSection(&b, "Throughput and latency", r.throughputTable())
+		if v := r.featuredVariant(); v != nil {
+			t := histogramTable(v)
+			t.Title = describeLoad(v) + ": " + t.Title
+			writeSection(&b, "Latency histogram", t)
+		}
+	}
+	if r := o.ChunkSize; r != nil {
+		t := r.curvesTable()
+		t.Title = "put throughput with values that are replicated in chunks"
+		writeSection(&b, "Chunk size", t)
+	}
+	if r := o.Settings; r != nil {
+		writeSection(&b, "Settings", r.settingsTable())
+	}
+
+	b.WriteString("\n")
+	for _, check := range o.checks() {
+		writeWrapped(&b, check.Name+" ", sanitize(check.Value))
+	}
+	paths := o.paths()
+	b.WriteString(fitWarnings(o.warnings(), maxOverviewLines-strings.Count(b.String(), "\n")-len(paths)))
+	for _, path := range paths {
+		fmt.Fprintf(&b, "%-8s %s\n", path.Name, sanitize(path.Value))
+	}
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+// fitWarnings formats as many warnings as fit into the given number of lines, and counts the others.
+func fitWarnings(warnings []string, lines int) string {
+	for shown := len(warnings); ; shown-- {
+		var b strings.Builder
+		for _, warning := range warnings[:shown] {
+			writeWrapped(&b, markWarning+" ", sanitize(warning))
+		}
+		if omitted := len(warnings) - shown; omitted > 0 {
+			fmt.Fprintf(&b, "%s The HTML report has %s\n", markWarning, humanize.Plural(omitted, "more warning"))
+		}
+		if shown == 0 || strings.Count(b.String(), "\n") <= lines {
+			return b.String()
+		}
+	}
+}
+
+// WriteMarkdown writes the output of [Overview.WriteText] as an indented code block.
+func (o *Overview) WriteMarkdown(w io.Writer) error {
+	var text strings.Builder
+	if err := o.WriteText(&text); err != nil {
+		return err
+	}
+	return writeCodeBlock(w, text.String())
+}
+
+// writeSection writes a table below a line with the section's name and the table's title. It writes
+// nothing if the table has no rows.
+func writeSection(b *strings.Builder, name string, t table) {
+	if len(t.Rows) == 0 {
+		return
+	}
+	b.WriteString("\n")
+	writeWrapped(b, name+"   ", sanitize(t.Title))
+	t.writeRows(b, "")
+	for _, note := range t.Notes {
+		writeWrapped(b, indent, sanitize(note))
+	}
+}
+
+// header names the build, the cluster and the machine, and gives the duration.
+func (o *Overview) header() string {
+	reports := o.Reports()
+	first := reports[0].Run
+	last := reports[len(reports)-1].Run
+	nodes := ""
+	if variants := first.MeasuredVariants(); len(variants) > 0 {
+		nodes = variants[0].Config["nodes"] + " nodes, multi-process, in-memory log"
+	}
+	hardware := humanize.Plural(first.Environment.Cores, "core") + " in total"
+	duration := ""
+	if total := last.Ended.Sub(first.Started); total > 0 {
+		duration = humanize.Seconds(total.Round(time.Second).Seconds())
+	}
+	return sanitize(joinNonEmpty(" · ", "raftlab "+shortCommit(first.Environment), nodes, hardware, duration))
+}
+
+// describeLoad identifies a row of the throughput table.
+func describeLoad(v *analysis.VariantSummary) string {
+	config := v.Variant.Config
+	return fmt.Sprintf("%s, %s (%s)", config["op"], humanize.Plural(clientsOf(v), "client"), clientNames[config["calls"]])
+}
+
+// checks returns what a reader must know to trust the overview, each with its mark: violations,
+// failures, the result of the read-back, and contention for the CPU.
+func (o *Overview) checks() []property {
+	var problems []property
+	for _, r := range o.Reports() {
+		prefix := r.Run.Experiment.Name + ": "
+		for _, violation := range r.Run.Violations() {
+			problems = append(problems, property{Name: markViolation, Value: prefix + "VIOLATION: " + violation})
+		}
+		for _, failure := range r.failures() {
+			problems = append(problems, property{Name: markWarning, Value: prefix + failure})
+		}
+		if note := r.incompleteNote(); note != "" {
+			problems = append(problems, property{Name: markWarning, Value: prefix + "INCOMPLETE: " + note})
+		}
+	}
+	if notRun := o.notRun(); len(notRun) > 0 {
+		problems = append(problems, property{Name: markWarning, Value: "INCOMPLETE: no results for " + humanize.List(notRun)})
+	}
+	checks := append(problems,
+		property{Name: markPassed, Value: o.readBackCheck()},
+		property{Name: markWarning, Value: strings.TrimSuffix(cpuNote(o.Reports()), ".")},
+	)
+	return slices.DeleteFunc(checks, func(check property) bool { return check.Value == "" })
+}
+
+// warnings returns the warnings of all runs, each after the name of its experiment.
+func (o *Overview) warnings() []string {
+	var warnings []string
+	for _, r := range o.Reports() {
+		for i := range r.Summary.Warnings {
+			warnings = append(warnings, r.Run.Experiment.Name+": "+r.shortWarning(&r.Summary.Warnings[i]))
+		}
+	}
+	return warnings
+}
+
+// notRun names the parts of the overview that have no run.
+func (o *Overview) notRun() []string {
+	var names []string
+	for i, r := range []*Report{o.Throughput, o.ChunkSize, o.Settings} {
+		if r == nil {
+			names = append(names, []string{"throughput", "chunk sizes", "settings"}[i])
+		}
+	}
+	return names
+}
+
+// shortWarning is like formatWarning, but fits the warnings that a noisy machine causes into a line.
+func (r *Report) shortWarning(w *analysis.Warning) string {
+	remedy := fmt.Sprintf("; try --repetitions %d", 2*r.Run.Experiment.Repetitions)
+	switch w.Kind {
+	case analysis.WarnControlInconclusive:
+		return "the A/A control is inconclusive " + formatDeltaBounds(w.Estimate) + remedy
+	case analysis.WarnControlDiffers:
+		return "the A/A control differs by " + formatDelta(w.Estimate) + " " + formatDeltaBounds(w.Estimate) + remedy
+	default:
+		return r.formatWarning(w)
+	}
+}
+
+// readBackCheck sums up the read-back of all runs.
+func (o *Overview) readBackCheck() string {
+	var trials []results.Trial
+	for _, r := range o.Reports() {
+		if len(r.Run.Violations()) > 0 { // nothing may seem to contradict a violation
+			return ""
+		}
+		trials = append(trials, r.Run.Trials...)
+	}
+	return strings.TrimSuffix(readBackCheck(trials), ".")
+}
+
+// paths says where the HTML report is, and how to open the leader's CPU profile.
+func (o *Overview) paths() []property {
+	var paths []property
+	dir := results.ShortPath(o.Dir)
+	if _, err := os.Stat(filepath.Join(dir, HTMLFile)); err == nil { // an overview that was killed has no page
+		paths = append(paths, property{Name: "Report", Value: shellQuote(filepath.Join(dir, HTMLFile))})
+	}
+	return paths
+}

@@ -1,0 +1,136 @@
+package raftbench
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/runner"
+	"raftlab/internal/cli"
+)
+
+// overviewParts lists the experiments of an overview, in the order in which they run.
+var overviewParts = []struct {
+	experiment string
+	dir        string
+}{
+	{experiment: "throughput", dir: results.OverviewThroughput},
+	{experiment: "chunk-size-short", dir: results.OverviewChunkSize},
+	{experiment: "settings-short", dir: results.OverviewSettings},
+}
+
+// overviewFlags are the flags of the run command that also apply to an overview.
+var overviewFlags = []string{"duration", "warmup", "repetitions", "seed", "out", "no-profiles"}
+
+func newOverviewCommand() *cobra.Command {
+	f := new(runFlags)
+	cmd := &cobra.Command{
+		Use:   "overview",
+		Short: "Measure throughput, latency, chunk sizes and the main settings",
+		Long: "Measure throughput, latency, chunk sizes and the main settings, in about four minutes.\n\n" +
+			`This is what "make bench" runs. It runs the experiments throughput, chunk-size-short and ` +
+			"settings-short, prints a summary of all three, and writes one HTML report with charts and CPU " +
+			`profiles. To change a setting or the workload, use the "run" command. The exit codes are the same.`,
+		Example: `  # Measure this machine.
+  raftbench overview
+
+  # Narrow the confidence intervals, at twice the duration.
+  raftbench overview --repetitions 8`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.runOverview(cmd) },
+	}
+
+	all := pflag.NewFlagSet("", pflag.ContinueOnError)
+	f.register(all)
+	for _, name := range overviewFlags {
+		cmd.Flags().AddFlag(all.Lookup(name))
+	}
+	cmd.Flags().Lookup("out").Usage = "record the runs in `DIR` (default: " + runsRoot + "/DATE-overview-ID)"
+	return cmd
+}
+
+// runOverview runs the experiments of an overview and reports on them together. If it is interrupted
+// or an experiment fails, it still reports what it has measured.
+func (f *runFlags) runOverview(cmd *cobra.Command) error {
+	cli.IgnoreSIGPIPE()
+	plans, durations, err := f.planOverview(cmd)
+	if err != nil {
+		return err
+	}
+	var remaining time.Duration
+	for _, duration := range durations {
+		remaining += duration
+	}
+
+	dir := f.newRunPath("overview", newRunID())
+	if err := results.CreateOverviewDir(dir); err != nil {
+		return err
+	}
+	stderr := cmd.ErrOrStderr()
+	_, _ = fmt.Fprintf(stderr, "Running %d experiments in about %v, into %s\n", len(plans), remaining, dir)
+
+	var errs []error
+	for i, opts := range plans {
+		path := filepath.Join(dir, overviewParts[i].dir)
+		if opts.Dir, err = results.CreateRunDir(path); err != nil {
+			errs = append(errs, err)
+			break
+		}
+		progress := runner.NewProgressPrinter(stderr, opts.Dir)
+		name := fmt.Sprintf("%d/%d %s", i+1, len(plans), opts.Experiment.Name)
+		progress.BeginPart(name, durations[i], remaining-durations[i])
+		remaining -= durations[i]
+
+		r, err := f.execute(cmd, opts, progress)
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", opts.Experiment.Name, err))
+		}
+		if r == nil || cmd.Context().Err() != nil {
+			break
+		}
+	}
+	return errors.Join(append(errs, f.reportOverview(cmd.OutOrStdout(), stderr, dir))...)
+}
+
+// planOverview prepares all experiments of an overview and estimates their durations, so that
+// mistakes are found before anything runs.
+func (f *runFlags) planOverview(cmd *cobra.Command) (plans []*runner.Options, durations []time.Duration, err error) {
+	if f.space, err = f.spaceBudget(); err != nil {
+		return nil, nil, err
+	}
+	for _, part := range overviewParts {
+		opts, err := new(*f).runnerOptions(cmd, part.experiment)
+		if err != nil {
+			return nil, nil, err
+		}
+		opts.AdaptRepetitions()
+		_, duration := runner.Estimate(*opts)
+		plans = append(plans, opts)
+		durations = append(durations, duration)
+	}
+	return plans, durations, nil
+}
+
+// reportOverview saves and prints the report of the overview in dir, unless nothing was measured.
+func (f *runFlags) reportOverview(stdout, stderr io.Writer, dir string) error {
+	overview, err := report.LoadOverview(dir)
+	if err != nil || len(overview.Reports()) == 0 {
+		return err
+	}
+	saveErr := overview.Save()
+	f.linkLatest(stderr, dir)
+
+	// A closed stdout is not a failure, because the directory also holds the report.
+	if err := overview.WriteText(stdout); !errors.Is(err, syscall.EPIPE) {
+		return errors.Join(saveErr, err)
+	}
+	return saveErr
+}
