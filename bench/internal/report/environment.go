@@ -90,7 +90,8 @@ func (r *Report) environment() []property {
 // environmentNotes returns a sentence for each condition that a reader must know to interpret the
 // absolute numbers: durability, CPU contention, and server uptime.
 func environmentNotes(reports ...*Report) []string {
-	notes := []string{storageNote(reports), cpuNote(reports), uptimeNote(reports)}
+	cpu, _ := cpuNote(reports)
+	notes := []string{storageNote(reports), cpu, uptimeNote(reports)}
 	return slices.DeleteFunc(notes, func(note string) bool { return note == "" })
 }
 
@@ -124,7 +125,7 @@ func describeStorage(v *results.Variant) string {
 
 // cpuNote gives the load generator's largest share of the CPU, and says if the runs were CPU-bound.
 // It returns "" if the share is unknown, as when the generator shares a process with the nodes.
-func cpuNote(reports []*Report) string {
+func cpuNote(reports []*Report) (note string, isCPUBound bool) {
 	const saturation = 0.9
 	var generator, generatorWhenSaturated, background float64 // fractions of all cores
 	for _, r := range reports {
@@ -147,17 +148,17 @@ func cpuNote(reports []*Report) string {
 	share := cmp.Or(generatorWhenSaturated, generator)
 	switch {
 	case share == 0:
-		return ""
+		return "", false
 	case share > saturation: // it has a machine to itself
-		return "The load generator was CPU-bound, which limited throughput."
+		return "The load generator was CPU-bound, which limited throughput.", true
 	case saturated && background > share:
 		return fmt.Sprintf("CPU-bound: other programs used %s of the CPU; expect higher throughput on an idle host.",
-			humanize.Percent(background))
+			humanize.Percent(background)), true
 	case saturated:
 		return fmt.Sprintf("CPU-bound: the load generator used up to %s; expect higher throughput on dedicated hosts.",
-			humanize.Percent(share))
+			humanize.Percent(share)), true
 	}
-	return fmt.Sprintf("The load generator used up to %s of the CPU.", humanize.Percent(share))
+	return fmt.Sprintf("The load generator used up to %s of the CPU.", humanize.Percent(share)), false
 }
 
 // uptimeNote says how long the servers had been running when their trials ended. It returns "" if

@@ -5,7 +5,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -118,27 +117,29 @@ func describeLoad(v *analysis.VariantSummary) string {
 // checks returns what a reader must know to trust the overview, each with its mark: violations,
 // failures, the result of the read-back, and contention for the CPU.
 func (o *Overview) checks() []property {
-	var problems []property
+	var checks []property
 	for _, r := range o.Reports() {
 		prefix := r.Run.Experiment.Name + ": "
 		for _, violation := range r.Run.Violations() {
-			problems = append(problems, property{Name: markViolation, Value: prefix + "VIOLATION: " + violation})
+			checks = append(checks, property{Name: markViolation, Value: prefix + "VIOLATION: " + violation})
 		}
 		for _, failure := range r.failures() {
-			problems = append(problems, property{Name: markWarning, Value: prefix + failure})
+			checks = append(checks, property{Name: markWarning, Value: prefix + failure})
 		}
 		if note := r.incompleteNote(); note != "" {
-			problems = append(problems, property{Name: markWarning, Value: prefix + "INCOMPLETE: " + note})
+			checks = append(checks, property{Name: markWarning, Value: prefix + "INCOMPLETE: " + note})
 		}
 	}
 	if notRun := o.notRun(); len(notRun) > 0 {
-		problems = append(problems, property{Name: markWarning, Value: "INCOMPLETE: no results for " + humanize.List(notRun)})
+		checks = append(checks, property{Name: markWarning, Value: "INCOMPLETE: no results for " + humanize.List(notRun)})
 	}
-	checks := append(problems,
-		property{Name: markPassed, Value: o.readBackCheck()},
-		property{Name: markWarning, Value: strings.TrimSuffix(cpuNote(o.Reports()), ".")},
-	)
-	return slices.DeleteFunc(checks, func(check property) bool { return check.Value == "" })
+	if check := o.readBackCheck(); check != "" {
+		checks = append(checks, property{Name: markPassed, Value: check})
+	}
+	if note, isCPUBound := cpuNote(o.Reports()); isCPUBound {
+		checks = append(checks, property{Name: markWarning, Value: strings.TrimSuffix(note, ".")})
+	}
+	return checks
 }
 
 // warnings returns the warnings of all runs, each after the name of its experiment.

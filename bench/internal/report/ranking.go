@@ -72,7 +72,10 @@ func (r *Report) recommendSettings(result *analysis.Result, better []analysis.Co
 
 	best := &better[0]
 	advice := fmt.Sprintf("Try %s: %s.", best.Name, formatEffect(best))
-	if r.changedSetting(best) == "gomaxprocs" { // a node with dedicated cores should use them all
+	switch {
+	case r.restoresDefault(best):
+		advice = fmt.Sprintf("Keep the default %s: %s.", best.Name, formatEffect(best))
+	case r.changedSetting(best) == "gomaxprocs": // a node with dedicated cores should use them all
 		advice = fmt.Sprintf("If nodes share cores, try %s: %s.", best.Name, formatEffect(best))
 	}
 
@@ -83,7 +86,7 @@ func (r *Report) recommendSettings(result *analysis.Result, better []analysis.Co
 		return fmt.Sprintf("%s %s also helped, but the combination was not measured.",
 			advice, humanize.Plural(len(better)-1, "other setting"))
 	case result.Best == combined.Variant:
-		return fmt.Sprintf("Try the combination %s: %s.", combined.Name, formatEffect(combined))
+		return r.recommendCombination(combined, better)
 	case combined.Fails():
 		return fmt.Sprintf("%s Avoid the combination %s.", advice, combined.Name)
 	case !combined.Ratio.HasInterval():
@@ -93,6 +96,40 @@ func (r *Report) recommendSettings(result *analysis.Result, better []analysis.Co
 	default:
 		return fmt.Sprintf("%s The combination %s is not clearly better: %s.", advice, combined.Name, formatEffect(combined))
 	}
+}
+
+// recommendCombination recommends the combination of the better settings. Those of them that are
+// defaults, which only the experiment's baseline had turned off, are not presented as something to try.
+func (r *Report) recommendCombination(combined *analysis.Comparison, better []analysis.Comparison) string {
+	var defaults, others []string
+	for i := range better {
+		switch c := &better[i]; {
+		case !slices.Contains(strings.Fields(combined.Name), c.Name): // another value of its setting won
+		case r.restoresDefault(c):
+			defaults = append(defaults, c.Name)
+		default:
+			others = append(others, c.Name)
+		}
+	}
+	switch {
+	case len(defaults) == 0:
+		return fmt.Sprintf("Try the combination %s: %s.", combined.Name, formatEffect(combined))
+	case len(others) == 0:
+		return fmt.Sprintf("Keep the defaults %s: together %s.", humanize.List(defaults), formatEffect(combined))
+	}
+	return fmt.Sprintf("Keep the default %s, and try %s: together %s.",
+		humanize.List(defaults), humanize.List(others), formatEffect(combined))
+}
+
+// restoresDefault reports whether a variant changes a setting of raftkv to its default value.
+func (r *Report) restoresDefault(c *analysis.Comparison) bool {
+	v := &r.variant(c.Variant).Variant
+	name := r.changedSetting(c)
+	defaults := experiment.DefaultSettings()
+	resolved := defaults // with "auto" replaced by what it means
+	resolved.Node = defaults.Node.Effective()
+	isRaftkv := v.Config["target"] == "" || v.Config["target"] == results.TargetRaftkv
+	return isRaftkv && name != "" && slices.Contains([]string{defaults.Get(name), resolved.Get(name)}, v.Params[name])
 }
 
 // rankingTable has a row for each setting with a significant effect. Its notes list the others.

@@ -170,6 +170,35 @@ func TestRanking(t *testing.T) {
 	assert.Contains(t, renderText(t, r), "Baseline (stock grpc-go server): 1k ops/s")
 }
 
+// A baseline may turn a default off. Turning it on again is no advice.
+func TestRankingDoesNotAdviseDefaults(t *testing.T) {
+	rank := func(changes ...string) string {
+		b := newRunBuilder(1, results.ExperimentInfo{
+			Axes:        []string{"grpc-server", "peer-fast-path", "stream-workers"},
+			OneAtATime:  true,
+			Metric:      "ops/s",
+			Margin:      0.05,
+			Repetitions: 8,
+			DurationS:   1,
+		})
+		b.addMeasured(1000, 1e6).Baseline = true
+		for i, change := range changes {
+			b.addMeasured(1900-400*float64(i), 1e6, change).BaselineID = "v01"
+		}
+		if len(changes) > 1 {
+			b.addVariant(results.RoleCombined, 3000, 1e6, changes...).BaselineID = "v01"
+		}
+		b.addTrials()
+		return newReport(b.run).conclusions()[0].Text
+	}
+	assert.Contains(t, rank("grpc-server=inline"), "Keep the default grpc-server=inline: +")
+	assert.Contains(t, rank("stream-workers=3"), "Try stream-workers=3: +")
+	assert.Contains(t, rank("grpc-server=inline", "stream-workers=3"),
+		"Keep the default grpc-server=inline, and try stream-workers=3: together 3.0x")
+	assert.Contains(t, rank("grpc-server=inline", "peer-fast-path=on"),
+		"Keep the defaults grpc-server=inline and peer-fast-path=on: together 3.0x")
+}
+
 func TestRankingWithoutEffectsHasNoTable(t *testing.T) {
 	r := rankingReport()
 	for i := range r.Run.Trials {

@@ -177,7 +177,8 @@ func TestEnvironmentNotes(t *testing.T) {
 	for _, v := range r.Run.MeasuredVariants() {
 		v.Config["rate"] = "500"
 	}
-	assert.NotContains(t, cpuNote([]*Report{r}), "CPU-bound", "in an open loop, the rate sets the throughput")
+	_, isCPUBound := cpuNote([]*Report{r})
+	assert.False(t, isCPUBound, "in an open loop, the rate sets the throughput")
 
 	maps.Copy(r.Run.MeasuredVariants()[0].Config, map[string]string{"storage": "wal", "sync": "never"})
 	assert.Empty(t, storageNote([]*Report{r}), "the variants differ in storage")

@@ -1,0 +1,226 @@
+package report
+
+import (
+	"fmt"
+	"html"
+	"math"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
+)
+
+// simulateBuiltIn returns a run with the variants of a built-in experiment, so that the overview is
+// tested with the rows that it really has. opsPerS gives the true throughput of each variant.
+func simulateBuiltIn(t *testing.T, name string, opsPerS func(config map[string]string) float64) *results.Run {
+	t.Helper()
+	e, err := experiment.Load(name)
+	require.NoError(t, err)
+	m, err := experiment.Expand(e)
+	require.NoError(t, err)
+
+	b := newRunBuilder(3, results.ExperimentInfo{
+		Name:        e.Name,
+		Question:    e.Question,
+		Axes:        m.Axes,
+		GroupBy:     e.GroupBy,
+		OneAtATime:  e.OneAtATime,
+		Metric:      e.Metric,
+		Margin:      0.05,
+		Repetitions: 12,
+		DurationS:   1,
+	})
+	for _, v := range m.Variants {
+		b.run.Variants = append(b.run.Variants, v.Variant)
+		b.opsPerS[v.ID] = opsPerS(v.Config)
+		b.p50Ns[v.ID] = 0.9e9 * float64(v.Settings.Load.Clients) / b.opsPerS[v.ID]
+	}
+	b.addTrials()
+	for i := range b.run.Trials {
+		trial := &b.run.Trials[i]
+		trial.AckedKeys = 1000
+		trial.VerifiedKeys = 1000
+		median := time.Duration(b.p50Ns[trial.Variant])
+		trial.Histograms = map[string]*results.Histogram{results.AllOperations: logNormalHistogram(median, 0.5)}
+	}
+	return b.run
+}
+
+// logNormalHistogram returns 2,000 evenly spaced quantiles of a log-normal distribution.
+func logNormalHistogram(median time.Duration, sigma float64) *results.Histogram {
+	const samples = 2000
+	h := load.NewHistogram()
+	for i := range samples {
+		z := math.Sqrt2 * math.Erfinv(2*(float64(i)+0.5)/samples-1)
+		h.Record(time.Duration(float64(median)*math.Exp(sigma*z)), 1)
+	}
+	return results.NewHistogram(h, 0)
+}
+
+// saveOverview saves an overview in root, of which only the named parts have run.
+func saveOverview(t *testing.T, root string, parts ...string) *Overview {
+	t.Helper()
+	factors := map[string]float64{
+		"calls=unary-raw": 2.1, "calls=batched": 2.3, "op=get": 1.3, "topology=in-process": 1.2, "storage=wal": 0.7,
+		"batching=none": 0.6, "compression=gzip": 0.55, "grpc-server=grpc-go": 0.5, "peer-transport=unary": 0.2,
+	}
+	smallValues := func(config map[string]string) float64 {
+		clients := analysis.LoadValue(config["clients"])
+		opsPerS := 60e3 * clients / (clients + 16)
+		for name, value := range config {
+			if factor, ok := factors[name+"="+value]; ok {
+				opsPerS *= factor
+			}
+		}
+		return opsPerS
+	}
+	largeValues := func(config map[string]string) float64 {
+		chunks := analysis.LoadValue(config["value-size"]) / analysis.LoadValue(config["chunk-size"])
+		if config["peer-transport"] == "unary" {
+			return 1 / (0.002 + 0.0023*math.Ceil(chunks))
+		}
+		return 1 / (0.012 + 5e-6*chunks)
+	}
+	runs := map[string]*results.Run{
+		results.OverviewThroughput: simulateBuiltIn(t, "throughput", smallValues),
+		results.OverviewChunkSize:  simulateBuiltIn(t, "chunk-size-short", largeValues),
+		results.OverviewSettings:   simulateBuiltIn(t, "settings-short", smallValues),
+	}
+
+	dir := filepath.Join(root, "20261123-103000-overview-1f0c")
+	require.NoError(t, results.CreateOverviewDir(dir))
+	for _, part := range parts {
+		saveRun(t, filepath.Join(dir, part), runs[part])
+	}
+	o, err := LoadOverview(dir)
+	require.NoError(t, err)
+	require.NoError(t, o.Save())
+	return o
+}
+
+var allParts = []string{results.OverviewThroughput, results.OverviewChunkSize, results.OverviewSettings}
+
+func assertFitsOnScreen(t *testing.T, text string) {
+	t.Helper()
+	assert.LessOrEqual(t, strings.Count(text, "\n"), 55, text)
+	for line := range strings.SplitSeq(text, "\n") {
+		assert.LessOrEqual(t, utf8.RuneCountInString(line), 100, line)
+	}
+}
+
+func TestOverviewText(t *testing.T) {
+	golden, err := filepath.Abs(filepath.Join("testdata", "overview.txt"))
+	require.NoError(t, err)
+	t.Chdir(t.TempDir())
+	o := saveOverview(t, "profiles", allParts...)
+	assert.Contains(t, render(t, o.WriteText), "Report   profiles/20261123-103000-overview-1f0c/report.html\n")
+
+	require.NoError(t, results.LinkLatest(o.Dir))
+	text := render(t, o.WriteText)
+	assertFitsOnScreen(t, text)
+	if *rewrite {
+		require.NoError(t, os.WriteFile(golden, []byte(text), 0o600))
+	}
+	want, err := os.ReadFile(golden)
+	require.NoError(t, err)
+	assert.Equal(t, string(want), text, "if the change is intended, run with -rewrite")
+}
+
+// However noisy the machine is, the warnings don't push the results off the screen.
+func TestOverviewWithManyWarnings(t *testing.T) {
+	t.Chdir(t.TempDir())
+	o := saveOverview(t, "profiles", allParts...)
+	require.NoError(t, results.LinkLatest(o.Dir))
+	for _, r := range o.Reports() {
+		r.Summary.Warnings = nil
+	}
+	for i := range 30 {
+		warning := analysis.Warning{Kind: analysis.WarnRun, Message: "problem " + strconv.Itoa(i)}
+		o.Settings.Summary.Warnings = append(o.Settings.Summary.Warnings, warning)
+	}
+
+	text := render(t, o.WriteText)
+	assertFitsOnScreen(t, text)
+	shown := strings.Count(text, "! settings-short: problem")
+	assert.Positive(t, shown)
+	assert.Contains(t, text, fmt.Sprintf("! The HTML report has %d more warnings", 30-shown))
+	assert.Contains(t, render(t, o.WriteHTML), "settings-short: problem 29")
+}
+
+func TestOverviewShowsViolations(t *testing.T) {
+	o := saveOverview(t, t.TempDir(), allParts...)
+	o.ChunkSize.Run.Trials[0].Violations = []string{"key k1 was lost"}
+	for _, output := range []string{render(t, o.WriteText), render(t, o.WriteHTML)} {
+		assert.Contains(t, unwrap(output), "key k1 was lost")
+		assert.NotContains(t, output, "0 lost")
+	}
+}
+
+func TestInterruptedOverview(t *testing.T) {
+	o := saveOverview(t, t.TempDir(), results.OverviewThroughput)
+	o.Throughput.Run.Complete = false
+	o.Throughput.Run.Trials = o.Throughput.Run.Trials[1:3]
+	o.Throughput.Run.TrialsCompleted = 2
+	o.Throughput.reanalyze()
+	for _, output := range []string{render(t, o.WriteText), render(t, o.WriteHTML)} {
+		assert.Contains(t, output, "INCOMPLETE: no results for chunk sizes and settings")
+		assert.Contains(t, output, "The results cover 2 of")
+	}
+}
+
+func TestOverviewIsServed(t *testing.T) {
+	root := t.TempDir()
+	o := saveOverview(t, root, allParts...)
+	require.NoError(t, results.LinkLatest(o.Dir))
+	prefix := "/runs/" + filepath.Base(o.Dir)
+
+	index := html.UnescapeString(serve(t, root, "/").Body.String())
+	assert.Contains(t, index, prefix+"/report.html")
+	assert.Equal(t, 1, strings.Count(index, "/settings/report.html"), "the link must not list the runs again")
+	assert.Equal(t, render(t, o.WriteHTML), serve(t, root, prefix+"/report.html").Body.String())
+	assert.Contains(t, serve(t, root, prefix+"/settings/report.html").Body.String(), o.Settings.Run.Experiment.Question)
+	for _, path := range []string{prefix + "/%2e%2e/report.html", "/runs/%2e%2e/settings/report.html"} {
+		assert.NotEqual(t, http.StatusOK, serve(t, root, path).Code, path)
+	}
+
+	for _, name := range []string{"latest", "1f0c", o.Dir} {
+		found, err := results.FindRun(root, name)
+		require.NoError(t, err)
+		assert.Equal(t, o.Dir, found, name)
+	}
+}
+
+// The rows of a histogram cover all requests, however narrow or wide the distribution is.
+func TestHistogramTable(t *testing.T) {
+	for _, test := range []struct {
+		median time.Duration
+		sigma  float64
+		want   string // one of the rows
+	}{
+		{median: 2 * time.Millisecond, sigma: math.Ln2 / 2, want: "2–4 ms 47.7"}, // two standard deviations
+		{median: 3 * time.Millisecond, sigma: 0, want: "≥ 2 ms 100.00%"},
+		{median: 5 * time.Microsecond, sigma: 0.1, want: "< 0.0156 ms 100.00%"},
+		{median: 250 * time.Microsecond, sigma: 0.3, want: "0.25–0.5 ms 48.9"},
+		{median: 8 * time.Millisecond, sigma: 2, want: "8–64 ms 35.0"},
+	} {
+		table := histogramTable(&analysis.VariantSummary{Latency: logNormalHistogram(test.median, test.sigma)})
+		assert.LessOrEqual(t, len(table.Rows), maxHistogramRows)
+		assert.Equal(t, "100.00%", table.Rows[len(table.Rows)-1][2])
+		var b strings.Builder
+		table.writeText(&b)
+		assert.Contains(t, unwrap(b.String()), test.want)
+	}
+	assert.Empty(t, histogramTable(&analysis.VariantSummary{}).Rows)
+}
