@@ -64,16 +64,23 @@ func shortCommit(env results.Environment) string {
 	return commit
 }
 
-// environment describes the machine and the build in full.
+// environment identifies the run, and describes the machine and the build in full.
 func (r *Report) environment() []property {
+	run := []property{
+		{Name: "run", Value: r.Run.ID},
+		{Name: "reproduce with", Value: r.rerunCommand("--seed", strconv.FormatUint(r.Run.Seed, 10))},
+	}
+	return append(run, r.machine()...)
+}
+
+// machine describes the machine and the build in full.
+func (r *Report) machine() []property {
 	env := r.Run.Environment
 	race := "off"
 	if env.Race {
 		race = "on, so the results are not representative"
 	}
 	return []property{
-		{Name: "run", Value: r.Run.ID},
-		{Name: "reproduce with", Value: r.rerunCommand("--seed", strconv.FormatUint(r.Run.Seed, 10))},
 		{Name: "commit", Value: env.Commit},
 		{Name: "uncommitted changes", Value: env.Dirty},
 		{Name: "servers", Value: joinNonEmpty(" ", env.ServerBin, env.ServerInfo)},

@@ -6,6 +6,7 @@ import (
 	"html/template"
 	"io"
 	"net/url"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -26,10 +27,13 @@ var stylesheet string
 // templates can call only exported methods, so they get the unexported ones as functions.
 var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"annotation":         (*Report).annotation,
+	"baseName":           filepath.Base,
 	"cell":               (*column).cell,
 	"changeSinceLastRun": (*Report).changeSinceLastRun,
 	"checkLists":         (*Report).checkLists,
+	"chunkSections":      (*Report).chunkSections,
 	"conclusions":        (*Report).conclusions,
+	"cpuNote":            (*Overview).cpuNote,
 	"curveSections":      (*Report).curveSections,
 	"details":            variantList.details,
 	"environment":        (*Report).environment,
@@ -42,22 +46,31 @@ var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"goCode":             goCode,
 	"histogramChart":     (*Report).histogramChart,
 	"incompleteNote":     (*Report).incompleteNote,
+	"keyResults":         (*Overview).keyResults,
 	"leadingCharts":      (*Report).leadingCharts,
 	"legend":             (*Report).legend,
 	"loadsTable":         (*Report).loadsTable,
+	"machine":            (*Report).machine,
 	"mainChart":          (*Report).mainChart,
 	"measuredVariants":   (*Report).measuredVariants,
 	"nextSteps":          nextSteps,
 	"operationsTable":    (*Report).operationsTable,
+	"overviewHeader":     (*Overview).header,
+	"overviewProblems":   (*Overview).problems,
+	"overviewProfiles":   (*Overview).profileSections,
+	"overviewReadBack":   (*Overview).readBackCheck,
+	"overviewWarnings":   (*Overview).warnings,
 	"percentileChart":    (*Report).percentileChart,
 	"profileSection":     (*Report).profileSection,
 	"referenceVariants":  (*Report).referenceVariants,
 	"resultTables":       (*Report).resultTables,
 	"saturationChart":    (*Report).saturationChart,
+	"settingsTable":      (*Report).settingsTable,
 	"setup":              (*Report).setup,
 	"shortCommit":        shortCommit,
 	"stageChart":         (*Report).stageChart,
 	"stylesheet":         func() template.CSS { return template.CSS(stylesheet) }, //nolint:gosec // embedded
+	"throughputTable":    (*Report).throughputTable,
 	"timelineCharts":     (*Report).timelineCharts,
 	"workload":           (*Report).workload,
 }).ParseFS(templateFiles, "*.gohtml"))

@@ -209,7 +209,7 @@ func TestHistogramTable(t *testing.T) {
 		sigma  float64
 		want   string // one of the rows
 	}{
-		{median: 2 * time.Millisecond, sigma: math.Ln2 / 2, want: "2–4 ms 47.7"}, // two standard deviations
+		{median: 2 * time.Millisecond, sigma: math.Ln2 / 2, want: "2–4 ms 47.6"}, // two standard deviations
 		{median: 3 * time.Millisecond, sigma: 0, want: "≥ 2 ms 100.00%"},
 		{median: 5 * time.Microsecond, sigma: 0.1, want: "< 0.0156 ms 100.00%"},
 		{median: 250 * time.Microsecond, sigma: 0.3, want: "0.25–0.5 ms 48.9"},

@@ -25,6 +25,13 @@ var clientNames = map[string]string{
 	results.CallsBatched:  "batched stream",
 }
 
+// clientPhrases names the same values within a sentence.
+var clientPhrases = map[string]string{
+	results.CallsUnary:    "stock grpc-go",
+	results.CallsUnaryRaw: "raftlab's raw HTTP/2 client",
+	results.CallsBatched:  "client-side batching",
+}
+
 // throughputTable has a row for each variant that worked, with its throughput and latency.
 func (r *Report) throughputTable() table {
 	latencies := []string{metricP50, metricP99, metricP999}
@@ -242,6 +249,3 @@ func formatVerdict(ratio stats.Estimate) string {
 	}
 	return "inconclusive"
 }
-
-// capitalize makes the first letter of an ASCII phrase upper case.
-func capitalize(phrase string) string { return strings.ToUpper(phrase[:1]) + phrase[1:] }

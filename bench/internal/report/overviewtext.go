@@ -39,10 +39,13 @@ func (o *Overview) WriteText(w io.Writer) error {
 		writeSection(&b, "Settings", r.settingsTable())
 	}
 
-	b.WriteString("\n")
-	for _, check := range o.checks() {
-		writeWrapped(&b, check.Name+" ", sanitize(check.Value))
+	if cpu := o.leaderCPU(); cpu != "" {
+		b.WriteString("\n")
+		writeWrapped(&b, "Leader CPU   ", sanitize(cpu))
 	}
+
+	b.WriteString("\n")
+	o.writeChecks(&b)
 	paths := o.paths()
 	b.WriteString(fitWarnings(o.warnings(), maxOverviewLines-strings.Count(b.String(), "\n")-len(paths)))
 	for _, path := range paths {
@@ -114,32 +117,43 @@ func describeLoad(v *analysis.VariantSummary) string {
 	return fmt.Sprintf("%s, %s (%s)", config["op"], humanize.Plural(clientsOf(v), "client"), clientNames[config["calls"]])
 }
 
-// checks returns what a reader must know to trust the overview, each with its mark: violations,
-// failures, the result of the read-back, and contention for the CPU.
-func (o *Overview) checks() []property {
-	var checks []property
+// writeChecks writes what a reader must know to trust the overview, except for the warnings.
+func (o *Overview) writeChecks(b *strings.Builder) {
+	write := func(mark, text string) {
+		if text != "" {
+			writeWrapped(b, mark+" ", sanitize(text))
+		}
+	}
+	for _, r := range o.Reports() {
+		for _, violation := range r.Run.Violations() {
+			write(markViolation, r.Run.Experiment.Name+": VIOLATION: "+violation)
+		}
+	}
+	for _, problem := range o.problems() {
+		write(markWarning, problem)
+	}
+	write(markPassed, o.readBackCheck())
+	if note, isCPUBound := cpuNote(o.Reports()); isCPUBound {
+		write(markWarning, strings.TrimSuffix(note, "."))
+	}
+}
+
+// problems lists the variants that failed, and says which results are missing.
+func (o *Overview) problems() []string {
+	var problems []string
 	for _, r := range o.Reports() {
 		prefix := r.Run.Experiment.Name + ": "
-		for _, violation := range r.Run.Violations() {
-			checks = append(checks, property{Name: markViolation, Value: prefix + "VIOLATION: " + violation})
-		}
 		for _, failure := range r.failures() {
-			checks = append(checks, property{Name: markWarning, Value: prefix + failure})
+			problems = append(problems, prefix+failure)
 		}
 		if note := r.incompleteNote(); note != "" {
-			checks = append(checks, property{Name: markWarning, Value: prefix + "INCOMPLETE: " + note})
+			problems = append(problems, prefix+"INCOMPLETE: "+note)
 		}
 	}
 	if notRun := o.notRun(); len(notRun) > 0 {
-		checks = append(checks, property{Name: markWarning, Value: "INCOMPLETE: no results for " + humanize.List(notRun)})
+		problems = append(problems, "INCOMPLETE: no results for "+humanize.List(notRun))
 	}
-	if check := o.readBackCheck(); check != "" {
-		checks = append(checks, property{Name: markPassed, Value: check})
-	}
-	if note, isCPUBound := cpuNote(o.Reports()); isCPUBound {
-		checks = append(checks, property{Name: markWarning, Value: strings.TrimSuffix(note, ".")})
-	}
-	return checks
+	return problems
 }
 
 // warnings returns the warnings of all runs, each after the name of its experiment.
@@ -156,10 +170,14 @@ func (o *Overview) warnings() []string {
 // notRun names the parts of the overview that have no run.
 func (o *Overview) notRun() []string {
 	var names []string
-	for i, r := range []*Report{o.Throughput, o.ChunkSize, o.Settings} {
-		if r == nil {
-			names = append(names, []string{"throughput", "chunk sizes", "settings"}[i])
-		}
+	if o.Throughput == nil {
+		names = append(names, "throughput")
+	}
+	if o.ChunkSize == nil {
+		names = append(names, "chunk sizes")
+	}
+	if o.Settings == nil {
+		names = append(names, "settings")
 	}
 	return names
 }
@@ -195,6 +213,12 @@ func (o *Overview) paths() []property {
 	dir := results.ShortPath(o.Dir)
 	if _, err := os.Stat(filepath.Join(dir, HTMLFile)); err == nil { // an overview that was killed has no page
 		paths = append(paths, property{Name: "Report", Value: shellQuote(filepath.Join(dir, HTMLFile))})
+	}
+	if o.Settings != nil && o.Settings.LeaderProfileDir() != "" {
+		profile := filepath.Join(o.Settings.LeaderProfileDir(), results.CPUProfileFile)
+		if below, err := filepath.Rel(o.Dir, profile); err == nil {
+			paths = append(paths, property{Name: "Profile", Value: pprofViewer + " " + shellQuote(filepath.Join(dir, below))})
+		}
 	}
 	return paths
 }

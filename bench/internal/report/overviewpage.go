@@ -1,0 +1,130 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+)
+
+// keyResults returns the results that the page of an overview leads with, each under its heading.
+func (o *Overview) keyResults() []property {
+	var all []property
+	if r := o.Throughput; r != nil {
+		if v := r.featuredVariant(); v != nil {
+			all = append(all,
+				property{Name: "Throughput", Value: r.concludeThroughput(v)},
+				property{Name: "Latency", Value: r.concludeLatency(v)},
+			)
+		}
+	}
+	if r := o.ChunkSize; r != nil {
+		all = append(all, property{Name: "Chunk size", Value: strings.Join(r.curvesTable().Notes, " ")})
+	}
+	if cpu := o.leaderCPU(); cpu != "" {
+		all = append(all, property{Name: "Leader CPU", Value: capitalize(cpu) + "."})
+	}
+	return slices.DeleteFunc(all, func(result property) bool { return result.Value == "" })
+}
+
+// concludeThroughput gives the throughput of the featured variant, and of those that are compared
+// with it. It leaves out the in-process topology, which nobody would deploy.
+func (r *Report) concludeThroughput(featured *analysis.VariantSummary) string {
+	rateOf := func(v *analysis.VariantSummary) string { return humanize.Count(v.Metrics[metricThroughput].Center) }
+	var others []string
+	for _, v := range r.workingVariants() {
+		config := v.Variant.Config
+		switch {
+		case v.Variant.BaselineID != featured.Variant.ID, config["topology"] == cluster.InProcess:
+		case config["storage"] != featured.Variant.Config["storage"]:
+			others = slices.Insert(others, 0, rateOf(v)+" with a WAL and fsync")
+		default:
+			others = append(others, rateOf(v)+" with "+clientPhrases[config["calls"]])
+		}
+	}
+	config := featured.Variant.Config
+	text := fmt.Sprintf("%s %ss/s with %s on %s, and the log in memory.",
+		rateOf(featured), config["op"], humanize.Plural(clientsOf(featured), "client"), clientPhrases[config["calls"]])
+	if len(others) > 0 {
+		text += " The same load reaches " + humanize.List(others) + "."
+	}
+	return text
+}
+
+// concludeLatency gives the percentiles of the featured variant, and the single-client latency.
+func (r *Report) concludeLatency(featured *analysis.VariantSummary) string {
+	describe := func(v *analysis.VariantSummary) string {
+		var percentiles []string
+		for _, metric := range []string{metricP50, metricP99, metricP999} {
+			if ms := formatMilliseconds(v, metric); ms != missing && ms != "failed" {
+				percentiles = append(percentiles, columnOf(metric).Name+" "+ms+" ms")
+			}
+		}
+		if len(percentiles) == 0 {
+			return ""
+		}
+		return fmt.Sprintf("With %s: %s.", humanize.Plural(clientsOf(v), "client"), strings.Join(percentiles, ", "))
+	}
+	text := describe(featured)
+	for _, v := range r.workingVariants() {
+		if v != featured && clientsOf(v) == 1 {
+			return joinNonEmpty(" ", text, describe(v))
+		}
+	}
+	return text
+}
+
+// leaderCPU says in one line where the leader's CPU time goes with the default settings. It returns
+// "" without such a profile.
+func (o *Overview) leaderCPU() string {
+	if o.Settings == nil || o.Settings.LeaderProfileDir() == "" {
+		return ""
+	}
+	const maxLayers = 3
+	profiles := o.Settings.Summary.Profiles
+	leader := &profiles.Leaders[0]
+	var layers []string
+	for _, layer := range leader.Layers[:min(len(leader.Layers), maxLayers)] {
+		layers = append(layers, humanize.Percent(layer.Share)+" "+layerName(layer.Name))
+	}
+	return fmt.Sprintf("%s per put: %s", humanize.Latency(leader.CPUNs), strings.Join(layers, "; "))
+}
+
+// chunkSections returns the sections of the run's curves, under titles that a newcomer can read.
+func (r *Report) chunkSections() []curveSection {
+	sections := r.curveSections(false)
+	for i := range r.Summary.Curves {
+		c := &r.Summary.Curves[i]
+		if j := slices.IndexFunc(sections, func(s curveSection) bool { return s.Title == r.curveTitle(c) }); j >= 0 {
+			name, conditions := describeTransfer(&r.variant(c.Points[0].Variant).Variant)
+			sections[j].Title = fmt.Sprintf("Chunk size, %s (%s)", name, conditions)
+		}
+	}
+	return sections
+}
+
+// profileSections returns the profiles of small values, and then those of large ones.
+func (o *Overview) profileSections() []*profileSection {
+	var sections []*profileSection
+	add := func(r *Report, subject string) {
+		if r == nil {
+			return
+		}
+		if section := r.profileSection(); section != nil {
+			section.Title += " with " + subject
+			sections = append(sections, section)
+		}
+	}
+	add(o.Settings, "small values")
+	add(o.ChunkSize, "large values")
+	return sections
+}
+
+// cpuNote says how much of the CPU the load generator and other programs took.
+func (o *Overview) cpuNote() string {
+	note, _ := cpuNote(o.Reports())
+	return note
+}
