@@ -15,6 +15,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/results"
+	"raftlab/internal/testutil"
 )
 
 // The tests in this file guard what the project was commissioned to be: its libraries, its layout
@@ -94,5 +97,28 @@ func TestReadmeShowsRequiredUses(t *testing.T) {
 			found := slices.ContainsFunc(executed, regexp.MustCompile(pattern).MatchString)
 			assert.True(t, found, "%s: the README has no tested command that matches %s", use, pattern)
 		}
+	}
+}
+
+// The README's `make bench` measures all parts of the overview and leaves a report.
+func TestMakeBench(t *testing.T) {
+	testutil.SkipIfShort(t)
+	require.Regexp(t, "(?m)^make bench\\b", readDocument(t, "README.md"))
+
+	// The target's own command runs in a sandbox, where TestMain has already built the programs.
+	dryRun := exec.CommandContext(t.Context(), "make", "--dry-run", "--no-print-directory", "--old-file=build",
+		"bench", "FLAGS=--warmup 50ms --duration 300ms --repetitions 1 --no-profiles")
+	dryRun.Dir = "../.."
+	command, err := dryRun.Output()
+	require.NoError(t, err)
+	sh := newSandbox(t)
+	sh.execute(strings.TrimSpace(string(command)))
+
+	latest := filepath.Join(sh.dir, runsRoot, results.LatestLink)
+	assert.FileExists(t, filepath.Join(latest, "report.html"))
+	for _, part := range overviewParts {
+		run, err := results.ReadRun(filepath.Join(latest, part.dir))
+		require.NoError(t, err)
+		assert.True(t, run.Complete, part.experiment)
 	}
 }
