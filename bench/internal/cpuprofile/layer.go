@@ -19,6 +19,7 @@ var enclosingRules = []layerRule{
 	{layer: results.LayerProfiler, prefixes: []string{
 		"runtime/pprof.(*profileBuilder)", "runtime/pprof.profileWriter", "net/http/pprof.",
 		"runtime.blockevent", "runtime.mutexevent", "runtime.saveblockevent", "runtime.(*mLockProfile)",
+		"runtime.cputicks", // the clock of the block and mutex profiles
 	}},
 	{layer: results.LayerMemory, prefixes: []string{
 		"runtime.mallocgc", "runtime.newobject", "runtime.gc", "runtime.bgsweep", "runtime.bgscavenge",

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/cli"
 )
 
 // viewSteps says how to get from the terminal to the HTML report. It returns nil if the run did not
@@ -94,12 +94,5 @@ func (r *Report) rerunCommand(flag, value string) string {
 	return strings.Join(append(words, flag, value), " ")
 }
 
-var shellSafe = regexp.MustCompile(`^[\w./=:,@%+-]+$`)
-
 // shellQuote quotes s, if necessary, so that a POSIX shell reads it as one word.
-func shellQuote(s string) string {
-	if shellSafe.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
+func shellQuote(s string) string { return cli.ShellQuote(s) }

@@ -1,6 +1,10 @@
 package runner
 
 import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -78,5 +82,44 @@ func TestRoleDirs(t *testing.T) {
 			got = append(got, dirs[name])
 		}
 		assert.Equal(t, test.want, strings.Join(got, " "))
+	}
+}
+
+// The directories are named after the roles that the nodes turn out to have had, if those are known.
+func TestProfilesFollowTheLeader(t *testing.T) {
+	for _, test := range []struct {
+		stages      results.Stages
+		dirOfNode2  string
+		wantProblem string
+	}{
+		{stages: results.Stages{Leader: 2}, dirOfNode2: "leader", wantProblem: "parsing profile"},
+		{stages: results.Stages{Leader: 3}, dirOfNode2: "follower-2", wantProblem: "the leader, node3, has no pprof"},
+		{stages: results.Stages{InvalidReason: "it changed"}, dirOfNode2: "node2", wantProblem: "for the whole window"},
+	} {
+		dir, err := results.CreateRunDir(t.TempDir())
+		require.NoError(t, err)
+		t.Cleanup(dir.Close)
+		p := &profiler{
+			bed:      &testbed{runner: &runner{Options: Options{Dir: dir}}},
+			plan:     &profilePlan{dir: "pprof/v01", window: time.Second},
+			baseURLs: map[string]string{},
+			captures: map[string]map[string]capture{},
+		}
+		for _, name := range []string{"node1", "node2"} {
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				_, _ = w.Write([]byte(name))
+			}))
+			t.Cleanup(server.Close)
+			p.baseURLs[name] = server.URL
+		}
+
+		trial := &results.Trial{Stages: &test.stages}
+		p.start(t.Context())
+		p.finish(t.Context(), trial)
+		data, err := os.ReadFile(filepath.Join(dir.Path, "pprof/v01", test.dirOfNode2, results.CPUProfileFile))
+		require.NoError(t, err)
+		assert.Equal(t, "node2", string(data))
+		assert.Nil(t, trial.LeaderProfile)
+		assert.Contains(t, trial.NoLeaderProfile, test.wantProblem)
 	}
 }
