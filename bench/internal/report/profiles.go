@@ -254,7 +254,9 @@ var hostInImportPath = regexp.MustCompile(`^(?:github\.com|google\.golang\.org|g
 // shortFunctionName drops the host from a function's import path, and the type arguments from its name.
 // It keeps the rest of the path, because gRPC and raftlab both have a package named transport.
 func shortFunctionName(name string) string {
-	if first, last := strings.Index(name, "["), strings.LastIndex(name, "]"); 0 <= first && first < last {
+	first := strings.Index(name, "[")
+	last := strings.LastIndex(name, "]")
+	if 0 <= first && first < last {
 		name = name[:first] + "[…]" + name[last+1:]
 	}
 	return hostInImportPath.ReplaceAllString(name, "")
@@ -312,7 +314,8 @@ func (r *Report) pprofCommand(variant string) string {
 	var paths []string
 	for _, t := range r.Run.TrialsOf(variant, results.TrialProfile) {
 		for _, name := range t.Profiles {
-			dir, file := path.Dir(name), path.Base(name)
+			dir := path.Dir(name)
+			file := path.Base(name)
 			isWanted := file == results.CPUProfileFile && (t.LeaderProfile == nil || t.LeaderProfile.Dir == dir)
 			if p := r.profilePath(dir, file); isWanted && p != "" {
 				paths = append(paths, shellQuote(p))
