@@ -53,6 +53,17 @@ func simulateBuiltIn(t *testing.T, name string, opsPerS func(config map[string]s
 		trial.AckedKeys = 1000
 		trial.VerifiedKeys = 1000
 		median := time.Duration(b.p50Ns[trial.Variant])
+		if trial.Kind == results.TrialProfile && trial.Variant == "v01" {
+			trial.Profiles = []string{"pprof/v01-baseline/leader/cpu.pb.gz"}
+			trial.LeaderProfile = &results.CPUProfile{
+				Dir:       "pprof/v01-baseline/leader",
+				DurationS: 6,
+				CPUS:      4,
+				Samples:   400,
+				Layers:    map[results.Layer]int64{results.LayerSyscalls: 240, results.LayerGRPC: 100, results.LayerRaft: 60},
+				Functions: []results.ProfileFunction{{Name: "syscall.write", Flat: 240, Cumulative: 240}},
+			}
+		}
 		trial.Histograms = map[string]*results.Histogram{results.AllOperations: logNormalHistogram(median, 0.5)}
 	}
 	return b.run
@@ -136,6 +147,34 @@ func TestOverviewText(t *testing.T) {
 	want, err := os.ReadFile(golden)
 	require.NoError(t, err)
 	assert.Equal(t, string(want), text, "if the change is intended, run with -rewrite")
+}
+
+// The page leads with the key results, and has each kind of chart and the profiles.
+func TestOverviewPage(t *testing.T) {
+	page := html.UnescapeString(render(t, saveOverview(t, t.TempDir(), allParts...).WriteHTML))
+	rest := page
+	for _, want := range []string{
+		"56.2k puts/s with 256 clients on stock grpc-go, and the log in memory",
+		"39.2k with a WAL and fsync",
+		"With 256 clients: p50 4.09 ms, p99 14.27 ms",
+		"Streamed: use chunk-size=64KiB to 1MiB",
+		"syscalls 60%, gRPC 25%, Raft 15%",
+		"Latency by percentile",
+		"Latency histogram of op=put calls=unary clients=256",
+		"Throughput and p99 latency by clients",
+		"with storage=wal",
+		`href="throughput/report.html"`,
+		"Chunk size, streamed (4MiB values, loopback)",
+		"Chunk size, one RPC per chunk (250KiB values, 2 ms RTT)",
+		"greedy → none",
+		"Where the leader's CPU time goes with small values",
+		"settings/pprof/v01-baseline/leader/cpu.pb.gz",
+	} {
+		var found bool
+		_, rest, found = strings.Cut(rest, want)
+		require.True(t, found, "%q is missing or out of order", want)
+	}
+	assert.NotRegexp(t, `<script|<link|src=|href="(https?:)?//`, page)
 }
 
 // However noisy the machine is, the warnings don't push the results off the screen.

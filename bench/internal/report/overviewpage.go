@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
 )
 
 // keyResults returns the results that the page of an overview leads with, each under its heading.
@@ -25,7 +27,7 @@ func (o *Overview) keyResults() []property {
 		all = append(all, property{Name: "Chunk size", Value: strings.Join(r.curvesTable().Notes, " ")})
 	}
 	if cpu := o.leaderCPU(); cpu != "" {
-		all = append(all, property{Name: "Leader CPU", Value: capitalize(cpu) + "."})
+		all = append(all, property{Name: "Leader CPU", Value: cpu + "."})
 	}
 	return slices.DeleteFunc(all, func(result property) bool { return result.Value == "" })
 }
@@ -77,20 +79,28 @@ func (r *Report) concludeLatency(featured *analysis.VariantSummary) string {
 	return text
 }
 
+// shortLayerNames has the layers whose own name is unclear or not spelled as in prose.
+var shortLayerNames = map[results.Layer]string{
+	results.LayerScheduler: "Go scheduler",
+	results.LayerMemory:    "malloc and GC",
+	results.LayerGRPC:      "gRPC",
+	results.LayerRaft:      "Raft",
+}
+
 // leaderCPU says in one line where the leader's CPU time goes with the default settings. It returns
 // "" without such a profile.
 func (o *Overview) leaderCPU() string {
 	if o.Settings == nil || o.Settings.LeaderProfileDir() == "" {
 		return ""
 	}
-	const maxLayers = 3
-	profiles := o.Settings.Summary.Profiles
-	leader := &profiles.Leaders[0]
+	const maxLayers = 5
+	leader := &o.Settings.Summary.Profiles.Leaders[0]
 	var layers []string
 	for _, layer := range leader.Layers[:min(len(leader.Layers), maxLayers)] {
-		layers = append(layers, humanize.Percent(layer.Share)+" "+layerName(layer.Name))
+		name := cmp.Or(shortLayerNames[results.Layer(layer.Name)], layer.Name)
+		layers = append(layers, fmt.Sprintf("%s %.0f%%", name, 100*layer.Share))
 	}
-	return fmt.Sprintf("%s per put: %s", humanize.Latency(leader.CPUNs), strings.Join(layers, "; "))
+	return fmt.Sprintf("%s per put: %s", humanize.Latency(leader.CPUNs), strings.Join(layers, ", "))
 }
 
 // chunkSections returns the sections of the run's curves, under titles that a newcomer can read.

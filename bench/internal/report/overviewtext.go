@@ -190,6 +190,9 @@ func (r *Report) shortWarning(w *analysis.Warning) string {
 		return "the A/A control is inconclusive " + formatDeltaBounds(w.Estimate) + remedy
 	case analysis.WarnControlDiffers:
 		return "the A/A control differs by " + formatDelta(w.Estimate) + " " + formatDeltaBounds(w.Estimate) + remedy
+	case analysis.WarnDrift:
+		drift := fmt.Sprintf("speed changed by %s within the trials; %s", formatDelta(w.Estimate), r.driftRemedy(w))
+		return joinNonEmpty(": ", w.Name, drift)
 	default:
 		return r.formatWarning(w)
 	}

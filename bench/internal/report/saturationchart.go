@@ -70,6 +70,28 @@ func (r *Report) saturationChart() *chart {
 	return nil
 }
 
+// lineNames names the lines for a legend. If there are several that each differ from the first in only
+// one setting, that setting is their name.
+func (r *Report) lineNames(setting string, lines []loadLine) []string {
+	first := lines[0].variants[0].Variant.Params
+	fullNames := []string{lines[0].name}
+	shortNames := []string{lines[0].name}
+	canShorten := len(lines) > 2
+	for _, l := range lines[1:] {
+		params := l.variants[0].Variant.Params
+		changed := slices.DeleteFunc(r.varyingAxes(), func(axis string) bool {
+			return axis == setting || params[axis] == first[axis]
+		})
+		canShorten = canShorten && len(changed) == 1 && params[changed[0]] != ""
+		fullNames = append(fullNames, l.name)
+		shortNames = append(shortNames, "with "+formatSettings(params, changed))
+	}
+	if canShorten {
+		return shortNames
+	}
+	return fullNames
+}
+
 func (r *Report) plotSaturation(setting string, allLines []loadLine) *chart {
 	lines := allLines[:min(len(allLines), maxSeries)]
 	throughput := columnOf(metricThroughput)
@@ -78,8 +100,9 @@ func (r *Report) plotSaturation(setting string, allLines []loadLine) *chart {
 	}
 	var all []series
 	var variants []*analysis.VariantSummary
-	for _, l := range lines {
-		s := series{name: l.name}
+	names := r.lineNames(setting, lines)
+	for i, l := range lines {
+		s := series{name: names[i]}
 		for _, v := range l.variants {
 			e := v.Metrics[throughput.Key]
 			p99 := plottedEstimate(v, metricP99)

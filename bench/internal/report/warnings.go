@@ -68,15 +68,18 @@ func formatIncomparable(w *analysis.Warning) string {
 	}
 }
 
-// formatDrift suggests a longer warm-up for trials that sped up, and longer trials otherwise.
 func (r *Report) formatDrift(w *analysis.Warning) string {
+	return fmt.Sprintf("no steady state: speed changed by %s (%s) in the second half of the trials; %s",
+		formatDelta(w.Estimate), formatCI(w.Estimate), r.driftRemedy(w))
+}
+
+// driftRemedy suggests a longer warm-up for trials that sped up, and longer trials otherwise.
+func (r *Report) driftRemedy(w *analysis.Warning) string {
 	flag := "--duration"
 	if w.Estimate.Center > 1 {
 		flag = "--warmup"
 	}
-	longer := 2 * time.Duration(r.Run.Experiment.DurationS*float64(time.Second))
-	return fmt.Sprintf("no steady state: speed changed by %s (%s) in the second half of the trials; try %s %v",
-		formatDelta(w.Estimate), formatCI(w.Estimate), flag, longer)
+	return fmt.Sprintf("try %s %v", flag, 2*time.Duration(r.Run.Experiment.DurationS*float64(time.Second)))
 }
 
 // incompleteNote says how far an interrupted run got. It returns "" for a complete run.

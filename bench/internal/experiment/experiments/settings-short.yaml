@@ -11,4 +11,4 @@ each:
   compression: gzip
   max-message-size: 16KiB
 ceiling: none
-measure: {warmup: 150ms, duration: 1s, repetitions: 4}
+measure: {warmup: 150ms, duration: 1s, repetitions: 3}

@@ -11,4 +11,4 @@ include:
   - {op: put, calls: unary, clients: 256, topology: processes, storage: wal}
 baseline: {calls: unary, topology: processes, storage: memory}
 ceiling: none
-measure: {warmup: 300ms, duration: 1s, repetitions: 4, profile-duration: 0s}
+measure: {warmup: 300ms, duration: 700ms, repetitions: 4, profile-duration: 0s}
