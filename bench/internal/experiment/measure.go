@@ -22,7 +22,7 @@ const (
 )
 
 // maxProfileDuration limits the window of a profile trial, unless the user chooses it.
-const maxProfileDuration = 15 * time.Second
+const maxProfileDuration = 20 * time.Second
 
 // Measure says how long and how often each variant is measured.
 type Measure struct {

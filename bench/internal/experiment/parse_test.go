@@ -40,7 +40,7 @@ func TestParse(t *testing.T) {
 		MeasureEcho: true,
 		Measure: Measure{
 			Warmup: time.Second, Duration: 2 * time.Second, Repetitions: 7, Slices: AutoSlices,
-			ProfileDuration: 15 * time.Second,
+			ProfileDuration: 20 * time.Second,
 			ProfileVariants: ProfilePair,
 		},
 	}

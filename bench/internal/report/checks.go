@@ -39,8 +39,8 @@ func readBackCheck(trials []results.Trial) string {
 	case acknowledged:
 		return fmt.Sprintf("Read-back: all %s keys checked, 0 lost.", formatCount(verified)) + exception
 	}
-	return fmt.Sprintf("Read-back: %s of %s keys sampled, 0 lost.", formatCount(verified), formatCount(acknowledged)) +
-		exception
+	return fmt.Sprintf("Read-back: %s keys sampled (of %s written), 0 lost.",
+		formatCount(verified), formatCount(acknowledged)) + exception
 }
 
 func (r *Report) linearizabilityCheck() string {

@@ -26,7 +26,7 @@ func TestPassedChecks(t *testing.T) {
 	r.reanalyze()
 	for format, output := range renderBoth(t, r) {
 		for _, want := range []string{
-			"Read-back: 8.6k of 10k keys sampled, 0 lost.",
+			"Read-back: 8.6k keys sampled (of 10k written), 0 lost.",
 			r.Run.TrialName(last) + ": acknowledged keys could not be read back: no node responds",
 			"638 per-key histories are linearizable (5k operations, 30 indeterminate); checking 2 more timed out.",
 		} {

@@ -162,7 +162,7 @@ func cpuNote(reports []*Report) (note string, isCPUBound bool) {
 		return fmt.Sprintf("CPU-bound: other programs used %s of the CPU; expect higher throughput on an idle host.",
 			humanize.Percent(background)), true
 	case saturated:
-		return fmt.Sprintf("CPU-bound: the load generator used up to %s; expect higher throughput on dedicated hosts.",
+		return fmt.Sprintf("CPU-bound: the load generator used up to %s of the CPU; expect more on dedicated hosts.",
 			humanize.Percent(share)), true
 	}
 	return fmt.Sprintf("The load generator used up to %s of the CPU.", humanize.Percent(share)), false

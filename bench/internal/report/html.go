@@ -65,6 +65,7 @@ var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"referenceVariants":  (*Report).referenceVariants,
 	"resultTables":       (*Report).resultTables,
 	"saturationChart":    (*Report).saturationChart,
+	"settingsLegend":     (*Report).settingsLegend,
 	"settingsTable":      (*Report).settingsTable,
 	"setup":              (*Report).setup,
 	"shortCommit":        shortCommit,

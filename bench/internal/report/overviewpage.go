@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 )
@@ -26,8 +27,9 @@ func (o *Overview) keyResults() []property {
 	if r := o.ChunkSize; r != nil {
 		all = append(all, property{Name: "Chunk size", Value: strings.Join(r.curvesTable().Notes, " ")})
 	}
-	if cpu := o.leaderCPU(); cpu != "" {
-		all = append(all, property{Name: "Leader CPU", Value: cpu + "."})
+	if total, layers := o.leaderCPU(); total != "" {
+		text := fmt.Sprintf("%s per put, under the load of the section Settings: %s.", total, layers)
+		all = append(all, property{Name: "Leader CPU", Value: text})
 	}
 	return slices.DeleteFunc(all, func(result property) bool { return result.Value == "" })
 }
@@ -48,7 +50,8 @@ func (r *Report) concludeThroughput(featured *analysis.VariantSummary) string {
 		}
 	}
 	config := featured.Variant.Config
-	text := fmt.Sprintf("%s %ss/s with %s on %s, and the log in memory.",
+	text := fmt.Sprintf(
+		"%s %ss/s from %s (%s, raftkv's own gRPC server), with the log in memory, which is not durable.",
 		rateOf(featured), config["op"], humanize.Plural(clientsOf(featured), "client"), clientPhrases[config["calls"]])
 	if len(others) > 0 {
 		text += " The same load reaches " + humanize.List(others) + "."
@@ -87,20 +90,20 @@ var shortLayerNames = map[results.Layer]string{
 	results.LayerRaft:      "Raft",
 }
 
-// leaderCPU says in one line where the leader's CPU time goes with the default settings. It returns
-// "" without such a profile.
-func (o *Overview) leaderCPU() string {
+// leaderCPU returns the leader's CPU time per operation with the default settings, and a list of the
+// layers that take most of it. Both are empty without such a profile.
+func (o *Overview) leaderCPU() (total, byLayer string) {
 	if o.Settings == nil || o.Settings.LeaderProfileDir() == "" {
-		return ""
+		return "", ""
 	}
-	const maxLayers = 5
+	const maxLayers = 6
 	leader := &o.Settings.Summary.Profiles.Leaders[0]
 	var layers []string
 	for _, layer := range leader.Layers[:min(len(leader.Layers), maxLayers)] {
 		name := cmp.Or(shortLayerNames[results.Layer(layer.Name)], layer.Name)
 		layers = append(layers, fmt.Sprintf("%s %.0f%%", name, 100*layer.Share))
 	}
-	return fmt.Sprintf("%s per put: %s", humanize.Latency(leader.CPUNs), strings.Join(layers, ", "))
+	return humanize.Latency(leader.CPUNs), strings.Join(layers, ", ")
 }
 
 // chunkSections returns the sections of the run's curves, under titles that a newcomer can read.
@@ -110,7 +113,7 @@ func (r *Report) chunkSections() []curveSection {
 		c := &r.Summary.Curves[i]
 		if j := slices.IndexFunc(sections, func(s curveSection) bool { return s.Title == r.curveTitle(c) }); j >= 0 {
 			name, conditions := describeTransfer(&r.variant(c.Points[0].Variant).Variant)
-			sections[j].Title = fmt.Sprintf("Chunk size, %s (%s)", name, conditions)
+			sections[j].Title = fmt.Sprintf("Chunk size, %s: %s", name, conditions)
 		}
 	}
 	return sections
@@ -129,8 +132,25 @@ func (o *Overview) profileSections() []*profileSection {
 		}
 	}
 	add(o.Settings, "small values")
-	add(o.ChunkSize, "large values")
+	if r := o.ChunkSize; r != nil && r.LeaderProfileDir() != "" {
+		name, _ := describeTransfer(&r.variant(r.Summary.Profiles.Leaders[0].Variant).Variant)
+		add(r, "large values, "+name)
+	} else {
+		add(r, "large values")
+	}
 	return sections
+}
+
+// settingsLegend explains each setting that the run changes.
+func (r *Report) settingsLegend() []property {
+	var legend []property
+	defaults := experiment.DefaultSettings()
+	for _, s := range defaults.All() {
+		if slices.Contains(r.varyingAxes(), s.Name) {
+			legend = append(legend, property{Name: s.Name, Value: s.Usage})
+		}
+	}
+	return legend
 }
 
 // cpuNote says how much of the CPU the load generator and other programs took.

@@ -27,7 +27,7 @@ var clientNames = map[string]string{
 
 // clientPhrases names the same values within a sentence.
 var clientPhrases = map[string]string{
-	results.CallsUnary:    "stock grpc-go",
+	results.CallsUnary:    "the stock grpc-go client",
 	results.CallsUnaryRaw: "raftlab's raw HTTP/2 client",
 	results.CallsBatched:  "client-side batching",
 }
@@ -47,8 +47,11 @@ func (r *Report) throughputTable() table {
 		return table{}
 	}
 
+	first := &variants[0].Variant
+	info := &r.Run.Experiment
 	t := table{
-		Title: formatValueSize(&variants[0].Variant) + ", closed loop",
+		Title: fmt.Sprintf("%s, closed loop, %d × %s per row, grpc-server=%s", formatValueSize(first),
+			info.Repetitions, humanize.Seconds(info.DurationS), first.Config["grpc-server"]),
 		columns: slices.Concat(
 			textColumns("op", "client", "cluster"),
 			numberColumns("clients", "ops/s", intervalHeading(rates), "p50 ms", "p99 ms", "p99.9 ms"),
@@ -87,18 +90,19 @@ func formatValueSize(v *results.Variant) string {
 // formatThousands formats a rate in the same unit whatever its size, so that a column lines up.
 func formatThousands(x float64) string { return fmt.Sprintf("%.1fk", x/1000) }
 
-// formatMilliseconds formats a latency percentile without its unit. It omits one that all trials
-// together have fewer than ten slower operations for.
+// formatMilliseconds formats a latency percentile of all repetitions together, so that it agrees with
+// the histogram. It omits the unit, and any percentile with fewer than ten slower operations.
 func formatMilliseconds(v *analysis.VariantSummary, metric string) string {
 	const minSlowerSamples = 10
-	ns := v.Metrics[metric].Center
-	switch {
-	case analysis.IsFailedLatency(metric, ns):
-		return "failed"
-	case ns == 0, float64(v.Samples)*(1-results.MetricByKey(metric).Quantile) < minSlowerSamples:
+	quantile := results.MetricByKey(metric).Quantile
+	if v.Latency == nil || float64(v.Latency.Count())*(1-quantile) < minSlowerSamples {
 		return missing
 	}
-	return fmt.Sprintf("%.2f", ns/float64(time.Millisecond))
+	latency := v.Latency.Quantile(quantile)
+	if analysis.IsFailedLatency(metric, float64(latency)) {
+		return "failed"
+	}
+	return fmt.Sprintf("%.2f", float64(latency)/float64(time.Millisecond))
 }
 
 // featuredVariant returns the variant that an overview leads with: the baseline with the most clients
@@ -138,7 +142,8 @@ func (r *Report) curvesTable() table {
 
 	for i := range curves {
 		c := &curves[i]
-		name, conditions := describeTransfer(&r.variant(c.Points[0].Variant).Variant)
+		variant := &r.variant(c.Points[0].Variant).Variant
+		name, conditions := describeTransfer(variant)
 		primary := columnOf(c.Metrics[0])
 		baseline := r.curveBaseline(c)
 		t.groups = append(t.groups, columnGroup{first: len(t.columns), heading: name + ", " + conditions})
@@ -156,6 +161,9 @@ func (r *Report) curvesTable() table {
 			t.Rows[j] = append(row, cells...)
 		}
 		if conclusion := concludeCurveBriefly(c); conclusion != "" {
+			if variant.Config["peer-transport"] != "unary" {
+				name += " (the default)"
+			}
 			t.Notes = append(t.Notes, capitalize(name)+": "+conclusion)
 		}
 	}
@@ -172,10 +180,13 @@ func concludeCurveBriefly(c *analysis.Curve) string {
 	case c.Plateau == nil:
 		return fmt.Sprintf("inconclusive; %s measured best, but another size could be %s better.",
 			best.Value, formatBound(1/(1-*best.MaxLoss)-1))
+	case slices.ContainsFunc(c.Slopes, func(s analysis.Slope) bool { return s.Cause == analysis.CauseRoundTrips }):
+		return fmt.Sprintf("each chunk costs a round trip, so use %s.", formatPlateau(c))
 	case c.Plateau.MaxLoss == 0:
 		return fmt.Sprintf("use %s, the fastest.", formatPlateau(c))
 	}
-	return fmt.Sprintf("use %s (within %s of the best throughput).", formatPlateau(c), formatBound(c.Plateau.MaxLoss))
+	return fmt.Sprintf("use %s (at most %s slower than the best).", formatPlateau(c),
+		formatBound(c.Plateau.MaxLoss))
 }
 
 // curveCells returns the value of a point, its bar, and its change and interval against a baseline.

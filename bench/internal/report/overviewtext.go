@@ -32,16 +32,16 @@ func (o *Overview) WriteText(w io.Writer) error {
 	}
 	if r := o.ChunkSize; r != nil {
 		t := r.curvesTable()
-		t.Title = "put throughput with values that are replicated in chunks"
+		t.Title = "put throughput by the size of the pieces in which the leader replicates a value"
 		writeSection(&b, "Chunk size", t)
 	}
 	if r := o.Settings; r != nil {
 		writeSection(&b, "Settings", r.settingsTable())
 	}
 
-	if cpu := o.leaderCPU(); cpu != "" {
-		b.WriteString("\n")
-		writeWrapped(&b, "Leader CPU   ", sanitize(cpu))
+	if total, layers := o.leaderCPU(); total != "" {
+		b.WriteString("\nLeader CPU   " + total + " per put, with the load above and the default settings\n")
+		writeWrapped(&b, indent, sanitize(layers))
 	}
 
 	b.WriteString("\n")
@@ -101,9 +101,9 @@ func (o *Overview) header() string {
 	last := reports[len(reports)-1].Run
 	nodes := ""
 	if variants := first.MeasuredVariants(); len(variants) > 0 {
-		nodes = variants[0].Config["nodes"] + " nodes, multi-process, in-memory log"
+		nodes = variants[0].Config["nodes"] + " nodes, multi-process, in-memory log (not durable)"
 	}
-	hardware := humanize.Plural(first.Environment.Cores, "core") + " in total"
+	hardware := humanize.Plural(first.Environment.Cores, "core")
 	duration := ""
 	if total := last.Ended.Sub(first.Started); total > 0 {
 		duration = humanize.Seconds(total.Round(time.Second).Seconds())
@@ -187,9 +187,9 @@ func (r *Report) shortWarning(w *analysis.Warning) string {
 	remedy := fmt.Sprintf("; try --repetitions %d", 2*r.Run.Experiment.Repetitions)
 	switch w.Kind {
 	case analysis.WarnControlInconclusive:
-		return "the A/A control is inconclusive " + formatDeltaBounds(w.Estimate) + remedy
+		return "noisy A/A control (two identical clusters): " + formatDeltaBounds(w.Estimate) + remedy
 	case analysis.WarnControlDiffers:
-		return "the A/A control differs by " + formatDelta(w.Estimate) + " " + formatDeltaBounds(w.Estimate) + remedy
+		return "identical clusters differ (A/A control): " + formatDeltaBounds(w.Estimate) + remedy
 	case analysis.WarnDrift:
 		drift := fmt.Sprintf("speed changed by %s within the trials; %s", formatDelta(w.Estimate), r.driftRemedy(w))
 		return joinNonEmpty(": ", w.Name, drift)

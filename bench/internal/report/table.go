@@ -86,6 +86,9 @@ func (t table) Headings() []string {
 	return headings
 }
 
+// IsNumber reports whether the column with the given index holds numbers, which are aligned right.
+func (t table) IsNumber(column int) bool { return t.columns[column].alignRight }
+
 func (t *table) addRow(cells ...string) { t.Rows = append(t.Rows, cells) }
 
 func isSubheading(row []string) bool { return len(row) == 1 }

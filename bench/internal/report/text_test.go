@@ -167,7 +167,7 @@ func TestEnvironmentNotes(t *testing.T) {
 	r.Run.Variants[0].Config["storage"] = "wal" // the echo server has no storage
 	assert.Equal(t, []string{
 		inMemory,
-		"CPU-bound: the load generator used up to 28%; expect higher throughput on dedicated hosts.",
+		"CPU-bound: the load generator used up to 28% of the CPU; expect more on dedicated hosts.",
 	}, environmentNotes(r))
 
 	r.Run.BackgroundCPU = 0.9

@@ -17,7 +17,7 @@ const (
 	samplesPerCPUSecond = 100
 	// sampleMargin allows for the tenth of the CPU time that the profiler misses, and for a leader that
 	// is less busy in the profile trial than it was before.
-	sampleMargin = 1.25
+	sampleMargin = 1.35
 
 	// The typical number of cores that a leader keeps busy, on a machine with two.
 	busyLeaderCores    = 0.7

@@ -18,12 +18,12 @@ import (
 
 func TestProfileJobs(t *testing.T) {
 	for measure, want := range map[string]map[string]time.Duration{
-		"duration: 10s": {"pprof/v01-batching=greedy": 4 * time.Second, "pprof/v03-batching=none": 8 * time.Second},
-		"duration: 1s":  {"pprof/v01-batching=greedy": 4 * time.Second, "pprof/v03-batching=none": 6 * time.Second},
+		"duration: 10s": {"pprof/v01-batching=greedy": 5 * time.Second, "pprof/v03-batching=none": 9 * time.Second},
+		"duration: 1s":  {"pprof/v01-batching=greedy": 5 * time.Second, "pprof/v03-batching=none": 6 * time.Second},
 		"duration: 10s, profile-variants: all": {
-			"pprof/v01-batching=greedy": 4 * time.Second,
-			"pprof/v02-batching=linger": 15 * time.Second,
-			"pprof/v03-batching=none":   8 * time.Second,
+			"pprof/v01-batching=greedy": 5 * time.Second,
+			"pprof/v02-batching=linger": 20 * time.Second,
+			"pprof/v03-batching=none":   9 * time.Second,
 		},
 		"profile-duration: 1m": {"pprof/v01-batching=greedy": time.Minute, "pprof/v03-batching=none": time.Minute},
 		"profile-duration: 0s": {},
