@@ -1,6 +1,7 @@
 package raftbench
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -79,6 +80,10 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 
 	var errs []error
 	for i, opts := range plans {
+		if err := cmd.Context().Err(); err != nil { // interrupted after the last trial of the previous part
+			errs = append(errs, err)
+			break
+		}
 		path := filepath.Join(dir, overviewParts[i].dir)
 		if opts.Dir, err = results.CreateRunDir(path); err != nil {
 			errs = append(errs, err)
@@ -93,7 +98,7 @@ func (f *runFlags) runOverview(cmd *cobra.Command) error {
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", opts.Experiment.Name, err))
 		}
-		if r == nil || cmd.Context().Err() != nil {
+		if r == nil || errors.Is(err, context.Canceled) {
 			break
 		}
 	}
