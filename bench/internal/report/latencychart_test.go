@@ -2,8 +2,11 @@ package report
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -156,6 +159,24 @@ func TestHistogramsOfOlderRuns(t *testing.T) {
 	assert.Contains(t, renderJSON(t, r), `"buckets": "`)
 }
 
+// A log that lacks operations, or that is not a file, gives no histogram.
+func TestHistogramsOfDamagedLogs(t *testing.T) {
+	run, err := results.ReadRun(referenceRun)
+	require.NoError(t, err)
+	trials := run.TrialsOf("", results.TrialMeasured)
+	truncated := trials[0]
+	pipe := trials[1]
+	truncated.Histograms = nil
+	pipe.Histograms = nil
+
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, truncated.Hlog), nil, 0o600))
+	require.NoError(t, syscall.Mkfifo(filepath.Join(dir, pipe.Hlog), 0o600))
+	run.RestoreHistograms(dir)
+	assert.Nil(t, truncated.Histograms)
+	assert.Nil(t, pipe.Histograms)
+}
+
 func TestSaturationChart(t *testing.T) {
 	b := newRunBuilder(1, results.ExperimentInfo{Name: "load", Axes: []string{"clients"}, Repetitions: 4, DurationS: 1})
 	b.addMeasured(41e3, 3e6, "clients=256")
@@ -179,6 +200,8 @@ func TestSaturationChart(t *testing.T) {
 	assert.Contains(t, r.histogramChart().Title, "clients=16", "the histogram is that of the saturated cluster")
 
 	assert.Nil(t, chunkSizeReport().saturationChart(), "the load does not vary")
+	r.Run.SLO = &results.SLO{}
+	assert.Nil(t, r.saturationChart(), "a search chooses its own rates")
 }
 
 func TestStageChart(t *testing.T) {

@@ -57,8 +57,12 @@ func (r *Report) loadLines(setting string) []loadLine {
 }
 
 // saturationChart plots p99 latency against throughput as the offered rate or the number of clients
-// increases. It returns nil unless some variants differ only in one of these.
+// increases. It returns nil unless some variants differ only in one of these. An SLO search has no such
+// chart, because its variants have no throughput of their own, only the rates that it tried.
 func (r *Report) saturationChart() *chart {
+	if r.Run.SLO != nil {
+		return nil
+	}
 	for _, setting := range []string{"rate", "clients"} {
 		if !slices.Contains(r.varyingAxes(), setting) {
 			continue

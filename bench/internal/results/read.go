@@ -57,18 +57,29 @@ func ReadRun(dir string) (*Run, error) {
 func (r *Run) RestoreHistograms(dir string) {
 	for i := range r.Trials {
 		t := &r.Trials[i]
-		if t.Histograms != nil || t.Hlog == "" {
+		if t.Kind != TrialMeasured || t.Histograms != nil || t.Hlog == "" {
 			continue
 		}
-		file, err := os.OpenInRoot(dir, t.Hlog)
-		if err != nil {
-			continue
-		}
-		if h, err := load.ReadHlog(file); err == nil {
+		// A log that was cut off at the end of a line is valid, but would give other percentiles.
+		h, err := readHlog(dir, t.Hlog)
+		if err == nil && uint64(h.TotalCount()) == t.Response[AllOperations].Count {
 			t.setHistogram(AllOperations, h, t.Failed())
 		}
-		_ = file.Close()
 	}
+}
+
+// readHlog reads a log in dir. The name is untrusted, so it must neither lead out of dir nor block
+// the caller, as a named pipe would.
+func readHlog(dir, name string) (*load.Histogram, error) {
+	if info, err := os.Stat(filepath.Join(dir, name)); err != nil || !info.Mode().IsRegular() {
+		return nil, cmp.Or(err, fs.ErrInvalid)
+	}
+	file, err := os.OpenInRoot(dir, name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+	return load.ReadHlog(file)
 }
 
 // validate checks that the run has a known metric and that all its references resolve.
