@@ -198,6 +198,23 @@ func TestOverviewWithManyWarnings(t *testing.T) {
 	assert.Contains(t, render(t, o.WriteHTML), "settings-short: problem 29")
 }
 
+func TestOverviewMergesWarnings(t *testing.T) {
+	o := saveOverview(t, t.TempDir(), allParts...)
+	common := analysis.Warning{Kind: analysis.WarnRun, Message: "common"}
+	rare := analysis.Warning{Kind: analysis.WarnRun, Message: "rare"}
+	o.Throughput.Summary.Warnings = []analysis.Warning{common, rare}
+	o.ChunkSize.Summary.Warnings = []analysis.Warning{common}
+	o.Settings.Summary.Warnings = []analysis.Warning{rare, common}
+	assert.Equal(t, []string{"common", "throughput, settings-short: rare"}, o.warnings())
+}
+
+func TestOverviewFlagsShortProfile(t *testing.T) {
+	o := saveOverview(t, t.TempDir(), results.OverviewSettings)
+	o.Settings.Run.TrialsOf("v01", results.TrialProfile)[0].LeaderProfile.Samples = 250
+	o.Settings.reanalyze()
+	assert.Contains(t, render(t, o.WriteText), "(only 250 samples)")
+}
+
 func TestOverviewShowsViolations(t *testing.T) {
 	o := saveOverview(t, t.TempDir(), allParts...)
 	o.ChunkSize.Run.Trials[0].Violations = []string{"key k1 was lost"}
@@ -205,6 +222,18 @@ func TestOverviewShowsViolations(t *testing.T) {
 		assert.Contains(t, unwrap(output), "key k1 was lost")
 		assert.NotContains(t, output, "0 lost")
 	}
+}
+
+// The line about the leader's CPU time doesn't name its variant, so it must be about the defaults.
+func TestOverviewWithoutProfileOfBaseline(t *testing.T) {
+	o := saveOverview(t, t.TempDir(), results.OverviewSettings)
+	total, _ := o.leaderCPU()
+	require.NotEmpty(t, total)
+
+	o.Settings.Run.TrialsOf("v01", results.TrialProfile)[0].Variant = "v02"
+	o.Settings.reanalyze()
+	total, _ = o.leaderCPU()
+	assert.Empty(t, total)
 }
 
 func TestInterruptedOverview(t *testing.T) {

@@ -96,14 +96,21 @@ func (o *Overview) leaderCPU() (total, byLayer string) {
 	if o.Settings == nil || o.Settings.LeaderProfileDir() == "" {
 		return "", ""
 	}
-	const maxLayers = 6
 	leader := &o.Settings.Summary.Profiles.Leaders[0]
+	if !o.Settings.variant(leader.Variant).Variant.Baseline { // the baseline's profile trial has failed
+		return "", ""
+	}
+	const maxLayers = 6
 	var layers []string
 	for _, layer := range leader.Layers[:min(len(leader.Layers), maxLayers)] {
 		name := cmp.Or(shortLayerNames[results.Layer(layer.Name)], layer.Name)
 		layers = append(layers, fmt.Sprintf("%s %.0f%%", name, 100*layer.Share))
 	}
-	return humanize.Latency(leader.CPUNs), strings.Join(layers, ", ")
+	byLayer = strings.Join(layers, ", ")
+	if leader.FewSamples {
+		byLayer += fmt.Sprintf(" (only %d samples)", leader.Samples)
+	}
+	return humanize.Latency(leader.CPUNs), byLayer
 }
 
 // chunkSections returns the sections of the run's curves, under titles that a newcomer can read.

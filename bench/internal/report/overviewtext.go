@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -156,12 +157,24 @@ func (o *Overview) problems() []string {
 	return problems
 }
 
-// warnings returns the warnings of all runs, each after the name of its experiment.
+// warnings returns each distinct warning once, after the names of its experiments unless all have it.
 func (o *Overview) warnings() []string {
 	var warnings []string
+	experiments := map[string][]string{}
 	for _, r := range o.Reports() {
 		for i := range r.Summary.Warnings {
-			warnings = append(warnings, r.Run.Experiment.Name+": "+r.shortWarning(&r.Summary.Warnings[i]))
+			text := r.shortWarning(&r.Summary.Warnings[i])
+			if experiments[text] == nil {
+				warnings = append(warnings, text)
+			}
+			if name := r.Run.Experiment.Name; !slices.Contains(experiments[text], name) {
+				experiments[text] = append(experiments[text], name)
+			}
+		}
+	}
+	for i, text := range warnings {
+		if names := experiments[text]; len(names) < len(o.Reports()) {
+			warnings[i] = strings.Join(names, ", ") + ": " + text
 		}
 	}
 	return warnings
