@@ -67,10 +67,11 @@ func concludeCurve(c *analysis.Curve) string {
 // formatBound formats an upper bound as a whole percentage, rounded up.
 func formatBound(fraction float64) string { return fmt.Sprintf("%.0f%%", math.Ceil(100*fraction)) }
 
-// formatPlateau names the values of a plateau: "chunk-size=64KiB to 1MiB" if they are neighbors,
+func formatPlateau(c *analysis.Curve) string { return formatCurveValues(c, c.Plateau.Values) }
+
+// formatCurveValues names some values of a curve: "chunk-size=64KiB to 1MiB" if they are neighbors,
 // and as a list otherwise.
-func formatPlateau(c *analysis.Curve) string {
-	values := c.Plateau.Values
+func formatCurveValues(c *analysis.Curve, values []string) string {
 	indexOf := func(value string) int {
 		return slices.IndexFunc(c.Points, func(p analysis.CurvePoint) bool { return p.Value == value })
 	}

@@ -20,6 +20,7 @@ import (
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // simulateBuiltIn returns a run with the variants of a built-in experiment, so that the overview is
@@ -213,6 +214,19 @@ func TestOverviewFlagsShortProfile(t *testing.T) {
 	o.Settings.Run.TrialsOf("v01", results.TrialProfile)[0].LeaderProfile.Samples = 250
 	o.Settings.reanalyze()
 	assert.Contains(t, render(t, o.WriteText), "(only 250 samples)")
+}
+
+// If the fastest sizes cannot be ranked, the significantly slower ones are still worth naming.
+func TestOverviewWithoutPlateau(t *testing.T) {
+	r := saveOverview(t, t.TempDir(), results.OverviewChunkSize).ChunkSize
+	unary := &r.Summary.Curves[1]
+	unary.Plateau = nil
+	assert.Equal(t, "avoid chunk-size=4KiB to 64KiB; the other sizes are inconclusive.", r.concludeCurveBriefly(unary))
+
+	for _, p := range unary.Points {
+		r.variant(p.Variant).Verdict = stats.Inconclusive
+	}
+	assert.Contains(t, r.concludeCurveBriefly(unary), "inconclusive; 256KiB measured best")
 }
 
 func TestOverviewShowsViolations(t *testing.T) {

@@ -160,7 +160,7 @@ func (r *Report) curvesTable() table {
 			}
 			t.Rows[j] = append(row, cells...)
 		}
-		if conclusion := concludeCurveBriefly(c); conclusion != "" {
+		if conclusion := r.concludeCurveBriefly(c); conclusion != "" {
 			if variant.Config["peer-transport"] != "unary" {
 				name += " (the default)"
 			}
@@ -171,12 +171,21 @@ func (r *Report) curvesTable() table {
 }
 
 // concludeCurveBriefly is like concludeCurve, but leaves room for a prefix on the same line.
-func concludeCurveBriefly(c *analysis.Curve) string {
+func (r *Report) concludeCurveBriefly(c *analysis.Curve) string {
 	best := c.Point(c.Best)
 	if best == nil || best.MaxLoss == nil {
 		return ""
 	}
+	var slower []string // than the baseline
+	for _, p := range c.Points {
+		if r.variant(p.Variant).Verdict == stats.Worse {
+			slower = append(slower, p.Value)
+		}
+	}
+
 	switch {
+	case c.Plateau == nil && len(slower) > 0:
+		return fmt.Sprintf("avoid %s; the other sizes are inconclusive.", formatCurveValues(c, slower))
 	case c.Plateau == nil:
 		return fmt.Sprintf("inconclusive; %s measured best, but another size could be %s better.",
 			best.Value, formatBound(1/(1-*best.MaxLoss)-1))
