@@ -97,5 +97,6 @@ func TestReadBackNamesStalledClusters(t *testing.T) {
 	assert.Equal(t, "Read-back: all 5 keys checked, 0 lost.", readBackCheck(r.Run.Trials))
 
 	r.Run.Trials = append(r.Run.Trials, results.Trial{Limit: &results.Limit{Kind: results.LimitStalls}})
-	assert.Equal(t, "Read-back: all 5 keys checked, 0 lost. Stalled clusters were not read back.", readBackCheck(r.Run.Trials))
+	assert.Equal(t, "Read-back: all 5 keys checked, 0 lost. Stalled clusters were not read back.",
+		readBackCheck(r.Run.Trials))
 }

@@ -179,15 +179,17 @@ func (t *table) writeText(b *strings.Builder) {
 func (t *table) writeRows(b *strings.Builder, margin string) {
 	widths := t.widths()
 	if len(t.groups) > 0 {
-		line := margin
+		var line strings.Builder
+		line.WriteString(margin)
 		for _, group := range t.groups {
 			start := len(margin) + columnGap
 			for _, width := range widths[:group.first] {
 				start += width + columnGap
 			}
-			line += strings.Repeat(" ", max(columnGap, start-utf8.RuneCountInString(line))) + sanitize(group.heading)
+			padding := max(columnGap, start-utf8.RuneCountInString(line.String()))
+			line.WriteString(strings.Repeat(" ", padding) + sanitize(group.heading))
 		}
-		b.WriteString(line + "\n")
+		b.WriteString(line.String() + "\n")
 	}
 	for _, row := range append([][]string{t.Headings()}, t.Rows...) {
 		t.writeRow(b, margin, row, widths)
