@@ -297,6 +297,7 @@ func (c Config) replicaConfig() replica.Config {
 		Tick:                 c.Tick,
 		ElectionTicks:        c.ElectionTicks,
 		AppendSize:           uint64(c.AppendSize),
+		ProbeSize:            c.probeSize(),
 		InflightMsgs:         c.InflightMessages,
 		SnapshotThreshold:    int64(c.SnapshotThresholdSize),
 		LogEntries:           uint64(c.LogRetentionEntries),
@@ -305,6 +306,15 @@ func (c Config) replicaConfig() replica.Config {
 		AdmissionOps:         int64(c.AdmissionOps),
 		AdmissionBytes:       int64(c.AdmissionBytes),
 	}
+}
+
+// probeSize returns the value of replica.Config.ProbeSize. A small probe costs a lagging follower one
+// round trip, and pays only if the transport would split a large one.
+func (c Config) probeSize() uint64 {
+	if c.Chunking == transport.ChunkingFragment || c.Chunking == transport.ChunkingReactive {
+		return 64 << 10
+	}
+	return 0
 }
 
 func (c Config) electionTimeout() time.Duration { return c.Tick * time.Duration(c.ElectionTicks) }

@@ -28,6 +28,9 @@ type Config struct {
 
 	// AppendSize limits the size of the entries in one MsgApp (raft.Config.MaxSizePerMsg).
 	AppendSize uint64
+	// ProbeSize limits the size of the entries with which the leader probes a peer's log, but a probe
+	// always keeps its first entry. It is for transports that split appends; 0 means AppendSize.
+	ProbeSize uint64
 	// InflightMsgs limits the number of unacknowledged appends that are pipelined to one peer
 	// (raft.Config.MaxInflightMsgs). It must be at least 1.
 	InflightMsgs int

@@ -172,6 +172,7 @@ func (env *testCluster) addNode() *testNode {
 	cfg.LogSize = 4000
 	cfg.PackSize = 200
 	cfg.AppendSize = 300
+	cfg.ProbeSize = 100
 	cfg.InflightMsgs = 4
 	cfg.Send = func(ms []*raftpb.Message) { env.inFlight = append(env.inFlight, ms...) }
 	n.manualReplica = newManualReplica(env.t, cfg, n.log, kv.NewStore(), n.time)

@@ -46,8 +46,9 @@ func (c *core) handleReady(rd raft.Ready, eff *effects) {
 
 // handleOutgoing records and annotates a message to a peer, and adds it to the effects.
 func (c *core) handleOutgoing(m *raftpb.Message, eff *effects) {
-	c.sent.record(m)
 	switch m.GetType() { //nolint:exhaustive // other types are sent as they are
+	case raftpb.MsgApp:
+		c.truncateProbe(m)
 	case raftpb.MsgTimeoutNow:
 		c.lease.transferTerm = c.term
 		// This message may overtake the append that commits the last configuration change.
@@ -57,6 +58,7 @@ func (c *core) handleOutgoing(m *raftpb.Message, eff *effects) {
 	case raftpb.MsgSnap:
 		c.snapshots.startTransfer(m)
 	}
+	c.sent.record(m)
 	c.recordSend(m)
 	eff.messages = append(eff.messages, m)
 }

@@ -1,0 +1,42 @@
+package replica
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+)
+
+// truncateProbe removes the entries beyond Config.ProbeSize from m if it is an append to a peer that
+// Raft is probing. It always keeps the first entry.
+//
+// Raft fills a probe like any other append, but does not record what it contained: after the first
+// acknowledgment, it sends everything that follows the acknowledged index. If the transport splits
+// the probe, that is the end of the first chunk, and all other chunks are sent twice (pitfall 27).
+//
+// For the same reason, truncating a probe is safe and delays no retransmission. The follower sees
+// what it would see if the later chunks were lost, and Raft does not count on their arrival.
+func (c *core) truncateProbe(m *raftpb.Message) {
+	if c.cfg.ProbeSize == 0 || len(m.Entries) < 2 {
+		return
+	}
+	var size uint64
+	fitting := slices.IndexFunc(m.Entries, func(e *raftpb.Entry) bool {
+		size += uint64(len(e.GetData()))
+		return size > c.cfg.ProbeSize
+	})
+	if fitting >= 0 && c.isProbing(m.GetTo()) {
+		m.Entries = slices.Clip(m.Entries[:max(1, fitting)])
+	}
+}
+
+// isProbing reports whether the leader is waiting for a peer to confirm where its log ends.
+func (c *core) isProbing(peer uint64) (probing bool) {
+	c.rn.WithProgress(func(id uint64, _ raft.ProgressType, progress tracker.Progress) {
+		if id == peer {
+			probing = progress.State == tracker.StateProbe
+		}
+	})
+	return probing
+}

@@ -1,0 +1,104 @@
+package replica
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// joinWithBacklog adds node 2 to a single-node cluster whose whole log fits into one append, and
+// returns the cluster before anything has been delivered to that node.
+func joinWithBacklog(t *testing.T, probeSize uint64) *testCluster {
+	t.Helper()
+	env := newTestCluster(t, 2, 10, 1)
+	leader := env.nodes[0]
+	cfg := leader.core.cfg
+	cfg.AppendSize = 1 << 20
+	cfg.ProbeSize = probeSize
+	cfg.LogEntries = 1000
+	cfg.LogSize = 1 << 20
+	var err error
+	leader.core, err = newCore(cfg, leader.log, leader.store.State(), leader.store.Membership(), env.now)
+	require.NoError(t, err)
+	env.bootstrap()
+	for range 20 {
+		leader.propose(1)
+		leader.runUntilIdle()
+	}
+	leader.core.ChangeMembership(AddLearner(env.nodes[1].member()), new(changeResult).done)
+	leader.runUntilIdle()
+	return env
+}
+
+// deliverInChunks delivers all messages in order, except the appends for which isLost returns true.
+// Like a transport with a small chunk size, it splits appends into one per entry. It returns the
+// number of entries in each append, before splitting.
+func (env *testCluster) deliverInChunks(isLost func(*raftpb.Message) bool) (appendLengths []int) {
+	for len(env.inFlight) > 0 {
+		m := env.inFlight[0]
+		if len(m.Entries) == 0 {
+			env.deliver(0)
+			env.nodes[m.GetTo()-1].runUntilIdle()
+			continue
+		}
+		env.inFlight = env.inFlight[1:]
+		if isLost(m) {
+			continue
+		}
+		appendLengths = append(appendLengths, len(m.Entries))
+		for i, e := range m.Entries {
+			chunk := copyMessage(m)
+			chunk.Entries = []*raftpb.Entry{e}
+			if i > 0 {
+				chunk.Index = m.Entries[i-1].Index
+				chunk.LogTerm = m.Entries[i-1].Term
+			}
+			env.inFlight = slices.Insert(env.inFlight, 0, chunk)
+			env.deliver(0)
+			env.nodes[m.GetTo()-1].runUntilIdle()
+		}
+	}
+	return appendLengths
+}
+
+func neverLost(*raftpb.Message) bool { return false }
+
+// Raft probes a new learner with the last entry, and after the rejection with the whole log. It takes
+// the acknowledgment of the first chunk as the response to that probe.
+func TestSplitProbeIsNotSentTwice(t *testing.T) {
+	env := joinWithBacklog(t, 0)
+	entries := int(env.nodes[0].core.committed)
+	assert.Equal(t, []int{1, entries, entries - 1}, env.deliverInChunks(neverLost), "without ProbeSize")
+
+	env = joinWithBacklog(t, 1)
+	assert.Equal(t, []int{1, 1, entries - 1}, env.deliverInChunks(neverLost))
+	assert.Equal(t, uint64(entries), env.nodes[1].core.applied)
+}
+
+// A backlog that fits into a probe costs no further round trip.
+func TestSmallProbeIsNotTruncated(t *testing.T) {
+	env := joinWithBacklog(t, 64<<10)
+	assert.Equal(t, int(env.nodes[0].core.committed), env.deliverInChunks(neverLost)[1])
+}
+
+// The learner catches up whichever append is lost: either probe, or the rest of the backlog.
+func TestTruncatedProbeIsRetransmitted(t *testing.T) {
+	for lost := 1; lost <= 3; lost++ {
+		env := joinWithBacklog(t, 1)
+		leader := env.nodes[0]
+		learner := env.nodes[1]
+		appends := 0
+		env.deliverInChunks(func(*raftpb.Message) bool {
+			appends++
+			return appends == lost
+		})
+		require.Less(t, learner.core.applied, leader.core.applied, "append %d", lost)
+
+		env.settle()
+		learner.runUntilIdle()
+		assert.Equal(t, leader.core.applied, learner.core.applied, "append %d", lost)
+	}
+}
