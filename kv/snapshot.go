@@ -40,15 +40,27 @@ const (
 	tagRecordSession = 4<<3 | byte(protowire.BytesType)
 )
 
+// Protobuf tags of the field of SnapshotItems and the fields of KeyValue.
+const (
+	tagItem = 1<<3 | byte(protowire.BytesType)
+
+	tagItemKey            = 1<<3 | byte(protowire.BytesType)
+	tagItemValue          = 2<<3 | byte(protowire.BytesType)
+	tagItemVersion        = 3<<3 | byte(protowire.VarintType)
+	tagItemCreateRevision = 4<<3 | byte(protowire.VarintType)
+	tagItemModRevision    = 5<<3 | byte(protowire.VarintType)
+)
+
 // WriteSnapshot serializes v to w. Use a [SnapshotDecoder] to read it back.
 //
 // A snapshot is a sequence of length-delimited SnapshotRecord messages: a header, the items in key
 // order in records of about 64 KiB, the sessions in order of ID, and a trailer with a CRC-32C
 // checksum. The encoding is deterministic, so equal views produce identical bytes on every node.
 //
-// WriteSnapshot buffers one record at a time and does not block writes to the store. It stops at
-// the first error from w and returns it wrapped. It also fails if an item is larger than
-// [MaxItemSize]. In both cases w has received an incomplete snapshot.
+// WriteSnapshot buffers one record at a time, except that it passes large values to w straight from
+// the view. It does not block writes to the store. It stops at the first error from w and returns it
+// wrapped. It also fails if an item is larger than [MaxItemSize]. In both cases w has received an
+// incomplete snapshot.
 func WriteSnapshot(w io.Writer, v *View) error {
 	s := snapshotWriter{w: w}
 
@@ -78,8 +90,23 @@ func WriteSnapshot(w io.Writer, v *View) error {
 }
 
 type snapshotWriter struct {
-	w   io.Writer
-	crc uint32 // checksum of all bytes written so far
+	w     io.Writer
+	crc   uint32 // checksum of all bytes written so far
+	batch []byte // the encoded items of the next record
+}
+
+// write adds parts to the checksum and writes them.
+func (s *snapshotWriter) write(parts ...[]byte) error {
+	for _, part := range parts {
+		if len(part) == 0 {
+			continue
+		}
+		s.crc = crc32.Update(s.crc, castagnoli, part)
+		if _, err := s.w.Write(part); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // writeRecord writes one record with its length prefix.
@@ -93,9 +120,7 @@ func (s *snapshotWriter) writeRecord(m *kvv1.SnapshotRecord) error {
 	if err != nil {
 		return err
 	}
-	s.crc = crc32.Update(s.crc, castagnoli, data)
-	_, err = s.w.Write(data)
-	return err
+	return s.write(data)
 }
 
 // writeContent writes the items and the sessions of a view.
@@ -114,43 +139,60 @@ func (s *snapshotWriter) writeContent(v *View) error {
 
 // writeItems writes all items of a tree, in records of about snapshotBatchSize.
 func (s *snapshotWriter) writeItems(t tree) error {
-	var batch []*kvv1.KeyValue
-	var batchSize int
-	flush := func() error {
-		if len(batch) == 0 {
-			return nil
-		}
-		items := &kvv1.SnapshotItems{Items: batch}
-		batch = batch[:0]
-		batchSize = 0
-		return s.writeRecord(&kvv1.SnapshotRecord{Record: &kvv1.SnapshotRecord_Items{Items: items}})
-	}
-
 	var err error
 	t.scan(func(r *record) bool {
-		item := &kvv1.KeyValue{
-			Key:            r.inline,
-			Value:          r.value(),
-			Version:        r.version,
-			CreateRevision: r.createRevision,
-			ModRevision:    r.modRevision,
-		}
-		if size := len(item.Key) + len(item.Value); size > MaxItemSize {
-			err = tooLargeError("item", uint64(size), MaxItemSize)
-			return false
-		}
-		encodedSize := 1 + protowire.SizeBytes(proto.Size(item))
-		if batchSize+encodedSize > snapshotBatchSize {
-			err = flush()
-		}
-		batch = append(batch, item)
-		batchSize += encodedSize
+		err = s.writeItem(r)
 		return err == nil
 	})
 	if err != nil {
 		return err
 	}
-	return flush()
+	return s.flushBatch(nil, nil)
+}
+
+// writeItem adds a KeyValue to the batch, in the encoding of proto.Marshal.
+func (s *snapshotWriter) writeItem(r *record) error {
+	value := r.value()
+	if size := len(r.inline) + len(value); size > MaxItemSize {
+		return tooLargeError("item", uint64(size), MaxItemSize)
+	}
+	size := sizeBytesField(r.inline) + sizeBytesField(value) +
+		sizeVarintField(r.version) + sizeVarintField(r.createRevision) + sizeVarintField(r.modRevision)
+	if len(s.batch)+1+protowire.SizeBytes(size) > snapshotBatchSize {
+		if err := s.flushBatch(nil, nil); err != nil {
+			return err
+		}
+	}
+
+	batch := protowire.AppendVarint(append(s.batch, tagItem), uint64(size))
+	batch = appendBytesField(batch, tagItemKey, r.inline)
+	if len(value) < snapshotBatchSize {
+		s.batch = appendRevisions(appendBytesField(batch, tagItemValue, value), r)
+		return nil
+	}
+	// The item has a record to itself, so its value does not have to be copied.
+	s.batch = protowire.AppendVarint(append(batch, tagItemValue), uint64(len(value)))
+	return s.flushBatch(value, appendRevisions(nil, r))
+}
+
+func appendRevisions(dst []byte, r *record) []byte {
+	dst = appendVarintField(dst, tagItemVersion, r.version)
+	dst = appendVarintField(dst, tagItemCreateRevision, r.createRevision)
+	return appendVarintField(dst, tagItemModRevision, r.modRevision)
+}
+
+// flushBatch writes the batch as a record, unless it is empty. If the batch ends in the middle of
+// an item, value and revisions are the rest of that item.
+func (s *snapshotWriter) flushBatch(value, revisions []byte) error {
+	batch := s.batch
+	if len(batch) == 0 {
+		return nil
+	}
+	s.batch = batch[:0]
+	size := len(batch) + len(value) + len(revisions)
+	prefix := protowire.AppendVarint(nil, uint64(1+protowire.SizeBytes(size)))
+	prefix = protowire.AppendVarint(append(prefix, tagRecordItems), uint64(size))
+	return s.write(prefix, batch, value, revisions)
 }
 
 func tooLargeError(what string, size, limit uint64) error {

@@ -71,6 +71,7 @@ func TestSnapshotMatchesProtobuf(t *testing.T) {
 		}
 		records = append(records, m)
 	}
+	require.True(t, bytes.Equal(forgeSnapshot(t, records...), data), "the generated encoder writes other bytes")
 	h := records[0].GetHeader()
 	require.EqualValues(t, 1, h.GetFormat())
 	require.EqualValues(t, view.State().Revision, h.GetRevision())
@@ -266,6 +267,46 @@ func TestSnapshotDecoderRejectsInvalidInput(t *testing.T) {
 			want: "unknown format version",
 		},
 		{
+			name: "unsorted keys",
+			data: forgeSnapshot(t, headerRecord(1, 2), itemsRecord(b, a), trailerRecord(0)),
+			want: "key 2 is not greater than the previous one",
+		},
+		{
+			name: "duplicate key in another record",
+			data: forgeSnapshot(t, headerRecord(1, 3), itemsRecord(a, b), itemsRecord(b), trailerRecord(0)),
+			want: "key 3 is not greater than the previous one",
+		},
+		{
+			name: "duplicate empty key",
+			data: forgeSnapshot(t, headerRecord(1, 2), itemsRecord(&kvv1.KeyValue{}, &kvv1.KeyValue{}), trailerRecord(0)),
+			want: "key 2 is not greater than the previous one",
+		},
+		{
+			name: "more keys than announced",
+			data: forgeSnapshot(t, headerRecord(1, 1), itemsRecord(a, b), trailerRecord(0)),
+			want: "it has 2 keys, but its header says 1",
+		},
+		{
+			name: "fewer keys than announced",
+			data: forgeSnapshot(t, headerRecord(1, 1<<40), itemsRecord(a, b), trailerRecord(0)),
+			want: "it has 2 keys, but its header says 1099511627776",
+		},
+		{
+			name: "key from the future",
+			data: forgeSnapshot(t, headerRecord(1, 1), itemsRecord(keyValue("a", 1, 2, 10)), trailerRecord(0)),
+			want: "key 1 has revision 10, but the snapshot has revision 9",
+		},
+		{
+			name: "unknown field in an item",
+			data: append(forgeSnapshot(t, headerRecord(1, 1)), 6, tagRecordItems, 4, tagItem, 2, 6<<3, 1),
+			want: "a field is unknown or truncated",
+		},
+		{
+			name: "truncated item",
+			data: append(forgeSnapshot(t, headerRecord(1, 1)), 4, tagRecordItems, 2, tagItem, 1),
+			want: "a field is unknown or truncated",
+		},
+		{
 			name:       "items first",
 			data:       forgeSnapshot(t, itemsRecord(a)),
 			want:       "malformed",
@@ -368,6 +409,8 @@ func FuzzSnapshotDecoder(f *testing.F) {
 	itemsA := itemsRecord(keyValue("a", 1, 2, 2))
 	itemsB := itemsRecord(keyValue("b", 1, 3, 3))
 	f.Add(forgeSnapshot(f, headerRecord(1, 2), itemsA, itemsB, trailerRecord(0)), 100)
+	f.Add(forgeSnapshot(f, headerRecord(1, 2), itemsB, itemsA, trailerRecord(0)), 100)
+	f.Add(forgeSnapshot(f, headerRecord(1, 1<<40), itemsA, itemsA, trailerRecord(0)), 5)
 	f.Fuzz(func(t *testing.T, data []byte, chunkSize int) {
 		// Also try the input with a valid checksum, since the decoder rejects most mutations otherwise.
 		if n := len(data); n > 9 {
@@ -391,6 +434,14 @@ func fuzzDecode(t *testing.T, data []byte, chunkSize int) {
 	require.EqualValues(t, v.Hash(), again.Hash())
 	require.EqualValues(t, v.State(), again.State())
 	require.EqualValues(t, v.Hash(), whole.Hash())
+
+	s := NewStore()
+	s.Restore(v)
+	require.Equal(t, v.State(), s.State())
+	for _, want := range scanItems(v, nil, nil) {
+		got, _, found := s.Get(want.Key)
+		require.True(t, found && bytes.Equal(want.Value, got.Value), "key %q", want.Key)
+	}
 }
 
 // An interrupted transfer can resume from another node's snapshot, so the bytes must depend only on

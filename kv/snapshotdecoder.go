@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -12,15 +13,26 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-var errDecoderFinished = errors.New("snapshot decoder has already finished")
+var (
+	errDecoderFinished = errors.New("snapshot decoder has already finished")
+	errMalformedItem   = errors.New("malformed snapshot item: a field is unknown or truncated")
+)
+
+// maxReusedBufferSize is the capacity in bytes up to which the decoder reuses the buffer of a
+// record. A larger buffer becomes the memory of the value in it.
+const maxReusedBufferSize = minSharedValueSize
 
 // SnapshotDecoder rebuilds a [View] from the output of [WriteSnapshot]. Write the snapshot to it in
 // chunks of any size, and then call [SnapshotDecoder.Finish].
 //
-// The decoder buffers at most one record and verifies the snapshot's checksum. Errors are sticky:
-// after one, every call returns the same error. A SnapshotDecoder is not safe for concurrent use.
+// The decoder buffers at most one record and verifies the snapshot's checksum. The memory that it
+// allocates is proportional to the bytes it has received, whatever lengths and counts they announce.
+// Errors are sticky: after one, every call returns the same error. A SnapshotDecoder is not safe for
+// concurrent use.
 type SnapshotDecoder struct {
 	partial   []byte // the beginning of the next record, including its length prefix
+	received  int // bytes passed to Write so far
+	lastKey   []byte // the key of the latest item
 	header    *kvv1.SnapshotHeader
 	trailer   *kvv1.SnapshotTrailer
 	tree      tree
@@ -36,9 +48,11 @@ func NewSnapshotDecoder() *SnapshotDecoder { return &SnapshotDecoder{tree: newTr
 // Write decodes the next chunk of the snapshot. It implements [io.Writer] and does not retain p.
 //
 // Write fails if the snapshot is malformed, has an unknown format version or does not match its
-// checksum. It then returns n == 0, and the snapshot must be discarded.
+// checksum. Keys that are not strictly ascending, or not as many as the header says, count as
+// malformed. Write then returns n == 0, and the snapshot must be discarded.
 func (d *SnapshotDecoder) Write(p []byte) (n int, err error) {
 	if d.err == nil {
+		d.received += len(p)
 		d.err = d.write(p)
 	}
 	if d.err != nil {
@@ -58,7 +72,7 @@ func (d *SnapshotDecoder) write(p []byte) error {
 			if size == 0 || size > len(p) {
 				break
 			}
-			if err := d.decodeRecord(p[:size]); err != nil {
+			if err := d.decodeRecord(p[:size], neverShare); err != nil {
 				return err
 			}
 			p = p[size:]
@@ -68,13 +82,13 @@ func (d *SnapshotDecoder) write(p []byte) error {
 		}
 
 		// Buffer the rest of the record or, while its size is unknown, one more byte of its length
-		// prefix. The buffer only grows as data arrives, so a forged length cannot cause a huge
-		// allocation.
+		// prefix.
 		size, err := peekRecordSize(d.partial)
 		if err != nil {
 			return err
 		}
 		n := min(max(size-len(d.partial), 1), len(p))
+		d.growPartial(n, size)
 		d.partial = append(d.partial, p[:n]...)
 		p = p[n:]
 
@@ -83,16 +97,34 @@ func (d *SnapshotDecoder) write(p []byte) error {
 			return err
 		}
 		if size == len(d.partial) {
-			if err := d.decodeRecord(d.partial); err != nil {
+			if err := d.decodePartial(); err != nil {
 				return err
-			}
-			d.partial = d.partial[:0]
-			if cap(d.partial) > 4*snapshotBatchSize {
-				d.partial = nil
 			}
 		}
 	}
 	return nil
+}
+
+// growPartial makes room for n more bytes of a record of the given size. It allocates the whole
+// record at once if the sender has already sent half as many bytes, so that most large values are
+// copied only once and yet a forged length cannot cause a huge allocation.
+func (d *SnapshotDecoder) growPartial(n, recordSize int) {
+	needed := len(d.partial) + n
+	if needed > cap(d.partial) {
+		capacity := max(needed, min(recordSize, 2*d.received))
+		d.partial = append(make([]byte, 0, capacity), d.partial...)
+	}
+}
+
+// decodePartial decodes the buffered record, which is complete, and empties the buffer.
+func (d *SnapshotDecoder) decodePartial() error {
+	framed := d.partial
+	if cap(framed) > maxReusedBufferSize {
+		d.partial = nil
+		return d.decodeRecord(framed, cap(framed))
+	}
+	d.partial = framed[:0]
+	return d.decodeRecord(framed, neverShare)
 }
 
 // peekRecordSize returns the size of the first record in b, including its length prefix. It returns
@@ -112,8 +144,9 @@ func peekRecordSize(b []byte) (int, error) {
 	return n + int(length), nil
 }
 
-// decodeRecord decodes one complete record, which starts with its length prefix.
-func (d *SnapshotDecoder) decodeRecord(framed []byte) error {
+// decodeRecord decodes one complete record, which starts with its length prefix. bufferSize is the
+// size of the immutable buffer that holds the record, or neverShare if values must be copied.
+func (d *SnapshotDecoder) decodeRecord(framed []byte, bufferSize int) error {
 	if d.trailer != nil {
 		return errors.New("malformed snapshot: record after the trailer")
 	}
@@ -135,7 +168,7 @@ func (d *SnapshotDecoder) decodeRecord(framed []byte) error {
 	case tagRecordHeader:
 		err = d.decodeHeader(body)
 	case tagRecordItems:
-		err = d.decodeItems(body)
+		err = d.decodeItems(body, bufferSize)
 	case tagRecordSession:
 		err = d.decodeSession(body)
 	case tagRecordTrailer:
@@ -165,17 +198,59 @@ func (d *SnapshotDecoder) decodeHeader(body []byte) error {
 	return nil
 }
 
-func (d *SnapshotDecoder) decodeItems(body []byte) error {
-	m := &kvv1.SnapshotItems{}
-	if err := proto.Unmarshal(body, m); err != nil {
-		return fmt.Errorf("malformed snapshot items: %w", err)
-	}
-	for _, item := range m.GetItems() {
-		r := d.allocator.newRecord(item.Key, item.Value, neverShare)
+// decodeItems adds the items of a SnapshotItems message to the tree. It parses them by hand, because
+// the generated code would allocate three objects for each.
+func (d *SnapshotDecoder) decodeItems(body []byte, bufferSize int) error {
+	for len(body) > 0 {
+		encoded, n := protowire.ConsumeBytes(body[1:])
+		if body[0] != tagItem || n < 0 {
+			return errMalformedItem
+		}
+		body = body[1+n:]
+
+		var item Item
+		if err := decodeItem(encoded, &item); err != nil {
+			return err
+		}
+		if d.tree.size() > 0 && bytes.Compare(d.lastKey, item.Key) >= 0 {
+			return fmt.Errorf("malformed snapshot: key %d is not greater than the previous one", d.tree.size()+1)
+		}
+		if item.ModRevision > d.header.GetRevision() {
+			// The store would take the record for one that no view refers to, and overwrite it in place.
+			return fmt.Errorf("malformed snapshot: key %d has revision %d, but the snapshot has revision %d",
+				d.tree.size()+1, item.ModRevision, d.header.GetRevision())
+		}
+
+		r := d.allocator.newRecord(item.Key, item.Value, bufferSize)
 		r.createRevision = item.CreateRevision
 		r.modRevision = item.ModRevision
 		r.version = item.Version
 		d.tree.load(r)
+		d.lastKey = r.inline
+	}
+	return nil
+}
+
+// decodeItem decodes a KeyValue message into item, whose slices then point into encoded.
+func decodeItem(encoded []byte, item *Item) error {
+	for len(encoded) > 0 {
+		n := -1
+		switch field := encoded[1:]; encoded[0] {
+		case tagItemKey:
+			item.Key, n = protowire.ConsumeBytes(field)
+		case tagItemValue:
+			item.Value, n = protowire.ConsumeBytes(field)
+		case tagItemVersion:
+			item.Version, n = protowire.ConsumeVarint(field)
+		case tagItemCreateRevision:
+			item.CreateRevision, n = protowire.ConsumeVarint(field)
+		case tagItemModRevision:
+			item.ModRevision, n = protowire.ConsumeVarint(field)
+		}
+		if n < 0 {
+			return errMalformedItem
+		}
+		encoded = encoded[1+n:]
 	}
 	return nil
 }
@@ -196,6 +271,9 @@ func (d *SnapshotDecoder) decodeTrailer(body []byte) error {
 	}
 	if trailer.GetCrc32C() != d.crc {
 		return fmt.Errorf("snapshot checksum mismatch: expected %08x, computed %08x", trailer.GetCrc32C(), d.crc)
+	}
+	if keys := uint64(d.tree.size()); keys != d.header.GetKeys() {
+		return fmt.Errorf("malformed snapshot: it has %d keys, but its header says %d", keys, d.header.GetKeys())
 	}
 	d.trailer = trailer
 	return nil
