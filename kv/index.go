@@ -33,7 +33,7 @@ var collisionMarker = new(record)
 
 // buildIndex indexes the records of a tree. In the same pass it counts the live records of each
 // group.
-func buildIndex(h hasher, t tree) (hashIndex, groupUsage) {
+func buildIndex(h hasher, t *tree) (hashIndex, groupUsage) {
 	index := hashIndex{hasher: h, records: make(map[uint64]*record, t.size())}
 	usage := groupUsage{live: map[*group]int{}}
 	t.scan(func(r *record) bool {

@@ -138,7 +138,7 @@ func (s *snapshotWriter) writeContent(v *View) error {
 }
 
 // writeItems writes all items of a tree, in records of about snapshotBatchSize.
-func (s *snapshotWriter) writeItems(t tree) error {
+func (s *snapshotWriter) writeItems(t *tree) error {
 	var err error
 	t.scan(func(r *record) bool {
 		err = s.writeItem(r)

@@ -35,7 +35,7 @@ type SnapshotDecoder struct {
 	lastKey   []byte // the key of the latest item
 	header    *kvv1.SnapshotHeader
 	trailer   *kvv1.SnapshotTrailer
-	tree      tree
+	tree      *tree
 	allocator allocator
 	sessions  sessionTable
 	crc       uint32 // checksum of the records before the current one
@@ -295,6 +295,7 @@ func (d *SnapshotDecoder) Finish() (*View, error) {
 	}
 
 	d.err = errDecoderFinished
+	d.tree.finishLoad()
 	return &View{
 		tree:       d.tree,
 		sessions:   d.sessions,

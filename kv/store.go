@@ -45,7 +45,7 @@ type Store struct {
 	hasher hasher // immutable
 
 	mu           sync.RWMutex
-	tree         tree       // records by key
+	tree         *tree       // records by key
 	index        hashIndex  // the same records by hash
 	usage        groupUsage // number of live records in each group
 	viewRevision uint64     // revision of the latest view; no view refers to a newer record

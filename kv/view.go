@@ -16,14 +16,14 @@ import (
 // since overwritten or deleted from being garbage collected.
 type View struct {
 	cloneMu    sync.Mutex // cloning a copy-on-write tree modifies the original
-	tree       tree
+	tree       *tree
 	sessions   sessionTable
 	state      State
 	membership *kvv1.Membership
 }
 
 // clone returns mutable copies of the view's tree and sessions.
-func (v *View) clone() (tree, sessionTable) {
+func (v *View) clone() (*tree, sessionTable) {
 	v.cloneMu.Lock()
 	defer v.cloneMu.Unlock()
 	return v.tree.clone(), v.sessions.clone()
