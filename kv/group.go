@@ -1,110 +1,151 @@
 package kv
 
+import "slices"
+
 // A group is a run of adjacent records that share their allocations.
 //
 // The garbage collector pays for every object that it marks, usually with a cache miss. Small
-// records are therefore carved out of two large objects: an array of records, and a byte slice for
+// records are therefore carved out of large objects: an array of records, and a few byte slices for
 // their keys and values. With three million keys, this makes a collection several times cheaper.
 //
 // A group stays in memory as long as any of its records is in use. To bound the waste, the store
-// moves the remaining records to new groups when half of a group's records have been removed.
+// moves the remaining records out of a full group once they make up no more than half of its size.
+// Apart from views, deleted and overwritten data therefore never outweighs the live data, except in
+// the group that is being filled.
 //
-// A group is immutable once a view may refer to one of its records.
-type group struct{ records []record }
+// Once a group is full, its count, size and keys are immutable, and several stores may share it.
+type group struct {
+	count   int // records handed out
+	size    int // the sum of their groupedSize
+	records [groupRecords]record
+}
 
 const (
-	groupRecords = 128      // records per allocation
-	groupBytes   = 32 << 10 // bytes of keys and values per allocation
+	groupRecords = 127      // makes a group fit the Go allocator's size class of 8 KiB
+	maxSlabSize  = 32 << 10 // bytes of keys and values per allocation
+	recordSize   = 64       // bytes of a record without its key and value
 
 	// maxGroupedSize is the maximum combined size of a key and its value in a group, in bytes.
 	maxGroupedSize = 2 << 10
 )
 
+// groupedSize returns the bytes of memory that a record in a group takes up.
+func (r *record) groupedSize() int { return recordSize + cap(r.inline) }
+
 // An allocator creates records. The zero value is ready to use.
 type allocator struct {
-	group       *group   // receives the next record; nil starts a new group
-	freeRecords []record // allocated but not yet handed out
-	freeBytes   []byte   // likewise
+	group     *group // receives the next record; nil starts a new group
+	freeBytes []byte // allocated but not yet handed out
 }
 
 // newGroupedRecord returns a record in the current group that holds copies of key and value. Their
 // combined size must not exceed maxGroupedSize.
 func (a *allocator) newGroupedRecord(key, value []byte) *record {
 	size := len(key) + len(value)
-	if len(a.freeRecords) == 0 {
-		a.freeRecords = make([]record, groupRecords)
-		a.group = nil
+	if a.group == nil {
+		a.group = new(group)
 	}
 	if len(a.freeBytes) < size {
-		a.freeBytes = make([]byte, groupBytes)
-	}
-	if a.group == nil {
-		a.group = &group{records: a.freeRecords[:0]}
+		a.freeBytes = a.group.newSlab(size)
 	}
 
-	r := &a.freeRecords[0]
-	r.group = a.group
+	g := a.group
+	r := &g.records[g.count]
+	r.group = g
 	r.inline = a.freeBytes[:len(key):size]
-	a.group.records = a.group.records[:len(a.group.records)+1]
-	a.freeRecords = a.freeRecords[1:]
 	a.freeBytes = a.freeBytes[size:]
+	g.count++
+	g.size += r.groupedSize()
+	if g.count == groupRecords {
+		*a = allocator{} // a slab that two groups shared would keep the data of both alive
+	}
 
 	copy(r.inline, key)
 	copy(r.value(), value)
 	return r
 }
 
-// groupUsage counts how many records of each group the store still uses.
+// newSlab allocates memory for the keys and values of the group's remaining records, the first of
+// which needs size bytes. It assumes that they resemble the earlier ones, but grows slabs gradually
+// in case they do not.
+func (g *group) newSlab(size int) []byte {
+	const maxGrowth = 4
+	bytesSoFar := g.size - g.count*recordSize + size
+	estimate := size + (groupRecords-g.count-1)*bytesSoFar/(g.count+1)
+	slab := slices.Grow([]byte(nil), min(estimate, maxGrowth*bytesSoFar, maxSlabSize))
+	return slab[:cap(slab)]
+}
+
+// openRecords returns the records of the current group, which is not yet full.
+func (a *allocator) openRecords() []record {
+	if a.group == nil {
+		return nil
+	}
+	return a.group.records[:a.group.count]
+}
+
+// copyRecord returns a copy of a grouped record in the current group.
+func (a *allocator) copyRecord(r *record) *record {
+	moved := a.newGroupedRecord(r.inline, r.value())
+	moved.createRevision = r.createRevision
+	moved.modRevision = r.modRevision
+	moved.version = r.version
+	return moved
+}
+
+// groupUsage tracks how much of each group the store still uses.
 type groupUsage struct {
-	live   map[*group]int
-	sparse []*group // groups that are half empty and wait for compactGroups
+	live   map[*group]int // the sum of groupedSize; a group without live records has no entry
+	sparse []*group       // candidates for compactGroups, possibly repeated
 }
 
 // add counts a record that was added to the store.
 func (u *groupUsage) add(r *record) {
 	if r.group != nil {
-		u.live[r.group]++
+		u.update(r.group, r.groupedSize())
 	}
 }
 
 // remove counts a record that was removed from the store. It does nothing if r is nil.
 func (u *groupUsage) remove(r *record) {
-	if r == nil || r.group == nil {
+	if r != nil && r.group != nil {
+		u.update(r.group, -r.groupedSize())
+	}
+}
+
+func (u *groupUsage) update(g *group, delta int) {
+	live := u.live[g] + delta
+	if live == 0 {
+		delete(u.live, g)
 		return
 	}
-	g := r.group
-	live := u.live[g] - 1
 	u.live[g] = live
-	switch live {
-	case 0:
-		delete(u.live, g)
-	case len(g.records) / 2:
+	if g.isSparse(live) {
 		u.sparse = append(u.sparse, g)
 	}
 }
 
+// isSparse reports whether a group should be compacted if live bytes of it are in use.
+func (g *group) isSparse(live int) bool {
+	return g.count == groupRecords && live > 0 && 2*live <= g.size
+}
+
 // compactGroups moves the remaining records out of sparse groups so that those can be garbage
-// collected. The amortized cost is at most one move per removed record.
+// collected. The amortized cost is at most one moved byte per removed byte.
 func (s *Store) compactGroups() {
 	for len(s.usage.sparse) > 0 {
 		last := len(s.usage.sparse) - 1
 		g := s.usage.sparse[last]
 		s.usage.sparse[last] = nil
 		s.usage.sparse = s.usage.sparse[:last]
-
-		if s.allocator.group == g {
-			s.allocator.group = nil
+		if !g.isSparse(s.usage.live[g]) {
+			continue // already compacted, or refilled by a rollback
 		}
+
 		for i := range g.records {
-			r := &g.records[i]
-			if s.find(r.inline) != r {
-				continue // deleted or replaced
+			if r := &g.records[i]; s.find(r.inline) == r {
+				s.set(s.allocator.copyRecord(r))
 			}
-			moved := s.allocator.newGroupedRecord(r.inline, r.value())
-			moved.createRevision = r.createRevision
-			moved.modRevision = r.modRevision
-			moved.version = r.version
-			s.set(moved)
 		}
 	}
 }

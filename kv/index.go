@@ -31,14 +31,22 @@ func (h hasher) hash(key []byte) uint64 { return maphash.Bytes(h.seed, key) & h.
 // fall back to the tree.
 var collisionMarker = new(record)
 
-// buildIndex indexes the records of a tree. In the same pass it counts the live records of each
+// buildIndex indexes the records of a tree. In the same pass it adds up the live records of each
 // group.
 func buildIndex(h hasher, t *tree) (hashIndex, groupUsage) {
 	index := hashIndex{hasher: h, records: make(map[uint64]*record, t.size())}
-	usage := groupUsage{live: map[*group]int{}}
+	usage := groupUsage{live: make(map[*group]int, t.size()/groupRecords)}
 	t.scan(func(r *record) bool {
-		index.set(r)
-		usage.add(r)
+		// The keys are distinct, so a hash that is already present is a collision.
+		hash := h.hash(r.inline)
+		size := len(index.records)
+		index.records[hash] = r
+		if len(index.records) == size {
+			index.records[hash] = collisionMarker
+		}
+		if r.group != nil {
+			usage.live[r.group] += r.groupedSize()
+		}
 		return true
 	})
 	return index, usage

@@ -31,7 +31,7 @@ const maxReusedBufferSize = minSharedValueSize
 // concurrent use.
 type SnapshotDecoder struct {
 	partial   []byte // the beginning of the next record, including its length prefix
-	received  int // bytes passed to Write so far
+	received  int    // bytes passed to Write so far
 	lastKey   []byte // the key of the latest item
 	header    *kvv1.SnapshotHeader
 	trailer   *kvv1.SnapshotTrailer
@@ -297,9 +297,10 @@ func (d *SnapshotDecoder) Finish() (*View, error) {
 	d.err = errDecoderFinished
 	d.tree.finishLoad()
 	return &View{
-		tree:       d.tree,
-		sessions:   d.sessions,
-		membership: d.header.GetMembership(),
+		tree:        d.tree,
+		sessions:    d.sessions,
+		membership:  d.header.GetMembership(),
+		openRecords: d.allocator.openRecords(),
 		state: State{
 			Revision: d.header.GetRevision(),
 			Index:    d.header.GetIndex(),

@@ -45,9 +45,9 @@ type Store struct {
 	hasher hasher // immutable
 
 	mu           sync.RWMutex
-	tree         *tree       // records by key
+	tree         *tree      // records by key
 	index        hashIndex  // the same records by hash
-	usage        groupUsage // number of live records in each group
+	usage        groupUsage // live bytes in each group
 	viewRevision uint64     // revision of the latest view; no view refers to a newer record
 	revision     uint64
 	appliedIndex uint64
@@ -142,13 +142,13 @@ func (s *Store) View() *View {
 	defer s.mu.Unlock()
 	if s.view == nil {
 		s.view = &View{
-			tree:       s.tree.clone(),
-			sessions:   s.sessions.clone(),
-			state:      s.stateLocked(),
-			membership: s.membership,
+			tree:        s.tree.clone(),
+			sessions:    s.sessions.clone(),
+			state:       s.stateLocked(),
+			membership:  s.membership,
+			openRecords: s.allocator.openRecords(),
 		}
 		s.viewRevision = s.revision
-		s.allocator.group = nil // the view may refer to the current group, so start a new one
 	}
 	return s.view
 }
@@ -161,6 +161,13 @@ func (s *Store) View() *View {
 func (s *Store) Restore(v *View) {
 	tree, sessions := v.clone()
 	sessions.countResultBytes()
+	// Only the allocator that started a group may fill it, so its records move to a group of this store.
+	var fresh allocator
+	for i := range v.openRecords {
+		if r := &v.openRecords[i]; tree.get(r.inline) == r {
+			tree.set(fresh.copyRecord(r))
+		}
+	}
 	index, usage := buildIndex(s.hasher, tree)
 
 	s.mu.Lock()
@@ -175,7 +182,7 @@ func (s *Store) Restore(v *View) {
 	s.membership = v.membership
 	s.sessions = sessions
 	s.view = nil
-	s.allocator = allocator{}
+	s.allocator = fresh
 }
 
 // find returns the record for key, or nil.

@@ -20,6 +20,8 @@ type View struct {
 	sessions   sessionTable
 	state      State
 	membership *kvv1.Membership
+
+	openRecords []record // the records, live or not, of the group that was still being filled
 }
 
 // clone returns mutable copies of the view's tree and sessions.
