@@ -15,7 +15,8 @@ const frameSubtype = "raftlab-frame"
 var stockCodec = encoding.GetCodecV2(protocodec.Name)
 
 // frameCodec is an encoding.CodecV2 that marshals a *frame and unmarshals into an *incomingFrame,
-// bypassing the generated message type. It delegates all other types to the stock codec.
+// bypassing the generated message type, and does the same for the chunks of snapshots. It delegates
+// all other types to the stock codec.
 type frameCodec struct{}
 
 // Name implements encoding.CodecV2.
@@ -26,6 +27,9 @@ func (frameCodec) Name() string { return frameSubtype }
 func (frameCodec) Marshal(v any) (mem.BufferSlice, error) {
 	if f, ok := v.(*frame); ok {
 		return encodeZeroCopy(f, minZeroCopySize), nil
+	}
+	if chunk, ok := v.(*outgoingChunk); ok {
+		return chunk.encode(), nil
 	}
 	return stockCodec.Marshal(v)
 }
@@ -49,6 +53,9 @@ type incomingFrame struct {
 // entries is copied once, into an allocation of its exact size. A fragment's data stays in the
 // pooled buffers, because the reassembler copies it anyway.
 func (frameCodec) Unmarshal(data mem.BufferSlice, v any) error {
+	if chunk, ok := v.(*incomingChunk); ok {
+		return chunk.decode(data)
+	}
 	in, ok := v.(*incomingFrame)
 	if !ok {
 		return stockCodec.Unmarshal(data, v)

@@ -27,9 +27,9 @@ type Handler interface {
 	ReportSnapshot(id uint64, ok bool)
 
 	// OpenSnapshot returns the data of the snapshot that an outgoing MsgSnap describes. The
-	// transport closes the reader. To make transfers resumable, all nodes must produce the same
-	// bytes for the same index and term.
-	OpenSnapshot(m *raftpb.Message) (io.ReadCloser, error)
+	// transport calls WriteTo at most once, and WriteTo must return when a write fails. To make
+	// transfers resumable, all nodes must produce the same bytes for the same index and term.
+	OpenSnapshot(m *raftpb.Message) (io.WriterTo, error)
 
 	// AcceptSnapshot returns a writer for the snapshot that an incoming MsgSnap describes. Like
 	// Step, it must return an error if the node belongs to a different cluster.

@@ -103,11 +103,11 @@ func (n *fakeNode) ReportRejected(err error) {
 	n.withLock(func() { n.rejections = append(n.rejections, err) })
 }
 
-func (n *fakeNode) OpenSnapshot(*pb.Message) (io.ReadCloser, error) {
+func (n *fakeNode) OpenSnapshot(*pb.Message) (io.WriterTo, error) {
 	if n.openErr != nil {
 		return nil, n.openErr
 	}
-	return io.NopCloser(&hookedReader{node: n, remaining: n.snapshot}), nil
+	return hookedSnapshot{node: n, data: n.snapshot}, nil
 }
 
 func (n *fakeNode) AcceptSnapshot(uint64, *pb.Message) (SnapshotWriter, error) {
@@ -119,22 +119,27 @@ func (n *fakeNode) AcceptSnapshot(uint64, *pb.Message) (SnapshotWriter, error) {
 	return &fakeWriter{node: n}, nil
 }
 
-// hookedReader reads a fakeNode's snapshot and calls its onRead hook.
-type hookedReader struct {
-	node      *fakeNode
-	remaining []byte
+// hookedSnapshot writes a fakeNode's snapshot and calls its onRead hook.
+type hookedSnapshot struct {
+	node *fakeNode
+	data []byte
 }
 
-func (r *hookedReader) Read(p []byte) (int, error) {
-	if r.node.onRead != nil {
-		r.node.onRead(len(r.node.snapshot) - len(r.remaining))
+// WriteTo reuses its buffer, as io.Writer allows, and its writes do not line up with chunks.
+func (s hookedSnapshot) WriteTo(w io.Writer) (int64, error) {
+	buf := make([]byte, 3001)
+	offset := 0
+	for offset < len(s.data) {
+		if s.node.onRead != nil {
+			s.node.onRead(offset)
+		}
+		n, err := w.Write(buf[:copy(buf, s.data[offset:])])
+		offset += n
+		if err != nil {
+			return int64(offset), fmt.Errorf("fake snapshot: %w", err)
+		}
 	}
-	if len(r.remaining) == 0 {
-		return 0, io.EOF
-	}
-	n := copy(p, r.remaining)
-	r.remaining = r.remaining[n:]
-	return n, nil
+	return int64(offset), nil
 }
 
 func (n *fakeNode) notify(step string) {

@@ -33,19 +33,20 @@ type snapshotReceiver struct {
 	snapshotStream
 
 	timeout  time.Duration
-	watchdog *time.Timer // ends the RPC when it fires
+	watchdog *time.Timer   // ends the RPC when it fires
+	chunk    incomingChunk // the latest frame
 }
 
-// next returns the next frame. The error is io.EOF if the sender has finished, and otherwise a
-// streamError.
-func (r *snapshotReceiver) next() (*transportv1.SnapshotFrame, error) {
+// next returns the next frame, which is valid until the next call. The error is io.EOF if the sender
+// has finished, and otherwise a streamError.
+func (r *snapshotReceiver) next() (*incomingChunk, error) {
 	r.watchdog.Reset(r.timeout)
 	defer r.watchdog.Stop()
-	f, err := r.Recv()
+	err := r.RecvMsg(&r.chunk)
 	if err != nil && !errors.Is(err, io.EOF) {
 		err = streamError{err}
 	}
-	return f, err
+	return &r.chunk, err
 }
 
 // Snapshot serves one snapshot transfer.
@@ -60,6 +61,7 @@ func (s service) Snapshot(stream snapshotStream) error {
 	r := &snapshotReceiver{snapshotStream: stream, timeout: timeout, watchdog: watchdog}
 
 	return s.serveStream(ctx, func() error {
+		defer r.chunk.release()
 		from, err := s.receiveSnapshot(ctx, cancel, r)
 		if streamErr, ok := errors.AsType[streamError](err); ok {
 			err = cmp.Or(context.Cause(ctx), streamErr.error)
@@ -80,7 +82,7 @@ func (t *Transport) receiveSnapshot(
 	if err != nil {
 		return 0, err
 	}
-	offer := first.GetOffer()
+	offer := first.fields.GetOffer()
 	from = offer.GetFrom()
 	clusterID, m, err := t.checkOffer(ctx, offer)
 	if err != nil {
@@ -190,10 +192,10 @@ func (t *Transport) receiveChunks(snapshot *inboundSnapshot, from uint64, r *sna
 		if err := validateChunk(chunk, snapshot.offset); err != nil {
 			return err
 		}
-		if err := snapshot.write(chunk.GetData(), time.Now()); err != nil {
+		if err := snapshot.write(chunk.data, time.Now()); err != nil {
 			return err
 		}
-		if chunk.GetLast() {
+		if chunk.fields.GetLast() {
 			return nil
 		}
 	}
@@ -201,16 +203,16 @@ func (t *Transport) receiveChunks(snapshot *inboundSnapshot, from uint64, r *sna
 }
 
 // validateChunk checks that a chunk is intact and starts at offset.
-func validateChunk(chunk *transportv1.SnapshotFrame, offset uint64) error {
-	if chunk.GetOffset() != offset || chunk.GetOffer() != nil {
-		return invalidf("snapshot chunk has offset %d, expected %d", chunk.GetOffset(), offset)
+func validateChunk(chunk *incomingChunk, offset uint64) error {
+	if chunk.fields.GetOffset() != offset || chunk.fields.GetOffer() != nil {
+		return invalidf("snapshot chunk has offset %d, expected %d", chunk.fields.GetOffset(), offset)
 	}
-	if len(chunk.GetData()) == 0 && !chunk.GetLast() {
+	if totalLen(chunk.data) == 0 && !chunk.fields.GetLast() {
 		return invalidf("snapshot chunk at offset %d is empty but is not the last", offset)
 	}
-	if crc := checksum(chunk.GetData()); crc != chunk.GetCrc32C() {
+	if crc := checksum(chunk.data...); crc != chunk.fields.GetCrc32C() {
 		return status.Errorf(codes.DataLoss, "snapshot chunk at offset %d has checksum %08x, expected %08x",
-			offset, crc, chunk.GetCrc32C())
+			offset, crc, chunk.fields.GetCrc32C())
 	}
 	return nil
 }

@@ -140,12 +140,14 @@ func (s *inboundSnapshot) isResumable(now time.Time) bool {
 	return now.Sub(s.lastProgress) < s.owner.resumeWindow && s.writer.Needed()
 }
 
-// write appends the next chunk.
-func (s *inboundSnapshot) write(data []byte, now time.Time) error {
-	s.offset += uint64(len(data))
+// write appends the next chunk, which consists of the given parts.
+func (s *inboundSnapshot) write(parts [][]byte, now time.Time) error {
 	s.lastProgress = now
-	if _, err := s.writer.Write(data); err != nil {
-		return snapshotError("write", err)
+	for _, part := range parts {
+		s.offset += uint64(len(part))
+		if _, err := s.writer.Write(part); err != nil {
+			return snapshotError("write", err)
+		}
 	}
 	return nil
 }

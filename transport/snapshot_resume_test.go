@@ -293,7 +293,7 @@ func TestSnapshotResumeWindow(t *testing.T) {
 		w, err := n.AcceptSnapshot(77, nil)
 		require.NoError(t, err)
 		in := &inboundSnapshot{owner: &all, id: id, writer: w, lastProgress: now}
-		require.NoError(t, in.write([]byte(bytes), now))
+		require.NoError(t, in.write([][]byte{[]byte(bytes)}, now))
 		return in
 	}
 	aborted := func(what string, want int) {
@@ -318,7 +318,7 @@ func TestSnapshotResumeWindow(t *testing.T) {
 	later := now
 	for range 5 { // each write restarts the window
 		later = later.Add(time.Minute)
-		require.NoError(t, long.write([]byte("data"), later))
+		require.NoError(t, long.write([][]byte{[]byte("data")}, later))
 	}
 	all.suspend(long, later)
 	all.expire(later.Add(time.Minute / 2))

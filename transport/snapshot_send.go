@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
-	"math"
 	"sync"
 	"time"
 
@@ -19,9 +17,6 @@ import (
 	"raftlab/internal/timer"
 	transportv1 "raftlab/proto/raftlab/transport/v1"
 )
-
-// checksum returns the CRC-32C of a snapshot chunk.
-func checksum(data []byte) uint32 { return crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)) }
 
 // snapshotOverhead is the size of a SnapshotFrame's fields other than the data: the offset, the
 // checksum and the flag that marks the last chunk.
@@ -170,7 +165,6 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 	if err != nil {
 		return 0, fmt.Errorf("open: %w", err)
 	}
-	defer data.Close() //nolint:errcheck // read-only
 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -206,9 +200,9 @@ func (s *snapshotSender) send(ctx context.Context, m *pb.Message) (int64, error)
 		ctx:        ctx,
 		stream:     stream,
 		onProgress: func() { watchdog.Reset(timeout) },
+		chunkSize:  min(maxSnapshotChunk(min(s.cfg.ChunkSize, limit)), s.snapshotLimiter.maxChunk),
 	}
-	chunkSize := min(maxSnapshotChunk(min(s.cfg.ChunkSize, limit)), s.snapshotLimiter.maxChunk)
-	err = transfer.run(offer, data, chunkSize)
+	err = transfer.run(offer, data)
 	if status.Code(err) == codes.Unavailable {
 		s.conn.reset()
 	}
@@ -226,12 +220,18 @@ type snapshotTransfer struct {
 	ctx        context.Context
 	stream     transportv1.RaftTransport_SnapshotClient
 	onProgress func() // resets the watchdog
+	chunkSize  int
 	bytesSent  int64
+
+	resumeOffset uint64  // the number of bytes that the peer already has
+	offset       uint64  // the number of bytes that have been skipped or sent
+	chunk        *[]byte // the bytes that follow offset, in a buffer from bufferPool; nil if there are none
+	sendErr      error   // why Write failed
 }
 
 // run offers the snapshot and sends the part that the peer lacks. It returns nil once the peer has
 // the snapshot or a newer state, which can happen before all bytes have been sent.
-func (t *snapshotTransfer) run(offer *transportv1.SnapshotFrame, data io.Reader, chunkSize int) error {
+func (t *snapshotTransfer) run(offer *transportv1.SnapshotFrame, data io.WriterTo) error {
 	if err := t.send(offer); err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
@@ -240,10 +240,8 @@ func (t *snapshotTransfer) run(offer *transportv1.SnapshotFrame, data io.Reader,
 		return err
 	}
 
-	if err := t.skip(data, ack.GetOffset()); err != nil {
-		return err
-	}
-	if err := t.sendChunks(data, ack.GetOffset(), chunkSize); err != nil {
+	t.resumeOffset = ack.GetOffset()
+	if err := t.sendChunks(data); err != nil && !errors.Is(t.sendErr, io.EOF) {
 		return err
 	}
 
@@ -254,58 +252,84 @@ func (t *snapshotTransfer) run(offer *transportv1.SnapshotFrame, data io.Reader,
 	return err
 }
 
-// skip discards the bytes that the peer already has. All nodes produce the same bytes for a given
-// snapshot, so it does not matter which node sent them.
-func (t *snapshotTransfer) skip(data io.Reader, offset uint64) error {
-	if offset == 0 {
-		return nil
+// sendChunks sends the part of data that the peer lacks.
+func (t *snapshotTransfer) sendChunks(data io.WriterTo) error {
+	_, err := data.WriteTo(t)
+	switch {
+	case t.sendErr != nil:
+		return t.sendErr
+	case err != nil:
+		return fmt.Errorf("read: %w", err)
+	case t.offset < t.resumeOffset:
+		return fmt.Errorf("cannot resume at offset %d: the snapshot has %d bytes", t.resumeOffset, t.offset)
 	}
-	if n, err := io.CopyN(io.Discard, data, int64(min(offset, math.MaxInt64))); err != nil {
-		return fmt.Errorf("cannot resume at offset %d: reading stopped after %d bytes: %w", offset, n, err)
+	if t.chunk == nil {
+		t.chunk = new([]byte)
 	}
-	t.onProgress()
-	t.counters.SnapshotsResumed.Add(1)
-	t.counters.SnapshotBytesResumed.Add(offset)
-	return nil
+	t.sendErr = t.sendChunk(true)
+	return t.sendErr
 }
 
-// sendChunks sends the rest of data, which starts at offset, or stops when the peer ends the
-// stream.
-func (t *snapshotTransfer) sendChunks(data io.Reader, offset uint64, chunkSize int) error {
-	buf := make([]byte, chunkSize) // can be reused, because Send encodes the frame before it returns
-	for isLast := false; !isLast; {
-		n, err := io.ReadFull(data, buf)
-		isLast = errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
-		if err != nil && !isLast {
-			return fmt.Errorf("read: %w", err)
+// Write implements io.Writer. It copies p into chunks, and sends those that are full.
+func (t *snapshotTransfer) Write(p []byte) (int, error) {
+	rest := t.skip(p)
+	for len(rest) > 0 && t.sendErr == nil {
+		if t.chunk == nil {
+			t.chunk = bufferPool.Get(t.chunkSize)
+			*t.chunk = (*t.chunk)[:0]
 		}
-		if err := t.snapshotLimiter.WaitN(t.ctx, n); err != nil {
-			return err
+		n := min(len(rest), t.chunkSize-len(*t.chunk))
+		*t.chunk = append(*t.chunk, rest[:n]...)
+		rest = rest[n:]
+		if len(*t.chunk) == t.chunkSize {
+			t.sendErr = t.sendChunk(false)
 		}
-		t.onProgress()
-
-		chunk := buf[:n]
-		err = t.send(&transportv1.SnapshotFrame{Offset: offset, Data: chunk, Crc32C: checksum(chunk), Last: isLast})
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		t.counters.SnapshotBytesSent.Add(uint64(n))
-		t.bytesSent += int64(n)
-		offset += uint64(n)
 	}
+	return len(p) - len(rest), t.sendErr
+}
+
+// skip returns p without the bytes that the peer already has. All nodes produce the same bytes for
+// a given snapshot, so it does not matter which node sent them.
+func (t *snapshotTransfer) skip(p []byte) []byte {
+	if t.offset >= t.resumeOffset {
+		return p
+	}
+	n := min(uint64(len(p)), t.resumeOffset-t.offset)
+	t.offset += n
+	if t.offset == t.resumeOffset {
+		t.onProgress()
+		t.counters.SnapshotsResumed.Add(1)
+		t.counters.SnapshotBytesResumed.Add(t.resumeOffset)
+	}
+	return p[n:]
+}
+
+// sendChunk sends the current chunk, whose buffer then belongs to gRPC.
+func (t *snapshotTransfer) sendChunk(isLast bool) error {
+	chunk := &outgoingChunk{offset: t.offset, data: t.chunk, isLast: isLast}
+	size := len(*t.chunk)
+	t.chunk = nil
+	if err := t.snapshotLimiter.WaitN(t.ctx, size); err != nil {
+		return err
+	}
+	t.onProgress()
+
+	if err := t.send(chunk); err != nil {
+		return err
+	}
+	t.counters.SnapshotBytesSent.Add(uint64(size))
+	t.bytesSent += int64(size)
+	t.offset += uint64(size)
 	return nil
 }
 
 // send sends one frame. It returns io.EOF if the peer has ended the stream, in which case
 // receiveAck returns the reason.
-func (t *snapshotTransfer) send(f *transportv1.SnapshotFrame) error {
+func (t *snapshotTransfer) send(frame any) error {
 	if err := t.link.waitWhilePartitioned(t.ctx); err != nil {
 		return err
 	}
-	if err := t.stream.Send(f); err != nil {
+	if err := t.stream.SendMsg(frame); err != nil {
 		return err
 	}
 	t.onProgress()

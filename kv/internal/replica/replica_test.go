@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"slices"
 	"strings"
@@ -85,12 +84,11 @@ func (n *network) transferSnapshot(from, to *Replica, m *raftpb.Message) {
 		if err != nil {
 			return err
 		}
-		defer func() { _ = source.Close() }()
 		sink, err := to.AcceptSnapshot(m)
 		if err != nil {
 			return err
 		}
-		if _, err := io.Copy(sink, source); err != nil {
+		if _, err := source.WriteTo(sink); err != nil {
 			return err
 		}
 		return sink.Commit(m)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -198,16 +199,24 @@ func (c *core) handleSnapshot(meta *raftpb.SnapshotMetadata, eff *effects) {
 func (c *core) isLogStale() bool { return c.pendingRestores > 0 }
 
 // OpenSnapshot returns the encoded contents of the snapshot that an outgoing MsgSnap describes. It
-// fails if that snapshot has been released or replaced. The caller must close the reader.
-func (r *Replica) OpenSnapshot(m *raftpb.Message) (io.ReadCloser, error) {
+// fails if that snapshot has been released or replaced.
+func (r *Replica) OpenSnapshot(m *raftpb.Message) (io.WriterTo, error) {
 	index := m.GetSnapshot().GetMetadata().GetIndex()
 	view := r.snapshotView.Load()
 	if view == nil || view.State().Index != index {
 		return nil, fmt.Errorf("the snapshot at index %d no longer exists", index)
 	}
-	pr, pw := io.Pipe()
-	go func() { pw.CloseWithError(kv.WriteSnapshot(pw, view)) }()
-	return pr, nil
+	return snapshotSource{view: view}, nil
+}
+
+// snapshotSource encodes a view on demand.
+type snapshotSource struct{ view *kv.View }
+
+// WriteTo implements io.WriterTo.
+func (s snapshotSource) WriteTo(w io.Writer) (int64, error) {
+	counter := &countingWriter{w: w, abort: new(atomic.Bool)}
+	err := kv.WriteSnapshot(counter, s.view)
+	return counter.n, err
 }
 
 // SnapshotSink receives the contents of the snapshot that a MsgSnap describes, possibly over
