@@ -130,7 +130,7 @@ func TestIndexMatchesTree(t *testing.T) {
 	s := NewStore()
 	apply(t, s, put("a", "1"), put("b", "1"), Command{Kind: KindDelete, Key: []byte("a")},
 		batch(put("c", "1"), Command{Kind: KindCompareAndSwap, Key: []byte("b"), Expect: []byte("2")}))
-	assert.Len(t, s.index.records, s.tree.size())
+	assert.Equal(t, s.tree.size(), s.index.size())
 }
 
 // Concurrent readers of a key that is overwritten in place never see a torn value. The

@@ -186,13 +186,7 @@ func (s *Store) Restore(v *View) {
 }
 
 // find returns the record for key, or nil.
-func (s *Store) find(key []byte) *record {
-	r := s.index.get(key)
-	if r == collisionMarker {
-		return s.tree.get(key)
-	}
-	return r
-}
+func (s *Store) find(key []byte) *record { return s.index.get(key) }
 
 // set adds a record, replacing any record with the same key.
 func (s *Store) set(r *record) {
