@@ -112,7 +112,11 @@ func (d *SnapshotDecoder) growPartial(n, recordSize int) {
 	needed := len(d.partial) + n
 	if needed > cap(d.partial) {
 		capacity := max(needed, min(recordSize, 2*d.received))
-		d.partial = append(make([]byte, 0, capacity), d.partial...)
+		buf := make([]byte, capacity)
+		if capacity > maxReusedBufferSize {
+			prefault(buf)
+		}
+		d.partial = append(buf[:0], d.partial...)
 	}
 }
 
