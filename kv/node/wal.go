@@ -24,7 +24,7 @@ func (n *Node) recoverState(fs storage.FS) (*storage.Memory, error) {
 	var snapshotIndex uint64
 	loadSnapshot := func(data io.Reader) (*raftpb.SnapshotMetadata, error) {
 		decoder := kv.NewSnapshotDecoder()
-		if _, err := io.Copy(decoder, data); err != nil {
+		if err := copyWithReadAhead(decoder, data); err != nil {
 			return nil, err
 		}
 		view, err := decoder.Finish()
