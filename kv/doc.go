@@ -45,8 +45,9 @@
 //
 // # Memory usage
 //
-// In addition to the bytes of its key and value, each item needs a 64-byte record and 50 to 90
+// In addition to the bytes of its key and value, each item needs a 64-byte record and 50 to 85
 // bytes in the B-tree and the hash index. Records are allocated in groups to reduce the work of the
-// garbage collector. A large value shares memory with its log entry, and a small value is
-// overwritten in place if its size does not change.
+// garbage collector, and a group is compacted when half of its bytes have been deleted or replaced.
+// A large value shares memory with its log entry, and a small value is overwritten in place if its
+// size does not change.
 package kv
