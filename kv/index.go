@@ -115,7 +115,9 @@ func (x *hashIndex) prefetch(keys [][]byte) (sum int) {
 	var hashes [prefetchWindow]uint64
 	for i, key := range keys {
 		hashes[i] = x.hash(key)
-		sum += int(x.table(hashes[i]).homeEntry(hashes[i]).hash)
+	}
+	for _, hash := range hashes[:len(keys)] {
+		sum += int(x.table(hash).homeEntry(hash).hash)
 	}
 	var records [prefetchWindow]*record
 	for i, hash := range hashes[:len(keys)] {

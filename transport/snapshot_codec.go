@@ -135,7 +135,9 @@ func (c *incomingChunk) release() {
 func appendRange(dst [][]byte, buffers mem.BufferSlice, start, end int) [][]byte {
 	for _, buffer := range buffers {
 		size := buffer.Len()
-		if from, to := max(start, 0), min(end, size); from < to {
+		from := max(start, 0)
+		to := min(end, size)
+		if from < to {
 			dst = append(dst, buffer.ReadOnlyData()[from:to])
 		}
 		start -= size
