@@ -119,6 +119,7 @@ linters:
             - {pkg: raftlab/, desc: the client depends only on the wire protocol}
           allow:
             - raftlab/proto
+            - raftlab/internal/bufpool
             - raftlab/internal/dial
         transport:
           list-mode: lax
@@ -130,6 +131,7 @@ linters:
         leaves:
           list-mode: lax
           files:
+            - "${base-path}/internal/bufpool/*.go"
             - "${base-path}/internal/dial/*.go"
             - "${base-path}/internal/h2/*.go"
             - "${base-path}/internal/metric/*.go"
@@ -140,6 +142,7 @@ linters:
           deny:
             - {pkg: raftlab/, desc: leaf packages depend on nothing else in raftlab}
           allow:
+            - raftlab/internal/bufpool
             - raftlab/internal/timer
         analysis:
           list-mode: lax

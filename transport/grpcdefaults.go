@@ -4,6 +4,8 @@ import (
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/mem"
+
+	"raftlab/internal/bufpool"
 )
 
 // ConfigureGRPC changes gRPC's process-wide defaults: it makes [BufferPool] the default buffer pool
@@ -22,9 +24,9 @@ func ConfigureGRPC() {
 // BufferPool returns the pool of frame buffers, which all transports in a process share. The peer
 // port's server should use it, as the transport's outgoing connections do.
 //
-// gRPC's default pool has no size class between 32 KiB and 1 MiB, so a 40 KiB frame pays for
-// zeroing 1 MiB. This pool has a class for every power of two from 1 KiB to 8 MiB.
+// gRPC's default pool zeroes each buffer and has no size class between 32 KiB and 1 MiB, so a 40
+// KiB frame pays for zeroing 1 MiB. This pool has four classes for every power of two from 1 KiB to
+// 8 MiB, and doesn't zero its buffers: whoever gets one must expose only the bytes that it wrote.
 func BufferPool() mem.BufferPool { return bufferPool }
 
-// The constructor fails only for exponents above 63.
-var bufferPool, _ = mem.NewBinaryTieredBufferPool(10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23)
+var bufferPool mem.BufferPool = bufpool.Shared
