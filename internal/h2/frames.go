@@ -50,7 +50,7 @@ func nextFrame(b []byte) (f frame, rest []byte, err error) {
 	if len(b) < frameHeaderSize {
 		return nil, b, nil
 	}
-	n := int(b[0])<<16 | int(b[1])<<8 | int(b[2])
+	n := payloadSize(b)
 	if n > maxFrameSize {
 		return nil, b, fmt.Errorf("a frame of %d bytes exceeds the limit of %d", n, maxFrameSize)
 	}
@@ -58,6 +58,18 @@ func nextFrame(b []byte) (f frame, rest []byte, err error) {
 		return nil, b, nil
 	}
 	return b[:frameHeaderSize+n], b[frameHeaderSize+n:], nil
+}
+
+// payloadSize returns the length that a frame header announces.
+func payloadSize(header []byte) int { return int(header[0])<<16 | int(header[1])<<8 | int(header[2]) }
+
+// missingBytes returns how many bytes the start of a frame lacks to complete its header or, if it
+// has one, its payload.
+func missingBytes(start []byte) int {
+	if len(start) < frameHeaderSize {
+		return frameHeaderSize - len(start)
+	}
+	return frameHeaderSize + payloadSize(start) - len(start)
 }
 
 // appendFrameHeader appends the header of a frame with n bytes of payload.

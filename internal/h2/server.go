@@ -179,6 +179,8 @@ type Limits struct {
 // Credentials wraps inner so that a grpc-go server shares its connections with s. The handshake is
 // the only hook where grpc-go exposes a connection together with the client's identity and accepts
 // a replacement for it.
+//
+// The connections buffer what they read, so grpc.ReadBufferSize(0) saves the server a copy.
 func Credentials(inner credentials.TransportCredentials, s Service, limits Limits) credentials.TransportCredentials {
 	return sharedCredentials{TransportCredentials: inner, service: s, limits: limits}
 }

@@ -50,7 +50,9 @@ type serverConn struct {
 	gotPreface       bool
 	gotSettings      bool
 	buf              []byte
-	unread           []byte    // the part of buf that holds an incomplete frame
+	bulkBuf          *[]byte   // pooled; takes the place of buf while a large message is arriving
+	delegatedBytes   int       // bytes of the last read that went to grpc-go
+	unread           []byte    // the part of the buffer that holds an incomplete frame
 	now              time.Time // when the last read returned
 	lastDelegated    time.Time // when grpc-go last received a call
 	requests         *hpackDecoder[*requestHeader]
@@ -101,6 +103,7 @@ func newServerConn(conn net.Conn, s Service, methods []string, limits Limits) *s
 	}
 	c.requests = newHPACKDecoder(c.parseRequest)
 	c.init(conn, maxServerBuffer, c.fillOutput)
+	c.writeDirect = c.writeTail
 	return c
 }
 
@@ -119,10 +122,8 @@ func (c *serverConn) Read(p []byte) (int, error) {
 
 // receive reads from the client once and handles all complete frames.
 func (c *serverConn) receive() error {
-	have := copy(c.buf, c.unread)
-	c.unread = c.buf[:have]
 	c.updateReadDeadline()
-	n, err := c.read(c.buf[have:])
+	err := c.readMore()
 	if errors.Is(err, os.ErrDeadlineExceeded) && !c.readDeadline.IsZero() {
 		c.expireWaiting()
 		return nil
@@ -130,7 +131,6 @@ func (c *serverConn) receive() error {
 	if err != nil {
 		return err
 	}
-	c.unread = c.buf[:have+n]
 	c.now = time.Now()
 	if !c.gotPreface {
 		if len(c.unread) < len(http2.ClientPreface) {
@@ -211,6 +211,7 @@ func (c *serverConn) handleFrame(f frame) error {
 	}
 	c.delegateWaiting(f.streamID())
 	c.toGRPC = append(c.toGRPC, f)
+	c.delegatedBytes += len(f)
 	return nil
 }
 

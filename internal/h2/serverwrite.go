@@ -30,11 +30,15 @@ func (c *serverConn) Write(p []byte) (n int, err error) {
 	if c.err != nil {
 		return 0, c.err
 	}
-	if len(c.partial) > 0 {
-		c.partial = append(c.partial, p...)
-		p = c.partial
+	for len(c.partial) > 0 && len(p) > 0 {
+		missing := min(missingBytes(c.partial), len(p))
+		c.partial = append(c.partial, p[:missing]...)
+		c.relay(c.partial)
+		p = p[missing:]
 	}
-	c.relay(p)
+	if len(p) > 0 {
+		c.relay(p)
+	}
 	if !c.writing { // write on this goroutine, which saves a context switch
 		c.writing = true
 		writes := 0

@@ -22,6 +22,7 @@ type frameWriter struct {
 	rawConn syscall.Conn // the socket below netConn, or nil if the connection is encrypted
 
 	rawRead  rawIO
+	rawPoll  rawIO // reads without waiting
 	rawWrite rawIO
 
 	mu sync.Mutex
@@ -34,6 +35,10 @@ type frameWriter struct {
 	fill    func() // adds the frames that were waiting for room in out
 	writing bool   // a goroutine is flushing out
 	err     error  // why the connection can no longer be written to
+
+	// writeDirect, if not nil, is called after each write of out, and may write frames that bypass
+	// out. It reports whether it should be called again.
+	writeDirect func() bool
 
 	connWindow          int // connection-level send window in bytes
 	initialStreamWindow int // the peer's SETTINGS_INITIAL_WINDOW_SIZE
@@ -52,6 +57,10 @@ func (w *frameWriter) init(c net.Conn, maxOut int, fill func()) {
 	w.rawRead.run = func(fd uintptr) bool {
 		w.rawRead.n = rawSyscall(syscall.SYS_READ, fd, w.rawRead.buf)
 		return w.rawRead.n >= 0
+	}
+	w.rawPoll.run = func(fd uintptr) bool {
+		w.rawPoll.n = rawSyscall(syscall.SYS_READ, fd, w.rawPoll.buf)
+		return true
 	}
 	w.rawWrite.run = func(fd uintptr) bool {
 		w.rawWrite.n = rawSyscall(syscall.SYS_WRITE, fd, w.rawWrite.buf)
@@ -88,6 +97,9 @@ func (w *frameWriter) flush(shouldStop func() bool) {
 			w.fail(err)
 		}
 		w.changed.Broadcast()
+		for again := w.writeDirect != nil; again && w.err == nil && !shouldStop(); {
+			again = w.writeDirect()
+		}
 	}
 	w.writing = false
 	if len(w.out) > 0 {
@@ -179,6 +191,17 @@ func (w *frameWriter) read(b []byte) (n int, err error) {
 		err = io.EOF
 	}
 	return n, err
+}
+
+// readNonblocking reads what the socket has without blocking, and returns the number of bytes read.
+// It ignores errors, which the next blocking read reports. It does not require mu.
+func (w *frameWriter) readNonblocking(socket syscall.RawConn, b []byte) int {
+	raw := &w.rawPoll
+	raw.buf = b
+	raw.n = 0
+	_ = socket.Read(raw.run)
+	raw.buf = nil
+	return max(0, raw.n)
 }
 
 // socket returns the raw socket, or nil if the connection is encrypted or still in its handshake.
