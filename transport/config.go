@@ -41,7 +41,7 @@ type Config struct {
 	// selects gRPC's dynamic window.
 	GRPCWindow int
 	// GRPCWriteBuffer is the number of bytes that gRPC buffers per connection before it writes to
-	// the socket. Zero selects gRPC's default.
+	// the socket. Zero selects 256 KiB.
 	GRPCWriteBuffer int
 
 	// SnapshotRate limits the snapshot traffic to all peers combined, in bytes per second. Zero

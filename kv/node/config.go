@@ -129,7 +129,8 @@ type Config struct {
 	// GRPCWindow is the HTTP/2 flow-control window. 0 lets gRPC estimate it. The minimum exists
 	// because gRPC silently ignores windows below 64 KiB.
 	GRPCWindow setting.Size `setting:"grpc-window" default:"8MiB" min:"0|64KiB" max:"2147483647"`
-	// GRPCWriteBuffer is the size of gRPC's write buffer per connection. 0 selects gRPC's default.
+	// GRPCWriteBuffer is the size of gRPC's write buffer per connection. 0 selects 256 KiB for
+	// connections to peers, and otherwise gRPC's default.
 	GRPCWriteBuffer setting.Size `setting:"grpc-write-buffer" min:"0|4KiB" max:"64MiB"`
 	// GRPCServer selects the server for unary RPCs that carry a single operation.
 	GRPCServer string `setting:"grpc-server" default:"inline" kind:"strategy" values:"grpc-go,inline"`
