@@ -24,16 +24,17 @@ func TestMain(m *testing.M) {
 // collection.
 func TestGCPercentFollowsLiveHeap(t *testing.T) {
 	for _, c := range []struct {
-		live int64
-		want int
+		live, scanned int64
+		want          int
 	}{
 		{live: 0, want: 400},
-		{live: 10 << 20, want: 400},
-		{live: 256 << 20, want: 125},
-		{live: 1 << 30, want: 50},
-		{live: 64 << 30, want: 25},
+		{live: 10 << 20, scanned: 1 << 20, want: 400},
+		{live: 128 << 20, scanned: 2 << 20, want: 75}, // large values
+		{live: 256 << 20, scanned: 64 << 20, want: 125},
+		{live: 1 << 30, scanned: 256 << 20, want: 50},
+		{live: 64 << 30, scanned: 16 << 30, want: 25},
 	} {
-		assert.Equal(t, c.want, gcPercent(c.live), c.live>>20)
+		assert.Equal(t, c.want, gcPercent(c.live, c.scanned), c.live>>20)
 	}
 	t.Setenv("GOGC", "")
 	defer Apply(0)()

@@ -70,7 +70,7 @@ func (t *tuner) tune() {
 
 	live := liveHeapBytes()
 	if !t.fixedGOGC {
-		debug.SetGCPercent(gcPercent(live))
+		debug.SetGCPercent(gcPercent(live, readRuntimeMetric("/gc/scan/total:bytes")))
 	}
 	if live > t.maxLive {
 		err := fmt.Errorf("memory is %w: %d MiB are in use, and writes are rejected above %d MiB "+
@@ -87,11 +87,22 @@ func (t *tuner) tune() {
 	runtime.AddCleanup(new([64]byte), (*tuner).tune, t)
 }
 
-// gcPercent returns GOGC for a live heap of the given size in bytes. It allows garbage of four
-// times the live heap, which makes collections rare for a small heap, but no more than 256 MiB plus
-// a quarter of the live heap.
-func gcPercent(live int64) int {
+// The headroom is the garbage that may accumulate between two collections, in addition to a quarter
+// of the live heap.
+const (
+	minHeadroom = 32 << 20
+	maxHeadroom = 256 << 20
+	// headroomPerScannedByte keeps the collector's share of the CPU time small.
+	headroomPerScannedByte = 16
+)
+
+// gcPercent returns GOGC for a live heap of the given size in bytes. scanned is the number of bytes
+// that may hold pointers, which is what a collection takes time for. Large values hold none, so a
+// heap that consists of them is cheap to collect often, and gets little headroom. A small heap never
+// gets more garbage than four times its size.
+func gcPercent(live, scanned int64) int {
 	live = max(live, 1<<20)
-	garbage := min(4*live, 256<<20+live/4)
+	headroom := min(minHeadroom+headroomPerScannedByte*scanned, maxHeadroom)
+	garbage := min(4*live, headroom+live/4)
 	return int(100 * garbage / live)
 }
