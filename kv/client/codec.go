@@ -1,11 +1,28 @@
 package client
 
 import (
+	"bytes"
 	"fmt"
+	"slices"
 
 	"google.golang.org/grpc/encoding"
 	_ "google.golang.org/grpc/encoding/proto" // registers the codec that passthroughCodec embeds
 	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"raftlab/internal/bufpool"
+	kvv1 "raftlab/proto/raftlab/kv/v1"
+)
+
+const (
+	// minSharedValueSize is the size in bytes from which a value shares memory with its response.
+	minSharedValueSize = 64 << 10
+	// maxPinFactor is how many times larger than such a value the response may be.
+	maxPinFactor = 4
+
+	// valueFieldNumber is the field number of Result.value.
+	valueFieldNumber = 10
 )
 
 // passthroughCodec is a gRPC codec for messages that the stream encodes and decodes itself. It
@@ -25,12 +42,45 @@ func (passthroughCodec) Marshal(v any) (mem.BufferSlice, error) {
 	return *data, nil
 }
 
-// Unmarshal stores the encoded message in v, a *mem.Buffer. The caller must free that buffer.
+// Unmarshal stores the encoded message in v, a *mem.Buffer. The caller must free that buffer. If it
+// has at least minSharedValueSize bytes, it is not pooled and stays valid afterward.
 func (passthroughCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	buffer, ok := v.(*mem.Buffer)
 	if !ok {
 		return fmt.Errorf("client: cannot unmarshal into %T, want *mem.Buffer", v)
 	}
-	*buffer = data.MaterializeToBuffer(mem.DefaultBufferPool())
+	if data.Len() < minSharedValueSize {
+		*buffer = data.MaterializeToBuffer(bufpool.Shared)
+		return nil
+	}
+	parts := make([][]byte, len(data))
+	for i, part := range data {
+		parts[i] = part.ReadOnlyData()
+	}
+	*buffer = mem.SliceBuffer(bytes.Join(parts, nil)) // unlike make, Join does not zero the memory first
 	return nil
+}
+
+// decodeResult decodes one result of a response of responseSize bytes. A large value refers to the
+// response instead of being copied, if that keeps at most maxPinFactor times its size in memory.
+func decodeResult(encoded []byte, responseSize int, result *kvv1.Result) error {
+	minSize := max(minSharedValueSize, responseSize/maxPinFactor)
+	for rest := encoded; len(rest) >= minSize; {
+		field, wireType, size := protowire.ConsumeField(rest)
+		if size < 0 {
+			break
+		}
+		if field != valueFieldNumber || wireType != protowire.BytesType || size < minSize {
+			rest = rest[size:]
+			continue
+		}
+		if err := proto.Unmarshal(encoded[:len(encoded)-len(rest)], result); err != nil {
+			return err
+		}
+		_, _, tagSize := protowire.ConsumeTag(rest)
+		value, _ := protowire.ConsumeBytes(rest[tagSize:])
+		result.Value = slices.Clip(value)
+		return proto.UnmarshalOptions{Merge: true}.Unmarshal(rest[size:], result)
+	}
+	return proto.Unmarshal(encoded, result)
 }

@@ -10,7 +10,10 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/keepalive"
+
+	"raftlab/internal/bufpool"
 )
 
 // MaxCallsPerConn is the number of concurrent RPCs, including streams, that a node allows on one
@@ -69,6 +72,10 @@ const (
 	// windowSize is the HTTP/2 flow-control window, sized for the bandwidth-delay product of a distant
 	// node. A static window turns off grpc-go's BDP estimation, which sends a ping per round trip.
 	windowSize = 16 << 20
+
+	// ioBufferSize is the number of bytes to read or write with one system call. With grpc-go's default
+	// of 32 KiB, system calls dominate the cost of large values.
+	ioBufferSize = 256 << 10
 )
 
 func (c Config) validate() error {
@@ -102,6 +109,9 @@ func (c Config) dialOptions() []grpc.DialOption {
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
 		grpc.WithStaticStreamWindowSize(windowSize),
 		grpc.WithStaticConnWindowSize(windowSize),
+		grpc.WithReadBufferSize(ioBufferSize),
+		grpc.WithWriteBufferSize(ioBufferSize),
+		experimental.WithBufferPool(bufpool.Shared),
 		// Reconnect promptly when a node comes back. By default, grpc-go backs off for up to 120s.
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{

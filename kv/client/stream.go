@@ -15,7 +15,6 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -266,6 +265,7 @@ func (s *stream) receiveLoop() error {
 // in any order and belong to any batches. One that matches no call is fatal, because nothing else
 // on such a stream can be trusted.
 func (s *stream) dispatch(response []byte) error {
+	responseSize := len(response)
 	var b *batch // the batch of the previous result
 	for len(response) > 0 {
 		field, wireType, tagSize := protowire.ConsumeTag(response)
@@ -278,7 +278,7 @@ func (s *stream) dispatch(response []byte) error {
 		}
 		response = response[tagSize+size:]
 		result := s.result
-		if err := proto.Unmarshal(encoded, result); err != nil {
+		if err := decodeResult(encoded, responseSize, result); err != nil {
 			return err
 		}
 
