@@ -1,6 +1,10 @@
 package kv
 
-import "google.golang.org/protobuf/encoding/protowire"
+import (
+	"encoding/binary"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
 
 // entryFormat is the value of EntryHeader.format in proto/raftlab/kv/v1/command.proto.
 const entryFormat = 3
@@ -73,13 +77,54 @@ func commandBodySize(c *Command) int {
 	return size
 }
 
+// Bounds in bytes on what an entry with a single put has around the put's key and value fields.
+const (
+	// MaxPutPrefixSize covers the entry's header, the command's tag and length, and its kind.
+	MaxPutPrefixSize = HeaderSize + 1 + binary.MaxVarintLen32 + 2
+	// MaxPutSuffixSize covers the session's ID and its two sequence numbers.
+	MaxPutSuffixSize = 3 * (1 + binary.MaxVarintLen64)
+)
+
+// EncodeInPlace encodes c without copying its value, which must be the bytes of buf from
+// valueOffset on. It overwrites the bytes around the value, so no other field of c may refer to buf.
+//
+// It returns the part of buf that holds [HeaderSize] bytes of room for a header, followed by what
+// [AppendCommand] appends for c. It returns nil and changes nothing if the value is empty or is not
+// at that offset, or if buf has too little room around it.
+func EncodeInPlace(buf []byte, valueOffset int, c *Command) []byte {
+	valueEnd := valueOffset + len(c.Value)
+	if len(c.Value) == 0 || valueEnd > len(buf) || &buf[valueOffset] != &c.Value[0] {
+		return nil
+	}
+	prefix := make([]byte, HeaderSize, MaxPutPrefixSize+sizeBytesField(c.Key)+1+binary.MaxVarintLen32)
+	prefix = appendBeforeValue(prefix, tagEntryCommand, c)
+	prefix = protowire.AppendVarint(append(prefix, tagCommandValue), uint64(len(c.Value)))
+	suffix := appendAfterValue(nil, c)
+	start := valueOffset - len(prefix)
+	end := valueEnd + len(suffix)
+	if start < 0 || end > len(buf) {
+		return nil
+	}
+	copy(buf[start:], prefix)
+	copy(buf[valueEnd:], suffix)
+	return buf[start:end:end]
+}
+
 func appendCommand(dst []byte, tag byte, c *Command) []byte {
+	dst = appendBeforeValue(dst, tag, c)
+	dst = appendBytesField(dst, tagCommandValue, c.Value)
+	return appendAfterValue(dst, c)
+}
+
+func appendBeforeValue(dst []byte, tag byte, c *Command) []byte {
 	dst = protowire.AppendVarint(append(dst, tag), uint64(commandBodySize(c)))
 	if c.Kind != 0 {
 		dst = append(dst, tagCommandKind, byte(c.Kind))
 	}
-	dst = appendBytesField(dst, tagCommandKey, c.Key)
-	dst = appendBytesField(dst, tagCommandValue, c.Value)
+	return appendBytesField(dst, tagCommandKey, c.Key)
+}
+
+func appendAfterValue(dst []byte, c *Command) []byte {
 	dst = appendBytesField(dst, tagCommandExpect, c.Expect)
 	if c.ExpectAbsent {
 		dst = append(dst, tagCommandExpectAbsent, 1)

@@ -41,7 +41,9 @@ func newClientCodec() encoding.CodecV2 { return clientCodec{encoding.GetCodecV2(
 
 // Unmarshal implements encoding.CodecV2. It doesn't retain data.
 func (c clientCodec) Unmarshal(data mem.BufferSlice, v any) error {
-	switch v.(type) {
+	switch m := v.(type) {
+	case *putBuffer:
+		return m.unmarshal(data)
 	case *kvv1.StreamRequest, *kvv1.PutRequest:
 		return decodeRequest(concatBuffers(data), v.(proto.Message))
 	}

@@ -12,8 +12,9 @@ import (
 
 // Field numbers from kv.proto that the decoder needs.
 const (
-	putRequestKeyField   protowire.Number = 1
-	putRequestValueField protowire.Number = 2
+	putRequestKeyField     protowire.Number = 1
+	putRequestValueField   protowire.Number = 2
+	putRequestSessionField protowire.Number = 3
 
 	streamRequestOperationsField protowire.Number = 1
 
@@ -77,6 +78,10 @@ func decodePutRequest(src []byte, m *kvv1.PutRequest) bool {
 			m.Key = data
 		case putRequestValueField:
 			m.Value = data
+		case putRequestSessionField:
+			if !decodeSession(data, &m.Session) {
+				return false
+			}
 		default:
 			return false
 		}
@@ -138,11 +143,7 @@ func decodeOperation(src []byte, op *kvv1.Operation) bool {
 		case operationConsistencyField:
 			op.Consistency = kvv1.Consistency(varint)
 		case operationSessionField:
-			if op.Session != nil {
-				return false // repeated occurrences of a message field have to be merged
-			}
-			op.Session = &kvv1.SessionCommand{}
-			if proto.Unmarshal(data, op.Session) != nil {
+			if !decodeSession(data, &op.Session) {
 				return false
 			}
 		default:
@@ -151,6 +152,16 @@ func decodeOperation(src []byte, op *kvv1.Operation) bool {
 		src = rest
 	}
 	return true
+}
+
+// decodeSession decodes src into a request's session field. It returns false if the request needs
+// the stock decoder.
+func decodeSession(src []byte, field **kvv1.SessionCommand) bool {
+	if *field != nil {
+		return false // repeated occurrences of a message field have to be merged
+	}
+	*field = &kvv1.SessionCommand{}
+	return proto.Unmarshal(src, *field) == nil
 }
 
 func isOperationVarintField(number protowire.Number) bool {

@@ -225,6 +225,9 @@ func (s *kvService) execute(ctx context.Context, command kv.Command, consistency
 	c := newCall(func() { close(done) })
 	var b batch
 	b.add(&c.job, command, consistency)
+	if command.Kind == kv.KindPut {
+		b.writes[0].Encoded = encodeInPutBuffer(ctx, &command)
+	}
 	b.submit(s.replica)
 
 	select {

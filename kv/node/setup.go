@@ -123,6 +123,7 @@ func (n *Node) setUpServices() {
 	noForwardedBytes := func() int64 { return 0 }
 	kvDesc := n.kv.budget.wrapService(kvv1.KV_ServiceDesc, n.store, noForwardedBytes)
 	kvDesc = newRequestLimiter(n.cfg).wrapService(*kvDesc)
+	kvDesc = withPutBuffers(*kvDesc, transport.BufferPool())
 
 	n.clientServer = newClientServer(n.ctx, n.cfg, n.certificate, fastPathService{n.kv})
 	n.clientServer.RegisterService(kvDesc, n.kv)

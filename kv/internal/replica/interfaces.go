@@ -53,6 +53,9 @@ type Write struct {
 	// Command is the command to apply. Its keys and values must not be modified until Waiter.Done
 	// is called.
 	Command kv.Command
+	// Encoded is optional, and saves a copy of a large value. It is the result of kv.EncodeInPlace for
+	// Command. The replica may write a header into it, and no longer uses it once Waiter.Done is called.
+	Encoded []byte
 	// Waiter receives the result.
 	Waiter Waiter
 	// Tag is passed to Waiter.Done, so that one Waiter can serve many writes.

@@ -145,7 +145,9 @@ const maxScratchSize = 8 << 20
 func (c *core) propose(writes []Write) bool {
 	size := 0
 	for i := range writes {
-		size += kv.HeaderSize + writes[i].size
+		if writes[i].Encoded == nil {
+			size += kv.HeaderSize + writes[i].size
+		}
 	}
 	buf := slices.Grow(c.scratch[:0], size)
 	m := &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(c.cfg.ID)}
@@ -160,16 +162,15 @@ func (c *core) propose(writes []Write) bool {
 		p.term = c.term
 		p.proposedAt = c.now.Sub(c.startTime)
 
-		start := len(buf)
-		buf = kv.AppendHeader(buf, elapsed)
+		var data []byte
+		data, buf = encodeEntry(buf, elapsed, rest[:n])
 		elapsed = 0
 		for i := range rest[:n] {
-			buf = kv.AppendCommand(buf, &rest[i].Command)
 			p.add(&rest[i])
 		}
 		rest = rest[n:]
 
-		m.Entries = append(m.Entries, &raftpb.Entry{Data: buf[start:len(buf):len(buf)]})
+		m.Entries = append(m.Entries, &raftpb.Entry{Data: data})
 		c.pending = append(c.pending, p)
 	}
 	c.scratch = buf
@@ -202,6 +203,22 @@ func (c *core) propose(writes []Write) bool {
 		}
 	}
 	return true
+}
+
+// encodeEntry returns the data of an entry that holds writes. It appends the data to buf and returns
+// the extended buffer, unless the entry consists of one write that is already encoded. Either way
+// the memory is only borrowed, which is safe because Raft copies proposals (pitfall 5).
+func encodeEntry(buf []byte, elapsed int64, writes []Write) (data, extended []byte) {
+	if encoded := writes[0].Encoded; encoded != nil && len(writes) == 1 {
+		kv.AppendHeader(encoded[:0], elapsed)
+		return encoded, buf
+	}
+	start := len(buf)
+	buf = kv.AppendHeader(buf, elapsed)
+	for i := range writes {
+		buf = kv.AppendCommand(buf, &writes[i].Command)
+	}
+	return slices.Clip(buf[start:]), buf
 }
 
 // assignIndexes records the log indexes of the entries proposed since the last Ready, all of which
