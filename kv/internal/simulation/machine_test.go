@@ -41,6 +41,7 @@ type process struct {
 	node       *node.Node
 	dead       atomic.Bool     // whether the process was killed or lost power
 	crashImage *storagetest.FS // the contents of the disk after a power failure
+	syncFailed atomic.Bool     // an fsync got an injected error, which may be healed before the node exits
 }
 
 // newMachine returns a machine with an empty disk.
@@ -106,6 +107,7 @@ func (m *machine) start() {
 		case p.dead.Load():
 			return errPowerOff
 		case o.Kind == "sync" && m.failSync.Load():
+			p.syncFailed.Store(true)
 			return syscall.EIO
 		}
 		return nil
@@ -142,7 +144,7 @@ func (m *machine) start() {
 		go m.watch(p)
 		return
 	}
-	if !p.dead.Load() && !m.failSync.Load() {
+	if !p.dead.Load() && !p.syncFailed.Load() {
 		m.s.failf("%s failed to start: %v", m.host, err)
 	}
 	m.s.net.Disconnect(m.host, p.dead.Load())
@@ -159,7 +161,7 @@ func (m *machine) watch(p *process) {
 	m.s.logf("node %d exited: %v", p.node.ID(), err)
 
 	wasRemoved := errors.Is(err, node.ErrRemoved) && m.removed.Load()
-	diskFailed := errors.Is(err, syscall.EIO) && m.failSync.Load()
+	diskFailed := errors.Is(err, syscall.EIO) && p.syncFailed.Load()
 	lostData := strings.Contains(err.Error(), "restarted without its data") && m.lostData.Load()
 	if !wasRemoved && !diskFailed && !lostData {
 		m.s.failf("node %d exited unexpectedly: %v", p.node.ID(), err)
