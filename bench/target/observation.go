@@ -17,6 +17,9 @@ type Observation struct {
 	// Applied is the node's position in the replicated log. raftbench compares it with the leader's
 	// to find out when a node has caught up.
 	Applied uint64
+	// Keys is the number of keys in the node's store, or 0 if that is unknown. raftbench divides the
+	// leader's by the time that a joining node takes to catch up.
+	Keys uint64
 
 	// Counters are monotonically increasing metrics, by name.
 	Counters map[string]uint64

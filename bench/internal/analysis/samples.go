@@ -44,7 +44,7 @@ type variantSamples struct {
 	histograms       map[string][]*results.Histogram // likewise
 	timeSeries       [][]results.Point               // of each valid trial
 	shortSliceTrials []*results.Trial                // the valid trials that were measured in short slices
-	censoredMetrics  []string                        // metrics for which some trial has only a lower bound
+	censoredMetrics  []string                        // metrics for which some trial has only a bound
 	unusableTrials   int                             // trials that failed or are invalid
 
 	slowestWriteNs   float64 // over the trials that recorded stages
@@ -174,7 +174,7 @@ func (s *variantSamples) estimate(metric string) stats.Estimate {
 	return e
 }
 
-// isCensored reports whether any repetition has only a lower bound for a metric.
+// isCensored reports whether any repetition has only a bound for a metric.
 func (s *variantSamples) isCensored(metric string) bool {
 	return slices.Contains(s.censoredMetrics, metric)
 }

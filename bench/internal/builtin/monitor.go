@@ -74,6 +74,7 @@ func observeNode(
 	o.IsLeader = st.GetRole() == clusterv1.Role_ROLE_LEADER
 	o.Term = st.GetTerm()
 	o.Applied = st.GetAppliedIndex()
+	o.Keys = st.GetKeys()
 	o.Counters = nodeCounters(st)
 
 	if err := cmp.Or(node.CheckDiskSpace(st), checkMemory(st)); err != nil {

@@ -69,12 +69,16 @@ func formatValue(m *results.Metric, value float64) string {
 	return humanize.Count(value)
 }
 
-// formatEstimate formats the center of an estimate, and marks it if it is only a lower bound.
+// formatEstimate formats the center of an estimate, and marks it if it is only a bound.
 func formatEstimate(m *results.Metric, e stats.Estimate) string {
-	if e.Censored {
-		return "at least " + formatValue(m, e.Center)
+	value := formatValue(m, e.Center)
+	switch {
+	case !e.Censored:
+		return value
+	case m.HigherIsBetter: // a rate, whose time is a lower bound
+		return "at most " + value
 	}
-	return formatValue(m, e.Center)
+	return "at least " + value
 }
 
 // isRate reports whether a metric's name is also its unit, as with ops/s.

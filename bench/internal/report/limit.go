@@ -94,7 +94,7 @@ func (r *Report) concludeLimits(result *analysis.Result) string {
 func (r *Report) chunkingColumns(primary string) []string {
 	switch {
 	case primary == results.MetricCatchUp:
-		return []string{results.MetricCatchUpMessages, results.MetricCatchUpResent}
+		return slices.Concat(joinMetrics, []string{results.MetricCatchUpMessages, results.MetricCatchUpResent})
 	case slices.Contains(r.varyingAxes(), "chunking") && !slices.Contains(r.conditionAxes(), "chunking"):
 		return []string{results.MetricChunksPerAppend}
 	}

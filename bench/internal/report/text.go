@@ -103,6 +103,9 @@ func (r *Report) writeResults(b *strings.Builder, maxVariants int, withAttributi
 	for _, t := range tables {
 		t.writeText(b)
 	}
+	if t := r.joinTable(maxVariants); t != nil {
+		t.writeText(b)
+	}
 	if t := r.operationsTable(maxVariants); t != nil {
 		t.writeText(b)
 	}

@@ -123,7 +123,8 @@ func (r *Report) variantsTable(maxVariants int) table {
 	if useSubheadings {
 		axes = nil
 	}
-	columns := list.Columns
+	// See joinTable for these.
+	columns := slices.DeleteFunc(list.Columns, func(c column) bool { return slices.Contains(joinMetrics, c.Key) })
 	if len(r.Summary.Results) <= analysis.MaxDetailedResults { // the conclusions state the deltas
 		columns = slices.DeleteFunc(columns, func(c column) bool { return c.Key == deltaKey })
 	}

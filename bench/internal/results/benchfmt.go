@@ -48,6 +48,9 @@ func writeBenchfmtHeader(b *strings.Builder, run *Run) {
 	}
 
 	b.WriteString("Unit ops/s better=higher\n")
+	if slices.ContainsFunc(run.Trials, func(t Trial) bool { return t.Join != nil }) {
+		fmt.Fprintf(b, "Unit %s better=higher\nUnit %s better=higher\n", MetricJoinBytes, MetricJoinKeys)
+	}
 	for _, m := range Metrics {
 		perOperation := m.Operation() != AllOperations
 		switch {
@@ -73,7 +76,7 @@ func writeBenchfmtLine(b *strings.Builder, run *Run, v *Variant, t *Trial) {
 		switch {
 		case !known:
 		case t.Censored(m.Key):
-			// benchstat would compare the lower bound as if it were exact.
+			// benchstat would compare the bound as if it were exact.
 		case !v.Reports(&m):
 			// This would only repeat another metric.
 		case m.Key == MetricFailedOps && t.DowntimeNs == 0:

@@ -114,3 +114,17 @@ func TestBenchfmtPerOperationMetrics(t *testing.T) {
 		}
 	}
 }
+
+// The rates of a join are written with their direction, unless they are only bounds.
+func TestBenchfmtJoinRates(t *testing.T) {
+	run := sampleRun()
+	assert.NotContains(t, benchfmtText(t, run), "join-")
+
+	run.Trials[0].Join = &Join{Keys: 1000, ValueBytes: 256_000, Seconds: 0.5}
+	text := benchfmtText(t, run)
+	assert.Contains(t, text, "Unit join-B/s better=higher\nUnit join-keys/s better=higher\n")
+	assert.Contains(t, text, " 512000 join-B/s 2000 join-keys/s")
+
+	run.Trials[0].CensoredMetrics = []string{MetricJoinBytes, MetricJoinKeys}
+	assert.NotContains(t, benchfmtText(t, run), "2000 join-keys/s")
+}

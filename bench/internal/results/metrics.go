@@ -57,6 +57,8 @@ const (
 	MetricDowntime         = "downtime-ns"
 	MetricMemoryRatio      = "RSS/live"
 	MetricCatchUp          = "catch-up-s"
+	MetricJoinBytes        = "join-B/s"
+	MetricJoinKeys         = "join-keys/s"
 	MetricLeaderless       = "leaderless-ns"
 	MetricFailedOps        = "failed-ops"
 	MetricCPUPerOp         = "cpu-ns/op"
@@ -114,6 +116,22 @@ var overallMetrics = []Metric{
 		Unit:         UnitSeconds,
 		CanBePrimary: true,
 		Value:        func(t *Trial) (float64, bool) { return t.CatchUpS, t.CatchUpS > 0 },
+	},
+	{
+		Key:            MetricJoinBytes,
+		Name:           "join MB/s",
+		Title:          "megabytes of values in the store, divided by the catch-up time of a joining node",
+		Unit:           UnitBytesPerSecond,
+		HigherIsBetter: true,
+		Value:          joinRate((*Join).BytesPerS),
+	},
+	{
+		Key:            MetricJoinKeys,
+		Name:           "join keys/s",
+		Title:          "keys in the store, divided by the catch-up time of a joining node",
+		Unit:           UnitCount,
+		HigherIsBetter: true,
+		Value:          joinRate((*Join).KeysPerS),
 	},
 	{
 		Key:          MetricDowntime,
@@ -239,6 +257,16 @@ func percentileMetric(name, title string, quantile float64) Metric {
 		Value: func(t *Trial) (float64, bool) {
 			return float64(t.Response[AllOperations].atQuantile(quantile)), true
 		},
+	}
+}
+
+// joinRate returns a Metric.Value that is known for the trials that have a Join.
+func joinRate(rate func(*Join) float64) func(*Trial) (float64, bool) {
+	return func(t *Trial) (float64, bool) {
+		if t.Join == nil {
+			return 0, false
+		}
+		return rate(t.Join), true
 	}
 }
 

@@ -110,6 +110,9 @@ type Trial struct {
 	CatchUpS float64 `json:"catch_up_s,omitempty"`
 	// CatchUpTraffic is nil unless all these nodes caught up and the leader counted their traffic.
 	CatchUpTraffic *CatchUpTraffic `json:"catch_up_traffic,omitempty"`
+	// Join describes the catch-up of a node that joined a store with data, or of the slowest one if
+	// there were several. It is nil if there was none.
+	Join *Join `json:"join,omitempty"`
 	// DowntimeNs is the longest gap between responses after the first event, or in the whole window
 	// if the trial has no events. It is recorded only in experiments that have events.
 	DowntimeNs int64 `json:"downtime_ns,omitempty"`
@@ -118,8 +121,9 @@ type Trial struct {
 	// LeaderlessNs is the longest time from the loss of a leader until another node became leader.
 	// It is 0 if no leader was lost.
 	LeaderlessNs int64 `json:"leaderless_ns,omitempty"`
-	// CensoredMetrics lists the keys of the metrics whose values are only lower bounds, such as the
-	// downtime of a service that had not recovered when the trial stopped waiting.
+	// CensoredMetrics lists the keys of the metrics whose values are only bounds, such as the downtime
+	// of a service that had not recovered when the trial stopped waiting. The value of a time is a
+	// lower bound, and that of a rate an upper bound.
 	CensoredMetrics []string `json:"censored_metrics,omitempty"`
 
 	// AckedKeys is the number of keys with an acknowledged operation, including the warm-up and the
@@ -158,7 +162,7 @@ type Trial struct {
 // Failed returns the number of operations that returned an error or never finished.
 func (t *Trial) Failed() uint64 { return t.Errors + t.Unfinished }
 
-// Censored reports whether the trial's value of a metric is only a lower bound.
+// Censored reports whether the trial's value of a metric is only a bound.
 func (t *Trial) Censored(metric string) bool { return slices.Contains(t.CensoredMetrics, metric) }
 
 // Warn appends a warning to t.Warning.
@@ -196,6 +200,22 @@ type ShortSlices struct {
 	// LogVariance is the variance of the natural logarithm of OpsPerS, estimated from the slices.
 	LogVariance float64 `json:"log_variance"`
 }
+
+// Join is the catch-up of a node that started empty.
+type Join struct {
+	// Keys is the number of keys in the leader's store at the index that the node had to reach.
+	Keys uint64 `json:"keys"`
+	// ValueBytes is the size of their values. Overwritten values, keys and framing don't count.
+	ValueBytes uint64 `json:"value_bytes"`
+	// Seconds is the node's catch-up time.
+	Seconds float64 `json:"seconds"`
+}
+
+// KeysPerS returns the rate of the catch-up in keys per second.
+func (j *Join) KeysPerS() float64 { return float64(j.Keys) / j.Seconds }
+
+// BytesPerS returns the rate of the catch-up in bytes of values per second.
+func (j *Join) BytesPerS() float64 { return float64(j.ValueBytes) / j.Seconds }
 
 // Event is something that happened to the cluster during a trial: either a planned action, such as
 // killing a node, or a consequence, such as a node catching up.

@@ -36,7 +36,7 @@ func (inj *injector) join(ctx context.Context) error {
 	if err := inj.nodes.Join(ctx, n); err != nil {
 		return err
 	}
-	inj.timeCatchUp(ctx, start, n, before)
+	inj.timeCatchUp(ctx, experiment.ActionJoin, start, n, before)
 	return nil
 }
 
@@ -44,21 +44,30 @@ func (inj *injector) join(ctx context.Context) error {
 // the leader has applied by now. The time is a lower bound if the node never catches up, or does so
 // only after the window, because catching up is easier without load.
 //
-// before is the traffic to n at start, or nil if that is unknown.
-func (inj *injector) timeCatchUp(window context.Context, start time.Time, n *cluster.Node, before *sentTraffic) {
+// action is the event that started n. before is the traffic to n at start, or nil if that is unknown.
+func (inj *injector) timeCatchUp(
+	window context.Context, action string, start time.Time, n *cluster.Node, before *sentTraffic,
+) {
 	inj.pollers.Go(func() {
 		ctx := inj.recovery
-		var leaderApplied uint64
+		var leaderApplied, leaderKeys uint64
+		recordTime := func(censored bool) {
+			elapsed := inj.recordWait(&inj.catchUpTime, start, censored)
+			if action == experiment.ActionJoin { // a restarted node already has an unknown part of the data
+				inj.recordJoin(leaderKeys, elapsed, censored)
+			}
+		}
 		unreported := false // the store does not report how much it has applied
 		for {
 			if leaderApplied == 0 {
 				if status, err := inj.observeLeader(ctx); err == nil {
 					leaderApplied = status.Applied
+					leaderKeys = status.Keys
 					unreported = leaderApplied == 0
 				}
 			} else if status, err := inj.observe(ctx, n); err == nil && status.Applied >= leaderApplied {
 				inj.logEvent("", n.ID, "node %d caught up", n.ID)
-				inj.recordWait(&inj.catchUpTime, start, window.Err() != nil)
+				recordTime(window.Err() != nil)
 				inj.recordTraffic(before, inj.trafficTo(ctx, n.ID))
 				return
 			}
@@ -70,12 +79,30 @@ func (inj *injector) timeCatchUp(window context.Context, start time.Time, n *clu
 			interval := max(minCatchUpPollInterval, time.Duration(catchUpResolution*float64(time.Since(start))))
 			if n.Exited() || timer.Sleep(ctx, interval) != nil {
 				inj.logEvent("", n.ID, "node %d still had not caught up", n.ID)
-				inj.recordWait(&inj.catchUpTime, start, true)
+				recordTime(true)
 				inj.recordTraffic(before, nil)
 				return
 			}
 		}
 	})
+}
+
+// recordJoin records the rate at which an empty node caught up with a store of the given number of
+// keys, unless another node was slower. If elapsed is censored, the rate is an upper bound.
+func (inj *injector) recordJoin(keys uint64, elapsed time.Duration, censored bool) {
+	if keys == 0 {
+		return
+	}
+	// The load has written all keys, and the size of a value depends only on its key.
+	valueBytes := keys * uint64(inj.variant.Settings.MeanValueSize())
+	join := &results.Join{Keys: keys, ValueBytes: valueBytes, Seconds: elapsed.Seconds()}
+
+	inj.mu.Lock()
+	defer inj.mu.Unlock()
+	if inj.slowestJoin == nil || join.KeysPerS() < inj.slowestJoin.KeysPerS() {
+		inj.slowestJoin = join
+	}
+	inj.joinCensored = inj.joinCensored || censored
 }
 
 // observeLeader waits until the cluster has a leader and returns its state.

@@ -47,6 +47,8 @@ type injector struct {
 	electionTime maxWait // until another node became the leader
 	// catchUpTraffic has an element for each node that had to catch up. It is nil if it is unknown.
 	catchUpTraffic []*results.CatchUpTraffic
+	slowestJoin    *results.Join // nil if no node joined a store with data
+	joinCensored   bool          // the catch-up time of some joining node is a lower bound
 
 	done chan struct{} // closed when all steps have been executed and undone
 }
@@ -57,12 +59,14 @@ type maxWait struct {
 	censored bool // at least one wait was abandoned, so duration is a lower bound
 }
 
-// recordWait adds a wait that lasted from start until now to w.
-func (inj *injector) recordWait(w *maxWait, start time.Time, censored bool) {
+// recordWait adds a wait that lasted from start until now to w, and returns its duration.
+func (inj *injector) recordWait(w *maxWait, start time.Time, censored bool) time.Duration {
+	elapsed := time.Since(start)
 	inj.mu.Lock()
 	defer inj.mu.Unlock()
-	w.duration = max(w.duration, time.Since(start))
+	w.duration = max(w.duration, elapsed)
 	w.censored = w.censored || censored
+	return elapsed
 }
 
 // startInjector executes a plan in the background, with times relative to windowStart. When window
@@ -135,10 +139,14 @@ func (inj *injector) record(t *results.Trial) {
 	t.Events = inj.events
 	t.CatchUpS = inj.catchUpTime.duration.Seconds()
 	t.CatchUpTraffic = totalTraffic(inj.catchUpTraffic)
+	t.Join = inj.slowestJoin
 	t.LeaderlessNs = int64(inj.electionTime.duration)
 	if inj.catchUpTime.censored {
 		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricCatchUp)
 		t.Warn("a node did not catch up under load, so the catch-up time is a lower bound: use a longer --duration")
+	}
+	if inj.joinCensored {
+		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricJoinBytes, results.MetricJoinKeys)
 	}
 	if inj.electionTime.censored {
 		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricLeaderless)
@@ -308,7 +316,7 @@ func (inj *injector) restart(ctx context.Context) error {
 		return err
 	}
 	if inj.observe != nil && len(inj.nodes.Nodes()) > 1 {
-		inj.timeCatchUp(ctx, start, n, before)
+		inj.timeCatchUp(ctx, experiment.ActionRestart, start, n, before)
 	} else {
 		inj.logEvent("", id, "node %d accepted connections again", id)
 	}

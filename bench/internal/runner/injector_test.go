@@ -143,15 +143,51 @@ func TestCatchUpIsCensored(t *testing.T) {
 	canceled, end := context.WithCancel(t.Context())
 	end()
 	inj := &injector{testbed: b, recovery: canceled}
-	inj.timeCatchUp(canceled, time.Now().Add(-time.Hour), behind, nil)
+	inj.timeCatchUp(canceled, experiment.ActionRestart, time.Now().Add(-time.Hour), behind, nil)
 	inj.pollers.Wait()
 	inj.recovery = t.Context()
-	inj.timeCatchUp(t.Context(), time.Now(), leader, nil)
+	inj.timeCatchUp(t.Context(), experiment.ActionRestart, time.Now(), leader, nil)
 	inj.pollers.Wait()
 	var trial results.Trial
 	inj.record(&trial)
 	assert.GreaterOrEqual(t, trial.CatchUpS, 3600.0)
 	assert.True(t, trial.Censored(results.MetricCatchUp))
+}
+
+// The rates of a join are the leader's data divided by the catch-up time, and bounds if that is one.
+func TestJoinRates(t *testing.T) {
+	c := clustertest.Start(t, cluster.Config{})
+	leader, err := c.Leader(t.Context())
+	require.NoError(t, err)
+	ended, end := context.WithCancel(t.Context())
+	end()
+
+	catchUp := func(window context.Context, action string, keys uint64, times ...time.Duration) *results.Trial {
+		b := &testbed{nodes: c, observe: func(context.Context, *cluster.Node) (*target.Observation, error) {
+			return &target.Observation{Applied: 10, Keys: keys}, nil
+		}}
+		b.variant.Settings.ValueSize = 256
+		inj := &injector{testbed: b, recovery: t.Context()}
+		for _, elapsed := range times {
+			inj.timeCatchUp(window, action, time.Now().Add(-elapsed), leader, nil)
+			inj.pollers.Wait()
+		}
+		trial := new(results.Trial)
+		inj.record(trial)
+		return trial
+	}
+
+	trial := catchUp(t.Context(), experiment.ActionJoin, 1000, 0, 5*time.Second, 0)
+	assert.Equal(t, &results.Join{Keys: 1000, ValueBytes: 256_000, Seconds: trial.CatchUpS}, trial.Join)
+	assert.Empty(t, trial.CensoredMetrics)
+
+	trial = catchUp(ended, experiment.ActionJoin, 1000, 0)
+	assert.NotNil(t, trial.Join)
+	assert.True(t, trial.Censored(results.MetricJoinBytes))
+	assert.True(t, trial.Censored(results.MetricJoinKeys))
+
+	assert.Nil(t, catchUp(t.Context(), experiment.ActionRestart, 1000, 0).Join, "a restarted node")
+	assert.Nil(t, catchUp(t.Context(), experiment.ActionJoin, 0, 0).Join, "an empty store")
 }
 
 // A store that does not report its applied writes has no catch-up time, not even a lower bound.
@@ -163,7 +199,7 @@ func TestCatchUpIsUnknown(t *testing.T) {
 	recovery, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	inj := &injector{testbed: &testbed{nodes: c, observe: observe}, recovery: recovery}
-	inj.timeCatchUp(canceled, time.Now(), c.Node(1), nil)
+	inj.timeCatchUp(canceled, experiment.ActionRestart, time.Now(), c.Node(1), nil)
 	inj.pollers.Wait()
 	assert.Zero(t, inj.catchUpTime)
 }

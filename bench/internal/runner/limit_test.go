@@ -130,4 +130,5 @@ measure: {warmup: 0s, duration: %v, repetitions: 1, profile-duration: 0s}`
 	raft := catchUp(transport.ChunkingRaft)
 	assert.Greater(t, raft.CatchUpTraffic.Messages, uint64(4))
 	assert.Equal(t, &results.OversizedAppends{}, raft.Oversized)
+	assert.Equal(t, &results.Join{Keys: 64, ValueBytes: backlog, Seconds: raft.CatchUpS}, raft.Join)
 }

@@ -23,8 +23,8 @@ type Estimate struct {
 	Confidence float64 `json:"confidence"`
 	// N is the sample size, usually the number of valid repetitions.
 	N int `json:"n"`
-	// Censored reports that some values were right-censored, so that Center is only a lower bound.
-	// A censored estimate has no interval.
+	// Censored reports that some values were censored, so that Center is only a lower bound for a
+	// time, or an upper bound for a rate. A censored estimate has no interval.
 	Censored bool `json:"censored,omitempty"`
 }
 

@@ -1,0 +1,35 @@
+package report
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/results"
+)
+
+// The rates of a join are in every format, whether or not the catch-up time is the primary metric.
+func TestJoinRatesAreShown(t *testing.T) {
+	for _, metric := range []string{metricP99, results.MetricCatchUp} {
+		b := newRunBuilder(1, results.ExperimentInfo{Name: "join", Metric: metric, Repetitions: 4, DurationS: 5})
+		b.addMeasured(200, 1e6, "events=join at 1s")
+		b.addTrials()
+		for i := range b.run.Trials {
+			b.run.Trials[i].CatchUpS = 2
+			b.run.Trials[i].Join = &results.Join{Keys: 1_500_000, ValueBytes: 384e6, Seconds: 2}
+		}
+		r := &Report{Run: b.run}
+		r.reanalyze()
+		assert.Regexp(t, `join MB/s join keys/s .* 192 750k `, unwrap(renderText(t, r)), metric)
+		assert.Regexp(t, `(?s)join MB/s.*join keys/s.*192.*750k`, renderHTML(t, r), metric)
+		assert.Contains(t, unwrap(renderJSON(t, r)), `"join-keys/s": { "center": 750000,`, metric)
+
+		b.run.Trials[0].CensoredMetrics = []string{results.MetricCatchUp, results.MetricJoinBytes, results.MetricJoinKeys}
+		r.reanalyze()
+		for format, text := range renderBoth(t, r) {
+			for _, want := range []string{"at least 2 s", "at most 192", "at most 750k"} {
+				assert.Contains(t, text, want, "%s, %s", metric, format)
+			}
+		}
+	}
+}
