@@ -293,6 +293,7 @@ func (f *runFlags) applyMaxRegression(e *experiment.Experiment, explicitRepetiti
 		e.Measure.Repetitions = maxGateRepetitions
 	}
 	e.MeasureEcho = false
+	e.MeasureTCP = false
 	e.SkipAA = true
 	f.noProfiles = true
 	return nil

@@ -99,7 +99,7 @@ func checkGate(run *results.Run) error {
 	}
 }
 
-// trialTotals summarizes the measured trials of a run, except those of echo servers.
+// trialTotals summarizes the measured trials of a run, except those of its ceilings.
 type trialTotals struct {
 	operations       uint64
 	outcomes         map[results.Outcome]int
@@ -110,7 +110,7 @@ type trialTotals struct {
 func sumTrials(run *results.Run) trialTotals {
 	totals := trialTotals{outcomes: map[results.Outcome]int{}}
 	for _, t := range run.TrialsOf("", results.TrialMeasured) {
-		if isEcho(run, t.Variant) {
+		if isCeiling(run, t.Variant) {
 			continue
 		}
 		totals.operations += t.Operations
@@ -139,7 +139,7 @@ func (t trialTotals) check() error {
 
 // checkMeasured returns an error if a recorded run, which may be incomplete, has nothing to report.
 func checkMeasured(run *results.Run) error {
-	hasOperations := func(t results.Trial) bool { return t.Operations > 0 && !isEcho(run, t.Variant) }
+	hasOperations := func(t results.Trial) bool { return t.Operations > 0 && !isCeiling(run, t.Variant) }
 	switch {
 	case run.Complete && run.SLO == nil:
 		return checkHasResult(run)
@@ -165,10 +165,11 @@ func checkHasResult(run *results.Run) error {
 	return exitErrorf(exitInvalid, "no variant has a value for the primary metric")
 }
 
-// isEcho reports whether a variant is an echo server, whose success says nothing about the cluster.
-func isEcho(run *results.Run, variantID string) bool {
+// isCeiling reports whether a variant is an echo server or the plain-TCP reference, whose success
+// says nothing about the cluster.
+func isCeiling(run *results.Run, variantID string) bool {
 	return slices.ContainsFunc(run.Variants, func(v results.Variant) bool {
-		return v.ID == variantID && v.Role == results.RoleEcho
+		return v.ID == variantID && v.IsCeiling()
 	})
 }
 

@@ -128,6 +128,24 @@ func TestSmoke(t *testing.T) {
 	requireNoProcesses(t)
 }
 
+// TestTCPReference runs the plain-TCP reference in child processes, next to a cluster.
+func TestTCPReference(t *testing.T) {
+	testutil.SkipIfShort(t)
+	const source = `
+name: tcp
+fixed: {topology: processes, op: mixed, value-size: 64KiB, keys: 4, clients: 2, tick: 500ms}
+measure: {warmup: 50ms, duration: 400ms, repetitions: 1, profile-duration: 0s}
+`
+	retry(t, func(try *attempt) {
+		cmd := raftbenchProcess(t, "run", experimentFile(t, source), "--out", newRunPath(t))
+		output, err := cmd.CombinedOutput()
+		assert.NoError(try, err, string(output))
+		assert.Contains(try, string(output), "vs TCP")
+		assert.Contains(try, string(output), "plain TCP")
+	})
+	requireNoProcesses(t)
+}
+
 // TestJoinAndProfiles adds a node and captures profiles in both local topologies. The windows are
 // long enough for a process to start on a busy machine.
 func TestJoinAndProfiles(t *testing.T) {

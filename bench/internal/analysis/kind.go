@@ -54,11 +54,11 @@ func (s *summarizer) measuresThroughput() bool {
 	return !slices.ContainsFunc(variants, usesOtherMetric)
 }
 
-// comparesStores reports whether the run compares different stores. The direct and echo targets
-// don't count, since they are only parts of raftkv.
+// comparesStores reports whether the run compares different stores. The direct, echo and tcp
+// targets don't count, since they are only parts of raftkv.
 func (s *summarizer) comparesStores() bool {
 	stores := slices.DeleteFunc(s.run.MeasuredVariants(), func(v *results.Variant) bool {
-		return v.Params["target"] == results.TargetDirect || v.Params["target"] == results.TargetEcho
+		return slices.Contains([]string{results.TargetDirect, results.TargetEcho, results.TargetTCP}, v.Params["target"])
 	})
 	return varies(stores, "target")
 }

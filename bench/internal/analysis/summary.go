@@ -132,6 +132,7 @@ func newSummarizer(run *results.Run) *summarizer {
 	}
 	for _, v := range s.samples {
 		s.addEchoFraction(v)
+		s.addTCPFraction(v)
 	}
 
 	if run.Experiment.MaxRegression > 0 {
@@ -147,6 +148,13 @@ func (s *summarizer) addEchoFraction(v *variantSamples) {
 		if echo != nil && echo.Trials > 0 && echo.variant.Params["target"] == results.TargetEcho {
 			v.values[results.MetricEchoFraction] = divide(v.values[metricThroughput], echo.values[metricThroughput])
 		}
+	}
+}
+
+// addTCPFraction records a variant's throughput relative to plain TCP under the same load.
+func (s *summarizer) addTCPFraction(v *variantSamples) {
+	if tcp := s.samples[v.variant.TCPID]; tcp != nil && tcp.Trials > 0 {
+		v.values[results.MetricTCPFraction] = divide(v.values[metricThroughput], tcp.values[metricThroughput])
 	}
 }
 

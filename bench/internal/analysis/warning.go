@@ -156,8 +156,8 @@ func checkTrials(run *results.Run) []Warning {
 		if t.Unverified != "" {
 			readBack = add(readBack, WarnReadBackFailed, t.Unverified, t)
 		}
-		isEcho := func(v results.Variant) bool { return v.ID == t.Variant && v.Role == results.RoleEcho }
-		if t.Warning != "" && t.Kind != results.TrialProfile && !slices.ContainsFunc(run.Variants, isEcho) {
+		isCeiling := func(v results.Variant) bool { return v.ID == t.Variant && v.IsCeiling() }
+		if t.Warning != "" && t.Kind != results.TrialProfile && !slices.ContainsFunc(run.Variants, isCeiling) {
 			others = add(others, WarnTrial, t.Warning, t)
 		}
 	}

@@ -4,6 +4,8 @@
 //   - direct is the same cluster in this process, called without gRPC.
 //   - echo is a gRPC server that returns constant responses of the same shape. Its throughput is
 //     the upper bound for unary RPCs on the same machine.
+//   - tcp is a leader and its followers that only move the values, over plain TCP. Its throughput is
+//     the reference for large values on the same machine.
 //
 // They need more than the public target.System offers, such as raftkv's node settings and the
 // revisions in its responses, so they implement [Target]. Package driver presents both kinds of
@@ -12,6 +14,7 @@ package builtin
 
 import (
 	"context"
+	"net"
 	"time"
 
 	"google.golang.org/grpc"
@@ -40,7 +43,7 @@ type Target interface {
 
 // Targets returns all built-in targets.
 func Targets() []Target {
-	return []Target{raftkvTarget{}, directTarget{}, echoTarget{}}
+	return []Target{raftkvTarget{}, directTarget{}, echoTarget{}, tcpTarget{}}
 }
 
 // Capabilities lists the features that only built-in targets can have. A system that a program adds
@@ -70,10 +73,12 @@ type StartConfig struct {
 	Cluster cluster.Config
 	// Pods runs the servers in the kubernetes topology, and is nil in the others.
 	Pods *kube.Pods
-	// Executable is the path of this program, which also contains the echo server.
+	// Executable is the path of this program, which also contains the servers of echo and tcp.
 	Executable string
-	// ValueSize is the size in bytes of the values that the echo server returns.
+	// ValueSize is the size in bytes of the values that the servers of echo and tcp return.
 	ValueSize int
+	// Clients is the number of load clients, for each of which the servers of tcp keep buffers.
+	Clients int
 	// LargeValues says for which keys the echo server returns a larger value.
 	LargeValues load.LargeValues
 }
@@ -132,4 +137,22 @@ func (c *ClientConfig) dialOptions() []grpc.DialOption {
 		options = append(options, grpc.WithWriteBufferSize(int(c.Node.GRPCWriteBuffer)))
 	}
 	return options
+}
+
+// serveInProcess runs serve on a free loopback port, until stop is called. ctx bounds only the start.
+func serveInProcess(
+	ctx context.Context, serve func(context.Context, net.Listener) error,
+) (addr string, stop func() error, err error) {
+	lis, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	if err != nil {
+		return "", nil, err
+	}
+	serveCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	done := make(chan error, 1)
+	go func() { done <- serve(serveCtx, lis) }()
+	stop = func() error {
+		cancel()
+		return <-done
+	}
+	return lis.Addr().String(), stop, nil
 }

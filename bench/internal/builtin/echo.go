@@ -70,18 +70,13 @@ func startEchoProcess(ctx context.Context, bin string, args []string) (*Servers,
 }
 
 func startEchoInProcess(ctx context.Context, cfg StartConfig) (*Servers, error) {
-	lis, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	addr, stop, err := serveInProcess(ctx, func(ctx context.Context, lis net.Listener) error {
+		return ServeEcho(ctx, lis, cfg.Cluster.Node, cfg.ValueSize, cfg.LargeValues)
+	})
 	if err != nil {
 		return nil, err
 	}
-	serveCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	done := make(chan error, 1)
-	go func() { done <- ServeEcho(serveCtx, lis, cfg.Cluster.Node, cfg.ValueSize, cfg.LargeValues) }()
-	stop := func() error {
-		cancel()
-		return <-done
-	}
-	return &Servers{Servers: target.Servers{Endpoints: []string{lis.Addr().String()}, Close: stop}}, nil
+	return &Servers{Servers: target.Servers{Endpoints: []string{addr}, Close: stop}}, nil
 }
 
 func (echoTarget) NewClient(cfg ClientConfig) (Client, error) {

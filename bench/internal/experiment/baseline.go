@@ -62,38 +62,6 @@ func (m *Matrix) isComparable(v, baseline *Variant) bool {
 	})
 }
 
-// addEchoServers adds an echo server for each closed-loop workload of unary RPCs. Gets share the
-// echo server of puts, because they exchange the same messages in the opposite direction.
-func (m *Matrix) addEchoServers() {
-	axes := m.Axes
-	defer func() { m.Axes = axes }()
-	if !slices.Contains(axes, "target") {
-		// Make add include the target in the name of each echo server.
-		m.Axes = slices.Concat([]string{"target"}, axes)
-	}
-
-	for i := range len(m.Variants) {
-		s := m.Variants[i].Settings
-		// At a fixed rate, throughput says nothing about the capacity of a server.
-		if s.Load.Rate > 0 || !s.callsRaftkv(results.CallsUnaryRaw, results.CallsUnary) || s.isExternal() {
-			continue
-		}
-		s.Target = results.TargetEcho
-		s.Op = "put"
-		s.Client.Conns = 0
-
-		echo := candidate{settings: s, fields: Fields{{Key: "target", Value: results.TargetEcho}}}
-		for _, key := range axes {
-			if key != "target" && key != "op" && key != "conns" && s.uses(key) {
-				echo.fields = append(echo.fields, Field{Key: key, Value: s.Get(key)})
-			}
-		}
-		if j := m.add(echo, results.RoleEcho); j >= 0 {
-			m.Variants[i].EchoIDs = []string{m.Variants[j].ID}
-		}
-	}
-}
-
 // addAAControls duplicates one baseline in each group of the experiment's group-by axes. If the
 // experiment compares anything, only baselines that take part in a comparison are eligible.
 func (m *Matrix) addAAControls() {

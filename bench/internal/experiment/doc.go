@@ -5,7 +5,7 @@
 // [Experiment.SetVary] apply the overrides from the command line.
 //
 // [Expand] then computes the [Matrix] of variants. It drops settings that have no effect on a
-// variant, merges identical variants, and skips infeasible ones with a reason. It also adds an echo
-// server for each workload as a reference, and an A/A control that shows the level of noise. The
-// matrix depends only on the experiment and its overrides.
+// variant, merges identical variants, and skips infeasible ones with a reason. It also adds a ceiling
+// for each workload, which is an echo server or the plain-TCP reference, and an A/A control that
+// shows the level of noise. The matrix depends only on the experiment and its overrides.
 package experiment

@@ -25,7 +25,7 @@ func (s *Settings) infeasibleReason() string {
 	if reason := s.infeasibleValuesReason(); reason != "" {
 		return reason
 	}
-	if reason := s.Events.infeasibleReason(s); reason != "" && s.Target != results.TargetEcho {
+	if reason := s.Events.infeasibleReason(s); reason != "" && !s.isStateless() {
 		return reason
 	}
 	if s.startsNodes() {
@@ -43,6 +43,10 @@ func (s *Settings) infeasibleTargetReason() string {
 		return fmt.Sprintf("target=direct requires topology=in-process, not topology=%s", topology)
 	case s.Target == results.TargetEcho && s.isExternal():
 		return "target=echo has to start its own server, which topology=external does not allow"
+	case s.Target == results.TargetTCP && !s.isLocal():
+		return fmt.Sprintf("target=tcp requires topology=processes or topology=in-process, not topology=%s", topology)
+	case s.Target == results.TargetTCP && s.LargeValueSize > 0:
+		return fmt.Sprintf("target=tcp requires values of one size; remove large-value-size=%s", s.LargeValueSize)
 	case system != nil && topology != cluster.Processes && !s.isExternal():
 		return fmt.Sprintf("target=%s requires topology=processes or --endpoints, not topology=%s", s.Target, topology)
 	case system != nil && system.Start == nil && !s.isExternal():

@@ -68,9 +68,7 @@ func Expand(e *Experiment) (*Matrix, error) {
 		return nil, err
 	}
 
-	if e.MeasureEcho {
-		m.addEchoServers()
-	}
+	m.addCeilings()
 	if !e.SkipAA {
 		m.addAAControls()
 	}

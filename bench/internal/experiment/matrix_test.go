@@ -41,6 +41,9 @@ func formatMatrix(m *Matrix) string {
 		if len(v.EchoIDs) > 0 {
 			b.WriteString(" echo " + strings.Join(v.EchoIDs, ", "))
 		}
+		if v.TCPID != "" {
+			b.WriteString(" tcp " + v.TCPID)
+		}
 		b.WriteByte('\n')
 	}
 	for _, s := range m.Skipped {
@@ -237,6 +240,7 @@ func drawExperiment(t *rapid.T) *Experiment {
 		Metric:      results.MetricThroughput,
 		Measure:     Measure{Duration: time.Second},
 		MeasureEcho: rapid.Bool().Draw(t, "echo"),
+		MeasureTCP:  rapid.Bool().Draw(t, "tcp"),
 		SkipAA:      true,
 	}
 	for range rapid.IntRange(1, 3).Draw(t, "alternatives") {

@@ -166,14 +166,15 @@ func (e *Experiment) SetExternal() error {
 	}
 	e.Baseline = slices.DeleteFunc(e.Baseline, func(f Field) bool {
 		// These targets exist only if raftbench starts them.
-		isLocalTarget := f.Key == "target" && (f.Value == results.TargetDirect || f.Value == results.TargetEcho)
+		localTargets := []string{results.TargetDirect, results.TargetEcho, results.TargetTCP}
+		isLocalTarget := f.Key == "target" && slices.Contains(localTargets, f.Value)
 		return isLocalTarget || e.Fixed.has(f.Key) || !s.uses(f.Key)
 	})
 	return nil
 }
 
 // PrepareSearch implements --slo: it leaves the choice of rates to the search, and removes the
-// baseline, the echo servers and the profile trials.
+// baseline, the ceilings and the profile trials.
 //
 // Unless explicitWindow is set, it extends the measurement window to many times the latency limit.
 // If explicitRepetitions is set, the number of repetitions limits the trials of the search. It
@@ -188,6 +189,7 @@ func PrepareSearch(e *Experiment, slo *results.SLO, explicitWindow, explicitRepe
 
 	e.Baseline = nil
 	e.MeasureEcho = false
+	e.MeasureTCP = false
 	e.Metric = slo.Metric
 	e.Measure.ProfileDuration = 0
 	if !explicitWindow {

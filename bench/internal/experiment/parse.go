@@ -32,6 +32,12 @@ var documentKeys = []string{
 	"name", "question", "fixed", "vary", "include", "each", "baseline", "group-by", "metric", "ceiling", "measure",
 }
 
+// ceilingAuto selects the plain-TCP reference where it applies, and the echo server elsewhere.
+const ceilingAuto = "auto"
+
+// ceilings lists the values of document.Ceiling.
+var ceilings = []string{ceilingAuto, results.TargetEcho, results.TargetTCP, "none"}
+
 var experimentNamePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,63}$`)
 
 // Parse parses an experiment that a user wrote. Every value in it is explicit, exactly as if it had
@@ -71,7 +77,7 @@ func parseBuiltIn(source []byte, file string) (*Experiment, error) {
 				ProfileVariants: ProfilePair,
 			},
 		},
-		Ceiling: results.TargetEcho,
+		Ceiling: ceilingAuto,
 	}
 	err := doc.decode(source)
 	if err == nil {
@@ -135,11 +141,12 @@ func (d *document) resolve() error {
 		return errors.New(`"each" defines its own baseline, so it cannot be combined with "include" or "baseline"`)
 	case d.Baseline != nil && d.Vary == nil && d.Include == nil:
 		return errors.New(`"baseline" has nothing to be compared with; add "vary" or "include"`)
-	case d.Ceiling != results.TargetEcho && d.Ceiling != "none":
-		return fmt.Errorf("ceiling %q is not one of echo, none", d.Ceiling)
+	case !slices.Contains(ceilings, d.Ceiling):
+		return fmt.Errorf("ceiling %q is not one of %s", d.Ceiling, strings.Join(ceilings, ", "))
 	}
 
-	e.MeasureEcho = d.Ceiling == results.TargetEcho
+	e.MeasureEcho = d.Ceiling == ceilingAuto || d.Ceiling == results.TargetEcho
+	e.MeasureTCP = d.Ceiling == ceilingAuto || d.Ceiling == results.TargetTCP
 	e.OneAtATime = d.Each != nil
 	if d.Include == nil {
 		e.Alternatives = [][]Axis{d.Vary}

@@ -38,6 +38,7 @@ func TestParse(t *testing.T) {
 		GroupBy:     []string{"link-delay"},
 		Metric:      "p99-latency-ns",
 		MeasureEcho: true,
+		MeasureTCP:  true,
 		Measure: Measure{
 			Warmup: time.Second, Duration: 2 * time.Second, Repetitions: 7, Slices: AutoSlices,
 			ProfileDuration: 20 * time.Second,
@@ -154,7 +155,7 @@ func TestParseErrors(t *testing.T) {
 		},
 		"unknown ceiling": {
 			source: "name: x\nceiling: sky\n",
-			want:   `ceiling "sky" is not one of echo, none`,
+			want:   `ceiling "sky" is not one of auto, echo, tcp, none`,
 		},
 		"unknown key under measure": {
 			source: "name: x\nmeasure:\n  rounds: 3\n",

@@ -62,6 +62,9 @@ func (s *Settings) unmetRequirement(key string) string {
 			return needsRaftkv
 		}
 	}
+	if s.Target == results.TargetTCP && (isNodeSetting || isClientSetting) {
+		return needsRaftkv
+	}
 	if len(systems) > 0 && !isNodeSetting && !isClientSetting {
 		return "target=" + strings.Join(systems, " or target=")
 	}
@@ -93,10 +96,11 @@ func (s *Settings) requirements() []requirement {
 		isEcho   = s.Target == results.TargetEcho
 		isDirect = s.Target == results.TargetDirect
 
-		startsServers = !s.isExternal()
-		startsCluster = startsServers && !isEcho
-		startsNodes   = s.startsNodes()
-		hasClientGRPC = startsServers && !isDirect
+		startsServers  = !s.isExternal()
+		startsCluster  = startsServers && !isEcho
+		startsNodes    = s.startsNodes()
+		hasClientGRPC  = startsServers && !isDirect
+		startsBinaries = s.Cluster.Topology == cluster.Processes && !s.isStateless()
 
 		hasFollowers = startsCluster && (s.Cluster.Nodes > 1 || startsNodes && s.Events.HasAction(ActionJoin))
 		hasPeerGRPC  = startsNodes && hasFollowers
@@ -120,8 +124,8 @@ func (s *Settings) requirements() []requirement {
 	return []requirement{
 		require(startsCluster, "a cluster that raftbench starts", "nodes"),
 		require(!isDirect, needsClientGRPC, "conns"),
-		require(!isEcho, "a target that stores data", "events"),
-		require(s.Cluster.Topology == cluster.Processes && !isEcho, "raftkv nodes with topology=processes", "server-bin"),
+		require(!s.isStateless(), "a target that stores data", "events"),
+		require(startsBinaries, "raftkv nodes with topology=processes", "server-bin"),
 
 		require(startsServers, needsManagedServers, "memory-limit", "gomaxprocs"),
 		require(hasClientGRPC, needsClientGRPC, "max-request-size", "stream-workers"),

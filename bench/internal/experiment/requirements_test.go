@@ -44,6 +44,7 @@ func TestUsesByTargetAndTopology(t *testing.T) {
 		"nodes=1,packing=entry,events=join at 1s": singleNode + " append-size link-delay codec chunking snapshot-rate",
 		"target=direct,nodes=1,packing=entry":     "clients nodes events memory-limit batching packing batch-count",
 		"target=echo":                             "clients conns calls memory-limit max-request-size grpc-window",
+		"target=tcp,topology=processes":           "clients nodes",
 		// Events count as used here, so that they are rejected as infeasible and not ignored.
 		"topology=external": "clients conns events attempt-timeout calls",
 		"topology=processes,calls=batched,storage=wal": "clients conns nodes events attempt-timeout calls server-bin " +

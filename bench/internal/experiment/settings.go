@@ -21,7 +21,7 @@ import (
 // them. Those declared here concern several packages, or the run as a whole.
 type Settings struct {
 	// Target is the name of the system under test.
-	Target string `setting:"target" usage:"system under test. raftkv: a raftkv cluster; direct: its nodes, called in process without gRPC; echo: a gRPC echo server"`
+	Target string `setting:"target" usage:"system under test. raftkv: a raftkv cluster; direct: its nodes, called in process without gRPC; echo: a gRPC echo server; tcp: servers that only move the values, over plain TCP"`
 	// Op is the type of operation that clients perform.
 	Op string `setting:"op" values:"put,get,mixed" usage:"operation that clients perform; read-ratio sets the mix for op=mixed"`
 	// ValueSize is the size of each value.
@@ -255,6 +255,11 @@ func (s *Settings) isExternal() bool { return s.Cluster.Topology == cluster.Exte
 
 // isOtherSystem reports whether the target is a registered system rather than a built-in one.
 func (s *Settings) isOtherSystem() bool { return driver.LookupSystem(s.Target) != nil }
+
+// isStateless reports whether the target is one of the built-in ones that store nothing.
+func (s *Settings) isStateless() bool {
+	return s.Target == results.TargetEcho || s.Target == results.TargetTCP
+}
 
 // startsNodes reports whether raftbench starts raftkv nodes, in any topology.
 func (s *Settings) startsNodes() bool {

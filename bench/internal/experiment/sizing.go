@@ -3,7 +3,7 @@ package experiment
 import (
 	"slices"
 
-	"raftlab/bench/cluster"
+	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
@@ -99,13 +99,17 @@ func (s *Settings) StableMemoryLimit() setting.Size { return s.nodeMemory() + 8*
 // LocalNodes returns the number of servers that a variant starts on this machine, and the memory
 // that each of them needs. It returns zeros for other systems, whose needs are unknown.
 func (s *Settings) LocalNodes() (nodes int, memory setting.Size) {
-	const echoOverhead = 64 << 20
-	isLocal := s.Cluster.Topology == cluster.Processes || s.InProcess()
+	const (
+		echoOverhead = 64 << 20
+		tcpOverhead  = 24 << 20
+	)
 	switch {
-	case !isLocal || s.isOtherSystem():
+	case !s.isLocal() || s.isOtherSystem():
 		return 0, 0
 	case s.Target == results.TargetEcho:
 		return 1, echoOverhead + 4*s.bytesInFlight()
+	case s.Target == results.TargetTCP:
+		return s.Cluster.Nodes, tcpOverhead + max(builtin.TCPRetainedBytes, builtin.TCPMaxUnacked*s.bytesInFlight())
 	case s.Node.MemoryLimit > 0:
 		return s.Cluster.Nodes, s.Node.MemoryLimit
 	}

@@ -75,7 +75,7 @@ func TestExpandWithSystems(t *testing.T) {
 		{
 			source: base,
 			set:    "target=other",
-			wantErr: `--set: target="other" is not one of raftkv, direct, echo, mystore, remote; ` +
+			wantErr: `--set: target="other" is not one of raftkv, direct, echo, tcp, mystore, remote; ` +
 				"docs/targets.md explains how to add a system",
 		},
 		{

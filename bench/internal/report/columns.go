@@ -55,7 +55,7 @@ const deltaKey = "delta"
 var metricColumns = newMetricColumns()
 
 func newMetricColumns() []column {
-	withoutRange := []string{metricP50, results.MetricLeaderCPU, results.MetricEchoFraction}
+	withoutRange := []string{metricP50, results.MetricLeaderCPU, results.MetricEchoFraction, results.MetricTCPFraction}
 	var columns []column
 	for _, m := range results.Metrics {
 		c := column{Metric: m, section: detailSections[m.Key], showRange: !slices.Contains(withoutRange, m.Key)}

@@ -231,8 +231,10 @@ func (r *Report) curveTable(c *analysis.Curve) table {
 	for _, metric := range c.Metrics[1:] {
 		t.columns = append(t.columns, numberColumns(columnOf(metric).Name)...)
 	}
-	echo := columnOf(results.MetricEchoFraction)
-	t.columns = append(t.columns, numberColumns(echo.Name)...)
+	ceilings := []string{results.MetricEchoFraction, results.MetricTCPFraction}
+	for _, metric := range ceilings {
+		t.columns = append(t.columns, numberColumns(columnOf(metric).Name)...)
+	}
 
 	longest := 0.0
 	for _, p := range c.Points {
@@ -242,7 +244,9 @@ func (r *Report) curveTable(c *analysis.Curve) table {
 		// The cells show the curve's estimates, and are marked like those of the variant.
 		v := *r.variant(p.Variant)
 		v.Metrics = maps.Clone(p.Metrics)
-		v.Metrics[echo.Key] = r.variant(p.Variant).Metrics[echo.Key]
+		for _, metric := range ceilings {
+			v.Metrics[metric] = r.variant(p.Variant).Metrics[metric]
+		}
 
 		value := primary.cell(&v)
 		interval := value.Range
@@ -254,10 +258,10 @@ func (r *Report) curveTable(c *analysis.Curve) table {
 		}
 		bar := formatBar(plottedValue(&p, primary.Key), longest, barWidth)
 		row := []string{formatSettingValue(c.Setting, p.Value), value.plainText(), bar, cmp.Or(interval, missing)}
-		for _, metric := range c.Metrics[1:] {
+		for _, metric := range slices.Concat(c.Metrics[1:], ceilings) {
 			row = append(row, columnOf(metric).cell(&v).plainText())
 		}
-		t.addRow(append(row, echo.cell(&v).plainText())...)
+		t.addRow(row...)
 	}
 	t.dropColumns(2)
 	return t

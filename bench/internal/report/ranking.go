@@ -204,6 +204,9 @@ func (r *Report) describeBaseline(result *analysis.Result) string {
 			values = append(values, value)
 		}
 	}
+	if e := v.Metrics[results.MetricTCPFraction]; e.N > 0 {
+		values = append(values, humanize.Percent(e.Center)+" vs TCP")
+	}
 	name := "Baseline (defaults)"
 	if v.Variant.Config["grpc-server"] == "grpc-go" {
 		name = "Baseline (stock grpc-go server)"

@@ -95,6 +95,8 @@ func (r *Report) fullName(v *analysis.VariantSummary) string {
 		return name + " (A/A control)"
 	case results.RoleEcho:
 		return name + " (echo server)"
+	case results.RoleTCP:
+		return name + " (plain TCP)"
 	}
 	return name
 }
@@ -111,7 +113,7 @@ func (r *Report) formatConditions(conditions map[string]string) string {
 // varyingAxes returns the settings that differ between any two variants of the run.
 func (r *Report) varyingAxes() []string {
 	axes := slices.Clone(r.Run.Experiment.Axes)
-	for _, v := range r.Run.Variants { // the echo server's variants may add an axis
+	for _, v := range r.Run.Variants { // a ceiling may add an axis
 		for _, axis := range slices.Sorted(maps.Keys(v.Params)) {
 			if !slices.Contains(axes, axis) {
 				axes = append(axes, axis)

@@ -110,6 +110,9 @@ func (r *Report) writeResults(b *strings.Builder, maxVariants int, withAttributi
 		t.writeText(b)
 	}
 	r.writeCurves(b, tables)
+	if t := r.tcpTable(); t != nil {
+		t.writeText(b)
+	}
 
 	writeParagraph(b, "", r.fastPathNote())
 	writeParagraph(b, "", r.pairingNote())

@@ -67,6 +67,7 @@ const (
 	MetricWireBytes        = "wire-B/op"
 	MetricPeakMemory       = "RSS"
 	MetricEchoFraction     = "echo-fraction"
+	MetricTCPFraction      = "tcp-fraction"
 	MetricFastPathFraction = "fast-path-fraction"
 )
 
@@ -173,6 +174,14 @@ var overallMetrics = []Metric{
 		HigherIsBetter: true,
 		// This relates two variants, so it cannot be computed from a single trial.
 		Value: func(*Trial) (float64, bool) { return 0, false },
+	},
+	{
+		Key:            MetricTCPFraction,
+		Name:           "vs TCP",
+		Title:          "throughput relative to servers that only move the same values over plain TCP",
+		Unit:           UnitFraction,
+		HigherIsBetter: true,
+		Value:          func(*Trial) (float64, bool) { return 0, false }, // like MetricEchoFraction
 	},
 	{
 		Key:      MetricLeaderCPU,

@@ -113,7 +113,7 @@ type Environment struct {
 // the echo server's throughput instead of 35%.
 func (r *Run) Noisy() bool { return r.BackgroundCPU > 0.1 }
 
-// MeasuredVariants returns the variants with RoleMeasured, which excludes echo servers and A/A
+// MeasuredVariants returns the variants with RoleMeasured, which excludes ceilings and A/A
 // controls.
 func (r *Run) MeasuredVariants() []*Variant {
 	var measured []*Variant

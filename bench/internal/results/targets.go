@@ -6,6 +6,7 @@ const (
 	TargetRaftkv = "raftkv" // a raftkv cluster, over gRPC
 	TargetDirect = "direct" // raftkv's nodes, called in process without gRPC
 	TargetEcho   = "echo"   // the echo server
+	TargetTCP    = "tcp"    // the plain-TCP reference
 )
 
 // Values of the calls setting, which selects how the load generator calls raftkv.

@@ -174,7 +174,7 @@ func (r *runner) recordInterleaved(ctx context.Context, trials []*interleavedTri
 	for _, t := range trials {
 		var err error
 		if t.isRunnable() {
-			if r.checkAllFailed() != nil { // t is an echo server, and runSlices has skipped its slices
+			if r.checkAllFailed() != nil { // t is a ceiling, and runSlices has skipped its slices
 				continue
 			}
 			err = t.finish(ctx)

@@ -82,8 +82,11 @@ func splitIntoGroups(m *experiment.Matrix, jobs []job, memory setting.Size) [][]
 func ceilDiv[T int | setting.Size](a, b T) T { return (a + b - 1) / b }
 
 // comparisonSets partitions the variants into sets that are compared with each other: a baseline,
-// the variants that refer to it, and their echo servers. It returns the number of each variant's
-// set. Without interleaving, every variant is a set of its own.
+// the variants that refer to it, and their ceilings. It returns the number of each variant's set.
+// Without interleaving, every variant is a set of its own.
+//
+// A plain-TCP reference joins only the first set that refers to it. If it merged several, they might
+// no longer qualify for short slices.
 func comparisonSets(m *experiment.Matrix, interleaved bool) []int {
 	setOf := make([]int, len(m.Variants))
 	for i := range setOf {
@@ -98,6 +101,11 @@ func comparisonSets(m *experiment.Matrix, interleaved bool) []int {
 			if setOf[i] == from {
 				setOf[i] = to
 			}
+		}
+	}
+	for j, other := range m.Variants {
+		if i := slices.IndexFunc(m.Variants, func(v experiment.Variant) bool { return v.TCPID == other.ID }); i >= 0 {
+			merge(setOf[j], setOf[i])
 		}
 	}
 	for i, v := range m.Variants {

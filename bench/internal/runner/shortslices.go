@@ -80,6 +80,7 @@ func haveSameLoad(a, b *experiment.Settings) bool {
 }
 
 // shortSliceVariants reports for each variant of the matrix whether it is measured in short slices.
+// A plain-TCP reference has no say in that, and gets the value of its set; see splitByShortSlices.
 func (o *Options) shortSliceVariants() []bool {
 	short := make([]bool, len(o.Matrix.Variants))
 	// A regression gate has statistics of its own.
@@ -90,7 +91,7 @@ func (o *Options) shortSliceVariants() []bool {
 	for i := range short {
 		var set []*experiment.Variant
 		for j := range setOf {
-			if setOf[j] == setOf[i] {
+			if setOf[j] == setOf[i] && o.Matrix.Variants[j].Role != results.RoleTCP {
 				set = append(set, &o.Matrix.Variants[j])
 			}
 		}
@@ -163,7 +164,8 @@ func (o *Options) makeRoomForShortSlices() {
 
 // runShortSlices interleaves trials in short slices, and a few long ones, until the group has used
 // the experiment's duration for each trial.
-func (r *runner) runShortSlices(ctx context.Context, trials []*interleavedTrial) error {
+func (r *runner) runShortSlices(ctx context.Context, group []*interleavedTrial) error {
+	trials, longRound := splitByShortSlices(group)
 	duration := r.Experiment.Measure.Duration
 	longLength, longSlices := planLongSlices(duration, medianLatency(trials))
 	budget := time.Duration((1 - longSlicesFraction) * float64(duration) * float64(len(trials)))
@@ -177,7 +179,7 @@ func (r *runner) runShortSlices(ctx context.Context, trials []*interleavedTrial)
 		// The long rounds are spread evenly over the group's time.
 		if longRounds < longSlices && spent*time.Duration(2*longSlices) >= budget*time.Duration(2*longRounds+1) {
 			longRounds++
-			if err := r.runLongRound(ctx, trials, random, longLength); err != nil {
+			if err := r.runLongRound(ctx, longRound, random, longLength); err != nil {
 				return err
 			}
 		}
@@ -195,11 +197,26 @@ func (r *runner) runShortSlices(ctx context.Context, trials []*interleavedTrial)
 		spent += time.Since(start)
 	}
 	for ; longRounds < longSlices; longRounds++ { // a few slow rounds may have used up the budget
-		if err := r.runLongRound(ctx, trials, random, longLength); err != nil {
+		if err := r.runLongRound(ctx, longRound, random, longLength); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// splitByShortSlices returns the trials of a group that get short slices, and the slices of a long
+// round. A plain-TCP reference spends all of its time in long slices, so it has several per round.
+// It is thus compared with the absolute level of the others, which comes from the same rounds.
+func splitByShortSlices(group []*interleavedTrial) (short, longRound []*interleavedTrial) {
+	for _, t := range group {
+		if t.variant.Role == results.RoleTCP {
+			longRound = append(longRound, slices.Repeat([]*interleavedTrial{t}, 1/longSlicesFraction)...)
+			continue
+		}
+		short = append(short, t)
+		longRound = append(longRound, t)
+	}
+	return short, longRound
 }
 
 // planLongSlices returns the length and the number of the long slices of a trial that is otherwise
@@ -211,7 +228,7 @@ func planLongSlices(duration, latency time.Duration) (length time.Duration, coun
 	return total / time.Duration(count), count
 }
 
-// runLongRound gives each trial one long slice, in random order.
+// runLongRound gives each element of trials one long slice, in random order.
 func (r *runner) runLongRound(
 	ctx context.Context, trials []*interleavedTrial, random *rand.Rand, length time.Duration,
 ) error {

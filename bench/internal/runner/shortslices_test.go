@@ -29,6 +29,8 @@ func TestWhichExperimentsUseShortSlices(t *testing.T) {
 		"a node setting":   {rest: chunkSizes + noEcho, want: true},
 		"MB/s":             {rest: chunkSizes + noEcho + "metric: MB/s\n", want: true},
 		"an echo server":   {rest: chunkSizes},
+		"plain TCP":        {fixed: ", value-size: 1MiB", rest: chunkSizes, want: true},
+		"only plain TCP":   {fixed: ", value-size: 1MiB"},
 		"latency":          {rest: chunkSizes + noEcho + "metric: p99\n"},
 		"slices=long":      {rest: chunkSizes + noEcho + "measure: {slices: long}\n"},
 		"a short duration": {rest: chunkSizes + noEcho + "measure: {duration: 900ms}\n"},
@@ -46,6 +48,36 @@ func TestWhichExperimentsUseShortSlices(t *testing.T) {
 		r.MaxRegression = 0.02
 		assert.NotContains(t, r.shortSliceVariants(), true, "%s in a regression gate", name)
 	}
+}
+
+// Two comparisons keep their short slices although they share a plain-TCP reference, which itself gets
+// only long slices, and no profile.
+func TestTCPReferenceKeepsShortSlices(t *testing.T) {
+	r := newTestRunner(t, `
+name: x
+fixed: {topology: processes, value-size: 1MiB}
+vary: {calls: [unary, batched], chunk-size: [1MiB, 16KiB]}
+baseline: {chunk-size: 1MiB}`)
+	assert.NotContains(t, r.shortSliceVariants(), false)
+	assert.Len(t, r.measuredVariants(), 4)
+
+	withReference := 0
+	for _, jobs := range scheduleRepetition(r.Matrix, 1, 1, r.groupMemory, nil) {
+		var group []*interleavedTrial
+		for _, j := range jobs {
+			group = append(group, &interleavedTrial{trial: r.newTrial(j, 0)})
+		}
+		isTCP := func(t *interleavedTrial) bool { return t.variant.Role == results.RoleTCP }
+		if !slices.ContainsFunc(group, isTCP) {
+			continue
+		}
+		withReference++
+		short, longRound := splitByShortSlices(group)
+		assert.Equal(t, slices.DeleteFunc(group, isTCP), short)
+		assert.Len(t, short, 3, "the baseline, its A/A control and the other variant")
+		assert.Len(t, longRound, len(short)+5)
+	}
+	assert.Equal(t, 1, withReference)
 }
 
 // A slice holds the same number of response times however slow its cluster is.

@@ -98,6 +98,7 @@ func (b *testbed) launch(ctx context.Context) *launch {
 		Pods:        b.runner.Pods,
 		Executable:  b.runner.SelfBin,
 		ValueSize:   int(s.ValueSize),
+		Clients:     s.Load.Clients,
 		LargeValues: s.LargeValues(),
 	})
 	return &launch{servers: servers, err: err}

@@ -8,5 +8,5 @@ each:
   chunk-size: [16KiB, 4MiB]
   codec: proto
   peer-transport: unary
-ceiling: none
+ceiling: tcp
 measure: {warmup: 400ms, duration: 2s, repetitions: 2}
