@@ -1,6 +1,6 @@
 package kv
 
-import "slices"
+import "bytes"
 
 // A group is a run of adjacent records that share their allocations.
 //
@@ -65,6 +65,10 @@ func (a *allocator) newGroupedRecord(key, value []byte) *record {
 	return r
 }
 
+// emptySlab is cloned to get a slab whose capacity is its whole size class. slices.Grow would do the
+// same, but allocates twice with the race detector.
+var emptySlab [maxSlabSize]byte
+
 // newSlab allocates memory for the keys and values of the group's remaining records, the first of
 // which needs size bytes. It assumes that they resemble the earlier ones, but grows slabs gradually
 // in case they do not.
@@ -72,7 +76,7 @@ func (g *group) newSlab(size int) []byte {
 	const maxGrowth = 4
 	bytesSoFar := g.size - g.count*recordSize + size
 	estimate := size + (groupRecords-g.count-1)*bytesSoFar/(g.count+1)
-	slab := slices.Grow([]byte(nil), min(estimate, maxGrowth*bytesSoFar, maxSlabSize))
+	slab := bytes.Clone(emptySlab[:min(estimate, maxGrowth*bytesSoFar, maxSlabSize)])
 	return slab[:cap(slab)]
 }
 
