@@ -58,7 +58,7 @@ func ServeTCP(ctx context.Context, lis net.Listener, cfg TCPConfig) error {
 		conn, err := lis.Accept()
 		if err != nil {
 			if ctx.Err() != nil {
-				return nil //nolint:nilerr // the listener was closed on purpose
+				return nil // the listener was closed on purpose
 			}
 			return fmt.Errorf("plain-TCP server: %w", err)
 		}

@@ -2,6 +2,7 @@ package experiment
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -26,11 +27,11 @@ func TestWhichCeilingIsAdded(t *testing.T) {
 		"fixed: {value-size: 64KiB}\nceiling: none":           "",
 	} {
 		m := mustExpand(t, parse(t, "name: x\n"+source))
-		roles := ""
+		var roles strings.Builder
 		for _, v := range m.Variants[1:] {
-			roles += v.Role
+			roles.WriteString(v.Role)
 		}
-		assert.Equal(t, want, roles, source)
+		assert.Equal(t, want, roles.String(), source)
 	}
 }
 
