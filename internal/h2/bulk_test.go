@@ -207,3 +207,15 @@ func TestConcurrentTails(t *testing.T) {
 	}
 	callers.Wait()
 }
+
+// A frame of grpc-go that exceeds the maximum size closes the connection, wherever the writes
+// divide it.
+func TestOversizedFrameFromGRPC(t *testing.T) {
+	frames := dataFrames(maxFrameSize+1, 100)
+	for _, first := range []int{4, frameHeaderSize, len(frames) - 1} {
+		c := newServerConn(socketPair(t)[0], &echo{}, nil, Limits{})
+		_, _ = c.Write(frames[:first]) // it fails if it includes the header
+		_, err := c.Write(frames[first:])
+		assert.ErrorContains(t, err, "exceeds the limit", first)
+	}
+}

@@ -30,14 +30,17 @@ func (c *serverConn) Write(p []byte) (n int, err error) {
 	if c.err != nil {
 		return 0, c.err
 	}
-	for len(c.partial) > 0 && len(p) > 0 {
+	for len(c.partial) > 0 && len(p) > 0 && c.err == nil {
 		missing := min(missingBytes(c.partial), len(p))
 		c.partial = append(c.partial, p[:missing]...)
 		c.relay(c.partial)
 		p = p[missing:]
 	}
-	if len(p) > 0 {
+	if len(p) > 0 && c.err == nil {
 		c.relay(p)
+	}
+	if c.err != nil {
+		return 0, c.err
 	}
 	if !c.writing { // write on this goroutine, which saves a context switch
 		c.writing = true
@@ -57,7 +60,14 @@ func (c *serverConn) Write(p []byte) (n int, err error) {
 // the fast path has used up the connection window or is competing for it. To preserve their order,
 // later stream frames are queued behind it.
 func (c *serverConn) relay(frames []byte) {
-	for f, rest, _ := nextFrame(frames); f != nil; f, rest, _ = nextFrame(frames) {
+	for {
+		f, rest, err := nextFrame(frames)
+		if err != nil { // unreachable unless grpc-go exceeds the frame size
+			c.fail(err)
+		}
+		if f == nil {
+			break
+		}
 		frames = rest
 		contended := f.kind() == http2.FrameData && (len(c.blocked) > 0 || len(f.payload()) > c.connWindow)
 		if f.streamID() != 0 && (contended || len(c.fromGRPC) > 0) {
