@@ -25,9 +25,8 @@
 //
 // Streams share a connection round robin, one frame at a time. While grpc-go and the fast path both
 // have data to send, they alternate. They also share the connection's flow-control windows, so the
-// fast path adjusts the WINDOW_UPDATE frames that pass through it. On an unencrypted
-// connection, the frames of a large value take turns in runs instead, which are written straight
-// from the service's memory.
+// fast path adjusts the WINDOW_UPDATE frames that pass through it. On an unencrypted connection, a
+// large response may send up to 32 frames at a time, straight from the service's memory.
 //
 // # Client
 //

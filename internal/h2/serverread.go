@@ -13,8 +13,8 @@ const (
 // readMore appends at least one byte from the client to c.unread, unless it fails. It invalidates
 // the frames of the previous read.
 //
-// A connection holds a bulk buffer only as long as the socket has data, so a client can't make the
-// server keep one by falling silent.
+// A connection gives up its bulk buffer before it waits for data, so a client can't make the server
+// keep one by falling silent. It does keep the buffer while backpressure stops it from reading.
 func (c *serverConn) readMore() error {
 	expectBulk := c.delegatedBytes >= minBulkBytes
 	c.delegatedBytes = 0

@@ -74,7 +74,8 @@ const (
 	windowSize = 16 << 20
 
 	// ioBufferSize is the number of bytes to read or write with one system call. With grpc-go's default
-	// of 32 KiB, system calls dominate the cost of large values.
+	// of 32 KiB, system calls dominate the cost of large values. grpc-go pools these buffers, except
+	// that a connection with TLS keeps its read buffer.
 	ioBufferSize = 256 << 10
 )
 
