@@ -7,7 +7,8 @@ import (
 )
 
 // A hashTable is one part of a hashIndex. It uses open addressing with linear probing, and is at
-// most three quarters full. Call resize before using it.
+// most three quarters full. It shrinks when it is less than about an eighth full. Call resize
+// before using it.
 type hashTable struct {
 	entries []hashEntry
 	count   int // entries in use
@@ -90,6 +91,9 @@ func (t *hashTable) removeAt(gap int) {
 	}
 	t.entries[gap] = hashEntry{}
 	t.count--
+	if 8*(t.count+1) < len(t.entries) {
+		t.resize(2 * t.count)
+	}
 }
 
 // distance returns the number of steps that a search takes from one position to another.

@@ -64,3 +64,24 @@ func TestHashTableWrapsAround(t *testing.T) {
 		}
 	}
 }
+
+// Removing keys frees their entries, which would otherwise count toward the node's memory limit
+// until the next restart.
+func TestIndexShrinks(t *testing.T) {
+	const keys = 20_000
+	const remaining = 100
+	tr, records := loadTree(keys)
+	index, _ := buildIndex(newHasher(), tr)
+	for key := remaining; key < keys; key++ {
+		index.remove(benchKey(key))
+	}
+
+	entries := 0
+	for _, table := range index.tables {
+		entries += len(table.entries)
+	}
+	require.LessOrEqual(t, entries, 8*(remaining+indexTables))
+	for key := range remaining {
+		require.Same(t, records[key], index.get(benchKey(key)))
+	}
+}
