@@ -55,9 +55,9 @@ type Store struct {
 	membership   *kvv1.Membership // replaced as a whole, never modified
 	sessions     sessionTable
 	view         *View // cached view of the current state, or nil
+	allocator    allocator
 
 	// The fields below are used by the goroutine that applies entries.
-	allocator    allocator
 	decoder      entryDecoder
 	undo         []change // undo log of the current batch
 	prefetchSink int      // never read; keeps the compiler from optimizing hashIndex.prefetch away
