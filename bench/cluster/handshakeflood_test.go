@@ -108,13 +108,16 @@ func testHandshakeFlood(t *testing.T, tls string) {
 	impostor.Wait()
 	t.Log(summary())
 
+	// Each attacker had a goroutine, and the Go runtime keeps their descriptors for reuse.
+	const goroutineDescriptorSize = 512
+	maxHeap := before + before/5 + uint64(numAttackers)*goroutineDescriptorSize
 	after := liveHeap(ctx, t, c, leader)
 	deadline := time.Now().Add(20 * time.Second)
-	for after > before+before/5 && time.Now().Before(deadline) {
+	for after > maxHeap && time.Now().Before(deadline) {
 		_ = testutil.Sleep(ctx, 100*time.Millisecond)
 		after = liveHeap(ctx, t, c, leader)
 	}
-	assert.LessOrEqual(t, after, before+before/5, "the live heap is %d KiB, before it was %d", after>>10, before>>10)
+	assert.LessOrEqual(t, after, maxHeap, "the live heap is %d KiB, before it was %d", after>>10, before>>10)
 	t.Logf("p99 %v, baseline %v; with a new connection %v, baseline %v",
 		attacked, baseline, attackedConnect, baselineConnect)
 	t.Logf("live heap %d KiB before, %d during, %d after; open files %d before, %d during",
