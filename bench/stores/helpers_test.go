@@ -196,7 +196,7 @@ func assertSecretNotLeaked(t *testing.T, succeeds bool, args ...string) {
 
 	var files []string
 	require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
+		if err != nil || !entry.Type().IsRegular() { // profiles/latest is a link to a directory
 			return err
 		}
 		files = append(files, entry.Name())
