@@ -12,8 +12,7 @@ func TestRateEstimatorWithoutTrials(t *testing.T) {
 	assert.False(t, NewRateEstimator(0.01, 100, 1000).Estimate(0.95).HasInterval())
 }
 
-// Whatever the trials show, the estimate is a valid interval below the capacity. A trial in which
-// every operation is slow does not raise it.
+// Whatever the trials show, the estimate is a valid interval below the capacity.
 func TestRateEstimatorProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		errorBudget := rapid.SampledFrom([]float64{0.5, 0.01, 1e-4}).Draw(t, "error budget")
@@ -25,18 +24,32 @@ func TestRateEstimatorProperties(t *testing.T) {
 			require.GreaterOrEqual(t, rate, MinRateFraction*capacity)
 			require.LessOrEqual(t, rate, capacity)
 
-			before := estimator.Estimate(0.95)
 			operations := rapid.Float64Range(1, 1e7).Draw(t, "operations")
 			slowFraction := rapid.SampledFrom([]float64{0, 1e-5, 0.01, 0.1, 1}).Draw(t, "slow fraction")
 			estimator.Observe(rate, slowFraction*operations, operations)
 
-			after := estimator.Estimate(0.95)
-			require.Positive(t, after.Lo)
-			require.IsNonDecreasing(t, []float64{after.Lo, after.Center, after.Hi})
-			require.LessOrEqual(t, after.Center, capacity)
-			if slowFraction == 1 {
-				require.LessOrEqual(t, after.Center, 1.05*before.Center)
-			}
+			estimate := estimator.Estimate(0.95)
+			require.Positive(t, estimate.Lo)
+			require.IsNonDecreasing(t, []float64{estimate.Lo, estimate.Center, estimate.Hi})
+			require.LessOrEqual(t, estimate.Center, capacity)
 		}
 	})
+}
+
+// The direction of an update is tested with trials that a real service could produce. It is not a
+// property of all trials: after contradictory ones, a single slow operation may shift the posterior
+// to models with smaller bursts, which can have a higher threshold.
+func TestRateEstimatorFollowsTheTrials(t *testing.T) {
+	const capacity = 10_000
+	for _, errorBudget := range []float64{0.01, 0.001} {
+		allFast := NewRateEstimator(errorBudget, capacity, 100_000)
+		mostlySlow := NewRateEstimator(errorBudget, capacity, 100_000)
+		rate := allFast.NextRate()
+		operations := 10 * rate
+		allFast.Observe(rate, 0, operations)
+		mostlySlow.Observe(rate, operations/2, operations)
+
+		assert.Greater(t, allFast.Estimate(0.95).Center, rate, "error budget %v", errorBudget)
+		assert.Less(t, mostlySlow.Estimate(0.95).Center, rate, "error budget %v", errorBudget)
+	}
 }
