@@ -39,11 +39,19 @@ image: ## build the container image as bin/image.tar; PUSH=REF also pushes it to
 test-kubernetes: build ## test IMAGE=REF in the Kubernetes cluster of the current kubeconfig
 	RAFTLAB_IMAGE=$(IMAGE) $(GO) test -count=1 -v -timeout 15m -run TestKubernetes ./bench/raftbench
 
+# The property tests use a fixed seed here, so that a failure points at the change under test.
+# make soak tries new seeds.
+test race: export RAPID_SEED ?= 1
+
+# These packages compute and start no goroutines, so the race detector would only slow them down.
+SEQUENTIAL := raftlab/bench/internal/stats raftlab/bench/internal/analysis raftlab/bench/internal/experiment
+
 test: build ## run the short tests (make check runs all of them)
 	$(GO) test -short ./...
 
-race: build ## run all tests with the race detector, in random order
-	$(GO) test -race -shuffle=on -timeout 20m ./...
+race: build ## run all tests in random order, those of concurrent code with the race detector
+	$(GO) test -shuffle=on $(SEQUENTIAL)
+	$(GO) test -race -shuffle=on -timeout 20m $(filter-out $(SEQUENTIAL),$(shell $(GO) list ./...))
 
 lint: $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) $(TOOLS)/buf-$(BUF_VERSION) $(TOOLS)/actionlint-$(ACTIONLINT_VERSION) ## run the linters
 	$(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) run ./...
@@ -82,7 +90,9 @@ scenario: build ## take a three-process cluster through its life cycle, printing
 conformance: ## run the gRPC and HTTP/2 conformance suites against grpc-server=inline (2 minutes)
 	./.ci/conformance/run
 
-soak: build ## simulate clusters for 10 minutes; kill, pause and overload a real one
+soak: build ## try new random seeds; simulate clusters for 10 minutes; kill, pause and overload a real one
+	RAPID_CHECKS=1000 $(GO) test -short -count=1 -timeout 30m $(sort $(dir $(shell grep -rl --include='*_test.go' pgregory.net/rapid .)))
+	$(GO) test ./kv/internal/replica -count=10 -timeout 20m -run TestRandom -random.new
 	RAFTLAB_SIMULATE=10m $(GO) test ./kv/internal/simulation -count=1 -timeout 20m
 	RAFTLAB_KILLS=20 RAFTLAB_PAUSE=60s RAFTLAB_BULK=1GiB RAFTLAB_FLOOD=20s $(GO) test ./bench/cluster -v -count=1 -timeout 20m \
 		-run 'TestNothingDurableIsLost|TestPausedFollower|TestLargeValuesCauseNoElection|TestHandshakeFlood'

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/cryptotest"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -20,16 +21,23 @@ import (
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-var randomSeed = flag.Uint64("random.seed", 0, "seed for the randomized tests; 0 picks new ones")
+var (
+	randomSeed = flag.Uint64("random.seed", 0, "run the randomized tests with only this seed")
+	newSeeds   = flag.Bool("random.new", false, "run the randomized tests with new seeds, as make soak does")
+)
 
-// randomSeeds returns the seed given by -random.seed, or a set of new ones.
+// randomSeeds returns the seeds for a randomized test. By default they are always the same, so that
+// a failure points at the change under test.
 func randomSeeds() []uint64 {
 	if *randomSeed != 0 {
 		return []uint64{*randomSeed}
 	}
 	seeds := make([]uint64, 24)
 	for i := range seeds {
-		seeds[i] = rand.Uint64() | 1
+		seeds[i] = uint64(i + 1)
+		if *newSeeds {
+			seeds[i] = rand.Uint64() | 1
+		}
 	}
 	return seeds
 }
@@ -40,8 +48,7 @@ func randomSeeds() []uint64 {
 // the end the network is healed, and all nodes must converge on a state that contains every
 // acknowledged write.
 //
-// Each subtest is named after its seed. The seed reproduces the schedule, but not the election
-// timeouts, which Raft draws from crypto/rand.
+// Each subtest is named after its seed.
 func TestRandomCluster(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for _, seed := range randomSeeds() {
@@ -111,6 +118,7 @@ type testNode struct {
 
 func newTestCluster(t *testing.T, count, electionTicks int, seed uint64) *testCluster {
 	t.Helper()
+	cryptotest.SetGlobalRandom(t, seed) // Raft draws its election timeouts from crypto/rand
 	env := &testCluster{
 		t:              t,
 		rng:            rand.New(rand.NewPCG(seed, 0)),
