@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
 
 	transportv1 "raftlab/proto/raftlab/transport/v1"
@@ -33,7 +34,7 @@ type frameSender interface {
 // canceled.
 func newFrameSender(ctx context.Context, c *connection) (frameSender, error) {
 	if c.cfg.PeerTransport == PeerTransportUnary {
-		return &unarySender{conn: c, ctx: ctx}, nil
+		return newUnarySender(ctx, c)
 	}
 	return newStreamSender(ctx, c)
 }
@@ -184,9 +185,29 @@ const unaryTimeout = 30 * time.Second
 // unarySender sends each frame in its own RPC. gRPC does not order concurrent RPCs, so it waits for
 // each response before it sends the next frame.
 type unarySender struct {
-	conn  *connection
-	ctx   context.Context // canceled at the end of the epoch
-	acked uint64
+	conn         *connection
+	ctx          context.Context // canceled at the end of the epoch
+	disconnected chan struct{}
+	acked        uint64
+}
+
+// newUnarySender returns a sender for a connection that has just completed its handshake.
+//
+// No RPC is open between two frames, so the sender watches the state of the connection. Otherwise
+// an idle lane would not notice that its peer has restarted: gRPC would silently reconnect for the
+// next frame, and the peer would reject that frame for lack of a handshake.
+func newUnarySender(ctx context.Context, c *connection) (frameSender, error) {
+	conn, err := c.clientConn()
+	if err != nil {
+		return nil, err
+	}
+	u := &unarySender{conn: c, ctx: ctx, disconnected: make(chan struct{})}
+	c.wg.Go(func() {
+		if conn.WaitForStateChange(ctx, connectivity.Ready) {
+			close(u.disconnected)
+		}
+	})
+	return u, nil
 }
 
 func (u *unarySender) send(f *frame) error {
@@ -211,10 +232,11 @@ func (u *unarySender) send(f *frame) error {
 	return nil
 }
 
-// done returns a channel that is never closed, because nothing can fail between two RPCs.
-func (u *unarySender) done() <-chan struct{} { return nil }
+func (u *unarySender) done() <-chan struct{} { return u.disconnected }
 
-func (u *unarySender) err() error { return nil }
+func (u *unarySender) err() error {
+	return status.Error(codes.Unavailable, "the connection was closed")
+}
 
 func (u *unarySender) lastAcked() uint64 { return u.acked }
 

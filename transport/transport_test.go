@@ -221,6 +221,22 @@ func TestUnreachableOncePerBreak(t *testing.T) {
 	})
 }
 
+// Followers send each other nothing until an election. Their lanes must have reconnected by then,
+// or a leadership transfer after a restart loses its votes and waits for an election timeout.
+func TestIdleLaneReconnectsToRestartedPeer(t *testing.T) {
+	forEachLayout(t, func(t *testing.T, cfg Config) {
+		synctest.Test(t, func(t *testing.T) {
+			a, b := startPairInMemory(t, cfg)
+			b.stop()
+			b = b.restart()
+			time.Sleep(2 * maxBackoff)
+
+			a.transport.Send([]*pb.Message{heartbeat(1, 2), appendMessage(1, 10)})
+			b.waitFor(t, "the first messages after the restart", func() bool { return b.steps == 2 })
+		})
+	})
+}
+
 // Heartbeats keep every lane's TCP connection out of slow start.
 func TestHeartbeatsAreSentOnEveryLane(t *testing.T) {
 	forEachLayout(t, func(t *testing.T, cfg Config) {
