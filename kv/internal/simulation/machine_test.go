@@ -80,6 +80,17 @@ func (m *machine) node() (n *node.Node) {
 	return n
 }
 
+// hasFailed reports whether the node has exited with an error, or is still shutting down after a
+// failed fsync.
+func (m *machine) hasFailed() (failed bool) {
+	m.withLock(func() {
+		if p := m.process; p != nil {
+			failed = p.node.Err() != nil || p.syncFailed.Load()
+		}
+	})
+	return failed
+}
+
 // nodeID returns the ID of the machine's node.
 func (m *machine) nodeID() (id uint64) {
 	m.withLock(func() { id = m.id })
