@@ -121,6 +121,7 @@ linters:
             - raftlab/proto
             - raftlab/internal/bufpool
             - raftlab/internal/dial
+            - raftlab/internal/sharedfield
         transport:
           list-mode: lax
           files:
@@ -135,6 +136,7 @@ linters:
             - "${base-path}/internal/dial/*.go"
             - "${base-path}/internal/h2/*.go"
             - "${base-path}/internal/metric/*.go"
+            - "${base-path}/internal/sharedfield/*.go"
             - "${base-path}/internal/timer/*.go"
             - "${base-path}/bench/internal/stats/*.go"
             - "${base-path}/bench/internal/load/*.go"

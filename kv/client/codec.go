@@ -3,15 +3,13 @@ package client
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"google.golang.org/grpc/encoding"
 	_ "google.golang.org/grpc/encoding/proto" // registers the codec that passthroughCodec embeds
 	"google.golang.org/grpc/mem"
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/bufpool"
+	"raftlab/internal/sharedfield"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -65,22 +63,5 @@ func (passthroughCodec) Unmarshal(data mem.BufferSlice, v any) error {
 // response instead of being copied, if that keeps at most maxPinFactor times its size in memory.
 func decodeResult(encoded []byte, responseSize int, result *kvv1.Result) error {
 	minSize := max(minSharedValueSize, responseSize/maxPinFactor)
-	for rest := encoded; len(rest) >= minSize; {
-		field, wireType, size := protowire.ConsumeField(rest)
-		if size < 0 {
-			break
-		}
-		if field != valueFieldNumber || wireType != protowire.BytesType || size < minSize {
-			rest = rest[size:]
-			continue
-		}
-		if err := proto.Unmarshal(encoded[:len(encoded)-len(rest)], result); err != nil {
-			return err
-		}
-		_, _, tagSize := protowire.ConsumeTag(rest)
-		value, _ := protowire.ConsumeBytes(rest[tagSize:])
-		result.Value = slices.Clip(value)
-		return proto.UnmarshalOptions{Merge: true}.Unmarshal(rest[size:], result)
-	}
-	return proto.Unmarshal(encoded, result)
+	return sharedfield.Unmarshal(encoded, result, valueFieldNumber, &result.Value, minSize)
 }
