@@ -179,6 +179,27 @@ func TestWriteTail(t *testing.T) {
 	}
 }
 
+// A write may end anywhere in a frame, even in its header.
+func TestPrependUnwritten(t *testing.T) {
+	const header, payload, queued = "header", "payload", "queued"
+	for written := range len(header + payload) {
+		out := prependUnwritten([]byte(queued), []byte(header), []byte(payload), written)
+		assert.Equal(t, (header + payload + queued)[written:], string(out))
+	}
+}
+
+// Writing frames from a tail doesn't allocate their vector, and keeps no reference to the tail.
+func TestFrameVectorIsReused(t *testing.T) {
+	socket, err := socketPair(t)[0].SyscallConn()
+	require.NoError(t, err)
+	tail := make([]byte, maxTailFrames*maxFrameSize)
+	v := new(frameVector)
+	require.Positive(t, v.write(socket, 1, tail))
+	assert.Zero(t, v.parts)
+	allocations := testing.AllocsPerRun(100, func() { v.write(socket, 1, tail) })
+	assert.LessOrEqual(t, allocations, 2.0, "only the closure and its result may be allocated")
+}
+
 // largeEcho responds with its request, repeated to fill a large tail.
 type largeEcho struct{ echo }
 

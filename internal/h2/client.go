@@ -99,10 +99,7 @@ func (c *Client) Invoke(ctx context.Context, method string, req, resp any, _ ...
 	if err != nil {
 		return status.Error(codes.Internal, err.Error())
 	}
-	response, err := c.call(ctx, method, call)
-	if IsUnprocessed(err) && ctx.Err() == nil {
-		response, err = c.call(ctx, method, call)
-	}
+	response, err := c.call(ctx, method, call, nil)
 	if err != nil {
 		return err
 	}
@@ -112,12 +109,53 @@ func (c *Client) Invoke(ctx context.Context, method string, req, resp any, _ ...
 	return nil
 }
 
-func (c *Client) call(ctx context.Context, method string, call *clientCall) ([]byte, error) {
+// Response is an encoded response in pooled memory. The zero value is an empty response.
+type Response struct {
+	// Message is the encoded message. It is valid until Release is called.
+	Message []byte
+
+	call *clientCall
+}
+
+// Release allows other calls to reuse the response's memory, and makes r empty. Calling it is
+// optional.
+func (r *Response) Release() {
+	if r.call != nil {
+		clientCallPool.Put(r.call)
+	}
+	*r = Response{}
+}
+
+// InvokeEncoded is like [Client.Invoke] for messages that the caller encodes and decodes itself,
+// which saves copies of large ones. The request consists of head followed by tail. On an
+// unencrypted connection, most of a large tail is written straight from the caller's memory. The
+// caller may reuse both as soon as InvokeEncoded returns, even if it fails.
+func (c *Client) InvokeEncoded(ctx context.Context, method string, head, tail []byte) (Response, error) {
+	call := clientCallPool.Get().(*clientCall)
+	call.message = append(call.message[:messageHeaderSize], head...)
+	message, err := c.call(ctx, method, call, tail)
+	if err != nil {
+		clientCallPool.Put(call)
+		return Response{}, err
+	}
+	return Response{Message: message, call: call}, nil
+}
+
+// call sends a request, and sends it once more if the server has not processed it.
+func (c *Client) call(ctx context.Context, method string, call *clientCall, tail []byte) ([]byte, error) {
+	response, err := c.attempt(ctx, method, call, tail)
+	if IsUnprocessed(err) && ctx.Err() == nil {
+		return c.attempt(ctx, method, call, tail)
+	}
+	return response, err
+}
+
+func (c *Client) attempt(ctx context.Context, method string, call *clientCall, tail []byte) ([]byte, error) {
 	conn, err := c.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return conn.roundTrip(ctx, method, call)
+	return conn.roundTrip(ctx, method, call, tail)
 }
 
 // NewStream implements grpc.ClientConnInterface. It always fails.

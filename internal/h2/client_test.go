@@ -359,7 +359,7 @@ func TestSilentServer(t *testing.T) {
 		defer cancel()
 		began := time.Now()
 		call := &clientCall{message: make([]byte, messageHeaderSize), done: make(chan struct{}, 1)}
-		_, err := c.roundTrip(ctx, "/a/b", call)
+		_, err := c.roundTrip(ctx, "/a/b", call, nil)
 		assert.Equal(t, codes.Unavailable, status.Code(err), "%v", err)
 		assert.LessOrEqual(t, time.Since(began), 3*keepaliveTime)
 		_ = c.Close()
@@ -390,7 +390,7 @@ func TestWaitingForStreamAndWindow(t *testing.T) {
 			ended := make(chan error, 1)
 			go func() {
 				call := &clientCall{message: make([]byte, messageHeaderSize+size), done: make(chan struct{}, 1)}
-				_, err := c.roundTrip(t.Context(), "/a/b", call)
+				_, err := c.roundTrip(t.Context(), "/a/b", call, nil)
 				ended <- err
 			}()
 			return ended

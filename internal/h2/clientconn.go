@@ -45,6 +45,7 @@ type Conn struct {
 	// These fields are guarded by mu.
 	calls        map[uint32]*clientCall
 	sending      []*clientCall // calls with a partly sent request, in round-robin order
+	writingTail  *clientCall   // the call whose tail is being written without mu, or nil
 	nextStreamID uint32
 	drainErr     error         // the error that new calls get, or nil
 	finished     []*clientCall // calls whose callers the read loop has yet to notify
@@ -59,7 +60,7 @@ type Conn struct {
 type clientCall struct {
 	outgoingMessage
 
-	message  []byte // the request, including its gRPC message header
+	message  []byte // the request, including its gRPC message header but not its tail
 	response []byte
 	err      error
 	done     chan struct{} // capacity 1
@@ -103,6 +104,7 @@ func NewConn(n net.Conn, authority string, header ...hpack.HeaderField) *Conn {
 		responses:    newHPACKDecoder(parseResponseHeader),
 	}
 	c.init(n, maxClientBuffer, c.sendWaiting)
+	c.writeDirect = c.writeTail
 	switch n := n.(type) {
 	case *net.TCPConn:
 		c.rawConn = n
@@ -136,14 +138,17 @@ func (c *Conn) Close() error {
 	return err
 }
 
-// roundTrip sends call.message, which starts with space for the message header, and waits for the
-// response. The response is valid until call is reused.
-func (c *Conn) roundTrip(ctx context.Context, method string, call *clientCall) ([]byte, error) {
-	binary.BigEndian.PutUint32(call.message[1:], uint32(len(call.message)-messageHeaderSize))
+// roundTrip sends call.message, which starts with space for the message header, followed by tail,
+// and waits for the response. It doesn't retain tail. The response is valid until call is reused.
+func (c *Conn) roundTrip(ctx context.Context, method string, call *clientCall, tail []byte) ([]byte, error) {
+	binary.BigEndian.PutUint32(call.message[1:], uint32(len(call.message)-messageHeaderSize+len(tail)))
 	c.mu.Lock()
-	if err := c.openStream(ctx, method, call); err != nil {
+	if err := c.openStream(ctx, method, call, tail); err != nil {
 		c.mu.Unlock()
 		return nil, err
+	}
+	if len(tail) > 0 {
+		defer c.releaseTail(call)
 	}
 	c.flushAndUnlock(ctx, call)
 	select {
@@ -174,7 +179,7 @@ func (c *Conn) roundTrip(ctx context.Context, method string, call *clientCall) (
 
 // openStream waits until the server allows another stream, opens it, and buffers or queues the
 // request. It requires c.mu.
-func (c *Conn) openStream(ctx context.Context, method string, call *clientCall) error {
+func (c *Conn) openStream(ctx context.Context, method string, call *clientCall, tail []byte) error {
 	if len(c.calls) >= c.maxStreams {
 		c.await(ctx, func() bool { return c.drainErr != nil || len(c.calls) < c.maxStreams })
 	}
@@ -191,7 +196,7 @@ func (c *Conn) openStream(ctx context.Context, method string, call *clientCall) 
 	case c.drainErr != nil:
 		return unprocessedError{c.drainErr}
 	}
-	call.outgoingMessage = outgoingMessage{id: c.nextStreamID, head: call.message}
+	call.outgoingMessage = outgoingMessage{id: c.nextStreamID, head: call.message, tail: tail}
 	call.response = call.response[:0]
 	call.err = nil
 	c.calls[call.id] = call
@@ -252,7 +257,7 @@ func (c *Conn) Send(method string, request []byte, callback func(error)) {
 	c.mu.Lock()
 	err := errNoStream
 	if len(c.calls) < c.maxStreams || c.drainErr != nil {
-		err = c.openStream(context.Background(), method, call)
+		err = c.openStream(context.Background(), method, call, nil)
 	}
 	if err == nil {
 		c.tryFlush()
@@ -427,6 +432,9 @@ func (c *Conn) readLoop() error {
 		rest, err := c.handleFrames(buf[:have+n])
 		if err != nil {
 			return err
+		}
+		if have+n == len(buf) && len(buf) < bulkReadSize { // large responses need fewer reads this way
+			buf = make([]byte, bulkReadSize)
 		}
 		have = copy(buf, rest)
 	}

@@ -415,7 +415,7 @@ func TestSameDeadlineForClients(t *testing.T) {
 			return func(ctx context.Context) error {
 				// A pooled call has a channel that was created outside the synctest bubble.
 				call := &clientCall{message: make([]byte, messageHeaderSize), done: make(chan struct{}, 1)}
-				_, err := c.roundTrip(ctx, method, call)
+				_, err := c.roundTrip(ctx, method, call, nil)
 				return err
 			}
 		},

@@ -38,6 +38,9 @@
 // and one of them writes it on behalf of all. A single goroutine reads the responses in batches. A
 // caller never blocks on the socket, so it returns as soon as its context is done.
 //
+// [Client.InvokeEncoded] sends a large request from the caller's memory, and lends the caller the
+// buffer in which the response was assembled.
+//
 // [Conn.Send] starts a call on the caller's goroutine without ever blocking. The peer transport
 // uses it for Raft messages.
 package h2

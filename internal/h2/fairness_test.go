@@ -128,7 +128,7 @@ func TestSmallRequestIsNotBlocked(t *testing.T) {
 		require.NoError(t, server.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: 1 << 30}))
 		for _, size := range []int{4 << 20, 4 << 20, 0} {
 			call := &clientCall{message: make([]byte, messageHeaderSize+size), done: make(chan struct{}, 1)}
-			go c.roundTrip(t.Context(), method, call) //nolint:errcheck // ends with the connection
+			go c.roundTrip(t.Context(), method, call, nil) //nolint:errcheck // ends with the connection
 			synctest.Wait()
 		}
 		_, err := io.ReadFull(serverEnd, make([]byte, len(http2.ClientPreface)))

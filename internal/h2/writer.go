@@ -39,6 +39,7 @@ type frameWriter struct {
 	// writeDirect, if not nil, is called after each write of out, and may write frames that bypass
 	// out. It reports whether it should be called again.
 	writeDirect func() bool
+	vector      *frameVector // belongs to the goroutine that is flushing; nil until it is needed
 
 	connWindow          int // connection-level send window in bytes
 	initialStreamWindow int // the peer's SETTINGS_INITIAL_WINDOW_SIZE
