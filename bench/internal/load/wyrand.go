@@ -31,6 +31,15 @@ func (r *wyrand) Uint64() uint64 {
 // fill overwrites p with random bytes.
 func (r *wyrand) fill(p []byte) {
 	local := *r // a local copy lets the compiler keep the state in a register
+
+	// This loop is unrolled, so that it advances p and checks its length only once for four words.
+	for len(p) >= 32 {
+		binary.LittleEndian.PutUint64(p[0:8], local.Uint64())
+		binary.LittleEndian.PutUint64(p[8:16], local.Uint64())
+		binary.LittleEndian.PutUint64(p[16:24], local.Uint64())
+		binary.LittleEndian.PutUint64(p[24:32], local.Uint64())
+		p = p[32:]
+	}
 	for len(p) >= 8 {
 		binary.LittleEndian.PutUint64(p, local.Uint64())
 		p = p[8:]
