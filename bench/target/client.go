@@ -44,6 +44,15 @@ type StaleGetter interface {
 	GetStale(ctx context.Context, key []byte) (value []byte, found bool, err error)
 }
 
+// Scanner is an optional interface for a [Client] whose store can read a range of keys. Workloads
+// with scans, such as workload=ycsb-e, require it; see [System.SupportsScans].
+type Scanner interface {
+	// Scan reads the first limit keys in [start, end) in ascending order, together with their values,
+	// and returns how many it has read. It must neither modify nor retain start and end. Neither of
+	// them is empty, and limit is positive.
+	Scan(ctx context.Context, start, end []byte, limit int) (count int, err error)
+}
+
 // Deleter is an optional interface for a [Client]. It lets a run at --endpoints delete its keys
 // when it finishes.
 type Deleter interface {

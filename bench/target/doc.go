@@ -13,8 +13,8 @@
 // for each trial, compares its settings and injects faults. With Observe, the report includes the
 // store's own metrics.
 //
-// A Client opts in to further features by implementing [StaleGetter], [Deleter], [PrefixDeleter],
-// [SpaceReporter] or [NoteReporter].
+// A Client opts in to further features by implementing [StaleGetter], [Scanner], [Deleter],
+// [PrefixDeleter], [SpaceReporter] or [NoteReporter].
 //
 // For a tutorial, see docs/targets.md. The module bench/stores has complete implementations for
 // etcd, NATS, hashicorp/raft and dragonboat.
