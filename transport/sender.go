@@ -203,11 +203,19 @@ func newUnarySender(ctx context.Context, c *connection) (frameSender, error) {
 	}
 	u := &unarySender{conn: c, ctx: ctx, disconnected: make(chan struct{})}
 	c.wg.Go(func() {
-		if conn.WaitForStateChange(ctx, connectivity.Ready) {
+		if waitForDisconnect(ctx, conn) {
 			close(u.disconnected)
 		}
 	})
 	return u, nil
+}
+
+// waitForDisconnect waits until a connection that has completed an RPC is lost. It returns false if
+// ctx is done first.
+func waitForDisconnect(ctx context.Context, conn *grpc.ClientConn) bool {
+	// grpc-go lets RPCs use a new connection before it reports that connection as ready, so on a busy
+	// machine the state may still be Connecting.
+	return conn.WaitForStateChange(ctx, connectivity.Connecting) && conn.WaitForStateChange(ctx, connectivity.Ready)
 }
 
 func (u *unarySender) send(f *frame) error {
