@@ -5,10 +5,33 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
+	"sync"
 )
 
+// recentPorts holds the ports that FreeAddress has handed out last. Servers that start together take
+// a while to bind theirs, and among a hundred random ports, two are quite likely to be the same.
+var recentPorts struct {
+	sync.Mutex
+	ports []int
+}
+
+// claimPorts adds ports to recentPorts. It returns false if one of them is already there.
+func claimPorts(ports ...int) bool {
+	const maxRecentPorts = 2048
+	recentPorts.Lock()
+	defer recentPorts.Unlock()
+	if slices.ContainsFunc(recentPorts.ports, func(port int) bool { return slices.Contains(ports, port) }) {
+		return false
+	}
+	recentPorts.ports = append(recentPorts.ports, ports...)
+	recentPorts.ports = recentPorts.ports[max(0, len(recentPorts.ports)-maxRecentPorts):]
+	return true
+}
+
 // FreeAddress returns a loopback address whose port is currently free, as is the port 1000 above it.
-// The ports are not reserved, so another program may take them before the caller does.
+// The ports are not reserved, so another program may take them before the caller does. This
+// program does not get them again within its next 1,000 calls.
 //
 // Both are below the ephemeral port range, where an outgoing connection could take the port of a
 // node that is about to restart. If no such port is free, FreeAddress returns "127.0.0.1:0".
@@ -20,7 +43,7 @@ func FreeAddress() string {
 	)
 	for range maxAttempts {
 		port := minPort + rand.IntN(maxPort-minPort) //nolint:gosec // not used for security
-		if isPortFree(port) && isPortFree(port+1000) {
+		if isPortFree(port) && isPortFree(port+1000) && claimPorts(port, port+1000) {
 			return loopbackAddress(port)
 		}
 	}
