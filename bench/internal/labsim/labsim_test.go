@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -45,11 +46,15 @@ func runCommand(t *testing.T, truth groundTruth, seed uint64, args string) (o ou
 		begin := time.Now()
 		current = &simulation{groundTruth: truth, random: rand.New(rand.NewPCG(seed, 0)), begin: begin}
 		var stdout, stderr bytes.Buffer
-		line := append(strings.Fields("raftbench run --no-profiles --set target=sim --seed 1"), strings.Fields(args)...)
+		line := strings.Fields("raftbench run --no-profiles --seed 1 " + args)
+		if !strings.Contains(args, "target=") {
+			line = slices.Insert(line, 2, "--set", "target=sim")
+		}
 		o.code = raftbench.Run(timer.WithFakeTime(t.Context()), line, &stdout, &stderr)
 		o.stdout = stdout.String()
 		o.stderr = stderr.String()
 		o.elapsed = time.Since(begin)
+		assert.Zero(t, current.running, "stores were left running")
 	})
 	files, _ := filepath.Glob("profiles/*/results.json")
 	for _, f := range files {
@@ -180,7 +185,7 @@ func TestLab(t *testing.T) {
 			name:   "keys that take long to write",
 			args:   "quick --set op=get --set clients=4 --set keys=1500",
 			kind:   analysis.SingleVariant,
-			advice: "Server uptime was 1[5-9].* => Peak throughput: [0-9.]+ get ops/s",
+			advice: "Server uptime was 3[0-9].* => Peak throughput: [0-9.]+ get ops/s",
 		},
 		{
 			name:   "two experiments, the first is bad",

@@ -14,6 +14,7 @@ import (
 
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/target"
+	"raftlab/internal/timer"
 	"raftlab/kv/setting"
 )
 
@@ -22,6 +23,13 @@ type storeSettings struct {
 	Build  string `setting:"build" values:"old,new" usage:"the program"`
 	Cache  string `setting:"cache" values:"off,small,large" usage:"memory for values"`
 	Shards int    `setting:"shards" min:"1" max:"64" usage:"parts of the store"`
+}
+
+// rankedSettings are those of target=ranked, the same store with values for a ranking to try.
+type rankedSettings struct {
+	Build  string `setting:"build" values:"old,new" usage:"the program"`
+	Cache  string `setting:"cache" values:"off,small,large" try:"small,large" usage:"memory for values"`
+	Shards int    `setting:"shards" min:"1" max:"64" try:"2,4,8" usage:"parts of the store"`
 }
 
 // groundTruth describes the behavior that the lab has to discover. A store serves one operation at
@@ -41,6 +49,9 @@ type groundTruth struct {
 	ErrorRate         float64            // fraction of the operations that fail
 	LosesWrites       string             // condition under which acknowledged writes are lost
 	FailsToStart      string             // condition under which the store does not start
+	StartTime         time.Duration      // how long a start takes
+	CannotDelete      bool               // every deletion fails
+	MaxBooting        int                // a start hangs if this many others are in progress; 0 for no limit
 	HealsAfter        time.Duration      // time after which no more writes are lost; 0 for never
 
 	PutDelay map[string]time.Duration // extra latency of a put that delays no other operation, by condition
@@ -80,14 +91,27 @@ type simulation struct {
 	begin  time.Time
 	mu     sync.Mutex
 	stores []*store
+
+	booting int // number of stores that are starting
+	running int // number of stores that have started and not been stopped
 }
 
 var current *simulation // the simulation behind target=sim
 
 func init() {
+	register("sim", &storeSettings{"old", "off", 1})
+	register("ranked", &rankedSettings{"old", "off", 1})
+}
+
+func register(name string, defaults any) {
 	err := experiment.RegisterSystem(target.System{
-		Name: "sim", Usage: "a simulated store", Settings: &storeSettings{"old", "off", 1},
-		Start: func(_ context.Context, c target.Cluster) (*target.Servers, error) { return current.start(c) },
+		Name: name, Usage: "a simulated store", Settings: defaults,
+		Start: func(ctx context.Context, c target.Cluster) (*target.Servers, error) {
+			if err := current.boot(ctx); err != nil {
+				return nil, err
+			}
+			return current.start(c)
+		},
 		Connect: func(_ context.Context, c target.Connection) (target.Client, error) {
 			current.mu.Lock()
 			defer current.mu.Unlock()
@@ -100,10 +124,33 @@ func init() {
 	}
 }
 
+// boot waits for as long as a store takes to start.
+func (sim *simulation) boot(ctx context.Context) error {
+	if sim.StartTime == 0 {
+		return nil
+	}
+	sim.mu.Lock()
+	duration := sim.StartTime
+	if sim.MaxBooting > 0 && sim.booting >= sim.MaxBooting {
+		duration = time.Hour
+	}
+	sim.booting++
+	sim.mu.Unlock()
+
+	err := timer.Sleep(ctx, duration)
+	sim.mu.Lock()
+	defer sim.mu.Unlock()
+	sim.booting--
+	return err
+}
+
 func (sim *simulation) start(c target.Cluster) (*target.Servers, error) {
 	sim.mu.Lock()
 	defer sim.mu.Unlock()
-	settings := c.Settings.(*storeSettings)
+	settings, ok := c.Settings.(*storeSettings)
+	if !ok {
+		settings = (*storeSettings)(c.Settings.(*rankedSettings))
+	}
 	if settings.matches(sim.FailsToStart) {
 		return nil, errors.New("it broke")
 	}
@@ -123,7 +170,14 @@ func (sim *simulation) start(c target.Cluster) (*target.Servers, error) {
 	s.getDelay = delayOf(sim.GetDelay, settings)
 	s.putsFail = settings.matches(sim.PutsFail)
 	sim.stores = append(sim.stores, s)
-	return &target.Servers{Endpoints: []string{s.name}}, nil
+	sim.running++
+	stop := func() error {
+		sim.mu.Lock()
+		defer sim.mu.Unlock()
+		sim.running--
+		return nil
+	}
+	return &target.Servers{Endpoints: []string{s.name}, Close: stop}, nil
 }
 
 // delayOf returns the sum of the delays whose conditions the settings meet.
@@ -214,6 +268,13 @@ func (s *store) Get(ctx context.Context, key []byte) (value []byte, found bool, 
 		value, found = s.values[string(key)]
 	})
 	return value, found, err
+}
+
+func (s *store) Delete(ctx context.Context, key []byte) error {
+	if s.CannotDelete {
+		return target.Permanent(errors.New("it cannot delete"))
+	}
+	return s.serve(ctx, func() { delete(s.values, string(key)) })
 }
 
 func (s *store) Close() error { return nil }

@@ -81,23 +81,26 @@ func (r *runner) eliminateVariants(done int) {
 	eliminated, minor, anyRemain := classifyVariants(r.run)
 
 	// The budget consists of the trials still planned, except those of variants with a minor effect.
+	// Other stores are measured less precisely, without short slices, so they need those trials too.
 	budget := 0
-	for _, group := range r.groups[done:] {
-		for _, j := range group {
-			if anyRemain && !minor[r.run.Variants[j.variant].ID] {
-				budget++
-			}
+	for _, j := range slices.Concat(r.groups[done:]...) {
+		v := &r.Matrix.Variants[j.variant]
+		if anyRemain && (!minor[v.ID] || startsStore(v)) {
+			budget++
 		}
 	}
-	// Trials with slow operations take longer than planned, so the remaining time limits it too.
+	// Trials with slow operations take longer than planned, so the remaining time limits it too. A
+	// group waits for its clusters however few trials it has.
 	elapsed := time.Since(r.run.Started)
-	budget = min(budget, int(float64(r.plannedDuration-elapsed)/float64(elapsed)*float64(len(r.run.Trials))))
+	timeLeft := r.plannedDuration - elapsed
+	perTrial := max(0, elapsed-r.pilotTime-r.startTimeOf(r.groups[:done])) / time.Duration(len(r.run.Trials))
 
 	r.groups = r.groups[:done:done]
 	for {
 		next := scheduleRepetition(r.Matrix, repetition+1, r.Seed, r.groupMemory, eliminated)
 		budget -= countTrials(next)
-		if budget < 0 {
+		timeLeft -= r.startTimeOf(next) + perTrial*time.Duration(countTrials(next))
+		if budget < 0 || timeLeft < 0 {
 			break
 		}
 		repetition++
@@ -105,6 +108,33 @@ func (r *runner) eliminateVariants(done int) {
 	}
 	r.run.Experiment.Repetitions = repetition
 	r.run.TrialsPlanned = len(r.run.Trials) + countTrials(r.groups[done:]) + len(r.pendingProfiles)
+}
+
+// startTimeOf returns how long groups wait for other stores, if each starts its own clusters.
+func (r *runner) startTimeOf(groups [][]job) time.Duration {
+	var total time.Duration
+	for _, group := range groups {
+		total += r.startTime(group)
+	}
+	return total
+}
+
+// lengthenStoreRanking lengthens the trials of a ranking of another store, unless the user chose
+// their duration. The experiment's own suits raftkv, whose clusters start in a fraction of a second.
+func (o *Options) lengthenStoreRanking() {
+	const (
+		// windowsPerRepetition gives etcd's 15 values intervals that fit within ±10%, in less than four
+		// minutes on two cores.
+		windowsPerRepetition = 17 * time.Second
+		maxWindow            = 3 * time.Second
+	)
+	measure := &o.Experiment.Measure
+	variants := o.Matrix.Variants
+	if !o.Experiment.OneAtATime || measure.FixedDuration || !startsStore(&variants[0]) {
+		return
+	}
+	window := min(windowsPerRepetition/time.Duration(len(variants)), maxWindow)
+	measure.Duration = max(measure.Duration, window.Round(100*time.Millisecond))
 }
 
 // classifyVariants returns the IDs of the variants that a ranking need not measure any further, the

@@ -9,16 +9,21 @@ import (
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/kv/setting"
 	"raftlab/transport"
 )
 
 // The typical time that a trial spends outside its warm-up and window, on starting the servers,
 // preloading, reading back and shutting down.
 const (
-	processOverhead = 180 * time.Millisecond  // three raftkv processes on two cores
-	storeOverhead   = 1500 * time.Millisecond // other stores, such as etcd
-	podOverhead     = 4 * time.Second         // new pods on machines that have already pulled the image
+	processOverhead  = 180 * time.Millisecond  // three raftkv processes on two cores
+	storeOverhead    = 400 * time.Millisecond  // other stores, such as etcd, without the wait for their start
+	externalOverhead = 1500 * time.Millisecond // other stores at --endpoints, whose keys must be deleted
+	podOverhead      = 4 * time.Second         // new pods on machines that have already pulled the image
 )
+
+// typicalStartTime is how long another store is expected to take to start, until that has been timed.
+const typicalStartTime = 1100 * time.Millisecond
 
 // The typical speed of three raftkv processes and their load on two cores.
 const (
@@ -49,19 +54,24 @@ func estimate(opts *Options) (trials int, duration time.Duration) {
 	if slo != nil {
 		repetitions = slo.MaxTrials + 1
 	}
-	jobs := slices.Concat(schedule(m, repetitions, 0, 0)...)
+	interleaved := !opts.needsSequentialTrials()
+	var memory setting.Size
+	if interleaved {
+		memory = memoryForNodes(0)
+	}
+	groups := schedule(m, repetitions, opts.Seed, memory)
 	if slo != nil {
 		// Each time a search adds clients, it runs another closed-loop trial.
 		for i := range m.Variants {
 			v := &m.Variants[i]
 			for n := v.Settings.Load.Clients; n < m.MaxSearchClients(v); n *= analysis.ClientGrowthFactor {
-				jobs = append(jobs, job{variant: i, kind: results.TrialSearch})
+				groups = append(groups, []job{{variant: i, kind: results.TrialSearch}})
 			}
 		}
 	}
 
-	duration = minCalibrationTime(m, measure)
-	interleaved := !opts.needsSequentialTrials()
+	jobs := slices.Concat(groups...)
+	duration = opts.calibrationTime() + opts.estimateStarts(groups)
 	short := opts.shortSliceVariants()
 	heapWarmups := estimateHeapWarmups(m, measure)
 	for _, j := range jobs {
@@ -72,7 +82,7 @@ func estimate(opts *Options) (trials int, duration time.Duration) {
 			}
 			continue
 		}
-		duration += estimateTrial(v, measure.Duration, measure)
+		duration += opts.estimateTrial(v, measure.Duration)
 		if interleaved && j.kind == results.TrialMeasured {
 			duration += estimateInterleaving(&v.Settings, measure, short[j.variant]) + heapWarmups[j.variant]
 		}
@@ -80,16 +90,78 @@ func estimate(opts *Options) (trials int, duration time.Duration) {
 	return len(jobs), duration.Round(time.Second)
 }
 
-// estimateTrial returns the expected duration of one trial that is measured in one uninterrupted window.
-func estimateTrial(v *experiment.Variant, window time.Duration, measure experiment.Measure) time.Duration {
+// estimateStarts returns the time that a schedule spends waiting for other stores to start. It
+// follows the decisions of provideClusters.
+func (o *Options) estimateStarts(groups [][]job) time.Duration {
+	var total time.Duration
+	observed := map[string]bool{} // by warmupKey
+	startedAhead := 0
+	for i, group := range groups {
+		stores := o.storeJobs(group)
+		needsFreshCluster := i == 0 || o.SLO != nil
+		for _, j := range stores {
+			key := warmupKey(o.Experiment, o.Matrix, &o.Matrix.Variants[j.variant])
+			if observed[key] || o.Experiment.Measure.FixedWarmup {
+				continue
+			}
+			observed[key] = true
+			needsFreshCluster = true
+			if len(stores) > 1 {
+				pilots := max(1, len(o.warmups[key].durations))
+				total += time.Duration(pilots) * o.startTime([]job{j})
+			}
+		}
+
+		switch {
+		case startedAhead > 0:
+			startedAhead--
+		case needsFreshCluster:
+			total += o.startTime(group)
+		case len(o.reusableVariants(groups[i-1], group)) == 0:
+			total += o.startTime(group)
+			if o.startsAhead(group[0]) {
+				startedAhead = min(len(restOfRepetition(groups[i:])), maxStartsAhead-1)
+			}
+		}
+	}
+	return total
+}
+
+// startTime returns how long a group is expected to wait for other stores that it starts together.
+func (o *Options) startTime(group []job) time.Duration {
+	var longest time.Duration
+	for _, j := range group {
+		longest = max(longest, o.storeStartTime(&o.Matrix.Variants[j.variant]))
+	}
+	return longest
+}
+
+// storeStartTime returns how long a variant's store is expected to take to start. It is 0 for a
+// built-in target, whose start is part of its overhead.
+func (o *Options) storeStartTime(v *experiment.Variant) time.Duration {
+	if !startsStore(v) {
+		return 0
+	}
+	if timed, ok := o.startTimes[v.Settings.Target]; ok {
+		return timed
+	}
+	return typicalStartTime
+}
+
+// estimateTrial returns the expected duration of one trial that is measured in one uninterrupted
+// window. It leaves out the startTime.
+func (o *Options) estimateTrial(v *experiment.Variant, window time.Duration) time.Duration {
 	overhead := processOverhead
 	switch {
 	case v.Settings.Cluster.Topology == cluster.Kubernetes:
 		overhead = podOverhead
-	case driver.LookupSystem(v.Settings.Target) != nil:
+	case startsStore(v):
 		overhead = storeOverhead
+	case driver.LookupSystem(v.Settings.Target) != nil:
+		overhead = externalOverhead
 	}
-	return measure.Warmup + window + overhead
+	warmup := o.Experiment.Measure.Warmup + o.extraWarmup(warmupKey(o.Experiment, o.Matrix, v))
+	return warmup + window + overhead
 }
 
 // estimateInterleaving returns the time that an interleaved trial takes in addition to estimateTrial.

@@ -28,6 +28,7 @@ func (t *trial) evaluate(rec *load.Recording) {
 		t.BytesPerS = t.OpsPerS * float64(rec.ValueBytes) / float64(rec.Operations)
 	}
 	t.SetLatencies(rec, t.runner.SLO)
+	t.keySpace = len(rec.AckedRevisions)
 	for _, revision := range rec.AckedRevisions {
 		if revision > 0 && !t.system.Stateless { // an echo server stores nothing
 			t.AckedKeys++
@@ -48,6 +49,9 @@ func (t *trial) evaluate(rec *load.Recording) {
 		t.UptimeS = t.after.at.Sub(t.Started).Seconds()
 	}
 	t.Processes, t.Counters = t.after.since(t.before)
+	if t.launched != nil && t.launched.isUsed {
+		t.omitPeakMemory()
+	}
 	t.Oversized = t.oversizedAppends()
 	t.Stages = stagesBetween(t.before.stages, t.after.stages, t.maxStageDuration(rec))
 

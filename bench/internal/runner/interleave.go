@@ -8,7 +8,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 
@@ -98,9 +97,6 @@ func (r *runner) measureInterleaved(ctx context.Context, group []job) (err error
 	for _, j := range group {
 		trials = append(trials, &interleavedTrial{trial: r.newTrial(j, shortReadBackTime), serverCPU: map[string]float64{}})
 	}
-	if r.groupUsesShortSlices {
-		r.launchTogether(ctx, trials)
-	}
 	for _, t := range trials {
 		if err := r.open(ctx, t.trial); err != nil {
 			return err
@@ -137,33 +133,6 @@ func (t *interleavedTrial) failIfError(ctx context.Context, step func(context.Co
 	}
 	if err := step(ctx); err != nil {
 		t.fail(errors.Join(err, t.close()))
-	}
-}
-
-// launchTogether starts the servers of several trials concurrently, because a cluster spends most
-// of its startup waiting. Each trial learns the outcome when it is opened.
-func (r *runner) launchTogether(ctx context.Context, trials []*interleavedTrial) {
-	const maxConcurrentStarts = 8
-	semaphore := make(chan struct{}, maxConcurrentStarts)
-	var launches sync.WaitGroup
-	for _, t := range trials {
-		if _, skip := r.earlierFailure(t.trial); skip {
-			continue
-		}
-		launches.Go(func() {
-			semaphore <- struct{}{}
-			defer func() { <-semaphore }()
-			ctx, cancel := context.WithTimeout(ctx, t.startTimeout())
-			defer cancel()
-			t.launched = t.launch(ctx)
-		})
-	}
-	launches.Wait()
-	// Adopt all servers now, so that they are stopped even if an earlier trial ends the run.
-	for _, t := range trials {
-		if t.launched != nil {
-			t.adoptLaunched()
-		}
 	}
 }
 

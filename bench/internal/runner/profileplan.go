@@ -91,7 +91,7 @@ func (o *Options) estimateProfiles() []time.Duration {
 		if s.Node.LinkDelay > 0 || s.Node.LinkBandwidth > 0 || s.Load.Rate > 0 {
 			cores = waitingLeaderCores
 		}
-		total += estimateTrial(v, o.profileWindow(v, cores), o.Experiment.Measure)
+		total += o.storeStartTime(v) + o.estimateTrial(v, o.profileWindow(v, cores))
 	}
 	return slices.Repeat([]time.Duration{total / time.Duration(len(variants))}, count)
 }
@@ -162,8 +162,8 @@ func (r *runner) runProfiles(ctx context.Context) error {
 	r.pendingProfiles = nil
 	for _, j := range jobs {
 		window := j.profile.heapWarmup + j.profile.window
-		r.pendingProfiles = append(r.pendingProfiles,
-			estimateTrial(&r.Matrix.Variants[j.variant], window, r.Experiment.Measure))
+		v := &r.Matrix.Variants[j.variant]
+		r.pendingProfiles = append(r.pendingProfiles, r.storeStartTime(v)+r.estimateTrial(v, window))
 	}
 	r.run.TrialsPlanned = len(r.run.Trials) + len(jobs)
 	for _, j := range jobs {

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"fmt"
 	"time"
 
 	"raftlab/bench/internal/humanize"
@@ -66,26 +67,50 @@ func (r *runner) reportProgress(j job, iv load.Interval, keys *KeyProgress) {
 	}
 	r.groupErrors += iv.Errors
 
-	// Extrapolate from the completed trials. Until there are any, use the static estimate.
 	done := len(r.run.Trials)
-	perTrial := estimateTrial(&r.Matrix.Variants[j.variant], r.Experiment.Measure.Duration, r.Experiment.Measure)
-	if done > 0 {
-		perTrial = r.groupStart.Sub(r.run.Started) / time.Duration(done)
-	}
-	remaining := perTrial * time.Duration(r.run.TrialsPlanned-done-len(r.pendingProfiles))
-	for _, d := range r.pendingProfiles {
-		remaining += d
-	}
 	r.Progress(&Progress{
 		First:     done + 1,
-		Last:      done + r.groupSize,
+		Last:      done + len(r.group),
 		Trials:    r.run.TrialsPlanned,
 		Variant:   &r.run.Variants[j.variant],
 		Kind:      j.kind,
 		Rate:      j.rate,
 		Interval:  iv,
 		Errors:    r.groupErrors,
-		Remaining: max(0, remaining-time.Since(r.groupStart)),
+		Remaining: r.remainingTime(),
 		Keys:      keys,
 	})
+}
+
+// remainingTime extrapolates the time until the run ends from the completed trials. Until there are
+// any, it uses the estimate.
+func (r *runner) remainingTime() time.Duration {
+	remaining := r.plannedDuration - time.Since(r.run.Started)
+	if done := len(r.run.Trials); done > 0 {
+		perTrial := max(0, r.groupStart.Sub(r.run.Started)-r.pilotTime) / time.Duration(done)
+		remaining = perTrial*time.Duration(r.run.TrialsPlanned-done-len(r.pendingProfiles)) - time.Since(r.groupStart)
+	}
+	for _, d := range r.pendingProfiles {
+		remaining += d
+	}
+	return max(0, remaining)
+}
+
+// reviseEstimate estimates the duration of the run again after a finding, which reason describes. It
+// tells the user if the result is far from what was announced.
+func (r *runner) reviseEstimate(reason string) {
+	const (
+		minChange         = 10 * time.Second
+		minRelativeChange = 0.1
+	)
+	_, r.plannedDuration = estimate(&r.Options)
+	if len(r.run.Trials) == 0 { // later, the profiling trials may already be in progress
+		r.pendingProfiles = r.estimateProfiles()
+	}
+	_, total := Estimate(r.Options)
+	change := (total - r.announcedDuration).Abs()
+	if change >= minChange && change.Seconds() >= minRelativeChange*r.announcedDuration.Seconds() {
+		r.Notify(fmt.Sprintf("%s, so the run will take about %v instead of %v", reason, total, r.announcedDuration))
+		r.announcedDuration = total
+	}
 }

@@ -76,6 +76,16 @@ type Options struct {
 	// Notify, if not nil, receives messages that the user needs even if the run never produces a
 	// report, such as the prefix of its keys. Calls overlap neither each other nor those of Progress.
 	Notify func(string)
+
+	findings
+}
+
+// findings holds what a run has learned about its targets. It is empty before the run, so that the
+// first estimate of the duration relies on typical values.
+type findings struct {
+	startTimes         map[string]time.Duration  // of the first cluster, by target; only for other stores
+	needsFreshClusters map[string]bool           // the targets whose keys could not be deleted
+	warmups            map[string]warmupEstimate // by warmupKey
 }
 
 // runner holds the state of one call to Execute.
@@ -92,27 +102,33 @@ type runner struct {
 	usesShortSlices []bool
 	// plannedDuration is the estimated duration of the run, without profiling.
 	plannedDuration time.Duration
+	// announcedDuration is the estimate for the whole run that the user has last been told.
+	announcedDuration time.Duration
 	// pendingProfiles holds the estimated duration of each profiling trial that has not ended yet.
 	// These trials are not part of groups.
 	pendingProfiles []time.Duration
 
 	// The state of the current group.
+	group                []job
+	upcoming             [][]job // the groups that follow it in the same repetition
 	groupStart           time.Time
-	groupSize            int
 	groupUsesShortSlices bool
 	groupHasStableMemory bool         // see Settings.StableMemoryLimit
 	groupErrors          uint64       // failed operations so far
 	nodeMemory           setting.Size // memory limit of each node that has no explicit limit
+
+	spares       []*testbed      // clusters that wait for their trials; see starts.go
+	failedPilots map[string]bool // by warmupKey
+	pilotTime    time.Duration   // spent on pilot clusters so far
 
 	shortSliceGroups int               // number of groups that were measured in short slices
 	retries          int               // number of groups that were measured a second time
 	failedStarts     int               // number of consecutive trials, of any variant, that failed to start
 	permanentErrors  map[string]string // errors that no retry can fix, by variant ID
 
-	idleServerCPU float64                   // CPU seconds that servers used outside their own time slices
-	warmups       map[string]warmupEstimate // by warmupKey
-	loweredRate   float64                   // replaces a default rate that is too high for the target; 0 if unknown
-	loweredValues map[string]bool           // the defaults, as name=value, that warnLowered has reported
+	idleServerCPU float64         // CPU seconds that servers used outside their own time slices
+	loweredRate   float64         // replaces a default rate that is too high for the target; 0 if unknown
+	loweredValues map[string]bool // the defaults, as name=value, that warnLowered has reported
 
 	// The keys that the run writes to an external cluster; see external.go.
 	keyPrefix      string
@@ -136,6 +152,7 @@ func Execute(ctx context.Context, opts Options) (*results.Run, error) {
 
 	machineUsage := startCPUMonitor()
 	err := r.runTrials(ctx)
+	r.closeSpares(anySpare)
 	r.cleanUp(ctx)
 	if r.Pods == nil {
 		r.auditMachine(machineUsage())
@@ -149,10 +166,15 @@ func Execute(ctx context.Context, opts Options) (*results.Run, error) {
 
 // newRunner schedules the trials and creates the record of the run.
 func newRunner(opts Options) *runner {
+	opts.findings = findings{
+		startTimes:         map[string]time.Duration{},
+		needsFreshClusters: map[string]bool{},
+		warmups:            map[string]warmupEstimate{},
+	}
 	r := &runner{
 		Options:         opts,
 		permanentErrors: map[string]string{},
-		warmups:         map[string]warmupEstimate{},
+		failedPilots:    map[string]bool{},
 		loweredValues:   map[string]bool{},
 		// The ID makes the keys easy to find. The random part keeps two runs with the same seed
 		// apart. The separator is not a slash, because a store may use keys as path elements.
@@ -173,6 +195,7 @@ func newRunner(opts Options) *runner {
 	r.groups = schedule(opts.Matrix, e.Measure.Repetitions, opts.Seed, r.groupMemory)
 	r.pendingProfiles = opts.estimateProfiles()
 	_, r.plannedDuration = estimate(&opts)
+	_, r.announcedDuration = Estimate(opts)
 
 	r.run = &results.Run{
 		Schema:  results.Schema,
@@ -263,12 +286,16 @@ func (r *runner) runTrials(ctx context.Context) error {
 	}
 	for done := 0; done < len(r.groups); {
 		firstTrial := len(r.run.Trials)
+		r.upcoming = restOfRepetition(r.groups[done:])
 		err := r.measure(ctx, r.groups[done])
 		if err == nil && r.discardForRetry(firstTrial) {
 			err = r.measure(ctx, r.groups[done])
 		}
 		if err != nil {
 			return err
+		}
+		if len(r.upcoming) == 0 { // no cluster outlives its repetition
+			r.closeSpares(anySpare)
 		}
 		done++
 		r.adaptSchedule(done)
@@ -318,12 +345,15 @@ func (r *runner) measureGroup(ctx context.Context, group []job) error {
 		r.nodeMemory = memoryForNodes(r.run.Environment.MemoryBytes) / setting.Size(nodes)
 	}
 	r.groupStart = time.Now()
-	r.groupSize = len(group)
+	r.group = group
 	r.groupErrors = 0
 	r.groupUsesShortSlices = len(group) > 1 && slices.ContainsFunc(group, r.isShortSliceJob)
 	// A profile should show as much garbage collection as the measured trials had.
 	profilesShortSlices := group[0].profile != nil && r.isShortSliceJob(group[0])
 	r.groupHasStableMemory = r.Experiment.OneAtATime || r.groupUsesShortSlices || profilesShortSlices
+	if err := r.provideClusters(ctx, group); err != nil {
+		return err
+	}
 	if len(group) > 1 {
 		return r.measureInterleaved(ctx, group)
 	}
@@ -345,6 +375,9 @@ func (r *runner) measureGroup(ctx context.Context, group []job) error {
 // record closes a trial, adds it to the run and writes the run directory. measureErr is the error
 // that the measurement returned, if any.
 func (r *runner) record(ctx context.Context, t *trial, measureErr error) error {
+	if measureErr == nil {
+		t.passOnCluster(ctx)
+	}
 	err := errors.Join(measureErr, t.close())
 	if ctx.Err() != nil {
 		return ctx.Err()

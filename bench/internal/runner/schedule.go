@@ -31,6 +31,15 @@ func countTrials(groups [][]job) int {
 	return n
 }
 
+// restOfRepetition returns the groups that follow the first one in the same repetition.
+func restOfRepetition(groups [][]job) [][]job {
+	end := 1
+	for end < len(groups) && groups[end][0].repetition == groups[0][0].repetition {
+		end++
+	}
+	return groups[1:end]
+}
+
 // schedule returns the groups of all repetitions in order.
 func schedule(m *experiment.Matrix, repetitions int, seed uint64, memory setting.Size) [][]job {
 	var groups [][]job

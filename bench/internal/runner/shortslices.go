@@ -124,6 +124,7 @@ func (o *Options) AdaptRepetitions() {
 	if o.SLO != nil || o.MaxRegression > 0 || measure.Repetitions < stats.MinPooledRepetitions {
 		return
 	}
+	o.lengthenStoreRanking()
 	if measure.FixedRepetitions {
 		o.makeRoomForShortSlices()
 		return

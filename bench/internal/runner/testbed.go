@@ -45,16 +45,22 @@ type testbed struct {
 	selfName      string            // name of this process in the results; "" if it has no part in the trial
 
 	closers []func() error
+	// serverClosers is the number of closers, from the first, that stop the servers and remove their data.
+	serverClosers int
 }
 
 // launch is the outcome of starting a variant's servers.
 type launch struct {
 	servers *driver.Servers // may be set in spite of err, and must then be stopped too
 	err     error
+
+	began    time.Time
+	timedOut bool // the start failed after its context was done
+	isUsed   bool // an earlier trial has run on the servers
 }
 
-// start starts the variant's servers, or attaches to an external cluster, unless launchTogether has
-// already done so.
+// start starts the variant's servers, or attaches to an external cluster, unless the testbed has
+// taken over a spare cluster.
 func (b *testbed) start(ctx context.Context) error {
 	if b.launched == nil {
 		b.launched = b.launch(ctx)
@@ -75,15 +81,16 @@ func (b *testbed) start(ctx context.Context) error {
 // launch starts the servers. It changes nothing outside the testbed, so several testbeds may launch
 // concurrently. The caller must store the result in b.launched and call adoptLaunched.
 func (b *testbed) launch(ctx context.Context) *launch {
+	began := time.Now()
 	s := &b.variant.Settings
 	b.system = driver.Lookup(s.Target)
 	dataDir, err := b.createDataDir()
 	if err != nil {
-		return &launch{err: err}
+		return &launch{err: err, began: began}
 	}
 	cfg, err := b.clusterConfig(dataDir)
 	if err != nil {
-		return &launch{err: err}
+		return &launch{err: err, began: began}
 	}
 
 	spec := target.Cluster{
@@ -101,13 +108,40 @@ func (b *testbed) launch(ctx context.Context) *launch {
 		Clients:     s.Load.Clients,
 		LargeValues: s.LargeValues(),
 	})
-	return &launch{servers: servers, err: err}
+	return &launch{servers: servers, err: err, began: began, timedOut: err != nil && ctx.Err() != nil}
 }
 
 // adoptLaunched takes ownership of the servers in b.launched, if there are any.
 func (b *testbed) adoptLaunched() {
 	if b.launched.servers != nil {
 		b.launched.err = errors.Join(b.launched.err, b.adopt(b.launched.servers))
+	}
+	b.serverClosers = len(b.closers)
+}
+
+// releaseServers moves the servers to a new testbed, so that they outlive this one.
+func (b *testbed) releaseServers() *testbed {
+	spare := &testbed{runner: b.runner, variant: b.variant}
+	spare.takeOver(b)
+	spare.launched.isUsed = true
+	return spare
+}
+
+// takeOver makes b, which must have no closers yet, the owner of another testbed's servers.
+func (b *testbed) takeOver(other *testbed) {
+	b.system = other.system
+	b.launched = new(*other.launched)
+	b.nodes = other.nodes
+	b.observe = other.observe
+	b.pids = other.pids
+	b.pprof = other.pprof
+
+	b.closers = slices.Clone(other.closers[:other.serverClosers])
+	b.serverClosers = other.serverClosers
+	other.closers = other.closers[other.serverClosers:]
+	other.serverClosers = 0
+	if b.nodes != nil {
+		b.describeServers(b.launched.servers)
 	}
 }
 
@@ -187,18 +221,22 @@ func (b *testbed) adopt(servers *driver.Servers) error {
 		b.pprof[nodeName(uint64(i)+1)] = addr
 	}
 
+	b.nodes, b.observe = b.system.Adopt(servers, b.variant.Settings.SystemSettings())
+	b.runner.addNotes(b.nodes.Notes())
+	b.closers = append(b.closers, b.nodes.Close)
+	b.describeServers(servers)
+	return err
+}
+
+// describeServers corrects the variant's settings where its servers differ from them.
+func (b *testbed) describeServers(servers *driver.Servers) {
 	if n := len(servers.Processes); n > 0 { // a store without replication starts only one
 		b.variant.Config["nodes"] = strconv.Itoa(n)
 	}
 	for _, name := range servers.Unsupported {
 		delete(b.variant.Config, name)
 	}
-
-	b.nodes, b.observe = b.system.Adopt(servers, b.variant.Settings.SystemSettings())
-	b.runner.addNotes(b.nodes.Notes())
 	b.variant.Settings.Cluster.Nodes = len(b.nodes.Nodes())
-	b.closers = append(b.closers, b.nodes.Close)
-	return err
 }
 
 // recordEnvironment records the environment variables of the variant's server processes. It warns

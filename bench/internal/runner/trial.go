@@ -38,6 +38,7 @@ type trial struct {
 	target       driver.Client    // the target of the measured load, if this process generates it
 	keyPrefix    string           // separates the trial's keys from others in an external cluster
 	stored       storedKeys       // the keys with that prefix
+	keySpace     int              // the measured load wrote no key with this index or a higher one
 	readBackTime time.Duration    // time limit for reading back keys that have no history
 	extraWarmup  time.Duration    // time that the servers need to reach a steady state
 
@@ -60,15 +61,14 @@ func (r *runner) openTrial(ctx context.Context, j job, readBackTime time.Duratio
 
 // open is like openTrial for a trial that newTrial has returned.
 func (r *runner) open(ctx context.Context, t *trial) error {
-	if t.launched == nil { // the trial may have waited for the others in its group
-		t.Started = time.Now()
-	}
+	t.Started = time.Now() // the trial may have waited for the others in its group
 	r.reportInterval(t.job, load.Interval{})
 	if problem, skip := r.earlierFailure(t); skip {
 		t.Downgrade(results.OutcomeFailed, problem)
 		return nil
 	}
 
+	t.claimSpare()
 	r.failedStarts++
 	err := t.prepare(ctx)
 	if err == nil {
@@ -167,6 +167,7 @@ func (t *trial) prepare(ctx context.Context) error {
 	if err := t.unlessServerExits(startCtx, t.connect); err != nil {
 		return err
 	}
+	t.timeStart()
 	if t.usesExternalStore() {
 		t.claimKeys(ctx)
 	}

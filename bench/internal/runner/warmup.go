@@ -64,6 +64,7 @@ func (t *trial) waitUntilServing(ctx context.Context) error {
 // steady state.
 type warmupEstimate struct {
 	durations   []time.Duration // one for each start that was observed
+	spent       time.Duration   // on observing them
 	neverSteady bool            // in all of these starts, latency was still falling when the observation ended
 }
 
@@ -76,7 +77,7 @@ func (w warmupEstimate) isConclusive() bool {
 // warmupKey returns a key that is equal for variants that share a warmupEstimate. It returns "" if
 // the experiment's fixed warm-up is enough, as it is for the raftkv build that comes with
 // raftbench, which has neither a JIT compiler nor a cache.
-func warmupKey(m *experiment.Matrix, v *experiment.Variant) string {
+func warmupKey(e *experiment.Experiment, m *experiment.Matrix, v *experiment.Variant) string {
 	s := &v.Settings
 	isBuiltin := driver.LookupSystem(s.Target) == nil
 	switch {
@@ -86,21 +87,53 @@ func warmupKey(m *experiment.Matrix, v *experiment.Variant) string {
 		return ""
 	case s.Cluster.Topology == cluster.External: // all variants use the same servers
 		return s.Target
+	case e.Metric == results.MetricDowntime && m.HasEvents(): // it depends on timeouts, and hardly on speed
+		return s.Target
 	case v.Role == results.RoleAA: // an A/A control is identical to its baseline
+		return v.BaselineID
+	case sharesBaselineWarmup(e, m, v):
 		return v.BaselineID
 	}
 	return v.ID
 }
 
-// minCalibrationTime returns the minimum time that a run spends on steady-state detection.
-func minCalibrationTime(m *experiment.Matrix, measure experiment.Measure) time.Duration {
-	keys := map[string]bool{}
-	for i := range m.Variants {
-		if key := warmupKey(m, &m.Variants[i]); key != "" && !measure.FixedWarmup {
-			keys[key] = true
+// sharesBaselineWarmup reports whether a variant is warmed up for as long as its baseline. That is
+// so for the values that a ranking tries on its own, of which there are too many to observe each for
+// 8 s or more. A setting that the user asked for gets a warm-up of its own.
+func sharesBaselineWarmup(e *experiment.Experiment, m *experiment.Matrix, v *experiment.Variant) bool {
+	i := slices.IndexFunc(m.Variants, func(other experiment.Variant) bool { return other.ID == v.BaselineID })
+	if !e.OneAtATime || i < 0 {
+		return false
+	}
+	baseline := &m.Variants[i].Settings
+	return !slices.ContainsFunc(m.Axes, func(name string) bool {
+		return e.IsExplicit(name) && v.Settings.Get(name) != baseline.Get(name)
+	})
+}
+
+// detectsWarmup reports whether the next cluster of a job has to be observed until it is steady.
+func (r *runner) detectsWarmup(j job) bool {
+	key := warmupKey(r.Experiment, r.Matrix, &r.Matrix.Variants[j.variant])
+	return key != "" && !r.Experiment.Measure.FixedWarmup && !r.warmups[key].isConclusive()
+}
+
+// calibrationTime returns the time that a run spends on steady-state detection. It assumes the
+// minimum for the starts that have not been observed yet.
+func (o *Options) calibrationTime() time.Duration {
+	var total time.Duration
+	seen := map[string]bool{}
+	for i := range o.Matrix.Variants {
+		key := warmupKey(o.Experiment, o.Matrix, &o.Matrix.Variants[i])
+		if key == "" || o.Experiment.Measure.FixedWarmup || seen[key] {
+			continue
+		}
+		seen[key] = true
+		total += o.warmups[key].spent
+		if !o.warmups[key].isConclusive() {
+			total += minWarmupIntervals * warmupInterval
 		}
 	}
-	return time.Duration(len(keys)) * minWarmupIntervals * warmupInterval
+	return total
 }
 
 // ensureWarm makes sure that the trial's servers are in a steady state when they are measured. The
@@ -108,7 +141,7 @@ func minCalibrationTime(m *experiment.Matrix, measure experiment.Measure) time.D
 // detection, and extend their warm-up by the time that it took.
 func (t *trial) ensureWarm(ctx context.Context) error {
 	r := t.runner
-	key := warmupKey(r.Matrix, &t.variant)
+	key := warmupKey(r.Experiment, r.Matrix, r.variantByID(t.Variant))
 	if key == "" {
 		return nil
 	}
@@ -124,6 +157,7 @@ func (t *trial) ensureWarm(ctx context.Context) error {
 	if estimate.isConclusive() {
 		t.extraWarmup = r.extraWarmup(key)
 	} else {
+		began := time.Now()
 		duration, steady, err := t.detectSteadyState(ctx)
 		if err != nil {
 			return err
@@ -133,7 +167,15 @@ func (t *trial) ensureWarm(ctx context.Context) error {
 		}
 		estimate.neverSteady = !steady && (len(estimate.durations) == 0 || estimate.neverSteady)
 		estimate.durations = append(estimate.durations, duration)
+		estimate.spent += time.Since(began)
 		r.warmups[key] = estimate
+		if estimate.isConclusive() {
+			r.reviseEstimate(fmt.Sprintf("%s reaches a steady state after %v", t.system.Name, slices.Min(estimate.durations)))
+		}
+	}
+	if t.variant.Role != results.RoleAA && key == t.variant.BaselineID {
+		r.warnOnce("the ranked values were warmed up for as long as the defaults needed; " +
+			"name a setting in --vary to determine the warm-up of each of its values")
 	}
 	r.run.Variants[t.job.variant].WarmupIncomplete = estimate.neverSteady
 	return nil
@@ -142,10 +184,10 @@ func (t *trial) ensureWarm(ctx context.Context) error {
 // extraWarmup returns the warm-up time that the run has learned for a key. In a regression gate,
 // every build gets the longest warm-up of any, because servers with different uptimes and amounts
 // of data may differ by more than the gate's threshold.
-func (r *runner) extraWarmup(key string) time.Duration {
+func (o *Options) extraWarmup(key string) time.Duration {
 	var extra time.Duration
-	for other, estimate := range r.warmups {
-		if estimate.isConclusive() && (other == key || r.MaxRegression > 0) {
+	for other, estimate := range o.warmups {
+		if estimate.isConclusive() && (other == key || o.MaxRegression > 0) {
 			extra = max(extra, slices.Min(estimate.durations))
 		}
 	}

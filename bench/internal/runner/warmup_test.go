@@ -94,10 +94,10 @@ func TestBuildsLearnTheirWarmup(t *testing.T) {
 	require.NoError(t, err)
 	m, err := experiment.Expand(e)
 	require.NoError(t, err)
-	assert.Zero(t, minCalibrationTime(m, e.Measure))
+	assert.Zero(t, (&Options{Experiment: e, Matrix: m}).calibrationTime())
 
 	require.NoError(t, e.SetVary(results.ServerBinKey, []string{"/old/raftkv", "/new/raftkv"}))
 	m, err = experiment.Expand(e)
 	require.NoError(t, err)
-	assert.Equal(t, 2*minWarmupIntervals*warmupInterval, minCalibrationTime(m, e.Measure))
+	assert.Equal(t, 2*minWarmupIntervals*warmupInterval, (&Options{Experiment: e, Matrix: m}).calibrationTime())
 }

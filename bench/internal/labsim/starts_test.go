@@ -1,0 +1,106 @@
+package labsim
+
+import (
+	"math"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/results"
+)
+
+const slowStart = 12 * time.Second
+
+// lastEstimate returns the duration that a run announced last.
+func (o outcome) lastEstimate(t *testing.T) time.Duration {
+	t.Helper()
+	matches := regexp.MustCompile(`about ([0-9hms]+)`).FindAllStringSubmatch(o.stderr, -1)
+	require.NotEmpty(t, matches, o.stderr)
+	estimate, err := time.ParseDuration(matches[len(matches)-1][1])
+	require.NoError(t, err)
+	return estimate
+}
+
+// A ranking waits for one start per repetition and one for its pilot, however many variants it has,
+// and says how long that will take as soon as it has timed the first.
+func TestClustersStartTogether(t *testing.T) {
+	const args = "settings --set target=ranked --set clients=4 --repetitions 4"
+	truth := groundTruth{Throughput: 100, Deterministic: true, Effects: map[string]float64{"shards=4": math.Log(0.5)}}
+	fast := runCommand(t, truth, 1, args)
+	truth.StartTime = slowStart
+	slow := runCommand(t, truth, 1, args)
+
+	assert.Len(t, current.stores, 1+4*7, "each trial has a fresh cluster")
+	assert.InDelta(t, 5*slowStart.Seconds(), (slow.elapsed - fast.elapsed).Seconds(), 3)
+	assert.Contains(t, slow.report(), "Largest slowdown: shards=4 ")
+	assert.Contains(t, slow.report(), "the ranked values were warmed up for as long as the defaults needed")
+
+	assert.NotContains(t, fast.stderr, "instead of")
+	assert.Contains(t, slow.stderr, "ranked took 12s to start, so the run will take about ")
+	assert.InEpsilon(t, slow.elapsed.Seconds(), slow.lastEstimate(t).Seconds(), 0.1, slow.stderr)
+}
+
+// A cluster that times out only because others start at the same time is started again alone.
+func TestCrowdedStartIsRepeated(t *testing.T) {
+	truth := groundTruth{Throughput: 100, Deterministic: true, StartTime: slowStart, MaxBooting: 1}
+	o := runCommand(t, truth, 1, twoBuilds)
+	assert.Zero(t, o.code, o.stdout)
+	assert.Equal(t, 4, o.results[0].Results[0].Comparisons[0].Ratio.N, o.stdout)
+}
+
+// A value that the user adds to a ranking is warmed up for as long as it needs itself, although its
+// cluster would be warm by the time that the others have been observed.
+func TestVariedSettingOfARankingIsWarm(t *testing.T) {
+	o := runCommand(t, groundTruth{
+		Throughput: 100, Deterministic: true, StartTime: slowStart,
+		Cold: "build=new", ColdSlowdown: slowFor(5*time.Second, 3),
+	}, 1, "settings --set clients=4 --vary build=old,new")
+	ratio := o.results[0].Results[0].Comparisons[0].Ratio
+	assert.InDelta(t, 1, ratio.Lo, 0.02, o.stdout)
+}
+
+// Loads share a cluster only if it starts slowly and can be emptied, and the keys of one load never
+// slow another down.
+func TestClusterIsReusedForOtherLoads(t *testing.T) {
+	const (
+		args   = "quick --set op=put --set clients=4 --vary keys=20,100,200 --warmup 100ms"
+		trials = 4 * 4 // including the A/A control
+	)
+	for _, c := range []struct {
+		name         string
+		startTime    time.Duration
+		cannotDelete bool
+		isReused     bool
+	}{
+		{name: "a slow start", startTime: slowStart, isReused: true},
+		{name: "a fast start", startTime: time.Second},
+		{name: "no deletion", startTime: slowStart, cannotDelete: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			o := runCommand(t, groundTruth{
+				Throughput: 200, Deterministic: true, DoublingKeys: 200, StartTime: c.startTime, CannotDelete: c.cannotDelete,
+			}, 1, args)
+			require.Zero(t, o.code, o.stdout)
+			if c.isReused {
+				assert.GreaterOrEqual(t, len(current.stores), 4*2, "each repetition starts a baseline and its control")
+				assert.Less(t, len(current.stores), trials-2)
+				assert.Contains(t, o.report(), "reused a cluster within each repetition")
+			} else {
+				assert.Len(t, current.stores, trials)
+			}
+			assert.InEpsilon(t, o.elapsed.Seconds(), o.lastEstimate(t).Seconds(), 0.2, o.stderr)
+
+			want := map[string]float64{"20": 200 / 1.1, "100": 200 / 1.5, "200": 200 / 2.0}
+			run, err := results.ReadRun("profiles/latest")
+			require.NoError(t, err)
+			for _, v := range run.Variants {
+				for _, trial := range run.TrialsOf(v.ID, results.TrialMeasured) {
+					assert.InEpsilon(t, want[v.Params["keys"]], trial.OpsPerS, 0.02, v.Name)
+				}
+			}
+		})
+	}
+}
