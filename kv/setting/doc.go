@@ -33,6 +33,8 @@
 //	kind     "identity" or "strategy"; see Setting.IsIdentity and Setting.IsStrategy
 //	auto     if not empty, zero means that the value is derived automatically
 //
+// The tag guarantee:"true" sets Setting.AffectsGuarantee.
+//
 // A default, min or max tag that cannot be parsed is a programming error and causes a panic.
 //
 // # Field types

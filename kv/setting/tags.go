@@ -40,18 +40,19 @@ func unboundSettings(t reflect.Type) []Setting {
 
 func parseTag(tag reflect.StructTag) Setting {
 	return Setting{
-		Name:       tag.Get("setting"),
-		Usage:      tag.Get("usage"),
-		Source:     tag.Get("source"),
-		Values:     splitList(tag.Get("values")),
-		Candidates: splitList(tag.Get("try")),
-		IsIdentity: tag.Get("kind") == "identity",
-		IsStrategy: tag.Get("kind") == "strategy",
-		AllowsAuto: tag.Get("auto") != "",
-		defaultTag: tag.Get("default"),
-		minTag:     tag.Get("min"),
-		maxTag:     tag.Get("max"),
-		needsTag:   tag.Get("needs"),
+		Name:             tag.Get("setting"),
+		Usage:            tag.Get("usage"),
+		Source:           tag.Get("source"),
+		Values:           splitList(tag.Get("values")),
+		Candidates:       splitList(tag.Get("try")),
+		IsIdentity:       tag.Get("kind") == "identity",
+		IsStrategy:       tag.Get("kind") == "strategy",
+		AffectsGuarantee: tag.Get("guarantee") == "true",
+		AllowsAuto:       tag.Get("auto") != "",
+		defaultTag:       tag.Get("default"),
+		minTag:           tag.Get("min"),
+		maxTag:           tag.Get("max"),
+		needsTag:         tag.Get("needs"),
 	}
 }
 
