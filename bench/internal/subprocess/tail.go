@@ -32,3 +32,16 @@ func (t *Tail) LastLine() string {
 	text := bytes.TrimSpace(t.buf)
 	return string(text[bytes.LastIndexByte(text, '\n')+1:])
 }
+
+// LastLines returns up to n of the last lines that are not blank, without surrounding white space.
+func (t *Tail) LastLines(n int) []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var lines []string
+	for line := range bytes.Lines(t.buf) {
+		if line = bytes.TrimSpace(line); len(line) > 0 {
+			lines = append(lines, string(line))
+		}
+	}
+	return lines[max(0, len(lines)-n):]
+}
