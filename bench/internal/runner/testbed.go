@@ -145,7 +145,7 @@ func (b *testbed) takeOver(other *testbed) {
 	}
 }
 
-const startTimeoutAdvice = "if it needs more time to start, raise System.StartTimeout"
+const startTimeoutAdvice = "if it needs more time to start, raise start.timeout in its file, or System.StartTimeout"
 
 // createDataDir creates a directory for the servers' data, which is removed when the trial ends.
 func (b *testbed) createDataDir() (string, error) {
@@ -236,6 +236,10 @@ func (b *testbed) describeServers(servers *driver.Servers) {
 	for _, name := range servers.Unsupported {
 		delete(b.variant.Config, name)
 	}
+	b.runner.addNotes(servers.Notes)
+	if b.system.AsyncReplication && len(b.nodes.Nodes()) > 1 {
+		b.runner.addNotes([]string{b.system.Name + asyncReplicationNote})
+	}
 	b.variant.Settings.Cluster.Nodes = len(b.nodes.Nodes())
 }
 
@@ -286,10 +290,17 @@ func (b *testbed) targetOptions() driver.Options {
 	return opts
 }
 
+const asyncReplicationNote = " replicates asynchronously: puts don't wait for the replicas, " +
+	"so a failover may lose acknowledged writes, and trials with faults don't read them back"
+
 // mayLoseData reports whether the store is allowed to lose acknowledged writes in this trial: it is
-// not raftkv, its processes get killed, and it was not asked to be durable.
+// not raftkv, its processes get killed, and it was not asked to be durable. With asynchronous
+// replication, any fault can cause a failover that loses writes.
 func (b *testbed) mayLoseData() bool {
 	s := &b.variant.Settings
+	if b.system.AsyncReplication && len(s.Events) > 0 && s.Cluster.Nodes > 1 {
+		return true
+	}
 	return !b.system.PreventsAmnesia && s.Events.HasAction(experiment.ActionKill) && s.Node.Storage != node.StorageWAL
 }
 
