@@ -1,0 +1,251 @@
+package targetfile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"raftlab/bench/cluster"
+	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/service"
+	"raftlab/bench/target"
+	"raftlab/internal/timer"
+)
+
+const (
+	// retryInterval is the pause before a setup step or the readiness check is repeated.
+	retryInterval = 50 * time.Millisecond
+	// checkTimeout limits one readiness check, because a store without a leader may not respond.
+	checkTimeout = 5 * time.Second
+)
+
+// deployment is one cluster that a file starts.
+type deployment struct {
+	target.Cluster
+
+	file   *File
+	config *startConfig
+
+	dataDir   string // holds the directories of the nodes
+	bin       string
+	flags     []serverFlag
+	variables []string // the settings that are environment variables, as NAME=VALUE
+	nodes     []*node
+}
+
+func (d *deployment) nodeDir(id int) string { return filepath.Join(d.dataDir, strconv.Itoa(id)) }
+
+// start implements target.System.Start.
+func (f *File) start(ctx context.Context, c target.Cluster) (*target.Servers, error) {
+	if err := f.CheckStart(c.Settings); err != nil {
+		return nil, target.Permanent(err)
+	}
+	d := &deployment{Cluster: c, file: f, config: f.doc.Start}
+	d.chooseDataDir()
+	d.applySettings()
+	servers := &target.Servers{Notes: d.storageNotes(), Close: d.close}
+
+	err := d.createNodes()
+	if err != nil {
+		return servers, err
+	}
+	if servers.Version, err = d.chooseBin(ctx); err != nil {
+		return servers, err
+	}
+	if servers.Unsupported, err = d.negotiateFlags(ctx, servers.Version); err != nil {
+		return servers, err
+	}
+	for _, n := range d.nodes {
+		if err := n.writeFiles(); err != nil {
+			return servers, err
+		}
+		servers.Endpoints = append(servers.Endpoints, n.endpoint())
+		if !d.config.Pprof.IsZero() {
+			servers.PprofAddrs = append(servers.PprofAddrs, loopback+n.expand(d.config.Pprof))
+		}
+	}
+
+	conn := target.Connection{Endpoints: servers.Endpoints, Settings: c.Settings}
+	if f.service.HasLeader() {
+		servers.Leader = func(ctx context.Context) (int, error) { return f.service.Leader(ctx, conn) }
+	}
+	if servers.Processes, err = d.launch(ctx); err != nil {
+		return servers, err
+	}
+	return servers, d.awaitReady(ctx, conn, servers.Processes)
+}
+
+// createNodes gives each node its directory and its ports.
+func (d *deployment) createNodes() error {
+	for id := 1; id <= d.Nodes; id++ {
+		d.nodes = append(d.nodes, &node{deployment: d, id: id, ports: map[string]string{}})
+		if err := os.Mkdir(d.nodeDir(id), 0o700); err != nil {
+			return err
+		}
+	}
+	if err := d.reservePorts(); err != nil {
+		return err
+	}
+	for _, n := range d.nodes {
+		d.file.running.Store(n.endpoint(), n)
+	}
+	return nil
+}
+
+// close implements target.Servers.Close.
+func (d *deployment) close() error {
+	for _, n := range d.nodes {
+		d.file.running.Delete(n.endpoint())
+	}
+	d.releasePorts()
+	return os.RemoveAll(d.dataDir)
+}
+
+func (n *node) writeFiles() error {
+	for name, text := range n.config.Files {
+		path := filepath.Join(n.nodeDir(n.id), name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			return err
+		}
+		if err := os.WriteFile(path, []byte(n.expand(text)), 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// launch starts all nodes at once, because some servers listen only when they have a quorum. If it
+// fails, it returns the processes that did start.
+func (d *deployment) launch(ctx context.Context) ([]*cluster.Process, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	processes := make([]*cluster.Process, len(d.nodes))
+	var firstErr error
+	var once sync.Once
+	var wg sync.WaitGroup
+	for i, n := range d.nodes {
+		wg.Go(func() {
+			var err error
+			processes[i], err = cluster.StartServerWithEnv(ctx, n.endpoint(), n.environment(), shell, "-ec", n.serverScript())
+			if startErr, ok := errors.AsType[*cluster.StartError](err); ok {
+				startErr.Program = fmt.Sprint("node ", n.id) // instead of the shell
+			}
+			if err != nil {
+				once.Do(func() { firstErr = err })
+				cancel()
+			}
+		})
+	}
+	wg.Wait()
+	return slices.DeleteFunc(processes, func(p *cluster.Process) bool { return p == nil }), firstErr
+}
+
+// awaitReady runs the setup steps, and waits until the store returns a value that it was given. It
+// gives up as soon as a node exits.
+func (d *deployment) awaitReady(ctx context.Context, conn target.Connection, processes []*cluster.Process) error {
+	alive, cancel := context.WithCancel(ctx)
+	defer cancel()
+	exited := make(chan int, len(processes))
+	for i, p := range processes {
+		go func() {
+			select {
+			case <-p.Done():
+				exited <- i
+				cancel()
+			case <-alive.Done():
+			}
+		}()
+	}
+
+	err := d.setUp(alive)
+	if err == nil {
+		err = d.check(alive, conn)
+	}
+	select {
+	case i := <-exited:
+		return fmt.Errorf("node %d exited before it was ready: %w%s", i+1, processes[i].ExitError(), processes[i].LogHint())
+	default:
+	}
+	if err != nil && !load.IsPermanent(err) {
+		return fmt.Errorf("%w%s", err, processes[0].LogHint())
+	}
+	return err
+}
+
+func (d *deployment) setUp(ctx context.Context) error {
+	for i, step := range d.config.Setup {
+		nodes := d.nodes[:1]
+		if step.EachNode {
+			nodes = d.nodes
+		}
+		for _, n := range nodes {
+			if err := repeat(ctx, func() error { return n.try(ctx, step) }); err != nil {
+				return fmt.Errorf("%s: line %d: step %d of setup failed for node %d: %w",
+					d.file.origin, max(step.Run.Line, step.Call.Line), i+1, n.id, err)
+			}
+		}
+	}
+	return nil
+}
+
+// try makes one attempt at a setup step.
+func (n *node) try(ctx context.Context, step setupStep) (err error) {
+	var output string
+	if step.Call.IsZero() {
+		output, err = n.run(ctx, step.Run)
+	} else {
+		conn := target.Connection{Endpoints: []string{n.endpoint()}, Settings: n.Settings}
+		if !step.Port.IsZero() {
+			conn.Endpoints[0] = loopback + n.expand(step.Port)
+		}
+		output, err = n.file.service.Call(ctx, conn, service.Text{Value: n.expand(step.Call), Line: step.Call.Line})
+	}
+	if err != nil {
+		// A server that is still starting may reject what it will accept later, so no error is permanent.
+		return errors.New(err.Error())
+	}
+
+	until := replacePlaceholders(step.Until.Value, func(name string) string { return regexp.QuoteMeta(n.lookup(name)) })
+	matches, err := regexp.MatchString(until, output)
+	if err == nil && !matches {
+		err = fmt.Errorf("%s does not match %q", abbreviate(output), until)
+	}
+	return err
+}
+
+func (d *deployment) check(ctx context.Context, conn target.Connection) error {
+	err := repeat(ctx, func() error {
+		ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+		defer cancel()
+		return d.file.service.Check(ctx, conn)
+	})
+	if err != nil && !load.IsPermanent(err) {
+		return fmt.Errorf("the nodes did not become ready: %w", err)
+	}
+	return err
+}
+
+// repeat calls try until it succeeds, its error is permanent, or ctx is done. It returns the last
+// error that says more than that ctx is done.
+func repeat(ctx context.Context, try func() error) error {
+	var last error
+	for {
+		err := try()
+		if err == nil || load.IsPermanent(err) {
+			return err
+		}
+		if last == nil || ctx.Err() == nil {
+			last = err
+		}
+		if timer.Sleep(ctx, retryInterval) != nil {
+			return fmt.Errorf("%w (%w)", last, ctx.Err())
+		}
+	}
+}
