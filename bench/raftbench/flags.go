@@ -115,6 +115,9 @@ func (f *runFlags) register(flags *pflag.FlagSet) {
 
 // expand loads an experiment, applies the flags to it and expands it into variants.
 func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experiment, *experiment.Matrix, error) {
+	if err := f.useTargets(); err != nil {
+		return nil, nil, err
+	}
 	e, err := experiment.Load(name)
 	if err != nil {
 		return nil, nil, err

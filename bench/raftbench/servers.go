@@ -7,9 +7,11 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/kube"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/runner"
+	"raftlab/bench/target"
 	"raftlab/internal/cli"
 	"raftlab/internal/process"
 )
@@ -54,7 +56,8 @@ func findServer(ctx context.Context, serverBin string, self process.Build) (stri
 	}
 
 	// A user's own program that calls Main does not know raftlab's commit.
-	isUserProgram := len(driver.Systems) > 0 && self.Commit == "unknown"
+	isFromGo := func(s *target.System) bool { return experiment.TargetFile(s.Name) == nil }
+	isUserProgram := slices.ContainsFunc(driver.Systems, isFromGo) && self.Commit == "unknown"
 	if serverBin == "" && !isUserProgram && !build.Matches(self) {
 		return "", process.Build{}, cli.Usagef(
 			"%s was built from commit %s (dirty=%s), but raftbench from commit %s (dirty=%s); "+

@@ -37,7 +37,7 @@ func TestTargets(t *testing.T) {
 	// A service that is already running.
 	m.write("main.go", sources[0])
 	assert.Regexp(t, `✓ +Read-back: .* 0 lost`, m.run(blocks[0].commands))
-	assert.Contains(t, m.run("./mybench show --fields"), "|mystore ")
+	assert.Contains(t, m.run("./mybench show --fields"), "|mystore|")
 
 	// A gRPC service. raftkv has the same API as the example.
 	raftkv := clustertest.Start(t, cluster.Config{Nodes: 1})

@@ -104,7 +104,7 @@ func TestUsageErrors(t *testing.T) {
 		{args: "run --profile-variants all --no-profiles", want: "has no effect on a run without profiles"},
 
 		// Other commands.
-		{args: "show", want: "show requires an experiment or --fields"},
+		{args: "show", want: "show requires an experiment, a target or --fields"},
 		{args: "show nothing", want: `unknown experiment "nothing"`},
 		{args: "report", want: "usage: raftbench report RUN|latest..."},
 		{args: "report latest", want: "there are no runs in profiles yet"},

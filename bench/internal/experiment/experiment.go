@@ -91,7 +91,7 @@ type Field struct {
 func (f Field) isDefault() bool {
 	s := DefaultSettings()
 	defaultValue := s.Get(f.Key)
-	return s.Set(f.Key, f.Value) == nil && s.Get(f.Key) == defaultValue
+	return s.Set(f.Key, f.Value) == nil && s.hasOneForm(f.Key) && s.Get(f.Key) == defaultValue
 }
 
 // Fields is a list of assignments. If a key occurs more than once, the last value wins.

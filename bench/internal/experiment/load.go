@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/targetfile"
 )
 
 //go:embed experiments/*.yaml
@@ -37,6 +38,9 @@ func Load(name string) (*Experiment, error) {
 			return nil, err
 		}
 		return parseBuiltIn(source, name+".yaml")
+	}
+	if slices.Contains(builtInTargetFiles, name) || targetfile.IsTargetFile(name) {
+		return nil, results.Usagef("%s is a target, not an experiment; measure it with --set target=%[1]s", name)
 	}
 	if !strings.ContainsAny(name, "./") {
 		return nil, results.Usagef("unknown experiment %q%s; the built-in experiments are %s",

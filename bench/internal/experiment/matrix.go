@@ -104,6 +104,9 @@ func (m *Matrix) candidates() ([]candidate, error) {
 		if err := c.settings.apply(fields); err != nil {
 			return nil, err
 		}
+		if err := c.settings.rejectedValue(); err != nil {
+			return nil, results.Usagef("target=%s: %w", c.settings.Target, err)
+		}
 		if c.settings.isOtherSystem() && !fields.has("topology") && !e.Fixed.has("topology") {
 			c.settings.Cluster.Topology = cluster.Processes
 		}

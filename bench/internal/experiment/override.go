@@ -12,6 +12,11 @@ import (
 // Set implements --set: it fixes a setting for all variants. The setting is no longer an axis, and
 // the baseline takes on the new value. Errors are of type *results.UsageError.
 func (e *Experiment) Set(key, value string) error {
+	if key == "target" {
+		if err := UseTarget(value); err != nil {
+			return err
+		}
+	}
 	value, err := canonical(key, value)
 	if err != nil {
 		return results.Usagef("--set: %w", err)
@@ -27,10 +32,32 @@ func (e *Experiment) Set(key, value string) error {
 	}
 	e.GroupBy = slices.DeleteFunc(e.GroupBy, func(k string) bool { return k == key })
 
-	if key == "target" && e.OneAtATime {
+	if key != "target" {
+		return nil
+	}
+	e.removeNamesakes(value)
+	if e.OneAtATime {
 		return e.addSystemChanges(value)
 	}
 	return nil
+}
+
+// removeNamesakes removes what a built-in experiment fixes or ranks for raftkv's nodes, if a target
+// file has an unrelated setting of the same name.
+func (e *Experiment) removeNamesakes(target string) {
+	if TargetFile(target) == nil {
+		return
+	}
+	for _, field := range setting.List(driver.LookupSystem(target).Settings) {
+		if field.Source == "" || e.IsExplicit(field.Name) {
+			continue
+		}
+		e.Fixed = slices.DeleteFunc(e.Fixed, hasKey(field.Name))
+		if e.Changes.has(field.Name) {
+			e.Changes = slices.DeleteFunc(e.Changes, hasKey(field.Name))
+			e.Baseline = slices.DeleteFunc(e.Baseline, hasKey(field.Name))
+		}
+	}
 }
 
 // addSystemChanges adds the candidate values that a system declares for its settings to a ranking.
@@ -40,7 +67,7 @@ func (e *Experiment) addSystemChanges(name string) error {
 		return nil
 	}
 	for _, field := range setting.List(system.Settings) {
-		if len(field.Candidates) == 0 {
+		if len(field.Candidates) == 0 || e.Fixed.has(field.Name) && e.IsExplicit(field.Name) {
 			continue
 		}
 		if err := e.addChanges(field.Name, field.Candidates); err != nil {
@@ -60,6 +87,13 @@ func (e *Experiment) addSystemChanges(name string) error {
 // In a ranking, the values are added to the changes that are tried one at a time. For a setting of
 // raftkv, all of them are compared with its default.
 func (e *Experiment) SetVary(key string, values []string) error {
+	if key == "target" {
+		for _, value := range values {
+			if err := UseTarget(value); err != nil {
+				return err
+			}
+		}
+	}
 	axis, err := newAxis(key, values)
 	if err != nil {
 		return results.Usagef("--vary: %w", err)

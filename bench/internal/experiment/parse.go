@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -42,7 +43,12 @@ var experimentNamePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,63}$`)
 
 // Parse parses an experiment that a user wrote. Every value in it is explicit, exactly as if it had
 // been given as a flag. Errors are of type *results.UsageError and name the file.
+//
+// Parse registers the target files that the experiment names, whose paths are relative to file.
 func Parse(source []byte, file string) (*Experiment, error) {
+	if err := useTargetsIn(source, filepath.Dir(file)); err != nil {
+		return nil, &results.UsageError{Where: file, Err: err}
+	}
 	e, err := parseBuiltIn(source, file)
 	if err != nil {
 		return nil, err

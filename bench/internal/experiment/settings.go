@@ -45,6 +45,15 @@ type Settings struct {
 	// systems holds the settings struct of each registered system, by name. Copies of a Settings
 	// value share the map and the structs, so Set copies them before it writes.
 	systems map[string]any
+	// rejections records the values that only some of the targets with a setting have accepted.
+	rejections []rejection
+}
+
+// rejection is the error with which one of several targets has rejected a value of a setting.
+type rejection struct {
+	key    string
+	system string // empty for the built-in targets
+	err    error
 }
 
 // DefaultSettings returns the settings of an experiment that sets nothing.
@@ -118,24 +127,62 @@ func (s *Settings) lookup(key string) (setting.Setting, bool) {
 }
 
 // Set parses a value and assigns it to the named setting. It does so for every system that has the
-// setting, because the target may be chosen later.
+// setting, because the target may be chosen later. For the same reason it fails only if all of them
+// reject the value; see rejectedValue.
 func (s *Settings) Set(key, value string) error {
 	if _, ok := s.lookup(key); !ok {
 		return s.unknownSettingError(key)
 	}
-	for _, name := range s.systemsWith(key) {
-		s.unshareSystem(name)
-	}
-	for _, config := range s.structs() {
+	var rejections []rejection
+	accepted := false
+	assign := func(system string, config any) {
 		field, ok := setting.Lookup(config, key)
 		if !ok {
-			continue
+			return
 		}
+		previous := field.String()
 		if err := s.setField(withRegisteredTargets(field), value); err != nil {
-			return err
+			rejections = append(rejections, rejection{key: key, system: system, err: err})
+			_ = field.Set(previous) // every setting can parse what it prints
+			return
+		}
+		accepted = true
+	}
+	for _, name := range s.systemsWith(key) {
+		s.unshareSystem(name)
+		assign(name, s.systems[name])
+	}
+	for _, config := range []any{s, &s.Load, &s.Client, &s.Cluster, &s.Node} {
+		assign("", config)
+	}
+	if !accepted {
+		return rejections[0].err
+	}
+
+	hasKey := func(r rejection) bool { return r.key == key }
+	s.rejections = append(slices.DeleteFunc(slices.Clone(s.rejections), hasKey), rejections...)
+	return nil
+}
+
+// rejectedValue returns the error with which the target has rejected a value that another target
+// with a setting of the same name has accepted, or nil.
+func (s *Settings) rejectedValue() error {
+	for _, r := range s.rejections {
+		isOwn := r.system == s.Target || r.system == "" && !s.isOtherSystem()
+		if isOwn && s.uses(r.key) {
+			return r.err
 		}
 	}
 	return nil
+}
+
+// hasOneForm reports whether all targets with a setting have accepted its value and print it alike.
+func (s *Settings) hasOneForm(key string) bool {
+	differs := func(name string) bool {
+		field, _ := setting.Lookup(s.systems[name], key)
+		return field.String() != s.Get(key)
+	}
+	return len(s.rejections) == 0 && !slices.ContainsFunc(s.systemsWith(key), differs)
 }
 
 // setField assigns a value to one field and validates it.
@@ -155,7 +202,7 @@ func (s *Settings) setField(field setting.Setting, value string) error {
 
 	hint := didYouMean(value, field.Values)
 	if field.Name == "target" {
-		hint += "; docs/targets.md explains how to add a system"
+		hint += "; it may also be the path of a target file, as docs/targets.md explains"
 	}
 	return fmt.Errorf("%w%s", err, hint)
 }
@@ -189,14 +236,17 @@ func (s *Settings) Map() map[string]string {
 }
 
 // canonical validates the value of a setting and returns it in canonical form. For example, 1024KiB
-// becomes 1MiB.
+// becomes 1MiB, and the path of a target file becomes the name of its target.
 func canonical(key, value string) (string, error) {
+	if name, ok := targetNames[value]; ok && key == "target" {
+		value = name
+	}
 	s := DefaultSettings()
 	if err := s.Set(key, value); err != nil {
 		return "", err
 	}
 	switch {
-	case value == "auto":
+	case value == "auto", !s.hasOneForm(key):
 		return value, nil
 	case key == results.ServerBinKey && value == "":
 		return "", errors.New("server-bin must not be empty")

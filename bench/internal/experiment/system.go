@@ -44,11 +44,8 @@ func validateSystem(system *target.System) error {
 	if t := reflect.TypeOf(system.Settings); t.Kind() != reflect.Pointer || t.Elem().Kind() != reflect.Struct {
 		return fmt.Errorf("System.Settings must be a pointer to a struct, not %s", t)
 	}
-	defaults := DefaultSettings()
 	for _, field := range setting.List(system.Settings) {
-		_, isGeneral := setting.Lookup(&defaults, field.Name)
-		_, isWorkload := setting.Lookup(&defaults.Load, field.Name)
-		if isGeneral || isWorkload || slices.Contains(clusterSettings, field.Name) {
+		if isReservedSetting(field.Name) {
 			return fmt.Errorf("the setting name %q is reserved by raftbench; choose another", field.Name)
 		}
 	}
@@ -56,6 +53,14 @@ func validateSystem(system *target.System) error {
 		return fmt.Errorf("System.Settings: %w", err)
 	}
 	return nil
+}
+
+// isReservedSetting reports whether a setting applies to every target, so that none can declare it.
+func isReservedSetting(name string) bool {
+	var s Settings
+	_, isGeneral := setting.Lookup(&s, name)
+	_, isWorkload := setting.Lookup(&s.Load, name)
+	return isGeneral || isWorkload || slices.Contains(clusterSettings, name)
 }
 
 // withRegisteredTargets adds the registered systems to the allowed values and the help text of the
@@ -66,6 +71,12 @@ func withRegisteredTargets(field setting.Setting) setting.Setting {
 		for _, system := range driver.Systems {
 			field.Usage += "; " + system.Name + ": " + system.Usage
 		}
+		for _, name := range builtInTargetFiles {
+			if !slices.Contains(field.Values, name) {
+				field.Values = append(field.Values, name)
+			}
+		}
+		field.Usage += `; or the path of a target file. "show NAME --fields" lists the settings of a target`
 	}
 	return field
 }

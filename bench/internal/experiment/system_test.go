@@ -75,8 +75,8 @@ func TestExpandWithSystems(t *testing.T) {
 		{
 			source: base,
 			set:    "target=other",
-			wantErr: `--set: target="other" is not one of raftkv, direct, echo, tcp, mystore, remote; ` +
-				"docs/targets.md explains how to add a system",
+			wantErr: `--set: target="other" is not one of raftkv, direct, echo, tcp, mystore, remote, consul, etcd, valkey; ` +
+				"it may also be the path of a target file, as docs/targets.md explains",
 		},
 		{
 			source: base + "each: {codec: [proto]}",

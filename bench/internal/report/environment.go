@@ -70,6 +70,10 @@ func (r *Report) environment() []property {
 		{Name: "run", Value: r.Run.ID},
 		{Name: "reproduce with", Value: r.rerunCommand("--seed", strconv.FormatUint(r.Run.Seed, 10))},
 	}
+	for _, file := range r.Run.TargetFiles {
+		value := fmt.Sprintf("%s (SHA-256 %s)", cmp.Or(file.Path, "built in"), file.SHA256)
+		run = append(run, property{Name: "file of target=" + file.Target, Value: value})
+	}
 	return append(run, r.machine()...)
 }
 

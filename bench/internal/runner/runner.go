@@ -219,6 +219,7 @@ func newRunner(opts Options) *runner {
 		},
 		TrialsPlanned: countTrials(r.groups) + len(r.pendingProfiles),
 		Environment:   env,
+		TargetFiles:   opts.Matrix.TargetFiles(),
 		SLO:           opts.SLO,
 		Skipped:       slices.Clone(opts.Matrix.Skipped),
 		Trials:        []results.Trial{},
