@@ -23,7 +23,7 @@ import (
 // running, then a gRPC service, and finally a service that the program starts itself.
 func TestTargets(t *testing.T) {
 	testutil.SkipIfShort(t)
-	text := readDocument(t, "docs/targets.md")
+	_, text, _ := strings.Cut(readDocument(t, "docs/targets.md"), "\n## A target in Go\n")
 	sources := findAll(regexp.MustCompile("(?s)```go\n(.*?)```"), text)
 	blocks := shellBlocks(text)
 	addedFields := findAll(regexp.MustCompile("Add `(.*?)` to the `System`"), text)
