@@ -67,6 +67,14 @@ type PrefixDeleter interface {
 	DeletePrefix(ctx context.Context, prefix []byte) error
 }
 
+// TextClient is an optional interface for a [Client] that may be unable to send arbitrary bytes, for
+// example because it puts values into JSON strings.
+type TextClient interface {
+	// NeedsText is called once after [System.Connect]. If it returns true, values have the same size
+	// as otherwise, but consist only of ASCII letters, digits, dashes and underscores.
+	NeedsText() bool
+}
+
 // NoteReporter is an optional interface for a [Client] that adds notes to the report.
 type NoteReporter interface {
 	// Notes returns what a reader of the results must know about the connection, for example that

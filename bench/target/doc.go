@@ -14,7 +14,7 @@
 // store's own metrics.
 //
 // A Client opts in to further features by implementing [StaleGetter], [Scanner], [Deleter],
-// [PrefixDeleter], [SpaceReporter] or [NoteReporter].
+// [PrefixDeleter], [SpaceReporter], [TextClient] or [NoteReporter].
 //
 // For a tutorial, see docs/targets.md. The module bench/stores has complete implementations for
 // etcd, NATS, hashicorp/raft and dragonboat.

@@ -31,7 +31,7 @@ type untrackedWriter struct{ *systemClient }
 func (w untrackedWriter) Open(ctx context.Context, clientIndex int) (load.Sender, error) {
 	_, err := w.systemClient.Open(ctx, clientIndex)
 	return func(ctx context.Context, op *load.Op) load.Result {
-		err := w.client.Put(ctx, op.Key, op.Value)
+		err := w.put(ctx, op)
 		if err != nil {
 			w.tracker(op.Key).begin() // the put may still be applied later
 		}

@@ -27,6 +27,7 @@ type systemClient struct {
 	connectOnce sync.Once
 	client      target.Client
 	connectErr  error
+	needsText   bool // see target.TextClient
 }
 
 func newSystemClient(system *target.System, connection target.Connection, staleReads bool) *systemClient {
@@ -54,6 +55,9 @@ func (c *systemClient) connect(ctx context.Context) (err error) {
 	if _, ok := c.client.(target.StaleGetter); c.staleReads && !ok {
 		return target.Permanent(errors.New("System.Consistency is stale, but the client has no method GetStale"))
 	}
+	if client, ok := c.client.(target.TextClient); ok {
+		c.needsText = client.NeedsText()
+	}
 	return nil
 }
 
@@ -79,10 +83,22 @@ func (c *systemClient) send(ctx context.Context, op *load.Op) load.Result {
 	}
 
 	start := tracker.begin()
-	if err := c.client.Put(ctx, op.Key, op.Value); err != nil {
+	if err := c.put(ctx, op); err != nil {
 		return load.Result{Err: err}
 	}
 	return load.Result{ModRevision: tracker.acknowledge(start, maphash.Bytes(c.seed, op.Value))}
+}
+
+// put sends a put. For a client that needs text, it first converts the value in place, so that the
+// read-back and the history see the value that the store received.
+func (c *systemClient) put(ctx context.Context, op *load.Op) error {
+	if c.needsText {
+		const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+		for i, b := range op.Value {
+			op.Value[i] = alphabet[int(b)%len(alphabet)]
+		}
+	}
+	return c.client.Put(ctx, op.Key, op.Value)
 }
 
 func (c *systemClient) get(ctx context.Context, op *load.Op) (value []byte, found bool, err error) {

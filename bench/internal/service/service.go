@@ -2,8 +2,10 @@ package service
 
 import (
 	"context"
-	"errors"
 	"reflect"
+	"strings"
+	"sync"
+	"sync/atomic"
 
 	"raftlab/bench/target"
 )
@@ -14,6 +16,8 @@ type Options struct {
 	Name string
 	// Dir is the directory at which a relative path in Description.Proto starts.
 	Dir string
+	// ImportPaths are searched for the imports of a .proto file, before the directories above it.
+	ImportPaths []string
 	// Lookup, if not nil, resolves the placeholders that this package does not know. settings are
 	// those of the target.Connection. endpoint is the node in question for Status.Port, and otherwise
 	// empty. A name that Lookup does not resolve is looked up in the settings, and then in the
@@ -22,57 +26,124 @@ type Options struct {
 	// Declared, if not nil, reports whether Lookup or the settings will resolve a name. [New] rejects
 	// any other placeholder, unless its name is in uppercase like that of an environment variable.
 	Declared func(name string) bool
+	// Password is used at --endpoints unless the setting password-file is set.
+	Password string
+	// FromFlags makes errors refer to --get rather than to get, and likewise for the other keys.
+	FromFlags bool
 }
 
 // Service is the client side of a target. It is safe for concurrent use.
 type Service struct {
 	description *Description
 	options     Options
+	protocol    protocol // of the put
+	patterns    patterns
+
+	methods    sync.Map     // from the name of a gRPC method to its protoreflect.MethodDescriptor
+	identities sync.Map     // from each of --endpoints to the first value of Status.ID seen there
+	checked    atomic.Value // the endpoint that last passed the check, as a string
 }
 
 // New validates a description, which the caller must not modify afterward. Errors start with the
 // line number if there is one.
 func New(d *Description, o Options) (*Service, error) {
-	if d.Put.IsZero() {
-		return nil, errors.New("put is required")
+	s := &Service{description: d, options: o, patterns: patterns{}}
+	if err := s.validate(); err != nil {
+		return nil, err
 	}
-	return &Service{description: d, options: o}, nil
+	return s, nil
 }
 
-// SettingFields returns the client's settings, such as cacert, as tagged fields for
-// [reflect.StructOf]. Their Go names start with "Client". The settings of each target.Connection
-// must include them.
-func (s *Service) SettingFields() []reflect.StructField { return nil }
-
 // Uses reports whether the client side contains the placeholder with the given name.
-func (s *Service) Uses(string) bool { return false }
+func (s *Service) Uses(name string) bool {
+	for _, text := range texts(reflect.ValueOf(s.description).Elem()) {
+		for _, match := range placeholderPattern.FindAllStringSubmatch(text.Value, -1) {
+			if match[1] == name {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// texts returns all values of type Text within v.
+func texts(v reflect.Value) (all []Text) {
+	if text, ok := reflect.TypeAssert[Text](v); ok {
+		return []Text{text}
+	}
+	switch v.Kind() {
+	case reflect.Struct:
+		for i := range v.NumField() {
+			all = append(all, texts(v.Field(i))...)
+		}
+	case reflect.Slice, reflect.Map:
+		for _, element := range v.Seq2() {
+			all = append(all, texts(element)...)
+		}
+	default:
+	}
+	return all
+}
 
 // System returns a system with the name and all fields of the client side. The caller adds Usage,
 // Settings and whatever concerns starting servers.
 func (s *Service) System() target.System {
-	return target.System{
-		Name:    s.options.Name,
-		Connect: func(context.Context, target.Connection) (target.Client, error) { return nil, errors.ErrUnsupported },
+	d := s.description
+	system := target.System{
+		Name:            s.options.Name,
+		Connect:         s.connect,
+		Check:           s.check,
+		SupportsConns:   s.protocol == protocolGRPC,
+		SupportsScans:   !d.Scan.IsZero(),
+		StaleReads:      d.StaleReads || d.Get.IsZero(),
+		KeepsKeys:       d.Delete.IsZero() && d.DeletePrefix.IsZero(),
+		Schemes:         s.schemes(),
+		CredentialsHint: s.credentialsHint(),
+		DeleteCommand:   d.DeleteCommand.Value,
 	}
+	if !d.Status.Call.IsZero() {
+		system.Observe = s.observe
+	}
+	if !d.StaleGet.IsZero() {
+		system.Consistency = func(settings any) string {
+			if _, stale := s.consistencyNames(); settingValue(settings, "consistency") == stale {
+				return "stale"
+			}
+			return "linearizable"
+		}
+	}
+	return system
 }
 
-// HasLeader reports whether the description says how to find the leader.
-func (s *Service) HasLeader() bool {
-	return !s.description.Status.Leader.IsZero() || !s.description.Member.Call.IsZero()
+// schemes returns the URL schemes for plaintext and for TLS, in this order.
+func (s *Service) schemes() []string {
+	if s.protocol == protocolRESP {
+		return []string{"redis", "rediss"}
+	}
+	return []string{"http", "https"}
 }
 
-// Leader waits until one of the endpoints is the leader, and returns its number, counting from 1.
-// A node that does not respond delays no other. Leader fails when ctx is done.
-func (s *Service) Leader(context.Context, target.Connection) (int, error) {
-	return 0, errors.ErrUnsupported
+// key returns a key of the description as the user writes it.
+func (s *Service) key(name string) string {
+	if s.options.FromFlags {
+		return "--" + name
+	}
+	return name
 }
-
-// Check connects, puts a key, gets it and deletes it, as far as the description has those calls.
-// The error is permanent (see load.IsPermanent) if the description or the credentials are wrong.
-func (s *Service) Check(context.Context, target.Connection) error { return errors.ErrUnsupported }
 
 // Call makes one call to the first endpoint and returns the response as text. The caller may have
 // replaced placeholders of its own in the call.
-func (s *Service) Call(context.Context, target.Connection, Text) (string, error) {
-	return "", errors.ErrUnsupported
+func (s *Service) Call(ctx context.Context, connection target.Connection, text Text) (string, error) {
+	connection.Endpoints = connection.Endpoints[:1]
+	n, err := s.dial(ctx, connection)
+	if err != nil {
+		return "", err
+	}
+	defer n.close()
+	request, err := n.compile(ctx, text, purpose{name: "call", want: wantText})
+	if err != nil {
+		return "", err
+	}
+	response, err := n.text(ctx, 0, request)
+	return strings.TrimSpace(response), err
 }

@@ -1,0 +1,172 @@
+package service
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"raftlab/bench/target"
+	"raftlab/kv/setting"
+)
+
+const (
+	// maxResponseSize is twice the largest value-size, which leaves room for base64.
+	maxResponseSize = 1<<31 - 2
+	// maxErrorLength limits an error message that quotes a response.
+	maxErrorLength = 400
+)
+
+var (
+	errResponseTooLarge = target.Permanent(errors.New("the response exceeds 2GiB"))
+	errNotHTTP          = errors.New("the response is not HTTP/1.1: check the endpoint's port and scheme")
+)
+
+// errorPath splits Description.ErrorAt into the path, and whether the field there reports success.
+func (d *Description) errorPath() (path string, negated bool) {
+	return strings.CutPrefix(d.ErrorAt.Value, "!")
+}
+
+// reportedError is the error for a response that Description.ErrorAt marks as a failure.
+func reportedError(response []byte) error {
+	return fmt.Errorf("the response reports an error: %s", response)
+}
+
+// explain prepares the error of a call for the user: it removes secrets, and marks the error as
+// permanent and adds advice if it knows the cause. valueSize is 0 unless the call was a put.
+func (n *nodes) explain(err error, valueSize int) error {
+	if err == nil {
+		return nil
+	}
+	advice := n.advice(err, setting.Size(valueSize))
+	err = n.secrets.redact(err)
+	if advice == "" {
+		return err
+	}
+	return target.Permanent(fmt.Errorf("%s (%w)", advice, err))
+}
+
+func (n *nodes) advice(err error, size setting.Size) string {
+	s := n.service
+	message := err.Error()
+	for _, rule := range s.description.Errors {
+		if !s.patterns.match(rule.Match, message) {
+			continue
+		}
+		advice := rule.Advice.Value
+		if !n.connection.External {
+			advice = cmp.Or(rule.AdviceIfStarted.Value, advice)
+		}
+		sizes := map[string]string{"size": size.String(), "suggested-size": suggestedSizeLimit(size).String()}
+		advice, _ = n.scope.with(sizes).expand(advice, nil) // incomplete advice is better than none
+		return strings.TrimSpace(advice)
+	}
+
+	switch {
+	case strings.Contains(message, "does not look like a TLS handshake"):
+		return "the endpoint does not use TLS: use " + s.schemes()[0] + "://"
+	case isTLSError(err):
+		advice := fmt.Sprintf("TLS failed: check %s, %s and %s", s.key("cacert"), s.key("cert"), s.key("key"))
+		if c := s.description.Credentials; !c.CACert.IsZero() && !c.Cert.IsZero() {
+			advice += fmt.Sprintf(", or %s, %s and %s", c.CACert, c.Cert, c.Key)
+		}
+		return advice
+	case isUnauthenticated(err) && n.connection.External:
+		return "the credentials are missing or wrong: " + s.credentialsHint()
+	}
+	return ""
+}
+
+// suggestedSizeLimit returns a request size limit, rounded up to whole MiB, that leaves room for a
+// value of the given size plus its key and framing.
+func suggestedSizeLimit(valueSize setting.Size) setting.Size {
+	const (
+		overhead = 64 << 10
+		step     = 1 << 20
+	)
+	return (valueSize + overhead + step - 1) / step * step
+}
+
+// isTLSError reports whether a TLS handshake failed. It inspects the message, because a gRPC status
+// retains nothing else of the cause.
+func isTLSError(err error) bool {
+	message := err.Error()
+	return strings.Contains(message, "x509: ") || strings.Contains(message, "remote error: tls: ") ||
+		strings.Contains(message, "does not look like a TLS handshake")
+}
+
+// isUnauthenticated reports whether err is the protocol's way of asking for valid credentials.
+func isUnauthenticated(err error) bool {
+	if response, ok := errors.AsType[*httpError](err); ok {
+		return response.code == http.StatusUnauthorized
+	}
+	if reply, ok := errors.AsType[respError](err); ok {
+		return strings.HasPrefix(string(reply), "NOAUTH") || strings.HasPrefix(string(reply), "WRONGPASS")
+	}
+	return status.Code(err) == codes.Unauthenticated
+}
+
+// unreachableError combines the errors of all endpoints, none of which responded.
+func (n *nodes) unreachableError(errs []error) error {
+	if n.connection.External {
+		schemes := n.service.schemes()
+		errs = append(errs, fmt.Errorf("specify the addresses for clients, with %s:// if it uses TLS and %s:// if not",
+			schemes[1], schemes[0]))
+	}
+	return errors.Join(errs...)
+}
+
+// secrets holds the strings that must not appear in errors, because runs record those and a server
+// may quote a request. It is safe for concurrent use.
+type secrets struct {
+	mu     sync.Mutex
+	values []string // the longest first, since one may contain another
+}
+
+func (s *secrets) add(value string) {
+	const minLength = 4 // anything shorter occurs in messages by chance
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, form := range []string{value, escapeJSON(value), escapeURL(value)} {
+		if len(value) >= minLength && !slices.Contains(s.values, form) {
+			s.values = append(s.values, form)
+		}
+	}
+	slices.SortFunc(s.values, func(a, b string) int { return len(b) - len(a) })
+}
+
+// remove returns text without the secrets.
+func (s *secrets) remove(text string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, value := range s.values {
+		text = strings.ReplaceAll(text, value, Redacted)
+	}
+	return text
+}
+
+// Redacted stands for a secret in messages and in recorded command lines.
+const Redacted = "REDACTED"
+
+// redact returns an error that wraps err, and whose message is a single line without secrets.
+func (s *secrets) redact(err error) error {
+	message := strings.Join(strings.Fields(s.remove(err.Error())), " ")
+	if len(message) > maxErrorLength {
+		message = strings.ToValidUTF8(message[:maxErrorLength], "") + "..."
+	}
+	return &redactedError{message: message, cause: err}
+}
+
+type redactedError struct {
+	message string
+	cause   error
+}
+
+func (e *redactedError) Error() string { return e.message }
+func (e *redactedError) Unwrap() error { return e.cause }

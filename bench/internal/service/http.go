@@ -1,0 +1,215 @@
+package service
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"raftlab/bench/target"
+)
+
+// httpCall is an HTTP/1.1 request. It bypasses http.Transport, whose two goroutines per connection
+// would take CPU time from the store, and which would follow redirects and retry puts unnoticed.
+type httpCall struct {
+	purpose     purpose
+	method      string
+	path        template
+	body        template // nil if there is none
+	contentType string
+	head        *http.Request // tells http.ReadResponse not to expect a body; nil for other methods
+
+	wanted  string // the path of the value, or of the items of a scan
+	failure string // the path of error-at
+	negated bool   // the field of error-at reports success
+}
+
+func (c *compiler) http(syntax callSyntax) (call, error) {
+	h := &httpCall{purpose: c.purpose, method: syntax.method}
+	if h.method == http.MethodHead {
+		h.head = &http.Request{Method: h.method}
+	}
+	path, err := c.scope.expand(syntax.path, escapeURL)
+	if err != nil {
+		return nil, err
+	}
+	h.path = c.template(path, true)
+
+	body := syntax.body
+	if slices.Contains(c.purpose.sources, sourceValue) && body == "" && !strings.Contains(path, "${value") {
+		body = "${value}"
+	}
+	var escape func(string) string
+	switch {
+	case isJSON(body):
+		h.contentType = "application/json"
+		escape = escapeJSON
+	case strings.Contains(body, "="): // as with curl --data
+		h.contentType = "application/x-www-form-urlencoded"
+		escape = escapeURL
+	case body != "":
+		h.contentType = "application/octet-stream"
+	}
+	if body != "" {
+		if body, err = c.scope.expand(body, escape); err != nil {
+			return nil, err
+		}
+		h.body = c.template(body, body != "${value}")
+	}
+
+	d := c.service.description
+	if c.purpose.want == wantValue {
+		h.wanted, _ = d.valuePath()
+	} else {
+		h.wanted = d.ItemsAt.Value
+	}
+	bodyIsValue := c.purpose.want == wantValue && h.wanted == ""
+	if c.purpose.isOperation() && !bodyIsValue {
+		h.failure, h.negated = d.errorPath()
+	}
+	return h, nil
+}
+
+func (h *httpCall) appendRequest(b []byte, to *link, a *arguments) []byte {
+	b = append(append(b, h.method...), ' ')
+	start := len(b)
+	b = h.path.append(b, a)
+	if bytes.IndexByte(b[start:], '+') >= 0 { // from base64; a query would turn it into a space
+		b = append(b[:start], bytes.ReplaceAll(b[start:], []byte("+"), []byte("%2B"))...)
+	}
+	b = append(b, " HTTP/1.1\r\n"...)
+	b = append(b, to.httpHeader...)
+	if h.contentType != "" && !to.hasContentType {
+		b = append(append(append(b, "Content-Type: "...), h.contentType...), "\r\n"...)
+	}
+	if h.body != nil || h.method == http.MethodPost || h.method == http.MethodPut {
+		b = strconv.AppendInt(append(b, "Content-Length: "...), int64(h.body.size(a)), 10)
+		b = append(b, "\r\n"...)
+	}
+	return h.body.append(append(b, "\r\n"...), a)
+}
+
+func (h *httpCall) send(ctx context.Context, to *link, a arguments) (r reply, err error) {
+	err = to.http.do(ctx, func(c *conn) error {
+		c.out = h.appendRequest(c.out[:0], to, &a)
+		if err := c.roundTrip(); err != nil {
+			return err
+		}
+		response, body, err := h.readResponse(c)
+		if err != nil {
+			return err
+		}
+		c.reusable = !response.Close
+		r, err = h.decode(response, body)
+		return err
+	})
+	return r, err
+}
+
+func (h *httpCall) readResponse(c *conn) (*http.Response, []byte, error) {
+	// A gRPC server sends binary frames, and then need not send the line break that a parser waits for.
+	if first, _ := c.in.Peek(1); first[0] != 'H' {
+		return nil, nil, target.Permanent(errNotHTTP)
+	}
+	for {
+		response, err := http.ReadResponse(c.in, h.head) //nolint:bodyclose // the pool owns the connection
+		if err != nil {
+			return nil, nil, err
+		}
+		if response.StatusCode < http.StatusOK { // informational
+			continue
+		}
+		var body []byte
+		if size := response.ContentLength; size >= 0 && size <= maxResponseSize && h.head == nil {
+			body = make([]byte, size)
+			_, err = io.ReadFull(response.Body, body)
+		} else if body, err = io.ReadAll(io.LimitReader(response.Body, maxResponseSize+1)); len(body) > maxResponseSize {
+			err = errResponseTooLarge
+		}
+		return response, body, err
+	}
+}
+
+func (h *httpCall) decode(response *http.Response, body []byte) (reply, error) {
+	switch {
+	case response.StatusCode == http.StatusNotFound && h.purpose.missingIsOK:
+		return reply{}, nil
+	case response.StatusCode >= http.StatusMultipleChoices:
+		return reply{}, newHTTPError(response, body)
+	}
+	if h.failure != "" {
+		if field := gjson.GetBytes(body, h.failure); field.Exists() && isTruthy(field) == !h.negated {
+			return reply{}, reportedError(body)
+		}
+	}
+
+	switch {
+	case h.purpose.want == wantCount:
+		items := gjson.ParseBytes(body)
+		if h.wanted != "" {
+			items = items.Get(h.wanted)
+		}
+		var count int
+		if items.IsArray() || items.IsObject() {
+			for range items.ForEach {
+				count++
+			}
+		}
+		return reply{count: count}, nil
+	case h.purpose.want == wantValue && h.wanted != "":
+		value := gjson.GetBytes(body, h.wanted)
+		if value.Type == gjson.Null {
+			return reply{data: body}, nil // the check shows it to the user
+		}
+		return reply{data: []byte(value.String()), found: true}, nil
+	default:
+		return reply{data: body, found: true}, nil
+	}
+}
+
+// isTruthy reports whether a JSON value is neither null, false, 0 nor empty.
+func isTruthy(value gjson.Result) bool {
+	switch value.Type {
+	case gjson.True:
+		return true
+	case gjson.Number:
+		return value.Num != 0
+	case gjson.String:
+		return value.Str != ""
+	case gjson.JSON:
+		return strings.Trim(value.Raw, "[]{} \t\r\n") != ""
+	default:
+		return false
+	}
+}
+
+// httpError is a response with a status other than 2xx.
+type httpError struct {
+	code    int
+	message string
+}
+
+func (e *httpError) Error() string { return e.message }
+
+func newHTTPError(response *http.Response, body []byte) error {
+	err := &httpError{code: response.StatusCode, message: "HTTP " + response.Status}
+	if location, _ := response.Location(); location != nil {
+		err.message += fmt.Sprintf(" to %s%s, and redirects are not followed", location.Host, location.Path)
+	} else if text := bytes.TrimSpace(body); len(text) > 0 {
+		err.message += ": " + string(text)
+	}
+	switch err.code {
+	case http.StatusMovedPermanently, http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden,
+		http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusRequestEntityTooLarge,
+		http.StatusRequestURITooLong, http.StatusUnsupportedMediaType, http.StatusUnprocessableEntity:
+		return target.Permanent(err)
+	default:
+		return err
+	}
+}

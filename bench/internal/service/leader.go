@@ -1,0 +1,292 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"raftlab/bench/internal/load"
+	"raftlab/bench/target"
+	"raftlab/internal/timer"
+)
+
+// pollInterval is the pause between two questions to a node while there is no leader. It bounds
+// what the search adds to a measured downtime.
+const pollInterval = 20 * time.Millisecond
+
+// role is what a node says about itself.
+type role int
+
+const (
+	roleUnreachable role = iota
+	roleLeaderless
+	roleLearner
+	roleUnknown // it responds, but does not reveal its role
+	roleFollower
+	roleLeader
+)
+
+// acceptsWrites reports whether a node may be able to forward a put to the leader.
+func (r role) acceptsWrites() bool { return r >= roleUnknown }
+
+// nodeState is the outcome of asking one node for its role.
+type nodeState struct {
+	node int
+	role role
+	err  error // why the node is not the leader
+}
+
+// leaderFinder asks nodes for their roles.
+type leaderFinder struct {
+	*nodes
+
+	member call // nil if the description lacks it, as is status
+	status call
+}
+
+// HasLeader reports whether the description says how to find the leader.
+func (s *Service) HasLeader() bool {
+	return !s.description.Status.Leader.IsZero() || !s.description.Member.Call.IsZero()
+}
+
+// Leader waits until one of the endpoints is the leader, and returns its number, counting from 1.
+// A node that does not respond delays no other. Leader fails when ctx is done.
+func (s *Service) Leader(ctx context.Context, connection target.Connection) (int, error) {
+	n, err := s.dial(ctx, connection)
+	if err != nil {
+		return 0, err
+	}
+	defer n.close()
+	f, err := newLeaderFinder(ctx, n)
+	if err != nil {
+		return 0, err
+	}
+	state, err := f.find(ctx, false)
+	if err != nil {
+		return 0, err
+	}
+	return state.node + 1, nil
+}
+
+func newLeaderFinder(ctx context.Context, n *nodes) (f *leaderFinder, err error) {
+	f = &leaderFinder{nodes: n}
+	if f.member, err = n.compile(ctx, n.service.description.Member.Call, query("member.call")); err != nil {
+		return nil, err
+	}
+	f.status, err = n.compileStatus(ctx)
+	return f, err
+}
+
+// isWithheld reports whether an error comes from a node that is up, but does not give this client
+// the response, for example because the user lacks a permission.
+func isWithheld(err error) bool { return load.IsPermanent(err) && !isTLSError(err) }
+
+// ask returns the role of a node, and an error unless it is the leader. It has no timeout, because
+// a node under load may take long to respond.
+func (f *leaderFinder) ask(ctx context.Context, node int) (role, error) {
+	d := f.service.description
+	patterns := f.service.patterns
+	if f.member != nil {
+		text, err := f.text(ctx, node, f.member)
+		leader := patterns.first(d.Member.LeaderID, text)
+		switch {
+		case isWithheld(err) && d.Status.Leader.IsZero():
+			return roleUnknown, err
+		case isWithheld(err):
+		case err != nil:
+			return roleUnreachable, err
+		case patterns.match(d.Member.Learner, text):
+			return roleLearner, errors.New("it is a learner, which does not accept writes")
+		case leader == "" || leader == "0":
+			return roleLeaderless, errors.New("it has no leader")
+		case leader == patterns.first(d.Member.ID, text):
+			return roleLeader, nil
+		default:
+			return roleFollower, errors.New("it is a follower")
+		}
+	}
+
+	text, err := f.text(ctx, node, f.status)
+	switch {
+	case err == nil && patterns.match(d.Status.Leader, text):
+		return roleLeader, nil
+	case err == nil:
+		return roleFollower, fmt.Errorf("its status does not match %q", d.Status.Leader)
+	case f.member != nil || isWithheld(err) || !d.Status.Port.IsZero():
+		return roleUnknown, err
+	default:
+		return roleUnreachable, err
+	}
+}
+
+// find polls all nodes concurrently until one is the leader. If settle is true, it waits only until
+// each node has responded or timed out once, and then returns any node that accepts writes.
+func (f *leaderFinder) find(ctx context.Context, settle bool) (nodeState, error) {
+	var pollers sync.WaitGroup
+	defer pollers.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if settle {
+		defer time.AfterFunc(probeTimeout, cancel).Stop()
+	}
+
+	updates := make(chan nodeState)
+	states := make([]nodeState, len(f.endpoints))
+	for node := range states {
+		states[node] = nodeState{node: node, err: errNoResponse}
+		pollers.Go(func() { f.poll(ctx, node, updates) })
+	}
+	isSilent := func(s nodeState) bool { return errors.Is(s.err, errNoResponse) }
+	for ctx.Err() == nil && (!settle || slices.ContainsFunc(states, isSilent)) {
+		select {
+		case state := <-updates:
+			if state.role == roleLeader {
+				return state, nil
+			}
+			states[state.node] = state
+		case <-ctx.Done():
+		}
+	}
+	best := slices.MaxFunc(states, func(a, b nodeState) int { return int(a.role - b.role) })
+	if settle && best.role.acceptsWrites() {
+		return best, nil
+	}
+	return nodeState{}, f.noLeaderError(states, best.role)
+}
+
+var errNoResponse = errors.New("it did not respond")
+
+// poll reports the state of a node again and again, until ctx is done.
+func (f *leaderFinder) poll(ctx context.Context, node int, updates chan<- nodeState) {
+	for {
+		state := nodeState{node: node}
+		if state.role, state.err = f.ask(ctx, node); ctx.Err() != nil {
+			return
+		}
+		select {
+		case updates <- state:
+		case <-ctx.Done():
+		}
+		if timer.Sleep(ctx, pollInterval) != nil {
+			return
+		}
+	}
+}
+
+// noLeaderError explains why none of the nodes is usable. best is the highest of their roles.
+func (f *leaderFinder) noLeaderError(states []nodeState, best role) error {
+	var errs []error
+	for _, s := range states {
+		name := f.connection.Endpoints[s.node]
+		if isTLSError(s.err) { // the other endpoints would repeat the same advice
+			return fmt.Errorf("endpoint %s: %w", name, s.err)
+		}
+		// Avoid %w: a node that is still starting may reject a call that it will accept later.
+		errs = append(errs, fmt.Errorf("endpoint %s: %s", name, s.err.Error()))
+	}
+	if best == roleUnreachable {
+		return f.unreachableError(errs)
+	}
+	return fmt.Errorf("no node is the leader: %w", errors.Join(errs...))
+}
+
+// chooseLeader directs the operations to the leader, which saves a hop. At --endpoints, it falls
+// back to any node that accepts writes.
+func (c *client) chooseLeader(ctx context.Context) (err error) {
+	if c.finder, err = newLeaderFinder(ctx, c.nodes); err != nil {
+		return err
+	}
+	external := c.connection.External
+	state, err := c.finder.find(ctx, external)
+	if err != nil {
+		return err
+	}
+	c.current.Store(int64(state.node))
+	// Only Member tells a follower that has a leader from a replica that has lost its primary.
+	c.mayUseFollower = external && (state.role != roleLeader || c.finder.member != nil)
+	if external {
+		return c.noteEndpoint(ctx, state)
+	}
+	return nil
+}
+
+// failOver is called after an operation at the given node has failed. It does not wait. Until a new
+// leader is known, operations stay with the old one, because a replica might serve stale values.
+func (c *client) failOver(failed int64) {
+	if c.finder == nil {
+		c.current.CompareAndSwap(failed, (failed+1)%int64(len(c.endpoints)))
+		return
+	}
+	if c.current.Load() != failed || !c.searching.TryLock() {
+		return
+	}
+	go func() {
+		defer c.searching.Unlock()
+		if state, err := c.finder.find(c.lifetime, c.mayUseFollower); err == nil {
+			c.current.Store(int64(state.node))
+		}
+		_ = timer.Sleep(c.lifetime, pollInterval) // limits the rate of searches while operations fail
+	}()
+}
+
+// noteEndpoint adds notes to the report unless the endpoint that receives the load is the leader
+// and serves its status.
+func (c *client) noteEndpoint(ctx context.Context, state nodeState) error {
+	d := c.service.description
+	proxyCall, err := c.compile(ctx, d.Member.Proxy.Call, query("member.proxy.call"))
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var isProxy bool
+	if proxyCall != nil {
+		text, err := c.text(ctx, state.node, proxyCall)
+		isProxy = err == nil && c.service.patterns.match(d.Member.Proxy.Match, text)
+	}
+
+	name := c.connection.Endpoints[state.node]
+	const extraHop = "puts and linearizable gets include a hop to the leader"
+	switch {
+	case isProxy:
+		c.addNote("endpoint %s is a proxy, not the leader: latency includes the hop through it, "+
+			"and any metrics are those of one member behind it", name)
+	case c.finder.reachesSeveralNodes(ctx, state.node):
+		c.addNote("endpoint %s is a load balancer: connections may reach followers, and metrics may be missing", name)
+	case state.role == roleUnknown:
+		c.addNote("endpoint %s does not reveal whether it is the leader: if not, %s", name, extraHop)
+	case state.role != roleLeader:
+		c.addNote("endpoint %s is not the leader: %s", name, extraHop)
+	}
+	if c.finder.status != nil {
+		if _, err := c.statusText(ctx, state.node, c.finder.status); err != nil {
+			c.addNote("endpoint %s serves no metrics, so the report lacks its CPU time, counters and stages", name)
+		}
+	}
+	return nil
+}
+
+// reachesSeveralNodes reports whether two new connections to an endpoint lead to different nodes.
+func (f *leaderFinder) reachesSeveralNodes(ctx context.Context, node int) bool {
+	identify := func(c call, selector Text) string {
+		if c == nil || selector.IsZero() {
+			return ""
+		}
+		l := f.newLink(f.endpoints[node], f.session.Load().headers)
+		defer l.close()
+		r, _ := c.send(ctx, l, arguments{}) // after an error, the identity is empty
+		return f.service.patterns.first(selector, string(r.data))
+	}
+	d := f.service.description
+	c, selector := f.member, d.Member.ID
+	first := identify(c, selector)
+	if first == "" {
+		c, selector = f.status, d.Status.ID
+		first = identify(c, selector)
+	}
+	second := identify(c, selector)
+	return first != "" && second != "" && first != second
+}

@@ -1,0 +1,88 @@
+package service
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"os"
+	"regexp"
+	"strings"
+)
+
+// placeholderPattern matches ${name} and ${name:-default}. Its groups are the name and the default
+// with its prefix.
+var placeholderPattern = regexp.MustCompile(`\$\{([\w.-]+)(:-[^}]*)?\}`)
+
+// isVariable reports whether a placeholder's name is that of an environment variable.
+func isVariable(name string) bool { return name == strings.ToUpper(name) }
+
+// scope resolves the placeholders that are the same for all operations of a client.
+type scope struct {
+	options  *Options
+	settings any
+	endpoint string
+	local    map[string]string // takes precedence
+	secrets  *secrets
+}
+
+// with returns a scope that resolves the given names in addition.
+func (s scope) with(local map[string]string) scope {
+	s.local = local
+	return s
+}
+
+func (s scope) lookup(name string) (string, bool) {
+	if value, ok := s.local[name]; ok {
+		return value, true
+	}
+	if s.options.Lookup != nil {
+		if value, ok := s.options.Lookup(s.settings, s.endpoint, name); ok {
+			return value, true
+		}
+	}
+	if value, ok := lookupSetting(s.settings, name); ok {
+		return value, true
+	}
+	value, ok := os.LookupEnv(name)
+	s.secrets.add(value)
+	return value, ok
+}
+
+// expand replaces all placeholders except the holes, which each operation fills in. If escape is
+// not nil, it is applied to each replacement.
+func (s scope) expand(text string, escape func(string) string) (expanded string, err error) {
+	expanded = placeholderPattern.ReplaceAllStringFunc(text, func(placeholder string) string {
+		match := placeholderPattern.FindStringSubmatch(placeholder)
+		name := match[1]
+		if _, isHole := holes[name]; isHole {
+			return placeholder
+		}
+		value, ok := s.lookup(name)
+		fallback, hasFallback := strings.CutPrefix(match[2], ":-")
+		switch {
+		case value == "" && hasFallback:
+			value = fallback
+		case !ok && isVariable(name):
+			err = fmt.Errorf("the environment variable %s is not set", name)
+		case !ok:
+			err = fmt.Errorf("%s has no value", placeholder)
+		}
+		if escape != nil {
+			return escape(value)
+		}
+		return value
+	})
+	return expanded, err
+}
+
+// escapeJSON escapes text for use within a JSON string.
+func escapeJSON(text string) string {
+	quoted, _ := json.Marshal(text) //nolint:errchkjson // a string always has an encoding
+	return string(quoted[1 : len(quoted)-1])
+}
+
+// escapeURL escapes text for use in a path or a query. It keeps slashes, so that a placeholder can
+// stand for several segments of a path.
+func escapeURL(text string) string {
+	return strings.NewReplacer("%2F", "/", "+", "%20").Replace(url.QueryEscape(text))
+}
