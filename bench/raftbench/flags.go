@@ -43,6 +43,7 @@ type runFlags struct {
 	out             string
 	endpoints       []string
 	tls             auth.Files // for connecting to the endpoints
+	service         serviceFlags
 	quota           string
 	image           string
 	noProfiles      bool
@@ -85,6 +86,7 @@ func (f *runFlags) register(flags *pflag.FlagSet) {
 		"storage quota of the store at --endpoints, a `SIZE` such as 8GiB; a run uses at most half of the free space "+
 			"(default: what the store reports, or else 2GiB)")
 	cli.TLSFlags(flags, &f.tls)
+	f.service.register(flags)
 	flags.StringVar(&f.image, "image", "",
 		"container image `REF` for topology=kubernetes; build it with \"make image PUSH=REF\"")
 
@@ -115,6 +117,9 @@ func (f *runFlags) register(flags *pflag.FlagSet) {
 
 // expand loads an experiment, applies the flags to it and expands it into variants.
 func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experiment, *experiment.Matrix, error) {
+	if err := f.useService(cmd.Flags().Changed); err != nil {
+		return nil, nil, err
+	}
 	if err := f.useTargets(); err != nil {
 		return nil, nil, err
 	}
@@ -144,9 +149,12 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 	// If only another system is measured, the question should be about that system.
 	targetName := m.Variants[0].Settings.Target
 	if driver.LookupSystem(targetName) != nil && !slices.Contains(m.Axes, "target") {
+		if targetName == serviceTarget {
+			targetName = "the service"
+		}
 		e.Question = strings.Replace(e.Question, "raftkv", targetName, 1)
 	}
-	return e, m, cmp.Or(f.checkEffect(cmd, m), f.checkKubernetes(m),
+	return e, m, cmp.Or(f.checkEffect(cmd, m), f.checkKubernetes(m), f.service.checkGets(m),
 		checkOperation(e.Metric, m), checkCatchUp(e.Metric, m))
 }
 

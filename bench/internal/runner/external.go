@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,8 +11,10 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/remote"
+	"raftlab/bench/target"
 )
 
 // This file manages the keys that a run writes to an external store, one that it did not start
@@ -36,10 +39,38 @@ func (t *trial) usesExternalStore() bool {
 // announceKeys tells the user, before the first write, how to clean up if the run gets killed.
 func (r *runner) announceKeys() {
 	r.run.KeyPrefix = r.keyPrefix
-	r.Notify("all keys of this run begin with " + r.keyPrefix + ", and the run deletes them when it ends")
+	keepsKeys := func(v experiment.Variant) bool { return driver.Lookup(v.Settings.Target).KeepsKeys }
+	fate := "the run deletes them when it ends"
+	if slices.ContainsFunc(r.Matrix.Variants, keepsKeys) {
+		fate = "they stay in the store, because the target has no call to delete them"
+	}
+	r.Notify("all keys of this run begin with " + r.keyPrefix + ", and " + fate)
 	if command := r.deleteCommand(); command != "" {
 		r.Notify("if the run is killed, delete them with: " + command)
 	}
+}
+
+// checkStores calls System.Check of each target at --endpoints, so that a wrong description of a
+// store is an error and cannot pass for lost writes.
+func (r *runner) checkStores(ctx context.Context) error {
+	checked := map[string]bool{}
+	for _, v := range r.Matrix.Variants {
+		s := &v.Settings
+		system := driver.Lookup(s.Target)
+		if system.Check == nil || s.Cluster.Topology != cluster.External || checked[s.Target] {
+			continue
+		}
+		checked[s.Target] = true
+		key := load.Config{KeyPrefix: r.keyPrefix + "0-"}.AppendKey(nil, 0) // data sets count from 1
+		connection := target.Connection{Endpoints: r.Endpoints, Settings: s.SystemSettings(), External: true}
+		checkCtx, cancel := context.WithTimeout(ctx, defaultStartTimeout)
+		err := system.Check(checkCtx, connection, key)
+		cancel()
+		if err != nil {
+			return cmp.Or(ctx.Err(), fmt.Errorf("target %s failed the check before the load: %w", s.Target, err))
+		}
+	}
+	return nil
 }
 
 // deleteCommand returns the shell command that deletes the run's keys, or "" if there is none.
@@ -166,6 +197,11 @@ func (r *runner) cleanUp(ctx context.Context) {
 	if deleteErr != nil && !neverWritten {
 		warning := fmt.Sprintf("keys of this run are left in the store (%v): delete all keys that begin with %s",
 			deleteErr, r.keyPrefix)
+		var keys int
+		for _, t := range r.pendingDeletes {
+			keys += t.stored.count
+		}
+		warning += fmt.Sprintf(" (at most %d)", keys)
 		if command := r.deleteCommand(); command != "" {
 			warning += ", for example with `" + command + "`"
 		}

@@ -150,6 +150,10 @@ func Execute(ctx context.Context, opts Options) (*results.Run, error) {
 		return r.run, err
 	}
 
+	if err := r.checkStores(ctx); err != nil {
+		return r.run, err
+	}
+
 	machineUsage := startCPUMonitor()
 	err := r.runTrials(ctx)
 	r.closeSpares(anySpare)

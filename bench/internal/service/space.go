@@ -95,3 +95,13 @@ func (c *client) nodeSpace(ctx context.Context, node int, calls []call) (result 
 	}
 	return result
 }
+
+// RedisSpace returns the way to find out how full Redis or Valkey is.
+func RedisSpace() Space {
+	return Space{
+		Call:              Text{Value: "redis INFO memory"},
+		Used:              Text{Value: "used_memory"},
+		Quota:             Text{Value: "maxmemory"},
+		OverwritesInPlace: true,
+	}
+}

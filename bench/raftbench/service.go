@@ -1,0 +1,191 @@
+package raftbench
+
+import (
+	"cmp"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"raftlab/bench/internal/driver"
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/service"
+	"raftlab/bench/target"
+	"raftlab/internal/cli"
+	"raftlab/kv/setting"
+)
+
+// serviceTarget is the name of the target that --put describes.
+const serviceTarget = "service"
+
+// serviceFlags describe a running service on the command line, as a target file would. Those for
+// TLS and credentials are named as in curl and ghz.
+type serviceFlags struct {
+	description service.Description
+	headers     []string
+	importPaths []string
+	user        string // NAME[:PASSWORD]
+
+	// These are short for settings, so they also apply to other targets.
+	cacert     string
+	cert       string
+	key        string
+	serverName string
+	insecure   bool
+
+	// needsPut names the flags that have no effect without --put.
+	needsPut []string
+}
+
+func (f *serviceFlags) register(flags *pflag.FlagSet) {
+	d := &f.description
+	flags.StringVar(&d.Put.Value, "put", "", "measure any service at --endpoints, whose put is this `CALL`: "+
+		"package.Service/Method for gRPC, 'PUT /kv/${key}' for HTTP, or 'redis SET ${key} ${value}'; "+
+		"a JSON request or a body may follow the first two")
+
+	described := pflag.NewFlagSet("", pflag.ContinueOnError)
+	described.StringVar(&d.Get.Value, "get", "", "`CALL` that reads ${key} (default: measure only puts)")
+	described.StringVar(&d.Delete.Value, "delete", "", "`CALL` that deletes ${key} (default: leave the run's keys behind)")
+	described.StringVar(&d.DeletePrefix.Value, "delete-prefix", "", "`CALL` that deletes the keys that start with ${key}")
+	described.StringVar(&d.Scan.Value, "scan", "", "`CALL` that reads up to ${limit} keys from ${key} to before ${end}")
+	described.StringVar(&d.ValueAt.Value, "value-at", "", "`PATH` of the value in the response to --get, "+
+		"such as data.value (default: the field named value, or the whole body)")
+	described.StringVar(&d.ItemsAt.Value, "items-at", "", "`PATH` of the list in the response to --scan")
+	described.StringVar(&d.ErrorAt.Value, "error-at", "",
+		"`PATH` of a field that reports an error in a successful response, or !PATH of one that reports success")
+	described.BoolVar(&d.StaleReads, "stale-reads", false, "--get may return outdated values, so read no keys back")
+	described.StringVar(&d.Proto.Value, "proto", "", ".proto `FILE` of a gRPC service (default: server reflection)")
+	described.StringSliceVar(&f.importPaths, "import-paths", nil, "`DIRS` that hold the imports of --proto")
+	described.StringArrayVarP(&f.headers, "header", "H", nil,
+		"send `'NAME: VALUE'` with each call of --put, --get and so on; the value is not recorded")
+	described.StringVarP(&f.user, "user", "u", "",
+		"`NAME:PASSWORD` for HTTP basic authentication or Redis's AUTH; the password is not recorded")
+	described.VisitAll(func(flag *pflag.Flag) { f.needsPut = append(f.needsPut, flag.Name) })
+	flags.AddFlagSet(described)
+
+	flags.StringVar(&f.cacert, "cacert", "", "CA `FILE` of a store at --endpoints other than raftkv; implies TLS")
+	flags.StringVar(&f.cert, "cert", "", "client certificate `FILE` for such a store; implies TLS")
+	flags.StringVar(&f.key, "key", "", "private key `FILE` for --cert")
+	flags.StringVar(&f.serverName, "cname", "", "`NAME` to expect in the certificate of such a store; implies TLS")
+	flags.BoolVarP(&f.insecure, "insecure", "k", false, "accept any certificate from such a store")
+}
+
+// useService registers the target that --put describes, and turns the flags for it into settings.
+func (f *runFlags) useService(changed func(flag string) bool) error {
+	s := &f.service
+	f.set = slices.Clone(f.set) // the copies of f for other experiments share the array
+	set := func(name, value string) {
+		if value != "" {
+			f.set = append(f.set, name+"="+value)
+		}
+	}
+	set("cacert", s.cacert)
+	set("cert", s.cert)
+	set("key", s.key)
+	set("server-name", s.serverName)
+	if s.insecure {
+		set("skip-verify", "true")
+	}
+
+	if !changed("put") {
+		if i := slices.IndexFunc(s.needsPut, changed); i >= 0 {
+			return cli.Usagef("--%s has no effect without --put", s.needsPut[i])
+		}
+		hasTLSFlag := s.insecure || cmp.Or(s.cacert, s.cert, s.key, s.serverName) != ""
+		if hasTLSFlag && !f.chooses("target") {
+			return cli.Usagef("--cacert, --cert, --key, --cname and --insecure require --put or --set target=NAME; " +
+				"for raftkv, use --tls-ca, --tls-cert and --tls-key")
+		}
+		return nil
+	}
+	switch {
+	case len(f.endpoints) == 0:
+		return cli.Usagef("--put requires --endpoints HOST:PORT; for a store that raftbench starts, write a target file")
+	case f.chooses("target"):
+		return cli.Usagef("--put describes the target, so it cannot be combined with the setting target")
+	case changed("import-paths") && !changed("proto"):
+		return cli.Usagef("--import-paths has no effect without --proto")
+	}
+
+	user, password, _ := strings.Cut(s.user, ":")
+	if err := s.registerTarget(password); err != nil {
+		return cli.Usagef("%w", err)
+	}
+	f.set = slices.Insert(f.set, 0, "target="+serviceTarget)
+	set("user", user)
+	if !changed("get") && !f.chooses("op") && !f.chooses("workload") {
+		set("op", "put")
+	}
+	return nil
+}
+
+// chooses reports whether --set or --vary names a setting.
+func (f *runFlags) chooses(name string) bool {
+	return slices.ContainsFunc(slices.Concat(f.set, f.vary), func(arg string) bool {
+		return strings.HasPrefix(arg, name+"=")
+	})
+}
+
+// describedSystem is the element of driver.Systems that --put has most recently added, or nil.
+var describedSystem *target.System
+
+func (f *serviceFlags) registerTarget(password string) error {
+	d := f.description
+	for _, header := range f.headers {
+		d.Headers = append(d.Headers, service.Text{Value: header})
+	}
+	if strings.HasPrefix(d.Put.Value, "redis SET ") {
+		d.Space = []service.Space{service.RedisSpace()}
+	}
+	s, err := service.New(&d, service.Options{
+		Name:        serviceTarget,
+		ImportPaths: f.importPaths,
+		Password:    password,
+		FromFlags:   true,
+	})
+	if err != nil {
+		return err
+	}
+	system := s.System()
+	system.Usage = "the service that --put describes"
+	system.Settings = reflect.New(reflect.StructOf(s.SettingFields())).Interface()
+	setting.SetDefaults(system.Settings)
+
+	driver.Systems = slices.DeleteFunc(driver.Systems, func(s *target.System) bool { return s == describedSystem })
+	if err := experiment.RegisterSystem(system); err != nil {
+		return err
+	}
+	describedSystem = driver.LookupSystem(serviceTarget)
+	return nil
+}
+
+// checkGets rejects a workload that needs --get if there is none.
+func (f *serviceFlags) checkGets(m *experiment.Matrix) error {
+	if f.description.Put.IsZero() || !f.description.Get.IsZero() {
+		return nil
+	}
+	for _, v := range m.Variants {
+		if v.Settings.Target == serviceTarget && v.Settings.Op != "put" {
+			return cli.Usagef("op=%s requires --get", v.Settings.Op)
+		}
+	}
+	return nil
+}
+
+// variableHeader matches a header whose value comes from the environment, apart from its scheme.
+var variableHeader = regexp.MustCompile(`^[\w-]+: *((Bearer|Basic) +)?\$\{\w+\}$`)
+
+// redactFlag returns the value of a flag as a run records it, which is without secrets.
+func redactFlag(flag, value string) string {
+	name, _, hasSecret := strings.Cut(value, ":")
+	switch {
+	case flag == "user" && hasSecret:
+		return name + ":" + service.Redacted
+	case flag == "header" && !service.IsPublicHeader(name) && !variableHeader.MatchString(value):
+		return name + ": " + service.Redacted
+	default:
+		return value
+	}
+}
