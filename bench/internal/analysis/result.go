@@ -211,7 +211,7 @@ func (s *summarizer) classify(r *Result, group []*results.Variant, working []*va
 		return Inconclusive
 	case hasTrueBaseline && experiment.OneAtATime && !variesInGroup(results.ServerBinKey):
 		return Ranking
-	case hasTrueBaseline && slices.ContainsFunc(guaranteeAxes, variesInGroup):
+	case hasTrueBaseline && slices.ContainsFunc(slices.Concat(guaranteeAxes, experiment.GuaranteeAxes), variesInGroup):
 		return TradeOff
 	case s.loadAxis != "" && len(working) > 1:
 		return LoadSweep

@@ -106,3 +106,18 @@ func (s *Settings) unshareSystem(name string) {
 	s.systems = maps.Clone(s.systems)
 	s.systems[name] = private.Interface()
 }
+
+// GuaranteeAxes returns the axes that affect a guarantee of some variant's target.
+func (m *Matrix) GuaranteeAxes() []string {
+	var axes []string
+	for _, key := range m.Axes {
+		affectsGuarantee := func(v Variant) bool {
+			field, _ := v.Settings.lookup(key)
+			return field.AffectsGuarantee
+		}
+		if slices.ContainsFunc(m.Variants, affectsGuarantee) {
+			axes = append(axes, key)
+		}
+	}
+	return axes
+}

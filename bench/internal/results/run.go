@@ -66,6 +66,8 @@ type ExperimentInfo struct {
 	Axes []string `json:"axes"`
 	// GroupBy lists the axes, such as link-delay, whose values each get a separate result.
 	GroupBy []string `json:"group_by"`
+	// GuaranteeAxes lists the axes that a target declares to affect a guarantee, such as durability.
+	GuaranteeAxes []string `json:"guarantee_axes,omitempty"`
 	// OneAtATime reports that each variant differs from its baseline in a single setting.
 	OneAtATime bool `json:"one_at_a_time,omitempty"`
 	// Interleaved reports that the clusters of a repetition were running at the same time, and that

@@ -213,6 +213,7 @@ func newRunner(opts Options) *runner {
 			Source:        e.Source,
 			Axes:          opts.Matrix.Axes,
 			GroupBy:       slices.Clone(e.GroupBy),
+			GuaranteeAxes: opts.Matrix.GuaranteeAxes(),
 			OneAtATime:    e.OneAtATime,
 			Interleaved:   interleaved,
 			MaxRegression: opts.MaxRegression,

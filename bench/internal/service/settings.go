@@ -29,7 +29,8 @@ func (s *Service) SettingFields() []reflect.StructField {
 	d := s.description
 	if !d.StaleGet.IsZero() {
 		strong, stale := s.consistencyNames()
-		add("", "consistency", fmt.Sprintf(`needs:"op=get,mixed" values:"%s,%s" default:%q`, strong, stale, strong),
+		tags := fmt.Sprintf(`needs:"op=get,mixed" guarantee:"true" values:"%s,%s" default:%q`, strong, stale, strong)
+		add("", "consistency", tags,
 			"consistency of gets; "+stale+" gets are balanced over all endpoints and may return outdated values", Text{})
 	}
 	add(time.Duration(0), "attempt-timeout", `max:"1h"`,
