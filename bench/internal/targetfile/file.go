@@ -185,8 +185,8 @@ func (f *File) buildSettings() error {
 		}
 		taken = append(taken, d.name)
 
-		// A setting that the client uses also has an effect at --endpoints.
-		configuresServer := !f.service.Uses(d.name)
+		// A placeholder that the client uses also has an effect at --endpoints.
+		configuresServer := !d.isPlaceholder() || !f.service.Uses(d.name)
 		fields = append(fields, d.field(fmt.Sprint("Declared", i), configuresServer))
 	}
 	f.defaults = newSettings(reflect.StructOf(fields))

@@ -57,6 +57,8 @@ func (d *declaration) isFlag() bool { return flagPattern.MatchString(d.key.Value
 
 func (d *declaration) isVariable() bool { return variablePattern.MatchString(d.key.Value) }
 
+func (d *declaration) isPlaceholder() bool { return !d.isFlag() && !d.isVariable() }
+
 // parseSettings parses the value of the key settings.
 func parseSettings(n *yaml.Node) ([]declaration, error) {
 	if err := checkShape(n, reflect.TypeFor[map[string]yaml.Node](), "settings"); err != nil && !n.IsZero() {
@@ -100,12 +102,11 @@ func (d *declaration) decode(n *yaml.Node) error {
 func (d *declaration) resolve() error {
 	derived := strings.NewReplacer("_", "-", ".", "-").Replace(strings.TrimLeft(d.key.Value, "-"))
 	d.name = cmp.Or(d.Name.Value, strings.ToLower(derived))
-	isPlaceholder := !d.isFlag() && !d.isVariable()
 	switch {
-	case !namePattern.MatchString(d.name), isPlaceholder && d.name != d.key.Value:
+	case !namePattern.MatchString(d.name), d.isPlaceholder() && d.name != d.key.Value:
 		return d.key.Errorf("the setting %s must be a --flag, an ENVIRONMENT_VARIABLE or a placeholder, "+
 			"and its name must consist of lowercase letters, digits and dashes", d.key)
-	case isNodePlaceholder(d.name) && isPlaceholder:
+	case isNodePlaceholder(d.name) && d.isPlaceholder():
 		return d.key.Errorf("${%s} is a placeholder of raftbench; choose another name for the setting", d.name)
 	case d.Default.IsZero():
 		return d.key.Errorf("the setting %s has no default", d.key)

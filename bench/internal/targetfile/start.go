@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -20,6 +21,8 @@ import (
 )
 
 const (
+	// loopback is the address of every node, up to its port.
+	loopback = "127.0.0.1:"
 	// retryInterval is the pause before a setup step or the readiness check is repeated.
 	retryInterval = 50 * time.Millisecond
 	// checkTimeout limits one readiness check, because a store without a leader may not respond.
@@ -84,16 +87,18 @@ func (f *File) start(ctx context.Context, c target.Cluster) (*target.Servers, er
 
 // createNodes gives each node its directory and its ports.
 func (d *deployment) createNodes() error {
+	placeholders := append(d.config.placeholders(), placeholdersIn(d.file.doc.Status.Port)...)
 	for id := 1; id <= d.Nodes; id++ {
-		d.nodes = append(d.nodes, &node{deployment: d, id: id, ports: map[string]string{}})
 		if err := os.Mkdir(d.nodeDir(id), 0o700); err != nil {
 			return err
 		}
-	}
-	if err := d.reservePorts(); err != nil {
-		return err
-	}
-	for _, n := range d.nodes {
+		n := &node{deployment: d, id: id, ports: map[string]string{}}
+		for _, name := range placeholders {
+			if isPort(name) && n.ports[name] == "" {
+				n.ports[name] = strings.TrimPrefix(cluster.FreeAddress(), loopback)
+			}
+		}
+		d.nodes = append(d.nodes, n)
 		d.file.running.Store(n.endpoint(), n)
 	}
 	return nil
@@ -104,7 +109,6 @@ func (d *deployment) close() error {
 	for _, n := range d.nodes {
 		d.file.running.Delete(n.endpoint())
 	}
-	d.releasePorts()
 	return os.RemoveAll(d.dataDir)
 }
 

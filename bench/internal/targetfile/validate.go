@@ -166,7 +166,7 @@ func (f *File) checkEffect(d *declaration) error {
 	switch {
 	case !d.Legacy.IsZero() && (c == nil || c.FlagCheck.Run.IsZero()):
 		return d.Legacy.Errorf(`legacy has no effect without the key "flag-check" in start`)
-	case f.service.Uses(d.name):
+	case d.isPlaceholder() && f.service.Uses(d.name):
 		return nil
 	case c == nil:
 		return d.key.Errorf(`the setting %s has no effect without the key "start"`, d.key)
@@ -174,7 +174,7 @@ func (f *File) checkEffect(d *declaration) error {
 		return d.key.Errorf("%s is both a setting and a key of environment; remove one of them", d.key)
 	case d.isFlag() && !c.passes("flags"):
 		return d.key.Errorf("the setting %s has no effect without ${flags} in command", d.key)
-	case !d.isFlag() && !d.isVariable() && !c.passes(d.name):
+	case d.isPlaceholder() && !c.passes(d.name):
 		return d.key.Errorf("the setting %s has no effect; use it as ${%[1]s}, or call it --%[1]s to pass it as a flag",
 			d.name)
 	}
