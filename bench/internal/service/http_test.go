@@ -86,7 +86,7 @@ func TestHTTPCheck(t *testing.T) {
 		{source: "put: PUT /moved/${key}", wantErr: "to leader/kv, and redirects are not followed", transient: true},
 		{
 			source:  failingPut + "error-at: errors\nerrors: [{match: disk full, advice: 'no room for ${size}'}]",
-			wantErr: "no room for 29B",
+			wantErr: "no room for 29 ",
 		},
 	} {
 		err := newFixture(t, tt.source, address).runCheck()
