@@ -103,7 +103,7 @@ bench: build ## measure throughput and latency, and how the settings affect them
 compare: build build-stores ## compare raftlab with etcd, NATS, hashicorp/raft and dragonboat (about 10 minutes)
 	bin/raftbench-stores run bench/stores/stores.yaml bench/stores/leader-reads.yaml bench/stores/stale-reads.yaml
 
-test-stores: build-stores $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) ## test and lint the adapters for the other stores
+test-stores: build build-stores $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) ## test and lint the adapters for the other stores
 	$(GO) test -C bench/stores -count=1 -timeout 20m ./...
 	cd bench/stores && $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) run ./... && $(GO) mod tidy -diff
 

@@ -1,22 +1,14 @@
 package main
 
 import (
-	"crypto/tls"
 	"errors"
 	"sync/atomic"
 
-	"golang.org/x/net/http2/hpack"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"raftlab/internal/h2"
 )
-
-// grpcEndpoint describes how to reach a gRPC server.
-type grpcEndpoint struct {
-	address string      // host:port
-	tls     *tls.Config // nil for plaintext
-}
 
 // connPool holds the same number of connections to each endpoint. A connection is dialed on first
 // use. The pool is safe for concurrent use.
@@ -26,11 +18,11 @@ type connPool struct {
 	next       atomic.Uint64 // round-robin counter
 }
 
-func newConnPool(endpoints []grpcEndpoint, connsPerEndpoint int, headers ...hpack.HeaderField) *connPool {
+func newConnPool(endpoints []string, connsPerEndpoint int) *connPool {
 	p := &connPool{byEndpoint: make([][]*h2.Client, len(endpoints))}
 	for i, endpoint := range endpoints {
 		for range max(connsPerEndpoint, 1) {
-			p.byEndpoint[i] = append(p.byEndpoint[i], h2.NewClient(endpoint.address, endpoint.tls, headers...))
+			p.byEndpoint[i] = append(p.byEndpoint[i], h2.NewClient(endpoint, nil))
 		}
 	}
 	return p
@@ -52,21 +44,6 @@ func (p *connPool) callWithFailover(call func(*h2.Client) error) error {
 	err := call(p.get(int(current)))
 	if code := status.Code(err); code == codes.Unavailable || code == codes.FailedPrecondition {
 		p.current.CompareAndSwap(current, (current+1)%int64(len(p.byEndpoint)))
-	}
-	return err
-}
-
-// callRoundRobin balances idempotent calls over all endpoints. If an endpoint is unavailable, it
-// retries the call on the next one.
-func (p *connPool) callRoundRobin(call func(*h2.Client) error) (err error) {
-	sequence := p.next.Add(1)
-	numEndpoints := uint64(len(p.byEndpoint))
-	for i := range numEndpoints {
-		conns := p.byEndpoint[(sequence+i)%numEndpoints]
-		err = call(conns[sequence/numEndpoints%uint64(len(conns))])
-		if status.Code(err) != codes.Unavailable {
-			break
-		}
 	}
 	return err
 }

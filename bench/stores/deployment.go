@@ -30,7 +30,7 @@ type deployment struct {
 	options []serverOption
 }
 
-// findServer returns the path of the named server. It prefers a setting such as etcd-bin, then PATH,
+// findServer returns the path of the named server. It prefers a setting such as nats-bin, then PATH,
 // and then the directory of this program.
 func (d *deployment) findServer(name string) (string, error) {
 	settingName := strings.TrimSuffix(name, "-server") + "-bin"
@@ -58,7 +58,7 @@ func serverVersion(ctx context.Context, bin, module string) string {
 			}
 		}
 	}
-	// The version is the last word of the first line, as in "etcd Version: 3.7.3".
+	// The version is the last word of the first line, as in "nats-server: v2.9.10".
 	output, _ := cluster.Command(ctx, bin, "--version").Output()
 	firstLine, _, _ := strings.Cut(string(output), "\n")
 	return firstLine[strings.LastIndexByte(firstLine, ' ')+1:]

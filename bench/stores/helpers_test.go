@@ -86,21 +86,6 @@ func startSystem(t *testing.T, s store, c target.Cluster, defaults any) (*target
 	return servers, err
 }
 
-// startEtcd starts a single-member etcd that stands in for a user's cluster, and returns its
-// host:port.
-func startEtcd(t *testing.T, scheme string, flags ...string) string {
-	t.Helper()
-	address := cluster.FreeAddress()
-	client := scheme + "://" + address
-	peer := "http://" + cluster.FreeAddress()
-	startServer(t, address, "etcd", append([]string{
-		"--data-dir", filepath.Join(t.TempDir(), "data"), "--unsafe-no-fsync", "--bcrypt-cost=4",
-		"--listen-client-urls", client, "--advertise-client-urls", client,
-		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default=" + peer,
-	}, flags...)...)
-	return address
-}
-
 // startNATS starts a NATS server that stands in for a user's cluster, and returns its host:port.
 func startNATS(t *testing.T, config string) string {
 	t.Helper()

@@ -55,11 +55,7 @@ func (library) unknownOption(ctx context.Context, d deployment) (string, error) 
 func (library) prepare(context.Context, deployment) error { return nil }
 
 func (library) connect(ctx context.Context, connection target.Connection) (target.Client, error) {
-	var endpoints []grpcEndpoint
-	for _, address := range connection.Endpoints {
-		endpoints = append(endpoints, grpcEndpoint{address: address})
-	}
-	c := &libraryClient{newConnPool(endpoints, connection.Conns)}
+	c := &libraryClient{newConnPool(connection.Endpoints, connection.Conns)}
 	if _, _, err := c.Get(ctx, nil); err != nil { // finds the leader
 		return nil, errors.Join(err, c.Close())
 	}

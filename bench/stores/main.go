@@ -1,9 +1,9 @@
-// Command raftbench-stores is raftbench with four additional targets: etcd, NATS JetStream,
+// Command raftbench-stores is raftbench with three additional targets: NATS JetStream,
 // hashicorp/raft and dragonboat.
 //
-// `make build-stores` builds it together with their servers, and `make compare` benchmarks them
-// against raftkv. See docs/systems.md. It is a separate module, so that raftlab does not depend on
-// any of these stores.
+// `make build-stores` builds it together with their servers and that of etcd, and `make compare`
+// benchmarks all four against raftkv. See docs/systems.md. It is a separate module, so that raftlab
+// does not depend on any of these stores.
 package main
 
 import (
@@ -17,13 +17,6 @@ func main() {
 }
 
 func systems() []target.System {
-	etcdSystem := newSystem("etcd", "etcd 3, called with the unary-raw client", etcd{}, options.Default[etcdSettings]())
-	etcdSystem.Observe = new(etcdObserver).observe
-	etcdSystem.DeleteCommand = "etcdctl del --prefix PREFIX --endpoints ENDPOINTS"
-	etcdSystem.SuspendWhenIdle = true // each idle member uses 1% of a core
-	etcdSystem.Schemes = []string{"http", "https"}
-	etcdSystem.CredentialsHint = etcdCredentialsHint
-
 	natsSystem := newSystem("nats", "NATS JetStream KV, called with nats.go", nats{}, options.Default[natsSettings]())
 	natsSystem.DeleteCommand = "nats stream purge " + bucketStream + " --subject '" + bucketSubjects + "PREFIX.>'" +
 		" --server ENDPOINTS"
@@ -32,7 +25,6 @@ func systems() []target.System {
 
 	const libraryUsage = " behind a minimal gRPC server, called with the unary-raw client"
 	return []target.System{
-		etcdSystem,
 		natsSystem,
 		newSystem("hashicorp", "hashicorp/raft"+libraryUsage, library("hashicorp"), options.Default[options.Hashicorp]()),
 		newSystem("dragonboat", "dragonboat"+libraryUsage, library("dragonboat"), options.Default[options.Dragonboat]()),

@@ -55,3 +55,9 @@ func (c *natsClient) classifyError(err error) error {
 	}
 	return target.Permanent(fmt.Errorf("%s (%w)", advice, err))
 }
+
+// isCertificateError reports whether a TLS handshake failed. It inspects the message, because an
+// alert from the server has no exported type.
+func isCertificateError(err error) bool {
+	return strings.Contains(err.Error(), "x509: ") || strings.Contains(err.Error(), "remote error: tls: ")
+}

@@ -8,11 +8,15 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
 	"raftlab/bench/target"
 )
+
+// monitorTimeout limits a request to the monitoring port of a server, which may be down.
+const monitorTimeout = 3 * time.Second
 
 // Space implements target.SpaceReporter with the tightest of the bucket's, the account's and the
 // servers' limits.
@@ -95,7 +99,7 @@ func (c *natsClient) serverSpaces(ctx context.Context, storage jetstream.Storage
 }
 
 func serverSpace(ctx context.Context, address string, storage jetstream.StorageType) (target.Space, error) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, monitorTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/jsz", nil)
 	if err != nil {

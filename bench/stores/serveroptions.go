@@ -16,11 +16,10 @@ import (
 // serverOption is a command-line flag or a configuration key of a server. Options are passed even if
 // they have their default values, because the defaults differ between versions.
 type serverOption struct {
-	name       string // as the server spells it, such as --snapshot-count or cluster.pool_size
-	value      string
-	legacyName string // the name in older versions, if it differs
-	setting    string // the setting that this option applies; empty if the report does not show it
-	required   bool   // whether it is an error if the server lacks the option
+	name     string // as the server spells it, such as --snapshot-threshold or cluster.pool_size
+	value    string
+	setting  string // the setting that this option applies; empty if the report does not show it
+	required bool   // whether it is an error if the server lacks the option
 }
 
 // settingOptions returns an option for each setting that has a source tag, except for the Go
@@ -75,8 +74,8 @@ func (d *deployment) optionFlags() []string {
 }
 
 // negotiateOptions adapts d.options to the server's version. An option that the server does not
-// recognize is retried under its legacy name and then dropped. It returns the settings whose options
-// were dropped, and fails if one of them is required.
+// recognize is dropped. It returns the settings whose options were dropped, and fails if one of
+// them is required.
 func (d *deployment) negotiateOptions(ctx context.Context, s store) (unsupported []string, err error) {
 	for {
 		unknown, err := s.unknownOption(ctx, *d)
@@ -89,11 +88,6 @@ func (d *deployment) negotiateOptions(ctx context.Context, s store) (unsupported
 		}
 
 		o := d.options[i]
-		if o.legacyName != "" {
-			d.options[i].name = o.legacyName
-			d.options[i].legacyName = ""
-			continue
-		}
 		if o.required {
 			return nil, d.unsupportedOptionError(s, o)
 		}
@@ -106,7 +100,6 @@ func (d *deployment) negotiateOptions(ctx context.Context, s store) (unsupported
 
 func (d *deployment) unsupportedOptionError(s store, o serverOption) error {
 	program, _ := s.program()
-	name := strings.Replace(o.name, "--experimental-", "--", 1)
 	advice := "omit " + o.setting
 	if o.setting == "storage" {
 		advice = "use storage=wal"
@@ -115,7 +108,7 @@ func (d *deployment) unsupportedOptionError(s store, o serverOption) error {
 		}
 	}
 	return target.Permanent(fmt.Errorf("%s %s lacks %s, which the setting %s requires: %s, or use a newer %s",
-		program, d.version, name, o.setting, advice, program))
+		program, d.version, o.name, o.setting, advice, program))
 }
 
 // undefinedFlag matches the error that Go's flag package prints for an unknown flag.

@@ -26,39 +26,6 @@ func writeScript(t *testing.T, name, body string) string {
 	return path
 }
 
-// The script accepts only the flags of etcd 3.4, and logs the flags that it is started with.
-func TestOldEtcd(t *testing.T) {
-	log := filepath.Join(t.TempDir(), "flags")
-	bin := "etcd-bin=" + writeScript(t, "etcd", fmt.Sprintf(`
-for flag; do
-	case $flag in
-	--*snapshot-catchup-entries=*|--backend-bbolt-freelist-type=*|--raft-read-timeout=*)
-		name=${flag%%%%=*}; echo "flag provided but not defined: ${name#-}" >&2; exit 2;;
-	--version) echo "etcd Version: 3.4.23"; exit;;
-	esac
-done
-echo "$@" >%s
-exec %s $(echo "$@" | sed s/--experimental-/--/)
-`, log, builtProgram(t, "etcd")))
-	defaults := newSettings[etcdSettings](t)
-
-	servers, err := startSystem(t, etcd{}, target.Cluster{Nodes: 1, Settings: newSettings[etcdSettings](t, bin)}, defaults)
-	require.NoError(t, err)
-	assert.Equal(t, []string{"snapshot-catchup-entries"}, servers.Unsupported)
-	flags, err := os.ReadFile(log)
-	require.NoError(t, err)
-	assert.Contains(t, string(flags), "--snapshot-count=10000 ", "the default of 3.4 is 100000")
-	assert.Contains(t, string(flags), "--experimental-backend-bbolt-freelist-type=map ")
-
-	for _, c := range []target.Cluster{
-		{Nodes: 1, Settings: newSettings[etcdSettings](t, bin, "snapshot-catchup-entries=100")},
-		{Nodes: 1, Settings: newSettings[etcdSettings](t, bin), Explicit: []string{"snapshot-catchup-entries"}},
-	} {
-		_, err = startSystem(t, etcd{}, c, defaults)
-		assertPermanent(t, err, "etcd 3.4.23 lacks --snapshot-catchup-entries")
-	}
-}
-
 // The script accepts only the configuration keys of nats-server 2.9.
 func TestOldNATS(t *testing.T) {
 	bin := "nats-bin=" + writeScript(t, "nats-server", fmt.Sprintf(`
@@ -85,7 +52,7 @@ exec %s "$@"
 // Each system starts with a single node, supports all of its settings, and rejects an oversized
 // value with a permanent error.
 func TestSingleNode(t *testing.T) {
-	for i, r := range []store{etcd{}, nats{}, library("hashicorp"), library("dragonboat")} {
+	for i, r := range []store{nats{}, library("hashicorp"), library("dragonboat")} {
 		s := systems()[i]
 		t.Run(s.Name, func(t *testing.T) {
 			servers, err := startSystem(t, r, target.Cluster{Nodes: 1, Settings: s.Settings}, s.Settings)
@@ -122,13 +89,13 @@ func TestConnPool(t *testing.T) {
 	kvv1.RegisterKVServer(server, emptyStore{})
 	defer server.Stop()
 	var listeners []*countingListener
-	var endpoints []grpcEndpoint
+	var endpoints []string
 	for range 2 {
 		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 		require.NoError(t, err)
 		counting := &countingListener{Listener: l}
 		listeners = append(listeners, counting)
-		endpoints = append(endpoints, grpcEndpoint{address: l.Addr().String()})
+		endpoints = append(endpoints, l.Addr().String())
 		go func() { _ = server.Serve(counting) }() // until Stop
 	}
 	c := newConnPool(endpoints, 4)
@@ -142,8 +109,4 @@ func TestConnPool(t *testing.T) {
 	}
 	assert.EqualValues(t, 4, listeners[0].accepted.Load())
 	assert.Zero(t, listeners[1].accepted.Load())
-	for range 8 {
-		require.NoError(t, c.callRoundRobin(get))
-	}
-	assert.EqualValues(t, 4, listeners[1].accepted.Load())
 }

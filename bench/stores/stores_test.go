@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/cluster"
+	"raftlab/bench/internal/targetfile"
 	"raftlab/bench/stores/internal/options"
 	"raftlab/bench/target"
 )
@@ -73,7 +74,7 @@ func TestSystems(t *testing.T) {
 
 // The new leader is found even though the old one is paused and never responds.
 func TestLeaderIsFoundWhileOldLeaderIsPaused(t *testing.T) {
-	for i, r := range []store{etcd{}, nats{}, library("hashicorp"), library("dragonboat")} {
+	for i, r := range []store{nats{}, library("hashicorp"), library("dragonboat")} {
 		s := systems()[i]
 		t.Run(s.Name, func(t *testing.T) {
 			servers, err := startSystem(t, r, target.Cluster{Nodes: 3, Settings: s.Settings}, s.Settings)
@@ -91,16 +92,11 @@ func TestLeaderIsFoundWhileOldLeaderIsPaused(t *testing.T) {
 	}
 }
 
-// Errors from starting a store and from connecting to one say what to change.
+// An error from connecting to a store says what to change.
 func TestErrorsGiveAdvice(t *testing.T) {
 	bin, err := filepath.Abs("../../bin")
 	require.NoError(t, err)
 	t.Setenv("PATH", bin)
-	slow := options.Default[etcdSettings]()
-	slow.HeartbeatInterval = slow.ElectionTimeout
-	_, err = systems()[0].Start(t.Context(), target.Cluster{Nodes: 1, Dir: t.TempDir(), Settings: slow})
-	require.ErrorContains(t, err, "--election-timeout")
-
 	addr := cluster.FreeAddress()
 	_, port, err := net.SplitHostPort(addr)
 	require.NoError(t, err)
@@ -119,14 +115,16 @@ func TestDocumentedCommands(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(root, "docs", "systems.md"))
 	require.NoError(t, err)
 	t.Setenv("PATH", filepath.Join(root, "bin")+":"+os.Getenv("PATH"))
-	etcd := systems()[0]
+	file, err := targetfile.Load("etcd")
+	require.NoError(t, err)
+	etcd := file.System()
 	servers, err := etcd.Start(t.Context(), target.Cluster{Nodes: 3, Dir: t.TempDir(), Settings: etcd.Settings})
 	require.NoError(t, err)
 	defer func() {
 		assert.NoError(t, cluster.Adopt(nil, servers.Processes, nil).Close())
 		assert.NoError(t, servers.Close())
 	}()
-	commands := regexp.MustCompile("(?m)^bin/raftbench-stores run .*").FindAllString(string(text), -1)
+	commands := regexp.MustCompile("(?m)^bin/raftbench run .*").FindAllString(string(text), -1)
 	require.Len(t, commands, 5)
 	shorten := strings.NewReplacer(
 		// Without --warmup, each variant would run for at least 8 s. If a flag is

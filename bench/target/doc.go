@@ -17,5 +17,5 @@
 // [PrefixDeleter], [SpaceReporter], [TextClient] or [NoteReporter].
 //
 // For a tutorial, see docs/targets.md. The module bench/stores has complete implementations for
-// etcd, NATS, hashicorp/raft and dragonboat.
+// NATS, hashicorp/raft and dragonboat.
 package target
