@@ -101,3 +101,25 @@ func TestShowTarget(t *testing.T) {
 	assert.Equal(t, exitUsage, code)
 	assert.Contains(t, stderr, "--set target=etcd")
 }
+
+// The report of a store with weaker guarantees than its settings suggest says so.
+func TestTargetFileWithWeakGuarantees(t *testing.T) {
+	testutil.SkipIfShort(t)
+	m := newUserModule(t)
+	m.run("go build -o mystore " + filepath.Join(m.repository, "bench/raftbench/testdata/mystore/main.go"))
+	m.write("weak.yaml", `replication: asynchronous
+put: PUT /${key}
+get: GET /${key}
+start:
+  bin: ./mystore
+  command: ${bin} -addr 127.0.0.1:${port}
+  storage: {always-fsync: true}
+`)
+	out := unwrap(m.run(filepath.Join(binDir, "raftbench") + " run quick --set target=weak.yaml --set nodes=2 " +
+		"--set op=put --set clients=2 --set 'events=kill 2 at 50ms' --warmup 50ms --duration 500ms --repetitions 1 " +
+		"--no-profiles"))
+	assert.Contains(t, out, "weak always calls fsync")
+	assert.Contains(t, out, "weak replicates asynchronously, so a failover may lose acknowledged writes.")
+	assert.Contains(t, out, "Trials of weak with faults don't check for lost writes.")
+	assert.NotContains(t, out, "0 lost")
+}

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"raftlab/bench/cluster"
@@ -102,8 +103,21 @@ func (r *Report) machine() []property {
 // absolute numbers: durability, CPU contention, and server uptime.
 func environmentNotes(reports ...*Report) []string {
 	cpu, _ := cpuNote(reports)
-	notes := []string{storageNote(reports), cpu, uptimeNote(reports)}
+	notes := slices.Concat([]string{storageNote(reports)}, serverNotes(reports), []string{cpu, uptimeNote(reports)})
 	return slices.DeleteFunc(notes, func(note string) bool { return note == "" })
+}
+
+// serverNotes returns what other stores say about their durability and replication.
+func serverNotes(reports []*Report) []string {
+	var notes []string
+	for _, r := range reports {
+		for _, note := range r.Run.ServerNotes {
+			if note = sanitize(strings.TrimSuffix(note, ".")) + "."; !slices.Contains(notes, note) {
+				notes = append(notes, note)
+			}
+		}
+	}
+	return notes
 }
 
 // storageNote says whether writes wait for the disk. It returns "" if that differs between the

@@ -42,6 +42,8 @@ type Run struct {
 	// Warnings apply to the run as a whole. readHeader stops at this field, so everything that it
 	// needs must be declared above.
 	Warnings []string `json:"warnings"`
+	// ServerNotes state the limits of the servers' durability and replication, without a final period.
+	ServerNotes []string `json:"server_notes,omitempty"`
 	// TargetFiles identifies the target files that the run used.
 	TargetFiles []TargetFile `json:"target_files,omitempty"`
 	// Variants are the configurations that were measured.

@@ -236,10 +236,7 @@ func (b *testbed) describeServers(servers *driver.Servers) {
 	for _, name := range servers.Unsupported {
 		delete(b.variant.Config, name)
 	}
-	b.runner.addNotes(servers.Notes)
-	if b.system.AsyncReplication && len(b.nodes.Nodes()) > 1 {
-		b.runner.addNotes([]string{b.system.Name + asyncReplicationNote})
-	}
+	b.recordServerNotes(servers.Notes)
 	b.variant.Settings.Cluster.Nodes = len(b.nodes.Nodes())
 }
 
@@ -261,6 +258,23 @@ func (b *testbed) recordEnvironment() {
 	if withheld := subprocess.WithheldEnv(); len(withheld) > 0 {
 		b.runner.warnOnce(fmt.Sprintf("servers don't inherit %s from the shell: use a setting such as --set gogc=400",
 			strings.Join(withheld, " ")))
+	}
+}
+
+// recordServerNotes records the limits of the store's durability and replication, once per run.
+func (b *testbed) recordServerNotes(notes []string) {
+	if b.system.AsyncReplication && len(b.nodes.Nodes()) > 1 {
+		name := b.system.Name
+		notes = append(slices.Clip(notes), name+" replicates asynchronously, so a failover may lose acknowledged writes")
+		if b.mayLoseData() {
+			notes = append(notes, "Trials of "+name+" with faults don't check for lost writes")
+		}
+	}
+	run := b.runner.run
+	for _, note := range notes {
+		if !slices.Contains(run.ServerNotes, note) {
+			run.ServerNotes = append(run.ServerNotes, note)
+		}
 	}
 }
 
@@ -289,9 +303,6 @@ func (b *testbed) targetOptions() driver.Options {
 	}
 	return opts
 }
-
-const asyncReplicationNote = " replicates asynchronously: puts don't wait for the replicas, " +
-	"so a failover may lose acknowledged writes, and trials with faults don't read them back"
 
 // mayLoseData reports whether the store is allowed to lose acknowledged writes in this trial: it is
 // not raftkv, its processes get killed, and it was not asked to be durable. With asynchronous

@@ -39,7 +39,7 @@ func (d *deployment) storageNotes() []string {
 	case d.Durable:
 		note = "storage=wal only puts the files of " + name + " on disk; its target file doesn't say if it calls fsync"
 	case c.AlwaysFsync && onTmpfs:
-		note = name + " always calls fsync; storage=memory only puts its files on a tmpfs, where fsync returns at once"
+		note = name + " always calls fsync; storage=memory only puts its files on a tmpfs, where fsync is a no-op"
 	case c.AlwaysFsync:
 		note = name + " always calls fsync, and this machine has no tmpfs: writes wait for the disk despite storage=memory"
 	case isDescribed, onTmpfs:
