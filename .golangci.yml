@@ -139,13 +139,22 @@ linters:
             - "${base-path}/internal/sharedfield/*.go"
             - "${base-path}/internal/timer/*.go"
             - "${base-path}/bench/internal/stats/*.go"
-            - "${base-path}/bench/internal/load/*.go"
             - "!$test"
           deny:
             - {pkg: raftlab/, desc: leaf packages depend on nothing else in raftlab}
           allow:
             - raftlab/internal/bufpool
             - raftlab/internal/timer
+        load:
+          list-mode: lax
+          files:
+            - "${base-path}/bench/internal/load/*.go"
+            - "!$test"
+          deny:
+            - {pkg: raftlab/, desc: the load generator knows no target}
+          allow:
+            - raftlab/internal/timer
+            - raftlab/kv/setting
         analysis:
           list-mode: lax
           files:

@@ -232,7 +232,11 @@ func TestNATSDeletesOnlyItsKeys(t *testing.T) {
 			return !found
 		})
 	}
-	require.NoError(t, client.DeletePrefix(t.Context(), trial.AppendGroupPrefix(nil, 0)))
+	trial.Keys = 2 * load.KeyGroupSize
+	for firstGroup := range trial.KeyGroups() {
+		require.NoError(t, client.DeletePrefix(t.Context(), firstGroup))
+		break
+	}
 	assert.Equal(t, keys[2:], left())
 	require.NoError(t, client.DeletePrefix(t.Context(), []byte(trial.KeyPrefix)))
 	assert.Equal(t, keys[3:], left())

@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/internal/load"
 	"raftlab/internal/h2"
 	"raftlab/internal/sharedfield"
+	"raftlab/kv/client"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -40,6 +41,7 @@ type unaryCaller struct {
 	getReq  kvv1.GetRequest
 	getResp kvv1.GetResponse
 	options []grpc.CallOption
+	read    client.ReadMode
 
 	// These fields are used only with an *h2.Client.
 	request  []byte      // the encoded request, except for the value of a put
@@ -53,6 +55,7 @@ func newUnaryCaller(cfg ClientConfig) *unaryCaller {
 		grpc.MaxCallRecvMsgSize(maxRequestSize + 1<<20),
 		grpc.MaxCallSendMsgSize(maxRequestSize),
 	}}
+	c.read = cfg.Read
 	c.getReq.Consistency = cfg.Read.Consistency()
 	return c
 }
@@ -60,6 +63,9 @@ func newUnaryCaller(cfg ClientConfig) *unaryCaller {
 func (c *unaryCaller) call(ctx context.Context, conn unaryConn, op *load.Op) load.Result {
 	c.getResp.Value = nil
 	c.response.Release()
+	if op.Kind == load.Scan {
+		return c.scan(ctx, conn, op)
+	}
 	rawConn, isRaw := conn.(*h2.Client)
 	if op.Kind == load.Get {
 		c.getReq.Key = op.Key
@@ -120,10 +126,14 @@ func codecError(err error) error {
 // leaderHint returns the leader that a follower named in its response to op, which must be the
 // latest call. It returns nil if the response has no hint.
 func (c *unaryCaller) leaderHint(op *load.Op) *kvv1.NotLeader {
-	if op.Kind == load.Get {
+	switch op.Kind {
+	case load.Get:
 		return c.getResp.GetLeader()
+	case load.Put:
+		return c.putResp.GetLeader()
+	default:
+		return nil
 	}
-	return c.putResp.GetLeader()
 }
 
 // getResult converts the outcome of a get. The response may be nil if the get failed.

@@ -24,6 +24,7 @@ func (directTarget) System() target.System {
 		Name:            results.TargetDirect,
 		Usage:           "raftkv called in-process, without gRPC",
 		SuspendWhenIdle: true,
+		SupportsScans:   true,
 	}
 }
 
@@ -50,10 +51,13 @@ func (c *directClient) send(ctx context.Context, op *load.Op) load.Result {
 		return load.Result{Err: status.Error(codes.Unavailable, "no leader in this process")}
 	}
 	n := c.nodes[leader]
+	if isRead(op) && c.read.IsLoadBalanced() {
+		n = c.nodes[int(c.next.Add(1))%len(c.nodes)]
+	}
+	if op.Kind == load.Scan {
+		return scanPages(op, c.read, func(req *kvv1.ScanRequest) (*kvv1.ScanResponse, error) { return n.KV().Scan(ctx, req) })
+	}
 	if op.Kind == load.Get {
-		if c.read.IsLoadBalanced() {
-			n = c.nodes[int(c.next.Add(1))%len(c.nodes)]
-		}
 		return getResult(n.KV().Get(ctx, &kvv1.GetRequest{Key: op.Key, Consistency: c.read.Consistency()}))
 	}
 	resp, err := n.KV().Put(ctx, &kvv1.PutRequest{Key: op.Key, Value: op.Value})

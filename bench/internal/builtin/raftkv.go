@@ -21,6 +21,7 @@ func (raftkvTarget) System() target.System {
 		Name:            results.TargetRaftkv,
 		Usage:           "a raftkv cluster",
 		SuspendWhenIdle: true,
+		SupportsScans:   true,
 		DeleteCommand: "raftkv scan PREFIX --endpoints ENDPOINTS | grep -o '^PREFIX[0-9-]*' | " +
 			"xargs -r -P 16 -n 1 raftkv del --endpoints ENDPOINTS",
 	}
@@ -90,6 +91,9 @@ func (c *goClient) Open(ctx context.Context, _ int) (load.Sender, error) {
 func (c *goClient) send(ctx context.Context, op *load.Op) load.Result {
 	if op.Kind == load.Get {
 		return getResult(c.kv.Get(ctx, op.Key, c.cfg.Read))
+	}
+	if op.Kind == load.Scan {
+		return c.scan(ctx, op)
 	}
 	if op.Kind == load.Delete {
 		_, err := c.kv.Delete(ctx, op.Key)

@@ -63,7 +63,7 @@ func (c *rawClient) Open(ctx context.Context, clientIndex int) (load.Sender, err
 	}
 	caller := newUnaryCaller(c.cfg)
 	return func(ctx context.Context, op *load.Op) load.Result {
-		anyNode := op.Kind == load.Get && c.cfg.Read.IsLoadBalanced()
+		anyNode := isRead(op) && c.cfg.Read.IsLoadBalanced()
 		r, err := c.pickRoute(ctx, anyNode, clientIndex)
 		if err != nil {
 			return c.send(ctx, op)
@@ -97,7 +97,7 @@ func (c *rawClient) Open(ctx context.Context, clientIndex int) (load.Sender, err
 
 // isSafeToRetry reports whether the failed operation certainly had no effect.
 func isSafeToRetry(op *load.Op, err error) bool {
-	return op.Kind == load.Get || h2.IsUnprocessed(err) || client.Applied(err) == kvv1.Applied_APPLIED_NO
+	return isRead(op) || h2.IsUnprocessed(err) || client.Applied(err) == kvv1.Applied_APPLIED_NO
 }
 
 // pickRoute returns the route toward the leader or, if any node can serve the request, to the

@@ -58,11 +58,7 @@ func DeleteKeys(ctx context.Context, cfg load.Config, client load.Target) error 
 // deleteByPrefix deletes one group of keys per call, because a single call for millions of keys
 // would block the store's other clients.
 func deleteByPrefix(ctx context.Context, cfg load.Config, deleter target.PrefixDeleter) error {
-	for first := 0; first < cfg.Keys; first += load.KeyGroupSize {
-		prefix := cfg.AppendGroupPrefix(nil, first)
-		if first+load.KeyGroupSize >= cfg.Keys { // the last call deletes everything that is left
-			prefix = []byte(cfg.KeyPrefix)
-		}
+	for prefix, keys := range cfg.KeyGroups() {
 		callCtx, cancel := context.WithTimeout(ctx, cmp.Or(cfg.StallTimeout, time.Minute))
 		err := deleter.DeletePrefix(callCtx, prefix)
 		cancel()
@@ -70,7 +66,7 @@ func deleteByPrefix(ctx context.Context, cfg load.Config, deleter target.PrefixD
 			return err
 		}
 		if cfg.Completed != nil {
-			cfg.Completed.Add(int64(min(load.KeyGroupSize, cfg.Keys-first)))
+			cfg.Completed.Add(int64(keys))
 		}
 	}
 	return nil

@@ -58,6 +58,9 @@ func (c *systemClient) connect(ctx context.Context) (err error) {
 	if client, ok := c.client.(target.TextClient); ok {
 		c.needsText = client.NeedsText()
 	}
+	if _, ok := c.client.(target.Scanner); c.system.SupportsScans && !ok {
+		return target.Permanent(errors.New("System.SupportsScans is set, but the client has no method Scan"))
+	}
 	return nil
 }
 
@@ -71,6 +74,9 @@ func (c *systemClient) Close() error {
 func (c *systemClient) send(ctx context.Context, op *load.Op) load.Result {
 	if op.Kind == load.Delete {
 		return load.Result{Err: c.delete(ctx, op.Key)}
+	}
+	if op.Kind == load.Scan {
+		return c.scan(ctx, op)
 	}
 
 	tracker := c.tracker(op.Key)
@@ -106,6 +112,19 @@ func (c *systemClient) get(ctx context.Context, op *load.Op) (value []byte, foun
 		return c.client.(target.StaleGetter).GetStale(ctx, op.Key)
 	}
 	return c.client.Get(ctx, op.Key)
+}
+
+func (c *systemClient) scan(ctx context.Context, op *load.Op) load.Result {
+	scanner, ok := c.client.(target.Scanner)
+	if !ok {
+		return load.Result{Err: target.Permanent(fmt.Errorf("the client of target %s has no method Scan", c.system.Name))}
+	}
+	count, err := scanner.Scan(ctx, op.Key, op.Range.End, op.Range.Limit)
+	if err == nil && count > op.Range.Limit {
+		err = target.Permanent(fmt.Errorf("a scan of target %s returned %d keys, although its limit was %d",
+			c.system.Name, count, op.Range.Limit))
+	}
+	return load.Result{Scanned: count, Err: err}
 }
 
 func (c *systemClient) delete(ctx context.Context, key []byte) error {

@@ -22,6 +22,7 @@ import (
 func WriteKeys(ctx context.Context, cfg Config, target Target, kind Kind, timeLimit time.Duration) (int, error) {
 	cfg.Seed = ^cfg.Seed // so that the values differ from those of the measured load
 	cfg.ReadRatio = 0
+	cfg.ScanRatio = 0
 	cfg.Clients = min(cfg.Clients, cfg.Keys)
 	workloads := newWorkloads(&cfg)
 	minKeys := 0

@@ -2,9 +2,10 @@ package load
 
 import (
 	"cmp"
-	"fmt"
 	"sync/atomic"
 	"time"
+
+	"raftlab/kv/setting"
 )
 
 // Values of Config.KeyDistribution.
@@ -13,6 +14,10 @@ const (
 	Uniform = "uniform"
 	// Sequential cycles through the keys in ascending order.
 	Sequential = "sequential"
+	// Zipfian makes some keys, which are scattered over the key space, far more popular than others.
+	Zipfian = "zipfian"
+	// Latest is a zipfian distribution in which the newest key is the most popular one.
+	Latest = "latest"
 )
 
 // Values of Config.Arrivals.
@@ -34,16 +39,37 @@ type Config struct {
 	Arrivals string `setting:"arrivals" needs:"rate" values:"random,even" usage:"arrival process of an open loop: random (Poisson, like many independent users) or even (understates queueing delay)"`
 
 	// ReadRatio is the fraction of operations that are gets.
-	ReadRatio float64 `setting:"read-ratio" needs:"op=mixed" max:"1" usage:"fraction of gets with op=mixed, from 0 to 1"`
-	// Keys is the number of distinct keys.
+	ReadRatio float64 `setting:"read-ratio" needs:"op=mixed" max:"1" usage:"fraction of gets with op=mixed, from 0 to 1; the operations that all ratios leave are puts"`
+	// ScanRatio is the fraction of operations that are scans.
+	ScanRatio float64 `setting:"scan-ratio" needs:"op=mixed" max:"1" usage:"fraction of scans with op=mixed, from 0 to 1"`
+	// InsertRatio is the fraction of operations that put a new key.
+	InsertRatio float64 `setting:"insert-ratio" needs:"op=mixed" max:"1" usage:"fraction of inserts (puts of new keys) with op=mixed, from 0 to 1"`
+	// RMWRatio is the fraction of operations that get a key and then put it. The operations that the
+	// four ratios leave are puts.
+	RMWRatio float64 `setting:"rmw-ratio" needs:"op=mixed" max:"1" usage:"fraction of read-modify-writes (a get, then a put of the same key) with op=mixed, from 0 to 1"`
+	// ScanLength is the number of keys that a scan asks for.
+	ScanLength ScanLength `json:",omitzero" setting:"scan-length" usage:"number of keys that a scan asks for, or a range such as 1-100"`
+	// ScanLengthDistribution is Uniform or Zipfian. The empty string means Uniform.
+	ScanLengthDistribution string `setting:"scan-length-distribution" values:"uniform,zipfian" usage:"distribution of scan-length over its range; zipfian favors short scans"`
+
+	// Keys is the number of distinct keys, not counting those that are inserted.
 	Keys int `setting:"keys" min:"1" max:"100000000" usage:"number of distinct keys; if set explicitly, all of them are preloaded"`
-	// KeyPrefix starts every key. It is followed by the key's index in 16 decimal digits.
+	// InsertedKeys is the number of keys that earlier loads have inserted into the same store; see
+	// Recording.InsertedKeys.
+	InsertedKeys int
+	// KeyPrefix starts every key. It is followed by KeySize decimal digits.
 	KeyPrefix string
-	// KeyDistribution is Uniform or Sequential.
-	KeyDistribution string `setting:"key-distribution" values:"uniform,sequential" usage:"key access pattern: uniformly random, or in ascending order"`
+	// KeySize is the size of a key without KeyPrefix. The default is DefaultKeySize.
+	KeySize setting.Size `setting:"key-size" min:"8" max:"4KiB" usage:"size of each key, not counting the prefix that a run at --endpoints adds"`
+	// KeyOrder is Ordered or Hashed. The empty string means Ordered.
+	KeyOrder string `setting:"key-order" values:"ordered,hashed" usage:"how keys sort. ordered: in the order of their creation, so that inserts append; hashed: pseudorandomly, so that inserts spread over the key space"`
+	// KeyDistribution is Uniform, Sequential, Zipfian or Latest.
+	KeyDistribution string `setting:"key-distribution" values:"uniform,sequential,zipfian,latest" usage:"key access pattern. uniform: random; sequential: one key after another; zipfian: a few keys are hot, as in YCSB; latest: the newest keys are hot"`
 	// ValueSize is the size of a value in bytes.
 	ValueSize int
-	// Large gives some of the keys larger values.
+	// ValueSizes, if not empty, replaces ValueSize with a size for each key.
+	ValueSizes SizeMix `json:",omitempty"`
+	// Large gives some of the keys larger values. It requires a load that has only puts and gets.
 	Large LargeValues
 	// Compressibility is the fraction of each value that consists of zeros.
 	Compressibility float64 `setting:"value-compressibility" max:"1" usage:"fraction of each value that compression can remove; the rest is random"`
@@ -88,22 +114,3 @@ func (c Config) withDefaults() Config {
 }
 
 func (c *Config) isOpenLoop() bool { return c.Rate > 0 }
-
-// keyDigits is the number of digits that follow the prefix of a key.
-const keyDigits = 16
-
-// AppendKey appends the key with the given index to dst and returns the extended slice.
-func (c Config) AppendKey(dst []byte, index int) []byte {
-	return fmt.Appendf(dst, "%s%0*d", c.KeyPrefix, keyDigits, index)
-}
-
-// KeyGroupSize is the number of consecutive keys that share a prefix of AppendGroupPrefix.
-const KeyGroupSize = 10_000
-
-// AppendGroupPrefix appends the prefix that the key with the given index shares with the other
-// keys of its group, and returns the extended slice. See KeyGroupSize.
-func (c Config) AppendGroupPrefix(dst []byte, index int) []byte {
-	const groupDigits = 4
-	key := c.AppendKey(dst, index)
-	return key[:len(key)-groupDigits]
-}

@@ -11,12 +11,19 @@
 // depends only on the seed and on the client's number, so every target receives the same
 // operations. Values are random and never repeat.
 //
+// Besides puts and gets, a load may have scans, inserts and read-modify-writes. An insert is a put
+// of the next unused key. No other operation uses that key before it and all earlier inserts have
+// been acknowledged, so with inserts the keys also depend on the target's responses. A
+// read-modify-write reaches the target as a get and a put, and is recorded as one operation.
+//
 // In a closed loop, a client sends its next operation as soon as the previous one completes. In an
 // open loop, operations are due on a fixed schedule, regardless of how fast the target responds.
 // Both go through three phases: the warm-up, the measurement window, and the drain, in which the
 // operations that are still in flight may complete.
 //
 // # Value sizes
+//
+// With Config.ValueSizes, each key has a size of its own, which all its values have.
 //
 // With Config.Large, a fraction of the operations write or read large values. The size belongs to
 // the key, so that the size of the data set is bounded and a get has a [Class] before it is sent.

@@ -160,19 +160,42 @@ func (e *execution) probe(ctx context.Context, client int, sender Sender, work *
 			return
 		default:
 		}
-		op := work.next()
-		if result, _ := e.send(ctx, client, sender, work.keyIndex, op, e.now()); result.Err == nil {
+		work.next()
+		if result, _ := e.perform(ctx, client, sender, work, e.now()); result.Err == nil {
 			return
 		}
 	}
 }
 
-// send sends one operation and records what the consistency checks need to know about it. It
+// perform carries out the current operation of a workload, and returns the result and the completion
+// time. The result of a read-modify-write is that of its get, with the error of either half.
+func (e *execution) perform(
+	ctx context.Context, client int, sender Sender, work *workload, start time.Duration,
+) (result Result, end time.Duration) {
+	if !work.op.followsGet {
+		result, end = e.send(ctx, client, sender, work.keyIndex, &work.op, start)
+		work.finishInsert(result.Err == nil)
+		return result, end
+	}
+
+	if result, end = e.send(ctx, client, sender, work.keyIndex, &work.get, start); result.Err != nil {
+		return result, end
+	}
+	// The put invalidates the content of result.Value, but the recorder needs only its length.
+	put, end := e.send(ctx, client, sender, work.keyIndex, &work.op, end)
+	result.Err = put.Err
+	return result, end
+}
+
+// send sends one request and records what the consistency checks need to know about it. It
 // returns the result and the completion time.
 func (e *execution) send(
 	ctx context.Context, client int, sender Sender, key int, op *Op, start time.Duration,
 ) (Result, time.Duration) {
-	access := e.recorder.sampler.begin(key, start-e.origin)
+	var access *Access
+	if op.Kind != Scan { // a scan does not say which values it has read
+		access = e.recorder.sampler.begin(key, start-e.origin)
+	}
 	result := sender(ctx, op)
 	end := e.now()
 	if access != nil {
@@ -192,12 +215,13 @@ func (e *execution) send(
 	return result, end
 }
 
-// runClient sends one client's operations until the window is over. A successful operation
+// runClient sends one client's operations until the window is over. A successful put or get
 // allocates nothing.
 func (e *execution) runClient(ctx context.Context, client int, sender Sender, work *workload) {
 	shard := e.recorder.shard(client)
 	clock := timer.New(ctx, e.pacer != nil)
 	defer clock.Close()
+	defer work.finishInsert(false) // the last operation may never be sent
 	var backoff time.Duration
 	var firstStart, lastEnd time.Duration // of this client's counted operations
 	defer func() { e.busyTime.Add(int64(lastEnd - firstStart)) }()
@@ -216,7 +240,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 			start = e.now()
 		}
 
-		result, end := e.send(ctx, client, sender, work.keyIndex, op, start)
+		result, end := e.perform(ctx, client, sender, work, start)
 		if result.Err != nil {
 			if !e.handleError(ctx, op.class(), due, result.Err) {
 				return

@@ -79,9 +79,13 @@ func newSampler(c *Config) *sampler {
 	if c.SampledKeys == 0 {
 		return nil
 	}
+	keys := c.Keys
+	if c.InsertRatio > 0 { // half of the sample is for the keys that the load is going to insert
+		keys = 2 * (c.Keys + c.InsertedKeys)
+	}
 	s := &sampler{
-		stride: max(1, c.Keys/c.SampledKeys),
-		keys:   make([]sampledKey, min(c.SampledKeys, c.Keys)),
+		stride: max(1, keys/c.SampledKeys),
+		keys:   make([]sampledKey, min(c.SampledKeys, keys)),
 	}
 	if period := c.Large.period(); period > 0 && s.stride%period == 0 {
 		s.stride-- // otherwise all sampled keys would be large

@@ -18,9 +18,9 @@ const (
 )
 
 // WriteHlog writes the recording in version 1.3 of HdrHistogram's log format. The counts of the
-// lines tagged "put" and "get" add up to Operations. In a load with large values, these tags start
-// with "small-" or "large-". Values are in nanoseconds, except for each line's maximum, which is in
-// milliseconds.
+// lines tagged "put", "get", "scan", "insert" and "rmw" add up to Operations. In a load with large
+// values, these tags start with "small-" or "large-". Values are in nanoseconds, except for each
+// line's maximum, which is in milliseconds.
 func (r *Recording) WriteHlog(w io.Writer) error {
 	// The header is written by hand, because the library's OutputStartTime truncates to seconds.
 	startMillis := r.Start.UnixMilli()

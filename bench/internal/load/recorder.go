@@ -11,13 +11,15 @@ import (
 
 // counts holds the histograms and counters of a shard, an interval or a whole window.
 type counts struct {
-	response [numClasses]*Histogram // nil for the large classes if the load has no large values
+	response [numClasses]*Histogram // nil for the classes that Config.classTags omits
 	service  [numClasses]*Histogram // nil in a closed loop
 	lag      *Histogram             // nil in a closed loop
 	byTag    map[string]*Histogram  // all of the above, by their tags in an .hlog file
 
 	operations    uint64 // acknowledged operations
 	notFound      uint64 // acknowledged gets that did not find their key
+	scannedKeys   uint64
+	emptyScans    uint64
 	valueBytes    uint64
 	errors        [codes.Unauthenticated + 1]uint64 // by gRPC status code
 	errorsByClass [numClasses]uint64                // the same errors, by class of operation
@@ -34,6 +36,9 @@ func newCounts(cfg *Config) *counts {
 		return c.byTag[tag]
 	}
 	for class, tag := range cfg.classTags() {
+		if tag == "" {
+			continue
+		}
 		c.response[class] = newTagged(tag)
 		if openLoop {
 			c.service[class] = newTagged(tag + serviceTagSuffix)
@@ -58,6 +63,8 @@ func (c *counts) add(other *counts) {
 	}
 	c.operations += other.operations
 	c.notFound += other.notFound
+	c.scannedKeys += other.scannedKeys
+	c.emptyScans += other.emptyScans
 	c.valueBytes += other.valueBytes
 	c.warmupOperations += other.warmupOperations
 	c.warmupErrors += other.warmupErrors
@@ -107,6 +114,9 @@ type recorder struct {
 	acked      []atomic.Uint64 // highest acknowledged revision, by key index
 	firstError atomic.Pointer[string]
 	sampler    *sampler
+
+	insertedMu    sync.Mutex
+	ackedInserted []uint64 // continues acked for the inserted keys
 }
 
 func newRecorder(c *Config, shards int) *recorder {
@@ -147,9 +157,13 @@ func (s *shard) record(op *Op, result *Result, t *timing) {
 	if c.service[class] != nil {
 		c.service[class].Record(t.service, 1)
 	}
+	c.valueBytes += uint64(len(op.Value))
 	switch {
-	case op.Kind == Put:
-		c.valueBytes += uint64(len(op.Value))
+	case op.Kind == Put && !op.followsGet:
+	case op.Kind == Scan && result.Scanned == 0:
+		c.emptyScans++
+	case op.Kind == Scan:
+		c.scannedKeys += uint64(result.Scanned)
 	case result.Found:
 		c.valueBytes += uint64(len(result.Value))
 	default:
@@ -189,7 +203,17 @@ func (r *recorder) swap(dst *counts) {
 
 // acknowledge records that a response reported the given mod revision for a key.
 func (r *recorder) acknowledge(key int, revision uint64) {
-	atomicMax(&r.acked[key], revision)
+	if key < len(r.acked) {
+		atomicMax(&r.acked[key], revision)
+		return
+	}
+	r.insertedMu.Lock()
+	defer r.insertedMu.Unlock()
+	i := key - len(r.acked)
+	for i >= len(r.ackedInserted) {
+		r.ackedInserted = append(r.ackedInserted, 0)
+	}
+	r.ackedInserted[i] = max(r.ackedInserted[i], revision)
 }
 
 // completions returns the sorted completion times of all shards, or nil if any was dropped. It must

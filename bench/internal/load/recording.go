@@ -27,9 +27,16 @@ type Recording struct {
 
 	// Operations is the number of counted operations that were acknowledged.
 	Operations uint64
-	// NotFound is the number of gets among them that did not find their key.
+	// Gets is the number of gets among them, including those of read-modify-writes.
+	Gets uint64
+	// NotFound is the number of these gets that did not find their key.
 	NotFound uint64
-	// ValueBytes is the total size of the values that they wrote or read.
+	// ScannedKeys is the number of keys that the scans among the Operations read.
+	ScannedKeys uint64
+	// EmptyScans is the number of these scans that read nothing, not even the key that they started at.
+	EmptyScans uint64
+	// ValueBytes is the total size of the values that the Operations wrote or read. Each scanned key
+	// counts with the mean size.
 	ValueBytes uint64
 	// Errors is the number of counted operations that failed.
 	Errors uint64
@@ -48,9 +55,12 @@ type Recording struct {
 	// WarmupOperations is the number of acknowledged operations that preceded the window.
 	WarmupOperations uint64
 
+	// InsertedKeys is the number of keys after the first Config.Keys that are known to exist without a
+	// gap, including Config.InsertedKeys.
+	InsertedKeys int
 	// AckedRevisions holds, by key index, the highest mod revision in any response, including those
 	// of the warm-up and the drain, or 0 if there was none. A store that later returns a lower
-	// revision has lost a write.
+	// revision has lost a write. It covers Config.Keys and all inserts that were acknowledged.
 	AckedRevisions []uint64
 
 	// Intervals is the time series of the window and the drain.
@@ -116,10 +126,10 @@ func (r *Recording) Service(classes ...Class) *Histogram {
 }
 
 // ResponseAll returns a new histogram with the response times of all classes.
-func (r *Recording) ResponseAll() *Histogram { return r.Response(allClasses...) }
+func (r *Recording) ResponseAll() *Histogram { return r.Response(AllClasses...) }
 
 // ServiceAll returns a new histogram with the service times of all classes.
-func (r *Recording) ServiceAll() *Histogram { return r.Service(allClasses...) }
+func (r *Recording) ServiceAll() *Histogram { return r.Service(AllClasses...) }
 
 // Lag returns how late the load generator sent operations for which a client was free. The
 // histogram has one value per operation in an open loop, and is empty in a closed loop.
@@ -156,7 +166,7 @@ func (r *Recording) addInterval(iv *Interval, c *counts) {
 	if iv.Operations > 0 {
 		all := c.response[SmallPut]
 		if uint64(all.TotalCount()) < iv.Operations { // merging allocates, so skip it if possible
-			all = merge(&c.response, allClasses)
+			all = merge(&c.response, AllClasses)
 		}
 		iv.P50 = time.Duration(all.ValueAtPercentile(50))
 		iv.P99 = time.Duration(all.ValueAtPercentile(99))
@@ -166,7 +176,9 @@ func (r *Recording) addInterval(iv *Interval, c *counts) {
 
 	var tags []string
 	for _, tag := range r.Config.classTags() {
-		tags = append(tags, tag, tag+serviceTagSuffix)
+		if tag != "" {
+			tags = append(tags, tag, tag+serviceTagSuffix)
+		}
 	}
 	start := r.Start.Add(iv.Offset)
 	r.addHlogLines(c, start, start.Add(iv.Length), tags...)
@@ -178,7 +190,14 @@ func (r *Recording) finish(rec *recorder) {
 	r.Operations = c.operations
 	r.NotFound = c.notFound
 	r.WarmupOperations = c.warmupOperations
-	r.ValueBytes = c.valueBytes
+	r.ScannedKeys = c.scannedKeys
+	r.EmptyScans = c.emptyScans
+	r.ValueBytes = c.valueBytes + uint64(float64(c.scannedKeys)*r.Config.SmallSizes().Mean())
+	for _, class := range []Class{SmallGet, LargeGet, ReadModifyWrite} {
+		if h := c.response[class]; h != nil {
+			r.Gets += uint64(h.TotalCount())
+		}
+	}
 
 	r.ErrorsByCode = map[string]uint64{}
 	for code, n := range c.errors {
@@ -197,5 +216,6 @@ func (r *Recording) finish(rec *recorder) {
 	for i := range rec.acked {
 		r.AckedRevisions[i] = rec.acked[i].Load()
 	}
+	r.AckedRevisions = append(r.AckedRevisions, rec.ackedInserted...)
 	r.addHlogLines(c, r.Start, r.End, lagTag)
 }

@@ -161,6 +161,7 @@ func (s *Session) Recording() *Recording {
 	}
 	r.finish(s.recorder)
 	r.FailedByClass = s.failedByClass()
+	r.InsertedKeys = s.workloads[0].withInserted(s.cfg.Keys) - s.cfg.Keys
 	return r
 }
 
@@ -175,14 +176,24 @@ func (s *Session) failedByClass() [numClasses]uint64 {
 		unsent -= abandoned
 	}
 
-	share := func(ratio float64, n uint64) uint64 { return uint64(math.Round(ratio * float64(n))) }
-	addUnsent := func(large bool, n uint64) {
-		gets := share(s.cfg.ReadRatio, n)
-		failed[classOf(Get, large)] += gets
-		failed[classOf(Put, large)] += n - gets
+	// Rounding the cumulative shares makes the parts add up to unsent.
+	large := s.cfg.Large.ratio()
+	shares := [numClasses]float64{
+		SmallPut:        s.cfg.PutRatio() * (1 - large),
+		SmallGet:        s.cfg.ReadRatio * (1 - large),
+		LargePut:        s.cfg.PutRatio() * large,
+		LargeGet:        s.cfg.ReadRatio * large,
+		RangeScan:       s.cfg.ScanRatio,
+		Insert:          s.cfg.InsertRatio,
+		ReadModifyWrite: s.cfg.RMWRatio,
 	}
-	unsentLarge := share(s.cfg.Large.ratio(), unsent)
-	addUnsent(true, unsentLarge)
-	addUnsent(false, unsent-unsentLarge)
+	var cumulativeShare float64
+	var assigned uint64
+	for class, share := range shares {
+		cumulativeShare += share
+		cumulative := min(unsent, uint64(math.Round(cumulativeShare*float64(unsent))))
+		failed[class] += cumulative - assigned
+		assigned = cumulative
+	}
 	return failed
 }

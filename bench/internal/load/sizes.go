@@ -3,6 +3,8 @@ package load
 import (
 	"math"
 	"sync"
+
+	"raftlab/kv/setting"
 )
 
 // LargeValues describes the large values that a load has in addition to those of Config.ValueSize.
@@ -44,47 +46,26 @@ func (l LargeValues) Keys(total int) int {
 // HasKey reports whether a key that Config.AppendKey returned has a large value.
 func (l LargeValues) HasKey(key []byte) bool {
 	period := l.period()
-	if period == 0 || len(key) < keyDigits {
-		return false
-	}
-	index := 0
-	for _, digit := range key[len(key)-keyDigits:] {
-		index = 10*index + int(digit-'0')
-	}
-	return index%period == 0
+	return period > 0 && indexOfKey(key)%period == 0
 }
 
-// Class is a kind of operation on values of one size. It is the unit in which a load is recorded.
-// In a load without large values, all operations are small.
-type Class uint8
-
-// The classes of operations.
-const (
-	SmallPut Class = iota
-	SmallGet
-	LargePut
-	LargeGet
-	numClasses
-)
-
-var allClasses = []Class{SmallPut, SmallGet, LargePut, LargeGet}
-
-// classOf returns the class of a put or a get.
-func classOf(kind Kind, large bool) Class {
-	if large {
-		return LargePut + Class(kind)
+// ValueSizeOf returns the size in bytes of every value of the key with the given index.
+func (c *Config) ValueSizeOf(key int) int {
+	if period := c.Large.period(); period > 0 && key%period == 0 {
+		return c.Large.Size
 	}
-	return SmallPut + Class(kind)
+	if len(c.ValueSizes) > 0 {
+		return c.ValueSizes.sizeOf(key)
+	}
+	return c.ValueSize
 }
 
-func (op *Op) class() Class { return classOf(op.Kind, op.Large) }
-
-// classTags returns the .hlog tags of the classes that the load records, indexed by Class.
-func (c *Config) classTags() []string {
-	if c.Large.Size == 0 {
-		return []string{"put", "get"}
+// SmallSizes returns the sizes of all values except the large ones.
+func (c *Config) SmallSizes() SizeMix {
+	if len(c.ValueSizes) > 0 {
+		return c.ValueSizes
 	}
-	return []string{"small-put", "small-get", "large-put", "large-get"}
+	return FixedSize(setting.Size(c.ValueSize))
 }
 
 // bufferPool holds the buffers for large values that are not in use. The clients share them,

@@ -14,14 +14,16 @@ const (
 	Put Kind = iota
 	// Get reads a value.
 	Get
-	// numKinds is the number of kinds that occur in a measured load.
+	// numKinds is the number of kinds that occur in a History.
 	numKinds
 	// Delete removes a key. Only WriteKeys sends it, so it is never recorded.
 	Delete = numKinds
+	// Scan reads a range of keys and their values.
+	Scan = Delete + 1
 )
 
-// String returns "put" or "get", the name of the kind in reports.
-func (k Kind) String() string { return [numKinds]string{"put", "get"}[k] }
+// String returns the name of the kind, such as "put".
+func (k Kind) String() string { return [...]string{"put", "get", "delete", "scan"}[k] }
 
 // MarshalText implements encoding.TextMarshaler.
 func (k Kind) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
@@ -40,15 +42,29 @@ func (k *Kind) UnmarshalText(text []byte) error {
 type Op struct {
 	// Kind is the type of the operation.
 	Kind Kind
-	// Key is the key to read, write or delete.
+	// Key is the key to read, write or delete, or the first key of a scan.
 	Key []byte
 	// Value is the value of a put.
 	Value []byte
+	// Range describes a scan. It is nil for other kinds.
+	Range *Range
+	// Insert marks a put of a key that the load has not written before.
+	Insert bool
 	// Large marks an operation of a load or a preload on a key with a large value.
 	Large bool
 	// ReadBack marks a get that verifies an acknowledged write. It must not be served as a stale
 	// read, even if the gets of the measured load are.
 	ReadBack bool
+
+	followsGet bool // the put is the second half of a read-modify-write
+}
+
+// Range limits a scan.
+type Range struct {
+	// End is the first key that the scan must not read.
+	End []byte
+	// Limit is the maximum number of keys to read. It is positive.
+	Limit int
 }
 
 // Result is the response to an operation.
@@ -60,6 +76,8 @@ type Result struct {
 	Found bool
 	// Value is the value that a get found. It is owned by the sender and valid until its next call.
 	Value []byte
+	// Scanned is the number of keys that a scan has read.
+	Scanned int
 	// Err is not nil if the operation failed.
 	Err error
 }

@@ -20,7 +20,7 @@ var allDistributions = []string{Uniform, Sequential}
 // trace formats the first operations of one client, one per line.
 func trace(c Config, client, operations int, withValues bool) string {
 	var b bytes.Buffer
-	s := newWorkload(&c, client, new(bufferPool))
+	s := newWorkload(&c, client, newSharedState(&c))
 	for range operations {
 		op := s.next()
 		fmt.Fprintf(&b, "%s %s %d", op.Kind, op.Key, s.keyIndex)
@@ -61,7 +61,7 @@ func TestKeysMatchTheirIndex(t *testing.T) {
 			ReadRatio:       rapid.Float64Range(0, 1).Draw(t, "ratio"), ValueSize: rapid.IntRange(0, 40).Draw(t, "value"),
 			Seed: rapid.Uint64().Draw(t, "seed"), Duration: 1,
 		}
-		s := newWorkload(&c, rapid.IntRange(0, c.Clients-1).Draw(t, "client"), new(bufferPool))
+		s := newWorkload(&c, rapid.IntRange(0, c.Clients-1).Draw(t, "client"), newSharedState(&c))
 		for range 20 {
 			op := s.next()
 			k := s.keyIndex
@@ -79,7 +79,7 @@ func TestReadRatio(t *testing.T) {
 	for _, ratio := range []float64{0, 0.25, 1} {
 		c := testConfig()
 		c.ReadRatio = ratio
-		s := newWorkload(&c, 0, new(bufferPool))
+		s := newWorkload(&c, 0, newSharedState(&c))
 		gets := 0
 		const n = 20000
 		for range n {
@@ -100,7 +100,7 @@ func TestSequentialCoversAllKeys(t *testing.T) {
 	c.Clients = 4
 	const want = "put k/0000000000000002 2\nput k/0000000000000003 3\nput k/0000000000000004 4\n"
 	assert.Equal(t, want, trace(c, 1, 3, false), "client 1 of 4")
-	s := newWorkload(&c, 3, new(bufferPool))
+	s := newWorkload(&c, 3, newSharedState(&c))
 	seen := map[int]int{}
 	for range 2 * c.Keys {
 		s.next()
@@ -122,7 +122,7 @@ func TestValuesDoNotCompress(t *testing.T) {
 	require.NoError(t, err)
 	written := 0
 	for client := range 2 {
-		s := newWorkload(&c, client, new(bufferPool))
+		s := newWorkload(&c, client, newSharedState(&c))
 		for range 15 { // all within flate's window of 32 KiB
 			n, err := z.Write(s.next().Value)
 			require.NoError(t, err)
@@ -148,7 +148,7 @@ func TestValueCompressibility(t *testing.T) {
 				w, err := encoding.GetCompressor(name).Compress(&message)
 				require.NoError(t, err)
 				written := 0
-				work := newWorkload(&c, 0, new(bufferPool))
+				work := newWorkload(&c, 0, newSharedState(&c))
 				for range max(1, 256<<10/size) {
 					n, err := w.Write(work.next().Value)
 					require.NoError(t, err)

@@ -1,0 +1,78 @@
+package load
+
+// Class is the unit in which a load is recorded: a type of operation and, for puts and gets, the size
+// of their values. In a load without large values, all puts and gets are small.
+type Class uint8
+
+// The classes of operations.
+const (
+	SmallPut Class = iota
+	SmallGet
+	LargePut
+	LargeGet
+	RangeScan
+	Insert
+	ReadModifyWrite
+	numClasses
+)
+
+// AllClasses lists all classes. It must not be modified.
+var AllClasses = []Class{SmallPut, SmallGet, LargePut, LargeGet, RangeScan, Insert, ReadModifyWrite}
+
+// classOf returns the class of a put or a get.
+func classOf(kind Kind, large bool) Class {
+	if large {
+		return LargePut + Class(kind)
+	}
+	return SmallPut + Class(kind)
+}
+
+func (op *Op) class() Class {
+	switch {
+	case op.Kind == Scan:
+		return RangeScan
+	case op.Insert:
+		return Insert
+	case op.followsGet:
+		return ReadModifyWrite
+	}
+	return classOf(op.Kind, op.Large)
+}
+
+// classTags returns the .hlog tag of each class, or "" for those that the load does not record.
+func (c *Config) classTags() [numClasses]string {
+	tags := [numClasses]string{SmallPut: "put", SmallGet: "get"}
+	if c.Large.Size > 0 {
+		tags = [numClasses]string{SmallPut: "small-put", SmallGet: "small-get", LargePut: "large-put", LargeGet: "large-get"}
+	}
+	if c.ScanRatio > 0 {
+		tags[RangeScan] = "scan"
+	}
+	if c.InsertRatio > 0 {
+		tags[Insert] = "insert"
+	}
+	if c.RMWRatio > 0 {
+		tags[ReadModifyWrite] = "rmw"
+	}
+	return tags
+}
+
+// PutRatio returns the fraction of operations that are plain puts, which is what the other ratios
+// leave. It is negative if they add up to more than 1.
+func (c *Config) PutRatio() float64 {
+	const roundingError = 1e-9
+	rest := 1 - c.ReadRatio - c.ScanRatio - c.InsertRatio - c.RMWRatio
+	if rest > -roundingError && rest < roundingError {
+		return 0
+	}
+	return rest
+}
+
+// Writes reports whether the load includes puts, inserts or read-modify-writes.
+func (c *Config) Writes() bool { return c.PutRatio() > 0 || c.InsertRatio > 0 || c.RMWRatio > 0 }
+
+// Reads reports whether the load includes gets, scans or read-modify-writes.
+func (c *Config) Reads() bool { return c.ReadRatio > 0 || c.ScanRatio > 0 || c.RMWRatio > 0 }
+
+// HasOnlyPutsAndGets reports whether the load has no scans, inserts or read-modify-writes.
+func (c *Config) HasOnlyPutsAndGets() bool { return c.ScanRatio+c.InsertRatio+c.RMWRatio == 0 }

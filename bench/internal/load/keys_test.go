@@ -1,0 +1,54 @@
+package load
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/kv/setting"
+)
+
+func TestKeySizeAndOrder(t *testing.T) {
+	for _, tt := range []struct {
+		size  setting.Size
+		order string
+	}{{size: 8, order: Ordered}, {size: 100, order: Ordered}, {size: 16, order: Hashed}, {size: 23, order: Hashed}} {
+		c := Config{Clients: 1, Keys: 500, KeySize: tt.size, KeyOrder: tt.order, KeyDistribution: Sequential}
+		work := newWorkloads(&c)[0]
+		var keys [][]byte
+		for index := range c.Keys {
+			key := c.AppendKey(nil, index)
+			require.Len(t, key, int(tt.size))
+			require.Equal(t, key, work.next().Key, "the load and the read-back must agree")
+			require.Equal(t, index, indexOfKey(key))
+			require.Negative(t, bytes.Compare(key, c.endOfKeys()))
+			keys = append(keys, key)
+		}
+		assert.Equal(t, tt.order == Ordered, slices.IsSortedFunc(keys, bytes.Compare), "%+v", tt)
+	}
+}
+
+func TestKeyGroupsCoverAllKeys(t *testing.T) {
+	for order, wantGroups := range map[string]int{Ordered: 3, Hashed: 10} {
+		c := Config{Keys: 25_000, KeyPrefix: "p-", KeySize: 20, KeyOrder: order}
+		var keys [][]byte
+		for index := range c.Keys {
+			keys = append(keys, c.AppendKey(nil, index))
+		}
+		var groups, announced int
+		for prefix, size := range c.KeyGroups() {
+			before := len(keys)
+			keys = slices.DeleteFunc(keys, func(key []byte) bool { return bytes.HasPrefix(key, prefix) })
+			assert.InEpsilon(t, size, before-len(keys), 0.1, "%s: prefix %s", order, prefix)
+			assert.True(t, bytes.HasPrefix(prefix, []byte("p-")))
+			groups++
+			announced += size
+		}
+		assert.Empty(t, keys, order)
+		assert.Equal(t, wantGroups, groups, order)
+		assert.Equal(t, c.Keys, announced, order)
+	}
+}

@@ -1,0 +1,88 @@
+package load
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func parseMix(t *testing.T, text string) SizeMix {
+	t.Helper()
+	var mix SizeMix
+	require.NoError(t, mix.UnmarshalText([]byte(text)))
+	return mix
+}
+
+func TestSizeMixSyntax(t *testing.T) {
+	for text, want := range map[string]string{
+		"0":                          "0",
+		"1024KiB":                    "1MiB",
+		"100B-4096":                  "100-4KiB",
+		"5-5":                        "5",
+		"100:90+1KiB-2KiB:0.5+1MB:1": "100:90+1KiB-2KiB:0.5+1MB:1",
+	} {
+		assert.Equal(t, want, parseMix(t, text).String())
+	}
+	for text, want := range map[string]string{
+		"":          "is not a size",
+		"-1":        "is not a size",
+		"1-2-3":     "is not a size",
+		"9-1":       "write 1-9",
+		"1-2GiB":    "exceeds the maximum 1GiB",
+		"100:1":     "only one part",
+		"100+200:1": "needs a weight above 0",
+		"1:0+2:1":   "needs a weight above 0",
+		"1:NaN+2:1": "needs a weight above 0",
+	} {
+		assert.ErrorContains(t, new(SizeMix).UnmarshalText([]byte(text)), want, text)
+	}
+	for text, want := range map[string]string{"x": "is not a number", "0-5": "at least 1", "9-2": "write 2-9"} {
+		assert.ErrorContains(t, new(ScanLength).UnmarshalText([]byte(text)), want, text)
+	}
+}
+
+func TestEachKeyKeepsItsSize(t *testing.T) {
+	c := testConfig()
+	c.KeyDistribution = Sequential
+	c.ValueSizes = parseMix(t, "10:80+100-199:19+40KiB:1")
+	for _, work := range newWorkloads(&c)[:2] {
+		var small, medium, large, total int
+		for range c.Keys {
+			op := work.next()
+			size := len(op.Value)
+			require.Equal(t, c.ValueSizeOf(indexOfKey(op.Key)), size)
+			total += size
+			switch {
+			case size == 10:
+				small++
+			case size >= 100 && size <= 199:
+				medium += size
+			case size == 40<<10:
+				large++
+			default:
+				t.Fatalf("size %d is not part of the mix", size)
+			}
+		}
+		assert.InDelta(t, 800, small, 2)
+		assert.InEpsilon(t, 190*149.5, medium, 0.02)
+		assert.InDelta(t, 10, large, 1)
+		assert.InEpsilon(t, c.ValueSizes.Mean(), float64(total)/float64(c.Keys), 0.1)
+	}
+}
+
+// A remote load generator receives its configuration as JSON.
+func TestConfigSurvivesJSON(t *testing.T) {
+	full := testConfig()
+	full.ValueSizes = parseMix(t, "10:2+100-199:1")
+	full.ScanLength = ScanLength{Min: 2, Max: 7}
+	full.KeySize = 23
+	for _, c := range []Config{testConfig(), full} {
+		data, err := json.Marshal(c)
+		require.NoError(t, err)
+		var decoded Config
+		require.NoError(t, json.Unmarshal(data, &decoded))
+		assert.Equal(t, c, decoded)
+	}
+}
