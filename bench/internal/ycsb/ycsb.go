@@ -1,0 +1,84 @@
+// Package ycsb translates the core workloads of the Yahoo! Cloud Serving Benchmark, and its property
+// files, into raftbench settings.
+//
+// It follows CoreWorkload of the Java original (github.com/brianfrankcooper/YCSB), including its
+// defaults. docs/workloads.md lists the differences.
+package ycsb
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+)
+
+// Workload is a YCSB workload in terms of raftbench.
+type Workload struct {
+	// Settings holds all settings that the workload determines. Their limits have not been checked.
+	Settings []Setting
+	// Notes tells the user about properties that have been accepted although they have no effect.
+	Notes []string
+}
+
+// Setting is the value of one raftbench setting.
+type Setting struct {
+	// Name is the name of the setting.
+	Name string
+	// Value is in the syntax of --set.
+	Value string
+	// Origin names the properties that the value comes from and their lines, for error messages. It is
+	// empty for a default.
+	Origin string
+}
+
+// coreWorkloads defines workloads A to F by the properties in which they differ from YCSB's defaults.
+// All of them have coreRecords.
+var coreWorkloads = map[string][]string{
+	"ycsb-a": {"readproportion=0.5", "updateproportion=0.5", "requestdistribution=zipfian"},
+	"ycsb-b": {"readproportion=0.95", "updateproportion=0.05", "requestdistribution=zipfian"},
+	"ycsb-c": {"readproportion=1", "updateproportion=0", "requestdistribution=zipfian"},
+	"ycsb-d": {"readproportion=0.95", "updateproportion=0", "insertproportion=0.05", "requestdistribution=latest"},
+	"ycsb-e": {
+		"readproportion=0", "updateproportion=0", "scanproportion=0.95", "insertproportion=0.05",
+		"requestdistribution=zipfian", "maxscanlength=100",
+	},
+	"ycsb-f": {"readproportion=0.5", "updateproportion=0", "readmodifywriteproportion=0.5", "requestdistribution=zipfian"},
+}
+
+const coreRecords = "recordcount=1000"
+
+// maxFileSize is far more than any property file needs.
+const maxFileSize = 1 << 20
+
+// Names returns the names of the built-in workloads in alphabetical order.
+func Names() []string { return slices.Sorted(maps.Keys(coreWorkloads)) }
+
+// Load returns the built-in workload with the given name, or else reads the property file at that
+// path. It fails if the file has a property that raftbench cannot honor.
+func Load(name string) (*Workload, error) {
+	if lines, ok := coreWorkloads[name]; ok {
+		return Parse(coreRecords + "\n" + strings.Join(lines, "\n"))
+	}
+
+	file, err := os.Open(name) //nolint:gosec // the user chooses the file
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("there is no such property file, and the built-in workloads are %s",
+			strings.Join(Names(), ", "))
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+	text, err := io.ReadAll(io.LimitReader(file, maxFileSize+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(text) > maxFileSize {
+		return nil, fmt.Errorf("the file exceeds %d bytes, so it is not a property file", maxFileSize)
+	}
+	return Parse(string(text))
+}
