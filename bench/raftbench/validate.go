@@ -94,9 +94,16 @@ func checkOperation(metricKey string, m *experiment.Matrix) error {
 		case results.IsSizeClass(op) && s.LargeValueSize == 0:
 			return cli.Usagef("%s requires large-value-size in every workload, such as --set large-value-size=4MiB; "+
 				"for a reference without large values, add --vary large-value-ratio=0,0.01", metric.Name)
+		case !results.IsSizeClass(kind) && !v.HasOperation(kind) && s.HasWorkload():
+			return cli.Usagef("%s requires %s in every workload, but workload=%s has none",
+				metric.Name, results.PluralOperation(kind), s.Workload)
 		case !results.IsSizeClass(kind) && !v.HasOperation(kind):
-			return cli.Usagef("%s requires %ss in every workload, but one has op=%s; use --set op=%s, "+
-				"or --set op=mixed with a read-ratio between 0 and 1", metric.Name, kind, s.Op, kind)
+			ratio := kind + "-ratio"
+			if kind == "put" || kind == "get" {
+				ratio = "read-ratio"
+			}
+			return cli.Usagef("%s requires %s in every workload, but one has op=%s; use --set op=%s, "+
+				"or --set op=mixed with a %s between 0 and 1", metric.Name, results.PluralOperation(kind), s.Op, kind, ratio)
 		default:
 			return cli.Usagef("%s requires %s in every workload, but one has large-value-ratio=%s; "+
 				"use a ratio between 0 and 1", metric.Name, results.PluralOperation(op), s.Get("large-value-ratio"))

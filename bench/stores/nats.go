@@ -31,7 +31,7 @@ type nats struct{}
 // the NATS CLI.
 type natsSettings struct {
 	Bin       cluster.Program `setting:"nats-bin" usage:"nats-server executable (default: on PATH, then next to this program)"`
-	DirectGet bool            `setting:"direct-get" needs:"op=get,mixed" default:"false" usage:"any replica serves a get, possibly with a stale value; if false, only the leader does, without a quorum check"`
+	DirectGet bool            `setting:"direct-get" needs:"op=get,rmw,mixed" default:"false" usage:"any replica serves a get, possibly with a stale value; if false, only the leader does, without a quorum check"`
 
 	User         target.UserName       `setting:"user" needs:"topology=external" usage:"user name for --endpoints (default: NATS_USER)"`
 	PasswordFile target.CredentialFile `setting:"password-file" needs:"topology=external" usage:"file with the user's password (default: the password in NATS_PASSWORD)"`

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 )
@@ -29,11 +30,15 @@ func LoadAxis(run *results.Run) string {
 	return loadAxis
 }
 
-// LoadValue converts a value of the [LoadAxis] to a number, with sizes in bytes. It returns 0 if
-// the value is not numeric.
+// LoadValue converts a value of the [LoadAxis] to a number, with sizes in bytes. For a range or
+// a mix of sizes it returns their mean, and for anything else 0.
 func LoadValue(value string) float64 {
-	size, _ := setting.ParseSize(value)
-	return float64(size)
+	if size, err := setting.ParseSize(value); err == nil {
+		return float64(size)
+	}
+	var mix load.SizeMix
+	_ = mix.UnmarshalText([]byte(value)) // an invalid mix stays empty
+	return mix.Mean()
 }
 
 // isCondition reports whether an axis separates groups, as opposed to being compared within them.

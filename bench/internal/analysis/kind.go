@@ -45,7 +45,7 @@ func (s *summarizer) measuresThroughput() bool {
 		return false
 	}
 	for _, axis := range s.run.Experiment.Axes {
-		isClientSetting := slices.Contains([]string{"op", "calls", "clients", "keys"}, axis)
+		isClientSetting := slices.Contains([]string{"workload", "op", "calls", "clients", "keys"}, axis)
 		if !isClientSetting && varies(variants, axis) {
 			return false
 		}

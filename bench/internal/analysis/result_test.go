@@ -48,7 +48,7 @@ func simulate(t *testing.T, e *experiment.Experiment, seed uint64) *results.Run 
 			opsPerS := level * math.Exp(0.01*random.NormFloat64())
 			ns := int64(1e12 / opsPerS)
 			trial := newTrial(v.ID, repetition, opsPerS)
-			trial.BytesPerS = opsPerS * float64(planned.Settings.ValueSize)
+			trial.BytesPerS = opsPerS * planned.Settings.ValueSize.Mean()
 			trial.DowntimeNs = ns
 			trial.CatchUpS = float64(ns) / 1e9
 			trial.Response = overall(results.Latency{

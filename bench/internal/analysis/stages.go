@@ -1,6 +1,7 @@
 package analysis
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -148,8 +149,9 @@ func (s *variantSamples) addStages(t *results.Trial) {
 		return
 	}
 	s.addMessages(t)
-	service := t.Service["put"]
-	s.slowestWriteNs = max(s.slowestWriteNs, float64(service.MaxNs))
+	// The put of a read-modify-write is not timed on its own, so it cannot represent the writes.
+	service := cmp.Or(t.Service["put"], t.Service["insert"])
+	s.slowestWriteNs = max(s.slowestWriteNs, slowestWriteNs(t))
 	for name, d := range t.Stages.OnLeader {
 		s.addStage(t, LeaderHistogram(name), d.Mean, float64(d.P99))
 	}
@@ -186,9 +188,14 @@ func (s *variantSamples) addStages(t *results.Trial) {
 	}
 }
 
+// slowestWriteNs returns the longest service time of any operation that includes a put.
+func slowestWriteNs(t *results.Trial) float64 {
+	return float64(max(t.Service["put"].MaxNs, t.Service["insert"].MaxNs, t.Service["rmw"].MaxNs))
+}
+
 // addStage records one stage of a trial, and notes if it took longer than the slowest write.
 func (s *variantSamples) addStage(t *results.Trial, stage Stage, mean, p99 float64) {
-	if slowestWrite := float64(t.Service["put"].MaxNs); slowestWrite > 0 && stage.isPartOfWrite() {
+	if slowestWrite := slowestWriteNs(t); slowestWrite > 0 && stage.isPartOfWrite() {
 		const bucketResolution = 16.0 / 15 // of the nodes' histograms
 		if mean > slowestWrite || p99 > bucketResolution*slowestWrite {
 			s.impossibleStages = append(s.impossibleStages, stage)

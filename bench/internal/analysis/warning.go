@@ -47,6 +47,9 @@ const (
 	// WarnReadBackFailed means that acknowledged keys could not be read back after Trials, so writes
 	// may have been lost. Message says why.
 	WarnReadBackFailed WarningKind = "read-back-failed"
+	// WarnMisses means that too many gets and scans did not find their key. Estimate.Center is the
+	// fraction that did.
+	WarnMisses WarningKind = "misses"
 	// WarnTrial means that the runner recorded Message for Trials.
 	WarnTrial WarningKind = "trial"
 	// WarnControlDiffers means that an A/A control differs significantly from its baseline, by the
@@ -70,6 +73,7 @@ func collectWarnings(run *results.Run, variants []VariantSummary) []Warning {
 		checkWarmups(run),
 		checkCoordinatedOmission(run),
 		checkInvalidTrials(run),
+		checkMisses(run),
 		checkTrials(run),
 		checkReferences(variants),
 		checkDrift(run),

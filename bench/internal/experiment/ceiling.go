@@ -26,6 +26,7 @@ func (m *Matrix) addCeilings() {
 		switch {
 		case s.Load.Rate > 0 || s.isExternal():
 			// At a fixed rate, throughput says nothing about the capacity of a server.
+		case !s.movesOneValuePerOperation():
 		case m.experiment.MeasureTCP && s.isComparableWithTCP():
 			s.Target = results.TargetTCP
 			if j := m.addCeiling(s, results.RoleTCP); j >= 0 {
@@ -59,7 +60,7 @@ func (m *Matrix) addCeiling(s Settings, role string, omitted ...string) int {
 // isComparableWithTCP reports whether the variant moves large values of one size through raftkv, over
 // loopback and without a simulated link.
 func (s *Settings) isComparableWithTCP() bool {
-	hasLargeValues := s.ValueSize >= minTCPValueSize && s.LargeValueSize == 0
+	hasLargeValues := s.ValueSize.IsFixed() && s.ValueSize.Max() >= minTCPValueSize && s.LargeValueSize == 0
 	return s.Target == results.TargetRaftkv && hasLargeValues && s.isLocal() && !s.hasSimulatedLinks()
 }
 

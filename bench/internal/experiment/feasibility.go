@@ -22,6 +22,9 @@ func (s *Settings) infeasibleReason() string {
 	if reason := s.infeasibleTargetReason(); reason != "" {
 		return reason
 	}
+	if reason := s.infeasibleOperationsReason(); reason != "" {
+		return reason
+	}
 	if reason := s.infeasibleValuesReason(); reason != "" {
 		return reason
 	}
@@ -47,6 +50,8 @@ func (s *Settings) infeasibleTargetReason() string {
 		return fmt.Sprintf("target=tcp requires topology=processes or topology=in-process, not topology=%s", topology)
 	case s.Target == results.TargetTCP && s.LargeValueSize > 0:
 		return fmt.Sprintf("target=tcp requires values of one size; remove large-value-size=%s", s.LargeValueSize)
+	case s.Target == results.TargetTCP && !s.ValueSize.IsFixed():
+		return fmt.Sprintf("target=tcp requires values of one size, not value-size=%s", s.ValueSize)
 	case system != nil && topology != cluster.Processes && !s.isExternal():
 		return fmt.Sprintf("target=%s requires topology=processes or --endpoints, not topology=%s", s.Target, topology)
 	case system != nil && system.Start == nil && !s.isExternal():
@@ -75,14 +80,16 @@ func (s *Settings) infeasibleNodeReason() string {
 // the messages between nodes.
 func (s *Settings) MaxValueSize() uint64 {
 	maxFrameSize := transport.MaxFrameSize(s.Node.Compression, int(s.Node.MaxMessageSize))
-	return max(transport.MaxEntrySize(s.Node.Chunking, maxFrameSize), entryOverhead) - entryOverhead
+	overhead := entryOverhead + uint64(s.extraKeySize())
+	return max(transport.MaxEntrySize(s.Node.Chunking, maxFrameSize), overhead) - overhead
 }
 
 // HasOversizedValues reports whether the workload puts values above MaxValueSize into nodes that
 // are started with these settings.
 func (s *Settings) HasOversizedValues() bool {
 	_, size := s.largestValue()
-	return s.startsNodes() && s.uses("chunking") && s.Op != "get" && uint64(size) > s.MaxValueSize()
+	isReadOnly := s.Op == "get" || s.Op == "scan"
+	return s.startsNodes() && s.uses("chunking") && !isReadOnly && uint64(size) > s.MaxValueSize()
 }
 
 // oversizedValuesReason describes the settings of a variant that HasOversizedValues.

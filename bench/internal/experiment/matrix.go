@@ -10,6 +10,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/ycsb"
 )
 
 // Matrix is an experiment that has been expanded into variants.
@@ -20,7 +21,10 @@ type Matrix struct {
 	Skipped []results.Skipped
 	// Axes are the names of the settings that vary, in the order of the experiment.
 	Axes []string
+	// Notes tells the user where the variants differ from the YCSB workload that they name.
+	Notes []string
 
+	workloads     map[string]*ycsb.Workload // by the value of the workload setting
 	experiment    *Experiment
 	indexByConfig map[string]int // index into Variants, to merge identical variants
 	fastPath      string         // what peer-fast-path=auto means in all variants
@@ -46,6 +50,7 @@ type candidate struct {
 // *results.UsageError.
 func Expand(e *Experiment) (*Matrix, error) {
 	m := &Matrix{Axes: e.axisKeys(), experiment: e, indexByConfig: map[string]int{}}
+	m.workloads = map[string]*ycsb.Workload{}
 	candidates, err := m.candidates()
 	if err != nil {
 		return nil, err
@@ -110,6 +115,10 @@ func (m *Matrix) candidates() ([]candidate, error) {
 		if c.settings.isOtherSystem() && !fields.has("topology") && !e.Fixed.has("topology") {
 			c.settings.Cluster.Topology = cluster.Processes
 		}
+		if err := m.applyWorkload(&c); err != nil {
+			return nil, err
+		}
+		c.settings.loadTime = e.Measure.Warmup + e.Measure.Duration
 		m.scaleToValueSize(&c)
 		if err := c.settings.Events.validateWindow(e.Measure.Duration); err != nil {
 			return nil, &results.UsageError{Err: err}

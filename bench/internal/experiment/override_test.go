@@ -37,7 +37,7 @@ func TestSet(t *testing.T) {
 
 func TestOverrideErrors(t *testing.T) {
 	for _, tt := range []struct{ set, vary, want string }{
-		{set: "color=red", want: `--set: unknown setting "color"; the settings are target, op, value-size, `},
+		{set: "color=red", want: `--set: unknown setting "color"; the settings are target, workload, op, value-size, `},
 		{set: "clints=3", want: `--set: unknown setting "clints" (did you mean clients?)`},
 		{set: "transport=unary", want: `--set: unknown setting "transport" (did you mean peer-transport?)`},
 		{set: "save-after=1MiB", want: `(did you mean snapshot-threshold-size?)`},

@@ -95,7 +95,7 @@ func TestParseErrors(t *testing.T) {
 		},
 		"misspelled value": {
 			source: "name: x\nfixed: {op: mixd}\n",
-			want:   `line 2: op="mixd" is not one of put, get, mixed (did you mean mixed?)`,
+			want:   `line 2: op="mixd" is not one of put, get, scan, insert, rmw, mixed (did you mean mixed?)`,
 		},
 		"wrong type": {
 			source: "name: x\nfixed:\n  clients: many\n",

@@ -21,6 +21,7 @@ const (
 	needsClientGRPC     = "gRPC calls from clients"
 	needsPeerGRPC       = "gRPC between nodes"
 	needsFollowers      = "followers"
+	needsScans          = "scans, which the workload does not include"
 )
 
 // requirement is a condition that must be met for some settings to have an effect.
@@ -140,6 +141,8 @@ func (s *Settings) requirements() []requirement {
 		require(hasMessageLimits, needsPeerGRPC, "chunking", "max-message-size"),
 		require(splitsMessages || sendsSnapshots, "gRPC between nodes and chunking=raft or chunking=fragment", "chunk-size"),
 		require(sendsSnapshots, `an event that makes a follower fall behind, such as "join at 1s"`, "snapshot-rate"),
-		require(false, "scans, which the workload does not include", "scan-pin-time"),
+		require(startsNodes && s.HasScans(), needsScans, "scan-pin-time"),
+		require(s.HasScans(), needsScans, "scan-length", "scan-length-distribution"),
+		require(s.Op != "insert", "operations on existing keys", "key-distribution"),
 	}
 }

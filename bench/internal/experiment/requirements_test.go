@@ -117,7 +117,7 @@ func TestSetWithoutEffect(t *testing.T) {
 	const processes = "fixed: {topology: processes}\n"
 	for _, tt := range []struct{ source, set, want, wantMissing string }{
 		{source: processes, set: "sync=never", wantMissing: "storage=wal"},
-		{source: processes, set: "read=stale", wantMissing: "op=get or op=mixed"},
+		{source: processes, set: "read=stale", wantMissing: "op=get, op=scan, op=rmw or op=mixed"},
 		{source: processes, set: "linger=5ms", wantMissing: "batching=linger"},
 		{source: processes, set: "scan-pin-time=10s", wantMissing: "scans, which the workload does not include"},
 		{source: "fixed: {target: echo}", set: "events=kill leader at 1s", wantMissing: "a target that stores data"},

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/driver"
@@ -22,10 +23,13 @@ import (
 type Settings struct {
 	// Target is the name of the system under test.
 	Target string `setting:"target" usage:"system under test. raftkv: a raftkv cluster; direct: its nodes, called in process without gRPC; echo: a gRPC echo server; tcp: servers that only move the values, over plain TCP"`
+	// Workload is results.NoWorkload, the name of a YCSB workload, or the path of a property file. It
+	// takes effect in Expand, which assigns the settings that it stands for.
+	Workload string `setting:"workload" usage:"YCSB workload that sets the operations, keys and values: ycsb-a to ycsb-f, the path of a YCSB property file, or none"`
 	// Op is the type of operation that clients perform.
-	Op string `setting:"op" values:"put,get,mixed" usage:"operation that clients perform; read-ratio sets the mix for op=mixed"`
-	// ValueSize is the size of each value.
-	ValueSize setting.Size `setting:"value-size" max:"1GiB" usage:"size of each value; with large-value-size, of each small value"`
+	Op string `setting:"op" values:"put,get,scan,insert,rmw,mixed" usage:"operation that clients perform. insert: a put of a new key; rmw: a get, then a put of the same key; mixed: as read-ratio, scan-ratio, insert-ratio and rmw-ratio say"`
+	// ValueSize is the size of each value, or the distribution of the sizes over the keys.
+	ValueSize load.SizeMix `setting:"value-size" usage:"size of each value, a range such as 100-4KiB, or a weighted mix such as 100:9+4KiB:1; with large-value-size, of each small value"`
 	// LargeValueSize is the size of the large values in a mix of sizes, or 0 if there is no mix.
 	LargeValueSize setting.Size `setting:"large-value-size" max:"1GiB" usage:"size of the large values in a mix of two sizes, whose latencies are reported separately; 0 means that all values have value-size"`
 	// LargeValueRatio is the fraction of operations that write or read a large value.
@@ -42,6 +46,8 @@ type Settings struct {
 	// Node configures each raftkv node.
 	Node node.Config
 
+	// loadTime is how long the load runs in a trial, which determines how many keys it inserts.
+	loadTime time.Duration
 	// systems holds the settings struct of each registered system, by name. Copies of a Settings
 	// value share the map and the structs, so Set copies them before it writes.
 	systems map[string]any
@@ -60,8 +66,9 @@ type rejection struct {
 func DefaultSettings() Settings {
 	s := Settings{
 		Target:          results.TargetRaftkv,
+		Workload:        results.NoWorkload,
 		Op:              "put",
-		ValueSize:       256,
+		ValueSize:       load.FixedSize(256),
 		LargeValueRatio: 0.01,
 		Load: load.Config{
 			Clients:         16,
@@ -69,6 +76,11 @@ func DefaultSettings() Settings {
 			ReadRatio:       0.5,
 			Keys:            10000,
 			KeyDistribution: load.Uniform,
+			KeySize:         load.DefaultKeySize,
+			KeyOrder:        load.Ordered,
+
+			ScanLength:             load.ScanLength{Min: 1, Max: 100},
+			ScanLengthDistribution: load.Uniform,
 		},
 		Client:  driver.Options{Calls: results.CallsUnaryRaw, Read: "linearizable"},
 		Cluster: cluster.Config{Topology: cluster.InProcess, Nodes: 3, TLS: cluster.TLSOff},
@@ -248,8 +260,8 @@ func canonical(key, value string) (string, error) {
 	switch {
 	case value == "auto", !s.hasOneForm(key):
 		return value, nil
-	case key == results.ServerBinKey && value == "":
-		return "", errors.New("server-bin must not be empty")
+	case (key == results.ServerBinKey || key == "workload") && value == "":
+		return "", errors.New(key + " must not be empty")
 	case key == results.ServerBinKey:
 		return filepath.Clean(value), nil
 	case key == "rate" && s.Load.Rate == 0:

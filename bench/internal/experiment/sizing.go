@@ -32,7 +32,8 @@ func (m *Matrix) scaleToValueSize(c *candidate) {
 	e := m.experiment
 	workload := &c.settings.Load
 	valueSize := max(1, c.settings.MeanValueSize())
-	explicitSize := slices.ContainsFunc([]string{"value-size", "large-value-size", "large-value-ratio"}, e.IsExplicit)
+	sizeSettings := []string{"workload", "value-size", "large-value-size", "large-value-ratio"}
+	explicitSize := slices.ContainsFunc(sizeSettings, e.IsExplicit)
 	scalesWithValues := func(key string) bool { return explicitSize && !e.IsExplicit(key) }
 	unsetInRanking := func(key string) bool {
 		return e.OneAtATime && !e.IsExplicit(key) && !c.fields.has(key) && !e.Fixed.has(key)
@@ -41,7 +42,7 @@ func (m *Matrix) scaleToValueSize(c *candidate) {
 	if scalesWithValues("clients") {
 		workload.Clients = min(workload.Clients, max(2, maxBytesInFlight/valueSize))
 	}
-	if scalesWithValues("keys") || unsetInRanking("keys") {
+	if !c.settings.HasWorkload() && (scalesWithValues("keys") || unsetInRanking("keys")) {
 		minKeys := workload.Clients
 		if c.settings.LargeValueSize > 0 {
 			minKeys = max(minKeys, 2) // one for each size
@@ -87,7 +88,7 @@ func (s *Settings) nodeMemory() setting.Size {
 		processOverhead = 80 << 20
 		keyOverhead     = 200
 	)
-	data := s.dataSize() + setting.Size(s.Load.Keys)*keyOverhead
+	data := s.dataSize() + setting.Size(s.finalKeys())*(keyOverhead+s.extraKeySize())
 	return processOverhead + data + s.Node.LogRetention + 4*s.bytesInFlight()
 }
 

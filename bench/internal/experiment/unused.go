@@ -101,7 +101,7 @@ func (c candidate) noChunkingReason(unchanged candidate) string {
 	}
 	clients := c.settings.Load.Clients
 	_, valueSize := c.settings.largestValue()
-	maxMessageSize := setting.Size(clients) * (valueSize + entryOverhead)
+	maxMessageSize := setting.Size(clients) * (valueSize + entryOverhead + c.settings.extraKeySize())
 	if maxMessageSize > splitAbove {
 		return ""
 	}

@@ -64,9 +64,9 @@ type Task struct {
 	// MaxPuts, if not nil, limits the number of puts that Measure and Preload send, whether or not
 	// they succeed. The task fails instead of sending one more.
 	MaxPuts *int64
-	// LargePutWeight is the number of puts that one put of a large value counts as, both for MaxPuts
-	// and in Result.Puts.
-	LargePutWeight int64
+	// PutScale determines how many puts one put of a larger value counts as, both for MaxPuts and in
+	// Result.Puts.
+	PutScale PutScale
 
 	// OnInterval, if not nil, receives the intervals of Measure; see load.Run. Preload and Delete
 	// call it about once per second with the number of keys finished since the previous call.
@@ -105,7 +105,7 @@ func (t *Task) Run(ctx context.Context, tgt load.Target) (*Result, error) {
 		tgt = driver.ForPreload(tgt, t.Load.Keys)
 	}
 	if t.MaxPuts != nil {
-		limiter := &putLimiter{Target: tgt, limit: *t.MaxPuts, largeWeight: max(1, t.LargePutWeight)}
+		limiter := &putLimiter{Target: tgt, limit: *t.MaxPuts, scale: t.PutScale}
 		tgt = limiter
 		defer func() { result.Puts = limiter.stats() }()
 	}

@@ -15,10 +15,32 @@ import (
 func (r *Report) passedChecks() []string {
 	var checks []string
 	if len(r.Run.Violations()) == 0 { // nothing may seem to contradict a violation
-		checks = append(checks, readBackCheck(r.Run.Trials), r.linearizabilityCheck())
+		checks = append(checks, r.readsCheck(), readBackCheck(r.Run.Trials), r.linearizabilityCheck())
 	}
 	checks = append(checks, r.controlCheck(), r.steadyStateCheck())
 	return slices.DeleteFunc(checks, func(check string) bool { return check == "" })
+}
+
+// readsCheck says how many gets found their key, and how much the scans returned.
+func (r *Report) readsCheck() string {
+	if slices.ContainsFunc(r.Summary.Warnings, func(w analysis.Warning) bool { return w.Kind == analysis.WarnMisses }) {
+		return ""
+	}
+	reads := analysis.TotalReads(r.Run, "")
+	var gets, scans string
+	if reads.Gets > 0 {
+		gets = fmt.Sprintf("Gets: %s of %s found their key.",
+			formatFoundShare(float64(reads.Found)/float64(reads.Gets)), formatCount(reads.Gets))
+	}
+	if keys, known := reads.KeysPerScan(); known {
+		scans = fmt.Sprintf("Scans: %.1f keys on average.", keys)
+	}
+	return joinNonEmpty(" ", gets, scans)
+}
+
+// formatFoundShare formats a percentage. It rounds down, so that 100% means all.
+func formatFoundShare(fraction float64) string {
+	return fmt.Sprintf("%g%%", math.Floor(1000*fraction)/10)
 }
 
 func readBackCheck(trials []results.Trial) string {

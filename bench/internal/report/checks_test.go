@@ -1,6 +1,7 @@
 package report
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -99,4 +100,26 @@ func TestReadBackNamesStalledClusters(t *testing.T) {
 	r.Run.Trials = append(r.Run.Trials, results.Trial{Limit: &results.Limit{Kind: results.LimitStalls}})
 	assert.Equal(t, "Read-back: all 5 keys checked, 0 lost. Stalled clusters were not read back.",
 		readBackCheck(r.Run.Trials))
+}
+
+func TestShareOfReadsThatFoundTheirKey(t *testing.T) {
+	for _, tt := range []struct {
+		reads results.Reads
+		want  string
+	}{
+		{reads: results.Reads{Gets: 1000, Found: 1000}, want: "Gets: 100% of 8k found their key."},
+		{reads: results.Reads{Gets: 100_000, Found: 99_999}, want: "Gets: 99.9% of 800k found their key."},
+		{reads: results.Reads{Scans: 10, ScannedKeys: 505}, want: "Scans: 50.5 keys on average."},
+		{reads: results.Reads{Gets: 1000, Found: 600}, want: "only 60% of the reads found their key"},
+		{reads: results.Reads{Scans: 10, EmptyScans: 10}, want: "only 0% of the reads found their key"},
+	} {
+		r := leaderKillReport()
+		for i := range r.Run.Trials {
+			r.Run.Trials[i].Reads = tt.reads
+		}
+		r.reanalyze()
+		for format, output := range renderBoth(t, r) {
+			assert.Contains(t, strings.Join(strings.Fields(output), " "), tt.want, format)
+		}
+	}
 }

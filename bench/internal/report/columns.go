@@ -32,6 +32,8 @@ var detailSections = map[string]string{
 	"p99.9-latency-ns":             sectionMore,
 	"max-latency-ns":               sectionMore,
 	results.MetricFailedOps:        sectionMore,
+	results.MetricFoundFraction:    sectionMore,
+	results.MetricKeysPerScan:      sectionMore,
 	results.MetricFastPathFraction: sectionMore,
 	results.MetricChunksPerAppend:  sectionMore,
 	results.MetricRetriedAppends:   sectionMore,

@@ -95,7 +95,10 @@ func (r *Report) throughputHeadline() string {
 	return label + strings.Join(clauses, "; ") + "." + singleClient
 }
 
-func operationOf(v *results.Variant) string { return cmp.Or(v.Config["op"], v.Params["op"]) }
+// operationOf names a variant's operations by their YCSB workload, or else by the op setting.
+func operationOf(v *results.Variant) string {
+	return cmp.Or(v.Workload(), v.Config["op"], v.Params["op"])
+}
 
 // storesHeadline compares the baseline's store with the fastest variant of each other store.
 func (r *Report) storesHeadline(result *analysis.Result) string {

@@ -10,14 +10,25 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 )
 
 // contextSettings are the settings that a report states even if no variant changes them, because
 // the numbers mean little without them.
 var contextSettings = []string{
-	"target", "topology", "nodes", "op", "value-size", "large-value-size", "large-value-ratio",
+	"target", "topology", "nodes", "workload", "op", "scan-ratio", "insert-ratio", "rmw-ratio",
+	"key-distribution", "key-size", "key-order", "value-size", "large-value-size", "large-value-ratio",
 	"clients", "rate", "storage", "link-delay", "link-bandwidth", "value-compressibility",
+}
+
+// unremarkableSettings holds the values of contextSettings that go without saying.
+var unremarkableSettings = map[string]string{
+	"target":           results.TargetRaftkv,
+	"workload":         results.NoWorkload,
+	"key-distribution": load.Uniform,
+	"key-size":         strconv.Itoa(load.DefaultKeySize),
+	"key-order":        load.Ordered,
 }
 
 // isByteCount reports whether a setting is a size that is given without a unit.
@@ -148,7 +159,7 @@ func (r *Report) valuesOf(name string) []string {
 }
 
 // fixedSettings returns the contextSettings that all variants share, except for those that are off
-// and for the default target.
+// or unremarkable.
 func (r *Report) fixedSettings() []property {
 	var fixed []property
 	for _, name := range contextSettings {
@@ -156,7 +167,7 @@ func (r *Report) fixedSettings() []property {
 			continue
 		}
 		values := r.valuesOf(name)
-		if len(values) == 1 && !slices.Contains([]string{"", "0", "0s", results.TargetRaftkv}, values[0]) {
+		if len(values) == 1 && !slices.Contains([]string{"", "0", "0s", unremarkableSettings[name]}, values[0]) {
 			fixed = append(fixed, property{Name: name, Value: values[0]})
 		}
 	}

@@ -33,6 +33,9 @@ func (r *Report) formatWarning(w *analysis.Warning) string {
 			len(w.Trials), humanize.Plural(total, "trial"), w.Trials[0], w.Message)
 	case analysis.WarnReadBackFailed:
 		return humanize.ShortList(w.Trials, 1) + ": acknowledged keys could not be read back: " + w.Message
+	case analysis.WarnMisses:
+		return fmt.Sprintf("%s: only %s of the reads found their key, so the results partly measure misses; "+
+			"check whether the target serves stale reads or drops keys", w.Name, formatFoundShare(w.Estimate.Center))
 	case analysis.WarnTrial:
 		return humanize.ShortList(w.Trials, 1) + ": " + w.Message
 	case analysis.WarnControlDiffers:

@@ -51,6 +51,11 @@ func writeBenchfmtHeader(b *strings.Builder, run *Run) {
 	if slices.ContainsFunc(run.Trials, func(t Trial) bool { return t.Join != nil }) {
 		fmt.Fprintf(b, "Unit %s better=higher\nUnit %s better=higher\n", MetricJoinBytes, MetricJoinKeys)
 	}
+	for _, m := range readMetrics {
+		if slices.ContainsFunc(run.Trials, func(t Trial) bool { _, known := m.Value(&t); return known }) {
+			fmt.Fprintf(b, "Unit %s better=higher\n", m.Key)
+		}
+	}
 	for _, m := range Metrics {
 		perOperation := m.Operation() != AllOperations
 		switch {

@@ -79,7 +79,7 @@ const CounterWireBytes = "wire_bytes_sent"
 
 // Metrics lists all metrics in the order of table columns. The metrics of individual operation
 // types come last.
-var Metrics = slices.Concat(overallMetrics, chunkingMetrics, operationMetrics())
+var Metrics = slices.Concat(overallMetrics, readMetrics, chunkingMetrics, operationMetrics())
 
 // overallMetrics cover all operations of a trial.
 var overallMetrics = []Metric{

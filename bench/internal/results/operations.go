@@ -3,6 +3,7 @@ package results
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"raftlab/bench/internal/load"
@@ -23,6 +24,9 @@ type operationType struct {
 var operationTypes = []operationType{
 	{name: "put", plural: "puts", classes: []load.Class{load.SmallPut, load.LargePut}},
 	{name: "get", plural: "gets", classes: []load.Class{load.SmallGet, load.LargeGet}},
+	{name: "scan", plural: "scans", classes: []load.Class{load.RangeScan}},
+	{name: "insert", plural: "inserts", classes: []load.Class{load.Insert}},
+	{name: "rmw", plural: "read-modify-writes", classes: []load.Class{load.ReadModifyWrite}},
 	{name: "small", plural: "small requests", classes: []load.Class{load.SmallPut, load.SmallGet}},
 	{name: "large", plural: "large requests", classes: []load.Class{load.LargePut, load.LargeGet}},
 	{name: "small-put", plural: "small puts", classes: []load.Class{load.SmallPut}},
@@ -40,7 +44,7 @@ func lookupOperation(name string) operationType {
 	return operationType{
 		name:    AllOperations,
 		plural:  "operations",
-		classes: []load.Class{load.SmallPut, load.SmallGet, load.LargePut, load.LargeGet},
+		classes: load.AllClasses,
 	}
 }
 
@@ -58,9 +62,9 @@ func includes(whole, part string) bool {
 	return !slices.ContainsFunc(lookupOperation(part).classes, isOutside)
 }
 
-// OperationTypes returns the narrowest types into which the variant's workload divides: put and get,
-// small and large, or their combinations, such as small-put. It returns nil for a workload with one
-// kind of operation and without large-value-size.
+// OperationTypes returns the narrowest types into which the variant's workload divides: kinds such
+// as put and get, small and large, or their combinations, such as small-put. It returns nil for a
+// workload with one kind of operation and without large-value-size.
 func (v *Variant) OperationTypes() []string {
 	kinds := v.operationKinds()
 	sizes := v.sizeClasses()
@@ -79,15 +83,36 @@ func (v *Variant) OperationTypes() []string {
 	return types
 }
 
-// operationKinds returns "put", "get" or both.
+// operationKinds returns those of put, get, scan, insert and rmw that the workload has.
 func (v *Variant) operationKinds() []string {
-	switch op, ratio := v.Config["op"], v.Config["read-ratio"]; {
-	case op == "get", op == "mixed" && ratio == "1":
-		return []string{"get"}
-	case op == "mixed" && ratio != "0":
-		return []string{"put", "get"}
+	if op := v.Config["op"]; op != "mixed" {
+		return []string{cmp.Or(op, "put")}
 	}
-	return []string{"put"}
+	ratio := func(name string, missing float64) float64 {
+		if value, err := strconv.ParseFloat(v.Config[name], 64); err == nil {
+			return value
+		}
+		return missing
+	}
+	mix := load.Config{
+		ReadRatio:   ratio("read-ratio", 0.5),
+		ScanRatio:   ratio("scan-ratio", 0),
+		InsertRatio: ratio("insert-ratio", 0),
+		RMWRatio:    ratio("rmw-ratio", 0),
+	}
+
+	var kinds []string
+	add := func(kind string, ratio float64) {
+		if ratio > 0 {
+			kinds = append(kinds, kind)
+		}
+	}
+	add("put", mix.PutRatio())
+	add("get", mix.ReadRatio)
+	add("scan", mix.ScanRatio)
+	add("insert", mix.InsertRatio)
+	add("rmw", mix.RMWRatio)
+	return kinds
 }
 
 // sizeClasses returns "small", "large" or both, or nil if large-value-size is not set.

@@ -86,9 +86,12 @@ type Trial struct {
 	OpsPerS float64 `json:"ops_per_s"`
 	// BytesPerS is the throughput in bytes of acknowledged values per second.
 	BytesPerS float64 `json:"bytes_per_s"`
+	// Reads counts what the gets and scans returned. It is zero for a target that stores nothing.
+	Reads Reads `json:"reads,omitzero"`
 	// Response holds the response times, which are measured from the scheduled start of each
 	// operation to avoid coordinated omission. The keys are AllOperations and the operation types
-	// that occurred: put and get and, with large-value-size, also small, large, small-put and so on.
+	// that occurred: put, get, scan, insert and rmw and, with large-value-size, also small, large,
+	// small-put and so on.
 	Response map[string]Latency `json:"response"`
 	// Service holds the service times, which are measured from the actual start of each operation.
 	Service map[string]Latency `json:"service"`

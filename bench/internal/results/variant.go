@@ -27,6 +27,9 @@ const (
 // builds.
 const ServerBinKey = "server-bin"
 
+// NoWorkload is the value of the workload setting if the load is not a YCSB workload.
+const NoWorkload = "none"
+
 // Variant is one combination of settings in an experiment.
 type Variant struct {
 	// ID identifies the variant within its run: v01, v02 and so on.
@@ -68,9 +71,19 @@ func (v *Variant) Rate() float64 {
 	return rate
 }
 
+// Workload returns the variant's YCSB workload, or "" if it has none.
+func (v *Variant) Workload() string {
+	if workload := v.Config["workload"]; workload != NoWorkload {
+		return workload
+	}
+	return ""
+}
+
 var workloadSettings = []string{
-	"nodes", "op", "read-ratio", "clients", "rate", "arrivals",
-	"keys", "key-distribution", "value-size", "large-value-size", "large-value-ratio", "value-compressibility",
+	"nodes", "clients", "rate", "arrivals",
+	"workload", "op", "read-ratio", "scan-ratio", "insert-ratio", "rmw-ratio", "scan-length", "scan-length-distribution",
+	"keys", "key-distribution", "key-size", "key-order",
+	"value-size", "large-value-size", "large-value-ratio", "value-compressibility",
 }
 
 // IsWorkloadSetting reports whether a setting describes the workload or the network, as opposed to

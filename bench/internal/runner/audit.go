@@ -48,7 +48,7 @@ func auditReads(m *experiment.Matrix) []string {
 		}
 		own := &v.Settings
 		baseline := &m.Variants[i].Settings
-		bothRead := own.Op != "put" && baseline.Op != "put"
+		bothRead := own.HasReads() && baseline.HasReads()
 		comparesStores := own.Target != baseline.Target && hasKnownConsistency(own) && hasKnownConsistency(baseline)
 		if !bothRead || !comparesStores || own.Client.Read == baseline.Client.Read {
 			continue
@@ -69,7 +69,7 @@ func hasKnownConsistency(s *experiment.Settings) bool {
 }
 
 // audit adds warnings about anything that makes the trial's metrics doubtful. It invalidates the
-// trial if a get did not find a key that had been written.
+// trial if a get or a scan did not find a key that had been written.
 func (t *trial) audit(rec *load.Recording) {
 	s := &t.variant.Settings
 	if s.Load.Rate > 0 && t.Kind != results.TrialProfile {
@@ -104,9 +104,14 @@ func (t *trial) audit(rec *load.Recording) {
 	}
 
 	staleReads := s.Client.Read == "stale" || t.system.StaleReads
-	mustFindKeys := s.Op != "put" && !staleReads && !t.system.Stateless && !t.mayLoseData()
+	mustFindKeys := !staleReads && !t.system.Stateless && !t.mayLoseData()
 	if mustFindKeys && rec.NotFound > 0 {
 		violation := fmt.Sprintf("%d gets did not find a key that had been written", rec.NotFound)
+		t.Violations = append(t.Violations, violation)
+		t.Downgrade(results.OutcomeInvalid, violation)
+	}
+	if mustFindKeys && rec.EmptyScans > 0 {
+		violation := fmt.Sprintf("%d scans returned nothing, although their first key had been written", rec.EmptyScans)
 		t.Violations = append(t.Violations, violation)
 		t.Downgrade(results.OutcomeInvalid, violation)
 	}

@@ -29,6 +29,9 @@ func (t *trial) evaluate(rec *load.Recording) {
 	}
 	t.SetLatencies(rec, t.runner.SLO)
 	t.keySpace = len(rec.AckedRevisions)
+	if !t.system.Stateless {
+		t.Reads = results.NewReads(rec)
+	}
 	for _, revision := range rec.AckedRevisions {
 		if revision > 0 && !t.system.Stateless { // an echo server stores nothing
 			t.AckedKeys++

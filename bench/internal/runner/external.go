@@ -115,9 +115,10 @@ func (t *trial) canReuseKeysOf(other *trial) bool {
 	a := &t.variant.Settings
 	b := &other.variant.Settings
 	sameStore := a.Target == b.Target && reflect.DeepEqual(a.SystemSettings(), b.SystemSettings())
-	sameSizes := a.ValueSize == b.ValueSize && a.LargeValues() == b.LargeValues()
+	sameSizes := slices.Equal(a.ValueSize, b.ValueSize) && a.LargeValues() == b.LargeValues()
 	sameValues := sameSizes && a.Load.Compressibility == b.Load.Compressibility
-	return sameStore && sameValues && a.Load.Keys == b.Load.Keys
+	sameKeys := a.Load.Keys == b.Load.Keys && a.Load.KeySize == b.Load.KeySize && a.Load.KeyOrder == b.Load.KeyOrder
+	return sameStore && sameValues && sameKeys
 }
 
 // releaseKeys deletes the trial's keys, or retains them for the next trial. If the deletion fails,
@@ -127,6 +128,7 @@ func (t *trial) releaseKeys(ctx context.Context) {
 	// The next trial would mistake a delayed put, or a write that was lost earlier, for a lost write
 	// of its own.
 	reusable := t.stored.loadRate > 0 && !t.stored.inDoubt && len(t.Violations) == 0
+	reusable = reusable && !t.variant.Settings.HasInserts() // every trial must start with the same keys
 	// A store that has not acknowledged any put is unlikely to acknowledge a deletion, so wait for it
 	// only once, at the end of the run.
 	unresponsive := t.stored.count > 0 && !r.Space.acked

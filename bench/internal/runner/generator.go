@@ -174,19 +174,12 @@ func (t *trial) bulkClients(keys, valueSize int) int {
 func (t *trial) loadConfig() load.Config {
 	s := &t.variant.Settings
 	measure := t.runner.Experiment.Measure
-	cfg := s.Load
+	cfg := s.LoadConfig()
 	cfg.KeyPrefix = t.keyPrefix
-	cfg.ValueSize = int(s.ValueSize)
-	cfg.Large = s.LargeValues()
+	cfg.InsertedKeys = t.insertedKeys
 	// Each repetition has different keys and values, so that the confidence interval across
 	// repetitions includes their effect.
 	cfg.Seed = t.runner.Seed + uint64(t.job.repetition)
-	switch s.Op {
-	case "put":
-		cfg.ReadRatio = 0
-	case "get":
-		cfg.ReadRatio = 1
-	}
 
 	cfg.Warmup = measure.Warmup + t.extraWarmup
 	cfg.Duration = measure.Duration

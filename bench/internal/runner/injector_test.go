@@ -13,6 +13,7 @@ import (
 	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
 	"raftlab/kv/node"
@@ -166,7 +167,7 @@ func TestJoinRates(t *testing.T) {
 		b := &testbed{nodes: c, observe: func(context.Context, *cluster.Node) (*target.Observation, error) {
 			return &target.Observation{Applied: 10, Keys: keys}, nil
 		}}
-		b.variant.Settings.ValueSize = 256
+		b.variant.Settings.ValueSize = load.FixedSize(256)
 		inj := &injector{testbed: b, recovery: t.Context()}
 		for _, elapsed := range times {
 			inj.timeCatchUp(window, action, time.Now().Add(-elapsed), leader, nil)

@@ -16,10 +16,13 @@ func CheckMemory(m *experiment.Matrix, totalBytes uint64) error {
 	available := memoryForNodes(totalBytes)
 	for i, v := range m.Variants {
 		if nodes, required := requiredResources(m, []job{{variant: i}}); required > available {
+			remedy := "reduce value-size, clients or keys"
+			if v.Settings.HasInserts() {
+				remedy += ", or limit the inserts with a rate or a shorter --duration"
+			}
 			return results.Usagef(
-				"%s: %s need about %d MiB of memory, but only %d MiB are available on this machine or container; "+
-					"reduce value-size, clients or keys",
-				v.Name, humanize.Plural(nodes, "node"), required>>20, available>>20)
+				"%s: %s need about %d MiB of memory, but only %d MiB are available on this machine or container; %s",
+				v.Name, humanize.Plural(nodes, "node"), required>>20, available>>20, remedy)
 		}
 	}
 	return nil

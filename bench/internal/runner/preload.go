@@ -27,8 +27,9 @@ const (
 // them, preload lowers the number of keys and the rate, unless the user set those.
 func (t *trial) preload(ctx context.Context) error {
 	cfg := &t.variant.Settings.Load
-	explicitKeys := t.runner.Experiment.IsExplicit("keys")
-	if t.system.Stateless || (t.variant.Settings.Op == "put" && !explicitKeys) {
+	explicitKeys := t.runner.Experiment.IsExplicit("keys") || t.variant.Settings.HasWorkload()
+	onlyWrites := t.variant.Settings.Op == "put" || t.variant.Settings.Op == "insert"
+	if t.system.Stateless || (onlyWrites && !explicitKeys) {
 		return nil
 	}
 

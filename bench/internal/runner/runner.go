@@ -249,6 +249,7 @@ func (r *runner) begin(ctx context.Context) error {
 		r.run.Variants = append(r.run.Variants, v.Variant)
 	}
 
+	r.warn(r.Matrix.Notes...)
 	r.warn(auditReads(r.Matrix)...)
 	r.warn(auditStart(r.run, r.minRepetitions())...)
 	if len(r.Endpoints) > 0 {

@@ -71,11 +71,13 @@ func supportsShortSlices(s *experiment.Settings) bool {
 	isLocal := s.Cluster.Topology == cluster.Processes && s.Node.Storage != node.StorageWAL && !hasLinks
 	// A mixed load is also compared by the latency of each kind of operation.
 	isMixed := s.Op == "mixed" || s.LargeValueSize > 0
-	return s.Target == results.TargetRaftkv && isLocal && !isMixed
+	// With inserts, a faster variant would soon have more keys than the others.
+	return s.Target == results.TargetRaftkv && isLocal && !isMixed && !s.HasInserts()
 }
 
 func haveSameLoad(a, b *experiment.Settings) bool {
-	sameOperations := a.Op == b.Op && a.ValueSize == b.ValueSize && a.Client.Read == b.Client.Read
+	sameOperations := a.Op == b.Op && slices.Equal(a.ValueSize, b.ValueSize) && a.Client.Read == b.Client.Read
+	sameOperations = sameOperations && a.Load.ScanLength == b.Load.ScanLength
 	return sameOperations && a.Load.Clients == b.Load.Clients && a.Client.Calls == b.Client.Calls
 }
 

@@ -200,7 +200,7 @@ func TestNeedsHeapWarmup(t *testing.T) {
 		"small values":    {valueSize: 256, latency: 500 * time.Microsecond, operations: 1000},
 	} {
 		settings := experiment.DefaultSettings()
-		settings.ValueSize = tt.valueSize
+		settings.ValueSize = load.FixedSize(tt.valueSize)
 		settings.Load.Clients = 2
 		settings.Load.Keys = 4
 		settings.Node.LogRetention = 32 << 20

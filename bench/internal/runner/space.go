@@ -8,6 +8,7 @@ import (
 	"math"
 
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
@@ -16,6 +17,9 @@ import (
 // ErrSpaceLimit is wrapped by the error of a run that would have used more than half of the free
 // space of the store at Options.Endpoints.
 var ErrSpaceLimit = errors.New("stopped to protect the store")
+
+// maxCharge is a number of bytes that is larger than any store, and small enough not to overflow.
+const maxCharge = 1 << 50
 
 // SpaceBudget limits consecutive runs against an external store to half of the space that was free
 // when the first of them started. The zero value is ready to use. It is not safe for concurrent
@@ -123,7 +127,6 @@ func (b *SpaceBudget) maxPuts(prefix string, keys int, putSize int64) int64 {
 
 // charge records that puts were sent. The other arguments are those of maxPuts.
 func (b *SpaceBudget) charge(prefix string, keys int, putSize, puts int64) {
-	const maxCharge = 1 << 50 // larger than any log, and small enough not to overflow
 	bytes := min(puts, maxCharge/putSize) * putSize
 	b.written = min(b.written+bytes, maxCharge)
 	b.live[prefix] = min(b.live[prefix]+bytes, int64(keys)*putSize)
@@ -193,7 +196,7 @@ type budgetedGenerator struct {
 // Run implements remote.Generator.
 func (g budgetedGenerator) Run(ctx context.Context, task *remote.Task) (*remote.Result, error) {
 	isPreload := task.Kind == remote.Preload
-	writes := isPreload || (task.Kind == remote.Measure && task.Load.ReadRatio < 1)
+	writes := isPreload || (task.Kind == remote.Measure && task.Load.Writes())
 	if !writes {
 		return g.Generator.Run(ctx, task)
 	}
@@ -204,11 +207,14 @@ func (g budgetedGenerator) Run(ctx context.Context, task *remote.Task) (*remote.
 	if err := t.readSpace(ctx); err != nil {
 		return &remote.Result{}, err
 	}
-	// The budget counts in small puts and small keys. A large one counts as several.
-	keySize := len(cfg.AppendKey(nil, 0))
-	putSize := budget.initial.PutSize(keySize + cfg.ValueSize)
-	task.LargePutWeight = (budget.initial.PutSize(keySize+cfg.Large.Size) + putSize - 1) / putSize
-	weightedKeys := cfg.Keys + cfg.Large.Keys(cfg.Keys)*int(task.LargePutWeight-1)
+	// The budget counts in the smallest puts and keys. A larger one counts as several.
+	putSize := budget.initial.PutSize(len(cfg.AppendKey(nil, 0)) + int(cfg.SmallSizes().Min()))
+	task.PutScale = remote.PutScale{Space: budget.initial, Unit: putSize}
+	weightedKeys := weighKeys(cfg, &task.PutScale)
+	hasInserts := !isPreload && cfg.InsertRatio > 0
+	if hasInserts { // assume that every put adds a key
+		weightedKeys = int(maxCharge / putSize)
+	}
 	maxPuts := budget.maxPuts(cfg.KeyPrefix, weightedKeys, putSize)
 	if isPreload && task.TimeLimit == 0 && int64(weightedKeys) > maxPuts {
 		work := fmt.Sprintf("preloading keys=%d (up to %s)", cfg.Keys, formatBytes(int64(weightedKeys)*putSize))
@@ -218,13 +224,16 @@ func (g budgetedGenerator) Run(ctx context.Context, task *remote.Task) (*remote.
 	result, err := g.Generator.Run(ctx, task)
 
 	// If the connection to a remote load generator was lost, assume the worst case.
-	puts := remote.PutStats{Sent: maxPuts, Acknowledged: true}
+	puts := remote.PutStats{Sent: maxPuts, Inserts: maxPuts, Acknowledged: true}
 	keys := cfg.Keys
 	if result.Puts != nil {
 		puts = *result.Puts
 		if isPreload {
 			keys = result.KeysWritten
 		}
+	}
+	if hasInserts { // each client may also have skipped a key that it claimed but never sent
+		keys += cfg.InsertedKeys + int(puts.Inserts) + cfg.Clients
 	}
 	budget.acked = budget.acked || puts.Acknowledged
 	if puts.Sent > 0 {
@@ -240,4 +249,17 @@ func (g budgetedGenerator) Run(ctx context.Context, task *remote.Task) (*remote.
 		err = budget.limitError("further puts")
 	}
 	return result, err
+}
+
+// weighKeys returns the number of puts that writing each key of a load once counts as.
+func weighKeys(cfg *load.Config, scale *remote.PutScale) int {
+	keySize := len(cfg.AppendKey(nil, 0))
+	if len(cfg.ValueSizes) == 0 {
+		return cfg.Keys + cfg.Large.Keys(cfg.Keys)*int(scale.Weight(keySize+cfg.Large.Size)-1)
+	}
+	total := 0
+	for key := range cfg.Keys {
+		total += int(scale.Weight(keySize + cfg.ValueSizeOf(key)))
+	}
+	return total
 }

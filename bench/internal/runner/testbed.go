@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -104,7 +105,7 @@ func (b *testbed) launch(ctx context.Context) *launch {
 		Cluster:     cfg,
 		Pods:        b.runner.Pods,
 		Executable:  b.runner.SelfBin,
-		ValueSize:   int(s.ValueSize),
+		ValueSize:   int(math.Round(s.ValueSize.Mean())),
 		Clients:     s.Load.Clients,
 		LargeValues: s.LargeValues(),
 	})
@@ -171,7 +172,7 @@ func (b *testbed) clusterConfig(dataDir string) (cluster.Config, error) {
 	cfg.Certificate = b.runner.Certificate
 	if cfg.Topology == cluster.Processes {
 		limit := b.runner.nodeMemory
-		if b.runner.groupHasStableMemory {
+		if b.runner.groupHasStableMemory && !s.HasInserts() { // with inserts, the final size is a guess
 			limit = min(limit, s.StableMemoryLimit())
 		}
 		cfg.Node.MemoryLimit = cmp.Or(cfg.Node.MemoryLimit, limit)

@@ -212,6 +212,8 @@ func (t *trial) detectSteadyState(ctx context.Context) (duration time.Duration, 
 		if err != nil {
 			return 0, false, err
 		}
+		t.insertedKeys = result.Recording.InsertedKeys // the next load must insert other keys
+		cfg.InsertedKeys = t.insertedKeys
 		for _, iv := range result.Recording.Intervals {
 			if !iv.Drain {
 				latencies = append(latencies, cmp.Or(iv.P50, warmupInterval))

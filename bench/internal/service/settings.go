@@ -29,7 +29,7 @@ func (s *Service) SettingFields() []reflect.StructField {
 	d := s.description
 	if !d.StaleGet.IsZero() {
 		strong, stale := s.consistencyNames()
-		tags := fmt.Sprintf(`needs:"op=get,mixed" guarantee:"true" values:"%s,%s" default:%q`, strong, stale, strong)
+		tags := fmt.Sprintf(`needs:"op=get,rmw,mixed" guarantee:"true" values:"%s,%s" default:%q`, strong, stale, strong)
 		add("", "consistency", tags,
 			"consistency of gets; "+stale+" gets are balanced over all endpoints and may return outdated values", Text{})
 	}

@@ -1,0 +1,95 @@
+package experiment
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/results"
+)
+
+func TestWorkloadsHaveTheirOperations(t *testing.T) {
+	for workload, tt := range map[string]struct {
+		types   []string
+		hasEcho bool
+	}{
+		"ycsb-a": {types: []string{"put", "get"}, hasEcho: true},
+		"ycsb-b": {types: []string{"put", "get"}, hasEcho: true},
+		"ycsb-c": {hasEcho: true},
+		"ycsb-d": {types: []string{"get", "insert"}, hasEcho: true},
+		"ycsb-e": {types: []string{"scan", "insert"}},
+		"ycsb-f": {types: []string{"get", "rmw"}},
+	} {
+		// The workload replaces this experiment's op, keys and value-size.
+		e := mustLoad(t, "quick")
+		require.NoError(t, set(e, "workload="+workload))
+		m := mustExpand(t, e)
+		assert.Empty(t, m.Notes)
+		assert.Equal(t, tt.hasEcho, len(m.Variants[0].EchoIDs) > 0, workload)
+		for _, v := range m.Variants {
+			cfg := v.Settings.LoadConfig()
+			assert.Equal(t, []int{1000, 1000, 23}, []int{cfg.Keys, cfg.ValueSize, int(cfg.KeySize)})
+			if v.Role == results.RoleMeasured {
+				assert.Equal(t, tt.types, v.OperationTypes(), workload)
+			}
+		}
+	}
+}
+
+func TestExplicitSettingsModifyAWorkload(t *testing.T) {
+	e := mustLoad(t, "topology")
+	require.NoError(t, set(e, "keys=5000"))
+	require.NoError(t, set(e, "workload=ycsb-b"))
+	require.NoError(t, vary(e, "value-size=100-200,1KiB"))
+	m := mustExpand(t, e)
+	assert.Equal(t, []string{
+		"workload=ycsb-b is modified: keys=5000 replaces 1000, value-size varies instead of being 1KB",
+	}, m.Notes)
+	assert.Subset(t, m.Variants[0].Config, map[string]string{"keys": "5000", "value-size": "100-200", "read-ratio": "0.95"})
+}
+
+func TestInvalidWorkloads(t *testing.T) {
+	tooMany := filepath.Join(t.TempDir(), "properties")
+	require.NoError(t, os.WriteFile(tooMany, []byte("\nrecordcount=2000000000"), 0o600))
+	for fixed, want := range map[string]string{
+		"workload: ycsb-g":                         "workload=ycsb-g: there is no such property file",
+		"workload: " + tooMany:                     "line 2: recordcount=2000000000: keys=2000000000 exceeds the maximum",
+		"workload: ycsb-a, op: put":                "op=put conflicts with workload=ycsb-a",
+		"workload: ycsb-e, target: echo":           "workload=ycsb-e needs scans, which target=echo does not support",
+		"workload: ycsb-e, read-ratio: 0.5":        "add up to more than 1",
+		"workload: ycsb-a, key-size: 8":            "key-order=hashed requires at least key-size=16",
+		"workload: ycsb-f, large-value-size: 1MiB": "requires a workload of only puts and gets",
+		"op: insert, key-size: 8":                  "inserts require at least key-size=10",
+		"op: insert, key-distribution: latest":     "has no effect without operations on existing keys",
+		"scan-ratio: 0.1":                          "scan-ratio=0.1 has no effect without op=mixed",
+		"op: mixed, scan-length: 5":                "scan-length=5 has no effect without scans",
+		"target: tcp, value-size: 1-2":             "target=tcp requires values of one size",
+		"value-size: 1-8MiB, chunking: none":       "an entry with value-size=8MiB does not fit",
+	} {
+		_, err := expandFixed(t, fixed)
+		assert.ErrorContains(t, err, want)
+	}
+}
+
+func TestMemoryIncludesInserts(t *testing.T) {
+	memory := func(duration time.Duration) float64 {
+		e := parse(t, "name: x\nfixed: {op: insert, rate: 1000, value-size: 10KiB}")
+		e.Measure.Duration = duration
+		_, perNode := mustExpand(t, e).Variants[0].Settings.LocalNodes()
+		return float64(perNode)
+	}
+	assert.InEpsilon(t, 10*1000*10240, memory(11*time.Second)-memory(time.Second), 0.05)
+}
+
+// The property file of a recorded run need not exist any longer.
+func TestGoCodeIgnoresTheWorkload(t *testing.T) {
+	code, err := GoCode(&results.Variant{ID: "v01", Config: map[string]string{
+		"workload": "gone/workloade", "op": "mixed", "scan-ratio": "0.5", "scan-length": "1-100", "value-size": "1-2",
+	}})
+	require.NoError(t, err)
+	assert.Contains(t, code, "raft.Config")
+}

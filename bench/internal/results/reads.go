@@ -1,0 +1,75 @@
+package results
+
+import "raftlab/bench/internal/load"
+
+// The keys of the metrics that show whether reads returned any data.
+const (
+	MetricFoundFraction = "found-fraction"
+	MetricKeysPerScan   = "keys/scan"
+)
+
+// Reads counts what the acknowledged gets and scans of a trial returned. A miss costs a store less than
+// a hit, so a benchmark that reads keys that it never wrote looks faster than it should.
+type Reads struct {
+	// Gets is the number of gets, including those of read-modify-writes.
+	Gets uint64 `json:"gets"`
+	// Found is the number of these gets that found their key.
+	Found uint64 `json:"found"`
+	// Scans is the number of scans.
+	Scans uint64 `json:"scans,omitempty"`
+	// EmptyScans is the number of these scans that did not even find the key that they started at.
+	EmptyScans uint64 `json:"empty_scans,omitempty"`
+	// ScannedKeys is the number of keys that the scans returned.
+	ScannedKeys uint64 `json:"scanned_keys,omitempty"`
+}
+
+// NewReads returns the counts of a recording.
+func NewReads(rec *load.Recording) Reads {
+	return Reads{
+		Gets:        rec.Gets,
+		Found:       rec.Gets - rec.NotFound,
+		Scans:       uint64(rec.Response(load.RangeScan).TotalCount()),
+		EmptyScans:  rec.EmptyScans,
+		ScannedKeys: rec.ScannedKeys,
+	}
+}
+
+// Add adds other to r.
+func (r *Reads) Add(other Reads) {
+	r.Gets += other.Gets
+	r.Found += other.Found
+	r.Scans += other.Scans
+	r.EmptyScans += other.EmptyScans
+	r.ScannedKeys += other.ScannedKeys
+}
+
+// FoundFraction returns the fraction of the gets and scans that found their key, and whether there were
+// any.
+func (r *Reads) FoundFraction() (float64, bool) {
+	total := r.Gets + r.Scans
+	return float64(r.Found+r.Scans-r.EmptyScans) / float64(max(total, 1)), total > 0
+}
+
+// KeysPerScan returns the mean number of keys that a scan returned, and whether there were any scans.
+func (r *Reads) KeysPerScan() (float64, bool) {
+	return float64(r.ScannedKeys) / float64(max(r.Scans, 1)), r.Scans > 0
+}
+
+var readMetrics = []Metric{
+	{
+		Key:            MetricFoundFraction,
+		Name:           "found",
+		Title:          "fraction of gets and scans that found their key",
+		Unit:           UnitFraction,
+		HigherIsBetter: true,
+		Value:          func(t *Trial) (float64, bool) { return t.Reads.FoundFraction() },
+	},
+	{
+		Key:            MetricKeysPerScan,
+		Name:           "keys/scan",
+		Title:          "mean number of keys that a scan returned",
+		Unit:           UnitCount,
+		HigherIsBetter: true,
+		Value:          func(t *Trial) (float64, bool) { return t.Reads.KeysPerScan() },
+	},
+}
