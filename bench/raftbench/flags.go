@@ -45,6 +45,7 @@ type runFlags struct {
 	tls             auth.Files // for connecting to the endpoints
 	service         serviceFlags
 	quota           string
+	overwrites      bool
 	image           string
 	noProfiles      bool
 	profileDuration time.Duration
@@ -85,6 +86,9 @@ func (f *runFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.quota, "quota", "",
 		"storage quota of the store at --endpoints, a `SIZE` such as 8GiB; a run uses at most half of the free space "+
 			"(default: what the store reports, or else 2GiB)")
+	flags.BoolVar(&f.overwrites, "overwrites-in-place", false,
+		"the store at --endpoints keeps no old versions, so only distinct keys count against its quota "+
+			"(default: what the store reports, or else every put counts)")
 	cli.TLSFlags(flags, &f.tls)
 	f.service.register(flags)
 	flags.StringVar(&f.image, "image", "",
@@ -327,8 +331,11 @@ func parseFraction(flag, value string) (float64, error) {
 
 // spaceBudget returns the storage budget that all experiments of the command share.
 func (f *runFlags) spaceBudget() (*runner.SpaceBudget, error) {
+	if f.overwrites && len(f.endpoints) == 0 {
+		return nil, cli.Usagef("--overwrites-in-place has no effect without --endpoints")
+	}
 	if f.quota == "" {
-		return &runner.SpaceBudget{}, nil
+		return &runner.SpaceBudget{OverwritesInPlace: f.overwrites}, nil
 	}
 	if len(f.endpoints) == 0 {
 		return nil, cli.Usagef("--quota %s has no effect without --endpoints", f.quota)
@@ -337,5 +344,5 @@ func (f *runFlags) spaceBudget() (*runner.SpaceBudget, error) {
 	if err != nil || quota <= 0 {
 		return nil, cli.Usagef("--quota %q is not a positive size, such as 8GiB", f.quota)
 	}
-	return &runner.SpaceBudget{Quota: int64(quota)}, nil
+	return &runner.SpaceBudget{Quota: int64(quota), OverwritesInPlace: f.overwrites}, nil
 }

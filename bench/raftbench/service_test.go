@@ -122,6 +122,21 @@ func TestServiceWithoutDeleteSaysWhatIsLeft(t *testing.T) {
 	}
 }
 
+func TestServiceDataIsBounded(t *testing.T) {
+	store, address := startJSONStore(t)
+	args := []string{servicePut, "-H", "X-Token: " + serviceToken, "--quota=40KiB"} // for 24 puts, and there are 20 keys
+	code, output := runService(t, address, append(args, "--duration=1m")...)
+	assert.Equal(t, exitFailed, code)
+	assert.Contains(t, output, "add --overwrites-in-place")
+	store.mu.Lock()
+	assert.LessOrEqual(t, store.sizes[256], 24)
+	store.mu.Unlock()
+
+	_, output = runService(t, address, append(args, "--overwrites-in-place")...)
+	assert.Contains(t, output, "this run uses at most 20 KiB")
+	assert.NotContains(t, output, "stopped to protect the store")
+}
+
 func TestWrongServiceFailsBeforeTheLoad(t *testing.T) {
 	store, address := startJSONStore(t)
 	code, output := runService(t, address, servicePut, "--get=GET /other/${key}", "-H", "X-Token: "+serviceToken)

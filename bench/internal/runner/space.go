@@ -32,6 +32,8 @@ type SpaceBudget struct {
 	// Quota, in bytes, replaces target.DefaultQuota or lowers the quota that the store reports. It
 	// is ignored if it is 0.
 	Quota int64
+	// OverwritesInPlace declares target.Space.OverwritesInPlace for a store that reports no size.
+	OverwritesInPlace bool
 
 	initialized  bool
 	reported     bool         // initial and latest were reported by the store
@@ -71,8 +73,11 @@ func (b *SpaceBudget) spent() int64 {
 // observe updates the budget with the store's report of its size. If the store gave none, report is
 // nil and reason says why. When observe sets the limit, it returns a notice for the user.
 func (b *SpaceBudget) observe(report *target.Space, reason string) (notice string, err error) {
-	var space target.Space
+	space := target.Space{OverwritesInPlace: b.OverwritesInPlace}
 	if report != nil {
+		if b.OverwritesInPlace && !report.OverwritesInPlace {
+			return "", results.Usagef("--overwrites-in-place contradicts the store, which keeps old versions: omit it")
+		}
 		space = *report
 	} else if b.initialized {
 		return "", nil
@@ -141,6 +146,9 @@ func (b *SpaceBudget) limitError(work string) error {
 	if b.quotaAssumed {
 		advice += "; if its quota is higher than " + formatBytes(b.initial.Quota) + ", set it with --quota"
 	}
+	if !b.reported && !b.OverwritesInPlace {
+		advice += "; if it keeps no old versions of a key, add --overwrites-in-place"
+	}
 	if b.written == 0 && b.initial.Advice != "" { // otherwise describeResidue gives this advice
 		advice += ". To free space, " + b.initial.Advice
 	}
@@ -155,7 +163,7 @@ func (b *SpaceBudget) describeResidue() string {
 	switch {
 	case !b.acked && b.growth() <= 0:
 		return ""
-	case !b.reported:
+	case !b.reported && !b.OverwritesInPlace:
 		return fmt.Sprintf("if the store keeps old versions of deleted keys, they still occupy up to %s: "+
 			"compact the store to free that space", formatBytes(b.written))
 	case b.initial.OverwritesInPlace && (b.latest.Advice == "" || b.growth() <= 0):

@@ -27,7 +27,7 @@ type nodeSpace struct {
 func (c *client) Space(ctx context.Context) (target.Space, error) {
 	sources := c.service.description.Space
 	if len(sources) == 0 {
-		return target.Space{}, errors.New("the target has no call for it")
+		return target.Space{}, errors.New("the target has no call that reports it")
 	}
 	calls := make([]call, len(sources))
 	for i, source := range sources {
