@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 const slowStart = 12 * time.Second
@@ -27,7 +28,7 @@ func (o outcome) lastEstimate(t *testing.T) time.Duration {
 // A ranking waits for one start per repetition and one for its pilot, however many variants it has,
 // and says how long that will take as soon as it has timed the first.
 func TestClustersStartTogether(t *testing.T) {
-	const args = "settings --set target=ranked --set clients=4 --repetitions 4"
+	const args = "settings --set target=ranked --set clients=4 --repetitions 4 --duration 2s"
 	truth := groundTruth{Throughput: 100, Deterministic: true, Effects: map[string]float64{"shards=4": math.Log(0.5)}}
 	fast := runCommand(t, truth, 1, args)
 	truth.StartTime = slowStart
@@ -102,5 +103,20 @@ func TestClusterIsReusedForOtherLoads(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A ranking of another store takes less than four minutes, because its windows leave time for its
+// starts, and that is enough to find an effect of 15% and to rule out one of 10% for the other values.
+func TestRankingFitsItsTime(t *testing.T) {
+	truth := groundTruth{
+		Throughput: 100, Deterministic: true, Spread: 0.01, StartTime: 2 * slowStart,
+		Effects: map[string]float64{"shards=4": math.Log(0.85)},
+	}
+	o := runCommand(t, truth, 1, "settings --set target=ranked --set clients=4")
+	assert.InDelta(t, 220, o.elapsed.Seconds(), 19, o.stderr)
+	assert.Contains(t, o.report(), "Largest slowdown: shards=4 ")
+	for _, c := range o.results[0].Results[0].Comparisons {
+		assert.NotEqual(t, stats.Inconclusive, c.Verdict, c.Name)
 	}
 }

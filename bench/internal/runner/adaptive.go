@@ -119,24 +119,6 @@ func (r *runner) startTimeOf(groups [][]job) time.Duration {
 	return total
 }
 
-// lengthenStoreRanking lengthens the trials of a ranking of another store, unless the user chose
-// their duration. The experiment's own suits raftkv, whose clusters start in a fraction of a second.
-func (o *Options) lengthenStoreRanking() {
-	const (
-		// windowsPerRepetition gives etcd's 15 values intervals that fit within ±10%, in less than four
-		// minutes on two cores.
-		windowsPerRepetition = 17 * time.Second
-		maxWindow            = 3 * time.Second
-	)
-	measure := &o.Experiment.Measure
-	variants := o.Matrix.Variants
-	if !o.Experiment.OneAtATime || measure.FixedDuration || !startsStore(&variants[0]) {
-		return
-	}
-	window := min(windowsPerRepetition/time.Duration(len(variants)), maxWindow)
-	measure.Duration = max(measure.Duration, window.Round(100*time.Millisecond))
-}
-
 // classifyVariants returns the IDs of the variants that a ranking need not measure any further, the
 // subset of those whose effect is minor, and whether any compared variant remains.
 func classifyVariants(run *results.Run) (eliminated, minor map[string]bool, anyRemain bool) {

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -22,8 +23,12 @@ const (
 	podOverhead      = 4 * time.Second         // new pods on machines that have already pulled the image
 )
 
-// typicalStartTime is how long another store is expected to take to start, until that has been timed.
-const typicalStartTime = 1100 * time.Millisecond
+// What is expected of another store, as long as the run has not observed it.
+const (
+	typicalStartTime = 1100 * time.Millisecond
+	storeSlowdown    = 5                     // its latency, relative to that of raftkv
+	storeSwitchTime  = 15 * time.Millisecond // to find its processes before and after a time slice
+)
 
 // The typical speed of three raftkv processes and their load on two cores.
 const (
@@ -84,7 +89,7 @@ func estimate(opts *Options) (trials int, duration time.Duration) {
 		}
 		duration += opts.estimateTrial(v, measure.Duration)
 		if interleaved && j.kind == results.TrialMeasured {
-			duration += estimateInterleaving(&v.Settings, measure, short[j.variant]) + heapWarmups[j.variant]
+			duration += opts.estimateInterleaving(v, short[j.variant]) + heapWarmups[j.variant]
 		}
 	}
 	return len(jobs), duration.Round(time.Second)
@@ -165,16 +170,22 @@ func (o *Options) estimateTrial(v *experiment.Variant, window time.Duration) tim
 }
 
 // estimateInterleaving returns the time that an interleaved trial takes in addition to estimateTrial.
-func estimateInterleaving(s *experiment.Settings, measure experiment.Measure, short bool) time.Duration {
-	latency := estimateLatency(s)
-	skip, length, rounds := planSlices(measure.Duration, latency)
+func (o *Options) estimateInterleaving(v *experiment.Variant, short bool) time.Duration {
+	measure := o.Experiment.Measure
+	latency := estimateLatency(&v.Settings)
+	var switchTime time.Duration
+	if startsStore(v) {
+		latency = cmp.Or(o.warmups[warmupKey(o.Experiment, o.Matrix, v)].latency, storeSlowdown*latency)
+		switchTime = storeSwitchTime
+	}
+	skip, length, rounds := o.planSlices(measure.Duration, latency)
 	if short { // the short slices keep to their budget
 		_, rounds = planLongSlices(measure.Duration, latency)
 	}
 	// A slice waits for an operation that starts after its skipped part, however long that takes.
 	slice := max(skip+length+latency/2, 2*latency)
 	// The warm-up also ends by waiting for the operations in flight.
-	return latency + time.Duration(rounds)*(slice-length)
+	return latency + time.Duration(rounds)*(slice-length+switchTime)
 }
 
 // estimateHeapWarmups returns the time by which filling its heaps extends the warm-up of each

@@ -39,6 +39,13 @@ const (
 	skipLatencies  = 3
 	sliceLatencies = 20
 	minSkip        = 15 * time.Millisecond
+
+	// A ranking of another store needs more slices than that to average the machine's noise out, and
+	// all its variants have the same load. Its slices still hold more response times than short ones,
+	// and last minSliceLength, because that is the period of much background work: etcd commits its
+	// database, and Valkey runs its housekeeping, every 100 ms.
+	rankingSkipLatencies  = 2
+	rankingSliceLatencies = 8
 )
 
 // needsSequentialTrials reports whether the trials cannot be interleaved, because each one needs
@@ -207,7 +214,7 @@ func (t *interleavedTrial) signal(sig syscall.Signal) error {
 // runSlices gives each trial one time slice per round, in random order, until each has been
 // measured for the experiment's duration.
 func (r *runner) runSlices(ctx context.Context, trials []*interleavedTrial) error {
-	skip, length, rounds := planSlices(r.Experiment.Measure.Duration, medianLatency(trials))
+	skip, length, rounds := r.planSlices(r.Experiment.Measure.Duration, medianLatency(trials))
 	random := r.newSliceOrder()
 	for range rounds {
 		random.Shuffle(len(trials), func(i, j int) { trials[i], trials[j] = trials[j], trials[i] })
@@ -250,12 +257,20 @@ func medianLatency(trials []*interleavedTrial) time.Duration {
 // planSlices returns the unmeasured and the measured time of each long slice, and the number of
 // slices that make up a window. All trials of a group get the same slices, scaled to their typical
 // latency.
-func planSlices(window, latency time.Duration) (skip, length time.Duration, rounds int) {
-	length = min(sliceLatencies*latency, window/minSlices)
+func (o *Options) planSlices(window, latency time.Duration) (skip, length time.Duration, rounds int) {
+	if o.isStoreRanking() {
+		return divideWindow(window, rankingSkipLatencies*latency, rankingSliceLatencies*latency)
+	}
+	return divideWindow(window, skipLatencies*latency, sliceLatencies*latency)
+}
+
+// divideWindow is like planSlices, given the times that a slice would ideally skip and measure.
+func divideWindow(window, idealSkip, idealLength time.Duration) (skip, length time.Duration, rounds int) {
+	length = min(idealLength, window/minSlices)
 	length = min(max(length, minSliceLength), window)
 	rounds = max(1, int(math.Round(float64(window)/float64(length))))
 	length = window / time.Duration(rounds)
-	skip = max(minSkip, min(skipLatencies*latency, length/4))
+	skip = max(minSkip, min(idealSkip, length/4))
 	return skip, length, rounds
 }
 

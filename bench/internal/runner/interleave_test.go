@@ -122,7 +122,7 @@ func TestPlanSlices(t *testing.T) {
 		{50 * time.Millisecond, time.Millisecond, "15ms 50ms x1"},
 		{time.Second, 0, "15ms 100ms x10"}, // the latency is unknown
 	} {
-		skip, length, rounds := planSlices(tt.window, tt.latency)
+		skip, length, rounds := newTestRunner(t, "name: x\n").planSlices(tt.window, tt.latency)
 		if got := fmt.Sprintf("%v %v x%d", skip, length, rounds); got != tt.want {
 			t.Errorf("%v with a latency of %v: %s, want %s", tt.window, tt.latency, got, tt.want)
 		}

@@ -103,6 +103,10 @@ func (r *runner) reviseEstimate(reason string) {
 		minChange         = 10 * time.Second
 		minRelativeChange = 0.1
 	)
+	if r.fitsWindow && len(r.run.Trials) == 0 {
+		r.fitWindow()
+		r.run.Experiment.DurationS = r.Experiment.Measure.Duration.Seconds()
+	}
 	_, r.plannedDuration = estimate(&r.Options)
 	if len(r.run.Trials) == 0 { // later, the profiling trials may already be in progress
 		r.pendingProfiles = r.estimateProfiles()

@@ -77,6 +77,8 @@ type Options struct {
 	// report, such as the prefix of its keys. Calls overlap neither each other nor those of Progress.
 	Notify func(string)
 
+	// fitsWindow is set if the window may change until the first trial is measured; see fitWindow.
+	fitsWindow bool
 	findings
 }
 

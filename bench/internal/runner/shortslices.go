@@ -126,7 +126,10 @@ func (o *Options) AdaptRepetitions() {
 	if o.SLO != nil || o.MaxRegression > 0 || measure.Repetitions < stats.MinPooledRepetitions {
 		return
 	}
-	o.lengthenStoreRanking()
+	if o.isStoreRanking() {
+		o.adaptStoreRanking()
+		return
+	}
 	if measure.FixedRepetitions {
 		o.makeRoomForShortSlices()
 		return

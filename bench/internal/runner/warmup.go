@@ -65,6 +65,7 @@ func (t *trial) waitUntilServing(ctx context.Context) error {
 type warmupEstimate struct {
 	durations   []time.Duration // one for each start that was observed
 	spent       time.Duration   // on observing them
+	latency     time.Duration   // the median at the end of the last observation
 	neverSteady bool            // in all of these starts, latency was still falling when the observation ended
 }
 
@@ -158,7 +159,7 @@ func (t *trial) ensureWarm(ctx context.Context) error {
 		t.extraWarmup = r.extraWarmup(key)
 	} else {
 		began := time.Now()
-		duration, steady, err := t.detectSteadyState(ctx)
+		duration, latency, steady, err := t.detectSteadyState(ctx)
 		if err != nil {
 			return err
 		}
@@ -167,6 +168,7 @@ func (t *trial) ensureWarm(ctx context.Context) error {
 		}
 		estimate.neverSteady = !steady && (len(estimate.durations) == 0 || estimate.neverSteady)
 		estimate.durations = append(estimate.durations, duration)
+		estimate.latency = latency
 		estimate.spent += time.Since(began)
 		r.warmups[key] = estimate
 		if estimate.isConclusive() {
@@ -195,9 +197,9 @@ func (o *Options) extraWarmup(key string) time.Duration {
 }
 
 // detectSteadyState runs the load until the servers have been in a steady state for as long as they
-// took to reach it, and returns the time they took. If that does not happen within
-// maxWarmupIntervals, steady is false.
-func (t *trial) detectSteadyState(ctx context.Context) (duration time.Duration, steady bool, err error) {
+// took to reach it, and returns the time they took and their median latency. If that does not happen
+// within maxWarmupIntervals, steady is false.
+func (t *trial) detectSteadyState(ctx context.Context) (duration, latency time.Duration, steady bool, err error) {
 	cfg := t.loadConfig()
 	cfg.Warmup = 0
 	cfg.Duration = 4 * warmupInterval
@@ -210,7 +212,7 @@ func (t *trial) detectSteadyState(ctx context.Context) (duration time.Duration, 
 	for {
 		result, err := t.generator.Run(ctx, t.newTask(remote.Measure, cfg))
 		if err != nil {
-			return 0, false, err
+			return 0, 0, false, err
 		}
 		t.insertedKeys = result.Recording.InsertedKeys // the next load must insert other keys
 		cfg.InsertedKeys = t.insertedKeys
@@ -222,7 +224,7 @@ func (t *trial) detectSteadyState(ctx context.Context) (duration time.Duration, 
 		start := steadyStateStart(latencies)
 		steady = 2*start <= len(latencies)
 		if (steady && len(latencies) >= minWarmupIntervals) || len(latencies) >= maxWarmupIntervals {
-			return time.Duration(start) * warmupInterval, steady, nil
+			return time.Duration(start) * warmupInterval, median(latencies[len(latencies)/2:]), steady, nil
 		}
 	}
 }
