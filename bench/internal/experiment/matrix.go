@@ -120,6 +120,7 @@ func (m *Matrix) candidates() ([]candidate, error) {
 		}
 		c.settings.loadTime = e.Measure.Warmup + e.Measure.Duration
 		m.scaleToValueSize(&c)
+		m.keepKilledLeaderDown(&c)
 		if err := c.settings.Events.validateWindow(e.Measure.Duration); err != nil {
 			return nil, &results.UsageError{Err: err}
 		}
@@ -127,6 +128,17 @@ func (m *Matrix) candidates() ([]candidate, error) {
 	}
 	m.pinFastPath(candidates)
 	return candidates, nil
+}
+
+// keepKilledLeaderDown removes the restart of a killed leader from the events that a built-in
+// experiment plans for another system. The restart is timed to follow raftkv's election. If a store
+// takes longer, the node would come back in time to vote, and shorten the downtime.
+func (m *Matrix) keepKilledLeaderDown(c *candidate) {
+	plan := c.settings.Events
+	killsLeader := slices.ContainsFunc(plan, func(s Step) bool { return s.Action == ActionKill && s.Node == NodeLeader })
+	if killsLeader && c.settings.isOtherSystem() && !m.experiment.IsExplicit("events") {
+		c.settings.Events = slices.DeleteFunc(slices.Clone(plan), func(s Step) bool { return s.Action == ActionRestart })
+	}
 }
 
 // validate returns an error if so much was skipped that the experiment has become pointless.

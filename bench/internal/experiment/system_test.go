@@ -250,3 +250,26 @@ func TestRegisterSystemErrors(t *testing.T) {
 		assert.EqualError(t, RegisterSystem(tt.system), fmt.Sprintf("target %q: %s", tt.system.Name, tt.want))
 	}
 }
+
+// The built-in failover experiment doesn't restart the leader of another system, but a user's plan does.
+func TestKilledLeaderOfSystemStaysDown(t *testing.T) {
+	registerSystems(t)
+	const withRestart = "kill leader at 1s; restart killed at 3.5s"
+	plans := func(settings ...string) (plans []string) {
+		e := mustLoad(t, "failover")
+		for i := 0; i < len(settings); i += 2 {
+			require.NoError(t, e.Set(settings[i], settings[i+1]))
+		}
+		m, err := Expand(e)
+		require.NoError(t, err)
+		for _, v := range m.Variants {
+			plans = append(plans, v.Settings.Events.String())
+		}
+		return plans
+	}
+	assert.Contains(t, plans(), withRestart)
+	assert.Contains(t, plans("target", "mystore", "events", withRestart), withRestart)
+	adapted := plans("target", "mystore")
+	assert.NotContains(t, adapted, withRestart)
+	assert.Subset(t, adapted, []string{"kill leader at 1s", "kill follower at 1s; restart killed at 3.5s"})
+}
