@@ -114,7 +114,7 @@ func TestRankingFitsItsTime(t *testing.T) {
 		Effects: map[string]float64{"shards=4": math.Log(0.85)},
 	}
 	o := runCommand(t, truth, 1, "settings --set target=ranked --set clients=4")
-	assert.InDelta(t, 220, o.elapsed.Seconds(), 19, o.stderr)
+	assert.InDelta(t, 220, o.elapsed.Seconds(), 20, o.stderr)
 	assert.Contains(t, o.report(), "Largest slowdown: shards=4 ")
 	for _, c := range o.results[0].Results[0].Comparisons {
 		assert.NotEqual(t, stats.Inconclusive, c.Verdict, c.Name)

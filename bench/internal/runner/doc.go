@@ -8,8 +8,8 @@
 //
 // A run consists of repetitions. Each repetition measures every variant once, in a random order
 // that is derived from the run's seed (a randomized block design). One such measurement is a trial.
-// A trial starts a fresh cluster, preloads keys, warms up until the servers reach a steady state,
-// measures a window, drains the operations in flight, and reads acknowledged keys back.
+// A trial gets a cluster, preloads keys, warms up until the servers reach a steady state, measures a
+// window, drains the operations in flight, and reads acknowledged keys back.
 //
 // # Groups and interleaving
 //
@@ -22,11 +22,23 @@
 // Where it is known not to change the ratios, the slices are only a few response times long, which
 // makes the comparisons more precise; see shortslices.go.
 //
+// # Starts
+//
+// Some stores take more than ten seconds to start, so the clusters of a group are started together;
+// see starts.go. Pilot clusters determine beforehand how long these need to warm up; see pilot.go. A
+// trial's cluster is fresh, unless its store starts slowly and the previous trial of the repetition
+// differed only in its load; see reuse.go. The estimated duration is corrected as soon as the first
+// start has been timed.
+//
+// None of this depends on the schedule being known in advance: any group of jobs can be measured at
+// any time, and only looks ahead to the groups that follow it in its repetition.
+//
 // # Adaptive schedules
 //
 // The schedule may change during a run. A regression gate stops as soon as an interim analysis is
 // conclusive, a ranking eliminates variants whose effect is known well enough, and an SLO search
-// chooses each rate from the results so far.
+// chooses each rate from the results so far. A ranking of another store fits its windows to the time
+// that its starts and warm-ups leave; see storeranking.go.
 //
 // # Profiles
 //

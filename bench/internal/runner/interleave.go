@@ -214,7 +214,13 @@ func (t *interleavedTrial) signal(sig syscall.Signal) error {
 // runSlices gives each trial one time slice per round, in random order, until each has been
 // measured for the experiment's duration.
 func (r *runner) runSlices(ctx context.Context, trials []*interleavedTrial) error {
-	skip, length, rounds := r.planSlices(r.Experiment.Measure.Duration, medianLatency(trials))
+	latency := medianLatency(trials)
+	if len(trials) > 0 && r.isStoreRanking() {
+		// The brief warm-up of fresh clusters overstates their latency, which would leave too few slices.
+		steady := r.warmups[warmupKey(r.Experiment, r.Matrix, &trials[0].variant)].latency
+		latency = cmp.Or(min(latency, steady), latency)
+	}
+	skip, length, rounds := r.planSlices(r.Experiment.Measure.Duration, latency)
 	random := r.newSliceOrder()
 	for range rounds {
 		random.Shuffle(len(trials), func(i, j int) { trials[i], trials[j] = trials[j], trials[i] })

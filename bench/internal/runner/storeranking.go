@@ -13,7 +13,7 @@ import (
 
 const (
 	// storeRankingTime is the time that a ranking of another store aims for, including its profiles.
-	storeRankingTime = 220 * time.Second
+	storeRankingTime = 225 * time.Second
 	// The window stays within these limits, even if the ranking then takes more or less time.
 	minStoreWindow = time.Second
 	maxStoreWindow = 4 * time.Second
