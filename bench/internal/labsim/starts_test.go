@@ -120,3 +120,17 @@ func TestRankingFitsItsTime(t *testing.T) {
 		assert.NotEqual(t, stats.Inconclusive, c.Verdict, c.Name)
 	}
 }
+
+// Trials that measure downtime run one at a time, but their clusters start together. The events fail,
+// because a simulated store has no processes, which doesn't change the schedule of the starts.
+func TestFailoverStartsAhead(t *testing.T) {
+	const args = "failover --set rate=5 --set clients=4 --set keys=10 --repetitions 2 --duration 5s"
+	truth := groundTruth{Throughput: 100, Deterministic: true}
+	fast := runCommand(t, truth, 1, args)
+	truth.StartTime = slowStart
+	slow := runCommand(t, truth, 1, args)
+
+	// The run waits for its first cluster, once for each repetition, and for two retried trials.
+	assert.GreaterOrEqual(t, len(current.stores), 10)
+	assert.InDelta(t, 5*slowStart.Seconds(), (slow.elapsed - fast.elapsed).Seconds(), 3, slow.stderr)
+}

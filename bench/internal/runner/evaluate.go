@@ -28,7 +28,6 @@ func (t *trial) evaluate(rec *load.Recording) {
 		t.BytesPerS = t.OpsPerS * float64(rec.ValueBytes) / float64(rec.Operations)
 	}
 	t.SetLatencies(rec, t.runner.SLO)
-	t.keySpace = len(rec.AckedRevisions)
 	if !t.system.Stateless {
 		t.Reads = results.NewReads(rec)
 	}

@@ -62,7 +62,8 @@ func (o *Options) reusableVariants(group, next []job) []string {
 	}
 	var variants []*experiment.Variant
 	for _, j := range group {
-		if v := &o.Matrix.Variants[j.variant]; !o.needsFreshClusters[v.Settings.Target] {
+		// Inserts add any number of keys, and leave the store larger than the next load expects.
+		if v := &o.Matrix.Variants[j.variant]; !o.needsFreshClusters[v.Settings.Target] && !v.Settings.HasInserts() {
 			variants = append(variants, v)
 		}
 	}
@@ -110,9 +111,7 @@ func (t *trial) passOnCluster(ctx context.Context) {
 func (t *trial) emptyStore(ctx context.Context, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	cfg := t.loadConfig()
-	cfg.Keys = max(cfg.Keys, t.keySpace)
-	_, err := t.generator.Run(ctx, t.newBulkTask(remote.Delete, cfg))
+	_, err := t.generator.Run(ctx, t.newBulkTask(remote.Delete, t.loadConfig()))
 	return err
 }
 

@@ -38,7 +38,6 @@ type trial struct {
 	target       driver.Client    // the target of the measured load, if this process generates it
 	keyPrefix    string           // separates the trial's keys from others in an external cluster
 	stored       storedKeys       // the keys with that prefix
-	keySpace     int              // the measured load wrote no key with this index or a higher one
 	insertedKeys int              // by the loads that preceded the measured one
 	readBackTime time.Duration    // time limit for reading back keys that have no history
 	extraWarmup  time.Duration    // time that the servers need to reach a steady state
