@@ -49,7 +49,8 @@ func TestExplicitSettingsModifyAWorkload(t *testing.T) {
 	assert.Equal(t, []string{
 		"workload=ycsb-b is modified: keys=5000 replaces 1000, value-size varies instead of being 1KB",
 	}, m.Notes)
-	assert.Subset(t, m.Variants[0].Config, map[string]string{"keys": "5000", "value-size": "100-200", "read-ratio": "0.95"})
+	want := map[string]string{"keys": "5000", "value-size": "100-200", "read-ratio": "0.95"}
+	assert.Subset(t, m.Variants[0].Config, want)
 }
 
 func TestInvalidWorkloads(t *testing.T) {

@@ -96,6 +96,18 @@ func (s *growingStore) insert(key int) Result {
 	return Result{ModRevision: 1}
 }
 
+// assertInserted checks that the inserted keys end at the store's first gap, and that this gap is
+// among the last inserts, which may have failed without being tried again.
+func (s *growingStore) assertInserted(t *testing.T, initial, inserted int) {
+	t.Helper()
+	firstGap := 0
+	for s.revisions[firstGap] > 0 {
+		firstGap++
+	}
+	assert.Equal(t, firstGap, initial+inserted)
+	assert.Greater(t, inserted, (len(s.revisions)-initial)/2)
+}
+
 func allOperationsConfig(distribution string) Config {
 	c := testConfig()
 	c.Clients = 8
@@ -136,13 +148,13 @@ func TestAllOperationTypes(t *testing.T) {
 			for class, want := range shares {
 				assert.InDelta(t, want, float64(count(class)+r.FailedByClass[class])/float64(r.Operations+r.Errors), 0.04)
 			}
-			assert.Equal(t, r.Errors, r.FailedByClass[Insert])
+			assert.Equal(t, r.Errors+r.Unfinished, r.FailedByClass[Insert])
 			assert.Equal(t, count(SmallGet)+count(ReadModifyWrite), r.Gets)
 			assert.Equal(t, 3*count(RangeScan), r.ScannedKeys)
 			assert.Equal(t, 32*(r.Operations+count(ReadModifyWrite)+2*count(RangeScan)), r.ValueBytes)
 			assert.InEpsilon(t, 2e6, r.Service(ReadModifyWrite).Mean(), 0.01, "a get and a put take 1ms each")
 
-			assert.InDelta(t, len(store.revisions)-c.Keys, r.InsertedKeys, float64(4*c.Clients))
+			store.assertInserted(t, c.Keys, r.InsertedKeys)
 			for key := c.Keys; key < c.Keys+r.InsertedKeys; key++ {
 				require.Equal(t, store.revisions[key], r.AckedRevisions[key], "key %d", key)
 			}
@@ -167,6 +179,6 @@ func TestSlicesLeaveNoGapsBetweenInserts(t *testing.T) {
 		}
 		assert.Zero(t, store.missing)
 		assert.Zero(t, store.repeated)
-		assert.InDelta(t, len(store.revisions)-c.Keys, s.Recording().InsertedKeys, float64(4*c.Clients))
+		store.assertInserted(t, c.Keys, s.Recording().InsertedKeys)
 	})
 }

@@ -61,8 +61,9 @@ func TestEmptyScansAreAViolation(t *testing.T) {
 		Connect:       func(context.Context, target.Connection) (target.Client, error) { return blindScanner{store}, nil },
 	})
 	// An open loop counts the operations that are due, however slow the machine is.
-	run, _, _ := tryExecute(t, "fixed: {target: mystore, topology: external, op: scan, keys: 10, rate: 200, arrivals: even}\n"+
-		"measure: {warmup: 0s, duration: 50ms, repetitions: 1}", nil)
+	source := "fixed: {target: mystore, topology: external, op: scan, keys: 10, rate: 200, arrivals: even}\n" +
+		"measure: {warmup: 0s, duration: 50ms, repetitions: 1}"
+	run, _, _ := tryExecute(t, source, nil)
 	require.Len(t, run.Trials, 1)
 	trial := run.Trials[0]
 	assert.Equal(t, results.Reads{Scans: 10, EmptyScans: 10}, trial.Reads)
