@@ -240,7 +240,13 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 			start = e.now()
 		}
 
-		result, end := e.perform(ctx, client, sender, work, start)
+		var result Result
+		var end time.Duration
+		if op.Insert || op.followsGet {
+			result, end = e.perform(ctx, client, sender, work, start)
+		} else { // the fast path saves a call and a copy of the result
+			result, end = e.send(ctx, client, sender, work.keyIndex, op, start)
+		}
 		if result.Err != nil {
 			if !e.handleError(ctx, op.class(), due, result.Err) {
 				return
