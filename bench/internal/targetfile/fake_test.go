@@ -42,6 +42,7 @@ type invocation struct {
 func serveFake(args []string) {
 	flags := flag.NewFlagSet("fake", flag.ExitOnError)
 	port := flags.String("port", "", "")
+	adminPort := flags.String("admin-port", "", "")
 	id := flags.Int("id", 1, "")
 	version := flags.Bool("version", false, "")
 	for _, name := range []string{"peers", "shards", "limit", "label", "fsync", "experimental-cache"} {
@@ -69,6 +70,10 @@ func serveFake(args []string) {
 	http.HandleFunc("GET /invocation", func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(invocation{PID: os.Getpid(), Args: args, Env: os.Environ()})
 	})
+	if *adminPort != "" {
+		status := func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintf(w, "admin of %d", *id) }
+		go func() { fmt.Println(http.ListenAndServe(loopback+*adminPort, http.HandlerFunc(status))) }()
+	}
 	fmt.Println(http.ListenAndServe(loopback+*port, nil))
 }
 
@@ -111,7 +116,9 @@ func settingsOf(t *testing.T, f *File, assignments ...string) any {
 
 // startCluster starts the file's servers, which run until the test ends. The path of their directory
 // needs quoting in a shell.
-func startCluster(ctx context.Context, t *testing.T, f *File, c target.Cluster) (*target.Servers, *cluster.Cluster, error) {
+func startCluster(
+	ctx context.Context, t *testing.T, f *File, c target.Cluster,
+) (*target.Servers, *cluster.Cluster, error) {
 	t.Helper()
 	c.Dir = filepath.Join(t.TempDir(), "it's here")
 	require.NoError(t, os.Mkdir(c.Dir, 0o700))
@@ -138,7 +145,7 @@ func fetch(t *testing.T, endpoint, path string) string {
 	req.Close = true
 	resp, err := http.DefaultClient.Do(req)
 	require.NoError(t, err)
-	defer resp.Body.Close()
+	defer func() { assert.NoError(t, resp.Body.Close()) }()
 	body, err := io.ReadAll(resp.Body)
 	require.NoError(t, err)
 	return string(body)

@@ -77,7 +77,7 @@ func TestInvalidFiles(t *testing.T) {
 		{source: settings + "  port: [1]", want: "line 7: ${port} is a placeholder of raftbench"},
 		{source: settings + "  --a: 1", want: "line 7: the setting --a must be a list"},
 		{source: settings + "  --a: {try: [1]}", want: "line 7: the setting --a has no default"},
-		{source: settings + "  --a: {defualt: 1}", want: `line 7: unknown key "defualt" in the setting --a (did you`},
+		{source: settings + "  --a: {defaults: 1}", want: `line 7: unknown key "defaults" in the setting --a (did you`},
 		{source: settings + "  --a: {default: 1, type: integer}", want: `line 7: type "integer" is not one of`},
 		{source: settings + "  --a: {default: x, type: int}", want: `line 7: a="x" is not an integer`},
 		{source: settings + "  --a: {default: 1, min: few}", want: `line 7: the limit a="few" is not an integer`},

@@ -121,7 +121,7 @@ func eventually(
 		if err != nil {
 			return err
 		}
-		defer client.Close()
+		defer func() { assert.NoError(t, client.Close()) }()
 		return op(ctx, client)
 	}))
 }

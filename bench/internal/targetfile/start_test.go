@@ -76,6 +76,19 @@ settings:
 	assert.Empty(t, fetch(t, servers.Endpoints[1], "/file/tried"))
 }
 
+func TestFurtherPort(t *testing.T) {
+	f := mustLoad(t, fakeHead+`  command: ${bin} fake -id ${id} -port ${port} -admin-port ${port.admin}
+  setup: [{call: GET /, port: '${port.admin}', until: 'admin of ${id}', each-node: true}]
+status: {call: GET /, port: '${port.admin}', leader: admin of 2}
+`)
+	ctx := testutil.Context(t)
+	servers, _, err := startCluster(ctx, t, f, target.Cluster{Nodes: 2})
+	require.NoError(t, err)
+	leader, err := servers.Leader(ctx)
+	require.NoError(t, err)
+	assert.Equal(t, 2, leader)
+}
+
 func TestOlderVersion(t *testing.T) {
 	f := mustLoad(t, fakeHead+`  version: ${bin} fake -version
   command: ${bin} fake -port ${port} ${storage} ${flags}
