@@ -66,7 +66,7 @@ func TestTargetFileLeavesNoProcess(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, []byte(`put: PUT /${key}
 get: GET /${key}
 start:
-  command: sleep 1000 & echo $$ >${port}; mv ${port} ${here}/group; sleep 1000
+  command: trap '' HUP; sleep 1000 & echo $$ >${port}; mv ${port} ${here}/group; sleep 1000
   timeout: 10m
 `), 0o600))
 		cmd := raftbenchProcess(t, "run", "quick", "--set=target="+file, "--set=nodes=1", "--set=storage=wal",
@@ -79,6 +79,8 @@ start:
 			group, _ = strconv.Atoi(strings.TrimSpace(string(text)))
 			return group > 0
 		})
+		// The kernel would send this to a node that is suspended when raftbench is killed.
+		require.NoError(t, syscall.Kill(-group, syscall.SIGHUP))
 		require.NoError(t, cmd.Process.Signal(signal))
 		require.Error(t, cmd.Wait())
 		testutil.Eventually(t, "its processes exit after "+signal.String(), func() bool {

@@ -43,7 +43,7 @@ type File struct {
 	defaults any // see target.System.Settings
 
 	versions sync.Map // from the path of a server to its version
-	running  sync.Map // from the endpoint of a node that has been started to its *node
+	running  sync.Map // from each address of a node that has been started to its *node
 }
 
 // Names returns the names of the built-in files in alphabetical order.

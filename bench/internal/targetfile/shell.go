@@ -20,7 +20,11 @@ const shell = "/bin/sh"
 // guard kills everything that a script has started once its standard input is closed, which happens
 // when the script exits, and when this program does, even by SIGKILL. The kernel would kill only the
 // direct child. The guard closes its other descriptors, so that it is not mistaken for a daemon.
-const guard = "exec 4<&0 </dev/null; (read -r _ <&4 || kill -KILL 0) >&- 2>&- 3>&- &\nexec 4<&-\n"
+// It ignores SIGHUP, with which the kernel wakes a suspended process group that has lost its parent.
+const guard = `exec 4<&0 </dev/null; trap '' HUP
+(read -r _ <&4 || kill -KILL 0) >&- 2>&- 3>&- &
+exec 4<&-; trap - HUP
+`
 
 // finalServerCommand matches a last command that runs the server, with its continuation lines.
 var finalServerCommand = regexp.MustCompile(`(?m)^\$\{bin\}(?:[^\n;&|]|\\\n)*\z`)

@@ -99,7 +99,9 @@ func (d *deployment) createNodes() error {
 			}
 		}
 		d.nodes = append(d.nodes, n)
-		d.file.running.Store(n.endpoint(), n)
+		for _, port := range n.ports { // a setup step may call any of them
+			d.file.running.Store(loopback+port, n)
+		}
 	}
 	return nil
 }
@@ -107,7 +109,9 @@ func (d *deployment) createNodes() error {
 // close implements target.Servers.Close.
 func (d *deployment) close() error {
 	for _, n := range d.nodes {
-		d.file.running.Delete(n.endpoint())
+		for _, port := range n.ports {
+			d.file.running.CompareAndDelete(loopback+port, n)
+		}
 	}
 	return os.RemoveAll(d.dataDir)
 }
