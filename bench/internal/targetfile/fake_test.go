@@ -27,6 +27,8 @@ func TestMain(m *testing.M) {
 		serveFake(os.Args[2:])
 		return
 	}
+	// With the race detector, each fake server would otherwise wait for a second before it exits.
+	_ = os.Setenv("GORACE", os.Getenv("GORACE")+" atexit_sleep_ms=0") // the name is valid
 	os.Exit(m.Run())
 }
 
