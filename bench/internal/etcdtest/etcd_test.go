@@ -162,7 +162,8 @@ func TestEndpointWithoutMetrics(t *testing.T) {
 	e := newEtcd(t)
 	t.Parallel()
 	const flag = "--listen-client-http-urls"
-	if help, _ := exec.CommandContext(t.Context(), e.bin, "--help").CombinedOutput(); !strings.Contains(string(help), flag) {
+	help, _ := exec.CommandContext(t.Context(), e.bin, "--help").CombinedOutput() // its exit code varies
+	if !strings.Contains(string(help), flag) {
 		t.Skip("this version of etcd lacks " + flag)
 	}
 	address := e.startExternal(t, "http", flag, "http://"+cluster.FreeAddress())

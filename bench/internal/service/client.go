@@ -183,7 +183,7 @@ func (c *client) GetStale(ctx context.Context, key []byte) (value []byte, found 
 	if c.staleGet == nil {
 		return nil, false, c.missingCall(purposeStaleGet)
 	}
-	first := int(c.next.Add(1) % uint64(len(c.endpoints))) //nolint:gosec // less than a length
+	first := int(c.next.Add(1) % uint64(len(c.endpoints)))
 	var r reply
 	for i := range c.endpoints {
 		r, err = c.attempt(ctx, (first+i)%len(c.endpoints), c.staleGet, arguments{key: key}, c.attemptTimeout)

@@ -28,7 +28,7 @@ func serveRESP(t *testing.T, listener net.Listener, login string) string {
 		return "$-1\r\n"
 	}
 	serve := func(conn net.Conn) {
-		defer conn.Close()
+		defer func() { _ = conn.Close() }()
 		in := bufio.NewReader(conn)
 		for authenticated := login == ""; ; {
 			command, err := readRESP(in, 0)

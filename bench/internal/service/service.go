@@ -73,8 +73,8 @@ func texts(v reflect.Value) (all []Text) {
 	}
 	switch v.Kind() {
 	case reflect.Struct:
-		for i := range v.NumField() {
-			all = append(all, texts(v.Field(i))...)
+		for _, field := range v.Fields() {
+			all = append(all, texts(field)...)
 		}
 	case reflect.Slice, reflect.Map:
 		for _, element := range v.Seq2() {

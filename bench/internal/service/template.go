@@ -74,7 +74,7 @@ func (h hole) bytes(a *arguments) []byte {
 
 func (h hole) number(a *arguments) uint64 {
 	if h.source == sourceLimit {
-		return uint64(a.limit) //nolint:gosec // a limit is positive
+		return uint64(a.limit)
 	}
 	return keyNumber(a.key)
 }
@@ -189,7 +189,7 @@ func (t template) append(b []byte, a *arguments) []byte {
 		p := &t[i]
 		b = append(b, p.text...)
 		if p.field != nil {
-			b = protowire.AppendVarint(b, uint64(p.field.size(a))) //nolint:gosec // a size is not negative
+			b = protowire.AppendVarint(b, uint64(p.field.size(a)))
 			b = p.field.append(b, a)
 		} else {
 			b = p.hole.append(b, a)
