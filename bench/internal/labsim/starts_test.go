@@ -130,7 +130,7 @@ func TestFailoverStartsAhead(t *testing.T) {
 	truth.StartTime = slowStart
 	slow := runCommand(t, truth, 1, args)
 
-	// The run waits for its first cluster, once for each repetition, and for two retried trials.
-	assert.GreaterOrEqual(t, len(current.stores), 10)
-	assert.InDelta(t, 5*slowStart.Seconds(), (slow.elapsed - fast.elapsed).Seconds(), 3, slow.stderr)
+	// The run waits for its first cluster, once for each repetition, and for at most two retried trials.
+	assert.GreaterOrEqual(t, len(current.stores), 16)
+	assert.Less(t, slow.elapsed-fast.elapsed, 6*slowStart, slow.stderr)
 }
