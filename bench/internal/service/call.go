@@ -49,6 +49,8 @@ type reply struct {
 	data  []byte
 	found bool
 	count int
+	// notFound is true for HTTP's 404 and gRPC's NotFound.
+	notFound bool
 }
 
 // call is a compiled call. It is safe for concurrent use.

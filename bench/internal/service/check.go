@@ -2,6 +2,7 @@ package service
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
@@ -46,8 +47,8 @@ func (s *Service) check(ctx context.Context, connection target.Connection, key [
 		err = c.checkScan(ctx, key)
 	}
 	deleteErr := c.checkDelete(ctx, key, err == nil)
-	if err == nil {
-		return deleteErr
+	if err = cmp.Or(err, deleteErr); err == nil {
+		return nil
 	}
 	if connection.External && (deleteErr != nil || s.System().KeepsKeys) {
 		return fmt.Errorf("%w; the key %s is left in the store", err, key)
@@ -109,7 +110,7 @@ func (c *client) describeMismatch(r reply, want []byte) string {
 			"address the same key, and that %s is right", get, put, valueAt)
 	case !r.found:
 		return fmt.Sprintf("the response to %s has no value at %s %s: %.300s",
-			get, valueAt, c.service.description.ValueAt, response)
+			get, valueAt, c.service.description.ValueAt, printable(response))
 	}
 
 	advice := "check both calls"
@@ -143,21 +144,29 @@ func (c *client) checkScan(ctx context.Context, key []byte) error {
 func (c *client) checkDelete(ctx context.Context, key []byte, getWorks bool) error {
 	d := c.service.description
 	op, text, name := c.delete, d.Delete, c.service.key("delete")
+	argument := key
 	if c.deletePrefix != nil {
 		op, text, name = c.deletePrefix, d.DeletePrefix, c.service.key("delete-prefix")
+		argument = key[:len(key)-1] // the whole key would let a call pass that deletes only one key
 	}
 	if op == nil {
 		return nil
 	}
-	if _, err := c.do(ctx, op, arguments{key: key, end: prefixEnd(key)}, 0); err != nil {
+	r, err := c.do(ctx, op, arguments{key: argument, end: prefixEnd(argument)}, 0)
+	if err != nil {
 		return fmt.Errorf("%s failed for the key %s: %w", name, key, err)
+	}
+	if r.notFound {
+		return target.Permanent(text.Errorf("%s of %s does not find the key that %s has just written: check that call",
+			name, argument, c.service.key("put")))
 	}
 	if !getWorks || c.get == nil || d.StaleReads {
 		return nil
 	}
 	// Some services report a missing key as an error, and others as an empty value.
 	if value, _, _ := c.Get(ctx, key); len(value) > 0 {
-		return target.Permanent(text.Errorf("the key %s still has a value after %s: check that call", key, name))
+		return target.Permanent(text.Errorf("the key %s still has a value after %s of %s: check that call",
+			key, name, argument))
 	}
 	return nil
 }

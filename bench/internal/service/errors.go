@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"unicode"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -156,11 +157,31 @@ const Redacted = "REDACTED"
 
 // redact returns an error that wraps err, and whose message is a single line without secrets.
 func (s *secrets) redact(err error) error {
-	message := strings.Join(strings.Fields(s.remove(err.Error())), " ")
+	message := printable(s.remove(err.Error()))
 	if len(message) > maxErrorLength {
 		message = strings.ToValidUTF8(message[:maxErrorLength], "") + "..."
 	}
 	return &redactedError{message: message, cause: err}
+}
+
+// Redact returns an error that wraps err, and whose message has [Redacted] in place of the values.
+// Values of fewer than four bytes are kept.
+func Redact(err error, values ...string) error {
+	var s secrets
+	for _, value := range values {
+		s.add(value)
+	}
+	return &redactedError{message: s.remove(err.Error()), cause: err}
+}
+
+// printable turns part of a response into one line that is safe to write to a terminal.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return unicode.ReplacementChar
+	}, strings.Join(strings.Fields(text), " "))
 }
 
 type redactedError struct {

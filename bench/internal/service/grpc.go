@@ -88,7 +88,7 @@ func (g *grpcCall) send(ctx context.Context, to *link, a arguments) (reply, erro
 	response, err := to.grpcConn().InvokeEncoded(ctx, g.method, head, tail)
 	if err != nil {
 		if g.purpose.missingIsOK && status.Code(err) == codes.NotFound {
-			return reply{}, nil
+			return reply{notFound: true}, nil
 		}
 		return reply{}, err
 	}

@@ -157,3 +157,18 @@ put: >-
 	small := newFixture(t, nestedProto+`put: 'S/M {"n": ${key}, "error": "${value}"}'`, "127.0.0.1:1")
 	assertPermanent(t, small.runCheck(), "too small to keep the run's keys apart")
 }
+
+// A range without an end may reach to the last key of the store.
+func TestRangeIsNeverLeftOpen(t *testing.T) {
+	const source = `proto: |
+  syntax = "proto3";
+  service S { rpc Put(Pair) returns (Pair); rpc DeleteRange(Range) returns (Range); }
+  message Pair { bytes key = 1; bytes value = 2; }
+  message Range { bytes start_key = 1; bytes end_key = 2; }
+put: S/Put
+`
+	assertPermanent(t, newFixture(t, source+"delete: S/DeleteRange", "127.0.0.1:1").runCheck(), `has no field "key"`)
+	c := newFixture(t, source+"delete-prefix: S/DeleteRange", "127.0.0.1:1").client()
+	request := c.deletePrefix.(*grpcCall).request.append(nil, &arguments{key: []byte("a"), end: []byte("b")})
+	assert.Equal(t, "\x12\x01b\x0a\x01a", string(request))
+}

@@ -22,11 +22,15 @@ var usualFields = map[source]struct {
 	placeholder string
 	names       []protoreflect.Name
 }{
-	sourceKey:   {placeholder: "${key}", names: []protoreflect.Name{"key", "start", "start_key"}},
+	sourceKey:   {placeholder: "${key}", names: []protoreflect.Name{"key"}},
 	sourceValue: {placeholder: "${value}", names: []protoreflect.Name{"value"}},
 	sourceEnd:   {placeholder: "${end}", names: []protoreflect.Name{"range_end", "end", "end_key"}},
 	sourceLimit: {placeholder: "${limit}", names: []protoreflect.Name{"limit"}},
 }
+
+// rangeStartFields receive the key only in a call that also sets the end of the range. Without an end,
+// a delete could remove every key after the run's own.
+var rangeStartFields = []protoreflect.Name{"start", "start_key"}
 
 // stringOrPlaceholder matches a JSON string, or a placeholder outside of one.
 var stringOrPlaceholder = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|` + placeholderPattern.String())
@@ -56,6 +60,9 @@ func (c *compiler) usualRequest(message protoreflect.MessageDescriptor) (string,
 	var members []string
 	for _, s := range c.purpose.sources {
 		usual := usualFields[s]
+		if s == sourceKey && slices.Contains(c.purpose.sources, sourceEnd) {
+			usual.names = slices.Concat(usual.names, rangeStartFields)
+		}
 		exists := func(name protoreflect.Name) bool { return message.Fields().ByName(name) != nil }
 		i := slices.IndexFunc(usual.names, exists)
 		if i < 0 {

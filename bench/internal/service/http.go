@@ -139,7 +139,7 @@ func (h *httpCall) readResponse(c *conn) (*http.Response, []byte, error) {
 func (h *httpCall) decode(response *http.Response, body []byte) (reply, error) {
 	switch {
 	case response.StatusCode == http.StatusNotFound && h.purpose.missingIsOK:
-		return reply{}, nil
+		return reply{notFound: true}, nil
 	case response.StatusCode >= http.StatusMultipleChoices:
 		return reply{}, newHTTPError(response, body)
 	}

@@ -80,6 +80,9 @@ func TestHTTPCheck(t *testing.T) {
 		{source: "put: PUT /kv/${key}\nget: GET /other/${key}", wantErr: "line 2: get does not find the key"},
 		{source: "put: POST /kv/${key}", wantErr: "HTTP 405"},
 		{source: "put: PUT /kv/${key}\nget: GET /kv/${key}\ndelete: GET /kv/${key}", wantErr: "still has a value"},
+		{source: rawCalls + "delete-prefix: DELETE /kv/${key}", wantErr: "still has a value after delete-prefix"},
+		{source: "put: PUT /kv/${key}\ndelete: DELETE /other/${key}", wantErr: "does not find the key that put has"},
+		{source: rawCalls + "value-at: a", wantErr: "\ufffd\ufffd"}, // the value ends with unprintable bytes
 		{source: rawCalls + "headers: ['A: ${NO_SUCH_VARIABLE}']", wantErr: "NO_SUCH_VARIABLE is not set"},
 		{source: failingPut + "error-at: errors", wantErr: "disk full", transient: true},
 		{source: failingPut + "error-at: '!ok'", wantErr: "disk full", transient: true},
