@@ -100,10 +100,14 @@ func (n *node) expand(text service.Text) string { return replacePlaceholders(tex
 // ${flags} and ${storage}, which are lists of words.
 func (n *node) expandScript(script string) string {
 	return replacePlaceholders(script, func(name string) string {
-		if name == "flags" || name == "storage" {
-			return n.lookup(name)
+		switch name {
+		case "flags":
+			return n.flagWords()
+		case "storage":
+			return n.expandScript(n.storageText().Value)
+		default:
+			return quote(n.lookup(name))
 		}
-		return quote(n.lookup(name))
 	})
 }
 

@@ -47,13 +47,22 @@ func (d *deployment) nodeDir(id int) string { return filepath.Join(d.dataDir, st
 
 // start implements target.System.Start.
 func (f *File) start(ctx context.Context, c target.Cluster) (*target.Servers, error) {
+	servers, err := f.deploy(ctx, c)
+	if err != nil { // it may quote a server that quotes its arguments, and the run records it
+		err = service.Redact(err, f.doc.Start.variableValues()...)
+	}
+	return servers, err
+}
+
+// deploy starts a cluster and waits until it is ready.
+func (f *File) deploy(ctx context.Context, c target.Cluster) (*target.Servers, error) {
 	if err := f.CheckStart(c.Settings); err != nil {
 		return nil, target.Permanent(err)
 	}
 	d := &deployment{Cluster: c, file: f, config: f.doc.Start}
 	d.chooseDataDir()
 	d.applySettings()
-	servers := &target.Servers{Notes: d.storageNotes(), Close: d.close}
+	servers := &target.Servers{Notes: slices.Concat(d.storageNotes(), d.membershipNotes()), Close: d.close}
 
 	err := d.createNodes()
 	if err != nil {
@@ -83,6 +92,20 @@ func (f *File) start(ctx context.Context, c target.Cluster) (*target.Servers, er
 		return servers, err
 	}
 	return servers, d.awaitReady(ctx, conn, servers.Processes)
+}
+
+// membershipNotes warns if the nodes can't know of each other, so that nothing is replicated.
+func (d *deployment) membershipNotes() []string {
+	refersToOthers := func(text service.Text) bool {
+		return slices.ContainsFunc(placeholdersIn(text), func(name string) bool {
+			return name == "peers" || strings.HasPrefix(name, firstPrefix)
+		})
+	}
+	if d.Nodes == 1 || slices.ContainsFunc(d.config.texts(), refersToOthers) {
+		return nil
+	}
+	return []string{fmt.Sprintf("the file of %s uses neither ${peers} nor ${first.port}, so its %d nodes are "+
+		"probably independent servers, of which one gets the load; use --set nodes=1", d.file.Name, d.Nodes)}
 }
 
 // createNodes gives each node its directory and its ports.

@@ -87,6 +87,21 @@ status: {call: GET /, port: '${port.admin}', leader: admin of 2}
 	leader, err := servers.Leader(ctx)
 	require.NoError(t, err)
 	assert.Equal(t, 2, leader)
+	assert.Contains(t, strings.Join(servers.Notes, ""), "its 2 nodes are probably independent servers")
+}
+
+func TestPlaceholdersInStorageAreQuoted(t *testing.T) {
+	f := mustLoad(t, fakeHead+`  command: ${bin} fake -port ${port} ${storage}
+  storage: {wal: '-label ${label} -fsync=${dir}/wal'}
+settings: {label: [none]}
+`)
+	settings := settingsOf(t, f, "label=$(echo a) b")
+	servers, _, err := startCluster(testutil.Context(t), t, f, target.Cluster{Nodes: 1, Durable: true, Settings: settings})
+	require.NoError(t, err)
+	args := invocationOf(t, servers.Endpoints[0]).Args
+	require.Len(t, args, 5)
+	assert.Equal(t, "$(echo a) b", args[3])
+	assert.Contains(t, args[4], "it's here")
 }
 
 func TestOlderVersion(t *testing.T) {
@@ -122,8 +137,13 @@ settings:
 }
 
 func TestFailedStart(t *testing.T) {
+	t.Setenv("FAKE_TOKEN", "correct-horse")
 	const serve = "${bin} fake -port ${port}"
 	for _, tt := range []struct{ source, want string }{
+		{
+			source: fakeHead + "  command: echo bad token ${FAKE_TOKEN}; exit 3; " + serve,
+			want:   `: bad token REDACTED \(exit status 3\)$`,
+		},
 		{
 			source: fakeHead + "  command: echo bad directive; echo giving up; exit 3; " + serve,
 			want: `^node 1 exited before it listened on .*: giving up \(exit status 3\); ` +

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -39,6 +40,17 @@ func (c *startConfig) placeholders() []string {
 		}
 	}
 	return names
+}
+
+// variableValues returns the values of the environment variables that the configuration refers to.
+func (c *startConfig) variableValues() []string {
+	var values []string
+	for _, name := range c.placeholders() {
+		if variablePattern.MatchString(name) {
+			values = append(values, os.Getenv(name))
+		}
+	}
+	return values
 }
 
 // validateStart checks the key start, and that every setting has an effect.
