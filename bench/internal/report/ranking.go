@@ -37,12 +37,29 @@ func (r *Report) concludeRanking(result *analysis.Result) string {
 		}
 		return "Keep the defaults: every setting is " + formatEquivalence(ratios...) + "."
 	}
-	advice := r.recommendSettings(result, better)
+	advice := joinNonEmpty(" ", r.recommendSettings(result, better), r.formatGuarantees(better))
 	slowdowns := formatSlowdowns(result.Metric, worse)
 	if gainIsLargest {
 		return joinNonEmpty(" ", advice, slowdowns)
 	}
 	return joinNonEmpty(" ", slowdowns, advice)
+}
+
+// formatGuarantees names the better settings that their target declares to affect a guarantee, or
+// returns "" if there are none.
+func (r *Report) formatGuarantees(better []analysis.Comparison) string {
+	var names []string
+	for i := range better {
+		name := r.changedSetting(&better[i])
+		if slices.Contains(r.Run.Experiment.GuaranteeAxes, name) && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Changing %s affects a guarantee (durability, consistency or failure detection), "+
+		"so don't decide by speed alone.", humanize.List(names))
 }
 
 // formatSlowdowns lists the first few settings that make a metric worse, or returns "" for none.

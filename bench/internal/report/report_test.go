@@ -199,6 +199,40 @@ func TestRankingDoesNotAdviseDefaults(t *testing.T) {
 		"Keep the defaults grpc-server=inline and peer-fast-path=on: together 3.0x")
 }
 
+func TestRankingNamesGuarantees(t *testing.T) {
+	b := newRunBuilder(1, results.ExperimentInfo{
+		Axes:          []string{"appendfsync", "io-threads", "timeout"},
+		GuaranteeAxes: []string{"appendfsync", "timeout"},
+		OneAtATime:    true,
+		Metric:        "ops/s",
+		Margin:        0.05,
+		Repetitions:   8,
+		DurationS:     1,
+	})
+	b.addMeasured(1000, 1e6).Baseline = true
+	b.addMeasured(3000, 1e6, "appendfsync=no").BaselineID = "v01"
+	b.addMeasured(2000, 1e6, "io-threads=2").BaselineID = "v01"
+	b.addMeasured(500, 1e6, "timeout=1s").BaselineID = "v01"
+	b.addTrials()
+	assert.Regexp(t, `^Try appendfsync=no: .* Changing appendfsync affects a guarantee`,
+		newReport(b.run).conclusions()[0].Text)
+}
+
+// Trials can be too short to confirm an SLO that none of their operations has exceeded.
+func TestOpenSearchWithoutSlowOperations(t *testing.T) {
+	run := missedSLOReport().Run
+	for i := range run.Trials {
+		run.Trials[i].OverLimit = []uint64{0}
+	}
+	run.Complete = true
+	run.SLO.Rates[0].Outcome = results.SearchInconclusive
+	text := newReport(run).conclusions()[0].Text
+	assert.Contains(t, text, "0% of operations exceeded the limit")
+	assert.Contains(t, text, "too few operations to confirm it")
+	assert.NotContains(t, text, "stalls")
+	assert.NotContains(t, text, "missed")
+}
+
 func TestRankingWithoutEffectsHasNoTable(t *testing.T) {
 	r := rankingReport()
 	for i := range r.Run.Trials {

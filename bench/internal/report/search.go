@@ -74,11 +74,15 @@ func (r *Report) explainOpenSearch(search *results.SearchResult, diagnosis *anal
 	case !r.Run.Complete:
 		return fmt.Sprintf("the estimate so far is %s. Let the search finish.", formatRateWithCI(search.Rate))
 	}
-	missed := fmt.Sprintf("it is missed above %s ops/s, and possibly at every rate; %s.",
+	evidence := fmt.Sprintf("it is missed above %s ops/s, and possibly at every rate; %s.",
 		formatRate(search.Rate.Hi), formatLowRates(search, diagnosis))
+	if diagnosis.LowRates.OverLimit <= r.Run.SLO.ErrorBudget() {
+		evidence = formatOverLimit(search, diagnosis) + ", which the SLO allows, " +
+			"but the trials had too few operations to confirm it."
+	}
 	longer := time.Duration(4 * r.Run.Experiment.DurationS * float64(time.Second))
 	remedy := fmt.Sprintf("Run longer trials with --duration %v.", longer)
-	return joinNonEmpty(" ", missed, formatRelaxedSLO(r.Run.SLO, search), remedy)
+	return joinNonEmpty(" ", evidence, formatRelaxedSLO(r.Run.SLO, search), remedy)
 }
 
 // formatSLORate states the highest rate that meets an SLO. For a wide interval it gives only the
@@ -109,21 +113,27 @@ func formatClosedLoop(search *results.SearchResult) string {
 	return text + "."
 }
 
-// formatLowRates says how many operations exceeded the limit even at the lowest rates.
-func formatLowRates(search *results.SearchResult, diagnosis *analysis.SearchDiagnosis) string {
+// formatOverLimit says how many operations exceeded the limit at the lowest rates.
+func formatOverLimit(search *results.SearchResult, diagnosis *analysis.SearchDiagnosis) string {
 	low := diagnosis.LowRates
 	rates := formatRate(low.MaxRate)
 	if low.MinRate < low.MaxRate {
 		rates = formatRate(low.MinRate) + " to " + rates
 	}
-	text := fmt.Sprintf("even at %s ops/s, %s of %s exceeded the limit",
+	text := fmt.Sprintf("at %s ops/s, %s of %s exceeded the limit",
 		rates, humanize.Percent(low.OverLimit), results.PluralOperation(search.Operation))
 	if low.MaxLatencyNs < results.FailedLatencyNs {
 		text += " (max " + humanize.Latency(low.MaxLatencyNs) + ")"
 	}
+	return text
+}
+
+// formatLowRates says that too many operations exceeded the limit even at the lowest rates.
+func formatLowRates(search *results.SearchResult, diagnosis *analysis.SearchDiagnosis) string {
+	text := "even " + formatOverLimit(search, diagnosis)
 	// If only a minority is slow, the store is fast enough in principle.
 	const maxStallFraction = 0.2
-	if low.OverLimit < maxStallFraction {
+	if overLimit := diagnosis.LowRates.OverLimit; overLimit > 0 && overLimit < maxStallFraction {
 		text += ", which suggests that the disk or the machine stalls"
 	}
 	return text
