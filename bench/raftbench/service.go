@@ -167,8 +167,14 @@ func (f *serviceFlags) checkGets(m *experiment.Matrix) error {
 		return nil
 	}
 	for _, v := range m.Variants {
-		if v.Settings.Target == serviceTarget && v.Settings.Op != "put" {
-			return cli.Usagef("op=%s requires --get", v.Settings.Op)
+		s := &v.Settings
+		cfg := s.LoadConfig()
+		switch {
+		case s.Target != serviceTarget, cfg.ReadRatio == 0 && cfg.RMWRatio == 0:
+		case s.HasWorkload():
+			return cli.Usagef("workload=%s requires --get", s.Workload)
+		default:
+			return cli.Usagef("op=%s requires --get", s.Op)
 		}
 	}
 	return nil

@@ -110,7 +110,7 @@ func TestServiceInOneLine(t *testing.T) {
 
 func TestServiceWithoutDeleteSaysWhatIsLeft(t *testing.T) {
 	store, address := startJSONStore(t)
-	_, output := runService(t, address, servicePut, "-H", "X-Token: "+serviceToken)
+	_, output := runService(t, address, servicePut, "-H", "X-Token: "+serviceToken, "--set=op=insert")
 	prefix := regexp.MustCompile(`begin with (\S+), and they stay in the store`).FindStringSubmatch(output)
 	require.NotNil(t, prefix, output)
 	assert.Contains(t, output, "delete all keys that begin with "+prefix[1])
@@ -151,6 +151,7 @@ func TestWrongServiceFailsBeforeTheLoad(t *testing.T) {
 		"put the call in single quotes":             {"--put=PUT /kv/"},
 		"--header must be of the form":              {servicePut, "-H", "dark-horse"},
 		"op=get requires --get":                     {servicePut, "--set=op=get"},
+		"workload=ycsb-a requires --get":            {servicePut, "--set=workload=ycsb-a"},
 		"cannot be combined with the setting":       {servicePut, "--set=target=etcd"},
 		"--proto has no effect without a gRPC call": {servicePut, "--proto=kv.proto"},
 		"for raftkv, use --tls-ca":                  {"--insecure"},
