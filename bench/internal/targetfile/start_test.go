@@ -96,7 +96,8 @@ func TestPlaceholdersInStorageAreQuoted(t *testing.T) {
 settings: {label: [none]}
 `)
 	settings := settingsOf(t, f, "label=$(echo a) b")
-	servers, _, err := startCluster(testutil.Context(t), t, f, target.Cluster{Nodes: 1, Durable: true, Settings: settings})
+	c := target.Cluster{Nodes: 1, Durable: true, Settings: settings}
+	servers, _, err := startCluster(testutil.Context(t), t, f, c)
 	require.NoError(t, err)
 	args := invocationOf(t, servers.Endpoints[0]).Args
 	require.Len(t, args, 5)
