@@ -42,7 +42,7 @@ func (t *trial) verify(ctx context.Context, rec *load.Recording) error {
 		return nil
 	}
 	if t.system.StaleReads {
-		t.Warn("reads may be stale, so acknowledged keys were not read back")
+		t.Warn("the target has no get that is sure to return the latest value, so acknowledged keys were not read back")
 		return nil
 	}
 	if t.variant.Settings.Client.Read == "stale" { // stale reads need not be linearizable
