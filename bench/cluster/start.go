@@ -55,8 +55,9 @@ func restartAdopted(ctx context.Context, previous *Node) (*Node, error) {
 	old := previous.child
 	p, err := StartServerWithEnv(ctx, old.Addr, old.extraEnv, old.cmd.Path, old.cmd.Args[1:]...)
 	if err != nil {
-		return nil, err
+		return nil, old.redacted(err)
 	}
+	p.redact.Store(old.redact.Load())
 	return &Node{ID: previous.ID, Addr: previous.Addr, PID: p.PID, child: p}, nil
 }
 

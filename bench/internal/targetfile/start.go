@@ -48,11 +48,18 @@ func (d *deployment) nodeDir(id int) string { return filepath.Join(d.dataDir, st
 // start implements target.System.Start.
 func (f *File) start(ctx context.Context, c target.Cluster) (*target.Servers, error) {
 	servers, err := f.deploy(ctx, c)
-	if err != nil { // it may quote a server that quotes its arguments, and the run records it
-		err = service.Redact(err, f.doc.Start.variableValues()...)
+	if err != nil {
+		return servers, f.redact(err)
 	}
-	return servers, err
+	for _, p := range servers.Processes {
+		p.RedactErrors(f.redact)
+	}
+	return servers, nil
 }
+
+// redact removes the values of environment variables from an error. It may quote a server that
+// quotes its arguments, and the run records it.
+func (f *File) redact(err error) error { return service.Redact(err, f.doc.Start.variableValues()...) }
 
 // deploy starts a cluster and waits until it is ready.
 func (f *File) deploy(ctx context.Context, c target.Cluster) (*target.Servers, error) {

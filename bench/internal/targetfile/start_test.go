@@ -90,6 +90,16 @@ status: {call: GET /, port: '${port.admin}', leader: admin of 2}
 	assert.Contains(t, strings.Join(servers.Notes, ""), "its 2 nodes are probably independent servers")
 }
 
+func TestCrashDoesNotRevealVariables(t *testing.T) {
+	t.Setenv("FAKE_TOKEN", "correct-horse")
+	f := mustLoad(t, fakeHead+"  command: echo token ${FAKE_TOKEN} >&2; ${bin} fake -port ${port} >/dev/null 2>&1\n")
+	ctx := testutil.Context(t)
+	servers, c, err := startCluster(ctx, t, f, target.Cluster{Nodes: 1, Settings: settingsOf(t, f)})
+	require.NoError(t, err)
+	require.NoError(t, c.Node(1).Kill())
+	require.ErrorContains(t, servers.Processes[0].ExitError(), "token REDACTED")
+}
+
 func TestPlaceholdersInStorageAreQuoted(t *testing.T) {
 	f := mustLoad(t, fakeHead+`  command: ${bin} fake -port ${port} ${storage}
   storage: {wal: '-label ${label} -fsync=${dir}/wal'}
