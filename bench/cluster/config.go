@@ -38,7 +38,7 @@ type Config struct {
 	// searches for one.
 	ServerBin string `setting:"server-bin" usage:"raftkv executable for topology=processes (default: next to raftbench, then on PATH)"`
 	// TLS is [TLSOff] by default. With [TLSOn], [Start] creates a CA and certificates for the cluster.
-	TLS string `setting:"tls" values:"off,on" usage:"mutual TLS on all ports of the nodes"`
+	TLS string `setting:"tls" guarantee:"true" values:"off,on" usage:"mutual TLS on all ports of the nodes"`
 	// DataRoot is the directory under which the certificates and the nodes' data are stored until
 	// [Cluster.Close]. The default is [os.TempDir].
 	DataRoot string

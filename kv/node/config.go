@@ -106,16 +106,16 @@ type Config struct {
 	Packing string `setting:"packing" default:"packed" kind:"strategy" values:"entry,packed"`
 
 	// Tick is the interval of Raft's logical clock.
-	Tick time.Duration `setting:"tick" default:"100ms" min:"1ms"`
+	Tick time.Duration `setting:"tick" guarantee:"true" default:"100ms" min:"1ms"`
 	// ElectionTicks is the election timeout in ticks.
-	ElectionTicks int `setting:"election-ticks" default:"10" min:"2"`
+	ElectionTicks int `setting:"election-ticks" guarantee:"true" default:"10" min:"2"`
 	// InflightMessages is the maximum number of unacknowledged appends to a peer.
 	InflightMessages int `setting:"inflight-messages" default:"256" min:"1"`
 
 	// Storage determines whether the Raft log is kept in memory or in a write-ahead log (WAL).
-	Storage string `setting:"storage" default:"memory" kind:"strategy" values:"memory,wal"`
+	Storage string `setting:"storage" guarantee:"true" default:"memory" kind:"strategy" values:"memory,wal"`
 	// Sync determines when the WAL is synced to disk.
-	Sync string `setting:"sync" needs:"storage=wal" default:"batched" kind:"strategy" values:"batched,never"`
+	Sync string `setting:"sync" guarantee:"true" needs:"storage=wal" default:"batched" kind:"strategy" values:"batched,never"`
 	// DataDir is the directory for the WAL and snapshots.
 	DataDir string `setting:"data-dir" kind:"identity"`
 	// SnapshotThresholdSize is the amount of WAL data that triggers a snapshot.

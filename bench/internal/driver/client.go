@@ -32,7 +32,7 @@ type Options struct {
 	// round-robin order. Zero means one.
 	Conns int `setting:"conns" auto:"0" max:"10000" usage:"number of connections that the clients share; unary RPCs need one per 1,024 clients (default: as few as possible)"`
 	// Read is the consistency of gets, as the name of a client.ReadMode. Empty means linearizable.
-	Read string `setting:"read" needs:"op=get,scan,rmw,mixed" values:"linearizable,lease,follower,stale" usage:"consistency of gets and scans. linearizable: the leader confirms its leadership with a quorum (ReadIndex); lease: the leader relies on its lease, and thus on clocks; follower: any node responds after a round trip to the leader; stale: any node responds immediately, possibly with outdated data"`
+	Read string `setting:"read" guarantee:"true" needs:"op=get,scan,rmw,mixed" values:"linearizable,lease,follower,stale" usage:"consistency of gets and scans. linearizable: the leader confirms its leadership with a quorum (ReadIndex); lease: the leader relies on its lease, and thus on clocks; follower: any node responds after a round trip to the leader; stale: any node responds immediately, possibly with outdated data"`
 	// LocalNodes are the nodes in this process, which the direct target calls.
 	LocalNodes []*node.Node `json:"-"`
 	// SystemSettings are the variant's values of System.Settings, for an added system.
