@@ -54,6 +54,8 @@ type Run struct {
 	Trials []Trial `json:"trials"`
 	// SLO holds the objective and the results of a rate search (--slo). It is nil for other runs.
 	SLO *SLO `json:"slo,omitempty"`
+	// Tuning holds the search and the result of the tune command. It is nil for other runs.
+	Tuning *Tuning `json:"tuning,omitempty"`
 }
 
 // ExperimentInfo describes the experiment of a run.

@@ -78,6 +78,9 @@ type Trial struct {
 	Errors uint64 `json:"errors"`
 	// ErrorsByCode breaks Errors down by the name of the gRPC status code.
 	ErrorsByCode map[string]uint64 `json:"errors_by_code,omitempty"`
+	// ShortSliceErrors is the number of operations that returned an error in short slices, which are
+	// not part of the window.
+	ShortSliceErrors uint64 `json:"short_slice_errors,omitempty"`
 	// Unfinished is the number of operations that were still in flight at the end of the drain.
 	// They are acceptable only in a trial that injects faults.
 	Unfinished uint64 `json:"unfinished,omitempty"`

@@ -115,13 +115,13 @@ settings:
 		"minute": "TEXT 1m", "mode": "TEXT 0755", "offset": "TEXT -1",
 	} {
 		s, _ := setting.Lookup(f.defaults, name)
-		assert.Equal(t, want, s.Type()+" "+serverValue(s), name)
+		assert.Equal(t, want, s.Type()+" "+ServerValue(s), name)
 		assert.Equal(t, name == "buffer", s.AffectsGuarantee, name)
 	}
 
 	settings := settingsOf(t, f, "ratio=2500000.5")
 	ratio, _ := setting.Lookup(settings, "ratio")
-	assert.Equal(t, "2500000.5", serverValue(ratio))
+	assert.Equal(t, "2500000.5", ServerValue(ratio))
 	count, _ := setting.Lookup(settings, "count")
 	assert.Equal(t, "number of things", count.Usage)
 	assert.Equal(t, []string{"1"}, count.Candidates)

@@ -29,12 +29,12 @@ func (d *deployment) applySettings() {
 		byDefault, _ := setting.Lookup(d.file.defaults, declared.name)
 		switch {
 		case declared.isVariable():
-			d.variables = append(d.variables, declared.key.Value+"="+serverValue(s))
+			d.variables = append(d.variables, declared.key.Value+"="+ServerValue(s))
 		case declared.isFlag():
 			d.flags = append(d.flags, serverFlag{
 				name:       declared.key.Value,
 				legacyName: declared.Legacy.Value,
-				value:      serverValue(s),
+				value:      ServerValue(s),
 				declared:   declared,
 				required:   s.String() != byDefault.String() || slices.Contains(d.Explicit, s.Name),
 			})

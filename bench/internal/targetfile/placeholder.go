@@ -88,7 +88,7 @@ func (n *node) lookup(name string) string {
 		return port
 	}
 	if s, ok := setting.Lookup(n.Settings, name); ok {
-		return serverValue(s)
+		return ServerValue(s)
 	}
 	return os.Getenv(name)
 }

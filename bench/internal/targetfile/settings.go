@@ -131,7 +131,7 @@ func (d *declaration) inferType() string {
 	for _, name := range []string{"int", "float", "bool", "duration"} {
 		s := scratchSetting(settingTypes[name], `setting:"scratch"`)
 		changes := func(value service.Text) bool {
-			return s.Set(value.Value) != nil || s.Validate() != nil || serverValue(s) != value.Value
+			return s.Set(value.Value) != nil || s.Validate() != nil || ServerValue(s) != value.Value
 		}
 		if !slices.ContainsFunc(slices.Concat([]service.Text{d.Default}, d.Try, d.Values), changes) {
 			return name
@@ -210,8 +210,8 @@ func newSettings(t reflect.Type) any {
 	return settings
 }
 
-// serverValue formats a setting for a server: a size in bytes, and a number without an exponent.
-func serverValue(s setting.Setting) string {
+// ServerValue formats a setting for a server: a size in bytes, and a number without an exponent.
+func ServerValue(s setting.Setting) string {
 	value := s.String()
 	switch s.Type() {
 	case "SIZE":

@@ -1,0 +1,93 @@
+package experiment
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/results"
+)
+
+const poorStart = "batching=none peer-transport=unary chunk-size=4KiB grpc-window=64KiB"
+
+func newTestSpace(t *testing.T, set string, vary ...Axis) (*Space, error) {
+	t.Helper()
+	e, err := NewTuning()
+	require.NoError(t, err)
+	for assignment := range strings.FieldsSeq(set) {
+		key, value, _ := strings.Cut(assignment, "=")
+		require.NoError(t, e.Set(key, value))
+	}
+	return NewSpace(e, vary, nil)
+}
+
+func TestRaftkvGuarantees(t *testing.T) {
+	s, err := newTestSpace(t, "op=mixed storage=wal sync=never read=stale tls=on tick=1s election-ticks=5")
+	require.NoError(t, err)
+	assert.ElementsMatch(t, []string{"storage", "sync", "read", "tls", "tick", "election-ticks"}, s.Guarantees)
+	for _, axis := range s.Axes {
+		assert.NotContains(t, s.Guarantees, axis.Key)
+	}
+}
+
+func TestSpaceHasOnlyServerSettings(t *testing.T) {
+	s, err := newTestSpace(t, "link-delay=1ms conns=2 clients=8 batch-count=1")
+	require.NoError(t, err)
+	assert.Contains(t, s.Axes, Axis{Key: "batch-count", Values: []string{"1", "4096"}})
+	assert.Contains(t, s.Axes, Axis{Key: "grpc-server", Values: []string{"inline", "grpc-go"}})
+	assert.Contains(t, s.Axes, Axis{Key: "peer-fast-path", Values: []string{"auto", "off"}}, "on means the same as auto")
+	for _, key := range []string{"link-delay", "conns", "clients", "tick", "chunk-size"} {
+		assert.False(t, slices.ContainsFunc(s.Axes, func(a Axis) bool { return a.Key == key }), key)
+	}
+}
+
+func TestSpaceLeadsBackToDefaults(t *testing.T) {
+	s, err := newTestSpace(t, poorStart+" value-size=1MiB")
+	require.NoError(t, err)
+	defaults := s.Defaults()
+	require.True(t, s.Valid(defaults))
+	var flags []string
+	for _, change := range s.Changes(defaults) {
+		assert.Equal(t, results.OptionFlag, change.OptionKind)
+		flags = append(flags, change.Option)
+	}
+	assert.Equal(t, []string{"--chunk-size=1MiB", "--peer-transport=stream", "--batching=greedy", "--grpc-window=8MiB"},
+		flags)
+}
+
+// The experiment that checks a result measures exactly the two configurations of the confirmation.
+func TestWriteCheck(t *testing.T) {
+	for _, workload := range []string{"", "value-size=1MiB", "workload=ycsb-a", "rate=100 storage=wal"} {
+		s, err := newTestSpace(t, poorStart+" "+workload)
+		require.NoError(t, err)
+		var file bytes.Buffer
+		require.NoError(t, s.WriteCheck(&file, s.Defaults()))
+		e, err := Parse(file.Bytes(), results.CheckFile)
+		require.NoError(t, err, file.String())
+		e.SkipAA = true
+		m, err := Expand(e)
+		require.NoError(t, err, file.String())
+
+		require.Len(t, m.Variants, 2, file.String())
+		assert.Equal(t, s.Matrix.Variants[0].Config, m.Variants[0].Config, workload)
+		assert.Equal(t, s.Variant(s.Defaults(), results.TunedID).Config, m.Variants[1].Config, workload)
+		assert.Equal(t, m.Variants[0].ID, m.Variants[1].BaselineID)
+	}
+}
+
+func TestSpaceErrors(t *testing.T) {
+	_, err := newTestSpace(t, "", Axis{Key: "linger", Values: []string{"5ms"}})
+	require.ErrorContains(t, err, "--vary linger=5ms: it has no effect without batching=linger")
+	_, err = newTestSpace(t, "", Axis{Key: "linger", Values: []string{"5ms"}},
+		Axis{Key: "batching", Values: []string{"linger"}})
+	require.NoError(t, err)
+
+	_, err = newTestSpace(t, "topology=in-process")
+	require.ErrorContains(t, err, "tune requires topology=processes")
+	_, err = newTestSpace(t, "target=echo")
+	require.ErrorContains(t, err, "target=echo is not a store")
+}

@@ -1,0 +1,142 @@
+package experiment
+
+import (
+	"cmp"
+	"io"
+	"maps"
+	"regexp"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/targetfile"
+)
+
+// Name lists the changes of a configuration as name=value. It is empty for the starting configuration.
+func (s *Space) Name(config []int) string {
+	var changes []string
+	for _, f := range s.fields(config) {
+		changes = append(changes, f.Key+"="+f.Value)
+	}
+	return strings.Join(changes, " ")
+}
+
+// Variant returns a configuration as a variant whose baseline is the starting configuration.
+func (s *Space) Variant(config []int, id string) Variant {
+	c := candidate{fields: s.fields(config), settings: s.settings(config)}
+	settings := c.settings.normalized()
+	recorded := settings.Map()
+	if settings.isOtherSystem() { // recording raftkv's defaults would be wrong
+		maps.DeleteFunc(recorded, func(key, _ string) bool { return !c.settings.uses(key) })
+	}
+	return Variant{
+		Variant: results.Variant{
+			ID:         id,
+			Name:       cmp.Or(s.Name(config), "starting configuration"),
+			Role:       results.RoleMeasured,
+			Params:     c.fields.toMap(),
+			Config:     recorded,
+			Server:     s.Matrix.Variants[0].Server,
+			BaselineID: results.StartID,
+		},
+		Settings:  settings,
+		requested: c,
+	}
+}
+
+var environmentVariablePattern = regexp.MustCompile(`^[A-Z_][A-Z0-9_]*$`)
+
+// Changes returns the changes of a configuration, each with the option that applies it to a server.
+func (s *Space) Changes(config []int) []results.SettingChange {
+	settings := s.settings(config)
+	changes := []results.SettingChange{}
+	for _, f := range s.fields(config) {
+		field, _ := settings.lookup(f.Key)
+		option := cmp.Or(field.Source, f.Key)
+		value := f.Value
+		switch {
+		case !settings.isOtherSystem():
+			option = "--" + f.Key
+		case TargetFile(settings.Target) != nil:
+			value = targetfile.ServerValue(field)
+		}
+
+		kind := results.OptionKey
+		switch {
+		case strings.HasPrefix(option, "-"):
+			kind = results.OptionFlag
+		case environmentVariablePattern.MatchString(option):
+			kind = results.OptionVariable
+		}
+		changes = append(changes, results.SettingChange{
+			Name:       f.Key,
+			From:       s.start.Get(f.Key),
+			To:         f.Value,
+			Option:     option + "=" + value,
+			OptionKind: kind,
+		})
+	}
+	return changes
+}
+
+// checkDocument is the experiment file that WriteCheck writes.
+type checkDocument struct {
+	Name     string              `yaml:"name"`
+	Question string              `yaml:"question"`
+	Fixed    map[string]string   `yaml:"fixed"`
+	Include  []map[string]string `yaml:"include"`
+	Baseline map[string]string   `yaml:"baseline"`
+	Metric   string              `yaml:"metric"`
+	Ceiling  string              `yaml:"ceiling"`
+	Measure  map[string]any      `yaml:"measure"`
+}
+
+// WriteCheck writes an experiment file that compares a configuration with the starting one, under the
+// same workload. A --vary for each change would measure all their combinations instead.
+func (s *Space) WriteCheck(w io.Writer, config []int) error {
+	e := s.Matrix.experiment
+	before := s.start.effective()
+	after := s.settings(config).effective()
+
+	fixed := e.Fixed.toMap()
+	for _, key := range []string{"clients", "keys", "log-retention"} { // see scaleToValueSize
+		if s.start.uses(key) {
+			fixed[key] = s.start.Get(key)
+		}
+	}
+	if file := TargetFile(s.start.Target); file != nil && file.Path != "" {
+		fixed["target"] = file.Path
+	}
+	if s.start.HasWorkload() { // the built-in values would now count as explicit, and override the workload's
+		maps.DeleteFunc(fixed, func(key, _ string) bool { return (key == "op" || key == "value-size") && !e.IsExplicit(key) })
+	}
+
+	// Derived values are spelled out, because an experiment resolves peer-fast-path=auto for all its
+	// variants at once.
+	start := map[string]string{}
+	tuned := map[string]string{}
+	for _, field := range serverSettings(&before) {
+		if key := field.Name; before.Get(key) != after.Get(key) {
+			start[key] = before.Get(key)
+			tuned[key] = after.Get(key)
+			delete(fixed, key)
+		}
+	}
+
+	doc := checkDocument{
+		Name:     "check",
+		Question: "Is the tuned configuration better than the starting one?",
+		Fixed:    fixed,
+		Include:  []map[string]string{start, tuned},
+		Baseline: start,
+		Metric:   e.Metric,
+		Ceiling:  "none",
+		Measure:  map[string]any{"duration": "2s", "repetitions": 2 * stats.MinRepetitions},
+	}
+	if s.start.Load.Rate > 0 { // the run command chooses a long window for an open loop
+		doc.Measure = map[string]any{"repetitions": stats.MinRepetitions}
+	}
+	return yaml.NewEncoder(w).Encode(doc)
+}
