@@ -40,6 +40,11 @@
 // chooses each rate from the results so far. A ranking of another store fits its windows to the time
 // that its starts and warm-ups leave; see storeranking.go.
 //
+// # Tuning
+//
+// [Tune] lets package tune choose the configurations, stage by stage, and measures each stage as one
+// group; see tuning.go.
+//
 // # Profiles
 //
 // After the last repetition, extra trials capture the pprof profiles of all processes, for a baseline

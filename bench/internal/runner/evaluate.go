@@ -22,6 +22,7 @@ func (t *trial) evaluate(rec *load.Recording) {
 	t.Operations = rec.Operations
 	t.Errors = rec.Errors
 	t.ErrorsByCode = rec.ErrorsByCode
+	t.ShortSliceErrors = rec.CountSliceErrors
 	t.Unfinished = rec.Unfinished
 	t.OpsPerS = rec.OpsPerSecond()
 	if rec.Operations > 0 {

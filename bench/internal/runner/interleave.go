@@ -119,6 +119,7 @@ func (r *runner) measureInterleaved(ctx context.Context, group []job) (err error
 		}
 	}
 
+	r.fitStage(len(runnableTrials(trials)))
 	run := r.runSlices
 	if r.groupUsesShortSlices {
 		run = r.runShortSlices
@@ -165,7 +166,7 @@ func (r *runner) recordInterleaved(ctx context.Context, trials []*interleavedTri
 	}
 	r.shortSliceGroups++
 	applyShortSlices(r.shortSliceGroups, r.run.Trials[first:], shortSlices)
-	return r.Dir.WriteRun(r.run)
+	return r.saveTrials()
 }
 
 // warmUp connects the clients, runs the warm-up, and suspends the cluster.

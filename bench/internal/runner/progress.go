@@ -103,6 +103,9 @@ func (r *runner) reviseEstimate(reason string) {
 		minChange         = 10 * time.Second
 		minRelativeChange = 0.1
 	)
+	if r.stage != nil { // a search keeps to its budget
+		return
+	}
 	if r.fitsWindow && len(r.run.Trials) == 0 {
 		r.fitWindow()
 		r.run.Experiment.DurationS = r.Experiment.Measure.Duration.Seconds()

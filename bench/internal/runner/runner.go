@@ -110,6 +110,9 @@ type runner struct {
 	// These trials are not part of groups.
 	pendingProfiles []time.Duration
 
+	// stage is set if the runner measures one stage of a search; see tuningstage.go.
+	stage *tuningStage
+
 	// The state of the current group.
 	group                []job
 	upcoming             [][]job // the groups that follow it in the same repetition
@@ -410,6 +413,14 @@ func (r *runner) record(ctx context.Context, t *trial, measureErr error) error {
 	}
 	r.run.Trials = append(r.run.Trials, t.Trial)
 	r.run.TrialsCompleted = len(r.run.Trials)
+	return r.saveTrials()
+}
+
+// saveTrials writes the run directory, unless the trials are only one stage of a search.
+func (r *runner) saveTrials() error {
+	if r.stage != nil {
+		return nil
+	}
 	return r.Dir.WriteRun(r.run)
 }
 

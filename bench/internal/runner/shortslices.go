@@ -181,7 +181,13 @@ func (r *runner) runShortSlices(ctx context.Context, group []*interleavedTrial) 
 	random := r.newSliceOrder()
 	var spent time.Duration
 	longRounds := 0
-	for round := 0; round < minShortRounds || spent < budget; round++ {
+	minRounds := minShortRounds
+	scheduleRound := scheduleShortRound
+	if r.stage != nil {
+		minRounds = minTuningRounds
+		scheduleRound = scheduleTuningRound
+	}
+	for round := 0; round < minRounds || spent < budget; round++ {
 		// The long rounds are spread evenly over the group's time.
 		if longRounds < longSlices && spent*time.Duration(2*longSlices) >= budget*time.Duration(2*longRounds+1) {
 			longRounds++
@@ -190,7 +196,7 @@ func (r *runner) runShortSlices(ctx context.Context, group []*interleavedTrial) 
 			}
 		}
 
-		schedule := scheduleShortRound(trials, round, random)
+		schedule := scheduleRound(trials, round, random)
 		if len(schedule) == 0 && !slices.ContainsFunc(trials, (*interleavedTrial).canRunSlice) {
 			break
 		}

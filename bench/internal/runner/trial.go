@@ -69,6 +69,9 @@ func (r *runner) open(ctx context.Context, t *trial) error {
 	}
 
 	t.claimSpare()
+	if r.stage != nil { // a search may well try several values in a row that do not work
+		r.failedStarts = 0
+	}
 	r.failedStarts++
 	err := t.prepare(ctx)
 	if err == nil {

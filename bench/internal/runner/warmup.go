@@ -175,7 +175,7 @@ func (t *trial) ensureWarm(ctx context.Context) error {
 			r.reviseEstimate(fmt.Sprintf("%s reaches a steady state after %v", t.system.Name, slices.Min(estimate.durations)))
 		}
 	}
-	if t.variant.Role != results.RoleAA && key == t.variant.BaselineID {
+	if t.variant.Role != results.RoleAA && key == t.variant.BaselineID && r.stage == nil {
 		r.warnOnce("the ranked values were warmed up for as long as the defaults needed; " +
 			"name a setting in --vary to determine the warm-up of each of its values")
 	}
