@@ -33,6 +33,8 @@ type Summary struct {
 	Curves []Curve `json:"curves,omitempty"`
 	// Profiles is nil unless the run has profile trials.
 	Profiles *Profiles `json:"profiles,omitempty"`
+	// TuningEffects is set if a tuning run has measured its best configuration beside the starting one.
+	TuningEffects []TuningEffect `json:"tuning_effects,omitempty"`
 	// Gate is nil unless the run is a regression gate.
 	Gate *GateResult `json:"-"`
 	// Warnings are the reasons to doubt the metrics, the most serious first.
@@ -86,6 +88,9 @@ const (
 // Summarize analyzes a run, which may be incomplete. It does not modify the run.
 func Summarize(run *results.Run) Summary {
 	s := newSummarizer(run)
+	if run.Tuning != nil {
+		return s.summarizeTuning()
+	}
 	summary := Summary{Kind: s.experimentKind(), Gate: s.evaluateGate()}
 	if run.SLO == nil {
 		summary.Results = s.evaluateGroups()

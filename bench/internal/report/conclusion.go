@@ -104,6 +104,8 @@ func (r *Report) conclude(result *analysis.Result) string {
 		text = r.concludeLoadSweep(result)
 	case analysis.Ranking:
 		text = r.concludeRanking(result)
+	case analysis.Tuned:
+		return r.concludeTuning(result)
 	case analysis.MaxRate:
 		text = r.concludeSearch(result)
 	}

@@ -62,6 +62,7 @@ var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"overviewWarnings":   (*Overview).warnings,
 	"percentileChart":    (*Report).percentileChart,
 	"profileSection":     (*Report).profileSection,
+	"rankingNote":        (*Report).rankingNote,
 	"referenceVariants":  (*Report).referenceVariants,
 	"resultTables":       (*Report).resultTables,
 	"saturationChart":    (*Report).saturationChart,
@@ -73,6 +74,8 @@ var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"stylesheet":         func() template.CSS { return template.CSS(stylesheet) }, //nolint:gosec // embedded
 	"throughputTable":    (*Report).throughputTable,
 	"timelineCharts":     (*Report).timelineCharts,
+	"tuningOptions":      (*Report).tuningOptions,
+	"tuningTable":        (*Report).tuningTable,
 	"workload":           (*Report).workload,
 }).ParseFS(templateFiles, "*.gohtml"))
 

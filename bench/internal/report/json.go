@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/results"
 )
 
 // jsonFile is the name of the file in a run directory that holds the output of [WriteJSON].
@@ -27,9 +28,10 @@ type jsonDocument struct {
 	Violations []string            `json:"violations"`
 	Failures   []string            `json:"failures"` // one line per variant that failed
 	analysis.Summary
-	Results  []jsonResult  `json:"results"`
-	Curves   []jsonCurve   `json:"curves,omitempty"`
-	Warnings []jsonWarning `json:"warnings"`
+	Tuning   *results.Tuning `json:"tuning,omitempty"`
+	Results  []jsonResult    `json:"results"`
+	Curves   []jsonCurve     `json:"curves,omitempty"`
+	Warnings []jsonWarning   `json:"warnings"`
 }
 
 type jsonResult struct {
@@ -78,6 +80,7 @@ func (r *Report) jsonDocument() jsonDocument {
 		Violations: append([]string{}, r.Run.Violations()...),
 		Failures:   append([]string{}, r.failures()...),
 		Summary:    r.Summary,
+		Tuning:     r.Run.Tuning,
 		Results:    []jsonResult{},
 		Warnings:   []jsonWarning{},
 	}

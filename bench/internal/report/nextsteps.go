@@ -59,6 +59,9 @@ func nextSteps(reports ...*Report) []property {
 		steps = append(steps, property{Name: name, Value: r.rerunCommand("--repetitions", strconv.Itoa(repetitions))})
 	}
 
+	if len(reports) == 1 {
+		steps = append(steps, first.tuningSteps(program)...)
+	}
 	if len(reports) == 1 && first.Dir != "" {
 		if code, _ := experiment.GoCode(first.bestVariants()...); code != "" {
 			command := program + " report " + shellQuote(first.Dir) + " --format go"
@@ -70,6 +73,9 @@ func nextSteps(reports ...*Report) []property {
 
 // needsMoreRepetitions reports whether narrower intervals could change a result.
 func (r *Report) needsMoreRepetitions(result analysis.Result) bool {
+	if result.Kind == analysis.Tuned {
+		return false
+	}
 	if curve := r.curveOf(&result); curve != nil {
 		return curve.Plateau == nil
 	}

@@ -245,6 +245,7 @@ func (r *Report) settingsTable() table {
 			numberColumns(results.MetricByKey(result.Metric).Quantity, ciLabel),
 			textColumns("verdict"),
 		),
+		Notes: []string{r.rankingNote()},
 	}
 	for _, c := range withoutFailures(result.Comparisons) {
 		name := r.changedSetting(&c)

@@ -17,6 +17,9 @@ func (r *Report) failures() []string {
 	if r.Summary.Gate != nil {
 		return nil
 	}
+	if r.Run.Tuning != nil {
+		return r.tuningExclusions()
+	}
 	var lines []string
 	for _, result := range r.Summary.Results {
 		conditions := ""

@@ -59,6 +59,9 @@ func (r *Report) resultTables(maxVariants int) []table {
 	if r.Summary.Loads != nil {
 		return []table{r.loadsTable()}
 	}
+	if r.Run.Tuning != nil {
+		return []table{r.tuningTable()}
+	}
 	inProgress := r.Progress != nil
 	var tables []table
 	for i := range r.Summary.Results {

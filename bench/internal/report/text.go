@@ -96,6 +96,7 @@ func (r *Report) writeResults(b *strings.Builder, maxVariants int, withAttributi
 	if note := r.incompleteNote(); note != "" {
 		writeParagraph(b, markWarning, "INCOMPLETE: "+note)
 	}
+	r.writeTuningOptions(b)
 
 	b.WriteString("\n")
 	writeParagraph(b, "", formatProperties(r.fixedSettings()))
@@ -114,6 +115,7 @@ func (r *Report) writeResults(b *strings.Builder, maxVariants int, withAttributi
 		t.writeText(b)
 	}
 
+	writeParagraph(b, "", r.rankingNote())
 	writeParagraph(b, "", r.fastPathNote())
 	writeParagraph(b, "", r.pairingNote())
 	if withAttribution && len(conclusions) > 0 && len(conclusions[0].Attributions) > 0 {
@@ -126,7 +128,7 @@ func (r *Report) writeResults(b *strings.Builder, maxVariants int, withAttributi
 // returns "" if none does.
 func (r *Report) pairingNote() string {
 	kind := r.Summary.Kind
-	showsNoMedians := kind == analysis.RankingExperiment
+	showsNoMedians := kind == analysis.RankingExperiment || kind == analysis.TuningExperiment
 	showsNoChanges := len(r.Summary.Results) <= analysis.MaxDetailedResults &&
 		(kind == analysis.ThroughputExperiment || kind == analysis.DowntimeExperiment)
 	if showsNoMedians || showsNoChanges {

@@ -1,0 +1,206 @@
+package report
+
+import (
+	"fmt"
+	"math"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+)
+
+// concludeTuning states the result of a tuning run.
+func (r *Report) concludeTuning(result *analysis.Result) string {
+	t := r.Run.Tuning
+	if t == nil {
+		return ""
+	}
+	var changes []string
+	for _, change := range t.Changes {
+		changes = append(changes, formatSetting(change.Name, change.To))
+	}
+	name := strings.Join(changes, " ")
+	quantity := results.MetricByKey(result.Metric).Quantity
+	effect := formatDelta(t.Ratio) + " " + quantity
+	if t.Ratio.HasInterval() {
+		effect += " (" + formatCI(t.Ratio) + ")"
+	}
+
+	switch {
+	case t.Verdict == results.TuningUnconfirmed && name == "":
+		return "UNCONFIRMED: the search has not finished, and nothing looked better than the starting configuration so far."
+	case t.Verdict == results.TuningUnconfirmed && (t.Ratio.Center == 0 || t.SLO != nil):
+		return fmt.Sprintf("UNCONFIRMED: the search has not finished. The best configuration so far is %s.", name)
+	case t.Verdict == results.TuningUnconfirmed:
+		return fmt.Sprintf("UNCONFIRMED: the search has not finished. The best configuration so far is %s, "+
+			"with an estimated %s, which is likely to be optimistic.", name, effect)
+	case t.MissesSLO():
+		return fmt.Sprintf("No configuration was confirmed to meet the SLO %s with clients=%s; "+
+			"use fewer clients or a higher limit.", t.SLO, r.variant(results.StartID).Variant.Config["clients"])
+	case t.Verdict == results.TuningImproved && t.StartMissesSLO:
+		return fmt.Sprintf("Use %s: it meets the SLO %s, which the starting configuration misses, with %s.",
+			name, t.SLO, effect)
+	case t.Verdict == results.TuningImproved && t.SLO != nil:
+		return fmt.Sprintf("Use %s: %s within the SLO %s, confirmed on fresh clusters.", name, effect, t.SLO)
+	case t.Verdict == results.TuningImproved:
+		return fmt.Sprintf("Use %s: %s, confirmed on fresh clusters.", name, effect)
+	case t.BestPlausibleRatio == 0:
+		return "Nothing better was found, but the measurements cannot rule out a gain."
+	}
+
+	percent := max(1, math.Ceil(100*math.Abs(t.BestPlausibleRatio-1)))
+	gain := fmt.Sprintf("a gain above %.0f%%", percent)
+	if results.IsLatency(result.Metric) {
+		gain = fmt.Sprintf("a reduction of the %s by more than %.0f%%", quantity, percent)
+	}
+	return "Nothing better was found; " + gain + " is unlikely among these values."
+}
+
+// tuningExclusions returns a line for each configuration that a tuning run has excluded.
+func (r *Report) tuningExclusions() []string {
+	var lines []string
+	for _, c := range r.Run.Tuning.Excluded {
+		lines = append(lines, orBaseline(c.Changes)+" is excluded: "+c.Problem)
+	}
+	return lines
+}
+
+// tuningOptions returns the changes of a tuning run as the servers take them, ready to paste. It
+// returns nil unless they are confirmed.
+func (r *Report) tuningOptions() []property {
+	t := r.Run.Tuning
+	if t == nil || t.Verdict != results.TuningImproved {
+		return nil
+	}
+	server := r.variant(results.StartID).Variant.Config["target"]
+	if server == results.TargetRaftkv {
+		server = "raftkv serve"
+	}
+	var options []property
+	add := func(kind results.OptionKind, label string) {
+		var words []string
+		for _, change := range t.Changes {
+			if name, value, _ := strings.Cut(change.Option, "="); change.OptionKind == kind {
+				words = append(words, shellQuote(name)+"="+shellQuote(value))
+			}
+		}
+		if len(words) > 0 {
+			options = append(options, property{Name: label + " of " + server, Value: strings.Join(words, " ")})
+		}
+	}
+	add(results.OptionFlag, "Flags")
+	add(results.OptionVariable, "Environment")
+	add(results.OptionKey, "Configuration")
+	return options
+}
+
+// writeTuningOptions writes each list of options on a line of its own, which is never wrapped.
+func (r *Report) writeTuningOptions(b *strings.Builder) {
+	for _, options := range r.tuningOptions() {
+		b.WriteString("\n")
+		writeParagraph(b, "", options.Name+", with all else as it was at the start:")
+		b.WriteString(indent + indent + indent + sanitize(options.Value) + "\n")
+	}
+}
+
+// tuningTable shows the confirmation of a tuning run. Its notes say what was searched.
+func (r *Report) tuningTable() table {
+	t := table{columns: slices.Concat(textColumns("metric"), numberColumns("start", "tuned", "change", ciLabel))}
+	if effects := r.Summary.TuningEffects; len(effects) > 0 {
+		t.Title = fmt.Sprintf("Confirmation on %d fresh clusters", len(r.Run.Trials))
+		if r.Run.Tuning.Verdict != results.TuningImproved {
+			t.Title += " of the best candidate, " + r.variant(results.TunedID).Variant.Name
+			t.columns[2].heading = "candidate"
+		}
+		for _, e := range effects {
+			m := results.MetricByKey(e.Metric)
+			name := m.Name
+			switch e.Metric {
+			case results.MetricCPUPerOp:
+				name = "CPU per operation"
+			case results.MetricPeakMemory:
+				name = "peak memory of a node"
+			}
+			t.addRow(name, formatEstimate(m, e.Before), formatEstimate(m, e.After),
+				formatDelta(e.Ratio), formatDeltaBounds(e.Ratio))
+		}
+	}
+	t.Notes = r.tuningNotes()
+	return t
+}
+
+// tuningNotes says what a tuning run has searched, and what limits its result.
+func (r *Report) tuningNotes() []string {
+	t := r.Run.Tuning
+	var searched []string
+	for _, s := range t.Searched {
+		searched = append(searched, formatSetting(s.Name, strings.Join(s.Values, ",")))
+	}
+	clusters := 0
+	for _, stage := range t.Stages {
+		clusters += len(stage.Clusters)
+	}
+	notes := []string{fmt.Sprintf("Searched on %s (starting values first): %s",
+		humanize.Plural(clusters, "cluster"), strings.Join(searched, " "))}
+
+	if len(t.Untested) > 0 && t.Verdict != results.TuningUnconfirmed {
+		notes = append(notes, "Not measured: "+strings.Join(t.Untested, " "))
+	}
+	if len(t.Guarantees) > 0 {
+		notes = append(notes, "Unchanged, because they affect a guarantee: "+strings.Join(t.Guarantees, ", "))
+	}
+	if t.SLO != nil {
+		notes = append(notes, "The SLO was checked in a closed loop, which hides stalls (coordinated omission).")
+	}
+	limitsCores := func(c results.SettingChange) bool { return c.Name == "gomaxprocs" && c.To != "0" }
+	if t.Verdict == results.TuningImproved && slices.ContainsFunc(t.Changes, limitsCores) {
+		notes = append(notes, "The nodes shared this machine's cores. If yours don't, tune with --keep gomaxprocs.")
+	}
+	return notes
+}
+
+// tuningSteps returns the commands that follow a tuning run, or the one that follows a ranking.
+func (r *Report) tuningSteps(program string) []property {
+	t := r.Run.Tuning
+	switch {
+	case t == nil && r.Summary.Kind == analysis.RankingExperiment:
+		return r.stepsFromRanking(program)
+	case t == nil:
+		return nil
+	case t.Verdict == results.TuningNothingBetter || len(t.Changes) == 0:
+		budget := fmt.Sprintf("%.0fm", math.Ceil(3*t.BudgetS/60))
+		return []property{{Name: "Search for longer", Value: r.rerunCommand("--budget", budget)}}
+	case r.Dir == "":
+		return nil
+	}
+	check := program + " run " + shellQuote(filepath.Join(r.Dir, results.CheckFile))
+	steps := []property{{Name: "Check the result", Value: check}}
+	if t.SLO != nil {
+		steps = append(steps, property{Name: "Check it in an open loop", Value: check + " --slo " + shellQuote(t.SLO.String())})
+	}
+	return steps
+}
+
+// stepsFromRanking returns the command that tunes the workload of the built-in ranking. The workload of
+// another ranking is in its file, which the tune command does not read.
+func (r *Report) stepsFromRanking(program string) []property {
+	command := r.Run.Command
+	words := []string{program, "tune"}
+	for i := 1; i < len(command) && r.Run.Experiment.Name == results.OverviewSettings; i++ {
+		if command[i-1] == "--set" {
+			words = append(words, "--set", shellQuote(command[i]))
+		}
+	}
+	return []property{{Name: "Search combinations", Value: strings.Join(words, " ")}}
+}
+
+// rankingNote says what a ranking cannot show. It returns "" for other runs.
+func (r *Report) rankingNote() string {
+	if r.Summary.Kind != analysis.RankingExperiment {
+		return ""
+	}
+	return `Each setting was changed by itself; the "tune" command searches their combinations.`
+}
