@@ -141,6 +141,8 @@ func (t trialTotals) check() error {
 func checkMeasured(run *results.Run) error {
 	hasOperations := func(t results.Trial) bool { return t.Operations > 0 && !isCeiling(run, t.Variant) }
 	switch {
+	case run.Tuning != nil && len(run.Tuning.Stages) > 0: // its trials are only those of the confirmation
+		return nil
 	case run.Complete && run.SLO == nil:
 		return checkHasResult(run)
 	case !slices.ContainsFunc(run.Trials, hasOperations):

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -147,10 +148,8 @@ func (sim *simulation) boot(ctx context.Context) error {
 func (sim *simulation) start(c target.Cluster) (*target.Servers, error) {
 	sim.mu.Lock()
 	defer sim.mu.Unlock()
-	settings, ok := c.Settings.(*storeSettings)
-	if !ok {
-		settings = (*storeSettings)(c.Settings.(*rankedSettings))
-	}
+	// The settings of all simulated targets differ only in their tags.
+	settings := reflect.ValueOf(c.Settings).Convert(reflect.TypeFor[*storeSettings]()).Interface().(*storeSettings)
 	if settings.matches(sim.FailsToStart) {
 		return nil, errors.New("it broke")
 	}

@@ -1,0 +1,255 @@
+package raftbench
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/runner"
+	"raftlab/internal/cli"
+)
+
+const defaultBudget = 3 * time.Minute
+
+const tuneDescription = "Search for the best configuration of a store, and confirm its gain on fresh clusters.\n\n" +
+	"--set describes the workload and the configuration to start from. The result is the smallest set of changes " +
+	"that gives the gain, as options of the server, with a 95% confidence interval. The candidate values are those " +
+	`that "run settings" ranks, and the target's defaults.` + "\n\n" +
+	"Settings that affect a guarantee, such as durability, read consistency, TLS and election timeouts, never " +
+	"change. A configuration that causes errors or loses a write is excluded.\n\n" +
+	"With --set target=FILE.yaml, the run executes the shell commands in that file: trust it as you would a Makefile.\n\n" +
+	`Exit codes:
+  0    success, whether or not a better configuration was found
+  1    failure, including errors or a lost write with the starting configuration
+  2    invalid command line, or a budget that is too short
+  3    no configuration meets the SLO
+  4    the budget ran out before a result was confirmed
+  130  interrupted; the report shows the best configuration so far, unconfirmed`
+
+const tuneExamples = `  # Find the settings of raftkv with the highest throughput for your workload.
+  raftbench tune --set value-size=64KiB --set clients=32
+
+  # Minimize the p99 latency at a fixed rate, and leave one setting as it is.
+  raftbench tune --metric p99 --set rate=5000 --keep gomaxprocs
+
+  # Tune etcd, which must be on PATH, with other candidate values for one setting.
+  raftbench tune --set target=etcd --vary gogc=200,800 --budget 5m`
+
+// tuneFlags holds the flags of the tune command.
+type tuneFlags struct {
+	runFlags
+
+	candidates []string // the arguments of --vary, which here create no variants
+	keep       []string
+	budget     time.Duration
+}
+
+func newTuneCommand() *cobra.Command {
+	f := &tuneFlags{runFlags: runFlags{noProfiles: true}}
+	cmd := &cobra.Command{
+		Use:     "tune",
+		Short:   "Search for the best configuration and confirm its gain",
+		Long:    tuneDescription,
+		Example: tuneExamples,
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return f.tune(cmd) },
+	}
+	f.register(cmd.Flags())
+	return cmd
+}
+
+func (f *tuneFlags) register(flags *pflag.FlagSet) {
+	flags.StringArrayVar(&f.set, "set", nil,
+		"describe the workload or the starting configuration with `SETTING=VALUE`; \"show --fields\" lists the settings")
+	flags.StringSliceVar(&f.keep, "keep", nil, "never change this `SETTING`")
+	flags.StringArrayVar(&f.candidates, "vary", nil,
+		"try the values `SETTING=A,B,...` beside the starting value, instead of the setting's usual candidates")
+	flags.DurationVar(&f.budget, "budget", defaultBudget, "time for the whole search, including the confirmation")
+	flags.StringVar(&f.metric, "metric", "",
+		"`METRIC` to improve: ops/s or MB/s for throughput, or a latency percentile such as p99, "+
+			"which requires --set rate=N (default: ops/s, or p99 if a rate is set)")
+	flags.StringVar(&f.sloText, "slo", "",
+		"maximize throughput among the configurations that meet a latency `SLO` such as p99<10ms, "+
+			"in a closed loop with the given number of clients")
+	flags.DurationVar(&f.duration, "duration", 0,
+		"shortest time for which to measure each cluster (default: 400ms; 1s with --slo, and at least 2s with a rate)")
+	flags.DurationVar(&f.warmup, "warmup", 0,
+		"length of the warm-up of each cluster (default: for other stores, until throughput is steady, up to 30s)")
+	flags.BoolVar(&f.verify, "verify", false,
+		"also exclude configurations whose histories of a sample of keys are not linearizable")
+	flags.Uint64Var(&f.seed, "seed", 0, "random seed for the workload and the search (default: random)")
+	flags.StringVar(&f.out, "out", "", "record the run in `DIR` (default: "+runsRoot+"/DATE-tune-ID)")
+
+	// The flag exists so that its error can say why it does not apply.
+	flags.StringSliceVar(&f.endpoints, "endpoints", nil, "not supported")
+	flags.Lookup("endpoints").Hidden = true
+}
+
+// tune runs the search and prints its report.
+func (f *tuneFlags) tune(cmd *cobra.Command) error {
+	cli.IgnoreSIGPIPE()
+	e, tuning, err := f.plan(cmd)
+	if err != nil {
+		return err
+	}
+	opts, err := f.optionsFor(cmd, e, tuning.Space.Matrix, reproduceCommand(cmd, ""))
+	if err != nil {
+		return err
+	}
+	opts.Command = slices.Replace(opts.Command, 1, 3, cmd.Name()) // instead of "run" and an experiment
+
+	dir := f.newRunPath(e.Name, opts.ID)
+	if opts.Dir, err = results.CreateRunDir(dir); err != nil {
+		return err
+	}
+	printTuningPlan(cmd.ErrOrStderr(), opts, tuning)
+	progress := runner.NewProgressPrinter(cmd.ErrOrStderr(), opts.Dir)
+	opts.Progress = progress.Show
+	opts.Notify = progress.Notify
+	run, runErr := runner.Tune(cmd.Context(), *opts, tuning)
+	progress.Clear()
+
+	// If the search failed before it knew anything, the report would add nothing to the error.
+	if runErr != nil && cmd.Context().Err() == nil && len(run.Tuning.Changes) == 0 {
+		return runErr
+	}
+	r, err := report.Load(dir)
+	if err != nil {
+		return errors.Join(runErr, err)
+	}
+	saveErr := r.Save()
+	f.linkLatest(cmd.ErrOrStderr(), dir)
+	writeErr := report.WriteText(cmd.OutOrStdout(), r)
+	if errors.Is(writeErr, syscall.EPIPE) { // the run directory also holds the report
+		writeErr = nil
+	}
+	if err := errors.Join(runErr, saveErr, writeErr); err != nil {
+		return err
+	}
+	switch {
+	case run.Tuning.MissesSLO():
+		return exitErrorf(exitMissed, "no configuration was confirmed to meet the SLO %s", tuning.SLO)
+	case run.Tuning.Verdict == results.TuningUnconfirmed:
+		return exitErrorf(exitInconclusive, "--budget %v ran out before a result was confirmed; raise it", f.budget)
+	}
+	return nil
+}
+
+// plan turns the flags into an experiment, a search space and a goal.
+func (f *tuneFlags) plan(cmd *cobra.Command) (*experiment.Experiment, runner.TuneOptions, error) {
+	tuning := runner.TuneOptions{Budget: f.budget}
+	switch {
+	case len(f.endpoints) > 0:
+		return nil, tuning, cli.Usagef("tune has to start servers with different settings, so it cannot use --endpoints; " +
+			"describe how to start the store in a target file, and use --set target=FILE.yaml")
+	case f.budget <= 0:
+		return nil, tuning, cli.Usagef("--budget %v is not a positive duration, such as 3m", f.budget)
+	case f.sloText != "" && f.metric != "":
+		return nil, tuning, cli.Usagef("--metric %s cannot be combined with --slo, which maximizes throughput", f.metric)
+	}
+	varied, err := f.variedAxes()
+	if err != nil {
+		return nil, tuning, err
+	}
+	if f.sloText != "" {
+		if tuning.SLO, err = results.ParseSLO(f.sloText); err != nil {
+			return nil, tuning, err
+		}
+	}
+
+	if err := f.useTargets(); err != nil {
+		return nil, tuning, err
+	}
+	e, err := experiment.NewTuning()
+	if err != nil {
+		return nil, tuning, err
+	}
+	withoutSLO := f.runFlags // applyTo would prepare a rate search
+	withoutSLO.sloText = ""
+	if err := withoutSLO.applyTo(e, cmd.Flags().Changed); err != nil {
+		return nil, tuning, err
+	}
+	if err := chooseGoal(e, tuning.SLO); err != nil {
+		return nil, tuning, err
+	}
+	if tuning.Space, err = experiment.NewSpace(e, varied, f.keep); err != nil {
+		return nil, tuning, err
+	}
+	limited := e.Metric
+	if tuning.SLO != nil {
+		limited = tuning.SLO.Metric
+	}
+	return e, tuning, checkOperation(limited, tuning.Space.Matrix)
+}
+
+// variedAxes parses the arguments of --vary. Unlike in the run command, --set may name the same setting.
+func (f *tuneFlags) variedAxes() ([]experiment.Axis, error) {
+	if err := (&runFlags{vary: f.candidates}).checkDuplicates(); err != nil {
+		return nil, err
+	}
+	var axes []experiment.Axis
+	for _, arg := range f.candidates {
+		key, values, err := parseVary(arg)
+		if err != nil {
+			return nil, err
+		}
+		axes = append(axes, experiment.Axis{Key: key, Values: values})
+	}
+	return axes, nil
+}
+
+// chooseGoal resolves the experiment's metric, and checks that it suits the load.
+func chooseGoal(e *experiment.Experiment, slo *results.SLO) (err error) {
+	if e.Metric == results.MetricAuto {
+		e.Metric = results.MetricThroughput
+		if e.HasRate() {
+			if e.Metric, err = results.ParseMetric("p99"); err != nil {
+				return err
+			}
+		}
+	}
+	name := results.MetricByKey(e.Metric).Name
+	isLatency := results.IsLatency(e.Metric)
+	isThroughput := e.Metric == results.MetricThroughput || e.Metric == results.MetricBytesPerSecond
+	switch {
+	case !isLatency && !isThroughput:
+		return cli.Usagef("--metric %s cannot be tuned; use ops/s, MB/s or a latency percentile such as p99", name)
+	case slo != nil && e.HasRate():
+		return cli.Usagef("rate cannot be set together with --slo, which maximizes throughput; remove one of them")
+	case isThroughput && e.HasRate():
+		return cli.Usagef("--metric %s is fixed by the rate; remove the rate, or use --metric p99", name)
+	case isLatency && !e.HasRate():
+		return cli.Usagef("--metric %s requires a fixed rate, such as --set rate=5000, "+
+			"because a closed loop hides stalls (coordinated omission)", name)
+	}
+	return nil
+}
+
+// printTuningPlan tells the user what the search may change and how long it will take.
+func printTuningPlan(w io.Writer, opts *runner.Options, tuning runner.TuneOptions) {
+	var settings []string
+	values := 0
+	for _, axis := range tuning.Space.Axes {
+		settings = append(settings, axis.Key)
+		values += len(axis.Values) - 1
+	}
+	_, _ = fmt.Fprintf(w, "%s: %s\n", opts.Experiment.Name, opts.Experiment.Question)
+	_, _ = fmt.Fprintf(w, "%s of %s, at most about %v; seed %d; run directory %s\n",
+		humanize.Plural(values, "other value"), humanize.Plural(len(settings), "setting"),
+		tuning.Budget, opts.Seed, opts.Dir.Path)
+	_, _ = fmt.Fprintf(w, "may change %s\n", strings.Join(settings, ", "))
+	for _, note := range opts.Matrix.Notes {
+		_, _ = fmt.Fprintln(w, note)
+	}
+}
