@@ -113,6 +113,12 @@ func (b *budget) screening(n int) (clusters int, measurement time.Duration) {
 	return clusters, min(b.measurement(), b.spread(total, max(clusters, 1)))
 }
 
+// canRescreen reports whether another screening of n changes would leave enough time for the rest.
+func (b *budget) canRescreen(n int) bool {
+	end := b.elapsed + b.cost(b.screening(n))
+	return end <= min(b.share(rescreenShare), b.share(usableShare)-b.minConfirmation())
+}
+
 // check returns a [BudgetError] unless the rest of the budget holds a screening of n changes and a
 // confirmation, after the given number of other clusters.
 func (b *budget) check(n, others int) error {
@@ -121,7 +127,9 @@ func (b *budget) check(n, others int) error {
 	if needed <= b.remaining() {
 		return nil
 	}
-	total := time.Duration(float64(b.elapsed+needed) / usableShare)
+	// The overhead will differ in the next run, which should not fail for the same reason.
+	const margin = 1.1
+	total := time.Duration(margin * float64(b.elapsed+needed) / usableShare)
 	return &BudgetError{
 		Budget:     b.Budget,
 		Needed:     total.Truncate(time.Second) + time.Second,

@@ -6,11 +6,14 @@ import (
 	"slices"
 )
 
-// Thresholds are differences of scores, so that 0.015 is about 1.5%.
+// Thresholds are differences of scores, so that 0.02 is about 2%.
 const (
 	// changePenalty is what a change must gain to be worth advising. The search maximizes the score
 	// minus this penalty for each change, which favors the smallest set of changes.
-	changePenalty = 0.015
+	changePenalty = 0.02
+	// clearGain is the gain above which a change is kept without trying to prune it. It is far above
+	// changePenalty because the model overrates a change that helps only in some mixes.
+	clearGain = 0.1
 	// largeLoss is the loss beyond which a change is left out of the mixes. Smaller losers stay,
 	// because they may gain in combination.
 	largeLoss = 0.17
@@ -158,20 +161,32 @@ func (s *search) raceDesign(size int) []Config {
 	return configs
 }
 
-// pruneDesign is a step of backward elimination. It returns the incumbent without each change that
-// is not clearly needed, and fills the stage with favorites.
+// pruneDesign is a step of backward elimination. It returns the incumbent, the optimum of the model,
+// and the incumbent without random subsets of the changes that are not clearly needed. If all of
+// them are needed, it returns another race.
 func (s *search) pruneDesign(size int) []Config {
 	incumbent := s.incumbent()
-	var configs []Config
+	var reverts []Change
 	for _, change := range incumbent.changesFrom(s.start) {
-		without := incumbent.with(Change{Setting: change.Setting})
-		loss, deviation := s.model.gain(incumbent, without)
-		if loss-3*deviation < changePenalty && s.region.allows(without) {
-			configs = append(configs, without, without)
+		revert := Change{Setting: change.Setting}
+		if loss, deviation := s.model.gain(incumbent, incumbent.with(revert)); loss-3*deviation < clearGain {
+			reverts = append(reverts, revert)
 		}
 	}
-	configs = configs[:min(len(configs), size/2)]
-	return append(configs, s.raceDesign(size-len(configs))...)[:size]
+	if len(reverts) == 0 {
+		return s.raceDesign(size)
+	}
+	configs := []Config{incumbent, s.optimum(incumbent, s.model.mean, changePenalty)}
+	for len(configs) < size {
+		pruned := incumbent
+		for _, i := range s.random.Perm(len(reverts)) {
+			if next := pruned.with(reverts[i]); s.random.IntN(2) == 0 && s.region.allows(next) {
+				pruned = next
+			}
+		}
+		configs = append(configs, pruned)
+	}
+	return configs
 }
 
 // maxGain returns the 95th percentile of the posterior distribution of the largest gain over the

@@ -25,6 +25,9 @@ const (
 	// noiseScale is a guess of the noise of an observation, and is worth noiseDegrees observations.
 	noiseScale   = 0.05
 	noiseDegrees = 2
+	// distrust is the standard deviation that an observation gains for each unit of score by which
+	// its base is below the incumbent.
+	distrust = 0.2
 	// fitIterations is the number of updates of the variances in a fit.
 	fitIterations = 5
 )
@@ -35,6 +38,10 @@ type observation struct {
 	score  float64
 	// stage numbers the stages of a model from 0.
 	stage int
+	// base is the configuration around which the stage was designed.
+	base Config
+	// length is the time of the measurement, relative to the usual one.
+	length float64
 	// weight is the inverse of the variance, relative to that of the other observations.
 	weight float64
 }
@@ -111,6 +118,18 @@ func (m *model) fit(space Space) {
 		m.noise = squares / (noiseDegrees + degrees)
 	}
 	m.solve(gram, moments, variances)
+}
+
+// discount lowers the weight of stages that were designed around a configuration far below the
+// incumbent. What a change did there says less about what it does now, because the bottleneck may
+// have moved. It needs a fitted model, and takes effect with the next fit.
+func (m *model) discount(incumbent Config) {
+	best := m.score(incumbent, m.mean)
+	for i := range m.observations {
+		o := &m.observations[i]
+		doubt := distrust * max(0, best-m.score(o.base, m.mean))
+		o.weight = 1 / (1/o.length + doubt*doubt/m.noise)
+	}
 }
 
 // numberTerms numbers the terms, and returns the scale of the prior and the initial variance of

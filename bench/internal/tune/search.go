@@ -15,9 +15,12 @@ import (
 
 // The time between the last screening and the confirmation is divided at these points.
 const (
-	mixUntil  = 0.6
-	raceUntil = 0.8
+	mixUntil  = 0.45
+	raceUntil = 0.65
 )
+
+// pruneSize is the size of a stage of pruning. Small stages allow more steps of elimination.
+const pruneSize = 8
 
 // ErrNothingToSearch reports a space in which no change to the starting point is valid.
 var ErrNothingToSearch = errors.New("no setting has a valid value other than its starting value")
@@ -36,14 +39,15 @@ func Search(ctx context.Context, space Space, options Options, measurer Measurer
 	}
 	start := make(Config, len(space.Settings))
 	s := &search{
-		measurer: measurer,
-		random:   rand.New(rand.NewPCG(options.Seed, 0)), //nolint:gosec // A design must be reproducible.
-		start:    start,
-		region:   region{Space: space, valid: map[string]bool{}},
-		budget:   budget{Options: options},
-		model:    &model{center: start},
-		measured: map[string]Config{},
-		result:   Result{Verdict: Unconfirmed, Advice: start, Candidate: start, Gain: stats.Estimate{Center: 1}},
+		measurer:   measurer,
+		random:     rand.New(rand.NewPCG(options.Seed, 0)), //nolint:gosec // A design must be reproducible.
+		start:      start,
+		region:     region{Space: space, valid: map[string]bool{}},
+		budget:     budget{Options: options},
+		model:      &model{center: start},
+		measured:   map[string]Config{},
+		screenedAt: map[Change]time.Duration{},
+		result:     Result{Verdict: Unconfirmed, Advice: start, Candidate: start, Gain: stats.Estimate{Center: 1}},
 	}
 	err := s.run(ctx)
 	if ctx.Err() != nil {
@@ -82,6 +86,8 @@ type search struct {
 	centerGain float64
 	// moves are the changes to the center that were screened.
 	moves []move
+	// screenedAt holds the elapsed time at which each change was last screened.
+	screenedAt map[Change]time.Duration
 	// measured holds all configurations that were measured, by key.
 	measured map[string]Config
 	result   Result
@@ -91,16 +97,18 @@ func (s *search) run(ctx context.Context) error {
 	if err := s.tryHints(ctx); err != nil {
 		return err
 	}
-	for again := true; again; {
-		if err := s.screen(ctx); err != nil {
+	for {
+		recentered, err := s.screen(ctx)
+		if err == nil && !recentered {
+			recentered, err = s.refine(ctx)
+		}
+		if err != nil {
 			return err
 		}
-		var err error
-		if again, err = s.refine(ctx); err != nil {
-			return err
+		if !recentered {
+			return s.confirm(ctx)
 		}
 	}
-	return s.confirm(ctx)
 }
 
 // tryHints measures the starting point beside the hints, and moves the center to a hint that is
@@ -128,16 +136,19 @@ func (s *search) tryHints(ctx context.Context) error {
 			return err
 		}
 	}
-	s.recenter()
+	s.recenter(1)
 	return s.budget.check(changes, 0)
 }
 
-// recenter starts a new model around the incumbent if that is much better than the center, and
-// reports whether it did.
-func (s *search) recenter() bool {
+// recenter starts a new model around the incumbent if that is much better than the center, by a
+// margin of the given number of standard deviations. It reports whether it did.
+func (s *search) recenter(margin float64) bool {
+	if len(s.model.observations) == 0 {
+		return false
+	}
 	incumbent := s.incumbent()
 	gain, deviation := s.model.gain(incumbent, s.model.center)
-	if gain-deviation < largeGain {
+	if gain-margin*deviation < largeGain {
 		return false
 	}
 	s.centerGain += gain
@@ -145,14 +156,18 @@ func (s *search) recenter() bool {
 	return true
 }
 
-// screen measures each single change to the center.
-func (s *search) screen(ctx context.Context) error {
+// screen measures each single change to the center. It returns true early if a change gains so much
+// that it has moved the center, which must then be screened. The changes that have waited longest
+// come first, as in a cyclic coordinate search.
+func (s *search) screen(ctx context.Context) (recentered bool, err error) {
 	center := s.model.center
 	pending := s.region.moves(center)
 	s.random.Shuffle(len(pending), func(i, j int) { pending[i], pending[j] = pending[j], pending[i] })
+	slices.SortStableFunc(pending, func(a, b move) int { return cmp.Compare(s.screenedAt[a[0]], s.screenedAt[b[0]]) })
 	s.moves = nil
-	_, measurement := s.budget.screening(len(pending))
-	for stages := s.budget.screenStages(len(pending)); stages > 0; stages-- {
+	changes := len(pending)
+	_, measurement := s.budget.screening(changes)
+	for stages := s.budget.screenStages(changes); stages > 0; stages-- {
 		// Clusters may turn out to cost more than the first ones did.
 		room := s.budget.affordable(s.budget.remaining()-s.budget.minConfirmation(), measurement)
 		n := min((len(pending)+stages-1)/stages, room-s.budget.anchors())
@@ -162,14 +177,19 @@ func (s *search) screen(ctx context.Context) error {
 		configs := slices.Repeat([]Config{center}, s.budget.anchors())
 		for _, m := range pending[:n] {
 			configs = append(configs, center.with(m...))
+			s.screenedAt[m[0]] = s.budget.elapsed
 		}
 		s.moves = append(s.moves, pending[:n]...)
 		pending = pending[n:]
 		if err := s.explore(ctx, Screen, configs, measurement); err != nil {
-			return err
+			return false, err
+		}
+		// The evidence is a single cluster, and the best of many, so the margin is wider.
+		if stages > 1 && s.budget.canRescreen(changes) && s.recenter(2) {
+			return true, nil
 		}
 	}
-	return nil
+	return false, nil
 }
 
 // refine spends the time until the confirmation on mixes, races and pruning. It returns true early
@@ -197,8 +217,7 @@ func (s *search) refine(ctx context.Context) (recentered bool, err error) {
 		if err := s.explore(ctx, kind, configs, measurement); err != nil {
 			return false, err
 		}
-		rescreenEnd := s.budget.elapsed + s.budget.cost(s.budget.screening(len(s.moves)))
-		if rescreenEnd <= s.budget.share(rescreenShare) && s.recenter() {
+		if s.budget.canRescreen(len(s.moves)) && s.recenter(1) {
 			return true, nil
 		}
 	}
@@ -213,7 +232,7 @@ func (s *search) design(progress float64, size int) (StageKind, []Config) {
 	case progress < raceUntil:
 		return Race, s.raceDesign(size)
 	default:
-		return Prune, s.pruneDesign(size)
+		return Prune, s.pruneDesign(min(size, pruneSize))
 	}
 }
 
@@ -229,10 +248,15 @@ func (s *search) explore(ctx context.Context, kind StageKind, configs []Config, 
 		return err
 	}
 	stage := s.model.stages()
-	weight := min(1, measurement.Seconds()/s.budget.measurement().Seconds())
+	base := s.model.center
+	if stage > 0 && kind != Screen {
+		base = s.incumbent()
+		s.model.discount(base)
+	}
+	length := min(1, measurement.Seconds()/s.budget.measurement().Seconds())
 	for i, m := range measurements {
 		if m.Failure == nil {
-			o := observation{config: configs[i], score: m.Score, stage: stage, weight: weight}
+			o := observation{config: configs[i], score: m.Score, stage: stage, base: base, length: length, weight: length}
 			s.model.observations = append(s.model.observations, o)
 		}
 	}

@@ -75,7 +75,8 @@ const (
 type Stage struct {
 	// Kind says what the stage is for.
 	Kind StageKind
-	// Configs has one element for each fresh cluster, in random order. It may contain duplicates.
+	// Configs has one element for each fresh cluster, and may contain duplicates. The order is
+	// randomized, and a measurer that cannot interleave should keep to it.
 	Configs []Config
 	// Measurement is the time for which to measure each cluster, summed over its time slices. It is
 	// at least [Options.MinMeasurement].
@@ -177,7 +178,7 @@ type Change struct {
 type BudgetError struct {
 	// Budget is the budget of the search.
 	Budget time.Duration
-	// Needed is the smallest budget that would do.
+	// Needed is a budget that would do, with a small margin.
 	Needed time.Duration
 	// Changes is the number of single changes to screen.
 	Changes int
@@ -187,7 +188,7 @@ type BudgetError struct {
 
 // Error implements the error interface.
 func (e *BudgetError) Error() string {
-	return fmt.Sprintf("budget=%v is too short: screening %d changes and confirming the winner takes at least %v, "+
+	return fmt.Sprintf("budget=%v is too short: screening %d changes and confirming the winner needs about %v, "+
 		"at %v per cluster; raise the budget or search fewer settings",
 		e.Budget, e.Changes, e.Needed, e.PerCluster.Round(time.Millisecond))
 }
