@@ -28,7 +28,8 @@ const tuneDescription = "Search for the best configuration of a store, and confi
 	`that "run settings" ranks, and the target's defaults.` + "\n\n" +
 	"Settings that affect a guarantee, such as durability, read consistency, TLS and election timeouts, never " +
 	"change. A configuration that causes errors or loses a write is excluded.\n\n" +
-	"With --set target=FILE.yaml, the run executes the shell commands in that file: trust it as you would a Makefile.\n\n" +
+	"With --set target=FILE.yaml, the run executes the shell commands in that file: " +
+	"trust it as you would a Makefile.\n\n" +
 	`Exit codes:
   0    success, whether or not a better configuration was found
   1    failure, including errors or a lost write with the starting configuration

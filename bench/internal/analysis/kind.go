@@ -17,6 +17,7 @@ const (
 	StoresExperiment     ExperimentKind = "stores"     // compares different stores
 	SLOExperiment        ExperimentKind = "slo"        // searches for the highest rate that meets an SLO
 	DowntimeExperiment   ExperimentKind = "downtime"   // measures the downtime after a fault
+	TuningExperiment     ExperimentKind = "tuning"     // searches for the best configuration
 )
 
 func (s *summarizer) experimentKind() ExperimentKind {

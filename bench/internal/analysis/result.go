@@ -65,6 +65,7 @@ const (
 	LoadSweep     ResultKind = "load-sweep"   // only the load differs, and throughput saturates at Best
 	Ranking       ResultKind = "ranking"      // each variant changes one setting; Comparisons ranks them
 	MaxRate       ResultKind = "max-rate"     // Search has the highest rate that meets the SLO
+	Tuned         ResultKind = "tuned"        // the result of the tune command; see results.Tuning
 )
 
 // MaxDetailedResults is the number of results that a report states one by one. If a run measures
@@ -182,7 +183,7 @@ func (s *summarizer) evaluateGroup(group []*results.Variant) Result {
 	case TradeOff:
 		s.selectBest(&r)
 		r.Attribution = s.attribute(&r)
-	case NoData, Inconclusive, SingleVariant, MaxRate:
+	case NoData, Inconclusive, SingleVariant, MaxRate, Tuned:
 	}
 
 	// Both of these kinds claim that nothing is better, which wide intervals cannot support.

@@ -5,13 +5,6 @@ import (
 	"raftlab/bench/internal/stats"
 )
 
-const (
-	// TuningExperiment searches for the best configuration.
-	TuningExperiment ExperimentKind = "tuning"
-	// Tuned is the kind of its only Result, whose details are in [results.Run.Tuning].
-	Tuned ResultKind = "tuned"
-)
-
 // TuningEffect is what the changes of a tuning run did to one metric in the confirmation.
 type TuningEffect struct {
 	// Metric is the key of the metric.

@@ -91,3 +91,21 @@ func TestSpaceErrors(t *testing.T) {
 	_, err = newTestSpace(t, "target=echo")
 	require.ErrorContains(t, err, "target=echo is not a store")
 }
+
+func TestSpaceOfTargetFile(t *testing.T) {
+	path := writeTargetFile(t, storeFile+"  CACHE_BYTES: {type: size, default: 1KiB, try: [1MiB]}\n")
+	s, err := newTestSpace(t, "target="+path)
+	require.NoError(t, err)
+	assert.ElementsMatch(t, []string{"fsync", "storage"}, s.Guarantees)
+	assert.Equal(t, []results.SettingChange{
+		{Name: "compression", From: "lz4", To: "snappy", Option: "--compression=snappy", OptionKind: results.OptionFlag},
+		{Name: "cache-bytes", From: "1KiB", To: "1MiB", Option: "CACHE_BYTES=1048576", OptionKind: results.OptionVariable},
+	}, s.Changes([]int{1, 1}))
+
+	var file bytes.Buffer
+	require.NoError(t, s.WriteCheck(&file, []int{1, 1}))
+	e, err := Parse(file.Bytes(), "elsewhere/"+results.CheckFile)
+	require.NoError(t, err, file.String())
+	assert.Equal(t, []string{"cache-bytes=1KiB/compression=lz4", "cache-bytes=1MiB/compression=snappy"},
+		variantNames(t, e))
+}

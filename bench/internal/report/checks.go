@@ -18,7 +18,11 @@ func (r *Report) passedChecks() []string {
 		checks = append(checks, r.readsCheck(), readBackCheck(r.Run.Trials), r.linearizabilityCheck())
 	}
 	checks = append(checks, r.controlCheck(), r.steadyStateCheck())
-	return slices.DeleteFunc(checks, func(check string) bool { return check == "" })
+	checks = slices.DeleteFunc(checks, func(check string) bool { return check == "" })
+	if r.Run.Tuning != nil && len(checks) > 0 { // other configurations of the search may have lost writes
+		checks[0] = "Confirmation only. " + checks[0]
+	}
+	return checks
 }
 
 // readsCheck says how many gets found their key, and how much the scans returned.

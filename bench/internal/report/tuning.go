@@ -170,16 +170,17 @@ func (r *Report) tuningSteps(program string) []property {
 		return r.stepsFromRanking(program)
 	case t == nil:
 		return nil
-	case t.Verdict == results.TuningNothingBetter || len(t.Changes) == 0:
+	case t.Verdict != results.TuningImproved && r.Run.Complete:
 		budget := fmt.Sprintf("%.0fm", math.Ceil(3*t.BudgetS/60))
 		return []property{{Name: "Search for longer", Value: r.rerunCommand("--budget", budget)}}
-	case r.Dir == "":
+	case r.Dir == "" || len(t.Changes) == 0:
 		return nil
 	}
 	check := program + " run " + shellQuote(filepath.Join(r.Dir, results.CheckFile))
 	steps := []property{{Name: "Check the result", Value: check}}
 	if t.SLO != nil {
-		steps = append(steps, property{Name: "Check it in an open loop", Value: check + " --slo " + shellQuote(t.SLO.String())})
+		search := check + " --slo " + shellQuote(t.SLO.String())
+		steps = append(steps, property{Name: "Check it in an open loop", Value: search})
 	}
 	return steps
 }

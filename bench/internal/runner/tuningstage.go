@@ -36,7 +36,7 @@ func (t *tuner) newStageRunner(configs []tune.Config) *runner {
 	opts := t.Options
 	opts.Experiment = new(*t.Experiment)
 	opts.Matrix = &experiment.Matrix{Variants: slices.Clone(t.Matrix.Variants)}
-	opts.Seed += uint64(t.clusters) //nolint:gosec // not negative
+	opts.Seed += uint64(t.clusters)
 	for _, config := range configs {
 		// The ID appears in the names of files, which start with the ID of the recorded variant.
 		id := results.TunedID
