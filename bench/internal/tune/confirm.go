@@ -86,10 +86,16 @@ func (s *search) compare(ctx context.Context, candidate Config) (gain stats.Esti
 	return stats.PairedRatio(ratios, slices.Repeat([]float64{1}, len(ratios)), stats.Confidence), true, nil
 }
 
-// conclude reaches the verdict from the confirmed gain of the candidate.
+// conclude reaches the verdict from the confirmed gain of the candidate. If the search itself
+// preferred the starting point, a barely significant gain is more likely chance than real, so the
+// whole interval must then lie above changePenalty.
 func (s *search) conclude(gain stats.Estimate) {
 	s.result.Gain = gain
-	if gain.Significant() && gain.Center > 1 {
+	threshold := 1.0
+	if s.incumbent().distance() == 0 {
+		threshold = math.Exp(changePenalty)
+	}
+	if gain.HasInterval() && gain.Lo > threshold {
 		s.result.Verdict = Improved
 		s.result.Advice = s.result.Candidate
 		return

@@ -122,7 +122,8 @@ type Verdict string
 const (
 	// Improved means that the confirmation found a significant gain.
 	Improved Verdict = "improved"
-	// NothingBetter means that no gain was confirmed. See [Result.MaxGain].
+	// NothingBetter means that no gain was confirmed, or only a marginal one that the search
+	// contradicts. See [Result.MaxGain].
 	NothingBetter Verdict = "nothing-better"
 	// Unconfirmed means that the search ended before its confirmation was complete.
 	Unconfirmed Verdict = "unconfirmed"
