@@ -99,8 +99,7 @@ func (m *model) nextPair(candidates []*candidatePair) (best pair, ok bool) {
 }
 
 // logBayesFactor returns the evidence for adding a pair to the model. It is computed from the
-// sparsity and quality factors of Tipping and Faul, "Fast Marginal Likelihood Maximisation for
-// Sparse Bayesian Models", 2003.
+// sparsity and quality factors of Tipping and Faul (AISTATS 2003).
 func (m *model) logBayesFactor(c *candidatePair) float64 {
 	overlaps := make([]float64, len(m.mean))
 	for _, i := range c.observations {
