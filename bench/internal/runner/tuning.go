@@ -282,20 +282,31 @@ func (t *tuner) recordConfirmation(best tune.Config) {
 	}
 }
 
-// applySLO makes the SLO, which the search treats as a penalty, a condition of the result.
+// applySLO makes the SLO, which the search treats as a penalty, a condition of the result. The penalty
+// is an estimate without an interval, so it cannot confirm a configuration. One that meets the SLO is
+// advised if it is significantly faster, or if the start misses the SLO with a significantly higher latency.
 func (t *tuner) applySLO(best tune.Config, start, tuned []results.Trial) {
 	record := t.record
 	record.StartMissesSLO = t.sloExcess(start...) > 0
 	excess := t.sloExcess(tuned...)
-	if excess == 0 {
+	if excess > 0 {
+		latency := humanize.Latency(float64(record.SLO.LimitNs) * math.Exp(excess))
+		record.Verdict = results.TuningNothingBetter
+		record.Excluded = append(record.Excluded, results.TuningCluster{
+			Changes: t.space.Name(best),
+			Problem: fmt.Sprintf("it misses the SLO %s with %s", record.SLO, latency),
+		})
 		return
 	}
-	latency := humanize.Latency(float64(record.SLO.LimitNs) * math.Exp(excess))
-	record.Verdict = results.TuningNothingBetter
-	record.Excluded = append(record.Excluded, results.TuningCluster{
-		Changes: t.space.Name(best),
-		Problem: fmt.Sprintf("it misses the SLO %s with %s", record.SLO, latency),
-	})
+
+	latencyRatio := stats.PairedRatio(t.sloLatencies(tuned), t.sloLatencies(start), stats.Confidence)
+	switch {
+	case record.StartMissesSLO && latencyRatio.HasInterval() && latencyRatio.Hi < 1:
+		record.Verdict = results.TuningImproved
+		record.BestPlausibleRatio = 0
+	case record.Ratio.Lo <= 1:
+		record.Verdict = results.TuningNothingBetter
+	}
 }
 
 // describeStage returns the progress line that announces a stage.

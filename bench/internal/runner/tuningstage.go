@@ -214,11 +214,16 @@ func (t *tuner) sloExcess(trials ...results.Trial) float64 {
 	if slo == nil || len(trials) == 0 {
 		return 0
 	}
+	return max(0, math.Log(median(t.sloLatencies(trials))/float64(slo.LimitNs)))
+}
+
+// sloLatencies returns the percentile of each trial that the SLO limits, in nanoseconds.
+func (t *tuner) sloLatencies(trials []results.Trial) []float64 {
 	var latencies []float64
 	for i := range trials {
-		latencies = append(latencies, slo.Latency(trials[i].Response))
+		latencies = append(latencies, t.record.SLO.Latency(trials[i].Response))
 	}
-	return max(0, math.Log(median(latencies)/float64(slo.LimitNs)))
+	return latencies
 }
 
 // confirm keeps the trials of a confirmation. With an SLO, all clusters of a configuration get the

@@ -36,6 +36,38 @@ func TestScoreExcludesAnyError(t *testing.T) {
 	}
 }
 
+// The search's verdict includes penalties, which are noisy for a latency near the limit.
+func TestApplySLO(t *testing.T) {
+	const improved, nothingBetter = results.TuningImproved, results.TuningNothingBetter
+	slo, err := results.ParseSLO("p99<100ms")
+	require.NoError(t, err)
+	trials := func(milliseconds []int64) (trials []results.Trial) {
+		for _, ms := range milliseconds {
+			response := map[string]results.Latency{"put": {Count: 1000, P99Ns: ms * int64(time.Millisecond)}}
+			trials = append(trials, results.Trial{Response: response})
+		}
+		return trials
+	}
+	low := []int64{80, 81, 79, 80}
+	barelyMeets := []int64{105, 90, 99, 98}
+	barelyMisses := []int64{95, 110, 103, 102}
+	for _, c := range []struct {
+		name         string
+		start, tuned []int64
+		lowestRatio  float64
+		search, want results.TuningVerdict
+	}{
+		{"both meet it, with a gain", low, low, 1.1, improved, improved},
+		{"both meet it, without a gain", barelyMeets, barelyMeets, 0.97, improved, nothingBetter},
+		{"the start misses it by chance", barelyMisses, barelyMeets, 0.97, improved, nothingBetter},
+		{"only a slower one meets it", barelyMisses, low, 0.6, nothingBetter, improved},
+	} {
+		record := &results.Tuning{SLO: slo, Verdict: c.search, Ratio: stats.Estimate{Lo: c.lowestRatio}}
+		(&tuner{record: record}).applySLO(nil, trials(c.start), trials(c.tuned))
+		assert.Equal(t, c.want, record.Verdict, c.name)
+	}
+}
+
 func TestFitStage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for left, want := range map[time.Duration]time.Duration{
