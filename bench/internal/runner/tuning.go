@@ -37,8 +37,8 @@ const (
 	minThroughputMeasurement = 400 * time.Millisecond
 	minSLOMeasurement        = time.Second
 	minOpenLoopMeasurement   = 2 * time.Second
-	// minOpenLoopOperations makes sure that a few operations exceed the p99.
-	minOpenLoopOperations = 300
+	// minTailOperations is the number of operations of an open loop that must exceed its percentile.
+	minTailOperations = 3
 	// minOpenLoopWarmup lets the queues of an open loop build up.
 	minOpenLoopWarmup = 500 * time.Millisecond
 )
@@ -116,7 +116,7 @@ func newTuner(opts Options, tuning TuneOptions) *tuner {
 
 	switch rate := start.Settings.Load.Rate; {
 	case rate > 0:
-		t.minMeasurement = max(minOpenLoopMeasurement, time.Duration(minOpenLoopOperations/rate*float64(time.Second)))
+		t.minMeasurement = openLoopMeasurement(rate, t.metric.Quantile)
 		e.Measure.Extend(minOpenLoopWarmup, 0)
 	case tuning.SLO != nil:
 		t.minMeasurement = minSLOMeasurement
@@ -133,6 +133,13 @@ func newTuner(opts Options, tuning TuneOptions) *tuner {
 	t.run.TrialsPlanned = 0
 	t.run.Experiment.OneAtATime = false // only the runner treats it like a ranking
 	return t
+}
+
+// openLoopMeasurement returns the shortest time in which an open loop can measure a quantile. Lower
+// quantiles get as much time as the p99, and the maximum as much as the p99.9.
+func openLoopMeasurement(rate, quantile float64) time.Duration {
+	operations := math.Round(minTailOperations / (1 - min(max(quantile, 0.99), 0.999)))
+	return max(minOpenLoopMeasurement, time.Duration(operations/rate*float64(time.Second)))
 }
 
 // search determines the warm-up of the target, and spends the rest of the budget on the search.

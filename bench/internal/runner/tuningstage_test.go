@@ -68,6 +68,14 @@ func TestApplySLO(t *testing.T) {
 	}
 }
 
+func TestOpenLoopMeasurement(t *testing.T) {
+	assert.Equal(t, minOpenLoopMeasurement, openLoopMeasurement(5000, 0.999))
+	assert.Equal(t, 3*time.Second, openLoopMeasurement(100, 0.5))
+	assert.Equal(t, 3*time.Second, openLoopMeasurement(100, 0.99))
+	assert.Equal(t, 30*time.Second, openLoopMeasurement(100, 0.999))
+	assert.Equal(t, 30*time.Second, openLoopMeasurement(100, 1))
+}
+
 func TestFitStage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for left, want := range map[time.Duration]time.Duration{
