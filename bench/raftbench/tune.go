@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -17,6 +19,7 @@ import (
 	"raftlab/bench/internal/report"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/runner"
+	"raftlab/bench/internal/tune"
 	"raftlab/internal/cli"
 )
 
@@ -123,6 +126,9 @@ func (f *tuneFlags) tune(cmd *cobra.Command) error {
 
 	// If the search failed before it knew anything, the report would add nothing to the error.
 	if runErr != nil && cmd.Context().Err() == nil && len(run.Tuning.Changes) == 0 {
+		if _, ok := errors.AsType[*tune.BudgetError](runErr); ok {
+			f.discardRun(dir)
+		}
 		return runErr
 	}
 	r, err := report.Load(dir)
@@ -145,6 +151,16 @@ func (f *tuneFlags) tune(cmd *cobra.Command) error {
 		return exitErrorf(exitInconclusive, "--budget %v ran out before a result was confirmed; raise it", f.budget)
 	}
 	return nil
+}
+
+// discardRun removes the record of a run that has no result, so that the command can be repeated with
+// the same --out. A directory that the user has named, or that holds other files, stays.
+func (f *tuneFlags) discardRun(dir string) {
+	_ = os.Remove(filepath.Join(dir, results.RunFile))
+	_ = os.Remove(filepath.Join(dir, results.ResultsFile))
+	if f.out == "" {
+		_ = os.Remove(dir)
+	}
 }
 
 // plan turns the flags into an experiment, a search space and a goal.

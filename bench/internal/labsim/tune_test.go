@@ -186,6 +186,16 @@ func TestTuneInterrupted(t *testing.T) {
 	}
 }
 
+// The error tells the user to repeat the command with a larger budget, which needs an empty directory.
+func TestTuneShortBudgetLeavesNoRun(t *testing.T) {
+	t.Chdir(t.TempDir())
+	o := runIn(t, groundTruth{Throughput: 100}, time.Hour, tuneCommand+"--budget 1s")
+	require.Equal(t, 2, o.code)
+	entries, err := os.ReadDir("run")
+	require.NoError(t, err)
+	assert.Empty(t, entries)
+}
+
 func TestTuneErrors(t *testing.T) {
 	for _, c := range []struct {
 		truth   groundTruth
