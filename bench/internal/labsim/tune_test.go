@@ -171,7 +171,7 @@ func TestTuneRecord(t *testing.T) {
 func TestTuneInterrupted(t *testing.T) {
 	truth := groundTruth{Throughput: 100, Deterministic: true, Effects: map[string]float64{"cache=large": 0.5}}
 	for after, report := range map[time.Duration]string{
-		time.Second:    "=> UNCONFIRMED: .* nothing looked better",
+		time.Second:    "=> UNCONFIRMED: .* nothing is known yet",
 		tuneBudget / 3: "=> UNCONFIRMED: .* The best configuration so far is cache=large",
 	} {
 		t.Chdir(t.TempDir())

@@ -30,6 +30,8 @@ func (r *Report) concludeTuning(result *analysis.Result) string {
 	}
 
 	switch {
+	case t.Verdict == results.TuningUnconfirmed && len(t.Stages) == 0:
+		return "UNCONFIRMED: the search has not finished its first stage, so nothing is known yet."
 	case t.Verdict == results.TuningUnconfirmed && name == "":
 		return "UNCONFIRMED: the search has not finished, and nothing looked better than the starting configuration so far."
 	case t.Verdict == results.TuningUnconfirmed && (t.Ratio.Center == 0 || t.SLO != nil):
@@ -188,9 +190,12 @@ func (r *Report) tuningSteps(program string) []property {
 // stepsFromRanking returns the command that tunes the workload of the built-in ranking. The workload of
 // another ranking is in its file, which the tune command does not read.
 func (r *Report) stepsFromRanking(program string) []property {
+	if r.Run.Experiment.Name != results.OverviewSettings {
+		return nil
+	}
 	command := r.Run.Command
 	words := []string{program, "tune"}
-	for i := 1; i < len(command) && r.Run.Experiment.Name == results.OverviewSettings; i++ {
+	for i := 1; i < len(command); i++ {
 		if command[i-1] == "--set" {
 			words = append(words, "--set", shellQuote(command[i]))
 		}
