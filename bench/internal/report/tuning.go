@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // concludeTuning states the result of a tuning run.
@@ -111,6 +112,15 @@ func (r *Report) writeTuningOptions(b *strings.Builder) {
 // tuningTable shows the confirmation of a tuning run. Its notes say what was searched.
 func (r *Report) tuningTable() table {
 	t := table{columns: slices.Concat(textColumns("metric"), numberColumns("start", "tuned", "change", ciLabel))}
+	fewSamples := false
+	format := func(metric, variant string, value stats.Estimate) string {
+		text := formatEstimate(results.MetricByKey(metric), value)
+		if columnOf(metric).hasFewSamples(r.variant(variant)) {
+			fewSamples = true
+			text += fewSamplesMark
+		}
+		return text
+	}
 	if effects := r.Summary.TuningEffects; len(effects) > 0 {
 		t.Title = fmt.Sprintf("Confirmation on %d fresh clusters", len(r.Run.Trials))
 		if r.Run.Tuning.Verdict != results.TuningImproved {
@@ -118,19 +128,21 @@ func (r *Report) tuningTable() table {
 			t.columns[2].heading = "candidate"
 		}
 		for _, e := range effects {
-			m := results.MetricByKey(e.Metric)
-			name := m.Name
+			name := results.MetricByKey(e.Metric).Name
 			switch e.Metric {
 			case results.MetricCPUPerOp:
 				name = "CPU per operation"
 			case results.MetricPeakMemory:
 				name = "peak memory of a node"
 			}
-			t.addRow(name, formatEstimate(m, e.Before), formatEstimate(m, e.After),
+			t.addRow(name, format(e.Metric, results.StartID, e.Before), format(e.Metric, results.TunedID, e.After),
 				formatDelta(e.Ratio), formatDeltaBounds(e.Ratio))
 		}
 	}
-	t.Notes = r.tuningNotes()
+	if fewSamples {
+		t.Notes = []string{fewSamplesNote}
+	}
+	t.Notes = append(t.Notes, r.tuningNotes()...)
 	return t
 }
 
