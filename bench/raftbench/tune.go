@@ -91,7 +91,7 @@ func (f *tuneFlags) register(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.warmup, "warmup", 0,
 		"length of the warm-up of each cluster (default: for other stores, until throughput is steady, up to 30s)")
 	flags.BoolVar(&f.verify, "verify", false,
-		"also exclude configurations whose histories of a sample of keys are not linearizable")
+		"in the confirmation, also check that the histories of a sample of keys are linearizable")
 	flags.Uint64Var(&f.seed, "seed", 0, "random seed for the workload and the search (default: random)")
 	flags.StringVar(&f.out, "out", "", "record the run in `DIR` (default: "+runsRoot+"/DATE-tune-ID)")
 

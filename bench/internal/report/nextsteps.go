@@ -10,6 +10,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 	"raftlab/internal/cli"
 )
@@ -62,7 +63,8 @@ func nextSteps(reports ...*Report) []property {
 	if len(reports) == 1 {
 		steps = append(steps, first.tuningSteps(program)...)
 	}
-	if len(reports) == 1 && first.Dir != "" {
+	isUnconfirmed := first.Run.Tuning != nil && first.Run.Tuning.Verdict == results.TuningUnconfirmed
+	if len(reports) == 1 && first.Dir != "" && !isUnconfirmed { // its code would be that of the start
 		if code, _ := experiment.GoCode(first.bestVariants()...); code != "" {
 			command := program + " report " + shellQuote(first.Dir) + " --format go"
 			steps = append(steps, property{Name: "Print the settings as Go code", Value: command})
