@@ -332,6 +332,10 @@ func (t *interleavedTrial) runShortSlice(ctx context.Context, isSparse bool) err
 		return nil
 	}
 	skip, length := shortSliceTimes(t.meanLatency, isSparse)
+	if t.runner.stage != nil && !isSparse && t.meanLatency >= minSlowLatency {
+		skip = slowSkipLatencies * t.meanLatency
+		length = slowSliceLatencies * t.meanLatency
+	}
 	iv, err := t.runSlice(ctx, t.session.CountSlice, skip, length)
 	if err != nil || iv.Length <= 0 {
 		return err

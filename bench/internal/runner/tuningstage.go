@@ -22,6 +22,11 @@ const (
 	sloPenalty = 10
 	// minTuningRounds replaces minShortRounds. A search meets clusters whose slices last seconds.
 	minTuningRounds = 2
+	// From minSlowLatency on, a short slice holds fewer response times, so that one slow cluster cannot
+	// use up the budget. It still holds more than the long slices of such a cluster do.
+	minSlowLatency     = 150 * time.Millisecond
+	slowSkipLatencies  = 1
+	slowSliceLatencies = 3
 )
 
 // tuningStage holds what the runner of one stage of a search needs to end on time.

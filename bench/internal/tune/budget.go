@@ -31,9 +31,14 @@ const (
 type budget struct {
 	Options
 	elapsed time.Duration
-	// overhead is the total overhead of all clusters so far.
-	overhead time.Duration
+	// clusters is the number of clusters so far.
 	clusters int
+	// overhead is the total overhead of the last sampled clusters.
+	overhead time.Duration
+	sampled  int
+	// minConfirmOverhead is a lower bound for the overhead of a cluster in the confirmation.
+	minConfirmOverhead time.Duration
+	isConfirming       bool
 }
 
 // charge accounts for a stage.
@@ -41,6 +46,16 @@ func (b *budget) charge(outcome Outcome) {
 	b.elapsed += outcome.Elapsed
 	b.overhead += outcome.Overhead
 	b.clusters += len(outcome.Measurements)
+	b.sampled += len(outcome.Measurements)
+}
+
+// leaveStart records that the search has moved from the starting point to a much better hint. A slow
+// cluster may take many times as long to measure, so the overhead so far predicts only that of the
+// confirmation, which returns to the starting point.
+func (b *budget) leaveStart() {
+	b.minConfirmOverhead = b.clusterOverhead()
+	b.overhead = 0
+	b.sampled = 0
 }
 
 // share returns a fraction of the whole budget.
@@ -60,10 +75,14 @@ func (b *budget) searchTime() time.Duration {
 
 // clusterOverhead returns the expected overhead of one cluster.
 func (b *budget) clusterOverhead() time.Duration {
-	if b.clusters == 0 {
-		return b.ClusterOverhead
+	overhead := b.ClusterOverhead
+	if b.sampled > 0 {
+		overhead = b.overhead / time.Duration(b.sampled)
 	}
-	return b.overhead / time.Duration(b.clusters)
+	if b.isConfirming {
+		return max(overhead, b.minConfirmOverhead)
+	}
+	return overhead
 }
 
 // cost returns the expected time of measuring n clusters for the given time each.
@@ -89,7 +108,7 @@ func (b *budget) measurement() time.Duration {
 
 // minConfirmation returns the time of the shortest confirmation.
 func (b *budget) minConfirmation() time.Duration {
-	return b.cost(2*minPairs, b.MinMeasurement)
+	return 2 * minPairs * (max(b.clusterOverhead(), b.minConfirmOverhead) + b.MinMeasurement)
 }
 
 // anchors returns the number of clusters in each stage of a screening that run the center.

@@ -12,6 +12,7 @@ import (
 // the verdict. There is only one such comparison, so its interval is free of selection bias. A
 // candidate that fails is replaced with the next one while there is time.
 func (s *search) confirm(ctx context.Context) error {
+	s.budget.isConfirming = true
 	for {
 		candidate := s.challenger()
 		if candidate == nil {

@@ -136,7 +136,9 @@ func (s *search) tryHints(ctx context.Context) error {
 			return err
 		}
 	}
-	s.recenter(1)
+	if s.recenter(1) {
+		s.budget.leaveStart()
+	}
 	return s.budget.check(changes, 0)
 }
 
