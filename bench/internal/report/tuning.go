@@ -173,6 +173,11 @@ func (r *Report) tuningNotes() []string {
 	if t.Verdict == results.TuningImproved && slices.ContainsFunc(t.Changes, limitsCores) {
 		notes = append(notes, "The nodes shared this machine's cores. If yours don't, tune with --keep gomaxprocs.")
 	}
+	endsFragments := func(c results.SettingChange) bool { return c.Name == "chunking" && c.From == "fragment" }
+	if t.Verdict == results.TuningImproved && slices.ContainsFunc(t.Changes, endsFragments) {
+		notes = append(notes, "Only chunking=fragment replicates values above max-message-size. "+
+			"If you have any, tune with --keep chunking.")
+	}
 	return notes
 }
 
