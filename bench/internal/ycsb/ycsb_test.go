@@ -80,10 +80,13 @@ func TestParse(t *testing.T) {
 	for text, want := range map[string]map[string]string{
 		"": {"read-ratio": "0.95", "key-distribution": "uniform"},
 		// The default proportions remain, and all are weights.
-		"insertproportion=1":                         {"read-ratio": "0.475", "insert-ratio": "0.5"},
+		"insertproportion=1": {"read-ratio": "0.475", "insert-ratio": "0.5"},
+
+		"recordcount = 7":               {"keys": "7"},
+		"threadcount=3\nzeropadding=28": {"clients": "3", "key-size": "32"},
+
 		"! comment\n fieldcount : 4\nfieldlength 8 ": {"value-size": "32"},
-		"recordcount = 7":                            {"keys": "7"},
-		"threadcount=3\nzeropadding=28":              {"clients": "3", "key-size": "32"},
+
 		"fieldcount=1\nfieldlengthdistribution=uniform\nminfieldlength=10": {"value-size": "10-100"},
 	} {
 		w, err := Parse("recordcount=5\n" + text)
