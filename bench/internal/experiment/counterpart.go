@@ -1,6 +1,11 @@
 package experiment
 
-import "strings"
+import (
+	"strings"
+
+	"raftlab/bench/internal/driver"
+	"raftlab/kv/setting"
+)
 
 // techniques says how to get the effect of a setting in another service, where naming a library
 // option is not possible or not enough. Each text appears in a table cell.
@@ -19,14 +24,20 @@ var techniques = map[string]string{
 	"peer-transport": "send Raft messages over one stream",
 }
 
-// Counterpart returns the equivalent of a setting in other services that use Raft and gRPC: either
-// a library option or a technique. It returns "" if there is none.
-func Counterpart(setting string) string {
-	if technique := techniques[setting]; technique != "" {
+// Counterpart returns how users get the effect of a target's setting in their own service. For a
+// setting of another store, that is the store's flag or variable, even if raftkv has a setting of
+// the same name. Otherwise it is a library option or a technique. It returns "" if there is none.
+func Counterpart(target, name string) string {
+	if system := driver.LookupSystem(target); system != nil && system.Settings != nil {
+		if field, ok := setting.Lookup(system.Settings, name); ok {
+			return field.Source
+		}
+	}
+	if technique := techniques[name]; technique != "" {
 		return technique
 	}
 	s := DefaultSettings()
-	field, _ := s.lookup(setting)
+	field, _ := s.lookup(name)
 	option, _, _ := strings.Cut(field.Source, " (") // drop the port
 	option, _, _ = strings.Cut(option, ", ")        // drop the corresponding dial option
 	return option

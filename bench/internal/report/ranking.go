@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -253,10 +254,12 @@ func (r *Report) describeChange(c *analysis.Comparison) (before, counterpart str
 	}
 	baseline := r.variant(r.variant(c.Variant).Variant.BaselineID)
 	before = baseline.Variant.Config[name]
-	if before == "0" && slices.Contains([]string{"gomaxprocs", "grpc-window", "grpc-write-buffer"}, name) {
+	target := cmp.Or(baseline.Variant.Config["target"], results.TargetRaftkv)
+	zeroIsAuto := slices.Contains([]string{"gomaxprocs", "grpc-window", "grpc-write-buffer"}, name)
+	if before == "0" && zeroIsAuto && target == results.TargetRaftkv {
 		before = "auto"
 	}
-	return before, experiment.Counterpart(name)
+	return before, experiment.Counterpart(target, name)
 }
 
 // annotation returns the small print below a variant's name on the HTML page. For a setting with a

@@ -155,7 +155,7 @@ func TestRanking(t *testing.T) {
 	for _, want := range []string{
 		"Largest slowdowns: batching=none (-30%), grpc-window=64KiB (-10%). Keep the defaults.",
 		"Baseline (defaults): 1k ops/s",
-		"batching=none greedy -30% [-30%, -29%] " + experiment.Counterpart("batching"),
+		"batching=none greedy -30% [-30%, -29%] " + experiment.Counterpart("raftkv", "batching"),
 		"grpc-window=64KiB -10% [-11%, -9%] grpc.StaticStreamWindowSize",
 		"Equivalent within 2%: codec=proto [-1%, +1%]",
 	} {
@@ -163,7 +163,7 @@ func TestRanking(t *testing.T) {
 	}
 
 	page := html.UnescapeString(renderHTML(t, r))
-	assert.Contains(t, page, "<small>baseline: greedy; in your own service: "+experiment.Counterpart("batching"))
+	assert.Contains(t, page, "<small>baseline: greedy; in your own service: "+experiment.Counterpart("raftkv", "batching"))
 	assert.Equal(t, 2, strings.Count(page, "in your own service"), "only significant effects have a counterpart")
 
 	r.Run.Variants[0].Config["grpc-server"] = "grpc-go"
