@@ -16,6 +16,7 @@ import (
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/target"
+	"raftlab/internal/process"
 )
 
 // binDir holds the raftkv and raftbench binaries that TestMain builds.
@@ -109,7 +110,8 @@ func TestInformationalCommands(t *testing.T) {
 		"list":          {"quick ", "chunk-size "},
 		"show quick":    {"name: quick"},
 		"show --fields": {"chunk-size ", "key-distribution "},
-		"version":       {"raftbench commit "},
+		"version":       {"raftbench " + process.Version + " "},
+		"--version":     {"raftbench " + process.Version + " "},
 		"--help":        {"throughput", "latency"},
 		"run --help":    {"throughput", "latency"},
 	} {

@@ -35,6 +35,7 @@ func findServers(ctx context.Context, opts *runner.Options) error {
 			if !slices.Contains(opts.Matrix.Axes, results.ServerBinKey) {
 				opts.ServerBin = path
 				opts.ServerInfo = build.String()
+				opts.ServerVersion = build.Version
 			}
 		}
 		v.Server = builds[serverBin].String()
@@ -91,6 +92,7 @@ func startPods(ctx context.Context, image string, opts *runner.Options) (stop fu
 	build := opts.Build.String()
 	opts.ServerBin = image
 	opts.ServerInfo = build
+	opts.ServerVersion = opts.Build.Version
 	maxNodes := 0
 	for i := range opts.Matrix.Variants {
 		v := &opts.Matrix.Variants[i]

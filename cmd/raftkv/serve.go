@@ -107,7 +107,7 @@ func serve(
 		DebugAddr: n.DebugAddr(),
 		HTTPAddr:  n.HTTPAddr(),
 		PID:       os.Getpid(),
-		Version:   process.CurrentBuild().Version(),
+		Version:   process.CurrentBuild().Label(),
 	}
 	go func() { // writing to stdout may block or fail
 		if err := json.NewEncoder(cmd.OutOrStdout()).Encode(ready); err != nil {

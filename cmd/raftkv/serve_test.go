@@ -269,8 +269,14 @@ func TestVersion(t *testing.T) {
 	err := json.Unmarshal([]byte(got.stdout), &v)
 	assert.EqualValues(t, exitOK, got.code)
 	require.NoError(t, err)
+	assert.Equal(t, process.Version, v.Version)
 	assert.NotZero(t, v.Commit)
 	assert.NotZero(t, v.Go)
+	assert.Equal(t, got, raftkv(t.Context(), "", "--version", "-o", "json"))
+
+	want := outcome{exitOK, "raftkv " + v.Label() + " " + v.Go + "\n", ""}
+	assert.Equal(t, want, raftkv(t.Context(), "", "version"))
+	assert.Equal(t, want, raftkv(t.Context(), "", "--version"))
 }
 
 // A node without a cluster is ready only while it waits for one that may start after it.

@@ -54,6 +54,7 @@ func Run(
 	root.SetHelpFunc(printHelp)
 	root.SetFlagErrorFunc(flagError)
 	wrapCommands(root, exitCode)
+	addVersionFlag(root)
 	root.SetArgs(args)
 	root.SetIn(stdin)
 	root.SetOut(stdout)
@@ -182,18 +183,38 @@ const versionName = "version"
 func VersionCommand(format *string) *cobra.Command {
 	return &cobra.Command{
 		Use:   versionName,
-		Short: "Print the commit that this program was built from",
+		Short: "Print the version and the commit of this program",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			build := process.CurrentBuild()
-			if *format == "json" {
-				return json.NewEncoder(cmd.OutOrStdout()).Encode(build)
-			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s commit %s dirty %s %s\n",
-				cmd.Root().Name(), build.Commit, build.Dirty, build.Go)
-			return err
+			return printVersion(cmd, *format)
 		},
 	}
+}
+
+// addVersionFlag makes --version another way to run the version command of root, if it has one.
+// Cobra's own flag would ignore the output format.
+func addVersionFlag(root *cobra.Command) {
+	version, _, err := root.Find([]string{versionName})
+	if err != nil || version == root {
+		return
+	}
+	isSet := root.Flags().Bool(versionName, false, "print the version and exit")
+	run := root.RunE
+	root.RunE = func(cmd *cobra.Command, args []string) error {
+		if *isSet && len(args) == 0 {
+			return version.RunE(cmd, nil)
+		}
+		return run(cmd, args)
+	}
+}
+
+func printVersion(cmd *cobra.Command, format string) error {
+	build := process.CurrentBuild()
+	if format == "json" {
+		return json.NewEncoder(cmd.OutOrStdout()).Encode(build)
+	}
+	_, err := fmt.Fprintln(cmd.OutOrStdout(), cmd.Root().Name(), build.Label(), build.Go)
+	return err
 }
 
 // FormatFlag adds a flag that selects an output format: text, which is the default, or json.

@@ -3,10 +3,8 @@
 package process
 
 import (
-	"cmp"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"runtime/metrics"
 	"syscall"
 
@@ -37,52 +35,6 @@ type Ready struct {
 	PID       int    `json:"pid"`
 	Version   string `json:"version"`
 }
-
-// commit and dirty are set by -ldflags -X in the Makefile, because the build may run without
-// -buildvcs.
-var commit, dirty string
-
-// Build identifies the source of a program.
-type Build struct {
-	Commit string `json:"commit"` // full hash or "unknown"
-	Dirty  string `json:"dirty"`  // true, false or unknown
-	Go     string `json:"go"`
-}
-
-// CurrentBuild returns the build of this program.
-func CurrentBuild() Build {
-	info, _ := debug.ReadBuildInfo()
-	return resolveBuild(commit, dirty, info)
-}
-
-// resolveBuild prefers the values set by the linker to those recorded by the toolchain.
-func resolveBuild(commit, dirty string, info *debug.BuildInfo) Build {
-	// If another module imports raftlab, its commit says nothing about this code.
-	if commit == "" && info != nil && info.Main.Path == "raftlab" {
-		for _, s := range info.Settings {
-			switch s.Key {
-			case "vcs.revision":
-				commit = s.Value
-			case "vcs.modified":
-				dirty = s.Value
-			}
-		}
-	}
-	return Build{Commit: cmp.Or(commit, "unknown"), Dirty: cmp.Or(dirty, "unknown"), Go: runtime.Version()}
-}
-
-// Version returns the commit, with the suffix "-dirty" if the working tree had uncommitted changes.
-func (b Build) Version() string {
-	if b.Dirty == "true" {
-		return b.Commit + "-dirty"
-	}
-	return b.Commit
-}
-
-func (b Build) String() string { return b.Version() + " " + b.Go }
-
-// Matches reports whether two programs were built from the same source.
-func (b Build) Matches(other Build) bool { return b.Commit == other.Commit && b.Dirty == other.Dirty }
 
 // Usage returns the resources that this process has used so far. Values that the system does not
 // provide are 0.

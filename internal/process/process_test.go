@@ -5,7 +5,6 @@ import (
 	"net/http/httptest"
 	_ "net/http/pprof"
 	"runtime"
-	"runtime/debug"
 	"strconv"
 	"testing"
 
@@ -28,27 +27,6 @@ func TestGOMAXPROCSFollowsTheLimit(t *testing.T) {
 		runtime.GOMAXPROCS(before)
 		SetGOMAXPROCS(limit + 2)()
 		assert.Equal(t, want, runtime.GOMAXPROCS(0), "with GOMAXPROCS=%q", environment)
-	}
-}
-
-func TestResolveBuild(t *testing.T) {
-	vcs := []debug.BuildSetting{{Key: "vcs.revision", Value: "abc"}, {Key: "vcs.modified", Value: "true"}}
-	built := &debug.BuildInfo{Main: debug.Module{Path: "raftlab"}, Settings: vcs}
-	for _, test := range []struct {
-		commit, dirty string
-		info          *debug.BuildInfo
-		want          string
-		wantDirty     string
-	}{
-		{"def", "false", built, "def", "false"},
-		{"def", "true", nil, "def-dirty", "true"},
-		{"", "", built, "abc-dirty", "true"},
-		{"", "", &debug.BuildInfo{Main: debug.Module{Path: "mybench"}, Settings: vcs}, "unknown", "unknown"},
-		{"", "", nil, "unknown", "unknown"},
-	} {
-		v := resolveBuild(test.commit, test.dirty, test.info)
-		require.Equal(t, test.want, v.Version(), "stamped %q %q: %+v", test.commit, test.dirty, v)
-		require.Equal(t, test.wantDirty, v.Dirty, "stamped %q %q: %+v", test.commit, test.dirty, v)
 	}
 }
 

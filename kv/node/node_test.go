@@ -200,7 +200,7 @@ func TestStatus(t *testing.T) {
 	want.Revision = 2
 	want.Keys = 1
 	want.StateHash = hash[:]
-	want.Version = process.CurrentBuild().Version()
+	want.Version = process.CurrentBuild().Label()
 	want.Counters["elections_won"] = 1
 	want.Counters["commands_proposed"] = 1
 	want.Config["max-message-size"] = "64KiB"

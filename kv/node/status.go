@@ -58,7 +58,7 @@ func (n *Node) status(ctx context.Context) (*clusterv1.StatusResponse, error) {
 		Keys:          state.Keys,
 		Counters:      map[string]uint64{},
 		Problem:       status.Problem,
-		Version:       process.CurrentBuild().Version(),
+		Version:       process.CurrentBuild().Label(),
 		Config:        n.cfg.Values(),
 	}
 	if status.Role == raft.StateFollower && slices.Contains(status.Membership.GetLearners(), n.ID()) {

@@ -21,6 +21,7 @@ var availableCores = runtime.GOMAXPROCS(0)
 // Environment describes the machine that this process runs on, and the given build.
 func Environment(build process.Build) results.Environment {
 	env := results.Environment{
+		Version:    build.Version,
 		Commit:     build.Commit,
 		Dirty:      build.Dirty,
 		Go:         runtime.Version(),

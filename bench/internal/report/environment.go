@@ -13,16 +13,13 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/process"
 )
 
-// formatHeader returns the first line of a report: the commit, the hardware and the total duration.
+// formatHeader returns the first line of a report: the build, the hardware and the total duration.
 func formatHeader(reports ...*Report) string {
 	run := reports[0].Run
 	env := run.Environment
-	build := "raftlab"
-	if env.Commit != "unknown" { // a user's own program doesn't know raftlab's commit
-		build += " " + sanitize(shortCommit(env))
-	}
 
 	processes := "nodes and load generator"
 	if len(run.Variants) > 0 && isExternal(&run.Variants[0]) { // if one variant is, all are
@@ -41,7 +38,7 @@ func formatHeader(reports ...*Report) string {
 	if total > 0 {
 		duration = humanize.Seconds(total.Round(time.Second).Seconds())
 	}
-	return joinNonEmpty(" · ", build, processes+" on "+hardware, duration)
+	return joinNonEmpty(" · ", formatBuild(env), processes+" on "+hardware, duration)
 }
 
 func isExternal(v *results.Variant) bool { return v.Config["topology"] == cluster.External }
@@ -49,21 +46,21 @@ func isExternal(v *results.Variant) bool { return v.Config["topology"] == cluste
 // raftkvVersion matches the start of the version string that raftkv reports.
 var raftkvVersion = regexp.MustCompile(`^([0-9a-f]{7,}|unknown)(-dirty)?( |$)`)
 
-// shortCommit returns the abbreviated commit of the raftkv servers or, if the run started none, of
-// raftbench.
-func shortCommit(env results.Environment) string {
-	commit := cmp.Or(env.Commit, "unknown")
-	dirty := env.Dirty == "true"
+// measuredBuild returns the build of the raftkv servers or, if the run started none, of raftbench.
+func measuredBuild(env results.Environment) process.Build {
 	if match := raftkvVersion.FindStringSubmatch(env.ServerInfo); match != nil {
-		commit = match[1]
-		dirty = match[2] != ""
+		return process.Build{Version: env.ServerVersion, Commit: match[1], Dirty: strconv.FormatBool(match[2] != "")}
 	}
-	commit = commit[:min(len(commit), 12)]
-	if dirty {
-		commit += "-dirty"
-	}
-	return commit
+	return process.Build{Version: env.Version, Commit: cmp.Or(env.Commit, "unknown"), Dirty: env.Dirty}
 }
+
+// formatBuild names the measured build, as in "raftlab 0.1.0 (45fe45a467fc)".
+func formatBuild(env results.Environment) string {
+	return joinNonEmpty(" ", "raftlab", sanitize(measuredBuild(env).Label()))
+}
+
+// shortCommit returns the abbreviated commit of the measured build.
+func shortCommit(env results.Environment) string { return measuredBuild(env).Revision() }
 
 // environment identifies the run, and describes the machine and the build in full.
 func (r *Report) environment() []property {
@@ -86,6 +83,7 @@ func (r *Report) machine() []property {
 		race = "on, so the results are not representative"
 	}
 	return []property{
+		{Name: "version", Value: cmp.Or(env.Version, "unknown")},
 		{Name: "commit", Value: env.Commit},
 		{Name: "uncommitted changes", Value: env.Dirty},
 		{Name: "servers", Value: joinNonEmpty(" ", env.ServerBin, env.ServerInfo)},

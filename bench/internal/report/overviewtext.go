@@ -109,7 +109,7 @@ func (o *Overview) header() string {
 	if total := last.Ended.Sub(first.Started); total > 0 {
 		duration = humanize.Seconds(total.Round(time.Second).Seconds())
 	}
-	return sanitize(joinNonEmpty(" · ", "raftlab "+shortCommit(first.Environment), nodes, hardware, duration))
+	return sanitize(joinNonEmpty(" · ", formatBuild(first.Environment), nodes, hardware, duration))
 }
 
 // describeLoad identifies a row of the throughput table.

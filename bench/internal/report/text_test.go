@@ -156,6 +156,17 @@ func TestShortCommit(t *testing.T) {
 	}
 }
 
+func TestFormatBuild(t *testing.T) {
+	for want, env := range map[string]results.Environment{
+		"raftlab 1.2.3 (0123456)": {Version: "1.2.3", Commit: "0123456", ServerInfo: "etcd 3.6.5"},
+		"raftlab 1.0.0 (89abcde)": {Version: "1.2.3", ServerVersion: "1.0.0", ServerInfo: "89abcde go1.26"},
+		"raftlab 1.2.3":           {Version: "1.2.3", Commit: "unknown"}, // a user's own program
+		"raftlab 0123456":         {Commit: "0123456"},                   // a run that recorded no version
+	} {
+		assert.Equal(t, want, formatBuild(env))
+	}
+}
+
 // The first lines say whether writes wait for a disk, and whether the CPU limited throughput.
 func TestEnvironmentNotes(t *testing.T) {
 	const inMemory = "Storage is in memory (no fsync)."

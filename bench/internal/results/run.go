@@ -99,6 +99,11 @@ const Unavailable = "unavailable"
 
 // Environment describes the machine and the build of a run. Unknown strings are Unavailable.
 type Environment struct {
+	// Version and ServerVersion are the versions of raftbench and of ServerBin, such as 0.1.0. They are
+	// empty if a build did not report one.
+	Version       string `json:"version,omitempty"`
+	ServerVersion string `json:"server_version,omitempty"`
+
 	Commit      string `json:"commit"`             // commit from which raftbench was built
 	Dirty       string `json:"dirty"`              // uncommitted changes: true, false or unknown
 	ServerBin   string `json:"server_bin"`         // path or container image of raftkv

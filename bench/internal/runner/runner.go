@@ -43,6 +43,8 @@ type Options struct {
 	ServerBin string
 	// ServerInfo describes the build of ServerBin.
 	ServerInfo string
+	// ServerVersion is the version of ServerBin, such as 0.1.0.
+	ServerVersion string
 	// SelfBin is the path of the raftbench binary, which runs the echo server for topology=processes.
 	SelfBin string
 	// Endpoints holds the addresses of an external cluster.
@@ -250,6 +252,7 @@ func (r *runner) begin(ctx context.Context) error {
 	workDir, _ := os.Getwd()
 	r.run.Environment.ServerBin = strings.TrimPrefix(r.ServerBin, workDir+"/")
 	r.run.Environment.ServerInfo = r.ServerInfo
+	r.run.Environment.ServerVersion = r.ServerVersion
 	for _, v := range r.Matrix.Variants {
 		r.run.Variants = append(r.run.Variants, v.Variant)
 	}

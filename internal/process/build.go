@@ -1,0 +1,78 @@
+package process
+
+import (
+	"cmp"
+	"runtime"
+	"runtime/debug"
+)
+
+// Version is the version of raftlab. It must match the first entry of CHANGELOG.md. The Makefile
+// reads it from this line to name the release archives.
+const Version = "0.1.0"
+
+// commit and dirty are set by -ldflags -X in the Makefile, because the build may run without
+// -buildvcs.
+var commit, dirty string
+
+// Build identifies the source of a program.
+type Build struct {
+	Version string `json:"version"` // such as 0.1.0
+	Commit  string `json:"commit"`  // full or abbreviated hash, or "unknown"
+	Dirty   string `json:"dirty"`   // true, false or unknown
+	Go      string `json:"go"`      // such as go1.26.8
+}
+
+// CurrentBuild returns the build of this program.
+func CurrentBuild() Build {
+	info, _ := debug.ReadBuildInfo()
+	return resolveBuild(commit, dirty, info)
+}
+
+// resolveBuild prefers the values set by the linker to those recorded by the toolchain.
+func resolveBuild(commit, dirty string, info *debug.BuildInfo) Build {
+	// If another module imports raftlab, its commit says nothing about this code.
+	if commit == "" && info != nil && info.Main.Path == "raftlab" {
+		for _, s := range info.Settings {
+			switch s.Key {
+			case "vcs.revision":
+				commit = s.Value
+			case "vcs.modified":
+				dirty = s.Value
+			}
+		}
+	}
+	return Build{
+		Version: Version,
+		Commit:  cmp.Or(commit, "unknown"),
+		Dirty:   cmp.Or(dirty, "unknown"),
+		Go:      runtime.Version(),
+	}
+}
+
+// Revision returns the first 12 digits of the commit, with the suffix "-dirty" if the working tree
+// had uncommitted changes.
+func (b Build) Revision() string {
+	revision := b.Commit[:min(len(b.Commit), 12)]
+	if b.Dirty == "true" {
+		revision += "-dirty"
+	}
+	return revision
+}
+
+// Label returns the version and the revision, as in "0.1.0 (45fe45a467fc)". It leaves out either one
+// if it is not known.
+func (b Build) Label() string {
+	switch {
+	case b.Commit == "" || b.Commit == "unknown":
+		return b.Version
+	case b.Version == "":
+		return b.Revision()
+	}
+	return b.Version + " (" + b.Revision() + ")"
+}
+
+// String returns the revision and the Go version, by which a run identifies the build of a server.
+func (b Build) String() string { return b.Revision() + " " + b.Go }
+
+// Matches reports whether two programs were built from the same source.
+func (b Build) Matches(other Build) bool { return b.Commit == other.Commit && b.Dirty == other.Dirty }
