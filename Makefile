@@ -11,9 +11,13 @@ COMMIT := $(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
 DIRTY  := $(shell if git rev-parse HEAD >/dev/null 2>&1; then test -z "$$(git status --porcelain 2>/dev/null)" && echo false || echo true; else echo unknown; fi)
 RAFTKV_FLAGS    := -X raftlab/internal/process.commit=$(COMMIT) -X raftlab/internal/process.dirty=$(DIRTY)
 
-# For `make cluster`. FLAGS also applies to `make bench`.
+# For `make cluster`. FLAGS also applies to `make bench` and `make results`.
 BASE_PORT ?= 21001
 FLAGS     ?=
+
+# For `make results`. A trial with FLAGS keeps its runs and its page apart from the published ones.
+RESULTS      ?= profiles/results$(if $(FLAGS),-trial)
+RESULTS_PAGE ?= $(if $(FLAGS),$(RESULTS),docs)
 
 # For `make image` and `make test-kubernetes`.
 ARCH  ?= $(shell $(GO) env GOARCH)
@@ -21,7 +25,7 @@ PUSH  ?=
 IMAGE ?= $(or $(PUSH),localhost/raftlab:dev)
 
 .DEFAULT_GOAL := help
-.PHONY: help build image test test-kubernetes race check lint vet-cross fmt proto check-generate bench aa detect-slowdown cluster compare test-stores build-stores scenario conformance soak fuzz clean tools
+.PHONY: help build image test test-kubernetes race check lint vet-cross fmt proto check-generate bench aa detect-slowdown cluster compare results results-page test-stores build-stores scenario conformance soak fuzz clean tools
 
 help: ## list the targets
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -103,6 +107,13 @@ bench: build ## measure throughput and latency, and how the settings affect them
 
 compare: build build-stores ## compare raftlab with etcd, NATS, hashicorp/raft and dragonboat (about 10 minutes)
 	bin/raftbench-stores run bench/stores/stores.yaml bench/stores/leader-reads.yaml bench/stores/stale-reads.yaml
+
+results: ## measure everything in docs/results.md and rewrite that page (about 50 minutes)
+	./.ci/results $(RESULTS) $(FLAGS)
+	@$(MAKE) --no-print-directory results-page
+
+results-page: ## rewrite docs/results.md and its charts from the runs of make results
+	$(GO) run ./bench/internal/resultspage -runs $(RESULTS) -out $(RESULTS_PAGE)
 
 test-stores: build build-stores $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) ## test and lint the adapters for the other stores
 	$(GO) test -C bench/stores -count=1 -timeout 20m ./...

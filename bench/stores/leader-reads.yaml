@@ -4,6 +4,7 @@ question: How fast are raftkv's lease reads compared with NATS reads from the le
 fixed: {topology: processes, nodes: 3, keys: 1000, value-size: 256B, op: get, clients: 256, read: lease}
 vary:
   target: [raftkv, nats]
-baseline: {target: raftkv}
+  grpc-server: [grpc-go, inline]
+baseline: {target: raftkv, grpc-server: grpc-go}
 ceiling: none
 measure: {duration: 800ms, repetitions: 4, profile-duration: 0s}

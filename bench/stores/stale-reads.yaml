@@ -13,6 +13,7 @@ fixed:
   consistency: serializable
 vary:
   target: [raftkv, nats, etcd]
-baseline: {target: raftkv}
+  grpc-server: [grpc-go, inline]
+baseline: {target: raftkv, grpc-server: grpc-go}
 ceiling: none
 measure: {duration: 800ms, repetitions: 4, profile-duration: 0s}
