@@ -90,7 +90,11 @@ func (r *Report) needsMoreRepetitions(result analysis.Result) bool {
 // rerunCommand returns the run's command line with the given value for a flag. It drops --out, so
 // that the command writes to a new directory.
 func (r *Report) rerunCommand(flag, value string) string {
-	dropped := []string{"--out", flag}
+	return strings.Join(append(r.commandWithout("--out", flag), flag, value), " ")
+}
+
+// commandWithout returns the quoted words of the run's command, less some flags and their values.
+func (r *Report) commandWithout(dropped ...string) []string {
 	var words []string
 	for i, arg := range r.Run.Command {
 		name, _, _ := strings.Cut(arg, "=")
@@ -99,7 +103,7 @@ func (r *Report) rerunCommand(flag, value string) string {
 			words = append(words, shellQuote(arg))
 		}
 	}
-	return strings.Join(append(words, flag, value), " ")
+	return words
 }
 
 // shellQuote quotes s, if necessary, so that a POSIX shell reads it as one word.
