@@ -25,10 +25,10 @@ PUSH  ?=
 IMAGE ?= $(or $(PUSH),localhost/raftlab:dev)
 
 .DEFAULT_GOAL := help
-.PHONY: help build image test test-kubernetes race check lint vet-cross fmt proto check-generate bench aa detect-slowdown cluster compare results results-page test-stores build-stores scenario conformance soak fuzz clean tools
+.PHONY: help build image test test-kubernetes race check lint vet-cross fmt proto settings-reference check-generate bench aa detect-slowdown cluster compare results results-page test-stores build-stores scenario conformance soak fuzz clean tools
 
 help: ## list the targets
-	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build raftkv and raftbench into bin/
 	@mkdir -p $(BIN)
@@ -72,6 +72,9 @@ fmt: $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) ## format the code
 
 proto: $(TOOLS)/buf-$(BUF_VERSION) ## generate code from the .proto files
 	cd proto && $(TOOLS)/buf-$(BUF_VERSION) generate
+
+settings-reference: ## generate docs/settings-reference.md from the declarations of the settings
+	$(GO) test ./bench/internal/experiment -run TestSettingsReference -rewrite
 
 check-generate: $(TOOLS)/buf-$(BUF_VERSION) ## check that generated code and go.mod are up to date
 	@rm -rf .tools/generated && mkdir -p .tools/generated

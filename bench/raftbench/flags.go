@@ -103,7 +103,7 @@ func (f *runFlags) register(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.noProfiles, "no-profiles", false, "skip the extra trials that capture pprof profiles")
 	flags.DurationVar(&f.profileDuration, "profile-duration", 0,
 		"length of the trials that capture pprof profiles, in whole seconds "+
-			"(default: long enough for 300 CPU samples of the leader, up to 15s)")
+			"(default: long enough for 300 CPU samples of the leader, up to 20s)")
 	flags.StringVar(&f.profileVariants, "profile-variants", "",
 		"variants to profile, `pair|all`: pair is a baseline and the variant that differs most from it (default: pair)")
 	f.profile.Register(flags, "this process, which runs the load generator and the nodes of topology=in-process,")

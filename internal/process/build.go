@@ -6,8 +6,7 @@ import (
 	"runtime/debug"
 )
 
-// Version is the version of raftlab. It must match the first entry of CHANGELOG.md. The Makefile
-// reads it from this line to name the release archives.
+// Version is the version of raftlab. It must match the first entry of CHANGELOG.md.
 const Version = "0.1.0"
 
 // commit and dirty are set by -ldflags -X in the Makefile, because the build may run without

@@ -30,9 +30,9 @@ type Options struct {
 	Calls string `setting:"calls" needs:"target=raftkv,echo" values:"unary-raw,unary,batched" usage:"RPC style of the clients. unary-raw: one RPC per operation, from a minimal gRPC client that uses little CPU; unary: one RPC per operation, from grpc-go as in a typical Go service; batched: raftkv's Go client, which batches concurrent operations into one message"`
 	// Conns is the number of connections to each node, which are assigned to the load clients in
 	// round-robin order. Zero means one.
-	Conns int `setting:"conns" auto:"0" max:"10000" usage:"number of connections that the clients share; unary RPCs need one per 1,024 clients (default: as few as possible)"`
+	Conns int `setting:"conns" auto:"0" max:"10000" usage:"number of connections that the clients share; unary RPCs need at least one connection per 1,024 clients (default: as few as possible)"`
 	// Read is the consistency of gets, as the name of a client.ReadMode. Empty means linearizable.
-	Read string `setting:"read" guarantee:"true" needs:"op=get,scan,rmw,mixed" values:"linearizable,lease,follower,stale" usage:"consistency of gets and scans. linearizable: the leader confirms its leadership with a quorum (ReadIndex); lease: the leader relies on its lease, and thus on clocks; follower: any node responds after a round trip to the leader; stale: any node responds immediately, possibly with outdated data"`
+	Read string `setting:"read" guarantee:"true" needs:"op=get,scan,rmw,mixed" values:"linearizable,lease,follower,stale" usage:"consistency of gets and scans. linearizable: the leader confirms its leadership with a quorum (ReadIndex); lease: the leader relies on its lease, which assumes bounded clock drift; follower: any node responds after a round trip to the leader; stale: any node responds immediately, possibly with outdated data"`
 	// LocalNodes are the nodes in this process, which the direct target calls.
 	LocalNodes []*node.Node `json:"-"`
 	// SystemSettings are the variant's values of System.Settings, for an added system.

@@ -28,29 +28,29 @@ const maxProfileDuration = 20 * time.Second
 type Measure struct {
 	// Warmup is how long the load runs before each measurement window. Unless FixedWarmup is set,
 	// it is extended for a service whose throughput is still rising.
-	Warmup time.Duration `setting:"warmup" max:"1h"`
+	Warmup time.Duration `setting:"warmup" max:"1h" usage:"length of the warm-up before each trial; unless it is set explicitly, it is extended while another store's throughput is still rising"`
 	// FixedWarmup reports that the user chose Warmup.
 	FixedWarmup bool
 	// Duration is the length of the measurement window.
-	Duration time.Duration `setting:"duration" min:"50ms" max:"1h"`
+	Duration time.Duration `setting:"duration" min:"50ms" max:"1h" usage:"length of the measurement window of each trial"`
 	// Repetitions is the number of times that each variant is measured.
-	Repetitions int `setting:"repetitions" min:"1" max:"1000"`
+	Repetitions int `setting:"repetitions" min:"1" max:"1000" usage:"number of times to measure each variant; a confidence interval needs at least 4"`
 	// FixedDuration and FixedRepetitions report that the user chose Duration and Repetitions.
 	FixedDuration, FixedRepetitions bool
 	// Slices is LongSlices to interleave all variants in long time slices. Otherwise the runner uses
 	// short slices wherever they are known to give the same ratios.
-	Slices string `setting:"slices" values:"auto,long"`
+	Slices string `setting:"slices" values:"auto,long" usage:"length of the time slices in which variants are interleaved. auto: short slices, which give narrower confidence intervals, wherever they are known to give the same ratios; long: always long slices"`
 	// Interval is the resolution of the time series, or 0 for the default; see SeriesInterval.
-	Interval time.Duration `setting:"interval" min:"0|10ms" max:"1h"`
+	Interval time.Duration `setting:"interval" min:"0|10ms" max:"1h" usage:"resolution of the time series (default: a tenth of the measurement window, between 50ms and 1s, or longer if that would give more than 600 points)"`
 	// ProfileDuration is the window of the extra trials that capture profiles, in whole seconds. If
 	// it is 0, no profiles are captured. Unless FixedProfileDuration is set, it is only the limit of a
 	// window that depends on the leader's CPU usage.
-	ProfileDuration time.Duration `setting:"profile-duration" min:"0|1s" max:"1h"`
+	ProfileDuration time.Duration `setting:"profile-duration" min:"0|1s" max:"1h" usage:"length of the trials that capture pprof profiles, in whole seconds; unless it is set explicitly, it is an upper limit and the length depends on the leader's CPU usage (0: no profiles)"`
 	// FixedProfileDuration reports that the user chose ProfileDuration.
 	FixedProfileDuration bool
 	// ProfileVariants is ProfilePair to profile a baseline and its most different variant, or
 	// ProfileAll.
-	ProfileVariants string `setting:"profile-variants" values:"pair,all"`
+	ProfileVariants string `setting:"profile-variants" values:"pair,all" usage:"variants to profile. pair: a baseline and the variant that differs most from it; all: every variant"`
 }
 
 // Extend raises the measurement window to at least duration. Unless the warm-up is fixed, it also

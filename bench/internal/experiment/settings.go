@@ -22,16 +22,16 @@ import (
 // them. Those declared here concern several packages, or the run as a whole.
 type Settings struct {
 	// Target is the name of the system under test.
-	Target string `setting:"target" usage:"system under test. raftkv: a raftkv cluster; direct: its nodes, called in process without gRPC; echo: a gRPC echo server; tcp: servers that only move the values, over plain TCP"`
+	Target string `setting:"target" usage:"system under test. raftkv: a raftkv cluster; direct: its nodes, which the load generator calls in process, without gRPC; echo: a gRPC echo server; tcp: servers that transfer the values over plain TCP and store nothing"`
 	// Workload is results.NoWorkload, the name of a YCSB workload, or the path of a property file. It
 	// takes effect in Expand, which assigns the settings that it stands for.
 	Workload string `setting:"workload" usage:"YCSB workload that sets the operations, keys and values: ycsb-a to ycsb-f, the path of a YCSB property file, or none"`
 	// Op is the type of operation that clients perform.
-	Op string `setting:"op" values:"put,get,scan,insert,rmw,mixed" usage:"operation that clients perform. insert: a put of a new key; rmw: a get, then a put of the same key; mixed: as read-ratio, scan-ratio, insert-ratio and rmw-ratio say"`
+	Op string `setting:"op" values:"put,get,scan,insert,rmw,mixed" usage:"operation that clients perform. insert: a put of a new key; rmw: a read-modify-write, which is a get followed by a put of the same key; mixed: a mix in the proportions of read-ratio, scan-ratio, insert-ratio and rmw-ratio"`
 	// ValueSize is the size of each value, or the distribution of the sizes over the keys.
-	ValueSize load.SizeMix `setting:"value-size" usage:"size of each value, a range such as 100-4KiB, or a weighted mix such as 100:9+4KiB:1; with large-value-size, of each small value"`
+	ValueSize load.SizeMix `setting:"value-size" usage:"size of each value: a fixed size, a range such as 100-4KiB, or a weighted mix such as 100:9+4KiB:1; if large-value-size is set, this is the size of the small values"`
 	// LargeValueSize is the size of the large values in a mix of sizes, or 0 if there is no mix.
-	LargeValueSize setting.Size `setting:"large-value-size" max:"1GiB" usage:"size of the large values in a mix of two sizes, whose latencies are reported separately; 0 means that all values have value-size"`
+	LargeValueSize setting.Size `setting:"large-value-size" max:"1GiB" usage:"size of the large values in a mix of small and large values; the latencies of the two sizes are reported separately (0: no large values)"`
 	// LargeValueRatio is the fraction of operations that write or read a large value.
 	LargeValueRatio float64 `setting:"large-value-ratio" needs:"large-value-size" max:"1" usage:"fraction of operations that write or read a large value, from 0 to 1"`
 	// Events lists the faults to inject during each trial.

@@ -76,7 +76,8 @@ func withRegisteredTargets(field setting.Setting) setting.Setting {
 				field.Values = append(field.Values, name)
 			}
 		}
-		field.Usage += `; or the path of a target file. "show NAME --fields" lists the settings of a target`
+		field.Usage += `. The value can also be the path of a target file. ` +
+			`Use "show NAME --fields" to list the settings of another store`
 	}
 	return field
 }

@@ -39,16 +39,16 @@ type Config struct {
 	Arrivals string `setting:"arrivals" needs:"rate" values:"random,even" usage:"arrival process of an open loop: random (Poisson, like many independent users) or even (understates queueing delay)"`
 
 	// ReadRatio is the fraction of operations that are gets.
-	ReadRatio float64 `setting:"read-ratio" needs:"op=mixed" max:"1" usage:"fraction of gets with op=mixed, from 0 to 1; the operations that all ratios leave are puts"`
+	ReadRatio float64 `setting:"read-ratio" needs:"op=mixed" max:"1" usage:"fraction of operations that are gets with op=mixed, from 0 to 1; operations that none of the ratios accounts for are puts"`
 	// ScanRatio is the fraction of operations that are scans.
-	ScanRatio float64 `setting:"scan-ratio" needs:"op=mixed" max:"1" usage:"fraction of scans with op=mixed, from 0 to 1"`
+	ScanRatio float64 `setting:"scan-ratio" needs:"op=mixed" max:"1" usage:"fraction of operations that are scans with op=mixed, from 0 to 1"`
 	// InsertRatio is the fraction of operations that put a new key.
-	InsertRatio float64 `setting:"insert-ratio" needs:"op=mixed" max:"1" usage:"fraction of inserts (puts of new keys) with op=mixed, from 0 to 1"`
+	InsertRatio float64 `setting:"insert-ratio" needs:"op=mixed" max:"1" usage:"fraction of operations that are inserts (puts of new keys) with op=mixed, from 0 to 1"`
 	// RMWRatio is the fraction of operations that get a key and then put it. The operations that the
 	// four ratios leave are puts.
-	RMWRatio float64 `setting:"rmw-ratio" needs:"op=mixed" max:"1" usage:"fraction of read-modify-writes (a get, then a put of the same key) with op=mixed, from 0 to 1"`
+	RMWRatio float64 `setting:"rmw-ratio" needs:"op=mixed" max:"1" usage:"fraction of operations that are read-modify-writes (a get followed by a put of the same key) with op=mixed, from 0 to 1"`
 	// ScanLength is the number of keys that a scan asks for.
-	ScanLength ScanLength `json:",omitzero" setting:"scan-length" usage:"number of keys that a scan asks for, or a range such as 1-100"`
+	ScanLength ScanLength `json:",omitzero" setting:"scan-length" usage:"number of keys that each scan requests: a fixed number, or a range such as 1-100"`
 	// ScanLengthDistribution is Uniform or Zipfian. The empty string means Uniform.
 	ScanLengthDistribution string `setting:"scan-length-distribution" values:"uniform,zipfian" usage:"distribution of scan-length over its range; zipfian favors short scans"`
 
@@ -60,9 +60,9 @@ type Config struct {
 	// KeyPrefix starts every key. It is followed by KeySize decimal digits.
 	KeyPrefix string
 	// KeySize is the size of a key without KeyPrefix. The default is DefaultKeySize.
-	KeySize setting.Size `setting:"key-size" min:"8" max:"4KiB" usage:"size of each key, not counting the prefix that a run at --endpoints adds"`
+	KeySize setting.Size `setting:"key-size" min:"8" max:"4KiB" usage:"size of each key, not counting the prefix that is added with --endpoints"`
 	// KeyOrder is Ordered or Hashed. The empty string means Ordered.
-	KeyOrder string `setting:"key-order" values:"ordered,hashed" usage:"how keys sort. ordered: in the order of their creation, so that inserts append; hashed: pseudorandomly, so that inserts spread over the key space"`
+	KeyOrder string `setting:"key-order" values:"ordered,hashed" usage:"sort order of the keys. ordered: keys sort in the order of their creation, so inserts go to the end of the key space; hashed: keys sort pseudorandomly, so inserts are spread over the key space"`
 	// KeyDistribution is Uniform, Sequential, Zipfian or Latest.
 	KeyDistribution string `setting:"key-distribution" values:"uniform,sequential,zipfian,latest" usage:"key access pattern. uniform: random; sequential: one key after another; zipfian: a few keys are hot, as in YCSB; latest: the newest keys are hot"`
 	// ValueSize is the size of a value in bytes.
@@ -72,7 +72,7 @@ type Config struct {
 	// Large gives some of the keys larger values. It requires a load that has only puts and gets.
 	Large LargeValues
 	// Compressibility is the fraction of each value that consists of zeros.
-	Compressibility float64 `setting:"value-compressibility" max:"1" usage:"fraction of each value that compression can remove; the rest is random"`
+	Compressibility float64 `setting:"value-compressibility" max:"1" usage:"fraction of each value that compression can remove, from 0 to 1; the rest is random data"`
 	// Seed determines the operations of every client.
 	Seed uint64
 
