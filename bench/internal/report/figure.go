@@ -94,7 +94,7 @@ func (r *Report) WriteCurvesSVG(w io.Writer, title string) error {
 
 func (r *Report) newFigure(title string) *figure {
 	env := r.Run.Environment
-	caption := fmt.Sprintf("Nodes and load generator on %s (%s), commit %s.",
+	caption := fmt.Sprintf("Measured on %s (%s) at commit %s.",
 		humanize.Plural(env.Cores, "core"), env.CPU, shortCommit(env))
 	return &figure{Title: title, Caption: caption, Width: figureWidth, Height: figureHeader}
 }
@@ -162,7 +162,7 @@ func (r *Report) WriteBarsSVG(w io.Writer, title string) error {
 	f := r.newFigure(title)
 	f.Caption += " Error bars: " + r.rangeHeading(metric.Key) + ". The baseline is gray."
 	if len(list.Groups) > 1 {
-		f.Caption += " Each group has its own scale."
+		f.Caption += " Scales differ by group."
 	}
 	add := func(bar figureBar) {
 		bar.Y = f.Height + figureRow/2
