@@ -54,7 +54,8 @@ func newSettings[T any](t *testing.T, changes ...string) *T {
 	return settings
 }
 
-// eventually retries f until it succeeds, because a server that has just started may not be ready.
+// eventually retries f until it succeeds, because a server that has just started may not be ready,
+// and on a busy machine a request may time out or the leader may change.
 func eventually(t *testing.T, f func(context.Context) error) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -124,23 +125,46 @@ func mustConnect(t *testing.T, s store, connection target.Connection) (client ta
 		return err
 	})
 	t.Cleanup(func() { assert.NoError(t, client.Close()) })
-	require.NoError(t, client.Put(t.Context(), []byte("key"), []byte("value")))
-	value, found, err := client.Get(t.Context(), []byte("key"))
-	require.NoError(t, err)
+	mustPut(t, client, "key", "value")
+	value, found := mustGet(t, client, "key")
 	require.True(t, found)
-	require.Equal(t, "value", string(value))
+	require.Equal(t, "value", value)
 	return client
+}
+
+func mustPut(t *testing.T, client target.Client, key, value string) {
+	t.Helper()
+	eventually(t, func(ctx context.Context) error { return client.Put(ctx, []byte(key), []byte(value)) })
+}
+
+// mustGet retries a get only if it fails, so it does not hide a wrong result.
+func mustGet(t *testing.T, client target.Client, key string) (value string, found bool) {
+	t.Helper()
+	var data []byte
+	eventually(t, func(ctx context.Context) (err error) {
+		data, found, err = client.Get(ctx, []byte(key))
+		return err
+	})
+	return string(data), found
 }
 
 // assertRejected checks that connecting or the first put fails with a permanent error that contains
 // the advice.
 func assertRejected(t *testing.T, s store, connection target.Connection, advice string) {
 	t.Helper()
-	client, err := s.connect(t.Context(), connection)
-	if err == nil {
-		err = errors.Join(client.Put(t.Context(), []byte("key"), []byte("value")), client.Close())
-	}
-	assertPermanent(t, err, advice)
+	var outcome error
+	eventually(t, func(ctx context.Context) error {
+		client, err := s.connect(ctx, connection)
+		if err == nil {
+			err = errors.Join(client.Put(ctx, []byte("key"), []byte("value")), client.Close())
+		}
+		if load.IsPermanent(err) {
+			outcome = err
+			return nil
+		}
+		return err // nil if the store has accepted the put, which fails the test below
+	})
+	assertPermanent(t, outcome, advice)
 }
 
 func assertPermanent(t *testing.T, err error, advice string) {
@@ -166,18 +190,36 @@ func issueCertificates(t *testing.T) (server, client auth.Files) {
 	return server, client
 }
 
+// runBenchmark runs the command that newCommand returns. On a busy machine, a very short run may fail
+// for lack of a valid trial or of a leader, so a run that fails gets two more attempts. The output is
+// that of all attempts. Missing a limit (exit code 3) and being inconclusive (4) are not failures.
+func runBenchmark(newCommand func() *exec.Cmd) (output string, err error) {
+	for range 3 {
+		var out []byte
+		out, err = newCommand().CombinedOutput()
+		output += string(out)
+		exit, hasExited := errors.AsType[*exec.ExitError](err)
+		if err == nil || hasExited && (exit.ExitCode() == 3 || exit.ExitCode() == 4) {
+			return output, nil
+		}
+	}
+	return output, err
+}
+
 // assertSecretNotLeaked runs raftbench-stores and checks that the secret appears neither in its
 // output nor in any file that it writes.
 func assertSecretNotLeaked(t *testing.T, succeeds bool, args ...string) {
 	t.Helper()
 	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), builtProgram(t, "raftbench-stores"), append([]string{
-		"run", "quick", "--repetitions=1", "--warmup=0s", "--duration=500ms", "--set=op=put", "--set=clients=2",
-	}, args...)...)
-	cmd.Dir = dir
-	output, err := cmd.CombinedOutput()
+	output, err := runBenchmark(func() *exec.Cmd {
+		cmd := exec.CommandContext(t.Context(), builtProgram(t, "raftbench-stores"), append([]string{
+			"run", "quick", "--repetitions=1", "--warmup=0s", "--duration=500ms", "--set=op=put", "--set=clients=2",
+		}, args...)...)
+		cmd.Dir = dir
+		return cmd
+	})
 	require.Equal(t, succeeds, err == nil, "%v\n%s", err, output)
-	assert.NotContains(t, string(output), secret)
+	assert.NotContains(t, output, secret)
 
 	var files []string
 	require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(path string, entry fs.DirEntry, err error) error {

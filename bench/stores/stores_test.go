@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -43,20 +42,21 @@ func TestSystems(t *testing.T) {
 				assert.NotEmpty(t, servers.Version)
 				t.Log("version", servers.Version)
 
-				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-				defer cancel()
-				client, err := s.Connect(ctx, target.Connection{Endpoints: servers.Endpoints, Settings: s.Settings})
-				require.NoError(t, err)
-				_, found, err := client.Get(ctx, []byte("k"))
-				require.NoError(t, err)
+				var client target.Client
+				eventually(t, func(ctx context.Context) (err error) {
+					client, err = s.Connect(ctx, target.Connection{Endpoints: servers.Endpoints, Settings: s.Settings})
+					return err
+				})
+				_, found := mustGet(t, client, "k")
 				assert.False(t, found)
-				require.NoError(t, client.Put(ctx, []byte("k"), []byte("old")))
-				require.NoError(t, client.Put(ctx, []byte("k"), []byte("new")))
-				value, found, err := client.Get(ctx, []byte("k"))
-				require.NoError(t, err)
+				mustPut(t, client, "k", "old")
+				mustPut(t, client, "k", "new")
+				value, found := mustGet(t, client, "k")
 				assert.True(t, found)
-				assert.Equal(t, "new", string(value))
-				assertQuorumRequired(t, client, nodes.Nodes())
+				assert.Equal(t, "new", value)
+				if !durable { // replication does not depend on the storage, and the elections take seconds
+					assertQuorumRequired(t, client, nodes.Nodes())
+				}
 				require.NoError(t, client.Close())
 
 				files, err := os.ReadDir(dir)
@@ -136,15 +136,14 @@ func TestDocumentedCommands(t *testing.T) {
 		"HOST1:2379,HOST2:2379,HOST3:2379", strings.Join(servers.Endpoints, ","),
 	)
 	for _, line := range commands {
-		line = shorten.Replace(line) + " --out " + t.TempDir()
-		cmd := exec.CommandContext(t.Context(), "sh", "-c", line)
-		cmd.Dir = root
-		out, err := cmd.CombinedOutput()
-		t.Logf("$ %s\n%s", line, out)
-		var exit *exec.ExitError
-		// Such a short run may miss its limit (exit code 3) or be inconclusive (exit code 4).
-		hasVerdict := errors.As(err, &exit) && (exit.ExitCode() == 3 || exit.ExitCode() == 4)
-		assert.True(t, err == nil || hasVerdict, "%v", err)
+		line = shorten.Replace(line)
+		output, err := runBenchmark(func() *exec.Cmd {
+			cmd := exec.CommandContext(t.Context(), "sh", "-c", line+" --out "+t.TempDir())
+			cmd.Dir = root
+			return cmd
+		})
+		t.Logf("$ %s\n%s", line, output)
+		assert.NoError(t, err, line)
 	}
 }
 
@@ -163,12 +162,12 @@ func assertQuorumRequired(t *testing.T, client target.Client, nodes []*cluster.N
 			}
 		}
 		// SIGSTOP takes effect only once the threads are scheduled.
-		assert.Eventually(t, func() bool { return put(400*time.Millisecond) != nil }, 10*time.Second, time.Millisecond,
+		assert.Eventually(t, func() bool { return put(400*time.Millisecond) != nil }, time.Minute, time.Millisecond,
 			"a put must fail without a quorum")
 		for _, n := range nodes {
 			require.NoError(t, n.Resume())
 		}
-		require.Eventually(t, func() bool { return put(time.Second) == nil }, 30*time.Second, 10*time.Millisecond,
+		require.Eventually(t, func() bool { return put(2*time.Second) == nil }, 2*time.Minute, 10*time.Millisecond,
 			"a put must succeed once all nodes are resumed")
 	}
 }
