@@ -1,4 +1,4 @@
-# raftlab. `make help` lists the targets; .ci/run calls `make check`.
+# raftlab. `make help` lists the targets; .ci/run runs those of `make check`.
 
 GO       ?= go
 TOOLS    := $(CURDIR)/.tools/bin
@@ -24,8 +24,13 @@ ARCH  ?= $(shell $(GO) env GOARCH)
 PUSH  ?=
 IMAGE ?= $(or $(PUSH),localhost/raftlab:dev)
 
+# For `make dist`. The time of the commit becomes the time of all files in the archives.
+PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64
+SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || echo 0)
+
 .DEFAULT_GOAL := help
 .PHONY: help build image test test-kubernetes race check lint vet-cross fmt proto settings-reference check-generate bench aa detect-slowdown cluster compare results results-page test-stores build-stores scenario conformance soak fuzz clean tools
+.PHONY: dist check-dist check-static lint-stores
 
 help: ## list the targets
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -40,6 +45,12 @@ image: ## build the container image as bin/image.tar; PUSH=REF also pushes it to
 	CGO_ENABLED=0 GOOS=linux GOARCH=$(ARCH) $(GO) build -trimpath -ldflags '$(RAFTKV_FLAGS)' -o $(BIN)/linux-$(ARCH)/ ./cmd/raftkv ./cmd/raftbench
 	$(GO) run -C .ci/image . -arch $(ARCH) -o $(BIN)/image.tar -name $(IMAGE) $(if $(PUSH),-push) $(BIN)/linux-$(ARCH)/raftkv $(BIN)/linux-$(ARCH)/raftbench
 
+dist: ## build the release archives and their checksums into dist/ (PLATFORMS="linux/amd64 ...")
+	$(GO) run ./.ci/dist -ldflags '$(RAFTKV_FLAGS)' -time $(SOURCE_DATE_EPOCH) $(PLATFORMS)
+
+check-dist: dist ## verify the checksums, and run the programs in the archive for this host
+	./.ci/check-dist $$($(GO) env GOHOSTOS)-$$($(GO) env GOHOSTARCH)
+
 test-kubernetes: build ## test IMAGE=REF in the Kubernetes cluster of the current kubeconfig
 	RAFTLAB_IMAGE=$(IMAGE) $(GO) test -count=1 -v -timeout 15m -run TestKubernetes ./bench/raftbench
 
@@ -47,28 +58,33 @@ test-kubernetes: build ## test IMAGE=REF in the Kubernetes cluster of the curren
 # make soak tries new seeds.
 test race: export RAPID_SEED ?= 1
 
-# These packages compute and start no goroutines, so the race detector would only slow them down.
-SEQUENTIAL := raftlab/bench/internal/stats raftlab/bench/internal/analysis raftlab/bench/internal/experiment
+# These packages run without the race detector, which would make them many times slower. labsim
+# simulates long runs of the runner, whose own tests use the detector. The others start no goroutines.
+NO_RACE := $(addprefix raftlab/bench/internal/,labsim analysis stats experiment)
+# In alphabetical order this slow package would start last, and leave the other cores idle.
+RACE_FIRST := raftlab/kv/node
 
 test: build ## run the short tests (make check runs all of them)
 	$(GO) test -short ./...
 
+# make test and make lint already run vet.
 race: build ## run all tests in random order, those of concurrent code with the race detector
-	$(GO) test -shuffle=on $(SEQUENTIAL)
-	$(GO) test -race -shuffle=on -timeout 20m $(filter-out $(SEQUENTIAL),$(shell $(GO) list ./...))
+	$(GO) test -vet=off -shuffle=on $(NO_RACE)
+	$(GO) test -vet=off -race -shuffle=on -timeout 20m $(RACE_FIRST) $(filter-out $(NO_RACE) $(RACE_FIRST),$(shell $(GO) list ./...))
 
 lint: $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) $(TOOLS)/buf-$(BUF_VERSION) $(TOOLS)/actionlint-$(ACTIONLINT_VERSION) ## run the linters
-	$(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) run ./...
+	$(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) run ./... ./.ci/dist
 	cd proto && $(TOOLS)/buf-$(BUF_VERSION) lint
-	$(TOOLS)/actionlint-$(ACTIONLINT_VERSION) docs/regression-gate.yml docs/service-gate.yml
+	$(TOOLS)/actionlint-$(ACTIONLINT_VERSION) $(wildcard .github/workflows/*.yml docs/deploy/*.yml)
 	@diff=$$($(GO) fix -diff ./... 2>&1); if [ -n "$$diff" ]; then echo "$$diff"; echo "go fix would change the above"; exit 1; fi
 
+# The flags are those of make dist, so that the packages are compiled once for both.
 vet-cross: ## check that all code and tests compile for macOS and for Linux on ARM
-	GOOS=darwin GOARCH=arm64 $(GO) vet ./...
-	GOOS=linux GOARCH=arm64 $(GO) vet ./...
+	CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 $(GO) vet -trimpath ./...
+	CGO_ENABLED=0 GOOS=linux GOARCH=arm64 $(GO) vet -trimpath ./...
 
 fmt: $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) ## format the code
-	$(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) fmt ./...
+	$(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) fmt ./... ./.ci/dist
 
 proto: $(TOOLS)/buf-$(BUF_VERSION) ## generate code from the .proto files
 	cd proto && $(TOOLS)/buf-$(BUF_VERSION) generate
@@ -85,7 +101,10 @@ check-generate: $(TOOLS)/buf-$(BUF_VERSION) ## check that generated code and go.
 	$(GO) mod tidy -diff
 	$(GO) mod verify
 
-check: build lint vet-cross check-generate race scenario ## run everything that CI runs
+check-static: lint lint-stores check-generate vet-cross dist ## run the checks that only compile and analyze the code
+
+# Keep this list in step with .ci/run, which runs check-static in the background.
+check: build check-static test race scenario test-stores check-dist ## run everything that CI runs
 	@echo "check: all passed"
 
 fuzz: ## fuzz each target for 30 seconds (the tests only run the seed corpus)
@@ -118,11 +137,14 @@ results: ## measure everything in docs/results.md and rewrite that page (about 5
 results-page: ## rewrite docs/results.md and its charts from the runs of make results
 	$(GO) run ./bench/internal/resultspage -runs $(RESULTS) -out $(RESULTS_PAGE)
 
-test-stores: build build-stores $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) ## test and lint the adapters for the other stores
-	$(GO) test -C bench/stores -count=1 -timeout 20m ./...
-	cd bench/stores && $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) run ./... && $(GO) mod tidy -diff
+# All targets for bench/stores disable cgo, so that they share the compiled packages.
+test-stores: build build-stores ## test the adapters for the other stores
+	CGO_ENABLED=0 $(GO) test -C bench/stores -trimpath -vet=off -count=1 -timeout 20m ./...
 
-# The first build compiles etcd and NATS, which takes minutes, so `make check` skips this module.
+lint-stores: $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) ## run the linters on the adapters for the other stores
+	cd bench/stores && CGO_ENABLED=0 $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) run ./... && $(GO) mod tidy -diff
+
+# The first build compiles etcd and NATS, which takes minutes.
 build-stores: ## build bin/raftbench-stores and the servers of the other stores
 	CGO_ENABLED=0 $(GO) build -C bench/stores -trimpath -o $(BIN)/etcd go.etcd.io/etcd/server/v3
 	CGO_ENABLED=0 $(GO) build -C bench/stores -trimpath -o $(BIN)/ ./raftnode github.com/nats-io/nats-server/v2
@@ -138,21 +160,21 @@ cluster: build ## run a three-node cluster on this host until Ctrl-C (FLAGS=...,
 	./.ci/cluster $(BIN)/raftkv $(BASE_PORT) $(FLAGS)
 
 clean: ## remove build output (results in profiles/ are kept)
-	rm -rf bin .tools/generated
+	rm -rf bin dist .tools/generated
 
 tools: $(TOOLS)/buf-$(BUF_VERSION) $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION) $(TOOLS)/actionlint-$(ACTIONLINT_VERSION) ## install the pinned tools into .tools/
 
 $(TOOLS)/buf-$(BUF_VERSION):
 	@mkdir -p $(TOOLS)
-	GOBIN=$(TOOLS) GOFLAGS= $(GO) install github.com/bufbuild/buf/cmd/buf@$(BUF_VERSION)
+	GOBIN=$(TOOLS) GOFLAGS= $(GO) install -trimpath github.com/bufbuild/buf/cmd/buf@$(BUF_VERSION)
 	mv $(TOOLS)/buf $@
 
 $(TOOLS)/golangci-lint-$(GOLANGCI_VERSION):
 	@mkdir -p $(TOOLS)
-	GOBIN=$(TOOLS) GOFLAGS= $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_VERSION)
+	GOBIN=$(TOOLS) GOFLAGS= $(GO) install -trimpath github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_VERSION)
 	mv $(TOOLS)/golangci-lint $@
 
 $(TOOLS)/actionlint-$(ACTIONLINT_VERSION):
 	@mkdir -p $(TOOLS)
-	GOBIN=$(TOOLS) GOFLAGS= $(GO) install github.com/rhysd/actionlint/cmd/actionlint@$(ACTIONLINT_VERSION)
+	GOBIN=$(TOOLS) GOFLAGS= $(GO) install -trimpath github.com/rhysd/actionlint/cmd/actionlint@$(ACTIONLINT_VERSION)
 	mv $(TOOLS)/actionlint $@

@@ -100,7 +100,8 @@ func (m *userModule) run(commands string) string {
 		}
 		cmd := exec.CommandContext(m.t.Context(), "sh", "-c", line)
 		cmd.Dir = m.dir
-		cmd.Env = append(os.Environ(), "GOFLAGS=-buildvcs=false")
+		// Without the flags of this build, such as -trimpath, all packages would be compiled again.
+		cmd.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -buildvcs=false")
 
 		var err error
 		out, err = cmd.CombinedOutput()
