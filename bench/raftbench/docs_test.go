@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"io/fs"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -29,16 +30,17 @@ import (
 func documents(t *testing.T) []string {
 	t.Helper()
 	paths := []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md"}
-	found, err := filepath.Glob("../../docs/*.md")
-	require.NoError(t, err)
-	for _, path := range found {
-		paths = append(paths, strings.TrimPrefix(filepath.ToSlash(path), "../../"))
+	for _, pattern := range []string{"docs/*.md", "docs/*/*.md", "findings/README.md"} {
+		found, err := fs.Glob(os.DirFS("../.."), pattern)
+		require.NoError(t, err)
+		paths = append(paths, found...)
 	}
 	return paths
 }
 
 var (
 	shellBlockPattern      = regexp.MustCompile("(?s)(?:<!-- not run: ([^\n]*) -->\n)?```sh\n(.*?)\n```")
+	continuationPattern    = regexp.MustCompile(` \\\n *`)
 	inlineCommandPattern   = regexp.MustCompile("`((?:bin/)?raft(?:kv|bench) [^`|>]*)")
 	indentedCommandPattern = regexp.MustCompile(`(?m)^    (?:bin/|raftkv |raftbench |make |go |benchstat ).*`)
 )
@@ -72,15 +74,16 @@ func findAll(pattern *regexp.Regexp, text string) []string {
 func TestReadme(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for _, path := range documents(t) {
-		if path == "docs/watch.md" {
-			continue // see TestWatchPage
+		if path == "docs/tutorial.md" {
+			continue // see TestTutorial
 		}
-		t.Run(filepath.Base(path), func(t *testing.T) {
+		t.Run(strings.TrimPrefix(path, "docs/"), func(t *testing.T) {
 			text := readDocument(t, path)
 			sh := newSandbox(t)
 			executed := 0
 			for _, block := range shellBlocks(text) {
-				for line := range strings.SplitSeq(block.commands, "\n") {
+				unwrapped := continuationPattern.ReplaceAllString(block.commands, " ")
+				for line := range strings.SplitSeq(unwrapped, "\n") {
 					if block.skipReason != "" {
 						t.Logf("not run, %s: %s", block.skipReason, line)
 						sh.checkFlags(line)
@@ -116,10 +119,41 @@ func TestReadmeGoTest(t *testing.T) {
 	require.Contains(t, string(out), "--- PASS")
 }
 
-// TestWatchPage types the commands of docs/watch.md into a shell. Each comment in a shell block is
-// a line that "cluster status --watch" must then print.
-func TestWatchPage(t *testing.T) {
+// tutorialStep is a shell block of the tutorial.
+type tutorialStep struct {
+	commands string
+	output   []string // the lines of the text block that directly follows it, if any
+}
+
+// tutorialSteps returns the steps of the tutorial, except for those that are marked "not run".
+func tutorialSteps(t *testing.T) []tutorialStep {
+	t.Helper()
+	text := readDocument(t, "docs/tutorial.md")
+	stepPattern := regexp.MustCompile(shellBlockPattern.String() + "(?:\n\n```text\n(.*?)\n```)?")
+	var steps []tutorialStep
+	outputs := 0
+	for _, match := range stepPattern.FindAllStringSubmatch(text, -1) {
+		if skipReason := match[1]; skipReason != "" {
+			t.Logf("not run, %s: %s", skipReason, match[2])
+			continue
+		}
+		step := tutorialStep{commands: match[2]}
+		if output := match[3]; output != "" {
+			step.output = strings.Split(output, "\n")
+			outputs++
+		}
+		steps = append(steps, step)
+	}
+	require.Positive(t, outputs, "the pattern finds no output")
+	require.Equal(t, strings.Count(text, "```text"), outputs, "each text block must directly follow a shell block")
+	return steps
+}
+
+// TestTutorial types the commands of docs/tutorial.md into a shell. After each step, "cluster status
+// --watch" must print the lines that the tutorial shows.
+func TestTutorial(t *testing.T) {
 	testutil.SkipIfShort(t)
+	steps := tutorialSteps(t)
 	// A leader that is starved of CPU for one second is deposed, which changes the output.
 	retry(t, func(try *attempt) {
 		// On a random loopback address, no other process uses the ports of the page.
@@ -129,8 +163,8 @@ func TestWatchPage(t *testing.T) {
 		defer stop()
 
 		var watched []byte
-		for _, block := range shellBlocks(readDocument(t, "docs/watch.md")) {
-			commands := strings.ReplaceAll(block.commands, "127.0.0.1", host)
+		for _, step := range steps {
+			commands := strings.ReplaceAll(step.commands, "127.0.0.1", host)
 			if strings.HasSuffix(commands, "--watch") {
 				// The reader runs this in another terminal, once a node is up.
 				commands = "until bin/raftkv cluster status; do sleep 0.1; done\n" + commands + " > watched &"
@@ -138,7 +172,7 @@ func TestWatchPage(t *testing.T) {
 			typeLine(commands)
 
 			offset := len(watched)
-			for _, want := range findAll(regexp.MustCompile("(?m)^# (.*)$"), commands) {
+			for _, want := range step.output {
 				pattern := watchLinePattern(want)
 				appeared := func() bool {
 					watched, _ = os.ReadFile(filepath.Join(dir, "watched")) // it does not exist at first

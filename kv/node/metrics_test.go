@@ -172,7 +172,7 @@ func TestPrometheus(t *testing.T) {
 // exports.
 func checkDashboard(t *testing.T, families map[string]*dto.MetricFamily) {
 	t.Helper()
-	dashboard, err := os.ReadFile("../../docs/grafana.json")
+	dashboard, err := os.ReadFile("../../docs/deploy/grafana.json")
 	require.NoError(t, err)
 	require.True(t, json.Valid(dashboard))
 	names := regexp.MustCompile(`\b((?:raftlab|go|process)_\w+?)(_bucket|_sum|_count)?\b`).FindAllSubmatch(dashboard, -1)

@@ -189,7 +189,8 @@ func (c *core) Tick() {
 }
 
 // maybeForgetLeader forgets a leader that has been silent for two election timeouts. A voter would
-// have campaigned by then, but Raft lets a learner or a removed node keep a dead leader forever.
+// have campaigned by then, but Raft lets a learner or a removed node keep a dead leader forever
+// (pitfall 22).
 func (c *core) maybeForgetLeader() {
 	hasLeader := c.role == raft.StateFollower && c.leader != raft.None
 	if hasLeader && c.ticks > c.noVoteBefore+uint64(c.cfg.ElectionTicks) {

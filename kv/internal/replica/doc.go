@@ -39,7 +39,7 @@
 // # Pitfalls
 //
 // Comments cite the pitfalls of the raft package by number. They are listed in
-// docs/architecture.md.
+// docs/pitfalls.md.
 //
 // # Tests
 //

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
@@ -25,7 +26,7 @@ import (
 )
 
 // Each test in this file fails if one of the precautions against the pitfalls listed in
-// docs/architecture.md is removed.
+// docs/pitfalls.md is removed.
 
 // Raft panics on invalid settings, so they must be rejected before it sees them.
 func TestInvalidConfigIsRejected(t *testing.T) {
@@ -359,12 +360,16 @@ func TestForgedAcknowledgments(t *testing.T) {
 	}
 }
 
-// Every file, test and transcript that docs/architecture.md refers to must exist.
+// Every file, test and transcript that the pages on pitfalls and architecture refer to must exist.
 func TestPitfallReferencesExist(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const root = "../../.."
-	text, err := os.ReadFile(filepath.Join(root, "docs", "architecture.md"))
-	require.NoError(t, err)
+	var text []byte
+	for _, name := range []string{"pitfalls.md", "architecture.md"} {
+		page, err := os.ReadFile(filepath.Join(root, "docs", name))
+		require.NoError(t, err)
+		text = append(text, page...)
+	}
 	tests := make(map[string]bool)
 	declared := regexp.MustCompile(`(?m)^func ((?:Test|Benchmark)\w+)\(`)
 	for _, pattern := range []string{
@@ -385,7 +390,7 @@ func TestPitfallReferencesExist(t *testing.T) {
 		name := string(m[1])
 		var exists bool
 		switch {
-		case name == "Test...", name == "name.txt":
+		case name == ".txt":
 			continue
 		case strings.HasPrefix(name, "Test"), strings.HasPrefix(name, "Benchmark"):
 			exists = tests[name]
@@ -399,7 +404,7 @@ func TestPitfallReferencesExist(t *testing.T) {
 			continue
 		}
 		references++
-		assert.True(t, exists, "docs/architecture.md refers to %s, which does not exist", name)
+		assert.True(t, exists, "the documentation refers to %s, which does not exist", name)
 	}
 	assert.GreaterOrEqual(t, references, 20, "number of references found")
 }
@@ -660,31 +665,49 @@ func TestCommitHintWhileEntryIsOverwritten(t *testing.T) {
 	}
 }
 
-// Comments cite pitfalls by number, and docs/architecture.md lists the files that cite each one.
-// Comparing the two catches a comment with the wrong number.
+// Comments cite pitfalls by number, and the section of each pitfall in docs/pitfalls.md links to the
+// files that cite it. Comparing the two catches a comment with the wrong number.
 func TestPitfallCitationsMatchDocs(t *testing.T) {
+	var (
+		commentStartPattern = regexp.MustCompile(`\s*//\s*`)
+		citationPattern     = regexp.MustCompile(`\(pitfalls? [^)]*\)`)
+		numberPattern       = regexp.MustCompile(`\d+`)
+		codeLinkPattern     = regexp.MustCompile(`\]\(\.\./(\S+\.go)\)`)
+	)
+	repository := os.DirFS("../../..")
+
 	cited := make(map[string][]string)
-	for _, pattern := range []string{"../node/*.go", "*/*.go", "../../transport/*.go"} {
-		files, err := filepath.Glob(filepath.Join("..", pattern))
+	for _, pattern := range []string{"kv/node/*.go", "kv/internal/*/*.go", "transport/*.go"} {
+		files, err := fs.Glob(repository, pattern)
 		require.NoError(t, err)
 		for _, file := range files {
-			text, err := os.ReadFile(file)
+			if strings.HasSuffix(file, "_test.go") {
+				continue
+			}
+			code, err := fs.ReadFile(repository, file)
 			require.NoError(t, err)
-			comments := regexp.MustCompile(`\s*//\s*`).ReplaceAll(text, []byte(" "))
-			for _, cite := range regexp.MustCompile(`\(pitfalls? [^)]*\)`).FindAll(comments, -1) {
-				for _, number := range regexp.MustCompile(`\d+`).FindAllString(string(cite), -1) {
-					if name := filepath.Base(file); !strings.HasSuffix(file, "_test.go") && !slices.Contains(cited[number], name) {
-						cited[number] = append(cited[number], name)
+			unwrapped := commentStartPattern.ReplaceAllString(string(code), " ")
+			for _, citation := range citationPattern.FindAllString(unwrapped, -1) {
+				for _, number := range numberPattern.FindAllString(citation, -1) {
+					if !slices.Contains(cited[number], file) {
+						cited[number] = append(cited[number], file)
 					}
 				}
 			}
 		}
 	}
-	text, err := os.ReadFile("../../../docs/architecture.md")
+	require.NotEmpty(t, cited, "the pattern finds no citations")
+
+	text, err := fs.ReadFile(repository, "docs/pitfalls.md")
 	require.NoError(t, err)
-	for _, row := range regexp.MustCompile(`(?m)^\| (\d+) \|.*\|([^|]*)\|$`).FindAllStringSubmatch(string(text), -1) {
-		assert.Equal(t, strings.Join(cited[row[1]], ", "), strings.TrimSpace(row[2]), "files that cite pitfall %s", row[1])
-		delete(cited, row[1])
+	for _, section := range strings.Split(string(text), "\n### ")[1:] {
+		number, _, _ := strings.Cut(section, ".")
+		var linked []string
+		for _, link := range codeLinkPattern.FindAllStringSubmatch(section, -1) {
+			linked = append(linked, link[1])
+		}
+		assert.ElementsMatch(t, cited[number], linked, "files that cite pitfall %s", number)
+		delete(cited, number)
 	}
-	assert.Empty(t, cited, "cited pitfalls that docs/architecture.md does not list")
+	assert.Empty(t, cited, "cited pitfalls that docs/pitfalls.md does not list")
 }

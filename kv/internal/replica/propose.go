@@ -87,8 +87,8 @@ func (c *core) Enqueue(writes []Write, since time.Time) {
 // proposeQueued passes queued writes to Raft, in batches of the size that Batching chooses.
 //
 // Admission control bounds the writes from their arrival to their response, so Raft needs no limit
-// of its own on uncommitted bytes. Its flow control limits the appends in flight to each peer, and
-// further entries wait in the log.
+// of its own on uncommitted bytes (pitfall 4). Its flow control limits the appends in flight to
+// each peer, and further entries wait in the log.
 func (c *core) proposeQueued(eff *effects) {
 	c.wakeAt = time.Time{}
 	switch {

@@ -91,7 +91,7 @@ func (q *readIndexQueue) retry() {
 // With a single voter, Raft assumes that the leader is that voter and that its commit index is
 // current. Both assumptions can be wrong. A leader that lost its vote may not know that the voter
 // has taken over, and a restarted leader has a stale commit index until it commits an entry of its
-// own term.
+// own term (pitfall 21).
 func (c *core) isReadIndexUnsafe() bool {
 	voters := c.membership.GetVoters()
 	if len(voters) != 1 || isJoint(c.membership) {

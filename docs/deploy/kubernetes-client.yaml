@@ -1,3 +1,7 @@
+# An example client that writes one key to the cluster in kubernetes.yaml.
+#
+# Before you apply this file, set the container image below and create the secret raftkv-client. See
+# "Run a cluster on Kubernetes" in docs/operating.md for the commands.
 apiVersion: v1
 kind: Pod
 metadata: {name: client}
@@ -9,4 +13,5 @@ spec:
       image: IMAGE
       command: [/raftkv, put, greeting, hello, --endpoints=raftkv-1.raftkv:21001, --tls-cert=/certs/tls.crt, --tls-key=/certs/tls.key, --tls-ca=/certs/ca.crt]
       volumeMounts: [{name: certs, mountPath: /certs, readOnly: true}]
-  volumes: [{name: certs, secret: {secretName: raftkv-client, defaultMode: 0440}}] # programs reject a key that everybody may read
+  # The mode matters, because raftkv rejects a private key that is world-readable.
+  volumes: [{name: certs, secret: {secretName: raftkv-client, defaultMode: 0440}}]

@@ -1,4 +1,5 @@
-# Fails a pull request that makes the cluster more than 2% slower. Copy it to .github/workflows/.
+# This workflow fails a pull request that makes raftkv more than 2% slower. To use it, copy it to
+# .github/workflows/.
 name: regression-gate
 on: pull_request
 permissions:
@@ -14,12 +15,14 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - name: Build both # HEAD merges the request; its first parent is what it is merged into
+      # HEAD is the merge commit of the pull request, and its first parent is the base branch.
+      - name: Build both versions
         run: |
           make build
           git worktree add ../base HEAD^1
           make -C ../base build
-      - name: Measure # exit code 4 is undecided, which fails nobody
+      # Exit code 4 means that the result is inconclusive, which does not fail the job.
+      - name: Measure
         run: bin/raftbench run quick --vary server-bin=../base/bin/raftkv,bin/raftkv --max-regression 2% --repetitions 50 --out profiles/gate || test $? = 4
       - name: Summary
         if: always()

@@ -1,5 +1,8 @@
-# Fails a pull request that makes your own service more than 5% slower. The program of targets.md is in the
-# directory bench, and has the setting mystore-bin. Copy this file to .github/workflows/ of the service.
+# This workflow fails a pull request that makes your own service more than 5% slower. To use it, copy
+# it to .github/workflows/ in the repository of that service.
+#
+# It assumes that "make mystore" builds the service, and that the directory bench contains a benchmark
+# program as described in docs/stores.md, whose setting mystore-bin selects the binary to measure.
 name: regression-gate
 on: pull_request
 permissions:
@@ -14,12 +17,13 @@ jobs:
           fetch-depth: 2
       - uses: actions/checkout@v5
         with:
-          repository: OWNER/raftlab # your copy
+          repository: OWNER/raftlab # Replace OWNER with the owner of your copy of raftlab.
           path: raftlab
       - uses: actions/setup-go@v6
         with:
           go-version-file: raftlab/go.mod
-      - name: Build both # HEAD merges the request; its first parent is what it is merged into
+      # HEAD is the merge commit of the pull request, and its first parent is the base branch.
+      - name: Build both versions
         run: |
           git worktree add ../base HEAD^1
           make mystore
@@ -27,7 +31,8 @@ jobs:
           cd bench
           go mod edit -replace=raftlab=../raftlab
           go build -o ../mybench .
-      - name: Measure # exit code 4 is undecided, which fails nobody
+      # Exit code 4 means that the result is inconclusive, which does not fail the job.
+      - name: Measure
         run: ./mybench run quick --set target=mystore --set op=put --set clients=16 --vary mystore-bin=../base/mystore,./mystore --max-regression 5% --repetitions 50 --out profiles/gate || test $? = 4
       - name: Summary
         if: always()

@@ -1,14 +1,13 @@
-# Nodes of raftkv with TLS, on volumes that outlive their pods. They make themselves a cluster.
-# First name your image below, and make the certificates:
+# A three-node raftkv cluster with TLS and persistent volumes. The nodes form the cluster on their own.
 #
-#   raftkv certs certs
-#   kubectl create secret generic raftkv-certs --from-file=certs/ca.crt --from-file=tls.crt=certs/nodes.crt --from-file=tls.key=certs/nodes.key --dry-run=client -o yaml | kubectl apply -f -
+# Before you apply this file, set the container image below and create the secret raftkv-certs. See
+# "Run a cluster on Kubernetes" in docs/operating.md for the commands.
 apiVersion: v1
 kind: Service
 metadata: {name: raftkv, labels: {app.kubernetes.io/name: raftlab, app.kubernetes.io/instance: raftkv, app.kubernetes.io/component: server}}
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true # nodes look each other up before they are ready
+  publishNotReadyAddresses: true # The nodes must resolve each other before they are ready.
   selector: {app.kubernetes.io/name: raftlab, app.kubernetes.io/instance: raftkv, app.kubernetes.io/component: server}
   ports: [{name: client, port: 21001}, {name: peer, port: 22001}, {name: debug, port: 23001}]
 ---
@@ -25,7 +24,8 @@ metadata: {name: raftkv, labels: {app.kubernetes.io/name: raftlab, app.kubernete
 spec:
   serviceName: raftkv
   replicas: 3
-  minReadySeconds: 15 # by then a pod that is gone has lost its vote
+  # This is longer than the 10 seconds after which the leader can demote an unreachable voter.
+  minReadySeconds: 15
   ordinals: {start: 1}
   podManagementPolicy: Parallel
   selector: {matchLabels: {app.kubernetes.io/name: raftlab, app.kubernetes.io/instance: raftkv, app.kubernetes.io/component: server}}
@@ -43,8 +43,10 @@ spec:
           image: IMAGE
           command:
             - /raftkv
-            - serve # without --id: a node that lost its volume needs a new one
-            - --join=raftkv-{1..3}.raftkv.$(NAMESPACE).svc:21001 # the first nodes; others find the cluster there
+            # There is no --id, because a node that has lost its volume needs a new ID.
+            - serve
+            # These are the initial members. Additional replicas find the cluster through them.
+            - --join=raftkv-{1..3}.raftkv.$(NAMESPACE).svc:21001
             - --addr=0.0.0.0:21001
             - --peer-addr=0.0.0.0:22001
             - --debug-addr=0.0.0.0:23001
@@ -64,7 +66,7 @@ spec:
           ports: [{name: client, containerPort: 21001}, {name: peer, containerPort: 22001}, {name: debug, containerPort: 23001}]
           readinessProbe:
             exec: {command: [/raftkv, cluster, ready, --timeout=2s]}
-            initialDelaySeconds: 5 # by then the nodes have joined
+            initialDelaySeconds: 5 # Give the node time to join the cluster.
             timeoutSeconds: 3
           resources: {requests: {cpu: 500m, memory: 1Gi}, limits: {memory: 1Gi}}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
