@@ -17,12 +17,14 @@ import (
 	"raftlab/internal/testutil"
 )
 
-// TestTargetFileSteps follows the steps in docs/targets.md.
+// TestTargetFileSteps follows the steps in docs/stores.md.
 func TestTargetFileSteps(t *testing.T) {
 	testutil.SkipIfShort(t)
-	_, text, _ := strings.Cut(readDocument(t, "docs/targets.md"), "\n### Step by step\n")
+	_, text, _ := strings.Cut(storesPageSection(t, "Writing a target file"), "\n### Step 1:")
 	parts := findAll(regexp.MustCompile("(?s)```yaml\n(.*?)```"), text)
 	blocks := shellBlocks(text)
+	require.Len(t, parts, 3)
+	require.Len(t, blocks, 3)
 	m := newUserModule(t)
 	m.run("go build -o mystore " + filepath.Join(m.repository, "bench/raftbench/testdata/mystore/main.go"))
 	run := func(line string) string {

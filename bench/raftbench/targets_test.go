@@ -19,11 +19,20 @@ import (
 	"raftlab/internal/testutil"
 )
 
-// TestTargets follows docs/targets.md in a module of its own. It measures a service that is already
+// storesPageSection returns the text of a top-level section of docs/stores.md.
+func storesPageSection(t *testing.T, heading string) string {
+	t.Helper()
+	_, text, found := strings.Cut(readDocument(t, "docs/stores.md"), "\n## "+heading+"\n")
+	require.True(t, found, "docs/stores.md has no section %q", heading)
+	text, _, _ = strings.Cut(text, "\n## ")
+	return text
+}
+
+// TestTargets follows docs/stores.md in a module of its own. It measures a service that is already
 // running, then a gRPC service, and finally a service that the program starts itself.
 func TestTargets(t *testing.T) {
 	testutil.SkipIfShort(t)
-	_, text, _ := strings.Cut(readDocument(t, "docs/targets.md"), "\n## A target in Go\n")
+	text := storesPageSection(t, "Writing a target in Go")
 	sources := findAll(regexp.MustCompile("(?s)```go\n(.*?)```"), text)
 	blocks := shellBlocks(text)
 	addedFields := findAll(regexp.MustCompile("Add `(.*?)` to the `System`"), text)

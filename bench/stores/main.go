@@ -2,7 +2,7 @@
 // hashicorp/raft and dragonboat.
 //
 // `make build-stores` builds it together with their servers and that of etcd, and `make compare`
-// benchmarks all four against raftkv. See docs/systems.md. It is a separate module, so that raftlab
+// benchmarks all four against raftkv. See docs/stores.md. It is a separate module, so that raftlab
 // does not depend on any of these stores.
 package main
 

@@ -108,11 +108,11 @@ func TestErrorsGiveAdvice(t *testing.T) {
 	require.ErrorContains(t, err, "nats kv add bench")
 }
 
-// The commands in docs/systems.md run successfully.
+// The commands for etcd in docs/stores.md run successfully.
 func TestDocumentedCommands(t *testing.T) {
 	root, err := filepath.Abs("../..")
 	require.NoError(t, err)
-	text, err := os.ReadFile(filepath.Join(root, "docs", "systems.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs", "stores.md"))
 	require.NoError(t, err)
 	t.Setenv("PATH", filepath.Join(root, "bin")+":"+os.Getenv("PATH"))
 	file, err := targetfile.Load("etcd")
@@ -124,7 +124,7 @@ func TestDocumentedCommands(t *testing.T) {
 		assert.NoError(t, cluster.Adopt(nil, servers.Processes, nil).Close())
 		assert.NoError(t, servers.Close())
 	}()
-	commands := regexp.MustCompile("(?m)^bin/raftbench run .*").FindAllString(string(text), -1)
+	commands := regexp.MustCompile("(?m)^bin/raftbench run .* --set target=etcd .*").FindAllString(string(text), -1)
 	require.Len(t, commands, 5)
 	shorten := strings.NewReplacer(
 		// Without --warmup, each variant would run for at least 8 s. If a flag is

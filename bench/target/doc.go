@@ -16,6 +16,6 @@
 // A Client opts in to further features by implementing [StaleGetter], [Scanner], [Deleter],
 // [PrefixDeleter], [SpaceReporter], [TextClient] or [NoteReporter].
 //
-// For a tutorial, see docs/targets.md. The module bench/stores has complete implementations for
+// For a tutorial, see docs/stores.md. The module bench/stores has complete implementations for
 // NATS, hashicorp/raft and dragonboat.
 package target

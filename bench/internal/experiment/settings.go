@@ -214,7 +214,7 @@ func (s *Settings) setField(field setting.Setting, value string) error {
 
 	hint := didYouMean(value, field.Values)
 	if field.Name == "target" {
-		hint += "; it may also be the path of a target file, as docs/targets.md explains"
+		hint += "; it may also be the path of a target file, as docs/stores.md explains"
 	}
 	return fmt.Errorf("%w%s", err, hint)
 }

@@ -76,7 +76,7 @@ func TestExpandWithSystems(t *testing.T) {
 			source: base,
 			set:    "target=other",
 			wantErr: `--set: target="other" is not one of raftkv, direct, echo, tcp, mystore, remote, consul, etcd, valkey; ` +
-				"it may also be the path of a target file, as docs/targets.md explains",
+				"it may also be the path of a target file, as docs/stores.md explains",
 		},
 		{
 			source: base + "each: {codec: [proto]}",

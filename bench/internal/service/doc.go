@@ -8,5 +8,5 @@
 //	redis SET ${key} ${value}      RESP
 //
 // A client encodes each request once, as a template, and an operation only fills in its key and
-// value. docs/targets.md describes the format for users.
+// value. docs/stores.md describes the format for users.
 package service

@@ -17,7 +17,7 @@ import (
 
 // vaultExample returns the file for Vault that the documentation shows.
 func vaultExample(t *testing.T) *File {
-	text, err := os.ReadFile("../../../docs/targets.md")
+	text, err := os.ReadFile("../../../docs/stores.md")
 	require.NoError(t, err)
 	_, source, _ := strings.Cut(string(text), "### Example: Vault")
 	_, source, _ = strings.Cut(source, "```yaml\n")

@@ -1,4 +1,4 @@
-// Command mystore is the example service of docs/targets.md: an in-memory key-value store with an
+// Command mystore is the example service of docs/stores.md: an in-memory key-value store with an
 // HTTP API.
 package main
 
