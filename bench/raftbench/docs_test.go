@@ -223,7 +223,7 @@ func startInteractiveShell(t *testing.T, dir string, env ...string) (typeLine fu
 }
 
 func TestDocumentedExperimentsExist(t *testing.T) {
-	_, text, _ := strings.Cut(readDocument(t, "docs/experiments.md"), "\n| experiment | |\n|---|---|\n")
+	_, text, _ := strings.Cut(readDocument(t, "docs/experiments.md"), "\n| Experiment | What it measures |\n|---|---|\n")
 	text, _, _ = strings.Cut(text, "\n\n")
 	for row := range strings.SplitSeq(text, "\n") {
 		assert.Contains(t, experiment.Names(), strings.Split(row, "`")[1])

@@ -1,7 +1,7 @@
 // Package results writes and reads the directory in which a benchmark run is recorded.
 //
 // A run directory holds run.json, results.txt for benchstat, HdrHistogram logs and pprof profiles;
-// docs/experiments.md lists all files. [Run] is the content of run.json, and [Metrics] lists the
+// docs/reports.md lists all files. [Run] is the content of run.json, and [Metrics] lists the
 // metrics that can be computed from each of its trials.
 //
 // The runner calls [CreateRunDir] once and [RunDir.WriteRun] after every trial. Readers locate a

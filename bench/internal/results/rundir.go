@@ -12,7 +12,7 @@ import (
 	"syscall"
 )
 
-// The names of files in a run directory. docs/experiments.md describes their content.
+// The names of files in a run directory. docs/reports.md describes their content.
 const (
 	// RunFile holds the Run as JSON.
 	RunFile = "run.json"
