@@ -107,16 +107,17 @@ func TestReadme(t *testing.T) {
 	}
 }
 
-// The Go test in the README passes.
+// The Go test in the README passes in a module of its own, which the README's commands set up.
 func TestReadmeGoTest(t *testing.T) {
-	_, source, _ := strings.Cut(readDocument(t, "README.md"), "\n```go\n")
-	source, _, _ = strings.Cut(source, "```")
-	file := filepath.Join(t.TempDir(), "readme_test.go")
-	require.NoError(t, os.WriteFile(file, []byte(source), 0o600))
+	testutil.SkipIfShort(t)
+	_, text, _ := strings.Cut(readDocument(t, "README.md"), "\n```go\n")
+	source, text, _ := strings.Cut(text, "```")
+	blocks := shellBlocks(text)
+	require.NotEmpty(t, blocks)
 
-	out, err := exec.CommandContext(t.Context(), "go", "test", "-v", file).CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	require.Contains(t, string(out), "--- PASS")
+	m := newUserModule(t)
+	m.write("leader_test.go", source)
+	require.Contains(t, m.run(blocks[0].commands), "--- PASS")
 }
 
 // tutorialStep is a shell block of the tutorial.
@@ -280,18 +281,45 @@ func TestDocumentedNamesExist(t *testing.T) {
 	}
 }
 
-// The relative links in all documents point to files that exist.
+var (
+	linkPattern        = regexp.MustCompile(`\]\(([^):]+)\)`)
+	codeBlockPattern   = regexp.MustCompile("(?s)```.*?```")
+	headingPattern     = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	punctuationPattern = regexp.MustCompile(`[^\pL\pN _-]`)
+)
+
+// anchors returns the URL fragments that GitHub derives from the headings of a document.
+func anchors(text string) []string {
+	var fragments []string
+	for _, heading := range findAll(headingPattern, codeBlockPattern.ReplaceAllString(text, "")) {
+		words := punctuationPattern.ReplaceAllString(strings.ToLower(heading), "")
+		fragments = append(fragments, strings.ReplaceAll(words, " ", "-"))
+	}
+	return fragments
+}
+
+// The relative links in all documents point to files and headings that exist, and every document has
+// a link to it in another one.
 func TestDocumentLinks(t *testing.T) {
-	linkPattern := regexp.MustCompile(`\]\(([^):#]+)\)`)
-	links := 0
+	isLinked := map[string]bool{"README.md": true}
 	for _, path := range documents(t) {
-		for _, link := range findAll(linkPattern, readDocument(t, path)) {
-			links++
-			_, err := os.Stat(filepath.Join("..", "..", filepath.Dir(path), link))
-			assert.NoError(t, err, "link in %s", path)
+		prose := codeBlockPattern.ReplaceAllString(readDocument(t, path), "")
+		for _, link := range findAll(linkPattern, prose) {
+			file, fragment, hasFragment := strings.Cut(link, "#")
+			target := path
+			if file != "" {
+				target = filepath.Join(filepath.Dir(path), file)
+				isLinked[target] = true
+			}
+			_, err := os.Stat(filepath.Join("..", "..", target))
+			if assert.NoError(t, err, "link in %s", path) && hasFragment {
+				assert.Contains(t, anchors(readDocument(t, target)), fragment, "link to %s in %s", link, path)
+			}
 		}
 	}
-	assert.GreaterOrEqual(t, links, 10, "the pattern finds too few links")
+	for _, path := range documents(t) {
+		assert.True(t, isLinked[path], "no document links to %s", path)
+	}
 }
 
 // Git ignores the files that the documented commands create, so they do not make builds dirty.

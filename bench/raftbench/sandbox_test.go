@@ -126,6 +126,7 @@ func (s *sandbox) execute(line string) {
 // --help, which still rejects unknown flags. Other commands are ignored.
 func (s *sandbox) checkFlags(line string) {
 	s.t.Helper()
+	line, _, _ = strings.Cut(line, " # ") // the comment would swallow --help
 	if !strings.Contains(line, "raftkv ") && !strings.Contains(line, "raftbench ") {
 		return
 	}
