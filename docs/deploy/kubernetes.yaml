@@ -1,4 +1,5 @@
-# A three-node raftkv cluster with TLS and persistent volumes. The nodes form the cluster on their own.
+# A three-node raftkv cluster with TLS and persistent volumes. The nodes form the cluster on their
+# own.
 #
 # Before you apply this file, set the container image below and create the secret raftkv-certs. See
 # "Run a cluster on Kubernetes" in docs/operating.md for the commands.
@@ -24,7 +25,8 @@ metadata: {name: raftkv, labels: {app.kubernetes.io/name: raftlab, app.kubernete
 spec:
   serviceName: raftkv
   replicas: 3
-  # This is longer than the 10 seconds after which the leader can demote an unreachable voter.
+  # A rolling update waits this long between pods, which is longer than the 10 seconds after which
+  # the leader can demote an unreachable voter.
   minReadySeconds: 15
   ordinals: {start: 1}
   podManagementPolicy: Parallel

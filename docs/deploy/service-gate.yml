@@ -1,8 +1,9 @@
-# This workflow fails a pull request that makes your own service more than 5% slower. To use it, copy
-# it to .github/workflows/ in the repository of that service.
+# This workflow fails a pull request that makes your own service more than 5% slower. To use it,
+# copy it to .github/workflows/ in the repository of that service.
 #
-# It assumes that "make mystore" builds the service, and that the directory bench contains a benchmark
-# program as described in docs/stores.md, whose setting mystore-bin selects the binary to measure.
+# It assumes that "make mystore" builds the service, and that the directory bench contains a
+# benchmark program as described under "Writing a target in Go" in docs/stores.md. That program's
+# setting mystore-bin selects the binary to measure.
 name: regression-gate
 on: pull_request
 permissions:
