@@ -132,11 +132,13 @@ func (m *Matrix) candidates() ([]candidate, error) {
 
 // keepKilledLeaderDown removes the restart of a killed leader from the events that a built-in
 // experiment plans for another system. The restart is timed to follow raftkv's election. If a store
-// takes longer, the node would come back in time to vote, and shorten the downtime.
+// takes longer, the node would come back in time to vote, and shorten the downtime. A single node
+// is still restarted, because no other node can take over.
 func (m *Matrix) keepKilledLeaderDown(c *candidate) {
 	plan := c.settings.Events
 	killsLeader := slices.ContainsFunc(plan, func(s Step) bool { return s.Action == ActionKill && s.Node == NodeLeader })
-	if killsLeader && c.settings.isOtherSystem() && !m.experiment.IsExplicit("events") {
+	hasSuccessor := c.settings.Cluster.Nodes > 1
+	if killsLeader && hasSuccessor && c.settings.isOtherSystem() && !m.experiment.IsExplicit("events") {
 		c.settings.Events = slices.DeleteFunc(slices.Clone(plan), func(s Step) bool { return s.Action == ActionRestart })
 	}
 }

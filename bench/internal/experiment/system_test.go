@@ -269,6 +269,7 @@ func TestKilledLeaderOfSystemStaysDown(t *testing.T) {
 	}
 	assert.Contains(t, plans(), withRestart)
 	assert.Contains(t, plans("target", "mystore", "events", withRestart), withRestart)
+	assert.Contains(t, plans("target", "mystore", "nodes", "1"), withRestart, "a single node has no successor")
 	adapted := plans("target", "mystore")
 	assert.NotContains(t, adapted, withRestart)
 	assert.Subset(t, adapted, []string{"kill leader at 1s", "kill follower at 1s; restart killed at 3.5s"})
