@@ -75,7 +75,7 @@ func (f *runFlags) register(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.duration, "duration", 0, "length of the measurement window of each trial"+fromExperiment)
 	flags.DurationVar(&f.warmup, "warmup", 0,
 		"length of the warm-up before each trial (default: from the experiment; "+
-			"for other stores, until throughput is steady, up to 30s)")
+			"for other stores, until latency is steady, up to 30s)")
 	flags.IntVar(&f.repetitions, "repetitions", 0,
 		"number of times to measure each variant; a confidence interval needs at least 4"+fromExperiment)
 	flags.Uint64Var(&f.seed, "seed", 0, "random seed for the workload and the order of trials (default: random)")
@@ -99,7 +99,7 @@ func (f *runFlags) register(flags *pflag.FlagSet) {
 			"exits with 1 on a violation, and with 4 if no history could be checked")
 	flags.StringVar(&f.slices, "slices", "",
 		"time slices in which variants are interleaved, `auto|long`: auto uses short slices, which give "+
-			"narrower confidence intervals, wherever they are known to give the same ratios"+fromExperiment)
+			"narrower confidence intervals, for throughput comparisons of raftkv with storage=memory"+fromExperiment)
 	flags.BoolVar(&f.noProfiles, "no-profiles", false, "skip the extra trials that capture pprof profiles")
 	flags.DurationVar(&f.profileDuration, "profile-duration", 0,
 		"length of the trials that capture pprof profiles, in whole seconds "+

@@ -89,7 +89,7 @@ func (f *tuneFlags) register(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.duration, "duration", 0,
 		"shortest time for which to measure each cluster (default: 400ms; 1s with --slo, and at least 2s with a rate)")
 	flags.DurationVar(&f.warmup, "warmup", 0,
-		"length of the warm-up of each cluster (default: for other stores, until throughput is steady, up to 30s)")
+		"length of the warm-up of each cluster (default: for other stores, until latency is steady, up to 30s)")
 	flags.BoolVar(&f.verify, "verify", false,
 		"in the confirmation, also check that the histories of a sample of keys are linearizable")
 	flags.Uint64Var(&f.seed, "seed", 0, "random seed for the workload and the search (default: random)")

@@ -39,7 +39,7 @@ type Measure struct {
 	FixedDuration, FixedRepetitions bool
 	// Slices is LongSlices to interleave all variants in long time slices. Otherwise the runner uses
 	// short slices wherever they are known to give the same ratios.
-	Slices string `setting:"slices" values:"auto,long" usage:"length of the time slices in which variants are interleaved. auto: short slices, which give narrower confidence intervals, wherever they are known to give the same ratios; long: always long slices"`
+	Slices string `setting:"slices" values:"auto,long" usage:"length of the time slices in which variants are interleaved. auto: short slices, which give narrower confidence intervals, for throughput comparisons of raftkv with storage=memory; long: always long slices"`
 	// Interval is the resolution of the time series, or 0 for the default; see SeriesInterval.
 	Interval time.Duration `setting:"interval" min:"0|10ms" max:"1h" usage:"resolution of the time series (default: a tenth of the measurement window, between 50ms and 1s, or longer if that would give more than 600 points)"`
 	// ProfileDuration is the window of the extra trials that capture profiles, in whole seconds. If
