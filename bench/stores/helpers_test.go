@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -190,9 +191,12 @@ func issueCertificates(t *testing.T) (server, client auth.Files) {
 	return server, client
 }
 
+var fatalOutputPattern = regexp.MustCompile(`consistency\s+violation|(?m)^(panic|fatal error): `)
+
 // runBenchmark runs the command that newCommand returns. On a busy machine, a very short run may fail
 // for lack of a valid trial or of a leader, so a run that fails gets two more attempts. The output is
 // that of all attempts. Missing a limit (exit code 3) and being inconclusive (4) are not failures.
+// A consistency violation or a crash is never retried, because it might not happen again.
 func runBenchmark(newCommand func() *exec.Cmd) (output string, err error) {
 	for range 3 {
 		var out []byte
@@ -201,6 +205,9 @@ func runBenchmark(newCommand func() *exec.Cmd) (output string, err error) {
 		exit, hasExited := errors.AsType[*exec.ExitError](err)
 		if err == nil || hasExited && (exit.ExitCode() == 3 || exit.ExitCode() == 4) {
 			return output, nil
+		}
+		if fatalOutputPattern.Match(out) {
+			break
 		}
 	}
 	return output, err

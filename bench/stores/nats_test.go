@@ -202,8 +202,12 @@ func TestNATSWithoutClusterInfo(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, old.Flush())
 
-	client, err := nats{}.connect(t.Context(), externalConnection(newSettings[natsSettings](t), address))
-	require.NoError(t, err)
+	connection := externalConnection(newSettings[natsSettings](t), address)
+	var client target.Client
+	eventually(t, func(ctx context.Context) (err error) {
+		client, err = nats{}.connect(ctx, connection)
+		return err
+	})
 	assert.Empty(t, joinedNotes(client))
 	require.NoError(t, client.Close())
 	directGet := externalConnection(newSettings[natsSettings](t, "direct-get=true"), address)
@@ -223,12 +227,11 @@ func TestNATSDeletesOnlyItsKeys(t *testing.T) {
 		string(load.Config{KeyPrefix: "other-1-"}.AppendKey(nil, 0)),
 	}
 	for _, key := range keys {
-		require.NoError(t, client.Put(t.Context(), []byte(key), []byte("value")))
+		mustPut(t, client, key, "value")
 	}
 	left := func() []string {
 		return slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
-			_, found, err := client.Get(t.Context(), []byte(key))
-			require.NoError(t, err)
+			_, found := mustGet(t, client, key)
 			return !found
 		})
 	}
@@ -287,7 +290,7 @@ func TestNATSLimits(t *testing.T) {
 
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			for i := 0; err == nil && i < 200; i++ {
+			for i := 0; !load.IsPermanent(err) && i < 200; i++ {
 				err = client.Put(ctx, fmt.Append(nil, i), make([]byte, 512<<10))
 			}
 			assertPermanent(t, err, c.advice)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -37,7 +39,8 @@ func TestSystems(t *testing.T) {
 				servers, err := s.Start(t.Context(), target.Cluster{Nodes: 3, Durable: durable, Dir: dir, Settings: s.Settings})
 				require.NoError(t, err)
 				nodes := cluster.Adopt(nil, servers.Processes, nil)
-				defer func() { assert.NoError(t, nodes.Close()) }()
+				stop := sync.OnceValue(func() error { return errors.Join(nodes.Close(), servers.Close()) })
+				defer func() { assert.NoError(t, stop()) }()
 				assert.Len(t, servers.Processes, 3)
 				assert.NotEmpty(t, servers.Version)
 				t.Log("version", servers.Version)
@@ -62,8 +65,7 @@ func TestSystems(t *testing.T) {
 				files, err := os.ReadDir(dir)
 				require.NoError(t, err)
 				assert.Equal(t, durable, len(files) > 0, "the data directory must have files only with durable storage")
-				require.NoError(t, nodes.Close())
-				require.NoError(t, servers.Close())
+				require.NoError(t, stop())
 				left, err := filepath.Glob(ownMemoryDirs)
 				require.NoError(t, err)
 				assert.Subset(t, memory, left)
@@ -104,8 +106,10 @@ func TestErrorsGiveAdvice(t *testing.T) {
 		"-a", "127.0.0.1", "-p", port, "-js", "-sd", t.TempDir())
 	require.NoError(t, err)
 	defer func() { assert.NoError(t, empty.Kill()) }()
-	_, err = nats{}.connect(t.Context(), externalConnection(options.Default[natsSettings](), addr))
-	require.ErrorContains(t, err, "nats kv add bench")
+	require.EventuallyWithT(t, func(c *assert.CollectT) { // the server listens before JetStream is ready
+		_, err := nats{}.connect(t.Context(), externalConnection(options.Default[natsSettings](), addr))
+		assert.ErrorContains(c, err, "nats kv add bench")
+	}, time.Minute, 50*time.Millisecond)
 }
 
 // The commands for etcd in docs/stores.md run successfully.
@@ -164,6 +168,8 @@ func assertQuorumRequired(t *testing.T, client target.Client, nodes []*cluster.N
 		// SIGSTOP takes effect only once the threads are scheduled.
 		assert.Eventually(t, func() bool { return put(400*time.Millisecond) != nil }, time.Minute, time.Millisecond,
 			"a put must fail without a quorum")
+		// That failure could have been a mere delay, but by now the nodes have stopped.
+		assert.Error(t, put(time.Second), "a put must fail without a quorum")
 		for _, n := range nodes {
 			require.NoError(t, n.Resume())
 		}
