@@ -3,7 +3,8 @@
 //
 //	go run ./.ci/dist [-ldflags FLAGS] [-time SECONDS] OS/ARCH...
 //
-// The archives are reproducible: the same commit and Go version give the same bytes.
+// It packages the working tree. The archives are reproducible: a clean checkout of the same commit
+// gives the same bytes with the same Go version and Go environment.
 package main
 
 import (
