@@ -1,0 +1,30 @@
+package raftbench
+
+import (
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/experiment"
+	"raftlab/kv/setting"
+)
+
+// Every name=value in the guides to the settings names a setting and a value that it accepts.
+func TestDocumentedValuesAreAccepted(t *testing.T) {
+	assignmentPattern := regexp.MustCompile("`(?:--set )?([a-z][a-z-]*)=([^` ]+)`")
+	var settings experiment.Settings
+	all := settings.All()
+	for _, path := range []string{"docs/settings.md", "docs/chunking.md"} {
+		matches := assignmentPattern.FindAllStringSubmatch(readDocument(t, path), -1)
+		assert.NotEmpty(t, matches, "the pattern finds nothing in %s", path)
+		for _, match := range matches {
+			name, value := match[1], match[2]
+			i := slices.IndexFunc(all, func(s setting.Setting) bool { return s.Name == name })
+			if assert.GreaterOrEqual(t, i, 0, "%s: there is no setting %s", path, name) {
+				assert.NoError(t, all[i].Set(value), "%s: %s=%s", path, name, value)
+			}
+		}
+	}
+}
