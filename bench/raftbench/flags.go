@@ -67,10 +67,10 @@ func (f *runFlags) register(flags *pflag.FlagSet) {
 	const fromExperiment = " (default: from the experiment)"
 
 	flags.StringArrayVar(&f.set, "set", nil,
-		"fix `SETTING=VALUE` for all variants; \"show --fields\" lists the settings")
+		"apply `SETTING=VALUE` to all variants; \"show --fields\" lists the settings")
 	flags.StringArrayVar(&f.vary, "vary", nil,
-		"compare the values `SETTING=A,B,...` with the first; "+
-			`put a value that contains a comma in double quotes: 'SETTING="A,B",C'`)
+		"measure one variant for each value in `SETTING=A,B,...`, with the first value as the baseline; "+
+			`double-quote a value that contains a comma: 'SETTING="A,B",C'`)
 
 	flags.DurationVar(&f.duration, "duration", 0, "length of the measurement window of each trial"+fromExperiment)
 	flags.DurationVar(&f.warmup, "warmup", 0,
@@ -87,8 +87,8 @@ func (f *runFlags) register(flags *pflag.FlagSet) {
 		"storage quota of the store at --endpoints, a `SIZE` such as 8GiB; a run uses at most half of the free space "+
 			"(default: what the store reports, or else 2GiB)")
 	flags.BoolVar(&f.overwrites, "overwrites-in-place", false,
-		"the store at --endpoints keeps no old versions, so only distinct keys count against its quota "+
-			"(default: what the store reports, or else every put counts)")
+		"declare that the store at --endpoints keeps no old versions, so only distinct keys count against its quota "+
+			"(default: what the store reports, or else false)")
 	cli.TLSFlags(flags, &f.tls)
 	f.service.register(flags)
 	flags.StringVar(&f.image, "image", "",

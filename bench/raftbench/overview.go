@@ -39,7 +39,8 @@ func newOverviewCommand() *cobra.Command {
 		Long: "Measure throughput, latency, chunk sizes and the main settings, in about four minutes.\n\n" +
 			`This is what "make bench" runs. It runs the experiments throughput, chunk-size-short and ` +
 			"settings-short, prints a summary of all three, and writes one HTML report with charts and CPU " +
-			`profiles. To change a setting or the workload, use the "run" command. The exit codes are the same.`,
+			`profiles. To change a setting or the workload, use the "run" command. ` +
+			`For the exit codes, see the help of "run".`,
 		Example: `  # Measure this machine.
   raftbench overview
 

@@ -41,23 +41,26 @@ type serviceFlags struct {
 
 func (f *serviceFlags) register(flags *pflag.FlagSet) {
 	d := &f.description
-	flags.StringVar(&d.Put.Value, "put", "", "measure any service at --endpoints, whose put is this `CALL`: "+
+	flags.StringVar(&d.Put.Value, "put", "", "`CALL` that writes a key to the service at --endpoints: "+
 		"package.Service/Method for gRPC, 'PUT /kv/${key}' for HTTP, or 'redis SET ${key} ${value}'; "+
-		"a JSON request or a body may follow the first two")
+		"a gRPC method may be followed by a JSON request, and an HTTP path by a request body")
 
 	described := pflag.NewFlagSet("", pflag.ContinueOnError)
 	described.StringVar(&d.Get.Value, "get", "", "`CALL` that reads ${key} (default: measure only puts)")
 	described.StringVar(&d.Delete.Value, "delete", "", "`CALL` that deletes ${key} (default: leave the run's keys behind)")
 	described.StringVar(&d.DeletePrefix.Value, "delete-prefix", "", "`CALL` that deletes the keys that start with ${key}")
-	described.StringVar(&d.Scan.Value, "scan", "", "`CALL` that reads up to ${limit} keys from ${key} to before ${end}")
+	described.StringVar(&d.Scan.Value, "scan", "",
+		"`CALL` that reads up to ${limit} keys in the range from ${key} (inclusive) to ${end} (exclusive)")
 	described.StringVar(&d.ValueAt.Value, "value-at", "", "`PATH` of the value in the response to --get, "+
 		"such as data.value (default: the field named value, or the whole body)")
 	described.StringVar(&d.ItemsAt.Value, "items-at", "", "`PATH` of the list in the response to --scan")
 	described.StringVar(&d.ErrorAt.Value, "error-at", "",
-		"`PATH` of a field that reports an error in a successful response, or !PATH of one that reports success")
-	described.BoolVar(&d.StaleReads, "stale-reads", false, "--get may return outdated values, so read no keys back")
+		"`PATH` of an error field in the response; the call counts as failed unless the field is empty, false or 0. "+
+			"Use !PATH for a field that indicates success, such as !ok")
+	described.BoolVar(&d.StaleReads, "stale-reads", false,
+		"declare that --get may return stale values; skips the check that acknowledged writes can be read back")
 	described.StringVar(&d.Proto.Value, "proto", "", ".proto `FILE` of a gRPC service (default: server reflection)")
-	described.StringSliceVar(&f.importPaths, "import-paths", nil, "`DIRS` that hold the imports of --proto")
+	described.StringSliceVar(&f.importPaths, "import-paths", nil, "`DIRS` to search for the imports of --proto")
 	described.StringArrayVarP(&f.headers, "header", "H", nil,
 		"send `'NAME: VALUE'` with each call of --put, --get and so on; the value is not recorded")
 	described.StringVarP(&f.user, "user", "u", "",
@@ -65,11 +68,15 @@ func (f *serviceFlags) register(flags *pflag.FlagSet) {
 	described.VisitAll(func(flag *pflag.Flag) { f.needsPut = append(f.needsPut, flag.Name) })
 	flags.AddFlagSet(described)
 
-	flags.StringVar(&f.cacert, "cacert", "", "CA `FILE` of a store at --endpoints other than raftkv; implies TLS")
-	flags.StringVar(&f.cert, "cert", "", "client certificate `FILE` for such a store; implies TLS")
-	flags.StringVar(&f.key, "key", "", "private key `FILE` for --cert")
-	flags.StringVar(&f.serverName, "cname", "", "`NAME` to expect in the certificate of such a store; implies TLS")
-	flags.BoolVarP(&f.insecure, "insecure", "k", false, "accept any certificate from such a store")
+	flags.StringVar(&f.cacert, "cacert", "", "verify the server's certificate with the CA in `FILE`; implies TLS "+
+		"(for raftkv, use --tls-ca)")
+	flags.StringVar(&f.cert, "cert", "", "authenticate with the client certificate in `FILE`; implies TLS "+
+		"(for raftkv, use --tls-cert)")
+	flags.StringVar(&f.key, "key", "", "private key `FILE` for --cert (for raftkv, use --tls-key)")
+	flags.StringVar(&f.serverName, "cname", "",
+		"verify the server's certificate against this host `NAME`; implies TLS (not for raftkv)")
+	flags.BoolVarP(&f.insecure, "insecure", "k", false,
+		"skip verification of the server's certificate (not for raftkv)")
 }
 
 // useService registers the target that --put describes, and turns the flags for it into settings.

@@ -21,9 +21,9 @@ func newShowCommand() *cobra.Command {
 		Use:   "show NAME|FILE",
 		Short: "Print the YAML of an experiment or a target, or list settings",
 		Long: "Print the YAML of an experiment or of a target, which is a good starting point for writing your own. " +
-			"A file is checked for mistakes, and none of its commands is run.\n\n" +
+			"If you pass a file, show validates it without running any of the shell commands in it.\n\n" +
 			"With --fields, list every setting that experiments, --set and --vary can use, " +
-			"along with its type, default value and description. With a target, list only its own settings.",
+			"along with its type, default value and description. If you name a target, list only its settings.",
 		Example: `  # Print the YAML of the failover experiment.
   raftbench show failover
 

@@ -27,8 +27,8 @@ const defaultBudget = 3 * time.Minute
 
 const tuneDescription = "Search for the best configuration of a store, and confirm its gain on fresh clusters.\n\n" +
 	"--set describes the workload and the configuration to start from. The result is the smallest set of changes " +
-	"that gives the gain, as options of the server, with a 95% confidence interval. The candidate values are those " +
-	`that "run settings" ranks, and the target's defaults.` + "\n\n" +
+	"that achieves the gain. The changes are printed as server options, and the gain with a 95% confidence interval. " +
+	`The search tries the values that "run settings" ranks, and the target's defaults.` + "\n\n" +
 	"Settings that affect a guarantee, such as durability, read consistency, TLS and election timeouts, never " +
 	"change. A configuration that causes errors or loses a write is excluded.\n\n" +
 	"With --set target=FILE.yaml, the run executes the shell commands in that file: " +
@@ -78,7 +78,7 @@ func (f *tuneFlags) register(flags *pflag.FlagSet) {
 		"describe the workload or the starting configuration with `SETTING=VALUE`; \"show --fields\" lists the settings")
 	flags.StringSliceVar(&f.keep, "keep", nil, "never change this `SETTING`")
 	flags.StringArrayVar(&f.candidates, "vary", nil,
-		"try the values `SETTING=A,B,...` beside the starting value, instead of the setting's usual candidates")
+		"replace a setting's candidate values with `SETTING=A,B,...`; the starting value is always included")
 	flags.DurationVar(&f.budget, "budget", defaultBudget, "time for the whole search, including the confirmation")
 	flags.StringVar(&f.metric, "metric", "",
 		"`METRIC` to improve: ops/s or MB/s for throughput, or a latency percentile such as p99, "+
@@ -87,7 +87,7 @@ func (f *tuneFlags) register(flags *pflag.FlagSet) {
 		"maximize throughput among the configurations that meet a latency `SLO` such as p99<10ms, "+
 			"in a closed loop with the given number of clients")
 	flags.DurationVar(&f.duration, "duration", 0,
-		"shortest time for which to measure each cluster (default: 400ms; 1s with --slo, and at least 2s with a rate)")
+		"minimum measurement time for each cluster (default: 400ms; 1s with --slo, and at least 2s with a rate)")
 	flags.DurationVar(&f.warmup, "warmup", 0,
 		"length of the warm-up of each cluster (default: for other stores, until latency is steady, up to 30s)")
 	flags.BoolVar(&f.verify, "verify", false,

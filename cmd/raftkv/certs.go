@@ -53,7 +53,7 @@ func certsCommand(opts *globalOptions) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringSliceVar(&nodes, "nodes", nil,
-		"`IDS` of the nodes (default: those with a certificate in DIR, or 1,2,3)")
+		"comma-separated node `IDS` (default: the nodes that already have a certificate in DIR, or 1,2,3)")
 	cmd.Flags().StringSliceVar(&hosts, "host", nil,
 		"host `NAMES` and IP addresses to add to the nodes' certificates, for clients such as curl that verify them; "+
 			"localhost and existing names are always included")

@@ -38,7 +38,7 @@ func addAttemptTimeoutFlag(cmd *cobra.Command, opts *globalOptions) *cobra.Comma
 
 func addWriteFlags(cmd *cobra.Command, opts *globalOptions) *cobra.Command {
 	cmd.Flags().BoolVar(&opts.exactlyOnce, "exactly-once", false,
-		"retry the write until it gets a response or --timeout expires; the cluster applies it only once")
+		"retry writes until the cluster responds or --timeout expires; a retried write is never applied twice")
 	return addAttemptTimeoutFlag(cmd, opts)
 }
 

@@ -77,7 +77,7 @@ func addLearnerCommand(opts *globalOptions) *cobra.Command {
 		}),
 	}
 	cmd.Flags().Uint64Var(&id, "id", 0, "`ID` of the node, as given to raftkv serve")
-	cmd.Flags().StringVar(&address, "addr", "", "client address `HOST:PORT` of the node, which must be running")
+	cmd.Flags().StringVar(&address, "addr", "", "client address (`HOST:PORT`) of the node, which must be running")
 	return markRequired(cmd, "id", "addr")
 }
 
@@ -103,7 +103,7 @@ func changeMembershipCommand(opts *globalOptions) *cobra.Command {
 			return s.print(&clusterv1.ChangeMembershipResponse{Membership: m}, "%s\n", formatMembership(m))
 		}),
 	}
-	cmd.Flags().StringSliceVar(&list, "voters", nil, "`IDS` of all voters, comma-separated")
+	cmd.Flags().StringSliceVar(&list, "voters", nil, "comma-separated node `IDS` of the complete new set of voters")
 	cmd.Flags().BoolVar(&retain, "retain", false, "keep removed voters as learners")
 	return markRequired(cmd, "voters")
 }

@@ -42,8 +42,8 @@ func putCommand(opts *globalOptions) *cobra.Command {
 
 func addReadFlag(cmd *cobra.Command, mode *client.ReadMode) *cobra.Command {
 	usage := "consistency `MODE` of the read: " + strings.Join(client.ReadModeNames(), ", ") +
-		". All modes but stale see every acknowledged write; follower and stale use any node; " +
-		"lease relies on the leader's clock"
+		". A stale read may miss acknowledged writes; the other modes always return the latest value. " +
+		"Any node can serve follower and stale reads. Lease reads assume bounded clock drift"
 	cmd.Flags().Func("read", usage+` (default "linearizable")`, func(name string) (err error) {
 		*mode, err = client.ParseReadMode(name)
 		return err
@@ -134,8 +134,8 @@ func casCommand(opts *globalOptions) *cobra.Command {
 			return &cli.ExitError{Code: exitMismatch, Err: err}
 		}),
 	}
-	cmd.Flags().StringVar(&expect, "expect", "", "expected value `OLD` of the key")
-	cmd.Flags().BoolVar(&absent, "expect-absent", false, "expect that the key does not exist")
+	cmd.Flags().StringVar(&expect, "expect", "", "write only if the current value is `OLD`")
+	cmd.Flags().BoolVar(&absent, "expect-absent", false, "write only if the key does not exist")
 	cmd.MarkFlagsMutuallyExclusive("expect", "expect-absent")
 	cmd.MarkFlagsOneRequired("expect", "expect-absent")
 	return cmd

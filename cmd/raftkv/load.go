@@ -68,7 +68,7 @@ func loadCommand(opts *globalOptions) *cobra.Command {
 			return err
 		}),
 	}
-	cmd.Flags().BoolVar(&partial, "partial", false, "accept part of scan's output: don't verify the trailer")
+	cmd.Flags().BoolVar(&partial, "partial", false, "accept incomplete scan output; skips the trailer check")
 	return cmd
 }
 

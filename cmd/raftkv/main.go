@@ -113,7 +113,7 @@ func newRoot() *cobra.Command {
 	flags := root.PersistentFlags()
 	cli.FormatFlag(flags, &opts.output, "output", "o", "output `FORMAT`: text or json")
 	flags.DurationVar(&opts.timeout, "timeout", 10*time.Second,
-		"timeout `DUR` for a command; for serve, the timeout of its graceful shutdown")
+		"give up on the command after `DUR`; for serve, the time allowed for a graceful shutdown")
 	flags.StringSliceVar(&opts.endpoints, "endpoints", endpoints,
 		"comma-separated client `ADDRS` of one or more nodes (env: RAFTKV_ENDPOINTS)")
 	cli.TLSFlags(flags, &opts.tls)

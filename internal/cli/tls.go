@@ -13,11 +13,11 @@ import (
 // RAFTKV_TLS_KEY and RAFTKV_TLS_CA set their defaults.
 func TLSFlags(flags *pflag.FlagSet, f *auth.Files) {
 	flags.StringVar(&f.Cert, "tls-cert", os.Getenv("RAFTKV_TLS_CERT"),
-		"`FILE` with the client's TLS certificate (env: RAFTKV_TLS_CERT)")
+		"client TLS certificate `FILE` (env: RAFTKV_TLS_CERT)")
 	flags.StringVar(&f.Key, "tls-key", os.Getenv("RAFTKV_TLS_KEY"),
-		"`FILE` with the private key of --tls-cert (env: RAFTKV_TLS_KEY)")
+		"private key `FILE` for --tls-cert (env: RAFTKV_TLS_KEY)")
 	flags.StringVar(&f.CA, "tls-ca", os.Getenv("RAFTKV_TLS_CA"),
-		"`FILE` with the CA that signed the nodes' certificates (env: RAFTKV_TLS_CA)")
+		"verify the nodes' certificates with the CA in `FILE` (env: RAFTKV_TLS_CA)")
 }
 
 // LoadCertificate loads the files named by [TLSFlags]. It returns nil if none is named, a usage

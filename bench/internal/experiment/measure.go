@@ -27,8 +27,8 @@ const maxProfileDuration = 20 * time.Second
 // Measure says how long and how often each variant is measured.
 type Measure struct {
 	// Warmup is how long the load runs before each measurement window. Unless FixedWarmup is set,
-	// it is extended for a service whose throughput is still rising.
-	Warmup time.Duration `setting:"warmup" max:"1h" usage:"length of the warm-up before each trial; unless it is set explicitly, it is extended while another store's throughput is still rising"`
+	// it is extended for a service whose median latency is still falling.
+	Warmup time.Duration `setting:"warmup" max:"1h" usage:"length of the warm-up before each trial; unless it is set explicitly, it is extended until median latency is steady when measuring other stores or comparing raftkv builds"`
 	// FixedWarmup reports that the user chose Warmup.
 	FixedWarmup bool
 	// Duration is the length of the measurement window.

@@ -49,7 +49,7 @@ type Variant struct {
 	// ServerEnv is the complete environment of the server processes that the run started. Each
 	// element is NAME=VALUE, or only NAME if the value may be a secret.
 	ServerEnv []string `json:"server_env,omitempty"`
-	// WarmupIncomplete reports that throughput was still rising when the warm-up hit its time limit.
+	// WarmupIncomplete reports that the store was still getting faster when the warm-up hit its time limit.
 	WarmupIncomplete bool `json:"warmup_incomplete,omitempty"`
 	// EchoIDs are the IDs of the echo servers with the same workload.
 	EchoIDs []string `json:"echo_ids,omitempty"`
