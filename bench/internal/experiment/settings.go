@@ -22,7 +22,7 @@ import (
 // them. Those declared here concern several packages, or the run as a whole.
 type Settings struct {
 	// Target is the name of the system under test.
-	Target string `setting:"target" usage:"system under test. raftkv: a raftkv cluster; direct: raftkv nodes that the load generator calls in process, without gRPC; echo: a gRPC echo server; tcp: servers that transfer the values over plain TCP and store nothing"`
+	Target string `setting:"target" usage:"system under test. raftkv: a raftkv cluster; direct: nodes that the load generator calls in process, without gRPC; echo: a gRPC echo server; tcp: servers that transfer the values over plain TCP and store nothing"`
 	// Workload is results.NoWorkload, the name of a YCSB workload, or the path of a property file. It
 	// takes effect in Expand, which assigns the settings that it stands for.
 	Workload string `setting:"workload" usage:"YCSB workload that sets the operations, keys and values: ycsb-a to ycsb-f, the path of a YCSB property file, or none"`
