@@ -101,8 +101,15 @@ func operationOf(v *results.Variant) string {
 }
 
 // storesHeadline compares the baseline's store with the fastest variant of each other store.
+// raftkv's gRPC servers differ more than most stores do, so each of them counts as a store.
 func (r *Report) storesHeadline(result *analysis.Result) string {
-	storeOf := func(id string) string { return r.variant(id).Variant.Params["target"] }
+	storeOf := func(id string) string {
+		params := r.variant(id).Variant.Params
+		if server := params["grpc-server"]; server != "" {
+			return params["target"] + " (" + formatSetting("grpc-server", server) + ")"
+		}
+		return params["target"]
+	}
 	baseline := r.variant(result.Baseline)
 
 	load := "concurrent clients"
