@@ -2,182 +2,234 @@ package report
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
 )
 
-// Excerpt holds the parts of a report from which a Markdown document is assembled. All fields but
-// Command are Markdown.
-type Excerpt struct {
-	// Command is the shell command that repeats the run.
-	Command string
-	// Conclusions are the results in words.
-	Conclusions []string
-	// Setup lists the load, the cluster and the number of trials.
-	Setup string
-	// Tables are the tables of results, each with its title and notes.
-	Tables []string
-	// Warnings are the violations, failures and warnings that a reader must know.
-	Warnings []string
-}
+// Excerpt provides the parts of a report from which a text template assembles a Markdown document.
+// Its figures and verdicts are those of the report. Unless noted otherwise, methods return Markdown.
+//
+// A metric is named by its column heading, such as "ops/s" or "p99". A selector is a comma-separated
+// list of settings, such as "clients=1, storage=wal", that must match exactly one measured variant.
+// Methods fail if a metric is unknown, or if a selector matches any other number of variants.
+type Excerpt struct{ r *Report }
 
 // Excerpt returns the results of the run for a Markdown document.
-func (r *Report) Excerpt() Excerpt {
-	var conclusions []string
-	for _, c := range r.conclusions() {
-		conclusions = append(conclusions, c.String())
+func (r *Report) Excerpt() Excerpt { return Excerpt{r: r} }
+
+// Command returns the shell command that repeats the run, as plain text.
+func (e Excerpt) Command() string { return sanitize(strings.Join(e.r.commandWithout("--out"), " ")) }
+
+// Load describes the load and the links that all variants share.
+func (e Excerpt) Load() string {
+	settings := map[string]string{}
+	for _, s := range e.r.fixedSettings() {
+		if !slices.Contains([]string{"target", "topology", "nodes"}, s.Name) {
+			settings[s.Name] = s.Value
+		}
 	}
-	return r.newExcerpt(conclusions, r.documentTables())
+	return escapeMarkdown(strings.Join(inWords(settings), ", "))
 }
 
-// ThroughputExcerpt returns the overview's results on throughput and latency for a Markdown
-// document. The overview must have that run.
-func (o *Overview) ThroughputExcerpt() Excerpt {
-	r := o.Throughput
-	var conclusions []string
-	if v := r.featuredVariant(); v != nil {
-		conclusions = []string{r.concludeThroughput(v), r.concludeLatency(v)}
-	}
-	return r.newExcerpt(conclusions, []table{r.throughputTable()})
+// Trials says how often and for how long each variant was measured.
+func (e Excerpt) Trials() string {
+	info := &e.r.Run.Experiment
+	return humanize.Plural(info.Repetitions, "repetition") + " of " + humanize.Seconds(info.DurationS)
 }
 
-func (r *Report) newExcerpt(conclusions []string, tables []table) Excerpt {
-	var setup []string
-	for _, p := range r.setup() {
-		switch p.Name {
-		case "started":
-		case "trials":
-			setup = append(setup, p.Value)
-		default:
-			setup = append(setup, p.Name+"="+p.Value)
-		}
+// Control gives the verdict on the run's worst A/A control, or "" if it has none with an interval.
+func (e Excerpt) Control() string {
+	control := analysis.WorstControl(e.r.Summary.Variants)
+	if control == nil {
+		return ""
 	}
-	excerpt := Excerpt{
-		Command:     sanitize(strings.Join(r.commandWithout("--out"), " ")),
-		Conclusions: escapeAll(conclusions),
-		Setup:       escapeMarkdown(strings.Join(setup, ", ")),
-		Warnings:    escapeAll(slices.Concat(r.Run.Violations(), r.failures(), r.warnings())),
+	verdict := formatVerdict(control.Ratio)
+	if control.Ratio.Significant() {
+		verdict = "significant difference of " + formatDelta(control.Ratio)
 	}
-	for _, t := range tables {
-		if len(t.Rows) > 0 {
-			excerpt.Tables = append(excerpt.Tables, t.markdown())
-		}
-	}
-	return excerpt
+	return verdict + " " + formatDeltaBounds(control.Ratio)
 }
 
-// documentTables returns tables that together show every measured variant.
-func (r *Report) documentTables() []table {
-	if r.Run.Experiment.OneAtATime {
-		tables := r.resultTables(len(r.Run.Variants))
-		if len(tables) > 0 {
-			last := &tables[len(tables)-1]
-			last.Notes = append(last.Notes, r.rankingNote())
-		}
-		return tables
-	}
-
-	tables := []table{r.wideVariantsTable()}
-	for _, t := range []*table{r.joinTable(len(r.Run.Variants)), r.operationsTable(len(r.Run.Variants))} {
-		if t != nil {
-			tables = append(tables, *t)
-		}
-	}
-	for _, c := range r.terminalCurves() {
-		t := r.curveTable(&c)
-		if r.hasFewSamples(&c) {
-			t.Notes = append(t.Notes, fewSamplesNote)
-		}
-		tables = append(tables, t)
-	}
-	return tables
-}
-
-// wideVariantsTable is like variantsTable without the limits of a terminal: it has every column, and
-// gives each change with its confidence interval.
-func (r *Report) wideVariantsTable() table {
-	list := r.measuredVariants(false)
-	if len(list.Columns) == 0 {
-		return table{}
-	}
-	columns := slices.DeleteFunc(list.Columns, func(c column) bool {
-		return c.Key == deltaKey || slices.Contains(joinMetrics, c.Key)
+// IsDisturbed reports whether some variant that did not fail has fewer valid trials than planned.
+func (e Excerpt) IsDisturbed() bool {
+	return slices.ContainsFunc(allRows(e.r.excerptGroups()), func(row excerptRow) bool {
+		return !row.Failed && row.Trials < e.r.Run.Experiment.Repetitions
 	})
-	t := table{columns: slices.Concat(
-		textColumns("variant"),
-		numberColumns(columns[0].Name, r.rangeHeading(columns[0].Key), "vs baseline ["+ciLabel+"]"),
-	)}
-	const changeColumn = 3
-	for _, c := range columns[1:] {
-		t.columns = append(t.columns, tableColumn{heading: c.Name, alignRight: c.Key != limitKey})
-	}
-
-	fewSamples := map[string]bool{}
-	for _, group := range list.Groups {
-		rows := slices.DeleteFunc(group.Rows, func(row variantRow) bool { return r.isLeftToCurves(row.Variant.ID) })
-		for i, row := range rows {
-			if title := r.formatConditions(row.Conditions); title != "" && (i == 0 || group.Title == "") {
-				t.addRow(title)
-			}
-			delta := deltaCell(row.VariantSummary)
-			change := joinNonEmpty(" ", delta.Text, delta.Range)
-			if row.Variant.Baseline && len(rows) > 1 {
-				change = "baseline"
-			}
-			t.addRow(slices.Insert(row.plainCells(nil, columns, fewSamples), changeColumn, cmp.Or(change, missing))...)
-		}
-	}
-	if len(fewSamples) > 0 {
-		t.Notes = append(t.Notes, fewSamplesNote)
-	}
-	return t
 }
 
-// markdown formats the table with its title and notes. It omits the columns that have no values, and
-// those without a heading, which hold the bars of the terminal.
-func (t *table) markdown() string {
-	var keep []int
-	var alignments []string
-	for i, c := range t.columns {
-		hasValue := func(row []string) bool { return len(row) > i && row[i] != "" && row[i] != missing }
-		if i > 0 && c.heading == "" || !slices.ContainsFunc(t.Rows, hasValue) {
+// Warnings returns the violations, failures and warnings of the run, except for those about its A/A
+// controls, which [Excerpt.Control] covers.
+func (e Excerpt) Warnings() []string {
+	r := e.r
+	warnings := slices.Concat(r.Run.Violations(), r.failures())
+	for i := range r.Summary.Warnings {
+		switch w := &r.Summary.Warnings[i]; w.Kind {
+		case analysis.WarnControlDiffers, analysis.WarnControlInconclusive:
+		default:
+			warnings = append(warnings, r.plainWarning(w))
+		}
+	}
+	return escapeAll(warnings)
+}
+
+// plainWarning is like formatWarning for a reader who has neither the trials nor their names.
+func (r *Report) plainWarning(w *analysis.Warning) string {
+	variant := ""
+	if len(w.Variants) == 1 {
+		variant = r.describeVariant(w.Variants[0])
+	}
+	switch w.Kind {
+	case analysis.WarnDrift:
+		text := fmt.Sprintf("speed changed by %s %s in the second half of the trials",
+			formatDelta(w.Estimate), formatDeltaBounds(w.Estimate))
+		if variant != "" {
+			text += " (" + variant + ")"
+		}
+		return text
+	case analysis.WarnTrial:
+		return fmt.Sprintf("%s (%s)", w.Message, joinNonEmpty("; ", humanize.Plural(len(w.Trials), "trial"), variant))
+	case analysis.WarnInvalidTrials:
+		total := len(r.Run.TrialsOf("", results.TrialMeasured))
+		return fmt.Sprintf("excluded %d of %s as invalid; in the first, %s",
+			len(w.Trials), humanize.Plural(total, "trial"), w.Message)
+	default:
+		return r.formatWarning(w)
+	}
+}
+
+// Conclusions returns the run's headline, or else the conclusion of each comparison together with
+// the causes that its curve shows.
+func (e Excerpt) Conclusions() []string {
+	r := e.r
+	if headline := r.headline(); headline != "" {
+		return []string{escapeMarkdown(headline)}
+	}
+	var conclusions []string
+	for i := range r.Summary.Results {
+		result := &r.Summary.Results[i]
+		if len(result.Variants) == 1 && len(r.Summary.Results) > 1 { // the table has its value
 			continue
 		}
-		keep = append(keep, i)
-		alignment := "---"
-		if c.alignRight {
-			alignment = "--:"
+		sentences := []string{r.conclude(result)}
+		if curve := r.curveOf(result); curve != nil {
+			sentences = append(sentences, r.explainCurve(curve)...)
 		}
-		alignments = append(alignments, alignment)
-	}
-
-	formatRow := func(cells []string) string { return "| " + strings.Join(cells, " | ") + " |" }
-	lines := []string{formatRow(escapeAll(pick(t.Headings(), keep))), formatRow(alignments)}
-	for _, row := range t.Rows {
-		if isSubheading(row) {
-			cells := make([]string, len(keep))
-			cells[0] = "**" + escapeMarkdown(row[0]) + "**"
-			lines = append(lines, formatRow(cells))
-		} else {
-			lines = append(lines, formatRow(escapeAll(pick(row, keep))))
+		text := escapeMarkdown(strings.Join(sentences, " "))
+		if title := r.resultTitle(result); title != "" {
+			text = "**" + escapeMarkdown(title) + ".** " + text
 		}
+		conclusions = append(conclusions, text)
 	}
-	paragraphs := slices.Concat([]string{escapeMarkdown(t.Title), strings.Join(lines, "\n")}, escapeAll(t.Notes))
-	return joinNonEmpty("\n\n", paragraphs...)
+	return conclusions
 }
 
-// markdownEscaper escapes the characters that would start markup or end a table cell. Brackets are
-// common in intervals, and form a link only if a parenthesis follows them.
-var markdownEscaper = strings.NewReplacer(
-	`\`, `\\`, "`", "\\`", "*", `\*`, "_", `\_`, "|", `\|`, "~", `\~`, "<", "&lt;", "](", `]\(`,
-)
-
-func escapeMarkdown(text string) string { return markdownEscaper.Replace(sanitize(text)) }
-
-func escapeAll(texts []string) []string {
-	var escaped []string
-	for _, text := range texts {
-		escaped = append(escaped, escapeMarkdown(text))
+// ThroughputConclusions is like Conclusions for the throughput run of an [Overview].
+func (e Excerpt) ThroughputConclusions() []string {
+	v := e.r.featuredVariant()
+	if v == nil {
+		return nil
 	}
-	return escaped
+	return escapeAll([]string{e.r.concludeThroughput(v), e.r.concludeLatency(v)})
+}
+
+// Value returns a metric of one variant with its unit, such as "12.3k ops/s".
+func (e Excerpt) Value(metric, selector string) (string, error) {
+	c, row, err := e.find(metric, selector)
+	switch {
+	case err != nil:
+		return "", err
+	case c.cell(&row.VariantSummary).Text == "":
+		return "", fmt.Errorf("the variant %q has no value for %s", selector, metric)
+	}
+	return formatWithUnit(c, row.Metrics[c.Key]), nil
+}
+
+// Change returns the change in a metric from its baseline to one variant, as a table shows it.
+func (e Excerpt) Change(metric, selector string) (string, error) {
+	comparison, err := e.findComparison(metric, selector)
+	if err != nil {
+		return "", err
+	}
+	return e.r.formatChange(comparison), nil
+}
+
+// Effect is like Change, but returns a clause that starts with the given subject, such as
+// "TLS lowers throughput (-21%, 95% CI [-30%, -10%])". Its verb depends on the verdict.
+func (e Excerpt) Effect(subject, metric, selector string) (string, error) {
+	comparison, err := e.findComparison(metric, selector)
+	if err != nil {
+		return "", err
+	}
+	c := *comparison
+	c.Name = subject
+	quantity := results.MetricByKey(c.Metric).Quantity
+	text := formatComparison(&c)
+	switch { // a verdict alone would not name the metric
+	case c.Ratio.Significant(), !c.Ratio.HasInterval():
+	case c.Ratio.Equivalent():
+		text = fmt.Sprintf("%s leaves %s %s (%s)", subject, quantity, formatEquivalence(c.Ratio), formatCI(c.Ratio))
+	default:
+		text = fmt.Sprintf("%s has an inconclusive effect on %s (%s)", subject, quantity, formatCI(c.Ratio))
+	}
+	return escapeMarkdown(text), nil
+}
+
+func (e Excerpt) findComparison(metric, selector string) (*analysis.Comparison, error) {
+	c, row, err := e.find(metric, selector)
+	if err != nil {
+		return nil, err
+	}
+	comparison := row.comparisonBy(c.Key)
+	if comparison == nil {
+		return nil, fmt.Errorf("the variant %q is not compared with a baseline by %s", selector, metric)
+	}
+	return comparison, nil
+}
+
+// find returns the column of a metric, and the row of the variant that a selector matches.
+func (e Excerpt) find(metric, selector string) (*column, *excerptRow, error) {
+	c, err := columnNamed(metric)
+	if err != nil {
+		return nil, nil, err
+	}
+	var matches []excerptRow
+	for _, group := range e.r.excerptGroups() {
+		for _, row := range group.rows {
+			if row.matches(selector) {
+				matches = append(matches, row)
+			}
+		}
+	}
+	if len(matches) != 1 {
+		return nil, nil, fmt.Errorf("%q matches %d variants of %s, but must match one",
+			selector, len(matches), e.r.Run.Experiment.Name)
+	}
+	return c, &matches[0], nil
+}
+
+func (row *excerptRow) matches(selector string) bool {
+	for setting := range strings.SplitSeq(selector, ",") {
+		name, value, _ := strings.Cut(strings.TrimSpace(setting), "=")
+		if cmp.Or(row.Variant.Params[name], row.Variant.Config[name]) != value {
+			return false
+		}
+	}
+	return true
+}
+
+// columnNamed returns the column with the given heading.
+func columnNamed(heading string) (*column, error) {
+	if heading == limitColumn.Name {
+		return &limitColumn, nil
+	}
+	i := slices.IndexFunc(metricColumns, func(c column) bool { return c.Name == heading })
+	if i < 0 {
+		return nil, fmt.Errorf("there is no metric %q", heading)
+	}
+	return &metricColumns[i], nil
 }

@@ -83,12 +83,21 @@ func formatSettings(params map[string]string, axes []string) string {
 // withElectionTimeout appends the election timeout to the name of a variant that varies
 // election-ticks, because a number of ticks means little to a reader.
 func withElectionTimeout(name string, v *results.Variant) string {
-	tick, tickErr := time.ParseDuration(v.Config["tick"])
-	ticks, ticksErr := strconv.Atoi(v.Params["election-ticks"])
-	if name == "" || tickErr != nil || ticksErr != nil {
+	timeout := electionTimeout(v)
+	if name == "" || timeout == "" || v.Params["election-ticks"] == "" {
 		return name
 	}
-	return name + " (election timeout " + humanize.Latency(time.Duration(ticks)*tick) + ")"
+	return name + " (election timeout " + timeout + ")"
+}
+
+// electionTimeout formats the election timeout of a raftkv variant. It returns "" for other stores.
+func electionTimeout(v *results.Variant) string {
+	tick, tickErr := time.ParseDuration(v.Config["tick"])
+	ticks, ticksErr := strconv.Atoi(cmp.Or(v.Params["election-ticks"], v.Config["election-ticks"]))
+	if tickErr != nil || ticksErr != nil {
+		return ""
+	}
+	return humanize.Latency(time.Duration(ticks) * tick)
 }
 
 // orBaseline returns a variant's name for use in a sentence. Only a baseline can have none.

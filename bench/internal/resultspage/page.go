@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	_ "embed"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -11,7 +12,6 @@ import (
 	"text/template"
 
 	"raftlab/bench/internal/report"
-	"raftlab/bench/internal/results"
 )
 
 //go:embed results.md.tmpl
@@ -23,13 +23,6 @@ type page struct {
 	files map[string][]byte // by path relative to the page
 }
 
-// section is the data of the template "run": the results of one run, with an optional chart.
-type section struct {
-	report.Excerpt
-	// Chart is the Markdown of an image, or "".
-	Chart string
-}
-
 // writePage executes the template text with the runs in runsDir, and writes the page and its charts
 // to outDir. It writes nothing if a run is missing or does not belong with the others.
 func writePage(runsDir, outDir, text string) error {
@@ -38,12 +31,9 @@ func writePage(runsDir, outDir, text string) error {
 		return err
 	}
 	p := &page{runs: runSet{dir: runsDir}, files: map[string][]byte{}}
-	// The page describes all runs before it shows any, so a first pass finds out which they are.
 	var markdown bytes.Buffer
-	for _, w := range []io.Writer{io.Discard, &markdown} {
-		if err := tmpl.Execute(w, p); err != nil {
-			return err
-		}
+	if err := tmpl.Execute(&markdown, p); err != nil {
+		return err
 	}
 	p.files["results.md"] = markdown.Bytes()
 
@@ -59,53 +49,47 @@ func writePage(runsDir, outDir, text string) error {
 	return nil
 }
 
-// Provenance describes the machine and the builds of all runs.
-func (p *page) Provenance() provenance {
-	if len(p.runs.reports) == 0 {
-		return provenance{}
-	}
-	return p.runs.provenance()
-}
-
 // Run returns the results of the run with the given name.
-func (p *page) Run(name string) (section, error) {
+func (p *page) Run(name string) (report.Excerpt, error) {
 	r, err := p.runs.load(name)
 	if err != nil {
-		return section{}, err
+		return report.Excerpt{}, err
 	}
-	return section{Excerpt: r.Excerpt()}, nil
+	return r.Excerpt(), nil
 }
 
-// Throughput returns the results on throughput and latency of the overview with the given name.
-func (p *page) Throughput(name string) (section, error) {
-	r, err := p.runs.load(filepath.Join(name, results.OverviewThroughput))
-	if err != nil {
-		return section{}, err
+// Provenance describes the machine and the builds of the runs, which the template must load first.
+func (p *page) Provenance() (provenance, error) {
+	if len(p.runs.reports) == 0 {
+		return provenance{}, errors.New("no run has been loaded")
 	}
-	overview := report.Overview{Throughput: r}
-	return section{Excerpt: overview.ThroughputExcerpt()}, nil
+	return p.runs.provenance(), nil
 }
 
-// Curves is like Run, and adds line charts of the run's curves.
-func (p *page) Curves(name, title string) (section, error) {
-	return p.withChart(name, title, (*report.Report).WriteCurvesSVG)
+// Curves draws the curves of the run with the given name, and returns the Markdown of the image.
+func (p *page) Curves(name, title, subtitle string) (string, error) {
+	return p.addChart(name, title, func(r *report.Report, w io.Writer) error {
+		return r.WriteCurvesSVG(w, title, subtitle)
+	})
 }
 
-// Bars is like Run, and adds a bar chart of the run's variants.
-func (p *page) Bars(name, title string) (section, error) {
-	return p.withChart(name, title, (*report.Report).WriteBarsSVG)
+// Bars is like Curves, but draws a bar for each variant.
+func (p *page) Bars(name, title, subtitle string) (string, error) {
+	return p.addChart(name, title, func(r *report.Report, w io.Writer) error {
+		return r.WriteBarsSVG(w, title, subtitle)
+	})
 }
 
-func (p *page) withChart(name, title string, draw func(*report.Report, io.Writer, string) error) (section, error) {
+func (p *page) addChart(name, title string, draw func(*report.Report, io.Writer) error) (string, error) {
 	r, err := p.runs.load(name)
 	if err != nil {
-		return section{}, err
+		return "", err
 	}
 	var svg bytes.Buffer
-	if err := draw(r, &svg, title); err != nil {
-		return section{}, fmt.Errorf("draw %s: %w", name, err)
+	if err := draw(r, &svg); err != nil {
+		return "", fmt.Errorf("draw %s: %w", name, err)
 	}
 	file := path.Join("images", "results-"+name+".svg")
 	p.files[file] = svg.Bytes()
-	return section{Excerpt: r.Excerpt(), Chart: fmt.Sprintf("![%s](%s)", title, file)}, nil
+	return fmt.Sprintf("![%s](%s)", title, file), nil
 }

@@ -16,10 +16,11 @@ import (
 
 // testTemplate has the definitions of the real template, and a body that shows two runs.
 func testTemplate() string {
-	definitions, _, _ := strings.Cut(pageTemplate, "<!-- Generated")
-	return definitions + `{{.Provenance.Commit}}
-{{template "run" .Bars "first" "A & B"}}
-{{template "run" .Run "second"}}`
+	definitions, _, _ := strings.Cut(pageTemplate, "{{/* The runs */")
+	return definitions + `{{$first := .Run "first"}}{{$second := .Run "second"}}{{.Provenance.Commit}}
+{{.Bars "first" "A & B" "C"}}
+{{$second.Table "ops/s"}}
+{{template "run" $first}}`
 }
 
 func readFile(t *testing.T, elements ...string) string {
@@ -51,16 +52,16 @@ func TestWritePage(t *testing.T) {
 	require.NoError(t, err)
 	page := readFile(t, out, "results.md")
 	assert.True(t, strings.HasPrefix(page, run.Environment.Commit), page)
-	assert.Contains(t, page, "```sh\nbin/raftbench run storage ")
+	assert.Contains(t, page, "> Command: `bin/raftbench run storage ")
 	assert.NotContains(t, page, "--out")
 	assert.Contains(t, page, "![A & B](images/results-first.svg)")
-	assert.Regexp(t, `\n\| storage=memory \| [\d.]+k \| .* \| baseline \|`, page)
+	assert.Regexp(t, `\n\| memory \| [\d.]+k \| .* \| baseline \|`, page)
 
 	var svg struct {
 		Texts []string `xml:"text"`
 	}
 	require.NoError(t, xml.Unmarshal([]byte(readFile(t, out, "images", "results-first.svg")), &svg))
-	assert.Subset(t, svg.Texts, []string{"A & B", "storage=memory"})
+	assert.Subset(t, svg.Texts, []string{"A & B", "memory", "wal"})
 }
 
 func TestRunsMustBelongTogether(t *testing.T) {

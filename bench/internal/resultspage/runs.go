@@ -78,17 +78,13 @@ type provenance struct {
 	Commit, Date string
 	// Stores lists the versions of the other stores.
 	Stores string
-	// BackgroundCPU is the largest share of the CPU time that other programs used during a run.
-	BackgroundCPU string
 }
 
 // provenance describes the runs loaded so far, of which there must be at least one.
 func (s *runSet) provenance() provenance {
 	first := s.reports[0].Run
 	var stores []string
-	background := 0.0
 	for _, r := range s.reports {
-		background = max(background, r.Run.BackgroundCPU)
 		for server := range strings.SplitSeq(r.Run.Environment.ServerInfo, ", ") {
 			if server != "" && !strings.HasPrefix(server, first.Environment.Commit) {
 				stores = append(stores, server)
@@ -97,10 +93,9 @@ func (s *runSet) provenance() provenance {
 	}
 	slices.Sort(stores)
 	return provenance{
-		machine:       machineOf(first),
-		Commit:        first.Environment.Commit,
-		Date:          first.Started.UTC().Format("January 2, 2006"),
-		Stores:        strings.Join(slices.Compact(stores), ", "),
-		BackgroundCPU: humanize.Percent(background),
+		machine: machineOf(first),
+		Commit:  first.Environment.Commit,
+		Date:    first.Started.UTC().Format("January 2, 2006"),
+		Stores:  strings.Join(slices.Compact(stores), ", "),
 	}
 }

@@ -1,0 +1,113 @@
+package report
+
+import (
+	"encoding/xml"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/bench/internal/results"
+)
+
+// parsedFigure is a figure as a browser reads it.
+type parsedFigure struct {
+	Width  float64  `xml:"width,attr"`
+	Height float64  `xml:"height,attr"`
+	Texts  []string `xml:"text"`
+	Paths  []struct {
+		Class string `xml:"class,attr"`
+		D     string `xml:"d,attr"`
+	} `xml:"path"`
+}
+
+func parseFigure(t *testing.T, draw func(w io.Writer, title, subtitle string) error) parsedFigure {
+	t.Helper()
+	svg := render(t, func(w io.Writer) error { return draw(w, "A & B", "<C>") })
+	assert.NotContains(t, svg, "NaN")
+	var f parsedFigure
+	require.NoError(t, xml.Unmarshal([]byte(svg), &f))
+	assert.Subset(t, f.Texts, []string{"A & B", "<C>"})
+	return f
+}
+
+// linksReport has a curve for each of two transports on each of two links. Larger chunks are faster.
+func linksReport() *Report {
+	b := newRunBuilder(1, results.ExperimentInfo{
+		Axes:        []string{"peer-transport", "link-delay", "chunk-size"},
+		GroupBy:     []string{"peer-transport", "link-delay"},
+		Metric:      "ops/s",
+		Repetitions: 4,
+		DurationS:   1,
+	})
+	for _, transport := range []string{"peer-transport=stream", "peer-transport=unary"} {
+		for _, link := range []string{"link-delay=0s", "link-delay=1ms"} {
+			baseline := b.addMeasured(400, 1e6, transport, link, "chunk-size=1MiB")
+			baseline.Baseline = true
+			id := baseline.ID
+			b.addMeasured(100, 1e6, transport, link, "chunk-size=4KiB").BaselineID = id
+			b.addMeasured(200, 1e6, transport, link, "chunk-size=64KiB").BaselineID = id
+		}
+	}
+	b.addTrials()
+	return newReport(b.run)
+}
+
+func TestWriteCurvesSVG(t *testing.T) {
+	f := parseFigure(t, linksReport().WriteCurvesSVG)
+	assert.InDelta(t, 860, f.Width, 0)
+	assert.InDelta(t, 330, f.Height, 0, "two panels fit side by side")
+	assert.Subset(t, f.Texts, []string{
+		"Streamed chunks", "One RPC per chunk", "Loopback", "Link with 2 ms round trip", "Chunk size", "64 KiB",
+	})
+
+	var lines []string
+	errorBars := 0
+	for _, p := range f.Paths {
+		if strings.HasPrefix(p.Class, "whisker") {
+			errorBars++
+		}
+		if !strings.Contains(p.D, "L") {
+			continue
+		}
+		var x, y [3]float64
+		_, err := fmt.Sscanf(p.D, "M%f %fL%f %fL%f %f", &x[0], &y[0], &x[1], &y[1], &x[2], &y[2])
+		require.NoError(t, err, p.D)
+		lines = append(lines, fmt.Sprintf("%s in panel %d", p.Class, int(2*x[0]/f.Width)))
+		assert.InDelta(t, x[1]-x[0], x[2]-x[1], 0.1, "the x axis is logarithmic")
+		assert.InDelta(t, 2, (y[1]-y[2])/(y[0]-y[1]), 0.4, "the y axis is linear")
+		assert.Less(t, y[2], y[0], "higher throughput is drawn higher")
+	}
+	want := []string{"line c1 in panel 0", "line c2 in panel 0", "line c1 in panel 1", "line c2 in panel 1"}
+	assert.Equal(t, want, lines)
+	assert.Equal(t, 12, errorBars)
+
+	require.ErrorIs(t, storesReport().WriteCurvesSVG(io.Discard, "", ""), errNoResults)
+}
+
+func TestWriteBarsSVG(t *testing.T) {
+	f := parseFigure(t, storesReport().WriteBarsSVG)
+	assert.Subset(t, f.Texts, []string{"Puts, 1 client", "Gets, 256 clients", "hashicorp/raft", "23.8k"})
+
+	var lengths []float64
+	var classes []string
+	for _, p := range f.Paths {
+		var left, y, right float64
+		_, err := fmt.Sscanf(p.D, "M%f %fH%f", &left, &y, &right)
+		require.NoError(t, err, p.D)
+		assert.Less(t, right, f.Width)
+		assert.Less(t, y, f.Height)
+		if strings.HasPrefix(p.Class, "bar") {
+			lengths = append(lengths, right-left)
+			classes = append(classes, p.Class)
+		}
+	}
+	require.Len(t, lengths, 15)
+	assert.Equal(t, []string{"bar baseline", "bar"}, classes[:2])
+	assert.InDelta(t, 2.3, lengths[1]/lengths[0], 0.2)
+
+	assert.Contains(t, parseFigure(t, chunkSizeReport().WriteBarsSVG).Texts, "failed")
+}

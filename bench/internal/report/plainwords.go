@@ -1,0 +1,233 @@
+package report
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+)
+
+// The readers of a document did not write its experiments. Its tables and charts therefore describe
+// loads, links and faults in words, and use name=value only for the settings that they compare.
+
+// conditionPhrases describes values of settings. An empty phrase goes without saying.
+var conditionPhrases = map[string]string{
+	"peer-transport=stream":          "streamed chunks",
+	"peer-transport=unary":           "one RPC per chunk",
+	"op=put":                         "puts",
+	"op=get":                         "gets",
+	"op=mixed":                       "puts and gets",
+	"calls=" + results.CallsUnary:    "unary RPCs from grpc-go",
+	"calls=" + results.CallsUnaryRaw: "unary RPCs from the raw HTTP/2 client",
+	"calls=" + results.CallsBatched:  "client-side batching",
+	"key-distribution=sequential":    "sequential keys",
+	"large-value-ratio=0":            "no large values",
+	"storage=memory":                 "",
+	"storage=wal":                    "log on disk",
+}
+
+// conditionOrder is the order of the phrases. Those of other settings follow alphabetically.
+var conditionOrder = []string{
+	"peer-transport", "max-message-size", "op", "value-size", "large-value-size", "clients", "rate",
+}
+
+// linkSettings are the settings that describeLink covers.
+var linkSettings = []string{"link-delay", "link-bandwidth", "link-jitter", "link-drop"}
+
+// inWords returns a phrase for each setting, and one for all settings of the link.
+func inWords(settings map[string]string) []string {
+	names := slices.Clone(conditionOrder)
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		if !slices.Contains(names, name) && !slices.Contains(linkSettings, name) {
+			names = append(names, name)
+		}
+	}
+	var phrases []string
+	for _, name := range names {
+		if value := settings[name]; value != "" {
+			phrases = append(phrases, describeCondition(name, value))
+		}
+	}
+	if slices.ContainsFunc(linkSettings, func(name string) bool { return settings[name] != "" }) {
+		phrases = append(phrases, describeLink(settings))
+	}
+	return slices.DeleteFunc(phrases, func(phrase string) bool { return phrase == "" })
+}
+
+func describeCondition(name, value string) string {
+	if phrase, ok := conditionPhrases[name+"="+value]; ok {
+		return phrase
+	}
+	quantity := spaceUnit(formatSettingValue(name, value))
+	switch name {
+	case "max-message-size":
+		return quantity + " limit"
+	case "value-size":
+		return quantity + " values"
+	case "large-value-size":
+		return quantity + " large values"
+	case "large-value-ratio":
+		return formatFraction(value) + " large values"
+	case "clients":
+		clients, _ := strconv.Atoi(value)
+		return humanize.Plural(clients, "client")
+	case "rate":
+		return cmp.Or(specialMeaning(name, value), "open loop at "+value+" ops/s")
+	}
+	return formatSetting(name, value)
+}
+
+// describeLink describes the network between the nodes.
+func describeLink(settings map[string]string) string {
+	isSet := func(name string) bool { return !slices.Contains([]string{"", "0", "0s"}, settings[name]) }
+	var properties []string
+	if delay, err := time.ParseDuration(settings["link-delay"]); err == nil && delay > 0 {
+		properties = append(properties, humanize.Latency(2*delay)+" round trip")
+	}
+	if isSet("link-bandwidth") {
+		properties = append(properties, spaceUnit(settings["link-bandwidth"]))
+	}
+	if isSet("link-jitter") {
+		properties = append(properties, spaceUnit(settings["link-jitter"])+" jitter")
+	}
+	if isSet("link-drop") {
+		properties = append(properties, formatFraction(settings["link-drop"])+" message loss")
+	}
+	if len(properties) == 0 {
+		return "loopback"
+	}
+	return "link with " + humanize.List(properties)
+}
+
+// formatFraction formats the value of a setting as a percentage.
+func formatFraction(value string) string {
+	fraction, _ := strconv.ParseFloat(value, 64)
+	return humanize.Percent(fraction)
+}
+
+var numberWithUnit = regexp.MustCompile(`^([\d.]+)([\pL/]+)$`)
+
+// spaceUnit separates the value of a setting from its unit, as in prose: "4MiB" becomes "4 MiB".
+func spaceUnit(value string) string { return numberWithUnit.ReplaceAllString(value, "$1 $2") }
+
+// resultTitle describes the conditions of a result. It returns "" for the only result of a run.
+func (r *Report) resultTitle(result *analysis.Result) string {
+	if len(r.Summary.Results) == 1 {
+		return ""
+	}
+	return capitalize(strings.Join(inWords(result.Conditions), ", "))
+}
+
+// These maps name the values of the settings that variantLabels does not show literally.
+var (
+	storeNames   = map[string]string{"nats": "NATS", "hashicorp": "hashicorp/raft"}
+	stackClients = map[string]string{
+		results.CallsUnary:    "grpc-go",
+		results.CallsUnaryRaw: "raw HTTP/2",
+		results.CallsBatched:  "batching",
+	}
+	peerPaths  = map[string]string{"off": "grpc-go", "on": "fast path"}
+	eventNames = map[string]string{
+		"none":                "no event",
+		"kill leader":         "leader killed",
+		"kill follower":       "follower killed",
+		"pause leader":        "leader paused",
+		"partition leader":    "leader partitioned",
+		"transfer-leadership": "leadership transfer",
+		"join":                "node joins",
+	}
+)
+
+// variantLabels returns the cells that identify a variant within its excerptGroup, with their headings.
+func (r *Report) variantLabels(v *results.Variant) []property {
+	compared := slices.DeleteFunc(r.varyingAxes(), func(axis string) bool {
+		return slices.ContainsFunc(r.Summary.Results, func(result analysis.Result) bool {
+			return result.Conditions[axis] != ""
+		})
+	})
+	switch {
+	case r.Summary.Kind == analysis.StoresExperiment:
+		return []property{{Name: "store", Value: describeStore(v, compared)}}
+	case r.Summary.Kind == analysis.DowntimeExperiment:
+		return []property{
+			{Name: "event", Value: describeEvent(v)},
+			{Name: "election timeout", Value: electionTimeout(v)},
+		}
+	case slices.Contains(compared, "calls") && slices.Contains(compared, "grpc-server"):
+		return []property{
+			{Name: "client", Value: stackClients[v.Config["calls"]]},
+			{Name: "server", Value: v.Config["grpc-server"]},
+			{Name: "between nodes", Value: peerPaths[v.Config["peer-fast-path"]]},
+		}
+	}
+
+	var labels []property
+	for _, axis := range compared {
+		if axis == "events" {
+			labels = append(labels, property{Name: "event", Value: describeEvent(v)})
+		} else {
+			labels = append(labels, property{Name: axis, Value: formatSettingValue(axis, v.Params[axis])})
+		}
+	}
+	return labels
+}
+
+// describeVariant identifies a measured variant by the title of its group and its labels.
+func (r *Report) describeVariant(id string) string {
+	var parts []string
+	for _, group := range r.excerptGroups() {
+		i := slices.IndexFunc(group.rows, func(row excerptRow) bool { return row.Variant.ID == id })
+		if i < 0 {
+			continue
+		}
+		parts = append(parts, group.title)
+		for j, l := range group.rows[i].labels {
+			value, isSetting := group.rows[i].Variant.Params[l.Name]
+			switch {
+			case isSetting:
+				parts = append(parts, formatSetting(l.Name, value))
+			case j == 0, l.Value == "": // a store or an event needs no heading
+				parts = append(parts, l.Value)
+			default:
+				parts = append(parts, l.Name+" "+l.Value)
+			}
+		}
+	}
+	return joinNonEmpty(", ", parts...)
+}
+
+// describeStore names a variant's store, together with its other compared settings.
+func describeStore(v *results.Variant, compared []string) string {
+	parts := []string{cmp.Or(storeNames[v.Params["target"]], v.Params["target"])}
+	for _, axis := range compared {
+		switch value := v.Params[axis]; {
+		case axis == "target", value == "":
+		case axis == "grpc-server":
+			parts = append(parts, value+" server")
+		default:
+			parts = append(parts, formatSetting(axis, value))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// describeEvent describes the first event of a variant, and how long clients wait for a response.
+func describeEvent(v *results.Variant) string {
+	first, _, _ := strings.Cut(v.Config["events"], ";")
+	event, timing, _ := strings.Cut(first, " at ")
+	text := cmp.Or(eventNames[event], event)
+	if _, duration, ok := strings.Cut(timing, " for "); ok {
+		text += " for " + spaceUnit(duration)
+	}
+	if timeout := v.Config["attempt-timeout"]; timeout != "" && timeout != "0s" {
+		text += ", client timeout " + spaceUnit(timeout)
+	}
+	return text
+}
