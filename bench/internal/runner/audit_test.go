@@ -77,6 +77,7 @@ func TestCPUMonitorCountsChildren(t *testing.T) {
 // The run's own CPU time is not background load.
 func TestBackgroundFraction(t *testing.T) {
 	assert.InDelta(t, 0.2, (&cpuTimes{total: 10, stolen: 1, programs: 6, own: 5}).backgroundFraction(), 1e-9)
+	assert.InDelta(t, 0.1, (&cpuTimes{total: 10, stolen: 1, programs: 6, own: 7}).backgroundFraction(), 1e-9)
 }
 
 // A trial warns about anything that makes its metrics doubtful, and is invalid if a get missed a

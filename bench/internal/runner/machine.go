@@ -51,7 +51,9 @@ func (t *cpuTimes) audit(external bool) []string {
 // backgroundFraction returns the fraction of the CPU time that other programs and other virtual
 // machines used.
 func (t *cpuTimes) backgroundFraction() float64 {
-	return max(0, t.stolen+t.programs-t.own) / max(t.total, 1)
+	// The own time includes interrupts, such as those of loopback traffic, so it can exceed the time
+	// of all programs. That excess must not cancel the steal time.
+	return (t.stolen + max(0, t.programs-t.own)) / max(t.total, 1)
 }
 
 // startCPUMonitor returns a function that reports the CPU times that have accrued since this call.
