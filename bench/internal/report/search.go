@@ -3,7 +3,6 @@ package report
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
@@ -80,7 +79,7 @@ func (r *Report) explainOpenSearch(search *results.SearchResult, diagnosis *anal
 		evidence = formatOverLimit(search, diagnosis) + ", which the SLO allows, " +
 			"but the trials had too few operations to confirm it."
 	}
-	longer := time.Duration(4 * r.Run.Experiment.DurationS * float64(time.Second))
+	longer := suggestedDuration(4 * r.Run.Experiment.DurationS)
 	remedy := fmt.Sprintf("Run longer trials with --duration %v.", longer)
 	return joinNonEmpty(" ", evidence, formatRelaxedSLO(r.Run.SLO, search), remedy)
 }

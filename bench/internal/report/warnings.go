@@ -82,7 +82,14 @@ func (r *Report) driftRemedy(w *analysis.Warning) string {
 	if w.Estimate.Center > 1 {
 		flag = "--warmup"
 	}
-	return fmt.Sprintf("try %s %v", flag, 2*time.Duration(r.Run.Experiment.DurationS*float64(time.Second)))
+	return fmt.Sprintf("try %s %v", flag, suggestedDuration(2*r.Run.Experiment.DurationS))
+}
+
+// suggestedDuration rounds a number of seconds for use in a flag. A window that was fitted to a time
+// budget is not a round number.
+func suggestedDuration(seconds float64) time.Duration {
+	const step = 100 * time.Millisecond
+	return max(step, time.Duration(seconds*float64(time.Second)).Round(step))
 }
 
 // incompleteNote says how far an interrupted run got. It returns "" for a complete run.
