@@ -77,7 +77,7 @@ func (f *runFlags) register(flags *pflag.FlagSet) {
 		"length of the warm-up before each trial (default: from the experiment; "+
 			"for other stores, until latency is steady, up to 30s)")
 	flags.IntVar(&f.repetitions, "repetitions", 0,
-		"number of times to measure each variant; a confidence interval needs at least 4"+fromExperiment)
+		"number of times to measure each variant; most comparisons need at least 4 for an interval"+fromExperiment)
 	flags.Uint64Var(&f.seed, "seed", 0, "random seed for the workload and the order of trials (default: random)")
 	flags.StringVar(&f.out, "out", "", "record the run in `DIR` (default: "+runsRoot+"/DATE-EXPERIMENT-ID)")
 

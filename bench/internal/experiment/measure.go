@@ -34,7 +34,7 @@ type Measure struct {
 	// Duration is the length of the measurement window.
 	Duration time.Duration `setting:"duration" min:"50ms" max:"1h" usage:"length of the measurement window of each trial"`
 	// Repetitions is the number of times that each variant is measured.
-	Repetitions int `setting:"repetitions" min:"1" max:"1000" usage:"number of times to measure each variant; a confidence interval needs at least 4"`
+	Repetitions int `setting:"repetitions" min:"1" max:"1000" usage:"number of times to measure each variant; most comparisons need at least 4 for a confidence interval"`
 	// FixedDuration and FixedRepetitions report that the user chose Duration and Repetitions.
 	FixedDuration, FixedRepetitions bool
 	// Slices is LongSlices to interleave all variants in long time slices. Otherwise the runner uses

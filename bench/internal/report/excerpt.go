@@ -172,9 +172,10 @@ func (e Excerpt) Effect(subject, metric, selector string) (string, error) {
 	switch { // a verdict alone would not name the metric
 	case c.Ratio.Significant(), !c.Ratio.HasInterval():
 	case c.Ratio.Equivalent():
-		text = fmt.Sprintf("%s leaves %s %s (%s)", subject, quantity, formatEquivalence(c.Ratio), formatCI(c.Ratio))
+		text = fmt.Sprintf("%s makes little difference to %s (%s, %s)",
+			subject, quantity, formatEquivalence(c.Ratio), formatCI(c.Ratio))
 	default:
-		text = fmt.Sprintf("%s has an inconclusive effect on %s (%s)", subject, quantity, formatCI(c.Ratio))
+		text = fmt.Sprintf("%s may or may not affect %s (inconclusive, %s)", subject, quantity, formatCI(c.Ratio))
 	}
 	return escapeMarkdown(text), nil
 }

@@ -64,7 +64,7 @@ func TestExcerptEffectFollowsVerdict(t *testing.T) {
 	e := rankingReport().Excerpt()
 	for selector, want := range map[string]string{
 		"batching=none": "This lowers throughput (-30%, 95% CI [",
-		"codec=proto":   "This leaves throughput equivalent within ",
+		"codec=proto":   "This makes little difference to throughput (equivalent within ",
 	} {
 		effect, err := e.Effect("This", "ops/s", selector)
 		require.NoError(t, err)
