@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
-# aetcd 1.0.0 (Python): a lock that is held for more than ten seconds lets the next worker in.
+# aetcd 1.0.0 (Python): holding a lock for more than ten seconds lets the next worker into the
+# critical section.
 #
-# Two workers each add 1 to a counter in etcd 3.4.16, within "async with client.lock(...)". Worker 1
-# takes more than ten seconds for that. Its lease lasts for a minute.
+# Two workers each add 1 to a counter in etcd 3.4.16, inside "async with client.lock(...)". Worker 1
+# takes more than ten seconds to do so. Its lease lasts for one minute.
 #
-# Guess: worker 2 waits until the lock is free, or gets an error if that takes too long.
-# Behaviour: after ten seconds, acquire returns False, and the with statement ignores that. So worker 2
-# goes on without the lock, both read the same counter, and one update is lost. With short jobs it
-# never happens. Call acquire(timeout=None) and release instead.
+# Guess: Worker 2 waits until the lock is free, or gets an error if the wait is too long.
+# Behavior: After ten seconds, acquire returns False, and the with statement ignores that result.
+# Worker 2 therefore proceeds without the lock, both workers read the same counter value, and one
+# update is lost. This never happens with short jobs. Call acquire(timeout=None) and release
+# instead.
 #
 #     worker 1 reads 0, has the lock: True
 #     worker 2 reads 0, has the lock: False

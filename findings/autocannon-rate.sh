@@ -1,15 +1,18 @@
 #!/usr/bin/env bash
-# autocannon 9.0.0: with a fixed rate, the median latency is half of what the server takes.
+# autocannon 9.0.0: at a fixed rate, the reported median latency is half of the server's response
+# time.
 #
-# A server answers every request after 0.8 s. Ten connections load it first without a limit, then
-# with 10 requests a second, which it can keep up with.
+# A server responds to every request after 0.8 s. Ten connections generate load, first without a
+# rate limit and then at 10 requests per second, which the server can sustain.
 #
-# Guess: all latencies are 0.8 s or a little more. With a rate, autocannon adds the time that requests
-# had to wait for their turn. That can only raise latencies, and here no request has to wait.
-# Behaviour: the correction expects a request each millisecond, whatever the rate is. To each request
-# of 800 ms it adds 799 invented ones of 799, 798, ... 1 ms. So the median is half of the latency, and
-# a server looks twice as fast at a fixed rate as without one. The option ignoreCoordinatedOmission
-# gives the real latencies, although the documentation advises against it.
+# Guess: All latencies are 0.8 s or slightly more. At a fixed rate, autocannon adds the time that
+# requests spent waiting to be sent. This correction can only increase latencies, and no request has
+# to wait here.
+# Behavior: The correction expects one request per millisecond, regardless of the rate. For each
+# request that takes 800 ms, it adds 799 synthetic samples of 799, 798, ... 1 ms. As a result, the
+# median is half of the real latency, and a server looks twice as fast at a fixed rate as it does
+# without one. The ignoreCoordinatedOmission option gives the real latencies, although the
+# documentation advises against it.
 #
 #     no limit: fastest over 0.7 s: true, median over 0.7 s: true
 #     10 requests/s: fastest over 0.7 s: false, median over 0.7 s: false

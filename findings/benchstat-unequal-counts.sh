@@ -1,13 +1,16 @@
 #!/usr/bin/env bash
-# benchstat of 2026-09-08: a change is significant, but not when the two files change places.
+# benchstat (as of 2026-09-08): a significant change is no longer significant when the two files are
+# swapped.
 #
-# Ten runs of a benchmark allocate 12 or 11 times per operation, and so do seven runs after a change.
+# Ten runs of a benchmark make 12 or 11 allocations per operation, and so do seven runs after a
+# change.
 #
-# Guess: benchstat prints the same p-value for "old new" and "new old", that of its Mann-Whitney test.
-# Behaviour: with equal results in files of different lengths, the distribution is not symmetric.
-# benchstat doubles its lower tail, even if the results lie in the upper one, as with "old new". The
-# improvement is not significant: 16 % of all ways to split the 17 results separate the groups at
-# least as much. The same -count for both files avoids the error.
+# Guess: benchstat prints the same p-value for "old new" and "new old", namely the p-value of its
+# Mann-Whitney test.
+# Behavior: When there are ties and the files have different sample counts, the distribution is not
+# symmetric. benchstat doubles the lower tail even if the results lie in the upper tail, as they do
+# with "old new". The improvement is not significant: 16% of all the ways to split the 17 results
+# separate the groups at least as much. Using the same -count for both files avoids the error.
 #
 #     old new: -8.33% (p=0.034 n=10+7)
 #     new old: ~ (p=0.290 n=7+10)

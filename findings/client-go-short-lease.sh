@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
-# client-go v0.37.2: with a lease of 900 ms, two healthy replicas lead at the same time.
+# client-go v0.37.2: with a lease of 900 ms, two healthy replicas act as the leader at the same
+# time.
 #
-# Two replicas elect a leader for an hour, on a simulated clock. The API server answers each request
-# after 5 ms. The usual lease of 15 s, deadline of 10 s and retry after 2 s are scaled down together,
-# for a failover within a second.
+# Two replicas run leader election for an hour on a simulated clock. The API server responds to each
+# request after 5 ms. The usual lease duration of 15 s, deadline of 10 s and retry period of 2 s are
+# scaled down together, to achieve failover within a second.
 #
-# Guess: one replica renews its lease for the whole hour, and the other one waits.
-# Behaviour: a lease states its length in whole seconds, so 900 ms become 0. Each replica finds the
-# other's lease expired and takes it back before its own deadline is over, so neither stops. Both do
-# the work that only one should do, and no error or warning says so. Take 2 s or more: with 1 s to
-# 1.9 s, a healthy leader still loses its lease now and then.
+# Guess: One replica renews its lease for the whole hour, and the other replica waits.
+# Behavior: A lease records its duration in whole seconds, so 900 ms becomes 0. Each replica sees
+# the other's lease as expired and takes it back before its own deadline passes, so neither steps
+# down. Both do the work that only one should do, without any error or warning. Use 2 s or more,
+# because with 1 s to 1.9 s a healthy leader still loses its lease occasionally.
 #
 #     lease of 15s: two leaders for 0% of the hour
 #     lease of 900ms: two leaders for 100% of the hour

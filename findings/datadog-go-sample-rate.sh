@@ -1,14 +1,16 @@
 #!/usr/bin/env bash
-# datadog-go 5.9.1: to sample every second latency turns 10,000 requests into 200.
+# datadog-go 5.9.1: sampling every second latency causes 10,000 requests to be counted as 200.
 #
-# The client keeps at most 100 values of a timing between two flushes. It sends a rate with them, by
-# which the agent scales the count up. The service records 10,000 latencies, first with the sample
-# rate 1, then with 0.5.
+# The client keeps at most 100 values of a timing metric between two flushes. It sends them with a
+# rate, which the agent uses to scale up the count. The service records 10,000 latencies, first with
+# a sample rate of 1 and then with 0.5.
 #
-# Guess: both limits go into the rate that is sent, so the agent counts about 10,000 in both cases.
-# Behaviour: with the sample rate 1, the client sends the part of the values that it kept. With any
-# other, it sends the first sample rate of the interval, and forgets the dropped values. So the
-# throughput on a dashboard stays at 200 for each flush, whatever the load is.
+# Guess: The rate that is sent accounts for both limits, so the agent counts about 10,000 in both
+# cases.
+# Behavior: With a sample rate of 1, the client sends the fraction of the values that it kept. With
+# any other sample rate, it sends the first sample rate of the interval and ignores the values that
+# it dropped. The throughput on a dashboard therefore stays at 200 per flush, regardless of the
+# load.
 #
 #     sample rate 1: 100 values with the rate 0.01 count as 10000
 #     sample rate 0.5: 100 values with the rate 0.5 count as 200

@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
-# dragonboat v4: with Quiesce, an idle shard whose leader dies takes no write until somebody reads.
+# dragonboat v4: with Quiesce, an idle shard whose leader fails accepts no writes until a read
+# arrives.
 #
-# A shard has three replicas, elections take a second, and Quiesce saves the heartbeats while nobody uses
-# it. It is idle for 20 s, then the machine of its leader goes down. A client writes through the
-# two others in turn, with one second for each try.
+# A shard has three replicas, elections take one second, and Quiesce suppresses heartbeats while the
+# shard is not in use. The shard is idle for 20 s, and then the leader's machine goes down. A client
+# writes through the other two replicas alternately, allowing one second for each attempt.
 #
-# Guess: the first write wakes the two replicas, they elect a leader, and a later write succeeds.
-# Behaviour: no write succeeds. A replica sends a write on to the leader that it knows, and sleeps on: only
-# messages of other replicas and reads wake it, and nobody sends any. One read ends the outage.
+# Guess: The first write wakes the two replicas, they elect a leader, and a later write succeeds.
+# Behavior: No write succeeds. A replica forwards a write to its last known leader and remains
+# quiescent, because only reads and messages from other replicas wake it, and none are sent. A
+# single read ends the outage.
 #
 #     without Quiesce: writes succeed again
 #     with Quiesce: 20 writes in 20 s fail

@@ -1,16 +1,19 @@
 #!/usr/bin/env bash
-# etcd's client v3.7.4 with gRPC v1.86.0: a healthy service can't be reached after etcd has come back.
+# etcd client v3.7.4 with gRPC v1.86.0: a healthy service becomes unreachable after etcd has
+# recovered.
 #
-# A service registers itself in etcd 3.4.16 by endpoints.Manager, with a lease of 5 s and KeepAlive. A client finds
-# it by naming/resolver and calls it all the time. Then etcd stops, keeps its data, and starts again.
+# A service registers itself in etcd 3.4.16 through endpoints.Manager, with a lease of 5 s and
+# KeepAlive. A client discovers it through naming/resolver and calls it continuously. Then etcd
+# stops and restarts with its data intact.
 #
-# Guess: the client uses the known address until etcd is back, and KeepAlive, which keeps a lease "alive forever",
-# goes on then. So no call ever fails.
-# Behaviour: if nothing has renewed the lease for 5 s, KeepAlive closes its channel and never tries again, though
-# no lease can expire while etcd is down. Nobody notices before etcd is back: it gives each lease its full time
-# anew, deletes the address after that, and the resolver takes it from the client's working connection. So the
-# outage of the service begins when that of etcd is over, and doesn't end. Wait for the channel to close, then
-# register again.
+# Guess: The client uses the known address until etcd is back, and then KeepAlive, which keeps a
+# lease "alive forever", resumes. No call ever fails.
+# Behavior: If the lease has not been renewed for 5 s, KeepAlive closes its channel and never
+# retries, even though no lease can expire while etcd is down. This goes unnoticed until etcd is
+# back. etcd then resets each lease to its full TTL and deletes the address when that TTL expires,
+# and the resolver removes the address from the client's working connection. The service's outage
+# therefore begins after etcd's outage is over, and it does not end. Wait for the channel to close,
+# and then register again.
 #
 #     etcd away for 1 s: calls work, 20 s later: calls work
 #     etcd away for 8 s: calls work, 20 s later: name resolver error: produced zero addresses

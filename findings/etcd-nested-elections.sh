@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
-# etcd's client v3.7.4: after a failover, shop has no leader for as long as shop/eu has one.
+# etcd client v3.7.4: after a failover, the election shop has no leader for as long as shop/eu has
+# one.
 #
-# The package concurrency elects shop-1 in the election "shop", and then eu-1 in "shop/eu", with etcd
-# 3.4.16. Then shop-1 resigns, and shop-2 campaigns for "shop".
+# With etcd 3.4.16, the concurrency package elects shop-1 in the election "shop" and then eu-1 in
+# "shop/eu". Then shop-1 resigns, and shop-2 campaigns for "shop".
 #
-# Guess: two names are two elections, so shop-2 leads at once.
-# Behaviour: an election takes all keys below its name for its own candidates. So shop-2 waits until
-# eu-1 resigns, and whoever asks for the leader of shop is sent to eu-1. It shows only at a failover,
-# since shop-1 campaigned before eu-1. A Mutex likewise waits for those below its name. Call the first
-# election "shop/all", and both work.
+# Guess: Two names mean two separate elections, so shop-2 becomes the leader immediately.
+# Behavior: An election treats all keys under its name as its own candidates. As a result, shop-2
+# waits until eu-1 resigns, and anyone who asks for the leader of shop is directed to eu-1. The
+# problem appears only on failover, because shop-1 campaigned before eu-1. A Mutex likewise waits
+# for the mutexes under its name. If the first election is named "shop/all", both elections work.
 #
 #     shop: led by shop-1, shop/eu: led by eu-1
 #     shop-1 resigns, shop-2 campaigns: context deadline exceeded

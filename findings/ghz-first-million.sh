@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# ghz 0.121.0: the p99 of a long run is that of its first million calls.
+# ghz 0.121.0: the p99 of a long run covers only its first million calls.
 #
-# A server answers a million calls at once, and each of the next 12,000 after a second.
+# A server responds to a million calls immediately, and to each of the next 12,000 after one second.
 #
-# Guess: ghz reports a p99 of a second or more, because 1.2 % of all calls take that.
-# Behaviour: histogram and percentiles know the first million calls only. The count includes all calls, and
-# no message tells the difference. At 10,000 calls a second, the report of an hour describes its first 100
-# seconds. Several short runs show what happens later.
+# Guess: ghz reports a p99 of one second or more, because 1.2% of all calls take that long.
+# Behavior: The histogram and the percentiles cover only the first million calls. The count includes
+# all calls, and no message points out the difference. At 10,000 calls per second, the report for an
+# hour describes only its first 100 seconds. Several short runs will show what happens later.
 #
 #     calls: 1012000, in the histogram: 1000000
 #     calls that took a second: 12000

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # gonum v0.17.0: the interpolated median of 1, 2 and 3 is 1.5.
 #
-# stat.Quantile with LinInterp is asked for the medians of some sorted results.
+# The program calls stat.Quantile with LinInterp to compute the medians of some sorted results.
 #
-# Guess: the middle value, or the mean of the two in the middle, as in R, NumPy and spreadsheets.
-# Behaviour: value i of n stands for the share i/n, not for the middle of its step. The median comes out
-# half a sample low, which is much for the few repetitions of a benchmark. Empirical gives the usual
-# median of an odd number of results.
+# Guess: The median is the middle value, or the mean of the two middle values, as in R, NumPy and
+# spreadsheets.
+# Behavior: Value i of n represents the quantile i/n rather than the midpoint of its step. The
+# median is therefore half a sample too low, which is a large error for the few repetitions of a
+# benchmark. Empirical gives the usual median for an odd number of results.
 #
 #     [1 2 3]: LinInterp 1.5, Empirical 2
 #     [10 20 90]: LinInterp 15, Empirical 20

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# grpc-go v1.85.0: turning compression on makes a message fail that is within the size limits.
+# grpc-go v1.85.0: enabling compression causes a message that is within the size limits to fail.
 #
-# Client and server have limits of 64 KiB. The client sends 65,500 random bytes.
+# The client and the server both have limits of 64 KiB. The client sends 65,500 random bytes.
 #
-# Guess: the limits hold for the message itself, so compression makes no difference; or they hold for
-# the bytes that travel, and compression only helps.
-# Behaviour: the receive limit holds for both, before and after decompression, and the send limit for
-# the bytes that travel. Gzip makes random data some bytes larger. So messages cut to
-# fit the limit need some room below it once compression is on.
+# Guess: Either the limits apply to the message itself, so compression makes no difference, or they
+# apply to the bytes on the wire, so compression can only help.
+# Behavior: The receive limit applies both before and after decompression, and the send limit
+# applies to the bytes on the wire. Gzip makes random data a few bytes larger. Messages that are
+# sized to fit the limit therefore need some headroom once compression is enabled.
 #
 #     plain: OK
 #     gzip, refused by the client: ResourceExhausted

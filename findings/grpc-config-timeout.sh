@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
-# gRPC: a timeout of 0.5 s in the service config fails every call at once, in Node.js and in Python.
+# gRPC: in Node.js and Python, a timeout of 0.5 s in the service config fails every call
+# immediately.
 #
-# Clients with grpc-js 1.14.7 and grpcio 1.86.1 call a server that answers after 20 ms. Their service
-# config sets a timeout for its methods, and the calls set none.
+# Clients that use grpc-js 1.14.7 and grpcio 1.86.1 call a server that responds after 20 ms. Their
+# service config sets a timeout for the server's methods, and the calls set none of their own.
 #
-# Guess: all calls succeed, as they do in Go. One config is meant to serve all languages.
-# Behaviour: grpc-js takes the digits after the point for nanoseconds, however many there are: 0.5 s
-# becomes 5 ns, and 1.5 s becomes one second. grpcio takes off one to two seconds, by chance, but the
-# same for all calls of a process. Either looks like a slow server. Timeouts that are set with the call
-# last as long as they should.
+# Guess: All calls succeed, as they do in Go. A single config is meant to work in all languages.
+# Behavior: grpc-js interprets the digits after the decimal point as nanoseconds, however many there
+# are, so 0.5 s becomes 5 ns and 1.5 s becomes one second. grpcio subtracts one to two seconds; the
+# amount is random, but it is the same for all calls in a process. Both problems look like a slow
+# server. Timeouts that are set on the call itself last as long as they should.
 #
 #     Node.js: 5s OK, 1s OK, 0.5s DEADLINE_EXCEEDED
 #     Python: 5s OK, 1s DEADLINE_EXCEEDED, 0.5s DEADLINE_EXCEEDED

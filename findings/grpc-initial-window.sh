@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
 # grpc-go v1.85.0: a larger initial window makes downloads several times slower.
 #
-# A client fetches 8 MiB four times over one connection with a round trip of 20 ms.
+# A client fetches 8 MiB four times over one connection with a round-trip time of 20 ms.
 #
-# Guess: WithInitialWindowSize(16 MiB) saves gRPC the round trips in which it finds the window, and
-# the calls are at least as fast as without it.
-# Behaviour: the option also ends the estimation for the connection, which has a window of its own.
-# That one stays at 64 KiB for good, so 8 MiB take 128 round trips. The option's documentation does
-# not say so. WithInitialConnWindowSize beside it gives the speed that was wanted.
+# Guess: WithInitialWindowSize(16 MiB) saves the round trips that gRPC spends finding the window
+# size, so the calls are at least as fast as they are without the option.
+# Behavior: The option also disables window estimation for the connection, which has its own
+# flow-control window. That window stays at 64 KiB permanently, so transferring 8 MiB takes 128
+# round trips. The option's documentation does not mention this. Setting WithInitialConnWindowSize
+# as well gives the intended speed.
 #
 #     over 3 times as long as by default, with a window for streams: true
 #     over 3 times as long as by default, with a window for the connection too: false

@@ -1,14 +1,16 @@
 #!/usr/bin/env bash
-# gRPC in Node.js: a call that may take 30 days runs out of time at once.
+# gRPC in Node.js: a call with a deadline of 30 days times out immediately.
 #
-# grpc-js 1.14.7 and connect-node 2.3.2 each call a server of their own, which answers after 100 ms.
-# The deadlines are generous, as for a call that follows changes for as long as its client runs.
+# grpc-js 1.14.7 and connect-node 2.3.2 each call their own server, which responds after 100 ms. The
+# deadlines are generous, as they would be for a call that watches for changes for as long as its
+# client runs.
 #
-# Guess: all calls succeed.
-# Behaviour: the server of grpc-js counts the milliseconds to the deadline in 32 bits. 25 to 49 days
-# become negative, so it ends the call at once, whatever language the client is written in. 60 days
-# become ten. connect-node states deadlines in milliseconds, for which gRPC has eight digits: its own
-# server refuses whatever may take more than 27 hours. Without a deadline, both work.
+# Guess: All calls succeed.
+# Behavior: The grpc-js server stores the milliseconds until the deadline in 32 bits. Deadlines of
+# 25 to 49 days become negative, so the server ends the call immediately, regardless of the client's
+# language. A deadline of 60 days becomes ten days. connect-node expresses deadlines in
+# milliseconds, and gRPC allows eight digits for the value, so its own server rejects any call whose
+# deadline is more than 27 hours away. Both libraries work without a deadline.
 #
 #     1 day: grpc-js OK, connect-node OK
 #     2 days: grpc-js OK, connect-node InvalidArgument

@@ -1,13 +1,16 @@
 #!/usr/bin/env bash
-# grpc-go v1.86.0: a retry policy does not retry calls of more than 256 KiB.
+# grpc-go v1.86.0: a retry policy does not retry calls that are larger than 256 KiB.
 #
-# The service config allows four attempts after UNAVAILABLE. A server reads the first attempt of
-# each call and refuses it with that code, as during a restart. It would accept the second.
+# The service config allows four attempts on UNAVAILABLE. A server reads the first attempt of each
+# call and rejects it with that code, as it would during a restart. It would accept the second
+# attempt.
 #
-# Guess: all calls succeed. The policy names methods and codes, and the message is within all limits.
-# Behaviour: the client keeps what it has sent, to send it again, but at most 256 KiB for each call.
-# A larger call gives up its retries without a warning and fails at once. So during a restart of the
-# server only the large writes fail. The call option MaxRetryRPCBufferSize raises the limit.
+# Guess: All calls succeed. The policy specifies methods and status codes, and the message is within
+# all limits.
+# Behavior: The client buffers what it has sent so that it can resend it, but only up to 256 KiB per
+# call. A larger call gives up its retries without a warning and fails immediately. During a server
+# restart, therefore, only the large writes fail. The MaxRetryRPCBufferSize call option raises the
+# limit.
 #
 #     250 KiB: OK, attempts: 2
 #     260 KiB: Unavailable, attempts: 1

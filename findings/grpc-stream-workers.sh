@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
-# grpc-go v1.86.0: a server with NumStreamWorkers(2) runs eight handlers at a time.
+# grpc-go v1.86.0: a server with NumStreamWorkers(2) runs eight handlers concurrently.
 #
-# Eight calls come at once to a server with two stream workers. Each handler waits for the others.
+# Eight calls arrive simultaneously at a server with two stream workers. Each handler waits for the
+# others.
 #
-# Guess: a pool of two workers runs two handlers, and the other calls queue, so that the option
-# bounds the work under way.
-# Behaviour: a call that finds all workers busy gets a goroutine of its own. Nothing is bounded.
-# Where handlers wait, such as for a database, nearly every call pays for a new goroutine whose stack
-# has to grow, which the workers were meant to save: their number has to match the calls that wait.
+# Guess: A pool of two workers runs two handlers while the other calls queue, so the option bounds
+# the work in flight.
+# Behavior: A call that finds all workers busy gets its own goroutine, so nothing is bounded. When
+# handlers block, for example on a database, nearly every call pays for a new goroutine whose stack
+# has to grow, which is the cost that the workers were meant to avoid. The number of workers has to
+# match the number of blocked calls.
 #
 #     2 workers: 8 handlers at a time
 set -euo pipefail

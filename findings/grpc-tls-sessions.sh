@@ -1,12 +1,15 @@
 #!/usr/bin/env bash
-# grpc-go v1.86.0: two servers on one host never resume a TLS session.
+# grpc-go v1.86.0: connections to two servers on one host never resume a TLS session.
 #
-# A client with a session cache of 64 entries connects to each server four times, in turn.
+# A client with a session cache of 64 entries connects to each server four times, alternating
+# between them.
 #
-# Guess: each first handshake is a full one, and the other six resume a session.
-# Behaviour: none does. credentials.NewTLS sets ServerName to the host without its port, and
-# crypto/tls finds sessions by ServerName. So each server's session replaces the other's, and is
-# then offered to the wrong server. The same client resumes every session with a single server.
+# Guess: The first connection to each server does a full handshake, and the other six resume a
+# session.
+# Behavior: No connection resumes a session. credentials.NewTLS sets ServerName to the host without
+# its port, and crypto/tls looks up sessions by ServerName. Each server's session therefore replaces
+# the other's and is then offered to the wrong server. With a single server, the same client resumes
+# every session.
 #
 #     one server: 3 of 4 connections resumed
 #     two servers in turn: 0 of 8 connections resumed

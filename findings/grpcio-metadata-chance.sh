@@ -1,14 +1,16 @@
 #!/usr/bin/env bash
-# grpcio 1.86.1: a call with 12 KB of metadata succeeds or fails by chance.
+# grpcio 1.86.1: a call with 12 KB of metadata succeeds or fails at random.
 #
-# A client sends the same call 50 times, with a token in its metadata. In a second test the server
-# refuses all 50 calls as INVALID_ARGUMENT, with a long error message. All limits are the defaults.
+# A client sends the same call 50 times, with a token in its metadata. In a second test, the server
+# rejects all 50 calls with INVALID_ARGUMENT and a long error message. All limits have their default
+# values.
 #
-# Guess: there is a limit. Below it all calls succeed, above it all fail, and one test finds out which.
-# Behaviour: between 8 and 16 KiB gRPC's C core rejects calls at random, more of them the larger they
-# are. Error messages count too, because they travel as metadata: the client then gets
-# RESOURCE_EXHAUSTED in place of the server's error, and may retry an invalid request. The channel
-# option grpc.max_metadata_size raises the limits of the side that receives.
+# Guess: There is a fixed limit. All calls below it succeed and all calls above it fail, so a single
+# test shows which case applies.
+# Behavior: Between 8 and 16 KiB, gRPC's C core rejects calls at random, with a probability that
+# grows with their size. Error messages count too, because they are sent as metadata. The client
+# then gets RESOURCE_EXHAUSTED instead of the server's error, and may retry an invalid request. The
+# grpc.max_metadata_size channel option raises the limits on the receiving side.
 #
 #     request, 4000 bytes: OK
 #     request, 12000 bytes: OK or RESOURCE_EXHAUSTED

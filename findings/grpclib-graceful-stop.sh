@@ -1,14 +1,16 @@
 #!/usr/bin/env bash
-# grpclib 0.4.9 (Python): a server that stops gracefully fails the calls under way, and still carries them out.
+# grpclib 0.4.9 (Python): when a server shuts down gracefully, the calls in flight fail, although
+# the server still executes them.
 #
-# Four calls take two seconds each. After one second the server, of grpc-go v1.86.0, is told to stop by GracefulStop,
-# as in a rolling update.
+# Four calls take two seconds each. After one second, the server, which uses grpc-go v1.86.0, is
+# stopped with GracefulStop, as in a rolling update.
 #
-# Guess: GracefulStop lets calls finish, so all four succeed, as with grpcio 1.86.1.
-# Behaviour: the server announces the end of the connection by a GOAWAY frame, and goes on with its calls. grpclib
-# closes the connection at once. All calls fail with "Connection lost", as after a crash, though the server
-# completes them. A client that repeats them does everything twice. The same happens whenever MaxConnectionAge
-# renews a connection.
+# Guess: GracefulStop lets calls finish, so all four succeed, as they do with grpcio 1.86.1.
+# Behavior: The server announces the end of the connection with a GOAWAY frame and continues to
+# process its calls. grpclib closes the connection immediately. All calls fail with
+# "Connection lost", as they would after a crash, even though the server completes them. A client
+# that retries them does everything twice. The same thing happens whenever MaxConnectionAge recycles
+# a connection.
 #
 #     grpcio: 4 calls succeeded, the server completed 4
 #     grpclib: 0 calls succeeded, the server completed 4, StreamTerminatedError: Connection lost

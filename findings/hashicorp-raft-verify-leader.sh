@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
 # hashicorp/raft v1.7.3: VerifyLeader confirms a leader that has already been replaced.
 #
-# Node 1 hands leadership of three voters to node 2 and loses the network to both others. Node 2
-# commits x=new. Node 1 verifies that it still leads, in order to answer a read from its own store.
+# In a cluster of three voters, node 1 transfers leadership to node 2 and is partitioned from both
+# other voters. Node 2 commits x=new. Node 1 verifies that it is still the leader, in order to serve
+# a read from its own store.
 #
-# Guess: the check asks a majority of the voters, gets no answer, and fails.
-# Behaviour: the check waits for enough answers to make a majority, but does not look whose they are
-# or when they were given. A nonvoter counts. So does the answer to a heartbeat that node 3 received
-# before it voted for node 2. Reads are stale, although VerifyLeader exists to prevent exactly that.
+# Guess: The check contacts a majority of the voters, gets no response, and fails.
+# Behavior: The check waits for enough responses to form a majority, but it does not consider who
+# sent them or when. A response from a nonvoter counts, and so does the response to a heartbeat that
+# node 3 received before it voted for node 2. Reads are stale, which is exactly what VerifyLeader
+# exists to prevent.
 #
 #     no answers: leadership lost while committing log
 #     a nonvoter answers: confirmed, x=old

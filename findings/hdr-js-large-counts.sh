@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
 # hdr-histogram-js 3.0.1: a log of more than 4,294,967,296 equal latencies is read as almost empty.
 #
-# A histogram log, as long runs leave it, holds 2^32 + 5 values of 1000 and 100 values of 9000.
+# A histogram log, such as long runs produce, contains 2^32 + 5 values of 1000 and 100 values of
+# 9000.
 #
-# Guess: the reader returns the counts that the log has, as the Java, Go and Python libraries do, or
-# an error.
-# Behaviour: the reader keeps counts in 32 bits unless told otherwise, and drops the rest in silence.
-# 5 values of 1000 are left, so the median is that of the few slow ones. The second argument of
-# HistogramLogReader, 64 or "packed", avoids it.
+# Guess: The reader either returns the counts that are in the log, as the Java, Go and Python
+# libraries do, or returns an error.
+# Behavior: By default, the reader stores counts in 32 bits and silently truncates them. Only 5
+# values of 1000 remain, so the median is that of the few slow values. Passing 64 or "packed" as the
+# second argument of HistogramLogReader avoids the problem.
 #
 #     written: 4294967401 values, median 1000
 #     read: 105 values, median 9007

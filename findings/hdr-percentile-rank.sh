@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
-# HdrHistogram: the same 60 latencies have a p99 of 1 in Go and Python, of 1000 in Java and JavaScript.
+# HdrHistogram: the same 60 latencies have a p99 of 1 in Go and Python, but a p99 of 1000 in Java
+# and JavaScript.
 #
-# hdrhistogram-go v1.4.0, hdrhistogram 0.10.8 (Python), HdrHistogram 2.2.2 (Java) and hdr-histogram-js
-# 3.0.1 each record 59 latencies of 1 and one of 1000.
+# hdrhistogram-go v1.4.0, hdrhistogram 0.10.8 (Python), HdrHistogram 2.2.2 (Java) and
+# hdr-histogram-js 3.0.1 each record 59 latencies of 1 and one latency of 1000.
 #
-# Guess: ports of one algorithm, which read each other's logs, agree on a percentile.
-# Behaviour: the rank of this p99 is 59.4. Go and Python round it to the nearest, 59, Java and
-# JavaScript up, to 60. Short intervals and high percentiles differ most: one slow call in 60 shows or not.
+# Guess: Ports of the same algorithm, which can read each other's logs, agree on a percentile.
+# Behavior: The rank of this p99 is 59.4. Go and Python round it to the nearest integer, 59, whereas
+# Java and JavaScript round it up to 60. The difference is largest for short intervals and high
+# percentiles: one slow call in 60 is either visible or hidden.
 #
 #     Go: 1
 #     Python: 1

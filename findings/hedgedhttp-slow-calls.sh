@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
-# hedgedhttp v0.9.2: hedging makes slow Connect calls fail instead of faster.
+# hedgedhttp v0.9.2: hedging makes slow Connect calls fail instead of speeding them up.
 #
-# A Connect client sends a second attempt if the first has no answer after 100 ms. The server takes a
-# second for the first attempt, and answers any other at once.
+# A Connect client sends a second attempt if the first has received no response after 100 ms. The
+# server takes one second for the first attempt and responds to any other attempt immediately.
 #
-# Guess: the second attempt answers, after little more than 100 ms.
-# Behaviour: both attempts share one request body, and the first has read it to its end. Over HTTP/2
-# the server refuses the second attempt for its empty body. hedgedhttp takes that for the answer, so the
-# call fails. Over HTTP/1.1 the second attempt fails within the client, and nothing is gained. Only
-# requests without a body are hedged as expected, such as reads that Connect sends by GET.
+# Guess: The second attempt returns a response after slightly more than 100 ms.
+# Behavior: Both attempts share one request body, which the first attempt has already consumed. Over
+# HTTP/2, the server rejects the second attempt because its body is empty. hedgedhttp treats that
+# rejection as the response, so the call fails. Over HTTP/1.1, the second attempt fails inside the
+# client, so hedging gains nothing. Only requests without a body, such as reads that Connect sends
+# with GET, are hedged as expected.
 #
 #     HTTP/2, not hedged: answer to attempt 1
 #     HTTP/2, hedged: error unknown

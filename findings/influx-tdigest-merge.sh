@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# influxdata/tdigest v0.0.1: the merged latencies of an hour are those of its first eight minutes.
+# influxdata/tdigest v0.0.1: the merged latencies for an hour cover only its first eight minutes.
 #
-# A service keeps a t-digest of 1000 latencies for each minute: 10 to 11 ms in the first half of the
-# hour, 100 to 110 ms in the second. A report merges the 60 digests.
+# A service keeps one t-digest of 1000 latencies for each minute. The latencies are 10 to 11 ms in
+# the first half of the hour and 100 to 110 ms in the second half. A report merges the 60 digests.
 #
-# Guess: the report counts 60,000 latencies, with a p99 near 110 ms.
-# Behaviour: AddCentroidList adds points until a buffer is full, and drops all others without an error.
-# Count and Quantile empty the buffer, so a test that looks after each merge finds nothing wrong. The
-# error was corrected in 2020, but go get still installs v0.0.1, the newest release. AddCentroid, called
-# for each point, works.
+# Guess: The report counts 60,000 latencies, with a p99 near 110 ms.
+# Behavior: AddCentroidList adds points until a buffer is full, and then drops the rest without an
+# error. Count and Quantile flush the buffer, so a test that checks the digest after each merge
+# finds nothing wrong. The bug was fixed in 2020, but go get still installs v0.0.1, which is the
+# latest release. Calling AddCentroid for each point works.
 #
 #     AddCentroidList: 8000 latencies, p99 11 ms
 #     AddCentroidList, with Count after each: 60000 latencies, p99 110 ms

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# k6 1.2.3: a service that fails every request passes the threshold of 99 % successful checks.
+# k6 1.2.3: a service that fails every request passes a threshold of 99% successful checks.
 #
-# A test reads a user as JSON and checks the name, 100 times. The threshold is "rate>0.99" for the
-# metric checks. When the service fails, it answers with status 500 and a text.
+# A test parses a user as JSON and checks the name, 100 times. The threshold on the checks metric is
+# "rate>0.99". When the service fails, it responds with status 500 and a text body.
 #
-# Guess: reading the text as JSON throws an error, so no check succeeds, and the threshold fails.
-# Behaviour: the error ends the iteration before its check. k6 treats a rate without any values as
-# passed, although it prints it as 0 %. So the test in CI passes because everything is broken. Check
-# the status first, or add a threshold for http_req_failed.
+# Guess: Parsing the text as JSON throws an error, so no check succeeds and the threshold fails.
+# Behavior: The error ends the iteration before its check runs. k6 treats a rate without any samples
+# as passing, although it prints the rate as 0%. The test therefore passes in CI because everything
+# is broken. Check the status first, or add a threshold on http_req_failed.
 #
 #     service works: rate=100.00%, exit code 0
 #     service fails: rate=0.00%, exit code 0

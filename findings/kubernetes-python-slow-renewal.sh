@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
-# kubernetes 37.0.3 (Python): one slow answer of the API server gives a service two leaders.
+# kubernetes 37.0.3 (Python): one slow response from the API server leaves a service with two
+# leaders.
 #
-# Replica 1 leads, with a lease of 3 s and a renew_deadline of 2 s. The API server is slow to answer
-# its next renewal, but answers replica 2 at once.
+# Replica 1 is the leader, with a lease of 3 s and a renew_deadline of 2 s. The API server is slow
+# to respond to its next renewal, but responds to replica 2 immediately.
 #
-# Guess: replica 1 stops leading after 2 s without a renewal, and replica 2 takes over after 3 s. The
-# difference keeps the two apart, as in client-go.
-# Behaviour: the deadline is checked only between requests, and a request has no time limit. So
-# replica 1 leads until its answer arrives, however long that takes. Until then, both replicas do the
-# work that only one should do.
+# Guess: Replica 1 steps down after 2 s without a renewal, and replica 2 takes over after 3 s. The
+# difference keeps the two leaders from overlapping, as it does in client-go.
+# Behavior: The deadline is checked only between requests, and requests have no timeout. Replica 1
+# therefore remains the leader until its response arrives, however long that takes. Until then, both
+# replicas do the work that only one should do.
 #
 #     replica 1 leads
 #     replica 1 asks to renew its lease

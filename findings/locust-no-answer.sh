@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
-# locust 2.48.0: a service that stops answering passes its load test, with 0 % failures.
+# locust 2.48.0: a service that stops responding passes its load test with 0% failures.
 #
-# Ten users load a service for 8 s. The service answers 100 requests, then hangs and answers no more.
+# Ten users generate load on a service for 8 s. The service responds to 100 requests, and then hangs
+# and sends no more responses.
 #
-# Guess: the report shows ten requests that failed or took seconds, and the exit code is 1.
-# Behaviour: a request counts when it ends. Those that still wait at the end of the run are dropped,
-# and HttpUser waits for ever. So the report describes the time before the hang: fast answers, no
-# failures, and even the requests per second of that time. The option --stop-timeout only delays the
-# end. Give each request a timeout that is much shorter than the run.
+# Guess: The report shows ten requests that failed or took seconds, and the exit code is 1.
+# Behavior: A request is counted when it completes. Requests that are still in flight at the end of
+# the run are dropped, and HttpUser waits forever. The report therefore describes the period before
+# the hang: it shows fast responses, no failures, and even the requests per second of that period.
+# The --stop-timeout option only delays the end of the run. Give each request a timeout that is much
+# shorter than the run.
 #
 #     no timeout: 100 requests, failures: false, slowest over 2 s: false, exit code 0
 #     timeout of 2 s: over 100 requests, failures: true, slowest over 2 s: true, exit code 1

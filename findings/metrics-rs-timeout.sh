@@ -1,14 +1,16 @@
 #!/usr/bin/env bash
-# metrics-exporter-prometheus 0.19.0: one request that times out raises the median from 1 to 14 ms.
+# metrics-exporter-prometheus 0.19.0: a single request that times out raises the median from 1 to
+# 14 ms.
 #
-# A Rust service records 999 latencies of 1 ms, then one of 10 s. The exporter makes quantiles of
-# them for Prometheus.
+# A Rust service records 999 latencies of 1 ms, followed by one of 10 s. The exporter computes
+# quantiles from them for Prometheus.
 #
-# Guess: the median and the p99 stay at 1 ms, and only the maximum changes.
-# Behaviour: the exporter has 32,768 buckets, each 0.02% wide, which together span a factor of 700.
-# A large value moves that range up, and everything below the range counts as its lower end. So the
-# quantiles become a 700th of the slowest request. The minimum, the sum and the count stay right,
-# which hides it. With set_buckets the exporter counts in fixed buckets instead.
+# Guess: The median and the p99 stay at 1 ms, and only the maximum changes.
+# Behavior: The exporter has 32,768 buckets, each 0.02% wide, which together span a factor of 700. A
+# large value shifts that range upward, and every value below the range is clamped to its lower
+# bound. The quantiles therefore become a 700th of the slowest request's latency. The minimum, the
+# sum and the count remain correct, which hides the problem. With set_buckets, the exporter uses
+# fixed buckets instead.
 #
 #     999 requests: minimum 1.00 ms, median 1.00 ms, p99 1.00 ms, maximum 1.00 ms
 #     1000 requests: minimum 1.00 ms, median 14.25 ms, p99 14.25 ms, maximum 10000.00 ms

@@ -1,15 +1,17 @@
 #!/usr/bin/env bash
-# nats-server v2.15.3, nats.go v1.56.0: a watcher goes blind for 20 s when one of three servers stops.
+# nats-server v2.15.3, nats.go v1.56.0: a watcher receives no updates for 20 s when one of three
+# servers stops.
 #
-# Three servers keep a bucket with three replicas. A client watches a key. Another server than the
-# client's own stops, and the client writes a new value.
+# Three servers host a bucket with three replicas. A client watches a key. A server other than the
+# one that the client is connected to stops, and the client writes a new value.
 #
-# Guess: the cluster tolerates the loss of one server, so the watcher sees the new value as soon as it
-# is written, after a second at most.
-# Behaviour: the client stays connected, writes and reads the value at once, and its watcher learns of
-# it 20 s later. The consumer behind a watcher has one replica, whatever the bucket has. Only missing
-# heartbeats tell the client that the consumer is gone. Read a key again every second or so if it
-# switches a feature or says who leads. Times are rounded to 10 s.
+# Guess: The cluster tolerates the loss of one server, so the watcher sees the new value as soon as
+# it is written, within a second at most.
+# Behavior: The client stays connected and can write and read the value immediately, but its watcher
+# sees the value 20 s later. The consumer behind a watcher has one replica, regardless of how many
+# the bucket has. The client learns that the consumer is gone only from missed heartbeats. If a key
+# toggles a feature or names the leader, poll it about once per second. The times below are rounded
+# to 10 s.
 #
 #     written and read after 0s, seen by the watcher after 20s, 0 reconnects
 set -euo pipefail

@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
-# Apache Otava 0.8.0: one run that times out hides that all later runs are twice as slow.
+# Apache Otava 0.8.0: one run that times out hides the fact that all later runs are twice as slow.
 #
-# A nightly benchmark takes 98 to 102 ms. From run 40 on, it takes 198 to 202 ms. Otava looks for
-# changes with its usual settings. In the other cases, run 10 has timed out after 10 s.
+# A nightly benchmark takes 98 to 102 ms. From run 40 onward, it takes 198 to 202 ms. Otava looks
+# for change points with its usual settings. In the other cases, run 10 has timed out after 10 s.
 #
-# Guess: Otava reports run 40 in all cases, and maybe the timeout too.
-# Behaviour: it reports nothing. It finds run 40 in a window of 50 runs, but keeps it only if a
-# t-test tells all runs before it from all runs after it. The timeout spreads the runs before it
-# so widely that 1000 slow runs are not enough. Without the failed run, Otava works.
+# Guess: Otava reports run 40 in all cases, and possibly the timeout as well.
+# Behavior: Otava reports nothing. It finds run 40 in a window of 50 runs, but keeps that change
+# point only if a t-test distinguishes all the runs before it from all the runs after it. The
+# timeout inflates the variance of the earlier runs so much that even 1000 slow runs are not enough.
+# Without the failed run, Otava works correctly.
 #
 #     no timeout, 20 slow runs: changes at [40]
 #     timeout, 20 slow runs: changes at []

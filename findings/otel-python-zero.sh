@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
 # opentelemetry-sdk 1.46.2 (Python): a single latency of 0 ms makes all later percentiles coarse.
 #
-# A service records 100 latencies of 100 to 199 ms a minute in an exponential histogram, which is
-# exported each minute. In one quiet minute, the only latency is 0 ms. A normal hour follows.
+# Every minute, a service records 100 latencies of 100 to 199 ms in an exponential histogram, which
+# is exported once per minute. In one quiet minute, the only latency is 0 ms. A normal hour follows.
 #
-# Guess: the histogram counts the zero apart from its buckets, so it changes no percentile.
-# Behaviour: an interval that has only zeros gets the scale 0, at which each bucket is twice as wide
-# as the one before. The cumulative histogram adopts the lowest scale that it meets and keeps it
-# until the process ends. The counts stay right. With delta temporality it does not happen.
+# Guess: The histogram counts the zero separately from its buckets, so the zero does not change any
+# percentile.
+# Behavior: An interval that contains only zeros gets a scale of 0, at which each bucket is twice as
+# wide as the previous one. The cumulative histogram adopts the lowest scale that it encounters and
+# keeps it until the process exits. The counts remain correct. The problem does not occur with delta
+# temporality.
 #
 #     no zero: the median is between 149.0 and 149.8 ms
 #     one zero: the median is between 128.0 and 256.0 ms

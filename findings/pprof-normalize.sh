@@ -1,14 +1,17 @@
 #!/usr/bin/env bash
-# pprof of 2026-12-07: -normalize reports that all requests are gone, though their share is the same.
+# pprof (as of 2026-12-07): -normalize reports that all requests are gone, although their share is
+# unchanged.
 #
-# Half of a server's goroutines serve requests, each with the request's number as a profiler label.
-# The other half are workers. Goroutine profiles with 1500 and 2500 requests are compared with one of
-# 1000 by -normalize -diff_base.
+# Half of a server's goroutines serve requests, and each of them has its request number as a
+# profiler label. The other half are workers. Goroutine profiles with 1500 and 2500 requests are
+# compared with a profile with 1000 requests, using -normalize -diff_base.
 #
-# Guess: pprof scales the later profile to the total of the first, as documented, and finds no change.
-# Behaviour: it scales and rounds each sample before it adds them up. Each label makes a sample of its
-# own, with the value 1. Scaled by two thirds it stays 1, by 0.4 it becomes 0. The workers share one
-# sample, which comes out right. Compare the percentages of both profiles instead.
+# Guess: pprof scales the later profile to the total of the first, as documented, and finds no
+# change.
+# Behavior: pprof scales and rounds each sample before it sums the samples. Each label creates a
+# separate sample with the value 1. That value remains 1 when it is scaled by two thirds, and
+# becomes 0 when it is scaled by 0.4. The workers share one sample, which is scaled correctly.
+# Compare the percentages in the two profiles instead.
 #
 #     1500 requests, 1500 workers: requests +500, workers +0
 #     2500 requests, 2500 workers: requests -1000, workers +0

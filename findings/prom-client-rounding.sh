@@ -1,14 +1,16 @@
 #!/usr/bin/env bash
 # prom-client 15.1.3: latencies rounded to whole milliseconds have a p90 of 483 ms instead of 3 ms.
 #
-# Of 1000 requests, 980 take 0.5 to 3.5 ms and 20 take 1 s. One Summary gets the exact latencies.
-# Another one gets them rounded, as they come from differences of Date.now().
+# Of 1000 requests, 980 take 0.5 to 3.5 ms and 20 take 1 s. One Summary receives the exact
+# latencies. Another receives rounded latencies, like those that come from subtracting Date.now()
+# values.
 #
-# Guess: rounding moves a percentile by half a millisecond at most.
-# Behaviour: the Summary joins equal values to one point in the middle of their ranks, and draws
-# straight lines between these points. The third of the requests that took 3 ms has its point at
-# the 82nd percentile, so the line to the slow requests begins there. Sizes, counts and other whole
-# numbers suffer likewise. The Summary's own timer does not round, and a Histogram is not affected.
+# Guess: Rounding shifts a percentile by at most half a millisecond.
+# Behavior: The Summary merges equal values into one point at the middle of their ranks, and
+# interpolates linearly between these points. The third of the requests that took 3 ms is
+# represented by a point at the 82nd percentile, so the interpolation toward the slow requests
+# begins there. Sizes, counts and other integers are affected in the same way. The Summary's own
+# timer does not round, and a Histogram is not affected.
 #
 #     exact: p50 2 ms, p75 3 ms, p90 3 ms, p95 3 ms
 #     rounded: p50 2 ms, p75 3 ms, p90 483 ms, p95 770 ms

@@ -1,14 +1,16 @@
 #!/usr/bin/env bash
-# PySyncObj 0.3.17: workers that pop jobs from a replicated set do some jobs twice and some never.
+# PySyncObj 0.3.17: workers that pop jobs from a replicated set run some jobs twice and never run
+# others.
 #
-# Two nodes, each in a process of its own, share a ReplSet of 200 jobs through Raft. On each node a
-# worker pops 100 jobs.
+# Two nodes, each in its own process, share a ReplSet of 200 jobs through Raft. A worker on each
+# node pops 100 jobs.
 #
-# Guess: one node picks a job, and all nodes remove that job.
-# Behaviour: Raft replicates the call, not the choice. Each node pops from its own copy of the set,
-# and Python orders strings differently in each process, so each node removes another job. The sizes
-# still agree, which hides it, and so do tests with all nodes in one process. Take the jobs from a
-# ReplQueue, or write a replicated method that takes the smallest one.
+# Guess: One node picks a job, and all nodes remove that job.
+# Behavior: Raft replicates the call, not the choice of job. Each node pops from its own copy of the
+# set, and Python orders strings differently in each process, so each node removes a different job.
+# The problem is hidden because the sizes still agree, and tests that run all nodes in one process
+# hide it as well. Take the jobs from a ReplQueue, or write a replicated method that takes the
+# smallest job.
 #
 #     popped: 100 and 100, none left
 #     done twice: dozens, never done: dozens

@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
 # go.etcd.io/raft v3.7.0: append messages can be a fifth larger than MaxSizePerMsg.
 #
-# A leader with MaxSizePerMsg 1 MiB sends 200,000 small entries to a follower that lacks them.
+# A leader with a MaxSizePerMsg of 1 MiB sends 200,000 small entries to a follower that does not
+# have them.
 #
-# Guess: the limit holds for the whole message, as documented, give or take a header. So a gRPC limit
-# of MaxSizePerMsg and some KiB admits every message.
-# Behaviour: raft adds up the entries without the two or three bytes that frame each of them in the
-# message. The smaller the entries, the larger the message. A receiver that refuses it gets the same
-# one again, for ever.
+# Guess: The limit applies to the whole message, as documented, give or take a header. A gRPC limit
+# of MaxSizePerMsg plus a few KiB therefore admits every message.
+# Behavior: raft sums the sizes of the entries without the two or three bytes of framing that each
+# entry has in the message. The smaller the entries are, the larger the message is. A receiver that
+# rejects the message is sent the same one again, forever.
 #
 #     entries of 1 B: messages of 1285270 bytes, 22 % above the limit
 #     entries of 16 B: messages of 1137336 bytes, 8 % above the limit

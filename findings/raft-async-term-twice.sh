@@ -1,16 +1,19 @@
 #!/usr/bin/env bash
-# go.etcd.io/raft v3.7.0: with AsyncStorageWrites a node can lead one term twice, and replicas then apply
-# different commands at the same index.
+# go.etcd.io/raft v3.7.0: with AsyncStorageWrites, a node can become the leader twice in the same
+# term, and replicas then apply different commands at the same index.
 #
-# Three nodes handle their messages as the package documentation describes. The storage writes of node 1 are
-# still queued while it campaigns. It loses power, restarts from what was durable, and campaigns again
-# while node 2 is briefly unreachable.
+# Three nodes handle their messages as the package documentation describes. The storage writes of
+# node 1 are still queued while it campaigns. It loses power, restarts from its durable state, and
+# campaigns again while node 2 is briefly unreachable.
 #
-# Guess, from the Raft paper: a node leads a term only once that term is on its own disk.
-# Behavior: vote requests leave before the candidate's term is written, and the votes of the two other nodes are
-# a quorum without its own. After the restart it asks for the same term, and node 3, which voted for it and has no
-# entry of that term, votes for it again. Entries of both leaderships have the same index and term, so node 2
-# keeps the wrong one. Sending MsgVote only after the MsgStorageAppend of the same Ready avoids this.
+# Guess: Going by the Raft paper, a node becomes the leader of a term only after it has persisted
+# that term to its own disk.
+# Behavior: Vote requests are sent before the candidate's term is persisted, and the votes of the
+# other two nodes form a quorum without the candidate's own vote. After the restart, the candidate
+# requests votes for the same term. Node 3, which voted for it before and has no entry from that
+# term, votes for it again. The entries from both periods of leadership have the same index and
+# term, so node 2 keeps the wrong entry. Sending MsgVote only after the MsgStorageAppend of the same
+# Ready avoids this.
 #
 #     node 1 leads term 2, and its disk has term 1
 #     after the restart, node 1 leads term 2

@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
 # go.etcd.io/raft v3.7.0: a learner never notices that its leader is gone.
 #
-# A learner and a voter hear one heartbeat of leader 1, then nothing for 100 election timeouts.
+# A learner and a voter receive one heartbeat from leader 1, and then nothing for 100 election
+# timeouts.
 #
-# Guess: both forget the leader after an election timeout, with CheckQuorum at the latest, and the
-# learner waits for a new one without campaigning.
-# Behaviour: only a node that may campaign has an election timeout. The learner names the dead leader
-# for ever, to clients that ask it for the leader too, and forwards proposals to it without an error.
-# RawNode.ForgetLeader ends that; the application has to count the silence.
+# Guess: Both nodes forget the leader after an election timeout, at least with CheckQuorum, and the
+# learner waits for a new leader without campaigning.
+# Behavior: Only a node that is allowed to campaign has an election timeout. The learner reports the
+# failed node as the leader forever, including to clients that ask it for the leader, and forwards
+# proposals to that node without an error. RawNode.ForgetLeader stops this, but the application has
+# to track how long the leader has been silent.
 #
 #     voter: leader 0, proposal: raft proposal dropped
 #     learner: leader 1, proposal: <nil>

@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
-# go.etcd.io/raft v3.7.0: after a transfer of leadership, ReadOnlyLeaseBased serves stale reads.
+# go.etcd.io/raft v3.7.0: after a leadership transfer, ReadOnlyLeaseBased serves stale reads.
 #
-# Node 1 leads three nodes and hands leadership to node 2. Node 2 is elected by node 3 and commits a
-# write, while its messages to node 1 are still on their way. No clock moves: there is not one tick.
+# Node 1 is the leader of three nodes and transfers leadership to node 2. Node 2 is elected with the
+# vote of node 3 and commits a write while its messages to node 1 are still in flight. No clock
+# advances: there is not a single tick.
 #
-# Guess: node 1 gives up its lease with the transfer. The documentation names clock drift as the only
-# danger of leases, and MsgForgetLeader is ignored with them to keep them safe.
-# Behaviour: the transfer makes voters break the promise that the lease rests on, and the old leader
-# goes on answering reads by itself. Proposals it does refuse.
+# Guess: Node 1 gives up its lease when it transfers leadership. The documentation names clock drift
+# as the only risk of leases, and MsgForgetLeader is ignored when leases are in use in order to keep
+# them safe.
+# Behavior: The transfer makes the voters break the promise that the lease relies on, and the old
+# leader continues to serve reads on its own. It does reject proposals.
 #
 #     node 1: StateLeader of term 1, x=old
 #     node 2: StateLeader of term 2, x=new

@@ -1,13 +1,15 @@
 #!/usr/bin/env bash
 # go.etcd.io/raft v3.7.0: a removed leader serves stale reads, even with ReadOnlySafe.
 #
-# Node 1 leads nodes 1 and 2, is removed from the configuration and hands leadership to node 2.
-# Every message arrives. Node 2 commits a write, and node 1 is asked for a ReadIndex.
+# Node 1 is the leader of nodes 1 and 2. It is removed from the configuration and transfers
+# leadership to node 2. Every message is delivered. Node 2 commits a write, and node 1 receives a
+# ReadIndex request.
 #
-# Guess: node 1 refuses, as it refuses proposals, or asks node 2 first: ReadOnlySafe, the default,
-# promises linearizable reads by asking a quorum.
-# Behaviour: one voter is left, and raft takes that voter for the leader itself. Node 1 confirms the
-# read alone, at an index before the write. It does so until a message of the new term reaches it.
+# Guess: Node 1 either rejects the read, as it rejects proposals, or checks with node 2 first,
+# because ReadOnlySafe, the default, promises linearizable reads by consulting a quorum.
+# Behavior: Only one voter remains, and raft assumes that this voter is the leader itself. Node 1
+# confirms the read on its own, at an index that precedes the write. It continues to do so until it
+# receives a message from the new term.
 #
 #     node 1: StateLeader of term 1, voters=(2), x=old
 #     node 2: StateLeader of term 2, voters=(2), x=new

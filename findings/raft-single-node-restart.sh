@@ -1,12 +1,16 @@
 #!/usr/bin/env bash
-# go.etcd.io/raft v3.7.0: a cluster of one node reads the past after a crash, even with ReadOnlySafe.
+# go.etcd.io/raft v3.7.0: a single-node cluster serves a stale read after a crash, even with
+# ReadOnlySafe.
 #
-# The node commits and applies x=old, then x=new. It syncs all that Ready.MustSync asks for, loses the
-# rest in a crash, comes back, is elected and gets a ReadIndex while its first entry is being written.
+# The node commits and applies x=old and then x=new. It syncs everything that Ready.MustSync
+# requires and loses the rest in a crash. It then restarts, is elected, and receives a ReadIndex
+# request while its first entry is being written.
 #
-# Guess: the read waits until the leader has committed an entry of its term, as among three nodes.
-# Behaviour: with one voter raft skips that wait and answers with the commit index of the last sync.
-# MustSync is false for a Ready that only moves that index, so x=new, acknowledged before, is missing.
+# Guess: The read waits until the leader has committed an entry in its own term, as it does in a
+# three-node cluster.
+# Behavior: With a single voter, raft skips that wait and responds with the commit index as of the
+# last sync. MustSync is false for a Ready that only advances the commit index, so the read misses
+# x=new, which had already been acknowledged.
 #
 #     before the crash: x=new, committed 4, of which synced 3
 #     read after the crash: x=old, confirmed at index 3

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
-# go.etcd.io/raft v3.7.0: MaxUncommittedEntriesSize limits entries that are committed.
+# go.etcd.io/raft v3.7.0: MaxUncommittedEntriesSize also limits entries that are already committed.
 #
-# A cluster of one node has a quota of 1000 bytes. It commits a proposal of 900 bytes, which the
-# store has not applied yet, and gets another one.
+# A single-node cluster has a quota of 1000 bytes. It commits a proposal of 900 bytes, which the
+# store has not yet applied, and then receives another proposal.
 #
-# Guess: raft takes it. The quota is documented as that of the uncommitted entries, and there are none.
-# Behaviour: raft drops it. Bytes count until they are applied, so a slow store, not a slow quorum,
-# makes a healthy leader drop proposals.
+# Guess: raft accepts the proposal. The quota is documented as applying to uncommitted entries, and
+# there are none.
+# Behavior: raft drops the proposal. Bytes count toward the quota until they are applied, so a slow
+# store, rather than a slow quorum, causes a healthy leader to drop proposals.
 #
 #     last index 3, committed 3, applied 2: raft proposal dropped
 #     last index 3, committed 3, applied 3: taken

@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
-# golang.org/x/time v0.15.0: a rate.Limiter set to 10,000 events a second lets fewer than 2,000 pass.
+# golang.org/x/time v0.15.0: a rate.Limiter set to 10,000 events per second allows fewer than 2,000.
 #
-# One goroutine calls Wait in a loop for two seconds, as a load generator does, on Linux.
+# On Linux, one goroutine calls Wait in a loop for two seconds, as a load generator does.
 #
-# Guess: a burst of 1 spaces the events evenly, 100 microseconds apart, and the rate is about 10,000/s.
-# Behaviour: an idle Go program on Linux sleeps for a whole millisecond at the least. The limiter makes
-# up for a late wake-up only as far as the burst allows, here by one event, and forgets the rest. So at
-# most two events pass a millisecond, whatever the limit. A burst worth 100 ms of events gives the rate.
+# Guess: A burst of 1 spaces the events evenly, 100 microseconds apart, and the rate is about
+# 10,000/s.
+# Behavior: An idle Go program on Linux sleeps for at least a full millisecond. The limiter
+# compensates for a late wakeup only as far as the burst allows, which is one event here, and
+# discards the rest. As a result, at most two events pass per millisecond, regardless of the limit.
+# A burst equal to 100 ms of events achieves the configured rate.
 #
 #     burst 1: more than half of the rate: false
 #     burst 1000: more than half of the rate: true

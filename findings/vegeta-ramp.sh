@@ -1,14 +1,17 @@
 #!/usr/bin/env bash
-# vegeta v12.13.0: a smooth ramp begins with two seconds of silence, then 201 requests at once.
+# vegeta v12.13.0: a smooth ramp begins with a pause of two seconds, followed by 201 requests at
+# once.
 #
-# A load generator paces itself with LinearPacer, from 1 request/s, 100/s faster each second. The
-# program asks the pacer when to send, on a simulated clock, so no machine or network is to blame.
+# A load generator paces itself with LinearPacer, starting at 1 request/s and increasing the rate by
+# 100/s every second. The program asks the pacer when to send and uses a simulated clock, so neither
+# the machine nor the network is to blame.
 #
-# Guess: the gaps shrink steadily, so about 50 requests leave in the first second, 150 in the next.
-# Behaviour: the pacer works out each wait from the rate at that moment, not from the rates to come.
-# At the start it waits 2 s, finds itself 201 requests behind, and sends them back to back. The
-# total is right, which hides the burst. To avoid it, start at the square root of the slope or
-# above.
+# Guess: The gaps between requests shrink steadily, so about 50 requests are sent in the first
+# second and 150 in the next.
+# Behavior: The pacer computes each wait from the current rate, not from the upcoming rates. At the
+# start, it waits 2 s, finds that it is 201 requests behind, and sends them back to back. The total
+# is correct, which hides the burst. To avoid the burst, start at a rate of at least the square root
+# of the slope.
 #
 #     from 1/s: 1, 0, 451, 351, 451 requests in each second, up to 201 at once
 #     from 10/s: 59, 160, 260, 360, 460 requests in each second, up to 3 at once

@@ -1,15 +1,17 @@
 #!/usr/bin/env bash
-# tidwall/wal v1.2.1: after a full disk, the log returns the wrong entries, and later fails to open.
+# tidwall/wal v1.2.1: after the disk fills up, the log returns the wrong entries and later fails to
+# open.
 #
-# A program writes entry 1. Writing entry 2 fails, since the disk is full. Somebody frees space, the
-# program writes entry 2 again, then entry 3, both without an error. A limit on the file size stands
-# in for the full disk: it leaves room either for nothing or for half of entry 2.
+# A program writes entry 1. Writing entry 2 fails because the disk is full. After space is freed,
+# the program writes entry 2 again and then entry 3, both without an error. A file size limit
+# simulates the full disk, leaving room either for nothing or for half of entry 2.
 #
-# Guess: the log cuts off the written part of entry 2, or refuses to go on until it is opened again.
-# Behaviour: the failed entry stays in memory, so entry 3 reads as entry 2. The part that fitted
-# stays on the disk, and then the log doesn't open again: entry 1, too, is out of reach. After a
-# failed write, close the log, cut its last file back to the size before the write, and open it
-# again.
+# Guess: The log either truncates the partially written entry 2 or rejects further use until it is
+# reopened.
+# Behavior: The failed entry stays in memory, so reading entry 3 returns entry 2. The part that fit
+# stays on disk, and the log then cannot be reopened, which makes entry 1 inaccessible as well.
+# After a failed write, close the log, truncate its last file to the size that it had before the
+# write, and reopen it.
 #
 #     room for nothing: 1=apple 2=banana 3=banana, opened again: 1=apple 2=banana 3=cherry
 #     room for half: 1=apple 2=banana 3=banana, opened again: log corrupt
