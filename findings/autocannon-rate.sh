@@ -47,4 +47,4 @@ EOF
 npm install --silent --no-audit --no-fund autocannon@9.0.0
 got=$(node main.js)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

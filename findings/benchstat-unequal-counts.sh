@@ -52,4 +52,4 @@ got="old new: $(compare old new)
 new old: $(compare new old)
 $exact"
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

@@ -132,4 +132,4 @@ go mod init finding
 go get k8s.io/client-go/tools/leaderelection@v0.37.2
 got=$(go test -trimpath -count=1 -v . | grep '^lease')
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

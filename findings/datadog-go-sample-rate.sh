@@ -81,4 +81,4 @@ go mod init finding
 go get github.com/DataDog/datadog-go/v5@v5.9.1
 got=$(go run -trimpath .)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

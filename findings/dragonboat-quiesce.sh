@@ -145,4 +145,4 @@ go mod init finding
 go get github.com/lni/dragonboat/v4@v4.0.0-20221229082114-168790480b9e
 got=$(go run -trimpath .)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

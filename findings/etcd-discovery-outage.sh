@@ -137,4 +137,4 @@ go build -trimpath -o finding .
 micromamba create --quiet --yes --prefix "$dir/etcd" --channel conda-forge etcd=3.4.16
 got=$(./finding 2>/dev/null)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

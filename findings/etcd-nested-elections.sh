@@ -82,4 +82,4 @@ until [ -S client:1 ]; do
 done
 got=$(./finding)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

@@ -97,4 +97,4 @@ go get google.golang.org/grpc@v1.86.0
 go install github.com/bojand/ghz/cmd/ghz@v0.121.0
 got=$(go run ./server "$GOPATH/bin/ghz")
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

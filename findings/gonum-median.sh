@@ -40,4 +40,4 @@ go mod init finding
 go get gonum.org/v1/gonum@v0.17.0
 got=$(go run -trimpath .)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

@@ -76,4 +76,4 @@ npm install --silent --no-audit --no-fund @grpc/grpc-js@1.14.7 \
   @connectrpc/connect-node@2.3.2 @connectrpc/connect@2.3.2 @bufbuild/protobuf@2.17.0
 got=$(node main.mjs)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

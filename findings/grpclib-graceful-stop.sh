@@ -109,4 +109,4 @@ python3 -m venv venv
 venv/bin/pip install --quiet --disable-pip-version-check grpclib==0.4.9 grpcio==1.86.1 protobuf==7.37.1
 got=$(venv/bin/python main.py 2>/dev/null)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

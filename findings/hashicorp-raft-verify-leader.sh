@@ -160,4 +160,4 @@ go mod init finding
 go get github.com/hashicorp/raft@v1.7.3
 got=$(go run -trimpath .)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

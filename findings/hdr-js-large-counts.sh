@@ -41,4 +41,4 @@ EOF
 npm install --silent --no-audit --no-fund hdr-histogram-js@3.0.1
 got=$(node main.js)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

@@ -73,4 +73,4 @@ mvn --quiet -Dmaven.repo.local="$dir/maven" org.apache.maven.plugins:maven-depen
 npm install --silent --no-audit --no-fund hdr-histogram-js@3.0.1
 got=$(go run -trimpath . && python/bin/python main.py && java -cp HdrHistogram-2.2.2.jar Main.java && node main.js)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

@@ -86,4 +86,4 @@ go mod init finding
 go get connectrpc.com/connect@v1.21.1 github.com/cristalhq/hedgedhttp@v0.9.2
 got=$(go run -trimpath .)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

@@ -68,4 +68,4 @@ EOF
 micromamba create --quiet --yes --prefix "$dir/k6" --channel conda-forge k6=1.2.3
 got=$(python3 main.py)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

@@ -78,4 +78,4 @@ python3 -m venv python
 python/bin/pip install --quiet --no-cache-dir locust==2.48.0
 got=$(python/bin/python main.py)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

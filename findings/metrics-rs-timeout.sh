@@ -65,4 +65,4 @@ fn main() {
 EOF
 got=$(cargo run --quiet)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

@@ -136,4 +136,4 @@ go mod init finding
 go get github.com/nats-io/nats.go@v1.56.0 github.com/nats-io/nats-server/v2@v2.15.3
 got=$(go run -trimpath .)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

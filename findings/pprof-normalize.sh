@@ -69,4 +69,4 @@ compare() {
 }
 got=$(compare 1500 && compare 2500)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

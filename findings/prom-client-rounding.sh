@@ -45,4 +45,4 @@ EOF
 npm install --silent --no-audit --no-fund prom-client@15.1.3
 got=$(node main.js)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

@@ -107,4 +107,4 @@ python/bin/pip install --quiet --no-cache-dir pysyncobj==0.3.17
 unset PYTHONHASHSEED # normally each process has its own
 got=$(python/bin/python main.py)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

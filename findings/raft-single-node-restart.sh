@@ -117,4 +117,4 @@ go mod init finding
 go get go.etcd.io/raft/v3@v3.7.0
 got=$(go run -trimpath .)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

@@ -56,4 +56,4 @@ go mod init finding
 go get golang.org/x/time/rate@v0.15.0
 got=$(go run -trimpath .)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }

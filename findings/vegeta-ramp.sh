@@ -64,4 +64,4 @@ go mod init finding
 go get github.com/tsenart/vegeta/v12/lib@v12.13.0
 got=$(go run -trimpath .)
 echo "$got"
-[ "$got" = "$seen" ] || { echo "The behaviour has changed." >&2; exit 1; }
+[ "$got" = "$seen" ] || { echo "The behavior has changed." >&2; exit 1; }
