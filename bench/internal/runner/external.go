@@ -41,11 +41,15 @@ func (r *runner) announceKeys() {
 	r.run.KeyPrefix = r.keyPrefix
 	keepsKeys := func(v experiment.Variant) bool { return driver.Lookup(v.Settings.Target).KeepsKeys }
 	fate := "the run deletes them when it ends"
-	if slices.ContainsFunc(r.Matrix.Variants, keepsKeys) {
+	command := r.deleteCommand()
+	switch {
+	case slices.ContainsFunc(r.Matrix.Variants, keepsKeys):
 		fate = "they stay in the store, because the target has no call to delete them"
+	case command == "": // whether a client written in Go can delete is known only once it has connected
+		fate += ", if the target supports deletion"
 	}
 	r.Notify("all keys of this run begin with " + r.keyPrefix + ", and " + fate)
-	if command := r.deleteCommand(); command != "" {
+	if command != "" {
 		r.Notify("if the run is killed, delete them with: " + command)
 	}
 }
