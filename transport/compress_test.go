@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"net"
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
@@ -122,6 +123,28 @@ func TestCompressionAgainstGRPCLimit(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+// A process that has not called ConfigureGRPC decompresses through gRPC's deprecated API, which words
+// its rejections differently. chunking=reactive must learn the limit from those too.
+func TestSizeRejectionByLegacyDecompressor(t *testing.T) {
+	const limit = 4096
+	for name, c := range compressors {
+		listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		server := grpc.NewServer(
+			grpc.MaxRecvMsgSize(limit),
+			grpc.RPCDecompressor(legacyDecompressor{compressor: c, limit: limit})) //nolint:staticcheck // it is under test
+		transportv1.RegisterRaftTransportServer(server, transportv1.UnimplementedRaftTransportServer{})
+		go server.Serve(listener) //nolint:errcheck // returns when the server stops
+		t.Cleanup(server.Stop)
+
+		client := newRawClient(t, &testServer{address: listener.Addr().String()})
+		_, err = client.Send(t.Context(), &transportv1.Frame{Header: make([]byte, 2*limit)}, grpc.UseCompressor(name))
+		learned, ok := parseSizeRejection(err)
+		assert.True(t, ok, "%s: %v", name, err)
+		assert.Equal(t, limit, learned, "%s: %v", name, err)
 	}
 }
 
