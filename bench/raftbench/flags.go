@@ -150,16 +150,22 @@ func (f *runFlags) expand(cmd *cobra.Command, name string) (*experiment.Experime
 		}
 	}
 
-	// If only another system is measured, the question should be about that system.
-	targetName := m.Variants[0].Settings.Target
-	if driver.LookupSystem(targetName) != nil && !slices.Contains(m.Axes, "target") {
-		if targetName == serviceTarget {
-			targetName = "the service"
-		}
-		e.Question = strings.Replace(e.Question, "raftkv", targetName, 1)
-	}
+	e.Question = strings.Replace(e.Question, "does raftkv", "does "+describeTargets(m), 1)
 	return e, m, cmp.Or(f.checkEffect(cmd, m), f.checkKubernetes(m), f.service.checkGets(m),
 		checkOperation(e.Metric, m), checkCatchUp(e.Metric, m))
+}
+
+// describeTargets names what an experiment measures, for use as the subject of its question.
+func describeTargets(m *experiment.Matrix) string {
+	switch name := m.Variants[0].Settings.Target; {
+	case slices.Contains(m.Axes, "target"):
+		return "each target"
+	case name == serviceTarget:
+		return "the service"
+	case driver.LookupSystem(name) != nil:
+		return name
+	}
+	return "raftkv"
 }
 
 // applyTo applies the flags to an experiment. changed reports whether the user gave a flag.

@@ -69,6 +69,18 @@ func TestExplicitWarmupIsKept(t *testing.T) {
 	}
 }
 
+func TestQuestionNamesWhatIsMeasured(t *testing.T) {
+	for flags, want := range map[string]string{
+		"":                          "How fast does raftkv write?",
+		"--set target=etcd":         "How fast does etcd write?",
+		"--vary target=raftkv,etcd": "How fast does each target write?",
+	} {
+		e, _, err := expandWith(t, "question: How fast does raftkv write?", flags)
+		require.NoError(t, err, flags)
+		assert.Equal(t, want, e.Question)
+	}
+}
+
 func TestFlagsAreAppliedToExperiment(t *testing.T) {
 	f := runFlags{
 		vary:            []string{`server-bin="a,b",c`},

@@ -37,7 +37,7 @@ func TestClustersStartTogether(t *testing.T) {
 	assert.Len(t, current.stores, 1+4*7, "each trial has a fresh cluster")
 	assert.InDelta(t, 5*slowStart.Seconds(), (slow.elapsed - fast.elapsed).Seconds(), 3)
 	assert.Contains(t, slow.report(), "Largest slowdown: shards=4 ")
-	assert.Contains(t, slow.report(), "the ranked values were warmed up for as long as the defaults needed")
+	assert.Contains(t, slow.report(), "all variants used the warm-up time that was measured for the default settings")
 
 	assert.NotContains(t, fast.stderr, "instead of")
 	assert.Contains(t, slow.stderr, "ranked took 12s to start, so the run will take about ")

@@ -279,7 +279,7 @@ func formatComparison(c *analysis.Comparison) string {
 	case c.Warning != nil:
 		return formatIncomparable(c.Warning)
 	case !c.Ratio.HasInterval():
-		return name + " has too few repetitions"
+		return name + " needs more repetitions for a verdict"
 	case c.Ratio.Significant():
 		verb := "raises"
 		if c.Ratio.Center < 1 {

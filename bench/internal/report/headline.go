@@ -139,7 +139,11 @@ func (r *Report) storesHeadline(result *analysis.Result) string {
 		}
 	}
 	if len(others) > 0 {
-		text += fmt.Sprintf(" Relative to that [%s]: %s.", ciLabel, strings.Join(others, ", "))
+		intro := "The others compare as follows"
+		if slices.ContainsFunc(comparisons, func(c analysis.Comparison) bool { return c.Ratio.HasInterval() }) {
+			intro += ", with the " + ciLabel + " in brackets"
+		}
+		text += fmt.Sprintf(" %s: %s.", intro, strings.Join(others, ", "))
 	}
 	return text
 }

@@ -34,6 +34,10 @@ func viewSteps(reports []*Report) []property {
 	return append(steps, property{Name: "Browse all runs", Value: shellQuote(first.Run.Command[0]) + " view"})
 }
 
+// minSuggestedGateRepetitions is the number of repetitions with which a regression gate can rule out
+// rare slow starts.
+const minSuggestedGateRepetitions = 32
+
 // nextSteps suggests commands to run next. It returns nil if the run did not record its command
 // line.
 func nextSteps(reports ...*Report) []property {
@@ -50,6 +54,9 @@ func nextSteps(reports ...*Report) []property {
 		}
 		name := "Narrow the intervals"
 		repetitions := 3 * max(r.Run.Experiment.Repetitions, stats.MinRepetitions)
+		if r.Run.Experiment.MaxRegression > 0 {
+			repetitions = max(repetitions, minSuggestedGateRepetitions)
+		}
 		if !r.Run.Complete { // nothing suggests that the planned repetitions are too few
 			name = "Repeat the full run"
 			repetitions = r.Run.Experiment.Repetitions

@@ -161,5 +161,9 @@ func (t *trial) timeStart() {
 		return
 	}
 	r.startTimes[name] = time.Since(t.launched.began)
-	r.reviseEstimate(fmt.Sprintf("%s took %v to start", name, r.startTimes[name].Round(100*time.Millisecond)))
+	precision := 100 * time.Millisecond
+	if r.startTimes[name] < time.Second {
+		precision = time.Millisecond
+	}
+	r.reviseEstimate(fmt.Sprintf("%s took %v to start", name, r.startTimes[name].Round(precision)))
 }

@@ -176,8 +176,8 @@ func (t *trial) ensureWarm(ctx context.Context) error {
 		}
 	}
 	if t.variant.Role != results.RoleAA && key == t.variant.BaselineID && r.stage == nil {
-		r.warnOnce("the ranked values were warmed up for as long as the defaults needed; " +
-			"name a setting in --vary to determine the warm-up of each of its values")
+		r.warnOnce("all variants used the warm-up time that was measured for the default settings; " +
+			"to measure it for each value of a setting, name that setting in --vary")
 	}
 	r.run.Variants[t.job.variant].WarmupIncomplete = estimate.neverSteady
 	return nil
