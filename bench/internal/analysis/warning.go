@@ -44,6 +44,9 @@ const (
 	WarnCoordinatedOmission WarningKind = "coordinated-omission"
 	// WarnInvalidTrials means that Trials were excluded. Message is the problem of the first.
 	WarnInvalidTrials WarningKind = "invalid-trials"
+	// WarnLag means that the load generator's lag inflated the p99 latency of Trials, which still
+	// count. Estimate holds the median and the range of their LagFraction.
+	WarnLag WarningKind = "lag"
 	// WarnReadBackFailed means that acknowledged keys could not be read back after Trials, so writes
 	// may have been lost. Message says why.
 	WarnReadBackFailed WarningKind = "read-back-failed"
@@ -73,6 +76,7 @@ func collectWarnings(run *results.Run, variants []VariantSummary) []Warning {
 		checkWarmups(run),
 		checkCoordinatedOmission(run),
 		checkInvalidTrials(run),
+		checkLag(run),
 		checkMisses(run),
 		checkTrials(run),
 		checkReferences(variants),
@@ -139,6 +143,29 @@ func checkInvalidTrials(run *results.Run) []Warning {
 	for _, t := range invalid {
 		warning.addTrial(run, t)
 	}
+	return []Warning{warning}
+}
+
+// checkLag returns one warning for all trials that count toward the results although the load
+// generator's lag is a notable part of their latency. SLO searches and tuning also use the trials
+// that are late.
+func checkLag(run *results.Run) []Warning {
+	warning := Warning{Kind: WarnLag}
+	var fractions []float64
+	for i := range run.Trials {
+		t := &run.Trials[i]
+		counts := t.Kind != results.TrialMeasured || t.Outcome == results.OutcomeOK
+		if counts && t.LagFraction > results.NotableLagFraction {
+			warning.addTrial(run, t)
+			fractions = append(fractions, t.LagFraction)
+		}
+	}
+	if len(fractions) == 0 {
+		return nil
+	}
+	slices.Sort(fractions)
+	n := len(fractions)
+	warning.Estimate = stats.Estimate{Center: fractions[n/2], Lo: fractions[0], Hi: fractions[n-1], N: n}
 	return []Warning{warning}
 }
 

@@ -39,6 +39,21 @@ func TestWarningsAreOrderedBySeverity(t *testing.T) {
 	}
 }
 
+// A trial in which the load generator lagged a little still counts, and the report says by how much.
+func TestLagWarning(t *testing.T) {
+	run := oneLoad([]float64{100, 101, 99, 100, 100, 100})
+	assert.Empty(t, describe(t, run).Warnings)
+
+	for i, fraction := range []float64{0.05, 0.12, 0.31, 0.8} {
+		run.Trials[i].LagFraction = fraction
+	}
+	run.Trials[3].Downgrade(results.OutcomeLate, "the load generator fell behind its schedule")
+	warnings := describe(t, run).Warnings
+	require.Len(t, warnings, 2)
+	assert.Contains(t, warnings[0].Text, "excluded 1 of ")
+	assert.Contains(t, warnings[1].Text, "lag accounts for 12% to 31% of the p99 latency in 2 trials")
+}
+
 // driftingRun returns a run of two variants with six repetitions. The speed of each variant changes
 // by the given fraction over ten intervals, and the noise of adjacent intervals is correlated.
 func driftingRun(drift map[string]float64, rate string) *results.Run {

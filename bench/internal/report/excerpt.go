@@ -93,6 +93,8 @@ func (r *Report) plainWarning(w *analysis.Warning) string {
 		return text
 	case analysis.WarnTrial:
 		return fmt.Sprintf("%s (%s)", w.Message, joinNonEmpty("; ", humanize.Plural(len(w.Trials), "trial"), variant))
+	case analysis.WarnLag:
+		return formatLag(w)
 	case analysis.WarnInvalidTrials:
 		total := len(r.Run.TrialsOf("", results.TrialMeasured))
 		return fmt.Sprintf("excluded %d of %s as invalid; in the first, %s",
@@ -175,7 +177,7 @@ func (e Excerpt) Effect(subject, metric, selector string) (string, error) {
 		text = fmt.Sprintf("%s makes little difference to %s (%s, %s)",
 			subject, quantity, formatEquivalence(c.Ratio), formatCI(c.Ratio))
 	default:
-		text = fmt.Sprintf("%s may or may not affect %s (inconclusive, %s)", subject, quantity, formatCI(c.Ratio))
+		text = fmt.Sprintf("%s has an uncertain effect on %s (inconclusive, %s)", subject, quantity, formatCI(c.Ratio))
 	}
 	return escapeMarkdown(text), nil
 }

@@ -203,6 +203,8 @@ func (r *Report) shortWarning(w *analysis.Warning) string {
 		return "noisy A/A control (two identical clusters): " + formatDeltaBounds(w.Estimate) + remedy
 	case analysis.WarnControlDiffers:
 		return "identical clusters differ (A/A control): " + formatDeltaBounds(w.Estimate) + remedy
+	case analysis.WarnLag:
+		return formatLag(w)
 	case analysis.WarnDrift:
 		drift := fmt.Sprintf("speed changed by %s within the trials; %s", formatDelta(w.Estimate), r.driftRemedy(w))
 		return joinNonEmpty(": ", w.Name, drift)

@@ -31,6 +31,8 @@ func (r *Report) formatWarning(w *analysis.Warning) string {
 		total := len(r.Run.TrialsOf("", results.TrialMeasured))
 		return fmt.Sprintf("excluded %d of %s as invalid; the first is %s: %s",
 			len(w.Trials), humanize.Plural(total, "trial"), w.Trials[0], w.Message)
+	case analysis.WarnLag:
+		return formatLag(w) + "; to measure the servers alone, run the load generator on a separate machine"
 	case analysis.WarnReadBackFailed:
 		return humanize.ShortList(w.Trials, 1) + ": acknowledged keys could not be read back: " + w.Message
 	case analysis.WarnMisses:
@@ -54,6 +56,16 @@ func (r *Report) formatWarning(w *analysis.Warning) string {
 	case analysis.WarnRun:
 	}
 	return w.Message
+}
+
+// formatLag says how much of the measured latency is the load generator's own.
+func formatLag(w *analysis.Warning) string {
+	share := humanize.Percent(w.Estimate.Hi)
+	if lowest := humanize.Percent(w.Estimate.Lo); lowest != share {
+		share = lowest + " to " + share
+	}
+	return fmt.Sprintf("the load generator's own lag accounts for %s of the p99 latency in %s",
+		share, humanize.Plural(len(w.Trials), "trial"))
 }
 
 // formatIncomparable words the warnings that invalidate a comparison.

@@ -25,8 +25,8 @@ type Outcome string
 const (
 	// OutcomeOK means that the results are valid.
 	OutcomeOK Outcome = "ok"
-	// OutcomeLate means that the load generator fell behind its schedule. This can only inflate
-	// the response times.
+	// OutcomeLate means that the load generator fell too far behind its schedule, usually so far
+	// that its lag accounts for most of the p99 latency. This can only inflate the response times.
 	OutcomeLate Outcome = "late"
 	// OutcomeInvalid means that the results cannot be trusted.
 	OutcomeInvalid Outcome = "invalid"
@@ -34,6 +34,10 @@ const (
 	// values that exceed the maximum message size.
 	OutcomeFailed Outcome = "failed"
 )
+
+// NotableLagFraction is the value of [Trial.LagFraction] above which the lag of the load generator
+// may affect a conclusion.
+const NotableLagFraction = 0.1
 
 // Trial is one measurement of one variant. Unless noted otherwise, its fields cover the measurement
 // window, which excludes the warm-up before it and the drain after it.
@@ -98,6 +102,9 @@ type Trial struct {
 	Response map[string]Latency `json:"response"`
 	// Service holds the service times, which are measured from the actual start of each operation.
 	Service map[string]Latency `json:"service"`
+	// LagFraction is the fraction of the p99 response time that is due to the load generator's own
+	// lag. It is 0 in a closed loop, and in experiments that measure downtime or catch-up.
+	LagFraction float64 `json:"lag_fraction,omitempty"`
 	// Histograms holds the histograms of the response times, for AllOperations and, if the load has
 	// several, for each operation type. Only measured trials have them.
 	Histograms map[string]*Histogram `json:"histograms,omitempty"`

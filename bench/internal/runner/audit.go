@@ -17,9 +17,15 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// maxLagFraction is the highest acceptable lag of the load generator, as a fraction of an open
-// loop's p99 latency. Above it, the trial measures the load generator instead of the target.
-const maxLagFraction = 0.1
+const (
+	// maxLagFraction is the highest acceptable lag of the load generator, as a fraction of an open
+	// loop's p99 latency. Above it, the trial measures the load generator more than the target. A
+	// generator that shares its cores with the nodes commonly reaches 10% to 20% at any rate, so a
+	// stricter limit would leave few trials, and mostly those in which the machine was quiet.
+	maxLagFraction = 0.5
+	// maxDowntimeLagFraction is the highest acceptable lag as a fraction of a measured downtime.
+	maxDowntimeLagFraction = 0.1
+)
 
 // auditStart returns warnings about the build and the number of repetitions.
 func auditStart(run *results.Run, minRepetitions int) []string {
@@ -140,34 +146,45 @@ func (t *trial) clientLimitAdvice() string {
 		"try --set clients=%d", s.Load.Clients, analysis.ClientGrowthFactor*s.Load.Clients)
 }
 
-// auditLag marks the trial as late if the p99 lag of the load generator has distorted its result.
+// auditLag records how much the p99 lag of the load generator has distorted the trial's result,
+// and marks the trial as late if that is too much.
 //
 // Response times include the lag, and service times do not. If their p99 values are close, the lag
 // affected only operations outside the tail and did no harm. An experiment that measures downtime
 // requires only that the downtime be much longer than the lag.
 func (t *trial) auditLag(lag time.Duration) {
-	exceedsLimit := func(distortion, metric time.Duration) bool {
-		return float64(distortion) > maxLagFraction*float64(metric)
-	}
 	response := time.Duration(t.Response["all"].P99Ns)
 	service := time.Duration(t.Service["all"].P99Ns)
-	if !exceedsLimit(min(lag, response-service), response) {
+	distortion := min(lag, response-service)
+	if distortion <= 0 {
 		return
+	}
+	fraction := float64(distortion) / float64(response)
+	markLate := func(limit float64, metric string) {
+		t.Downgrade(results.OutcomeLate, fmt.Sprintf("the load generator fell behind its schedule: "+
+			"its p99 lag of %s exceeds %.0f%% of %s", humanize.Latency(lag), 100*limit, metric))
 	}
 
-	metric := fmt.Sprintf("the p99 response time of %s (p99 service time: %s)",
-		humanize.Latency(response), humanize.Latency(service))
 	switch t.runner.Experiment.Metric {
 	case results.MetricCatchUp: // it is timed independently of the load
-		return
 	case results.MetricDowntime:
-		t.Warn("the load generator lagged too much for accurate latencies; downtime is checked separately")
-		downtime := time.Duration(t.DowntimeNs)
-		if !exceedsLimit(lag, downtime) {
+		if fraction <= results.NotableLagFraction {
 			return
 		}
-		metric = "the downtime of " + humanize.Latency(downtime)
+		t.Warn("the load generator lagged too much for accurate latencies; downtime is checked separately")
+		if downtime := time.Duration(t.DowntimeNs); float64(lag) > maxDowntimeLagFraction*float64(downtime) {
+			markLate(maxDowntimeLagFraction, "the downtime of "+humanize.Latency(downtime))
+		}
+	default:
+		t.LagFraction = fraction
+		limit := maxLagFraction
+		if t.runner.MaxRegression > 0 {
+			// Lag shrinks the ratio of two latencies, and nobody reads the warnings of a gate that passes.
+			limit = results.NotableLagFraction
+		}
+		if fraction > limit {
+			markLate(limit, fmt.Sprintf("the p99 response time of %s (p99 service time: %s)",
+				humanize.Latency(response), humanize.Latency(service)))
+		}
 	}
-	t.Downgrade(results.OutcomeLate, fmt.Sprintf("the load generator fell behind its schedule: "+
-		"its p99 lag of %s exceeds %.0f%% of %s", humanize.Latency(lag), 100*maxLagFraction, metric))
 }

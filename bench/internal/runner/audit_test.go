@@ -130,18 +130,22 @@ func TestAuditLag(t *testing.T) {
 	const us = int64(time.Microsecond)
 	for _, c := range []struct {
 		lag, response, service, downtime int64
+		maxRegression, fraction          float64
 		want                             string
 	}{
-		{lag: 1000, response: 10_000, service: 5000},
-		{lag: 1100, response: 10_000, service: 9000}, // the lag adds at most 10% to the tail
+		{lag: 1000, response: 10_000, service: 10_000},
+		{lag: 2000, response: 10_000, service: 3000, fraction: 0.2},
+		{lag: 6000, response: 10_000, service: 5000, fraction: 0.5}, // only part of the lag reaches the tail
 		{
-			lag: 1100, response: 10_000, service: 8900,
-			want: "lag of 1.1 ms exceeds 10% of the p99 response time of 10 ms (p99 service time: 8.9 ms)",
+			lag: 6000, response: 10_000, service: 4900, fraction: 0.51,
+			want: "lag of 6 ms exceeds 50% of the p99 response time of 10 ms (p99 service time: 4.9 ms)",
 		},
+		{lag: 1000, response: 10_000, service: 3000, maxRegression: 0.05, fraction: 0.1},
+		{lag: 2000, response: 10_000, service: 3000, maxRegression: 0.05, fraction: 0.2, want: "exceeds 10% of the p99"},
 		{lag: 500, response: 1000, downtime: 6000},
 		{lag: 1001, response: 1000, downtime: 5999, want: "lag of 1 ms exceeds 10% of the downtime of 6 ms"},
 	} {
-		r := &runner{Options: Options{Experiment: &experiment.Experiment{}}}
+		r := &runner{Options: Options{Experiment: &experiment.Experiment{}, MaxRegression: c.maxRegression}}
 		measured := &trial{testbed: testbed{runner: r, system: &driver.Driver{}}}
 		measured.Trial = results.Trial{
 			Outcome:    results.OutcomeOK,
@@ -153,6 +157,7 @@ func TestAuditLag(t *testing.T) {
 			r.Experiment.Metric = results.MetricDowntime
 		}
 		measured.auditLag(time.Duration(c.lag * us))
+		assert.InDelta(t, c.fraction, measured.LagFraction, 1e-9)
 		assert.Equal(t, c.want != "", measured.Outcome == results.OutcomeLate)
 		assertWarning(t, c.want, "", measured.Problem)
 	}
