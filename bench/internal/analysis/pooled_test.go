@@ -19,7 +19,7 @@ func TestPooledPercentile(t *testing.T) {
 	const seconds = 25
 	runs := simulations("RAFTLAB_SEARCHES", 5)
 	for _, utilization := range []float64{0.6, 0.8, 0.9, 0.96} {
-		truth := math.Log(100) / (serviceRate * (1 - utilization)) * 1e9
+		truth := math.Log(100) / (defaultCapacity * (1 - utilization)) * 1e9
 		var covered, accurate, tooShort, wrong int
 		var ratios []float64
 		for seed := range runs {
@@ -27,7 +27,7 @@ func TestPooledPercentile(t *testing.T) {
 			var trials []results.Latency
 			var timeSeries [][]results.Point
 			for range 4 {
-				latencies := new(queueServer).simulate(random, serviceRate*utilization, 2*time.Second, seconds*time.Second)
+				latencies := new(queueServer).simulate(random, defaultCapacity*utilization, 2*time.Second, seconds*time.Second)
 				var points []results.Point
 				for second := range slices.Chunk(latencies, len(latencies)/seconds) {
 					second = slices.Sorted(slices.Values(second))

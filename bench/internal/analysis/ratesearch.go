@@ -22,6 +22,10 @@ const (
 	maxUnusableTrials = 3
 	// minClientEffect is the smallest change in throughput that counts as an effect of more clients.
 	minClientEffect = 0.1
+	// lowRateSpread is the factor by which a rate may exceed the lowest one and still count as low.
+	lowRateSpread = 1.5
+	// minLowRateTrials is the number of trials at the lowest rate that must show that it is too high.
+	minLowRateTrials = 3
 )
 
 // RateSearch searches for the highest rate at which one variant meets an SLO.
@@ -129,16 +133,24 @@ func (s *RateSearch) Result() results.SearchResult {
 	}
 
 	r.Rate = s.estimate(0, confidence)
-	if op := s.operations[s.bottleneck(0)]; op != results.AllOperations {
+	outcome := s.outcome(0)
+	op := s.operations[s.bottleneck(0)]
+	if lowest := atLowestRates(s.openLoop); outcome != results.SearchFound && s.budgetUse(lowest, 0) > 1 {
+		op = s.worstOperation(lowest, 0)
+	}
+	if op != results.AllOperations {
 		r.Operation = op
 	}
-	misses, late := countMisses(s.slo, s.openLoop)
-	r.LateTrials = late
-	if 2*late > misses { // the rate reflects how busy the machine was, not the store
+
+	// If lag caused most of the misses, they say more about the machine than about the store. A rate
+	// that was found is still a useful lower bound, unless lag dominated those trials.
+	misses := countMisses(s.slo, s.openLoop)
+	r.LateTrials = misses.dueToLag
+	if misses.areMostlyDueToLag() && (outcome != results.SearchFound || 2*misses.dominatedByLag > misses.total) {
 		return r
 	}
 
-	r.Outcome = s.outcome(0)
+	r.Outcome = outcome
 	if r.Outcome == results.SearchFound {
 		return r
 	}
@@ -232,29 +244,70 @@ func (s *RateSearch) estimate(limit int, level float64) stats.Estimate {
 	return rate
 }
 
+// minRate returns the lowest rate that the search tries.
+func (s *RateSearch) minRate() float64 { return stats.MinRateFraction * s.result.ClosedLoopOpsPerS }
+
 // outcome reports whether any rate that the search can try meets a limit.
+//
+// The estimate extrapolates with models that a real service may not follow, so it decides nothing
+// by itself: trials must also have shown the outcome directly. Until they have, the search goes on
+// at rates near the estimate, which supplies those trials.
 func (s *RateSearch) outcome(limit int) results.SearchOutcome {
-	minRate := stats.MinRateFraction * s.result.ClosedLoopOpsPerS
-	switch {
-	case len(s.openLoop) == 0:
-	case s.estimate(limit, 2*confidence-1).Hi < minRate: // a one-sided bound
+	if len(s.openLoop) == 0 {
+		return results.SearchInconclusive
+	}
+	switch lowerBound := s.estimate(limit, confidence).Lo; {
+	case s.isEstimateBelowRange(limit) && s.wasMissedAtMinRate(limit):
 		return results.SearchMissed
-	case s.estimate(limit, confidence).Lo >= minRate: // however wide the interval is
+	case lowerBound >= s.minRate() && s.wasMetNear(lowerBound, limit): // however wide the interval is
 		return results.SearchFound
 	}
 	return results.SearchInconclusive
 }
 
-// seemsAttainable reports whether a limit is worth searching for: it is not known to be missed, and
-// at the lowest rates every operation type stays within half of the error budget.
-func (s *RateSearch) seemsAttainable(limit int) bool {
+// isEstimateBelowRange reports whether the one-sided upper bound of the rate for a limit is below
+// every rate that the search tries.
+func (s *RateSearch) isEstimateBelowRange(limit int) bool {
+	return s.estimate(limit, 2*confidence-1).Hi < s.minRate()
+}
+
+// wasMissedAtMinRate reports whether enough trials ran at about the lowest rate of the search, and
+// together missed a limit.
+func (s *RateSearch) wasMissedAtMinRate(limit int) bool {
 	trials := atLowestRates(s.openLoop)
-	for _, op := range s.operations {
-		if fractionOverLimit(trials, op, limit) > s.slo.ErrorBudget()/2 {
-			return false
-		}
-	}
-	return s.outcome(limit) != results.SearchMissed
+	return len(trials) >= minLowRateTrials &&
+		trials[0].Rate <= results.RoundRate(s.minRate()) &&
+		s.budgetUse(trials, limit) > 1
+}
+
+// wasMetNear reports whether any trial met a limit at a rate that is at most a little below the
+// given one.
+func (s *RateSearch) wasMetNear(rate float64, limit int) bool {
+	slo := *s.slo
+	slo.LimitNs = int64(s.slo.Limits()[limit])
+	return slices.ContainsFunc(s.openLoop, func(t *results.Trial) bool {
+		met, _ := slo.Met(t)
+		return met && t.Rate*(1+wideInterval) >= rate
+	})
+}
+
+// worstOperation returns the operation type that exceeded a limit most often in the trials.
+func (s *RateSearch) worstOperation(trials []*results.Trial, limit int) string {
+	return slices.MaxFunc(s.operations, func(a, b string) int {
+		return cmp.Compare(fractionOverLimit(trials, a, limit), fractionOverLimit(trials, b, limit))
+	})
+}
+
+// budgetUse returns the fraction of the error budget that the worst operation type used up in the
+// trials together.
+func (s *RateSearch) budgetUse(trials []*results.Trial, limit int) float64 {
+	return fractionOverLimit(trials, s.worstOperation(trials, limit), limit) / s.slo.ErrorBudget()
+}
+
+// seemsAttainable reports whether a limit is worth searching for: the estimate does not rule it
+// out, and at the lowest rates every operation type stays within half of the error budget.
+func (s *RateSearch) seemsAttainable(limit int) bool {
+	return s.budgetUse(atLowestRates(s.openLoop), limit) <= 0.5 && !s.isEstimateBelowRange(limit)
 }
 
 // findRelaxedLimit returns the lowest limit above the SLO's own that satisfies ok, or 0.
@@ -267,11 +320,12 @@ func (s *RateSearch) findRelaxedLimit(ok func(limit int) bool) int {
 	return 0
 }
 
-// atLowestRates returns the trials within a factor of four of the lowest rate, sorted by rate.
+// atLowestRates returns the trials at or near the lowest rate, sorted by rate.
 func atLowestRates(trials []*results.Trial) []*results.Trial {
 	byRate := func(a, b *results.Trial) int { return cmp.Compare(a.Rate, b.Rate) }
 	sorted := slices.SortedFunc(slices.Values(trials), byRate)
-	return slices.DeleteFunc(sorted, func(t *results.Trial) bool { return t.Rate > 4*sorted[0].Rate })
+	isHigh := func(t *results.Trial) bool { return t.Rate > lowRateSpread*sorted[0].Rate }
+	return slices.DeleteFunc(sorted, isHigh)
 }
 
 // fractionOverLimit returns the fraction of the trials' operations of one type that exceeded a
@@ -286,19 +340,30 @@ func fractionOverLimit(trials []*results.Trial, op string, limit int) float64 {
 	return float64(overLimit) / float64(max(1, total))
 }
 
-// countMisses returns how many trials missed the SLO, and how many of those missed it only because
-// the load generator fell behind its schedule.
-func countMisses(slo *results.SLO, trials []*results.Trial) (misses, late int) {
+// missCounts counts the trials that missed the SLO.
+type missCounts struct {
+	total          int
+	dueToLag       int // those that missed it only because the load generator fell behind its schedule
+	dominatedByLag int // those of dueToLag in which it fell so far behind that they are late
+}
+
+func (m missCounts) areMostlyDueToLag() bool { return 2*m.dueToLag > m.total }
+
+func countMisses(slo *results.SLO, trials []*results.Trial) missCounts {
+	var misses missCounts
 	for _, t := range trials {
 		if met, _ := slo.Met(t); met {
 			continue
 		}
-		misses++
+		misses.total++
 		if slo.MissedDueToLag(t) {
-			late++
+			misses.dueToLag++
+			if t.Outcome == results.OutcomeLate {
+				misses.dominatedByLag++
+			}
 		}
 	}
-	return misses, late
+	return misses
 }
 
 // relativeHalfWidth returns half the width of an interval, relative to its geometric center.

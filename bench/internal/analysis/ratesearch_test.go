@@ -1,6 +1,9 @@
 package analysis_test
 
 import (
+	"cmp"
+	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sort"
@@ -15,14 +18,34 @@ import (
 )
 
 const (
-	serviceRate = 500  // of a queueServer, in ops/s
-	meanStallS  = 0.08 // by how much a stall exceeds queueServer.minStall on average
+	defaultCapacity = 500  // of a queueServer, in ops/s
+	meanStallS      = 0.08 // by how much a stall exceeds queueServer.minStall on average
 )
 
-// queueServer simulates an M/M/1 queue whose server stalls at random times.
+// queueServer simulates a queue with a single server. The zero value is an M/M/1 queue.
 type queueServer struct {
+	capacity float64 // in ops/s, or 0 for defaultCapacity
+
+	// The server stalls at random times, whatever its load.
 	stallsPerS float64
 	minStall   time.Duration
+
+	// If meanPause is set, half of the server's work consists of pauses that its operations cause,
+	// like those of a garbage collector.
+	meanPause time.Duration
+}
+
+// serviceTime draws the time that the server spends on one operation, in seconds.
+func (s *queueServer) serviceTime(random *rand.Rand) float64 {
+	mean := 1 / cmp.Or(s.capacity, defaultCapacity)
+	if s.meanPause == 0 {
+		return random.ExpFloat64() * mean
+	}
+	seconds := random.ExpFloat64() * mean / 2
+	if pause := s.meanPause.Seconds(); random.Float64() < mean/2/pause {
+		seconds += random.ExpFloat64() * pause
+	}
+	return seconds
 }
 
 // simulate returns the latencies in a measurement window, in seconds. The warm-up before the window
@@ -38,7 +61,7 @@ func (s *queueServer) simulate(random *rand.Rand, rate float64, warmup, window t
 			idleAt = max(idleAt, nextStall+s.minStall.Seconds()+meanStallS*random.ExpFloat64())
 			nextStall = idleAt + random.ExpFloat64()/s.stallsPerS
 		}
-		idleAt += random.ExpFloat64() / serviceRate
+		idleAt += s.serviceTime(random)
 		if arrival >= 0 {
 			latencies = append(latencies, idleAt-arrival)
 		}
@@ -119,6 +142,7 @@ func TestRateSearchCoverage(t *testing.T) {
 	for _, tt := range []struct {
 		limit       time.Duration
 		stalled     float64 // the fraction of operations that stalls delay at a low rate
+		pause       time.Duration
 		truth       float64 // 0 if no rate meets the SLO
 		minCoverage float64
 	}{
@@ -129,12 +153,18 @@ func TestRateSearchCoverage(t *testing.T) {
 		{limit: 50 * time.Millisecond, stalled: 0.003, truth: 323, minCoverage: 0.75},
 		{limit: 200 * time.Millisecond, stalled: 0.003, truth: 322, minCoverage: 0.75},
 		{limit: 50 * time.Millisecond, stalled: 0.05, truth: 0, minCoverage: 0.9},
+		// With pauses, the SLO is missed far below the capacity of 20,000 ops/s.
+		{limit: 10 * time.Millisecond, pause: 5 * time.Millisecond, truth: 2270, minCoverage: 0.9},
+		{limit: 10 * time.Millisecond, pause: 3 * time.Millisecond, truth: 5400, minCoverage: 0.9},
 	} {
 		var covered, trials int
 		var widths []float64
 		outcomes := map[results.SearchOutcome]int{}
 		for seed := range searches {
 			server := queueServer{stallsPerS: tt.stalled / meanStallS, minStall: tt.limit}
+			if tt.pause > 0 {
+				server = queueServer{capacity: 20_000, meanPause: tt.pause}
+			}
 			run := server.search(t, tt.limit, uint64(seed), false)
 			found := run.SLO.Rates[0]
 			inInterval := found.Rate.Lo <= tt.truth && tt.truth <= found.Rate.Hi
@@ -144,14 +174,149 @@ func TestRateSearchCoverage(t *testing.T) {
 			outcomes[found.Outcome]++
 			trials += len(run.Trials)
 			widths = append(widths, found.Rate.Hi/found.Rate.Lo-1)
-			assert.LessOrEqual(t, found.Rate.Center, float64(serviceRate))
+			assert.LessOrEqual(t, found.Rate.Center, cmp.Or(server.capacity, defaultCapacity))
 		}
 		slices.Sort(widths)
-		t.Logf("p99<%v, %v stalled: %d of %d intervals cover %.0f; width %.0f%% (median), %.0f%% (p90); %v; %d trials",
-			tt.limit, tt.stalled, covered, searches, tt.truth,
+		name := fmt.Sprintf("p99<%v, %v stalled, pauses of %v", tt.limit, tt.stalled, tt.pause)
+		t.Logf("%s: %d of %d intervals cover %.0f; width %.0f%% (median), %.0f%% (p90); %v; %d trials",
+			name, covered, searches, tt.truth,
 			100*widths[searches/2], 100*widths[searches*9/10], outcomes, trials/searches)
-		assert.GreaterOrEqual(t, float64(covered), tt.minCoverage*float64(searches)-1,
-			"p99<%v, %v stalled", tt.limit, tt.stalled)
+		assert.GreaterOrEqual(t, float64(covered), tt.minCoverage*float64(searches)-1, name)
+	}
+}
+
+// searchCurve runs a rate search for p99<10ms against a server with a capacity of 52,000 ops/s.
+// slowFraction returns the fraction of operations that exceed a latency limit at a rate. adjust,
+// if it is not nil, may change each trial.
+func searchCurve(
+	t *testing.T, slowFraction func(rate float64, limit time.Duration) float64, adjust func(*results.Trial),
+) (run *results.Run, rates []float64) {
+	t.Helper()
+	const capacity, windowS = 52_000, 6
+	slo, err := results.ParseSLO("p99<10ms")
+	require.NoError(t, err)
+
+	run = oneLoad(nil)
+	run.SLO = slo
+	run.Experiment.DurationS = windowS
+
+	search := analysis.NewRateSearch(slo, &run.Variants[0])
+	for rate, ok := search.Next(); ok; rate, ok = search.Next() {
+		opsPerS := cmp.Or(rate, capacity)
+		operations := uint64(windowS * opsPerS)
+		trial := results.Trial{
+			Variant: "v01", Kind: results.TrialSearch, Outcome: results.OutcomeOK,
+			Rate: rate, WindowS: windowS, Operations: operations, OpsPerS: opsPerS,
+		}
+		latency := results.Latency{Count: operations, P99Ns: int64(time.Millisecond)}
+		for _, limit := range slo.Limits() {
+			fraction := min(1, slowFraction(opsPerS, limit))
+			trial.OverLimit = append(trial.OverLimit, uint64(float64(operations)*fraction))
+			if fraction > slo.ErrorBudget() {
+				latency.P99Ns = int64(limit + time.Millisecond)
+			}
+		}
+		trial.Response = overall(latency)
+		if rate > 0 {
+			met, err := slo.Met(&trial)
+			require.NoError(t, err)
+			trial.Met = &met
+			rates = append(rates, rate)
+		}
+		if adjust != nil {
+			adjust(&trial)
+		}
+		search.Observe(&trial)
+		run.Trials = append(run.Trials, trial)
+	}
+	slo.Rates = []results.SearchResult{search.Result()}
+	return run, rates
+}
+
+// curveRate is the highest rate at which gradualCurve and stepCurve meet an SLO on p99.
+const curveRate = 6000
+
+// gradualCurve approximates raftkv with grpc-go's client, on two cores that all processes share.
+func gradualCurve(rate float64, _ time.Duration) float64 { return 0.01 * math.Pow(rate/curveRate, 2.8) }
+
+func stepCurve(rate float64, _ time.Duration) float64 {
+	return 0.07 * min(1, math.Floor(rate/curveRate))
+}
+
+// The first open-loop trial misses the SLO by far, which stalls would explain too. The search must
+// try lower rates before it concludes anything, even if the server follows none of its models.
+func TestRateSearchTriesLowRates(t *testing.T) {
+	for _, tt := range []struct {
+		curve func(rate float64, limit time.Duration) float64
+		want  string
+	}{
+		{curve: gradualCurve, want: `^Throughput at the SLO p99<10ms: [56]\.`},
+		{
+			curve: stepCurve,
+			want:  `^Inconclusive .* at 2.6k ops/s, 0% .* which the SLO allows\. The highest .* --duration 24s\.$`,
+		},
+	} {
+		run, rates := searchCurve(t, tt.curve, nil)
+		require.Greater(t, rates[0], 2.0*curveRate)
+		assert.Less(t, slices.Min(rates), float64(curveRate))
+		rate := run.SLO.Rates[0].Rate
+		assert.IsIncreasing(t, []float64{rate.Lo, curveRate, rate.Hi})
+		assert.Regexp(t, tt.want, describe(t, run).Conclusion)
+	}
+}
+
+// A search gives up on the SLO only after several trials at its lowest rate. It then finds the rate
+// for the lowest limit that can be met: its overloaded trials must not drive that limit up.
+func TestRateSearchConfirmsMiss(t *testing.T) {
+	run, rates := searchCurve(t, func(rate float64, limit time.Duration) float64 {
+		if limit < 30*time.Millisecond {
+			return 0.07 / (1 - min(rate/52_000, 0.99))
+		}
+		return 0.01 * math.Pow(rate/20_000, 4)
+	}, nil)
+	result := run.SLO.Rates[0]
+	assert.Equal(t, results.SearchMissed, result.Outcome)
+	atMinRate := slices.DeleteFunc(rates, func(rate float64) bool { return rate != 2600 })
+	assert.GreaterOrEqual(t, len(atMinRate), 3)
+	require.NotNil(t, result.Relaxed)
+	assert.Equal(t, 30*time.Millisecond, time.Duration(result.Relaxed.LimitNs))
+	assert.InEpsilon(t, 20_000, result.Relaxed.Rate.Center, 0.25)
+}
+
+// Whatever the estimate is, a search reports no rate unless a trial has met the SLO.
+func TestRateSearchConfirmsRate(t *testing.T) {
+	run, _ := searchCurve(t, gradualCurve, func(t *results.Trial) {
+		if t.Rate > 0 {
+			t.Downgrade(results.OutcomeFailed, "a few operations had no response")
+		}
+	})
+	assert.Equal(t, results.SearchInconclusive, run.SearchOutcome())
+}
+
+// Misses that are due to the load generator's lag are never blamed on the store. A rate that was
+// found in spite of them is a lower bound, unless the lag dominated.
+func TestRateSearchWithLag(t *testing.T) {
+	for _, tt := range []struct {
+		curve   func(rate float64, limit time.Duration) float64
+		outcome results.Outcome
+		want    string
+	}{
+		{curve: gradualCurve, outcome: results.OutcomeOK, want: `^Throughput .* the servers alone may sustain more\.$`},
+		{curve: gradualCurve, outcome: results.OutcomeLate, want: `^Inconclusive .* the load generator fell behind`},
+		{
+			curve:   func(float64, time.Duration) float64 { return 0.07 },
+			outcome: results.OutcomeOK,
+			want:    `^Inconclusive .* the load generator fell behind`,
+		},
+	} {
+		run, _ := searchCurve(t, tt.curve, func(t *results.Trial) {
+			if t.Rate > 0 {
+				t.Outcome = tt.outcome
+				t.LagFraction = 0.3
+				t.Service = overall(results.Latency{P99Ns: int64(time.Millisecond)})
+			}
+		})
+		assert.Regexp(t, tt.want, describe(t, run).Conclusion)
 	}
 }
 
@@ -167,7 +332,8 @@ func TestRateSearchConclusions(t *testing.T) {
 		{
 			limit:   time.Millisecond,
 			outcome: results.SearchMissed,
-			want:    `^No rate meets the SLO p99<1ms: even at .* ops/s, [6-8].% of operations exceeded the limit \(max `,
+			want: `^The SLO p99<1ms is missed even at the lowest rate of the search: ` +
+				`at 2.* ops/s, [5-7].% of operations exceeded the limit \(max `,
 		},
 		{
 			server:  queueServer{stallsPerS: 1, minStall: 20 * time.Millisecond},
@@ -276,16 +442,18 @@ func TestSLOMet(t *testing.T) {
 	}
 }
 
-// A search reports the latencies at the highest rate that met the SLO or, if none did, at the
-// lowest.
+// A search reports the latencies at the highest rate that met the SLO or, if the SLO is missed, at
+// the lowest.
 func TestRepresentativeTrial(t *testing.T) {
 	for _, tt := range []struct {
-		met  []float64 // the rates that met the SLO
-		want float64
+		met     []float64 // the rates that met the SLO
+		outcome results.SearchOutcome
+		want    float64
 	}{
 		{met: nil, want: 100},
 		{met: []float64{100, 200}, want: 200},
 		{met: []float64{100, 300}, want: 300},
+		{met: []float64{300}, outcome: results.SearchMissed, want: 100},
 	} {
 		run := &results.Run{}
 		for _, rate := range []float64{200, 100, 300} {
@@ -293,7 +461,8 @@ func TestRepresentativeTrial(t *testing.T) {
 				Variant: "v01", Kind: results.TrialSearch, Rate: rate, Met: new(slices.Contains(tt.met, rate)), Operations: 1000,
 			})
 		}
-		assert.Equal(t, tt.want, analysis.RepresentativeTrial(run, "v01").Rate, "met at %v", tt.met)
+		search := &results.SearchResult{Variant: "v01", Outcome: tt.outcome}
+		assert.Equal(t, tt.want, analysis.RepresentativeTrial(run, search).Rate, "met at %v", tt.met)
 	}
 }
 

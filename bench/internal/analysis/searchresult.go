@@ -17,6 +17,9 @@ type SearchDiagnosis struct {
 	GeneratorLimited bool `json:"generator_limited,omitempty"`
 	// LowRates describes the trials at the lowest rates. It is zero if no rate was tried.
 	LowRates LowRateTrials `json:"low_rates,omitzero"`
+	// MetTrials is the number of trials that met the SLO. It can be positive even if the SLO is missed,
+	// because a single trial may encounter no stall.
+	MetTrials int `json:"met_trials"`
 	// Tail names the stage that dominates the slowest writes. It is nil if that is unknown.
 	Tail *TailStage `json:"tail,omitempty"`
 }
@@ -26,6 +29,7 @@ type SearchDiagnosis struct {
 type LowRateTrials struct {
 	MinRate      float64 `json:"min_rate"`       // the lowest of the rates, in ops/s
 	MaxRate      float64 `json:"max_rate"`       // the highest of the rates, in ops/s
+	Operations   uint64  `json:"operations"`     // the number of operations, including failed ones
 	OverLimit    float64 `json:"over_limit"`     // the fraction of operations above the SLO's limit
 	MaxLatencyNs int64   `json:"max_latency_ns"` // the latency of the slowest operation
 }
@@ -56,7 +60,7 @@ func (s *Summary) addSearchResults(run *results.Run) {
 			Diagnosis:  diagnosis,
 		})
 
-		t := representativeTrial(run, search.Variant)
+		t := representativeTrial(run, &search)
 		if t == nil {
 			continue
 		}
@@ -80,10 +84,15 @@ func diagnoseSearch(run *results.Run, search *results.SearchResult) *SearchDiagn
 	trials := slices.DeleteFunc(run.TrialsOf(search.Variant, results.TrialSearch), func(t *results.Trial) bool {
 		return t.Met == nil
 	})
-	misses, _ := countMisses(run.SLO, trials)
-	d := &SearchDiagnosis{GeneratorLimited: 2*search.LateTrials > misses}
+	d := &SearchDiagnosis{GeneratorLimited: countMisses(run.SLO, trials).areMostlyDueToLag()}
 	if len(trials) == 0 {
 		return d
+	}
+
+	for _, t := range trials {
+		if *t.Met {
+			d.MetTrials++
+		}
 	}
 
 	op := cmp.Or(search.Operation, results.AllOperations)
@@ -94,16 +103,19 @@ func diagnoseSearch(run *results.Run, search *results.SearchResult) *SearchDiagn
 		OverLimit: fractionOverLimit(lowest, op, 0),
 	}
 	for _, t := range lowest {
+		acknowledged, failed := t.Counts(op)
+		d.LowRates.Operations += acknowledged + failed
 		d.LowRates.MaxLatencyNs = max(d.LowRates.MaxLatencyNs, t.Response[op].MaxNs)
 	}
 	return d
 }
 
-// representativeTrial returns a variant's trial at the highest rate that met the SLO or, if none
-// did, at the lowest rate. It returns nil if no open-loop trial completed an operation.
-func representativeTrial(run *results.Run, variant string) *results.Trial {
+// representativeTrial returns a variant's trial at the highest rate that met the SLO. If none
+// did, or if the search concluded that the SLO is missed, it returns the trial at the lowest rate
+// that missed it. It returns nil if no open-loop trial completed an operation.
+func representativeTrial(run *results.Run, search *results.SearchResult) *results.Trial {
 	var highestMet, lowestMissed *results.Trial
-	for _, t := range run.TrialsOf(variant, results.TrialSearch) {
+	for _, t := range run.TrialsOf(search.Variant, results.TrialSearch) {
 		switch {
 		case t.Met == nil || t.Operations == 0:
 		case *t.Met:
@@ -113,6 +125,9 @@ func representativeTrial(run *results.Run, variant string) *results.Trial {
 		case lowestMissed == nil || t.Rate <= lowestMissed.Rate:
 			lowestMissed = t
 		}
+	}
+	if search.Outcome == results.SearchMissed {
+		return lowestMissed
 	}
 	return cmp.Or(highestMet, lowestMissed)
 }

@@ -144,7 +144,7 @@ func TestLab(t *testing.T) {
 			args:  "quick --set op=put --set clients=16 --slo p99<50ms",
 			code:  3,
 			kind:  analysis.MaxRate,
-			advice: `No rate meets the SLO p99<50ms: .*% of operations exceeded the limit \(max 2.. ms\), which ` +
+			advice: `The SLO p99<50ms is missed .*% of operations exceeded the limit \(max 2.. ms\), which ` +
 				"suggests that the disk or the machine stalls. Throughput at the SLO p99<[1-3][0-9]+ms: ",
 		},
 		{
@@ -159,7 +159,7 @@ func TestLab(t *testing.T) {
 			args:   "quick --set op=put --set clients=64 --slo p50<1ns",
 			code:   3,
 			kind:   analysis.MaxRate,
-			advice: "No rate meets the SLO p50<1ns: ",
+			advice: "The SLO p50<1ns is missed even at the lowest rate of the search: ",
 		},
 		{
 			name:   "a queue near its limit",

@@ -83,7 +83,7 @@ func TestMixedLoad(t *testing.T) {
 			truth: groundTruth{PutDelay: always},
 			args:  mixed + "0.995 --slo p99<100ms",
 			code:  3,
-			want:  `No rate meets the SLO .* 100% of puts exceeded the limit`,
+			want:  `is missed even at the lowest rate .* 100% of puts exceeded the limit`,
 		},
 		{
 			name: "an SLO that rare puts meet",

@@ -547,7 +547,7 @@ func sloReport() *Report {
 		t.Met = new(rate < 12400)
 		b.run.Trials = append(b.run.Trials, t)
 	}
-	b.run.SLO = &results.SLO{Metric: metricP99, LimitNs: 10e6, Rates: []results.SearchResult{
+	b.run.SLO = &results.SLO{Metric: metricP99, LimitNs: 10e6, MaxTrials: 32, Rates: []results.SearchResult{
 		{Variant: v.ID, Outcome: results.SearchFound, ClosedLoopOpsPerS: 15600, Rate: foundRate},
 	}}
 	return newReport(b.run)

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -88,6 +89,15 @@ func TestGolden(t *testing.T) {
 			}
 		})
 	}
+}
+
+// An inconclusive gate suggests enough repetitions for a result that needs no caveat.
+func TestGateSuggestsRepetitions(t *testing.T) {
+	r := chunkSizeReport()
+	r.Run.Experiment.MaxRegression = 0.02
+	r.Run.Trials = slices.DeleteFunc(r.Run.Trials, func(t results.Trial) bool { return t.Repetition > 2 })
+	r.reanalyze()
+	assert.Regexp(t, "Narrow the intervals .* --repetitions 32\n", renderText(t, r))
 }
 
 // An interrupted run still gets a report, which says that it is incomplete.
@@ -218,11 +228,19 @@ func TestRankingNamesGuarantees(t *testing.T) {
 		newReport(b.run).conclusions()[0].Text)
 }
 
+// A search that concludes that the SLO is missed does not hide the trials that met it.
+func TestMissedSearchWithMetTrial(t *testing.T) {
+	run := missedSLOReport().Run
+	run.Trials[len(run.Trials)-1].Met = new(true)
+	assert.Contains(t, newReport(run).conclusions()[0].Text, "It was nevertheless met in 1 of 6 trials.")
+}
+
 // Trials can be too short to confirm an SLO that none of their operations has exceeded.
 func TestOpenSearchWithoutSlowOperations(t *testing.T) {
 	run := missedSLOReport().Run
 	for i := range run.Trials {
 		run.Trials[i].OverLimit = []uint64{0}
+		run.Trials[i].Operations = 500
 	}
 	run.Complete = true
 	run.SLO.Rates[0].Outcome = results.SearchInconclusive
@@ -231,6 +249,9 @@ func TestOpenSearchWithoutSlowOperations(t *testing.T) {
 	assert.Contains(t, text, "too few operations to confirm it")
 	assert.NotContains(t, text, "stalls")
 	assert.NotContains(t, text, "missed")
+
+	run.SLO.MaxTrials = 3
+	assert.Contains(t, newReport(run).conclusions()[0].Text, "Allow more trials with --repetitions 32.")
 }
 
 func TestRankingWithoutEffectsHasNoTable(t *testing.T) {

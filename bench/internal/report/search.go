@@ -23,7 +23,12 @@ func (r *Report) concludeSearch(result *analysis.Result) string {
 		found := concludeRateFound(slo, search, &r.variant(search.Variant).Variant)
 		text = joinNonEmpty(" ", found, formatClosedLoop(search))
 	case results.SearchMissed:
-		missed := fmt.Sprintf("No rate meets the SLO %s: %s.", slo, formatLowRates(search, diagnosis))
+		missed := fmt.Sprintf("The SLO %s is missed even at the lowest rate of the search: %s.",
+			slo, formatLowRates(search, diagnosis))
+		if diagnosis.MetTrials > 0 {
+			missed += fmt.Sprintf(" It was nevertheless met in %d of %s.",
+				diagnosis.MetTrials, humanize.Plural(search.Rate.N, "trial"))
+		}
 		text = joinNonEmpty(" ", missed, formatRelaxedSLO(slo, search), formatClosedLoop(search))
 	case results.SearchFailed:
 		text = fmt.Sprintf("No rate could be tested against the SLO %s: %s.", slo, search.Problem)
@@ -73,14 +78,27 @@ func (r *Report) explainOpenSearch(search *results.SearchResult, diagnosis *anal
 	case !r.Run.Complete:
 		return fmt.Sprintf("the estimate so far is %s. Let the search finish.", formatRateWithCI(search.Rate))
 	}
-	evidence := fmt.Sprintf("it is missed above %s ops/s, and possibly at every rate; %s.",
-		formatRate(search.Rate.Hi), formatLowRates(search, diagnosis))
-	if diagnosis.LowRates.OverLimit <= r.Run.SLO.ErrorBudget() {
+
+	low := diagnosis.LowRates
+	budget := r.Run.SLO.ErrorBudget()
+	upperBound := formatRate(max(search.Rate.Hi, low.MinRate))
+	var evidence string
+	switch {
+	case low.OverLimit > budget:
+		evidence = fmt.Sprintf("it is missed above %s ops/s, and possibly at every rate; even %s.",
+			upperBound, formatLowRates(search, diagnosis))
+	case float64(low.Operations)*budget < stats.MinBudgetOperations:
 		evidence = formatOverLimit(search, diagnosis) + ", which the SLO allows, " +
 			"but the trials had too few operations to confirm it."
+	default:
+		evidence = fmt.Sprintf("%s, which the SLO allows. The highest rate that meets it is at most %s ops/s, "+
+			"but the trials did not narrow it down.", formatOverLimit(search, diagnosis), upperBound)
 	}
-	longer := suggestedDuration(4 * r.Run.Experiment.DurationS)
-	remedy := fmt.Sprintf("Run longer trials with --duration %v.", longer)
+
+	remedy := fmt.Sprintf("Run longer trials with --duration %v.", suggestedDuration(4*r.Run.Experiment.DurationS))
+	if 2*r.Run.SLO.MaxTrials < results.DefaultMaxTrials {
+		remedy = fmt.Sprintf("Allow more trials with --repetitions %d.", results.DefaultMaxTrials)
+	}
 	return joinNonEmpty(" ", evidence, formatRelaxedSLO(r.Run.SLO, search), remedy)
 }
 
@@ -127,9 +145,9 @@ func formatOverLimit(search *results.SearchResult, diagnosis *analysis.SearchDia
 	return text
 }
 
-// formatLowRates says that too many operations exceeded the limit even at the lowest rates.
+// formatLowRates says that too many operations exceeded the limit at the lowest rates.
 func formatLowRates(search *results.SearchResult, diagnosis *analysis.SearchDiagnosis) string {
-	text := "even " + formatOverLimit(search, diagnosis)
+	text := formatOverLimit(search, diagnosis)
 	// If only a minority is slow, the store is fast enough in principle.
 	const maxStallFraction = 0.2
 	if overLimit := diagnosis.LowRates.OverLimit; overLimit > 0 && overLimit < maxStallFraction {

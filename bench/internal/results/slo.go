@@ -19,11 +19,11 @@ const (
 	minWindowFactor = 30
 )
 
-const (
-	defaultMaxTrials = 32
-	// defaultPrecision is about as precisely as any machine reproduces a rate.
-	defaultPrecision = 0.05
-)
+// DefaultMaxTrials is the default of [SLO.MaxTrials].
+const DefaultMaxTrials = 32
+
+// defaultPrecision is about as precisely as any machine reproduces a rate.
+const defaultPrecision = 0.05
 
 // SLO is a service level objective on latency, such as p99<10ms. A run with an SLO searches for the
 // highest request rate at which each variant meets it. In a mixed workload every operation type
@@ -68,7 +68,7 @@ func ParseSLO(text string) (*SLO, error) {
 	return &SLO{
 		Metric:    metric,
 		LimitNs:   int64(limit),
-		MaxTrials: defaultMaxTrials,
+		MaxTrials: DefaultMaxTrials,
 		Precision: defaultPrecision,
 		Rates:     []SearchResult{},
 	}, nil
@@ -124,7 +124,8 @@ func (s *SLO) Met(t *Trial) (bool, error) {
 // MissedDueToLag reports whether the load generator fell behind its schedule in a trial whose
 // service times alone would have met the SLO.
 func (s *SLO) MissedDueToLag(t *Trial) bool {
-	return t.Outcome == OutcomeLate && s.Latency(t.Service) < float64(s.LimitNs)
+	lagged := t.Outcome == OutcomeLate || t.Outcome == OutcomeOK && t.LagFraction > NotableLagFraction
+	return lagged && s.Latency(t.Service) < float64(s.LimitNs)
 }
 
 // Latency returns the percentile in nanoseconds that must stay below the limit, given

@@ -11,6 +11,10 @@ const (
 	// MinRateFraction is the lowest rate that a search tries, as a fraction of the capacity.
 	MinRateFraction = 0.05
 
+	// MinBudgetOperations is the number of slow operations that an error budget must allow before a
+	// count of them says much.
+	MinBudgetOperations = 10
+
 	// rateGridSize is the number of candidate rates.
 	rateGridSize = 100
 
@@ -26,7 +30,9 @@ const (
 //
 //   - Queueing. The fraction of slow operations grows exponentially as the rate approaches the
 //     capacity, as in an M/M/1 queue. The models vary the steepness of that curve and the burst
-//     size, because real services are not M/M/1 queues.
+//     size, because real services are not M/M/1 queues. In some models, the queue instead builds up
+//     behind pauses that the load itself causes, such as garbage collections. The fraction then
+//     grows as a power of the load, and can exceed the error budget far below the capacity.
 //   - Stalls, such as slow fsyncs, which occur at any rate. If they alone exceed the error budget,
 //     no rate is low enough.
 //
@@ -45,6 +51,8 @@ type RateEstimator struct {
 	errorBudget float64 // fraction of operations that may be slow
 	capacity    Estimate
 	rates       []float64 // candidate rates in ascending order
+	// operationsPerRate is the number of operations in the last trial, divided by its rate.
+	operationsPerRate float64
 
 	// weights holds the unnormalized posterior probability of each model. Models are ordered by the
 	// threshold that queueing alone would have, then by queue model, then by stall model.
@@ -55,11 +63,13 @@ type RateEstimator struct {
 	marginal []float64
 }
 
-// queueModel describes queueing relative to an M/M/1 queue.
+// queueModel describes how the load causes slow operations. Exactly one of burstSize and
+// pauseSeconds is set.
 type queueModel struct {
-	steepness float64
-	burstSize float64
-	prior     float64
+	steepness    float64 // relative to an M/M/1 queue or, with pauses, the exponent of the power law
+	burstSize    float64 // relative to an M/M/1 queue
+	pauseSeconds float64 // how much longer than the latency limit a pause lasts
+	prior        float64
 }
 
 // stallModel describes the stalls of a service.
@@ -81,6 +91,11 @@ func makeQueueModels() []queueModel {
 			// The prior is log-normal and centered on M/M/1.
 			distance := math.Pow(math.Log2(steepness), 2) + math.Pow(math.Log2(burstSize)/2, 2)
 			models = append(models, queueModel{steepness: steepness, burstSize: burstSize, prior: math.Exp(-4 * distance)})
+		}
+	}
+	for _, steepness := range []float64{1, 2, 4} {
+		for _, seconds := range []float64{0.005, 0.02} {
+			models = append(models, queueModel{steepness: steepness, pauseSeconds: seconds, prior: 0.1})
 		}
 	}
 	return models
@@ -131,9 +146,18 @@ func NewRateEstimator(errorBudget, capacity float64, operations uint64) *RateEst
 
 // NextRate returns the rate for the next trial. Successive calls spread their rates evenly between
 // the 20th and 80th percentiles of the posterior, following the van der Corput sequence.
+//
+// Trials near the threshold cannot tell stalls from queueing. For as long as the threshold may be
+// far below its estimate, every third trial therefore runs at a rate at which only stalls remain,
+// provided that it has enough operations at that rate.
 func (r *RateEstimator) NextRate() float64 {
-	q := 0.2 + 0.6*vanDerCorput(r.Trials+1)
-	return max(r.quantile(q), r.capacity.Center*MinRateFraction)
+	rate := r.quantile(0.2 + 0.6*vanDerCorput(r.Trials+1))
+	low := r.quantile(0.5) / 3
+	hasEnoughOperations := low*r.operationsPerRate*r.errorBudget >= MinBudgetOperations
+	if r.Trials%3 == 2 && r.quantile(0.025) < low && hasEnoughOperations {
+		rate = low
+	}
+	return max(rate, r.capacity.Center*MinRateFraction)
 }
 
 // vanDerCorput returns element n of the low-discrepancy sequence 0, 1/2, 1/4, 3/4, 1/8, ...
@@ -155,8 +179,28 @@ func (r *RateEstimator) idleFraction(rate float64) float64 {
 // queueBudgetUse returns the fraction of the error budget that a queue uses up at a rate, given
 // that it uses all of it at threshold.
 func (r *RateEstimator) queueBudgetUse(rate, threshold float64, queue queueModel) float64 {
+	if queue.pauseSeconds > 0 {
+		// The ratio of busy to idle time is proportional to the rate at first, and unbounded at the capacity.
+		load := func(rate float64) float64 { return rate / r.idleFraction(rate) }
+		return math.Pow(load(rate)/load(threshold), queue.steepness)
+	}
 	exponent := -math.Log(r.errorBudget) * (rate - threshold) / (1.0001*r.capacity.Center - threshold)
 	return math.Exp(queue.steepness * max(-50, exponent))
+}
+
+// queueBurstSize returns the mean number of operations in the bursts that a queue causes at a rate.
+func (r *RateEstimator) queueBurstSize(rate, threshold float64, queue queueModel) float64 {
+	if queue.pauseSeconds > 0 {
+		return r.backlog(rate, queue.pauseSeconds)
+	}
+	idle := r.idleFraction(max(rate, threshold))
+	return max(1, r.LoadFraction*queue.burstSize/idle/idle)
+}
+
+// backlog returns the number of operations that are delayed if the service stops for some seconds.
+// It includes those that arrive while the service catches up.
+func (r *RateEstimator) backlog(rate, seconds float64) float64 {
+	return max(1, r.LoadFraction*seconds*rate/r.idleFraction(rate))
 }
 
 // Observe updates the posterior with a trial at the given rate, in which slow out of all operations
@@ -166,13 +210,13 @@ func (r *RateEstimator) Observe(rate, slow, operations float64) {
 	if operations == 0 {
 		return
 	}
+	r.operationsPerRate = operations / rate
 	expectedSlow := func(budgetUse float64) float64 { return operations * min(r.errorBudget*budgetUse, 0.5) }
 
 	idle := r.idleFraction(rate)
 	stalled := make([]likelihood, len(stallModels))
 	for i, stall := range stallModels {
-		burstSize := max(1, r.LoadFraction*stall.seconds*rate/idle)
-		stalled[i] = newLikelihood(slow, expectedSlow(stall.budgetUse/idle), burstSize)
+		stalled[i] = newLikelihood(slow, expectedSlow(stall.budgetUse/idle), r.backlog(rate, stall.seconds))
 	}
 
 	// The floor is the probability of a result that no model explains, so that one such trial
@@ -180,9 +224,8 @@ func (r *RateEstimator) Observe(rate, slow, operations float64) {
 	floor := 1e-3 / operations
 	model := 0
 	for _, queueThreshold := range r.rates {
-		idle := r.idleFraction(max(rate, queueThreshold))
 		for _, queue := range queueModels {
-			burstSize := max(1, r.LoadFraction*queue.burstSize/idle/idle)
+			burstSize := r.queueBurstSize(rate, queueThreshold, queue)
 			queued := newLikelihood(slow, expectedSlow(r.queueBudgetUse(rate, queueThreshold, queue)), burstSize)
 			for i := range stalled {
 				r.weights[model] *= queued.convolve(&stalled[i], slow) + floor
