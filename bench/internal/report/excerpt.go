@@ -161,7 +161,7 @@ func (e Excerpt) Change(metric, selector string) (string, error) {
 }
 
 // Effect is like Change, but returns a clause that starts with the given subject, such as
-// "TLS lowers throughput (-21%, 95% CI [-30%, -10%])". Its verb depends on the verdict.
+// "TLS lowers throughput by 21% (95% CI [-30%, -10%])". Its verb depends on the verdict.
 func (e Excerpt) Effect(subject, metric, selector string) (string, error) {
 	comparison, err := e.findComparison(metric, selector)
 	if err != nil {
@@ -172,7 +172,17 @@ func (e Excerpt) Effect(subject, metric, selector string) (string, error) {
 	quantity := results.MetricByKey(c.Metric).Quantity
 	text := formatComparison(&c)
 	switch { // a verdict alone would not name the metric
-	case c.Ratio.Significant(), !c.Ratio.HasInterval():
+	case c.Problem != nil, c.Warning != nil, !c.Ratio.HasInterval():
+	case c.Ratio.Significant():
+		verb := "raises"
+		if c.Ratio.Center < 1 {
+			verb = "lowers"
+		}
+		amount := strings.TrimLeft(formatDelta(c.Ratio), "+-")
+		if factor, ok := strings.CutSuffix(amount, "x"); ok {
+			amount = "a factor of " + factor
+		}
+		text = fmt.Sprintf("%s %s %s by %s (%s)", subject, verb, quantity, amount, formatCI(c.Ratio))
 	case c.Ratio.Equivalent():
 		text = fmt.Sprintf("%s makes little difference to %s (%s, %s)",
 			subject, quantity, formatEquivalence(c.Ratio), formatCI(c.Ratio))

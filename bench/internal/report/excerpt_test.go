@@ -63,7 +63,7 @@ func TestExcerptSelectsOneVariant(t *testing.T) {
 func TestExcerptEffectFollowsVerdict(t *testing.T) {
 	e := rankingReport().Excerpt()
 	for selector, want := range map[string]string{
-		"batching=none": "This lowers throughput (-30%, 95% CI [",
+		"batching=none": "This lowers throughput by 30% (95% CI [",
 		"codec=proto":   "This makes little difference to throughput (equivalent within ",
 	} {
 		effect, err := e.Effect("This", "ops/s", selector)

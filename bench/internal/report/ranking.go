@@ -226,8 +226,11 @@ func (r *Report) describeBaseline(result *analysis.Result) string {
 		values = append(values, humanize.Percent(e.Center)+" vs TCP")
 	}
 	name := "Baseline (defaults)"
-	if v.Variant.Config["grpc-server"] == "grpc-go" {
+	switch config := v.Variant.Config; {
+	case config["grpc-server"] == "grpc-go":
 		name = "Baseline (stock grpc-go server)"
+	case config["peer-fast-path"] == "off":
+		name = "Baseline (peer fast path off)"
 	}
 	return name + ": " + strings.Join(values, ", ")
 }

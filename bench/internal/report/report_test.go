@@ -176,6 +176,8 @@ func TestRanking(t *testing.T) {
 	assert.Contains(t, page, "<small>baseline: greedy; in your own service: "+experiment.Counterpart("raftkv", "batching"))
 	assert.Equal(t, 2, strings.Count(page, "in your own service"), "only significant effects have a counterpart")
 
+	r.Run.Variants[0].Config["peer-fast-path"] = "off"
+	assert.Contains(t, renderText(t, r), "Baseline (peer fast path off): 1k ops/s")
 	r.Run.Variants[0].Config["grpc-server"] = "grpc-go"
 	assert.Contains(t, renderText(t, r), "Baseline (stock grpc-go server): 1k ops/s")
 }
