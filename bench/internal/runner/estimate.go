@@ -32,10 +32,11 @@ const (
 
 // The typical speed of three raftkv processes and their load on two cores.
 const (
-	typicalOpsPerSecond   = 50e3
-	typicalBytesPerSecond = 200e6
-	typicalRoundTrip      = 200 * time.Microsecond // between two nodes, without a simulated delay
-	coldSlowdownPercent   = 150                    // time that the same work takes while the heap grows
+	typicalOpsPerSecond        = 50e3
+	typicalBatchedOpsPerSecond = 150e3
+	typicalBytesPerSecond      = 200e6
+	typicalRoundTrip           = 200 * time.Microsecond // between two nodes, without a simulated delay
+	coldSlowdownPercent        = 150                    // time that the same work takes while the heap grows
 )
 
 // Estimate returns the expected number of trials of a run and its duration, rounded to seconds. For
@@ -166,7 +167,19 @@ func (o *Options) estimateTrial(v *experiment.Variant, window time.Duration) tim
 		overhead = externalOverhead
 	}
 	warmup := o.Experiment.Measure.Warmup + o.extraWarmup(warmupKey(o.Experiment, o.Matrix, v))
-	return warmup + window + overhead
+	return warmup + window + overhead + o.estimatePreload(&v.Settings)
+}
+
+// estimatePreload returns the time that raftkv takes to load the keys that the user asked for. The
+// default number of keys is small enough to be part of a trial's overhead. Other stores are left
+// out, because their speed is unknown and they may keep their keys from one trial to the next.
+func (o *Options) estimatePreload(s *experiment.Settings) time.Duration {
+	if !o.Experiment.IsExplicit("keys") || !driver.Lookup(s.Target).SupportsBatching {
+		return 0
+	}
+	keys := float64(s.Load.Keys)
+	seconds := max(keys/typicalBatchedOpsPerSecond, keys*float64(s.MeanValueSize())/typicalBytesPerSecond)
+	return time.Duration(seconds * float64(time.Second))
 }
 
 // estimateInterleaving returns the time that an interleaved trial takes in addition to estimateTrial.

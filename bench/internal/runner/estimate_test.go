@@ -33,6 +33,21 @@ func TestEstimateOfSearch(t *testing.T) {
 	}
 }
 
+func TestEstimateIncludesPreload(t *testing.T) {
+	estimateWith := func(keys string) (int, time.Duration) {
+		e, err := experiment.Load("snapshot")
+		require.NoError(t, err)
+		require.NoError(t, e.Set("value-size", "256"))
+		require.NoError(t, e.Set("keys", keys))
+		m, err := experiment.Expand(e)
+		require.NoError(t, err)
+		return Estimate(Options{Experiment: e, Matrix: m, NoProfiles: true})
+	}
+	trials, few := estimateWith("1000")
+	_, many := estimateWith("1500000")
+	assert.InEpsilon(t, 10.0, (many-few).Seconds()/float64(trials), 0.1, "seconds per trial")
+}
+
 // Each built-in experiment stays within the time that its documentation gives for two cores.
 func TestEstimatesOfBuiltinExperiments(t *testing.T) {
 	maxSeconds := map[string]float64{
