@@ -81,11 +81,14 @@ func (m *machine) node() (n *node.Node) {
 }
 
 // hasFailed reports whether the node has exited with an error, or is still shutting down after a
-// failed fsync.
+// failed fsync. An exit because of the node's removal is no failure. A node that is only about to be
+// removed may still be needed, because it can be the only voter.
 func (m *machine) hasFailed() (failed bool) {
 	m.withLock(func() {
 		if p := m.process; p != nil {
-			failed = p.node.Err() != nil || p.syncFailed.Load()
+			err := p.node.Err()
+			wasRemoved := errors.Is(err, node.ErrRemoved) && m.removed.Load()
+			failed = !wasRemoved && (err != nil || p.syncFailed.Load())
 		}
 	})
 	return failed

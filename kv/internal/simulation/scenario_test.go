@@ -303,7 +303,7 @@ func (s *simulation) heal() {
 		m.opsUntilPowerLoss.Store(0)
 		m.failSync.Store(false)
 		m.withLock(func() { m.disk.SetCapacity(0) })
-		if m.node() == nil || m.hasFailed() && !m.removed.Load() {
+		if m.node() == nil || m.hasFailed() {
 			m.stop(powerOff)
 			m.start()
 		}
