@@ -272,19 +272,27 @@ func (s *RateSearch) isEstimateBelowRange(limit int) bool {
 }
 
 // wasMissedAtMinRate reports whether enough trials ran at about the lowest rate of the search, and
-// together missed a limit.
+// missed a limit. They must miss it both together and in their majority, because a few trials during
+// a disturbance of the machine can use up the error budget of all.
 func (s *RateSearch) wasMissedAtMinRate(limit int) bool {
 	trials := atLowestRates(s.openLoop)
-	return len(trials) >= minLowRateTrials &&
-		trials[0].Rate <= results.RoundRate(s.minRate()) &&
-		s.budgetUse(trials, limit) > 1
+	if len(trials) < minLowRateTrials || trials[0].Rate > results.RoundRate(s.minRate()) {
+		return false
+	}
+	return s.budgetUse(trials, limit) > 1 && 2*countMisses(s.sloWith(limit), trials).total > len(trials)
+}
+
+// sloWith returns the SLO with one of its limits in place of its own.
+func (s *RateSearch) sloWith(limit int) *results.SLO {
+	slo := *s.slo
+	slo.LimitNs = int64(s.slo.Limits()[limit])
+	return &slo
 }
 
 // wasMetNear reports whether any trial met a limit at a rate that is at most a little below the
 // given one.
 func (s *RateSearch) wasMetNear(rate float64, limit int) bool {
-	slo := *s.slo
-	slo.LimitNs = int64(s.slo.Limits()[limit])
+	slo := s.sloWith(limit)
 	return slices.ContainsFunc(s.openLoop, func(t *results.Trial) bool {
 		met, _ := slo.Met(t)
 		return met && t.Rate*(1+wideInterval) >= rate

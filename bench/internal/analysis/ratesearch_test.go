@@ -283,6 +283,20 @@ func TestRateSearchConfirmsMiss(t *testing.T) {
 	assert.InEpsilon(t, 20_000, result.Relaxed.Rate.Center, 0.25)
 }
 
+// If the machine is disturbed for part of a search, the trials disagree, and the search says so.
+func TestRateSearchWithDisturbedMachine(t *testing.T) {
+	trials := 0
+	run, _ := searchCurve(t, func(rate float64, limit time.Duration) float64 {
+		if trials%3 == 2 && limit < 100*time.Millisecond {
+			return 0.12
+		}
+		return gradualCurve(rate, limit)
+	}, func(*results.Trial) { trials++ })
+	assert.Equal(t, results.SearchInconclusive, run.SearchOutcome())
+	assert.Regexp(t, `the trials disagree\. The SLO was met in \d+ of 32 trials, .* the machine stalls\.`,
+		describe(t, run).Conclusion)
+}
+
 // Whatever the estimate is, a search reports no rate unless a trial has met the SLO.
 func TestRateSearchConfirmsRate(t *testing.T) {
 	run, _ := searchCurve(t, gradualCurve, func(t *results.Trial) {

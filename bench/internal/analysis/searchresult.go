@@ -20,6 +20,8 @@ type SearchDiagnosis struct {
 	// MetTrials is the number of trials that met the SLO. It can be positive even if the SLO is missed,
 	// because a single trial may encounter no stall.
 	MetTrials int `json:"met_trials"`
+	// MaxMetRate is the highest rate of these trials in ops/s, or 0 if there are none.
+	MaxMetRate float64 `json:"max_met_rate,omitempty"`
 	// Tail names the stage that dominates the slowest writes. It is nil if that is unknown.
 	Tail *TailStage `json:"tail,omitempty"`
 }
@@ -92,6 +94,7 @@ func diagnoseSearch(run *results.Run, search *results.SearchResult) *SearchDiagn
 	for _, t := range trials {
 		if *t.Met {
 			d.MetTrials++
+			d.MaxMetRate = max(d.MaxMetRate, t.Rate)
 		}
 	}
 

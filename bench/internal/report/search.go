@@ -26,8 +26,7 @@ func (r *Report) concludeSearch(result *analysis.Result) string {
 		missed := fmt.Sprintf("The SLO %s is missed even at the lowest rate of the search: %s.",
 			slo, formatLowRates(search, diagnosis))
 		if diagnosis.MetTrials > 0 {
-			missed += fmt.Sprintf(" It was nevertheless met in %d of %s.",
-				diagnosis.MetTrials, humanize.Plural(search.Rate.N, "trial"))
+			missed += " It was nevertheless " + formatMetTrials(search, diagnosis) + "."
 		}
 		text = joinNonEmpty(" ", missed, formatRelaxedSLO(slo, search), formatClosedLoop(search))
 	case results.SearchFailed:
@@ -81,9 +80,12 @@ func (r *Report) explainOpenSearch(search *results.SearchResult, diagnosis *anal
 
 	low := diagnosis.LowRates
 	budget := r.Run.SLO.ErrorBudget()
-	upperBound := formatRate(max(search.Rate.Hi, low.MinRate))
+	upperBound := formatRate(max(search.Rate.Hi, low.MinRate, diagnosis.MaxMetRate))
 	var evidence string
 	switch {
+	case low.OverLimit > budget && diagnosis.MetTrials > 0:
+		evidence = fmt.Sprintf("the trials disagree. The SLO was %s. Yet %s.",
+			formatMetTrials(search, diagnosis), formatLowRates(search, diagnosis))
 	case low.OverLimit > budget:
 		evidence = fmt.Sprintf("it is missed above %s ops/s, and possibly at every rate; even %s.",
 			upperBound, formatLowRates(search, diagnosis))
@@ -128,6 +130,12 @@ func formatClosedLoop(search *results.SearchResult) string {
 		text += fmt.Sprintf(", after the search raised clients from %d to %d", search.InitialClients, search.Clients)
 	}
 	return text + "."
+}
+
+// formatMetTrials says how many trials met the SLO, and at what rates.
+func formatMetTrials(search *results.SearchResult, diagnosis *analysis.SearchDiagnosis) string {
+	return fmt.Sprintf("met in %d of %s, at up to %s ops/s",
+		diagnosis.MetTrials, humanize.Plural(search.Rate.N, "trial"), formatRate(diagnosis.MaxMetRate))
 }
 
 // formatOverLimit says how many operations exceeded the limit at the lowest rates.
