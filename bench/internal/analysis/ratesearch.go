@@ -216,7 +216,8 @@ func (s *RateSearch) estimatorsFor(limit int) []*stats.RateEstimator {
 		estimator := s.estimators[limit][i]
 		for _, t := range s.openLoop[estimator.Trials:] {
 			acknowledged, failed := t.Counts(op)
-			estimator.Observe(t.Rate, float64(t.CountOverLimit(op, limit)), float64(acknowledged+failed))
+			maxExcess := time.Duration(t.Response[op].MaxNs) - s.slo.Limits()[limit]
+			estimator.Observe(t.Rate, float64(t.CountOverLimit(op, limit)), float64(acknowledged+failed), maxExcess.Seconds())
 		}
 	}
 	return s.estimators[limit]

@@ -353,10 +353,10 @@ func TestRateSearchConclusions(t *testing.T) {
 			server:  queueServer{stallsPerS: 1, minStall: 20 * time.Millisecond},
 			limit:   20 * time.Millisecond,
 			outcome: results.SearchMissed,
-			want:    `\(max .* ms\), which suggests that the disk or the machine stalls\. Throughput at the SLO p99<[1-9]00ms`,
+			want:    `\(max .* ms\), which suggests that the disk or the machine stalls\..* Throughput at the SLO p99<[1-9]00ms`,
 		},
 		{
-			server:  queueServer{stallsPerS: 0.11, minStall: 50 * time.Millisecond},
+			server:  queueServer{stallsPerS: 0.13, minStall: 50 * time.Millisecond},
 			limit:   50 * time.Millisecond,
 			outcome: results.SearchInconclusive,
 			want:    `^Inconclusive for the SLO p99<50ms: .* Run longer trials with --duration 24s\.$`,

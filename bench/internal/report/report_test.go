@@ -234,7 +234,8 @@ func TestRankingNamesGuarantees(t *testing.T) {
 func TestMissedSearchWithMetTrial(t *testing.T) {
 	run := missedSLOReport().Run
 	run.Trials[len(run.Trials)-1].Met = new(true)
-	assert.Contains(t, newReport(run).conclusions()[0].Text, "It was nevertheless met in 1 of 6 trials, at up to 13k ops/s.")
+	text := newReport(run).conclusions()[0].Text
+	assert.Contains(t, text, "It was nevertheless met in 1 of 6 trials, at up to 13k ops/s.")
 }
 
 // Trials can be too short to confirm an SLO that none of their operations has exceeded.

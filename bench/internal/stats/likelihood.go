@@ -24,6 +24,26 @@ func newLikelihood(observed, mean, burstSize float64) likelihood {
 	return l
 }
 
+// newBoundedLikelihood is like newLikelihood, given that no burst was larger than maxBurstSize,
+// which may be infinite. It approximates the smaller bursts as exponentially distributed.
+func newBoundedLikelihood(observed, mean, burstSize, maxBurstSize float64) likelihood {
+	tooLarge := math.Exp(-maxBurstSize / burstSize) // the fraction of bursts that are ruled out
+	if tooLarge == 0 {
+		return newLikelihood(observed, mean, burstSize)
+	}
+	bursts := mean / burstSize
+	smallSize := burstSize - maxBurstSize*tooLarge/(1-tooLarge)
+	l := newLikelihood(observed, bursts*(1-tooLarge)*smallSize, smallSize)
+
+	noLargeBurst := math.Exp(-bursts * tooLarge)
+	l.none *= noLargeBurst
+	l.all *= noLargeBurst
+	for i := range l.some {
+		l.some[i] *= noLargeBurst
+	}
+	return l
+}
+
 // convolve returns the likelihood that two independent causes add up to the observed number. It
 // integrates with the midpoint rule.
 func (l *likelihood) convolve(other *likelihood, observed float64) float64 {

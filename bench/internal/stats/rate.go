@@ -18,6 +18,9 @@ const (
 	// rateGridSize is the number of candidate rates.
 	rateGridSize = 100
 
+	// stallSlack is the factor by which a stall may be longer than the slowest operation suggests.
+	stallSlack = 2
+
 	// repeatability is the relative precision with which a machine reproduces a rate, at best.
 	repeatability = 0.02
 )
@@ -204,24 +207,33 @@ func (r *RateEstimator) backlog(rate, seconds float64) float64 {
 }
 
 // Observe updates the posterior with a trial at the given rate, in which slow out of all operations
-// exceeded the latency limit.
-func (r *RateEstimator) Observe(rate, slow, operations float64) {
+// exceeded the latency limit. maxExcess is the number of seconds by which the slowest one exceeded
+// it. It is ignored unless it is positive.
+func (r *RateEstimator) Observe(rate, slow, operations, maxExcess float64) {
 	r.Trials++
 	if operations == 0 {
 		return
 	}
 	r.operationsPerRate = operations / rate
-	expectedSlow := func(budgetUse float64) float64 { return operations * min(r.errorBudget*budgetUse, 0.5) }
+	maxSlowFraction := (1 + r.errorBudget) / 2 // it must exceed the budget, even that of an SLO on p50
+	expectedSlow := func(budgetUse float64) float64 { return operations * min(r.errorBudget*budgetUse, maxSlowFraction) }
 
 	idle := r.idleFraction(rate)
 	stalled := make([]likelihood, len(stallModels))
 	for i, stall := range stallModels {
-		stalled[i] = newLikelihood(slow, expectedSlow(stall.budgetUse/idle), r.backlog(rate, stall.seconds))
+		// A stall delays some operation by its whole length, so many short delays are no evidence for
+		// one long stall.
+		maxBurstSize := math.Inf(1)
+		if maxExcess > 0 {
+			maxBurstSize = r.backlog(rate, stallSlack*maxExcess)
+		}
+		mean := expectedSlow(stall.budgetUse / idle)
+		stalled[i] = newBoundedLikelihood(slow, mean, r.backlog(rate, stall.seconds), maxBurstSize)
 	}
 
 	// The floor is the probability of a result that no model explains, so that one such trial
 	// cannot eliminate the true model.
-	floor := 1e-3 / operations
+	floor := 1e-2 / operations
 	model := 0
 	for _, queueThreshold := range r.rates {
 		for _, queue := range queueModels {
