@@ -353,7 +353,7 @@ func fractionOverLimit(trials []*results.Trial, op string, limit int) float64 {
 type missCounts struct {
 	total          int
 	dueToLag       int // those that missed it only because the load generator fell behind its schedule
-	dominatedByLag int // those of dueToLag in which it fell so far behind that they are late
+	dominatedByLag int // those in which it fell so far behind that they are late
 }
 
 func (m missCounts) areMostlyDueToLag() bool { return 2*m.dueToLag > m.total }
@@ -367,9 +367,9 @@ func countMisses(slo *results.SLO, trials []*results.Trial) missCounts {
 		misses.total++
 		if slo.MissedDueToLag(t) {
 			misses.dueToLag++
-			if t.Outcome == results.OutcomeLate {
-				misses.dominatedByLag++
-			}
+		}
+		if t.Outcome == results.OutcomeLate {
+			misses.dominatedByLag++
 		}
 	}
 	return misses

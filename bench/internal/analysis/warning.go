@@ -154,7 +154,7 @@ func checkLag(run *results.Run) []Warning {
 	var fractions []float64
 	for i := range run.Trials {
 		t := &run.Trials[i]
-		counts := t.Kind != results.TrialMeasured || t.Outcome == results.OutcomeOK
+		counts := t.Outcome == results.OutcomeOK || t.Outcome == results.OutcomeLate && t.Kind != results.TrialMeasured
 		if counts && t.LagFraction > results.NotableLagFraction {
 			warning.addTrial(run, t)
 			fractions = append(fractions, t.LagFraction)

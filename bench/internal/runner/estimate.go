@@ -174,7 +174,7 @@ func (o *Options) estimateTrial(v *experiment.Variant, window time.Duration) tim
 // default number of keys is small enough to be part of a trial's overhead. Other stores are left
 // out, because their speed is unknown and they may keep their keys from one trial to the next.
 func (o *Options) estimatePreload(s *experiment.Settings) time.Duration {
-	if !o.Experiment.IsExplicit("keys") || !driver.Lookup(s.Target).SupportsBatching {
+	if !o.hasExplicitKeys(s) || !driver.Lookup(s.Target).SupportsBatching {
 		return 0
 	}
 	keys := float64(s.Load.Keys)

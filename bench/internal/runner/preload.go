@@ -27,7 +27,7 @@ const (
 // them, preload lowers the number of keys and the rate, unless the user set those.
 func (t *trial) preload(ctx context.Context) error {
 	cfg := &t.variant.Settings.Load
-	explicitKeys := t.runner.Experiment.IsExplicit("keys") || t.variant.Settings.HasWorkload()
+	explicitKeys := t.runner.hasExplicitKeys(&t.variant.Settings)
 	onlyWrites := t.variant.Settings.Op == "put" || t.variant.Settings.Op == "insert"
 	if t.system.Stateless || (onlyWrites && !explicitKeys) {
 		return nil
@@ -62,6 +62,11 @@ func (t *trial) preload(ctx context.Context) error {
 		t.limitRate(loadRate)
 	}
 	return nil
+}
+
+// hasExplicitKeys reports whether the user or a YCSB workload has determined the number of keys.
+func (o *Options) hasExplicitKeys(s *experiment.Settings) bool {
+	return o.Experiment.IsExplicit("keys") || s.HasWorkload()
 }
 
 // limitKeys restricts the load to the keys that the preload has written.

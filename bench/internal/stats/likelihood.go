@@ -32,7 +32,7 @@ func newBoundedLikelihood(observed, mean, burstSize, maxBurstSize float64) likel
 		return newLikelihood(observed, mean, burstSize)
 	}
 	bursts := mean / burstSize
-	smallSize := burstSize - maxBurstSize*tooLarge/(1-tooLarge)
+	smallSize := burstSize - maxBurstSize/math.Expm1(maxBurstSize/burstSize)
 	l := newLikelihood(observed, bursts*(1-tooLarge)*smallSize, smallSize)
 
 	noLargeBurst := math.Exp(-bursts * tooLarge)
