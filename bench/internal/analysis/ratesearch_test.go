@@ -253,7 +253,7 @@ func TestRateSearchTriesLowRates(t *testing.T) {
 		{curve: gradualCurve, want: `^Throughput at the SLO p99<10ms: [56]\.`},
 		{
 			curve: stepCurve,
-			want:  `^Inconclusive .* at 2.6k ops/s, 0% .* which the SLO allows\. The highest .* --duration 24s\.$`,
+			want:  `^Inconclusive .*: it was met in \d+ of 32 trials, at up to 5.* The upper bound is .* --duration 24s\.$`,
 		},
 	} {
 		run, rates := searchCurve(t, tt.curve, nil)

@@ -89,12 +89,12 @@ func (r *Report) explainOpenSearch(search *results.SearchResult, diagnosis *anal
 	case low.OverLimit > budget:
 		evidence = fmt.Sprintf("it is missed above %s ops/s, and possibly at every rate; even %s.",
 			upperBound, formatLowRates(search, diagnosis))
-	case float64(low.Operations)*budget < stats.MinBudgetOperations:
+	case float64(low.Operations)*budget < stats.MinBudgetOperations, diagnosis.MetTrials == 0:
 		evidence = formatOverLimit(search, diagnosis) + ", which the SLO allows, " +
 			"but the trials had too few operations to confirm it."
 	default:
-		evidence = fmt.Sprintf("%s, which the SLO allows. The highest rate that meets it is at most %s ops/s, "+
-			"but the trials did not narrow it down.", formatOverLimit(search, diagnosis), upperBound)
+		evidence = fmt.Sprintf("it was %s, but the trials established no lower bound. The upper bound is %s ops/s.",
+			formatMetTrials(search, diagnosis), upperBound)
 	}
 
 	remedy := fmt.Sprintf("Run longer trials with --duration %v.", suggestedDuration(4*r.Run.Experiment.DurationS))

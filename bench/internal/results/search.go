@@ -13,7 +13,8 @@ type SearchResult struct {
 	Variant string `json:"variant"`
 	// Outcome says how the search ended.
 	Outcome SearchOutcome `json:"outcome"`
-	// Rate is the highest rate that meets the SLO, in ops/s.
+	// Rate is the highest rate that meets the SLO, in ops/s. Unless Outcome is SearchFound, it is only
+	// the estimate at which the search ended, and no trial may have confirmed it.
 	Rate stats.Estimate `json:"rate"`
 	// Operation is the operation type that limits Rate in a mixed workload. It is empty for other
 	// workloads.
