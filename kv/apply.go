@@ -66,6 +66,7 @@ func (s *Store) Apply(index, term uint64, data []byte, results []Result) ([]Resu
 	}
 
 	s.compactGroups()
+	s.size.Store(s.usage.bytes)
 	s.appliedIndex = index
 	s.appliedTerm = term
 	return results, nil

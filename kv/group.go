@@ -97,14 +97,16 @@ func (a *allocator) copyRecord(r *record) *record {
 	return moved
 }
 
-// groupUsage tracks how much of each group the store still uses.
+// groupUsage tracks how much of each group the store still uses, and the size of all its records.
 type groupUsage struct {
+	bytes  int64          // the sum of snapshotSize, which includes the records without a group
 	live   map[*group]int // the sum of groupedSize; a group without live records has no entry
 	sparse []*group       // candidates for compactGroups, possibly repeated
 }
 
 // add counts a record that was added to the store.
 func (u *groupUsage) add(r *record) {
+	u.bytes += r.snapshotSize()
 	if r.group != nil {
 		u.update(r.group, r.groupedSize())
 	}
@@ -112,7 +114,11 @@ func (u *groupUsage) add(r *record) {
 
 // remove counts a record that was removed from the store. It does nothing if r is nil.
 func (u *groupUsage) remove(r *record) {
-	if r != nil && r.group != nil {
+	if r == nil {
+		return
+	}
+	u.bytes -= r.snapshotSize()
+	if r.group != nil {
 		u.update(r.group, -r.groupedSize())
 	}
 }

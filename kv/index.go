@@ -45,6 +45,7 @@ func buildIndex(h hasher, t *tree) (hashIndex, groupUsage) {
 	usage := groupUsage{live: make(map[*group]int, t.size()/groupRecords)}
 	batch := make([]hashEntry, 0, 4*prefetchWindow)
 	t.scan(func(r *record) bool {
+		usage.bytes += r.snapshotSize()
 		if r.group != nil {
 			usage.live[r.group] += r.groupedSize()
 		}

@@ -77,6 +77,12 @@ func (r *record) value() []byte {
 	return r.inline[len(r.inline):cap(r.inline)]
 }
 
+// snapshotSize returns the approximate number of bytes that the record takes up in a snapshot.
+func (r *record) snapshotSize() int64 {
+	const tagsAndRevisions = 16
+	return int64(len(r.inline) + len(r.value()) + tagsAndRevisions)
+}
+
 // stableValue returns a value that the caller may retain. It makes a copy only if a later put could
 // overwrite the original.
 func (r *record) stableValue() []byte {

@@ -491,3 +491,32 @@ func TestSnapshotIsDeterministic(t *testing.T) {
 		}
 	})
 }
+
+// A decoder that has discarded its items, at whatever point, verifies a snapshot like any other.
+func TestSnapshotDecoderDiscardsItems(t *testing.T) {
+	want := storeWithValues(t, 6, func(i int) int { return []int{10, 300 << 10, 5000}[i%3] }).View()
+	data := encodeSnapshot(t, want)
+	decode := func(data []byte, discardAt int) (*View, error) {
+		d := NewSnapshotDecoder()
+		for offset := 0; offset < len(data); offset += 50_000 {
+			if offset >= discardAt {
+				d.DiscardItems()
+			}
+			_, _ = d.Write(data[offset:min(offset+50_000, len(data))]) // Finish repeats an error
+		}
+		return d.Finish()
+	}
+	corrupt := bytes.Clone(data)
+	corrupt[len(data)/2]++
+
+	for discardAt := 0; discardAt < len(data); discardAt += 50_000 {
+		got, err := decode(data, discardAt)
+		require.NoError(t, err)
+		wantState := want.State()
+		wantState.Unloaded = true
+		require.Equal(t, wantState, got.State())
+		require.Empty(t, scanItems(got, nil, nil))
+		_, err = decode(corrupt, discardAt)
+		require.ErrorContains(t, err, "checksum")
+	}
+}

@@ -33,6 +33,8 @@ type SnapshotDecoder struct {
 	partial   []byte // the beginning of the next record, including its length prefix
 	received  int    // bytes passed to Write so far
 	lastKey   []byte // the key of the latest item
+	keys      uint64 // the number of items so far
+	discard   bool   // see DiscardItems
 	header    *kvv1.SnapshotHeader
 	trailer   *kvv1.SnapshotTrailer
 	tree      *tree
@@ -59,6 +61,19 @@ func (d *SnapshotDecoder) Write(p []byte) (n int, err error) {
 		return 0, d.err
 	}
 	return len(p), nil
+}
+
+// DiscardItems frees the items that have been decoded so far, and makes the decoder keep no further
+// ones. It still verifies the whole snapshot. Finish then returns a view whose state is Unloaded, and
+// which has a log position and a membership but no items.
+func (d *SnapshotDecoder) DiscardItems() {
+	if d.discard {
+		return
+	}
+	d.discard = true
+	d.tree = newTree()
+	d.allocator = allocator{}
+	d.lastKey = bytes.Clone(d.lastKey) // it pointed into a record, and is now a buffer
 }
 
 func (d *SnapshotDecoder) write(p []byte) error {
@@ -123,7 +138,7 @@ func (d *SnapshotDecoder) growPartial(n, recordSize int) {
 // decodePartial decodes the buffered record, which is complete, and empties the buffer.
 func (d *SnapshotDecoder) decodePartial() error {
 	framed := d.partial
-	if cap(framed) > maxReusedBufferSize {
+	if cap(framed) > maxReusedBufferSize && !d.discard {
 		d.partial = nil
 		return d.decodeRecord(framed, cap(framed))
 	}
@@ -216,13 +231,18 @@ func (d *SnapshotDecoder) decodeItems(body []byte, bufferSize int) error {
 		if err := decodeItem(encoded, &item); err != nil {
 			return err
 		}
-		if d.tree.size() > 0 && bytes.Compare(d.lastKey, item.Key) >= 0 {
-			return fmt.Errorf("malformed snapshot: key %d is not greater than the previous one", d.tree.size()+1)
+		d.keys++
+		if d.keys > 1 && bytes.Compare(d.lastKey, item.Key) >= 0 {
+			return fmt.Errorf("malformed snapshot: key %d is not greater than the previous one", d.keys)
 		}
 		if item.ModRevision > d.header.GetRevision() {
 			// The store would take the record for one that no view refers to, and overwrite it in place.
 			return fmt.Errorf("malformed snapshot: key %d has revision %d, but the snapshot has revision %d",
-				d.tree.size()+1, item.ModRevision, d.header.GetRevision())
+				d.keys, item.ModRevision, d.header.GetRevision())
+		}
+		if d.discard {
+			d.lastKey = append(d.lastKey[:0], item.Key...)
+			continue
 		}
 
 		r := d.allocator.newRecord(item.Key, item.Value, bufferSize)
@@ -276,8 +296,8 @@ func (d *SnapshotDecoder) decodeTrailer(body []byte) error {
 	if trailer.GetCrc32C() != d.crc {
 		return fmt.Errorf("snapshot checksum mismatch: expected %08x, computed %08x", trailer.GetCrc32C(), d.crc)
 	}
-	if keys := uint64(d.tree.size()); keys != d.header.GetKeys() {
-		return fmt.Errorf("malformed snapshot: it has %d keys, but its header says %d", keys, d.header.GetKeys())
+	if d.keys != d.header.GetKeys() {
+		return fmt.Errorf("malformed snapshot: it has %d keys, but its header says %d", d.keys, d.header.GetKeys())
 	}
 	d.trailer = trailer
 	return nil
@@ -290,7 +310,7 @@ func (d *SnapshotDecoder) Finish() (*View, error) {
 		return nil, d.err
 	}
 	if d.trailer == nil {
-		d.err = fmt.Errorf("snapshot is truncated after %d keys", d.tree.size())
+		d.err = fmt.Errorf("snapshot is truncated after %d keys", d.keys)
 		return nil, d.err
 	}
 	if len(d.partial) > 0 {
@@ -310,6 +330,7 @@ func (d *SnapshotDecoder) Finish() (*View, error) {
 			Index:    d.header.GetIndex(),
 			Term:     d.header.GetTerm(),
 			Keys:     d.header.GetKeys(),
+			Unloaded: d.discard,
 		},
 	}, nil
 }

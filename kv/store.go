@@ -2,6 +2,7 @@ package kv
 
 import (
 	"sync"
+	"sync/atomic"
 
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -31,6 +32,9 @@ type State struct {
 	Term uint64
 	// Keys is the number of keys in the store.
 	Keys uint64
+	// Unloaded reports that the items are not in memory, so that a key that is not found may exist
+	// nevertheless. See [Store.Unload] and [SnapshotDecoder.DiscardItems].
+	Unloaded bool
 }
 
 // initialRevision is the revision of an empty store.
@@ -38,11 +42,12 @@ const initialRevision = 1
 
 // Store is the state machine: an ordered map from keys to values. Create one with [NewStore].
 //
-// Only one goroutine at a time may call Apply, SetMembership and Restore, and it must do so in log
-// order. All other methods are safe for concurrent use, also while an entry is being applied, and
-// never observe a partially applied entry.
+// Only one goroutine at a time may call Apply, SetMembership, Unload and Restore, and it must do so
+// in log order. All other methods are safe for concurrent use, also while an entry is being applied,
+// and never observe a partially applied entry.
 type Store struct {
-	hasher hasher // immutable
+	hasher hasher       // immutable
+	size   atomic.Int64 // usage.bytes as of the last complete entry
 
 	mu           sync.RWMutex
 	tree         *tree      // records by key
@@ -56,6 +61,7 @@ type Store struct {
 	sessions     sessionTable
 	view         *View // cached view of the current state, or nil
 	allocator    allocator
+	unloaded     bool
 
 	// The fields below are used by the goroutine that applies entries.
 	decoder      entryDecoder
@@ -104,14 +110,25 @@ func (s *Store) State() State {
 }
 
 func (s *Store) stateLocked() State {
-	return State{Revision: s.revision, Index: s.appliedIndex, Term: s.appliedTerm, Keys: uint64(s.tree.size())}
+	return State{
+		Revision: s.revision,
+		Index:    s.appliedIndex,
+		Term:     s.appliedTerm,
+		Keys:     uint64(s.tree.size()),
+		Unloaded: s.unloaded,
+	}
 }
+
+// Size returns the approximate size in bytes of the items in a snapshot of the store. It never waits
+// for an entry that is being applied.
+func (s *Store) Size() int64 { return s.size.Load() }
 
 // Get returns the item for key, the state of the store at the moment of the read, and whether the
 // key exists. The caller may retain the item's slices but must not modify them.
 //
 // Get reads only this node's state. For a linearizable read, the caller must first wait until the
-// store has applied a read index that the leader has confirmed.
+// store has applied a read index that the leader has confirmed. If the returned state is Unloaded,
+// the store cannot tell whether the key exists.
 func (s *Store) Get(key []byte) (Item, State, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -183,6 +200,18 @@ func (s *Store) Restore(v *View) {
 	s.sessions = sessions
 	s.view = nil
 	s.allocator = fresh
+	s.unloaded = v.state.Unloaded
+	s.size.Store(usage.bytes)
+}
+
+// Unload drops all items and sessions, so that their memory is free for the snapshot that is about
+// to replace them. The store keeps its log position and its membership, and its state is Unloaded
+// until the next call of Restore. No entry may be applied in between. Earlier views remain valid.
+func (s *Store) Unload() {
+	state := s.State()
+	state.Keys = 0
+	state.Unloaded = true
+	s.Restore(&View{tree: newTree(), state: state, membership: s.Membership()})
 }
 
 // find returns the record for key, or nil.

@@ -560,3 +560,23 @@ func TestLargeValuesAreShared(t *testing.T) {
 		}
 	}
 }
+
+func TestSizeAndUnload(t *testing.T) {
+	s := NewStore()
+	apply(t, s, put("a", "1"), put("b", string(make([]byte, 5000))), put("c", "3"))
+	apply(t, s, put("a", "longer"), Command{Kind: KindDelete, Key: []byte("c")})
+	const want = len("a") + len("longer") + len("b") + 5000 + 2*16
+	require.EqualValues(t, want, s.Size())
+
+	view := s.View()
+	s.Unload()
+	_, state, found := s.Get([]byte("a"))
+	require.False(t, found)
+	require.Equal(t, State{Revision: view.State().Revision, Index: 2, Term: view.State().Term, Unloaded: true}, state)
+	require.True(t, s.View().State().Unloaded)
+	require.Zero(t, s.Size())
+
+	s.Restore(view)
+	require.Equal(t, view.State(), s.State())
+	require.EqualValues(t, want, s.Size())
+}
