@@ -23,11 +23,7 @@ func (n *Node) recoverState(fs storage.FS) (*storage.Memory, error) {
 
 	var snapshotIndex uint64
 	loadSnapshot := func(data io.Reader) (*raftpb.SnapshotMetadata, error) {
-		decoder := kv.NewSnapshotDecoder()
-		if err := copyWithReadAhead(decoder, data); err != nil {
-			return nil, err
-		}
-		view, err := decoder.Finish()
+		view, err := decodeSnapshot(data)
 		if err != nil {
 			return nil, err
 		}
@@ -43,6 +39,8 @@ func (n *Node) recoverState(fs storage.FS) (*storage.Memory, error) {
 		Node:   n.cfg.ID,
 		Logger: n.log,
 		Load:   loadSnapshot,
+
+		SnapshotThreshold: int64(n.cfg.SnapshotThresholdSize),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("data-dir: %w", err)
@@ -58,6 +56,15 @@ func (n *Node) recoverState(fs storage.FS) (*storage.Memory, error) {
 			"data_dir", n.cfg.DataDir, "cluster", fmt.Sprintf("%016x", n.disk.ClusterID()))
 	}
 	return raftLog, nil
+}
+
+// decodeSnapshot decodes the content of a snapshot file.
+func decodeSnapshot(data io.Reader) (*kv.View, error) {
+	decoder := kv.NewSnapshotDecoder()
+	if err := copyWithReadAhead(decoder, data); err != nil {
+		return nil, err
+	}
+	return decoder.Finish()
 }
 
 // raiseLeasePromise persists the lease promise if it is longer than that of the previous run. The
@@ -97,9 +104,36 @@ func (n *Node) lowerLeasePromise() {
 // walAdapter adapts storage.Disk to replica.WAL.
 type walAdapter struct{ *storage.Disk }
 
-// SaveSnapshot implements replica.WAL. It translates a full disk to replica.ErrFull.
-func (w walAdapter) SaveSnapshot(meta *raftpb.SnapshotMetadata, write func(io.Writer) error) error {
-	err := w.Disk.SaveSnapshot(meta, write)
+// CreateSnapshot implements replica.WAL.
+func (w walAdapter) CreateSnapshot() (replica.SnapshotFile, error) {
+	file, err := w.Disk.CreateSnapshot()
+	if err != nil {
+		return nil, translateNoSpace(err)
+	}
+	return snapshotFileAdapter{file}, nil
+}
+
+// LoadSnapshot implements replica.WAL.
+func (w walAdapter) LoadSnapshot() (view *kv.View, err error) {
+	err = w.ReadSnapshot(func(data io.Reader) (err error) {
+		view, err = decodeSnapshot(data)
+		return err
+	})
+	return view, err
+}
+
+// snapshotFileAdapter adapts storage.SnapshotFile to replica.SnapshotFile.
+type snapshotFileAdapter struct{ *storage.SnapshotFile }
+
+func (f snapshotFileAdapter) Write(p []byte) (int, error) {
+	n, err := f.SnapshotFile.Write(p)
+	return n, translateNoSpace(err)
+}
+
+func (f snapshotFileAdapter) Flush() error { return translateNoSpace(f.SnapshotFile.Flush()) }
+
+// translateNoSpace makes the error for a full disk match replica.ErrFull.
+func translateNoSpace(err error) error {
 	if errors.Is(err, storage.ErrNoSpace) {
 		return fmt.Errorf("the disk is %w: %w", replica.ErrFull, err)
 	}

@@ -62,6 +62,7 @@ func (r *Replica) runApply() {
 				r.failTask(task)
 			}
 		}
+		clear(*tasks) // the queue would keep their entries and snapshots in memory until the next batch
 	}
 }
 
@@ -88,11 +89,12 @@ func (r *Replica) runApplyTask(task *applyTask, results []kv.Result) ([]kv.Resul
 		r.enqueueCall(func(c *core) { c.ViewTaken(view) })
 		return results, nil
 	case task.saveSnapshot:
-		r.saveInBackground(r.store.View())
+		r.saveInBackground()
 		return results, nil
 	case task.restore != nil:
-		r.store.Restore(task.restore)
-		r.applied.Store(task.restore.State().Index)
+		if err := r.restoreStore(task.restore); err != nil {
+			return results, err
+		}
 	}
 
 	results, err := r.applyEntries(task, results)

@@ -7,10 +7,13 @@ const hardLimitFactor = 4
 // entryMemoryOverhead estimates the memory that an entry uses apart from its data, in bytes.
 const entryMemoryOverhead = 128
 
-// problemLogCompacted is the Progress.Problem of a follower that still needed entries when the log
-// reached its hard limit.
-const problemLogCompacted = "the log outgrew log-retention before the node caught up, so it needs another " +
-	"snapshot: if it never catches up, raise log-retention or snapshot-rate"
+// Values of Progress.Problem for a follower that still needed entries when they were discarded.
+const (
+	problemLogCompacted = "the log outgrew log-retention before the node caught up, so it needs another " +
+		"snapshot: if it never catches up, raise log-retention or snapshot-rate"
+	problemLogReleased = "the leader ran short of memory before the node caught up, so it needs a snapshot: " +
+		"if this happens often, raise memory-limit"
+)
 
 // logBytes estimates the memory that the log uses.
 func (c *core) logBytes() uint64 {
@@ -45,7 +48,7 @@ func (c *core) maybeCompact() {
 	if size <= hardLimitFactor*c.cfg.LogSize {
 		compactIndex = min(compactIndex, c.maxCompactIndex())
 	} else {
-		c.markCompactedPast(first, compactIndex)
+		c.markCompactedPast(first, compactIndex, problemLogCompacted)
 	}
 
 	if compactIndex < first {
@@ -82,25 +85,26 @@ func (c *core) maxCompactIndexFor(p Progress) uint64 {
 
 // markCompactedPast flags and logs the followers that still need entries from first to
 // compactIndex, which are about to be discarded.
-func (c *core) markCompactedPast(first, compactIndex uint64) {
+func (c *core) markCompactedPast(first, compactIndex uint64, problem string) {
 	c.visitProgress(func(p Progress) {
 		if index := c.maxCompactIndexFor(p); index+1 >= first && index < compactIndex {
-			c.compactedPast[p.ID] = true
-			c.cfg.Logger.Warn(problemLogCompacted,
+			c.compactedPast[p.ID] = problem
+			c.cfg.Logger.Warn(problem,
 				"peer", p.ID, "log-retention", c.cfg.LogSize, "hard-limit", hardLimitFactor*c.cfg.LogSize)
 		}
 	})
 }
 
-// clearCompactedPast clears the flags of followers that have caught up since.
-func (c *core) clearCompactedPast() {
-	if len(c.compactedPast) == 0 {
+// forgetCaughtUp forgets the problems and the snapshots of followers that have caught up since.
+func (c *core) forgetCaughtUp() {
+	if len(c.compactedPast) == 0 && len(c.snapshots.catchUps) == 0 {
 		return
 	}
 	last, _ := c.log.LastIndex()
 	c.visitProgress(func(p Progress) {
 		if isCaughtUp(p, last) {
 			delete(c.compactedPast, p.ID)
+			delete(c.snapshots.catchUps, p.ID)
 		}
 	})
 }

@@ -44,7 +44,7 @@ type Config struct {
 	// WAL makes the log durable. If it is nil, the log is only kept in memory.
 	WAL WAL
 	// SnapshotThreshold is how much is written to the WAL before the node saves a snapshot and
-	// truncates the WAL. If the last snapshot was larger, its size is used instead.
+	// truncates the WAL. A large store raises it; see Replica.isSnapshotDue.
 	SnapshotThreshold int64
 
 	// LogEntries is the number of applied entries to retain in memory for slow followers.
@@ -64,6 +64,8 @@ type Config struct {
 	// total size of these and all other commands in flight. It returns ErrFull to reject them, and
 	// must be safe for concurrent use. Entries replicated by another leader are always accepted.
 	CheckCapacity func(bytes int64) error
+	// Memory reports on the node's memory. If it is nil, memory is unlimited.
+	Memory Memory
 
 	// Send passes messages to the transport, and must not retain the slice. Like the two callbacks
 	// below, it runs on the goroutine that drives Raft and must not block.

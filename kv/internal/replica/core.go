@@ -52,6 +52,7 @@ type raftState struct {
 	committed       uint64 // at least the commit index of every message sent so far
 	applied         uint64 // last index that the store has applied, as reported to Applied
 	pendingRestores int    // received snapshots that have not reached the log yet; see isLogStale
+	restoreIndex    uint64 // index of the last received snapshot that Raft has chosen
 	committedTerm   uint64 // term of the last entry handed to the store
 	divergentTerm   uint64 // term of the last leader that detectDivergentLeader flagged
 	problem         string // why this node is rejecting its leader, or empty
@@ -83,7 +84,7 @@ type membershipState struct {
 	// The following maps are keyed by node ID. The last two are cleared on becoming leader.
 	lastContact   map[uint64]uint64 // tick of the last message from the node
 	lastSentIndex map[uint64]uint64 // index of the last entry sent to the node
-	compactedPast map[uint64]bool   // whether compaction dropped entries that the node still needed
+	compactedPast map[uint64]string // why compaction dropped entries that the node still needed
 }
 
 // newCore returns a core that takes ownership of log. The state and membership must be the store's.
@@ -99,14 +100,19 @@ func newCore(cfg Config, log Log, state kv.State, membership *kvv1.Membership, n
 			membership:    membership,
 			lastContact:   make(map[uint64]uint64),
 			lastSentIndex: make(map[uint64]uint64),
-			compactedPast: make(map[uint64]bool),
+			compactedPast: make(map[uint64]string),
 		},
 		histograms: newHistograms(),
 	}
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	c.snapshots = &snapshotStorage{Log: log, core: c, transfers: make(map[uint64]snapshotTransfer)}
+	c.snapshots = &snapshotStorage{
+		Log:       log,
+		core:      c,
+		transfers: make(map[uint64]snapshotTransfer),
+		catchUps:  make(map[uint64]snapshotCatchUp),
+	}
 
 	raftConfig := cfg.Raft()
 	raftConfig.Storage = c.snapshots
@@ -185,7 +191,8 @@ func (c *core) Tick() {
 	c.transferIfSlow()
 
 	c.snapshots.tick()
-	c.clearCompactedPast()
+	c.forgetCaughtUp()
+	c.maybeCompact() // a follower that catches up frees entries even if nothing is applied
 }
 
 // maybeForgetLeader forgets a leader that has been silent for two election timeouts. A voter would

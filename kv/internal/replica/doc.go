@@ -14,7 +14,8 @@
 //	                    fast path, see Replica.runOrEnqueue
 //	apply     apply.go  applies entries to the store, notifies waiters, and takes views of the store
 //	WAL       wal.go    writes all queued appends together (group commit); only with a WAL
-//	snapshot  wal.go    saves a view to disk; started on demand
+//
+// Another goroutine is started on demand to save a view of the store to disk (snapshot_save.go).
 //
 // # Writes
 //

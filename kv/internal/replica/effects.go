@@ -56,6 +56,7 @@ type applyTask struct {
 
 // reset empties e, keeping the capacity of its slices.
 func (e *effects) reset() {
+	clear(e.applyTasks) // a task may refer to a whole snapshot
 	*e = effects{
 		messages:       e.messages[:0],
 		applyTasks:     e.applyTasks[:0],

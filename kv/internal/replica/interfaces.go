@@ -26,19 +26,44 @@ type Log interface {
 }
 
 // WAL is a write-ahead log with snapshots, which makes the Raft log durable. All errors are fatal
-// to the node, except that SaveSnapshot may return ErrFull if the snapshot does not fit on the disk
-// at the moment.
+// to the node, except that creating or writing a snapshot may fail with ErrFull if the snapshot does
+// not fit on the disk at the moment.
 type WAL interface {
 	// Write makes messages of type MsgStorageAppend durable, in order. Each may carry entries, hard
 	// state, and the metadata of a snapshot at which the log restarts. Raft acknowledges them when
 	// Write returns. Write is not called concurrently with itself.
 	Write(appends []*raftpb.Message) error
-	// SaveSnapshot stores the output of write as the snapshot described by meta. The snapshot must
-	// be durable when it returns. SaveSnapshot is not called concurrently with itself.
-	SaveSnapshot(meta *raftpb.SnapshotMetadata, write func(io.Writer) error) error
+	// CreateSnapshot starts a new snapshot. It is called concurrently.
+	CreateSnapshot() (SnapshotFile, error)
+	// LoadSnapshot decodes the snapshot that was committed last.
+	LoadSnapshot() (*kv.View, error)
 	// Release discards the part of the WAL that is covered by the saved snapshot at index. It may
 	// be called concurrently with Write.
 	Release(index uint64) error
+}
+
+// SnapshotFile is a snapshot that is being written to disk. It is used by one goroutine at a time.
+type SnapshotFile interface {
+	io.Writer
+	// Flush writes buffered bytes, so that Commit cannot fail for lack of space.
+	Flush() error
+	// Commit makes the file durable as the snapshot at index. The commits of different files do not
+	// overlap.
+	Commit(index uint64) error
+	// Discard removes the file, unless it has been committed.
+	Discard()
+}
+
+// Memory tells a replica about the memory of its node. Its methods are called concurrently.
+type Memory interface {
+	// UnderPressure reports whether the live heap is above the size that the node admits. It is called
+	// for each chunk of a snapshot, so it must be cheap.
+	UnderPressure() bool
+	// Available returns the bytes between the live heap and the memory limit.
+	Available() int64
+	// ReleaseViews drops the views of the store that others hold, because the store has been unloaded
+	// to make room for a snapshot.
+	ReleaseViews()
 }
 
 // Waiter receives the results of writes.

@@ -157,6 +157,7 @@ func (r *Replica) runCore(tick bool) {
 	if tick {
 		r.core.lease.requested = r.leaseRequested.Swap(false) || r.core.lease.requested
 		r.core.Tick()
+		r.maybeSaveSnapshot()
 	}
 
 	for !r.failed.Load() && r.core.Advance(time.Now(), &r.effects) {
@@ -165,6 +166,7 @@ func (r *Replica) runCore(tick bool) {
 		}
 	}
 
+	r.maybeFinishIncoming()
 	r.send(r.delayedCommits.takeDue(r.core.now))
 	r.send(r.readHeartbeats.takeDue(r.core.now))
 	r.wakeTimer.schedule(r.core.WakeAt(), r.core.now)

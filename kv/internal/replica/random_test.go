@@ -275,6 +275,8 @@ func (env *testCluster) step() {
 		n.propose(1 + env.rng.IntN(4))
 	case p < 950:
 		n.read()
+	case p < 953:
+		n.core.ReleaseUnneededLog()
 	case p < 960:
 		n.core.compactNow()
 	case p < 970:

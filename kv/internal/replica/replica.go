@@ -39,6 +39,7 @@ type Replica struct {
 	applyQueue *workQueue[[]*applyTask] // consumed by the apply goroutine
 	walQueue   *workQueue[walWork]      // consumed by the WAL goroutine
 	saved      savedSnapshots
+	incoming   atomic.Pointer[SnapshotSink] // the received snapshot that is being installed, or nil
 
 	// Copies of the core's state, published for goroutines that do not hold coreLock.
 	leader       atomic.Uint64
@@ -69,6 +70,9 @@ type Replica struct {
 // New returns a replica that takes ownership of log and applies it to store. The log must continue
 // from the store's applied index. New fails if cfg is invalid. Call Start to run the replica.
 func New(cfg Config, log Log, store *kv.Store) (*Replica, error) {
+	if cfg.Memory == nil {
+		cfg.Memory = unlimitedMemory{}
+	}
 	c, err := newCore(cfg, log, store.State(), store.Membership(), time.Now())
 	if err != nil {
 		return nil, err
@@ -89,6 +93,8 @@ func New(cfg Config, log Log, store *kv.Store) (*Replica, error) {
 	}
 	r.applied.Store(store.State().Index)
 	r.saved.index.Store(store.State().Index)
+	r.saved.size.Store(store.Size())
+	r.saved.walBytes.Store(int64(log.Bytes())) // or a node that restarts often would never save a snapshot
 	r.maxEntrySize.Store(noLimit)
 	r.publish()
 	r.membership.Store(store.Membership())
@@ -372,5 +378,6 @@ func (r *Replica) Status(ctx context.Context) (Status, error) {
 	s.AdmittedBytes = uint64(max(0, r.admittedBytes.Load()))
 	s.Counters.LeaseReads += r.leaseReads.Load()
 	s.Counters.SnapshotsSaved = r.saved.count.Load()
+	s.HoldsSnapshot = s.HoldsSnapshot || len(r.saved.lock) > 0
 	return s, err
 }

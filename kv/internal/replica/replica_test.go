@@ -89,6 +89,7 @@ func (n *network) transferSnapshot(from, to *Replica, m *raftpb.Message) {
 			return err
 		}
 		if _, err := source.WriteTo(sink); err != nil {
+			sink.Abort()
 			return err
 		}
 		return sink.Commit(m)
@@ -463,42 +464,6 @@ func TestLeaderIsPublishedBeforeRejection(t *testing.T) {
 	})
 	assert.NoError(t, err)
 	assert.EqualValues(t, 2, w.leader)
-}
-
-// Two leaders may send snapshots at the same time. The newer one must be installed, even if the
-// older one arrives last.
-func TestConcurrentSnapshots(t *testing.T) {
-	cfg := testConfig(1)
-	cfg.Send = func([]*raftpb.Message) {}
-	r, err := New(cfg, storage.NewMemory(), kv.NewStore())
-	require.NoError(t, err)
-	for _, index := range []uint64{20, 10} {
-		source := kv.NewStore()
-		source.SetMembership(index, 2, &kvv1.Membership{ClusterId: 1, Voters: []uint64{2}, Learners: []uint64{1}})
-		m := &raftpb.Message{
-			Type:     raftpb.MsgSnap.Enum(),
-			From:     new(uint64(2)),
-			To:       new(uint64(1)),
-			Term:     new(uint64(3)),
-			Snapshot: &raftpb.Snapshot{Metadata: MetadataOf(source.View())},
-		}
-		sink, err := r.AcceptSnapshot(m)
-		require.NoError(t, err)
-		require.NoError(t, kv.WriteSnapshot(sink, source.View()))
-		require.NoError(t, sink.Commit(m))
-	}
-	r.Start()
-	defer func() {
-		assert.NoError(t, r.Stop(t.Context()))
-	}()
-	testutil.Eventually(t, "snapshot", func() bool {
-		select {
-		case <-r.Done():
-			return true
-		default:
-			return r.store.State().Index == 20
-		}
-	})
 }
 
 // If a peer's entry size limit is below PackSize, entries are packed to fit that peer.

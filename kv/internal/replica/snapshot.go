@@ -1,16 +1,14 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"slices"
-	"sync/atomic"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"raftlab/kv"
 )
@@ -31,6 +29,14 @@ type snapshotStorage struct {
 	viewScheduled bool             // whether a task to take that view is in the apply queue
 
 	transfers map[uint64]snapshotTransfer // by peer ID
+	catchUps  map[uint64]snapshotCatchUp  // by peer ID
+}
+
+// snapshotCatchUp is a follower that is receiving a snapshot, or is catching up with the entries
+// after one. Memory pressure does not take those entries away, or the transfer would be in vain.
+type snapshotCatchUp struct {
+	index    uint64
+	lastTick uint64 // bounds the wait for a follower that has stalled; noLimit during the transfer
 }
 
 // snapshotTransfer is an outgoing snapshot transfer that is in progress, or that has failed and may
@@ -78,8 +84,20 @@ func (s *snapshotStorage) startTransfer(m *raftpb.Message) {
 	s.transfers[m.GetTo()] = snapshotTransfer{index: m.GetSnapshot().GetMetadata().GetIndex()}
 }
 
+// SnapshotAccepted reports that a peer has started to receive the snapshot at index.
+func (c *core) SnapshotAccepted(id, index uint64) {
+	c.snapshots.catchUps[id] = snapshotCatchUp{index: index, lastTick: noLimit}
+}
+
 // finishTransfer records the result of the transfer to a peer.
 func (s *snapshotStorage) finishTransfer(id uint64, ok bool) {
+	if catchUp, accepted := s.catchUps[id]; accepted && ok {
+		catchUp.lastTick = s.core.ticks + s.resumeWindowTicks()
+		s.catchUps[id] = catchUp
+	} else {
+		delete(s.catchUps, id)
+	}
+
 	t, known := s.transfers[id]
 	if ok || !known {
 		delete(s.transfers, id)
@@ -89,14 +107,27 @@ func (s *snapshotStorage) finishTransfer(id uint64, ok bool) {
 	s.transfers[id] = t
 }
 
-// expireTransfers forgets failed transfers that were not resumed in time.
+func (s *snapshotStorage) resumeWindowTicks() uint64 {
+	return uint64(s.core.cfg.SnapshotResumeWindow / max(1, s.core.cfg.Tick))
+}
+
+// expireTransfers forgets failed transfers that were not resumed in time, and followers that have had
+// their time to catch up after a successful one.
 func (s *snapshotStorage) expireTransfers() {
-	windowTicks := uint64(s.core.cfg.SnapshotResumeWindow / max(1, s.core.cfg.Tick))
-	for id, t := range s.transfers {
-		if t.failedAt > 0 && s.core.ticks-(t.failedAt-1) > windowTicks {
-			delete(s.transfers, id)
+	maps.DeleteFunc(s.transfers, func(_ uint64, t snapshotTransfer) bool {
+		return t.failedAt > 0 && s.core.ticks-(t.failedAt-1) > s.resumeWindowTicks()
+	})
+	maps.DeleteFunc(s.catchUps, func(_ uint64, c snapshotCatchUp) bool { return s.core.ticks > c.lastTick })
+}
+
+// isSending reports whether a peer is receiving a snapshot right now.
+func (s *snapshotStorage) isSending() bool {
+	for _, catchUp := range s.catchUps {
+		if catchUp.lastTick == noLimit {
+			return true
 		}
 	}
+	return false
 }
 
 // maybeScheduleView reports whether the caller must queue a task to take a new view. It returns
@@ -124,9 +155,13 @@ func (s *snapshotStorage) tick() {
 
 	s.idleTicks++
 	if s.idleTicks > 2*s.core.cfg.ElectionTicks {
-		s.view = nil
-		s.descriptor = nil
+		s.dropView()
 	}
+}
+
+func (s *snapshotStorage) dropView() {
+	s.view = nil
+	s.descriptor = nil
 }
 
 // ViewTaken delivers the view that was requested with applyTask.takeView.
@@ -166,8 +201,7 @@ func MetadataOf(view *kv.View) *raftpb.SnapshotMetadata {
 // StepSnapshot handles a MsgSnap and the snapshot that it describes. Raft installs the snapshot
 // unless it is out of date.
 func (c *core) StepSnapshot(m *raftpb.Message, view *kv.View) {
-	// Two leaders may send snapshots at the same time. Keep them all until the next Ready shows
-	// which one Raft has chosen.
+	// Only the next Ready shows whether Raft has chosen it.
 	c.receivedSnapshots = append(c.receivedSnapshots, view)
 	c.Step(m)
 }
@@ -183,6 +217,8 @@ func (c *core) handleSnapshot(meta *raftpb.SnapshotMetadata, eff *effects) {
 	c.counters.SnapshotsInstalled++
 	c.confIndex = meta.GetIndex()
 	c.pendingRestores++
+	c.restoreIndex = meta.GetIndex()
+	c.snapshots.dropView() // a former leader's view would keep the old store in memory
 	c.membership = view.Membership()
 	eff.snapshot = view
 	eff.membership = c.membership
@@ -198,6 +234,9 @@ func (c *core) handleSnapshot(meta *raftpb.SnapshotMetadata, eff *effects) {
 // at applied indexes may be ones that were never committed.
 func (c *core) isLogStale() bool { return c.pendingRestores > 0 }
 
+// isInstallingSnapshot reports whether a received snapshot has yet to reach the log or the store.
+func (c *core) isInstallingSnapshot() bool { return c.isLogStale() || c.applied < c.restoreIndex }
+
 // OpenSnapshot returns the encoded contents of the snapshot that an outgoing MsgSnap describes. It
 // fails if that snapshot has been released or replaced.
 func (r *Replica) OpenSnapshot(m *raftpb.Message) (io.WriterTo, error) {
@@ -206,62 +245,32 @@ func (r *Replica) OpenSnapshot(m *raftpb.Message) (io.WriterTo, error) {
 	if view == nil || view.State().Index != index {
 		return nil, fmt.Errorf("the snapshot at index %d no longer exists", index)
 	}
-	return snapshotSource{view: view}, nil
+	onStart := func() { r.enqueueCall(func(c *core) { c.SnapshotAccepted(m.GetTo(), index) }) }
+	return snapshotSource{view: view, onStart: onStart}, nil
 }
 
 // snapshotSource encodes a view on demand.
-type snapshotSource struct{ view *kv.View }
+type snapshotSource struct {
+	view    *kv.View
+	onStart func() // the transport asks for the contents once the recipient has accepted the snapshot
+}
 
 // WriteTo implements io.WriterTo.
 func (s snapshotSource) WriteTo(w io.Writer) (int64, error) {
-	counter := &countingWriter{w: w, abort: new(atomic.Bool)}
+	s.onStart()
+	counter := &countingWriter{w: w}
 	err := kv.WriteSnapshot(counter, s.view)
 	return counter.n, err
 }
 
-// SnapshotSink receives the contents of the snapshot that a MsgSnap describes, possibly over
-// several resumed attempts. Only Needed is safe for concurrent use.
-type SnapshotSink struct {
-	replica *Replica
-	meta    *raftpb.SnapshotMetadata
-	decoder *kv.SnapshotDecoder
+// countingWriter counts the bytes written to w.
+type countingWriter struct {
+	w io.Writer
+	n int64
 }
 
-// AcceptSnapshot returns a sink for the snapshot that an incoming MsgSnap describes. It fails if
-// the message has no snapshot index.
-func (r *Replica) AcceptSnapshot(m *raftpb.Message) (*SnapshotSink, error) {
-	meta := m.GetSnapshot().GetMetadata()
-	if meta.GetIndex() == 0 {
-		return nil, errors.New("the snapshot has no index")
-	}
-	return &SnapshotSink{replica: r, meta: meta, decoder: kv.NewSnapshotDecoder()}, nil
+func (c *countingWriter) Write(p []byte) (int, error) {
+	n, err := c.w.Write(p)
+	c.n += int64(n)
+	return n, err
 }
-
-// Write decodes the next part of the snapshot, which may be split at any byte. It fails if the data
-// is malformed.
-func (s *SnapshotSink) Write(p []byte) (int, error) { return s.decoder.Write(p) }
-
-// Needed reports whether the snapshot is still ahead of this node's commit index. If it is not,
-// Raft would ignore it.
-func (s *SnapshotSink) Needed() bool { return s.replica.committed.Load() < s.meta.GetIndex() }
-
-// Commit verifies the snapshot and passes it to Raft together with m, the MsgSnap of the last
-// attempt. It fails if the snapshot is incomplete, corrupt or not the one that m describes.
-func (s *SnapshotSink) Commit(m *raftpb.Message) error {
-	view, err := s.decoder.Finish()
-	if err != nil {
-		return err
-	}
-
-	// Raft goes by the metadata in the message and the store by the contents, so they must agree.
-	received := MetadataOf(view)
-	announced := m.GetSnapshot().GetMetadata()
-	if !proto.Equal(received, announced) {
-		return fmt.Errorf("snapshot {%v} was announced as {%v}", received, announced)
-	}
-	s.replica.enqueueCall(func(c *core) { c.StepSnapshot(m, view) })
-	return nil
-}
-
-// Abort discards the data received so far. Write and Commit must not be called afterward.
-func (s *SnapshotSink) Abort() { s.decoder = nil }

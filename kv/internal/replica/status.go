@@ -29,6 +29,9 @@ type Status struct {
 	Counters Counters
 	// Problem explains why this node is rejecting its leader. It is normally empty.
 	Problem string
+	// HoldsSnapshot reports whether a snapshot is being sent or saved, which keeps overwritten values
+	// in memory.
+	HoldsSnapshot bool
 
 	QueuedCommands  uint64 `gauge:"commands_queued" usage:"commands waiting to be proposed"`
 	InFlightEntries uint64 `gauge:"entries_in_flight" usage:"entries with commands that are proposed but not yet committed"`
@@ -101,9 +104,7 @@ func (c *core) visitProgress(f func(Progress)) {
 		if tracked.State == tracker.StateSnapshot {
 			p.PendingSnapshot = tracked.PendingSnapshot
 		}
-		if c.compactedPast[id] {
-			p.Problem = problemLogCompacted
-		}
+		p.Problem = c.compactedPast[id]
 		f(p)
 	})
 }
@@ -122,6 +123,7 @@ func (c *core) Status() Status {
 		Membership:      c.membership,
 		Counters:        c.counters,
 		Problem:         c.problem,
+		HoldsSnapshot:   c.snapshots.isSending(),
 		QueuedCommands:  uint64(len(c.queue)),
 		InFlightEntries: uint64(len(c.pending)),
 		AppendLatency:   uint64(c.appendMonitor.latency()),

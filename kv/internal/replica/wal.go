@@ -1,10 +1,7 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
-	"io"
-	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -59,19 +56,6 @@ func (r *Replica) finishAppend(m *raftpb.Message) error {
 	return nil
 }
 
-// savedSnapshots tracks the snapshots that are saved to disk.
-type savedSnapshots struct {
-	lock       chan struct{} // held (full) while a snapshot is being written
-	index      atomic.Uint64 // index of the latest snapshot
-	size       atomic.Int64  // size of the latest snapshot in bytes
-	count      atomic.Uint64 // number of snapshots saved since the start
-	inProgress atomic.Bool   // whether a local snapshot is queued or being written
-
-	// walBytes is how much has been written to the WAL since the last snapshot was triggered. It is
-	// only used by the WAL goroutine.
-	walBytes int64
-}
-
 // runWAL is the main loop of the WAL goroutine. The appends that queue up during one write are
 // written together by the next (group commit).
 func (r *Replica) runWAL() {
@@ -79,134 +63,35 @@ func (r *Replica) runWAL() {
 		<-r.walQueue.wake
 		var work *walWork
 		work, open = r.walQueue.dequeueAll()
+		if len(work.snapshots) > 0 {
+			r.saveIncomingSnapshot()
+			resetSlice(&work.snapshots)
+		}
 		if len(work.appends) == 0 || r.failed.Load() {
 			continue
 		}
-		if err := r.writeWAL(work); err != nil {
+		if err := r.writeWAL(work.appends); err != nil {
 			r.fail(err)
 		}
 	}
 }
 
-// writeWAL makes a batch of appends durable, reports them to the core, and triggers a snapshot if
-// the WAL has grown enough.
-func (r *Replica) writeWAL(batch *walWork) error {
-	for _, snapshot := range batch.snapshots {
-		if err := r.saveReceivedSnapshot(snapshot); err != nil {
-			return err
-		}
-	}
-	if err := r.cfg.WAL.Write(batch.appends); err != nil {
+// writeWAL makes a batch of appends durable and reports them to the core.
+func (r *Replica) writeWAL(appends []*raftpb.Message) error {
+	if err := r.cfg.WAL.Write(appends); err != nil {
 		return fmt.Errorf("writing to the WAL: %w", err)
 	}
 
-	uncontended := len(batch.appends) == 1
-	r.runOrEnqueue(uncontended, func(work *coreWork) { work.durable = append(work.durable, batch.appends...) })
+	uncontended := len(appends) == 1
+	r.runOrEnqueue(uncontended, func(work *coreWork) { work.durable = append(work.durable, appends...) })
 
-	for _, m := range batch.appends {
+	var written int64
+	for _, m := range appends {
 		for _, e := range m.GetEntries() {
-			r.saved.walBytes += int64(len(e.GetData())) + maxEntryOverhead
+			written += int64(len(e.GetData())) + maxEntryOverhead
 		}
 	}
-	// Scaling the threshold with the snapshot's size bounds write amplification: snapshots write no
-	// more bytes than the WAL does, and recovery reads at most about twice the size of the state.
-	threshold := max(r.cfg.SnapshotThreshold, r.saved.size.Load())
-	if r.saved.walBytes >= threshold && r.SaveSnapshot() {
-		r.saved.walBytes = 0
-	}
+	r.saved.walBytes.Add(written)
+	r.maybeSaveSnapshot()
 	return nil
-}
-
-// SaveSnapshot starts to save a snapshot in the background, after which the WAL is truncated. It
-// returns false if one is already being saved, or if nothing has been applied since the last one.
-// The replica must have a WAL.
-func (r *Replica) SaveSnapshot() bool {
-	if r.applied.Load() <= r.saved.index.Load() || !r.saved.inProgress.CompareAndSwap(false, true) {
-		return false
-	}
-	r.enqueueApplyTasks(&applyTask{saveSnapshot: true})
-	return true
-}
-
-// saveInBackground saves a view while the store keeps applying entries. Stopping the replica aborts
-// the save, which loses nothing, because the WAL still has all entries.
-func (r *Replica) saveInBackground(view *kv.View) {
-	r.wg.Go(func() {
-		err := r.saveSnapshot(view, &r.stopping)
-		switch {
-		case errors.Is(err, ErrFull):
-			r.cfg.Logger.Warn("skipped a snapshot because the disk is full", "error", err)
-		case err != nil && !errors.Is(err, ErrStopped):
-			r.fail(err)
-		}
-		r.saved.inProgress.Store(false)
-	})
-}
-
-// saveRetryTimeouts is the number of election timeouts between attempts to save a received snapshot
-// while the disk is full.
-const saveRetryTimeouts = 5
-
-// saveReceivedSnapshot saves a snapshot from the leader. An attempt runs to completion even if the
-// replica is stopping. While the disk is full, it retries until the replica stops.
-func (r *Replica) saveReceivedSnapshot(view *kv.View) error {
-	for {
-		neverAbort := new(atomic.Bool)
-		err := r.saveSnapshot(view, neverAbort)
-		if !errors.Is(err, ErrFull) {
-			return err
-		}
-		r.cfg.Logger.Warn("waiting for disk space to save the leader's snapshot", "error", err)
-		select {
-		case <-r.quit:
-			return err
-		case <-time.After(saveRetryTimeouts * r.cfg.electionTimeout()):
-		}
-	}
-}
-
-// saveSnapshot writes a view to disk and truncates the WAL, unless a snapshot at least as recent
-// has already been saved. It fails with ErrStopped as soon as abort is set.
-func (r *Replica) saveSnapshot(view *kv.View, abort *atomic.Bool) error {
-	r.saved.lock <- struct{}{}
-	defer func() { <-r.saved.lock }()
-	index := view.State().Index
-	if index <= r.saved.index.Load() {
-		return nil
-	}
-
-	var size int64
-	err := r.cfg.WAL.SaveSnapshot(MetadataOf(view), func(w io.Writer) error {
-		counter := &countingWriter{w: w, abort: abort}
-		err := kv.WriteSnapshot(counter, view)
-		size = counter.n
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("saving a snapshot at index %d: %w", index, err)
-	}
-	r.saved.size.Store(size)
-	r.saved.index.Store(index)
-	r.saved.count.Add(1)
-
-	if err := r.cfg.WAL.Release(index); err != nil {
-		return fmt.Errorf("truncating the WAL: %w", err)
-	}
-	return nil
-}
-
-// countingWriter counts the bytes written to w, and fails with ErrStopped once abort is set.
-type countingWriter struct {
-	w     io.Writer
-	n     int64
-	abort *atomic.Bool
-}
-
-func (c *countingWriter) Write(p []byte) (int, error) {
-	if c.abort.Load() {
-		return 0, ErrStopped
-	}
-	n, err := c.w.Write(p)
-	c.n += int64(n)
-	return n, err
 }

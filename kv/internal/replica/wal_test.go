@@ -32,6 +32,8 @@ type testWAL struct {
 	resume          chan struct{}         // releases one stalled write per value, or all if closed
 	writeErr        atomic.Pointer[error] // if set, returned by writes that contain entries
 	onSnapshotWrite func()                // if not nil, called before each write to a snapshot
+	onSnapshotSync  func()                // if not nil, called before a snapshot is committed
+	onSnapshotLoad  func()                // if not nil, called before a snapshot is loaded
 	noSpaceCount    atomic.Int64          // number of upcoming snapshots that fail with ErrFull
 }
 
@@ -76,24 +78,47 @@ func (d *testWAL) Write(appends []*raftpb.Message) error {
 	return d.Disk.Write(appends)
 }
 
-func (d *testWAL) SaveSnapshot(meta *raftpb.SnapshotMetadata, write func(io.Writer) error) error {
+func (d *testWAL) CreateSnapshot() (SnapshotFile, error) {
 	if d.noSpaceCount.Add(-1) >= 0 {
-		return ErrFull
+		return nil, ErrFull
 	}
-	return d.Disk.SaveSnapshot(meta, func(w io.Writer) error { return write(snapshotWriter{wal: d, to: w}) })
+	file, err := d.Disk.CreateSnapshot()
+	return testSnapshotFile{SnapshotFile: file, wal: d}, err
 }
 
-// snapshotWriter calls the WAL's onSnapshotWrite hook before each write.
-type snapshotWriter struct {
+func (d *testWAL) LoadSnapshot() (*kv.View, error) {
+	if d.onSnapshotLoad != nil {
+		d.onSnapshotLoad()
+	}
+	decoder := kv.NewSnapshotDecoder()
+	err := d.ReadSnapshot(func(data io.Reader) error {
+		_, err := io.Copy(decoder, data)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return decoder.Finish()
+}
+
+// testSnapshotFile calls the hooks of its WAL.
+type testSnapshotFile struct {
+	*storage.SnapshotFile
 	wal *testWAL
-	to  io.Writer
 }
 
-func (w snapshotWriter) Write(p []byte) (int, error) {
-	if w.wal.onSnapshotWrite != nil {
-		w.wal.onSnapshotWrite()
+func (f testSnapshotFile) Write(p []byte) (int, error) {
+	if f.wal.onSnapshotWrite != nil {
+		f.wal.onSnapshotWrite()
 	}
-	return w.to.Write(p)
+	return f.SnapshotFile.Write(p)
+}
+
+func (f testSnapshotFile) Commit(index uint64) error {
+	if f.wal.onSnapshotSync != nil {
+		f.wal.onSnapshotSync()
+	}
+	return f.SnapshotFile.Commit(index)
 }
 
 func TestWriteIsAcknowledgedOnlyWhenDurable(t *testing.T) {
@@ -294,7 +319,7 @@ func TestRestartRecoversAcknowledgedWrites(t *testing.T) {
 					cfg.WAL = d
 					cfg.SnapshotThreshold = threshold
 					if threshold == 1 {
-						d.noSpaceCount.Store(1) // the first snapshot is skipped, but the next follows soon
+						d.noSpaceCount.Store(1) // the first snapshot is postponed
 					}
 					r, err := New(cfg, log, store)
 					require.NoError(t, err)
@@ -350,7 +375,7 @@ func TestSavedSnapshotMatchesItsIndex(t *testing.T) {
 }
 
 // A follower saves a received snapshot before it restarts its log at that index. If the disk is
-// full, it retries.
+// full, the transfer fails and the leader retries it.
 func TestInstalledSnapshotIsSavedFirst(t *testing.T) {
 	disks := []*testWAL{newTestWAL(t), newTestWAL(t)}
 	next := 0
@@ -438,6 +463,8 @@ func TestStopWaitsForReceivedSnapshot(t *testing.T) {
 	}
 	var joiner *Replica
 	d, started, _ := newStalledSnapshotWAL(t, func() bool { return joiner.stopping.Load() })
+	d.onSnapshotSync = d.onSnapshotWrite
+	d.onSnapshotWrite = nil
 	joiner = n.start(t, 2, func(c *Config) {
 		c.WAL = d
 		c.SnapshotThreshold = 1 << 30

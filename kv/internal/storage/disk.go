@@ -17,13 +17,13 @@ import (
 // Raft reads its log from a [Memory], which [Open] restores from the WAL. The following rules
 // determine the state after a crash:
 //
-//   - A snapshot is durable when SaveSnapshot returns. Only then may the log be reset to it (by a
-//     Write of a message with a Snapshot) or drop the entries that it covers (by Release).
+//   - A snapshot is durable when [SnapshotFile.Commit] returns. Only then may the log be reset to it
+//     (by a Write of a message with a Snapshot) or drop the entries that it covers (by Release).
 //   - Each message is one WAL record. A crash leaves a prefix of the records that includes all
 //     synced ones, so the recovered log corresponds to a prefix of the messages.
 //   - Recovery reconciles the latest snapshot with the log from the WAL. If the log has an entry
 //     with the snapshot's index and term, it continues after that entry. Otherwise the crash came
-//     after SaveSnapshot but before the WAL recorded the reset, so the log is too short or has a
+//     after that Commit but before the WAL recorded the reset, so the log is too short or has a
 //     conflicting history. A snapshot contains only committed state, so recovery resets the log to
 //     it and advances the hard state to match. Raft was about to do the same, so responses that
 //     were sent before the crash remain valid.
@@ -50,6 +50,8 @@ type Disk struct {
 	stalled    atomic.Bool  // see Stalled
 	hasBallast atomic.Bool  // see ballastSize
 
+	snapshotsCreated atomic.Uint64 // numbers the temporary files of snapshots
+
 	writeMu           chanMutex // serializes changes to the WAL and the identity; guards the fields below
 	wal               *wal
 	walBytesAtMeasure int64 // wal.bytesWritten when free space was last measured
@@ -57,7 +59,7 @@ type Disk struct {
 	mu                   sync.Mutex   // acquired after writeMu; guards the fields below
 	err                  error        // the fatal error, or ErrClosed
 	snapshot             snapshotInfo // the latest snapshot; its index is 0 if there is none
-	partialSnapshotBytes int64        // size of the snapshot that is being written
+	partialSnapshotBytes int64        // total size of the snapshots that are being written
 	walBytesAtSnapshot   int64        // lower bound on the wal.bytesWritten that the snapshot covers
 }
 
@@ -164,7 +166,8 @@ func (d *Disk) Release(index uint64) error {
 
 // releaseLocked is Release for callers that hold d.writeMu.
 func (d *Disk) releaseLocked(index uint64) error {
-	err := d.wal.release(min(index, d.latestSnapshot().index))
+	snapshot := d.latestSnapshot()
+	err := d.wal.release(min(index, snapshot.index), max(snapshot.size, d.opts.SnapshotThreshold))
 	if isSyncError(err) {
 		return d.fail(err)
 	}

@@ -74,7 +74,20 @@ func write(t testing.TB, d *storage.Disk, messages ...*raftpb.Message) {
 
 func saveSnapshot(t testing.TB, d *storage.Disk, index, term uint64, text string) {
 	t.Helper()
-	require.NoError(t, d.SaveSnapshot(meta(index, term), writeState(index, term, text)))
+	require.NoError(t, trySaveSnapshot(d, index, writeState(index, term, text)))
+}
+
+// trySaveSnapshot saves the output of write as the snapshot at index.
+func trySaveSnapshot(d *storage.Disk, index uint64, write func(io.Writer) error) error {
+	file, err := d.CreateSnapshot()
+	if err != nil {
+		return err
+	}
+	defer file.Discard()
+	if err := write(file); err != nil {
+		return err
+	}
+	return file.Commit(index)
 }
 
 // writeState returns a function that writes a snapshot in the format that loadState reads.
@@ -218,12 +231,73 @@ func TestSegmentsArePreallocated(t *testing.T) {
 	}
 }
 
+// The spares of a large store would take up its space long after it has shrunk.
+func TestSparesShrinkWithTheSnapshot(t *testing.T) {
+	f := newTestDir(t)
+	f.opts.Sync = storage.SyncBatched
+	f.opts.SegmentSize = 16 << 10
+	countSpares := func() int {
+		names, err := f.fs.List(f.opts.Dir)
+		require.NoError(t, err)
+		return len(slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".tmp") }))
+	}
+	f.withDisk(func(d *storage.Disk) {
+		const last = 100
+		for index := uint64(1); index <= last; index++ {
+			m := appendMessage(index, 1, 1, 1, 0, index)
+			m.Entries[0].Data = make([]byte, 1000)
+			write(t, d, m)
+		}
+		saveSnapshot(t, d, last-1, 1, strings.Repeat("x", 60<<10))
+		require.NoError(t, d.Release(last-1))
+		assert.Equal(t, 4, countSpares(), "after a snapshot of almost four segments")
+
+		saveSnapshot(t, d, last, 1, "small")
+		require.NoError(t, d.Release(last))
+		assert.Equal(t, 1, countSpares(), "after a small snapshot")
+	})
+}
+
+// A node may receive snapshots from two leaders while it saves one of its own.
+func TestOverlappingSnapshotFiles(t *testing.T) {
+	f := newTestDir(t)
+	f.withDisk(func(d *storage.Disk) {
+		var files []*storage.SnapshotFile
+		var contents []string
+		for _, text := range []string{"discarded", "committed", "abandoned"} {
+			file, err := d.CreateSnapshot()
+			require.NoError(t, err)
+			var content strings.Builder
+			require.NoError(t, writeState(7, 1, text)(io.MultiWriter(file, &content)))
+			require.NoError(t, file.Flush())
+			files = append(files, file)
+			contents = append(contents, content.String())
+		}
+		files[0].Discard()
+		require.NoError(t, files[1].Commit(7))
+		files[1].Discard() // has no effect
+
+		var latest strings.Builder
+		require.NoError(t, d.ReadSnapshot(func(r io.Reader) error {
+			_, err := io.Copy(&latest, r)
+			return err
+		}))
+		assert.Equal(t, contents[1], latest.String())
+	})
+	f.withDisk(func(*storage.Disk) {
+		names, err := f.fs.List(f.opts.Dir)
+		require.NoError(t, err)
+		assert.NotContains(t, strings.Join(names, " "), ".tmp", "recovery must remove the abandoned file")
+	})
+}
+
 // In the steady state, the WAL recycles released segments and no file grows. Close removes the
 // spares.
 func TestReleasedSegmentsAreRecycled(t *testing.T) {
 	f := newTestDir(t)
 	f.opts.Sync = storage.SyncBatched
 	f.opts.SegmentSize = 16 << 10
+	f.opts.SnapshotThreshold = 50 << 10
 	created := 0
 	index := uint64(0)
 	f.fs.BeforeOp = func(op storagetest.Op) error {
@@ -363,9 +437,9 @@ func TestInvalidSnapshots(t *testing.T) {
 	d := open(t, storage.Options{Dir: t.TempDir(), Node: 1})
 	defer func() { _ = d.Close() }()
 	saveSnapshot(t, d, 5, 1, "state")
-	require.EqualError(t, d.SaveSnapshot(meta(4, 1), nil),
+	require.EqualError(t, trySaveSnapshot(d, 4, writeState(1, 1, "")),
 		"cannot save a snapshot at index 4: the latest snapshot is at index 5")
-	require.Error(t, d.SaveSnapshot(meta(0, 1), nil), "index 0 was accepted")
+	require.Error(t, trySaveSnapshot(d, 0, writeState(1, 1, "")), "index 0 was accepted")
 	saveSnapshot(t, d, 5, 1, "the same index is allowed")
 	err := d.Write([]*raftpb.Message{resetMessage(9, 1)})
 	assert.Error(t, err)
@@ -491,7 +565,7 @@ func TestFreeSpaceAfterAFailedSnapshot(t *testing.T) {
 	disk.SetCapacity(1 << 30)
 	d := open(t, storage.Options{Dir: "/d", FS: disk, Node: 1})
 	broken := errors.New("state machine failed")
-	require.ErrorIs(t, d.SaveSnapshot(meta(5, 1), func(w io.Writer) error {
+	require.ErrorIs(t, trySaveSnapshot(d, 5, func(w io.Writer) error {
 		_, err := w.Write(make([]byte, 1<<20))
 		return errors.Join(err, broken)
 	}), broken)

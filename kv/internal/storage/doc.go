@@ -17,8 +17,11 @@
 //	...
 //	err = disk.Write(messages) // of type MsgStorageAppend; acknowledge them afterward
 //	...
-//	err = disk.SaveSnapshot(meta, writeSnapshot)
-//	err = disk.Release(meta.GetIndex())
+//	file, err := disk.CreateSnapshot()
+//	defer file.Discard()
+//	err = writeSnapshot(file)
+//	err = file.Commit(index)
+//	err = disk.Release(index)
 //
 // # Data directory
 //

@@ -31,6 +31,9 @@ type Options struct {
 	Sync string
 	// SegmentSize is the size in bytes at which the WAL starts a new segment. The default is 64 MiB.
 	SegmentSize int64
+	// SnapshotThreshold is how many bytes the caller writes to the WAL between two snapshots, unless the
+	// latest snapshot is larger. Released segments are kept for recycling up to that size.
+	SnapshotThreshold int64
 	// Node is the ID of the node that owns the directory. It must not be 0.
 	Node uint64
 	// Load restores the state machine from a snapshot and returns the snapshot's metadata. Open calls

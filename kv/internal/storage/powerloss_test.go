@@ -233,7 +233,7 @@ func (s *driver) write(messages ...*raftpb.Message) error {
 }
 
 func (s *driver) takeSnapshot(index, term uint64) error {
-	err := s.disk.SaveSnapshot(meta(index, term), func(w io.Writer) error {
+	err := trySaveSnapshot(s.disk, index, func(w io.Writer) error {
 		if err := writeState(index, term, snapshotContent(index))(w); err != nil {
 			return err
 		}
@@ -593,7 +593,7 @@ func (s *driver) checkFatal(op *storagetest.Op, cause error) error {
 	}
 	vote := &raftpb.Message{Term: new(s.current().term + 1), Vote: new(uint64(1)), Commit: new(s.current().commit)}
 	err := s.disk.Write([]*raftpb.Message{vote})
-	newErr := s.disk.SaveSnapshot(meta(1<<40, 1<<40), nil)
+	newErr := trySaveSnapshot(s.disk, 1<<40, writeState(1, 1, ""))
 	for _, err := range []error{err, newErr, s.disk.Release(1), s.disk.SetClusterID(5), s.disk.Close()} {
 		if err == nil || err.Error() != cause.Error() && !strings.HasPrefix(cause.Error(), err.Error()) {
 			return fmt.Errorf("after %v failed with %q, a later call returned: %w", op, cause.Error(), err)

@@ -145,14 +145,18 @@ func (w *wal) writeAt(file File, data []byte, offset int64) error {
 	})
 }
 
-// release drops the oldest segments as long as they have no entries after index. About as many
-// segments will be filled again before the next release, so it keeps that many as spares and
-// removes the rest.
+// release drops the oldest segments as long as they have no entries after index. About nextBytes
+// will be written before the next release, so it keeps enough spares for that and removes the rest.
 //
 // The directory is synced after each segment. Otherwise a crash could bring back an older segment
 // but not a newer one, which would look like corruption, or could give a spare its old name back
 // after it has been overwritten.
-func (w *wal) release(index uint64) error {
+func (w *wal) release(index uint64, nextBytes int64) error {
+	maxSpares := int((nextBytes + w.segmentSize - 1) / w.segmentSize)
+	if err := w.trimSpares(maxSpares); err != nil {
+		return err
+	}
+
 	count := 0
 	for count < len(w.segments)-1 && w.segments[count].maxIndex <= index {
 		count++
@@ -160,7 +164,7 @@ func (w *wal) release(index uint64) error {
 
 	for _, seg := range w.segments[:count] {
 		path := w.path(seg.number)
-		recycle := w.syncPolicy != SyncNever && !w.lowSpace && len(w.spares) <= count
+		recycle := w.syncPolicy != SyncNever && !w.lowSpace && len(w.spares) < maxSpares
 		var err error
 		if recycle {
 			err = w.fs.Rename(path, w.tempPath(seg.number))
@@ -182,8 +186,9 @@ func (w *wal) release(index uint64) error {
 	return nil
 }
 
-func (w *wal) removeSpares() error {
-	for len(w.spares) > 0 {
+// trimSpares removes spares until at most keep are left.
+func (w *wal) trimSpares(keep int) error {
+	for len(w.spares) > keep {
 		if err := w.fs.Remove(w.tempPath(w.spares[0].number)); err != nil {
 			return err
 		}

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-
-	"go.etcd.io/raft/v3/raftpb"
 )
 
 // A snapshot file holds exactly the bytes that the state machine wrote. This package adds no
@@ -27,54 +25,93 @@ type snapshotInfo struct {
 	size  int64
 }
 
-// SaveSnapshot stores the output of write as the snapshot that meta describes. Its index must not
-// be lower than that of the latest snapshot. When SaveSnapshot returns nil, the new snapshot is
-// durable and has replaced the previous one.
+// A SnapshotFile is a snapshot that is being written. It has no effect on the data directory until
+// it is committed. It is not safe for concurrent use, but several may exist at the same time.
+type SnapshotFile struct {
+	disk     *Disk
+	tempPath string
+	walBytes int64 // wal.bytesWritten when the file was created
+	writer   snapshotWriter
+	buffered *bufio.Writer // nil once the file has been committed or discarded
+}
+
+// CreateSnapshot starts a new snapshot. The caller must eventually call [SnapshotFile.Discard]. An
+// error affects only this snapshot. CreateSnapshot is safe for concurrent use.
+func (d *Disk) CreateSnapshot() (*SnapshotFile, error) {
+	if err := d.fatalError(); err != nil {
+		return nil, err
+	}
+	// Two leaders may send the same snapshot, so the temporary name is not derived from its index.
+	tempPath := filepath.Join(d.opts.Dir, snapshotName(d.snapshotsCreated.Add(1))+tempSuffix)
+	file, err := d.opts.FS.Create(tempPath)
+	if err != nil {
+		return nil, fmt.Errorf("create snapshot: %w", wrapNoSpace(err))
+	}
+	f := &SnapshotFile{
+		disk:     d,
+		tempPath: tempPath,
+		walBytes: int64(d.wal.bytesWritten.Load()),
+		writer:   snapshotWriter{disk: d, file: file},
+	}
+	f.buffered = bufio.NewWriterSize(&f.writer, snapshotBufferSize)
+	return f, nil
+}
+
+// Write appends to the snapshot. An error, such as [ErrNoSpace], affects only this snapshot.
+func (f *SnapshotFile) Write(p []byte) (int, error) { return f.buffered.Write(p) }
+
+// Flush writes the buffered bytes to the file without syncing it. If it returns nil, Commit needs no
+// more space.
+func (f *SnapshotFile) Flush() error { return f.buffered.Flush() }
+
+// Commit makes the file the snapshot at index, which must not be lower than that of the latest
+// snapshot. When it returns nil, the new snapshot is durable and has replaced the previous one.
 //
-// Most errors, such as one from write or [ErrNoSpace], affect only this snapshot. A failed fsync or
-// rename is fatal. Calls must not overlap each other, but they may overlap calls of other methods.
-func (d *Disk) SaveSnapshot(meta *raftpb.SnapshotMetadata, write func(io.Writer) error) error {
-	index := meta.GetIndex()
+// A failed fsync or rename is fatal. Commits must not overlap each other, but they may overlap calls
+// of other methods.
+func (f *SnapshotFile) Commit(index uint64) error {
+	d := f.disk
 	if index == 0 {
 		return errors.New("cannot save a snapshot at index 0")
-	}
-	if err := d.fatalError(); err != nil {
-		return err
 	}
 	if latest := d.latestSnapshot().index; latest > index {
 		return fmt.Errorf("cannot save a snapshot at index %d: the latest snapshot is at index %d", index, latest)
 	}
-
-	walBytes := int64(d.wal.bytesWritten.Load())
-	path := filepath.Join(d.opts.Dir, snapshotName(index))
-	file, err := d.opts.FS.Create(path + tempSuffix)
-	if err != nil {
-		return fmt.Errorf("create snapshot: %w", wrapNoSpace(err))
-	}
-
-	w := &snapshotWriter{disk: d, file: file}
-	buffered := bufio.NewWriterSize(w, snapshotBufferSize)
-	err = write(buffered)
-	if err == nil {
-		err = cmp.Or(buffered.Flush(), d.fatalError())
-	}
-	if err == nil {
-		err = d.publishSnapshot(file, snapshotInfo{index: index, path: path, size: w.size}, walBytes)
-		if err != nil {
-			err = d.fail(err)
-		}
-	}
-	if err != nil {
-		err = errors.Join(err, file.Close(), d.opts.FS.Remove(path+tempSuffix))
-		d.setPartialSnapshotBytes(0)
+	if err := cmp.Or(f.Flush(), d.fatalError()); err != nil {
 		return err
 	}
-
-	if err := file.Close(); err != nil {
-		// The data is already durable, so at worst a file descriptor leaks.
-		d.opts.Logger.Warn("failed to close snapshot file", "file", path, "error", err)
+	info := snapshotInfo{index: index, path: filepath.Join(d.opts.Dir, snapshotName(index)), size: f.writer.size}
+	if err := f.publish(info); err != nil {
+		return d.fail(err)
 	}
+	f.close()
 	return nil
+}
+
+// Discard removes the file, unless it has already been committed or discarded.
+func (f *SnapshotFile) Discard() {
+	if f.buffered == nil {
+		return
+	}
+	f.close()
+	f.disk.removeObsolete(f.tempPath)
+	f.disk.addPartialSnapshotBytes(-f.writer.size)
+}
+
+func (f *SnapshotFile) close() {
+	f.buffered = nil
+	if err := f.writer.file.Close(); err != nil {
+		// The data is either durable or unwanted, so at worst a file descriptor leaks.
+		f.disk.opts.Logger.Warn("failed to close snapshot file", "file", f.tempPath, "error", err)
+	}
+}
+
+// ReadSnapshot calls read with the content of the latest snapshot and returns its error. It must not
+// overlap a commit.
+func (d *Disk) ReadSnapshot(read func(io.Reader) error) error {
+	return withFile(d.opts.FS, d.latestSnapshot().path, func(file File, size int64) error {
+		return read(io.NewSectionReader(file, 0, size))
+	})
 }
 
 // A snapshotWriter writes a snapshot file and accounts for the disk space that it uses.
@@ -98,23 +135,23 @@ func (w *snapshotWriter) Write(p []byte) (int, error) {
 		return n, fmt.Errorf("write to snapshot at offset %d: %w", w.size, wrapNoSpace(err))
 	}
 	w.size += int64(n)
-	w.disk.setPartialSnapshotBytes(w.size)
+	w.disk.addPartialSnapshotBytes(int64(n))
 	return n, nil
 }
 
-func (d *Disk) setPartialSnapshotBytes(size int64) {
+func (d *Disk) addPartialSnapshotBytes(delta int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.partialSnapshotBytes = size
+	d.partialSnapshotBytes += delta
 }
 
-// publishSnapshot makes a completely written snapshot durable and removes the previous one.
-// walBytes is the value that wal.bytesWritten had when the snapshot was started.
-func (d *Disk) publishSnapshot(file File, info snapshotInfo, walBytes int64) error {
-	if err := file.Sync(); err != nil {
-		return &syncError{path: info.path + tempSuffix, err: err}
+// publish makes a completely written snapshot durable and removes the previous one.
+func (f *SnapshotFile) publish(info snapshotInfo) error {
+	d := f.disk
+	if err := f.writer.file.Sync(); err != nil {
+		return &syncError{path: f.tempPath, err: err}
 	}
-	if err := d.opts.FS.Rename(info.path+tempSuffix, info.path); err != nil {
+	if err := d.opts.FS.Rename(f.tempPath, info.path); err != nil {
 		return err
 	}
 	if err := d.opts.FS.SyncDir(d.opts.Dir); err != nil {
@@ -123,8 +160,8 @@ func (d *Disk) publishSnapshot(file File, info snapshotInfo, walBytes int64) err
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.partialSnapshotBytes = 0
-	d.walBytesAtSnapshot = walBytes
+	d.partialSnapshotBytes -= info.size
+	d.walBytesAtSnapshot = f.walBytes
 	if old := d.snapshot; old.index != 0 && old.index != info.index {
 		d.removeObsolete(old.path)
 	}

@@ -117,7 +117,7 @@ func TestBallastCountsAsFree(t *testing.T) {
 		freeAfter, err := f.fs.Free("")
 		require.NoError(t, err)
 		assert.Less(t, freeAfter, freeBefore, "there is no ballast file")
-		assert.NoError(t, d.SaveSnapshot(meta(1, 1), func(w io.Writer) (err error) {
+		assert.NoError(t, trySaveSnapshot(d, 1, func(w io.Writer) (err error) {
 			// This is 1 MiB more than the reserve allows for, since the WAL may grow between measurements.
 			for range 16 {
 				_, err = w.Write(make([]byte, 1<<20))
@@ -134,7 +134,7 @@ func TestSnapshotLeavesSpaceForWAL(t *testing.T) {
 		write(t, d, appendMessage(1, 1, 1, 1, 1, 1))
 		f.fs.SetCapacity(20 << 20)
 		size := 0
-		err := d.SaveSnapshot(meta(1, 1), func(w io.Writer) (err error) {
+		err := trySaveSnapshot(d, 1, func(w io.Writer) (err error) {
 			for ; err == nil; size++ {
 				_, err = w.Write(make([]byte, 1<<20))
 			}

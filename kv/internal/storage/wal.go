@@ -279,7 +279,7 @@ func (w *wal) finish() error {
 	if err := w.sync(); err != nil {
 		return err
 	}
-	if err := w.removeSpares(); err != nil {
+	if err := w.trimSpares(0); err != nil {
 		return err
 	}
 	seg := w.current()

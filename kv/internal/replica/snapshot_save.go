@@ -1,0 +1,132 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"raftlab/kv"
+)
+
+// saveRetryInterval is the time between attempts to save a snapshot while the disk is full.
+const saveRetryInterval = 5 * time.Second
+
+// savedSnapshots tracks the snapshots that are saved to disk.
+type savedSnapshots struct {
+	lock       chan struct{} // held (full) while a local snapshot is written or any is committed
+	index      atomic.Uint64 // index of the latest snapshot
+	size       atomic.Int64  // kv.Store.Size at that index
+	count      atomic.Uint64 // number of snapshots saved since the start
+	inProgress atomic.Bool   // whether a local snapshot is queued, being written or waiting for a retry
+
+	walBytes        atomic.Int64 // bytes recovered from the WAL or written to it since the start
+	coveredWALBytes atomic.Int64 // the part of walBytes that the latest snapshot covers
+}
+
+// maybeSaveSnapshot starts to save a snapshot if one is due. It is called on every tick as well as
+// after every write to the WAL, because a snapshot may become due, or become possible, after the
+// last write.
+func (r *Replica) maybeSaveSnapshot() {
+	if r.cfg.WAL != nil && r.isSnapshotDue() {
+		r.SaveSnapshot()
+	}
+}
+
+// isSnapshotDue reports whether a new snapshot would make enough of the data directory obsolete: the
+// WAL since the latest snapshot, and the part of that snapshot by which the store has shrunk.
+//
+// Scaling the threshold with the size of the store bounds write amplification. But recovery holds
+// both the snapshot and the WAL in memory, so the threshold only grows as far as there is room.
+func (r *Replica) isSnapshotDue() bool {
+	savedSize := r.saved.size.Load()
+	keptSize := min(savedSize, r.store.Size())
+	obsolete := r.saved.walBytes.Load() - r.saved.coveredWALBytes.Load() + savedSize - keptSize
+	return obsolete >= max(r.cfg.SnapshotThreshold, min(keptSize, r.cfg.Memory.Available()))
+}
+
+// SaveSnapshot starts to save a snapshot in the background, after which the WAL is truncated. It
+// returns false if one is already being saved, or if nothing has been applied since the last one.
+// The replica must have a WAL.
+func (r *Replica) SaveSnapshot() bool {
+	if r.applied.Load() <= r.saved.index.Load() || !r.saved.inProgress.CompareAndSwap(false, true) {
+		return false
+	}
+	r.enqueueApplyTasks(&applyTask{saveSnapshot: true})
+	return true
+}
+
+// saveInBackground saves the current state while the store keeps applying entries. Stopping the
+// replica aborts the save, which loses nothing, because the WAL still has all entries.
+func (r *Replica) saveInBackground() {
+	view := r.store.View()
+	size := r.store.Size()
+	walBytes := r.saved.walBytes.Load()
+	r.wg.Go(func() {
+		err := r.saveView(view, size, walBytes)
+		if errors.Is(err, ErrFull) {
+			r.cfg.Logger.Warn("postponed a snapshot because the disk is full", "error", err)
+			time.AfterFunc(saveRetryInterval, func() { r.saved.inProgress.Store(false) })
+			return
+		}
+		if err != nil && !errors.Is(err, ErrStopped) {
+			r.fail(err)
+		}
+		r.saved.inProgress.Store(false)
+	})
+}
+
+// saveView writes a view to disk, unless a snapshot at least as recent has already been saved. size
+// and walBytes are as of the time at which the view was taken.
+func (r *Replica) saveView(view *kv.View, size, walBytes int64) error {
+	r.saved.lock <- struct{}{}
+	defer func() { <-r.saved.lock }()
+	index := view.State().Index
+	if index <= r.saved.index.Load() {
+		return nil
+	}
+
+	file, err := r.cfg.WAL.CreateSnapshot()
+	if err == nil {
+		defer file.Discard()
+		err = kv.WriteSnapshot(abortableWriter{w: file, abort: &r.stopping}, view)
+	}
+	if err == nil {
+		err = file.Flush()
+	}
+	if err != nil {
+		return fmt.Errorf("writing a snapshot at index %d: %w", index, err)
+	}
+	r.saved.size.Store(size)
+	return r.commitSnapshot(file, index, walBytes)
+}
+
+// commitSnapshot makes a complete file the latest snapshot and truncates the WAL, of which it covers
+// walBytes. The caller must hold r.saved.lock.
+func (r *Replica) commitSnapshot(file SnapshotFile, index uint64, walBytes int64) error {
+	if err := file.Commit(index); err != nil {
+		return fmt.Errorf("saving a snapshot at index %d: %w", index, err)
+	}
+	r.saved.coveredWALBytes.Store(walBytes)
+	r.saved.index.Store(index)
+	r.saved.count.Add(1)
+
+	if err := r.cfg.WAL.Release(index); err != nil {
+		return fmt.Errorf("truncating the WAL: %w", err)
+	}
+	return nil
+}
+
+// abortableWriter fails with ErrStopped once abort is set.
+type abortableWriter struct {
+	w     io.Writer
+	abort *atomic.Bool
+}
+
+func (a abortableWriter) Write(p []byte) (int, error) {
+	if a.abort.Load() {
+		return 0, ErrStopped
+	}
+	return a.w.Write(p)
+}

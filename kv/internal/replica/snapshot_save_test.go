@@ -1,0 +1,115 @@
+package replica
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"raftlab/kv"
+	"raftlab/kv/internal/storage"
+)
+
+// startWithWAL starts a cluster of one node, which saves a snapshot after threshold bytes.
+func startWithWAL(t *testing.T, d *testWAL, threshold int64, memory Memory) *Replica {
+	t.Helper()
+	_, all := startReplicas(t, 1, func(c *Config) {
+		c.WAL = d
+		c.SnapshotThreshold = threshold
+		c.Memory = memory
+	})
+	formCluster(t, all)
+	return all[0]
+}
+
+// putKilobytes writes the keys 0 to count-1 with values of 1,000 bytes.
+func putKilobytes(t *testing.T, r *Replica, count int) {
+	t.Helper()
+	for i := range count {
+		_, err := put(r, fmt.Sprint(i), strings.Repeat("v", 1000))
+		require.NoError(t, err)
+		synctest.Wait()
+	}
+}
+
+func TestPostponedSnapshotIsRetriedWithoutWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newTestWAL(t)
+		d.noSpaceCount.Store(2)
+		r := startWithWAL(t, d, 5000, nil)
+		putKilobytes(t, r, 10)
+		time.Sleep(saveRetryInterval * 3 / 2)
+		require.Zero(t, r.saved.count.Load(), "snapshots while the disk is full")
+
+		time.Sleep(saveRetryInterval)
+		assert.Equal(t, r.applied.Load(), r.saved.index.Load(), "index of the snapshot")
+		assert.EqualValues(t, 1, r.saved.count.Load())
+	})
+}
+
+// Deletes write little to the WAL, but make most of the latest snapshot obsolete.
+func TestSnapshotShrinksWithTheStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const threshold = 20_000
+		d := newTestWAL(t)
+		r := startWithWAL(t, d, threshold, nil)
+		putKilobytes(t, r, 200)
+		require.Greater(t, r.saved.size.Load(), int64(100_000))
+
+		done := make(chanWaiter, 1)
+		for i := range 198 {
+			command := kv.Command{Kind: kv.KindDelete, Key: fmt.Append(nil, i)}
+			require.NoError(t, r.Submit([]Write{{Command: command, Waiter: done}}))
+			require.NoError(t, (<-done).err)
+		}
+		time.Sleep(time.Second)
+		_, log, store := d.crash(t)
+		assert.Less(t, store.Size()+int64(log.Bytes()), r.store.Size()+threshold, "bytes on disk")
+	})
+}
+
+// Recovery holds the snapshot and the whole WAL in memory, so both have to fit.
+func TestWALIsBoundedByAvailableMemory(t *testing.T) {
+	for _, test := range []struct {
+		available      int64
+		minWAL, maxWAL uint64
+	}{
+		{available: 1 << 30, minWAL: 150_000, maxWAL: 210_000}, // the size of the store
+		{available: 50_000, minWAL: 40_000, maxWAL: 50_000},
+		{available: 0, minWAL: 15_000, maxWAL: 20_000}, // the threshold
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			d := newTestWAL(t)
+			r := startWithWAL(t, d, 20_000, &testMemory{available: test.available})
+			putKilobytes(t, r, 200)
+			var maxEntries uint64
+			for range 400 {
+				putKilobytes(t, r, 1)
+				maxEntries = max(maxEntries, r.applied.Load()-r.saved.index.Load())
+			}
+			assert.GreaterOrEqual(t, 1000*maxEntries, test.minWAL, "available: %d", test.available)
+			assert.LessOrEqual(t, 1000*maxEntries, test.maxWAL, "available: %d", test.available)
+		})
+	}
+}
+
+// The WAL of earlier runs counts, or a node that restarts often would never truncate it.
+func TestRecoveredWALCountsTowardTheThreshold(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newTestWAL(t)
+		putKilobytes(t, startWithWAL(t, d, 1<<30, nil), 10)
+
+		var log *storage.Memory
+		var store *kv.Store
+		cfg := testConfig(1)
+		cfg.WAL, log, store = d.crash(t)
+		cfg.SnapshotThreshold = 5000
+		r, err := New(cfg, log, store)
+		require.NoError(t, err)
+		assert.True(t, r.isSnapshotDue())
+	})
+}
