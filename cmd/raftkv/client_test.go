@@ -482,6 +482,7 @@ func TestPrintStatus(t *testing.T) {
 	}
 	leader := &clusterv1.StatusResponse{
 		NodeId: 1, ClusterId: 0xfeedbeef, Term: 7, LeaderId: 1, LogLastIndex: 120033, Membership: members,
+		Role: clusterv1.Role_ROLE_LEADER,
 		Progress: []*clusterv1.PeerProgress{
 			{Id: 2, MatchIndex: 120033}, {Id: 3, MatchIndex: 120032, RecentActive: true}, {Id: 4, MatchIndex: 10}, {Id: 6},
 		},
@@ -492,7 +493,8 @@ func TestPrintStatus(t *testing.T) {
 			{Id: 5, Problem: "it was removed"},
 			{Id: 6, PeerAddress: "10.0.0.6:22001"},
 		},
-		Counters: map[string]uint64{"disk_free_bytes": 5 << 20, "disk_reserve_bytes": 64 << 20, "append_nanos": 2e9},
+		Counters:       map[string]uint64{"append_nanos": 2e9},
+		WriteRejection: "memory is full",
 	}
 	running := statuses{
 		2: {Counters: map[string]uint64{"wal_recent_fsync_nanos": 410_000}},
@@ -508,9 +510,7 @@ func TestPrintStatus(t *testing.T) {
 			"  node 2  voter    10.0.0.2:21001  0 entries behind  fsync 0.41 ms\n" +
 			"  node 3  voter    10.0.0.3:21001  1 entry behind    fsync 80.30 ms\n" +
 			"  node 4  learner  10.0.0.4:21001  120023 entries behind\n" +
-			"! the disk is full: node 1 has 5 MiB free, and writes are rejected below 64 MiB, " +
-			"which is reserved for deletes and a snapshot: " +
-			"delete keys or free up disk space\n" +
+			"! node 1: rejects all writes except deletes, because memory is full\n" +
 			"! node 1: the disk is slow: a WAL append takes 2s. Reduce the load on the disk, or replace the node. Another " +
 			"node will be the leader as long as a quorum is faster\n" +
 			"! node 2: of another build\n" +

@@ -17,7 +17,7 @@ import (
 type cause string
 
 const (
-	causeDiskFull          cause = "disk is full"
+	causeFull              cause = "has no room for writes"
 	causeDiskSlow          cause = "disk is slow"
 	causeRejectsLeader     cause = "rejects the leader"
 	causeCertificateExpiry cause = "certificate is expiring"
@@ -46,8 +46,12 @@ func nodeProblems(st *clusterv1.StatusResponse) []problem {
 	var problems []problem
 	id := st.GetNodeId()
 	counters := st.GetCounters()
-	if err := node.CheckDiskSpace(st); err != nil {
-		problems = append(problems, problem{node: id, cause: causeDiskFull, description: err.Error()})
+	if reason := st.GetWriteRejection(); reason != "" {
+		effect := "would reject writes as the leader"
+		if st.GetRole() == clusterv1.Role_ROLE_LEADER {
+			effect = "rejects all writes except deletes"
+		}
+		problems = append(problems, problemf(id, causeFull, "%s, because %s", effect, reason))
 	}
 	if latency := time.Duration(counters["append_nanos"]); latency >= node.SlowAppend {
 		problems = append(problems, problemf(id, causeDiskSlow,

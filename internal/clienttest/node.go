@@ -28,6 +28,8 @@ type Node struct {
 	Options []grpc.ServerOption
 	// Problem is reported in the node's status.
 	Problem string
+	// WriteRejection is reported in the node's status.
+	WriteRejection string
 	// Counters are reported in the node's status.
 	Counters map[string]uint64
 
@@ -105,14 +107,15 @@ func (n *Node) handleAdmin(req any) any {
 	case *clusterv1.StatusRequest:
 		hint := n.cluster.leaderHint()
 		return &clusterv1.StatusResponse{
-			NodeId:        n.ID,
-			ClusterId:     membership.GetClusterId(),
-			Term:          3,
-			LeaderId:      hint.GetLeaderId(),
-			LeaderAddress: hint.GetLeaderAddress(),
-			Membership:    membership,
-			Problem:       n.Problem,
-			Counters:      n.Counters,
+			NodeId:         n.ID,
+			ClusterId:      membership.GetClusterId(),
+			Term:           3,
+			LeaderId:       hint.GetLeaderId(),
+			LeaderAddress:  hint.GetLeaderAddress(),
+			Membership:     membership,
+			Problem:        n.Problem,
+			WriteRejection: n.WriteRejection,
+			Counters:       n.Counters,
 		}
 	}
 	return nil

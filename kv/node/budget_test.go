@@ -224,7 +224,8 @@ func TestSwapValueCache(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	hold := func(key string) *swapValue {
 		put(t, s, key, "old of "+key)
-		r := s.get([]byte(key))
+		r, err := s.get([]byte(key))
+		require.NoError(t, err)
 		return swaps.hold(ctx, []byte(key), &kv.Result{Value: r.Value, ModRevision: r.ModRevision})
 	}
 	held := []*swapValue{hold("a"), hold("b"), hold("c"), hold("d")}

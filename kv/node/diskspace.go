@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"raftlab/kv/internal/memlimit"
 	"raftlab/kv/internal/replica"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
@@ -26,7 +25,7 @@ const (
 // of disk space or memory. inFlightBytes is the size of the writes in flight.
 func (n *Node) checkCapacity(inFlightBytes int64) error {
 	if n.disk == nil {
-		return memlimit.Check()
+		return n.memory.Check()
 	}
 	if free, reserve := n.disk.Space(); free-inFlightBytes < reserve || n.disk.Stalled() {
 		return diskFullError(n.cfg.DataDir, free, reserve+inFlightBytes)
@@ -34,7 +33,7 @@ func (n *Node) checkCapacity(inFlightBytes int64) error {
 	if err := n.quorumDiskErr.Load(); err != nil {
 		return *err
 	}
-	return memlimit.Check()
+	return n.memory.Check()
 }
 
 func diskFullError(location string, free, reserve int64) error {
@@ -43,9 +42,9 @@ func diskFullError(location string, free, reserve int64) error {
 		replica.ErrFull, location, free>>20, reserve>>20)
 }
 
-// CheckDiskSpace returns an error if a node's status shows that its disk is too full to accept
+// checkDiskSpace returns an error if a node's status shows that its disk is too full to accept
 // writes. It returns nil for a node with storage=memory.
-func CheckDiskSpace(status *clusterv1.StatusResponse) error {
+func checkDiskSpace(status *clusterv1.StatusResponse) error {
 	free := freeDiskBytes(status)
 	reserve := int64(status.GetCounters()["disk_reserve_bytes"])
 	if free >= reserve {
@@ -103,7 +102,7 @@ func (n *Node) pollVoterDisks() {
 		if err != nil {
 			continue
 		}
-		if err := CheckDiskSpace(status); err != nil {
+		if err := checkDiskSpace(status); err != nil {
 			fullVoters++
 			peerErr = err
 		}

@@ -47,6 +47,9 @@ type clientError struct {
 // Error implements error.
 func (e *clientError) Error() string { return e.message }
 
+// errStoreUnloaded rejects a read while the store is empty to make room for a snapshot.
+var errStoreUnloaded = fmt.Errorf("%w, and is loading a snapshot: read from another node", replica.ErrBehind)
+
 // invalidf returns the error for an invalid request. The message should name the field, its value
 // and the limit.
 func invalidf(format string, args ...any) error {

@@ -189,7 +189,7 @@ func (c *call) takeResult(s *kvService) (kv.Result, error) {
 	c.readKey = nil
 
 	if c.err == nil && key != nil {
-		result = s.get(key)
+		result, c.err = s.get(key)
 		s.getLatency.Record(int64(time.Since(c.arrived)))
 	}
 	if c.heldValue != nil {
@@ -201,8 +201,11 @@ func (c *call) takeResult(s *kvService) (kv.Result, error) {
 
 // get reads a key from the store. It is called by the goroutine that sends the response rather than
 // by job.done, to keep the replica's goroutines free. The value belongs to the store.
-func (s *kvService) get(key []byte) kv.Result {
+func (s *kvService) get(key []byte) (kv.Result, error) {
 	item, state, found := s.store.Get(key)
+	if state.Unloaded {
+		return kv.Result{}, errStoreUnloaded
+	}
 	return kv.Result{
 		Revision:       state.Revision,
 		Index:          state.Index,
@@ -212,7 +215,7 @@ func (s *kvService) get(key []byte) kv.Result {
 		CreateRevision: item.CreateRevision,
 		ModRevision:    item.ModRevision,
 		Value:          item.Value,
-	}
+	}, nil
 }
 
 // execute runs one command and waits for its result, or until ctx is done. It rejects the command

@@ -94,7 +94,9 @@ func (s *kvService) scan(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.Scan
 		if _, err := s.execute(ctx, kv.Command{Kind: kv.KindGet}, req.GetConsistency()); err != nil {
 			return nil, err
 		}
-		view = s.store.View()
+		if view = s.store.View(); view.State().Unloaded {
+			return nil, errStoreUnloaded
+		}
 	}
 
 	limit := s.maxPageKeys
@@ -102,12 +104,15 @@ func (s *kvService) scan(ctx context.Context, req *kvv1.ScanRequest) (*kvv1.Scan
 		limit = int(min(int64(requested), int64(s.maxPageKeys)))
 	}
 	resp, nextKey := readPage(view, keyRange{start: start, end: keys.end}, limit)
-	if nextKey != nil {
-		if pinID == 0 {
-			pinID = s.pins.pin(view, keys)
-		}
-		resp.NextPageToken = s.pins.token(pinID, nextKey)
+	reachedLimit := req.GetStopAtLimit() && len(resp.GetItems()) == int(req.GetLimit())
+	if nextKey == nil || reachedLimit {
+		s.pins.finish(pinID)
+		return resp, nil
 	}
+	if pinID == 0 {
+		pinID = s.pins.pin(view, keys)
+	}
+	resp.NextPageToken = s.pins.token(pinID, nextKey)
 	return resp, nil
 }
 

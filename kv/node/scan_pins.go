@@ -29,6 +29,12 @@ var (
 		applied: kvv1.Applied_APPLIED_NO,
 		message: "page token expired, or belongs to another node",
 	}
+	errPageTokenReleased = &clientError{
+		code:    codes.FailedPrecondition,
+		applied: kvv1.Applied_APPLIED_NO,
+		message: "the node ended the scan to free memory for writes: restart the scan when fewer keys are being " +
+			"overwritten, or raise memory-limit",
+	}
 	errPageTokenInvalid  = invalidf("page_token was not issued by Scan")
 	errPageTokenMismatch = invalidf("page_token was issued for a different range")
 )
@@ -46,10 +52,10 @@ type pinnedViews struct {
 }
 
 type pinnedView struct {
-	view    *kv.View
-	keys    keyRange
-	resumed bool // the client has asked for a second page
-	expiry  *time.Timer
+	view   *kv.View // nil once it has been released to free memory
+	keys   keyRange
+	active bool // the client has used a page token and has not reached the last page
+	expiry *time.Timer
 }
 
 // newPinnedViews returns an empty set whose IDs start after firstID. That should be random, so that
@@ -74,7 +80,7 @@ func (p *pinnedViews) pin(view *kv.View, keys keyRange) uint64 {
 		delete(p.byID, id)
 	}
 	p.byID[id] = &pinnedView{view: view, keys: keys, expiry: time.AfterFunc(p.ttl, unpin)}
-	if old := p.byID[id-maxPins]; old != nil && !old.resumed && old.expiry.Stop() {
+	if old := p.byID[id-maxPins]; old != nil && !old.active && old.expiry.Stop() {
 		old.expiry.Reset(min(p.ttl, excessPinTTL))
 	}
 	return id
@@ -105,12 +111,41 @@ func (p *pinnedViews) resume(token []byte, keys keyRange) (id uint64, nextKey []
 		return 0, nil, nil, errPageTokenMismatch
 	case !keys.contains(nextKey):
 		return 0, nil, nil, errPageTokenInvalid
+	case pinned.view == nil:
+		return 0, nil, nil, errPageTokenReleased
 	case !pinned.expiry.Stop():
 		return 0, nil, nil, errPageTokenExpired
 	}
-	pinned.resumed = true
+	pinned.active = true
 	pinned.expiry.Reset(p.ttl)
 	return id, nextKey, pinned.view, nil
+}
+
+// finish records that a scan has reached its last page. Its view stays pinned only in case the client
+// has to ask for that page again.
+func (p *pinnedViews) finish(id uint64) {
+	if id == 0 {
+		return // the scan had a single page
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if pinned := p.byID[id]; pinned != nil {
+		pinned.active = false
+	}
+}
+
+// release drops the views of the selected scans, whose next page then fails. It reports whether there
+// were any.
+func (p *pinnedViews) release(isSelected func(*pinnedView) bool) (released bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, pinned := range p.byID {
+		if pinned.view != nil && isSelected(pinned) {
+			pinned.view = nil
+			released = true
+		}
+	}
+	return released
 }
 
 // close unpins all views. Views that are pinned afterward expire immediately.

@@ -131,6 +131,32 @@ func TestPageSizeLimit(t *testing.T) {
 	assert.Equal(t, []int{2, 2, 1, 1}, sizes, "items per page")
 }
 
+// A client that wants only the first few keys must not make the node hold a view for it.
+func TestScanThatStopsAtItsLimit(t *testing.T) {
+	s, _ := newTestService(t)
+	for i := range 30 {
+		put(t, s, fmt.Sprintf("%02d", i), "v")
+	}
+	resp, err := s.Scan(t.Context(), &kvv1.ScanRequest{Limit: 5, StopAtLimit: true})
+	require.NoError(t, err)
+	assert.Len(t, resp.GetItems(), 5)
+	assert.Empty(t, resp.GetNextPageToken())
+	assert.Empty(t, s.pins.byID)
+
+	// The node's own page size of 10 cuts this one short.
+	resp, err = s.Scan(t.Context(), &kvv1.ScanRequest{Limit: 15, StopAtLimit: true})
+	require.NoError(t, err)
+	require.Len(t, resp.GetItems(), 10)
+	resp, err = s.Scan(t.Context(), &kvv1.ScanRequest{Limit: 5, StopAtLimit: true, PageToken: resp.GetNextPageToken()})
+	require.NoError(t, err)
+	assert.Len(t, resp.GetItems(), 5)
+	assert.Empty(t, resp.GetNextPageToken())
+	assert.False(t, s.pins.release(func(p *pinnedView) bool { return p.active }), "the scan is still active")
+
+	_, err = s.Scan(t.Context(), &kvv1.ScanRequest{StopAtLimit: true})
+	requireCodeAndMessage(t, err, codes.InvalidArgument, "stop_at_limit requires a limit of at least 1")
+}
+
 func requireCodeAndMessage(t *testing.T, err error, code codes.Code, text string) {
 	t.Helper()
 	st := status.Convert(err)

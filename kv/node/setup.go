@@ -52,9 +52,11 @@ func (n *Node) setUp(opts Options) error {
 		return err
 	}
 
+	n.pins = newPinnedViews(n.ID(), n.runID, n.cfg.ScanPinTime)
 	if err := n.setUpReplica(raftLog); err != nil {
 		return err
 	}
+	n.memory = newMemoryGuard(n.ctx, n.store, n.pins, n.replica)
 	n.setUpServices()
 	n.setUpTransport(opts)
 
@@ -86,6 +88,7 @@ func (n *Node) setUpReplica(raftLog *storage.Memory) error {
 	}
 	cfg.Send = func(messages []*raftpb.Message) { n.transport.Send(messages) }
 	cfg.CheckCapacity = n.checkCapacity
+	cfg.Memory = replicaMemory{pins: n.pins}
 	cfg.OnMembershipChange = n.onMembershipChange
 	cfg.OnLeaderChange = n.onLeaderChange
 	cfg.Logger = n.log
@@ -102,7 +105,6 @@ func (n *Node) setUpServices() {
 		clusterID:      n.clusterID,
 		tooLargeAdvice: n.tooLargeAdvice,
 	}
-	n.pins = newPinnedViews(n.ID(), n.runID, n.cfg.ScanPinTime)
 	n.health = health.NewServer()
 	n.kv = &kvService{
 		ctx:             n.ctx,

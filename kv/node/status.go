@@ -3,12 +3,14 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"go.etcd.io/raft/v3"
 
 	"raftlab/internal/metric"
 	"raftlab/internal/process"
+	"raftlab/kv/internal/memlimit"
 	"raftlab/kv/internal/replica"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 )
@@ -23,8 +25,11 @@ func (s *clusterService) Status(ctx context.Context, req *clusterv1.StatusReques
 	if req.GetWithStateHash() {
 		// Take all of these from one view, so that they describe the same state.
 		view := s.n.store.View()
-		hash := view.Hash()
 		state := view.State()
+		if state.Unloaded {
+			return nil, s.errors.toStatus(errStoreUnloaded)
+		}
+		hash := view.Hash()
 		resp.StateHash = hash[:]
 		resp.AppliedIndex = state.Index
 		resp.Revision = state.Revision
@@ -67,9 +72,21 @@ func (n *Node) status(ctx context.Context) (*clusterv1.StatusResponse, error) {
 	if resp.GetClusterId() == 0 {
 		resp.JoinWaitReason = *n.joinWaitReason.Load()
 	}
+	resp.WriteRejection = describeRejection(n.checkCapacity(0), status)
 	n.addPeersToStatus(resp, status)
 	n.addMetricsToStatus(resp, status)
 	return resp, nil
+}
+
+// describeRejection explains an error from checkCapacity, and returns "" if there is none.
+func describeRejection(err error, status replica.Status) string {
+	switch {
+	case err == nil:
+		return ""
+	case errors.Is(err, memlimit.ErrFull) && status.HoldsSnapshot:
+		return err.Error() + ". A snapshot that is being sent or saved holds some of that memory until it is complete"
+	}
+	return err.Error()
 }
 
 // addPeersToStatus adds each peer's replication progress and the state of its connections to resp.

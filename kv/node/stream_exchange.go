@@ -100,8 +100,11 @@ func (x *exchange) readValues(s *kvService) {
 		j := &x.jobs[i]
 		result := &x.results[i]
 		if j.readKey != nil && result.Error == nil {
-			read := s.get(j.readKey)
+			read, err := s.get(j.readKey)
 			fillResult(result, &read)
+			if err != nil {
+				result.Error = s.errors.toOperationError(err)
+			}
 			result.Leader = s.leaderHintFor(j.isLeaseRead)
 			gets++
 		}

@@ -65,6 +65,9 @@ func validateScan(req *kvv1.ScanRequest) error {
 			return invalidf("%s of %d bytes exceeds the limit of %d bytes", bound.name, len(bound.key), maxKeyBytes)
 		}
 	}
+	if req.GetStopAtLimit() && req.GetLimit() == 0 {
+		return invalidf("stop_at_limit requires a limit of at least 1")
+	}
 	if req.GetRenew() && len(req.GetPageToken()) == 0 {
 		return invalidf("renew requires a page_token")
 	}

@@ -140,19 +140,19 @@ func TestObservationReportsProblem(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, attached.Close()) })
 	for _, tt := range []struct {
-		free    uint64
-		problem string
-		want    string
+		rejection string
+		problem   string
+		want      string
 	}{
-		{free: 64 << 20},
-		{free: 5 << 20, want: "the disk is full: node 1 has 5 MiB free, and writes are rejected below 64 MiB"},
-		{free: 64 << 20, problem: "this node lost entries", want: "node 1: this node lost entries"},
+		{},
+		{rejection: "the disk is full", want: "node 1 needs more room, or fewer keys or smaller values: the disk is full"},
+		{problem: "this node lost entries", want: "node 1: this node lost entries"},
 	} {
 		c.Node(1).Problem = tt.problem
-		c.Node(1).Counters = map[string]uint64{"disk_free_bytes": tt.free, "disk_reserve_bytes": 64 << 20}
+		c.Node(1).WriteRejection = tt.rejection
 		observation, err := builtin.Monitor(attached).Observe(t.Context(), attached.Node(1))
 		require.NoError(t, err)
-		assert.Equal(t, tt.want, observation.Problem[:min(len(tt.want), len(observation.Problem))])
-		assert.Equal(t, tt.want == "", observation.Problem == "")
+		assert.Equal(t, tt.want, observation.Problem)
+		assert.Equal(t, tt.rejection != "", observation.Full)
 	}
 }

@@ -1,7 +1,6 @@
 package builtin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,8 +76,8 @@ func observeNode(
 	o.Keys = st.GetKeys()
 	o.Counters = nodeCounters(st)
 
-	if err := cmp.Or(node.CheckDiskSpace(st), checkMemory(st)); err != nil {
-		o.Problem = err.Error()
+	if reason := st.GetWriteRejection(); reason != "" {
+		o.Problem = fmt.Sprintf("node %d needs more room, or fewer keys or smaller values: %s", n.ID, reason)
 		o.Full = true
 	} else if problem := st.GetProblem(); problem != "" {
 		o.Problem = fmt.Sprintf("node %d: %s", n.ID, problem)
@@ -122,15 +121,4 @@ func nodeCounters(st *clusterv1.StatusResponse) map[string]uint64 {
 		}
 	}
 	return counters
-}
-
-// checkMemory returns an error if the status shows that the node rejects writes for lack of memory.
-func checkMemory(st *clusterv1.StatusResponse) error {
-	live := st.GetCounters()["memory_live_bytes"]
-	limit := st.GetCounters()["memory_max_live_bytes"]
-	if live <= limit {
-		return nil
-	}
-	return fmt.Errorf("memory is full: node %d has %d MiB in use, and writes are rejected above %d MiB: "+
-		"use fewer keys or smaller values, or raise memory-limit", st.GetNodeId(), live>>20, limit>>20)
 }

@@ -1,10 +1,12 @@
-// Package memlimit keeps a process within its memory limit by tuning the garbage collector and by
-// reporting when the live heap is too large to accept more data.
+// Package memlimit keeps a process within its memory limit. It tunes the garbage collector, and it
+// holds the policy for memory pressure: when the live heap is too large, a [Guard] first releases
+// what the node can do without, and only then rejects writes.
 //
 //	restore := memlimit.Apply(limit)
 //	defer restore()
+//	guard := memlimit.NewGuard(releaseScans, releaseLog) // call guard.Tick periodically
 //	...
-//	if err := memlimit.Check(); err != nil {
+//	if err := guard.Check(); err != nil {
 //		return err // reject the write
 //	}
 //
@@ -29,6 +31,9 @@ const (
 	// maxLiveFraction is the fraction of the limit above which the live heap counts as full. Any
 	// closer to the limit, the garbage collector would run continuously.
 	maxLiveFraction = 0.8
+	// criticalLiveFraction is the fraction of the limit above which writes are rejected at once, because
+	// there is no room for them while memory is being released.
+	criticalLiveFraction = 0.9
 )
 
 // Apply sets the runtime's soft memory limit to limit bytes and starts tuning the garbage
@@ -74,18 +79,18 @@ func defaultLimit() int64 {
 type Stats struct {
 	// Live is the size of the live heap in bytes, as of the last garbage collection.
 	Live uint64 `gauge:"memory_live_bytes" usage:"size of the process's live heap after the last garbage collection"`
-	// MaxLive is the value of Live above which [Check] fails.
-	MaxLive uint64 `gauge:"memory_max_live_bytes" usage:"live heap size above which the node rejects writes, derived from memory-limit"`
+	// MaxLive is the value of Live above which the process is under memory pressure.
+	MaxLive uint64 `gauge:"memory_max_live_bytes" usage:"live heap size above which the node releases memory and then rejects writes, derived from memory-limit"`
 }
 
 // ReadStats returns the current statistics.
 func ReadStats() Stats {
-	return Stats{Live: uint64(liveHeapBytes()), MaxLive: uint64(maxLiveHeapBytes())}
+	return Stats{Live: uint64(liveHeapBytes()), MaxLive: uint64(maxLiveBytes(Current()))}
 }
 
 func liveHeapBytes() int64 { return readRuntimeMetric("/gc/heap/live:bytes") }
 
-func maxLiveHeapBytes() int64 { return int64(maxLiveFraction * float64(Current())) }
+func maxLiveBytes(limit int64) int64 { return int64(maxLiveFraction * float64(limit)) }
 
 // currentGCPercent returns the runtime's GOGC, or -1 for "off".
 func currentGCPercent() int { return int(readRuntimeMetric("/gc/gogc:percent")) }

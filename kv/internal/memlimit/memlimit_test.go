@@ -70,7 +70,7 @@ func TestRuntimeEnvironmentIsHonored(t *testing.T) {
 			assert.Equal(t, test.percent, currentGCPercent())
 			assert.Equal(t, test.limit, debug.SetMemoryLimit(-1))
 			assert.Equal(t, procs, runtime.GOMAXPROCS(0))
-			assert.Equal(t, test.limit == 1<<20, Check() != nil)
+			assert.Equal(t, test.limit == 1<<20, UnderPressure())
 			restore()
 			assert.Equal(t, test.percent, currentGCPercent())
 		})
@@ -82,7 +82,7 @@ func TestStopClearsFullState(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(1 << 20))
 	running := startTuner()
-	assert.Error(t, Check())
+	assert.Error(t, NewGuard().Check())
 	running.stop()
-	assert.NoError(t, Check())
+	assert.NoError(t, NewGuard().Check())
 }

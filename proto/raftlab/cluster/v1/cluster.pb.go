@@ -793,9 +793,12 @@ type StatusResponse struct {
 	// setting. For example, one of them does not respond and may already be in a cluster.
 	JoinWaitReason string `protobuf:"bytes,24,opt,name=join_wait_reason,json=joinWaitReason,proto3" json:"join_wait_reason,omitempty"`
 	// Why this node rejects its leader, and what to do about it; empty if it doesn't.
-	Problem       string `protobuf:"bytes,25,opt,name=problem,proto3" json:"problem,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Problem string `protobuf:"bytes,25,opt,name=problem,proto3" json:"problem,omitempty"`
+	// Why this node rejects writes that add data, or would if it were the leader, and what
+	// to do about it; empty if it has room for them.
+	WriteRejection string `protobuf:"bytes,26,opt,name=write_rejection,json=writeRejection,proto3" json:"write_rejection,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -992,6 +995,13 @@ func (x *StatusResponse) GetJoinWaitReason() string {
 func (x *StatusResponse) GetProblem() string {
 	if x != nil {
 		return x.Problem
+	}
+	return ""
+}
+
+func (x *StatusResponse) GetWriteRejection() string {
+	if x != nil {
+		return x.WriteRejection
 	}
 	return ""
 }
@@ -1296,7 +1306,7 @@ const file_raftlab_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x120\n" +
 	"\x06leader\x18\x03 \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"7\n" +
 	"\rStatusRequest\x12&\n" +
-	"\x0fwith_state_hash\x18\x01 \x01(\bR\rwithStateHash\"\xe0\b\n" +
+	"\x0fwith_state_hash\x18\x01 \x01(\bR\rwithStateHash\"\x89\t\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x04R\x06nodeId\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x06R\vincarnation\x12\x1d\n" +
@@ -1326,7 +1336,8 @@ const file_raftlab_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x06config\x18\x16 \x03(\v2..raftlab.cluster.v1.StatusResponse.ConfigEntryR\x06config\x12F\n" +
 	"\rdistributions\x18\x17 \x03(\v2 .raftlab.cluster.v1.DistributionR\rdistributions\x12(\n" +
 	"\x10join_wait_reason\x18\x18 \x01(\tR\x0ejoinWaitReason\x12\x18\n" +
-	"\aproblem\x18\x19 \x01(\tR\aproblem\x1a;\n" +
+	"\aproblem\x18\x19 \x01(\tR\aproblem\x12'\n" +
+	"\x0fwrite_rejection\x18\x1a \x01(\tR\x0ewriteRejection\x1a;\n" +
 	"\rCountersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a9\n" +

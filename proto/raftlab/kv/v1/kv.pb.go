@@ -1311,7 +1311,12 @@ type ScanRequest struct {
 	Consistency Consistency `protobuf:"varint,6,opt,name=consistency,proto3,enum=raftlab.kv.v1.Consistency" json:"consistency,omitempty"`
 	// Only extends the lifetime of page_token. The response has no items and repeats the
 	// token.
-	Renew         bool `protobuf:"varint,7,opt,name=renew,proto3" json:"renew,omitempty"`
+	Renew bool `protobuf:"varint,7,opt,name=renew,proto3" json:"renew,omitempty"`
+	// Ends the scan with the page that has limit keys, so that the node need not keep its
+	// snapshot for more. This is how to ask for one page only. If the server's own limits
+	// of 1,000 keys and 1 MiB cut a page short, it has a next_page_token as usual; lower
+	// limit by the keys received when you continue.
+	StopAtLimit   bool `protobuf:"varint,8,opt,name=stop_at_limit,json=stopAtLimit,proto3" json:"stop_at_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1391,6 +1396,13 @@ func (x *ScanRequest) GetConsistency() Consistency {
 func (x *ScanRequest) GetRenew() bool {
 	if x != nil {
 		return x.Renew
+	}
+	return false
+}
+
+func (x *ScanRequest) GetStopAtLimit() bool {
+	if x != nil {
+		return x.StopAtLimit
 	}
 	return false
 }
@@ -2282,7 +2294,7 @@ const file_raftlab_kv_v1_kv_proto_rawDesc = "" +
 	"\x05value\x18\b \x01(\fR\x05value\x12#\n" +
 	"\rvalue_omitted\x18\t \x01(\bR\fvalueOmitted\x120\n" +
 	"\x06leader\x18\n" +
-	" \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"\xd6\x01\n" +
+	" \x01(\v2\x18.raftlab.kv.v1.NotLeaderR\x06leader\"\xfa\x01\n" +
 	"\vScanRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\fR\x05start\x12\x10\n" +
@@ -2291,7 +2303,8 @@ const file_raftlab_kv_v1_kv_proto_rawDesc = "" +
 	"\n" +
 	"page_token\x18\x05 \x01(\fR\tpageToken\x12<\n" +
 	"\vconsistency\x18\x06 \x01(\x0e2\x1a.raftlab.kv.v1.ConsistencyR\vconsistency\x12\x14\n" +
-	"\x05renew\x18\a \x01(\bR\x05renew\"\xa6\x01\n" +
+	"\x05renew\x18\a \x01(\bR\x05renew\x12\"\n" +
+	"\rstop_at_limit\x18\b \x01(\bR\vstopAtLimit\"\xa6\x01\n" +
 	"\fScanResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12#\n" +
 	"\rapplied_index\x18\x02 \x01(\x04R\fappliedIndex\x12-\n" +

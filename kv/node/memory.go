@@ -1,0 +1,36 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"raftlab/kv"
+	"raftlab/kv/internal/memlimit"
+	"raftlab/kv/internal/replica"
+)
+
+// memoryCheckInterval is how often every node, leader or not, checks for memory pressure. It does not
+// follow the tick setting, because the speed at which memory fills up does not.
+const memoryCheckInterval = 100 * time.Millisecond
+
+// newMemoryGuard returns the node's policy for memory pressure. What costs least goes first: scans
+// that nobody seems to continue, the other scans, the log that no follower needs, and the log that
+// lagging followers need.
+func newMemoryGuard(ctx context.Context, store *kv.Store, pins *pinnedViews, r *replica.Replica) *memlimit.Guard {
+	// The view of a scan takes no memory of its own until the store changes. So a node that is full, and
+	// therefore no longer changes, can still be backed up.
+	isOutdated := func(p *pinnedView) bool { return p.view.State().Revision < store.State().Revision }
+	return memlimit.NewGuard(
+		func(int64) bool { return pins.release(func(p *pinnedView) bool { return !p.active && isOutdated(p) }) },
+		func(int64) bool { return pins.release(isOutdated) },
+		func(int64) bool { return r.ReleaseUnneededLog(ctx) },
+		func(excess int64) bool { return r.ReleaseLog(ctx, excess) },
+	)
+}
+
+// replicaMemory implements replica.Memory.
+type replicaMemory struct{ pins *pinnedViews }
+
+func (replicaMemory) UnderPressure() bool { return memlimit.UnderPressure() }
+func (replicaMemory) Available() int64    { return memlimit.Available() }
+func (m replicaMemory) ReleaseViews()     { m.pins.release(func(*pinnedView) bool { return true }) }
