@@ -158,11 +158,10 @@ func scanCommand(opts *globalOptions) *cobra.Command {
   raftkv scan "" > backup.txt`,
 		Args: cobra.ExactArgs(1),
 		RunE: withClient(opts, func(ctx context.Context, s *invocation, args []string) error {
-			remaining := limit
 			out := s.cmd.OutOrStdout()
 			keys := 0
 			sum := crc32.NewIEEE()
-			req := &kvv1.ScanRequest{Prefix: []byte(args[0]), Limit: limit}
+			req := &kvv1.ScanRequest{Prefix: []byte(args[0]), Limit: limit, StopAtLimit: limit > 0}
 			for item, err := range s.Scan(ctx, req, mode) {
 				if err != nil {
 					return err
@@ -178,9 +177,6 @@ func scanCommand(opts *globalOptions) *cobra.Command {
 					return err
 				}
 				keys++
-				if remaining--; remaining == 0 {
-					break
-				}
 			}
 			if opts.json() {
 				return nil

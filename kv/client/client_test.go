@@ -504,6 +504,15 @@ func TestScan(t *testing.T) {
 		require.Equal(t, 25, keys)
 	}
 	require.Zero(t, cluster.Node(2).CallCount(clienttest.Scan))
+	for _, limit := range []uint32{10, 100} {
+		keys := 0
+		req := &kvv1.ScanRequest{Prefix: []byte("k"), Limit: limit, StopAtLimit: true}
+		for _, err := range c.Scan(ctx, req, linearizable) {
+			require.NoError(t, err)
+			keys++
+		}
+		require.EqualValues(t, min(limit, 25), keys)
+	}
 	// An error ends the scan after the keys received so far.
 	keys, err := scan(func() {
 		expired := clienttest.Rejection(codes.FailedPrecondition, "token expired")

@@ -97,8 +97,9 @@ func (c *Client) Get(ctx context.Context, key []byte, mode ReadMode) (*kvv1.GetR
 }
 
 // Scan returns an iterator over the items that req selects, in key order and from one consistent
-// snapshot. req.Limit is the page size, not a limit on the total; break out of the loop to stop
-// early. mode overrides req.Consistency.
+// snapshot. req.Limit is the page size. If you only want the first req.Limit items, also set
+// req.StopAtLimit: breaking out of the loop works too, but leaves the node to hold the snapshot until
+// it expires. mode overrides req.Consistency.
 //
 // The iterator fetches pages on demand and keeps the node's snapshot alive while the loop body
 // runs. If a page fails, for example because that node has gone away, it yields a nil item with the
@@ -119,6 +120,12 @@ func (c *Client) Scan(ctx context.Context, req *kvv1.ScanRequest, mode ReadMode)
 				return
 			}
 			pageReq.PageToken = resp.GetNextPageToken()
+			if pageReq.GetStopAtLimit() {
+				pageReq.Limit -= min(pageReq.GetLimit(), uint32(len(resp.GetItems())))
+				if pageReq.GetLimit() == 0 {
+					pageReq.PageToken = nil // a node of version 0.1.0 offers another page
+				}
+			}
 			dest.pinned = servedBy // the page token refers to a snapshot on that node
 
 			wantsMore := c.yieldPage(ctx, resp.GetItems(), dest, pageReq, yield)

@@ -12,7 +12,7 @@ import (
 func isRead(op *load.Op) bool { return op.Kind == load.Get || op.Kind == load.Scan }
 
 func newScanRequest(op *load.Op) *kvv1.ScanRequest {
-	return &kvv1.ScanRequest{Start: op.Key, End: op.Range.End, Limit: uint32(op.Range.Limit)}
+	return &kvv1.ScanRequest{Start: op.Key, End: op.Range.End, Limit: uint32(op.Range.Limit), StopAtLimit: true}
 }
 
 // scanPages carries out a scan with as many calls of the Scan RPC as the node's page size requires.
@@ -50,9 +50,7 @@ func (c *goClient) scan(ctx context.Context, op *load.Op) load.Result {
 		if err != nil {
 			return load.Result{Err: err}
 		}
-		if scanned++; scanned == op.Range.Limit {
-			break
-		}
+		scanned++
 	}
 	return load.Result{Scanned: scanned}
 }

@@ -21,6 +21,7 @@ const (
 	needsClientGRPC     = "gRPC calls from clients"
 	needsPeerGRPC       = "gRPC between nodes"
 	needsFollowers      = "followers"
+	needsLongScans      = "scans of more than 1,000 keys or 1MiB"
 	needsScans          = "scans, which the workload does not include"
 )
 
@@ -141,7 +142,7 @@ func (s *Settings) requirements() []requirement {
 		require(hasMessageLimits, needsPeerGRPC, "chunking", "max-message-size"),
 		require(splitsMessages || sendsSnapshots, "gRPC between nodes and chunking=raft or chunking=fragment", "chunk-size"),
 		require(sendsSnapshots, `an event that makes a follower fall behind, such as "join at 1s"`, "snapshot-rate"),
-		require(startsNodes && s.HasScans(), needsScans, "scan-pin-time"),
+		require(startsNodes && s.hasScansOfSeveralPages(), needsLongScans, "scan-pin-time"),
 		require(s.HasScans(), needsScans, "scan-length", "scan-length-distribution"),
 		require(s.Op != "insert", "operations on existing keys", "key-distribution"),
 	}

@@ -104,7 +104,7 @@ vary: {scan-pin-time: [10s, 20s], link-delay: [0s, 5ms], chunking: [none, fragme
 `))
 	const want = `axes scan-pin-time link-delay chunking
 v01 default
-skipped scan-pin-time=10s,20s: no effect without scans, which the workload does not include
+skipped scan-pin-time=10s,20s: no effect without scans of more than 1,000 keys or 1MiB
 skipped link-delay=0s,5ms: no effect without followers
 skipped chunking=none,fragment: no effect without gRPC between nodes
 `
@@ -119,7 +119,7 @@ func TestSetWithoutEffect(t *testing.T) {
 		{source: processes, set: "sync=never", wantMissing: "storage=wal"},
 		{source: processes, set: "read=stale", wantMissing: "op=get, op=scan, op=rmw or op=mixed"},
 		{source: processes, set: "linger=5ms", wantMissing: "batching=linger"},
-		{source: processes, set: "scan-pin-time=10s", wantMissing: "scans, which the workload does not include"},
+		{source: processes, set: "scan-pin-time=10s", wantMissing: "scans of more than 1,000 keys or 1MiB"},
 		{source: "fixed: {target: echo}", set: "events=kill leader at 1s", wantMissing: "a target that stores data"},
 		{source: "fixed: {topology: external}", set: "storage=wal", wantMissing: "raftkv nodes that raftbench starts"},
 		{

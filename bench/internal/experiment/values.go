@@ -71,11 +71,24 @@ func (s *Settings) bytesInFlight() setting.Size {
 		size += setting.Size(min(clients, 2)) * s.ValueSize.Max()
 	}
 	if s.HasScans() {
-		const maxPageSize = 1 << 20 // of raftkv's Scan RPC
 		meanLength := (s.Load.ScanLength.Min + s.Load.ScanLength.Max) / 2
 		size += setting.Size(clients) * min(maxPageSize, s.totalSize(meanLength, 0))
 	}
 	return size
+}
+
+// The limits of a page of raftkv's Scan RPC.
+const (
+	maxPageKeys = 1000
+	maxPageSize = 1 << 20
+)
+
+// hasScansOfSeveralPages reports whether the longest scan may not fit in one page. Only such a scan
+// makes a node keep its view.
+func (s *Settings) hasScansOfSeveralPages() bool {
+	length := s.Load.ScanLength.Max
+	itemSize := s.ValueSize.Max() + s.Load.KeySize
+	return s.HasScans() && (length > maxPageKeys || setting.Size(length)*itemSize > maxPageSize)
 }
 
 // totalSize returns the size of a number of values, of which some are large.
