@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 
 	natsgo "github.com/nats-io/nats.go"
@@ -29,6 +30,9 @@ func (c *natsClient) classifyError(err error) error {
 	}
 	var code jetstream.ErrorCode
 	if rejection, ok := errors.AsType[*jetstream.APIError](err); ok {
+		if rejection.Code == http.StatusTooManyRequests {
+			return target.Overloaded(err, 0)
+		}
 		code = rejection.ErrorCode
 	}
 	var advice string

@@ -2,6 +2,7 @@ package target
 
 import (
 	"context"
+	"time"
 
 	"raftlab/bench/internal/load"
 )
@@ -90,3 +91,15 @@ type NoteReporter interface {
 // Errors with the gRPC codes InvalidArgument, Unauthenticated, PermissionDenied and Unimplemented
 // are always permanent. Permanent(nil) returns nil.
 func Permanent(err error) error { return load.Permanent(err) }
+
+// Overloaded marks an error with which the store has rejected a request, without executing it,
+// because of its load or a rate limit. A run at --endpoints then backs off. If retryAfter is
+// positive, none of its clients sends a request for that long.
+//
+// Errors with the gRPC code ResourceExhausted need no mark. Overloaded(nil, d) returns nil.
+func Overloaded(err error, retryAfter time.Duration) error {
+	if err == nil {
+		return nil
+	}
+	return &load.OverloadError{Err: err, RetryAfter: retryAfter}
+}

@@ -138,13 +138,15 @@ var resetCodes = map[http2.ErrCode]codes.Code{
 
 func parseResponseHeader(fields []hpack.HeaderField) (r responseHeader) {
 	var st spb.Status
-	httpStatus := ""
+	var httpStatus, retryAfter string
 	hasStatus := false
 	for _, f := range fields {
 		switch f.Name {
 		case ":status":
 			httpStatus = f.Value
 			r.failed = httpStatus != "200" && !strings.HasPrefix(httpStatus, "1")
+		case "retry-after":
+			retryAfter = f.Value
 		case "grpc-status":
 			code, err := strconv.ParseUint(f.Value, 10, 31)
 			if err != nil {
@@ -167,11 +169,27 @@ func parseResponseHeader(fields []hpack.HeaderField) (r responseHeader) {
 		}
 	}
 	if r.err = status.ErrorProto(&st); !hasStatus {
-		code := codes.Unknown
-		if httpStatus >= "429" { // typically a proxy without a healthy backend
-			code = codes.Unavailable
-		}
-		r.err = status.Errorf(code, "the response has HTTP status %q and no gRPC status", httpStatus)
+		r.err = &HTTPError{Status: httpStatus, RetryAfter: retryAfter}
 	}
 	return r
 }
+
+// HTTPError is the error for a response without a gRPC status, which typically comes from a proxy.
+type HTTPError struct {
+	// Status is the HTTP status, such as "429". It is empty if the response ended with trailers.
+	Status string
+	// RetryAfter is the value of the header Retry-After, or empty.
+	RetryAfter string
+}
+
+// GRPCStatus returns the status that stands for the response.
+func (e *HTTPError) GRPCStatus() *status.Status {
+	code := codes.Unknown
+	if e.Status >= "429" { // typically a proxy without a healthy backend
+		code = codes.Unavailable
+	}
+	return status.Newf(code, "the response has HTTP status %q and no gRPC status", e.Status)
+}
+
+// Error returns the message of e.GRPCStatus.
+func (e *HTTPError) Error() string { return e.GRPCStatus().String() }

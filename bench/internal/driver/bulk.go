@@ -39,8 +39,8 @@ func (w untrackedWriter) Open(ctx context.Context, clientIndex int) (load.Sender
 	}, err
 }
 
-// DeleteKeys deletes the keys of a load. Like load.WriteKeys, it honors cfg.StallTimeout and
-// cfg.Completed.
+// DeleteKeys deletes the keys of a load. Like load.WriteKeys, it honors cfg.Throttle,
+// cfg.StallTimeout and cfg.Completed. It may delete keys of the load that are not in cfg.Subset.
 func DeleteKeys(ctx context.Context, cfg load.Config, client load.Target) error {
 	// Deleting by prefix is safe only if the load has a prefix that no other keys share.
 	if c, ok := client.(*systemClient); ok && cfg.KeyPrefix != "" {
@@ -59,8 +59,8 @@ func DeleteKeys(ctx context.Context, cfg load.Config, client load.Target) error 
 // would block the store's other clients.
 func deleteByPrefix(ctx context.Context, cfg load.Config, deleter target.PrefixDeleter) error {
 	for prefix, keys := range cfg.KeyGroups() {
-		callCtx, cancel := context.WithTimeout(ctx, cmp.Or(cfg.StallTimeout, time.Minute))
-		err := deleter.DeletePrefix(callCtx, prefix)
+		callCtx, cancel := context.WithTimeout(ctx, cmp.Or(cfg.StallTimeout, time.Minute)+cfg.Throttle.Allowance())
+		err := cfg.Throttle.Do(callCtx, func() error { return deleter.DeletePrefix(callCtx, prefix) })
 		cancel()
 		if err != nil {
 			return err

@@ -21,7 +21,8 @@ type Matrix struct {
 	Skipped []results.Skipped
 	// Axes are the names of the settings that vary, in the order of the experiment.
 	Axes []string
-	// Notes tells the user where the variants differ from the YCSB workload that they name.
+	// Notes tells the user where the variants differ from their defaults, or from the YCSB workload
+	// that they name.
 	Notes []string
 
 	workloads     map[string]*ycsb.Workload // by the value of the workload setting
@@ -126,6 +127,7 @@ func (m *Matrix) candidates() ([]candidate, error) {
 		}
 		candidates = append(candidates, c)
 	}
+	m.scaleToRate(candidates)
 	m.pinFastPath(candidates)
 	return candidates, nil
 }

@@ -1,7 +1,10 @@
 package experiment
 
 import (
+	"fmt"
+	"math"
 	"slices"
+	"time"
 
 	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/results"
@@ -17,6 +20,8 @@ const (
 	maxBytesInFlight = 8 << 20
 	// minLogRetention is the smallest log that a node keeps in a ranking.
 	minLogRetention = 16 << 20
+	// maxPacedPreload limits the time that writing each key once takes if a rate paces that.
+	maxPacedPreload = 30 * time.Second
 )
 
 // Limits on the clients that a rate search adds.
@@ -51,6 +56,32 @@ func (m *Matrix) scaleToValueSize(c *candidate) {
 	}
 	if unsetInRanking("log-retention") {
 		c.settings.Node.LogRetention = max(minLogRetention, 4*c.settings.bytesInFlight())
+	}
+}
+
+// scaleToRate lowers the default number of keys at --endpoints, where a rate that the user has set
+// also limits the preload and the cleanup. The lowest rate decides for all variants, so that they
+// stay comparable.
+func (m *Matrix) scaleToRate(candidates []candidate) {
+	if e := m.experiment; !e.IsExplicit("rate") || e.IsExplicit("keys") {
+		return
+	}
+	rate := math.Inf(1)
+	for _, c := range candidates {
+		if c.settings.isExternal() && c.settings.Load.Rate > 0 {
+			rate = min(rate, c.settings.Load.Rate)
+		}
+	}
+	const minKeys = 2 // one for small values and one for large ones
+	maxKeys := max(minKeys, math.Floor(rate*maxPacedPreload.Seconds()))
+	for i := range candidates {
+		s := &candidates[i].settings
+		if s.HasWorkload() || float64(s.Load.Keys) <= maxKeys {
+			continue
+		}
+		m.note(fmt.Sprintf("keys=%d was lowered to %.0f, so that loading or deleting the keys at rate=%s takes at most %v; "+
+			"use --set keys=%[1]d to keep it", s.Load.Keys, maxKeys, FormatNumber(rate), maxPacedPreload))
+		s.Load.Keys = int(maxKeys)
 	}
 }
 

@@ -33,6 +33,9 @@ func WriteKeys(ctx context.Context, cfg Config, target Target, kind Kind, timeLi
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	write := func(ctx context.Context, client, key int, send Sender) error {
+		if len(cfg.Subset) > 0 && !cfg.Subset.Has(key) {
+			return nil
+		}
 		err := send(ctx, workloads[client].set(kind, key)).Err
 		if err != nil {
 			cancel(err) // a data set with a gap is useless, so stop the other clients too
@@ -58,7 +61,8 @@ type Reading struct {
 // the readings are offsets from origin.
 //
 // Failed operations are retried; see also Config.StallTimeout. If retrying does not help, ReadBack
-// returns the error together with the readings of all other keys.
+// returns the error together with the readings of all other keys. With cfg.Throttle, an overloaded
+// target is retried until the stall timeout or the end of ctx.
 func ReadBack(
 	ctx context.Context, cfg Config, target Target, keys []int, minKeys int, timeLimit time.Duration, origin time.Time,
 ) ([]Reading, error) {
@@ -98,9 +102,17 @@ func forEachKey(
 	if err != nil {
 		return 0, err
 	}
-	monitor := &progressMonitor{stallTimeout: cfg.StallTimeout, completed: cmp.Or(cfg.Completed, new(atomic.Int64))}
+	if cfg.Throttle.TimeFor(total) > max(timeLimit, 0) {
+		// Each client would claim an index within the time limit, and then wait for its slot beyond it.
+		total = min(total, max(minKeys, 1, int(timeLimit.Seconds()*cfg.Throttle.Rate)))
+	}
+	monitor := &progressMonitor{
+		stallTimeout: cfg.StallTimeout,
+		throttle:     cfg.Throttle,
+		completed:    cmp.Or(cfg.Completed, new(atomic.Int64)),
+	}
 	if monitor.stallTimeout > 0 {
-		go func() { cancel(monitor.watch(ctx, total)) }()
+		go func() { cancel(monitor.watch(ctx, cmp.Or(cfg.Subset.Len(), total))) }()
 	}
 
 	start := time.Now()
@@ -137,6 +149,7 @@ func forEachKey(
 // progressMonitor detects that WriteKeys or ReadBack has stalled.
 type progressMonitor struct {
 	stallTimeout time.Duration // see Config.StallTimeout
+	throttle     *Throttle
 	completed    *atomic.Int64
 	lastErr      atomic.Pointer[error]
 }
@@ -147,10 +160,11 @@ func (m *progressMonitor) watch(ctx context.Context, total int) error {
 	// Count ticks instead of reading the clock, so that time during which this process was
 	// suspended is not held against the target.
 	const ticksPerTimeout = 10
-	ticker := time.NewTicker(m.stallTimeout / ticksPerTimeout)
+	tick := m.stallTimeout / ticksPerTimeout
+	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	completed := m.completed.Load()
-	for idleTicks := 0; idleTicks < ticksPerTimeout; {
+	for idleTicks := 0; idleTicks < ticksPerTimeout+int(m.throttle.Allowance()/tick); {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -179,18 +193,24 @@ func (m *progressMonitor) watch(ctx context.Context, total int) error {
 func (m *progressMonitor) withRetries(sender Sender) Sender {
 	const retryTimeout = time.Second
 	return func(ctx context.Context, op *Op) Result {
+		var result Result
+		attempt := func() error {
+			if result = sender(ctx, op); result.Err != nil {
+				m.lastErr.Store(new(result.Err))
+			}
+			return result.Err
+		}
 		start := time.Now()
 		for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
-			result := sender(ctx, op)
-			if result.Err == nil {
+			err := m.throttle.Do(ctx, attempt)
+			if err == nil {
 				m.completed.Add(1)
 				return result
 			}
-			m.lastErr.Store(new(result.Err))
 			watched := m.stallTimeout > 0 && m.completed.Load() > 0
 			expired := !watched && time.Since(start) > retryTimeout
-			if expired || IsPermanent(result.Err) || timer.Sleep(ctx, backoff) != nil {
-				return result
+			if expired || IsPermanent(err) || timer.Sleep(ctx, backoff) != nil {
+				return Result{Err: err}
 			}
 		}
 	}

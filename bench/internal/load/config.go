@@ -98,6 +98,11 @@ type Config struct {
 	// Recording.ResumedAt), and DrainTimeout and BacklogTimeout start then. Only Run uses it.
 	RecoveryTimeout time.Duration
 
+	// Throttle, if not nil, protects a store that others are using.
+	Throttle *Throttle `json:",omitempty"`
+
+	// Subset, if not empty, restricts WriteKeys to these of the first Keys keys.
+	Subset KeySet `json:",omitempty"`
 	// StallTimeout is how long WriteKeys and ReadBack continue without any acknowledged operation.
 	// If it is 0, there is no such limit.
 	StallTimeout time.Duration

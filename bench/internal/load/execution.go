@@ -227,6 +227,9 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 	defer func() { e.busyTime.Add(int64(lastEnd - firstStart)) }()
 
 	for !e.stopped.Load() {
+		if e.pacer == nil && e.cfg.Throttle != nil && e.waitInWindow(clock, e.cfg.Throttle.remainingPause()) != nil {
+			return
+		}
 		op, ready, due := e.nextOperation(work)
 		needsFirstSample := e.atLeastOne && lastEnd == 0
 		if due >= e.windowEnd && !needsFirstSample {
@@ -286,12 +289,31 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 			backoff = 0
 			continue
 		}
-		// Without a backoff, a closed loop would send a million operations per second to a dead target.
-		backoff = min(max(2*backoff, minBackoff), maxBackoff)
-		if e.pacer == nil && clock.Wait(end+backoff-e.now()) != nil {
+		if e.pacer == nil && e.backOff(clock, &backoff, result.Err) != nil {
 			return
 		}
 	}
+}
+
+// backOff makes a client of a closed loop wait after an error, and updates the client's backoff.
+// Without it, the loop would send a million operations per second to a dead target.
+func (e *execution) backOff(clock *timer.Timer, backoff *time.Duration, err error) error {
+	overload := e.cfg.Throttle.overload(err)
+	if overload == nil {
+		*backoff = min(max(*backoff*2, minBackoff), maxBackoff)
+		return clock.Wait(*backoff)
+	}
+	e.cfg.Throttle.pauseFor(overload.RetryAfter, err)
+	*backoff = nextOverloadBackoff(*backoff)
+	return e.waitInWindow(clock, jitter(*backoff))
+}
+
+// waitInWindow waits for the given time, but not beyond the end of the window.
+func (e *execution) waitInWindow(clock *timer.Timer, wait time.Duration) error {
+	if wait == 0 {
+		return nil
+	}
+	return clock.Wait(min(wait, e.windowEnd-e.now()))
 }
 
 // count counts an operation of the window that is kept out of the recording.
@@ -330,6 +352,9 @@ func (e *execution) handleError(ctx context.Context, class Class, due time.Durat
 	case e.recorder.firstError.Load() == nil:
 		message := err.Error()
 		e.recorder.firstError.CompareAndSwap(nil, &message)
+	}
+	if e.cfg.Throttle.overload(err) != nil {
+		e.backedOff.Store(true)
 	}
 	return true
 }

@@ -55,6 +55,9 @@ func putDecimal(p []byte, n uint64) {
 	}
 }
 
+// KeyIndex is the inverse of [Config.AppendKey].
+func (c *Config) KeyIndex(key []byte) int { return indexOfKey(key[len(c.KeyPrefix):]) }
+
 // indexOfKey is the inverse of Config.AppendKey, for a key without a prefix or with at least
 // indexDigits digits.
 func indexOfKey(key []byte) int {

@@ -47,6 +47,8 @@ type Recording struct {
 	CountSliceErrors uint64
 	// FirstError is the message of the first error.
 	FirstError string
+	// BackedOff reports that the target asked the load to slow down, and that Config.Throttle obeyed.
+	BackedOff bool
 	// Unfinished is the number of operations that had no response when the drain ended. In an open
 	// loop, it includes operations that were due in the window but never sent.
 	Unfinished uint64

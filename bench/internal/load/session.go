@@ -25,6 +25,7 @@ type Session struct {
 	interval  *counts                   // scratch space, reset after each interval
 	due       uint64                    // number of operations that are due in an open loop's window
 	abandoned [numClasses]atomic.Uint64 // operations that were sent but received no response
+	backedOff atomic.Bool               // see Recording.BackedOff
 
 	// OnSliceEnd, if not nil, is called after the last response of each slice, before the session
 	// spends CPU time on aggregating the results.
@@ -54,6 +55,11 @@ func NewSession(ctx context.Context, cfg Config, target Target) (*Session, error
 	if s.senders, err = connect(s.ctx, target, cfg.Clients); err != nil {
 		s.cancel(nil)
 		return nil, err
+	}
+	if cfg.isOpenLoop() {
+		for i, sender := range s.senders {
+			s.senders[i] = cfg.Throttle.shedding(sender)
+		}
 	}
 	return s, nil
 }
@@ -160,6 +166,7 @@ func (s *Session) Recording() *Recording {
 		r.Unfinished = s.due - min(s.due, finished)
 	}
 	r.finish(s.recorder)
+	r.BackedOff = s.backedOff.Load()
 	r.FailedByClass = s.failedByClass()
 	r.InsertedKeys = s.workloads[0].withInserted(s.cfg.Keys) - s.cfg.Keys
 	return r

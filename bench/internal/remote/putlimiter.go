@@ -3,7 +3,7 @@ package remote
 import (
 	"context"
 	"errors"
-	"sync/atomic"
+	"sync"
 
 	"raftlab/bench/internal/load"
 	"raftlab/bench/target"
@@ -12,10 +12,13 @@ import (
 // PutStats describes the puts of a task that has MaxPuts.
 type PutStats struct {
 	// Sent is the number of puts that the store may have applied. It excludes the puts that the
-	// store rejected with a permanent error.
+	// store rejected; see load.IsRejection.
 	Sent int64
-	// Inserts is the number of inserts that were attempted, each counted once whatever its size.
-	Inserts int64
+	// Written holds the keys of the puts that the store has not rejected.
+	Written load.KeySet
+	// InDoubt holds those of them with a put whose outcome is unknown, so that the store may still
+	// apply it.
+	InDoubt load.KeySet
 	// Acknowledged reports whether the store acknowledged at least one put.
 	Acknowledged bool
 	// LimitReached reports whether the task was stopped by MaxPuts.
@@ -46,12 +49,12 @@ var errPutLimit = load.Permanent(errors.New("the task has reached its put limit"
 type putLimiter struct {
 	load.Target
 
-	limit        int64
-	scale        PutScale
-	inserts      atomic.Int64
-	attempted    atomic.Int64 // includes the puts beyond the limit
-	rejected     atomic.Int64
-	acknowledged atomic.Bool
+	limit int64
+	scale PutScale
+	load  *load.Config
+
+	mu    sync.Mutex
+	stats PutStats
 }
 
 // Open implements load.Target.
@@ -61,29 +64,43 @@ func (l *putLimiter) Open(ctx context.Context, client int) (load.Sender, error) 
 		if op.Kind != load.Put {
 			return send(ctx, op)
 		}
-		if op.Insert {
-			l.inserts.Add(1)
-		}
 		weight := l.scale.Weight(len(op.Key) + len(op.Value))
-		if l.attempted.Add(weight) > l.limit {
+		if !l.admit(weight) {
 			return load.Result{Err: errPutLimit}
 		}
 		result := send(ctx, op)
-		if result.Err == nil {
-			l.acknowledged.Store(true)
-		} else if load.IsPermanent(result.Err) {
-			l.rejected.Add(weight)
-		}
+		l.record(l.load.KeyIndex(op.Key), weight, result.Err)
 		return result
 	}, err
 }
 
-func (l *putLimiter) stats() *PutStats {
-	attempted := l.attempted.Load()
-	return &PutStats{
-		Sent:         min(attempted, l.limit) - l.rejected.Load(),
-		Inserts:      l.inserts.Load(),
-		Acknowledged: l.acknowledged.Load(),
-		LimitReached: attempted > l.limit,
+// admit counts a put that is about to be sent, unless that would exceed the limit.
+func (l *putLimiter) admit(weight int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if weight > l.limit-l.stats.Sent {
+		l.stats.LimitReached = true
+		return false
+	}
+	l.stats.Sent += weight
+	return true
+}
+
+// record records the outcome of an admitted put.
+func (l *putLimiter) record(key int, weight int64, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case err == nil:
+		l.stats.Acknowledged = true
+		l.stats.Written.Add(key)
+	case load.IsRejection(err):
+		l.stats.Sent -= weight
+		if load.IsPermanent(err) && l.stats.Acknowledged { // a target may also give up on a put that was applied
+			l.stats.Written.Add(key)
+		}
+	default:
+		l.stats.Written.Add(key)
+		l.stats.InDoubt.Add(key)
 	}
 }

@@ -105,9 +105,9 @@ func (t *Task) Run(ctx context.Context, tgt load.Target) (*Result, error) {
 		tgt = driver.ForPreload(tgt, t.Load.Keys)
 	}
 	if t.MaxPuts != nil {
-		limiter := &putLimiter{Target: tgt, limit: *t.MaxPuts, scale: t.PutScale}
+		limiter := &putLimiter{Target: tgt, limit: *t.MaxPuts, scale: t.PutScale, load: &t.Load}
 		tgt = limiter
-		defer func() { result.Puts = limiter.stats() }()
+		result.Puts = &limiter.stats // the load has ended by the time the caller reads them
 	}
 
 	var err error

@@ -92,7 +92,7 @@ func (t *trial) audit(rec *load.Recording) {
 	}
 	if t.Errors > 0 {
 		summary := strings.Join(slices.Sorted(maps.Keys(t.ErrorsByCode)), ", ")
-		if t.ErrorsByCode[codes.Unknown.String()] > 0 {
+		if t.ErrorsByCode[codes.Unknown.String()] > 0 || t.BackedOff {
 			summary += ", such as " + rec.FirstError
 		}
 		t.Warn("operations failed: " + summary)

@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/kv/setting"
 	"raftlab/transport"
@@ -77,7 +78,7 @@ func estimate(opts *Options) (trials int, duration time.Duration) {
 	}
 
 	jobs := slices.Concat(groups...)
-	duration = opts.calibrationTime() + opts.estimateStarts(groups)
+	duration = opts.calibrationTime() + opts.estimateStarts(groups) + opts.estimatePacing(jobs)
 	short := opts.shortSliceVariants()
 	heapWarmups := estimateHeapWarmups(m, measure)
 	for _, j := range jobs {
@@ -174,12 +175,37 @@ func (o *Options) estimateTrial(v *experiment.Variant, window time.Duration) tim
 // default number of keys is small enough to be part of a trial's overhead. Other stores are left
 // out, because their speed is unknown and they may keep their keys from one trial to the next.
 func (o *Options) estimatePreload(s *experiment.Settings) time.Duration {
-	if !o.hasExplicitKeys(s) || !driver.Lookup(s.Target).SupportsBatching {
+	if !o.hasExplicitKeys(s) || o.maxRate(s) > 0 || !driver.Lookup(s.Target).SupportsBatching {
 		return 0
 	}
 	keys := float64(s.Load.Keys)
 	seconds := max(keys/typicalBatchedOpsPerSecond, keys*float64(s.MeanValueSize())/typicalBytesPerSecond)
 	return time.Duration(seconds * float64(time.Second))
+}
+
+// estimatePacing returns the time that the jobs take to preload and delete their keys, if a rate
+// limits that. It assumes that consecutive trials with as many keys share them.
+func (o *Options) estimatePacing(jobs []job) time.Duration {
+	measure := o.Experiment.Measure
+	var total time.Duration
+	retainedKeys := 0
+	for _, j := range jobs {
+		s := &o.Matrix.Variants[j.variant].Settings
+		throttle := load.Throttle{Rate: o.maxRate(s)}
+		pass := throttle.TimeFor(s.Load.Keys)
+		if s.Load.Keys == retainedKeys {
+			continue
+		}
+		if !o.needsPreload(s) { // only the keys that the load writes are deleted
+			total += min(pass, measure.Warmup+measure.Duration)
+			continue
+		}
+		total += 2 * pass
+		if !s.HasInserts() {
+			retainedKeys = s.Load.Keys
+		}
+	}
+	return total
 }
 
 // estimateInterleaving returns the time that an interleaved trial takes in addition to estimateTrial.

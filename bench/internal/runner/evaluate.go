@@ -23,6 +23,7 @@ func (t *trial) evaluate(rec *load.Recording) {
 	t.Errors = rec.Errors
 	t.ErrorsByCode = rec.ErrorsByCode
 	t.ShortSliceErrors = rec.CountSliceErrors
+	t.BackedOff = rec.BackedOff
 	t.Unfinished = rec.Unfinished
 	t.OpsPerS = rec.OpsPerSecond()
 	if rec.Operations > 0 {

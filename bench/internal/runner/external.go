@@ -22,18 +22,28 @@ import (
 
 // storedKeys describes the keys that a trial has written to an external store.
 type storedKeys struct {
-	// count is an upper bound: any key with a lower index may exist.
-	count int
-	// inDoubt is set if the outcome of some puts is unknown, so that the store may still apply them.
-	inDoubt bool
-	// loadRate is the throughput of the preload in keys per second. It is 0 unless the keys are
-	// worth retaining for the next trial: the user set their number, and all of them exist.
+	// written holds the keys that may exist.
+	written load.KeySet
+	// inDoubt holds those with a put whose outcome is unknown, so that the store may still apply it.
+	inDoubt load.KeySet
+	// loadRate is the throughput of the preload in keys per second. It is 0 unless all keys exist and
+	// are worth retaining for the next trial: the user set their number, or a rate that slows their
+	// preload down.
 	loadRate float64
 }
 
 // usesExternalStore reports whether the trial writes to a store that others may be using.
 func (t *trial) usesExternalStore() bool {
 	return t.variant.Settings.Cluster.Topology == cluster.External && !t.system.Stateless
+}
+
+// maxRate returns the requests per second that no phase of a variant's trials may exceed, or 0 if
+// there is no such limit. The default rate of a built-in experiment is not a limit.
+func (o *Options) maxRate(s *experiment.Settings) float64 {
+	if s.Cluster.Topology != cluster.External || !o.Experiment.IsExplicit("rate") {
+		return 0
+	}
+	return s.Load.Rate
 }
 
 // announceKeys tells the user, before the first write, how to clean up if the run gets killed.
@@ -131,11 +141,11 @@ func (t *trial) releaseKeys(ctx context.Context) {
 	r := t.runner
 	// The next trial would mistake a delayed put, or a write that was lost earlier, for a lost write
 	// of its own.
-	reusable := t.stored.loadRate > 0 && !t.stored.inDoubt && len(t.Violations) == 0
+	reusable := t.stored.loadRate > 0 && t.stored.inDoubt.Len() == 0 && len(t.Violations) == 0
 	reusable = reusable && !t.variant.Settings.HasInserts() // every trial must start with the same keys
 	// A store that has not acknowledged any put is unlikely to acknowledge a deletion, so wait for it
 	// only once, at the end of the run.
-	unresponsive := t.stored.count > 0 && !r.Space.acked
+	unresponsive := t.stored.written.Len() > 0 && !r.Space.acked
 	if reusable {
 		r.retained = t
 	} else if unresponsive || t.deleteKeys(context.WithoutCancel(ctx)) != nil {
@@ -146,19 +156,15 @@ func (t *trial) releaseKeys(ctx context.Context) {
 // deleteKeys deletes the trial's keys. It has no overall timeout, and fails only if it stops making
 // progress.
 func (t *trial) deleteKeys(ctx context.Context) error {
-	passes := []int{t.stored.count}
-	if t.stored.inDoubt {
-		// A delayed put may be applied after its key has been deleted. That can happen only to the
-		// keys that are deleted first, so delete those a second time.
-		const maxSecondPassKeys = 100_000
-		passes = append(passes, min(t.stored.count, maxSecondPassKeys))
-	}
-	for _, keys := range passes {
+	// A delayed put may be applied after its key has been deleted, so such keys get a second pass.
+	for _, subset := range []load.KeySet{t.stored.written, t.stored.inDoubt} {
+		keys := subset.Len()
 		if keys == 0 {
 			break
 		}
 		cfg := t.loadConfig()
-		cfg.Keys = keys
+		cfg.Keys = subset.End()
+		cfg.Subset = subset
 		task := t.newBulkTask(remote.Delete, cfg)
 		task.Load.Clients = max(task.Load.Clients, t.bulkClients(keys, 0))
 		task.Load.StallTimeout = drainTimeout
@@ -205,7 +211,7 @@ func (r *runner) cleanUp(ctx context.Context) {
 			deleteErr, r.keyPrefix)
 		var keys int
 		for _, t := range r.pendingDeletes {
-			keys += t.stored.count
+			keys += t.stored.written.Len()
 		}
 		warning += fmt.Sprintf(" (at most %d)", keys)
 		if command := r.deleteCommand(); command != "" {

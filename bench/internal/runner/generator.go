@@ -176,6 +176,7 @@ func (t *trial) loadConfig() load.Config {
 	measure := t.runner.Experiment.Measure
 	cfg := s.LoadConfig()
 	cfg.KeyPrefix = t.keyPrefix
+	cfg.Throttle = t.throttle
 	cfg.InsertedKeys = t.insertedKeys
 	// Each repetition has different keys and values, so that the confidence interval across
 	// repetitions includes their effect.

@@ -28,19 +28,19 @@ const (
 func (t *trial) preload(ctx context.Context) error {
 	cfg := &t.variant.Settings.Load
 	explicitKeys := t.runner.hasExplicitKeys(&t.variant.Settings)
-	onlyWrites := t.variant.Settings.Op == "put" || t.variant.Settings.Op == "insert"
-	if t.system.Stateless || (onlyWrites && !explicitKeys) {
+	if t.system.Stateless || !t.runner.needsPreload(&t.variant.Settings) {
 		return nil
 	}
 
 	task := t.newBulkTask(remote.Preload, t.loadConfig())
 	task.Load.Clients = min(task.Load.Clients, 16)
 	mayBeSlow := !t.system.SupportsBatching
+	pacedTime := t.throttle.TimeFor(cfg.Keys)
 	switch {
 	case explicitKeys:
 		task.Load.Clients = max(task.Load.Clients, t.bulkClients(cfg.Keys, t.variant.Settings.MeanValueSize()))
 	case mayBeSlow:
-		task.TimeLimit = preloadTimeLimit
+		task.TimeLimit = preloadTimeLimit + pacedTime
 	}
 
 	keys := cfg.Keys
@@ -53,7 +53,7 @@ func (t *trial) preload(ctx context.Context) error {
 		}
 		loadRate = float64(keys) / time.Since(start).Seconds()
 	}
-	if explicitKeys {
+	if explicitKeys || (pacedTime > 0 && keys == cfg.Keys) {
 		t.stored.loadRate = loadRate
 	}
 
@@ -62,6 +62,12 @@ func (t *trial) preload(ctx context.Context) error {
 		t.limitRate(loadRate)
 	}
 	return nil
+}
+
+// needsPreload reports whether the load reads keys, or the user has asked for a number of them.
+func (o *Options) needsPreload(s *experiment.Settings) bool {
+	onlyWrites := s.Op == "put" || s.Op == "insert"
+	return !onlyWrites || o.hasExplicitKeys(s)
 }
 
 // hasExplicitKeys reports whether the user or a YCSB workload has determined the number of keys.

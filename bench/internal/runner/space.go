@@ -219,8 +219,7 @@ func (g budgetedGenerator) Run(ctx context.Context, task *remote.Task) (*remote.
 	putSize := budget.initial.PutSize(len(cfg.AppendKey(nil, 0)) + int(cfg.SmallSizes().Min()))
 	task.PutScale = remote.PutScale{Space: budget.initial, Unit: putSize}
 	weightedKeys := weighKeys(cfg, &task.PutScale)
-	hasInserts := !isPreload && cfg.InsertRatio > 0
-	if hasInserts { // assume that every put adds a key
+	if !isPreload && cfg.InsertRatio > 0 { // assume that every put adds a key
 		weightedKeys = int(maxCharge / putSize)
 	}
 	maxPuts := budget.maxPuts(cfg.KeyPrefix, weightedKeys, putSize)
@@ -231,32 +230,38 @@ func (g budgetedGenerator) Run(ctx context.Context, task *remote.Task) (*remote.
 	task.MaxPuts = &maxPuts
 	result, err := g.Generator.Run(ctx, task)
 
-	// If the connection to a remote load generator was lost, assume the worst case.
-	puts := remote.PutStats{Sent: maxPuts, Inserts: maxPuts, Acknowledged: true}
-	keys := cfg.Keys
-	if result.Puts != nil {
-		puts = *result.Puts
-		if isPreload {
-			keys = result.KeysWritten
-		}
-	}
-	if hasInserts { // each client may also have skipped a key that it claimed but never sent
-		keys += cfg.InsertedKeys + int(puts.Inserts) + cfg.Clients
+	puts := result.Puts
+	if puts == nil { // the connection to a remote load generator was lost
+		puts = worstCasePuts(task)
 	}
 	budget.acked = budget.acked || puts.Acknowledged
-	if puts.Sent > 0 {
-		budget.charge(cfg.KeyPrefix, weightedKeys, putSize, puts.Sent)
-		t.stored.count = max(t.stored.count, keys)
-	}
-	rec := result.Recording
-	operationsFailed := rec != nil && (rec.FirstError != "" || rec.Unfinished > 0)
-	if err != nil || operationsFailed {
-		t.stored.inDoubt = true
-	}
+	budget.charge(cfg.KeyPrefix, weightedKeys, putSize, puts.Sent)
+	t.stored.written.AddAll(puts.Written)
+	t.stored.inDoubt.AddAll(puts.InDoubt)
 	if puts.LimitReached {
 		err = budget.limitError("further puts")
 	}
 	return result, err
+}
+
+// worstCasePuts returns the most that a task with MaxPuts can have written.
+func worstCasePuts(task *remote.Task) *remote.PutStats {
+	cfg := &task.Load
+	keys := cfg.Keys
+	if task.Kind == remote.Measure && cfg.InsertRatio > 0 {
+		// Each client may also have skipped a key that it claimed but never sent.
+		keys += cfg.InsertedKeys + int(*task.MaxPuts) + cfg.Clients
+	}
+	puts := &remote.PutStats{Sent: *task.MaxPuts, Acknowledged: true}
+	for key := range keys {
+		puts.Written.Add(key)
+	}
+	// A delayed put is likely to outlast the deletion only of the keys that are deleted first.
+	const maxKeysInDoubt = 100_000
+	for key := range min(keys, maxKeysInDoubt) {
+		puts.InDoubt.Add(key)
+	}
+	return puts
 }
 
 // weighKeys returns the number of puts that writing each key of a load once counts as.

@@ -38,6 +38,7 @@ type trial struct {
 	target       driver.Client    // the target of the measured load, if this process generates it
 	keyPrefix    string           // separates the trial's keys from others in an external cluster
 	stored       storedKeys       // the keys with that prefix
+	throttle     *load.Throttle   // nil unless the store is external
 	insertedKeys int              // by the loads that preceded the measured one
 	readBackTime time.Duration    // time limit for reading back keys that have no history
 	extraWarmup  time.Duration    // time that the servers need to reach a steady state
@@ -113,6 +114,13 @@ func (r *runner) newTrial(j job, readBackTime time.Duration) *trial {
 		},
 		job:          j,
 		readBackTime: readBackTime,
+	}
+	if variant.Settings.Cluster.Topology == cluster.External {
+		var previous *load.Throttle
+		if r.lastExternal != nil {
+			previous = r.lastExternal.throttle
+		}
+		t.throttle = previous.WithRate(r.maxRate(&variant.Settings))
 	}
 	if j.kind == results.TrialSearch {
 		t.variant.Settings.Load.Rate = j.rate

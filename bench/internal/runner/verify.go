@@ -82,7 +82,7 @@ func (t *trial) readBack(ctx context.Context, rec *load.Recording) error {
 	task.TimeLimit = t.readBackTime
 	task.Since = rec.Start
 
-	ctx, cancel := context.WithTimeout(ctx, defaultStartTimeout)
+	ctx, cancel := context.WithTimeout(ctx, defaultStartTimeout+t.throttle.TimeFor(task.MinKeys)+t.throttle.Allowance())
 	defer cancel()
 	result, err := t.generator.Run(ctx, task)
 	checkReadings(&t.Trial, rec, result.Readings)

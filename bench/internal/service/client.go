@@ -153,7 +153,7 @@ func (c *client) attempt(ctx context.Context, node int, op call, a arguments, ti
 func (c *client) do(ctx context.Context, op call, a arguments, timeout time.Duration) (reply, error) {
 	node := c.current.Load()
 	r, err := c.attempt(ctx, int(node), op, a, timeout)
-	if err != nil && len(c.endpoints) > 1 && !load.IsPermanent(err) && !errors.Is(ctx.Err(), context.Canceled) {
+	if err != nil && len(c.endpoints) > 1 && !load.IsRejection(err) && !errors.Is(ctx.Err(), context.Canceled) {
 		c.failOver(node) //nolint:contextcheck // the search serves all callers
 	}
 	return r, err
@@ -187,7 +187,7 @@ func (c *client) GetStale(ctx context.Context, key []byte) (value []byte, found 
 	var r reply
 	for i := range c.endpoints {
 		r, err = c.attempt(ctx, (first+i)%len(c.endpoints), c.staleGet, arguments{key: key}, c.attemptTimeout)
-		if err == nil || load.IsPermanent(err) || ctx.Err() != nil {
+		if err == nil || load.IsRejection(err) || ctx.Err() != nil {
 			break
 		}
 	}

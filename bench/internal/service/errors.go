@@ -48,7 +48,7 @@ func (n *nodes) explain(err error, valueSize int) error {
 	advice := n.advice(err, setting.Size(valueSize))
 	err = n.secrets.redact(err)
 	if advice == "" {
-		return err
+		return markOverload(err)
 	}
 	return target.Permanent(fmt.Errorf("%s (%w)", advice, err))
 }

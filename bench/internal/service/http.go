@@ -191,14 +191,16 @@ func isTruthy(value gjson.Result) bool {
 
 // httpError is a response with a status other than 2xx.
 type httpError struct {
-	code    int
-	message string
+	code       int
+	message    string
+	retryAfter string // the value of that header
 }
 
 func (e *httpError) Error() string { return e.message }
 
 func newHTTPError(response *http.Response, body []byte) error {
 	err := &httpError{code: response.StatusCode, message: "HTTP " + response.Status}
+	err.retryAfter = response.Header.Get("Retry-After")
 	if location, _ := response.Location(); location != nil {
 		err.message += fmt.Sprintf(" to %s%s, and redirects are not followed", location.Host, location.Path)
 	} else if text := bytes.TrimSpace(body); len(text) > 0 {
