@@ -85,7 +85,7 @@ func (f *runFlags) register(flags *pflag.FlagSet) {
 		"measure the running cluster at these client addresses instead of starting one")
 	flags.StringVar(&f.quota, "quota", "",
 		"storage quota of the store at --endpoints, a `SIZE` such as 8GiB; a run uses at most half of the free space "+
-			"(default: what the store reports, or else 2GiB)")
+			"(default: what the store reports, or else 2GiB; required for a cache that reports nothing)")
 	flags.BoolVar(&f.overwrites, "overwrites-in-place", false,
 		"declare that the store at --endpoints keeps no old versions, so only distinct keys count against its quota "+
 			"(default: what the store reports, or else false)")

@@ -143,9 +143,6 @@ func (f *serviceFlags) registerTarget(password string) error {
 	for _, header := range f.headers {
 		d.Headers = append(d.Headers, service.Text{Value: header})
 	}
-	if strings.HasPrefix(d.Put.Value, "redis SET ") {
-		d.Space = []service.Space{service.RedisSpace()}
-	}
 	s, err := service.New(&d, service.Options{
 		Name:        serviceTarget,
 		ImportPaths: f.importPaths,

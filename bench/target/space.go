@@ -16,7 +16,8 @@ const DefaultQuota = 2 << 30
 type SpaceReporter interface {
 	// Space is called before the first write, between the phases of a run, and after the run has
 	// deleted its keys. If the nodes differ, it must describe the one with the least free space. If
-	// it fails, the run prints a notice and continues as if there were no SpaceReporter.
+	// it fails, the run prints a notice and continues as if there were no SpaceReporter. With
+	// [System.Evicts], it is also called during the load, up to ten times per second.
 	Space(ctx context.Context) (Space, error)
 }
 
@@ -37,6 +38,9 @@ type Space struct {
 	// Amplification is the maximum number of bytes that the store needs for each byte of a key or
 	// value. Zero means 2.
 	Amplification float64
+	// Evictions is the number of keys that all nodes together have dropped for lack of space since
+	// they started.
+	Evictions int64
 	// Advice tells the operator how to reclaim the space that is still in use after the run has
 	// deleted its keys, for example "run `etcdctl compact REVISION` and `etcdctl defrag`". It is
 	// printed after "To free it, ".

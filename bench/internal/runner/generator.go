@@ -163,6 +163,9 @@ func (t *trial) bulkClients(keys, valueSize int) int {
 		keysPerClient    = 1000
 		maxBytesInFlight = 8 << 20
 	)
+	if t.system.Evicts && t.usesExternalStore() { // the budget has room only for the measured clients
+		return 0
+	}
 	maxClients := 256
 	if t.system.SupportsBatching { // with client-side batching, clients are cheap
 		maxClients = 2048

@@ -6,16 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"time"
 
+	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/remote"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/target"
+	"raftlab/internal/timer"
 )
 
 // ErrSpaceLimit is wrapped by the error of a run that would have used more than half of the free
-// space of the store at Options.Endpoints.
+// space of the store at Options.Endpoints, or during which that store has evicted keys.
 var ErrSpaceLimit = errors.New("stopped to protect the store")
 
 // maxCharge is a number of bytes that is larger than any store, and small enough not to overflow.
@@ -35,6 +38,7 @@ type SpaceBudget struct {
 	// OverwritesInPlace declares target.Space.OverwritesInPlace for a store that reports no size.
 	OverwritesInPlace bool
 
+	isCache      bool // see target.System.Evicts
 	initialized  bool
 	reported     bool         // initial and latest were reported by the store
 	quotaAssumed bool         // the store did not report a quota
@@ -45,6 +49,9 @@ type SpaceBudget struct {
 	// live holds, by key prefix, the charged bytes that belong to keys that still exist. It matters
 	// only for a store that overwrites values in place.
 	live map[string]int64
+	// buffers is the most bytes that a cache has needed for the requests in flight since keys were
+	// last deleted.
+	buffers int64
 }
 
 func freeSpace(s target.Space) int64 { return s.Quota - s.Used }
@@ -67,7 +74,7 @@ func (b *SpaceBudget) spent() int64 {
 			charged += bytes
 		}
 	}
-	return max(charged, b.growth())
+	return max(charged+b.buffers, b.growth())
 }
 
 // observe updates the budget with the store's report of its size. If the store gave none, report is
@@ -75,12 +82,17 @@ func (b *SpaceBudget) spent() int64 {
 func (b *SpaceBudget) observe(report *target.Space, reason string) (notice string, err error) {
 	space := target.Space{OverwritesInPlace: b.OverwritesInPlace}
 	if report != nil {
-		if b.OverwritesInPlace && !report.OverwritesInPlace {
+		// A cache keeps no old versions, so it is only unknown whether the put replaces a value.
+		if b.OverwritesInPlace && !report.OverwritesInPlace && !b.isCache {
 			return "", results.Usagef("--overwrites-in-place contradicts the store, which keeps old versions: omit it")
 		}
 		space = *report
+		space.OverwritesInPlace = space.OverwritesInPlace || b.OverwritesInPlace
 	} else if b.initialized {
 		return "", nil
+	} else if b.isCache && b.Quota == 0 {
+		return "", results.Usagef("--quota is required, because the store may evict other keys when it is full, and its "+
+			"size is unknown (%s): set --quota to its free memory, or let the user query its size", reason)
 	}
 	hasQuota := space.Quota > 0
 	if hasQuota && b.Quota > space.Quota && !b.reported {
@@ -93,7 +105,7 @@ func (b *SpaceBudget) observe(report *target.Space, reason string) (notice strin
 	}
 	b.latest = space
 	if b.reported {
-		return "", nil
+		return "", b.checkEvictions(space)
 	}
 
 	if !b.initialized {
@@ -107,11 +119,42 @@ func (b *SpaceBudget) observe(report *target.Space, reason string) (notice strin
 	notice = fmt.Sprintf("the store uses %s of %s", formatBytes(space.Used), formatBytes(space.Quota))
 	if report == nil {
 		notice = fmt.Sprintf("the store's size is unknown (%s), so %s count as free", reason, formatBytes(space.Quota))
+		if b.isCache {
+			notice += ", and evictions go unnoticed"
+		}
 	}
 	if !hasQuota && b.Quota == 0 {
 		notice += " (an assumed quota; set the real one with --quota SIZE)"
 	}
 	return fmt.Sprintf("%s; this run uses at most %s, half of the free space", notice, formatBytes(b.limit())), nil
+}
+
+// checkEvictions returns an error that wraps ErrSpaceLimit if the store has evicted keys since its
+// first report.
+func (b *SpaceBudget) checkEvictions(report target.Space) error {
+	evicted := report.Evictions - b.initial.Evictions
+	if evicted <= 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: it has evicted %s since the run began, so it is full: reduce clients, value-size or keys, "+
+		"or give the store more memory", ErrSpaceLimit, humanize.Plural(int(evicted), "key"))
+}
+
+// reserveBuffers charges the memory that a cache needs for the connections of a load and their
+// requests in flight. It returns an error that wraps ErrSpaceLimit if they do not fit.
+func (b *SpaceBudget) reserveBuffers(cfg load.Config) error {
+	const connectionSize = 48 << 10 // Valkey's query and reply buffers take about 40 KiB
+	payload := len(cfg.AppendKey(nil, 0)) + max(int(cfg.SmallSizes().Max()), cfg.Large.Size)
+	perClient := b.initial.PutSize(payload)
+	if cfg.ScanRatio > 0 {
+		perClient = min(perClient*int64(cfg.ScanLength.Max), maxCharge/int64(cfg.Clients))
+	}
+	needed := int64(cfg.Clients) * (connectionSize + perClient)
+	if needed-b.buffers > max(0, b.limit()-b.spent()) {
+		return b.limitError(fmt.Sprintf("the requests in flight of clients=%d (up to %s)", cfg.Clients, formatBytes(needed)))
+	}
+	b.buffers = max(b.buffers, needed)
+	return nil
 }
 
 // maxPuts returns how many more puts of putSize bytes fit into the budget, if they are spread over
@@ -138,16 +181,22 @@ func (b *SpaceBudget) charge(prefix string, keys int, putSize, puts int64) {
 }
 
 // release records that the keys with the given prefix have been deleted.
-func (b *SpaceBudget) release(prefix string) { delete(b.live, prefix) }
+func (b *SpaceBudget) release(prefix string) {
+	delete(b.live, prefix)
+	b.buffers = 0
+}
 
 // limitError returns an error that wraps ErrSpaceLimit. work describes what did not fit.
 func (b *SpaceBudget) limitError(work string) error {
 	advice := "reduce value-size, keys, rate, --duration or --repetitions, or give the store more space"
+	if b.isCache {
+		advice = "reduce clients, value-size or keys, or give the store more memory"
+	}
 	if b.quotaAssumed {
 		advice += "; if its quota is higher than " + formatBytes(b.initial.Quota) + ", set it with --quota"
 	}
-	if !b.reported && !b.OverwritesInPlace {
-		advice += "; if it keeps no old versions of a key, add --overwrites-in-place"
+	if (!b.reported || b.isCache) && !b.initial.OverwritesInPlace {
+		advice += "; if a put leaves no old version of its key, add --overwrites-in-place"
 	}
 	if b.written == 0 && b.initial.Advice != "" { // otherwise describeResidue gives this advice
 		advice += ". To free space, " + b.initial.Advice
@@ -161,7 +210,7 @@ func (b *SpaceBudget) limitError(work string) error {
 func (b *SpaceBudget) describeResidue() string {
 	var text string
 	switch {
-	case !b.acked && b.growth() <= 0:
+	case b.isCache, !b.acked && b.growth() <= 0:
 		return ""
 	case !b.reported && !b.OverwritesInPlace:
 		return fmt.Sprintf("if the store keeps old versions of deleted keys, they still occupy up to %s: "+
@@ -185,6 +234,7 @@ func (t *trial) readSpace(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	t.runner.Space.isCache = t.system.Evicts
 	notice, err := t.runner.Space.observe(result.Space, result.SpaceError)
 	if notice != "" {
 		t.runner.Notify(notice)
@@ -203,18 +253,72 @@ type budgetedGenerator struct {
 
 // Run implements remote.Generator.
 func (g budgetedGenerator) Run(ctx context.Context, task *remote.Task) (*remote.Result, error) {
-	isPreload := task.Kind == remote.Preload
-	writes := isPreload || (task.Kind == remote.Measure && task.Load.Writes())
-	if !writes {
+	t := g.trial
+	isLoad := task.Kind == remote.Preload || task.Kind == remote.Measure
+	writes := task.Kind == remote.Preload || task.Load.Writes()
+	if !isLoad || (!writes && !t.system.Evicts) {
 		return g.Generator.Run(ctx, task)
 	}
-
-	t := g.trial
-	cfg := &task.Load
-	budget := t.runner.Space
 	if err := t.readSpace(ctx); err != nil {
 		return &remote.Result{}, err
 	}
+	if !t.system.Evicts {
+		return g.runWithinBudget(ctx, task)
+	}
+
+	// The measured load has the most clients, so a trial that cannot fit ends before its preload.
+	if err := t.runner.Space.reserveBuffers(t.loadConfig()); err != nil {
+		return &remote.Result{}, err
+	}
+	watched, stop := g.watchEvictions(ctx)
+	result, err := g.runWithinBudget(watched, task)
+	evictionErr := stop()
+	if evictionErr == nil && err == nil {
+		evictionErr = t.readSpace(ctx)
+	}
+	return result, cmp.Or(evictionErr, err)
+}
+
+// watchEvictions returns a context that is canceled as soon as the store evicts keys, which the
+// budget cannot rule out because others write to it too. stop ends the watch, and returns an error
+// that wraps ErrSpaceLimit if that has happened.
+func (g budgetedGenerator) watchEvictions(ctx context.Context) (_ context.Context, stop func() error) {
+	const (
+		minInterval = 100 * time.Millisecond
+		// requestsPerQuery keeps the queries from adding much to a rate that the user has limited.
+		requestsPerQuery = 50
+	)
+	t := g.trial
+	budget := *t.runner.Space // the task changes the original
+	if !budget.reported || t.target == nil {
+		return ctx, func() error { return nil }
+	}
+	interval := max(minInterval, t.throttle.TimeFor(requestsPerQuery))
+
+	ctx, cancel := context.WithCancel(ctx)
+	verdict := make(chan error, 1)
+	go func() {
+		defer cancel()
+		var evictionErr error
+		for evictionErr == nil && timer.Sleep(ctx, interval) == nil {
+			if space, err := driver.ReadSpace(ctx, t.target); err == nil {
+				evictionErr = budget.checkEvictions(space)
+			}
+		}
+		verdict <- evictionErr
+	}()
+	return ctx, func() error {
+		cancel()
+		return <-verdict
+	}
+}
+
+// runWithinBudget runs a preload or a measured load, limits its puts and records their keys.
+func (g budgetedGenerator) runWithinBudget(ctx context.Context, task *remote.Task) (*remote.Result, error) {
+	t := g.trial
+	cfg := &task.Load
+	budget := t.runner.Space
+	isPreload := task.Kind == remote.Preload
 	// The budget counts in the smallest puts and keys. A larger one counts as several.
 	putSize := budget.initial.PutSize(len(cfg.AppendKey(nil, 0)) + int(cfg.SmallSizes().Min()))
 	task.PutScale = remote.PutScale{Space: budget.initial, Unit: putSize}

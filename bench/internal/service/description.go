@@ -82,7 +82,8 @@ type Description struct {
 	Status Status `yaml:"status"`
 	// Member says how to find the leader if Status cannot always tell.
 	Member Member `yaml:"member"`
-	// Space lists ways to find out how full a node is. The first that yields a quota is used.
+	// Space lists ways to find out how full a node is. The first that yields a quota is used. For
+	// RESP, INFO is always the last of them.
 	Space []Space `yaml:"space"`
 	// Credentials names the environment variables that the store's own client reads.
 	Credentials Credentials `yaml:"credentials"`
@@ -155,6 +156,9 @@ type Space struct {
 	Quota Text `yaml:"quota"`
 	// OverwritesInPlace is true if a put frees the space of the key's previous value.
 	OverwritesInPlace bool `yaml:"overwrites-in-place"`
+	// Evictions selects the number of keys that the node has evicted. It makes the store a cache; see
+	// target.System.Evicts.
+	Evictions Text `yaml:"evictions"`
 	// Revision selects the value of ${revision} in Advice.
 	Revision Text `yaml:"revision"`
 	// Advice says how to reclaim the space of deleted keys.

@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -38,6 +39,8 @@ type Service struct {
 	options     Options
 	protocol    protocol // of the put
 	patterns    patterns
+	// spaceSources is Description.Space, followed by what the protocol itself offers.
+	spaceSources []Space
 
 	methods    sync.Map     // from the name of a gRPC method to its protoreflect.MethodDescriptor
 	identities sync.Map     // from each of --endpoints to the first value of Status.ID seen there
@@ -97,6 +100,7 @@ func (s *Service) System() target.System {
 		SupportsScans:   !d.Scan.IsZero(),
 		StaleReads:      d.StaleReads || d.Get.IsZero(),
 		KeepsKeys:       d.Delete.IsZero() && d.DeletePrefix.IsZero(),
+		Evicts:          slices.ContainsFunc(s.spaceSources, Space.countsEvictions),
 		Schemes:         s.schemes(),
 		CredentialsHint: s.credentialsHint(),
 		DeleteCommand:   d.DeleteCommand.Value,

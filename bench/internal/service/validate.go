@@ -28,6 +28,10 @@ func (s *Service) validate() error {
 	}
 	put, _ := parseCall(d.Put.Value) // the validator reports an error
 	s.protocol = put.protocol
+	s.spaceSources = d.Space
+	if put.protocol == protocolRESP {
+		s.spaceSources = append(slices.Clip(d.Space), respSpace(put.words[0]))
+	}
 
 	v := &validator{Service: s}
 	v.operations()
@@ -40,7 +44,8 @@ func (s *Service) validate() error {
 		if space.Call.IsZero() {
 			v.fail(cmp.Or(space.Quota, space.Advice), "each entry of space requires call and used")
 		}
-		v.selectors("space", space.Used, space.Quota, space.Revision)
+		v.requires("space.evictions", space.Evictions, "space.quota", space.Quota)
+		v.selectors("space", space.Used, space.Quota, space.Evictions, space.Revision)
 		v.placeholders("space.advice", space.Advice, nil, "revision")
 	}
 	for _, rule := range d.Errors {

@@ -8,8 +8,6 @@ status:
   call: redis INFO replication
   leader: role:master
   applied: master_repl_offset:(\d+)
-space:
-  - {call: redis INFO memory, used: used_memory, quota: maxmemory, overwrites-in-place: true}
 credentials:
   password: REDISCLI_AUTH
 
