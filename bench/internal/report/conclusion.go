@@ -30,13 +30,14 @@ func (c conclusion) String() string {
 }
 
 // conclusions returns what a report leads with: the outcome of a regression gate, a headline for
-// the whole run, or else the conclusion of each result. Identical conclusions are merged.
+// the whole run, or else the conclusion of each result. Identical conclusions are merged. A large share
+// of failed operations precedes them all.
 func (r *Report) conclusions() []conclusion {
 	if gate := r.Summary.Gate; gate != nil {
-		return []conclusion{{Text: FormatGate(gate)}}
+		return leadWithFailures(r.Run, []conclusion{{Text: FormatGate(gate)}})
 	}
 	if headline := r.headline(); headline != "" {
-		return []conclusion{{Text: headline}}
+		return leadWithFailures(r.Run, []conclusion{{Text: headline}})
 	}
 
 	all := r.Summary.Results
@@ -73,7 +74,7 @@ func (r *Report) conclusions() []conclusion {
 	if len(merged) == 1 && len(merged[0].Conditions) == len(all) {
 		merged[0].Conditions = nil
 	}
-	return merged
+	return leadWithFailures(r.Run, merged)
 }
 
 // isComparison reports whether a result says more than the value of a single variant.

@@ -141,7 +141,8 @@ func (r *Report) formatCause(c *analysis.Curve, slope *analysis.Slope) string {
 // curveNotes returns the conclusion of a curve, unless the report leads with it, and its causes.
 func (r *Report) curveNotes(c *analysis.Curve) []string {
 	text := concludeCurve(c)
-	leads := slices.ContainsFunc(r.conclusions(), func(other conclusion) bool { return other.Text == text })
+	states := func(other conclusion) bool { return strings.HasSuffix(other.Text, text) }
+	leads := slices.ContainsFunc(r.conclusions(), states)
 	if text == "" || leads {
 		return r.explainCurve(c)
 	}

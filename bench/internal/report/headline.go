@@ -54,12 +54,16 @@ func (r *Report) throughputHeadline() string {
 	peak := map[workload]float64{}
 	var ops []string
 	var singleClient string
-	label := "Peak throughput: "
+	label := "Peak throughput"
+	if len(analysis.NotableFailures(r.Run)) > 0 { // the store's limits were exceeded, not found
+		label = "Throughput of the successful operations"
+	}
+	separator := ": "
 	for _, variant := range r.Run.MeasuredVariants() {
 		v := r.variant(variant.ID)
 		if !v.Worked() {
 			if !r.Run.Complete { // the fastest variant may be among the missing ones
-				label = "Peak throughput so far: "
+				separator = " so far: "
 			}
 			continue
 		}
@@ -92,7 +96,7 @@ func (r *Report) throughputHeadline() string {
 	if len(clauses) == 0 {
 		return ""
 	}
-	return label + strings.Join(clauses, "; ") + "." + singleClient
+	return label + separator + strings.Join(clauses, "; ") + "." + singleClient
 }
 
 // operationOf names a variant's operations by their YCSB workload, or else by the op setting.

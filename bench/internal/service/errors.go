@@ -34,9 +34,10 @@ func (d *Description) errorPath() (path string, negated bool) {
 	return strings.CutPrefix(d.ErrorAt.Value, "!")
 }
 
-// reportedError is the error for a response that Description.ErrorAt marks as a failure.
+// reportedError is the error for a response that the protocol counts as a success, but whose content
+// says otherwise.
 func reportedError(response []byte) error {
-	return fmt.Errorf("the response reports an error: %s", response)
+	return fmt.Errorf("the response does not report success: %s", cmp.Or(string(response), "it is empty"))
 }
 
 // explain prepares the error of a call for the user: it removes secrets, and marks the error as

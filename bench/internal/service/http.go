@@ -143,10 +143,8 @@ func (h *httpCall) decode(response *http.Response, body []byte) (reply, error) {
 	case response.StatusCode >= http.StatusMultipleChoices:
 		return reply{}, newHTTPError(response, body)
 	}
-	if h.failure != "" {
-		if field := gjson.GetBytes(body, h.failure); field.Exists() && isTruthy(field) == !h.negated {
-			return reply{}, reportedError(body)
-		}
+	if h.reportsFailure(body) {
+		return reply{}, reportedError(body)
 	}
 
 	switch {
@@ -173,7 +171,32 @@ func (h *httpCall) decode(response *http.Response, body []byte) (reply, error) {
 	}
 }
 
-// isTruthy reports whether a JSON value is neither null, false, 0 nor empty.
+// reportsFailure reports whether the body of a response with status 2xx says that the call was not
+// carried out.
+func (h *httpCall) reportsFailure(body []byte) bool {
+	isPut := h.purpose.name == purposePut.name
+	if h.failure == "" {
+		return isPut && string(bytes.TrimSpace(body)) == "false" // as Consul declines a conditional put
+	}
+	field := gjson.GetBytes(body, h.failure)
+	if field.Exists() || !h.negated {
+		return isTruthy(field) != h.negated
+	}
+
+	// Many encoders omit a field that is false, so a response without it needs other evidence of success.
+	switch {
+	case isPut:
+		return true
+	case h.purpose.want == wantNothing:
+		return len(bytes.TrimSpace(body)) > 0
+	case h.wanted == "":
+		return !gjson.ParseBytes(body).IsArray()
+	default:
+		return !gjson.GetBytes(body, h.wanted).Exists()
+	}
+}
+
+// isTruthy reports whether a JSON value is neither null, false, 0 nor empty, even in quotes.
 func isTruthy(value gjson.Result) bool {
 	switch value.Type {
 	case gjson.True:
@@ -181,7 +204,7 @@ func isTruthy(value gjson.Result) bool {
 	case gjson.Number:
 		return value.Num != 0
 	case gjson.String:
-		return value.Str != ""
+		return value.Str != "" && value.Str != "0" && !strings.EqualFold(value.Str, "false")
 	case gjson.JSON:
 		return strings.Trim(value.Raw, "[]{} \t\r\n") != ""
 	default:

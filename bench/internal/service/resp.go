@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,7 +21,15 @@ type respCall struct {
 	want   want
 	words  []template
 	wanted []int // the indexes that lead to the value, or to the items of a scan
+
+	// The replies that mean that a put has not stored its value.
+	failsOnNull bool
+	failsOnZero bool
 }
+
+// conditionalCommands reply with 0 if they have stored nothing. For others, such as HSET, 0 means
+// that they have replaced a value.
+var conditionalCommands = []string{"SETNX", "MSETNX", "HSETNX", "LPUSHX", "RPUSHX"}
 
 func (c *compiler) resp(syntax callSyntax) (call, error) {
 	r := &respCall{want: c.purpose.want}
@@ -30,6 +39,14 @@ func (c *compiler) resp(syntax callSyntax) (call, error) {
 			return nil, err
 		}
 		r.words = append(r.words, c.template(word, word != "${value}"))
+	}
+
+	if c.purpose.name == purposePut.name {
+		command := strings.ToUpper(syntax.words[0])
+		isGet := func(word string) bool { return strings.EqualFold(word, "GET") }
+		returnsOldValue := command == "GETSET" || (command == "SET" && slices.ContainsFunc(syntax.words, isGet))
+		r.failsOnNull = !returnsOldValue
+		r.failsOnZero = slices.Contains(conditionalCommands, command)
 	}
 
 	var key, path string
@@ -73,6 +90,12 @@ func (r *respCall) send(ctx context.Context, to *link, a arguments) (reply, erro
 	})
 	if err != nil {
 		return reply{}, err
+	}
+	switch {
+	case r.failsOnNull && value.data == nil && value.items == nil:
+		return reply{}, reportedError([]byte("null"))
+	case r.failsOnZero && string(value.data) == "0":
+		return reply{}, reportedError(value.data)
 	}
 	for _, index := range r.wanted {
 		if index >= len(value.items) {

@@ -1,0 +1,45 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+)
+
+// leadWithFailures starts the first conclusion with the share of failed operations, if that is large.
+func leadWithFailures(run *results.Run, conclusions []conclusion) []conclusion {
+	lead := formatFailures(run)
+	switch {
+	case lead == "":
+		return conclusions
+	case len(conclusions) == 1 && len(conclusions[0].Conditions) == 0:
+		conclusions[0].Text = lead + " " + conclusions[0].Text
+		return conclusions
+	}
+	return slices.Insert(conclusions, 0, conclusion{Text: lead})
+}
+
+// formatFailures states the highest share of failed operations. It returns "" if none is notable.
+func formatFailures(run *results.Run) string {
+	all := analysis.NotableFailures(run)
+	if len(all) == 0 {
+		return ""
+	}
+	worst := slices.MaxFunc(all, func(a, b analysis.Failures) int { return cmp.Compare(a.Share, b.Share) })
+	text := humanize.Percent(worst.Share) + " of the operations failed"
+	if variants := run.MeasuredVariants(); len(variants) > 1 {
+		i := slices.IndexFunc(variants, func(v *results.Variant) bool { return v.ID == worst.Variant })
+		text += " with " + variants[i].Name
+	}
+	if len(all) > 1 {
+		text += fmt.Sprintf(" (the most of %d affected variants)", len(all))
+	}
+	if slices.ContainsFunc(all, func(f analysis.Failures) bool { return f.BackedOff }) {
+		text += ", and the load backed off because the store reported overload or a rate limit"
+	}
+	return text + "."
+}
