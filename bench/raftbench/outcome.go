@@ -59,7 +59,8 @@ func checkUsable(run *results.Run, verify bool) error {
 	totals := sumTrials(run)
 	switch {
 	case verify && totals.operations > 0 && totals.checkedHistories == 0:
-		return exitErrorf(exitInconclusive, "--verify could not check any history")
+		return exitErrorf(exitInconclusive, "--verify could not check any history: the check timed out, "+
+			"or no operation used a sampled key; the report has the details")
 	case run.SLO != nil:
 		return nil
 	}

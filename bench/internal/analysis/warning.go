@@ -23,6 +23,8 @@ type Warning struct {
 	Metric string `json:"metric,omitempty"`
 	// Estimate is the evidence for the warning. Each kind documents its meaning.
 	Estimate stats.Estimate `json:"estimate,omitzero"`
+	// Loss is the evidence for WarnLostWrites.
+	Loss Loss `json:"loss,omitzero"`
 	// Message is the text that the runner recorded.
 	Message string `json:"message,omitempty"`
 }
@@ -32,6 +34,9 @@ type WarningKind string
 
 // Kinds of warnings.
 const (
+	// WarnLostWrites means that a variant lost acknowledged writes. Message says why that is no
+	// violation.
+	WarnLostWrites WarningKind = "lost-writes"
 	// WarnWarmupIncomplete means that a variant was still speeding up when its warm-up ended.
 	WarnWarmupIncomplete WarningKind = "warmup-incomplete"
 	// WarnSpeedup means that a variant sped up by the factor Estimate within its trials, and more
@@ -73,6 +78,7 @@ const (
 // collectWarnings returns the warnings of a run, the most serious first.
 func collectWarnings(run *results.Run, variants []VariantSummary) []Warning {
 	warnings := slices.Concat(
+		checkLosses(run),
 		checkWarmups(run),
 		checkCoordinatedOmission(run),
 		checkInvalidTrials(run),

@@ -9,14 +9,16 @@ import (
 // the read-back can detect lost writes.
 //
 // The key's revision is the logical time at which the latest acknowledged put started. A get
-// reports that revision if it finds the value of this put or of a concurrent one. If it finds an
-// older value, the put was lost, and the get reports revision 0.
+// reports that revision if it finds the value of this put, of a concurrent one or of one whose
+// outcome is unknown. If it finds an older value, the put was lost, and the get reports
+// revision 0.
 type putTracker struct {
 	mu          sync.Mutex
 	clock       uint64     // logical time; advances when a put starts or is acknowledged
 	latestStart uint64     // when the latest acknowledged put started
-	pending     int        // puts that are in flight or have failed, and may be applied at any time
+	pending     int        // puts that are in flight
 	candidates  []ackedPut // puts whose value the key may still have
+	inDoubt     []uint64   // value hashes of the puts that have failed, and may be applied at any time
 }
 
 // ackedPut is an acknowledged put.
@@ -47,12 +49,22 @@ func (t *putTracker) acknowledge(start, valueHash uint64) (revision uint64) {
 	return t.latestStart
 }
 
+// fail records that a put has failed. If mayBeApplied is true, its value may turn up at any time.
+func (t *putTracker) fail(valueHash uint64, mayBeApplied bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.pending--
+	if mayBeApplied {
+		t.inDoubt = append(t.inDoubt, valueHash)
+	}
+}
+
 // revision returns the revision to report for a get that found a value with the given hash.
 func (t *putTracker) revision(valueHash uint64) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	matches := func(p ackedPut) bool { return p.valueHash == valueHash }
-	if t.pending > 0 || slices.ContainsFunc(t.candidates, matches) {
+	if t.pending > 0 || slices.ContainsFunc(t.candidates, matches) || slices.Contains(t.inDoubt, valueHash) {
 		return t.latestStart
 	}
 	return 0

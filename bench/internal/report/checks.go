@@ -14,7 +14,9 @@ import (
 // omits checks that covered nothing. A check that did not pass is a warning or a violation instead.
 func (r *Report) passedChecks() []string {
 	var checks []string
-	if len(r.Run.Violations()) == 0 { // nothing may seem to contradict a violation
+	isLoss := func(w analysis.Warning) bool { return w.Kind == analysis.WarnLostWrites }
+	// Nothing may seem to contradict a violation or a loss.
+	if len(r.Run.Violations()) == 0 && !slices.ContainsFunc(r.Summary.Warnings, isLoss) {
 		checks = append(checks, r.readsCheck(), readBackCheck(r.Run.Trials), r.linearizabilityCheck())
 	}
 	checks = append(checks, r.controlCheck(), r.steadyStateCheck())
@@ -49,10 +51,16 @@ func formatFoundShare(fraction float64) string {
 
 func readBackCheck(trials []results.Trial) string {
 	var acknowledged, verified int
-	exception := ""
+	var exception, caveat string
 	for _, t := range trials {
 		if t.Limit != nil && t.Limit.Kind == results.LimitStalls && t.VerifiedKeys == 0 {
 			exception = " Stalled clusters were not read back."
+		}
+		if t.LostKeys > 0 { // a warning or a violation has the count
+			return ""
+		}
+		if t.LossExcuse != "" {
+			caveat = " A lost write goes unnoticed if its key is written again."
 		}
 		acknowledged += t.AckedKeys
 		if t.Unverified == "" {
@@ -63,10 +71,10 @@ func readBackCheck(trials []results.Trial) string {
 	case 0:
 		return ""
 	case acknowledged:
-		return fmt.Sprintf("Read-back: all %s keys checked, 0 lost.", formatCount(verified)) + exception
+		return fmt.Sprintf("Read-back: all %s keys checked, 0 lost.", formatCount(verified)) + caveat + exception
 	}
 	return fmt.Sprintf("Read-back: %s keys sampled (of %s written), 0 lost.",
-		formatCount(verified), formatCount(acknowledged)) + exception
+		formatCount(verified), formatCount(acknowledged)) + caveat + exception
 }
 
 func (r *Report) linearizabilityCheck() string {

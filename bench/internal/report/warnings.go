@@ -35,6 +35,8 @@ func (r *Report) formatWarning(w *analysis.Warning) string {
 		return formatLag(w) + "; to measure the servers alone, run the load generator on a separate machine"
 	case analysis.WarnReadBackFailed:
 		return humanize.ShortList(w.Trials, 1) + ": acknowledged keys could not be read back: " + w.Message
+	case analysis.WarnLostWrites:
+		return formatLoss(w)
 	case analysis.WarnMisses:
 		return fmt.Sprintf("%s: only %s of the reads found their key, so the results partly measure misses; "+
 			"check whether the target serves stale reads or drops keys", w.Name, formatFoundShare(w.Estimate.Center))
@@ -56,6 +58,16 @@ func (r *Report) formatWarning(w *analysis.Warning) string {
 	case analysis.WarnRun:
 	}
 	return w.Message
+}
+
+// formatLoss counts the writes that a store has lost, and says why it was allowed to.
+func formatLoss(w *analysis.Warning) string {
+	text := fmt.Sprintf("%s: %d of the %s read back had lost an acknowledged write",
+		w.Name, w.Loss.LostKeys, humanize.Plural(w.Loss.VerifiedKeys, "key"))
+	if n := w.Loss.Nonlinearizable; n > 0 {
+		text += fmt.Sprintf(", and the linearizability check failed for %s", humanize.Plural(n, "key"))
+	}
+	return text + "; this is not a violation, because " + w.Message
 }
 
 // formatLag says how much of the measured latency is the load generator's own.

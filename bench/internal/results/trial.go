@@ -147,6 +147,11 @@ type Trial struct {
 	AckedKeys int `json:"acked_keys"`
 	// VerifiedKeys is the number of keys that were read back after the window.
 	VerifiedKeys int `json:"verified_keys"`
+	// LostKeys is the number of these keys that lacked their last acknowledged write.
+	LostKeys int `json:"lost_keys,omitempty"`
+	// LossExcuse says why the store was allowed to lose acknowledged writes in this trial, so that
+	// LostKeys and nonlinearizable histories are no violations. It is empty if it was not.
+	LossExcuse string `json:"loss_excuse,omitempty"`
 	// Unverified says why other keys could not be read back.
 	Unverified string `json:"unverified,omitempty"`
 	// Histories is the result of the linearizability check (--verify).
@@ -288,6 +293,8 @@ type HistoryCheck struct {
 	Indeterminate int `json:"indeterminate"`
 	// Inconclusive is the number of histories for which the checker timed out.
 	Inconclusive int `json:"inconclusive,omitempty"`
+	// Nonlinearizable is the number of histories that are not linearizable.
+	Nonlinearizable int `json:"nonlinearizable,omitempty"`
 	// Files lists the files in the run directory that hold the non-linearizable histories and their
 	// visualizations.
 	Files []string `json:"files,omitempty"`

@@ -110,7 +110,7 @@ func (t *trial) audit(rec *load.Recording) {
 	}
 
 	staleReads := s.Client.Read == "stale" || t.system.StaleReads
-	mustFindKeys := !staleReads && !t.system.Stateless && !t.mayLoseData()
+	mustFindKeys := !staleReads && !t.system.Stateless && t.LossExcuse == ""
 	if mustFindKeys && rec.NotFound > 0 {
 		violation := fmt.Sprintf("%d gets did not find a key that had been written", rec.NotFound)
 		t.Violations = append(t.Violations, violation)

@@ -84,6 +84,8 @@ func (t *trial) maxStageDuration(rec *load.Recording) time.Duration {
 // acknowledged writes back even if the trial failed, because failed trials are the likeliest to
 // lose writes.
 func (t *trial) decideOutcome(ctx context.Context, rec *load.Recording) error {
+	t.LossExcuse = lossExcuse(&t.variant.Settings)
+
 	// With planned events, a stall is expected and may last beyond the window.
 	unexpectedStall := t.isStalled() && t.injector == nil
 	if t.Operations == 0 || unexpectedStall {

@@ -258,6 +258,10 @@ func (r *runner) begin(ctx context.Context) error {
 	}
 
 	r.warn(r.Matrix.Notes...)
+	for _, notice := range uncheckedWrites(r.Matrix) {
+		r.Notify(notice)
+		r.warn(notice)
+	}
 	r.warn(auditReads(r.Matrix)...)
 	r.warn(auditStart(r.run, r.minRepetitions())...)
 	if len(r.Endpoints) > 0 {

@@ -267,9 +267,6 @@ func (b *testbed) recordServerNotes(notes []string) {
 	if b.system.AsyncReplication && len(b.nodes.Nodes()) > 1 {
 		name := b.system.Name
 		notes = append(slices.Clip(notes), name+" replicates asynchronously, so a failover may lose acknowledged writes")
-		if b.mayLoseData() {
-			notes = append(notes, "Trials of "+name+" with faults don't check for lost writes")
-		}
 	}
 	run := b.runner.run
 	for _, note := range notes {
@@ -303,17 +300,6 @@ func (b *testbed) targetOptions() driver.Options {
 		}
 	}
 	return opts
-}
-
-// mayLoseData reports whether the store is allowed to lose acknowledged writes in this trial: it is
-// not raftkv, its processes get killed, and it was not asked to be durable. With asynchronous
-// replication, any fault can cause a failover that loses writes.
-func (b *testbed) mayLoseData() bool {
-	s := &b.variant.Settings
-	if b.system.AsyncReplication && len(s.Events) > 0 && s.Cluster.Nodes > 1 {
-		return true
-	}
-	return !b.system.PreventsAmnesia && s.Events.HasAction(experiment.ActionKill) && s.Node.Storage != node.StorageWAL
 }
 
 // cancelOnServerExit returns a context that is canceled when a server exits, with the reason for

@@ -38,11 +38,7 @@ const (
 // invalid unless it has planned events.
 func (t *trial) verify(ctx context.Context, rec *load.Recording) error {
 	nothingToCheck := t.AckedKeys == 0 && len(rec.Histories) == 0
-	if t.system.Stateless || t.mayLoseData() || nothingToCheck {
-		return nil
-	}
-	if t.system.StaleReads {
-		t.Warn("the target has no get that is sure to return the latest value, so acknowledged keys were not read back")
+	if t.system.Stateless || t.system.StaleReads || nothingToCheck {
 		return nil
 	}
 	if t.variant.Settings.Client.Read == "stale" { // stale reads need not be linearizable
@@ -93,8 +89,9 @@ func (t *trial) readBack(ctx context.Context, rec *load.Recording) error {
 	return err
 }
 
-// checkReadings records a violation for each key that was read back at a lower revision than was
-// acknowledged. It also appends the reads to the histories of their keys.
+// checkReadings counts the keys that were read back at a lower revision than was acknowledged. Each
+// is a violation, unless the trial has a LossExcuse. It also appends the reads to the histories of
+// their keys.
 func checkReadings(t *results.Trial, rec *load.Recording, readings []load.Reading) {
 	histories := historiesByKey(rec)
 	var lost []string
@@ -111,7 +108,8 @@ func checkReadings(t *results.Trial, rec *load.Recording, readings []load.Readin
 			h.Accesses = append(h.Accesses, reading.Access)
 		}
 	}
-	if len(lost) > 0 {
+	t.LostKeys = len(lost)
+	if len(lost) > 0 && t.LossExcuse == "" {
 		t.Violations = append(t.Violations, lost...)
 		t.Downgrade(results.OutcomeInvalid,
 			fmt.Sprintf("%d acknowledged writes were lost; for example, %s", len(lost), lost[0]))
@@ -137,8 +135,8 @@ func historiesByKey(rec *load.Recording) map[int]*load.History {
 	return histories
 }
 
-// restoreQuorum restarts the killed nodes if the remaining ones are not a quorum. That requires
-// storage=wal, because with storage=memory the killed nodes have lost their data.
+// restoreQuorum restarts the killed nodes if the remaining ones are not a quorum. With
+// storage=memory, that is impossible for a store that rejects nodes that have lost their data.
 func (b *testbed) restoreQuorum(ctx context.Context) error {
 	s := &b.variant.Settings
 	if s.Cluster.Topology == cluster.External {
@@ -150,12 +148,11 @@ func (b *testbed) restoreQuorum(ctx context.Context) error {
 			down = append(down, id)
 		}
 	}
-	running := s.Cluster.Nodes - len(down)
-	if 2*running > s.Cluster.Nodes {
+	if hasQuorum(s.Cluster.Nodes, len(down)) {
 		return nil
 	}
-	if s.Node.Storage != node.StorageWAL {
-		return fmt.Errorf("no quorum: %d of %d nodes are running", running, s.Cluster.Nodes)
+	if s.Node.Storage != node.StorageWAL && b.system.PreventsAmnesia {
+		return fmt.Errorf("no quorum: %d of %d nodes are running", s.Cluster.Nodes-len(down), s.Cluster.Nodes)
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, defaultStartTimeout)
@@ -192,14 +189,15 @@ func keysToRead(rec *load.Recording) (keys []int, minKeys int) {
 }
 
 // checkHistories records in the trial whether its histories are linearizable, and saves those that
-// are not in the run directory.
+// are not in the run directory. These are violations, unless the trial has a LossExcuse.
 func checkHistories(t *results.Trial, dir *results.RunDir, rec *load.Recording, timeout time.Duration) error {
 	result := history.Check(rec.Histories, timeout)
 	check := &results.HistoryCheck{
-		Keys:          result.Keys,
-		Operations:    result.Operations,
-		Indeterminate: result.UnknownOutcomes,
-		Inconclusive:  len(result.TimedOut),
+		Keys:            result.Keys,
+		Operations:      result.Operations,
+		Indeterminate:   result.UnknownOutcomes,
+		Inconclusive:    len(result.TimedOut),
+		Nonlinearizable: len(result.Violations),
 	}
 	t.Histories = check
 	if check.Inconclusive > 0 {
@@ -217,6 +215,9 @@ func checkHistories(t *results.Trial, dir *results.RunDir, rec *load.Recording, 
 		}
 		if err != nil {
 			return err
+		}
+		if t.LossExcuse != "" {
+			continue
 		}
 		violation := fmt.Sprintf("key %s: its %d operations are not linearizable (%s.json)",
 			rec.Config.AppendKey(nil, h.Key), len(h.Accesses), name)

@@ -40,6 +40,9 @@ func (s *Service) check(ctx context.Context, connection target.Connection, key [
 		value = append(value, 0x00, 0xff, '\n') // a service that alters these would seem to lose writes
 	}
 	if err := c.checkPut(ctx, key, value); err != nil {
+		if connection.External && !load.IsRejection(err) { // with a wrong error-at, the put has succeeded
+			_ = c.checkDelete(ctx, key, false)
+		}
 		return err
 	}
 	err = c.checkGet(ctx, key, value)

@@ -37,7 +37,7 @@ func (d *Description) errorPath() (path string, negated bool) {
 // reportedError is the error for a response that the protocol counts as a success, but whose content
 // says otherwise.
 func reportedError(response []byte) error {
-	return fmt.Errorf("the response does not report success: %s", cmp.Or(string(response), "it is empty"))
+	return fmt.Errorf("the response reports an error: %s", response)
 }
 
 // explain prepares the error of a call for the user: it removes secrets, and marks the error as

@@ -143,8 +143,8 @@ func (h *httpCall) decode(response *http.Response, body []byte) (reply, error) {
 	case response.StatusCode >= http.StatusMultipleChoices:
 		return reply{}, newHTTPError(response, body)
 	}
-	if h.reportsFailure(body) {
-		return reply{}, reportedError(body)
+	if err := h.checkBody(body); err != nil {
+		return reply{}, err
 	}
 
 	switch {
@@ -171,28 +171,38 @@ func (h *httpCall) decode(response *http.Response, body []byte) (reply, error) {
 	}
 }
 
-// reportsFailure reports whether the body of a response with status 2xx says that the call was not
+// checkBody returns an error if the body of a response with status 2xx says that the call was not
 // carried out.
-func (h *httpCall) reportsFailure(body []byte) bool {
-	isPut := h.purpose.name == purposePut.name
+func (h *httpCall) checkBody(body []byte) error {
 	if h.failure == "" {
-		return isPut && string(bytes.TrimSpace(body)) == "false" // as Consul declines a conditional put
-	}
-	field := gjson.GetBytes(body, h.failure)
-	if field.Exists() || !h.negated {
-		return isTruthy(field) != h.negated
+		// This is how Consul declines a conditional put.
+		if h.purpose.name == purposePut.name && string(bytes.TrimSpace(body)) == "false" {
+			return reportedError(body)
+		}
+		return nil
 	}
 
-	// Many encoders omit a field that is false, so a response without it needs other evidence of success.
+	field := gjson.GetBytes(body, h.failure)
 	switch {
-	case isPut:
-		return true
+	case field.Exists() && isTruthy(field) != h.negated:
+		return reportedError(body)
+	case !field.Exists() && h.negated && !h.showsSuccess(body): // many encoders omit a field that is false
+		return fmt.Errorf("the response lacks the field %q, which reports success: %s", h.failure, body)
+	}
+	return nil
+}
+
+// showsSuccess reports whether a body without the field that reports success has other evidence of it.
+func (h *httpCall) showsSuccess(body []byte) bool {
+	switch {
+	case h.purpose.name == purposePut.name:
+		return false
 	case h.purpose.want == wantNothing:
-		return len(bytes.TrimSpace(body)) > 0
+		return len(bytes.TrimSpace(body)) == 0
 	case h.wanted == "":
-		return !gjson.ParseBytes(body).IsArray()
+		return gjson.ParseBytes(body).IsArray()
 	default:
-		return !gjson.GetBytes(body, h.wanted).Exists()
+		return gjson.GetBytes(body, h.wanted).Exists()
 	}
 }
 

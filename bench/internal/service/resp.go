@@ -93,9 +93,9 @@ func (r *respCall) send(ctx context.Context, to *link, a arguments) (reply, erro
 	}
 	switch {
 	case r.failsOnNull && value.data == nil && value.items == nil:
-		return reply{}, reportedError([]byte("null"))
+		return reply{}, errors.New("the reply is null, so nothing shows that the value was stored")
 	case r.failsOnZero && string(value.data) == "0":
-		return reply{}, reportedError(value.data)
+		return reply{}, errors.New("the reply is 0, so the value was not stored")
 	}
 	for _, index := range r.wanted {
 		if index >= len(value.items) {
