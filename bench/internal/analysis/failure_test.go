@@ -201,7 +201,8 @@ func TestBothPercentilesFail(t *testing.T) {
 	v := analysis.Summarize(run).Variants[1]
 	assert.Empty(t, v.Verdict)
 	assert.Zero(t, v.Ratio)
-	assert.Equal(t, "No variant has a value for p99 latency: too many operations failed.", describe(t, run).Conclusion)
+	assert.Equal(t, "9.1% of the operations failed with attempt-timeout=0s (the most of 2 affected variants). "+
+		"No variant has a value for p99 latency: too many operations failed.", describe(t, run).Conclusion)
 
 	row := gate(run, 0.05).Rows[0]
 	assert.Equal(t, analysis.GateInconclusive, row.Gate)

@@ -3,8 +3,8 @@ package analysis
 import "raftlab/bench/internal/results"
 
 // minNotableFailureShare is the share of failed operations from which a conclusion must mention them.
-// It is where they reach the p99 latency.
-const minNotableFailureShare = 0.01
+// A smaller share is only a warning, and may exclude a variant from a comparison.
+const minNotableFailureShare = 0.05
 
 // Failures describes the failed operations of a variant whose metrics count only the others.
 type Failures struct {

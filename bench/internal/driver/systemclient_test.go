@@ -95,3 +95,34 @@ func TestConnectIsAttemptedOnce(t *testing.T) {
 	assert.Equal(t, 1, attempts)
 	require.NoError(t, client.Close())
 }
+
+// failingStore is a fakeStore that applies a put with the value "doubt", but reports a timeout.
+type failingStore struct{ fakeStore }
+
+func (s *failingStore) Put(ctx context.Context, key, value []byte) error {
+	if string(value) == "doubt" {
+		return errors.Join(s.fakeStore.Put(ctx, key, value), context.DeadlineExceeded)
+	}
+	return s.fakeStore.Put(ctx, key, value)
+}
+
+// A put that fails, as many do during a failover, excuses its own value but no older one.
+func TestFailedPutHidesNoLoss(t *testing.T) {
+	s := &failingStore{fakeStore{keys: map[string][]byte{}, lostKey: "lost"}}
+	connect := func(context.Context, target.Connection) (target.Client, error) { return s, nil }
+	driver.Systems = []*target.System{{Name: "map", Connect: connect}}
+	t.Cleanup(func() { driver.Systems = nil })
+	client, err := driver.NewClient("map", driver.Options{Endpoints: []string{"here"}})
+	require.NoError(t, err)
+	send, err := client.Open(t.Context(), 0)
+	require.NoError(t, err)
+
+	for _, key := range []string{"lost", "kept"} {
+		var acked uint64
+		for _, value := range []string{"old", "new", "doubt"} {
+			acked = max(acked, send(t.Context(), &load.Op{Kind: load.Put, Key: []byte(key), Value: []byte(value)}).ModRevision)
+		}
+		read := send(t.Context(), &load.Op{Kind: load.Get, Key: []byte(key)})
+		assert.Equal(t, key == "lost", read.ModRevision < acked, key)
+	}
+}

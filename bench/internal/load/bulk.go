@@ -194,13 +194,16 @@ func (m *progressMonitor) withRetries(sender Sender) Sender {
 	const retryTimeout = time.Second
 	return func(ctx context.Context, op *Op) Result {
 		var result Result
+		var start time.Time // of the first attempt, which the throttle may delay
 		attempt := func() error {
+			if start.IsZero() {
+				start = time.Now()
+			}
 			if result = sender(ctx, op); result.Err != nil {
 				m.lastErr.Store(new(result.Err))
 			}
 			return result.Err
 		}
-		start := time.Now()
 		for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 			err := m.throttle.Do(ctx, attempt)
 			if err == nil {

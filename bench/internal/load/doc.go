@@ -43,6 +43,12 @@
 // Lag is the part of that wait during which a client was free to send the operation. It is caused
 // by the load generator, not by the target.
 //
+// # Backoff
+//
+// After an error, a client of a closed loop waits for up to 100 ms. With a [Throttle], it waits much
+// longer after an [OverloadError], and all clients observe its RetryAfter. An open loop then pauses
+// as a whole, and counts the operations that are due meanwhile as failed.
+//
 // # Accounting
 //
 // A closed loop counts the operations that complete in the window. The same number of operations

@@ -227,7 +227,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 	defer func() { e.busyTime.Add(int64(lastEnd - firstStart)) }()
 
 	for !e.stopped.Load() {
-		if e.pacer == nil && e.cfg.Throttle != nil && e.waitInWindow(clock, e.cfg.Throttle.remainingPause()) != nil {
+		if e.pacer == nil && e.cfg.Throttle != nil && e.sitOutPause(clock) != nil {
 			return
 		}
 		op, ready, due := e.nextOperation(work)
@@ -305,15 +305,20 @@ func (e *execution) backOff(clock *timer.Timer, backoff *time.Duration, err erro
 	}
 	e.cfg.Throttle.pauseFor(overload.RetryAfter, err)
 	*backoff = nextOverloadBackoff(*backoff)
-	return e.waitInWindow(clock, jitter(*backoff))
+	return clock.Wait(min(jitter(*backoff), e.windowEnd-e.now()))
 }
 
-// waitInWindow waits for the given time, but not beyond the end of the window.
-func (e *execution) waitInWindow(clock *timer.Timer, wait time.Duration) error {
-	if wait == 0 {
-		return nil
+// sitOutPause makes a client of a closed loop wait until the throttle's pause or the window ends.
+func (e *execution) sitOutPause(clock *timer.Timer) error {
+	for {
+		wait := min(e.cfg.Throttle.remainingPause(), e.windowEnd-e.now())
+		if wait <= 0 {
+			return nil
+		}
+		if err := clock.Wait(wait); err != nil {
+			return err
+		}
 	}
-	return clock.Wait(min(wait, e.windowEnd-e.now()))
 }
 
 // count counts an operation of the window that is kept out of the recording.

@@ -174,7 +174,7 @@ func TestFlakySystem(t *testing.T) {
 	}
 	trial := measure(true)
 	assert.Equal(t, results.OutcomeOK, trial.Outcome, trial.Problem)
-	assert.Contains(t, trial.Warning, "no get that is sure to return the latest value")
+	assert.Zero(t, trial.VerifiedKeys)
 	trial = measure(false)
 	assert.Empty(t, trial.Unverified)
 	assert.NotEmpty(t, trial.Violations)

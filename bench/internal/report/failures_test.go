@@ -1,0 +1,68 @@
+package report
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/results"
+)
+
+// failShare makes a share of the operations of the first variant fail, and returns what the report
+// leads with.
+func failShare(r *Report, share float64, backedOff bool) string {
+	for i := range r.Run.Trials {
+		if t := &r.Run.Trials[i]; t.Variant == r.Run.MeasuredVariants()[0].ID {
+			t.Errors = uint64(float64(t.Operations) * share / (1 - share))
+			t.BackedOff = backedOff
+		}
+	}
+	r.reanalyze()
+	return r.conclusions()[0].Text
+}
+
+func TestReportLeadsWithFailures(t *testing.T) {
+	for _, r := range []*Report{throughputReport(), topologyReport(), storesReport(), rankingReport()} {
+		lead := "70% of the operations failed with " + r.Run.MeasuredVariants()[0].Name + "."
+		assert.True(t, strings.HasPrefix(failShare(r, 0.7, false), lead), r.conclusions()[0].Text)
+		for format, output := range renderBoth(t, r) {
+			assert.Contains(t, unwrap(output), lead, format)
+			assert.NotContains(t, output, "Peak throughput", format)
+		}
+	}
+
+	assert.Regexp(t, "^Peak throughput", failShare(throughputReport(), 0.001, false))
+	assert.Regexp(t, "^0.1% .* the load backed off .* Throughput of the successful operations",
+		failShare(throughputReport(), 0.001, true))
+
+	r := leaderKillReport()
+	for _, trial := range r.Run.TrialsOf("v02", results.TrialMeasured) {
+		trial.Errors = trial.Operations
+	}
+	r.reanalyze()
+	assert.NotContains(t, r.conclusions()[0].Text, "failed", "failures during a fault are what downtime measures")
+}
+
+func TestExcusedLossesAreReported(t *testing.T) {
+	r := leaderKillReport()
+	for i := range r.Run.Trials {
+		trial := &r.Run.Trials[i]
+		trial.AckedKeys = 100
+		trial.VerifiedKeys = 100
+		trial.LossExcuse = "valkey replicates asynchronously"
+		trial.Histories = &results.HistoryCheck{Keys: 64}
+	}
+	r.reanalyze()
+	assert.Contains(t, unwrap(renderText(t, r)), "0 lost. A lost write goes unnoticed if its key is written again.")
+
+	r.Run.Trials[0].LostKeys = 37
+	r.Run.Trials[0].Histories.Nonlinearizable = 2
+	r.reanalyze()
+	for format, output := range renderBoth(t, r) {
+		assert.Regexp(t, `37 of the \d+ keys read back had lost an acknowledged write, and the linearizability check `+
+			"failed for 2 keys; this is not a violation, because valkey replicates asynchronously", unwrap(output), format)
+		assert.NotContains(t, unwrap(output), "0 lost", format)
+		assert.NotContains(t, unwrap(output), "histories are linearizable", format)
+	}
+}
