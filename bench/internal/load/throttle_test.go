@@ -53,7 +53,9 @@ func (l *requestLog) count(from, to time.Duration) (n int) {
 // forEachPhase runs a test for every kind of load, in fake time.
 func forEachPhase(t *testing.T, test func(t *testing.T, run func(Target) error)) {
 	for name, phase := range map[string]func(context.Context, Config, Target) (any, error){
-		"closed loop": func(ctx context.Context, cfg Config, target Target) (any, error) { return Run(ctx, cfg, target, nil) },
+		"closed loop": func(ctx context.Context, cfg Config, target Target) (any, error) {
+			return Run(ctx, cfg, target, nil)
+		},
 		"open loop": func(ctx context.Context, cfg Config, target Target) (any, error) {
 			cfg.Rate = 1000
 			return Run(ctx, cfg, target, nil)

@@ -30,8 +30,8 @@ func (c conclusion) String() string {
 }
 
 // conclusions returns what a report leads with: the outcome of a regression gate, a headline for
-// the whole run, or else the conclusion of each result. Identical conclusions are merged. A large share
-// of failed operations precedes everything but the outcome of a gate.
+// the whole run, or else the conclusion of each result. Identical conclusions are merged. A large
+// share of failed operations precedes everything but the outcome of a gate.
 func (r *Report) conclusions() []conclusion {
 	if gate := r.Summary.Gate; gate != nil {
 		return []conclusion{{Text: joinNonEmpty(" ", FormatGate(gate), formatFailures(r.Run))}}

@@ -12,7 +12,7 @@ import (
 
 // This file derives from a variant's settings what its store promises, and what a run can check.
 
-// countKills returns the number of nodes that a variant's events kill, and how many of them stay down.
+// countKills returns how many nodes a variant's events kill, and how many of them stay down.
 func countKills(s *experiment.Settings) (killed, down int) {
 	for _, step := range s.Events {
 		switch step.Action {

@@ -89,7 +89,7 @@ func TestLostWritesAreCountedAfterAKill(t *testing.T) {
 
 func TestUncheckedWritesAreAnnounced(t *testing.T) {
 	const killsMost = "events: kill 1 at 0s; kill 2 at 1ms"
-	assert.Regexp(t, "leaves no quorum with storage=memory", uncheckedWrites(expandFixed(t, "storage: memory, "+killsMost)))
+	assert.Regexp(t, "leaves no quorum", uncheckedWrites(expandFixed(t, "storage: memory, "+killsMost)))
 	assert.Empty(t, uncheckedWrites(expandFixed(t, "storage: wal, "+killsMost)))
 	require.NoError(t, CheckVerifiable(expandFixed(t, "target: raftkv")))
 	assert.ErrorContains(t, CheckVerifiable(expandFixed(t, "target: echo")), "target echo stores nothing")

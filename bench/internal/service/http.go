@@ -192,7 +192,7 @@ func (h *httpCall) checkBody(body []byte) error {
 	return nil
 }
 
-// showsSuccess reports whether a body without the field that reports success has other evidence of it.
+// showsSuccess reports whether a body without the field of error-at has other evidence of success.
 func (h *httpCall) showsSuccess(body []byte) bool {
 	switch {
 	case h.purpose.name == purposePut.name:
