@@ -124,6 +124,5 @@ start:
 		"--no-profiles"))
 	assert.Contains(t, out, "weak always calls fsync")
 	assert.Contains(t, out, "weak replicates asynchronously, so a failover may lose acknowledged writes.")
-	assert.Contains(t, out, "Trials of weak with faults don't check for lost writes.")
-	assert.NotContains(t, out, "0 lost")
+	assert.Contains(t, out, "0 lost. A lost write goes unnoticed if its key is written again.")
 }
