@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"raftlab/bench/cluster"
@@ -62,16 +61,18 @@ func startStore(ctx context.Context, s store, c target.Cluster, defaults any) (*
 	defer cancel()
 
 	d := deployment{dir: c.Dir, durable: c.Durable, settings: c.Settings, defaults: defaults, explicit: c.Explicit}
+	removeData := func() error { return nil } // raftbench removes c.Dir
 	if !c.Durable {
 		// Some stores always write files. Keep those in memory too, if there is a tmpfs.
 		if dir, err := results.CreateMemoryDir(); err == nil {
-			d.dir = dir
+			d.dir = dir.Path
+			removeData = dir.Remove
 		}
 	}
 	name, module := s.program()
 	var err error
 	if d.bin, err = d.findServer(name); err != nil {
-		return nil, errors.Join(err, os.RemoveAll(d.dir))
+		return nil, errors.Join(err, removeData())
 	}
 	d.version = serverVersion(ctx, d.bin, module)
 	for range c.Nodes {
@@ -83,7 +84,7 @@ func startStore(ctx context.Context, s store, c target.Cluster, defaults any) (*
 		Endpoints: d.clientAddrs,
 		Version:   d.version,
 		Leader:    func(ctx context.Context) (int, error) { return waitForLeader(ctx, s, d) },
-		Close:     func() error { return os.RemoveAll(d.dir) },
+		Close:     removeData,
 	}
 	if d.options, err = s.serverOptions(d); err != nil {
 		return servers, err

@@ -46,8 +46,7 @@ func CreateRunDir(path string) (*RunDir, error) {
 		return nil, Usagef("run directory %s is not empty; choose a new directory for each run", path)
 	}
 
-	removeOrphanedMemoryDirs()
-	removeOrphanedDataDirs(filepath.Dir(path))
+	removeOrphans(filepath.Dir(filepath.Clean(path)))
 
 	// If the file system does not support locks, the run merely looks interrupted while it runs.
 	_ = tryLock(dir, syscall.LOCK_EX)

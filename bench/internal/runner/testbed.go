@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -150,16 +149,12 @@ const startTimeoutAdvice = "if it needs more time to start, raise start.timeout 
 
 // createDataDir creates a directory for the servers' data, which is removed when the trial ends.
 func (b *testbed) createDataDir() (string, error) {
-	runDir, err := filepath.Abs(b.runner.Dir.Path)
+	dir, err := b.runner.Dir.CreateTempDir()
 	if err != nil {
 		return "", err
 	}
-	dir, err := os.MkdirTemp(runDir, "raftlab-data-")
-	if err != nil {
-		return "", err
-	}
-	b.closers = append(b.closers, func() error { return os.RemoveAll(dir) })
-	return dir, nil
+	b.closers = append(b.closers, dir.Remove)
+	return dir.Path, nil
 }
 
 // clusterConfig returns the configuration of a raftkv cluster that keeps its data in dataDir.

@@ -15,6 +15,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/load"
+	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/service"
 	"raftlab/bench/target"
 	"raftlab/internal/timer"
@@ -36,7 +37,8 @@ type deployment struct {
 	file   *File
 	config *startConfig
 
-	dataDir   string // holds the directories of the nodes
+	dataDir   string           // holds the directories of the nodes
+	memoryDir *results.TempDir // nil if dataDir is Cluster.Dir
 	bin       string
 	flags     []serverFlag
 	variables []string // the settings that are environment variables, as NAME=VALUE
@@ -143,7 +145,10 @@ func (d *deployment) close() error {
 			d.file.running.CompareAndDelete(loopback+port, n)
 		}
 	}
-	return os.RemoveAll(d.dataDir)
+	if d.memoryDir == nil {
+		return nil
+	}
+	return d.memoryDir.Remove()
 }
 
 func (n *node) writeFiles() error {

@@ -21,7 +21,8 @@ func (d *deployment) chooseDataDir() {
 		return
 	}
 	if dir, err := results.CreateMemoryDir(); err == nil {
-		d.dataDir = dir
+		d.memoryDir = dir
+		d.dataDir = dir.Path
 	}
 }
 
