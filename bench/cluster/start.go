@@ -35,7 +35,7 @@ func (c *Cluster) RestartWith(ctx context.Context, id uint64, cfg node.Config) (
 
 	var n *Node
 	var err error
-	if previous.child != nil && previous.child.isGenericServer {
+	if previous.child != nil && previous.child.server != nil {
 		n, err = restartAdopted(ctx, previous)
 	} else {
 		n, err = c.startNode(ctx, id, previous, cfg.WithDefaults())
@@ -52,12 +52,10 @@ func (c *Cluster) RestartWith(ctx context.Context, id uint64, cfg node.Config) (
 
 // restartAdopted runs the command line of an adopted node again.
 func restartAdopted(ctx context.Context, previous *Node) (*Node, error) {
-	old := previous.child
-	p, err := StartServerWithEnv(ctx, old.Addr, old.extraEnv, old.cmd.Path, old.cmd.Args[1:]...)
+	p, err := previous.child.server.Start(ctx)
 	if err != nil {
-		return nil, old.redacted(err)
+		return nil, err
 	}
-	p.redact.Store(old.redact.Load())
 	return &Node{ID: previous.ID, Addr: previous.Addr, PID: p.PID, child: p}, nil
 }
 

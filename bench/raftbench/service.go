@@ -11,6 +11,7 @@ import (
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/secret"
 	"raftlab/bench/internal/service"
 	"raftlab/bench/target"
 	"raftlab/internal/cli"
@@ -192,9 +193,9 @@ func redactFlag(flag, value string) string {
 	name, _, hasSecret := strings.Cut(value, ":")
 	switch {
 	case flag == "user" && hasSecret:
-		return name + ":" + service.Redacted
+		return name + ":" + secret.Redacted
 	case flag == "header" && !service.IsPublicHeader(name) && !variableHeader.MatchString(value):
-		return name + ": " + service.Redacted
+		return name + ": " + secret.Redacted
 	default:
 		return value
 	}

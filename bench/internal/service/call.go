@@ -120,7 +120,7 @@ func (n *nodes) compileIn(ctx context.Context, s scope, text Text, p purpose) (c
 		compiled, err = c.grpc(method, syntax.body)
 	}
 	if err != nil {
-		return nil, target.Permanent(n.secrets.redact(text.Errorf("%s: %w", name, err)))
+		return nil, target.Permanent(n.redact(text.Errorf("%s: %w", name, err)))
 	}
 	return compiled, nil
 }

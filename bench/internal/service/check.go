@@ -106,7 +106,7 @@ func (c *client) checkGet(ctx context.Context, key, want []byte) error {
 // describeMismatch explains why a get did not return the value that was put.
 func (c *client) describeMismatch(r reply, want []byte) string {
 	get, put, valueAt := c.service.key("get"), c.service.key("put"), c.service.key("value-at")
-	response := c.secrets.remove(string(r.data))
+	response := c.secrets.Redact(string(r.data))
 	switch {
 	case !r.found && response == "":
 		return fmt.Sprintf("%s does not find the key that %s has just written: check that both calls "+

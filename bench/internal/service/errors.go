@@ -5,14 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
-	"sync"
 	"unicode"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"raftlab/bench/internal/secret"
 	"raftlab/bench/target"
 	"raftlab/kv/setting"
 )
@@ -47,7 +46,7 @@ func (n *nodes) explain(err error, valueSize int) error {
 		return nil
 	}
 	advice := n.advice(err, setting.Size(valueSize))
-	err = n.secrets.redact(err)
+	err = n.redact(err)
 	if advice == "" {
 		return markOverload(err)
 	}
@@ -124,55 +123,14 @@ func (n *nodes) unreachableError(errs []error) error {
 	return errors.Join(errs...)
 }
 
-// secrets holds the strings that must not appear in errors, because runs record those and a server
-// may quote a request. It is safe for concurrent use.
-type secrets struct {
-	mu     sync.Mutex
-	values []string // the longest first, since one may contain another
-}
-
-func (s *secrets) add(value string) {
-	const minLength = 4 // anything shorter occurs in messages by chance
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, form := range []string{value, escapeJSON(value), escapeURL(value)} {
-		if len(value) >= minLength && !slices.Contains(s.values, form) {
-			s.values = append(s.values, form)
-		}
-	}
-	slices.SortFunc(s.values, func(a, b string) int { return len(b) - len(a) })
-}
-
-// remove returns text without the secrets.
-func (s *secrets) remove(text string) string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, value := range s.values {
-		text = strings.ReplaceAll(text, value, Redacted)
-	}
-	return text
-}
-
-// Redacted stands for a secret in messages and in recorded command lines.
-const Redacted = "REDACTED"
-
-// redact returns an error that wraps err, and whose message is a single line without secrets.
-func (s *secrets) redact(err error) error {
-	message := printable(s.remove(err.Error()))
+// redact returns an error that wraps err, and whose message is one short line without secrets. Runs
+// record errors, and a server may quote a request.
+func (n *nodes) redact(err error) error {
+	message := printable(n.secrets.Redact(err.Error()))
 	if len(message) > maxErrorLength {
 		message = strings.ToValidUTF8(message[:maxErrorLength], "") + "..."
 	}
-	return &redactedError{message: message, cause: err}
-}
-
-// Redact returns an error that wraps err, and whose message has [Redacted] in place of the values.
-// Values of fewer than four bytes are kept.
-func Redact(err error, values ...string) error {
-	var s secrets
-	for _, value := range values {
-		s.add(value)
-	}
-	return &redactedError{message: s.remove(err.Error()), cause: err}
+	return secret.WithMessage(err, message)
 }
 
 // printable turns part of a response into one line that is safe to write to a terminal.
@@ -184,11 +142,3 @@ func printable(text string) string {
 		return unicode.ReplacementChar
 	}, strings.Join(strings.Fields(text), " "))
 }
-
-type redactedError struct {
-	message string
-	cause   error
-}
-
-func (e *redactedError) Error() string { return e.message }
-func (e *redactedError) Unwrap() error { return e.cause }

@@ -21,7 +21,7 @@ import (
 	"raftlab/transport/auth"
 )
 
-const secret = `correct"horse&battery`
+const testPassword = `correct"horse&battery`
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 

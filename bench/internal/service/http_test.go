@@ -136,7 +136,7 @@ func TestHTTPOverTLS(t *testing.T) {
 }
 
 func TestSecretsStayOutOfErrors(t *testing.T) {
-	t.Setenv("TEST_PASSWORD", secret)
+	t.Setenv("TEST_PASSWORD", testPassword)
 	t.Setenv("TEST_TOKEN", "env&horse")
 	var password atomic.Value
 	address := serveHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -149,18 +149,18 @@ func TestSecretsStayOutOfErrors(t *testing.T) {
 	source := "put: PUT /kv/${key}?t=${TEST_TOKEN}\nheaders: ['X-Token: Bearer dark-horse']"
 	err := newFixture(t, source, address).set("user=me").runCheck()
 	assertPermanent(t, err, `["REDACTED","REDACTED","t=REDACTED","Basic REDACTED"]`)
-	assert.Equal(t, secret, password.Load())
+	assert.Equal(t, testPassword, password.Load())
 }
 
 func TestLoginIsRenewedOnce(t *testing.T) {
-	t.Setenv("TEST_PASSWORD", secret)
+	t.Setenv("TEST_PASSWORD", testPassword)
 	store, _ := newHTTPStore()
 	var logins, validToken atomic.Int64
 	address := serveHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var credentials struct{ User, Password string }
 		switch {
 		case r.URL.Path == "/login" && json.NewDecoder(r.Body).Decode(&credentials) == nil && credentials.User == "me":
-			assert.Equal(t, secret, credentials.Password)
+			assert.Equal(t, testPassword, credentials.Password)
 			validToken.Store(logins.Add(1))
 			_, _ = fmt.Fprintf(w, `{"auth": {"token": "token-%d"}}`, validToken.Load())
 		case r.Header.Get("Authorization") == fmt.Sprintf("Bearer token-%d", validToken.Load()):

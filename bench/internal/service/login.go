@@ -116,7 +116,7 @@ func (n *nodes) renew(ctx context.Context, rejected *session, firstNode int) err
 	if token == "" { // do not quote the response, which has the token elsewhere
 		return target.Permanent(login.TokenAt.Errorf("the response to login.call has nothing at login.token-at"))
 	}
-	n.secrets.add(token)
+	n.secrets.Add(token)
 	h, err := n.expandHeader(n.scope.with(map[string]string{"token": token}), login.Header)
 	if err != nil {
 		return target.Permanent(err)

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftlab/bench/internal/secret"
 	"raftlab/bench/target"
 )
 
@@ -24,7 +25,7 @@ type nodes struct {
 	service    *Service
 	connection target.Connection
 	scope      scope
-	secrets    secrets
+	secrets    secret.Set
 	traits     traits
 
 	endpoints []endpoint
@@ -42,6 +43,7 @@ type nodes struct {
 // requires that. The caller must close the result.
 func (s *Service) dial(ctx context.Context, connection target.Connection) (*nodes, error) {
 	n := &nodes{service: s, connection: connection, renewalSem: make(chan struct{}, 1)}
+	n.secrets.Add(s.options.Secrets...)
 	n.scope = scope{options: &s.options, settings: connection.Settings, secrets: &n.secrets}
 	if err := errors.Join(n.resolveEndpoints(), n.resolveCredentials(), n.resolveHeaders()); err != nil {
 		return nil, target.Permanent(err)
@@ -72,7 +74,7 @@ func (n *nodes) resolveCredentials() (err error) {
 		n.user, inlinePassword, _ = strings.Cut(os.Getenv(variables.User.Value), ":")
 		n.password = cmp.Or(n.password, inlinePassword)
 	}
-	n.secrets.add(n.password)
+	n.secrets.Add(n.password)
 
 	needsUser := strings.Contains(s.description.Login.Call.Value, "${user}")
 	switch {
@@ -97,7 +99,7 @@ func (n *nodes) resolveHeaders() error {
 	}
 	if n.password != "" && d.Login.Call.IsZero() {
 		encoded := base64.StdEncoding.EncodeToString([]byte(n.user + ":" + n.password))
-		n.secrets.add(encoded)
+		n.secrets.Add(encoded)
 		n.headers = append(n.headers, header{name: "Authorization", value: "Basic " + encoded})
 	}
 	return nil
@@ -114,9 +116,9 @@ func (n *nodes) expandHeader(s scope, text Text) (header, error) {
 		return header{}, text.Errorf("%s %w", n.service.key("header"), err)
 	}
 	if !IsPublicHeader(h.name) {
-		n.secrets.add(h.value)
+		n.secrets.Add(h.value)
 		_, credentials := cutWord(h.value) // what follows a scheme such as Bearer
-		n.secrets.add(credentials)
+		n.secrets.Add(credentials)
 	}
 	return h, nil
 }

@@ -7,6 +7,8 @@ import (
 	"os"
 	"regexp"
 	"strings"
+
+	"raftlab/bench/internal/secret"
 )
 
 // placeholderPattern matches ${name} and ${name:-default}. Its groups are the name and the default
@@ -22,7 +24,7 @@ type scope struct {
 	settings any
 	endpoint string
 	local    map[string]string // takes precedence
-	secrets  *secrets
+	secrets  *secret.Set
 }
 
 // with returns a scope that resolves the given names in addition.
@@ -44,7 +46,7 @@ func (s scope) lookup(name string) (string, bool) {
 		return value, true
 	}
 	value, ok := os.LookupEnv(name)
-	s.secrets.add(value)
+	s.secrets.Add(value)
 	return value, ok
 }
 
@@ -66,6 +68,8 @@ func (s scope) expand(text string, escape func(string) string) (expanded string,
 			err = fmt.Errorf("the environment variable %s is not set", name)
 		case !ok:
 			err = fmt.Errorf("%s has no value", placeholder)
+		case hasHoles(value): // each operation would fill them in
+			err = fmt.Errorf("the value of %s must not contain a placeholder such as ${key}", placeholder)
 		}
 		if escape != nil {
 			return escape(value)

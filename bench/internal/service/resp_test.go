@@ -102,12 +102,12 @@ func TestRESP(t *testing.T) {
 }
 
 func TestRESPAuth(t *testing.T) {
-	withUser := serveRESP(t, testutil.Listen(t), "me "+secret)
+	withUser := serveRESP(t, testutil.Listen(t), "me "+testPassword)
 	assertPermanent(t, newFixture(t, respCalls, withUser).runCheck(), "password-file")
-	t.Setenv("TEST_PASSWORD", secret)
+	t.Setenv("TEST_PASSWORD", testPassword)
 	require.NoError(t, newFixture(t, respCalls, withUser).set("user=me").runCheck())
 	assertPermanent(t, newFixture(t, respCalls, withUser).runCheck(), "WRONGPASS")
-	require.NoError(t, newFixture(t, respCalls, serveRESP(t, testutil.Listen(t), secret)).runCheck())
+	require.NoError(t, newFixture(t, respCalls, serveRESP(t, testutil.Listen(t), testPassword)).runCheck())
 }
 
 func TestRESPOverTLS(t *testing.T) {

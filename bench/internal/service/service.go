@@ -29,6 +29,9 @@ type Options struct {
 	Declared func(name string) bool
 	// Password is used at --endpoints unless the setting password-file is set.
 	Password string
+	// Secrets are removed from errors, in addition to the credentials and the environment variables
+	// that the description uses.
+	Secrets []string
 	// FromFlags makes errors refer to --get rather than to get, and likewise for the other keys.
 	FromFlags bool
 }
@@ -135,16 +138,18 @@ func (s *Service) key(name string) string {
 	return name
 }
 
-// Call makes one call to the first endpoint and returns the response as text. The caller may have
-// replaced placeholders of its own in the call.
-func (s *Service) Call(ctx context.Context, connection target.Connection, text Text) (string, error) {
+// Call makes one call to the first endpoint and returns the response as text. values resolves
+// further placeholders in the call, and takes precedence.
+func (s *Service) Call(
+	ctx context.Context, connection target.Connection, text Text, values map[string]string,
+) (string, error) {
 	connection.Endpoints = connection.Endpoints[:1]
 	n, err := s.dial(ctx, connection)
 	if err != nil {
 		return "", err
 	}
 	defer n.close()
-	request, err := n.compile(ctx, text, purpose{name: "call", want: wantText})
+	request, err := n.compileIn(ctx, n.scope.with(values), text, purpose{name: "call", want: wantText})
 	if err != nil {
 		return "", err
 	}

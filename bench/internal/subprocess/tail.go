@@ -1,8 +1,10 @@
 package subprocess
 
 import (
-	"bytes"
+	"strings"
 	"sync"
+
+	"raftlab/bench/internal/secret"
 )
 
 const maxTailSize = 16 << 10
@@ -10,8 +12,12 @@ const maxTailSize = 16 << 10
 // Tail is an io.Writer that retains the last 16 KiB written to it. The zero value is ready to use,
 // and it is safe for concurrent use.
 type Tail struct {
-	mu  sync.Mutex
-	buf []byte
+	// Secrets are removed from the lines that the Tail returns. It may be nil.
+	Secrets *secret.Set
+
+	mu    sync.Mutex
+	buf   []byte
+	isCut bool // whether earlier output has been discarded
 }
 
 // Write implements io.Writer. It never fails.
@@ -21,26 +27,34 @@ func (t *Tail) Write(b []byte) (int, error) {
 	t.buf = append(t.buf, b...)
 	if excess := len(t.buf) - maxTailSize; excess > 0 {
 		t.buf = append(t.buf[:0], t.buf[excess:]...)
+		t.isCut = true
 	}
 	return len(b), nil
 }
 
-// LastLine returns the last line that is not blank, or "" if there is none.
-func (t *Tail) LastLine() string {
+// text returns the retained output without secrets.
+func (t *Tail) text() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	text := bytes.TrimSpace(t.buf)
-	return string(text[bytes.LastIndexByte(text, '\n')+1:])
+	text := t.Secrets.Redact(string(t.buf))
+	if t.isCut { // it may start with too little of a secret to recognize
+		text = text[min(len(text), secret.FragmentSize):]
+	}
+	return text
+}
+
+// LastLine returns the last line that is not blank, or "" if there is none.
+func (t *Tail) LastLine() string {
+	text := strings.TrimSpace(t.text())
+	return text[strings.LastIndexByte(text, '\n')+1:]
 }
 
 // LastLines returns up to n of the last lines that are not blank, without surrounding white space.
 func (t *Tail) LastLines(n int) []string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	var lines []string
-	for line := range bytes.Lines(t.buf) {
-		if line = bytes.TrimSpace(line); len(line) > 0 {
-			lines = append(lines, string(line))
+	for line := range strings.Lines(t.text()) {
+		if line = strings.TrimSpace(line); line != "" {
+			lines = append(lines, line)
 		}
 	}
 	return lines[max(0, len(lines)-n):]

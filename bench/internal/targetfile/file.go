@@ -40,7 +40,8 @@ type File struct {
 	doc      document
 	service  *service.Service
 	settings []declaration
-	defaults any // see target.System.Settings
+	defaults any      // see target.System.Settings
+	secrets  []string // the values of the environment variables under the key start
 
 	versions sync.Map // from the path of a server to its version
 	running  sync.Map // from each address of a node that has been started to its *node
@@ -111,11 +112,13 @@ func (f *File) parse() (err error) {
 	if f.settings, err = parseSettings(&f.doc.Settings); err != nil {
 		return err
 	}
+	f.secrets = f.doc.Start.variableValues()
 	f.service, err = service.New(&f.doc.Description, service.Options{
 		Name:     f.Name,
 		Dir:      f.dir(),
 		Lookup:   f.lookupForClient,
 		Declared: f.isDeclaredForClient,
+		Secrets:  f.secrets,
 	})
 	if err != nil {
 		return err

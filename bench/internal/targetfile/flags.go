@@ -43,10 +43,10 @@ func (d *deployment) applySettings() {
 }
 
 // flagWords returns the value of ${flags}.
-func (d *deployment) flagWords() string {
+func (d *deployment) flagWords(embed embedFunc) string {
 	var words []string
 	for _, flag := range d.flags {
-		words = append(words, quote(flag.name+"="+flag.value))
+		words = append(words, embed("flags", flag.name+"="+flag.value))
 	}
 	return strings.Join(words, " ")
 }

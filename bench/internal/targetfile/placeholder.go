@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/service"
+	"raftlab/internal/cli"
 	"raftlab/kv/setting"
 )
 
@@ -74,13 +75,9 @@ func (n *node) lookup(name string) string {
 	case "here":
 		return n.file.dir()
 	case "peers":
-		var peers []string
-		for _, peer := range n.nodes {
-			peers = append(peers, peer.expand(n.config.Peer))
-		}
-		return strings.Join(peers, ",")
+		return n.peers(verbatim)
 	case "flags":
-		return n.flagWords()
+		return n.flagWords(func(_, word string) string { return cli.ShellQuote(word) })
 	case "storage":
 		return n.expand(n.storageText())
 	}
@@ -96,19 +93,36 @@ func (n *node) lookup(name string) string {
 // expand replaces the placeholders in a text.
 func (n *node) expand(text service.Text) string { return replacePlaceholders(text.Value, n.lookup) }
 
-// expandScript replaces the placeholders in a shell script. Each becomes one word, except for
-// ${flags} and ${storage}, which are lists of words.
-func (n *node) expandScript(script string) string {
-	return replacePlaceholders(script, func(name string) string {
+// embedFunc returns the text that stands for the value of a placeholder.
+type embedFunc func(name, value string) string
+
+func verbatim(_, value string) string { return value }
+
+// substitute replaces the placeholders in a text that has a syntax, which is that of a call or a
+// script. ${peers} and ${storage} stand for text of the file, and so may contribute to the syntax.
+// All values go through embed, including those within these two and each word of ${flags}.
+func (n *node) substitute(text string, embed embedFunc) string {
+	return replacePlaceholders(text, func(name string) string {
 		switch name {
 		case "flags":
-			return n.flagWords()
+			return n.flagWords(embed)
+		case "peers":
+			return n.peers(embed)
 		case "storage":
-			return n.expandScript(n.storageText().Value)
+			return n.substitute(n.storageText().Value, embed)
 		default:
-			return quote(n.lookup(name))
+			return embed(name, n.lookup(name))
 		}
 	})
+}
+
+// peers returns the value of ${peers}.
+func (d *deployment) peers(embed embedFunc) string {
+	var peers []string
+	for _, peer := range d.nodes {
+		peers = append(peers, peer.substitute(d.config.Peer.Value, embed))
+	}
+	return strings.Join(peers, ",")
 }
 
 func replacePlaceholders(text string, lookup func(name string) string) string {
@@ -118,16 +132,6 @@ func replacePlaceholders(text string, lookup func(name string) string) string {
 		}
 		return lookup(match[len("${") : len(match)-len("}")])
 	})
-}
-
-var plainWordPattern = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-// quote makes a string one word of a shell script.
-func quote(word string) string {
-	if plainWordPattern.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
 // isDeclaredForClient implements service.Options.Declared.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -13,9 +12,18 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/service"
 	"raftlab/bench/internal/subprocess"
+	"raftlab/bench/target"
+	"raftlab/internal/cli"
 )
 
-const shell = "/bin/sh"
+const (
+	shell = "/bin/sh"
+	// scriptVariable is the environment variable that passes a script to the shell. Every user of the
+	// machine could read it as an argument, and a file would outlast a run that is killed.
+	scriptVariable = "RAFTBENCH_SCRIPT"
+	// runScript is the command that runs the script, whose programs do not inherit the variable.
+	runScript = `eval "unset ` + scriptVariable + `; $` + scriptVariable + `"`
+)
 
 // guard kills everything that a script has started once its standard input is closed, which happens
 // when the script exits, and when this program does, even by SIGKILL. The kernel would kill only the
@@ -26,34 +34,58 @@ const guard = `exec 4<&0 </dev/null; trap '' HUP
 exec 4<&-; trap - HUP
 `
 
-// finalServerCommand matches a last command that runs the server, with its continuation lines.
-var finalServerCommand = regexp.MustCompile(`(?m)^\$\{bin\}(?:[^\n;&|]|\\\n)*\z`)
-
-// serverScript returns the script that runs a node. The server replaces the shell, which not every
-// shell does by itself, so that the process which raftbench watches is the server.
-func (n *node) serverScript() string {
-	return n.script(finalServerCommand.ReplaceAllString(strings.TrimSpace(n.config.Command.Value), "exec $0"))
-}
-
 // script prepares a script of the file to run in the node's directory. All of its output goes to the
 // standard error, the end of which explains a failure.
-func (n *node) script(text string) string {
-	return guard + "exec >&2; cd " + quote(n.nodeDir(n.id)) + "\n" + n.expandScript(text)
+func (n *node) script(text service.Text) (string, error) {
+	s := script{isServer: text == n.config.Command}
+	s.text = replacePlaceholders(text.Value, func(name string) string {
+		if name == "peers" { // one word, whatever its entries contain
+			return s.refer(name, n.lookup(name))
+		}
+		return n.substitute("${"+name+"}", s.refer)
+	})
+	body, err := s.render()
+	if err != nil {
+		return "", target.Permanent(n.file.usageError(text.Errorf("%w", err)))
+	}
+	return guard + "exec >&2; cd " + cli.ShellQuote(n.nodeDir(n.id)) + "\n" + body, nil
 }
 
-// environment returns the variables that the node's scripts get in addition to the minimal ones.
-func (n *node) environment() []string {
+// environment returns the variables that the shell gets in addition to the minimal ones, in order to
+// run a script.
+func (n *node) environment(text service.Text) ([]string, error) {
 	env := slices.Clone(n.variables)
 	for _, name := range slices.Sorted(maps.Keys(n.config.Environment)) {
 		env = append(env, name+"="+n.expand(n.config.Environment[name]))
 	}
-	return env
+	script, err := n.script(text)
+	return append(env, scriptVariable+"="+script), err
+}
+
+// startServer runs the node's command, and waits until the node listens.
+func (n *node) startServer(ctx context.Context) (*cluster.Process, error) {
+	env, err := n.environment(n.config.Command)
+	if err != nil {
+		return nil, err
+	}
+	server := cluster.Server{
+		Addr:    n.endpoint(),
+		Bin:     shell,
+		Args:    []string{"-ec", runScript},
+		Env:     env,
+		Secrets: n.file.secrets,
+	}
+	return server.Start(ctx)
 }
 
 // run runs a script to its end and returns its output. It leaves no process behind.
 func (n *node) run(ctx context.Context, script service.Text) (string, error) {
-	cmd := cluster.Command(ctx, shell, "-ec", n.script(script.Value))
-	cmd.Env = append(cmd.Env, n.environment()...)
+	env, err := n.environment(script)
+	if err != nil {
+		return "", err
+	}
+	cmd := cluster.Command(ctx, shell, "-ec", runScript)
+	cmd.Env = append(cmd.Env, env...)
 	cmd.SysProcAttr = subprocess.Attributes()
 	cmd.Cancel = func() error { return subprocess.SignalGroups(syscall.SIGKILL, cmd.Process.Pid) }
 	cmd.WaitDelay = time.Second
@@ -62,15 +94,15 @@ func (n *node) run(ctx context.Context, script service.Text) (string, error) {
 	}
 	output, err := cmd.CombinedOutput()
 	if err != nil {
-		err = fmt.Errorf("%w: %s", err, abbreviate(string(output)))
+		err = fmt.Errorf("%w: %s", err, n.abbreviate(string(output)))
 	}
 	return string(output), err
 }
 
-// abbreviate quotes the end of a program's output on one line.
-func abbreviate(output string) string {
+// abbreviate quotes the end of a program's output on one line, without secrets.
+func (n *node) abbreviate(output string) string {
 	const maxLength = 400
-	output = strings.Join(strings.Fields(output), " ")
+	output = strings.Join(strings.Fields(n.file.redactor().Redact(output)), " ")
 	if len(output) > maxLength {
 		output = "..." + output[len(output)-maxLength:]
 	}

@@ -16,6 +16,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/secret"
 	"raftlab/bench/internal/service"
 	"raftlab/bench/target"
 	"raftlab/internal/timer"
@@ -51,17 +52,14 @@ func (d *deployment) nodeDir(id int) string { return filepath.Join(d.dataDir, st
 func (f *File) start(ctx context.Context, c target.Cluster) (*target.Servers, error) {
 	servers, err := f.deploy(ctx, c)
 	if err != nil {
-		return servers, f.redact(err)
-	}
-	for _, p := range servers.Processes {
-		p.RedactErrors(f.redact)
+		return servers, f.redactor().RedactError(err)
 	}
 	return servers, nil
 }
 
-// redact removes the values of environment variables from an error. It may quote a server that
-// quotes its arguments, and the run records it.
-func (f *File) redact(err error) error { return service.Redact(err, f.doc.Start.variableValues()...) }
+// redactor returns the set of the file's secrets. A run records errors, which may quote a server that
+// quotes its arguments.
+func (f *File) redactor() *secret.Set { return secret.NewSet(f.secrets...) }
 
 // deploy starts a cluster and waits until it is ready.
 func (f *File) deploy(ctx context.Context, c target.Cluster) (*target.Servers, error) {
@@ -176,7 +174,7 @@ func (d *deployment) launch(ctx context.Context) ([]*cluster.Process, error) {
 	for i, n := range d.nodes {
 		wg.Go(func() {
 			var err error
-			processes[i], err = cluster.StartServerWithEnv(ctx, n.endpoint(), n.environment(), shell, "-ec", n.serverScript())
+			processes[i], err = n.startServer(ctx)
 			if startErr, ok := errors.AsType[*cluster.StartError](err); ok {
 				startErr.Program = fmt.Sprint("node ", n.id) // instead of the shell
 			}
@@ -242,13 +240,16 @@ func (d *deployment) setUp(ctx context.Context) error {
 func (n *node) try(ctx context.Context, step setupStep) (err error) {
 	var output string
 	if step.Call.IsZero() {
-		output, err = n.run(ctx, step.Run)
+		if output, err = n.run(ctx, step.Run); load.IsPermanent(err) { // the script cannot take a value
+			return err
+		}
 	} else {
 		conn := target.Connection{Endpoints: []string{n.endpoint()}, Settings: n.Settings}
 		if !step.Port.IsZero() {
 			conn.Endpoints[0] = loopback + n.expand(step.Port)
 		}
-		output, err = n.file.service.Call(ctx, conn, service.Text{Value: n.expand(step.Call), Line: step.Call.Line})
+		call, values := n.prepareCall(step.Call)
+		output, err = n.file.service.Call(ctx, conn, call, values)
 	}
 	if err != nil {
 		// A server that is still starting may reject what it will accept later, so no error is permanent.
@@ -256,11 +257,23 @@ func (n *node) try(ctx context.Context, step setupStep) (err error) {
 	}
 
 	until := replacePlaceholders(step.Until.Value, func(name string) string { return regexp.QuoteMeta(n.lookup(name)) })
-	matches, err := regexp.MatchString(until, output)
-	if err == nil && !matches {
-		err = fmt.Errorf("%s does not match %q", abbreviate(output), until)
+	if matches, _ := regexp.MatchString(until, output); !matches { // Load has validated the expression
+		expected := n.file.redactor().Redact(n.expand(step.Until))
+		return fmt.Errorf("%s does not match %q", n.abbreviate(output), expected)
 	}
-	return err
+	return nil
+}
+
+// prepareCall returns a call in which each value has a placeholder of its own, and the values by the
+// names of these. The client then escapes each value for its place in the request.
+func (n *node) prepareCall(call service.Text) (service.Text, map[string]string) {
+	values := map[string]string{}
+	call.Value = n.substitute(call.Value, func(name, value string) string {
+		name = fmt.Sprint(name, ".", len(values))
+		values[name] = value
+		return "${" + name + "}"
+	})
+	return call, values
 }
 
 func (d *deployment) check(ctx context.Context, conn target.Connection) error {

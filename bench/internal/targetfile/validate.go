@@ -56,7 +56,8 @@ func (c *startConfig) variableValues() []string {
 // validateStart checks the key start, and that every setting has an effect.
 func (f *File) validateStart() error {
 	if c := f.doc.Start; c != nil {
-		if err := cmp.Or(f.checkPlaceholders(), c.checkKeys(), c.checkSetup(), c.FlagCheck.validate()); err != nil {
+		err := cmp.Or(f.checkPlaceholders(), c.checkKeys(), c.checkSetup(), c.FlagCheck.validate(), c.checkScripts())
+		if err != nil {
 			return err
 		}
 	}
@@ -150,6 +151,22 @@ func (c *startConfig) checkSetup() error {
 		sample := replacePlaceholders(step.Until.Value, func(string) string { return "1" })
 		if _, err := regexp.Compile(sample); err != nil {
 			return step.Until.Errorf("until: %w", err)
+		}
+	}
+	return nil
+}
+
+// checkScripts checks the syntax of the scripts.
+func (c *startConfig) checkScripts() error {
+	scripts := []service.Text{c.Command, c.Version, c.FlagCheck.Run}
+	for _, step := range c.Setup {
+		scripts = append(scripts, step.Run)
+	}
+	for _, text := range scripts {
+		var s script
+		s.text = replacePlaceholders(text.Value, func(name string) string { return s.refer(name, "1") })
+		if _, err := s.render(); err != nil {
+			return text.Errorf("%w", err)
 		}
 	}
 	return nil
