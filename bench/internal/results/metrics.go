@@ -232,7 +232,7 @@ var overallMetrics = []Metric{
 	{
 		Key:      MetricPeakMemory,
 		Name:     "memory",
-		Title:    "peak RSS of a node",
+		Title:    "peak RSS of a node, or PSS if it has several processes",
 		Quantity: "memory",
 		Unit:     UnitBytes,
 		Value:    peakRSS,

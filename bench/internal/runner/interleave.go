@@ -17,6 +17,7 @@ import (
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/bench/internal/subprocess"
 	"raftlab/internal/process"
 )
 
@@ -329,7 +330,7 @@ func (t *interleavedTrial) accumulateServerCPU(sign float64) {
 		return
 	}
 	for _, n := range t.nodes.Nodes() {
-		t.serverCPU[nodeName(n.ID)] += sign * float64(cpuNanos(processUsage(n.PID))) / 1e9
+		t.serverCPU[nodeName(n.ID)] += sign * cpuTime(subprocess.Tree(n.PID)).Seconds()
 	}
 }
 

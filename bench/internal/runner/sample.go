@@ -77,26 +77,25 @@ func (b *testbed) sample(ctx context.Context) sample {
 
 func cpuNanos(u *labv1.UsageResponse) uint64 { return u.GetCpuUserNanos() + u.GetCpuSystemNanos() }
 
-// processUsage reads the CPU time and peak memory of a process from /proc, for servers that have no
-// debug port. It sums over the process tree (see subprocess.Tree), and returns nil if all its
-// members have exited.
+// processUsage reads the CPU time and the memory of a process tree (see subprocess.Tree) from /proc,
+// for servers that have no debug port. It returns nil if all members of the tree have exited.
 func processUsage(pid int) *labv1.UsageResponse {
-	const ticksPerSecond = 100 // USER_HZ, as package procfs also assumes
 	tree := subprocess.Tree(pid)
 	if len(tree) == 0 {
 		return nil
 	}
-	usage := &labv1.UsageResponse{}
+	return &labv1.UsageResponse{CpuUserNanos: uint64(cpuTime(tree)), PeakRssBytes: subprocess.Memory(tree)}
+}
+
+// cpuTime returns the CPU time that a process tree has used, including its members that have exited.
+func cpuTime(tree []procfs.ProcStat) (total time.Duration) {
+	const ticksPerSecond = 100 // USER_HZ, as package procfs also assumes
 	for _, member := range tree {
-		ownTicks := uint64(member.UTime + member.STime)
-		exitedChildrenTicks := uint64(member.CUTime + member.CSTime)
-		usage.CpuUserNanos += (ownTicks + exitedChildrenTicks) * uint64(time.Second) / ticksPerSecond
-		if proc, err := procfs.NewProc(member.PID); err == nil {
-			status, _ := proc.NewStatus() // zero if the process has just exited
-			usage.PeakRssBytes += status.VmHWM
-		}
+		ownTicks := time.Duration(member.UTime + member.STime)
+		exitedChildrenTicks := time.Duration(member.CUTime + member.CSTime)
+		total += (ownTicks + exitedChildrenTicks) * time.Second / ticksPerSecond
 	}
-	return usage
+	return total
 }
 
 // counterDelta returns the increase of a counter. It returns 0 if the counter went down, as it does
