@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -387,4 +388,22 @@ func TestExternalClusterWithoutQuorum(t *testing.T) {
 	benchfmt, err := os.ReadFile(filepath.Join(dir, results.ResultsFile))
 	require.NoError(t, err)
 	assert.NotContains(t, string(benchfmt), "\nBenchmark")
+}
+
+// Reports offer the recorded command for pasting, so it must parse to the same values.
+func TestReproducedFlagsKeepTheirValues(t *testing.T) {
+	args := []string{"--import-paths", `"a,b",c`, "--set", `a="b,c"`, "-H", "Host: canary.test"}
+	newRunCommand().Flags().VisitAll(func(flag *pflag.Flag) {
+		if flag.Value.Type() == "bool" {
+			args = append(args, "--"+flag.Name+"=false")
+		}
+	})
+	original := newRunCommand()
+	require.NoError(t, original.ParseFlags(args))
+	pasted := newRunCommand()
+	require.NoError(t, pasted.ParseFlags(reproduceCommand(original, "quick")[3:]))
+	assert.Empty(t, pasted.Flags().Args())
+	original.Flags().Visit(func(flag *pflag.Flag) {
+		assert.Equal(t, flag.Value.String(), pasted.Flag(flag.Name).Value.String(), flag.Name)
+	})
 }
