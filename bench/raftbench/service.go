@@ -63,7 +63,8 @@ func (f *serviceFlags) register(flags *pflag.FlagSet) {
 	described.StringVar(&d.Proto.Value, "proto", "", ".proto `FILE` of a gRPC service (default: server reflection)")
 	described.StringSliceVar(&f.importPaths, "import-paths", nil, "`DIRS` to search for the imports of --proto")
 	described.StringArrayVarP(&f.headers, "header", "H", nil,
-		"send `'NAME: VALUE'` with each call of --put, --get and so on; the value is not recorded")
+		"send `'NAME: VALUE'` with each call of --put, --get and so on; Host sets gRPC's :authority; "+
+			"a value that may be a secret is not recorded")
 	described.StringVarP(&f.user, "user", "u", "",
 		"`NAME:PASSWORD` for HTTP basic authentication or Redis's AUTH; the password is not recorded")
 	described.VisitAll(func(flag *pflag.Flag) { f.needsPut = append(f.needsPut, flag.Name) })
@@ -75,7 +76,8 @@ func (f *serviceFlags) register(flags *pflag.FlagSet) {
 		"(for raftkv, use --tls-cert)")
 	flags.StringVar(&f.key, "key", "", "private key `FILE` for --cert (for raftkv, use --tls-key)")
 	flags.StringVar(&f.serverName, "cname", "",
-		"verify the server's certificate against this host `NAME`; implies TLS (not for raftkv)")
+		"verify the server's certificate against this host `NAME`, and send it as Host or :authority; "+
+			"implies TLS (not for raftkv)")
 	flags.BoolVarP(&f.insecure, "insecure", "k", false,
 		"skip verification of the server's certificate (not for raftkv)")
 }

@@ -1,11 +1,13 @@
 package h2
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -32,6 +34,7 @@ type Client struct {
 	tls         *tls.Config
 	header      []hpack.HeaderField
 	dialTimeout time.Duration
+	streamLimit atomic.Int64 // as last announced by the server; 0 until then
 
 	mu       sync.Mutex
 	conn     *Conn
@@ -53,8 +56,8 @@ type dialAttempt struct {
 var _ grpc.ClientConnInterface = (*Client)(nil)
 
 // NewClient returns a client for the server at address, which is host:port. It does not connect. If
-// config is nil, the client uses plaintext. The header fields are sent with every call; their names
-// must be lowercase.
+// config is nil, the client uses plaintext. The header fields are sent with every call; see
+// [NewConn].
 func NewClient(address string, config *tls.Config, header ...hpack.HeaderField) *Client {
 	if config != nil {
 		config = config.Clone()
@@ -68,6 +71,20 @@ func NewClient(address string, config *tls.Config, header ...hpack.HeaderField) 
 func (c *Client) Connect(ctx context.Context) error {
 	_, err := c.connect(ctx)
 	return err
+}
+
+// StreamLimit connects, and returns the number of concurrent streams that the server allows. Its
+// error has a gRPC status.
+func (c *Client) StreamLimit(ctx context.Context) (int, error) {
+	conn, err := c.connect(ctx)
+	if err != nil {
+		return 0, err
+	}
+	err = conn.AwaitSettings(ctx)
+	if limit := conn.streamLimit.Load(); limit > 0 { // even if the server is already closing the connection
+		return int(limit), nil
+	}
+	return 0, unprocessedError{cmp.Or(err, errNoStream)}
 }
 
 // Close fails the calls in flight and waits for the connection's goroutines to exit. It always
@@ -155,7 +172,11 @@ func (c *Client) attempt(ctx context.Context, method string, call *clientCall, t
 	if err != nil {
 		return nil, err
 	}
-	return conn.roundTrip(ctx, method, call, tail)
+	response, err := conn.roundTrip(ctx, method, call, tail)
+	if limit := conn.streamLimit.Load(); limit != c.streamLimit.Load() {
+		c.streamLimit.Store(limit)
+	}
+	return response, err
 }
 
 // NewStream implements grpc.ClientConnInterface. It always fails.

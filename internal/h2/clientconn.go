@@ -41,6 +41,8 @@ type Conn struct {
 	header  []hpack.HeaderField // sent with every call, in addition to its path and timeout
 	closing atomic.Bool         // the connection accepts no new calls
 	done    chan struct{}       // closed when the read loop has exited
+	// streamLimit is a copy of maxStreams that can be read without mu.
+	streamLimit atomic.Int64
 
 	// These fields are guarded by mu.
 	calls        map[uint32]*clientCall
@@ -82,7 +84,8 @@ type SocketProvider interface {
 }
 
 // NewConn starts an HTTP/2 client on an established connection, which may be encrypted, and takes
-// ownership of it. The header fields are sent with every call; their names must be lowercase.
+// ownership of it. The header fields are sent with every call; their names must be lowercase. A
+// field named :authority or user-agent replaces the default.
 func NewConn(n net.Conn, authority string, header ...hpack.HeaderField) *Conn {
 	scheme := "http"
 	if _, secure := n.(interface{ ConnectionState() tls.ConnectionState }); secure {
@@ -96,8 +99,17 @@ func NewConn(n net.Conn, authority string, header ...hpack.HeaderField) *Conn {
 		{Name: "user-agent", Value: "raftlab"},
 		{Name: "te", Value: "trailers"},
 	}
+	defaults := len(common)
+	for _, field := range header {
+		isDefault := func(f hpack.HeaderField) bool { return f.Name == field.Name }
+		if i := slices.IndexFunc(common[:defaults], isDefault); i >= 0 {
+			common[i] = field
+		} else {
+			common = append(common, field)
+		}
+	}
 	c := &Conn{
-		header:       append(common, header...),
+		header:       common,
 		done:         make(chan struct{}),
 		calls:        map[uint32]*clientCall{},
 		nextStreamID: 1,

@@ -91,6 +91,7 @@ func (c *Conn) handleFrame(f frame) error {
 	case http2.FrameSettings:
 		if !f.has(http2.FlagSettingsAck) {
 			c.applySettings(f)
+			c.streamLimit.Store(int64(c.maxStreams))
 			c.out = appendFrameHeader(c.out, http2.FrameSettings, http2.FlagSettingsAck, 0, 0)
 		}
 	case http2.FramePing:

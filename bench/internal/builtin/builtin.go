@@ -117,6 +117,10 @@ type ClientConfig struct {
 	Calls string
 	// Conns is the number of connections to each node. It is at least 1.
 	Conns int
+	// ConnsFixed forbids more connections than Conns, even if Clients would need them.
+	ConnsFixed bool
+	// Clients is the number of load clients, or 0 if it is unknown.
+	Clients int
 	// Read is the consistency of gets.
 	Read client.ReadMode
 	// AttemptTimeout is passed to client.Config.

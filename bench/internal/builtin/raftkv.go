@@ -49,10 +49,18 @@ func (raftkvTarget) Start(ctx context.Context, cfg StartConfig) (*Servers, error
 }
 
 func (raftkvTarget) NewClient(cfg ClientConfig) (Client, error) {
+	var streamLimit int
+	if cfg.EndpointsOnly && cfg.Calls != results.CallsBatched { // an endpoint may be a proxy
+		streamLimit = lowestStreamLimit(cfg)
+	}
+	if streamLimit > 0 && !cfg.ConnsFixed {
+		cfg.Conns = max(cfg.Conns, (cfg.Clients+streamLimit-1)/streamLimit)
+	}
 	c, err := newGoClient(cfg)
 	if err != nil {
 		return nil, err
 	}
+	c.streamLimit = streamLimit
 	if cfg.Calls == results.CallsUnaryRaw {
 		return newRawClient(c), nil
 	}
@@ -61,9 +69,10 @@ func (raftkvTarget) NewClient(cfg ClientConfig) (Client, error) {
 
 // goClient calls raftkv through its Go client. It implements calls=unary and calls=batched.
 type goClient struct {
-	kv         *client.Client
-	cfg        ClientConfig
-	findLeader sync.Once
+	kv          *client.Client
+	cfg         ClientConfig
+	findLeader  sync.Once
+	streamLimit int // 0 if unknown
 }
 
 func newGoClient(cfg ClientConfig) (*goClient, error) {
@@ -110,5 +119,8 @@ func markTooLarge(err error) error {
 	}
 	return err
 }
+
+// StreamLimit implements target.StreamLimiter.
+func (c *goClient) StreamLimit() int { return c.streamLimit }
 
 func (c *goClient) Close() error { return c.kv.Close() }

@@ -2,7 +2,6 @@ package builtin
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"sync"
@@ -142,10 +141,7 @@ func (c *rawClient) pickRoute(ctx context.Context, anyNode bool, clientIndex int
 
 // dial creates the connections to one node. The caller must hold c.mu.
 func (c *rawClient) dial(address string) []*h2.Client {
-	var tlsConfig *tls.Config
-	if c.cfg.Certificate != nil {
-		tlsConfig = c.cfg.Certificate.ClientTLSConfig(0)
-	}
+	tlsConfig := c.cfg.tlsConfig()
 	header := hpack.HeaderField{Name: dial.ClusterHeader, Value: c.clusterID}
 	var conns []*h2.Client
 	for range c.cfg.Conns {

@@ -31,6 +31,11 @@ type Options struct {
 	// Conns is the number of connections to each node, which are assigned to the load clients in
 	// round-robin order. Zero means one.
 	Conns int `setting:"conns" auto:"0" max:"10000" usage:"number of connections that the clients share; unary RPCs need at least one connection per 1,024 clients (default: as few as possible)"`
+	// ConnsFixed is true if the setting conns was given. Otherwise a client opens more connections if
+	// the server's limit of concurrent streams requires that.
+	ConnsFixed bool `json:",omitzero"`
+	// Clients is the number of clients of the measured load.
+	Clients int `json:",omitzero"`
 	// Read is the consistency of gets, as the name of a client.ReadMode. Empty means linearizable.
 	Read string `setting:"read" guarantee:"true" needs:"op=get,scan,rmw,mixed" values:"linearizable,lease,follower,stale" usage:"consistency of gets and scans. linearizable: the leader confirms its leadership with a quorum (ReadIndex); lease: the leader relies on its lease, which assumes bounded clock drift; follower: any node responds after a round trip to the leader; stale: any node responds immediately, possibly with outdated data"`
 	// LocalNodes are the nodes in this process, which the direct target calls.
@@ -76,6 +81,8 @@ func NewClient(name string, o Options) (Client, error) {
 			LocalNodes:     o.LocalNodes,
 			Calls:          cmp.Or(o.Calls, results.CallsUnaryRaw),
 			Conns:          conns,
+			ConnsFixed:     o.ConnsFixed,
+			Clients:        o.Clients,
 			Read:           read,
 			AttemptTimeout: o.AttemptTimeout,
 			Node:           o.Node.WithDefaults(),
@@ -83,10 +90,11 @@ func NewClient(name string, o Options) (Client, error) {
 		})
 	}
 	connection := target.Connection{
-		Endpoints: o.Endpoints,
-		Settings:  o.SystemSettings,
-		Conns:     conns,
-		External:  o.External,
+		Endpoints:  o.Endpoints,
+		Settings:   o.SystemSettings,
+		Conns:      conns,
+		ConnsFixed: o.ConnsFixed,
+		External:   o.External,
 	}
 	return newSystemClient(&d.System, connection, read == client.ReadStale), nil
 }
@@ -95,6 +103,32 @@ func NewClient(name string, o Options) (Client, error) {
 // flight.
 func MinConns(clients int) int {
 	return max(1, (clients+client.MaxCallsPerConn-1)/client.MaxCallsPerConn)
+}
+
+// StreamNotes returns a note for the report if the server's limit of concurrent streams is too low for
+// the connections in o, with which the client was created.
+func StreamNotes(client Client, o Options) []string {
+	var inner any = client
+	if c, ok := client.(*systemClient); ok && c.connectErr == nil {
+		inner = c.client
+	}
+	limiter, ok := inner.(target.StreamLimiter)
+	if !ok {
+		return nil
+	}
+	limit := limiter.StreamLimit()
+	conns := max(o.Conns, 1)
+	if limit == 0 || o.Clients <= conns*limit {
+		return nil
+	}
+	needed := (o.Clients + limit - 1) / limit
+	if !o.ConnsFixed {
+		return []string{fmt.Sprintf("the server allows %d concurrent streams per connection, so raftbench opened "+
+			"more as needed, up to %d for clients=%d", limit, needed, o.Clients)}
+	}
+	return []string{fmt.Sprintf("conns=%d limits clients=%d to %d calls in flight, because the server allows %d "+
+		"concurrent streams per connection: the others wait in raftbench, which counts as latency; use --set conns=%d",
+		conns, o.Clients, conns*limit, limit, needed)}
 }
 
 // EchoConns returns the number of connections at which the echo server reaches its highest

@@ -112,6 +112,9 @@ func (v *Variant) SetClients(clients int) {
 	}
 }
 
+// HasFixedConns reports whether the user or the experiment has set the number of connections.
+func (v *Variant) HasFixedConns() bool { return v.requested.settings.Client.Conns > 0 }
+
 // nodeMemory estimates the memory that a node needs for the process itself, its data, its log and
 // the copies of the values in flight.
 func (s *Settings) nodeMemory() setting.Size {

@@ -96,6 +96,7 @@ func (t *trial) openTarget(task *remote.Task) (tgt driver.Client, err error) {
 	if err == nil {
 		t.closers = append(t.closers, func() error {
 			t.runner.addNotes(driver.Notes(tgt))
+			t.runner.addNotes(driver.StreamNotes(tgt, task.Options))
 			return tgt.Close()
 		})
 	}

@@ -284,6 +284,8 @@ func (b *testbed) recordVersion(version string) {
 func (b *testbed) targetOptions() driver.Options {
 	s := &b.variant.Settings
 	opts := s.Client
+	opts.ConnsFixed = b.variant.HasFixedConns()
+	opts.Clients = s.Load.Clients
 	opts.Node = s.Node
 	opts.Endpoints = b.nodes.Endpoints()
 	opts.Certificate = b.nodes.Certificate()

@@ -126,6 +126,11 @@ func (c *client) addNote(format string, args ...any) {
 // Notes implements target.NoteReporter.
 func (c *client) Notes() []string { return c.notes }
 
+// StreamLimit implements target.StreamLimiter.
+func (c *client) StreamLimit() int {
+	return c.session.Load().links[c.current.Load()].grpc.StreamLimit()
+}
+
 // NeedsText implements target.TextClient.
 func (c *client) NeedsText() bool { return c.traits.textValues }
 

@@ -85,7 +85,7 @@ func (g *grpcCall) send(ctx context.Context, to *link, a arguments) (reply, erro
 	} else {
 		head = g.request.append(buffer[:0], &a)
 	}
-	response, err := to.grpcConn().InvokeEncoded(ctx, g.method, head, tail)
+	response, err := to.grpc.InvokeEncoded(ctx, g.method, head, tail)
 	if err != nil {
 		if g.purpose.missingIsOK && status.Code(err) == codes.NotFound {
 			return reply{notFound: true}, nil

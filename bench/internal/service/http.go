@@ -84,8 +84,8 @@ func (h *httpCall) appendRequest(b []byte, to *link, a *arguments) []byte {
 		b = append(b[:start], bytes.ReplaceAll(b[start:], []byte("+"), []byte("%2B"))...)
 	}
 	b = append(b, " HTTP/1.1\r\n"...)
-	b = append(b, to.httpHeader...)
-	if h.contentType != "" && !to.hasContentType {
+	b = append(b, to.headers.http...)
+	if h.contentType != "" && !to.headers.hasContentType {
 		b = append(append(append(b, "Content-Type: "...), h.contentType...), "\r\n"...)
 	}
 	if h.body != nil || h.method == http.MethodPost || h.method == http.MethodPut {

@@ -8,11 +8,7 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"strings"
-	"sync/atomic"
-
-	"golang.org/x/net/http/httpguts"
-	"golang.org/x/net/http2/hpack"
+	"slices"
 
 	"raftlab/bench/target"
 	"raftlab/internal/h2"
@@ -49,6 +45,15 @@ func (n *nodes) resolveEndpoints() error {
 			return err
 		}
 		n.endpoints = append(n.endpoints, e)
+	}
+
+	hasPlaintext := slices.ContainsFunc(n.endpoints, func(e endpoint) bool { return e.tls == nil })
+	switch {
+	case config.InsecureSkipVerify && hasPlaintext:
+		return fmt.Errorf("--insecure (skip-verify=true) has no effect without TLS: omit it for plaintext, "+
+			"or start the endpoints with %s://", schemes[1])
+	case config.InsecureSkipVerify && settingValue(settings, "cacert") != "":
+		return errors.New("cacert has no effect with --insecure (skip-verify=true): omit one of them")
 	}
 	return nil
 }
@@ -118,30 +123,14 @@ func (n *nodes) tlsConfig() (config *tls.Config, hasFiles bool, err error) {
 	return config, ca != "" || cert != "", nil
 }
 
-// header is a header of HTTP, or an entry of gRPC's metadata.
-type header struct{ name, value string }
-
-// splitHeader splits "Name: value". Its error does not quote the text, which may be a secret.
-func splitHeader(text string) (header, error) {
-	name, value, ok := strings.Cut(text, ":")
-	h := header{name: name, value: strings.TrimSpace(value)}
-	if !ok || !httpguts.ValidHeaderFieldName(h.name) || !httpguts.ValidHeaderFieldValue(h.value) {
-		return header{}, errors.New("must be of the form 'Name: value', on one line")
-	}
-	return h, nil
-}
-
 // link holds the connections to one node. Each of them is dialed by the first call that needs it. A
 // link is safe for concurrent use.
 type link struct {
-	grpc []*h2.Client
-	next atomic.Uint64 // round-robin counter for grpc
-
-	http           *pool
-	httpHeader     string // complete lines
-	hasContentType bool
-
+	grpc *h2.Pool
+	http *pool
 	resp *pool
+
+	headers encodedHeaders
 
 	// status is the link for Status.Call. It is the link itself unless the status has its own port,
 	// and nil if that port is unknown.
@@ -155,26 +144,10 @@ func (n *nodes) newLink(e endpoint, headers []header) *link {
 		l.resp.greet = respAuth(n.user, n.password)
 	}
 
-	host := e.address
-	var lines strings.Builder
-	var metadata []hpack.HeaderField
-	for _, h := range headers {
-		name := strings.ToLower(h.name)
-		if name == "host" {
-			host = h.value
-			continue
-		}
-		lines.WriteString(h.name + ": " + h.value + "\r\n")
-		if name == "content-type" {
-			l.hasContentType = true
-			continue
-		}
-		metadata = append(metadata, hpack.HeaderField{Name: name, Value: h.value})
-	}
-	l.httpHeader = "Host: " + host + "\r\n" + lines.String()
-	for range max(n.connection.Conns, 1) {
-		l.grpc = append(l.grpc, h2.NewClient(e.address, e.tls, metadata...))
-	}
+	l.headers = encodeHeaders(headers, cmp.Or(settingValue(n.connection.Settings, "server-name"), e.address))
+	l.grpc = h2.NewPool(n.connection.Conns, !n.connection.ConnsFixed, func() *h2.Client {
+		return h2.NewClient(e.address, e.tls, l.headers.grpc...)
+	})
 
 	if e.statusAddress == e.address {
 		l.status = l
@@ -184,17 +157,8 @@ func (n *nodes) newLink(e endpoint, headers []header) *link {
 	return l
 }
 
-func (l *link) grpcConn() *h2.Client {
-	if len(l.grpc) == 1 {
-		return l.grpc[0]
-	}
-	return l.grpc[l.next.Add(1)%uint64(len(l.grpc))]
-}
-
 func (l *link) close() {
-	for _, conn := range l.grpc {
-		_ = conn.Close() // it always returns nil
-	}
+	_ = l.grpc.Close() // it always returns nil
 	l.http.close()
 	l.resp.close()
 	if l.status != nil && l.status != l {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -76,8 +77,13 @@ func (n *nodes) resolveCredentials() (err error) {
 	}
 	n.secrets.Add(n.password)
 
-	needsUser := strings.Contains(s.description.Login.Call.Value, "${user}")
+	login := s.description.Login.Call
+	needsUser := strings.Contains(login.Value, "${user}")
 	switch {
+	case !login.IsZero() && file != "" && !strings.Contains(login.Value, "${password}"):
+		return login.Errorf("password-file has no effect, because login.call does not contain ${password}")
+	case !login.IsZero() && settingValue(n.connection.Settings, "user") != "" && !needsUser:
+		return login.Errorf("user has no effect, because login.call does not contain ${user}")
 	case needsUser && n.user == "" && file == "": // like etcdctl, ignore a stray password in the environment
 		n.password = ""
 	case n.user != "" && n.password == "", needsUser && n.user == "":
@@ -98,6 +104,9 @@ func (n *nodes) resolveHeaders() error {
 		}
 	}
 	if n.password != "" && d.Login.Call.IsZero() {
+		if slices.ContainsFunc(n.headers, func(h header) bool { return h.is("Authorization") }) {
+			return errors.New("the password and the header Authorization would both set that header: omit one of them")
+		}
 		encoded := base64.StdEncoding.EncodeToString([]byte(n.user + ":" + n.password))
 		n.secrets.Add(encoded)
 		n.headers = append(n.headers, header{name: "Authorization", value: "Basic " + encoded})
@@ -121,11 +130,6 @@ func (n *nodes) expandHeader(s scope, text Text) (header, error) {
 		n.secrets.Add(credentials)
 	}
 	return h, nil
-}
-
-// IsPublicHeader reports whether a header is known never to hold a secret.
-func IsPublicHeader(name string) bool {
-	return strings.EqualFold(name, "Content-Type") || strings.EqualFold(name, "Accept")
 }
 
 // text makes a call without arguments to one node, and returns the response.

@@ -41,7 +41,8 @@ func (s *Service) SettingFields() []reflect.StructField {
 	add(file, "cacert", external, "CA file for --endpoints", d.Credentials.CACert)
 	add(file, "cert", external, "client certificate file for --endpoints", d.Credentials.Cert)
 	add(file, "key", external, "private key file for cert", d.Credentials.Key)
-	add("", "server-name", external, "name to expect in the certificates of --endpoints, if not their host", Text{})
+	add("", "server-name", external,
+		"name to expect in the certificates of --endpoints, if not their host; also the default of the header Host", Text{})
 	add(false, "skip-verify", external+` default:"false"`, "accept any certificate from --endpoints", Text{})
 	add(target.UserName(""), "user", external, "user name for --endpoints", d.Credentials.User)
 	add(file, "password-file", external, "file with the user's password", d.Credentials.Password)

@@ -35,6 +35,7 @@ func (s *Service) validate() error {
 
 	v := &validator{Service: s}
 	v.operations()
+	v.headers()
 	v.status()
 	v.member()
 	v.login()
@@ -74,22 +75,37 @@ func (v *validator) operations() {
 	if v.protocol == protocolRESP && !d.ErrorAt.IsZero() {
 		v.fail(d.ErrorAt, "%s has no effect on RESP, which has error replies", v.key("error-at"))
 	}
+	if d.StaleReads && d.Get.IsZero() && d.Scan.IsZero() {
+		v.fail(Text{}, "%s has no effect without %s", v.key("stale-reads"), v.key("get"))
+	}
+	if v.options.FromFlags && !d.Proto.IsZero() && !protocolsOf(d.operationTexts())[protocolGRPC] {
+		v.fail(d.Proto, "%s has no effect without a gRPC call", v.key("proto"))
+	}
+}
 
+// protocolsOf returns the protocols of those calls that are valid.
+func protocolsOf(calls []Text) map[protocol]bool {
 	protocols := map[protocol]bool{}
-	calls := []Text{d.Put, d.Get, d.StaleGet, d.Delete, d.DeletePrefix, d.Scan, d.Status.Call, d.Member.Call, d.Login.Call}
 	for _, text := range calls {
 		if syntax, err := parseCall(text.Value); err == nil {
 			protocols[syntax.protocol] = true
 		}
 	}
-	if v.options.FromFlags && !d.Proto.IsZero() && !protocols[protocolGRPC] {
-		v.fail(d.Proto, "%s has no effect without a gRPC call", v.key("proto"))
-	}
-	for _, text := range d.Headers {
-		v.header(v.key("header"), text)
-		if !protocols[protocolGRPC] && !protocols[protocolHTTP] {
-			v.fail(text, "%s has no effect on RESP: for a password, %s", v.key("header"), v.credentialsHint())
+	return protocols
+}
+
+func (d *Description) operationTexts() []Text {
+	return []Text{d.Put, d.Get, d.StaleGet, d.Delete, d.DeletePrefix, d.Scan}
+}
+
+func (v *validator) headers() {
+	var hasHost bool
+	for _, text := range v.description.Headers {
+		isHost := v.header(v.key("header"), text).is("Host")
+		if isHost && hasHost {
+			v.fail(text, "%s sets Host twice", v.key("header"))
 		}
+		hasHost = hasHost || isHost
 	}
 }
 
@@ -152,11 +168,26 @@ func (v *validator) together(name string, text Text, otherName string, other Tex
 	v.requires(otherName, other, name, text)
 }
 
-func (v *validator) header(name string, text Text, local ...string) {
-	if _, err := splitHeader(text.Value); err != nil {
+// header rejects a header that would not reach the store, and returns it otherwise.
+func (v *validator) header(name string, text Text, local ...string) header {
+	h, err := splitHeader(text.Value)
+	if err != nil {
 		v.fail(text, "%s %w", name, err)
 	}
 	v.placeholders(name, text, nil, local...)
+
+	d := v.description
+	operations := protocolsOf(d.operationTexts())
+	all := protocolsOf(append(d.operationTexts(), d.Status.Call, d.Member.Call, d.Login.Call))
+	switch {
+	case !all[protocolGRPC] && !all[protocolHTTP]:
+		v.fail(text, "%s has no effect on RESP: for a password, %s", name, v.credentialsHint())
+	case h.isReserved(protocolHTTP) && all[protocolHTTP]:
+		v.fail(text, "%s cannot set %s, which depends on each request: omit it", name, h.name)
+	case h.isReserved(protocolGRPC) && (operations[protocolGRPC] || !all[protocolHTTP]):
+		v.fail(text, "%s cannot set %s, which is reserved in gRPC: omit it", name, h.name)
+	}
+	return h
 }
 
 // call checks a call, which may use the local placeholders besides the holes of its purpose.
