@@ -49,7 +49,10 @@ func (t *trial) preload(ctx context.Context) error {
 		start := time.Now()
 		var err error
 		if keys, err = t.writeKeys(ctx, task); err != nil {
-			return err
+			return blameValueSize(err, task.Load, func(cfg load.Config) error {
+				_, err := t.writeKeys(ctx, t.newTask(remote.Preload, cfg))
+				return err
+			})
 		}
 		loadRate = float64(keys) / time.Since(start).Seconds()
 	}

@@ -160,6 +160,9 @@ func Execute(ctx context.Context, opts Options) (*results.Run, error) {
 	if err := r.checkStores(ctx); err != nil {
 		return r.run, err
 	}
+	for _, note := range connectionNotes(ctx, r.Matrix, r.Endpoints) {
+		r.Notify(note)
+	}
 
 	machineUsage := startCPUMonitor()
 	err := r.runTrials(ctx)

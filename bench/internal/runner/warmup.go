@@ -36,17 +36,21 @@ var warmupInterval = 500 * time.Millisecond
 // waitUntilServing blocks until servers that have just started acknowledge a put. Their ports may
 // accept connections long before that.
 func (t *trial) waitUntilServing(ctx context.Context) error {
-	task := t.newTask(remote.Preload, t.loadConfig())
-	task.Load.Clients = 1
-	task.Load.Keys = 1
-	var lastErr error
-	for {
+	put := func(cfg load.Config) error {
+		task := t.newTask(remote.Preload, cfg)
 		tgt, err := driver.NewClient(task.Target, task.Options)
 		if err != nil {
-			return err
+			return load.Permanent(err)
 		}
 		_, err = task.Run(ctx, tgt)
-		err = errors.Join(err, tgt.Close())
+		return errors.Join(err, tgt.Close())
+	}
+	var lastErr error
+	for {
+		err := put(singlePut(t.loadConfig()))
+		if err != nil {
+			err = blameValueSize(err, t.loadConfig(), put)
+		}
 		if err == nil || load.IsPermanent(err) {
 			return err
 		}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
+	"strconv"
 	"strings"
 	"unicode"
 
@@ -13,6 +15,7 @@ import (
 
 	"raftlab/bench/internal/secret"
 	"raftlab/bench/target"
+	"raftlab/internal/h2"
 	"raftlab/kv/setting"
 )
 
@@ -78,6 +81,9 @@ func (n *nodes) advice(err error, size setting.Size) string {
 			advice += fmt.Sprintf(", or %s, %s and %s", c.CACert, c.Cert, c.Key)
 		}
 		return advice
+	case size > 0 && isTooLarge(err):
+		return fmt.Sprintf("a value of %s exceeds the server's limit on the size of a message: use smaller values, "+
+			"or raise that limit", size)
 	case isUnauthenticated(err) && n.connection.External:
 		return "the credentials are missing or wrong: " + s.credentialsHint()
 	}
@@ -92,6 +98,22 @@ func suggestedSizeLimit(valueSize setting.Size) setting.Size {
 		step     = 1 << 20
 	)
 	return (valueSize + overhead + step - 1) / step * step
+}
+
+// tooLargeMessages matches the errors for an oversized request of gRPC in Go, C++, Node.js, Java, .NET
+// and Rust, and of Redis. gRPC uses the same code for that as for overload.
+var tooLargeMessages = regexp.MustCompile(
+	`larger than max|message exceeds (the )?maximum|message length too large|invalid bulk length`)
+
+// isTooLarge reports whether a server or a proxy has rejected a request because of its size.
+func isTooLarge(err error) bool {
+	if response, ok := errors.AsType[*httpError](err); ok {
+		return response.code == http.StatusRequestEntityTooLarge
+	}
+	if response, ok := errors.AsType[*h2.HTTPError](err); ok {
+		return response.Status == strconv.Itoa(http.StatusRequestEntityTooLarge)
+	}
+	return tooLargeMessages.MatchString(err.Error())
 }
 
 // isTLSError reports whether a TLS handshake failed. It inspects the message, because a gRPC status

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -204,6 +205,9 @@ func (c *client) chooseLeader(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if state.role == roleLeader {
+		state.node = c.settleClaims(ctx, state.node)
+	}
 	c.current.Store(int64(state.node))
 	// Only Member tells a follower that has a leader from a replica that has lost its primary.
 	c.mayUseFollower = external && (state.role != roleLeader || c.finder.member != nil)
@@ -211,6 +215,55 @@ func (c *client) chooseLeader(ctx context.Context) (err error) {
 		return c.noteEndpoint(ctx, state)
 	}
 	return nil
+}
+
+// settleClaims returns the first of the endpoints that claim to lead, of which known is one, so that
+// all clients choose the same. If there are several, it adds a note. During a fault that is normal,
+// so failOver does not ask.
+func (c *client) settleClaims(ctx context.Context, known int) int {
+	leaders := c.finder.allLeaders(ctx, known)
+	if len(leaders) > 1 && !c.finder.isOneNode(ctx, leaders) {
+		var names []string
+		for _, node := range leaders {
+			name := fmt.Sprint("node ", node+1) // its port differs from trial to trial
+			if c.connection.External {
+				name = c.connection.Endpoints[node]
+			}
+			names = append(names, name)
+		}
+		c.addNote("%s each claim to be the leader, so they may belong to different clusters: the load goes to %s",
+			strings.Join(names, " and "), names[0])
+	}
+	return leaders[0]
+}
+
+// allLeaders asks each node other than a known leader once, and returns all leaders in order.
+func (f *leaderFinder) allLeaders(ctx context.Context, known int) (leaders []int) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	roles := make([]role, len(f.endpoints))
+	roles[known] = roleLeader
+	var wg sync.WaitGroup
+	for node := range roles {
+		if node != known {
+			wg.Go(func() { roles[node], _ = f.ask(ctx, node) })
+		}
+	}
+	wg.Wait()
+	for node, role := range roles {
+		if role == roleLeader {
+			leaders = append(leaders, node)
+		}
+	}
+	return leaders
+}
+
+// isOneNode reports whether several endpoints are known to lead to the same node, as a proxy may.
+func (f *leaderFinder) isOneNode(ctx context.Context, nodes []int) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	first, identifyAgain := f.identify(ctx, nodes[0])
+	return first != "" && !slices.ContainsFunc(nodes[1:], func(node int) bool { return identifyAgain(node) != first })
 }
 
 // failOver is called after an operation at the given node has failed. It does not wait. Until a new
@@ -271,7 +324,17 @@ func (c *client) noteEndpoint(ctx context.Context, state nodeState) error {
 
 // reachesSeveralNodes reports whether two new connections to an endpoint lead to different nodes.
 func (f *leaderFinder) reachesSeveralNodes(ctx context.Context, node int) bool {
-	identify := func(c call, selector Text) string {
+	first, identifyAgain := f.identify(ctx, node)
+	second := identifyAgain(node)
+	return first != "" && second != "" && first != second
+}
+
+// identify returns the identity of the node that a new connection to an endpoint reaches, or "" if it
+// is unknown. again asks an endpoint the same question, so that the results can be compared.
+func (f *leaderFinder) identify(ctx context.Context, node int) (id string, again func(node int) string) {
+	d := f.service.description
+	c, selector := f.member, d.Member.ID
+	again = func(node int) string {
 		if c == nil || selector.IsZero() {
 			return ""
 		}
@@ -280,13 +343,9 @@ func (f *leaderFinder) reachesSeveralNodes(ctx context.Context, node int) bool {
 		r, _ := c.send(ctx, l, arguments{}) // after an error, the identity is empty
 		return f.service.patterns.first(selector, string(r.data))
 	}
-	d := f.service.description
-	c, selector := f.member, d.Member.ID
-	first := identify(c, selector)
-	if first == "" {
+	if id = again(node); id == "" {
 		c, selector = f.status, d.Status.ID
-		first = identify(c, selector)
+		id = again(node)
 	}
-	second := identify(c, selector)
-	return first != "" && second != "" && first != second
+	return id, again
 }
