@@ -79,9 +79,9 @@ type TextClient interface {
 	NeedsText() bool
 }
 
-// StreamLimiter is an optional interface for a [Client] whose server may limit the calls in flight per
-// connection, as HTTP/2 does. Unless [Connection.ConnsFixed] is set, the client must open as many
-// connections as its calls need. The report has a note if the limit matters.
+// StreamLimiter is an optional interface for a [Client] whose server may limit the calls in flight
+// per connection, as HTTP/2 does. Unless [Connection.ConnsFixed] is set, the client must open as
+// many connections as its calls need. The report has a note if the limit matters.
 type StreamLimiter interface {
 	// StreamLimit returns the limit, or 0 if it is unknown. It is called before Close.
 	StreamLimit() int

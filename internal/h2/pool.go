@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// Pool spreads unary RPCs over several connections to one server, so that no call waits for a stream
-// while another connection has one to spare. It is safe for concurrent use.
+// Pool spreads unary RPCs over several connections to one server, so that no call waits for a
+// stream while another connection has one to spare. It is safe for concurrent use.
 type Pool struct {
 	newClient func() *Client
 	size      int

@@ -105,8 +105,8 @@ func MinConns(clients int) int {
 	return max(1, (clients+client.MaxCallsPerConn-1)/client.MaxCallsPerConn)
 }
 
-// StreamNotes returns a note for the report if the server's limit of concurrent streams is too low for
-// the connections in o, with which the client was created.
+// StreamNotes returns a note for the report if the server's limit of concurrent streams is too low
+// for the connections in o, with which the client was created.
 func StreamNotes(client Client, o Options) []string {
 	var inner any = client
 	if c, ok := client.(*systemClient); ok && c.connectErr == nil {

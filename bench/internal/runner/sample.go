@@ -77,8 +77,9 @@ func (b *testbed) sample(ctx context.Context) sample {
 
 func cpuNanos(u *labv1.UsageResponse) uint64 { return u.GetCpuUserNanos() + u.GetCpuSystemNanos() }
 
-// processUsage reads the CPU time and the memory of a process tree (see subprocess.Tree) from /proc,
-// for servers that have no debug port. It returns nil if all members of the tree have exited.
+// processUsage reads the CPU time and the memory of a process tree (see subprocess.Tree) from
+// /proc, for servers that have no debug port. It returns nil if all members of the tree have
+// exited.
 func processUsage(pid int) *labv1.UsageResponse {
 	tree := subprocess.Tree(pid)
 	if len(tree) == 0 {
@@ -87,7 +88,8 @@ func processUsage(pid int) *labv1.UsageResponse {
 	return &labv1.UsageResponse{CpuUserNanos: uint64(cpuTime(tree)), PeakRssBytes: subprocess.Memory(tree)}
 }
 
-// cpuTime returns the CPU time that a process tree has used, including its members that have exited.
+// cpuTime returns the CPU time that a process tree has used, including its members that have
+// exited.
 func cpuTime(tree []procfs.ProcStat) (total time.Duration) {
 	const ticksPerSecond = 100 // USER_HZ, as package procfs also assumes
 	for _, member := range tree {

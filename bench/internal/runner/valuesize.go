@@ -15,10 +15,10 @@ func singlePut(cfg load.Config) load.Config {
 	return cfg
 }
 
-// blameValueSize finds out whether puts have failed with err because the values of cfg are too large.
-// Servers report their message limit in many ways, and some just close the connection, so it tries
-// the largest value between two tiny ones, using preload. If only the tiny ones are accepted, it
-// returns a permanent error that says so, and otherwise err.
+// blameValueSize finds out whether puts have failed with err because the values of cfg are too
+// large. Servers report their message limit in many ways, and some just close the connection, so it
+// tries the largest value between two tiny ones, using preload. If only the tiny ones are accepted,
+// it returns a permanent error that says so, and otherwise err.
 func blameValueSize(err error, cfg load.Config, preload func(load.Config) error) error {
 	const tinySize = 8
 	largest := int(cfg.SmallSizes().Max())

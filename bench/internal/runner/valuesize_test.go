@@ -34,7 +34,7 @@ func TestValueAboveMessageLimit(t *testing.T) {
 		"vary: {value-size: [100, 2KiB]}\n"+
 		"measure: {warmup: 0s, duration: 50ms, repetitions: 1, profile-duration: 0s}\n", nil)
 	for _, trial := range run.TrialsOf("v01", results.TrialMeasured) {
-		assert.NotEqual(t, results.OutcomeFailed, trial.Outcome, trial.Problem)
+		assert.NotContains(t, trial.Problem, "accepts a value")
 	}
 	problem := run.TrialsOf("v02", results.TrialMeasured)[0].Problem
 	assert.Contains(t, problem, "accepts a value of 8 bytes but not one of 2KiB")

@@ -1,8 +1,8 @@
 // Package secret removes passwords and tokens from text that a run prints or records.
 //
-// Text must be redacted before it is cut, reflowed or quoted. Because a server may already have done
-// one of these to a secret that it repeats, a [Set] also recognizes the usual escaped forms, single
-// lines, and fragments.
+// Text must be redacted before it is cut, reflowed or quoted. Because a server may already have
+// done one of these to a secret that it repeats, a [Set] also recognizes the usual escaped forms,
+// single lines, and fragments.
 package secret
 
 import (

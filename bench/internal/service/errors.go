@@ -100,8 +100,8 @@ func suggestedSizeLimit(valueSize setting.Size) setting.Size {
 	return (valueSize + overhead + step - 1) / step * step
 }
 
-// tooLargeMessages matches the errors for an oversized request of gRPC in Go, C++, Node.js, Java, .NET
-// and Rust, and of Redis. gRPC uses the same code for that as for overload.
+// tooLargeMessages matches the errors for an oversized request of gRPC in Go, C++, Node.js, Java,
+// .NET and Rust, and of Redis. gRPC uses the same code for that as for overload.
 var tooLargeMessages = regexp.MustCompile(
 	`larger than max|message exceeds (the )?maximum|message length too large|invalid bulk length`)
 

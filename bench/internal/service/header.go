@@ -52,7 +52,8 @@ type encodedHeaders struct {
 	grpc           []hpack.HeaderField
 }
 
-// encodeHeaders encodes headers. The header Host, which is :authority in gRPC, defaults to defaultHost.
+// encodeHeaders encodes headers. The header Host, which is :authority in gRPC, defaults to
+// defaultHost.
 func encodeHeaders(headers []header, defaultHost string) encodedHeaders {
 	var e encodedHeaders
 	var host string

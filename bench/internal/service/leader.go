@@ -217,9 +217,9 @@ func (c *client) chooseLeader(ctx context.Context) (err error) {
 	return nil
 }
 
-// settleClaims returns the first of the endpoints that claim to lead, of which known is one, so that
-// all clients choose the same. If there are several, it adds a note. During a fault that is normal,
-// so failOver does not ask.
+// settleClaims returns the first of the endpoints that claim to lead, of which known is one, so
+// that all clients choose the same. If there are several, it adds a note. During a fault that is
+// normal, so failOver does not ask.
 func (c *client) settleClaims(ctx context.Context, known int) int {
 	leaders := c.finder.allLeaders(ctx, known)
 	if len(leaders) > 1 && !c.finder.isOneNode(ctx, leaders) {
@@ -329,8 +329,8 @@ func (f *leaderFinder) reachesSeveralNodes(ctx context.Context, node int) bool {
 	return first != "" && second != "" && first != second
 }
 
-// identify returns the identity of the node that a new connection to an endpoint reaches, or "" if it
-// is unknown. again asks an endpoint the same question, so that the results can be compared.
+// identify returns the identity of the node that a new connection to an endpoint reaches, or "" if
+// it is unknown. again asks an endpoint the same question, so that the results can be compared.
 func (f *leaderFinder) identify(ctx context.Context, node int) (id string, again func(node int) string) {
 	d := f.service.description
 	c, selector := f.member, d.Member.ID

@@ -74,16 +74,17 @@ func TestOptionsWithoutEffectAreRejected(t *testing.T) {
 		grpcPut = "put: a.B/Put\n"
 		login   = "login: {call: POST /login, token-at: token, header: 'Token: ${token}'}\n"
 	)
+	respLogin := strings.Replace(login, "POST /login", "redis LOGIN", 1)
 	for source, want := range map[string]string{
-		grpcPut + "headers: [':authority: a']":                              "use 'Host: NAME'",
-		grpcPut + "headers: ['content-type: a/b']":                          "cannot set content-type, which is reserved in gRPC",
-		grpcPut + "headers: ['Connection: close']":                          "cannot set Connection, which is reserved in gRPC",
-		grpcPut + "headers: ['grpc-encoding: gzip']":                        "cannot set grpc-encoding",
-		httpPut + "headers: ['Content-Length: 1']":                          "cannot set Content-Length",
-		httpPut + "headers: ['Host: a', 'host: b']":                         "sets Host twice",
-		httpPut + "stale-reads: true":                                       "stale-reads has no effect without get",
-		respCalls + "headers: ['Host: a']":                                  "has no effect on RESP",
-		respCalls + strings.Replace(login, "POST /login", "redis LOGIN", 1): "login.header has no effect on RESP",
+		grpcPut + "headers: [':authority: a']":       "use 'Host: NAME'",
+		grpcPut + "headers: ['content-type: a/b']":   "cannot set content-type, which is reserved in gRPC",
+		grpcPut + "headers: ['Connection: close']":   "cannot set Connection, which is reserved in gRPC",
+		grpcPut + "headers: ['grpc-encoding: gzip']": "cannot set grpc-encoding",
+		httpPut + "headers: ['Content-Length: 1']":   "cannot set Content-Length",
+		httpPut + "headers: ['Host: a', 'host: b']":  "sets Host twice",
+		httpPut + "stale-reads: true":                "stale-reads has no effect without get",
+		respCalls + "headers: ['Host: a']":           "has no effect on RESP",
+		respCalls + respLogin:                        "login.header has no effect on RESP",
 	} {
 		_, err := parse(source)
 		assert.ErrorContains(t, err, want, source)

@@ -51,8 +51,8 @@ func (n *node) script(text service.Text) (string, error) {
 	return guard + "exec >&2; cd " + cli.ShellQuote(n.nodeDir(n.id)) + "\n" + body, nil
 }
 
-// environment returns the variables that the shell gets in addition to the minimal ones, in order to
-// run a script.
+// environment returns the variables that the shell gets in addition to the minimal ones, in order
+// to run a script.
 func (n *node) environment(text service.Text) ([]string, error) {
 	env := slices.Clone(n.variables)
 	for _, name := range slices.Sorted(maps.Keys(n.config.Environment)) {

@@ -57,8 +57,8 @@ func (f *File) start(ctx context.Context, c target.Cluster) (*target.Servers, er
 	return servers, nil
 }
 
-// redactor returns the set of the file's secrets. A run records errors, which may quote a server that
-// quotes its arguments.
+// redactor returns the set of the file's secrets. A run records errors, which may quote a server
+// that quotes its arguments.
 func (f *File) redactor() *secret.Set { return secret.NewSet(f.secrets...) }
 
 // deploy starts a cluster and waits until it is ready.
@@ -264,8 +264,8 @@ func (n *node) try(ctx context.Context, step setupStep) (err error) {
 	return nil
 }
 
-// prepareCall returns a call in which each value has a placeholder of its own, and the values by the
-// names of these. The client then escapes each value for its place in the request.
+// prepareCall returns a call in which each value has a placeholder of its own, and the values by
+// the names of these. The client then escapes each value for its place in the request.
 func (n *node) prepareCall(call service.Text) (service.Text, map[string]string) {
 	values := map[string]string{}
 	call.Value = n.substitute(call.Value, func(name, value string) string {
