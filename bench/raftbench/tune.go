@@ -27,10 +27,11 @@ const defaultBudget = 3 * time.Minute
 
 const tuneDescription = "Search for the best configuration of a store, and confirm its gain on fresh clusters.\n\n" +
 	"--set describes the workload and the configuration to start from. The result is the smallest set of changes " +
-	"that achieves the gain. The changes are printed as server options, and the gain with a 95% confidence interval. " +
+	"that was found to achieve the gain. " +
+	"The changes are printed as server options, and the gain with a 95% confidence interval. " +
 	`The search tries the values that "run settings" ranks, and the target's defaults.` + "\n\n" +
 	"Settings that affect a guarantee, such as durability, read consistency, TLS and election timeouts, never " +
-	"change. A configuration that causes errors or loses a write is excluded.\n\n" +
+	"change. A configuration that causes errors is excluded. If it loses a write, so are all its changes.\n\n" +
 	"With --set target=FILE.yaml, the run executes the shell commands in that file: " +
 	"trust it as you would a Makefile.\n\n" +
 	`Exit codes:

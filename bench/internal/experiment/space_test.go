@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -61,7 +62,7 @@ func TestSpaceLeadsBackToDefaults(t *testing.T) {
 
 // The experiment that checks a result measures exactly the two configurations of the confirmation.
 func TestWriteCheck(t *testing.T) {
-	for _, workload := range []string{"", "value-size=1MiB", "workload=ycsb-a", "rate=100 storage=wal"} {
+	for _, workload := range []string{"", "value-size=1MiB", "workload=ycsb-a", "rate=100 storage=wal", "keys=50"} {
 		s, err := newTestSpace(t, poorStart+" "+workload)
 		require.NoError(t, err)
 		var file bytes.Buffer
@@ -76,7 +77,20 @@ func TestWriteCheck(t *testing.T) {
 		assert.Equal(t, s.Matrix.Variants[0].Config, m.Variants[0].Config, workload)
 		assert.Equal(t, s.Variant(s.Defaults(), results.TunedID).Config, m.Variants[1].Config, workload)
 		assert.Equal(t, m.Variants[0].ID, m.Variants[1].BaselineID)
+		assert.Equal(t, workload == "keys=50", e.IsExplicit("keys"), "%s: explicit keys are preloaded", workload)
 	}
+}
+
+func TestCheckKeepsTheChosenDurations(t *testing.T) {
+	s, err := newTestSpace(t, poorStart)
+	require.NoError(t, err)
+	s.Matrix.experiment.Measure = Measure{Warmup: time.Minute, FixedWarmup: true, Duration: time.Hour, FixedDuration: true}
+	var file bytes.Buffer
+	require.NoError(t, s.WriteCheck(&file, s.Defaults()))
+	e, err := Parse(file.Bytes(), results.CheckFile)
+	require.NoError(t, err)
+	assert.Equal(t, time.Minute, e.Measure.Warmup)
+	assert.Equal(t, time.Hour, e.Measure.Duration)
 }
 
 func TestSpaceErrors(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"regexp"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 
@@ -81,6 +82,9 @@ func (s *Space) Changes(config []int) []results.SettingChange {
 	return changes
 }
 
+// checkWindow is the shortest measurement window of the experiment that WriteCheck writes.
+const checkWindow = 2 * time.Second
+
 // checkDocument is the experiment file that WriteCheck writes.
 type checkDocument struct {
 	Name     string              `yaml:"name"`
@@ -101,7 +105,9 @@ func (s *Space) WriteCheck(w io.Writer, config []int) error {
 	after := s.settings(config).effective()
 
 	fixed := e.Fixed.toMap()
-	for _, key := range []string{"clients", "keys", "log-retention"} { // see scaleToValueSize
+	// See scaleToValueSize. It derives the same keys for the file, where they must not be spelled out
+	// unless the user did, because they would then be preloaded.
+	for _, key := range []string{"clients", "log-retention"} {
 		if s.start.uses(key) {
 			fixed[key] = s.start.Get(key)
 		}
@@ -133,10 +139,16 @@ func (s *Space) WriteCheck(w io.Writer, config []int) error {
 		Baseline: start,
 		Metric:   e.Metric,
 		Ceiling:  "none",
-		Measure:  map[string]any{"duration": "2s", "repetitions": 2 * stats.MinRepetitions},
+		Measure:  map[string]any{"duration": checkWindow.String(), "repetitions": 2 * stats.MinRepetitions},
 	}
 	if s.start.Load.Rate > 0 { // the run command chooses a long window for an open loop
 		doc.Measure = map[string]any{"repetitions": stats.MinRepetitions}
+	}
+	if e.Measure.FixedDuration && e.Measure.Duration > checkWindow {
+		doc.Measure["duration"] = e.Measure.Duration.String()
+	}
+	if e.Measure.FixedWarmup {
+		doc.Measure["warmup"] = e.Measure.Warmup.String()
 	}
 	return yaml.NewEncoder(w).Encode(doc)
 }

@@ -81,14 +81,20 @@ func TestTune(t *testing.T) {
 			report: `=> Use shards=4: \+2\d% throughput`,
 		},
 		{
-			name:   "a guarantee",
-			truth:  groundTruth{Effects: map[string]float64{"build=new": 1}},
-			report: `=> Nothing better was found; a gain above \d% is unlikely among these values.* a guarantee: build`,
+			name:  "a guarantee",
+			truth: groundTruth{Effects: map[string]float64{"build=new": 1}},
+			report: `=> Nothing better was found; a gain above \d% is unlikely among the 4 configurations ` +
+				`that the search measured\. [^O].* a guarantee: build`,
+		},
+		{
+			name:   "a pair that is never tried",
+			truth:  groundTruth{Effects: map[string]float64{"cache=large": -1, "shards=4": -1, "cache=large shards=4": 2.5}},
+			report: `is unlikely among the 3 configurations that the search measured\. Other combinations`,
 		},
 		{
 			name:   "a lost write",
 			truth:  groundTruth{Effects: bothHelp, LosesWrites: "cache=large"},
-			report: `=> Use shards=4: .* ! cache=large is excluded: consistency violation: `,
+			report: `=> Use shards=4: .* stopped changing cache\. .* ! cache=large is excluded: consistency violation: `,
 		},
 		{
 			name:   "a value that does not start",

@@ -19,11 +19,19 @@ func (r *Report) concludeTuning(result *analysis.Result) string {
 	if t == nil {
 		return ""
 	}
-	var changes []string
+	var changes, doubtful []string
 	for _, change := range t.Changes {
-		changes = append(changes, formatSetting(change.Name, change.To))
+		text := formatSetting(change.Name, change.To)
+		changes = append(changes, text)
+		if change.Doubtful {
+			doubtful = append(doubtful, text)
+		}
 	}
 	name := strings.Join(changes, " ")
+	var caveat string
+	if len(doubtful) > 0 {
+		caveat = " The search did not show that the gain needs " + strings.Join(doubtful, " or ") + "."
+	}
 	quantity := results.MetricByKey(result.Metric).Quantity
 	effect := formatDelta(t.Ratio) + " " + quantity
 	if t.Ratio.HasInterval() {
@@ -45,11 +53,11 @@ func (r *Report) concludeTuning(result *analysis.Result) string {
 			"use fewer clients or a higher limit.", t.SLO, r.variant(results.StartID).Variant.Config["clients"])
 	case t.Verdict == results.TuningImproved && t.StartMissesSLO:
 		return fmt.Sprintf("Use %s: it meets the SLO %s, which the starting configuration misses, with %s.",
-			name, t.SLO, effect)
+			name, t.SLO, effect) + caveat
 	case t.Verdict == results.TuningImproved && t.SLO != nil:
-		return fmt.Sprintf("Use %s: %s within the SLO %s, confirmed on fresh clusters.", name, effect, t.SLO)
+		return fmt.Sprintf("Use %s: %s within the SLO %s, confirmed on fresh clusters.", name, effect, t.SLO) + caveat
 	case t.Verdict == results.TuningImproved:
-		return fmt.Sprintf("Use %s: %s, confirmed on fresh clusters.", name, effect)
+		return fmt.Sprintf("Use %s: %s, confirmed on fresh clusters.", name, effect) + caveat
 	case t.BestPlausibleRatio == 0:
 		return "Nothing better was found, but the measurements cannot rule out a gain."
 	}
@@ -59,12 +67,22 @@ func (r *Report) concludeTuning(result *analysis.Result) string {
 	if results.IsLatency(result.Metric) {
 		gain = fmt.Sprintf("a reduction of the %s by more than %.0f%%", quantity, percent)
 	}
-	return "Nothing better was found; " + gain + " is unlikely among these values."
+	measured, isComplete := t.Coverage()
+	text := fmt.Sprintf("Nothing better was found; %s is unlikely among the %s that the search measured.",
+		gain, humanize.Plural(measured, "configuration"))
+	if !isComplete {
+		text += " Other combinations of these values may gain more."
+	}
+	return text
 }
 
 // tuningExclusions returns a line for each configuration that a tuning run has excluded.
 func (r *Report) tuningExclusions() []string {
 	var lines []string
+	if suspects := r.Run.Tuning.Suspects; len(suspects) > 0 {
+		lines = append(lines, "After a consistency violation, the search stopped changing "+humanize.List(suspects)+
+			". Exclude the cause with --keep, and search again.")
+	}
 	for _, c := range r.Run.Tuning.Excluded {
 		lines = append(lines, orBaseline(c.Changes)+" is excluded: "+c.Problem)
 	}

@@ -42,7 +42,7 @@ type Tuning struct {
 	// is TuningUnconfirmed, it is the search's own estimate, which is optimistic and has no interval.
 	Ratio stats.Estimate `json:"ratio"`
 	// BestPlausibleRatio is set if Verdict is TuningNothingBetter: a better ratio is unlikely among
-	// the values that were measured. It is 0 if the measurements support no such bound.
+	// the configurations that were measured. It is 0 if the measurements support no such bound.
 	BestPlausibleRatio float64 `json:"best_plausible_ratio,omitempty"`
 
 	// SLO is the limit on latency in a closed loop that a configuration must meet, or nil.
@@ -60,6 +60,9 @@ type Tuning struct {
 	Untested []string `json:"untested,omitempty"`
 	// Excluded lists the configurations that failed, returned errors or lost a write.
 	Excluded []TuningCluster `json:"excluded,omitempty"`
+	// Suspects names the settings that kept their starting values after a configuration that changed
+	// them had a consistency violation.
+	Suspects []string `json:"suspects,omitempty"`
 	// Stages holds the measurements of the search, in order.
 	Stages []TuningStage `json:"stages"`
 }
@@ -83,6 +86,8 @@ type SettingChange struct {
 	Option string `json:"option"`
 	// OptionKind says where Option belongs.
 	OptionKind OptionKind `json:"option_kind"`
+	// Doubtful reports that the search did not show this change to contribute to a confirmed gain.
+	Doubtful bool `json:"doubtful,omitempty"`
 }
 
 // OptionKind says how a server takes a setting.
@@ -118,3 +123,21 @@ type TuningCluster struct {
 
 // MissesSLO reports whether the run ended without a configuration that meets its SLO.
 func (t *Tuning) MissesSLO() bool { return t.StartMissesSLO && t.Verdict == TuningNothingBetter }
+
+// Coverage returns the number of different configurations that have a measurement, and whether these
+// are all combinations of the searched values.
+func (t *Tuning) Coverage() (configurations int, isComplete bool) {
+	measured := map[string]bool{}
+	for _, stage := range t.Stages {
+		for _, c := range stage.Clusters {
+			if c.Problem == "" {
+				measured[c.Changes] = true
+			}
+		}
+	}
+	combinations := 1.0 // an int could overflow
+	for _, s := range t.Searched {
+		combinations *= float64(len(s.Values))
+	}
+	return len(measured), float64(len(measured)) >= combinations
+}

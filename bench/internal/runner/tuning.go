@@ -215,6 +215,13 @@ func (t *tuner) recordResult(result *tune.Result) error {
 	case tune.Unconfirmed:
 	}
 	record.Changes = t.space.Changes(result.Candidate)
+	for i, change := range record.Changes {
+		isSame := func(c tune.Change) bool { return t.space.Axes[c.Setting].Key == change.Name }
+		record.Changes[i].Doubtful = slices.ContainsFunc(result.Doubtful, isSame)
+	}
+	for _, setting := range result.Suspects {
+		record.Suspects = append(record.Suspects, t.space.Axes[setting].Key)
+	}
 	record.Ratio = result.Gain
 	record.BestPlausibleRatio = result.MaxGain
 	if !t.metric.HigherIsBetter { // the search maximizes the reciprocal

@@ -209,7 +209,7 @@ func (t *tuner) score(trial *results.Trial) tune.Measurement {
 	default:
 		return tune.Measurement{Score: math.Log(value) - sloPenalty*t.sloExcess(*trial)}
 	}
-	return tune.Measurement{Failure: errors.New(problem)}
+	return tune.Measurement{Failure: errors.New(problem), Unsafe: len(trial.Violations) > 0}
 }
 
 // sloExcess returns the logarithm of the factor by which the median of the trials exceeds the latency

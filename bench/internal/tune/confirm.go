@@ -10,10 +10,11 @@ import (
 
 // confirm compares the best configuration with the starting point on fresh clusters, and reaches
 // the verdict. There is only one such comparison, so its interval is free of selection bias. A
-// candidate that fails is replaced with the next one while there is time.
+// candidate that fails is replaced with the next one while there is time. The first candidate is
+// confirmed even if the search has run late, since all of its time would otherwise be wasted.
 func (s *search) confirm(ctx context.Context) error {
 	s.budget.isConfirming = true
-	for {
+	for first := true; ; first = false {
 		candidate := s.challenger()
 		if candidate == nil {
 			s.propose(s.start)
@@ -23,8 +24,7 @@ func (s *search) confirm(ctx context.Context) error {
 		if len(s.model.observations) > 0 {
 			s.propose(candidate)
 		}
-		// Half of the shortest confirmation still yields an interval, if the search has run late.
-		if s.budget.remaining() < s.budget.minConfirmation()/2 {
+		if !first && s.budget.remaining() < s.budget.minConfirmation()/2 {
 			return nil
 		}
 		gain, ok, err := s.compare(ctx, candidate)
@@ -51,14 +51,13 @@ func (s *search) challenger() Config {
 	return nil
 }
 
-// compare spends the rest of the budget on pairs of clusters, and returns the candidate's gain with
-// the interval of a paired t-test. The clusters of a pair are adjacent in their stage, in random
-// order, which cancels drift even if the measurer cannot interleave them. It returns false if the
-// candidate failed.
+// compare spends the rest of the budget on pairs of clusters, but measures at least the minPairs that
+// an interval needs. It returns the candidate's gain with the interval of a paired t-test. The
+// clusters of a pair are adjacent in their stage, in random order, which cancels drift even if the
+// measurer cannot interleave them. It returns false if the candidate failed.
 func (s *search) compare(ctx context.Context, candidate Config) (gain stats.Estimate, ok bool, err error) {
 	b := &s.budget
 	pairs := max(minPairs, min(maxPairs, b.affordable(b.remaining(), b.measurement())/2))
-	pairs = min(pairs, b.affordable(b.remaining(), b.MinMeasurement)/2)
 	perStage := b.MaxClusters / 2
 	var ratios []float64
 	for stages := (pairs + perStage - 1) / perStage; stages > 0; stages-- {
@@ -99,6 +98,7 @@ func (s *search) conclude(gain stats.Estimate) {
 	if gain.HasInterval() && gain.Lo > threshold {
 		s.result.Verdict = Improved
 		s.result.Advice = s.result.Candidate
+		s.result.Doubtful = s.doubtful(s.result.Advice)
 		return
 	}
 	s.result.Verdict = NothingBetter

@@ -190,15 +190,34 @@ func (s *search) pruneDesign(size int) []Config {
 }
 
 // maxGain returns the 95th percentile of the posterior distribution of the largest gain over the
-// starting point, as a ratio.
+// starting point, as a ratio. It covers only the configurations that were measured, because the
+// model knows nothing about an interaction between changes that never ran together.
 func (s *search) maxGain() float64 {
 	const draws = 100
-	incumbent := s.incumbent()
+	measured := s.ranking()
 	gains := make([]float64, draws)
 	for i := range gains {
 		values := s.model.draw(s.random)
-		gains[i] = s.model.score(s.optimum(incumbent, values, 0), values) - s.model.score(s.start, values)
+		for _, c := range measured {
+			gains[i] = max(gains[i], s.model.score(c, values)-s.model.score(s.start, values))
+		}
 	}
 	slices.Sort(gains)
-	return math.Exp(max(0, gains[draws*95/100]))
+	return math.Exp(gains[draws*95/100])
+}
+
+// doubtful returns the changes of a confirmed configuration that the search has not shown to help. The
+// margin is wide, because the search has kept the changes that noise favored. They cannot simply be
+// dropped: of several changes that relieve the same bottleneck, each seems needless.
+func (s *search) doubtful(c Config) []Change {
+	if c.distance() == 1 { // the confirmation has measured this change by itself
+		return nil
+	}
+	return slices.DeleteFunc(c.changesFrom(s.start), func(change Change) bool {
+		if len(s.model.observations) == 0 {
+			return false
+		}
+		loss, deviation := s.model.gain(c, c.with(Change{Setting: change.Setting}))
+		return loss > 3*deviation
+	})
 }

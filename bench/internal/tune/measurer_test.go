@@ -3,6 +3,7 @@ package tune
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -95,9 +96,21 @@ func (m *simulatedMeasurer) Measure(_ context.Context, stage Stage) (Outcome, er
 		measurement := Measurement{Score: math.Log(throughput) + luck}
 		if m.fails != nil {
 			measurement.Failure = m.fails(stage.Kind, c)
+			measurement.Unsafe = errors.Is(measurement.Failure, errLostWrite)
 		}
 		outcome.Measurements = append(outcome.Measurements, measurement)
 	}
 	m.elapsed += outcome.Elapsed
 	return outcome, nil
+}
+
+// bestMeasured returns the highest true gain among the configurations that were measured.
+func (m *simulatedMeasurer) bestMeasured() float64 {
+	best := 0.0
+	for _, stage := range m.stages {
+		for _, c := range stage.Configs {
+			best = max(best, m.truth(c))
+		}
+	}
+	return best
 }

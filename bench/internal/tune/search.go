@@ -54,6 +54,7 @@ func Search(ctx context.Context, space Space, options Options, measurer Measurer
 		err = nil
 	}
 	s.result.Untested = s.untested()
+	s.result.Suspects = s.region.suspects
 	s.result.Configs = len(s.measured)
 	s.result.Clusters = s.budget.clusters
 	s.result.Elapsed = s.budget.elapsed
@@ -158,6 +159,18 @@ func (s *search) recenter(margin float64) bool {
 	return true
 }
 
+// retreat starts a new model around the incumbent if the center has been excluded, since no change
+// to that center could be measured any more. It reports whether it did.
+func (s *search) retreat() bool {
+	if s.region.allows(s.model.center) {
+		return false
+	}
+	// The candidate is the incumbent, with its estimated gain over the starting point.
+	s.centerGain = math.Log(s.result.Gain.Center)
+	s.model = &model{center: s.result.Candidate}
+	return true
+}
+
 // screen measures each single change to the center. It returns true early if a change gains so much
 // that it has moved the center, which must then be screened. The changes that have waited longest
 // come first, as in a cyclic coordinate search.
@@ -187,7 +200,7 @@ func (s *search) screen(ctx context.Context) (recentered bool, err error) {
 			return false, err
 		}
 		// The evidence is a single cluster, and the best of many, so the margin is wider.
-		if stages > 1 && s.budget.canRescreen(changes) && s.recenter(2) {
+		if s.budget.canRescreen(changes) && (s.retreat() || stages > 1 && s.recenter(2)) {
 			return true, nil
 		}
 	}
@@ -219,7 +232,7 @@ func (s *search) refine(ctx context.Context) (recentered bool, err error) {
 		if err := s.explore(ctx, kind, configs, measurement); err != nil {
 			return false, err
 		}
-		if s.budget.canRescreen(len(s.moves)) && s.recenter(1) {
+		if s.budget.canRescreen(len(s.moves)) && (s.retreat() || s.recenter(1)) {
 			return true, nil
 		}
 	}
@@ -309,7 +322,7 @@ func (s *search) measure(
 		case m.Failure != nil && c.distance() == 0:
 			return nil, &StartError{Err: m.Failure}
 		case m.Failure != nil:
-			s.exclude(c, m.Failure)
+			s.exclude(c, m)
 		case math.IsNaN(m.Score) || math.IsInf(m.Score, 0):
 			return nil, fmt.Errorf("the measurer returned the score %v for %v; want a finite score or a failure", m.Score, c)
 		}
@@ -318,17 +331,24 @@ func (s *search) measure(
 }
 
 // exclude records a failure. It also excludes every configuration that contains the changes that
-// distinguish the failed one from the center, since any of them may be the cause.
-func (s *search) exclude(c Config, err error) {
-	if slices.ContainsFunc(s.result.Failures, func(f Failure) bool { return slices.Equal(f.Config, c) }) {
+// distinguish the failed one from the center and, if the failure is unsafe, every configuration that
+// changes any of the same settings.
+func (s *search) exclude(c Config, m Measurement) {
+	if m.Unsafe {
+		s.region.suspect(c)
+	}
+	if i := slices.IndexFunc(s.result.Failures, func(f Failure) bool { return slices.Equal(f.Config, c) }); i >= 0 {
+		if m.Unsafe { // the graver reason is the one to report
+			s.result.Failures[i].Err = m.Failure
+		}
 		return
 	}
-	s.result.Failures = append(s.result.Failures, Failure{Config: c, Err: err})
-	suspects := c.changesFrom(s.model.center)
-	if len(suspects) == 0 {
-		suspects = c.changesFrom(s.start)
+	s.result.Failures = append(s.result.Failures, Failure{Config: c, Err: m.Failure})
+	changes := c.changesFrom(s.model.center)
+	if len(changes) == 0 {
+		changes = c.changesFrom(s.start)
 	}
-	s.region.excluded = append(s.region.excluded, suspects)
+	s.region.excluded = append(s.region.excluded, changes)
 }
 
 // untested returns the changes that no measured configuration contains.

@@ -21,7 +21,10 @@ func (f measurerFunc) Measure(ctx context.Context, stage Stage) (Outcome, error)
 // twoGains has two changes that gain much, one that does nothing, and one that loses.
 var twoGains = small("two gains", Config{1, 1}, nil, 1.5, 1.2, 1, 0.6)
 
-var errLostWrite = errors.New("lost a write")
+var (
+	errCrash     = errors.New("crashed")
+	errLostWrite = errors.New("lost a write") // the simulatedMeasurer marks it as unsafe
+)
 
 // shortOptions makes a search cheap, for tests that need no precision.
 var shortOptions = Options{Budget: time.Minute, Seed: 1}
@@ -125,15 +128,15 @@ func TestFailedConfigurationsAreOut(t *testing.T) {
 					return nil
 				}
 				failedIn[c.key()] = len(measurer.stages)
-				return errLostWrite
+				return errCrash
 			}
 			options := Options{Budget: 2 * time.Minute, MaxClusters: 8}
 			result := mustSearch(t, twoGains.space(), options, measurer)
 			if !slices.Equal(result.Advice, test.want) || result.Verdict == Unconfirmed {
 				t.Errorf("the advice is %v (%s), want %v", result.Advice, result.Verdict, test.want)
 			}
-			if len(result.Failures) != len(failedIn) || !errors.Is(result.Failures[0].Err, errLostWrite) {
-				t.Errorf("the failures are %v, want %d lost writes", result.Failures, len(failedIn))
+			if len(result.Failures) != len(failedIn) || !errors.Is(result.Failures[0].Err, errCrash) {
+				t.Errorf("the failures are %v, want %d crashes", result.Failures, len(failedIn))
 			}
 		})
 	}
@@ -148,7 +151,7 @@ func TestRandomFailures(t *testing.T) {
 		measurer := newSimulatedMeasurer(twoGains, noise, seed)
 		measurer.fails = func(_ StageKind, c Config) error {
 			if c.distance() > 0 && measurer.random.Float64() < float64(seed)/60 {
-				return errLostWrite
+				return []error{errCrash, errLostWrite}[seed%2]
 			}
 			return nil
 		}

@@ -172,11 +172,14 @@ type tally struct {
 	advised int
 	// covered counts intervals that contain the true gain of the candidate.
 	covered int
-	// bounds holds each MaxGain, and exceeded counts those below the best possible gain.
+	// bounds holds each MaxGain, and exceeded counts those below the best gain that was measured.
 	bounds   []float64
 	exceeded int
-	// needless counts advised changes that could be undone without any loss.
+	// needless counts advised changes that could be undone without any loss, and unmarked those of
+	// them that are not listed as doubtful. doubted counts the other changes that are.
 	needless int
+	unmarked int
+	doubted  int
 	longest  time.Duration
 }
 
@@ -206,13 +209,20 @@ func simulate(t *testing.T, sc scenario, noise []float64, runs int) tally {
 		}
 		if result.MaxGain > 0 {
 			sum.bounds = append(sum.bounds, result.MaxGain-1)
-			if best > result.MaxGain {
+			if measurer.bestMeasured() > result.MaxGain {
 				sum.exceeded++
 			}
 		}
 		for _, change := range result.Advice.changesFrom(sc.pad(nil)) {
-			if sc.truth(result.Advice.with(Change{Setting: change.Setting})) >= advised {
+			isNeedless := sc.truth(result.Advice.with(Change{Setting: change.Setting})) >= advised
+			if isNeedless {
 				sum.needless++
+			}
+			switch isMarked := slices.Contains(result.Doubtful, change); {
+			case isNeedless && !isMarked:
+				sum.unmarked++
+			case isMarked && !isNeedless:
+				sum.doubted++
 			}
 		}
 		sum.longest = max(sum.longest, measurer.elapsed)
@@ -244,9 +254,10 @@ func TestSimulation(t *testing.T) {
 					100*sum.bounds[len(sum.bounds)/2], sum.exceeded, len(sum.bounds))
 			}
 			t.Logf("shortfall: mean %.1f%%, p95 %.1f%%, max %.1f%%; advised %d, harmful %d; coverage %.1f%%; "+
-				"needless changes %.2f; longest %.0f s; bounds: %s",
+				"needless changes %.2f, unmarked %.2f; useful but marked %.2f; longest %.0f s; bounds: %s",
 				100*shortfall, 100*sum.shortfalls[runs*95/100], 100*sum.shortfalls[runs-1], sum.advised, sum.harmful,
-				100*coverage, float64(sum.needless)/float64(runs), sum.longest.Seconds(), bounds)
+				100*coverage, float64(sum.needless)/float64(runs), float64(sum.unmarked)/float64(runs),
+				float64(sum.doubted)/float64(runs), sum.longest.Seconds(), bounds)
 
 			if shortfall > sc.maxShortfall {
 				t.Errorf("the mean shortfall is %.1f%%, want at most %.0f%%", 100*shortfall, 100*sc.maxShortfall)

@@ -101,6 +101,17 @@ type region struct {
 	valid map[string]bool
 	// excluded holds sets of changes that made a cluster fail.
 	excluded []move
+	// suspects holds the settings that must keep their starting values.
+	suspects []int
+}
+
+// suspect holds every setting that a configuration changes at its starting value.
+func (r *region) suspect(c Config) {
+	for setting, value := range c {
+		if value != 0 && !slices.Contains(r.suspects, setting) {
+			r.suspects = append(r.suspects, setting)
+		}
+	}
 }
 
 // allows reports whether a configuration may be measured and advised.
@@ -109,6 +120,9 @@ func (r *region) allows(c Config) bool {
 		return true
 	}
 	if slices.ContainsFunc(r.excluded, func(m move) bool { return c.has(m...) }) {
+		return false
+	}
+	if slices.ContainsFunc(r.suspects, func(setting int) bool { return c[setting] != 0 }) {
 		return false
 	}
 	if r.Valid == nil {

@@ -37,7 +37,8 @@ type Space struct {
 
 // Options control a search.
 type Options struct {
-	// Budget is the total time that the measurer may spend.
+	// Budget is the total time that the measurer should spend. If a stage ends so late that the rest
+	// does not hold the shortest confirmation, the search exceeds the budget to complete it.
 	Budget time.Duration
 	// Seed determines all random choices.
 	Seed uint64
@@ -95,6 +96,10 @@ type Measurement struct {
 	// Failure is set if the cluster did not start, returned errors or lost a write. It excludes the
 	// configuration from the search.
 	Failure error
+	// Unsafe marks a Failure that broke a guarantee, such as a lost write. That may be rare, so a
+	// cluster that passes clears no change: all settings that the configuration changes keep their
+	// starting values from then on.
+	Unsafe bool
 }
 
 // Outcome is the result of a [Stage].
@@ -125,7 +130,8 @@ const (
 	// NothingBetter means that no gain was confirmed, or only a marginal one that the search
 	// contradicts. See [Result.MaxGain].
 	NothingBetter Verdict = "nothing-better"
-	// Unconfirmed means that the search ended before its confirmation was complete.
+	// Unconfirmed means that the search was interrupted, or that a candidate failed in its
+	// confirmation and left no time for the next one.
 	Unconfirmed Verdict = "unconfirmed"
 )
 
@@ -152,12 +158,17 @@ type Result struct {
 	// optimistic and has no interval.
 	Gain stats.Estimate
 	// MaxGain is set if the verdict is NothingBetter: a larger gain than this ratio is unlikely
-	// among the values of the space. It is 0 if the measurements support no such bound.
+	// among the configurations that were measured. It is 0 if the measurements support no such bound.
 	MaxGain float64
+	// Doubtful lists the changes of Advice that the search did not show to contribute to the gain.
+	Doubtful []Change
+	// Suspects are the indexes of the settings that an unsafe configuration changed; see
+	// [Measurement.Unsafe].
+	Suspects []int
 	// Failures are the configurations that failed, in the order in which they did.
 	Failures []Failure
 	// Untested lists the single changes that were never measured, for lack of time or of a valid
-	// combination. MaxGain says nothing about them.
+	// combination.
 	Untested []Change
 	// Configs is the number of different configurations that were measured.
 	Configs int
