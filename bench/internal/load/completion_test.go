@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"testing"
@@ -35,10 +36,10 @@ func TestCompletions(t *testing.T) {
 		require.NoError(t, err)
 		var gap, last time.Duration
 		for _, done := range r.Completions {
-			gap = max(gap, done-last)
-			last = done
+			gap = max(gap, done.End-last)
+			last = done.End
 		}
-		sorted := slices.IsSorted(r.Completions)
+		sorted := slices.IsSortedFunc(r.Completions, func(a, b Completion) int { return cmp.Compare(a.End, b.End) })
 		if len(r.Completions) != 300 || r.Operations != 300 || !sorted {
 			t.Errorf("%d completions of %d operations; sorted %v", len(r.Completions), r.Operations, sorted)
 		}
@@ -59,10 +60,10 @@ func TestDroppedCompletions(t *testing.T) {
 	for full := range 2 {
 		r := newRecorder(&Config{Keys: 1, MaxCompletions: 2}, 2)
 		for _, shard := range []int{0, 1} {
-			r.shards[shard].record(&Op{}, &Result{}, &timing{})
+			r.shards[shard].recordCompletion(Completion{})
 		}
 		assert.Len(t, r.completions(), 2)
-		r.shards[full].record(&Op{}, &Result{}, &timing{})
+		r.shards[full].recordCompletion(Completion{})
 		assert.Empty(t, r.completions(), "shard %d dropped one", full)
 	}
 }

@@ -82,7 +82,7 @@ type Config struct {
 	Duration time.Duration
 	// Interval is the resolution of the time series. The default is one second.
 	Interval time.Duration
-	// MaxCompletions is the capacity of Recording.Completions. Each entry takes 8 bytes.
+	// MaxCompletions is the capacity of Recording.Completions. Each entry takes 16 bytes.
 	MaxCompletions int
 	// SampledKeys is the maximum number of Recording.Histories. Each history takes 56 KB.
 	SampledKeys int
@@ -94,8 +94,8 @@ type Config struct {
 	// that were due in the window. The default is DrainTimeout.
 	BacklogTimeout time.Duration
 	// RecoveryTimeout limits the wait for a target that is down when the window ends; 0 disables
-	// that wait. One client keeps sending until an operation is acknowledged (see
-	// Recording.ResumedAt), and DrainTimeout and BacklogTimeout start then. Only Run uses it.
+	// that wait. One client keeps sending until an operation of each class is acknowledged, and
+	// DrainTimeout and BacklogTimeout start then. Only Run uses it.
 	RecoveryTimeout time.Duration
 
 	// Throttle, if not nil, protects a store that others are using.

@@ -11,9 +11,6 @@ import (
 )
 
 const (
-	// probeInterval is the pause between two attempts to find out whether a target serves again.
-	probeInterval = 10 * time.Millisecond
-
 	// minBackoff and maxBackoff bound the exponential backoff after a failed operation.
 	minBackoff = time.Millisecond
 	maxBackoff = 100 * time.Millisecond
@@ -49,8 +46,7 @@ type execution struct {
 
 	maxOverrun [numClasses]atomic.Uint64 // see Recording.MaxOverrun
 	probing    atomic.Bool               // one of the clients is running probe
-	resumeOnce sync.Once
-	resumed    chan struct{} // closed at the first acknowledgment after the window
+	recovery   *recovery
 }
 
 func (e *execution) now() time.Duration { return time.Since(e.base) }
@@ -79,7 +75,7 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 		e.recording.End = e.recording.Start
 	}
 	e.origin = e.recording.Start.Sub(e.base)
-	e.resumed = make(chan struct{})
+	e.recovery = newRecovery()
 
 	var watchdog, clients sync.WaitGroup
 	watchdog.Go(func() {
@@ -114,16 +110,12 @@ func (e *execution) drive(ctx context.Context, monitor func() error) error {
 	return cmp.Or(ctx.Err(), context.Cause(e.ctx), err)
 }
 
-// awaitsRecovery reports whether the execution waits for a target that is down when the window
-// ends.
-func (e *execution) awaitsRecovery() bool { return e.cfg.RecoveryTimeout > 0 && !e.isSlice }
-
 // waitForDrainTimeout blocks until it is time to abandon the operations that are still in flight
 // after the window. It returns false if ctx is done first.
 func (e *execution) waitForDrainTimeout(ctx context.Context) bool {
 	drainStart := e.windowEnd
 	if e.awaitsRecovery() {
-		if e.sleepUntil(ctx, e.windowEnd+e.cfg.RecoveryTimeout, e.resumed) {
+		if e.sleepUntil(ctx, e.windowEnd+e.cfg.RecoveryTimeout, e.recovery.done) {
 			return true
 		}
 		drainStart = e.now()
@@ -148,23 +140,6 @@ func (e *execution) sleepUntil(ctx context.Context, deadline time.Duration, inte
 	case <-ctx.Done():
 	}
 	return false
-}
-
-// probe sends uncounted operations after the window until any client receives an acknowledgment.
-// A target that fails operations immediately leaves nothing in flight, so without a probe its
-// recovery would go unnoticed.
-func (e *execution) probe(ctx context.Context, client int, sender Sender, work *workload) {
-	for pause := e.windowEnd - e.now(); timer.Sleep(ctx, pause) == nil && ctx.Err() == nil; pause = probeInterval {
-		select {
-		case <-e.resumed:
-			return
-		default:
-		}
-		work.next()
-		if result, _ := e.perform(ctx, client, sender, work, e.now()); result.Err == nil {
-			return
-		}
-	}
 }
 
 // perform carries out the current operation of a workload, and returns the result and the completion
@@ -206,12 +181,6 @@ func (e *execution) send(
 	}
 
 	e.recorder.acknowledge(key, result.ModRevision)
-	if end >= e.windowEnd && e.awaitsRecovery() {
-		e.resumeOnce.Do(func() {
-			e.recording.ResumedAt = end - e.windowStart
-			close(e.resumed)
-		})
-	}
 	return result, end
 }
 
@@ -250,6 +219,7 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 		} else { // the fast path saves a call and a copy of the result
 			result, end = e.send(ctx, client, sender, work.keyIndex, op, start)
 		}
+		e.complete(client, op.class(), start, end, result.Err)
 		if result.Err != nil {
 			if !e.handleError(ctx, op.class(), due, result.Err) {
 				return
@@ -271,7 +241,6 @@ func (e *execution) runClient(ctx context.Context, client int, sender Sender, wo
 					response: end - due,
 					service:  end - start,
 					lag:      start - max(due, ready),
-					end:      end - e.windowStart,
 				})
 			}
 			if lastEnd == 0 {

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -91,7 +92,6 @@ type timing struct {
 	response time.Duration
 	service  time.Duration
 	lag      time.Duration
-	end      time.Duration // completion time, as an offset from the start of the window
 }
 
 // shard records the operations of a subset of the clients. Its counts are double-buffered, so that
@@ -102,7 +102,7 @@ type shard struct {
 	spare  *counts // empty, except during a swap
 	// completions covers the whole window and is not swapped. It never grows beyond its initial
 	// capacity, because the clients would have to wait while it is copied.
-	completions []time.Duration
+	completions []Completion
 	dropped     bool // a completion did not fit
 
 	_ [64]byte // prevents false sharing between shards
@@ -129,7 +129,7 @@ func newRecorder(c *Config, shards int) *recorder {
 		s := &r.shards[i]
 		s.active = newCounts(c)
 		s.spare = newCounts(c)
-		s.completions = make([]time.Duration, 0, c.MaxCompletions/shards)
+		s.completions = make([]Completion, 0, c.MaxCompletions/shards)
 	}
 	return r
 }
@@ -169,12 +169,17 @@ func (s *shard) record(op *Op, result *Result, t *timing) {
 	default:
 		c.notFound++
 	}
+}
 
+// recordCompletion adds to the completions, if there is room.
+func (s *shard) recordCompletion(c Completion) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if len(s.completions) == cap(s.completions) {
 		s.dropped = true
 		return
 	}
-	s.completions = append(s.completions, t.end)
+	s.completions = append(s.completions, c)
 }
 
 // recordWarmup counts an operation that belongs to the warm-up.
@@ -216,16 +221,16 @@ func (r *recorder) acknowledge(key int, revision uint64) {
 	r.ackedInserted[i] = max(r.ackedInserted[i], revision)
 }
 
-// completions returns the sorted completion times of all shards, or nil if any was dropped. It must
+// completions returns the completions of all shards in order, or nil if any was dropped. It must
 // not be called before all clients have stopped.
-func (r *recorder) completions() []time.Duration {
-	var all []time.Duration
+func (r *recorder) completions() []Completion {
+	var all []Completion
 	for i := range r.shards {
 		if r.shards[i].dropped {
 			return nil
 		}
 		all = append(all, r.shards[i].completions...)
 	}
-	slices.Sort(all)
+	slices.SortFunc(all, func(a, b Completion) int { return cmp.Compare(a.End, b.End) })
 	return all
 }

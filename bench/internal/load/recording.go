@@ -17,9 +17,6 @@ type Recording struct {
 	// DrainTime is the time from End to the completion of the last counted operation. It is 0 in a
 	// closed loop.
 	DrainTime time.Duration
-	// ResumedAt is the time from Start to the first acknowledgment after the window. It is 0 if
-	// none arrived within Config.RecoveryTimeout.
-	ResumedAt time.Duration
 	// MaxOverrun is, for each Class, the highest latency among the operations of a closed loop that
 	// were in flight at the end of the window and acknowledged later. These operations are not in
 	// the histograms.
@@ -71,9 +68,9 @@ type Recording struct {
 	// the whole window.
 	HlogLines [][]byte
 
-	// Completions holds the sorted completion times of the Operations, as offsets from Start. It is
-	// empty if they exceed Config.MaxCompletions.
-	Completions []time.Duration
+	// Completions holds all operations that ended after Start, sorted by their end. That includes those
+	// that failed, were abandoned or are not counted. It is empty if they exceed Config.MaxCompletions.
+	Completions []Completion
 	// Histories holds the operations on the sampled keys, including those of the warm-up and the
 	// drain.
 	Histories []History

@@ -28,6 +28,46 @@ func downUntil(back time.Duration, blocks bool) *fakeTarget {
 	})
 }
 
+// resumedAt returns when the first operation of a class was acknowledged after the window, or 0.
+func resumedAt(r *Recording, class Class) time.Duration {
+	for _, c := range r.Completions {
+		if c.Class == class && !c.Failed && c.End >= r.Window() {
+			return c.End
+		}
+	}
+	return 0
+}
+
+// A load waits for each class to recover, although the target serves gets all the time. The get of a
+// read-modify-write does not count as its recovery.
+func TestRecoveryOfEachClass(t *testing.T) {
+	const back = 7 * time.Second
+	for class, c := range map[Class]Config{
+		SmallPut:        {ReadRatio: 0.98},
+		Insert:          {ReadRatio: 0.5, InsertRatio: 0.5},
+		ReadModifyWrite: {ReadRatio: 0.5, RMWRatio: 0.5},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c.Clients = 4
+			c.Keys = 10
+			c.Rate = 100
+			c.Duration = 4 * time.Second
+			c.RecoveryTimeout = 30 * time.Second
+			c.MaxCompletions = 1 << 17
+			readOnly := newFakeTarget(func(ctx context.Context, since time.Duration, op *Op) Result {
+				if op.Kind == Put && since >= time.Second && since < back {
+					return Result{Err: errors.New("read-only")}
+				}
+				return sleep(ctx, time.Millisecond)
+			})
+			r, err := Run(timer.WithFakeTime(t.Context()), c, readOnly, nil)
+			require.NoError(t, err)
+			assert.InDelta(t, back, resumedAt(r, class), float64(2*probeInterval), "class %d", class)
+			assert.InDelta(t, c.Duration, resumedAt(r, SmallGet), float64(10*probeInterval), "class %d", class)
+		})
+	}
+}
+
 func TestRecovery(t *testing.T) {
 	const back = 14 * time.Second
 	for _, rate := range []float64{0, 100} {
@@ -37,10 +77,11 @@ func TestRecovery(t *testing.T) {
 					c := Config{
 						Clients: 4, Keys: 10, ValueSize: 16, Rate: rate,
 						Duration: 4 * time.Second, DrainTimeout: 2 * time.Second, RecoveryTimeout: 30 * time.Second,
+						MaxCompletions: 1 << 17,
 					}
 					r, err := Run(timer.WithFakeTime(t.Context()), c, downUntil(back, blocks), nil)
 					require.NoError(t, err)
-					assert.InDelta(t, back, r.ResumedAt, float64(2*probeInterval))
+					assert.InDelta(t, back, resumedAt(r, SmallPut), float64(2*probeInterval))
 					if blocks {
 						assert.Zero(t, r.Unfinished, "the drain must start when the target has recovered")
 					}
@@ -53,7 +94,7 @@ func TestRecovery(t *testing.T) {
 					begin := time.Now()
 					r, err = Run(timer.WithFakeTime(t.Context()), c, downUntil(time.Hour, blocks), nil)
 					require.NoError(t, err)
-					assert.Zero(t, r.ResumedAt)
+					assert.Zero(t, resumedAt(r, SmallPut))
 					assert.Equal(t, c.Duration+c.RecoveryTimeout, time.Since(begin))
 				})
 			})

@@ -168,7 +168,7 @@ func formatStoreRatio(c *analysis.Comparison) string {
 // downtimeHeadline states the downtime of each variant of a result after the same fault.
 func (r *Report) downtimeHeadline(result *analysis.Result) string {
 	describe := func(v *analysis.VariantSummary, fallbackName string) string {
-		downtime := formatEstimate(results.MetricByKey(result.Metric), v.Metrics[result.Metric])
+		downtime := r.formatDowntime(&v.Variant, func(metric string) stats.Estimate { return v.Metrics[metric] })
 		return joinNonEmpty(" with ", downtime, cmp.Or(withElectionTimeout(v.Name, &v.Variant), fallbackName))
 	}
 	baseline := r.variant(result.Baseline)
@@ -179,7 +179,11 @@ func (r *Report) downtimeHeadline(result *analysis.Result) string {
 		}
 	}
 	fault := formatFirstEvent(baseline.Variant.Config["events"])
-	return fmt.Sprintf("Downtime after %s: %s.", fault, strings.Join(clauses, "; "))
+	text := fmt.Sprintf("Downtime after %s: %s.", fault, strings.Join(clauses, "; "))
+	if lacksDowntimeByOperation(baseline) {
+		text += " This run did not record operation types separately, so one of them may have been down for longer."
+	}
+	return text
 }
 
 // formatLeaderless returns a clause with the part of the downtime in which there was no leader. It

@@ -30,7 +30,7 @@ func (r *Report) operationsTable(maxVariants int) *table {
 		Title: sectionOperations,
 		columns: slices.Concat(
 			textColumns("op"),
-			numberColumns("ops/s", "errors"),
+			numberColumns("downtime", "ops/s", "errors"),
 			numberColumns(percentiles...),
 			numberColumns(operationDeltaHeading(mixed), ciLabel),
 		),
@@ -51,7 +51,8 @@ func (r *Report) operationsTable(maxVariants int) *table {
 		}
 		for _, op := range v.Variant.OperationTypes() {
 			throughput := columnOf(op + "-" + metricThroughput).cell(v)
-			row := []string{op, throughput.plainText(), formatCount(v.Operations[op].Errors)}
+			downtime := columnOf(results.DowntimeMetric(op)).cell(v)
+			row := []string{op, downtime.plainText(), throughput.plainText(), formatCount(v.Operations[op].Errors)}
 			for _, percentile := range percentiles {
 				latency := columnOf(op + "-" + percentile + "-latency-ns").cell(v)
 				fewSamples = fewSamples || latency.FewSamples

@@ -102,12 +102,18 @@ func (r *Report) timelineChart(v *analysis.VariantSummary) *chart {
 	slices.SortStableFunc(events, func(a, b results.Event) int { return cmp.Compare(a.OffsetS, b.OffsetS) })
 	x := newAxis(0, t.WindowS, plotLeft, plotRight)
 	y := newAxis(0, max(1, top), plotBottom, plotTop)
-	c := &chart{Title: cmp.Or(r.fullName(v), "Throughput over time"), Takeaway: describeEffect(t, r.timelineMetric())}
+	downtime := r.formatDowntime(&v.Variant, func(metric string) stats.Estimate {
+		return trialEstimate(t, results.MetricByKey(metric))
+	})
+	c := &chart{
+		Title:    cmp.Or(r.fullName(v), "Throughput over time"),
+		Takeaway: describeEffect(t, r.timelineMetric(), downtime),
+	}
 	c.setXAxis(x, timeAxisTitle, humanize.Seconds)
 	c.setYAxis(y, "throughput (ops/s)", humanize.Count)
 
 	if t.DowntimeStartS > 0 { // older runs do not record it
-		text := "downtime: " + formatTrialValue(t, results.MetricByKey(results.MetricDowntime))
+		text := "downtime: " + downtime
 		left := x.pixel(t.DowntimeStartS)
 		right := x.pixel(t.DowntimeStartS + float64(t.DowntimeNs)/1e9)
 		c.addColumn("band outage", left, max(right, left+1), plotTop, text)
@@ -146,14 +152,15 @@ func formatTrialValue(t *results.Trial, metric *results.Metric) string {
 	return formatEstimate(metric, trialEstimate(t, metric))
 }
 
-// describeEffect says what followed the first planned event of a trial. metric is the timelineMetric.
-func describeEffect(t *results.Trial, metric *results.Metric) string {
+// describeEffect says what followed the first planned event of a trial. metric is the timelineMetric,
+// and downtime the trial's formatted downtime.
+func describeEffect(t *results.Trial, metric *results.Metric, downtime string) string {
 	var effect string
 	switch {
 	case trialEstimate(t, metric).Center <= 0:
 		effect = "throughput averaged " + humanize.Count(t.OpsPerS) + " ops/s over the whole trial"
 	case metric.Key == results.MetricDowntime:
-		effect = "the longest gap between responses was " + formatTrialValue(t, metric)
+		effect = "the longest gap between responses was " + downtime
 	default:
 		effect = "the " + metric.Quantity + " was " + formatTrialValue(t, metric)
 	}

@@ -137,7 +137,7 @@ var overallMetrics = []Metric{
 	{
 		Key:          MetricDowntime,
 		Name:         "downtime",
-		Title:        "longest time without a successful response",
+		Title:        "longest time without a successful response to some type of operation",
 		Quantity:     "downtime",
 		Unit:         UnitNanoseconds,
 		CanBePrimary: true,

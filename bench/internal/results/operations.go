@@ -52,6 +52,10 @@ func lookupOperation(name string) operationType {
 // other than a type, it returns "operations".
 func PluralOperation(op string) string { return lookupOperation(op).plural }
 
+// ClassesOf returns the classes that make up an operation type, or all classes for AllOperations. The
+// caller must not modify them.
+func ClassesOf(op string) []load.Class { return lookupOperation(op).classes }
+
 // IsSizeClass reports whether an operation type is restricted to small or to large values.
 func IsSizeClass(op string) bool { return includes("small", op) || includes("large", op) }
 
@@ -173,12 +177,12 @@ func (v *Variant) Reports(m *Metric) bool {
 // meanLatencySuffix follows the operation type in the key of a mean latency.
 const meanLatencySuffix = "mean-latency-ns"
 
-// operationMetrics returns the throughput and latency metrics of each operation type. Their keys
+// operationMetrics returns the throughput, latency and downtime of each operation type. Their keys
 // and names start with the type, as in put-p99.
 func operationMetrics() []Metric {
 	var metrics []Metric
 	for _, op := range operationTypes {
-		metrics = append(metrics, operationThroughput(op), operationMeanLatency(op))
+		metrics = append(metrics, operationThroughput(op), operationMeanLatency(op), operationDowntime(op))
 		for _, m := range overallMetrics {
 			if m.Quantile > 0 {
 				metrics = append(metrics, operationPercentile(op, m))
@@ -215,6 +219,24 @@ func operationMeanLatency(op operationType) Metric {
 		Value: func(t *Trial) (float64, bool) {
 			l := t.Response[op.name]
 			return l.MeanNs, l.Count > 0
+		},
+	}
+}
+
+// DowntimeMetric returns the key of the downtime of an operation type.
+func DowntimeMetric(op string) string { return op + "-" + MetricDowntime }
+
+func operationDowntime(op operationType) Metric {
+	return Metric{
+		operation: op.name,
+		Key:       DowntimeMetric(op.name),
+		Name:      op.name + "-downtime",
+		Title:     "longest time in which " + op.plural + " were sent and none succeeded",
+		Quantity:  op.name + " downtime",
+		Unit:      UnitNanoseconds,
+		Value: func(t *Trial) (float64, bool) {
+			downtime, ok := t.DowntimeByOperation[op.name]
+			return float64(downtime), ok
 		},
 	}
 }

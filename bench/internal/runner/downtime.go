@@ -35,13 +35,14 @@ func (b *testbed) recoveryTimeout() time.Duration {
 	return max(minRecoveryTimeout, 6*electionTimeout)
 }
 
-// measureDowntime records the longest gap between two responses since the first planned event. A
-// variant without events gets the longest gap of its whole window, for comparison. In an open loop,
-// operations are due all the time, so a gap means that no client was served.
+// measureDowntime records the longest outage since the first planned event, for each operation type of
+// a mixed load and for the trial. A variant without events gets the longest gap of its whole window, for
+// comparison. In an open loop, operations are due all the time, so a gap between responses means that no
+// client was served.
 //
 // Downtime that outlasts the window ends with the first response after it. If there was no such
 // response, the recorded downtime is a lower bound.
-func measureDowntime(t *results.Trial, rec *load.Recording) {
+func measureDowntime(t *results.Trial, rec *load.Recording, operationTypes []string) {
 	if rec.Config.MaxCompletions == 0 || rec.Operations == 0 {
 		return
 	}
@@ -56,29 +57,75 @@ func measureDowntime(t *results.Trial, rec *load.Recording) {
 		firstEvent = time.Duration(t.Events[i].OffsetS * float64(time.Second))
 	}
 	windowEnd := time.Duration(t.WindowS * float64(time.Second))
-	var previous, start, downtime time.Duration
-	for _, completion := range rec.Completions {
-		if completion >= windowEnd {
-			break
-		}
-		if completion > firstEvent && completion-previous > downtime {
-			start = previous
-			downtime = completion - previous
-		}
-		previous = completion
-	}
 
-	resumed := rec.ResumedAt
-	if resumed == 0 {
-		resumed = windowEnd + rec.Config.RecoveryTimeout
+	longest := findOutage(rec.Completions, results.AllOperations, firstEvent, windowEnd)
+	isCensored := longest.isOngoing
+	for _, op := range operationTypes {
+		o := findOutage(rec.Completions, op, firstEvent, windowEnd)
+		if o.length == 0 {
+			continue
+		}
+		if t.DowntimeByOperation == nil {
+			t.DowntimeByOperation = map[string]int64{}
+		}
+		t.DowntimeByOperation[op] = int64(o.length)
+		if o.isOngoing {
+			isCensored = true
+			t.CensoredMetrics = append(t.CensoredMetrics, results.DowntimeMetric(op))
+		}
+		if o.length > longest.length {
+			longest = o
+		}
+	}
+	if isCensored {
 		t.CensoredMetrics = append(t.CensoredMetrics, results.MetricDowntime)
 		t.Warn(fmt.Sprintf("the cluster had not recovered %v after the window, so the downtime is a lower bound",
 			rec.Config.RecoveryTimeout))
 	}
-	if resumed-previous > downtime {
-		start = previous
-		downtime = resumed - previous
+	t.DowntimeNs = int64(longest.length)
+	t.DowntimeStartS = longest.start.Seconds()
+}
+
+// outage is the longest time without an acknowledged operation.
+type outage struct {
+	start, length time.Duration
+	// isOngoing is set if operations were still failing when the load stopped. A longer outage may
+	// then have begun.
+	isOngoing bool
+}
+
+// findOutage returns the longest gap between two acknowledged operations of a type that ends after from.
+// It stops at the first one that is acknowledged after until.
+//
+// For a single type, a gap counts only from when one of its operations was sent. Otherwise a rare type
+// would seem to be down between its operations, and so would a healthy one while all clients wait for
+// another.
+func findOutage(completions []load.Completion, op string, from, until time.Duration) outage {
+	classes := results.ClassesOf(op)
+	var longest outage
+	var acknowledged time.Duration // the end of the last operation that was
+	var start time.Duration        // of the current gap
+	for _, c := range completions {
+		if !slices.Contains(classes, c.Class) {
+			continue
+		}
+		switch sent := max(acknowledged, c.Sent()); {
+		case op == results.AllOperations:
+			start = acknowledged
+		case !longest.isOngoing, sent < start:
+			start = sent
+		}
+		if c.End > from && c.End-start > longest.length {
+			longest.start = start
+			longest.length = c.End - start
+		}
+		longest.isOngoing = c.Failed
+		if c.Failed {
+			continue
+		}
+		if acknowledged = c.End; acknowledged >= until {
+			break
+		}
 	}
-	t.DowntimeNs = int64(downtime)
-	t.DowntimeStartS = start.Seconds()
+	return longest
 }

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 	"time"
@@ -12,10 +13,10 @@ import (
 	"raftlab/bench/internal/results"
 )
 
-// openLoopCompletions returns the completion times of an open loop against a server that responds
+// openLoopCompletions returns the completions of an open loop against a server that responds
 // immediately, except during stalls. Operations that are due in a stall complete when it ends.
-func openLoopCompletions(window time.Duration, stalls ...[2]time.Duration) []time.Duration {
-	var all []time.Duration
+func openLoopCompletions(window time.Duration, stalls ...[2]time.Duration) []load.Completion {
+	var all []load.Completion
 	for due := time.Duration(0); due < window; due += time.Millisecond {
 		end := due + 200*time.Microsecond
 		for _, s := range stalls {
@@ -23,12 +24,17 @@ func openLoopCompletions(window time.Duration, stalls ...[2]time.Duration) []tim
 				end = s[1]
 			}
 		}
-		all = append(all, end)
+		all = append(all, completion(load.SmallPut, due, end))
 	}
 	return all
 }
 
-func newRecording(completions []time.Duration) *load.Recording {
+func completion(class load.Class, sent, end time.Duration) load.Completion {
+	return load.Completion{End: end, ServiceUs: uint32((end - sent).Microseconds()), Class: class}
+}
+
+func newRecording(completions []load.Completion) *load.Recording {
+	slices.SortStableFunc(completions, func(a, b load.Completion) int { return cmp.Compare(a.End, b.End) })
 	return &load.Recording{
 		Config:     load.Config{MaxCompletions: 1 << 20, RecoveryTimeout: 30 * time.Second},
 		Operations: uint64(len(completions)), Completions: completions,
@@ -84,12 +90,7 @@ func TestMeasureDowntime(t *testing.T) {
 	} {
 		trial := results.Trial{WindowS: 5, Events: c.events}
 		rec := newRecording(openLoopCompletions(5*time.Second+ms, c.stalls...))
-		for _, at := range slices.Backward(rec.Completions) {
-			if at >= 5*time.Second {
-				rec.ResumedAt = at
-			}
-		}
-		measureDowntime(&trial, rec)
+		measureDowntime(&trial, rec, nil)
 		assert.Empty(t, trial.CensoredMetrics, name)
 		assert.InDelta(t, c.downtime+ms, trial.DowntimeNs, float64(ms), name)
 		if c.downtime > ms {
@@ -102,16 +103,72 @@ func TestMeasureDowntime(t *testing.T) {
 
 // If the cluster never recovers, the time that the trial waited is a lower bound of its downtime.
 func TestDowntimeIsCensored(t *testing.T) {
-	completions := openLoopCompletions(1200 * ms)
+	abandoned := completion(load.SmallPut, 1200*ms, 32*time.Second)
+	abandoned.Failed = true
+	completions := append(openLoopCompletions(1200*ms), abandoned)
 	for _, events := range [][]results.Event{
 		nil,
 		{{Action: experiment.ActionKill, OffsetS: 1}},
 		{{Action: experiment.ActionKill, OffsetS: 1}, {Action: experiment.ActionPause, OffsetS: 1.5}},
 	} {
 		trial := results.Trial{WindowS: 2, Events: events}
-		measureDowntime(&trial, newRecording(completions))
+		measureDowntime(&trial, newRecording(completions), nil)
 		assert.True(t, trial.Censored(results.MetricDowntime))
 		assert.InDelta(t, 30800*ms, trial.DowntimeNs, float64(ms), "%d events", len(events))
+	}
+}
+
+func TestDowntimeOfEachOperationType(t *testing.T) {
+	// series returns operations that are sent at regular intervals, and take 1 ms.
+	series := func(class load.Class, from, until, interval time.Duration, failed bool) (all []load.Completion) {
+		for sent := from; sent < until; sent += interval {
+			c := completion(class, sent, sent+ms)
+			c.Failed = failed
+			all = append(all, c)
+		}
+		return all
+	}
+	gets := func(from, until time.Duration) []load.Completion {
+		return series(load.SmallGet, from, until, 2*ms, false)
+	}
+	puts := func(from, until time.Duration) []load.Completion {
+		return series(load.SmallPut, from, until, 2*ms, false)
+	}
+	rejected := func(from, until time.Duration) []load.Completion {
+		return series(load.SmallPut, from, until, 2*ms, true)
+	}
+	const end = 5010 * ms
+	for name, c := range map[string]struct {
+		completions  [][]load.Completion
+		put, longest time.Duration
+		censored     []string
+	}{
+		"puts are rejected": {
+			completions: [][]load.Completion{gets(0, end), puts(0, 1000*ms), rejected(1000*ms, 3700*ms), puts(3700*ms, end)},
+			put:         2700 * ms,
+			longest:     2700 * ms,
+		},
+		"all clients wait for puts beyond the window": {
+			completions: [][]load.Completion{
+				gets(0, 1200*ms), puts(0, 1000*ms), {completion(load.SmallPut, 1000*ms, 9000*ms)}, gets(9000*ms, 9010*ms),
+			},
+			put:     8000 * ms,
+			longest: 8000 * ms,
+		},
+		"puts never recover": {
+			completions: [][]load.Completion{gets(0, end), puts(0, 1000*ms), rejected(1000*ms, 35*time.Second)},
+			put:         34 * time.Second,
+			longest:     34 * time.Second,
+			censored:    []string{"put-downtime-ns", results.MetricDowntime},
+		},
+		"puts are rare": {completions: [][]load.Completion{gets(0, end), series(load.SmallPut, 0, end, time.Second, false)}},
+	} {
+		trial := results.Trial{WindowS: 5, Events: []results.Event{{OffsetS: 1, Action: experiment.ActionKill}}}
+		measureDowntime(&trial, newRecording(slices.Concat(c.completions...)), []string{"put", "get"})
+		assert.InDelta(t, c.put, trial.DowntimeByOperation["put"], float64(3*ms), name)
+		assert.EqualValues(t, ms, trial.DowntimeByOperation["get"], name)
+		assert.InDelta(t, c.longest, trial.DowntimeNs, float64(3*ms), name)
+		assert.Equal(t, c.censored, trial.CensoredMetrics, name)
 	}
 }
 

@@ -62,7 +62,7 @@ func (t *trial) evaluate(rec *load.Recording) {
 	if t.injector != nil {
 		t.injector.record(&t.Trial)
 	}
-	measureDowntime(&t.Trial, rec)
+	measureDowntime(&t.Trial, rec, t.variant.ReportedOperations())
 	t.IncludeOverrun(rec)
 }
 

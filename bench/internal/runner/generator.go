@@ -199,7 +199,7 @@ func (t *trial) loadConfig() load.Config {
 	if t.runner.Matrix.HasEvents() {
 		cfg.DrainTimeout = backlogTimeout // an event may take the cluster down permanently
 		cfg.RecoveryTimeout = t.recoveryTimeout()
-		cfg.MaxCompletions = 4 << 20 // 32 MiB
+		cfg.MaxCompletions = 4 << 20 // 64 MiB
 	}
 	if t.runner.Verify && t.job.kind == results.TrialMeasured {
 		cfg.SampledKeys = historyKeys

@@ -1,0 +1,53 @@
+package report
+
+import (
+	"html"
+	"io"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"raftlab/bench/internal/results"
+)
+
+// mixedOutageReport has a load of puts and gets, whose downtimes are recorded unless they are 0.
+func mixedOutageReport(putNs, getNs int64) *Report {
+	r := leaderKillReport()
+	for _, v := range r.Run.Variants {
+		v.Config["op"] = "mixed"
+	}
+	r.Run.Experiment.GroupBy = []string{"events"}
+	for _, trial := range r.Run.TrialsOf("v02", results.TrialMeasured) {
+		trial.DowntimeNs = 2700e6
+		if putNs > 0 {
+			trial.DowntimeByOperation = map[string]int64{"put": putNs, "get": getNs}
+		}
+	}
+	r.reanalyze()
+	return r
+}
+
+func TestDowntimeByOperationType(t *testing.T) {
+	r := mixedOutageReport(2700e6, 229e6)
+	const downtime = "2.7 s for puts (229 ms for gets)"
+	text := unwrap(renderText(t, r))
+	page := html.UnescapeString(renderHTML(t, r))
+	json := renderJSON(t, r)
+	markdown := unwrap(render(t, func(w io.Writer) error { return WriteMarkdown(w, []*Report{r}) }))
+	for _, output := range []string{text, page, json, markdown} {
+		assert.Contains(t, output, "Downtime after the leader was killed: "+downtime+".")
+		assert.NotContains(t, output, "did not record")
+	}
+	assert.Regexp(t, `op downtime .* put 2.7 s .*get 229 ms `, text)
+	assert.Contains(t, page, "downtime: "+downtime, "the legend of the timeline")
+	assert.Contains(t, json, `"get-downtime-ns"`)
+}
+
+func TestDowntimeNamesNoTypeIfAllWereDown(t *testing.T) {
+	assert.Contains(t, unwrap(renderText(t, mixedOutageReport(2700e6, 2690e6))), "was killed: 2.7 s. ")
+}
+
+func TestDowntimeOfAnOlderMixedRun(t *testing.T) {
+	assert.Contains(t, unwrap(renderText(t, mixedOutageReport(0, 0))),
+		"was killed: 2.7 s. This run did not record operation types separately")
+}
