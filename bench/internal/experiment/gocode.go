@@ -72,7 +72,7 @@ var {{.Name}} = Settings{
 // packages. Variants with the same code share a variable, and the settings in a variant's Params
 // are marked as compared.
 //
-// External clusters and other systems are omitted, because their settings are unknown. If no
+// External clusters and other targets are omitted, because they don't have these settings. If no
 // variant remains, GoCode returns "". It returns an error if a recorded value is no longer valid.
 func GoCode(variants ...*results.Variant) (string, error) {
 	var variables []goVariable
@@ -107,8 +107,8 @@ func GoCode(variants ...*results.Variant) (string, error) {
 	return string(formatted), err
 }
 
-// recordedSettings reconstructs the settings of a recorded variant. ok is false if the variant ran
-// on an external cluster or on another system, which this program may not even know.
+// recordedSettings reconstructs the settings of a recorded variant. ok is false unless raftbench started
+// raftkv nodes for it. This program may not even know another target.
 func recordedSettings(v *results.Variant) (s Settings, ok bool, err error) {
 	s = DefaultSettings()
 	knownTarget := s.Set("target", cmp.Or(v.Config["target"], s.Target)) == nil
@@ -124,7 +124,7 @@ func recordedSettings(v *results.Variant) (s Settings, ok bool, err error) {
 			return s, false, fmt.Errorf("the run was recorded by a version with different settings: %w", err)
 		}
 	}
-	return s, !s.isExternal(), nil
+	return s, s.startsNodes(), nil
 }
 
 // clientSettings are the settings that configure the clients of a service.

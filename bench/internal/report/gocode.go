@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
 )
 
 // WriteGo writes the settings of the runs' best variants as one Go source file. If there are none,
@@ -19,13 +21,20 @@ func WriteGo(w io.Writer, reports []*Report) error {
 
 func goCode(reports ...*Report) string {
 	var best []*results.Variant
+	var omissions strings.Builder
 	for _, r := range reports {
-		best = append(best, r.bestVariants()...)
+		variants, omitted := r.bestVariants()
+		best = append(best, variants...)
+		for _, reason := range omitted {
+			omissions.WriteString("// " + reason + "\n")
+		}
 	}
 	code, err := experiment.GoCode(best...)
 	switch {
 	case err != nil:
 		return fmt.Sprintf("// No code could be generated:\n// %s\n", sanitize(err.Error()))
+	case omissions.Len() > 0:
+		return joinNonEmpty("\n", code, omissions.String())
 	case code == "":
 		return "// No settings: either there is no best variant, or this program doesn't know its settings.\n" +
 			"// That is the case for external clusters, and for targets of another program or version.\n"
@@ -35,12 +44,17 @@ func goCode(reports ...*Report) string {
 
 // bestVariants returns the best variant of each result, prepared for [experiment.GoCode]: Name
 // holds the conditions and any reservations, and Params the compared settings. If the run compares
-// anything, results about a single variant are left out.
-func (r *Report) bestVariants() []*results.Variant {
+// anything, results about a single variant are left out. So are those that don't show raftkv to be
+// the best of several targets, for each of which omitted has a sentence.
+func (r *Report) bestVariants() (variants []*results.Variant, omitted []string) {
 	anyComparison := slices.ContainsFunc(r.Summary.Results, isComparison)
-	var variants []*results.Variant
 	for _, result := range r.Summary.Results {
 		if result.Best == "" || anyComparison && !isComparison(result) {
+			continue
+		}
+		if !r.favorsRaftkv(&result) {
+			subject := joinNonEmpty(" for ", "No settings", r.formatConditions(result.Conditions))
+			omitted = append(omitted, sanitize(subject)+": the run did not show raftkv to be the best target.")
 			continue
 		}
 		v := r.variant(result.Best).Variant
@@ -52,7 +66,29 @@ func (r *Report) bestVariants() []*results.Variant {
 		v.Params = r.comparedSettings(&result)
 		variants = append(variants, &v)
 	}
-	return variants
+	return variants, omitted
+}
+
+// favorsRaftkv reports whether a result's best variant runs raftkv, and is significantly better than the
+// variants of all other targets. A run of a single target always favors that target.
+func (r *Report) favorsRaftkv(result *analysis.Result) bool {
+	isRaftkv := func(target string) bool {
+		return target == "" || target == results.TargetRaftkv || target == results.TargetDirect
+	}
+	isOther := func(id string) bool { return !isRaftkv(r.variant(id).Variant.Params["target"]) }
+	targets := r.valuesOf("target")
+	switch {
+	case len(targets) == 1, !slices.ContainsFunc(targets, func(target string) bool { return !isRaftkv(target) }):
+		return true
+	case isOther(result.Best), result.Kind == analysis.MaxRate: // rate searches are not compared with each other
+		return false
+	case !slices.ContainsFunc(result.Variants, isOther):
+		return true
+	case result.Best != result.Baseline:
+		return result.Kind == analysis.UseBest && !slices.ContainsFunc(result.Contenders, isOther)
+	}
+	isUndefeated := func(c analysis.Comparison) bool { return isOther(c.Variant) && c.Verdict != stats.Worse && !c.Fails() }
+	return result.Conclusive() && !slices.ContainsFunc(result.Comparisons, isUndefeated)
 }
 
 // comparedSettings returns the best variant's values for the settings that a result compares.
@@ -82,6 +118,8 @@ func (r *Report) describeBest(result *analysis.Result) string {
 	switch {
 	case !result.Conclusive():
 		name += ", inconclusive"
+	case result.Kind == analysis.Tuned && result.Best == result.Baseline:
+		name = "the starting configuration, over which no gain was confirmed"
 	case result.Kind == analysis.TradeOff:
 		name += ", a trade-off"
 	case len(result.Contenders) > 0:

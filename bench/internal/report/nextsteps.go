@@ -72,7 +72,8 @@ func nextSteps(reports ...*Report) []property {
 	}
 	isUnconfirmed := first.Run.Tuning != nil && first.Run.Tuning.Verdict == results.TuningUnconfirmed
 	if len(reports) == 1 && first.Dir != "" && !isUnconfirmed { // its code would be that of the start
-		if code, _ := experiment.GoCode(first.bestVariants()...); code != "" {
+		best, _ := first.bestVariants()
+		if code, _ := experiment.GoCode(best...); code != "" {
 			command := program + " report " + shellQuote(first.Dir) + " --format go"
 			steps = append(steps, property{Name: "Print the settings as Go code", Value: command})
 		}

@@ -18,7 +18,7 @@ func (r *Report) storesTable() table {
 	metric := columnOf(all[0].Metric)
 	axes := r.conditionAxes()
 	t := table{
-		columns: textColumns(joinNonEmpty(" by ", metric.Name, strings.Join(axes, ", "))),
+		columns: textColumns(metric.Name),
 		Notes: []string{
 			"In parentheses: ratio to the first row; ~ is equivalent within " + humanize.Percent(stats.EquivalenceMargin) +
 				", ? is inconclusive.",
@@ -28,9 +28,11 @@ func (r *Report) storesTable() table {
 	for i, result := range all {
 		var load []string
 		for _, axis := range axes {
-			load = append(load, result.Conditions[axis])
+			if value := result.Conditions[axis]; value != "" {
+				load = append(load, formatSetting(axis, value))
+			}
 		}
-		t.columns = append(t.columns, numberColumns(joinNonEmpty(" ", load...))...)
+		t.columns = append(t.columns, tableColumn{heading: strings.Join(load, " "), alignRight: true, stacked: load})
 
 		for _, id := range result.Variants {
 			v := r.variant(id)

@@ -32,6 +32,8 @@ type columnGroup struct {
 type tableColumn struct {
 	heading    string
 	alignRight bool
+	// stacked, if not nil, has the parts of the heading, which the terminal shows one below the other.
+	stacked []string
 }
 
 // textColumns returns left-aligned columns.
@@ -89,6 +91,25 @@ func (t table) Headings() []string {
 	return headings
 }
 
+// headingRows returns the headings as the terminal shows them, aligned at the bottom.
+func (t *table) headingRows() [][]string {
+	height := 1
+	for _, c := range t.columns {
+		height = max(height, len(c.stacked))
+	}
+	rows := make([][]string, height)
+	for _, c := range t.columns {
+		parts := c.stacked
+		if len(parts) == 0 {
+			parts = []string{c.heading}
+		}
+		for i, part := range append(make([]string, height-len(parts)), parts...) {
+			rows[i] = append(rows[i], part)
+		}
+	}
+	return rows
+}
+
 // IsNumber reports whether the column with the given index holds numbers, which are aligned right.
 func (t table) IsNumber(column int) bool { return t.columns[column].alignRight }
 
@@ -99,7 +120,7 @@ func isSubheading(row []string) bool { return len(row) == 1 }
 // widths returns the width of each column in characters. A subheading may span several columns.
 func (t *table) widths() []int {
 	widths := make([]int, len(t.columns))
-	for _, row := range append([][]string{t.Headings()}, t.Rows...) {
+	for _, row := range append(t.headingRows(), t.Rows...) {
 		if isSubheading(row) {
 			continue
 		}
@@ -194,7 +215,7 @@ func (t *table) writeRows(b *strings.Builder, margin string) {
 		}
 		b.WriteString(line.String() + "\n")
 	}
-	for _, row := range append([][]string{t.Headings()}, t.Rows...) {
+	for _, row := range append(t.headingRows(), t.Rows...) {
 		t.writeRow(b, margin, row, widths)
 	}
 }
