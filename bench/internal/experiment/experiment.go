@@ -17,6 +17,9 @@ type Experiment struct {
 	Name string
 	// Question is what the experiment is meant to find out.
 	Question string
+	// Subject lists the settings that the question is about. Expand fails for a target on which none
+	// of them has an effect. It is empty if the question applies to every target.
+	Subject stringList
 	// Fixed holds the settings that all variants share.
 	Fixed Fields
 	// Alternatives lists sets of axes. The cross product of each set is measured.

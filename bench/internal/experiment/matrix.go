@@ -64,6 +64,10 @@ func Expand(e *Experiment) (*Matrix, error) {
 		m.add(c, results.RoleMeasured)
 	}
 
+	targets := m.groupByTarget(candidates)
+	if err := m.checkFeasibleTargets(targets); err != nil {
+		return nil, err
+	}
 	if err := m.checkUnusedSettings(candidates); err != nil {
 		return nil, err
 	}
@@ -71,6 +75,9 @@ func Expand(e *Experiment) (*Matrix, error) {
 		return nil, err
 	}
 	if err := m.validate(candidates); err != nil {
+		return nil, err
+	}
+	if err := m.checkTargets(targets); err != nil {
 		return nil, err
 	}
 

@@ -30,7 +30,8 @@ type document struct {
 
 // documentKeys lists the top-level keys of a document, for error messages.
 var documentKeys = []string{
-	"name", "question", "fixed", "vary", "include", "each", "baseline", "group-by", "metric", "ceiling", "measure",
+	"name", "question", "subject", "fixed", "vary", "include", "each", "baseline", "group-by", "metric", "ceiling",
+	"measure",
 }
 
 // ceilingAuto selects the plain-TCP reference where it applies, and the echo server elsewhere.
@@ -170,6 +171,11 @@ func (d *document) resolve() error {
 	for _, key := range e.GroupBy {
 		if !slices.Contains(axes, key) {
 			return fmt.Errorf("cannot group by %q, which does not vary%s", key, didYouMean(key, axes))
+		}
+	}
+	for _, key := range e.Subject {
+		if !slices.Contains(axes, key) && !e.Fixed.has(key) {
+			return fmt.Errorf("subject %q is not a setting that the experiment fixes or varies%s", key, didYouMean(key, axes))
 		}
 	}
 	return nil

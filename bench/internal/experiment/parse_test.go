@@ -50,7 +50,7 @@ func TestParse(t *testing.T) {
 
 func TestParseErrors(t *testing.T) {
 	const (
-		validKeys = "; the valid keys are name, question, fixed, vary, include, each, baseline, group-by, metric, " +
+		validKeys = "; the valid keys are name, question, subject, fixed, vary, include, each, baseline, group-by, metric, " +
 			"ceiling, measure"
 		validMeasureKeys = "; the valid keys are warmup, duration, repetitions, slices, interval, " +
 			"profile-duration, profile-variants"

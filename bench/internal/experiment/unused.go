@@ -21,9 +21,7 @@ func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
 	}
 
 	for _, f := range m.experiment.Fixed {
-		// The clients of other systems make unary calls in any case.
-		isImplied := f.Key == "calls" && f.Value == results.CallsUnary && candidates[0].settings.isOtherSystem()
-		if f.isDefault() || isImplied {
+		if f.isDefault() || candidates[0].settings.implies(f) {
 			continue
 		}
 		if err := m.checkUsed(candidates, "--set", f.Key, f.Value); err != nil {
@@ -40,6 +38,12 @@ func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
 		}
 	}
 	return nil
+}
+
+// implies reports whether the target behaves as a field asks, although it lacks the setting: the clients
+// of other systems make unary calls in any case.
+func (s *Settings) implies(f Field) bool {
+	return f.Key == "calls" && f.Value == results.CallsUnary && s.isOtherSystem()
 }
 
 // checkUsed checks one setting for checkUnusedSettings. flag is the flag to blame if the setting
@@ -66,7 +70,7 @@ func (m *Matrix) checkUsed(candidates []candidate, flag, key, value string) erro
 			origin, key, value, s.Target)
 	case isMistake:
 		return results.Usagef("%s %s=%s has no effect without %s", origin, key, value, s.unmetRequirement(key))
-	case s.isOtherSystem() && !e.IsExplicit(key):
+	case s.isOtherSystem() && !e.IsExplicit(key) && !slices.Contains(conditionSettings, key):
 		// A built-in experiment sets this for raftkv, which is of no interest to this user.
 	default:
 		m.skip(map[string]string{key: value}, "no effect without "+s.unmetRequirement(key))

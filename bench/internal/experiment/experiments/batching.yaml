@@ -1,6 +1,7 @@
 # Clients make unary RPCs, so all batching happens on the leader.
 name: batching
 question: How do the batching strategy, linger and batch-count affect throughput and latency?
+subject: batching
 fixed:
   topology: processes
   nodes: 3

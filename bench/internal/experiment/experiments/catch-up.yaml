@@ -3,6 +3,7 @@
 # trickle of stale reads, which do not involve Raft, so that every variant has the same backlog.
 name: catch-up
 question: How fast does a new learner catch up on a backlog that exceeds the message-size limit?
+subject: events
 fixed:
   topology: processes
   nodes: 3

@@ -1,6 +1,7 @@
 # The two most different curves of the experiment chunk-size, with fewer sizes.
 name: chunk-size-short
 question: Which chunk size is fastest, streamed and with one RPC per chunk?
+subject: chunk-size
 fixed: {topology: processes, nodes: 3, op: put, keys: 4, log-retention: 32MiB}
 include:
   - {peer-transport: stream, value-size: 4MiB, clients: 2, link-delay: 0s}

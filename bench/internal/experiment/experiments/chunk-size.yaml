@@ -4,6 +4,7 @@
 # CPU is the bottleneck. The link has a round-trip time of 2 ms, and is slower than two cores.
 name: chunk-size
 question: Which chunk size replicates large values fastest?
+subject: chunk-size
 fixed: {topology: processes, nodes: 3, op: put, keys: 4, log-retention: 32MiB}
 include:
   - {peer-transport: stream, value-size: 4MiB, clients: 2, link-delay: 0s,

@@ -2,6 +2,7 @@
 # clients add up to appends above it.
 name: chunking
 question: What does each chunking strategy do when the load exceeds the message-size limit?
+subject: chunking
 fixed: {topology: processes, nodes: 3, op: put, conns: 4, keys: 64}
 vary:
   chunking: [fragment, none, reactive, raft]

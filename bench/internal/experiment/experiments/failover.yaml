@@ -2,6 +2,7 @@
 # storage is enough for those events.
 name: failover
 question: How much downtime does a leader failure cause?
+subject: events
 fixed:
   topology: processes
   nodes: 3

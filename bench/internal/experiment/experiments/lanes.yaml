@@ -2,6 +2,7 @@
 # reasonable on a LAN. The report warns about every trial that had an election.
 name: lanes
 question: Do heartbeats get through while large values saturate the link?
+subject: lanes
 fixed:
   topology: processes
   nodes: 3

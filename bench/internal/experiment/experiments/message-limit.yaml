@@ -2,6 +2,7 @@
 # would have to change. A value with its entry exceeds every limit but the last.
 name: message-limit
 question: What does a lower gRPC message size limit cost?
+subject: max-message-size
 fixed: {topology: processes, nodes: 3, op: put, value-size: 4MiB, clients: 2, keys: 4, log-retention: 32MiB}
 include:
   - {peer-transport: stream, link-delay: 0s}

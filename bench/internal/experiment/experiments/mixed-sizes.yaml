@@ -4,6 +4,7 @@
 # has its own connection, so that requests meet only in the nodes and on the links between them.
 name: mixed-sizes
 question: Do small requests wait behind large values on a slow link?
+subject: [link-bandwidth, link-delay]
 fixed:
   topology: processes
   nodes: 3

@@ -2,6 +2,7 @@
 # Without a delay, reads are CPU-bound.
 name: reads
 question: What does a linearizable read cost?
+subject: read
 fixed: {topology: processes, nodes: 3, op: get, conns: 4, value-size: 256, keys: 1000}
 vary:
   read: [linearizable, lease, follower, stale]

@@ -2,6 +2,7 @@
 # leader to send a snapshot. This experiment needs about 1 GB of memory.
 name: snapshot
 question: How does a snapshot transfer to a new node affect latency?
+subject: events
 fixed:
   topology: processes
   nodes: 3

@@ -2,6 +2,7 @@
 # directory, so --out selects the disk.
 name: storage
 question: What does a write-ahead log cost?
+subject: storage
 fixed: {topology: processes, nodes: 3, op: put, value-size: 256, keys: 10000, conns: 4}
 vary:
   clients: [1, 16, 256]

@@ -1,6 +1,7 @@
 # Connections are long-lived, so this measures the cost of encryption, not of handshakes.
 name: tls
 question: What does TLS cost?
+subject: tls
 fixed: {topology: processes, nodes: 3, op: put, value-size: 256, keys: 10000}
 include:
   - {calls: unary, clients: [1, 64], tls: [off, on]}

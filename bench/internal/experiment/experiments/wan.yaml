@@ -3,6 +3,7 @@
 # delay through head-of-line blocking, because bytes are delivered in order, as with TCP.
 name: wan
 question: How do delay, jitter and message loss between nodes affect throughput?
+subject: [link-delay, link-jitter, link-drop]
 fixed:
   topology: processes
   nodes: 3

@@ -1,0 +1,164 @@
+package experiment
+
+import (
+	"fmt"
+	"slices"
+
+	"raftlab/bench/internal/results"
+)
+
+// A setting can have an effect on one target and none on another. The checks in this file keep that
+// from changing what a run's numbers mean. They ask only whether a variant uses a setting, so a target
+// passes them as soon as it supports the setting.
+
+// conditionSettings describe what surrounds a store, as opposed to how it is configured. Their defaults
+// mean that the condition is absent. Stores are comparable only under the same conditions.
+var conditionSettings = []string{"link-delay", "link-jitter", "link-bandwidth", "link-drop", "tls", "events"}
+
+// hasCondition reports whether key is one of the conditionSettings, and is turned on.
+func (s *Settings) hasCondition(key string) bool {
+	return slices.Contains(conditionSettings, key) && !Field{Key: key, Value: s.Get(key)}.isDefault()
+}
+
+// targetCandidates holds the candidates of one target.
+type targetCandidates struct {
+	name     string
+	all      []candidate
+	feasible []candidate
+	// skipReason is the reason for the first infeasible candidate, or "" if there is none.
+	skipReason string
+}
+
+// groupByTarget divides candidates by their target, in the order of the experiment.
+func (m *Matrix) groupByTarget(candidates []candidate) []targetCandidates {
+	var targets []targetCandidates
+	for _, c := range candidates {
+		i := slices.IndexFunc(targets, func(t targetCandidates) bool { return t.name == c.settings.Target })
+		if i < 0 {
+			i = len(targets)
+			targets = append(targets, targetCandidates{name: c.settings.Target})
+		}
+		t := &targets[i]
+		t.all = append(t.all, c)
+		switch reason := m.infeasibleReason(c); {
+		case reason == "":
+			t.feasible = append(t.feasible, c)
+		case t.skipReason == "":
+			t.skipReason = reason
+		}
+	}
+	return targets
+}
+
+// uses reports whether a setting has an effect on any feasible candidate.
+func (t *targetCandidates) uses(key string) bool {
+	return slices.ContainsFunc(t.feasible, func(c candidate) bool { return c.settings.uses(key) })
+}
+
+// checkFeasibleTargets returns a *results.UsageError if the user compares several targets, and one of
+// them would be skipped altogether.
+func (m *Matrix) checkFeasibleTargets(targets []targetCandidates) error {
+	if len(targets) < 2 || !slices.Contains(m.experiment.Overridden, "target") {
+		return nil
+	}
+	for _, t := range targets {
+		if len(t.feasible) == 0 {
+			return results.Usagef("no variant of target=%s is feasible: %s", t.name, t.skipReason)
+		}
+	}
+	return nil
+}
+
+// checkTargets returns a *results.UsageError if a target cannot answer the experiment's question, or
+// would be compared with others under different conditions. It may modify targets.
+func (m *Matrix) checkTargets(targets []targetCandidates) error {
+	e := m.experiment
+	targets = slices.DeleteFunc(targets, func(t targetCandidates) bool { return len(t.feasible) == 0 })
+
+	for _, t := range targets {
+		if reason := t.lostSubjectReason(e); reason != "" {
+			return results.Usagef("experiment %s cannot answer its question for target=%s: %s; "+
+				`to measure this target anyway, use "run quick" with --set and --vary`, e.Name, t.name, reason)
+		}
+	}
+	for _, key := range conditionSettings {
+		if err := checkCondition(targets, key); err != nil {
+			return err
+		}
+	}
+	m.noteUnevenSettings(targets)
+	return nil
+}
+
+// lostSubjectReason says why the target's variants show nothing about the experiment's subject. It
+// returns "" if they do for at least one of its settings.
+func (t *targetCandidates) lostSubjectReason(e *Experiment) string {
+	if e.Metric == results.MetricMemoryRatio && t.feasible[0].settings.isOtherSystem() {
+		return "metric memory/data requires servers that report their live heap"
+	}
+	isPresent := func(key string) bool { return t.absenceReason(key) == "" }
+	if len(e.Subject) == 0 || slices.ContainsFunc(e.Subject, isPresent) {
+		return ""
+	}
+	return t.absenceReason(e.Subject[0])
+}
+
+// absenceReason says why the target's variants show nothing about a setting, or returns "".
+func (t *targetCandidates) absenceReason(key string) string {
+	values := func(candidates []candidate) int {
+		distinct := map[string]bool{}
+		for _, c := range candidates {
+			distinct[c.settings.Get(key)] = true
+		}
+		return len(distinct)
+	}
+	s := &t.feasible[0].settings
+	isOn := func(c candidate) bool { return c.settings.hasCondition(key) }
+	switch {
+	case !t.uses(key):
+		return fmt.Sprintf("%s has no effect without %s", key, s.unmetRequirement(key))
+	case key == "topology" && s.isExternal():
+		return "--endpoints leaves no topology to compare"
+	case values(t.all) > 1 && values(t.feasible) == 1:
+		return fmt.Sprintf("only %s=%s is feasible, because %s", key, s.Get(key), t.skipReason)
+	case slices.Contains(conditionSettings, key) && !slices.ContainsFunc(t.feasible, isOn):
+		return fmt.Sprintf("every variant has %s=%s", key, s.Get(key))
+	}
+	return ""
+}
+
+// checkCondition returns a *results.UsageError if a condition applies to one target, and another does
+// not support it.
+func checkCondition(targets []targetCandidates, key string) error {
+	lacking := slices.IndexFunc(targets, func(t targetCandidates) bool { return !t.uses(key) })
+	if lacking < 0 {
+		return nil
+	}
+	for _, t := range targets {
+		for _, c := range t.feasible {
+			if c.settings.uses(key) && c.settings.hasCondition(key) {
+				defaults := DefaultSettings()
+				return results.Usagef("%s=%s applies to target=%s but not to target=%s, so the two cannot be compared; "+
+					"use --set %[1]s=%[5]s, or measure one target at a time",
+					key, c.settings.Get(key), t.name, targets[lacking].name, defaults.Get(key))
+			}
+		}
+	}
+	return nil
+}
+
+// noteUnevenSettings lists a setting of --set as skipped for the targets on which it has no effect. That
+// is no error, because each store has settings of its own.
+func (m *Matrix) noteUnevenSettings(targets []targetCandidates) {
+	for _, f := range m.experiment.Fixed {
+		isUsed := slices.ContainsFunc(targets, func(t targetCandidates) bool { return t.uses(f.Key) })
+		if !isUsed || f.isDefault() || !slices.Contains(m.experiment.Overridden, f.Key) {
+			continue
+		}
+		for _, t := range targets {
+			if !t.uses(f.Key) && !t.feasible[0].settings.implies(f) {
+				m.skip(map[string]string{f.Key: f.Value}, "no effect on target="+t.name)
+			}
+		}
+	}
+}
