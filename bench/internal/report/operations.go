@@ -69,6 +69,9 @@ func (r *Report) operationsTable(maxVariants int) *table {
 		t.Notes = append(t.Notes, fewSamplesNote)
 	}
 	t.dropColumns(len(t.columns))
+	if slices.Contains(t.Headings(), "downtime") {
+		t.Notes = append(t.Notes, "Time spent waiting for a free client counts as latency, but not as a type's downtime.")
+	}
 	return t
 }
 
