@@ -120,6 +120,8 @@ func (r *Report) storesHeadline(result *analysis.Result) string {
 	if clients := cmp.Or(result.Conditions["clients"], baseline.Variant.Config["clients"]); clients != "" {
 		load = clients + " clients"
 	}
+	isNamed := func(axis string) bool { return axis == "clients" || axis == "op" || axis == "workload" }
+	load = joinNonEmpty(", ", load, formatSettings(result.Conditions, slices.DeleteFunc(r.conditionAxes(), isNamed)))
 	if baseline.Variant.Config["calls"] != results.CallsBatched {
 		load += " and no client-side batching"
 	}
