@@ -107,8 +107,8 @@ func GoCode(variants ...*results.Variant) (string, error) {
 	return string(formatted), err
 }
 
-// recordedSettings reconstructs the settings of a recorded variant. ok is false unless raftbench started
-// raftkv nodes for it. This program may not even know another target.
+// recordedSettings reconstructs the settings of a recorded variant. ok is false unless raftbench
+// started raftkv nodes for it. This program may not even know another target.
 func recordedSettings(v *results.Variant) (s Settings, ok bool, err error) {
 	s = DefaultSettings()
 	knownTarget := s.Set("target", cmp.Or(v.Config["target"], s.Target)) == nil

@@ -8,11 +8,11 @@ import (
 )
 
 // A setting can have an effect on one target and none on another. The checks in this file keep that
-// from changing what a run's numbers mean. They ask only whether a variant uses a setting, so a target
-// passes them as soon as it supports the setting.
+// from changing what a run's numbers mean. They ask only whether a variant uses a setting, so a
+// target passes them as soon as it supports the setting.
 
-// conditionSettings describe what surrounds a store, as opposed to how it is configured. Their defaults
-// mean that the condition is absent. Stores are comparable only under the same conditions.
+// conditionSettings describe what surrounds a store, as opposed to how it is configured. Their
+// defaults mean that the condition is absent. Stores are comparable only under the same conditions.
 var conditionSettings = []string{"link-delay", "link-jitter", "link-bandwidth", "link-drop", "tls", "events"}
 
 // hasCondition reports whether key is one of the conditionSettings, and is turned on.
@@ -55,8 +55,8 @@ func (t *targetCandidates) uses(key string) bool {
 	return slices.ContainsFunc(t.feasible, func(c candidate) bool { return c.settings.uses(key) })
 }
 
-// checkFeasibleTargets returns a *results.UsageError if the user compares several targets, and one of
-// them would be skipped altogether.
+// checkFeasibleTargets returns a *results.UsageError if the user compares several targets, and one
+// of them would be skipped altogether.
 func (m *Matrix) checkFeasibleTargets(targets []targetCandidates) error {
 	if len(targets) < 2 || !slices.Contains(m.experiment.Overridden, "target") {
 		return nil
@@ -69,8 +69,8 @@ func (m *Matrix) checkFeasibleTargets(targets []targetCandidates) error {
 	return nil
 }
 
-// checkTargets returns a *results.UsageError if a target cannot answer the experiment's question, or
-// would be compared with others under different conditions. It may modify targets.
+// checkTargets returns a *results.UsageError if a target cannot answer the experiment's question,
+// or would be compared with others under different conditions. It may modify targets.
 func (m *Matrix) checkTargets(targets []targetCandidates) error {
 	e := m.experiment
 	targets = slices.DeleteFunc(targets, func(t targetCandidates) bool { return len(t.feasible) == 0 })
@@ -127,8 +127,8 @@ func (t *targetCandidates) absenceReason(key string) string {
 	return ""
 }
 
-// checkCondition returns a *results.UsageError if a condition applies to one target, and another does
-// not support it.
+// checkCondition returns a *results.UsageError if a condition applies to one target, and another
+// does not support it.
 func checkCondition(targets []targetCandidates, key string) error {
 	lacking := slices.IndexFunc(targets, func(t targetCandidates) bool { return !t.uses(key) })
 	if lacking < 0 {
@@ -147,8 +147,8 @@ func checkCondition(targets []targetCandidates, key string) error {
 	return nil
 }
 
-// noteUnevenSettings lists a setting of --set as skipped for the targets on which it has no effect. That
-// is no error, because each store has settings of its own.
+// noteUnevenSettings lists a setting of --set as skipped for the targets on which it has no effect.
+// That is no error, because each store has settings of its own.
 func (m *Matrix) noteUnevenSettings(targets []targetCandidates) {
 	for _, f := range m.experiment.Fixed {
 		isUsed := slices.ContainsFunc(targets, func(t targetCandidates) bool { return t.uses(f.Key) })

@@ -12,8 +12,8 @@ import (
 	"raftlab/bench/target"
 )
 
-// expandWith expands a built-in experiment. An argument with a comma is one of --vary, "endpoints" stands
-// for that flag, and any other argument is one of --set.
+// expandWith expands a built-in experiment. An argument with a comma is one of --vary, "endpoints"
+// stands for that flag, and any other argument is one of --set.
 func expandWith(t *testing.T, name string, args ...string) (*Matrix, error) {
 	t.Helper()
 	e := mustLoad(t, name)
@@ -30,8 +30,8 @@ func expandWith(t *testing.T, name string, args ...string) (*Matrix, error) {
 	return Expand(e)
 }
 
-// Every built-in experiment either means something for a target, or fails. A new experiment has to be
-// listed here, or to name its subject.
+// Every built-in experiment either means something for a target, or fails. A new experiment has to
+// be listed here, or to name its subject.
 func TestBuiltInExperimentsKeepTheirSubject(t *testing.T) {
 	registerSystems(t)
 	rankings := []string{"large-values", "settings", "settings-short", "small-values"}

@@ -40,8 +40,8 @@ func (m *Matrix) checkUnusedSettings(candidates []candidate) error {
 	return nil
 }
 
-// implies reports whether the target behaves as a field asks, although it lacks the setting: the clients
-// of other systems make unary calls in any case.
+// implies reports whether the target behaves as a field asks, although it lacks the setting: the
+// clients of other systems make unary calls in any case.
 func (s *Settings) implies(f Field) bool {
 	return f.Key == "calls" && f.Value == results.CallsUnary && s.isOtherSystem()
 }

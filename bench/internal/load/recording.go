@@ -68,8 +68,9 @@ type Recording struct {
 	// the whole window.
 	HlogLines [][]byte
 
-	// Completions holds all operations that ended after Start, sorted by their end. That includes those
-	// that failed, were abandoned or are not counted. It is empty if they exceed Config.MaxCompletions.
+	// Completions holds all operations that ended after Start, sorted by their end. That includes
+	// those that failed, were abandoned or are not counted. It is empty if they exceed
+	// Config.MaxCompletions.
 	Completions []Completion
 	// Histories holds the operations on the sampled keys, including those of the warm-up and the
 	// drain.

@@ -30,9 +30,9 @@ type Completion struct {
 // Sent returns the time at which the operation was sent, as an offset from the start of the window.
 func (c Completion) Sent() time.Duration { return c.End - time.Duration(c.ServiceUs)*time.Microsecond }
 
-// recovery tracks which classes of operations a target has acknowledged since the end of the window.
-// One class is no evidence for another: a store may serve gets long before it accepts puts. It is safe
-// for concurrent use.
+// recovery tracks which classes of operations a target has acknowledged since the end of the
+// window. One class is no evidence for another: a store may serve gets long before it accepts puts.
+// It is safe for concurrent use.
 type recovery struct {
 	// Both are sets of classes, with one bit for each.
 	seen    atomic.Uint32

@@ -38,8 +38,8 @@ func resumedAt(r *Recording, class Class) time.Duration {
 	return 0
 }
 
-// A load waits for each class to recover, although the target serves gets all the time. The get of a
-// read-modify-write does not count as its recovery.
+// A load waits for each class to recover, although the target serves gets all the time. The get of
+// a read-modify-write does not count as its recovery.
 func TestRecoveryOfEachClass(t *testing.T) {
 	const back = 7 * time.Second
 	for class, c := range map[Class]Config{

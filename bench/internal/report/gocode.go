@@ -69,8 +69,8 @@ func (r *Report) bestVariants() (variants []*results.Variant, omitted []string) 
 	return variants, omitted
 }
 
-// favorsRaftkv reports whether a result's best variant runs raftkv, and is significantly better than the
-// variants of all other targets. A run of a single target always favors that target.
+// favorsRaftkv reports whether a result's best variant runs raftkv, and is significantly better
+// than the variants of all other targets. A run of a single target always favors that target.
 func (r *Report) favorsRaftkv(result *analysis.Result) bool {
 	isRaftkv := func(target string) bool {
 		return target == "" || target == results.TargetRaftkv || target == results.TargetDirect
@@ -87,7 +87,9 @@ func (r *Report) favorsRaftkv(result *analysis.Result) bool {
 	case result.Best != result.Baseline:
 		return result.Kind == analysis.UseBest && !slices.ContainsFunc(result.Contenders, isOther)
 	}
-	isUndefeated := func(c analysis.Comparison) bool { return isOther(c.Variant) && c.Verdict != stats.Worse && !c.Fails() }
+	isUndefeated := func(c analysis.Comparison) bool {
+		return isOther(c.Variant) && c.Verdict != stats.Worse && !c.Fails()
+	}
 	return result.Conclusive() && !slices.ContainsFunc(result.Comparisons, isUndefeated)
 }
 

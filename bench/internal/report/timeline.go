@@ -152,8 +152,8 @@ func formatTrialValue(t *results.Trial, metric *results.Metric) string {
 	return formatEstimate(metric, trialEstimate(t, metric))
 }
 
-// describeEffect says what followed the first planned event of a trial. metric is the timelineMetric,
-// and downtime the trial's formatted downtime.
+// describeEffect says what followed the first planned event of a trial. metric is the
+// timelineMetric, and downtime the trial's formatted downtime.
 func describeEffect(t *results.Trial, metric *results.Metric, downtime string) string {
 	var effect string
 	switch {

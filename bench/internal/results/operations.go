@@ -52,8 +52,8 @@ func lookupOperation(name string) operationType {
 // other than a type, it returns "operations".
 func PluralOperation(op string) string { return lookupOperation(op).plural }
 
-// ClassesOf returns the classes that make up an operation type, or all classes for AllOperations. The
-// caller must not modify them.
+// ClassesOf returns the classes that make up an operation type, or all classes for AllOperations.
+// The caller must not modify them.
 func ClassesOf(op string) []load.Class { return lookupOperation(op).classes }
 
 // IsSizeClass reports whether an operation type is restricted to small or to large values.

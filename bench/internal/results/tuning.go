@@ -124,8 +124,8 @@ type TuningCluster struct {
 // MissesSLO reports whether the run ended without a configuration that meets its SLO.
 func (t *Tuning) MissesSLO() bool { return t.StartMissesSLO && t.Verdict == TuningNothingBetter }
 
-// Coverage returns the number of different configurations that have a measurement, and whether these
-// are all combinations of the searched values.
+// Coverage returns the number of different configurations that have a measurement, and whether
+// these are all combinations of the searched values.
 func (t *Tuning) Coverage() (configurations int, isComplete bool) {
 	measured := map[string]bool{}
 	for _, stage := range t.Stages {

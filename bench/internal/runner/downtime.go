@@ -35,10 +35,10 @@ func (b *testbed) recoveryTimeout() time.Duration {
 	return max(minRecoveryTimeout, 6*electionTimeout)
 }
 
-// measureDowntime records the longest outage since the first planned event, for each operation type of
-// a mixed load and for the trial. A variant without events gets the longest gap of its whole window, for
-// comparison. In an open loop, operations are due all the time, so a gap between responses means that no
-// client was served.
+// measureDowntime records the longest outage since the first planned event, for each operation type
+// of a mixed load and for the trial. A variant without events gets the longest gap of its whole
+// window, for comparison. In an open loop, operations are due all the time, so a gap between
+// responses means that no client was served.
 //
 // Downtime that outlasts the window ends with the first response after it. If there was no such
 // response, the recorded downtime is a lower bound.
@@ -94,12 +94,12 @@ type outage struct {
 	isOngoing bool
 }
 
-// findOutage returns the longest gap between two acknowledged operations of a type that ends after from.
-// It stops at the first one that is acknowledged after until.
+// findOutage returns the longest gap between two acknowledged operations of a type that ends after
+// from. It stops at the first one that is acknowledged after until.
 //
-// For a single type, a gap counts only from when one of its operations was sent. Otherwise a rare type
-// would seem to be down between its operations, and so would a healthy one while all clients wait for
-// another.
+// For a single type, a gap counts only from when one of its operations was sent. Otherwise a rare
+// type would seem to be down between its operations, and so would a healthy one while all clients
+// wait for another.
 func findOutage(completions []load.Completion, op string, from, until time.Duration) outage {
 	classes := results.ClassesOf(op)
 	var longest outage

@@ -38,8 +38,8 @@ func TestLateSearchIsStillConfirmed(t *testing.T) {
 	}
 }
 
-// A change without effect is dropped or marked, even if the budget has no room for pruning. The change
-// that brings most of the gain is neither.
+// A change without effect is dropped or marked, even if the budget has no room for pruning. The
+// change that brings most of the gain is neither.
 func TestNeedlessChangesAreDroppedOrMarked(t *testing.T) {
 	sc := small("three without effect", Config{1, 1}, nil, 2.3, 1.33, 1, 1, 1)
 	sc.trial = time.Second
@@ -60,8 +60,8 @@ func TestNeedlessChangesAreDroppedOrMarked(t *testing.T) {
 	assert.Positive(t, needless, "no seed exercises the marking")
 }
 
-// A setting that rarely loses a write may pass many clusters, and become part of the center, before it
-// fails beside an innocent change.
+// A setting that rarely loses a write may pass many clusters, and become part of the center, before
+// it fails beside an innocent change.
 func TestLostWriteMakesEveryChangeSuspect(t *testing.T) {
 	sc := small("unsafe gain", nil, nil, 1.6, 1, 1.15)
 	sc.effects[0] = append(sc.effects[0], 1.5)

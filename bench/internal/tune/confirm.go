@@ -51,8 +51,8 @@ func (s *search) challenger() Config {
 	return nil
 }
 
-// compare spends the rest of the budget on pairs of clusters, but measures at least the minPairs that
-// an interval needs. It returns the candidate's gain with the interval of a paired t-test. The
+// compare spends the rest of the budget on pairs of clusters, but measures at least the minPairs
+// that an interval needs. It returns the candidate's gain with the interval of a paired t-test. The
 // clusters of a pair are adjacent in their stage, in random order, which cancels drift even if the
 // measurer cannot interleave them. It returns false if the candidate failed.
 func (s *search) compare(ctx context.Context, candidate Config) (gain stats.Estimate, ok bool, err error) {

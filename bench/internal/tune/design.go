@@ -206,9 +206,9 @@ func (s *search) maxGain() float64 {
 	return math.Exp(gains[draws*95/100])
 }
 
-// doubtful returns the changes of a confirmed configuration that the search has not shown to help. The
-// margin is wide, because the search has kept the changes that noise favored. They cannot simply be
-// dropped: of several changes that relieve the same bottleneck, each seems needless.
+// doubtful returns the changes of a confirmed configuration that the search has not shown to help.
+// The margin is wide, because the search has kept the changes that noise favored. They cannot
+// simply be dropped: of several changes that relieve the same bottleneck, each seems needless.
 func (s *search) doubtful(c Config) []Change {
 	if c.distance() == 1 { // the confirmation has measured this change by itself
 		return nil

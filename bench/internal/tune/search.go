@@ -331,8 +331,8 @@ func (s *search) measure(
 }
 
 // exclude records a failure. It also excludes every configuration that contains the changes that
-// distinguish the failed one from the center and, if the failure is unsafe, every configuration that
-// changes any of the same settings.
+// distinguish the failed one from the center and, if the failure is unsafe, every configuration
+// that changes any of the same settings.
 func (s *search) exclude(c Config, m Measurement) {
 	if m.Unsafe {
 		s.region.suspect(c)
