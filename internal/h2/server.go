@@ -47,7 +47,8 @@ var ErrDeferred = errors.New("the response is postponed")
 type Observer interface {
 	// Progress reports that a part of the response was sent and that more remains.
 	Progress()
-	// Release is called once, after Finish, when the response was sent or will never be.
+	// Release is called once, when the response was sent or will never be. For a call that was passed
+	// to Begin, that is after Finish.
 	Release()
 }
 
@@ -59,6 +60,19 @@ type Ordered interface {
 	Service
 	// Ordered is a marker method. It is never called.
 	Ordered()
+}
+
+// Limited is a Service that decides on each call as soon as its headers have arrived, so that a
+// rejection takes neither memory nor much CPU time.
+type Limited interface {
+	Service
+	// Admit reports whether to accept a call whose headers have a size of headerSize bytes. If the
+	// call never reaches Begin, for example because it is delegated to grpc-go, an Observer that Admit
+	// has set is still released.
+	Admit(c *Call, headerSize int) bool
+	// Rejection returns the gRPC status for calls that were not admitted. It is called at most once
+	// per connection.
+	Rejection() error
 }
 
 // Handlers is a Service that maps methods to nonblocking functions. Each function returns the
@@ -132,7 +146,7 @@ func (c *Call) Context() context.Context {
 }
 
 // RemoteAddr returns the address of the client.
-func (c *Call) RemoteAddr() net.Addr { return c.conn.RemoteAddr() }
+func (c *Call) RemoteAddr() net.Addr { return c.conn.remoteAddr }
 
 // cost estimates the memory in bytes that a call holds until it has a response.
 func (c *Call) cost() int { return 512 + c.header.size + len(c.Request) }
@@ -200,6 +214,7 @@ func (s sharedCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.
 	}
 	c := newServerConn(conn, s.service, s.service.Methods(client), s.limits)
 	c.client = client
+	c.remoteAddr = conn.RemoteAddr()
 	if conn == raw {
 		c.rawConn, _ = raw.(syscall.Conn)
 	}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -18,7 +19,7 @@ import (
 // Per-connection limits. They bound the memory that a client can make the server use.
 const (
 	maxCalls         = 1024    // calls in flight on the fast path
-	maxInFlightBytes = 4 << 20 // total cost of the calls that the service has not finished
+	maxInFlightBytes = 4 << 20 // total cost of the calls that the service has not finished; not if Limited
 	maxWaitingBytes  = 1 << 20 // total cost of incomplete calls; beyond it they are delegated to grpc-go
 	maxServerBuffer  = 1 << 16 // bytes of frames that are waiting to be written
 	pingsPerResponse = 3       // pings that the client may send after each response
@@ -41,12 +42,15 @@ type serverConn struct {
 	net.Conn
 	frameWriter
 
-	service Service
-	client  credentials.AuthInfo
-	methods []string
-	limits  Limits
+	service    Service
+	limited    Limited // service, or nil if it admits all calls
+	client     credentials.AuthInfo
+	remoteAddr net.Addr // cached, because a wrapped connection may allocate it
+	methods    []string
+	limits     Limits
 
-	// These fields belong to the goroutine that calls Read.
+	// These fields are guarded by readMu, which Read holds.
+	readMu           sync.Mutex
 	gotPreface       bool
 	gotSettings      bool
 	buf              []byte
@@ -56,14 +60,15 @@ type serverConn struct {
 	now              time.Time // when the last read returned
 	lastDelegated    time.Time // when grpc-go last received a call
 	requests         *hpackDecoder[*requestHeader]
-	delegateEncoder  *hpackEncoder // re-encodes headers for grpc-go, which sees only some header blocks
-	lastStreamID     uint32        // the highest stream ID that the client has used
-	waiting          []*Call       // calls whose request message is incomplete, ordered by stream ID
-	batch            []*Call       // complete calls for the next Service.Begin
-	recvWindowDebt   int           // bytes received on the fast path that no WINDOW_UPDATE has covered yet
-	toGRPC           net.Buffers   // frames for grpc-go to read
-	openStreamsBound int           // an upper bound on the number of open streams
-	readDeadline     time.Time     // see updateReadDeadline
+	delegateEncoder  *hpackEncoder       // re-encodes headers for grpc-go, which sees only some header blocks
+	lastStreamID     uint32              // the highest stream ID that the client has used
+	waiting          []*Call             // calls whose request message is incomplete, ordered by stream ID
+	batch            []*Call             // complete calls for the next Service.Begin
+	recvWindowDebt   int                 // bytes received on the fast path that no WINDOW_UPDATE has covered yet
+	toGRPC           net.Buffers         // frames for grpc-go to read
+	openStreamsBound int                 // an upper bound on the number of open streams
+	rejection        []hpack.HeaderField // the status of a call that was not admitted; nil before the first
+	readDeadline     time.Time           // see updateReadDeadline
 
 	// These fields are guarded by mu.
 	closing         bool                // the connection is shutting down, so new streams are rejected
@@ -101,6 +106,7 @@ func newServerConn(conn net.Conn, s Service, methods []string, limits Limits) *s
 		grpcStreams:     map[uint32]struct{}{},
 		responses:       newHPACKDecoder(func(fields []hpack.HeaderField) []hpack.HeaderField { return fields }),
 	}
+	c.limited, _ = s.(Limited)
 	c.requests = newHPACKDecoder(c.parseRequest)
 	c.init(conn, maxServerBuffer, c.fillOutput)
 	c.writeDirect = c.writeTail
@@ -110,14 +116,27 @@ func newServerConn(conn net.Conn, s Service, methods []string, limits Limits) *s
 // Read implements net.Conn. It handles the frames of the fast path and returns the others, which
 // are meant for grpc-go.
 func (c *serverConn) Read(p []byte) (int, error) {
+	c.readMu.Lock()
+	defer c.readMu.Unlock()
 	for len(c.toGRPC) == 0 {
 		if err := c.receive(); err != nil {
 			c.shutdown(err)
+			c.releaseUnbegun()
 			return 0, err
 		}
 	}
 	n, _ := c.toGRPC.Read(p) // EOF only means that toGRPC is drained
 	return n, nil
+}
+
+// releaseUnbegun releases the calls that will never be passed to the service because the connection
+// has failed. It requires c.readMu.
+func (c *serverConn) releaseUnbegun() {
+	for _, call := range slices.Concat(c.waiting, c.batch) {
+		call.release()
+	}
+	c.waiting = nil
+	c.batch = nil
 }
 
 // receive reads from the client once and handles all complete frames.
@@ -312,7 +331,29 @@ func (c *serverConn) onHeaders(id uint32, r *requestHeader) {
 	if r.timeout > 0 {
 		call.deadline = c.now.Add(r.timeout)
 	}
+	if c.limited != nil && !c.limited.Admit(call, r.size) {
+		call.release()
+		c.reject(id, r.format)
+		return
+	}
 	c.waiting = append(c.waiting, call)
+}
+
+// reject responds to a call that the service has not admitted. HPACK reduces all but the first of
+// these responses to a few bytes.
+func (c *serverConn) reject(id uint32, format *contentFormat) {
+	if c.rejection == nil {
+		c.rejection = statusFields(c.limited.Rejection(), false)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.err == nil && len(c.out) > c.maxOut {
+		c.changed.Wait()
+	}
+	block := c.headerEncoder.encode("rejection "+format.contentType, slices.Concat(format.headers, c.rejection))
+	c.out = appendHeaders(c.out, id, true, block)
+	c.pingAllowance = pingsPerResponse
+	c.resetStream(id, http2.ErrCodeNo) // the client need not send its request
 }
 
 // admit reports whether a new stream is within the limit on concurrent streams, and resets it if
@@ -398,7 +439,7 @@ func (c *serverConn) beginBatch() {
 	}
 	c.mu.Lock()
 	c.registerBatch()
-	for c.err == nil && (len(c.out) > c.maxOut || c.inFlightBytes > maxInFlightBytes) {
+	for c.err == nil && (len(c.out) > c.maxOut || c.limited == nil && c.inFlightBytes > maxInFlightBytes) {
 		c.changed.Wait()
 	}
 	if c.recvWindowDebt > initialWindowSize/2 {
@@ -535,6 +576,10 @@ func (c *serverConn) Close() error {
 		timeout.Stop()
 		c.shutdown(net.ErrClosed)
 		_ = c.Conn.Close() // it may already be closed
+
+		c.readMu.Lock() // grpc-go may not call Read again
+		defer c.readMu.Unlock()
+		c.releaseUnbegun()
 	}()
 	return nil
 }

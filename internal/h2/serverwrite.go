@@ -241,20 +241,27 @@ func (c *serverConn) closeStream(call *Call) {
 // respondWithError sends a trailers-only response with the gRPC status of err and closes the
 // stream.
 func (c *serverConn) respondWithError(call *Call, err error) {
-	st := status.Convert(err).Proto()
-	fields := append(slices.Clip(call.header.format.headers),
-		hpack.HeaderField{Name: "grpc-status", Value: strconv.Itoa(int(st.GetCode()))},
-		// Sensitive keeps the message out of the HPACK dynamic table.
-		hpack.HeaderField{Name: "grpc-message", Value: encodeGRPCMessage(st.GetMessage()), Sensitive: true})
-	if len(st.GetDetails()) > 0 {
-		details, _ := proto.Marshal(st) // a status with details always marshals
-		fields = append(fields, hpack.HeaderField{
-			Name: "grpc-status-details-bin", Value: base64.RawStdEncoding.EncodeToString(details), Sensitive: true,
-		})
-	}
+	fields := slices.Concat(call.header.format.headers, statusFields(err, true))
 	c.out = appendHeaders(c.out, call.response.id, true, c.headerEncoder.encode("", fields))
 	c.closeStream(call)
 	c.pingAllowance = pingsPerResponse
+}
+
+// statusFields returns the trailers for the gRPC status of err. If the status is unlikely to repeat,
+// unique keeps it out of the HPACK dynamic table.
+func statusFields(err error, unique bool) []hpack.HeaderField {
+	st := status.Convert(err).Proto()
+	fields := []hpack.HeaderField{
+		{Name: "grpc-status", Value: strconv.Itoa(int(st.GetCode()))},
+		{Name: "grpc-message", Value: encodeGRPCMessage(st.GetMessage()), Sensitive: unique},
+	}
+	if len(st.GetDetails()) > 0 {
+		details, _ := proto.Marshal(st) // a status with details always marshals
+		fields = append(fields, hpack.HeaderField{
+			Name: "grpc-status-details-bin", Value: base64.RawStdEncoding.EncodeToString(details), Sensitive: unique,
+		})
+	}
+	return fields
 }
 
 // encodeGRPCMessage percent-encodes a status message for the grpc-message header. It escapes only

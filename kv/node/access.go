@@ -64,16 +64,16 @@ func authorize(caller auth.Identity, path string, req any) error {
 	})
 }
 
-// clientAuthOptions returns the server options that enable TLS and authorization on the client
-// port, or nil without a certificate.
-func clientAuthOptions(cfg Config, certificate *auth.Certificate) []grpc.ServerOption {
+// clientAuthOptions returns the server options that enable authorization on the client port, or nil
+// without a certificate.
+func clientAuthOptions(certificate *auth.Certificate) []grpc.ServerOption {
 	if certificate == nil {
 		return nil
 	}
-	return append(certificate.ServerOptions(cfg.ClientAuth == clientAuthOff, nil),
+	return []grpc.ServerOption{
 		grpc.ChainUnaryInterceptor(authorizeUnary),
 		grpc.ChainStreamInterceptor(authorizeStream),
-	)
+	}
 }
 
 func authorizeUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {

@@ -63,9 +63,6 @@ func concatBuffers(data mem.BufferSlice) []byte {
 // Marshal implements encoding.CodecV2. The result may reference large values in v.
 func (c clientCodec) Marshal(v any) (mem.BufferSlice, error) {
 	switch m := v.(type) {
-	case *reservation:
-		encoded, err := c.Marshal(m.message)
-		return m.splitIntoChunks(encoded), err
 	case *kvv1.GetResponse:
 		if len(m.GetValue()) > maxCopiedValueSize {
 			var e zeroCopyEncoder

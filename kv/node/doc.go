@@ -35,9 +35,8 @@
 //
 // # Resource limits
 //
-// A node bounds the memory held by large requests (requestlimit.go) and by responses that clients
-// have not read yet (budget.go). It rejects writes before it runs out of memory or disk space
-// (process.go, diskspace.go).
+// A node has one limit for the memory of all requests and responses in flight (inflight.go). It
+// rejects writes before it runs out of memory or disk space (process.go, diskspace.go).
 //
 // # Profiling
 //

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"raftlab/internal/dial"
+	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/setting"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -95,7 +96,7 @@ func classifyError(err error) (codes.Code, kvv1.Applied) {
 		return codes.Unavailable, kvv1.Applied_APPLIED_UNKNOWN
 	case errors.Is(err, replica.ErrNotLeader), errors.Is(err, replica.ErrRejected):
 		return codes.FailedPrecondition, kvv1.Applied_APPLIED_NO
-	case errors.Is(err, replica.ErrOverloaded), errors.Is(err, replica.ErrFull):
+	case errors.Is(err, replica.ErrOverloaded), errors.Is(err, replica.ErrFull), errors.Is(err, inflight.ErrOverloaded):
 		return codes.ResourceExhausted, kvv1.Applied_APPLIED_NO
 	case errors.Is(err, replica.ErrTooLarge):
 		return codes.InvalidArgument, kvv1.Applied_APPLIED_NO

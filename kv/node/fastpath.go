@@ -12,16 +12,17 @@ import (
 	"raftlab/internal/dial"
 	"raftlab/internal/h2"
 	"raftlab/kv"
+	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 	"raftlab/transport/auth"
 )
 
 // fastPathService serves the unary RPCs that carry a single operation without grpc-go, and without
-// a goroutine per call. It implements h2.Service.
+// a goroutine per call. It implements h2.Limited.
 //
 // The fast path bypasses grpc-go's interceptors and the wrappers around the service's methods, so
-// it repeats their work: authorization, the cluster check and the response budget.
+// it repeats their work: authorization, the cluster check and the limit on memory in flight.
 type fastPathService struct{ *kvService }
 
 // fastPathMethod describes an RPC method that the fast path serves.
@@ -64,22 +65,44 @@ func (s fastPathService) Methods(client credentials.AuthInfo) []string {
 	})
 }
 
+// The server finds the methods of h2.Limited with a type assertion.
+var _ h2.Limited = fastPathService{}
+
+// Admit implements h2.Limited.
+func (s fastPathService) Admit(rpc *h2.Call, headerSize int) bool {
+	c, _ := rpc.State.(*fastPathCall)
+	if c == nil {
+		c = newFastPathCall(rpc)
+		rpc.State = c
+	}
+	rpc.Observer = c
+	c.service = s.kvService
+	err := c.flight.Begin(inflight.ConnOf(rpc.RemoteAddr()), fastPathCallBytes+int64(headerSize))
+	c.flight.AwaitRequest()
+	return err == nil
+}
+
+// Rejection implements h2.Limited.
+func (fastPathService) Rejection() error { return overloadedStatus() }
+
 // Begin implements h2.Service. It submits all calls to the replica as one batch.
 func (s fastPathService) Begin(rpcs []*h2.Call) {
 	b := batch{writes: make([]replica.Write, 0, len(rpcs))}
 	now := time.Now()
 	for _, rpc := range rpcs {
-		c, _ := rpc.State.(*fastPathCall)
-		if c == nil {
-			c = newFastPathCall(rpc)
-			rpc.State = c
-		}
-		rpc.Observer = c
-		c.service = s.kvService
+		c := rpc.State.(*fastPathCall)
+		c.flight.RequestArrived()
 		c.arrived = now
 
 		var op kvv1.Operation
-		if err := s.decode(rpc, &op); err != nil {
+		var err error
+		if size := len(rpc.Request); size > maxCopiedValueSize {
+			_, err = c.flight.Admit(int64(size)) // held until the call ends
+		}
+		if err == nil {
+			err = s.decode(rpc, &op)
+		}
+		if err != nil {
 			c.done(kv.Result{}, err)
 		} else {
 			b.addOperation(&c.job, &op)
@@ -111,16 +134,15 @@ func (s fastPathService) decode(rpc *h2.Call, op *kvv1.Operation) error {
 // which it returns as tail without copying it.
 func (s fastPathService) Respond(rpc *h2.Call, head []byte) (message, tail []byte, err error) {
 	c := rpc.State.(*fastPathCall)
-	if c.reservation == nil && c.err == nil && s.budget.mayBlock() {
-		if size := c.pendingValueSize(s.store); size > s.budget.exemptSize {
-			go c.waitForBudget(size) // this method must not block
-			return head, nil, h2.ErrDeferred
-		}
+	result := c.readResult(s.kvService)
+	if size := int64(len(result.Value)); size > maxCopiedValueSize && !c.tryReserve(size) {
+		c.flight.CancelSend()
+		go c.waitForRoom(size) // this method must not block
+		return head, nil, h2.ErrDeferred
 	}
-
-	result, err := c.takeResult(s.kvService)
-	if err != nil {
-		return head, nil, s.errors.toStatus(err)
+	c.finish(s.kvService)
+	if c.err != nil {
+		return head, nil, s.errors.toStatus(c.err)
 	}
 	method := fastPathMethods[rpc.Method]
 	resp := c.forwardedResponse
@@ -136,13 +158,7 @@ func (s fastPathService) Respond(rpc *h2.Call, head []byte) (message, tail []byt
 	case *kvv1.CompareAndSwapResponse:
 		value = &resp.Value
 	}
-	size := int64(len(*value))
-	if c.reservation == nil && size > s.budget.exemptSize {
-		c.reservation = s.budget.newReservation(rpc.RemoteAddr())
-	}
-	if c.reservation != nil {
-		c.reservation.startSending(size)
-	}
+	c.response.Resize(int64(len(*value)))
 
 	e := zeroCopyEncoder{pending: head}
 	err = e.appendMessage(resp, method.valueField, value)

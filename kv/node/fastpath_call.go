@@ -5,6 +5,7 @@ import (
 
 	"raftlab/internal/h2"
 	"raftlab/kv"
+	"raftlab/kv/internal/inflight"
 )
 
 // fastPathCall is the state of an RPC on the fast path. It is reused along with its h2.Call.
@@ -14,28 +15,38 @@ type fastPathCall struct {
 	rpc               *h2.Call
 	service           *kvService
 	forwardedResponse proto.Message // set if the RPC was forwarded to the leader
-	reservation       *reservation  // set if the response is large
+
+	flight     inflight.Call
+	response   inflight.Reservation // for a large value
+	isReserved bool                 // whether response has been reserved
 }
 
 func newFastPathCall(rpc *h2.Call) *fastPathCall {
 	c := &fastPathCall{rpc: rpc}
 	c.call = newCall(func() {
-		c.holdValue(&c.service.budget.swaps, &c.result, rpc)
+		c.holdValue(&c.flight, &c.result)
 		if c.err != nil && isNotLeaderRejection(c.err) {
 			go c.forward()
 			return
 		}
-		rpc.Finish()
+		c.respond()
 	})
 	return c
+}
+
+// respond makes the server call Respond. The response is up to the client from now on, because the
+// server doesn't get to it while the connection is stalled.
+func (c *fastPathCall) respond() {
+	c.flight.Send(inflight.Reservation{})
+	c.rpc.Finish()
 }
 
 // forward forwards an RPC that this node rejected because it isn't the leader, and then finishes
 // it. It is the fast path's counterpart to kvService.serve.
 func (c *fastPathCall) forward() {
-	defer c.rpc.Finish()
+	defer c.respond()
 	s := c.service
-	ctx := c.rpc.Context()
+	ctx := inflight.NewContext(c.rpc.Context(), &c.flight)
 	if !s.forwarder.canForward(ctx) {
 		return
 	}
@@ -46,36 +57,43 @@ func (c *fastPathCall) forward() {
 		return
 	}
 	c.readKey = nil // the forwarded response is complete, even for a get
-	if c.reservation, c.err = s.budget.acquire(ctx, estimateResponseSize(req, s.store, nil)); c.err != nil {
+	if c.reserve(unlessSmall(estimateResponseSize(req, s.store))); c.err != nil {
 		return
 	}
 
 	c.forwardedResponse = method.newResponse()
 	c.err = s.forward(ctx, c.rpc.Method, req, c.forwardedResponse, (*kvService).handleOperation)
-	size := int64(proto.Size(c.forwardedResponse))
-	if c.reservation = s.budget.acquireNow(ctx, c.reservation, size); c.reservation != nil {
-		c.reservation.startSending(size)
-	}
 }
 
-// waitForBudget reserves size bytes for the response and then finishes the RPC again, which
-// makes the server retry Respond.
-func (c *fastPathCall) waitForBudget(size int64) {
-	defer c.rpc.Finish()
-	c.reservation, c.err = c.service.budget.acquire(c.rpc.Context(), size)
-	if c.reservation != nil {
-		c.reservation.startSending(size) // start the clock now: the connection may already be stalled
+// tryReserve reports whether the response has room for a value of size bytes without waiting.
+func (c *fastPathCall) tryReserve(size int64) bool {
+	if !c.isReserved {
+		c.response, c.isReserved = c.flight.TryReserveResponse(size)
 	}
+	return c.isReserved
+}
+
+// reserve waits for room for a value of size bytes, and sets c.err if the RPC ends first.
+func (c *fastPathCall) reserve(size int64) {
+	c.response, c.err = c.flight.ReserveResponse(c.rpc.Context(), size)
+	c.isReserved = true
+}
+
+// waitForRoom reserves size bytes for the response, and then makes the server retry Respond.
+func (c *fastPathCall) waitForRoom(size int64) {
+	c.reserve(size)
+	c.respond()
 }
 
 // Progress implements h2.Observer.
-func (c *fastPathCall) Progress() { c.reservation.Progress() }
+func (c *fastPathCall) Progress() { c.flight.Sent() }
 
 // Release implements h2.Observer. It resets c for its next use.
 func (c *fastPathCall) Release() {
-	c.reservation.Release()
-	c.reservation = nil
-	c.heldValue = nil // the cache drops the value when the RPC's context ends
+	c.flight.End()
+	c.response = inflight.Reservation{}
+	c.isReserved = false
+	c.heldValue = nil
 	c.forwardedResponse = nil
 	c.result = kv.Result{}
 	c.readKey = nil

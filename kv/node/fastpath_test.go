@@ -174,9 +174,8 @@ func TestAbandonedGet(t *testing.T) {
 		b.add(&c.job, kv.Command{Kind: kind, Key: []byte("k")}, 0)
 		b.submit(f)
 	}
-	r, err := c.takeResult(s)
-	assert.NoError(t, err)
-	assert.False(t, r.Found, "the key existed before the put")
+	assert.NoError(t, c.err)
+	assert.False(t, c.readResult(s).Found, "the key existed before the put")
 }
 
 // With TLS, the fast path serves only authenticated clients, and checks the cluster ID.

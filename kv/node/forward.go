@@ -16,6 +16,7 @@ import (
 
 	"raftlab/internal/dial"
 	"raftlab/internal/timer"
+	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -30,9 +31,6 @@ const (
 	httpLeaderWait = 5 * time.Second
 	// forwardRetryInterval is the delay between attempts to forward a request.
 	forwardRetryInterval = 5 * time.Millisecond
-
-	// forwardOverhead is the approximate memory in bytes of a forwarded RPC, excluding its request.
-	forwardOverhead = 32 << 10
 )
 
 // forwardCounters holds the forwarder's metrics.
@@ -47,20 +45,16 @@ type forwardCounters struct {
 //   - A request is retried only if it certainly wasn't applied. Otherwise its outcome is unknown.
 //   - The client's deadline and cancellation propagate to the other node.
 //   - Forwarding gives a request no privileges that its client lacks.
-//   - Unary requests in flight are limited by admission-bytes, and stream messages by flow control.
+//   - Forwarded requests and their responses count against this node's limit on memory in flight.
 //   - A client that doesn't read its responses blocks no other client.
 //
 // A forwarder is safe for concurrent use. A nil forwarder forwards nothing.
 type forwarder struct {
 	n *Node
-	// receiveSlots is a semaphore that limits how many potentially large responses are read at once.
-	// gRPC reveals the size of a response only after reading all of it.
-	receiveSlots chan struct{}
 
-	mu            sync.Mutex
-	conns         map[connKey][]*forwardConn // nil after close
-	inFlightBytes int64                      // memory of the unary RPCs in flight
-	counters      forwardCounters
+	mu       sync.Mutex
+	conns    map[connKey][]*forwardConn // nil after close
+	counters forwardCounters
 	// leaderCtx is canceled gracePeriod after this node learns that the current leader has lost its
 	// leadership.
 	leaderCtx       context.Context
@@ -70,10 +64,9 @@ type forwarder struct {
 
 func newForwarder(n *Node) *forwarder {
 	f := &forwarder{
-		n:            n,
-		receiveSlots: make(chan struct{}, max(1, n.cfg.memoryLimit()/16/int64(n.cfg.MaxRequestSize))),
-		conns:        map[connKey][]*forwardConn{},
-		gracePeriod:  n.cfg.electionTimeout(),
+		n:           n,
+		conns:       map[connKey][]*forwardConn{},
+		gracePeriod: n.cfg.electionTimeout(),
 	}
 	f.resetLeaderCtx()
 	return f
@@ -220,7 +213,7 @@ func (f *forwarder) tryLeader(ctx context.Context, call forwardedCall) error {
 		return translateForwardError(ctx, leader.GetLeaderId(), err)
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.Is(err, replica.ErrOverloaded):
+	case errors.Is(err, inflight.ErrOverloaded):
 		return err
 	}
 	return fmt.Errorf("%w, and forwarding to the leader failed: %s", replica.ErrNotLeader, dial.DescribeError(err))
@@ -266,11 +259,11 @@ func translateForwardError(ctx context.Context, nodeID uint64, err error) error 
 func (f *forwarder) invoke(
 	ctx context.Context, nodeID uint64, address string, call forwardedCall,
 ) (sent bool, err error) {
-	release, err := f.admit(proto.Size(call.req))
+	room, err := inflight.FromContext(ctx).Admit(forwardedBytes)
 	if err != nil {
 		return false, err
 	}
-	defer release()
+	defer room.Release()
 	rpc, err := f.startRPC(ctx, nodeID, address, &grpc.StreamDesc{}, call.method)
 	if err != nil {
 		return false, err
@@ -281,50 +274,5 @@ func (f *forwarder) invoke(
 	if err := rpc.SendMsg(call.req); err != nil {
 		return true, err
 	}
-	if mayHaveLargeResponse(call.req) {
-		// Don't occupy a slot until the response begins. RecvMsg reports any error.
-		_, _ = rpc.Header()
-		select {
-		case f.receiveSlots <- struct{}{}:
-			defer func() { <-f.receiveSlots }()
-		case <-ctx.Done():
-			return true, status.FromContextError(ctx.Err()).Err()
-		}
-	}
 	return true, rpc.RecvMsg(call.resp)
-}
-
-func mayHaveLargeResponse(req proto.Message) bool {
-	switch req.(type) {
-	case *kvv1.CompareAndSwapRequest, *kvv1.BatchRequest, *kvv1.ScanRequest:
-		return true
-	}
-	return false
-}
-
-// admit counts a unary request of size bytes against admission-bytes until the caller calls
-// release. The only request in flight is always admitted.
-func (f *forwarder) admit(size int) (release func(), err error) {
-	cost := int64(forwardOverhead + size)
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if limit := int64(f.n.cfg.AdmissionBytes); f.inFlightBytes > 0 && f.inFlightBytes+cost > limit {
-		return nil, fmt.Errorf("%w: %d bytes of forwarded requests are in flight, and the limit is admission-bytes=%d: "+
-			"send fewer at a time, or send them to the leader", replica.ErrOverloaded, f.inFlightBytes, limit)
-	}
-	f.inFlightBytes += cost
-	return func() {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.inFlightBytes -= cost
-	}, nil
-}
-
-// maxForwardedBytes returns the maximum total size of the values that a response may bring from
-// another node. It is 0 on the leader, which forwards no writes.
-func (n *Node) maxForwardedBytes() int64 {
-	if n.leaderSince.Load() != nil {
-		return 0
-	}
-	return int64(n.cfg.MaxRequestSize)
 }

@@ -6,13 +6,13 @@ import (
 	"math"
 	"net"
 	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
 
 	"raftlab/internal/dial"
 	"raftlab/kv/client"
@@ -47,16 +47,14 @@ type connKey struct {
 type forwardConn struct {
 	*grpc.ClientConn
 
-	backlog *backlog
-	rpcs    int // number of RPCs in flight; guarded by forwarder.mu
+	rpcs int // number of RPCs in flight; guarded by forwarder.mu
 }
 
 // forwardRPC is an RPC on a forwardConn.
 type forwardRPC struct {
 	grpc.ClientStream
 
-	backlog *backlog // shared by all RPCs on the connection
-	release func()   // ends the RPC; must be called exactly once
+	release func() // ends the RPC; must be called exactly once
 }
 
 // startRPC starts an RPC to another node on behalf of the client that ctx belongs to.
@@ -81,7 +79,6 @@ func (f *forwarder) startRPC(
 		dial.NoForwardHeader, "1",
 	)))
 	rpc := &forwardRPC{
-		backlog: conn.backlog,
 		release: func() {
 			cancel()
 			f.releaseConn(key, conn)
@@ -123,11 +120,13 @@ func (f *forwarder) releaseConn(key connKey, conn *forwardConn) {
 	defer f.mu.Unlock()
 	conn.rpcs--
 	if conn.rpcs == 0 && key.clientAddr != "" {
-		time.AfterFunc(dedicatedConnLinger, func() {
-			if f.removeIfIdle(key, conn) {
-				_ = conn.Close() // fails only if it is already closed
-			}
-		})
+		time.AfterFunc(dedicatedConnLinger, func() { f.closeIfIdle(key, conn) })
+	}
+}
+
+func (f *forwarder) closeIfIdle(key connKey, conn *forwardConn) {
+	if f.removeIfIdle(key, conn) {
+		_ = conn.Close() // fails only if it is already closed
 	}
 }
 
@@ -164,69 +163,17 @@ func (f *forwarder) newConn(key connKey) (*forwardConn, error) {
 		options = append(options, f.n.certificate.AnonymousDialOption(key.nodeID))
 	}
 
-	responses := newBacklog(f.n.kv.budget.limit)
-	if key.clientAddr != "" {
-		options = append(options, grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-			conn, err := f.n.dialClientPort(ctx, address)
-			if err != nil {
-				return nil, err
-			}
-			return backpressureConn{Conn: conn, backlog: responses}, nil
-		}))
-	}
 	conn, err := dial.To(key.address, options...)
 	if err != nil {
 		return nil, err
 	}
-	return &forwardConn{ClientConn: conn, backlog: responses}, nil
+	return &forwardConn{ClientConn: conn}, nil
 }
 
-// backlog counts the bytes of the responses that have arrived on a forwardConn and are waiting to
-// be sent to the client. HTTP/2 flow control isn't enough to bound them, because it lets each of a
-// client's streams hold one whole response of any size.
-type backlog struct {
-	limit int64
-
-	mu      sync.Mutex
-	drained sync.Cond // signaled when bytes is within the limit
-	bytes   int64
-}
-
-func newBacklog(limit int64) *backlog {
-	b := &backlog{limit: limit}
-	b.drained.L = &b.mu
-	return b
-}
-
-// add adds delta bytes to the backlog. delta may be negative.
-func (b *backlog) add(delta int64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.bytes += delta
-	if b.bytes <= b.limit {
-		b.drained.Broadcast()
+// remoteAddr returns the address of the client that made a request, or nil if it is unknown.
+func remoteAddr(ctx context.Context) net.Addr {
+	if p, ok := peer.FromContext(ctx); ok {
+		return p.Addr
 	}
-}
-
-// wait blocks until the backlog is within its limit, which happens at the latest when the client's
-// streams end.
-func (b *backlog) wait() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for b.bytes > b.limit {
-		b.drained.Wait()
-	}
-}
-
-// backpressureConn is a connection that stops reading while its backlog exceeds the limit.
-type backpressureConn struct {
-	net.Conn
-
-	backlog *backlog
-}
-
-// Read implements net.Conn.
-func (c backpressureConn) Read(p []byte) (int, error) {
-	c.backlog.wait()
-	return c.Conn.Read(p)
+	return nil
 }

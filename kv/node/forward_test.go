@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -212,7 +213,7 @@ func requireNothingInFlight(t *testing.T, m *testNode) {
 				return false
 			}
 		}
-		return m.forwarder.inFlightBytes == 0
+		return m.limiter.Stats().Bytes == 0
 	})
 }
 
@@ -336,26 +337,47 @@ func TestWritesThatAreNotForwarded(t *testing.T) {
 	})
 }
 
-// Forwarded writes in flight are limited by admission-bytes.
+// Forwarded writes count against the limit on memory in flight.
 func TestForwardingIsBounded(t *testing.T) {
-	const capacity = 3
-	fake, m := startWithFakeLeader(t, func(c *Config) { c.AdmissionBytes = capacity*forwardOverhead + 100 })
-	ctx := testutil.Context(t)
-	for range capacity {
-		putAsync(ctx, m, false)
-		<-fake.received
-	}
-	requireStatus(t, <-putAsync(ctx, m, false), codes.ResourceExhausted, notApplied, "admission-bytes")
+	forBothServers(t, func(t *testing.T, server string) {
+		fake, m := startWithFakeLeader(t, func(c *Config) {
+			c.GRPCServer = server
+			c.MemoryLimit = 8 * smallLimit
+		})
+		ctx := testutil.Context(t)
+		for range smallLimit / forwardedBytes {
+			select {
+			case <-fake.received:
+			case err := <-putAsync(ctx, m, false):
+				requireStatus(t, err, codes.ResourceExhausted, notApplied, "memory-limit")
+				return
+			}
+		}
+		assert.Fail(t, "no write was rejected")
+	})
 }
 
-// Open streams without writes in flight don't use up admission-bytes.
-func TestIdleStreamsDoNotCountAgainstAdmission(t *testing.T) {
-	_, m := startWithLearner(t, func(o *Options) { o.Config.AdmissionBytes = 2 * forwardOverhead })
+// A dedicated connection that a new stream uses stays open when the linger time of the previous
+// stream ends.
+func TestReusedConnOutlivesLinger(t *testing.T) {
+	fake, m := startWithFakeLeader(t, func(*Config) {})
 	ctx := testutil.Context(t)
-	for range 4 {
-		require.NoError(t, <-putAsync(ctx, m, true)) // its stream stays open
+	first := putAsync(ctx, m, true)
+	<-fake.received
+	m.forwarder.mu.Lock()
+	conns := maps.Clone(m.forwarder.conns)
+	m.forwarder.mu.Unlock()
+	require.Len(t, conns, 1)
+	fake.outcome <- status.Error(codes.Unavailable, "the first stream ends")
+	require.Error(t, <-first)
+
+	second := putAsync(ctx, m, true)
+	<-fake.received
+	for key, conn := range conns {
+		m.forwarder.closeIfIdle(key, conn[0]) // what the first stream's timer does
 	}
-	assert.NoError(t, <-putAsync(ctx, m, false))
+	fake.outcome <- status.Error(codes.Unavailable, "the leader's response")
+	assert.ErrorContains(t, <-second, "the leader's response")
 }
 
 // requestWithoutReading opens streams on one connection and sends compare-and-swaps on each that
@@ -404,12 +426,13 @@ func TestStalledStreamHarmsNoOtherClient(t *testing.T) {
 	defer crashAll(leader, m)
 	ctx := testutil.Context(t)
 	require.NoError(t, <-putAsync(ctx, m, false))
-	require.NoError(t, putValue(ctx, leader.kv, make([]byte, 5<<20))) // more than the leader's budget
+	require.NoError(t, putValue(ctx, leader.kv, make([]byte, 5<<20))) // more than a connection's share
 
 	stalled.Store(true)
-	leader.Node.kv.budget.setStallTimeout(100 * time.Millisecond)
+	leader.limiter.SetStallTimeout(100 * time.Millisecond)
 	requestWithoutReading(t, m, 1, 10)
 	testutil.Eventually(t, "the leader closes a connection", func() bool {
+		_, _ = leader.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k")}, grpc.MaxCallRecvMsgSize(6<<20)) // needs the room
 		return stalledClosed.Load() || othersClosed.Load()
 	})
 	assert.False(t, othersClosed.Load())
@@ -423,20 +446,18 @@ func TestUnreadForwardedResponses(t *testing.T) {
 	defer crashAll(leader, m)
 	ctx := testutil.Context(t)
 	require.NoError(t, putValue(ctx, leader.kv, make([]byte, valueSize)))
-	m.Node.kv.budget.setStallTimeout(time.Hour)
-	leader.Node.kv.budget.setStallTimeout(time.Hour)
+	testutil.Eventually(t, "the learner has the value", func() bool { return m.store.ValueSize([]byte("k")) > 0 })
+	m.limiter.SetStallTimeout(time.Hour)
+	leader.limiter.SetStallTimeout(time.Hour)
 	before := testutil.LiveHeap()
 	requestWithoutReading(t, m, streams, 1)
-	testutil.Eventually(t, "all swaps are applied", func() bool {
+	testutil.Eventually(t, "each swap is applied or waits for room", func() bool {
 		count, _, _ := leader.store.Get([]byte("count"))
-		return count.Version == streams
+		return count.Version+m.limiter.Stats().Waiting == streams
 	})
-	leader.Node.kv.budget.setStallTimeout(300 * time.Millisecond)
-	// The leader serves this get after the swaps, or after it has closed their connection.
-	testutil.Eventually(t, "the leader serves another client", func() bool {
-		got, _ := leader.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k")})
-		return len(got.GetValue()) == valueSize
-	})
+	got, err := leader.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("k")})
+	require.NoError(t, err, "another client")
+	assert.Len(t, got.GetValue(), valueSize)
 	testutil.Eventually(t, "less than half of the 120 MiB is in memory", func() bool {
 		return testutil.LiveHeap()-before < 60<<20
 	})

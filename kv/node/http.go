@@ -15,6 +15,7 @@ import (
 	"raftlab/internal/dial"
 	"raftlab/internal/process"
 	"raftlab/kv/internal/httpapi"
+	"raftlab/kv/internal/inflight"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -26,15 +27,12 @@ func newHTTPServer(n *Node, kv kvService, cluster clusterService) *http.Server {
 	cluster.leaderWait = httpLeaderWait
 
 	mux := http.NewServeMux()
-	kvDesc := kv.budget.wrapService(kvv1.KV_ServiceDesc, n.store, n.maxForwardedBytes)
-	httpapi.RegisterService(mux, kvDesc, &kv, invalidStatusf)
-	httpapi.RegisterService(mux, &clusterv1.Cluster_ServiceDesc, &cluster, invalidStatusf)
-	httpapi.RegisterService(mux, &grpc_health_v1.Health_ServiceDesc, n.health, invalidStatusf)
+	httpapi.RegisterService(mux, withReservations(kvv1.KV_ServiceDesc, n.store), &kv, invalidStatusf)
+	httpapi.RegisterService(mux, withReservations(clusterv1.Cluster_ServiceDesc, n.store), &cluster, invalidStatusf)
+	httpapi.RegisterService(mux, withReservations(grpc_health_v1.Health_ServiceDesc, n.store), n.health, invalidStatusf)
 
 	handler := withGRPCContext(httpapi.HandleKeys(&kv, invalidStatusf, mux))
-	// Sharing the client port's limiter could deadlock: a forwarded write holds its slot while it
-	// waits for one at the client port of another node, which may be forwarding a write to this node.
-	handler = newRequestLimiter(n.cfg).wrapHandler(int64(n.cfg.MaxRequestSize), handler)
+	handler = withBufferedBody(int64(n.cfg.MaxRequestSize), handler)
 	handler = process.RejectCrossOrigin(n.hostFilter(n.httpListener), handler)
 
 	var protocols http.Protocols
@@ -67,23 +65,17 @@ func withGRPCContext(next http.Handler) http.Handler {
 }
 
 // ReadValue implements httpapi.KeyStore.
-func (s *kvService) ReadValue(ctx context.Context, key []byte) ([]byte, httpapi.Reservation, error) {
-	reserved, err := s.budget.acquire(ctx, int64(s.store.ValueSize(key)))
+func (s *kvService) ReadValue(ctx context.Context, key []byte) ([]byte, error) {
+	flight := inflight.FromContext(ctx)
+	reserved, err := flight.ReserveResponse(ctx, unlessSmall(int64(s.store.ValueSize(key))))
 	if err != nil {
-		return nil, nil, s.errors.toStatus(err)
+		return nil, s.errors.toStatus(err)
 	}
 	resp, err := s.Get(ctx, &kvv1.GetRequest{Key: key})
 	if err == nil && !resp.GetFound() {
 		err = status.Error(codes.NotFound, "the key does not exist")
 	}
-	if err != nil {
-		reserved.Release()
-		return nil, nil, err
-	}
-
-	size := int64(len(resp.GetValue()))
-	if reserved = s.budget.acquireNow(ctx, reserved, size); reserved != nil {
-		reserved.startSending(size)
-	}
-	return resp.GetValue(), reserved, nil
+	reserved.Resize(unlessSmall(int64(len(resp.GetValue()))))
+	flight.Send(reserved)
+	return resp.GetValue(), err
 }

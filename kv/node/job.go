@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/kv"
+	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -50,26 +51,22 @@ func (j *job) Ready(err error) {
 	}
 }
 
-// holdValue moves a large value from the result of a compare-and-swap into the cache, which bounds
-// the memory of results that have no reservation yet. The value is dropped when the context of rpc
-// ends.
-func (j *job) holdValue(cache *swapValueCache, result *kv.Result, rpc interface{ Context() context.Context }) {
+// holdValue moves a large value out of the result of a compare-and-swap, and counts it as a part of
+// flight until dropValue is called or the call ends.
+func (j *job) holdValue(flight *inflight.Call, result *kv.Result) {
 	if len(result.Value) > maxCopiedValueSize && j.swapKey != nil {
-		j.heldValue = cache.hold(rpc.Context(), j.swapKey, result)
+		j.heldValue = newSwapValue(flight, j.swapKey, result)
 	}
 	j.swapKey = nil
 }
 
-// pendingValueSize returns the size in bytes of the value that has yet to be added to the result of
-// a completed job.
-func (j *job) pendingValueSize(store *kv.Store) int64 {
-	switch {
-	case j.heldValue != nil:
-		return j.heldValue.size
-	case j.readKey != nil:
-		return int64(store.ValueSize(j.readKey))
+// dropValue forgets where the value of the response came from, once the response has it.
+func (j *job) dropValue() {
+	if j.heldValue != nil {
+		j.heldValue.reserved.Release()
 	}
-	return 0
+	j.heldValue = nil
+	j.readKey = nil
 }
 
 // batch collects jobs that arrived together, so that the writes share one proposal and the reads
@@ -181,22 +178,28 @@ func newCall(onDone func()) *call {
 	return c
 }
 
-// takeResult returns the result of a completed call and clears it. For a get, it reads the key.
-func (c *call) takeResult(s *kvService) (kv.Result, error) {
+// readResult returns the result of a completed call. For a get, it reads the key each time, and sets
+// c.err if that fails.
+func (c *call) readResult(s *kvService) kv.Result {
+	if c.err == nil && c.readKey != nil {
+		var result kv.Result
+		result, c.err = s.get(c.readKey)
+		return result
+	}
 	result := c.result
-	key := c.readKey
-	c.result = kv.Result{}
-	c.readKey = nil
+	if c.heldValue != nil {
+		result.Value, result.ValueOmitted = c.heldValue.read(s.store)
+	}
+	return result
+}
 
-	if c.err == nil && key != nil {
-		result, c.err = s.get(key)
+// finish clears the result once it has been read for the last time.
+func (c *call) finish(s *kvService) {
+	if c.err == nil && c.readKey != nil {
 		s.getLatency.Record(int64(time.Since(c.arrived)))
 	}
-	if c.heldValue != nil {
-		result.Value, result.ValueOmitted = c.heldValue.reclaim(s.store)
-		c.heldValue = nil
-	}
-	return result, c.err
+	c.result = kv.Result{}
+	c.dropValue()
 }
 
 // get reads a key from the store. It is called by the goroutine that sends the response rather than
@@ -235,7 +238,9 @@ func (s *kvService) execute(ctx context.Context, command kv.Command, consistency
 
 	select {
 	case <-done:
-		return c.takeResult(s)
+		defer c.finish(s)
+		result := c.readResult(s)
+		return result, c.err
 	case <-ctx.Done():
 		if command.Kind == kv.KindGet {
 			return kv.Result{}, ctx.Err()

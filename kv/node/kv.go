@@ -23,7 +23,6 @@ type kvService struct {
 	replica    consensus
 	errors     errorTranslator
 	pins       *pinnedViews
-	budget     *responseBudget
 	forwarder  *forwarder
 	getLatency *metric.Histogram
 

@@ -111,7 +111,6 @@ func newTestService(t *testing.T) (*kvService, *fakeReplica) {
 	s := &kvService{
 		store: f.store, replica: f, errors: testTranslator,
 		pins:            newPinnedViews(1, 7, time.Minute),
-		budget:          newResponseBudget(0),
 		getLatency:      new(metric.Histogram),
 		maxPageKeys:     10,
 		maxResponseSize: 100,

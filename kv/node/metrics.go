@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"raftlab/internal/metric"
+	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/memlimit"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/storage"
@@ -33,6 +34,7 @@ func (n *Node) forEachMetric(status replica.Status, visit func(peer uint64, m me
 		metric.Each(n.disk.Stats(), visitOwn)
 	}
 	metric.Each(memlimit.ReadStats(), visitOwn)
+	metric.Each(n.limiter.Stats(), visitOwn)
 	metric.Each(n.transport.NodeStats(), visitOwn)
 	if n.certificate != nil {
 		metric.Each(n.certificate.Expiry(), visitOwn)
@@ -60,7 +62,7 @@ func MetricNames() map[string]bool {
 	for _, declared := range []any{
 		&replica.Status{}, &replica.Progress{}, &replica.Counters{}, &replica.Histograms{}, &storage.Counters{},
 		&transport.NodeStats{}, &transport.PeerStats{}, &transport.Counters{}, &auth.Expiry{},
-		&forwardCounters{}, &memlimit.Stats{}, &serviceHistograms{},
+		&forwardCounters{}, &inflight.Stats{}, &memlimit.Stats{}, &serviceHistograms{},
 	} {
 		metric.Each(declared, func(m metric.Metric) { isGauge[m.Name] = m.Kind == metric.KindGauge })
 	}

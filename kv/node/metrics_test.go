@@ -20,6 +20,7 @@ import (
 
 	"raftlab/internal/metric"
 	"raftlab/internal/testutil"
+	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/memlimit"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/storage"
@@ -45,6 +46,7 @@ func eachDeclared(f func(ofPeer bool, m metric.Metric)) {
 		replica.Counters{},
 		&replica.Histograms{}, &serviceHistograms{},
 		forwardCounters{},
+		inflight.Stats{},
 		memlimit.Stats{},
 		storage.Counters{},
 		transport.NodeStats{},

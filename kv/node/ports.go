@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 
@@ -63,7 +64,7 @@ func (n *Node) servePorts() {
 			FileReserve:  fileReserve,
 			MemoryLimit:  n.cfg.memoryLimit(),
 			CPULimiter:   handshakeCPU,
-			NewConnState: func() any { return newConnAccount() },
+			NewConnState: func(addr listener.Addr) io.Closer { return n.limiter.NewConn(addr) },
 			Logger:       n.log,
 		})
 		n.wg.Go(func() {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/dial"
+	"raftlab/kv/internal/inflight"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -35,20 +37,37 @@ func (f *forwarder) newRelay(ctx context.Context) *relay {
 	return &relay{forwarder: f, responses: make(chan relayedResponse), failed: make(chan error, 1)}
 }
 
-// tryForward forwards a message if it contains writes and another node is the leader. If it returns
-// false, the caller must serve the message locally, which rejects its writes unless this node
-// leads.
-func (r *relay) tryForward(ctx context.Context, req *kvv1.StreamRequest) bool {
-	leader := r.forwarder.otherLeader()
-	if leader == nil && r.upstream == nil {
+// tryForward forwards a message if it contains writes and another node is the leader, and then takes
+// over its reservation. If it returns false, the caller must serve the message locally, which
+// rejects its writes unless this node leads.
+func (r *relay) tryForward(ctx context.Context, req *kvv1.StreamRequest, requestRoom inflight.Reservation) bool {
+	if r.forwarder.otherLeader() == nil && r.upstream == nil {
 		return false
 	}
 	if !slices.ContainsFunc(req.GetOperations(), isWrite) {
 		return false
 	}
 
+	// gRPC reveals the size of the leader's response only after it has read all of it.
+	responseRoom, err := inflight.FromContext(ctx).ReserveResponse(ctx, estimateResponseSize(req, r.forwarder.n.store))
+	if err != nil {
+		return true // the client's stream has ended
+	}
+	if !r.forward(ctx, req, relayRoom{request: requestRoom, response: responseRoom}) {
+		responseRoom.Release()
+		return false
+	}
+	return true
+}
+
+// relayRoom holds the reservations of a forwarded message until the leader has responded.
+type relayRoom struct{ request, response inflight.Reservation }
+
+// forward sends a message to the current leader, on a new stream if necessary. It returns false if
+// it has sent nothing and the client's stream can continue.
+func (r *relay) forward(ctx context.Context, req *kvv1.StreamRequest, room relayRoom) bool {
 	if u := r.upstream; u != nil {
-		if u.leader.GetLeaderId() == leader.GetLeaderId() && u.send(req) {
+		if u.leader.GetLeaderId() == r.forwarder.otherLeader().GetLeaderId() && u.send(req, room) {
 			r.forwarder.countRequest()
 			return true
 		}
@@ -56,13 +75,13 @@ func (r *relay) tryForward(ctx context.Context, req *kvv1.StreamRequest) bool {
 		// leader.
 		_ = u.rpc.CloseSend() // always nil
 		<-u.done
-		if u.pending > 0 {
+		if len(u.pending) > 0 {
 			return true // r.failed is about to end the client's stream
 		}
 	}
 
 	r.upstream = r.openUpstream(ctx)
-	if r.upstream == nil || !r.upstream.send(req) {
+	if r.upstream == nil || !r.upstream.send(req, room) {
 		return false
 	}
 	r.forwarder.countRequest()
@@ -97,7 +116,7 @@ func (r *relay) openUpstream(ctx context.Context) *upstream {
 		u.mu.Lock()
 		defer u.mu.Unlock()
 		u.closed = true
-		if u.pending > 0 {
+		if len(u.pending) > 0 {
 			r.failed <- &clientError{
 				code:    codes.Unavailable,
 				applied: kvv1.Applied_APPLIED_UNKNOWN,
@@ -116,19 +135,19 @@ type upstream struct {
 	done   chan struct{} // closed after closed is set
 
 	mu      sync.Mutex
-	pending int // number of messages that are waiting for a response
+	pending []relayRoom // one for each message that is waiting for a response, oldest first
 	closed  bool
 }
 
 // send sends a message to the leader. It returns false, without sending anything, if the stream has
 // already ended.
-func (u *upstream) send(req *kvv1.StreamRequest) bool {
+func (u *upstream) send(req *kvv1.StreamRequest, room relayRoom) bool {
 	u.mu.Lock()
 	if u.closed {
 		u.mu.Unlock()
 		return false
 	}
-	u.pending++
+	u.pending = append(u.pending, room)
 	u.mu.Unlock()
 
 	_ = u.rpc.SendMsg(req) // an error ends the stream, and receiveLoop gets the reason
@@ -146,35 +165,36 @@ func (u *upstream) receiveLoop(ctx context.Context, responses chan<- relayedResp
 			result.Leader = u.leader
 		}
 
-		relayed := relayedResponse{message: resp, size: int64(proto.Size(resp)), backlog: u.rpc.backlog}
-		relayed.backlog.add(relayed.size)
+		// Responses may be out of order, but the reservations still add up to what is outstanding.
+		u.mu.Lock()
+		if len(u.pending) == 0 {
+			u.mu.Unlock()
+			return errors.New("the leader sent a response without a request")
+		}
+		room := u.pending[0]
+		u.mu.Unlock()
+		room.request.Release()
+		room.response.Resize(int64(proto.Size(resp)))
 		select {
-		case responses <- relayed:
+		case responses <- relayedResponse{message: resp, room: room.response}:
 		case <-ctx.Done():
-			relayed.backlog.add(-relayed.size)
 			return ctx.Err()
 		}
 
 		u.mu.Lock()
-		u.pending--
+		u.pending = u.pending[1:]
 		u.mu.Unlock()
 	}
 }
 
-// relayedResponse is a response from the leader. It counts against the backlog of its connection
-// until it has a reservation in the responseBudget.
+// relayedResponse is a response from the leader.
 type relayedResponse struct {
 	message *kvv1.StreamResponse
-	size    int64
-	backlog *backlog
+	room    inflight.Reservation
 }
 
-// send waits for the budget and sends the response to the client.
-func (r relayedResponse) send(budget *responseBudget, stream operationStream) error {
-	reserved, err := budget.acquire(stream.Context(), r.size)
-	r.backlog.add(-r.size)
-	if err != nil {
-		return err
-	}
-	return stream.SendMsg(reserved.attach(r.message, r.size))
+// send sends the response to the client.
+func (r relayedResponse) send(stream operationStream) error {
+	inflight.FromContext(stream.Context()).Send(r.room)
+	return stream.SendMsg(r.message)
 }

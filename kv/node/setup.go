@@ -112,7 +112,6 @@ func (n *Node) setUpServices() {
 		replica:         n.replica,
 		errors:          translator,
 		pins:            n.pins,
-		budget:          newResponseBudget(n.cfg.memoryLimit() / 16),
 		forwarder:       n.forwarder,
 		getLatency:      &n.histograms.Gets,
 		maxPageKeys:     maxPageKeys,
@@ -121,16 +120,12 @@ func (n *Node) setUpServices() {
 	}
 	cluster := &clusterService{n: n, errors: translator, leaderWait: grpcLeaderWait}
 
-	// Even for a forwarded batch, the local store is a good enough estimate of the value sizes.
-	noForwardedBytes := func() int64 { return 0 }
-	kvDesc := n.kv.budget.wrapService(kvv1.KV_ServiceDesc, n.store, noForwardedBytes)
-	kvDesc = newRequestLimiter(n.cfg).wrapService(*kvDesc)
-	kvDesc = withPutBuffers(*kvDesc, transport.BufferPool())
+	kvDesc := withPutBuffers(*withReservations(kvv1.KV_ServiceDesc, n.store), transport.BufferPool())
 
 	n.clientServer = newClientServer(n.ctx, n.cfg, n.certificate, fastPathService{n.kv})
 	n.clientServer.RegisterService(kvDesc, n.kv)
-	clusterv1.RegisterClusterServer(n.clientServer, cluster)
-	grpc_health_v1.RegisterHealthServer(n.clientServer, n.health)
+	n.clientServer.RegisterService(withReservations(clusterv1.Cluster_ServiceDesc, n.store), cluster)
+	n.clientServer.RegisterService(withReservations(grpc_health_v1.Health_ServiceDesc, n.store), n.health)
 	reflection.Register(n.clientServer)
 
 	// All services are healthy from the start except KV, which needs a leader.

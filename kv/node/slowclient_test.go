@@ -64,9 +64,7 @@ func TestUnreadResponses(t *testing.T) {
 		o.Config.MemoryLimit = 64 << 20
 		o.Config.HTTPAddr = "127.0.0.1:0"
 	})[0]
-	m.Node.kv.budget.mu.Lock()
-	m.Node.kv.budget.stallTimeout = 200 * time.Millisecond
-	m.Node.kv.budget.mu.Unlock()
+	m.limiter.SetStallTimeout(200 * time.Millisecond)
 	ctx := testutil.Context(t)
 	value := make([]byte, 60_000)
 	rand.NewChaCha8([32]byte{}).Read(value) //nolint:errcheck // never fails
@@ -137,7 +135,7 @@ func TestUnreadResponses(t *testing.T) {
 
 // A client repeatedly requests a large value that keeps changing, and reads nothing. The old values
 // don't stay in memory, small requests are still served, and the client is disconnected when
-// another one needs the budget.
+// another one needs the room.
 func TestUnreadValues(t *testing.T) {
 	key := []byte("k")
 	// A requester connects and returns a function that sends one request.
@@ -239,8 +237,7 @@ func TestUnreadValues(t *testing.T) {
 				o.Config.LogRetention = 1 << 20
 				o.Config.HTTPAddr = "127.0.0.1:0"
 			})[0]
-			budget := m.Node.kv.budget
-			budget.setStallTimeout(time.Hour)
+			m.limiter.SetStallTimeout(time.Hour)
 			ctx := testutil.Context(t)
 			request := test.connect(t, m)
 			before := testutil.LiveHeap()
@@ -250,12 +247,14 @@ func TestUnreadValues(t *testing.T) {
 				_, err := m.kv.Get(ctx, &kvv1.GetRequest{Key: []byte("small")})
 				require.NoError(t, err)
 			}
-			testutil.Eventually(t, "the responses count against the budget", func() bool { return budget.used() >= valueSize })
+			testutil.Eventually(t, "the responses count against the limit", func() bool {
+				return m.limiter.Stats().Bytes >= valueSize
+			})
 			testutil.Eventually(t, "less than half of the 60 MiB is in memory", func() bool {
 				return testutil.LiveHeap()-before < 30<<20
 			})
 
-			budget.setStallTimeout(100 * time.Millisecond)
+			m.limiter.SetStallTimeout(100 * time.Millisecond)
 			testutil.Eventually(t, "another client gets the value", func() bool { // it may lose its connection, too
 				got, _ := m.kv.Get(ctx, get)
 				return len(got.GetValue()) == valueSize

@@ -1,12 +1,14 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"io"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/encoding"
 
+	"raftlab/kv/internal/inflight"
 	"raftlab/kv/internal/replica"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -25,13 +27,14 @@ func (s *kvService) Stream(stream operationStream) error {
 	if err := s.errors.checkCluster(ctx); err != nil {
 		return s.errors.toStatus(err)
 	}
-	_ = grpc.SetSendCompressor(ctx, encoding.Identity) // a compressed copy would escape the response budget
+	_ = grpc.SetSendCompressor(ctx, encoding.Identity) // a compressed copy wouldn't be counted
 
 	var (
 		completed   = make(chan *exchange, maxInFlightPerStream)
 		inFlight    = make(chan struct{}, maxInFlightPerStream) // a semaphore
 		receiveDone = make(chan error, 1)
 		relay       = s.forwarder.newRelay(ctx)
+		reserved    = make(chan error, 1)
 	)
 	go func() { receiveDone <- s.receiveLoop(stream, relay, completed, inFlight) }()
 
@@ -39,21 +42,37 @@ func (s *kvService) Stream(stream operationStream) error {
 	// flight.
 	var endErr error
 	stopping := s.ctx.Done()
+	// While an exchange waits for room, next is nil. It waits on another goroutine, because the room
+	// may be held by forwarded responses, which only this loop can send.
+	var waiting *exchange
+	next := completed
 	for endErr == nil || len(inFlight) > 0 {
 		select {
-		case x := <-completed:
-			err := x.send(s)
-			x.release()
+		case x := <-next:
+			if size, ok := x.tryReserve(s); !ok {
+				waiting = x
+				next = nil
+				go func() { reserved <- x.reserve(s, size) }()
+				continue
+			}
+			if err := x.send(s); err != nil {
+				return err
+			}
 			<-inFlight
+		case err := <-reserved:
+			if err == nil {
+				err = waiting.send(s)
+			}
 			if err != nil {
 				return err
 			}
+			next = completed
+			<-inFlight
 		case resp := <-relay.responses:
-			err := resp.send(s.budget, stream)
-			<-inFlight
-			if err != nil {
+			if err := resp.send(stream); err != nil {
 				return err
 			}
+			<-inFlight
 		case err := <-relay.failed:
 			return s.errors.toStatus(err)
 		case endErr = <-receiveDone:
@@ -73,7 +92,7 @@ func (s *kvService) Stream(stream operationStream) error {
 	switch {
 	case errors.Is(endErr, io.EOF):
 		return nil
-	case isInvalidRequest, errors.Is(endErr, replica.ErrStopped):
+	case isInvalidRequest, errors.Is(endErr, inflight.ErrOverloaded), errors.Is(endErr, replica.ErrStopped):
 		// Every accepted request has been responded to, so the status can say that the rest weren't
 		// applied.
 		return s.errors.toStatus(endErr)
@@ -84,33 +103,61 @@ func (s *kvService) Stream(stream operationStream) error {
 }
 
 // receiveLoop forwards each request or starts an exchange for it. It returns the error that ended
-// the stream, or nil if the stream ended while a request was waiting for a slot in inFlight.
+// the stream.
 func (s *kvService) receiveLoop(
 	stream operationStream, relay *relay, completed chan<- *exchange, inFlight chan<- struct{},
 ) error {
+	ctx := stream.Context()
+	flight := inflight.FromContext(ctx)
 	for {
-		req, err := stream.Recv()
+		var req *kvv1.StreamRequest
+		room, err := inflight.Receive(ctx, func() (err error) {
+			req, err = stream.Recv()
+			return err
+		})
+		if err == nil {
+			err = validateOperationCount(len(req.GetOperations()))
+		}
+		if err == nil {
+			room.Resize(requestSize(req))
+			err = acquireSlot(ctx, inFlight)
+		}
 		if err != nil {
+			room.Release()
 			return err
-		}
-		if err := validateOperationCount(len(req.GetOperations())); err != nil {
-			return err
-		}
-		select {
-		case inFlight <- struct{}{}:
-		case <-stream.Context().Done():
-			return nil
 		}
 
 		// Don't forward during shutdown: Stream may then report all further requests as not applied.
-		if s.ctx.Err() == nil && relay.tryForward(stream.Context(), req) {
+		if s.ctx.Err() == nil && relay.tryForward(ctx, req, room) {
 			continue
 		}
 		x := exchangePool.Get().(*exchange)
 		x.stream = stream
-		x.swaps = &s.budget.swaps
+		x.flight = flight
+		x.requestRoom = room
 		x.errors = s.errors
 		x.completed = completed
 		x.start(s.replica, req)
+	}
+}
+
+// acquireSlot waits for a slot in a stream's semaphore. It fails if ctx is done, or if there is no
+// room for what the client can send in the meantime.
+func acquireSlot(ctx context.Context, inFlight chan<- struct{}) error {
+	select {
+	case inFlight <- struct{}{}:
+		return nil
+	default:
+	}
+	buffered, err := inflight.FromContext(ctx).Pause()
+	if err != nil {
+		return err
+	}
+	defer buffered.Release()
+	select {
+	case inFlight <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftlab/kv"
+	"raftlab/kv/internal/inflight"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
@@ -17,7 +18,7 @@ type exchange struct {
 	batch
 
 	stream    operationStream
-	swaps     *swapValueCache
+	flight    *inflight.Call
 	errors    errorTranslator
 	completed chan<- *exchange // buffered for all exchanges in flight, so sending never blocks
 
@@ -26,6 +27,10 @@ type exchange struct {
 	results  []kvv1.Result       // one for each operation
 	jobs     []job               // at least as many as results
 	pending  atomic.Int32        // number of incomplete jobs, plus 1 during start
+	hasReads bool
+
+	requestRoom  inflight.Reservation
+	responseRoom inflight.Reservation
 }
 
 // exchangePool lets exchanges reuse their slices.
@@ -37,6 +42,7 @@ func (x *exchange) start(r consensus, req *kvv1.StreamRequest) {
 	x.arrived = time.Now()
 	x.results = slices.Grow(x.results[:0], n)[:n]
 	x.response.Results = slices.Grow(x.response.Results[:0], n)[:n]
+	x.hasReads = false
 	x.pending.Store(int32(n) + 1)
 	for i := len(x.jobs); i < n; i++ {
 		x.jobs = append(x.jobs, job{done: func(result kv.Result, err error) { x.onJobDone(i, &result, err) }})
@@ -46,6 +52,7 @@ func (x *exchange) start(r consensus, req *kvv1.StreamRequest) {
 		x.results[i].Id = op.GetId()
 		x.results[i].Kind = op.GetKind()
 		x.response.Results[i] = &x.results[i]
+		x.hasReads = x.hasReads || !isWrite(op)
 		x.addOperation(&x.jobs[i], op)
 	}
 	x.submit(r)
@@ -54,7 +61,7 @@ func (x *exchange) start(r consensus, req *kvv1.StreamRequest) {
 
 // onJobDone records the result of job i. The result of a get is filled in later, by readValues.
 func (x *exchange) onJobDone(i int, result *kv.Result, err error) {
-	x.jobs[i].holdValue(x.swaps, result, x.stream)
+	x.jobs[i].holdValue(x.flight, result)
 	if err != nil {
 		x.results[i].Error = x.errors.toOperationError(err)
 	} else if x.jobs[i].readKey == nil {
@@ -65,37 +72,42 @@ func (x *exchange) onJobDone(i int, result *kv.Result, err error) {
 
 // decrementPending passes the exchange to the sending goroutine once nothing is pending.
 func (x *exchange) decrementPending() {
-	if x.pending.Add(-1) == 0 {
-		x.completed <- x
+	if x.pending.Add(-1) > 0 {
+		return
 	}
+	if !x.hasReads { // the key of a get keeps the whole request in memory
+		x.requestRoom.Resize(operationBytes * int64(len(x.results)))
+	}
+	x.completed <- x
 }
 
-// send waits for the response budget, completes the response and sends it.
-func (x *exchange) send(s *kvService) error {
-	ctx := x.stream.Context()
-	estimate := maxCopiedBytes(x.response.Results, 0)
-	if s.budget.mayBlock() {
-		for i := range x.results {
-			estimate += x.jobs[i].pendingValueSize(s.store)
+// tryReserve completes the response if there is room for it. Otherwise it returns the size in bytes
+// to wait for, and keeps no values that it has read.
+func (x *exchange) tryReserve(s *kvService) (size int64, ok bool) {
+	size = x.readValues(s)
+	if x.responseRoom, ok = x.flight.TryReserveResponse(size); ok {
+		return size, true
+	}
+	for i := range x.results {
+		if x.jobs[i].readKey != nil || x.jobs[i].heldValue != nil {
+			x.results[i].Value = nil
 		}
 	}
-	reserved, err := s.budget.acquire(ctx, estimate)
-	if err != nil {
-		return err
-	}
-
-	x.readValues(s)
-	s.limitValues(x.response.Results)
-	var size int64
-	for i := range x.results {
-		size += resultOverhead + int64(len(x.results[i].Value))
-	}
-	return x.stream.SendMsg(s.budget.acquireNow(ctx, reserved, size).attach(&x.response, size))
+	return size, false
 }
 
-// readValues adds the values of gets and of failed compare-and-swaps to the results.
-func (x *exchange) readValues(s *kvService) {
-	var gets uint64
+// reserve waits for room for a response of about size bytes, and then completes it.
+func (x *exchange) reserve(s *kvService, size int64) (err error) {
+	if x.responseRoom, err = x.flight.ReserveResponse(x.stream.Context(), size); err == nil {
+		x.responseRoom.Resize(x.readValues(s))
+	}
+	return err
+}
+
+// readValues adds the values of gets and of failed compare-and-swaps to the results. It returns the
+// approximate size in bytes that the response has after limitValues.
+func (x *exchange) readValues(s *kvService) int64 {
+	var total, largest int
 	for i := range x.results {
 		j := &x.jobs[i]
 		result := &x.results[i]
@@ -106,15 +118,31 @@ func (x *exchange) readValues(s *kvService) {
 				result.Error = s.errors.toOperationError(err)
 			}
 			result.Leader = s.leaderHintFor(j.isLeaseRead)
-			gets++
 		}
 		if j.heldValue != nil {
-			result.Value, result.ValueOmitted = j.heldValue.reclaim(s.store)
+			result.Value, result.ValueOmitted = j.heldValue.read(s.store)
+		}
+		total += len(result.Value)
+		largest = max(largest, len(result.Value))
+	}
+	return int64(resultBytes*len(x.results) + min(total, max(largest, s.maxResponseSize)))
+}
+
+// send sends the completed response, and releases the exchange.
+func (x *exchange) send(s *kvService) error {
+	defer x.release()
+	var gets uint64
+	for i := range x.results {
+		if x.jobs[i].readKey != nil && x.results[i].Error == nil {
+			gets++
 		}
 	}
 	if gets > 0 {
 		s.getLatency.RecordN(int64(time.Since(x.arrived)), gets)
 	}
+	s.limitValues(x.response.Results)
+	x.flight.Send(x.responseRoom)
+	return x.stream.SendMsg(&x.response)
 }
 
 // release returns the exchange to the pool after its response has been encoded. It clears all
@@ -122,9 +150,11 @@ func (x *exchange) readValues(s *kvService) {
 func (x *exchange) release() {
 	for i := range x.results {
 		x.results[i].Reset()
-		x.jobs[i].readKey = nil
-		x.jobs[i].heldValue = nil
+		x.jobs[i].dropValue()
 	}
+	x.requestRoom.Release()
+	x.responseRoom = inflight.Reservation{}
+	x.flight = nil
 	x.stream = nil
 	x.completed = nil
 	exchangePool.Put(x)

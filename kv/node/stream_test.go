@@ -27,7 +27,7 @@ import (
 func dialService(t *testing.T, s *kvService) kvv1.KVClient {
 	t.Helper()
 	server := newClientServer(s.ctx, validConfig().Effective(), nil, fastPathService{s})
-	server.RegisterService(requestLimiter{make(chan struct{}, 1), minLargeRequestSize}.wrapService(kvv1.KV_ServiceDesc), s)
+	server.RegisterService(withReservations(kvv1.KV_ServiceDesc, s.store), s)
 	l := bufconn.Listen(1 << 20)
 	go server.Serve(l) //nolint:errcheck // ends with the listener
 	t.Cleanup(server.Stop)

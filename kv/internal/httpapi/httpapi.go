@@ -10,29 +10,9 @@
 // translates between HTTP and protobuf; authorization and request limits are up to the caller.
 package httpapi
 
-import (
-	"google.golang.org/protobuf/proto"
-)
-
 // ChunkSize is the number of bytes of a response that are written to the client at a time.
 const ChunkSize = 48 << 10
 
 // InvalidFunc returns the gRPC status error for a malformed request, given a message in the style
 // of fmt.Sprintf.
 type InvalidFunc func(format string, args ...any) error
-
-// Reservation accounts for the memory that a response holds while it is being sent.
-type Reservation interface {
-	// Progress is called each time the client has accepted a chunk of the response.
-	Progress()
-	// Release is called when the response has been sent or the client has disconnected.
-	Release()
-}
-
-// ReservedMessage is a response message together with its reservation. The handlers of a service
-// may return one in place of the bare message.
-type ReservedMessage interface {
-	Reservation
-	// Message returns the response.
-	Message() proto.Message
-}

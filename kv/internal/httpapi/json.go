@@ -40,8 +40,8 @@ func readJSON(body io.Reader, req proto.Message) error {
 }
 
 // WriteResponse writes the result of a gRPC handler: err if it isn't nil, and otherwise resp as
-// JSON, including fields with zero values. resp is a proto.Message or a [ReservedMessage].
-// WriteResponse clears the values in the message.
+// JSON, including fields with zero values. resp is a proto.Message, whose values WriteResponse
+// clears.
 //
 // Values are encoded as they are sent, because slow clients would otherwise fill the memory with
 // encoded copies.
@@ -49,12 +49,6 @@ func WriteResponse(w http.ResponseWriter, r *http.Request, resp any, err error) 
 	if err != nil {
 		WriteError(w, r, err)
 		return
-	}
-	dst := io.Writer(w)
-	if reserved, ok := resp.(ReservedMessage); ok {
-		defer reserved.Release()
-		resp = reserved.Message()
-		dst = progressWriter{dst: w, reservation: reserved}
 	}
 
 	// Marshal the message with empty values, and then splice the real ones into the output.
@@ -65,7 +59,7 @@ func WriteResponse(w http.ResponseWriter, r *http.Request, resp any, err error) 
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	out := bufio.NewWriterSize(dst, ChunkSize)
+	out := bufio.NewWriterSize(w, ChunkSize)
 	for _, value := range values {
 		// This can't match inside a string, where JSON would escape the quotes.
 		before, after, _ := bytes.Cut(skeleton, []byte(`"value":`))
@@ -104,19 +98,4 @@ func takeValues(resp any) [][]byte {
 		}
 	}
 	return values
-}
-
-// progressWriter reports each successful write to a reservation.
-type progressWriter struct {
-	dst         io.Writer
-	reservation Reservation
-}
-
-// Write implements io.Writer.
-func (w progressWriter) Write(p []byte) (int, error) {
-	n, err := w.dst.Write(p)
-	if err == nil {
-		w.reservation.Progress()
-	}
-	return n, err
 }

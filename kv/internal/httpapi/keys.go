@@ -19,9 +19,8 @@ var unsupportedWriteHeaders = []string{"Content-Range", "If-Match", "If-None-Mat
 
 // KeyStore is the store behind [HandleKeys]. Its methods return gRPC status errors.
 type KeyStore interface {
-	// ReadValue returns the value of a key, or a NotFound error. On success the caller must release
-	// the reservation and must not modify the value.
-	ReadValue(ctx context.Context, key []byte) ([]byte, Reservation, error)
+	// ReadValue returns the value of a key, or a NotFound error. The caller must not modify it.
+	ReadValue(ctx context.Context, key []byte) ([]byte, error)
 	// Put sets the value of a key.
 	Put(ctx context.Context, req *kvv1.PutRequest) (*kvv1.WriteResponse, error)
 	// Delete removes a key.
@@ -83,18 +82,16 @@ func validateKeyRequest(r *http.Request, invalid InvalidFunc) error {
 
 // serveValue responds with the raw value of a key.
 func serveValue(w http.ResponseWriter, r *http.Request, store KeyStore, key []byte) {
-	value, reservation, err := store.ReadValue(r.Context(), key)
+	value, err := store.ReadValue(r.Context(), key)
 	if err != nil {
 		WriteError(w, r, err)
 		return
 	}
-	defer reservation.Release()
 
 	w.Header().Set("Content-Type", "application/octet-stream")
 	for chunk := range slices.Chunk(value, ChunkSize) {
 		if _, err := w.Write(chunk); err != nil {
 			return // the client has disconnected
 		}
-		reservation.Progress()
 	}
 }

@@ -3,6 +3,7 @@ package listener
 import (
 	"container/list"
 	"errors"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -23,8 +24,8 @@ type handshakingConn struct {
 	net.Conn
 
 	listener *limitListener
-	sequence uint64 // position in the order of arrival
-	state    any    // from Config.NewConnState
+	sequence uint64    // position in the order of arrival
+	state    io.Closer // from Config.NewConnState; set by Accept
 
 	// These fields are guarded by listener.mu.
 	stage      *list.List // nil once the connection is established or closed
@@ -139,6 +140,9 @@ func (c *handshakingConn) SetReadDeadline(t time.Time) error {
 // Close implements net.Conn.
 func (c *handshakingConn) Close() error {
 	c.finishHandshake(false)
+	if c.state != nil {
+		_ = c.state.Close() // the connection's own error matters more
+	}
 	return c.Conn.Close()
 }
 
@@ -164,7 +168,7 @@ type Addr struct {
 }
 
 // ConnState returns the value that [Config.NewConnState] created for the connection.
-func (a Addr) ConnState() any { return a.conn.state }
+func (a Addr) ConnState() io.Closer { return a.conn.state }
 
 // Disconnect closes the connection and logs the reason, subject to rate limiting.
 func (a Addr) Disconnect(reason string) { a.conn.listener.reject(a.conn, reason) }

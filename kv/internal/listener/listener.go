@@ -2,6 +2,7 @@ package listener
 
 import (
 	"container/list"
+	"io"
 	"log/slog"
 	"net"
 	"sync"
@@ -44,8 +45,9 @@ type Config struct {
 	MemoryLimit int64
 	// CPULimiter limits the handshakes that compute at once. All listeners of a node share it.
 	CPULimiter CPULimiter
-	// NewConnState returns the value that [Addr.ConnState] reports for a new connection.
-	NewConnState func() any
+	// NewConnState returns the value that [Addr.ConnState] reports for a connection that Accept is
+	// about to return. The value is closed each time the connection is.
+	NewConnState func(Addr) io.Closer
 	// Logger receives rate-limited warnings about rejected connections.
 	Logger *slog.Logger
 }
@@ -99,6 +101,9 @@ func (l *limitListener) Accept() (net.Conn, error) {
 		if conn != nil {
 			if !conn.handshakeDone.Load() {
 				conn.acquireCPU()
+			}
+			if l.cfg.NewConnState != nil {
+				conn.state = l.cfg.NewConnState(Addr{Addr: conn.Conn.RemoteAddr(), conn: conn})
 			}
 			return conn, nil
 		}
@@ -182,9 +187,6 @@ func (l *limitListener) acceptLoop() {
 		}
 
 		conn := &handshakingConn{Conn: raw, listener: l, sequence: sequence}
-		if l.cfg.NewConnState != nil {
-			conn.state = l.cfg.NewConnState()
-		}
 		for !l.tryEnqueue(conn) {
 			select {
 			case <-time.After(fullRetryInterval):

@@ -1,0 +1,92 @@
+package node
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net/http"
+	"time"
+
+	"raftlab/kv/internal/httpapi"
+	"raftlab/kv/internal/inflight"
+)
+
+// withBufferedBody returns a handler that counts each request as a call in flight, and reads its
+// body of at most maxSize bytes into memory before it calls next. It disconnects clients that send
+// or read too slowly.
+func withBufferedBody(maxSize int64, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		flight := new(inflight.Call)
+		defer flight.End()
+		w := &httpResponse{ResponseWriter: rw, controller: http.NewResponseController(rw), flight: flight}
+		var body bytes.Buffer
+		err := flight.Begin(inflight.ConnOf(remoteAddr(r.Context())), inflight.CallBytes)
+		if err == nil {
+			err = w.receive(r, &body, maxSize)
+		}
+		if err != nil {
+			httpapi.WriteError(w, r, errorTranslator{}.toStatus(err))
+			return
+		}
+
+		r.Body = io.NopCloser(&body)
+		next.ServeHTTP(w, r.WithContext(inflight.NewContext(r.Context(), flight)))
+	})
+}
+
+// httpResponse is a ResponseWriter that reports the client's progress, and sets a deadline for each
+// write. It releases the request as soon as the response begins.
+type httpResponse struct {
+	http.ResponseWriter
+
+	controller *http.ResponseController
+	flight     *inflight.Call
+	request    inflight.Reservation
+}
+
+// receive waits for room for the body of r and then reads it.
+func (w *httpResponse) receive(r *http.Request, body *bytes.Buffer, maxSize int64) (err error) {
+	expectedSize := min(r.ContentLength, maxSize)
+	if expectedSize < 0 { // the length is unknown
+		expectedSize = maxSize
+	}
+	w.request, err = w.flight.ReceiveRequest(r.Context(), unlessSmall(expectedSize), func() error {
+		_ = w.controller.SetReadDeadline(time.Now().Add(transferTimeout(int(expectedSize))))
+		limited := http.MaxBytesReader(w.ResponseWriter, r.Body, maxSize)
+		_, err := body.ReadFrom(progressReader{Reader: limited, flight: w.flight})
+		_ = w.controller.SetReadDeadline(time.Time{})
+		return err
+	})
+	w.request.Resize(unlessSmall(int64(body.Len())))
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		return invalidf("the request exceeds max-request-size (%d bytes)", maxSize)
+	}
+	return err
+}
+
+// Write implements http.ResponseWriter.
+func (w *httpResponse) Write(p []byte) (int, error) {
+	w.request.Release()
+	_ = w.controller.SetWriteDeadline(time.Now().Add(transferTimeout(len(p))))
+	defer w.flight.Sent()
+	return w.ResponseWriter.Write(p)
+}
+
+// progressReader reports each read to a call.
+type progressReader struct {
+	io.Reader
+
+	flight *inflight.Call
+}
+
+// Read implements io.Reader.
+func (r progressReader) Read(p []byte) (int, error) {
+	defer r.flight.Received()
+	return r.Reader.Read(p)
+}
+
+// transferTimeout returns how long an HTTP client may take to send or receive size bytes.
+func transferTimeout(size int) time.Duration {
+	const minBytesPerSecond = 128 << 10
+	return 30*time.Second + time.Duration(size/minBytesPerSecond)*time.Second
+}

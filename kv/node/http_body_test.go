@@ -1,0 +1,81 @@
+package node
+
+import (
+	"bufio"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// An HTTP client that stops sending or reading is disconnected.
+func TestHTTPTransferTimeout(t *testing.T) {
+	const size = 1 << 20
+	for name, test := range map[string]struct {
+		sent  string
+		after time.Duration
+	}{
+		"stops sending": {"part", transferTimeout(size)},
+		"stops reading": {strings.Repeat("v", size), time.Hour + transferTimeout(size)},
+		"has no body":   {"", time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ended := make(chan error, 1)
+				handler := withBufferedBody(size, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					time.Sleep(time.Hour)
+					assert.NoError(t, r.Context().Err(), "the request ended while it was in flight")
+					_, err := io.Copy(w, r.Body)
+					ended <- err
+				}))
+				client, server := net.Pipe()
+				l := &singleConnListener{conn: server, closed: make(chan struct{})}
+				s := &http.Server{Handler: handler}
+				go s.Serve(l)        //nolint:errcheck // ends with the test
+				defer s.Close()      //nolint:errcheck // the test is over
+				defer client.Close() //nolint:errcheck // the test is over
+				start := time.Now()
+				head := "PUT / HTTP/1.1\r\nHost: x\r\nContent-Length: 1048576\r\n\r\n"
+				if test.sent == "" {
+					head = "GET / HTTP/1.1\r\nHost: x\r\n\r\n"
+				}
+				_, err := io.WriteString(client, head+test.sent)
+				require.NoError(t, err)
+				if len(test.sent) == size {
+					time.Sleep(time.Hour + time.Second)
+					assert.Error(t, <-ended)
+				} else {
+					response, err := http.ReadResponse(bufio.NewReader(client), nil)
+					require.NoError(t, err)
+					assert.NoError(t, response.Body.Close())
+				}
+				assert.Equal(t, test.after, time.Since(start))
+				time.Sleep(time.Second) // net/http waits before it closes the connection
+			})
+		})
+	}
+}
+
+// singleConnListener is a listener that accepts one connection.
+type singleConnListener struct {
+	conn   net.Conn
+	closed chan struct{}
+}
+
+func (l *singleConnListener) Accept() (net.Conn, error) {
+	if conn := l.conn; conn != nil {
+		l.conn = nil
+		return conn, nil
+	}
+	<-l.closed
+	return nil, net.ErrClosed
+}
+
+func (l *singleConnListener) Close() error   { close(l.closed); return nil }
+func (l *singleConnListener) Addr() net.Addr { return &net.TCPAddr{} }
