@@ -88,6 +88,16 @@ func TestRestoredViewsAreNotOverwritten(t *testing.T) {
 	require.True(t, w.Hash() == wantW)
 }
 
+// That also holds for the records of a full group, and for a view that is ahead of the store.
+func TestWritesAfterRestoreDoNotChangeTheView(t *testing.T) {
+	view := storeWithValues(t, 2*groupRecords, func(int) int { return 3 }).View()
+	want := view.Hash()
+	s := NewStore()
+	s.Restore(view)
+	apply(t, s, Command{Kind: KindPut, Key: benchKey(0), Value: []byte("new")})
+	require.Equal(t, want, view.Hash())
+}
+
 // Whether a value shares memory with its entry does not depend on the value that it replaces.
 func TestLargeValueIsSharedWhenReplacingSmallOne(t *testing.T) {
 	s := NewStore()

@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"raftlab/internal/testutil"
 )
 
 // allocatedBy returns the number of bytes that the process allocates while f runs.
@@ -77,4 +79,23 @@ func TestSnapshotDecoderOwnsItsValues(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, view.Hash(), got.Hash(), "in chunks of %d", chunkSize)
 	}
+}
+
+// The slabs of a restored store are freed when most of their keys are deleted, although a few remain
+// in each.
+func TestDeletesFreeSlabs(t *testing.T) {
+	const keys = 40_000
+	before := testutil.LiveHeap()
+	s := NewStore()
+	view, err := decodeSnapshot(encodeSnapshot(t, storeWithValues(t, keys, func(int) int { return 500 }).View()), 1<<20)
+	require.NoError(t, err)
+	s.Restore(view)
+	full := testutil.LiveHeap() - before
+	for i := range keys {
+		if i%100 != 0 {
+			apply(t, s, Command{Kind: KindDelete, Key: benchKey(i)})
+		}
+	}
+	require.Less(t, testutil.LiveHeap()-before, full/10)
+	runtime.KeepAlive(s)
 }
