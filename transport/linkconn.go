@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
+	"raftlab/internal/dial"
 	"raftlab/internal/timer"
 )
 
@@ -27,14 +28,14 @@ type linkCredentials struct {
 	credentials.TransportCredentials
 
 	link     *link
-	liveness *liveness
+	liveness *dial.Liveness
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
 func (c linkCredentials) ClientHandshake(
 	ctx context.Context, authority string, conn net.Conn,
 ) (net.Conn, credentials.AuthInfo, error) {
-	c.liveness.watch(conn)
+	c.liveness.Watch(conn)
 	return c.TransportCredentials.ClientHandshake(ctx, authority, newLinkConn(conn, c.link))
 }
 

@@ -1,62 +1,23 @@
 package transport
 
 import (
-	"net"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/raft/v3/raftpb"
-	"golang.org/x/sys/unix"
 
 	"raftlab/internal/testutil"
 )
 
-// firewall is a listener that can simulate a firewall losing the state of its connections.
-type firewall struct {
-	net.Listener
-
-	mu    sync.Mutex
-	conns []*net.TCPConn
-}
-
-func (f *firewall) Accept() (net.Conn, error) {
-	conn, err := f.Listener.Accept()
-	if err == nil {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.conns = append(f.conns, conn.(*net.TCPConn))
-	}
-	return conn, err
-}
-
-// dropState makes the kernel discard all packets on the existing connections, without an
-// acknowledgment or a reset. New connections still work. It returns the number of affected
-// connections.
-func (f *firewall) dropState(t *testing.T) int {
-	t.Helper()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	dropAll := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
-	for _, conn := range f.conns {
-		raw, err := conn.SyscallConn()
-		require.NoError(t, err)
-		assert.NoError(t, raw.Control(func(fd uintptr) {
-			assert.NoError(t, unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll))
-		}))
-	}
-	return len(f.conns)
-}
-
 // testDeadTimeout is about the shortest effective timeout, given the minimum RTO.
 const testDeadTimeout = 3 * time.Second
 
-func startPairBehindFirewall(t *testing.T, cfg Config) (a, b *testServer, wall *firewall) {
+func startPairBehindFirewall(t *testing.T, cfg Config) (a, b *testServer, wall *testutil.Firewall) {
 	t.Helper()
 	cfg.DeadConnTimeout = testDeadTimeout
-	wall = &firewall{Listener: testutil.Listen(t)}
+	wall = &testutil.Firewall{Listener: testutil.Listen(t)}
 	a = startServer(t, 1, cfg)
 	b = startServerOn(t, newFakeNode(2), cfg, wall)
 	connect(t, a, b)
@@ -74,7 +35,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 
 	run("idle lanes", func(t *testing.T) {
 		a, b, wall := startPairBehindFirewall(t, Config{FastPath: true})
-		dead := wall.dropState(t)
+		dead := wall.DropState(t)
 		start := time.Now()
 		a.waitFor(t, "new connections", func() bool {
 			return a.peerStats().Dials.Load() >= 2*uint64(dead) && a.peerStats().Connected
@@ -90,7 +51,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 	} {
 		run(name, func(t *testing.T) {
 			a, b, wall := startPairBehindFirewall(t, cfg)
-			wall.dropState(t)
+			wall.DropState(t)
 			start := time.Now()
 			index := uint64(0)
 			b.waitFor(t, "a message on each lane", func() bool {
@@ -111,7 +72,7 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 		var once sync.Once
 		a.onRead = func(offset int) {
 			if offset > len(a.snapshot)/2 {
-				once.Do(func() { wall.dropState(t) })
+				once.Do(func() { wall.DropState(t) })
 			}
 		}
 		start := time.Now()
@@ -142,28 +103,4 @@ func TestDeadConnectionsAreReplaced(t *testing.T) {
 		b.waitFor(t, "the message", func() bool { return len(b.stepped) == 1 })
 		assert.Equal(t, dials, a.peerStats().Dials.Load())
 	})
-}
-
-func TestTCPState(t *testing.T) {
-	const ms = time.Millisecond
-	for name, test := range map[string]struct {
-		info unix.TCPInfo
-		want tcpState
-	}{
-		"dead, with backoff": {
-			info: unix.TCPInfo{Rtt: 1000, Rto: 3_200_000, Retransmits: 4, Last_ack_recv: 4000, Last_data_recv: 4000},
-			want: tcpState{silence: 4000 * ms, rto: 201 * ms},
-		},
-		"dead and idle, with an outdated round-trip time": {
-			info: unix.TCPInfo{Rtt: 800_000, Probes: 3, Last_ack_recv: 4000, Last_data_recv: 60_000, Last_data_sent: 60_000},
-			want: tcpState{silence: 4000 * ms},
-		},
-		"slow": {info: unix.TCPInfo{Rtt: 800_000, Rttvar: 100_000}, want: tcpState{rto: 1200 * ms}},
-		"paused peer": {
-			info: unix.TCPInfo{Probes: 1, Last_ack_recv: 30_000, Last_data_recv: 60_000, Last_data_sent: 60_000},
-			want: tcpState{},
-		},
-	} {
-		assert.Equal(t, test.want, tcpStateFromInfo(&test.info), name)
-	}
 }

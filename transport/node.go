@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"raftlab/internal/dial"
 )
 
 // localNode is the state of this node that all parts of the transport share.
@@ -70,7 +72,7 @@ type remoteNode struct {
 
 	counters       *peerCounters
 	link           *link
-	liveness       liveness
+	liveness       dial.Liveness
 	onReceiveLimit func(limit uint64) // called with the peer's limit after every handshake
 }
 

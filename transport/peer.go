@@ -5,6 +5,8 @@ import (
 	"context"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"raftlab/internal/dial"
 )
 
 // Lane names, as they appear in the log.
@@ -31,7 +33,7 @@ func (t *Transport) startPeer(info Peer, previous *peer) *peer {
 		Peer:      info,
 		counters:  new(peerCounters),
 		link:      newLink(t.selfID, info.ID, t.faults),
-		liveness:  liveness{minTimeout: t.cfg.DeadConnTimeout, log: t.log.With("peer", info.ID)},
+		liveness:  dial.Liveness{MinTimeout: t.cfg.DeadConnTimeout, Log: t.log.With("peer", info.ID)},
 	}
 	if previous != nil {
 		r.counters = previous.counters

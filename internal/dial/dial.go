@@ -2,7 +2,8 @@
 // the benchmark.
 //
 // Use [To] instead of grpc.NewClient, and [DescribeError] to show a failed call to a user. The
-// package also defines the metadata keys that both ends of such a connection share.
+// package also detects dead connections ([Liveness]), and defines the metadata keys that both ends
+// of a connection share.
 package dial
 
 import (

@@ -1,6 +1,7 @@
-package transport
+package dial
 
 import (
+	"context"
 	"log/slog"
 	"net"
 	"slices"
@@ -8,13 +9,18 @@ import (
 	"time"
 )
 
+// DeadConnTimeout is how long a node's host may leave packets unacknowledged before a connection to
+// it is replaced. It allows for four retransmissions on a fast network, and [Liveness] extends it on
+// a slow one.
+const DeadConnTimeout = 4 * time.Second
+
 const (
 	// retransmissionBudget is the minimum timeout as a multiple of TCP's retransmission timeout
 	// (RTO). The RTO doubles with each attempt, so this allows for four retransmissions.
 	retransmissionBudget = 1 + 2 + 4 + 8
 	// probeInterval is the interval of TCP keepalive probes, and the longest time between checks.
 	probeInterval = time.Second
-	// keepaliveProbeCount is high enough that liveness gives up on a connection before the kernel.
+	// keepaliveProbeCount is high enough that Liveness gives up on a connection before the kernel.
 	keepaliveProbeCount = 60
 )
 
@@ -27,9 +33,9 @@ type tcpState struct {
 	rto time.Duration
 }
 
-// liveness closes those connections to a peer on which the peer's kernel has stopped acknowledging
+// Liveness closes those connections to a peer on which the peer's kernel has stopped acknowledging
 // packets. That happens when a firewall or NAT loses its state, or when the peer's host loses
-// power.
+// power. It is safe for concurrent use, and needs no cleanup.
 //
 // TCP acknowledgments are a better liveness signal than responses to pings. They keep arriving
 // while a large message crosses a slow link, and while the peer's process is starved of CPU. Idle
@@ -41,18 +47,40 @@ type tcpState struct {
 //
 // Where this mechanism does not work, such as behind a TCP proxy, HTTP/2 pings detect a dead
 // connection after 15 to 20 seconds.
-type liveness struct {
-	minTimeout time.Duration // 0 disables the checks
-	log        *slog.Logger
+type Liveness struct {
+	// MinTimeout is the timeout on a fast network. 0 disables the checks.
+	MinTimeout time.Duration
+	// Log, if not nil, gets a warning for each dead connection.
+	Log *slog.Logger
 
 	mu      sync.Mutex
 	sockets []*net.TCPConn // while there are any, a timer is set to call check
 }
 
-// watch monitors a connection until it is closed.
-func (l *liveness) watch(conn net.Conn) {
+// Dialer returns a dialer for grpc.WithContextDialer that watches the connections of dial. If dial
+// is nil, it uses TCP.
+func (l *Liveness) Dialer(dial Func) Func {
+	if dial == nil {
+		dial = func(ctx context.Context, address string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", address)
+		}
+	}
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := dial(ctx, address)
+		if err == nil {
+			l.Watch(conn)
+		}
+		return conn, err
+	}
+}
+
+// Func opens a connection to a host:port address.
+type Func = func(ctx context.Context, address string) (net.Conn, error)
+
+// Watch monitors a connection until it is closed. It ignores anything but a *net.TCPConn.
+func (l *Liveness) Watch(conn net.Conn) {
 	socket, isTCP := conn.(*net.TCPConn)
-	if !isTCP || l.minTimeout <= 0 {
+	if !isTCP || l.MinTimeout <= 0 {
 		return
 	}
 	keepalive := net.KeepAliveConfig{
@@ -74,14 +102,15 @@ func (l *liveness) watch(conn net.Conn) {
 }
 
 // check closes dead connections, stops watching closed ones, and schedules the next check.
-func (l *liveness) check() {
+func (l *Liveness) check() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	timeout := l.minTimeout
+	timeout := l.MinTimeout
 	silences := make(map[*net.TCPConn]time.Duration)
 	for _, socket := range l.sockets {
 		if state, err := readTCPState(socket); err == nil {
+			_ = clearUserTimeout(socket) // grpc-go sets it after its dialer has returned
 			silences[socket] = state.silence
 			timeout = max(timeout, retransmissionBudget*state.rto)
 		}
@@ -94,7 +123,9 @@ func (l *liveness) check() {
 			nextCheck = min(nextCheck, timeout-silence)
 			return !isOpen
 		}
-		l.log.Warn("closing a dead connection: the peer has stopped acknowledging packets", "silence", silence)
+		if l.Log != nil {
+			l.Log.Warn("closing a dead connection: the peer has stopped acknowledging packets", "silence", silence)
+		}
 		_ = socket.SetLinger(0) // the unsent data cannot be delivered anyway
 		_ = socket.Close()      // the connection's reader reports the failure
 		return true

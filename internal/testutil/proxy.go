@@ -41,7 +41,12 @@ func (p *Proxy) next(backends int) int { return int(p.picks.Add(1)-1) % backends
 // as a forwarded port.
 func TCPProxy(t testing.TB, backends ...string) *Proxy {
 	t.Helper()
-	listener := Listen(t)
+	return TCPProxyOn(t, Listen(t), backends...)
+}
+
+// TCPProxyOn is like [TCPProxy] with a given listener, which it closes when the test ends.
+func TCPProxyOn(t testing.TB, listener net.Listener, backends ...string) *Proxy {
+	t.Helper()
 	p := &Proxy{Addr: listener.Addr().String()}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

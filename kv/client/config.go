@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"raftlab/internal/bufpool"
+	"raftlab/internal/dial"
 )
 
 // MaxCallsPerConn is the number of concurrent RPCs, including streams, that a node allows on one
@@ -24,7 +25,8 @@ const MaxCallsPerConn = 1024
 // Config configures a [Client]. Only Endpoints is required.
 type Config struct {
 	// Endpoints lists the client addresses (host:port) of one or more nodes of the cluster. The client
-	// discovers the other nodes by itself.
+	// discovers the other nodes by itself. If a host name has several addresses, all of them must
+	// belong to that cluster.
 	Endpoints []string
 
 	// EndpointsOnly keeps all calls on the endpoints, even if the client could reach the leader at its
@@ -61,7 +63,8 @@ type Config struct {
 	RefreshInterval time.Duration
 
 	// DialOptions are applied after the client's own options and override them. Use them to set a
-	// custom dialer, or to enable TLS with credentials from [raftlab/transport/auth].
+	// custom dialer, or to enable TLS with credentials from [raftlab/transport/auth]. With a custom
+	// dialer, the client takes longer to notice that a firewall has dropped a connection.
 	DialOptions []grpc.DialOption
 }
 
@@ -101,7 +104,9 @@ func (c Config) withDefaults() Config {
 }
 
 func (c Config) dialOptions() []grpc.DialOption {
+	liveness := &dial.Liveness{MinTimeout: dial.DeadConnTimeout}
 	options := []grpc.DialOption{
+		grpc.WithContextDialer(liveness.Dialer(nil)),
 		grpc.WithDisableServiceConfig(),
 		// gRPC retries by status code, but only the outcome in an error's details shows whether a retry
 		// is safe.

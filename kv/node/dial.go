@@ -33,7 +33,8 @@ func (n *Node) fetchNodeStatus(ctx context.Context, id uint64, address string) (
 // dialOptions returns the options for connecting to the client port of another node. With TLS, that
 // node must present a certificate for id, or for any node if id is 0.
 func (n *Node) dialOptions(id uint64) []grpc.DialOption {
-	return []grpc.DialOption{n.certificate.DialOption(id), grpc.WithContextDialer(n.dialClientPort)}
+	liveness := &dial.Liveness{MinTimeout: dial.DeadConnTimeout, Log: n.log.With("peer", id, "port", "client")}
+	return []grpc.DialOption{n.certificate.DialOption(id), grpc.WithContextDialer(liveness.Dialer(n.dialClientPort))}
 }
 
 // dialClientPort opens a connection to a node's client port. A node connects to itself at its

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/reflection"
 
+	"raftlab/internal/dial"
 	"raftlab/kv"
 	"raftlab/kv/internal/replica"
 	"raftlab/kv/internal/storage"
@@ -26,10 +27,6 @@ const (
 	// snapshotResumeWindow is how long an interrupted snapshot transfer can be resumed. The log
 	// entries that follow the snapshot are retained for as long.
 	snapshotResumeWindow = 30 * time.Second
-	// deadPeerTimeout is how long a peer's host may leave packets unacknowledged before the connection
-	// is replaced. It allows for four retransmissions on a fast network, and the transport extends it
-	// on a slow one.
-	deadPeerTimeout = 4 * time.Second
 )
 
 // setUp creates the node's components and connects them. The ports must already be bound.
@@ -157,7 +154,7 @@ func (n *Node) setUpTransport(opts Options) {
 		SnapshotRate:         int64(n.cfg.SnapshotRate),
 		SnapshotTimeout:      snapshotStallTimeout,
 		SnapshotResumeWindow: snapshotResumeWindow,
-		DeadConnTimeout:      deadPeerTimeout,
+		DeadConnTimeout:      dial.DeadConnTimeout,
 		GRPCWindow:           int(n.cfg.GRPCWindow),
 		GRPCWriteBuffer:      int(n.cfg.GRPCWriteBuffer),
 		Dial:                 opts.PeerDial,

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/internal/dial"
 	"raftlab/kv/setting"
 )
 
@@ -50,7 +51,7 @@ func TestSettingsReachTheirComponents(t *testing.T) {
 		seen[name] = true
 	}
 	defaults := componentConfigs(t, "storage=wal")
-	assert.Contains(t, defaults["transport"], fmt.Sprintf("DeadConnTimeout:%d", deadPeerTimeout))
+	assert.Contains(t, defaults["transport"], fmt.Sprintf("DeadConnTimeout:%d", dial.DeadConnTimeout))
 	dir := t.TempDir()
 	for _, test := range []struct{ set, component, want string }{
 		{"id=7", "node", "id 7,"},

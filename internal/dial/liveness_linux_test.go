@@ -1,0 +1,33 @@
+package dial
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"golang.org/x/sys/unix"
+)
+
+func TestTCPState(t *testing.T) {
+	const ms = time.Millisecond
+	for name, test := range map[string]struct {
+		info unix.TCPInfo
+		want tcpState
+	}{
+		"dead, with backoff": {
+			info: unix.TCPInfo{Rtt: 1000, Rto: 3_200_000, Retransmits: 4, Last_ack_recv: 4000, Last_data_recv: 4000},
+			want: tcpState{silence: 4000 * ms, rto: 201 * ms},
+		},
+		"dead and idle, with an outdated round-trip time": {
+			info: unix.TCPInfo{Rtt: 800_000, Probes: 3, Last_ack_recv: 4000, Last_data_recv: 60_000, Last_data_sent: 60_000},
+			want: tcpState{silence: 4000 * ms},
+		},
+		"slow": {info: unix.TCPInfo{Rtt: 800_000, Rttvar: 100_000}, want: tcpState{rto: 1200 * ms}},
+		"paused peer": {
+			info: unix.TCPInfo{Probes: 1, Last_ack_recv: 30_000, Last_data_recv: 60_000, Last_data_sent: 60_000},
+			want: tcpState{},
+		},
+	} {
+		assert.Equal(t, test.want, tcpStateFromInfo(&test.info), name)
+	}
+}
