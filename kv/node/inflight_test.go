@@ -184,8 +184,11 @@ func TestUnreadSmallResponses(t *testing.T) {
 		})
 		requireWritesProceed(t, m)
 
+		// The last client may stay, because it holds back no one else.
+		isFull := func() bool { return m.limiter.Stats().Bytes > smallLimit*9/10 }
+		require.True(t, isFull())
 		m.limiter.SetStallTimeout(100 * time.Millisecond)
-		requireNothingHeld(t, m)
+		testutil.Eventually(t, "clients are disconnected", func() bool { return !isFull() })
 	})
 }
 
@@ -219,6 +222,7 @@ func TestOversizedMessagesProceed(t *testing.T) {
 		key := []byte("k")
 		value := make([]byte, oversized)
 		require.NoError(t, putValue(ctx, leader.kv, value))
+		testutil.Eventually(t, "the learner has the value", func() bool { return learner.store.ValueSize(key) > 0 })
 
 		var clients sync.WaitGroup
 		for _, m := range []*testNode{leader, learner} {
