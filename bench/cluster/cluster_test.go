@@ -19,6 +19,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/clustertest"
+	"raftlab/internal/clienttest"
 	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
@@ -112,6 +113,14 @@ func TestExternal(t *testing.T) {
 	require.NoError(t, external.Close())
 	_, err = putWithRetry(t.Context(), c, "k", "v")
 	assert.NoError(t, err, "closing the external view stopped the cluster")
+}
+
+func TestExternalEndpointsOfSeveralClusters(t *testing.T) {
+	endpoints := []string{clienttest.Start(t, 1).Node(1).Address, clienttest.Start(t, 1).Node(1).Address}
+	for _, endpoints := range [][]string{endpoints, {testutil.SharedName(t, endpoints...)}} {
+		_, err := cluster.Start(t.Context(), cluster.Config{Topology: cluster.External, Endpoints: endpoints})
+		assert.ErrorContains(t, err, "the endpoints belong to different clusters")
+	}
 }
 
 func TestStartFails(t *testing.T) {

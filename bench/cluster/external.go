@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +31,8 @@ func (c *Cluster) Notes() []string { return slices.Clone(c.access.notes) }
 // external cluster. Writes still work, because followers forward them.
 func (c *Cluster) LeaderUnreachable() bool { return c.access.leaderUnreachable }
 
-// attach discovers the nodes of an external cluster. It fails only if no endpoint is usable.
+// attach discovers the nodes of an external cluster. It fails only if no endpoint is usable, or if
+// the endpoints belong to different clusters.
 func (c *Cluster) attach(ctx context.Context) (err error) {
 	if c.admin, err = c.Client(); err != nil {
 		return err
@@ -58,6 +60,9 @@ func (c *Cluster) attach(ctx context.Context) (err error) {
 		default:
 			endpointOf[st.GetNodeId()] = endpoint
 		}
+		if err := c.checkSameCluster(ctx, endpoint, st, cmp.Or(view, st).GetClusterId()); err != nil {
+			return err
+		}
 		if view.GetLeaderId() == 0 || st.GetLeaderId() != 0 {
 			view = st
 		}
@@ -75,6 +80,23 @@ func (c *Cluster) attach(ctx context.Context) (err error) {
 	}
 	if leader := view.GetLeaderId(); leader != 0 && endpointOf[leader] == "" {
 		c.access = c.describeIndirectAccess(ctx, view, loadBalancers)
+	}
+	return nil
+}
+
+// checkSameCluster returns an error if an endpoint, whose status is st, leads to a cluster other than
+// want at any of its addresses. The Go client checks that too, but not every load uses it.
+func (c *Cluster) checkSameCluster(
+	ctx context.Context, endpoint string, st *clusterv1.StatusResponse, want uint64,
+) error {
+	for _, address := range dial.Addresses(ctx, endpoint) {
+		if address != endpoint {
+			st, _ = c.probe(ctx, address) // a nil status has the cluster ID 0
+		}
+		if id := st.GetClusterId(); id != 0 && id != want {
+			return fmt.Errorf("the endpoints belong to different clusters, %016x and, at %s, %016x: "+
+				"use the endpoints of one cluster", want, address, id)
+		}
 	}
 	return nil
 }

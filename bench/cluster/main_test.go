@@ -11,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"raftlab/bench/cluster"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 )
 
@@ -25,6 +26,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv("RAFTLAB_TEST_ATTACKERS") != "" { // a child of TestHandshakeFlood
 		os.Exit(runAttackers(os.Args[1], os.Args[2], os.Args[3:]))
 	}
+	testutil.InstallResolver()
 	dir, err := os.MkdirTemp("", "raftlab-cluster-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

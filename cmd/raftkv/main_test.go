@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"raftlab/internal/testutil"
 )
 
 // asProgram is an environment variable that makes this test binary run the program.
@@ -19,6 +21,7 @@ func TestMain(m *testing.M) {
 	if err := os.Setenv("HTTPS_PROXY", "http://127.0.0.1:1"); err != nil {
 		panic(err)
 	}
+	testutil.InstallResolver()
 	goleak.VerifyTestMain(m)
 }
 

@@ -309,3 +309,21 @@ func TestStatusOfTwoClusters(t *testing.T) {
 	require.Contains(t, got.stdout, "! node 2 at "+second.ready.Addr+" belongs to another cluster, ", "%+v", got)
 	require.Contains(t, got.stdout, "correct --endpoints")
 }
+
+// init and status treat the addresses of a host name like listed endpoints.
+func TestNameWithSeveralAddresses(t *testing.T) {
+	first := startServe(t, "--id", "2")
+	second := startServe(t)
+	name := testutil.SharedName(t, first.ready.Addr, second.ready.Addr)
+	cluster := func(endpoint string, words ...string) outcome {
+		return raftkv(t.Context(), "", append([]string{"cluster", "--endpoints", endpoint}, words...)...)
+	}
+	got := cluster(name, "init")
+	require.Contains(t, got.stdout, "node 1: cluster", "the lowest ID; %+v", got)
+	got = cluster(name, "init")
+	require.Contains(t, got.stderr, "(an address of "+name+") belongs to cluster", "%+v", got)
+
+	require.Equal(t, exitOK, cluster(first.ready.Addr, "init").code)
+	got = cluster(name, "status")
+	assert.Equal(t, 1, strings.Count(got.stdout, "belongs to another cluster"), "%+v", got)
+}

@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"raftlab/internal/cli"
+	"raftlab/internal/dial"
 	"raftlab/kv/client"
 	clusterv1 "raftlab/proto/raftlab/cluster/v1"
-	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
 // statusTimeout is how long to wait for the status of one node, which may be hanging.
@@ -69,7 +69,7 @@ type statuses map[uint64]*clusterv1.StatusResponse
 func (s *invocation) collectStatuses(ctx context.Context, st *clusterv1.StatusResponse) (
 	best *clusterv1.StatusResponse, running statuses, problems []problem,
 ) {
-	addresses := otherAddresses(st, s.opts.endpoints)
+	addresses := otherAddresses(st, resolveAll(ctx, s.opts.endpoints))
 	responses := make([]*clusterv1.StatusResponse, len(addresses))
 	errs := make([]error, len(addresses))
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -80,10 +80,14 @@ func (s *invocation) collectStatuses(ctx context.Context, st *clusterv1.StatusRe
 	}
 	wg.Wait()
 
-	isMember := func(address string) bool {
-		return slices.ContainsFunc(st.GetMembership().GetNodes(), func(m *kvv1.Member) bool {
-			return m.GetAddress() == address
-		})
+	// A node of another cluster may respond at several addresses. If one of them is a member's, the
+	// leader already reports the problem.
+	identify := func(st *clusterv1.StatusResponse) [2]uint64 { return [2]uint64{st.GetClusterId(), st.GetNodeId()} }
+	reported := map[[2]uint64]bool{}
+	for _, m := range st.GetMembership().GetNodes() {
+		if i := slices.Index(addresses, m.GetAddress()); i >= 0 {
+			reported[identify(responses[i])] = true
+		}
 	}
 	// The leader may respond at a forwarded port instead of its own address.
 	isLeader := func(other *clusterv1.StatusResponse) bool {
@@ -102,7 +106,8 @@ func (s *invocation) collectStatuses(ctx context.Context, st *clusterv1.StatusRe
 					problemf(st.GetLeaderId(), causeUnreachable, "the leader is unreachable from this host: %v", errs[i]))
 			}
 		case other.GetClusterId() != 0 && other.GetClusterId() != st.GetClusterId():
-			if !isMember(addresses[i]) { // the leader already reports a member's problem
+			if !reported[identify(other)] {
+				reported[identify(other)] = true
 				problems = append(problems, otherClusterProblem(st, other, addresses[i]))
 			}
 		case running[other.GetNodeId()] == nil:
@@ -114,6 +119,19 @@ func (s *invocation) collectStatuses(ctx context.Context, st *clusterv1.StatusRe
 		}
 	}
 	return best, running, problems
+}
+
+// resolveAll returns the endpoints, with each host name that has several addresses replaced by those.
+func resolveAll(ctx context.Context, endpoints []string) []string {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	addresses := make([][]string, len(endpoints))
+	var wg sync.WaitGroup
+	for i, endpoint := range endpoints {
+		wg.Go(func() { addresses[i] = dial.Addresses(ctx, endpoint) })
+	}
+	wg.Wait()
+	return slices.Concat(addresses...)
 }
 
 // otherAddresses returns the endpoints and the addresses of all members, without duplicates and

@@ -611,6 +611,25 @@ func TestEndpointsOfSeveralClusters(t *testing.T) {
 	require.NoError(t, err, "after the mistake is corrected")
 }
 
+// The addresses of a host name are compared like listed endpoints.
+func TestNameOfSeveralClusters(t *testing.T) {
+	one := clienttest.Start(t, 2)
+	put := func(endpoints ...string) error {
+		c := newClientWithConfig(t, client.Config{Endpoints: endpoints, RefreshInterval: -1})
+		c.SetDiscoveryGrace(time.Minute)
+		_, err := c.Put(testutil.Context(t), []byte("k"), nil)
+		return err
+	}
+	mixed := testutil.SharedName(t, one.Node(1).Address, clienttest.Start(t, 1).Node(1).Address)
+	for _, endpoints := range [][]string{{mixed}, {one.Node(1).Address, mixed}} {
+		err := put(endpoints...)
+		requireFailure(t, err, codes.FailedPrecondition, appliedNo)
+		assert.ErrorContains(t, err, "(an address of "+mixed+")")
+	}
+	assert.Empty(t, one.Keys())
+	assert.NoError(t, put(testutil.SharedName(t, one.Addresses()...)))
+}
+
 // A node may send its response to the discovery request and then fail the RPC.
 func TestDiscoveryResponseFollowedByError(t *testing.T) {
 	lis := testutil.Listen(t)

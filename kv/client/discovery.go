@@ -47,22 +47,27 @@ func (c *Client) withClusterID(ctx context.Context) context.Context {
 	return ctx
 }
 
-// discoverCluster binds the client to the cluster of n. It also queries the other endpoints, in
-// parallel, and fails if one of them belongs to a different cluster. That happens if a user has run
-// raftkv cluster init on every node, and writes would then be scattered over several clusters.
+// discoverCluster binds the client to the cluster of n. It also queries all addresses of all
+// endpoints, in parallel, and fails if one of them belongs to a different cluster. That happens if a
+// user has run raftkv cluster init on every node, and writes would then be scattered over several
+// clusters.
 //
 // The call that triggers the discovery has not been sent yet, so the result is never
 // maybeDelivered.
 func (c *Client) discoverCluster(ctx context.Context, n *node) (delivery, error) {
-	others := slices.DeleteFunc(slices.Clone(c.cfg.Endpoints), func(endpoint string) bool { return endpoint == n.address })
-	otherIDs := make([]uint64, len(others))
+	// Each endpoint is queried as a whole, and at each address if it has several.
+	found := make([][]description, 2*len(c.cfg.Endpoints))
 	othersCtx, cancelOthers := context.WithCancel(ctx)
 	defer cancelOthers()
 	var wg sync.WaitGroup
-	for i, endpoint := range others {
+	for i, endpoint := range c.cfg.Endpoints {
+		wg.Go(func() { found[2*i] = c.describeAddresses(othersCtx, endpoint) })
+		if endpoint == n.address {
+			continue
+		}
 		wg.Go(func() {
 			resp, _ := c.describe(othersCtx, endpoint)
-			otherIDs[i] = resp.GetClusterId()
+			found[2*i+1] = []description{{label: endpoint, resp: resp}}
 			if resp != nil {
 				c.recordIdentity(othersCtx, c.pinnedTo(endpoint).pinned, resp)
 			}
@@ -86,9 +91,9 @@ func (c *Client) discoverCluster(ctx context.Context, n *node) (delivery, error)
 	wg.Wait()
 
 	var conflicts []string
-	for i, otherID := range otherIDs {
-		if otherID != 0 && otherID != id {
-			conflicts = append(conflicts, others[i]+" to "+formatClusterID(otherID))
+	for _, other := range slices.Concat(found...) {
+		if otherID := other.resp.GetClusterId(); otherID != 0 && otherID != id {
+			conflicts = append(conflicts, other.label+" to "+formatClusterID(otherID))
 		}
 	}
 	if len(conflicts) > 0 {

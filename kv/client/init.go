@@ -17,7 +17,7 @@ import (
 // To avoid creating a second cluster, Init first queries all endpoints. It fails with
 // FailedPrecondition if another endpoint belongs to a cluster, and with Unavailable if one has
 // still not responded when the time for retries is up. If force is true, Init skips this check and
-// bootstraps the first endpoint.
+// bootstraps the first endpoint. A host name with several addresses counts as that many endpoints.
 func (c *Client) Init(ctx context.Context, force bool) (*clusterv1.InitResponse, error) {
 	address := c.cfg.Endpoints[0]
 	if !force {
@@ -49,17 +49,18 @@ func (c *Client) chooseInitEndpoint(ctx context.Context) (string, *Error) {
 	}
 }
 
-// surveyEndpoints queries each endpoint once and returns the one to send Init to. If an endpoint
+// surveyEndpoints queries each address of each endpoint and returns the one to send Init to. If one
 // does not respond, problem describes the first such failure and the caller may try again. An error
 // is final.
 func (c *Client) surveyEndpoints(ctx context.Context) (address, problem string, e *Error) {
 	lowestID := uint64(math.MaxUint64)
 	firstIsUninitialized := false
-	for i, endpoint := range c.cfg.Endpoints {
-		resp, failure := c.describe(ctx, endpoint)
+	for i, found := range c.describeEndpoints(ctx) {
+		resp := found.resp
+		failure := found.problem
 		switch clusterID := resp.GetClusterId(); {
 		case i == 0 && clusterID != 0:
-			return endpoint, "", nil
+			return found.address, "", nil
 		case i == 0:
 			firstIsUninitialized = failure == ""
 		case failure != "":
@@ -67,12 +68,12 @@ func (c *Client) surveyEndpoints(ctx context.Context) (address, problem string, 
 		case firstIsUninitialized && clusterID != 0:
 			return "", "", notSentError(methodInit, codes.FailedPrecondition,
 				"%s belongs to cluster %016x; add this node to that cluster with raftkv cluster add-learner, "+
-					"or use --force to create a second cluster", endpoint, clusterID)
+					"or use --force to create a second cluster", found.label, clusterID)
 		}
 
 		if nodeID := resp.GetNode().GetId(); failure == "" && nodeID < lowestID {
 			lowestID = nodeID
-			address = endpoint
+			address = found.address
 		}
 		problem = cmp.Or(problem, failure)
 	}

@@ -14,11 +14,15 @@ import (
 	"google.golang.org/grpc/status"
 
 	"raftlab/internal/clienttest"
+	"raftlab/internal/testutil"
 	"raftlab/kv/client"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testutil.InstallResolver()
+	goleak.VerifyTestMain(m)
+}
 
 const (
 	appliedNo      = kvv1.Applied_APPLIED_NO
