@@ -44,10 +44,10 @@ func newLimiter(cfg Config) *inflight.Limiter {
 const maxEstimatedWindow = 16 << 20
 
 // clientStreamWindow returns the flow-control window of a stream on the client port in bytes, or 0
-// if gRPC estimates it. A request that waits for memory buffers up to one window, so the window has
-// to be small. gRPC ignores one below 64 KiB.
+// if gRPC estimates it. A request that waits for memory buffers up to one window, so the window is
+// small enough for a few hundred of them to fit into the limit. gRPC ignores one below 64 KiB.
 func (c Config) clientStreamWindow() int64 {
-	return min(int64(c.GRPCWindow), max(c.memoryLimit()/1024, 64<<10))
+	return min(int64(c.GRPCWindow), max(c.memoryLimit()/4096, 64<<10))
 }
 
 // beginRPC is the tap handle of the client port. It rejects an RPC for which there is no room before

@@ -175,6 +175,8 @@ func (c *Call) reserve(ctx context.Context, d direction, size, buffered int64) (
 			return Reservation{}, err
 		}
 		defer buffer.Release()
+		c.conn.buffered.Add(buffered)
+		defer c.conn.buffered.Add(-buffered)
 	}
 	w := c.conn.enqueue(d, size)
 	select {

@@ -112,7 +112,8 @@ type Conn struct {
 	limiter  *Limiter
 	socket   Socket
 	held     atomic.Int64
-	rejected atomic.Bool // since the last check for stalls
+	buffered atomic.Int64 // the part of held that belongs to waiting requests
+	rejected atomic.Bool  // since the last check for stalls
 	flows    [directions]flow
 
 	// These fields are guarded by limiter.mu.
@@ -144,7 +145,11 @@ func (c *Conn) tryTake(size, share int64) bool {
 	for {
 		used := l.used.Load()
 		held := c.held.Load() + size
-		if held > allowance && held > share*(l.cfg.Limit-used-size) {
+		counted := held
+		if share == largeShare { // or else a long queue would leave no room to serve it
+			counted = max(size, held-c.buffered.Load())
+		}
+		if held > allowance && counted > share*(l.cfg.Limit-used-size) {
 			return false
 		}
 		if l.used.CompareAndSwap(used, used+size) {

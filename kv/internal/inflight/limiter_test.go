@@ -110,6 +110,33 @@ func TestSlowReaderLeavesRoom(t *testing.T) {
 	})
 }
 
+// A connection with as many waiting uploads as it may have still gets to send several at a time.
+func TestLongQueueKeepsMoving(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newTestLimiter()
+		c := connect(t, l)
+		receiving := make(chan *Call, 1000)
+		for range 100 {
+			for rejections := l.Stats().Rejections; l.Stats().Rejections == rejections; synctest.Wait() {
+				call := new(Call)
+				go func() {
+					if call.Begin(c.conn, CallBytes) != nil {
+						return
+					}
+					if _, err := call.reserve(c.ctx, requests, testWindow, testWindow/2); err != nil {
+						call.End()
+						return
+					}
+					receiving <- call
+				}()
+			}
+			(<-receiving).End()
+			synctest.Wait()
+		}
+		assert.Greater(t, len(receiving), 3)
+	})
+}
+
 // Messages above the limit proceed one at a time, alternating between connections.
 func TestOverdraftIsSharedRoundRobin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
