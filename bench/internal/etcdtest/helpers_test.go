@@ -185,7 +185,7 @@ func administer(t *testing.T, address, call string) {
 	}, service.Options{})
 	require.NoError(t, err)
 	eventually(t, func(ctx context.Context) error {
-		_, err := admin.Call(ctx, external(nil, address), text("etcdserverpb.Auth/"+call))
+		_, err := admin.Call(ctx, external(nil, address), text("etcdserverpb.Auth/"+call), nil)
 		return err
 	})
 }
