@@ -73,7 +73,7 @@ func newForwarder(n *Node) *forwarder {
 }
 
 func (f *forwarder) resetLeaderCtx() {
-	f.leaderCtx, f.cancelLeaderCtx = context.WithCancel(context.Background()) //nolint:gosec // see onLeaderChange
+	f.leaderCtx, f.cancelLeaderCtx = context.WithCancel(context.Background())
 }
 
 // onLeaderChange gives the previous leader one election timeout to report the outcome of the writes

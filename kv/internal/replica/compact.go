@@ -89,8 +89,8 @@ func (c *core) markCompactedPast(first, compactIndex uint64, problem string) {
 	c.visitProgress(func(p Progress) {
 		if index := c.maxCompactIndexFor(p); index+1 >= first && index < compactIndex {
 			c.compactedPast[p.ID] = problem
-			c.cfg.Logger.Warn(problem,
-				"peer", p.ID, "log-retention", c.cfg.LogSize, "hard-limit", hardLimitFactor*c.cfg.LogSize)
+			c.cfg.Logger.Warn("discarded entries that a follower still needs", "peer", p.ID, "reason", problem,
+				"log-retention", c.cfg.LogSize, "hard-limit", hardLimitFactor*c.cfg.LogSize)
 		}
 	})
 }
