@@ -36,6 +36,7 @@ type fakeNode struct {
 	steps           int
 	unreachable     map[uint64]int // calls of ReportUnreachable, by peer
 	snapshotReports []bool
+	backoffs        []time.Time // of the calls of ReportSnapshotBackoff
 	maxEntrySizes   []uint64
 	rejections      []error
 
@@ -93,6 +94,10 @@ func (n *fakeNode) ReportUnreachable(id uint64) { n.withLock(func() { n.unreacha
 
 func (n *fakeNode) ReportSnapshot(_ uint64, ok bool) {
 	n.withLock(func() { n.snapshotReports = append(n.snapshotReports, ok) })
+}
+
+func (n *fakeNode) ReportSnapshotBackoff(uint64) {
+	n.withLock(func() { n.backoffs = append(n.backoffs, time.Now()) })
 }
 
 func (n *fakeNode) SetMaxEntrySize(bytes uint64) {

@@ -150,6 +150,7 @@ func (s *snapshotSender) backOff(ctx context.Context, err error) {
 	default:
 		s.backoff = min(max(minSnapshotBackoff, 2*s.backoff), maxSnapshotBackoff)
 	}
+	s.handler.ReportSnapshotBackoff(s.ID)
 	if timer.Sleep(ctx, s.backoff) != nil {
 		s.backoff = 0
 	}

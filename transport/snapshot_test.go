@@ -96,6 +96,8 @@ func TestRejectedSnapshotBacksOff(t *testing.T) {
 		}
 		n := len(a.snapshotReports)
 		require.True(t, n >= 10 && n <= 15, "offered %d times in a minute", n)
+		require.Len(t, a.backoffs, n)
+		require.GreaterOrEqual(t, time.Since(a.backoffs[n-1]), maxSnapshotBackoff, "a backoff is reported when it starts")
 		ok, took := attempt("good")
 		require.True(t, ok && took <= pollInterval, "valid snapshot: accepted %v, reported after %v", ok, took)
 		if ok, took := attempt("bad"); ok || took < minSnapshotBackoff || took > minSnapshotBackoff+pollInterval {

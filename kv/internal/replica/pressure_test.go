@@ -112,6 +112,10 @@ func TestPressureSparesASnapshotThatIsBeingSent(t *testing.T) {
 			leader.SnapshotAccepted(to, index)
 			leader.ReportSnapshot(to, false)
 		}},
+		{name: "waiting for a retry", progress: func(leader *core, to, index uint64) {
+			leader.SnapshotAccepted(to, index)
+			leader.ReportSnapshotBackoff(to)
+		}},
 		{name: "sent", wantEntries: true, progress: func(leader *core, to, index uint64) {
 			leader.SnapshotAccepted(to, index)
 			leader.ReportSnapshot(to, true)

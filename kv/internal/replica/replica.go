@@ -274,6 +274,12 @@ func (r *Replica) ReportSnapshot(id uint64, ok bool) {
 	r.enqueueCall(func(c *core) { c.ReportSnapshot(id, ok) })
 }
 
+// ReportSnapshotBackoff reports that a snapshot transfer to a peer has failed, ahead of the
+// ReportSnapshot that lets Raft retry it.
+func (r *Replica) ReportSnapshotBackoff(id uint64) {
+	r.enqueueCall(func(c *core) { c.ReportSnapshotBackoff(id) })
+}
+
 // enqueueCall schedules f to be run by the next goroutine that runs the core.
 func (r *Replica) enqueueCall(f func(*core)) {
 	r.inbox.enqueue(func(work *coreWork) { work.calls = append(work.calls, f) })

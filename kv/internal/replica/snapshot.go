@@ -89,6 +89,11 @@ func (c *core) SnapshotAccepted(id, index uint64) {
 	c.snapshots.catchUps[id] = snapshotCatchUp{index: index, lastTick: noLimit}
 }
 
+// ReportSnapshotBackoff lets memory pressure take the snapshot and the log of a peer while the
+// transport waits to retry. A peer with a full disk accepts every attempt and then fails it, so it
+// would otherwise hold that memory, and block all writes, until its disk has room.
+func (c *core) ReportSnapshotBackoff(id uint64) { delete(c.snapshots.catchUps, id) }
+
 // finishTransfer records the result of the transfer to a peer.
 func (s *snapshotStorage) finishTransfer(id uint64, ok bool) {
 	if catchUp, accepted := s.catchUps[id]; accepted && ok {
