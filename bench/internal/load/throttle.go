@@ -13,10 +13,10 @@ import (
 
 const (
 	// minOverloadBackoff and maxOverloadBackoff bound a client's exponential backoff after an
-	// [OverloadError].
+	// [OverloadError]. The maximum leaves room for several attempts within a stall timeout.
 	minOverloadBackoff = 100 * time.Millisecond
-	maxOverloadBackoff = 4 * time.Second
-	// maxToleratedPause is the longest pause that unmeasured work sits out before it counts as stalled.
+	maxOverloadBackoff = time.Second
+	// maxToleratedPause is the longest pause that unmeasured work sits out.
 	maxToleratedPause = time.Minute
 )
 
@@ -29,6 +29,8 @@ type Throttle struct {
 	Rate float64
 
 	pause atomic.Pointer[pause] // the one that ends last; nil if there has been none
+	// lastWasOverload reports whether the latest response to an open loop was an OverloadError.
+	lastWasOverload atomic.Bool
 
 	mu       sync.Mutex
 	lastSlot time.Time // when the most recently admitted request may be sent
@@ -38,7 +40,7 @@ type Throttle struct {
 type pause struct {
 	end    time.Time
 	length time.Duration
-	err    error // for the operations that an open loop drops meanwhile
+	cause  error // the store's response
 }
 
 // WithRate returns a new Throttle with the given rate, which continues any pause of t.
@@ -59,7 +61,8 @@ func (t *Throttle) TimeFor(requests int) time.Duration {
 }
 
 // Do calls send as soon as the rate permits, and again after a backoff for as long as it returns an
-// [OverloadError]. It returns the last error of send, or that of ctx if send was never called.
+// [OverloadError]. It returns the last error of send, or that of ctx if send was never called. If the
+// store has asked for a pause of more than a minute, it returns a permanent error without waiting.
 func (t *Throttle) Do(ctx context.Context, send func() error) error {
 	if t == nil {
 		return send()
@@ -74,7 +77,10 @@ func (t *Throttle) Do(ctx context.Context, send func() error) error {
 		}
 		t.pauseFor(overload.RetryAfter, sendErr)
 		backoff = nextOverloadBackoff(backoff)
-		if timer.Sleep(ctx, jitter(backoff)) != nil || t.admit(ctx) != nil {
+		if err = timer.Sleep(ctx, jitter(backoff)); err == nil {
+			err = t.admit(ctx)
+		}
+		if err != nil && !IsPermanent(err) {
 			return sendErr
 		}
 	}
@@ -84,7 +90,11 @@ func (t *Throttle) Do(ctx context.Context, send func() error) error {
 // admit blocks until one request may be sent.
 func (t *Throttle) admit(ctx context.Context) error {
 	for {
-		if err := timer.Sleep(ctx, t.remainingPause()); err != nil {
+		wait := t.remainingPause()
+		if wait > maxToleratedPause {
+			return Permanent(fmt.Errorf("the store wants no requests for %v: %w", wait.Round(time.Second), t.pause.Load().cause))
+		}
+		if err := timer.Sleep(ctx, wait); err != nil {
 			return err
 		}
 		if err := timer.Sleep(ctx, t.reserveSlot()); err != nil {
@@ -123,8 +133,7 @@ func (t *Throttle) pauseFor(length time.Duration, cause error) {
 	if length <= 0 {
 		return
 	}
-	err := fmt.Errorf("not sent, in order to back off: %w", cause)
-	next := &pause{end: time.Now().Add(length), length: length, err: err}
+	next := &pause{end: time.Now().Add(length), length: length, cause: cause}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if current := t.pause.Load(); current == nil || current.end.Before(next.end) {
@@ -150,16 +159,21 @@ func (t *Throttle) Allowance() time.Duration {
 
 // shedding wraps the sender of an open loop, so that it pauses after an [OverloadError] and fails
 // the operations that are due meanwhile. Delaying them would end each pause with a burst.
+//
+// Without RetryAfter, a pause takes two such errors in a row. Otherwise a store that rejects 1% of
+// 1,000 requests per second would seem to fail half of them.
 func (t *Throttle) shedding(send Sender) Sender {
 	if t == nil {
 		return send
 	}
 	return func(ctx context.Context, op *Op) Result {
 		if t.remainingPause() > 0 {
-			return Result{Err: t.pause.Load().err}
+			return Result{Err: fmt.Errorf("not sent, in order to back off: %w", t.pause.Load().cause)}
 		}
 		result := send(ctx, op)
-		if overload := AsOverload(result.Err); overload != nil {
+		overload := AsOverload(result.Err)
+		isRepeated := t.lastWasOverload.Swap(overload != nil)
+		if overload != nil && (isRepeated || overload.RetryAfter > 0) {
 			t.pauseFor(max(overload.RetryAfter, minOverloadBackoff), result.Err)
 		}
 		return result

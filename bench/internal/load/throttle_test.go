@@ -171,3 +171,48 @@ func TestStallTimeoutAllowsForTheThrottle(t *testing.T) {
 		require.ErrorContains(t, err, "no progress for 10s after 0 of 3 keys; last error: 429")
 	})
 }
+
+func TestOpenLoopIgnoresSporadicOverload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := newRequestLog(func(request int, _ time.Duration) error {
+			if request%100 == 0 {
+				return &OverloadError{Err: errors.New("503")}
+			}
+			return nil
+		})
+		cfg := Config{Clients: 4, Keys: 10, Rate: 500, Duration: 2 * time.Second, Throttle: &Throttle{}}
+		rec, err := Run(timer.WithFakeTime(t.Context()), cfg, log, nil)
+		require.NoError(t, err)
+		assert.EqualValues(t, 10, rec.Errors)
+	})
+}
+
+// The backoff itself must not use up the stall timeout.
+func TestCleanupOutlastsSeveralRejections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := newRequestLog(func(request int, _ time.Duration) error {
+			if request < 8 {
+				return &OverloadError{Err: errors.New("429")}
+			}
+			return nil
+		})
+		cfg := Config{Clients: 1, Keys: 1, StallTimeout: 10 * time.Second, Throttle: &Throttle{}}
+		_, err := WriteKeys(t.Context(), cfg, log, Delete, 0)
+		require.NoError(t, err)
+	})
+}
+
+func TestLongPauseEndsUnmeasuredWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := newRequestLog(func(int, time.Duration) error {
+			return &OverloadError{Err: errors.New("429"), RetryAfter: time.Hour}
+		})
+		cfg := Config{Clients: 1, Keys: 3, StallTimeout: 10 * time.Second, Throttle: &Throttle{}}
+		for _, kind := range []Kind{Put, Delete} {
+			_, err := WriteKeys(t.Context(), cfg, log, kind, 0)
+			require.EqualError(t, err, "the store wants no requests for 1h0m0s: 429")
+		}
+		assert.Len(t, log.times, 1)
+		assert.Less(t, time.Since(log.begin), time.Second)
+	})
+}

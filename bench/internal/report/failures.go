@@ -31,9 +31,13 @@ func formatFailures(run *results.Run) string {
 	}
 	worst := slices.MaxFunc(all, func(a, b analysis.Failures) int { return cmp.Compare(a.Share, b.Share) })
 	text := humanize.Percent(worst.Share) + " of the operations failed"
-	if variants := run.MeasuredVariants(); len(variants) > 1 {
-		i := slices.IndexFunc(variants, func(v *results.Variant) bool { return v.ID == worst.Variant })
-		text += " with " + variants[i].Name
+	variants := run.MeasuredVariants()
+	variant := variants[slices.IndexFunc(variants, func(v *results.Variant) bool { return v.ID == worst.Variant })]
+	if worst.BackedOff && variant.Rate() > 0 { // an open loop drops what is due during a pause
+		text += " or were not sent"
+	}
+	if len(variants) > 1 {
+		text += " with " + variant.Name
 	}
 	if len(all) > 1 {
 		text += fmt.Sprintf(" (the most of %d affected variants)", len(all))

@@ -36,7 +36,12 @@ func TestReportLeadsWithFailures(t *testing.T) {
 	assert.Regexp(t, "^0.1% .* the load backed off .* Throughput of the successful operations",
 		failShare(throughputReport(), 0.001, true))
 
-	r := leaderKillReport()
+	r := throughputReport()
+	assert.NotContains(t, failShare(r, 0.7, true), "not sent")
+	r.Run.MeasuredVariants()[0].Config["rate"] = "1000"
+	assert.Contains(t, failShare(r, 0.7, true), "70% of the operations failed or were not sent")
+
+	r = leaderKillReport()
 	for _, trial := range r.Run.TrialsOf("v02", results.TrialMeasured) {
 		trial.Errors = trial.Operations
 	}
