@@ -90,7 +90,7 @@ func (c *systemClient) send(ctx context.Context, op *load.Op) load.Result {
 
 	start := tracker.begin()
 	if err := c.put(ctx, op); err != nil {
-		tracker.fail(maphash.Bytes(c.seed, op.Value), !load.IsRejection(err))
+		tracker.fail(maphash.Bytes(c.seed, op.Value))
 		return load.Result{Err: err}
 	}
 	return load.Result{ModRevision: tracker.acknowledge(start, maphash.Bytes(c.seed, op.Value))}

@@ -96,12 +96,12 @@ func TestConnectIsAttemptedOnce(t *testing.T) {
 	require.NoError(t, client.Close())
 }
 
-// failingStore is a fakeStore that applies a put with the value "doubt", but reports a timeout.
+// failingStore is a fakeStore that applies a put with the value "doubt", but reports an error.
 type failingStore struct{ fakeStore }
 
 func (s *failingStore) Put(ctx context.Context, key, value []byte) error {
 	if string(value) == "doubt" {
-		return errors.Join(s.fakeStore.Put(ctx, key, value), context.DeadlineExceeded)
+		return errors.Join(s.fakeStore.Put(ctx, key, value), target.Permanent(errors.New("no space")))
 	}
 	return s.fakeStore.Put(ctx, key, value)
 }

@@ -49,14 +49,13 @@ func (t *putTracker) acknowledge(start, valueHash uint64) (revision uint64) {
 	return t.latestStart
 }
 
-// fail records that a put has failed. If mayBeApplied is true, its value may turn up at any time.
-func (t *putTracker) fail(valueHash uint64, mayBeApplied bool) {
+// fail records that a put has failed. Its value may turn up at any time, whatever the error: etcd,
+// for example, applies the put that exceeds its quota and then reports that it has no space.
+func (t *putTracker) fail(valueHash uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.pending--
-	if mayBeApplied {
-		t.inDoubt = append(t.inDoubt, valueHash)
-	}
+	t.inDoubt = append(t.inDoubt, valueHash)
 }
 
 // revision returns the revision to report for a get that found a value with the given hash.
