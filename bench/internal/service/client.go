@@ -89,9 +89,6 @@ func (c *client) prepare(ctx context.Context) (err error) {
 				uint64(minKeyNumber), uint64(2*minKeyNumber))
 		}
 	}
-	if c.get == nil {
-		c.addNote("there is no %s, so nothing shows that the puts stored their values", c.service.key("get"))
-	}
 
 	if c.service.HasLeader() {
 		return c.chooseLeader(ctx)
