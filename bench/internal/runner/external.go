@@ -213,6 +213,9 @@ func (r *runner) cleanUp(ctx context.Context) {
 		for _, t := range r.pendingDeletes {
 			keys += t.stored.written.Len()
 		}
+		if system := r.lastExternal.system; system.KeepsKeys && system.Check != nil {
+			keys++ // the one that checkStores has written
+		}
 		warning += fmt.Sprintf(" (at most %d)", keys)
 		if command := r.deleteCommand(); command != "" {
 			warning += ", for example with `" + command + "`"

@@ -3,6 +3,7 @@ package runner
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"testing"
 	"time"
@@ -167,4 +168,18 @@ func TestKeysAreLoweredForARate(t *testing.T) {
 		_, estimated := Estimate(Options{Experiment: e, Matrix: m, NoProfiles: true})
 		assert.Greater(t, estimated, c.minTime, c.fields)
 	}
+}
+
+func TestKeysLeftBehindIncludeTheCheck(t *testing.T) {
+	store := addLoggingStore(t, nil)
+	system := driver.Systems[0]
+	system.KeepsKeys = true
+	system.Check = func(ctx context.Context, _ target.Connection, key []byte) error { return store.Put(ctx, key, nil) }
+	system.Connect = func(context.Context, target.Connection) (target.Client, error) {
+		return struct{ target.Client }{store}, nil // without Delete
+	}
+	run, _, err := tryExecute(t, "fixed: {"+atEndpoints+", op: put, clients: 1}\n"+
+		"measure: {warmup: 0s, duration: 50ms, repetitions: 1}", nil)
+	require.NoError(t, err)
+	assert.Contains(t, run.Warnings[0], fmt.Sprintf("(at most %d)", len(store.values)))
 }
