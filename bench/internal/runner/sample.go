@@ -28,6 +28,12 @@ func nodeName(id uint64) string { return fmt.Sprintf("node%d", id) }
 
 // sample queries all processes concurrently. Those that do not respond are missing from the result.
 func (b *testbed) sample(ctx context.Context) sample {
+	if b.variant.Settings.Cluster.Topology == cluster.External { // one of the endpoints may be frozen
+		const timeout = 5 * time.Second
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
 	s := sample{
 		at:       time.Now(),
 		usage:    map[string]*labv1.UsageResponse{},

@@ -1,7 +1,9 @@
 package runner
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/assert"
@@ -11,6 +13,7 @@ import (
 	"raftlab/bench/internal/builtin"
 	"raftlab/bench/internal/clustertest"
 	"raftlab/bench/internal/results"
+	"raftlab/bench/target"
 	labv1 "raftlab/proto/raftlab/lab/v1"
 )
 
@@ -79,4 +82,20 @@ func TestSampleSince(t *testing.T) {
 			t.Errorf("%s: counters (-want +got):\n%s", c.name, diff)
 		}
 	}
+}
+
+func TestSampleOmitsAFrozenEndpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var b testbed
+		b.variant.Settings.Cluster.Topology = cluster.External
+		b.nodes = cluster.Adopt([]string{"healthy", "frozen"}, nil, nil)
+		b.observe = func(ctx context.Context, n *cluster.Node) (*target.Observation, error) {
+			if n.Addr == "frozen" {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return &target.Observation{}, nil
+		}
+		assert.Len(t, b.sample(t.Context()).counters, 1)
+	})
 }
