@@ -272,6 +272,7 @@ func (e *execution) backOff(clock *timer.Timer, backoff *time.Duration, err erro
 		*backoff = min(max(*backoff*2, minBackoff), maxBackoff)
 		return clock.Wait(*backoff)
 	}
+	e.backedOff.Store(true)
 	e.cfg.Throttle.pauseFor(overload.RetryAfter, err)
 	*backoff = nextOverloadBackoff(*backoff)
 	return clock.Wait(min(jitter(*backoff), e.windowEnd-e.now()))
@@ -326,9 +327,6 @@ func (e *execution) handleError(ctx context.Context, class Class, due time.Durat
 	case e.recorder.firstError.Load() == nil:
 		message := err.Error()
 		e.recorder.firstError.CompareAndSwap(nil, &message)
-	}
-	if e.cfg.Throttle.overload(err) != nil {
-		e.backedOff.Store(true)
 	}
 	return true
 }

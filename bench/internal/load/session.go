@@ -58,7 +58,7 @@ func NewSession(ctx context.Context, cfg Config, target Target) (*Session, error
 	}
 	if cfg.isOpenLoop() {
 		for i, sender := range s.senders {
-			s.senders[i] = cfg.Throttle.shedding(sender)
+			s.senders[i] = cfg.Throttle.shedding(sender, &s.backedOff)
 		}
 	}
 	return s, nil

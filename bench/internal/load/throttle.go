@@ -161,19 +161,21 @@ func (t *Throttle) Allowance() time.Duration {
 // the operations that are due meanwhile. Delaying them would end each pause with a burst.
 //
 // Without RetryAfter, a pause takes two such errors in a row. Otherwise a store that rejects 1% of
-// 1,000 requests per second would seem to fail half of them.
-func (t *Throttle) shedding(send Sender) Sender {
+// 1,000 requests per second would seem to fail half of them. A pause sets backedOff.
+func (t *Throttle) shedding(send Sender, backedOff *atomic.Bool) Sender {
 	if t == nil {
 		return send
 	}
 	return func(ctx context.Context, op *Op) Result {
 		if t.remainingPause() > 0 {
+			backedOff.Store(true) // the pause may be that of an earlier load
 			return Result{Err: fmt.Errorf("not sent, in order to back off: %w", t.pause.Load().cause)}
 		}
 		result := send(ctx, op)
 		overload := AsOverload(result.Err)
 		isRepeated := t.lastWasOverload.Swap(overload != nil)
 		if overload != nil && (isRepeated || overload.RetryAfter > 0) {
+			backedOff.Store(true)
 			t.pauseFor(max(overload.RetryAfter, minOverloadBackoff), result.Err)
 		}
 		return result

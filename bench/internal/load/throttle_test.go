@@ -184,6 +184,7 @@ func TestOpenLoopIgnoresSporadicOverload(t *testing.T) {
 		rec, err := Run(timer.WithFakeTime(t.Context()), cfg, log, nil)
 		require.NoError(t, err)
 		assert.EqualValues(t, 10, rec.Errors)
+		assert.False(t, rec.BackedOff)
 	})
 }
 

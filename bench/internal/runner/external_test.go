@@ -118,7 +118,7 @@ func TestOnlyWrittenKeysAreDeleted(t *testing.T) {
 func TestOverloadedStoreIsCleanedUp(t *testing.T) {
 	store := &reluctantStore{meteredStore: &meteredStore{onPut: func(puts int) error {
 		if puts == 3 {
-			return target.Overloaded(errors.New("429"), 0)
+			return target.Overloaded(errors.New("429"), time.Millisecond)
 		}
 		return nil
 	}}}
