@@ -70,7 +70,7 @@ func (r *Report) operationsTable(maxVariants int) *table {
 	}
 	t.dropColumns(len(t.columns))
 	if slices.Contains(t.Headings(), "downtime") {
-		t.Notes = append(t.Notes, "Time spent waiting for a free client counts as latency, but not as a type's downtime.")
+		t.Notes = append(t.Notes, "While all clients wait for one type, the others count as down too.")
 	}
 	return t
 }

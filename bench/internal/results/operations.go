@@ -231,7 +231,7 @@ func operationDowntime(op operationType) Metric {
 		operation: op.name,
 		Key:       DowntimeMetric(op.name),
 		Name:      op.name + "-downtime",
-		Title:     "longest time in which " + op.plural + " were sent and none succeeded",
+		Title:     "longest time in which no " + op.plural + " succeeded",
 		Quantity:  op.name + " downtime",
 		Unit:      UnitNanoseconds,
 		Value: func(t *Trial) (float64, bool) {

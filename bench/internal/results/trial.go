@@ -136,8 +136,8 @@ type Trial struct {
 	// DowntimeStartS is when that gap began, in seconds since the start of the window.
 	DowntimeStartS float64 `json:"downtime_start_s,omitempty"`
 	// DowntimeByOperation holds, for each operation type of a mixed load, the longest time from
-	// sending such an operation until any of them succeeded, in nanoseconds. Version 0.1.0 did not
-	// record it.
+	// sending such an operation until any of them succeeded, in nanoseconds. It is at least the
+	// longest gap between any two responses. Version 0.1.0 did not record it.
 	DowntimeByOperation map[string]int64 `json:"downtime_by_operation_ns,omitempty"`
 	// LeaderlessNs is the longest time from the loss of a leader until another node became leader.
 	// It is 0 if no leader was lost.

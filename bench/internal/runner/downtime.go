@@ -58,18 +58,18 @@ func measureDowntime(t *results.Trial, rec *load.Recording, operationTypes []str
 	}
 	windowEnd := time.Duration(t.WindowS * float64(time.Second))
 
-	longest := findOutage(rec.Completions, results.AllOperations, firstEvent, windowEnd)
-	isCensored := longest.isOngoing
+	total := findOutage(rec.Completions, results.AllOperations, firstEvent, windowEnd)
+	longest := total
+	isCensored := total.isOngoing
 	for _, op := range operationTypes {
 		o := findOutage(rec.Completions, op, firstEvent, windowEnd)
-		if o.length == 0 {
-			continue
-		}
+		// While all clients wait for other types, this one is not sent, so nothing shows it to be up.
+		o.length = max(o.length, total.length)
 		if t.DowntimeByOperation == nil {
 			t.DowntimeByOperation = map[string]int64{}
 		}
 		t.DowntimeByOperation[op] = int64(o.length)
-		if o.isOngoing {
+		if o.isOngoing || total.isOngoing {
 			isCensored = true
 			t.CensoredMetrics = append(t.CensoredMetrics, results.DowntimeMetric(op))
 		}
@@ -98,8 +98,7 @@ type outage struct {
 // from. It stops at the first one that is acknowledged after until.
 //
 // For a single type, a gap counts only from when one of its operations was sent. Otherwise a rare
-// type would seem to be down between its operations, and so would a healthy one while all clients
-// wait for another.
+// type would seem to be down between its operations.
 func findOutage(completions []load.Completion, op string, from, until time.Duration) outage {
 	classes := results.ClassesOf(op)
 	var longest outage

@@ -139,35 +139,46 @@ func TestDowntimeOfEachOperationType(t *testing.T) {
 	}
 	const end = 5010 * ms
 	for name, c := range map[string]struct {
-		completions  [][]load.Completion
-		put, longest time.Duration
-		censored     []string
+		completions [][]load.Completion
+		put, get    time.Duration
+		censored    []string
 	}{
 		"puts are rejected": {
 			completions: [][]load.Completion{gets(0, end), puts(0, 1000*ms), rejected(1000*ms, 3700*ms), puts(3700*ms, end)},
 			put:         2700 * ms,
-			longest:     2700 * ms,
 		},
 		"all clients wait for puts beyond the window": {
 			completions: [][]load.Completion{
 				gets(0, 1200*ms), puts(0, 1000*ms), {completion(load.SmallPut, 1000*ms, 9000*ms)}, gets(9000*ms, 9010*ms),
 			},
-			put:     8000 * ms,
-			longest: 8000 * ms,
+			put: 8000 * ms,
+			get: 7800 * ms,
 		},
 		"puts never recover": {
 			completions: [][]load.Completion{gets(0, end), puts(0, 1000*ms), rejected(1000*ms, 35*time.Second)},
 			put:         34 * time.Second,
-			longest:     34 * time.Second,
 			censored:    []string{"put-downtime-ns", results.MetricDowntime},
+		},
+		"the only client waits for a get": {
+			completions: [][]load.Completion{
+				puts(0, 1000*ms), {completion(load.SmallGet, 1000*ms, 2500*ms)}, puts(2500*ms, end), gets(2501*ms, end),
+			},
+			put: 1500 * ms,
+			get: 1500 * ms,
+		},
+		"nothing recovers": {
+			completions: [][]load.Completion{gets(0, 1000*ms), puts(0, 1000*ms), rejected(1000*ms, 35*time.Second)},
+			put:         34 * time.Second,
+			get:         34 * time.Second,
+			censored:    []string{"put-downtime-ns", "get-downtime-ns", results.MetricDowntime},
 		},
 		"puts are rare": {completions: [][]load.Completion{gets(0, end), series(load.SmallPut, 0, end, time.Second, false)}},
 	} {
 		trial := results.Trial{WindowS: 5, Events: []results.Event{{OffsetS: 1, Action: experiment.ActionKill}}}
 		measureDowntime(&trial, newRecording(slices.Concat(c.completions...)), []string{"put", "get"})
 		assert.InDelta(t, c.put, trial.DowntimeByOperation["put"], float64(3*ms), name)
-		assert.EqualValues(t, ms, trial.DowntimeByOperation["get"], name)
-		assert.InDelta(t, c.longest, trial.DowntimeNs, float64(3*ms), name)
+		assert.InDelta(t, c.get, trial.DowntimeByOperation["get"], float64(3*ms), name)
+		assert.InDelta(t, max(c.put, c.get), trial.DowntimeNs, float64(3*ms), name)
 		assert.Equal(t, c.censored, trial.CensoredMetrics, name)
 	}
 }
