@@ -68,8 +68,11 @@ func (r *Report) concludeTuning(result *analysis.Result) string {
 		gain = fmt.Sprintf("a reduction of the %s by more than %.0f%%", quantity, percent)
 	}
 	measured, isComplete := t.Coverage()
-	text := fmt.Sprintf("Nothing better was found; %s is unlikely among the %s that the search measured.",
-		gain, humanize.Plural(measured, "configuration"))
+	scope := humanize.Plural(measured, "configuration") + " that the search measured"
+	if len(t.Excluded) > 0 { // a failure also excludes other configurations, which may have been faster
+		scope = "configurations that the search measured and did not exclude"
+	}
+	text := fmt.Sprintf("Nothing better was found; %s is unlikely among the %s.", gain, scope)
 	if !isComplete {
 		text += " Other combinations of these values may gain more."
 	}
