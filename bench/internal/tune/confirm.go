@@ -24,7 +24,7 @@ func (s *search) confirm(ctx context.Context) error {
 		if len(s.model.observations) > 0 {
 			s.propose(candidate)
 		}
-		if !first && s.budget.remaining() < s.budget.minConfirmation()/2 {
+		if !first && s.budget.remaining() < s.budget.minConfirmation() {
 			return nil
 		}
 		gain, ok, err := s.compare(ctx, candidate)
