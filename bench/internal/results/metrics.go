@@ -137,7 +137,7 @@ var overallMetrics = []Metric{
 	{
 		Key:          MetricDowntime,
 		Name:         "downtime",
-		Title:        "longest time without a successful response to some type of operation",
+		Title:        "longest outage of any operation type",
 		Quantity:     "downtime",
 		Unit:         UnitNanoseconds,
 		CanBePrimary: true,
