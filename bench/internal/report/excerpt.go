@@ -105,13 +105,16 @@ func (r *Report) plainWarning(w *analysis.Warning) string {
 }
 
 // Conclusions returns the run's headline, or else the conclusion of each comparison together with
-// the causes that its curve shows.
+// the causes that its curve shows. A large share of failed operations comes first.
 func (e Excerpt) Conclusions() []string {
 	r := e.r
-	if headline := r.headline(); headline != "" {
-		return []string{escapeMarkdown(headline)}
-	}
 	var conclusions []string
+	if failures := formatFailures(r.Run); failures != "" {
+		conclusions = append(conclusions, escapeMarkdown(failures))
+	}
+	if headline := r.headline(); headline != "" {
+		return append(conclusions, escapeMarkdown(headline))
+	}
 	for i := range r.Summary.Results {
 		result := &r.Summary.Results[i]
 		if len(result.Variants) == 1 && len(r.Summary.Results) > 1 { // the table has its value
