@@ -493,7 +493,7 @@ func TestPrintStatus(t *testing.T) {
 			{Id: 5, Problem: "it was removed"},
 			{Id: 6, PeerAddress: "10.0.0.6:22001"},
 		},
-		Counters:       map[string]uint64{"append_nanos": 2e9},
+		Counters:       map[string]uint64{"append_nanos": 2e9, "client_rejecting": 1, "admission_rejecting": 1},
 		WriteRejection: "memory is full",
 	}
 	running := statuses{
@@ -511,6 +511,10 @@ func TestPrintStatus(t *testing.T) {
 			"  node 3  voter    10.0.0.3:21001  1 entry behind    fsync 80.30 ms\n" +
 			"  node 4  learner  10.0.0.4:21001  120023 entries behind\n" +
 			"! node 1: rejects all writes except deletes, because memory is full\n" +
+			"! node 1: rejects some calls, because requests and responses in flight exceed their share of memory-limit: " +
+			"make fewer calls at a time, check that clients read their responses, or raise memory-limit\n" +
+			"! node 1: rejects some calls, because the operations in flight exceed admission-ops or admission-bytes: " +
+			"make fewer calls at a time, or raise those limits\n" +
 			"! node 1: the disk is slow: a WAL append takes 2s. Reduce the load on the disk, or replace the node. Another " +
 			"node will be the leader as long as a quorum is faster\n" +
 			"! node 2: of another build\n" +

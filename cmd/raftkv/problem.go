@@ -18,6 +18,8 @@ type cause string
 
 const (
 	causeFull              cause = "has no room for writes"
+	causeInFlightLimit     cause = "too much memory in flight"
+	causeAdmissionLimit    cause = "too many operations in flight"
 	causeDiskSlow          cause = "disk is slow"
 	causeRejectsLeader     cause = "rejects the leader"
 	causeCertificateExpiry cause = "certificate is expiring"
@@ -52,6 +54,16 @@ func nodeProblems(st *clusterv1.StatusResponse) []problem {
 			effect = "rejects all writes except deletes"
 		}
 		problems = append(problems, problemf(id, causeFull, "%s, because %s", effect, reason))
+	}
+	if counters["client_rejecting"] != 0 {
+		problems = append(problems, problemf(id, causeInFlightLimit,
+			"rejects some calls, because requests and responses in flight exceed their share of memory-limit: "+
+				"make fewer calls at a time, check that clients read their responses, or raise memory-limit"))
+	}
+	if counters["admission_rejecting"] != 0 {
+		problems = append(problems, problemf(id, causeAdmissionLimit,
+			"rejects some calls, because the operations in flight exceed admission-ops or admission-bytes: "+
+				"make fewer calls at a time, or raise those limits"))
 	}
 	if latency := time.Duration(counters["append_nanos"]); latency >= node.SlowAppend {
 		problems = append(problems, problemf(id, causeDiskSlow,

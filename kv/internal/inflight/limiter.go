@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"raftlab/internal/metric"
 )
 
 const (
@@ -57,6 +59,7 @@ type Limiter struct {
 	used       atomic.Int64 // excludes the overdrafts
 	waiters    atomic.Int64
 	rejections atomic.Uint64
+	rejecting  metric.Recent
 	watching   atomic.Bool // a timer is set to call closeStalled
 
 	mu           sync.Mutex
@@ -92,11 +95,18 @@ type Stats struct {
 	Waiting uint64 `gauge:"client_waiting_messages" usage:"number of client requests and responses that are waiting for memory"`
 	// Rejections is the number of times that [ErrOverloaded] was returned.
 	Rejections uint64 `counter:"client_rejections" usage:"number of calls rejected because requests and responses in flight had reached their limit"`
+	// Rejecting is set for a few seconds after each rejection.
+	Rejecting bool `gauge:"client_rejecting" usage:"whether client_rejections has increased in the last 3 seconds"`
 }
 
 // Stats returns the current metrics.
 func (l *Limiter) Stats() Stats {
-	return Stats{Bytes: uint64(l.used.Load()), Waiting: uint64(l.waiters.Load()), Rejections: l.rejections.Load()}
+	return Stats{
+		Bytes:      uint64(l.used.Load()),
+		Waiting:    uint64(l.waiters.Load()),
+		Rejections: l.rejections.Load(),
+		Rejecting:  l.rejecting.Occurred(),
+	}
 }
 
 // Socket controls the network connection of a Conn. Its methods must be safe for concurrent use.
@@ -174,6 +184,7 @@ func (c *Conn) admit(size int64) error {
 	}
 	c.rejected.Store(true)
 	c.limiter.rejections.Add(1)
+	c.limiter.rejecting.Record()
 	c.limiter.watchForStalls()
 	return ErrOverloaded
 }

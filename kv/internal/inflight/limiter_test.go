@@ -283,3 +283,16 @@ func BenchmarkSmallCall(b *testing.B) {
 		call.End()
 	}
 }
+
+// The metrics say that calls are being rejected, and stop saying so by themselves.
+func TestRejecting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newTestLimiter()
+		assert.False(t, l.Stats().Rejecting)
+		connect(t, l).fill()
+		time.Sleep(2 * time.Second)
+		assert.True(t, l.Stats().Rejecting)
+		time.Sleep(time.Second)
+		assert.False(t, l.Stats().Rejecting)
+	})
+}

@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"raftlab/internal/metric"
 	"raftlab/kv"
 	kvv1 "raftlab/proto/raftlab/kv/v1"
 )
@@ -54,6 +55,7 @@ type Replica struct {
 	maxEntrySize      atomic.Uint64 // largest encoded entry that all peers accept
 	admittedOps       atomic.Int64  // operations that were admitted and have not completed
 	admittedBytes     atomic.Int64  // size of their commands
+	overloaded        metric.Recent // admit has failed
 	uncontendedStreak atomic.Int64  // consecutive requests admitted while no other was in flight
 
 	wg       sync.WaitGroup
@@ -232,6 +234,7 @@ func (r *Replica) admit(ops, bytes int64) error {
 	tooManyBytes := totalBytes > r.cfg.AdmissionBytes && totalBytes > bytes
 	if tooManyOps || tooManyBytes {
 		r.release(ops, bytes)
+		r.overloaded.Record()
 		return fmt.Errorf("%w: %d operations (%d bytes) are in flight; the limits are admission-ops=%d, admission-bytes=%d",
 			ErrOverloaded, totalOps-ops, totalBytes-bytes, r.cfg.AdmissionOps, r.cfg.AdmissionBytes)
 	}
@@ -382,6 +385,7 @@ func (r *Replica) Status(ctx context.Context) (Status, error) {
 	s, err := callCore(ctx, r, func(c *core, reply func(Status, error)) { reply(c.Status(), nil) }, nil)
 	s.AdmittedOps = uint64(max(0, r.admittedOps.Load()))
 	s.AdmittedBytes = uint64(max(0, r.admittedBytes.Load()))
+	s.Overloaded = r.overloaded.Occurred()
 	s.Counters.LeaseReads += r.leaseReads.Load()
 	s.Counters.SnapshotsSaved = r.saved.count.Load()
 	s.HoldsSnapshot = s.HoldsSnapshot || len(r.saved.lock) > 0

@@ -529,6 +529,9 @@ func TestQueuedWritesAreCompleted(t *testing.T) {
 				}
 				_, err := put(all[0], "key", "value")
 				assert.ErrorIs(t, err, ErrOverloaded, "a write above admission-ops")
+				status, err := all[0].Status(t.Context())
+				require.NoError(t, err)
+				assert.True(t, status.Overloaded)
 				time.Sleep(time.Second)
 				require.Empty(t, results, "writes that completed while lingering")
 
