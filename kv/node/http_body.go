@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"math"
 	"net/http"
 	"time"
 
@@ -50,13 +51,35 @@ func (w *httpResponse) receive(r *http.Request, body *bytes.Buffer, maxSize int6
 	if expectedSize < 0 { // the length is unknown
 		expectedSize = maxSize
 	}
-	w.request, err = w.flight.ReceiveRequest(r.Context(), unlessSmall(expectedSize), func() error {
-		_ = w.controller.SetReadDeadline(time.Now().Add(transferTimeout(int(expectedSize))))
-		limited := http.MaxBytesReader(w.ResponseWriter, r.Body, maxSize)
-		_, err := body.ReadFrom(progressReader{Reader: limited, flight: w.flight})
-		_ = w.controller.SetReadDeadline(time.Time{})
-		return err
-	})
+	source := progressReader{Reader: http.MaxBytesReader(w.ResponseWriter, r.Body, maxSize), flight: w.flight}
+	read := func(reserve, limit int64) (inflight.Reservation, error) {
+		return w.flight.ReceiveRequest(r.Context(), reserve, func() error {
+			_ = w.controller.SetReadDeadline(time.Now().Add(transferTimeout(int(min(limit, expectedSize)))))
+			_, err := body.ReadFrom(io.LimitReader(source, limit))
+			_ = w.controller.SetReadDeadline(time.Time{})
+			return err
+		})
+	}
+
+	// A body of unknown length takes room in steps for as long as there is some. Otherwise even the
+	// smallest would have to wait for room for the largest.
+	complete := false
+	for size := int64(inflight.SmallSize); r.ContentLength < 0 && !complete; size *= 2 {
+		room, ok := w.flight.TryReserveRequest(size)
+		if !ok {
+			break
+		}
+		w.request.Release()
+		w.request = room
+		_, err = read(0, size-int64(body.Len()))
+		complete = err != nil || int64(body.Len()) < size
+	}
+	if !complete {
+		beginning := w.request
+		w.request, err = read(unlessSmall(expectedSize), math.MaxInt64)
+		beginning.Release()
+	}
+
 	w.request.Resize(unlessSmall(int64(body.Len())))
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		return invalidf("the request exceeds max-request-size (%d bytes)", maxSize)

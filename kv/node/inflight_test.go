@@ -116,6 +116,32 @@ func TestStalledUpload(t *testing.T) {
 	}
 }
 
+// HTTP bodies of unknown length don't wait for each other unless they are large.
+func TestChunkedUploads(t *testing.T) {
+	m := startWithSmallLimit(t, grpcServerInline)
+	put := func(size int) {
+		value := bytes.Repeat([]byte("v"), size)
+		req, err := http.NewRequestWithContext(testutil.Context(t), http.MethodPut,
+			"http://"+m.HTTPAddr()+httpapi.KeysPath+"k", io.MultiReader(bytes.NewReader(value))) // hides the length
+		require.NoError(t, err)
+		req.Close = true
+		resp, err := http.DefaultClient.Do(req)
+		require.NoError(t, err)
+		require.NoError(t, resp.Body.Close())
+		require.Equal(t, http.StatusOK, resp.StatusCode)
+		require.Equal(t, size, m.store.ValueSize([]byte("k")))
+	}
+	put(oversized)
+
+	stalled := dialRaw(t, m.Addr())
+	stalled.beginUpload(kvv1.KV_Put_FullMethodName, oversized)
+	stalled.beginUpload(kvv1.KV_Put_FullMethodName, oversized)
+	testutil.Eventually(t, "the second upload waits", func() bool { return m.limiter.Stats().Waiting == 1 })
+	for _, size := range []int{1, inflight.SmallSize, 300 << 10} {
+		put(size)
+	}
+}
+
 // Uploads that wait count with what their clients can send in the meantime. Those for which there
 // is no room are rejected as not applied, and other clients still have room.
 func TestWaitingUploadsAreBounded(t *testing.T) {

@@ -118,13 +118,22 @@ func (c *Call) Pause() (Reservation, error) {
 // TryReserveResponse reserves size bytes for a response or a part of one, if they fit right away.
 // It doesn't use the overdraft, so the caller may keep the reservation while it waits for another.
 func (c *Call) TryReserveResponse(size int64) (r Reservation, ok bool) {
+	return c.tryReserve(responses, size)
+}
+
+// TryReserveRequest is like [Call.TryReserveResponse] for a request.
+func (c *Call) TryReserveRequest(size int64) (r Reservation, ok bool) {
+	return c.tryReserve(requests, size)
+}
+
+func (c *Call) tryReserve(d direction, size int64) (r Reservation, ok bool) {
 	if c.isExempt() {
 		return Reservation{}, true
 	}
 	if !c.conn.tryTake(size, shareFor(size)) {
 		return Reservation{}, false
 	}
-	r, err := c.adopt(Reservation{direction: responses, size: size})
+	r, err := c.adopt(Reservation{direction: d, size: size})
 	return r, err == nil
 }
 
