@@ -278,6 +278,23 @@ func putAsync(ctx context.Context, m *testNode, onStream bool) <-chan error {
 	return result
 }
 
+// If the leader is overloaded, the client learns that it may retry a forwarded write.
+func TestForwardedWriteToOverloadedLeader(t *testing.T) {
+	fake, m := startWithFakeLeader(t, func(*Config) {})
+	for _, onStream := range []bool{false, true} {
+		fake.outcome <- overloadedStatus()
+		requireStatus(t, <-putAsync(testutil.Context(t), m, onStream), codes.ResourceExhausted, notApplied, "memory-limit")
+	}
+
+	// The leader doesn't speak for writes that this node has proposed, nor does an error from gRPC.
+	for _, err := range []error{
+		translateUpstreamError(1, overloadedStatus(), true),
+		translateUpstreamError(1, status.Error(codes.ResourceExhausted, "too large"), false),
+	} {
+		requireStatus(t, errorTranslator{}.toStatus(err), codes.Unavailable, outcomeUnknown, "forwarded to node 1")
+	}
+}
+
 // A forwarded write carries the client's deadline and cancellation, and can't be forwarded again.
 // If its outcome is unknown, the client is told so, and the write isn't retried.
 func TestForwardedWriteWithoutResponse(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"raftlab/internal/dial"
@@ -26,6 +27,8 @@ type relay struct {
 	failed    chan error           // capacity 1; reports that some forwarded messages get no response
 
 	upstream *upstream // nil while nothing is being forwarded
+	// mayHaveLocalWrites is set once this node may have proposed writes of the stream itself.
+	mayHaveLocalWrites bool
 }
 
 // newRelay returns the relay for the stream that ctx belongs to. If that stream may not be
@@ -42,6 +45,7 @@ func (f *forwarder) newRelay(ctx context.Context) *relay {
 // rejects its writes unless this node leads.
 func (r *relay) tryForward(ctx context.Context, req *kvv1.StreamRequest, requestRoom inflight.Reservation) bool {
 	if r.forwarder.otherLeader() == nil && r.upstream == nil {
+		r.mayHaveLocalWrites = true
 		return false
 	}
 	if !slices.ContainsFunc(req.GetOperations(), isWrite) {
@@ -55,6 +59,7 @@ func (r *relay) tryForward(ctx context.Context, req *kvv1.StreamRequest, request
 	}
 	if !r.forward(ctx, req, relayRoom{request: requestRoom, response: responseRoom}) {
 		responseRoom.Release()
+		r.mayHaveLocalWrites = true
 		return false
 	}
 	return true
@@ -107,6 +112,7 @@ func (r *relay) openUpstream(ctx context.Context) *upstream {
 	}
 
 	u := &upstream{leader: leader, rpc: rpc, done: make(chan struct{})}
+	mayHaveLocalWrites := r.mayHaveLocalWrites // if u fails, no later write is served
 	go func() {
 		defer close(u.done)
 		defer cancel()
@@ -117,15 +123,29 @@ func (r *relay) openUpstream(ctx context.Context) *upstream {
 		defer u.mu.Unlock()
 		u.closed = true
 		if len(u.pending) > 0 {
-			r.failed <- &clientError{
-				code:    codes.Unavailable,
-				applied: kvv1.Applied_APPLIED_UNKNOWN,
-				message: fmt.Sprintf("writes without a response were forwarded to node %d and may have been applied: %s",
-					leader.GetLeaderId(), dial.DescribeError(err)),
-			}
+			r.failed <- translateUpstreamError(leader.GetLeaderId(), err, mayHaveLocalWrites)
 		}
 	}()
 	return u
+}
+
+// translateUpstreamError converts the error that ended a stream to the leader into the error for all
+// writes of the client's stream that have no response.
+func translateUpstreamError(leaderID uint64, err error, mayHaveLocalWrites bool) error {
+	// An overloaded leader ends a stream after it has responded to every message that it accepted.
+	if st := status.Convert(err); st.Code() == codes.ResourceExhausted && !mayHaveLocalWrites {
+		for _, detail := range st.Details() {
+			if outcome, _ := detail.(*kvv1.Outcome); outcome.GetApplied() == kvv1.Applied_APPLIED_NO {
+				return &clientError{code: st.Code(), applied: kvv1.Applied_APPLIED_NO, message: st.Message()}
+			}
+		}
+	}
+	return &clientError{
+		code:    codes.Unavailable,
+		applied: kvv1.Applied_APPLIED_UNKNOWN,
+		message: fmt.Sprintf("writes without a response were forwarded to node %d and may have been applied: %s",
+			leaderID, dial.DescribeError(err)),
+	}
 }
 
 // upstream is a relay's stream to a leader.
