@@ -321,6 +321,8 @@ func TestNameWithSeveralAddresses(t *testing.T) {
 	got := cluster(name, "init")
 	require.Contains(t, got.stdout, "node 1: cluster", "the lowest ID; %+v", got)
 	got = cluster(name, "init")
+	require.Contains(t, got.stdout, "already exists", "%+v", got)
+	got = cluster(first.ready.Addr+","+name, "init")
 	require.Contains(t, got.stderr, "(an address of "+name+") belongs to cluster", "%+v", got)
 
 	require.Equal(t, exitOK, cluster(first.ready.Addr, "init").code)

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 
 	"google.golang.org/grpc"
@@ -39,7 +40,7 @@ func (c *Client) describeAddresses(ctx context.Context, endpoint string) []descr
 			d := description{address: address, label: fmt.Sprintf("%s (an address of %s)", address, endpoint)}
 			var err error
 			if d.resp, err = c.describeOnce(ctx, address, endpoint); err != nil {
-				d.problem = newError(methodDescribe, err, false).causeAt(address)
+				d.problem = d.label + strings.TrimPrefix(newError(methodDescribe, err, false).causeAt(address), address)
 			}
 			all[i] = d
 		})
@@ -79,6 +80,10 @@ func (c *Client) describeEndpoint(ctx context.Context, endpoint string) []descri
 	}
 	anyResponds := slices.ContainsFunc(all, func(d description) bool { return d.resp != nil })
 	if anyResponds && slices.ContainsFunc(all, leadsElsewhere) {
+		// The order of a name's addresses means nothing, so a cluster at any of them comes first.
+		if i := slices.IndexFunc(all, func(d description) bool { return d.resp.GetClusterId() != 0 }); i > 0 {
+			all[0], all[i] = all[i], all[0]
+		}
 		return all
 	}
 	resp, problem := c.describe(ctx, endpoint)
