@@ -257,7 +257,7 @@ func TestDocumentedNamesExist(t *testing.T) {
 	for name := range node.MetricNames() {
 		isMetric[strings.Replace(name, "_nanos", "_seconds", 1)] = true
 	}
-	notMetrics := []string{"applied_index", "value_omitted", "grpc_health_probe"}
+	notMetrics := []string{"applied_index", "value_omitted", "stop_at_limit", "grpc_health_probe"}
 
 	var allText strings.Builder
 	for _, path := range []string{"README.md", "docs/operating.md", "docs/settings.md"} {
