@@ -165,7 +165,7 @@ func TestConnsScaleWithClients(t *testing.T) {
 }
 
 // Whatever --set does to a built-in experiment, the feasible variants still run, if necessary
-// without a baseline or without the setting that the experiment compares.
+// without a baseline, unless the experiment has lost its subject.
 func TestBuiltInExperimentsSurviveOverrides(t *testing.T) {
 	testutil.SkipIfShort(t)
 	overrides := []string{"target=direct", "target=echo", "conns=0", "chunk-size=0"}
@@ -186,7 +186,8 @@ func TestBuiltInExperimentsSurviveOverrides(t *testing.T) {
 			m, err := Expand(e)
 			switch {
 			case err != nil:
-				assert.Regexp(t, "^no (variant|event) is feasible: ", err.Error(), "%s with %s", name, override)
+				const want = "^no (variant|event) is feasible: |cannot answer its question"
+				assert.Regexp(t, want, err.Error(), "%s with %s", name, override)
 			case isExternal:
 				assert.Empty(t, m.Variants[0].Config["storage"], "%s records the storage of external nodes", name)
 			}
