@@ -125,7 +125,10 @@ measure: {warmup: 0s, duration: %v, repetitions: 1, profile-duration: 0s}`
 	}
 	reactive := catchUp(transport.ChunkingReactive)
 	assert.Positive(t, reactive.CatchUpS)
-	assert.GreaterOrEqual(t, reactive.CatchUpTraffic.ResentBytes, uint64(backlog))
+	// The first probe may fit within the limit, depending on how the preload's puts were packed into
+	// entries. Everything after it is rejected and sent again.
+	const maxProbe = 64 << 10
+	assert.GreaterOrEqual(t, reactive.CatchUpTraffic.ResentBytes, uint64(backlog-maxProbe))
 
 	raft := catchUp(transport.ChunkingRaft)
 	assert.Greater(t, raft.CatchUpTraffic.Messages, uint64(4))
