@@ -12,7 +12,8 @@ import (
 // reject writes when the live heap approaches the limit. The environment variables GOGC, GOMEMLIMIT
 // and GOMAXPROCS are honored unless one of these settings overrides them.
 //
-// Calling restore undoes the changes. ConfigureRuntime is not safe for concurrent use.
+// Calling restore undoes the changes, except that an overridden GOMAXPROCS returns to the runtime's
+// default unless the environment sets it. ConfigureRuntime is not safe for concurrent use.
 func (c *Config) ConfigureRuntime() (restore func()) {
 	restoreMemory := memlimit.Apply(int64(c.MemoryLimit))
 	restoreProcs := func() {}

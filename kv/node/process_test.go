@@ -28,6 +28,10 @@ func TestConfigureRuntime(t *testing.T) {
 		s.procs = runtime.GOMAXPROCS(0)
 		return s
 	}
+	// Start from the value that restore returns to, whatever go test -cpu has set.
+	t.Setenv("GOMAXPROCS", "")
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	runtime.SetDefaultGOMAXPROCS()
 	before := read()
 	c := DefaultConfig()
 	c.MemoryLimit = 3 << 30
