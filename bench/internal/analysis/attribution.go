@@ -29,7 +29,7 @@ type Attribution struct {
 func (s *summarizer) attribute(r *Result) *Attribution {
 	// Averages over a window cannot explain a single event, and with bytes/s the writes differ in
 	// size.
-	if r.Metric != metricThroughput && !results.IsLatency(r.Metric) {
+	if r.Metric != results.MetricThroughput && !results.IsLatency(r.Metric) {
 		return nil
 	}
 	if r.Best != r.Baseline {

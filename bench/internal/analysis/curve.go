@@ -193,19 +193,19 @@ func (s *summarizer) newCurve(axis string, points []CurvePoint) Curve {
 // curveMetrics returns the primary metric, followed by throughput, p99 latency, the leader's CPU
 // time and peak memory.
 func curveMetrics(primary string, variants []*variantSamples) []string {
-	throughput := metricThroughput
+	throughput := results.MetricThroughput
 	cpu := results.MetricLeaderCPU
 	hasLargeValues := func(v *variantSamples) bool {
-		return v.estimate(results.MetricBytesPerSecond).Center >= minLargeValue*v.estimate(metricThroughput).Center
+		return v.estimate(results.MetricBytesPerSecond).Center >= minLargeValue*v.estimate(results.MetricThroughput).Center
 	}
 	if primary == results.MetricBytesPerSecond || slices.ContainsFunc(variants, hasLargeValues) {
 		throughput = results.MetricBytesPerSecond
 		cpu = results.MetricLeaderCPUPerMB
 	}
-	if primary == metricThroughput {
+	if primary == results.MetricThroughput {
 		primary = throughput
 	}
-	others := []string{throughput, metricP99, cpu, results.MetricPeakMemory}
+	others := []string{throughput, results.MetricP99, cpu, results.MetricPeakMemory}
 	return append([]string{primary}, slices.DeleteFunc(others, func(m string) bool { return m == primary })...)
 }
 

@@ -22,14 +22,14 @@ func PooledP99(latencies []results.Latency, timeSeries [][]results.Point) (p99 s
 	for _, l := range latencies {
 		s.latencies[results.AllOperations] = append(s.latencies[results.AllOperations], trialLatency{Latency: l})
 	}
-	return s.estimate(metricP99), s.tooShort(metricP99)
+	return s.estimate(results.MetricP99), s.tooShort(results.MetricP99)
 }
 
 // EvaluateThroughputs evaluates a gate with one load from its throughputs alone. That is much
 // faster than building a whole run.
 func EvaluateThroughputs(info results.ExperimentInfo, values, baseline []float64) *GateResult {
 	g := &GateResult{MaxRegression: info.MaxRegression}
-	row := Comparison{Metric: metricThroughput}
+	row := Comparison{Metric: results.MetricThroughput}
 	newSummarizer(&results.Run{Experiment: info}).applyGate(&row, values, baseline)
 	g.checkSlowStarts(&row, stats.CountOutliers(values, baseline))
 	g.Status = row.Gate

@@ -51,7 +51,7 @@ func (s *summarizer) measuresThroughput() bool {
 			return false
 		}
 	}
-	usesOtherMetric := func(v *results.Variant) bool { return s.primaryMetric(v) != metricThroughput }
+	usesOtherMetric := func(v *results.Variant) bool { return s.primaryMetric(v) != results.MetricThroughput }
 	return !slices.ContainsFunc(variants, usesOtherMetric)
 }
 

@@ -71,7 +71,7 @@ func (s *summarizer) mostDifferent(groups []Result, eligible func(id string) boo
 func (s *summarizer) difference(c *Comparison) float64 {
 	ratio := c.Ratio.Center
 	if ratio <= 0 {
-		throughput := func(id string) float64 { return s.samples[id].estimate(metricThroughput).Center }
+		throughput := func(id string) float64 { return s.samples[id].estimate(results.MetricThroughput).Center }
 		ratio = throughput(c.Variant) / throughput(c.Baseline)
 	}
 	if difference := math.Abs(math.Log(ratio)); difference < math.Inf(1) { // false for NaN

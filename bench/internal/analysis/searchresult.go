@@ -77,7 +77,7 @@ func (s *Summary) addSearchResults(run *results.Run) {
 			}
 		}
 		if search.Outcome == results.SearchFound {
-			v.Metrics[metricThroughput] = search.Rate
+			v.Metrics[results.MetricThroughput] = search.Rate
 		}
 	}
 }

@@ -162,7 +162,7 @@ func (s *variantSamples) writeProfile() WriteProfile {
 		WireBytes:   center(results.MetricWireBytes),
 		QueueNs:     center(StageQueue.MeanKey()),
 		latencyNs:   center(metricWriteLatency),
-		intervalNs:  1e9 / center(metricThroughput),
+		intervalNs:  1e9 / center(results.MetricThroughput),
 		leaderCPUNs: center(results.MetricLeaderCPU),
 	}
 	if followers := s.setting("nodes") - 1; followers > 0 && center(metricMessages) > 0 {
@@ -179,5 +179,5 @@ func (s *variantSamples) linkUtilization() float64 {
 	if capacity <= 0 {
 		return 0
 	}
-	return s.estimate(results.MetricWireBytes).Center * s.estimate(metricThroughput).Center / capacity
+	return s.estimate(results.MetricWireBytes).Center * s.estimate(results.MetricThroughput).Center / capacity
 }

@@ -12,12 +12,6 @@ import (
 // uses a higher level at each interim analysis, so that this one holds for the run as a whole.
 const confidence = stats.Confidence
 
-// Keys of the metrics by which variants are compared by default.
-const (
-	metricThroughput = results.MetricThroughput
-	metricP99        = "p99-latency-ns"
-)
-
 // Summary is the analysis of a run. Only valid measured trials contribute to it.
 type Summary struct {
 	// Kind classifies the experiment, which determines how a report presents it.
@@ -151,7 +145,7 @@ func (s *summarizer) addEchoFraction(v *variantSamples) {
 	for _, id := range v.variant.EchoIDs {
 		echo := s.samples[id]
 		if echo != nil && echo.Trials > 0 && echo.variant.Params["target"] == results.TargetEcho {
-			v.values[results.MetricEchoFraction] = divide(v.values[metricThroughput], echo.values[metricThroughput])
+			v.values[results.MetricEchoFraction] = divide(v.values[results.MetricThroughput], echo.values[results.MetricThroughput])
 		}
 	}
 }
@@ -159,7 +153,7 @@ func (s *summarizer) addEchoFraction(v *variantSamples) {
 // addTCPFraction records a variant's throughput relative to plain TCP under the same load.
 func (s *summarizer) addTCPFraction(v *variantSamples) {
 	if tcp := s.samples[v.variant.TCPID]; tcp != nil && tcp.Trials > 0 {
-		v.values[results.MetricTCPFraction] = divide(v.values[metricThroughput], tcp.values[metricThroughput])
+		v.values[results.MetricTCPFraction] = divide(v.values[results.MetricThroughput], tcp.values[results.MetricThroughput])
 	}
 }
 
@@ -201,9 +195,9 @@ func (s *summarizer) requestedMetric(v *results.Variant) string {
 	}
 	closedLoop := func(v *results.Variant) bool { return v.Rate() == 0 }
 	if slices.ContainsFunc(s.groupOf(v), closedLoop) {
-		return metricThroughput
+		return results.MetricThroughput
 	}
-	return metricP99
+	return results.MetricP99
 }
 
 func direction(metric string) stats.Direction {

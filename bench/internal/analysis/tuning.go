@@ -55,11 +55,11 @@ func (s *summarizer) summarizeTuning() Summary {
 // tuningEffects compares the primary metric, and then the tail latency, CPU time and memory.
 func tuningEffects(run *results.Run, start, tuned *variantSamples) []TuningEffect {
 	metrics := []string{run.Experiment.Metric}
-	if slo := run.Tuning.SLO; slo != nil && slo.Metric != metricP99 {
+	if slo := run.Tuning.SLO; slo != nil && slo.Metric != results.MetricP99 {
 		metrics = append(metrics, slo.Metric)
 	}
-	if metrics[0] != metricP99 {
-		metrics = append(metrics, metricP99)
+	if metrics[0] != results.MetricP99 {
+		metrics = append(metrics, results.MetricP99)
 	}
 	metrics = append(metrics, results.MetricCPUPerOp, results.MetricPeakMemory)
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
@@ -26,12 +27,12 @@ func (r *Report) changeSinceLastRun() string {
 	}
 
 	text := fmt.Sprintf("Since %s (commit %s): %s throughput relative to the echo server",
-		earlier.Started.UTC().Format(timeLayout), shortCommit(earlier.Environment), formatPercentChange(mean))
+		earlier.Started.UTC().Format(timeLayout), shortCommit(earlier.Environment), phrase.PercentChange(mean))
 	if math.Abs(mean-1) <= analysis.RunToRunNoise {
 		text += ", which is within run-to-run noise"
 	}
 	if lowest < min(1, mean)-analysis.RunToRunNoise {
-		text += ". That is the average; the worst variant changed by " + formatPercentChange(lowest)
+		text += ". That is the average; the worst variant changed by " + phrase.PercentChange(lowest)
 	}
 	return text + "."
 }

@@ -4,13 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
-	"unicode"
 
 	"github.com/aclements/go-moremath/scale"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -57,16 +56,16 @@ func (r *Report) loadChart() *chart {
 	var loads []float64
 	for _, result := range r.Summary.Results {
 		for _, id := range result.Variants {
-			v := r.variant(id)
+			v := r.Variant(id)
 			e := v.Metrics[metric.Key]
 			if v.Failed || e.Center <= 0 {
 				continue
 			}
 			load := analysis.LoadValue(v.Variant.Params[loadAxis])
 			loads = append(loads, load)
-			value := joinNonEmpty(" ", formatEstimate(&metric.Metric, e), formatRange(e, metric.format))
-			p := point{x: load, y: e, tooltip: r.fullName(v) + ": " + value}
-			all = addPoint(all, r.formatConditions(result.Conditions), p)
+			value := phrase.Join(" ", phrase.Estimate(&metric.Metric, e), phrase.Range(e, metric.format))
+			p := point{x: load, y: e, tooltip: r.FullName(v) + ": " + value}
+			all = addPoint(all, r.FormatConditions(result.Conditions), p)
 		}
 	}
 	all = slices.DeleteFunc(all, func(s series) bool { return len(s.points) < 2 }) // the table is enough
@@ -77,10 +76,10 @@ func (r *Report) loadChart() *chart {
 	logScale := &scale.Log{Min: slices.Min(loads), Max: slices.Max(loads), Base: 2}
 	x := axis{Quantitative: logScale, from: plotLeft + markerInset, to: plotRight - markerInset}
 	c := newChart(x, all, axisTitle(metric), metric.format)
-	c.Title = capitalize(metric.Quantity) + " by " + loadAxis
+	c.Title = phrase.Capitalize(metric.Quantity) + " by " + loadAxis
 	c.XTitle = x.title(loadAxis)
 
-	values := r.valuesOf(loadAxis)
+	values := r.ValuesOf(loadAxis)
 	slices.SortFunc(values, func(a, b string) int { return cmp.Compare(analysis.LoadValue(a), analysis.LoadValue(b)) })
 	loads = nil
 	for _, value := range values {
@@ -91,7 +90,7 @@ func (r *Report) loadChart() *chart {
 	first := all[0].points[0]
 	last := all[0].last()
 	describe := func(p point) string {
-		return formatWithUnit(metric, p.y) + " at " + formatSetting(loadAxis, values[slices.Index(loads, p.x)])
+		return formatWithUnit(metric, p.y) + " at " + phrase.Setting(loadAxis, values[slices.Index(loads, p.x)])
 	}
 	c.Takeaway = withCondition(all[0].name, fmt.Sprintf("%s goes from %s to %s.",
 		metric.Quantity, describe(first), describe(last)))
@@ -101,7 +100,7 @@ func (r *Report) loadChart() *chart {
 
 // axisTitle names a metric on an axis. A rate gets its unit, which the labels of its ticks lack.
 func axisTitle(metric *column) string {
-	if isRate(&metric.Metric) && metric.Quantity != metric.Name {
+	if phrase.IsRate(&metric.Metric) && metric.Quantity != metric.Name {
 		return metric.Quantity + " (" + metric.Name + ")"
 	}
 	if metric.Quantile > 0 {
@@ -112,26 +111,18 @@ func axisTitle(metric *column) string {
 
 // formatWithUnit formats the center of an estimate for a sentence that already names its metric.
 func formatWithUnit(metric *column, e stats.Estimate) string {
-	if isRate(&metric.Metric) {
-		return formatEstimate(&metric.Metric, e) + " " + metric.Name
+	if phrase.IsRate(&metric.Metric) {
+		return phrase.Estimate(&metric.Metric, e) + " " + metric.Name
 	}
-	return formatEstimate(&metric.Metric, e)
+	return phrase.Estimate(&metric.Metric, e)
 }
 
 // withCondition starts a sentence with the settings under which it holds, if there are any.
 func withCondition(settings, sentence string) string {
 	if settings == "" {
-		return capitalize(sentence)
+		return phrase.Capitalize(sentence)
 	}
 	return "With " + settings + ", " + sentence
-}
-
-// capitalize starts a text with a capital letter, unless it starts with a percentile such as p99.
-func capitalize(text string) string {
-	if len(text) < 2 || text[0] == 'p' && unicode.IsDigit(rune(text[1])) {
-		return text
-	}
-	return strings.ToUpper(text[:1]) + text[1:]
 }
 
 // errorBarCaption says what the error bars of a chart are. It returns "" if there are none.
@@ -160,7 +151,7 @@ func (r *Report) searchChart(slo *results.SLO) *chart {
 		if t.Met == nil || latency <= 0 {
 			continue
 		}
-		all = addPoint(all, r.fullName(r.variant(t.Variant)), point{
+		all = addPoint(all, r.FullName(r.Variant(t.Variant)), point{
 			x:       t.Rate,
 			y:       stats.Estimate{Center: latency},
 			tooltip: fmt.Sprintf("%s ops/s: %s", humanize.Count(t.Rate), columnOf(slo.Metric).format(latency)),

@@ -108,7 +108,7 @@ func TestDotPlot(t *testing.T) {
 				assert.Len(t, group.Rows, i+1, "a failed variant comes last")
 				continue
 			}
-			value := row.Metrics[metricThroughput].Center
+			value := row.Metrics[results.MetricThroughput].Center
 			assert.LessOrEqual(t, value, previous, "%s is better than the previous row", row.Name)
 			assert.InDelta(t, expectedPixel(t, group.Ticks, value), pixels(t, row.Dot.At)[0], 1, row.Name)
 			previous = value
@@ -170,9 +170,9 @@ func TestAxis(t *testing.T) {
 // limit.
 func TestSearchOfSixVariants(t *testing.T) {
 	b := newRunBuilder(5, results.ExperimentInfo{
-		Name: "search", Question: "Which rate?", Axes: []string{"clients"}, Metric: metricP99, Repetitions: 3, DurationS: 1,
+		Name: "search", Question: "Which rate?", Axes: []string{"clients"}, Metric: results.MetricP99, Repetitions: 3, DurationS: 1,
 	})
-	b.run.SLO = &results.SLO{Metric: metricP99, LimitNs: 10e6}
+	b.run.SLO = &results.SLO{Metric: results.MetricP99, LimitNs: 10e6}
 	for i := range 6 {
 		v := b.addMeasured(1000, 1e6, fmt.Sprintf("clients=%d", i+1))
 		b.run.SLO.Rates = append(b.run.SLO.Rates, results.SearchResult{
@@ -211,11 +211,11 @@ func TestErrorBarsAreNotClipped(t *testing.T) {
 		var group variantGroup
 		var line series
 		for i, e := range estimates {
-			summary := &analysis.VariantSummary{Metrics: map[string]stats.Estimate{metricThroughput: e}}
+			summary := &analysis.VariantSummary{Metrics: map[string]stats.Estimate{results.MetricThroughput: e}}
 			group.Rows = append(group.Rows, variantRow{VariantSummary: summary})
 			line.points = append(line.points, point{x: float64(i), y: e})
 		}
-		group.addDotPlot(columnOf(metricThroughput))
+		group.addDotPlot(columnOf(results.MetricThroughput))
 		assert.InDelta(t, expectedPixel(t, group.Ticks, 20), pixels(t, group.Rows[1].Dot.Lo)[0], 1, "dots to %v", highest)
 
 		c := newChart(newAxis(0, 1, plotLeft, plotRight), []series{line}, "y", humanize.Count)

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
-	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
@@ -36,12 +36,12 @@ func (r *Report) readsCheck() string {
 	var gets, scans string
 	if reads.Gets > 0 {
 		gets = fmt.Sprintf("Gets: %s of %s found their key.",
-			formatFoundShare(float64(reads.Found)/float64(reads.Gets)), formatCount(reads.Gets))
+			formatFoundShare(float64(reads.Found)/float64(reads.Gets)), phrase.Count(reads.Gets))
 	}
 	if keys, known := reads.KeysPerScan(); known {
 		scans = fmt.Sprintf("Scans: %.1f keys on average.", keys)
 	}
-	return joinNonEmpty(" ", gets, scans)
+	return phrase.Join(" ", gets, scans)
 }
 
 // formatFoundShare formats a percentage. It rounds down, so that 100% means all.
@@ -71,10 +71,10 @@ func readBackCheck(trials []results.Trial) string {
 	case 0:
 		return ""
 	case acknowledged:
-		return fmt.Sprintf("Read-back: all %s keys checked, 0 lost.", formatCount(verified)) + caveat + exception
+		return fmt.Sprintf("Read-back: all %s keys checked, 0 lost.", phrase.Count(verified)) + caveat + exception
 	}
 	return fmt.Sprintf("Read-back: %s keys sampled (of %s written), 0 lost.",
-		formatCount(verified), formatCount(acknowledged)) + caveat + exception
+		phrase.Count(verified), phrase.Count(acknowledged)) + caveat + exception
 }
 
 func (r *Report) linearizabilityCheck() string {
@@ -91,7 +91,7 @@ func (r *Report) linearizabilityCheck() string {
 		return ""
 	}
 	text := fmt.Sprintf("Linearizability: %s per-key histories are linearizable (%s operations, %s indeterminate)",
-		formatCount(histories-timedOut), formatCount(operations), formatCount(indeterminate))
+		phrase.Count(histories-timedOut), phrase.Count(operations), phrase.Count(indeterminate))
 	if timedOut > 0 {
 		text += fmt.Sprintf("; checking %d more timed out", timedOut)
 	}
@@ -103,7 +103,7 @@ func (r *Report) controlCheck() string {
 	if control == nil || !control.Ratio.Equivalent() || control.Ratio.Significant() {
 		return ""
 	}
-	return fmt.Sprintf("A/A control: %s (%s).", formatEquivalence(control.Ratio), formatCI(control.Ratio))
+	return fmt.Sprintf("A/A control: %s (%s).", phrase.Equivalence(control.Ratio), phrase.CI(control.Ratio))
 }
 
 func (r *Report) steadyStateCheck() string {
@@ -114,5 +114,3 @@ func (r *Report) steadyStateCheck() string {
 	percent := math.Ceil(100 * max(drift.MaxFactor()-1, 0.01))
 	return fmt.Sprintf("Steady state: average drift within %.0f%%.", percent)
 }
-
-func formatCount[T int | uint64](n T) string { return humanize.Count(float64(n)) }

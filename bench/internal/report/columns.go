@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
@@ -57,7 +58,7 @@ const deltaKey = "delta"
 var metricColumns = newMetricColumns()
 
 func newMetricColumns() []column {
-	withoutRange := []string{metricP50, results.MetricLeaderCPU, results.MetricEchoFraction, results.MetricTCPFraction}
+	withoutRange := []string{results.MetricP50, results.MetricLeaderCPU, results.MetricEchoFraction, results.MetricTCPFraction}
 	var columns []column
 	for _, m := range results.Metrics {
 		c := column{Metric: m, section: detailSections[m.Key], showRange: !slices.Contains(withoutRange, m.Key)}
@@ -83,7 +84,7 @@ func columnOf(metric string) *column {
 // columns returns the columns for which some variant has a value. The primary metric comes first,
 // followed by its delta.
 func (r *Report) columns() []column {
-	primary := metricThroughput
+	primary := results.MetricThroughput
 	if len(r.Summary.Results) > 0 && r.Run.SLO == nil {
 		// Under a mixed load, each result has its own slowest operation type. The deltas come from
 		// those that compare something.
@@ -114,7 +115,7 @@ func (r *Report) columns() []column {
 		if primary == results.MetricCatchUp && c.Key != deltaKey && c.Key != limitKey {
 			c.section = cmp.Or(c.section, sectionMore)
 		}
-		if hasLimits && (c.Key == metricP50 || c.Key == results.MetricLeaderCPU) { // limitColumn needs the room
+		if hasLimits && (c.Key == results.MetricP50 || c.Key == results.MetricLeaderCPU) { // limitColumn needs the room
 			c.section = sectionMore
 		}
 		if slices.Contains(chunking, c.Key) {
@@ -128,7 +129,7 @@ func (r *Report) columns() []column {
 	return slices.Concat(slices.DeleteFunc(slices.Clone(columns), isTrailing), slices.DeleteFunc(columns, isLeading))
 }
 
-func (c *column) format(value float64) string { return formatValue(&c.Metric, value) }
+func (c *column) format(value float64) string { return phrase.Value(&c.Metric, value) }
 
 // fewSamplesMark follows a percentile that rests on too few samples. fewSamplesNote explains it.
 const (
@@ -162,14 +163,14 @@ func (c *column) cell(v *analysis.VariantSummary) cell {
 	}
 	var out cell
 	if e := v.Metrics[c.Key]; e.N > 0 || e.Center != 0 {
-		out.Text = formatEstimate(&c.Metric, e)
+		out.Text = phrase.Estimate(&c.Metric, e)
 		out.FewSamples = c.hasFewSamples(v)
 		if c.showRange {
-			out.Range = formatRange(e, c.format)
+			out.Range = phrase.Range(e, c.format)
 		}
 	}
 	if c.Key == results.MetricFailedOps { // the total is more useful than the median
-		out.Text = formatCount(v.Errors)
+		out.Text = phrase.Count(v.Errors)
 		if v.Errors > 0 {
 			out.Class = "bad"
 		}
@@ -203,7 +204,7 @@ func deltaCell(v *analysis.VariantSummary) cell {
 	}
 	text := string(v.Verdict)
 	if v.Ratio.Significant() {
-		text = formatDelta(v.Ratio)
+		text = phrase.Delta(v.Ratio)
 	}
-	return cell{Text: text, Range: formatDeltaBounds(v.Ratio), Class: string(v.Verdict)}
+	return cell{Text: text, Range: phrase.DeltaBounds(v.Ratio), Class: string(v.Verdict)}
 }

@@ -7,12 +7,10 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
-
-// maxNamed is the number of variants that one sentence names. It only counts the others.
-const maxNamed = 3
 
 // noAlternative is the evidence for a variant that is the only one that works.
 const noAlternative = "no other variant handles this load"
@@ -26,7 +24,7 @@ type conclusion struct {
 
 // String returns the conclusion as a single line.
 func (c conclusion) String() string {
-	return joinNonEmpty(": ", humanize.ShortList(c.Conditions, 2), c.Text)
+	return phrase.Join(": ", humanize.ShortList(c.Conditions, 2), c.Text)
 }
 
 // conclusions returns what a report leads with: the outcome of a regression gate, a headline for
@@ -34,7 +32,7 @@ func (c conclusion) String() string {
 // share of failed operations precedes everything but the outcome of a gate.
 func (r *Report) conclusions() []conclusion {
 	if gate := r.Summary.Gate; gate != nil {
-		return []conclusion{{Text: joinNonEmpty(" ", FormatGate(gate), formatFailures(r.Run))}}
+		return []conclusion{{Text: phrase.Join(" ", FormatGate(gate), formatFailures(r.Run))}}
 	}
 	if headline := r.headline(); headline != "" {
 		return leadWithFailures(r.Run, []conclusion{{Text: headline}})
@@ -59,7 +57,7 @@ func (r *Report) conclusions() []conclusion {
 		}
 		c := &merged[i]
 
-		conditions := r.formatConditions(result.Conditions)
+		conditions := r.FormatConditions(result.Conditions)
 		if len(all) > 1 {
 			c.Conditions = append(c.Conditions, conditions)
 		}
@@ -116,12 +114,12 @@ func (r *Report) conclude(result *analysis.Result) string {
 	switch differences := result.OperationDifferences(r.Run.Experiment.Margin); {
 	case len(differences) == 0:
 	case result.Kind == analysis.Inconclusive && result.Warning() == nil: // lead with what is significant
-		text = fmt.Sprintf("%s. Inconclusive for %s: %s.", formatComparisons(differences),
-			results.MetricByKey(result.Metric).Quantity, formatUncertainty(result, r.nameOf(result.Baseline)))
+		text = fmt.Sprintf("%s. Inconclusive for %s: %s.", phrase.Comparisons(differences),
+			results.MetricByKey(result.Metric).Quantity, formatUncertainty(result, r.NameOf(result.Baseline)))
 	default:
-		text += " By operation type: " + formatComparisons(differences) + "."
+		text += " By operation type: " + phrase.Comparisons(differences) + "."
 	}
-	return joinNonEmpty(" ", text, r.concludeLimits(result))
+	return phrase.Join(" ", text, r.concludeLimits(result))
 }
 
 func concludeNoData(result *analysis.Result) string {
@@ -138,12 +136,12 @@ func concludeNoData(result *analysis.Result) string {
 func (r *Report) concludeInconclusive(result *analysis.Result) string {
 	switch {
 	case result.Warning() != nil:
-		return "Inconclusive: " + formatIncomparable(result.Warning()) + "."
+		return "Inconclusive: " + phrase.Incomparable(result.Warning()) + "."
 	case len(result.Variants) == 1:
 		return fmt.Sprintf("Inconclusive: the trials were too short (%s so far). Use a longer --duration.",
 			r.primaryValue(result, result.Best))
 	case result.Repetitions < result.MinRepetitions:
-		return "Inconclusive: " + formatTooFewRepetitions(result.Repetitions, result.MinRepetitions) + "."
+		return "Inconclusive: " + phrase.TooFewRepetitions(result.Repetitions, result.MinRepetitions) + "."
 	}
 
 	text := "Inconclusive: "
@@ -151,14 +149,14 @@ func (r *Report) concludeInconclusive(result *analysis.Result) string {
 	if unmeasured == 0 {
 		text += "the confidence intervals are too wide to rank the variants; "
 	}
-	text += formatUncertainty(result, r.nameOf(result.Baseline)) + "."
+	text += formatUncertainty(result, r.NameOf(result.Baseline)) + "."
 
 	// A ranking lists its comparisons in a table.
 	measured := slices.DeleteFunc(slices.Clone(result.Comparisons), func(c analysis.Comparison) bool {
 		return c.Problem != nil
 	})
 	if !r.Run.Experiment.OneAtATime && len(measured) > 0 {
-		text += " So far, " + formatComparisons(measured) + "."
+		text += " So far, " + phrase.Comparisons(measured) + "."
 	}
 	return text
 }
@@ -167,13 +165,13 @@ func (r *Report) concludeInconclusive(result *analysis.Result) string {
 func formatUncertainty(result *analysis.Result, baseline string) string {
 	var unmeasured []string
 	for _, c := range result.Unmeasured() {
-		unmeasured = append(unmeasured, orBaseline(c.Name))
+		unmeasured = append(unmeasured, phrase.OrBaseline(c.Name))
 	}
 	switch {
 	case len(unmeasured) > 0:
-		return "there are no valid trials of " + humanize.ShortList(unmeasured, maxNamed)
+		return "there are no valid trials of " + humanize.ShortList(unmeasured, phrase.MaxNamed)
 	case result.Warning() != nil:
-		return formatIncomparable(result.Warning())
+		return phrase.Incomparable(result.Warning())
 	}
 	gain := humanize.Percent(result.MaxPossibleGain())
 	return fmt.Sprintf("a gain of up to %s over %s is not ruled out", gain, baseline)
@@ -181,10 +179,10 @@ func formatUncertainty(result *analysis.Result, baseline string) string {
 
 func (r *Report) concludeSingleVariant(result *analysis.Result) string {
 	m := results.MetricByKey(result.Metric)
-	value := formatEstimate(m, r.variant(result.Best).Metrics[result.Metric])
+	value := phrase.Estimate(m, r.Variant(result.Best).Metrics[result.Metric])
 	name := m.Quantity
 	switch {
-	case isRate(m):
+	case phrase.IsRate(m):
 		value += " " + m.Name
 	case m.Unit == results.UnitRatio: // the value has no unit, so the name must say what is divided
 		name = m.Name
@@ -193,7 +191,7 @@ func (r *Report) concludeSingleVariant(result *analysis.Result) string {
 }
 
 func (r *Report) concludeUseBest(result *analysis.Result) string {
-	best := r.nameOf(result.Best)
+	best := r.NameOf(result.Best)
 	if result.Best == result.Baseline {
 		return fmt.Sprintf("Use %s: %s.", best, noAlternative)
 	}
@@ -205,44 +203,44 @@ func (r *Report) concludeUseBest(result *analysis.Result) string {
 		case c.Variant == result.Best:
 			lead = c.Ratio
 		case c.Improves(r.Run.Experiment.Margin):
-			alsoBetter = append(alsoBetter, formatNamedDelta(&c))
+			alsoBetter = append(alsoBetter, phrase.NamedDelta(&c))
 		}
 	}
 	for _, id := range result.Contenders {
-		contenders = append(contenders, r.nameOf(id))
+		contenders = append(contenders, r.NameOf(id))
 	}
 
 	text := fmt.Sprintf("Use %s: %s, %s vs. %s (%s)",
-		best, r.primaryValue(result, result.Best), formatDelta(lead), r.nameOf(result.Baseline), formatCI(lead))
+		best, r.primaryValue(result, result.Best), phrase.Delta(lead), r.NameOf(result.Baseline), phrase.CI(lead))
 	if len(contenders) > 0 {
-		text += ", but not significantly better than " + humanize.ShortList(contenders, maxNamed)
+		text += ", but not significantly better than " + humanize.ShortList(contenders, phrase.MaxNamed)
 	}
 	if len(alsoBetter) > 0 {
-		text += ". Also better than the baseline: " + humanize.ShortList(alsoBetter, maxNamed)
+		text += ". Also better than the baseline: " + humanize.ShortList(alsoBetter, phrase.MaxNamed)
 	}
 	return text + "."
 }
 
 func (r *Report) concludeKeepBaseline(result *analysis.Result) string {
 	verb := "Keep"
-	if !r.variant(result.Baseline).Variant.Baseline { // it is only the first variant that works
+	if !r.Variant(result.Baseline).Variant.Baseline { // it is only the first variant that works
 		verb = "Use"
 	}
 	evidence := noAlternative
 	if working := withoutFailures(result.Comparisons); len(working) > 0 {
-		evidence = formatComparisons(working)
+		evidence = phrase.Comparisons(working)
 	}
-	return fmt.Sprintf("%s %s: %s.", verb, r.nameOf(result.Baseline), evidence)
+	return fmt.Sprintf("%s %s: %s.", verb, r.NameOf(result.Baseline), evidence)
 }
 
 // concludeTradeOff gives the value of each variant and leaves the choice to the reader.
 func (r *Report) concludeTradeOff(result *analysis.Result) string {
-	clauses := []string{r.primaryValue(result, result.Baseline) + " with " + r.nameOf(result.Baseline)}
+	clauses := []string{r.primaryValue(result, result.Baseline) + " with " + r.NameOf(result.Baseline)}
 	for _, c := range withoutFailures(result.Comparisons) {
-		clause := formatComparison(&c)
+		clause := phrase.Comparison(&c)
 		if c.Ratio.Significant() {
 			clause = fmt.Sprintf("%s with %s (%s, %s)",
-				r.primaryValue(result, c.Variant), orBaseline(c.Name), formatDelta(c.Ratio), formatCI(c.Ratio))
+				r.primaryValue(result, c.Variant), phrase.OrBaseline(c.Name), phrase.Delta(c.Ratio), phrase.CI(c.Ratio))
 		}
 		clauses = append(clauses, clause)
 	}
@@ -251,9 +249,9 @@ func (r *Report) concludeTradeOff(result *analysis.Result) string {
 
 func (r *Report) concludeLoadSweep(result *analysis.Result) string {
 	axis := analysis.LoadAxis(r.Run)
-	load := formatSetting(axis, r.variant(result.Best).Variant.Params[axis])
+	load := phrase.Setting(axis, r.Variant(result.Best).Variant.Params[axis])
 	switch m := results.MetricByKey(result.Metric); {
-	case !isRate(m):
+	case !phrase.IsRate(m):
 		return fmt.Sprintf("No load has a significantly lower %s than %s.", m.Quantity, load)
 	case result.Best == result.Variants[len(result.Variants)-1]:
 		return fmt.Sprintf("Throughput is still rising at %s, the highest load measured.", load)
@@ -263,47 +261,9 @@ func (r *Report) concludeLoadSweep(result *analysis.Result) string {
 
 // primaryValue formats a variant's value for the metric of a result, such as "12.3k ops/s".
 func (r *Report) primaryValue(result *analysis.Result, id string) string {
-	return formatMetric(result.Metric, r.variant(id).Metrics[result.Metric])
+	return phrase.Metric(result.Metric, r.Variant(id).Metrics[result.Metric])
 }
 
 func withoutFailures(comparisons []analysis.Comparison) []analysis.Comparison {
 	return slices.DeleteFunc(slices.Clone(comparisons), func(c analysis.Comparison) bool { return c.Fails() })
-}
-
-// formatComparison states the verdict of a comparison as a clause, such as
-// "batching=none lowers throughput (-41%, 95% CI [-47%, -34%])".
-func formatComparison(c *analysis.Comparison) string {
-	name := orBaseline(c.Name)
-	switch {
-	case c.Problem != nil:
-		return name + " has no result (" + formatProblem(c) + ")"
-	case c.Warning != nil:
-		return formatIncomparable(c.Warning)
-	case !c.Ratio.HasInterval():
-		return name + " needs more repetitions for a verdict"
-	case c.Ratio.Significant():
-		verb := "raises"
-		if c.Ratio.Center < 1 {
-			verb = "lowers"
-		}
-		quantity := results.MetricByKey(c.Metric).Quantity
-		return fmt.Sprintf("%s %s %s (%s, %s)", name, verb, quantity, formatDelta(c.Ratio), formatCI(c.Ratio))
-	case c.Ratio.Equivalent():
-		return fmt.Sprintf("%s is %s (%s)", name, formatEquivalence(c.Ratio), formatCI(c.Ratio))
-	}
-	return fmt.Sprintf("%s is inconclusive (%s)", name, formatCI(c.Ratio))
-}
-
-// formatComparisons states the first few comparisons and counts the rest.
-func formatComparisons(comparisons []analysis.Comparison) string {
-	var clauses []string
-	for i := range comparisons {
-		clauses = append(clauses, formatComparison(&comparisons[i]))
-	}
-	return humanize.ShortList(clauses, maxNamed)
-}
-
-// formatNamedDelta formats a variant with its change: "batching=none (-41%)".
-func formatNamedDelta(c *analysis.Comparison) string {
-	return fmt.Sprintf("%s (%s)", orBaseline(c.Name), formatDelta(c.Ratio))
 }

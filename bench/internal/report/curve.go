@@ -10,6 +10,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -33,7 +34,7 @@ func (r *Report) curveOf(result *analysis.Result) *analysis.Curve {
 
 // curveTitle names a curve by its setting and conditions.
 func (r *Report) curveTitle(c *analysis.Curve) string {
-	return joinNonEmpty(" with ", "By "+c.Setting, formatSettings(c.Conditions, r.Run.Experiment.Axes))
+	return phrase.Join(" with ", "By "+c.Setting, phrase.Settings(c.Conditions, r.Run.Experiment.Axes))
 }
 
 // concludeCurve states the plateau of a curve. It returns "" if users do not tune the setting, or if
@@ -44,8 +45,8 @@ func concludeCurve(c *analysis.Curve) string {
 		return ""
 	}
 	quantity := results.MetricByKey(c.Metrics[0]).Quantity
-	value := formatMetric(c.Metrics[0], best.Metrics[c.Metrics[0]])
-	name := formatSetting(c.Setting, best.Value)
+	value := phrase.Metric(c.Metrics[0], best.Metrics[c.Metrics[0]])
+	name := phrase.Setting(c.Setting, best.Value)
 	switch {
 	case c.Plateau == nil:
 		return fmt.Sprintf("Inconclusive: %s measured best (%s), but could be up to %s worse than another value.",
@@ -77,9 +78,9 @@ func formatCurveValues(c *analysis.Curve, values []string) string {
 	}
 	last := len(values) - 1
 	if last > 0 && indexOf(values[last])-indexOf(values[0]) == last {
-		return formatSetting(c.Setting, values[0]) + " to " + values[last]
+		return phrase.Setting(c.Setting, values[0]) + " to " + values[last]
 	}
-	return humanize.List(append([]string{formatSetting(c.Setting, values[0])}, values[1:]...))
+	return humanize.List(append([]string{phrase.Setting(c.Setting, values[0])}, values[1:]...))
 }
 
 // explainCurve returns one sentence for each slope of a curve, and one for a saturated link.
@@ -89,12 +90,12 @@ func (r *Report) explainCurve(c *analysis.Curve) []string {
 		slope := &c.Slopes[i]
 		loss := &slope.Comparison
 		sentences = append(sentences, fmt.Sprintf("%s (%s vs. %s): %s",
-			formatSetting(c.Setting, c.Point(loss.Variant).Value), formatDelta(loss.Ratio), c.Point(c.Best).Value,
+			phrase.Setting(c.Setting, c.Point(loss.Variant).Value), phrase.Delta(loss.Ratio), c.Point(c.Best).Value,
 			r.formatCause(c, slope)))
 	}
 	if c.LinkUtilization > 0 {
 		sentences = append(sentences, fmt.Sprintf("The link is saturated: %s uses %s of its bandwidth.",
-			formatSetting(c.Setting, c.Point(c.Best).Value), humanize.Percent(min(1, c.LinkUtilization))))
+			phrase.Setting(c.Setting, c.Point(c.Best).Value), humanize.Percent(min(1, c.LinkUtilization))))
 	}
 	return sentences
 }
@@ -195,7 +196,7 @@ func (r *Report) hasFewSamples(c *analysis.Curve) bool {
 func (r *Report) hasFewSamplesOf(c *analysis.Curve, metric string) bool {
 	return slices.ContainsFunc(c.Points, func(p analysis.CurvePoint) bool {
 		_, ok := p.Metrics[metric]
-		return ok && columnOf(metric).hasFewSamples(r.variant(p.Variant))
+		return ok && columnOf(metric).hasFewSamples(r.Variant(p.Variant))
 	})
 }
 
@@ -222,7 +223,7 @@ func (r *Report) curveTable(c *analysis.Curve) table {
 	baseline := r.curveBaseline(c)
 	heading := bandHeading(c, primary.Key)
 	if baseline != "" {
-		heading = "vs baseline [" + ciLabel + "]"
+		heading = "vs baseline [" + phrase.CILabel + "]"
 	}
 	t := table{
 		Title:   r.curveTitle(c),
@@ -243,10 +244,10 @@ func (r *Report) curveTable(c *analysis.Curve) table {
 	}
 	for _, p := range c.Points {
 		// The cells show the curve's estimates, and are marked like those of the variant.
-		v := *r.variant(p.Variant)
+		v := *r.Variant(p.Variant)
 		v.Metrics = maps.Clone(p.Metrics)
 		for _, metric := range ceilings {
-			v.Metrics[metric] = r.variant(p.Variant).Metrics[metric]
+			v.Metrics[metric] = r.Variant(p.Variant).Metrics[metric]
 		}
 
 		value := primary.cell(&v)
@@ -255,10 +256,10 @@ func (r *Report) curveTable(c *analysis.Curve) table {
 		case p.Variant == baseline:
 			interval = "baseline"
 		case baseline != "":
-			interval = joinNonEmpty(" ", delta.Text, delta.Range)
+			interval = phrase.Join(" ", delta.Text, delta.Range)
 		}
 		bar := formatBar(plottedValue(&p, primary.Key), longest, barWidth)
-		row := []string{formatSettingValue(c.Setting, p.Value), value.plainText(), bar, cmp.Or(interval, missing)}
+		row := []string{phrase.SettingValue(c.Setting, p.Value), value.plainText(), bar, cmp.Or(interval, missing)}
 		for _, metric := range slices.Concat(c.Metrics[1:], ceilings) {
 			row = append(row, columnOf(metric).cell(&v).plainText())
 		}
@@ -273,7 +274,7 @@ func (r *Report) curveTable(c *analysis.Curve) table {
 func (r *Report) curveBaseline(c *analysis.Curve) string {
 	baseline := ""
 	for _, p := range c.Points {
-		id := cmp.Or(r.variant(p.Variant).Baseline, p.Variant)
+		id := cmp.Or(r.Variant(p.Variant).Baseline, p.Variant)
 		if baseline != "" && id != baseline {
 			return ""
 		}

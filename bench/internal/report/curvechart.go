@@ -10,6 +10,7 @@ import (
 	"github.com/aclements/go-moremath/scale"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
@@ -74,11 +75,11 @@ func curveChart(c *analysis.Curve, metric *column) *chart {
 			e.Lo = 0
 			e.Hi = 0
 		}
-		value := joinNonEmpty(" ", formatEstimate(&metric.Metric, e), formatRange(e, metric.format))
+		value := phrase.Join(" ", phrase.Estimate(&metric.Metric, e), phrase.Range(e, metric.format))
 		line.points = append(line.points, point{
 			x:       p.X,
 			y:       e,
-			tooltip: formatSetting(c.Setting, p.Value) + ": " + value,
+			tooltip: phrase.Setting(c.Setting, p.Value) + ": " + value,
 			hollow:  c.Plateau != nil && !slices.Contains(c.Plateau.Values, p.Value),
 		})
 		_, hi := extent(e)
@@ -91,7 +92,7 @@ func curveChart(c *analysis.Curve, metric *column) *chart {
 	x := curveAxis(c)
 	y := zeroBasedAxis(top, metric.Unit)
 	out := &chart{
-		Title:    capitalize(metric.Title),
+		Title:    phrase.Capitalize(metric.Title),
 		Takeaway: describeExtremes(c, metric),
 		XTitle:   x.title(c.Setting),
 		XTicks:   curveTicks(c, x),
@@ -125,12 +126,12 @@ func describeExtremes(c *analysis.Curve, metric *column) string {
 	highest := points[len(points)-1]
 	value := formatWithUnit(metric, lowest.Metrics[metric.Key])
 	if value == formatWithUnit(metric, highest.Metrics[metric.Key]) {
-		return fmt.Sprintf("%s is %s at every value of %s.", capitalize(metric.Quantity), value, c.Setting)
+		return fmt.Sprintf("%s is %s at every value of %s.", phrase.Capitalize(metric.Quantity), value, c.Setting)
 	}
 	describe := func(p analysis.CurvePoint) string {
-		return formatWithUnit(metric, p.Metrics[metric.Key]) + " at " + formatSetting(c.Setting, p.Value)
+		return formatWithUnit(metric, p.Metrics[metric.Key]) + " at " + phrase.Setting(c.Setting, p.Value)
 	}
-	text := fmt.Sprintf("%s ranges from %s to %s", capitalize(metric.Quantity), describe(lowest), describe(highest))
+	text := fmt.Sprintf("%s ranges from %s to %s", phrase.Capitalize(metric.Quantity), describe(lowest), describe(highest))
 	if low := lowest.Metrics[metric.Key]; low.Hi > low.Lo && low.Hi >= highest.Metrics[metric.Key].Lo {
 		text += ", but their intervals overlap"
 	}

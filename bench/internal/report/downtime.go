@@ -5,6 +5,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -22,14 +23,14 @@ func (r *Report) formatDowntime(v *results.Variant, estimate func(metric string)
 		case own.Center >= (1-r.Run.Experiment.Margin)*overall.Center:
 			longest = append(longest, results.PluralOperation(op))
 		default:
-			shorter = append(shorter, formatEstimate(metric, own)+" for "+results.PluralOperation(op))
+			shorter = append(shorter, phrase.Estimate(metric, own)+" for "+results.PluralOperation(op))
 		}
 	}
-	text := formatEstimate(metric, overall)
+	text := phrase.Estimate(metric, overall)
 	if len(shorter) == 0 {
 		return text
 	}
-	return joinNonEmpty(" for ", text, humanize.List(longest)) + " (" + strings.Join(shorter, ", ") + ")"
+	return phrase.Join(" for ", text, humanize.List(longest)) + " (" + strings.Join(shorter, ", ") + ")"
 }
 
 // lacksDowntimeByOperation reports whether a variant has a mixed load, but was recorded by a

@@ -12,6 +12,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/internal/process"
 )
@@ -38,7 +39,7 @@ func formatHeader(reports ...*Report) string {
 	if total > 0 {
 		duration = humanize.Seconds(total.Round(time.Second).Seconds())
 	}
-	return joinNonEmpty(" · ", formatBuild(env), processes+" on "+hardware, duration)
+	return phrase.Join(" · ", formatBuild(env), processes+" on "+hardware, duration)
 }
 
 func isExternal(v *results.Variant) bool { return v.Config["topology"] == cluster.External }
@@ -56,7 +57,7 @@ func measuredBuild(env results.Environment) process.Build {
 
 // formatBuild names the measured build, as in "raftlab 0.1.0 (45fe45a467fc)".
 func formatBuild(env results.Environment) string {
-	return joinNonEmpty(" ", "raftlab", sanitize(measuredBuild(env).Label()))
+	return phrase.Join(" ", "raftlab", sanitize(measuredBuild(env).Label()))
 }
 
 // shortCommit returns the abbreviated commit of the measured build.
@@ -66,7 +67,7 @@ func shortCommit(env results.Environment) string { return measuredBuild(env).Rev
 func (r *Report) environment() []property {
 	run := []property{
 		{Name: "run", Value: r.Run.ID},
-		{Name: "reproduce with", Value: r.rerunCommand("--seed", strconv.FormatUint(r.Run.Seed, 10))},
+		{Name: "reproduce with", Value: r.RerunCommand("--seed", strconv.FormatUint(r.Run.Seed, 10))},
 	}
 	for _, file := range r.Run.TargetFiles {
 		value := fmt.Sprintf("%s (SHA-256 %s)", cmp.Or(file.Path, "built in"), file.SHA256)
@@ -86,9 +87,9 @@ func (r *Report) machine() []property {
 		{Name: "version", Value: cmp.Or(env.Version, "unknown")},
 		{Name: "commit", Value: env.Commit},
 		{Name: "uncommitted changes", Value: env.Dirty},
-		{Name: "servers", Value: joinNonEmpty(" ", env.ServerBin, env.ServerInfo)},
+		{Name: "servers", Value: phrase.Join(" ", env.ServerBin, env.ServerInfo)},
 		{Name: "Go", Value: env.Go},
-		{Name: "system", Value: joinNonEmpty(" ", env.OS+"/"+env.Arch, env.Kernel)},
+		{Name: "system", Value: phrase.Join(" ", env.OS+"/"+env.Arch, env.Kernel)},
 		{Name: "CPU", Value: env.CPU},
 		{Name: "cores", Value: fmt.Sprintf("%d (GOMAXPROCS=%d)", env.Cores, env.GOMAXPROCS)},
 		{Name: "memory", Value: humanize.Bytes(float64(env.MemoryBytes))},

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
@@ -50,9 +51,9 @@ func (e Excerpt) Control() string {
 	}
 	verdict := formatVerdict(control.Ratio)
 	if control.Ratio.Significant() {
-		verdict = "significant difference of " + formatDelta(control.Ratio)
+		verdict = "significant difference of " + phrase.Delta(control.Ratio)
 	}
-	return verdict + " " + formatDeltaBounds(control.Ratio)
+	return verdict + " " + phrase.DeltaBounds(control.Ratio)
 }
 
 // IsDisturbed reports whether some variant that did not fail has fewer valid trials than planned.
@@ -86,13 +87,13 @@ func (r *Report) plainWarning(w *analysis.Warning) string {
 	switch w.Kind {
 	case analysis.WarnDrift:
 		text := fmt.Sprintf("speed changed by %s %s in the second half of the trials",
-			formatDelta(w.Estimate), formatDeltaBounds(w.Estimate))
+			phrase.Delta(w.Estimate), phrase.DeltaBounds(w.Estimate))
 		if variant != "" {
 			text += " (" + variant + ")"
 		}
 		return text
 	case analysis.WarnTrial:
-		return fmt.Sprintf("%s (%s)", w.Message, joinNonEmpty("; ", humanize.Plural(len(w.Trials), "trial"), variant))
+		return fmt.Sprintf("%s (%s)", w.Message, phrase.Join("; ", humanize.Plural(len(w.Trials), "trial"), variant))
 	case analysis.WarnLag:
 		return formatLag(w)
 	case analysis.WarnInvalidTrials:
@@ -173,7 +174,7 @@ func (e Excerpt) Effect(subject, metric, selector string) (string, error) {
 	c := *comparison
 	c.Name = subject
 	quantity := results.MetricByKey(c.Metric).Quantity
-	text := formatComparison(&c)
+	text := phrase.Comparison(&c)
 	switch { // a verdict alone would not name the metric
 	case c.Problem != nil, c.Warning != nil, !c.Ratio.HasInterval():
 	case c.Ratio.Significant():
@@ -181,16 +182,16 @@ func (e Excerpt) Effect(subject, metric, selector string) (string, error) {
 		if c.Ratio.Center < 1 {
 			verb = "lowers"
 		}
-		amount := strings.TrimLeft(formatDelta(c.Ratio), "+-")
+		amount := strings.TrimLeft(phrase.Delta(c.Ratio), "+-")
 		if factor, ok := strings.CutSuffix(amount, "x"); ok {
 			amount = "a factor of " + factor
 		}
-		text = fmt.Sprintf("%s %s %s by %s (%s)", subject, verb, quantity, amount, formatCI(c.Ratio))
+		text = fmt.Sprintf("%s %s %s by %s (%s)", subject, verb, quantity, amount, phrase.CI(c.Ratio))
 	case c.Ratio.Equivalent():
 		text = fmt.Sprintf("%s makes little difference to %s (%s, %s)",
-			subject, quantity, formatEquivalence(c.Ratio), formatCI(c.Ratio))
+			subject, quantity, phrase.Equivalence(c.Ratio), phrase.CI(c.Ratio))
 	default:
-		text = fmt.Sprintf("%s has an uncertain effect on %s (inconclusive, %s)", subject, quantity, formatCI(c.Ratio))
+		text = fmt.Sprintf("%s has an uncertain effect on %s (inconclusive, %s)", subject, quantity, phrase.CI(c.Ratio))
 	}
 	return escapeMarkdown(text), nil
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -60,7 +61,7 @@ func (r *Report) excerptGroups() []excerptGroup {
 }
 
 func (r *Report) newExcerptRow(id string, result *analysis.Result) excerptRow {
-	row := excerptRow{VariantSummary: *r.variant(id)}
+	row := excerptRow{VariantSummary: *r.Variant(id)}
 	row.labels = r.variantLabels(&row.Variant)
 	row.isBaseline = row.Variant.Baseline && len(result.Variants) > 1
 	if curve := r.curveOf(result); curve != nil { // the conclusion quotes the estimates of the curve
@@ -93,7 +94,7 @@ func (row *excerptRow) comparisonBy(metric string) *analysis.Comparison {
 	all := append([]analysis.Comparison{row.Comparison}, row.ByOperation...)
 	i := slices.IndexFunc(all, func(c analysis.Comparison) bool {
 		// A curve shows the throughput of large values in MB/s, which changes as ops/s does.
-		return c.Metric == metric || c.Metric == metricThroughput && metric == results.MetricBytesPerSecond
+		return c.Metric == metric || c.Metric == results.MetricThroughput && metric == results.MetricBytesPerSecond
 	})
 	if i < 0 {
 		return nil
@@ -104,8 +105,8 @@ func (row *excerptRow) comparisonBy(metric string) *analysis.Comparison {
 // formatChange gives a significant change by its size, and any other by its verdict. Both are followed
 // by the confidence interval. Stores are compared by factors, as in their headline.
 func (r *Report) formatChange(c *analysis.Comparison) string {
-	size := formatDelta(c.Ratio)
-	bounds := formatDeltaBounds(c.Ratio)
+	size := phrase.Delta(c.Ratio)
+	bounds := phrase.DeltaBounds(c.Ratio)
 	if r.Summary.Kind == analysis.StoresExperiment && c.Ratio.HasInterval() {
 		size = fmt.Sprintf("%.2fx", c.Ratio.Center)
 		bounds = fmt.Sprintf("[%.2fx, %.2fx]", c.Ratio.Lo, c.Ratio.Hi)
@@ -116,7 +117,7 @@ func (r *Report) formatChange(c *analysis.Comparison) string {
 	case c.Ratio.Significant():
 		return size + " " + bounds
 	}
-	return joinNonEmpty(" ", string(c.Verdict), bounds)
+	return phrase.Join(" ", string(c.Verdict), bounds)
 }
 
 // maxSubheading is the length of the longest title that fits into the first column of a table.

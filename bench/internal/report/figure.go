@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 )
 
 // figure is a standalone SVG image for a document. The template "figure" only draws it.
@@ -67,6 +68,6 @@ func (r *Report) writeFigure(w io.Writer, f *figure, notes ...string) error {
 	machine := "Nodes and load generator share " + humanize.Plural(r.Run.Environment.Cores, "core") + "."
 	f.Height += figureFooter
 	f.addText("footer", figureMargin, f.Height-13,
-		joinNonEmpty(" ", machine, storageNote([]*Report{r}), joinNonEmpty(" ", notes...)))
+		phrase.Join(" ", machine, storageNote([]*Report{r}), phrase.Join(" ", notes...)))
 	return templates.ExecuteTemplate(w, "figure", f)
 }

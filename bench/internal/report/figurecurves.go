@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report/phrase"
 )
 
 // The layout of a panel with curves, in pixels from its top left corner.
@@ -79,7 +80,7 @@ func (f *figure) addLegend(names []string) {
 		look := seriesStyle(i)
 		textLeft := right - figureTextWidth(name)
 		left := textLeft - gap - sample
-		f.addText("label", textLeft, y+4, capitalize(name))
+		f.addText("label", textLeft, y+4, phrase.Capitalize(name))
 		f.addRule("line "+look.class, left, left+sample, y)
 		f.Markers = append(f.Markers, marker{
 			Class: look.class,
@@ -110,7 +111,7 @@ func (f *figure) addCurves(curves []analysis.Curve, links []string, left float64
 
 	top := f.Height
 	if phrases := inWords(withoutLink(curves[0].Conditions)); len(phrases) > 0 {
-		f.addText("heading", left, top+curveHeadingY, capitalize(phrases[0]))
+		f.addText("heading", left, top+curveHeadingY, phrase.Capitalize(phrases[0]))
 		f.Texts[len(f.Texts)-1].Note = strings.Join(phrases[1:], ", ")
 	}
 
@@ -124,7 +125,7 @@ func (f *figure) addCurves(curves []analysis.Curve, links []string, left float64
 			class = "grid"
 			text = metric.format(value)
 		}
-		if value != 0 && isRate(&metric.Metric) {
+		if value != 0 && phrase.IsRate(&metric.Metric) {
 			text += " " + metric.Name
 		}
 		f.addRule(class, left+curveLeft, right, y.pixel(value))
@@ -138,7 +139,7 @@ func (f *figure) addCurves(curves []analysis.Curve, links []string, left float64
 	for _, p := range longest.Points {
 		f.addText("middle", x.pixel(p.X), bottom+19, spaceUnit(p.Value))
 	}
-	f.addText("middle", (x.from+x.to)/2, bottom+37, capitalize(strings.ReplaceAll(longest.Setting, "-", " ")))
+	f.addText("middle", (x.from+x.to)/2, bottom+37, phrase.Capitalize(strings.ReplaceAll(longest.Setting, "-", " ")))
 
 	var plot chart
 	for i := range lines {

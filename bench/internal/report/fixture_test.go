@@ -358,8 +358,8 @@ func addStages(metrics map[string]stats.Estimate) {
 		analysis.StageRespond:     0.01,
 		analysis.StageOutsideRaft: 0.24,
 	} {
-		metrics[stage.MeanKey()] = stats.Estimate{Center: fraction * metrics[metricP50].Center, N: 4}
-		metrics[stage.P99Key()] = stats.Estimate{Center: fraction * metrics[metricP99].Center, N: 4}
+		metrics[stage.MeanKey()] = stats.Estimate{Center: fraction * metrics[results.MetricP50].Center, N: 4}
+		metrics[stage.P99Key()] = stats.Estimate{Center: fraction * metrics[results.MetricP99].Center, N: 4}
 	}
 }
 
@@ -547,7 +547,7 @@ func sloReport() *Report {
 		t.Met = new(rate < 12400)
 		b.run.Trials = append(b.run.Trials, t)
 	}
-	b.run.SLO = &results.SLO{Metric: metricP99, LimitNs: 10e6, MaxTrials: 32, Rates: []results.SearchResult{
+	b.run.SLO = &results.SLO{Metric: results.MetricP99, LimitNs: 10e6, MaxTrials: 32, Rates: []results.SearchResult{
 		{Variant: v.ID, Outcome: results.SearchFound, ClosedLoopOpsPerS: 15600, Rate: foundRate},
 	}}
 	return newReport(b.run)

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -22,7 +23,7 @@ func FormatGate(g *analysis.GateResult) string {
 		violations := humanize.Plural(len(g.Violations), "consistency violation")
 		return fmt.Sprintf("REGRESSION: %s; the first: %s.", violations, g.Violations[0])
 	case g.Status == analysis.GateRegression && row == nil:
-		return "REGRESSION: " + formatSlowStarts(g.SlowStarts) + "."
+		return "REGRESSION: " + phrase.SlowStarts(g.SlowStarts) + "."
 	case g.Status == analysis.GateRegression:
 		return "REGRESSION: " + formatGateRow(row)
 	case g.Status == analysis.GatePassed && g.TooFewStarts:
@@ -37,7 +38,7 @@ func FormatGate(g *analysis.GateResult) string {
 
 	text := "INCONCLUSIVE: " + loss + " is neither confirmed nor ruled out. "
 	if widest := widestOpenRow(g); widest != nil {
-		subject := joinNonEmpty(" at ", results.MetricByKey(widest.Metric).Quantity, widest.Load)
+		subject := phrase.Join(" at ", results.MetricByKey(widest.Metric).Quantity, widest.Load)
 		text += fmt.Sprintf("The %s may be up to %s worse. ", subject, formatMaxLoss(widest))
 	}
 	if g.Incomplete {
@@ -84,9 +85,9 @@ func widestOpenRow(g *analysis.GateResult) *analysis.Comparison {
 
 func formatGateRow(row *analysis.Comparison) string {
 	if row.Problem != nil {
-		return joinNonEmpty(": ", row.Load, formatProblem(row)) + "."
+		return phrase.Join(": ", row.Load, phrase.Problem(row)) + "."
 	}
-	return joinNonEmpty(": ", row.Load, formatComparison(row)) + "."
+	return phrase.Join(": ", row.Load, phrase.Comparison(row)) + "."
 }
 
 // loadsTable compares one change with its baseline under each load, and on average.
@@ -94,7 +95,7 @@ func (r *Report) loadsTable() table {
 	rows := r.Summary.Loads
 	gate := r.Summary.Gate
 	metric := columnOf(rows[0].Metric).Name
-	headings := []string{metric, "baseline", "change [" + ciLabel + "]"}
+	headings := []string{metric, "baseline", "change [" + phrase.CILabel + "]"}
 	if gate != nil {
 		headings = append(headings, "max loss")
 	}
@@ -105,7 +106,7 @@ func (r *Report) loadsTable() table {
 	shown := map[string]bool{"": true}
 	if gate != nil {
 		if row := decisiveRow(gate); row != nil && row.Problem != nil {
-			_, detail := describeProblem(row)
+			_, detail := phrase.DescribeProblem(row)
 			shown[detail] = true
 		}
 	}
@@ -116,8 +117,8 @@ func (r *Report) loadsTable() table {
 		column := columnOf(row.Metric)
 		cells := []string{
 			load,
-			cmp.Or(column.cell(r.variant(row.Variant)).Text, missing),
-			cmp.Or(column.cell(r.variant(row.Baseline)).Text, missing),
+			cmp.Or(column.cell(r.Variant(row.Variant)).Text, missing),
+			cmp.Or(column.cell(r.Variant(row.Baseline)).Text, missing),
 			formatPreciseDelta(row.Ratio),
 		}
 		if gate != nil {
@@ -128,10 +129,10 @@ func (r *Report) loadsTable() table {
 		switch {
 		case row.Problem != nil:
 			var detail string
-			verdict, detail = describeProblem(row)
+			verdict, detail = phrase.DescribeProblem(row)
 			if !shown[detail] {
 				shown[detail] = true
-				t.Notes = append(t.Notes, load+": "+formatProblem(row)+".")
+				t.Notes = append(t.Notes, load+": "+phrase.Problem(row)+".")
 			}
 		case row.Load == analysis.Geomean && row.Gate == analysis.GatePassed: // an average passes no build
 			verdict = ""
@@ -145,10 +146,10 @@ func (r *Report) loadsTable() table {
 func loadLabel(row, first *analysis.Comparison) string {
 	label := row.Load
 	if row.Name != first.Name {
-		label = joinNonEmpty(" ", label, row.Name)
+		label = phrase.Join(" ", label, row.Name)
 	}
 	if row.Metric != first.Metric {
-		label = joinNonEmpty(", ", label, columnOf(row.Metric).Name)
+		label = phrase.Join(", ", label, columnOf(row.Metric).Name)
 	}
 	return cmp.Or(label, "all operations")
 }

@@ -52,8 +52,8 @@ func TestGateProblems(t *testing.T) {
 		},
 	} {
 		g := &analysis.GateResult{Status: tt.status, MaxRegression: 0.05, Incomplete: true, Rows: []analysis.Comparison{
-			{Load: "op=get", Name: "build=new", Metric: metricThroughput, Gate: tt.status, Problem: tt.get},
-			{Load: "op=put", Name: "build=new", Metric: metricThroughput, Gate: tt.status, Problem: tt.put},
+			{Load: "op=get", Name: "build=new", Metric: results.MetricThroughput, Gate: tt.status, Problem: tt.get},
+			{Load: "op=put", Name: "build=new", Metric: results.MetricThroughput, Gate: tt.status, Problem: tt.put},
 		}}
 		assert.Equal(t, tt.conclusion, FormatGate(g))
 

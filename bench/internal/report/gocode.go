@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -34,7 +35,7 @@ func goCode(reports ...*Report) string {
 	case err != nil:
 		return fmt.Sprintf("// No code could be generated:\n// %s\n", sanitize(err.Error()))
 	case omissions.Len() > 0:
-		return joinNonEmpty("\n", code, omissions.String())
+		return phrase.Join("\n", code, omissions.String())
 	case code == "":
 		return "// No settings: either there is no best variant, or this program doesn't know its settings.\n" +
 			"// That is the case for external clusters, and for targets of another program or version.\n"
@@ -53,11 +54,11 @@ func (r *Report) bestVariants() (variants []*results.Variant, omitted []string) 
 			continue
 		}
 		if !r.favorsRaftkv(&result) {
-			subject := joinNonEmpty(" for ", "No settings", r.formatConditions(result.Conditions))
+			subject := phrase.Join(" for ", "No settings", r.FormatConditions(result.Conditions))
 			omitted = append(omitted, sanitize(subject)+": the run did not show raftkv to be the best target.")
 			continue
 		}
-		v := r.variant(result.Best).Variant
+		v := r.Variant(result.Best).Variant
 		if v.Config == nil {
 			continue
 		}
@@ -75,8 +76,8 @@ func (r *Report) favorsRaftkv(result *analysis.Result) bool {
 	isRaftkv := func(target string) bool {
 		return target == "" || target == results.TargetRaftkv || target == results.TargetDirect
 	}
-	isOther := func(id string) bool { return !isRaftkv(r.variant(id).Variant.Params["target"]) }
-	targets := r.valuesOf("target")
+	isOther := func(id string) bool { return !isRaftkv(r.Variant(id).Variant.Params["target"]) }
+	targets := r.ValuesOf("target")
 	switch {
 	case len(targets) == 1, !slices.ContainsFunc(targets, func(target string) bool { return !isRaftkv(target) }):
 		return true
@@ -95,7 +96,7 @@ func (r *Report) favorsRaftkv(result *analysis.Result) bool {
 
 // comparedSettings returns the best variant's values for the settings that a result compares.
 func (r *Report) comparedSettings(result *analysis.Result) map[string]string {
-	best := &r.variant(result.Best).Variant
+	best := &r.Variant(result.Best).Variant
 	settings := map[string]string{}
 	for axis, value := range best.Params {
 		if result.Conditions[axis] == "" {
@@ -104,7 +105,7 @@ func (r *Report) comparedSettings(result *analysis.Result) map[string]string {
 	}
 	if result.Kind == analysis.Ranking { // each variant has only the setting that it changes
 		for _, c := range result.Comparisons {
-			for name := range r.variant(c.Variant).Variant.Params {
+			for name := range r.Variant(c.Variant).Variant.Params {
 				settings[name] = best.Config[name]
 			}
 		}
@@ -113,7 +114,7 @@ func (r *Report) comparedSettings(result *analysis.Result) map[string]string {
 }
 
 func (r *Report) describeBest(result *analysis.Result) string {
-	name := result.Best + " " + r.variant(result.Best).Name
+	name := result.Best + " " + r.Variant(result.Best).Name
 	if result.Kind == analysis.Ranking && result.Best == result.Baseline {
 		name = "the defaults"
 	}
@@ -127,5 +128,5 @@ func (r *Report) describeBest(result *analysis.Result) string {
 	case len(result.Contenders) > 0:
 		name += ", not significantly better than every other variant"
 	}
-	return joinNonEmpty(": ", r.formatConditions(result.Conditions), name)
+	return phrase.Join(": ", r.FormatConditions(result.Conditions), name)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
@@ -92,12 +93,12 @@ func (e *indexEntry) matches(query string) bool {
 
 // workload summarizes what a run measured: its targets, and the settings that they share.
 func (r *Report) workload() string {
-	targets := r.valuesOf("target")
+	targets := r.ValuesOf("target")
 	if i := slices.Index(targets, ""); i >= 0 {
 		targets[i] = results.TargetRaftkv
 	}
 	settings := slices.DeleteFunc(r.fixedSettings(), func(p property) bool { return p.Name == "target" })
-	return joinNonEmpty(", ", humanize.List(targets), formatProperties(settings))
+	return phrase.Join(", ", humanize.List(targets), formatProperties(settings))
 }
 
 func serveIndex(w http.ResponseWriter, root, query string) {

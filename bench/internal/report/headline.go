@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -20,7 +21,7 @@ func (r *Report) headline() string {
 		return len(result.Comparisons) > 0 && result.Conditions["clients"] != "1"
 	})
 	withFault := slices.IndexFunc(all, func(result analysis.Result) bool {
-		return result.Best != "" && r.variant(result.Best).Variant.Config["events"] != "none"
+		return result.Best != "" && r.Variant(result.Best).Variant.Config["events"] != "none"
 	})
 	switch kind := r.Summary.Kind; {
 	case kind == analysis.ThroughputExperiment:
@@ -60,7 +61,7 @@ func (r *Report) throughputHeadline() string {
 	}
 	separator := ": "
 	for _, variant := range r.Run.MeasuredVariants() {
-		v := r.variant(variant.ID)
+		v := r.Variant(variant.ID)
 		if !v.Worked() {
 			if !r.Run.Complete { // the fastest variant may be among the missing ones
 				separator = " so far: "
@@ -72,11 +73,11 @@ func (r *Report) throughputHeadline() string {
 			ops = append(ops, op)
 		}
 		key := workload{calls: variant.Params["calls"], op: op}
-		peak[key] = max(peak[key], v.Metrics[metricThroughput].Center)
+		peak[key] = max(peak[key], v.Metrics[results.MetricThroughput].Center)
 
-		p50 := v.Metrics[metricP50].Center
-		if singleClient == "" && variant.Params["clients"] == "1" && !analysis.IsFailedLatency(metricP50, p50) {
-			subject := joinNonEmpty(" ", "Single-client", op, "latency")
+		p50 := v.Metrics[results.MetricP50].Center
+		if singleClient == "" && variant.Params["clients"] == "1" && !analysis.IsFailedLatency(results.MetricP50, p50) {
+			subject := phrase.Join(" ", "Single-client", op, "latency")
 			singleClient = fmt.Sprintf(" %s: %s (p50).", subject, humanize.Latency(p50))
 		}
 	}
@@ -86,7 +87,7 @@ func (r *Report) throughputHeadline() string {
 		var rates []string
 		for _, op := range ops {
 			if rate := peak[workload{calls: mode.calls, op: op}]; rate > 0 {
-				rates = append(rates, joinNonEmpty(" ", humanize.Count(rate), op))
+				rates = append(rates, phrase.Join(" ", humanize.Count(rate), op))
 			}
 		}
 		if len(rates) > 0 {
@@ -108,27 +109,27 @@ func operationOf(v *results.Variant) string {
 // raftkv's gRPC servers differ more than most stores do, so each of them counts as a store.
 func (r *Report) storesHeadline(result *analysis.Result) string {
 	storeOf := func(id string) string {
-		params := r.variant(id).Variant.Params
+		params := r.Variant(id).Variant.Params
 		if server := params["grpc-server"]; server != "" {
-			return params["target"] + " (" + formatSetting("grpc-server", server) + ")"
+			return params["target"] + " (" + phrase.Setting("grpc-server", server) + ")"
 		}
 		return params["target"]
 	}
-	baseline := r.variant(result.Baseline)
+	baseline := r.Variant(result.Baseline)
 
 	load := "concurrent clients"
 	if clients := cmp.Or(result.Conditions["clients"], baseline.Variant.Config["clients"]); clients != "" {
 		load = clients + " clients"
 	}
 	isNamed := func(axis string) bool { return axis == "clients" || axis == "op" || axis == "workload" }
-	load = joinNonEmpty(", ", load, formatSettings(result.Conditions, slices.DeleteFunc(r.conditionAxes(), isNamed)))
+	load = phrase.Join(", ", load, phrase.Settings(result.Conditions, slices.DeleteFunc(r.ConditionAxes(), isNamed)))
 	if baseline.Variant.Config["calls"] != results.CallsBatched {
 		load += " and no client-side batching"
 	}
 	value := r.primaryValue(result, result.Baseline)
-	if result.Metric == metricThroughput {
-		rate := humanize.Count(baseline.Metrics[metricThroughput].Center)
-		value = joinNonEmpty(" ", rate, operationOf(&baseline.Variant), "ops/s")
+	if result.Metric == results.MetricThroughput {
+		rate := humanize.Count(baseline.Metrics[results.MetricThroughput].Center)
+		value = phrase.Join(" ", rate, operationOf(&baseline.Variant), "ops/s")
 	}
 	text := fmt.Sprintf("With %s, %s reaches %s.", load, storeOf(result.Baseline), value)
 
@@ -147,7 +148,7 @@ func (r *Report) storesHeadline(result *analysis.Result) string {
 	if len(others) > 0 {
 		intro := "The others compare as follows"
 		if slices.ContainsFunc(comparisons, func(c analysis.Comparison) bool { return c.Ratio.HasInterval() }) {
-			intro += ", with the " + ciLabel + " in brackets"
+			intro += ", with the " + phrase.CILabel + " in brackets"
 		}
 		text += fmt.Sprintf(" %s: %s.", intro, strings.Join(others, ", "))
 	}
@@ -171,13 +172,13 @@ func formatStoreRatio(c *analysis.Comparison) string {
 func (r *Report) downtimeHeadline(result *analysis.Result) string {
 	describe := func(v *analysis.VariantSummary, fallbackName string) string {
 		downtime := r.formatDowntime(&v.Variant, func(metric string) stats.Estimate { return v.Metrics[metric] })
-		return joinNonEmpty(" with ", downtime, cmp.Or(withElectionTimeout(v.Name, &v.Variant), fallbackName))
+		return phrase.Join(" with ", downtime, cmp.Or(phrase.WithElectionTimeout(v.Name, &v.Variant), fallbackName))
 	}
-	baseline := r.variant(result.Baseline)
+	baseline := r.Variant(result.Baseline)
 	clauses := []string{describe(baseline, "") + formatLeaderless(baseline)}
 	for _, c := range result.Comparisons {
 		if c.Problem == nil {
-			clauses = append(clauses, describe(r.variant(c.Variant), "the baseline"))
+			clauses = append(clauses, describe(r.Variant(c.Variant), "the baseline"))
 		}
 	}
 	fault := formatFirstEvent(baseline.Variant.Config["events"])
@@ -196,7 +197,7 @@ func formatLeaderless(v *analysis.VariantSummary) string {
 	if leaderless.Center == 0 || leaderless.Center > v.Metrics[results.MetricDowntime].Center {
 		return ""
 	}
-	duration := formatEstimate(results.MetricByKey(results.MetricLeaderless), leaderless)
+	duration := phrase.Estimate(results.MetricByKey(results.MetricLeaderless), leaderless)
 	if leaderless.Censored { // a new leader may never have been elected
 		return ", including " + duration + " without a new leader"
 	}
@@ -231,28 +232,28 @@ func (r *Report) loadsHeadline() string {
 	var exceptions []string
 	for _, c := range loads {
 		if c.Verdict != mean.Verdict && c.Ratio.Significant() {
-			exceptions = append(exceptions, formatEffect(&c)+" at "+c.Load)
+			exceptions = append(exceptions, phrase.Effect(&c)+" at "+c.Load)
 		}
 		for _, op := range c.ByOperation {
 			if op.Verdict == stats.Worse && op.Exceeds(r.Run.Experiment.Margin) && mean.Verdict != stats.Worse {
-				exceptions = append(exceptions, formatEffect(&op)+" at "+c.Load)
+				exceptions = append(exceptions, phrase.Effect(&op)+" at "+c.Load)
 			}
 		}
 	}
 
 	isTradeOff := func(result analysis.Result) bool { return result.Kind == analysis.TradeOff }
-	baseline := r.nameOf(loads[0].Baseline)
+	baseline := r.NameOf(loads[0].Baseline)
 	advice := "Compared with " + baseline
 	switch {
 	case len(exceptions) > 0, slices.ContainsFunc(r.Summary.Results, isTradeOff):
 	case mean.Verdict == stats.Better:
-		advice = fmt.Sprintf("Use %s instead of %s", orBaseline(mean.Name), baseline)
+		advice = fmt.Sprintf("Use %s instead of %s", phrase.OrBaseline(mean.Name), baseline)
 	case mean.Verdict == stats.Worse, mean.Ratio.Equivalent():
 		advice = "Keep " + baseline
 	}
-	text := fmt.Sprintf("%s: on average over %d loads, %s.", advice, len(loads), formatComparison(mean))
+	text := fmt.Sprintf("%s: on average over %d loads, %s.", advice, len(loads), phrase.Comparison(mean))
 	if len(exceptions) > 0 {
-		text += " Exceptions: " + humanize.ShortList(exceptions, maxNamed) + "."
+		text += " Exceptions: " + humanize.ShortList(exceptions, phrase.MaxNamed) + "."
 	}
 	return text
 }

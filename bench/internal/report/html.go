@@ -12,6 +12,7 @@ import (
 
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
@@ -42,7 +43,7 @@ var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"failures":           (*Report).failures,
 	"formatHeader":       formatHeader,
 	"formatTime":         func(t time.Time) string { return t.UTC().Format(timeLayout) },
-	"fullName":           (*Report).fullName,
+	"fullName":           (*Report).FullName,
 	"goCode":             goCode,
 	"histogramChart":     (*Report).histogramChart,
 	"incompleteNote":     (*Report).incompleteNote,
@@ -93,7 +94,7 @@ func (r *Report) elementID(name string) string { return url.PathEscape(r.Run.ID)
 func (r *Report) setup() []property {
 	properties := r.fixedSettings()
 	for i, p := range properties {
-		properties[i].Value = formatSettingValue(p.Name, p.Value)
+		properties[i].Value = phrase.SettingValue(p.Name, p.Value)
 	}
 
 	info := &r.Run.Experiment
@@ -132,10 +133,10 @@ var (
 func (r *Report) legend() []property {
 	var legend []property
 	add := func(axis string, describe func(value string) string) {
-		values := r.valuesOf(axis)
+		values := r.ValuesOf(axis)
 		for _, value := range values {
 			if description := describe(value); description != "" && len(values) > 1 {
-				legend = append(legend, property{Name: formatSetting(axis, value), Value: description})
+				legend = append(legend, property{Name: phrase.Setting(axis, value), Value: description})
 			}
 		}
 	}

@@ -24,7 +24,7 @@ func (r *Report) joinTable(maxVariants int) *table {
 			return row.Failed || row.Metrics[results.MetricJoinKeys].N == 0
 		})
 		for i, row := range rows[:min(len(rows), maxVariants-variants)] {
-			if conditions := r.formatConditions(row.Conditions); conditions != "" && (i == 0 || group.Title == "") {
+			if conditions := r.FormatConditions(row.Conditions); conditions != "" && (i == 0 || group.Title == "") {
 				t.addRow(conditions)
 			}
 			cells := []string{row.Name}

@@ -10,7 +10,7 @@ import (
 
 // The rates of a join are in every format, whether or not the catch-up time is the primary metric.
 func TestJoinRatesAreShown(t *testing.T) {
-	for _, metric := range []string{metricP99, results.MetricCatchUp} {
+	for _, metric := range []string{results.MetricP99, results.MetricCatchUp} {
 		b := newRunBuilder(1, results.ExperimentInfo{Name: "join", Metric: metric, Repetitions: 4, DurationS: 5})
 		b.addMeasured(200, 1e6, "events=join at 1s")
 		b.addTrials()

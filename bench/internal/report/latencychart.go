@@ -12,6 +12,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -99,7 +100,7 @@ func (r *Report) percentileChart() *chart {
 		c.Legend = nil
 	}
 
-	c.addCaption(capitalize(describeLoop(l.variants...)) + ", all repetitions merged.")
+	c.addCaption(phrase.Capitalize(describeLoop(l.variants...)) + ", all repetitions merged.")
 	if hasFailures {
 		c.addCaption("A line ends where its samples run out or its failed requests begin.")
 	} else {
@@ -126,7 +127,7 @@ func percentileSeries(h *results.Histogram, name string) series {
 		}
 		p := point{x: nines, y: stats.Estimate{Center: float64(latency)}}
 		if nines == end || nines > 0 && nines == math.Trunc(nines) {
-			p.tooltip = joinNonEmpty(", ", name, percentile+": "+humanize.Latency(latency))
+			p.tooltip = phrase.Join(", ", name, percentile+": "+humanize.Latency(latency))
 		}
 		line.points = append(line.points, p)
 		if nines == end {
@@ -149,7 +150,7 @@ func hasSamplesFor(h *results.Histogram, metric *results.Metric) bool {
 // samples for that.
 func (l *latencies) describeTails() string {
 	var metric *results.Metric
-	for _, key := range []string{metricP99, "p90-latency-ns", metricP50} {
+	for _, key := range []string{results.MetricP99, "p90-latency-ns", results.MetricP50} {
 		metric = results.MetricByKey(key)
 		hasTooFew := func(h *results.Histogram) bool { return !hasSamplesFor(h, metric) }
 		if !slices.ContainsFunc(l.histograms, hasTooFew) {
@@ -205,11 +206,11 @@ func (r *Report) histogramChartOf(v *analysis.VariantSummary, all *results.Histo
 	}
 	y := newAxis(0, slices.Max(shares), plotBottom, plotTop)
 
-	name := r.fullName(v)
+	name := r.FullName(v)
 	if isOnlyBaseline := v.Variant.Baseline && len(r.Summary.Results) == 1; isOnlyBaseline {
-		name = r.nameOf(v.Variant.ID)
+		name = r.NameOf(v.Variant.ID)
 	}
-	c := &chart{Title: joinNonEmpty(" of ", "Latency histogram", name)}
+	c := &chart{Title: phrase.Join(" of ", "Latency histogram", name)}
 	c.setXAxis(x, "latency", humanize.Latency[float64])
 	c.setYAxis(y, "share of "+requests, humanize.Percent)
 	for i, share := range shares {
@@ -220,7 +221,7 @@ func (r *Report) histogramChartOf(v *analysis.VariantSummary, all *results.Histo
 		}
 	}
 	var callouts []callout
-	for _, metric := range []*results.Metric{results.MetricByKey(metricP50), results.MetricByKey(metricP99)} {
+	for _, metric := range []*results.Metric{results.MetricByKey(results.MetricP50), results.MetricByKey(results.MetricP99)} {
 		if latency := quantile(metric.Quantile); hasSamplesFor(h, metric) {
 			callouts = append(callouts, callout{x: x.pixel(latency), text: metric.Name + " " + humanize.Latency(latency)})
 		}
@@ -230,7 +231,7 @@ func (r *Report) histogramChartOf(v *analysis.VariantSummary, all *results.Histo
 	c.Takeaway = fmt.Sprintf("The middle 80%% of %s %s took %s to %s, and the slowest took %s.",
 		humanize.Count(float64(h.Count())), requests,
 		humanize.Latency(quantile(0.1)), humanize.Latency(quantile(0.9)), humanize.Latency(h.MaxNs))
-	c.addCaption(capitalize(describeLoop(v)) + ", all repetitions merged.")
+	c.addCaption(phrase.Capitalize(describeLoop(v)) + ", all repetitions merged.")
 	if beyond := h.Share(time.Duration(edge(numBins)), math.MaxInt64); beyond > 0 {
 		c.addCaption(fmt.Sprintf("The slowest %s, over %s, are not shown.",
 			humanize.Count(math.Ceil(beyond*float64(h.Count()))), humanize.Latency(edge(numBins))))

@@ -96,7 +96,7 @@ func TestPercentileChart(t *testing.T) {
 // Failed requests are the slowest of all, so a line must not pass off the others as the whole tail.
 func TestPercentileChartEndsAtFailures(t *testing.T) {
 	r := uniformReport(4*time.Millisecond, 9*time.Millisecond)
-	r.variant("v02").Latency = uniformHistogram(9000, 9*time.Millisecond, 1000)
+	r.Variant("v02").Latency = uniformHistogram(9000, 9*time.Millisecond, 1000)
 	c := r.percentileChart()
 	end := c.Markers[len(c.Markers)-1]
 	assert.Equal(t, "codec=c1, slowest: 9 ms", end.Title)
@@ -184,7 +184,7 @@ func TestSaturationChart(t *testing.T) {
 	b.addMeasured(40e3, 1e6, "clients=16")
 	b.addTrials()
 	r := newReport(b.run)
-	r.variant("v01").Metrics[metricThroughput] = stats.Estimate{Center: 41e3, Lo: 30e3, Hi: 75e3, N: 4}
+	r.Variant("v01").Metrics[results.MetricThroughput] = stats.Estimate{Center: 41e3, Lo: 30e3, Hi: 75e3, N: 4}
 
 	c := r.saturationChart()
 	require.NotNil(t, c)

@@ -2,15 +2,13 @@ package report
 
 import (
 	"cmp"
-	"fmt"
-	"math"
 	"slices"
 	"strings"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
-	"raftlab/kv/setting"
 )
 
 // limitKey is the key of the column that says in words what happened at the message-size limit.
@@ -26,7 +24,7 @@ var limitColumn = column{Metric: results.Metric{
 // message exceeded the limit.
 func limitCell(v *analysis.VariantSummary) cell {
 	if v.Limit != nil {
-		return cell{Text: formatLimit(v.Limit, 1), Class: "bad note"}
+		return cell{Text: phrase.Limit(v.Limit, 1), Class: "bad note"}
 	}
 	countAppends := func(metric, fate string) string {
 		switch n := v.Metrics[metric].Center; n {
@@ -40,28 +38,7 @@ func limitCell(v *analysis.VariantSummary) cell {
 	}
 	retried := countAppends(results.MetricRetriedAppends, "rejected and retried in chunks")
 	dropped := countAppends(results.MetricDroppedAppends, "dropped as too large")
-	return cell{Text: joinNonEmpty(", ", retried, dropped), Class: "note"}
-}
-
-// formatLimit returns the predicate of a sentence whose subject is the given number of variants.
-func formatLimit(limit *results.Limit, variants int) string {
-	ending := ""
-	if variants == 1 {
-		ending = "s"
-	}
-	if limit.Kind == results.LimitStalls {
-		return fmt.Sprintf("stall%s on appends above %s", ending, setting.Size(limit.Bytes))
-	}
-	return fmt.Sprintf("reject%s values above %s", ending, formatMaxSize(limit.Bytes))
-}
-
-// formatMaxSize formats an upper limit with three significant digits. It rounds down, because the
-// limit is usually just below a round size that does not fit: "3.99 MiB", not "4 MiB".
-func formatMaxSize(bytes uint64) string {
-	size := float64(max(bytes, 1))
-	unit := math.Pow(1024, math.Floor(math.Log2(size)/10))
-	lastDigit := unit * math.Pow(10, math.Floor(math.Log10(size/unit))-2)
-	return humanize.Bytes(math.Floor(size/lastDigit) * lastDigit)
+	return cell{Text: phrase.Join(", ", retried, dropped), Class: "note"}
 }
 
 // concludeLimits names the variants of a result that stall or reject the values, in one sentence. It
@@ -70,7 +47,7 @@ func (r *Report) concludeLimits(result *analysis.Result) string {
 	var limits []results.Limit
 	names := map[results.Limit][]string{}
 	for _, id := range result.Variants {
-		v := r.variant(id)
+		v := r.Variant(id)
 		if v.Limit == nil {
 			continue
 		}
@@ -84,7 +61,7 @@ func (r *Report) concludeLimits(result *analysis.Result) string {
 	}
 	var clauses []string
 	for _, limit := range limits {
-		clauses = append(clauses, humanize.ShortList(names[limit], maxNamed)+" "+formatLimit(&limit, len(names[limit])))
+		clauses = append(clauses, humanize.ShortList(names[limit], phrase.MaxNamed)+" "+phrase.Limit(&limit, len(names[limit])))
 	}
 	return strings.Join(clauses, "; ") + "."
 }
@@ -95,7 +72,7 @@ func (r *Report) chunkingColumns(primary string) []string {
 	switch {
 	case primary == results.MetricCatchUp:
 		return slices.Concat(joinMetrics, []string{results.MetricCatchUpMessages, results.MetricCatchUpResent})
-	case slices.Contains(r.varyingAxes(), "chunking") && !slices.Contains(r.conditionAxes(), "chunking"):
+	case slices.Contains(r.VaryingAxes(), "chunking") && !slices.Contains(r.ConditionAxes(), "chunking"):
 		return []string{results.MetricChunksPerAppend}
 	}
 	return nil

@@ -25,13 +25,13 @@ func viewSteps(reports []*Report) []property {
 	var steps []property
 	page := filepath.Join(first.Dir, HTMLFile)
 	if _, err := os.Stat(page); err == nil { // a run that was killed has no page
-		location := shellQuote(page)
+		location := cli.ShellQuote(page)
 		if len(reports) > 1 {
 			location = HTMLFile + " in each run directory"
 		}
 		steps = append(steps, property{Name: "Open the HTML report", Value: location})
 	}
-	return append(steps, property{Name: "Browse all runs", Value: shellQuote(first.Run.Command[0]) + " view"})
+	return append(steps, property{Name: "Browse all runs", Value: cli.ShellQuote(first.Run.Command[0]) + " view"})
 }
 
 // minSuggestedGateRepetitions is the number of repetitions with which a regression gate can rule out
@@ -45,7 +45,7 @@ func nextSteps(reports ...*Report) []property {
 	if len(first.Run.Command) == 0 {
 		return nil
 	}
-	program := shellQuote(first.Run.Command[0])
+	program := cli.ShellQuote(first.Run.Command[0])
 
 	var steps []property
 	for i, r := range reports {
@@ -64,7 +64,7 @@ func nextSteps(reports ...*Report) []property {
 		if len(reports) > 1 {
 			name += fmt.Sprintf(" of experiment %d", i+1)
 		}
-		steps = append(steps, property{Name: name, Value: r.rerunCommand("--repetitions", strconv.Itoa(repetitions))})
+		steps = append(steps, property{Name: name, Value: r.RerunCommand("--repetitions", strconv.Itoa(repetitions))})
 	}
 
 	if len(reports) == 1 {
@@ -74,7 +74,7 @@ func nextSteps(reports ...*Report) []property {
 	if len(reports) == 1 && first.Dir != "" && !isUnconfirmed { // its code would be that of the start
 		best, _ := first.bestVariants()
 		if code, _ := experiment.GoCode(best...); code != "" {
-			command := program + " report " + shellQuote(first.Dir) + " --format go"
+			command := program + " report " + cli.ShellQuote(first.Dir) + " --format go"
 			steps = append(steps, property{Name: "Print the settings as Go code", Value: command})
 		}
 	}
@@ -95,9 +95,9 @@ func (r *Report) needsMoreRepetitions(result analysis.Result) bool {
 	return result.Kind != analysis.UseBest && result.MaxPossibleGain() > r.Run.Experiment.Margin
 }
 
-// rerunCommand returns the run's command line with the given value for a flag. It drops --out, so
+// RerunCommand returns the run's command line with the given value for a flag. It drops --out, so
 // that the command writes to a new directory.
-func (r *Report) rerunCommand(flag, value string) string {
+func (r *Report) RerunCommand(flag, value string) string {
 	return strings.Join(append(r.commandWithout("--out", flag), flag, value), " ")
 }
 
@@ -108,11 +108,8 @@ func (r *Report) commandWithout(dropped ...string) []string {
 		name, _, _ := strings.Cut(arg, "=")
 		isDroppedValue := i > 0 && slices.Contains(dropped, r.Run.Command[i-1])
 		if !isDroppedValue && !slices.Contains(dropped, name) {
-			words = append(words, shellQuote(arg))
+			words = append(words, cli.ShellQuote(arg))
 		}
 	}
 	return words
 }
-
-// shellQuote quotes s, if necessary, so that a POSIX shell reads it as one word.
-func shellQuote(s string) string { return cli.ShellQuote(s) }

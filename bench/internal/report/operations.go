@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
@@ -17,7 +18,7 @@ func (r *Report) operationsTable(maxVariants int) *table {
 	measured := r.Run.MeasuredVariants()
 	var mixed []*analysis.VariantSummary
 	for _, variant := range measured {
-		if v := r.variant(variant.ID); len(v.Operations) > 0 && !v.Failed {
+		if v := r.Variant(variant.ID); len(v.Operations) > 0 && !v.Failed {
 			mixed = append(mixed, v)
 		}
 	}
@@ -32,7 +33,7 @@ func (r *Report) operationsTable(maxVariants int) *table {
 			textColumns("op"),
 			numberColumns("downtime", "ops/s", "errors"),
 			numberColumns(percentiles...),
-			numberColumns(operationDeltaHeading(mixed), ciLabel),
+			numberColumns(operationDeltaHeading(mixed), phrase.CILabel),
 		),
 	}
 	if len(mixed) > maxVariants {
@@ -47,12 +48,12 @@ func (r *Report) operationsTable(maxVariants int) *table {
 	fewSamples := false
 	for _, v := range mixed {
 		if len(measured) > 1 {
-			t.addRow(cmp.Or(r.fullName(v), "baseline"))
+			t.addRow(cmp.Or(r.FullName(v), "baseline"))
 		}
 		for _, op := range v.Variant.OperationTypes() {
-			throughput := columnOf(op + "-" + metricThroughput).cell(v)
+			throughput := columnOf(op + "-" + results.MetricThroughput).cell(v)
 			downtime := columnOf(results.DowntimeMetric(op)).cell(v)
-			row := []string{op, downtime.plainText(), throughput.plainText(), formatCount(v.Operations[op].Errors)}
+			row := []string{op, downtime.plainText(), throughput.plainText(), phrase.Count(v.Operations[op].Errors)}
 			for _, percentile := range percentiles {
 				latency := columnOf(op + "-" + percentile + "-latency-ns").cell(v)
 				fewSamples = fewSamples || latency.FewSamples
@@ -87,13 +88,13 @@ func operationDeltaHeading(variants []*analysis.VariantSummary) string {
 		}
 	}
 	slices.Sort(latencies)
-	return joinNonEmpty(" ", strings.Join(slices.Compact(latencies), " or "), "vs baseline")
+	return phrase.Join(" ", strings.Join(slices.Compact(latencies), " or "), "vs baseline")
 }
 
 // highestP99 returns the highest p99 of a variant's operation types, in nanoseconds.
 func highestP99(v *analysis.VariantSummary) float64 {
 	highest := 0.0
-	for _, metric := range v.Variant.PerOperationMetrics(metricP99) {
+	for _, metric := range v.Variant.PerOperationMetrics(results.MetricP99) {
 		highest = max(highest, v.Metrics[metric].Center)
 	}
 	return highest

@@ -224,7 +224,7 @@ func TestOverviewWithoutPlateau(t *testing.T) {
 	assert.Equal(t, "avoid chunk-size=4KiB to 64KiB; the other sizes are inconclusive.", r.concludeCurveBriefly(unary))
 
 	for _, p := range unary.Points {
-		r.variant(p.Variant).Verdict = stats.Inconclusive
+		r.Variant(p.Variant).Verdict = stats.Inconclusive
 	}
 	assert.Contains(t, r.concludeCurveBriefly(unary), "inconclusive; 256KiB measured best")
 }

@@ -10,6 +10,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
@@ -37,7 +38,9 @@ func (o *Overview) keyResults() []property {
 // concludeThroughput gives the throughput of the featured variant, and of those that are compared
 // with it. It leaves out the in-process topology, which nobody would deploy.
 func (r *Report) concludeThroughput(featured *analysis.VariantSummary) string {
-	rateOf := func(v *analysis.VariantSummary) string { return humanize.Count(v.Metrics[metricThroughput].Center) }
+	rateOf := func(v *analysis.VariantSummary) string {
+		return humanize.Count(v.Metrics[results.MetricThroughput].Center)
+	}
 	var others []string
 	for _, v := range r.workingVariants() {
 		config := v.Variant.Config
@@ -63,7 +66,7 @@ func (r *Report) concludeThroughput(featured *analysis.VariantSummary) string {
 func (r *Report) concludeLatency(featured *analysis.VariantSummary) string {
 	describe := func(v *analysis.VariantSummary) string {
 		var percentiles []string
-		for _, metric := range []string{metricP50, metricP99, metricP999} {
+		for _, metric := range []string{results.MetricP50, results.MetricP99, results.MetricP999} {
 			if ms := formatMilliseconds(v, metric); ms != missing && ms != "failed" {
 				percentiles = append(percentiles, columnOf(metric).Name+" "+ms+" ms")
 			}
@@ -76,7 +79,7 @@ func (r *Report) concludeLatency(featured *analysis.VariantSummary) string {
 	text := describe(featured)
 	for _, v := range r.workingVariants() {
 		if v != featured && clientsOf(v) == 1 {
-			return joinNonEmpty(" ", text, describe(v))
+			return phrase.Join(" ", text, describe(v))
 		}
 	}
 	return text
@@ -97,7 +100,7 @@ func (o *Overview) leaderCPU() (total, byLayer string) {
 		return "", ""
 	}
 	leader := &o.Settings.Summary.Profiles.Leaders[0]
-	if !o.Settings.variant(leader.Variant).Variant.Baseline { // the baseline's profile trial has failed
+	if !o.Settings.Variant(leader.Variant).Variant.Baseline { // the baseline's profile trial has failed
 		return "", ""
 	}
 	const maxLayers = 6
@@ -119,7 +122,7 @@ func (r *Report) chunkSections() []curveSection {
 	for i := range r.Summary.Curves {
 		c := &r.Summary.Curves[i]
 		if j := slices.IndexFunc(sections, func(s curveSection) bool { return s.Title == r.curveTitle(c) }); j >= 0 {
-			name, conditions := describeTransfer(&r.variant(c.Points[0].Variant).Variant)
+			name, conditions := describeTransfer(&r.Variant(c.Points[0].Variant).Variant)
 			sections[j].Title = fmt.Sprintf("Chunk size, %s: %s", name, conditions)
 		}
 	}
@@ -140,7 +143,7 @@ func (o *Overview) profileSections() []*profileSection {
 	}
 	add(o.Settings, "small values")
 	if r := o.ChunkSize; r != nil && r.LeaderProfileDir() != "" {
-		name, _ := describeTransfer(&r.variant(r.Summary.Profiles.Leaders[0].Variant).Variant)
+		name, _ := describeTransfer(&r.Variant(r.Summary.Profiles.Leaders[0].Variant).Variant)
 		add(r, "large values, "+name)
 	} else {
 		add(r, "large values")
@@ -153,7 +156,7 @@ func (r *Report) settingsLegend() []property {
 	var legend []property
 	defaults := experiment.DefaultSettings()
 	for _, s := range defaults.All() {
-		if slices.Contains(r.varyingAxes(), s.Name) {
+		if slices.Contains(r.VaryingAxes(), s.Name) {
 			legend = append(legend, property{Name: s.Name, Value: s.Usage})
 		}
 	}

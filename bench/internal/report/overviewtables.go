@@ -11,6 +11,7 @@ import (
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -34,13 +35,13 @@ var clientPhrases = map[string]string{
 
 // throughputTable has a row for each variant that worked, with its throughput and latency.
 func (r *Report) throughputTable() table {
-	latencies := []string{metricP50, metricP99, metricP999}
+	latencies := []string{results.MetricP50, results.MetricP99, results.MetricP999}
 	var variants []*analysis.VariantSummary
 	var rates []stats.Estimate
 	for _, measured := range r.Run.MeasuredVariants() {
-		if v := r.variant(measured.ID); v.Worked() {
+		if v := r.Variant(measured.ID); v.Worked() {
 			variants = append(variants, v)
-			rates = append(rates, v.Metrics[metricThroughput])
+			rates = append(rates, v.Metrics[results.MetricThroughput])
 		}
 	}
 	if len(variants) == 0 {
@@ -61,7 +62,7 @@ func (r *Report) throughputTable() table {
 		config := v.Variant.Config
 		row := []string{
 			config["op"], cmp.Or(clientNames[config["calls"]], config["calls"]), describeCluster(&v.Variant),
-			config["clients"], formatThousands(rates[i].Center), cmp.Or(formatRange(rates[i], formatThousands), missing),
+			config["clients"], formatThousands(rates[i].Center), cmp.Or(phrase.Range(rates[i], formatThousands), missing),
 		}
 		for _, metric := range latencies {
 			row = append(row, formatMilliseconds(v, metric))
@@ -84,7 +85,7 @@ func describeCluster(v *results.Variant) string {
 }
 
 func formatValueSize(v *results.Variant) string {
-	return formatSettingValue("value-size", v.Config["value-size"]) + " values"
+	return phrase.SettingValue("value-size", v.Config["value-size"]) + " values"
 }
 
 // formatThousands formats a rate in the same unit whatever its size, so that a column lines up.
@@ -110,7 +111,7 @@ func formatMilliseconds(v *analysis.VariantSummary, metric string) string {
 func (r *Report) featuredVariant() *analysis.VariantSummary {
 	var featured *analysis.VariantSummary
 	for _, measured := range r.Run.MeasuredVariants() {
-		v := r.variant(measured.ID)
+		v := r.Variant(measured.ID)
 		switch {
 		case !v.Worked() || !measured.Baseline:
 		case featured == nil:
@@ -142,12 +143,12 @@ func (r *Report) curvesTable() table {
 
 	for i := range curves {
 		c := &curves[i]
-		variant := &r.variant(c.Points[0].Variant).Variant
+		variant := &r.Variant(c.Points[0].Variant).Variant
 		name, conditions := describeTransfer(variant)
 		primary := columnOf(c.Metrics[0])
 		baseline := r.curveBaseline(c)
 		t.groups = append(t.groups, columnGroup{first: len(t.columns), heading: name + ", " + conditions})
-		t.columns = slices.Concat(t.columns, numberColumns(primary.Name), textColumns(""), numberColumns("change", ciLabel))
+		t.columns = slices.Concat(t.columns, numberColumns(primary.Name), textColumns(""), numberColumns("change", phrase.CILabel))
 
 		longest := 0.0
 		for _, p := range c.Points {
@@ -164,7 +165,7 @@ func (r *Report) curvesTable() table {
 			if variant.Config["peer-transport"] != "unary" {
 				name += " (the default)"
 			}
-			t.Notes = append(t.Notes, capitalize(name)+": "+conclusion)
+			t.Notes = append(t.Notes, phrase.Capitalize(name)+": "+conclusion)
 		}
 	}
 	return t
@@ -178,7 +179,7 @@ func (r *Report) concludeCurveBriefly(c *analysis.Curve) string {
 	}
 	var slower []string // than the baseline
 	for _, p := range c.Points {
-		if r.variant(p.Variant).Verdict == stats.Worse {
+		if r.Variant(p.Variant).Verdict == stats.Worse {
 			slower = append(slower, p.Value)
 		}
 	}
@@ -205,13 +206,13 @@ func (r *Report) curveCells(p *analysis.CurvePoint, primary *column, baseline st
 		return []string{missing, "", "", ""}
 	}
 	cells := []string{primary.format(value), formatBar(value, longest, barWidth)}
-	switch ratio := r.variant(p.Variant).Ratio; {
+	switch ratio := r.Variant(p.Variant).Ratio; {
 	case p.Variant == baseline:
 		return append(cells, "", "baseline")
 	case ratio.N == 0:
 		return append(cells, "", "")
 	default:
-		return append(cells, formatDelta(ratio), formatDeltaBounds(ratio))
+		return append(cells, phrase.Delta(ratio), phrase.DeltaBounds(ratio))
 	}
 }
 
@@ -234,7 +235,7 @@ func (r *Report) settingsTable() table {
 		return table{}
 	}
 	result := &r.Summary.Results[0]
-	baseline := r.variant(result.Baseline)
+	baseline := r.Variant(result.Baseline)
 	config := baseline.Variant.Config
 	t := table{
 		Title: fmt.Sprintf("%s of %s, %s clients (%s); the defaults reach %s",
@@ -242,7 +243,7 @@ func (r *Report) settingsTable() table {
 			r.primaryValue(result, result.Baseline)),
 		columns: slices.Concat(
 			textColumns("setting", "default → tried"),
-			numberColumns(results.MetricByKey(result.Metric).Quantity, ciLabel),
+			numberColumns(results.MetricByKey(result.Metric).Quantity, phrase.CILabel),
 			textColumns("verdict"),
 		),
 		Notes: []string{r.rankingNote()},
@@ -250,12 +251,12 @@ func (r *Report) settingsTable() table {
 	for _, c := range withoutFailures(result.Comparisons) {
 		name := r.changedSetting(&c)
 		before, _ := r.describeChange(&c)
-		change := before + " → " + r.variant(c.Variant).Variant.Params[name]
+		change := before + " → " + r.Variant(c.Variant).Variant.Params[name]
 		delta := missing
 		if c.Ratio.N > 0 {
-			delta = formatDelta(c.Ratio)
+			delta = phrase.Delta(c.Ratio)
 		}
-		t.addRow(name, change, delta, cmp.Or(formatDeltaBounds(c.Ratio), missing), formatVerdict(c.Ratio))
+		t.addRow(name, change, delta, cmp.Or(phrase.DeltaBounds(c.Ratio), missing), formatVerdict(c.Ratio))
 	}
 	return t
 }
@@ -266,7 +267,7 @@ func formatVerdict(ratio stats.Estimate) string {
 	case ratio.Significant():
 		return "significant"
 	case ratio.Equivalent():
-		return formatEquivalence(ratio)
+		return phrase.Equivalence(ratio)
 	}
 	return "inconclusive"
 }

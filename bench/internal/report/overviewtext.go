@@ -11,7 +11,9 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
+	"raftlab/internal/cli"
 )
 
 // maxOverviewLines leaves five lines of a 60-line screen for the progress of `make bench`.
@@ -109,7 +111,7 @@ func (o *Overview) header() string {
 	if total := last.Ended.Sub(first.Started); total > 0 {
 		duration = humanize.Seconds(total.Round(time.Second).Seconds())
 	}
-	return sanitize(joinNonEmpty(" · ", formatBuild(first.Environment), nodes, hardware, duration))
+	return sanitize(phrase.Join(" · ", formatBuild(first.Environment), nodes, hardware, duration))
 }
 
 // describeLoad identifies a row of the throughput table.
@@ -200,14 +202,14 @@ func (r *Report) shortWarning(w *analysis.Warning) string {
 	remedy := fmt.Sprintf("; try --repetitions %d", 2*r.Run.Experiment.Repetitions)
 	switch w.Kind {
 	case analysis.WarnControlInconclusive:
-		return "noisy A/A control (two identical clusters): " + formatDeltaBounds(w.Estimate) + remedy
+		return "noisy A/A control (two identical clusters): " + phrase.DeltaBounds(w.Estimate) + remedy
 	case analysis.WarnControlDiffers:
-		return "identical clusters differ (A/A control): " + formatDeltaBounds(w.Estimate) + remedy
+		return "identical clusters differ (A/A control): " + phrase.DeltaBounds(w.Estimate) + remedy
 	case analysis.WarnLag:
 		return formatLag(w)
 	case analysis.WarnDrift:
-		drift := fmt.Sprintf("speed changed by %s within the trials; %s", formatDelta(w.Estimate), r.driftRemedy(w))
-		return joinNonEmpty(": ", w.Name, drift)
+		drift := fmt.Sprintf("speed changed by %s within the trials; %s", phrase.Delta(w.Estimate), r.driftRemedy(w))
+		return phrase.Join(": ", w.Name, drift)
 	default:
 		return r.formatWarning(w)
 	}
@@ -230,12 +232,12 @@ func (o *Overview) paths() []property {
 	var paths []property
 	dir := results.ShortPath(o.Dir)
 	if _, err := os.Stat(filepath.Join(dir, HTMLFile)); err == nil { // an overview that was killed has no page
-		paths = append(paths, property{Name: "Report", Value: shellQuote(filepath.Join(dir, HTMLFile))})
+		paths = append(paths, property{Name: "Report", Value: cli.ShellQuote(filepath.Join(dir, HTMLFile))})
 	}
 	if o.Settings != nil && o.Settings.LeaderProfileDir() != "" {
 		profile := filepath.Join(o.Settings.LeaderProfileDir(), results.CPUProfileFile)
 		if below, err := filepath.Rel(o.Dir, profile); err == nil {
-			paths = append(paths, property{Name: "Profile", Value: pprofViewer + " " + shellQuote(filepath.Join(dir, below))})
+			paths = append(paths, property{Name: "Profile", Value: pprofViewer + " " + cli.ShellQuote(filepath.Join(dir, below))})
 		}
 	}
 	return paths

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
@@ -65,7 +66,7 @@ func describeCondition(name, value string) string {
 	if phrase, ok := conditionPhrases[name+"="+value]; ok {
 		return phrase
 	}
-	quantity := spaceUnit(formatSettingValue(name, value))
+	quantity := spaceUnit(phrase.SettingValue(name, value))
 	switch name {
 	case "max-message-size":
 		return quantity + " limit"
@@ -79,9 +80,9 @@ func describeCondition(name, value string) string {
 		clients, _ := strconv.Atoi(value)
 		return humanize.Plural(clients, "client")
 	case "rate":
-		return cmp.Or(specialMeaning(name, value), "open loop at "+value+" ops/s")
+		return cmp.Or(phrase.SpecialMeaning(name, value), "open loop at "+value+" ops/s")
 	}
-	return formatSetting(name, value)
+	return phrase.Setting(name, value)
 }
 
 // describeLink describes the network between the nodes.
@@ -122,7 +123,7 @@ func (r *Report) resultTitle(result *analysis.Result) string {
 	if len(r.Summary.Results) == 1 {
 		return ""
 	}
-	return capitalize(strings.Join(inWords(result.Conditions), ", "))
+	return phrase.Capitalize(strings.Join(inWords(result.Conditions), ", "))
 }
 
 // These maps name the values of the settings that variantLabels does not show literally.
@@ -147,7 +148,7 @@ var (
 
 // variantLabels returns the cells that identify a variant within its excerptGroup, with their headings.
 func (r *Report) variantLabels(v *results.Variant) []property {
-	compared := slices.DeleteFunc(r.varyingAxes(), func(axis string) bool {
+	compared := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
 		return slices.ContainsFunc(r.Summary.Results, func(result analysis.Result) bool {
 			return result.Conditions[axis] != ""
 		})
@@ -158,7 +159,7 @@ func (r *Report) variantLabels(v *results.Variant) []property {
 	case r.Summary.Kind == analysis.DowntimeExperiment:
 		return []property{
 			{Name: "event", Value: describeEvent(v)},
-			{Name: "election timeout", Value: electionTimeout(v)},
+			{Name: "election timeout", Value: phrase.ElectionTimeout(v)},
 		}
 	case slices.Contains(compared, "calls") && slices.Contains(compared, "grpc-server"):
 		return []property{
@@ -173,7 +174,7 @@ func (r *Report) variantLabels(v *results.Variant) []property {
 		if axis == "events" {
 			labels = append(labels, property{Name: "event", Value: describeEvent(v)})
 		} else {
-			labels = append(labels, property{Name: axis, Value: formatSettingValue(axis, v.Params[axis])})
+			labels = append(labels, property{Name: axis, Value: phrase.SettingValue(axis, v.Params[axis])})
 		}
 	}
 	return labels
@@ -192,7 +193,7 @@ func (r *Report) describeVariant(id string) string {
 			value, isSetting := group.rows[i].Variant.Params[l.Name]
 			switch {
 			case isSetting:
-				parts = append(parts, formatSetting(l.Name, value))
+				parts = append(parts, phrase.Setting(l.Name, value))
 			case j == 0, l.Value == "": // a store or an event needs no heading
 				parts = append(parts, l.Value)
 			default:
@@ -200,7 +201,7 @@ func (r *Report) describeVariant(id string) string {
 			}
 		}
 	}
-	return joinNonEmpty(", ", parts...)
+	return phrase.Join(", ", parts...)
 }
 
 // describeStore names a variant's store, together with its other compared settings.
@@ -212,7 +213,7 @@ func describeStore(v *results.Variant, compared []string) string {
 		case axis == "grpc-server":
 			parts = append(parts, value+" server")
 		default:
-			parts = append(parts, formatSetting(axis, value))
+			parts = append(parts, phrase.Setting(axis, value))
 		}
 	}
 	return strings.Join(parts, ", ")

@@ -12,8 +12,10 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/cli"
 )
 
 // pprofViewer is the command that opens profiles in a browser.
@@ -95,7 +97,7 @@ func (r *Report) profileSection() *profileSection {
 
 // profileName names a profiled variant by what distinguishes it from those it is compared with.
 func (r *Report) profileName(id string) string {
-	v := r.variant(id)
+	v := r.Variant(id)
 	leaders := r.Summary.Profiles.Leaders
 	switch {
 	case len(leaders) > 2 && len(r.Summary.Results) > 1:
@@ -104,7 +106,7 @@ func (r *Report) profileName(id string) string {
 	case v.Variant.Baseline:
 		return "the baseline"
 	}
-	return cmp.Or(r.fullName(v), id)
+	return cmp.Or(r.FullName(v), id)
 }
 
 // profileConditions lists the conditions under which the first variant was profiled, if the run has
@@ -112,7 +114,7 @@ func (r *Report) profileName(id string) string {
 func (r *Report) profileConditions() string {
 	for _, result := range r.Summary.Results {
 		if len(r.Summary.Results) > 1 && slices.Contains(result.Variants, r.Summary.Profiles.Leaders[0].Variant) {
-			return r.formatConditions(result.Conditions)
+			return r.FormatConditions(result.Conditions)
 		}
 	}
 	return ""
@@ -143,7 +145,7 @@ func (r *Report) concludeProfiles() []string {
 
 	second := &p.Leaders[1]
 	text := fmt.Sprintf("With %s, it uses %s per %s (%s).", r.profileName(second.Variant),
-		humanize.Latency(second.CPUNs), p.Unit, formatDelta(stats.Estimate{Center: second.CPUNs / first.CPUNs}))
+		humanize.Latency(second.CPUNs), p.Unit, phrase.Delta(stats.Estimate{Center: second.CPUNs / first.CPUNs}))
 	if i := slices.IndexFunc(p.Change.Layers, func(c analysis.CPUChange) bool { return c.ExceedsNoise }); i >= 0 {
 		c := p.Change.Layers[i]
 		text += fmt.Sprintf(" The largest change is %s in %s.", formatCPUChange(c.DeltaNs(), first.CPUNs), layerName(c.Name))
@@ -318,7 +320,7 @@ func (r *Report) pprofCommand(variant string) string {
 			file := path.Base(name)
 			isWanted := file == results.CPUProfileFile && (t.LeaderProfile == nil || t.LeaderProfile.Dir == dir)
 			if p := r.profilePath(dir, file); isWanted && p != "" {
-				paths = append(paths, shellQuote(p))
+				paths = append(paths, cli.ShellQuote(p))
 			}
 		}
 	}
@@ -340,7 +342,7 @@ func (r *Report) diffCommand() string {
 	if baseline == "" || variant == "" {
 		return ""
 	}
-	return pprofViewer + " -diff_base " + shellQuote(baseline) + " " + shellQuote(variant)
+	return pprofViewer + " -diff_base " + cli.ShellQuote(baseline) + " " + cli.ShellQuote(variant)
 }
 
 // profileSteps returns, for each run, the command that opens the CPU profile of its baseline's leader.
@@ -359,7 +361,7 @@ func profileSteps(reports []*Report) []property {
 			name += fmt.Sprintf(" (only %d samples)", leader.Samples)
 		}
 		file := filepath.Join(dir, results.CPUProfileFile)
-		steps = append(steps, property{Name: name, Value: pprofViewer + " " + shellQuote(file)})
+		steps = append(steps, property{Name: name, Value: pprofViewer + " " + cli.ShellQuote(file)})
 	}
 	return steps
 }

@@ -9,6 +9,7 @@ import (
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -23,7 +24,7 @@ func (r *Report) concludeRanking(result *analysis.Result) string {
 		switch {
 		case !c.Exceeds(margin):
 		case c.Verdict == stats.Worse:
-			worse = append(worse, formatNamedDelta(&c))
+			worse = append(worse, phrase.NamedDelta(&c))
 		case c.Improves(margin):
 			better = append(better, c)
 			gainIsLargest = gainIsLargest || len(worse) == 0
@@ -36,14 +37,14 @@ func (r *Report) concludeRanking(result *analysis.Result) string {
 		for _, c := range result.Comparisons {
 			ratios = append(ratios, c.Ratio)
 		}
-		return "Keep the defaults: every setting is " + formatEquivalence(ratios...) + "."
+		return "Keep the defaults: every setting is " + phrase.Equivalence(ratios...) + "."
 	}
-	advice := joinNonEmpty(" ", r.recommendSettings(result, better), r.formatGuarantees(better))
+	advice := phrase.Join(" ", r.recommendSettings(result, better), r.formatGuarantees(better))
 	slowdowns := formatSlowdowns(result.Metric, worse)
 	if gainIsLargest {
-		return joinNonEmpty(" ", advice, slowdowns)
+		return phrase.Join(" ", advice, slowdowns)
 	}
-	return joinNonEmpty(" ", slowdowns, advice)
+	return phrase.Join(" ", slowdowns, advice)
 }
 
 // formatGuarantees names the better settings that their target declares to affect a guarantee, or
@@ -69,13 +70,13 @@ func formatSlowdowns(metric string, worse []string) string {
 		return ""
 	}
 	noun := "regression"
-	if isRate(results.MetricByKey(metric)) || results.IsLatency(metric) {
+	if phrase.IsRate(results.MetricByKey(metric)) || results.IsLatency(metric) {
 		noun = "slowdown"
 	}
 	if len(worse) > 1 {
 		noun += "s"
 	}
-	return fmt.Sprintf("Largest %s: %s.", noun, strings.Join(worse[:min(len(worse), maxNamed)], ", "))
+	return fmt.Sprintf("Largest %s: %s.", noun, strings.Join(worse[:min(len(worse), phrase.MaxNamed)], ", "))
 }
 
 // recommendSettings recommends the combination of all better settings if it was measured to gain
@@ -89,12 +90,12 @@ func (r *Report) recommendSettings(result *analysis.Result, better []analysis.Co
 	}
 
 	best := &better[0]
-	advice := fmt.Sprintf("Try %s: %s.", best.Name, formatEffect(best))
+	advice := fmt.Sprintf("Try %s: %s.", best.Name, phrase.Effect(best))
 	switch {
 	case r.restoresDefault(best):
-		advice = fmt.Sprintf("Keep the default %s: %s.", best.Name, formatEffect(best))
+		advice = fmt.Sprintf("Keep the default %s: %s.", best.Name, phrase.Effect(best))
 	case r.changedSetting(best) == "gomaxprocs": // a node with dedicated cores should use them all
-		advice = fmt.Sprintf("If nodes share cores, try %s: %s.", best.Name, formatEffect(best))
+		advice = fmt.Sprintf("If nodes share cores, try %s: %s.", best.Name, phrase.Effect(best))
 	}
 
 	switch combined := result.Combined; {
@@ -110,9 +111,9 @@ func (r *Report) recommendSettings(result *analysis.Result, better []analysis.Co
 	case !combined.Ratio.HasInterval():
 		return fmt.Sprintf("%s The combination %s has no result.", advice, combined.Name)
 	case combined.ClearlyWorseThan(best):
-		return fmt.Sprintf("%s The combination %s is worse than that: %s.", advice, combined.Name, formatEffect(combined))
+		return fmt.Sprintf("%s The combination %s is worse than that: %s.", advice, combined.Name, phrase.Effect(combined))
 	default:
-		return fmt.Sprintf("%s The combination %s is not clearly better: %s.", advice, combined.Name, formatEffect(combined))
+		return fmt.Sprintf("%s The combination %s is not clearly better: %s.", advice, combined.Name, phrase.Effect(combined))
 	}
 }
 
@@ -131,17 +132,17 @@ func (r *Report) recommendCombination(combined *analysis.Comparison, better []an
 	}
 	switch {
 	case len(defaults) == 0:
-		return fmt.Sprintf("Try the combination %s: %s.", combined.Name, formatEffect(combined))
+		return fmt.Sprintf("Try the combination %s: %s.", combined.Name, phrase.Effect(combined))
 	case len(others) == 0:
-		return fmt.Sprintf("Keep the defaults %s: together %s.", humanize.List(defaults), formatEffect(combined))
+		return fmt.Sprintf("Keep the defaults %s: together %s.", humanize.List(defaults), phrase.Effect(combined))
 	}
 	return fmt.Sprintf("Keep the default %s, and try %s: together %s.",
-		humanize.List(defaults), humanize.List(others), formatEffect(combined))
+		humanize.List(defaults), humanize.List(others), phrase.Effect(combined))
 }
 
 // restoresDefault reports whether a variant changes a setting of raftkv to its default value.
 func (r *Report) restoresDefault(c *analysis.Comparison) bool {
-	v := &r.variant(c.Variant).Variant
+	v := &r.Variant(c.Variant).Variant
 	name := r.changedSetting(c)
 	defaults := experiment.DefaultSettings()
 	resolved := defaults // with "auto" replaced by what it means
@@ -153,10 +154,10 @@ func (r *Report) restoresDefault(c *analysis.Comparison) bool {
 // rankingTable has a row for each setting with a significant effect. Its notes list the others.
 func (r *Report) rankingTable(result *analysis.Result) table {
 	t := table{
-		Title: joinNonEmpty("; ", r.formatConditions(result.Conditions), r.describeBaseline(result)),
+		Title: phrase.Join("; ", r.FormatConditions(result.Conditions), r.describeBaseline(result)),
 		columns: slices.Concat(
 			textColumns("setting", "baseline"),
-			numberColumns(results.MetricByKey(result.Metric).Quantity, ciLabel),
+			numberColumns(results.MetricByKey(result.Metric).Quantity, phrase.CILabel),
 			textColumns("in your own service"),
 		),
 	}
@@ -170,20 +171,20 @@ func (r *Report) rankingTable(result *analysis.Result) table {
 			t.addRow(c.Name, before, "failed", "", "")
 		case c.Warning != nil:
 			t.addRow(c.Name, before, "inconclusive", "", "")
-			warnings = append(warnings, c.Name+" is inconclusive: "+formatIncomparable(c.Warning)+".")
+			warnings = append(warnings, c.Name+" is inconclusive: "+phrase.Incomparable(c.Warning)+".")
 		case c.Ratio.Significant():
-			t.addRow(c.Name, before, formatDelta(c.Ratio), formatDeltaBounds(c.Ratio), counterpart)
+			t.addRow(c.Name, before, phrase.Delta(c.Ratio), phrase.DeltaBounds(c.Ratio), counterpart)
 		case c.Ratio.Equivalent():
 			equivalentRatios = append(equivalentRatios, c.Ratio)
-			equivalent = append(equivalent, c.Name+" "+formatDeltaBounds(c.Ratio))
+			equivalent = append(equivalent, c.Name+" "+phrase.DeltaBounds(c.Ratio))
 		case c.Ratio.HasInterval():
-			inconclusive = append(inconclusive, c.Name+" "+formatDeltaBounds(c.Ratio))
+			inconclusive = append(inconclusive, c.Name+" "+phrase.DeltaBounds(c.Ratio))
 		default:
 			tooFew = append(tooFew, c.Name)
 		}
 	}
 	if c := result.Combined; c != nil && c.Ratio.N > 0 {
-		t.addRow("all improvements combined", "", formatDelta(c.Ratio), formatDeltaBounds(c.Ratio), "")
+		t.addRow("all improvements combined", "", phrase.Delta(c.Ratio), phrase.DeltaBounds(c.Ratio), "")
 	}
 	t.dropColumns(len(t.columns))
 
@@ -193,8 +194,8 @@ func (r *Report) rankingTable(result *analysis.Result) table {
 			t.Notes = append(t.Notes, label+": "+strings.Join(settings, ", "))
 		}
 	}
-	verdict := formatEquivalence(equivalentRatios...)
-	addList(capitalize(verdict), equivalent)
+	verdict := phrase.Equivalence(equivalentRatios...)
+	addList(phrase.Capitalize(verdict), equivalent)
 	addList("Inconclusive", inconclusive)
 	addList("Too few repetitions", tooFew)
 	return t
@@ -202,10 +203,10 @@ func (r *Report) rankingTable(result *analysis.Result) table {
 
 // describeBaseline gives the absolute throughput and latency that a ranking's changes refer to.
 func (r *Report) describeBaseline(result *analysis.Result) string {
-	v := r.variant(result.Baseline)
-	metrics := []string{metricThroughput, metricP50, metricP99}
+	v := r.Variant(result.Baseline)
+	metrics := []string{results.MetricThroughput, results.MetricP50, results.MetricP99}
 	const largeValueBytes = 4096
-	if v.Metrics[results.MetricBytesPerSecond].Center >= largeValueBytes*v.Metrics[metricThroughput].Center {
+	if v.Metrics[results.MetricBytesPerSecond].Center >= largeValueBytes*v.Metrics[results.MetricThroughput].Center {
 		metrics = slices.Insert(metrics, 1, results.MetricBytesPerSecond)
 	}
 	if !slices.Contains(metrics, result.Metric) {
@@ -215,7 +216,7 @@ func (r *Report) describeBaseline(result *analysis.Result) string {
 	var values []string
 	for _, metric := range metrics {
 		if e := v.Metrics[metric]; e.Center > 0 {
-			value := formatMetric(metric, e)
+			value := phrase.Metric(metric, e)
 			if columnOf(metric).cell(v).FewSamples {
 				value += " (few samples)"
 			}
@@ -238,8 +239,8 @@ func (r *Report) describeBaseline(result *analysis.Result) string {
 // changedSetting returns the name of the first setting in which a variant differs from its
 // baseline.
 func (r *Report) changedSetting(c *analysis.Comparison) string {
-	v := &r.variant(c.Variant).Variant
-	baseline := &r.variant(v.BaselineID).Variant
+	v := &r.Variant(c.Variant).Variant
+	baseline := &r.Variant(v.BaselineID).Variant
 	for _, axis := range r.Run.Experiment.Axes {
 		if value, ok := v.Params[axis]; ok && baseline.Params[axis] != value {
 			return axis
@@ -255,7 +256,7 @@ func (r *Report) describeChange(c *analysis.Comparison) (before, counterpart str
 	if name == "" {
 		return "", ""
 	}
-	baseline := r.variant(r.variant(c.Variant).Variant.BaselineID)
+	baseline := r.Variant(r.Variant(c.Variant).Variant.BaselineID)
 	before = baseline.Variant.Config[name]
 	target := cmp.Or(baseline.Variant.Config["target"], results.TargetRaftkv)
 	zeroIsAuto := slices.Contains([]string{"gomaxprocs", "grpc-window", "grpc-write-buffer"}, name)

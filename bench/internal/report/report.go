@@ -75,8 +75,8 @@ func (r *Report) Save() error {
 	)
 }
 
-// variant returns the summary of the variant with the given ID, or an empty one if there is none.
-func (r *Report) variant(id string) *analysis.VariantSummary {
+// Variant returns the summary of the variant with the given ID, or an empty one if there is none.
+func (r *Report) Variant(id string) *analysis.VariantSummary {
 	i := slices.IndexFunc(r.Summary.Variants, func(v analysis.VariantSummary) bool { return v.Variant.ID == id })
 	if i < 0 {
 		return &analysis.VariantSummary{Variant: results.Variant{ID: id}}

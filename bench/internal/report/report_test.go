@@ -22,6 +22,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/experiment"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
@@ -265,7 +266,7 @@ func TestRankingWithoutEffectsHasNoTable(t *testing.T) {
 	r.reanalyze()
 	text := renderText(t, r)
 	assert.Contains(t, text, "Equivalent within 2%: batching=none [")
-	assert.NotContains(t, text, ciLabel)
+	assert.NotContains(t, text, phrase.CILabel)
 	assert.NotContains(t, renderHTML(t, r), "in your own service")
 }
 
@@ -371,7 +372,7 @@ func TestFastPathShare(t *testing.T) {
 		}
 	}
 	r.reanalyze()
-	assert.InDelta(t, 0.99, r.variant("v01").Metrics[results.MetricFastPathFraction].Center, 1e-9)
+	assert.InDelta(t, 0.99, r.Variant("v01").Metrics[results.MetricFastPathFraction].Center, 1e-9)
 	outputs := renderBoth(t, r)
 	assert.Contains(t, outputs["text"], "Raft messages on the peer fast path: from 0% (batching=none) to 99% (default).")
 	assert.Contains(t, outputs["HTML"], results.MetricByKey(results.MetricFastPathFraction).Title)

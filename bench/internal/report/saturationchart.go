@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -24,24 +25,24 @@ type loadLine struct {
 func (l loadLine) saturationPoint() *analysis.VariantSummary {
 	peak := 0.0
 	for _, v := range l.variants {
-		peak = max(peak, v.Metrics[metricThroughput].Center)
+		peak = max(peak, v.Metrics[results.MetricThroughput].Center)
 	}
 	isSaturated := func(v *analysis.VariantSummary) bool {
-		return v.Metrics[metricThroughput].Center >= saturationMargin*peak
+		return v.Metrics[results.MetricThroughput].Center >= saturationMargin*peak
 	}
 	return l.variants[max(0, slices.IndexFunc(l.variants, isSaturated))]
 }
 
 // loadLines groups the variants by all settings but one, and returns the longest lines first.
 func (r *Report) loadLines(setting string) []loadLine {
-	others := slices.DeleteFunc(r.varyingAxes(), func(axis string) bool { return axis == setting })
+	others := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool { return axis == setting })
 	load := func(v *analysis.VariantSummary) float64 { return analysis.LoadValue(v.Variant.Config[setting]) }
 	var lines []loadLine
 	for _, v := range r.workingVariants() {
-		if p99 := v.Metrics[metricP99].Center; load(v) <= 0 || p99 <= 0 || analysis.IsFailedLatency(metricP99, p99) {
+		if p99 := v.Metrics[results.MetricP99].Center; load(v) <= 0 || p99 <= 0 || analysis.IsFailedLatency(results.MetricP99, p99) {
 			continue
 		}
-		name := formatSettings(v.Variant.Params, others)
+		name := phrase.Settings(v.Variant.Params, others)
 		i := slices.IndexFunc(lines, func(l loadLine) bool { return l.name == name })
 		if i < 0 {
 			i = len(lines)
@@ -64,7 +65,7 @@ func (r *Report) saturationChart() *chart {
 		return nil
 	}
 	for _, setting := range []string{"rate", "clients"} {
-		if !slices.Contains(r.varyingAxes(), setting) {
+		if !slices.Contains(r.VaryingAxes(), setting) {
 			continue
 		}
 		if lines := r.loadLines(setting); len(lines) > 0 && len(lines[0].variants) > 1 {
@@ -83,12 +84,12 @@ func (r *Report) lineNames(setting string, lines []loadLine) []string {
 	canShorten := len(lines) > 2
 	for _, l := range lines[1:] {
 		params := l.variants[0].Variant.Params
-		changed := slices.DeleteFunc(r.varyingAxes(), func(axis string) bool {
+		changed := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
 			return axis == setting || params[axis] == first[axis]
 		})
 		canShorten = canShorten && len(changed) == 1 && params[changed[0]] != ""
 		fullNames = append(fullNames, l.name)
-		shortNames = append(shortNames, "with "+formatSettings(params, changed))
+		shortNames = append(shortNames, "with "+phrase.Settings(params, changed))
 	}
 	if canShorten {
 		return shortNames
@@ -98,7 +99,7 @@ func (r *Report) lineNames(setting string, lines []loadLine) []string {
 
 func (r *Report) plotSaturation(setting string, allLines []loadLine) *chart {
 	lines := allLines[:min(len(allLines), maxSeries)]
-	throughput := columnOf(metricThroughput)
+	throughput := columnOf(results.MetricThroughput)
 	if r.Run.Experiment.Metric == results.MetricBytesPerSecond {
 		throughput = columnOf(results.MetricBytesPerSecond)
 	}
@@ -109,8 +110,8 @@ func (r *Report) plotSaturation(setting string, allLines []loadLine) *chart {
 		s := series{name: names[i]}
 		for _, v := range l.variants {
 			e := v.Metrics[throughput.Key]
-			p99 := plottedEstimate(v, metricP99)
-			tooltip := r.fullName(v) + ": " + formatMetric(throughput.Key, e) + ", " + formatMetric(metricP99, p99)
+			p99 := plottedEstimate(v, results.MetricP99)
+			tooltip := r.FullName(v) + ": " + phrase.Metric(throughput.Key, e) + ", " + phrase.Metric(results.MetricP99, p99)
 			s.points = append(s.points, point{x: e.Center, y: p99, tooltip: tooltip})
 		}
 		all = append(all, s)
@@ -122,9 +123,9 @@ func (r *Report) plotSaturation(setting string, allLines []loadLine) *chart {
 		Takeaway: describeSaturation(lines[0], setting, throughput),
 	}
 	x := saturationAxis(lines, throughput.Key, plotLeft, plotRight, labelWidth("500k "))
-	y := saturationAxis(lines, metricP99, plotBottom, plotTop, minYTickGap)
+	y := saturationAxis(lines, results.MetricP99, plotBottom, plotTop, minYTickGap)
 	c.setXAxis(x, axisTitle(throughput), throughput.format)
-	c.setYAxis(y, axisTitle(columnOf(metricP99)), columnOf(metricP99).format)
+	c.setYAxis(y, axisTitle(columnOf(results.MetricP99)), columnOf(results.MetricP99).format)
 	c.addSeries(all, x, y)
 
 	var labels []pointLabel
@@ -143,7 +144,7 @@ func (r *Report) plotSaturation(setting string, allLines []loadLine) *chart {
 	c.addPointLabels(labels)
 
 	meaning := map[string]string{"clients": "the number of clients", "rate": "the offered rate in ops/s"}[setting]
-	c.addCaption(fmt.Sprintf("%s. Labels give %s.", capitalize(describeLoop(variants...)), meaning))
+	c.addCaption(fmt.Sprintf("%s. Labels give %s.", phrase.Capitalize(describeLoop(variants...)), meaning))
 	c.addCaption(errorBarCaption(all))
 	if omitted := len(allLines) - len(lines); omitted > 0 {
 		c.addCaption(fmt.Sprintf("The chart has %d of %d lines.", len(lines), len(allLines)))
@@ -197,8 +198,8 @@ func describeSaturation(l loadLine, setting string, throughput *column) string {
 			formatWithUnit(metric, last.Metrics[metric.Key])
 	}
 	return withCondition(l.name, fmt.Sprintf("going from %s to %s takes throughput %s and p99 %s.",
-		formatSetting(setting, from.Variant.Config[setting]), last.Variant.Config[setting],
-		change(throughput), change(columnOf(metricP99))))
+		phrase.Setting(setting, from.Variant.Config[setting]), last.Variant.Config[setting],
+		change(throughput), change(columnOf(results.MetricP99))))
 }
 
 // pointLabel is a text for a marker, whose position is given in pixels.

@@ -6,6 +6,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -20,22 +21,22 @@ func (r *Report) concludeSearch(result *analysis.Result) string {
 	var text string
 	switch search.Outcome {
 	case results.SearchFound:
-		found := concludeRateFound(slo, search, &r.variant(search.Variant).Variant)
-		text = joinNonEmpty(" ", found, formatClosedLoop(search))
+		found := concludeRateFound(slo, search, &r.Variant(search.Variant).Variant)
+		text = phrase.Join(" ", found, formatClosedLoop(search))
 	case results.SearchMissed:
 		missed := fmt.Sprintf("The SLO %s is missed even at the lowest rate of the search: %s.",
 			slo, formatLowRates(search, diagnosis))
 		if diagnosis.MetTrials > 0 {
 			missed += " It was nevertheless " + formatMetTrials(search, diagnosis) + "."
 		}
-		text = joinNonEmpty(" ", missed, formatRelaxedSLO(slo, search), formatClosedLoop(search))
+		text = phrase.Join(" ", missed, formatRelaxedSLO(slo, search), formatClosedLoop(search))
 	case results.SearchFailed:
 		text = fmt.Sprintf("No rate could be tested against the SLO %s: %s.", slo, search.Problem)
 	case results.SearchInconclusive:
 		if search.Rate.N > 0 && diagnosis.GeneratorLimited {
 			text = fmt.Sprintf("Inconclusive for the SLO %s: the load generator fell behind in %s. "+
 				"Use a quieter or larger machine.", slo, humanize.Plural(search.LateTrials, "trial"))
-			return joinNonEmpty(" ", text, tail)
+			return phrase.Join(" ", text, tail)
 		}
 		text = fmt.Sprintf("Inconclusive for the SLO %s: %s", slo, r.explainOpenSearch(search, diagnosis))
 		if search.Clients > search.InitialClients {
@@ -50,7 +51,7 @@ func (r *Report) concludeSearch(result *analysis.Result) string {
 		text += fmt.Sprintf(" The load generator fell behind in %d of the trials that missed the SLO, "+
 			"so the servers alone may sustain more.", search.LateTrials)
 	}
-	return joinNonEmpty(" ", text, tail)
+	return phrase.Join(" ", text, tail)
 }
 
 func concludeRateFound(slo *results.SLO, search *results.SearchResult, v *results.Variant) string {
@@ -97,11 +98,11 @@ func (r *Report) explainOpenSearch(search *results.SearchResult, diagnosis *anal
 			formatMetTrials(search, diagnosis), upperBound)
 	}
 
-	remedy := fmt.Sprintf("Run longer trials with --duration %v.", suggestedDuration(4*r.Run.Experiment.DurationS))
+	remedy := fmt.Sprintf("Run longer trials with --duration %v.", phrase.SuggestedDuration(4*r.Run.Experiment.DurationS))
 	if 2*r.Run.SLO.MaxTrials < results.DefaultMaxTrials {
 		remedy = fmt.Sprintf("Allow more trials with --repetitions %d.", results.DefaultMaxTrials)
 	}
-	return joinNonEmpty(" ", evidence, formatRelaxedSLO(r.Run.SLO, search), remedy)
+	return phrase.Join(" ", evidence, formatRelaxedSLO(r.Run.SLO, search), remedy)
 }
 
 // formatSLORate states the highest rate that meets an SLO. For a wide interval it gives only the
@@ -109,7 +110,7 @@ func (r *Report) explainOpenSearch(search *results.SearchResult, diagnosis *anal
 func formatSLORate(slo *results.SLO, rate stats.Estimate) string {
 	if analysis.IsWide(rate) {
 		return fmt.Sprintf("Throughput at the SLO %s: between %s and %s ops/s (%s).",
-			slo, formatRate(rate.Lo), formatRate(rate.Hi), ciLabel)
+			slo, formatRate(rate.Lo), formatRate(rate.Hi), phrase.CILabel)
 	}
 	return fmt.Sprintf("Throughput at the SLO %s: %s.", slo, formatRateWithCI(rate))
 }
@@ -179,5 +180,5 @@ func formatTailStage(tail *analysis.TailStage) string {
 func formatRate(opsPerS float64) string { return humanize.Count(results.RoundRate(opsPerS)) }
 
 func formatRateWithCI(e stats.Estimate) string {
-	return fmt.Sprintf("%s ops/s (%s [%s, %s])", formatRate(e.Center), ciLabel, formatRate(e.Lo), formatRate(e.Hi))
+	return fmt.Sprintf("%s ops/s (%s [%s, %s])", formatRate(e.Center), phrase.CILabel, formatRate(e.Lo), formatRate(e.Hi))
 }

@@ -7,6 +7,8 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
+	"raftlab/bench/internal/results"
 )
 
 // minGroupVariants is the number of variants from which one result is enough to fill a chart.
@@ -25,7 +27,7 @@ type selection struct {
 func (r *Report) workingVariants() []*analysis.VariantSummary {
 	var variants []*analysis.VariantSummary
 	for _, v := range r.Run.MeasuredVariants() {
-		if summary := r.variant(v.ID); summary.Worked() {
+		if summary := r.Variant(v.ID); summary.Worked() {
 			variants = append(variants, summary)
 		}
 	}
@@ -52,7 +54,7 @@ func (r *Report) selectVariants(hasData func(*analysis.VariantSummary) bool) *se
 	}
 	reference := r.referenceVariant(all)
 	result := r.resultOf(reference)
-	best := r.variant(result.Best)
+	best := r.Variant(result.Best)
 
 	isOutside := func(v *analysis.VariantSummary) bool { return r.resultOf(v) != result }
 	candidates := all
@@ -70,7 +72,7 @@ func (r *Report) selectVariants(hasData func(*analysis.VariantSummary) bool) *se
 	s := &selection{}
 	isOneGroup := len(chosen) > 1 && !slices.ContainsFunc(chosen, isOutside)
 	if isOneGroup {
-		s.conditions = r.formatConditions(result.Conditions)
+		s.conditions = r.FormatConditions(result.Conditions)
 	}
 	for _, v := range candidates {
 		if !slices.Contains(chosen, v) {
@@ -79,9 +81,9 @@ func (r *Report) selectVariants(hasData func(*analysis.VariantSummary) bool) *se
 		if v == reference {
 			s.reference = len(s.variants)
 		}
-		name := r.fullName(v)
+		name := r.FullName(v)
 		if isOneGroup {
-			name = r.nameOf(v.Variant.ID)
+			name = r.NameOf(v.Variant.ID)
 		}
 		s.variants = append(s.variants, v)
 		s.names = append(s.names, name)
@@ -119,7 +121,7 @@ func mostDifferent(candidates, chosen []*analysis.VariantSummary) *analysis.Vari
 			logRatio := func(metric string) float64 {
 				return math.Log1p(v.Metrics[metric].Center) - math.Log1p(other.Metrics[metric].Center)
 			}
-			distance = min(distance, math.Hypot(logRatio(metricP50), logRatio(metricP99)))
+			distance = min(distance, math.Hypot(logRatio(results.MetricP50), logRatio(results.MetricP99)))
 		}
 		if !slices.Contains(chosen, v) && (farthest == nil || distance > maxDistance) {
 			farthest = v
@@ -132,18 +134,18 @@ func mostDifferent(candidates, chosen []*analysis.VariantSummary) *analysis.Vari
 // label names the variant with the given index in a legend.
 func (s *selection) label(i int) string {
 	v := s.variants[i]
-	if s.names[i] == orBaseline("") {
+	if s.names[i] == phrase.OrBaseline("") {
 		return "baseline"
 	}
 	isOtherBaseline := func(other *analysis.VariantSummary) bool { return other != v && other.Variant.Baseline }
 	if v.Variant.Baseline && !slices.ContainsFunc(s.variants, isOtherBaseline) {
-		return joinNonEmpty(" ", s.names[i], "(baseline)")
+		return phrase.Join(" ", s.names[i], "(baseline)")
 	}
 	return s.names[i]
 }
 
 // title appends the shared conditions to the title of a chart.
-func (s *selection) title(title string) string { return joinNonEmpty(" with ", title, s.conditions) }
+func (s *selection) title(title string) string { return phrase.Join(" with ", title, s.conditions) }
 
 // describeLoop says whether variants ran in a closed or an open loop.
 func describeLoop(variants ...*analysis.VariantSummary) string {

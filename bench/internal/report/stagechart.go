@@ -7,6 +7,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 )
 
 // stackedBars is a chart with one horizontal bar per variant, which the template "stages" draws. Its
@@ -65,7 +66,7 @@ func (r *Report) stageChart() *stackedBars {
 		Title:   s.title("Stages of a write"),
 		XTitle:  "mean latency of a write",
 		Ticks:   x.ticks(humanize.Latency[float64]),
-		Caption: joinNonEmpty(" ", "Stages are in the order of the legend.", s.note),
+		Caption: phrase.Join(" ", "Stages are in the order of the legend.", s.note),
 	}
 	if slices.ContainsFunc(s.variants, func(v *analysis.VariantSummary) bool { return v.Variant.Rate() > 0 }) {
 		c.XTitle = "mean service time of a write" // without the wait for a free client
@@ -77,7 +78,7 @@ func (r *Report) stageChart() *stackedBars {
 			classes[stage] = "rest"
 		}
 		info := describeStage(stage)
-		text := joinNonEmpty(": ", info.name, info.brief)
+		text := phrase.Join(": ", info.name, info.brief)
 		c.Legend = append(c.Legend, legendEntry{Text: text, Class: "band solid " + classes[stage]})
 	}
 	for i, v := range s.variants {

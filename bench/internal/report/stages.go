@@ -6,6 +6,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
@@ -138,6 +139,6 @@ func (r *Report) formatAttribution(a *analysis.Attribution) string {
 		where += ", mainly " + describeStage(a.Step).spent
 	}
 	return fmt.Sprintf("A write takes %s longer with %s than with %s (%s [%s, %s]). %s of that is spent %s.",
-		humanize.Latency(extra.Center), r.nameOf(a.Slower), r.nameOf(a.Faster),
-		ciLabel, humanize.Latency(extra.Lo), humanize.Latency(extra.Hi), fraction, where)
+		humanize.Latency(extra.Center), r.NameOf(a.Slower), r.NameOf(a.Faster),
+		phrase.CILabel, humanize.Latency(extra.Lo), humanize.Latency(extra.Hi), fraction, where)
 }

@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/stats"
 )
 
@@ -16,7 +17,7 @@ import (
 func (r *Report) storesTable() table {
 	all := r.Summary.Results
 	metric := columnOf(all[0].Metric)
-	axes := r.conditionAxes()
+	axes := r.ConditionAxes()
 	t := table{
 		columns: textColumns(metric.Name),
 		Notes: []string{
@@ -29,13 +30,13 @@ func (r *Report) storesTable() table {
 		var load []string
 		for _, axis := range axes {
 			if value := result.Conditions[axis]; value != "" {
-				load = append(load, formatSetting(axis, value))
+				load = append(load, phrase.Setting(axis, value))
 			}
 		}
 		t.columns = append(t.columns, tableColumn{heading: strings.Join(load, " "), alignRight: true, stacked: load})
 
 		for _, id := range result.Variants {
-			v := r.variant(id)
+			v := r.Variant(id)
 			if _, ok := rowOf[v.Name]; !ok {
 				rowOf[v.Name] = len(t.Rows)
 				t.addRow(append([]string{v.Name}, slices.Repeat([]string{missing}, len(all))...)...)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -166,7 +167,7 @@ func (c *chart) fitYAxis(all []series) axis {
 	return newAxis(0, hi, plotBottom, plotTop)
 }
 
-func (c *chart) addCaption(sentence string) { c.Caption = joinNonEmpty(" ", c.Caption, sentence) }
+func (c *chart) addCaption(sentence string) { c.Caption = phrase.Join(" ", c.Caption, sentence) }
 
 // addSeries draws lines, and adds those that have a name and no class to the legend.
 func (c *chart) addSeries(all []series, x, y axis) {

@@ -8,6 +8,9 @@ import (
 	"raftlab/bench/internal/analysis"
 )
 
+// missing is shown in place of a value that does not exist.
+const missing = "–"
+
 // columnGap is the number of spaces before each column of a table in the terminal.
 const columnGap = 2
 

@@ -139,7 +139,7 @@ func (r *Report) pairingNote() string {
 			return false
 		}
 		const visible = 0.02
-		ratioOfMedians := v.Metrics[v.Metric].Center / r.variant(v.Variant.BaselineID).Metrics[v.Metric].Center
+		ratioOfMedians := v.Metrics[v.Metric].Center / r.Variant(v.Variant.BaselineID).Metrics[v.Metric].Center
 		return math.Abs(v.Ratio.Center/ratioOfMedians-1) > visible
 	}
 	if !slices.ContainsFunc(r.Summary.Variants, differs) {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -23,17 +24,17 @@ func TestFormatDelta(t *testing.T) {
 		"2.3x [1.9x, 2.6x]": {Center: 2.3, Lo: 1.9, Hi: 2.6},
 	} {
 		ratio.Confidence = stats.Confidence
-		assert.Equal(t, want, formatDelta(ratio)+" "+formatDeltaBounds(ratio))
+		assert.Equal(t, want, phrase.Delta(ratio)+" "+phrase.DeltaBounds(ratio))
 	}
 }
 
 func TestFormatValues(t *testing.T) {
 	assert.Equal(t, "45.2", columnOf(results.MetricBytesPerSecond).format(45.2e6))
-	assert.Equal(t, "unlimited", formatSettingValue("link-bandwidth", "0"))
-	assert.Equal(t, "closed loop", formatSettingValue("rate", "0"))
-	assert.Equal(t, "0", formatSettingValue("clients", "0"))
-	assert.Equal(t, "value-size=256B", formatSetting("value-size", "256"))
-	assert.Equal(t, "rate=0 (closed loop)", formatSetting("rate", "0"))
+	assert.Equal(t, "unlimited", phrase.SettingValue("link-bandwidth", "0"))
+	assert.Equal(t, "closed loop", phrase.SettingValue("rate", "0"))
+	assert.Equal(t, "0", phrase.SettingValue("clients", "0"))
+	assert.Equal(t, "value-size=256B", phrase.Setting("value-size", "256"))
+	assert.Equal(t, "rate=0 (closed loop)", phrase.Setting("rate", "0"))
 }
 
 // A line never breaks inside an interval, between a number and its unit, or right after the mark.
@@ -119,7 +120,7 @@ func TestRerunCommand(t *testing.T) {
 		{args: []string{"my file.yaml", "--set=a='b'"}, want: `'my file.yaml' '--set=a='\''b'\''' --seed 9`},
 	} {
 		r := &Report{Run: &results.Run{Command: append([]string{"raftbench", "run"}, tt.args...)}}
-		assert.Equal(t, "raftbench run "+tt.want, r.rerunCommand("--seed", "9"))
+		assert.Equal(t, "raftbench run "+tt.want, r.RerunCommand("--seed", "9"))
 	}
 }
 
@@ -206,6 +207,6 @@ func TestFixedRateIsShown(t *testing.T) {
 }
 
 func TestRangeHeading(t *testing.T) {
-	require.Equal(t, "min–max", throughputReport().rangeHeading(metricThroughput), "four repetitions")
-	require.Equal(t, ciLabel, rankingReport().rangeHeading(metricThroughput), "eight repetitions")
+	require.Equal(t, "min–max", throughputReport().rangeHeading(results.MetricThroughput), "four repetitions")
+	require.Equal(t, phrase.CILabel, rankingReport().rangeHeading(results.MetricThroughput), "eight repetitions")
 }

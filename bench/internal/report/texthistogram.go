@@ -9,6 +9,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
@@ -28,7 +29,7 @@ func histogramTable(v *analysis.VariantSummary) table {
 	}
 	t := table{
 		Title: fmt.Sprintf("%s requests, %s, max %s",
-			formatCount(h.Count()), humanize.Plural(int(min(v.Errors, math.MaxInt32)), "error"), humanize.Latency(h.MaxNs)),
+			phrase.Count(h.Count()), humanize.Plural(int(min(v.Errors, math.MaxInt32)), "error"), humanize.Latency(h.MaxNs)),
 		columns: slices.Concat(numberColumns("latency", "requests", "cumulative"), textColumns("")),
 	}
 

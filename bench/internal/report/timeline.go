@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -106,7 +107,7 @@ func (r *Report) timelineChart(v *analysis.VariantSummary) *chart {
 		return trialEstimate(t, results.MetricByKey(metric))
 	})
 	c := &chart{
-		Title:    cmp.Or(r.fullName(v), "Throughput over time"),
+		Title:    cmp.Or(r.FullName(v), "Throughput over time"),
 		Takeaway: describeEffect(t, r.timelineMetric(), downtime),
 	}
 	c.setXAxis(x, timeAxisTitle, humanize.Seconds)
@@ -131,7 +132,7 @@ func (r *Report) timelineChart(v *analysis.VariantSummary) *chart {
 	c.addCallouts(callouts)
 	c.addLine(&throughput, seriesStyle(0), x, y)
 
-	c.addCaption(capitalize(describeLoop(v)) + ".")
+	c.addCaption(phrase.Capitalize(describeLoop(v)) + ".")
 	if v.Trials > 1 {
 		c.addCaption(fmt.Sprintf("This is repetition %d, the nearest to the median %s of %d trials.",
 			t.Repetition, r.timelineMetric().Quantity, v.Trials))
@@ -149,7 +150,7 @@ func trialEstimate(t *results.Trial, metric *results.Metric) stats.Estimate {
 }
 
 func formatTrialValue(t *results.Trial, metric *results.Metric) string {
-	return formatEstimate(metric, trialEstimate(t, metric))
+	return phrase.Estimate(metric, trialEstimate(t, metric))
 }
 
 // describeEffect says what followed the first planned event of a trial. metric is the

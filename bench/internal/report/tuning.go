@@ -9,8 +9,10 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
+	"raftlab/internal/cli"
 )
 
 // concludeTuning states the result of a tuning run.
@@ -21,7 +23,7 @@ func (r *Report) concludeTuning(result *analysis.Result) string {
 	}
 	var changes, doubtful []string
 	for _, change := range t.Changes {
-		text := formatSetting(change.Name, change.To)
+		text := phrase.Setting(change.Name, change.To)
 		changes = append(changes, text)
 		if change.Doubtful {
 			doubtful = append(doubtful, text)
@@ -33,9 +35,9 @@ func (r *Report) concludeTuning(result *analysis.Result) string {
 		caveat = " The search did not show that the gain needs " + strings.Join(doubtful, " or ") + "."
 	}
 	quantity := results.MetricByKey(result.Metric).Quantity
-	effect := formatDelta(t.Ratio) + " " + quantity
+	effect := phrase.Delta(t.Ratio) + " " + quantity
 	if t.Ratio.HasInterval() {
-		effect += " (" + formatCI(t.Ratio) + ")"
+		effect += " (" + phrase.CI(t.Ratio) + ")"
 	}
 
 	switch {
@@ -50,7 +52,7 @@ func (r *Report) concludeTuning(result *analysis.Result) string {
 			"with an estimated %s, which is likely to be optimistic.", name, effect)
 	case t.MissesSLO():
 		return fmt.Sprintf("No configuration was confirmed to meet the SLO %s with clients=%s; "+
-			"use fewer clients or a higher limit.", t.SLO, r.variant(results.StartID).Variant.Config["clients"])
+			"use fewer clients or a higher limit.", t.SLO, r.Variant(results.StartID).Variant.Config["clients"])
 	case t.Verdict == results.TuningImproved && t.StartMissesSLO:
 		return fmt.Sprintf("Use %s: it meets the SLO %s, which the starting configuration misses, with %s.",
 			name, t.SLO, effect) + caveat
@@ -87,7 +89,7 @@ func (r *Report) tuningExclusions() []string {
 			". Exclude the cause with --keep, and search again.")
 	}
 	for _, c := range r.Run.Tuning.Excluded {
-		lines = append(lines, orBaseline(c.Changes)+" is excluded: "+c.Problem)
+		lines = append(lines, phrase.OrBaseline(c.Changes)+" is excluded: "+c.Problem)
 	}
 	return lines
 }
@@ -99,7 +101,7 @@ func (r *Report) tuningOptions() []property {
 	if t == nil || t.Verdict != results.TuningImproved {
 		return nil
 	}
-	server := r.variant(results.StartID).Variant.Config["target"]
+	server := r.Variant(results.StartID).Variant.Config["target"]
 	if server == results.TargetRaftkv {
 		server = "raftkv serve"
 	}
@@ -108,7 +110,7 @@ func (r *Report) tuningOptions() []property {
 		var words []string
 		for _, change := range t.Changes {
 			if name, value, _ := strings.Cut(change.Option, "="); change.OptionKind == kind {
-				words = append(words, shellQuote(name)+"="+shellQuote(value))
+				words = append(words, cli.ShellQuote(name)+"="+cli.ShellQuote(value))
 			}
 		}
 		if len(words) > 0 {
@@ -132,11 +134,11 @@ func (r *Report) writeTuningOptions(b *strings.Builder) {
 
 // tuningTable shows the confirmation of a tuning run. Its notes say what was searched.
 func (r *Report) tuningTable() table {
-	t := table{columns: slices.Concat(textColumns("metric"), numberColumns("start", "tuned", "change", ciLabel))}
+	t := table{columns: slices.Concat(textColumns("metric"), numberColumns("start", "tuned", "change", phrase.CILabel))}
 	fewSamples := false
 	format := func(metric, variant string, value stats.Estimate) string {
-		text := formatEstimate(results.MetricByKey(metric), value)
-		if columnOf(metric).hasFewSamples(r.variant(variant)) {
+		text := phrase.Estimate(results.MetricByKey(metric), value)
+		if columnOf(metric).hasFewSamples(r.Variant(variant)) {
 			fewSamples = true
 			text += fewSamplesMark
 		}
@@ -145,7 +147,7 @@ func (r *Report) tuningTable() table {
 	if effects := r.Summary.TuningEffects; len(effects) > 0 {
 		t.Title = fmt.Sprintf("Confirmation on %d fresh clusters", len(r.Run.Trials))
 		if r.Run.Tuning.Verdict != results.TuningImproved {
-			t.Title += " of the best candidate, " + r.variant(results.TunedID).Variant.Name
+			t.Title += " of the best candidate, " + r.Variant(results.TunedID).Variant.Name
 			t.columns[2].heading = "candidate"
 		}
 		for _, e := range effects {
@@ -157,7 +159,7 @@ func (r *Report) tuningTable() table {
 				name = "peak memory of a node"
 			}
 			t.addRow(name, format(e.Metric, results.StartID, e.Before), format(e.Metric, results.TunedID, e.After),
-				formatDelta(e.Ratio), formatDeltaBounds(e.Ratio))
+				phrase.Delta(e.Ratio), phrase.DeltaBounds(e.Ratio))
 		}
 	}
 	if fewSamples {
@@ -172,7 +174,7 @@ func (r *Report) tuningNotes() []string {
 	t := r.Run.Tuning
 	var searched []string
 	for _, s := range t.Searched {
-		searched = append(searched, formatSetting(s.Name, strings.Join(s.Values, ",")))
+		searched = append(searched, phrase.Setting(s.Name, strings.Join(s.Values, ",")))
 	}
 	clusters := 0
 	for _, stage := range t.Stages {
@@ -212,14 +214,14 @@ func (r *Report) tuningSteps(program string) []property {
 		return nil
 	case t.Verdict != results.TuningImproved && r.Run.Complete:
 		budget := fmt.Sprintf("%.0fm", math.Ceil(3*t.BudgetS/60))
-		return []property{{Name: "Search for longer", Value: r.rerunCommand("--budget", budget)}}
+		return []property{{Name: "Search for longer", Value: r.RerunCommand("--budget", budget)}}
 	case r.Dir == "" || len(t.Changes) == 0:
 		return nil
 	}
-	check := program + " run " + shellQuote(filepath.Join(r.Dir, results.CheckFile))
+	check := program + " run " + cli.ShellQuote(filepath.Join(r.Dir, results.CheckFile))
 	steps := []property{{Name: "Check the result", Value: check}}
 	if t.SLO != nil {
-		search := check + " --slo " + shellQuote(t.SLO.String())
+		search := check + " --slo " + cli.ShellQuote(t.SLO.String())
 		steps = append(steps, property{Name: "Check it in an open loop", Value: search})
 	}
 	return steps
@@ -235,7 +237,7 @@ func (r *Report) stepsFromRanking(program string) []property {
 	words := []string{program, "tune"}
 	for i := 1; i < len(command); i++ {
 		if command[i-1] == "--set" {
-			words = append(words, "--set", shellQuote(command[i]))
+			words = append(words, "--set", cli.ShellQuote(command[i]))
 		}
 	}
 	return []property{{Name: "Search combinations", Value: strings.Join(words, " ")}}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
 )
@@ -73,14 +74,14 @@ func (r *Report) measuredVariants(withPlot bool) variantList {
 }
 
 func (r *Report) newVariantGroup(result *analysis.Result) variantGroup {
-	group := variantGroup{Title: r.formatConditions(result.Conditions)}
-	comparedAxes := slices.DeleteFunc(r.varyingAxes(), func(axis string) bool {
+	group := variantGroup{Title: r.FormatConditions(result.Conditions)}
+	comparedAxes := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
 		_, isCondition := result.Conditions[axis]
 		return isCondition
 	})
 	for _, id := range result.Variants {
-		v := r.variant(id)
-		name := withElectionTimeout(cmp.Or(v.Name, formatSettings(v.Variant.Params, comparedAxes)), &v.Variant)
+		v := r.Variant(id)
+		name := phrase.WithElectionTimeout(cmp.Or(v.Name, phrase.Settings(v.Variant.Params, comparedAxes)), &v.Variant)
 		if name == "" && len(result.Variants) > 1 && v.Variant.Baseline {
 			name = "baseline"
 		}
@@ -117,7 +118,7 @@ func (r *Report) referenceVariants() variantList {
 func (r *Report) variantsTable(maxVariants int) table {
 	list := r.measuredVariants(false)
 	// The number of keys merely follows from the value size.
-	axes := slices.DeleteFunc(r.conditionAxes(), func(axis string) bool { return axis == "keys" })
+	axes := slices.DeleteFunc(r.ConditionAxes(), func(axis string) bool { return axis == "keys" })
 	hasLimits := list.Columns[len(list.Columns)-1].Key == limitKey
 	useSubheadings := slices.ContainsFunc(axes, r.hasLongValues) || hasLimits && len(axes) > 0
 	if useSubheadings {
@@ -149,7 +150,7 @@ func (r *Report) variantsTable(maxVariants int) table {
 	for _, group := range list.Groups {
 		for i, row := range group.Rows {
 			if useSubheadings && (i == 0 || group.Title == "") {
-				t.addRow(r.formatConditions(row.Conditions))
+				t.addRow(r.FormatConditions(row.Conditions))
 			}
 			if total > maxVariants && i > 0 && !row.Recommended {
 				omitted = true
@@ -179,7 +180,7 @@ func (r *Report) variantsTable(maxVariants int) table {
 func (row *variantRow) plainCells(axes []string, columns []column, fewSamples map[string]bool) []string {
 	var cells []string
 	for _, axis := range axes {
-		cells = append(cells, formatSettingValue(axis, row.Conditions[axis]))
+		cells = append(cells, phrase.SettingValue(axis, row.Conditions[axis]))
 	}
 	cells = append(cells, row.Name)
 	for i := range columns {
@@ -213,7 +214,7 @@ func (r *Report) hasLongValues(axis string) bool {
 func (r *Report) rangeHeading(metric string) string {
 	var estimates []stats.Estimate
 	for _, variant := range r.Run.MeasuredVariants() {
-		estimates = append(estimates, r.variant(variant.ID).Metrics[metric])
+		estimates = append(estimates, r.Variant(variant.ID).Metrics[metric])
 	}
 	return intervalHeading(estimates)
 }
@@ -237,5 +238,5 @@ func intervalHeading(estimates []stats.Estimate) string {
 	case hasMinMax:
 		return "min–max"
 	}
-	return ciLabel
+	return phrase.CILabel
 }

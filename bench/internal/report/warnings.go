@@ -2,10 +2,10 @@ package report
 
 import (
 	"fmt"
-	"time"
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
@@ -22,7 +22,7 @@ func (r *Report) warnings() []string {
 func (r *Report) formatWarning(w *analysis.Warning) string {
 	switch w.Kind {
 	case analysis.WarnWarmupIncomplete, analysis.WarnSpeedup, analysis.WarnCensored:
-		return formatIncomparable(w)
+		return phrase.Incomparable(w)
 	case analysis.WarnCoordinatedOmission:
 		rate := max(1, results.RoundRate(w.Estimate.Center/2))
 		return fmt.Sprintf("%s was measured in a closed loop, which hides stalls (coordinated omission); "+
@@ -43,18 +43,18 @@ func (r *Report) formatWarning(w *analysis.Warning) string {
 	case analysis.WarnTrial:
 		return humanize.ShortList(w.Trials, 1) + ": " + w.Message
 	case analysis.WarnControlDiffers:
-		baseline := r.variant(r.variant(w.Variants[0]).Variant.BaselineID).Variant.Name
+		baseline := r.Variant(r.Variant(w.Variants[0]).Variant.BaselineID).Variant.Name
 		return fmt.Sprintf("A/A control differs from its baseline %s by %s (%s), "+
 			"which happens by chance in 1 of %.0f runs; raise --repetitions",
-			baseline, formatDelta(w.Estimate), formatCI(w.Estimate), 1/(1-w.Estimate.Confidence))
+			baseline, phrase.Delta(w.Estimate), phrase.CI(w.Estimate), 1/(1-w.Estimate.Confidence))
 	case analysis.WarnControlInconclusive:
 		return fmt.Sprintf("A/A control is inconclusive (%s); raise --repetitions or use a quieter machine",
-			formatCI(w.Estimate))
+			phrase.CI(w.Estimate))
 	case analysis.WarnFasterThanEcho:
 		return fmt.Sprintf("%s outperformed the echo server, which was probably disturbed; ignore the %s column",
 			w.Name, results.MetricByKey(results.MetricEchoFraction).Name)
 	case analysis.WarnDrift:
-		return joinNonEmpty(": ", w.Name, r.formatDrift(w))
+		return phrase.Join(": ", w.Name, r.formatDrift(w))
 	case analysis.WarnRun:
 	}
 	return w.Message
@@ -80,24 +80,9 @@ func formatLag(w *analysis.Warning) string {
 		share, humanize.Plural(len(w.Trials), "trial"))
 }
 
-// formatIncomparable words the warnings that invalidate a comparison.
-func formatIncomparable(w *analysis.Warning) string {
-	name := orBaseline(w.Name)
-	switch w.Kind {
-	case analysis.WarnCensored:
-		m := results.MetricByKey(w.Metric)
-		return fmt.Sprintf("%s with %s is %s, which is only a lower bound", m.Quantity, name, formatEstimate(m, w.Estimate))
-	case analysis.WarnSpeedup:
-		return fmt.Sprintf("%s was not warmed up and sped up %.1fx during its trials; use a longer --warmup",
-			name, w.Estimate.Center)
-	default: // WarnWarmupIncomplete
-		return name + " was still speeding up when its warm-up ended; use a longer --warmup"
-	}
-}
-
 func (r *Report) formatDrift(w *analysis.Warning) string {
 	return fmt.Sprintf("no steady state: speed changed by %s (%s) in the second half of the trials; %s",
-		formatDelta(w.Estimate), formatCI(w.Estimate), r.driftRemedy(w))
+		phrase.Delta(w.Estimate), phrase.CI(w.Estimate), r.driftRemedy(w))
 }
 
 // driftRemedy suggests a longer warm-up for trials that sped up, and longer trials otherwise.
@@ -106,14 +91,7 @@ func (r *Report) driftRemedy(w *analysis.Warning) string {
 	if w.Estimate.Center > 1 {
 		flag = "--warmup"
 	}
-	return fmt.Sprintf("try %s %v", flag, suggestedDuration(2*r.Run.Experiment.DurationS))
-}
-
-// suggestedDuration rounds a number of seconds for use in a flag. A window that was fitted to a time
-// budget is not a round number.
-func suggestedDuration(seconds float64) time.Duration {
-	const step = 100 * time.Millisecond
-	return max(step, time.Duration(seconds*float64(time.Second)).Round(step))
+	return fmt.Sprintf("try %s %v", flag, phrase.SuggestedDuration(2*r.Run.Experiment.DurationS))
 }
 
 // incompleteNote says how far an interrupted run got. It returns "" for a complete run.

@@ -54,6 +54,9 @@ const MetricAuto = "auto"
 const (
 	MetricThroughput       = "ops/s"
 	MetricBytesPerSecond   = "bytes/s"
+	MetricP50              = "p50" + latencySuffix
+	MetricP99              = "p99" + latencySuffix
+	MetricP999             = "p99.9" + latencySuffix
 	MetricDowntime         = "downtime-ns"
 	MetricMemoryRatio      = "RSS/live"
 	MetricCatchUp          = "catch-up-s"

@@ -1,0 +1,71 @@
+package phrase
+
+import (
+	"fmt"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+)
+
+// MaxNamed is the number of variants that one sentence names. It only counts the others.
+const MaxNamed = 3
+
+// Comparison states the verdict of a comparison as a clause, such as
+// "batching=none lowers throughput (-41%, 95% CI [-47%, -34%])".
+func Comparison(c *analysis.Comparison) string {
+	name := OrBaseline(c.Name)
+	switch {
+	case c.Problem != nil:
+		return name + " has no result (" + Problem(c) + ")"
+	case c.Warning != nil:
+		return Incomparable(c.Warning)
+	case !c.Ratio.HasInterval():
+		return name + " needs more repetitions for a verdict"
+	case c.Ratio.Significant():
+		verb := "raises"
+		if c.Ratio.Center < 1 {
+			verb = "lowers"
+		}
+		quantity := results.MetricByKey(c.Metric).Quantity
+		return fmt.Sprintf("%s %s %s (%s, %s)", name, verb, quantity, Delta(c.Ratio), CI(c.Ratio))
+	case c.Ratio.Equivalent():
+		return fmt.Sprintf("%s is %s (%s)", name, Equivalence(c.Ratio), CI(c.Ratio))
+	}
+	return fmt.Sprintf("%s is inconclusive (%s)", name, CI(c.Ratio))
+}
+
+// Comparisons states the first few comparisons and counts the rest.
+func Comparisons(comparisons []analysis.Comparison) string {
+	var clauses []string
+	for i := range comparisons {
+		clauses = append(clauses, Comparison(&comparisons[i]))
+	}
+	return humanize.ShortList(clauses, MaxNamed)
+}
+
+// NamedDelta formats a variant with its change: "batching=none (-41%)".
+func NamedDelta(c *analysis.Comparison) string {
+	return fmt.Sprintf("%s (%s)", OrBaseline(c.Name), Delta(c.Ratio))
+}
+
+// Effect formats the change in a comparison's metric: "-86% throughput (95% CI [-88%,
+// -85%])".
+func Effect(c *analysis.Comparison) string {
+	return fmt.Sprintf("%s %s (%s)", Delta(c.Ratio), results.MetricByKey(c.Metric).Quantity, CI(c.Ratio))
+}
+
+// Incomparable words the warnings that invalidate a comparison.
+func Incomparable(w *analysis.Warning) string {
+	name := OrBaseline(w.Name)
+	switch w.Kind {
+	case analysis.WarnCensored:
+		m := results.MetricByKey(w.Metric)
+		return fmt.Sprintf("%s with %s is %s, which is only a lower bound", m.Quantity, name, Estimate(m, w.Estimate))
+	case analysis.WarnSpeedup:
+		return fmt.Sprintf("%s was not warmed up and sped up %.1fx during its trials; use a longer --warmup",
+			name, w.Estimate.Center)
+	default: // WarnWarmupIncomplete
+		return name + " was still speeding up when its warm-up ended; use a longer --warmup"
+	}
+}

@@ -1,0 +1,25 @@
+// Package phrase puts values into words: metrics, ratios, settings and comparisons.
+//
+// Reports and studies build their sentences and tables from these functions, so that the same thing
+// reads the same everywhere. Settings are written as name=value, and changes as benchstat writes
+// them: -86%, 2.3x, [-88%, -85%]. All results are plain text, which a renderer still has to escape.
+package phrase
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// Join joins the parts that are not empty.
+func Join(separator string, parts ...string) string {
+	return strings.Join(slices.DeleteFunc(slices.Clone(parts), func(s string) bool { return s == "" }), separator)
+}
+
+// Capitalize starts a text with a capital letter, unless it starts with a percentile such as p99.
+func Capitalize(text string) string {
+	if len(text) < 2 || text[0] == 'p' && unicode.IsDigit(rune(text[1])) {
+		return text
+	}
+	return strings.ToUpper(text[:1]) + text[1:]
+}

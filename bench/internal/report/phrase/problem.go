@@ -1,0 +1,85 @@
+package phrase
+
+import (
+	"fmt"
+	"math"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+	"raftlab/bench/internal/stats"
+	"raftlab/kv/setting"
+)
+
+// Problem describes the problem of a comparison, which must have one.
+func Problem(c *analysis.Comparison) string {
+	summary, detail := DescribeProblem(c)
+	return Join(": ", summary, detail)
+}
+
+// DescribeProblem returns a summary of a comparison's problem that fits into a table cell, and any
+// further detail.
+func DescribeProblem(c *analysis.Comparison) (summary, detail string) {
+	p := c.Problem
+	quantity := results.MetricByKey(c.Metric).Quantity
+	switch p.Kind {
+	case analysis.ProblemFailed:
+		return "failed", p.Error
+	case analysis.ProblemLimit:
+		return Limit(p.Limit, 1), ""
+	case analysis.ProblemUnmeasured:
+		return "no valid trials", p.Error
+	case analysis.ProblemErrorRate:
+		return fmt.Sprintf("%s%% of %s failed", humanize.Number(100*p.ErrorRate), results.PluralOperation(p.Operation)), ""
+	case analysis.ProblemPercentileFailed:
+		return "too many errors to measure " + quantity, ""
+	case analysis.ProblemBothFailed:
+		return "both sides failed", p.Error
+	case analysis.ProblemBaselineFailed:
+		return "baseline failed", p.Error
+	case analysis.ProblemBaselinePercentileFailed:
+		return "too many baseline errors to measure " + quantity, ""
+	case analysis.ProblemFailedTrials:
+		return fmt.Sprintf("failed in %d of %s", p.FailedTrials, humanize.Plural(p.Trials, "trial")), p.Error
+	case analysis.ProblemSlowStarts:
+		return "slow starts", SlowStarts(p.SlowStarts)
+	case analysis.ProblemNotComparable:
+		return "not comparable", Incomparable(c.Warning)
+	case analysis.ProblemTooFewRepetitions:
+		return "too few repetitions", TooFewRepetitions(c.Ratio.N, stats.MinRepetitions)
+	}
+	return string(p.Kind), p.Error
+}
+
+// SlowStarts compares the number of slow starts of a variant with that of its baseline.
+func SlowStarts(starts stats.OutlierCounts) string {
+	return fmt.Sprintf("%d of %d freshly started clusters were much slower than usual, against %d of the baseline's",
+		starts.Variant, starts.Repetitions, starts.Baseline)
+}
+
+// TooFewRepetitions says that n repetitions are fewer than a confidence interval needs.
+func TooFewRepetitions(n, needed int) string {
+	return fmt.Sprintf("a confidence interval needs at least %d valid repetitions, and this run has %d",
+		needed, n)
+}
+
+// Limit returns the predicate of a sentence whose subject is the given number of variants.
+func Limit(limit *results.Limit, variants int) string {
+	ending := ""
+	if variants == 1 {
+		ending = "s"
+	}
+	if limit.Kind == results.LimitStalls {
+		return fmt.Sprintf("stall%s on appends above %s", ending, setting.Size(limit.Bytes))
+	}
+	return fmt.Sprintf("reject%s values above %s", ending, MaxSize(limit.Bytes))
+}
+
+// MaxSize formats an upper limit with three significant digits. It rounds down, because the
+// limit is usually just below a round size that does not fit: "3.99 MiB", not "4 MiB".
+func MaxSize(bytes uint64) string {
+	size := float64(max(bytes, 1))
+	unit := math.Pow(1024, math.Floor(math.Log2(size)/10))
+	lastDigit := unit * math.Pow(10, math.Floor(math.Log10(size/unit))-2)
+	return humanize.Bytes(math.Floor(size/lastDigit) * lastDigit)
+}

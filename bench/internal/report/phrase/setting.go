@@ -1,0 +1,84 @@
+package phrase
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+	"time"
+
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/results"
+)
+
+// isByteCount reports whether a setting is a size that is given without a unit.
+func isByteCount(name, value string) bool {
+	return strings.HasSuffix(name, "-size") && value != "" && strings.Trim(value, "0123456789") == ""
+}
+
+// SpecialMeaning explains a value that doesn't speak for itself, such as rate=0. It returns "" for
+// all other values.
+func SpecialMeaning(name, value string) string {
+	switch {
+	case value != "0":
+	case name == "rate":
+		return "closed loop"
+	case strings.HasSuffix(name, "-rate"), strings.HasSuffix(name, "-bandwidth"):
+		return "unlimited"
+	}
+	return ""
+}
+
+// SettingValue formats a value for a place where the setting's name is shown separately.
+func SettingValue(name, value string) string {
+	if isByteCount(name, value) {
+		return value + " B"
+	}
+	return cmp.Or(SpecialMeaning(name, value), value)
+}
+
+// Setting returns "name=value", with a unit or an explanation where the value needs one.
+func Setting(name, value string) string {
+	if isByteCount(name, value) {
+		value += "B"
+	}
+	setting := analysis.FormatSetting(name, value)
+	if meaning := SpecialMeaning(name, value); meaning != "" {
+		setting += " (" + meaning + ")"
+	}
+	return setting
+}
+
+// Settings lists the values that params has for the given axes.
+func Settings(params map[string]string, axes []string) string {
+	var settings []string
+	for _, axis := range axes {
+		if value := params[axis]; value != "" {
+			settings = append(settings, Setting(axis, value))
+		}
+	}
+	return strings.Join(settings, " ")
+}
+
+// WithElectionTimeout appends the election timeout to the name of a variant that varies
+// election-ticks, because a number of ticks means little to a reader.
+func WithElectionTimeout(name string, v *results.Variant) string {
+	timeout := ElectionTimeout(v)
+	if name == "" || timeout == "" || v.Params["election-ticks"] == "" {
+		return name
+	}
+	return name + " (election timeout " + timeout + ")"
+}
+
+// ElectionTimeout formats the election timeout of a raftkv variant. It returns "" for other stores.
+func ElectionTimeout(v *results.Variant) string {
+	tick, tickErr := time.ParseDuration(v.Config["tick"])
+	ticks, ticksErr := strconv.Atoi(cmp.Or(v.Params["election-ticks"], v.Config["election-ticks"]))
+	if tickErr != nil || ticksErr != nil {
+		return ""
+	}
+	return humanize.Latency(time.Duration(ticks) * tick)
+}
+
+// OrBaseline returns a variant's name for use in a sentence. Only a baseline can have none.
+func OrBaseline(name string) string { return cmp.Or(name, "the baseline") }
