@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
@@ -150,7 +151,7 @@ func (c cell) plainText() string {
 	if c.FewSamples {
 		return c.Text + fewSamplesMark
 	}
-	return cmp.Or(c.Text, missing)
+	return cmp.Or(c.Text, doc.Missing)
 }
 
 // cell formats a variant's value for the column.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -15,32 +16,20 @@ import (
 // noAlternative is the evidence for a variant that is the only one that works.
 const noAlternative = "no other variant handles this load"
 
-// conclusion is a statement at the top of a report, with the conditions under which it holds.
-type conclusion struct {
-	Conditions   []string // empty if it holds under all conditions of the run
-	Text         string
-	Attributions []string // which stage of a write explains the difference
-}
-
-// String returns the conclusion as a single line.
-func (c conclusion) String() string {
-	return phrase.Join(": ", humanize.ShortList(c.Conditions, 2), c.Text)
-}
-
 // conclusions returns what a report leads with: the outcome of a regression gate, a headline for
 // the whole run, or else the conclusion of each result. Identical conclusions are merged. A large
 // share of failed operations precedes everything but the outcome of a gate.
-func (r *Report) conclusions() []conclusion {
+func (r *Report) conclusions() []doc.Conclusion {
 	if gate := r.Summary.Gate; gate != nil {
-		return []conclusion{{Text: phrase.Join(" ", FormatGate(gate), formatFailures(r.Run))}}
+		return []doc.Conclusion{{Text: phrase.Join(" ", FormatGate(gate), formatFailures(r.Run))}}
 	}
 	if headline := r.headline(); headline != "" {
-		return leadWithFailures(r.Run, []conclusion{{Text: headline}})
+		return leadWithFailures(r.Run, []doc.Conclusion{{Text: headline}})
 	}
 
 	all := r.Summary.Results
 	anyComparison := slices.ContainsFunc(all, isComparison)
-	var merged []conclusion
+	var merged []doc.Conclusion
 	for _, result := range all {
 		if anyComparison && result.Kind == analysis.SingleVariant { // the table has its value
 			continue
@@ -50,10 +39,10 @@ func (r *Report) conclusions() []conclusion {
 			continue
 		}
 		text := r.conclude(&result)
-		i := slices.IndexFunc(merged, func(c conclusion) bool { return c.Text == text })
+		i := slices.IndexFunc(merged, func(c doc.Conclusion) bool { return c.Text == text })
 		if i < 0 {
 			i = len(merged)
-			merged = append(merged, conclusion{Text: text})
+			merged = append(merged, doc.Conclusion{Text: text})
 		}
 		c := &merged[i]
 
@@ -66,7 +55,7 @@ func (r *Report) conclusions() []conclusion {
 			if len(c.Conditions) > 1 { // its numbers hold under only one of them
 				attribution = conditions + ": " + attribution
 			}
-			c.Attributions = append(c.Attributions, attribution)
+			c.Reasons = append(c.Reasons, attribution)
 		}
 	}
 	if len(merged) == 1 && len(merged[0].Conditions) == len(all) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -142,7 +143,7 @@ func (r *Report) formatCause(c *analysis.Curve, slope *analysis.Slope) string {
 // curveNotes returns the conclusion of a curve, unless the report leads with it, and its causes.
 func (r *Report) curveNotes(c *analysis.Curve) []string {
 	text := concludeCurve(c)
-	states := func(other conclusion) bool { return strings.HasSuffix(other.Text, text) }
+	states := func(other doc.Conclusion) bool { return strings.HasSuffix(other.Text, text) }
 	leads := slices.ContainsFunc(r.conclusions(), states)
 	if text == "" || leads {
 		return r.explainCurve(c)
@@ -169,7 +170,7 @@ func (r *Report) terminalCurves() []analysis.Curve {
 }
 
 // writeCurves writes the table of each curve for the terminal. shown are the tables before them.
-func (r *Report) writeCurves(b *strings.Builder, shown []table) {
+func (r *Report) writeCurves(b *strings.Builder, shown []doc.Table) {
 	curves := r.terminalCurves()
 	if omitted := len(r.Summary.Curves) - len(curves); omitted > 0 {
 		writeParagraph(b, "", "The HTML report has "+humanize.Plural(omitted, "curve")+".")
@@ -178,10 +179,10 @@ func (r *Report) writeCurves(b *strings.Builder, shown []table) {
 	for i := range curves {
 		b.WriteString("\n")
 		t := r.curveTable(&curves[i])
-		t.writeText(b)
+		writeTable(b, t)
 		fewSamples = fewSamples || r.hasFewSamples(&curves[i])
 	}
-	explainsMark := func(t table) bool { return slices.Contains(t.Notes, fewSamplesNote) }
+	explainsMark := func(t doc.Table) bool { return slices.Contains(t.Notes, fewSamplesNote) }
 	if fewSamples && !slices.ContainsFunc(shown, explainsMark) {
 		writeParagraph(b, "", fewSamplesNote)
 	}
@@ -217,7 +218,7 @@ func (r *Report) isLeftToCurves(id string) bool {
 }
 
 // curveTable returns a curve as a table for the terminal, with a bar for the primary metric.
-func (r *Report) curveTable(c *analysis.Curve) table {
+func (r *Report) curveTable(c *analysis.Curve) doc.Table {
 	primary := columnOf(c.Metrics[0])
 	// A curve whose points are compared with a baseline shows these intervals instead of its band.
 	baseline := r.curveBaseline(c)
@@ -225,17 +226,17 @@ func (r *Report) curveTable(c *analysis.Curve) table {
 	if baseline != "" {
 		heading = "vs baseline [" + phrase.CILabel + "]"
 	}
-	t := table{
+	t := doc.Table{
 		Title:   r.curveTitle(c),
 		Notes:   r.curveNotes(c),
-		columns: slices.Concat(numberColumns(c.Setting, primary.Name), textColumns(""), numberColumns(heading)),
+		Columns: slices.Concat(doc.NumberColumns(c.Setting, primary.Name), doc.TextColumns(""), doc.NumberColumns(heading)),
 	}
 	for _, metric := range c.Metrics[1:] {
-		t.columns = append(t.columns, numberColumns(columnOf(metric).Name)...)
+		t.Columns = append(t.Columns, doc.NumberColumns(columnOf(metric).Name)...)
 	}
 	ceilings := []string{results.MetricEchoFraction, results.MetricTCPFraction}
 	for _, metric := range ceilings {
-		t.columns = append(t.columns, numberColumns(columnOf(metric).Name)...)
+		t.Columns = append(t.Columns, doc.NumberColumns(columnOf(metric).Name)...)
 	}
 
 	longest := 0.0
@@ -258,14 +259,14 @@ func (r *Report) curveTable(c *analysis.Curve) table {
 		case baseline != "":
 			interval = phrase.Join(" ", delta.Text, delta.Range)
 		}
-		bar := formatBar(plottedValue(&p, primary.Key), longest, barWidth)
-		row := []string{phrase.SettingValue(c.Setting, p.Value), value.plainText(), bar, cmp.Or(interval, missing)}
+		bar := doc.Bar(plottedValue(&p, primary.Key), longest, barWidth)
+		row := []string{phrase.SettingValue(c.Setting, p.Value), value.plainText(), bar, cmp.Or(interval, doc.Missing)}
 		for _, metric := range slices.Concat(c.Metrics[1:], ceilings) {
 			row = append(row, columnOf(metric).cell(&v).plainText())
 		}
-		t.addRow(row...)
+		t.AddRow(row...)
 	}
-	t.dropColumns(2)
+	t.Fit(2)
 	return t
 }
 
@@ -298,14 +299,4 @@ func plottedValue(p *analysis.CurvePoint, metric string) float64 {
 		return value
 	}
 	return 0
-}
-
-// formatBar draws a bar that is width characters long for the longest value, in eighths of one.
-func formatBar(value, longest float64, width int) string {
-	if value <= 0 {
-		return ""
-	}
-	partial := []string{"", "▏", "▎", "▍", "▌", "▋", "▊", "▉"}
-	eighths := max(1, int(math.Round(8*float64(width)*value/longest)))
-	return strings.Repeat("█", eighths/8) + partial[eighths%8]
 }

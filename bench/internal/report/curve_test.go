@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/results"
 )
 
@@ -53,7 +54,7 @@ func TestCurveInAllFormats(t *testing.T) {
 	assert.Contains(t, outputs["text"], fewSamplesNote)
 	assert.NotContains(t, outputs["text"], "variant", "the curve replaces the table of variants")
 	for line := range strings.Lines(renderText(t, r)) {
-		assert.LessOrEqual(t, utf8.RuneCountInString(line), textWidth+1, line)
+		assert.LessOrEqual(t, utf8.RuneCountInString(line), doc.TextWidth+1, line)
 	}
 
 	var doc struct{ Curves []analysis.Curve }

@@ -11,6 +11,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -57,33 +58,33 @@ func measuredBuild(env results.Environment) process.Build {
 
 // formatBuild names the measured build, as in "raftlab 0.1.0 (45fe45a467fc)".
 func formatBuild(env results.Environment) string {
-	return phrase.Join(" ", "raftlab", sanitize(measuredBuild(env).Label()))
+	return phrase.Join(" ", "raftlab", doc.Sanitize(measuredBuild(env).Label()))
 }
 
 // shortCommit returns the abbreviated commit of the measured build.
 func shortCommit(env results.Environment) string { return measuredBuild(env).Revision() }
 
 // environment identifies the run, and describes the machine and the build in full.
-func (r *Report) environment() []property {
-	run := []property{
+func (r *Report) environment() []doc.Property {
+	run := []doc.Property{
 		{Name: "run", Value: r.Run.ID},
 		{Name: "reproduce with", Value: r.RerunCommand("--seed", strconv.FormatUint(r.Run.Seed, 10))},
 	}
 	for _, file := range r.Run.TargetFiles {
 		value := fmt.Sprintf("%s (SHA-256 %s)", cmp.Or(file.Path, "built in"), file.SHA256)
-		run = append(run, property{Name: "file of target=" + file.Target, Value: value})
+		run = append(run, doc.Property{Name: "file of target=" + file.Target, Value: value})
 	}
 	return append(run, r.machine()...)
 }
 
 // machine describes the machine and the build in full.
-func (r *Report) machine() []property {
+func (r *Report) machine() []doc.Property {
 	env := r.Run.Environment
 	race := "off"
 	if env.Race {
 		race = "on, so the results are not representative"
 	}
-	return []property{
+	return []doc.Property{
 		{Name: "version", Value: cmp.Or(env.Version, "unknown")},
 		{Name: "commit", Value: env.Commit},
 		{Name: "uncommitted changes", Value: env.Dirty},
@@ -111,7 +112,7 @@ func serverNotes(reports []*Report) []string {
 	var notes []string
 	for _, r := range reports {
 		for _, note := range r.Run.ServerNotes {
-			if note = sanitize(strings.TrimSuffix(note, ".")) + "."; !slices.Contains(notes, note) {
+			if note = doc.Sanitize(strings.TrimSuffix(note, ".")) + "."; !slices.Contains(notes, note) {
 				notes = append(notes, note)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -24,7 +25,9 @@ type Excerpt struct{ r *Report }
 func (r *Report) Excerpt() Excerpt { return Excerpt{r: r} }
 
 // Command returns the shell command that repeats the run, as plain text.
-func (e Excerpt) Command() string { return sanitize(strings.Join(e.r.commandWithout("--out"), " ")) }
+func (e Excerpt) Command() string {
+	return doc.Sanitize(strings.Join(e.r.commandWithout("--out"), " "))
+}
 
 // Load describes the load and the links that all variants share.
 func (e Excerpt) Load() string {
@@ -34,7 +37,7 @@ func (e Excerpt) Load() string {
 			settings[s.Name] = s.Value
 		}
 	}
-	return escapeMarkdown(strings.Join(inWords(settings), ", "))
+	return doc.EscapeMarkdown(strings.Join(inWords(settings), ", "))
 }
 
 // Trials says how often and for how long each variant was measured.
@@ -111,10 +114,10 @@ func (e Excerpt) Conclusions() []string {
 	r := e.r
 	var conclusions []string
 	if failures := formatFailures(r.Run); failures != "" {
-		conclusions = append(conclusions, escapeMarkdown(failures))
+		conclusions = append(conclusions, doc.EscapeMarkdown(failures))
 	}
 	if headline := r.headline(); headline != "" {
-		return append(conclusions, escapeMarkdown(headline))
+		return append(conclusions, doc.EscapeMarkdown(headline))
 	}
 	for i := range r.Summary.Results {
 		result := &r.Summary.Results[i]
@@ -125,9 +128,9 @@ func (e Excerpt) Conclusions() []string {
 		if curve := r.curveOf(result); curve != nil {
 			sentences = append(sentences, r.explainCurve(curve)...)
 		}
-		text := escapeMarkdown(strings.Join(sentences, " "))
+		text := doc.EscapeMarkdown(strings.Join(sentences, " "))
 		if title := r.resultTitle(result); title != "" {
-			text = "**" + escapeMarkdown(title) + ".** " + text
+			text = "**" + doc.EscapeMarkdown(title) + ".** " + text
 		}
 		conclusions = append(conclusions, text)
 	}
@@ -193,7 +196,7 @@ func (e Excerpt) Effect(subject, metric, selector string) (string, error) {
 	default:
 		text = fmt.Sprintf("%s has an uncertain effect on %s (inconclusive, %s)", subject, quantity, phrase.CI(c.Ratio))
 	}
-	return escapeMarkdown(text), nil
+	return doc.EscapeMarkdown(text), nil
 }
 
 func (e Excerpt) findComparison(metric, selector string) (*analysis.Comparison, error) {
@@ -249,4 +252,12 @@ func columnNamed(heading string) (*column, error) {
 		return nil, fmt.Errorf("there is no metric %q", heading)
 	}
 	return &metricColumns[i], nil
+}
+
+func escapeAll(texts []string) []string {
+	var escaped []string
+	for _, text := range texts {
+		escaped = append(escaped, doc.EscapeMarkdown(text))
+	}
+	return escaped
 }

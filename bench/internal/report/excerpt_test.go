@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/results"
 )
 
@@ -137,5 +138,5 @@ func TestStoresHeadlineNamesServers(t *testing.T) {
 
 func TestEscapeMarkdown(t *testing.T) {
 	assert.Equal(t, "Use `link-bandwidth=2.5MB/s`. a\\|b \\*c\\* &lt;d> [e]\\(f)",
-		escapeMarkdown("Use link-bandwidth=2.5MB/s. a|b *c* <d> [e](f)"))
+		doc.EscapeMarkdown("Use link-bandwidth=2.5MB/s. a|b *c* <d> [e](f)"))
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -23,8 +24,8 @@ type excerptGroup struct {
 // excerptRow is a variant with the cells that identify it. All rows of a run have the same labels.
 type excerptRow struct {
 	analysis.VariantSummary
-	labels     []property // the heading of each cell, and its text
-	isBaseline bool       // of the other rows in its group
+	labels     []doc.Property // the heading of each cell, and its text
+	isBaseline bool           // of the other rows in its group
 }
 
 // excerptGroups returns a group for each result, with its variants in the order of the experiment.
@@ -113,7 +114,7 @@ func (r *Report) formatChange(c *analysis.Comparison) string {
 	}
 	switch {
 	case c.Fails():
-		return missing
+		return doc.Missing
 	case c.Ratio.Significant():
 		return size + " " + bounds
 	}
@@ -132,9 +133,9 @@ func (e Excerpt) Table(metrics ...string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var headings []tableColumn
+	var headings []doc.Column
 	for _, c := range columns {
-		headings = append(headings, c.tableColumn)
+		headings = append(headings, c.Column)
 	}
 
 	hasLongTitle := func(group excerptGroup) bool { return len(group.title) > maxSubheading }
@@ -142,25 +143,25 @@ func (e Excerpt) Table(metrics ...string) (string, error) {
 	if slices.ContainsFunc(groups, hasLongTitle) && !slices.ContainsFunc(groups, isSmall) {
 		var paragraphs []string
 		for _, group := range groups {
-			t := table{columns: headings, Rows: group.cells(columns)}
-			paragraphs = append(paragraphs, "**"+escapeMarkdown(group.title)+"**", t.markdown())
+			t := doc.Table{Columns: headings, Rows: group.cells(columns)}
+			paragraphs = append(paragraphs, "**"+doc.EscapeMarkdown(group.title)+"**", doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}))
 		}
 		return strings.Join(paragraphs, "\n\n"), nil
 	}
 
-	t := table{columns: headings}
+	t := doc.Table{Columns: headings}
 	for _, group := range groups {
 		if group.title != "" {
-			t.addRow(group.title)
+			t.AddRow(group.title)
 		}
 		t.Rows = append(t.Rows, group.cells(columns)...)
 	}
-	return t.markdown(), nil
+	return doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}), nil
 }
 
 // excerptColumn is a column of [Excerpt.Table].
 type excerptColumn struct {
-	tableColumn
+	doc.Column
 	text func(*excerptRow) string
 }
 
@@ -172,8 +173,8 @@ func (r *Report) excerptColumns(rows []excerptRow, metrics []string) ([]excerptC
 	var columns []excerptColumn
 	add := func(heading string, alignRight bool, text func(*excerptRow) string) {
 		columns = append(columns, excerptColumn{
-			tableColumn: tableColumn{heading: heading, alignRight: alignRight},
-			text:        text,
+			Column: doc.Column{Heading: heading, Numeric: alignRight},
+			text:   text,
 		})
 	}
 	for i, l := range rows[0].labels {
@@ -191,7 +192,7 @@ func (r *Report) excerptColumns(rows []excerptRow, metrics []string) ([]excerptC
 		add(c.Name, true, func(row *excerptRow) string { return row.cell(c).plainText() })
 		if i == 0 {
 			add(intervalHeadingOf(rows, c.Key), true, func(row *excerptRow) string {
-				return cmp.Or(row.cell(c).Range, missing)
+				return cmp.Or(row.cell(c).Range, doc.Missing)
 			})
 		}
 		if slices.ContainsFunc(rows, func(row excerptRow) bool { return row.comparisonBy(c.Key) != nil }) {
@@ -230,7 +231,7 @@ func (r *Report) changeCell(row *excerptRow, metric string) string {
 	if c := row.comparisonBy(metric); c != nil {
 		return r.formatChange(c)
 	}
-	return missing
+	return doc.Missing
 }
 
 // ThroughputTable returns the table of the throughput run of an [Overview].
@@ -239,7 +240,7 @@ func (e Excerpt) ThroughputTable() (string, error) {
 	if len(t.Rows) == 0 {
 		return "", errNoResults
 	}
-	return t.markdown(), nil
+	return doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}), nil
 }
 
 // RankingTable returns the table of a run that changes one setting at a time, and describes its
@@ -249,5 +250,5 @@ func (e Excerpt) RankingTable() (string, error) {
 	if len(t.Rows) == 0 {
 		return "", errNoResults
 	}
-	return t.markdown() + "\n\n" + escapeMarkdown(e.r.describeBaseline(&e.r.Summary.Results[0])) + ".", nil
+	return doc.Markdown(doc.Table{Columns: t.Columns, Rows: t.Rows}) + "\n\n" + doc.EscapeMarkdown(e.r.describeBaseline(&e.r.Summary.Results[0])) + ".", nil
 }

@@ -6,12 +6,13 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 )
 
 // leadWithFailures starts the first conclusion with the share of failed operations, if that is large.
-func leadWithFailures(run *results.Run, conclusions []conclusion) []conclusion {
+func leadWithFailures(run *results.Run, conclusions []doc.Conclusion) []doc.Conclusion {
 	lead := formatFailures(run)
 	switch {
 	case lead == "":
@@ -20,7 +21,7 @@ func leadWithFailures(run *results.Run, conclusions []conclusion) []conclusion {
 		conclusions[0].Text = lead + " " + conclusions[0].Text
 		return conclusions
 	}
-	return slices.Insert(conclusions, 0, conclusion{Text: lead})
+	return slices.Insert(conclusions, 0, doc.Conclusion{Text: lead})
 }
 
 // formatFailures states the highest share of failed operations. It returns "" if none is notable.

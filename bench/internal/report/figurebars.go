@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"io"
 	"slices"
+
+	"raftlab/bench/internal/doc"
 )
 
 // The layout of a panel with bars, in pixels.
@@ -79,7 +81,7 @@ func (f *figure) addBars(group *excerptGroup, layout *barLayout, left, top float
 		f.addText("heading", left, y+4, group.title)
 	}
 	// addLabels starts a new row, and returns the position after its labels.
-	addLabels := func(class string, labels []property, text func(property) string) float64 {
+	addLabels := func(class string, labels []doc.Property, text func(doc.Property) string) float64 {
 		y += barRowHeight
 		x := left
 		for i, l := range labels {
@@ -89,7 +91,7 @@ func (f *figure) addBars(group *excerptGroup, layout *barLayout, left, top float
 		return x
 	}
 	if labels := group.rows[0].labels; len(labels) > 1 {
-		addLabels("column", labels, func(l property) string { return l.Name })
+		addLabels("column", labels, func(l doc.Property) string { return l.Name })
 	}
 
 	highest := 0.0
@@ -99,7 +101,7 @@ func (f *figure) addBars(group *excerptGroup, layout *barLayout, left, top float
 	}
 	pixelsPerUnit := layout.barLength / cmp.Or(highest, 1)
 	for _, row := range group.rows {
-		zero := addLabels("label", row.labels, func(l property) string { return l.Value })
+		zero := addLabels("label", row.labels, func(l doc.Property) string { return l.Value })
 		end := zero
 		if row.Worked() {
 			e := row.Metrics[layout.metric.Key]

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -91,7 +92,7 @@ func formatGateRow(row *analysis.Comparison) string {
 }
 
 // loadsTable compares one change with its baseline under each load, and on average.
-func (r *Report) loadsTable() table {
+func (r *Report) loadsTable() doc.Table {
 	rows := r.Summary.Loads
 	gate := r.Summary.Gate
 	metric := columnOf(rows[0].Metric).Name
@@ -99,7 +100,7 @@ func (r *Report) loadsTable() table {
 	if gate != nil {
 		headings = append(headings, "max loss")
 	}
-	t := table{columns: slices.Concat(textColumns("load"), numberColumns(headings...), textColumns("verdict"))}
+	t := doc.Table{Columns: slices.Concat(doc.TextColumns("load"), doc.NumberColumns(headings...), doc.TextColumns("verdict"))}
 
 	// The detail of a problem is too long for a cell. It gets a note, unless it has been shown
 	// already.
@@ -117,8 +118,8 @@ func (r *Report) loadsTable() table {
 		column := columnOf(row.Metric)
 		cells := []string{
 			load,
-			cmp.Or(column.cell(r.Variant(row.Variant)).Text, missing),
-			cmp.Or(column.cell(r.Variant(row.Baseline)).Text, missing),
+			cmp.Or(column.cell(r.Variant(row.Variant)).Text, doc.Missing),
+			cmp.Or(column.cell(r.Variant(row.Baseline)).Text, doc.Missing),
 			formatPreciseDelta(row.Ratio),
 		}
 		if gate != nil {
@@ -137,7 +138,7 @@ func (r *Report) loadsTable() table {
 		case row.Load == analysis.Geomean && row.Gate == analysis.GatePassed: // an average passes no build
 			verdict = ""
 		}
-		t.addRow(append(cells, verdict)...)
+		t.AddRow(append(cells, verdict)...)
 	}
 	return t
 }
@@ -157,7 +158,7 @@ func loadLabel(row, first *analysis.Comparison) string {
 // formatMaxLoss formats the largest loss that a row has not ruled out. A bound is rounded up.
 func formatMaxLoss(row *analysis.Comparison) string {
 	if row.MaxLoss == nil {
-		return missing
+		return doc.Missing
 	}
 	return fmt.Sprintf("%.1f%%", math.Ceil(*row.MaxLoss*1000)/10)
 }
@@ -168,7 +169,7 @@ func formatPreciseDelta(ratio stats.Estimate) string {
 	percent := func(x float64) string { return fmt.Sprintf("%+.1f%%", 100*(x-1)) }
 	switch {
 	case ratio.N == 0:
-		return missing
+		return doc.Missing
 	case !ratio.HasInterval():
 		return percent(ratio.Center)
 	}

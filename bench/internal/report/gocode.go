@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -33,7 +34,7 @@ func goCode(reports ...*Report) string {
 	code, err := experiment.GoCode(best...)
 	switch {
 	case err != nil:
-		return fmt.Sprintf("// No code could be generated:\n// %s\n", sanitize(err.Error()))
+		return fmt.Sprintf("// No code could be generated:\n// %s\n", doc.Sanitize(err.Error()))
 	case omissions.Len() > 0:
 		return phrase.Join("\n", code, omissions.String())
 	case code == "":
@@ -55,7 +56,7 @@ func (r *Report) bestVariants() (variants []*results.Variant, omitted []string) 
 		}
 		if !r.favorsRaftkv(&result) {
 			subject := phrase.Join(" for ", "No settings", r.FormatConditions(result.Conditions))
-			omitted = append(omitted, sanitize(subject)+": the run did not show raftkv to be the best target.")
+			omitted = append(omitted, doc.Sanitize(subject)+": the run did not show raftkv to be the best target.")
 			continue
 		}
 		v := r.Variant(result.Best).Variant
@@ -63,7 +64,7 @@ func (r *Report) bestVariants() (variants []*results.Variant, omitted []string) 
 			continue
 		}
 		v.ID = ""
-		v.Name = sanitize(r.describeBest(&result))
+		v.Name = doc.Sanitize(r.describeBest(&result))
 		v.Params = r.comparedSettings(&result)
 		variants = append(variants, &v)
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -97,7 +98,7 @@ func (r *Report) workload() string {
 	if i := slices.Index(targets, ""); i >= 0 {
 		targets[i] = results.TargetRaftkv
 	}
-	settings := slices.DeleteFunc(r.fixedSettings(), func(p property) bool { return p.Name == "target" })
+	settings := slices.DeleteFunc(r.fixedSettings(), func(p doc.Property) bool { return p.Name == "target" })
 	return phrase.Join(", ", humanize.List(targets), formatProperties(settings))
 }
 

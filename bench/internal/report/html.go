@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/driver"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
@@ -21,9 +22,6 @@ const timeLayout = "2006-01-02 15:04 UTC"
 
 //go:embed *.gohtml
 var templateFiles embed.FS
-
-//go:embed style.css
-var stylesheet string
 
 // templates can call only exported methods, so they get the unexported ones as functions.
 var templates = template.Must(template.New("").Funcs(template.FuncMap{
@@ -72,7 +70,7 @@ var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"setup":              (*Report).setup,
 	"shortCommit":        shortCommit,
 	"stageChart":         (*Report).stageChart,
-	"stylesheet":         func() template.CSS { return template.CSS(stylesheet) }, //nolint:gosec // embedded
+	"stylesheet":         func() template.CSS { return template.CSS(doc.Stylesheet) }, //nolint:gosec // embedded
 	"throughputTable":    (*Report).throughputTable,
 	"timelineCharts":     (*Report).timelineCharts,
 	"tuningOptions":      (*Report).tuningOptions,
@@ -91,7 +89,7 @@ func escapePath(path string) string { return (&url.URL{Path: path}).EscapedPath(
 func (r *Report) elementID(name string) string { return url.PathEscape(r.Run.ID) + "-" + name }
 
 // setup describes the load, the cluster and the schedule of the run.
-func (r *Report) setup() []property {
+func (r *Report) setup() []doc.Property {
 	properties := r.fixedSettings()
 	for i, p := range properties {
 		properties[i].Value = phrase.SettingValue(p.Name, p.Value)
@@ -110,8 +108,8 @@ func (r *Report) setup() []property {
 	trials := fmt.Sprintf("%s × %s × %s",
 		variants, humanize.Plural(info.Repetitions, "repetition"), humanize.Seconds(info.DurationS))
 	return append(properties,
-		property{Name: "trials", Value: trials},
-		property{Name: "started", Value: r.Run.Started.UTC().Format(timeLayout)},
+		doc.Property{Name: "trials", Value: trials},
+		doc.Property{Name: "started", Value: r.Run.Started.UTC().Format(timeLayout)},
 	)
 }
 
@@ -130,13 +128,13 @@ var (
 )
 
 // legend explains the values of target, calls and storage, for those that the run varies.
-func (r *Report) legend() []property {
-	var legend []property
+func (r *Report) legend() []doc.Property {
+	var legend []doc.Property
 	add := func(axis string, describe func(value string) string) {
 		values := r.ValuesOf(axis)
 		for _, value := range values {
 			if description := describe(value); description != "" && len(values) > 1 {
-				legend = append(legend, property{Name: phrase.Setting(axis, value), Value: description})
+				legend = append(legend, doc.Property{Name: phrase.Setting(axis, value), Value: description})
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package report
 import (
 	"slices"
 
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/results"
 )
 
@@ -11,11 +12,11 @@ var joinMetrics = []string{results.MetricJoinBytes, results.MetricJoinKeys}
 
 // joinTable returns the catch-up of up to maxVariants variants with a joining node as a table for the
 // terminal, whose main table has no room for it. It returns nil if there are none.
-func (r *Report) joinTable(maxVariants int) *table {
+func (r *Report) joinTable(maxVariants int) *doc.Table {
 	metrics := append([]string{results.MetricCatchUp}, joinMetrics...)
-	t := &table{Title: "Catch-up of the joining node", columns: textColumns("variant")}
+	t := &doc.Table{Title: "Catch-up of the joining node", Columns: doc.TextColumns("variant")}
 	for _, metric := range metrics {
-		t.columns = append(t.columns, numberColumns(columnOf(metric).Name)...)
+		t.Columns = append(t.Columns, doc.NumberColumns(columnOf(metric).Name)...)
 	}
 
 	variants := 0
@@ -25,19 +26,19 @@ func (r *Report) joinTable(maxVariants int) *table {
 		})
 		for i, row := range rows[:min(len(rows), maxVariants-variants)] {
 			if conditions := r.FormatConditions(row.Conditions); conditions != "" && (i == 0 || group.Title == "") {
-				t.addRow(conditions)
+				t.AddRow(conditions)
 			}
 			cells := []string{row.Name}
 			for _, metric := range metrics {
 				cells = append(cells, columnOf(metric).cell(row.VariantSummary).plainText())
 			}
-			t.addRow(cells...)
+			t.AddRow(cells...)
 			variants++
 		}
 	}
 	if variants == 0 {
 		return nil
 	}
-	t.dropColumns(len(t.columns))
+	t.Fit(len(t.Columns))
 	return t
 }

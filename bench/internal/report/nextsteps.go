@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -17,21 +18,21 @@ import (
 
 // viewSteps says how to get from the terminal to the HTML report. It returns nil if the run did not
 // record its command line.
-func viewSteps(reports []*Report) []property {
+func viewSteps(reports []*Report) []doc.Property {
 	first := reports[0]
 	if len(first.Run.Command) == 0 {
 		return nil
 	}
-	var steps []property
+	var steps []doc.Property
 	page := filepath.Join(first.Dir, HTMLFile)
 	if _, err := os.Stat(page); err == nil { // a run that was killed has no page
 		location := cli.ShellQuote(page)
 		if len(reports) > 1 {
 			location = HTMLFile + " in each run directory"
 		}
-		steps = append(steps, property{Name: "Open the HTML report", Value: location})
+		steps = append(steps, doc.Property{Name: "Open the HTML report", Value: location})
 	}
-	return append(steps, property{Name: "Browse all runs", Value: cli.ShellQuote(first.Run.Command[0]) + " view"})
+	return append(steps, doc.Property{Name: "Browse all runs", Value: cli.ShellQuote(first.Run.Command[0]) + " view"})
 }
 
 // minSuggestedGateRepetitions is the number of repetitions with which a regression gate can rule out
@@ -40,14 +41,14 @@ const minSuggestedGateRepetitions = 32
 
 // nextSteps suggests commands to run next. It returns nil if the run did not record its command
 // line.
-func nextSteps(reports ...*Report) []property {
+func nextSteps(reports ...*Report) []doc.Property {
 	first := reports[0]
 	if len(first.Run.Command) == 0 {
 		return nil
 	}
 	program := cli.ShellQuote(first.Run.Command[0])
 
-	var steps []property
+	var steps []doc.Property
 	for i, r := range reports {
 		if !slices.ContainsFunc(r.Summary.Results, r.needsMoreRepetitions) {
 			continue
@@ -64,7 +65,7 @@ func nextSteps(reports ...*Report) []property {
 		if len(reports) > 1 {
 			name += fmt.Sprintf(" of experiment %d", i+1)
 		}
-		steps = append(steps, property{Name: name, Value: r.RerunCommand("--repetitions", strconv.Itoa(repetitions))})
+		steps = append(steps, doc.Property{Name: name, Value: r.RerunCommand("--repetitions", strconv.Itoa(repetitions))})
 	}
 
 	if len(reports) == 1 {
@@ -75,10 +76,10 @@ func nextSteps(reports ...*Report) []property {
 		best, _ := first.bestVariants()
 		if code, _ := experiment.GoCode(best...); code != "" {
 			command := program + " report " + cli.ShellQuote(first.Dir) + " --format go"
-			steps = append(steps, property{Name: "Print the settings as Go code", Value: command})
+			steps = append(steps, doc.Property{Name: "Print the settings as Go code", Value: command})
 		}
 	}
-	return append(steps, property{Name: "List other experiments", Value: program + " list"})
+	return append(steps, doc.Property{Name: "List other experiments", Value: program + " list"})
 }
 
 // needsMoreRepetitions reports whether narrower intervals could change a result.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
@@ -14,7 +15,7 @@ import (
 // operationsTable has a row for each operation type of each variant with a mixed load, under the
 // name of the variant. If there are more than maxVariants such variants, it shows those with the
 // highest p99. It returns nil if there are none.
-func (r *Report) operationsTable(maxVariants int) *table {
+func (r *Report) operationsTable(maxVariants int) *doc.Table {
 	measured := r.Run.MeasuredVariants()
 	var mixed []*analysis.VariantSummary
 	for _, variant := range measured {
@@ -27,13 +28,13 @@ func (r *Report) operationsTable(maxVariants int) *table {
 	}
 
 	percentiles := []string{"p50", "p99", "max"}
-	t := &table{
+	t := &doc.Table{
 		Title: sectionOperations,
-		columns: slices.Concat(
-			textColumns("op"),
-			numberColumns("downtime", "ops/s", "errors"),
-			numberColumns(percentiles...),
-			numberColumns(operationDeltaHeading(mixed), phrase.CILabel),
+		Columns: slices.Concat(
+			doc.TextColumns("op"),
+			doc.NumberColumns("downtime", "ops/s", "errors"),
+			doc.NumberColumns(percentiles...),
+			doc.NumberColumns(operationDeltaHeading(mixed), phrase.CILabel),
 		),
 	}
 	if len(mixed) > maxVariants {
@@ -48,7 +49,7 @@ func (r *Report) operationsTable(maxVariants int) *table {
 	fewSamples := false
 	for _, v := range mixed {
 		if len(measured) > 1 {
-			t.addRow(cmp.Or(r.FullName(v), "baseline"))
+			t.AddRow(cmp.Or(r.FullName(v), "baseline"))
 		}
 		for _, op := range v.Variant.OperationTypes() {
 			throughput := columnOf(op + "-" + results.MetricThroughput).cell(v)
@@ -63,13 +64,13 @@ func (r *Report) operationsTable(maxVariants int) *table {
 			if c := v.ComparisonOf(op); c != nil && c.Ratio.HasInterval() {
 				delta = deltaCell(&analysis.VariantSummary{Comparison: *c})
 			}
-			t.addRow(append(row, delta.Text, delta.Range)...)
+			t.AddRow(append(row, delta.Text, delta.Range)...)
 		}
 	}
 	if fewSamples {
 		t.Notes = append(t.Notes, fewSamplesNote)
 	}
-	t.dropColumns(len(t.columns))
+	t.Fit(len(t.Columns))
 	if slices.Contains(t.Headings(), "downtime") {
 		t.Notes = append(t.Notes, "While all clients wait for one type, the others count as down too.")
 	}

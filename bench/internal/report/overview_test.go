@@ -301,7 +301,7 @@ func TestHistogramTable(t *testing.T) {
 		assert.LessOrEqual(t, len(table.Rows), maxHistogramRows)
 		assert.Equal(t, "100.00%", table.Rows[len(table.Rows)-1][2])
 		var b strings.Builder
-		table.writeText(&b)
+		writeTable(&b, table)
 		assert.Contains(t, unwrap(b.String()), test.want)
 	}
 	assert.Empty(t, histogramTable(&analysis.VariantSummary{}).Rows)

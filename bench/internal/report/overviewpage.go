@@ -8,6 +8,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
@@ -15,24 +16,24 @@ import (
 )
 
 // keyResults returns the results that the page of an overview leads with, each under its heading.
-func (o *Overview) keyResults() []property {
-	var all []property
+func (o *Overview) keyResults() []doc.Property {
+	var all []doc.Property
 	if r := o.Throughput; r != nil {
 		if v := r.featuredVariant(); v != nil {
 			all = append(all,
-				property{Name: "Throughput", Value: r.concludeThroughput(v)},
-				property{Name: "Latency", Value: r.concludeLatency(v)},
+				doc.Property{Name: "Throughput", Value: r.concludeThroughput(v)},
+				doc.Property{Name: "Latency", Value: r.concludeLatency(v)},
 			)
 		}
 	}
 	if r := o.ChunkSize; r != nil {
-		all = append(all, property{Name: "Chunk size", Value: strings.Join(r.curvesTable().Notes, " ")})
+		all = append(all, doc.Property{Name: "Chunk size", Value: strings.Join(r.curvesTable().Notes, " ")})
 	}
 	if total, layers := o.leaderCPU(); total != "" {
 		text := fmt.Sprintf("%s per put, under the load of the section Settings: %s.", total, layers)
-		all = append(all, property{Name: "Leader CPU", Value: text})
+		all = append(all, doc.Property{Name: "Leader CPU", Value: text})
 	}
-	return slices.DeleteFunc(all, func(result property) bool { return result.Value == "" })
+	return slices.DeleteFunc(all, func(result doc.Property) bool { return result.Value == "" })
 }
 
 // concludeThroughput gives the throughput of the featured variant, and of those that are compared
@@ -67,7 +68,7 @@ func (r *Report) concludeLatency(featured *analysis.VariantSummary) string {
 	describe := func(v *analysis.VariantSummary) string {
 		var percentiles []string
 		for _, metric := range []string{results.MetricP50, results.MetricP99, results.MetricP999} {
-			if ms := formatMilliseconds(v, metric); ms != missing && ms != "failed" {
+			if ms := formatMilliseconds(v, metric); ms != doc.Missing && ms != "failed" {
 				percentiles = append(percentiles, columnOf(metric).Name+" "+ms+" ms")
 			}
 		}
@@ -152,12 +153,12 @@ func (o *Overview) profileSections() []*profileSection {
 }
 
 // settingsLegend explains each setting that the run changes.
-func (r *Report) settingsLegend() []property {
-	var legend []property
+func (r *Report) settingsLegend() []doc.Property {
+	var legend []doc.Property
 	defaults := experiment.DefaultSettings()
 	for _, s := range defaults.All() {
 		if slices.Contains(r.VaryingAxes(), s.Name) {
-			legend = append(legend, property{Name: s.Name, Value: s.Usage})
+			legend = append(legend, doc.Property{Name: s.Name, Value: s.Usage})
 		}
 	}
 	return legend

@@ -10,6 +10,7 @@ import (
 
 	"raftlab/bench/cluster"
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -34,7 +35,7 @@ var clientPhrases = map[string]string{
 }
 
 // throughputTable has a row for each variant that worked, with its throughput and latency.
-func (r *Report) throughputTable() table {
+func (r *Report) throughputTable() doc.Table {
 	latencies := []string{results.MetricP50, results.MetricP99, results.MetricP999}
 	var variants []*analysis.VariantSummary
 	var rates []stats.Estimate
@@ -45,29 +46,29 @@ func (r *Report) throughputTable() table {
 		}
 	}
 	if len(variants) == 0 {
-		return table{}
+		return doc.Table{}
 	}
 
 	first := &variants[0].Variant
 	info := &r.Run.Experiment
-	t := table{
+	t := doc.Table{
 		Title: fmt.Sprintf("%s, closed loop, %d × %s per row, grpc-server=%s", formatValueSize(first),
 			info.Repetitions, humanize.Seconds(info.DurationS), first.Config["grpc-server"]),
-		columns: slices.Concat(
-			textColumns("op", "client", "cluster"),
-			numberColumns("clients", "ops/s", intervalHeading(rates), "p50 ms", "p99 ms", "p99.9 ms"),
+		Columns: slices.Concat(
+			doc.TextColumns("op", "client", "cluster"),
+			doc.NumberColumns("clients", "ops/s", intervalHeading(rates), "p50 ms", "p99 ms", "p99.9 ms"),
 		),
 	}
 	for i, v := range variants {
 		config := v.Variant.Config
 		row := []string{
 			config["op"], cmp.Or(clientNames[config["calls"]], config["calls"]), describeCluster(&v.Variant),
-			config["clients"], formatThousands(rates[i].Center), cmp.Or(phrase.Range(rates[i], formatThousands), missing),
+			config["clients"], formatThousands(rates[i].Center), cmp.Or(phrase.Range(rates[i], formatThousands), doc.Missing),
 		}
 		for _, metric := range latencies {
 			row = append(row, formatMilliseconds(v, metric))
 		}
-		t.addRow(row...)
+		t.AddRow(row...)
 	}
 	return t
 }
@@ -97,7 +98,7 @@ func formatMilliseconds(v *analysis.VariantSummary, metric string) string {
 	const minSlowerSamples = 10
 	quantile := results.MetricByKey(metric).Quantile
 	if v.Latency == nil || float64(v.Latency.Count())*(1-quantile) < minSlowerSamples {
-		return missing
+		return doc.Missing
 	}
 	latency := v.Latency.Quantile(quantile)
 	if analysis.IsFailedLatency(metric, float64(latency)) {
@@ -130,15 +131,15 @@ func clientsOf(v *analysis.VariantSummary) int {
 
 // curvesTable puts the run's curves side by side, with one row for each value of their setting.
 // Its notes are their conclusions.
-func (r *Report) curvesTable() table {
+func (r *Report) curvesTable() doc.Table {
 	curves := r.Summary.Curves
 	if len(curves) == 0 {
-		return table{}
+		return doc.Table{}
 	}
 	first := &curves[0]
-	t := table{columns: numberColumns(first.Setting)}
+	t := doc.Table{Columns: doc.NumberColumns(first.Setting)}
 	for _, p := range first.Points {
-		t.addRow(p.Value)
+		t.AddRow(p.Value)
 	}
 
 	for i := range curves {
@@ -147,15 +148,15 @@ func (r *Report) curvesTable() table {
 		name, conditions := describeTransfer(variant)
 		primary := columnOf(c.Metrics[0])
 		baseline := r.curveBaseline(c)
-		t.groups = append(t.groups, columnGroup{first: len(t.columns), heading: name + ", " + conditions})
-		t.columns = slices.Concat(t.columns, numberColumns(primary.Name), textColumns(""), numberColumns("change", phrase.CILabel))
+		t.Groups = append(t.Groups, doc.ColumnGroup{First: len(t.Columns), Heading: name + ", " + conditions})
+		t.Columns = slices.Concat(t.Columns, doc.NumberColumns(primary.Name), doc.TextColumns(""), doc.NumberColumns("change", phrase.CILabel))
 
 		longest := 0.0
 		for _, p := range c.Points {
 			longest = max(longest, plottedValue(&p, primary.Key))
 		}
 		for j, row := range t.Rows {
-			cells := []string{missing, "", "", ""}
+			cells := []string{doc.Missing, "", "", ""}
 			if k := slices.IndexFunc(c.Points, func(p analysis.CurvePoint) bool { return p.Value == row[0] }); k >= 0 {
 				cells = r.curveCells(&c.Points[k], primary, baseline, longest)
 			}
@@ -203,9 +204,9 @@ func (r *Report) concludeCurveBriefly(c *analysis.Curve) string {
 func (r *Report) curveCells(p *analysis.CurvePoint, primary *column, baseline string, longest float64) []string {
 	value := plottedValue(p, primary.Key)
 	if value == 0 {
-		return []string{missing, "", "", ""}
+		return []string{doc.Missing, "", "", ""}
 	}
-	cells := []string{primary.format(value), formatBar(value, longest, barWidth)}
+	cells := []string{primary.format(value), doc.Bar(value, longest, barWidth)}
 	switch ratio := r.Variant(p.Variant).Ratio; {
 	case p.Variant == baseline:
 		return append(cells, "", "baseline")
@@ -230,21 +231,21 @@ func describeTransfer(v *results.Variant) (name, conditions string) {
 }
 
 // settingsTable has a row for each change of a setting, with its effect and its verdict.
-func (r *Report) settingsTable() table {
+func (r *Report) settingsTable() doc.Table {
 	if len(r.Summary.Results) == 0 || r.Summary.Results[0].Baseline == "" {
-		return table{}
+		return doc.Table{}
 	}
 	result := &r.Summary.Results[0]
 	baseline := r.Variant(result.Baseline)
 	config := baseline.Variant.Config
-	t := table{
+	t := doc.Table{
 		Title: fmt.Sprintf("%s of %s, %s clients (%s); the defaults reach %s",
 			config["op"], formatValueSize(&baseline.Variant), config["clients"], clientNames[config["calls"]],
 			r.primaryValue(result, result.Baseline)),
-		columns: slices.Concat(
-			textColumns("setting", "default → tried"),
-			numberColumns(results.MetricByKey(result.Metric).Quantity, phrase.CILabel),
-			textColumns("verdict"),
+		Columns: slices.Concat(
+			doc.TextColumns("setting", "default → tried"),
+			doc.NumberColumns(results.MetricByKey(result.Metric).Quantity, phrase.CILabel),
+			doc.TextColumns("verdict"),
 		),
 		Notes: []string{r.rankingNote()},
 	}
@@ -252,11 +253,11 @@ func (r *Report) settingsTable() table {
 		name := r.changedSetting(&c)
 		before, _ := r.describeChange(&c)
 		change := before + " → " + r.Variant(c.Variant).Variant.Params[name]
-		delta := missing
+		delta := doc.Missing
 		if c.Ratio.N > 0 {
 			delta = phrase.Delta(c.Ratio)
 		}
-		t.addRow(name, change, delta, cmp.Or(phrase.DeltaBounds(c.Ratio), missing), formatVerdict(c.Ratio))
+		t.AddRow(name, change, delta, cmp.Or(phrase.DeltaBounds(c.Ratio), doc.Missing), formatVerdict(c.Ratio))
 	}
 	return t
 }

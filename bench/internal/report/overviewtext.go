@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -44,7 +45,7 @@ func (o *Overview) WriteText(w io.Writer) error {
 
 	if total, layers := o.leaderCPU(); total != "" {
 		b.WriteString("\nLeader CPU   " + total + " per put, with the load above and the default settings\n")
-		writeWrapped(&b, indent, sanitize(layers))
+		writeWrapped(&b, indent, doc.Sanitize(layers))
 	}
 
 	b.WriteString("\n")
@@ -52,7 +53,7 @@ func (o *Overview) WriteText(w io.Writer) error {
 	paths := o.paths()
 	b.WriteString(fitWarnings(o.warnings(), maxOverviewLines-strings.Count(b.String(), "\n")-len(paths)))
 	for _, path := range paths {
-		fmt.Fprintf(&b, "%-8s %s\n", path.Name, sanitize(path.Value))
+		fmt.Fprintf(&b, "%-8s %s\n", path.Name, doc.Sanitize(path.Value))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
@@ -63,7 +64,7 @@ func fitWarnings(warnings []string, lines int) string {
 	for shown := len(warnings); ; shown-- {
 		var b strings.Builder
 		for _, warning := range warnings[:shown] {
-			writeWrapped(&b, markWarning+" ", sanitize(warning))
+			writeWrapped(&b, markWarning+" ", doc.Sanitize(warning))
 		}
 		if omitted := len(warnings) - shown; omitted > 0 {
 			fmt.Fprintf(&b, "%s The HTML report has %s\n", markWarning, humanize.Plural(omitted, "more warning"))
@@ -85,15 +86,15 @@ func (o *Overview) WriteMarkdown(w io.Writer) error {
 
 // writeSection writes a table below a line with the section's name and the table's title. It writes
 // nothing if the table has no rows.
-func writeSection(b *strings.Builder, name string, t table) {
+func writeSection(b *strings.Builder, name string, t doc.Table) {
 	if len(t.Rows) == 0 {
 		return
 	}
 	b.WriteString("\n")
-	writeWrapped(b, name+"   ", sanitize(t.Title))
-	t.writeRows(b, "")
+	writeWrapped(b, name+"   ", doc.Sanitize(t.Title))
+	b.WriteString(doc.Document{Compact: true, Intro: []doc.Block{doc.Table{Columns: t.Columns, Groups: t.Groups, Rows: t.Rows}}}.Text())
 	for _, note := range t.Notes {
-		writeWrapped(b, indent, sanitize(note))
+		writeWrapped(b, indent, doc.Sanitize(note))
 	}
 }
 
@@ -111,7 +112,7 @@ func (o *Overview) header() string {
 	if total := last.Ended.Sub(first.Started); total > 0 {
 		duration = humanize.Seconds(total.Round(time.Second).Seconds())
 	}
-	return sanitize(phrase.Join(" · ", formatBuild(first.Environment), nodes, hardware, duration))
+	return doc.Sanitize(phrase.Join(" · ", formatBuild(first.Environment), nodes, hardware, duration))
 }
 
 // describeLoad identifies a row of the throughput table.
@@ -124,7 +125,7 @@ func describeLoad(v *analysis.VariantSummary) string {
 func (o *Overview) writeChecks(b *strings.Builder) {
 	write := func(mark, text string) {
 		if text != "" {
-			writeWrapped(b, mark+" ", sanitize(text))
+			writeWrapped(b, mark+" ", doc.Sanitize(text))
 		}
 	}
 	for _, r := range o.Reports() {
@@ -228,16 +229,16 @@ func (o *Overview) readBackCheck() string {
 }
 
 // paths says where the HTML report is, and how to open the leader's CPU profile.
-func (o *Overview) paths() []property {
-	var paths []property
+func (o *Overview) paths() []doc.Property {
+	var paths []doc.Property
 	dir := results.ShortPath(o.Dir)
 	if _, err := os.Stat(filepath.Join(dir, HTMLFile)); err == nil { // an overview that was killed has no page
-		paths = append(paths, property{Name: "Report", Value: cli.ShellQuote(filepath.Join(dir, HTMLFile))})
+		paths = append(paths, doc.Property{Name: "Report", Value: cli.ShellQuote(filepath.Join(dir, HTMLFile))})
 	}
 	if o.Settings != nil && o.Settings.LeaderProfileDir() != "" {
 		profile := filepath.Join(o.Settings.LeaderProfileDir(), results.CPUProfileFile)
 		if below, err := filepath.Rel(o.Dir, profile); err == nil {
-			paths = append(paths, property{Name: "Profile", Value: pprofViewer + " " + cli.ShellQuote(filepath.Join(dir, below))})
+			paths = append(paths, doc.Property{Name: "Profile", Value: pprofViewer + " " + cli.ShellQuote(filepath.Join(dir, below))})
 		}
 	}
 	return paths

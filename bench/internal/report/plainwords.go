@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -147,7 +148,7 @@ var (
 )
 
 // variantLabels returns the cells that identify a variant within its excerptGroup, with their headings.
-func (r *Report) variantLabels(v *results.Variant) []property {
+func (r *Report) variantLabels(v *results.Variant) []doc.Property {
 	compared := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool {
 		return slices.ContainsFunc(r.Summary.Results, func(result analysis.Result) bool {
 			return result.Conditions[axis] != ""
@@ -155,26 +156,26 @@ func (r *Report) variantLabels(v *results.Variant) []property {
 	})
 	switch {
 	case r.Summary.Kind == analysis.StoresExperiment:
-		return []property{{Name: "store", Value: describeStore(v, compared)}}
+		return []doc.Property{{Name: "store", Value: describeStore(v, compared)}}
 	case r.Summary.Kind == analysis.DowntimeExperiment:
-		return []property{
+		return []doc.Property{
 			{Name: "event", Value: describeEvent(v)},
 			{Name: "election timeout", Value: phrase.ElectionTimeout(v)},
 		}
 	case slices.Contains(compared, "calls") && slices.Contains(compared, "grpc-server"):
-		return []property{
+		return []doc.Property{
 			{Name: "client", Value: stackClients[v.Config["calls"]]},
 			{Name: "server", Value: v.Config["grpc-server"]},
 			{Name: "between nodes", Value: peerPaths[v.Config["peer-fast-path"]]},
 		}
 	}
 
-	var labels []property
+	var labels []doc.Property
 	for _, axis := range compared {
 		if axis == "events" {
-			labels = append(labels, property{Name: "event", Value: describeEvent(v)})
+			labels = append(labels, doc.Property{Name: "event", Value: describeEvent(v)})
 		} else {
-			labels = append(labels, property{Name: axis, Value: phrase.SettingValue(axis, v.Params[axis])})
+			labels = append(labels, doc.Property{Name: axis, Value: phrase.SettingValue(axis, v.Params[axis])})
 		}
 	}
 	return labels

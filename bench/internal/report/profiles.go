@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -45,15 +46,15 @@ type profileSection struct {
 	Title       string
 	Conclusions []string
 	Warnings    []string
-	Tables      []table // the CPU time by layer, and the functions that changed
+	Tables      []doc.Table // the CPU time by layer, and the functions that changed
 	Leaders     []topFunctions
-	Commands    []property
+	Commands    []doc.Property
 }
 
 // topFunctions lists the top functions of one variant's leader.
 type topFunctions struct {
 	Title  string
-	Tables []table
+	Tables []doc.Table
 }
 
 // profileSection returns nil if the run has no profile trials.
@@ -71,7 +72,7 @@ func (r *Report) profileSection() *profileSection {
 		return section
 	}
 	section.Conclusions = r.concludeProfiles()
-	section.Tables = []table{r.layersTable()}
+	section.Tables = []doc.Table{r.layersTable()}
 	if p.Change != nil && len(p.Change.Functions) > 0 {
 		section.Tables = append(section.Tables, r.changedFunctionsTable())
 	}
@@ -80,17 +81,17 @@ func (r *Report) profileSection() *profileSection {
 		section.Leaders = append(section.Leaders, topFunctions{
 			Title: fmt.Sprintf("Top functions of %s (%d samples in %s)",
 				name, leader.Samples, humanize.Seconds(math.Round(leader.DurationS))),
-			Tables: []table{
+			Tables: []doc.Table{
 				functionsTable("Flat: in the function itself", leader.Flat, p.Unit),
 				functionsTable("Cumulative: including callees, without wrappers", leader.Cumulative, p.Unit),
 			},
 		})
 		if command := r.pprofCommand(leader.Variant); command != "" {
-			section.Commands = append(section.Commands, property{Name: name, Value: command})
+			section.Commands = append(section.Commands, doc.Property{Name: name, Value: command})
 		}
 	}
 	if command := r.diffCommand(); command != "" {
-		section.Commands = append(section.Commands, property{Name: "difference per " + string(p.Unit), Value: command})
+		section.Commands = append(section.Commands, doc.Property{Name: "difference per " + string(p.Unit), Value: command})
 	}
 	return section
 }
@@ -184,14 +185,14 @@ func (r *Report) profileWarnings() []string {
 }
 
 // layersTable splits the CPU time of the first two leaders by layer.
-func (r *Report) layersTable() table {
+func (r *Report) layersTable() doc.Table {
 	p := r.Summary.Profiles
 	leaders := p.Leaders[:min(len(p.Leaders), 2)]
-	t := table{Title: "CPU time per " + string(p.Unit) + " by layer", columns: textColumns("layer")}
+	t := doc.Table{Title: "CPU time per " + string(p.Unit) + " by layer", Columns: doc.TextColumns("layer")}
 	total := []string{"total"}
 	var layers []string
 	for _, leader := range leaders {
-		t.columns = append(t.columns, numberColumns(r.profileName(leader.Variant), "share")...)
+		t.Columns = append(t.Columns, doc.NumberColumns(r.profileName(leader.Variant), "share")...)
 		total = append(total, formatCPUTime(leader.CPUNs, leaders[0].CPUNs), "100%")
 		for _, layer := range leader.Layers {
 			if !slices.Contains(layers, layer.Name) {
@@ -217,35 +218,35 @@ func (r *Report) layersTable() table {
 			}
 			row = append(row, change)
 		}
-		t.addRow(row...)
+		t.AddRow(row...)
 	}
 	if p.Change != nil {
-		t.columns = append(t.columns, numberColumns("change")...)
+		t.Columns = append(t.Columns, doc.NumberColumns("change")...)
 		total = append(total, formatCPUChange(leaders[1].CPUNs-leaders[0].CPUNs, leaders[0].CPUNs))
 	}
-	t.addRow(total...)
+	t.AddRow(total...)
 	return t
 }
 
-func (r *Report) changedFunctionsTable() table {
+func (r *Report) changedFunctionsTable() doc.Table {
 	p := r.Summary.Profiles
-	t := table{
+	t := doc.Table{
 		Title: "Functions that changed most: CPU time per " + string(p.Unit) + ", including callees",
-		columns: append(textColumns("function"),
-			numberColumns(r.profileName(p.Leaders[0].Variant), r.profileName(p.Leaders[1].Variant), "change")...),
+		Columns: append(doc.TextColumns("function"),
+			doc.NumberColumns(r.profileName(p.Leaders[0].Variant), r.profileName(p.Leaders[1].Variant), "change")...),
 	}
 	scale := p.Leaders[0].CPUNs
 	for _, c := range p.Change.Functions {
-		t.addRow(shortFunctionName(c.Name),
+		t.AddRow(shortFunctionName(c.Name),
 			formatCPUTime(c.BaselineNs, scale), formatCPUTime(c.VariantNs, scale), formatCPUChange(c.DeltaNs(), scale))
 	}
 	return t
 }
 
-func functionsTable(title string, functions []analysis.CPUShare, unit results.WorkUnit) table {
-	t := table{Title: title, columns: append(textColumns("function"), numberColumns("share", "per "+string(unit))...)}
+func functionsTable(title string, functions []analysis.CPUShare, unit results.WorkUnit) doc.Table {
+	t := doc.Table{Title: title, Columns: append(doc.TextColumns("function"), doc.NumberColumns("share", "per "+string(unit))...)}
 	for _, f := range functions {
-		t.addRow(shortFunctionName(f.Name), humanize.Percent(f.Share), formatCPUTime(f.CPUNs, functions[0].CPUNs))
+		t.AddRow(shortFunctionName(f.Name), humanize.Percent(f.Share), formatCPUTime(f.CPUNs, functions[0].CPUNs))
 	}
 	return t
 }
@@ -346,8 +347,8 @@ func (r *Report) diffCommand() string {
 }
 
 // profileSteps returns, for each run, the command that opens the CPU profile of its baseline's leader.
-func profileSteps(reports []*Report) []property {
-	var steps []property
+func profileSteps(reports []*Report) []doc.Property {
+	var steps []doc.Property
 	for i, r := range reports {
 		dir := r.LeaderProfileDir()
 		if dir == "" {
@@ -361,7 +362,7 @@ func profileSteps(reports []*Report) []property {
 			name += fmt.Sprintf(" (only %d samples)", leader.Samples)
 		}
 		file := filepath.Join(dir, results.CPUProfileFile)
-		steps = append(steps, property{Name: name, Value: pprofViewer + " " + cli.ShellQuote(file)})
+		steps = append(steps, doc.Property{Name: name, Value: pprofViewer + " " + cli.ShellQuote(file)})
 	}
 	return steps
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
@@ -152,13 +153,13 @@ func (r *Report) restoresDefault(c *analysis.Comparison) bool {
 }
 
 // rankingTable has a row for each setting with a significant effect. Its notes list the others.
-func (r *Report) rankingTable(result *analysis.Result) table {
-	t := table{
+func (r *Report) rankingTable(result *analysis.Result) doc.Table {
+	t := doc.Table{
 		Title: phrase.Join("; ", r.FormatConditions(result.Conditions), r.describeBaseline(result)),
-		columns: slices.Concat(
-			textColumns("setting", "baseline"),
-			numberColumns(results.MetricByKey(result.Metric).Quantity, phrase.CILabel),
-			textColumns("in your own service"),
+		Columns: slices.Concat(
+			doc.TextColumns("setting", "baseline"),
+			doc.NumberColumns(results.MetricByKey(result.Metric).Quantity, phrase.CILabel),
+			doc.TextColumns("in your own service"),
 		),
 	}
 	var warnings, equivalent, inconclusive, tooFew []string
@@ -168,12 +169,12 @@ func (r *Report) rankingTable(result *analysis.Result) table {
 		before, counterpart := r.describeChange(c)
 		switch {
 		case c.Fails():
-			t.addRow(c.Name, before, "failed", "", "")
+			t.AddRow(c.Name, before, "failed", "", "")
 		case c.Warning != nil:
-			t.addRow(c.Name, before, "inconclusive", "", "")
+			t.AddRow(c.Name, before, "inconclusive", "", "")
 			warnings = append(warnings, c.Name+" is inconclusive: "+phrase.Incomparable(c.Warning)+".")
 		case c.Ratio.Significant():
-			t.addRow(c.Name, before, phrase.Delta(c.Ratio), phrase.DeltaBounds(c.Ratio), counterpart)
+			t.AddRow(c.Name, before, phrase.Delta(c.Ratio), phrase.DeltaBounds(c.Ratio), counterpart)
 		case c.Ratio.Equivalent():
 			equivalentRatios = append(equivalentRatios, c.Ratio)
 			equivalent = append(equivalent, c.Name+" "+phrase.DeltaBounds(c.Ratio))
@@ -184,9 +185,9 @@ func (r *Report) rankingTable(result *analysis.Result) table {
 		}
 	}
 	if c := result.Combined; c != nil && c.Ratio.N > 0 {
-		t.addRow("all improvements combined", "", phrase.Delta(c.Ratio), phrase.DeltaBounds(c.Ratio), "")
+		t.AddRow("all improvements combined", "", phrase.Delta(c.Ratio), phrase.DeltaBounds(c.Ratio), "")
 	}
-	t.dropColumns(len(t.columns))
+	t.Fit(len(t.Columns))
 
 	t.Notes = warnings
 	addList := func(label string, settings []string) {

@@ -83,9 +83,3 @@ func (r *Report) Variant(id string) *analysis.VariantSummary {
 	}
 	return &r.Summary.Variants[i]
 }
-
-// property is a labeled value, such as an entry in a description list.
-type property struct {
-	Name  string
-	Value string
-}

@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/experiment"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -74,7 +75,7 @@ func TestGolden(t *testing.T) {
 				assert.Contains(t, unwrap(output), r.conclusions()[0].Text, format)
 			}
 			for line := range strings.SplitSeq(text, "\n") {
-				assert.LessOrEqual(t, utf8.RuneCountInString(line), textWidth, line)
+				assert.LessOrEqual(t, utf8.RuneCountInString(line), doc.TextWidth, line)
 			}
 
 			encoded, _, _ = strings.Cut(encoded, ` "variants": [`) // the text already shows their metrics

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -96,22 +97,22 @@ func (r *Report) ValuesOf(name string) []string {
 
 // fixedSettings returns the contextSettings that all variants share, except for those that are off
 // or unremarkable.
-func (r *Report) fixedSettings() []property {
-	var fixed []property
+func (r *Report) fixedSettings() []doc.Property {
+	var fixed []doc.Property
 	for _, name := range contextSettings {
 		if name == "large-value-ratio" && slices.Equal(r.ValuesOf("large-value-size"), []string{"0"}) {
 			continue
 		}
 		values := r.ValuesOf(name)
 		if len(values) == 1 && !slices.Contains([]string{"", "0", "0s", unremarkableSettings[name]}, values[0]) {
-			fixed = append(fixed, property{Name: name, Value: values[0]})
+			fixed = append(fixed, doc.Property{Name: name, Value: values[0]})
 		}
 	}
 	return fixed
 }
 
 // formatProperties lists settings as name=value.
-func formatProperties(settings []property) string {
+func formatProperties(settings []doc.Property) string {
 	var formatted []string
 	for _, s := range settings {
 		formatted = append(formatted, phrase.Setting(s.Name, s.Value))

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/stats"
@@ -14,12 +15,12 @@ import (
 
 // storesTable has a row for each store and a column for each load. A cell holds the primary metric
 // and its ratio to the baseline.
-func (r *Report) storesTable() table {
+func (r *Report) storesTable() doc.Table {
 	all := r.Summary.Results
 	metric := columnOf(all[0].Metric)
 	axes := r.ConditionAxes()
-	t := table{
-		columns: textColumns(metric.Name),
+	t := doc.Table{
+		Columns: doc.TextColumns(metric.Name),
 		Notes: []string{
 			"In parentheses: ratio to the first row; ~ is equivalent within " + humanize.Percent(stats.EquivalenceMargin) +
 				", ? is inconclusive.",
@@ -33,13 +34,13 @@ func (r *Report) storesTable() table {
 				load = append(load, phrase.Setting(axis, value))
 			}
 		}
-		t.columns = append(t.columns, tableColumn{heading: strings.Join(load, " "), alignRight: true, stacked: load})
+		t.Columns = append(t.Columns, doc.Column{Heading: strings.Join(load, " "), Numeric: true, Stacked: load})
 
 		for _, id := range result.Variants {
 			v := r.Variant(id)
 			if _, ok := rowOf[v.Name]; !ok {
 				rowOf[v.Name] = len(t.Rows)
-				t.addRow(append([]string{v.Name}, slices.Repeat([]string{missing}, len(all))...)...)
+				t.AddRow(append([]string{v.Name}, slices.Repeat([]string{doc.Missing}, len(all))...)...)
 			}
 			t.Rows[rowOf[v.Name]][1+i] = formatStoreCell(metric.cell(v).Text, v, id == result.Baseline)
 		}
@@ -52,7 +53,7 @@ func formatStoreCell(value string, v *analysis.VariantSummary, isBaseline bool) 
 	case v.Failed:
 		return "failed"
 	case isBaseline || value == "":
-		return cmp.Or(value, missing)
+		return cmp.Or(value, doc.Missing)
 	case v.Verdict == stats.Equivalent:
 		return value + " (~)"
 	case v.Verdict == stats.Inconclusive || v.Ratio.N == 0:

@@ -3,16 +3,17 @@ package report
 import (
 	"slices"
 
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
 
 // tcpTable returns the plain-TCP references as a table for the terminal, or nil if there are none.
-func (r *Report) tcpTable() *table {
+func (r *Report) tcpTable() *doc.Table {
 	metrics := []string{results.MetricBytesPerSecond, results.MetricThroughput, results.MetricP50, results.MetricP99}
-	t := &table{Title: "Ceiling: the same values over plain TCP", columns: textColumns("load")}
+	t := &doc.Table{Title: "Ceiling: the same values over plain TCP", Columns: doc.TextColumns("load")}
 	for _, metric := range metrics {
-		t.columns = append(t.columns, numberColumns(columnOf(metric).Name)...)
+		t.Columns = append(t.Columns, doc.NumberColumns(columnOf(metric).Name)...)
 	}
 	// The number of keys means nothing to servers that store none.
 	axes := slices.DeleteFunc(r.VaryingAxes(), func(axis string) bool { return axis == "target" || axis == "keys" })
@@ -29,11 +30,11 @@ func (r *Report) tcpTable() *table {
 			}
 			row = append(row, value.plainText())
 		}
-		t.addRow(row...)
+		t.AddRow(row...)
 	}
 	if len(t.Rows) == 0 {
 		return nil
 	}
-	t.dropColumns(2)
+	t.Fit(2)
 	return t
 }

@@ -8,17 +8,16 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/results"
 )
 
 // Limits of the terminal report. The HTML report has everything.
 const (
-	textWidth    = 100
 	maxTableRows = 30 // over all runs
 	maxNotes     = 4  // failures per run; warnings, and violations, over all runs
 )
@@ -44,7 +43,7 @@ func WriteText(w io.Writer, reports ...*Report) error {
 		writeParagraph(&b, "", note)
 	}
 	for i, r := range reports {
-		title := sanitize(cmp.Or(r.Run.Experiment.Question, r.Run.Experiment.Name))
+		title := doc.Sanitize(cmp.Or(r.Run.Experiment.Question, r.Run.Experiment.Name))
 		if len(reports) > 1 {
 			title = fmt.Sprintf("%d. %s", i+1, title)
 		}
@@ -102,24 +101,24 @@ func (r *Report) writeResults(b *strings.Builder, maxVariants int, withAttributi
 	writeParagraph(b, "", formatProperties(r.fixedSettings()))
 	tables := r.resultTables(maxVariants)
 	for _, t := range tables {
-		t.writeText(b)
+		writeTable(b, t)
 	}
 	if t := r.joinTable(maxVariants); t != nil {
-		t.writeText(b)
+		writeTable(b, *t)
 	}
 	if t := r.operationsTable(maxVariants); t != nil {
-		t.writeText(b)
+		writeTable(b, *t)
 	}
 	r.writeCurves(b, tables)
 	if t := r.tcpTable(); t != nil {
-		t.writeText(b)
+		writeTable(b, *t)
 	}
 
 	writeParagraph(b, "", r.rankingNote())
 	writeParagraph(b, "", r.fastPathNote())
 	writeParagraph(b, "", r.pairingNote())
-	if withAttribution && len(conclusions) > 0 && len(conclusions[0].Attributions) > 0 {
-		writeParagraph(b, "", conclusions[0].Attributions[0])
+	if withAttribution && len(conclusions) > 0 && len(conclusions[0].Reasons) > 0 {
+		writeParagraph(b, "", conclusions[0].Reasons[0])
 	}
 	writeParagraph(b, "", r.changeSinceLastRun())
 }
@@ -192,8 +191,8 @@ func writeNextSteps(b *strings.Builder, reports []*Report) {
 	}
 	b.WriteString("\nNext steps\n")
 	for _, step := range steps {
-		line := fmt.Sprintf("%s%-*s  %s", indent, width, step.Name, sanitize(step.Value))
-		if utf8.RuneCountInString(line) > textWidth { // the path of a profile gets a line of its own
+		line := fmt.Sprintf("%s%-*s  %s", indent, width, step.Name, doc.Sanitize(step.Value))
+		if utf8.RuneCountInString(line) > doc.TextWidth { // the path of a profile gets a line of its own
 			line = strings.Replace(line, pprofViewer+" ", pprofViewer+" \\\n"+indent+indent, 1)
 		}
 		b.WriteString(line + "\n")
@@ -210,7 +209,7 @@ func writeParagraph(b *strings.Builder, mark, text string) {
 	if mark != "" {
 		prefix = fmt.Sprintf("%s%-2s ", indent, mark)
 	}
-	writeWrapped(b, prefix, sanitize(text))
+	writeWrapped(b, prefix, doc.Sanitize(text))
 }
 
 // writeWrapped writes text after a prefix, and wraps it at textWidth. Continuation lines are
@@ -221,7 +220,7 @@ func writeWrapped(b *strings.Builder, prefix, text string) {
 		switch {
 		case i == 0:
 			line += word
-		case utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) <= textWidth:
+		case utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) <= doc.TextWidth:
 			line += " " + word
 		default:
 			b.WriteString(line + "\n")
@@ -234,16 +233,3 @@ func writeWrapped(b *strings.Builder, prefix, text string) {
 // unbreakable matches the units that line wrapping keeps together: an interval such as
 // [-88%, -85%], a number with its unit, or else a word.
 var unbreakable = regexp.MustCompile(`\[[^\[\]]{1,24}\]\S*|\S*\d (?:[nµm]?s|ops/s|MB/s|[KMG]iB)\b\S*|\S+`)
-
-// sanitize makes a string safe to print as one line, by replacing all control characters.
-func sanitize(s string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case r == '\n' || r == '\t' || r == '\r':
-			return ' '
-		case unicode.IsControl(r) || r == utf8.RuneError:
-			return '?'
-		}
-		return r
-	}, s)
-}

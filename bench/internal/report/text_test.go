@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -40,7 +41,7 @@ func TestFormatValues(t *testing.T) {
 // A line never breaks inside an interval, between a number and its unit, or right after the mark.
 func TestWriteParagraph(t *testing.T) {
 	var b strings.Builder
-	long := strings.Repeat("x", textWidth-12)
+	long := strings.Repeat("x", doc.TextWidth-12)
 	writeParagraph(&b, markWarning, long+" [-88%, -85%]")
 	assert.Equal(t, "  !  "+long+"\n     [-88%, -85%]\n", b.String())
 

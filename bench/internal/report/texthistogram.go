@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -22,15 +23,15 @@ const (
 
 // histogramTable returns a variant's latency histogram for the terminal, with the share of the
 // requests in each range and the cumulative share. It has no rows if no request succeeded.
-func histogramTable(v *analysis.VariantSummary) table {
+func histogramTable(v *analysis.VariantSummary) doc.Table {
 	h := v.Latency
 	if h == nil || h.Count() == 0 {
-		return table{}
+		return doc.Table{}
 	}
-	t := table{
+	t := doc.Table{
 		Title: fmt.Sprintf("%s requests, %s, max %s",
 			phrase.Count(h.Count()), humanize.Plural(int(min(v.Errors, math.MaxInt32)), "error"), humanize.Latency(h.MaxNs)),
-		columns: slices.Concat(numberColumns("latency", "requests", "cumulative"), textColumns("")),
+		Columns: slices.Concat(doc.NumberColumns("latency", "requests", "cumulative"), doc.TextColumns("")),
 	}
 
 	edges := slices.Concat([]time.Duration{0}, histogramEdges(h), []time.Duration{math.MaxInt64})
@@ -39,8 +40,8 @@ func histogramTable(v *analysis.VariantSummary) table {
 		shares = append(shares, h.Share(edges[i], edges[i+1]))
 	}
 	for i, share := range shares {
-		bar := formatBar(share, slices.Max(shares), histogramBarWidth)
-		t.addRow(formatBin(edges[i], edges[i+1]), formatShare(share), formatShare(h.Share(0, edges[i+1])), bar)
+		bar := doc.Bar(share, slices.Max(shares), histogramBarWidth)
+		t.AddRow(formatBin(edges[i], edges[i+1]), formatShare(share), formatShare(h.Share(0, edges[i+1])), bar)
 	}
 	return t
 }

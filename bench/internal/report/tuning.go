@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -96,7 +97,7 @@ func (r *Report) tuningExclusions() []string {
 
 // tuningOptions returns the changes of a tuning run as the servers take them, ready to paste. It
 // returns nil unless they are confirmed.
-func (r *Report) tuningOptions() []property {
+func (r *Report) tuningOptions() []doc.Property {
 	t := r.Run.Tuning
 	if t == nil || t.Verdict != results.TuningImproved {
 		return nil
@@ -105,7 +106,7 @@ func (r *Report) tuningOptions() []property {
 	if server == results.TargetRaftkv {
 		server = "raftkv serve"
 	}
-	var options []property
+	var options []doc.Property
 	add := func(kind results.OptionKind, label string) {
 		var words []string
 		for _, change := range t.Changes {
@@ -114,7 +115,7 @@ func (r *Report) tuningOptions() []property {
 			}
 		}
 		if len(words) > 0 {
-			options = append(options, property{Name: label + " of " + server, Value: strings.Join(words, " ")})
+			options = append(options, doc.Property{Name: label + " of " + server, Value: strings.Join(words, " ")})
 		}
 	}
 	add(results.OptionFlag, "Flags")
@@ -128,13 +129,13 @@ func (r *Report) writeTuningOptions(b *strings.Builder) {
 	for _, options := range r.tuningOptions() {
 		b.WriteString("\n")
 		writeParagraph(b, "", options.Name+", with all else as it was at the start:")
-		b.WriteString(indent + indent + indent + sanitize(options.Value) + "\n")
+		b.WriteString(indent + indent + indent + doc.Sanitize(options.Value) + "\n")
 	}
 }
 
 // tuningTable shows the confirmation of a tuning run. Its notes say what was searched.
-func (r *Report) tuningTable() table {
-	t := table{columns: slices.Concat(textColumns("metric"), numberColumns("start", "tuned", "change", phrase.CILabel))}
+func (r *Report) tuningTable() doc.Table {
+	t := doc.Table{Columns: slices.Concat(doc.TextColumns("metric"), doc.NumberColumns("start", "tuned", "change", phrase.CILabel))}
 	fewSamples := false
 	format := func(metric, variant string, value stats.Estimate) string {
 		text := phrase.Estimate(results.MetricByKey(metric), value)
@@ -148,7 +149,7 @@ func (r *Report) tuningTable() table {
 		t.Title = fmt.Sprintf("Confirmation on %d fresh clusters", len(r.Run.Trials))
 		if r.Run.Tuning.Verdict != results.TuningImproved {
 			t.Title += " of the best candidate, " + r.Variant(results.TunedID).Variant.Name
-			t.columns[2].heading = "candidate"
+			t.Columns[2].Heading = "candidate"
 		}
 		for _, e := range effects {
 			name := results.MetricByKey(e.Metric).Name
@@ -158,7 +159,7 @@ func (r *Report) tuningTable() table {
 			case results.MetricPeakMemory:
 				name = "peak memory of a node"
 			}
-			t.addRow(name, format(e.Metric, results.StartID, e.Before), format(e.Metric, results.TunedID, e.After),
+			t.AddRow(name, format(e.Metric, results.StartID, e.Before), format(e.Metric, results.TunedID, e.After),
 				phrase.Delta(e.Ratio), phrase.DeltaBounds(e.Ratio))
 		}
 	}
@@ -205,7 +206,7 @@ func (r *Report) tuningNotes() []string {
 }
 
 // tuningSteps returns the commands that follow a tuning run, or the one that follows a ranking.
-func (r *Report) tuningSteps(program string) []property {
+func (r *Report) tuningSteps(program string) []doc.Property {
 	t := r.Run.Tuning
 	switch {
 	case t == nil && r.Summary.Kind == analysis.RankingExperiment:
@@ -214,22 +215,22 @@ func (r *Report) tuningSteps(program string) []property {
 		return nil
 	case t.Verdict != results.TuningImproved && r.Run.Complete:
 		budget := fmt.Sprintf("%.0fm", math.Ceil(3*t.BudgetS/60))
-		return []property{{Name: "Search for longer", Value: r.RerunCommand("--budget", budget)}}
+		return []doc.Property{{Name: "Search for longer", Value: r.RerunCommand("--budget", budget)}}
 	case r.Dir == "" || len(t.Changes) == 0:
 		return nil
 	}
 	check := program + " run " + cli.ShellQuote(filepath.Join(r.Dir, results.CheckFile))
-	steps := []property{{Name: "Check the result", Value: check}}
+	steps := []doc.Property{{Name: "Check the result", Value: check}}
 	if t.SLO != nil {
 		search := check + " --slo " + cli.ShellQuote(t.SLO.String())
-		steps = append(steps, property{Name: "Check it in an open loop", Value: search})
+		steps = append(steps, doc.Property{Name: "Check it in an open loop", Value: search})
 	}
 	return steps
 }
 
 // stepsFromRanking returns the command that tunes the workload of the built-in ranking. The workload of
 // another ranking is in its file, which the tune command does not read.
-func (r *Report) stepsFromRanking(program string) []property {
+func (r *Report) stepsFromRanking(program string) []doc.Property {
 	if r.Run.Experiment.Name != results.OverviewSettings {
 		return nil
 	}
@@ -240,7 +241,7 @@ func (r *Report) stepsFromRanking(program string) []property {
 			words = append(words, "--set", cli.ShellQuote(command[i]))
 		}
 	}
-	return []property{{Name: "Search combinations", Value: strings.Join(words, " ")}}
+	return []doc.Property{{Name: "Search combinations", Value: strings.Join(words, " ")}}
 }
 
 // rankingNote says what a ranking cannot show. It returns "" for other runs.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -115,7 +116,7 @@ func (r *Report) referenceVariants() variantList {
 // variantsTable returns the measured variants as a table for the terminal, with as many columns as
 // fit. It omits those that curves show. If there are more than maxVariants others, it shows only
 // baselines and recommended variants.
-func (r *Report) variantsTable(maxVariants int) table {
+func (r *Report) variantsTable(maxVariants int) doc.Table {
 	list := r.measuredVariants(false)
 	// The number of keys merely follows from the value size.
 	axes := slices.DeleteFunc(r.ConditionAxes(), func(axis string) bool { return axis == "keys" })
@@ -134,9 +135,9 @@ func (r *Report) variantsTable(maxVariants int) table {
 	for _, c := range columns[1:] {
 		headings = append(headings, c.Name)
 	}
-	t := table{columns: slices.Concat(textColumns(axes...), textColumns("variant"), numberColumns(headings...))}
+	t := doc.Table{Columns: slices.Concat(doc.TextColumns(axes...), doc.TextColumns("variant"), doc.NumberColumns(headings...))}
 	if hasLimits {
-		t.columns[len(t.columns)-1].alignRight = false
+		t.Columns[len(t.Columns)-1].Numeric = false
 	}
 
 	total := 0
@@ -150,19 +151,19 @@ func (r *Report) variantsTable(maxVariants int) table {
 	for _, group := range list.Groups {
 		for i, row := range group.Rows {
 			if useSubheadings && (i == 0 || group.Title == "") {
-				t.addRow(r.FormatConditions(row.Conditions))
+				t.AddRow(r.FormatConditions(row.Conditions))
 			}
 			if total > maxVariants && i > 0 && !row.Recommended {
 				omitted = true
 				continue
 			}
-			t.addRow(row.plainCells(axes, columns, fewSamples)...)
+			t.AddRow(row.plainCells(axes, columns, fewSamples)...)
 		}
 	}
 	if hasLimits { // make room for its text
-		t.moveSettingToHeading(len(axes))
+		moveSettingToHeading(&t, len(axes))
 	}
-	t.dropColumns(len(axes) + 2) // the conditions, the name and the primary metric
+	t.Fit(len(axes) + 2) // the conditions, the name and the primary metric
 
 	if omitted {
 		t.Notes = append(t.Notes,
@@ -197,7 +198,7 @@ func (row *variantRow) plainCells(axes []string, columns []column, fewSamples ma
 		}
 		cells = append(cells, value.plainText())
 		if i == 0 {
-			cells = append(cells, cmp.Or(value.Range, missing))
+			cells = append(cells, cmp.Or(value.Range, doc.Missing))
 		}
 	}
 	return cells
@@ -206,7 +207,7 @@ func (row *variantRow) plainCells(axes []string, columns []column, fewSamples ma
 // hasLongValues reports whether a condition, such as events, is too wide for a column of its own.
 func (r *Report) hasLongValues(axis string) bool {
 	return slices.ContainsFunc(r.Summary.Results, func(result analysis.Result) bool {
-		return len(result.Conditions[axis]) > textWidth/4
+		return len(result.Conditions[axis]) > doc.TextWidth/4
 	})
 }
 

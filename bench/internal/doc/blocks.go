@@ -1,0 +1,180 @@
+package doc
+
+import (
+	"html/template"
+	"strings"
+
+	"raftlab/bench/internal/humanize"
+)
+
+// Block is a part of a section. The types of this package that implement it are used as values, not
+// as pointers.
+type Block interface {
+	// isEmpty reports whether the block has nothing to show in the brief or the full form.
+	isEmpty(form Detail) bool
+}
+
+// Tone says how a text stands out on a page. The other formats ignore it.
+type Tone string
+
+// The tones, whose values are CSS classes. The zero Tone is that of normal text.
+const (
+	Soft   Tone = "soft"   // secondary information
+	Faint  Tone = "faint"  // an unreliable value
+	Bad    Tone = "bad"    // a failure
+	Better Tone = "better" // a change for the better
+	Worse  Tone = "worse"  // a change for the worse
+)
+
+// Paragraph is running text.
+type Paragraph struct {
+	Text string
+	Tone Tone
+	// Link is a URL. On a page, the first occurrence of LinkText in Text leads to it.
+	Link, LinkText string
+}
+
+func (p Paragraph) isEmpty(Detail) bool { return p.Text == "" }
+
+// Paragraphs returns a plain paragraph for each text.
+func Paragraphs(texts ...string) []Block {
+	var blocks []Block
+	for _, text := range texts {
+		blocks = append(blocks, Paragraph{Text: text})
+	}
+	return blocks
+}
+
+// Conclusions are the statements that a document leads with.
+type Conclusions []Conclusion
+
+func (c Conclusions) isEmpty(Detail) bool { return len(c) == 0 }
+
+// Conclusion is a statement with the conditions under which it holds.
+type Conclusion struct {
+	Conditions []string // empty if it always holds
+	Text       string
+	Reasons    []string // shown only on a page, on demand
+}
+
+// String returns the conclusion as a single line, without its reasons.
+func (c Conclusion) String() string {
+	return join(": ", humanize.ShortList(c.Conditions, 2), c.Text)
+}
+
+// Severity is the kind of a [Note].
+type Severity int
+
+// The severities. A page highlights warnings and alerts.
+const (
+	Info    Severity = iota
+	Passed           // a check that found nothing wrong
+	Warning          // something that limits the results
+	Alert            // something that invalidates them
+)
+
+// Note is a remark or a list of remarks, marked by their severity.
+type Note struct {
+	Severity Severity
+	Label    string // emphasized, before Text
+	Text     string
+	Items    []string
+}
+
+func (n Note) isEmpty(Detail) bool { return n.Text == "" && len(n.Items) == 0 }
+
+// Property is a labeled value.
+type Property struct {
+	Name  string
+	Value string
+	// The other fields have an effect only on a page.
+	Hint  string // explains the name in a tooltip
+	Range string // the interval of the value
+	Tone  Tone
+	Link  string // the URL to which the value leads
+}
+
+// PropertyLayout is the arrangement of [Properties] on a page.
+type PropertyLayout string
+
+// The layouts, whose values are CSS classes. The zero PropertyLayout is a column of numbers.
+const (
+	Inline      PropertyLayout = "properties"          // side by side
+	Prominent   PropertyLayout = "properties progress" // side by side, in large type
+	Definitions PropertyLayout = "glossary"            // terms with their explanations
+	Legend      PropertyLayout = "glossary soft"       // the same, as secondary information
+)
+
+// Properties is a list of labeled values. An empty value is shown as "unavailable".
+type Properties struct {
+	Title  string
+	Layout PropertyLayout
+	Items  []Property
+}
+
+func (p Properties) isEmpty(Detail) bool { return len(p.Items) == 0 }
+
+// Command is a shell command with its purpose.
+type Command struct {
+	Purpose string
+	Line    string
+	// BreakAfter is a prefix of Line that ends with a whole word. If the command is too wide for the
+	// terminal, the rest moves to a continuation line.
+	BreakAfter string
+}
+
+// Commands is a list of commands that work when pasted.
+type Commands struct {
+	Title string
+	Items []Command
+}
+
+func (c Commands) isEmpty(Detail) bool { return len(c.Items) == 0 }
+
+// Code is text that is shown as it is, and never wrapped.
+type Code string
+
+func (c Code) isEmpty(Detail) bool { return c == "" }
+
+// Figure is a chart. Package chart has the implementations.
+type Figure interface {
+	// HTML returns the chart as a figure element. It must escape all text.
+	HTML() template.HTML
+	// Summary returns what stands in for the chart in the formats without graphics.
+	Summary() (title, takeaway string)
+}
+
+// Charts are figures that a page arranges in a grid.
+type Charts []Figure
+
+func (c Charts) isEmpty(Detail) bool { return len(c) == 0 }
+
+// Columns are blocks that a page shows side by side if it has the room.
+type Columns struct {
+	// Wide makes the columns as wide as charts.
+	Wide   bool
+	Blocks []Block
+}
+
+func (c Columns) isEmpty(form Detail) bool { return len(shown(c.Blocks, form)) == 0 }
+
+// Fold holds blocks that a page shows on demand. The other formats show them below the title.
+type Fold struct {
+	Title string
+	// Open shows the blocks from the start, and Highlight sets them off like a warning.
+	Open, Highlight bool
+	Blocks          []Block
+}
+
+func (f Fold) isEmpty(form Detail) bool { return len(shown(f.Blocks, form)) == 0 }
+
+// join joins the texts that are not empty.
+func join(separator string, texts ...string) string {
+	var parts []string
+	for _, text := range texts {
+		if text != "" {
+			parts = append(parts, text)
+		}
+	}
+	return strings.Join(parts, separator)
+}

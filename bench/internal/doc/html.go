@@ -1,0 +1,70 @@
+package doc
+
+import (
+	_ "embed" // for the templates and the style sheet
+	"html/template"
+	"io"
+	"reflect"
+	"strings"
+)
+
+// unavailable stands in for the empty value of a property.
+const unavailable = "unavailable"
+
+//go:embed page.gohtml
+var pageTemplates string
+
+// Stylesheet is the CSS of every page.
+//
+//go:embed style.css
+var Stylesheet string
+
+// templates has the template "page", and one for each type of block, under the name of that type.
+var templates = template.New("page")
+
+func init() { //nolint:gochecknoinits // the templates and blocksHTML refer to each other
+	template.Must(templates.Funcs(template.FuncMap{
+		"one":         blocksHTML,
+		"all":         func(blocks []Block) (template.HTML, error) { return blocksHTML(blocks...) },
+		"shown":       func(blocks []Block) []Block { return shown(blocks, Full) },
+		"stylesheet":  func() template.CSS { return template.CSS(Stylesheet) }, //nolint:gosec // embedded
+		"splitAtLink": splitAtLink,
+		"isAlert":     func(n Note) bool { return n.Severity == Alert },
+		"isBanner":    func(n Note) bool { return n.Severity >= Warning },
+		"unavailable": func() string { return unavailable },
+	}).Parse(pageTemplates))
+}
+
+// WriteHTML writes the full form of the document as one self-contained page without scripts. If it
+// fails, part of the page may have been written.
+func (d Document) WriteHTML(w io.Writer) error {
+	var sections []Section
+	for _, s := range d.Sections {
+		if !s.isEmpty(Full) {
+			sections = append(sections, s)
+		}
+	}
+	d.Sections = sections
+	return templates.Execute(w, d)
+}
+
+// blocksHTML renders some blocks, each with the template of its type.
+func blocksHTML(blocks ...Block) (template.HTML, error) {
+	var out strings.Builder
+	for _, b := range shown(blocks, Full) {
+		if err := templates.ExecuteTemplate(&out, reflect.TypeOf(b).Name(), b); err != nil {
+			return "", err
+		}
+		out.WriteString("\n")
+	}
+	return template.HTML(out.String()), nil //nolint:gosec // the output of templates
+}
+
+// splitAtLink returns the text before and after a paragraph's link, or nil if it has none.
+func splitAtLink(p Paragraph) []string {
+	before, after, found := strings.Cut(p.Text, p.LinkText)
+	if p.Link == "" || !found {
+		return nil
+	}
+	return []string{before, after}
+}

@@ -1,0 +1,245 @@
+package doc
+
+import (
+	"cmp"
+	"io"
+	"regexp"
+	"strings"
+)
+
+// markdownMarks precede the items of notes.
+var markdownMarks = map[Severity]string{Passed: "✓", Warning: "⚠️", Alert: "❌"}
+
+// WriteMarkdown writes the brief form of the document as GitHub Flavored Markdown, for example for
+// the summary of a pull request. The output has no links, images or HTML, whatever the text of the
+// document; see [EscapeMarkdown]. It fails only if w does.
+func (d Document) WriteMarkdown(w io.Writer) error {
+	var m markdown
+	m.blocks(d.Preface, 2)
+	m.heading(1, d.Title)
+	m.blocks(d.Intro, 2)
+	m.blocks(Blocks(d.Sections), 2)
+	// The output is often appended to a file, whose last paragraph must not continue.
+	_, err := io.WriteString(w, "\n"+m.String()+"\n")
+	return err
+}
+
+// Markdown formats the brief form of some blocks for use within a Markdown document, with headings
+// of the third level. The result does not end with a newline.
+func Markdown(blocks ...Block) string {
+	var m markdown
+	m.blocks(blocks, 3)
+	return m.String()
+}
+
+// markdown renders blocks as a list of Markdown blocks.
+type markdown []string
+
+func (m markdown) String() string { return strings.Join(m, "\n\n") }
+
+// add appends a Markdown block that consists of the given lines, if there are any.
+func (m *markdown) add(lines ...string) {
+	if text := strings.Join(lines, "\n"); text != "" {
+		*m = append(*m, text)
+	}
+}
+
+func (m *markdown) heading(level int, title string) {
+	const maxLevel = 6
+	if title != "" {
+		m.add(strings.Repeat("#", min(level, maxLevel)) + " " + EscapeMarkdown(title))
+	}
+}
+
+// blocks appends blocks whose titles become headings of the given level.
+func (m *markdown) blocks(blocks []Block, level int) {
+	for _, b := range shown(blocks, Brief) {
+		m.block(b, level)
+	}
+}
+
+func (m *markdown) block(b Block, level int) {
+	switch b := b.(type) {
+	case Section:
+		m.section(b.visibleTitle(), append(Paragraphs(b.Subtitle), b.Blocks...), level)
+	case Paragraph:
+		m.add(escapeLine(b.Text))
+	case Conclusions:
+		for _, c := range b {
+			m.add("> " + escapeLine(c.String()))
+		}
+	case Note:
+		var items []string
+		for _, item := range append([]string{join(" ", b.Label, b.Text)}, b.Items...) {
+			if item != "" {
+				items = append(items, "- "+escapeLine(join(" ", markdownMarks[b.Severity], item)))
+			}
+		}
+		m.list(items)
+	case Properties:
+		m.heading(level, b.Title)
+		var items []string
+		for _, p := range b.Items {
+			items = append(items, "- "+escapeLine(p.Name+": "+join(" ", cmp.Or(p.Value, unavailable), p.Range)))
+		}
+		m.list(items)
+	case Commands:
+		m.heading(level, b.Title)
+		var items []string
+		for _, c := range b.Items {
+			items = append(items, "- "+escapeLine(c.Purpose+":")+" "+codeSpan(Sanitize(c.Line)))
+		}
+		m.list(items)
+	case Code:
+		m.code(string(b))
+	case Table:
+		m.table(b, level)
+	case ExpandableTable:
+		m.table(b.plain(), level)
+	case Charts:
+		for _, figure := range b {
+			title, takeaway := figure.Summary()
+			m.add(escapeLine(join(": ", title, takeaway)))
+		}
+	case Columns:
+		m.blocks(b.Blocks, level)
+	case Fold:
+		m.section(b.Title, b.Blocks, level)
+	}
+}
+
+func (m *markdown) section(title string, blocks []Block, level int) {
+	if title != "" {
+		m.heading(level, title)
+		level++
+	}
+	m.blocks(blocks, level)
+}
+
+// list appends list items. They continue a list that precedes them, which would otherwise be
+// rendered with a paragraph for each item.
+func (m *markdown) list(items []string) {
+	if last := len(*m) - 1; last >= 0 && strings.HasPrefix((*m)[last], "- ") {
+		(*m)[last] += "\n" + strings.Join(items, "\n")
+		return
+	}
+	m.add(items...)
+}
+
+// code appends a code block, whose fence is longer than any in the text.
+func (m *markdown) code(text string) {
+	fence := backticksAround(text, 3)
+	lines := []string{fence}
+	for line := range strings.Lines(text) {
+		lines = append(lines, Sanitize(strings.TrimSuffix(line, "\n")))
+	}
+	m.add(append(lines, fence)...)
+}
+
+// table appends a table without the columns that have no values.
+func (m *markdown) table(t Table, level int) {
+	m.heading(level, t.Title)
+	var keep []int
+	var alignments []string
+	for i, c := range t.Columns {
+		if !t.hasValues(i) {
+			continue
+		}
+		keep = append(keep, i)
+		alignment := "---"
+		if c.Numeric {
+			alignment = "--:"
+		}
+		alignments = append(alignments, alignment)
+	}
+
+	if len(keep) > 0 {
+		formatRow := func(cells []string) string { return "| " + strings.Join(cells, " | ") + " |" }
+		escapeRow := func(row []string) []string {
+			cells := pick(row, keep)
+			for i, cell := range cells {
+				cells[i] = EscapeMarkdown(cell)
+			}
+			return cells
+		}
+		lines := []string{formatRow(escapeRow(t.qualifiedHeadings())), formatRow(alignments)}
+		for _, row := range t.Rows {
+			if !IsSubheading(row) {
+				lines = append(lines, formatRow(escapeRow(row)))
+			} else if subheading := strings.TrimSpace(EscapeMarkdown(row[0])); subheading != "" {
+				lines = append(lines, formatRow(append([]string{"**" + subheading + "**"}, make([]string, len(keep)-1)...)))
+			}
+		}
+		m.add(lines...)
+	}
+	m.blocks(Paragraphs(t.Notes...), level)
+}
+
+// qualifiedHeadings returns the headings, of which the first of each group also names that group.
+func (t Table) qualifiedHeadings() []string {
+	headings := t.Headings()
+	for _, group := range t.Groups {
+		headings[group.First] = join(": ", group.Heading, headings[group.First])
+	}
+	return headings
+}
+
+// markupEscaper escapes the characters that would start markup. Brackets are common in intervals,
+// and form a link only if a parenthesis follows them, because escapeLine prevents definitions.
+var markupEscaper = strings.NewReplacer(`\`, `\\`, "*", `\*`, "_", `\_`, "~", `\~`, "<", "&lt;", "](", `]\(`)
+
+// activeWord matches what GitHub turns into a link, a mention, a reference to an issue, an emoji, a
+// formula or another character. It does so for some of them even if they are escaped, but never in
+// code. A backtick could end such code.
+var activeWord = regexp.MustCompile("(?i)[@#$&`]|://|www\\.|mailto:|xmpp:|gh-\\d|:[\\w+-]+:")
+
+// settingPattern matches name=value, and a list of them that is separated by slashes. A match has none
+// of the characters that markupEscaper escapes.
+var settingPattern = regexp.MustCompile(`\b[a-z][a-z-]*=[\pL\d]+(?:[./=-][\pL\d]+)*`)
+
+// wordPattern matches the text between spaces and the bars that would end a table cell.
+var wordPattern = regexp.MustCompile(`[^ |]+`)
+
+// EscapeMarkdown converts plain text to Markdown for use within a line or a table cell. Settings
+// of the form name=value are formatted as code. So are words that would have an effect otherwise,
+// such as URLs and @mentions.
+func EscapeMarkdown(text string) string {
+	escaped := wordPattern.ReplaceAllStringFunc(Sanitize(text), func(word string) string {
+		if activeWord.MatchString(word) {
+			return codeSpan(word)
+		}
+		return settingPattern.ReplaceAllString(markupEscaper.Replace(word), "`$0`")
+	})
+	return strings.ReplaceAll(escaped, "|", `\|`)
+}
+
+// blockStart matches the start of a line, up to a character that would make it a list item, a
+// quote, a rule, the definition of a link or the like.
+var blockStart = regexp.MustCompile(`^([-+=>\[])|^(\d+)([.)](?: |$))`)
+
+// escapeLine is like EscapeMarkdown for text at the start of a line.
+func escapeLine(text string) string {
+	return blockStart.ReplaceAllString(strings.TrimSpace(EscapeMarkdown(text)), `$2\$1$3`)
+}
+
+// codeSpan formats one line of text as code.
+func codeSpan(text string) string {
+	delimiter := backticksAround(text, 1)
+	if len(delimiter) > 1 {
+		text = " " + text + " "
+	}
+	return delimiter + text + delimiter
+}
+
+// backticksAround returns a run of at least n backticks that does not occur in text.
+func backticksAround(text string, n int) string {
+	run := 0
+	for _, c := range text {
+		run++
+		if c != '`' {
+			run = 0
+		}
+		n = max(n, run+1)
+	}
+	return strings.Repeat("`", n)
+}

@@ -1,0 +1,192 @@
+package doc
+
+import (
+	"cmp"
+	"html/template"
+	"math"
+	"slices"
+	"strings"
+)
+
+// Missing is the content of a cell that has no value.
+const Missing = "–"
+
+// Table is a table of plain strings.
+type Table struct {
+	Title   string
+	Columns []Column
+	Groups  []ColumnGroup // shown only in the terminal
+	// Rows have a cell for each column. A row with a single cell is a subheading for those below it.
+	Rows  [][]string
+	Notes []string // each is shown on its own line below the table
+	// Wrap lets a page break the headings and the first column anywhere, as long identifiers need.
+	Wrap bool
+}
+
+func (t Table) isEmpty(Detail) bool { return t.Title == "" && len(t.Rows) == 0 && len(t.Notes) == 0 }
+
+// Column is a column of a table.
+type Column struct {
+	Heading string
+	// Numeric columns are aligned right.
+	Numeric bool
+	// Stacked, if not nil, has the parts of the heading, which the terminal shows one below the other.
+	Stacked []string
+	// Hint explains the heading of an [ExpandableTable] in a tooltip.
+	Hint string
+}
+
+// ColumnGroup is a heading above several columns. It extends to the next group.
+type ColumnGroup struct {
+	First   int // index of its first column
+	Heading string
+}
+
+// TextColumns returns left-aligned columns.
+func TextColumns(headings ...string) []Column {
+	var columns []Column
+	for _, heading := range headings {
+		columns = append(columns, Column{Heading: heading})
+	}
+	return columns
+}
+
+// NumberColumns returns right-aligned columns.
+func NumberColumns(headings ...string) []Column {
+	columns := TextColumns(headings...)
+	for i := range columns {
+		columns[i].Numeric = true
+	}
+	return columns
+}
+
+// AddRow appends a row or, given a single cell, a subheading.
+func (t *Table) AddRow(cells ...string) { t.Rows = append(t.Rows, cells) }
+
+// Headings returns the heading of each column.
+func (t Table) Headings() []string {
+	var headings []string
+	for _, c := range t.Columns {
+		headings = append(headings, c.Heading)
+	}
+	return headings
+}
+
+// IsSubheading reports whether a row of a [Table] is a subheading.
+func IsSubheading(row []string) bool { return len(row) == 1 }
+
+// hasValues reports whether any cell of a column has a value.
+func (t Table) hasValues(column int) bool {
+	return slices.ContainsFunc(t.Rows, func(row []string) bool {
+		return len(row) > column && row[column] != "" && row[column] != Missing
+	})
+}
+
+// maxReservedWidth is the most that a last column of text takes from the columns before it.
+const maxReservedWidth = 42
+
+// Fit removes the columns that have no values, and those that don't fit into the terminal. The
+// columns with an index below required are never dropped for their width. Nor is a last column of
+// text, which can wrap.
+func (t *Table) Fit(required int) {
+	var keep []int
+	total := len(indent)
+	widths := t.widths()
+	last := len(widths) - 1
+	endsWithText := last >= required && !t.Columns[last].Numeric
+	if endsWithText {
+		total += columnGap + min(widths[last], maxReservedWidth)
+	}
+	for i, width := range widths {
+		fits := i < required || i == last && endsWithText || total+columnGap+width <= TextWidth
+		if fits && t.hasValues(i) {
+			keep = append(keep, i)
+			total += columnGap + width
+		}
+	}
+	t.Columns = pick(t.Columns, keep)
+	for i, row := range t.Rows {
+		if !IsSubheading(row) {
+			t.Rows[i] = pick(row, keep)
+		}
+	}
+}
+
+// pick returns the elements at the given indexes.
+func pick[T any](elements []T, indexes []int) []T {
+	var picked []T
+	for _, i := range indexes {
+		picked = append(picked, elements[i])
+	}
+	return picked
+}
+
+// Bar draws a bar for a table cell, in eighths of a character. It is width characters long for the
+// longest value.
+func Bar(value, longest float64, width int) string {
+	if value <= 0 {
+		return ""
+	}
+	partial := []string{"", "▏", "▎", "▍", "▌", "▋", "▊", "▉"}
+	eighths := max(1, int(math.Round(8*float64(width)*value/longest)))
+	return strings.Repeat("█", eighths/8) + partial[eighths%8]
+}
+
+// ExpandableTable is a table of named rows, each of which expands to its details on a page. The
+// other formats show only the names and the values.
+type ExpandableTable struct {
+	// Subject says what a row is, in the singular. It is the heading above the names.
+	Subject string
+	// PlotTitle is the heading above the plots. If it is empty, the table has none.
+	PlotTitle string
+	Columns   []Column
+	Groups    []RowGroup
+}
+
+func (t ExpandableTable) isEmpty(Detail) bool { return len(t.Groups) == 0 }
+
+// RowGroup holds rows whose plots share an axis.
+type RowGroup struct {
+	Title string
+	Axis  template.HTML
+	Rows  []Row
+}
+
+// Row is a row of an [ExpandableTable].
+type Row struct {
+	ID     string // the anchor of a link that expands the row
+	Name   string
+	Badge  string // follows the name
+	Remark string // in small type, below the name
+	// Highlight, if not empty, sets the row off, and tells screen readers why.
+	Highlight string
+	Plot      template.HTML
+	Cells     []Cell // one for each column
+	Details   []Block
+}
+
+// Cell is a value with its interval.
+type Cell struct {
+	Text  string // empty if there is no value
+	Range string
+	Tone  Tone
+	Prose bool // whether Text is a phrase that may wrap
+}
+
+// plain returns the table without its plots and details.
+func (t ExpandableTable) plain() Table {
+	plain := Table{Columns: append(TextColumns(t.Subject), t.Columns...)}
+	for _, group := range t.Groups {
+		if group.Title != "" {
+			plain.AddRow(group.Title)
+		}
+		for _, row := range group.Rows {
+			cells := []string{row.Name}
+			for _, c := range row.Cells {
+				cells = append(cells, join(" ", cmp.Or(c.Text, Missing), c.Range))
+			}
+			plain.AddRow(cells...)
+		}
+	}
+	return plain
+}
