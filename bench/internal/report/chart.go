@@ -3,11 +3,11 @@ package report
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
-	"github.com/aclements/go-moremath/scale"
-
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -17,42 +17,67 @@ import (
 // minChartPoints is the number of points below which a chart says no more than a table.
 const minChartPoints = 5
 
-// markerInset keeps the markers at the ends of an x axis off the edges of the plot, in pixels.
-const markerInset = 12
-
 // leadingCharts returns the line charts and the histogram of a run in the order of the page. A chart
 // of the primary metric comes first.
-func (r *Report) leadingCharts() []*chart {
-	charts := []*chart{r.percentileChart(), r.histogramChart(), r.saturationChart()}
+func (r *Report) leadingCharts() []*chart.Chart {
+	charts := []*chart.Chart{r.percentileChart(), r.histogramChart(), r.saturationChart()}
 	if main := r.mainChart(); main != nil {
-		charts = []*chart{main, charts[2], charts[0], charts[1]}
+		charts = []*chart.Chart{main, charts[2], charts[0], charts[1]}
 	}
-	return slices.DeleteFunc(charts, func(c *chart) bool { return c == nil })
+	return slices.DeleteFunc(charts, func(c *chart.Chart) bool { return c == nil })
 }
 
 // mainChart plots latency against the rate for an SLO search, and the primary metric against the
 // load for a load sweep. It returns nil for other runs, whose table has a dot plot instead.
-func (r *Report) mainChart() *chart {
-	var c *chart
+func (r *Report) mainChart() *chart.Chart {
 	if r.Run.SLO != nil {
-		c = r.searchChart(r.Run.SLO)
-	} else {
-		c = r.loadChart()
+		return r.searchChart(r.Run.SLO)
 	}
-	if c == nil || len(c.Markers) < minChartPoints || len(c.Legend) > maxSeries {
+	return r.loadChart()
+}
+
+// ifReadable returns c, or nil if it has too few markers to say more than a table, or more lines than
+// there are styles.
+func ifReadable(c *chart.Chart) *chart.Chart {
+	markers := slices.DeleteFunc(chart.Points(c.Series), func(p chart.Point) bool { return p.Tooltip == "" })
+	if len(markers) < minChartPoints || len(c.Legend) > chart.MaxSeries {
 		return nil
 	}
 	return c
 }
 
+// lineChart plots the series that have points, on a y axis that covers all of their error bars.
+func lineChart(title string, x chart.Axis, all []chart.Series, yTitle string, formatY func(float64) string) *chart.Chart {
+	c := &chart.Chart{Title: title, X: x}
+	for _, s := range all {
+		slices.SortStableFunc(s.Points, func(a, b chart.Point) int { return cmp.Compare(a.X, b.X) })
+		if len(s.Points) > 0 {
+			c.AddSeries(s)
+		}
+	}
+	lo := math.Inf(1)
+	hi := 0.0
+	for _, p := range chart.Points(all) {
+		if p.Y.Center >= float64(results.FailedLatencyNs) {
+			c.Caption = "Failed operations are drawn at the top."
+			continue
+		}
+		from, to := chart.Extent(p.Y)
+		lo = min(lo, from)
+		hi = max(hi, to)
+	}
+	c.Y = chart.Fit(lo, hi).Labeled(yTitle, formatY)
+	return c
+}
+
 // loadChart has one line for each result of a load sweep. It returns nil for other experiments.
-func (r *Report) loadChart() *chart {
+func (r *Report) loadChart() *chart.Chart {
 	loadAxis := analysis.LoadAxis(r.Run)
 	if loadAxis == "" || len(r.Summary.Results) == 0 {
 		return nil
 	}
 	metric := columnOf(r.Summary.Results[0].Metric)
-	var all []series
+	var all []chart.Series
 	var loads []float64
 	for _, result := range r.Summary.Results {
 		for _, id := range result.Variants {
@@ -64,38 +89,33 @@ func (r *Report) loadChart() *chart {
 			load := analysis.LoadValue(v.Variant.Params[loadAxis])
 			loads = append(loads, load)
 			value := phrase.Join(" ", phrase.Estimate(&metric.Metric, e), phrase.Range(e, metric.format))
-			p := point{x: load, y: e, tooltip: r.FullName(v) + ": " + value}
-			all = addPoint(all, r.FormatConditions(result.Conditions), p)
+			p := chart.Point{X: load, Y: e, Tooltip: r.FullName(v) + ": " + value}
+			all = chart.AddPoint(all, r.FormatConditions(result.Conditions), p)
 		}
 	}
-	all = slices.DeleteFunc(all, func(s series) bool { return len(s.points) < 2 }) // the table is enough
+	all = slices.DeleteFunc(all, func(s chart.Series) bool { return len(s.Points) < 2 }) // the table is enough
 	if len(all) == 0 {
 		return nil
 	}
 
-	logScale := &scale.Log{Min: slices.Min(loads), Max: slices.Max(loads), Base: 2}
-	x := axis{Quantitative: logScale, from: plotLeft + markerInset, to: plotRight - markerInset}
-	c := newChart(x, all, axisTitle(metric), metric.format)
-	c.Title = phrase.Capitalize(metric.Quantity) + " by " + loadAxis
-	c.XTitle = x.title(loadAxis)
-
-	values := r.ValuesOf(loadAxis)
-	slices.SortFunc(values, func(a, b string) int { return cmp.Compare(analysis.LoadValue(a), analysis.LoadValue(b)) })
-	loads = nil
-	for _, value := range values {
-		loads = append(loads, analysis.LoadValue(value))
+	var ticks []chart.Tick
+	for _, value := range r.ValuesOf(loadAxis) {
+		ticks = append(ticks, chart.Tick{Value: analysis.LoadValue(value), Label: value})
 	}
-	c.XTicks = x.labeledTicks(loads, values)
+	slices.SortFunc(ticks, func(a, b chart.Tick) int { return cmp.Compare(a.Value, b.Value) })
+	x := chart.Exact(slices.Min(loads), slices.Max(loads), true, ticks)
+	x.Title = loadAxis
+	c := lineChart(phrase.Capitalize(metric.Quantity)+" by "+loadAxis, x, all, axisTitle(metric), metric.format)
 
-	first := all[0].points[0]
-	last := all[0].last()
-	describe := func(p point) string {
-		return formatWithUnit(metric, p.y) + " at " + phrase.Setting(loadAxis, values[slices.Index(loads, p.x)])
+	describe := func(p chart.Point) string {
+		tick := ticks[slices.IndexFunc(ticks, func(t chart.Tick) bool { return t.Value == p.X })]
+		return formatWithUnit(metric, p.Y) + " at " + phrase.Setting(loadAxis, tick.Label)
 	}
-	c.Takeaway = withCondition(all[0].name, fmt.Sprintf("%s goes from %s to %s.",
-		metric.Quantity, describe(first), describe(last)))
-	c.addCaption(errorBarCaption(all))
-	return c
+	points := c.Series[0].Points
+	c.Takeaway = withCondition(c.Series[0].Name, fmt.Sprintf("%s goes from %s to %s.",
+		metric.Quantity, describe(points[0]), describe(points[len(points)-1])))
+	c.AddCaption(errorBarCaption(all))
+	return ifReadable(c)
 }
 
 // axisTitle names a metric on an axis. A rate gets its unit, which the labels of its ticks lack.
@@ -126,13 +146,11 @@ func withCondition(settings, sentence string) string {
 }
 
 // errorBarCaption says what the error bars of a chart are. It returns "" if there are none.
-func errorBarCaption(all []series) string {
+func errorBarCaption(all []chart.Series) string {
 	var estimates []stats.Estimate
-	for _, s := range all {
-		for _, p := range s.points {
-			if p.y.Hi > p.y.Lo {
-				estimates = append(estimates, p.y)
-			}
+	for _, p := range chart.Points(all) {
+		if p.Y.Hi > p.Y.Lo {
+			estimates = append(estimates, p.Y)
 		}
 	}
 	if len(estimates) == 0 {
@@ -142,8 +160,8 @@ func errorBarCaption(all []series) string {
 }
 
 // searchChart has a marker for each trial of a rate search, and a line at the SLO's limit.
-func (r *Report) searchChart(slo *results.SLO) *chart {
-	var all []series
+func (r *Report) searchChart(slo *results.SLO) *chart.Chart {
+	var all []chart.Series
 	maxRate := 0.0
 	var best *results.Trial // the fastest that met the SLO
 	for _, t := range r.Run.TrialsOf("", results.TrialSearch) {
@@ -151,11 +169,11 @@ func (r *Report) searchChart(slo *results.SLO) *chart {
 		if t.Met == nil || latency <= 0 {
 			continue
 		}
-		all = addPoint(all, r.FullName(r.Variant(t.Variant)), point{
-			x:       t.Rate,
-			y:       stats.Estimate{Center: latency},
-			tooltip: fmt.Sprintf("%s ops/s: %s", humanize.Count(t.Rate), columnOf(slo.Metric).format(latency)),
-			hollow:  !*t.Met,
+		all = chart.AddPoint(all, r.FullName(r.Variant(t.Variant)), chart.Point{
+			X:       t.Rate,
+			Y:       stats.Estimate{Center: latency},
+			Tooltip: fmt.Sprintf("%s ops/s: %s", humanize.Count(t.Rate), columnOf(slo.Metric).format(latency)),
+			Hollow:  !*t.Met,
 		})
 		maxRate = max(maxRate, t.Rate)
 		if *t.Met && (best == nil || t.Rate > best.Rate) {
@@ -163,18 +181,16 @@ func (r *Report) searchChart(slo *results.SLO) *chart {
 		}
 	}
 	limit := stats.Estimate{Center: float64(slo.LimitNs)}
-	all = append(all, series{class: "rule", points: []point{{x: 0, y: limit}, {x: maxRate, y: limit}}})
+	all = append(all, chart.Series{Style: chart.Limit, Points: []chart.Point{{X: 0, Y: limit}, {X: maxRate, Y: limit}}})
 
-	x := newAxis(0, maxRate, plotLeft, plotRight)
-	c := newChart(x, all, "latency", humanize.Latency[float64])
-	c.Title = "Latency by offered load"
-	c.setXAxis(x, "offered load (ops/s)", humanize.Count)
+	x := chart.Linear(maxRate).Labeled("offered load (ops/s)", humanize.Count)
+	c := lineChart("Latency by offered load", x, all, "latency", humanize.Latency[float64])
 	c.Takeaway = "No trial met the SLO."
 	if best != nil {
 		c.Takeaway = fmt.Sprintf("The highest load at which a single trial met the SLO was %s ops/s.",
 			humanize.Count(best.Rate))
 	}
-	c.addCaption(fmt.Sprintf("Each marker is one open-loop trial. It is filled if the trial met the SLO %s, "+
+	c.AddCaption(fmt.Sprintf("Each marker is one open-loop trial. It is filled if the trial met the SLO %s, "+
 		"which the dashed line shows.", slo))
-	return c
+	return ifReadable(c)
 }

@@ -113,23 +113,18 @@ func TestCurveChart(t *testing.T) {
 	wide.Hi = 900e6
 	curve.Points[1].Metrics[metric.Key] = wide
 	c := curveChart(curve, metric)
-	assert.Equal(t, "0", c.YTicks[0].Label)
-	band := pixels(t, c.Paths[0].D) // the lower bounds from right to left, then the upper bounds
+	assert.Zero(t, c.Y.At(0))
+	assert.GreaterOrEqual(t, c.Y.At(1), wide.Hi)
+	assert.True(t, c.X.IsLog(), "the values grow by factors")
+	assert.True(t, c.Series[0].Band)
 	for i, p := range curve.Points {
-		e := p.Metrics[metric.Key]
-		n := len(curve.Points)
-		assert.InDelta(t, expectedPixel(t, c.YTicks, e.Center/1e6), pixels(t, c.Markers[i].Y)[0], 0.1)
-		assert.InDelta(t, expectedPixel(t, c.YTicks, e.Lo/1e6), band[2*(n-1-i)+1], 0.1)
-		assert.InDelta(t, expectedPixel(t, c.YTicks, e.Hi/1e6), band[2*(n+i)+1], 0.1)
-		assert.GreaterOrEqual(t, band[2*(n+i)+1], plotTop)
+		assert.Equal(t, p.Metrics[metric.Key], c.Series[0].Points[i].Y)
 	}
-	x := func(i int) float64 { return pixels(t, c.Markers[i].X)[0] }
-	assert.InDelta(t, x(1)-x(0), x(3)-x(2), 0.1, "both steps are a factor of four")
 
 	for i := range curve.Points {
 		curve.Points[i].X = float64(i + 1)
 	}
-	assert.Equal(t, "chunk-size", curveChart(curve, metric).XTitle)
+	assert.False(t, curveChart(curve, metric).X.IsLog())
 }
 
 // Curves over the load must not push the comparison of topologies off the top of the page.

@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
-
-	"github.com/aclements/go-moremath/scale"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 )
@@ -19,17 +17,19 @@ type curveSection struct {
 	ID     string
 	Title  string
 	Notes  []string
-	Charts []*chart
+	Charts []*chart.Chart
 }
 
 // numMainCharts is the number of a curve's charts that are visible at first.
 const numMainCharts = 2
 
 // MainCharts returns the charts of the most important metrics.
-func (s curveSection) MainCharts() []*chart { return s.Charts[:min(len(s.Charts), numMainCharts)] }
+func (s curveSection) MainCharts() []*chart.Chart {
+	return s.Charts[:min(len(s.Charts), numMainCharts)]
+}
 
 // MoreCharts returns the other charts.
-func (s curveSection) MoreCharts() []*chart { return s.Charts[len(s.MainCharts()):] }
+func (s curveSection) MoreCharts() []*chart.Chart { return s.Charts[len(s.MainCharts()):] }
 
 // curveSections returns the curves that have something to draw, and that are side curves or not.
 func (r *Report) curveSections(side bool) []curveSection {
@@ -47,11 +47,11 @@ func (r *Report) curveSections(side bool) []curveSection {
 			section.Notes = slices.Insert(section.Notes, 0, text)
 		}
 		for _, metric := range c.Metrics {
-			if chart := curveChart(c, columnOf(metric)); chart != nil {
+			if plot := curveChart(c, columnOf(metric)); plot != nil {
 				if r.hasFewSamplesOf(c, metric) {
-					chart.addCaption("Too few samples for a reliable percentile.")
+					plot.AddCaption("Too few samples for a reliable percentile.")
 				}
-				section.Charts = append(section.Charts, chart)
+				section.Charts = append(section.Charts, plot)
 			}
 		}
 		if len(section.Charts) > 0 {
@@ -63,9 +63,8 @@ func (r *Report) curveSections(side bool) []curveSection {
 
 // curveChart plots one metric of a curve with its confidence band, on a y axis that starts at zero.
 // It returns nil if fewer than two points have a value.
-func curveChart(c *analysis.Curve, metric *column) *chart {
-	line := series{name: metric.Title}
-	top := 0.0
+func curveChart(c *analysis.Curve, metric *column) *chart.Chart {
+	line := chart.Series{Name: metric.Title, Style: chart.Color(0), Band: true}
 	for _, p := range c.Points {
 		if plottedValue(&p, metric.Key) <= 0 {
 			continue
@@ -76,40 +75,36 @@ func curveChart(c *analysis.Curve, metric *column) *chart {
 			e.Hi = 0
 		}
 		value := phrase.Join(" ", phrase.Estimate(&metric.Metric, e), phrase.Range(e, metric.format))
-		line.points = append(line.points, point{
-			x:       p.X,
-			y:       e,
-			tooltip: phrase.Setting(c.Setting, p.Value) + ": " + value,
-			hollow:  c.Plateau != nil && !slices.Contains(c.Plateau.Values, p.Value),
+		line.Points = append(line.Points, chart.Point{
+			X:       p.X,
+			Y:       e,
+			Tooltip: phrase.Setting(c.Setting, p.Value) + ": " + value,
+			Hollow:  c.Plateau != nil && !slices.Contains(c.Plateau.Values, p.Value),
 		})
-		_, hi := extent(e)
-		top = max(top, hi)
 	}
-	if len(line.points) < 2 {
+	if len(line.Points) < 2 {
 		return nil
 	}
 
-	x := curveAxis(c)
-	y := zeroBasedAxis(top, metric.Unit)
-	out := &chart{
+	y := chart.Linear(chart.Highest(line))
+	if metric.Unit == results.UnitBytes {
+		y = chart.Binary(chart.Highest(line))
+	}
+	out := &chart.Chart{
 		Title:    phrase.Capitalize(metric.Title),
 		Takeaway: describeExtremes(c, metric),
-		XTitle:   x.title(c.Setting),
-		XTicks:   curveTicks(c, x),
+		X:        curveAxis(c),
+		Y:        y.Labeled(axisTitle(metric), metric.format),
+		Series:   []chart.Series{line},
 	}
-	out.setYAxis(y, axisTitle(metric), metric.format)
-	look := seriesStyle(0)
-	out.addBand(&line, look.class, x, y)
-	out.addLine(&line, look, x, y)
-
 	if c.Plateau != nil {
-		quantity := results.MetricByKey(c.Metrics[0]).Quantity
-		outside := look.legendEntry("other values")
-		outside.Marker.Class += " hollow"
-		out.Legend = append(out.Legend, look.legendEntry("best or near-best "+quantity), outside)
+		out.Legend = []chart.Key{
+			{Text: "best or near-best " + results.MetricByKey(c.Metrics[0]).Quantity, Style: line.Style},
+			{Text: "other values", Sample: chart.HollowLine, Style: line.Style},
+		}
 	}
-	if errorBarCaption([]series{line}) != "" {
-		out.Legend = append(out.Legend, legendEntry{Text: bandHeading(c, metric.Key), Class: "band " + look.class})
+	if errorBarCaption(out.Series) != "" {
+		out.Legend = append(out.Legend, chart.Key{Text: bandHeading(c, metric.Key), Sample: chart.Band, Style: line.Style})
 	}
 	return out
 }
@@ -141,46 +136,15 @@ func describeExtremes(c *analysis.Curve, metric *column) string {
 // curveAxis returns the x axis of a curve. It is logarithmic if the values grow by
 // factors, that is, if the middle one is closer to the geometric mean of the ends than to their
 // arithmetic mean.
-func curveAxis(c *analysis.Curve) axis {
+func curveAxis(c *analysis.Curve) chart.Axis {
 	lo := c.Points[0].X
 	hi := c.Points[len(c.Points)-1].X
 	middle := (c.Points[(len(c.Points)-1)/2].X + c.Points[len(c.Points)/2].X) / 2
-	x := axis{Quantitative: &scale.Linear{Min: lo, Max: hi}, from: plotLeft + markerInset, to: plotRight - markerInset}
-	if lo > 0 && middle-math.Sqrt(lo*hi) < (lo+hi)/2-middle {
-		x.Quantitative = &scale.Log{Min: lo, Max: hi, Base: 2}
-	}
-	return x
-}
-
-// curveTicks labels the values of a curve.
-func curveTicks(c *analysis.Curve, x axis) []tick {
-	var values []float64
-	var labels []string
+	var ticks []chart.Tick
 	for _, p := range c.Points {
-		values = append(values, p.X)
-		labels = append(labels, p.Value)
+		ticks = append(ticks, chart.Tick{Value: p.X, Label: p.Value})
 	}
-	return x.labeledTicks(values, labels)
-}
-
-// zeroBasedAxis returns a y axis from zero to at least top, whose ticks are round in the unit in
-// which they are shown.
-func zeroBasedAxis(top float64, unit results.Unit) axis {
-	if unit != results.UnitBytes {
-		return newAxis(0, top, plotBottom, plotTop)
-	}
-	s := &scale.Linear{Max: top, Base: 2}
-	s.Nice(tickOptions)
-	return axis{Quantitative: s, from: plotBottom, to: plotTop}
-}
-
-// addBand fills the area between the lower and the upper bounds of a series.
-func (c *chart) addBand(s *series, class string, x, y axis) {
-	var outline []string
-	for _, p := range s.points {
-		lo, hi := extent(p.y)
-		outline = slices.Insert(outline, 0, x.coordinate(p.x)+" "+y.coordinate(lo))
-		outline = append(outline, x.coordinate(p.x)+" "+y.coordinate(hi))
-	}
-	c.Paths = append(c.Paths, svgPath{Class: "band " + class, D: "M" + strings.Join(outline, "L") + "Z"})
+	x := chart.Exact(lo, hi, lo > 0 && middle-math.Sqrt(lo*hi) < (lo+hi)/2-middle, ticks)
+	x.Title = c.Setting
+	return x
 }

@@ -1,9 +1,11 @@
 package report
 
+import "raftlab/bench/internal/doc/chart"
+
 // details is what the page shows when a variant's row is expanded.
 type details struct {
 	Sections     []detailSection
-	TimeSeries   []*chart
+	TimeSeries   []*chart.Chart
 	PprofCommand string
 }
 

@@ -1,73 +1,148 @@
 package report
 
 import (
+	"cmp"
 	"errors"
-	"fmt"
 	"io"
-	"unicode/utf8"
+	"maps"
+	"slices"
+	"strings"
 
+	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
-)
-
-// figure is a standalone SVG image for a document. The template "figure" only draws it.
-type figure struct {
-	Title         string
-	Width, Height float64
-	Texts         []figureText
-	Paths         []svgPath
-	Markers       []marker
-}
-
-// figureText is a text whose baseline starts at X and Y, unless its Class aligns it otherwise. Note
-// follows it in a lighter style.
-type figureText struct{ Class, X, Y, Text, Note string }
-
-// The layout of a figure, in pixels. Its width is that of a page on GitHub.
-const (
-	figureWidth     = 860.0
-	figureMargin    = 20.0
-	figureHeader    = 58.0 // title and subtitle
-	figureFooter    = 32.0
-	figureCharWidth = 6.6 // the average at the font size of labels
-	panelsPerRow    = 2
-	panelWidth      = (figureWidth - (panelsPerRow+1)*figureMargin) / panelsPerRow
+	"raftlab/bench/internal/stats"
 )
 
 // errNoResults is returned for a run that lacks the results for a table or a figure.
 var errNoResults = errors.New("the run has no such results")
 
-// newFigure returns a figure that consists of its header. Its Height grows as parts are added.
-func newFigure(title, subtitle string) *figure {
-	f := &figure{Title: title, Width: figureWidth, Height: figureHeader}
-	f.addText("title", figureMargin, 31, title)
-	f.addText("subtitle", figureMargin, 51, subtitle)
-	return f
-}
-
-func (f *figure) addText(class string, x, y float64, text string) {
-	f.Texts = append(f.Texts, figureText{Class: class, X: formatPixel(x), Y: formatPixel(y), Text: text})
-}
-
-// addRule draws a horizontal line.
-func (f *figure) addRule(class string, left, right, y float64) {
-	line := fmt.Sprintf("M%s %sH%s", formatPixel(left), formatPixel(y), formatPixel(right))
-	f.Paths = append(f.Paths, svgPath{Class: class, D: line})
-}
-
-// panelLeft returns the left edge of the panel with the given index within its row.
-func panelLeft(i int) float64 { return figureMargin + float64(i)*(panelWidth+figureMargin) }
-
-// figureTextWidth estimates the width of a label.
-func figureTextWidth(text string) float64 {
-	return figureCharWidth * float64(utf8.RuneCountInString(text))
-}
-
-// writeFigure adds a footer that describes the machine and ends with notes, and writes the figure.
-func (r *Report) writeFigure(w io.Writer, f *figure, notes ...string) error {
+// writeImage adds a footer that describes the machine and ends with notes, and writes the image.
+func (r *Report) writeImage(w io.Writer, img *chart.Image, notes ...string) error {
 	machine := "Nodes and load generator share " + humanize.Plural(r.Run.Environment.Cores, "core") + "."
-	f.Height += figureFooter
-	f.addText("footer", figureMargin, f.Height-13,
-		phrase.Join(" ", machine, storageNote([]*Report{r}), phrase.Join(" ", notes...)))
-	return templates.ExecuteTemplate(w, "figure", f)
+	img.Footer = phrase.Join(" ", machine, storageNote([]*Report{r}), phrase.Join(" ", notes...))
+	return img.WriteSVG(w)
+}
+
+// WriteBarsSVG draws the primary metric of each measured variant as a bar in a standalone image. It
+// has a panel with its own scale for each group of variants. It fails if there are no variants.
+func (r *Report) WriteBarsSVG(w io.Writer, title, subtitle string) error {
+	groups := r.excerptGroups()
+	rows := allRows(groups)
+	if len(rows) == 0 {
+		return errNoResults
+	}
+	metric := &r.columns()[0]
+	notes := []string{"Error bars: " + intervalHeadingOf(rows, metric.Key) + "."}
+	if slices.ContainsFunc(rows, func(row excerptRow) bool { return row.isBaseline }) {
+		notes = append(notes, "The baseline is gray.")
+	}
+	if len(groups) > 1 {
+		notes = append(notes, "Scales differ.")
+	}
+	img := &chart.Image{Title: title, Subtitle: subtitle}
+	for i := range groups {
+		img.Panels = append(img.Panels, barPanel(&groups[i], metric))
+	}
+	return r.writeImage(w, img, notes...)
+}
+
+// barPanel has a bar for each variant of a group that worked.
+func barPanel(group *excerptGroup, metric *column) *chart.Chart {
+	c := &chart.Chart{Title: group.title}
+	for _, label := range group.rows[0].labels {
+		c.BarHeadings = append(c.BarHeadings, label.Name)
+	}
+	for _, row := range group.rows {
+		bar := chart.Bar{Text: cmp.Or(row.cell(metric).Text, "failed"), Baseline: row.isBaseline}
+		for _, label := range row.labels {
+			bar.Labels = append(bar.Labels, label.Value)
+		}
+		if row.Worked() {
+			bar.Value = new(row.Metrics[metric.Key])
+		}
+		c.Bars = append(c.Bars, bar)
+	}
+	return c
+}
+
+// WriteCurvesSVG draws the primary metric of the run's curves as a standalone image. Curves that differ
+// only in their link share a panel. It fails if the run has no curve.
+func (r *Report) WriteCurvesSVG(w io.Writer, title, subtitle string) error {
+	var panels [][]analysis.Curve
+	var links []string // in the order of their styles
+	for _, c := range r.terminalCurves() {
+		sharesPanel := func(panel []analysis.Curve) bool {
+			return panel[0].Setting == c.Setting && maps.Equal(withoutLink(panel[0].Conditions), withoutLink(c.Conditions))
+		}
+		if i := slices.IndexFunc(panels, sharesPanel); i >= 0 {
+			panels[i] = append(panels[i], c)
+		} else {
+			panels = append(panels, []analysis.Curve{c})
+		}
+		if link := describeLink(c.Conditions); !slices.Contains(links, link) {
+			links = append(links, link)
+		}
+	}
+	if len(panels) == 0 {
+		return errNoResults
+	}
+
+	img := &chart.Image{Title: title, Subtitle: subtitle}
+	var notes []string
+	if len(links) > 1 {
+		for i, link := range links {
+			img.Legend = append(img.Legend, chart.Key{Text: phrase.Capitalize(link), Style: chart.Color(i)})
+		}
+		notes = append(notes, "The link is simulated.")
+	}
+	if len(panels) > 1 {
+		notes = append(notes, "Scales differ.")
+	}
+	var lines []chart.Series
+	for _, curves := range panels {
+		panel := curvePanel(curves, links)
+		img.Panels = append(img.Panels, panel)
+		lines = append(lines, panel.Series...)
+	}
+	return r.writeImage(w, img, append(notes, errorBarCaption(lines))...)
+}
+
+func withoutLink(conditions map[string]string) map[string]string {
+	others := maps.Clone(conditions)
+	maps.DeleteFunc(others, func(name, _ string) bool { return slices.Contains(linkSettings, name) })
+	return others
+}
+
+// curvePanel has a line for each curve, in the style of its link.
+func curvePanel(curves []analysis.Curve, links []string) *chart.Chart {
+	panel := &chart.Chart{}
+	if phrases := inWords(withoutLink(curves[0].Conditions)); len(phrases) > 0 {
+		panel.Title = phrase.Capitalize(phrases[0])
+		panel.Takeaway = strings.Join(phrases[1:], ", ")
+	}
+	metric := columnOf(curves[0].Metrics[0])
+	for _, c := range curves {
+		for _, p := range c.Points {
+			if plottedValue(&p, metric.Key) > 0 {
+				e := p.Metrics[metric.Key]
+				plotted := chart.Point{X: p.X, Y: e, Tooltip: p.Value + ": " + formatWithUnit(metric, e)}
+				panel.Series = chart.AddPoint(panel.Series, describeLink(c.Conditions), plotted)
+			}
+		}
+	}
+	for i, s := range panel.Series {
+		panel.Series[i].Style = chart.Color(slices.Index(links, s.Name))
+	}
+
+	longest := slices.MaxFunc(curves, func(a, b analysis.Curve) int { return cmp.Compare(len(a.Points), len(b.Points)) })
+	panel.X = curveAxis(&longest)
+	panel.X.Title = phrase.Capitalize(strings.ReplaceAll(longest.Setting, "-", " "))
+	for i, tick := range panel.X.Ticks {
+		panel.X.Ticks[i].Label = spaceUnit(tick.Label)
+	}
+	panel.Y = chart.Linear(chart.Highest(panel.Series...))
+	panel.Y.Format = func(y float64) string { return formatWithUnit(metric, stats.Estimate{Center: y}) }
+	return panel
 }

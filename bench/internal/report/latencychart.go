@@ -8,9 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/aclements/go-moremath/scale"
-
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -63,12 +62,12 @@ func (r *Report) selectLatencies() *latencies {
 
 // percentileChart plots latency by percentile as HdrHistogram's plotter does, with 1/(1-p) on a
 // logarithmic x axis and a line for each selected variant. It returns nil if there are no histograms.
-func (r *Report) percentileChart() *chart {
+func (r *Report) percentileChart() *chart.Chart {
 	l := r.selectLatencies()
 	if l == nil {
 		return nil
 	}
-	var all []series
+	var all []chart.Series
 	var hi, nines float64
 	lo := math.Inf(1)
 	minMedian := math.Inf(1)
@@ -76,47 +75,51 @@ func (r *Report) percentileChart() *chart {
 	for i, h := range l.histograms {
 		line := percentileSeries(h, l.label(i))
 		all = append(all, line)
-		lo = min(lo, line.points[0].y.Center)
-		hi = max(hi, line.last().y.Center)
-		nines = max(nines, math.Ceil(line.last().x))
+		lo = min(lo, line.Points[0].Y.Center)
+		last := line.Points[len(line.Points)-1]
+		hi = max(hi, last.Y.Center)
+		nines = max(nines, math.Ceil(last.X))
 		minMedian = min(minMedian, float64(h.Quantile(0.5)))
 		hasFailures = hasFailures || h.Failed > 0
 	}
 
-	x := axis{Quantitative: &scale.Linear{Max: max(1, nines)}, from: plotLeft, to: plotRight}
+	x := chart.Linear(max(1, nines))
+	x.Title = "percentile of " + l.requests + ", 1/(1-p) log scale"
 	for n := 0.0; n <= max(1, nines); n++ {
-		x.marks = append(x.marks, n)
+		x.Ticks = append(x.Ticks, chart.Tick{Value: n, Label: formatNines(n)})
 	}
-	y := newAxis(0, hi, plotBottom, plotTop)
+	y := chart.Linear(hi)
 	if hi > maxLinearTail*minMedian {
-		y = newLogAxis(max(1, lo), max(1, hi), plotBottom, plotTop, minYTickGap)
+		y = chart.Log(max(1, lo), max(1, hi))
 	}
-	c := &chart{Title: l.title("Latency by percentile"), Takeaway: l.describeTails()}
-	c.setXAxis(x, "percentile of "+l.requests+", 1/(1-p) log scale", formatNines)
-	c.XTicks[0].Label = formatNines(0)
-	c.setYAxis(y, "latency", humanize.Latency[float64])
-	c.addSeries(all, x, y)
+	c := &chart.Chart{
+		Title:    l.title("Latency by percentile"),
+		Takeaway: l.describeTails(),
+		X:        x,
+		Y:        y.Labeled("latency", humanize.Latency[float64]),
+	}
+	c.AddSeries(all...)
 	if len(all) == 1 && l.names[0] == "" {
 		c.Legend = nil
 	}
 
-	c.addCaption(phrase.Capitalize(describeLoop(l.variants...)) + ", all repetitions merged.")
+	c.AddCaption(phrase.Capitalize(describeLoop(l.variants...)) + ", all repetitions merged.")
 	if hasFailures {
-		c.addCaption("A line ends where its samples run out or its failed requests begin.")
+		c.AddCaption("A line ends where its samples run out or its failed requests begin.")
 	} else {
-		c.addCaption("A line ends where its samples run out.")
+		c.AddCaption("A line ends where its samples run out.")
 	}
-	c.addCaption(l.note)
+	c.AddCaption(l.note)
 	return c
 }
 
 // percentileSeries returns the line of a histogram. Its x values count nines: 2 is the 99th
 // percentile. It has a marker at each whole nine and at its end.
-func percentileSeries(h *results.Histogram, name string) series {
+func percentileSeries(h *results.Histogram, name string) chart.Series {
 	// The slowest acknowledged request is at the quantile 1-(Failed+1)/total, rounded up.
 	total := float64(h.Count() + h.Failed)
 	end := min(maxNines, math.Log10(total/(float64(h.Failed)+1)))
-	line := series{name: name}
+	line := chart.Series{Name: name}
 	for step := 0.0; ; step++ {
 		nines := min(end, step/stepsPerNine)
 		latency := h.Quantile(1 - math.Pow(10, -nines))
@@ -125,11 +128,11 @@ func percentileSeries(h *results.Histogram, name string) series {
 			latency = time.Duration(h.MaxNs)
 			percentile = "slowest"
 		}
-		p := point{x: nines, y: stats.Estimate{Center: float64(latency)}}
+		p := chart.Point{X: nines, Y: stats.Estimate{Center: float64(latency)}}
 		if nines == end || nines > 0 && nines == math.Trunc(nines) {
-			p.tooltip = phrase.Join(", ", name, percentile+": "+humanize.Latency(latency))
+			p.Tooltip = phrase.Join(", ", name, percentile+": "+humanize.Latency(latency))
 		}
-		line.points = append(line.points, p)
+		line.Points = append(line.Points, p)
 		if nines == end {
 			return line
 		}
@@ -179,7 +182,7 @@ func (l *latencies) describeTails() string {
 }
 
 // histogramChart returns the latency histogram of the baseline, or nil if no variant has a histogram.
-func (r *Report) histogramChart() *chart {
+func (r *Report) histogramChart() *chart.Chart {
 	l := r.selectLatencies()
 	if l == nil {
 		return nil
@@ -188,56 +191,51 @@ func (r *Report) histogramChart() *chart {
 }
 
 // histogramChartOf plots a variant's histogram up to at least its p99. requests names what it counts.
-func (r *Report) histogramChartOf(v *analysis.VariantSummary, all *results.Histogram, requests string) *chart {
+func (r *Report) histogramChartOf(v *analysis.VariantSummary, all *results.Histogram, requests string) *chart.Chart {
 	h := &results.Histogram{MaxNs: all.MaxNs, Buckets: all.Buckets} // failed requests have no latency
 	quantile := func(q float64) float64 { return max(1, float64(h.Quantile(q))) }
-	x := newAxis(0, quantile(0.99), plotLeft, plotRight)
+	x := chart.Linear(quantile(0.99))
 	numBins := int(min(maxBins, max(maxBins/4, h.Count()/minBinCount)))
 	if quantile(0.99) > maxLinearTail*quantile(0.5) {
-		x = newLogAxis(quantile(0), quantile(1)+1, plotLeft, plotRight, labelWidth("500 ms"))
+		x = chart.Log(quantile(0), quantile(1)+1)
+		x.WidestLabel = "500 ms"
 	} else { // let the ticks fall on the edges of bins
-		numBins -= numBins % max(1, len(x.tickValues())-1)
+		numBins -= numBins % x.Steps()
 	}
-
-	edge := func(i int) float64 { return x.Unmap(float64(i) / float64(numBins)) }
-	var shares []float64
-	for i := range numBins {
-		shares = append(shares, h.Share(time.Duration(edge(i)), time.Duration(edge(i+1))))
-	}
-	y := newAxis(0, slices.Max(shares), plotBottom, plotTop)
 
 	name := r.FullName(v)
 	if isOnlyBaseline := v.Variant.Baseline && len(r.Summary.Results) == 1; isOnlyBaseline {
 		name = r.NameOf(v.Variant.ID)
 	}
-	c := &chart{Title: phrase.Join(" of ", "Latency histogram", name)}
-	c.setXAxis(x, "latency", humanize.Latency[float64])
-	c.setYAxis(y, "share of "+requests, humanize.Percent)
-	for i, share := range shares {
-		if share > 0 {
-			tooltip := fmt.Sprintf("%s to %s: %s",
-				humanize.Latency(edge(i)), humanize.Latency(edge(i+1)), humanize.Percent(share))
-			c.addColumn("solid c1", x.pixel(edge(i))+0.5, x.pixel(edge(i+1))-0.5, y.pixel(share), tooltip)
+	c := &chart.Chart{Title: phrase.Join(" of ", "Latency histogram", name)}
+	edge := func(i int) float64 { return x.At(float64(i) / float64(numBins)) }
+	highest := 0.0
+	for i := range numBins {
+		from, to := edge(i), edge(i+1)
+		if share := h.Share(time.Duration(from), time.Duration(to)); share > 0 {
+			tooltip := fmt.Sprintf("%s to %s: %s", humanize.Latency(from), humanize.Latency(to), humanize.Percent(share))
+			c.Bins = append(c.Bins, chart.Span{From: from, To: to, Height: share, Tooltip: tooltip})
+			highest = max(highest, share)
 		}
 	}
-	var callouts []callout
+	c.X = x.Labeled("latency", humanize.Latency[float64])
+	c.Y = chart.Linear(highest).Labeled("share of "+requests, humanize.Percent)
 	for _, metric := range []*results.Metric{results.MetricByKey(results.MetricP50), results.MetricByKey(results.MetricP99)} {
 		if latency := quantile(metric.Quantile); hasSamplesFor(h, metric) {
-			callouts = append(callouts, callout{x: x.pixel(latency), text: metric.Name + " " + humanize.Latency(latency)})
+			c.Callouts = append(c.Callouts, chart.Rule{X: latency, Label: metric.Name + " " + humanize.Latency(latency)})
 		}
 	}
-	c.addCallouts(callouts)
 
 	c.Takeaway = fmt.Sprintf("The middle 80%% of %s %s took %s to %s, and the slowest took %s.",
 		humanize.Count(float64(h.Count())), requests,
 		humanize.Latency(quantile(0.1)), humanize.Latency(quantile(0.9)), humanize.Latency(h.MaxNs))
-	c.addCaption(phrase.Capitalize(describeLoop(v)) + ", all repetitions merged.")
+	c.AddCaption(phrase.Capitalize(describeLoop(v)) + ", all repetitions merged.")
 	if beyond := h.Share(time.Duration(edge(numBins)), math.MaxInt64); beyond > 0 {
-		c.addCaption(fmt.Sprintf("The slowest %s, over %s, are not shown.",
+		c.AddCaption(fmt.Sprintf("The slowest %s, over %s, are not shown.",
 			humanize.Count(math.Ceil(beyond*float64(h.Count()))), humanize.Latency(edge(numBins))))
 	}
 	if all.Failed > 0 {
-		c.addCaption(fmt.Sprintf("It excludes %s that failed.", humanize.Count(float64(all.Failed))))
+		c.AddCaption(fmt.Sprintf("It excludes %s that failed.", humanize.Count(float64(all.Failed))))
 	}
 	return c
 }

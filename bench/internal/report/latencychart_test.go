@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/load"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -48,22 +49,7 @@ func uniformReport(longest ...time.Duration) *Report {
 	return newReport(b.run)
 }
 
-// position interpolates the position of a fraction of an axis between its first and last tick.
-func position(t *testing.T, ticks []tick, fraction float64) float64 {
-	t.Helper()
-	from := pixels(t, ticks[0].At)[0]
-	return from + fraction*(pixels(t, ticks[len(ticks)-1].At)[0]-from)
-}
-
-func tickLabels(ticks []tick) string {
-	var labels []string
-	for _, tick := range ticks {
-		labels = append(labels, tick.Label)
-	}
-	return strings.Join(labels, ", ")
-}
-
-func legendTexts(legend []legendEntry) []string {
+func legendTexts(legend []chart.Key) []string {
 	var texts []string
 	for _, entry := range legend {
 		texts = append(texts, entry.Text)
@@ -75,16 +61,16 @@ func TestPercentileChart(t *testing.T) {
 	r := uniformReport(4*time.Millisecond, 9*time.Millisecond)
 	c := r.percentileChart()
 	require.NotNil(t, c)
-	assert.Equal(t, "0%, 90%, 99%, 99.9%, 99.99%", tickLabels(c.XTicks), "four trials have 10,000 samples")
-	assert.Equal(t, "0, 2 ms, 4 ms, 6 ms, 8 ms, 10 ms", tickLabels(c.YTicks))
+	assert.Equal(t, chart.Tick{Value: 4, Label: "99.99%"}, c.X.Ticks[len(c.X.Ticks)-1], "four trials have 10,000 samples")
+	assert.InDelta(t, 10e6, c.Y.At(1), 1)
 	assert.Equal(t, []string{"codec=c0 (baseline)", "codec=c1"}, legendTexts(c.Legend))
-	assert.NotEqual(t, c.Legend[0].Marker.Shape, c.Legend[1].Marker.Shape, "color must not be the only difference")
+	assert.NotEqual(t, c.Series[0].Style, c.Series[1].Style)
 	assert.Equal(t, "p99 ranges from 3.96 ms with codec=c0 to 8.91 ms with codec=c1.", c.Takeaway)
 	assert.Contains(t, c.Caption, "Closed loop")
 
-	p90 := c.Markers[0]
-	assert.Equal(t, c.XTicks[1].At, p90.X)
-	assert.InDelta(t, position(t, c.YTicks, 0.36), pixels(t, p90.Y)[0], 0.5)
+	p90 := c.Series[0].Points[stepsPerNine]
+	assert.InDelta(t, 1, p90.X, 0)
+	assert.InEpsilon(t, 3.6e6, p90.Y.Center, 0.01)
 
 	for i := range r.Run.Variants {
 		r.Run.Variants[i].Config["rate"] = "500"
@@ -98,9 +84,9 @@ func TestPercentileChartEndsAtFailures(t *testing.T) {
 	r := uniformReport(4*time.Millisecond, 9*time.Millisecond)
 	r.Variant("v02").Latency = uniformHistogram(9000, 9*time.Millisecond, 1000)
 	c := r.percentileChart()
-	end := c.Markers[len(c.Markers)-1]
-	assert.Equal(t, "codec=c1, slowest: 9 ms", end.Title)
-	assert.InDelta(t, pixels(t, c.XTicks[1].At)[0], pixels(t, end.X)[0], 0.5, "it ends at 90%")
+	end := c.Series[1].Points[len(c.Series[1].Points)-1]
+	assert.Equal(t, "codec=c1, slowest: 9 ms", end.Tooltip)
+	assert.InDelta(t, 1, end.X, 0.01, "it ends at 90%")
 	assert.Equal(t, "With codec=c1, 10% of the requests failed, so there is no p99.", c.Takeaway)
 }
 
@@ -119,7 +105,7 @@ func TestLatencyChartsFollowTheMetricsOperationType(t *testing.T) {
 func TestSelectionKeepsBaselineAndOutliers(t *testing.T) {
 	const ms = time.Millisecond
 	c := uniformReport(5*ms, 5*ms, 5*ms, 5*ms, 5*ms, 5*ms, 5*ms, 40*ms, ms).percentileChart()
-	assert.Len(t, c.Legend, maxSeries)
+	assert.Len(t, c.Legend, chart.MaxSeries)
 	assert.Subset(t, legendTexts(c.Legend), []string{"codec=c0 (baseline)", "codec=c7", "codec=c8"})
 	assert.Contains(t, c.Caption, "Of 9 variants")
 }
@@ -128,14 +114,12 @@ func TestHistogramChart(t *testing.T) {
 	c := uniformReport(4*time.Millisecond, 9*time.Millisecond).histogramChart()
 	require.NotNil(t, c)
 	assert.Equal(t, "Latency histogram of codec=c0", c.Title)
-	assert.Equal(t, "0, 1 ms, 2 ms, 3 ms, 4 ms", tickLabels(c.XTicks))
+	assert.InDelta(t, 4e6, c.X.At(1), 1)
 	assert.Regexp(t, `^The middle 80% of 10k requests took 40\d µs to 3.6 ms, and the slowest took 4 ms`, c.Takeaway)
 
-	bins := slices.DeleteFunc(slices.Clone(c.Paths), func(p svgPath) bool { return p.Class == "rule" })
-	require.Len(t, bins, maxBins)
-	require.Equal(t, "2.5%", c.YTicks[len(c.YTicks)-1].Label)
-	for _, bin := range bins {
-		assert.InDelta(t, position(t, c.YTicks, 1.0/maxBins/0.025), pixels(t, bin.D)[2], 5, bin.Title)
+	require.Len(t, c.Bins, maxBins)
+	for _, bin := range c.Bins {
+		assert.InEpsilon(t, 1.0/maxBins, bin.Height, 0.03, bin.Tooltip)
 	}
 }
 
@@ -189,14 +173,13 @@ func TestSaturationChart(t *testing.T) {
 	c := r.saturationChart()
 	require.NotNil(t, c)
 	assert.Regexp(t, `^Going from clients=16 to 256 takes throughput from \S+ ops/s to 41k ops/s and p99`, c.Takeaway)
-	require.Len(t, c.Labels, 3)
+	points := chart.Points(c.Series)
+	require.Len(t, points, 3)
 	for i, clients := range []string{"1", "16", "256"} {
-		assert.Equal(t, clients, c.Labels[i].Text)
-		assert.InDelta(t, pixels(t, c.Markers[i].X)[0], pixels(t, c.Labels[i].X)[0], 20)
+		assert.Equal(t, clients, points[i].Label)
 	}
-	assert.InDelta(t, expectedPixel(t, c.XTicks, 41e3), pixels(t, c.Markers[2].X)[0], 0.1)
-	errorBar := pixels(t, c.Paths[len(c.Paths)-1].D)
-	assert.InDelta(t, expectedPixel(t, c.XTicks, 75e3), errorBar[2], 0.1)
+	assert.Equal(t, []float64{30e3, 41e3, 75e3}, []float64{points[2].XLo, points[2].X, points[2].XHi})
+	assert.GreaterOrEqual(t, c.X.At(1), 75e3)
 	assert.Contains(t, r.histogramChart().Title, "clients=16", "the histogram is that of the saturated cluster")
 
 	assert.Nil(t, chunkSizeReport().saturationChart(), "the load does not vary")
@@ -219,12 +202,11 @@ func TestStageChart(t *testing.T) {
 	c := r.stageChart()
 	require.NotNil(t, c)
 	assert.Contains(t, c.Takeaway, "a write takes 4 ms on average, and 62% of that is spent in replication.")
-	assert.Equal(t, "0, 1 ms, 2 ms, 3 ms, 4 ms", tickLabels(c.Ticks))
 	var segments []string
 	for _, s := range c.Bars[0].Segments {
-		segments = append(segments, s.Left+"+"+s.Width+" "+s.Label)
+		segments = append(segments, fmt.Sprint(s.Name, " ", s.Length/1e6))
 	}
-	assert.Equal(t, []string{"0+12.5 queue", "12.5+62.5 commit", "75+25 outside Raft"}, segments)
+	assert.Equal(t, []string{"queue 0.5", "commit 2.5", "outside Raft 1"}, segments)
 	assert.Empty(t, activeContent(t, renderHTML(t, r)))
 
 	setStages(3e6, 3e6)
@@ -244,11 +226,10 @@ func TestTimelineChart(t *testing.T) {
 	assert.Equal(t, []string{"downtime: 300 ms", "0.51 s: node 2, the leader, was killed"}, legendTexts(c.Legend))
 	assert.Contains(t, c.Caption, "peaks at 10k ops/s, off the scale")
 
-	require.Equal(t, "2 s", c.XTicks[len(c.XTicks)-1].Label)
-	shade := pixels(t, c.Paths[0].D)
-	assert.InDelta(t, position(t, c.XTicks, 0.5/2), shade[0], 0.1)
-	assert.InDelta(t, position(t, c.XTicks, 0.8/2), shade[3], 0.1)
-	assert.InDelta(t, position(t, c.XTicks, 0.51/2), pixels(t, c.Paths[1].D)[0], 0.1)
+	assert.InDelta(t, 2, c.X.At(1), 1e-9)
+	assert.InDelta(t, 0.5, c.Outages[0].From, 1e-9)
+	assert.InDelta(t, 0.8, c.Outages[0].To, 1e-9)
+	assert.InDelta(t, 0.51, c.Callouts[0].X, 1e-9)
 
 	r.Run.Experiment.Metric = results.MetricCatchUp
 	for _, trial := range r.Run.TrialsOf("v02", results.TrialMeasured) {
@@ -269,10 +250,10 @@ func TestChartsFollowTheRules(t *testing.T) {
 		}
 		for _, c := range charts {
 			name := r.Run.Experiment.Name + ": " + c.Title
-			assert.NotContains(t, []string{c.Title, c.XTitle, c.YTitle}, "", name)
+			assert.NotContains(t, []string{c.Title, c.X.Title, c.Y.Title}, "", name)
 			assert.Regexp(t, `\d.*\.$`, c.Takeaway, name)
 			assert.NotContains(t, c.Takeaway, ". ", "%s: one sentence", name)
-			assert.True(t, c.YTicks[0].Label == "0" || strings.HasSuffix(c.YTitle, "log scale"), name)
+			assert.True(t, c.Y.At(0) == 0 || c.Y.IsLog(), name)
 		}
 		beforeTables, _, _ := strings.Cut(renderHTML(t, r), "<table")
 		assert.Contains(t, beforeTables, "<h3>Latency by percentile", r.Run.Experiment.Name)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -60,7 +61,7 @@ func (r *Report) loadLines(setting string) []loadLine {
 // saturationChart plots p99 latency against throughput as the offered rate or the number of clients
 // increases. It returns nil unless some variants differ only in one of these. An SLO search has no such
 // chart, because its variants have no throughput of their own, only the rates that it tried.
-func (r *Report) saturationChart() *chart {
+func (r *Report) saturationChart() *chart.Chart {
 	if r.Run.SLO != nil {
 		return nil
 	}
@@ -97,57 +98,43 @@ func (r *Report) lineNames(setting string, lines []loadLine) []string {
 	return fullNames
 }
 
-func (r *Report) plotSaturation(setting string, allLines []loadLine) *chart {
-	lines := allLines[:min(len(allLines), maxSeries)]
+func (r *Report) plotSaturation(setting string, allLines []loadLine) *chart.Chart {
+	lines := allLines[:min(len(allLines), chart.MaxSeries)]
 	throughput := columnOf(results.MetricThroughput)
 	if r.Run.Experiment.Metric == results.MetricBytesPerSecond {
 		throughput = columnOf(results.MetricBytesPerSecond)
 	}
-	var all []series
+	var all []chart.Series
 	var variants []*analysis.VariantSummary
 	names := r.lineNames(setting, lines)
 	for i, l := range lines {
-		s := series{name: names[i]}
+		s := chart.Series{Name: names[i]}
 		for _, v := range l.variants {
 			e := v.Metrics[throughput.Key]
 			p99 := plottedEstimate(v, results.MetricP99)
 			tooltip := r.FullName(v) + ": " + phrase.Metric(throughput.Key, e) + ", " + phrase.Metric(results.MetricP99, p99)
-			s.points = append(s.points, point{x: e.Center, y: p99, tooltip: tooltip})
+			s.Points = append(s.Points, chart.Point{
+				X: e.Center, XLo: e.Lo, XHi: e.Hi, Y: p99, Tooltip: tooltip, Label: v.Variant.Config[setting],
+			})
 		}
 		all = append(all, s)
 		variants = append(variants, l.variants...)
 	}
 
-	c := &chart{
+	c := &chart.Chart{
 		Title:    "Throughput and p99 latency by " + setting,
 		Takeaway: describeSaturation(lines[0], setting, throughput),
+		X:        saturationAxis(lines, throughput),
+		Y:        saturationAxis(lines, columnOf(results.MetricP99)),
 	}
-	x := saturationAxis(lines, throughput.Key, plotLeft, plotRight, labelWidth("500k "))
-	y := saturationAxis(lines, results.MetricP99, plotBottom, plotTop, minYTickGap)
-	c.setXAxis(x, axisTitle(throughput), throughput.format)
-	c.setYAxis(y, axisTitle(columnOf(results.MetricP99)), columnOf(results.MetricP99).format)
-	c.addSeries(all, x, y)
-
-	var labels []pointLabel
-	for i, l := range lines {
-		class := seriesStyle(i).class
-		for j, v := range l.variants {
-			p := all[i].points[j]
-			if e := v.Metrics[throughput.Key]; e.Hi > e.Lo {
-				errorBar := fmt.Sprintf("M%s %sH%s", x.coordinate(e.Lo), y.coordinate(p.y.Center), x.coordinate(e.Hi))
-				c.Paths = append(c.Paths, svgPath{Class: "whisker " + class, D: errorBar})
-			}
-			text := v.Variant.Config[setting]
-			labels = append(labels, pointLabel{x: x.pixel(p.x), y: y.pixel(p.y.Center), text: text, class: class})
-		}
-	}
-	c.addPointLabels(labels)
+	c.X.WidestLabel = "500k "
+	c.AddSeries(all...)
 
 	meaning := map[string]string{"clients": "the number of clients", "rate": "the offered rate in ops/s"}[setting]
-	c.addCaption(fmt.Sprintf("%s. Labels give %s.", phrase.Capitalize(describeLoop(variants...)), meaning))
-	c.addCaption(errorBarCaption(all))
+	c.AddCaption(fmt.Sprintf("%s. Labels give %s.", phrase.Capitalize(describeLoop(variants...)), meaning))
+	c.AddCaption(errorBarCaption(all))
 	if omitted := len(allLines) - len(lines); omitted > 0 {
-		c.addCaption(fmt.Sprintf("The chart has %d of %d lines.", len(lines), len(allLines)))
+		c.AddCaption(fmt.Sprintf("The chart has %d of %d lines.", len(lines), len(allLines)))
 	}
 	return c
 }
@@ -163,14 +150,14 @@ func plottedEstimate(v *analysis.VariantSummary, metric string) stats.Estimate {
 
 // saturationAxis returns an axis that covers all error bars of a metric. It starts at zero, which
 // shows the knee best, unless that would squeeze a whole line or most points against the other axis.
-func saturationAxis(lines []loadLine, metric string, from, to, minGap float64) axis {
+func saturationAxis(lines []loadLine, metric *column) chart.Axis {
 	lo := math.Inf(1)
 	var peaks, centers []float64
 	for _, l := range lines {
 		peak := 0.0
 		for _, v := range l.variants {
-			e := plottedEstimate(v, metric)
-			lower, upper := extent(e)
+			e := plottedEstimate(v, metric.Key)
+			lower, upper := chart.Extent(e)
 			lo = min(lo, lower)
 			peak = max(peak, upper)
 			centers = append(centers, e.Center)
@@ -179,10 +166,11 @@ func saturationAxis(lines []loadLine, metric string, from, to, minGap float64) a
 	}
 	slices.Sort(centers)
 	hi := slices.Max(peaks)
+	a := chart.Linear(hi)
 	if isSqueezed := hi > maxLinearTail*min(slices.Min(peaks), centers[len(centers)/2]); isSqueezed && lo > 0 {
-		return newLogAxis(lo, hi, from, to, minGap)
+		a = chart.Log(lo, hi)
 	}
-	return newAxis(0, hi, from, to)
+	return a.Labeled(axisTitle(metric), metric.format)
 }
 
 // describeSaturation says what more load does to a line: from the point at which it saturates, if it
@@ -200,43 +188,4 @@ func describeSaturation(l loadLine, setting string, throughput *column) string {
 	return withCondition(l.name, fmt.Sprintf("going from %s to %s takes throughput %s and p99 %s.",
 		phrase.Setting(setting, from.Variant.Config[setting]), last.Variant.Config[setting],
 		change(throughput), change(columnOf(results.MetricP99))))
-}
-
-// pointLabel is a text for a marker, whose position is given in pixels.
-type pointLabel struct {
-	x, y        float64
-	text, class string
-}
-
-// addPointLabels puts each label at the corner of its marker where it covers the least of the other
-// markers and labels.
-func (c *chart) addPointLabels(labels []pointLabel) {
-	const markerRadius = 5
-	type box struct{ x, y, halfWidth, halfHeight float64 }
-	var taken []box
-	for _, l := range labels {
-		taken = append(taken, box{x: l.x, y: l.y, halfWidth: markerRadius, halfHeight: markerRadius})
-	}
-	covered := func(b box) float64 {
-		area := lineHeight * max(0, plotLeft-(b.x-b.halfWidth))       // the labels of the y axis
-		area += 2 * b.halfWidth * max(0, b.y+b.halfHeight-plotBottom) // the x axis
-		for _, other := range taken {
-			area += max(0, b.halfWidth+other.halfWidth-math.Abs(b.x-other.x)) *
-				max(0, b.halfHeight+other.halfHeight-math.Abs(b.y-other.y))
-		}
-		return area
-	}
-
-	for _, l := range labels {
-		var corners []box
-		for _, direction := range [][2]float64{{-1, -1}, {1, 1}, {1, -1}, {-1, 1}} {
-			b := box{halfWidth: labelWidth(l.text) / 2, halfHeight: lineHeight/2 - 1}
-			b.x = l.x + direction[0]*(b.halfWidth+markerRadius/2)
-			b.y = l.y + direction[1]*(b.halfHeight+markerRadius-1)
-			corners = append(corners, b)
-		}
-		best := slices.MinFunc(corners, func(a, b box) int { return cmp.Compare(covered(a), covered(b)) })
-		taken = append(taken, best)
-		c.Labels = append(c.Labels, label{Class: l.class, X: formatPixel(best.x), Y: formatPixel(best.y), Text: l.text})
-	}
 }

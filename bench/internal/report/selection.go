@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -44,7 +45,7 @@ func (r *Report) resultOf(v *analysis.VariantSummary) *analysis.Result {
 	return &analysis.Result{}
 }
 
-// selectVariants chooses at most maxSeries of the variants that have the data for a chart. If there
+// selectVariants chooses at most chart.MaxSeries of the variants that have the data for a chart. If there
 // are more, it prefers those that ran under the conditions of the baseline, and among these the
 // baseline, the best, and then those whose latency differs most. It returns nil if there are none.
 func (r *Report) selectVariants(hasData func(*analysis.VariantSummary) bool) *selection {
@@ -58,14 +59,14 @@ func (r *Report) selectVariants(hasData func(*analysis.VariantSummary) bool) *se
 
 	isOutside := func(v *analysis.VariantSummary) bool { return r.resultOf(v) != result }
 	candidates := all
-	if group := slices.DeleteFunc(slices.Clone(all), isOutside); len(all) > maxSeries && len(group) >= minGroupVariants {
+	if group := slices.DeleteFunc(slices.Clone(all), isOutside); len(all) > chart.MaxSeries && len(group) >= minGroupVariants {
 		candidates = group
 	}
 	chosen := []*analysis.VariantSummary{reference}
 	if best != reference && slices.Contains(candidates, best) {
 		chosen = append(chosen, best)
 	}
-	for len(chosen) < min(len(candidates), maxSeries) {
+	for len(chosen) < min(len(candidates), chart.MaxSeries) {
 		chosen = append(chosen, mostDifferent(candidates, chosen))
 	}
 

@@ -6,44 +6,14 @@ import (
 	"slices"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 )
 
-// stackedBars is a chart with one horizontal bar per variant, which the template "stages" draws. Its
-// positions are percentages of its width.
-type stackedBars struct {
-	Title    string
-	Takeaway string // one sentence that says what to see
-	Caption  string
-	XTitle   string
-	Bars     []stackedBar
-	Ticks    []tick
-	Legend   []legendEntry
-}
-
-type stackedBar struct {
-	Name, Total string
-	Segments    []segment
-}
-
-// segment is a part of a bar. It has a Label if that fits, which on a phone it may not.
-type segment struct {
-	Class               string
-	Left, Center, Width string
-	Title, Label        string
-	WideOnly            bool
-}
-
-// The percentage of a bar's axis that one character of a label takes, on a phone and otherwise.
-const (
-	narrowCharPercent = 2.3
-	wideCharPercent   = 1.8
-)
-
 // stageChart divides the mean latency of a write among its stages, for each selected variant. It
 // returns nil if no variant has stages.
-func (r *Report) stageChart() *stackedBars {
+func (r *Report) stageChart() *chart.Chart {
 	stages := analysis.WriteStages(r.Run)
 	s := r.selectVariants(func(v *analysis.VariantSummary) bool { return len(v.WriteBreakdown(stages)) > 0 })
 	if s == nil {
@@ -61,46 +31,35 @@ func (r *Report) stageChart() *stackedBars {
 	}
 	stages = slices.DeleteFunc(stages, func(stage analysis.Stage) bool { return !used[stage] })
 
-	x := newAxis(0, slices.Max(totals), 0, 100)
-	c := &stackedBars{
+	c := &chart.Chart{
 		Title:   s.title("Stages of a write"),
-		XTitle:  "mean latency of a write",
-		Ticks:   x.ticks(humanize.Latency[float64]),
+		X:       chart.Linear(slices.Max(totals)).Labeled("mean latency of a write", humanize.Latency[float64]),
 		Caption: phrase.Join(" ", "Stages are in the order of the legend.", s.note),
 	}
 	if slices.ContainsFunc(s.variants, func(v *analysis.VariantSummary) bool { return v.Variant.Rate() > 0 }) {
-		c.XTitle = "mean service time of a write" // without the wait for a free client
+		c.X.Title = "mean service time of a write" // without the wait for a free client
 	}
-	classes := map[analysis.Stage]string{}
+	styles := map[analysis.Stage]chart.Style{}
 	for i, stage := range stages {
-		classes[stage] = seriesStyle(i).class
+		styles[stage] = chart.Color(i)
 		if stage == analysis.StageOutsideRaft || stage == analysis.StageUnaccounted {
-			classes[stage] = "rest"
+			styles[stage] = chart.Rest
 		}
 		info := describeStage(stage)
 		text := phrase.Join(": ", info.name, info.brief)
-		c.Legend = append(c.Legend, legendEntry{Text: text, Class: "band solid " + classes[stage]})
+		c.Legend = append(c.Legend, chart.Key{Text: text, Sample: chart.Solid, Style: styles[stage]})
 	}
 	for i, v := range s.variants {
-		bar := stackedBar{Name: s.label(i), Total: humanize.Latency(totals[i])}
-		left := 0.0
+		bar := chart.Bar{Labels: []string{s.label(i)}, Text: humanize.Latency(totals[i])}
 		for _, part := range v.WriteBreakdown(stages) {
 			name := describeStage(part.Stage).name
-			width := x.pixel(part.MeanNs)
 			share := humanize.Percent(part.MeanNs / totals[i])
-			seg := segment{
-				Class:  classes[part.Stage],
-				Left:   formatPixel(left),
-				Center: formatPixel(left + width/2),
-				Width:  formatPixel(width),
-				Title:  fmt.Sprintf("%s: %s (%s)", name, humanize.Latency(part.MeanNs), share),
-			}
-			if length := float64(len(name)); width >= wideCharPercent*length {
-				seg.Label = name
-				seg.WideOnly = width < narrowCharPercent*length
-			}
-			bar.Segments = append(bar.Segments, seg)
-			left += width
+			bar.Segments = append(bar.Segments, chart.Segment{
+				Name:    name,
+				Tooltip: fmt.Sprintf("%s: %s (%s)", name, humanize.Latency(part.MeanNs), share),
+				Style:   styles[part.Stage],
+				Length:  part.MeanNs,
+			})
 		}
 		c.Bars = append(c.Bars, bar)
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"raftlab/bench/internal/analysis"
+	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/humanize"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
@@ -15,8 +16,6 @@ import (
 
 const (
 	timeAxisTitle = "time since the measurement began"
-	// p99Class is the style of p99 in a chart of latency over time.
-	p99Class = "c2"
 	// maxTimelines is the number of timelines that a page starts with.
 	maxTimelines = 6
 	// maxBurst is the multiple of the usual throughput up to which a timeline's y axis reaches. After
@@ -27,7 +26,7 @@ const (
 // timelineCharts returns a timeline for each schedule of events, or nil if the run has no events. Of
 // the variants with the same schedule it shows the baseline, or else the first. If the run compares
 // the downtime of several variants under a single schedule, each of them gets a timeline.
-func (r *Report) timelineCharts() []*chart {
+func (r *Report) timelineCharts() []*chart.Chart {
 	variants := slices.DeleteFunc(r.workingVariants(), func(v *analysis.VariantSummary) bool {
 		return r.typicalTrial(v) == nil
 	})
@@ -47,7 +46,7 @@ func (r *Report) timelineCharts() []*chart {
 		variants = perSchedule
 	}
 
-	var charts []*chart
+	var charts []*chart.Chart
 	for _, v := range variants[:min(len(variants), maxTimelines)] {
 		charts = append(charts, r.timelineChart(v))
 	}
@@ -83,13 +82,13 @@ func (r *Report) typicalTrial(v *analysis.VariantSummary) *results.Trial {
 func isPlanned(e results.Event) bool { return e.Action != "" }
 
 // timelineChart plots the throughput of a variant's typical trial, with its events and its downtime.
-func (r *Report) timelineChart(v *analysis.VariantSummary) *chart {
+func (r *Report) timelineChart(v *analysis.VariantSummary) *chart.Chart {
 	t := r.typicalTrial(v)
 	throughput, _, _ := trialSeries(t)
 	var rates []float64
-	for _, p := range throughput.points {
-		if p.y.Center > 0 {
-			rates = append(rates, p.y.Center)
+	for _, p := range throughput.Points {
+		if p.Y.Center > 0 {
+			rates = append(rates, p.Y.Center)
 		}
 	}
 	slices.Sort(rates)
@@ -101,44 +100,37 @@ func (r *Report) timelineChart(v *analysis.VariantSummary) *chart {
 
 	events := slices.Clone(t.Events)
 	slices.SortStableFunc(events, func(a, b results.Event) int { return cmp.Compare(a.OffsetS, b.OffsetS) })
-	x := newAxis(0, t.WindowS, plotLeft, plotRight)
-	y := newAxis(0, max(1, top), plotBottom, plotTop)
 	downtime := r.formatDowntime(&v.Variant, func(metric string) stats.Estimate {
 		return trialEstimate(t, results.MetricByKey(metric))
 	})
-	c := &chart{
+	c := &chart.Chart{
 		Title:    cmp.Or(r.FullName(v), "Throughput over time"),
 		Takeaway: describeEffect(t, r.timelineMetric(), downtime),
+		X:        chart.Linear(t.WindowS).Labeled(timeAxisTitle, humanize.Seconds),
+		Y:        chart.Linear(max(1, top)).Labeled("throughput (ops/s)", humanize.Count),
+		Series:   []chart.Series{throughput},
 	}
-	c.setXAxis(x, timeAxisTitle, humanize.Seconds)
-	c.setYAxis(y, "throughput (ops/s)", humanize.Count)
-
 	if t.DowntimeStartS > 0 { // older runs do not record it
 		text := "downtime: " + downtime
-		left := x.pixel(t.DowntimeStartS)
-		right := x.pixel(t.DowntimeStartS + float64(t.DowntimeNs)/1e9)
-		c.addColumn("band outage", left, max(right, left+1), plotTop, text)
-		c.Legend = append(c.Legend, legendEntry{Text: text, Class: "band outage"})
+		c.Outages = []chart.Span{{From: t.DowntimeStartS, To: t.DowntimeStartS + float64(t.DowntimeNs)/1e9, Tooltip: text}}
+		c.Legend = append(c.Legend, chart.Key{Text: text, Sample: chart.Band, Style: chart.Outage})
 	}
-	var callouts []callout
 	for i, e := range events {
 		number := strconv.Itoa(i + 1)
 		text := fmt.Sprintf("%.2f s: %s", e.OffsetS, e.Description)
-		c.Legend = append(c.Legend, legendEntry{Symbol: number, Text: text})
-		if e.OffsetS <= x.Unmap(1) {
-			callouts = append(callouts, callout{x: x.pixel(e.OffsetS), text: number, tooltip: text})
+		c.Legend = append(c.Legend, chart.Key{Symbol: number, Text: text})
+		if e.OffsetS <= c.X.At(1) {
+			c.Callouts = append(c.Callouts, chart.Rule{X: e.OffsetS, Label: number, Tooltip: text})
 		}
 	}
-	c.addCallouts(callouts)
-	c.addLine(&throughput, seriesStyle(0), x, y)
 
-	c.addCaption(phrase.Capitalize(describeLoop(v)) + ".")
+	c.AddCaption(phrase.Capitalize(describeLoop(v)) + ".")
 	if v.Trials > 1 {
-		c.addCaption(fmt.Sprintf("This is repetition %d, the nearest to the median %s of %d trials.",
+		c.AddCaption(fmt.Sprintf("This is repetition %d, the nearest to the median %s of %d trials.",
 			t.Repetition, r.timelineMetric().Quantity, v.Trials))
 	}
-	if peak > y.Unmap(1) {
-		c.addCaption(fmt.Sprintf("Throughput peaks at %s ops/s, off the scale.", humanize.Count(peak)))
+	if peak > c.Y.At(1) {
+		c.AddCaption(fmt.Sprintf("Throughput peaks at %s ops/s, off the scale.", humanize.Count(peak)))
 	}
 	return c
 }
@@ -173,10 +165,10 @@ func describeEffect(t *results.Trial, metric *results.Metric, downtime string) s
 
 // timeSeriesCharts plots a variant's throughput and latency over the measurement window, with one
 // line per repetition. It returns nil if the trials have no time series.
-func (r *Report) timeSeriesCharts(variant string) []*chart {
-	x := newAxis(0, r.Run.Experiment.DurationS, plotLeft, plotRight)
-	var throughputs, latencies []series
-	var events []svgPath
+func (r *Report) timeSeriesCharts(variant string) []*chart.Chart {
+	x := chart.Linear(r.Run.Experiment.DurationS).Labeled(timeAxisTitle, humanize.Seconds)
+	var throughputs, latencies, tails []chart.Series
+	var events []chart.Rule
 	for _, t := range r.Run.TrialsOf(variant, results.TrialMeasured) {
 		if len(analysis.Window(t)) < minChartPoints {
 			continue
@@ -184,47 +176,38 @@ func (r *Report) timeSeriesCharts(variant string) []*chart {
 		throughput, p50, p99 := trialSeries(t)
 		throughputs = append(throughputs, throughput)
 		latencies = append(latencies, p50, p99)
+		tails = append(tails, p99)
 		for _, e := range t.Events {
-			events = append(events, svgPath{
-				Class: "rule",
-				D:     fmt.Sprintf("M%s %vV%v", x.coordinate(e.OffsetS), plotTop, plotBottom),
-				Title: fmt.Sprintf("repetition %d: %s at %.2f s", t.Repetition, e.Description, e.OffsetS),
-			})
+			tooltip := fmt.Sprintf("repetition %d: %s at %.2f s", t.Repetition, e.Description, e.OffsetS)
+			events = append(events, chart.Rule{X: e.OffsetS, Tooltip: tooltip})
 		}
 	}
 	if len(throughputs) == 0 {
 		return nil
 	}
 
-	throughput := newChart(x, throughputs, "throughput (ops/s)", humanize.Count)
-	throughput.Title = "Throughput over time"
+	throughput := lineChart("Throughput over time", x, throughputs, "throughput (ops/s)", humanize.Count)
+	throughput.Rules = events
 	throughput.Takeaway = describeSpread("Throughput", throughputs, func(y float64) string {
 		return humanize.Count(y) + " ops/s"
 	})
-	throughput.addCaption("Each line is one repetition. Sloping or scattered lines mean that there was no steady state.")
+	throughput.AddCaption("Each line is one repetition. Sloping or scattered lines mean that there was no steady state.")
 
-	isMedian := func(s series) bool { return s.class != p99Class }
-	tails := slices.DeleteFunc(slices.Clone(latencies), isMedian)
-	latency := newChart(x, latencies, "latency", humanize.Latency[float64])
-	latency.Title = "Latency over time"
+	latency := lineChart("Latency over time", x, latencies, "latency", humanize.Latency[float64])
+	latency.Rules = events
 	latency.Takeaway = describeSpread("p99", tails, humanize.Latency[float64])
-	latency.Legend = []legendEntry{{Text: "p50", Class: "line c1"}, {Text: "p99", Class: "line " + p99Class}}
-
-	charts := []*chart{throughput, latency}
-	for _, c := range charts {
-		c.setXAxis(x, timeAxisTitle, humanize.Seconds)
-		c.Paths = append(c.Paths, events...)
+	latency.Legend = []chart.Key{
+		{Text: "p50", Sample: chart.PlainLine, Style: chart.Color(0)},
+		{Text: "p99", Sample: chart.PlainLine, Style: chart.Color(1)},
 	}
-	return charts
+	return []*chart.Chart{throughput, latency}
 }
 
 // describeSpread states the lowest and the highest value of time series.
-func describeSpread(quantity string, all []series, format func(float64) string) string {
+func describeSpread(quantity string, all []chart.Series, format func(float64) string) string {
 	var values []float64
-	for _, s := range all {
-		for _, p := range s.points {
-			values = append(values, p.y.Center)
-		}
+	for _, p := range chart.Points(all) {
+		values = append(values, p.Y.Center)
 	}
 	if len(values) == 0 {
 		return "No request got a response."
@@ -234,20 +217,19 @@ func describeSpread(quantity string, all []series, format func(float64) string) 
 }
 
 // trialSeries converts the time series of a trial, which must have at least two intervals.
-func trialSeries(t *results.Trial) (throughput, p50, p99 series) {
-	class := "c1"
+func trialSeries(t *results.Trial) (throughput, p50, p99 chart.Series) {
+	throughput.Style = chart.Color(0)
 	if t.Outcome != results.OutcomeOK {
-		class += " faint"
+		throughput.Style = chart.Faint
 	}
-	throughput.class = class
-	p50.class = class
-	p99.class = p99Class
+	p50.Style = throughput.Style
+	p99.Style = chart.Color(1)
 
 	window := analysis.Window(t)
 	interval := window[1].OffsetS
 	for _, p := range window {
-		add := func(s *series, y float64) {
-			s.points = append(s.points, point{x: p.OffsetS + interval/2, y: stats.Estimate{Center: y}})
+		add := func(s *chart.Series, y float64) {
+			s.Points = append(s.Points, chart.Point{X: p.OffsetS + interval/2, Y: stats.Estimate{Center: y}})
 		}
 		add(&throughput, float64(p.Operations)/interval)
 		if p.P50Ns > 0 {

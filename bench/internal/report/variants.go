@@ -7,6 +7,7 @@ import (
 
 	"raftlab/bench/internal/analysis"
 	"raftlab/bench/internal/doc"
+	"raftlab/bench/internal/doc/chart"
 	"raftlab/bench/internal/report/phrase"
 	"raftlab/bench/internal/results"
 	"raftlab/bench/internal/stats"
@@ -25,8 +26,8 @@ type variantList struct {
 
 // variantGroup holds the variants of one result.
 type variantGroup struct {
-	Title string // the conditions of the result
-	Ticks []tick // of the dot plot's axis
+	Title string         // the conditions of the result
+	Plot  *chart.DotPlot // nil if there is nothing to compare
 	Rows  []variantRow
 }
 
@@ -36,7 +37,7 @@ type variantRow struct {
 	Conditions  map[string]string // of its result
 	Recommended bool              // significantly better than the baseline, with the best estimate
 	Best        bool              // significantly better than every other variant
-	Dot         *dot
+	Plotted     stats.Estimate    // its dot in the group's Plot, or zero
 }
 
 func (r *Report) newVariantList() variantList {

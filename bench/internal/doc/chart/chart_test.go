@@ -1,0 +1,160 @@
+package chart
+
+import (
+	"encoding/xml"
+	"fmt"
+	"html/template"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"raftlab/bench/internal/humanize"
+	"raftlab/bench/internal/stats"
+)
+
+// An axis covers its values, runs in the right direction, and has ticks whose labels don't overlap.
+func TestAxis(t *testing.T) {
+	const (
+		bottom  = 200
+		top     = 20
+		epsilon = 1e-6
+	)
+	rapid.Check(t, func(t *rapid.T) {
+		lo := rapid.Float64Range(1e-3, 1e9).Draw(t, "lo")
+		hi := lo * rapid.Float64Range(1, 1e7).Draw(t, "factor")
+		dots := NewDotPlot([]stats.Estimate{{Center: hi, Lo: lo, Hi: hi}}, 0, nil)
+		for _, a := range []Axis{Linear(hi), Log(lo, hi), Fit(lo, hi), dots.x.Axis} {
+			require.LessOrEqual(t, a.At(0), lo*(1+epsilon))
+			require.GreaterOrEqual(t, a.At(1), hi*(1-epsilon))
+			r := a.Labeled("", humanize.Count).place(bottom, top, 0)
+			require.LessOrEqual(t, r.pixel(lo), bottom+epsilon)
+			require.LessOrEqual(t, r.pixel(hi), r.pixel(lo)+epsilon)
+			require.GreaterOrEqual(t, r.pixel(hi), top-epsilon)
+
+			ticks := r.ticks(minYTickGap)
+			require.NotEmpty(t, ticks)
+			require.LessOrEqual(t, len(ticks), 12)
+			for i := 1; i < len(ticks); i++ {
+				gap := r.pixel(ticks[i-1].Value) - r.pixel(ticks[i].Value)
+				require.GreaterOrEqual(t, gap, 11.0, "the labels of %v and %v overlap", ticks[i-1], ticks[i])
+			}
+		}
+	})
+}
+
+// wellFormed checks that a drawing parses, which it would not if it failed to escape "<&>".
+func wellFormed[T string | template.HTML](t *testing.T, markup T) string {
+	t.Helper()
+	require.NoError(t, xml.Unmarshal([]byte(markup), new(struct{})))
+	assert.NotContains(t, markup, "NaN")
+	return string(markup)
+}
+
+// everyMark has axes on which one unit is one tenth of the plot.
+func everyMark() *Chart {
+	c := &Chart{
+		Title: "<&>", Takeaway: "<&>", Caption: "<&>",
+		X:        Linear(10).Labeled("<&>", humanize.Count),
+		Y:        Linear(10).Labeled("<&>", humanize.Count),
+		Bins:     []Span{{From: 0, To: 5, Height: 5, Tooltip: "<&>"}},
+		Outages:  []Span{{From: 5, To: 5}},
+		Callouts: []Rule{{X: 5, Label: "<&>"}, {X: 5, Label: "<&>"}},
+		Rules:    []Rule{{X: 10}},
+	}
+	c.AddSeries(Series{Name: "<&>", Band: true, Points: []Point{
+		{X: 0, Y: stats.Estimate{Center: 0}},
+		{X: 5, XLo: 0, XHi: 10, Y: stats.Estimate{Center: 5, Lo: 0, Hi: 10}, Tooltip: "<&>", Label: "<&>", Hollow: true},
+	}})
+	return c
+}
+
+func TestPlot(t *testing.T) {
+	c := everyMark()
+	wellFormed(t, c.HTML())
+	var paths []string
+	for _, p := range newPlot(c).Paths {
+		paths = append(paths, p.Class+": "+p.D)
+	}
+	assert.Equal(t, []string{
+		"solid c1: M84.5 240V131H264.5V240Z",
+		"band outage: M265 240V22H266V240Z", // at least one pixel wide
+		"rule: M265 240V22L298.5 18",        // moved away from the other label
+		"rule: M265 240V22L265 18",
+		"band c1: M265 240L84 240L84 240L265 22Z",
+		"whisker c1: M265 22V240",
+		"line c1: M84 240L265 131",
+		"whisker c1: M84 131H446",
+		"rule: M446 22V240",
+	}, paths)
+	want := marker{Class: "c1 hollow", Shape: markerShapes[Color(0)], X: "265", Y: "131", Title: "<&>"}
+	assert.Equal(t, []marker{want}, newPlot(c).Markers)
+}
+
+func TestSeriesDifferInMoreThanColor(t *testing.T) {
+	shapes := map[string]bool{}
+	for i := range MaxSeries {
+		shapes[markerShapes[Color(i)]] = true
+	}
+	assert.Len(t, shapes, MaxSeries)
+	assert.NotContains(t, shapes, "")
+}
+
+func TestChosenTicksDoNotOverlap(t *testing.T) {
+	x := Exact(1, 1024, true, []Tick{{1, "1KiB"}, {1.1, "1.1KiB"}, {32, "32KiB"}, {1024, "1MiB"}})
+	x.Title = "size"
+	p := newPlot(&Chart{X: x, Y: everyMark().Y})
+	assert.Equal(t, []placedTick{{"96", "1KiB"}, {"265", "32KiB"}, {"434", "1MiB"}}, p.XTicks)
+	assert.Equal(t, "size, log scale", p.XTitle)
+}
+
+func TestStackedBars(t *testing.T) {
+	c := &Chart{X: Linear(4).Labeled("", humanize.Count), Bars: []Bar{{
+		Labels:   []string{"<&>"},
+		Segments: []Segment{{Name: "queue", Length: 0.4}, {Name: "commit", Length: 3.4}, {Name: "apply", Length: 0.2}},
+	}}}
+	wellFormed(t, c.HTML())
+	var segments []string
+	for _, s := range newStacks(c).Bars[0].Segments {
+		segments = append(segments, fmt.Sprint(s.Left, "+", s.Width, " ", s.FitsWide, s.FitsPhone))
+	}
+	assert.Equal(t, []string{"0+10 true false", "10+85 true true", "95+5 false false"}, segments)
+}
+
+func TestDotPlot(t *testing.T) {
+	wide := stats.Estimate{Center: 40, Lo: 20, Hi: 60}
+	p := NewDotPlot([]stats.Estimate{wide, {Center: 50}, {}}, 50, humanize.Count)
+	assert.Contains(t, wellFormed(t, p.AxisHTML()), `x="16" y="12" text-anchor="middle">20<`)
+	dot := wellFormed(t, p.DotHTML(wide))
+	assert.Contains(t, dot, `cx="110"`)
+	assert.Contains(t, dot, `d="M16 10H204"`, "the whole error bar")
+	assert.Contains(t, dot, `d="M157 0V20"`, "the baseline")
+	assert.Empty(t, p.DotHTML(stats.Estimate{}))
+}
+
+func TestImage(t *testing.T) {
+	bars := &Chart{Title: "<&>", Bars: []Bar{
+		{Labels: []string{"<&>"}, Text: "1", Value: &stats.Estimate{Center: 1}, Baseline: true},
+		{Labels: []string{"long"}, Text: "2", Value: &stats.Estimate{Center: 2, Lo: 1, Hi: 4}},
+		{Labels: []string{"none"}, Text: "failed"},
+	}}
+	for _, tt := range []struct {
+		panels []*Chart
+		height int
+		want   string
+	}{
+		{[]*Chart{bars}, 182, `<path class="bar baseline" d="M66.4 97.5H248.4"/>`},
+		{[]*Chart{bars, bars}, 182, `<path class="range" d="M563.4 118.5H794.4"/>`},
+		{[]*Chart{everyMark(), everyMark(), everyMark()}, 570, `<path class="line c1" d="M84 494L252 415"/>`},
+	} {
+		var b strings.Builder
+		img := Image{Title: "<&>", Subtitle: "<&>", Footer: "<&>", Panels: tt.panels, Legend: everyMark().Legend}
+		require.NoError(t, img.WriteSVG(&b))
+		svg := wellFormed(t, b.String())
+		assert.Contains(t, svg, `viewBox="0 0 860 `+strconv.Itoa(tt.height)+`"`)
+		assert.Contains(t, svg, tt.want)
+	}
+}
